@@ -8,7 +8,7 @@ use std::{fs, io};
 
 /// The inputs that define a feature level: the sources of `apply`, and the encoding listings of the records outside it.
 /// Hashing sources also catches a behaviour change that no golden log exercises.
-const DEFINITION: [&str; 7] = [
+const LEVEL_SOURCES: [&str; 7] = [
     "../actors/engine/src",
     "../actors/model/src",
     "../actors/state/src",
@@ -27,7 +27,7 @@ fn main() -> io::Result<()> {
     // A test checks that exactly the pre-release versions have an open level.
     if env!("CARGO_PKG_VERSION").contains('-') {
         let mut hash = FNV_OFFSET;
-        for directory in DEFINITION {
+        for directory in LEVEL_SOURCES {
             println!("cargo::rerun-if-changed={directory}");
             hash_sources(Path::new(directory), &mut hash)?;
         }

@@ -87,10 +87,10 @@ impl Entity for Agent {
         let state = scope.context.state.read();
         let phones = self.phones(&state);
         self.probes.reconcile(scope, &state, phones);
-        let dials = state.progressive_campaigns(&self.key).next().is_some();
+        let should_dial = state.progressive_campaigns(&self.key).next().is_some();
         drop(state);
         match &self.dialer {
-            _ if !dials => self.dialer = None,
+            _ if !should_dial => self.dialer = None,
             Some((changed, _)) => changed.notify_one(),
             None => {
                 let changed = Arc::new(Notify::new());
@@ -145,9 +145,9 @@ async fn dial(context: Arc<ActorContext>, agent: TenantKey<AgentId>, changed: Ar
             sleep_until(earliest).await;
             continue;
         }
-        let next = TaskChange::Next { agent: agent.1.clone(), campaign: None, is_paced: true };
+        let next = TaskChange::Next { agent: agent.1.clone(), campaign: None, is_auto_dialled: true };
         let command = Command::crm(agent.0.clone(), CrmChange::Task(next));
-        let reply = context.commands.propose(&command, limits::PROPOSE).await;
+        let reply = context.commands.propose(&command, limits::PROPOSE_TIMEOUT).await;
         drop(permit);
         sleep(DIAL_INTERVAL).await;
         let retry = match reply {

@@ -44,7 +44,7 @@ use crate::ports::{LegEvent, Legs};
 #[derive(Debug)]
 pub enum CallMessage {
     /// The row may have changed, or the periodic timer has fired.
-    Look,
+    Reconcile,
     Leg(LegId, LegEvent),
     /// The call was admitted on this node after all, with this caller leg.
     Admitted(LegId),
@@ -54,16 +54,16 @@ pub enum CallMessage {
     /// The proposal backoff has elapsed.
     Retry,
     /// The wait for the other leg of a bridge to end, so that one commit covers both, has elapsed.
-    Lingered,
+    LingerElapsed,
     Announce,
     /// The ports of a leg that is to be resumed may be free now.
     Resume,
     /// The inter-digit timeout for in-call DTMF, with the sequence number of the digit that started it.
-    Typed(u32),
+    InterDigitTimeout(u32),
     /// The input timeout of a menu, flow or mailbox, with its timer's sequence number.
-    Unanswered(u32),
+    InputTimeout(u32),
     /// The result or timeout of a flow's lookup, with its sequence number.
-    Found(u32, MenuAnswer),
+    LookupResult(u32, MenuAnswer),
     /// Fault injection: panic.
     Crash,
 }
@@ -95,19 +95,19 @@ pub struct CallState {
     observed: CallObserved,
     outbox: Outbox,
     /// The last proposal failed, and the next one waits for the backoff.
-    resting: bool,
+    is_backing_off: bool,
     /// Legs whose re-INVITE is answered only after a commit.
-    changes: Vec<LegId>,
+    pending_reinvites: Vec<LegId>,
     /// Re-INVITEd legs whose commit is in flight.
-    changing: Vec<LegId>,
+    in_flight_reinvites: Vec<LegId>,
     /// The last proposal, while its outcome is unknown.
-    unsure: Option<(RequestId, Box<Command>)>,
+    in_doubt: Option<(RequestId, Box<Command>)>,
     /// The caller's leg while our SDP answer is being built. It is then committed together with the far end's answer.
-    preparing: Option<LegId>,
+    building_answer: Option<LegId>,
     /// Our answer to the caller once it is built. It is reused if another phone answers.
-    ready: Option<Observation>,
+    built_answer: Option<Observation>,
     /// The timer for the next queue announcement is running.
-    announcing: bool,
+    has_announcement_timer: bool,
     /// The other leg of a bridge, while its end is awaited so that one commit covers both ends.
     lingering: Option<LegId>,
     started: Instant,
@@ -119,7 +119,7 @@ pub struct CallState {
     /// The service address of the call when this node last owned it, and that address's epoch.
     anchor: Option<(IpAddr, u32)>,
     /// Incremented whenever this node loses the call or regains it under another epoch.
-    tenure: u32,
+    generation: u32,
     /// A leg is waiting for its ports, and the retry timer is running.
     resuming: bool,
     /// When this node first tried to resume a leg under the current epoch.
@@ -127,84 +127,84 @@ pub struct CallState {
     /// The progress of confirming the admission.
     admission: admission::Admission,
     /// In-call DTMF collected so far.
-    typed: DigitBuffer,
+    digit_buffer: DigitBuffer,
     dtmf_sender: dtmf_sender::DtmfSender,
     /// DTMF input in a menu, flow or mailbox.
-    prompted: IvrInputState,
+    ivr_input: IvrInputState,
     /// A copy of the row as it was last seen. Most messages find it unchanged.
     row: Option<Arc<CallRow>>,
     /// This node has seen the row. From then on a missing row means that the call is over.
-    seen: bool,
-    looks: tokio::task::JoinHandle<()>,
+    has_seen_row: bool,
+    reconcile_timer: tokio::task::JoinHandle<()>,
     _permit: Option<CallPermit>,
 }
 
 impl CallState {
     /// Applies a leg event, and queues the observations to commit.
     fn leg_event(&mut self, leg: LegId, event: LegEvent, myself: &ActorRef<CallMessage>) {
-        let seen = self.observed.legs.entry(leg).or_default();
+        let leg_state = self.observed.legs.entry(leg).or_default();
         match event {
             LegEvent::Alerting { early_media } => {
                 // A late provisional response must not move the leg back to an earlier phase.
-                if seen.phase < LegPhase::Alerting {
-                    seen.phase = LegPhase::Alerting;
+                if leg_state.phase < LegPhase::Alerting {
+                    leg_state.phase = LegPhase::Alerting;
                 }
                 // A leg that has answered sends no early media any more.
                 let legs = &self.observed.legs;
-                let over = |early: LegId| legs.get(&early).is_none_or(|l| l.phase >= LegPhase::Up);
+                let is_answered_or_gone = |early: LegId| legs.get(&early).is_none_or(|l| l.phase >= LegPhase::Up);
                 // Early media from one external leg, such as a mobile network's announcement, does not apply to the
                 // other ringing phones.
                 if early_media
-                    && self.observed.early.is_none_or(over)
+                    && self.observed.early.is_none_or(is_answered_or_gone)
                     && !self.leg_matches(leg, |row| row.external.is_some())
                 {
                     self.observed.early = Some(leg);
                 }
             }
-            LegEvent::Answered(answer) if seen.phase < LegPhase::Ending => {
-                seen.phase = LegPhase::Proposed;
+            LegEvent::Answered(answer) if leg_state.phase < LegPhase::Ending => {
+                leg_state.phase = LegPhase::Proposed;
                 self.callee_ready_at.get_or_insert_with(Instant::now);
                 let answered = answer.into_observation(leg);
-                if self.preparing == Some(leg) {
-                    self.preparing = None;
-                    self.ready = Some(answered.clone());
+                if self.building_answer == Some(leg) {
+                    self.building_answer = None;
+                    self.built_answer = Some(answered.clone());
                 }
                 self.outbox.push(answered);
                 self.build_answer_with(leg);
             }
             // The answer crossed our CANCEL and does not affect the call. Commit it anyway: a new owner of the leg
             // needs its dialog to end it.
-            LegEvent::Answered(answer) if seen.phase == LegPhase::Ending => {
+            LegEvent::Answered(answer) if leg_state.phase == LegPhase::Ending => {
                 self.outbox.push(answer.into_observation(leg));
             }
             LegEvent::Answered(_) => {}
-            LegEvent::Silent { other_than } if seen.phase == LegPhase::Calling => {
-                self.outbox.push(Observation::LegSilent { leg, other_than });
+            LegEvent::NoResponse { failed_address } if leg_state.phase == LegPhase::Calling => {
+                self.outbox.push(Observation::LegTimedOut { leg, failed_address });
             }
-            LegEvent::Silent { .. } => {}
-            LegEvent::Ended { sip_call_id, cause, forward, other_than, quality } => {
-                if seen.phase != LegPhase::Gone {
-                    seen.phase = LegPhase::Gone;
-                    let heard = std::mem::take(&mut seen.audio);
+            LegEvent::NoResponse { .. } => {}
+            LegEvent::Ended { sip_call_id, cause, forward, failed_address, quality } => {
+                if leg_state.phase != LegPhase::Gone {
+                    leg_state.phase = LegPhase::Gone;
+                    let audio = std::mem::take(&mut leg_state.audio);
                     // Queued before the leg's end, so that `apply` sees both reports while the leg is still live.
                     self.dial_collected_digits(leg);
-                    self.report_hangup_prompt(leg, cause, &heard);
-                    self.outbox.push(Observation::LegEnded { leg, sip_call_id, cause, forward, other_than, quality });
+                    self.report_hangup_prompt(leg, cause, &audio);
+                    self.outbox.push(Observation::LegEnded { leg, sip_call_id, cause, forward, failed_address, quality });
                     self.context.legs.discard(leg);
                     self.end_peer_leg(leg, cause, myself);
                     self.cancel_ringing(leg);
                 }
-                self.preparing.take_if(|preparing| *preparing == leg);
+                self.building_answer.take_if(|building| *building == leg);
                 self.lingering.take_if(|lingering| *lingering == leg);
                 if self.observed.early == Some(leg) {
                     self.observed.early = None;
                 }
             }
-            LegEvent::Key(key) => {
-                if !self.capture_secure_dtmf(leg, key, myself) {
-                    self.key_pressed(leg, key);
-                    self.handle_in_call_dtmf(leg, key, myself);
-                    self.handle_ivr_dtmf(leg, key, myself);
+            LegEvent::Dtmf(digit) => {
+                if !self.capture_secure_dtmf(leg, digit, myself) {
+                    self.report_dtmf(leg, digit);
+                    self.handle_in_call_dtmf(leg, digit, myself);
+                    self.handle_ivr_dtmf(leg, digit, myself);
                 }
             }
             LegEvent::Carrier(response) => self.outbox.push(Observation::Carrier { leg, response }),
@@ -216,29 +216,29 @@ impl CallState {
             LegEvent::DialogLost => self.outbox.push(Observation::DialogLost { leg }),
             LegEvent::PlaybackStarted => self.report_abandon_message(leg),
             LegEvent::Bot(prompt, report) => self.outbox.push(Observation::Bot { leg, prompt, report }),
-            LegEvent::SoundKept(kept) => self.outbox.push(kept.into_observation(leg)),
+            LegEvent::AudioSaved(saved) => self.outbox.push(saved.into_observation(leg)),
             LegEvent::Media(media) => self.outbox.push(Observation::LegMedia { leg, media }),
-            LegEvent::Missing(missing) => self.outbox.push(missing.into_observation(leg)),
-            LegEvent::Changed { held, codec, checkpoint } => {
-                self.changes.push(leg);
+            LegEvent::AudioMissing(missing) => self.outbox.push(missing.into_observation(leg)),
+            LegEvent::Reinvited { held, codec, checkpoint } => {
+                self.pending_reinvites.push(leg);
                 self.outbox.push(Observation::LegHeld { leg, held, codec, checkpoint });
             }
-            LegEvent::Renewed { held, codec, checkpoint } => {
+            LegEvent::SessionUpdated { held, codec, checkpoint } => {
                 self.outbox.push(Observation::LegHeld { leg, held, codec, checkpoint });
             }
-            LegEvent::Referred { request, to, joins } => {
-                self.outbox.push(Observation::Referred { leg, request, to, joins });
+            LegEvent::Referred { request, to, replaces } => {
+                self.outbox.push(Observation::Referred { leg, request, to, replaces });
             }
             LegEvent::Played(audio) => {
                 match audio {
                     Audio::Prompt(_) => self.observed.greeted = true,
-                    Audio::Say(_, Announcement::Waiting(_)) => self.observed.say = None,
+                    Audio::Say(_, Announcement::Waiting(_)) => self.observed.announcement = None,
                     // A request made during playback plays it again.
                     Audio::Advert(_) => self.observed.adverts = self.advert_requests(),
-                    Audio::Informs(_) => seen.informed = true,
+                    Audio::RecordingNotice(_) => leg_state.played_recording_notice = true,
                     // Confirming this right after the last PIN attempt would end the call before the caller is told
                     // why.
-                    Audio::Say(_, said) if said.is_pin_prompt() || said == Announcement::ConfirmCall => {}
+                    Audio::Say(_, announcement) if announcement.is_pin_prompt() || announcement == Announcement::ConfirmCall => {}
                     // The leg's audio stays set until the call ends, so that it is not played again.
                     Audio::Tone(_)
                     | Audio::Report(_)
@@ -249,8 +249,8 @@ impl CallState {
                     | Audio::Text(_, 0) => {
                         self.outbox.push(Observation::Confirmed { leg });
                     }
-                    Audio::Whisper(_) => self.introduced(leg),
-                    Audio::Notice(_, change) => seen.noticed = change,
+                    Audio::Whisper(_) => self.finish_whisper(leg),
+                    Audio::ConferenceTone(_, change) => leg_state.last_conference_tone = change,
                     Audio::MenuPrompt(_, prompt) | Audio::Text(_, prompt) | Audio::Mailbox(_, prompt) => {
                         self.prompt_finished(prompt, myself);
                     }
@@ -268,31 +268,31 @@ impl CallState {
 
     /// Proposes a DTMF digit if it has a meaning in the call's current state. A digit from an agent skips the whisper
     /// announcement.
-    fn key_pressed(&mut self, leg: LegId, key: DtmfDigit) {
-        let seen = self.observed.legs.get_mut(&leg);
-        if seen.is_some_and(|seen| matches!(seen.audio, Audio::Whisper(_))) {
-            return self.introduced(leg);
+    fn report_dtmf(&mut self, leg: LegId, digit: DtmfDigit) {
+        let leg_state = self.observed.legs.get_mut(&leg);
+        if leg_state.is_some_and(|leg_state| matches!(leg_state.audio, Audio::Whisper(_))) {
+            return self.finish_whisper(leg);
         }
-        if self.outbox.pending_digits() >= limits::KEYS_WAITING_MAX {
+        if self.outbox.pending_digits() >= limits::PENDING_DTMF_MAX {
             return;
         }
-        let means = self.row_matches(|state, row| {
-            row.caller().is_some_and(|caller| caller.id == leg) && state.accepts_dtmf(row, key)
+        let is_accepted = self.row_matches(|state, row| {
+            row.caller().is_some_and(|caller| caller.id == leg) && state.accepts_dtmf(row, digit)
         });
-        if means || self.leg_matches(leg, |row| row.is_confirmation_digit(key)) {
-            self.outbox.push(Observation::KeyPressed { leg, key });
+        if is_accepted || self.leg_matches(leg, |row| row.is_confirmation_digit(digit)) {
+            self.outbox.push(Observation::Dtmf { leg, digit });
         }
     }
 
     /// Marks the whisper announcement as played, which bridges caller and agent. Once this is committed, the caller is
     /// no longer requeued if the agent hangs up.
-    fn introduced(&mut self, leg: LegId) {
+    fn finish_whisper(&mut self, leg: LegId) {
         if self.leg_matches(leg, LegRow::is_unconfirmed) {
             return;
         }
         self.observed.legs.entry(leg).or_default().announced = true;
         if self.row_matches(|_, row| row.whisper_leg() == Some(leg)) {
-            self.outbox.push(Observation::Introduced { leg });
+            self.outbox.push(Observation::WhisperEnded { leg });
         }
     }
 
@@ -307,21 +307,21 @@ impl CallState {
         let Some(row) = row.filter(CallRow::is_ringing) else {
             return;
         };
-        let fresh = row.caller().filter(|leg| leg.seen == ObservedLegState::Fresh);
+        let fresh = row.caller().filter(|leg| leg.observed == ObservedLegState::Fresh);
         let Some(caller) = fresh.map(|leg| leg.id).filter(|caller| *caller != answered) else {
             return;
         };
         match self.observed.legs.get(&caller).map(|leg| leg.phase) {
             None | Some(LegPhase::Fresh | LegPhase::Alerting) => {
-                self.phase(caller, LegPhase::Proposed);
-                self.preparing = Some(caller);
+                self.set_phase(caller, LegPhase::Proposed);
+                self.building_answer = Some(caller);
                 self.context.legs.build_answer(&row, caller);
                 self.reconnect_audio(caller);
             }
             // Our answer was built for another phone, whose own answer came too late.
             Some(LegPhase::Proposed) => {
-                if let Some(ready) = self.ready.clone() {
-                    self.outbox.push(ready);
+                if let Some(answer) = self.built_answer.clone() {
+                    self.outbox.push(answer);
                 }
             }
             Some(_) => {}
@@ -333,35 +333,35 @@ impl CallState {
     fn reuse_answer(&mut self, row: Option<&CallRow>) {
         let is_needed = row
             .and_then(CallRow::caller)
-            .is_some_and(|leg| leg.want == DesiredLegState::Answer && leg.seen == ObservedLegState::Fresh);
+            .is_some_and(|leg| leg.desired == DesiredLegState::Answer && leg.observed == ObservedLegState::Fresh);
         if is_needed
             && self.outbox.is_empty()
-            && let Some(ready) = self.ready.take()
+            && let Some(answer) = self.built_answer.take()
         {
-            self.outbox.push(ready);
+            self.outbox.push(answer);
         }
     }
 
-    fn leg_matches(&self, leg: LegId, test: impl FnOnce(&LegRow) -> bool) -> bool {
-        self.row_matches(|_, row| row.leg(leg).is_some_and(test))
+    fn leg_matches(&self, leg: LegId, predicate: impl FnOnce(&LegRow) -> bool) -> bool {
+        self.row_matches(|_, row| row.leg(leg).is_some_and(predicate))
     }
 
     /// Tests the current row under the state lock; `self.row` may be older.
-    fn row_matches(&self, test: impl FnOnce(&State, &CallRow) -> bool) -> bool {
+    fn row_matches(&self, predicate: impl FnOnce(&State, &CallRow) -> bool) -> bool {
         let state = self.context.state.read();
-        state.calls.get(&self.call).is_some_and(|row| test(&state, row))
+        state.calls.get(&self.call).is_some_and(|row| predicate(&state, row))
     }
 
     /// Proposes the queued observations, unless a proposal is in flight.
     fn flush(&mut self, myself: &ActorRef<CallMessage>) {
         // Another observation is about to follow, and one commit should cover both.
-        if self.preparing.is_some() || self.lingering.is_some() {
+        if self.building_answer.is_some() || self.lingering.is_some() {
             return;
         }
-        if self.outbox.is_in_flight() && self.unsure.is_none() {
+        if self.outbox.is_in_flight() && self.in_doubt.is_none() {
             return;
         }
-        if self.resting || self.outbox.is_empty() {
+        if self.is_backing_off || self.outbox.is_empty() {
             return;
         }
         // Before this node has seen the row it does not know the epoch to propose under.
@@ -371,34 +371,34 @@ impl CallState {
             self.outbox.truncate(limits::OUTBOX_MAX);
         }
         // If the last proposal's outcome is unknown, retry it under the same ID, so that it is applied only once.
-        let (request, command) = match self.unsure.take() {
+        let (request, command) = match self.in_doubt.take() {
             Some((request, command)) => (Some(request), command),
             None => {
                 // Only a new proposal contains these session changes. A retry repeats the old command, so its result
                 // must not answer them.
-                self.changing.append(&mut self.changes);
+                self.in_flight_reinvites.append(&mut self.pending_reinvites);
                 (None, Box::new(self.outbox.propose(self.call, epoch)))
             }
         };
         let (commands, myself) = (self.context.commands.clone(), myself.clone());
-        let (tenure, deadline) = (self.tenure, limits::PROPOSE);
+        let (generation, deadline) = (self.generation, limits::PROPOSE_TIMEOUT);
         task::spawn(async move {
             let result = match request {
                 Some(request) => commands.retry(request, &command, deadline).await,
                 None => commands.propose(&command, deadline).await,
             };
-            let result = result.map_err(|why| (why, command));
+            let result = result.map_err(|error| (error, command));
             // The actor may have stopped in the meantime, in which case the reply is not needed.
-            let _ = myself.cast(CallMessage::Proposed(tenure, result));
+            let _ = myself.cast(CallMessage::Proposed(generation, result));
         });
     }
 
     /// Handles the result of a proposal.
-    fn proposed(&mut self, result: Result<Reply, (CommandError, Box<Command>)>, myself: &ActorRef<CallMessage>) {
-        let (merged, agreed) = match result {
+    fn handle_proposal_result(&mut self, result: Result<Reply, (CommandError, Box<Command>)>, myself: &ActorRef<CallMessage>) {
+        let (merged, accepted) = match result {
             Ok(Reply::Refused(Rejection::NotFound(_))) => {
                 // The call has ended in the log, so end the legs that remain here.
-                self.seen = true;
+                self.has_seen_row = true;
                 (true, true)
             }
             // Another node owns the call, as the row will soon show. Leg ends and DTMF were merged, but session changes
@@ -409,27 +409,27 @@ impl CallState {
             }
             Ok(_) => (true, true),
             Err((CommandError::Unknown(request), command)) => {
-                self.unsure = Some((request, command));
+                self.in_doubt = Some((request, command));
                 (false, false)
             }
             Err(_) => (false, false),
         };
         // Answer the re-INVITE now, since the phone will not wait for a retry. On rejection, `answer_reinvite` also
         // proposes the old session again, since the first proposal may still commit.
-        for leg in self.changing.drain(..) {
-            self.context.legs.answer_reinvite(leg, agreed);
+        for leg in self.in_flight_reinvites.drain(..) {
+            self.context.legs.answer_reinvite(leg, accepted);
         }
         // While the outcome is unknown, the observations stay in flight, because the retry covers exactly those.
-        if self.unsure.is_none() {
+        if self.in_doubt.is_none() {
             for leg in self.outbox.finish_proposal(merged) {
                 self.context.legs.end_committed(leg);
             }
         }
         if !merged {
-            self.resting = true;
+            self.is_backing_off = true;
             let retry = myself.clone();
             task::spawn(async move {
-                tokio::time::sleep(limits::RETRY).await;
+                tokio::time::sleep(limits::RETRY_DELAY).await;
                 let _ = retry.cast(CallMessage::Retry);
             });
         }
@@ -437,48 +437,48 @@ impl CallState {
 
     /// Reconciles the legs with the row. Returns true if the actor can stop.
     fn reconcile(&mut self, myself: &ActorRef<CallMessage>) -> bool {
-        let (row, joined, pause_ms, made) = {
+        let (row, moved, interval_ms, is_applied) = {
             let state = self.context.state.read();
-            let joined = self.moved_legs(&state);
+            let moved = self.moved_legs(&state);
             let row = state.calls.get(&self.call);
-            let pause_ms = row.and_then(|row| state.announcement_interval_ms(row));
-            let made = self.call.index() <= state.meta.index;
+            let interval_ms = row.and_then(|row| state.announcement_interval_ms(row));
+            let is_applied = self.call.index() <= state.meta.index;
             if self.row.as_deref() != row {
                 self.row = row.cloned().map(Arc::new);
             }
-            (self.row.clone(), joined, pause_ms, made)
+            (self.row.clone(), moved, interval_ms, is_applied)
         };
         let row = row.as_deref();
-        self.hand_over_legs(joined);
+        self.hand_over_legs(moved);
         if let Some(row) = row
-            && !self.is_ours(row)
+            && !self.sync_ownership(row)
         {
             return true;
         }
-        self.schedule_announcement(pause_ms, myself);
+        self.schedule_announcement(interval_ms, myself);
         self.sync_ivr_prompt(row, myself);
-        let waits = |row: &CallRow| row.is_waiting() || whisper_to_play(row, &self.observed).is_some();
-        if !row.is_some_and(waits) {
-            self.observed.say = None;
+        let is_waiting = |row: &CallRow| row.is_waiting() || whisper_to_play(row, &self.observed).is_some();
+        if !row.is_some_and(is_waiting) {
+            self.observed.announcement = None;
         }
-        if row.is_none() && self.was_taken_over() {
+        if row.is_none() && self.was_failed_over() {
             return true;
         }
         match row {
-            Some(_) => self.seen = true,
+            Some(_) => self.has_seen_row = true,
             // This node has not yet applied the entry that created the call.
-            None if !self.seen && !made && self.started.elapsed() < limits::UNSEEN_MAX => {
+            None if !self.has_seen_row && !is_applied && self.started.elapsed() < limits::APPLY_LAG_MAX => {
                 return false;
             }
-            None => self.seen = true,
+            None => self.has_seen_row = true,
         }
         self.report_caller_activity(row);
         self.reuse_answer(row);
         // One effect may enable the next: a leg that was just answered can be played a prompt.
-        for _ in 0..limits::ROUNDS {
+        for _ in 0..limits::RECONCILE_ROUNDS {
             let effects = reconcile_plan(row, &self.observed);
-            let done = effects.into_iter().filter(|effect| self.carry_out(row, effect, myself));
-            if done.count() == 0 {
+            let performed = effects.into_iter().filter(|effect| self.perform_effect(row, effect, myself));
+            if performed.count() == 0 {
                 break;
             }
         }
@@ -492,16 +492,16 @@ impl CallState {
 
     /// Whether this node owns the call. If another node owns it now, or this node regained it under another epoch, the
     /// local legs are dropped without signalling, which is the new owner's job.
-    fn is_ours(&mut self, row: &CallRow) -> bool {
-        let here = row.owner == self.context.node;
-        if here {
+    fn sync_ownership(&mut self, row: &CallRow) -> bool {
+        let is_owner = row.owner == self.context.node;
+        if is_owner {
             self.anchor = Some((row.address, row.address_epoch));
         }
-        let before = self.epoch.replace(row.epoch);
-        if here && before == Some(row.epoch) {
+        let previous_epoch = self.epoch.replace(row.epoch);
+        if is_owner && previous_epoch == Some(row.epoch) {
             return true;
         }
-        if here && before.is_none() {
+        if is_owner && previous_epoch.is_none() {
             self.observed.greeted = self.has_been_greeted(row);
             self.end_unadmitted_call(row);
             return true;
@@ -509,28 +509,28 @@ impl CallState {
         self.set_recorded_legs(None);
         self.hand_over_admission(row);
         let observed = std::mem::take(&mut self.observed);
-        let known = row.legs.iter().filter(|leg| leg.is_live());
-        let known = known.map(|leg| leg.id);
-        let known: BTreeSet<LegId> = known.chain(observed.legs.into_keys()).collect();
-        for leg in known {
+        let legs = row.legs.iter().filter(|leg| leg.is_live());
+        let legs = legs.map(|leg| leg.id);
+        let legs: BTreeSet<LegId> = legs.chain(observed.legs.into_keys()).collect();
+        for leg in legs {
             self.context.legs.relinquish(leg);
         }
-        self.pass_on(before.unwrap_or(row.epoch));
+        self.hand_over_observations(previous_epoch.unwrap_or(row.epoch));
         // Invalidates the result of any proposal that is still in flight.
-        self.tenure += 1;
+        self.generation += 1;
         self.admission = Default::default();
         self.resuming_since = None;
-        self.changes.clear();
-        self.changing.clear();
-        self.unsure = None;
-        (self.preparing, self.ready, self.lingering) = (None, None, None);
-        self.observed.greeted = here && self.has_been_greeted(row);
-        here
+        self.pending_reinvites.clear();
+        self.in_flight_reinvites.clear();
+        self.in_doubt = None;
+        (self.building_answer, self.built_answer, self.lingering) = (None, None, None);
+        self.observed.greeted = is_owner && self.has_been_greeted(row);
+        is_owner
     }
 
     /// Whether the call ended on another node: its address moved there, and this node saw neither the move nor the end
     /// in time. The local legs are dropped without signalling.
-    fn was_taken_over(&self) -> bool {
+    fn was_failed_over(&self) -> bool {
         let state = self.context.state.read();
         self.anchor.is_some_and(|(address, epoch)| {
             let row = state.addresses.get(&address);
@@ -539,29 +539,29 @@ impl CallState {
     }
 
     /// Re-proposes the observations that hold under any owner (leg ends and DTMF). All others are stale and dropped.
-    fn pass_on(&mut self, epoch: u32) {
-        let mut noted = self.outbox.drain_for_handover();
-        if noted.is_empty() {
+    fn hand_over_observations(&mut self, epoch: u32) {
+        let mut observations = self.outbox.drain_for_handover();
+        if observations.is_empty() {
             return;
         }
         let (commands, call) = (self.context.commands.clone(), self.call);
         task::spawn(async move {
-            for _ in 0..limits::PASS_ON_TRIES {
-                let command = outbox::observations_command(call, epoch, &noted);
-                match commands.propose(&command, limits::PROPOSE).await {
+            for _ in 0..limits::HANDOVER_ATTEMPTS {
+                let command = outbox::observations_command(call, epoch, &observations);
+                match commands.propose(&command, limits::PROPOSE_TIMEOUT).await {
                     Ok(_) => return,
                     // The command was not accepted, so all of it can be proposed again.
                     Err(CommandError::NoQuorum) => {}
                     Err(_) => {
                         // It may have been applied. Repeating a leg end is harmless, but a DTMF digit would count
                         // twice.
-                        noted.retain(TimedObservation::is_end);
+                        observations.retain(TimedObservation::is_end);
                     }
                 }
-                if noted.is_empty() {
+                if observations.is_empty() {
                     return;
                 }
-                tokio::time::sleep(limits::RETRY).await;
+                tokio::time::sleep(limits::RETRY_DELAY).await;
             }
             // Give up. The next owner will find out on its own, only later.
         });
@@ -573,12 +573,12 @@ impl CallState {
         let (Some(greeting), Some(at)) = (row.greeting.filter(|_| row.moved), answered_at) else {
             return false;
         };
-        let heard_ms = self.context.state.read().meta.now.since(at);
-        self.context.legs.audio_duration(greeting) <= Duration::from_millis(heard_ms)
+        let elapsed_ms = self.context.state.read().meta.now.since(at);
+        self.context.legs.audio_duration(greeting) <= Duration::from_millis(elapsed_ms)
     }
 
     /// Performs one effect. Returns false if it has to wait.
-    fn carry_out(&mut self, row: Option<&CallRow>, effect: &Effect, myself: &ActorRef<CallMessage>) -> bool {
+    fn perform_effect(&mut self, row: Option<&CallRow>, effect: &Effect, myself: &ActorRef<CallMessage>) -> bool {
         if self.is_deferred_by_secure_dtmf(effect) {
             return false;
         }
@@ -587,25 +587,25 @@ impl CallState {
             Effect::Resume(leg) => {
                 let Some(row) = row else { return false };
                 let since = *self.resuming_since.get_or_insert_with(Instant::now);
-                let patient = since.elapsed() < limits::RESUME_MAX;
-                if since.elapsed() > limits::RESUME_GIVEN_UP {
+                let may_wait = since.elapsed() < limits::RESUME_PORT_WAIT;
+                if since.elapsed() > limits::RESUME_TIMEOUT {
                     warn!(call = %self.call, %leg, "cannot resume leg on this node");
                     self.report_unstarted_leg(leg, Cause::FAILURE);
                     return true;
                 }
-                let is_doubtful = self.may_be_rejected(row, leg);
+                let may_be_rejected = self.may_be_rejected(row, leg);
                 // The previous owner may be alive, as in a drain, and still confirm that it accepted the call.
-                let awaits_confirmation = is_doubtful && since.elapsed() < limits::ADMISSION_CONFIRM_WAIT;
-                if self.resuming || awaits_confirmation || !legs.resume(row, leg, patient) {
+                let awaits_confirmation = may_be_rejected && since.elapsed() < limits::ADMISSION_CONFIRM_WAIT;
+                if self.resuming || awaits_confirmation || !legs.resume(row, leg, may_wait) {
                     if !std::mem::replace(&mut self.resuming, true) {
-                        let pause = since.elapsed().clamp(limits::RESUME_SOON, limits::RESUME_AGAIN);
-                        myself.send_after(pause, || CallMessage::Resume);
+                        let delay = since.elapsed().clamp(limits::RESUME_RETRY_MIN, limits::RESUME_RETRY_MAX);
+                        myself.send_after(delay, || CallMessage::Resume);
                     }
                     return false;
                 }
                 // Each leg gets its own resume timeout.
                 self.resuming_since = None;
-                if is_doubtful {
+                if may_be_rejected {
                     warn!(call = %self.call, "ending a call that its previous owner may have rejected");
                     self.end(leg, Cause::FAILURE);
                     self.report_unstarted_leg(leg, Cause::FAILURE);
@@ -613,47 +613,47 @@ impl CallState {
                 }
                 self.refresh_mixes(leg);
                 let now = self.context.state.read().meta.now;
-                let informed = legs.has_heard_notice(row, leg, now);
-                let seen = self.observed.legs.entry(leg).or_default();
-                (seen.known, seen.informed) = (true, informed);
-                seen.noticed = row.join_leave_tones();
-                let rings = row.leg(leg).is_some_and(LegRow::has_inherited_invite);
-                if rings && seen.phase == LegPhase::Fresh {
-                    seen.phase = LegPhase::Calling;
+                let has_heard_notice = legs.has_heard_notice(row, leg, now);
+                let leg_state = self.observed.legs.entry(leg).or_default();
+                (leg_state.is_resumed, leg_state.played_recording_notice) = (true, has_heard_notice);
+                leg_state.last_conference_tone = row.join_leave_tones();
+                let is_ringing = row.leg(leg).is_some_and(LegRow::has_inherited_invite);
+                if is_ringing && leg_state.phase == LegPhase::Fresh {
+                    leg_state.phase = LegPhase::Calling;
                 }
-                let stands = row.leg(leg).map(|leg| leg.seen) == Some(ObservedLegState::Answered);
-                if stands && seen.phase == LegPhase::Fresh {
-                    seen.phase = LegPhase::Up;
+                let is_answered = row.leg(leg).map(|leg| leg.observed) == Some(ObservedLegState::Answered);
+                if is_answered && leg_state.phase == LegPhase::Fresh {
+                    leg_state.phase = LegPhase::Up;
                     // Agent and caller may already be talking, so do not interrupt them with the whisper announcement.
-                    self.introduced(leg);
+                    self.finish_whisper(leg);
                 }
             }
             Effect::Invite(leg) => {
-                self.phase(leg, LegPhase::Calling);
+                self.set_phase(leg, LegPhase::Calling);
                 if let Some(row) = row {
                     legs.invite(row, leg);
                 }
             }
             Effect::Alert(leg) => {
-                self.phase(leg, LegPhase::Alerting);
+                self.set_phase(leg, LegPhase::Alerting);
                 let early = self.observed.early;
-                self.observed.legs.entry(leg).or_default().told_early = early.is_some();
+                self.observed.legs.entry(leg).or_default().sent_early_media = early.is_some();
                 legs.alert(leg, early);
                 self.reconnect_audio(leg);
             }
             Effect::BuildAnswer(leg) => {
-                self.phase(leg, LegPhase::Proposed);
+                self.set_phase(leg, LegPhase::Proposed);
                 if let Some(row) = row {
                     legs.build_answer(row, leg);
                     self.reconnect_audio(leg);
                 }
             }
             Effect::Answer(leg) => {
-                self.phase(leg, LegPhase::Up);
+                self.set_phase(leg, LegPhase::Up);
                 legs.answer(leg);
             }
             Effect::Confirm(leg) => {
-                self.phase(leg, LegPhase::Up);
+                self.set_phase(leg, LegPhase::Up);
                 legs.send_ack(leg);
             }
             Effect::End(leg, cause) => {
@@ -664,7 +664,7 @@ impl CallState {
                     self.report_unstarted_leg(leg, cause);
                 }
             }
-            Effect::Hear(leg, audio) => {
+            Effect::SetAudio(leg, audio) => {
                 if matches!(audio, Audio::Amd(_)) {
                     // The time spent on the greeting does not count towards the abandon deadline.
                     self.callee_ready_at = None;
@@ -672,15 +672,15 @@ impl CallState {
                 self.observed.legs.entry(leg).or_default().audio = audio.clone();
                 legs.set_audio(self.call, leg, audio);
             }
-            Effect::Report(leg, report) => {
-                self.observed.legs.entry(leg).or_default().told = Some(report);
+            Effect::ReportTransfer(leg, report) => {
+                self.observed.legs.entry(leg).or_default().last_transfer_report = Some(report);
                 legs.notify_transfer(leg, report);
             }
-            Effect::Overheard(leg, on) => {
-                self.observed.legs.entry(leg).or_default().overheard = on;
+            Effect::ShowMonitoring(leg, on) => {
+                self.observed.legs.entry(leg).or_default().shows_monitoring = on;
                 legs.update_monitor_indicator(leg);
             }
-            Effect::Record(tape) => self.set_recorded_legs(tape),
+            Effect::Record(recorded_legs) => self.set_recorded_legs(recorded_legs),
             Effect::Drop(leg) => {
                 self.observed.legs.remove(&leg);
                 // The row may say so before the reply to our own proposal arrives.
@@ -692,11 +692,11 @@ impl CallState {
     }
 
     fn end(&mut self, leg: LegId, cause: Cause) {
-        self.phase(leg, LegPhase::Ending);
+        self.set_phase(leg, LegPhase::Ending);
         self.context.legs.end(leg, cause);
     }
 
-    fn phase(&mut self, leg: LegId, phase: LegPhase) {
+    fn set_phase(&mut self, leg: LegId, phase: LegPhase) {
         self.observed.legs.entry(leg).or_default().phase = phase;
     }
 }

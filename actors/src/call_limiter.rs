@@ -8,47 +8,47 @@ use crate::limits;
 /// Limits the number of live calls. Cheap to clone.
 #[derive(Clone, Debug)]
 pub struct CallLimiter {
-    alive: Arc<AtomicUsize>,
+    live: Arc<AtomicUsize>,
     limit: usize,
 }
 
 /// The permit for one call; released on drop.
 #[derive(Debug)]
 pub struct CallPermit {
-    alive: Arc<AtomicUsize>,
+    live: Arc<AtomicUsize>,
 }
 
 impl CallLimiter {
     pub fn new(limit: usize) -> Self {
-        Self { alive: Arc::default(), limit }
+        Self { live: Arc::default(), limit }
     }
 
     /// A permit for one more call; `None` at the limit.
     pub fn try_acquire(&self) -> Option<CallPermit> {
-        self.enter_below(self.limit)
+        self.acquire_below(self.limit)
     }
 
     /// A permit for an emergency call, which may also use a small reserve above the limit.
     pub fn try_acquire_emergency(&self) -> Option<CallPermit> {
-        self.enter_below(self.limit + limits::CALLS_FOR_HELP)
+        self.acquire_below(self.limit + limits::EMERGENCY_CALL_RESERVE)
     }
 
-    fn enter_below(&self, limit: usize) -> Option<CallPermit> {
+    fn acquire_below(&self, limit: usize) -> Option<CallPermit> {
         let admitted = self
-            .alive
-            .fetch_update(Ordering::AcqRel, Ordering::Acquire, |alive| (alive < limit).then_some(alive + 1))
+            .live
+            .fetch_update(Ordering::AcqRel, Ordering::Acquire, |live| (live < limit).then_some(live + 1))
             .is_ok();
-        admitted.then(|| CallPermit { alive: Arc::clone(&self.alive) })
+        admitted.then(|| CallPermit { live: Arc::clone(&self.live) })
     }
 
     pub fn in_use(&self) -> usize {
-        self.alive.load(Ordering::Acquire)
+        self.live.load(Ordering::Acquire)
     }
 }
 
 impl Drop for CallPermit {
     fn drop(&mut self) {
-        self.alive.fetch_sub(1, Ordering::AcqRel);
+        self.live.fetch_sub(1, Ordering::AcqRel);
     }
 }
 
@@ -57,7 +57,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_place_is_given_back() {
+    fn permit_is_released_on_drop() {
         let limiter = CallLimiter::new(1);
         let permit = limiter.try_acquire();
         assert!(permit.is_some());

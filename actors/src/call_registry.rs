@@ -31,9 +31,9 @@ impl CallRegistry {
     /// Starts an empty registry.
     pub async fn start(node: NodeId, context: CallContext) -> Result<Self, ractor::SpawnErr> {
         let restarts = Restarts::default();
-        let counted = Arc::clone(&restarts);
+        let restart_counts = Arc::clone(&restarts);
         let actors = Registry::start(move |call, _| {
-            counted.lock().remove(&call);
+            restart_counts.lock().remove(&call);
         })
         .await?;
         Ok(Self { actors, restarts, context, node })
@@ -58,7 +58,7 @@ impl CallRegistry {
         let is_new = !self.contains(call) && self.actors.spawn(call, actor, start).await;
         if is_new {
             // The actor can start now that it is registered and can receive leg events.
-            self.actors.cast(&call, CallMessage::Look);
+            self.actors.cast(&call, CallMessage::Reconcile);
         }
         is_new
     }
@@ -71,10 +71,10 @@ impl CallRegistry {
     /// Passes a wake-up to the actors it concerns. A call without an actor gets one from admission or the sweep.
     pub fn wake(&self, wake: &Wake) {
         if let Wake::Call(call) = wake {
-            self.actors.cast(call, CallMessage::Look);
+            self.actors.cast(call, CallMessage::Reconcile);
         } else if *wake == Wake::All {
             for call in self.actors.keys() {
-                self.actors.cast(&call, CallMessage::Look);
+                self.actors.cast(&call, CallMessage::Reconcile);
             }
         }
     }

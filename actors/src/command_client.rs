@@ -20,7 +20,7 @@ pub enum CommandError {
     Unknown(RequestId),
     /// The command was retried so late that its reply is no longer cached.
     #[error("the command's result is no longer available")]
-    Forgotten,
+    ReplyExpired,
     /// A newer version wrote the reply.
     #[error("cannot decode the reply")]
     Unreadable,
@@ -80,7 +80,7 @@ impl CommandClient {
         } else {
             self.proposer.propose(encoded, deadline)
         };
-        read(outcome.await).await
+        decode_outcome(outcome.await).await
     }
 
     /// Proposes `command`, and retries once if there is no outcome in time: a departed leader may have committed it
@@ -92,14 +92,14 @@ impl CommandClient {
             // It was not accepted, so it can be proposed as a new request.
             Err(CommandError::NoQuorum) => self.propose(command, half).await,
             Err(CommandError::Unknown(request)) => {
-                let again = self.retry(request, command, half).await;
-                again.map_err(|why| match why {
+                let retried = self.retry(request, command, half).await;
+                retried.map_err(|error| match error {
                     // The first proposal may still have been committed.
                     CommandError::NoQuorum => CommandError::Unknown(request),
-                    why => why,
+                    error => error,
                 })
             }
-            known => known,
+            result => result,
         }
     }
 
@@ -112,7 +112,7 @@ impl CommandClient {
     ) -> Result<Reply, CommandError> {
         let command = encode_command(command);
         let outcome = self.proposer.retry_proposal(request, command, deadline);
-        read(outcome.await).await
+        decode_outcome(outcome.await).await
     }
 
     /// Ensures that the command proposed as `request` is not applied later: a no-op claims its ID, so anything that
@@ -120,16 +120,16 @@ impl CommandClient {
     /// [`Reply::Done`].
     pub async fn withdraw(&self, request: RequestId, deadline: Duration) -> Result<Reply, CommandError> {
         // A tick only does what is due anyway, so it serves as a no-op.
-        let nothing = encode_command(&Command::Tick);
-        let outcome = self.proposer.retry_proposal(request, nothing, deadline);
-        read(outcome.await).await
+        let no_op = encode_command(&Command::Tick);
+        let outcome = self.proposer.retry_proposal(request, no_op, deadline);
+        decode_outcome(outcome.await).await
     }
 }
 
-async fn read(outcome: Outcome) -> Result<Reply, CommandError> {
+async fn decode_outcome(outcome: Outcome) -> Result<Reply, CommandError> {
     match outcome {
         Outcome::Committed(reply) => match decode_reply(&reply) {
-            Some(Reply::Refused(Rejection::Forgotten)) => Err(CommandError::Forgotten),
+            Some(Reply::Refused(Rejection::ReplyExpired)) => Err(CommandError::ReplyExpired),
             Some(Reply::Refused(Rejection::Quarantined(index))) => {
                 tokio::time::sleep(crate::limits::QUARANTINE_DELAY).await;
                 Err(CommandError::Quarantined(index))

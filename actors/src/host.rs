@@ -48,15 +48,15 @@ impl ActorHost {
     /// A host without actors; [`Self::run`] starts them.
     pub async fn start(context: Arc<ActorContext>, calls: CallRegistry) -> Result<Arc<Self>, ractor::SpawnErr> {
         let history = Arc::<Mutex<BTreeMap<ActorId, History>>>::default();
-        let (recorded, wakes) = (Arc::clone(&history), context.wakes.clone());
+        let (histories, wakes) = (Arc::clone(&history), context.wakes.clone());
         let entities = Registry::start(move |id: ActorId, exit| {
             if exit == Exit::Stopped {
                 // It may have been placed here again meanwhile.
                 return wakes.send(id.into_wake());
             }
             tracing::error!(kind = id.kind(), id = id.name(), "actor crashed");
-            let mut recorded = recorded.lock();
-            let history = recorded.entry(id.clone()).or_default();
+            let mut histories = histories.lock();
+            let history = histories.entry(id.clone()).or_default();
             let backoff = history.crashes.record(&format!("{}-actor", id.kind()));
             history.restarts += 1;
             history.not_before = Some(Instant::now() + backoff);

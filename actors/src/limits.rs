@@ -7,13 +7,13 @@ use std::time::Duration;
 pub const CALLS_MAX: usize = 20_000;
 
 /// Emergency calls that a node accepts beyond [`CALLS_MAX`].
-pub const CALLS_FOR_HELP: usize = 100;
+pub const EMERGENCY_CALL_RESERVE: usize = 100;
 
 /// Longer than any election, so that a proposal survives a leader failure.
-pub const PROPOSE: Duration = Duration::from_secs(3);
+pub const PROPOSE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// How long a new INVITE may wait for its commit, so that the caller gets either ringback or 503 within a second.
-pub const ARRIVAL: Duration = Duration::from_millis(900);
+pub const ARRIVAL_TIMEOUT: Duration = Duration::from_millis(900);
 
 /// No node rejects an INVITE with an uncertain commit sooner than this. It is below [`ARRIVAL_TIMEOUT`], because a
 /// proposal gives up when there is no time for another attempt.
@@ -30,10 +30,10 @@ pub const REJECTION_ACK_TIMEOUT: Duration = Duration::from_secs(32);
 
 /// The delay before a proposer learns of a quarantine, so that no retry loop floods the log. If only the leader has
 /// panicked, a new call exists on the other nodes, so its caller must not be rejected sooner than after a timeout.
-pub const QUARANTINE_DELAY: Duration = ARRIVAL;
+pub const QUARANTINE_DELAY: Duration = ARRIVAL_TIMEOUT;
 
 /// The initial limit on a node's new calls that are waiting for their commit.
-pub const ARRIVALS_AT_FIRST: f64 = 256.0;
+pub const ARRIVALS_INITIAL: f64 = 256.0;
 
 /// Slow commits alone never push the limit below this. A busy node that commits within [`ARRIVAL_TIMEOUT`] thus still
 /// admits 70 calls per second.
@@ -43,7 +43,7 @@ pub const ARRIVALS_MIN: f64 = 64.0;
 pub const ARRIVALS_IN_FLOOD: f64 = 48.0;
 
 /// The lowest limit, reached only if every commit times out.
-pub const ARRIVALS_LEAST: f64 = 4.0;
+pub const ARRIVALS_FLOOR: f64 = 4.0;
 
 /// The highest limit.
 pub const ARRIVALS_MAX: f64 = 1_024.0;
@@ -53,10 +53,10 @@ pub const ARRIVALS_STEP: f64 = 0.25;
 
 /// Headroom above the limit, as a fraction, for challenged requests that return with credentials. Without it, most of
 /// the work already done for them would be wasted.
-pub const ARRIVALS_ASKED: f64 = 0.25;
+pub const ARRIVALS_CHALLENGED_HEADROOM: f64 = 0.25;
 
 /// Commits up to this latency raise the limit.
-pub const COMMIT_QUICK: Duration = Duration::from_millis(300);
+pub const COMMIT_FAST: Duration = Duration::from_millis(300);
 
 /// Each commit this slow behind many others lowers the limit by [`ARRIVALS_STEP`]. A call is re-proposed after half of
 /// [`ARRIVAL_TIMEOUT`], which adds load to a busy cluster.
@@ -66,20 +66,20 @@ pub const COMMIT_SLOW: Duration = Duration::from_millis(450);
 pub const COMMIT_LATE: Duration = Duration::from_millis(750);
 
 /// The commit latency that a cut aims for.
-pub const COMMIT_WANTED: Duration = Duration::from_millis(600);
+pub const COMMIT_TARGET: Duration = Duration::from_millis(600);
 
 /// How often an actor reconciles without a wake-up, since wake-ups may be lost.
-pub const RECONCILE: Duration = Duration::from_secs(5);
+pub const RECONCILE_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Backoff before observations are proposed again when there was no quorum.
-pub const RETRY: Duration = Duration::from_millis(200);
+pub const RETRY_DELAY: Duration = Duration::from_millis(200);
 
 /// Attempts by a former owner to report its last observations of a call. Enough for a node that was partitioned for a
 /// minute to succeed on rejoining.
-pub const PASS_ON_TRIES: usize = 20;
+pub const HANDOVER_ATTEMPTS: usize = 20;
 
 /// How long after its commit a call may be missing from this node's state.
-pub const UNSEEN_MAX: Duration = Duration::from_secs(10);
+pub const APPLY_LAG_MAX: Duration = Duration::from_secs(10);
 
 /// How long the end of one bridge leg waits for the end of the other, so that one commit covers both. Two commits cost
 /// all nodes much more. Most phones answer a BYE within this time, even over a WAN. It is short because the agent is
@@ -91,43 +91,43 @@ pub const LINGER: Duration = Duration::from_millis(30);
 pub const OUTBOX_MAX: usize = 256;
 
 /// Maximum uncommitted DTMF inputs per call; more than any user enters deliberately.
-pub const KEYS_WAITING_MAX: usize = 16;
+pub const PENDING_DTMF_MAX: usize = 16;
 
 /// Ends a number dialled in a call or menu, and separates a feature code from earlier digits.
-pub const DIALLING_PAUSE: Duration = Duration::from_secs(3);
+pub const INTER_DIGIT_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Longer for secure digits, since people read them from a card in groups.
-pub const SECRET_PAUSE: Duration = Duration::from_secs(6);
+pub const SECURE_INTER_DIGIT_TIMEOUT: Duration = Duration::from_secs(6);
 
 /// The pause that separates secure digits from DTMF that may reach the other party. The parties stay unbridged until
 /// then, even if the capture was cancelled, or the rest of the number would leak.
-pub const SECRET_REST: Duration = Duration::from_secs(2);
+pub const SECURE_DTMF_GUARD: Duration = Duration::from_secs(2);
 
 /// How long a digit that may start a feature code is held back before it is relayed. A far-end IVR waits several
 /// seconds for input, and few users pause this long within a code. A code dialled more slowly is still recognised.
-pub const CODE_AWAITED: Duration = Duration::from_secs(1);
+pub const FEATURE_DIGIT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Maximum digits of a number dialled in a call; further ones are ignored.
-pub const DIALLED_MAX: usize = 32;
+pub const DIALLED_DIGITS_MAX: usize = 32;
 
 /// Maximum commits of partial input per call, enough for ten long numbers. After that only complete answers are
 /// committed, so that an automated caller cannot fill the log; after a failover, the caller has to re-enter the whole
 /// number.
-pub const DIGITS_COMMITTED: u32 = 150;
+pub const PARTIAL_INPUT_COMMITS_MAX: u32 = 150;
 
 /// Maximum reconcile rounds per message; a leg needs a handful at most.
-pub const ROUNDS: usize = 8;
+pub const RECONCILE_ROUNDS: usize = 8;
 
 /// The initial delay before retrying to resume a leg whose address or ports are still in use.
-pub const RESUME_SOON: Duration = Duration::from_millis(1);
+pub const RESUME_RETRY_MIN: Duration = Duration::from_millis(1);
 /// The maximum delay between those retries.
-pub const RESUME_AGAIN: Duration = Duration::from_millis(10);
+pub const RESUME_RETRY_MAX: Duration = Duration::from_millis(10);
 
 /// How long a resumed leg waits for its old ports before it takes new ones.
-pub const RESUME_MAX: Duration = Duration::from_millis(500);
+pub const RESUME_PORT_WAIT: Duration = Duration::from_millis(500);
 
 /// A leg is ended if it cannot be resumed for this long because this node cannot bind its address.
-pub const RESUME_GIVEN_UP: Duration = Duration::from_secs(30);
+pub const RESUME_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Panics that a call actor survives in place. After that its state counts as corrupt, and it is replaced.
 pub const CALL_RESTARTS_MAX: u32 = 8;

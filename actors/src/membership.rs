@@ -20,24 +20,24 @@ use crate::command_client::CommandClient;
 use crate::wake::WakeHub;
 
 /// How often the liveness of other nodes is checked without an event.
-pub const LOOK: Duration = Duration::from_millis(50);
+pub const LIVENESS_POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// How often a node checks whether a hash comparison is due.
-const COMPARE_LOOK: Duration = Duration::from_millis(250);
+const COMPARE_POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// State hashes are compared after this many entries.
 const COMPARE_ENTRIES: u64 = 1_024;
 /// State hashes are also compared after this time, if anything was applied.
 const COMPARE_AGE: Duration = Duration::from_secs(10);
 /// The timeout for these jobs' proposals.
-pub const PROPOSE: Duration = Duration::from_secs(2);
+pub const PROPOSE_TIMEOUT: Duration = Duration::from_secs(2);
 /// The timeout for a node-down proposal. It is short because a partitioned leader may be wrong, and its proposal must
 /// not reach the next leader when the partition heals.
-pub const DECLARE: Duration = Duration::from_millis(300);
+pub const DECLARE_DOWN_TIMEOUT: Duration = Duration::from_millis(300);
 /// Minimum time between ticks, so that one tick handles deadlines that are close together.
-const TICK_PAUSE: Duration = Duration::from_millis(5);
+const TICK_INTERVAL_MIN: Duration = Duration::from_millis(5);
 /// How often the leader checks for deadlines without a wake-up.
-const TICK_LOOK: Duration = Duration::from_secs(1);
+const TICK_POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// How often a follower checks whether it has become leader and must propose ticks.
-const LEAD_LOOK: Duration = Duration::from_millis(100);
+const LEADER_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// This node's view of cluster membership. The daemon implements it.
 pub trait Membership: Send + Sync + 'static {
@@ -61,14 +61,14 @@ pub trait Membership: Send + Sync + 'static {
 
     /// Called with true before proposing that `node` is down, and with false afterwards. In between, `node` must not be
     /// granted a lease.
-    fn set_declaring_down(&self, node: NodeId, begins: bool) {
-        let _ = (node, begins);
+    fn set_declaring_down(&self, node: NodeId, is_declaring: bool) {
+        let _ = (node, is_declaring);
     }
 
     /// The deadline for periodic work that is due after `delay`. It may be slightly earlier, to coalesce with other
     /// timers.
-    fn coalesced_deadline(&self, pause: Duration) -> Instant {
-        Instant::now() + pause
+    fn coalesced_deadline(&self, delay: Duration) -> Instant {
+        Instant::now() + delay
     }
 
     /// The wall clock of this node.
@@ -95,13 +95,13 @@ impl ClusterJobs {
     /// Announces that this node is up, unless the state already lists it as up.
     pub async fn announce_up(&self) {
         let incarnation = self.cluster.incarnation();
-        let (own, witness) = {
+        let (row, witness) = {
             let state = self.state.read();
-            let own = state.nodes.get(&self.node).filter(|node| node.incarnation == incarnation);
-            (own.map(|node| (node.up, node.since, node.witness)), self.witness && state.has_level(2))
+            let row = state.nodes.get(&self.node).filter(|node| node.incarnation == incarnation);
+            (row.map(|node| (node.up, node.since, node.witness)), self.witness && state.has_level(2))
         };
-        match own {
-            Some((true, _, known)) if known == witness => return,
+        match row {
+            Some((true, _, stored)) if stored == witness => return,
             // With its old lease it would come up, only to be declared down again.
             Some((false, declared, _)) => self.cluster.surrender_lease(declared),
             Some(_) | None => {}
@@ -117,18 +117,18 @@ impl ClusterJobs {
             level: FEATURE_LEVEL,
             witness,
         };
-        match self.commands.propose(&command, PROPOSE).await {
+        match self.commands.propose(&command, PROPOSE_TIMEOUT).await {
             Ok(Reply::Done) => info!(node = %self.node, incarnation, "this node is up"),
             Ok(other) => warn!(?other, "node-up command rejected"),
-            Err(why) => debug!(%why, "this node is not up yet"),
+            Err(error) => debug!(%error, "this node is not up yet"),
         }
     }
 
     /// Whether the state lists this incarnation of this node as up.
     fn is_up(&self) -> bool {
         let state = self.state.read();
-        let own = state.nodes.get(&self.node).filter(|node| node.up);
-        own.is_some_and(|node| node.incarnation == self.cluster.incarnation())
+        let row = state.nodes.get(&self.node).filter(|node| node.up);
+        row.is_some_and(|node| node.incarnation == self.cluster.incarnation())
     }
 
     /// As leader, declares down every node that has certainly failed. A new leader first applies everything that
@@ -148,14 +148,14 @@ impl ClusterJobs {
         for (node, incarnation) in up.into_iter().filter(|(node, _)| *node != self.node) {
             if self.cluster.expired_incarnation(node).is_some() {
                 self.cluster.set_declaring_down(node, true);
-                self.declare_over(node, incarnation).await;
+                self.declare_down_if_expired(node, incarnation).await;
                 self.cluster.set_declaring_down(node, false);
             }
         }
     }
 
     /// Declares a node down if this incarnation of it has ended.
-    async fn declare_over(&self, node: NodeId, incarnation: IncarnationNumber) {
+    async fn declare_down_if_expired(&self, node: NodeId, incarnation: IncarnationNumber) {
         // Checked again, because the node may have been granted a lease before `set_declaring_down` blocked that.
         let Some(dead) = self.cluster.expired_incarnation(node) else {
             return;
@@ -167,8 +167,8 @@ impl ClusterJobs {
         }
         info!(%node, incarnation, "declaring a node down");
         let command = Command::NodeDown { node, incarnation };
-        if let Err(why) = self.commands.propose(&command, DECLARE).await {
-            debug!(%node, %why, "the node is not declared down yet");
+        if let Err(error) = self.commands.propose(&command, DECLARE_DOWN_TIMEOUT).await {
+            debug!(%node, %error, "the node is not declared down yet");
         }
     }
 
@@ -177,19 +177,19 @@ impl ClusterJobs {
         if !self.cluster.is_leader() {
             return;
         }
-        let (level, in_force) = {
+        let (level, active) = {
             let state = self.state.read();
             (state.supported_level(), state.meta.feature_level)
         };
         // The supported level also covers nodes that are down, since they may come back.
         let level = level.map_or(0, |level| level.min(FEATURE_LEVEL));
-        if level <= in_force {
+        if level <= active {
             return;
         }
-        match self.commands.propose(&Command::Raise { level }, PROPOSE).await {
+        match self.commands.propose(&Command::RaiseLevel { level }, PROPOSE_TIMEOUT).await {
             Ok(Reply::Done) => info!(level, "feature level activated: all nodes support it"),
             Ok(other) => warn!(?other, level, "feature level upgrade rejected"),
-            Err(why) => debug!(%why, level, "feature level upgrade not committed yet"),
+            Err(error) => debug!(%error, level, "feature level upgrade not committed yet"),
         }
     }
 
@@ -197,15 +197,15 @@ impl ClusterJobs {
     pub async fn run_ticks(self, wakes: WakeHub) {
         let (mut changed, mut moved) = (wakes.deadline(), wakes.cluster());
         loop {
-            let leads = self.cluster.is_leader();
-            let wait = if leads { self.until_tick() } else { LEAD_LOOK };
+            let is_leader = self.cluster.is_leader();
+            let wait = if is_leader { self.until_tick() } else { LEADER_POLL_INTERVAL };
             if !wait.is_zero() {
                 let until =
-                    if leads { Instant::now() + wait.max(TICK_PAUSE) } else { self.cluster.coalesced_deadline(wait) };
+                    if is_leader { Instant::now() + wait.max(TICK_INTERVAL_MIN) } else { self.cluster.coalesced_deadline(wait) };
                 let may_have_moved = tokio::select! {
                     biased;
                     // Deadlines change with nearly every entry; only the leader needs to wake for that.
-                    _ = changed.changed(), if leads => false,
+                    _ = changed.changed(), if is_leader => false,
                     _ = moved.changed() => true,
                     () = tokio::time::sleep_until(until) => false,
                 };
@@ -215,10 +215,10 @@ impl ClusterJobs {
                     continue;
                 }
             }
-            if let Err(why) = self.commands.propose(&Command::Tick, PROPOSE).await {
-                debug!(%why, "failed to commit tick");
+            if let Err(error) = self.commands.propose(&Command::Tick, PROPOSE_TIMEOUT).await {
+                debug!(%error, "failed to commit tick");
             }
-            tokio::time::sleep(TICK_PAUSE).await;
+            tokio::time::sleep(TICK_INTERVAL_MIN).await;
         }
     }
 
@@ -226,7 +226,7 @@ impl ClusterJobs {
     fn until_tick(&self) -> Duration {
         let due = self.state.read().next_tick();
         let now = self.cluster.now();
-        due.map_or(TICK_LOOK, |due| Duration::from_millis(due.since(now)).min(TICK_LOOK))
+        due.map_or(TICK_POLL_INTERVAL, |due| Duration::from_millis(due.since(now)).min(TICK_POLL_INTERVAL))
     }
 
     /// Whether there has been a panic that no comparison covers. It may have happened on this node alone, so any node
@@ -237,7 +237,7 @@ impl ClusterJobs {
         let row = &state.compare;
         let mut up = state.nodes.values().filter(|node| node.up);
         state.last_panic_index() >= row.index.max(1)
-            && (age >= PROPOSE || up.all(|node| row.told.contains_key(&node.id)))
+            && (age >= PROPOSE_TIMEOUT || up.all(|node| row.reports.contains_key(&node.id)))
     }
 
     /// Runs the state hash comparison: the leader starts comparisons, and every node reports its hash. Returns only if
@@ -245,44 +245,44 @@ impl ClusterJobs {
     pub async fn run_hash_comparison(self) {
         let incarnation = self.cluster.incarnation();
         // The index and time of the last comparison seen, and of the last one reported.
-        let mut seen = (0, Instant::now());
-        let mut told: Option<(u64, Instant)> = None;
-        let mut every = tokio::time::interval_at(self.cluster.coalesced_deadline(Duration::ZERO), COMPARE_LOOK);
-        every.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Skip);
+        let mut last_seen = (0, Instant::now());
+        let mut last_report: Option<(u64, Instant)> = None;
+        let mut interval = tokio::time::interval_at(self.cluster.coalesced_deadline(Duration::ZERO), COMPARE_POLL_INTERVAL);
+        interval.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Skip);
         loop {
-            every.tick().await;
+            interval.tick().await;
             let (row, applied, up, diverged) = {
                 let state = self.state.read();
-                let own = state.nodes.get(&self.node);
-                let up = own.is_some_and(|node| node.up && node.incarnation == incarnation);
+                let node_row = state.nodes.get(&self.node);
+                let up = node_row.is_some_and(|node| node.up && node.incarnation == incarnation);
                 let diverged = state.diverged_at(self.node);
                 (state.compare.clone(), state.meta.index, up, diverged)
             };
             if let Some(index) = diverged {
                 return self.cluster.fence(index);
             }
-            if seen.0 != row.index {
-                seen = (row.index, Instant::now());
+            if last_seen.0 != row.index {
+                last_seen = (row.index, Instant::now());
             }
             let now = Instant::now();
             // A report shows in the row only once it is applied here, so it is not repeated on every poll.
-            let recently = told.is_some_and(|(index, at)| index == row.index && now - at < PROPOSE);
-            if up && row.index > 0 && !row.told.contains_key(&self.node) && !recently {
-                told = Some((row.index, now));
-                let command = Command::HashTold { node: self.node, incarnation, index: row.index, hash: row.hash };
-                if let Err(why) = self.commands.propose(&command, PROPOSE).await {
-                    debug!(%why, "state hash not reported yet");
+            let is_recently_reported = last_report.is_some_and(|(index, at)| index == row.index && now - at < PROPOSE_TIMEOUT);
+            if up && row.index > 0 && !row.reports.contains_key(&self.node) && !is_recently_reported {
+                last_report = Some((row.index, now));
+                let command = Command::HashReport { node: self.node, incarnation, index: row.index, hash: row.hash };
+                if let Err(error) = self.commands.propose(&command, PROPOSE_TIMEOUT).await {
+                    debug!(%error, "state hash not reported yet");
                 }
                 continue;
             }
             let entries = applied.saturating_sub(row.index);
-            let ripe = entries >= COMPARE_ENTRIES || now - seen.1 >= COMPARE_AGE;
+            let is_old_enough = entries >= COMPARE_ENTRIES || now - last_seen.1 >= COMPARE_AGE;
             // There is nothing to compare unless an entry was applied since the last comparison.
-            let is_due = self.cluster.is_leader() && ripe && applied > row.last;
-            if (is_due || self.has_unverified_panic(now - seen.1))
-                && let Err(why) = self.commands.propose(&Command::Compare, PROPOSE).await
+            let is_due = self.cluster.is_leader() && is_old_enough && applied > row.last;
+            if (is_due || self.has_unverified_panic(now - last_seen.1))
+                && let Err(error) = self.commands.propose(&Command::CompareHashes, PROPOSE_TIMEOUT).await
             {
-                debug!(%why, "failed to start state hash comparison");
+                debug!(%error, "failed to start state hash comparison");
             }
         }
     }

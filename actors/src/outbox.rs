@@ -20,7 +20,7 @@ pub struct TimedObservation {
 /// Uncommitted observations. The first `in_flight` are part of a pending proposal.
 #[derive(Default)]
 pub struct Outbox {
-    noted: Vec<TimedObservation>,
+    pending: Vec<TimedObservation>,
     in_flight: usize,
 }
 
@@ -28,7 +28,7 @@ impl Outbox {
     pub fn push(&mut self, mut observation: Observation) {
         // Without quorum, a bot's data would fill the outbox and crowd out its result.
         // Observations in flight cannot be merged into: their proposal is already built.
-        let waiting = self.noted.iter_mut().skip(self.in_flight).next_back();
+        let waiting = self.pending.iter_mut().skip(self.in_flight).next_back();
         if let Observation::Bot {
             leg,
             prompt,
@@ -38,7 +38,7 @@ impl Outbox {
                 leg: last_leg,
                 prompt: last_prompt,
                 report: last,
-            }) = waiting.map(|one| &mut one.observation)
+            }) = waiting.map(|observation| &mut observation.observation)
             && (leg, prompt) == (last_leg, last_prompt)
 // A failure must not hide that the bot had responded.
 && !matches!(report.status, BotStatus::Failed(_))
@@ -47,7 +47,7 @@ impl Outbox {
             last.status = report.status.clone();
             return;
         }
-        self.noted.push(TimedObservation::now(observation));
+        self.pending.push(TimedObservation::now(observation));
     }
 
     /// Whether a proposal is in flight.
@@ -57,55 +57,55 @@ impl Outbox {
 
     /// Whether nothing is queued or in flight.
     pub fn is_empty(&self) -> bool {
-        self.noted.is_empty()
+        self.pending.is_empty()
     }
 
     /// The number of observations, including those in flight.
     pub fn len(&self) -> usize {
-        self.noted.len()
+        self.pending.len()
     }
 
     /// Drops all observations after the first `len`, except leg ends.
     pub fn truncate(&mut self, len: usize) {
-        let mut place = 0;
-        self.noted.retain(|one| {
-            place += 1;
-            place <= len || one.is_end()
+        let mut position = 0;
+        self.pending.retain(|observation| {
+            position += 1;
+            position <= len || observation.is_end()
         });
     }
 
     /// The number of uncommitted DTMF inputs.
     pub fn pending_digits(&self) -> usize {
-        let is_key = |one: &&TimedObservation| {
-            let seen = &one.observation;
+        let is_dtmf = |observation: &&TimedObservation| {
+            let inner = &observation.observation;
             matches!(
-                seen,
-                Observation::KeyPressed { .. }
+                inner,
+                Observation::Dtmf { .. }
                     | Observation::Dialled { .. }
-                    | Observation::PinTyped { .. }
-                    | Observation::ModeratorPinTyped { .. }
+                    | Observation::PinEntered { .. }
+                    | Observation::ModeratorPinEntered { .. }
                     | Observation::MenuAnswered { .. }
             )
         };
-        self.noted.iter().filter(is_key).count()
+        self.pending.iter().filter(is_dtmf).count()
     }
 
     /// Whether a REFER from this leg is uncommitted.
-    pub fn has_pending_transfer(&self, by: LegId) -> bool {
-        let mut noted = self.noted.iter().map(|one| &one.observation);
-        noted.any(|one| matches!(one, Observation::Referred { leg, .. } if *leg == by))
+    pub fn has_pending_transfer(&self, transferor: LegId) -> bool {
+        let mut pending = self.pending.iter().map(|observation| &observation.observation);
+        pending.any(|observation| matches!(observation, Observation::Referred { leg, .. } if *leg == transferor))
     }
 
     /// Whether this leg's first activity is uncommitted.
     pub fn has_pending_activity(&self, from: LegId) -> bool {
-        let mut noted = self.noted.iter().map(|one| &one.observation);
-        noted.any(|one| matches!(one, Observation::LegHeard { leg } if *leg == from))
+        let mut pending = self.pending.iter().map(|observation| &observation.observation);
+        pending.any(|observation| matches!(observation, Observation::LegVerified { leg } if *leg == from))
     }
 
     /// The REFERs in the in-flight proposal, as leg and request number.
     pub fn transfers(&self) -> impl Iterator<Item = (LegId, u32)> {
-        let sent = self.noted.iter().take(self.in_flight);
-        sent.filter_map(|one| match one.observation {
+        let sent = self.pending.iter().take(self.in_flight);
+        sent.filter_map(|observation| match observation.observation {
             Observation::Referred { leg, request, .. } => Some((leg, request)),
             _ => None,
         })
@@ -113,8 +113,8 @@ impl Outbox {
 
     /// Builds a proposal of all observations, and marks them as in flight.
     pub fn propose(&mut self, call: CallId, epoch: u32) -> Command {
-        self.in_flight = self.noted.len();
-        observations_command(call, epoch, &self.noted)
+        self.in_flight = self.pending.len();
+        observations_command(call, epoch, &self.pending)
     }
 
     /// Completes the in-flight proposal, removing its observations if it was merged. Returns the legs whose end is now
@@ -122,18 +122,18 @@ impl Outbox {
     pub fn finish_proposal(&mut self, merged: bool) -> Vec<LegId> {
         let sent = std::mem::take(&mut self.in_flight);
         let sent = if merged { sent } else { 0 };
-        let merged = self.noted.drain(..sent.min(self.noted.len()));
-        merged.filter_map(|one| one.ended()).collect()
+        let merged = self.pending.drain(..sent.min(self.pending.len()));
+        merged.filter_map(|observation| observation.ended_leg()).collect()
     }
 
     /// Empties the outbox and abandons the in-flight proposal. Returns the observations that hold under any owner and
     /// may be proposed again.
     pub fn drain_for_handover(&mut self) -> Vec<TimedObservation> {
-        let under_way = std::mem::take(&mut self.in_flight);
-        let left = self.noted.drain(..).enumerate();
+        let in_flight = std::mem::take(&mut self.in_flight);
+        let remaining = self.pending.drain(..).enumerate();
         // Merging a leg end twice is harmless, but an in-flight DTMF digit would count twice.
-        let once_more = |at: usize, one: &TimedObservation| one.is_end() || at >= under_way;
-        left.filter(|(at, one)| one.observation.outlives_owner() && once_more(*at, one)).map(|(_, one)| one).collect()
+        let can_repeat = |index: usize, observation: &TimedObservation| observation.is_end() || index >= in_flight;
+        remaining.filter(|(index, observation)| observation.observation.outlives_owner() && can_repeat(*index, observation)).map(|(_, observation)| observation).collect()
     }
 }
 
@@ -145,10 +145,10 @@ impl TimedObservation {
 
     /// True for the end of a leg.
     pub fn is_end(&self) -> bool {
-        self.ended().is_some()
+        self.ended_leg().is_some()
     }
 
-    fn ended(&self) -> Option<LegId> {
+    fn ended_leg(&self) -> Option<LegId> {
         match self.observation {
             Observation::LegEnded { leg, .. } => Some(leg),
             _ => None,
@@ -156,16 +156,16 @@ impl TimedObservation {
     }
 }
 
-pub fn observations_command(call: CallId, epoch: u32, noted: &[TimedObservation]) -> Command {
-    let late = noted.iter().any(|one| one.at.elapsed() >= AGE_MIN);
-    let seen = noted.iter().cloned();
-    if late {
-        let observations = seen.map(|one| DelayedObservation {
-            age_ms: u64::try_from(one.at.elapsed().as_millis()).unwrap_or(u64::MAX),
-            observation: one.observation,
+pub fn observations_command(call: CallId, epoch: u32, pending: &[TimedObservation]) -> Command {
+    let is_late = pending.iter().any(|observation| observation.at.elapsed() >= AGE_MIN);
+    let timed = pending.iter().cloned();
+    if is_late {
+        let observations = timed.map(|observation| DelayedObservation {
+            age_ms: u64::try_from(observation.at.elapsed().as_millis()).unwrap_or(u64::MAX),
+            observation: observation.observation,
         });
         Command::CallObservedLate { call, epoch, observations: observations.collect() }
     } else {
-        Command::CallObserved { call, epoch, observations: seen.map(|one| one.observation).collect() }
+        Command::CallObserved { call, epoch, observations: timed.map(|observation| observation.observation).collect() }
     }
 }

@@ -15,7 +15,7 @@ use strowger_model::command::Observation;
 use strowger_model::ids::{BlobId, CallId, LegId, RecordingId, TenantId};
 use strowger_model::ivr::flow::MenuAnswer;
 use strowger_model::ivr::flow::lookup::LookupRequest;
-use strowger_model::ivr::flow::secure_dtmf::SecretCheckRequest;
+use strowger_model::ivr::flow::secure_dtmf::SecureDtmfLookupRequest;
 use strowger_model::ivr::speech::DtmfDigit;
 use strowger_model::pbx::transfer::TransferReport;
 use strowger_model::recording::RecordedLegs;
@@ -35,9 +35,9 @@ pub enum LegEvent {
     /// cases the far end waits for this event's commit.
     Answered(LegAnswer),
     /// Outbound leg: the far end has sent no response at all within its trunk's timeout.
-    Silent {
+    NoResponse {
         /// The address that failed, if its host has others that this call has not tried.
-        other_than: Option<SocketAddr>,
+        failed_address: Option<SocketAddr>,
     },
     /// The dialog did not survive a failover, and the phone is redialled. `Answered` or `Ended` follows.
     DialogLost,
@@ -53,13 +53,13 @@ pub enum LegEvent {
         /// Redirect targets from a phone that did not answer, in order of preference.
         forward: Vec<String>,
         /// As in [`LegEvent::NoResponse`].
-        other_than: Option<SocketAddr>,
+        failed_address: Option<SocketAddr>,
         /// The quality of the received audio; `None` if nothing was measured.
         quality: Option<LegQuality>,
     },
     /// The far end changes the session with a re-INVITE. [`Legs::answer_reinvite`] answers it after the
     /// commit.
-    Changed {
+    Reinvited {
         /// Whether the far end puts us on hold.
         held: bool,
         /// The negotiated codec; `None` if unchanged.
@@ -68,7 +68,7 @@ pub enum LegEvent {
         checkpoint: Vec<u8>,
     },
     /// We changed the session, or must report its current state again. The old checkpoint is stale.
-    Renewed {
+    SessionUpdated {
         /// Whether the far end has put us on hold.
         held: bool,
         /// The current codec; `None` if unchanged.
@@ -83,18 +83,18 @@ pub enum LegEvent {
         /// The transfer target; empty if the request names none.
         to: String,
         /// For an attended transfer, the far end's leg in its other call.
-        joins: Option<OtherLeg>,
+        replaces: Option<OtherLeg>,
     },
     /// Audio that may be an abandon message has started to play.
     PlaybackStarted,
     /// A prompt or tone was played to its end.
     Played(Audio),
     /// No live node has the audio of a message, greeting or recording that was to be played.
-    Missing(AudioMissing),
+    AudioMissing(AudioMissing),
     /// A DTMF digit from the far end, sent as an RTP event (RFC 4733) or in an INFO.
-    Key(DtmfDigit),
+    Dtmf(DtmfDigit),
     /// The far end's recording has been replicated, or replication timed out.
-    SoundKept(AudioSaveResult),
+    AudioSaved(AudioSaveResult),
     /// The media type from the immediately following answer or session change onwards. It is committed together with
     /// that event.
     Media(MediaKind),
@@ -104,21 +104,21 @@ pub enum LegEvent {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DtmfRecipient {
     /// A feature code, or a number for the PBX to dial.
-    Exchange,
+    Pbx,
     /// The phone's bridged peers, if any.
     OtherParty,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct AudioMissing {
-    pub sound: RecordingId,
+    pub recording: RecordingId,
     /// No node has it any more. If false, the nodes that have it are only down.
     pub is_lost: bool,
 }
 
 impl AudioMissing {
     pub fn into_observation(self, leg: LegId) -> Observation {
-        Observation::SoundMissing { leg, sound: self.sound, is_lost: self.is_lost }
+        Observation::AudioMissing { leg, recording: self.recording, is_lost: self.is_lost }
     }
 }
 
@@ -126,14 +126,14 @@ impl AudioMissing {
 pub struct AudioSaveResult {
     pub recording: RecordingId,
     /// It is on two nodes, or on all if there are fewer.
-    pub is_safe: bool,
+    pub is_replicated: bool,
     /// It contains only silence.
     pub is_silent: bool,
 }
 
 impl AudioSaveResult {
     pub fn into_observation(self, leg: LegId) -> Observation {
-        Observation::SoundKept { leg, recording: self.recording, is_safe: self.is_safe, is_silent: self.is_silent }
+        Observation::AudioStored { leg, recording: self.recording, is_replicated: self.is_replicated, is_silent: self.is_silent }
     }
 }
 
@@ -185,7 +185,7 @@ pub trait Legs: Send + Sync + 'static {
     ///
     /// A leg that has moved into `call` on this node is adopted as it is; our committed 200 is sent if its caller has
     /// not received it yet. If the leg was ringing when it moved, any answer since then is reported again.
-    fn resume(&self, call: &CallRow, leg: LegId, patient: bool) -> bool;
+    fn resume(&self, call: &CallRow, leg: LegId, may_wait: bool) -> bool;
 
     fn invite(&self, call: &CallRow, leg: LegId);
 
@@ -202,7 +202,7 @@ pub trait Legs: Send + Sync + 'static {
     fn send_ack(&self, leg: LegId);
 
     /// Answers the far end's re-INVITE: 200 if `accept`, else 500 with Retry-After.
-    fn answer_reinvite(&self, leg: LegId, yes: bool);
+    fn answer_reinvite(&self, leg: LegId, accept: bool);
 
     /// Reports the progress of a transfer that the far end requested. The first report accepts its REFER.
     fn notify_transfer(&self, leg: LegId, report: TransferReport);
@@ -235,16 +235,16 @@ pub trait Legs: Send + Sync + 'static {
     fn update_monitor_indicator(&self, _leg: LegId) {}
 
     /// Records these legs from now on, and no others of their call.
-    fn record(&self, _tape: &RecordedLegs) {}
+    fn record(&self, _legs: &RecordedLegs) {}
 
-    fn stop_recording(&self, _tape: &RecordedLegs) {}
+    fn stop_recording(&self, _legs: &RecordedLegs) {}
 
     /// Waits until two nodes have a leg's voicemail or flow recording. The result is [`LegEvent::AudioSaved`]; without
     /// one, the state machine eventually times out.
-    fn await_replicas(&self, _leg: LegId, _spoken: &CallerRecording) {}
+    fn await_replicas(&self, _leg: LegId, _recording: &CallerRecording) {}
 
     /// The duration of an audio file; zero if this node does not have it.
-    fn audio_duration(&self, sound: BlobId) -> Duration;
+    fn audio_duration(&self, audio: BlobId) -> Duration;
 
     /// True if an earlier owner has played the whole recording notice to a leg by log time `now`.
     fn has_heard_notice(&self, row: &CallRow, leg: LegId, now: TimeMs) -> bool {
@@ -253,7 +253,7 @@ pub trait Legs: Send + Sync + 'static {
             return false;
         };
         let greeting = row.greeting.map(|greeting| self.audio_duration(greeting));
-        let length = self.audio_duration(notice.sound) + greeting.unwrap_or_default();
+        let length = self.audio_duration(notice.audio) + greeting.unwrap_or_default();
         length <= Duration::from_millis(now.since(since))
     }
 
@@ -264,7 +264,7 @@ pub trait Legs: Send + Sync + 'static {
 
     /// Sets the recipient of a leg's digits. Each [`LegEvent::Dtmf`] is routed exactly once, in order, and within
     /// [`FEATURE_DIGIT_TIMEOUT`](crate::limits::FEATURE_DIGIT_TIMEOUT).
-    fn route_dtmf(&self, _leg: LegId, _keys: &str, _party: DtmfRecipient) {}
+    fn route_dtmf(&self, _leg: LegId, _digits: &str, _recipient: DtmfRecipient) {}
 
     /// Sends a digit to the far end of a leg, in its DTMF mode.
     fn send_dtmf(&self, _leg: LegId, _digit: DtmfDigit, _duration_ms: u32) {}
@@ -272,12 +272,12 @@ pub trait Legs: Send + Sync + 'static {
     /// Handles a digit as if the far end of a leg had sent it.
     fn inject_dtmf(&self, _leg: LegId, _digit: DtmfDigit, _duration_ms: u32) {}
 
-    fn lookup(&self, _tenant: &TenantId, _question: &LookupRequest) -> LookupFuture {
-        Box::pin(std::future::ready(MenuAnswer::Silence))
+    fn lookup(&self, _tenant: &TenantId, _request: &LookupRequest) -> LookupFuture {
+        Box::pin(std::future::ready(MenuAnswer::NoInput))
     }
 
     /// Verifies secure digits; `Found` means that they are valid. Neither the digits nor the response may be stored.
-    fn verify_secure_dtmf(&self, _tenant: &TenantId, _question: &SecretCheckRequest) -> LookupFuture {
+    fn verify_secure_dtmf(&self, _tenant: &TenantId, _request: &SecureDtmfLookupRequest) -> LookupFuture {
         Box::pin(std::future::ready(MenuAnswer::Unchecked))
     }
 

@@ -88,7 +88,7 @@ impl Target {
             }
             Self::Contact(key, contact) => {
                 state.site(&key.0)?.extensions.get(&key.1).filter(|spec| spec.qualify_s != Some(0))?;
-                registered(CONTACT_INTERVAL_S, key, &|binding| binding.is_silent && binding.contact == *contact)
+                registered(CONTACT_INTERVAL_S, key, &|binding| binding.is_unresponsive && binding.contact == *contact)
             }
             Self::Destination(key, uri) => {
                 let spec = state.site(&key.0)?.trunks.get(&key.1)?;
@@ -103,21 +103,21 @@ impl Target {
 
     /// The command that reports a result, unless the state has it.
     fn report(&self, state: &State, failed: Option<u16>) -> Option<Command> {
-        let phone_seen =
-            |(tenant, phone), contact| Command::PhoneSeen(PhoneProbeResult { tenant, phone, failed, contact });
+        let phone_status =
+            |(tenant, phone), contact| Command::PhoneStatus(PhoneProbeResult { tenant, phone, failed, contact });
         match self {
             Self::Phone(phone) => {
-                (state.is_phone_unreachable(phone) != failed.is_some()).then(|| phone_seen(phone.clone(), None))
+                (state.is_phone_unreachable(phone) != failed.is_some()).then(|| phone_status(phone.clone(), None))
             }
             Self::Contact((tenant, extension), contact) => {
                 let phone = (tenant.clone(), PhoneName::Extension(extension.clone()));
-                failed.is_none().then(|| phone_seen(phone, Some(contact.clone())))
+                failed.is_none().then(|| phone_status(phone, Some(contact.clone())))
             }
             Self::Destination(key, uri) => {
                 let is_new = state.destination_reachability(key, uri)
                     != failed.map_or(TrunkReachability::Up, |_| TrunkReachability::Down);
                 let ((tenant, trunk), destination) = (key.clone(), uri.clone());
-                is_new.then_some(Command::DestinationSeen(DestinationProbeResult {
+                is_new.then_some(Command::DestinationStatus(DestinationProbeResult {
                     tenant,
                     trunk,
                     destination,
@@ -205,9 +205,9 @@ async fn run(
         delay = if is_urgent { interval.min(RETRY) } else { interval };
         let command = target.report(&context.state.read(), failed);
         if let Some(command) = command
-            && let Err(why) = context.commands.propose(&command, limits::PROPOSE).await
+            && let Err(error) = context.commands.propose(&command, limits::PROPOSE_TIMEOUT).await
         {
-            tracing::debug!(%why, "probe result not committed; retrying with the next probe");
+            tracing::debug!(%error, "probe result not committed; retrying with the next probe");
         }
     }
 }
@@ -256,6 +256,6 @@ pub async fn monitor_extensions(context: Arc<ActorContext>) {
 fn extension_targets(state: &State, key: &TenantKey<Extension>) -> Vec<Target> {
     let phone = state.has_qualify(key).then(|| Target::Phone((key.0.clone(), PhoneName::Extension(key.1.clone()))));
     let bindings = state.registrations.get(key).into_iter().flat_map(|row| &row.bindings);
-    let silent = bindings.filter(|binding| binding.is_silent);
-    silent.map(|binding| Target::Contact(key.clone(), binding.contact.clone())).chain(phone).collect()
+    let unresponsive = bindings.filter(|binding| binding.is_unresponsive);
+    unresponsive.map(|binding| Target::Contact(key.clone(), binding.contact.clone())).chain(phone).collect()
 }

@@ -35,7 +35,7 @@ pub struct Queue {
     loading: Option<Job>,
     pacer: Option<(Vec<TenantKey<CampaignName>>, Job)>,
     /// The nodes that have received the current window.
-    informed: Vec<(NodeId, IncarnationNumber)>,
+    synced_peers: Vec<(NodeId, IncarnationNumber)>,
 }
 
 impl Queue {
@@ -49,7 +49,7 @@ impl Queue {
             dead_end_alarm: AlarmSlot::default(),
             loading: None,
             pacer: None,
-            informed: Vec::new(),
+            synced_peers: Vec::new(),
         }
     }
 
@@ -57,14 +57,14 @@ impl Queue {
         let campaigns = pacer::campaigns(&scope.context.state.read(), &self.key);
         if campaigns.is_empty() {
             self.pacer = None;
-        } else if self.pacer.as_ref().is_none_or(|(paced, _)| *paced != campaigns) {
+        } else if self.pacer.as_ref().is_none_or(|(current, _)| *current != campaigns) {
             let job = scope.spawn(|context| pacer::run(context, self.key.clone(), campaigns.clone()));
             self.pacer = Some((campaigns, job));
         }
     }
 
     fn check_overflow(&mut self, scope: &Scope, state: &State) {
-        let overflowed = Counters::for_queue(state, &self.key).tally().overflowed;
+        let overflowed = Counters::for_queue(state, &self.key).to_stats().overflowed;
         // The first reading is only a baseline, so that a restarted actor raises no alarm for old overflows.
         let has_lost_caller = self.overflowed.replace(overflowed).is_some_and(|before| before < overflowed);
         if has_lost_caller || self.dead_end_alarm.is_raised() {
@@ -90,8 +90,8 @@ impl Queue {
         let has_peak = window.raise_peak(std::mem::take(&mut self.peak));
         let (next, peers) = (window.next_sample(), context.peers());
         // Updates are not stored, so a node that has joined or restarted needs the window again.
-        if is_due || has_peak || peers != self.informed {
-            self.informed = peers;
+        if is_due || has_peak || peers != self.synced_peers {
+            self.synced_peers = peers;
             context.publish(Update::Window(self.key.clone(), window));
         }
         Some(next)
@@ -149,7 +149,7 @@ fn next_threshold(state: &State, queue: &TenantKey<QueueName>, now: TimeMs) -> O
     let site = state.site(&queue.0)?;
     let target_ms = site.queues.get(&queue.1)?.sl_ms;
     let thresholds = state.waiting_calls(queue).filter_map(|call| {
-        let entered = call.visit.as_ref()?.entered_at;
+        let entered = call.queue_entry.as_ref()?.entered_at;
         let goal_ms = site.tier_spec(call.tier.as_deref()).and_then(|tier| tier.goal_ms);
         Some([target_ms, goal_ms.unwrap_or(target_ms)].map(|ms| entered.plus(ms)))
     });
@@ -163,6 +163,6 @@ fn dead_end(state: &State, queue: &TenantKey<QueueName>) -> Option<Extension> {
         return None;
     };
     let is_empty = state.staffed_agents(queue).unwrap_or(0) == 0;
-    let refused = state.extension_rejection(&(queue.0.clone(), extension.clone()));
-    (is_empty && refused == Some(Cause::NOT_REGISTERED)).then(|| extension.clone())
+    let rejection = state.extension_rejection(&(queue.0.clone(), extension.clone()));
+    (is_empty && rejection == Some(Cause::NOT_REGISTERED)).then(|| extension.clone())
 }

@@ -73,7 +73,7 @@ impl<K: Clone + Ord + Send + Sync + 'static> Registry<K> {
     /// meantime.
     pub async fn spawn<A: Actor>(&self, key: K, actor: A, arguments: A::Arguments) -> bool {
         let spawned = Actor::spawn_linked(None, actor, arguments, self.supervisor.clone()).await;
-        let Ok((actor, _running)) = spawned.inspect_err(|why| error!(%why, "cannot start an actor")) else {
+        let Ok((actor, _running)) = spawned.inspect_err(|error| error!(%error, "cannot start an actor")) else {
             return false;
         };
         let mut index = self.index.write();

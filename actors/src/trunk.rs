@@ -42,7 +42,7 @@ impl Registration {
     /// refreshes it.
     pub fn is_obsolete(&self, state: &State) -> bool {
         account(state, &self.trunk)
-            .is_none_or(|now| now.registrar != self.account.registrar || now.user != self.account.user)
+            .is_none_or(|current| current.registrar != self.account.registrar || current.user != self.account.user)
     }
 }
 
@@ -81,10 +81,10 @@ impl Trunk {
     /// alarm.
     fn outage_alarm(&self, state: &State, now: TimeMs) -> Option<(Alarm, Instant)> {
         let open = state.trunk_outage(&self.key)?;
-        let left = health::REJECTION_TTL.checked_sub(Duration::from_millis(now.since(open.probe_at)))?;
+        let remaining = health::REJECTION_TTL.checked_sub(Duration::from_millis(now.since(open.probe_at)))?;
         let text = format!("{}; campaigns, callbacks and faxes avoid it until a probe succeeds", open.reason);
         (state.trunk_reachability(&self.key) != TrunkReachability::Down)
-            .then(|| (Alarm::TrunkRejects(text), Instant::now() + left))
+            .then(|| (Alarm::TrunkRejects(text), Instant::now() + remaining))
     }
 
     fn register(&mut self, scope: &Scope, state: &State, plan: Option<Registration>) {
@@ -93,11 +93,11 @@ impl Trunk {
                 current.unregister.cancel();
             }
             // A successor waits for the removal, because it may register the same contact.
-            let continues = match current.unregister.is_cancelled() {
+            let keep_current = match current.unregister.is_cancelled() {
                 true => !current.job.is_finished(),
                 false => plan.as_ref() == Some(&current.plan),
             };
-            if continues {
+            if keep_current {
                 return;
             }
         }
@@ -127,7 +127,7 @@ impl Entity for Trunk {
         self.probes.reconcile(
             scope,
             &state,
-            destinations.map(|to| Target::Destination(self.key.clone(), to.what.clone())),
+            destinations.map(|to| Target::Destination(self.key.clone(), to.value.clone())),
         );
         let expiry = self.health.expire(Instant::now());
         let (outage, stale_at) = self.outage_alarm(&state, now).unzip();

@@ -9,20 +9,20 @@ use strowger_state::{Wake, WakeSink};
 use tokio::sync::{Notify, watch};
 
 /// Maximum distinct pending wake-ups. Beyond that, they collapse into one `Wake::All`.
-const WAITING_MAX: usize = 65_536;
+const PENDING_MAX: usize = 65_536;
 
 /// Distributes wake-ups from `apply` to their consumers. Cheap to clone.
 #[derive(Clone, Default)]
 pub struct WakeHub {
-    calls: Arc<Waiting>,
-    watched: Arc<Waiting>,
-    copies: Arc<Waiting>,
-    deletions: Arc<Waiting>,
-    attachments: Arc<Waiting>,
-    cards: Arc<Waiting>,
-    conversations: Arc<Waiting>,
-    entities: Arc<Waiting>,
-    phones: Arc<Waiting>,
+    calls: Arc<WakeQueue>,
+    watched: Arc<WakeQueue>,
+    replicas: Arc<WakeQueue>,
+    deletions: Arc<WakeQueue>,
+    attachments: Arc<WakeQueue>,
+    screen_pops: Arc<WakeQueue>,
+    conversations: Arc<WakeQueue>,
+    entities: Arc<WakeQueue>,
+    phones: Arc<WakeQueue>,
     cluster: watch::Sender<u64>,
     site: watch::Sender<u64>,
     events: watch::Sender<u64>,
@@ -30,25 +30,25 @@ pub struct WakeHub {
 }
 
 #[derive(Default)]
-struct Waiting {
+struct WakeQueue {
     wakes: Mutex<BTreeSet<Wake>>,
     notify: Notify,
 }
 
-impl Waiting {
+impl WakeQueue {
     fn reader(self: &Arc<Self>) -> WakeReader {
-        WakeReader { waiting: Arc::clone(self) }
+        WakeReader { queue: Arc::clone(self) }
     }
 
     fn add(&self, wake: Wake) {
-        let mut waiting = self.wakes.lock();
-        let is_full = waiting.len() >= WAITING_MAX;
-        waiting.insert(if is_full { Wake::All } else { wake });
+        let mut pending = self.wakes.lock();
+        let is_full = pending.len() >= PENDING_MAX;
+        pending.insert(if is_full { Wake::All } else { wake });
     }
 }
 
 pub struct WakeReader {
-    waiting: Arc<Waiting>,
+    queue: Arc<WakeQueue>,
 }
 
 impl WakeHub {
@@ -62,7 +62,7 @@ impl WakeHub {
 
     /// Wake-ups about recordings, for audio replication.
     pub fn replicas(&self) -> WakeReader {
-        self.copies.reader()
+        self.replicas.reader()
     }
 
     /// Wake-ups about recordings, for audio deletion.
@@ -76,7 +76,7 @@ impl WakeHub {
 
     /// Wake-ups about calls that need a lookup in an external CRM.
     pub fn screen_pops(&self) -> WakeReader {
-        self.cards.reader()
+        self.screen_pops.reader()
     }
 
     /// Wake-ups about conversations, inboxes and outboxes.
@@ -124,10 +124,10 @@ impl WakeHub {
         let queues = [
             &self.calls,
             &self.watched,
-            &self.copies,
+            &self.replicas,
             &self.deletions,
             &self.attachments,
-            &self.cards,
+            &self.screen_pops,
             &self.conversations,
             &self.entities,
             &self.phones,
@@ -146,13 +146,13 @@ impl WakeHub {
                     queues.iter().for_each(|queue| queue.add(Wake::All));
                 }
                 Wake::Call(_) => self.calls.add(wake),
-                Wake::Watched(..) => self.watched.add(wake),
+                Wake::Presence(..) => self.watched.add(wake),
                 Wake::Recording(_) => {
-                    self.copies.add(wake.clone());
+                    self.replicas.add(wake.clone());
                     self.deletions.add(wake);
                 }
                 Wake::Attachment(_) => self.attachments.add(wake),
-                Wake::Card(_) => self.cards.add(wake),
+                Wake::CrmLookup(_) => self.screen_pops.add(wake),
                 Wake::Conversation(_) => self.conversations.add(wake),
                 Wake::Agent(_) | Wake::Queue(_) | Wake::Trunk(_) => self.entities.add(wake),
                 Wake::Phone(_) => self.phones.add(wake),
@@ -171,10 +171,10 @@ impl WakeReader {
     /// Waits until there are wake-ups, and takes all of them.
     pub async fn next(&mut self) -> BTreeSet<Wake> {
         loop {
-            let notified = self.waiting.notify.notified();
-            let taken = self.take();
-            if !taken.is_empty() {
-                return taken;
+            let notified = self.queue.notify.notified();
+            let wakes = self.take();
+            if !wakes.is_empty() {
+                return wakes;
             }
             notified.await;
         }
@@ -182,7 +182,7 @@ impl WakeReader {
 
     /// Takes the pending wake-ups without waiting.
     pub fn take(&self) -> BTreeSet<Wake> {
-        std::mem::take(&mut *self.waiting.wakes.lock())
+        std::mem::take(&mut *self.queue.wakes.lock())
     }
 }
 
@@ -199,7 +199,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn no_reader_misses_a_recording_however_many_change() {
+    fn recording_wakes_reach_all_readers_even_on_overflow() {
         let mut hub = WakeHub::default();
         let readers = [hub.replicas(), hub.deletions()];
         let wake = |id: u64| Wake::Recording(RecordingId(id));
@@ -208,7 +208,7 @@ mod tests {
             assert_eq!(reader.take(), BTreeSet::from([wake(1)]));
             assert!(reader.take().is_empty(), "the queue was drained");
         }
-        hub.wake((0..).take(WAITING_MAX + 1).map(wake).collect());
+        hub.wake((0..).take(PENDING_MAX + 1).map(wake).collect());
         for reader in &readers {
             assert!(reader.take().contains(&Wake::All), "overflow becomes Wake::All");
         }

@@ -12,7 +12,7 @@ use crate::call_registry::CallRegistry;
 use crate::wake::WakeHub;
 
 /// How often to scan for calls without an actor.
-const SWEEP: Duration = Duration::from_secs(2);
+const SWEEP_INTERVAL: Duration = Duration::from_secs(2);
 
 #[derive(Clone)]
 pub struct WakeDispatcher {
@@ -29,11 +29,11 @@ impl WakeDispatcher {
         let mut reader = wakes.calls();
         loop {
             let wakes = reader.next().await;
-            self.connect_talks(&wakes).await;
+            self.reconnect_moved_calls(&wakes).await;
             for wake in wakes {
                 if let Wake::Call(call) = wake
                     && !self.call_registry.contains(call)
-                    && self.is_to_open(call)
+                    && self.needs_actor(call)
                 {
                     // The call is already committed, so it gets an actor even if no permit is free.
                     self.call_registry.ensure_actor(call, self.limiter.try_acquire()).await;
@@ -44,25 +44,25 @@ impl WakeDispatcher {
     }
 
     /// Reconnects the audio of failed-over calls before any of them gets an actor.
-    async fn connect_talks(&self, wakes: &BTreeSet<Wake>) {
+    async fn reconnect_moved_calls(&self, wakes: &BTreeSet<Wake>) {
         let calls = wakes.iter().filter_map(|wake| match wake {
             Wake::Call(call) if !self.call_registry.contains(*call) => Some(*call),
             _ => None,
         });
-        let calls: Vec<CallId> = calls.filter(|call| self.is_to_open(*call)).collect();
+        let calls: Vec<CallId> = calls.filter(|call| self.needs_actor(*call)).collect();
         if calls.is_empty() {
             return;
         }
-        if let Some(connecting) = self.call_registry.legs().reconnect_calls(&calls) {
+        if let Some(reconnecting) = self.call_registry.legs().reconnect_calls(&calls) {
             // Calls that already have an actor must not wait for this.
             wakes.iter().for_each(|wake| self.call_registry.wake(wake));
-            connecting.await;
+            reconnecting.await;
         }
     }
 
     /// Whether a call of this node needs an actor although no INVITE is being admitted here: the PBX originated it
     /// (such as a callback), or it failed over from another node or an earlier incarnation of this one.
-    fn is_to_open(&self, call: CallId) -> bool {
+    fn needs_actor(&self, call: CallId) -> bool {
         if !self.is_up() {
             return false;
         }
@@ -75,19 +75,19 @@ impl WakeDispatcher {
     /// the calls they list for this node may belong to an earlier incarnation.
     fn is_up(&self) -> bool {
         let state = self.state.read();
-        let own = state.nodes.get(&self.node).filter(|node| node.up);
-        own.is_some_and(|node| node.incarnation == self.incarnation)
+        let row = state.nodes.get(&self.node).filter(|node| node.up);
+        row.is_some_and(|node| node.incarnation == self.incarnation)
     }
 
     /// Starts actors for this node's calls that have none, because the actor failed or admission was interrupted after
     /// the commit. A call must be found in two consecutive sweeps, so that an admission in progress is left alone.
     pub async fn sweep(self) {
         let mut suspects = BTreeSet::new();
-        let mut every = tokio::time::interval(SWEEP);
+        let mut interval = tokio::time::interval(SWEEP_INTERVAL);
         // Do not catch up after a delay: consecutive sweeps must be a full `SWEEP_INTERVAL` apart.
-        every.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+        interval.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         loop {
-            every.tick().await;
+            interval.tick().await;
             let mut orphans = self.call_registry.orphans();
             if !self.is_up() {
                 orphans.clear();

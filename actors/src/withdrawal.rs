@@ -23,7 +23,7 @@ pub struct Withdrawal {
     pub request: RequestId,
     /// Set once the caller has ACKed the rejection. Until then the caller may still be waiting for an answer, and a new
     /// owner of the call may send one.
-    pub refusal_known: Arc<AtomicBool>,
+    pub rejection_acked: Arc<AtomicBool>,
     /// The call's permit, held until the call can no longer be created.
     pub permit: CallPermit,
 }
@@ -35,10 +35,10 @@ impl Withdrawal {
     /// to clean up its legs.
     pub async fn run(self) -> Option<CallId> {
         let (call, leg) = loop {
-            match self.commands.withdraw(self.request, limits::ARRIVAL).await {
+            match self.commands.withdraw(self.request, limits::ARRIVAL_TIMEOUT).await {
                 Ok(Reply::Call { call, leg }) => break (call, leg),
                 Err(CommandError::NoQuorum | CommandError::Unknown(_)) => {
-                    tokio::time::sleep(limits::RETRY).await;
+                    tokio::time::sleep(limits::RETRY_DELAY).await;
                 }
                 // Either the call was never created, or its reply has expired. If it was created, it is here without an
                 // actor, and the actor that it gets later ends it because the caller's leg is missing.
@@ -48,10 +48,10 @@ impl Withdrawal {
         info!(%call, "withdrawing a call that was rejected before it was committed");
         let failed = Observation::leg_ended(leg, Cause::FAILURE);
         let ended = [outbox::TimedObservation::now(failed)];
-        let is_awaiting_ack = !self.refusal_known.load(Ordering::Acquire);
-        let began = tokio::time::Instant::now();
+        let is_awaiting_ack = !self.rejection_acked.load(Ordering::Acquire);
+        let started = tokio::time::Instant::now();
         loop {
-            let (row, made) = {
+            let (row, is_applied) = {
                 let state = self.state.read();
                 let row = state.calls.get(&call);
                 // A late ACK may be for a retransmission, which the caller got after the new owner's answer.
@@ -61,25 +61,25 @@ impl Withdrawal {
                 let row = row.map(|row| (row.epoch, row.moved));
                 (row, call.index() <= state.meta.index)
             };
-            let lacks_ack = !self.refusal_known.load(Ordering::Acquire);
-            let is_overdue = began.elapsed() > limits::REJECTION_ACK_TIMEOUT;
+            let lacks_ack = !self.rejection_acked.load(Ordering::Acquire);
+            let is_overdue = started.elapsed() > limits::REJECTION_ACK_TIMEOUT;
             match row {
                 Some((_, true)) if lacks_ack && is_overdue => return None,
                 Some((_, true)) if lacks_ack => {}
                 // Report the end on behalf of the current owner, since this node knows which response the caller got.
                 Some((epoch, _)) => {
                     let command = outbox::observations_command(call, epoch, &ended);
-                    let said = self.commands.propose(&command, limits::PROPOSE).await;
+                    let result = self.commands.propose(&command, limits::PROPOSE_TIMEOUT).await;
                     // `Stale` means that the call has moved again, so the end is repeated under the new epoch.
-                    if said.is_ok_and(|reply| reply != Reply::Refused(Rejection::Stale)) {
+                    if result.is_ok_and(|reply| reply != Reply::Refused(Rejection::Stale)) {
                         return Some(call);
                     }
                 }
-                None if made => return None,
+                None if is_applied => return None,
                 // This node has not yet applied the entry that created the call.
                 None => {}
             }
-            tokio::time::sleep(limits::RETRY).await;
+            tokio::time::sleep(limits::RETRY_DELAY).await;
         }
     }
 }

@@ -33,14 +33,14 @@ pub struct Client {
     nodes: Arc<RwLock<Vec<Endpoint>>>,
     attached: Arc<AtomicUsize>,
     /// Overrides the timeout for reads.
-    patience: Option<Duration>,
+    read_timeout: Option<Duration>,
     /// Percent-encoded audit reason sent with writes.
     reason: Option<String>,
 }
 
 /// An attempt that got no response.
-struct Missed {
-    why: String,
+struct AttemptError {
+    reason: String,
     sent: bool,
 }
 
@@ -56,7 +56,7 @@ impl Client {
             access: Arc::new(access),
             attached: Arc::new(AtomicUsize::new(0)),
             reason: None,
-            patience: None,
+            read_timeout: None,
         })
     }
 
@@ -68,13 +68,13 @@ impl Client {
             access: Arc::clone(&self.access),
             attached: Arc::new(AtomicUsize::new(self.attached())),
             reason: self.reason.clone(),
-            patience: None,
+            read_timeout: None,
         })
     }
 
     pub fn with_read_timeout(self, timeout: Duration) -> Self {
-        let patience = Some(timeout);
-        Self { patience, ..self }
+        let read_timeout = Some(timeout);
+        Self { read_timeout, ..self }
     }
 
     /// Sets the audit reason sent with writes.
@@ -112,12 +112,12 @@ impl Client {
     }
 
     /// Adds discovered nodes. TLS nodes are skipped if there is no CA to verify them.
-    pub fn add_nodes(&self, learned: impl IntoIterator<Item = Endpoint>) {
+    pub fn add_nodes(&self, discovered: impl IntoIterator<Item = Endpoint>) {
         let nodes = self.nodes.write();
         let mut nodes = nodes.unwrap_or_else(PoisonError::into_inner);
-        let has_authority = !self.access.roots.is_empty();
-        for node in learned {
-            let is_usable = !node.tls || has_authority;
+        let has_ca = !self.access.roots.is_empty();
+        for node in discovered {
+            let is_usable = !node.tls || has_ca;
             if is_usable && nodes.len() < limits::ENDPOINTS_MAX && !nodes.contains(&node) {
                 nodes.push(node);
             }
@@ -130,7 +130,7 @@ impl Client {
     }
 
     /// The nodes with their indexes: the attached one, then configured ones, then discovered ones.
-    fn in_turn(&self) -> Vec<(usize, Endpoint)> {
+    fn failover_order(&self) -> Vec<(usize, Endpoint)> {
         let attached = self.attached();
         let mut nodes: Vec<_> = self.nodes().into_iter().enumerate().collect();
         nodes.sort_by_key(|(index, _)| *index != attached);
@@ -139,8 +139,8 @@ impl Client {
 
     /// Whether `endpoint` serves `path` and accepts the token.
     pub fn is_served(&self, endpoint: &Endpoint, path: &str) -> bool {
-        let answer = self.attempt(endpoint, "GET", path, None, None);
-        matches!(answer, Ok((200, _)))
+        let response = self.attempt(endpoint, "GET", path, None, None);
+        matches!(response, Ok((200, _)))
     }
 
     /// Reads a stored [`Request::target`].
@@ -152,8 +152,8 @@ impl Client {
     pub fn get_from<T: DeserializeOwned>(&self, index: usize, path: &str) -> Result<T, Failure> {
         let endpoint = self.endpoint(index);
         match self.attempt(&endpoint, "GET", path, None, None) {
-            Ok((status, text)) => judge(&endpoint, status, &text),
-            Err(missed) => Err(Failure::NoNode { tried: format!("{endpoint} {}", missed.why) }),
+            Ok((status, text)) => parse_response(&endpoint, status, &text),
+            Err(error) => Err(Failure::NoNode { tried: format!("{endpoint} {}", error.reason) }),
         }
     }
 
@@ -184,7 +184,7 @@ impl Client {
 
     /// Decodes a response that was kept as JSON.
     pub fn decode<R: DeserializeOwned>(&self, json: &Value) -> Result<R, Failure> {
-        serde_json::from_value(json.clone()).map_err(|error| Failure::Garbled {
+        serde_json::from_value(json.clone()).map_err(|error| Failure::InvalidResponse {
             url: self.endpoint(self.attached()).to_string(),
             why: error.to_string(),
         })
@@ -194,7 +194,7 @@ impl Client {
     /// audio in ms.
     ///
     /// # Errors
-    /// Any [`Failure`] of a request; [`Failure::NoAnswer`] if the response is incomplete.
+    /// Any [`Failure`] of a request; [`Failure::NoResponse`] if the response is incomplete.
     pub fn download(&self, path: &str, file: &mut impl io::Write) -> Result<u64, Failure> {
         let damaged_ms = self.download_with_header(path, file, strowger_api::DAMAGED_MS_HEADER)?;
         Ok(damaged_ms.and_then(|ms| ms.parse().ok()).unwrap_or(0))
@@ -209,21 +209,21 @@ impl Client {
     ) -> Result<Option<String>, Failure> {
         let mut tried = Vec::new();
         let mut unavailable = None;
-        for (_, endpoint) in self.in_turn() {
+        for (_, endpoint) in self.failover_order() {
             let mut request = self.agent.get(&endpoint.url(path));
             if let Some(token) = &self.access.token {
                 request = request.header("Authorization", token.header());
             }
-            let mut answer = match request.call() {
-                Ok(answer) => answer,
+            let mut response = match request.call() {
+                Ok(response) => response,
                 Err(error) => {
-                    tried.push(format!("{endpoint} {}", missed(&error).why));
+                    tried.push(format!("{endpoint} {}", classify_error(&error).reason));
                     continue;
                 }
             };
-            let status = answer.status().as_u16();
+            let status = response.status().as_u16();
             if !(200..300).contains(&status) {
-                let text = answer.body_mut().read_to_string().unwrap_or_default();
+                let text = response.body_mut().read_to_string().unwrap_or_default();
                 let failure = failure_from_response(&endpoint, status, &text);
                 if status != 503 {
                     return Err(failure);
@@ -231,9 +231,9 @@ impl Client {
                 unavailable.get_or_insert(failure);
                 continue;
             }
-            let copied = io::copy(&mut answer.body_mut().as_reader(), file);
-            let value = answer.headers().get(header).and_then(|value| value.to_str().ok());
-            return copied.map(|_| value.map(str::to_owned)).map_err(|error| Failure::NoAnswer {
+            let copied = io::copy(&mut response.body_mut().as_reader(), file);
+            let value = response.headers().get(header).and_then(|value| value.to_str().ok());
+            return copied.map(|_| value.map(str::to_owned)).map_err(|error| Failure::NoResponse {
                 url: endpoint.to_string(),
                 why: format!("incomplete response: {error}"),
             });
@@ -254,12 +254,12 @@ impl Client {
         body: Option<&impl Payload>,
     ) -> Result<T, Failure> {
         let body = body.map(|body| body as &dyn Payload);
-        let (endpoint, status, text) = self.respond(method, path, body)?;
-        judge(&endpoint, status, &text)
+        let (endpoint, status, text) = self.send_with_failover(method, path, body)?;
+        parse_response(&endpoint, status, &text)
     }
 
     /// Sends with failover; returns the responding node, status and body. Not generic, so that it is compiled once.
-    fn respond(
+    fn send_with_failover(
         &self,
         method: &str,
         path: &str,
@@ -267,13 +267,13 @@ impl Client {
     ) -> Result<(Endpoint, u16, String), Failure> {
         let mut tried = Vec::new();
         let mut unavailable = None;
-        let (key, began) = ((method != "GET").then(retry::new_key), Instant::now());
+        let (key, started) = ((method != "GET").then(retry::new_key), Instant::now());
         let send = |endpoint: &Endpoint| self.attempt(endpoint, method, path, body, key.as_deref());
-        for (index, endpoint) in self.in_turn() {
+        for (index, endpoint) in self.failover_order() {
             let outcome = send(&endpoint);
             if key.is_some()
-                && matches!(outcome, Ok((504, _)) | Err(Missed { sent: true, .. }))
-                && let Some(response) = self.retry(index, began, &send)
+                && matches!(outcome, Ok((504, _)) | Err(AttemptError { sent: true, .. }))
+                && let Some(response) = self.retry(index, started, &send)
             {
                 return Ok(response);
             }
@@ -285,10 +285,10 @@ impl Client {
                     self.attach(index);
                     return Ok((endpoint, status, text));
                 }
-                Err(missed) if missed.sent && method != "GET" => {
-                    return Err(Failure::NoAnswer { url: endpoint.to_string(), why: missed.why });
+                Err(error) if error.sent && method != "GET" => {
+                    return Err(Failure::NoResponse { url: endpoint.to_string(), why: error.reason });
                 }
-                Err(missed) => tried.push(format!("{endpoint} {}", missed.why)),
+                Err(error) => tried.push(format!("{endpoint} {}", error.reason)),
             }
         }
         Err(unavailable.unwrap_or(Failure::NoNode { tried: tried.join(", ") }))
@@ -301,7 +301,7 @@ impl Client {
         path: &str,
         body: Option<&dyn Payload>,
         key: Option<&str>,
-    ) -> Result<(u16, String), Missed> {
+    ) -> Result<(u16, String), AttemptError> {
         let url = endpoint.url(path);
         let bearer = self.access.token.as_ref().map(Token::header);
         let reason = self.reason.clone().filter(|_| method != "GET");
@@ -311,7 +311,7 @@ impl Client {
             (strowger_api::IDEMPOTENCY_KEY_HEADER, key.map(str::to_owned)),
         ];
         let headers = headers.into_iter().filter_map(|(name, value)| Some((name, value?)));
-        let answer = match body.filter(|_| !matches!(method, "GET" | "DELETE")) {
+        let response = match body.filter(|_| !matches!(method, "GET" | "DELETE")) {
             None => {
                 let mut request = match method {
                     "DELETE" => self.agent.delete(&url),
@@ -320,8 +320,8 @@ impl Client {
                 for (name, value) in headers {
                     request = request.header(name, value);
                 }
-                if self.patience.is_some() {
-                    request = request.config().timeout_global(self.patience).build();
+                if self.read_timeout.is_some() {
+                    request = request.config().timeout_global(self.read_timeout).build();
                 }
                 request.call()
             }
@@ -335,21 +335,21 @@ impl Client {
                     request = request.header(name, value);
                 }
                 let (media_type, bytes) =
-                    body.encode().map_err(|error| Missed { why: error.to_string(), sent: false })?;
-                if bytes.len() > limits::UNASKED_BYTES_MAX {
+                    body.encode().map_err(|error| AttemptError { reason: error.to_string(), sent: false })?;
+                if bytes.len() > limits::EXPECT_CONTINUE_BYTES {
                     request = request.header("Expect", "100-continue");
                 }
                 request.header("Content-Type", media_type).send(bytes)
             }
         };
-        let mut answer = answer.map_err(|error| missed(&error))?;
-        let status = answer.status().as_u16();
-        let text = answer
+        let mut response = response.map_err(|error| classify_error(&error))?;
+        let status = response.status().as_u16();
+        let text = response
             .body_mut()
             .with_config()
-            .limit(limits::ANSWER_BYTES_MAX)
+            .limit(limits::RESPONSE_BYTES_MAX)
             .read_to_string()
-            .map_err(|error| Missed { why: error.to_string(), sent: true })?;
+            .map_err(|error| AttemptError { reason: error.to_string(), sent: true })?;
         Ok((status, text))
     }
 }
@@ -384,7 +384,7 @@ fn agent(access: &Access, timeout: Duration) -> Result<ureq::Agent, Failure> {
         .timeout_global(Some(timeout))
         .user_agent(concat!("strowger/", env!("CARGO_PKG_VERSION")))
         .build();
-    let connector = Marking(TcpConnector::default().chain(TlsLayer(tls)));
+    let connector = TaggingConnector(TcpConnector::default().chain(TlsLayer(tls)));
     let resolver = DefaultResolver::default();
     Ok(ureq::Agent::with_parts(config, connector, resolver))
 }
@@ -392,13 +392,13 @@ fn agent(access: &Access, timeout: Duration) -> Result<ureq::Agent, Failure> {
 /// Wraps a connector and tags its errors, which prove that nothing was sent. The error kind alone does not: a host can
 /// also become unreachable after the request was executed.
 #[derive(Debug)]
-struct Marking<C>(C);
+struct TaggingConnector<C>(C);
 
-impl<In: Transport, C: Connector<In>> Connector<In> for Marking<C> {
+impl<In: Transport, C: Connector<In>> Connector<In> for TaggingConnector<C> {
     type Out = C::Out;
 
-    fn connect(&self, details: &ConnectionDetails<'_>, below: Option<In>) -> Result<Option<Self::Out>, ureq::Error> {
-        let connected = self.0.connect(details, below);
+    fn connect(&self, details: &ConnectionDetails<'_>, chained: Option<In>) -> Result<Option<Self::Out>, ureq::Error> {
+        let connected = self.0.connect(details, chained);
         connected.map_err(|error| match error {
             ureq::Error::Io(error) => ureq::Error::Other(Box::new(error)),
             other => other,
@@ -406,9 +406,9 @@ impl<In: Transport, C: Connector<In>> Connector<In> for Marking<C> {
     }
 }
 
-fn missed(error: &ureq::Error) -> Missed {
+fn classify_error(error: &ureq::Error) -> AttemptError {
     use ureq::Timeout;
-    let unmade = match error {
+    let connect_error = match error {
         // See `TaggingConnector`.
         ureq::Error::Other(inner) => inner.downcast_ref::<io::Error>(),
         _ => None,
@@ -417,31 +417,31 @@ fn missed(error: &ureq::Error) -> Missed {
         ureq::Error::ConnectionFailed | ureq::Error::HostNotFound => false,
         ureq::Error::Timeout(Timeout::Connect | Timeout::Resolve) => false,
         ureq::Error::Rustls(_) | ureq::Error::BadUri(_) => false,
-        _ => unmade.is_none(),
+        _ => connect_error.is_none(),
     };
-    let broken = match error {
+    let io_error = match error {
         ureq::Error::Io(error) => Some(error),
-        _ => unmade,
+        _ => connect_error,
     };
-    let why = match (error, broken) {
+    let reason = match (error, io_error) {
         (ureq::Error::Timeout(Timeout::Connect), _) => "timed out connecting".to_owned(),
         (ureq::Error::Timeout(_), _) => "timed out waiting for a response".to_owned(),
         (_, Some(error)) if error.kind() == io::ErrorKind::ConnectionRefused => "refused the connection".to_owned(),
         (_, Some(error)) => match error.get_ref().and_then(|inner| inner.downcast_ref()) {
             // The message from our own certificate verifier.
-            Some(rustls::Error::General(why)) => why.clone(),
+            Some(rustls::Error::General(reason)) => reason.clone(),
             _ => error.to_string(),
         },
         (other, None) => other.to_string(),
     };
-    Missed { why, sent }
+    AttemptError { reason, sent }
 }
 
 /// Decodes a successful response, or maps its status to a failure.
-fn judge<T: DeserializeOwned>(endpoint: &Endpoint, status: u16, text: &str) -> Result<T, Failure> {
+fn parse_response<T: DeserializeOwned>(endpoint: &Endpoint, status: u16, text: &str) -> Result<T, Failure> {
     if (200..300).contains(&status) {
         return serde_json::from_str(text)
-            .map_err(|error| Failure::Garbled { url: endpoint.to_string(), why: error.to_string() });
+            .map_err(|error| Failure::InvalidResponse { url: endpoint.to_string(), why: error.to_string() });
     }
     Err(failure_from_response(endpoint, status, text))
 }
@@ -457,11 +457,11 @@ pub fn failure_from_response(endpoint: &Endpoint, status: u16, text: &str) -> Fa
         Err(_) => Problem {
             code: "SW0911".to_owned(),
             what: format!("{endpoint} returned HTTP {status} without error details"),
-            place: None,
+            location: None,
             next: Some(advice(status).to_owned()),
         },
     };
-    Failure::Answered { exit, status: Some(status), problem }
+    Failure::Api { exit, status: Some(status), problem }
 }
 
 fn advice(status: u16) -> &'static str {
@@ -484,16 +484,16 @@ mod tests {
     }
 
     #[test]
-    fn only_a_request_that_was_not_sent_may_go_to_another_node() {
-        let gone = || io::Error::from(io::ErrorKind::HostUnreachable);
-        let before = missed(&ureq::Error::Other(Box::new(gone())));
-        let after = missed(&ureq::Error::Io(gone()));
+    fn only_connect_errors_count_as_unsent() {
+        let unreachable_host = || io::Error::from(io::ErrorKind::HostUnreachable);
+        let before = classify_error(&ureq::Error::Other(Box::new(unreachable_host())));
+        let after = classify_error(&ureq::Error::Io(unreachable_host()));
         assert_eq!((before.sent, after.sent), (false, true));
-        assert_eq!(before.why, after.why);
+        assert_eq!(before.reason, after.reason);
     }
 
     #[test]
-    fn statuses_become_exit_codes() {
+    fn http_statuses_map_to_exit_codes() {
         let endpoint = Endpoint::parse("http://127.0.0.1:1").expect("valid URL");
         for (status, exit) in [
             (400, Exit::Refused),
@@ -504,10 +504,10 @@ mod tests {
             (503, Exit::Unreachable),
             (504, Exit::Unreachable),
         ] {
-            let failure = judge::<Value>(&endpoint, status, "no json").expect_err("a failure");
+            let failure = parse_response::<Value>(&endpoint, status, "no json").expect_err("a failure");
             assert_eq!(failure.exit(), exit, "{status}");
             assert_eq!(failure.problem().code, "SW0911");
         }
-        assert!(matches!(judge::<Value>(&endpoint, 200, "<html>"), Err(Failure::Garbled { .. })));
+        assert!(matches!(parse_response::<Value>(&endpoint, 200, "<html>"), Err(Failure::InvalidResponse { .. })));
     }
 }

@@ -91,8 +91,8 @@ fn split_host(rest: &str) -> Option<(String, Option<u16>)> {
         Some((host, port)) => (host, Some(port.parse().ok()?)),
         None => (rest, None),
     };
-    let fine = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '-' | '_');
-    (!host.is_empty() && host.chars().all(fine)).then(|| (host.to_owned(), port))
+    let is_host_char = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '-' | '_');
+    (!host.is_empty() && host.chars().all(is_host_char)).then(|| (host.to_owned(), port))
 }
 
 /// A bearer token. It is written into one header and the user's own file, never into logs.
@@ -174,12 +174,12 @@ impl Access {
 }
 
 pub fn read_token(path: &Path) -> Result<Token, Failure> {
-    Token::parse(&read_small(path)?).map_err(|why| Failure::secret(path, why))
+    Token::parse(&read_small_file(path)?).map_err(|reason| Failure::secret(path, reason))
 }
 
 pub fn read_roots(path: &Path) -> Result<Vec<rustls_pki_types::CertificateDer<'static>>, Failure> {
     use rustls_pki_types::pem::PemObject;
-    let text = read_small(path)?;
+    let text = read_small_file(path)?;
     let roots = rustls_pki_types::CertificateDer::pem_slice_iter(text.as_bytes())
         .collect::<Result<Vec<_>, _>>()
         .map_err(|error| Failure::secret(path, error))?;
@@ -189,7 +189,7 @@ pub fn read_roots(path: &Path) -> Result<Vec<rustls_pki_types::CertificateDer<'s
     Ok(roots)
 }
 
-pub fn read_small(path: &Path) -> Result<String, Failure> {
+pub fn read_small_file(path: &Path) -> Result<String, Failure> {
     use std::io::Read;
     let file = std::fs::File::open(path).map_err(|error| Failure::secret(path, error))?;
     let mut text = String::new();
@@ -206,7 +206,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn urls_become_endpoints() {
+    fn urls_parse_into_endpoints() {
         for (url, display) in [
             ("http://127.0.0.1:8080", "http://127.0.0.1:8080"),
             ("http://127.0.0.3", "http://127.0.0.3:8080"),
@@ -219,7 +219,7 @@ mod tests {
     }
 
     #[test]
-    fn plain_http_to_another_machine_and_nonsense_are_refused() {
+    fn remote_plain_http_and_malformed_urls_are_rejected() {
         for url in [
             "http://192.0.2.1:8080",
             "http://example.org",
@@ -243,9 +243,9 @@ mod tests {
     }
 
     #[test]
-    fn a_token_file_holds_one_word() {
-        let folder = tempfile::tempdir().expect("a temporary directory");
-        let path = folder.path().join("token");
+    fn token_file_must_hold_a_single_token() {
+        let dir = tempfile::tempdir().expect("a temporary directory");
+        let path = dir.path().join("token");
         std::fs::write(&path, "abc123\n").expect("written");
         assert_eq!(read_token(&path), Ok(Token("abc123".to_owned())));
         for text in ["", "two words", "x\r\nHost: y"] {

@@ -45,10 +45,10 @@ pub enum Failure {
     },
     /// A request was sent but no response arrived.
     #[error("no response from {url}: {why}")]
-    NoAnswer { url: String, why: String },
+    NoResponse { url: String, why: String },
     /// The node returned an error.
     #[error("{0}", problem.what)]
-    Answered {
+    Api {
         /// The corresponding exit code.
         exit: Exit,
         /// HTTP status; `None` for an error inside a stream.
@@ -58,31 +58,31 @@ pub enum Failure {
     },
     /// The response does not match this version of the API.
     #[error("invalid response from {url}: {why}")]
-    Garbled { url: String, why: String },
+    InvalidResponse { url: String, why: String },
     /// The site file is unreadable or not valid TOML.
     #[error("site file: {what}")]
     Site {
         what: String,
         /// File and line.
-        place: String,
+        location: String,
     },
     /// A file named by the site file is missing or too large.
     #[error("attachment: {what}")]
     Attachment {
         what: String,
         /// The file and line that refer to it.
-        place: String,
+        location: String,
     },
     /// A customer or record file cannot be read, or the reject file cannot be written.
     #[error("customers: {what}")]
     CustomerFile {
         what: String,
         /// File and line.
-        place: String,
+        location: String,
     },
     /// A file cannot be written.
     #[error("{what}: {why}")]
-    Unwritten {
+    Write {
         /// The file.
         what: String,
         why: String,
@@ -93,15 +93,15 @@ pub enum Failure {
     #[error("{}: {why}", path.display())]
     Secret { path: PathBuf, why: String },
     /// A node's CA does not match the fingerprint that the operator expects.
-    #[error("the CA of {url} has the fingerprint {found}")]
+    #[error("the CA of {url} has the fingerprint {fingerprint}")]
     Untrusted {
         url: String,
-        found: String,
+        fingerprint: String,
     },
     /// `doctor` checks failed.
-    #[error("{wrong} of {checks} checks failed")]
-    Unwell {
-        wrong: usize,
+    #[error("{failed} of {checks} checks failed")]
+    ChecksFailed {
+        failed: usize,
         /// Total number of checks.
         checks: usize,
     },
@@ -118,35 +118,35 @@ impl Failure {
         Self::Usage { what: what.into(), next: next.into() }
     }
 
-    pub fn unwritten(file: &std::path::Path, why: impl ToString) -> Self {
-        Self::Unwritten {
+    pub fn write(file: &std::path::Path, reason: impl ToString) -> Self {
+        Self::Write {
             what: file.display().to_string(),
-            why: why.to_string(),
+            why: reason.to_string(),
             next: "choose a writable directory".to_owned(),
         }
     }
 
     /// A token or CA file that cannot be used.
-    pub fn secret(path: impl Into<PathBuf>, why: impl ToString) -> Self {
-        Self::Secret { path: path.into(), why: why.to_string() }
+    pub fn secret(path: impl Into<PathBuf>, reason: impl ToString) -> Self {
+        Self::Secret { path: path.into(), why: reason.to_string() }
     }
 
     /// A client-side refusal, reported in the same form as a node's.
     pub fn refused(code: &str, what: &str, next: &str) -> Self {
-        Self::Answered { exit: Exit::Refused, status: None, problem: problem(code, what, None, next) }
+        Self::Api { exit: Exit::Refused, status: None, problem: problem(code, what, None, next) }
     }
 
     /// A failure of the terminal or of standard I/O.
-    pub fn terminal(why: impl Into<String>) -> Self {
-        Self::Terminal { why: why.into() }
+    pub fn terminal(reason: impl Into<String>) -> Self {
+        Self::Terminal { why: reason.into() }
     }
 
     pub fn exit(&self) -> Exit {
         match self {
             Self::Usage { .. } | Self::Address { .. } | Self::Terminal { .. } => Exit::Usage,
-            Self::NoNode { .. } | Self::NoAnswer { .. } | Self::Draining { .. } => Exit::Unreachable,
-            Self::Answered { exit, .. } => *exit,
-            Self::Garbled { .. } | Self::Unwell { .. } | Self::Untrusted { .. } | Self::Unwritten { .. } => {
+            Self::NoNode { .. } | Self::NoResponse { .. } | Self::Draining { .. } => Exit::Unreachable,
+            Self::Api { exit, .. } => *exit,
+            Self::InvalidResponse { .. } | Self::ChecksFailed { .. } | Self::Untrusted { .. } | Self::Write { .. } => {
                 Exit::Refused
             }
             Self::Site { .. } | Self::Attachment { .. } | Self::CustomerFile { .. } | Self::Secret { .. } => {
@@ -158,14 +158,14 @@ impl Failure {
     /// The HTTP status, if the node responded with an error.
     pub fn status(&self) -> Option<u16> {
         match self {
-            Self::Answered { status, .. } => *status,
+            Self::Api { status, .. } => *status,
             _ => None,
         }
     }
 
     /// A one-line message without locations and URLs, for a screen that already shows the node.
     pub fn summary(&self) -> String {
-        format_problem(&Problem { place: None, ..self.problem() })
+        format_problem(&Problem { location: None, ..self.problem() })
     }
 
     /// The problem in the form shown to operators.
@@ -178,19 +178,19 @@ impl Failure {
                 Some(tried),
                 "check that a node is running, or specify others with --api",
             ),
-            Self::NoAnswer { url, why } => problem(
+            Self::NoResponse { url, why } => problem(
                 "SW0903",
                 "no response from the node; the command may or may not have been applied",
                 Some(&format!("{url}: {why}")),
                 "check the current state before retrying",
             ),
-            Self::Site { what, place } => {
-                problem("SW0904", what, Some(place), next_for(what, "correct the file and apply it again"))
+            Self::Site { what, location } => {
+                problem("SW0904", what, Some(location), next_step(what, "correct the file and apply it again"))
             }
-            Self::Attachment { what, place } => {
-                problem("SW0905", what, Some(place), "paths are relative to the site file")
+            Self::Attachment { what, location } => {
+                problem("SW0905", what, Some(location), "paths are relative to the site file")
             }
-            Self::Unwritten { what, why, next } => problem("SW0921", what, Some(why), next),
+            Self::Write { what, why, next } => problem("SW0921", what, Some(why), next),
             Self::Secret { path, why } => problem(
                 "SW0906",
                 &format!("cannot use {}", path.display()),
@@ -198,20 +198,20 @@ impl Failure {
                 "run as root or the daemon's user, or run `strowger login URL` once; --token-file \
                  and --ca-file override the paths",
             ),
-            Self::Garbled { url, why } => problem(
+            Self::InvalidResponse { url, why } => problem(
                 "SW0907",
                 &format!("invalid response from {url}"),
                 Some(why),
                 "use the same CLI version as the node",
             ),
-            Self::Untrusted { url, found } => problem(
+            Self::Untrusted { url, fingerprint } => problem(
                 "SW0920",
                 &format!("CA fingerprint mismatch for {url}: nothing was sent or stored"),
-                Some(&format!("its fingerprint is {found}")),
+                Some(&format!("its fingerprint is {fingerprint}")),
                 "compare it with the first line of ca.pem in a node's data directory",
             ),
-            Self::Unwell { wrong, checks } => {
-                problem("SW0908", &format!("{wrong} of {checks} checks failed"), None, "see the failed checks")
+            Self::ChecksFailed { failed, checks } => {
+                problem("SW0908", &format!("{failed} of {checks} checks failed"), None, "see the failed checks")
             }
             Self::Draining { node, calls } => problem(
                 "SW0913",
@@ -225,11 +225,11 @@ impl Failure {
                 Some(why),
                 "run it in a terminal, or use the list commands",
             ),
-            Self::CustomerFile { what, place } => problem(
+            Self::CustomerFile { what, location } => problem(
                 "SW0912",
                 what,
-                Some(place),
-                next_for(what, "check the file and the permissions of its directory"),
+                Some(location),
+                next_step(what, "check the file and the permissions of its directory"),
             ),
             Self::Address { url, why } => problem(
                 "SW0910",
@@ -237,7 +237,7 @@ impl Failure {
                 Some(why),
                 "run the command on a node, or `strowger login https://NODE:8080` once",
             ),
-            Self::Answered { problem, .. } => problem.clone(),
+            Self::Api { problem, .. } => problem.clone(),
         }
     }
 }
@@ -254,25 +254,25 @@ pub fn describe_read_error(error: &std::io::Error) -> String {
 }
 
 /// The next step for a file error: `default`, unless the file does not exist.
-fn next_for<'n>(what: &str, usual: &'n str) -> &'n str {
-    if what.ends_with(NO_FILE) { "check the path and your working directory" } else { usual }
+fn next_step<'n>(what: &str, default: &'n str) -> &'n str {
+    if what.ends_with(NO_FILE) { "check the path and your working directory" } else { default }
 }
 
 /// One human-readable line: `SW0123 what; why; what next`.
 pub fn format_problem(problem: &Problem) -> String {
     let mut text = format!("{} {}", problem.code, problem.what);
-    for part in [&problem.place, &problem.next].into_iter().flatten() {
+    for part in [&problem.location, &problem.next].into_iter().flatten() {
         text.push_str("; ");
         text.push_str(part);
     }
     crate::text::sanitise(&text).into_owned()
 }
 
-fn problem(code: &str, what: &str, place: Option<&str>, next: &str) -> Problem {
+fn problem(code: &str, what: &str, location: Option<&str>, next: &str) -> Problem {
     Problem {
         code: code.to_owned(),
         what: what.to_owned(),
-        place: place.map(str::to_owned),
+        location: location.map(str::to_owned),
         next: Some(next.to_owned()),
     }
 }
@@ -293,27 +293,27 @@ mod tests {
     }
 
     #[test]
-    fn missing_file_is_looked_for_and_not_corrected() {
+    fn missing_file_error_suggests_checking_the_path() {
         let missing = std::fs::read("no/such/file").expect_err("the file is missing");
         let what = format!("cannot read the file: {}", describe_read_error(&missing));
-        let place = "site.toml".to_owned();
+        let location = "site.toml".to_owned();
         let next = |failure: Failure| failure.problem().next.expect("advice");
-        let (first, second) = (what.clone(), place.clone());
-        let site = next(Failure::Site { what, place });
-        let customers = next(Failure::CustomerFile { what: first, place: second });
+        let (same_what, same_location) = (what.clone(), location.clone());
+        let site = next(Failure::Site { what, location });
+        let customers = next(Failure::CustomerFile { what: same_what, location: same_location });
         assert!(site.starts_with("check the path"), "{site}");
         assert_eq!(site, customers);
     }
 
     #[test]
-    fn control_characters_of_an_answer_never_reach_the_terminal() {
-        let failure = Failure::Answered {
+    fn control_characters_in_api_errors_are_escaped() {
+        let failure = Failure::Api {
             exit: Exit::Refused,
             status: None,
             problem: Problem {
                 code: "SW0123".to_owned(),
                 what: "agent \u{1b}[2J unknown".to_owned(),
-                place: None,
+                location: None,
                 next: None,
             },
         };

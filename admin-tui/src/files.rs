@@ -16,7 +16,7 @@ use base64::Engine as _;
 use rustls_pki_types::CertificateDer;
 use serde::Deserialize;
 
-use crate::endpoint::{Endpoint, Token, read_small};
+use crate::endpoint::{Endpoint, Token, read_small_file};
 use crate::error::Failure;
 use crate::limits;
 
@@ -28,16 +28,16 @@ const NODES: &str = "nodes";
 /// The user name, if the last login was with a password.
 const USER: &str = "user";
 
-const NEAR: &str = "http://127.0.0.1:8080";
+const LOCAL_NODE_URL: &str = "http://127.0.0.1:8080";
 
 /// The local service's node file.
 const NODE_FILE: &str = "/etc/strowger/node.toml";
 
 /// The node cache in the user's configuration directory, for a token whose own directory is not writable.
-const ELSEWHERE: &str = "other.token.nodes";
+const FALLBACK_NODE_CACHE: &str = "other.token.nodes";
 
 /// Response size limit; the response holds only two paths.
-const ANSWER_BYTES_MAX: usize = 64 * 1024;
+const RESPONSE_BYTES_MAX: usize = 64 * 1024;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct CredentialFiles {
@@ -48,7 +48,8 @@ pub struct CredentialFiles {
 
 /// The response of `/health/files`.
 #[derive(Deserialize)]
-struct Told {
+#[serde(rename = "Told")]
+struct FilesResponse {
     token_file: PathBuf,
     ca_file: PathBuf,
 }
@@ -56,11 +57,11 @@ struct Told {
 /// The part of a node file that locates the data directory.
 #[derive(Deserialize)]
 struct NodeFile {
-    node: NodePart,
+    node: NodeSection,
 }
 
 #[derive(Deserialize)]
-struct NodePart {
+struct NodeSection {
     /// Defaults to `data` next to the node file.
     data: Option<PathBuf>,
 }
@@ -81,54 +82,54 @@ impl CredentialFiles {
             return self;
         }
         let endpoint = urls.iter().find_map(|url| Endpoint::parse(url.trim()).ok());
-        let near = endpoint.as_ref().filter(|endpoint| !endpoint.tls);
-        let folders = || {
-            let folders = folders().into_iter();
-            folders.map(|folder| Self::in_folder(&folder))
+        let local = endpoint.as_ref().filter(|endpoint| !endpoint.tls);
+        let dirs = || {
+            let dirs = config_dirs().into_iter();
+            dirs.map(|dir| Self::in_dir(&dir))
         };
-        let of_node = || ask(endpoint.as_ref());
-        let found = if near.is_some() {
+        let from_node = || query_local_node(endpoint.as_ref());
+        let found = if local.is_some() {
             // An unreadable file is used only as a last resort, so that the error can say which users may read it.
-            let told = of_node();
-            let first = self.or(Self::of_session(near)).or(told.clone().readable());
-            folders().fold(first, Self::or).or(told)
+            let reported = from_node();
+            let first = self.or(Self::from_session(local)).or(reported.clone().readable());
+            dirs().fold(first, Self::or).or(reported)
         } else {
-            folders().fold(self, Self::or).or(of_node())
+            dirs().fold(self, Self::or).or(from_node())
         };
-        let found = found.or(Self::of_silent_node(Path::new(NODE_FILE)));
+        let found = found.or(Self::from_node_file(Path::new(NODE_FILE)));
         found.or_ca_beside_token()
     }
 
     /// The files of a password login to this node. They take precedence over its admin token, so that commands run as
     /// that user.
-    fn of_session(node: Option<&Endpoint>) -> Self {
-        let folder = own_folder().filter(|folder| folder.join(USER).is_file());
-        let folder = folder.filter(|_| node.is_some_and(|node| default_nodes().contains(&node.to_string())));
-        folder.map(|folder| Self::in_folder(&folder)).unwrap_or_default()
+    fn from_session(node: Option<&Endpoint>) -> Self {
+        let dir = user_config_dir().filter(|dir| dir.join(USER).is_file());
+        let dir = dir.filter(|_| node.is_some_and(|node| default_nodes().contains(&node.to_string())));
+        dir.map(|dir| Self::in_dir(&dir)).unwrap_or_default()
     }
 
     /// A data directory holds both files. Without the CA, no other node could be reached while the local one is down.
     fn or_ca_beside_token(self) -> Self {
-        let token = self.token.as_deref().filter(|token| is_in_safe_folder(token));
-        let beside = token.map(|token| token.with_file_name(CA));
-        let ca = self.ca.or(beside.filter(|path| path.is_file()));
+        let token = self.token.as_deref().filter(|token| is_in_safe_dir(token));
+        let sibling = token.map(|token| token.with_file_name(CA));
+        let ca = self.ca.or(sibling.filter(|path| path.is_file()));
         Self { ca, ..self }
     }
 
     /// The local node's files, located through its node file, which also works while the node is down.
-    fn of_silent_node(node_file: &Path) -> Self {
+    fn from_node_file(node_file: &Path) -> Self {
         let data = || {
-            let read: NodeFile = toml::from_str(&read_small(node_file).ok()?).ok()?;
-            let data = read.node.data.unwrap_or_else(|| PathBuf::from("data"));
+            let parsed: NodeFile = toml::from_str(&read_small_file(node_file).ok()?).ok()?;
+            let data = parsed.node.data.unwrap_or_else(|| PathBuf::from("data"));
             Some(node_file.parent()?.join(data))
         };
-        let files = data().map(|folder| Self::in_folder(&folder).readable());
+        let files = data().map(|dir| Self::in_dir(&dir).readable());
         files.unwrap_or_default()
     }
 
-    fn in_folder(folder: &Path) -> Self {
-        let there = |name: &str| Some(folder.join(name)).filter(|path| path.is_file());
-        Self { token: there(TOKEN), ca: there(CA) }
+    fn in_dir(dir: &Path) -> Self {
+        let existing = |name: &str| Some(dir.join(name)).filter(|path| path.is_file());
+        Self { token: existing(TOKEN), ca: existing(CA) }
     }
 
     fn readable(self) -> Self {
@@ -142,25 +143,25 @@ impl CredentialFiles {
 }
 
 /// The configuration directories: the user's, then the system's.
-fn folders() -> Vec<PathBuf> {
-    own_folder().into_iter().chain([PathBuf::from("/etc/strowger")]).collect()
+fn config_dirs() -> Vec<PathBuf> {
+    user_config_dir().into_iter().chain([PathBuf::from("/etc/strowger")]).collect()
 }
 
-fn own_folder() -> Option<PathBuf> {
-    let set = |name: &str| std::env::var_os(name).filter(|value| !value.is_empty());
-    let own = set("XDG_CONFIG_HOME").map(PathBuf::from);
-    let own = own.or_else(|| Some(PathBuf::from(set("HOME")?).join(".config")));
-    own.map(|folder| folder.join("strowger"))
+fn user_config_dir() -> Option<PathBuf> {
+    let env_var = |name: &str| std::env::var_os(name).filter(|value| !value.is_empty());
+    let base = env_var("XDG_CONFIG_HOME").map(PathBuf::from);
+    let base = base.or_else(|| Some(PathBuf::from(env_var("HOME")?).join(".config")));
+    base.map(|dir| dir.join("strowger"))
 }
 
 /// The default node URLs: those of the last login, or else the local node.
 pub fn default_nodes() -> Vec<String> {
-    let stored = folders().into_iter().find_map(|folder| {
-        let text = read_small(&folder.join(NODES)).ok()?;
+    let stored = config_dirs().into_iter().find_map(|dir| {
+        let text = read_small_file(&dir.join(NODES)).ok()?;
         let urls: Vec<String> = text.split_whitespace().map(str::to_owned).collect();
         (!urls.is_empty()).then_some(urls)
     });
-    stored.unwrap_or_else(|| vec![NEAR.to_owned()])
+    stored.unwrap_or_else(|| vec![LOCAL_NODE_URL.to_owned()])
 }
 
 /// Stores a cluster's URLs and credentials in the user's configuration directory, readable only by the user. Returns
@@ -171,107 +172,107 @@ pub fn save_login(
     user: Option<&str>,
     roots: &[CertificateDer<'static>],
 ) -> Result<PathBuf, Failure> {
-    let folder = own_folder().ok_or_else(|| Failure::secret("~/.config/strowger", "HOME is not set"))?;
+    let dir = user_config_dir().ok_or_else(|| Failure::secret("~/.config/strowger", "HOME is not set"))?;
     let certificates: String = roots.iter().map(|root| pem(root)).collect();
-    let written = || -> io::Result<()> {
-        let mut make = std::fs::DirBuilder::new();
-        make.recursive(true).mode(0o700).create(&folder)?;
-        write_own(&folder.join(TOKEN), &format!("{}\n", token.text()))?;
+    let write_files = || -> io::Result<()> {
+        let mut builder = std::fs::DirBuilder::new();
+        builder.recursive(true).mode(0o700).create(&dir)?;
+        write_private(&dir.join(TOKEN), &format!("{}\n", token.text()))?;
         match user {
-            Some(user) => write_own(&folder.join(USER), &format!("{user}\n"))?,
-            None => remove(&folder.join(USER))?,
+            Some(user) => write_private(&dir.join(USER), &format!("{user}\n"))?,
+            None => remove(&dir.join(USER))?,
         }
         if certificates.is_empty() {
             // A stale CA from another cluster would not match the new token.
-            remove(&folder.join(CA))?;
+            remove(&dir.join(CA))?;
         } else {
-            write_own(&folder.join(CA), &certificates)?;
+            write_private(&dir.join(CA), &certificates)?;
         }
         // Written last, because its presence makes commands use the other files.
-        write_own(&folder.join(NODES), &format!("{}\n", urls.join("\n")))
+        write_private(&dir.join(NODES), &format!("{}\n", urls.join("\n")))
     };
-    written().map_err(|error| Failure::secret(&folder, error))?;
-    Ok(folder)
+    write_files().map_err(|error| Failure::secret(&dir, error))?;
+    Ok(dir)
 }
 
 /// True if the user has confirmed this CA in the previous login.
 pub fn is_saved_ca(certificate: &[u8]) -> bool {
-    let saved = own_folder().and_then(|folder| read_small(&folder.join(CA)).ok());
+    let saved = user_config_dir().and_then(|dir| read_small_file(&dir.join(CA)).ok());
     saved.is_some_and(|saved| saved.contains(pem(certificate).trim()))
 }
 
 /// The CA file that [`save_login`] wrote, if it contains exactly `roots`.
 pub fn login_ca_file(roots: &[CertificateDer<'static>]) -> Option<PathBuf> {
-    let path = own_folder().filter(|folder| folder.join(NODES).is_file())?.join(CA);
+    let path = user_config_dir().filter(|dir| dir.join(NODES).is_file())?.join(CA);
     (crate::endpoint::read_roots(&path).ok()? == roots).then_some(path)
 }
 
 /// Deletes the credentials that [`save_login`] saved, if `used` is their token file.
 pub fn delete_login(used: Option<&Path>) -> Result<(), Failure> {
-    let Some(folder) = own_folder().filter(|folder| used == Some(folder.join(TOKEN).as_path())) else {
+    let Some(dir) = user_config_dir().filter(|dir| used == Some(dir.join(TOKEN).as_path())) else {
         return Ok(());
     };
-    let removed = [TOKEN, USER].iter().try_for_each(|name| remove(&folder.join(name)));
-    removed.map_err(|error| Failure::secret(folder, error))
+    let removed = [TOKEN, USER].iter().try_for_each(|name| remove(&dir.join(name)));
+    removed.map_err(|error| Failure::secret(dir, error))
 }
 
 /// Candidate paths of a token's node cache, in order of preference.
-fn memories(token_file: &Path) -> impl Iterator<Item = PathBuf> {
+fn cache_paths(token_file: &Path) -> impl Iterator<Item = PathBuf> {
     let mut name = token_file.file_name().unwrap_or_default().to_owned();
     name.push(".nodes");
-    let beside = token_file.with_file_name(name);
-    let own = own_folder().map(|folder| folder.join(ELSEWHERE));
-    let beside = is_in_safe_folder(token_file).then_some(beside);
-    beside.into_iter().chain(own)
+    let sibling = token_file.with_file_name(name);
+    let fallback = user_config_dir().map(|dir| dir.join(FALLBACK_NODE_CACHE));
+    let sibling = is_in_safe_dir(token_file).then_some(sibling);
+    sibling.into_iter().chain(fallback)
 }
 
 /// False for a world-writable directory such as /tmp, where another user could plant a file next to the token to have
 /// the token sent to them.
-fn is_in_safe_folder(token_file: &Path) -> bool {
-    let folder = token_file.with_file_name(".").metadata();
-    folder.is_ok_and(|about| about.mode() & 0o002 == 0)
+fn is_in_safe_dir(token_file: &Path) -> bool {
+    let dir = token_file.with_file_name(".").metadata();
+    dir.is_ok_and(|metadata| metadata.mode() & 0o002 == 0)
 }
 
 /// Caches the node URLs discovered with this token. If that fails, the next command rediscovers them.
 pub fn cache_nodes(token_file: &Path, urls: &[String]) {
     let text = format!("{}\n", urls.join("\n"));
     let write = |path: &PathBuf| -> io::Result<()> {
-        let mut make = std::fs::DirBuilder::new();
-        let folder = path.parent().unwrap_or(Path::new(""));
-        make.recursive(true).mode(0o700).create(folder)?;
-        write_own(path, &text)
+        let mut builder = std::fs::DirBuilder::new();
+        let dir = path.parent().unwrap_or(Path::new(""));
+        builder.recursive(true).mode(0o700).create(dir)?;
+        write_private(path, &text)
     };
-    let _ = memories(token_file).find(|path| write(path).is_ok());
+    let _ = cache_paths(token_file).find(|path| write(path).is_ok());
 }
 
 /// The nodes last discovered with this token. `None` if no `configured` node is among them, since those then belong to
 /// another cluster or have never responded. Also `None` if the token is newer than the cache, since the cluster may
 /// have been re-created.
-pub fn cached_nodes(token_file: &Path, named: &[Endpoint]) -> Option<CachedNodes> {
-    let written = |path: &Path| path.metadata().and_then(|about| about.modified()).ok();
-    let token_written = written(token_file);
-    memories(token_file).find_map(|path| {
-        let text = read_small(&path).ok()?;
+pub fn cached_nodes(token_file: &Path, configured: &[Endpoint]) -> Option<CachedNodes> {
+    let modified = |path: &Path| path.metadata().and_then(|metadata| metadata.modified()).ok();
+    let token_modified = modified(token_file);
+    cache_paths(token_file).find_map(|path| {
+        let text = read_small_file(&path).ok()?;
         let urls = text.split_whitespace();
         let nodes: Vec<Endpoint> = urls.filter_map(|url| Endpoint::parse(url).ok()).collect();
-        let written = written(&path).filter(|written| Some(*written) >= token_written)?;
+        let modified = modified(&path).filter(|modified| Some(*modified) >= token_modified)?;
         // A future timestamp comes from a wrong clock, so treat it as stale.
-        let age = written.elapsed().unwrap_or(Duration::MAX);
-        let is_same = nodes.iter().any(|node| named.contains(node));
-        is_same.then_some(CachedNodes { nodes, age })
+        let age = modified.elapsed().unwrap_or(Duration::MAX);
+        let is_same_cluster = nodes.iter().any(|node| configured.contains(node));
+        is_same_cluster.then_some(CachedNodes { nodes, age })
     })
 }
 
 /// Atomically replaces a file, readable only by its owner.
-pub(crate) fn write_own(path: &Path, text: &str) -> io::Result<()> {
+pub(crate) fn write_private(path: &Path, text: &str) -> io::Result<()> {
     // The pid keeps concurrent commands from sharing a temporary file.
-    let draft = path.with_extension(format!("{}.new", std::process::id()));
+    let temp_path = path.with_extension(format!("{}.new", std::process::id()));
     // An existing file would keep its mode.
-    remove(&draft)?;
+    remove(&temp_path)?;
     let mut options = std::fs::OpenOptions::new();
-    let mut file = options.write(true).create_new(true).mode(0o600).open(&draft)?;
+    let mut file = options.write(true).create_new(true).mode(0o600).open(&temp_path)?;
     file.write_all(text.as_bytes())?;
-    std::fs::rename(&draft, path)
+    std::fs::rename(&temp_path, path)
 }
 
 fn remove(path: &Path) -> io::Result<()> {
@@ -283,54 +284,54 @@ fn remove(path: &Path) -> io::Result<()> {
 
 /// A certificate in PEM format (RFC 7468 §5).
 fn pem(certificate: &[u8]) -> String {
-    const LINE: usize = 64;
+    const LINE_LENGTH: usize = 64;
     let base64 = base64::engine::general_purpose::STANDARD.encode(certificate);
-    let lines = base64.as_bytes().chunks(LINE);
+    let lines = base64.as_bytes().chunks(LINE_LENGTH);
     let lines: String = lines.map(|line| format!("{}\n", String::from_utf8_lossy(line))).collect();
     format!("-----BEGIN CERTIFICATE-----\n{lines}-----END CERTIFICATE-----\n")
 }
 
 /// Queries the local node for its file paths, if one listens at that address or port.
-fn ask(endpoint: Option<&Endpoint>) -> CredentialFiles {
+fn query_local_node(endpoint: Option<&Endpoint>) -> CredentialFiles {
     let port = endpoint.map_or(8080, |endpoint| endpoint.port);
-    let named = endpoint.filter(|endpoint| !endpoint.tls);
-    let named = named.and_then(|endpoint| endpoint.host.parse().ok());
-    let address = SocketAddr::new(named.unwrap_or(Ipv4Addr::LOCALHOST.into()), port);
-    let Some(told) = question(address) else {
+    let host = endpoint.filter(|endpoint| !endpoint.tls);
+    let host = host.and_then(|endpoint| endpoint.host.parse().ok());
+    let address = SocketAddr::new(host.unwrap_or(Ipv4Addr::LOCALHOST.into()), port);
+    let Some(response) = fetch_file_paths(address) else {
         return CredentialFiles::default();
     };
     // Any process could listen there and name files that we would then read and send, so accept only regular files with
     // the expected names.
-    let meant = |path: PathBuf, name: &str| {
-        let plain = path.symlink_metadata().map_or(true, |about| about.is_file());
-        let fits = path.is_absolute() && path.file_name() == Some(name.as_ref()) && plain;
-        fits.then_some(path)
+    let validate = |path: PathBuf, name: &str| {
+        let is_regular = path.symlink_metadata().map_or(true, |metadata| metadata.is_file());
+        let is_valid = path.is_absolute() && path.file_name() == Some(name.as_ref()) && is_regular;
+        is_valid.then_some(path)
     };
-    CredentialFiles { token: meant(told.token_file, TOKEN), ca: meant(told.ca_file, CA) }
+    CredentialFiles { token: validate(response.token_file, TOKEN), ca: validate(response.ca_file, CA) }
 }
 
-fn question(address: SocketAddr) -> Option<Told> {
+fn fetch_file_paths(address: SocketAddr) -> Option<FilesResponse> {
     let mut stream = TcpStream::connect_timeout(&address, limits::CONNECT_TIMEOUT).ok()?;
     // Allow a busy node the full timeout: without its files the command has no token.
-    let began = Instant::now();
-    stream.set_read_timeout(Some(limits::ANSWER_TIMEOUT)).ok()?;
+    let started = Instant::now();
+    stream.set_read_timeout(Some(limits::RESPONSE_TIMEOUT)).ok()?;
     let request = format!("GET /health/files HTTP/1.1\r\nHost: {address}\r\nConnection: close\r\n\r\n");
     stream.write_all(request.as_bytes()).ok()?;
-    let mut answer = Vec::new();
-    let mut piece = [0; 4_096];
-    while began.elapsed() < limits::ANSWER_TIMEOUT && answer.len() < ANSWER_BYTES_MAX {
-        let length = stream.read(&mut piece).ok().filter(|length| *length > 0)?;
-        answer.extend_from_slice(piece.get(..length)?);
+    let mut response = Vec::new();
+    let mut buffer = [0; 4_096];
+    while started.elapsed() < limits::RESPONSE_TIMEOUT && response.len() < RESPONSE_BYTES_MAX {
+        let length = stream.read(&mut buffer).ok().filter(|length| *length > 0)?;
+        response.extend_from_slice(buffer.get(..length)?);
         // The peer may keep the connection open, so stop once the JSON is complete.
-        let text = String::from_utf8_lossy(&answer);
+        let text = String::from_utf8_lossy(&response);
         let Some((head, body)) = text.split_once("\r\n\r\n") else {
             continue;
         };
         if !head.starts_with("HTTP/1.1 200") {
             return None;
         }
-        if let Ok(told) = serde_json::from_str(body) {
-            return Some(told);
+        if let Ok(files) = serde_json::from_str(body) {
+            return Some(files);
         }
     }
     None
@@ -349,23 +350,23 @@ mod tests {
     }
 
     /// Like [`node`], but responds after a delay.
-    fn slow_node(token: &Path, ca: &Path, after: Duration) -> String {
+    fn slow_node(token: &Path, ca: &Path, delay: Duration) -> String {
         let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");
         let url = format!("http://{}", listener.local_addr().expect("bound"));
         let body = serde_json::json!({ "token_file": token, "ca_file": ca });
         std::thread::spawn(move || {
             let (mut stream, _) = listener.accept().expect("a client");
             let _ = stream.read(&mut [0; 1024]);
-            std::thread::sleep(after);
+            std::thread::sleep(delay);
             let _ = write!(stream, "HTTP/1.1 200 OK\r\n\r\n{body}");
         });
         url
     }
 
     #[test]
-    fn the_node_of_this_machine_says_where_its_files_are() {
-        let folder = tempfile::tempdir().expect("a temporary directory");
-        let (token, ca) = (folder.path().join(TOKEN), folder.path().join(CA));
+    fn local_node_reports_its_file_paths() {
+        let dir = tempfile::tempdir().expect("a temporary directory");
+        let (token, ca) = (dir.path().join(TOKEN), dir.path().join(CA));
         let url = node(&token, &ca);
         let found = CredentialFiles::with_defaults(CredentialFiles::default(), std::slice::from_ref(&url));
         assert_eq!((found.token, found.ca), (Some(token), Some(ca)));
@@ -373,19 +374,19 @@ mod tests {
 
     /// A busy node responds late; without its files the command would have no token.
     #[test]
-    fn a_slow_node_is_waited_for() {
-        let folder = tempfile::tempdir().expect("a temporary directory");
-        let token = folder.path().join(TOKEN);
-        let url = slow_node(&token, &folder.path().join(CA), 2 * limits::CONNECT_TIMEOUT);
+    fn waits_for_a_slow_local_node() {
+        let dir = tempfile::tempdir().expect("a temporary directory");
+        let token = dir.path().join(TOKEN);
+        let url = slow_node(&token, &dir.path().join(CA), 2 * limits::CONNECT_TIMEOUT);
         let found = CredentialFiles::with_defaults(CredentialFiles::default(), &[url]);
         assert_eq!(found.token, Some(token));
     }
 
     #[test]
-    fn files_named_by_the_command_line_win_and_others_are_not_read() {
-        let folder = tempfile::tempdir().expect("a temporary directory");
-        let secret = folder.path().join("id_rsa");
-        let link = folder.path().join(TOKEN);
+    fn explicit_files_win_and_unexpected_paths_are_ignored() {
+        let dir = tempfile::tempdir().expect("a temporary directory");
+        let secret = dir.path().join("id_rsa");
+        let link = dir.path().join(TOKEN);
         std::os::unix::fs::symlink(&secret, &link).expect("linked");
         let given = CredentialFiles { token: Some("mine".into()), ca: None };
         let found = given.with_defaults(&[node(&secret, &secret)]);
@@ -396,38 +397,38 @@ mod tests {
     }
 
     #[test]
-    fn files_of_a_dead_node_are_found_by_its_node_file() {
-        let folder = tempfile::tempdir().expect("a temporary directory");
-        let data = folder.path().join("data");
+    fn credentials_are_found_via_node_file_when_node_is_down() {
+        let dir = tempfile::tempdir().expect("a temporary directory");
+        let data = dir.path().join("data");
         std::fs::create_dir(&data).expect("created");
         std::fs::write(data.join(TOKEN), "s3cret").expect("written");
-        let node_file = folder.path().join("node.toml");
+        let node_file = dir.path().join("node.toml");
         let text = "[node]\nid = 1\ndata = \"data\"\n[listen]\napi = 8080\n";
         std::fs::write(&node_file, text).expect("written");
-        let found = CredentialFiles::of_silent_node(&node_file);
+        let found = CredentialFiles::from_node_file(&node_file);
         assert_eq!((found.token, found.ca), (Some(data.join(TOKEN)), None));
         std::fs::write(&node_file, "[node]\nid = 1\n").expect("written");
-        let usual = CredentialFiles::of_silent_node(&node_file);
-        assert_eq!(usual.token, Some(data.join(TOKEN)));
-        let missing = CredentialFiles::of_silent_node(&data.join("node.toml"));
+        let default = CredentialFiles::from_node_file(&node_file);
+        assert_eq!(default.token, Some(data.join(TOKEN)));
+        let missing = CredentialFiles::from_node_file(&data.join("node.toml"));
         assert_eq!(missing, CredentialFiles::default());
     }
 
     #[test]
-    fn nodes_are_remembered_for_the_cluster_that_has_them() {
-        let folder = tempfile::tempdir().expect("a temporary directory");
-        let token = folder.path().join(TOKEN);
+    fn node_cache_is_private_and_scoped_to_its_cluster() {
+        let dir = tempfile::tempdir().expect("a temporary directory");
+        let token = dir.path().join(TOKEN);
         let node = |url: &str| Endpoint::parse(url).expect("a valid URL");
         let first = [node("http://127.0.0.1:1")];
         assert!(cached_nodes(&token, &first).is_none());
         let urls = ["http://127.0.0.1:1", "http://127.0.0.2:1"];
         cache_nodes(&token, &urls.map(str::to_owned));
-        let known = cached_nodes(&token, &first).expect("a cache hit");
-        assert_eq!(known.nodes, urls.map(node));
-        assert!(known.age < Duration::from_secs(60), "{known:?}");
+        let cached = cached_nodes(&token, &first).expect("a cache hit");
+        assert_eq!(cached.nodes, urls.map(node));
+        assert!(cached.age < Duration::from_secs(60), "{cached:?}");
         let other = [node("http://127.0.0.9:1")];
         assert!(cached_nodes(&token, &other).is_none());
-        let mut files = std::fs::read_dir(folder.path()).expect("a readable directory").flatten();
+        let mut files = std::fs::read_dir(dir.path()).expect("a readable directory").flatten();
         let only = files.next().expect("written");
         let mode = only.metadata().expect("file metadata").permissions().mode();
         assert_eq!((mode & 0o777, files.count()), (0o600, 0));
@@ -440,28 +441,28 @@ mod tests {
     }
 
     #[test]
-    fn ca_beside_the_token_is_used_unless_everybody_may_write() {
-        let folder = tempfile::tempdir().expect("a temporary directory");
-        let (token, ca) = (Some(folder.path().join(TOKEN)), folder.path().join(CA));
-        let named = CredentialFiles { token, ca: None };
-        let found = || named.clone().or_ca_beside_token().ca;
+    fn ca_next_to_token_is_ignored_if_world_writable() {
+        let dir = tempfile::tempdir().expect("a temporary directory");
+        let (token, ca) = (Some(dir.path().join(TOKEN)), dir.path().join(CA));
+        let files = CredentialFiles { token, ca: None };
+        let found = || files.clone().or_ca_beside_token().ca;
         assert_eq!(found(), None);
         std::fs::write(&ca, "").expect("written");
         assert_eq!(found(), Some(ca));
-        let open = std::fs::Permissions::from_mode(0o1777);
-        std::fs::set_permissions(folder.path(), open).expect("permissions set");
+        let world_writable = std::fs::Permissions::from_mode(0o1777);
+        std::fs::set_permissions(dir.path(), world_writable).expect("permissions set");
         assert_eq!(found(), None);
     }
 
     #[test]
-    fn nodes_named_in_a_folder_of_everybody_get_no_token() {
-        let folder = tempfile::tempdir().expect("a temporary directory");
-        let open = std::fs::Permissions::from_mode(0o1777);
-        std::fs::set_permissions(folder.path(), open).expect("permissions set");
-        let token = folder.path().join(TOKEN);
+    fn node_cache_in_world_writable_dir_is_ignored() {
+        let dir = tempfile::tempdir().expect("a temporary directory");
+        let world_writable = std::fs::Permissions::from_mode(0o1777);
+        std::fs::set_permissions(dir.path(), world_writable).expect("permissions set");
+        let token = dir.path().join(TOKEN);
         let url = "http://127.0.0.1:1";
-        std::fs::write(folder.path().join("admin.token.nodes"), url).expect("written");
-        let named = [Endpoint::parse(url).expect("a valid URL")];
-        assert!(cached_nodes(&token, &named).is_none());
+        std::fs::write(dir.path().join("admin.token.nodes"), url).expect("written");
+        let configured = [Endpoint::parse(url).expect("a valid URL")];
+        assert!(cached_nodes(&token, &configured).is_none());
     }
 }

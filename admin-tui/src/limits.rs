@@ -6,7 +6,7 @@ use std::time::Duration;
 pub const CONNECT_TIMEOUT: Duration = Duration::from_millis(300);
 
 /// A CLI command waits this long for a response, then exits with code 4.
-pub const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
+pub const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// How long a write with an unknown outcome is retried: longer than a failover. Then the user must check the state.
 pub const RETRY_PERIOD: Duration = Duration::from_secs(10);
@@ -23,7 +23,7 @@ pub const APPLY_TIMEOUT: Duration = Duration::from_secs(60);
 pub const QUERY_TIMEOUT: Duration = Duration::from_secs(180);
 
 /// Timeout for downloading a recording: an hour of audio is 115 MB, and some links are slow.
-pub const SOUND_TIMEOUT: Duration = Duration::from_secs(1_800);
+pub const AUDIO_TIMEOUT: Duration = Duration::from_secs(1_800);
 
 /// The console waits this long for a response, then tries the next node, so it fails over within a second of a node
 /// becoming unresponsive.
@@ -33,13 +33,13 @@ pub const CONSOLE_TIMEOUT: Duration = Duration::from_millis(700);
 pub const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Poll interval for background data, such as status areas.
-pub const RARE_INTERVAL: Duration = Duration::from_secs(2);
+pub const SLOW_POLL_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Fallback poll interval for lists that are refreshed by events, such as cases.
-pub const QUIET_INTERVAL: Duration = Duration::from_secs(30);
+pub const IDLE_POLL_INTERVAL: Duration = Duration::from_secs(30);
 
 /// Poll interval for expensive queries.
-pub const SELDOM_INTERVAL: Duration = Duration::from_secs(60);
+pub const VERY_SLOW_POLL_INTERVAL: Duration = Duration::from_secs(60);
 
 /// The console's timeout for expensive queries. Other data keeps updating meanwhile.
 pub const LONG_TIMEOUT: Duration = Duration::from_secs(10);
@@ -56,7 +56,7 @@ pub const CASES_FILTERED: usize = 1_000;
 pub const RECORDINGS_SHOWN: usize = 200;
 
 /// Completed calls that the console lists.
-pub const TALKS_SHOWN: usize = 200;
+pub const CDRS_SHOWN: usize = 200;
 /// Open conversations, and problem messages, that the console loads.
 pub const CONVERSATIONS_SHOWN: usize = 1_000;
 /// The latest messages of a conversation that the console shows.
@@ -69,10 +69,10 @@ pub const TASKS_SHOWN: usize = 200;
 pub const MEMBERS_SHOWN: usize = 100;
 
 /// Matching customers listed in a campaign dry run.
-pub const PEOPLE_NAMED: usize = 100;
+pub const DRY_RUN_MATCHES_SHOWN: usize = 100;
 
 /// Records of each kind, and cases, shown on a customer page.
-pub const BELONGINGS_SHOWN: usize = 20;
+pub const CUSTOMER_RECORDS_SHOWN: usize = 20;
 
 /// Change history entries shown for a customer or case.
 pub const CHANGES_SHOWN: usize = 20;
@@ -81,10 +81,10 @@ pub const CHANGES_SHOWN: usize = 20;
 pub const COALESCE_INTERVAL: Duration = Duration::from_millis(200);
 
 /// The console waits this multiple of a response's latency before it requests the topic again.
-pub const REST_FACTOR: u32 = 3;
+pub const BACKOFF_FACTOR: u32 = 3;
 
 /// Caps that backoff, so that one slow response does not make the dashboard look frozen.
-pub const REST_MAX: Duration = Duration::from_secs(1);
+pub const BACKOFF_MAX: Duration = Duration::from_secs(1);
 
 /// The console checks its timers this often.
 pub const TICK_INTERVAL: Duration = Duration::from_millis(50);
@@ -100,10 +100,10 @@ pub const STREAM_RETRY: Duration = Duration::from_millis(250);
 
 /// If a stream is idle for this long, without even a ping, its node is considered hung and the next one is tried. Nodes
 /// send a ping every 5 s; older versions, which may still run during an upgrade, every 15 s.
-pub const STREAM_SILENCE: Duration = Duration::from_secs(31);
+pub const STREAM_IDLE_TIMEOUT: Duration = Duration::from_secs(31);
 
 /// Maximum response size; a larger response is an error.
-pub const ANSWER_BYTES_MAX: u64 = 64 * 1024 * 1024;
+pub const RESPONSE_BYTES_MAX: u64 = 64 * 1024 * 1024;
 
 /// Maximum event size; a larger event ends the stream.
 pub const EVENT_BYTES_MAX: usize = 1024 * 1024;
@@ -119,17 +119,17 @@ pub const ATTACHMENTS_BYTES_MAX: u64 = 128 * 1024 * 1024;
 pub const SECRET_BYTES_MAX: u64 = 64 * 1024;
 
 /// Maximum input read for a prompt; the rest is ignored.
-pub const ANSWER_LETTERS_MAX: u64 = 64;
+pub const PROMPT_INPUT_MAX: u64 = 64;
 
 /// The console's node discovery interval.
-pub const NODES_INTERVAL: Duration = Duration::from_secs(10);
+pub const DISCOVERY_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Retry delay after a failed discovery.
-pub const NODES_RETRY: Duration = Duration::from_secs(1);
+pub const DISCOVERY_RETRY: Duration = Duration::from_secs(1);
 
 /// A CLI command rediscovers nodes if the cache is older than this. It is short because nodes are added in quick
 /// succession while a cluster is being set up.
-pub const NODES_RECENT: Duration = Duration::from_secs(60);
+pub const NODE_CACHE_TTL: Duration = Duration::from_secs(60);
 
 /// Maximum number of configured nodes; further URLs are refused. Also caps discovery.
 pub const ENDPOINTS_MAX: usize = 32;
@@ -148,22 +148,22 @@ pub const NOTE_CHARS_MAX: usize = 500;
 pub const PAGES_MAX: usize = 16;
 
 /// Agents on the overview besides those who need attention. No screen has more lines; the Agents view lists all.
-pub const FIRST_AGENTS_MAX: usize = 100;
+pub const OVERVIEW_AGENTS_MAX: usize = 100;
 
 /// Messages waiting for the console's loop. When the queue is full, senders wait.
 pub const MESSAGES_MAX: usize = 256;
 
 /// Extensions with a wrong password that `doctor` lists; the rest are only counted.
-pub const REFUSED_NAMED: usize = 5;
+pub const AUTH_FAILURES_SHOWN: usize = 5;
 
 /// `doctor` reports a node that lags by more log entries than this.
 pub const LAG_MAX: u64 = 1_000;
 
 /// Minimum remaining validity of a node certificate; one that expires sooner should have been renewed months ago.
-pub const CERTIFICATE_LEFT_MIN: Duration = Duration::from_secs(60 * 86_400);
+pub const CERTIFICATE_VALIDITY_MIN: Duration = Duration::from_secs(60 * 86_400);
 
 /// Minimum remaining validity of the SIP TLS certificate. ACME clients renew only 30 days before expiry.
-pub const SIP_CERTIFICATE_LEFT_MIN: Duration = Duration::from_secs(14 * 86_400);
+pub const SIP_CERTIFICATE_VALIDITY_MIN: Duration = Duration::from_secs(14 * 86_400);
 
 /// How many times `doctor` retries while the nodes' applied indexes differ, because state hashes are comparable only at
 /// the same index.
@@ -173,7 +173,7 @@ pub const HASH_ROUNDS: u32 = 5;
 pub const HASH_PAUSE: Duration = Duration::from_millis(120);
 
 /// How often `node drain` checks the number of calls on the node.
-pub const DRAIN_LOOK: Duration = Duration::from_millis(100);
+pub const DRAIN_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Smallest terminal the console draws on.
 pub const TERMINAL_MIN: (u16, u16) = (60, 12);
@@ -182,37 +182,37 @@ pub const TERMINAL_MIN: (u16, u16) = (60, 12);
 pub const IMPORT_ROWS: usize = 1_000;
 
 /// How long an import tries to find a node that accepts its rows before it gives up.
-pub const IMPORT_PATIENCE: Duration = Duration::from_secs(60);
+pub const IMPORT_TIMEOUT: Duration = Duration::from_secs(60);
 
 pub const IMPORT_RETRY: Duration = Duration::from_millis(500);
 
 /// Import warnings that are printed; the rest are only counted.
-pub const DOUBTS_TOLD: usize = 5;
+pub const WARNINGS_SHOWN: usize = 5;
 
 /// Default number of CDRs or tasks listed.
-pub const RECORDS_USUAL: usize = 100;
+pub const RECORDS_DEFAULT: usize = 100;
 
 /// Refresh interval of a watched list.
-pub const WATCH_PAUSE: Duration = Duration::from_secs(2);
+pub const WATCH_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Maximum calls listed when drilling into a statistic; the rest are omitted with a note.
-pub const FIGURE_CALLS_MAX: usize = 10_000;
+pub const DRILL_DOWN_CALLS_MAX: usize = 10_000;
 
 pub const RECORDS_PAGE: usize = 1_000;
 
 /// On a terminal, `cdr export` reports progress every this many records.
-pub const EXPORT_TOLD_EVERY: usize = 50_000;
+pub const EXPORT_PROGRESS_EVERY: usize = 50_000;
 
 /// Extensions that `site new` reads from a file; the server's maximum per import.
 pub const NEW_EXTENSIONS_MAX: usize = 20_000;
 
 /// How long `call transfer` waits for the result. A busy phone has rejected the call by then; after that the command
 /// reports that there is no answer yet.
-pub const TRANSFER_GLANCE: Duration = Duration::from_secs(1);
+pub const TRANSFER_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The timeout with `--wait`. Forwards and ring groups may ring in sequence.
-pub const TRANSFER_AWAITED: Duration = Duration::from_secs(600);
+pub const TRANSFER_WAIT_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// Larger requests use `Expect: 100-continue` (RFC 9110 §10.1.1). A node that rejects the token closes the connection
 /// immediately, and its response would be lost while the body is still being sent.
-pub const UNASKED_BYTES_MAX: usize = 16_384;
+pub const EXPECT_CONTINUE_BYTES: usize = 16_384;

@@ -23,6 +23,6 @@ mod transfer;
 use std::process::ExitCode;
 
 fn main() -> ExitCode {
-    let done = cli::main(std::env::args_os());
-    ExitCode::from(done as u8)
+    let exit = cli::main(std::env::args_os());
+    ExitCode::from(exit as u8)
 }

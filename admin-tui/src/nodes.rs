@@ -20,19 +20,19 @@ use crate::limits;
 
 /// Adds the nodes cached for this client's token.
 pub fn load_cached(client: &Client) {
-    client.add_nodes(remembered(client).into_iter().flat_map(|known| known.nodes));
+    client.add_nodes(read_cache(client).into_iter().flat_map(|cached| cached.nodes));
 }
 
 /// Discovers the other nodes, unless the cache is fresh or there is no token file to cache them next to.
 pub fn discover_if_stale(client: &Client) {
-    let is_old = |known: CachedNodes| known.age >= limits::NODES_RECENT;
-    if client.access().token_file.is_some() && remembered(client).is_none_or(is_old) {
+    let is_stale = |cached: CachedNodes| cached.age >= limits::NODE_CACHE_TTL;
+    if client.access().token_file.is_some() && read_cache(client).is_none_or(is_stale) {
         // If it fails, the next command tries again.
         let _ = discover(client);
     }
 }
 
-fn remembered(client: &Client) -> Option<CachedNodes> {
+fn read_cache(client: &Client) -> Option<CachedNodes> {
     let access = client.access();
     files::cached_nodes(access.token_file.as_deref()?, &access.endpoints)
 }
@@ -48,8 +48,8 @@ pub fn discover(client: &Client) -> Result<(), Failure> {
     let mut nodes = client.access().endpoints.clone();
     let others = found.into_iter().filter(|node| !client.access().endpoints.contains(node));
     nodes.extend(others);
-    let is_same = |known: CachedNodes| known.nodes == nodes && known.age < limits::NODES_RECENT / 2;
-    if !remembered(client).is_some_and(is_same) {
+    let is_same = |cached: CachedNodes| cached.nodes == nodes && cached.age < limits::NODE_CACHE_TTL / 2;
+    if !read_cache(client).is_some_and(is_same) {
         let urls: Vec<String> = nodes.iter().map(ToString::to_string).collect();
         files::cache_nodes(token_file, &urls);
     }
@@ -67,7 +67,7 @@ pub fn update_login_ca(client: &Client) {
         && !new.is_empty()
         && new != *roots
     {
-        let _ = files::write_own(&path, &pem);
+        let _ = files::write_private(&path, &pem);
     }
 }
 
@@ -77,32 +77,32 @@ pub fn find_reachable(client: &Client, timeout: Duration) -> Result<Vec<Endpoint
     // Fork, so that a console sharing this client stays attached to its node.
     let client = client.fork(timeout)?;
     let addresses = client.call(ops::node_addresses())?;
-    let teller = client.endpoint(client.attached());
-    let has_authority = !client.access().roots.is_empty();
-    let others = elsewhere(&teller, &addresses).into_iter();
-    let others = others.filter(|node| !node.tls || has_authority);
-    let known = client.nodes();
+    let source = client.endpoint(client.attached());
+    let has_ca = !client.access().roots.is_empty();
+    let others = peer_endpoints(&source, &addresses).into_iter();
+    let others = others.filter(|node| !node.tls || has_ca);
+    let known_nodes = client.nodes();
     // Probe concurrently, since each unreachable node takes until the timeout.
-    let asked = others.take(limits::ENDPOINTS_MAX - 1).map(|node| {
-        let (client, is_known) = (client.clone(), known.contains(&node));
+    let probes = others.take(limits::ENDPOINTS_MAX - 1).map(|node| {
+        let (client, is_known) = (client.clone(), known_nodes.contains(&node));
         std::thread::spawn(move || {
-            let is_reached = is_known || client.is_served(&node, ops::node_addresses().target());
-            is_reached.then_some(node)
+            let is_reachable = is_known || client.is_served(&node, ops::node_addresses().target());
+            is_reachable.then_some(node)
         })
     });
-    let asked: Vec<_> = asked.collect();
-    let answered = asked.into_iter().filter_map(|one| one.join().ok()?);
-    Ok(std::iter::once(teller).chain(answered).collect())
+    let probes: Vec<_> = probes.collect();
+    let reachable = probes.into_iter().filter_map(|handle| handle.join().ok()?);
+    Ok(std::iter::once(source).chain(reachable).collect())
 }
 
 /// Endpoints for `addresses`, excluding `source` itself. Loopback addresses are accepted only from a loopback node.
-fn elsewhere(teller: &Endpoint, addresses: &[String]) -> Vec<Endpoint> {
-    let own = (teller.host.as_str(), teller.port).to_socket_addrs();
-    let own: Vec<IpAddr> = own.map_or_else(|_| Vec::new(), |own| own.map(|address| address.ip()).collect());
+fn peer_endpoints(source: &Endpoint, addresses: &[String]) -> Vec<Endpoint> {
+    let source_ips = (source.host.as_str(), source.port).to_socket_addrs();
+    let source_ips: Vec<IpAddr> = source_ips.map_or_else(|_| Vec::new(), |source_ips| source_ips.map(|address| address.ip()).collect());
     let addresses = addresses.iter().filter_map(|text| text.parse::<IpAddr>().ok());
-    let others = addresses.filter(|address| !own.contains(address) && (teller.is_loopback() || !address.is_loopback()));
+    let others = addresses.filter(|address| !source_ips.contains(address) && (source.is_loopback() || !address.is_loopback()));
     let others =
-        others.map(|address| Endpoint { tls: !address.is_loopback(), host: address.to_string(), port: teller.port });
+        others.map(|address| Endpoint { tls: !address.is_loopback(), host: address.to_string(), port: source.port });
     others.collect()
 }
 
@@ -111,20 +111,20 @@ mod tests {
     use super::*;
 
     #[test]
-    fn others_are_reached_with_tls_unless_they_are_here() {
+    fn peers_use_tls_unless_on_loopback() {
         let addresses = ["127.0.0.1", "127.0.0.2", "192.0.2.12", "2001:db8::3", "x"];
         let addresses = addresses.map(str::to_owned);
-        for (teller, wanted) in [
+        for (source, expected) in [
             (
                 "http://127.0.0.1:8081",
                 &["http://127.0.0.2:8081", "https://192.0.2.12:8081", "https://[2001:db8::3]:8081"][..],
             ),
             ("https://192.0.2.12:8080", &["https://[2001:db8::3]:8080"]),
         ] {
-            let teller = Endpoint::parse(teller).expect("a valid URL");
-            let found = elsewhere(&teller, &addresses);
+            let source = Endpoint::parse(source).expect("a valid URL");
+            let found = peer_endpoints(&source, &addresses);
             let found: Vec<String> = found.iter().map(ToString::to_string).collect();
-            assert_eq!(found, wanted);
+            assert_eq!(found, expected);
         }
     }
 }

@@ -31,10 +31,10 @@ pub enum Separator {
 impl Separator {
     /// The separator that Excel expects in this time zone's locale. A `sep=…` line would work everywhere, but stops
     /// Excel from recognising UTF-8.
-    fn usual(zone: &TimeZone) -> Self {
+    fn default_for(zone: &TimeZone) -> Self {
         let name = zone.iana_name().unwrap_or_default();
-        let points = ["Europe/London", "Europe/Dublin", "Europe/Malta"];
-        if name.starts_with("Europe/") && !points.contains(&name) { Self::Semicolon } else { Self::Comma }
+        let decimal_point_zones = ["Europe/London", "Europe/Dublin", "Europe/Malta"];
+        if name.starts_with("Europe/") && !decimal_point_zones.contains(&name) { Self::Semicolon } else { Self::Comma }
     }
 
     fn byte(self) -> u8 {
@@ -138,7 +138,7 @@ const CALLS: [(&str, u8, &str, Kind); 23] = [
 ];
 
 /// Excel's numeric precision, in digits.
-const DIGITS_KEPT: usize = 15;
+const EXCEL_PRECISION: usize = 15;
 
 /// A converted cell value.
 #[derive(Clone, Debug, PartialEq)]
@@ -155,7 +155,7 @@ enum Cell {
 }
 
 impl Cell {
-    fn of(value: &Value, kind: Kind, zone: &TimeZone) -> Self {
+    fn from_value(value: &Value, kind: Kind, zone: &TimeZone) -> Self {
         let number = |number| Self::Number(u32::try_from(number).unwrap_or(u32::MAX));
         let cell = match kind {
             Kind::Text => value.as_str().map(|text| Self::Text(text::sanitise(text).into_owned())),
@@ -163,7 +163,7 @@ impl Cell {
                 value.as_str().map(|text| Self::Numeral(text.to_owned()))
             }
             Kind::Lines | Kind::Imported => value.as_str().map(|text| {
-                let is_kept = |letter: &char| !letter.is_control() || "\n\t".contains(*letter);
+                let is_kept = |c: &char| !c.is_control() || "\n\t".contains(*c);
                 Self::Text(text.chars().filter(is_kept).collect())
             }),
             Kind::Time => value.as_str().and_then(|time| {
@@ -184,7 +184,7 @@ impl Cell {
                 (!names.is_empty()).then(|| Self::Text(names.join(", ")))
             }),
             Kind::Decimal => value.as_str().map(|text| match text.parse::<f64>() {
-                Ok(number) if number.is_finite() && text.len() <= DIGITS_KEPT => Self::Decimal(number, text.to_owned()),
+                Ok(number) if number.is_finite() && text.len() <= EXCEL_PRECISION => Self::Decimal(number, text.to_owned()),
                 // Excel would round it, or it predates a change of the field's type.
                 _ => Self::Text(text.to_owned()),
             }),
@@ -198,11 +198,11 @@ pub struct Sheet {
     path: PathBuf,
     columns: Vec<Column>,
     /// The temporary file, which is removed if the export fails.
-    part: PathBuf,
+    temp_path: PathBuf,
     zone: TimeZone,
     rows: Rows,
     /// Use a decimal comma; Excel in such locales reads `12.5` as a date.
-    has_comma: bool,
+    has_decimal_comma: bool,
 }
 
 enum Rows {
@@ -224,17 +224,17 @@ impl Sheet {
         layout: Layout,
     ) -> Result<Self, Failure> {
         let columns = layout.columns.clone();
-        let ending = path.extension().and_then(|ending| ending.to_str());
-        let ending = ending.unwrap_or_default().to_ascii_lowercase();
-        let mut part = path.as_os_str().to_owned();
-        part.push(".part");
-        let part = PathBuf::from(part);
-        let separator = separator.unwrap_or_else(|| Separator::usual(zone));
-        let rows = match ending.as_str() {
+        let extension = path.extension().and_then(|extension| extension.to_str());
+        let extension = extension.unwrap_or_default().to_ascii_lowercase();
+        let mut temp_path = path.as_os_str().to_owned();
+        temp_path.push(".part");
+        let temp_path = PathBuf::from(temp_path);
+        let separator = separator.unwrap_or_else(|| Separator::default_for(zone));
+        let rows = match extension.as_str() {
             "xlsx" => {
-                Excel::begin(&part, layout).map(|excel| Rows::Excel(Box::new(excel))).map_err(|error| error.to_string())
+                Excel::create(&temp_path, layout).map(|excel| Rows::Excel(Box::new(excel))).map_err(|error| error.to_string())
             }
-            "csv" => begin_csv(&part, separator, &columns)
+            "csv" => create_csv(&temp_path, separator, &columns)
                 .map(|csv| Rows::Csv(Box::new(csv)))
                 .map_err(|error| error.to_string()),
             _ => {
@@ -245,65 +245,65 @@ impl Sheet {
             }
         };
         Ok(Self {
-            rows: rows.map_err(|why| unwritten(path, why))?,
+            rows: rows.map_err(|reason| write_error(path, reason))?,
             path: path.to_owned(),
             columns,
-            part,
+            temp_path,
             zone: zone.clone(),
             // Switzerland uses semicolons but a decimal point.
-            has_comma: separator == Separator::Semicolon && zone.iana_name() != Some("Europe/Zurich"),
+            has_decimal_comma: separator == Separator::Semicolon && zone.iana_name() != Some("Europe/Zurich"),
         })
     }
 
     pub fn add(&mut self, record: &Value) -> Result<(), Failure> {
         let cell = |column: &Column| {
             let value = record.get(&column.field).unwrap_or(&Value::Null);
-            Cell::of(value, column.kind, &self.zone)
+            Cell::from_value(value, column.kind, &self.zone)
         };
         let cells = self.columns.iter().map(cell);
         let text = |cell| match cell {
-            Cell::Decimal(_, text) if self.has_comma => text.replace('.', ","),
+            Cell::Decimal(_, text) if self.has_decimal_comma => text.replace('.', ","),
             cell => csv_text(cell),
         };
         let added = match &mut self.rows {
             Rows::Excel(excel) => excel.add(cells).map_err(|error| error.to_string()),
             Rows::Csv(csv) => csv.write_record(cells.map(text)).map_err(|error| error.to_string()),
         };
-        added.map_err(|why| unwritten(&self.path, why))
+        added.map_err(|reason| write_error(&self.path, reason))
     }
 
     /// Completes the file and renames it to its final path.
     pub fn finish(mut self) -> Result<(), Failure> {
         let written = match &mut self.rows {
-            Rows::Excel(excel) => excel.save(&self.part).map_err(|error| error.to_string()),
+            Rows::Excel(excel) => excel.save(&self.temp_path).map_err(|error| error.to_string()),
             Rows::Csv(csv) => csv.flush().map_err(|error| error.to_string()),
         };
-        let named = written.and_then(|()| std::fs::rename(&self.part, &self.path).map_err(|error| error.to_string()));
-        named.map_err(|why| unwritten(&self.path, why))
+        let renamed = written.and_then(|()| std::fs::rename(&self.temp_path, &self.path).map_err(|error| error.to_string()));
+        renamed.map_err(|reason| write_error(&self.path, reason))
     }
 }
 
 impl Drop for Sheet {
     fn drop(&mut self) {
         // After a successful export the file has been renamed, so this is a no-op.
-        let _ = std::fs::remove_file(&self.part);
+        let _ = std::fs::remove_file(&self.temp_path);
     }
 }
 
-fn unwritten(path: &Path, why: impl std::fmt::Display) -> Failure {
-    Failure::Unwritten {
+fn write_error(path: &Path, reason: impl std::fmt::Display) -> Failure {
+    Failure::Write {
         what: format!("cannot write {}", path.display()),
-        why: why.to_string(),
+        why: reason.to_string(),
         next: "choose a writable directory with enough disk space".to_owned(),
     }
 }
 
-fn begin_csv(
-    part: &Path,
+fn create_csv(
+    temp_path: &Path,
     separator: Separator,
     columns: &[Column],
 ) -> Result<csv::Writer<BufWriter<File>>, std::io::Error> {
-    let mut file = BufWriter::new(File::create(part)?);
+    let mut file = BufWriter::new(File::create(temp_path)?);
     // Excel needs the BOM to recognise UTF-8.
     file.write_all("\u{feff}".as_bytes())?;
     let mut csv =
@@ -339,16 +339,16 @@ struct Excel {
     layout: Layout,
     /// The sheet being written.
     sheet: Worksheet,
-    full: Vec<Worksheet>,
+    full_sheets: Vec<Worksheet>,
     row: u32,
-    time: Format,
+    time_format: Format,
 }
 
 /// Excel's row limit per sheet.
 const ROWS_MAX: u32 = 1_048_576;
 
 /// Converts seconds since 1970 to an Excel serial date, in which the Unix epoch is day 25,569.
-fn days(seconds: i64) -> f64 {
+fn serial_date(seconds: i64) -> f64 {
     const DAY: i64 = 86_400;
     let whole = i32::try_from(seconds.div_euclid(DAY)).unwrap_or(i32::MAX);
     let rest = i32::try_from(seconds.rem_euclid(DAY)).unwrap_or(0);
@@ -356,25 +356,25 @@ fn days(seconds: i64) -> f64 {
 }
 
 impl Excel {
-    fn begin(part: &Path, layout: Layout) -> Result<Self, XlsxError> {
+    fn create(temp_path: &Path, layout: Layout) -> Result<Self, XlsxError> {
         let mut book = Workbook::new();
-        let folder = part.parent().filter(|folder| !folder.as_os_str().is_empty());
-        book.set_tempdir(folder.unwrap_or(Path::new(".")))?;
+        let dir = temp_path.parent().filter(|dir| !dir.as_os_str().is_empty());
+        book.set_tempdir(dir.unwrap_or(Path::new(".")))?;
         let sheet = new_sheet(&mut book, &layout, 1)?;
         Ok(Self {
             book,
             layout,
             sheet,
-            full: Vec::new(),
+            full_sheets: Vec::new(),
             row: 1,
-            time: Format::new().set_num_format("yyyy-mm-dd hh:mm:ss"),
+            time_format: Format::new().set_num_format("yyyy-mm-dd hh:mm:ss"),
         })
     }
 
     fn add(&mut self, cells: impl Iterator<Item = Cell>) -> Result<(), XlsxError> {
         if self.row == ROWS_MAX {
-            let next = new_sheet(&mut self.book, &self.layout, self.full.len() + 2)?;
-            self.full.push(std::mem::replace(&mut self.sheet, next));
+            let next = new_sheet(&mut self.book, &self.layout, self.full_sheets.len() + 2)?;
+            self.full_sheets.push(std::mem::replace(&mut self.sheet, next));
             self.row = 1;
         }
         for (column, cell) in (0..).zip(cells) {
@@ -392,8 +392,8 @@ impl Excel {
                     self.sheet.write_number(self.row, column, number)?;
                 }
                 Cell::Time(seconds) => {
-                    let (sheet, time) = (&mut self.sheet, &self.time);
-                    sheet.write_number_with_format(self.row, column, days(seconds), time)?;
+                    let (sheet, time) = (&mut self.sheet, &self.time_format);
+                    sheet.write_number_with_format(self.row, column, serial_date(seconds), time)?;
                 }
             }
         }
@@ -401,13 +401,13 @@ impl Excel {
         Ok(())
     }
 
-    fn save(&mut self, part: &Path) -> Result<(), XlsxError> {
-        for sheet in self.full.drain(..) {
+    fn save(&mut self, temp_path: &Path) -> Result<(), XlsxError> {
+        for sheet in self.full_sheets.drain(..) {
             self.book.push_worksheet(sheet);
         }
         let last = std::mem::take(&mut self.sheet);
         self.book.push_worksheet(last);
-        self.book.save(part)
+        self.book.save(temp_path)
     }
 }
 
@@ -421,9 +421,9 @@ fn new_sheet(book: &mut Workbook, layout: &Layout, number: usize) -> Result<Work
     sheet.set_name(name)?;
     let bold = Format::new().set_bold();
     let mut last = 0;
-    for (column, own) in (0..).zip(&layout.columns) {
-        sheet.set_column_width(column, f64::from(own.width))?;
-        sheet.write_string_with_format(0, column, &own.heading, &bold)?;
+    for (column, spec) in (0..).zip(&layout.columns) {
+        sheet.set_column_width(column, f64::from(spec.width))?;
+        sheet.write_string_with_format(0, column, &spec.heading, &bold)?;
         last = column;
     }
     sheet.set_freeze_panes(1, 0)?;

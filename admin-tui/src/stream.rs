@@ -19,14 +19,14 @@ use crate::error::{Exit, Failure};
 use crate::limits;
 
 /// A plain or encrypted connection.
-trait Wire: AsyncRead + AsyncWrite + Unpin + Send {}
-impl<T: AsyncRead + AsyncWrite + Unpin + Send> Wire for T {}
+trait Connection: AsyncRead + AsyncWrite + Unpin + Send {}
+impl<T: AsyncRead + AsyncWrite + Unpin + Send> Connection for T {}
 
 pub struct EventStream {
-    socket: WebSocketStream<Box<dyn Wire>>,
+    socket: WebSocketStream<Box<dyn Connection>>,
     url: String,
     /// When the last message or ping was received.
-    heard_at: Instant,
+    last_received_at: Instant,
 }
 
 #[derive(Debug)]
@@ -51,7 +51,7 @@ impl EventStream {
         let url = endpoint.to_string();
         let opened = tokio::time::timeout(limits::CONSOLE_TIMEOUT, connect(access, endpoint, path));
         match opened.await {
-            Ok(Ok(socket)) => Ok(Self { socket, url, heard_at: Instant::now() }),
+            Ok(Ok(socket)) => Ok(Self { socket, url, last_received_at: Instant::now() }),
             Ok(Err(failure)) => Err(failure),
             Err(_) => Err(Failure::NoNode { tried: format!("{url} timed out waiting for a response") }),
         }
@@ -60,16 +60,16 @@ impl EventStream {
     /// Waits for the next message. Cancel safe.
     pub async fn next(&mut self) -> StreamItem {
         loop {
-            let until = self.heard_at + limits::STREAM_SILENCE;
-            let Ok(arrived) = tokio::time::timeout_at(until, self.socket.next()).await else {
+            let deadline = self.last_received_at + limits::STREAM_IDLE_TIMEOUT;
+            let Ok(message) = tokio::time::timeout_at(deadline, self.socket.next()).await else {
                 return StreamItem::Ended("the node stopped responding".to_owned());
             };
-            self.heard_at = Instant::now();
-            match arrived {
-                Some(Ok(Message::Text(text))) => return read(&self.url, text.as_str()),
+            self.last_received_at = Instant::now();
+            match message {
+                Some(Ok(Message::Text(text))) => return parse_item(&self.url, text.as_str()),
                 Some(Ok(Message::Close(frame))) => {
-                    let why = frame.map(|frame| frame.reason.to_string()).unwrap_or_default();
-                    return StreamItem::Ended(format!("stream closed {why}"));
+                    let reason = frame.map(|frame| frame.reason.to_string()).unwrap_or_default();
+                    return StreamItem::Ended(format!("stream closed {reason}"));
                 }
                 // The library answers pings. No other messages are expected.
                 Some(Ok(_)) => {}
@@ -80,26 +80,26 @@ impl EventStream {
     }
 }
 
-fn read(url: &str, text: &str) -> StreamItem {
-    let garbled = |why: String| StreamItem::Refused(Failure::Garbled { url: url.to_owned(), why });
+fn parse_item(url: &str, text: &str) -> StreamItem {
+    let invalid = |why: String| StreamItem::Refused(Failure::InvalidResponse { url: url.to_owned(), why });
     let value: Value = match serde_json::from_str(text) {
         Ok(value) => value,
-        Err(error) => return garbled(error.to_string()),
+        Err(error) => return invalid(error.to_string()),
     };
     if value.get("cursor").is_none()
         && let Ok(body) = serde_json::from_value::<ErrorBody>(value.clone())
     {
-        return StreamItem::Refused(Failure::Answered { exit: Exit::Refused, status: None, problem: body.error });
+        return StreamItem::Refused(Failure::Api { exit: Exit::Refused, status: None, problem: body.error });
     }
     match serde_json::from_value::<Event>(value.clone()) {
         Ok(event) => StreamItem::Event(Box::new(event), value),
-        Err(error) => garbled(error.to_string()),
+        Err(error) => invalid(error.to_string()),
     }
 }
 
-async fn connect(access: &Access, endpoint: &Endpoint, path: &str) -> Result<WebSocketStream<Box<dyn Wire>>, Failure> {
-    let unreachable = |why: String| Failure::NoNode { tried: format!("{endpoint} {why}") };
-    let wire = dial(access, endpoint).await.map_err(unreachable)?;
+async fn connect(access: &Access, endpoint: &Endpoint, path: &str) -> Result<WebSocketStream<Box<dyn Connection>>, Failure> {
+    let unreachable = |reason: String| Failure::NoNode { tried: format!("{endpoint} {reason}") };
+    let connection = dial(access, endpoint).await.map_err(unreachable)?;
     let mut request = endpoint.ws_url(path).into_client_request().map_err(|error| unreachable(error.to_string()))?;
     if let Some(token) = &access.token
         && let Ok(mut value) = HeaderValue::from_str(&token.header())
@@ -110,18 +110,18 @@ async fn connect(access: &Access, endpoint: &Endpoint, path: &str) -> Result<Web
     let config = WebSocketConfig::default()
         .max_message_size(Some(limits::EVENT_BYTES_MAX))
         .max_frame_size(Some(limits::EVENT_BYTES_MAX));
-    match tokio_tungstenite::client_async_with_config(request, wire, Some(config)).await {
+    match tokio_tungstenite::client_async_with_config(request, connection, Some(config)).await {
         Ok((socket, _)) => Ok(socket),
-        Err(WsError::Http(answer)) => {
-            let text = answer.body().as_deref().unwrap_or_default();
+        Err(WsError::Http(response)) => {
+            let text = response.body().as_deref().unwrap_or_default();
             let text = String::from_utf8_lossy(text);
-            Err(crate::client::failure_from_response(endpoint, answer.status().as_u16(), &text))
+            Err(crate::client::failure_from_response(endpoint, response.status().as_u16(), &text))
         }
         Err(error) => Err(unreachable(error.to_string())),
     }
 }
 
-async fn dial(access: &Access, endpoint: &Endpoint) -> Result<Box<dyn Wire>, String> {
+async fn dial(access: &Access, endpoint: &Endpoint) -> Result<Box<dyn Connection>, String> {
     let connecting = TcpStream::connect((endpoint.host.as_str(), endpoint.port));
     let tcp = tokio::time::timeout(limits::CONNECT_TIMEOUT, connecting)
         .await
@@ -142,10 +142,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn texts_become_deliveries() {
+    fn messages_parse_into_events_or_errors() {
         let event = r#"{"cursor":"7.0","at":"2026-11-22T01:00:00.000Z","type":"call.arrived",
             "entity":"call_1","queue":"main"}"#;
-        match read("http://x", event) {
+        match parse_item("http://x", event) {
             StreamItem::Event(event, value) => {
                 assert_eq!(event.kind, "call.arrived");
                 assert_eq!(value["queue"], "main");
@@ -154,10 +154,10 @@ mod tests {
         }
         let resync = r#"{"error":{"code":"SW0123","what":"cursor too old","where":null,
             "next":"start from now"}}"#;
-        match read("http://x", resync) {
+        match parse_item("http://x", resync) {
             StreamItem::Refused(failure) => assert_eq!(failure.problem().code, "SW0123"),
             other => panic!("not a refusal: {other:?}"),
         }
-        assert!(matches!(read("http://x", "{}"), StreamItem::Refused(Failure::Garbled { .. })));
+        assert!(matches!(parse_item("http://x", "{}"), StreamItem::Refused(Failure::InvalidResponse { .. })));
     }
 }

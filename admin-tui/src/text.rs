@@ -9,7 +9,7 @@ use unicode_width::{UnicodeWidthChar, UnicodeWidthStr};
 
 /// Replaces control characters and direction marks in `text` by visible escapes.
 pub fn sanitise(text: &str) -> Cow<'_, str> {
-    if is_plain(text) || !text.chars().any(is_unsafe) {
+    if is_printable_ascii(text) || !text.chars().any(is_unsafe) {
         return Cow::Borrowed(text);
     }
     let mut safe = String::with_capacity(text.len() + 8);
@@ -46,39 +46,39 @@ fn is_unsafe(c: char) -> bool {
 
 /// Number of terminal columns that `text` takes.
 pub fn width(text: &str) -> usize {
-    if is_plain(text) {
+    if is_printable_ascii(text) {
         return text.len();
     }
     text.width()
 }
 
 /// Fast path: printable ASCII takes one column per byte.
-fn is_plain(text: &str) -> bool {
+fn is_printable_ascii(text: &str) -> bool {
     text.bytes().all(|byte| (b' '..=b'~').contains(&byte))
 }
 
 /// `text` in exactly `columns` columns: padded, or truncated with an ellipsis.
 pub fn fit(text: &str, columns: usize) -> String {
-    let have = width(text);
-    if have <= columns {
-        return format!("{text}{}", " ".repeat(columns - have));
+    let text_width = width(text);
+    if text_width <= columns {
+        return format!("{text}{}", " ".repeat(columns - text_width));
     }
-    let mut cut = String::new();
+    let mut truncated = String::new();
     let mut used = 0;
     for c in text.chars() {
-        let wide = c.width().unwrap_or(0);
-        if used + wide + 1 > columns {
+        let char_width = c.width().unwrap_or(0);
+        if used + char_width + 1 > columns {
             break;
         }
-        cut.push(c);
-        used += wide;
+        truncated.push(c);
+        used += char_width;
     }
     if used < columns {
-        cut.push('…');
+        truncated.push('…');
         used += 1;
     }
-    cut.push_str(&" ".repeat(columns - used));
-    cut
+    truncated.push_str(&" ".repeat(columns - used));
+    truncated
 }
 
 /// Like [`fit`], but keeps up to `tail` trailing columns after the ellipsis.
@@ -126,11 +126,11 @@ pub fn natural_key(text: &str) -> Vec<u8> {
 
 /// `text` aligned to the right in `columns` columns.
 pub fn fit_right(text: &str, columns: usize) -> String {
-    let have = width(text);
-    if have > columns {
+    let text_width = width(text);
+    if text_width > columns {
         return fit(text, columns);
     }
-    format!("{}{text}", " ".repeat(columns - have))
+    format!("{}{text}", " ".repeat(columns - text_width))
 }
 
 /// Wraps text at `columns` columns, between words where possible. Longer words, such as a Chinese sentence, are split.
@@ -143,11 +143,11 @@ pub fn wrap(text: &str, columns: usize) -> Vec<String> {
         if !line.is_empty() {
             line.push(' ');
         }
-        for letter in word.chars() {
-            if !line.is_empty() && width(&line) + letter.width().unwrap_or(0) > columns {
+        for c in word.chars() {
+            if !line.is_empty() && width(&line) + c.width().unwrap_or(0) > columns {
                 lines.push(std::mem::take(&mut line));
             }
-            line.push(letter);
+            line.push(c);
         }
     }
     lines.push(line);
@@ -232,7 +232,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn lengths_of_time_have_a_unit() {
+    fn durations_require_a_unit() {
         let table = [
             ("90s", Some(90)),
             ("30m", Some(1_800)),
@@ -251,7 +251,7 @@ mod tests {
     }
 
     #[test]
-    fn controls_and_direction_marks_are_written_out() {
+    fn controls_and_direction_marks_are_escaped() {
         assert_eq!(sanitise("Anna"), "Anna");
         assert_eq!(sanitise("a\u{1b}[31mb\n"), "a\\u{1b}[31mb\\u{a}");
         assert_eq!(sanitise("a\u{9b}b\u{202e}c"), "a\\u{9b}b\\u{202e}c");
@@ -259,7 +259,7 @@ mod tests {
     }
 
     #[test]
-    fn wide_names_take_exactly_their_columns() {
+    fn wide_characters_fit_the_exact_column_width() {
         for (text, columns) in [("東京支店", 10), ("東京支店", 8), ("東京支店", 7), ("東京支店", 2)] {
             assert_eq!(width(&fit(text, columns)), columns, "{text} in {columns}");
             assert_eq!(width(&fit_right(text, columns)), columns, "{text} in {columns}");
@@ -282,19 +282,19 @@ mod tests {
     }
 
     #[test]
-    fn durations_and_times_read_like_a_clock() {
+    fn durations_times_and_percentages_are_formatted() {
         assert_eq!(duration(42_900), "0:42");
         assert_eq!(duration(723_000), "12:03");
         assert_eq!(duration(3_723_000), "1:02:03");
         assert_eq!(format_timestamp("2026-11-22T01:38:35.123Z"), "2026-11-22 01:38:35Z");
         let zone = |name| jiff::tz::TimeZone::get(name).expect("a zone");
-        for (name, wanted) in [
+        for (name, expected) in [
             ("Asia/Shanghai", "2026-11-22 09:38:35+08"),
             ("Asia/Kolkata", "2026-11-22 07:08:35+05:30"),
             ("UTC", "2026-11-22 01:38:35Z"),
         ] {
-            let shown = local("2026-11-22T01:38:35.123Z", &zone(name));
-            assert_eq!((shown.as_str(), format_timestamp(&shown).as_str()), (wanted, wanted));
+            let formatted = local("2026-11-22T01:38:35.123Z", &zone(name));
+            assert_eq!((formatted.as_str(), format_timestamp(&formatted).as_str()), (expected, expected));
         }
         let time = "2026-11-22T01:38:35.123Z";
         assert_eq!(time_of_day(time, &jiff::tz::TimeZone::UTC), "01:38:35Z");

@@ -41,8 +41,8 @@ pub fn config(roots: &[CertificateDer<'static>]) -> Result<Arc<ClientConfig>, ru
 
 /// Nodes renew their certificates long before expiry, so a validity error indicates clock skew. The error shows both
 /// times.
-fn name_clocks(error: rustls::Error) -> rustls::Error {
-    let (now, side, limit) = match &error {
+fn explain_clock_skew(error: rustls::Error) -> rustls::Error {
+    let (now, preposition, limit) = match &error {
         rustls::Error::InvalidCertificate(CertificateError::ExpiredContext { time, not_after }) => {
             (time, "until", not_after)
         }
@@ -51,15 +51,15 @@ fn name_clocks(error: rustls::Error) -> rustls::Error {
         }
         _ => return error,
     };
-    let show = |time: &UnixTime| {
+    let format_time = |time: &UnixTime| {
         let time = i64::try_from(time.as_secs()).unwrap_or(i64::MAX);
         let time = jiff::Timestamp::from_second(time).unwrap_or(jiff::Timestamp::MAX);
         crate::text::format_timestamp(&time.to_string())
     };
     rustls::Error::General(format!(
-        "clock skew: local time is {}, but the node's certificate is valid {side} {}",
-        show(now),
-        show(limit)
+        "clock skew: local time is {}, but the node's certificate is valid {preposition} {}",
+        format_time(now),
+        format_time(limit)
     ))
 }
 
@@ -87,7 +87,7 @@ impl ServerCertVerifier for ClusterVerifier {
             now,
             self.provider.signature_verification_algorithms.all,
         )
-        .map_err(name_clocks)?;
+        .map_err(explain_clock_skew)?;
         Ok(ServerCertVerified::assertion())
     }
 
@@ -96,39 +96,39 @@ impl ServerCertVerifier for ClusterVerifier {
 
 /// Fetches the CA certificate that the node at `endpoint` presents. It is not yet verified, so no request is sent.
 pub fn fetch_ca(endpoint: &Endpoint) -> Result<CertificateDer<'static>, Failure> {
-    presented(endpoint).map_err(|why| Failure::NoNode { tried: format!("{endpoint} {why}") })
+    presented_ca(endpoint).map_err(|reason| Failure::NoNode { tried: format!("{endpoint} {reason}") })
 }
 
-fn presented(endpoint: &Endpoint) -> Result<CertificateDer<'static>, Box<dyn std::error::Error>> {
+fn presented_ca(endpoint: &Endpoint) -> Result<CertificateDer<'static>, Box<dyn std::error::Error>> {
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let mut config = ClientConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()?
         .dangerous()
-        .with_custom_certificate_verifier(Arc::new(FirstLook))
+        .with_custom_certificate_verifier(Arc::new(AcceptAnyCert))
         .with_no_client_auth();
     config.enable_sni = false;
     let name = ServerName::try_from(endpoint.host.clone())?;
     let mut session = ClientConnection::new(Arc::new(config), name)?;
     let mut addresses = (endpoint.host.as_str(), endpoint.port).to_socket_addrs()?;
     let address = addresses.next().ok_or("cannot be resolved")?;
-    let mut wire = TcpStream::connect_timeout(&address, limits::ANSWER_TIMEOUT)?;
-    wire.set_read_timeout(Some(limits::ANSWER_TIMEOUT))?;
-    wire.set_write_timeout(Some(limits::ANSWER_TIMEOUT))?;
+    let mut socket = TcpStream::connect_timeout(&address, limits::RESPONSE_TIMEOUT)?;
+    socket.set_read_timeout(Some(limits::RESPONSE_TIMEOUT))?;
+    socket.set_write_timeout(Some(limits::RESPONSE_TIMEOUT))?;
     while session.is_handshaking() {
-        session.complete_io(&mut wire)?;
+        session.complete_io(&mut socket)?;
     }
     // A node presents its own certificate and that of the CA.
     match session.peer_certificates() {
-        Some([_, .., authority]) => Ok(authority.clone().into_owned()),
+        Some([_, .., ca]) => Ok(ca.clone().into_owned()),
         _ => Err("presented no CA certificate; is it a node of this cluster?".into()),
     }
 }
 
 /// Accepts any certificate, so that it can be inspected.
 #[derive(Debug)]
-struct FirstLook;
+struct AcceptAnyCert;
 
-impl ServerCertVerifier for FirstLook {
+impl ServerCertVerifier for AcceptAnyCert {
     fn verify_server_cert(
         &self,
         _end_entity: &CertificateDer<'_>,
@@ -155,22 +155,22 @@ impl fmt::Debug for TlsLayer {
 impl<In: Transport> Connector<In> for TlsLayer {
     type Out = Either<In, TlsTransport>;
 
-    fn connect(&self, details: &ConnectionDetails<'_>, below: Option<In>) -> Result<Option<Self::Out>, ureq::Error> {
-        let Some(below) = below else { return Ok(None) };
+    fn connect(&self, details: &ConnectionDetails<'_>, inner: Option<In>) -> Result<Option<Self::Out>, ureq::Error> {
+        let Some(inner) = inner else { return Ok(None) };
         if !details.needs_tls() {
-            return Ok(Some(Either::A(below)));
+            return Ok(Some(Either::A(inner)));
         }
         let config = self.0.clone().ok_or(ureq::Error::Tls("no CA certificate"))?;
         let host = details.uri.host().unwrap_or_default().trim_matches(['[', ']']).to_owned();
         let name = ServerName::try_from(host).map_err(|_| ureq::Error::Tls("invalid host name"))?;
         let mut session = ClientConnection::new(config, name)?;
-        let mut wire = TransportAdapter::new(below.boxed(), details.current_time.clone());
-        wire.set_timeout(details.timeout);
-        session.complete_io(&mut wire)?;
+        let mut adapter = TransportAdapter::new(inner.boxed(), details.current_time.clone());
+        adapter.set_timeout(details.timeout);
+        session.complete_io(&mut adapter)?;
         let sizes = (details.config.input_buffer_size(), details.config.output_buffer_size());
         Ok(Some(Either::B(TlsTransport {
             buffers: LazyBuffers::new(sizes.0, sizes.1),
-            stream: StreamOwned::new(session, wire),
+            stream: StreamOwned::new(session, adapter),
         })))
     }
 }
@@ -182,7 +182,7 @@ pub struct TlsTransport {
 
 impl fmt::Debug for TlsTransport {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("TlsWire")
+        f.write_str("TlsTransport")
     }
 }
 
@@ -193,8 +193,8 @@ impl Transport for TlsTransport {
 
     fn transmit_output(&mut self, amount: usize, timeout: NextTimeout) -> Result<(), ureq::Error> {
         self.stream.get_mut().set_timeout(timeout);
-        let waiting = self.buffers.output().get(..amount).unwrap_or_default();
-        self.stream.write_all(waiting)?;
+        let pending = self.buffers.output().get(..amount).unwrap_or_default();
+        self.stream.write_all(pending)?;
         self.stream.flush()?;
         Ok(())
     }
@@ -274,8 +274,8 @@ mod tests {
                 let mut request = [0; 2_048];
                 // A client that does not trust us closes the connection here.
                 if stream.read(&mut request).is_ok_and(|count| count > 0) {
-                    let answer = b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n[]";
-                    stream.write_all(answer).expect("response written");
+                    let response = b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n[]";
+                    stream.write_all(response).expect("response written");
                     stream.conn.send_close_notify();
                     let _ = stream.flush();
                 }
@@ -284,27 +284,27 @@ mod tests {
         url
     }
 
-    fn access(folder: &Path, pem: &str, url: &str) -> Access {
-        let file = folder.join("ca.pem");
+    fn access(dir: &Path, pem: &str, url: &str) -> Access {
+        let file = dir.join("ca.pem");
         std::fs::write(&file, pem).expect("written");
         Access::read(&[url.to_owned()], None, Some(&file)).expect("a valid CA")
     }
 
     #[test]
     fn a_node_of_the_cluster_is_trusted_at_any_address() {
-        let folder = tempfile::tempdir().expect("a temporary directory");
+        let dir = tempfile::tempdir().expect("a temporary directory");
         let authority = authority();
-        let access = access(folder.path(), &authority.pem, &node(&authority));
-        let client = Client::new(access, limits::ANSWER_TIMEOUT).expect("a client");
+        let access = access(dir.path(), &authority.pem, &node(&authority));
+        let client = Client::new(access, limits::RESPONSE_TIMEOUT).expect("a client");
         assert_eq!(client.get::<Vec<u8>>("/v1/agents"), Ok(Vec::new()));
     }
 
     #[test]
-    fn date_that_does_not_fit_names_the_clocks() {
-        let folder = tempfile::tempdir().expect("a temporary directory");
+    fn expired_certificate_reports_clock_skew() {
+        let dir = tempfile::tempdir().expect("a temporary directory");
         let authority = authority();
-        let access = access(folder.path(), &authority.pem, &node_until(&authority, 2_020));
-        let client = Client::new(access, limits::ANSWER_TIMEOUT).expect("a client");
+        let access = access(dir.path(), &authority.pem, &node_until(&authority, 2_020));
+        let client = Client::new(access, limits::RESPONSE_TIMEOUT).expect("a client");
         let refused = client.get::<Vec<u8>>("/v1/agents").expect_err("expired certificate");
         let refused = refused.to_string();
         assert!(refused.contains(" clock skew: local time is 20"), "{refused}");
@@ -316,17 +316,17 @@ mod tests {
         let authority = authority();
         let endpoint = Endpoint::parse(&node(&authority)).expect("a valid URL");
         assert_eq!(fetch_ca(&endpoint), Ok(authority.der));
-        let silent = Endpoint::parse("https://127.0.0.1:9").expect("a valid URL");
-        let refused = fetch_ca(&silent).expect_err("nothing is listening");
+        let unreachable = Endpoint::parse("https://127.0.0.1:9").expect("a valid URL");
+        let refused = fetch_ca(&unreachable).expect_err("nothing is listening");
         assert_eq!(refused.exit(), Exit::Unreachable);
     }
 
     #[test]
-    fn a_node_of_another_cluster_is_not() {
-        let folder = tempfile::tempdir().expect("a temporary directory");
+    fn node_of_another_cluster_is_rejected() {
+        let dir = tempfile::tempdir().expect("a temporary directory");
         let url = node(&authority());
-        let access = access(folder.path(), &authority().pem, &url);
-        let client = Client::new(access.clone(), limits::ANSWER_TIMEOUT).expect("a client");
+        let access = access(dir.path(), &authority().pem, &url);
+        let client = Client::new(access.clone(), limits::RESPONSE_TIMEOUT).expect("a client");
         let refused = client.get::<Vec<u8>>("/v1/agents").expect_err("not trusted");
         assert_eq!(refused.exit(), Exit::Unreachable, "{refused}");
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");

@@ -8,13 +8,13 @@ use strowger_api::{Action, Event};
 pub struct Transfer {
     call: String,
     /// A consultation completes when the consulted party answers.
-    asks_first: bool,
+    is_consultation: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TransferResult {
     /// The target answered, or the call entered a queue.
-    Taken,
+    Completed,
     /// Failed, with the reason in English.
     Failed(&'static str),
 }
@@ -22,12 +22,12 @@ pub enum TransferResult {
 impl Transfer {
     /// The transfer that a command starts or completes, if any.
     pub fn from_action(action: &Action) -> Option<Self> {
-        let (call, asks_first) = match action {
+        let (call, is_consultation) = match action {
             Action::CallTransfer { call, consult, .. } => (call.clone(), *consult),
             Action::CallComplete { call } => (call.clone(), false),
             _ => return None,
         };
-        Some(Self { call, asks_first })
+        Some(Self { call, is_consultation })
     }
 
     /// True if `action` retrieves the held party, which cancels the transfer rather than failing it.
@@ -41,18 +41,18 @@ impl Transfer {
             return None;
         }
         match event.kind.as_str() {
-            "call.consulted" if self.asks_first => Some(TransferResult::Taken),
+            "call.consulted" if self.is_consultation => Some(TransferResult::Completed),
             "call.transfer_ended" => Some(match event.fields.get("status").and_then(Value::as_u64)? {
-                200 => TransferResult::Taken,
+                200 => TransferResult::Completed,
                 status => TransferResult::Failed(reason(status)),
             }),
-            "call.ended" => Some(TransferResult::Failed(CALL_OVER)),
+            "call.ended" => Some(TransferResult::Failed(CALL_ENDED)),
             _ => None,
         }
     }
 }
 
-pub const CALL_OVER: &str = "the call has ended";
+pub const CALL_ENDED: &str = "the call has ended";
 
 /// The failure reason for a transfer's SIP status.
 pub fn reason(status: u64) -> &'static str {

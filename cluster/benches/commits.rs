@@ -12,7 +12,7 @@ use strowger_kit::cluster as common;
 use strowger_port::{Outcome, Proposer};
 
 /// User and system time of this process, from /proc (proc(5), fields 14 and 15).
-fn cpu() -> Duration {
+fn cpu_time() -> Duration {
     let stat = std::fs::read_to_string("/proc/self/stat").expect("Linux");
     let after = stat.rsplit_once(')').expect("the name is in parentheses").1;
     let ticks: u64 =
@@ -26,12 +26,12 @@ fn main() {
     let leader = common::leader_of(&nodes);
     let runtime = tokio::runtime::Runtime::new().expect("runtime");
     println!("linger {linger} ms, 128-byte commands, at the leader and at a follower");
-    for (place, at) in [("leader", leader), ("follower", (leader + 1) % 3)] {
+    for (role, index) in [("leader", leader), ("follower", (leader + 1) % 3)] {
         for writers in [1_u64, 16, 256] {
-            let cluster = nodes[at].cluster();
+            let cluster = nodes[index].cluster();
             let before = cluster.stats();
             let count = Arc::new(AtomicU64::new(0));
-            let (cpu_before, start) = (cpu(), Instant::now());
+            let (cpu_before, start) = (cpu_time(), Instant::now());
             let until = start + Duration::from_secs(4);
             runtime.block_on(async {
                 let tasks: Vec<_> = (0..writers)
@@ -51,14 +51,14 @@ fn main() {
                     task.await.expect("writer");
                 }
             });
-            let (took, used) = (start.elapsed(), cpu() - cpu_before);
+            let (elapsed, cpu_used) = (start.elapsed(), cpu_time() - cpu_before);
             let commits = count.load(Ordering::Relaxed) as f64;
             let after = cluster.stats();
             println!(
-                "{place:>8} {writers:>4} writers: {:>7.0} commits/s, {:.3} ms CPU each, \
+                "{role:>8} {writers:>4} writers: {:>7.0} commits/s, {:.3} ms CPU each, \
                  {:.1} proposals/entry, {} syncs here",
-                commits / took.as_secs_f64(),
-                used.as_secs_f64() * 1_000.0 / commits,
+                commits / elapsed.as_secs_f64(),
+                cpu_used.as_secs_f64() * 1_000.0 / commits,
                 (after.proposals - before.proposals) as f64 / (after.entries - before.entries).max(1) as f64,
                 after.syncs - before.syncs,
             );

@@ -26,7 +26,7 @@ pub(crate) struct JoinTokenRow {
 }
 
 /// Expired tokens are retained for a day, so that a late join fails with a specific error.
-const KEPT_MS: u64 = 24 * 3_600_000;
+const EXPIRED_RETENTION_MS: u64 = 24 * 3_600_000;
 
 /// Applies `command`, adding its writes to `batch`.
 pub fn apply(
@@ -37,15 +37,15 @@ pub fn apply(
     command: &InternalCommand,
     members: &BTreeSet<NodeNumber>,
 ) -> Result<InternalReply, StoreError> {
-    let mut desk = Desk { store, group, batch, members };
+    let mut admission = Admission { store, group, batch, members };
     match command {
         InternalCommand::Invite { secret_hash, node, expires_ms } => {
             let token = JoinTokenRow { node: *node, expires_ms: *expires_ms, used: None };
-            desk.invite(stamp_ms, secret_hash, token)
+            admission.invite(stamp_ms, secret_hash, token)
         }
-        InternalCommand::Admit { secret_hash, key_hash, node } => desk.admit(stamp_ms, secret_hash, key_hash, *node),
+        InternalCommand::Admit { secret_hash, key_hash, node } => admission.admit(stamp_ms, secret_hash, key_hash, *node),
         InternalCommand::Remove { node } => {
-            desk.put(&removed_key(group, *node), &encode(&stamp_ms));
+            admission.put(&removed_key(group, *node), &encode(&stamp_ms));
             Ok(InternalReply::Done)
         }
     }
@@ -68,25 +68,25 @@ pub fn pending_joins(
     now_ms: u64,
     members: &BTreeSet<NodeNumber>,
 ) -> Result<Vec<NodeNumber>, StoreError> {
-    let mut awaited = Vec::new();
+    let mut pending = Vec::new();
     for (_, token) in tokens(store, group)? {
-        let is_kept = token.expires_ms.saturating_add(KEPT_MS) >= now_ms;
+        let is_retained = token.expires_ms.saturating_add(EXPIRED_RETENTION_MS) >= now_ms;
         if let Some((_, node)) = token.used
-            && is_kept
+            && is_retained
             && !members.contains(&node)
             && !is_removed(store, group, node)?
         {
-            awaited.push(node);
+            pending.push(node);
         }
     }
-    awaited.sort_unstable();
-    Ok(awaited)
+    pending.sort_unstable();
+    Ok(pending)
 }
 
 /// A token with its key.
-type Kept = (Vec<u8>, JoinTokenRow);
+type TokenEntry = (Vec<u8>, JoinTokenRow);
 
-fn tokens(store: &Store, group: GroupId) -> Result<Vec<Kept>, StoreError> {
+fn tokens(store: &Store, group: GroupId) -> Result<Vec<TokenEntry>, StoreError> {
     let prefix = keys::internal_row(group, b"token/");
     let mut options = rocksdb::ReadOptions::default();
     if let Some(end) = keys::after_prefix(&prefix) {
@@ -96,14 +96,14 @@ fn tokens(store: &Store, group: GroupId) -> Result<Vec<Kept>, StoreError> {
     rows.map(|row| row.and_then(|(key, value)| Ok((key, decode("join token", &value)?)))).collect()
 }
 
-struct Desk<'a> {
+struct Admission<'a> {
     store: &'a Store,
     group: GroupId,
     batch: &'a mut WriteBatch,
     members: &'a BTreeSet<NodeNumber>,
 }
 
-impl Desk<'_> {
+impl Admission<'_> {
     fn invite(&mut self, stamp_ms: u64, hash: &[u8; 32], token: JoinTokenRow) -> Result<InternalReply, StoreError> {
         if let Some(node) = token.node
             && self.is_taken(node)?
@@ -126,11 +126,11 @@ impl Desk<'_> {
         stamp_ms: u64,
         hash: &[u8; 32],
         key_hash: &[u8; 32],
-        wish: Option<NodeNumber>,
+        requested: Option<NodeNumber>,
     ) -> Result<InternalReply, StoreError> {
         let key = token_key(self.group, hash);
         let Some(mut token) = self.store.load::<JoinTokenRow>(Family::State, &key, "join token")? else {
-            return Ok(InternalReply::Wrong);
+            return Ok(InternalReply::UnknownToken);
         };
         if let Some((used_by, node)) = token.used {
             // A retry by the same node after a lost response is idempotent.
@@ -140,12 +140,12 @@ impl Desk<'_> {
         if stamp_ms >= token.expires_ms {
             return Ok(InternalReply::Expired);
         }
-        if let (Some(node), Some(wish)) = (token.node, wish)
-            && node != wish
+        if let (Some(node), Some(requested)) = (token.node, requested)
+            && node != requested
         {
             return Ok(InternalReply::OtherNode(node));
         }
-        let node = match token.node.or(wish) {
+        let node = match token.node.or(requested) {
             Some(node) if self.is_taken(node)? => return Ok(InternalReply::NodeTaken(node)),
             Some(node) => node,
             None => self.free_number()?,
@@ -159,8 +159,8 @@ impl Desk<'_> {
 
     /// Node numbers are never reused, even if the node never started or was removed.
     fn is_taken(&self, node: NodeNumber) -> Result<bool, StoreError> {
-        let given = self.store.read(Family::State, &number_key(self.group, node))?.is_some();
-        Ok(given || self.members.contains(&node) || is_removed(self.store, self.group, node)?)
+        let is_assigned = self.store.read(Family::State, &number_key(self.group, node))?.is_some();
+        Ok(is_assigned || self.members.contains(&node) || is_removed(self.store, self.group, node)?)
     }
 
     fn free_number(&self) -> Result<NodeNumber, StoreError> {
@@ -176,7 +176,7 @@ impl Desk<'_> {
         let family = self.store.family(Family::State);
         let mut count = 0;
         for (key, token) in tokens(self.store, self.group)? {
-            if token.expires_ms.saturating_add(KEPT_MS) < stamp_ms {
+            if token.expires_ms.saturating_add(EXPIRED_RETENTION_MS) < stamp_ms {
                 self.batch.delete_cf(family, &key);
             } else if token.used.is_none() {
                 count += 1;

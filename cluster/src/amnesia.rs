@@ -49,22 +49,27 @@ pub struct HighWaterMark {
 /// A node's report of its position.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub struct AmnesiaReport {
-    seen: HighWaterMark,
+    #[serde(rename = "seen")]
+    position: HighWaterMark,
     /// The last entry of its log.
     last: Option<LogId>,
     /// True when the node is starting and waits for this check.
-    starts: bool,
+    #[serde(rename = "starts")]
+    is_starting: bool,
     /// The sender's high-water mark for the receiver.
-    of_you: Option<HighWaterMark>,
+    #[serde(rename = "of_you")]
+    receiver_mark: Option<HighWaterMark>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "AmnesiaAnswer")]
 pub enum AmnesiaResponse {
     /// Nothing is missing. Carries the responder's own position.
-    Fine(HighWaterMark),
+    #[serde(rename = "Fine")]
+    Intact(HighWaterMark),
     /// The node has lost data: it is behind its high-water mark.
-    Forgot {
+    #[serde(rename = "Forgot")]
+    DataLost {
         /// The incarnation in which it was seen.
         incarnation: IncarnationNumber,
         /// Index of the last entry that it had acknowledged.
@@ -74,18 +79,18 @@ pub enum AmnesiaResponse {
 
 impl HighWaterMark {
     /// Whether a node at position `current`, whose log ends at `last`, lacks something that it reported earlier.
-    fn missing(&self, now: &Self, last: Option<LogId>) -> bool {
+    fn shows_loss(&self, current: &Self, last: Option<LogId>) -> bool {
         // A running process does not lose data, but its reports may arrive out of order.
-        if (self.incarnation, self.process) == (now.incarnation, now.process) {
+        if (self.incarnation, self.process) == (current.incarnation, current.process) {
             return false;
         }
         // Compared with the end of the log, because the commit index is persisted lazily and may go back in a crash
         // without any loss.
-        self.incarnation >= now.incarnation || self.vote > now.vote || self.committed > last
+        self.incarnation >= current.incarnation || self.vote > current.vote || self.committed > last
     }
 
-    fn forgot(&self) -> AmnesiaResponse {
-        AmnesiaResponse::Forgot { incarnation: self.incarnation, index: self.committed.map_or(0, |id| id.index) }
+    fn data_lost_response(&self) -> AmnesiaResponse {
+        AmnesiaResponse::DataLost { incarnation: self.incarnation, index: self.committed.map_or(0, |id| id.index) }
     }
 }
 
@@ -96,55 +101,55 @@ fn stored_position(store: &Store, node: NodeNumber) -> Result<Option<HighWaterMa
 
 /// The highest incarnation and vote of `node` that this node has seen.
 pub(crate) fn last_seen(store: &Store, node: NodeNumber) -> Result<(IncarnationNumber, Option<Vote>), StoreError> {
-    Ok(stored_position(store, node)?.map_or((0, None), |seen| (seen.incarnation, seen.vote)))
+    Ok(stored_position(store, node)?.map_or((0, None), |mark| (mark.incarnation, mark.vote)))
 }
 
 /// The fence reason, if peers detected data loss in an earlier incarnation.
 pub fn stored_fence(store: &Store) -> Result<Option<FenceReason>, StoreError> {
-    let marker = store.load(Family::Local, keys::FORGOT, "data loss marker")?;
-    Ok(marker.map(|(incarnation, index)| FenceReason::Forgot { incarnation, index }))
+    let marker = store.load(Family::Local, keys::DATA_LOST, "data loss marker")?;
+    Ok(marker.map(|(incarnation, index)| FenceReason::DataLost { incarnation, index }))
 }
 
 impl Core {
-    fn report(&self, starts: bool, of: NodeNumber) -> AmnesiaReport {
+    fn report(&self, is_starting: bool, peer: NodeNumber) -> AmnesiaReport {
         let (vote, committed, last) = self.log.positions();
         AmnesiaReport {
-            seen: HighWaterMark { incarnation: self.incarnation, process: self.process, vote, committed },
+            position: HighWaterMark { incarnation: self.incarnation, process: self.process, vote, committed },
             last,
-            starts,
-            of_you: stored_position(&self.store, of).unwrap_or_default(),
+            is_starting,
+            receiver_mark: stored_position(&self.store, peer).unwrap_or_default(),
         }
     }
 
     /// Compares a reported position with the stored high-water mark and advances the mark. Blocks on disk I/O.
-    pub fn answer_amnesia_check(
+    pub fn handle_amnesia_check(
         self: &Arc<Self>,
         from: NodeNumber,
         report: &AmnesiaReport,
     ) -> Result<AmnesiaResponse, String> {
-        self.compare_with_peer(from, report.of_you.as_ref());
-        let said = |error: StoreError| error.to_string();
+        self.compare_with_peer(from, report.receiver_mark.as_ref());
+        let to_message = |error: StoreError| error.to_string();
         // If the disk hangs, the requesters time out after the same interval.
-        let turn = self.peer_position_lock.try_lock_for(limits::AMNESIA_TIMEOUT);
-        let _turn = turn.ok_or("disk write timed out")?;
-        let known = stored_position(&self.store, from).map_err(said)?;
-        let now = report.seen;
+        let guard = self.peer_position_lock.try_lock_for(limits::AMNESIA_TIMEOUT);
+        let _guard = guard.ok_or("disk write timed out")?;
+        let known = stored_position(&self.store, from).map_err(to_message)?;
+        let current = report.position;
         if let Some(known) = known
-            && known.missing(&now, report.last)
+            && known.shows_loss(&current, report.last)
         {
             if self.peers_with_lost_data.lock().insert(from) {
                 tracing::error!(node = from, ?known, ?report, "SW0407: a node has lost acknowledged data");
             }
-            return Ok(known.forgot());
+            return Ok(known.data_lost_response());
         }
         self.peers_with_lost_data.lock().remove(&from);
         // A new incarnation that passed the check supersedes what the previous one reported about its availability.
-        if known.is_none_or(|known| known.incarnation < now.incarnation) {
+        if known.is_none_or(|known| known.incarnation < current.incarnation) {
             self.availability.record(from, None);
         }
         // A starting node's mark is synced, because the node begins to vote on the strength of this response.
-        self.store_highest(from, known, now, report.starts).map_err(said)?;
-        Ok(AmnesiaResponse::Fine(self.report(false, from).seen))
+        self.store_highest(from, known, current, report.is_starting).map_err(to_message)?;
+        Ok(AmnesiaResponse::Intact(self.report(false, from).position))
     }
 
     /// Stores the field-wise maximum of the known and the current position.
@@ -152,32 +157,32 @@ impl Core {
         &self,
         node: NodeNumber,
         known: Option<HighWaterMark>,
-        now: HighWaterMark,
+        current: HighWaterMark,
         sync: bool,
     ) -> Result<(), StoreError> {
-        let furthest = HighWaterMark {
-            vote: known.and_then(|known| known.vote).filter(|vote| Some(*vote) > now.vote).or(now.vote),
-            committed: now.committed.max(known.and_then(|known| known.committed)),
-            ..now
+        let mark = HighWaterMark {
+            vote: known.and_then(|known| known.vote).filter(|vote| Some(*vote) > current.vote).or(current.vote),
+            committed: current.committed.max(known.and_then(|known| known.committed)),
+            ..current
         };
-        if known == Some(furthest) {
+        if known == Some(mark) {
             return Ok(());
         }
-        self.store.write_local(&keys::peer_position(node), &encode(&furthest), sync)
+        self.store.write_local(&keys::peer_position(node), &encode(&mark), sync)
     }
 
     /// Stores the position from a peer's response. A newly joined node has no other record of it.
-    fn note_peer(&self, node: NodeNumber, seen: HighWaterMark) {
-        let _turn = self.peer_position_lock.lock();
-        let kept = stored_position(&self.store, node).and_then(|known| {
-            let older = known.is_some_and(|known| known.missing(&seen, seen.committed));
-            if older {
+    fn record_peer_position(&self, node: NodeNumber, position: HighWaterMark) {
+        let _guard = self.peer_position_lock.lock();
+        let stored = stored_position(&self.store, node).and_then(|known| {
+            let is_stale = known.is_some_and(|known| known.shows_loss(&position, position.committed));
+            if is_stale {
                 // This response arrived after a newer report. Real data loss is detected when the peer reports.
                 return Ok(());
             }
-            self.store_highest(node, known, seen, false)
+            self.store_highest(node, known, position, false)
         });
-        if let Err(error) = kept {
+        if let Err(error) = stored {
             self.store.error_latch().raise(&error);
         }
     }
@@ -185,18 +190,18 @@ impl Core {
     /// Compares the high-water mark that `peer` holds for this node with the actual position. If nothing is missing,
     /// that counts as a confirmation by `peer`. This matters when all voters known to this node have since been
     /// replaced: the new ones confirm it here.
-    fn compare_with_peer(self: &Arc<Self>, peer: NodeNumber, of_us: Option<&HighWaterMark>) {
-        let now = self.report(false, self.node);
-        match of_us.filter(|of_us| of_us.missing(&now.seen, now.last)) {
-            Some(of_us) => self.forgotten(of_us.forgot()),
+    fn compare_with_peer(self: &Arc<Self>, peer: NodeNumber, mark: Option<&HighWaterMark>) {
+        let current = self.report(false, self.node);
+        match mark.filter(|mark| mark.shows_loss(&current.position, current.last)) {
+            Some(mark) => self.fence_if_data_lost(mark.data_lost_response()),
             None => {
                 self.confirmed_by.lock().insert(peer);
             }
         }
     }
 
-    fn forgotten(self: &Arc<Self>, answer: AmnesiaResponse) {
-        let AmnesiaResponse::Forgot { incarnation, index } = answer else {
+    fn fence_if_data_lost(self: &Arc<Self>, response: AmnesiaResponse) {
+        let AmnesiaResponse::DataLost { incarnation, index } = response else {
             return;
         };
         if self.has_lost_data.swap(true, Ordering::AcqRel) {
@@ -206,12 +211,12 @@ impl Core {
         task::spawn(async move {
             let store = core.store.clone();
             // Persist the marker first, because the daemon exits once the node is fenced.
-            let kept =
-                task::spawn_blocking(move || store.write_local(keys::FORGOT, &encode(&(incarnation, index)), true));
-            if let Ok(Ok(Err(error))) = tokio::time::timeout(limits::AMNESIA_TIMEOUT, kept).await {
+            let write =
+                task::spawn_blocking(move || store.write_local(keys::DATA_LOST, &encode(&(incarnation, index)), true));
+            if let Ok(Ok(Err(error))) = tokio::time::timeout(limits::AMNESIA_TIMEOUT, write).await {
                 tracing::error!(%error, "cannot persist the data loss marker");
             }
-            core.fence_off(FenceReason::Forgot { incarnation, index });
+            core.fence_off(FenceReason::DataLost { incarnation, index });
             core.report_loss().await;
         });
     }
@@ -222,20 +227,20 @@ impl Core {
         let (mut peers, _) = self.checkers();
         peers.extend(self.identity.seeds.iter().map(|(node, _)| *node));
         peers.remove(&self.node);
-        let told = peers.into_iter().map(|node| {
+        let reports = peers.into_iter().map(|node| {
             let core = self.clone();
             // Errors are ignored: this node is fenced either way.
             async move { drop(core.report_to(node, false).await) }
         });
-        futures_util::future::join_all(told).await;
+        futures_util::future::join_all(reports).await;
     }
 
     /// Reports this node's position to one peer, which checks it for data loss.
-    async fn report_to(&self, node: NodeNumber, starts: bool) -> Result<AmnesiaResponse, CallError> {
-        let report = self.report(starts, node);
+    async fn report_to(&self, node: NodeNumber, is_starting: bool) -> Result<AmnesiaResponse, CallError> {
+        let report = self.report(is_starting, node);
         let timeout = limits::AMNESIA_TIMEOUT;
-        let asked = self.transport.rpc(node, StreamKind::Amnesia, &report, timeout);
-        asked.await
+        let rpc = self.transport.rpc(node, StreamKind::Amnesia, &report, timeout);
+        rpc.await
     }
 
     /// Decides whether this node may respond to `from` as a voter.
@@ -243,16 +248,16 @@ impl Core {
         if !self.is_amnesia_checked() {
             return Err("no peer has checked this node yet".to_owned());
         }
-        if self.votes_alone() {
+        if self.is_sole_voter() {
             // No other node can lead a cluster whose only voter is this one. If one tries, this node has probably lost
             // its membership, and the entries it has written since must not be merged with the others' log.
-            task::spawn(self.clone().ask_unknown_voter(from));
+            task::spawn(self.clone().check_with_unknown_voter(from));
             return Err("this node knows of no other voter".to_owned());
         }
         Ok(())
     }
 
-    fn votes_alone(&self) -> bool {
+    fn is_sole_voter(&self) -> bool {
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow_watched();
         let membership = metrics.membership_config.membership();
@@ -260,9 +265,9 @@ impl Core {
     }
 
     /// Runs the amnesia check against a peer that is not a known voter.
-    async fn ask_unknown_voter(self: Arc<Self>, peer: NodeNumber) {
-        if let Ok(answer) = self.report_to(peer, false).await {
-            self.forgotten(answer);
+    async fn check_with_unknown_voter(self: Arc<Self>, peer: NodeNumber) {
+        if let Ok(response) = self.report_to(peer, false).await {
+            self.fence_if_data_lost(response);
         }
     }
 
@@ -288,60 +293,60 @@ impl Core {
 
 /// Polls peers until enough have confirmed that nothing is missing, then enables participation in Raft.
 pub async fn check(core: Arc<Core>) {
-    let began = Instant::now();
-    let mut told = false;
-    let mut pause = tokio::time::interval(limits::AMNESIA_PAUSE);
-    while core.next_tick(&mut pause).await {
+    let started = Instant::now();
+    let mut warned = false;
+    let mut ticks = tokio::time::interval(limits::AMNESIA_RETRY_INTERVAL);
+    while core.next_tick(&mut ticks).await {
         let (checkers, needed) = core.checkers();
-        let answers = checkers.iter().map(|node| {
+        let responses = checkers.iter().map(|node| {
             let (core, node) = (core.clone(), *node);
             async move { (node, core.report_to(node, true).await) }
         });
         // Wait for every response, not just a majority: only one peer may hold the mark that shows the loss.
-        for (node, answer) in futures_util::future::join_all(answers).await {
-            match answer {
-                Ok(AmnesiaResponse::Fine(seen)) => {
-                    tokio::task::block_in_place(|| core.note_peer(node, seen));
+        for (node, response) in futures_util::future::join_all(responses).await {
+            match response {
+                Ok(AmnesiaResponse::Intact(position)) => {
+                    tokio::task::block_in_place(|| core.record_peer_position(node, position));
                     core.confirmed_by.lock().insert(node);
                 }
-                Ok(forgot) => {
-                    core.forgotten(forgot);
+                Ok(data_lost) => {
+                    core.fence_if_data_lost(data_lost);
                     return;
                 }
                 Err(error) => tracing::debug!(node, %error, "no response from peer yet"),
             }
         }
-        if let Some(why) = core.build_conflict(&checkers, needed) {
-            return core.fence_off(why);
+        if let Some(reason) = core.build_conflict(&checkers, needed) {
+            return core.fence_off(reason);
         }
         let confirmed_by = core.confirmed_by.lock().clone();
         if confirmed_by.len() >= needed {
             core.amnesia_checked.store(true, Ordering::Release);
             core.raft.runtime_config().elect(true);
-            tracing::info!(?confirmed_by, took = ?began.elapsed(), "data loss check passed; participating in Raft");
+            tracing::info!(?confirmed_by, took = ?started.elapsed(), "data loss check passed; participating in Raft");
             return;
         }
-        if !told && began.elapsed() > Duration::from_secs(5) {
-            told = true;
+        if !warned && started.elapsed() > Duration::from_secs(5) {
+            warned = true;
             tracing::warn!(needed, "waiting for peers to check this node for data loss before participating in Raft");
         }
     }
 }
 
 /// Periodically reports this node's position to the other members, and fences it if one detects data loss.
-pub async fn report_regularly(core: Arc<Core>) {
-    let mut pause = beat::aligned_interval(limits::AMNESIA_REPORT);
-    while core.next_tick(&mut pause).await {
+pub async fn report_periodically(core: Arc<Core>) {
+    let mut ticks = beat::aligned_interval(limits::AMNESIA_REPORT_INTERVAL);
+    while core.next_tick(&mut ticks).await {
         let members: BTreeSet<NodeNumber> = core.members().iter().map(|member| member.node).collect();
         core.peers_with_lost_data.lock().retain(|node| members.contains(node));
         let others = members.into_iter().filter(|node| *node != core.node);
-        let answers = others.map(|node| {
+        let responses = others.map(|node| {
             let core = core.clone();
             async move { core.report_to(node, false).await }
         });
-        let answers = futures_util::future::join_all(answers).await;
-        for answer in answers.into_iter().flatten() {
-            core.forgotten(answer);
+        let responses = futures_util::future::join_all(responses).await;
+        for response in responses.into_iter().flatten() {
+            core.fence_if_data_lost(response);
         }
     }
 }
@@ -356,27 +361,27 @@ mod tests {
     }
 
     #[test]
-    fn lack_of_incarnation_vote_or_entry_is_a_loss() {
-        let seen = HighWaterMark { incarnation: 3, process: 7, vote: Some(Vote::new(4, 1)), committed: id(4, 100) };
-        let now = |incarnation, process, term| HighWaterMark {
+    fn missing_incarnation_vote_or_entry_is_data_loss() {
+        let mark = HighWaterMark { incarnation: 3, process: 7, vote: Some(Vote::new(4, 1)), committed: id(4, 100) };
+        let current = |incarnation, process, term| HighWaterMark {
             incarnation,
             process,
             vote: Some(Vote::new(term, 1)),
             committed: None,
         };
         let table = [
-            (now(3, 7, 4), id(4, 100), false, "the same process"),
-            (now(3, 7, 3), id(4, 90), false, "a stale report from the same process"),
-            (now(4, 9, 4), id(4, 100), false, "its next incarnation"),
-            (now(4, 9, 4), id(5, 90), false, "a newer term may have truncated the log"),
-            (now(2, 7, 4), id(4, 100), true, "an older incarnation"),
-            (now(3, 8, 4), id(4, 100), true, "a reused incarnation number"),
-            (now(4, 9, 3), id(4, 100), true, "an older vote"),
-            (now(4, 9, 4), id(4, 99), true, "an entry is missing"),
-            (now(4, 9, 4), None, true, "an empty log"),
+            (current(3, 7, 4), id(4, 100), false, "the same process"),
+            (current(3, 7, 3), id(4, 90), false, "a stale report from the same process"),
+            (current(4, 9, 4), id(4, 100), false, "its next incarnation"),
+            (current(4, 9, 4), id(5, 90), false, "a newer term may have truncated the log"),
+            (current(2, 7, 4), id(4, 100), true, "an older incarnation"),
+            (current(3, 8, 4), id(4, 100), true, "a reused incarnation number"),
+            (current(4, 9, 3), id(4, 100), true, "an older vote"),
+            (current(4, 9, 4), id(4, 99), true, "an entry is missing"),
+            (current(4, 9, 4), None, true, "an empty log"),
         ];
-        for (now, last, missing, what) in table {
-            assert_eq!(seen.missing(&now, last), missing, "{what}");
+        for (current, last, is_loss, case) in table {
+            assert_eq!(mark.shows_loss(&current, last), is_loss, "{case}");
         }
     }
 }

@@ -163,8 +163,8 @@ impl Drop for SnapshotProgress<'_> {
 
 impl Core {
     pub(crate) fn unavailable(&self) -> Option<Unavailable> {
-        if let Some(why) = self.fence_reason() {
-            return Some(Unavailable::fenced(&why));
+        if let Some(reason) = self.fence_reason() {
+            return Some(Unavailable::fenced(&reason));
         }
         if let Some(progress) = self.availability.snapshot.lock().clone() {
             return Some(progress);
@@ -207,23 +207,23 @@ impl Cluster {
             let cause = "SW0464: not restarted after a repair, or the repair was interrupted";
             matches!(report, Unavailable::Repairing { .. }).then(|| (node, Unavailable::fenced(&cause)))
         });
-        current.chain(self.unavailable().map(|own| (self.node(), own))).collect()
+        current.chain(self.unavailable().map(|state| (self.node(), state))).collect()
     }
 }
 
 /// Reports to the peers while this node is unavailable, and once more when that ends.
-pub(crate) async fn report_regularly(core: Arc<Core>) {
+pub(crate) async fn report_periodically(core: Arc<Core>) {
     let until = Instant::now() + limits::STARTUP_WAIT;
     while !core.lease_valid() && core.unavailable().is_none() && Instant::now() < until {
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
     core.availability.started.cancel();
-    let (mut every, mut events) = (beat::aligned_interval(limits::PROGRESS_INTERVAL), core.events.subscribe());
+    let (mut ticks, mut events) = (beat::aligned_interval(limits::PROGRESS_INTERVAL), core.events.subscribe());
     let mut was_unavailable = false;
     loop {
         tokio::select! {
             () = core.stop.cancelled() => return,
-            _ = every.tick() => {}
+            _ = ticks.tick() => {}
             _ = events.recv() => {}
         }
         // Every new node is briefly empty, which should not raise an alarm.

@@ -10,10 +10,10 @@ use std::time::Duration;
 use tokio::time::{Instant, Interval, MissedTickBehavior, interval_at};
 
 /// The period of the shared tick.
-const BEAT: Duration = Duration::from_millis(50);
+const TICK: Duration = Duration::from_millis(50);
 
 /// The time of the first tick.
-static FIRST: LazyLock<Instant> = LazyLock::new(Instant::now);
+static ORIGIN: LazyLock<Instant> = LazyLock::new(Instant::now);
 
 /// The shortest period of an [`aligned_interval`] after [`slow_down`].
 const SLOW_PERIOD_MIN: Duration = Duration::from_millis(250);
@@ -27,9 +27,9 @@ pub fn slow_down() {
 }
 
 /// The last shared tick within `delay` from now. For a `delay` below 50 ms it may be in the past.
-pub fn aligned_deadline(pause: Duration) -> Instant {
-    let first = *FIRST;
-    last_until(Instant::now() + pause, first)
+pub fn aligned_deadline(delay: Duration) -> Instant {
+    let origin = *ORIGIN;
+    align_down(Instant::now() + delay, origin)
 }
 
 /// Ticks immediately, then every `period`, aligned to the shared tick. `period` is a multiple of 50 ms, or 25 ms.
@@ -41,9 +41,9 @@ pub fn aligned_interval(period: Duration) -> Interval {
     ticks
 }
 
-fn last_until(until: Instant, first: Instant) -> Instant {
-    let past = until.saturating_duration_since(first).as_nanos() % BEAT.as_nanos();
-    until - Duration::from_nanos(u64::try_from(past).unwrap_or(0))
+fn align_down(deadline: Instant, origin: Instant) -> Instant {
+    let excess = deadline.saturating_duration_since(origin).as_nanos() % TICK.as_nanos();
+    deadline - Duration::from_nanos(u64::try_from(excess).unwrap_or(0))
 }
 
 #[cfg(test)]
@@ -51,11 +51,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn work_begun_at_different_times_shares_its_moments() {
-        let first = Instant::now();
-        let at = |ms| first + Duration::from_millis(ms);
-        for (until, moment) in [(0, 0), (49, 0), (50, 50), (51, 50), (130, 100)] {
-            assert_eq!(last_until(at(until), first), at(moment), "{until} ms");
+    fn deadlines_round_down_to_the_shared_tick() {
+        let origin = Instant::now();
+        let at = |ms| origin + Duration::from_millis(ms);
+        for (deadline, aligned) in [(0, 0), (49, 0), (50, 50), (51, 50), (130, 100)] {
+            assert_eq!(align_down(at(deadline), origin), at(aligned), "{deadline} ms");
         }
     }
 }

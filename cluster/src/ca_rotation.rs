@@ -110,7 +110,7 @@ impl Core {
     }
 
     async fn coordinate_ca_step(self: &Arc<Self>, step: CaStep, force: bool) -> Result<u64, CaError> {
-        let _turn = self.ca_locks.step.lock().await;
+        let _guard = self.ca_locks.step.lock().await;
         // Without a lease, this node's list of members may be out of date.
         if !self.lease_valid() {
             return Err(CaError::Waiting(vec![self.node]));
@@ -121,10 +121,10 @@ impl Core {
         let versions = self.broadcast_ca(&CaRequest::Install(Box::new(identity.cas()))).await;
         require_all(&versions, |version| version + 1 == next.version)?;
         let members = versions.into_keys().collect();
-        let unstarted = admission::pending_joins(&self.store, self.group, self.date_ms(), &members)
+        let pending_joins = admission::pending_joins(&self.store, self.group, self.date_ms(), &members)
             .map_err(|error| CaError::Failed(error.to_string()))?;
-        if !force && !unstarted.is_empty() {
-            return Err(CaError::Unstarted(unstarted));
+        if !force && !pending_joins.is_empty() {
+            return Err(CaError::Unstarted(pending_joins));
         }
         let install = CaRequest::Install(Box::new(next));
         // Once it is stored here, the step is taken: `replicate` reaches any member that the broadcast misses.
@@ -168,7 +168,7 @@ impl Core {
 
     /// Stores `set` before it is used, and reissues the certificates. Blocks.
     fn reload_identity(&self, set: Option<CaSet>) -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
-        let _turn = self.ca_locks.identity.lock();
+        let _guard = self.ca_locks.identity.lock();
         let mut identity = Arc::unwrap_or_clone(self.transport.keyring().identity());
         if let Some(set) = set {
             let version = set.version;
@@ -196,8 +196,8 @@ fn require_all(versions: &CaVersions, is_ready: impl Fn(u64) -> bool) -> Result<
 /// Pushes this node's set to members that have not confirmed it. Sends nothing before the first rotation.
 pub async fn replicate(core: Arc<Core>) {
     let mut confirmed: BTreeMap<NodeNumber, u64> = BTreeMap::new();
-    let mut pause = beat::aligned_interval(limits::CA_PUSH_INTERVAL);
-    while core.next_tick(&mut pause).await {
+    let mut ticks = beat::aligned_interval(limits::CA_PUSH_INTERVAL);
+    while core.next_tick(&mut ticks).await {
         let set = core.cas();
         let (version, install) = (set.version, CaRequest::Install(Box::new(set)));
         for member in core.members() {

@@ -35,12 +35,12 @@ impl Core {
     }
 
     /// Follows the clock of a leader that has granted a lease, which was requested at `sent`.
-    pub fn follow_clock(&self, answer: &LeaseResponse, sent: BootTime) {
+    pub fn follow_clock(&self, response: &LeaseResponse, sent: BootTime) {
         let (now, system_ms) = (BootTime::now(), wall_clock_ms());
         // An older release sends its system time, which is used only if ours agrees.
-        let agrees = system_ms.abs_diff(answer.wall_ms) <= limits::CLOCK_OFFSET_MAX_MS.unsigned_abs();
-        let stamp_ms = answer.stamp_ms.or(agrees.then_some(answer.wall_ms));
-        if let Some(stamp_ms) = stamp_ms.filter(|ms| *ms > 0 && answer.remaining_ms > 0) {
+        let agrees = system_ms.abs_diff(response.wall_ms) <= limits::CLOCK_OFFSET_MAX_MS.unsigned_abs();
+        let stamp_ms = response.stamp_ms.or(agrees.then_some(response.wall_ms));
+        if let Some(stamp_ms) = stamp_ms.filter(|ms| *ms > 0 && response.remaining_ms > 0) {
             // The leader read its clock at some point during the round trip. Rounding up keeps the upper bound valid.
             let round_trip = u64::try_from(now.since(sent).as_millis() + 1).unwrap_or(u64::MAX);
             self.clock.follow(stamp_ms..=stamp_ms.saturating_add(round_trip), system_ms, now);

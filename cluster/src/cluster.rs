@@ -54,7 +54,7 @@ pub enum RequestPriority {
 pub trait PeerHandler: Send + Sync + 'static {
     /// Handles a request from node `from`; an error is returned to it as a rejection. Runs on the cluster's runtime, so
     /// it must not block.
-    fn call(&self, from: NodeNumber, lane: RequestPriority, body: Vec<u8>) -> ServeFuture<'_, Result<Vec<u8>, String>>;
+    fn call(&self, from: NodeNumber, priority: RequestPriority, body: Vec<u8>) -> ServeFuture<'_, Result<Vec<u8>, String>>;
 
     /// Handles a one-way message. Must not block.
     fn message(&self, from: NodeNumber, body: Vec<u8>);
@@ -107,7 +107,7 @@ impl Cluster {
             .thread_name("cluster")
             .enable_all()
             .build()
-            .map_err(|error| OpenError::Agreement(error.to_string()))?;
+            .map_err(|error| OpenError::Raft(error.to_string()))?;
         let stop = CancellationToken::new();
         let handle = runtime.handle().clone();
         // The caller may be inside a runtime of its own, where blocking on ours would panic.
@@ -116,12 +116,12 @@ impl Cluster {
             let starting = start(config, identity, machine, stop.clone(), &threads);
             scope.spawn(|| handle.block_on(starting)).join()
         });
-        let started = started.unwrap_or_else(|_| Err(OpenError::Agreement("startup task failed".to_owned())));
+        let started = started.unwrap_or_else(|_| Err(OpenError::Raft("startup task failed".to_owned())));
         let core = match started {
             Ok(core) => core,
             Err(error) => {
                 stop.cancel();
-                end(Some(runtime), threads.into_inner().as_deref());
+                shut_down(Some(runtime), threads.into_inner().as_deref());
                 return Err(error);
             }
         };
@@ -137,12 +137,12 @@ impl Cluster {
 
     /// Records that shutdown was requested. From now on, losing peers is expected.
     pub fn begin_shutdown(&self) {
-        self.core.peers.is_ending.store(true, Ordering::Relaxed);
+        self.core.peers.is_shutting_down.store(true, Ordering::Relaxed);
     }
 
     /// True since [`Cluster::begin_shutdown`].
     pub fn is_shutting_down(&self) -> bool {
-        self.core.peers.is_ending.load(Ordering::Relaxed)
+        self.core.peers.is_shutting_down.load(Ordering::Relaxed)
     }
 
     /// Shuts the node down: stops Raft, closes the port, finishes pending writes and unlocks the data directory. Blocks
@@ -150,13 +150,13 @@ impl Cluster {
     pub fn close(self) {
         self.core.stop.cancel();
         let raft = self.core.raft.clone();
-        let ending = self.owner.handle.spawn(async move { raft.shutdown().await });
-        let (tell, ended) = std::sync::mpsc::channel();
+        let shutdown = self.owner.handle.spawn(async move { raft.shutdown().await });
+        let (done_tx, done_rx) = std::sync::mpsc::channel();
         self.owner.handle.spawn(async move {
-            let _ = ending.await;
-            let _ = tell.send(());
+            let _ = shutdown.await;
+            let _ = done_tx.send(());
         });
-        if ended.recv_timeout(Duration::from_secs(3)).is_err() {
+        if done_rx.recv_timeout(Duration::from_secs(3)).is_err() {
             tracing::warn!("Raft shutdown timed out");
         }
         let Self { core, owner } = self;
@@ -164,7 +164,7 @@ impl Cluster {
         core.store.cancel_compaction();
         drop(core);
         let runtime = owner.runtime.lock().take();
-        end(runtime, owner.threads.as_deref());
+        shut_down(runtime, owner.threads.as_deref());
         // Released last, so that another daemon does not find the store still open.
         owner.lock.lock().take();
     }
@@ -202,7 +202,7 @@ impl Cluster {
 
     /// Like [`Proposer::propose`], with the log index of the entry (0 unless committed).
     pub async fn propose_indexed(&self, command: Vec<u8>, deadline: Duration) -> (Outcome, u64) {
-        let origin = ProposalOrigin::Here(ProposalPriority::Now);
+        let origin = ProposalOrigin::Local(ProposalPriority::Now);
         self.core.propose(command, origin, deadline).await
     }
 
@@ -251,7 +251,7 @@ impl Cluster {
 
     /// Increases whenever this node may have been declared down, before it may act again.
     pub fn lease_revalidations(&self) -> u64 {
-        self.core.pulses.revalidations() + self.core.leases.lapses()
+        self.core.heartbeats.revalidations() + self.core.leases.lapses()
     }
 
     /// How long this node may act without another renewal; zero if it may not act.
@@ -266,8 +266,8 @@ impl Cluster {
 
     /// On the leader: denies `node` a lease while a command that declares it down is being proposed. After passing
     /// `true`, check again that the node is still dead.
-    pub fn set_declaring_down(&self, node: NodeNumber, begins: bool) {
-        self.core.peers.set_declaring_down(node, begins);
+    pub fn set_declaring_down(&self, node: NodeNumber, is_declaring: bool) {
+        self.core.peers.set_declaring_down(node, is_declaring);
     }
 
     /// Subscribes to events from now on.
@@ -280,7 +280,7 @@ impl Cluster {
     pub fn fence_off(&self, index: u64) {
         let core = self.core.clone();
         self.owner.handle.spawn(async move {
-            core.fence_off(FenceReason::StateDiffers { index });
+            core.fence_off(FenceReason::Diverged { index });
         });
     }
 
@@ -370,8 +370,8 @@ impl Cluster {
     }
 
     /// On the leader: the best leadership transfer target among the eligible voters.
-    pub fn successor(&self, fits: impl Fn(NodeNumber) -> bool) -> Option<NodeNumber> {
-        core::eligible_successor(&self.core, fits)
+    pub fn successor(&self, is_eligible: impl Fn(NodeNumber) -> bool) -> Option<NodeNumber> {
+        core::eligible_successor(&self.core, is_eligible)
     }
 
     /// Transfers leadership to `node`; a no-op unless this node is the leader.
@@ -433,30 +433,30 @@ impl Cluster {
     pub async fn call(
         &self,
         node: NodeNumber,
-        lane: RequestPriority,
+        priority: RequestPriority,
         body: Vec<u8>,
         deadline: Duration,
     ) -> Result<Vec<u8>, CallError> {
         let core = self.core.clone();
-        let kind = match lane {
+        let kind = match priority {
             RequestPriority::Control => StreamKind::Call,
             RequestPriority::Bulk => StreamKind::CallBulk,
         };
-        let asked = self.run(async move {
+        let rpc = self.run(async move {
             if node == core.node {
                 let handler = core.handler.load_full().ok_or(CallError::Closed)?;
-                let answer = tokio::time::timeout(deadline, handler.call(node, lane, body)).await;
-                let answer = answer.map_err(|_| CallError::Timeout(node))?;
-                return answer.map_err(|why| CallError::Refused { node, why });
+                let response = tokio::time::timeout(deadline, handler.call(node, priority, body)).await;
+                let response = response.map_err(|_| CallError::Timeout(node))?;
+                return response.map_err(|reason| CallError::Refused { node, reason });
             }
             core.transport.request(node, kind, &body, deadline).await
         });
-        asked.await.unwrap_or(Err(CallError::Closed))
+        rpc.await.unwrap_or(Err(CallError::Closed))
     }
 
     /// Queues a one-way message for the daemon of `node`; it may be lost.
     pub fn send(&self, node: NodeNumber, body: Vec<u8>) -> Result<(), CallError> {
-        let _on = self.owner.handle.enter();
+        let _guard = self.owner.handle.enter();
         self.core.transport.send(node, body)
     }
 
@@ -471,7 +471,7 @@ impl Proposer for Cluster {
     }
 
     fn propose_deferred(&self, command: Vec<u8>, deadline: Duration) -> ProposeFuture<'_> {
-        let proposed = self.core.propose(command, ProposalOrigin::Here(ProposalPriority::InCompany), deadline);
+        let proposed = self.core.propose(command, ProposalOrigin::Local(ProposalPriority::Deferred), deadline);
         Box::pin(async move { proposed.await.0 })
     }
 
@@ -488,21 +488,21 @@ impl Proposer for Cluster {
 /// Locks `data_dir` for this process, until the returned file is dropped.
 pub(crate) fn lock(data_dir: &Path) -> Result<File, OpenError> {
     let path = data_dir.join(LOCK_FILE);
-    let at = StoreError::at(&path);
-    let file = File::create(&path).map_err(at)?;
+    let io_error = StoreError::at(&path);
+    let file = File::create(&path).map_err(io_error)?;
     match file.try_lock() {
         Ok(()) => Ok(file),
         Err(std::fs::TryLockError::WouldBlock) => Err(OpenError::Locked(data_dir.to_owned())),
-        Err(std::fs::TryLockError::Error(source)) => Err(at(source).into()),
+        Err(std::fs::TryLockError::Error(source)) => Err(io_error(source).into()),
     }
 }
 
 /// Shuts down the runtime, then joins the threads that hold the store, which closes it.
-fn end(runtime: Option<Runtime>, threads: Option<&Threads>) {
+fn shut_down(runtime: Option<Runtime>, threads: Option<&Threads>) {
     if let Some(runtime) = runtime {
         // Use a separate thread, because the caller may be inside a runtime.
-        let ending = std::thread::spawn(move || runtime.shutdown_timeout(Duration::from_secs(3)));
-        let _ = ending.join();
+        let shutdown = std::thread::spawn(move || runtime.shutdown_timeout(Duration::from_secs(3)));
+        let _ = shutdown.join();
     }
     if threads.is_some_and(|threads| !threads.join(Duration::from_secs(3))) {
         tracing::warn!("store not closed: other handles are still open");
@@ -517,7 +517,7 @@ async fn start(
     threads: &OnceLock<Arc<Threads>>,
 ) -> Result<Arc<Core>, OpenError> {
     let group = GroupId::FIRST;
-    let settings = raft::settings(&config).map_err(OpenError::Agreement)?;
+    let settings = raft::settings(&config).map_err(OpenError::Raft)?;
     // Bind TCP and UDP first: an unreachable node must not touch its data.
     let listener = death::bind(config.listen)?;
     let transport = Transport::bind(identity.clone(), config.listen, config.moved.clone(), stop.clone())?;
@@ -527,16 +527,16 @@ async fn start(
     if incarnations > 0 && !store_dir.join("CURRENT").exists() {
         return Err(OpenError::Outdated { store: 0, incarnations });
     }
-    let store = Store::open_with(&store_dir, config.store_files_max).map_err(unopened)?;
+    let store = Store::open_with(&store_dir, config.store_files_max).map_err(map_store_error)?;
     threads.get_or_init(|| store.threads().clone());
     store.error_latch().data_dir.get_or_init(|| config.data_dir.clone());
     // Compare before incrementing the incarnation: otherwise a stale store would catch up after enough restarts.
-    let seen = store.incarnations()?;
-    if seen < incarnations {
-        return Err(OpenError::Outdated { store: seen, incarnations });
+    let stored_incarnations = store.incarnations()?;
+    if stored_incarnations < incarnations {
+        return Err(OpenError::Outdated { store: stored_incarnations, incarnations });
     }
-    if let Some(forgot) = amnesia::stored_fence(&store)? {
-        return Err(OpenError::FencedOff(forgot));
+    if let Some(reason) = amnesia::stored_fence(&store)? {
+        return Err(OpenError::FencedOff(reason));
     }
     // The store is updated first. After a crash in between it is ahead of the identity's count, which is not mistaken
     // for a rollback.
@@ -547,24 +547,24 @@ async fn start(
     let outputs = ApplyOutputs::default();
     let applier =
         Applier::start(store.clone(), group, machine, &config.data_dir, outputs.clone(), &config.journal_tables);
-    let applier = applier.map_err(unrepairable)?;
+    let applier = applier.map_err(map_applier_error)?;
     for (node, address) in &identity.seeds {
         transport.set_address(*node, address);
     }
-    let answers = MatchIndexes::default();
+    let match_indexes = MatchIndexes::default();
     let network = Network {
         node: identity.node,
         transport: transport.clone(),
         log: log.clone(),
-        answers: answers.clone(),
-        is_own_affair: config.is_own_affair,
+        match_indexes: match_indexes.clone(),
+        is_proposer_local: config.is_proposer_local,
     };
     let raft = Raft::new(identity.node, settings, network, log.clone(), applier.clone())
         .await
         // openraft applies committed entries during startup, so an apply error can surface here.
-        .map_err(|error| match outputs.beyond.get() {
+        .map_err(|error| match outputs.unsupported_level.get() {
             Some(level) => OpenError::FencedOff(FenceReason::TooOld(*level)),
-            None => OpenError::Agreement(error.to_string()),
+            None => OpenError::Raft(error.to_string()),
         })?;
     // From here on this node acknowledges entries that an unfinished repair's copy lacks.
     crate::repair::discard(&config.data_dir)?;
@@ -576,7 +576,7 @@ async fn start(
         data_dir: config.data_dir.clone(),
         raft,
         log,
-        answers,
+        match_indexes,
         applier,
         clock: outputs.clock.clone(),
         outputs,
@@ -584,11 +584,11 @@ async fn start(
         transport,
         peers: Arc::new(Peers::new(events.clone())),
         leases: Leases::new(config.timing.lease),
-        pulses: Arc::new(HeartbeatTracker::new(identity.node, BootTime::now()).stretched(config.timing.silence_factor)),
-        watch: death::spawn_thread(store.threads(), stop.clone())?,
+        heartbeats: Arc::new(HeartbeatTracker::new(identity.node, BootTime::now()).with_timeout_factor(config.timing.silence_factor)),
+        watch_runtime: death::spawn_thread(store.threads(), stop.clone())?,
         events,
         handler: arc_swap::ArcSwapOption::empty(),
-        intake: ProposalQueue::default(),
+        proposal_queue: ProposalQueue::default(),
         sequence: AtomicU64::new(0),
         commits: CommitHistogram::default(),
         forced_elections: AtomicU64::new(0),
@@ -604,21 +604,21 @@ async fn start(
         confirmed_by: Mutex::default(),
         peer_position_lock: Mutex::new(()),
         peers_with_lost_data: Mutex::default(),
-        receiving: tokio::sync::Mutex::new(()),
-        changing: tokio::sync::Mutex::new(()),
+        snapshot_lock: tokio::sync::Mutex::new(()),
+        membership_lock: tokio::sync::Mutex::new(()),
         wiped: AtomicU64::new(wipe::wiped_index(&store)?),
         stop,
         identity,
         store,
         config,
     });
-    found(&core).await?;
-    run(&core, listener);
+    bootstrap(&core).await?;
+    spawn_tasks(&core, listener);
     Ok(core)
 }
 
 /// Maps a store open error. Disk errors may be transient, so they get their own variant.
-fn unopened(error: StoreError) -> OpenError {
+fn map_store_error(error: StoreError) -> OpenError {
     if error.is_io() {
         return OpenError::FencedOff(FenceReason::Disk(error.to_string()));
     }
@@ -626,19 +626,19 @@ fn unopened(error: StoreError) -> OpenError {
 }
 
 /// Maps an apply thread startup error, singling out a snapshot installation that cannot be resumed.
-fn unrepairable(error: StoreError) -> OpenError {
+fn map_applier_error(error: StoreError) -> OpenError {
     match error {
         StoreError::File { path, source } if path.ends_with(crate::raft::snapshot::STAGED_FILE) => {
-            OpenError::Unrepairable { why: format!("{}: {source}", path.display()) }
+            OpenError::Unrepairable { reason: format!("{}: {source}", path.display()) }
         }
-        StoreError::Beyond(level) => OpenError::FencedOff(FenceReason::TooOld(level)),
+        StoreError::UnsupportedLevel(level) => OpenError::FencedOff(FenceReason::TooOld(level)),
         error => error.into(),
     }
 }
 
 /// On the first node of a new cluster: writes the initial membership, once.
-async fn found(core: &Arc<Core>) -> Result<(), OpenError> {
-    let failed = |error: &dyn std::fmt::Display| OpenError::Agreement(error.to_string());
+async fn bootstrap(core: &Arc<Core>) -> Result<(), OpenError> {
+    let failed = |error: &dyn std::fmt::Display| OpenError::Raft(error.to_string());
     if !core.identity.founder || core.raft.is_initialized().await.map_err(|e| failed(&e))? {
         return Ok(());
     }
@@ -647,40 +647,40 @@ async fn found(core: &Arc<Core>) -> Result<(), OpenError> {
     core.raft.initialize(members).await.map_err(|error| failed(&error))
 }
 
-fn run(core: &Arc<Core>, listener: std::net::TcpListener) {
-    let (deaths, died) = mpsc::channel(limits::MEMBERS_MAX);
-    let (silent, fell_silent) = mpsc::channel(limits::MEMBERS_MAX);
+fn spawn_tasks(core: &Arc<Core>, listener: std::net::TcpListener) {
+    let (crashes, crash_rx) = mpsc::channel(limits::MEMBERS_MAX);
+    let (silent, silent_rx) = mpsc::channel(limits::MEMBERS_MAX);
     let watcher = death::Watcher {
         member: core.watch_identity(),
         transport: core.transport.clone(),
         peers: core.peers.clone(),
-        deaths,
+        crashes,
         silent,
     };
-    let answering = death::serve_watchers(listener, watcher.member.clone(), core.stop.clone());
-    core.watch.spawn(answering);
+    let server = death::serve_watchers(listener, watcher.member.clone(), core.stop.clone());
+    core.watch_runtime.spawn(server);
     core.transport.start(core.clone());
     spawn("raft-metrics", core, move |core| core::follow_raft(core, watcher.clone()));
     spawn("lease-renewal", core, core::renew_leases);
     spawn("cluster-clock", core, crate::clock::steer);
     spawn("lease-check", core, core::check_leases_and_clocks);
-    spawn("store-faults", core, core::watch_store_faults);
-    spawn("availability", core, availability::report_regularly);
+    spawn("store-faults", core, core::watch_store_errors);
+    spawn("availability", core, availability::report_periodically);
     spawn("log-compaction", core, crate::raft::size::enforce_limit);
     spawn("disk-stalls", core, core::watch_disk_stalls);
     spawn("learner-promotion", core, membership::promote_learners);
     spawn("peer-discovery", core, membership::announce_self);
     spawn("ca-replication", core, crate::ca_rotation::replicate);
     spawn("amnesia-check", core, amnesia::check);
-    spawn("amnesia-report", core, amnesia::report_regularly);
+    spawn("amnesia-report", core, amnesia::report_periodically);
     spawn("proposals", core, propose::run_batcher);
-    spawn_consumer("failure-detector", core, (died, fell_silent), |core, mut inbox| async move {
-        let (died, fell_silent) = &mut *inbox;
+    spawn_consumer("failure-detector", core, (crash_rx, silent_rx), |core, mut inbox| async move {
+        let (crash_rx, silent_rx) = &mut *inbox;
         loop {
             tokio::select! {
                 () = core.stop.cancelled() => return,
-                Some(dead) = died.recv() => task::spawn(election::on_node_failure(core.clone(), dead)),
-                Some(node) = fell_silent.recv() => task::spawn(silence::handle_silence(core.clone(), node)),
+                Some(dead) = crash_rx.recv() => task::spawn(election::on_node_failure(core.clone(), dead)),
+                Some(node) = silent_rx.recv() => task::spawn(silence::handle_silence(core.clone(), node)),
             };
         }
     });

@@ -70,7 +70,7 @@ mod tests {
             fingerprint: fingerprint.map(str::to_owned),
             ..Build::default()
         };
-        for (one, other, is_compatible) in [
+        for (left, right, is_compatible) in [
             ((3, Some("a")), (3, Some("a")), true),
             ((3, Some("a")), (3, Some("b")), false),
             ((3, Some("a")), (2, None), true),
@@ -79,9 +79,9 @@ mod tests {
             ((3, None), (4, Some("a")), true),
             ((3, None), (4, None), true),
         ] {
-            let (one, other) = (build(one), build(other));
-            assert_eq!(one.is_compatible(&other), is_compatible, "{one:?} {other:?}");
-            assert_eq!(other.is_compatible(&one), is_compatible, "{one:?} {other:?}");
+            let (left, right) = (build(left), build(right));
+            assert_eq!(left.is_compatible(&right), is_compatible, "{left:?} {right:?}");
+            assert_eq!(right.is_compatible(&left), is_compatible, "{left:?} {right:?}");
         }
     }
 }

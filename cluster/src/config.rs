@@ -77,14 +77,14 @@ pub struct ClusterConfig {
     /// After this many applied entries a snapshot is taken, and the log before it can be purged.
     pub snapshot_every: u64,
     /// Entries retained before a snapshot, for followers that are only slightly behind.
-    pub log_kept: u64,
+    pub log_retained: u64,
     /// Maximum number of files that the store keeps open for reading.
     pub store_files_max: i32,
     /// Whether learners that have caught up are promoted to voters automatically.
     pub promote: bool,
     /// Matches commands that only the proposing node has to act on immediately. Other nodes may be notified of their
     /// commit up to [`crate::limits::COMMIT_NOTIFY_DELAY_BUSY`] later, and then apply several entries in one batch.
-    pub is_own_affair: fn(&[u8]) -> bool,
+    pub is_proposer_local: fn(&[u8]) -> bool,
     /// Encodes a clock step as a command, for a state machine that can step.
     pub encode_step: fn(ClockStep) -> Vec<u8>,
     /// The tables in the [change journal](crate::journal); the state machine's private tables are always excluded.
@@ -102,10 +102,10 @@ impl ClusterConfig {
             timing: Timing::NORMAL,
             linger: Duration::ZERO,
             snapshot_every: 200_000,
-            log_kept: 50_000,
+            log_retained: 50_000,
             store_files_max: crate::limits::STORE_FILES_MAX,
             promote: true,
-            is_own_affair: |_| false,
+            is_proposer_local: |_| false,
             encode_step: |_| Vec::new(),
             journal_tables: Table::ALL.into(),
         }

@@ -30,7 +30,7 @@ pub struct CopyPosition {
 
 /// The rows as of one entry, read in chunks. The store retains their old versions until this is dropped.
 pub struct RowsCopy {
-    taken: CopyPosition,
+    position: CopyPosition,
     pin: PinnedView,
 }
 
@@ -45,16 +45,16 @@ impl Cluster {
         let (meta, pin) = self.core.applier.view().await?;
         let last = meta.last_log_id.ok_or(StoreError::Format {
             what: "the applied position",
-            why: "no log entry has been applied yet".to_owned(),
+            reason: "no log entry has been applied yet".to_owned(),
         })?;
-        let taken = CopyPosition::from_log_id(last);
-        Ok(RowsCopy { taken, pin })
+        let position = CopyPosition::from_log_id(last);
+        Ok(RowsCopy { position, pin })
     }
 }
 
 impl RowsCopy {
     pub fn position(&self) -> CopyPosition {
-        self.taken
+        self.position
     }
 
     /// The next chunk; `None` at the end.
@@ -78,18 +78,18 @@ impl CopiedRows {
 
     /// The values of the rows that belong to `table`.
     pub fn values(&self, table: Table) -> impl Iterator<Item = &[u8]> {
-        let is_here = self.0.family == keys::family_of(table);
-        let rows = self.0.rows.iter().filter(move |_| is_here);
+        let is_same_family = self.0.family == keys::family_of(table);
+        let rows = self.0.rows.iter().filter(move |_| is_same_family);
         rows.filter_map(move |(key, value)| {
-            let (own, _) = keys::parse_row(GroupId::FIRST, key)?;
-            (own == table).then_some(value.as_slice())
+            let (row_table, _) = keys::parse_row(GroupId::FIRST, key)?;
+            (row_table == table).then_some(value.as_slice())
         })
     }
 
     pub fn find(&self, table: Table, key: &[u8]) -> Option<&[u8]> {
-        let full = keys::row(GroupId::FIRST, table, key);
+        let full_key = keys::row(GroupId::FIRST, table, key);
         let mut rows = self.0.rows.iter();
-        let found = (self.0.family == keys::family_of(table)).then(|| rows.find(|(key, _)| *key == full)).flatten();
+        let found = (self.0.family == keys::family_of(table)).then(|| rows.find(|(key, _)| *key == full_key)).flatten();
         found.map(|(_, value)| value.as_slice())
     }
 }
@@ -118,22 +118,22 @@ impl RowsFile {
     ///
     /// # Errors
     /// An I/O error, or `InvalidData` if the file is corrupt. `visit` may already have received some rows.
-    pub fn read(path: &Path, mut each: impl FnMut(Table, &[u8], &[u8])) -> io::Result<()> {
+    pub fn read(path: &Path, mut visit: impl FnMut(Table, &[u8], &[u8])) -> io::Result<()> {
         Self::any(path, |table, key, value| {
-            each(table, key, value);
+            visit(table, key, value);
             false
         })
         .map(drop)
     }
 
     /// Whether any row, visited as in [`RowsFile::read`], satisfies `predicate`.
-    pub fn any(path: &Path, mut each: impl FnMut(Table, &[u8], &[u8]) -> bool) -> io::Result<bool> {
-        let mut staged = SnapshotReader::open(path)?;
-        while let Some(chunk) = staged.next()? {
+    pub fn any(path: &Path, mut predicate: impl FnMut(Table, &[u8], &[u8]) -> bool) -> io::Result<bool> {
+        let mut reader = SnapshotReader::open(path)?;
+        while let Some(chunk) = reader.next()? {
             let mut rows = chunk.rows.iter();
             let is_found = rows.any(|(key, value)| {
                 let row = keys::parse_row(GroupId::FIRST, key);
-                row.is_some_and(|(table, key)| each(table, key, value))
+                row.is_some_and(|(table, key)| predicate(table, key, value))
             });
             if is_found {
                 return Ok(true);
@@ -147,14 +147,14 @@ impl RowsFile {
     /// # Errors
     /// An I/O error, or `InvalidData` if the file is corrupt.
     pub fn encoded_chunks(path: &Path) -> io::Result<impl Iterator<Item = io::Result<Vec<u8>>> + use<>> {
-        let mut staged = SnapshotReader::open(path)?;
-        Ok(std::iter::from_fn(move || staged.next_encoded().transpose()).fuse())
+        let mut reader = SnapshotReader::open(path)?;
+        Ok(std::iter::from_fn(move || reader.next_encoded().transpose()).fuse())
     }
 
     /// True if the file at `path` is in the postcard format. Its first chunk then starts with the number
     /// of the `state` family, where MessagePack has a map marker.
     pub fn is_postcard(path: &Path) -> bool {
-        let first = SnapshotReader::open(path).and_then(|mut staged| staged.next_encoded());
+        let first = SnapshotReader::open(path).and_then(|mut reader| reader.next_encoded());
         matches!(first, Ok(Some(chunk)) if chunk.first() == Some(&1))
     }
 }

@@ -49,21 +49,21 @@ pub struct Core {
     pub data_dir: PathBuf,
     pub raft: Raft,
     pub log: LogStore,
-    pub answers: MatchIndexes,
+    pub match_indexes: MatchIndexes,
     pub applier: Applier,
     pub outputs: ApplyOutputs,
     pub syncs: Arc<AtomicU64>,
     pub transport: Arc<Transport>,
     pub peers: Arc<Peers>,
     pub leases: Leases,
-    pub pulses: Arc<HeartbeatTracker>,
+    pub heartbeats: Arc<HeartbeatTracker>,
     /// The crash detector's runtime.
-    pub watch: tokio::runtime::Handle,
+    pub watch_runtime: tokio::runtime::Handle,
     pub clock: Arc<ClusterClock>,
     pub events: broadcast::Sender<ClusterEvent>,
     pub handler: ArcSwapOption<Arc<dyn PeerHandler>>,
     /// Proposals waiting to be appended or forwarded to the leader.
-    pub intake: ProposalQueue,
+    pub proposal_queue: ProposalQueue,
     pub sequence: AtomicU64,
     pub commits: CommitHistogram,
     pub forced_elections: AtomicU64,
@@ -86,9 +86,9 @@ pub struct Core {
     /// Peers that came back with less data than they had acknowledged.
     pub peers_with_lost_data: Mutex<BTreeSet<NodeNumber>>,
     /// Held while a snapshot is received.
-    pub receiving: tokio::sync::Mutex<()>,
+    pub snapshot_lock: tokio::sync::Mutex<()>,
     /// Held while the membership is changed.
-    pub changing: tokio::sync::Mutex<()>,
+    pub membership_lock: tokio::sync::Mutex<()>,
     /// Data that was deleted up to this log index has been erased from the disk.
     pub wiped: AtomicU64,
     pub stop: CancellationToken,
@@ -96,15 +96,15 @@ pub struct Core {
 
 impl Core {
     /// Waits for the next tick of a periodic task; false once the node stops or is fenced.
-    pub(crate) async fn next_tick(&self, pause: &mut tokio::time::Interval) -> bool {
-        self.next_tick_even_if_fenced(pause).await && self.fenced_off.lock().is_none()
+    pub(crate) async fn next_tick(&self, ticks: &mut tokio::time::Interval) -> bool {
+        self.next_tick_even_if_fenced(ticks).await && self.fenced_off.lock().is_none()
     }
 
     /// Like [`Self::next_tick`], but false only once the node stops.
-    pub(crate) async fn next_tick_even_if_fenced(&self, pause: &mut tokio::time::Interval) -> bool {
+    pub(crate) async fn next_tick_even_if_fenced(&self, ticks: &mut tokio::time::Interval) -> bool {
         tokio::select! {
             () = self.stop.cancelled() => false,
-            _ = pause.tick() => true,
+            _ = ticks.tick() => true,
         }
     }
 
@@ -113,7 +113,7 @@ impl Core {
         tokio::select! {
             () = self.stop.cancelled() => {}
             _ = events.recv() => {}
-            () = tokio::time::sleep_until(beat::aligned_deadline(limits::EVENT_AWAITED)) => {}
+            () = tokio::time::sleep_until(beat::aligned_deadline(limits::EVENT_TIMEOUT)) => {}
         }
     }
 
@@ -150,29 +150,29 @@ impl Core {
         !self.store.error_latch().fenced.is_cancelled()
             // A node with a stalled disk applies nothing, so it could miss its own `NodeDown`.
             && !self.stalled.load(Ordering::Relaxed)
-            && (self.leases.is_valid(BootTime::now()) || self.leads_alone())
+            && (self.leases.is_valid(BootTime::now()) || self.is_single_voter_leader())
     }
 
     /// How long this node may act without another renewal; zero if it may not act.
     pub fn lease_remaining(&self) -> Duration {
-        let of_leader = if !self.lease_valid() {
+        let leader_lease = if !self.lease_valid() {
             Duration::ZERO
-        } else if self.leads_alone() {
+        } else if self.is_single_voter_leader() {
             self.leases.length()
         } else {
             self.leases.time_left(BootTime::now())
         };
-        of_leader.min(self.pulses.lease_remaining(BootTime::now()))
+        leader_lease.min(self.heartbeats.lease_remaining(BootTime::now()))
     }
 
     /// True while a quorum has confirmed this leader recently enough to accept new work.
     pub fn can_lead(&self) -> bool {
         !self.stalled.load(Ordering::Relaxed)
-            && (!self.leases.confirmed_remaining(BootTime::now()).is_zero() || self.leads_alone())
+            && (!self.leases.confirmed_remaining(BootTime::now()).is_zero() || self.is_single_voter_leader())
     }
 
     /// True on the leader of a cluster with one voter, which is a quorum by itself.
-    fn leads_alone(&self) -> bool {
+    fn is_single_voter_leader(&self) -> bool {
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow_watched();
         let mut configs = metrics.membership_config.membership().get_joint_config().iter();
@@ -183,34 +183,34 @@ impl Core {
     }
 
     /// A single-voter leader confirms itself, since no acknowledgement will arrive.
-    fn confirm_alone(&self, now: BootTime) {
-        if self.leads_alone() {
+    fn confirm_if_single_voter(&self, now: BootTime) {
+        if self.is_single_voter_leader() {
             self.leases.confirm(now);
         }
     }
 
     /// Why this node is fenced. A store error takes effect immediately, before Raft has been stopped.
     pub fn fence_reason(&self) -> Option<FenceReason> {
-        let why = self.fenced_off.lock().clone();
-        why.or_else(|| self.store.error_latch().fence_reason())
+        let reason = self.fenced_off.lock().clone();
+        reason.or_else(|| self.store.error_latch().fence_reason())
     }
 
     /// Stops voting and serving until a restart or, after corruption or divergence, a repair.
-    pub fn fence_off(self: &Arc<Self>, why: FenceReason) {
+    pub fn fence_off(self: &Arc<Self>, reason: FenceReason) {
         {
             let mut fenced = self.fenced_off.lock();
             if fenced.is_some() {
                 return;
             }
-            *fenced = Some(why.clone());
+            *fenced = Some(reason.clone());
         }
         self.store.error_latch().fenced.cancel();
-        if matches!(why, FenceReason::StateDiffers { .. }) {
+        if matches!(reason, FenceReason::Diverged { .. }) {
             // The diverged rows have valid checksums, so only the marker keeps the node from restarting on them.
-            self.store.error_latch().persist(&why);
+            self.store.error_latch().persist(&reason);
         }
-        tracing::error!(%why, "node is self-fencing");
-        let _ = self.events.send(ClusterEvent::FencedOff(why));
+        tracing::error!(%reason, "node is self-fencing");
+        let _ = self.events.send(ClusterEvent::FencedOff(reason));
         let core = self.clone();
         task::spawn(async move {
             if let Err(error) = core.raft.shutdown().await {
@@ -234,29 +234,29 @@ impl Core {
             applied: *self.outputs.applied.borrow(),
             last_log: last,
             lag,
-            entries: self.outputs.figures.entries.load(Ordering::Relaxed),
-            proposals: self.outputs.figures.proposals.load(Ordering::Relaxed),
+            entries: self.outputs.stats.entries.load(Ordering::Relaxed),
+            proposals: self.outputs.stats.proposals.load(Ordering::Relaxed),
             watched: self.peers.watched(),
             syncs: self.syncs.load(Ordering::Relaxed),
             store_memory: self.store.memory(),
             forced_elections: self.forced_elections.load(Ordering::Relaxed),
-            snapshots_installed: self.outputs.figures.installed.load(Ordering::Relaxed),
-            snapshots_begun: self.outputs.figures.begun.load(Ordering::Relaxed),
+            snapshots_installed: self.outputs.stats.installed.load(Ordering::Relaxed),
+            snapshots_started: self.outputs.stats.started.load(Ordering::Relaxed),
             clock_offset_ms: self.leases.own_offset(),
             commits: self.commits.stats(),
         }
     }
 
     pub fn grant_lease(&self, from: NodeNumber, request: &LeaseRequest) -> LeaseResponse {
-        let heard = self.peers.unless_declaring_down(from, request.incarnation, || {
+        let granted = self.peers.unless_declaring_down(from, request.incarnation, || {
             if self.fenced_off.lock().is_some() || self.stalled.load(Ordering::Relaxed) {
                 return Duration::ZERO;
             }
             let now = BootTime::now();
-            self.confirm_alone(now);
+            self.confirm_if_single_voter(now);
             self.leases.grant(from, request.offset_ms, now)
         });
-        let remaining = heard.unwrap_or_default();
+        let remaining = granted.unwrap_or_default();
         LeaseResponse {
             // Truncation is the safe direction: the node's lease must not outlast the one recorded here.
             remaining_ms: u64::try_from(remaining.as_millis()).unwrap_or(0),
@@ -278,42 +278,42 @@ impl Core {
 
     /// After a lease lapse, waits until this node has applied everything that was in the leader's log at the first new
     /// grant. Returns false on timeout; the wait then resumes with the next grant.
-    async fn catches_up(&self, gap: &mut Option<Gap>, granted: Granted) -> bool {
-        let patience = self.leases.length() / 2;
+    async fn catch_up(&self, gap: &mut Option<LeaseGap>, grant: LeaseGrant) -> bool {
+        let timeout = self.leases.length() / 2;
         // If this response arrived before the previous lease expired, the leader saw no gap, and the log index fetched
         // earlier is still valid.
-        let unbroken = |gap: &Gap| gap.leader == granted.leader && granted.answered <= gap.until;
-        let end = match gap.take_if(|gap| unbroken(gap)) {
+        let is_continuous = |gap: &LeaseGap| gap.leader == grant.leader && grant.received <= gap.until;
+        let target_index = match gap.take_if(|gap| is_continuous(gap)) {
             Some(gap) => gap.end,
             None => {
-                let (leader, kind) = (granted.leader, StreamKind::Position);
-                let asked = self.transport.rpc::<_, Position>(leader, kind, &(), patience);
-                let Ok(Position(end)) = asked.await else {
+                let (leader, kind) = (grant.leader, StreamKind::Position);
+                let rpc = self.transport.rpc::<_, Position>(leader, kind, &(), timeout);
+                let Ok(Position(end)) = rpc.await else {
                     return false;
                 };
                 end.map_or(0, |id| id.index)
             }
         };
         let mut applied = self.outputs.applied.subscribe();
-        let reached = tokio::time::timeout(patience, applied.wait_for(|applied| *applied >= end));
+        let reached = tokio::time::timeout(timeout, applied.wait_for(|applied| *applied >= target_index));
         let reached = matches!(reached.await, Ok(Ok(_)));
         if !reached {
-            self.availability.set_target(end);
+            self.availability.set_target(target_index);
         }
-        *gap = (!reached).then(|| Gap { leader: granted.leader, end, until: granted.sent.plus(granted.remaining) });
+        *gap = (!reached).then(|| LeaseGap { leader: grant.leader, end: target_index, until: grant.sent.plus(grant.remaining) });
         reached
     }
 }
 
-struct Granted {
+struct LeaseGrant {
     leader: NodeNumber,
     sent: BootTime,
-    answered: BootTime,
+    received: BootTime,
     remaining: Duration,
 }
 
 /// Catch-up state after a lease lapse: the leader grants leases again, but this node has not yet applied its log.
-struct Gap {
+struct LeaseGap {
     /// The leader that has granted leases since then.
     leader: NodeNumber,
     /// The log index that must be applied before this node acts again.
@@ -327,11 +327,11 @@ struct Gap {
 /// since one of them may have declared it down.
 pub async fn renew_leases(core: Arc<Core>) {
     let mut gap = None;
-    let mut check: Option<tokio::task::JoinHandle<()>> = None;
-    let mut pause = beat::aligned_interval(limits::LEASE_RENEWAL);
+    let mut revalidation: Option<tokio::task::JoinHandle<()>> = None;
+    let mut ticks = beat::aligned_interval(limits::LEASE_RENEWAL);
     // The leader of the previous tick's renewal, if this tick's may be skipped.
-    let mut ample = None;
-    while core.next_tick(&mut pause).await {
+    let mut skippable_leader = None;
+    while core.next_tick(&mut ticks).await {
         // Let the lease expire, so that the other nodes can take over from a node whose disk has stalled.
         if core.stalled.load(Ordering::Relaxed) {
             continue;
@@ -339,45 +339,45 @@ pub async fn renew_leases(core: Arc<Core>) {
         let Some(leader) = core.leader().filter(|leader| *leader != core.node) else {
             continue;
         };
-        if ample.take() == Some(leader) && core.leases.time_left(BootTime::now()) >= limits::LEASE_AMPLE {
+        if skippable_leader.take() == Some(leader) && core.leases.time_left(BootTime::now()) >= limits::RENEWAL_SKIP_THRESHOLD {
             continue;
         }
         let offset_ms = core.leases.own_offset();
         let request = LeaseRequest { incarnation: core.incarnation, offset_ms, system_ms: Some(wall_clock_ms()) };
         let sent = BootTime::now();
         let sent_wall = wall_clock_ms();
-        let asked =
+        let rpc =
             core.transport.rpc::<_, LeaseResponse>(leader, StreamKind::Lease, &request, core.leases.length() / 2);
-        let answer = tokio::select! {
-            answer = asked => answer,
+        let response = tokio::select! {
+            response = rpc => response,
             // Abandon the request, so that the new leader gets one promptly.
             () = core.wait_leader_change(leader) => continue,
         };
-        let Ok(answer) = answer else { continue };
-        core.follow_clock(&answer, sent);
-        let answered = BootTime::now();
-        let travel = answered.since(sent);
+        let Ok(response) = response else { continue };
+        core.follow_clock(&response, sent);
+        let received = BootTime::now();
+        let rtt = received.since(sent);
         // The leader read its clock at about the middle of the round trip.
-        let ours = sent_wall.saturating_add(u64::try_from(travel.as_millis() / 2).unwrap_or(0));
-        let offset = i64::try_from(ours).unwrap_or(0) - i64::try_from(answer.wall_ms).unwrap_or(0);
-        let remaining = Duration::from_millis(answer.remaining_ms);
-        let regains = !remaining.is_zero() && core.leases.record_lapse(answered);
-        let granted = Granted { leader, sent, answered, remaining };
+        let local_ms = sent_wall.saturating_add(u64::try_from(rtt.as_millis() / 2).unwrap_or(0));
+        let offset = i64::try_from(local_ms).unwrap_or(0) - i64::try_from(response.wall_ms).unwrap_or(0);
+        let remaining = Duration::from_millis(response.remaining_ms);
+        let had_lapsed = !remaining.is_zero() && core.leases.record_lapse(received);
+        let grant = LeaseGrant { leader, sent, received, remaining };
         // After a lapse, the log may hold this node's `NodeDown`, so the grant counts only once that log is applied.
-        if !regains || core.catches_up(&mut gap, granted).await {
+        if !had_lapsed || core.catch_up(&mut gap, grant).await {
             core.leases.on_granted(sent, remaining, offset);
         }
-        let length = Duration::from_millis(answer.lease_ms);
+        let length = Duration::from_millis(response.lease_ms);
         core.leases.observe_length(length);
         // A revalidation starts only with a grant, so no renewal is skipped while one is needed.
-        ample = (!core.needs_revalidation()).then_some(leader);
-        let is_checking = check.as_ref().is_some_and(|check| !check.is_finished());
-        if !remaining.is_zero() && !is_checking && core.needs_revalidation() {
+        skippable_leader = (!core.needs_revalidation()).then_some(leader);
+        let is_revalidating = revalidation.as_ref().is_some_and(|revalidation| !revalidation.is_finished());
+        if !remaining.is_zero() && !is_revalidating && core.needs_revalidation() {
             // The leader's lease runs for `length` from its last quorum confirmation, so this is a lower bound on that
             // time, on our clock.
             let confirmed = sent.plus(remaining).minus(length);
-            let checking = silence::revalidate(core.clone(), leader, confirmed);
-            check = Some(task::spawn(checking));
+            let revalidating = silence::revalidate(core.clone(), leader, confirmed);
+            revalidation = Some(task::spawn(revalidating));
         }
     }
 }
@@ -393,11 +393,11 @@ pub async fn follow_raft(core: Arc<Core>, watcher: Watcher) {
         clocks.sample();
         // The metrics change several times for each entry, so do little here.
         let (leader, acked, running, membership) = {
-            let now = metrics.borrow_and_update();
-            let acked = now.last_quorum_acked.map(|at| *at);
-            let leader = (now.current_leader, now.current_term);
-            let membership = now.membership_config.clone();
-            (leader, acked, now.running_state.clone(), membership)
+            let latest = metrics.borrow_and_update();
+            let acked = latest.last_quorum_acked.map(|at| *at);
+            let leader = (latest.current_leader, latest.current_term);
+            let membership = latest.membership_config.clone();
+            (leader, acked, latest.running_state.clone(), membership)
         };
         if leader != last_leader {
             // The leases are reset even if this node was elected again: another node may have led meanwhile.
@@ -415,7 +415,7 @@ pub async fn follow_raft(core: Arc<Core>, watcher: Watcher) {
             // Old and new quorums may not overlap, so there may be leases that this node does not know of.
             core.leases.set_uncertain_until(BootTime::now());
             let voters = membership.membership().get_joint_config();
-            core.answers.set_voters(voters.clone());
+            core.match_indexes.set_voters(voters.clone());
             watch_members(&core, &membership, &mut watches, &watcher);
             members = membership;
             let _ = core.events.send(ClusterEvent::Membership);
@@ -425,10 +425,10 @@ pub async fn follow_raft(core: Arc<Core>, watcher: Watcher) {
         {
             // Raft ends when applying fails. Report that cause, because the operator needs
             // it.
-            let fault = core.store.error_latch().fence_reason();
-            let too_old = core.outputs.beyond.get().copied().map(FenceReason::TooOld);
-            let why = fault.or(too_old);
-            core.fence_off(why.unwrap_or_else(|| FenceReason::Agreement(error.to_string())));
+            let store_error = core.store.error_latch().fence_reason();
+            let too_old = core.outputs.unsupported_level.get().copied().map(FenceReason::TooOld);
+            let reason = store_error.or(too_old);
+            core.fence_off(reason.unwrap_or_else(|| FenceReason::Raft(error.to_string())));
         }
         tokio::select! {
             () = core.stop.cancelled() => return,
@@ -444,21 +444,21 @@ fn watch_members(
     watches: &mut HashMap<NodeNumber, DropGuard>,
     watcher: &Watcher,
 ) {
-    let present: BTreeSet<NodeNumber> = members.nodes().map(|(node, _)| *node).collect();
+    let current: BTreeSet<NodeNumber> = members.nodes().map(|(node, _)| *node).collect();
     watches.retain(|node, _| {
-        let stays = present.contains(node);
-        if !stays {
+        let is_member = current.contains(node);
+        if !is_member {
             core.peers.forget(*node);
         }
-        stays
+        is_member
     });
     for (node, peer) in members.nodes().filter(|(node, _)| **node != core.node) {
         core.transport.set_address(*node, &peer.address);
         watches.entry(*node).or_insert_with(|| {
             let stop = core.stop.child_token();
-            let _runtime = core.watch.enter();
-            let parts = (watcher.clone(), *node, stop.clone());
-            strowger_supervisor::spawn("peer-watch", &parts, |(watcher, node, stop)| watcher.watch(node, stop));
+            let _runtime = core.watch_runtime.enter();
+            let args = (watcher.clone(), *node, stop.clone());
+            strowger_supervisor::spawn("peer-watch", &args, |(watcher, node, stop)| watcher.watch(node, stop));
             stop.drop_guard()
         });
     }
@@ -466,11 +466,11 @@ fn watch_members(
 
 /// On the leader: detects expired leases and clock skew.
 pub async fn check_leases_and_clocks(core: Arc<Core>) {
-    let mut pause = beat::aligned_interval(limits::LEASE_MARGIN);
+    let mut ticks = beat::aligned_interval(limits::LEASE_MARGIN);
     let mut events = core.events.subscribe();
     let mut alarmed = BTreeSet::new();
-    let mut handed_over: Option<Instant> = None;
-    while core.next_tick_even_if_fenced(&mut pause).await {
+    let mut last_step_down: Option<Instant> = None;
+    while core.next_tick_even_if_fenced(&mut ticks).await {
         if core.leader() != Some(core.node) {
             core.peers.clear_lease_verdicts();
             // The new leader watches the clocks now.
@@ -480,7 +480,7 @@ pub async fn check_leases_and_clocks(core: Arc<Core>) {
             continue;
         }
         let now = BootTime::now();
-        core.confirm_alone(now);
+        core.confirm_if_single_voter(now);
         core.revalidate_as_leader();
         succession::poll_voters(&core).await;
         // Read again, because the poll may have taken a round trip.
@@ -498,10 +498,10 @@ pub async fn check_leases_and_clocks(core: Arc<Core>) {
             } else if alarmed.insert(node) {
                 tracing::error!(node, offset_ms, "SW0405: clock skew relative to the majority of nodes");
             }
-            let off = offset_ms.abs() > limits::CLOCK_OFFSET_MAX_MS;
-            let tried = |at: Instant| at.elapsed() < limits::HAND_OVER_AGAIN;
-            if off && node == core.node && !handed_over.is_some_and(tried) {
-                handed_over = Some(Instant::now());
+            let is_skewed = offset_ms.abs() > limits::CLOCK_OFFSET_MAX_MS;
+            let is_recent = |at: Instant| at.elapsed() < limits::STEP_DOWN_RETRY_INTERVAL;
+            if is_skewed && node == core.node && !last_step_down.is_some_and(is_recent) {
+                last_step_down = Some(Instant::now());
                 step_down(&core).await;
             }
         }
@@ -509,20 +509,20 @@ pub async fn check_leases_and_clocks(core: Arc<Core>) {
 }
 
 /// The eligible live voter with the most complete log and no clock skew.
-pub fn eligible_successor(core: &Core, fits: impl Fn(NodeNumber) -> bool) -> Option<NodeNumber> {
-    let off: BTreeSet<NodeNumber> = core
+pub fn eligible_successor(core: &Core, is_eligible: impl Fn(NodeNumber) -> bool) -> Option<NodeNumber> {
+    let skewed: BTreeSet<NodeNumber> = core
         .leases
         .offsets_from_median(core.node)
         .into_iter()
         .filter(|(_, offset)| offset.abs() > limits::CLOCK_OFFSET_MAX_MS)
         .map(|(node, _)| node)
         .collect();
-    core.pick_successor(|node| !off.contains(&node) && fits(node))
+    core.pick_successor(|node| !skewed.contains(&node) && is_eligible(node))
 }
 
 async fn step_down(core: &Core) {
-    if let Some(heir) = eligible_successor(core, |_| true)
-        && let Err(error) = core.raft.trigger().transfer_leader(heir).await
+    if let Some(successor) = eligible_successor(core, |_| true)
+        && let Err(error) = core.raft.trigger().transfer_leader(successor).await
     {
         tracing::warn!(%error, "leadership transfer failed");
     }
@@ -531,8 +531,8 @@ async fn step_down(core: &Core) {
 /// Gives up the lease and leadership while disk I/O is stalled. A node whose writes hang applies nothing, but as leader
 /// it would keep sending heartbeats, which need no disk.
 pub async fn watch_disk_stalls(core: Arc<Core>) {
-    let mut pause = beat::aligned_interval(limits::DISK_LOOK);
-    while core.next_tick_even_if_fenced(&mut pause).await {
+    let mut ticks = beat::aligned_interval(limits::DISK_CHECK_INTERVAL);
+    while core.next_tick_even_if_fenced(&mut ticks).await {
         let stalled = core.store.oldest_write_age() > limits::DISK_STALL_MAX;
         if core.stalled.swap(stalled, Ordering::Relaxed) == stalled {
             continue;
@@ -547,15 +547,15 @@ pub async fn watch_disk_stalls(core: Arc<Core>) {
     }
 }
 
-pub async fn watch_store_faults(core: Arc<Core>) {
-    let mut fault = core.store.error_latch().watch();
+pub async fn watch_store_errors(core: Arc<Core>) {
+    let mut errors = core.store.error_latch().watch();
     loop {
-        if let Some(why) = core.store.error_latch().fence_reason() {
-            return core.fence_off(why);
+        if let Some(reason) = core.store.error_latch().fence_reason() {
+            return core.fence_off(reason);
         }
         tokio::select! {
             () = core.stop.cancelled() => return,
-            changed = fault.changed() => if changed.is_err() { return },
+            changed = errors.changed() => if changed.is_err() { return },
         }
     }
 }

@@ -34,7 +34,7 @@ impl CpuLoad {
             .last
             .replace((now, idle))
             .and_then(|(at, before)| Some(1.0 - idle?.checked_sub(before?)?.div_duration_f64(now - at)));
-        self.is_saturated = utilisation.is_some_and(|share| share >= threshold);
+        self.is_saturated = utilisation.is_some_and(|ratio| ratio >= threshold);
     }
 }
 

@@ -19,12 +19,12 @@ pub enum StoreError {
         key: String,
     },
     /// A stored value matches its checksum but has an unknown format.
-    #[error("cannot decode {what}: {why}")]
+    #[error("cannot decode {what}: {reason}")]
     Format {
         /// Name of the value.
         what: &'static str,
         /// The decoder's error.
-        why: String,
+        reason: String,
     },
     #[error("the storage engine failed: {0}")]
     Engine(#[from] rocksdb::Error),
@@ -32,7 +32,7 @@ pub enum StoreError {
     File { path: PathBuf, source: std::io::Error },
     /// The rows or a committed entry need a feature level that this build does not support.
     #[error("unsupported feature level {0}")]
-    Beyond(u32),
+    UnsupportedLevel(u32),
     #[error("the store is closed")]
     Closed,
 }
@@ -54,7 +54,7 @@ impl StoreError {
         match self {
             Self::Engine(error) => error.kind() == rocksdb::ErrorKind::IOError,
             Self::File { .. } => true,
-            Self::Corrupt { .. } | Self::Format { .. } | Self::Beyond(_) | Self::Closed => false,
+            Self::Corrupt { .. } | Self::Format { .. } | Self::UnsupportedLevel(_) | Self::Closed => false,
         }
     }
 }
@@ -69,8 +69,8 @@ pub enum IdentityError {
     /// An identity file cannot be read or written.
     #[error("{path}: {source}")]
     File { path: PathBuf, source: std::io::Error },
-    #[error("SW0412: identity file {path} is corrupt: {why}")]
-    Damaged { path: PathBuf, why: String },
+    #[error("SW0412: identity file {path} is corrupt: {reason}")]
+    Corrupt { path: PathBuf, reason: String },
     /// The data directory needs a migration.
     #[error("SW0413: the data in {0} is in the older postcard format")]
     Postcard(PathBuf),
@@ -93,8 +93,8 @@ pub enum OpenError {
     Store(#[from] StoreError),
     /// The node stopped during a snapshot installation and the snapshot file is missing or corrupt, so the rows are
     /// incomplete.
-    #[error("SW0422: cannot resume an interrupted snapshot installation ({why})")]
-    Unrepairable { why: String },
+    #[error("SW0422: cannot resume an interrupted snapshot installation ({reason})")]
+    Unrepairable { reason: String },
     /// The cluster port is in use.
     #[error("SW0423: cannot bind cluster port {address}: {source}")]
     Bind { address: SocketAddr, source: std::io::Error },
@@ -115,7 +115,7 @@ pub enum OpenError {
     #[error("{0}")]
     StillFenced(String),
     #[error("SW0425: cannot start Raft: {0}")]
-    Agreement(String),
+    Raft(String),
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -124,7 +124,7 @@ pub enum JoinError {
     #[error("SW0430: invalid join token: {0}")]
     Malformed(String),
     #[error("SW0431: unknown join token")]
-    Wrong,
+    UnknownToken,
     #[error("SW0432: this join token has already been used")]
     Used,
     #[error("SW0433: this join token has expired")]
@@ -135,8 +135,8 @@ pub enum JoinError {
     #[error("SW0444: this join token is for node {0}, but the node file has a different ID")]
     OtherNode(NodeNumber),
     /// The responding host is not in the cluster that issued the token.
-    #[error("SW0435: {address} is not in the cluster that issued this token: {why}")]
-    Foreign { address: String, why: String },
+    #[error("SW0435: {address} is not in the cluster that issued this token: {reason}")]
+    WrongCluster { address: String, reason: String },
     /// None of the members listed in the token is reachable.
     #[error("SW0436: no cluster member is reachable: {0}")]
     Unreachable(String),
@@ -204,14 +204,14 @@ pub enum CallError {
     /// There is no such member, or its address is not known.
     #[error("unknown node {0}")]
     Unknown(NodeNumber),
-    #[error("node {node} is unreachable: {why}")]
-    Unreachable { node: NodeNumber, why: String },
+    #[error("node {node} is unreachable: {reason}")]
+    Unreachable { node: NodeNumber, reason: String },
     /// No response before the deadline; the peer may have acted.
     #[error("request to node {0} timed out")]
     Timeout(NodeNumber),
     /// The peer's handler returned an error.
-    #[error("node {node} rejected the request: {why}")]
-    Refused { node: NodeNumber, why: String },
+    #[error("node {node} rejected the request: {reason}")]
+    Refused { node: NodeNumber, reason: String },
     /// The request or response exceeds the size limit.
     #[error("the message exceeds {0} bytes")]
     TooLarge(usize),

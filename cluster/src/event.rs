@@ -38,10 +38,10 @@ pub enum FenceReason {
     #[error("SW0443: disk I/O error: {0}")]
     Disk(String),
     #[error("SW0402: Raft has stopped: {0}")]
-    Agreement(String),
+    Raft(String),
     /// This node's state hash differs from the majority's at the same log index.
     #[error("SW0403: state diverged from the majority at log index {index}")]
-    StateDiffers {
+    Diverged {
         /// Log index at which the hashes were compared.
         index: u64,
     },
@@ -50,7 +50,7 @@ pub enum FenceReason {
         "SW0407: this node has lost acknowledged data: peers saw incarnation {incarnation} and \
          log entries up to {index}"
     )]
-    Forgot {
+    DataLost {
         /// The incarnation that peers saw.
         incarnation: IncarnationNumber,
         /// The last entry it had acknowledged.
@@ -91,7 +91,7 @@ pub enum ClusterEvent {
     },
     /// A peer will be reported as silent within 100 ms unless it responds. It may still act: this is only a hint to
     /// pre-warm a failover.
-    Fading {
+    NearlySilent {
         node: NodeNumber,
     },
     /// Members, their roles or addresses changed.
@@ -143,7 +143,7 @@ pub struct ClusterStats {
     /// Snapshots installed since startup.
     pub snapshots_installed: u64,
     /// Includes an installation in progress, during which committed rows may be missing.
-    pub snapshots_begun: u64,
+    pub snapshots_started: u64,
     /// Estimated offset of this node's clock from the leader's, in milliseconds.
     pub clock_offset_ms: i64,
     pub commits: CommitStats,

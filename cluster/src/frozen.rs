@@ -29,87 +29,87 @@ use crate::transport::handshake::BuildAnnouncement;
 use crate::transport::wire::StreamKind;
 use crate::{admission, copy};
 
-struct Added(Listing);
+struct ListingBuilder(Listing);
 
-impl Added {
-    fn and<T: Serialize + DeserializeOwned + 'static>(self, what: &str) -> Self {
+impl ListingBuilder {
+    fn with<T: Serialize + DeserializeOwned + 'static>(self, name: &str) -> Self {
         let read = |bytes: &[u8]| decode("encoded value", bytes).ok();
-        Self(self.0.of::<T>(what, encode, read))
+        Self(self.0.with_type::<T>(name, encode, read))
     }
 
-    fn check(&self, of: &str) {
-        let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/frozen");
-        self.0.check(&folder.join(of), FEATURE_LEVEL);
+    fn check(&self, name: &str) {
+        let dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/frozen");
+        self.0.check(&dir.join(name), FEATURE_LEVEL);
     }
 }
 
 #[test]
-fn log_snapshot_and_what_is_local_keep_their_encodings() {
-    Added(Listing::default())
-        .and::<Entry>("Entry")
-        .and::<Payload>("Payload")
-        .and::<InternalCommand>("OwnCommand")
-        .and::<Vote>("Vote")
-        .and::<Option<LogId>>("Option<LogId>")
-        .and::<AppliedPosition>("Applied")
-        .and::<InstallMarker>("Installing")
-        .and::<Chunk>("Chunk")
-        .and::<copy::CopyPosition>("Taken")
-        .and::<admission::JoinTokenRow>("Token")
-        .and::<Identity>("Identity")
-        .and::<HighWaterMark>("Seen")
+fn on_disk_encodings_are_stable() {
+    ListingBuilder(Listing::default())
+        .with::<Entry>("Entry")
+        .with::<Payload>("Payload")
+        .with::<InternalCommand>("OwnCommand")
+        .with::<Vote>("Vote")
+        .with::<Option<LogId>>("Option<LogId>")
+        .with::<AppliedPosition>("Applied")
+        .with::<InstallMarker>("Installing")
+        .with::<Chunk>("Chunk")
+        .with::<copy::CopyPosition>("Taken")
+        .with::<admission::JoinTokenRow>("Token")
+        .with::<Identity>("Identity")
+        .with::<HighWaterMark>("Seen")
         .check("disk");
 }
 
 #[test]
-fn messages_between_nodes_keep_their_encodings() {
-    Added(Listing::default())
-        .and::<VoteRequest>("VoteRequest")
-        .and::<VoteResponse<Types>>("VoteResponse")
-        .and::<AppendEntriesRequest<Types>>("AppendEntriesRequest")
-        .and::<AppendEntriesResponse>("AppendEntriesResponse")
-        .and::<TransferLeaderRequest<Types>>("TransferLeaderRequest")
-        .and::<SnapshotHeader>("SnapshotHeader")
-        .and::<SnapshotResponse<Types>>("SnapshotResponse")
-        .and::<(ProposalPriority, Vec<Proposal>)>("ProposeRequest")
-        .and::<Vec<ProposalResult>>("Vec<Answer>")
-        .and::<Option<InternalReply>>("Option<OwnReply>")
-        .and::<LeaseRequest>("LeaseRequest")
-        .and::<LeaseResponse>("LeaseAnswer")
-        .and::<Position>("Position")
-        .and::<Hello>("Hello")
-        .and::<HelloResponse>("HelloAnswer")
-        .and::<NodeNumber>("NodeNumber")
-        .and::<AmnesiaReport>("AmnesiaReport")
-        .and::<AmnesiaResponse>("AmnesiaAnswer")
-        .and::<Vote>("Vote")
-        .and::<SinceOtherLeader>("SinceOtherLeader")
-        .and::<SilenceQuery>("SilenceQuestion")
-        .and::<crate::Unavailable>("Unavailable")
-        .and::<RepairRequest>("RepairRequest")
-        .and::<RepairPeer>("RepairPeer")
-        .and::<RepairSnapshot>("RepairSnapshot")
-        .and::<crate::identity::CaStep>("CaStep")
-        .and::<crate::CaError>("CaError")
-        .and::<crate::ca_rotation::CaRequest>("CaRequest")
-        .and::<crate::ca_rotation::CaResponse>("CaResponse")
-        .and::<BootstrapRequest>("BootstrapRequest")
-        .and::<BootstrapReply>("BootstrapReply")
-        .and::<JoinToken>("Token")
-        .and::<BuildAnnouncement>("BuildAnnouncement")
+fn wire_encodings_are_stable() {
+    ListingBuilder(Listing::default())
+        .with::<VoteRequest>("VoteRequest")
+        .with::<VoteResponse<Types>>("VoteResponse")
+        .with::<AppendEntriesRequest<Types>>("AppendEntriesRequest")
+        .with::<AppendEntriesResponse>("AppendEntriesResponse")
+        .with::<TransferLeaderRequest<Types>>("TransferLeaderRequest")
+        .with::<SnapshotHeader>("SnapshotHeader")
+        .with::<SnapshotResponse<Types>>("SnapshotResponse")
+        .with::<(ProposalPriority, Vec<Proposal>)>("ProposeRequest")
+        .with::<Vec<ProposalResult>>("Vec<Answer>")
+        .with::<Option<InternalReply>>("Option<OwnReply>")
+        .with::<LeaseRequest>("LeaseRequest")
+        .with::<LeaseResponse>("LeaseAnswer")
+        .with::<Position>("Position")
+        .with::<Hello>("Hello")
+        .with::<HelloResponse>("HelloAnswer")
+        .with::<NodeNumber>("NodeNumber")
+        .with::<AmnesiaReport>("AmnesiaReport")
+        .with::<AmnesiaResponse>("AmnesiaAnswer")
+        .with::<Vote>("Vote")
+        .with::<SinceOtherLeader>("SinceOtherLeader")
+        .with::<SilenceQuery>("SilenceQuestion")
+        .with::<crate::Unavailable>("Unavailable")
+        .with::<RepairRequest>("RepairRequest")
+        .with::<RepairPeer>("RepairPeer")
+        .with::<RepairSnapshot>("RepairSnapshot")
+        .with::<crate::identity::CaStep>("CaStep")
+        .with::<crate::CaError>("CaError")
+        .with::<crate::ca_rotation::CaRequest>("CaRequest")
+        .with::<crate::ca_rotation::CaResponse>("CaResponse")
+        .with::<BootstrapRequest>("BootstrapRequest")
+        .with::<BootstrapReply>("BootstrapReply")
+        .with::<JoinToken>("Token")
+        .with::<BuildAnnouncement>("BuildAnnouncement")
         .check("wire");
 }
 
 #[test]
-fn kinds_of_requests_keep_their_numbers() {
-    let kept = [
+fn stream_kind_numbers_are_stable() {
+    let names = [
         "Vote",
         "PreVote",
         "Append",
         "Transfer",
         "Snapshot",
         "Propose",
-        "Own",
+        "Internal",
         "Lease",
         "Hello",
         "Position",
@@ -123,7 +123,7 @@ fn kinds_of_requests_keep_their_numbers() {
         "Repair",
         "Ca",
     ];
-    for (number, name) in (1..).zip(kept) {
+    for (number, name) in (1..).zip(names) {
         let kind = StreamKind::from_byte(number).map(|kind| format!("{kind:?}"));
         assert_eq!(kind.as_deref(), Some(name), "{number} is on the wire");
     }

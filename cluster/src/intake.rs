@@ -25,7 +25,7 @@ struct Queue {
     waiting: VecDeque<PendingProposal>,
     load: ProposalLoad,
     /// The batcher sleeps until this is true.
-    awaited: Option<fn(&ProposalLoad) -> bool>,
+    wake_condition: Option<fn(&ProposalLoad) -> bool>,
     is_closed: bool,
 }
 
@@ -34,23 +34,23 @@ pub struct ProposalLoad {
     proposals: usize,
     /// Total size of the commands.
     bytes: usize,
-    hasty: usize,
+    immediate: usize,
     urgent: usize,
 }
 
 impl ProposalLoad {
-    fn add(&mut self, one: &PendingProposal) {
+    fn add(&mut self, proposal: &PendingProposal) {
         self.proposals += 1;
-        self.bytes += one.bytes();
-        self.hasty += usize::from(one.origin.priority() == ProposalPriority::Now);
-        self.urgent += usize::from(one.origin == ProposalOrigin::Urgent);
+        self.bytes += proposal.bytes();
+        self.immediate += usize::from(proposal.origin.priority() == ProposalPriority::Now);
+        self.urgent += usize::from(proposal.origin == ProposalOrigin::Urgent);
     }
 
-    fn remove(&mut self, one: &PendingProposal) {
+    fn remove(&mut self, proposal: &PendingProposal) {
         self.proposals -= 1;
-        self.bytes -= one.bytes();
-        self.hasty -= usize::from(one.origin.priority() == ProposalPriority::Now);
-        self.urgent -= usize::from(one.origin == ProposalOrigin::Urgent);
+        self.bytes -= proposal.bytes();
+        self.immediate -= usize::from(proposal.origin.priority() == ProposalPriority::Now);
+        self.urgent -= usize::from(proposal.origin == ProposalOrigin::Urgent);
     }
 
     /// Whether calls have no audio until one of these proposals is committed.
@@ -62,26 +62,26 @@ impl ProposalLoad {
         self.proposals >= limits::PROPOSALS_PER_ENTRY_MAX || self.bytes >= limits::ENTRY_BYTES_MAX
     }
 
-    fn must_go(&self) -> bool {
+    fn must_flush(&self) -> bool {
         self.is_urgent() || self.is_full()
     }
 
-    fn is_enough(&self) -> bool {
-        self.must_go() || self.proposals >= limits::SPACING_ENOUGH
+    fn is_batch_ready(&self) -> bool {
+        self.must_flush() || self.proposals >= limits::BATCH_TARGET
     }
 }
 
 impl ProposalQueue {
     /// Adds a proposal. False if the queue is full or closed.
-    pub fn push(&self, one: PendingProposal) -> bool {
+    pub fn push(&self, proposal: PendingProposal) -> bool {
         let mut queue = self.queue.lock();
         if queue.is_closed || queue.waiting.len() >= limits::PROPOSALS_WAITING_MAX {
             return false;
         }
-        queue.load.add(&one);
-        queue.waiting.push_back(one);
+        queue.load.add(&proposal);
+        queue.waiting.push_back(proposal);
         let load = queue.load;
-        if queue.awaited.take_if(|awaited| awaited(&load)).is_some() {
+        if queue.wake_condition.take_if(|condition| condition(&load)).is_some() {
             drop(queue);
             self.ready.notify_one();
         }
@@ -98,19 +98,19 @@ impl ProposalQueue {
 
     /// Waits for a non-deferred proposal, a large enough batch, or the deadline.
     pub async fn wait_while_deferred(&self, until: Instant) {
-        let found = self.wait(|load| load.hasty > 0 || load.is_enough());
-        let _ = tokio::time::timeout_at(until, found).await;
+        let ready = self.wait(|load| load.immediate > 0 || load.is_batch_ready());
+        let _ = tokio::time::timeout_at(until, ready).await;
     }
 
     /// Waits for a large enough batch, an urgent proposal, or the deadline.
     pub async fn wait_for_batch(&self, until: Instant) {
-        let _ = tokio::time::timeout_at(until, self.wait(ProposalLoad::is_enough)).await;
+        let _ = tokio::time::timeout_at(until, self.wait(ProposalLoad::is_batch_ready)).await;
     }
 
     /// Waits for `delay`, unless a proposal is urgent or the batch is full.
-    pub async fn linger(&self, time: Duration) {
-        if !time.is_zero() {
-            let _ = tokio::time::timeout(time, self.wait(ProposalLoad::must_go)).await;
+    pub async fn linger(&self, delay: Duration) {
+        if !delay.is_zero() {
+            let _ = tokio::time::timeout(delay, self.wait(ProposalLoad::must_flush)).await;
         }
     }
 
@@ -122,11 +122,11 @@ impl ProposalQueue {
         loop {
             let load = self.load();
             // Only the batcher removes proposals, so an unchanged load means that none arrived during the gap.
-            if !load.is_enough() || load.must_go() || load == before || Instant::now() >= until {
+            if !load.is_batch_ready() || load.must_flush() || load == before || Instant::now() >= until {
                 return;
             }
             before = load;
-            self.linger(limits::BURST_PAUSE).await;
+            self.linger(limits::BURST_GAP).await;
         }
     }
 
@@ -136,20 +136,20 @@ impl ProposalQueue {
         let mut batch = Vec::with_capacity(queue.waiting.len().min(limits::PROPOSALS_PER_ENTRY_MAX));
         let mut taken = ProposalLoad::default();
         while !taken.is_full()
-            && let Some(one) = queue.waiting.pop_front()
+            && let Some(proposal) = queue.waiting.pop_front()
         {
-            queue.load.remove(&one);
-            taken.add(&one);
-            batch.push(one);
+            queue.load.remove(&proposal);
+            taken.add(&proposal);
+            batch.push(proposal);
         }
         batch
     }
 
     /// Drops the queued proposals and rejects all later ones.
     pub fn close(&self) {
-        let closed = Queue { is_closed: true, ..Queue::default() };
-        let before = std::mem::replace(&mut *self.queue.lock(), closed);
-        drop(before);
+        let closed_queue = Queue { is_closed: true, ..Queue::default() };
+        let previous = std::mem::replace(&mut *self.queue.lock(), closed_queue);
+        drop(previous);
     }
 
     async fn wait(&self, is_ready: fn(&ProposalLoad) -> bool) {
@@ -157,10 +157,10 @@ impl ProposalQueue {
             {
                 let mut queue = self.queue.lock();
                 if is_ready(&queue.load) {
-                    queue.awaited = None;
+                    queue.wake_condition = None;
                     return;
                 }
-                queue.awaited = Some(is_ready);
+                queue.wake_condition = Some(is_ready);
             }
             // `notify_one` stores a permit, so a push since the unlock is not missed. A stale permit only causes
             // another check.
@@ -177,96 +177,96 @@ mod tests {
 
     use super::*;
 
-    const HASTY: ProposalOrigin = ProposalOrigin::Here(ProposalPriority::Now);
-    const PATIENT: ProposalOrigin = ProposalOrigin::Here(ProposalPriority::InCompany);
+    const IMMEDIATE: ProposalOrigin = ProposalOrigin::Local(ProposalPriority::Now);
+    const DEFERRED: ProposalOrigin = ProposalOrigin::Local(ProposalPriority::Deferred);
     const MINUTE: Duration = Duration::from_secs(60);
 
-    fn waiting(origin: ProposalOrigin, bytes: usize) -> PendingProposal {
+    fn pending(origin: ProposalOrigin, bytes: usize) -> PendingProposal {
         let request = RequestId { node: 1, incarnation: 1, sequence: 1 };
         let command = vec![0; bytes];
         PendingProposal::new(Proposal { request, command }, origin).0
     }
 
     /// A queue with `count` proposals. The `later` ones are pushed in order, each after its delay in ms.
-    fn intake(count: usize, origin: ProposalOrigin, later: Vec<(u64, ProposalOrigin)>) -> Arc<ProposalQueue> {
-        let intake = Arc::new(ProposalQueue::default());
-        (0..count).for_each(|n| assert!(intake.push(waiting(origin, n))));
-        let adding = intake.clone();
+    fn queue_with(count: usize, origin: ProposalOrigin, later: Vec<(u64, ProposalOrigin)>) -> Arc<ProposalQueue> {
+        let queue = Arc::new(ProposalQueue::default());
+        (0..count).for_each(|n| assert!(queue.push(pending(origin, n))));
+        let producer = queue.clone();
         tokio::spawn(async move {
             for (ms, origin) in later {
                 tokio::time::sleep(Duration::from_millis(ms)).await;
-                assert!(adding.push(waiting(origin, 1)));
+                assert!(producer.push(pending(origin, 1)));
             }
         });
-        intake
+        queue
     }
 
-    async fn ms_of(wait: impl Future<Output = ()>) -> u128 {
-        let began = Instant::now();
+    async fn elapsed_ms(wait: impl Future<Output = ()>) -> u128 {
+        let started = Instant::now();
         wait.await;
-        began.elapsed().as_millis()
+        started.elapsed().as_millis()
     }
 
     #[tokio::test(start_paused = true)]
-    async fn entry_begins_with_company_enough_or_an_urgent_proposal() {
-        let almost = limits::SPACING_ENOUGH - 1;
+    async fn batch_starts_at_target_size_or_on_an_urgent_proposal() {
+        let almost = limits::BATCH_TARGET - 1;
         for (count, later, ms) in [
             (almost + 1, vec![], 0),
-            (almost, vec![(5, PATIENT)], 5),
-            (1, vec![(5, HASTY), (5, ProposalOrigin::Urgent)], 10),
-            (1, vec![(5, HASTY)], MINUTE.as_millis()),
+            (almost, vec![(5, DEFERRED)], 5),
+            (1, vec![(5, IMMEDIATE), (5, ProposalOrigin::Urgent)], 10),
+            (1, vec![(5, IMMEDIATE)], MINUTE.as_millis()),
         ] {
-            let intake = intake(count, HASTY, later);
-            assert_eq!(ms_of(intake.wait_for_batch(Instant::now() + MINUTE)).await, ms);
+            let queue = queue_with(count, IMMEDIATE, later);
+            assert_eq!(elapsed_ms(queue.wait_for_batch(Instant::now() + MINUTE)).await, ms);
         }
     }
 
     #[tokio::test(start_paused = true)]
-    async fn patient_proposals_wait_for_a_hasty_one_or_for_many() {
-        for (count, later, ms) in [(limits::SPACING_ENOUGH, vec![], 0), (1, vec![(5, PATIENT), (5, HASTY)], 10)] {
-            let intake = intake(count, PATIENT, later);
-            let finding = intake.wait_while_deferred(Instant::now() + MINUTE);
-            assert_eq!(ms_of(finding).await, ms);
+    async fn deferred_proposals_wait_for_an_immediate_one_or_a_batch() {
+        for (count, later, ms) in [(limits::BATCH_TARGET, vec![], 0), (1, vec![(5, DEFERRED), (5, IMMEDIATE)], 10)] {
+            let queue = queue_with(count, DEFERRED, later);
+            let wait = queue.wait_while_deferred(Instant::now() + MINUTE);
+            assert_eq!(elapsed_ms(wait).await, ms);
         }
     }
 
     #[tokio::test(start_paused = true)]
-    async fn burst_is_awaited_only_if_many_wait_and_not_for_long() {
-        let (many, pause) = (limits::SPACING_ENOUGH, limits::BURST_PAUSE.as_millis());
-        for (count, origin, ms) in [(1, HASTY, 0), (many, HASTY, pause), (many, ProposalOrigin::Urgent, 0)] {
-            let intake = intake(count, origin, vec![]);
-            assert_eq!(ms_of(intake.wait_burst_end()).await, ms);
+    async fn burst_wait_needs_a_long_queue_and_is_bounded() {
+        let (target, gap_ms) = (limits::BATCH_TARGET, limits::BURST_GAP.as_millis());
+        for (count, origin, ms) in [(1, IMMEDIATE, 0), (target, IMMEDIATE, gap_ms), (target, ProposalOrigin::Urgent, 0)] {
+            let queue = queue_with(count, origin, vec![]);
+            assert_eq!(elapsed_ms(queue.wait_burst_end()).await, ms);
         }
-        let endless = intake(many, HASTY, vec![]);
-        let mut burst = std::pin::pin!(endless.wait_burst_end());
-        let began = Instant::now();
+        let growing = queue_with(target, IMMEDIATE, vec![]);
+        let mut burst = std::pin::pin!(growing.wait_burst_end());
+        let started = Instant::now();
         while futures_util::poll!(&mut burst).is_pending() {
-            assert!(endless.push(waiting(HASTY, 1)));
-            tokio::time::advance(limits::BURST_PAUSE).await;
+            assert!(growing.push(pending(IMMEDIATE, 1)));
+            tokio::time::advance(limits::BURST_GAP).await;
         }
-        assert_eq!(began.elapsed(), limits::BURST_MAX);
+        assert_eq!(started.elapsed(), limits::BURST_MAX);
     }
 
     #[tokio::test]
-    async fn entries_take_the_oldest_proposals_up_to_their_limits() {
-        let intake = intake(limits::PROPOSALS_PER_ENTRY_MAX + 1, HASTY, vec![]);
+    async fn batches_are_fifo_and_respect_entry_limits() {
+        let queue = queue_with(limits::PROPOSALS_PER_ENTRY_MAX + 1, IMMEDIATE, vec![]);
         for bytes in [limits::ENTRY_BYTES_MAX, 7] {
-            assert!(intake.push(waiting(PATIENT, bytes)));
+            assert!(queue.push(pending(DEFERRED, bytes)));
         }
-        let taken = || -> Vec<usize> { intake.take_batch().iter().map(PendingProposal::bytes).collect() };
-        assert_eq!(taken(), Vec::from_iter(0..limits::PROPOSALS_PER_ENTRY_MAX));
-        assert_eq!(taken(), [limits::PROPOSALS_PER_ENTRY_MAX, limits::ENTRY_BYTES_MAX]);
-        assert_eq!(taken(), [7]);
-        assert_eq!(intake.load(), ProposalLoad::default());
+        let take_sizes = || -> Vec<usize> { queue.take_batch().iter().map(PendingProposal::bytes).collect() };
+        assert_eq!(take_sizes(), Vec::from_iter(0..limits::PROPOSALS_PER_ENTRY_MAX));
+        assert_eq!(take_sizes(), [limits::PROPOSALS_PER_ENTRY_MAX, limits::ENTRY_BYTES_MAX]);
+        assert_eq!(take_sizes(), [7]);
+        assert_eq!(queue.load(), ProposalLoad::default());
     }
 
     #[tokio::test]
-    async fn full_or_closed_intake_refuses() {
-        let intake = ProposalQueue::default();
-        let pushed = std::iter::repeat_with(|| intake.push(waiting(HASTY, 1)));
-        let taken = pushed.take_while(|is_taken| *is_taken).count();
-        assert_eq!(taken, limits::PROPOSALS_WAITING_MAX);
-        intake.close();
-        assert!(intake.take_batch().is_empty() && !intake.push(waiting(HASTY, 1)));
+    async fn full_or_closed_queue_rejects_proposals() {
+        let queue = ProposalQueue::default();
+        let pushed = std::iter::repeat_with(|| queue.push(pending(IMMEDIATE, 1)));
+        let accepted = pushed.take_while(|is_accepted| *is_accepted).count();
+        assert_eq!(accepted, limits::PROPOSALS_WAITING_MAX);
+        queue.close();
+        assert!(queue.take_batch().is_empty() && !queue.push(pending(IMMEDIATE, 1)));
     }
 }

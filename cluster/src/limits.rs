@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-pub use strowger_lease::limits::{CLOCK_OFFSET_MAX_MS, LEASE_MARGIN, LEASE_MAX, LEASE_RENEWAL, PULSE, VERDICT_HOLD};
+pub use strowger_lease::limits::{CLOCK_OFFSET_MAX_MS, LEASE_MARGIN, LEASE_MAX, LEASE_RENEWAL, HEARTBEAT_INTERVAL, VERDICT_HOLD};
 
 /// While this much of its lease remains, a node skips every second renewal. Only the long leases for hosts with few
 /// cores reach it.
-pub const LEASE_AMPLE: Duration = Duration::from_millis(700);
+pub const RENEWAL_SKIP_THRESHOLD: Duration = Duration::from_millis(700);
 
 /// Proposals in one log entry. More wait for the next entry.
 pub const PROPOSALS_PER_ENTRY_MAX: usize = 256;
@@ -19,12 +19,12 @@ pub const ENTRIES_IN_FLIGHT_MAX: usize = 4;
 
 /// An entry starts when its predecessors have completed, or when the last of them has taken this long. Between nearby
 /// nodes an entry takes less; between distant ones, entries are pipelined.
-pub const HEADWAY: Duration = Duration::from_millis(10);
+pub const PIPELINE_DELAY: Duration = Duration::from_millis(10);
 
 /// How long a follower delays a deferred proposal in order to forward it in a batch.
-pub const COMPANY_WAIT: Duration = Duration::from_millis(10);
+pub const FORWARD_BATCH_DELAY: Duration = Duration::from_millis(10);
 /// How long the leader delays a deferred proposal in order to batch it into an entry.
-pub const ENTRY_COMPANY_WAIT: Duration = Duration::from_millis(30);
+pub const ENTRY_BATCH_DELAY: Duration = Duration::from_millis(30);
 
 pub const CPU_SAMPLE_INTERVAL: Duration = Duration::from_millis(500);
 /// CPU utilisation from which the leader delays entries to batch more proposals.
@@ -34,42 +34,42 @@ pub const CPU_RECOVERED: f64 = 0.6;
 
 /// With this many entries within [`PACING_WINDOW`], the next one waits the full [`PACING_GAP_MAX`]; with fewer,
 /// proportionally less.
-pub const SPACING_ENTRIES: u32 = 10;
+pub const PACING_ENTRIES: u32 = 10;
 /// See [`PACING_ENTRIES`].
-pub const SPACING_SPAN: Duration = Duration::from_millis(250);
+pub const PACING_WINDOW: Duration = Duration::from_millis(250);
 /// A batch of this many proposals skips the pacing and batching delays.
-pub const SPACING_ENOUGH: usize = 16;
+pub const BATCH_TARGET: usize = 16;
 /// The longest pacing gap between the starts of two entries. It is short relative to call setup, which takes a few
 /// entries.
-pub const ENTRY_GAP: Duration = Duration::from_millis(30);
+pub const PACING_GAP_MAX: Duration = Duration::from_millis(30);
 /// After this many consecutive entries whose delay batched nothing, pacing stops until an entry has two proposals
 /// again: the client is evidently sending commands serially.
-pub const SPACING_VAIN: u32 = 4;
+pub const PACING_MISSES_MAX: u32 = 4;
 
 /// Once [`BATCH_TARGET`] is reached, proposals that arrive within this gap form a burst and share an entry.
-pub const BURST_PAUSE: Duration = Duration::from_millis(1);
+pub const BURST_GAP: Duration = Duration::from_millis(1);
 /// The longest that an entry waits for a burst to end.
 pub const BURST_MAX: Duration = Duration::from_millis(20);
 
 /// After this long without an entry, load is low enough that deferred proposals are not delayed.
-pub const LULL: Duration = Duration::from_millis(50);
+pub const BATCH_IDLE_THRESHOLD: Duration = Duration::from_millis(50);
 
 /// How long a commit notification may be delayed if the follower need not act on the entry immediately.
-pub const NEWS_LATE: Duration = Duration::from_millis(50);
+pub const COMMIT_NOTIFY_DELAY: Duration = Duration::from_millis(50);
 
 /// The delay while the log is busy, that is, after [`BUSY_ENTRIES`] consecutive entries less than this far apart.
-pub const NEWS_LATE_BUSY: Duration = Duration::from_millis(100);
+pub const COMMIT_NOTIFY_DELAY_BUSY: Duration = Duration::from_millis(100);
 /// See [`COMMIT_NOTIFY_DELAY_BUSY`]. A single call produces fewer entries.
 pub const BUSY_ENTRIES: u32 = 12;
 
 /// If an entry is not committed within this time, the spare followers get it too.
-pub const SPARE_AWAITED: Duration = Duration::from_millis(10);
+pub const SPARE_TIMEOUT: Duration = Duration::from_millis(10);
 /// Command bytes buffered for a spare follower before they are flushed.
 pub const BACKLOG_BYTES_MAX: usize = 512 << 10;
 
 /// A reconnected follower is notified of every commit immediately for this long: its lease may have lapsed, in which
 /// case it cannot act until it has caught up.
-pub const NEWS_EAGER: Duration = Duration::from_secs(2);
+pub const COMMIT_NOTIFY_EAGER_PERIOD: Duration = Duration::from_secs(2);
 
 /// Proposals queued on one node. Further ones fail immediately with `NoQuorum`.
 pub const PROPOSALS_WAITING_MAX: usize = 16_384;
@@ -88,7 +88,7 @@ pub const STREAMS_PER_PEER_MAX: u32 = 1_024;
 pub const MESSAGES_QUEUED_MAX: usize = 4_096;
 
 /// Datagram buffer per connection, for notifications of under 200 bytes each. When it is full, the oldest are dropped.
-pub const NOTICES_BYTES_MAX: usize = 32 << 10;
+pub const DATAGRAM_BUFFER_BYTES: usize = 32 << 10;
 
 /// Maximum size of a one-way message.
 pub const MESSAGE_BYTES_MAX: usize = 1 << 20;
@@ -102,14 +102,14 @@ pub const LOG_CACHE_BYTES_MAX: usize = 8 << 20;
 /// Size of the log on disk above which it is compacted, regardless of the entry count.
 pub const LOG_BYTES_MAX: u64 = 128 << 20;
 /// Log size retained by that compaction, for followers that are slightly behind.
-pub const LOG_BYTES_KEPT: u64 = 64 << 20;
+pub const LOG_BYTES_RETAINED: u64 = 64 << 20;
 /// Granularity at which the log size is tracked.
 pub const LOG_MARK_BYTES: u64 = 4 << 20;
 /// How often the size of the log is checked.
-pub const LOG_LOOK: Duration = Duration::from_secs(1);
+pub const LOG_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Log operations combined into one synced write.
-pub const LOG_GATHER_MAX: usize = 1_024;
+pub const LOG_BATCH_MAX: usize = 1_024;
 
 /// Operations waiting for the log thread; appends wait when it is full.
 pub const LOG_QUEUE_MAX: usize = 4_096;
@@ -122,9 +122,9 @@ pub const APPLY_ENTRIES_MAX: usize = 256;
 
 /// Applied entries that touch only private rows are buffered up to this count. That many may have to be replayed after
 /// a crash.
-pub const HELD_ENTRIES_MAX: u64 = 256;
+pub const BUFFERED_ENTRIES_MAX: u64 = 256;
 /// They are also flushed once they have changed this many rows, which take a few milliseconds to write.
-pub const HELD_ROWS_MAX: usize = 4_096;
+pub const BUFFERED_ROWS_MAX: usize = 4_096;
 
 /// Bytes of rows in one chunk of a snapshot.
 pub const SNAPSHOT_CHUNK_BYTES: usize = 1 << 20;
@@ -143,7 +143,7 @@ pub const PROGRESS_INTERVAL: Duration = Duration::from_secs(1);
 pub const PROGRESS_TTL: Duration = Duration::from_secs(5);
 
 /// How long a fenced node delays its rejection of log entries, which the leader would otherwise resend immediately.
-pub const REFUSAL_DELAY: Duration = Duration::from_millis(200);
+pub const REJECTION_DELAY: Duration = Duration::from_millis(200);
 
 /// How long the leader keeps the snapshot of an interrupted repair. Erased data stays on its disk meanwhile.
 pub const REPAIR_IDLE_MAX: Duration = Duration::from_secs(600);
@@ -169,7 +169,7 @@ pub const DIAL_TIMEOUT: Duration = Duration::from_millis(1_000);
 
 /// A crashed peer is not dialled for this long. Normally the crash detector, which retries every
 /// [`WATCH_REDIAL_INTERVAL`], finds it sooner; this limit matters only if the detector is blocked.
-pub const GONE_MAX: Duration = Duration::from_secs(5);
+pub const REDIAL_HOLD_MAX: Duration = Duration::from_secs(5);
 
 /// A QUIC connection on which nothing arrives for this long is closed.
 pub const IDLE_TIMEOUT: Duration = Duration::from_millis(3_000);
@@ -178,29 +178,29 @@ pub const IDLE_TIMEOUT: Duration = Duration::from_millis(3_000);
 pub const KEEP_ALIVE: Duration = Duration::from_millis(500);
 
 /// Packets that may arrive before an ACK is sent. A typical entry has fewer, so the ACK is piggybacked on the response.
-pub const UNACKNOWLEDGED_PACKETS: u32 = 16;
+pub const ACK_THRESHOLD_PACKETS: u32 = 16;
 
 /// Initial congestion window, well above [`ACK_THRESHOLD_PACKETS`].
-pub const FIRST_WINDOW_BYTES: u64 = 128 << 10;
+pub const INITIAL_WINDOW_BYTES: u64 = 128 << 10;
 
 /// Delay before retrying a datagram when the socket's send buffer is full.
-pub const SEND_AGAIN: Duration = Duration::from_millis(1);
+pub const SEND_RETRY_DELAY: Duration = Duration::from_millis(1);
 
 /// Unidirectional streams, for one-way messages, that a member may have open.
 pub const MESSAGE_STREAMS_MAX: u32 = 8;
 
 /// Join requests served concurrently; further ones queue.
-pub const NEWCOMERS_MAX: usize = 4;
+pub const CONCURRENT_JOINS_MAX: usize = 4;
 
 /// Unauthenticated connections to the crash detector and to the join endpoint. Beyond this, the oldest connection of
 /// the source with the most is evicted.
-pub const UNPROVED_MAX: usize = 64;
+pub const UNAUTHENTICATED_MAX: usize = 64;
 
 /// Deadline for responding to a join request.
-pub const JOIN_WAIT: Duration = Duration::from_secs(15);
+pub const JOIN_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// Deadline for a watcher to send its greeting, or a joining node its request.
-pub const PROOF_WAIT: Duration = Duration::from_secs(2);
+pub const AUTH_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// How long a node waits for the commit of a join token that a joining node presents.
 pub const TOKEN_WAIT: Duration = Duration::from_secs(1);
@@ -217,43 +217,43 @@ pub const APPEND_RATE_MIN: usize = 1 << 20;
 pub const DISK_STALL_MAX: Duration = Duration::from_secs(5);
 
 /// How often the duration of writes is checked.
-pub const DISK_LOOK: Duration = Duration::from_millis(250);
+pub const DISK_CHECK_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Tasks that wait for a cluster event recheck after this time, in case one was lost.
-pub const EVENT_AWAITED: Duration = Duration::from_secs(1);
+pub const EVENT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A node whose lease has expired is denied a new one for this long. It is being declared down, and must apply that
 /// entry before it acts again.
-pub const DECLARING: Duration = Duration::from_millis(250);
+pub const DECLARE_DOWN_HOLD: Duration = Duration::from_millis(250);
 
 /// Timeout of the reconnect that distinguishes a confirmed crash from a suspected one.
-pub const DEATH_PROBE_TIMEOUT: Duration = Duration::from_millis(200);
+pub const CRASH_PROBE_TIMEOUT: Duration = Duration::from_millis(200);
 
 /// After an inconclusive probe, a refused connection still confirms the crash for this long.
-pub const DEATH_CONFIRM_WINDOW: Duration = Duration::from_secs(2);
+pub const CRASH_CONFIRM_WINDOW: Duration = Duration::from_secs(2);
 
 /// How often the crash detector redials a disconnected peer.
-pub const DEATH_REDIAL: Duration = Duration::from_millis(50);
+pub const WATCH_REDIAL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Heartbeat interval for a peer that does not respond or does not need fast heartbeats.
-pub const PULSE_RARE: Duration = Duration::from_secs(1);
+pub const SLOW_HEARTBEAT_INTERVAL: Duration = Duration::from_secs(1);
 
 /// `TCP_USER_TIMEOUT`: a connection whose heartbeats go unacknowledged for this long is re-established.
-pub const PULSE_UNTAKEN_MAX: Duration = Duration::from_secs(2);
+pub const HEARTBEAT_TCP_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// After one crash detector connection closes, the others are monitored for a close for this long.
-pub const END_AWAITED: Duration = Duration::from_millis(100);
+pub const PEER_CLOSE_WINDOW: Duration = Duration::from_millis(100);
 
 /// Interval between probes of a host whose heartbeats are overdue.
-pub const PROBE_PAUSE: Duration = Duration::from_millis(5);
-pub const PROBE_WAIT: Duration = Duration::from_millis(100);
+pub const PROBE_INTERVAL: Duration = Duration::from_millis(5);
+pub const PROBE_TIMEOUT: Duration = Duration::from_millis(100);
 
 /// Interval between polls of the voters about a silent node.
-pub const SILENCE_LOOK: Duration = Duration::from_millis(1);
-pub const SILENCE_WAIT: Duration = Duration::from_millis(100);
+pub const SILENCE_POLL_INTERVAL: Duration = Duration::from_millis(1);
+pub const SILENCE_POLL_TIMEOUT: Duration = Duration::from_millis(100);
 
 /// Timeout for fetching the leader's last log index during a lease revalidation.
-pub const CHECK_WAIT: Duration = Duration::from_millis(500);
+pub const REVALIDATION_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// Survivors of a dead leader stand for election at this interval, the most complete log first.
 pub const ELECTION_STAGGER: Duration = Duration::from_millis(30);
@@ -265,17 +265,17 @@ pub const POSITION_TIMEOUT: Duration = Duration::from_millis(25);
 pub const ELECTION_RTT_MAX: Duration = Duration::from_millis(100);
 
 /// How often a leader with clock skew retries the leadership transfer.
-pub const HAND_OVER_AGAIN: Duration = Duration::from_millis(500);
+pub const STEP_DOWN_RETRY_INTERVAL: Duration = Duration::from_millis(500);
 
 /// How often a starting node repeats its amnesia check with its peers.
-pub const AMNESIA_PAUSE: Duration = Duration::from_millis(50);
+pub const AMNESIA_RETRY_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Timeout of the amnesia check, which includes a disk sync on the peer.
 pub const AMNESIA_TIMEOUT: Duration = Duration::from_millis(1_000);
 
 /// How often a node reports its position to its peers. The loss of entries that it acknowledged after the last report
 /// goes undetected.
-pub const AMNESIA_REPORT: Duration = Duration::from_millis(1_000);
+pub const AMNESIA_REPORT_INTERVAL: Duration = Duration::from_millis(1_000);
 
 /// Events buffered for a slow subscriber; beyond this, it misses the oldest.
 pub const EVENTS_QUEUED_MAX: usize = 256;
@@ -320,13 +320,13 @@ pub const STORE_FILES_MAX: i32 = 512;
 pub const WIPE_PURGE_WAIT: Duration = Duration::from_secs(30);
 
 /// How often a wipe checks that the log is purged and all views of old rows are released.
-pub const WIPE_LOOK: Duration = Duration::from_millis(50);
+pub const WIPE_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// How long a wipe waits for views of old rows to be released. A backup holds one while it runs.
 pub const WIPE_VIEW_WAIT: Duration = Duration::from_secs(10);
 
 /// Wipe markers read per batch.
-pub const WIPE_NOTES_MAX: usize = 10_000;
+pub const WIPE_MARKERS_MAX: usize = 10_000;
 
 /// Rows less than this many bytes apart on disk are wiped as one range.
 pub const WIPE_GAP_BYTES: u64 = 64 << 20;

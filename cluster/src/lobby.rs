@@ -13,58 +13,58 @@ use tokio_util::sync::CancellationToken;
 
 /// Tracks unauthenticated connections, oldest first.
 pub struct PreAuthLimiter {
-    places: usize,
-    guests: Mutex<VecDeque<Guest>>,
+    capacity: usize,
+    connections: Mutex<VecDeque<PendingConnection>>,
 }
 
-struct Guest {
+struct PendingConnection {
     source: IpAddr,
-    sent_away: CancellationToken,
+    evicted: CancellationToken,
 }
 
 pub struct PreAuthSlot {
-    lobby: Arc<PreAuthLimiter>,
-    sent_away: CancellationToken,
+    limiter: Arc<PreAuthLimiter>,
+    evicted: CancellationToken,
 }
 
 impl PreAuthLimiter {
     /// A limiter with `capacity` slots, at least one.
-    pub fn new(places: usize) -> Arc<Self> {
-        Arc::new(Self { places: places.max(1), guests: Mutex::default() })
+    pub fn new(capacity: usize) -> Arc<Self> {
+        Arc::new(Self { capacity: capacity.max(1), connections: Mutex::default() })
     }
 
     /// Allocates a slot for a connection from `source`, evicting another connection if necessary.
     pub fn acquire(self: &Arc<Self>, source: IpAddr) -> PreAuthSlot {
-        let sent_away = CancellationToken::new();
-        let mut guests = self.guests.lock();
-        if guests.len() >= self.places
-            && let Some(at) = least_missed(&guests)
-            && let Some(guest) = guests.remove(at)
+        let evicted = CancellationToken::new();
+        let mut connections = self.connections.lock();
+        if connections.len() >= self.capacity
+            && let Some(at) = eviction_victim(&connections)
+            && let Some(connection) = connections.remove(at)
         {
-            guest.sent_away.cancel();
+            connection.evicted.cancel();
         }
-        guests.push_back(Guest { source, sent_away: sent_away.clone() });
-        PreAuthSlot { lobby: self.clone(), sent_away }
+        connections.push_back(PendingConnection { source, evicted: evicted.clone() });
+        PreAuthSlot { limiter: self.clone(), evicted }
     }
 }
 
 /// The oldest connection of the source with the most connections.
-fn least_missed(guests: &VecDeque<Guest>) -> Option<usize> {
-    let mut held: HashMap<IpAddr, usize> = HashMap::new();
-    for guest in guests {
-        *held.entry(guest.source).or_default() += 1;
+fn eviction_victim(connections: &VecDeque<PendingConnection>) -> Option<usize> {
+    let mut counts: HashMap<IpAddr, usize> = HashMap::new();
+    for connection in connections {
+        *counts.entry(connection.source).or_default() += 1;
     }
-    let most = held.values().max().copied()?;
-    let has_most = |guest: &Guest| held.get(&guest.source) == Some(&most);
-    guests.iter().position(has_most)
+    let max_count = counts.values().max().copied()?;
+    let has_most = |connection: &PendingConnection| counts.get(&connection.source) == Some(&max_count);
+    connections.iter().position(has_most)
 }
 
 impl PreAuthSlot {
-    /// Runs `work`; `None` if the slot is evicted first.
-    pub async fn run_until_evicted<T>(&self, work: impl Future<Output = T>) -> Option<T> {
+    /// Runs `future`; `None` if the slot is evicted first.
+    pub async fn run_until_evicted<T>(&self, future: impl Future<Output = T>) -> Option<T> {
         tokio::select! {
-            done = work => Some(done),
-            () = self.sent_away.cancelled() => None,
+            output = future => Some(output),
+            () = self.evicted.cancelled() => None,
         }
     }
 }
@@ -72,10 +72,10 @@ impl PreAuthSlot {
 impl Drop for PreAuthSlot {
     fn drop(&mut self) {
         // An evicted connection has already been removed from the list.
-        if !self.sent_away.is_cancelled() {
-            self.sent_away.cancel();
-            let mut guests = self.lobby.guests.lock();
-            guests.retain(|guest| !guest.sent_away.is_cancelled());
+        if !self.evicted.is_cancelled() {
+            self.evicted.cancel();
+            let mut connections = self.limiter.connections.lock();
+            connections.retain(|connection| !connection.evicted.is_cancelled());
         }
     }
 }
@@ -88,25 +88,25 @@ mod tests {
         IpAddr::from([192, 0, 2, host])
     }
 
-    fn is_kept(place: &PreAuthSlot) -> bool {
-        !place.sent_away.is_cancelled()
+    fn is_active(slot: &PreAuthSlot) -> bool {
+        !slot.evicted.is_cancelled()
     }
 
     #[test]
-    fn source_with_the_most_places_loses_its_oldest() {
-        let lobby = PreAuthLimiter::new(4);
-        let member = lobby.acquire(from(1));
-        let strangers: Vec<PreAuthSlot> = (0..3).map(|_| lobby.acquire(from(9))).collect();
-        let other = lobby.acquire(from(2));
-        let kept: Vec<bool> = strangers.iter().map(is_kept).collect();
-        assert_eq!(kept, [false, true, true]);
-        let again = lobby.acquire(from(9));
-        assert!(is_kept(&member) && is_kept(&other) && is_kept(&again));
-        assert_eq!(lobby.guests.lock().len(), 4);
+    fn evicts_oldest_connection_of_the_busiest_source() {
+        let limiter = PreAuthLimiter::new(4);
+        let member = limiter.acquire(from(1));
+        let flood: Vec<PreAuthSlot> = (0..3).map(|_| limiter.acquire(from(9))).collect();
+        let other = limiter.acquire(from(2));
+        let active: Vec<bool> = flood.iter().map(is_active).collect();
+        assert_eq!(active, [false, true, true]);
+        let newest = limiter.acquire(from(9));
+        assert!(is_active(&member) && is_active(&other) && is_active(&newest));
+        assert_eq!(limiter.connections.lock().len(), 4);
         drop(member);
-        let free = lobby.acquire(from(3));
-        assert!(is_kept(&strangers[2]) && is_kept(&free), "a free slot is reused");
-        drop((strangers, other, again, free));
-        assert_eq!(lobby.guests.lock().len(), 0);
+        let free = limiter.acquire(from(3));
+        assert!(is_active(&flood[2]) && is_active(&free), "a free slot is reused");
+        drop((flood, other, newest, free));
+        assert_eq!(limiter.connections.lock().len(), 0);
     }
 }

@@ -29,7 +29,7 @@ impl LogEntry {
             Payload::Batch { stamp_ms, proposals } => {
                 Some(Self { index: entry.index(), stamp_ms: *stamp_ms, proposals: proposals.clone() })
             }
-            Payload::Own { .. } => None,
+            Payload::Internal { .. } => None,
         }
     }
 }

@@ -41,9 +41,9 @@ pub enum HelloResponse {
 
 const HELLO_TIMEOUT: Duration = Duration::from_secs(2);
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(10);
-const CHANGE_PAUSE: Duration = Duration::from_millis(20);
-const PROMOTION_PAUSE: Duration = Duration::from_millis(200);
-const HELLO_PAUSE: Duration = Duration::from_millis(200);
+const CHANGE_POLL_INTERVAL: Duration = Duration::from_millis(20);
+const PROMOTION_INTERVAL: Duration = Duration::from_millis(200);
+const HELLO_INTERVAL: Duration = Duration::from_millis(200);
 
 impl Core {
     pub fn members(&self) -> Vec<Member> {
@@ -52,19 +52,19 @@ impl Core {
         let membership = metrics.membership_config.membership();
         let configs = membership.get_joint_config();
         // During joint consensus, a node counts as a voter only if it is in both sets.
-        let votes = |node: &NodeNumber| configs.iter().all(|config| config.contains(node));
+        let is_voter = |node: &NodeNumber| configs.iter().all(|config| config.contains(node));
         let last = metrics.last_log_index.unwrap_or(0);
-        let matched = |node: NodeNumber| {
+        let lag = |node: NodeNumber| {
             let progress = metrics.replication.as_ref()?.get(&node)?;
             Some(last.saturating_sub(progress.as_ref().map_or(0, |id| id.index)))
         };
         let member = |(node, peer): (&NodeNumber, &Peer)| Member {
             node: *node,
             address: peer.address.clone(),
-            role: if votes(node) { Role::Voter } else { Role::Learner },
+            role: if is_voter(node) { Role::Voter } else { Role::Learner },
             leader: metrics.current_leader == Some(*node),
             liveness: self.liveness(*node),
-            lag: matched(*node),
+            lag: lag(*node),
         };
         membership.nodes().map(member).collect()
     }
@@ -93,21 +93,21 @@ impl Core {
             None => return Ok(HelloResponse::NoLeader),
             Some(_) => {}
         }
-        let known = self.address_in_membership(from);
-        if known.as_deref() == Some(hello.address.as_str()) {
+        let stored_address = self.address_in_membership(from);
+        if stored_address.as_deref() == Some(hello.address.as_str()) {
             return Ok(HelloResponse::Known);
         }
-        if known.is_none() && self.members().len() >= limits::MEMBERS_MAX {
+        if stored_address.is_none() && self.members().len() >= limits::MEMBERS_MAX {
             return Err(format!("the cluster is at its limit of {} members", limits::MEMBERS_MAX));
         }
         let peer = Peer { address: hello.address };
-        let change = if known.is_some() {
+        let change = if stored_address.is_some() {
             ChangeMembers::SetNodes(BTreeMap::from([(from, peer)]))
         } else {
             tracing::info!(node = from, "node joining as learner");
             ChangeMembers::AddNodes(BTreeMap::from([(from, peer)]))
         };
-        self.change(change, true).await.map_err(|error| error.to_string())?;
+        self.change_membership(change, true).await.map_err(|error| error.to_string())?;
         Ok(HelloResponse::Known)
     }
 
@@ -125,7 +125,7 @@ impl Core {
     }
 
     /// True while the newest membership is not applied yet.
-    fn change_under_way(&self) -> bool {
+    fn is_change_in_progress(&self) -> bool {
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow_watched();
         let newest = metrics.membership_config.log_id().as_ref().map(|id| id.index);
@@ -133,14 +133,14 @@ impl Core {
     }
 
     /// Commits a membership change, after any change in progress.
-    async fn change(&self, change: ChangeMembers<NodeNumber, Peer>, retain: bool) -> Result<(), MemberError> {
+    async fn change_membership(&self, change: ChangeMembers<NodeNumber, Peer>, retain: bool) -> Result<(), MemberError> {
         let changing = async {
-            let _one_at_a_time = self.changing.lock().await;
+            let _guard = self.membership_lock.lock().await;
             loop {
-                if self.change_under_way() {
+                if self.is_change_in_progress() {
                     // Raft allows one membership change at a time, and an earlier leader's may still be pending despite
                     // the lock.
-                    tokio::time::sleep(CHANGE_PAUSE).await;
+                    tokio::time::sleep(CHANGE_POLL_INTERVAL).await;
                     continue;
                 }
                 let changed = self.raft.change_membership(change.clone(), retain).await;
@@ -151,7 +151,7 @@ impl Core {
                     }
                     Err(RaftError::APIError(ClientWriteError::ChangeMembershipError(
                         ChangeMembershipError::InProgress(_),
-                    ))) => tokio::time::sleep(CHANGE_PAUSE).await,
+                    ))) => tokio::time::sleep(CHANGE_POLL_INTERVAL).await,
                     Err(error) => return Err(MemberError::Refused(error.to_string())),
                 }
             }
@@ -165,15 +165,15 @@ impl Core {
         match self.leader() {
             None => Err(MemberError::NoQuorum),
             Some(leader) if leader == self.node => self.remove_as_leader(node).await,
-            Some(leader) => self.ask_to_remove(leader, node).await,
+            Some(leader) => self.forward_removal(leader, node).await,
         }
     }
 
-    async fn ask_to_remove(&self, leader: NodeNumber, node: NodeNumber) -> Result<(), MemberError> {
+    async fn forward_removal(&self, leader: NodeNumber, node: NodeNumber) -> Result<(), MemberError> {
         let kind = StreamKind::Remove;
-        let asked = self.transport.rpc::<_, ()>(leader, kind, &node, CHANGE_TIMEOUT);
-        asked.await.map_err(|error| match error {
-            CallError::Refused { why, .. } => MemberError::Refused(why),
+        let rpc = self.transport.rpc::<_, ()>(leader, kind, &node, CHANGE_TIMEOUT);
+        rpc.await.map_err(|error| match error {
+            CallError::Refused { reason, .. } => MemberError::Refused(reason),
             _ => MemberError::NoQuorum,
         })
     }
@@ -194,11 +194,11 @@ impl Core {
             Role::Voter => ChangeMembers::RemoveVoters(BTreeSet::from([node])),
             Role::Learner => ChangeMembers::RemoveNodes(BTreeSet::from([node])),
         };
-        self.change(change, false).await?;
+        self.change_membership(change, false).await?;
         // Recorded after the membership change, because the record disconnects the node, whose vote that change may
         // need.
-        let noted = self.propose_internal_as_leader(InternalCommand::Remove { node }).await;
-        noted.ok_or(MemberError::NoQuorum)?;
+        let recorded = self.propose_internal_as_leader(InternalCommand::Remove { node }).await;
+        recorded.ok_or(MemberError::NoQuorum)?;
         tracing::info!(node, "node removed");
         Ok(())
     }
@@ -206,33 +206,33 @@ impl Core {
     /// Removes the leader itself by transferring leadership and forwarding the removal. The change needs a majority
     /// that includes the leader, and a removed node can no longer respond.
     async fn leave(&self) -> Result<(), MemberError> {
-        let heir = self.pick_successor(|_| true).ok_or(MemberError::NoQuorum)?;
-        let handing = self.raft.trigger().transfer_leader(heir).await;
-        handing.map_err(|error| MemberError::Refused(error.to_string()))?;
-        let follows = async {
+        let successor = self.pick_successor(|_| true).ok_or(MemberError::NoQuorum)?;
+        let transfer = self.raft.trigger().transfer_leader(successor).await;
+        transfer.map_err(|error| MemberError::Refused(error.to_string()))?;
+        let new_leader = async {
             loop {
                 match self.leader() {
                     Some(leader) if leader != self.node => return leader,
-                    _ => tokio::time::sleep(CHANGE_PAUSE).await,
+                    _ => tokio::time::sleep(CHANGE_POLL_INTERVAL).await,
                 }
             }
         };
-        let leader = tokio::time::timeout(CHANGE_TIMEOUT, follows).await;
+        let leader = tokio::time::timeout(CHANGE_TIMEOUT, new_leader).await;
         let leader = leader.map_err(|_| MemberError::NoQuorum)?;
-        let asked = self.ask_to_remove(leader, self.node).await;
+        let result = self.forward_removal(leader, self.node).await;
         // A removed node is disconnected, possibly before it gets the response.
         let removed = matches!(*self.fenced_off.lock(), Some(FenceReason::Removed));
-        asked.or_else(|error| if removed { Ok(()) } else { Err(error) })
+        result.or_else(|error| if removed { Ok(()) } else { Err(error) })
     }
 
     /// The leadership transfer target: the eligible live voter, other than this node, with the most complete log.
-    pub fn pick_successor(&self, fits: impl Fn(NodeNumber) -> bool) -> Option<NodeNumber> {
+    pub fn pick_successor(&self, is_eligible: impl Fn(NodeNumber) -> bool) -> Option<NodeNumber> {
         let others = self.members().into_iter().filter(|member| {
             let alive = matches!(member.liveness, Liveness::Alive { .. });
-            member.node != self.node && member.role == Role::Voter && alive && fits(member.node)
+            member.node != self.node && member.role == Role::Voter && alive && is_eligible(member.node)
         });
-        let heir = others.min_by_key(|member| member.lag.unwrap_or(u64::MAX));
-        heir.map(|member| member.node)
+        let successor = others.min_by_key(|member| member.lag.unwrap_or(u64::MAX));
+        successor.map(|member| member.node)
     }
 
     pub fn is_removed_node(&self, node: NodeNumber) -> bool {
@@ -245,8 +245,8 @@ impl Core {
 }
 
 pub async fn promote_learners(core: Arc<Core>) {
-    let mut pause = beat::aligned_interval(PROMOTION_PAUSE);
-    while core.next_tick_even_if_fenced(&mut pause).await {
+    let mut ticks = beat::aligned_interval(PROMOTION_INTERVAL);
+    while core.next_tick_even_if_fenced(&mut ticks).await {
         core.transport.close_removed(|node| core.is_removed_node(node));
         if core.leader() != Some(core.node) || !core.config.promote {
             continue;
@@ -254,7 +254,7 @@ pub async fn promote_learners(core: Arc<Core>) {
         if core.config_is_joint() {
             // An earlier leader failed during a membership change. An empty change completes it.
             let finish = ChangeMembers::AddVoterIds(BTreeSet::new());
-            if let Err(error) = core.change(finish, true).await {
+            if let Err(error) = core.change_membership(finish, true).await {
                 tracing::debug!(%error, "cannot complete the pending membership change yet");
             }
             continue;
@@ -270,7 +270,7 @@ pub async fn promote_learners(core: Arc<Core>) {
             && voters < limits::VOTERS_MAX
         {
             let change = ChangeMembers::AddVoterIds(BTreeSet::from([ready.node]));
-            match core.change(change, true).await {
+            match core.change_membership(change, true).await {
                 Ok(()) => tracing::info!(node = ready.node, "learner caught up; promoted to voter"),
                 Err(error) => {
                     tracing::info!(node = ready.node, %error, "cannot promote learner yet");
@@ -283,29 +283,29 @@ pub async fn promote_learners(core: Arc<Core>) {
 /// Announces this node whenever the membership lacks it or its current address.
 pub async fn announce_self(core: Arc<Core>) {
     let mut hint = None;
-    let mut pause = beat::aligned_interval(HELLO_PAUSE);
+    let mut ticks = beat::aligned_interval(HELLO_INTERVAL);
     let mut events = core.events.subscribe();
-    let mut turn = 0_usize;
-    while core.next_tick_even_if_fenced(&mut pause).await {
-        let ours = core.config.advertise.to_string();
-        if core.address_in_membership(core.node).as_ref() == Some(&ours) {
+    let mut attempt = 0_usize;
+    while core.next_tick_even_if_fenced(&mut ticks).await {
+        let address = core.config.advertise.to_string();
+        if core.address_in_membership(core.node).as_ref() == Some(&address) {
             // Every membership change emits an event.
             core.next_event(&mut events).await;
             continue;
         }
-        let hello = Hello { address: ours, incarnation: core.incarnation };
+        let hello = Hello { address, incarnation: core.incarnation };
         if core.leader() == Some(core.node) {
             if let Err(error) = core.handle_hello(core.node, hello).await {
                 tracing::warn!(error, "cannot commit the leader's new address");
             }
             continue;
         }
-        turn = turn.wrapping_add(1);
-        let Some(target) = hint.take().or_else(|| next_seed(&core, turn)) else {
+        attempt = attempt.wrapping_add(1);
+        let Some(target) = hint.take().or_else(|| next_seed(&core, attempt)) else {
             continue;
         };
-        let asked = core.transport.rpc::<_, HelloResponse>(target, StreamKind::Hello, &hello, HELLO_TIMEOUT);
-        match asked.await {
+        let rpc = core.transport.rpc::<_, HelloResponse>(target, StreamKind::Hello, &hello, HELLO_TIMEOUT);
+        match rpc.await {
             Ok(HelloResponse::Leader(leader, address)) => {
                 core.transport.set_address(leader, &address);
                 hint = Some(leader);
@@ -317,9 +317,9 @@ pub async fn announce_self(core: Arc<Core>) {
     }
 }
 
-fn next_seed(core: &Core, turn: usize) -> Option<NodeNumber> {
+fn next_seed(core: &Core, attempt: usize) -> Option<NodeNumber> {
     let members = core.members().into_iter().map(|member| member.node);
     let seeds = core.identity.seeds.iter().map(|(node, _)| *node);
     let others: BTreeSet<NodeNumber> = members.chain(seeds).filter(|node| *node != core.node).collect();
-    others.iter().nth(turn % others.len().max(1)).copied()
+    others.iter().nth(attempt % others.len().max(1)).copied()
 }

@@ -46,12 +46,13 @@ pub enum ProposalResult {
 pub enum ProposalPriority {
     Now,
     /// May be delayed briefly to share a batch.
-    InCompany,
+    #[serde(rename = "InCompany")]
+    Deferred,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ProposalOrigin {
-    Here(ProposalPriority),
+    Local(ProposalPriority),
     /// Proposed on the leader, and calls have no audio until it is committed. It is attempted once and never forwarded,
     /// since it may be obsolete under another leader.
     Urgent,
@@ -62,13 +63,13 @@ pub enum ProposalOrigin {
 impl ProposalOrigin {
     pub fn priority(self) -> ProposalPriority {
         match self {
-            Self::Here(haste) | Self::Forwarded(haste) => haste,
+            Self::Local(priority) | Self::Forwarded(priority) => priority,
             Self::Urgent => ProposalPriority::Now,
         }
     }
 
     /// True if only this node may commit it, and only while it leads.
-    fn stays_here(self) -> bool {
+    fn is_local_only(self) -> bool {
         matches!(self, Self::Forwarded(_) | Self::Urgent)
     }
 }
@@ -77,23 +78,23 @@ pub struct PendingProposal {
     proposal: Proposal,
     pub origin: ProposalOrigin,
     state: Arc<AtomicU8>,
-    asker: Asker,
+    waiter: Waiter,
 }
 
 /// A task waiting for the result of its proposal.
-struct Asker {
-    tell: oneshot::Sender<ProposalResult>,
+struct Waiter {
+    reply_tx: oneshot::Sender<ProposalResult>,
     /// The runtime of that task.
-    home: Handle,
+    runtime: Handle,
 }
 
 impl PendingProposal {
     /// Creates a proposal for the current task, with the receiver for its result.
     pub fn new(proposal: Proposal, origin: ProposalOrigin) -> (Self, oneshot::Receiver<ProposalResult>) {
-        let (tell, answer) = oneshot::channel();
-        let home = Handle::current();
-        let waiting = Self { proposal, origin, state: Arc::new(AtomicU8::new(QUEUED)), asker: Asker { tell, home } };
-        (waiting, answer)
+        let (reply_tx, reply_rx) = oneshot::channel();
+        let runtime = Handle::current();
+        let pending = Self { proposal, origin, state: Arc::new(AtomicU8::new(QUEUED)), waiter: Waiter { reply_tx, runtime } };
+        (pending, reply_rx)
     }
 
     /// The size of the command.
@@ -104,12 +105,12 @@ impl PendingProposal {
 
 const QUEUED: u8 = 0;
 const SENT: u8 = 1;
-const GIVEN_UP: u8 = 2;
+const CANCELLED: u8 = 2;
 
 /// Timeout of one attempt on the leader, after which the result is uncertain.
-const ATTEMPT_MAX: Duration = Duration::from_secs(2);
+const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(2);
 
-const RETRY_PAUSE: Duration = Duration::from_millis(20);
+const RETRY_DELAY: Duration = Duration::from_millis(20);
 
 impl Core {
     /// Proposes a command until it is applied or `deadline` has passed. Also returns the index of
@@ -121,7 +122,7 @@ impl Core {
             tracing::error!(bytes = command.len(), "command exceeds the size limit");
             return (Outcome::NoQuorum, 0);
         }
-        self.propose_as(Proposal { request, command }, origin, until).await
+        self.propose_with_retries(Proposal { request, command }, origin, until).await
     }
 
     pub fn next_request(&self) -> RequestId {
@@ -136,18 +137,18 @@ impl Core {
     pub async fn retry_proposal(&self, request: RequestId, command: Vec<u8>, deadline: Duration) -> Outcome {
         let until = Instant::now() + deadline;
         let proposal = Proposal { request, command };
-        let origin = ProposalOrigin::Here(ProposalPriority::Now);
-        match self.propose_as(proposal, origin, until).await.0 {
+        let origin = ProposalOrigin::Local(ProposalPriority::Now);
+        match self.propose_with_retries(proposal, origin, until).await.0 {
             // These attempts appended nothing, but an earlier one may have.
             Outcome::NoQuorum => Outcome::Unknown(request),
             outcome => outcome,
         }
     }
 
-    async fn propose_as(&self, proposal: Proposal, origin: ProposalOrigin, until: Instant) -> (Outcome, u64) {
+    async fn propose_with_retries(&self, proposal: Proposal, origin: ProposalOrigin, until: Instant) -> (Outcome, u64) {
         let request = proposal.request;
-        let begun = Instant::now();
-        let mut perhaps = false;
+        let started = Instant::now();
+        let mut maybe_appended = false;
         // The command may be based on incomplete rows.
         if self.availability.read_guard().is_cancelled() {
             tokio::time::sleep_until(until).await;
@@ -156,33 +157,33 @@ impl Core {
         loop {
             match self.attempt(proposal.clone(), origin, until).await {
                 ProposalResult::Applied(index, reply) => {
-                    self.commits.record(begun.elapsed());
+                    self.commits.record(started.elapsed());
                     return (Outcome::Committed(reply), index);
                 }
                 ProposalResult::NotAppended => {}
                 // This is never reset: the entry may still commit, even if every later attempt is refused.
-                ProposalResult::Uncertain => perhaps = true,
+                ProposalResult::Uncertain => maybe_appended = true,
             }
-            let is_late = Instant::now() + RETRY_PAUSE >= until;
+            let is_late = Instant::now() + RETRY_DELAY >= until;
             if is_late || origin == ProposalOrigin::Urgent || self.stop.is_cancelled() {
-                let outcome = if perhaps { Outcome::Unknown(request) } else { Outcome::NoQuorum };
+                let outcome = if maybe_appended { Outcome::Unknown(request) } else { Outcome::NoQuorum };
                 return (outcome, 0);
             }
-            tokio::time::sleep(RETRY_PAUSE).await;
+            tokio::time::sleep(RETRY_DELAY).await;
         }
     }
 
     /// Submits a proposal to the batcher once.
     async fn attempt(&self, proposal: Proposal, origin: ProposalOrigin, until: Instant) -> ProposalResult {
-        let (waiting, answer) = PendingProposal::new(proposal, origin);
-        let state = waiting.state.clone();
-        if !self.intake.push(waiting) {
+        let (pending, reply_rx) = PendingProposal::new(proposal, origin);
+        let state = pending.state.clone();
+        if !self.proposal_queue.push(pending) {
             return ProposalResult::NotAppended;
         }
-        match tokio::time::timeout_at(until, answer).await {
-            Ok(Ok(answer)) => answer,
+        match tokio::time::timeout_at(until, reply_rx).await {
+            Ok(Ok(result)) => result,
             // The batcher stopped or the deadline passed. The result depends on whether the proposal was sent.
-            _ => match state.compare_exchange(QUEUED, GIVEN_UP, Ordering::AcqRel, Ordering::Acquire) {
+            _ => match state.compare_exchange(QUEUED, CANCELLED, Ordering::AcqRel, Ordering::Acquire) {
                 Ok(_) => ProposalResult::NotAppended,
                 Err(_) => ProposalResult::Uncertain,
             },
@@ -191,11 +192,11 @@ impl Core {
 
     pub async fn propose_forwarded(
         &self,
-        (haste, proposals): (ProposalPriority, Vec<Proposal>),
+        (priority, proposals): (ProposalPriority, Vec<Proposal>),
     ) -> Vec<ProposalResult> {
-        let until = Instant::now() + ATTEMPT_MAX;
+        let until = Instant::now() + ATTEMPT_TIMEOUT;
         let attempts =
-            proposals.into_iter().map(|proposal| self.attempt(proposal, ProposalOrigin::Forwarded(haste), until));
+            proposals.into_iter().map(|proposal| self.attempt(proposal, ProposalOrigin::Forwarded(priority), until));
         futures_util::future::join_all(attempts).await
     }
 
@@ -210,75 +211,75 @@ impl Core {
             let reply = match self.leader() {
                 Some(leader) if leader == self.node => self.propose_internal_as_leader(command.clone()).await,
                 Some(leader) => {
-                    let asked =
-                        self.transport.rpc::<_, Option<InternalReply>>(leader, StreamKind::Own, &command, ATTEMPT_MAX);
-                    asked.await.ok().flatten()
+                    let rpc =
+                        self.transport.rpc::<_, Option<InternalReply>>(leader, StreamKind::Internal, &command, ATTEMPT_TIMEOUT);
+                    rpc.await.ok().flatten()
                 }
                 None => None,
             };
             if reply.is_some() {
                 return reply;
             }
-            tokio::time::sleep(RETRY_PAUSE).await;
+            tokio::time::sleep(RETRY_DELAY).await;
         }
         None
     }
 
     /// Commits an internal command; called on the leader.
     pub async fn propose_internal_as_leader(&self, command: InternalCommand) -> Option<InternalReply> {
-        let payload = Payload::Own { stamp_ms: self.date_ms(), command };
+        let payload = Payload::Internal { stamp_ms: self.date_ms(), command };
         let write = self.raft.client_write(EntryData(Arc::new(payload)));
-        match tokio::time::timeout(ATTEMPT_MAX, write).await {
-            Ok(Ok(written)) => written.data.own,
+        match tokio::time::timeout(ATTEMPT_TIMEOUT, write).await {
+            Ok(Ok(written)) => written.data.internal,
             _ => None,
         }
     }
 }
 
 pub async fn run_batcher(core: Arc<Core>) {
-    let _closing = Closing(&core.intake);
-    let intake = &core.intake;
+    let _close_guard = CloseGuard(&core.proposal_queue);
+    let queue = &core.proposal_queue;
     let slots = Arc::new(Semaphore::new(limits::ENTRIES_IN_FLIGHT_MAX));
-    let mut began = Instant::now();
-    let mut spacing = Spacing::default();
+    let mut started = Instant::now();
+    let mut pacer = Pacer::default();
     let mut cpu = CpuLoad::default();
     let mut is_throttled = || core.leader() == Some(core.node) && cpu.is_saturated(Instant::now());
     loop {
         // No entry can start before the pacing deadline, so a proposal need not wake this thread.
-        let rests = spacing.next(began).filter(|_| spacing.is_dense(began) && is_throttled());
-        if let Some(until) = rests {
-            intake.wait_for_batch(until).await;
+        let early_deadline = pacer.next_start(started).filter(|_| pacer.is_busy(started) && is_throttled());
+        if let Some(until) = early_deadline {
+            queue.wait_for_batch(until).await;
         }
-        let rested = rests.filter(|_| intake.load() != ProposalLoad::default());
-        if core.stop.run_until_cancelled(intake.wait_nonempty()).await.is_none() {
+        let paced_until = early_deadline.filter(|_| queue.load() != ProposalLoad::default());
+        if core.stop.run_until_cancelled(queue.wait_nonempty()).await.is_none() {
             return;
         }
         // After an idle period, further proposals are unlikely, so a delay would only add latency.
-        if rested.is_none() && began.elapsed() < limits::LULL {
-            let until = Instant::now() + company_wait(&core);
-            intake.wait_while_deferred(until).await;
+        if paced_until.is_none() && started.elapsed() < limits::BATCH_IDLE_THRESHOLD {
+            let until = Instant::now() + batch_delay(&core);
+            queue.wait_while_deferred(until).await;
         }
-        let patience = if intake.load().is_urgent() { Duration::ZERO } else { limits::HEADWAY };
-        let Some(slot) = turn(&slots, began + patience).await else {
+        let pipeline_delay = if queue.load().is_urgent() { Duration::ZERO } else { limits::PIPELINE_DELAY };
+        let Some(slot) = acquire_slot(&slots, started + pipeline_delay).await else {
             return;
         };
-        let waits = spacing.next(Instant::now()).filter(|_| is_throttled());
-        if let Some(until) = waits {
-            intake.wait_for_batch(until).await;
+        let pacing_deadline = pacer.next_start(Instant::now()).filter(|_| is_throttled());
+        if let Some(until) = pacing_deadline {
+            queue.wait_for_batch(until).await;
         }
-        intake.wait_burst_end().await;
-        intake.linger(core.config.linger).await;
-        let batch = intake.take_batch();
-        began = Instant::now();
-        spacing.note(began, waits.or(rested), batch.len());
+        queue.wait_burst_end().await;
+        queue.linger(core.config.linger).await;
+        let batch = queue.take_batch();
+        started = Instant::now();
+        pacer.record(started, pacing_deadline.or(paced_until), batch.len());
         task::spawn(dispatch(core.clone(), batch, slot));
     }
 }
 
 /// Closes the queue when the batcher exits, so that proposers fail instead of waiting.
-struct Closing<'a>(&'a ProposalQueue);
+struct CloseGuard<'a>(&'a ProposalQueue);
 
-impl Drop for Closing<'_> {
+impl Drop for CloseGuard<'_> {
     fn drop(&mut self) {
         self.0.close();
     }
@@ -287,57 +288,57 @@ impl Drop for Closing<'_> {
 /// Adaptive batching: the higher the recent entry rate, the longer the next entry waits for more proposals. At low load
 /// there is no delay.
 #[derive(Default)]
-struct Spacing {
-    began: VecDeque<Instant>,
+struct Pacer {
+    starts: VecDeque<Instant>,
     /// Consecutive entries whose delay gained no second proposal.
-    vain: u32,
+    misses: u32,
 }
 
-impl Spacing {
+impl Pacer {
     /// The earliest start of the next entry; `None` if it may start immediately.
-    fn next(&self, now: Instant) -> Option<Instant> {
-        if self.vain >= limits::SPACING_VAIN {
+    fn next_start(&self, now: Instant) -> Option<Instant> {
+        if self.misses >= limits::PACING_MISSES_MAX {
             return None;
         }
-        let last = *self.began.back()?;
-        let until = last + limits::ENTRY_GAP * self.recent(now) / limits::SPACING_ENTRIES;
+        let last = *self.starts.back()?;
+        let until = last + limits::PACING_GAP_MAX * self.recent(now) / limits::PACING_ENTRIES;
         (until > now).then_some(until)
     }
 
     /// Whether the entry rate is so high that the next proposal is expected before its entry may start.
-    fn is_dense(&self, now: Instant) -> bool {
-        2 * self.recent(now) > limits::SPACING_ENTRIES
+    fn is_busy(&self, now: Instant) -> bool {
+        2 * self.recent(now) > limits::PACING_ENTRIES
     }
 
     fn recent(&self, now: Instant) -> u32 {
-        let is_recent = |began: &&Instant| now.duration_since(**began) < limits::SPACING_SPAN;
-        self.began.iter().filter(is_recent).map(|_| 1_u32).sum()
+        let is_recent = |started: &&Instant| now.duration_since(**started) < limits::PACING_WINDOW;
+        self.starts.iter().filter(is_recent).map(|_| 1_u32).sum()
     }
 
     /// Records the start of an entry with `proposals` proposals.
-    fn note(&mut self, began: Instant, waited: Option<Instant>, proposals: usize) {
-        if self.began.len() >= limits::SPACING_ENTRIES as usize {
-            self.began.pop_front();
+    fn record(&mut self, started: Instant, pacing_deadline: Option<Instant>, proposals: usize) {
+        if self.starts.len() >= limits::PACING_ENTRIES as usize {
+            self.starts.pop_front();
         }
-        self.began.push_back(began);
+        self.starts.push_back(started);
         if proposals > 1 {
-            self.vain = 0;
-        } else if waited.is_some() {
-            self.vain = self.vain.saturating_add(1);
+            self.misses = 0;
+        } else if pacing_deadline.is_some() {
+            self.misses = self.misses.saturating_add(1);
         }
     }
 }
 
 /// How long deferred proposals wait for others: to share an entry on the leader, or a forwarding request elsewhere.
-fn company_wait(core: &Core) -> Duration {
-    if core.leader() == Some(core.node) { limits::ENTRY_COMPANY_WAIT } else { limits::COMPANY_WAIT }
+fn batch_delay(core: &Core) -> Duration {
+    if core.leader() == Some(core.node) { limits::ENTRY_BATCH_DELAY } else { limits::FORWARD_BATCH_DELAY }
 }
 
 /// Waits for all in-flight entries to complete or, from `until` on, for any free pipeline slot.
-async fn turn(slots: &Arc<Semaphore>, until: Instant) -> Option<OwnedSemaphorePermit> {
+async fn acquire_slot(slots: &Arc<Semaphore>, until: Instant) -> Option<OwnedSemaphorePermit> {
     let all = u32::try_from(limits::ENTRIES_IN_FLIGHT_MAX).expect("a small constant");
-    let done = slots.clone().acquire_many_owned(all);
-    match tokio::time::timeout_at(until, done).await {
+    let drained = slots.clone().acquire_many_owned(all);
+    match tokio::time::timeout_at(until, drained).await {
         Ok(Ok(mut all)) => all.split(1),
         Ok(Err(_)) => None,
         Err(_) => slots.clone().acquire_owned().await.ok(),
@@ -346,57 +347,57 @@ async fn turn(slots: &Arc<Semaphore>, until: Instant) -> Option<OwnedSemaphorePe
 
 async fn dispatch(core: Arc<Core>, batch: Vec<PendingProposal>, slot: OwnedSemaphorePermit) {
     let leader = core.leader();
-    let here = leader == Some(core.node);
+    let is_leader = leader == Some(core.node);
     // A leader without a recent quorum could only append entries with an uncertain outcome, and one with an
     // unsynchronised clock would stamp them wrongly.
-    let Some(leader) = leader.filter(|_| !here || core.can_lead() && core.clock.is_synced()) else {
+    let Some(leader) = leader.filter(|_| !is_leader || core.can_lead() && core.clock.is_synced()) else {
         // They are never marked as sent, so a proposer that times out now still gets a definite result.
-        let refuse = |waiting: PendingProposal| (waiting.asker, ProposalResult::NotAppended);
+        let refuse = |pending: PendingProposal| (pending.waiter, ProposalResult::NotAppended);
         return deliver(batch.into_iter().map(refuse).collect());
     };
     let mut sent = Vec::with_capacity(batch.len());
-    let mut haste = ProposalPriority::InCompany;
-    for waiting in batch {
+    let mut priority = ProposalPriority::Deferred;
+    for pending in batch {
         // This races with the proposer's timeout. A proposer that won has reported `NotAppended`, so its command must
         // not be sent.
-        let claimed = waiting.state.compare_exchange(QUEUED, SENT, Ordering::AcqRel, Ordering::Acquire);
+        let claimed = pending.state.compare_exchange(QUEUED, SENT, Ordering::AcqRel, Ordering::Acquire);
         if claimed.is_err() {
             continue;
         }
-        if waiting.origin.stays_here() && !here {
-            drop(waiting.asker.tell.send(ProposalResult::NotAppended));
+        if pending.origin.is_local_only() && !is_leader {
+            drop(pending.waiter.reply_tx.send(ProposalResult::NotAppended));
         } else {
-            if waiting.origin.priority() == ProposalPriority::Now {
-                haste = ProposalPriority::Now;
+            if pending.origin.priority() == ProposalPriority::Now {
+                priority = ProposalPriority::Now;
             }
-            sent.push(waiting);
+            sent.push(pending);
         }
     }
-    let (proposals, askers): (Vec<Proposal>, Vec<_>) =
-        sent.into_iter().map(|waiting| (waiting.proposal, waiting.asker)).unzip();
+    let (proposals, waiters): (Vec<Proposal>, Vec<_>) =
+        sent.into_iter().map(|pending| (pending.proposal, pending.waiter)).unzip();
     if proposals.is_empty() {
         return;
     }
     let count = proposals.len();
-    let answers = if here {
+    let results = if is_leader {
         append(&core, proposals, BootTime::now()).await
     } else {
-        forward(&core, leader, (haste, proposals)).await
+        forward(&core, leader, (priority, proposals)).await
     };
     drop(slot);
-    let answers = answers.unwrap_or_else(|all| vec![all; count]);
-    deliver(askers.into_iter().zip(answers).collect());
+    let results = results.unwrap_or_else(|result| vec![result; count]);
+    deliver(waiters.into_iter().zip(results).collect());
 }
 
 /// Delivers results in one task per runtime, so that each thread is woken only once.
-fn deliver(mut answers: Vec<(Asker, ProposalResult)>) {
-    while let Some(home) = answers.first().map(|(asker, _)| asker.home.clone()) {
-        let is_there = |(asker, _): &mut (Asker, ProposalResult)| asker.home.id() == home.id();
-        let there: Vec<_> = answers.extract_if(.., is_there).collect();
-        home.spawn(async move {
-            for (asker, answer) in there {
+fn deliver(mut results: Vec<(Waiter, ProposalResult)>) {
+    while let Some(runtime) = results.first().map(|(waiter, _)| waiter.runtime.clone()) {
+        let is_same_runtime = |(waiter, _): &mut (Waiter, ProposalResult)| waiter.runtime.id() == runtime.id();
+        let group: Vec<_> = results.extract_if(.., is_same_runtime).collect();
+        runtime.spawn(async move {
+            for (waiter, result) in group {
                 // The proposer may have given up.
-                drop(asker.tell.send(answer));
+                drop(waiter.reply_tx.send(result));
             }
         });
     }
@@ -411,7 +412,7 @@ pub async fn append(
     let count = proposals.len();
     let payload = Payload::Batch { stamp_ms: core.clock.stamp_ms(now), proposals };
     let write = core.raft.client_write(EntryData(Arc::new(payload)));
-    match tokio::time::timeout(ATTEMPT_MAX, write).await {
+    match tokio::time::timeout(ATTEMPT_TIMEOUT, write).await {
         Ok(Ok(written)) => {
             let index = written.log_id.index;
             let Replies { replies, .. } = written.data;
@@ -433,15 +434,15 @@ async fn forward(
     proposals: (ProposalPriority, Vec<Proposal>),
 ) -> Result<Vec<ProposalResult>, ProposalResult> {
     let count = proposals.1.len();
-    let asked = core.transport.rpc::<_, Vec<ProposalResult>>(leader, StreamKind::Propose, &proposals, ATTEMPT_MAX);
+    let rpc = core.transport.rpc::<_, Vec<ProposalResult>>(leader, StreamKind::Propose, &proposals, ATTEMPT_TIMEOUT);
     // A dead leader never responds, so retry as soon as it has a successor.
-    let asked = tokio::select! {
+    let response = tokio::select! {
         biased;
-        asked = asked => asked,
+        result = rpc => result,
         () = core.wait_leader_change(leader) => return Err(ProposalResult::Uncertain),
     };
-    match asked {
-        Ok(answers) if answers.len() == count => Ok(answers),
+    match response {
+        Ok(results) if results.len() == count => Ok(results),
         // The transport reports every stream failure after sending as a timeout, so the leader may have appended these.
         Ok(_) | Err(CallError::Timeout(_)) => Err(ProposalResult::Uncertain),
         Err(_) => Err(ProposalResult::NotAppended),
@@ -453,33 +454,33 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_more_entries_there_are_the_longer_the_next_one_waits() {
+    fn pacing_delay_grows_with_entry_rate() {
         let start = Instant::now();
         let at = |ms| start + Duration::from_millis(ms);
-        let mut spacing = Spacing::default();
-        assert_eq!(spacing.next(at(0)), None, "no previous entry");
-        spacing.note(at(0), None, 1);
-        assert_eq!(spacing.next(at(1)), Some(at(3)));
-        assert_eq!(spacing.next(at(3)), None);
+        let mut pacer = Pacer::default();
+        assert_eq!(pacer.next_start(at(0)), None, "no previous entry");
+        pacer.record(at(0), None, 1);
+        assert_eq!(pacer.next_start(at(1)), Some(at(3)));
+        assert_eq!(pacer.next_start(at(3)), None);
         for n in 1..=20 {
-            spacing.note(at(20 * n), None, 3);
+            pacer.record(at(20 * n), None, 3);
         }
-        assert_eq!(spacing.next(at(401)), Some(at(430)));
-        assert!(spacing.is_dense(at(401)) && !spacing.is_dense(at(600)));
-        assert_eq!(spacing.next(at(660)), None, "idle again");
+        assert_eq!(pacer.next_start(at(401)), Some(at(430)));
+        assert!(pacer.is_busy(at(401)) && !pacer.is_busy(at(600)));
+        assert_eq!(pacer.next_start(at(660)), None, "idle again");
     }
 
     #[test]
-    fn one_command_after_the_other_waits_for_nobody() {
+    fn serial_commands_are_not_paced() {
         let start = Instant::now();
         let at = |ms| start + Duration::from_millis(ms);
-        let mut spacing = Spacing::default();
-        for n in 0..u64::from(limits::SPACING_VAIN) {
-            spacing.note(at(n), Some(at(n)), 1);
+        let mut pacer = Pacer::default();
+        for n in 0..u64::from(limits::PACING_MISSES_MAX) {
+            pacer.record(at(n), Some(at(n)), 1);
         }
-        let last = u64::from(limits::SPACING_VAIN);
-        assert_eq!(spacing.next(at(last)), None);
-        spacing.note(at(last), None, 2);
-        assert!(spacing.next(at(last)).is_some(), "batching resumes pacing");
+        let last = u64::from(limits::PACING_MISSES_MAX);
+        assert_eq!(pacer.next_start(at(last)), None);
+        pacer.record(at(last), None, 2);
+        assert!(pacer.next_start(at(last)).is_some(), "batching resumes pacing");
     }
 }

@@ -48,13 +48,13 @@ impl Scrub {
         let rows = store.db().iterator_cf_opt(store.family(family), options, start);
         let mut bytes = 0;
         for row in rows {
-            let (key, sealed) = row?;
+            let (key, stored) = row?;
             if bytes >= limits::SCRUB_STEP_BYTES {
                 self.from = key.into_vec();
                 return Ok(true);
             }
-            bytes += key.len() + sealed.len();
-            let value = verify_checksum(family, &key, sealed.into_vec())?;
+            bytes += key.len() + stored.len();
+            let value = verify_checksum(family, &key, stored.into_vec())?;
             if let Some((table, key)) = keys::parse_row(cluster.core.group, &key)
                 && keys::family_of(table) == family
                 && !is_readable(table, key, &value)

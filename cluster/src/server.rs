@@ -30,31 +30,31 @@ use crate::transport::handshake::BuildAnnouncement;
 use crate::transport::wire::{self, StreamKind};
 use crate::transport::{Serve, ServeFuture};
 
-fn read<T: DeserializeOwned>(body: &[u8]) -> Result<T, String> {
+fn decode_request<T: DeserializeOwned>(body: &[u8]) -> Result<T, String> {
     decode("request", body).map_err(|error| error.to_string())
 }
 
-fn reply<T: Serialize, E: std::fmt::Display>(answer: Result<T, E>) -> Result<Vec<u8>, String> {
-    answer.map(|answer| encode(&answer)).map_err(|error| error.to_string())
+fn encode_reply<T: Serialize, E: std::fmt::Display>(response: Result<T, E>) -> Result<Vec<u8>, String> {
+    response.map(|response| encode(&response)).map_err(|error| error.to_string())
 }
 
 impl Core {
     pub fn watch_identity(&self) -> WatchIdentity {
-        let ours = Greeting { cluster: self.identity.cluster, node: self.node, incarnation: self.incarnation };
+        let greeting = Greeting { cluster: self.identity.cluster, node: self.node, incarnation: self.incarnation };
         let key = self.identity.derive_key("strowger 2026 death watch");
-        let pulses = self.pulses.clone();
-        WatchIdentity { ours, key, pulses, ended: tokio::sync::watch::Sender::new(()) }
+        let heartbeats = self.heartbeats.clone();
+        WatchIdentity { greeting, key, heartbeats, closed: tokio::sync::watch::Sender::new(()) }
     }
 
-    async fn answer(self: Arc<Self>, from: NodeNumber, kind: StreamKind, body: Vec<u8>) -> Result<Vec<u8>, String> {
+    async fn handle_request(self: Arc<Self>, from: NodeNumber, kind: StreamKind, body: Vec<u8>) -> Result<Vec<u8>, String> {
         // A node that may have lost data must neither vote nor accept entries.
-        let takes_part =
+        let is_raft_rpc =
             matches!(kind, StreamKind::Vote | StreamKind::PreVote | StreamKind::Append | StreamKind::Transfer);
-        if takes_part && self.store.error_latch().fenced.is_cancelled() {
-            tokio::time::sleep(limits::REFUSAL_DELAY).await;
+        if is_raft_rpc && self.store.error_latch().fenced.is_cancelled() {
+            tokio::time::sleep(limits::REJECTION_DELAY).await;
             return Err("this node is fenced off".to_owned());
         }
-        if takes_part {
+        if is_raft_rpc {
             self.check_participation(from)?;
         }
         if kind == StreamKind::Append {
@@ -64,48 +64,48 @@ impl Core {
         }
         match kind {
             StreamKind::Amnesia => {
-                let report = read(&body)?;
-                let answer = task::spawn_blocking(move || self.answer_amnesia_check(from, &report));
-                reply(answer.await.map_err(|error| error.to_string())?)
+                let report = decode_request(&body)?;
+                let response = task::spawn_blocking(move || self.handle_amnesia_check(from, &report));
+                encode_reply(response.await.map_err(|error| error.to_string())?)
             }
-            StreamKind::Vote => reply(self.raft.vote(self.read_vote_request(&body)?).await),
-            StreamKind::PreVote => reply(self.raft.pre_vote(self.read_vote_request(&body)?).await),
-            StreamKind::Append => self.serve_append(read(&body)?).await,
-            StreamKind::Transfer => reply(self.raft.handle_transfer_leader(read(&body)?).await),
-            StreamKind::Propose => Ok(encode(&self.propose_forwarded(read(&body)?).await)),
-            StreamKind::Own => Ok(encode(&self.propose_internal_as_leader(read(&body)?).await)),
-            StreamKind::Lease => Ok(encode(&self.grant_lease(from, &read(&body)?))),
-            StreamKind::Hello => reply(self.handle_hello(from, read(&body)?).await),
-            StreamKind::OtherLeader => Ok(encode(&self.since_other_leader(from, &read(&body)?))),
-            StreamKind::Silence => Ok(encode(&self.handle_silence_query(&read(&body)?))),
+            StreamKind::Vote => encode_reply(self.raft.vote(self.read_vote_request(&body)?).await),
+            StreamKind::PreVote => encode_reply(self.raft.pre_vote(self.read_vote_request(&body)?).await),
+            StreamKind::Append => self.serve_append(decode_request(&body)?).await,
+            StreamKind::Transfer => encode_reply(self.raft.handle_transfer_leader(decode_request(&body)?).await),
+            StreamKind::Propose => Ok(encode(&self.propose_forwarded(decode_request(&body)?).await)),
+            StreamKind::Internal => Ok(encode(&self.propose_internal_as_leader(decode_request(&body)?).await)),
+            StreamKind::Lease => Ok(encode(&self.grant_lease(from, &decode_request(&body)?))),
+            StreamKind::Hello => encode_reply(self.handle_hello(from, decode_request(&body)?).await),
+            StreamKind::OtherLeader => Ok(encode(&self.since_other_leader(from, &decode_request(&body)?))),
+            StreamKind::Silence => Ok(encode(&self.handle_silence_query(&decode_request(&body)?))),
             StreamKind::Position => Ok(encode(&Position(self.log.last()))),
-            StreamKind::Remove => reply(self.remove_as_leader(read(&body)?).await),
+            StreamKind::Remove => encode_reply(self.remove_as_leader(decode_request(&body)?).await),
             StreamKind::Availability => {
-                self.availability.record(from, read(&body)?);
+                self.availability.record(from, decode_request(&body)?);
                 Ok(encode(&()))
             }
-            StreamKind::Repair => self.serve_repair(from, read(&body)?).await,
-            StreamKind::Ca => Ok(encode(&self.serve_ca(read(&body)?).await)),
-            StreamKind::Call => self.hand_over(from, RequestPriority::Control, body).await,
-            StreamKind::CallBulk => self.hand_over(from, RequestPriority::Bulk, body).await,
+            StreamKind::Repair => self.serve_repair(from, decode_request(&body)?).await,
+            StreamKind::Ca => Ok(encode(&self.serve_ca(decode_request(&body)?).await)),
+            StreamKind::Call => self.call_handler(from, RequestPriority::Control, body).await,
+            StreamKind::CallBulk => self.call_handler(from, RequestPriority::Bulk, body).await,
             StreamKind::Snapshot => Err("snapshots are streamed".to_owned()),
         }
     }
 
     fn read_vote_request(&self, body: &[u8]) -> Result<openraft::raft::VoteRequest<Types>, String> {
         let own_vote = self.raft.metrics().borrow_watched().vote;
-        Ok(read::<VoteRequest>(body)?.into_raft(own_vote))
+        Ok(decode_request::<VoteRequest>(body)?.into_raft(own_vote))
     }
 
     async fn serve_append(&self, request: AppendEntriesRequest<Types>) -> Result<Vec<u8>, String> {
         let last = request.last_log_id();
         let result = self.raft.append_entries(request).await;
-        reply(result.map(|result| AppendEntriesResponse::new(result, last)))
+        encode_reply(result.map(|result| AppendEntriesResponse::new(result, last)))
     }
 
-    async fn hand_over(&self, from: NodeNumber, lane: RequestPriority, body: Vec<u8>) -> Result<Vec<u8>, String> {
+    async fn call_handler(&self, from: NodeNumber, priority: RequestPriority, body: Vec<u8>) -> Result<Vec<u8>, String> {
         match self.handler.load_full() {
-            Some(handler) => handler.call(from, lane, body).await,
+            Some(handler) => handler.call(from, priority, body).await,
             None => Err("the daemon is not ready".to_owned()),
         }
     }
@@ -121,8 +121,8 @@ impl Core {
         };
         self.check_participation(from)?;
         // Receive one snapshot at a time. A stalled earlier transfer ends on its own timeout.
-        let turn = tokio::time::timeout(idle, self.receiving.lock()).await;
-        let _turn = turn.map_err(|_| "another snapshot is being received".to_owned())?;
+        let guard = tokio::time::timeout(idle, self.snapshot_lock.lock()).await;
+        let _guard = guard.map_err(|_| "another snapshot is being received".to_owned())?;
         // An interrupted installation continues from its file at the next start, so do not
         // overwrite that file.
         let unfinished = self.store.read(Family::Local, keys::INSTALLING);
@@ -130,7 +130,7 @@ impl Core {
         if unfinished || self.fenced_off.lock().is_some() {
             return Err("this node cannot accept a snapshot until it restarts".to_owned());
         }
-        let header: SnapshotHeader = read(&frame().await?)?;
+        let header: SnapshotHeader = decode_request(&frame().await?)?;
         let failed = |error: std::io::Error| format!("cannot store the snapshot: {error}");
         let mut staging = SnapshotWriter::start(&self.data_dir).map_err(failed)?;
         let mut hasher = blake3::Hasher::new();
@@ -154,7 +154,7 @@ impl Core {
         self.leases.observe_leader(from, BootTime::now());
         // Installation deletes all rows first, so reads in progress must be invalidated before it starts.
         progress.installing();
-        reply(self.raft.install_full_snapshot(header.vote, snapshot).await)
+        encode_reply(self.raft.install_full_snapshot(header.vote, snapshot).await)
     }
 
     async fn admit(self: Arc<Self>, request: BootstrapRequest) -> BootstrapReply {
@@ -174,7 +174,7 @@ impl Core {
                 return BootstrapReply::NoQuorum;
             }
             if tokio::time::Instant::now() >= until {
-                return BootstrapReply::Wrong;
+                return BootstrapReply::UnknownToken;
             }
             tokio::time::sleep(limits::TOKEN_WAIT / 20).await;
         }
@@ -185,14 +185,14 @@ impl Core {
                 let members = self.member_addresses();
                 let identity = self.transport.keyring().identity();
                 match identity.grant_join(node, &request.request, members) {
-                    Ok(welcome) => {
+                    Ok(grant) => {
                         tracing::info!(node, address = request.address, "node admitted");
-                        BootstrapReply::Admitted(Box::new(welcome))
+                        BootstrapReply::Admitted(Box::new(grant))
                     }
                     Err(error) => BootstrapReply::Refused(error.to_string()),
                 }
             }
-            Some(InternalReply::Wrong) => BootstrapReply::Wrong,
+            Some(InternalReply::UnknownToken) => BootstrapReply::UnknownToken,
             Some(InternalReply::Used) => BootstrapReply::Used,
             Some(InternalReply::Expired) => BootstrapReply::Expired,
             Some(InternalReply::NodeTaken(node)) => BootstrapReply::NodeTaken(node),
@@ -210,7 +210,7 @@ impl Serve for Core {
         kind: StreamKind,
         body: Vec<u8>,
     ) -> ServeFuture<'static, Result<Vec<u8>, String>> {
-        Box::pin(self.answer(from, kind, body))
+        Box::pin(self.handle_request(from, kind, body))
     }
 
     fn snapshot(
@@ -235,11 +235,11 @@ impl Serve for Core {
 
     fn bootstrap(self: Arc<Self>, body: Vec<u8>) -> ServeFuture<'static, Vec<u8>> {
         Box::pin(async move {
-            let answer = match read(&body) {
+            let response = match decode_request(&body) {
                 Ok(request) => self.admit(request).await,
                 Err(error) => BootstrapReply::Refused(error),
             };
-            encode(&answer)
+            encode(&response)
         })
     }
 

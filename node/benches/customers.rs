@@ -13,7 +13,7 @@ use rand::rngs::SmallRng;
 use rand::{RngExt, SeedableRng};
 use strowger_actors::command_client::CommandClient;
 use strowger_cluster::{Cluster, ClusterConfig, identity};
-use strowger_engine::ExchangeMachine;
+use strowger_engine::PbxMachine;
 use strowger_kit::site;
 use strowger_model::command::{Command, CrmChange, ImportBatch, Reply, SiteApply};
 use strowger_model::crm::Profile;
@@ -27,11 +27,11 @@ use strowger_state::{SharedState, Wake, WakeSink};
 const SHARED_EVERY: u64 = 1_000;
 const ROWS: u64 = 10_000_000;
 const READS: usize = 20_000;
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
-struct Nobody;
+struct NullWakeSink;
 
-impl WakeSink for Nobody {
+impl WakeSink for NullWakeSink {
     fn wake(&mut self, _wakes: Vec<Wake>) {}
 }
 
@@ -72,7 +72,7 @@ fn batch(offset: u64, rows: u64) -> Command {
             rejects: Vec::new(),
             unchanged: 0,
             columns: BTreeSet::new(),
-            mark: String::new(),
+            watermark: String::new(),
             records: Vec::new(),
             overwrites: false,
             contacts: Vec::new(),
@@ -83,48 +83,48 @@ fn batch(offset: u64, rows: u64) -> Command {
 async fn import(commands: &CommandClient, rows: u64) {
     let mut offset = 0;
     while offset < rows {
-        let reply = commands.propose(&batch(offset, rows), PATIENCE).await;
+        let reply = commands.propose(&batch(offset, rows), TIMEOUT).await;
         let Ok(Reply::Import(progress)) = reply else {
             panic!("import failed: {reply:?}");
         };
-        offset = progress.next;
+        offset = progress.next_offset;
     }
 }
 
 /// Total size of the files in `dir`, in bytes.
-fn bytes(folder: &Path) -> u64 {
-    let files = std::fs::read_dir(folder).expect("readable store directory");
+fn dir_size(dir: &Path) -> u64 {
+    let files = std::fs::read_dir(dir).expect("readable store directory");
     let sizes = files.filter_map(|file| file.ok()?.metadata().ok());
     sizes.map(|file| file.len()).sum()
 }
 
 /// Looks up random customers by number and returns the sorted latencies.
-fn read(cluster: &Cluster, tenant: &TenantId, rows: u64, seed: u64) -> Vec<Duration> {
+fn measure_lookups(cluster: &Cluster, tenant: &TenantId, rows: u64, seed: u64) -> Vec<Duration> {
     let mut random = SmallRng::seed_from_u64(seed);
     let stored = cluster.rows();
-    let mut took: Vec<Duration> = (0..READS)
+    let mut latencies: Vec<Duration> = (0..READS)
         .map(|_| {
             let number = number(random.random_range(0..rows));
-            let begun = Instant::now();
+            let started = Instant::now();
             let found = customers_by_number(&*stored, tenant, number);
-            let took = begun.elapsed();
+            let elapsed = started.elapsed();
             assert!((1..=2).contains(&found.len()), "{number}");
-            took
+            elapsed
         })
         .collect();
-    took.sort_unstable();
-    took
+    latencies.sort_unstable();
+    latencies
 }
 
-fn print(what: &str, took: &[Duration]) {
-    let at = |share: usize| took[(took.len() * share / 1_000).min(took.len() - 1)];
+fn print_percentiles(label: &str, latencies: &[Duration]) {
+    let quantile = |permille: usize| latencies[(latencies.len() * permille / 1_000).min(latencies.len() - 1)];
     println!(
-        "{what}: p50 {:?}, p99 {:?}, p99.9 {:?}, longest {:?} ({} reads)",
-        at(500),
-        at(990),
-        at(999),
-        at(1_000),
-        took.len()
+        "{label}: p50 {:?}, p99 {:?}, p99.9 {:?}, longest {:?} ({} reads)",
+        quantile(500),
+        quantile(990),
+        quantile(999),
+        quantile(1_000),
+        latencies.len()
     );
 }
 
@@ -135,12 +135,12 @@ fn main() {
     }
     let rows = std::env::var("STROWGER_ROWS").ok();
     let rows: u64 = rows.and_then(|rows| rows.parse().ok()).unwrap_or(ROWS);
-    let folder = tempfile::tempdir().expect("temporary directory");
+    let dir = tempfile::tempdir().expect("temporary directory");
     let address: SocketAddr = "127.0.0.1:47990".parse().expect("an address");
-    identity::init(folder.path(), "bench", 1, address).expect("empty data directory");
+    identity::init(dir.path(), "bench", 1, address).expect("empty data directory");
     let state = SharedState::default();
-    let machine = ExchangeMachine::new(state.clone(), Box::new(Nobody));
-    let config = ClusterConfig::new(folder.path(), address);
+    let machine = PbxMachine::new(state.clone(), Box::new(NullWakeSink));
+    let config = ClusterConfig::new(dir.path(), address);
     let cluster = Cluster::open(config, machine).expect("the port is free");
     let commands = CommandClient::new(Arc::new(cluster.clone()));
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
@@ -161,22 +161,22 @@ fn main() {
             times: Vec::new(),
         });
         for command in [up, site] {
-            let reply = commands.propose(&command, PATIENCE).await;
+            let reply = commands.propose(&command, TIMEOUT).await;
             assert!(matches!(reply, Ok(Reply::Done | Reply::Site { .. })), "{reply:?}");
         }
-        let begun = Instant::now();
+        let started = Instant::now();
         import(&commands, rows).await;
-        let took = begun.elapsed();
-        println!("{rows} customers imported on one node: {took:.0?}, {:.0}/s", rows as f64 / took.as_secs_f64());
+        let elapsed = started.elapsed();
+        println!("{rows} customers imported on one node: {elapsed:.0?}, {:.0}/s", rows as f64 / elapsed.as_secs_f64());
     });
-    let size = bytes(&folder.path().join("store"));
+    let size = dir_size(&dir.path().join("store"));
     println!("store: {:.1} GiB", size as f64 / f64::from(1u32 << 30));
     // Dropping the page cache needs root; the store's own caches are small either way.
-    let emptied = std::fs::write("/proc/sys/vm/drop_caches", "3").is_ok();
-    let cold = if emptied { "page cache dropped" } else { "page cache not dropped" };
+    let dropped = std::fs::write("/proc/sys/vm/drop_caches", "3").is_ok();
+    let cache_state = if dropped { "page cache dropped" } else { "page cache not dropped" };
     let tenant = site::tenant();
-    print(&format!("by number, {cold}"), &read(&cluster, &tenant, rows, 1));
-    print("by number, different keys", &read(&cluster, &tenant, rows, 2));
-    print("by number, repeated keys", &read(&cluster, &tenant, rows, 2));
+    print_percentiles(&format!("by number, {cache_state}"), &measure_lookups(&cluster, &tenant, rows, 1));
+    print_percentiles("by number, different keys", &measure_lookups(&cluster, &tenant, rows, 2));
+    print_percentiles("by number, repeated keys", &measure_lookups(&cluster, &tenant, rows, 2));
     cluster.close();
 }

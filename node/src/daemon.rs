@@ -24,11 +24,11 @@ use strowger_background::reporting::reports;
 use strowger_cluster::identity::Keyring;
 use strowger_cluster::{Cluster, ClusterConfig, FenceReason, Liveness, Role, Timing, repair};
 use strowger_cti::{Feed, Handlers};
-use strowger_engine::ExchangeMachine;
+use strowger_engine::PbxMachine;
 use strowger_http::api;
 use strowger_media::EngineConfig;
 use strowger_model::call::quality::LiveQuality;
-use strowger_model::command::codec::{encode_step, is_proposer_local};
+use strowger_model::command::codec::{encode_clock_step, is_proposer_local};
 use strowger_model::ids::{LegId, NodeId, RecordingId, TenantKey, TrunkName};
 use strowger_model::ports::Machine;
 use strowger_model::site::Site;
@@ -63,13 +63,13 @@ use tokio::task::JoinHandle;
 use crate::peer_service::PeerService;
 
 /// Maximum wait for the cluster to stop.
-const CLOSING: Duration = Duration::from_millis(1_500);
+const CLOSE_TIMEOUT: Duration = Duration::from_millis(1_500);
 
 /// Exposes this node's telephony to the API.
-struct Calls(Telephony);
+struct TelephonyFacade(Telephony);
 
 #[async_trait]
-impl NodeFacade for Calls {
+impl NodeFacade for TelephonyFacade {
     fn import_leads(&self) -> strowger_state::lead_preview::ImportLeads {
         strowger_engine::import_leads
     }
@@ -100,9 +100,9 @@ impl NodeFacade for Calls {
 
     fn call_actors(&self) -> u64 {
         let call_registry = self.0.shared().call_registry();
-        let alive = call_registry.map_or(0, strowger_actors::call_registry::CallRegistry::actor_count);
-        let local = self.0.shared().survivability().map_or(0, |survivor| survivor.pinned_addresses().len());
-        u64::try_from(alive + local).unwrap_or(u64::MAX)
+        let running = call_registry.map_or(0, strowger_actors::call_registry::CallRegistry::actor_count);
+        let local = self.0.shared().survivability().map_or(0, |survivability| survivability.pinned_addresses().len());
+        u64::try_from(running + local).unwrap_or(u64::MAX)
     }
 
     fn tasks(&self) -> u64 {
@@ -125,20 +125,20 @@ impl NodeFacade for Calls {
         bytes.map_or(0, |bytes| u64::try_from(bytes).unwrap_or(u64::MAX))
     }
 
-    fn purge_sip_traces(&self, is_written: &dyn Fn(&str) -> bool) {
+    fn purge_sip_traces(&self, predicate: &dyn Fn(&str) -> bool) {
         if let Some(endpoint) = self.0.shared().endpoint() {
-            endpoint.erase_traces(is_written);
+            endpoint.erase_traces(predicate);
         }
     }
 
     fn dropped(&self) -> Vec<(&'static str, &'static str, u64)> {
         let mut dropped = Vec::new();
         if let Some(stats) = self.0.shared().endpoint().map(Endpoint::stats) {
-            let causes = strowger_sip::stats::DropReason::ALL.iter();
-            dropped.extend(causes.map(|cause| ("sip", cause.as_str(), stats.dropped_total(*cause))));
+            let reasons = strowger_sip::stats::DropReason::ALL.iter();
+            dropped.extend(reasons.map(|reason| ("sip", reason.as_str(), stats.dropped_total(*reason))));
         }
-        let late = &self.0.shared().legs.reports_dropped;
-        dropped.push(("sip", "report_backlog", late.load(Ordering::Relaxed)));
+        let events_dropped = &self.0.shared().legs.events_dropped;
+        dropped.push(("sip", "report_backlog", events_dropped.load(Ordering::Relaxed)));
         let rtp = self.0.shared().engine.totals();
         dropped.extend([
             ("rtp", "foreign_source", rtp.foreign_dropped),
@@ -146,7 +146,7 @@ impl NodeFacade for Calls {
             ("rtp", "payload_type", rtp.payload_dropped),
             ("rtp", "stale", rtp.stale_dropped),
             ("rtp", "wrong_key", rtp.forged_dropped),
-            ("rtp", "repeated", rtp.repeated_dropped),
+            ("rtp", "repeated", rtp.replay_dropped),
             ("rtp", "send_failed", rtp.send_failed),
             ("rtp", "recording_backlog", self.0.shared().recorder.dropped()),
         ]);
@@ -162,7 +162,7 @@ impl NodeFacade for Calls {
     }
 
     fn tts(&self) -> Arc<TtsEngine> {
-        Arc::clone(&self.0.shared().voices)
+        Arc::clone(&self.0.shared().tts)
     }
 
     async fn wait_networks_reported(&self) {
@@ -173,13 +173,13 @@ impl NodeFacade for Calls {
         let shared = Arc::clone(self.0.shared());
         let runtime = shared.runtime.clone();
         // Run on the telephony runtime, since calls share the kernel socket that this may open.
-        let asking = async move { addresses::find_conflict(&shared, &addresses).await };
-        runtime.spawn(asking).await.ok().flatten()
+        let probe = async move { addresses::find_conflict(&shared, &addresses).await };
+        runtime.spawn(probe).await.ok().flatten()
     }
 
     fn resolved_addresses(&self, uri: &str) -> Vec<String> {
-        let reached = self.0.shared().families();
-        self.0.shared().names.display_addresses(uri, reached)
+        let families = self.0.shared().families();
+        self.0.shared().dns_cache.display_addresses(uri, families)
     }
 
     fn unreachable_trunks(&self, site: &Site) -> BTreeMap<TrunkName, String> {
@@ -195,7 +195,7 @@ impl NodeFacade for Calls {
     }
 
     fn rejected_guest_calls(&self) -> Vec<(&'static str, u64)> {
-        self.0.shared().strangers.rejection_counts()
+        self.0.shared().guests.rejection_counts()
     }
 
     fn logins_failed(&self) -> u64 {
@@ -229,7 +229,7 @@ impl NodeFacade for Calls {
     }
 
     fn lookups(&self) -> Option<Arc<Lookups>> {
-        Some(Arc::clone(&self.0.shared().look_ups))
+        Some(Arc::clone(&self.0.shared().lookups))
     }
 }
 
@@ -239,7 +239,7 @@ struct Node {
     context: Arc<NodeContext>,
     api: JoinHandle<()>,
     /// Runs the API and the background jobs.
-    side: SideRuntime,
+    background: SideRuntime,
 }
 
 /// Runs a node until SIGTERM or SIGINT. Prints `ready node=…` to stdout once it is ready. A second signal exits
@@ -250,10 +250,10 @@ struct Node {
 pub fn run(config: NodeConfig) -> Result<(), OperatorError> {
     let (file, data) = (config.file.clone(), config.data.clone());
     strowger_platform::http_client::proxy::install(config.proxy.clone());
-    runtime::run(run_to_end(config)).map_err(|fault| fault.with_node_paths(&file, &data))
+    runtime::run(run_until_shutdown(config)).map_err(|error| error.with_node_paths(&file, &data))
 }
 
-async fn run_to_end(config: NodeConfig) -> Result<(), OperatorError> {
+async fn run_until_shutdown(config: NodeConfig) -> Result<(), OperatorError> {
     let mut signals = Signals::listen()?;
     descriptors::raise_limit()?;
     let hangups = signal(SignalKind::hangup()).map_err(start_error)?;
@@ -264,28 +264,28 @@ async fn run_to_end(config: NodeConfig) -> Result<(), OperatorError> {
     });
     tokio::select! {
         () = disk::wait_until_writable(&config.data) => {}
-        () = signals.told() => return Ok(()),
+        () = signals.recv() => return Ok(()),
     }
     let node = tokio::select! {
         started = Node::start(&config) => started?,
-        () = signals.told() => return Ok(()),
+        () = signals.recv() => return Ok(()),
     };
     let serving = async {
-        node.announce(&config).await;
-        node.keep_status(&config).await;
+        node.announce_ready(&config).await;
+        node.run_status_loop(&config).await;
     };
-    let removed = tokio::select! {
+    let fenced = tokio::select! {
         () = serving => None,
-        () = signals.told() => None,
-        why = node.removed(&config) => Some(why),
+        () = signals.recv() => None,
+        reason = node.wait_fenced(&config) => Some(reason),
     };
     tracing::info!("shutting down");
     systemd::notify_stopping();
     tokio::select! {
         () = node.shutdown() => {}
-        () = signals.told() => tracing::warn!("shutdown forced"),
+        () = signals.recv() => tracing::warn!("shutdown forced"),
     }
-    removed.map(start_error).map_or(Ok(()), Err)
+    fenced.map(start_error).map_or(Ok(()), Err)
 }
 
 fn start_error(error: impl std::fmt::Display) -> OperatorError {
@@ -298,24 +298,24 @@ impl Node {
         let vault = Arc::new(vault);
         let state = SharedState::checked();
         let wakes = WakeHub::default();
-        let machine = ExchangeMachine::new(state.clone(), Box::new(wakes.clone()));
-        let (feed, moves) = (Arc::new(Feed::default()), wakes.cluster());
+        let machine = PbxMachine::new(state.clone(), Box::new(wakes.clone()));
+        let (feed, cluster_wakes) = (Arc::new(Feed::default()), wakes.cluster());
         let machine = machine.with_observer(feed.clone());
         #[cfg(debug_assertions)]
         let machine = strowger_engine::failpoint::from_environment(machine);
-        let cluster = open(config, machine.for_node(NodeId(config.id))).await?;
+        let cluster = open_cluster(config, machine.for_node(NodeId(config.id))).await?;
         strowger_platform::clock::follow(&cluster);
         vault.follow(cluster.keyring());
         let parts = (vault, state, wakes.clone());
-        let started = Self::serve(config, cluster.clone(), parts).await;
+        let started = Self::start_services(config, cluster.clone(), parts).await;
         if let Ok(node) = &started {
             let handlers = Handlers {
                 command: api::local::command,
-                start_loan: api::local::start_loan,
-                end_loan: api::local::end_loan,
+                start_temporary_assignment: api::local::start_temporary_assignment,
+                end_temporary_assignment: api::local::end_temporary_assignment,
             };
-            let _office = node.side.handle().enter();
-            strowger_cti::start(&node.context, &config.listen, feed, &moves, handlers);
+            let _guard = node.background.handle().enter();
+            strowger_cti::start(&node.context, &config.listen, feed, &cluster_wakes, handlers);
             let (recordings, data) = (Arc::clone(&node.telephony.shared().recordings), config.data.clone());
             node.context.spawn_job("attachment-sync", move |context| {
                 strowger_service::conversation::attachment_sync::run(context, wakes.attachments())
@@ -326,57 +326,57 @@ impl Node {
         }
         if started.is_err() {
             // The store must be closed before the process exits.
-            close(cluster).await;
+            close_cluster(cluster).await;
         }
         started
     }
 
     /// Starts the remaining components on top of a running cluster.
-    async fn serve(
+    async fn start_services(
         config: &NodeConfig,
         cluster: Cluster,
         (vault, state, wakes): (Arc<Vault>, SharedState, WakeHub),
     ) -> Result<Self, OperatorError> {
         if let Some(index) = state.read().diverged_at(NodeId(config.id)) {
-            return Err(start_error(FenceReason::StateDiffers { index }));
+            return Err(start_error(FenceReason::Diverged { index }));
         }
         strowger_tools::demo::update_pid_file(&config.file);
         let blobs = Blobs::new(&config.data);
-        let own = certificate_of_sip(config, cluster.keyring().clone(), state.clone())?;
+        let sip_cert = sip_certificate(config, cluster.keyring().clone(), state.clone())?;
         let certificates =
-            Certificates { https: certificate(config, cluster.keyring().clone())?, sip: Some(Arc::clone(&own)) };
+            Certificates { https: https_certificate(config, cluster.keyring().clone())?, sip: Some(Arc::clone(&sip_cert)) };
         let peers = PeerService::new(&cluster, Arc::clone(&blobs), certificates.clone());
         cluster.set_handler(Arc::clone(&peers) as Arc<dyn strowger_cluster::PeerHandler>);
-        let sounds = Arc::new(AudioCache::new(Arc::clone(&blobs) as Arc<dyn BlobSource>));
-        let voices = TtsEngine::new(&config.voice, Arc::clone(&sounds), cluster.clone());
-        peers.set_tts(Arc::clone(&voices));
-        let conditions = NodeAlarms::default();
-        let checked = (Arc::clone(&voices), state.clone(), conditions.clone());
-        strowger_supervisor::spawn("tts-check", &checked, |(voices, state, conditions)| {
-            tts::check::run(voices, state, conditions)
+        let audio_cache = Arc::new(AudioCache::new(Arc::clone(&blobs) as Arc<dyn BlobSource>));
+        let tts = TtsEngine::new(&config.tts_command, Arc::clone(&audio_cache), cluster.clone());
+        peers.set_tts(Arc::clone(&tts));
+        let alarms = NodeAlarms::default();
+        let check_deps = (Arc::clone(&tts), state.clone(), alarms.clone());
+        strowger_supervisor::spawn("tts-check", &check_deps, |(tts, state, alarms)| {
+            tts::check::run(tts, state, alarms)
         });
-        let cards_wanted = wakes.clone();
+        let lookup_wakes = wakes.clone();
         let archive = config.archive.clone().map(Arc::new);
         let telephony = Telephony::start(TelephonyDeps {
-            new_machine: |state, wakes| Box::new(strowger_engine::ExchangeMachine::new(state, wakes)),
+            new_machine: |state, wakes| Box::new(strowger_engine::PbxMachine::new(state, wakes)),
             node: NodeId(config.id),
             address: config.listen.address,
             cluster: cluster.clone(),
             state: state.clone(),
             wakes,
-            conditions: conditions.clone(),
+            alarms: alarms.clone(),
             vault: Arc::clone(&vault),
-            sounds,
-            voices,
+            audio_cache,
+            tts,
             sip: EndpointConfig {
-                certificate: Some(Arc::clone(&own) as LocalCertResolver),
-                ..sip(config, vault.sip_key())
+                certificate: Some(Arc::clone(&sip_cert) as LocalCertResolver),
+                ..sip_config(config, vault.sip_key())
             },
             media: EngineConfig {
                 workers: runtime::media_threads(),
                 ports: config.listen.rtp.clone(),
                 pairs_max: descriptors::fd_budget().rtp_pairs,
-                in_kernel: Some(config.listen.address).filter(|_| config.listen.rtp_in_kernel),
+                kernel_relay: Some(config.listen.address).filter(|_| config.listen.rtp_in_kernel),
                 ..EngineConfig::default()
             },
             ports: SipPorts {
@@ -387,7 +387,7 @@ impl Node {
                 wss: config.listen.wss,
                 ws_open: config.listen.ws_open,
             },
-            shown: Some(Arc::clone(&own) as Arc<dyn ResolvesClientCert>),
+            trunk_client_cert: Some(Arc::clone(&sip_cert) as Arc<dyn ResolvesClientCert>),
             disk: Arc::new(DiskWatch::new(&config.data)),
             name_servers: config.name_servers.clone(),
             routing: config.routing.clone(),
@@ -404,19 +404,19 @@ impl Node {
         if let Some(host) = telephony.shared().actors() {
             peers.set_actors(Arc::clone(host));
         }
-        let gauges = Arc::new(Calls(telephony.clone()));
+        let facade = Arc::new(TelephonyFacade(telephony.clone()));
         let context = NodeContext::new(
             cluster.clone(),
             state.clone(),
             vault,
             Arc::clone(&blobs),
-            gauges,
-            conditions,
+            facade,
+            alarms,
             certificates,
         );
-        let (taker, service) = (telephony.clone(), Arc::clone(&context));
+        let (receiver, service) = (telephony.clone(), Arc::clone(&context));
         peers.set_message_handler(Arc::new(move |body| {
-            taker.handle_peer_message(body) || presence::receive(&service, body)
+            receiver.handle_peer_message(body) || presence::receive(&service, body)
         }));
         peers.set_analytics(Arc::clone(&context.analytics));
         if let Some(oidc) = config.oidc.clone() {
@@ -425,54 +425,54 @@ impl Node {
         if let Some(archive) = archive {
             context.archive.get_or_init(|| archive);
         }
-        let cards = connector::screen_pop::ScreenPopLookup {
+        let screen_pop = connector::screen_pop::ScreenPopLookup {
             node: NodeId(config.id),
             state: context.state.clone(),
             commands: context.commands.clone(),
-            look_ups: Arc::clone(&telephony.shared().look_ups),
+            lookups: Arc::clone(&telephony.shared().lookups),
         };
-        let hub = cards_wanted.clone();
+        let hub = lookup_wakes.clone();
         context.spawn("conversation-push", move |context| context.conversations.clone().dispatch(hub.conversations()));
         context.spawn("chat-presence", presence::run);
         context.spawn("chat-presence-monitor", presence_monitor::run);
-        strowger_supervisor::spawn("crm-lookup", &cards, move |cards| {
-            connector::screen_pop::run(cards, cards_wanted.clone())
+        strowger_supervisor::spawn("crm-lookup", &screen_pop, move |screen_pop| {
+            connector::screen_pop::run(screen_pop, lookup_wakes.clone())
         });
-        descriptors::alarm_if_low(&context.conditions);
-        context.spawn("sip-certificate", move |context| Arc::clone(&own).run_renewal(context.conditions.clone()));
-        context.phone_files.set_ports(strowger_site::phones::Ports {
+        descriptors::alarm_if_low(&context.alarms);
+        context.spawn("sip-certificate", move |context| Arc::clone(&sip_cert).run_renewal(context.alarms.clone()));
+        context.provisioning.set_ports(strowger_site::phones::Ports {
             files: config.listen.provisioning,
             sip: config.listen.sip_udp,
             tls: config.listen.sip_tls,
         });
-        context.page_phones.set_ports(WebPorts { ws: config.listen.ws, wss: config.listen.wss });
+        context.softphones.set_ports(WebPorts { ws: config.listen.ws, wss: config.listen.wss });
         context.spawn("cluster-ca", strowger_service::cluster::ca::run);
         context.spawn("prompt-repair", move |context| {
             Arc::clone(&blobs).repair(context.cluster.clone(), state.clone(), context.stop.clone())
         });
         context.spawn("heartbeat", liveness::run);
-        let side = SideRuntime::strict("office")?;
-        peers.set_background(side.handle().clone());
-        let api = begin_office(&context, config, side.handle()).await?;
-        Ok(Self { cluster, telephony, context, api, side })
+        let background = SideRuntime::strict("office")?;
+        peers.set_background(background.handle().clone());
+        let api = start_api_and_jobs(&context, config, background.handle()).await?;
+        Ok(Self { cluster, telephony, context, api, background })
     }
 
     /// Waits until the node is ready, then reports it on stdout and to systemd.
-    async fn announce(&self, config: &NodeConfig) {
-        let mut is_started = false;
-        while !self.tell_status() {
+    async fn announce_ready(&self, config: &NodeConfig) {
+        let mut is_notified = false;
+        while !self.report_status() {
             // A host problem needs an operator command, so report readiness to systemd instead of blocking the service
             // start.
-            if !is_started && self.context.has_host_problem() {
+            if !is_notified && self.context.has_host_problem() {
                 systemd::notify_ready();
-                is_started = true;
+                is_notified = true;
             }
             tokio::time::sleep(Duration::from_millis(50)).await;
         }
         let sip: Vec<String> = {
             let state = self.context.state.read();
-            let held = state.addresses.values();
-            held.filter(|row| row.holder == Some(NodeId(config.id)))
+            let rows = state.addresses.values();
+            rows.filter(|row| row.holder == Some(NodeId(config.id)))
                 .map(|row| SocketAddr::new(row.address, config.listen.sip_udp).to_string())
                 .collect()
         };
@@ -487,13 +487,13 @@ impl Node {
     }
 
     /// Reports readiness, or the reasons for unreadiness, to the service manager. Returns whether the node is ready.
-    fn tell_status(&self) -> bool {
-        let why = self.context.unready_reasons();
-        if why.is_empty() {
-            systemd::notify_status("serves");
+    fn report_status(&self) -> bool {
+        let reasons = self.context.unready_reasons();
+        if reasons.is_empty() {
+            systemd::notify_status("serving");
             return true;
         }
-        systemd::notify_status(&format!("not ready: {}", why.join(", ")));
+        systemd::notify_status(&format!("not ready: {}", reasons.join(", ")));
         false
     }
 
@@ -507,7 +507,7 @@ impl Node {
     }
 
     /// Periodically refreshes the service manager status and the node URL file. Never returns.
-    async fn keep_status(&self, config: &NodeConfig) {
+    async fn run_status_loop(&self, config: &NodeConfig) {
         let mut written = Vec::new();
         loop {
             let urls = self.urls(config);
@@ -518,42 +518,42 @@ impl Node {
                 task::spawn_blocking(move || bootstrap::write_nodes(&data, &urls));
             }
             tokio::time::sleep(limits::STATUS_INTERVAL).await;
-            self.tell_status();
+            self.report_status();
         }
     }
 
     /// Whether the process can exit after a disk failure without losing calls: they fail over to other nodes, there are
     /// none, or this node can resume them after a restart. Until then their media keeps flowing.
-    fn may_end_for_disk(&self, config: &NodeConfig) -> bool {
-        let others = {
+    fn can_exit_after_disk_failure(&self, config: &NodeConfig) -> bool {
+        let can_fail_over = {
             let state = self.context.state.read();
             let others = state.nodes.values();
             let mut others = others.filter(|node| node.is_serving() && node.id.0 != config.id);
             state.has_disk_quorum() && others.next().is_some()
         };
-        others || Calls(self.telephony.clone()).call_actors() == 0 || disk::check_writable(&config.data).is_ok()
+        can_fail_over || TelephonyFacade(self.telephony.clone()).call_actors() == 0 || disk::check_writable(&config.data).is_ok()
     }
 
     /// Waits until this node is fenced and should exit: it was removed from the cluster, its state diverged, or its
     /// disk failed. In the first two cases it will never serve again; exiting alerts the operator and triggers
     /// immediate failover. After a disk failure it may be restarted. A node with a corrupt store answers 503 until
     /// `strowgerd repair` requests its data directory.
-    async fn removed(&self, config: &NodeConfig) -> FenceReason {
+    async fn wait_fenced(&self, config: &NodeConfig) -> FenceReason {
         let mut events = self.cluster.events();
         loop {
             match self.cluster.fence_reason() {
                 // Fencing emits an event. A lagged receiver also returns immediately, so the reason is rechecked either
                 // way.
                 None => drop(events.recv().await),
-                Some(why @ FenceReason::Disk(_)) if self.may_end_for_disk(config) => return why,
+                Some(reason @ FenceReason::Disk(_)) if self.can_exit_after_disk_failure(config) => return reason,
                 Some(
-                    why @ (FenceReason::Removed
-                    | FenceReason::StateDiffers { .. }
-                    | FenceReason::Forgot { .. }
+                    reason @ (FenceReason::Removed
+                    | FenceReason::Diverged { .. }
+                    | FenceReason::DataLost { .. }
                     | FenceReason::Incompatible { .. }
                     | FenceReason::TooOld(_)),
-                ) => return why,
-                Some(why) if repair::staging_dir(&config.data).exists() => return why,
+                ) => return reason,
+                Some(reason) if repair::staging_dir(&config.data).exists() => return reason,
                 Some(_) => tokio::time::sleep(Duration::from_millis(100)).await,
             }
         }
@@ -562,52 +562,52 @@ impl Node {
     /// Stops the node, and only then waits for the address hook, which must not delay the failover.
     async fn shutdown(self) {
         let hook = Arc::clone(&self.telephony.shared().address_hook);
-        let ended = tokio::time::timeout(limits::DRAIN_TIMEOUT, self.end()).await;
+        let stopped = tokio::time::timeout(limits::DRAIN_TIMEOUT, self.stop()).await;
         hook.shutdown().await;
-        match ended {
+        match stopped {
             Ok(()) => tracing::info!("shutdown complete"),
             Err(_) => tracing::warn!("shutdown timed out"),
         }
     }
 
     /// Transfers leadership, then stops the components in reverse start order.
-    async fn end(self) {
-        self.context.ending.store(true, Ordering::Relaxed);
+    async fn stop(self) {
+        self.context.shutting_down.store(true, Ordering::Relaxed);
         self.cluster.begin_shutdown();
-        let own = self.cluster.node();
-        if self.cluster.leader() == Some(own) {
-            let heir = self.cluster.members().into_iter().find(|member| {
+        let local = self.cluster.node();
+        if self.cluster.leader() == Some(local) {
+            let successor = self.cluster.members().into_iter().find(|member| {
                 let alive = matches!(member.liveness, Liveness::Alive { .. });
-                member.node != own && member.role == Role::Voter && alive
+                member.node != local && member.role == Role::Voter && alive
             });
-            if let Some(heir) = heir {
-                let handing = self.cluster.transfer_leader(heir.node);
-                let _ = tokio::time::timeout(Duration::from_secs(1), handing).await;
+            if let Some(successor) = successor {
+                let transfer = self.cluster.transfer_leader(successor.node);
+                let _ = tokio::time::timeout(Duration::from_secs(1), transfer).await;
             }
         }
         self.telephony.stop().await;
         self.context.stop.cancel();
         let _ = tokio::time::timeout(Duration::from_secs(1), self.api).await;
         drop((self.telephony, self.context));
-        close(self.cluster).await;
-        drop(self.side);
+        close_cluster(self.cluster).await;
+        drop(self.background);
     }
 }
 
 /// Starts the API, phone provisioning and the background jobs. All run on `runtime`, so that a long listing or a large
 /// export cannot stall calls.
-async fn begin_office(
+async fn start_api_and_jobs(
     context: &Arc<NodeContext>,
     config: &NodeConfig,
     runtime: &Handle,
 ) -> Result<JoinHandle<()>, OperatorError> {
-    let (served, address) = (Arc::clone(context), api_address(config));
-    let listening = runtime.spawn(async move { api::serve(&served, address).await });
-    let api = listening
+    let (api_context, address) = (Arc::clone(context), api_address(config));
+    let handle = runtime.spawn(async move { api::serve(&api_context, address).await });
+    let api = handle
         .await
         .map_err(start_error)?
         .map_err(|error| OperatorError::from_error(code::BIND, &error, "free the port, or correct [listen] api"))?;
-    let _office = runtime.enter();
+    let _guard = runtime.enter();
     start_jobs(context, config);
     Ok(api)
 }
@@ -649,42 +649,42 @@ fn start_jobs(context: &Arc<NodeContext>, config: &NodeConfig) {
 
 fn start_reporting_feed(context: &Arc<NodeContext>, config: &NodeConfig) {
     context
-        .spawn_job("reporting-feed", |context| Arc::clone(&context.analytics).run_sqlite(context.conditions.clone()));
+        .spawn_job("reporting-feed", |context| Arc::clone(&context.analytics).run_sqlite(context.alarms.clone()));
     context.spawn_job("reporting-maintenance", |context| Arc::clone(&context.analytics).run_maintenance());
     if let Some(postgres) = config.postgres.clone() {
         context.analytics.configure_postgres(postgres, context.stop.clone());
         context.spawn_job("reporting-postgres", |context| {
-            Arc::clone(&context.analytics).run_postgres(context.conditions.clone())
+            Arc::clone(&context.analytics).run_postgres(context.alarms.clone())
         });
     }
 }
 
 /// The HTTPS certificate; `None` on loopback, where the API uses plain HTTP.
-fn certificate(config: &NodeConfig, keyring: Keyring) -> Result<Option<Arc<Certificate>>, OperatorError> {
-    let own = config.listen.address;
-    if own.is_loopback() {
+fn https_certificate(config: &NodeConfig, keyring: Keyring) -> Result<Option<Arc<Certificate>>, OperatorError> {
+    let address = config.listen.address;
+    if address.is_loopback() {
         return Ok(None);
     }
-    let made = Certificate::for_https(keyring, &[own, Ipv4Addr::LOCALHOST.into()]);
-    made.map(Some).map_err(start_error)
+    let certificate = Certificate::for_https(keyring, &[address, Ipv4Addr::LOCALHOST.into()]);
+    certificate.map(Some).map_err(start_error)
 }
 
 /// The certificate for SIP over TLS, covering every name that phones use to reach the PBX.
-fn certificate_of_sip(
+fn sip_certificate(
     config: &NodeConfig,
     keyring: Keyring,
     state: SharedState,
 ) -> Result<Arc<Certificate>, OperatorError> {
     let names = move || tls::certificate_names(&state.read());
-    let made = Certificate::for_sip(keyring, names, config.tls.clone());
-    made.map_err(start_error)
+    let certificate = Certificate::for_sip(keyring, names, config.tls.clone());
+    certificate.map_err(start_error)
 }
 
 /// Closes the cluster and the store on a blocking thread. The log is synced once the cluster has stopped; anything that
 /// still uses the store after that exits with the process.
-async fn close(cluster: Cluster) {
-    let closing = task::spawn_blocking(move || cluster.close());
-    let _ = tokio::time::timeout(CLOSING, closing).await;
+async fn close_cluster(cluster: Cluster) {
+    let handle = task::spawn_blocking(move || cluster.close());
+    let _ = tokio::time::timeout(CLOSE_TIMEOUT, handle).await;
 }
 
 /// The cluster settings from a node file, with this binary's build information.
@@ -704,17 +704,17 @@ pub fn cluster_config(config: &NodeConfig) -> ClusterConfig {
     }
     let files = descriptors::fd_budget().store_files;
     settings.store_files_max = i32::try_from(files).unwrap_or(i32::MAX);
-    settings.is_own_affair = is_proposer_local;
-    settings.encode_step = encode_step;
+    settings.is_proposer_local = is_proposer_local;
+    settings.encode_step = encode_clock_step;
     settings.journal_tables = strowger_analytics::journal_tables();
     settings
 }
 
 /// Opens the cluster and the store on a blocking thread.
-async fn open(config: &NodeConfig, machine: impl Machine) -> Result<Cluster, OperatorError> {
+async fn open_cluster(config: &NodeConfig, machine: impl Machine) -> Result<Cluster, OperatorError> {
     let settings = cluster_config(config);
-    let opening = task::spawn_blocking(move || Cluster::open(settings, machine));
-    let opened = opening.await.map_err(start_error)?;
+    let task = task::spawn_blocking(move || Cluster::open(settings, machine));
+    let opened = task.await.map_err(start_error)?;
     if let Err(error) = &opened {
         repair::report_failed_start(&cluster_config(config), error).await;
     }
@@ -724,7 +724,7 @@ async fn open(config: &NodeConfig, machine: impl Machine) -> Result<Cluster, Ope
     })
 }
 
-fn sip(config: &NodeConfig, token_key: [u8; 32]) -> EndpointConfig {
+fn sip_config(config: &NodeConfig, token_key: [u8; 32]) -> EndpointConfig {
     let networks = config.limits.trusted_sources.iter();
     EndpointConfig {
         rate: RateLimits {
@@ -733,7 +733,7 @@ fn sip(config: &NodeConfig, token_key: [u8; 32]) -> EndpointConfig {
         },
         product: format!("Strowger/{}", strowger_platform::VERSION),
         connections_max: descriptors::fd_budget().sip,
-        byes_wait: true,
+        defer_bye_response: true,
         hep: config.log.hep.clone().map(|address| strowger_sip::trace::HepCollector {
             address,
             agent_id: u32::try_from(config.id).unwrap_or(u32::MAX),
@@ -768,7 +768,7 @@ impl Signals {
     }
 
     /// Waits for the next signal.
-    async fn told(&mut self) {
+    async fn recv(&mut self) {
         tokio::select! {
             _ = self.terminate.recv() => {}
             _ = self.interrupt.recv() => {}

@@ -14,15 +14,15 @@ use strowger_platform::secrets::DigestHashes;
 use strowger_telephony::failover::checkpoint::{Checkpoint, KeyedCheckpoint};
 use strowger_telephony::failover::peer_relay::PeerRelayMessage;
 
-fn add<T: Serialize + DeserializeOwned + 'static>(listing: Listing, what: &str) -> Listing {
-    listing.of::<T>(what, encoding::encode, |bytes| encoding::decode(bytes).ok())
+fn add<T: Serialize + DeserializeOwned + 'static>(listing: Listing, name: &str) -> Listing {
+    listing.with_type::<T>(name, encoding::encode, |bytes| encoding::decode(bytes).ok())
 }
 
 #[test]
-fn checkpoints_secrets_and_messages_keep_their_encodings() {
+fn checkpoint_secret_and_message_encodings_are_stable() {
     let listing = add::<Checkpoint>(Listing::default(), "Checkpoint");
     let read = |bytes: &[u8]| encoding::decode::<Checkpoint>(bytes).ok();
-    let listing = listing.in_order("CheckpointInOrder", 59, encoding::encode_positional, read);
+    let listing = listing.with_positional_type("CheckpointInOrder", 59, encoding::encode_positional, read);
     let listing = add::<KeyedCheckpoint>(listing, "WithKeys");
     let listing = add::<DigestHashes>(listing, "Hashes");
     let listing = add::<PeerRelayMessage>(listing, "Forward");
@@ -33,6 +33,6 @@ fn checkpoints_secrets_and_messages_keep_their_encodings() {
     let listing = add::<ChunkIndex>(listing, "Passages");
     let listing = add::<SipMessages>(listing, "SipMessages");
     let listing = add::<AttachmentRequest>(listing, "AttachmentRequest");
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/frozen");
-    listing.check(&folder, FEATURE_LEVEL);
+    let dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/frozen");
+    listing.check(&dir, FEATURE_LEVEL);
 }

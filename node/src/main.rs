@@ -25,13 +25,13 @@ static ALLOCATOR: Jemalloc = Jemalloc;
 /// Node daemon of the Strowger PBX.
 #[derive(Parser)]
 #[command(name = "strowgerd", version = strowger_node::VERSION, about, arg_required_else_help = true)]
-struct Line {
+struct Cli {
     #[command(subcommand)]
-    verb: Verb,
+    command: Subcommands,
 }
 
 #[derive(Subcommand)]
-enum Verb {
+enum Subcommands {
     /// Create a cluster with this host as its first node
     Init {
         #[command(flatten)]
@@ -56,7 +56,7 @@ enum Verb {
     /// Run this node
     Run {
         /// Node file
-        #[arg(long, value_name = "FILE", default_value = NodeConfig::OF_SERVICE)]
+        #[arg(long, value_name = "FILE", default_value = NodeConfig::SERVICE_FILE)]
         config: PathBuf,
     },
     /// Check the data directory of a stopped node
@@ -77,13 +77,13 @@ enum Verb {
     /// Replace this node's damaged or diverged store with a copy from its peers
     Repair {
         /// Node file
-        #[arg(long, value_name = "FILE", default_value = NodeConfig::OF_SERVICE)]
+        #[arg(long, value_name = "FILE", default_value = NodeConfig::SERVICE_FILE)]
         config: PathBuf,
     },
     /// Recover from permanent quorum loss with one surviving node
     Recover {
         /// Node file of the surviving node, which must be stopped
-        #[arg(long, value_name = "FILE", default_value = NodeConfig::OF_SERVICE)]
+        #[arg(long, value_name = "FILE", default_value = NodeConfig::SERVICE_FILE)]
         config: PathBuf,
         /// Perform the recovery; otherwise only print its consequences
         #[arg(long)]
@@ -105,66 +105,66 @@ enum Verb {
 }
 
 fn main() -> ExitCode {
-    clap_complete::CompleteEnv::with_factory(Line::command).var("STROWGER_COMPLETE").complete();
-    let line = match Line::try_parse() {
-        Ok(line) => line,
-        Err(error) => return usage(&error),
+    clap_complete::CompleteEnv::with_factory(Cli::command).var("STROWGER_COMPLETE").complete();
+    let cli = match Cli::try_parse() {
+        Ok(cli) => cli,
+        Err(error) => return report_usage(&error),
     };
-    let done = match line.verb {
-        Verb::Init { options, name } => setup::init(&options, &name),
-        Verb::Join { options, token, witness } => setup::join(&options, &token, witness),
-        Verb::Move(options) => setup::relocate(&options),
-        Verb::Run { config } => run(&config),
-        Verb::Doctor { data, output } => {
+    let result = match cli.command {
+        Subcommands::Init { options, name } => setup::init(&options, &name),
+        Subcommands::Join { options, token, witness } => setup::join(&options, &token, witness),
+        Subcommands::Move(options) => setup::relocate(&options),
+        Subcommands::Run { config } => run(&config),
+        Subcommands::Doctor { data, output } => {
             let files = strowger_audio::recording::attachments::AttachmentStore::new(&data);
             doctor::run(&data, output, |file| files.get(file).is_some())
         }
-        Verb::Backup(options) => strowger_tools::backup::backup(&options),
-        Verb::Restore(options) => strowger_tools::backup::restore(&options),
-        Verb::Migrate(options) => migrate::migrate(&options),
-        Verb::Repair { config } => repair::run(&config, daemon::cluster_config),
-        Verb::Recover { config, force } => recover::run(&config, force),
-        Verb::Rehearse(options) => strowger_rehearsal::run(&options),
-        Verb::Demo(options) => demo::run(&options),
-        Verb::Manual { directory } => write_manual(&directory),
-        Verb::SqlQuery => {
+        Subcommands::Backup(options) => strowger_tools::backup::backup(&options),
+        Subcommands::Restore(options) => strowger_tools::backup::restore(&options),
+        Subcommands::Migrate(options) => migrate::migrate(&options),
+        Subcommands::Repair { config } => repair::run(&config, daemon::cluster_config),
+        Subcommands::Recover { config, force } => recover::run(&config, force),
+        Subcommands::Rehearse(options) => strowger_rehearsal::run(&options),
+        Subcommands::Demo(options) => demo::run(&options),
+        Subcommands::Manual { directory } => write_manual(&directory),
+        Subcommands::SqlQuery => {
             query::process::serve();
             Ok(())
         }
-        Verb::FaxModem => {
+        Subcommands::FaxModem => {
             strowger_media::fax::child::run();
             Ok(())
         }
     };
-    match done {
+    match result {
         Ok(()) => ExitCode::SUCCESS,
-        Err(fault) => {
-            eprintln!("{fault}");
-            systemd::notify_status(&fault.to_string());
-            tracing::error!(code = %fault.code, %fault, "command failed");
-            ExitCode::from(fault.exit as u8)
+        Err(error) => {
+            eprintln!("{error}");
+            systemd::notify_status(&error.to_string());
+            tracing::error!(code = %error.code, %error, "command failed");
+            ExitCode::from(error.exit as u8)
         }
     }
 }
 
 /// Prints help and version to stdout, and usage errors to stderr with their error code.
-fn usage(error: &clap::Error) -> ExitCode {
+fn report_usage(error: &clap::Error) -> ExitCode {
     if !error.use_stderr() {
         // Nothing can be done about a closed standard output.
         let _ = error.print();
         return ExitCode::SUCCESS;
     }
     let text = error.to_string();
-    let what = text.trim_start_matches("error: ").trim_end();
-    eprintln!("{}", OperatorError::new(code::USAGE, what, "see `strowgerd --help`"));
+    let message = text.trim_start_matches("error: ").trim_end();
+    eprintln!("{}", OperatorError::new(code::USAGE, message, "see `strowgerd --help`"));
     ExitCode::from(Exit::Usage as u8)
 }
 
 fn write_manual(directory: &Path) -> Result<(), OperatorError> {
-    let mut program = Line::command().disable_help_subcommand(true);
-    program.build();
-    let verbs = program.get_subcommands().filter(|verb| !verb.is_hide_set());
-    for command in verbs.chain([&program]) {
+    let mut root = Cli::command().disable_help_subcommand(true);
+    root.build();
+    let subcommands = root.get_subcommands().filter(|subcommand| !subcommand.is_hide_set());
+    for command in subcommands.chain([&root]) {
         let page = clap_mangen::Man::new(command.clone()).section("8");
         page.generate_to(directory)
             .map_err(|error| OperatorError::from_error(code::USAGE, &error, "name a writable directory"))?;
@@ -189,25 +189,25 @@ mod tests {
     use super::*;
 
     #[test]
-    fn commands_in_the_documents_can_be_parsed() {
+    fn documented_commands_parse() {
         let all = commands::documented("strowgerd");
         assert!(all.len() > 20, "found only {} documented commands", all.len());
-        let wrong = all.into_iter().filter_map(|one| {
-            let words = one.words.iter().map(|word| match word.as_str() {
+        let failures = all.into_iter().filter_map(|documented| {
+            let args = documented.args.iter().map(|arg| match arg.as_str() {
                 "OLD=NEW" => "192.0.2.11=198.51.100.11",
-                word => word,
+                arg => arg,
             });
-            let error = Line::try_parse_from(words).err()?;
-            let is_fine = match error.kind() {
+            let error = Cli::try_parse_from(args).err()?;
+            let is_valid = match error.kind() {
                 ErrorKind::DisplayHelp | ErrorKind::DisplayVersion => true,
                 ErrorKind::MissingRequiredArgument | ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand => {
-                    one.is_mention
+                    documented.is_inline
                 }
                 _ => false,
             };
-            (!is_fine).then(|| format!("{}: {error}", one.place))
+            (!is_valid).then(|| format!("{}: {error}", documented.location))
         });
-        let wrong: Vec<String> = wrong.collect();
-        assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+        let failures: Vec<String> = failures.collect();
+        assert!(failures.is_empty(), "{}", failures.join("\n"));
     }
 }

@@ -32,38 +32,38 @@ pub type PeerMessageHandler = dyn Fn(&[u8]) -> bool + Send + Sync;
 /// The cluster calls it on the thread that runs consensus, heartbeats and leases, so anything that is slow or waits for
 /// the replicated state is spawned on the daemon's runtime.
 pub struct PeerService {
-    own: Weak<Self>,
+    weak_self: Weak<Self>,
     cluster: Cluster,
     blobs: Arc<Blobs>,
     attachments: Attachments,
     certificates: Certificates,
-    daemon: Handle,
+    runtime: Handle,
     background: OnceLock<Handle>,
     messages: OnceLock<mpsc::Sender<(NodeNumber, Vec<u8>)>>,
     recordings: OnceLock<Arc<Recordings>>,
-    voices: OnceLock<Arc<TtsEngine>>,
+    tts: OnceLock<Arc<TtsEngine>>,
     signalling: OnceLock<Endpoint>,
     actors: OnceLock<Arc<ActorHost>>,
     analytics: OnceLock<Arc<Analytics>>,
 }
 
-type Answering<'a> = Pin<Box<dyn Future<Output = Result<Vec<u8>, String>> + Send + 'a>>;
+type ResponseFuture<'a> = Pin<Box<dyn Future<Output = Result<Vec<u8>, String>> + Send + 'a>>;
 
 impl PeerService {
     /// Creates a service that serves `blobs`, reports the expiry of `certificates` and runs on the current runtime. It
     /// forms a reference cycle with the cluster, so both live as long as the daemon.
     pub fn new(cluster: &Cluster, blobs: Arc<Blobs>, certificates: Certificates) -> Arc<Self> {
-        Arc::new_cyclic(|own| Self {
-            own: own.clone(),
+        Arc::new_cyclic(|weak_self| Self {
+            weak_self: weak_self.clone(),
             cluster: cluster.clone(),
             attachments: Attachments::new(cluster, blobs.store().data_dir()),
             blobs,
             certificates,
-            daemon: Handle::current(),
+            runtime: Handle::current(),
             background: OnceLock::new(),
             messages: OnceLock::new(),
             recordings: OnceLock::new(),
-            voices: OnceLock::new(),
+            tts: OnceLock::new(),
             signalling: OnceLock::new(),
             actors: OnceLock::new(),
             analytics: OnceLock::new(),
@@ -72,14 +72,14 @@ impl PeerService {
 
     /// Sets the handler of one-way messages, which receives them in order. Later calls are ignored. Messages that
     /// arrive earlier are dropped, like datagrams.
-    pub fn set_message_handler(&self, take: Arc<PeerMessageHandler>) {
-        let (queue, waiting) = mpsc::channel::<(NodeNumber, Vec<u8>)>(limits::MESSAGES_WAITING);
-        if self.messages.set(queue).is_err() {
+    pub fn set_message_handler(&self, handler: Arc<PeerMessageHandler>) {
+        let (sender, receiver) = mpsc::channel::<(NodeNumber, Vec<u8>)>(limits::MESSAGE_QUEUE_CAPACITY);
+        if self.messages.set(sender).is_err() {
             return;
         }
-        strowger_supervisor::spawn_consumer("peer-messages", &take, waiting, |take, mut waiting| async move {
-            while let Some((from, body)) = waiting.recv().await {
-                if !take(&body) {
+        strowger_supervisor::spawn_consumer("peer-messages", &handler, receiver, |handler, mut receiver| async move {
+            while let Some((from, body)) = receiver.recv().await {
+                if !handler(&body) {
                     tracing::debug!(from, "cannot decode peer message");
                 }
             }
@@ -92,8 +92,8 @@ impl PeerService {
     }
 
     /// Sets the TTS engine; TTS audio from peers is not cached until then. Later calls are ignored.
-    pub fn set_tts(&self, voices: Arc<TtsEngine>) {
-        let _ = self.voices.set(voices);
+    pub fn set_tts(&self, tts: Arc<TtsEngine>) {
+        let _ = self.tts.set(tts);
     }
 
     /// Sets the SIP endpoint; SIP traces are empty until then. Later calls are ignored.
@@ -117,77 +117,77 @@ impl PeerService {
     }
 
     /// Runs `work` on this node's recordings, on a blocking thread.
-    async fn recorded<T: Send + 'static>(
+    async fn with_recordings<T: Send + 'static>(
         &self,
         work: impl FnOnce(&Recordings) -> T + Send + 'static,
     ) -> Result<T, String> {
         let recordings = self.recordings.get().map(Arc::clone);
         let recordings = recordings.ok_or("this node has no recordings yet")?;
         let work = task::spawn_blocking(move || work(&recordings));
-        work.await.map_err(|why| why.to_string())
+        work.await.map_err(|error| error.to_string())
     }
 
-    async fn edge(&self, from: NodeNumber, body: &[u8]) -> Result<Vec<u8>, String> {
+    async fn handle_edge_request(&self, from: NodeNumber, body: &[u8]) -> Result<Vec<u8>, String> {
         let request = encoding::decode(body).map_err(|_| "unreadable request".to_owned())?;
         let cluster = &self.cluster;
         Ok(match request {
             PeerRequest::Status => encoding::encode(&status(cluster, &self.certificates, &self.blobs).await),
-            PeerRequest::Piece(id, offset) => {
-                let piece = self.blobs.store().read_range(id, offset, limits::BLOB_PIECE_BYTES).await;
-                encoding::encode(&BlobChunk(piece))
+            PeerRequest::GetBlobChunk(id, offset) => {
+                let chunk = self.blobs.store().read_range(id, offset, limits::BLOB_CHUNK_BYTES).await;
+                encoding::encode(&BlobChunk(chunk))
             }
-            PeerRequest::Hold(ids) => {
-                let mut held = true;
+            PeerRequest::ReplicateBlobs(ids) => {
+                let mut is_stored = true;
                 for id in ids {
-                    held &= self.blobs.fetch_from(cluster, from, id).await;
+                    is_stored &= self.blobs.fetch_from(cluster, from, id).await;
                 }
-                encoding::encode(&BlobsPresent(held))
+                encoding::encode(&BlobsPresent(is_stored))
             }
-            PeerRequest::Record(passages) => {
-                let held = self.recorded(move |own| own.write_chunks(&passages));
-                encoding::encode(&BlobsPresent(held.await?))
+            PeerRequest::StoreRecordingChunks(chunks) => {
+                let is_stored = self.with_recordings(move |recordings| recordings.write_chunks(&chunks));
+                encoding::encode(&BlobsPresent(is_stored.await?))
             }
-            PeerRequest::Passages(id) => {
-                let found = self.recorded(move |own| own.store().chunks(id));
-                encoding::encode(&ChunkIndex(found.await?))
+            PeerRequest::ListRecordingChunks(id) => {
+                let chunks = self.with_recordings(move |recordings| recordings.store().chunks(id));
+                encoding::encode(&ChunkIndex(chunks.await?))
             }
-            PeerRequest::Passage(id, number) => {
-                let found = self.recorded(move |own| own.store().read_chunk(id, number));
-                encoding::encode(&BlobChunk(found.await?))
+            PeerRequest::GetRecordingChunk(id, number) => {
+                let chunk = self.with_recordings(move |recordings| recordings.store().read_chunk(id, number));
+                encoding::encode(&BlobChunk(chunk.await?))
             }
-            PeerRequest::Spoken(spoken) => {
-                let held = match self.voices.get() {
-                    Some(voices) => voices.cache_from_peer(spoken).await,
+            PeerRequest::CacheTts(tts_audio) => {
+                let is_stored = match self.tts.get() {
+                    Some(tts) => tts.cache_from_peer(tts_audio).await,
                     None => false,
                 };
-                encoding::encode(&BlobsPresent(held))
+                encoding::encode(&BlobsPresent(is_stored))
             }
             PeerRequest::Ladder(threads) => {
                 let endpoint = self.signalling.get().cloned();
                 // This searches many long messages, so keep it off the async threads.
-                let reading = task::spawn_blocking(move || endpoint.map(|endpoint| endpoint.traced_messages(&threads)));
-                let carried = reading.await.map_err(|why| why.to_string())?;
-                encoding::encode(&SipMessages(carried.unwrap_or_default()))
+                let search = task::spawn_blocking(move || endpoint.map(|endpoint| endpoint.traced_messages(&threads)));
+                let messages = search.await.map_err(|error| error.to_string())?;
+                encoding::encode(&SipMessages(messages.unwrap_or_default()))
             }
         })
     }
 }
 
 impl PeerHandler for PeerService {
-    fn call(&self, from: NodeNumber, _lane: RequestPriority, body: Vec<u8>) -> Answering<'_> {
-        let own = self.own.upgrade();
+    fn call(&self, from: NodeNumber, _priority: RequestPriority, body: Vec<u8>) -> ResponseFuture<'_> {
+        let service = self.weak_self.upgrade();
         let background = self.background.get().filter(|_| body.first() == Some(&ATTACHMENTS));
-        let work = background.unwrap_or(&self.daemon).spawn(async move {
-            match (own, body.split_first()) {
-                (Some(own), Some((&EDGE, rest))) => own.edge(from, rest).await,
-                (Some(own), Some((&ATTACHMENTS, rest))) => own.attachments.serve(from, rest).await,
-                (Some(own), Some((&ACTORS, rest))) => {
+        let work = background.unwrap_or(&self.runtime).spawn(async move {
+            match (service, body.split_first()) {
+                (Some(service), Some((&EDGE, rest))) => service.handle_edge_request(from, rest).await,
+                (Some(service), Some((&ATTACHMENTS, rest))) => service.attachments.serve(from, rest).await,
+                (Some(service), Some((&ACTORS, rest))) => {
                     let request: ActorRequest = encoding::decode(rest).map_err(|_| "unreadable request")?;
-                    let host = own.actors.get().ok_or("this node is starting")?;
+                    let host = service.actors.get().ok_or("this node is starting")?;
                     Ok(encoding::encode(&request.execute(host)))
                 }
-                (Some(own), Some((&REPORTING, rest))) => {
-                    let analytics = own.analytics.get().ok_or("this node is starting")?;
+                (Some(service), Some((&REPORTING, rest))) => {
+                    let analytics = service.analytics.get().ok_or("this node is starting")?;
                     Ok(analytics.serve(rest).await)
                 }
                 _ => Err("no such service".to_owned()),
@@ -195,7 +195,7 @@ impl PeerHandler for PeerService {
         });
         // Abort the task if the caller drops the response future.
         let work = AbortOnDropHandle::new(work);
-        Box::pin(async move { work.await.unwrap_or_else(|why| Err(why.to_string())) })
+        Box::pin(async move { work.await.unwrap_or_else(|error| Err(error.to_string())) })
     }
 
     fn message(&self, from: NodeNumber, body: Vec<u8>) {

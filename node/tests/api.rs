@@ -46,7 +46,7 @@ use strowger_actors::wake::WakeHub;
 use strowger_audio::speech::sounds::AudioCache;
 use strowger_audio::speech::tts::TtsEngine;
 use strowger_cluster::{Cluster, ClusterConfig};
-use strowger_engine::ExchangeMachine;
+use strowger_engine::PbxMachine;
 use strowger_http::api;
 use strowger_model::command::Command;
 use strowger_model::command::codec::encode_command;
@@ -68,9 +68,9 @@ use tokio_tungstenite::tungstenite::Message;
 use tokio_tungstenite::tungstenite::client::IntoClientRequest;
 
 /// A stub for the rest of the node. It provides only TTS, lookups and a disk space flag.
-struct Still(Arc<TtsEngine>, Arc<AtomicBool>, Arc<Lookups>);
+struct StubNode(Arc<TtsEngine>, Arc<AtomicBool>, Arc<Lookups>);
 
-impl NodeFacade for Still {
+impl NodeFacade for StubNode {
     fn import_leads(&self) -> strowger_state::lead_preview::ImportLeads {
         strowger_engine::import_leads
     }
@@ -113,8 +113,8 @@ struct Bench {
     token: String,
     context: Arc<NodeContext>,
     wakes: WakeHub,
-    has_room: Arc<AtomicBool>,
-    _folder: tempfile::TempDir,
+    has_disk_space: Arc<AtomicBool>,
+    _dir: tempfile::TempDir,
 }
 
 async fn bench() -> Bench {
@@ -122,17 +122,17 @@ async fn bench() -> Bench {
 }
 
 async fn bench_with(failpoint: Option<Failpoint>) -> Bench {
-    let folder = tempfile::tempdir().expect("temporary directory");
+    let dir = tempfile::tempdir().expect("temporary directory");
     let (api, cluster_port) = (free_port(), free_port());
     let text = format!("[node]\nid = 1\n[listen]\naddress = \"127.0.0.1\"\napi = {api}\ncluster = {cluster_port}\n");
-    let config = NodeConfig::parse(&folder.path().join("node.toml"), &text, std::iter::empty());
+    let config = NodeConfig::parse(&dir.path().join("node.toml"), &text, std::iter::empty());
     let config = config.expect("valid");
     bootstrap::init(&config, "bench").expect("cluster initialised");
     let (_, vault) = bootstrap::load(&config).expect("loaded");
     let token = vault.admin_token(0);
     let state = SharedState::checked();
     let wakes = WakeHub::default();
-    let mut machine = ExchangeMachine::new(state.clone(), Box::new(wakes.clone()));
+    let mut machine = PbxMachine::new(state.clone(), Box::new(wakes.clone()));
     machine.set_failpoint(failpoint);
     let mut settings = ClusterConfig::new(&config.data, bootstrap::cluster_address(&config));
     settings.journal_tables = strowger_analytics::journal_tables();
@@ -149,35 +149,35 @@ async fn bench_with(failpoint: Option<Failpoint>) -> Bench {
         level,
         witness: false,
     };
-    for command in [up, Command::Raise { level }] {
+    for command in [up, Command::RaiseLevel { level }] {
         cluster.propose(encode_command(&command), Duration::from_secs(10)).await;
     }
-    let sounds = Arc::new(AudioCache::new(Arc::clone(&blobs) as Arc<dyn BlobSource>));
-    let program = format!("sh {} {{voice}}", folder.path().join("speaks").display());
-    let voices = TtsEngine::new(&program, sounds, cluster.clone());
-    let has_room = Arc::new(AtomicBool::new(true));
-    let (vault, conditions) = (Arc::new(vault), strowger_platform::alarms::NodeAlarms::default());
-    let look_ups = Lookups::new(cluster.clone(), state.clone(), Arc::clone(&vault), conditions.clone());
+    let audio_cache = Arc::new(AudioCache::new(Arc::clone(&blobs) as Arc<dyn BlobSource>));
+    let tts_command = format!("sh {} {{voice}}", dir.path().join("speaks").display());
+    let tts = TtsEngine::new(&tts_command, audio_cache, cluster.clone());
+    let has_disk_space = Arc::new(AtomicBool::new(true));
+    let (vault, alarms) = (Arc::new(vault), strowger_platform::alarms::NodeAlarms::default());
+    let lookups = Lookups::new(cluster.clone(), state.clone(), Arc::clone(&vault), alarms.clone());
     let context = NodeContext::new(
         cluster,
         state,
         vault,
         blobs,
-        Arc::new(Still(voices, Arc::clone(&has_room), look_ups)),
-        conditions,
+        Arc::new(StubNode(tts, Arc::clone(&has_disk_space), lookups)),
+        alarms,
         Certificates::default(),
     );
     let address = SocketAddr::new(config.listen.address, api);
     api::serve(&context, address).await.expect("listening");
-    Bench { address, token, context, wakes, has_room, _folder: folder }
+    Bench { address, token, context, wakes, has_disk_space, _dir: dir }
 }
 
 impl Bench {
-    async fn ask(&self, method: &str, path: &str, body: Option<&Value>) -> (u16, Value, String) {
-        self.ask_as(Some(&self.token), method, path, body).await
+    async fn request(&self, method: &str, path: &str, body: Option<&Value>) -> (u16, Value, String) {
+        self.request_as(Some(&self.token), method, path, body).await
     }
 
-    async fn ask_as(
+    async fn request_as(
         &self,
         token: Option<&str>,
         method: &str,
@@ -195,36 +195,36 @@ impl Bench {
         }
         let mut stream = TcpStream::connect(self.address).await.expect("connected");
         stream.write_all(format!("{head}\r\n{body}").as_bytes()).await.expect("sent");
-        let mut answer = String::new();
-        stream.read_to_string(&mut answer).await.expect("response received");
-        let (head, body) = answer.split_once("\r\n\r\n").expect("response headers");
+        let mut response = String::new();
+        stream.read_to_string(&mut response).await.expect("response received");
+        let (head, body) = response.split_once("\r\n\r\n").expect("response headers");
         let status = head.split(' ').nth(1).and_then(|status| status.parse().ok());
         let value = serde_json::from_str(body).unwrap_or(Value::Null);
-        (status.expect("a status"), value, answer)
+        (status.expect("a status"), value, response)
     }
 
     async fn get(&self, path: &str) -> Value {
-        let (status, value, text) = self.ask("GET", path, None).await;
+        let (status, value, text) = self.request("GET", path, None).await;
         assert_eq!(status, 200, "{text}");
         value
     }
 
-    async fn events(&self, from: &str) -> Reader {
+    async fn events(&self, from: &str) -> EventStream {
         self.events_as(&self.token, from).await
     }
 
-    async fn events_as(&self, token: &str, from: &str) -> Reader {
+    async fn events_as(&self, token: &str, from: &str) -> EventStream {
         let url = format!("ws://{}/v1/events?from={from}", self.address);
         let mut request = url.into_client_request().expect("a request");
         let value = format!("Bearer {token}").parse().expect("a header");
         request.headers_mut().insert("authorization", value);
-        Reader(tokio_tungstenite::connect_async(request).await.expect("upgraded").0)
+        EventStream(tokio_tungstenite::connect_async(request).await.expect("upgraded").0)
     }
 }
 
-struct Reader(tokio_tungstenite::WebSocketStream<tokio_tungstenite::MaybeTlsStream<TcpStream>>);
+struct EventStream(tokio_tungstenite::WebSocketStream<tokio_tungstenite::MaybeTlsStream<TcpStream>>);
 
-impl Reader {
+impl EventStream {
     async fn next(&mut self) -> Message {
         let next = tokio::time::timeout(Duration::from_secs(5), self.0.next()).await;
         next.expect("message before the timeout").expect("open").expect("a message")
@@ -238,7 +238,7 @@ impl Reader {
     }
 
     /// Skips events until one of this type arrives.
-    async fn until(&mut self, kind: &str) -> Value {
+    async fn wait_for(&mut self, kind: &str) -> Value {
         loop {
             let event = self.event().await;
             if event.get("type").and_then(Value::as_str) == Some(kind) {
@@ -278,16 +278,16 @@ fn text_at<'v>(value: &'v Value, pointer: &str) -> &'v str {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn health_tells_that_signalling_hangs() {
+async fn health_checks_report_stalled_signalling() {
     let bench = bench().await;
     for (age_s, status, state) in [(0, 200, "up"), (20, 503, "suspect")] {
         let last = Instant::now().checked_sub(Duration::from_secs(age_s));
         let last = last.expect("host uptime exceeds the heartbeat age");
-        bench.context.sign_of_life.record_heartbeat(last);
+        bench.context.liveness.record_heartbeat(last);
         for path in ["/health/live", "/health/ready"] {
-            let (found, _, text) = bench.ask_as(None, "GET", path, None).await;
-            let told = text.contains("signalling and call processing have been stalled");
-            assert_eq!((found, told), (status, age_s > 0), "{path}: {text}");
+            let (actual, _, text) = bench.request_as(None, "GET", path, None).await;
+            let is_reported = text.contains("signalling and call processing have been stalled");
+            assert_eq!((actual, is_reported), (status, age_s > 0), "{path}: {text}");
         }
         // `strowger doctor` reads this endpoint.
         let nodes = bench.get("/v1/nodes").await;
@@ -297,21 +297,21 @@ async fn health_tells_that_signalling_hangs() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn only_health_and_metrics_are_open() {
+async fn only_health_and_metrics_are_unauthenticated() {
     let bench = bench().await;
     for path in ["/health/live", "/health/ready", "/metrics"] {
-        assert_eq!(bench.ask_as(None, "GET", path, None).await.0, 200, "{path}");
+        assert_eq!(bench.request_as(None, "GET", path, None).await.0, 200, "{path}");
     }
     for path in ["/v1/nodes", "/v1/events", "/v1/openapi.json", "/v1/site"] {
-        let (status, body, text) = bench.ask_as(None, "GET", path, None).await;
+        let (status, body, text) = bench.request_as(None, "GET", path, None).await;
         assert_eq!((status, text_at(&body, "/error/code")), (401, "SW0601"), "{text}");
-        let (status, ..) = bench.ask_as(Some("wrong"), "GET", path, None).await;
+        let (status, ..) = bench.request_as(Some("wrong"), "GET", path, None).await;
         assert_eq!(status, 401);
     }
     assert!(bench.get("/v1/openapi.json").await.pointer("/paths/~1v1~1nodes").is_some());
-    let (status, body, _) = bench.ask("GET", "/v1/nothing", None).await;
+    let (status, body, _) = bench.request("GET", "/v1/nothing", None).await;
     assert_eq!((status, text_at(&body, "/error/code")), (404, "SW0602"));
-    assert_eq!(bench.ask("DELETE", "/v1/nodes", None).await.0, 405);
+    assert_eq!(bench.request("DELETE", "/v1/nodes", None).await.0, 405);
     let nodes = bench.get("/v1/nodes").await;
     assert_eq!(text_at(&nodes, "/0/id"), "node_1");
     assert_eq!(text_at(&nodes, "/0/role"), "leader");
@@ -320,30 +320,30 @@ async fn only_health_and_metrics_are_open() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_site_is_checked_shown_applied_and_rolled_back() {
+async fn site_is_validated_applied_and_rolled_back() {
     let bench = bench().await;
-    let wrong = SITE.replace("domain", "domian");
-    let (status, body, _) = bench.ask("POST", "/v1/site", Some(&upload(&wrong, &[], false))).await;
+    let invalid = SITE.replace("domain", "domian");
+    let (status, body, _) = bench.request("POST", "/v1/site", Some(&upload(&invalid, &[], false))).await;
     assert_eq!((status, text_at(&body, "/error/code")), (422, "SW0202"));
     assert_eq!(text_at(&body, "/error/where"), "site.toml:5");
 
-    let (status, dry, _) = bench.ask("POST", "/v1/site", Some(&upload(SITE, &[], true))).await;
+    let (status, dry, _) = bench.request("POST", "/v1/site", Some(&upload(SITE, &[], true))).await;
     assert_eq!((status, dry.pointer("/version")), (200, Some(&json!(0))));
-    assert_eq!(bench.ask("GET", "/v1/site", None).await.0, 404, "a dry run applies nothing");
+    assert_eq!(bench.request("GET", "/v1/site", None).await.0, 404, "a dry run applies nothing");
 
-    let (status, done, text) = bench.ask("POST", "/v1/site", Some(&upload(SITE, &[], false))).await;
-    assert_eq!((status, done.pointer("/version")), (200, Some(&json!(1))), "{text}");
-    assert_eq!(done.pointer("/generated").and_then(Value::as_array).map(Vec::len), Some(3));
-    let (_, again, _) = bench.ask("POST", "/v1/site", Some(&upload(SITE, &[], false))).await;
-    assert_eq!(again.pointer("/version"), Some(&json!(1)), "nothing changed, no new version");
+    let (status, applied, text) = bench.request("POST", "/v1/site", Some(&upload(SITE, &[], false))).await;
+    assert_eq!((status, applied.pointer("/version")), (200, Some(&json!(1))), "{text}");
+    assert_eq!(applied.pointer("/generated").and_then(Value::as_array).map(Vec::len), Some(3));
+    let (_, reapplied, _) = bench.request("POST", "/v1/site", Some(&upload(SITE, &[], false))).await;
+    assert_eq!(reapplied.pointer("/version"), Some(&json!(1)), "nothing changed, no new version");
 
     let changed = SITE.replace("[[queue]]\nname = \"main\"", "[[queue]]\nname = \"main\"\nring_s = 20");
-    let (_, second, _) = bench.ask("POST", "/v1/site", Some(&upload(&changed, &[], false))).await;
+    let (_, second, _) = bench.request("POST", "/v1/site", Some(&upload(&changed, &[], false))).await;
     assert_eq!(second.pointer("/diff"), Some(&json!(["~ queue main: ring_s 15 → 20"])));
     assert_eq!(second.pointer("/generated"), Some(&json!([])), "secrets are retained");
     // Without a version, rolls back to the previous one.
-    let back = json!({});
-    let (_, third, _) = bench.ask("POST", "/v1/site/rollback", Some(&back)).await;
+    let rollback = json!({});
+    let (_, third, _) = bench.request("POST", "/v1/site/rollback", Some(&rollback)).await;
     assert_eq!(third.pointer("/version"), Some(&json!(3)));
     let history = bench.get("/v1/site/history").await;
     assert_eq!(history.as_array().map(Vec::len), Some(3));
@@ -366,13 +366,13 @@ async fn a_site_is_checked_shown_applied_and_rolled_back() {
         ("/v1/extensions/1021", "available: 1001-1003"),
         ("/v1/trunks/telco", "none exist"),
     ] {
-        let (status, answer, _) = bench.ask("GET", path, None).await;
-        assert_eq!((status, text_at(&answer, "/error/next")), (404, next));
+        let (status, response, _) = bench.request("GET", path, None).await;
+        assert_eq!((status, text_at(&response, "/error/next")), (404, next));
     }
-    let figures = bench.get("/v1/figures").await;
-    assert_eq!(figures.pointer("/0/offered"), Some(&json!(0)));
-    assert_eq!(figures.pointer("/0/sl_formula"), Some(&json!("SL-C")));
-    assert_eq!(figures.pointer("/0/sl_permille"), Some(&json!(null)));
+    let stats = bench.get("/v1/figures").await;
+    assert_eq!(stats.pointer("/0/offered"), Some(&json!(0)));
+    assert_eq!(stats.pointer("/0/sl_formula"), Some(&json!("SL-C")));
+    assert_eq!(stats.pointer("/0/sl_permille"), Some(&json!(null)));
     let tenants = bench.get("/v1/figures?of=tenant").await;
     assert_eq!(tenants.pointer("/0/of"), Some(&json!("tenant")));
     for (path, status) in [
@@ -383,48 +383,48 @@ async fn a_site_is_checked_shown_applied_and_rolled_back() {
         ("/v1/figures/intervals?by=month&of=agent", 200),
         ("/v1/figures/intervals?from=yestreday", 400),
     ] {
-        let (found, body, _) = bench.ask("GET", path, None).await;
-        assert_eq!(found, status, "{path}: {body}");
+        let (actual, body, _) = bench.request("GET", path, None).await;
+        assert_eq!(actual, status, "{path}: {body}");
     }
     bench.context.stop.cancel();
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn commands_have_outcomes_and_events_can_be_resumed() {
+async fn commands_report_outcomes_and_event_stream_resumes() {
     let bench = bench().await;
-    bench.ask("POST", "/v1/site", Some(&upload(SITE, &[], false))).await;
+    bench.request("POST", "/v1/site", Some(&upload(SITE, &[], false))).await;
     let sign_in = json!({ "id": "c1", "type": "agent_sign_in", "agent": "a1", "extension": null });
-    let (status, done, text) = bench.ask("POST", "/v1/commands", Some(&sign_in)).await;
-    assert_eq!((status, text_at(&done, "/outcome")), (200, "done"), "{text}");
+    let (status, response, text) = bench.request("POST", "/v1/commands", Some(&sign_in)).await;
+    assert_eq!((status, text_at(&response, "/outcome")), (200, "done"), "{text}");
     assert_eq!(text_at(&bench.get("/v1/agents/a1").await, "/state"), "no_phone");
 
     let unknown = json!({ "id": "c2", "type": "agent_ready", "agent": "nobody" });
-    let (status, body, _) = bench.ask("POST", "/v1/commands", Some(&unknown)).await;
+    let (status, body, _) = bench.request("POST", "/v1/commands", Some(&unknown)).await;
     assert_eq!((status, text_at(&body, "/error/code")), (404, "SW0602"));
-    let (status, body, _) = bench.ask("POST", "/v1/commands", Some(&json!({ "id": "c" }))).await;
+    let (status, body, _) = bench.request("POST", "/v1/commands", Some(&json!({ "id": "c" }))).await;
     assert_eq!((status, text_at(&body, "/error/code")), (400, "SW0603"));
     let remove = json!({ "id": "c3", "type": "node_remove", "node": "1" });
-    let (status, body, _) = bench.ask("POST", "/v1/commands", Some(&remove)).await;
+    let (status, body, _) = bench.request("POST", "/v1/commands", Some(&remove)).await;
     assert_eq!((status, text_at(&body, "/error/code")), (409, "SW0604"));
 
     let mut all = bench.events("0").await;
-    let applied = all.until("site.applied").await;
+    let applied = all.wait_for("site.applied").await;
     let cursor = text_at(&applied, "/cursor").to_owned();
-    let outcome = all.until("command.outcome").await;
+    let outcome = all.wait_for("command.outcome").await;
     assert_eq!(text_at(&outcome, "/entity"), "c1");
-    let mut rest = bench.events(&cursor).await;
-    let first = rest.event().await;
+    let mut resumed = bench.events(&cursor).await;
+    let first = resumed.event().await;
     assert_ne!(text_at(&first, "/cursor"), cursor, "events before the cursor are not replayed");
     assert_ne!(text_at(&first, "/type"), "site.applied");
 
     let mut now = bench.events("now").await;
     let sign_out = json!({ "id": "c4", "type": "agent_sign_out", "agent": "a1" });
-    bench.ask("POST", "/v1/commands", Some(&sign_out)).await;
-    assert_eq!(text_at(&now.until("command.outcome").await, "/entity"), "c4");
+    bench.request("POST", "/v1/commands", Some(&sign_out)).await;
+    assert_eq!(text_at(&now.wait_for("command.outcome").await, "/entity"), "c4");
 
-    let mut old = bench.events("0.7").await;
-    assert_eq!(text_at(&old.event().await, "/error/code"), "SW0607");
-    match old.next().await {
+    let mut stale = bench.events("0.7").await;
+    assert_eq!(text_at(&stale.event().await, "/error/code"), "SW0607");
+    match stale.next().await {
         Message::Close(Some(frame)) => assert_eq!(u16::from(frame.code), 4000),
         other => panic!("expected a close frame, got {other:?}"),
     }
@@ -432,7 +432,7 @@ async fn commands_have_outcomes_and_events_can_be_resumed() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn hours_are_shown_for_now_and_a_day_and_opened_by_hand() {
+async fn business_hours_can_be_queried_and_overridden() {
     let bench = bench().await;
     let days = ["mon", "tue", "wed", "thu", "fri", "sat", "sun"];
     let week = days.map(|day| format!("{day} = \"00:00-24:00\"\n")).concat();
@@ -440,30 +440,30 @@ async fn hours_are_shown_for_now_and_a_day_and_opened_by_hand() {
         "{SITE}[[hours]]\nname = \"office\"\ntimezone = \"Europe/Berlin\"\n{week}\
          [[holiday]]\nhours = \"office\"\ndate = \"2020-01-01\"\nopen = \"\"\n"
     );
-    let (status, _, said) = bench.ask("POST", "/v1/site", Some(&upload(&text, &[], false))).await;
-    assert_eq!(status, 200, "{said}");
+    let (status, _, response) = bench.request("POST", "/v1/site", Some(&upload(&text, &[], false))).await;
+    assert_eq!(status, 200, "{response}");
     let now = bench.get("/v1/hours").await;
     assert_eq!(text_at(&now, "/0/name"), "office");
     assert_eq!(text_at(&now, "/0/state"), "open");
     assert_eq!(now.pointer("/0/overridden_until_at"), Some(&Value::Null));
 
-    let by_hand = |open: Value, for_s: Value| {
+    let override_hours = |open: Value, for_s: Value| {
         json!({ "id": "h", "type": "hours_override", "hours": "office",
             "open": open, "for_s": for_s })
     };
-    let close = by_hand(json!(false), json!(3_600));
-    assert_eq!(bench.ask("POST", "/v1/commands", Some(&close)).await.0, 200);
+    let close = override_hours(json!(false), json!(3_600));
+    assert_eq!(bench.request("POST", "/v1/commands", Some(&close)).await.0, 200);
     let now = bench.get("/v1/hours/office").await;
     assert_eq!(text_at(&now, "/state"), "closed");
     let (until, next) = (text_at(&now, "/overridden_until_at").to_owned(), text_at(&now, "/next_change_at").to_owned());
     assert_eq!(until, next, "reopens when the override expires");
-    let soon = by_hand(json!(false), json!(1));
-    assert_eq!(bench.ask("POST", "/v1/commands", Some(&soon)).await.0, 200);
+    let short = override_hours(json!(false), json!(1));
+    assert_eq!(bench.request("POST", "/v1/commands", Some(&short)).await.0, 200);
     tokio::time::sleep(Duration::from_millis(1_200)).await;
     let now = bench.get("/v1/hours/office").await;
     assert_eq!(text_at(&now, "/state"), "open", "the override has expired");
-    let endless = by_hand(json!(true), Value::Null);
-    let (status, body, _) = bench.ask("POST", "/v1/commands", Some(&endless)).await;
+    let unbounded = override_hours(json!(true), Value::Null);
+    let (status, body, _) = bench.request("POST", "/v1/commands", Some(&unbounded)).await;
     assert_eq!((status, text_at(&body, "/error/code")), (400, "SW0603"));
 
     let day = bench.get("/v1/hours/office/days/2020-01-01").await;
@@ -477,13 +477,13 @@ async fn hours_are_shown_for_now_and_a_day_and_opened_by_hand() {
     for (path, status) in
         [("/v1/hours/office/days/tomorrow", 400), ("/v1/hours/other/days/2027-01-01", 404), ("/v1/hours/other", 404)]
     {
-        assert_eq!(bench.ask("GET", path, None).await.0, status, "{path}");
+        assert_eq!(bench.request("GET", path, None).await.0, status, "{path}");
     }
     bench.context.stop.cancel();
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn ten_thousand_known_secrets_are_applied_in_one_request() {
+async fn ten_thousand_passwords_are_applied_in_one_request() {
     let bench = bench().await;
     let mut csv = String::from("extension,password\n");
     for n in 0..10_000 {
@@ -491,65 +491,65 @@ async fn ten_thousand_known_secrets_are_applied_in_one_request() {
     }
     let text = format!("{SITE}[[extension]]\nfile = \"users.csv\"\nname = \"Hall\"\n");
     let body = upload(&text, &[("users.csv", csv.as_bytes())], false);
-    let begun = Instant::now();
-    let (status, done, text) = bench.ask("POST", "/v1/site", Some(&body)).await;
-    assert_eq!((status, done.pointer("/version")), (200, Some(&json!(1))), "{text}");
-    println!("10,000 secrets applied in {:?}", begun.elapsed());
+    let started = Instant::now();
+    let (status, applied, text) = bench.request("POST", "/v1/site", Some(&body)).await;
+    assert_eq!((status, applied.pointer("/version")), (200, Some(&json!(1))), "{text}");
+    println!("10,000 secrets applied in {:?}", started.elapsed());
     assert_eq!(bench.get("/v1/extensions").await.as_array().map(Vec::len), Some(10_003));
-    let one = bench.get("/v1/extensions/20000").await;
-    assert_eq!(text_at(&one, "/name"), "Hall");
+    let extension = bench.get("/v1/extensions/20000").await;
+    assert_eq!(text_at(&extension, "/name"), "Hall");
     bench.context.stop.cancel();
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn extensions_are_imported_and_stay_when_a_site_is_applied() {
+async fn imported_extensions_survive_site_apply_and_rollback() {
     let bench = bench().await;
     let import = |text: &str, replace: bool, dry_run: bool| json!({ "file": "u.csv", "text": text, "replace": replace, "dry_run": dry_run });
     let path = "/v1/extensions/import";
-    let few = "extension,password\n5001,a\n1001,b\n";
-    let (status, ..) = bench.ask("POST", path, Some(&import(few, false, false))).await;
+    let csv = "extension,password\n5001,a\n1001,b\n";
+    let (status, ..) = bench.request("POST", path, Some(&import(csv, false, false))).await;
     assert_eq!(status, 404, "no site to import into");
-    let (status, ..) = bench.ask("POST", "/v1/site", Some(&upload(SITE, &[], false))).await;
+    let (status, ..) = bench.request("POST", "/v1/site", Some(&upload(SITE, &[], false))).await;
     assert_eq!(status, 200);
     let bad = "extension,password\n5001,a\n4008,b\n";
-    let (status, body, _) = bench.ask("POST", path, Some(&import(bad, false, false))).await;
+    let (status, body, _) = bench.request("POST", path, Some(&import(bad, false, false))).await;
     assert_eq!((status, text_at(&body, "/error/code")), (422, "SW0209"));
     assert_eq!(text_at(&body, "/error/where"), "u.csv:3");
-    let (status, body, _) = bench.ask("POST", path, Some(&json!({ "file": "x" }))).await;
+    let (status, body, _) = bench.request("POST", path, Some(&json!({ "file": "x" }))).await;
     assert_eq!((status, text_at(&body, "/error/code")), (400, "SW0603"));
 
     let counts = |body: &Value| {
         ["version", "added", "updated", "unchanged", "removed"]
             .map(|name| body.get(name).and_then(Value::as_u64).unwrap_or(99))
     };
-    let (_, dry, _) = bench.ask("POST", path, Some(&import(few, false, true))).await;
+    let (_, dry, _) = bench.request("POST", path, Some(&import(csv, false, true))).await;
     assert_eq!(counts(&dry), [1, 1, 1, 0, 0]);
-    let (_, done, text) = bench.ask("POST", path, Some(&import(few, false, false))).await;
-    assert_eq!(counts(&done), [2, 1, 1, 0, 0], "{text}");
-    let (_, again, _) = bench.ask("POST", path, Some(&import(few, false, false))).await;
-    assert_eq!(counts(&again), [2, 0, 0, 2, 0], "nothing new, no new version");
+    let (_, imported, text) = bench.request("POST", path, Some(&import(csv, false, false))).await;
+    assert_eq!(counts(&imported), [2, 1, 1, 0, 0], "{text}");
+    let (_, reimported, _) = bench.request("POST", path, Some(&import(csv, false, false))).await;
+    assert_eq!(counts(&reimported), [2, 0, 0, 2, 0], "nothing new, no new version");
     assert_eq!(text_at(&bench.get("/v1/site").await, "/text"), SITE);
 
     let changed = SITE.replace("extension = \"1001\"", "extension = \"5001\"");
-    let (status, applied, text) = bench.ask("POST", "/v1/site", Some(&upload(&changed, &[], false))).await;
+    let (status, applied, text) = bench.request("POST", "/v1/site", Some(&upload(&changed, &[], false))).await;
     assert_eq!(status, 200, "an agent may use an imported extension: {text}");
     assert_eq!(applied.pointer("/generated"), Some(&json!([])), "secrets are retained");
-    let kept = bench.get("/v1/extensions/5001").await;
-    assert_eq!(kept.get("imported"), Some(&json!(true)));
-    let (_, back, text) = bench.ask("POST", "/v1/site/rollback", Some(&json!({ "version": 1 }))).await;
-    assert_eq!(back.pointer("/version"), Some(&json!(4)), "{text}");
-    assert_eq!(back.pointer("/generated"), Some(&json!([])));
+    let retained = bench.get("/v1/extensions/5001").await;
+    assert_eq!(retained.get("imported"), Some(&json!(true)));
+    let (_, rollback, text) = bench.request("POST", "/v1/site/rollback", Some(&json!({ "version": 1 }))).await;
+    assert_eq!(rollback.pointer("/version"), Some(&json!(4)), "{text}");
+    assert_eq!(rollback.pointer("/generated"), Some(&json!([])));
     assert!(text.contains("passwords of extensions 1001 changed"), "{text}");
     bench.get("/v1/extensions/5001").await;
     let other = import("extension,password\n5002,a\n", true, false);
-    let (_, replaced, _) = bench.ask("POST", path, Some(&other)).await;
+    let (_, replaced, _) = bench.request("POST", path, Some(&other)).await;
     assert_eq!(counts(&replaced), [5, 1, 0, 0, 1]);
-    assert_eq!(bench.ask("GET", "/v1/extensions/5001", None).await.0, 404);
+    assert_eq!(bench.request("GET", "/v1/extensions/5001", None).await.0, 404);
     bench.context.stop.cancel();
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn site_is_applied_again_without_its_folder() {
+async fn exported_site_can_be_reapplied_without_secret_files() {
     let bench = bench().await;
     let text = format!(
         "{SITE}\n[[extension]]\nfile = \"people.csv\"\n[[trunk]]\nname = \"telco\"\nauth = \"register\"\n\
@@ -558,26 +558,26 @@ async fn site_is_applied_again_without_its_folder() {
     let files: [(&str, &[u8]); 2] =
         [("people.csv", b"extension,password\n2001,geheim\n"), ("telco.secret", b"s3cret\n")];
     let site = upload(&text, &files, false);
-    let (status, _, told) = bench.ask("POST", "/v1/site", Some(&site)).await;
-    assert_eq!(status, 200, "{told}");
+    let (status, _, response) = bench.request("POST", "/v1/site", Some(&site)).await;
+    assert_eq!(status, 200, "{response}");
 
-    let shown = bench.get("/v1/site").await;
-    assert_eq!(shown.pointer("/files"), Some(&json!(["people.csv"])));
-    let part = bench.get("/v1/site?file=people.csv").await;
+    let exported = bench.get("/v1/site").await;
+    assert_eq!(exported.pointer("/files"), Some(&json!(["people.csv"])));
+    let file = bench.get("/v1/site?file=people.csv").await;
     let base64 = base64::engine::general_purpose::STANDARD;
-    let people = base64.decode(text_at(&part, "/content")).expect("base64");
+    let people = base64.decode(text_at(&file, "/content")).expect("base64");
     assert_eq!(people, b"extension,password\n2001,\n");
-    let (status, ..) = bench.ask("GET", "/v1/site?file=telco.secret", None).await;
+    let (status, ..) = bench.request("GET", "/v1/site?file=telco.secret", None).await;
     assert_eq!(status, 404, "secrets are never exported");
 
-    let kept: [(&str, &[u8]); 1] = [("people.csv", &people)];
-    let site = upload(text_at(&shown, "/text"), &kept, false);
-    let (status, again, told) = bench.ask("POST", "/v1/site", Some(&site)).await;
-    assert_eq!((status, again.pointer("/version")), (200, Some(&json!(1))), "{told}");
-    let elsewhere = text.replace("sip:telco.example", "sip:other.example");
-    let site = upload(&elsewhere, &kept, false);
-    let (status, _, told) = bench.ask("POST", "/v1/site", Some(&site)).await;
-    assert!(status == 422 && told.contains("telco.secret"), "{told}");
+    let exported_files: [(&str, &[u8]); 1] = [("people.csv", &people)];
+    let site = upload(text_at(&exported, "/text"), &exported_files, false);
+    let (status, reapplied, response) = bench.request("POST", "/v1/site", Some(&site)).await;
+    assert_eq!((status, reapplied.pointer("/version")), (200, Some(&json!(1))), "{response}");
+    let other_registrar = text.replace("sip:telco.example", "sip:other.example");
+    let site = upload(&other_registrar, &exported_files, false);
+    let (status, _, response) = bench.request("POST", "/v1/site", Some(&site)).await;
+    assert!(status == 422 && response.contains("telco.secret"), "{response}");
 
     // Rolling back restores a trunk's removed account along with its password.
     let (before, _) = text.split_once("auth = ").expect("an account");
@@ -585,39 +585,39 @@ async fn site_is_applied_again_without_its_folder() {
         "{before}auth = \"ip\"\ndestinations = [\"sip:127.0.0.50:5070\"]\n\
          sources = [\"127.0.0.50/32\"]\nqualify_s = 0\n"
     );
-    let (status, _, told) = bench.ask("POST", "/v1/site", Some(&upload(&peer, &kept, false))).await;
-    assert_eq!(status, 200, "{told}");
-    let (status, _, told) = bench.ask("POST", "/v1/site/rollback", Some(&json!({}))).await;
-    assert_eq!(status, 200, "{told}");
-    let site = upload(&text, &kept, false);
-    let (status, again, told) = bench.ask("POST", "/v1/site", Some(&site)).await;
-    assert_eq!((status, again.pointer("/version")), (200, Some(&json!(3))), "{told}");
+    let (status, _, response) = bench.request("POST", "/v1/site", Some(&upload(&peer, &exported_files, false))).await;
+    assert_eq!(status, 200, "{response}");
+    let (status, _, response) = bench.request("POST", "/v1/site/rollback", Some(&json!({}))).await;
+    assert_eq!(status, 200, "{response}");
+    let site = upload(&text, &exported_files, false);
+    let (status, reapplied, response) = bench.request("POST", "/v1/site", Some(&site)).await;
+    assert_eq!((status, reapplied.pointer("/version")), (200, Some(&json!(3))), "{response}");
     bench.context.stop.cancel();
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn ten_thousand_extensions_are_imported_in_one_request() {
     let bench = bench().await;
-    bench.ask("POST", "/v1/site", Some(&upload(SITE, &[], false))).await;
+    bench.request("POST", "/v1/site", Some(&upload(SITE, &[], false))).await;
     let mut csv = String::from("extension,password\n");
     for n in 0..10_000 {
         writeln!(csv, "{},secret-{n}", 20_000 + n).expect("writing to a String");
     }
     let body = json!({ "file": "u.csv", "text": csv });
-    let begun = Instant::now();
-    let (status, done, text) = bench.ask("POST", "/v1/extensions/import", Some(&body)).await;
-    assert_eq!((status, done.get("added")), (200, Some(&json!(10_000))), "{text}");
-    println!("10,000 extensions imported in {:?}", begun.elapsed());
+    let started = Instant::now();
+    let (status, imported, text) = bench.request("POST", "/v1/extensions/import", Some(&body)).await;
+    assert_eq!((status, imported.get("added")), (200, Some(&json!(10_000))), "{text}");
+    println!("10,000 extensions imported in {:?}", started.elapsed());
     bench.context.stop.cancel();
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn busy_task_does_not_take_its_pause_for_a_lost_majority() {
+async fn stalled_task_does_not_report_quorum_loss() {
     let bench = bench().await;
     let mut lost = std::pin::pin!(bench.context.until_quorum_lost());
     assert!(futures_util::poll!(&mut lost).is_pending());
     // A task can block this long while encoding a large change, without polling.
-    std::thread::sleep(strowger_platform::limits::MAJORITY_WAIT * 2);
+    std::thread::sleep(strowger_platform::limits::QUORUM_WAIT * 2);
     assert!(futures_util::poll!(&mut lost).is_pending());
     bench.context.stop.cancel();
 }

@@ -37,29 +37,29 @@ const PHONES_NET: &str = "127.73.0.96/27";
 const PREFIX: &str = "strowger-apart-";
 
 /// A running cluster.
-pub struct Apart {
-    folder: TempDir,
+pub struct NetnsCluster {
+    temp_dir: TempDir,
     name: String,
     nodes: Vec<Option<Process>>,
     /// The node ID on each machine, initially the machine's number.
     ids: Vec<u64>,
     /// The binary directory of each machine.
-    programs: Vec<PathBuf>,
+    bin_dirs: Vec<PathBuf>,
     token: String,
     /// Maps a machine's number to its address.
     address_of: fn(u8) -> IpAddr,
 }
 
 /// The phones' default address.
-pub fn phones() -> IpAddr {
-    phones_at(0)
+pub fn phone_ip() -> IpAddr {
+    nth_phone_ip(0)
 }
 
 /// One of the phones' addresses, numbered 0 to 19.
-pub fn phones_at(number: u8) -> IpAddr {
-    let last = PHONES.start() + number;
-    assert!(PHONES.contains(&last), "{last} is outside the phones' address range");
-    IpAddr::from([127, 73, 0, last])
+pub fn nth_phone_ip(number: u8) -> IpAddr {
+    let octet = PHONES.start() + number;
+    assert!(PHONES.contains(&octet), "{octet} is outside the phones' address range");
+    IpAddr::from([127, 73, 0, octet])
 }
 
 /// The fixed service address of node `number`.
@@ -68,48 +68,48 @@ pub fn service(number: u8) -> SocketAddr {
 }
 
 /// A floating service address, which any node may hold.
-pub fn moving(number: u8) -> SocketAddr {
+pub fn floating(number: u8) -> SocketAddr {
     SocketAddr::from(([127, 73, 0, 10 + number], 5060))
 }
 
-impl Apart {
+impl NetnsCluster {
     /// Starts the cluster with this site. The calling thread first moves into a new network namespace, where its phones
     /// and those of its child threads use [`phone_ip`]. Reports a skip and returns `None` if namespaces cannot be
     /// created.
     pub fn start(site: &str, passwords: &str) -> Option<Self> {
-        Self::start_many(NODES, site, passwords)
+        Self::start_with_nodes(NODES, site, passwords)
     }
 
     /// As [`Self::start`], with this many nodes.
-    pub fn start_many(nodes: u8, site: &str, passwords: &str) -> Option<Self> {
-        Self::start_programs(&programs::folder(), nodes, site, passwords)
+    pub fn start_with_nodes(nodes: u8, site: &str, passwords: &str) -> Option<Self> {
+        Self::start_with_binaries(&programs::dir(), nodes, site, passwords)
     }
 
     /// As [`Self::start_with_nodes`], with the binaries in `bin_dir`.
-    pub fn start_programs(folder_of_programs: &Path, nodes: u8, site: &str, passwords: &str) -> Option<Self> {
-        let mut cluster = Self::new(folder_of_programs, nodes, |number| service(number).ip());
-        if let Err(why) = make_network(&cluster.name, nodes) {
-            crate::prerequisite::missing(format!("root, for network namespaces ({why})"));
+    pub fn start_with_binaries(bin_dir: &Path, nodes: u8, site: &str, passwords: &str) -> Option<Self> {
+        let mut cluster = Self::new(bin_dir, nodes, |number| service(number).ip());
+        if let Err(reason) = create_network(&cluster.name, nodes) {
+            crate::prerequisite::missing(format!("root, for network namespaces ({reason})"));
             return None;
         }
         for number in cluster.numbers() {
             cluster.write_node_file(number, "");
         }
         cluster.bootstrap(site, passwords);
-        cluster.wait_at_home();
+        cluster.wait_for_addresses();
         Some(cluster)
     }
 
     /// A cluster that has no network and no node files yet.
-    pub(crate) fn new(folder_of_programs: &Path, nodes: u8, address_of: fn(u8) -> IpAddr) -> Self {
+    pub(crate) fn new(bin_dir: &Path, nodes: u8, address_of: fn(u8) -> IpAddr) -> Self {
         // These clusters exist for network faults.
         use_production_leases();
         Self {
-            folder: tempfile::tempdir().expect("temporary directory"),
+            temp_dir: tempfile::tempdir().expect("temporary directory"),
             name: cluster_name(),
             nodes: (0..nodes).map(|_| None).collect(),
             ids: (1..=u64::from(nodes)).collect(),
-            programs: vec![folder_of_programs.to_owned(); usize::from(nodes)],
+            bin_dirs: vec![bin_dir.to_owned(); usize::from(nodes)],
             token: String::new(),
             address_of,
         }
@@ -122,8 +122,8 @@ impl Apart {
 
     /// Writes a node file with additional `keys` in `[node]`.
     pub(crate) fn write_node_file(&self, number: u8, keys: &str) {
-        let (folder, id) = (self.node_folder(number), self.id(number));
-        std::fs::create_dir_all(folder.join("log")).expect("writable directory");
+        let (dir, id) = (self.node_dir(number), self.id(number));
+        std::fs::create_dir_all(dir.join("log")).expect("writable directory");
         let address = (self.address_of)(number);
         let text = format!(
             "[node]\nid = {id}\ndata = \"data\"\n{keys}\n\
@@ -132,7 +132,7 @@ impl Apart {
              [limits]\nper_source_rps = 200\ntrusted_sources = [\"{PHONES_NET}\"]\n\n\
              [log]\nfile = \"log/strowgerd.log\"\nlevel = \"info\"\n"
         );
-        std::fs::write(folder.join("node.toml"), text).expect("writable directory");
+        std::fs::write(dir.join("node.toml"), text).expect("writable directory");
     }
 
     /// Creates the cluster, starts its nodes and applies the site.
@@ -142,17 +142,17 @@ impl Apart {
         let file = self.file("site.toml");
         std::fs::write(&file, site).expect("writable directory");
         self.daemon(1, &["init", "--name", "apart"]);
-        let token = self.node_folder(1).join("data/admin.token");
+        let token = self.node_dir(1).join("data/admin.token");
         let text = std::fs::read_to_string(token).expect("created by init");
         std::fs::write(self.token_file(), &text).expect("writable directory");
         text.trim().clone_into(&mut self.token);
         self.run(1);
         for number in self.numbers().skip(1) {
-            self.take_in(number);
+            self.join_node(number);
         }
         self.apply(&file);
         if !passwords.is_empty() {
-            let list = self.folder.path().join("passwords.csv");
+            let list = self.temp_dir.path().join("passwords.csv");
             std::fs::write(&list, passwords).expect("writable directory");
             let list = list.to_str().expect("plain ASCII").to_owned();
             let (code, _, err) = self.command(&["extension", "import", &list]);
@@ -172,19 +172,19 @@ impl Apart {
     }
 
     /// Waits until address assignment has settled, with every running node holding its own address or a floating one.
-    pub fn wait_at_home(&self) {
+    pub fn wait_for_addresses(&self) {
         eventually(DEADLINE, "each node holds its own address", || {
             let nodes = self.any_api().list("/v1/nodes")?;
-            let mut at_home = self.running().map(|number| {
-                let own = service(number).ip().to_string();
+            let mut settled = self.running().map(|number| {
+                let address = service(number).ip().to_string();
                 nodes.iter().any(|node| {
                     node_number(&node["id"]) == Some(self.id(number))
                         && (node["state"] == "up" || node["state"] == "draining")
-                        && (node["service_addresses"] == serde_json::json!([own])
-                            || holds_one_that_moves(&node["service_addresses"]))
+                        && (node["service_addresses"] == serde_json::json!([address])
+                            || holds_floating_address(&node["service_addresses"]))
                 })
             });
-            at_home.all(|fits| fits).then_some(())
+            settled.all(|is_settled| is_settled).then_some(())
         });
     }
 
@@ -195,17 +195,17 @@ impl Apart {
 
     /// The nodes that have a process, including frozen ones.
     pub fn running(&self) -> impl Iterator<Item = u8> {
-        let runs = |number: &u8| self.nodes[at(*number)].is_some();
-        self.numbers().filter(runs)
+        let has_process = |number: &u8| self.nodes[index_of(*number)].is_some();
+        self.numbers().filter(has_process)
     }
 
     /// The PID of a running node.
-    pub fn process(&self, number: u8) -> u32 {
+    pub fn pid(&self, number: u8) -> u32 {
         self.node(number).pid().as_raw().cast_unsigned()
     }
 
     fn node(&self, number: u8) -> &Process {
-        self.nodes[at(number)].as_ref().expect("the node is running")
+        self.nodes[index_of(number)].as_ref().expect("the node is running")
     }
 
     fn namespace(&self, number: u8) -> String {
@@ -214,7 +214,7 @@ impl Apart {
 
     /// Waits until every node is up, holds its address, has applied the whole log and reports ready.
     pub fn wait_caught_up(&self) {
-        self.wait_at_home();
+        self.wait_for_addresses();
         for number in self.numbers() {
             let api = self.api(number);
             eventually(DEADLINE, "every node has caught up", || {
@@ -223,12 +223,12 @@ impl Apart {
             });
         }
         // A node may learn late that it was declared down.
-        self.wait_at_home();
+        self.wait_for_addresses();
     }
 
     /// The id of the node on this machine.
     pub fn id(&self, number: u8) -> u64 {
-        self.ids[at(number)]
+        self.ids[index_of(number)]
     }
 
     /// The machine of the node with this id.
@@ -238,55 +238,55 @@ impl Apart {
 
     /// A path in the cluster's directory, which also holds the site's audio files.
     pub fn file(&self, name: &str) -> PathBuf {
-        self.folder.path().join(name)
+        self.temp_dir.path().join(name)
     }
 
     /// A copy of the admin token that survives the deletion of a node's data.
     fn token_file(&self) -> PathBuf {
-        self.folder.path().join("admin.token")
+        self.temp_dir.path().join("admin.token")
     }
 
-    fn node_folder(&self, number: u8) -> PathBuf {
+    fn node_dir(&self, number: u8) -> PathBuf {
         self.file(&format!("n{number}"))
     }
 
     /// A `strowgerd` command in a node's namespace.
-    fn daemon_command(&self, number: u8, words: &[&str]) -> Command {
+    fn daemon_command(&self, number: u8, args: &[&str]) -> Command {
         let mut command = Command::new("ip");
         command
             .args(["netns", "exec", &self.namespace(number)])
-            .arg(programs::path_in(&self.programs[at(number)], "strowgerd"))
-            .args(words)
+            .arg(programs::path_in(&self.bin_dirs[index_of(number)], "strowgerd"))
+            .args(args)
             .arg("--config")
-            .arg(self.node_folder(number).join("node.toml"));
+            .arg(self.node_dir(number).join("node.toml"));
         command
     }
 
-    fn daemon(&self, number: u8, words: &[&str]) {
-        let (code, out, err) = programs::run(&mut self.daemon_command(number, words));
-        assert_eq!(code, 0, "strowgerd {}: {out}{err}", words.join(" "));
+    fn daemon(&self, number: u8, args: &[&str]) {
+        let (code, out, err) = programs::run(&mut self.daemon_command(number, args));
+        assert_eq!(code, 0, "strowgerd {}: {out}{err}", args.join(" "));
     }
 
     /// The number of audio files in a node's blob store.
-    pub fn sounds(&self, number: u8) -> usize {
-        let list = |folder: PathBuf| std::fs::read_dir(folder).into_iter().flatten().flatten();
-        let blobs = list(self.node_folder(number).join("data/blobs"));
-        blobs.flat_map(|folder| list(folder.path())).count()
+    pub fn blob_count(&self, number: u8) -> usize {
+        let list = |dir: PathBuf| std::fs::read_dir(dir).into_iter().flatten().flatten();
+        let blobs = list(self.node_dir(number).join("data/blobs"));
+        blobs.flat_map(|dir| list(dir.path())).count()
     }
 
     /// Makes a node use the binaries in `dir` from its next start.
-    pub fn install(&mut self, number: u8, folder: &Path) {
-        folder.clone_into(&mut self.programs[at(number)]);
+    pub fn install(&mut self, number: u8, dir: &Path) {
+        dir.clone_into(&mut self.bin_dirs[index_of(number)]);
     }
 
     /// The path of a node's running executable.
-    pub fn program(&self, number: u8) -> PathBuf {
-        let link = format!("/proc/{}/exe", self.process(number));
+    pub fn executable(&self, number: u8) -> PathBuf {
+        let link = format!("/proc/{}/exe", self.pid(number));
         std::fs::read_link(link).expect("the process is running")
     }
 
     /// Runs a node that is expected to exit. Returns the exit code (124 on timeout), stdout and stderr.
-    pub fn run_to_its_end(&self, number: u8) -> (i32, String, String) {
+    pub fn run_until_exit(&self, number: u8) -> (i32, String, String) {
         run_to_completion(&self.daemon_command(number, &["run"]))
     }
 
@@ -298,7 +298,7 @@ impl Apart {
     /// Starts all these nodes before waiting for any to be ready, since readiness needs a quorum.
     pub fn run_all(&mut self, numbers: &[u8]) {
         for number in numbers {
-            self.start_again(*number);
+            self.spawn(*number);
         }
         for number in numbers {
             self.node(*number).wait_ready(self.id(*number));
@@ -316,15 +316,15 @@ impl Apart {
             (code == 0).then_some(())
         });
         let id = self.ids.iter().max().expect("at least one node") + 1;
-        self.ids[at(number)] = id;
-        let folder = self.node_folder(number);
+        self.ids[index_of(number)] = id;
+        let dir = self.node_dir(number);
         self.write_node_file(number, "");
-        let data = folder.join("data");
+        let data = dir.join("data");
         std::fs::remove_dir_all(&data).expect("removable data directory");
-        self.take_in(number);
+        self.join_node(number);
     }
 
-    fn take_in(&mut self, number: u8) {
+    fn join_node(&mut self, number: u8) {
         let invitation = eventually(DEADLINE, "an invitation", || {
             let (code, out, _) = self.command(&["node", "invite"]);
             (code == 0).then(|| out.trim().to_owned())
@@ -336,14 +336,14 @@ impl Apart {
     /// Kills a node with SIGKILL and removes its kernel relay, so that any later audio comes from the call's new owner.
     /// Returns the time of the signal.
     pub fn kill(&mut self, number: u8) -> Instant {
-        let moment = self.kill_process(number);
-        programs::end_kernel_relay("lan", Some(&self.namespace(number)));
-        moment
+        let killed_at = self.kill_process(number);
+        programs::remove_kernel_relay("lan", Some(&self.namespace(number)));
+        killed_at
     }
 
     /// Kills a node with SIGKILL, and returns the time of the signal. The kernel keeps relaying its calls briefly.
     pub fn kill_process(&mut self, number: u8) -> Instant {
-        self.nodes[at(number)].take().expect("the node is running").kill()
+        self.nodes[index_of(number)].take().expect("the node is running").kill()
     }
 
     /// Runs a CLI command. Returns the exit code, stdout and stderr.
@@ -384,7 +384,7 @@ impl Apart {
 
     /// `None` in 127.0.0.0/8, where the API has no TLS.
     fn ca_file(&self) -> Option<PathBuf> {
-        (!(self.address_of)(1).is_loopback()).then(|| self.node_folder(1).join("data/ca.pem"))
+        (!(self.address_of)(1).is_loopback()).then(|| self.node_dir(1).join("data/ca.pem"))
     }
 
     /// An API client for any running node.
@@ -396,14 +396,14 @@ impl Apart {
     pub fn leader(&self) -> u8 {
         eventually(DEADLINE, "there is a leader", || {
             let nodes = self.any_api().list("/v1/nodes")?;
-            let leads = nodes.iter().find(|node| node["role"] == "leader")?;
-            self.machine(node_number(&leads["id"])?)
+            let leader = nodes.iter().find(|node| node["role"] == "leader")?;
+            self.machine(node_number(&leader["id"])?)
         })
     }
 
     /// A node's log events, one JSON object per line.
     pub fn log(&self, number: u8) -> Vec<Value> {
-        let path = self.node_folder(number).join("log/strowgerd.log");
+        let path = self.node_dir(number).join("log/strowgerd.log");
         let text = std::fs::read_to_string(path).unwrap_or_default();
         let lines = text.lines();
         lines.filter_map(|line| serde_json::from_str(line).ok()).collect()
@@ -416,12 +416,12 @@ impl Apart {
     }
 }
 
-impl Drop for Apart {
+impl Drop for NetnsCluster {
     fn drop(&mut self) {
         self.nodes.fill_with(|| None);
         if std::thread::panicking() && std::env::var_os("STROWGER_KEEP").is_some() {
-            self.folder.disable_cleanup(true);
-            eprintln!("kept: {}", self.folder.path().display());
+            self.temp_dir.disable_cleanup(true);
+            eprintln!("kept: {}", self.temp_dir.path().display());
         }
         for number in self.numbers() {
             let _ = ip(&format!("netns delete {}", self.namespace(number)));
@@ -429,12 +429,12 @@ impl Drop for Apart {
     }
 }
 
-fn holds_one_that_moves(held: &Value) -> bool {
+fn holds_floating_address(held: &Value) -> bool {
     let mut held = held.as_array().into_iter().flatten();
-    held.any(|address| (1..=NODES).any(|n| *address == moving(n).ip().to_string().as_str()))
+    held.any(|address| (1..=NODES).any(|n| *address == floating(n).ip().to_string().as_str()))
 }
 
-fn at(number: u8) -> usize {
+fn index_of(number: u8) -> usize {
     usize::from(number) - 1
 }
 
@@ -450,7 +450,7 @@ fn namespace(cluster: &str, number: u8) -> String {
 }
 
 /// Deletes namespaces leaked by killed test processes.
-pub(crate) fn clear_up() {
+pub(crate) fn remove_stale_namespaces() {
     let names = std::fs::read_dir("/run/netns").into_iter().flatten();
     let names = names.flatten().filter_map(|entry| entry.file_name().into_string().ok());
     for name in names {
@@ -463,23 +463,23 @@ pub(crate) fn clear_up() {
 
 /// Moves the calling thread into a new network namespace.
 pub(crate) fn isolate_thread() -> Result<(), String> {
-    clear_up();
+    remove_stale_namespaces();
     unshare(CloneFlags::CLONE_NEWNET).map_err(|error| error.to_string())
 }
 
 /// Moves this thread into a new namespace with a bridge, and attaches one namespace per node.
-fn make_network(cluster: &str, nodes: u8) -> Result<(), String> {
+fn create_network(cluster: &str, nodes: u8) -> Result<(), String> {
     isolate_thread()?;
-    go_local("")?;
+    enable_route_localnet("")?;
     ip("link add bridge type bridge")?;
-    for last in PHONES {
-        ip(&format!("address add 127.73.0.{last}/24 dev bridge"))?;
+    for octet in PHONES {
+        ip(&format!("address add 127.73.0.{octet}/24 dev bridge"))?;
     }
     ip("link set bridge up")?;
     for number in 1..=nodes {
         let name = namespace(cluster, number);
         ip(&format!("netns add {name}"))?;
-        go_local(&name)?;
+        enable_route_localnet(&name)?;
         let peer = format!("type veth peer name lan netns {name}");
         ip(&format!("link add n{number} {peer}"))?;
         ip(&format!("link set n{number} master bridge up"))?;
@@ -491,27 +491,27 @@ fn make_network(cluster: &str, nodes: u8) -> Result<(), String> {
 }
 
 /// Makes 127.0.0.0/8 routable on ordinary interfaces, because the API is served without TLS only on those addresses.
-fn go_local(name: &str) -> Result<(), String> {
-    let within = if name.is_empty() { String::new() } else { format!("-n {name} ") };
-    ip(&format!("{within}link set lo up"))?;
-    ip(&format!("{within}address delete 127.0.0.1/8 dev lo"))?;
-    const SWITCH: &str = "/proc/sys/net/ipv4/conf/all/route_localnet";
+fn enable_route_localnet(name: &str) -> Result<(), String> {
+    let netns_flag = if name.is_empty() { String::new() } else { format!("-n {name} ") };
+    ip(&format!("{netns_flag}link set lo up"))?;
+    ip(&format!("{netns_flag}address delete 127.0.0.1/8 dev lo"))?;
+    const SYSCTL: &str = "/proc/sys/net/ipv4/conf/all/route_localnet";
     if name.is_empty() {
-        return std::fs::write(SWITCH, "1").map_err(|error| format!("{SWITCH}: {error}"));
+        return std::fs::write(SYSCTL, "1").map_err(|error| format!("{SYSCTL}: {error}"));
     }
     // Network sysctls are per namespace.
     ip(&format!("netns exec {name} sysctl -q -w net.ipv4.conf.all.route_localnet=1"))
 }
 
 /// Runs `action` in a named network namespace. The sockets, threads and processes that it creates stay there.
-pub(crate) fn in_namespace<T: Send>(name: &str, act: impl FnOnce() -> T + Send) -> T {
+pub(crate) fn in_namespace<T: Send>(name: &str, action: impl FnOnce() -> T + Send) -> T {
     let path = format!("/run/netns/{name}");
-    let there = File::open(path).expect("the namespace exists");
+    let netns = File::open(path).expect("the namespace exists");
     std::thread::scope(|scope| {
-        let done = scope.spawn(|| {
-            setns(&there, CloneFlags::CLONE_NEWNET).expect("setns succeeds");
-            act()
+        let thread = scope.spawn(|| {
+            setns(&netns, CloneFlags::CLONE_NEWNET).expect("setns succeeds");
+            action()
         });
-        done.join().expect("the action does not panic")
+        thread.join().expect("the action does not panic")
     })
 }

@@ -26,7 +26,7 @@ pub struct Api {
 
 /// The status and the body of a response, parsed if it is JSON.
 #[derive(Debug)]
-pub struct Answer {
+pub struct ApiResponse {
     /// The HTTP status.
     pub status: u16,
     /// The body as sent.
@@ -83,13 +83,13 @@ impl Api {
     ///
     /// # Errors
     /// The transport's error if there was no response.
-    pub fn get(&self, path: &str) -> Result<Answer, String> {
+    pub fn get(&self, path: &str) -> Result<ApiResponse, String> {
         let mut request = self.agent.get(format!("{}{path}", self.base));
         if path.starts_with("/health/") {
             request = request.config().timeout_global(Some(PROBE_TIMEOUT)).build();
         }
         let bearer = format!("Bearer {}", self.token);
-        answer(request.header("authorization", bearer).call())
+        read_response(request.header("authorization", bearer).call())
     }
 
     /// The body of `GET path`, which may be binary.
@@ -111,42 +111,42 @@ impl Api {
     ///
     /// # Errors
     /// The transport's error if there was no response.
-    pub fn post(&self, path: &str, body: &Value) -> Result<Answer, String> {
+    pub fn post(&self, path: &str, body: &Value) -> Result<ApiResponse, String> {
         let response = self
             .agent
             .post(format!("{}{path}", self.base))
             .header("authorization", format!("Bearer {}", self.token))
             .send_json(body);
-        answer(response)
+        read_response(response)
     }
 
     /// [`Api::post`] with an `Idempotency-Key`.
     ///
     /// # Errors
     /// The transport's error if there was no response.
-    pub fn post_with_key(&self, path: &str, key: &str, body: &Value) -> Result<Answer, String> {
+    pub fn post_with_key(&self, path: &str, key: &str, body: &Value) -> Result<ApiResponse, String> {
         let request =
             self.agent.post(format!("{}{path}", self.base)).header("authorization", format!("Bearer {}", self.token));
-        answer(request.header("idempotency-key", key).send_json(body))
+        read_response(request.header("idempotency-key", key).send_json(body))
     }
 
     /// `DELETE path`.
     ///
     /// # Errors
     /// The transport's error if there was no response.
-    pub fn delete(&self, path: &str) -> Result<Answer, String> {
+    pub fn delete(&self, path: &str) -> Result<ApiResponse, String> {
         let response = self
             .agent
             .delete(format!("{}{path}", self.base))
             .header("authorization", format!("Bearer {}", self.token))
             .call();
-        answer(response)
+        read_response(response)
     }
 
     /// A list such as `/v1/calls`; `None` if the node does not answer with a list.
     pub fn list(&self, path: &str) -> Option<Vec<Value>> {
-        let answer = self.get(path).ok().filter(|answer| answer.status == 200)?;
-        match answer.json {
+        let response = self.get(path).ok().filter(|response| response.status == 200)?;
+        match response.json {
             Value::Array(rows) => Some(rows),
             _ => None,
         }
@@ -171,16 +171,16 @@ impl Api {
 
     /// The sum of a metric's samples that have all of `labels`.
     pub fn metric(&self, name: &str, labels: &[(&str, &str)]) -> Option<f64> {
-        let text = self.get("/metrics").ok().filter(|answer| answer.status == 200)?.text;
-        let wanted: Vec<String> = labels.iter().map(|(key, value)| format!("{key}=\"{value}\"")).collect();
+        let text = self.get("/metrics").ok().filter(|response| response.status == 200)?.text;
+        let expected: Vec<String> = labels.iter().map(|(key, value)| format!("{key}=\"{value}\"")).collect();
         let samples: Vec<f64> = text
             .lines()
             .filter(|line| !line.starts_with('#'))
             .filter_map(|line| {
                 let (series, value) = line.rsplit_once(' ')?;
                 let (metric, rest) = series.split_once('{').unwrap_or((series, ""));
-                let fits = metric == name && wanted.iter().all(|label| rest.contains(label));
-                fits.then(|| value.parse().ok())?
+                let matches = metric == name && expected.iter().all(|label| rest.contains(label));
+                matches.then(|| value.parse().ok())?
             })
             .collect();
         (!samples.is_empty()).then(|| samples.iter().sum())
@@ -205,12 +205,12 @@ impl Api {
     }
 }
 
-fn answer(response: Result<ureq::http::Response<ureq::Body>, ureq::Error>) -> Result<Answer, String> {
+fn read_response(response: Result<ureq::http::Response<ureq::Body>, ureq::Error>) -> Result<ApiResponse, String> {
     let mut response = response.map_err(|error| error.to_string())?;
     let status = response.status().as_u16();
     let text = response.body_mut().read_to_string().map_err(|error| error.to_string())?;
     let json = serde_json::from_str(&text).unwrap_or(Value::Null);
-    Ok(Answer { status, text, json })
+    Ok(ApiResponse { status, text, json })
 }
 
 /// An open event stream.

@@ -10,7 +10,7 @@ use nix::sys::socket::{ControlMessageOwned, MsgFlags, SockaddrStorage, recvmsg, 
 use nix::sys::time::TimeSpec;
 
 /// The longest gap between two clock reads that still counts as simultaneous.
-const SAME_MOMENT: Duration = Duration::from_millis(1);
+const CLOCK_READ_TOLERANCE: Duration = Duration::from_millis(1);
 
 /// A datagram that was read into a buffer.
 #[derive(Clone, Copy, Debug)]
@@ -24,27 +24,27 @@ pub struct Arrival {
 }
 
 /// Enables `SO_TIMESTAMPNS` on the socket.
-pub fn note_times(socket: &UdpSocket) {
+pub fn enable_timestamps(socket: &UdpSocket) {
     setsockopt(socket, sockopt::ReceiveTimestampns, &true).expect("SO_TIMESTAMPNS is supported");
 }
 
 /// Reads a datagram; `None` on the socket's read timeout.
 pub fn receive(socket: &UdpSocket, buffer: &mut [u8]) -> Option<Arrival> {
     let mut control = nix::cmsg_space!(TimeSpec);
-    let mut parts = [IoSliceMut::new(buffer)];
+    let mut iov = [IoSliceMut::new(buffer)];
     let (socket, flags) = (socket.as_raw_fd(), MsgFlags::empty());
-    let message = recvmsg::<SockaddrStorage>(socket, &mut parts, Some(&mut control), flags).ok()?;
+    let message = recvmsg::<SockaddrStorage>(socket, &mut iov, Some(&mut control), flags).ok()?;
     let address = message.address?;
-    let four = address.as_sockaddr_in().map(|four| SocketAddr::V4((*four).into()));
-    let six = address.as_sockaddr_in6().map(|six| SocketAddr::V6((*six).into()));
-    let noted = message.cmsgs().ok()?.find_map(|control| match control {
+    let v4 = address.as_sockaddr_in().map(|v4| SocketAddr::V4((*v4).into()));
+    let v6 = address.as_sockaddr_in6().map(|v6| SocketAddr::V6((*v6).into()));
+    let timestamp = message.cmsgs().ok()?.find_map(|control| match control {
         ControlMessageOwned::ScmTimestampns(time) => Some(Duration::from(time)),
         _ => None,
     });
     Some(Arrival {
         length: message.bytes,
-        from: four.or(six)?,
-        at: noted.map_or_else(Instant::now, |noted| instant_of(SystemTime::UNIX_EPOCH + noted)),
+        from: v4.or(v6)?,
+        at: timestamp.map_or_else(Instant::now, |timestamp| instant_of(SystemTime::UNIX_EPOCH + timestamp)),
     })
 }
 
@@ -54,7 +54,7 @@ fn instant_of(time: SystemTime) -> Instant {
         let now = Instant::now();
         let age = time.elapsed().unwrap_or_default();
         // Retry if the thread was preempted between the two clock reads.
-        if now.elapsed() < SAME_MOMENT {
+        if now.elapsed() < CLOCK_READ_TOLERANCE {
             return now.checked_sub(age).unwrap_or(now);
         }
     }
@@ -66,20 +66,20 @@ mod tests {
     use crate::poll::{DEADLINE, eventually};
 
     #[test]
-    fn a_datagram_that_is_read_late_has_the_time_of_its_arrival() {
+    fn late_read_reports_kernel_arrival_time() {
         let socket = UdpSocket::bind("127.0.0.1:0").expect("a free port");
-        let own = socket.local_addr().expect("bound");
-        note_times(&socket);
-        let unread = Duration::from_millis(100);
+        let local = socket.local_addr().expect("bound");
+        enable_timestamps(&socket);
+        let read_delay = Duration::from_millis(100);
         // The kernel enables timestamping asynchronously after the first socket requests it.
         eventually(DEADLINE, "the timestamp excludes the read delay", || {
             let sent = Instant::now();
-            socket.send_to(b"sound", own).expect("loopback send succeeds");
-            std::thread::sleep(unread);
+            socket.send_to(b"sound", local).expect("loopback send succeeds");
+            std::thread::sleep(read_delay);
             let arrival = receive(&socket, &mut [0; 16]).expect("a queued datagram");
-            assert_eq!((arrival.length, arrival.from), (5, own));
-            assert!(arrival.at + 2 * SAME_MOMENT >= sent);
-            (arrival.at < sent + unread / 2).then_some(())
+            assert_eq!((arrival.length, arrival.from), (5, local));
+            assert!(arrival.at + 2 * CLOCK_READ_TOLERANCE >= sent);
+            (arrival.at < sent + read_delay / 2).then_some(())
         });
     }
 }

@@ -5,9 +5,9 @@ use std::process::{Child, Command, Stdio};
 
 use tempfile::TempDir;
 
-use crate::poll::{DEADLINE, within_time};
+use crate::poll::{DEADLINE, poll_until};
 use crate::programs;
-use crate::unpacked::Unpacked;
+use crate::unpacked::DebPackage;
 
 /// The modules needed for phones, trunks and queues. Others would need their own configuration files.
 const MODULES: &[&str] = &[
@@ -43,30 +43,30 @@ const MODULES: &[&str] = &[
 
 /// A running Asterisk, killed when dropped.
 pub struct Asterisk {
-    package: Unpacked,
-    folder: TempDir,
+    package: DebPackage,
+    temp_dir: TempDir,
     child: Child,
 }
 
 impl Asterisk {
     /// Starts Asterisk from `package` with these configuration files (name, content).
-    pub fn start(package: Unpacked, files: &[(&str, String)]) -> Self {
-        Self::running(package, files, &["-vvv"])
+    pub fn start(package: DebPackage, files: &[(&str, String)]) -> Self {
+        Self::launch(package, files, &["-vvv"])
     }
 
     /// As [`Self::start`], without verbose dialplan logging, which costs CPU.
-    pub fn start_quiet(package: Unpacked, files: &[(&str, String)]) -> Self {
-        Self::running(package, files, &[])
+    pub fn start_quiet(package: DebPackage, files: &[(&str, String)]) -> Self {
+        Self::launch(package, files, &[])
     }
 
-    fn running(package: Unpacked, files: &[(&str, String)], options: &[&str]) -> Self {
-        let folder = tempfile::tempdir().expect("temporary directory");
-        let own = folder.path().display();
-        let data = package.folder().join("usr/share/asterisk");
-        let modules = package.folder().join("usr/lib/x86_64-linux-gnu/asterisk/modules");
-        let places = format!(
-            "[directories]\nastetcdir = {own}\nastvarlibdir = {own}\nastdbdir = {own}\n\
-             astkeydir = {own}\nastspooldir = {own}\nastrundir = {own}\nastlogdir = {own}\n\
+    fn launch(package: DebPackage, files: &[(&str, String)], options: &[&str]) -> Self {
+        let temp_dir = tempfile::tempdir().expect("temporary directory");
+        let root = temp_dir.path().display();
+        let data = package.root().join("usr/share/asterisk");
+        let modules = package.root().join("usr/lib/x86_64-linux-gnu/asterisk/modules");
+        let directories = format!(
+            "[directories]\nastetcdir = {root}\nastvarlibdir = {root}\nastdbdir = {root}\n\
+             astkeydir = {root}\nastspooldir = {root}\nastrundir = {root}\nastlogdir = {root}\n\
              astdatadir = {}\nastmoddir = {}\n",
             data.display(),
             modules.display()
@@ -74,14 +74,14 @@ impl Asterisk {
         let load = MODULES.iter().map(|name| format!("load = {name}.so\n"));
         let load = format!("[modules]\nautoload = no\n{}", load.collect::<String>());
         let write = |name: &str, text: &str| {
-            std::fs::write(folder.path().join(name), text).expect("writable directory");
+            std::fs::write(temp_dir.path().join(name), text).expect("writable directory");
         };
-        write("asterisk.conf", &places);
+        write("asterisk.conf", &directories);
         write("modules.conf", &load);
         write("logger.conf", "[logfiles]\nconsole = verbose,warning,error\n");
         files.iter().for_each(|(name, text)| write(name, text));
-        let log = File::create(folder.path().join("log")).expect("writable directory");
-        let child = command(&package, &folder)
+        let log = File::create(temp_dir.path().join("log")).expect("writable directory");
+        let child = command(&package, &temp_dir)
             .args(["-f", "-n"])
             .args(options)
             .stdin(Stdio::null())
@@ -89,35 +89,35 @@ impl Asterisk {
             .stderr(log)
             .spawn()
             .expect("the package is unpacked");
-        let asterisk = Self { package, folder, child };
+        let asterisk = Self { package, temp_dir, child };
         let booted = || {
-            let said = asterisk.command("core waitfullybooted");
-            said.contains("fully booted").then_some(())
+            let output = asterisk.command("core waitfullybooted");
+            output.contains("fully booted").then_some(())
         };
-        let booted = within_time(DEADLINE, booted).is_some();
+        let booted = poll_until(DEADLINE, booted).is_some();
         assert!(booted, "Asterisk failed to start: {}", asterisk.log());
         asterisk
     }
 
     /// Its PID.
-    pub fn process(&self) -> u32 {
+    pub fn pid(&self) -> u32 {
         self.child.id()
     }
 
     /// Runs an Asterisk CLI command and returns its output.
     pub fn command(&self, line: &str) -> String {
-        let mut command = command(&self.package, &self.folder);
+        let mut command = command(&self.package, &self.temp_dir);
         programs::run(command.args(["-r", "-x", line])).1
     }
 
     /// Replaces a configuration file. It takes effect on the next reload.
     pub fn write(&self, name: &str, text: &str) {
-        std::fs::write(self.folder.path().join(name), text).expect("writable directory");
+        std::fs::write(self.temp_dir.path().join(name), text).expect("writable directory");
     }
 
     /// Its log so far.
     pub fn log(&self) -> String {
-        std::fs::read_to_string(self.folder.path().join("log")).unwrap_or_default()
+        std::fs::read_to_string(self.temp_dir.path().join("log")).unwrap_or_default()
     }
 }
 
@@ -132,8 +132,8 @@ impl Drop for Asterisk {
 }
 
 /// An `asterisk` command that uses the configuration in `temp_dir`.
-fn command(package: &Unpacked, folder: &TempDir) -> Command {
+fn command(package: &DebPackage, temp_dir: &TempDir) -> Command {
     let mut command = package.command("usr/sbin/asterisk");
-    command.arg("-C").arg(folder.path().join("asterisk.conf"));
+    command.arg("-C").arg(temp_dir.path().join("asterisk.conf"));
     command
 }

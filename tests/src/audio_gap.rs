@@ -15,22 +15,22 @@ pub struct Stream {
     /// The sender of the first packet.
     pub source: IpAddr,
     /// The longest interval between two packets, in ms.
-    pub pause_ms: f64,
+    pub gap_ms: f64,
     /// When that gap ended, in ms after the fault.
-    pub back_ms: f64,
+    pub resumed_ms: f64,
 }
 
 /// A running capture of RTP over IPv4.
 pub struct RtpCapture {
     dumpcap: Child,
-    folder: tempfile::TempDir,
+    temp_dir: tempfile::TempDir,
 }
 
 impl RtpCapture {
     /// Captures the packets that match a pcap filter on an Ethernet interface.
     pub fn start(interface: &str, filter: &str) -> Self {
-        let folder = tempfile::tempdir().expect("temporary directory");
-        let file = folder.path().join("rtp.pcap");
+        let temp_dir = tempfile::tempdir().expect("temporary directory");
+        let file = temp_dir.path().join("rtp.pcap");
         let dumpcap = Command::new("dumpcap")
             .args(["-q", "-P", "-i", interface, "-s", "64", "-B", "64", "-f", filter, "-w"])
             .arg(&file)
@@ -43,7 +43,7 @@ impl RtpCapture {
             let written = file.metadata().is_ok_and(|file| file.len() > 0);
             written.then_some(())
         });
-        Self { dumpcap, folder }
+        Self { dumpcap, temp_dir }
     }
 
     /// Stops the capture and returns the streams by destination. `fault` is in Unix seconds.
@@ -51,7 +51,7 @@ impl RtpCapture {
         let pid = i32::try_from(self.dumpcap.id()).expect("a pid fits");
         kill(Pid::from_raw(pid), Signal::SIGINT).expect("dumpcap is running");
         self.dumpcap.wait().expect("our own child");
-        read(&self.folder.path().join("rtp.pcap"), fault)
+        read_streams(&self.temp_dir.path().join("rtp.pcap"), fault)
     }
 }
 
@@ -63,10 +63,10 @@ impl Drop for RtpCapture {
 }
 
 /// The captured streams that started before the fault.
-fn read(file: &Path, fault: f64) -> BTreeMap<SocketAddr, Stream> {
+fn read_streams(file: &Path, fault: f64) -> BTreeMap<SocketAddr, Stream> {
     let bytes = std::fs::read(file).expect("the capture file exists");
-    let word = |at: usize| u32::from_ne_bytes(bytes[at..at + 4].try_into().expect("four bytes"));
-    let parts_of_second = match word(0) {
+    let read_u32 = |at: usize| u32::from_ne_bytes(bytes[at..at + 4].try_into().expect("four bytes"));
+    let ticks_per_second = match read_u32(0) {
         0xa1b2_c3d4 => 1e6,
         0xa1b2_3c4d => 1e9,
         other => panic!("invalid pcap magic number {other:x}"),
@@ -75,22 +75,22 @@ fn read(file: &Path, fault: f64) -> BTreeMap<SocketAddr, Stream> {
     // A 24-byte file header, then records of a 16-byte header followed by Ethernet, IPv4 and UDP.
     let (mut at, mut end) = (24, fault);
     while at < bytes.len() {
-        end = f64::from(word(at)) + f64::from(word(at + 4)) / parts_of_second;
+        end = f64::from(read_u32(at)) + f64::from(read_u32(at + 4)) / ticks_per_second;
         let frame = &bytes[at + 16..];
         let host = [frame[30], frame[31], frame[32], frame[33]];
         let port = u16::from_be_bytes([frame[36], frame[37]]);
         let source = IpAddr::from([frame[26], frame[27], frame[28], frame[29]]);
         let (_, arrivals) = times.entry((host, port).into()).or_insert((source, Vec::new()));
         arrivals.push(end);
-        at += 16 + word(at + 8) as usize;
+        at += 16 + read_u32(at + 8) as usize;
     }
     times.retain(|_, (_, times)| times[0] < fault);
     let streams = times.into_iter().filter_map(|(to, (source, mut times))| {
         // A stream that never resumes has a gap until the end of the capture.
         times.push(end);
-        let pauses = times.windows(2).map(|pair| (pair[1] - pair[0], pair[1]));
-        let (pause, back) = pauses.max_by(|one, other| one.0.total_cmp(&other.0))?;
-        let stream = Stream { source, pause_ms: pause * 1_000.0, back_ms: (back - fault) * 1_000.0 };
+        let gaps = times.windows(2).map(|pair| (pair[1] - pair[0], pair[1]));
+        let (gap, resumed) = gaps.max_by(|left, right| left.0.total_cmp(&right.0))?;
+        let stream = Stream { source, gap_ms: gap * 1_000.0, resumed_ms: (resumed - fault) * 1_000.0 };
         Some((to, stream))
     });
     streams.collect()

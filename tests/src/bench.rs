@@ -9,7 +9,7 @@ pub mod store;
 #[cfg(test)]
 mod tests;
 
-pub use figure::{Figure, Notes, record, recorded};
+pub use figure::{BenchMetric, Notes, record, recorded};
 pub use guard::{
     EFFECT_ROUNDS, Guarded, Load, effect, maximum, median, median_percentile, p99_effect, percentile, ratio,
 };
@@ -22,35 +22,35 @@ use sha2::{Digest, Sha256};
 
 /// The commit and the binaries' directory of the baseline build, if there is one.
 pub fn baseline() -> Option<(String, PathBuf)> {
-    let directory = PathBuf::from(variable("STROWGER_FROM_DIR")?);
+    let directory = PathBuf::from(env_var("STROWGER_FROM_DIR")?);
     // packaging/dev/programs-of.sh names the directory after the commit.
     let commit = format!("{:.8}", directory.file_name()?.to_string_lossy());
     Some((commit, directory))
 }
 
 /// An environment variable, unless it is empty.
-pub fn variable(name: &str) -> Option<String> {
+pub fn env_var(name: &str) -> Option<String> {
     std::env::var(name).ok().filter(|value| !value.is_empty())
 }
 
 /// An environment variable that overrides a workload. If it is set, the section is not published.
 pub fn setting(name: &str) -> Option<String> {
-    variable(name).inspect(|value| withhold(format!("{name}={value} overrides the workload")))
+    env_var(name).inspect(|value| withhold(format!("{name}={value} overrides the workload")))
 }
 
 /// A numeric [`setting`].
-pub fn size<T: std::str::FromStr>(name: &str, default: T) -> T {
+pub fn numeric_setting<T: std::str::FromStr>(name: &str, default: T) -> T {
     setting(name).map_or(default, |text| text.parse().unwrap_or_else(|_| panic!("{name}={text} is not a valid number")))
 }
 
 /// The [`setting`] `SCALE`, which multiplies the size of most workloads.
 pub fn scale_factor() -> f64 {
-    size("SCALE", 1.0)
+    numeric_setting("SCALE", 1.0)
 }
 
 /// Lets the running section finish, but excludes it from publication.
 pub fn withhold(reason: impl Into<String>) {
-    figure::notes().objections.insert(reason.into());
+    figure::notes().blockers.insert(reason.into());
 }
 
 /// A command that runs cargo, without the variables that cargo set for this process. `ring`'s build script watches them,

@@ -48,10 +48,10 @@ impl<S: Read + Write> Bot<S> {
             headers = request.headers().clone();
             Ok(response)
         });
-        let socket = accepted.map_err(|why| why.to_string()).expect("a handshake");
+        let socket = accepted.map_err(|reason| reason.to_string()).expect("a handshake");
         let mut bot = Self { socket, headers, start: Value::Null, sequence: 0 };
         assert_eq!(bot.receive(), Some(json!({"event": "connected", "protocol": "Call", "version": "1.0.0"})));
-        bot.start = bot.until("start");
+        bot.start = bot.read_until("start");
         bot
     }
 
@@ -68,24 +68,24 @@ impl<S: Read + Write> Bot<S> {
     }
 
     /// The body of the next `event`. Only `media` may precede it.
-    pub fn until(&mut self, event: &str) -> Value {
-        let began = Instant::now();
+    pub fn read_until(&mut self, event: &str) -> Value {
+        let started = Instant::now();
         loop {
             let mut message = self.receive().expect(event);
             if message["event"] == event {
                 return message[event].take();
             }
-            assert!(message["event"] == "media" && began.elapsed() < DEADLINE, "no {event}: {message}");
+            assert!(message["event"] == "media" && started.elapsed() < DEADLINE, "no {event}: {message}");
         }
     }
 
     /// Reads until 400 ms of a track contain the tone, or pure silence for `None`.
-    pub fn hears(&mut self, track: &str, hz: Option<u32>) {
+    pub fn wait_for_tone(&mut self, track: &str, hz: Option<u32>) {
         eventually(DEADLINE, &format!("{hz:?} Hz on {track}"), || {
-            let frames = std::iter::repeat_with(|| self.until("media")).filter(|media| media["track"] == track);
+            let frames = std::iter::repeat_with(|| self.read_until("media")).filter(|media| media["track"] == track);
             let samples: Vec<i16> = frames.take(20).flat_map(|media| payload(&media)).map(g711::decode).collect();
             let is_silent = samples.iter().all(|sample| *sample == 0);
-            hz.map_or(is_silent, |hz| tone::share_of_bent(&samples, tone::RATE, hz) > 0.7).then_some(())
+            hz.map_or(is_silent, |hz| tone::framewise_energy_ratio(&samples, tone::RATE, hz) > 0.7).then_some(())
         });
     }
 

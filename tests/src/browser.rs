@@ -15,7 +15,7 @@ use tempfile::TempDir;
 use tokio_tungstenite::tungstenite::stream::MaybeTlsStream;
 use tokio_tungstenite::tungstenite::{self, Message, WebSocket};
 
-use crate::poll::{DEADLINE, eventually, within_time};
+use crate::poll::{DEADLINE, eventually, poll_until};
 use crate::programs;
 
 /// Scrolls to an element and returns its centre, unless something covers it.
@@ -37,7 +37,7 @@ pub struct Browser {
     /// The page's DevTools URL.
     url: String,
     socket: WebSocket<MaybeTlsStream<TcpStream>>,
-    asked: u64,
+    last_id: u64,
 }
 
 /// Installs the browser if it is missing, and returns its path. Reports a skip and returns `None` if it is unavailable.
@@ -136,13 +136,13 @@ impl Browser {
 
     fn attach(url: String, process: Option<(Child, TempDir)>) -> Self {
         let (socket, _) = tungstenite::connect(url.as_str()).expect("DevTools connection");
-        Self { process, url, socket, asked: 0 }
+        Self { process, url, socket, last_id: 0 }
     }
 
     /// Opens another tab of the same profile, in a new window.
     #[must_use]
     pub fn new_tab(&mut self) -> Self {
-        let target = self.ask("Target.createTarget", &json!({"url": "about:blank", "newWindow": true}));
+        let target = self.send_command("Target.createTarget", &json!({"url": "about:blank", "newWindow": true}));
         let id = target["targetId"].as_str().expect("a new tab");
         let (base, _) = self.url.rsplit_once('/').expect("a URL with a path");
         Self::attach(format!("{base}/{id}"), None)
@@ -152,9 +152,9 @@ impl Browser {
     #[must_use]
     pub fn target(&mut self, part: &str) -> Self {
         let id = eventually(DEADLINE, part, || {
-            let targets = self.ask("Target.getTargets", &json!({}));
+            let targets = self.send_command("Target.getTargets", &json!({}));
             let mut targets = targets["targetInfos"].as_array()?.iter();
-            let found = targets.find(|one| one["url"].as_str().is_some_and(|url| url.contains(part)))?;
+            let found = targets.find(|target| target["url"].as_str().is_some_and(|url| url.contains(part)))?;
             Some(found["targetId"].as_str()?.to_owned())
         });
         let (base, _) = self.url.rsplit_once('/').expect("a URL with a path");
@@ -162,22 +162,22 @@ impl Browser {
     }
 
     /// Sends a DevTools command and returns its result.
-    fn ask(&mut self, method: &str, params: &Value) -> Value {
-        self.asked += 1;
-        let text = json!({"id": self.asked, "method": method, "params": params}).to_string();
+    fn send_command(&mut self, method: &str, params: &Value) -> Value {
+        self.last_id += 1;
+        let text = json!({"id": self.last_id, "method": method, "params": params}).to_string();
         self.socket.send(Message::text(text)).expect("DevTools write");
         loop {
             let Message::Text(text) = self.socket.read().expect("DevTools read") else {
                 continue;
             };
-            let answer: Value = serde_json::from_str(&text).expect("JSON");
-            if answer["method"] == "Page.javascriptDialogOpening" {
+            let message: Value = serde_json::from_str(&text).expect("JSON");
+            if message["method"] == "Page.javascriptDialogOpening" {
                 let accept = json!({"id": 0, "method": "Page.handleJavaScriptDialog", "params": {"accept": true}});
                 self.socket.send(Message::text(accept.to_string())).expect("DevTools write");
             }
             // Events have no id.
-            if answer["id"] == self.asked {
-                return answer["result"].clone();
+            if message["id"] == self.last_id {
+                return message["result"].clone();
             }
         }
     }
@@ -186,7 +186,7 @@ impl Browser {
     pub fn open(&mut self, url: &str) {
         // Chromium aborts its requests when an interface changes, as in a new network namespace.
         eventually(DEADLINE, "the network is stable", || {
-            let result = self.ask("Page.navigate", &json!({"url": url}));
+            let result = self.send_command("Page.navigate", &json!({"url": url}));
             let error = result["errorText"].as_str().unwrap_or_default();
             (!error.ends_with("_CHANGED")).then_some(())
         });
@@ -195,52 +195,52 @@ impl Browser {
     /// Reloads the page, and waits for the new document.
     pub fn reload(&mut self) {
         // Enables events for a `beforeunload` prompt, which `send_command` accepts.
-        self.ask("Page.enable", &json!({}));
-        self.run("window.isStale = true; location.reload()");
-        eventually(DEADLINE, "the page has reloaded", || (self.run("!window.isStale") == true).then_some(()));
+        self.send_command("Page.enable", &json!({}));
+        self.eval("window.isStale = true; location.reload()");
+        eventually(DEADLINE, "the page has reloaded", || (self.eval("!window.isStale") == true).then_some(()));
     }
 
     /// Navigates to a URL, bypassing the page's Content Security Policy.
-    pub fn open_without_policy(&mut self, url: &str) {
-        self.ask("Page.enable", &json!({}));
-        self.ask("Page.setBypassCSP", &json!({"enabled": true}));
+    pub fn open_without_csp(&mut self, url: &str) {
+        self.send_command("Page.enable", &json!({}));
+        self.send_command("Page.setBypassCSP", &json!({"enabled": true}));
         self.open(url);
     }
 
     /// Evaluates a JavaScript expression in the page and returns its value.
-    pub fn run(&mut self, script: &str) -> Value {
+    pub fn eval(&mut self, script: &str) -> Value {
         let params = json!({"expression": script, "returnByValue": true, "awaitPromise": true});
-        self.ask("Runtime.evaluate", &params)["result"]["value"].clone()
+        self.send_command("Runtime.evaluate", &params)["result"]["value"].clone()
     }
 
     /// The page's visible text.
     pub fn text(&mut self) -> String {
-        let text = self.run("document.body?.innerText ?? ''");
+        let text = self.eval("document.body?.innerText ?? ''");
         text.as_str().unwrap_or_default().to_owned()
     }
 
     /// Waits until the page contains `expected`, and returns its full text.
-    pub fn shows(&mut self, within: Duration, wanted: &str) -> String {
-        let found = within_time(within, || Some(self.text()).filter(|text| text.contains(wanted)));
-        found.unwrap_or_else(|| panic!("the page does not show \"{wanted}\":\n{}", self.text()))
+    pub fn wait_for_text(&mut self, timeout: Duration, expected: &str) -> String {
+        let found = poll_until(timeout, || Some(self.text()).filter(|text| text.contains(expected)));
+        found.unwrap_or_else(|| panic!("the page does not show \"{expected}\":\n{}", self.text()))
     }
 
     /// Waits until the first match of a CSS selector contains `expected`.
     #[track_caller]
-    pub fn shows_in(&mut self, within: Duration, selector: &str, wanted: &str) {
+    pub fn wait_for_text_in(&mut self, timeout: Duration, selector: &str, expected: &str) {
         let script = format!("{}?.innerText", element(selector));
-        let found = within_time(within, || self.run(&script).as_str()?.contains(wanted).then_some(()));
-        assert!(found.is_some(), "{selector} does not show \"{wanted}\":\n{}", self.text());
+        let found = poll_until(timeout, || self.eval(&script).as_str()?.contains(expected).then_some(()));
+        assert!(found.is_some(), "{selector} does not show \"{expected}\":\n{}", self.text());
     }
 
     /// Clicks an element with the mouse, once it is visible and uncovered.
     pub fn click(&mut self, selector: &str) {
         let script = format!("({LOCATE})({})", element(selector));
-        let point = within_time(DEADLINE, || Some(self.run(&script)).filter(Value::is_array));
+        let point = poll_until(DEADLINE, || Some(self.eval(&script)).filter(Value::is_array));
         let point = point.unwrap_or_else(|| panic!("cannot click {selector}:\n{}", self.text()));
         for kind in ["mousePressed", "mouseReleased"] {
             let params = json!({"type": kind, "x": point[0], "y": point[1], "button": "left", "clickCount": 1});
-            self.ask("Input.dispatchMouseEvent", &params);
+            self.send_command("Input.dispatchMouseEvent", &params);
         }
     }
 
@@ -253,34 +253,34 @@ impl Browser {
     /// Fails on serious or critical axe-core violations. Saves `NAME.png` if `STROWGER_SCREENSHOTS` names a directory.
     pub fn assert_accessible(&mut self, name: &str) {
         if let Some(directory) = std::env::var_os("STROWGER_SCREENSHOTS") {
-            let shot = self.ask("Page.captureScreenshot", &json!({}));
+            let shot = self.send_command("Page.captureScreenshot", &json!({}));
             let png = BASE64_STANDARD.decode(shot["data"].as_str().expect("a screenshot"));
             let path = Path::new(&directory).join(format!("{name}.png"));
             std::fs::write(path, png.expect("Base64")).expect("the directory exists");
         }
-        if self.run("'axe' in window") != true {
-            self.run(axe_source());
+        if self.eval("'axe' in window") != true {
+            self.eval(axe_source());
         }
-        assert_eq!(self.run(VIOLATIONS), json!([]), "axe-core on {name}");
+        assert_eq!(self.eval(VIOLATIONS), json!([]), "axe-core on {name}");
     }
 
     /// Presses a key: a character, `Escape` or `Enter`.
     pub fn press(&mut self, key: &str) {
-        let is_letter = key.chars().count() == 1;
-        let text = is_letter.then_some(key).or((key == "Enter").then_some("\r"));
+        let is_character = key.chars().count() == 1;
+        let text = is_character.then_some(key).or((key == "Enter").then_some("\r"));
         // The browser's built-in handling, such as closing a dialog, needs the virtual key code.
-        let number = match key {
+        let key_code = match key {
             "Escape" => 27,
             "Enter" => 13,
             _ => 0,
         };
         for kind in ["keyDown", "keyUp"] {
             let text = text.filter(|_| kind == "keyDown");
-            let mut params = json!({"type": kind, "key": key, "windowsVirtualKeyCode": number});
+            let mut params = json!({"type": kind, "key": key, "windowsVirtualKeyCode": key_code});
             if let Some(text) = text {
                 params["text"] = json!(text);
             }
-            self.ask("Input.dispatchKeyEvent", &params);
+            self.send_command("Input.dispatchKeyEvent", &params);
         }
     }
 
@@ -295,20 +295,20 @@ impl Browser {
     pub fn shortcut(&mut self, key: &str) {
         let modifiers = if key.chars().all(char::is_uppercase) { 9 } else { 1 };
         for kind in ["keyDown", "keyUp"] {
-            self.ask("Input.dispatchKeyEvent", &json!({"type": kind, "key": key, "modifiers": modifiers}));
+            self.send_command("Input.dispatchKeyEvent", &json!({"type": kind, "key": key, "modifiers": modifiers}));
         }
     }
 
     /// Runs JavaScript now, and again before the scripts of each later document.
-    pub fn run_in_every_document(&mut self, script: &str) {
-        self.ask("Page.enable", &json!({}));
-        self.ask("Page.addScriptToEvaluateOnNewDocument", &json!({"source": script}));
-        self.run(script);
+    pub fn eval_in_every_document(&mut self, script: &str) {
+        self.send_command("Page.enable", &json!({}));
+        self.send_command("Page.addScriptToEvaluateOnNewDocument", &json!({"source": script}));
+        self.eval(script);
     }
 
     /// The browser's echo canceller may take the fake microphone's beep for an echo of the phone's tone.
     pub fn disable_audio_processing(&mut self) {
-        self.run_in_every_document(
+        self.eval_in_every_document(
             "{ const devices = navigator.mediaDevices, open = devices.getUserMedia.bind(devices);
                const audio = { echoCancellation: false, noiseSuppression: false, autoGainControl: false };
                devices.getUserMedia = () => open({ audio }) }",
@@ -319,20 +319,20 @@ impl Browser {
     pub fn set_latency(&mut self, latency: Duration) {
         let conditions =
             json!({"offline": false, "latency": latency.as_millis(), "downloadThroughput": -1, "uploadThroughput": -1});
-        self.ask("Network.enable", &json!({}));
-        self.ask("Network.emulateNetworkConditions", &conditions);
+        self.send_command("Network.enable", &json!({}));
+        self.send_command("Network.emulateNetworkConditions", &conditions);
     }
 
     /// Types text into the field that has the focus.
     pub fn type_text(&mut self, text: &str) {
-        self.ask("Input.insertText", &json!({"text": text}));
+        self.send_command("Input.insertText", &json!({"text": text}));
     }
 
     /// Resizes the viewport.
     pub fn resize(&mut self, (width, height): (u32, u32)) {
         let params = json!({"width": width, "height": height, "deviceScaleFactor": 1,
             "mobile": false});
-        self.ask("Emulation.setDeviceMetricsOverride", &params);
+        self.send_command("Emulation.setDeviceMetricsOverride", &params);
     }
 }
 

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use crate::api::Api;
 use crate::cluster::Cluster;
-use crate::poll::{DEADLINE, eventually, within_time};
+use crate::poll::{DEADLINE, eventually, poll_until};
 
 /// Messages in each direction.
 pub const MESSAGES: usize = 1_000;
@@ -17,7 +17,7 @@ pub const CUSTOMERS: usize = 20;
 /// Messages between a kill and the restart, and again until the next kill. Each node is killed twice.
 const PHASE: usize = 80;
 /// Spreads the traffic, so that connectors take over while it lasts.
-const PACE: Duration = Duration::from_millis(40);
+const SEND_INTERVAL: Duration = Duration::from_millis(40);
 
 /// The far end of a channel.
 pub trait Remote: Send {
@@ -33,7 +33,7 @@ pub fn run(cluster: &mut Cluster, channel: &str, mut remote: impl Remote) {
     let nodes = cluster.apis();
     std::thread::scope(|scope| {
         let (phase_ended, phases) = sync_channel(0);
-        scope.spawn(|| exchange(&nodes, channel, &mut remote, phase_ended));
+        scope.spawn(|| exchange_messages(&nodes, channel, &mut remote, phase_ended));
         for (phase, ()) in (0_u64..).zip(phases) {
             let node = phase / 2 % 3 + 1;
             if phase % 2 == 0 {
@@ -44,7 +44,7 @@ pub fn run(cluster: &mut Cluster, channel: &str, mut remote: impl Remote) {
         }
     });
     let mut stored = Vec::new();
-    within_time(4 * DEADLINE, || {
+    poll_until(4 * DEADLINE, || {
         std::thread::sleep(Duration::from_secs(1));
         stored = messages(&nodes[0], channel)?;
         stored.retain(|message| message["sender"] != "automatic");
@@ -58,8 +58,8 @@ pub fn run(cluster: &mut Cluster, channel: &str, mut remote: impl Remote) {
     }
     let (received, mut unknown) = (remote.received(), 0);
     for n in 0..MESSAGES {
-        let (question, reply) = (format!("question {n}"), format!("reply {n}"));
-        assert_eq!(statuses.get(question.as_str()), Some(&vec!["received"]), "{question}");
+        let (inbound, reply) = (format!("question {n}"), format!("reply {n}"));
+        assert_eq!(statuses.get(inbound.as_str()), Some(&vec!["received"]), "{inbound}");
         let copies = received.iter().filter(|text| **text == reply).count();
         match (statuses.get(reply.as_str()).map(Vec::as_slice), copies) {
             (Some(["sent" | "delivered"]), 1) => {}
@@ -86,11 +86,11 @@ fn conversations(api: &Api, channel: &str) -> Option<Vec<String>> {
     rows.iter().map(|row| row["id"].as_str().map(str::to_owned)).collect()
 }
 
-fn exchange(nodes: &[Api], channel: &str, remote: &mut impl Remote, phase_ended: SyncSender<()>) {
+fn exchange_messages(nodes: &[Api], channel: &str, remote: &mut impl Remote, phase_ended: SyncSender<()>) {
     let mut ids = Vec::new();
     for n in 0..MESSAGES {
-        let question = format!("question {n}");
-        eventually(4 * DEADLINE, &question, || remote.send(n, &question).ok());
+        let inbound = format!("question {n}");
+        eventually(4 * DEADLINE, &inbound, || remote.send(n, &inbound).ok());
         if n < CUSTOMERS {
             ids = eventually(4 * DEADLINE, "each customer has a conversation", || {
                 conversations(&nodes[0], channel).filter(|ids| ids.len() > n)
@@ -107,7 +107,7 @@ fn exchange(nodes: &[Api], channel: &str, remote: &mut impl Remote, phase_ended:
         // Without a pause, the kill finds this reply in flight.
         match (n + 1) % PHASE {
             0 => phase_ended.send(()).expect("the test is running"),
-            _ => std::thread::sleep(PACE),
+            _ => std::thread::sleep(SEND_INTERVAL),
         }
     }
 }

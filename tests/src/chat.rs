@@ -59,14 +59,14 @@ impl Visitor {
     }
 
     /// Sends a message, whose text is also its request id.
-    pub fn say(&mut self, text: &str) {
+    pub fn send_message(&mut self, text: &str) {
         assert_eq!(self.request(&json!({"type": "message", "id": text, "text": text})).as_deref(), Some("ack"));
     }
 
     /// Reads up to a matching frame. `None` on a timeout or a lost connection.
     pub fn read_until(&mut self, matches: impl Fn(&Value) -> bool) -> Option<Value> {
-        let began = Instant::now();
-        while began.elapsed() < DEADLINE {
+        let started = Instant::now();
+        while started.elapsed() < DEADLINE {
             let frame: Value = serde_json::from_slice(&self.socket.as_mut()?.read().ok()?.into_data()).ok()?;
             if frame["type"] == "message" {
                 self.messages.push(frame.clone());
@@ -82,8 +82,8 @@ impl Visitor {
 
     /// The texts received from `visitor` or `agent`.
     pub fn texts(&self, from: &str) -> Vec<String> {
-        let own = self.messages.iter().filter(|message| message["from"] == from);
-        own.filter_map(|message| message["text"].as_str().map(str::to_owned)).collect()
+        let matching = self.messages.iter().filter(|message| message["from"] == from);
+        matching.filter_map(|message| message["text"].as_str().map(str::to_owned)).collect()
     }
 
     /// The REST path of its latest conversation.

@@ -38,34 +38,34 @@ int clock_gettime(clockid_t clock, struct timespec *at)
 
 /// A clock that runs ahead of the host's.
 #[derive(Clone, Debug)]
-pub struct Clock {
+pub struct FakeClock {
     library: PathBuf,
     ahead_s: u64,
 }
 
 /// A wall-clock time in UTC.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Moment {
+pub struct UtcTime {
     /// Seconds since 1970.
-    pub s: u64,
+    pub secs: u64,
 }
 
-impl Clock {
+impl FakeClock {
     /// A clock that currently reads `time`. Its library is built in `dir`.
     ///
     /// # Panics
     /// Without a C compiler, or if the time is in the past.
-    pub fn showing(folder: &Path, moment: Moment) -> Self {
-        Self::real(folder).moved_to(moment)
+    pub fn starting_at(dir: &Path, time: UtcTime) -> Self {
+        Self::real(dir).set_to(time)
     }
 
     /// A clock without an offset until [`Self::jump`]. Its library is built in `dir`.
     ///
     /// # Panics
     /// Without a C compiler.
-    pub fn real(folder: &Path) -> Self {
-        let source = folder.join("clock.c");
-        let library = folder.join("clock.so");
+    pub fn real(dir: &Path) -> Self {
+        let source = dir.join("clock.c");
+        let library = dir.join("clock.so");
         std::fs::write(&source, SOURCE).expect("writable directory");
         let built = Command::new("cc").args(["-shared", "-fPIC", "-O2", "-o"]).args([&library, &source]).status();
         assert!(built.is_ok_and(|status| status.success()), "failed to compile the clock library");
@@ -73,29 +73,29 @@ impl Clock {
     }
 
     /// A copy of this clock, set to `time`.
-    pub fn moved_to(&self, moment: Moment) -> Self {
-        let ahead_s = moment.s.checked_sub(Moment::real().s);
+    pub fn set_to(&self, time: UtcTime) -> Self {
+        let ahead_s = time.secs.checked_sub(UtcTime::now().secs);
         Self { library: self.library.clone(), ahead_s: ahead_s.expect("a time in the future") }
     }
 
     /// This clock's current time.
-    pub fn now(&self) -> Moment {
-        Moment { s: Moment::real().s + self.ahead_s }
+    pub fn now(&self) -> UtcTime {
+        UtcTime { secs: UtcTime::now().secs + self.ahead_s }
     }
 
     /// The time remaining until this clock reads `time`.
-    pub fn until(&self, moment: Moment) -> std::time::Duration {
-        let at = UNIX_EPOCH + std::time::Duration::from_secs(moment.s - self.ahead_s);
+    pub fn until(&self, time: UtcTime) -> std::time::Duration {
+        let at = UNIX_EPOCH + std::time::Duration::from_secs(time.secs - self.ahead_s);
         at.duration_since(SystemTime::now()).unwrap_or_default()
     }
 
     /// The environment variables that make a process use this clock.
     pub fn environment(&self) -> [(String, String); 3] {
-        let folder = self.library.parent().unwrap_or(Path::new("/"));
+        let dir = self.library.parent().unwrap_or(Path::new("/"));
         [
             ("LD_PRELOAD", self.library.display().to_string()),
             ("CLOCK_AHEAD_S", self.ahead_s.to_string()),
-            ("CLOCK_LEAPS", folder.display().to_string()),
+            ("CLOCK_LEAPS", dir.display().to_string()),
         ]
         .map(|(name, value)| (name.to_owned(), value))
     }
@@ -104,52 +104,52 @@ impl Clock {
     ///
     /// # Panics
     /// If the library's directory is not writable.
-    pub fn leap(&self, pid: Pid, hours: usize) {
-        let leapt = self.library.with_file_name(pid.to_string());
-        std::fs::write(leapt, vec![b'h'; hours]).expect("writable directory");
+    pub fn jump(&self, pid: Pid, hours: usize) {
+        let path = self.library.with_file_name(pid.to_string());
+        std::fs::write(path, vec![b'h'; hours]).expect("writable directory");
     }
 }
 
-impl Moment {
+impl UtcTime {
     /// The host's current time.
-    pub fn real() -> Self {
+    pub fn now() -> Self {
         let since = SystemTime::now().duration_since(UNIX_EPOCH);
-        Self { s: since.expect("after 1970").as_secs() }
+        Self { secs: since.expect("after 1970").as_secs() }
     }
 
     /// The time `secs` seconds later.
-    pub fn plus(self, s: u64) -> Self {
-        Self { s: self.s + s }
+    pub fn plus(self, secs: u64) -> Self {
+        Self { secs: self.secs + secs }
     }
 
     /// Rounds up to a whole minute.
     pub fn next_minute(self) -> Self {
-        Self { s: self.s.div_ceil(60) * 60 }
+        Self { secs: self.secs.div_ceil(60) * 60 }
     }
 
     /// Date and time in RFC 3339, without fractions of a second (Gregorian calendar, UTC).
-    pub fn text(self) -> String {
-        let (days, of_day) = (self.s / 86_400, self.s % 86_400);
+    pub fn to_rfc3339(self) -> String {
+        let (days, secs_of_day) = (self.secs / 86_400, self.secs % 86_400);
         // Count years from March, so that the leap day is the last day of a year.
         let shifted = days + 719_468;
         let (era, day) = (shifted / 146_097, shifted % 146_097);
         let year = (day - day / 1_460 + day / 36_524 - day / 146_096) / 365;
         let day = day - (365 * year + year / 4 - year / 100);
-        let march = (5 * day + 2) / 153;
-        let day = day - (153 * march + 2) / 5 + 1;
-        let month = if march < 10 { march + 3 } else { march - 9 };
+        let month_from_march = (5 * day + 2) / 153;
+        let day = day - (153 * month_from_march + 2) / 5 + 1;
+        let month = if month_from_march < 10 { month_from_march + 3 } else { month_from_march - 9 };
         let year = era * 400 + year + u64::from(month <= 2);
-        format!("{year:04}-{month:02}-{day:02}T{:02}:{:02}:{:02}", of_day / 3_600, of_day / 60 % 60, of_day % 60)
+        format!("{year:04}-{month:02}-{day:02}T{:02}:{:02}:{:02}", secs_of_day / 3_600, secs_of_day / 60 % 60, secs_of_day % 60)
     }
 
     /// The date, such as `2027-06-04`.
     pub fn date(self) -> String {
-        self.text()[..10].to_owned()
+        self.to_rfc3339()[..10].to_owned()
     }
 
     /// Hour and minute, such as `09:30`.
-    pub fn minute(self) -> String {
-        self.text()[11..16].to_owned()
+    pub fn time_of_day(self) -> String {
+        self.to_rfc3339()[11..16].to_owned()
     }
 }
 
@@ -158,26 +158,26 @@ mod tests {
     use super::*;
 
     #[test]
-    fn moments_are_told_as_the_system_tells_them() {
-        for s in [0, 951_782_400, 1_790_000_000, 1_803_945_599, 4_107_542_400] {
-            let told = Command::new("date")
-                .args(["-u", "-d", &format!("@{s}"), "+%Y-%m-%dT%H:%M:%S"])
+    fn formatting_matches_date_command() {
+        for secs in [0, 951_782_400, 1_790_000_000, 1_803_945_599, 4_107_542_400] {
+            let output = Command::new("date")
+                .args(["-u", "-d", &format!("@{secs}"), "+%Y-%m-%dT%H:%M:%S"])
                 .output()
                 .expect("date runs");
-            let told = String::from_utf8_lossy(&told.stdout);
-            assert_eq!(Moment { s }.text(), told.trim());
+            let output = String::from_utf8_lossy(&output.stdout);
+            assert_eq!(UtcTime { secs }.to_rfc3339(), output.trim());
         }
-        assert_eq!(Moment { s: 61 }.next_minute(), Moment { s: 120 });
+        assert_eq!(UtcTime { secs: 61 }.next_minute(), UtcTime { secs: 120 });
     }
 
     #[test]
-    fn a_program_sees_the_other_clock() {
-        let folder = tempfile::tempdir().expect("temporary directory");
-        let later = Moment::real().plus(40 * 86_400);
-        let clock = Clock::showing(folder.path(), later);
-        let told =
+    fn child_process_sees_the_fake_clock() {
+        let dir = tempfile::tempdir().expect("temporary directory");
+        let later = UtcTime::now().plus(40 * 86_400);
+        let clock = FakeClock::starting_at(dir.path(), later);
+        let output =
             Command::new("date").args(["-u", "+%Y-%m-%d"]).envs(clock.environment()).output().expect("date runs");
-        let told = String::from_utf8_lossy(&told.stdout);
-        assert!([later, clock.now()].map(Moment::date).contains(&told.trim().to_owned()));
+        let output = String::from_utf8_lossy(&output.stdout);
+        assert!([later, clock.now()].map(UtcTime::date).contains(&output.trim().to_owned()));
     }
 }

@@ -18,7 +18,7 @@ use tempfile::TempDir;
 use crate::api::Api;
 use crate::network::Network;
 use crate::poll::{DEADLINE, eventually};
-use crate::process::{Process, run_to_completion, wait_gone};
+use crate::process::{Process, run_to_completion, wait_for_exit};
 use crate::tone;
 use crate::usage;
 use crate::{daemon, programs};
@@ -30,7 +30,7 @@ pub const MUSIC_HZ: u32 = 480;
 
 /// A running demo cluster.
 pub struct Cluster {
-    folder: TempDir,
+    temp_dir: TempDir,
     demo: Process,
     restarted: BTreeMap<u64, Process>,
     ready: Ready,
@@ -78,14 +78,14 @@ impl Cluster {
     }
 
     /// As [`Self::start_with`]; `prepare` returns environment variables for the nodes.
-    pub fn start_in(site: &str, prepare: impl FnOnce(&Path) -> Vec<(String, String)>) -> Self {
-        Self::start_from(&programs::folder(), site, prepare)
+    pub fn start_with_env(site: &str, prepare: impl FnOnce(&Path) -> Vec<(String, String)>) -> Self {
+        Self::start_with_binaries(&programs::dir(), site, prepare)
     }
 
     /// As [`Self::start_with_env`], with the daemon from `bin_dir`. CLI commands and restarts use the binaries under
     /// test.
-    pub fn start_from(programs: &Path, site: &str, prepare: impl FnOnce(&Path) -> Vec<(String, String)>) -> Self {
-        Self::with_nodes(3, programs, site, prepare)
+    pub fn start_with_binaries(bin_dir: &Path, site: &str, prepare: impl FnOnce(&Path) -> Vec<(String, String)>) -> Self {
+        Self::with_nodes(3, bin_dir, site, prepare)
     }
 
     /// As [`Cluster::start`] with one node, for tests that do not need replication.
@@ -100,35 +100,35 @@ impl Cluster {
 
     /// As [`Cluster::start_with`] with this many nodes.
     pub fn sized_with(nodes: u8, site: &str, prepare: impl FnOnce(&Path)) -> Self {
-        Self::sized_in(nodes, site, |folder| {
-            prepare(folder);
+        Self::sized_with_env(nodes, site, |dir| {
+            prepare(dir);
             Vec::new()
         })
     }
 
     /// As [`Cluster::start_with_env`] with this many nodes.
-    pub fn sized_in(nodes: u8, site: &str, prepare: impl FnOnce(&Path) -> Vec<(String, String)>) -> Self {
-        Self::with_nodes(nodes, &programs::folder(), site, prepare)
+    pub fn sized_with_env(nodes: u8, site: &str, prepare: impl FnOnce(&Path) -> Vec<(String, String)>) -> Self {
+        Self::with_nodes(nodes, &programs::dir(), site, prepare)
     }
 
     fn with_nodes(
         nodes: u8,
-        programs: &Path,
+        bin_dir: &Path,
         site: &str,
         prepare: impl FnOnce(&Path) -> Vec<(String, String)>,
     ) -> Self {
-        let mut daemon = Command::new(programs::path_in(programs, "strowgerd"));
-        let network = Network::own();
-        let folder = tempfile::tempdir().expect("temporary directory");
-        let site_folder = folder.path().join("site");
-        copy_folder(&programs::fixture("sites"), &site_folder);
-        tone::write_wav(&site_folder.join("hello.wav"), GREETING_HZ, 1);
-        tone::write_wav(&site_folder.join("hold.wav"), MUSIC_HZ, 3);
-        daemon.envs(prepare(&site_folder));
-        let site = site_folder.join(site);
-        Self::running(
+        let mut daemon = Command::new(programs::path_in(bin_dir, "strowgerd"));
+        let network = Network::isolated();
+        let dir = tempfile::tempdir().expect("temporary directory");
+        let site_dir = dir.path().join("site");
+        copy_dir(&programs::fixture("sites"), &site_dir);
+        tone::write_wav(&site_dir.join("hello.wav"), GREETING_HZ, 1);
+        tone::write_wav(&site_dir.join("hold.wav"), MUSIC_HZ, 3);
+        daemon.envs(prepare(&site_dir));
+        let site = site_dir.join(site);
+        Self::launch_without_traffic(
             network,
-            folder,
+            dir,
             &[format!("--nodes={nodes}").as_ref(), "--site".as_ref(), site.as_os_str()],
             daemon,
         )
@@ -136,48 +136,48 @@ impl Cluster {
 
     /// The stock demo, with its sample site and customers but no simulated phones.
     pub fn sample() -> Self {
-        let network = Network::own();
-        let folder = tempfile::tempdir().expect("temporary directory");
-        Self::running(network, folder, &[], programs::strowgerd())
+        let network = Network::isolated();
+        let dir = tempfile::tempdir().expect("temporary directory");
+        Self::launch_without_traffic(network, dir, &[], programs::strowgerd())
     }
 
     /// As [`Self::sample`], with synthetic history. `prepare` returns environment variables for the nodes.
     pub fn sample_with_history(nodes: u8, prepare: impl FnOnce() -> Vec<(String, String)>) -> Self {
-        let (network, mut daemon) = (Network::own(), programs::strowgerd());
-        let folder = tempfile::tempdir().expect("temporary directory");
+        let (network, mut daemon) = (Network::isolated(), programs::strowgerd());
+        let dir = tempfile::tempdir().expect("temporary directory");
         daemon.envs(prepare());
-        Self::running(network, folder, &[format!("--nodes={nodes}").as_ref(), "--history".as_ref()], daemon)
+        Self::launch_without_traffic(network, dir, &[format!("--nodes={nodes}").as_ref(), "--history".as_ref()], daemon)
     }
 
     /// One node with the sample site, its history and simulated traffic.
     pub fn sample_with_traffic() -> Self {
-        let folder = tempfile::tempdir().expect("temporary directory");
-        Self::launch(Network::own(), folder, &[OsStr::new("--nodes=1")], programs::strowgerd())
+        let dir = tempfile::tempdir().expect("temporary directory");
+        Self::launch(Network::isolated(), dir, &[OsStr::new("--nodes=1")], programs::strowgerd())
     }
 
-    fn running(network: Network, folder: TempDir, flags: &[&OsStr], daemon: Command) -> Self {
+    fn launch_without_traffic(network: Network, dir: TempDir, flags: &[&OsStr], daemon: Command) -> Self {
         let mut flags = flags.to_vec();
         flags.push(OsStr::new("--no-traffic"));
-        Self::launch(network, folder, &flags, daemon)
+        Self::launch(network, dir, &flags, daemon)
     }
 
-    fn launch(network: Network, folder: TempDir, flags: &[&OsStr], mut daemon: Command) -> Self {
-        let dir = folder.path().join("demo");
+    fn launch(network: Network, temp_dir: TempDir, flags: &[&OsStr], mut daemon: Command) -> Self {
+        let dir = temp_dir.path().join("demo");
         let demo = Process::spawn(daemon.args(["demo", "--headless", "--dir"]).arg(&dir).args(flags));
         let ready = demo.wait_for_line("the demo is ready", parse_ready);
         let token =
             std::fs::read_to_string(dir.join("admin.token")).expect("the demo writes admin.token before it is ready");
-        Self { folder, demo, restarted: BTreeMap::new(), ready, token: token.trim().to_owned(), _network: network }
+        Self { temp_dir, demo, restarted: BTreeMap::new(), ready, token: token.trim().to_owned(), _network: network }
     }
 
     /// The demo directory.
     pub fn dir(&self) -> PathBuf {
-        self.folder.path().join("demo")
+        self.temp_dir.path().join("demo")
     }
 
     /// The directory of the site file and the files it references.
-    pub fn site_folder(&self) -> PathBuf {
-        self.folder.path().join("site")
+    pub fn site_dir(&self) -> PathBuf {
+        self.temp_dir.path().join("site")
     }
 
     /// The parsed ready line.
@@ -214,7 +214,7 @@ impl Cluster {
     /// An API client for any live node.
     pub fn any_api(&self) -> Api {
         eventually(DEADLINE, "a node is live", || {
-            self.apis().into_iter().find(|api| api.get("/health/live").is_ok_and(|answer| answer.status == 200))
+            self.apis().into_iter().find(|api| api.get("/health/live").is_ok_and(|response| response.status == 200))
         })
     }
 
@@ -274,25 +274,25 @@ impl Cluster {
 
     /// Total CPU time of all nodes, in ms, at the kernel's 10 ms resolution.
     pub fn cpu_ms(&self) -> f64 {
-        let of_node = |number: u64| usage::cpu_ms(self.pid(number));
-        (1..=self.ready.nodes).map(of_node).sum()
+        let node_cpu_ms = |number: u64| usage::cpu_ms(self.pid(number));
+        (1..=self.ready.nodes).map(node_cpu_ms).sum()
     }
 
     /// Kills node `number` with SIGKILL and removes the kernel relay, so that any later audio comes from the call's new
     /// owner. Returns the time of the signal.
     pub fn kill(&mut self, number: u64) -> Instant {
-        let moment = self.kill_process(number);
-        programs::end_kernel_relay("lo", None);
-        moment
+        let killed_at = self.kill_process(number);
+        programs::remove_kernel_relay("lo", None);
+        killed_at
     }
 
     /// Kills node `number` with SIGKILL, and returns the time of the signal. The kernel keeps relaying its calls
     /// briefly.
     pub fn kill_process(&mut self, number: u64) -> Instant {
         kill(self.pid(number), Signal::SIGKILL).expect("the node is running");
-        let moment = Instant::now();
+        let killed_at = Instant::now();
         self.restarted.remove(&number);
-        moment
+        killed_at
     }
 
     /// Sends a signal to node `number`.
@@ -301,8 +301,8 @@ impl Cluster {
     }
 
     /// Restarts a dead node that is expected to exit. Returns the exit code (124 on timeout), stdout and stderr.
-    pub fn run_to_its_end(&self, number: u64, environment: &[(&str, &str)]) -> (i32, String, String) {
-        wait_gone(self.pid(number));
+    pub fn run_until_exit(&self, number: u64, environment: &[(&str, &str)]) -> (i32, String, String) {
+        wait_for_exit(self.pid(number));
         run_to_completion(daemon::command("run", &self.node_file(number)).envs(environment.iter().copied()))
     }
 
@@ -312,10 +312,10 @@ impl Cluster {
     }
 
     /// Stops node `number` with SIGTERM and waits for it to exit.
-    pub fn end(&mut self, number: u64) {
+    pub fn terminate(&mut self, number: u64) {
         let pid = self.pid(number);
         kill(pid, Signal::SIGTERM).expect("the node is running");
-        wait_gone(pid);
+        wait_for_exit(pid);
         self.restarted.remove(&number);
     }
 
@@ -325,13 +325,13 @@ impl Cluster {
     }
 
     /// Restarts a dead node without waiting for readiness, which needs a quorum.
-    pub fn restart_alone(&mut self, number: u64) {
-        self.start_again(number, &[]);
+    pub fn restart_without_waiting(&mut self, number: u64) {
+        self.respawn(number, &[]);
     }
 
     /// As [`Self::restart`], with these environment variables.
     pub fn restart_with(&mut self, number: u64, environment: &[(&str, &str)]) {
-        self.start_again(number, environment);
+        self.respawn(number, environment);
         self.restarted[&number].wait_ready(number);
     }
 
@@ -343,15 +343,15 @@ impl Cluster {
     /// As [`Self::restart_all_with`], with a per-node environment.
     pub fn restart_each_with<'e>(&mut self, environment: impl Fn(u64) -> &'e [(&'e str, &'e str)]) {
         for number in 1..=self.ready.nodes {
-            self.start_again(number, environment(number));
+            self.respawn(number, environment(number));
         }
         for (number, node) in &self.restarted {
             node.wait_ready(*number);
         }
     }
 
-    fn start_again(&mut self, number: u64, environment: &[(&str, &str)]) {
-        wait_gone(self.pid(number));
+    fn respawn(&mut self, number: u64, environment: &[(&str, &str)]) {
+        wait_for_exit(self.pid(number));
         let node = Process::spawn(daemon::command("run", &self.node_file(number)).envs(environment.iter().copied()));
         self.restarted.insert(number, node);
     }
@@ -370,11 +370,11 @@ impl Cluster {
 
     /// The node that holds a service address.
     pub fn holder(&self, address: SocketAddr) -> u64 {
-        let wanted = address.ip().to_string();
+        let expected = address.ip().to_string();
         eventually(DEADLINE, "the address has a holder", || {
             self.any_api().list("/v1/nodes")?.iter().find_map(|node| {
                 let held = node["service_addresses"].as_array()?;
-                let holds = held.iter().any(|held| held.as_str().or(held["address"].as_str()) == Some(wanted.as_str()));
+                let holds = held.iter().any(|held| held.as_str().or(held["address"].as_str()) == Some(expected.as_str()));
                 (holds && node["state"] == "up").then(|| node_number(&node["id"]))?
             })
         })
@@ -406,20 +406,20 @@ impl Cluster {
 
     /// Whether `pid` is a node of this cluster. The PID in a pid file may have been reused.
     fn owns(&self, pid: Pid) -> bool {
-        let words = std::fs::read(format!("/proc/{pid}/cmdline")).unwrap_or_default();
-        String::from_utf8_lossy(&words).contains(&*self.dir().to_string_lossy())
+        let cmdline = std::fs::read(format!("/proc/{pid}/cmdline")).unwrap_or_default();
+        String::from_utf8_lossy(&cmdline).contains(&*self.dir().to_string_lossy())
     }
 
-    fn print_trouble(&self) {
+    fn print_recent_warnings(&self) {
         for number in 1..=self.ready.nodes {
             let events = self.log(number);
-            let bad: Vec<&Value> = events
+            let warnings: Vec<&Value> = events
                 .iter()
                 .filter(|event| matches!(event["level"].as_str(), Some("ERROR" | "WARN")))
                 // Skip openraft's many messages about unreachable peers.
                 .filter(|event| !event["target"].as_str().is_some_and(|t| t.starts_with("openraft")))
                 .collect();
-            for event in bad.iter().rev().take(20).rev() {
+            for event in warnings.iter().rev().take(20).rev() {
                 eprintln!("node {number}: {event}");
             }
         }
@@ -429,7 +429,7 @@ impl Cluster {
 impl Drop for Cluster {
     fn drop(&mut self) {
         if std::thread::panicking() {
-            self.print_trouble();
+            self.print_recent_warnings();
         }
         // A graceful stop would take seconds.
         self.restarted.clear();
@@ -440,10 +440,10 @@ impl Drop for Cluster {
             let _ = kill(*pid, Signal::SIGKILL);
         }
         self.demo.terminate();
-        running.into_iter().for_each(wait_gone);
+        running.into_iter().for_each(wait_for_exit);
         if std::thread::panicking() && std::env::var_os("STROWGER_KEEP").is_some() {
-            self.folder.disable_cleanup(true);
-            eprintln!("kept: {}", self.folder.path().display());
+            self.temp_dir.disable_cleanup(true);
+            eprintln!("kept: {}", self.temp_dir.path().display());
         }
     }
 }
@@ -453,7 +453,7 @@ pub fn node_number(id: &Value) -> Option<u64> {
     id.as_u64().or_else(|| id.as_str()?.rsplit('_').next()?.parse().ok())
 }
 
-fn copy_folder(from: &Path, to: &Path) {
+fn copy_dir(from: &Path, to: &Path) {
     std::fs::create_dir_all(to).expect("writable directory");
     for entry in std::fs::read_dir(from).expect("the fixture directory exists").flatten() {
         std::fs::copy(entry.path(), to.join(entry.file_name())).expect("copyable fixture");
@@ -465,7 +465,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_ready_line_is_taken_apart() {
+    fn ready_line_is_parsed() {
         let ready = parse_ready(
             "ready nodes=3 dir=/a b/demo api=http://127.0.0.1:8080,http://127.0.0.2:8080 \
              sip=127.0.0.1:5060,127.0.0.2:5060\n",
@@ -480,7 +480,7 @@ mod tests {
     }
 
     #[test]
-    fn node_ids_in_their_forms() {
+    fn node_number_accepts_all_id_formats() {
         assert_eq!(node_number(&serde_json::json!(2)), Some(2));
         assert_eq!(node_number(&serde_json::json!("node_3")), Some(3));
         assert_eq!(node_number(&serde_json::json!(null)), None);

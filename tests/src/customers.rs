@@ -16,13 +16,13 @@ pub fn number(n: u64) -> u64 {
 }
 
 /// Writes these customers with two numbers each. The second number is invalid for multiples of `invalid_every`.
-pub fn write(path: &Path, customers: Range<u64>, bad: u64) {
+pub fn write(path: &Path, customers: Range<u64>, invalid_every: u64) {
     let file = File::create(path).expect("writable path");
     let mut file = BufWriter::new(file);
     writeln!(file, "id,name,tier,number,phone2,city").expect("written");
     for n in customers {
         let tier = if n % 10 == 0 { "vip" } else { "" };
-        let second = if n % bad == 0 { "no number".to_owned() } else { format!("138{n:08}") };
+        let second = if n % invalid_every == 0 { "no number".to_owned() } else { format!("138{n:08}") };
         let (id, number) = (id(n), number(n));
         writeln!(file, "{id},Customer {n},{tier},{number},{second},Beijing").expect("written");
     }

@@ -19,9 +19,9 @@ pub struct Daemon {
 
 /// Creates `dir` and writes the node file for node `number` at 127.0.0.`number`. Its data and log go in the same
 /// directory.
-pub fn node_file(folder: &Path, number: u64) -> PathBuf {
-    std::fs::create_dir_all(folder.join("log")).expect("writable directory");
-    let file = folder.join("node.toml");
+pub fn node_file(dir: &Path, number: u64) -> PathBuf {
+    std::fs::create_dir_all(dir.join("log")).expect("writable directory");
+    let file = dir.join("node.toml");
     let text = format!(
         "[node]\nid = {number}\ndata = \"data\"\n[listen]\naddress = \"127.0.0.{number}\"\n\
          [limits]\ntrusted_sources = [\"127.0.0.0/8\"]\n\
@@ -32,14 +32,14 @@ pub fn node_file(folder: &Path, number: u64) -> PathBuf {
 }
 
 /// Runs a `strowgerd` subcommand with a node file. Returns the exit code, stdout and stderr.
-pub fn verb(verb: &str, file: &Path, rest: &[&str]) -> (i32, String, String) {
-    run_to_completion(command(verb, file).args(rest))
+pub fn run_subcommand(subcommand: &str, file: &Path, args: &[&str]) -> (i32, String, String) {
+    run_to_completion(command(subcommand, file).args(args))
 }
 
 /// A `strowgerd` subcommand with a node file.
-pub fn command(verb: &str, file: &Path) -> Command {
+pub fn command(subcommand: &str, file: &Path) -> Command {
     let mut command = programs::strowgerd();
-    command.arg(verb).arg("--config").arg(file);
+    command.arg(subcommand).arg("--config").arg(file);
     command
 }
 
@@ -53,11 +53,11 @@ impl Daemon {
     pub fn run_with(file: &Path, number: u64, environment: &[(&str, &str)]) -> Self {
         let mut command = programs::strowgerd();
         command.envs(environment.iter().copied());
-        Self::run_by(command, file, number)
+        Self::run_with_command(command, file, number)
     }
 
     /// As [`Self::run`], with a given `strowgerd` command.
-    pub fn run_by(mut command: Command, file: &Path, number: u64) -> Self {
+    pub fn run_with_command(mut command: Command, file: &Path, number: u64) -> Self {
         let process = Process::spawn(command.arg("run").arg("--config").arg(file));
         process.wait_ready(number);
         Self { process, number, file: file.to_owned() }
@@ -89,7 +89,7 @@ impl Daemon {
     }
 
     /// Stops it with SIGTERM, and returns the exit code.
-    pub fn end(mut self) -> Option<i32> {
+    pub fn terminate(mut self) -> Option<i32> {
         self.process.terminate()
     }
 }

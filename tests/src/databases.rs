@@ -26,9 +26,9 @@ const LOG: &str = "log";
 
 /// Both servers, stopped on drop.
 pub struct Databases {
-    folder: TempDir,
+    temp_dir: TempDir,
     /// PostgreSQL's binary directory.
-    programs: PathBuf,
+    bin_dir: PathBuf,
     is_root: bool,
     postgres_port: u16,
     mariadb_port: u16,
@@ -46,55 +46,55 @@ pub fn install() -> Option<PathBuf> {
         crate::prerequisite::missing("PostgreSQL and MariaDB");
         return None;
     }
-    let folder = String::from_utf8_lossy(&installed.stdout);
-    Some(PathBuf::from(folder.trim()))
+    let bin_dir = String::from_utf8_lossy(&installed.stdout);
+    Some(PathBuf::from(bin_dir.trim()))
 }
 
 impl Databases {
     /// Initialises both databases with the binaries from [`install`]. MariaDB runs `init_sql`, one statement per line,
     /// on every start.
-    pub fn new(programs: PathBuf, at_start: &str) -> Self {
-        let made = Self::postgres_only(programs);
-        std::fs::write(made.path("start.sql"), at_start).expect("writable directory");
+    pub fn new(bin_dir: PathBuf, init_sql: &str) -> Self {
+        let databases = Self::postgres_only(bin_dir);
+        std::fs::write(databases.path("start.sql"), init_sql).expect("writable directory");
         // Host names cannot be resolved inside the test's network namespace.
-        made.run(
-            made.command(Path::new("mariadb-install-db"))
+        databases.run(
+            databases.command(Path::new("mariadb-install-db"))
                 .args(["--no-defaults", "--force", "--skip-test-db"])
                 .arg("--auth-root-authentication-method=normal")
-                .arg(format!("--datadir={}", made.path("mariadb").display())),
+                .arg(format!("--datadir={}", databases.path("mariadb").display())),
         );
-        made
+        databases
     }
 
     /// Initialises only PostgreSQL.
-    pub fn postgres_only(programs: PathBuf) -> Self {
-        let folder = tempfile::tempdir().expect("temporary directory");
-        let own = folder.path().metadata().expect("the directory exists").uid();
-        if own == 0 {
-            let given = chown(folder.path(), Some(NOBODY), Some(NOBODY));
-            given.expect("chown succeeds as root");
+    pub fn postgres_only(bin_dir: PathBuf) -> Self {
+        let temp_dir = tempfile::tempdir().expect("temporary directory");
+        let uid = temp_dir.path().metadata().expect("the directory exists").uid();
+        if uid == 0 {
+            let result = chown(temp_dir.path(), Some(NOBODY), Some(NOBODY));
+            result.expect("chown succeeds as root");
         }
-        let made = Self {
-            folder,
-            programs,
-            is_root: own == 0,
+        let databases = Self {
+            temp_dir,
+            bin_dir,
+            is_root: uid == 0,
             postgres_port: free_port(),
             mariadb_port: free_port(),
             running: Vec::new(),
         };
         let postgres = ["-A", "trust", "-E", "UTF8", "--no-locale", "--no-sync"];
-        made.run(
-            made.command(&made.programs.join("initdb"))
+        databases.run(
+            databases.command(&databases.bin_dir.join("initdb"))
                 .args(["-U", "keeper", "-D"])
-                .arg(made.path("postgres"))
+                .arg(databases.path("postgres"))
                 .args(postgres),
         );
-        made
+        databases
     }
 
     /// A path in the servers' temporary directory.
     pub fn path(&self, name: &str) -> PathBuf {
-        self.folder.path().join(name)
+        self.temp_dir.path().join(name)
     }
 
     /// PostgreSQL's port on 127.0.0.1. It uses `trust` authentication.
@@ -110,7 +110,7 @@ impl Databases {
     /// A command that runs unprivileged in the temporary directory.
     fn command(&self, program: &Path) -> Command {
         let mut command = Command::new(program);
-        command.current_dir(self.folder.path()).env("LC_ALL", "C");
+        command.current_dir(self.temp_dir.path()).env("LC_ALL", "C");
         if self.is_root {
             command.uid(NOBODY).gid(NOBODY);
         }
@@ -122,18 +122,18 @@ impl Databases {
         assert_eq!(code, 0, "{command:?}: {out}{err}");
     }
 
-    fn spawn(&mut self, mut command: Command, ends: Signal) {
+    fn spawn(&mut self, mut command: Command, stop_signal: Signal) {
         let log = File::options().create(true).append(true).open(self.path(LOG));
         let log = log.expect("writable directory");
-        let both = log.try_clone().expect("an open file");
-        let child = command.stdin(Stdio::null()).stdout(log).stderr(both).spawn();
+        let stderr = log.try_clone().expect("an open file");
+        let child = command.stdin(Stdio::null()).stdout(log).stderr(stderr).spawn();
         let child = child.expect("installed by packaging/setup.sh");
-        self.running.push((child, ends));
+        self.running.push((child, stop_signal));
     }
 
     /// Starts both, and waits until PostgreSQL accepts connections.
     pub fn start(&mut self) {
-        let mut postgres = self.command(&self.programs.join("postgres"));
+        let mut postgres = self.command(&self.bin_dir.join("postgres"));
         postgres
             .args(["-F", "-p", &self.postgres_port.to_string(), "-D"])
             .arg(self.path("postgres"))
@@ -160,13 +160,13 @@ impl Databases {
 
     /// A PostgreSQL client command with the connection options set.
     fn client(&self, name: &str) -> Command {
-        let mut command = self.command(&self.programs.join(name));
+        let mut command = self.command(&self.bin_dir.join(name));
         command.args(["-h", "127.0.0.1", "-U", "keeper", "-d", "postgres", "-p"]).arg(self.postgres_port.to_string());
         command
     }
 
     /// Runs a `psql` script.
-    pub fn fill(&self, script: &str) {
+    pub fn run_script(&self, script: &str) {
         let file = self.path("script.sql");
         std::fs::write(&file, script).expect("writable directory");
         let mut client = self.client("psql");
@@ -189,10 +189,10 @@ impl Databases {
 
     /// Stops both servers.
     pub fn stop(&mut self) {
-        for (mut child, ends) in self.running.drain(..) {
+        for (mut child, stop_signal) in self.running.drain(..) {
             let pid = i32::try_from(child.id()).expect("a process id");
             // It may have exited already.
-            let _ = kill(Pid::from_raw(pid), ends);
+            let _ = kill(Pid::from_raw(pid), stop_signal);
             let _ = child.wait();
         }
     }

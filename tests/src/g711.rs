@@ -54,7 +54,7 @@ mod tests {
     }
 
     #[test]
-    fn known_values_of_the_table() {
+    fn known_values_match_the_g711_table() {
         assert_eq!(decode(0x80), 32_124);
         assert_eq!(decode(0x00), -32_124);
         assert_eq!(decode_all(&[0x80, 0xFF, 0x00]), [32_124, 0, -32_124]);

@@ -6,9 +6,9 @@ use std::time::Instant;
 
 /// A client's read or write.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Did {
+pub enum Access {
     /// The value written.
-    Wrote(String),
+    Write(String),
     /// The value read.
     Read(String),
 }
@@ -17,12 +17,12 @@ pub enum Did {
 #[derive(Clone, Debug)]
 pub struct Operation {
     /// When it was sent.
-    pub began: Instant,
+    pub started: Instant,
     /// When its outcome became known. `None` for an indeterminate write, which may take effect at any later time or
     /// never. Writes that definitely failed are not recorded.
     pub ended: Option<Instant>,
     /// What it read or wrote.
-    pub did: Did,
+    pub access: Access,
 }
 
 /// Checks that the history is linearizable for a register that starts at `initial`.
@@ -31,83 +31,83 @@ pub struct Operation {
 /// It is not. The message lists the operations around the first that cannot be linearized.
 pub fn check(initial: &str, operations: &[Operation]) -> Result<(), String> {
     let mut sorted: Vec<&Operation> = operations.iter().collect();
-    sorted.sort_by_key(|one| one.began);
-    let mut search = Search { operations: &sorted, tried: BTreeSet::new(), furthest: 0 };
+    sorted.sort_by_key(|operation| operation.started);
+    let mut search = Search { operations: &sorted, visited: BTreeSet::new(), furthest: 0 };
     let done = vec![false; sorted.len()];
-    if search.explains(done, initial.to_owned()) {
+    if search.linearize(done, initial.to_owned()) {
         return Ok(());
     }
     let from = search.furthest.saturating_sub(6);
-    let shown: Vec<String> = sorted[from..].iter().take(20).map(|one| describe(one, sorted[0])).collect();
-    Err(format!("not linearizable, from operation {from}:\n{}", shown.join("\n")))
+    let lines: Vec<String> = sorted[from..].iter().take(20).map(|operation| describe(operation, sorted[0])).collect();
+    Err(format!("not linearizable, from operation {from}:\n{}", lines.join("\n")))
 }
 
-fn describe(one: &Operation, first: &Operation) -> String {
-    let ms = |at: Instant| at.saturating_duration_since(first.began).as_millis();
-    let ended = one.ended.map_or("?".to_owned(), |at| ms(at).to_string());
-    format!("  {:>6} to {ended:>6} ms {:?}", ms(one.began), one.did)
+fn describe(operation: &Operation, first: &Operation) -> String {
+    let ms = |at: Instant| at.saturating_duration_since(first.started).as_millis();
+    let ended = operation.ended.map_or("?".to_owned(), |at| ms(at).to_string());
+    format!("  {:>6} to {ended:>6} ms {:?}", ms(operation.started), operation.access)
 }
 
 struct Search<'a> {
     operations: &'a [&'a Operation],
-    tried: BTreeSet<(Vec<bool>, String)>,
+    visited: BTreeSet<(Vec<bool>, String)>,
     furthest: usize,
 }
 
 impl Search<'_> {
     /// Depth-first search, since one round's history is short and few of its operations overlap.
-    fn explains(&mut self, mut done: Vec<bool>, mut value: String) -> bool {
+    fn linearize(&mut self, mut done: Vec<bool>, mut value: String) -> bool {
         loop {
-            let Some(first_end) = self.first_end(&done) else {
+            let Some(deadline) = self.earliest_end(&done) else {
                 return true;
             };
-            let mut open: Vec<usize> = Vec::new();
+            let mut writes: Vec<usize> = Vec::new();
             let mut read = None;
-            for (at, one) in self.operations.iter().enumerate() {
-                if done[at] || one.began > first_end {
+            for (index, operation) in self.operations.iter().enumerate() {
+                if done[index] || operation.started > deadline {
                     continue;
                 }
-                match &one.did {
-                    Did::Read(seen) if *seen == value => read = read.or(Some(at)),
-                    Did::Read(_) => {}
-                    Did::Wrote(_) => open.push(at),
+                match &operation.access {
+                    Access::Read(observed) if *observed == value => read = read.or(Some(index)),
+                    Access::Read(_) => {}
+                    Access::Write(_) => writes.push(index),
                 }
             }
             // A read of the current value has no effect, so it can always be linearized first.
-            if let Some(at) = read {
-                done[at] = true;
+            if let Some(index) = read {
+                done[index] = true;
                 continue;
             }
             let count = done.iter().filter(|done| **done).count();
             self.furthest = self.furthest.max(count);
-            if !self.tried.insert((done.clone(), value.clone())) {
+            if !self.visited.insert((done.clone(), value.clone())) {
                 return false;
             }
-            let Some((last, others)) = open.split_last() else {
+            let Some((last, others)) = writes.split_last() else {
                 return false;
             };
-            for at in others {
+            for index in others {
                 let mut next = done.clone();
-                next[*at] = true;
-                if self.explains(next, self.written(*at)) {
+                next[*index] = true;
+                if self.linearize(next, self.value_of(*index)) {
                     return true;
                 }
             }
             done[*last] = true;
-            value = self.written(*last);
+            value = self.value_of(*last);
         }
     }
 
-    fn written(&self, at: usize) -> String {
-        match &self.operations[at].did {
-            Did::Wrote(value) | Did::Read(value) => value.clone(),
+    fn value_of(&self, index: usize) -> String {
+        match &self.operations[index].access {
+            Access::Write(value) | Access::Read(value) => value.clone(),
         }
     }
 
     /// The time by which the next operation must have started. `None` once all completed operations are linearized.
-    fn first_end(&self, done: &[bool]) -> Option<Instant> {
-        let left = self.operations.iter().zip(done).filter(|(_, done)| !**done);
-        left.filter_map(|(one, _)| one.ended).min()
+    fn earliest_end(&self, done: &[bool]) -> Option<Instant> {
+        let pending = self.operations.iter().zip(done).filter(|(_, done)| !**done);
+        pending.filter_map(|(operation, _)| operation.ended).min()
     }
 }
 
@@ -120,19 +120,19 @@ mod tests {
     fn history(rows: &[(u64, u64, &str)]) -> Vec<Operation> {
         let start = Instant::now();
         let at = |ms: u64| start + Duration::from_millis(ms);
-        let row = |(began, ended, what): &(u64, u64, &str)| {
-            let value = what[1..].to_owned();
+        let row = |(started, ended, access): &(u64, u64, &str)| {
+            let value = access[1..].to_owned();
             Operation {
-                began: at(*began),
+                started: at(*started),
                 ended: (*ended > 0).then(|| at(*ended)),
-                did: if what.starts_with('w') { Did::Wrote(value) } else { Did::Read(value) },
+                access: if access.starts_with('w') { Access::Write(value) } else { Access::Read(value) },
             }
         };
         rows.iter().map(row).collect()
     }
 
     #[test]
-    fn impossible_answers_of_a_register_are_found() {
+    fn non_linearizable_histories_are_detected() {
         let good: [&[(u64, u64, &str)]; 5] = [
             &[],
             &[(0, 10, "wa"), (20, 30, "ra"), (5, 40, "r0")],
@@ -163,7 +163,7 @@ mod tests {
     }
 
     #[test]
-    fn a_long_history_is_checked_soon() {
+    fn long_history_is_checked_quickly() {
         let mut rows: Vec<(u64, u64, String)> = Vec::new();
         for n in 1..600u64 {
             rows.push((10 * n, 10 * n + 25, format!("w{n}")));

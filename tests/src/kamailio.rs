@@ -9,12 +9,12 @@ use std::time::Duration;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
-use crate::poll::{DEADLINE, within_time};
+use crate::poll::{DEADLINE, poll_until};
 use crate::programs;
-use crate::unpacked::Unpacked;
+use crate::unpacked::DebPackage;
 
 /// How long to wait for it to exit.
-const END_MAX: Duration = Duration::from_secs(10);
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A running Kamailio, stopped on drop.
 pub struct Kamailio {
@@ -25,44 +25,44 @@ pub struct Kamailio {
 impl Kamailio {
     /// Starts Kamailio from `package` and waits until it listens on `listen_addr`. `dir` must hold its certificate, key
     /// and trusted CA certificate, under the names in `tls.cfg`.
-    pub fn start(package: &Unpacked, folder: &Path, listens: SocketAddr) -> Self {
+    pub fn start(package: &DebPackage, dir: &Path, listen_addr: SocketAddr) -> Self {
         for name in ["proxy.cfg", "tls.cfg"] {
             let from = programs::fixture(&format!("machines/{name}"));
-            std::fs::copy(from, folder.join(name)).expect("writable directory");
+            std::fs::copy(from, dir.join(name)).expect("writable directory");
         }
-        Self::start_as_written(package, folder, listens)
+        Self::start_with_config(package, dir, listen_addr)
     }
 
     /// As [`Self::start`], with the `proxy.cfg` already in `dir`.
-    pub fn start_as_written(package: &Unpacked, folder: &Path, listens: SocketAddr) -> Self {
+    pub fn start_with_config(package: &DebPackage, dir: &Path, listen_addr: SocketAddr) -> Self {
         let modules = "usr/lib/x86_64-linux-gnu/kamailio/modules";
         let program = package.command("usr/sbin/kamailio");
-        let log = File::create(folder.join("log")).expect("writable directory");
+        let log = File::create(dir.join("log")).expect("writable directory");
         // Its workers exit with the main process.
         let child = Command::new("setpriv")
             .args(["--pdeathsig", "TERM"])
             .arg(program.get_program())
             .args(program.get_args())
             .arg("-f")
-            .arg(folder.join("proxy.cfg"))
+            .arg(dir.join("proxy.cfg"))
             .arg("-L")
-            .arg(package.folder().join(modules))
+            .arg(package.root().join(modules))
             .arg("-Y")
-            .arg(folder)
+            .arg(dir)
             .args(["-DD", "-E", "-m", "512", "-M", "8"])
             .stdin(Stdio::null())
             .stdout(log.try_clone().expect("clonable file handle"))
             .stderr(log)
             .spawn()
             .expect("the package is unpacked");
-        let kamailio = Self { log: folder.join("log"), child };
-        let started = within_time(DEADLINE, || TcpStream::connect(listens).ok());
+        let kamailio = Self { log: dir.join("log"), child };
+        let started = poll_until(DEADLINE, || TcpStream::connect(listen_addr).ok());
         assert!(started.is_some(), "Kamailio failed to start: {}", kamailio.log());
         kamailio
     }
 
     /// The PID of its main process.
-    pub fn process(&self) -> u32 {
+    pub fn pid(&self) -> u32 {
         self.child.id()
     }
 
@@ -80,7 +80,7 @@ impl Drop for Kamailio {
         if let Ok(pid) = i32::try_from(self.child.id()) {
             let _ = kill(Pid::from_raw(pid), Signal::SIGTERM);
         }
-        if within_time(END_MAX, || self.child.try_wait().ok().flatten()).is_none() {
+        if poll_until(SHUTDOWN_TIMEOUT, || self.child.try_wait().ok().flatten()).is_none() {
             let _ = self.child.kill();
             let _ = self.child.wait();
         }

@@ -16,8 +16,8 @@ pub fn record(what: &str, measured: Duration, bound: Duration) {
 /// Waits until `probe` yields a value, and [`record`]s how long that took.
 #[track_caller]
 pub fn measure<T>(bound: Duration, what: &str, probe: impl FnMut() -> Option<T>) -> T {
-    let began = Instant::now();
+    let started = Instant::now();
     let value = eventually(DEADLINE, what, probe);
-    record(what, began.elapsed(), bound);
+    record(what, started.elapsed(), bound);
     value
 }

@@ -12,43 +12,43 @@ use crate::process::Process;
 use crate::programs::{self, ip};
 
 /// The host's address.
-pub const OWN: &str = "192.0.2.1";
+pub const HOST_ADDRESS: &str = "192.0.2.1";
 
 /// The host's namespace and daemon, removed on drop.
-pub struct Lone {
-    folder: TempDir,
+pub struct StandaloneHost {
+    temp_dir: TempDir,
     name: String,
     daemon: Option<Process>,
 }
 
-impl Lone {
+impl StandaloneHost {
     /// Creates the host and its node file. Reports a skip and returns `None` if namespaces cannot be created.
-    pub fn make() -> Option<Self> {
+    pub fn create() -> Option<Self> {
         static SERIAL: AtomicU32 = AtomicU32::new(0);
         let serial = SERIAL.fetch_add(1, Ordering::Relaxed);
         let name = format!("strowger-apart-{}-lone{serial}", std::process::id());
-        let made = || {
+        let create_namespace = || {
             ip(&format!("netns add {name}"))?;
             ip(&format!("-n {name} link set lo up"))?;
             ip(&format!("-n {name} link add lan type veth peer name switch"))?;
             ip(&format!("-n {name} link set switch up"))?;
-            ip(&format!("-n {name} address add {OWN}/24 dev lan"))?;
+            ip(&format!("-n {name} address add {HOST_ADDRESS}/24 dev lan"))?;
             ip(&format!("-n {name} link set lan up"))
         };
-        if let Err(why) = made() {
-            crate::prerequisite::missing(format!("root, for network namespaces ({why})"));
+        if let Err(reason) = create_namespace() {
+            crate::prerequisite::missing(format!("root, for network namespaces ({reason})"));
             return None;
         }
-        let folder = tempfile::tempdir().expect("temporary directory");
-        let machine = Self { folder, name, daemon: None };
-        let text = format!("[node]\nid = 1\n[listen]\naddress = \"{OWN}\"\n[log]\nfile = \"log\"\n");
-        std::fs::write(machine.path("node.toml"), text).expect("writable directory");
-        Some(machine)
+        let temp_dir = tempfile::tempdir().expect("temporary directory");
+        let host = Self { temp_dir, name, daemon: None };
+        let text = format!("[node]\nid = 1\n[listen]\naddress = \"{HOST_ADDRESS}\"\n[log]\nfile = \"log\"\n");
+        std::fs::write(host.path("node.toml"), text).expect("writable directory");
+        Some(host)
     }
 
     /// A path next to the node file.
     pub fn path(&self, name: &str) -> String {
-        let path = self.folder.path().join(name);
+        let path = self.temp_dir.path().join(name);
         path.to_str().expect("plain ASCII").to_owned()
     }
 
@@ -72,8 +72,8 @@ impl Lone {
     }
 
     /// Runs `ip` in the host's namespace.
-    pub fn ip(&self, words: &str) {
-        ip(&format!("-n {} {words}", self.name)).expect("the namespace exists");
+    pub fn ip(&self, args: &str) {
+        ip(&format!("-n {} {args}", self.name)).expect("the namespace exists");
     }
 
     /// A command on the host, with no client configuration.
@@ -91,7 +91,7 @@ impl Lone {
     }
 }
 
-impl Drop for Lone {
+impl Drop for StandaloneHost {
     fn drop(&mut self) {
         self.daemon = None;
         let _ = ip(&format!("netns delete {}", self.name));

@@ -12,14 +12,14 @@ use nix::sched::{CloneFlags, unshare};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
-use crate::apart::clear_up;
-use crate::poll::{DEADLINE, within_time};
+use crate::apart::remove_stale_namespaces;
+use crate::poll::{DEADLINE, poll_until};
 use crate::programs::{self, ip};
 
 /// How long to wait for a killed container to exit.
-const END_MAX: Duration = Duration::from_secs(10);
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(10);
 /// The command timeout, in seconds.
-const COMMAND_MAX: &str = "180";
+const COMMAND_TIMEOUT_S: &str = "180";
 
 /// Flags that allow eBPF. The machine at `WITHOUT_BPF` lacks them, like many containers; the service must start there
 /// too.
@@ -27,14 +27,14 @@ const BPF: [&str; 2] = ["--capability=CAP_BPF", "--system-call-filter=bpf"];
 const WITHOUT_BPF: u8 = 13;
 
 /// Candidate cgroup mount points; the first that exists is used.
-const GROUPS: [&str; 3] = ["/sys/fs/cgroup", "/sys/fs/cgroup/unified", "/sys/fs/cgroup/systemd"];
+const CGROUP_ROOTS: [&str; 3] = ["/sys/fs/cgroup", "/sys/fs/cgroup/unified", "/sys/fs/cgroup/systemd"];
 /// A shell script that joins the cgroup `$0` and then executes its arguments.
-const IN_GROUP: &str = "echo 0 >\"$0/cgroup.procs\" && exec \"$@\"";
+const EXEC_IN_CGROUP: &str = "echo 0 >\"$0/cgroup.procs\" && exec \"$@\"";
 
 /// The machines' network, 192.0.2.0/24.
 pub struct Lan {
     /// The directory of root images.
-    systems: PathBuf,
+    images: PathBuf,
 }
 
 /// A running machine, powered off on drop.
@@ -42,45 +42,45 @@ pub struct Machine {
     name: String,
     container: Child,
     /// The PID of its init process, as seen from the host.
-    first: u32,
+    init_pid: u32,
 }
 
 /// The address with this last octet.
-pub fn address(last: u8) -> IpAddr {
-    IpAddr::from([192, 0, 2, last])
+pub fn address(octet: u8) -> IpAddr {
+    IpAddr::from([192, 0, 2, octet])
 }
 
 impl Lan {
     /// Builds any missing images, creates the network, and moves the calling thread into its namespace. Reports a skip
     /// and returns `None` if the host does not allow that.
-    pub fn make() -> Option<Self> {
+    pub fn create() -> Option<Self> {
         let mut setup = Command::new(programs::repository().join("packaging/setup.sh"));
-        let made = setup.arg("machines").stderr(Stdio::inherit()).output();
-        let made = made.expect("setup.sh runs");
-        if !made.status.success() {
+        let output = setup.arg("machines").stderr(Stdio::inherit()).output();
+        let output = output.expect("setup.sh runs");
+        if !output.status.success() {
             crate::prerequisite::missing("root, debootstrap and systemd-nspawn");
             return None;
         }
-        if let Err(why) = make_network() {
-            crate::prerequisite::missing(format!("root, for network namespaces ({why})"));
+        if let Err(reason) = create_network() {
+            crate::prerequisite::missing(format!("root, for network namespaces ({reason})"));
             return None;
         }
-        let systems = String::from_utf8_lossy(&made.stdout);
-        Some(Self { systems: PathBuf::from(systems.trim()) })
+        let images = String::from_utf8_lossy(&output.stdout);
+        Some(Self { images: PathBuf::from(images.trim()) })
     }
 
     /// Boots `image` at 192.0.2.`octet`, without waiting for it. The machine shuts down when the calling thread exits.
-    pub fn start(&self, name: &str, system: &str, last: u8) -> Machine {
+    pub fn start(&self, name: &str, image: &str, octet: u8) -> Machine {
         let namespace = namespace(name);
-        connect(&namespace, name, last).expect("the bridge exists");
+        connect(&namespace, name, octet).expect("the bridge exists");
         // Without systemd on the host, nothing allocates a cgroup. Each machine still needs its own: if two share one,
         // each removes cgroups in which the other is about to start a service, and that service fails.
-        let is_managed = Path::new("/run/systemd/system").exists();
-        let mut command = if is_managed {
+        let has_systemd = Path::new("/run/systemd/system").exists();
+        let mut command = if has_systemd {
             Command::new("setpriv")
         } else {
             let mut shell = Command::new("sh");
-            shell.args(["-c", IN_GROUP]).arg(make_group(&namespace));
+            shell.args(["-c", EXEC_IN_CGROUP]).arg(create_cgroup(&namespace));
             shell.arg("setpriv");
             shell
         };
@@ -88,37 +88,37 @@ impl Lan {
             // Shut the machine down if this thread exits without dropping it.
             .args(["--pdeathsig=TERM", "systemd-nspawn", "--quiet"])
             .args(["--register=no", "--console=pipe", "--boot", "--volatile=overlay"])
-            .args((!is_managed).then_some("--keep-unit"))
+            .args((!has_systemd).then_some("--keep-unit"))
             .arg("--capability=CAP_NET_ADMIN")
-            .args(BPF.iter().filter(|_| last != WITHOUT_BPF))
+            .args(BPF.iter().filter(|_| octet != WITHOUT_BPF))
             .arg(format!("--network-namespace-path=/run/netns/{namespace}"))
             .arg(format!("--hostname={name}"))
             .arg("--directory")
-            .arg(self.systems.join(system))
+            .arg(self.images.join(image))
             .stdin(Stdio::null())
             .stdout(Stdio::null())
             .stderr(Stdio::null())
             .spawn()
             .expect("installed by packaging/setup.sh");
-        Machine { name: name.to_owned(), container, first: 0 }
+        Machine { name: name.to_owned(), container, init_pid: 0 }
     }
 }
 
 impl Machine {
     /// Waits until systemd has finished booting.
-    pub fn wait(&mut self) {
-        let started = within_time(DEADLINE, || {
-            let ended = self.container.try_wait().ok().flatten();
-            assert!(ended.is_none(), "{} exited: {ended:?}", self.name);
-            self.first = first_process(&self.container)?;
-            let (_, said, _) = self.run("systemctl is-system-running");
-            (said.trim() == "running").then_some(())
+    pub fn wait_booted(&mut self) {
+        let started = poll_until(DEADLINE, || {
+            let status = self.container.try_wait().ok().flatten();
+            assert!(status.is_none(), "{} exited: {status:?}", self.name);
+            self.init_pid = find_init_pid(&self.container)?;
+            let (_, output, _) = self.run("systemctl is-system-running");
+            (output.trim() == "running").then_some(())
         });
-        assert!(started.is_some(), "{} has not started within {} s: {}", self.name, DEADLINE.as_secs(), self.trouble());
+        assert!(started.is_some(), "{} has not started within {} s: {}", self.name, DEADLINE.as_secs(), self.diagnostics());
     }
 
     /// systemd's state, failed units, pending jobs and recent warnings.
-    fn trouble(&self) -> String {
+    fn diagnostics(&self) -> String {
         let (_, out, err) = self.run(
             "systemctl is-system-running; systemctl --no-pager --failed; \
              systemctl --no-pager list-jobs; journalctl --no-pager --priority=warning --lines=20",
@@ -137,9 +137,9 @@ impl Machine {
         let mut command = Command::new("setpriv");
         command
             .args(["--pdeathsig=KILL", "timeout", "--kill-after=5"])
-            .arg(COMMAND_MAX)
+            .arg(COMMAND_TIMEOUT_S)
             .args(["setpriv", "--pdeathsig=KILL", "nsenter"])
-            .arg(format!("--target={}", self.first))
+            .arg(format!("--target={}", self.init_pid))
             .args(["--mount", "--uts", "--ipc", "--net", "--pid", "--root"])
             .args(["env", "--ignore-environment", "HOME=/root", "LANG=C.UTF-8"])
             .arg("PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin")
@@ -150,7 +150,7 @@ impl Machine {
 
     /// Writes a file on this machine.
     pub fn write(&self, path: &str, content: impl AsRef<[u8]>) {
-        let path = format!("/proc/{}/root{path}", self.first);
+        let path = format!("/proc/{}/root{path}", self.init_pid);
         std::fs::write(&path, content).unwrap_or_else(|error| panic!("{path}: {error}"));
     }
 }
@@ -158,42 +158,42 @@ impl Machine {
 impl Drop for Machine {
     fn drop(&mut self) {
         // Killing the container's init kills all its processes; killing `systemd-nspawn` does not.
-        let pid = first_process(&self.container).unwrap_or(self.container.id());
+        let pid = find_init_pid(&self.container).unwrap_or(self.container.id());
         let pid = Pid::from_raw(i32::try_from(pid).expect("a pid fits"));
         let _ = kill(pid, Signal::SIGKILL);
-        if within_time(END_MAX, || self.container.try_wait().ok().flatten()).is_none() {
+        if poll_until(SHUTDOWN_TIMEOUT, || self.container.try_wait().ok().flatten()).is_none() {
             println!("{} did not exit: process {}", self.name, self.container.id());
         }
         let namespace = namespace(&self.name);
-        for groups in GROUPS {
-            remove_group(&Path::new(groups).join(&namespace));
+        for root in CGROUP_ROOTS {
+            remove_cgroup(&Path::new(root).join(&namespace));
         }
         let _ = ip(&format!("netns delete {namespace}"));
     }
 }
 
 /// Creates a cgroup for a machine.
-fn make_group(name: &str) -> PathBuf {
-    let mut folders = GROUPS.iter().map(Path::new);
-    let folder = folders.find(|folder| folder.join("cgroup.procs").exists());
-    let group = folder.expect("a mounted cgroup hierarchy").join(name);
-    std::fs::create_dir(&group).expect("root can create cgroups");
-    group
+fn create_cgroup(name: &str) -> PathBuf {
+    let mut dirs = CGROUP_ROOTS.iter().map(Path::new);
+    let dir = dirs.find(|dir| dir.join("cgroup.procs").exists());
+    let cgroup = dir.expect("a mounted cgroup hierarchy").join(name);
+    std::fs::create_dir(&cgroup).expect("root can create cgroups");
+    cgroup
 }
 
 /// Removes a cgroup recursively. Its control files belong to the kernel and disappear with it.
-fn remove_group(group: &Path) {
-    let entries = std::fs::read_dir(group).into_iter().flatten().flatten();
+fn remove_cgroup(cgroup: &Path) {
+    let entries = std::fs::read_dir(cgroup).into_iter().flatten().flatten();
     for entry in entries {
         if entry.file_type().is_ok_and(|kind| kind.is_dir()) {
-            remove_group(&entry.path());
+            remove_cgroup(&entry.path());
         }
     }
-    let _ = std::fs::remove_dir(group);
+    let _ = std::fs::remove_dir(cgroup);
 }
 
 /// A container's init process: the newest child of `systemd-nspawn`.
-fn first_process(container: &Child) -> Option<u32> {
+fn find_init_pid(container: &Child) -> Option<u32> {
     let pid = container.id();
     let children = format!("/proc/{pid}/task/{pid}/children");
     let children = std::fs::read_to_string(children).ok()?;
@@ -206,8 +206,8 @@ fn namespace(name: &str) -> String {
 }
 
 /// Moves this thread into a new network namespace with a bridge.
-fn make_network() -> Result<(), String> {
-    clear_up();
+fn create_network() -> Result<(), String> {
+    remove_stale_namespaces();
     unshare(CloneFlags::CLONE_NEWNET).map_err(|error| error.to_string())?;
     ip("link set lo up")?;
     ip("link add bridge type bridge")?;
@@ -215,13 +215,13 @@ fn make_network() -> Result<(), String> {
 }
 
 /// Creates a machine's namespace and attaches it to the bridge.
-fn connect(namespace: &str, name: &str, last: u8) -> Result<(), String> {
+fn connect(namespace: &str, name: &str, octet: u8) -> Result<(), String> {
     ip(&format!("netns add {namespace}"))?;
     ip(&format!("-n {namespace} link set lo up"))?;
     let peer = format!("type veth peer name lan netns {namespace}");
     ip(&format!("link add {name} {peer}"))?;
     ip(&format!("link set {name} master bridge up"))?;
-    let address = address(last);
+    let address = address(octet);
     ip(&format!("-n {namespace} address add {address}/24 dev lan"))?;
     ip(&format!("-n {namespace} link set lan up"))
 }

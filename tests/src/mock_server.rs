@@ -56,8 +56,8 @@ impl Request {
         let length = headers.get("content-length").and_then(|length| length.parse().ok());
         let mut body = vec![0; length.unwrap_or(0)];
         reader.read_exact(&mut body)?;
-        let mut words = start.split([' ', '?']).map(str::to_owned);
-        Ok(Self { method: words.next().unwrap_or_default(), path: words.next().unwrap_or_default(), headers, body })
+        let mut parts = start.split([' ', '?']).map(str::to_owned);
+        Ok(Self { method: parts.next().unwrap_or_default(), path: parts.next().unwrap_or_default(), headers, body })
     }
 
     /// The body as JSON, or null.

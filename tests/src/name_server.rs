@@ -10,17 +10,17 @@ use hickory_resolver::proto::rr::rdata::SRV;
 use hickory_resolver::proto::rr::{Name, RData, Record, RecordType};
 
 /// How often the server thread checks for shutdown.
-const TICK: Duration = Duration::from_millis(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// An SRV target: priority, weight, port and host name.
-pub type Service<'a> = (u16, u16, u16, &'a str);
+pub type SrvTarget<'a> = (u16, u16, u16, &'a str);
 
 #[derive(Default)]
 struct Zone {
     closed: bool,
-    is_broken: bool,
+    is_failing: bool,
     records: BTreeMap<(String, u16), Vec<Record>>,
-    questions: usize,
+    queries: usize,
 }
 
 /// A DNS server, stopped on drop.
@@ -33,7 +33,7 @@ fn lock(zone: &Mutex<Zone>) -> MutexGuard<'_, Zone> {
     zone.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-fn complete(name: &str) -> Name {
+fn fqdn(name: &str) -> Name {
     let name = format!("{name}.");
     name.parse().expect("valid DNS name")
 }
@@ -42,12 +42,12 @@ impl NameServer {
     /// Starts serving an empty zone.
     pub fn start(at: SocketAddr) -> Self {
         let socket = UdpSocket::bind(at).expect("the name server's address is free");
-        let timeout = socket.set_read_timeout(Some(TICK));
+        let timeout = socket.set_read_timeout(Some(POLL_INTERVAL));
         timeout.expect("non-zero timeout");
         let address = socket.local_addr().expect("a bound socket has an address");
         let zone = Arc::<Mutex<Zone>>::default();
-        let own = Arc::clone(&zone);
-        std::thread::spawn(move || run(&socket, &own));
+        let shared = Arc::clone(&zone);
+        std::thread::spawn(move || run(&socket, &shared));
         Self { address, zone }
     }
 
@@ -57,26 +57,26 @@ impl NameServer {
     }
 
     /// Sets a name's A and AAAA records, with a TTL in seconds.
-    pub fn host(&self, name: &str, ttl: u32, addresses: &[&str]) {
+    pub fn set_host(&self, name: &str, ttl: u32, addresses: &[&str]) {
         let addresses =
             addresses.iter().map(|address| -> IpAddr { address.parse().expect("valid IP address") });
-        let (four, six): (Vec<IpAddr>, Vec<IpAddr>) = addresses.partition(IpAddr::is_ipv4);
-        for (kind, addresses) in [(RecordType::A, four), (RecordType::AAAA, six)] {
+        let (v4, v6): (Vec<IpAddr>, Vec<IpAddr>) = addresses.partition(IpAddr::is_ipv4);
+        for (kind, addresses) in [(RecordType::A, v4), (RecordType::AAAA, v6)] {
             let values = addresses.into_iter().map(RData::from).collect();
             self.set(name, kind, ttl, values);
         }
     }
 
     /// Sets the SRV records of a name such as `_sip._udp.carrier.test`, with a TTL in seconds.
-    pub fn service(&self, name: &str, ttl: u32, servers: &[Service<'_>]) {
+    pub fn set_srv(&self, name: &str, ttl: u32, servers: &[SrvTarget<'_>]) {
         let servers = servers
             .iter()
-            .map(|(priority, weight, port, target)| RData::SRV(SRV::new(*priority, *weight, *port, complete(target))));
+            .map(|(priority, weight, port, target)| RData::SRV(SRV::new(*priority, *weight, *port, fqdn(target))));
         self.set(name, RecordType::SRV, ttl, servers.collect());
     }
 
     fn set(&self, name: &str, kind: RecordType, ttl: u32, values: Vec<RData>) {
-        let owner = complete(name);
+        let owner = fqdn(name);
         let values = values.into_iter();
         let records = values.map(|value| Record::from_rdata(owner.clone(), ttl, value));
         let key = (owner.to_string(), kind.into());
@@ -84,18 +84,18 @@ impl NameServer {
     }
 
     /// Removes all records.
-    pub fn forget(&self) {
+    pub fn clear(&self) {
         lock(&self.zone).records.clear();
     }
 
     /// While `failing`, every query gets SERVFAIL.
-    pub fn be_broken(&self, broken: bool) {
-        lock(&self.zone).is_broken = broken;
+    pub fn set_failing(&self, failing: bool) {
+        lock(&self.zone).is_failing = failing;
     }
 
     /// The number of queries received.
-    pub fn questions(&self) -> usize {
-        lock(&self.zone).questions
+    pub fn query_count(&self) -> usize {
+        lock(&self.zone).queries
     }
 }
 
@@ -111,20 +111,20 @@ fn run(socket: &UdpSocket, zone: &Mutex<Zone>) {
         let Ok((length, from)) = socket.recv_from(&mut buffer) else {
             continue;
         };
-        let question = buffer.get(..length).map(Message::from_vec);
-        let answer = question.and_then(|question| answer(&mut lock(zone), question.ok()?));
-        if let Some(answer) = answer.and_then(|answer| answer.to_vec().ok()) {
+        let request = buffer.get(..length).map(Message::from_vec);
+        let response = request.and_then(|request| resolve(&mut lock(zone), request.ok()?));
+        if let Some(response) = response.and_then(|response| response.to_vec().ok()) {
             // The client may be gone.
-            let _ = socket.send_to(&answer, from);
+            let _ = socket.send_to(&response, from);
         }
     }
 }
 
-fn answer(zone: &mut Zone, question: Message) -> Option<Message> {
-    zone.questions += 1;
-    let query = question.queries.first()?;
+fn resolve(zone: &mut Zone, request: Message) -> Option<Message> {
+    zone.queries += 1;
+    let query = request.queries.first()?;
     let name = query.name().to_lowercase().to_string();
-    let code = if zone.is_broken {
+    let code = if zone.is_failing {
         ResponseCode::ServFail
     } else if zone.records.keys().any(|(known, _)| *known == name) {
         ResponseCode::NoError
@@ -132,9 +132,9 @@ fn answer(zone: &mut Zone, question: Message) -> Option<Message> {
         ResponseCode::NXDomain
     };
     let found = zone.records.get(&(name, query.query_type().into()));
-    let found = found.filter(|_| !zone.is_broken).cloned();
-    let mut answer = question.into_response();
-    answer.metadata.response_code = code;
-    answer.insert_answers(found.unwrap_or_default());
-    Some(answer)
+    let found = found.filter(|_| !zone.is_failing).cloned();
+    let mut response = request.into_response();
+    response.metadata.response_code = code;
+    response.insert_answers(found.unwrap_or_default());
+    Some(response)
 }

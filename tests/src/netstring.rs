@@ -14,8 +14,8 @@ pub fn encode(text: &str) -> Vec<u8> {
 /// The buffer does not start with a valid netstring.
 pub fn decode(buffer: &mut Vec<u8>) -> Result<Option<String>, String> {
     let Some(colon) = buffer.iter().position(|&byte| byte == b':') else {
-        let digits = buffer.iter().all(u8::is_ascii_digit) && buffer.len() <= 7;
-        return if digits { Ok(None) } else { Err("no length".to_owned()) };
+        let is_partial_length = buffer.iter().all(u8::is_ascii_digit) && buffer.len() <= 7;
+        return if is_partial_length { Ok(None) } else { Err("no length".to_owned()) };
     };
     let length: usize = std::str::from_utf8(&buffer[..colon])
         .ok()
@@ -39,19 +39,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn pieces_are_put_together() {
+    fn fragmented_input_is_reassembled() {
         let mut buffer = Vec::new();
-        let mut seen = Vec::new();
+        let mut decoded = Vec::new();
         for byte in [encode("hello"), encode(""), encode("a:b,c")].concat() {
             buffer.push(byte);
-            seen.extend(decode(&mut buffer).expect("well formed"));
+            decoded.extend(decode(&mut buffer).expect("well formed"));
         }
-        assert_eq!(seen, ["hello", "", "a:b,c"]);
+        assert_eq!(decoded, ["hello", "", "a:b,c"]);
         assert!(buffer.is_empty());
     }
 
     #[test]
-    fn nonsense_is_refused() {
+    fn malformed_input_is_rejected() {
         for bad in ["hello", "3:abcd", "99999999999:x", "-1:x"] {
             assert!(decode(&mut bad.as_bytes().to_vec()).is_err(), "{bad}");
         }

@@ -10,7 +10,7 @@ use crate::programs;
 /// Exclusive use of the loopback addresses, until dropped.
 #[derive(Debug)]
 pub struct Network {
-    _alone: Option<File>,
+    _lock: Option<File>,
 }
 
 impl Network {
@@ -18,42 +18,42 @@ impl Network {
     /// share. If the host does not allow that, this waits for exclusive use of the host's loopback addresses instead.
     ///
     /// Processes in a namespace can reach only each other.
-    pub fn own() -> Self {
-        let _alone = match make() {
+    pub fn isolated() -> Self {
+        let _lock = match enter_namespace() {
             Ok(()) => None,
-            Err(why) => {
-                println!("no network namespace for this test ({why}): waiting for the loopback lock");
-                Some(alone())
+            Err(reason) => {
+                println!("no network namespace for this test ({reason}): waiting for the loopback lock");
+                Some(lock_loopback())
             }
         };
-        Self { _alone }
+        Self { _lock }
     }
 }
 
 /// Moves the thread into a namespace that has only a loopback interface. If that fails, the
 /// thread stays where it is.
-fn make() -> Result<(), String> {
-    let text = |error: nix::Error| error.to_string();
-    let common = File::open("/proc/thread-self/ns/net").map_err(|error| error.to_string())?;
-    unshare(CloneFlags::CLONE_NEWNET).map_err(text)?;
+fn enter_namespace() -> Result<(), String> {
+    let to_string = |error: nix::Error| error.to_string();
+    let original = File::open("/proc/thread-self/ns/net").map_err(|error| error.to_string())?;
+    unshare(CloneFlags::CLONE_NEWNET).map_err(to_string)?;
     programs::ip("link set lo up").inspect_err(|_| {
-        setns(&common, CloneFlags::CLONE_NEWNET).expect("setns back succeeds");
+        setns(&original, CloneFlags::CLONE_NEWNET).expect("setns back succeeds");
     })
 }
 
 /// Blocks until no other test uses the host's loopback addresses.
-pub fn alone() -> File {
-    turn("strowger-tests.lock")
+pub fn lock_loopback() -> File {
+    lock_file("strowger-tests.lock")
 }
 
 /// Blocks until no other CPU-saturating test is running. Three of them at once starve the nodes until they lose their
 /// leases. Call this before creating a [`Network`].
-pub fn turn_at_full_load() -> File {
-    turn("strowger-tests-load.lock")
+pub fn lock_full_load() -> File {
+    lock_file("strowger-tests-load.lock")
 }
 
 /// Takes the named file lock, which serialises tests across threads and processes.
-fn turn(name: &str) -> File {
+fn lock_file(name: &str) -> File {
     let path = std::env::temp_dir().join(name);
     // Another user may own the file, and a read-only descriptor can be locked too.
     let file = File::open(&path)

@@ -16,17 +16,17 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-pub use calls::{Phase, View};
+pub use calls::{Phase, CallView};
 use core::Core;
-pub use core::{Changes, Policy};
+pub use core::{ReinvitePolicy, Policy};
 pub use message::Login;
 use message::Message;
 
-use crate::poll::within_time;
-use crate::rtp::{Audio, Light};
+use crate::poll::poll_until;
+use crate::rtp::{Audio, RtpPump};
 
 /// How long to wait for a final response. Timer F of RFC 3261 is 32 s, but tests should fail sooner.
-const ANSWER_MAX: Duration = Duration::from_secs(8);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(8);
 
 /// A test phone.
 pub struct Phone {
@@ -73,8 +73,8 @@ impl Phone {
 
     /// Hands this phone's RTP to a shared low-CPU sender thread.
     #[must_use]
-    pub fn served_by(self, light: &Light) -> Self {
-        self.core.stand_for_many(light);
+    pub fn with_rtp_pump(self, pump: &RtpPump) -> Self {
+        self.core.use_rtp_pump(pump);
         self
     }
 
@@ -104,8 +104,8 @@ impl Phone {
 
     /// Answers only MD5 challenges, as older phones do. By default the phone answers the first MD5 or SHA-256
     /// challenge.
-    pub fn speak_md5_only(&self) {
-        self.core.speak_md5_only();
+    pub fn use_md5_only(&self) {
+        self.core.use_md5_only();
     }
 
     /// Sets how incoming calls are handled. By default the phone rings.
@@ -119,59 +119,59 @@ impl Phone {
     }
 
     /// Makes later calls use a late offer: the INVITE has no SDP, and the ACK answers the PBX's offer.
-    pub fn offer_late(&self) {
-        self.core.offer_late();
+    pub fn use_late_offer(&self) {
+        self.core.use_late_offer();
     }
 
     /// Lists UPDATE in the Allow header of later calls.
     pub fn allow_update(&self) {
-        let allows = &self.core.allows_update;
-        allows.store(true, std::sync::atomic::Ordering::Relaxed);
+        let flag = &self.core.allows_update;
+        flag.store(true, std::sync::atomic::Ordering::Relaxed);
     }
 
     /// Enables and prefers G.722 for later calls.
-    pub fn speak_g722(&self) {
-        let speaks = &self.core.speaks_g722;
-        speaks.store(true, std::sync::atomic::Ordering::Relaxed);
+    pub fn enable_g722(&self) {
+        let flag = &self.core.supports_g722;
+        flag.store(true, std::sync::atomic::Ordering::Relaxed);
     }
 
     /// As [`Self::enable_g722`], and rejects calls that do not offer G.722.
-    pub fn need_g722(&self) {
-        self.speak_g722();
-        let needs = &self.core.needs_g722;
-        needs.store(true, std::sync::atomic::Ordering::Relaxed);
+    pub fn require_g722(&self) {
+        self.enable_g722();
+        let flag = &self.core.requires_g722;
+        flag.store(true, std::sync::atomic::Ordering::Relaxed);
     }
 
     /// Sets how re-INVITEs are handled. By default they are accepted.
-    pub fn set_changes(&self, changes: Changes) {
-        self.core.lock().changes = changes;
+    pub fn set_reinvite_policy(&self, policy: ReinvitePolicy) {
+        self.core.lock().reinvite_policy = policy;
     }
 
     /// The number of re-INVITEs received, excluding retransmissions.
-    pub fn changes_seen(&self) -> usize {
-        self.core.lock().changes_seen
+    pub fn reinvite_count(&self) -> usize {
+        self.core.lock().reinvite_count
     }
 
     /// The number of OPTIONS requests answered.
-    pub fn options_seen(&self) -> usize {
-        self.core.lock().options_seen
+    pub fn options_count(&self) -> usize {
+        self.core.lock().options_count
     }
 
     /// Registers with `server`. Returns the final status, or `None` on timeout.
     pub fn register(&self, server: SocketAddr, expires_s: u32) -> Option<u16> {
-        self.core.register(server, expires_s, ANSWER_MAX)?.status()
+        self.core.register(server, expires_s, RESPONSE_TIMEOUT)?.status()
     }
 
     /// Sends a REGISTER with `headers` instead of the phone's Contact. Without a Contact it only queries the bindings
     /// (RFC 3261 §10.2.3). Returns the response, which lists them.
-    pub fn register_as(&self, server: SocketAddr, headers: &[(&str, &str)]) -> Option<Message> {
-        self.core.register_as(server, headers, ANSWER_MAX)
+    pub fn register_with_headers(&self, server: SocketAddr, headers: &[(&str, &str)]) -> Option<Message> {
+        self.core.register_with_headers(server, headers, RESPONSE_TIMEOUT)
     }
 
     /// Sends OPTIONS. Returns the status.
     pub fn options(&self, server: SocketAddr) -> Option<u16> {
         let request = self.core.request("OPTIONS", &format!("sip:{server}"), server);
-        self.core.exchange(request, server, ANSWER_MAX)?.status()
+        self.core.send_request(request, server, RESPONSE_TIMEOUT)?.status()
     }
 
     /// Calls `number` through `server`.
@@ -186,7 +186,7 @@ impl Phone {
     }
 
     /// Calls `number` with a Replaces header for `dialog`, as returned by [`Call::dialog`].
-    pub fn call_for(&self, server: SocketAddr, number: &str, dialog: &str) -> Call {
+    pub fn call_replacing(&self, server: SocketAddr, number: &str, dialog: &str) -> Call {
         self.call_with_headers(server, number, &[("Replaces", dialog)])
     }
 
@@ -198,13 +198,13 @@ impl Phone {
 
     /// Frees the calls that ended at least `age` ago, and their audio, for phones with many calls. Their [`Call`]
     /// handles must no longer be used.
-    pub fn forget_ended(&self, ago: Duration) {
-        self.core.forget_ended(ago);
+    pub fn prune_ended(&self, age: Duration) {
+        self.core.prune_ended(age);
     }
 
     /// Waits for the next incoming call after the first `after` calls.
-    pub fn incoming(&self, after: usize, within: Duration) -> Option<Call> {
-        within_time(within, || self.calls().into_iter().nth(after))
+    pub fn incoming(&self, after: usize, timeout: Duration) -> Option<Call> {
+        poll_until(timeout, || self.calls().into_iter().nth(after))
     }
 }
 
@@ -216,7 +216,7 @@ impl Drop for Phone {
 
 impl Call {
     /// A snapshot of the call's state.
-    pub fn view(&self) -> View {
+    pub fn view(&self) -> CallView {
         self.core.view(&self.call_id)
     }
 
@@ -231,19 +231,19 @@ impl Call {
     }
 
     /// Waits until the state satisfies `predicate`.
-    pub fn wait(&self, within: Duration, fits: impl Fn(&View) -> bool) -> Option<View> {
-        within_time(within, || Some(self.view()).filter(&fits))
+    pub fn wait(&self, timeout: Duration, predicate: impl Fn(&CallView) -> bool) -> Option<CallView> {
+        poll_until(timeout, || Some(self.view()).filter(&predicate))
     }
 
     /// Waits for the call to be answered. False if it ends or times out.
-    pub fn answered(&self, within: Duration) -> bool {
-        self.wait(within, |view| matches!(view.phase, Phase::Up | Phase::Ended))
+    pub fn answered(&self, timeout: Duration) -> bool {
+        self.wait(timeout, |view| matches!(view.phase, Phase::Up | Phase::Ended))
             .is_some_and(|view| view.phase == Phase::Up)
     }
 
     /// Waits for the call to end, and returns its final state.
-    pub fn ended(&self, within: Duration) -> Option<View> {
-        self.wait(within, |view| view.phase == Phase::Ended)
+    pub fn ended(&self, timeout: Duration) -> Option<CallView> {
+        self.wait(timeout, |view| view.phase == Phase::Ended)
     }
 
     /// Hangs up: CANCEL for an unanswered outgoing call, BYE for an established one, 603 for a ringing incoming one.
@@ -252,8 +252,8 @@ impl Call {
     }
 
     /// Rejects a ringing incoming call.
-    pub fn refuse(&self, status: u16) {
-        self.core.refuse(&self.call_id, status);
+    pub fn reject(&self, status: u16) {
+        self.core.reject(&self.call_id, status);
     }
 
     /// Answers a ringing incoming call.
@@ -287,29 +287,29 @@ impl Call {
     /// Sends an UPDATE without SDP. Returns the status.
     pub fn update(&self) -> Option<u16> {
         let (request, server) = self.core.in_dialog(&self.call_id, "UPDATE")?;
-        self.core.exchange(request, server, ANSWER_MAX)?.status()
+        self.core.send_request(request, server, RESPONSE_TIMEOUT)?.status()
     }
 
     /// Switches from audio to T.38 fax. Returns the status of the re-INVITE.
     pub fn offer_fax(&self) -> Option<u16> {
-        self.change(|| self.core.offer_fax(&self.call_id))
+        self.await_reinvite(|| self.core.offer_fax(&self.call_id))
     }
 
     /// Switches from fax back to audio. Returns the status of the re-INVITE.
     pub fn end_fax(&self) -> Option<u16> {
-        self.audio().speak_sound();
+        self.audio().switch_to_audio();
         self.resume()
     }
 
     fn reinvite(&self, direction: &'static str) -> Option<u16> {
-        self.change(|| self.core.reinvite(&self.call_id, direction))
+        self.await_reinvite(|| self.core.reinvite(&self.call_id, direction))
     }
 
     /// Calls `send` to send a re-INVITE, and returns its final status.
-    fn change(&self, ask: impl FnOnce()) -> Option<u16> {
+    fn await_reinvite(&self, send: impl FnOnce()) -> Option<u16> {
         let before = self.view().history.len();
-        ask();
-        let view = self.wait(ANSWER_MAX, |view| view.history.iter().skip(before).any(|&(_, status)| status >= 200))?;
+        send();
+        let view = self.wait(RESPONSE_TIMEOUT, |view| view.history.iter().skip(before).any(|&(_, status)| status >= 200))?;
         view.history.iter().skip(before).find(|&&(_, status)| status >= 200).map(|h| h.1)
     }
 
@@ -318,7 +318,7 @@ impl Call {
         let (request, server) = self.core.in_dialog(&self.call_id, "REFER")?;
         let to = format!("<sip:{number}@{}>", self.core.host(server));
         let request = request.with("Refer-To", to);
-        self.core.exchange(request, server, ANSWER_MAX)?.status()
+        self.core.send_request(request, server, RESPONSE_TIMEOUT)?.status()
     }
 
     /// The dialog's identifier for a Replaces header (RFC 3891).
@@ -329,12 +329,12 @@ impl Call {
     }
 
     /// Completes an attended transfer to `other` (REFER with Replaces). Returns the status.
-    pub fn refer_to(&self, other: &Self) -> Option<u16> {
+    pub fn refer_replacing(&self, other: &Self) -> Option<u16> {
         let dialog = other.dialog()?.replace(';', "%3B").replace('=', "%3D");
         let (request, server) = self.core.in_dialog(&self.call_id, "REFER")?;
         let to = format!("<sip:{}@{}?Replaces={dialog}>", other.view().peer, server.ip());
         let request = request.with("Refer-To", to);
-        self.core.exchange(request, server, ANSWER_MAX)?.status()
+        self.core.send_request(request, server, RESPONSE_TIMEOUT)?.status()
     }
 
     /// Sends an INFO with a body. Returns the status.
@@ -342,12 +342,12 @@ impl Call {
         let (request, server) = self.core.in_dialog(&self.call_id, "INFO")?;
         let mut request = request.with("Content-Type", content_type);
         request.body = body.to_owned();
-        self.core.exchange(request, server, ANSWER_MAX)?.status()
+        self.core.send_request(request, server, RESPONSE_TIMEOUT)?.status()
     }
 
     /// When a status first arrived; `None` if it did not.
     pub fn status_at(&self, status: u16) -> Option<Instant> {
-        self.view().history.iter().find(|&&(_, seen)| seen == status).map(|&(at, _)| at)
+        self.view().history.iter().find(|&&(_, code)| code == status).map(|&(at, _)| at)
     }
 
     /// The INVITE or final response with which the peer set up the call.

@@ -7,32 +7,32 @@ use std::time::{Duration, Instant};
 pub const DEADLINE: Duration = Duration::from_secs(90);
 
 /// How often a condition is checked.
-const STEP: Duration = Duration::from_millis(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// The longest interval between two checks.
-const STEP_MAX: Duration = Duration::from_millis(250);
+const POLL_INTERVAL_MAX: Duration = Duration::from_millis(250);
 
 /// Polls `probe` until it yields a value. Panics with `what` after `timeout`.
-pub fn eventually<T>(within: Duration, what: &str, mut probe: impl FnMut() -> Option<T>) -> T {
-    match within_time(within, &mut probe) {
+pub fn eventually<T>(timeout: Duration, what: &str, mut probe: impl FnMut() -> Option<T>) -> T {
+    match poll_until(timeout, &mut probe) {
         Some(value) => value,
-        None => panic!("timed out after {} ms: {what}", within.as_millis()),
+        None => panic!("timed out after {} ms: {what}", timeout.as_millis()),
     }
 }
 
 /// Polls `probe` until it yields a value; `None` after `timeout`.
-pub fn within_time<T>(within: Duration, mut probe: impl FnMut() -> Option<T>) -> Option<T> {
-    let began = Instant::now();
+pub fn poll_until<T>(timeout: Duration, mut probe: impl FnMut() -> Option<T>) -> Option<T> {
+    let started = Instant::now();
     loop {
-        let probed = Instant::now();
+        let probe_started = Instant::now();
         if let Some(value) = probe() {
             return Some(value);
         }
-        let waited = began.elapsed();
-        if waited >= within {
+        let waited = started.elapsed();
+        if waited >= timeout {
             return None;
         }
         // An expensive probe, such as a CLI call, would occupy a core throughout a long wait.
-        let backoff = (probed.elapsed() * 8).min(waited / 8).min(within - waited);
-        std::thread::sleep(backoff.clamp(STEP, STEP_MAX));
+        let backoff = (probe_started.elapsed() * 8).min(waited / 8).min(timeout - waited);
+        std::thread::sleep(backoff.clamp(POLL_INTERVAL, POLL_INTERVAL_MAX));
     }
 }

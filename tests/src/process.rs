@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
-use crate::poll::{DEADLINE, eventually, within_time};
+use crate::poll::{DEADLINE, eventually, poll_until};
 use crate::programs;
 
 thread_local! {
@@ -51,14 +51,14 @@ impl Process {
     /// If it exits first, or at the [`DEADLINE`].
     pub fn wait_for_line<T>(&self, what: &str, parse: impl Fn(&str) -> Option<T>) -> T {
         let lines = self.lines.lock().unwrap_or_else(PoisonError::into_inner);
-        let (deadline, mut seen) = (Instant::now() + DEADLINE, Vec::new());
+        let (deadline, mut output) = (Instant::now() + DEADLINE, Vec::new());
         while let Ok(line) = lines.recv_timeout(deadline.saturating_duration_since(Instant::now())) {
             if let Some(found) = parse(&line) {
                 return found;
             }
-            seen.push(line);
+            output.push(line);
         }
-        panic!("{what}: the program printed only {seen:#?}")
+        panic!("{what}: the program printed only {output:#?}")
     }
 
     /// Waits for the ready line of `strowgerd run`.
@@ -78,8 +78,8 @@ impl Process {
     }
 
     /// Its exit status, if it exits within this time.
-    pub fn wait(&mut self, within: Duration) -> Option<ExitStatus> {
-        within_time(within, || self.child.try_wait().expect("our own child"))
+    pub fn wait(&mut self, timeout: Duration) -> Option<ExitStatus> {
+        poll_until(timeout, || self.child.try_wait().expect("our own child"))
     }
 
     /// Stops it with SIGTERM, and returns its exit code.
@@ -133,13 +133,13 @@ pub(crate) fn wrap(wrapper: &[&str], command: &Command) -> Command {
     wrapped
 }
 
-/// Waits until [`is_gone`].
-pub(crate) fn wait_gone(pid: Pid) {
-    eventually(DEADLINE, "the process is gone", || is_gone(pid).then_some(()));
+/// Waits until [`has_exited`].
+pub(crate) fn wait_for_exit(pid: Pid) {
+    eventually(DEADLINE, "the process is gone", || has_exited(pid).then_some(()));
 }
 
 /// True if a process has released everything: it has been reaped, or is a zombie whose last thread has exited.
-pub fn is_gone(pid: Pid) -> bool {
+pub fn has_exited(pid: Pid) -> bool {
     let stat = std::fs::read_to_string(format!("/proc/{pid}/stat")).unwrap_or_default();
     let threads = std::fs::read_dir(format!("/proc/{pid}/task")).map_or(0, Iterator::count);
     stat.is_empty() || (stat.contains(") Z ") && threads <= 1)

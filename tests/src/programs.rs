@@ -5,12 +5,12 @@ use std::process::{Command, Output};
 
 /// The directory of the binaries under test: `STROWGER_BIN_DIR`, or else the Cargo profile directory of the running
 /// test.
-pub fn folder() -> PathBuf {
-    if let Some(folder) = std::env::var_os("STROWGER_BIN_DIR") {
-        return PathBuf::from(folder);
+pub fn dir() -> PathBuf {
+    if let Some(dir) = std::env::var_os("STROWGER_BIN_DIR") {
+        return PathBuf::from(dir);
     }
-    let own = std::env::current_exe().expect("the current executable has a path");
-    let deps = own.parent().expect("the executable has a parent directory");
+    let exe = std::env::current_exe().expect("the current executable has a path");
+    let deps = exe.parent().expect("the executable has a parent directory");
     match deps.file_name().and_then(|name| name.to_str()) {
         Some("deps") => deps.parent().expect("deps has a parent directory").to_owned(),
         _ => deps.to_owned(),
@@ -19,12 +19,12 @@ pub fn folder() -> PathBuf {
 
 /// The path of the binary `name`. Panics with a build hint if it does not exist.
 pub fn path(name: &str) -> PathBuf {
-    path_in(&folder(), name)
+    path_in(&dir(), name)
 }
 
 /// As [`path`], in another directory.
-pub fn path_in(folder: &Path, name: &str) -> PathBuf {
-    let path = folder.join(name);
+pub fn path_in(dir: &Path, name: &str) -> PathBuf {
+    let path = dir.join(name);
     assert!(path.is_file(), "{} is not built; `make test` builds it before the tests run", path.display());
     path
 }
@@ -48,7 +48,7 @@ pub fn run(command: &mut Command) -> (i32, String, String) {
 }
 
 /// Removes the kernel RTP relay's tc filters from an interface, in this namespace or a named one.
-pub fn end_kernel_relay(interface: &str, namespace: Option<&str>) {
+pub fn remove_kernel_relay(interface: &str, namespace: Option<&str>) {
     let mut command = Command::new("tc");
     command.args(namespace.into_iter().flat_map(|name| ["-n", name]));
     command.args(["filter", "del", "dev", interface, "ingress", "pref", "30000"]);
@@ -60,15 +60,15 @@ pub fn end_kernel_relay(interface: &str, namespace: Option<&str>) {
 ///
 /// # Errors
 /// It is not installed, or it failed; the error includes its stderr.
-pub fn ip(words: &str) -> Result<(), String> {
+pub fn ip(args: &str) -> Result<(), String> {
     let mut command = Command::new("ip");
-    let output = command.args(words.split(' ')).output();
+    let output = command.args(args.split(' ')).output();
     let output = output.map_err(|error| format!("ip: {error}"))?;
     if output.status.success() {
         return Ok(());
     }
-    let said = String::from_utf8_lossy(&output.stderr);
-    Err(format!("ip {words}: {}", said.trim()))
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    Err(format!("ip {args}: {}", stderr.trim()))
 }
 
 /// The root of the repository.

@@ -20,7 +20,7 @@ impl Rehearsal {
     }
 
     /// One queue, and a forecast with these calls per hour from midnight.
-    pub fn of_queue(agents: u32, wrap_s: u32, hours: impl IntoIterator<Item = f64>) -> Self {
+    pub fn for_queue(agents: u32, wrap_s: u32, hours: impl IntoIterator<Item = f64>) -> Self {
         let site = format!(
             "[cluster]\nservice_addresses = [\"127.0.0.1\"]\n[tenant]\nname = \"t\"\ndomain = \"t.invalid\"\n\
              [[number]]\nnumber = \"4000\"\ntarget = \"queue:main\"\n[[queue]]\nname = \"main\"\nwrap_s = {wrap_s}\n\

@@ -12,26 +12,26 @@ use std::time::{Duration, Instant};
 use audio_codec::g722::{G722Decoder, G722Encoder};
 use audio_codec::{Decoder, Encoder};
 
-pub use self::light::Light;
+pub use self::light::RtpPump;
 pub(crate) use self::sdes::with_crypto;
 pub use self::sdes::{Decrypt, Srtp};
 use crate::arrival::{self, Arrival};
-use crate::phone::message::{description, fax_description};
-use crate::stream::{Packet, Stream};
+use crate::phone::message::{audio_sdp, fax_sdp};
+use crate::stream::{Packet, StreamStats};
 use crate::{g711, tone};
 
 /// The standard G.711 packet time of 20 ms.
 const PACKET_TIME: Duration = Duration::from_millis(20);
-const SAMPLES: u64 = 160;
+const SAMPLES_PER_PACKET: u64 = 160;
 /// Payload type of telephone events (RFC 4733), as the phones offer it.
 pub const EVENT_TYPE: u8 = 101;
 /// Payload type of G.722 (RFC 3551).
 const G722_TYPE: u8 = 9;
 /// The fraction of energy above which a packet counts as a pure tone. 160 samples are enough to distinguish tones 100
 /// Hz apart, and tones from speech.
-const WHOLE_SHARE: f64 = 0.9;
+const PURE_TONE_RATIO: f64 = 0.9;
 /// How many received samples are retained: three seconds.
-const HEARD_MAX: usize = 3 * tone::RATE as usize;
+const RECEIVED_SAMPLES_MAX: usize = 3 * tone::RATE as usize;
 
 /// Packet counters for one end of a call.
 #[derive(Clone, Debug, Default)]
@@ -43,7 +43,7 @@ pub struct Counts {
     /// SRTP packets that failed authentication, or did not carry the other end's audio.
     pub corrupt: u64,
     /// G.722 packets received.
-    pub in_g722: u64,
+    pub g722_packets: u64,
     /// Packets missing according to the sequence numbers, for each source.
     pub lost: u64,
     /// How often the source (SSRC) changed.
@@ -53,20 +53,20 @@ pub struct Counts {
     /// When the last packet arrived.
     pub last: Option<Instant>,
     /// Jitter buffer statistics of the G.711 stream, based on kernel arrival times.
-    pub stream: Stream,
+    pub stream: StreamStats,
     /// Digits received as telephone events.
     pub digits: String,
     /// The sender of the packets.
     pub from: Option<SocketAddr>,
     /// Packets received, by source IP address.
-    pub by_machine: BTreeMap<IpAddr, u64>,
+    pub by_source_ip: BTreeMap<IpAddr, u64>,
 }
 
 /// Outgoing and received T.38 datagrams.
 #[derive(Default)]
 struct Fax {
-    waiting: VecDeque<Vec<u8>>,
-    came: Vec<Vec<u8>>,
+    outgoing: VecDeque<Vec<u8>>,
+    received: Vec<Vec<u8>>,
 }
 
 struct Shared {
@@ -83,11 +83,11 @@ struct Shared {
     decoder: G722Decoder,
     ended: bool,
     stop: bool,
-    keys: VecDeque<char>,
+    pending_digits: VecDeque<char>,
     /// In-band DTMF samples that replace the tone.
     inband: VecDeque<i16>,
     counts: Counts,
-    heard: VecDeque<i16>,
+    received_samples: VecDeque<i16>,
     last_source: Option<(u32, u16)>,
     last_event: Option<u32>,
     watched: Option<(u32, Option<Instant>)>,
@@ -107,12 +107,12 @@ impl Audio {
 
     /// As [`Self::start`]. With a `pump`, that thread sends its own tone, and only the counters `sent`, `received`,
     /// `corrupt` and `last` are maintained.
-    pub fn start_with(address: IpAddr, tone_hz: u32, light: Option<&Light>) -> Self {
+    pub fn start_with(address: IpAddr, tone_hz: u32, pump: Option<&RtpPump>) -> Self {
         let socket = UdpSocket::bind((address, 0)).expect("a free port");
         let address = socket.local_addr().expect("bound");
         let shared = Arc::new(Mutex::new(Shared {
             remote: None,
-            srtp: light.and_then(|light| light.srtp).map(sdes::Session::new),
+            srtp: pump.and_then(|pump| pump.srtp).map(sdes::Session::new),
             fax: None,
             tone_hz,
             sending: true,
@@ -122,20 +122,20 @@ impl Audio {
             decoder: G722Decoder::new(),
             ended: false,
             stop: false,
-            keys: VecDeque::new(),
+            pending_digits: VecDeque::new(),
             inband: VecDeque::new(),
             counts: Counts::default(),
-            heard: VecDeque::new(),
+            received_samples: VecDeque::new(),
             last_source: None,
             last_event: None,
             watched: None,
         }));
-        let own = Arc::clone(&shared);
-        if let Some(light) = light {
-            light.serve(socket, own);
+        let worker_state = Arc::clone(&shared);
+        if let Some(pump) = pump {
+            pump.serve(socket, worker_state);
         } else {
-            arrival::note_times(&socket);
-            std::thread::spawn(move || run(&socket, &own));
+            arrival::enable_timestamps(&socket);
+            std::thread::spawn(move || run(&socket, &worker_state));
         }
         Self { address, shared }
     }
@@ -151,22 +151,22 @@ impl Audio {
     }
 
     /// Offers G.722 first. The tone's frequency must then be even.
-    pub fn speak_g722(&self) {
+    pub fn enable_g722(&self) {
         self.lock().has_g722 = true;
     }
 
     /// Offers only G.711.
-    pub fn speak_g711(&self) {
+    pub fn disable_g722(&self) {
         self.lock().has_g722 = false;
     }
 
     /// Switches from audio to T.38.
-    pub fn speak_fax(&self) {
+    pub fn switch_to_fax(&self) {
         self.lock().fax.get_or_insert_default();
     }
 
     /// Switches back to audio.
-    pub fn speak_sound(&self) {
+    pub fn switch_to_audio(&self) {
         self.lock().fax = None;
     }
 
@@ -174,39 +174,39 @@ impl Audio {
     pub fn send_fax(&self, datagrams: Vec<Vec<u8>>) {
         let mut shared = self.lock();
         let fax = shared.fax.as_mut().expect("fax was negotiated");
-        fax.waiting.extend(datagrams);
+        fax.outgoing.extend(datagrams);
     }
 
     /// The T.38 datagrams received so far.
     pub fn fax(&self) -> Vec<Vec<u8>> {
         let shared = self.lock();
         let fax = shared.fax.as_ref();
-        fax.map_or_else(Vec::new, |fax| fax.came.clone())
+        fax.map_or_else(Vec::new, |fax| fax.received.clone())
     }
 
     /// The local SDP.
-    pub fn description(&self, direction: &str, version: u32) -> String {
-        let own = self.address;
+    pub fn local_sdp(&self, direction: &str, version: u32) -> String {
+        let local = self.address;
         if self.lock().fax.is_some() {
-            return fax_description(own, version);
+            return fax_sdp(local, version);
         }
-        let text = description(own.ip(), own.port(), direction, version);
+        let text = audio_sdp(local.ip(), local.port(), direction, version);
         if let Some(srtp) = &self.lock().srtp {
-            return srtp.describe(text);
+            return srtp.local_sdp(text);
         }
         if self.lock().has_g722 { text.replace("RTP/AVP 0", &format!("RTP/AVP {G722_TYPE} 0")) } else { text }
     }
 
     /// Applies the peer's SDP. G.722 is sent if both sides support it.
-    pub fn agree(&self, theirs: &str) {
-        let mut lines = theirs.lines();
+    pub fn set_remote_sdp(&self, sdp: &str) {
+        let mut lines = sdp.lines();
         let media = lines.find_map(|line| line.strip_prefix("m=audio "));
         let mut formats = media.unwrap_or_default().split(' ').skip(2);
-        let names_it = formats.any(|format| format == G722_TYPE.to_string());
+        let offers_g722 = formats.any(|format| format == G722_TYPE.to_string());
         let mut shared = self.lock();
-        shared.sends_g722 = shared.has_g722 && names_it;
+        shared.sends_g722 = shared.has_g722 && offers_g722;
         if let Some(srtp) = &mut shared.srtp {
-            srtp.set_peer_sdp(theirs);
+            srtp.set_peer_sdp(sdp);
         }
     }
 
@@ -233,15 +233,15 @@ impl Audio {
     }
 
     /// Sends DTMF digits as telephone events, 160 ms each.
-    pub fn dial(&self, digits: &str) {
-        self.lock().keys.extend(digits.chars());
+    pub fn send_dtmf(&self, digits: &str) {
+        self.lock().pending_digits.extend(digits.chars());
     }
 
     /// Sends digits as in-band tones in G.711, 120 ms each with an equal pause.
-    pub fn dial_inband(&self, digits: &str) {
+    pub fn send_inband_dtmf(&self, digits: &str) {
         for digit in digits.chars() {
-            let key = "123456789*0#".find(digit).expect("a digit");
-            let (row, column) = ([697, 770, 852, 941][key / 3], [1_209, 1_336, 1_477][key % 3]);
+            let index = "123456789*0#".find(digit).expect("a digit");
+            let (row, column) = ([697, 770, 852, 941][index / 3], [1_209, 1_336, 1_477][index % 3]);
             let samples = (0..960).map(|n| tone::sample(row, n) / 2 + tone::sample(column, n) / 2);
             self.lock().inband.extend(samples.chain([0; 960]));
         }
@@ -259,22 +259,22 @@ impl Audio {
     }
 
     /// The samples received in the last `length` (at most 3 s).
-    pub fn heard(&self, length: Duration) -> Vec<i16> {
+    pub fn recent_samples(&self, length: Duration) -> Vec<i16> {
         let shared = self.lock();
-        let wanted = usize::try_from(length.as_millis()).unwrap_or(usize::MAX) * 8;
-        let skip = shared.heard.len().saturating_sub(wanted);
-        shared.heard.iter().skip(skip).copied().collect()
+        let count = usize::try_from(length.as_millis()).unwrap_or(usize::MAX) * 8;
+        let skip = shared.received_samples.len().saturating_sub(count);
+        shared.received_samples.iter().skip(skip).copied().collect()
     }
 
     /// True if the last 200 ms received are mostly a tone of `hz`. Unreliable for a mix of tones.
-    pub fn hears(&self, hz: u32) -> bool {
-        let samples = self.heard(Duration::from_millis(200));
-        samples.len() >= 1_600 && tone::heard(&samples, tone::RATE, &[hz]).is_some()
+    pub fn detects_tone(&self, hz: u32) -> bool {
+        let samples = self.recent_samples(Duration::from_millis(200));
+        samples.len() >= 1_600 && tone::detect(&samples, tone::RATE, &[hz]).is_some()
     }
 
     /// Discards the samples received so far, so that [`Self::detects_tone`] sees only later ones.
-    pub fn forget(&self) {
-        self.lock().heard.clear();
+    pub fn clear_samples(&self) {
+        self.lock().received_samples.clear();
     }
 
     /// Starts watching for the first packet that is a pure tone of `hz`.
@@ -302,24 +302,24 @@ struct Sender {
     sequence: u16,
     position: u64,
     ssrc: u32,
-    key: Option<(u8, u16, u32)>,
+    dtmf: Option<(u8, u16, u32)>,
     encoder: G722Encoder,
     /// The tone's payloads by their offset in a second, after which it repeats.
     pcmu: BTreeMap<u64, Vec<u8>>,
 }
 
 impl Sender {
-    fn in_pcmu(&mut self, hz: u32) -> Vec<u8> {
+    fn pcmu_payload(&mut self, hz: u32) -> Vec<u8> {
         let offset = self.position % u64::from(tone::RATE);
-        let payload = (0..SAMPLES).map(|n| g711::encode(tone::sample(hz, offset + n)));
+        let payload = (0..SAMPLES_PER_PACKET).map(|n| g711::encode(tone::sample(hz, offset + n)));
         let cached = self.pcmu.entry(offset);
         cached.or_insert_with(|| payload.collect()).clone()
     }
 
     /// The next 20 ms of the tone in G.722, which has twice the sample rate of G.711.
-    fn in_g722(&mut self, hz: u32) -> Vec<u8> {
+    fn g722_payload(&mut self, hz: u32) -> Vec<u8> {
         let first = 2 * self.position;
-        let samples = (0..2 * SAMPLES).map(|n| tone::sample(hz / 2, first + n));
+        let samples = (0..2 * SAMPLES_PER_PACKET).map(|n| tone::sample(hz / 2, first + n));
         let samples: Vec<i16> = samples.collect();
         let mut bytes = vec![0; samples.len()];
         let written = self.encoder.encode_into(&samples, &mut bytes);
@@ -334,7 +334,7 @@ fn run(socket: &UdpSocket, shared: &Mutex<Shared>) {
         sequence: port,
         position: 0,
         ssrc: 0x5700_0000 | u32::from(port),
-        key: None,
+        dtmf: None,
         encoder: G722Encoder::new(),
         pcmu: BTreeMap::new(),
     };
@@ -376,37 +376,37 @@ fn run(socket: &UdpSocket, shared: &Mutex<Shared>) {
 
 /// The next 20 ms packet: a telephone event while a DTMF digit is active, otherwise the tone.
 fn next_packet(sender: &mut Sender, state: &mut Shared) -> Option<Vec<u8>> {
-    sender.position += SAMPLES;
+    sender.position += SAMPLES_PER_PACKET;
     if let Some(fax) = &mut state.fax {
-        return fax.waiting.pop_front();
+        return fax.outgoing.pop_front();
     }
-    if sender.key.is_none()
-        && let Some(key) = state.keys.pop_front()
+    if sender.dtmf.is_none()
+        && let Some(digit) = state.pending_digits.pop_front()
     {
-        let code = "0123456789*#ABCD".find(key).and_then(|code| u8::try_from(code).ok())?;
-        sender.key = Some((code, 0, sender.position as u32));
+        let code = "0123456789*#ABCD".find(digit).and_then(|code| u8::try_from(code).ok())?;
+        sender.dtmf = Some((code, 0, sender.position as u32));
     }
-    if (!state.sending || state.muted) && sender.key.is_none() {
+    if (!state.sending || state.muted) && sender.dtmf.is_none() {
         return None;
     }
-    let (payload_type, timestamp, marker, payload) = match sender.key {
+    let (payload_type, timestamp, marker, payload) = match sender.dtmf {
         Some((code, duration, timestamp)) => {
-            let duration = duration + SAMPLES as u16;
+            let duration = duration + SAMPLES_PER_PACKET as u16;
             // The digit is pressed for 160 ms, then its end is sent three times (RFC 4733
             // §2.5.1.4).
-            let end = duration > 8 * SAMPLES as u16;
-            sender.key = (duration < 11 * SAMPLES as u16).then_some((code, duration, timestamp));
-            let shown = duration.min(8 * SAMPLES as u16).to_be_bytes();
+            let end = duration > 8 * SAMPLES_PER_PACKET as u16;
+            sender.dtmf = (duration < 11 * SAMPLES_PER_PACKET as u16).then_some((code, duration, timestamp));
+            let reported = duration.min(8 * SAMPLES_PER_PACKET as u16).to_be_bytes();
             let flags = if end { 0x80 | 10 } else { 10 };
-            let first = duration == SAMPLES as u16;
-            (EVENT_TYPE, timestamp, first, vec![code, flags, shown[0], shown[1]])
+            let first = duration == SAMPLES_PER_PACKET as u16;
+            (EVENT_TYPE, timestamp, first, vec![code, flags, reported[0], reported[1]])
         }
         None if state.sends_g722 => {
-            let sound = sender.in_g722(state.tone_hz);
-            (G722_TYPE, sender.position as u32, false, sound)
+            let payload = sender.g722_payload(state.tone_hz);
+            (G722_TYPE, sender.position as u32, false, payload)
         }
         None => {
-            let mut payload = sender.in_pcmu(state.tone_hz);
+            let mut payload = sender.pcmu_payload(state.tone_hz);
             let dtmf = state.inband.drain(..payload.len().min(state.inband.len()));
             for (byte, sample) in payload.iter_mut().zip(dtmf) {
                 *byte = g711::encode(sample);
@@ -426,7 +426,7 @@ fn next_packet(sender: &mut Sender, state: &mut Shared) -> Option<Vec<u8>> {
 /// Stores a T.38 datagram, ignoring RTP that was in flight during the switch to fax.
 fn receive_fax(packet: &[u8], fax: &mut Fax) {
     if packet.first().is_some_and(|first| first >> 6 != 2) {
-        fax.came.push(packet.to_vec());
+        fax.received.push(packet.to_vec());
     }
 }
 
@@ -446,7 +446,7 @@ fn receive(packet: &[u8], Arrival { from, at, .. }: Arrival, state: &mut Shared)
     }
     state.counts.last = Some(now);
     state.counts.from = Some(from);
-    *state.counts.by_machine.entry(from.ip()).or_default() += 1;
+    *state.counts.by_source_ip.entry(from.ip()).or_default() += 1;
     state.counts.received += 1;
     match state.last_source {
         Some((source, last)) if source == ssrc => {
@@ -463,16 +463,16 @@ fn receive(packet: &[u8], Arrival { from, at, .. }: Arrival, state: &mut Shared)
     match second & 0x7F {
         0 => {
             let samples = g711::decode_all(payload);
-            note(packet, &samples, at, state);
-            hear(samples, now, state);
+            track_packet(packet, &samples, at, state);
+            store_samples(samples, now, state);
         }
         G722_TYPE => {
-            state.counts.in_g722 += 1;
+            state.counts.g722_packets += 1;
             let mut samples = vec![0; 2 * payload.len()];
             let decoded = state.decoder.decode_into(payload, &mut samples);
             decoded.expect("two samples per byte");
             // Test tones are below 4 kHz, so decimating without a filter is safe.
-            hear(samples.into_iter().step_by(2).collect(), now, state);
+            store_samples(samples.into_iter().step_by(2).collect(), now, state);
         }
         EVENT_TYPE => {
             let timestamp = u32::from_be_bytes([*t0, *t1, *t2, *t3]);
@@ -488,30 +488,30 @@ fn receive(packet: &[u8], Arrival { from, at, .. }: Arrival, state: &mut Shared)
 }
 
 /// Feeds a packet to the jitter buffer statistics.
-fn note(bytes: &[u8], samples: &[i16], now: Instant, state: &mut Shared) {
+fn track_packet(bytes: &[u8], samples: &[i16], now: Instant, state: &mut Shared) {
     let [_, second, s0, s1, t0, t1, t2, t3, r0, r1, r2, r3, ..] = *bytes else {
         return;
     };
     let packet = Packet {
-        source: u32::from_be_bytes([r0, r1, r2, r3]),
+        ssrc: u32::from_be_bytes([r0, r1, r2, r3]),
         sequence: u16::from_be_bytes([s0, s1]),
         timestamp: u32::from_be_bytes([t0, t1, t2, t3]),
-        is_first: second & 0x80 != 0,
+        marker: second & 0x80 != 0,
         samples: u32::try_from(samples.len()).unwrap_or(0),
-        is_loud: tone::is_loud(samples),
+        is_audible: tone::is_audible(samples),
     };
-    state.counts.stream.note(packet, now);
+    state.counts.stream.record(packet, now);
 }
 
-fn hear(samples: Vec<i16>, now: Instant, state: &mut Shared) {
+fn store_samples(samples: Vec<i16>, now: Instant, state: &mut Shared) {
     if let Some((hz, at @ None)) = &mut state.watched
-        && tone::share(&samples, tone::RATE, *hz) >= WHOLE_SHARE
+        && tone::energy_ratio(&samples, tone::RATE, *hz) >= PURE_TONE_RATIO
     {
         *at = Some(now);
     }
-    state.heard.extend(samples);
-    let excess = state.heard.len().saturating_sub(HEARD_MAX);
-    state.heard.drain(..excess);
+    state.received_samples.extend(samples);
+    let excess = state.received_samples.len().saturating_sub(RECEIVED_SAMPLES_MAX);
+    state.received_samples.drain(..excess);
 }
 
 #[cfg(test)]
@@ -520,13 +520,13 @@ mod tests {
     use crate::poll::{DEADLINE, eventually};
 
     #[test]
-    fn two_ends_hear_each_other_and_lose_nothing() {
+    fn endpoints_exchange_audio_and_dtmf_without_loss() {
         let address: IpAddr = "127.0.0.1".parse().expect("an address");
         let (a, b) = (Audio::start(address, 440), Audio::start(address, 620));
         a.set_remote(Some((address, b.port()).into()));
         b.set_remote(Some((address, a.port()).into()));
-        eventually(DEADLINE, "two-way audio", || (a.hears(620) && b.hears(440)).then_some(()));
-        a.dial("42#");
+        eventually(DEADLINE, "two-way audio", || (a.detects_tone(620) && b.detects_tone(440)).then_some(()));
+        a.send_dtmf("42#");
         eventually(Duration::from_secs(3), "the digits arrive once each", || {
             (b.counts().digits == "42#").then_some(())
         });
@@ -534,26 +534,26 @@ mod tests {
     }
 
     #[test]
-    fn ends_that_both_have_g722_send_it() {
+    fn g722_is_sent_only_if_both_support_it() {
         let address: IpAddr = "127.0.0.1".parse().expect("an address");
         let [a, b, narrow] = [440, 620, 880].map(|hz| Audio::start(address, hz));
-        a.speak_g722();
-        b.speak_g722();
-        narrow.agree(&a.description("sendrecv", 1));
-        a.agree(&narrow.description("sendrecv", 1));
+        a.enable_g722();
+        b.enable_g722();
+        narrow.set_remote_sdp(&a.local_sdp("sendrecv", 1));
+        a.set_remote_sdp(&narrow.local_sdp("sendrecv", 1));
         assert!(!narrow.lock().sends_g722 && !a.lock().sends_g722);
-        for (one, other) in [(&a, &b), (&b, &a)] {
-            one.agree(&other.description("sendrecv", 2));
-            one.set_remote(Some((address, other.port()).into()));
+        for (audio, other) in [(&a, &b), (&b, &a)] {
+            audio.set_remote_sdp(&other.local_sdp("sendrecv", 2));
+            audio.set_remote(Some((address, other.port()).into()));
         }
-        eventually(DEADLINE, "two-way audio", || (a.hears(620) && b.hears(440)).then_some(()));
+        eventually(DEADLINE, "two-way audio", || (a.detects_tone(620) && b.detects_tone(440)).then_some(()));
         for counts in [a.counts(), b.counts()] {
-            assert_eq!(counts.in_g722, counts.received);
+            assert_eq!(counts.g722_packets, counts.received);
         }
     }
 
     #[test]
-    fn the_first_packet_of_a_tone_is_told_from_those_before_it() {
+    fn watch_for_timestamps_first_packet_of_tone() {
         let address: IpAddr = "127.0.0.1".parse().expect("an address");
         let audio = Audio::start(address, 440);
         audio.watch_for(1_500);
@@ -562,7 +562,7 @@ mod tests {
             let mut packet = vec![0x80, 0];
             packet.extend(sequence.to_be_bytes());
             packet.extend([0; 8]);
-            packet.extend((0..SAMPLES).map(|n| g711::encode(tone::sample(hz, n))));
+            packet.extend((0..SAMPLES_PER_PACKET).map(|n| g711::encode(tone::sample(hz, n))));
             peer.send_to(&packet, (address, audio.port())).expect("loopback send succeeds");
         };
         let received = |count: u64| {
@@ -582,7 +582,7 @@ mod tests {
     }
 
     #[test]
-    fn losses_and_new_sources_are_counted() {
+    fn losses_and_ssrc_changes_are_counted() {
         let address: IpAddr = "127.0.0.1".parse().expect("an address");
         let audio = Audio::start(address, 440);
         let peer = UdpSocket::bind((address, 0)).expect("a free port");

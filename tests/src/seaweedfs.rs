@@ -31,8 +31,8 @@ impl SeaweedFs {
     }
 
     /// The environment that makes a node archive to this store.
-    pub fn environment(folder: &Path) -> Vec<(String, String)> {
-        let secret = folder.join("s3.secret");
+    pub fn environment(dir: &Path) -> Vec<(String, String)> {
+        let secret = dir.join("s3.secret");
         std::fs::write(&secret, SECRET).expect("writable directory");
         let keys = [
             ("ENDPOINT", format!("http://{HOST}:8333")),
@@ -44,13 +44,13 @@ impl SeaweedFs {
     }
 
     /// Starts it with its data in `dir`. It requires signed requests.
-    pub fn start(program: &str, folder: &Path) -> Self {
+    pub fn start(program: &str, dir: &Path) -> Self {
         let identity = json!({"name": "pbx", "actions": ["Read", "Write", "List"], "credentials": [{"accessKey": "pbx", "secretKey": SECRET}]});
         let admin = json!({"name": "admin", "actions": ["Admin"], "credentials": [{"accessKey": "admin", "secretKey": SECRET}]});
-        std::fs::write(folder.join("s3.json"), json!({ "identities": [identity, admin] }).to_string())
+        std::fs::write(dir.join("s3.json"), json!({ "identities": [identity, admin] }).to_string())
             .expect("writable directory");
         let mut server = Command::new(program);
-        server.current_dir(folder).args(["-logdir=.", "server", "-ip", HOST, "-dir=.", "-s3", "-s3.config=s3.json"]);
+        server.current_dir(dir).args(["-logdir=.", "server", "-ip", HOST, "-dir=.", "-s3", "-s3.config=s3.json"]);
         server.args([
             "-master.telemetry=false",
             "-master.electionTimeout=1s",

@@ -10,21 +10,21 @@ use crate::daemon::{Daemon, node_file};
 use crate::programs;
 
 /// The node and its temporary directory.
-pub struct Single {
+pub struct SingleNode {
     // Declared first, so that it is dropped before its directory.
     daemon: Option<Daemon>,
     file: PathBuf,
-    folder: TempDir,
+    temp_dir: TempDir,
 }
 
-impl Single {
+impl SingleNode {
     /// Initialises the cluster and starts its node. `tenant` is appended to the site's `[tenant]` table.
-    pub fn found(tenant: &str) -> Self {
-        let folder = tempfile::tempdir().expect("temporary directory");
-        let file = node_file(&folder.path().join("n1"), 1);
+    pub fn bootstrap(tenant: &str) -> Self {
+        let temp_dir = tempfile::tempdir().expect("temporary directory");
+        let file = node_file(&temp_dir.path().join("n1"), 1);
         timed(&mut strowgerd(&["init", "--name", "large"], &file));
-        let node = Self { daemon: Some(Daemon::run(&file, 1)), file, folder };
-        let site = node.folder().join("site.toml");
+        let node = Self { daemon: Some(Daemon::run(&file, 1)), file, temp_dir };
+        let site = node.dir().join("site.toml");
         let text = format!(
             "[cluster]\nservice_addresses = [\"127.0.0.1\"]\n\n\
              [tenant]\nname = \"large\"\ndomain = \"large.invalid\"\n{tenant}"
@@ -35,12 +35,12 @@ impl Single {
     }
 
     /// A directory for the test's files, removed with the node.
-    pub fn folder(&self) -> &Path {
-        self.folder.path()
+    pub fn dir(&self) -> &Path {
+        self.temp_dir.path()
     }
 
     /// The directory of its node file, data and log.
-    pub fn home(&self) -> &Path {
+    pub fn node_dir(&self) -> &Path {
         self.file.parent().expect("the node file has a parent directory")
     }
 
@@ -50,44 +50,44 @@ impl Single {
     }
 
     /// A CLI command for this node.
-    pub fn client(&self, words: &[&str]) -> Command {
+    pub fn client(&self, args: &[&str]) -> Command {
         let mut command = programs::strowger();
         command
             .env("STROWGER_API", "http://127.0.0.1:8080")
-            .env("STROWGER_TOKEN_FILE", self.home().join("data/admin.token"))
-            .args(words);
+            .env("STROWGER_TOKEN_FILE", self.node_dir().join("data/admin.token"))
+            .args(args);
         command
     }
 
     /// A `strowgerd` command with this node's file.
-    pub fn strowgerd(&self, words: &[&str]) -> Command {
-        strowgerd(words, &self.file)
+    pub fn strowgerd(&self, args: &[&str]) -> Command {
+        strowgerd(args, &self.file)
     }
 
     /// The size of its data on disk, MiB.
     pub fn disk_mib(&self) -> Option<u64> {
         let mut command = Command::new("du");
-        let (_, out, _) = programs::run(command.arg("-sm").arg(self.home().join("data")));
+        let (_, out, _) = programs::run(command.arg("-sm").arg(self.node_dir().join("data")));
         out.split_whitespace().next()?.parse().ok()
     }
 
     /// Stops the node, and returns its exit code.
-    pub fn end(&mut self) -> Option<i32> {
-        self.daemon.take()?.end()
+    pub fn terminate(&mut self) -> Option<i32> {
+        self.daemon.take()?.terminate()
     }
 }
 
 /// A `strowgerd` command with this node file.
-pub fn strowgerd(words: &[&str], file: &Path) -> Command {
+pub fn strowgerd(args: &[&str], file: &Path) -> Command {
     let mut command = programs::strowgerd();
-    command.args(words).arg("--config").arg(file);
+    command.args(args).arg("--config").arg(file);
     command
 }
 
 /// Runs a command without a timeout and asserts success. Returns its output and duration.
 pub fn timed(command: &mut Command) -> (String, Duration) {
-    let began = Instant::now();
+    let started = Instant::now();
     let (code, out, err) = programs::run(command);
     assert_eq!(code, 0, "{command:?}: {out}{err}");
-    (out.trim().to_owned(), began.elapsed())
+    (out.trim().to_owned(), started.elapsed())
 }

@@ -7,12 +7,12 @@ use std::time::Duration;
 
 use nix::unistd::Pid;
 
-use crate::poll::within_time;
-use crate::process::is_gone;
+use crate::poll::poll_until;
+use crate::process::has_exited;
 use crate::programs;
 
 /// How many characters of SIPp's error log are shown. The first errors are the most useful.
-const ERRORS_MAX: usize = 2_000;
+const ERROR_CHARS_MAX: usize = 2_000;
 
 /// The settings of a SIPp run.
 #[derive(Clone, Debug)]
@@ -23,7 +23,7 @@ pub struct Sipp {
     number: String,
     calls: u32,
     rate: u32,
-    together: u32,
+    max_concurrent: u32,
     rows: Vec<String>,
     keys: Vec<(String, String)>,
     tcp: bool,
@@ -36,17 +36,17 @@ pub struct Sipp {
 /// A running SIPp; killed when dropped.
 pub struct Running {
     child: Child,
-    folder: tempfile::TempDir,
+    temp_dir: tempfile::TempDir,
     timeout: Duration,
 }
 
 /// A response time, measured between the scenario's `rtd` marks.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub struct Response {
+pub struct ResponseTime {
     /// When it ended, in ms since SIPp started.
     pub at_ms: f64,
     /// Its duration in ms.
-    pub took_ms: f64,
+    pub duration_ms: f64,
 }
 
 /// The counts of a finished SIPp.
@@ -78,7 +78,7 @@ impl Sipp {
             number: "4008".to_owned(),
             calls: 1,
             rate: 10,
-            together: 1_000,
+            max_concurrent: 1_000,
             rows: Vec::new(),
             keys: vec![("contact".to_owned(), local.to_string())],
             tcp: false,
@@ -103,8 +103,8 @@ impl Sipp {
     }
 
     /// At most this many calls at a time.
-    pub fn together(mut self, together: u32) -> Self {
-        self.together = together;
+    pub fn max_concurrent(mut self, max_concurrent: u32) -> Self {
+        self.max_concurrent = max_concurrent;
         self
     }
 
@@ -117,7 +117,7 @@ impl Sipp {
     /// A value for `[name]` in the scenario. By default `contact` is SIPp's own address.
     pub fn key(mut self, name: &str, value: &str) -> Self {
         // SIPp uses the first of two values.
-        self.keys.retain(|(own, _)| own != name);
+        self.keys.retain(|(key, _)| key != name);
         self.keys.push((name.to_owned(), value.to_owned()));
         self
     }
@@ -155,16 +155,16 @@ impl Sipp {
 
     /// Starts the run.
     pub fn start(&self) -> Running {
-        let folder = tempfile::tempdir().expect("temporary directory");
+        let temp_dir = tempfile::tempdir().expect("temporary directory");
         let mut command = Command::new("sipp");
         command
-            .current_dir(folder.path())
+            .current_dir(temp_dir.path())
             .arg("-sf")
             .arg(&self.scenario)
             .args(["-i", &self.local.ip().to_string(), "-p", &self.local.port().to_string()])
             .args(["-mi", &self.local.ip().to_string()])
             .args(["-m", &self.calls.to_string(), "-r", &self.rate.to_string()])
-            .args(["-l", &self.together.to_string(), "-s", &self.number])
+            .args(["-l", &self.max_concurrent.to_string(), "-s", &self.number])
             .args(["-t", if self.tcp { "t1" } else { "u1" }])
             // Like a real phone, keep the call up when the connection drops.
             .args(["-reconnect_close", "false"])
@@ -183,7 +183,7 @@ impl Sipp {
         }
         if !self.rows.is_empty() {
             let text = format!("SEQUENTIAL\n{}\n", self.rows.join("\n"));
-            std::fs::write(folder.path().join("rows"), text).expect("writable directory");
+            std::fs::write(temp_dir.path().join("rows"), text).expect("writable directory");
             command.args(["-inf", "rows"]);
         }
         if let Some(remote) = self.remote {
@@ -195,7 +195,7 @@ impl Sipp {
             .stderr(Stdio::null())
             .spawn()
             .unwrap_or_else(|error| panic!("sipp (Debian package sip-tester): {error}"));
-        Running { child, folder, timeout: self.timeout }
+        Running { child, temp_dir, timeout: self.timeout }
     }
 
     /// Starts the run and waits for it to finish.
@@ -206,32 +206,32 @@ impl Sipp {
 
 impl Running {
     /// False once SIPp has exited.
-    pub fn runs(&self) -> bool {
-        let process = i32::try_from(self.child.id()).expect("a pid fits");
-        !is_gone(Pid::from_raw(process))
+    pub fn is_running(&self) -> bool {
+        let pid = i32::try_from(self.child.id()).expect("a pid fits");
+        !has_exited(Pid::from_raw(pid))
     }
 
     /// The counts up to about a second ago.
     pub fn counts(&self) -> Counts {
-        read_counts(&self.folder.path().join("counts")).unwrap_or_default()
+        read_counts(&self.temp_dir.path().join("counts")).unwrap_or_default()
     }
 
     /// The response times so far, in order, if enabled with [`Sipp::response_times`].
-    pub fn responses(&self) -> Vec<Response> {
-        read_responses(self.folder.path())
+    pub fn responses(&self) -> Vec<ResponseTime> {
+        read_responses(self.temp_dir.path())
     }
 
     /// The messages so far, one on each line, with fields separated by tabs: date, time, seconds,
     /// `S` or `R`, Call-ID, CSeq, first line.
     pub fn messages(&self) -> String {
-        let read = std::fs::read(self.folder.path().join("messages"));
-        String::from_utf8_lossy(&read.unwrap_or_default()).into_owned()
+        let bytes = std::fs::read(self.temp_dir.path().join("messages"));
+        String::from_utf8_lossy(&bytes.unwrap_or_default()).into_owned()
     }
 
     /// The calls that SIPp aborted on an unexpected message, each with that message. SIPp does not notify the peer.
-    pub fn given_up(&self) -> Vec<String> {
-        let read = std::fs::read(self.folder.path().join("errors"));
-        let text = String::from_utf8_lossy(&read.unwrap_or_default()).into_owned();
+    pub fn aborted_calls(&self) -> Vec<String> {
+        let bytes = std::fs::read(self.temp_dir.path().join("errors"));
+        let text = String::from_utf8_lossy(&bytes.unwrap_or_default()).into_owned();
         let parts = text.split("Aborting call on unexpected message").skip(1);
         let first = |part: &str| part.lines().next().unwrap_or_default().to_owned();
         parts.map(first).collect()
@@ -240,13 +240,13 @@ impl Running {
     /// Waits for SIPp to exit.
     pub fn wait(mut self) -> Counts {
         // SIPp enforces its own timeout; the margin covers a hung SIPp.
-        let patience = self.timeout + Duration::from_secs(10);
-        let status = within_time(patience, || self.child.try_wait().ok().flatten());
-        let errors = std::fs::read_to_string(self.folder.path().join("errors"));
+        let timeout = self.timeout + Duration::from_secs(10);
+        let status = poll_until(timeout, || self.child.try_wait().ok().flatten());
+        let errors = std::fs::read_to_string(self.temp_dir.path().join("errors"));
         Counts {
             code: status.and_then(|status| status.code()).unwrap_or(-1),
-            errors: errors.unwrap_or_default().chars().take(ERRORS_MAX).collect(),
-            response_ms: self.responses().iter().map(|one| one.took_ms).collect(),
+            errors: errors.unwrap_or_default().chars().take(ERROR_CHARS_MAX).collect(),
+            response_ms: self.responses().iter().map(|response| response.duration_ms).collect(),
             ..self.counts()
         }
     }
@@ -262,13 +262,13 @@ impl Drop for Running {
 }
 
 /// Reads SIPp's response time file, whose name contains its PID.
-fn read_responses(folder: &Path) -> Vec<Response> {
-    let files = std::fs::read_dir(folder).into_iter().flatten().flatten();
+fn read_responses(dir: &Path) -> Vec<ResponseTime> {
+    let files = std::fs::read_dir(dir).into_iter().flatten().flatten();
     let files = files.filter(|file| file.file_name().to_string_lossy().ends_with("_rtt.csv"));
     let texts = files.filter_map(|file| std::fs::read_to_string(file.path()).ok());
     let response = |line: &str| {
         let mut cells = line.split(';').map(|cell| cell.trim().parse().ok());
-        Some(Response { at_ms: cells.next()??, took_ms: cells.next()?? })
+        Some(ResponseTime { at_ms: cells.next()??, duration_ms: cells.next()?? })
     };
     let responses = |text: String| text.lines().filter_map(response).collect::<Vec<_>>();
     texts.flat_map(responses).collect()
@@ -282,7 +282,7 @@ fn read_counts(path: &Path) -> Option<Counts> {
     let column = |name: &str| -> u64 {
         names
             .iter()
-            .position(|own| own == name)
+            .position(|header| header == name)
             .and_then(|index| last.get(index)?.trim().parse().ok())
             .unwrap_or_default()
     };
@@ -306,7 +306,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn callers_and_answering_machines_agree() {
+    fn call_and_answer_scenarios_interoperate() {
         let server: SocketAddr = "127.0.0.60:6070".parse().expect("an address");
         let answering = Sipp::new("answer", server).calls(20, 10).start();
         let callers = Sipp::new("call", "127.0.0.60:6071".parse().expect("an address"))
@@ -321,9 +321,9 @@ mod tests {
 
     #[test]
     fn unanswered_calls_count_as_failures() {
-        let nobody = "127.0.0.60:6079".parse().expect("an address");
+        let unused_port = "127.0.0.60:6079".parse().expect("an address");
         let counts = Sipp::new("call", "127.0.0.60:6072".parse().expect("an address"))
-            .to(nobody, "4008")
+            .to(unused_port, "4008")
             .rows(["c0001;0".to_owned()])
             .timeout(Duration::from_secs(3))
             .run();

@@ -21,7 +21,7 @@ use crate::tone;
 /// The length of the tone file, in seconds.
 const TONE_S: u32 = 120;
 /// The WAV header length of a recording, in bytes. Samples follow at [`tone::RATE`] Hz.
-const HEADER: usize = 44;
+const WAV_HEADER_BYTES: usize = 44;
 
 /// The installed softphones.
 pub struct Softphones {
@@ -31,7 +31,7 @@ pub struct Softphones {
 
 /// A softphone's address and SIP account.
 #[derive(Clone, Copy, Debug)]
-pub struct Line<'a> {
+pub struct SoftphoneConfig<'a> {
     /// The phone's local address.
     pub address: IpAddr,
     /// The PBX's address.
@@ -44,13 +44,13 @@ pub struct Line<'a> {
     pub tone_hz: u32,
     /// The PBX's CA certificate, which enables TLS and SRTP; without it the phone uses UDP. linphone verifies the
     /// server's address against it; PJSIP does not.
-    pub authority: Option<&'a Path>,
+    pub ca_file: Option<&'a Path>,
 }
 
 /// A running phone, killed when dropped.
 pub struct Softphone {
     child: Child,
-    folder: TempDir,
+    temp_dir: TempDir,
 }
 
 impl Softphones {
@@ -68,61 +68,61 @@ impl Softphones {
     }
 
     /// Starts linphone.
-    pub fn linphone(&self, line: &Line<'_>) -> Softphone {
-        let folder = folder(line);
-        let path = |name: &str| folder.path().join(name);
-        std::fs::write(path("settings"), linphone_settings(line)).expect("writable directory");
+    pub fn linphone(&self, config: &SoftphoneConfig<'_>) -> Softphone {
+        let dir = tone_dir(config);
+        let path = |name: &str| dir.path().join(name);
+        std::fs::write(path("settings"), linphone_settings(config)).expect("writable directory");
         // linphone does not create its database directory.
         std::fs::create_dir_all(path(".local/share/linphone")).expect("writable directory");
-        let mut command = mortal(OsStr::new("linphonec"));
+        let mut command = killed_with_parent(OsStr::new("linphonec"));
         command
             .arg("-c")
             .arg(path("settings"))
-            .env("HOME", folder.path())
+            .env("HOME", dir.path())
             .env_remove("XDG_CONFIG_HOME")
             .env_remove("XDG_DATA_HOME");
-        let files = [
+        let setup_commands = [
             "soundcard use files".to_owned(),
             format!("play {}", path("tone.wav").display()),
             format!("record {}", path("heard.wav").display()),
         ];
-        let mut phone = Softphone::start(&mut command, folder);
-        files.iter().for_each(|typed| phone.command(typed));
+        let mut phone = Softphone::start(&mut command, dir);
+        setup_commands.iter().for_each(|command| phone.command(command));
         phone
     }
 
     /// Starts a PJSIP phone.
-    pub fn pjsip(&self, line: &Line<'_>) -> Softphone {
-        let folder = folder(line);
-        let mut command = mortal(self.python.as_os_str());
+    pub fn pjsip(&self, config: &SoftphoneConfig<'_>) -> Softphone {
+        let dir = tone_dir(config);
+        let mut command = killed_with_parent(self.python.as_os_str());
         command
             .arg(programs::fixture("phones/pjsip.py"))
-            .args([line.address.to_string(), line.server.to_string()])
-            .args([line.user, line.password])
-            .arg(folder.path().join("tone.wav"))
-            .arg(folder.path().join("heard.wav"))
-            .arg(line.authority.map_or("udp", |_| "tls"));
-        Softphone::start(&mut command, folder)
+            .args([config.address.to_string(), config.server.to_string()])
+            .args([config.user, config.password])
+            .arg(dir.path().join("tone.wav"))
+            .arg(dir.path().join("heard.wav"))
+            .arg(config.ca_file.map_or("udp", |_| "tls"));
+        Softphone::start(&mut command, dir)
     }
 }
 
 impl Softphone {
-    fn start(command: &mut Command, folder: TempDir) -> Self {
-        let log = File::create(folder.path().join("log")).expect("writable directory");
+    fn start(command: &mut Command, temp_dir: TempDir) -> Self {
+        let log = File::create(temp_dir.path().join("log")).expect("writable directory");
         let child = command
             .stdin(Stdio::piped())
             .stdout(log.try_clone().expect("clonable file handle"))
             .stderr(log)
             .spawn()
             .expect("installed by packaging/setup.sh");
-        Self { child, folder }
+        Self { child, temp_dir }
     }
 
     /// Sends a console command.
     pub fn command(&mut self, line: &str) {
         let input = self.child.stdin.as_mut().expect("stdin is piped");
-        let typed = input.write_all(format!("{line}\n").as_bytes());
-        typed.expect("the phone is running");
+        let written = input.write_all(format!("{line}\n").as_bytes());
+        written.expect("the phone is running");
     }
 
     /// Calls a URI.
@@ -132,10 +132,10 @@ impl Softphone {
 
     /// Answers the ringing call.
     pub fn answer(&mut self) {
-        let [.., rings] = self.in_phase(Phase::Ringing)[..] else {
+        let [.., call] = self.in_phase(Phase::Ringing)[..] else {
             panic!("no ringing call: {}", self.log());
         };
-        self.command(&format!("answer {rings}"));
+        self.command(&format!("answer {call}"));
     }
 
     /// Puts the other end on hold.
@@ -144,13 +144,13 @@ impl Softphone {
     }
 
     /// Blind-transfers the other end to a URI.
-    pub fn pass_on(&mut self, uri: &str) {
-        let talks = self.talk();
-        self.command(&format!("transfer {talks} {uri}"));
+    pub fn blind_transfer(&mut self, uri: &str) {
+        let call = self.active_call();
+        self.command(&format!("transfer {call} {uri}"));
     }
 
     /// Completes an attended transfer between the two connected calls.
-    pub fn connect(&mut self) {
+    pub fn attended_transfer(&mut self) {
         let [first, second] = self.in_phase(Phase::Up)[..] else {
             panic!("expected two connected calls: {}", self.log());
         };
@@ -159,41 +159,41 @@ impl Softphone {
 
     /// Hangs up.
     pub fn hang_up(&mut self) {
-        let talks = self.talk();
-        self.command(&format!("terminate {talks}"));
+        let call = self.active_call();
+        self.command(&format!("terminate {call}"));
     }
 
     /// The phases of all calls so far, oldest first.
     pub fn phases(&self) -> Vec<Phase> {
-        phases(&self.log()).into_values().collect()
+        parse_phases(&self.log()).into_values().collect()
     }
 
     /// The number of 100 ms windows of the recording that contain the tone.
-    pub fn tenths_of(&self, hz: u32) -> usize {
+    pub fn tone_windows(&self, hz: u32) -> usize {
         // linphone only writes the header when the call ends, so skip it.
-        let heard = std::fs::read(self.folder.path().join("heard.wav")).unwrap_or_default();
-        let samples = heard.chunks_exact(2).skip(HEADER / 2);
+        let bytes = std::fs::read(self.temp_dir.path().join("heard.wav")).unwrap_or_default();
+        let samples = bytes.chunks_exact(2).skip(WAV_HEADER_BYTES / 2);
         let samples = samples.map(|sample| i16::from_le_bytes([sample[0], sample[1]]));
-        tone::stretches_with(&samples.collect::<Vec<_>>(), tone::RATE, hz)
+        tone::tone_windows(&samples.collect::<Vec<_>>(), tone::RATE, hz)
     }
 
     /// Its console output so far.
     pub fn log(&self) -> String {
-        let said = std::fs::read(self.folder.path().join("log")).unwrap_or_default();
-        String::from_utf8_lossy(&said).into_owned()
+        let output = std::fs::read(self.temp_dir.path().join("log")).unwrap_or_default();
+        String::from_utf8_lossy(&output).into_owned()
     }
 
     /// The ID of the newest connected call.
-    fn talk(&self) -> u32 {
-        let talks = self.in_phase(Phase::Up).pop();
-        talks.unwrap_or_else(|| panic!("no connected call: {}", self.log()))
+    fn active_call(&self) -> u32 {
+        let call = self.in_phase(Phase::Up).pop();
+        call.unwrap_or_else(|| panic!("no connected call: {}", self.log()))
     }
 
     /// The IDs of the calls in this phase, oldest first.
     fn in_phase(&self, phase: Phase) -> Vec<u32> {
-        let calls = phases(&self.log()).into_iter();
-        let own = calls.filter(|(_, now)| *now == phase);
-        own.map(|(number, _)| number).collect()
+        let calls = parse_phases(&self.log()).into_iter();
+        let matching = calls.filter(|(_, current)| *current == phase);
+        matching.map(|(id, _)| id).collect()
     }
 }
 
@@ -208,28 +208,28 @@ impl Drop for Softphone {
 }
 
 /// A command that is killed when the test dies. An orphaned linphone would keep a core busy.
-fn mortal(program: &OsStr) -> Command {
+fn killed_with_parent(program: &OsStr) -> Command {
     let mut command = Command::new("setpriv");
     command.args(["--pdeathsig", "KILL"]).arg(program);
     command
 }
 
 /// A temporary directory with the phone's tone file.
-fn folder(line: &Line<'_>) -> TempDir {
-    let folder = tempfile::tempdir().expect("temporary directory");
-    tone::write_wav(&folder.path().join("tone.wav"), line.tone_hz, TONE_S);
-    folder
+fn tone_dir(config: &SoftphoneConfig<'_>) -> TempDir {
+    let dir = tempfile::tempdir().expect("temporary directory");
+    tone::write_wav(&dir.path().join("tone.wav"), config.tone_hz, TONE_S);
+    dir
 }
 
-fn linphone_settings(line: &Line<'_>) -> String {
-    let Line { address, server, user, password, authority, .. } = line;
-    let (transport, ports, encryption) = match authority {
-        Some(authority) => (
+fn linphone_settings(config: &SoftphoneConfig<'_>) -> String {
+    let SoftphoneConfig { address, server, user, password, ca_file, .. } = config;
+    let (transport, ports, encryption) = match ca_file {
+        Some(ca_file) => (
             "tls",
             "sip_port=0\nsip_tcp_port=0\nsip_tls_port=-1",
             format!(
                 "media_encryption=srtp\nroot_ca={}\nverify_server_certs=1\nverify_server_cn=1\n",
-                authority.display()
+                ca_file.display()
             ),
         ),
         None => ("udp", "sip_port=-1\nsip_tcp_port=0\nsip_tls_port=0", String::new()),
@@ -248,29 +248,29 @@ fn linphone_settings(line: &Line<'_>) -> String {
 }
 
 /// Parses the phase of each call, by ID, from a phone's console output.
-fn phases(said: &str) -> BTreeMap<u32, Phase> {
+fn parse_phases(output: &str) -> BTreeMap<u32, Phase> {
     let mut phases = BTreeMap::new();
-    for line in said.lines() {
-        let begun = line.split_once("assigned id ");
-        if let Some(number) = begun.and_then(|(_, number)| number.trim().parse().ok()) {
+    for line in output.lines() {
+        let started = line.split_once("assigned id ");
+        if let Some(id) = started.and_then(|(_, id)| id.trim().parse().ok()) {
             let is_incoming = line.contains("new incoming call");
             let phase = if is_incoming { Phase::Ringing } else { Phase::Calling };
-            phases.insert(number, phase);
+            phases.insert(id, phase);
         }
         // The console prompt may precede this text.
-        let told = line.rsplit_once("Call ");
-        let Some((number, told)) = told.and_then(|(_, told)| told.split_once(' ')) else {
+        let event = line.rsplit_once("Call ");
+        let Some((id, event)) = event.and_then(|(_, event)| event.split_once(' ')) else {
             continue;
         };
-        let phase = if told.contains("connected.") {
+        let phase = if event.contains("connected.") {
             Phase::Up
-        } else if told.contains("ended (") || told.contains("error.") {
+        } else if event.contains("ended (") || event.contains("error.") {
             Phase::Ended
         } else {
             continue;
         };
-        if let Ok(number) = number.parse() {
-            phases.insert(number, phase);
+        if let Ok(id) = id.parse() {
+            phases.insert(id, phase);
         }
     }
     phases
@@ -281,7 +281,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn phases_are_read_from_the_words_of_both_phones() {
+    fn phases_are_parsed_from_linphone_and_pjsip_output() {
         let linphone = "linphonec> Receiving new incoming call from sip:1@h, assigned id 1\n\
                         linphonec> Call 1 with sip:1@h connected.\n\
                         Call 1 with sip:1@h is now paused.\n\
@@ -297,8 +297,8 @@ mod tests {
                      Receiving new incoming call, assigned id 3\n\
                      Call 3 ended (Decline).\n";
         let expected = [(1, Phase::Up), (2, Phase::Calling), (3, Phase::Ended)];
-        for said in [linphone, pjsip] {
-            assert_eq!(phases(said), BTreeMap::from(expected), "{said}");
+        for output in [linphone, pjsip] {
+            assert_eq!(parse_phases(output), BTreeMap::from(expected), "{output}");
         }
     }
 }

@@ -28,73 +28,73 @@ const HOST: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
 /// The PBX's SIP over TLS port.
 const TLS_PORT: u16 = 5_061;
 /// A phone that has not registered within this time gives up.
-const PATIENCE: Duration = Duration::from_secs(90);
+const REGISTER_TIMEOUT: Duration = Duration::from_secs(90);
 /// The initial retransmission interval, which doubles up to [`T2`] (RFC 3261 §17.1.2.2).
-const REPEAT_FIRST: Duration = Duration::from_millis(500);
+const T1: Duration = Duration::from_millis(500);
 /// The longest retransmission interval.
-const REPEAT_MAX: Duration = Duration::from_secs(4);
+const T2: Duration = Duration::from_secs(4);
 /// TLS has no retransmissions; the phone reconnects after this timeout (timer F).
-const ANSWER_MAX: Duration = Duration::from_secs(32);
+const TIMER_F: Duration = Duration::from_secs(32);
 
 /// The registered phones. Their connections stay open until this is dropped.
-pub struct Storm {
+pub struct RegistrationStorm {
     /// Each phone's time to register, in seconds from the start of the storm.
-    pub took_s: Vec<f64>,
+    pub durations_s: Vec<f64>,
     /// The number of 503 responses.
-    pub refused: usize,
-    _lines: Vec<Line>,
+    pub rejections: usize,
+    _connections: Vec<Connection>,
     _runtime: Runtime,
 }
 
 /// A phone's transport.
-enum Line {
-    Datagrams(UdpSocket),
-    Encrypted(Box<TlsStream<TcpStream>>),
+enum Connection {
+    Udp(UdpSocket),
+    Tls(Box<TlsStream<TcpStream>>),
 }
 
-impl Storm {
+impl RegistrationStorm {
     /// Registers all phones concurrently, spread across `servers`: over TLS if `ca_file` is given, otherwise over UDP.
     ///
     /// # Panics
     /// If a phone cannot register.
-    pub fn begin(servers: &[SocketAddr], logins: &[Login], authority: Option<&Path>) -> Self {
-        let (_, most) = getrlimit(Resource::RLIMIT_NOFILE).expect("getrlimit succeeds");
-        setrlimit(Resource::RLIMIT_NOFILE, most, most).expect("the soft limit can be raised");
+    pub fn run(servers: &[SocketAddr], logins: &[Login], ca_file: Option<&Path>) -> Self {
+        let (_, hard_limit) = getrlimit(Resource::RLIMIT_NOFILE).expect("getrlimit succeeds");
+        setrlimit(Resource::RLIMIT_NOFILE, hard_limit, hard_limit).expect("the soft limit can be raised");
         let runtime =
             Builder::new_multi_thread().worker_threads(2).enable_all().build().expect("Tokio runtime");
-        let connector = authority.map(connector);
+        let connector = ca_file.map(connector);
         let phones: Vec<(SocketAddr, Login)> = servers.iter().copied().cycle().zip(logins.iter().cloned()).collect();
-        let storming = storm(phones, connector);
-        let (took_s, refused, lines) = runtime.block_on(storming);
-        Self { took_s, refused, _lines: lines, _runtime: runtime }
+        let future = register_all(phones, connector);
+        let (durations_s, rejections, connections) = runtime.block_on(future);
+        Self { durations_s, rejections, _connections: connections, _runtime: runtime }
     }
 }
 
-async fn storm(phones: Vec<(SocketAddr, Login)>, connector: Option<TlsConnector>) -> (Vec<f64>, usize, Vec<Line>) {
-    let began = Instant::now();
-    let mut registering = JoinSet::new();
+async fn register_all(phones: Vec<(SocketAddr, Login)>, connector: Option<TlsConnector>) -> (Vec<f64>, usize, Vec<Connection>) {
+    let started = Instant::now();
+    let mut tasks = JoinSet::new();
     for (server, login) in phones {
         let connector = connector.clone();
-        registering.spawn(async move {
-            let registered = timeout(PATIENCE, register(server, &login, connector)).await;
-            let (line, refused) = registered.unwrap_or_else(|_| panic!("{} did not register in time", login.name));
-            (began.elapsed().as_secs_f64(), refused, line)
+        tasks.spawn(async move {
+            let registered = timeout(REGISTER_TIMEOUT, register(server, &login, connector)).await;
+            let (connection, rejections) = registered.unwrap_or_else(|_| panic!("{} did not register in time", login.name));
+            (started.elapsed().as_secs_f64(), rejections, connection)
         });
     }
-    let (mut took_s, mut refused, mut lines) = (Vec::new(), 0, Vec::new());
-    while let Some(phone) = registering.join_next().await {
-        let (took, times, line) = phone.expect("every phone registers");
-        took_s.push(took);
-        refused += times;
-        lines.push(line);
+    let (mut durations_s, mut rejections, mut connections) = (Vec::new(), 0, Vec::new());
+    while let Some(phone) = tasks.join_next().await {
+        let (duration, count, connection) = phone.expect("every phone registers");
+        durations_s.push(duration);
+        rejections += count;
+        connections.push(connection);
     }
-    (took_s, refused, lines)
+    (durations_s, rejections, connections)
 }
 
 /// A TLS connector that trusts only this CA.
-fn connector(authority: &Path) -> TlsConnector {
+fn connector(ca_file: &Path) -> TlsConnector {
     let mut roots = RootCertStore::empty();
-    let certificate = CertificateDer::from_pem_file(authority).expect("readable CA certificate");
+    let certificate = CertificateDer::from_pem_file(ca_file).expect("readable CA certificate");
     roots.add(certificate).expect("valid CA certificate");
     let config = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()))
         .with_safe_default_protocol_versions()
@@ -105,145 +105,145 @@ fn connector(authority: &Path) -> TlsConnector {
 }
 
 /// Retries until registered. Returns the connection and the number of 503 responses.
-async fn register(server: SocketAddr, login: &Login, connector: Option<TlsConnector>) -> (Line, usize) {
-    let mut refused = 0;
+async fn register(server: SocketAddr, login: &Login, connector: Option<TlsConnector>) -> (Connection, usize) {
+    let mut rejections = 0;
     loop {
-        let pause = match Line::open(server, connector.as_ref()).await {
-            Some(mut line) => match line.try_register(server, login).await {
-                Ok(()) => return (line, refused),
-                Err(Again::Told(after)) => {
-                    refused += 1;
+        let delay = match Connection::open(server, connector.as_ref()).await {
+            Some(mut connection) => match connection.try_register(server, login).await {
+                Ok(()) => return (connection, rejections),
+                Err(Retry::After(after)) => {
+                    rejections += 1;
                     after
                 }
-                Err(Again::Lost) => REPEAT_FIRST,
+                Err(Retry::Disconnected) => T1,
             },
-            None => REPEAT_FIRST,
+            None => T1,
         };
-        sleep(pause).await;
+        sleep(delay).await;
     }
 }
 
 /// Why a phone has to try again.
-enum Again {
+enum Retry {
     /// The PBX is overloaded, and sent this Retry-After.
-    Told(Duration),
+    After(Duration),
     /// The connection was lost.
-    Lost,
+    Disconnected,
 }
 
-impl Line {
+impl Connection {
     async fn open(server: SocketAddr, connector: Option<&TlsConnector>) -> Option<Self> {
         let Some(connector) = connector else {
             let socket = UdpSocket::bind((HOST, 0)).await.ok()?;
             socket.connect(server).await.ok()?;
-            return Some(Self::Datagrams(socket));
+            return Some(Self::Udp(socket));
         };
         let host = server.ip();
         let stream = TcpStream::connect((host, TLS_PORT)).await.ok()?;
         let stream = connector.connect(ServerName::from(host), stream).await;
-        Some(Self::Encrypted(Box::new(stream.ok()?)))
+        Some(Self::Tls(Box::new(stream.ok()?)))
     }
 
     /// The Via transport name and our local address.
-    fn own(&self) -> Option<(&'static str, SocketAddr)> {
+    fn local(&self) -> Option<(&'static str, SocketAddr)> {
         match self {
-            Self::Datagrams(socket) => Some(("UDP", socket.local_addr().ok()?)),
-            Self::Encrypted(stream) => Some(("TLS", stream.get_ref().0.local_addr().ok()?)),
+            Self::Udp(socket) => Some(("UDP", socket.local_addr().ok()?)),
+            Self::Tls(stream) => Some(("TLS", stream.get_ref().0.local_addr().ok()?)),
         }
     }
 
-    async fn try_register(&mut self, server: SocketAddr, login: &Login) -> Result<(), Again> {
+    async fn try_register(&mut self, server: SocketAddr, login: &Login) -> Result<(), Retry> {
         let uri = format!("sip:{}", server.ip());
-        let own = self.own().ok_or(Again::Lost)?;
-        let first = request(own, &uri, login);
-        let first = self.ask(&first).await.ok_or(Again::Lost)?;
-        let answer = match first.header("WWW-Authenticate") {
+        let local = self.local().ok_or(Retry::Disconnected)?;
+        let first = request(local, &uri, login);
+        let first = self.transact(&first).await.ok_or(Retry::Disconnected)?;
+        let response = match first.header("WWW-Authenticate") {
             Some(challenge) => {
-                let asked = ("REGISTER", uri.as_str());
-                let proof = authorization(challenge, &[Algorithm::Md5], asked, login.pair());
-                let proof = proof.expect("an MD5 challenge");
-                let second = request(own, &uri, login).with("Authorization", proof);
-                self.ask(&second).await.ok_or(Again::Lost)?
+                let target = ("REGISTER", uri.as_str());
+                let credentials = authorization(challenge, &[Algorithm::Md5], target, login.pair());
+                let credentials = credentials.expect("an MD5 challenge");
+                let second = request(local, &uri, login).with("Authorization", credentials);
+                self.transact(&second).await.ok_or(Retry::Disconnected)?
             }
             None => first,
         };
-        match answer.status() {
+        match response.status() {
             Some(200) => Ok(()),
             Some(503) => {
-                let after = answer.header("Retry-After");
+                let after = response.header("Retry-After");
                 let after = after.and_then(|text| text.trim().parse().ok());
-                Err(Again::Told(Duration::from_secs(after.unwrap_or(1))))
+                Err(Retry::After(Duration::from_secs(after.unwrap_or(1))))
             }
-            _ => panic!("{} got {}", login.name, answer.start),
+            _ => panic!("{} got {}", login.name, response.start_line),
         }
     }
 
     /// Sends a request and returns its final response; `None` if the connection is lost.
-    async fn ask(&mut self, request: &Message) -> Option<Message> {
+    async fn transact(&mut self, request: &Message) -> Option<Message> {
         let bytes = request.bytes();
-        let is_answer = |answer: &Message| {
-            let is_final = answer.status().is_some_and(|status| status >= 200);
-            is_final && answer.cseq() == request.cseq()
+        let is_final_response = |response: &Message| {
+            let is_final = response.status().is_some_and(|status| status >= 200);
+            is_final && response.cseq() == request.cseq()
         };
         match self {
-            Self::Datagrams(socket) => {
-                let (mut buffer, mut pause) = (vec![0; 4_096], REPEAT_FIRST);
+            Self::Udp(socket) => {
+                let (mut buffer, mut interval) = (vec![0; 4_096], T1);
                 loop {
                     socket.send(&bytes).await.ok()?;
                     let sent = Instant::now();
-                    while let Some(left) = pause.checked_sub(sent.elapsed()) {
-                        let Ok(read) = timeout(left, socket.recv(&mut buffer)).await else {
+                    while let Some(remaining) = interval.checked_sub(sent.elapsed()) {
+                        let Ok(read) = timeout(remaining, socket.recv(&mut buffer)).await else {
                             break;
                         };
-                        let answer = Message::parse(&buffer[..read.ok()?]);
-                        if let Some(answer) = answer.filter(is_answer) {
-                            return Some(answer);
+                        let response = Message::parse(&buffer[..read.ok()?]);
+                        if let Some(response) = response.filter(is_final_response) {
+                            return Some(response);
                         }
                     }
-                    pause = (pause * 2).min(REPEAT_MAX);
+                    interval = (interval * 2).min(T2);
                 }
             }
-            Self::Encrypted(stream) => {
+            Self::Tls(stream) => {
                 stream.write_all(&bytes).await.ok()?;
-                let reading = answer_of(stream, is_answer);
-                timeout(ANSWER_MAX, reading).await.ok().flatten()
+                let reading = read_response(stream, is_final_response);
+                timeout(TIMER_F, reading).await.ok().flatten()
             }
         }
     }
 }
 
 /// Reads messages until one matches. Assumes that none has a body.
-async fn answer_of(stream: &mut TlsStream<TcpStream>, is_answer: impl Fn(&Message) -> bool) -> Option<Message> {
-    let (mut read, mut buffer) = (Vec::new(), vec![0; 4_096]);
+async fn read_response(stream: &mut TlsStream<TcpStream>, is_final_response: impl Fn(&Message) -> bool) -> Option<Message> {
+    let (mut pending, mut buffer) = (Vec::new(), vec![0; 4_096]);
     loop {
-        let length = stream.read(&mut buffer).await.ok().filter(|it| *it > 0)?;
-        read.extend_from_slice(&buffer[..length]);
-        while let Some(end) = read.windows(4).position(|four| four == b"\r\n\r\n") {
-            let message: Vec<u8> = read.drain(..end + 4).collect();
-            let answer = Message::parse(&message);
-            if let Some(answer) = answer.filter(&is_answer) {
-                return Some(answer);
+        let length = stream.read(&mut buffer).await.ok().filter(|length| *length > 0)?;
+        pending.extend_from_slice(&buffer[..length]);
+        while let Some(end) = pending.windows(4).position(|window| window == b"\r\n\r\n") {
+            let message: Vec<u8> = pending.drain(..end + 4).collect();
+            let response = Message::parse(&message);
+            if let Some(response) = response.filter(&is_final_response) {
+                return Some(response);
             }
         }
     }
 }
 
 /// A REGISTER with a ten-minute expiry.
-fn request((transport, own): (&str, SocketAddr), uri: &str, login: &Login) -> Message {
-    static NUMBER: AtomicU32 = AtomicU32::new(1);
-    let (name, number) = (&login.name, NUMBER.fetch_add(1, Ordering::Relaxed));
-    let account = uri.replacen("sip:", &format!("sip:{name}@"), 1);
+fn request((transport, local): (&str, SocketAddr), uri: &str, login: &Login) -> Message {
+    static CSEQ: AtomicU32 = AtomicU32::new(1);
+    let (name, cseq) = (&login.name, CSEQ.fetch_add(1, Ordering::Relaxed));
+    let aor = uri.replacen("sip:", &format!("sip:{name}@"), 1);
     let parameter = match transport {
         "TLS" => ";transport=tls",
         _ => "",
     };
     Message::new(format!("REGISTER {uri} SIP/2.0"))
-        .with("Via", format!("SIP/2.0/{transport} {own};branch=z9hG4bKs{number};rport"))
+        .with("Via", format!("SIP/2.0/{transport} {local};branch=z9hG4bKs{cseq};rport"))
         .with("Max-Forwards", "70")
-        .with("From", format!("<{account}>;tag=s{number}"))
-        .with("To", format!("<{account}>"))
-        .with("Call-ID", format!("{name}-{}", own.port()))
-        .with("CSeq", format!("{number} REGISTER"))
-        .with("Contact", format!("<sip:{name}@{own}{parameter}>"))
+        .with("From", format!("<{aor}>;tag=s{cseq}"))
+        .with("To", format!("<{aor}>"))
+        .with("Call-ID", format!("{name}-{}", local.port()))
+        .with("CSeq", format!("{cseq} REGISTER"))
+        .with("Contact", format!("<sip:{name}@{local}{parameter}>"))
         .with("Expires", "600")
 }

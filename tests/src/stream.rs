@@ -6,45 +6,45 @@ use std::time::{Duration, Instant};
 pub const JITTER_BUFFER: Duration = Duration::from_millis(60);
 /// How far a talkspurt's first timestamp may deviate from the previous talkspurt's timeline, since its packet may be
 /// late.
-const PAUSE_SLACK: Duration = Duration::from_millis(250);
+const TALKSPURT_TOLERANCE: Duration = Duration::from_millis(250);
 
 /// An RTP packet with 8 kHz audio.
 #[derive(Clone, Copy, Debug)]
 pub struct Packet {
     /// Its SSRC.
-    pub source: u32,
+    pub ssrc: u32,
     /// Its sequence number.
     pub sequence: u16,
     /// Its timestamp.
     pub timestamp: u32,
     /// The marker bit, which starts a talkspurt (RFC 3551 §4.1).
-    pub is_first: bool,
+    pub marker: bool,
     /// Its number of samples.
     pub samples: u32,
     /// Whether it is louder than silence.
-    pub is_loud: bool,
+    pub is_audible: bool,
 }
 
 /// Packet statistics of a stream.
 #[derive(Clone, Debug, Default)]
-pub struct Stream {
+pub struct StreamStats {
     /// All packets received.
     pub packets: u64,
     /// Non-silent packets.
-    pub loud: u64,
+    pub audible: u64,
     /// Talkspurts started.
-    pub parts: u64,
+    pub talkspurts: u64,
     /// Packets lost, by sequence number.
     pub missing: u64,
     /// Packets whose timestamp neither continues the previous packet nor, after a pause, matches the elapsed time.
-    pub misplaced: u64,
+    pub mistimed: u64,
     /// Packets that arrived too late for the jitter buffer.
     pub late: u64,
-    last: Option<Last>,
+    last: Option<LastPacket>,
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Last {
+struct LastPacket {
     packet: Packet,
     /// The timestamp and arrival time of the least delayed packet in this talkspurt.
     earliest: (u32, Instant),
@@ -55,14 +55,14 @@ fn duration(samples: u32) -> Duration {
     Duration::from_micros(125) * samples
 }
 
-impl Stream {
+impl StreamStats {
     /// Records a packet that reached the socket at `now`.
-    pub fn note(&mut self, packet: Packet, now: Instant) {
+    pub fn record(&mut self, packet: Packet, now: Instant) {
         self.packets += 1;
-        self.loud += u64::from(packet.is_loud);
-        let last = self.last.filter(|last| last.packet.source == packet.source);
+        self.audible += u64::from(packet.is_audible);
+        let last = self.last.filter(|last| last.packet.ssrc == packet.ssrc);
         let Some(last) = last else {
-            return self.begin(packet, now);
+            return self.start_talkspurt(packet, now);
         };
         let step = packet.sequence.wrapping_sub(last.packet.sequence);
         if step == 0 || step >= 0x8000 {
@@ -73,26 +73,26 @@ impl Stream {
         let lost = u32::from(step) - 1;
         self.missing += u64::from(lost);
         let end = last.packet.timestamp.wrapping_add(last.packet.samples);
-        let leap = packet.timestamp.wrapping_sub(end);
+        let jump = packet.timestamp.wrapping_sub(end);
         let (timestamp, at) = last.earliest;
         let since = duration(packet.timestamp.wrapping_sub(timestamp));
-        if packet.is_first {
+        if packet.marker {
             // The last packet may have been late, so its arrival time is no reference.
-            let is_there = since.abs_diff(now - at) <= PAUSE_SLACK;
-            let overlaps = leap >= 0x8000_0000;
-            self.misplaced += u64::from(overlaps || !is_there);
-            return self.begin(packet, now);
+            let is_on_time = since.abs_diff(now - at) <= TALKSPURT_TOLERANCE;
+            let overlaps = jump >= 0x8000_0000;
+            self.mistimed += u64::from(overlaps || !is_on_time);
+            return self.start_talkspurt(packet, now);
         }
-        self.misplaced += u64::from(leap != lost * packet.samples);
+        self.mistimed += u64::from(jump != lost * packet.samples);
         let due = at + since;
         self.late += u64::from(now > due + JITTER_BUFFER);
         let earliest = if now < due { (packet.timestamp, now) } else { last.earliest };
-        self.last = Some(Last { packet, earliest });
+        self.last = Some(LastPacket { packet, earliest });
     }
 
-    fn begin(&mut self, packet: Packet, now: Instant) {
-        self.parts += 1;
-        self.last = Some(Last { packet, earliest: (packet.timestamp, now) });
+    fn start_talkspurt(&mut self, packet: Packet, now: Instant) {
+        self.talkspurts += 1;
+        self.last = Some(LastPacket { packet, earliest: (packet.timestamp, now) });
     }
 }
 
@@ -102,25 +102,25 @@ mod tests {
 
     /// The counters after these packets: (sequence number, arrival in ms, timestamp in ms, marker).
     fn counts(packets: &[(u16, u64, u32, bool)]) -> [u64; 4] {
-        let (mut stream, start) = (Stream::default(), Instant::now());
-        for (sequence, at, timestamp, is_first) in packets {
+        let (mut stream, start) = (StreamStats::default(), Instant::now());
+        for (sequence, at, timestamp, marker) in packets {
             let packet = Packet {
-                source: 1,
+                ssrc: 1,
                 sequence: *sequence,
                 timestamp: timestamp * 8,
-                is_first: *is_first,
+                marker: *marker,
                 samples: 160,
-                is_loud: true,
+                is_audible: true,
             };
-            stream.note(packet, start + Duration::from_millis(*at));
+            stream.record(packet, start + Duration::from_millis(*at));
         }
-        [stream.parts, stream.missing, stream.misplaced, stream.late]
+        [stream.talkspurts, stream.missing, stream.mistimed, stream.late]
     }
 
     #[test]
-    fn what_is_heard_of_a_stream_is_counted() {
-        let whole = [(1, 0, 0, true), (2, 25, 20, false), (3, 90, 40, false)];
-        assert_eq!(counts(&whole), [1, 0, 0, 0], "the buffer hides 50 ms");
+    fn lost_late_and_mistimed_packets_are_counted() {
+        let intact = [(1, 0, 0, true), (2, 25, 20, false), (3, 90, 40, false)];
+        assert_eq!(counts(&intact), [1, 0, 0, 0], "the buffer hides 50 ms");
         let late = [(1, 0, 0, true), (2, 95, 20, false), (3, 96, 40, false)];
         assert_eq!(counts(&late), [1, 0, 0, 1]);
         let first_late = [(1, 50, 0, true), (2, 50, 20, false), (3, 135, 40, false)];
@@ -129,18 +129,18 @@ mod tests {
         assert_eq!(counts(&lost), [1, 1, 0, 0]);
         let swapped = [(1, 0, 0, true), (3, 40, 40, false), (2, 41, 20, false)];
         assert_eq!(counts(&swapped), [1, 0, 0, 0]);
-        let leapt = [(1, 0, 0, true), (2, 20, 60, false)];
-        assert_eq!(counts(&leapt), [1, 0, 1, 0]);
+        let jumped = [(1, 0, 0, true), (2, 20, 60, false)];
+        assert_eq!(counts(&jumped), [1, 0, 1, 0]);
         let pause = [(1, 0, 0, true), (2, 5_000, 5_000, true)];
         assert_eq!(counts(&pause), [2, 0, 0, 0]);
-        let stood_still = [(1, 0, 0, true), (2, 5_000, 20, true)];
-        assert_eq!(counts(&stood_still), [2, 0, 1, 0]);
+        let frozen_timestamp = [(1, 0, 0, true), (2, 5_000, 20, true)];
+        assert_eq!(counts(&frozen_timestamp), [2, 0, 1, 0]);
     }
 
     #[test]
-    fn a_late_packet_does_not_misplace_the_next_part() {
-        let held_up = [(1, 0, 0, true), (2, 420, 20, false), (3, 425, 425, true)];
-        assert_eq!(counts(&held_up), [2, 0, 0, 1]);
+    fn late_packet_does_not_skew_next_talkspurt() {
+        let delayed = [(1, 0, 0, true), (2, 420, 20, false), (3, 425, 425, true)];
+        assert_eq!(counts(&delayed), [2, 0, 0, 1]);
         let lost_time = [(1, 0, 0, true), (2, 420, 20, false), (3, 425, 40, true)];
         assert_eq!(counts(&lost_time), [2, 0, 1, 1]);
         let overlaps = [(1, 0, 0, true), (2, 20, 20, false), (3, 40, 30, true)];

@@ -8,12 +8,12 @@ use std::time::Duration;
 
 use nix::pty::{Winsize, openpty};
 
-use crate::poll::within_time;
+use crate::poll::poll_until;
 
 /// A program in a pseudo-terminal, killed on drop.
 pub struct Terminal {
     child: Child,
-    keys: File,
+    input: File,
     screen: Arc<Mutex<vt100::Parser>>,
 }
 
@@ -22,8 +22,8 @@ impl Terminal {
     pub fn start(command: &Command, rows: u16, columns: u16) -> Self {
         let size = Winsize { ws_row: rows, ws_col: columns, ws_xpixel: 0, ws_ypixel: 0 };
         let pair = openpty(Some(&size), None).expect("openpty succeeds");
-        let inner = File::from(pair.slave);
-        let handle = || inner.try_clone().expect("clonable file handle");
+        let slave = File::from(pair.slave);
+        let handle = || slave.try_clone().expect("clonable file handle");
         // `setsid --ctty` makes the pty the program's controlling terminal.
         let mut wrapped = Command::new("setsid");
         wrapped.args(["--ctty", "--wait"]).arg(command.get_program()).args(command.get_args());
@@ -41,24 +41,24 @@ impl Terminal {
             .stderr(handle())
             .spawn()
             .expect("setsid is installed");
-        drop(inner);
-        let keys = File::from(pair.master);
-        let mut output = keys.try_clone().expect("clonable file handle");
+        drop(slave);
+        let input = File::from(pair.master);
+        let mut output = input.try_clone().expect("clonable file handle");
         let screen = Arc::new(Mutex::new(vt100::Parser::new(rows, columns, 0)));
-        let own = Arc::clone(&screen);
+        let parser = Arc::clone(&screen);
         std::thread::spawn(move || {
             let mut chunk = [0u8; 8_192];
             // The read fails once the program has exited and the pty is closed.
             while let Ok(length @ 1..) = output.read(&mut chunk) {
-                own.lock().unwrap_or_else(PoisonError::into_inner).process(&chunk[..length]);
+                parser.lock().unwrap_or_else(PoisonError::into_inner).process(&chunk[..length]);
             }
         });
-        Self { child, keys, screen }
+        Self { child, input, screen }
     }
 
     /// Types text; `\u{1b}` is Esc, `\r` is Enter.
     pub fn send(&mut self, keys: &str) {
-        self.keys.write_all(keys.as_bytes()).expect("the program's terminal is open");
+        self.input.write_all(keys.as_bytes()).expect("the program's terminal is open");
     }
 
     /// The screen's text, one line for each row, without trailing blanks.
@@ -68,13 +68,13 @@ impl Terminal {
     }
 
     /// Waits until the screen's text satisfies `predicate`, and returns it.
-    pub fn wait(&self, within: Duration, fits: impl Fn(&str) -> bool) -> Option<String> {
-        within_time(within, || Some(self.text()).filter(|text| fits(text)))
+    pub fn wait(&self, timeout: Duration, predicate: impl Fn(&str) -> bool) -> Option<String> {
+        poll_until(timeout, || Some(self.text()).filter(|text| predicate(text)))
     }
 
     /// Waits for the program to exit, and returns its exit code.
-    pub fn ended(&mut self, within: Duration) -> Option<i32> {
-        within_time(within, || self.child.try_wait().ok().flatten())?.code()
+    pub fn wait_exit(&mut self, timeout: Duration) -> Option<i32> {
+        poll_until(timeout, || self.child.try_wait().ok().flatten())?.code()
     }
 }
 
@@ -92,7 +92,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_program_sees_its_screen_and_its_keys() {
+    fn program_gets_terminal_size_and_input() {
         let mut command = Command::new("sh");
         command.args(["-c", "stty size; tty >/dev/tty && read line && echo \"got $line\""]);
         let mut terminal = Terminal::start(&command, 24, 80);
@@ -101,6 +101,6 @@ mod tests {
         terminal.send("hello\r");
         let text = terminal.wait(Duration::from_secs(5), |text| text.contains("got hello"));
         assert!(text.is_some(), "{}", terminal.text());
-        assert_eq!(terminal.ended(Duration::from_secs(5)), Some(0));
+        assert_eq!(terminal.wait_exit(Duration::from_secs(5)), Some(0));
     }
 }

@@ -6,7 +6,7 @@ use std::path::Path;
 /// Samples per second.
 pub const RATE: u32 = 8_000;
 /// A tone is detected if it has at least this fraction of the energy.
-const SHARE_MIN: f64 = 0.5;
+const ENERGY_RATIO_MIN: f64 = 0.5;
 /// The mean square (full scale = 1) below which audio counts as silence.
 const SILENCE: f64 = 1e-5;
 
@@ -31,15 +31,15 @@ pub fn write_wav(path: &Path, hz: u32, seconds: u32) {
 /// length yet, so the data is read to the end of the file.
 pub fn read_wav(path: &Path) -> Option<(u32, Vec<i16>)> {
     let bytes = std::fs::read(path).ok()?;
-    let word = |at: usize| Some(u16::from_le_bytes(bytes.get(at..at + 2)?.try_into().ok()?));
-    let long = |at: usize| Some(u32::from_le_bytes(bytes.get(at..at + 4)?.try_into().ok()?));
+    let u16_at = |at: usize| Some(u16::from_le_bytes(bytes.get(at..at + 2)?.try_into().ok()?));
+    let u32_at = |at: usize| Some(u32::from_le_bytes(bytes.get(at..at + 4)?.try_into().ok()?));
     let (mut channels, mut rate) = (1, RATE);
     // Chunks follow the twelve bytes of `RIFF….WAVE`.
     let mut at = 12;
     loop {
-        let length = usize::try_from(long(at + 4)?).ok()?;
+        let length = usize::try_from(u32_at(at + 4)?).ok()?;
         match bytes.get(at..at + 4)? {
-            b"fmt " => (channels, rate) = (word(at + 10)?.max(1), long(at + 12)?),
+            b"fmt " => (channels, rate) = (u16_at(at + 10)?.max(1), u32_at(at + 12)?),
             b"data" => break,
             _ => {}
         }
@@ -57,7 +57,7 @@ pub fn read_wav(path: &Path) -> Option<(u32, Vec<i16>)> {
 }
 
 /// The fraction (0 to 1) of the energy of `samples` at `hz`, by the Goertzel algorithm.
-pub fn share(samples: &[i16], rate: u32, hz: u32) -> f64 {
+pub fn energy_ratio(samples: &[i16], rate: u32, hz: u32) -> f64 {
     let length = samples.len() as f64;
     let energy: f64 = samples.iter().map(|&s| (f64::from(s) / 32_768.0).powi(2)).sum();
     if samples.is_empty() || energy / length < SILENCE {
@@ -76,30 +76,30 @@ pub fn share(samples: &[i16], rate: u32, hz: u32) -> f64 {
 /// As [`energy_ratio`], but tolerates the pitch shift (under 1 %) of a jitter buffer that is changing its delay, as it
 /// does for many seconds after a stall. The shift is inaudible, but defeats detection over a long window, so each 20 ms
 /// frame is measured separately. Tones must be 150 Hz apart.
-pub fn share_of_bent(samples: &[i16], rate: u32, hz: u32) -> f64 {
-    let parts = samples.chunks_exact((rate / 50) as usize);
-    let count = parts.len().max(1) as f64;
-    parts.map(|part| share(part, rate, hz)).sum::<f64>() / count
+pub fn framewise_energy_ratio(samples: &[i16], rate: u32, hz: u32) -> f64 {
+    let frames = samples.chunks_exact((rate / 50) as usize);
+    let count = frames.len().max(1) as f64;
+    frames.map(|frame| energy_ratio(frame, rate, hz)).sum::<f64>() / count
 }
 
 /// The first of `candidates` detected in `samples`, if any.
-pub fn heard(samples: &[i16], rate: u32, candidates: &[u32]) -> Option<u32> {
-    candidates.iter().copied().find(|&hz| share(samples, rate, hz) >= SHARE_MIN)
+pub fn detect(samples: &[i16], rate: u32, candidates: &[u32]) -> Option<u32> {
+    candidates.iter().copied().find(|&hz| energy_ratio(samples, rate, hz) >= ENERGY_RATIO_MIN)
 }
 
 /// The number of 100 ms windows that contain the tone.
-pub fn stretches_with(samples: &[i16], rate: u32, hz: u32) -> usize {
-    samples.chunks_exact((rate / 10) as usize).filter(|stretch| share(stretch, rate, hz) >= SHARE_MIN).count()
+pub fn tone_windows(samples: &[i16], rate: u32, hz: u32) -> usize {
+    samples.chunks_exact((rate / 10) as usize).filter(|window| energy_ratio(window, rate, hz) >= ENERGY_RATIO_MIN).count()
 }
 
 /// The number of 100 ms windows that are louder than silence.
-pub fn loud_stretches(samples: &[i16], rate: u32) -> usize {
-    let stretches = samples.chunks_exact((rate / 10) as usize);
-    stretches.filter(|stretch| is_loud(stretch)).count()
+pub fn audible_windows(samples: &[i16], rate: u32) -> usize {
+    let windows = samples.chunks_exact((rate / 10) as usize);
+    windows.filter(|window| is_audible(window)).count()
 }
 
 /// Whether the samples are louder than silence.
-pub fn is_loud(samples: &[i16]) -> bool {
+pub fn is_audible(samples: &[i16]) -> bool {
     let (threshold, mut energy) = (SILENCE * 10.0 * samples.len() as f64, 0.0);
     samples.iter().any(|sample| {
         energy += (f64::from(*sample) / 32_768.0).powi(2);
@@ -116,41 +116,41 @@ mod tests {
     }
 
     #[test]
-    fn a_tone_is_heard_and_its_neighbours_are_not() {
+    fn tone_is_detected_but_not_its_neighbours() {
         let samples = tone(440, 1_600);
-        assert!(share(&samples, RATE, 440) > 0.98);
-        assert!(share(&samples, RATE, 520) < 0.05);
-        assert_eq!(heard(&samples, RATE, &[350, 520, 440]), Some(440));
+        assert!(energy_ratio(&samples, RATE, 440) > 0.98);
+        assert!(energy_ratio(&samples, RATE, 520) < 0.05);
+        assert_eq!(detect(&samples, RATE, &[350, 520, 440]), Some(440));
     }
 
     #[test]
-    fn a_tone_survives_the_telephone_codec() {
+    fn tone_survives_g711() {
         let coded: Vec<i16> = tone(620, 800).into_iter().map(|s| crate::g711::decode(crate::g711::encode(s))).collect();
-        assert!(share(&coded, RATE, 620) > 0.95);
+        assert!(energy_ratio(&coded, RATE, 620) > 0.95);
     }
 
     #[test]
-    fn tones_of_a_mix_are_told_apart_though_one_is_bent() {
+    fn mixed_tones_are_detected_despite_pitch_shift() {
         // Stretch each packet by one sample, as a growing jitter buffer does.
-        let bent = |n: u64| (TAU * 1_330.0 * (n * 160) as f64 / (161.0 * 8_000.0)).sin() * 12_000.0;
+        let shifted = |n: u64| (TAU * 1_330.0 * (n * 160) as f64 / (161.0 * 8_000.0)).sin() * 12_000.0;
         let mix = |n: u64| {
-            let whole = [620, 880, 1_040].map(|hz| f64::from(sample(hz, n)));
-            ((whole.iter().sum::<f64>() + bent(n)) / 4.0) as i16
+            let exact = [620, 880, 1_040].map(|hz| f64::from(sample(hz, n)));
+            ((exact.iter().sum::<f64>() + shifted(n)) / 4.0) as i16
         };
         let samples: Vec<i16> = (0..3_200).map(mix).collect();
-        assert!(share(&samples, RATE, 1_330) < 0.05, "one long window misses the shifted tone");
+        assert!(energy_ratio(&samples, RATE, 1_330) < 0.05, "one long window misses the shifted tone");
         for hz in [620, 880, 1_040, 1_330] {
-            let share = share_of_bent(&samples, RATE, hz);
-            assert!((0.18..0.32).contains(&share), "{share} at {hz} Hz");
+            let ratio = framewise_energy_ratio(&samples, RATE, hz);
+            assert!((0.18..0.32).contains(&ratio), "{ratio} at {hz} Hz");
         }
-        let silent = share_of_bent(&samples, RATE, 440);
+        let silent = framewise_energy_ratio(&samples, RATE, 440);
         assert!(silent < 0.04, "{silent} at 440 Hz");
-        assert!(share_of_bent(&[], RATE, 440) < 0.01);
+        assert!(framewise_energy_ratio(&[], RATE, 440) < 0.01);
     }
 
     #[test]
-    fn silence_and_noise_are_no_tone() {
-        assert_eq!(heard(&[0; 800], RATE, &[440]), None);
+    fn silence_and_noise_are_not_detected_as_tones() {
+        assert_eq!(detect(&[0; 800], RATE, &[440]), None);
         let mut seed = 1u32;
         let noise: Vec<i16> = (0..1_600)
             .map(|_| {
@@ -158,18 +158,18 @@ mod tests {
                 (seed >> 16) as u16 as i16
             })
             .collect();
-        assert_eq!(heard(&noise, RATE, &[440, 620]), None);
+        assert_eq!(detect(&noise, RATE, &[440, 620]), None);
     }
 
     #[test]
-    fn a_wav_file_keeps_its_tone() {
-        let folder = tempfile::tempdir().expect("temporary directory");
-        let path = folder.path().join("tone.wav");
+    fn wav_round_trip_preserves_tone() {
+        let dir = tempfile::tempdir().expect("temporary directory");
+        let path = dir.path().join("tone.wav");
         write_wav(&path, 520, 1);
         let (rate, samples) = read_wav(&path).expect("just written");
         assert_eq!((rate, samples.len()), (RATE, 8_000));
-        assert_eq!(stretches_with(&samples, rate, 520), 10);
+        assert_eq!(tone_windows(&samples, rate, 520), 10);
         let half = [&samples[..], &vec![0; samples.len()]].concat();
-        assert_eq!(loud_stretches(&half, rate), 10);
+        assert_eq!(audible_windows(&half, rate), 10);
     }
 }

@@ -13,7 +13,7 @@ use std::time::{Duration, SystemTime};
 
 use crate::agent_calls::quantile;
 use crate::apart::site::passwords;
-use crate::apart::{Apart, in_namespace, isolate_thread};
+use crate::apart::{NetnsCluster, in_namespace, isolate_thread};
 use crate::api::Api;
 use crate::audio_gap::RtpCapture;
 use crate::cluster::node_number;
@@ -79,7 +79,7 @@ pub fn run(fault: Fault, outbound_calls: usize) -> Option<[Gaps; 2]> {
     let mut sites = TwoSites::start()?;
     sites.elect(if fault == Fault::LeaderPowerCut { NORTH } else { SOUTH });
     let mut traffic = Traffic::start(&sites, &chromium, outbound_calls);
-    let moves = sites.cluster.said("service address acquired");
+    let moves = sites.cluster.log_count("service address acquired");
     let unaffected = sites.calls_of(SOUTH);
 
     let failover = sites.measure(SOUTH, |sites| sites.inject(fault));
@@ -96,7 +96,7 @@ pub fn run(fault: Fault, outbound_calls: usize) -> Option<[Gaps; 2]> {
     assert_eq!(sites.calls_of(SOUTH), unaffected, "the south's calls never move");
     traffic.finish(&sites);
     assert_eq!(
-        sites.cluster.said("service address acquired"),
+        sites.cluster.log_count("service address acquired"),
         moves + 4,
         "the north's two addresses leave and return once"
     );
@@ -119,7 +119,7 @@ fn node_address(number: u8) -> IpAddr {
 }
 
 struct TwoSites {
-    cluster: Apart,
+    cluster: NetnsCluster,
 }
 
 impl TwoSites {
@@ -130,12 +130,12 @@ impl TwoSites {
             prerequisite::missing(format!("BIRD, wirefilter and dumpcap ({error})"));
             return None;
         }
-        if let Err(why) = isolate_thread() {
-            prerequisite::missing(format!("root, for network namespaces ({why})"));
+        if let Err(reason) = isolate_thread() {
+            prerequisite::missing(format!("root, for network namespaces ({reason})"));
             return None;
         }
-        let mut sites = Self { cluster: Apart::new(&programs::folder(), WITNESS, node_address) };
-        sites.network(&["up", &std::process::id().to_string()]);
+        let mut sites = Self { cluster: NetnsCluster::new(&programs::dir(), WITNESS, node_address) };
+        sites.run_script(&["up", &std::process::id().to_string()]);
         for (number, zone) in [(NORTH, "north"), (SOUTH, "south")] {
             let keys = format!(
                 "zone = \"{zone}\"\n\
@@ -155,7 +155,7 @@ impl TwoSites {
         command
     }
 
-    fn network(&self, arguments: &[&str]) {
+    fn run_script(&self, arguments: &[&str]) {
         let (code, _, error) = programs::run(self.script().args(arguments));
         assert_eq!(code, 0, "two-sites.sh {arguments:?}: {error}");
     }
@@ -167,24 +167,24 @@ impl TwoSites {
     /// The ID and ownership epoch of each call that a building carries.
     fn calls_of(&self, building: u8) -> BTreeSet<String> {
         let calls = eventually(DEADLINE, "the call list", || self.api().list("/v1/calls"));
-        let own = calls.iter().filter(|call| node_number(&call["node"]) == Some(building.into()));
-        own.map(|call| format!("{} {}", call["id"], call["epoch"])).collect()
+        let owned = calls.iter().filter(|call| node_number(&call["node"]) == Some(building.into()));
+        owned.map(|call| format!("{} {}", call["id"], call["epoch"])).collect()
     }
 
     /// Runs `action` in the namespace of one of the script's hosts.
-    fn on<T: Send>(&self, host: &str, act: impl FnOnce() -> T + Send) -> T {
-        in_namespace(&format!("{}-{host}", self.cluster.name()), act)
+    fn on<T: Send>(&self, host: &str, action: impl FnOnce() -> T + Send) -> T {
+        in_namespace(&format!("{}-{host}", self.cluster.name()), action)
     }
 
     /// Restarts leaders until this building is elected, and waits until every address is in its preferred zone.
     fn elect(&mut self, building: u8) {
         eventually(2 * DEADLINE, "the building is the leader", || {
             let nodes = self.api().list("/v1/nodes")?;
-            let votes = |role: &str| ["leader", "voter"].contains(&role);
-            nodes.iter().all(|node| node["state"] == "up" && node["role"].as_str().is_some_and(votes)).then_some(())?;
+            let is_voter = |role: &str| ["leader", "voter"].contains(&role);
+            nodes.iter().all(|node| node["state"] == "up" && node["role"].as_str().is_some_and(is_voter)).then_some(())?;
             let leader = self.cluster.leader();
             if leader != building && leader != WITNESS {
-                self.cluster.end(leader);
+                self.cluster.terminate(leader);
                 self.cluster.run(leader);
             }
             (leader == building).then_some(())
@@ -196,24 +196,24 @@ impl TwoSites {
     fn await_routes(&self, holder: u8) {
         for (building, holder) in [(NORTH, holder), (SOUTH, SOUTH)] {
             for (router, address) in [("router", office_address(building)), ("carrier", carrier_address(building))] {
-                self.network(&["await-route", router, &address.ip().to_string(), &holder.to_string()]);
+                self.run_script(&["await-route", router, &address.ip().to_string(), &holder.to_string()]);
             }
         }
     }
 
     fn inject(&mut self, fault: Fault) {
-        let leads = self.cluster.leader() == NORTH;
-        assert_eq!(leads, fault == Fault::LeaderPowerCut, "the leader is unchanged");
+        let is_leader = self.cluster.leader() == NORTH;
+        assert_eq!(is_leader, fault == Fault::LeaderPowerCut, "the leader is unchanged");
         let north = NORTH.to_string();
         match fault {
-            Fault::LinkCut => self.network(&["link", "down"]),
+            Fault::LinkCut => self.run_script(&["link", "down"]),
             Fault::DaemonCrash => {
                 self.cluster.kill_process(NORTH);
             }
-            Fault::DaemonHang => self.network(&["signal", &north, "strowgerd", "STOP"]),
-            Fault::BirdCrash => self.network(&["signal", &north, "bird", "KILL"]),
+            Fault::DaemonHang => self.run_script(&["signal", &north, "strowgerd", "STOP"]),
+            Fault::BirdCrash => self.run_script(&["signal", &north, "bird", "KILL"]),
             Fault::LeaderPowerCut | Fault::FollowerPowerCut => {
-                self.network(&["power-off", &north]);
+                self.run_script(&["power-off", &north]);
                 self.cluster.kill_process(NORTH);
             }
         }
@@ -222,12 +222,12 @@ impl TwoSites {
     fn repair(&mut self, fault: Fault) {
         let north = NORTH.to_string();
         match fault {
-            Fault::LinkCut => self.network(&["link", "up"]),
+            Fault::LinkCut => self.run_script(&["link", "up"]),
             Fault::DaemonCrash => self.cluster.run(NORTH),
-            Fault::DaemonHang => self.network(&["signal", &north, "strowgerd", "CONT"]),
-            Fault::BirdCrash => self.network(&["run-bird", &north]),
+            Fault::DaemonHang => self.run_script(&["signal", &north, "strowgerd", "CONT"]),
+            Fault::BirdCrash => self.run_script(&["run-bird", &north]),
             Fault::LeaderPowerCut | Fault::FollowerPowerCut => {
-                self.network(&["power-on", &north]);
+                self.run_script(&["power-on", &north]);
                 self.cluster.run(NORTH);
             }
         }
@@ -238,16 +238,16 @@ impl TwoSites {
         let capture = || RtpCapture::start("uplink", RTP_FILTER);
         let captures = [capture(), self.on("sbc", capture)];
         std::thread::sleep(MARGIN);
-        let began = SystemTime::UNIX_EPOCH.elapsed().expect("after 1970");
+        let started = SystemTime::UNIX_EPOCH.elapsed().expect("after 1970");
         event(self);
         self.await_routes(holder);
         std::thread::sleep(MARGIN);
         let north = [office_address(NORTH).ip(), carrier_address(NORTH).ip()];
         let mut gaps = Gaps::default();
         for capture in captures {
-            for stream in capture.finish(began.as_secs_f64()).into_values() {
+            for stream in capture.finish(started.as_secs_f64()).into_values() {
                 let list = if north.contains(&stream.source) { &mut gaps.moved } else { &mut gaps.other };
-                list.push(stream.pause_ms);
+                list.push(stream.gap_ms);
             }
         }
         gaps

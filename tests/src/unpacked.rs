@@ -8,21 +8,21 @@ use crate::programs;
 
 /// An unpacked package with its dependencies.
 #[derive(Clone)]
-pub struct Unpacked(PathBuf);
+pub struct DebPackage(PathBuf);
 
-impl Unpacked {
+impl DebPackage {
     /// Unpacks a package from Debian unstable, unless already cached. Reports a skip and returns `None` if it is
     /// unavailable.
     pub fn new(package: &str) -> Option<Self> {
-        Self::get(package, None)
+        Self::unpack(package, None)
     }
 
     /// As [`Self::new`], from another release, such as `bookworm`.
-    pub fn of_release(package: &str, release: &str) -> Option<Self> {
-        Self::get(package, Some(release))
+    pub fn from_release(package: &str, release: &str) -> Option<Self> {
+        Self::unpack(package, Some(release))
     }
 
-    fn get(package: &str, release: Option<&str>) -> Option<Self> {
+    fn unpack(package: &str, release: Option<&str>) -> Option<Self> {
         let mut unpack = Command::new(programs::repository().join("packaging/dev/unpack.sh"));
         unpack.arg(package).args(release);
         let unpacked = unpack.stderr(Stdio::inherit()).output();
@@ -31,12 +31,12 @@ impl Unpacked {
             crate::prerequisite::missing(format!("the Debian package {package}"));
             return None;
         }
-        let folder = String::from_utf8_lossy(&unpacked.stdout);
-        Some(Self(PathBuf::from(folder.trim())))
+        let dir = String::from_utf8_lossy(&unpacked.stdout);
+        Some(Self(PathBuf::from(dir.trim())))
     }
 
     /// The root directory of the unpacked files.
-    pub fn folder(&self) -> &Path {
+    pub fn root(&self) -> &Path {
         &self.0
     }
 
@@ -45,10 +45,10 @@ impl Unpacked {
         let libraries = self.0.join("usr/lib/x86_64-linux-gnu");
         let mut command = Command::new(libraries.join("ld-linux-x86-64.so.2"));
         // A program's modules may need private libraries in a directory named after it.
-        let own = libraries.join(program.rsplit('/').next().unwrap_or_default());
+        let private = libraries.join(program.rsplit('/').next().unwrap_or_default());
         command
             .arg("--library-path")
-            .arg(format!("{}:{}", libraries.display(), own.display()))
+            .arg(format!("{}:{}", libraries.display(), private.display()))
             .arg(self.0.join(program));
         command
     }

@@ -6,7 +6,7 @@
 use std::time::{Duration, Instant};
 
 use criterion::{BatchSize, Criterion, criterion_group, criterion_main};
-use strowger_kit::rows::Copy;
+use strowger_kit::rows::Replica;
 use strowger_kit::site;
 use strowger_kit::world::{World, answered, ended};
 use strowger_model::acd::skill::SkillRule;
@@ -20,13 +20,13 @@ use strowger_model::site::{ExtensionSpec, NumberSpec, QueueSpec, Strategy, Targe
 
 /// A contact centre with this many signed-in agents. The queue has no wrap-up, so the state is the same before and
 /// after a call.
-fn centre(agents: u32) -> World {
+fn contact_centre(agents: u32) -> World {
     let mut site = site::site();
     site.agents.clear();
     for n in 0..agents {
         let extension = (2_000 + n).to_string();
-        let line = ExtensionSpec { contact: None, qualify_s: None, calls_out: None, ..ExtensionSpec::default() };
-        site.extensions.insert(Extension::from(extension.as_str()), line);
+        let extension_spec = ExtensionSpec { contact: None, qualify_s: None, calls_out: None, ..ExtensionSpec::default() };
+        site.extensions.insert(Extension::from(extension.as_str()), extension_spec);
         let spec = site::agent_spec(Some(&extension), &["sales"], true);
         site.agents.insert(AgentId::from(format!("agent{n}")), spec);
     }
@@ -39,7 +39,7 @@ fn centre(agents: u32) -> World {
 }
 
 /// Commits one call from arrival to end, one log entry per step, and returns the entries.
-fn life(world: &mut World) -> Vec<(EntryMeta, Vec<Proposal>)> {
+fn call_lifecycle(world: &mut World) -> Vec<(EntryMeta, Vec<Proposal>)> {
     let from = world.log.len();
     let reply = world.invite_at(1, "1001", "4009");
     let call: CallId = world.arrived.pop().unwrap_or_else(|| panic!("{reply:?}"));
@@ -53,7 +53,7 @@ fn life(world: &mut World) -> Vec<(EntryMeta, Vec<Proposal>)> {
 }
 
 fn row_bytes() {
-    let mut world = centre(5);
+    let mut world = contact_centre(5);
     world.invite_at(1, "1001", "4009");
     let call = world.arrived[0];
     println!("CallRow, offered:  {:>5} bytes, excluding checkpoints", encode_row(&world.row(call)).len());
@@ -108,24 +108,24 @@ fn assignments(agents: u32, queues: u32, waiting: u32, rounds: u32) {
     for _ in 0..waiting {
         world.invite_at(1, "anonymous", &stuck);
     }
-    let mut spent = [Duration::ZERO; 2];
+    let mut elapsed = [Duration::ZERO; 2];
     for n in 0..rounds {
         let to = format!("5{:03}", n % (queues - 1));
-        let begun = Instant::now();
+        let started = Instant::now();
         world.invite_at(1, "anonymous", &to);
-        spent[0] += begun.elapsed();
+        elapsed[0] += started.elapsed();
         let Some(call) = world.arrived.pop() else {
             return;
         };
         let legs: Vec<_> = world.row(call).legs.iter().map(|leg| leg.id).collect();
         assert_eq!(legs.len(), 2, "offered immediately");
-        let gone = legs.iter().map(|leg| ended(*leg, Cause::CANCELLED));
-        let gone: Vec<Observation> = gone.collect();
-        let begun = Instant::now();
-        world.observe(call, gone);
-        spent[1] += begun.elapsed();
+        let hangups = legs.iter().map(|leg| ended(*leg, Cause::CANCELLED));
+        let hangups: Vec<Observation> = hangups.collect();
+        let started = Instant::now();
+        world.observe(call, hangups);
+        elapsed[1] += started.elapsed();
     }
-    let [offered, freed] = spent.map(|all| all.as_secs_f64() * 1e6 / f64::from(rounds));
+    let [offered, freed] = elapsed.map(|total| total.as_secs_f64() * 1e6 / f64::from(rounds));
     println!(
         "{agents} agents x {queues} queues, {waiting} wait: arrival and offer {offered:.0} us, \
          end {freed:.0} us, {:.0} assignments/s",
@@ -139,7 +139,7 @@ fn assignments(agents: u32, queues: u32, waiting: u32, rounds: u32) {
     }
 }
 
-fn lives(bench: &mut Criterion) {
+fn bench_apply(bench: &mut Criterion) {
     row_bytes();
     assignments(50, 5, 0, 2_000);
     assignments(500, 50, 0, 2_000);
@@ -148,34 +148,34 @@ fn lives(bench: &mut Criterion) {
         assignments(size, 50, size, 2_000);
     }
     for agents in [5, 50] {
-        let mut world = centre(agents);
-        let rows = world.copy.rows.clone();
-        let entries = life(&mut world);
+        let mut world = contact_centre(agents);
+        let rows = world.replica.rows.clone();
+        let entries = call_lifecycle(&mut world);
         bench.bench_function(&format!("queued call lifecycle, {agents} agents"), |bench| {
-            let begin = || Copy::restored(&rows);
-            let whole = |mut copy: Copy| {
+            let setup = || Replica::restored(&rows);
+            let replay = |mut replica: Replica| {
                 for (meta, batch) in &entries {
-                    copy.apply(*meta, batch);
+                    replica.apply(*meta, batch);
                 }
-                copy
+                replica
             };
-            bench.iter_batched(begin, whole, BatchSize::LargeInput);
+            bench.iter_batched(setup, replay, BatchSize::LargeInput);
         });
     }
     let tick = vec![Proposal {
         request: RequestId { node: 9, incarnation: 1, sequence: 1 },
         command: encode_command(&Command::Tick),
     }];
-    let mut world = centre(50);
+    let mut world = contact_centre(50);
     let mut index = world.index;
     bench.bench_function("idle tick", |bench| {
         bench.iter(|| {
             index += 1;
             let stamp_ms = world.now;
-            world.copy.apply(EntryMeta { index, stamp_ms }, &tick)
+            world.replica.apply(EntryMeta { index, stamp_ms }, &tick)
         });
     });
 }
 
-criterion_group!(benches, lives);
+criterion_group!(benches, bench_apply);
 criterion_main!(benches);

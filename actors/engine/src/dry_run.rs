@@ -36,23 +36,23 @@ impl Engine {
         self.state.batch.is_dry_run = true;
         self.begin_entry(rows, meta);
         let reply = self.apply(rows, command);
-        let done = DryRun {
+        let result = DryRun {
             reply,
             calls: self.state.calls.changed().copied().collect(),
             cdrs: std::mem::take(&mut self.state.batch.cdrs),
-            intervals: std::mem::take(&mut self.state.intervals.tallies),
+            intervals: std::mem::take(&mut self.state.intervals.counters),
         };
         self.state.batch = Default::default();
         for table in self.tables() {
-            table.forget_changes();
+            table.discard_changes();
         }
         // Only supervisors act on this list, and every call would scan it.
-        if !self.state.unreached.is_empty() {
-            self.state.unreached = Default::default();
+        if !self.state.abandoned_callers.is_empty() {
+            self.state.abandoned_callers = Default::default();
         }
         while self.state.deadlines.first().is_some_and(|(_, deadline)| self.is_stale_deadline(deadline)) {
             self.state.deadlines.pop_first();
         }
-        done
+        result
     }
 }

@@ -10,7 +10,7 @@ use strowger_model::operations::event::event_key;
 use strowger_model::ports::{Rows, RowsRead, Table};
 use strowger_model::scan::scan_all;
 use strowger_state::Wake;
-use strowger_state::store::{Writer, timer_of};
+use strowger_state::store::{Writer, decode_deadline_key};
 
 use crate::crm::segmentation::write_counts;
 use strowger_state::State;
@@ -23,20 +23,20 @@ const COMPARE_KEY: &[u8] = b"compare";
 impl Engine {
     /// Writes what the entry touched and returns the wake-ups.
     pub(crate) fn flush(&mut self, rows: &mut dyn Rows) -> Vec<Wake> {
-        let old = if self.state.batch.prune {
+        let expired = if self.state.batch.prune {
             // Non-short-circuiting `|`: every sweep must run.
             let has_backlog = self.sweep_clients(rows) | self.expire_journals(rows) | self.sweep_jobs(rows);
-            let old = self.find_expired(rows, has_backlog);
-            self.preserve_jobs(rows, &old);
-            old
+            let expired = self.find_expired(rows, has_backlog);
+            self.preserve_jobs(rows, &expired);
+            expired
         } else {
             Vec::new()
         };
         let batch = std::mem::take(&mut self.state.batch);
-        let (mut hasher, mut wakes) = (batch.written, batch.wakes);
+        let (mut hasher, mut wakes) = (batch.hasher, batch.wakes);
         // Chaining the previous hash keeps a divergence visible until the nodes next compare.
         hasher.update(&self.state.meta.hash);
-        let mut writer = Writer { rows, hasher: &mut hasher, wakes: &mut wakes, erases: batch.erases };
+        let mut writer = Writer { rows, hasher: &mut hasher, wakes: &mut wakes, needs_wipe: batch.needs_wipe };
         if batch.compare {
             writer.put(Table::Meta, COMPARE_KEY, &self.state.compare);
         }
@@ -65,7 +65,7 @@ impl Engine {
         for row in &batch.training {
             writer.put(Table::Training, &row.call.0.to_be_bytes(), row);
         }
-        for recording in batch.unrecorded {
+        for recording in batch.discarded_recordings {
             writer.delete(Table::Recording, &recording.0.to_be_bytes());
         }
         for (key, entry) in &batch.audits {
@@ -74,10 +74,10 @@ impl Engine {
         for explanation in &batch.explanations {
             writer.put(Table::Explanation, &explanation.key(), explanation);
         }
-        for (due, deadline, stands) in &batch.deadlines {
+        for (due, deadline, is_set) in &batch.deadlines {
             let mut key = due.0.to_be_bytes().to_vec();
             key.extend(encode_row(deadline));
-            if *stands {
+            if *is_set {
                 writer.put_bytes(Table::Timer, &key, Vec::new());
             } else {
                 writer.delete(Table::Timer, &key);
@@ -86,8 +86,8 @@ impl Engine {
         for (n, event) in (0u32..).zip(&batch.events) {
             writer.put(Table::Event, &event_key(self.state.meta.index, n), event);
         }
-        write_counts(batch.touched, &mut writer);
-        for (table, key) in old {
+        write_counts(batch.dirty_customers, &mut writer);
+        for (table, key) in expired {
             writer.delete(table, &key);
         }
         self.state.meta.hash.copy_from_slice(&hasher.finalize().as_bytes()[..16]);
@@ -109,18 +109,18 @@ impl Engine {
             table.load(rows);
         }
         let timers = scan_all(rows, Table::Timer, Vec::new(), None);
-        state.deadlines.extend(timers.filter_map(|(key, _)| timer_of(&key)));
+        state.deadlines.extend(timers.filter_map(|(key, _)| decode_deadline_key(&key)));
         let mut engine = Self { state };
-        engine.derive();
+        engine.rebuild_derived_state();
         engine
     }
 
-    fn derive(&mut self) {
-        let indexes = self.indexes();
+    fn rebuild_derived_state(&mut self) {
+        let indexes = self.rebuild_indexes();
         (self.state.moved, self.state.joined) = (indexes.moved, indexes.joined);
         (self.state.emergencies, self.state.undialled) = (indexes.emergencies, indexes.undialled);
         (self.state.waiting, self.state.lines) = (indexes.waiting, indexes.lines);
-        (self.state.occupied, self.state.stations) = (indexes.occupied, indexes.stations);
+        (self.state.extension_calls, self.state.stations) = (indexes.extension_calls, indexes.stations);
         let calls: Vec<CallId> = self.state.calls.keys().copied().collect();
         for call in calls {
             self.track_outbound_call(call);
@@ -128,13 +128,13 @@ impl Engine {
         self.index_channels();
         self.state.callback_index = CallbackIndex::from_rows(self.state.callbacks.values());
         self.index_hours();
-        self.state.watched = self.build_watcher_index();
+        self.state.watchers = self.build_watcher_index();
         self.state.dispatch = self.derived_dispatch();
         self.state.conversation_index = self.derived_conversation_index();
     }
 
     pub(crate) fn reindex_times(&mut self) {
-        self.state.lines = self.indexes().lines;
+        self.state.lines = self.rebuild_indexes().lines;
         self.state.callback_index = CallbackIndex::from_rows(self.state.callbacks.values());
         self.state.dispatch = self.derived_dispatch();
         self.state.conversation_index = self.derived_conversation_index();

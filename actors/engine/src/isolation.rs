@@ -22,15 +22,15 @@ pub(crate) fn isolate<T>(mut rerun: impl FnMut(Trial) -> (thread::Result<T>, Tri
             return result;
         }
         // Steps share the follow-up rules of a tick and the final write. Blame the end of the shortest failing prefix.
-        let (mut passes, mut fails) = (0, trial.steps.len());
-        while !trial.is_in_step && fails - passes > 1 {
-            let middle = usize::midpoint(passes, fails);
+        let (mut passing, mut failing) = (0, trial.steps.len());
+        while !trial.is_in_step && failing - passing > 1 {
+            let middle = usize::midpoint(passing, failing);
             match run(Some(middle)).0 {
-                Ok(_) => passes = middle,
-                Err(_) => fails = middle,
+                Ok(_) => passing = middle,
+                Err(_) => failing = middle,
             }
         }
-        culprits.push(trial.steps.swap_remove(fails - 1));
+        culprits.push(trial.steps.swap_remove(failing - 1));
     }
 }
 

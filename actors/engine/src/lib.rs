@@ -1,5 +1,5 @@
-//! The business logic of the replicated state machine. [`ExchangeMachine`] applies log entries, and each domain's
-//! module has its rules and its call `stages`.
+//! The business logic of the replicated state machine. [`PbxMachine`] applies log entries, and each domain's module has
+//! its rules and its call `stages`.
 //!
 //! Nothing here touches a socket, a clock, a file or a random source. Time and IDs come from the log entry, so the same
 //! log yields the same state on every node, in tests and in the simulator.
@@ -43,7 +43,7 @@ use strowger_model::ids::TenantId;
 use strowger_model::ports::Rows;
 use strowger_state::State;
 
-pub use self::machine::ExchangeMachine;
+pub use self::machine::PbxMachine;
 
 /// The state plus the rules that mutate it. Rust allows no `impl State` in this crate, so the rules are methods of this
 /// wrapper, which dereferences to the state for queries.

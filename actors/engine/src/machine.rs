@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use ref_cast::RefCast;
 use strowger_model::call::{CallRow, Cause, Disposition};
-use strowger_model::command::codec::{created_id, decode_command, decode_reply, encode_reply, raised_to};
+use strowger_model::command::codec::{created_id, decode_command, decode_reply, encode_reply, requested_level};
 use strowger_model::command::{Action, AuthoredCommand, Command, DelayedObservation, Rejection, Reply};
 use strowger_model::crm::DataSubject;
 use strowger_model::deadline::Deadline;
@@ -73,14 +73,14 @@ struct Applied {
 
 /// Cached replies to one incarnation of one proposer.
 #[derive(Default)]
-struct Window {
+struct ReplyWindow {
     incarnation: IncarnationNumber,
     replies: BTreeMap<u64, Vec<u8>>,
 }
 
-pub struct ExchangeMachine {
+pub struct PbxMachine {
     state: SharedState,
-    windows: BTreeMap<NodeNumber, Window>,
+    windows: BTreeMap<NodeNumber, ReplyWindow>,
     sink: Box<dyn WakeSink>,
     observer: Option<Arc<dyn Observer>>,
     wakes: Vec<Wake>,
@@ -90,7 +90,7 @@ pub struct ExchangeMachine {
     failpoint: Option<Failpoint>,
 }
 
-impl ExchangeMachine {
+impl PbxMachine {
     /// An empty machine that shares `state` with readers.
     pub fn new(state: SharedState, sink: Box<dyn WakeSink>) -> Self {
         Self {
@@ -151,9 +151,9 @@ impl ExchangeMachine {
             Err(panic) => panic,
         };
         // Node 0 marks a restore or recovery, whose erasures and holds would never be retried.
-        let is_founding = batch.last().is_some_and(|one| one.request.node == 0);
+        let is_bootstrap = batch.last().is_some_and(|proposal| proposal.request.node == 0);
         // Below level 3, an older node may have applied this entry, and could not follow a quarantine.
-        if self.roll_back(engine, rows) && engine.has_level(3) && !is_founding {
+        if self.roll_back(engine, rows) && engine.has_level(3) && !is_bootstrap {
             let mut is_dirty = false;
             let result = isolate(|trial| {
                 if std::mem::replace(&mut is_dirty, true) {
@@ -185,7 +185,7 @@ impl ExchangeMachine {
             for (call, is_forced) in engine.quarantine_culprits() {
                 engine.tear_down(rows, call, is_forced);
             }
-            let replies = batch.iter().map(|one| self.reply_to(engine, rows, one)).collect();
+            let replies = batch.iter().map(|proposal| self.reply_to(engine, rows, proposal)).collect();
             let changes = self.active_observer().map(|_| engine.entry_changes());
             let wakes = engine.finish(rows);
             if let Some(failpoint) = &self.failpoint {
@@ -196,16 +196,16 @@ impl ExchangeMachine {
     }
 
     fn reply_to(&mut self, engine: &mut Engine, rows: &mut dyn Rows, proposal: &Proposal) -> Vec<u8> {
-        if let Some(reply) = self.repeated(proposal) {
+        if let Some(reply) = self.cached_reply(proposal) {
             return reply;
         }
         let reply = engine.apply_encoded(rows, &proposal.command);
         // Stored replies may still name a person whose last row was just erased.
-        if let Some(person) = engine.state.batch.forgotten.take() {
-            self.forget(rows, &person);
+        if let Some(subject) = engine.state.batch.erased_subject.take() {
+            self.scrub_replies(rows, &subject);
         }
         let reply = encode_reply(&reply);
-        self.keep(rows, proposal, &reply);
+        self.cache_reply(rows, proposal, &reply);
         reply
     }
 
@@ -232,7 +232,7 @@ impl ExchangeMachine {
                 };
                 let window = self.windows.entry(node).or_default();
                 if incarnation > window.incarnation {
-                    *window = Window { incarnation, replies: BTreeMap::new() };
+                    *window = ReplyWindow { incarnation, replies: BTreeMap::new() };
                 }
                 window.replies.insert(sequence, reply);
             }
@@ -240,7 +240,7 @@ impl ExchangeMachine {
     }
 
     /// The cached reply to a duplicate request, or a rejection if it has left the window.
-    fn repeated(&self, proposal: &Proposal) -> Option<Vec<u8>> {
+    fn cached_reply(&self, proposal: &Proposal) -> Option<Vec<u8>> {
         let window = self.windows.get(&proposal.request.node)?;
         if proposal.request.incarnation < window.incarnation {
             return Some(encode_reply(&Reply::Refused(Rejection::Stale)));
@@ -253,18 +253,18 @@ impl ExchangeMachine {
         }
         let full = window.replies.len() >= limits::REPLIES_PER_PROPOSER;
         let oldest = window.replies.keys().next().copied().unwrap_or(0);
-        (full && proposal.request.sequence < oldest).then(|| encode_reply(&Reply::Refused(Rejection::Forgotten)))
+        (full && proposal.request.sequence < oldest).then(|| encode_reply(&Reply::Refused(Rejection::ReplyExpired)))
     }
 
     /// Caches a reply, in memory and as a row.
-    fn keep(&mut self, rows: &mut dyn Rows, proposal: &Proposal, reply: &[u8]) {
+    fn cache_reply(&mut self, rows: &mut dyn Rows, proposal: &Proposal, reply: &[u8]) {
         let request = proposal.request;
         let window = self.windows.entry(request.node).or_default();
         if request.incarnation > window.incarnation {
             for sequence in window.replies.keys() {
                 rows.delete(Table::Reply, &reply_key(request.node, window.incarnation, *sequence));
             }
-            *window = Window { incarnation: request.incarnation, replies: BTreeMap::new() };
+            *window = ReplyWindow { incarnation: request.incarnation, replies: BTreeMap::new() };
         }
         let key = reply_key(request.node, request.incarnation, request.sequence);
         rows.put_new(Table::Reply, &key, reply.to_vec());
@@ -277,23 +277,23 @@ impl ExchangeMachine {
     }
 
     /// Scrubs an erased data subject from the cached replies. Those requests were answered long ago.
-    fn forget(&mut self, rows: &mut dyn Rows, person: &DataSubject) {
+    fn scrub_replies(&mut self, rows: &mut dyn Rows, subject: &DataSubject) {
         for (node, window) in &mut self.windows {
-            let Window { incarnation, replies } = window;
-            for (sequence, kept) in replies.iter_mut() {
-                if decode_reply(kept).is_some_and(|reply| reply.mentions(person)) {
-                    *kept = encode_reply(&Reply::Done);
+            let ReplyWindow { incarnation, replies } = window;
+            for (sequence, cached) in replies.iter_mut() {
+                if decode_reply(cached).is_some_and(|reply| reply.mentions(subject)) {
+                    *cached = encode_reply(&Reply::Done);
                     let key = reply_key(*node, *incarnation, *sequence);
-                    rows.put(Table::Reply, &key, kept.clone());
+                    rows.put(Table::Reply, &key, cached.clone());
                 }
             }
         }
     }
 }
 
-impl Machine for ExchangeMachine {
+impl Machine for PbxMachine {
     fn unsupported_level(&self, batch: &[Proposal]) -> Option<u32> {
-        let raised = batch.iter().filter_map(|one| raised_to(&one.command));
+        let raised = batch.iter().filter_map(|proposal| requested_level(&proposal.command));
         let level = self.state.read().meta.feature_level;
         raised.chain([level]).max().filter(|level| *level > self.level)
     }
@@ -307,14 +307,14 @@ impl Machine for ExchangeMachine {
             changes.report(observer, &state);
         }
         let node = self.node;
-        let concerns_it = |wake: &Wake| {
+        let is_relevant = |wake: &Wake| {
             let Wake::Call(call) = wake else { return true };
             let row = state.calls.get(call);
-            let is_own = |node: NodeId| row.is_none_or(|row| row.owner == node || row.moved);
-            node.is_none_or(is_own)
+            let is_local = |node: NodeId| row.is_none_or(|row| row.owner == node || row.moved);
+            node.is_none_or(is_local)
         };
-        let urgent = node.map(|node| Engine::ref_cast(&state).takeover_wakes(node, &wakes));
-        self.wakes.extend(wakes.into_iter().filter(concerns_it));
+        let urgent = node.map(|node| Engine::ref_cast(&state).failover_wakes(node, &wakes));
+        self.wakes.extend(wakes.into_iter().filter(is_relevant));
         drop(state);
         if let Some(urgent) = urgent.filter(|urgent| !urgent.is_empty()) {
             self.sink.wake(urgent);
@@ -403,7 +403,7 @@ impl Engine {
     fn wake_actors(&mut self) {
         let mut wakes = std::mem::take(&mut self.state.batch.wakes);
         wakes.extend(self.state.agents.changed().cloned().map(Wake::Agent));
-        for (tenant, subject) in self.state.figures.changed() {
+        for (tenant, subject) in self.state.stats.changed() {
             if let Subject::Queue(name) = subject {
                 wakes.push(Wake::Queue((tenant.clone(), name.clone())));
             }
@@ -412,7 +412,7 @@ impl Engine {
             let agents = self.state.stations.get(key).into_iter().flatten();
             wakes.extend(agents.map(|agent| Wake::Agent((key.0.clone(), agent.clone()))));
             let mut bindings = self.state.registrations.get(key).into_iter().flat_map(|row| &row.bindings);
-            if bindings.any(|binding| binding.is_silent) || self.has_qualify(key) {
+            if bindings.any(|binding| binding.is_unresponsive) || self.has_qualify(key) {
                 wakes.push(Wake::Phone(key.clone()));
             }
         }
@@ -422,16 +422,16 @@ impl Engine {
     /// The wake-ups for calls that this entry fails over to `node`, if any. They are sent before the rows are written,
     /// because the parties have no audio in the meantime and failover starts from in-memory state. They are sent again
     /// with the regular wake-ups.
-    fn takeover_wakes(&self, node: NodeId, wakes: &[Wake]) -> Vec<Wake> {
+    fn failover_wakes(&self, node: NodeId, wakes: &[Wake]) -> Vec<Wake> {
         if !wakes.contains(&Wake::Cluster) {
             return Vec::new();
         }
-        let has_come = |wake: &&Wake| {
+        let is_moved_here = |wake: &&Wake| {
             let Wake::Call(call) = wake else { return false };
             let row = self.state.calls.get(call);
             row.is_some_and(|row| row.moved && row.owner == node)
         };
-        let mut urgent: Vec<Wake> = wakes.iter().filter(has_come).cloned().collect();
+        let mut urgent: Vec<Wake> = wakes.iter().filter(is_moved_here).cloned().collect();
         if !urgent.is_empty() {
             urgent.push(Wake::Cluster);
         }
@@ -463,7 +463,7 @@ impl Engine {
             Err(panics) => {
                 return match decoded {
                     // These need no follow-up rules, and must fence a node on which those always panic.
-                    Ok(Some(command @ (Command::Compare | Command::HashTold { .. }))) => self.execute(rows, command),
+                    Ok(Some(command @ (Command::CompareHashes | Command::HashReport { .. }))) => self.execute(rows, command),
                     _ => Reply::Refused(Rejection::Quarantined(panics.index)),
                 };
             }
@@ -548,19 +548,19 @@ impl Engine {
                 self.node_up(node, incarnation, address, (version, level, witness))
             }
             Command::NodeDown { node, incarnation } => self.node_down(node, incarnation),
-            Command::SiteApply(site) => self.apply_site(rows, site, RemovalMode::Forgotten, None),
+            Command::SiteApply(site) => self.apply_site(rows, site, RemovalMode::Purge, None),
             Command::SiteDelta(delta) => match delta.into_site_apply(&self.state.sites) {
-                Ok(site) => self.apply_site(rows, site, RemovalMode::Forgotten, None),
+                Ok(site) => self.apply_site(rows, site, RemovalMode::Purge, None),
                 Err(rejection) => Reply::Refused(rejection),
             },
-            Command::SiteReturned(site) => self.apply_site(rows, site, RemovalMode::Kept, None),
-            Command::SiteRollback { site, version } => self.apply_site(rows, site, RemovalMode::Kept, Some(version)),
-            Command::AgentLoan { tenant, agent, queue, for_ms } => self.lend_agent(&(tenant, agent), queue, for_ms),
+            Command::SiteRevert(site) => self.apply_site(rows, site, RemovalMode::Retain, None),
+            Command::SiteRollback { site, version } => self.apply_site(rows, site, RemovalMode::Retain, Some(version)),
+            Command::AgentTemporaryAssignment { tenant, agent, queue, for_ms } => self.set_temporary_assignment(&(tenant, agent), queue, for_ms),
             Command::Register(register) => self.register(&register),
             Command::CallArrived(arrived) => self.call_arrived(rows, arrived),
             Command::CallObserved { call, epoch, observations } => {
-                let late = |observation| DelayedObservation { age_ms: 0, observation };
-                self.call_observed(call, epoch, observations.into_iter().map(late).collect())
+                let undelayed = |observation| DelayedObservation { age_ms: 0, observation };
+                self.call_observed(call, epoch, observations.into_iter().map(undelayed).collect())
             }
             Command::CallObservedLate { call, epoch, observations } => self.call_observed(call, epoch, observations),
             Command::Act { id, tenant, action } => self.apply_action(rows, id, &tenant, action),
@@ -569,37 +569,37 @@ impl Engine {
                 self.change_conversation(rows, tenant, *change).map_or_else(Reply::Refused, Reply::Conversation)
             }
             Command::Released { legs } => self.orphaned_legs_released(&legs),
-            Command::Compare => self.start_hash_comparison(),
+            Command::CompareHashes => self.start_hash_comparison(),
             Command::NodeRepair { node } => self.node_repair(node),
-            Command::HashTold { node, incarnation, index, hash } => self.record_hash(node, incarnation, index, hash),
-            Command::PhoneSeen(seen) => self.update_phone_reachability(seen),
+            Command::HashReport { node, incarnation, index, hash } => self.record_hash(node, incarnation, index, hash),
+            Command::PhoneStatus(seen_at) => self.update_phone_reachability(seen_at),
             Command::HoursSet { tenant, site_version, times } => self.extend_open_times(&tenant, site_version, times),
-            Command::Refounded => {
+            Command::Restored => {
                 self.mark_outboxes_unknown(rows);
                 self.reset_after_restore(rows)
             }
             Command::RestoreHold(change) => self.change_restore_hold(change),
-            Command::AddressBarred { node, incarnation, address, why } => {
-                self.address_barred((node, incarnation), address, why)
+            Command::AddressBarred { node, incarnation, address, reason } => {
+                self.address_barred((node, incarnation), address, reason)
             }
-            Command::AddressFree { node, incarnation, address } => self.address_unbarred((node, incarnation), address),
-            Command::HostTold { node, incarnation, host } => self.host_reported((node, incarnation), host),
+            Command::AddressUnbarred { node, incarnation, address } => self.address_unbarred((node, incarnation), address),
+            Command::HostStatus { node, incarnation, host } => self.host_reported((node, incarnation), host),
             Command::ClockStep(step) => self.step_clock(rows, step),
             Command::SipPasswordReset { tenant, extension, sealed, former } => {
                 self.reset_sip_password(&(tenant, extension), sealed, former)
             }
-            Command::ConfirmDate(seen) => self.confirm_date(seen),
-            Command::Raise { level } => self.raise_level(level),
-            Command::Conditions { node, incarnation, conditions } => {
-                self.node_alarms_reported(node, incarnation, conditions)
+            Command::ConfirmDate(seen_at) => self.confirm_date(seen_at),
+            Command::RaiseLevel { level } => self.raise_level(level),
+            Command::NodeAlarms { node, incarnation, alarms } => {
+                self.node_alarms_reported(node, incarnation, alarms)
             }
             Command::BotRecovered(tenant, bot) => self.bot_recovered(tenant, bot),
-            Command::DestinationSeen(seen) => self.record_destination_probe(seen),
+            Command::DestinationStatus(seen_at) => self.record_destination_probe(seen_at),
             Command::LoginsFailed { node, failed } => self.logins_failed(node, &failed),
-            Command::RegistrarSeen(seen) => self.update_trunk_registration(seen),
-            Command::Given(given) => self.given(rows, given),
-            Command::CompleteRequest(done) => self.complete_keyed_request(rows, *done),
-            Command::TokenCreate { spec, lasts_ms, options } => self.create_token(spec, lasts_ms, options),
+            Command::RegistrarStatus(seen_at) => self.update_trunk_registration(seen_at),
+            Command::Authored(authored) => self.execute_authored(rows, authored),
+            Command::CompleteRequest(request) => self.complete_keyed_request(rows, *request),
+            Command::TokenCreate { spec, ttl_ms, options } => self.create_token(spec, ttl_ms, options),
             Command::TokenRevoke { token } => self.revoke_token(token),
             Command::AdminRenew => self.rotate_admin_token(),
             Command::UserAdd(new) => self.add_user(*new),
@@ -612,14 +612,14 @@ impl Engine {
             Command::SubscriptionLost { tenant, by, tag, renewed } => {
                 self.subscription_lost(&(tenant, by, tag), renewed)
             }
-            Command::Dial { id, tenant, wish } => self.dial(rows, id, tenant, wish),
+            Command::Dial { id, tenant, request } => self.dial(rows, id, tenant, request),
             Command::Recording { tenant, recording, change } => self.change_recording(rows, &tenant, recording, change),
             Command::RecordingKeys { keys } => self.set_recording_keys(rows, keys),
             Command::RecordingCopies { node, copies } => self.record_replicas(rows, node, &copies),
-            Command::Message { tenant, message, change } => self.change_voicemail_by_id(&tenant, message, change),
+            Command::Voicemail { tenant, message, change } => self.change_voicemail_by_id(&tenant, message, change),
             Command::VoicemailPinReset { tenant, extension } => self.reset_voicemail_pin(&(tenant, extension)),
-            Command::VoicemailScreened { message, is_silent } => self.voicemail_screened(rows, message, is_silent),
-            Command::Progress(row) => self.advance_job(rows, row),
+            Command::VoicemailSilenceChecked { message, is_silent } => self.voicemail_silence_checked(rows, message, is_silent),
+            Command::JobProgress(row) => self.advance_job(rows, row),
             Command::Suspects { node, suspects } => self.ban_suspects(node, suspects),
             Command::BanAdd(new) => self.add_ban(new),
             Command::BanLift { source } => self.lift_ban(source),
@@ -684,11 +684,11 @@ impl Engine {
                 self.registration_due(&(tenant, extension));
             }
             Deadline::ImportUndo(tenant, run) => self.state.batch.undos.push((tenant, run)),
-            Deadline::Voicemail(message) => self.finish_screening(message, false),
-            Deadline::Loans => self.expire_loans(),
+            Deadline::Voicemail(message) => self.finish_silence_check(message, false),
+            Deadline::TemporaryAssignments => self.expire_temporary_assignments(),
             Deadline::Conversation(id) => self.state.batch.conversations.review.extend([id]),
             Deadline::SmsParts(id) => self.expire_sms_parts(id),
-            Deadline::ConversationRouting => self.mark_lanes_dirty(),
+            Deadline::ConversationRouting => self.mark_channel_pools_dirty(),
             Deadline::ConversationRetention => self.state.batch.conversations.prune = true,
             Deadline::EmailIndex(tenant) => self.state.batch.conversations.backfill.extend([tenant]),
             Deadline::Wait(call) => self.wait_due(call),
@@ -701,8 +701,8 @@ impl Engine {
                 self.state.batch.conversations.prune = true;
                 self.expire_in_memory();
             }
-            Deadline::Leftover(leg) => self.orphaned_leg_due(leg),
-            Deadline::Place(tenant, queue, number) => {
+            Deadline::OrphanedLeg(leg) => self.orphaned_leg_due(leg),
+            Deadline::SavedPosition(tenant, queue, number) => {
                 self.saved_position_due((tenant, queue, number));
             }
             Deadline::Callback(id) => self.callback_due(id),
@@ -713,7 +713,7 @@ impl Engine {
             Deadline::Subscription(tenant, by, tag) => {
                 self.subscription_due((tenant, by, tag));
             }
-            Deadline::Minute(leg) => self.minute_due(leg),
+            Deadline::BilledMinute(leg) => self.minute_due(leg),
             Deadline::DurationWarning(call, leg) => self.duration_warning_due(call, leg),
             Deadline::Duration(call, leg) => self.duration_due(call, leg),
             Deadline::Fax => self.state.batch.fax_due = true,
@@ -725,8 +725,8 @@ impl Engine {
             Deadline::Case(tenant, kind) => {
                 self.state.batch.cases.due.insert((tenant, kind));
             }
-            Deadline::CasesOf(tenant, owner) => {
-                self.state.batch.cases.left.insert((tenant, owner));
+            Deadline::OrphanedCases(tenant, owner) => {
+                self.state.batch.cases.removed_owners.insert((tenant, owner));
             }
             Deadline::Merge(tenant, from) => {
                 self.state.batch.merges.insert((tenant, from));
@@ -734,45 +734,45 @@ impl Engine {
         }
     }
 
-    fn given(&mut self, rows: &mut dyn Rows, given: AuthoredCommand) -> Reply {
+    fn execute_authored(&mut self, rows: &mut dyn Rows, authored: AuthoredCommand) -> Reply {
         // Only nodes raise the feature level, and binaries recognise that command by its first bytes, so it cannot be
         // wrapped.
-        if matches!(*given.command, Command::Given(_) | Command::Raise { .. }) {
+        if matches!(*authored.command, Command::Authored(_) | Command::RaiseLevel { .. }) {
             return Reply::Refused(Rejection::Unreadable);
         }
-        let Some(by) = self.author_name(given.author) else {
+        let Some(author) = self.author_name(authored.author) else {
             return Reply::Refused(Rejection::Unauthorized);
         };
-        if let Some(step) = &given.idempotency
+        if let Some(step) = &authored.idempotency
             && let Some(reply) = self.replay_keyed_step(&*rows, step)
         {
             return reply;
         }
-        self.state.batch.author = Some(by.clone());
-        self.state.batch.role = self.role_of(given.author);
-        let token = match given.author {
+        self.state.batch.author = Some(author.clone());
+        self.state.batch.role = self.role_of(authored.author);
+        let token = match authored.author {
             Author::Admin { .. } => None,
             Author::Token(id) => Some(id),
         };
         self.state.batch.token = token;
-        let reply = self.execute(rows, *given.command);
-        if let Some(step) = given.idempotency {
-            self.journal_keyed_step(rows, given.author, *step, &reply);
+        let reply = self.execute(rows, *authored.command);
+        if let Some(step) = authored.idempotency {
+            self.journal_keyed_step(rows, authored.author, *step, &reply);
         }
         if self.is_audited(&reply) {
             let refused = match &reply {
-                Reply::Refused(refusal) => Some(truncate_for_audit(refusal.to_string())),
+                Reply::Refused(rejection) => Some(truncate_for_audit(rejection.to_string())),
                 _ => None,
             };
-            let on = if given.on.is_empty() { created_id(&reply) } else { given.on };
+            let target = if authored.target.is_empty() { created_id(&reply) } else { authored.target };
             let row = AuditRow {
                 at: self.state.meta.now,
-                by,
+                by: author,
                 token,
-                what: truncate_for_audit(given.what),
-                on: truncate_for_audit(on),
+                operation: truncate_for_audit(authored.operation),
+                target: truncate_for_audit(target),
                 refused,
-                reason: given.reason.map(truncate_for_audit),
+                reason: authored.reason.map(truncate_for_audit),
             };
             let key = self.mint_id().to_be_bytes();
             self.writer(rows).put(Table::Audit, &key, &row);

@@ -10,11 +10,11 @@ use crate::call::cdr::CdrRow;
 use crate::call::{CallRow, QueueExit};
 use crate::conversation::ConversationRow;
 use crate::ids::{AgentId, CampaignName, ClientName, QueueName};
-use crate::pbx::transfer::{Talk, Transfer};
+use crate::pbx::transfer::{HandlingPeriod, Transfer};
 use crate::recording::RecordingRow;
 use crate::site::Site;
-use crate::statistics::counted::CountedFact;
-use crate::statistics::tally::Fact;
+use crate::statistics::counted::CountedEvent;
+use crate::statistics::tally::StatsEvent;
 use crate::time::TimeMs;
 
 /// The attribution of an interaction. Its iterators may repeat a name.
@@ -35,7 +35,7 @@ pub struct Attribution<'r> {
     listed_agents: Option<&'r BTreeSet<AgentId>>,
     transfers: &'r [Transfer],
     exits: &'r [QueueExit],
-    counted: &'r [CountedFact],
+    counted: &'r [CountedEvent],
 }
 
 impl<'r> Attribution<'r> {
@@ -59,7 +59,7 @@ impl<'r> Attribution<'r> {
 
     /// The handling queues without the campaign's; for a call, the latest first.
     pub fn inbound_queues(self) -> impl Iterator<Item = &'r QueueName> {
-        let earlier = self.talks().rev().filter_map(|talk| talk.queue.as_ref());
+        let earlier = self.transferred_periods().rev().filter_map(|period| period.queue.as_ref());
         let listed = self.listed_queues.into_iter().flatten();
         let listed = listed.filter(move |queue| Some(*queue) != self.campaign_queue);
         let all = self.last_queue.into_iter().chain(earlier).chain(listed);
@@ -69,8 +69,8 @@ impl<'r> Attribution<'r> {
 
     /// The queues to which it was routed. Only these count for service levels, or make it shared between clients.
     pub fn routed_queues(self) -> impl Iterator<Item = &'r QueueName> {
-        let left = self.exits.iter().map(|exit| &exit.queue);
-        self.inbound_queues().chain(left).chain(self.reached_queue)
+        let exited = self.exits.iter().map(|exit| &exit.queue);
+        self.inbound_queues().chain(exited).chain(self.reached_queue)
     }
 
     /// True if it was routed to a queue whose owner is not its client.
@@ -108,30 +108,30 @@ impl<'r> Attribution<'r> {
 
     /// The agents that the row references outside its counted events.
     pub(crate) fn primary_agents(self) -> impl Iterator<Item = &'r AgentId> {
-        let earlier = self.talks().filter_map(|talk| talk.agent.as_ref());
+        let earlier = self.transferred_periods().filter_map(|period| period.agent.as_ref());
         let listed = self.listed_agents.into_iter().flatten();
         self.placed_by.into_iter().chain(earlier).chain(listed).chain(self.agent)
     }
 
-    fn talks(self) -> impl DoubleEndedIterator<Item = &'r Talk> {
-        self.transfers.iter().filter_map(|transfer| transfer.talk.as_ref())
+    fn transferred_periods(self) -> impl DoubleEndedIterator<Item = &'r HandlingPeriod> {
+        self.transfers.iter().filter_map(|transfer| transfer.period.as_ref())
     }
 
-    fn answers(self) -> impl DoubleEndedIterator<Item = &'r CountedFact> {
-        self.counted.iter().filter(|counted| matches!(counted.fact, Fact::Answered { .. }))
+    fn answers(self) -> impl DoubleEndedIterator<Item = &'r CountedEvent> {
+        self.counted.iter().filter(|counted| matches!(counted.event, StatsEvent::Answered { .. }))
     }
 }
 
 impl CallRow {
     pub fn attribution(&self) -> Attribution<'_> {
         let task = self.task.as_ref();
-        let outage = self.outage.as_ref().filter(|_| self.visit.is_none());
+        let outage = self.outage.as_ref().filter(|_| self.queue_entry.is_none());
         Attribution {
             client: self.client.as_ref(),
             campaign: task.map(|task| &task.campaign),
             campaign_queue: task.and_then(|task| task.queue.as_ref()),
-            last_queue: self.visit.as_ref().map(|visit| &visit.queue),
-            reached_queue: outage.and_then(|heard| heard.queue.as_ref()),
+            last_queue: self.queue_entry.as_ref().map(|entry| &entry.queue),
+            reached_queue: outage.and_then(|encounter| encounter.queue.as_ref()),
             placed_by: self.placed_by.as_ref(),
             agent: self.agent.as_ref(),
             transfers: &self.transfers,
@@ -145,20 +145,20 @@ impl CallRow {
     /// remains.
     pub fn current_queue(&self) -> Option<&QueueName> {
         let attribution = self.attribution();
-        if self.visit.is_some() || self.agent.is_some() { attribution.queue() } else { attribution.campaign_queue }
+        if self.queue_entry.is_some() || self.agent.is_some() { attribution.queue() } else { attribution.campaign_queue }
     }
 }
 
 impl CdrRow {
     pub fn attribution(&self) -> Attribution<'_> {
-        let outbound = self.counted.iter().find(|counted| matches!(counted.fact, Fact::Outbound { .. }));
+        let outbound = self.counted.iter().find(|counted| matches!(counted.event, StatsEvent::Outbound { .. }));
         let outage = self.outage.as_ref().filter(|_| self.queue.is_none());
         Attribution {
             client: self.client.as_ref(),
             campaign: self.task.as_ref().map(|task| &task.campaign),
             campaign_queue: self.campaign_queue.as_ref(),
             last_queue: self.queue.as_ref(),
-            reached_queue: outage.and_then(|heard| heard.queue.as_ref()),
+            reached_queue: outage.and_then(|encounter| encounter.queue.as_ref()),
             placed_by: outbound.and_then(|counted| counted.agent.as_ref()),
             agent: self.agent.as_ref(),
             transfers: &self.transfers,

@@ -48,14 +48,14 @@ use crate::desktop::notes::WrapUpSummary;
 use crate::ids::{
     AgentId, BlobId, CallId, CaseId, ClientName, CustomerId, Extension, LegId, NodeId, TenantId, TrunkName,
 };
-use crate::ivr::flow::MenuVisit;
+use crate::ivr::flow::IvrSession;
 use crate::outbound::task::CallTask;
 use crate::pbx::ring_group::GroupRing;
 use crate::pbx::transfer::{ReceivingAgent, Transfer};
 use crate::recording::Recording;
 use crate::site::RecordRule;
 use crate::srtp::MediaKind;
-use crate::statistics::counted::CountedFact;
+use crate::statistics::counted::CountedEvent;
 use crate::targets::canary::CanaryMark;
 use crate::time::TimeMs;
 
@@ -100,16 +100,16 @@ impl Cause {
     /// Cancelled before the answer.
     pub const CANCELLED: Self = Self::new(487, 16);
     /// Another phone of the same party answered (RFC 3326: SIP cause 200).
-    pub const ELSEWHERE: Self = Self::new(487, 26);
+    pub const ANSWERED_ELSEWHERE: Self = Self::new(487, 26);
     pub const BUSY: Self = Self::new(486, 17);
     pub const NO_ANSWER: Self = Self::new(480, 19);
     /// Our last request timed out, so the far end may still consider the leg live (Q.850: no user responding).
-    pub const SILENCE: Self = Self::new(408, 18);
+    pub const NO_RESPONSE: Self = Self::new(408, 18);
     pub const NOT_REGISTERED: Self = Self::new(480, 20);
     /// Unallocated number.
     pub const UNKNOWN_NUMBER: Self = Self::new(404, 1);
     /// The number routes back over the trunk on which the call arrived (Q.850: no route to destination).
-    pub const NOT_HERE: Self = Self::new(404, 3);
+    pub const NO_ROUTE: Self = Self::new(404, 3);
     /// The caller is not permitted to dial this number.
     pub const FORBIDDEN: Self = Self::new(403, 21);
     /// A site change removed the queue or callback that the caller was waiting for.
@@ -124,9 +124,9 @@ impl Cause {
     /// No channel or port is available.
     pub const CONGESTION: Self = Self::new(503, 34);
     /// The extension has reached its limit of concurrent trunk calls (Q.850: facility rejected).
-    pub const CALLS_OUT: Self = Self::new(403, 29);
+    pub const OUTBOUND_CALL_LIMIT: Self = Self::new(403, 29);
     /// The extension has reached its limit of concurrent calls (Q.850: resource unavailable).
-    pub const CROWDED: Self = Self::new(403, 47);
+    pub const CALL_LIMIT: Self = Self::new(403, 47);
     /// An emergency call took the channel (Q.850: preemption).
     pub const PREEMPTED: Self = Self::new(503, 8);
     pub const FAILURE: Self = Self::new(503, 41);
@@ -213,9 +213,11 @@ pub struct LegRow {
     /// The destination; `None` for the caller's leg.
     pub target: Option<LegTarget>,
     #[default(DesiredLegState::Alert)]
-    pub want: DesiredLegState,
+    #[serde(rename = "want")]
+    pub desired: DesiredLegState,
     #[default(ObservedLegState::Fresh)]
-    pub seen: ObservedLegState,
+    #[serde(rename = "seen")]
+    pub observed: ObservedLegState,
     pub sip_call_id: String,
     /// Contact URI of the far end, once known.
     pub remote: Option<String>,
@@ -228,7 +230,8 @@ pub struct LegRow {
     pub ended_at: Option<TimeMs>,
     pub cause: Option<Cause>,
     /// The far end answered after the leg was marked for release.
-    pub late: bool,
+    #[serde(rename = "late")]
+    pub answered_late: bool,
     /// The state from which a new owner resumes the leg: the caller's INVITE until the answer, then the dialog. `None`
     /// if the leg is not resumable.
     #[serde(with = "crate::encoding::optional_bytes")]
@@ -236,12 +239,12 @@ pub struct LegRow {
     /// The forward that led to this leg; `None` if the party was dialled directly.
     pub forwarded: Option<ForwardInfo>,
     /// The address that failed, if the target's host resolves to others that this call has not tried.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub other_than: Option<SocketAddr>,
+    #[serde(rename = "other_than", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub failed_address: Option<SocketAddr>,
     /// The sum of the epochs of the leg's previous calls; 0 if it started in this one. The numbering of our in-dialog
     /// requests continues from there.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub epochs: u32,
+    #[serde(rename = "epochs", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub epoch_offset: u32,
     /// The service address of its media, if different from the call's.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub address: Option<IpAddr>,
@@ -249,20 +252,20 @@ pub struct LegRow {
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub hidden: bool,
     /// Its party called a queue in one of the leg's previous calls.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub was_served: bool,
+    #[serde(rename = "was_served", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub was_queue_caller: bool,
     /// Its media quality, once it has ended; `None` if not measured.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub quality: Option<LegQuality>,
     /// Third-party call control put the others on hold on its behalf, without signalling to its phone.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub held_here: bool,
+    #[serde(rename = "held_here", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub held_by_command: bool,
     /// Its INVITE requests auto-answer.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub answers: bool,
+    #[serde(rename = "answers", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub auto_answer: bool,
     /// The previous leg to the same phone, which must end before this one is sent.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub after: Option<LegId>,
+    #[serde(rename = "after", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub predecessor: Option<LegId>,
     /// RTP or SRTP.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub media: MediaKind,
@@ -291,10 +294,11 @@ pub struct LegRow {
 pub struct Emergency {
     pub number: String,
     /// When another call was preempted for this one; reset once an attempt uses the freed channel.
-    pub cleared_at: Option<TimeMs>,
+    #[serde(rename = "cleared_at")]
+    pub preempted_at: Option<TimeMs>,
     /// The earliest time of the next attempt, after every route has failed.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub again_at: TimeMs,
+    #[serde(rename = "again_at", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub retry_at: TimeMs,
 }
 
 impl LegRow {
@@ -305,7 +309,7 @@ impl LegRow {
 
     /// True until its end is observed.
     pub fn is_live(&self) -> bool {
-        self.seen != ObservedLegState::Ended
+        self.observed != ObservedLegState::Ended
     }
 
     pub fn is_monitor(&self) -> bool {
@@ -319,7 +323,7 @@ impl LegRow {
 
     /// True for an unanswered outbound leg that was moved from another call.
     pub fn rings_from_other_call(&self) -> bool {
-        self.epochs > 0 && self.target.is_some() && self.seen == ObservedLegState::Fresh
+        self.epoch_offset > 0 && self.target.is_some() && self.observed == ObservedLegState::Fresh
     }
 
     /// True while another node could resume it.
@@ -330,15 +334,17 @@ impl LegRow {
     /// True for an agent who answered too late to get the caller. The agent may hear a late-answer notice, and the CDR
     /// does not wait for this leg.
     pub fn has_answered_late(&self) -> bool {
-        self.late && self.is_live() && matches!(self.role, LegRole::Agent(_))
+        self.answered_late && self.is_live() && matches!(self.role, LegRole::Agent(_))
     }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Confirmation")]
 pub enum ConfirmationTone {
-    Done,
-    Refused,
+    #[serde(rename = "Done")]
+    Success,
+    #[serde(rename = "Refused")]
+    Error,
 }
 
 #[derive(Clone, Debug, SmartDefault, PartialEq, Eq, Serialize, Deserialize)]
@@ -384,13 +390,14 @@ pub struct CallRow {
     /// Untried forwarding targets from the phones that rang.
     pub forward: Option<ForwardTargets>,
     /// Failed forwards, oldest first.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub not_forwarded: Vec<ForwardInfo>,
+    #[serde(rename = "not_forwarded", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub failed_forwards: Vec<ForwardInfo>,
     pub emergency: Option<Emergency>,
     /// The external number to which the site routes the call, instead of the dialled one.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub outside: Option<String>,
-    pub visit: Option<QueueEntry>,
+    #[serde(rename = "outside", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub external_target: Option<String>,
+    #[serde(rename = "visit")]
+    pub queue_entry: Option<QueueEntry>,
     /// Prompt to be played once after the answer.
     pub greeting: Option<BlobId>,
     pub hold_music: Option<BlobId>,
@@ -415,18 +422,19 @@ pub struct CallRow {
     /// The disposition and cause for the CDR, once decided.
     pub ending: Option<(Disposition, Cause)>,
     /// The CDR is written. The row remains only for late-answer notices to agents.
-    pub recorded: bool,
+    #[serde(rename = "recorded")]
+    pub is_cdr_written: bool,
     /// The call to which one of its parties was moved.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub joined: Option<CallId>,
     /// Supervisors who monitor the call or have barged in.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub listeners: Vec<CallMonitor>,
+    #[serde(rename = "listeners", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub monitors: Vec<CallMonitor>,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub recording: Recording,
     /// The IVR menus and flows traversed, oldest first.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub menus: Vec<MenuVisit>,
+    pub menus: Vec<IvrSession>,
     /// The count of IVR prompts played, which gives each a unique number within the call.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub prompts: u32,
@@ -449,10 +457,10 @@ pub struct CallRow {
     pub client: Option<ClientName>,
     /// The events counted in statistics, oldest first.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub counted: Vec<CountedFact>,
+    pub counted: Vec<CountedEvent>,
     /// Why the caller had to wait in the last queue; `None` if the call was offered immediately.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub hindrance: Option<WaitReason>,
+    #[serde(rename = "hindrance", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub wait_reason: Option<WaitReason>,
     /// What the caller was hearing at a hangup in a queue or IVR.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub hangup_prompt: Option<HangupPrompt>,
@@ -462,11 +470,11 @@ pub struct CallRow {
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub canaries: Vec<CanaryMark>,
     /// The leg that a limit is about to end, while the warning tone plays.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub last_minute: Option<LegId>,
+    #[serde(rename = "last_minute", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub warned_leg: Option<LegId>,
     /// The customer lookup in an external CRM.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub card: Option<ScreenPop>,
+    #[serde(rename = "card", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub screen_pop: Option<ScreenPop>,
     /// The customer's tier at the time of identification.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub tier: Option<String>,
@@ -477,8 +485,8 @@ pub struct CallRow {
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub case: Option<CaseId>,
     /// Set for an unauthenticated caller from an untrusted network or host.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub stranger: Option<GuestState>,
+    #[serde(rename = "stranger", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub guest: Option<GuestState>,
     /// A guest's source address, if its concurrent calls are limited.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub source: Option<IpAddr>,
@@ -530,7 +538,7 @@ impl CallRow {
 
     pub fn answer_first_leg(&mut self) {
         if let Some(first) = self.legs.first_mut() {
-            first.want = DesiredLegState::Answer;
+            first.desired = DesiredLegState::Answer;
         }
     }
 
@@ -550,22 +558,22 @@ impl CallRow {
             _ => None,
         };
         let caller = self.caller().filter(|_| far.is_some());
-        let two = caller.into_iter().chain(far.and_then(|far| self.leg(far)));
-        let several = self.conference().into_iter().flat_map(|one| &one.parties);
-        two.chain(several.filter_map(move |leg| self.leg(*leg)))
+        let bridged = caller.into_iter().chain(far.and_then(|far| self.leg(far)));
+        let conference_legs = self.conference().into_iter().flat_map(|conference| &conference.parties);
+        bridged.chain(conference_legs.filter_map(move |leg| self.leg(*leg)))
     }
 
     /// The other legs that `leg` is connected to.
     pub fn peers(&self, leg: LegId) -> impl Iterator<Item = &LegRow> {
-        let talks = self.connected_legs().any(|one| one.id == leg);
-        self.connected_legs().filter(move |one| talks && one.id != leg)
+        let is_connected = self.connected_legs().any(|other| other.id == leg);
+        self.connected_legs().filter(move |other| is_connected && other.id != leg)
     }
 
     /// The agent's leg that is due a whisper announcement, and the announcement.
     pub fn pending_whisper(&self) -> Option<(LegId, BlobId)> {
         let agent = match &self.stage {
             Stage::Bridged(Bridged { far }) => *far,
-            Stage::Dialling(CallbackDial { near, .. }) => (*near)?,
+            Stage::Dialling(CallbackDial { agent_leg, .. }) => (*agent_leg)?,
             _ => return None,
         };
         let leg = self.leg(agent).filter(|leg| !leg.held)?;
@@ -589,12 +597,12 @@ impl CallRow {
     /// True during a consultation, or while either party of a two-party call holds. A conference continues when a
     /// participant holds.
     pub fn is_held(&self) -> bool {
-        let asks = matches!(self.stage, Stage::Consulting(_));
-        asks || !self.is_multiparty() && self.connected_legs().any(|leg| leg.is_live() && leg.held)
+        let is_consulting = matches!(self.stage, Stage::Consulting(_));
+        is_consulting || !self.is_multiparty() && self.connected_legs().any(|leg| leg.is_live() && leg.held)
     }
 
     pub fn is_caller_leg(&self, leg: &LegRow) -> bool {
-        self.is_first(leg.id)
+        self.is_first_leg(leg.id)
     }
 
     /// True while the called party's phones ring.
@@ -607,15 +615,15 @@ impl CallRow {
     }
 
     /// When the current turn of a ring group or Follow Me ends.
-    pub fn group_rings_until(&self) -> Option<TimeMs> {
+    pub fn group_ring_deadline(&self) -> Option<TimeMs> {
         let ringing = self.ringing()?;
-        ringing.is_list().then_some(ringing.until)
+        ringing.is_group_or_follow_me().then_some(ringing.until)
     }
 
     /// Extends an extension's ring timeout to at least `until`.
     pub fn extend_ring_timeout(&mut self, until: TimeMs) {
         if let Stage::Ringing(ringing) = &mut self.stage
-            && !ringing.is_list()
+            && !ringing.is_group_or_follow_me()
         {
             ringing.until = ringing.until.max(until);
         }
@@ -634,8 +642,8 @@ impl CallRow {
     }
 
     pub fn uses_address(&self, address: IpAddr) -> bool {
-        let is_there = |leg: &LegRow| leg.is_live() && leg.address == Some(address);
-        self.address == address || self.legs.iter().any(is_there)
+        let is_at_address = |leg: &LegRow| leg.is_live() && leg.address == Some(address);
+        self.address == address || self.legs.iter().any(is_at_address)
     }
 
     /// True while the switch originates the call: a callback, a campaign call or click-to-dial.
@@ -650,18 +658,18 @@ impl CallRow {
     }
 
     pub fn requests_auto_answer(&self) -> bool {
-        matches!(&self.stage, Stage::Originating(prompting) if prompting.auto_answer)
+        matches!(&self.stage, Stage::Originating(stage) if stage.auto_answer)
             || matches!(&self.stage, Stage::Connecting(stage) if stage.auto_answer)
     }
 
     /// True if the switch originated the caller's leg, and the call has not been transferred or left a queue.
     pub fn was_originated(&self) -> bool {
         let caller = self.caller().filter(|_| self.callback.is_none());
-        let is_called = caller.is_some_and(|caller| {
+        let is_originated = caller.is_some_and(|caller| {
             // An agent who requests a preview by feature code is answered before the dialling too.
             caller.target.is_some() || self.task.is_some() && caller.answered_at.is_some()
         });
-        is_called && self.transfers.is_empty() && self.exits.is_empty()
+        is_originated && self.transfers.is_empty() && self.exits.is_empty()
     }
 
     /// True when the call is over and its legs are being ended.
@@ -693,7 +701,7 @@ impl CallRow {
     pub fn steady_audio(&self, leg: &LegRow) -> Audio {
         let observed = CallObserved {
             greeted: true,
-            adverts: self.visit.as_ref().map_or(0, |visit| visit.adverts),
+            adverts: self.queue_entry.as_ref().map_or(0, |entry| entry.adverts),
             ..CallObserved::default()
         };
         self.audio(leg, &observed)
@@ -708,7 +716,7 @@ impl Cause {
 impl CallRow {
     /// The last transfer, ignoring those that failed and left the call connected.
     pub fn last_effective_transfer(&self) -> Option<&Transfer> {
-        self.transfers.iter().rfind(|one| !one.had_no_effect())
+        self.transfers.iter().rfind(|transfer| !transfer.had_no_effect())
     }
 
     /// True for the originating party. In a callback, that is the agent.
@@ -724,7 +732,7 @@ impl CallRow {
         match &leg.role {
             role if self.callback.is_some() => *role == LegRole::Caller,
             LegRole::Extension(extension) => extension.as_str() == self.to,
-            LegRole::Trunk(..) => leg.forwarded.is_none() && leg.external.is_none() && leg.epochs == 0,
+            LegRole::Trunk(..) => leg.forwarded.is_none() && leg.external.is_none() && leg.epoch_offset == 0,
             LegRole::Agent(_) => self.last_effective_transfer().is_none(),
             LegRole::Caller | LegRole::Supervisor(_) => false,
         }
@@ -738,6 +746,6 @@ impl LegRow {
     }
 
     pub fn is_established(&self) -> bool {
-        self.seen == ObservedLegState::Answered && self.want == DesiredLegState::Answer
+        self.observed == ObservedLegState::Answered && self.desired == DesiredLegState::Answer
     }
 }

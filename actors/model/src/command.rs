@@ -38,7 +38,7 @@ use crate::crm::{DataSubject, EraseBatch, EraseRequest, ImportRow, Profile, Reco
 use crate::demo::SyntheticDay;
 use crate::desktop::session::WrapUpDraft;
 use crate::ids::{
-    AgentId, CallId, CaseId, CopyName, CrmName, CustomerId, ErasureId, Extension, KindName, LegId, Mac, NodeId,
+    AgentId, CallId, CaseId, CrmSyncName, CrmName, CustomerId, ErasureId, Extension, KindName, LegId, Mac, NodeId,
     RecordId, RecordingId, TenantId, TokenId, TrunkName,
 };
 use crate::number::E164;
@@ -120,9 +120,11 @@ pub enum Command {
         legs: Vec<LegId>,
     },
     /// Requests the state hash of every node. Proposed by the leader.
-    Compare,
+    #[serde(rename = "Compare")]
+    CompareHashes,
     /// A node's state hash for a comparison. Observation.
-    HashTold {
+    #[serde(rename = "HashTold")]
+    HashReport {
         node: NodeId,
         incarnation: u64,
         /// The index of the requesting entry.
@@ -131,7 +133,8 @@ pub enum Command {
         hash: [u8; 16],
     },
     /// A phone became reachable or unreachable. Observation, committed only on change.
-    PhoneSeen(PhoneProbeResult),
+    #[serde(rename = "PhoneSeen")]
+    PhoneStatus(PhoneProbeResult),
     /// Extends the precomputed opening hours. Proposed by the leader; rejected if the site has changed since they were
     /// computed.
     HoursSet {
@@ -143,7 +146,8 @@ pub enum Command {
     },
     /// Resets the state for a cluster restored from a backup. The restore tool writes it once, before any node of the
     /// new cluster is up.
-    Refounded,
+    #[serde(rename = "Refounded")]
+    Restored,
     /// Holds outbound work after a restore, or releases it.
     RestoreHold(crate::operations::restore_hold::RestoreHoldChange),
     /// The assigned holder cannot acquire a service address. Observation.
@@ -151,11 +155,13 @@ pub enum Command {
         node: NodeId,
         incarnation: u64,
         address: IpAddr,
-        why: AddressBarReason,
+        #[serde(rename = "why")]
+        reason: AddressBarReason,
     },
     /// Activates a feature level. Proposed by the leader; rejected while any node lacks support. A binary that does not
     /// support the level stops before this entry.
-    Raise {
+    #[serde(rename = "Raise")]
+    RaiseLevel {
         level: u32,
     },
     /// Like [`Command::CallObserved`], for events that the owner observed while it could not commit. Each has its age.
@@ -167,44 +173,53 @@ pub enum Command {
         observations: Vec<DelayedObservation>,
     },
     /// A node's local alarms. Observation, committed only on change.
-    Conditions {
+    #[serde(rename = "Conditions")]
+    NodeAlarms {
         node: NodeId,
         incarnation: u64,
         /// The complete list.
-        conditions: Vec<NodeAlarm>,
+        #[serde(rename = "conditions")]
+        alarms: Vec<NodeAlarm>,
     },
     /// A trunk destination became reachable or unreachable. Observation, committed only on change.
-    DestinationSeen(DestinationProbeResult),
+    #[serde(rename = "DestinationSeen")]
+    DestinationStatus(DestinationProbeResult),
     /// A barred node can hold the service address again. Observation.
-    AddressFree {
+    #[serde(rename = "AddressFree")]
+    AddressUnbarred {
         node: NodeId,
         incarnation: u64,
         address: IpAddr,
     },
     /// A node reports its networks and disk space. Observation, committed only on change.
-    HostTold {
+    #[serde(rename = "HostTold")]
+    HostStatus {
         node: NodeId,
         incarnation: u64,
         host: HostReport,
     },
     /// Reactivates an earlier site. Passwords of the extensions that this removes are retained, because the later site
     /// may be restored.
-    SiteReturned(SiteApply),
+    #[serde(rename = "SiteReturned")]
+    SiteRevert(SiteApply),
     /// A summary of failed logins. Observation, at most one every few seconds.
     LoginsFailed {
         /// The node that received them.
         node: NodeId,
-        /// By source, at most [`crate::limits::FAILED_LOGINS_TOLD`].
+        /// By source, at most [`crate::limits::FAILED_LOGINS_REPORTED`].
         failed: Vec<FailedLogins>,
     },
     /// The state of our registration with a carrier. Observation, committed only on change.
-    RegistrarSeen(RegistrarReport),
+    #[serde(rename = "RegistrarSeen")]
+    RegistrarStatus(RegistrarReport),
     /// A command submitted through the API, with its author.
-    Given(AuthoredCommand),
+    #[serde(rename = "Given")]
+    Authored(AuthoredCommand),
     TokenCreate {
         spec: TokenSpec,
         /// Its lifetime; `None` = until revoked.
-        lasts_ms: Option<u64>,
+        #[serde(rename = "lasts_ms")]
+        ttl_ms: Option<u64>,
         /// Options for CTI connectors.
         #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
         options: crate::security::access::TokenOptions,
@@ -264,7 +279,8 @@ pub enum Command {
         /// A correlation id, echoed in the outcome event; if empty, no event is emitted.
         id: String,
         tenant: TenantId,
-        wish: Dial,
+        #[serde(rename = "wish")]
+        request: Dial,
     },
     Recording {
         tenant: TenantId,
@@ -280,17 +296,19 @@ pub enum Command {
         node: NodeId,
         copies: Vec<AudioReplica>,
     },
-    Message {
+    #[serde(rename = "Message")]
+    Voicemail {
         tenant: TenantId,
         message: RecordingId,
         change: VoicemailChange,
     },
     /// Advances the cursor of a cluster-wide job.
-    Progress(JobCursor),
+    #[serde(rename = "Progress")]
+    JobProgress(JobCursor),
     /// A node has detected password guessing or account scanning. Observation, at most two per second.
     Suspects {
         node: NodeId,
-        /// The sources, at most [`crate::limits::SUSPECTS_TOLD`].
+        /// The sources, at most [`crate::limits::SUSPECTS_PER_COMMAND`].
         suspects: Vec<Suspect>,
     },
     BanLift {
@@ -350,7 +368,8 @@ pub enum Command {
         cleared: Vec<(String, String)>,
     },
     /// Starts, renews or ends an agent's temporary queue membership.
-    AgentLoan {
+    #[serde(rename = "AgentLoan")]
+    AgentTemporaryAssignment {
         tenant: TenantId,
         agent: crate::ids::AgentId,
         queue: crate::ids::QueueName,
@@ -377,7 +396,8 @@ pub enum Command {
         extension: crate::ids::Extension,
     },
     /// A node has checked a new voicemail for speech.
-    VoicemailScreened {
+    #[serde(rename = "VoicemailScreened")]
+    VoicemailSilenceChecked {
         message: RecordingId,
         /// Its audio is complete, and has no speech.
         is_silent: bool,
@@ -420,9 +440,11 @@ impl Command {
 pub struct AuthoredCommand {
     pub author: Author,
     /// The operation's name in the audit trail.
-    pub what: String,
+    #[serde(rename = "what")]
+    pub operation: String,
     /// The object of the operation; may be empty.
-    pub on: String,
+    #[serde(rename = "on")]
+    pub target: String,
     pub command: Box<Command>,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub reason: Option<String>,
@@ -468,16 +490,21 @@ pub enum CrmChange {
         customer: Option<CustomerId>,
     },
     /// Updates the state of a periodic CRM sync. Its rows arrive in [`CrmChange::Import`].
-    Copy {
-        copy: CopyName,
-        note: SyncUpdate,
+    #[serde(rename = "Copy")]
+    Sync {
+        #[serde(rename = "copy")]
+        name: CrmSyncName,
+        #[serde(rename = "note")]
+        update: SyncUpdate,
     },
     /// The result of a screen pop lookup in an external CRM.
-    Card(ScreenPopResponse),
+    #[serde(rename = "Card")]
+    ScreenPop(ScreenPopResponse),
     /// An external CRM has accepted, or permanently rejected, these write-backs.
-    Written {
+    #[serde(rename = "Written")]
+    AckWriteBacks {
         crm: CrmName,
-        /// Their outbox sequence numbers; at most [`crate::limits::OWED_WRITTEN`].
+        /// Their outbox sequence numbers; at most [`crate::limits::WRITE_BACKS_PER_COMMAND`].
         calls: Vec<u64>,
     },
     PutRecord {
@@ -497,9 +524,11 @@ pub enum CrmChange {
         case: CaseId,
     },
     /// Submits a call's wrap-up.
-    EndTalk(Box<WrapUpSubmission>),
+    #[serde(rename = "EndTalk")]
+    SubmitWrapUp(Box<WrapUpSubmission>),
     /// Advances the re-segmentation of all customers.
-    Sort {
+    #[serde(rename = "Sort")]
+    Resegment {
         /// The site version whose rules were applied.
         site_version: u64,
         step: SegmentationStep,
@@ -508,13 +537,16 @@ pub enum CrmChange {
     /// Starts erasing a person, and all data that concerns only them. [`CrmChange::ContinueErasure`] handles the rest.
     Erase(EraseRequest),
     /// Erases a person's next batch of rows. Proposed by the node that scans for them.
-    EraseOn(EraseBatch),
+    #[serde(rename = "EraseOn")]
+    ContinueErasure(EraseBatch),
     /// Saves an agent's wrap-up draft, replacing the previous one.
     Draft(AgentId, Box<WrapUpDraft>),
     /// An agent calls the customer of a case.
-    CallFor(AgentId, CaseId),
+    #[serde(rename = "CallFor")]
+    CallForCase(AgentId, CaseId),
     /// Creates a customer for the unknown party of a live call.
-    Meet {
+    #[serde(rename = "Meet")]
+    CreateForCall {
         call: CallId,
         /// An id is generated if it has none. The client is that of the call.
         profile: Profile,
@@ -572,7 +604,8 @@ pub struct RegistrarReport {
     /// The last attempt failed.
     pub is_failing: bool,
     /// A description of the last response.
-    pub answer: String,
+    #[serde(rename = "answer")]
+    pub response: String,
     /// The realm of the registrar's first challenge.
     pub realm: Option<String>,
     /// The route set for calls, nearest proxy first.
@@ -627,16 +660,16 @@ pub struct CallArrived {
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub replaces: Option<OtherLeg>,
     /// The calling extension's external numbers, for the customer lookup; at most
-    /// [`limits::KNOWN_AS`](crate::limits::KNOWN_AS).
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub known_as: Vec<E164>,
+    /// [`limits::EXTERNAL_ALIASES`](crate::limits::EXTERNAL_ALIASES).
+    #[serde(rename = "known_as", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub external_numbers: Vec<E164>,
     /// Call data from a trunk's INVITE. Needs feature level 2.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub data: Variables,
     /// The caller is unauthenticated, and neither on a trusted network nor on the node's own host. Other callers get
     /// agents first until its media arrives.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub is_stranger: bool,
+    #[serde(rename = "is_stranger", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub is_guest: bool,
     /// A guest's source address, if its concurrent calls are limited.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub source: Option<IpAddr>,
@@ -757,7 +790,8 @@ pub enum Rejection {
     Stale,
     /// A retry of a request whose cached reply has expired.
     #[error("the request is too old")]
-    Forgotten,
+    #[serde(rename = "Forgotten")]
+    ReplyExpired,
     #[error("no such {0}")]
     NotFound(String),
     /// A REGISTER older than one already applied.
@@ -773,10 +807,12 @@ pub enum Rejection {
     Unauthorized,
     /// No task is due.
     #[error("{0}")]
-    NobodyDue(String),
+    #[serde(rename = "NobodyDue")]
+    NoTaskDue(String),
     /// This many queued callers take precedence for the agent.
     #[error("callers wait for this agent, and come first: {0}")]
-    CallersWait(u64),
+    #[serde(rename = "CallersWait")]
+    CallersWaiting(u64),
     /// The command, or a recent one about the same subject, panicked at this log index.
     #[error("quarantined at log index {0}")]
     Quarantined(u64),
@@ -805,9 +841,9 @@ impl Reply {
     pub fn mentions(&self, person: &DataSubject) -> bool {
         match self {
             Self::Customer { id, .. } => person.is_customer(Some(id)),
-            Self::Refused(refusal) => person.is_named_in(&refusal.to_string()),
-            Self::Task(TaskReply::Listed { refused, .. }) => refused.iter().any(|(_, why)| person.is_named_in(why)),
-            Self::Task(TaskReply::Imported(done)) => done.refused.iter().any(|(_, why)| person.is_named_in(why)),
+            Self::Refused(refusal) => person.is_mentioned_in(&refusal.to_string()),
+            Self::Task(TaskReply::Listed { refused, .. }) => refused.iter().any(|(_, reason)| person.is_mentioned_in(reason)),
+            Self::Task(TaskReply::Imported(done)) => done.refused.iter().any(|(_, reason)| person.is_mentioned_in(reason)),
             _ => false,
         }
     }

@@ -26,9 +26,11 @@ pub enum Deadline {
     /// A caller reaches the queue's maximum wait.
     Wait(CallId),
     /// An orphaned leg expires.
-    Leftover(LegId),
+    #[serde(rename = "Leftover")]
+    OrphanedLeg(LegId),
     /// A saved queue position expires.
-    Place(TenantId, QueueName, String),
+    #[serde(rename = "Place")]
+    SavedPosition(TenantId, QueueName, String),
     /// A callback's timer expires, for example to requeue it.
     Callback(CallId),
     /// An extension's trunk usage is back to normal.
@@ -40,13 +42,15 @@ pub enum Deadline {
     /// This extension's subscription with this tag expires.
     Subscription(TenantId, Extension, String),
     /// A trunk call must be charged for another minute, or has run out of budget.
-    Minute(LegId),
+    #[serde(rename = "Minute")]
+    BilledMinute(LegId),
     /// The ban of a source address, or of one account at that address, expires.
     Ban(IpAddr, String),
     /// An owner notification is due for a case of this type.
     Case(TenantId, KindName),
     /// An owner who was removed from the site still has cases.
-    CasesOf(TenantId, CaseOwner),
+    #[serde(rename = "CasesOf")]
+    OrphanedCases(TenantId, CaseOwner),
     /// A merged customer still has rows to move to the target.
     Merge(TenantId, CustomerId),
     /// A leg that was answered in this call nears the maximum call duration.
@@ -60,7 +64,8 @@ pub enum Deadline {
     /// Campaign tasks and cases are re-dated after a clock correction.
     RedateSweep,
     /// A temporary assignment expires.
-    Loans,
+    #[serde(rename = "Loans")]
+    TemporaryAssignments,
     /// A conversation needs a review.
     Conversation(InteractionId),
     ConversationRouting,

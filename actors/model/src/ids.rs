@@ -18,11 +18,11 @@ use strowger_types::wire;
 use self::name::Name;
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("`{text}` is not {wanted}")]
+#[error("`{text}` is not {expected}")]
 pub struct ParseIdError {
     pub text: String,
     /// The expected kind of id, with an example.
-    pub wanted: &'static str,
+    pub expected: &'static str,
 }
 
 /// Crockford base 32: no I, L, O, U.
@@ -35,8 +35,8 @@ const MINT_BITS: u32 = 16;
 
 fn write_base32(value: u64, out: &mut fmt::Formatter<'_>) -> fmt::Result {
     let mut text = [0; WIDTH];
-    for (place, byte) in text.iter_mut().rev().enumerate() {
-        let digit = (value >> (place * 5)) & 31;
+    for (index, byte) in text.iter_mut().rev().enumerate() {
+        let digit = (value >> (index * 5)) & 31;
         *byte = ALPHABET.get(usize::try_from(digit).unwrap_or(0)).copied().unwrap_or(b'0');
     }
     out.write_str(str::from_utf8(&text).map_err(|_| fmt::Error)?)
@@ -60,7 +60,7 @@ pub fn mint(index: u64, n: u16) -> u64 {
 }
 
 macro_rules! minted_id {
-    ($name:ident, $prefix:literal, $wanted:literal, $doc:literal) => {
+    ($name:ident, $prefix:literal, $expected:literal, $doc:literal) => {
         #[doc = $doc]
         #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize)]
         #[serde(transparent)]
@@ -109,14 +109,14 @@ macro_rules! minted_id {
                 text.strip_prefix($prefix)
                     .and_then(read_base32)
                     .map(Self)
-                    .ok_or_else(|| ParseIdError { text: text.to_owned(), wanted: $wanted })
+                    .ok_or_else(|| ParseIdError { text: text.to_owned(), expected: $expected })
             }
         }
     };
 }
 
-minted_id!(CallId, "call_", "a call id such as call_0000000001A40", "A call: legs that belong together.");
-minted_id!(LegId, "leg_", "a leg id such as leg_0000000001A41", "One SIP dialog of ours with one phone or trunk.");
+minted_id!(CallId, "call_", "a call id such as call_0000000001A40", "A call, which consists of one or more legs.");
+minted_id!(LegId, "leg_", "a leg id such as leg_0000000001A41", "A leg: one SIP dialog with a phone or trunk.");
 minted_id!(CdrId, "cdr_", "a CDR id such as cdr_0000000001A42", "A call detail record.");
 minted_id!(
     InteractionId,
@@ -125,25 +125,25 @@ minted_id!(
     "One contact with a customer over any channel, such as a call."
 );
 minted_id!(AttachmentId, "att_", "an attachment id such as att_0000000001A43", "An attachment of a message.");
-minted_id!(TokenId, "tok_", "a token id such as tok_0000000001A44", "An access token of the HTTP interface.");
+minted_id!(TokenId, "tok_", "a token id such as tok_0000000001A44", "An API access token.");
 
 minted_id!(
     RecordingId,
     "rec_",
     "a recording id such as rec_0000000001A45",
-    "The recording of a call, or a message or greeting in a mailbox."
+    "A call recording, voicemail or mailbox greeting."
 );
 minted_id!(ReviewId, "rev_", "a review id such as rev_0000000001A46", "A quality review.");
 minted_id!(
     CaseId,
     "case_",
     "a case id such as case_0000000001A46",
-    "A case: something that a customer waits for, such as the answer to a complaint."
+    "A customer service case, such as a complaint."
 );
 
 minted_id!(ListId, "list_", "a list id such as list_0000000001A46", "A lead list.");
 
-minted_id!(TaskId, "task_", "a task id such as task_0000000001A46", "A call that agents have to make for a campaign.");
+minted_id!(TaskId, "task_", "a task id such as task_0000000001A46", "An entry of a campaign's call list.");
 
 minted_id!(
     ImportRunId,
@@ -156,7 +156,7 @@ minted_id!(
     ErasureId,
     "erasure_",
     "an erasure id such as erasure_0000000001A46",
-    "The wish that everything about a person goes."
+    "A request to erase a data subject's data."
 );
 
 /// A node, by the number in its certificate.
@@ -192,7 +192,7 @@ impl FromStr for NodeId {
             .ok()
             .filter(|number| *number > 0)
             .map(Self)
-            .ok_or_else(|| ParseIdError { text: text.to_owned(), wanted: "a node such as node_2 or 2" })
+            .ok_or_else(|| ParseIdError { text: text.to_owned(), expected: "a node such as node_2 or 2" })
     }
 }
 
@@ -235,16 +235,16 @@ macro_rules! name {
     };
 }
 
-name!(TenantId, "A company with an exchange, by the name in its site file.");
-name!(AgentId, "An agent, by the id in the site file.");
+name!(TenantId, "A tenant.");
+name!(AgentId, "An agent in the site configuration.");
 name!(AccountId, "A channel account, such as `email:support`.");
-name!(QueueName, "A queue, by the name in the site file.");
-name!(Extension, "The number of an internal line, as dialled.");
-name!(TrunkName, "A trunk, by the name in the site file.");
-name!(CustomerId, "A customer, by the id in the company's own system, or else by one that `apply` mints.");
+name!(QueueName, "A queue in the site configuration.");
+name!(Extension, "An extension number, as dialled.");
+name!(TrunkName, "A trunk in the site configuration.");
+name!(CustomerId, "A customer's external id, or one minted by `apply`.");
 
-name!(KindName, "A kind of record, by the name in the site file, such as `purchase`.");
-name!(RecordId, "A record of a kind, by the id in the company's own system, or else by one that `apply` mints.");
+name!(KindName, "A custom object type, such as `purchase`.");
+name!(RecordId, "A custom object's external id, or one minted by `apply`.");
 
 /// Formats a generated id, such as `cust_0000000001A45`.
 fn minted_name(prefix: &str, value: u64) -> String {
@@ -279,20 +279,20 @@ impl RecordId {
     }
 }
 
-name!(SkillName, "A skill, by the name in the site file. Agents have it at a level from 1 to 10.");
-name!(HoursName, "Opening hours, by the name in the site file.");
-name!(TeamName, "A team of agents, by the name in the site file.");
-name!(GroupName, "A ring group, by the name in the site file.");
-name!(MenuName, "A menu, by the name in the site file.");
-name!(FlowName, "A flow of steps, by the name in the site file.");
-name!(LookUpName, "A place where flows look something up, by the name in the site file.");
-name!(CopyName, "A table of customers that the exchange copies by itself, by the name in the site file.");
-name!(ClientName, "A company for which calls are answered, by the name in the site file.");
-name!(ReportName, "A report that the exchange writes by itself, by the name in the site file.");
-name!(WebhookName, "An address to which events are sent, by the name in the site file.");
-name!(CrmName, "A company's own system that keeps customers, by the name in the site file.");
-name!(CampaignName, "A list of calls that agents make, by the name in the site file.");
-name!(MailboxName, "A mailbox, by the extension or the queue that has it.");
+name!(SkillName, "A skill in the site configuration. Proficiency ranges from 1 to 10.");
+name!(HoursName, "Opening hours in the site configuration.");
+name!(TeamName, "A team of agents in the site configuration.");
+name!(GroupName, "A ring group in the site configuration.");
+name!(MenuName, "An IVR menu in the site configuration.");
+name!(FlowName, "An IVR flow in the site configuration.");
+name!(LookupName, "A data dip for IVR flows in the site configuration.");
+name!(CrmSyncName, "A scheduled CRM sync in the site configuration.");
+name!(ClientName, "An outsourcing client in the site configuration.");
+name!(ReportName, "A scheduled report in the site configuration.");
+name!(WebhookName, "A webhook in the site configuration.");
+name!(CrmName, "An external CRM in the site configuration.");
+name!(CampaignName, "An outbound campaign in the site configuration.");
+name!(MailboxName, "A voicemail box, named after its extension or queue.");
 
 /// The content address of a blob: BLAKE3 of its bytes.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -316,14 +316,14 @@ impl FromStr for BlobId {
     type Err = ParseIdError;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        let wanted = "a blob id: blob_ and 64 hexadecimal digits";
-        let refused = || ParseIdError { text: text.to_owned(), wanted };
+        let expected = "a blob id: blob_ and 64 hexadecimal digits";
+        let invalid = || ParseIdError { text: text.to_owned(), expected };
         let digits = text.strip_prefix("blob_").filter(|digits| digits.len() == 64);
-        let digits = digits.filter(|digits| digits.is_ascii()).ok_or_else(refused)?;
+        let digits = digits.filter(|digits| digits.is_ascii()).ok_or_else(invalid)?;
         let mut bytes = [0u8; 32];
-        for (place, byte) in bytes.iter_mut().enumerate() {
-            let pair = digits.get(place * 2..place * 2 + 2).ok_or_else(refused)?;
-            *byte = u8::from_str_radix(pair, 16).map_err(|_| refused())?;
+        for (index, byte) in bytes.iter_mut().enumerate() {
+            let pair = digits.get(index * 2..index * 2 + 2).ok_or_else(invalid)?;
+            *byte = u8::from_str_radix(pair, 16).map_err(|_| invalid())?;
         }
         Ok(Self(bytes))
     }
@@ -357,16 +357,16 @@ impl FromStr for Mac {
     /// Accepts `:`, `-` and `.` as separators, as on phones' labels and web pages. Rejects multicast, broadcast and
     /// all-zero addresses.
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        let refused = || ParseIdError { text: text.to_owned(), wanted: "a MAC address such as 00:15:65:12:34:56" };
-        let mut digits = text.chars().filter(|one| !matches!(one, ':' | '-' | '.'));
+        let invalid = || ParseIdError { text: text.to_owned(), expected: "a MAC address such as 00:15:65:12:34:56" };
+        let mut digits = text.chars().filter(|c| !matches!(c, ':' | '-' | '.'));
         let mut digit = || digits.next()?.to_digit(16);
         let mut bytes = [0u8; 6];
         for byte in &mut bytes {
-            let pair = digit().zip(digit()).ok_or_else(refused)?;
-            *byte = u8::try_from(pair.0 << 4 | pair.1).map_err(|_| refused())?;
+            let pair = digit().zip(digit()).ok_or_else(invalid)?;
+            *byte = u8::try_from(pair.0 << 4 | pair.1).map_err(|_| invalid())?;
         }
-        let is_one_device = bytes[0] & 1 == 0 && bytes != [0; 6];
-        (digits.next().is_none() && is_one_device).then_some(Self(bytes)).ok_or_else(refused)
+        let is_unicast = bytes[0] & 1 == 0 && bytes != [0; 6];
+        (digits.next().is_none() && is_unicast).then_some(Self(bytes)).ok_or_else(invalid)
     }
 }
 
@@ -377,7 +377,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn ids_print_and_parse_back_in_age_order() {
+    fn ids_round_trip_and_sort_by_age() {
         let older = CallId::from_parts(41, 3);
         let newer = CallId::from_parts(42, 0);
         assert!(older.to_string() < newer.to_string());
@@ -388,21 +388,21 @@ mod tests {
     }
 
     #[test]
-    fn a_node_is_named_with_or_without_prefix() {
+    fn node_id_parses_with_or_without_prefix() {
         assert_eq!("2".parse(), Ok(NodeId(2)));
         assert_eq!("node_2".parse(), Ok(NodeId(2)));
         assert!("node_0".parse::<NodeId>().is_err());
     }
 
     #[test]
-    fn a_blob_id_survives_text() {
+    fn blob_id_round_trips() {
         let id = BlobId([0xA7; 32]);
         assert_eq!(id.to_string().parse(), Ok(id));
         assert!("blob_ÿÿ".parse::<BlobId>().is_err());
     }
 
     #[test]
-    fn a_mac_is_read_as_labels_show_it() {
+    fn mac_parses_common_notations() {
         let mac = Mac([0x00, 0x15, 0x65, 0xab, 0xcd, 0xef]);
         for text in ["001565abcdef", "001565ABCDEF", "00:15:65:ab:cd:ef", "00-15-65-AB-CD-EF", "0015.65ab.cdef"] {
             assert_eq!(text.parse(), Ok(mac), "{text}");

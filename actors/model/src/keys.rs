@@ -1,6 +1,6 @@
 //! The storage keys of sites and secrets, and the building blocks of all other keys.
 
-use crate::ids::{Extension, LookUpName, Mac, TenantId, TrunkName, WebhookName};
+use crate::ids::{Extension, LookupName, Mac, TenantId, TrunkName, WebhookName};
 use crate::time::TimeMs;
 
 /// Key of a tenant's secret for an extension, in `Table::Secret`.
@@ -15,7 +15,7 @@ pub fn account_secret(trunk: &TrunkName) -> Extension {
 }
 
 /// Prefix of all [`versioned_secret`] names.
-pub const EARLIER_SECRETS: &str = "earlier ";
+pub const VERSIONED_SECRET_PREFIX: &str = "earlier ";
 
 /// The name for a secret that was valid up to this site version and then replaced or removed. It is retained for a
 /// rollback to that version.
@@ -25,12 +25,12 @@ pub fn versioned_secret(name: &Extension, version: u64) -> Extension {
 
 /// Common prefix of all versions of one secret.
 pub fn versioned_secret_prefix(name: &Extension) -> Extension {
-    Extension::from(format!("{EARLIER_SECRETS}{name}\n"))
+    Extension::from(format!("{VERSIONED_SECRET_PREFIX}{name}\n"))
 }
 
 /// The inverse of [`versioned_secret`]; `None` for any other name.
 pub fn parse_versioned_secret(name: &str) -> Option<(Extension, u64)> {
-    let (name, version) = name.strip_prefix(EARLIER_SECRETS)?.rsplit_once('\n')?;
+    let (name, version) = name.strip_prefix(VERSIONED_SECRET_PREFIX)?.rsplit_once('\n')?;
     Some((Extension::from(name), version.parse().ok()?))
 }
 
@@ -40,8 +40,8 @@ pub fn phone_secret(phone: Mac) -> Extension {
 }
 
 /// The secret name for a lookup endpoint's credential.
-pub fn lookup_secret(look_up: &LookUpName) -> Extension {
-    Extension::from(format!("look-up {look_up}"))
+pub fn lookup_secret(lookup: &LookupName) -> Extension {
+    Extension::from(format!("look-up {lookup}"))
 }
 
 /// The secret name for a webhook's signing key.

@@ -3,24 +3,24 @@
 /// The known name closest to `text`, if it is close enough to be a typo. Names with different digits never match: 1021
 /// is not a typo of 1001, nor `a1021` of `a1001`.
 pub fn nearest<'k>(text: &str, known: impl Iterator<Item = &'k str>) -> Option<&'k str> {
-    let letters = text.chars().count();
-    let limit = (letters / 2).clamp(1, 4);
+    let len = text.chars().count();
+    let limit = (len / 2).clamp(1, 4);
     // Cheap pre-filter: request text may be long, and there may be many names.
-    let is_as_long = |name: &&str| name.chars().count().abs_diff(letters) <= limit;
+    let has_similar_len = |name: &&str| name.chars().count().abs_diff(len) <= limit;
     let digits = |name: &str| -> String {
         let digits = name.chars().filter(char::is_ascii_digit);
         digits.collect()
     };
-    let own = digits(text);
-    let may_be = |name: &&str| {
+    let text_digits = digits(text);
+    let has_same_digits = |name: &&str| {
         let other = digits(name);
-        own.is_empty() || other.is_empty() || own == other
+        text_digits.is_empty() || other.is_empty() || text_digits == other
     };
     known
-        .filter(is_as_long)
-        .filter(may_be)
+        .filter(has_similar_len)
+        .filter(has_same_digits)
         .map(|name| (distance(text, name), name))
-        .filter(|(steps, _)| *steps <= limit)
+        .filter(|(edits, _)| *edits <= limit)
         .min()
         .map(|(_, name)| name)
 }
@@ -29,14 +29,14 @@ pub fn nearest<'k>(text: &str, known: impl Iterator<Item = &'k str>) -> Option<&
 fn distance(left: &str, right: &str) -> usize {
     let right: Vec<char> = right.chars().collect();
     let mut row: Vec<usize> = (0..=right.len()).collect();
-    for (line, letter) in left.chars().enumerate() {
+    for (row_index, c) in left.chars().enumerate() {
         let mut next = Vec::with_capacity(row.len());
-        next.push(line + 1);
+        next.push(row_index + 1);
         for (column, other) in right.iter().enumerate() {
-            let replaced = row.get(column).map_or(0, |above| above + usize::from(letter != *other));
-            let removed = row.get(column + 1).map_or(0, |above| above + 1);
-            let added = next.last().map_or(0, |left| left + 1);
-            next.push(replaced.min(removed).min(added));
+            let substitution = row.get(column).map_or(0, |above| above + usize::from(c != *other));
+            let deletion = row.get(column + 1).map_or(0, |above| above + 1);
+            let insertion = next.last().map_or(0, |left| left + 1);
+            next.push(substitution.min(deletion).min(insertion));
         }
         row = next;
     }
@@ -48,7 +48,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_nearest_name_is_suggested_only_when_near() {
+    fn suggests_only_close_matches() {
         let known = ["ring_s", "wrap_s", "missed_max"];
         assert_eq!(nearest("rings", known.into_iter()), Some("ring_s"));
         assert_eq!(nearest("misedmax", known.into_iter()), Some("missed_max"));

@@ -21,9 +21,9 @@ pub struct E164(u64);
 impl E164 {
     /// Parses the digits that follow the `+`; `None` if they are not a valid number.
     pub fn from_digits(digits: &str) -> Option<Self> {
-        let length = (DIGITS_MIN..=DIGITS_MAX).contains(&digits.len());
-        let fits = length && !digits.starts_with('0') && digits.bytes().all(|byte| byte.is_ascii_digit());
-        digits.parse().ok().filter(|_| fits).map(Self)
+        let has_valid_len = (DIGITS_MIN..=DIGITS_MAX).contains(&digits.len());
+        let is_valid = has_valid_len && !digits.starts_with('0') && digits.bytes().all(|byte| byte.is_ascii_digit());
+        digits.parse().ok().filter(|_| is_valid).map(Self)
     }
 
     /// Key encoding, which sorts numerically.
@@ -61,13 +61,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn numbers_print_and_parse_back() {
+    fn display_and_parse_round_trip() {
         for text in ["+861062345678", "+13800138", "+999999999999999"] {
             let number: E164 = text.parse().expect(text);
             assert_eq!(number.to_string(), text);
         }
-        let wrong = ["", "+", "861062345678", "+0861062345", "+123456", "+12345678x"];
-        for text in wrong.iter().chain(&["+1234567890123456", "+１２３４５６７８"]) {
+        let invalid = ["", "+", "861062345678", "+0861062345", "+123456", "+12345678x"];
+        for text in invalid.iter().chain(&["+1234567890123456", "+１２３４５６７８"]) {
             assert!(text.parse::<E164>().is_err(), "{text}");
         }
     }

@@ -23,7 +23,8 @@ use crate::voicemail::mailbox::CallerRecording;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RecordingNotice {
-    pub sound: BlobId,
+    #[serde(rename = "sound")]
+    pub audio: BlobId,
     /// When the notice became due.
     pub since: TimeMs,
 }
@@ -35,8 +36,8 @@ pub struct Recording {
     /// Set once recording has started.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub id: Option<RecordingId>,
-    #[serde(skip_serializing_if = "crate::encoding::is_default")]
-    pub began_at: TimeMs,
+    #[serde(rename = "began_at", skip_serializing_if = "crate::encoding::is_default")]
+    pub started_at: TimeMs,
     /// The recording notice, once it is due.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub notice: Option<RecordingNotice>,
@@ -50,8 +51,8 @@ pub struct Recording {
     pub is_refused: bool,
     /// The recording ended before the call did, because the call entered a conference room whose participants were not
     /// notified.
-    #[serde(skip_serializing_if = "crate::encoding::is_default")]
-    pub is_over: bool,
+    #[serde(rename = "is_over", skip_serializing_if = "crate::encoding::is_default")]
+    pub is_ended: bool,
     /// The queues whose calls it contains.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub queues: BTreeSet<QueueName>,
@@ -79,8 +80,8 @@ impl Recording {
     }
 
     pub fn running(&self) -> Option<RecordingId> {
-        let stops = self.is_paused || self.is_barred || self.is_refused || self.is_over;
-        self.id.filter(|_| !stops)
+        let is_stopped = self.is_paused || self.is_barred || self.is_refused || self.is_ended;
+        self.id.filter(|_| !is_stopped)
     }
 
     /// The state as a keyword; `None` if there is no recording to report.
@@ -88,7 +89,7 @@ impl Recording {
         match self.id {
             _ if self.is_refused => Some("refused"),
             Some(_) if self.running().is_some() => Some("on"),
-            Some(_) if !self.is_over && !self.is_barred => Some("paused"),
+            Some(_) if !self.is_ended && !self.is_barred => Some("paused"),
             Some(_) | None => None,
         }
     }
@@ -100,7 +101,7 @@ pub struct RecordedLegs {
     pub recording: RecordingId,
     /// The call's epoch, which distinguishes audio written by successive owners.
     pub epoch: u32,
-    pub began_at: TimeMs,
+    pub started_at: TimeMs,
     /// Legs on the first channel: the customer.
     pub customers: BTreeSet<LegId>,
     /// Legs on the second channel: all other parties.
@@ -115,7 +116,8 @@ pub struct RecordedLegs {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Review {
     /// From 1 (worst) to 5.
-    pub mark: u8,
+    #[serde(rename = "mark")]
+    pub rating: u8,
     pub text: String,
     /// The name of the supervisor's token.
     pub by: String,
@@ -140,7 +142,8 @@ pub struct RecordingRow {
     pub campaign_queue: Option<QueueName>,
     /// The agents who took part.
     pub agents: BTreeSet<AgentId>,
-    pub began_at: TimeMs,
+    #[serde(rename = "began_at")]
+    pub started_at: TimeMs,
     /// When its call ended or entered a conference room.
     pub ended_at: Option<TimeMs>,
     /// Under legal hold: retained until the hold is released.
@@ -152,8 +155,8 @@ pub struct RecordingRow {
     pub key: Vec<u8>,
     /// Nodes that have reported a complete replica. May include removed nodes, which `State::replica_nodes` filters
     /// out.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub copies: BTreeSet<NodeId>,
+    #[serde(rename = "copies", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub replicas: BTreeSet<NodeId>,
     /// The length of each replica, in samples.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub samples: u64,
@@ -161,8 +164,8 @@ pub struct RecordingRow {
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub is_message: bool,
     /// The flow variable that it belongs to, if it is a recorded IVR answer.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub answers: Option<String>,
+    #[serde(rename = "answers", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub variable: Option<String>,
     /// The client for which the call was answered.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub client: Option<ClientName>,
@@ -193,8 +196,8 @@ pub struct AudioReplica {
 }
 
 impl RecordingRow {
-    pub fn empty(id: RecordingId, call: CallId, tenant: TenantId, began_at: TimeMs) -> Self {
-        Self { id, call, tenant, began_at, ..Self::default() }
+    pub fn empty(id: RecordingId, call: CallId, tenant: TenantId, started_at: TimeMs) -> Self {
+        Self { id, call, tenant, started_at, ..Self::default() }
     }
 
     /// Its object in the archive, once that is verified.
@@ -203,21 +206,21 @@ impl RecordingRow {
     }
 
     /// Builds the row for a caller-only recording, such as a voicemail or IVR answer.
-    pub fn new(spoken: CallerRecording, call: &CallRow, ended_at: Option<TimeMs>) -> Self {
+    pub fn new(capture: CallerRecording, call: &CallRow, ended_at: Option<TimeMs>) -> Self {
         Self {
             from: call.from.number.clone(),
             to: call.to.clone(),
             ended_at,
             training: call.training.clone(),
             client: call.client.clone(),
-            ..Self::empty(spoken.recording, call.id, call.tenant.clone(), spoken.since)
+            ..Self::empty(capture.recording, call.id, call.tenant.clone(), capture.since)
         }
     }
 
     /// Its duration if it is a recorded IVR answer, which counts against their storage quota, ms.
     pub fn spoken_ms(&self) -> u64 {
-        let ended_at = self.ended_at.filter(|_| self.answers.is_some());
-        ended_at.map_or(0, |end| end.since(self.began_at))
+        let ended_at = self.ended_at.filter(|_| self.variable.is_some());
+        ended_at.map_or(0, |end| end.since(self.started_at))
     }
 
     pub fn for_call(call: &CallRow, ended_at: Option<TimeMs>) -> Option<Self> {
@@ -237,22 +240,22 @@ impl RecordingRow {
             ended_at,
             training: call.training.clone(),
             client: call.client.clone(),
-            ..Self::empty(id, call.id, call.tenant.clone(), call.recording.began_at)
+            ..Self::empty(id, call.id, call.tenant.clone(), call.recording.started_at)
         })
     }
 
     /// Merges this row with the stored one, preserving its key, replicas, hold and review. `None` if the stored row was
     /// deleted during the call.
-    pub fn merged_with(&self, known: Option<Self>) -> Option<Self> {
-        match known {
-            Some(known) => Some(Self {
-                is_held: known.is_held,
-                review: known.review,
-                ended_at: known.ended_at.or(self.ended_at),
-                key: known.key,
-                copies: known.copies,
-                samples: known.samples,
-                archive: known.archive,
+    pub fn merged_with(&self, stored: Option<Self>) -> Option<Self> {
+        match stored {
+            Some(stored) => Some(Self {
+                is_held: stored.is_held,
+                review: stored.review,
+                ended_at: stored.ended_at.or(self.ended_at),
+                key: stored.key,
+                replicas: stored.replicas,
+                samples: stored.samples,
+                archive: stored.archive,
                 ..self.clone()
             }),
             None => self.ended_at.is_none().then(|| self.clone()),
@@ -270,36 +273,36 @@ impl CallRow {
     /// True while at least two parties are in conversation. A two-party call on hold is not recordable.
     pub fn is_recordable(&self) -> bool {
         let is_up = |leg: &&LegRow| leg.is_live() && leg.answered_at.is_some();
-        let talks =
+        let is_connected =
             self.connected_legs().filter(is_up).count() > 1 && self.moderation().is_none_or(|room| !room.is_waiting);
-        talks && self.whisper_leg().is_none() && !self.is_held() && !self.is_private()
+        is_connected && self.whisper_leg().is_none() && !self.is_held() && !self.is_private()
     }
 
     /// True if the party has heard the recording notice, or needs none. Agents do not get it on each call, since they
     /// know their queues' policy.
-    fn knows_of_recording(&self, leg: &LegRow, observed: &CallObserved) -> bool {
-        let seen = observed.legs.get(&leg.id);
-        let is_agents = matches!(leg.role, LegRole::Agent(_));
-        is_agents || self.recording.notice.is_none() || seen.is_none_or(|seen| seen.informed)
+    fn is_notified(&self, leg: &LegRow, observed: &CallObserved) -> bool {
+        let observed_leg = observed.legs.get(&leg.id);
+        let is_agent_leg = matches!(leg.role, LegRole::Agent(_));
+        is_agent_leg || self.recording.notice.is_none() || observed_leg.is_none_or(|observed_leg| observed_leg.played_recording_notice)
     }
 
     /// The recording notice to play to this leg instead of `audio`, if any. A queued caller hears it while waiting. In
     /// a conversation it plays to each party that has not been notified, and to any party left with no notified peer.
-    pub(crate) fn recording_notice_for(&self, leg: &LegRow, own: &Audio, observed: &CallObserved) -> Option<BlobId> {
-        let is_off = self.recording.is_refused || self.recording.is_over;
+    pub(crate) fn recording_notice_for(&self, leg: &LegRow, audio: &Audio, observed: &CallObserved) -> Option<BlobId> {
+        let is_off = self.recording.is_refused || self.recording.is_ended;
         let notice = self.recording.notice.filter(|_| !is_off)?;
-        let knows = |one: &LegRow| self.knows_of_recording(one, observed);
-        let is_free = match own {
+        let is_notified = |party: &LegRow| self.is_notified(party, observed);
+        let should_play = match audio {
             Audio::Bridge(_) | Audio::Mix(_) if self.recording.running().is_some() => {
-                let talks = self.connected_legs().any(|one| one.id == leg.id);
-                talks && (!knows(leg) || !self.peers(leg.id).any(knows))
+                let is_connected = self.connected_legs().any(|party| party.id == leg.id);
+                is_connected && (!is_notified(leg) || !self.peers(leg.id).any(is_notified))
             }
             Audio::Music(_) | Audio::Silence | Audio::Ringing | Audio::Say(..) => {
-                self.has_queue_position() && self.is_caller_leg(leg) && !leg.held && !knows(leg)
+                self.has_queue_position() && self.is_caller_leg(leg) && !leg.held && !is_notified(leg)
             }
             _ => false,
         };
-        is_free.then_some(notice.sound)
+        should_play.then_some(notice.audio)
     }
 
     /// The latest time from which this leg has been able to hear the notice.
@@ -310,13 +313,13 @@ impl CallRow {
         }
         let answered_at = self.leg(leg)?.answered_at?;
         // The leg may have come from another call. A transfer's time may be backdated by up to the grace period.
-        let passed_on = self.transfers.last();
-        let passed_on = passed_on.map(|last| last.since.plus(limits::TRANSFER_LEFT_MS));
+        let transferred_at = self.transfers.last();
+        let transferred_at = transferred_at.map(|last| last.since.plus(limits::TRANSFER_GRACE_MS));
         let since = notice.since.max(answered_at);
-        Some(since.max(passed_on.unwrap_or_default()))
+        Some(since.max(transferred_at.unwrap_or_default()))
     }
 
-    pub fn is_from_outside(&self, leg: &LegRow) -> bool {
+    pub fn is_external_leg(&self, leg: &LegRow) -> bool {
         match leg.role {
             LegRole::Trunk(..) => true,
             LegRole::Caller => self.from.extension.is_none(),
@@ -325,14 +328,14 @@ impl CallRow {
     }
 
     /// The caller's leg, while it is recording a voicemail or IVR answer.
-    fn own_tape(&self, observed: &CallObserved) -> Option<RecordedLegs> {
-        let spoken = self.caller_recording()?;
+    fn caller_recorded_legs(&self, observed: &CallObserved) -> Option<RecordedLegs> {
+        let capture = self.caller_recording()?;
         let caller = self.caller().filter(|leg| leg.is_live() && !leg.held)?;
-        let seen = observed.legs.get(&caller.id)?;
-        (seen.phase == LegPhase::Up).then(|| RecordedLegs {
-            recording: spoken.recording,
+        let observed_leg = observed.legs.get(&caller.id)?;
+        (observed_leg.phase == LegPhase::Up).then(|| RecordedLegs {
+            recording: capture.recording,
             epoch: self.epoch,
-            began_at: spoken.since,
+            started_at: capture.since,
             customers: BTreeSet::from([caller.id]),
             others: BTreeSet::new(),
             silence_ms: Some(self.silence_timeout_ms()),
@@ -347,29 +350,29 @@ impl CallRow {
             return self.training_recorded_legs(observed);
         }
         if self.caller_recording().is_some() {
-            return self.own_tape(observed);
+            return self.caller_recorded_legs(observed);
         }
         let recording = self.recording.running().filter(|_| self.is_recordable())?;
         let is_up = |leg: &&LegRow| {
-            let seen = observed.legs.get(&leg.id);
-            leg.is_live() && seen.is_some_and(|seen| seen.phase == LegPhase::Up)
+            let observed_leg = observed.legs.get(&leg.id);
+            leg.is_live() && observed_leg.is_some_and(|observed_leg| observed_leg.phase == LegPhase::Up)
         };
-        let talk: Vec<&LegRow> = self.connected_legs().filter(is_up).collect();
-        let outside = talk.iter().filter(|leg| self.is_from_outside(leg));
-        let mut customers: BTreeSet<LegId> = outside.map(|leg| leg.id).collect();
-        if customers.is_empty() || customers.len() == talk.len() {
+        let connected: Vec<&LegRow> = self.connected_legs().filter(is_up).collect();
+        let external = connected.iter().filter(|leg| self.is_external_leg(leg));
+        let mut customers: BTreeSet<LegId> = external.map(|leg| leg.id).collect();
+        if customers.is_empty() || customers.len() == connected.len() {
             // If all parties are internal, or all external, the first one takes the first channel.
-            customers = talk.first().map(|leg| leg.id).into_iter().collect();
+            customers = connected.first().map(|leg| leg.id).into_iter().collect();
         }
-        let is_heard = |leg: &&LegRow| !leg.held && self.knows_of_recording(leg, observed);
-        let heard = talk.into_iter().filter(is_heard).map(|leg| leg.id);
-        let has_listener = heard.clone().count() > 1;
-        let heard = heard.filter(|leg| self.moderation().is_none_or(|room| room.is_audible(*leg)));
-        let (customers, others): (BTreeSet<LegId>, BTreeSet<LegId>) = heard.partition(|leg| customers.contains(leg));
-        (has_listener && customers.len() + others.len() > 0).then_some(RecordedLegs {
+        let is_recorded = |leg: &&LegRow| !leg.held && self.is_notified(leg, observed);
+        let recorded = connected.into_iter().filter(is_recorded).map(|leg| leg.id);
+        let is_conversation = recorded.clone().count() > 1;
+        let recorded = recorded.filter(|leg| self.moderation().is_none_or(|room| room.is_audible(*leg)));
+        let (customers, others): (BTreeSet<LegId>, BTreeSet<LegId>) = recorded.partition(|leg| customers.contains(leg));
+        (is_conversation && customers.len() + others.len() > 0).then_some(RecordedLegs {
             recording,
             epoch: self.epoch,
-            began_at: self.recording.began_at,
+            started_at: self.recording.started_at,
             customers,
             others,
             silence_ms: None,
@@ -380,17 +383,17 @@ impl CallRow {
 
 impl RecordingRow {
     /// Records the length of a node's replica. A longer replica makes the shorter ones incomplete.
-    pub fn note_copy(&mut self, node: NodeId, samples: Option<u64>) {
+    pub fn record_replica(&mut self, node: NodeId, samples: Option<u64>) {
         let Some(samples) = samples else {
-            self.copies.remove(&node);
+            self.replicas.remove(&node);
             return;
         };
-        if self.copies.is_empty() || samples > self.samples {
-            self.copies.clear();
+        if self.replicas.is_empty() || samples > self.samples {
+            self.replicas.clear();
             self.samples = samples;
         }
         if samples == self.samples {
-            self.copies.insert(node);
+            self.replicas.insert(node);
         }
     }
 }

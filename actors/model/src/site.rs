@@ -83,12 +83,12 @@ pub use self::network::{CredentialSpec, JsonSource, TurnSpec, Web};
 pub use self::pbx::PageSpec;
 pub use self::privacy::{Privacy, PrivacyLevel};
 pub use self::recording::{RecordRule, Recordings};
-pub use self::report::{ReportBy, ReportChart, ReportEvery, ReportFormat, ReportOf, ReportSpec, SavedReportSpec};
+pub use self::report::{ReportInterval, ReportChart, ReportSchedule, ReportFormat, ReportSubject, ReportSpec, SavedReportSpec};
 pub use self::ring_group::{GroupMember, RingGroupSpec, RingOrder, find_group_loop};
-pub use self::ringing::{Alerting, OutsidePhone};
+pub use self::ringing::{Alerting, ExternalPhone};
 pub use self::route::RouteSpec;
 pub use self::secure_dtmf::{SecureDtmfCheck, SecureDtmfLookup, SecureDtmfSpec};
-pub use self::segmentation::{ProfileSpec, SegmentSpec, TierSpec, ValueForm, ValueSpec};
+pub use self::segmentation::{SegmentationSpec, SegmentSpec, TierSpec, ValueType, ValueSpec};
 pub use self::sms::{ReceiptIds, SmsAlphabet, SmsProtocol, SmsSpec};
 pub use self::stream::{BotStep, StreamSpec};
 pub use self::transcription::{KeywordSpec, ScenarioSpec, TranscriptionSpec};
@@ -101,7 +101,7 @@ pub use self::webhook::WebhookSpec;
 use crate::acd::skill::SkillRule;
 use crate::conversation::Medium;
 use crate::ids::{
-    AccountId, AgentId, BlobId, ClientName, CopyName, CrmName, Extension, FlowName, GroupName, HoursName, LookUpName,
+    AccountId, AgentId, BlobId, ClientName, CrmSyncName, CrmName, Extension, FlowName, GroupName, HoursName, LookupName,
     MenuName, QueueName, ReportName, SkillName, SpeechId, TeamName, TenantId, TrunkName, WebhookName,
 };
 use crate::ivr::speech::{DtmfDigit, Language};
@@ -175,7 +175,7 @@ pub struct ExtensionSpec {
     /// phone.
     pub qualify_s: Option<u32>,
     /// Maximum concurrent trunk calls; `None` = limited only by channels. Emergency calls do not count.
-    #[default(Some(limits::CALLS_OUT))]
+    #[default(Some(limits::OUTBOUND_CALLS))]
     pub calls_out: Option<u32>,
     /// Disables call waiting: a second call gets busy.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
@@ -223,7 +223,8 @@ pub enum Target {
     Queue(QueueName),
     Extension(Extension),
     /// An external number, in a form that matches a route.
-    Outside(String),
+    #[serde(rename = "Outside")]
+    External(String),
     Group(GroupName),
     /// A menu, a flow, or a mailbox.
     Script(Script),
@@ -234,7 +235,7 @@ impl fmt::Display for Target {
         match self {
             Self::Queue(queue) => write!(out, "queue:{queue}"),
             Self::Extension(extension) => write!(out, "extension:{extension}"),
-            Self::Outside(number) => write!(out, "outside:{number}"),
+            Self::External(number) => write!(out, "outside:{number}"),
             Self::Group(group) => write!(out, "ring_group:{group}"),
             Self::Script(script) => write!(out, "{script}"),
         }
@@ -270,7 +271,8 @@ pub enum AfterHoursAction {
     /// Routes to this target instead, without the greeting.
     To(Target),
     /// Plays the closed announcement in this language, and hangs up.
-    Told(Language),
+    #[serde(rename = "Told")]
+    Announce(Language),
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -362,8 +364,8 @@ pub struct QueueSpec {
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub required_fields: Vec<String>,
     /// The name of the agent script.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub guide: Option<String>,
+    #[serde(rename = "guide", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub agent_script: Option<String>,
     /// The screen pop URL, with `{name}` placeholders.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub pop: Option<String>,
@@ -393,8 +395,8 @@ impl QueueSpec {
 
     /// The skill rule in effect after `step` steps of [`QueueSpec::relax`].
     pub fn skills_at(&self, step: usize) -> &SkillRule {
-        let given = self.relax.iter().take(step).rev();
-        given.filter_map(|step| step.skills.as_ref()).next().unwrap_or(&self.skills)
+        let passed = self.relax.iter().take(step).rev();
+        passed.filter_map(|step| step.skills.as_ref()).next().unwrap_or(&self.skills)
     }
 
     /// Steps passed after a wait of `waited_ms`.
@@ -404,12 +406,12 @@ impl QueueSpec {
 
     /// True if the agent is eligible after `step` steps: as a member of this queue, or of a queue or team added by
     /// those steps. Skills are checked separately.
-    pub fn admits_agent(&self, own: &QueueName, agent: &AgentSpec, step: usize) -> bool {
-        let added = |step: &RelaxStep| {
+    pub fn admits_agent(&self, name: &QueueName, agent: &AgentSpec, step: usize) -> bool {
+        let adds_agent = |step: &RelaxStep| {
             step.queues.iter().any(|queue| agent.queues.contains(queue))
                 || agent.team.as_ref().is_some_and(|team| step.teams.contains(team))
         };
-        agent.queues.contains(own) || self.relax.iter().take(step).any(added)
+        agent.queues.contains(name) || self.relax.iter().take(step).any(adds_agent)
     }
 }
 
@@ -452,7 +454,8 @@ pub struct AgentSpec {
     /// Wrap-up time that overrides the queue's, ms.
     pub wrap_ms: Option<u64>,
     /// 0-based position in the site file.
-    pub place: u32,
+    #[serde(rename = "place")]
+    pub position: u32,
     /// Signed in as soon as the site is applied.
     pub signed_in: bool,
     /// OPTIONS ping interval, s; 0 = off.
@@ -471,8 +474,8 @@ pub struct AgentSpec {
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub record: Option<RecordRule>,
     /// An external number that rings in parallel with the other phones.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub outside: OutsidePhone,
+    #[serde(rename = "outside", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub external: ExternalPhone,
 }
 
 /// The numbering plan of the tenant's country.
@@ -493,7 +496,8 @@ pub struct Provisioning {
     /// Networks from which phones may fetch their configuration; empty denies all.
     pub networks: Vec<ipnet::IpNet>,
     /// Default BLF key targets, for phones without their own.
-    pub lamps: Vec<Target>,
+    #[serde(rename = "lamps")]
+    pub blf_keys: Vec<Target>,
     /// Phone models with custom templates, by name.
     pub models: BTreeMap<String, PhoneModel>,
     /// Phones get the company phonebook.
@@ -551,7 +555,7 @@ pub struct Site {
     /// IANA time zone for the hours, days and months in reports.
     #[default("UTC")]
     pub timezone: String,
-    #[default(limits::RECORDS_DAYS)]
+    #[default(limits::CDR_RETENTION_DAYS)]
     pub records_days: u32,
     pub numbering: Numbering,
     /// Emergency numbers as dialled domestically.
@@ -563,7 +567,8 @@ pub struct Site {
     /// The cluster's service addresses, in site file order.
     pub service_addresses: Vec<IpAddr>,
     /// How calls fail over when a service address moves to another node.
-    pub takeover: FailoverMode,
+    #[serde(rename = "takeover")]
+    pub failover: FailoverMode,
     /// Service addresses in these networks are routed.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub routed_networks: Vec<ipnet::IpNet>,
@@ -651,8 +656,8 @@ pub struct Site {
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub rooms: BTreeMap<String, RoomSpec>,
     /// Whether agents can see that a supervisor is monitoring them.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub listening: MonitoringVisibility,
+    #[serde(rename = "listening", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub monitoring: MonitoringVisibility,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub recordings: Recordings,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
@@ -663,25 +668,25 @@ pub struct Site {
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub voice: Option<String>,
     /// Synthesised audio, keyed by a hash of the voice and text, so that unchanged texts are not synthesised again.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub spoken: BTreeMap<SpeechId, BlobId>,
+    #[serde(rename = "spoken", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub tts_cache: BTreeMap<SpeechId, BlobId>,
     /// Custom prompt sets for speaking values, by language, such as `de`.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub own_words: BTreeMap<String, crate::ivr::prompt_set::CustomPromptSet>,
+    #[serde(rename = "own_words", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub prompt_sets: BTreeMap<String, crate::ivr::prompt_set::CustomPromptSet>,
     /// Lookup endpoints for flows, by name.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub look_ups: BTreeMap<LookUpName, LookupSpec>,
+    #[serde(rename = "look_ups", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub lookups: BTreeMap<LookupName, LookupSpec>,
     /// Mailboxes and voicemail retention.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub mailboxes: Mailboxes,
     /// Emergency numbers that a site number answers during its business hours, as in a plant with its own fire brigade.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub emergency_here: BTreeSet<String>,
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub workplace: DesktopSpec,
+    #[serde(rename = "emergency_here", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub local_emergency: BTreeSet<String>,
+    #[serde(rename = "workplace", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub desktop: DesktopSpec,
     /// Periodic CRM syncs, by name.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub copies: BTreeMap<CopyName, SyncSpec>,
+    #[serde(rename = "copies", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub syncs: BTreeMap<CrmSyncName, SyncSpec>,
     /// External CRMs, by name.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub crms: BTreeMap<CrmName, CrmSpec>,
@@ -714,8 +719,8 @@ pub struct Site {
     /// Customer fields and record kinds.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub records: RecordsSpec,
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub standing: ProfileSpec,
+    #[serde(rename = "standing", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub segmentation: SegmentationSpec,
 }
 
 impl Site {
@@ -734,10 +739,10 @@ impl Site {
     /// trunk's rule.
     pub fn outbound_caller_id(&self, trunk: &TrunkSpec, number: &str) -> String {
         let extension = self.extensions.get(&Extension::from(number));
-        let own = extension.and_then(|spec| spec.caller_id.as_ref());
+        let caller_id = extension.and_then(|spec| spec.caller_id.as_ref());
         // A trunk without a rule is a tie line to another internal PBX, which knows the extensions.
-        match own.filter(|_| trunk.caller_id != CallerId::default()) {
-            Some(own) => own.clone(),
+        match caller_id.filter(|_| trunk.caller_id != CallerId::default()) {
+            Some(caller_id) => caller_id.clone(),
             None => trunk.caller_id.presented_number(number),
         }
     }

@@ -36,28 +36,28 @@ impl Actor for CallActor {
             context: start.context,
             observed,
             outbox: Outbox::default(),
-            resting: false,
-            changes: Vec::new(),
-            changing: Vec::new(),
-            unsure: None,
-            preparing: None,
-            announcing: false,
-            ready: None,
+            is_backing_off: false,
+            pending_reinvites: Vec::new(),
+            in_flight_reinvites: Vec::new(),
+            in_doubt: None,
+            building_answer: None,
+            has_announcement_timer: false,
+            built_answer: None,
             lingering: None,
             started: Instant::now(),
             callee_ready_at: None,
             epoch: None,
             anchor: None,
-            tenure: 0,
+            generation: 0,
             resuming: false,
             resuming_since: None,
             admission: Default::default(),
-            typed: DigitBuffer::default(),
+            digit_buffer: DigitBuffer::default(),
             dtmf_sender: Default::default(),
-            prompted: IvrInputState::default(),
+            ivr_input: IvrInputState::default(),
             row: None,
-            seen: false,
-            looks: myself.send_interval(limits::RECONCILE, || CallMessage::Look),
+            has_seen_row: false,
+            reconcile_timer: myself.send_interval(limits::RECONCILE_INTERVAL, || CallMessage::Reconcile),
             _permit: start.permit,
         })
     }
@@ -77,13 +77,13 @@ impl Actor for CallActor {
             if restarts > limits::CALL_RESTARTS_MAX {
                 resume_unwind(panic);
             }
-            myself.send_after(backoff, || CallMessage::Look);
+            myself.send_after(backoff, || CallMessage::Reconcile);
         }
         Ok(())
     }
 
     async fn post_stop(&self, _myself: ActorRef<Self::Msg>, state: &mut CallState) -> Result<(), ActorProcessingErr> {
-        state.looks.abort();
+        state.reconcile_timer.abort();
         state.set_recorded_legs(None);
         for leg in state.observed.legs.keys() {
             state.context.legs.discard(*leg);
@@ -94,34 +94,34 @@ impl Actor for CallActor {
 
 fn handle(myself: &ActorRef<CallMessage>, message: CallMessage, state: &mut CallState) {
     // A media event is committed together with the answer or session change that immediately follows it.
-    let waits = matches!(message, CallMessage::Leg(_, LegEvent::Media(_)));
+    let is_deferred = matches!(message, CallMessage::Leg(_, LegEvent::Media(_)));
     match message {
-        CallMessage::Look => {}
+        CallMessage::Reconcile => {}
         CallMessage::Crash => crate::entity::inject_panic(),
         CallMessage::Leg(leg, event) => state.leg_event(leg, event, myself),
         CallMessage::Admitted(leg) => {
             state.observed.legs.entry(leg).or_default();
         }
-        CallMessage::Proposed(tenure, result) if tenure == state.tenure => {
-            state.proposed(result, myself);
+        CallMessage::Proposed(generation, result) if generation == state.generation => {
+            state.handle_proposal_result(result, myself);
         }
         CallMessage::Proposed(..) => {}
-        CallMessage::Retry => state.resting = false,
-        CallMessage::Lingered => state.lingering = None,
+        CallMessage::Retry => state.is_backing_off = false,
+        CallMessage::LingerElapsed => state.lingering = None,
         CallMessage::Announce => state.announce(),
         CallMessage::Resume => state.resuming = false,
-        CallMessage::Typed(count) => state.inter_digit_timeout(count),
-        CallMessage::Unanswered(count) => state.ivr_input_timeout(count, myself),
-        CallMessage::Found(count, answer) => state.lookup_finished(count, answer),
+        CallMessage::InterDigitTimeout(sequence) => state.inter_digit_timeout(sequence),
+        CallMessage::InputTimeout(sequence) => state.ivr_input_timeout(sequence, myself),
+        CallMessage::LookupResult(sequence, answer) => state.lookup_finished(sequence, answer),
     }
-    if waits {
+    if is_deferred {
         return;
     }
     // Flushed twice, because `reconcile` may queue further observations or learn the epoch.
     state.flush(myself);
-    let over = state.reconcile(myself);
+    let is_finished = state.reconcile(myself);
     state.flush(myself);
-    if over {
+    if is_finished {
         myself.stop(None);
     }
 }

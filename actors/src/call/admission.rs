@@ -29,15 +29,15 @@ impl CallState {
         let Some((row, (caller, _))) = row.zip(row.and_then(unconfirmed_caller)) else {
             return;
         };
-        let seen = self.observed.legs.get(&caller.id);
-        let is_held = seen.is_some_and(|seen| seen.phase < LegPhase::Ending && (seen.known || !row.moved));
-        if !is_held || caller.want != DesiredLegState::Alert || !self.outbox.is_empty() {
+        let leg_state = self.observed.legs.get(&caller.id);
+        let has_leg = leg_state.is_some_and(|leg_state| leg_state.phase < LegPhase::Ending && (leg_state.is_resumed || !row.moved));
+        if !has_leg || caller.desired != DesiredLegState::Alert || !self.outbox.is_empty() {
             return;
         }
         match self.admission {
             Admission::Unconfirmed => {
                 self.admission = Admission::DueAt(Instant::now() + limits::ADMISSION_CONFIRM_DELAY);
-                myself.send_after(limits::ADMISSION_CONFIRM_DELAY, || CallMessage::Look);
+                myself.send_after(limits::ADMISSION_CONFIRM_DELAY, || CallMessage::Reconcile);
             }
             Admission::DueAt(due) if due <= Instant::now() => {
                 self.admission = Admission::Reported;
@@ -50,8 +50,8 @@ impl CallState {
     /// Confirms an accepted call that has just moved away, as from a draining node.
     pub(super) fn hand_over_admission(&mut self, row: &CallRow) {
         if let Some((caller, _)) = unconfirmed_caller(row)
-            && let Some(seen) = self.observed.legs.get(&caller.id)
-            && seen.phase < LegPhase::Ending
+            && let Some(leg_state) = self.observed.legs.get(&caller.id)
+            && leg_state.phase < LegPhase::Ending
         {
             self.outbox.push(Observation::Admitted { leg: caller.id });
         }
@@ -80,6 +80,6 @@ impl CallState {
 /// Emergency calls are exempt: dialling one twice is better than dropping it.
 fn unconfirmed_caller(row: &CallRow) -> Option<(&LegRow, TimeMs)> {
     let received_at = row.unconfirmed_since.filter(|_| row.emergency.is_none())?;
-    let caller = row.caller().filter(|leg| leg.seen == ObservedLegState::Fresh)?;
+    let caller = row.caller().filter(|leg| leg.observed == ObservedLegState::Fresh)?;
     Some((caller, received_at))
 }

@@ -18,11 +18,11 @@ use crate::limits;
 use crate::ports::DtmfRecipient;
 
 /// Ends a number without waiting for the inter-digit timeout.
-const COMPLETE: char = '#';
+const TERMINATOR: char = '#';
 
 /// Whether input in this mode ends with the terminator or the inter-digit timeout.
-fn is_typed(meaning: &InCallDtmfMode) -> bool {
-    match meaning {
+fn is_free_form(mode: &InCallDtmfMode) -> bool {
+    match mode {
         InCallDtmfMode::Number
         | InCallDtmfMode::Pin(_)
         | InCallDtmfMode::RoomPins { .. }
@@ -35,140 +35,140 @@ fn is_typed(meaning: &InCallDtmfMode) -> bool {
 #[derive(Debug, Default)]
 pub(super) struct DigitBuffer {
     leg: LegId,
-    keys: String,
+    digits: String,
     /// When the last digit arrived.
-    at: Option<Instant>,
+    last_digit_at: Option<Instant>,
     /// Incremented per digit, so that only the last digit's timeout ends a number.
-    count: u32,
+    sequence: u32,
     /// Digits whose recipient is not yet known, and the leg they came from.
-    open: String,
-    open_at: LegId,
+    unrouted: String,
+    unrouted_leg: LegId,
 }
 
 impl DigitBuffer {
     /// Adds a digit. Returns the whole input once it is complete.
-    fn take(&mut self, leg: LegId, key: DtmfDigit, meaning: &InCallDtmfMode, now: Instant) -> Option<String> {
-        let key = key.as_char();
+    fn push(&mut self, leg: LegId, digit: DtmfDigit, mode: &InCallDtmfMode, now: Instant) -> Option<String> {
+        let digit = digit.as_char();
         // A code counts only after a pause, since the digits may be meant for a far-end IVR.
-        let is_old = |at: Instant| now.saturating_duration_since(at) >= limits::DIALLING_PAUSE;
-        if self.leg != leg || self.at.is_none_or(is_old) {
-            self.keys.clear();
+        let is_expired = |at: Instant| now.saturating_duration_since(at) >= limits::INTER_DIGIT_TIMEOUT;
+        if self.leg != leg || self.last_digit_at.is_none_or(is_expired) {
+            self.digits.clear();
         }
-        (self.leg, self.at) = (leg, Some(now));
-        self.count = self.count.wrapping_add(1);
-        if key == COMPLETE && is_typed(meaning) {
-            return Some(std::mem::take(&mut self.keys));
+        (self.leg, self.last_digit_at) = (leg, Some(now));
+        self.sequence = self.sequence.wrapping_add(1);
+        if digit == TERMINATOR && is_free_form(mode) {
+            return Some(std::mem::take(&mut self.digits));
         }
-        if self.keys.len() < limits::DIALLED_MAX {
-            self.keys.push(key);
+        if self.digits.len() < limits::DIALLED_DIGITS_MAX {
+            self.digits.push(digit);
         }
-        let is_complete = match meaning {
+        let is_complete = match mode {
             InCallDtmfMode::Number | InCallDtmfMode::AgentPin(_) => false,
-            InCallDtmfMode::Codes(codes) => codes.contains(&self.keys),
-            InCallDtmfMode::Pin(pin) => self.keys.len() >= pin.len(),
-            InCallDtmfMode::RoomPins { participant, moderator } => [participant, moderator].contains(&&self.keys),
+            InCallDtmfMode::Codes(codes) => codes.contains(&self.digits),
+            InCallDtmfMode::Pin(pin) => self.digits.len() >= pin.len(),
+            InCallDtmfMode::RoomPins { participant, moderator } => [participant, moderator].contains(&&self.digits),
         };
-        is_complete.then(|| std::mem::take(&mut self.keys))
+        is_complete.then(|| std::mem::take(&mut self.digits))
     }
 
     /// Whether the digits so far are a prefix of one of these codes.
-    fn begins(&self, codes: &[String]) -> bool {
-        codes.iter().any(|code| code.starts_with(&self.keys))
+    fn is_prefix_of(&self, codes: &[String]) -> bool {
+        codes.iter().any(|code| code.starts_with(&self.digits))
     }
 }
 
 impl CallState {
     /// How DTMF from this leg is currently interpreted.
-    fn dials(&self, leg: LegId) -> Option<InCallDtmfMode> {
+    fn dtmf_mode(&self, leg: LegId) -> Option<InCallDtmfMode> {
         let state = self.context.state.read();
         let row = state.calls.get(&self.call)?;
         state.in_call_dial_mode(row, leg)
     }
 
-    pub(super) fn handle_in_call_dtmf(&mut self, leg: LegId, key: DtmfDigit, myself: &ActorRef<CallMessage>) {
-        if self.typed.open_at != leg {
-            self.settle_keys(DtmfRecipient::OtherParty);
-            self.typed.open_at = leg;
+    pub(super) fn handle_in_call_dtmf(&mut self, leg: LegId, digit: DtmfDigit, myself: &ActorRef<CallMessage>) {
+        if self.digit_buffer.unrouted_leg != leg {
+            self.route_pending_digits(DtmfRecipient::OtherParty);
+            self.digit_buffer.unrouted_leg = leg;
         }
-        self.typed.open.push(key.as_char());
-        let has_room = self.outbox.pending_digits() < limits::KEYS_WAITING_MAX;
-        let Some(meaning) = self.dials(leg).filter(|_| has_room) else {
-            return self.settle_keys(DtmfRecipient::OtherParty);
+        self.digit_buffer.unrouted.push(digit.as_char());
+        let has_capacity = self.outbox.pending_digits() < limits::PENDING_DTMF_MAX;
+        let Some(mode) = self.dtmf_mode(leg).filter(|_| has_capacity) else {
+            return self.route_pending_digits(DtmfRecipient::OtherParty);
         };
-        if let Some(keys) = self.typed.take(leg, key, &meaning, Instant::now()) {
-            self.settle_keys(DtmfRecipient::Exchange);
-            return self.has_dialled(leg, keys, &meaning);
+        if let Some(digits) = self.digit_buffer.push(leg, digit, &mode, Instant::now()) {
+            self.route_pending_digits(DtmfRecipient::Pbx);
+            return self.report_input(leg, digits, &mode);
         }
-        let pause = match &meaning {
+        let timeout = match &mode {
             InCallDtmfMode::Number
             | InCallDtmfMode::Pin(_)
             | InCallDtmfMode::RoomPins { .. }
             | InCallDtmfMode::AgentPin(_) => {
-                self.settle_keys(DtmfRecipient::Exchange);
-                limits::DIALLING_PAUSE
+                self.route_pending_digits(DtmfRecipient::Pbx);
+                limits::INTER_DIGIT_TIMEOUT
             }
-            InCallDtmfMode::Codes(codes) if self.typed.begins(codes) => limits::CODE_AWAITED,
-            InCallDtmfMode::Codes(_) => return self.settle_keys(DtmfRecipient::OtherParty),
+            InCallDtmfMode::Codes(codes) if self.digit_buffer.is_prefix_of(codes) => limits::FEATURE_DIGIT_TIMEOUT,
+            InCallDtmfMode::Codes(_) => return self.route_pending_digits(DtmfRecipient::OtherParty),
         };
-        let count = self.typed.count;
-        myself.send_after(pause, move || CallMessage::Typed(count));
+        let sequence = self.digit_buffer.sequence;
+        myself.send_after(timeout, move || CallMessage::InterDigitTimeout(sequence));
     }
 
-    fn settle_keys(&mut self, party: DtmfRecipient) {
-        let keys = std::mem::take(&mut self.typed.open);
-        if !keys.is_empty() {
-            let leg = self.typed.open_at;
-            self.context.legs.route_dtmf(leg, &keys, party);
+    fn route_pending_digits(&mut self, recipient: DtmfRecipient) {
+        let digits = std::mem::take(&mut self.digit_buffer.unrouted);
+        if !digits.is_empty() {
+            let leg = self.digit_buffer.unrouted_leg;
+            self.context.legs.route_dtmf(leg, &digits, recipient);
         }
     }
 
     /// Handles the inter-digit timeout. If no digit has followed, the number is complete, or the digits are not a code.
-    pub(super) fn inter_digit_timeout(&mut self, count: u32) {
-        if self.typed.count != count {
+    pub(super) fn inter_digit_timeout(&mut self, sequence: u32) {
+        if self.digit_buffer.sequence != sequence {
             return;
         }
-        if self.typed.open.is_empty() {
-            self.dial_collected_digits(self.typed.leg);
+        if self.digit_buffer.unrouted.is_empty() {
+            self.dial_collected_digits(self.digit_buffer.leg);
         } else {
             // The rest of a code may still follow, so the buffer is retained.
-            self.settle_keys(DtmfRecipient::OtherParty);
+            self.route_pending_digits(DtmfRecipient::OtherParty);
         }
     }
 
     /// Dials the digits collected so far, after a timeout or on hangup.
     pub(super) fn dial_collected_digits(&mut self, leg: LegId) {
-        if self.typed.leg != leg || self.typed.keys.is_empty() {
+        if self.digit_buffer.leg != leg || self.digit_buffer.digits.is_empty() {
             return;
         }
-        let keys = std::mem::take(&mut self.typed.keys);
-        if let Some(meaning) = self.dials(leg).filter(is_typed) {
-            self.has_dialled(leg, keys, &meaning);
+        let digits = std::mem::take(&mut self.digit_buffer.digits);
+        if let Some(mode) = self.dtmf_mode(leg).filter(is_free_form) {
+            self.report_input(leg, digits, &mode);
         }
     }
 
-    fn has_dialled(&mut self, leg: LegId, keys: String, meaning: &InCallDtmfMode) {
-        let digits = match meaning {
-            InCallDtmfMode::Codes(_) => keys,
-            InCallDtmfMode::Number => self.context.legs.normalize_dialled(leg, keys),
+    fn report_input(&mut self, leg: LegId, input: String, mode: &InCallDtmfMode) {
+        let digits = match mode {
+            InCallDtmfMode::Codes(_) => input,
+            InCallDtmfMode::Number => self.context.legs.normalize_dialled(leg, input),
             // Many users press # after the last digit.
-            InCallDtmfMode::Pin(_) | InCallDtmfMode::AgentPin(_) if keys.is_empty() => return,
-            InCallDtmfMode::RoomPins { moderator, .. } if keys == *moderator => {
-                return self.outbox.push(Observation::ModeratorPinTyped { leg });
+            InCallDtmfMode::Pin(_) | InCallDtmfMode::AgentPin(_) if input.is_empty() => return,
+            InCallDtmfMode::RoomPins { moderator, .. } if input == *moderator => {
+                return self.outbox.push(Observation::ModeratorPinEntered { leg });
             }
             InCallDtmfMode::RoomPins { participant, .. } => {
-                let is_right = keys == *participant;
-                if is_right || !keys.is_empty() {
-                    self.outbox.push(Observation::PinTyped { leg, is_right });
+                let is_correct = input == *participant;
+                if is_correct || !input.is_empty() {
+                    self.outbox.push(Observation::PinEntered { leg, is_correct });
                 }
                 return;
             }
             InCallDtmfMode::AgentPin(pin) => {
-                let is_right = pin.matches(&keys);
-                return self.outbox.push(Observation::PinTyped { leg, is_right });
+                let is_correct = pin.matches(&input);
+                return self.outbox.push(Observation::PinEntered { leg, is_correct });
             }
             InCallDtmfMode::Pin(pin) => {
-                let is_right = keys == *pin;
-                return self.outbox.push(Observation::PinTyped { leg, is_right });
+                let is_correct = input == *pin;
+                return self.outbox.push(Observation::PinEntered { leg, is_correct });
             }
         };
         self.outbox.push(Observation::Dialled { leg, digits });
@@ -182,51 +182,51 @@ mod tests {
     use super::*;
 
     /// Sends each digit after its delay in seconds, and returns the completed inputs.
-    fn press(typed: &mut DigitBuffer, keys: &[(u64, char)], meaning: &InCallDtmfMode) -> Vec<String> {
-        let mut now = typed.at.unwrap_or_else(Instant::now);
+    fn press(buffer: &mut DigitBuffer, digits: &[(u64, char)], mode: &InCallDtmfMode) -> Vec<String> {
+        let mut now = buffer.last_digit_at.unwrap_or_else(Instant::now);
         let mut dialled = Vec::new();
-        for (pause_s, key) in keys {
+        for (pause_s, digit) in digits {
             now += Duration::from_secs(*pause_s);
-            let key = DtmfDigit::parse(*key).expect("a DTMF digit");
-            dialled.extend(typed.take(LegId(1), key, meaning, now));
+            let digit = DtmfDigit::parse(*digit).expect("a DTMF digit");
+            dialled.extend(buffer.push(LegId(1), digit, mode, now));
         }
         dialled
     }
 
     #[test]
-    fn a_code_counts_only_after_a_pause() {
+    fn feature_code_requires_a_preceding_pause() {
         let code = InCallDtmfMode::Codes(vec!["*2".to_owned(), "*3".to_owned()]);
-        let mut typed = DigitBuffer::default();
-        assert_eq!(press(&mut typed, &[(0, '*'), (1, '2')], &code), ["*2"]);
+        let mut buffer = DigitBuffer::default();
+        assert_eq!(press(&mut buffer, &[(0, '*'), (1, '2')], &code), ["*2"]);
         // The user is navigating a far-end IVR.
         let menu = [(9, '1'), (1, '*'), (0, '2'), (1, '#')];
-        assert!(press(&mut typed, &menu, &code).is_empty());
-        assert_eq!(press(&mut typed, &[(9, '*'), (0, '3')], &code), ["*3"]);
+        assert!(press(&mut buffer, &menu, &code).is_empty());
+        assert_eq!(press(&mut buffer, &[(9, '*'), (0, '3')], &code), ["*3"]);
     }
 
     #[test]
-    fn a_pin_is_complete_with_its_last_key() {
+    fn pin_completes_on_its_last_digit() {
         let pin = InCallDtmfMode::Pin("1234".to_owned());
-        let mut typed = DigitBuffer::default();
-        let keys = [(0, '1'), (1, '2'), (1, '3'), (1, '4'), (1, '9'), (1, '#')];
-        assert_eq!(press(&mut typed, &keys, &pin), ["1234", "9"]);
+        let mut buffer = DigitBuffer::default();
+        let digits = [(0, '1'), (1, '2'), (1, '3'), (1, '4'), (1, '9'), (1, '#')];
+        assert_eq!(press(&mut buffer, &digits, &pin), ["1234", "9"]);
     }
 
     #[test]
-    fn the_pins_of_a_moderated_room_may_differ_in_length() {
+    fn moderated_room_pins_may_differ_in_length() {
         let pins = InCallDtmfMode::RoomPins { participant: "12".into(), moderator: "987".into() };
-        let keys: Vec<_> = "987125555#".chars().map(|key| (0, key)).collect();
-        assert_eq!(press(&mut DigitBuffer::default(), &keys, &pins), ["987", "12", "5555"]);
+        let digits: Vec<_> = "987125555#".chars().map(|digit| (0, digit)).collect();
+        assert_eq!(press(&mut DigitBuffer::default(), &digits, &pins), ["987", "12", "5555"]);
     }
 
     #[test]
-    fn a_number_goes_on_to_its_last_key() {
-        let mut typed = DigitBuffer::default();
-        let keys = [(0, '1'), (1, '0'), (0, '0'), (1, '3'), (1, '#'), (0, '#')];
-        let dialled = press(&mut typed, &keys, &InCallDtmfMode::Number);
+    fn number_is_collected_until_the_terminator() {
+        let mut buffer = DigitBuffer::default();
+        let digits = [(0, '1'), (1, '0'), (0, '0'), (1, '3'), (1, '#'), (0, '#')];
+        let dialled = press(&mut buffer, &digits, &InCallDtmfMode::Number);
         assert_eq!(dialled, ["1003", ""], "an empty number retrieves the held caller");
-        let endless = [(0, '7'); 100];
-        assert!(press(&mut typed, &endless, &InCallDtmfMode::Number).is_empty());
-        assert_eq!(typed.keys.len(), limits::DIALLED_MAX);
+        let overlong = [(0, '7'); 100];
+        assert!(press(&mut buffer, &overlong, &InCallDtmfMode::Number).is_empty());
+        assert_eq!(buffer.digits.len(), limits::DIALLED_DIGITS_MAX);
     }
 }

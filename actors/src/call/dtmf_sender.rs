@@ -50,10 +50,10 @@ impl CallState {
             return;
         };
         sender.busy_until = Some(Instant::now() + step.interval);
-        myself.send_after(step.interval, || CallMessage::Look);
-        let is_open = row.secure_dtmf_requester().is_none() && self.observed.legs.contains_key(&step.leg);
+        myself.send_after(step.interval, || CallMessage::Reconcile);
+        let can_send = row.secure_dtmf_requester().is_none() && self.observed.legs.contains_key(&step.leg);
         let legs = &self.context.legs;
-        match step.digit.filter(|_| is_open) {
+        match step.digit.filter(|_| can_send) {
             // These digits stand in for the party's own, so they take the inbound DTMF path.
             Some(digit) if step.is_received => legs.inject_dtmf(step.leg, digit, step.duration_ms),
             Some(digit) => legs.send_dtmf(step.leg, digit, step.duration_ms),

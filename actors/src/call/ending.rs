@@ -14,10 +14,10 @@ use crate::limits;
 
 impl CallState {
     /// Reports which prompt was playing when a caller hung up in a queue or IVR.
-    pub(super) fn report_hangup_prompt(&mut self, leg: LegId, cause: Cause, heard: &Audio) {
+    pub(super) fn report_hangup_prompt(&mut self, leg: LegId, cause: Cause, audio: &Audio) {
         let is_hangup = [Cause::NORMAL.status, Cause::CANCELLED.status].contains(&cause.status);
         let row = self.row.as_ref().filter(|_| is_hangup);
-        if let Some(prompt) = row.and_then(|row| row.prompt_at_hangup(leg, heard))
+        if let Some(prompt) = row.and_then(|row| row.prompt_at_hangup(leg, audio))
             && self.context.state.read().has_level(3)
         {
             self.outbox.push(Observation::HungUpDuring { leg, prompt });
@@ -28,67 +28,67 @@ impl CallState {
     /// together. Exceptions: a caller not yet connected to the agent, who keeps waiting; the peer of a failed phone; a
     /// caller who gets a post-call survey; a transferee; and the peer of a party with a second call, which may be an
     /// attended transfer.
-    pub(super) fn end_peer_leg(&mut self, gone: LegId, cause: Cause, myself: &ActorRef<CallMessage>) {
+    pub(super) fn end_peer_leg(&mut self, ended: LegId, cause: Cause, myself: &ActorRef<CallMessage>) {
         // The leg sent a REFER and hung up immediately.
-        if self.outbox.has_pending_transfer(gone) {
+        if self.outbox.has_pending_transfer(ended) {
             return;
         }
-        let seen = self.observed.legs.get(&gone);
-        let announced = seen.is_some_and(|seen| seen.announced);
-        let other = {
+        let leg_state = self.observed.legs.get(&ended);
+        let announced = leg_state.is_some_and(|leg_state| leg_state.announced);
+        let peer = {
             let state = self.context.state.read();
             let row = state.calls.get(&self.call);
-            let row = row.filter(|row| announced || row.whisper_leg() != Some(gone));
+            let row = row.filter(|row| announced || row.whisper_leg() != Some(ended));
             // The last participant of a conference room stays connected.
             let row = row.filter(|row| row.room().is_none());
             // After a failed transfer, this party may be recalled.
-            let row = row.filter(|row| row.transfers.iter().all(|one| one.leg != gone));
+            let row = row.filter(|row| row.transfers.iter().all(|transfer| transfer.leg != ended));
             // After a timeout, `apply` decides between a requeue, failure treatment and a BYE.
-            let row = row.filter(|_| cause != Cause::SILENCE);
-            let row = row.filter(|row| row.leg(gone).is_none_or(|leg| leg.recovery_until.is_none()));
-            let row = row.filter(|row| state.survey_after(row, gone, cause).is_none());
+            let row = row.filter(|_| cause != Cause::NO_RESPONSE);
+            let row = row.filter(|row| row.leg(ended).is_none_or(|leg| leg.recovery_until.is_none()));
+            let row = row.filter(|row| state.survey_after(row, ended, cause).is_none());
             // The far end may have transferred the peer to the party in its other call.
-            let row = row.filter(|row| !state.is_in_other_call(row, gone));
-            let mut peers = row.into_iter().flat_map(|row| row.peers(gone));
-            let other = peers.next().map(|leg| leg.id);
+            let row = row.filter(|row| !state.is_in_other_call(row, ended));
+            let mut peers = row.into_iter().flat_map(|row| row.peers(ended));
+            let peer = peers.next().map(|leg| leg.id);
             // With several peers, the conference continues.
-            other.filter(|_| peers.next().is_none())
+            peer.filter(|_| peers.next().is_none())
         };
-        let up = |leg: &LegId| {
-            let phase = self.observed.legs.get(leg).map(|seen| seen.phase);
+        let is_up = |leg: &LegId| {
+            let phase = self.observed.legs.get(leg).map(|leg_state| leg_state.phase);
             phase == Some(LegPhase::Up)
         };
         // Without a lease this node cannot signal. The call's owner then ends the leg after the commit.
-        let Some(other) = other.filter(up).filter(|_| self.context.legs.can_signal()) else {
+        let Some(peer) = peer.filter(is_up).filter(|_| self.context.legs.can_signal()) else {
             return;
         };
-        self.end(other, Cause::NORMAL);
-        self.lingering = Some(other);
+        self.end(peer, Cause::NORMAL);
+        self.lingering = Some(peer);
         let myself = myself.clone();
         task::spawn(async move {
             tokio::time::sleep(limits::LINGER).await;
             // The actor may have stopped in the meantime, in which case there is nothing to do.
-            let _ = myself.cast(CallMessage::Lingered);
+            let _ = myself.cast(CallMessage::LingerElapsed);
         });
     }
 
     /// Cancels the ringing legs of a caller who hung up, without waiting for the commit. The caller's end is committed
     /// before theirs, so that no agent is charged with a missed call.
-    pub(super) fn cancel_ringing(&mut self, gone: LegId) {
-        let rung: Vec<LegId> = {
+    pub(super) fn cancel_ringing(&mut self, ended: LegId) {
+        let ringing: Vec<LegId> = {
             let state = self.context.state.read();
             let row = state.calls.get(&self.call);
             let row = row.filter(|row| row.is_waiting() || row.is_ringing());
-            let row = row.filter(|row| row.caller().is_some_and(|leg| leg.id == gone));
-            let far = row.into_iter().flat_map(|row| row.legs.iter().skip(1));
-            far.map(|leg| leg.id).collect()
+            let row = row.filter(|row| row.caller().is_some_and(|leg| leg.id == ended));
+            let callees = row.into_iter().flat_map(|row| row.legs.iter().skip(1));
+            callees.map(|leg| leg.id).collect()
         };
         // Without a lease this node cannot signal. The call's owner then ends the legs after the commit.
-        if rung.is_empty() || !self.context.legs.can_signal() {
+        if ringing.is_empty() || !self.context.legs.can_signal() {
             return;
         }
-        for leg in rung {
-            let phase = self.observed.legs.get(&leg).map(|seen| seen.phase);
+        for leg in ringing {
+            let phase = self.observed.legs.get(&leg).map(|leg_state| leg_state.phase);
             // An answer that is being committed is left alone: `apply` decides what becomes of it.
             if matches!(phase, Some(LegPhase::Calling | LegPhase::Alerting)) {
                 self.end(leg, Cause::NORMAL);
@@ -98,9 +98,9 @@ impl CallState {
 
     /// True for an outgoing leg that was cancelled before its INVITE was sent.
     pub(super) fn is_unsent(&self, row: Option<&CallRow>, leg: LegId) -> bool {
-        let own = row.and_then(|row| row.leg(leg));
-        let fresh = own.is_some_and(|leg| leg.target.is_some() && leg.seen == ObservedLegState::Fresh);
-        fresh && !self.observed.legs.contains_key(&leg)
+        let leg_row = row.and_then(|row| row.leg(leg));
+        let is_fresh = leg_row.is_some_and(|leg| leg.target.is_some() && leg.observed == ObservedLegState::Fresh);
+        is_fresh && !self.observed.legs.contains_key(&leg)
     }
 
     /// This actor's legs that have moved to another call, each with whether this node owns that call.
@@ -115,13 +115,13 @@ impl CallState {
 
     /// Rejects the in-flight REFERs of legs that have moved to another call.
     pub(super) fn reject_transfers(&self) {
-        let asked = self.outbox.transfers();
-        let asked: Vec<_> = {
+        let requests = self.outbox.transfers();
+        let requests: Vec<_> = {
             let state = self.context.state.read();
             let has_moved = |(leg, _): &(LegId, u32)| state.joined_call(*leg).is_some();
-            asked.filter(has_moved).collect()
+            requests.filter(has_moved).collect()
         };
-        for (leg, request) in asked {
+        for (leg, request) in requests {
             let status = 500;
             let report = TransferReport { request, status };
             self.context.legs.notify_transfer(leg, report);
@@ -130,10 +130,10 @@ impl CallState {
 
     /// Hands legs that have moved to another call over to its actor. If another node owns that call, they are dropped
     /// here without signalling.
-    pub(super) fn hand_over_legs(&mut self, joined: Vec<(LegId, bool)>) {
-        for (leg, stays_here) in joined {
+    pub(super) fn hand_over_legs(&mut self, moved: Vec<(LegId, bool)>) {
+        for (leg, is_local) in moved {
             self.observed.legs.remove(&leg);
-            if !stays_here {
+            if !is_local {
                 self.context.legs.relinquish(leg);
             }
         }
@@ -144,7 +144,7 @@ impl CallState {
     pub(super) fn end_unadmitted_call(&mut self, row: &CallRow) {
         let incoming = |leg: &&LegRow| leg.role == LegRole::Caller && leg.target.is_none();
         let fresh = row.caller().filter(incoming);
-        let fresh = fresh.filter(|leg| leg.seen == ObservedLegState::Fresh && !row.moved);
+        let fresh = fresh.filter(|leg| leg.observed == ObservedLegState::Fresh && !row.moved);
         let Some(caller) = fresh.map(|leg| leg.id) else {
             return;
         };
@@ -157,7 +157,7 @@ impl CallState {
 
     /// Reports the end of a leg that never started, since no leg event will.
     pub(super) fn report_unstarted_leg(&mut self, leg: LegId, cause: Cause) {
-        self.phase(leg, LegPhase::Gone);
+        self.set_phase(leg, LegPhase::Gone);
         self.outbox.push(Observation::leg_ended(leg, cause));
     }
 }

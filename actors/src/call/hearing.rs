@@ -9,7 +9,7 @@ use strowger_model::ids::LegId;
 use super::CallState;
 
 /// Whether `audio` is a mix that includes `source`.
-fn has_in_mix(audio: &Audio, source: LegId) -> bool {
+fn mix_includes(audio: &Audio, source: LegId) -> bool {
     matches!(audio, Audio::Mix(sources) if sources.contains(&source))
 }
 
@@ -18,8 +18,8 @@ impl CallState {
     /// until now.
     pub(super) fn reconnect_audio(&mut self, caller: LegId) {
         for (id, leg) in &mut self.observed.legs {
-            let hears = leg.audio == Audio::Bridge(caller) || has_in_mix(&leg.audio, caller);
-            if *id == caller || hears {
+            let is_peer = leg.audio == Audio::Bridge(caller) || mix_includes(&leg.audio, caller);
+            if *id == caller || is_peer {
                 // Only the observed state changes. The next reconcile sees the difference and sets the audio again.
                 leg.audio = Audio::Silence;
             }
@@ -33,7 +33,7 @@ impl CallState {
             return;
         };
         if !self.outbox.has_pending_activity(leg) && self.context.legs.has_remote_activity(leg) {
-            self.outbox.push(Observation::LegHeard { leg });
+            self.outbox.push(Observation::LegVerified { leg });
         }
     }
 
@@ -49,7 +49,7 @@ impl CallState {
     /// Rebuilds the mixes that include a resumed leg, since those built earlier lack it.
     pub(super) fn refresh_mixes(&mut self, source: LegId) {
         let legs = self.observed.legs.values_mut();
-        for leg in legs.filter(|leg| has_in_mix(&leg.audio, source)) {
+        for leg in legs.filter(|leg| mix_includes(&leg.audio, source)) {
             leg.audio = Audio::Silence;
         }
     }

@@ -28,13 +28,13 @@ const SLOT_WAIT_MS: u64 = 450;
 /// The campaigns that a queue's actor paces or blends, in the order of the site file.
 pub(super) fn campaigns(state: &State, (tenant, queue): &TenantKey<QueueName>) -> Vec<TenantKey<CampaignName>> {
     let all = state.site(tenant).into_iter().flat_map(|site| &site.records.campaigns);
-    let own = all.filter(|(_, spec)| {
+    let matching = all.filter(|(_, spec)| {
         spec.queue.as_ref() == Some(queue)
-            && (spec.pace == DiallingMode::Predictive || spec.dialer.blend_below_percent.is_some())
+            && (spec.dialling_mode == DiallingMode::Predictive || spec.dialer.blend_below_percent.is_some())
     });
-    let mut own: Vec<_> = own.collect();
-    own.sort_by_key(|(_, spec)| spec.place);
-    own.into_iter().map(|(name, _)| (tenant.clone(), name.clone())).collect()
+    let mut matching: Vec<_> = matching.collect();
+    matching.sort_by_key(|(_, spec)| spec.position);
+    matching.into_iter().map(|(name, _)| (tenant.clone(), name.clone())).collect()
 }
 
 /// Runs a round on every tick while there is work.
@@ -54,7 +54,7 @@ pub(super) async fn run(
         for pacer in &mut pacers {
             if context.effects.has_lease() {
                 pacer.blend(&context, &queue).await;
-                pacer.pace(&context).await;
+                pacer.run_pacing(&context).await;
             }
             let now = context.effects.now();
             is_active |= pacer.is_dialling(&context.state.read(), now);
@@ -103,7 +103,7 @@ impl Pacer {
         }
     }
 
-    async fn pace(&mut self, context: &ActorContext) {
+    async fn run_pacing(&mut self, context: &ActorContext) {
         for _ in 0..DEFER_COMMANDS {
             let held_until = context.state.read().campaign_held_until(&self.campaign);
             match held_until.since(context.effects.now()) {
@@ -112,7 +112,7 @@ impl Pacer {
                 _ => return,
             }
             let now = context.effects.now();
-            let plan = context.state.read().plan_pace(&self.campaign, now);
+            let plan = context.state.read().plan_pacing(&self.campaign, now);
             let Some(plan) = plan else { return };
             // The same plan may succeed now, if it waited for an agent to reserve.
             let ready = context.state.read().ready_for_campaign(&self.campaign).len();
@@ -132,8 +132,8 @@ impl Pacer {
             if !self.has_due_task(context).await {
                 return;
             }
-            match self.propose(context, TaskChange::Pace(plan.clone())).await {
-                Some(Reply::Refused(Rejection::NobodyDue(_))) => sleep(DEFER_INTERVAL).await,
+            match self.propose(context, TaskChange::Pacing(plan.clone())).await {
+                Some(Reply::Refused(Rejection::NoTaskDue(_))) => sleep(DEFER_INTERVAL).await,
                 Some(Reply::Refused(Rejection::DialHeld(_))) => {}
                 // A plan that started a call never recurs, because it references the previous call.
                 Some(_) | None => {
@@ -156,7 +156,7 @@ impl Pacer {
         {
             let state = context.state.read();
             let counts = state.campaigns.get(&self.campaign).map(|row| row.counts);
-            if counts.is_none_or(|counts| counts.due + counts.again == 0) {
+            if counts.is_none_or(|counts| counts.due + counts.retry == 0) {
                 return false;
             }
             agents.extend(state.ready_for_campaign(&self.campaign));
@@ -172,6 +172,6 @@ impl Pacer {
 
     async fn propose(&self, context: &ActorContext, change: TaskChange) -> Option<Reply> {
         let command = Command::crm(self.campaign.0.clone(), CrmChange::Task(change));
-        context.commands.propose(&command, limits::PROPOSE).await.ok()
+        context.commands.propose(&command, limits::PROPOSE_TIMEOUT).await.ok()
     }
 }

@@ -28,12 +28,12 @@ macro_rules! counters {
         pub struct Counters([u64; 13]);
 
         impl Counters {
-            pub fn of(tally: &StatsCounters) -> Self {
-                Self([$(tally.$field),*])
+            pub fn from_stats(stats: &StatsCounters) -> Self {
+                Self([$(stats.$field),*])
             }
 
             /// Expands to [`StatsCounters`], with the other fields zero.
-            pub fn tally(self) -> StatsCounters {
+            pub fn to_stats(self) -> StatsCounters {
                 let [$($field),*] = self.0;
                 StatsCounters { $($field,)* ..StatsCounters::default() }
             }
@@ -60,8 +60,8 @@ counters!(
 impl Counters {
     /// The running totals of a queue.
     pub fn for_queue(state: &State, (tenant, name): &TenantKey<QueueName>) -> Self {
-        let row = state.figures.get(&(tenant.clone(), Subject::Queue(name.clone())));
-        row.map(|row| Self::of(&row.tally)).unwrap_or_default()
+        let row = state.stats.get(&(tenant.clone(), Subject::Queue(name.clone())));
+        row.map(|row| Self::from_stats(&row.counters)).unwrap_or_default()
     }
 
     /// The saturating difference.
@@ -173,15 +173,15 @@ impl Windows {
         now: TimeMs,
     ) {
         let mut windows = self.lock();
-        let kept = windows.remove(&queue).filter(|window| window.is_fresh(now));
-        let (samples, updated_at) = kept.map_or((samples.into(), now), |window| (window.samples, window.updated_at));
+        let fresh = windows.remove(&queue).filter(|window| window.is_fresh(now));
+        let (samples, updated_at) = fresh.map_or((samples.into(), now), |window| (window.samples, window.updated_at));
         windows.insert(queue, Window { day, midnight, samples, updated_at });
     }
 
     /// Stores a published window. During a handover both actors publish, and the longer history wins.
     pub(crate) fn accept(&self, queue: TenantKey<QueueName>, window: Window) {
         let mut windows = self.lock();
-        let is_better = |own: &Window| own.is_fresh(window.updated_at) && own.trend().count() > window.trend().count();
+        let is_better = |cached: &Window| cached.is_fresh(window.updated_at) && cached.trend().count() > window.trend().count();
         if !windows.get(&queue).is_some_and(is_better) {
             windows.insert(queue, window);
         }
@@ -210,7 +210,7 @@ mod tests {
     }
 
     #[test]
-    fn spans_start_at_the_right_sample() {
+    fn span_baseline_selects_the_correct_sample() {
         for (minutes, span, now, start) in [
             (0..60, Span::HalfHour, 60, Some(30)),
             (0..29, Span::HalfHour, 29, Some(0)),
@@ -220,7 +220,7 @@ mod tests {
             (0..60, Span::Today, 60, None),
         ] {
             let baseline = window(minutes).baseline(span, minute(now));
-            assert_eq!(baseline.map(|(_, counters)| counters.tally().entered), start, "{span:?} {now}");
+            assert_eq!(baseline.map(|(_, counters)| counters.to_stats().entered), start, "{span:?} {now}");
         }
     }
 

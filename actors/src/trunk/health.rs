@@ -112,7 +112,7 @@ mod tests {
     }
 
     #[test]
-    fn quality_is_judged_over_all_nodes_with_hysteresis() {
+    fn quality_is_aggregated_over_nodes_with_hysteresis() {
         let (mut health, now) = (Health::default(), Instant::now());
         let mut is_raised = false;
         for (node, poor, percent) in [

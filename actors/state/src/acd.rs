@@ -22,7 +22,7 @@ use strowger_model::call::reconcile::CallObserved;
 use strowger_model::call::stage::Stage;
 use strowger_model::call::{CallRow, Cause, LegTarget};
 use strowger_model::command::Rejection;
-use strowger_model::desktop::session::LastTalk;
+use strowger_model::desktop::session::LastCall;
 use strowger_model::ids::{AgentId, CallId, Extension, LegId, QueueName, TenantKey};
 use strowger_model::limits;
 use strowger_model::security::user::PinHash;
@@ -65,8 +65,8 @@ impl State {
         self.site(tenant)?.agents.get(id)
     }
 
-    pub fn last_talk_of(&self, key: &TenantKey<AgentId>) -> Option<&LastTalk> {
-        self.agents.get(key)?.workplace.last.as_ref()
+    pub fn last_call_of(&self, key: &TenantKey<AgentId>) -> Option<&LastCall> {
+        self.agents.get(key)?.desktop.last.as_ref()
     }
 
     /// The agents who serve a queue's calls at this step of its rule.
@@ -79,7 +79,7 @@ impl State {
         self.callbacks.get(&self.calls.get(&id)?.callback?)
     }
 
-    pub fn agent_station(&self, key: &TenantKey<AgentId>) -> Option<TenantKey<Extension>> {
+    pub fn agent_extension_key(&self, key: &TenantKey<AgentId>) -> Option<TenantKey<Extension>> {
         let extension = self.agents.get(key)?.extension.clone()?;
         Some((key.0.clone(), extension))
     }
@@ -109,29 +109,29 @@ impl State {
     }
 
     /// The configuration of the queue that the caller entered.
-    pub fn rules_of_queue(&self, call: &CallRow) -> Option<&QueueSpec> {
-        let visit = call.visit.as_ref()?;
-        self.queue_spec(&(call.tenant.clone(), visit.queue.clone()))
+    pub fn queue_spec_of_call(&self, call: &CallRow) -> Option<&QueueSpec> {
+        let queue_entry = call.queue_entry.as_ref()?;
+        self.queue_spec(&(call.tenant.clone(), queue_entry.queue.clone()))
     }
 
     /// The agent who has kept a queue caller on hold beyond the queue's limit, and the start of the hold.
     pub fn overdue_hold<'c>(&self, call: &'c CallRow, now: TimeMs) -> Option<(&'c AgentId, TimeMs)> {
-        let held = call.agent_hold()?;
-        let max_ms = self.rules_of_queue(call)?.hold_max_ms;
+        let hold = call.agent_hold()?;
+        let max_ms = self.queue_spec_of_call(call)?.hold_max_ms;
         let max_ms = max_ms.unwrap_or(limits::HOLD_MAX_MS);
-        let is_late = max_ms > 0 && now.since(held.since) >= max_ms;
-        is_late.then_some((held.agent, held.since))
+        let is_overdue = max_ms > 0 && now.since(hold.since) >= max_ms;
+        is_overdue.then_some((hold.agent, hold.since))
     }
 
     /// The internal parties that a supervisor at this extension can currently monitor on a call: agents by id, others
     /// by extension.
-    pub fn monitored_parties(&self, call: &CallRow, at: &Extension) -> BTreeSet<String> {
-        let talk = call.in_talk(&CallObserved::default()).into_iter();
-        let names = talk.filter_map(|leg| {
+    pub fn monitored_parties(&self, call: &CallRow, supervisor: &Extension) -> BTreeSet<String> {
+        let connected_legs = call.talking_legs(&CallObserved::default()).into_iter();
+        let names = connected_legs.filter_map(|leg| {
             let extension = self.party_at(call, leg).extension;
             let agent = self.agent_of_leg(call, leg);
             let name = agent.map(|agent| agent.to_string());
-            let is_other = extension.as_ref() != Some(at);
+            let is_other = extension.as_ref() != Some(supervisor);
             let name = name.or_else(|| Some(extension?.to_string()));
             name.filter(|_| is_other)
         });
@@ -139,14 +139,14 @@ impl State {
     }
 
     /// True if an extension has reached its limit of queue calls, not counting `except`.
-    pub(crate) fn is_at_queued_call_limit(&self, key: &TenantKey<Extension>, but: Option<CallId>) -> bool {
-        let is_own = |call: &&CallRow| {
-            let is_served = call.visit.is_some() && !call.is_over() && Some(call.id) != but;
-            is_served && self.served_party(call).extension.as_ref() == Some(&key.1)
+    pub(crate) fn is_at_queued_call_limit(&self, key: &TenantKey<Extension>, except: Option<CallId>) -> bool {
+        let is_from_extension = |call: &&CallRow| {
+            let is_queue_call = call.queue_entry.is_some() && !call.is_over() && Some(call.id) != except;
+            is_queue_call && self.served_party(call).extension.as_ref() == Some(&key.1)
         };
-        let calls = self.occupied.get(key).into_iter().flatten();
+        let calls = self.extension_calls.get(key).into_iter().flatten();
         let calls = calls.filter_map(|call| self.calls.get(call));
-        !self.is_fixed_device(key) && calls.filter(is_own).count() >= limits::QUEUED_PER_EXTENSION
+        !self.is_fixed_device(key) && calls.filter(is_from_extension).count() >= limits::QUEUED_PER_EXTENSION
     }
 
     /// The same check for the party of a call that is being routed to a queue.
@@ -160,16 +160,16 @@ impl State {
     }
 
     /// Reports invariant violations of saved queue positions.
-    pub(crate) fn check_saved_positions(&self, broken: &mut Vec<String>) {
-        for row in self.places.values() {
+    pub(crate) fn check_saved_positions(&self, violations: &mut Vec<String>) {
+        for row in self.saved_positions.values() {
             let queue = (row.tenant.clone(), row.queue.clone());
-            let places = self.waiting.get(&queue);
-            if places.is_some_and(|places| places.contains_key(&row.order)) {
-                broken.push(format!("a place kept in {} is taken", row.queue));
+            let positions = self.waiting.get(&queue);
+            if positions.is_some_and(|positions| positions.contains_key(&row.order)) {
+                violations.push(format!("a place kept in {} is taken", row.queue));
             }
         }
-        if self.places.len() > limits::PLACES_KEPT {
-            broken.push(String::from("more places are kept than may be"));
+        if self.saved_positions.len() > limits::SAVED_POSITIONS {
+            violations.push(String::from("more places are kept than may be"));
         }
     }
 
@@ -187,8 +187,8 @@ impl State {
         let queue = call.origin_queue(leg)?;
         let site = self.site(&call.tenant)?;
         let flow = site.queues.get(queue)?.survey.as_ref()?;
-        let is_there = site.flows.contains_key(flow);
-        is_there.then(|| (queue.clone(), Script::Flow(flow.clone())))
+        let exists = site.flows.contains_key(flow);
+        exists.then(|| (queue.clone(), Script::Flow(flow.clone())))
     }
 
     /// The PIN that is expected on a leg.

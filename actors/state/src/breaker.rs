@@ -12,8 +12,8 @@ use crate::State;
 impl State {
     pub fn has_healthy_route(&self, site: &Site) -> bool {
         site.routes.iter().filter(|route| route.permits(None)).flat_map(|route| &route.trunks).any(|choice| {
-            let trunk = (site.tenant.clone(), choice.what.clone());
-            self.trunk_outage(&trunk).is_none() && self.trunks.get(&trunk).is_some_and(|row| !row.is_off)
+            let trunk = (site.tenant.clone(), choice.value.clone());
+            self.trunk_outage(&trunk).is_none() && self.trunks.get(&trunk).is_some_and(|row| !row.is_disabled)
         })
     }
 
@@ -35,11 +35,11 @@ impl State {
         self.calls.values().any(|call| {
             row.outage_leg.is_none_or(|leg| call.id.index() > leg.index())
                 && call.answered_at.is_none()
-                && self.may_meet_bot(call, row)
+                && self.may_reach_bot(call, row)
         })
     }
 
-    pub fn may_meet_bot(&self, call: &CallRow, row: &BreakerRow) -> bool {
+    pub fn may_reach_bot(&self, call: &CallRow, row: &BreakerRow) -> bool {
         let task = call.task.as_ref().filter(|_| !call.is_over());
         task.zip(self.site(&call.tenant)).is_some_and(|(task, site)| {
             site.campaign(&task.campaign).is_some_and(|spec| guards(row, site, &spec.content))

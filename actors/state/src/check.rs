@@ -10,7 +10,7 @@ use crate::State;
 impl State {
     /// Returns a description of each violated invariant.
     pub fn check_invariants(&self) -> Vec<String> {
-        let mut broken = Vec::new();
+        let mut violations = Vec::new();
         for agent in self.agents.values() {
             let (call, offered) = match &agent.activity {
                 AgentActivity::Offered(call) => (call, true),
@@ -18,184 +18,184 @@ impl State {
                 AgentActivity::Idle | AgentActivity::WrapUp(_) => continue,
             };
             let Some(row) = self.calls.get(call) else {
-                broken.push(format!("agent {} is assigned to {call}, which has ended", agent.id));
+                violations.push(format!("agent {} is assigned to {call}, which has ended", agent.id));
                 continue;
             };
-            let at_him = row
+            let has_leg = row
                 .legs
                 .iter()
                 .any(|leg| leg.is_live() && leg.role == strowger_model::call::LegRole::Agent(agent.id.clone()));
-            let dials = matches!(row.stage, Stage::Dialling { .. });
-            if !at_him && !dials {
-                broken.push(format!("agent {} is assigned to {call} without a leg", agent.id));
+            let is_dialling = matches!(row.stage, Stage::Dialling { .. });
+            if !has_leg && !is_dialling {
+                violations.push(format!("agent {} is assigned to {call} without a leg", agent.id));
             }
             if !offered && row.is_waiting() && !row.was_transferred_by(&agent.id) {
-                broken.push(format!("agent {} is connected to {call}, which is still queued", agent.id));
+                violations.push(format!("agent {} is connected to {call}, which is still queued", agent.id));
             }
         }
-        broken.extend(self.check_stats());
+        violations.extend(self.check_stats());
         for call in self.calls.values() {
             if !self.nodes.get(&call.owner).is_some_and(|node| node.up) {
-                broken.push(format!("{} belongs to {}, which is down", call.id, call.owner));
+                violations.push(format!("{} belongs to {}, which is down", call.id, call.owner));
             }
             let row = self.addresses.get(&call.address);
             let anchored = row.is_some_and(|row| row.holder == Some(call.owner) && row.epoch == call.address_epoch);
             if !anchored {
-                broken.push(format!("{} is at an address its owner does not hold", call.id));
+                violations.push(format!("{} is at an address its owner does not hold", call.id));
             }
             // An API-originated call may have no phone to ring after a failover. It ends at its deadline.
             let had_caller = call.legs.iter().any(|leg| leg.role == LegRole::Caller);
             let may_be_empty = call.moved && call.stage == Stage::Clearing && !had_caller;
             if call.legs.iter().all(|leg| !leg.is_live()) && !may_be_empty {
-                broken.push(format!("{} has no live leg", call.id));
+                violations.push(format!("{} has no live leg", call.id));
             }
-            if let Some(who) = call.stage.view().missing_party(call) {
-                broken.push(format!("{} continues without its {who}", call.id));
+            if let Some(party) = call.stage.view().missing_party(call) {
+                violations.push(format!("{} continues without its {party}", call.id));
             }
             let is_leaving = |leg: &strowger_model::call::LegRow| !leg.is_live() || leg.has_answered_late();
-            if call.recorded && !(call.stage == Stage::Clearing && call.legs.iter().all(is_leaving)) {
-                broken.push(format!("{} is still active after its CDR was written", call.id));
+            if call.is_cdr_written && !(call.stage == Stage::Clearing && call.legs.iter().all(is_leaving)) {
+                violations.push(format!("{} is still active after its CDR was written", call.id));
             }
             if matches!(call.stage, Stage::Waiting) != self.queue_position(call).is_some() {
-                broken.push(format!("{} has a stage that does not match its queue position", call.id));
+                violations.push(format!("{} has a stage that does not match its queue position", call.id));
             }
         }
         for row in self.addresses.values() {
             if row.holder.is_some_and(|holder| row.barred.contains_key(&holder)) {
-                broken.push(format!("{} is held by a barred node", row.address));
+                violations.push(format!("{} is held by a barred node", row.address));
             }
             if let Some(lead) = row.follows
                 && row.holder.is_some()
                 && row.holder != self.holder(lead)
             {
-                broken.push(format!("{} is not on the same node as its lead {lead}", row.address));
+                violations.push(format!("{} is not on the same node as its lead {lead}", row.address));
             }
         }
-        self.check_channels(&mut broken);
-        self.check_outbound_calls(&mut broken);
-        self.check_bills(&mut broken);
-        if self.watched != self.build_watcher_index() {
-            broken.push(String::from("the watcher index differs from the rows"));
+        self.check_channels(&mut violations);
+        self.check_outbound_calls(&mut violations);
+        self.check_bills(&mut violations);
+        if self.watchers != self.build_watcher_index() {
+            violations.push(String::from("the watcher index differs from the rows"));
         }
-        self.check_indexes(&mut broken);
-        self.check_saved_positions(&mut broken);
-        self.check_callbacks(&mut broken);
-        self.check_offers(&mut broken);
-        self.check_conversations(&mut broken);
-        self.check_times(&mut broken);
+        self.check_indexes(&mut violations);
+        self.check_saved_positions(&mut violations);
+        self.check_callbacks(&mut violations);
+        self.check_offers(&mut violations);
+        self.check_conversations(&mut violations);
+        self.check_times(&mut violations);
         if self.dispatch != self.derived_dispatch() {
-            broken.push(String::from("the pools differ from the rows"));
+            violations.push(String::from("the pools differ from the rows"));
         }
-        broken
+        violations
     }
 
     /// A callback that is being dialled or offered, and its call, must refer to each other.
-    fn check_callbacks(&self, broken: &mut Vec<String>) {
+    fn check_callbacks(&self, violations: &mut Vec<String>) {
         for row in self.callbacks.values() {
             let (Some(id), Some(agent)) = (row.state.call(), row.state.agent()) else {
                 continue;
             };
             let key = (row.tenant.clone(), agent.clone());
             let agent = self.agents.get(&key).map(|agent| &agent.activity);
-            let (offered, talks) = (AgentActivity::Offered(id), AgentActivity::Talking(id));
+            let (offered, talking) = (AgentActivity::Offered(id), AgentActivity::Talking(id));
             let stage = self.calls.get(&id).map(|call| &call.stage);
-            let kept = match (&row.state, stage) {
+            let is_consistent = match (&row.state, stage) {
                 (CallbackState::Offered { .. }, Some(Stage::Offering(offering))) => {
                     offering.agent == key.1 && agent == Some(&offered)
                 }
                 (CallbackState::Dialling { .. }, Some(Stage::Dialling(dialling))) => {
-                    let near = dialling.near.is_some();
-                    agent == Some(if near { &talks } else { &offered })
+                    let has_agent_leg = dialling.agent_leg.is_some();
+                    agent == Some(if has_agent_leg { &talking } else { &offered })
                 }
-                (CallbackState::Offered { .. }, Some(Stage::VoicemailPreview(hearing))) => {
-                    hearing.agent == key.1 && agent == Some(&talks)
+                (CallbackState::Offered { .. }, Some(Stage::VoicemailPreview(preview))) => {
+                    preview.agent == key.1 && agent == Some(&talking)
                 }
                 _ => false,
             };
-            if !kept {
-                broken.push(format!("callback {} has no matching call", row.id));
+            if !is_consistent {
+                violations.push(format!("callback {} has no matching call", row.id));
             }
         }
-        for row in self.messages.values().filter(|row| row.is_unscreened) {
+        for row in self.messages.values().filter(|row| row.awaits_silence_check) {
             let deadline = strowger_model::deadline::Deadline::Voicemail(row.id);
             if !self.deadlines.iter().any(|(_, due)| *due == deadline) {
-                broken.push(format!("voicemail {} awaits its silence check but has no deadline", row.id));
+                violations.push(format!("voicemail {} awaits its silence check but has no deadline", row.id));
             }
         }
         if self.callback_index != CallbackIndex::from_rows(self.callbacks.values()) {
-            broken.push(String::from("the callback index differs from the rows"));
+            violations.push(String::from("the callback index differs from the rows"));
         }
         for call in self.calls.values() {
             let origin = call.callback.and_then(|origin| self.callbacks.get(&origin));
-            let own = origin.is_some_and(|row| row.state.call() == Some(call.id));
-            let (begun, offering) = match &call.stage {
+            let is_linked = origin.is_some_and(|row| row.state.call() == Some(call.id));
+            let (started, offering) = match &call.stage {
                 Stage::Dialling(dialling) => {
-                    let live = dialling.near.is_none_or(|near| {
-                        let leg = call.leg(near);
-                        leg.is_some_and(|leg| leg.is_live() && leg.want == DesiredLegState::Answer)
+                    let live = dialling.agent_leg.is_none_or(|agent_leg| {
+                        let leg = call.leg(agent_leg);
+                        leg.is_some_and(|leg| leg.is_live() && leg.desired == DesiredLegState::Answer)
                     });
                     (live, false)
                 }
                 Stage::Offering { .. } | Stage::VoicemailPreview { .. } => (false, true),
                 _ => (false, false),
             };
-            if (begun || offering) != own || begun && call.attempt == 0 {
-                broken.push(format!("{} is dialling without a matching callback", call.id));
+            if (started || offering) != is_linked || started && call.attempt == 0 {
+                violations.push(format!("{} is dialling without a matching callback", call.id));
             }
             let customers =
                 call.legs.iter().filter(|leg| matches!(leg.role, LegRole::Extension(_) | LegRole::Trunk(..)));
             if offering && (call.attempt > 0 || customers.count() > 0) {
-                broken.push(format!("{} dials before the agent has answered", call.id));
+                violations.push(format!("{} dials before the agent has answered", call.id));
             }
         }
     }
 
     /// An offer and its agent must refer to each other, and concurrent offers must belong to one round.
-    fn check_offers(&self, broken: &mut Vec<String>) {
+    fn check_offers(&self, violations: &mut Vec<String>) {
         for call in self.calls.values() {
-            let Some(visit) = &call.visit else { continue };
+            let Some(queue_entry) = &call.queue_entry else { continue };
             // Ring-all offers share a deadline. Check that rather than the queue's strategy, which may have changed
             // since.
-            let until = visit.offers.first().map(|offer| offer.until);
-            if visit.offers.iter().any(|offer| Some(offer.until) != until) {
-                broken.push(format!("{} is offered to several agents", call.id));
+            let until = queue_entry.offers.first().map(|offer| offer.until);
+            if queue_entry.offers.iter().any(|offer| Some(offer.until) != until) {
+                violations.push(format!("{} is offered to several agents", call.id));
             }
-            if !visit.offers.is_empty() && !call.is_waiting() {
-                broken.push(format!("{} is offered but not waiting", call.id));
+            if !queue_entry.offers.is_empty() && !call.is_waiting() {
+                violations.push(format!("{} is offered but not waiting", call.id));
             }
-            for offer in &visit.offers {
+            for offer in &queue_entry.offers {
                 let key = (call.tenant.clone(), offer.agent.clone());
                 let agent = self.agents.get(&key);
                 if !agent.is_some_and(|agent| agent.activity == AgentActivity::Offered(call.id)) {
-                    broken.push(format!("agent {} is not in the offered state for {}", offer.agent, call.id));
+                    violations.push(format!("agent {} is not in the offered state for {}", offer.agent, call.id));
                 }
             }
         }
         // No caller may be waiting while an eligible agent is ready.
-        for (call, seeker) in self.dispatch.routing_requests() {
-            let pool = match &seeker.search {
+        for (call, request) in self.dispatch.routing_requests() {
+            let pool = match &request.search {
                 strowger_model::acd::dispatch::AgentSearch::Pool(pool) => self.dispatch.pool(*pool),
                 strowger_model::acd::dispatch::AgentSearch::Agent(_) => None,
             };
             if let Some(pool) = pool
                 && let Some(agent) = self.eligible_agents(pool, call).next()
             {
-                broken.push(format!("{call} waits while {agent} is ready"));
+                violations.push(format!("{call} waits while {agent} is ready"));
             }
         }
     }
 
     /// An agent's per-state times must sum to the logged-in time.
-    fn check_times(&self, broken: &mut Vec<String>) {
+    fn check_times(&self, violations: &mut Vec<String>) {
         let now = self.meta.now;
         for agent in self.agents.values() {
             let sum: u64 = agent.times_at(now).iter().sum();
             if sum != agent.work_ms_at(now) {
-                broken.push(format!("the times of agent {} do not add up", agent.id));
+                violations.push(format!("the times of agent {} do not add up", agent.id));
             }
-            let out = agent.shown == AgentState::SignedOut;
-            if out == agent.at_work_since.is_some() {
-                broken.push(format!("agent {} has an inconsistent sign-in state", agent.id));
+            let is_signed_out = agent.reported_state == AgentState::SignedOut;
+            if is_signed_out == agent.signed_in_since.is_some() {
+                violations.push(format!("agent {} has an inconsistent sign-in state", agent.id));
             }
         }
     }

@@ -26,7 +26,8 @@ pub struct CompareRow {
     /// This replica's hash before that entry.
     pub hash: [u8; 16],
     /// The hashes that the nodes reported.
-    pub told: BTreeMap<NodeId, [u8; 16]>,
+    #[serde(rename = "told")]
+    pub reports: BTreeMap<NodeId, [u8; 16]>,
     /// Index of the last entry of the comparison.
     pub last: u64,
     /// Every node has reported, and no hash has a majority.
@@ -40,7 +41,7 @@ impl State {
             index: self.meta.index,
             at: self.meta.now,
             hash: self.meta.hash,
-            told: BTreeMap::new(),
+            reports: BTreeMap::new(),
             last: self.meta.index,
             undecided: false,
         };
@@ -59,10 +60,10 @@ impl State {
         if row.diverged.is_some() || index != self.compare.index || index == 0 {
             return Reply::Refused(Rejection::Stale);
         }
-        self.compare.told.entry(node).or_insert(hash);
+        self.compare.reports.entry(node).or_insert(hash);
         self.compare.last = self.meta.index;
         self.batch.compare = true;
-        self.judge();
+        self.evaluate_hashes();
         Reply::Done
     }
 
@@ -74,31 +75,31 @@ impl State {
             row.diverged = None;
             self.batch.wakes.push(Wake::Cluster);
         }
-        self.batch.compare |= self.compare.told.remove(&node).is_some();
+        self.batch.compare |= self.compare.reports.remove(&node).is_some();
         Reply::Done
     }
 
     /// Marks every node whose hash differs from the majority's.
-    fn judge(&mut self) {
-        let sound = self.nodes.values().filter(|row| row.diverged.is_none());
-        let all = sound.count();
+    fn evaluate_hashes(&mut self) {
+        let healthy = self.nodes.values().filter(|row| row.diverged.is_none());
+        let voters = healthy.count();
         let mut counts: BTreeMap<[u8; 16], usize> = BTreeMap::new();
-        for hash in self.compare.told.values() {
+        for hash in self.compare.reports.values() {
             *counts.entry(*hash).or_default() += 1;
         }
-        let most = counts.iter().find(|(_, count)| **count * 2 > all);
-        let Some(right) = most.map(|(hash, _)| *hash) else {
-            let told = self.compare.told.len();
-            if told >= all && !self.compare.undecided {
+        let majority = counts.iter().find(|(_, count)| **count * 2 > voters);
+        let Some(majority_hash) = majority.map(|(hash, _)| *hash) else {
+            let report_count = self.compare.reports.len();
+            if report_count >= voters && !self.compare.undecided {
                 self.compare.undecided = true;
                 self.event("state.undecided", self.compare.index, []);
             }
             return;
         };
-        let told = self.compare.told.iter();
-        let wrong: Vec<NodeId> = told.filter(|(_, hash)| **hash != right).map(|(node, _)| *node).collect();
+        let reports = self.compare.reports.iter();
+        let diverged: Vec<NodeId> = reports.filter(|(_, hash)| **hash != majority_hash).map(|(node, _)| *node).collect();
         let index = self.compare.index;
-        for node in wrong {
+        for node in diverged {
             if self.diverged_at(node).is_some() {
                 continue;
             }

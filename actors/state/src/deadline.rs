@@ -19,7 +19,7 @@ impl State {
             if !self.is_stale_deadline(deadline) {
                 return Some(*due);
             }
-            late.get_or_insert(due.plus(limits::TICK_LATE_MS));
+            late.get_or_insert(due.plus(limits::TICK_SLACK_MS));
         }
         late
     }
@@ -31,7 +31,7 @@ impl State {
             Deadline::Agent(..)
             | Deadline::Registration(..)
             | Deadline::Events
-            | Deadline::Loans
+            | Deadline::TemporaryAssignments
             | Deadline::Failback
             | Deadline::RedateSweep
             | Deadline::Conversation(_)
@@ -39,8 +39,8 @@ impl State {
             | Deadline::ConversationRetention
             | Deadline::EmailIndex(_)
             | Deadline::SmsParts(_)
-            | Deadline::Leftover(_)
-            | Deadline::Place(..)
+            | Deadline::OrphanedLeg(_)
+            | Deadline::SavedPosition(..)
             | Deadline::Callback(_)
             | Deadline::Usage(..)
             | Deadline::Hours(..)
@@ -49,13 +49,13 @@ impl State {
             | Deadline::Token(_)
             | Deadline::Subscription(..)
             | Deadline::Case(..)
-            | Deadline::CasesOf(..)
+            | Deadline::OrphanedCases(..)
             | Deadline::Merge(..)
             | Deadline::ImportUndo(..)
             | Deadline::LeadLists
             | Deadline::Voicemail(_)
             | Deadline::Ban(..) => false,
-            Deadline::Minute(leg) => !self.bills.contains_key(leg),
+            Deadline::BilledMinute(leg) => !self.bills.contains_key(leg),
             Deadline::DurationWarning(call, leg) | Deadline::Duration(call, leg) => {
                 !self.calls.contains_key(call) && !self.joined.contains_key(leg)
             }

@@ -35,7 +35,7 @@ pub struct Trial {
 
 impl Trial {
     pub fn skips(&self, step: &Step) -> bool {
-        let of_kind = self.culprits.iter().filter(|one| one.kind == step.kind);
+        let of_kind = self.culprits.iter().filter(|culprit| culprit.kind == step.kind);
         self.culprits.contains(step)
             || of_kind.count() >= limits::QUARANTINE_PANICS_PER_ENTRY
             || self.limit.is_some_and(|limit| self.steps.len() >= limit)

@@ -46,7 +46,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_position_outside_the_journal_is_reported() {
+    fn position_outside_the_journal_yields_none() {
         let mut journal = Journal::default();
         (0..=CAPACITY).for_each(|key| journal.push(key));
         let end = journal.position();

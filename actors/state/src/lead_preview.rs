@@ -75,7 +75,7 @@ impl RowsRead for Overlay<'_> {
         let written = self
             .writes
             .range((table, prefix.to_vec())..)
-            .take_while(|((of, key), _)| *of == table && key.starts_with(prefix))
+            .take_while(|((written_table, key), _)| *written_table == table && key.starts_with(prefix))
             .filter(|((_, key), _)| after < Some(key.as_slice()));
         let (mut merged, mut deleted) = (BTreeMap::new(), 0_usize);
         for ((_, key), value) in written {

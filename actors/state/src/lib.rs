@@ -60,7 +60,7 @@ use strowger_model::conversation::index::ConversationIndex;
 use strowger_model::conversation::sms::SmsPartsRow;
 use strowger_model::conversation::{AccountRow, ConversationRow};
 use strowger_model::crm::ErasureRow;
-use strowger_model::crm::case_sum::CaseSumRow;
+use strowger_model::crm::case_sum::CaseSummaryRow;
 use strowger_model::deadline::Deadline;
 use strowger_model::fax::FaxMailRow;
 use strowger_model::ids::{
@@ -126,7 +126,7 @@ pub struct State {
     /// The parts of concatenated inbound SMS.
     pub sms_parts: RowTable<SmsPartsRow>,
     /// Live statistics of queues and agents.
-    pub figures: RowTable<StatsRow>,
+    pub stats: RowTable<StatsRow>,
     /// The current entry's counts, by 15-minute interval.
     pub intervals: count::Intervals,
     pub trunks: RowTable<TrunkRow>,
@@ -141,16 +141,16 @@ pub struct State {
     pub bills: RowTable<BillRow>,
     /// Banned sources.
     pub bans: RowTable<BanRow>,
-    pub failing: RowTable<UnreachablePhoneRow>,
+    pub unreachable_phones: RowTable<UnreachablePhoneRow>,
     pub hours: RowTable<HoursRow>,
     /// Legs of lost calls whose far ends have yet to be hung up.
     pub orphaned_legs: RowTable<OrphanedLegRow>,
     /// Queue positions saved for callers who hung up.
-    pub places: RowTable<SavedPositionRow>,
+    pub saved_positions: RowTable<SavedPositionRow>,
     /// Pending callbacks, by the call that requested each.
     pub callbacks: RowTable<CallbackRow>,
     /// Abandoned callers who have not been reached since, by their first abandoned call.
-    pub unreached: RowTable<AbandonedCallerRow>,
+    pub abandoned_callers: RowTable<AbandonedCallerRow>,
     /// Access tokens that were not revoked.
     pub tokens: RowTable<TokenRow>,
     /// Users, by name.
@@ -176,7 +176,7 @@ pub struct State {
     pub lead_lists: RowTable<strowger_model::outbound::list::LeadList>,
     pub progress: RowTable<JobCursor>,
     /// Open and overdue cases, for each kind that has some.
-    pub case_sums: RowTable<CaseSumRow>,
+    pub case_sums: RowTable<CaseSummaryRow>,
     /// Erasures that are in progress, or not yet confirmed by every node.
     pub erasures: RowTable<ErasureRow>,
     /// Rows of removed site objects, retained for a rollback.
@@ -193,9 +193,9 @@ pub struct State {
     pub quarantine: RowTable<QuarantineRow>,
     pub deadlines: BTreeSet<(TimeMs, Deadline)>,
     /// The calls of each extension. Derived from `calls`.
-    pub occupied: BTreeMap<TenantKey<Extension>, BTreeSet<CallId>>,
+    pub extension_calls: BTreeMap<TenantKey<Extension>, BTreeSet<CallId>>,
     /// Subscriptions to each extension. Derived from `subscriptions`.
-    pub watched: blf::WatcherIndex,
+    pub watchers: blf::WatcherIndex,
     /// Derived from `callbacks`.
     pub callback_index: CallbackIndex,
     /// When opening hours next need to be evaluated. Derived from `hours`.
@@ -207,7 +207,7 @@ pub struct State {
     /// Legs that hold a channel of each trunk. Derived from `calls` and `orphaned_legs`.
     pub channels: BTreeMap<TenantKey<TrunkName>, BTreeSet<LegId>>,
     /// The trunk calls of each extension. Derived from `calls`.
-    pub outward: BTreeMap<TenantKey<Extension>, BTreeSet<CallId>>,
+    pub trunk_calls: BTreeMap<TenantKey<Extension>, BTreeSet<CallId>>,
     /// Live emergency calls. Derived from `calls`.
     pub emergencies: BTreeSet<CallId>,
     /// Emergency calls that have yet to be dialled. Derived from `calls`.
@@ -246,7 +246,7 @@ impl State {
             conversations,
             accounts,
             sms_parts,
-            figures,
+            stats,
             intervals,
             trunks,
             breakers,
@@ -255,12 +255,12 @@ impl State {
             spending,
             bills,
             bans,
-            failing,
+            unreachable_phones,
             hours,
             orphaned_legs,
-            places,
+            saved_positions,
             callbacks,
-            unreached,
+            abandoned_callers,
             tokens,
             users,
             phones,
@@ -290,14 +290,14 @@ impl State {
             batch: _,
             isolation: _,
             // Derived from rows.
-            occupied: _,
-            watched: _,
+            extension_calls: _,
+            watchers: _,
             callback_index: _,
             hours_due: _,
             waiting: _,
             lines: _,
             channels: _,
-            outward: _,
+            trunk_calls: _,
             emergencies: _,
             undialled: _,
             moved: _,
@@ -317,7 +317,7 @@ impl State {
             conversations,
             accounts,
             sms_parts,
-            figures,
+            stats,
             intervals,
             trunks,
             breakers,
@@ -326,12 +326,12 @@ impl State {
             spending,
             bills,
             bans,
-            failing,
+            unreachable_phones,
             hours,
             orphaned_legs,
-            places,
+            saved_positions,
             callbacks,
-            unreached,
+            abandoned_callers,
             tokens,
             users,
             phones,
@@ -360,18 +360,18 @@ impl State {
     /// The tenant of a SIP domain, which may also be the tenant's original domain, a service address or the public
     /// address.
     pub fn tenant_of(&self, domain: &str) -> Option<&Arc<SiteRow>> {
-        let named = self.sites.values().find(|row| {
-            let own = [row.site.domain.as_str(), row.site.realm()];
-            own.iter().any(|one| one.eq_ignore_ascii_case(domain))
+        let by_name = self.sites.values().find(|row| {
+            let domains = [row.site.domain.as_str(), row.site.realm()];
+            domains.iter().any(|name| name.eq_ignore_ascii_case(domain))
         });
-        named.or_else(|| {
+        by_name.or_else(|| {
             let address = domain.trim_matches(['[', ']']).parse::<IpAddr>().ok()?;
             let is_public = |row: &&Arc<SiteRow>| {
                 let public = row.site.public.as_ref();
                 public.is_some_and(|public| public.address == address)
             };
-            let behind = self.sites.values().find(is_public);
-            behind.or_else(|| self.addresses.get(&address).and_then(|_| self.first_site()))
+            let by_public_address = self.sites.values().find(is_public);
+            by_public_address.or_else(|| self.addresses.get(&address).and_then(|_| self.first_site()))
         })
     }
 
@@ -415,8 +415,8 @@ impl State {
 
     /// The blobs that every node and every backup needs.
     pub fn needed_blobs(&self) -> BTreeSet<BlobId> {
-        let of_sites = self.sites.values().flat_map(|row| row.site.blobs.keys().copied());
-        of_sites.chain(self.outages.values().map(|row| row.notice)).collect()
+        let site_blobs = self.sites.values().flat_map(|row| row.site.blobs.keys().copied());
+        site_blobs.chain(self.outages.values().map(|row| row.notice)).collect()
     }
 
     pub fn holder(&self, address: IpAddr) -> Option<NodeId> {
@@ -424,12 +424,12 @@ impl State {
     }
 
     /// The service addresses that a node holds, followed by its node address.
-    pub fn listen_addresses(&self, node: NodeId, own: IpAddr) -> impl Iterator<Item = IpAddr> {
+    pub fn listen_addresses(&self, node: NodeId, node_address: IpAddr) -> impl Iterator<Item = IpAddr> {
         let rows = self.addresses.values();
         let held = rows.filter(move |row| row.holder == Some(node));
         // In the demo, node addresses are service addresses too.
-        let own = (!self.addresses.contains_key(&own)).then_some(own);
-        held.map(|row| row.address).chain(own)
+        let node_address = (!self.addresses.contains_key(&node_address)).then_some(node_address);
+        held.map(|row| row.address).chain(node_address)
     }
 
     pub fn next_deadline(&self) -> Option<TimeMs> {
@@ -438,8 +438,8 @@ impl State {
 
     /// The calls waiting in a queue, in arrival order.
     pub fn waiting_calls(&self, queue: &TenantKey<QueueName>) -> impl Iterator<Item = &CallRow> {
-        let places = self.waiting.get(queue).into_iter().flat_map(BTreeMap::values);
-        let calls = places.filter_map(|call| self.calls.get(call));
+        let ids = self.waiting.get(queue).into_iter().flat_map(BTreeMap::values);
+        let calls = ids.filter_map(|call| self.calls.get(call));
         calls.filter(|call| call.is_waiting())
     }
 
@@ -463,7 +463,7 @@ impl State {
     pub fn is_reachable(&self, extension: &TenantKey<Extension>) -> bool {
         let now = self.meta.now;
         let registered = self.registrations.get(extension);
-        registered.is_some_and(|row| row.bindings.iter().any(|one| one.expires_at > now))
+        registered.is_some_and(|row| row.bindings.iter().any(|binding| binding.expires_at > now))
             || self.has_static_contact(extension)
     }
 

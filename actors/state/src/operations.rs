@@ -26,13 +26,13 @@ impl State {
 
 /// The first commands of a cluster that is restored at the wall-clock time `now`, from data of any feature level.
 ///
-/// `Refounded` leaves no node, so nothing is dialled before the hold begins. Operators see the hold with
+/// `Restored` leaves no node, so nothing is dialled before the hold begins. Operators see the hold with
 /// `strowger restore status`, and end it with `strowger restore resume`.
 ///
 /// The e-mail connector recognises erased senders by the marks in `Table::Erasure` and `Table::Erased`. A restore must
 /// therefore keep the marks of all later erasures and their key, even of people who are not in the restored data.
 pub fn restore_commands(now: TimeMs) -> [Command; 3] {
-    [Command::Refounded, Command::Raise { level: FEATURE_LEVEL }, Command::RestoreHold(RestoreHoldChange::Begin(now))]
+    [Command::Restored, Command::RaiseLevel { level: FEATURE_LEVEL }, Command::RestoreHold(RestoreHoldChange::Begin(now))]
 }
 
 impl State {
@@ -43,7 +43,7 @@ impl State {
 
     /// The number of voicemails and faxes from before the restore that have not been e-mailed.
     pub fn held_mail(&self) -> usize {
-        let voicemail = self.messages.values().filter(|row| row.is_to_mail);
+        let voicemail = self.messages.values().filter(|row| row.is_mail_due);
         let faxes = self.fax_mail.values().map(|row| row.id.index());
         let all = voicemail.map(|row| row.id.index()).chain(faxes);
         all.filter(|index| *index <= self.meta.restore_hold.index).count()

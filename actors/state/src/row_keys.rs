@@ -48,10 +48,10 @@ impl StateRow for Arc<SiteRow> {
 
 /// Implements `RowKey` for each type, given its on-disk encoding.
 macro_rules! keys {
-    ($($key:ty: |$one:ident| $bytes:expr;)*) => { $(
+    ($($key:ty: |$this:ident| $bytes:expr;)*) => { $(
         impl RowKey for $key {
             fn bytes(&self) -> Vec<u8> {
-                let $one = self;
+                let $this = self;
                 $bytes
             }
         }

@@ -66,7 +66,7 @@ mod tests {
 
     #[test]
     #[should_panic(expected = "nested read")]
-    fn a_nested_read_panics() {
+    fn nested_read_panics() {
         let shared = SharedState::checked();
         let _guards = (shared.read(), shared.read());
     }

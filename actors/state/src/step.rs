@@ -56,8 +56,8 @@ impl Step {
             }
             Some(Command::CallArrived(call)) => Self::new(&kind, &(&call.from.number, &call.to)),
             Some(Command::Register(register)) => Self::new(&kind, &register.extension),
-            Some(Command::HashTold { .. }) => Self::new(&kind, &()),
-            Some(Command::Given(given)) if given.idempotency.is_some() => Self::new(&kind, &given.command),
+            Some(Command::HashReport { .. }) => Self::new(&kind, &()),
+            Some(Command::Authored(authored)) if authored.idempotency.is_some() => Self::new(&kind, &authored.command),
             Some(_) => Self { kind, subject: fingerprint(bytes), blocks: None },
             None => Self::new("command decoding", &()),
         }
@@ -70,7 +70,7 @@ impl Step {
             | Deadline::Clearing(call)
             | Deadline::DurationWarning(call, _)
             | Deadline::Duration(call, _) => Some(BlockedCalls::Call(*call)),
-            Deadline::Minute(leg) => Some(BlockedCalls::Bill(*leg)),
+            Deadline::BilledMinute(leg) => Some(BlockedCalls::Bill(*leg)),
             _ => None,
         };
         let kind = format!("deadline {}", variant_path(deadline));

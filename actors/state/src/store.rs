@@ -24,7 +24,7 @@ use strowger_model::ports::{Rows, Table};
 use strowger_model::recording::RecordingRow;
 use strowger_model::recording::archive::TombstoneRow;
 use strowger_model::security::access::{AuditRow, Role};
-use strowger_model::statistics::counted::CountedFact;
+use strowger_model::statistics::counted::CountedEvent;
 use strowger_model::time::TimeMs;
 use strowger_model::{conversation, limits, quality};
 
@@ -42,7 +42,7 @@ pub struct Batch {
     /// Nothing is stored, so explanations need not name agents.
     pub is_dry_run: bool,
     /// Agents whose displayed state the current command may have changed.
-    pub noted: BTreeSet<TenantKey<AgentId>>,
+    pub dirty_agents: BTreeSet<TenantKey<AgentId>>,
     pub deadlines: Vec<(TimeMs, Deadline, bool)>,
     /// Sealed secrets to store, or to delete if `None`.
     pub secrets: Vec<(TenantKey<Extension>, Option<Vec<u8>>)>,
@@ -55,15 +55,15 @@ pub struct Batch {
     /// Recordings that have started, or whose calls have ended.
     pub recordings: Vec<RecordingRow>,
     /// Recordings to delete, for example after a caller opts out.
-    pub unrecorded: Vec<RecordingId>,
+    pub discarded_recordings: Vec<RecordingId>,
     /// Training calls that have ended.
     pub training: Vec<strowger_model::training::TrainingRow>,
     /// How many of `cdrs` have been added to customer timelines.
-    pub recorded: usize,
+    pub cdrs_on_timeline: usize,
     /// Calls that have entered a queue, or were answered in it.
     pub contacts: Vec<QueueContact>,
     /// Running hash of the rows that commands have written directly.
-    pub written: blake3::Hasher,
+    pub hasher: blake3::Hasher,
     pub explanations: Vec<RoutingExplanation>,
     pub conversations: conversation::index::PendingConversationWork,
     /// An outbound fax may be due.
@@ -72,7 +72,7 @@ pub struct Batch {
     pub fax_ends: Vec<FaxEnd>,
     pub events: Vec<EventRow>,
     /// The call last routed to an IVR menu or flow, and how many times in a row.
-    pub guided: (CallId, u32),
+    pub ivr_hops: (CallId, u32),
     pub compare: bool,
     pub prune: bool,
     /// Undelivered jobs whose content this sweep deletes.
@@ -89,11 +89,11 @@ pub struct Batch {
     /// The command continues an earlier one that is already in the audit log.
     pub is_continued: bool,
     /// Summary entries for calls whose CDRs exist, or will by the end of the command.
-    pub written_later: Vec<(CallId, SummaryEntry)>,
+    pub late_summaries: Vec<(CallId, SummaryEntry)>,
     /// Finished wrap-ups of calls whose CDRs exist, or will by the end of the command.
-    pub wrapped: Vec<(CallId, CountedFact)>,
+    pub finished_wrap_ups: Vec<(CallId, CountedEvent)>,
     /// Calls that need an external CRM lookup or write-back.
-    pub own_crm: PendingCrmCalls,
+    pub external_crm: PendingCrmCalls,
     /// Contacts to sample, and reviews to open.
     pub reviews: quality::review::ReviewIntake,
     /// Customers identified by IVR flows.
@@ -102,11 +102,11 @@ pub struct Batch {
     pub cases: PendingCaseWork,
     pub case_actions: crate::crm::TriggeredActions,
     /// Agent calls whose required customer fields the current command has to check.
-    pub required_fields: BTreeMap<(TenantKey<AgentId>, CallId), strowger_model::desktop::session::LastTalk>,
+    pub required_fields: BTreeMap<(TenantKey<AgentId>, CallId), strowger_model::desktop::session::LastCall>,
     /// Customers to re-segment, and the changes to segment counts.
-    pub touched: DirtyCustomers,
+    pub dirty_customers: DirtyCustomers,
     /// Queued calls whose deadline has fired, to be checked for silent guests.
-    pub silent: Vec<CallId>,
+    pub silent_guest_checks: Vec<CallId>,
     /// Merged customers whose data has not been fully moved yet.
     pub merges: BTreeSet<TenantKey<CustomerId>>,
     /// The changes of the import batch being applied, if it is journalled.
@@ -116,9 +116,9 @@ pub struct Batch {
     /// Calls that affect campaigns, such as task requests and opt-outs.
     pub tasks: crate::outbound::PendingTaskCalls,
     /// This entry changes rows that held an erased person's data, so their old values must be wiped from disk.
-    pub erases: bool,
+    pub needs_wipe: bool,
     /// The data subject whose last row the current command has erased.
-    pub forgotten: Option<DataSubject>,
+    pub erased_subject: Option<DataSubject>,
     /// Row counts erased by the current command, by table.
     pub erased: BTreeMap<Table, strowger_model::crm::erasure::RowCounts>,
 }
@@ -141,7 +141,7 @@ pub struct Writer<'a> {
     pub hasher: &'a mut blake3::Hasher,
     pub wakes: &'a mut Vec<Wake>,
     /// The rows held an erased person's data, so their old values must be wiped from disk.
-    pub erases: bool,
+    pub needs_wipe: bool,
 }
 
 impl Writer<'_> {
@@ -150,8 +150,8 @@ impl Writer<'_> {
     }
 
     pub fn put_bytes(&mut self, table: Table, key: &[u8], value: Vec<u8>) {
-        self.note(1, table, key);
-        if self.erases {
+        self.hash_key(1, table, key);
+        if self.needs_wipe {
             self.rows.wipe_later(table, key);
         }
         self.hasher.update(&value);
@@ -193,8 +193,8 @@ impl Writer<'_> {
         if table != Table::Conversation {
             self.delete_children(table, key, None);
         }
-        self.note(0, table, key);
-        if self.erases {
+        self.hash_key(0, table, key);
+        if self.needs_wipe {
             self.rows.wipe_later(table, key);
         }
         self.wake(table, key, None);
@@ -250,9 +250,9 @@ impl Writer<'_> {
         }
     }
 
-    fn note(&mut self, what: u8, table: Table, key: &[u8]) {
+    fn hash_key(&mut self, op: u8, table: Table, key: &[u8]) {
         let length = u32::try_from(key.len()).unwrap_or(u32::MAX);
-        self.hasher.update(&[what, table as u8]);
+        self.hasher.update(&[op, table as u8]);
         self.hasher.update(&length.to_be_bytes());
         self.hasher.update(key);
     }
@@ -284,11 +284,11 @@ impl State {
 
     /// A writer that stores rows immediately, instead of at the end of the entry.
     pub fn writer<'a>(&'a mut self, rows: &'a mut dyn Rows) -> Writer<'a> {
-        Writer { rows, hasher: &mut self.batch.written, wakes: &mut self.batch.wakes, erases: self.batch.erases }
+        Writer { rows, hasher: &mut self.batch.hasher, wakes: &mut self.batch.wakes, needs_wipe: self.batch.needs_wipe }
     }
 }
 
-pub fn timer_of(key: &[u8]) -> Option<(TimeMs, Deadline)> {
+pub fn decode_deadline_key(key: &[u8]) -> Option<(TimeMs, Deadline)> {
     let (due, deadline) = key.split_at_checked(8)?;
     let due = TimeMs(u64::from_be_bytes(due.try_into().ok()?));
     Some((due, strowger_model::encoding::decode(deadline).ok()?))

@@ -49,7 +49,7 @@ pub trait StoredTable {
     fn write_changes(&mut self, writer: &mut Writer<'_>);
 
     /// Ends an entry without writing its changes.
-    fn forget_changes(&mut self);
+    fn discard_changes(&mut self);
 }
 
 pub struct RowTable<R: StateRow> {
@@ -57,7 +57,7 @@ pub struct RowTable<R: StateRow> {
     /// Rows to be written or deleted at the end of the entry.
     changed: BTreeSet<R::Key>,
     /// Rows changed since the follow-up rules last ran.
-    fresh: BTreeSet<R::Key>,
+    pending: BTreeSet<R::Key>,
     journal: Journal<R::Key>,
 }
 
@@ -70,32 +70,32 @@ impl<R: StateRow> RowTable<R> {
     /// Mutable access to a row, which is written even if it is left unchanged.
     pub fn get_mut(&mut self, key: &R::Key) -> Option<&mut R> {
         let row = self.rows.get_mut(key)?;
-        note(&mut self.changed, key);
-        note(&mut self.fresh, key);
+        mark(&mut self.changed, key);
+        mark(&mut self.pending, key);
         Some(row)
     }
 
     /// Like [`Self::get_mut`], but does not trigger follow-up rules.
     pub fn get_mut_quietly(&mut self, key: &R::Key) -> Option<&mut R> {
         let row = self.rows.get_mut(key)?;
-        note(&mut self.changed, key);
+        mark(&mut self.changed, key);
         Some(row)
     }
 
     /// Like [`Self::get_mut`], but inserts `new()` if the row is missing.
     pub fn get_or_insert_with(&mut self, key: &R::Key, new: impl FnOnce() -> R) -> &mut R {
-        note(&mut self.changed, key);
-        note(&mut self.fresh, key);
+        mark(&mut self.changed, key);
+        mark(&mut self.pending, key);
         self.rows.entry(key.clone()).or_insert_with(new)
     }
 
     /// Mutable access to the rows that match `predicate`.
-    pub fn iter_mut_if(&mut self, is_meant: impl Fn(&R) -> bool) -> impl Iterator<Item = &mut R> {
-        let Self { rows, changed, fresh, .. } = self;
-        let meant = rows.iter_mut().filter(move |(_, row)| is_meant(row));
-        meant.map(move |(key, row)| {
-            note(changed, key);
-            note(fresh, key);
+    pub fn iter_mut_if(&mut self, predicate: impl Fn(&R) -> bool) -> impl Iterator<Item = &mut R> {
+        let Self { rows, changed, pending, .. } = self;
+        let matching = rows.iter_mut().filter(move |(_, row)| predicate(row));
+        matching.map(move |(key, row)| {
+            mark(changed, key);
+            mark(pending, key);
             row
         })
     }
@@ -109,15 +109,15 @@ impl<R: StateRow> RowTable<R> {
 
     pub fn insert(&mut self, row: R) {
         let key = row.key();
-        note(&mut self.changed, &key);
-        note(&mut self.fresh, &key);
+        mark(&mut self.changed, &key);
+        mark(&mut self.pending, &key);
         self.rows.insert(key, row);
     }
 
     pub fn remove(&mut self, key: &R::Key) -> Option<R> {
         let row = self.rows.remove(key)?;
-        note(&mut self.changed, key);
-        note(&mut self.fresh, key);
+        mark(&mut self.changed, key);
+        mark(&mut self.pending, key);
         Some(row)
     }
 
@@ -144,12 +144,12 @@ impl<R: StateRow> RowTable<R> {
 
     /// Triggers the follow-up rules for an unchanged row.
     pub fn mark_pending(&mut self, key: &R::Key) {
-        note(&mut self.fresh, key);
+        mark(&mut self.pending, key);
     }
 
     /// Takes the keys of the rows changed since the follow-up rules last ran.
     pub fn take_pending(&mut self) -> BTreeSet<R::Key> {
-        std::mem::take(&mut self.fresh)
+        std::mem::take(&mut self.pending)
     }
 
     /// The rows that the entry has changed so far.
@@ -158,9 +158,9 @@ impl<R: StateRow> RowTable<R> {
     }
 }
 
-fn note<K: Clone + Ord>(changed: &mut BTreeSet<K>, key: &K) {
-    if !changed.contains(key) {
-        changed.insert(key.clone());
+fn mark<K: Clone + Ord>(keys: &mut BTreeSet<K>, key: &K) {
+    if !keys.contains(key) {
+        keys.insert(key.clone());
     }
 }
 
@@ -170,19 +170,19 @@ impl<R: StateRow> StoredTable for RowTable<R> {
         self.rows.extend(stored.map(|row| (row.key(), row)));
     }
 
-    fn forget_changes(&mut self) {
-        if !self.changed.is_empty() || !self.fresh.is_empty() {
+    fn discard_changes(&mut self) {
+        if !self.changed.is_empty() || !self.pending.is_empty() {
             self.changed.clear();
-            self.fresh.clear();
+            self.pending.clear();
         }
     }
 
     fn write_changes(&mut self, writer: &mut Writer<'_>) {
         // An entry leaves most tables untouched.
-        if self.changed.is_empty() && self.fresh.is_empty() {
+        if self.changed.is_empty() && self.pending.is_empty() {
             return;
         }
-        self.fresh.clear();
+        self.pending.clear();
         for key in std::mem::take(&mut self.changed) {
             match self.rows.get(&key) {
                 Some(row) => writer.put(R::TABLE, &row.stored_key(), row),
@@ -214,7 +214,7 @@ impl<'t, R: StateRow> IntoIterator for &'t RowTable<R> {
 
 impl<R: StateRow> Default for RowTable<R> {
     fn default() -> Self {
-        Self { rows: BTreeMap::new(), changed: BTreeSet::new(), fresh: BTreeSet::new(), journal: Journal::default() }
+        Self { rows: BTreeMap::new(), changed: BTreeSet::new(), pending: BTreeSet::new(), journal: Journal::default() }
     }
 }
 

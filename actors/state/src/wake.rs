@@ -22,13 +22,13 @@ pub enum Wake {
     /// The earliest deadline may have changed.
     Deadline,
     /// The BLF state or the subscribers of an extension may have changed.
-    Watched(TenantId, Extension),
+    Presence(TenantId, Extension),
     /// This recording's row was changed or deleted.
     Recording(RecordingId),
     /// The file of this attachment was committed, or its row deleted.
     Attachment(strowger_model::ids::AttachmentId),
     /// This call needs a customer lookup in an external CRM.
-    Card(CallId),
+    CrmLookup(CallId),
     /// A conversation, inbox or outbox changed.
     Conversation(WakeTopic),
     /// The row of this agent changed, or the registration of the agent's station.

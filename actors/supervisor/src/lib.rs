@@ -144,9 +144,9 @@ pub fn spawn_thread(name: &'static str, work: impl FnMut() + Send + 'static) {
     spawn_consumer(name, &name, work, |name, mut work| async move {
         let (finished, outcome) = oneshot::channel();
         let run = move || drop(finished.send(catch_unwind(AssertUnwindSafe(&mut *work))));
-        if let Err(why) = std::thread::Builder::new().name(name.to_owned()).spawn(run) {
-            tracing::error!(name, %why, "cannot spawn thread");
-            resume_unwind(Box::new(why));
+        if let Err(error) = std::thread::Builder::new().name(name.to_owned()).spawn(run) {
+            tracing::error!(name, %error, "cannot spawn thread");
+            resume_unwind(Box::new(error));
         }
         if let Ok(Err(panic)) = outcome.await {
             resume_unwind(panic);

@@ -19,7 +19,7 @@ use strowger_actors::command_client::CommandClient;
 use strowger_actors::ports::{LegAnswer, LegEvent};
 use strowger_actors::wake::WakeHub;
 use strowger_actors::wake_dispatcher::WakeDispatcher;
-use strowger_kit::rows::Copy;
+use strowger_kit::rows::Replica;
 use strowger_kit::site;
 use strowger_model::call::cdr::CdrRow;
 use strowger_model::call::join::OtherLeg;
@@ -33,45 +33,45 @@ use strowger_model::ports::{EntryMeta, Outcome, Proposal, ProposeFuture, Propose
 use strowger_model::time::TimeMs;
 use strowger_state::{SharedState, Wake, WakeSink};
 use tokio::sync::mpsc;
-use told::{KNOWN, Told};
+use told::{END_COMMITTED, FakeLegs};
 
 /// Commits immediately, unless the test simulates a loss of quorum.
-struct Exchange {
-    copy: Mutex<(Copy, u64)>,
-    cut_off: AtomicBool,
+struct FakeCluster {
+    replica: Mutex<(Replica, u64)>,
+    no_quorum: AtomicBool,
     /// Proposals refused for lack of quorum.
     refused: AtomicU64,
 }
 
-impl Exchange {
+impl FakeCluster {
     fn commit(&self, command: Vec<u8>) -> Vec<u8> {
-        let mut guard = self.copy.lock().expect("lock not poisoned");
-        let (copy, index) = &mut *guard;
+        let mut guard = self.replica.lock().expect("lock not poisoned");
+        let (replica, index) = &mut *guard;
         *index += 1;
         let request = RequestId { node: 1, incarnation: 1, sequence: *index };
         let meta = EntryMeta { index: *index, stamp_ms: 1_000_000 + *index * 10 };
-        let mut replies = copy.apply(meta, &[Proposal { request, command }]);
+        let mut replies = replica.apply(meta, &[Proposal { request, command }]);
         replies.pop().expect("one proposal has one reply")
     }
 
     fn state(&self) -> SharedState {
-        let guard = self.copy.lock().expect("lock not poisoned");
+        let guard = self.replica.lock().expect("lock not poisoned");
         guard.0.state.clone()
     }
 
-    fn records(&self) -> Vec<CdrRow> {
-        let guard = self.copy.lock().expect("lock not poisoned");
+    fn cdrs(&self) -> Vec<CdrRow> {
+        let guard = self.replica.lock().expect("lock not poisoned");
         let rows = guard.0.rows.scan(Table::Cdr, &[], None, 10);
         rows.iter().filter_map(|(_, value)| decode_row(value)).collect()
     }
 }
 
-struct Door(Arc<Exchange>);
+struct FakeProposer(Arc<FakeCluster>);
 
-impl Proposer for Door {
+impl Proposer for FakeProposer {
     fn propose(&self, command: Vec<u8>, _deadline: Duration) -> ProposeFuture<'_> {
         Box::pin(async move {
-            if self.0.cut_off.load(Ordering::Acquire) {
+            if self.0.no_quorum.load(Ordering::Acquire) {
                 self.0.refused.fetch_add(1, Ordering::AcqRel);
                 return Outcome::NoQuorum;
             }
@@ -85,49 +85,49 @@ impl Proposer for Door {
     }
 }
 
-struct Bench {
-    exchange: Arc<Exchange>,
+struct Fixture {
+    cluster: Arc<FakeCluster>,
     call_registry: CallRegistry,
-    told: mpsc::UnboundedReceiver<String>,
+    requests: mpsc::UnboundedReceiver<String>,
     limiter: CallLimiter,
     received_at: Option<TimeMs>,
 }
 
-impl Bench {
+impl Fixture {
     async fn new() -> Self {
         Self::with(site::site()).await
     }
 
     async fn with(site: strowger_model::site::Site) -> Self {
-        let exchange = Arc::new(Exchange {
-            copy: Mutex::new((Copy::new(), 0)),
-            cut_off: AtomicBool::new(false),
+        let cluster = Arc::new(FakeCluster {
+            replica: Mutex::new((Replica::new(), 0)),
+            no_quorum: AtomicBool::new(false),
             refused: AtomicU64::new(0),
         });
-        let (sender, told) = mpsc::unbounded_channel();
+        let (sender, requests) = mpsc::unbounded_channel();
         let context = CallContext {
-            state: exchange.state(),
-            commands: CommandClient::new(Arc::new(Door(Arc::clone(&exchange)))),
-            legs: Arc::new(Told(sender)),
+            state: cluster.state(),
+            commands: CommandClient::new(Arc::new(FakeProposer(Arc::clone(&cluster)))),
+            legs: Arc::new(FakeLegs(sender)),
             node: NodeId(1),
         };
         let call_registry =
             CallRegistry::start(NodeId(1), context).await.expect("the call registry starts");
-        let bench = Self { exchange, call_registry, told, limiter: CallLimiter::new(4), received_at: None };
-        bench.begin_life(1);
-        bench.commit(&Command::SiteApply(SiteApply {
+        let fixture = Self { cluster, call_registry, requests, limiter: CallLimiter::new(4), received_at: None };
+        fixture.node_up(1);
+        fixture.commit(&Command::SiteApply(SiteApply {
             site: Arc::new(site),
             text: String::new(),
             base: 0,
             times: Vec::new(),
             secrets: Vec::new(),
         }));
-        bench
+        fixture
     }
 
     fn commit(&self, command: &Command) -> Reply {
         let encoded = strowger_model::command::codec::encode_command(command);
-        let reply = self.exchange.commit(encoded);
+        let reply = self.cluster.commit(encoded);
         strowger_model::command::codec::decode_reply(&reply).expect("decodable reply")
     }
 
@@ -146,14 +146,14 @@ impl Bench {
 
     fn arrive_from(&self, from: Caller, to: &str) -> (CallId, LegId) {
         // The call arrives at node 2, if a test has started it.
-        let state = self.exchange.state();
-        let elsewhere = state
+        let state = self.cluster.state();
+        let on_node_2 = state
             .read()
             .addresses
             .values()
             .find(|row| row.holder == Some(NodeId(2)))
             .map(|row| (row.address, NodeId(2)));
-        let (address, node) = elsewhere.unwrap_or((site::address(1), NodeId(1)));
+        let (address, node) = on_node_2.unwrap_or((site::address(1), NodeId(1)));
         let epoch = state.read().addresses[&address].epoch;
         let reply = self.commit(&Command::CallArrived(CallArrived {
             tenant: site::tenant(),
@@ -161,7 +161,7 @@ impl Bench {
             node,
             epoch,
             data: Default::default(),
-            is_stranger: !from.is_authenticated(),
+            is_guest: !from.is_authenticated(),
             received_at: self.received_at,
             source: None,
             ack: Default::default(),
@@ -172,7 +172,7 @@ impl Bench {
             called: None,
             checkpoint: Some(b"invite".to_vec()),
             replaces: None,
-            known_as: Vec::new(),
+            external_numbers: Vec::new(),
         }));
         let Reply::Call { call, leg } = reply else {
             panic!("not admitted: {reply:?}");
@@ -210,19 +210,19 @@ impl Bench {
         self.event(call, far, answer());
         self.expect(&[&format!("build_answer {c}")]).await;
         self.event(call, caller, answer());
-        let wanted =
+        let expected =
             [format!("confirm {f}"), format!("answer {c}"), format!("hear {f} bridge"), format!("hear {c} bridge")];
-        self.expect(&wanted.each_ref().map(String::as_str)).await;
+        self.expect(&expected.each_ref().map(String::as_str)).await;
         (call, caller, far)
     }
 
     /// Restarts the node, which keeps its calls under a new epoch, and wakes this call's actor.
-    fn live_anew(&self, call: CallId) {
-        self.begin_life(2);
+    fn restart_node(&self, call: CallId) {
+        self.node_up(2);
         self.call_registry.wake(&Wake::Call(call));
     }
 
-    fn begin_life(&self, incarnation: u64) {
+    fn node_up(&self, incarnation: u64) {
         self.commit(&Command::NodeUp {
             node: NodeId(1),
             incarnation,
@@ -238,38 +238,38 @@ impl Bench {
     }
 
     /// Asserts the next requests to the legs, in any order.
-    async fn expect(&mut self, wanted: &[&str]) {
-        let mut seen: Vec<String> = Vec::new();
-        while seen.len() < wanted.len() {
-            let next = tokio::time::timeout(Duration::from_secs(10), self.told.recv()).await;
+    async fn expect(&mut self, expected: &[&str]) {
+        let mut received: Vec<String> = Vec::new();
+        while received.len() < expected.len() {
+            let next = tokio::time::timeout(Duration::from_secs(10), self.requests.recv()).await;
             let next = next.ok().flatten().unwrap_or_else(|| {
-                panic!("expected {wanted:?}, got only {seen:?}");
+                panic!("expected {expected:?}, got only {received:?}");
             });
-            if !told::is_common(&next) || wanted.contains(&next.as_str()) {
-                seen.push(next);
+            if !told::is_routine(&next) || expected.contains(&next.as_str()) {
+                received.push(next);
             }
         }
-        let mut wanted: Vec<&str> = wanted.to_vec();
-        wanted.sort_unstable();
-        seen.sort_unstable();
-        assert_eq!(seen, wanted);
+        let mut expected: Vec<&str> = expected.to_vec();
+        expected.sort_unstable();
+        received.sort_unstable();
+        assert_eq!(received, expected);
     }
 
     /// Entries committed so far.
     fn commits(&self) -> u64 {
-        let guard = self.exchange.copy.lock();
+        let guard = self.cluster.replica.lock();
         guard.expect("lock not poisoned").1
     }
 
     /// Waits until the call's end is committed.
-    async fn over(&self, call: CallId) {
-        while self.exchange.state().read().calls.contains_key(&call) {
+    async fn wait_for_end(&self, call: CallId) {
+        while self.cluster.state().read().calls.contains_key(&call) {
             tokio::time::sleep(Duration::from_millis(1)).await;
         }
     }
 
     fn far_leg(&self, call: CallId) -> LegId {
-        let state = self.exchange.state();
+        let state = self.cluster.state();
         let state = state.read();
         state.calls[&call].legs.last().expect("a call has legs").id
     }
@@ -286,231 +286,231 @@ fn answer() -> LegEvent {
 }
 
 fn ended(cause: Cause) -> LegEvent {
-    LegEvent::Ended { sip_call_id: String::from("x"), cause, forward: Vec::new(), other_than: None, quality: None }
+    LegEvent::Ended { sip_call_id: String::from("x"), cause, forward: Vec::new(), failed_address: None, quality: None }
 }
 
 #[tokio::test]
-async fn a_call_to_a_fixed_device_from_ringing_to_its_record() {
-    let mut bench = Bench::new().await;
-    let (call, caller) = bench.call("1090").await;
-    let far = bench.far_leg(call);
+async fn call_to_a_fixed_device_rings_bridges_and_writes_a_cdr() {
+    let mut fixture = Fixture::new().await;
+    let (call, caller) = fixture.call("1090").await;
+    let far = fixture.far_leg(call);
     let (c, f) = (caller.n(), far.n());
-    bench.expect(&[&format!("invite {f}")]).await;
-    bench.event(call, far, LegEvent::Alerting { early_media: false });
-    bench.expect(&[&format!("alert {c}")]).await;
-    bench.event(call, far, answer());
-    bench.expect(&[&format!("build_answer {c}")]).await;
-    let before = bench.commits();
-    bench.event(call, caller, answer());
-    let wanted =
+    fixture.expect(&[&format!("invite {f}")]).await;
+    fixture.event(call, far, LegEvent::Alerting { early_media: false });
+    fixture.expect(&[&format!("alert {c}")]).await;
+    fixture.event(call, far, answer());
+    fixture.expect(&[&format!("build_answer {c}")]).await;
+    let before = fixture.commits();
+    fixture.event(call, caller, answer());
+    let expected =
         [format!("confirm {f}"), format!("answer {c}"), format!("hear {f} bridge"), format!("hear {c} bridge")];
-    bench.expect(&wanted.each_ref().map(String::as_str)).await;
-    assert_eq!(bench.commits(), before + 1, "both answers are one commit");
-    bench.event(call, caller, ended(Cause::NORMAL));
-    let wanted = [format!("forget {c}"), format!("end {f} 200")];
-    bench.expect(&wanted.each_ref().map(String::as_str)).await;
-    bench.event(call, far, ended(Cause::NORMAL));
-    bench.expect(&[&format!("forget {f}")]).await;
-    bench.over(call).await;
-    assert_eq!(bench.commits(), before + 2, "both ends are one commit");
-    let records = bench.exchange.records();
-    assert_eq!(records.len(), 1);
-    assert_eq!(records[0].disposition, Disposition::Answered);
+    fixture.expect(&expected.each_ref().map(String::as_str)).await;
+    assert_eq!(fixture.commits(), before + 1, "both answers are one commit");
+    fixture.event(call, caller, ended(Cause::NORMAL));
+    let expected = [format!("forget {c}"), format!("end {f} 200")];
+    fixture.expect(&expected.each_ref().map(String::as_str)).await;
+    fixture.event(call, far, ended(Cause::NORMAL));
+    fixture.expect(&[&format!("forget {f}")]).await;
+    fixture.wait_for_end(call).await;
+    assert_eq!(fixture.commits(), before + 2, "both ends are one commit");
+    let cdrs = fixture.cluster.cdrs();
+    assert_eq!(cdrs.len(), 1);
+    assert_eq!(cdrs[0].disposition, Disposition::Answered);
 }
 
 #[tokio::test]
-async fn without_a_majority_nothing_is_confirmed_and_nothing_is_lost() {
-    let mut bench = Bench::new().await;
-    let (call, caller) = bench.call("1090").await;
-    let far = bench.far_leg(call);
-    bench.expect(&[&format!("invite {}", far.n())]).await;
-    bench.exchange.cut_off.store(true, Ordering::Release);
-    bench.event(call, far, answer());
+async fn answer_is_held_back_until_quorum_returns() {
+    let mut fixture = Fixture::new().await;
+    let (call, caller) = fixture.call("1090").await;
+    let far = fixture.far_leg(call);
+    fixture.expect(&[&format!("invite {}", far.n())]).await;
+    fixture.cluster.no_quorum.store(true, Ordering::Release);
+    fixture.event(call, far, answer());
     let (c, f) = (caller.n(), far.n());
-    bench.expect(&[&format!("build_answer {c}")]).await;
-    bench.event(call, caller, answer());
+    fixture.expect(&[&format!("build_answer {c}")]).await;
+    fixture.event(call, caller, answer());
     // Long enough for the proposal to have failed more than once.
-    tokio::time::sleep(strowger_actors::limits::RETRY * 3).await;
-    assert!(bench.told.try_recv().is_err(), "an answer was confirmed without its commit");
-    bench.exchange.cut_off.store(false, Ordering::Release);
-    let wanted =
+    tokio::time::sleep(strowger_actors::limits::RETRY_DELAY * 3).await;
+    assert!(fixture.requests.try_recv().is_err(), "an answer was confirmed without its commit");
+    fixture.cluster.no_quorum.store(false, Ordering::Release);
+    let expected =
         [format!("confirm {f}"), format!("answer {c}"), format!("hear {f} bridge"), format!("hear {c} bridge")];
-    bench.expect(&wanted.each_ref().map(String::as_str)).await;
+    fixture.expect(&expected.each_ref().map(String::as_str)).await;
 }
 
 #[tokio::test]
 async fn bye_is_answered_only_after_end_is_committed() {
-    let mut bench = Bench::new().await;
-    let (call, caller, far) = bench.bridged().await;
+    let mut fixture = Fixture::new().await;
+    let (call, caller, far) = fixture.bridged().await;
     let (c, f) = (caller.n(), far.n());
-    bench.exchange.cut_off.store(true, Ordering::Release);
-    bench.event(call, caller, ended(Cause::NORMAL));
-    let wanted = [format!("forget {c}"), format!("end {f} 200")];
-    bench.expect(&wanted.each_ref().map(String::as_str)).await;
+    fixture.cluster.no_quorum.store(true, Ordering::Release);
+    fixture.event(call, caller, ended(Cause::NORMAL));
+    let expected = [format!("forget {c}"), format!("end {f} 200")];
+    fixture.expect(&expected.each_ref().map(String::as_str)).await;
     // Long enough for the proposal to have failed more than once.
-    tokio::time::sleep(strowger_actors::limits::RETRY * 3).await;
-    assert!(bench.told.try_recv().is_err(), "the BYE was answered before its commit");
-    bench.exchange.cut_off.store(false, Ordering::Release);
-    bench.expect(&[&format!("{KNOWN} {c}")]).await;
+    tokio::time::sleep(strowger_actors::limits::RETRY_DELAY * 3).await;
+    assert!(fixture.requests.try_recv().is_err(), "the BYE was answered before its commit");
+    fixture.cluster.no_quorum.store(false, Ordering::Release);
+    fixture.expect(&[&format!("{END_COMMITTED} {c}")]).await;
 }
 
 #[tokio::test]
-async fn leg_that_joins_another_call_goes_to_its_actor() {
-    let mut bench = Bench::new().await;
-    let (call, caller, far) = bench.bridged().await;
-    let (other, leg, asked) = bench.bridged().await;
-    let (c, f, a) = (caller.n(), far.n(), asked.n());
-    let referred = LegEvent::Referred { request: 5, to: String::new(), joins: Some(OtherLeg { call: other, leg }) };
-    bench.event(call, caller, referred);
-    let wanted = [
+async fn joined_leg_moves_to_the_other_calls_actor() {
+    let mut fixture = Fixture::new().await;
+    let (call, caller, far) = fixture.bridged().await;
+    let (other, leg, consulted) = fixture.bridged().await;
+    let (c, f, a) = (caller.n(), far.n(), consulted.n());
+    let referred = LegEvent::Referred { request: 5, to: String::new(), replaces: Some(OtherLeg { call: other, leg }) };
+    fixture.event(call, caller, referred);
+    let expected = [
         format!("hear {f} bridge"),
         format!("report {c} 200"),
         format!("hear {c} silence"),
         format!("resume {a}"),
         format!("hear {a} bridge"),
     ];
-    bench.expect(&wanted.each_ref().map(String::as_str)).await;
+    fixture.expect(&expected.each_ref().map(String::as_str)).await;
     // Nothing is sent for the leg that has left.
-    bench.call_registry.wake(&Wake::Call(other));
-    let wanted = [format!("hear {c} silence"), format!("end {c} 200")];
-    bench.expect(&wanted.each_ref().map(String::as_str)).await;
-    bench.event(other, leg, ended(Cause::NORMAL));
-    bench.expect(&[&format!("forget {c}")]).await;
-    bench.over(other).await;
+    fixture.call_registry.wake(&Wake::Call(other));
+    let expected = [format!("hear {c} silence"), format!("end {c} 200")];
+    fixture.expect(&expected.each_ref().map(String::as_str)).await;
+    fixture.event(other, leg, ended(Cause::NORMAL));
+    fixture.expect(&[&format!("forget {c}")]).await;
+    fixture.wait_for_end(other).await;
 }
 
 #[tokio::test]
-async fn party_passed_on_by_phone_that_hangs_up_at_once_stays() {
-    let mut bench = Bench::new().await;
-    let (call, caller, far) = bench.bridged().await;
+async fn transferee_survives_an_immediate_transferor_hangup() {
+    let mut fixture = Fixture::new().await;
+    let (call, caller, far) = fixture.bridged().await;
     let (request, to) = (5, String::from("1090"));
-    let joins = None;
-    bench.event(call, far, LegEvent::Referred { request, to, joins });
-    bench.event(call, far, ended(Cause::NORMAL));
-    bench.expect(&[&format!("forget {}", far.n())]).await;
-    let next = bench.told.recv().await;
+    let replaces = None;
+    fixture.event(call, far, LegEvent::Referred { request, to, replaces });
+    fixture.event(call, far, ended(Cause::NORMAL));
+    fixture.expect(&[&format!("forget {}", far.n())]).await;
+    let next = fixture.requests.recv().await;
     assert_ne!(next, Some(format!("end {} 200", caller.n())));
 }
 
 #[tokio::test]
 async fn slow_far_end_does_not_delay_end_of_call() {
-    let mut bench = Bench::new().await;
-    let (call, caller, far) = bench.bridged().await;
+    let mut fixture = Fixture::new().await;
+    let (call, caller, far) = fixture.bridged().await;
     let (c, f) = (caller.n(), far.n());
-    let before = bench.commits();
-    bench.event(call, caller, ended(Cause::NORMAL));
-    let wanted = [format!("forget {c}"), format!("end {f} 200")];
-    bench.expect(&wanted.each_ref().map(String::as_str)).await;
+    let before = fixture.commits();
+    fixture.event(call, caller, ended(Cause::NORMAL));
+    let expected = [format!("forget {c}"), format!("end {f} 200")];
+    fixture.expect(&expected.each_ref().map(String::as_str)).await;
     // The caller's end is committed although the far end does not respond.
-    while bench.commits() == before {
+    while fixture.commits() == before {
         tokio::time::sleep(Duration::from_millis(1)).await;
     }
-    bench.event(call, far, ended(Cause::NORMAL));
-    bench.expect(&[&format!("forget {f}")]).await;
-    bench.over(call).await;
-    assert_eq!(bench.exchange.records().len(), 1);
+    fixture.event(call, far, ended(Cause::NORMAL));
+    fixture.expect(&[&format!("forget {f}")]).await;
+    fixture.wait_for_end(call).await;
+    assert_eq!(fixture.cluster.cdrs().len(), 1);
 }
 
 #[tokio::test]
-async fn caller_leaving_during_answer_leaves_one_record() {
-    let mut bench = Bench::new().await;
-    let (call, caller) = bench.call("1090").await;
-    let far = bench.far_leg(call);
+async fn hangup_during_answer_writes_one_cdr() {
+    let mut fixture = Fixture::new().await;
+    let (call, caller) = fixture.call("1090").await;
+    let far = fixture.far_leg(call);
     let (c, f) = (caller.n(), far.n());
-    bench.expect(&[&format!("invite {f}")]).await;
-    bench.event(call, far, answer());
-    bench.expect(&[&format!("build_answer {c}")]).await;
+    fixture.expect(&[&format!("invite {f}")]).await;
+    fixture.event(call, far, answer());
+    fixture.expect(&[&format!("build_answer {c}")]).await;
     // The caller cancels while the answer is in progress.
-    bench.event(call, caller, ended(Cause::CANCELLED));
-    bench.expect(&[&format!("forget {c}"), &format!("end {f} 200")]).await;
-    bench.event(call, far, ended(Cause::NORMAL));
-    bench.expect(&[&format!("forget {f}")]).await;
-    bench.over(call).await;
-    let records = bench.exchange.records();
-    assert_eq!(records.len(), 1);
-    assert_eq!(records[0].disposition, Disposition::Abandoned);
+    fixture.event(call, caller, ended(Cause::CANCELLED));
+    fixture.expect(&[&format!("forget {c}"), &format!("end {f} 200")]).await;
+    fixture.event(call, far, ended(Cause::NORMAL));
+    fixture.expect(&[&format!("forget {f}")]).await;
+    fixture.wait_for_end(call).await;
+    let cdrs = fixture.cluster.cdrs();
+    assert_eq!(cdrs.len(), 1);
+    assert_eq!(cdrs[0].disposition, Disposition::Abandoned);
 }
 
 #[tokio::test]
 async fn legs_of_call_lost_with_node_are_dropped_silently() {
-    let mut bench = Bench::new().await;
-    let (call, caller) = bench.call("1090").await;
-    let far = bench.far_leg(call);
-    bench.expect(&[&format!("invite {}", far.n())]).await;
-    bench.commit(&Command::NodeDown { node: NodeId(1), incarnation: 1 });
-    bench.call_registry.wake(&Wake::Call(call));
+    let mut fixture = Fixture::new().await;
+    let (call, caller) = fixture.call("1090").await;
+    let far = fixture.far_leg(call);
+    fixture.expect(&[&format!("invite {}", far.n())]).await;
+    fixture.commit(&Command::NodeDown { node: NodeId(1), incarnation: 1 });
+    fixture.call_registry.wake(&Wake::Call(call));
     // The holder of the address signals for these legs: a message from here could contradict it.
-    let let_go = [caller, far].map(|leg| format!("forget {}", leg.n()));
-    bench.expect(&let_go.each_ref().map(String::as_str)).await;
-    let left: Vec<LegId> = bench.exchange.state().read().orphaned_legs.keys().copied().collect();
-    assert_eq!(left, [caller, far], "the legs are ended as orphans");
-    let records = bench.exchange.records();
-    assert_eq!(records.len(), 1);
-    assert_eq!(records[0].disposition, Disposition::NodeLost);
+    let discarded = [caller, far].map(|leg| format!("forget {}", leg.n()));
+    fixture.expect(&discarded.each_ref().map(String::as_str)).await;
+    let orphans: Vec<LegId> = fixture.cluster.state().read().orphaned_legs.keys().copied().collect();
+    assert_eq!(orphans, [caller, far], "the legs are ended as orphans");
+    let cdrs = fixture.cluster.cdrs();
+    assert_eq!(cdrs.len(), 1);
+    assert_eq!(cdrs[0].disposition, Disposition::NodeLost);
 }
 
 #[tokio::test]
-async fn caller_is_refused_when_call_ends_before_actor_looks() {
-    let mut bench = Bench::new().await;
+async fn caller_is_released_if_the_call_ends_before_admission() {
+    let mut fixture = Fixture::new().await;
     let address = site::address(1);
-    let (call, caller) = bench.arrive("1090");
-    bench.commit(&Command::Act { id: String::new(), tenant: site::tenant(), action: Action::Hangup { call } });
-    bench.commit(&Command::NodeDown { node: NodeId(1), incarnation: 1 });
-    assert_eq!(bench.exchange.state().read().holder(address), None);
-    let permit = bench.limiter.try_acquire().expect("a free permit");
-    bench.call_registry.admit(call, caller, permit).await;
-    bench.expect(&[&format!("end {} 200", caller.n())]).await;
-    bench.event(call, caller, ended(Cause::NORMAL));
-    bench.expect(&[&format!("forget {}", caller.n())]).await;
+    let (call, caller) = fixture.arrive("1090");
+    fixture.commit(&Command::Act { id: String::new(), tenant: site::tenant(), action: Action::Hangup { call } });
+    fixture.commit(&Command::NodeDown { node: NodeId(1), incarnation: 1 });
+    assert_eq!(fixture.cluster.state().read().holder(address), None);
+    let permit = fixture.limiter.try_acquire().expect("a free permit");
+    fixture.call_registry.admit(call, caller, permit).await;
+    fixture.expect(&[&format!("end {} 200", caller.n())]).await;
+    fixture.event(call, caller, ended(Cause::NORMAL));
+    fixture.expect(&[&format!("forget {}", caller.n())]).await;
 }
 
 #[tokio::test]
-async fn call_of_refused_caller_rings_nobody() {
-    let mut bench = Bench::new().await;
-    let (call, caller) = bench.arrive("1090");
+async fn unadmitted_call_fails_without_ringing() {
+    let mut fixture = Fixture::new().await;
+    let (call, caller) = fixture.arrive("1090");
     // `WakeDispatcher::sweep` has found the call without an actor.
-    bench.call_registry.ensure_actor(call, bench.limiter.try_acquire()).await;
-    bench.expect(&[&format!("end {} 503", caller.n())]).await;
-    bench.over(call).await;
-    let records = bench.exchange.records();
-    assert_eq!(records.len(), 1);
-    assert_eq!(records[0].disposition, Disposition::Failed);
-    while let Ok(asked) = bench.told.try_recv() {
-        assert!(!asked.starts_with("invite"), "{asked}");
+    fixture.call_registry.ensure_actor(call, fixture.limiter.try_acquire()).await;
+    fixture.expect(&[&format!("end {} 503", caller.n())]).await;
+    fixture.wait_for_end(call).await;
+    let cdrs = fixture.cluster.cdrs();
+    assert_eq!(cdrs.len(), 1);
+    assert_eq!(cdrs[0].disposition, Disposition::Failed);
+    while let Ok(request) = fixture.requests.try_recv() {
+        assert!(!request.starts_with("invite"), "{request}");
     }
 }
 
 #[tokio::test]
 async fn bridge_under_new_epoch_is_dropped_silently_and_resumed() {
-    let mut bench = Bench::new().await;
-    let (call, caller, far) = bench.bridged().await;
+    let mut fixture = Fixture::new().await;
+    let (call, caller, far) = fixture.bridged().await;
     let (c, f) = (caller.n(), far.n());
-    bench.live_anew(call);
-    bench.expect(&[&format!("forget {c}"), &format!("forget {f}")]).await;
-    let again = [format!("resume {c}"), format!("resume {f}"), format!("hear {c} bridge"), format!("hear {f} bridge")];
-    let again: Vec<&str> = again.iter().map(String::as_str).collect();
-    bench.expect(&again).await;
-    bench.event(call, far, ended(Cause::NORMAL));
-    bench.expect(&[&format!("forget {f}"), &format!("end {c} 200")]).await;
-    bench.event(call, caller, ended(Cause::NORMAL));
-    bench.expect(&[&format!("forget {c}")]).await;
-    bench.over(call).await;
-    let records = bench.exchange.records();
-    assert_eq!(records.len(), 1);
-    assert_eq!(records[0].disposition, Disposition::Answered);
+    fixture.restart_node(call);
+    fixture.expect(&[&format!("forget {c}"), &format!("forget {f}")]).await;
+    let resumed = [format!("resume {c}"), format!("resume {f}"), format!("hear {c} bridge"), format!("hear {f} bridge")];
+    let resumed: Vec<&str> = resumed.iter().map(String::as_str).collect();
+    fixture.expect(&resumed).await;
+    fixture.event(call, far, ended(Cause::NORMAL));
+    fixture.expect(&[&format!("forget {f}"), &format!("end {c} 200")]).await;
+    fixture.event(call, caller, ended(Cause::NORMAL));
+    fixture.expect(&[&format!("forget {c}")]).await;
+    fixture.wait_for_end(call).await;
+    let cdrs = fixture.cluster.cdrs();
+    assert_eq!(cdrs.len(), 1);
+    assert_eq!(cdrs[0].disposition, Disposition::Answered);
 }
 
 #[tokio::test(start_paused = true)]
 async fn unannounced_incarnation_resumes_no_older_call() {
-    let mut bench = Bench::new().await;
-    let (call, caller) = bench.arrive("1090");
-    bench.live_anew(call);
+    let mut fixture = Fixture::new().await;
+    let (call, caller) = fixture.arrive("1090");
+    fixture.restart_node(call);
     let dispatcher = WakeDispatcher {
         node: NodeId(1),
         incarnation: 3,
-        state: bench.exchange.state(),
-        call_registry: bench.call_registry.clone(),
-        limiter: bench.limiter.clone(),
+        state: fixture.cluster.state(),
+        call_registry: fixture.call_registry.clone(),
+        limiter: fixture.limiter.clone(),
     };
     let mut wakes = WakeHub::default();
     tokio::spawn(dispatcher.clone().dispatch(wakes.clone()));
@@ -518,25 +518,25 @@ async fn unannounced_incarnation_resumes_no_older_call() {
     // Entries still to come may give the second incarnation's calls to another node.
     wakes.wake(vec![Wake::Call(call)]);
     tokio::time::sleep(Duration::from_secs(10)).await;
-    assert!(!bench.call_registry.contains(call), "sweeps skip the call");
-    bench.begin_life(3);
+    assert!(!fixture.call_registry.contains(call), "sweeps skip the call");
+    fixture.node_up(3);
     wakes.wake(vec![Wake::Call(call)]);
-    let far = bench.far_leg(call);
-    let taken = [format!("resume {}", caller.n()), format!("invite {}", far.n())];
-    bench.expect(&taken.each_ref().map(String::as_str)).await;
+    let far = fixture.far_leg(call);
+    let expected = [format!("resume {}", caller.n()), format!("invite {}", far.n())];
+    fixture.expect(&expected.each_ref().map(String::as_str)).await;
 }
 
 #[tokio::test]
-async fn former_owner_repeats_leg_end_until_committed() {
-    let mut bench = Bench::new().await;
-    let (call, caller, far) = bench.bridged().await;
+async fn former_owner_retries_leg_end_until_committed() {
+    let mut fixture = Fixture::new().await;
+    let (call, caller, far) = fixture.bridged().await;
     let (c, f) = (caller.n(), far.n());
-    bench.exchange.cut_off.store(true, Ordering::Release);
-    bench.event(call, caller, ended(Cause::NORMAL));
+    fixture.cluster.no_quorum.store(true, Ordering::Release);
+    fixture.event(call, caller, ended(Cause::NORMAL));
     let hung_up = [format!("forget {c}"), format!("end {f} 200")];
-    bench.expect(&hung_up.each_ref().map(String::as_str)).await;
-    bench.live_anew(call);
-    let anew = [
+    fixture.expect(&hung_up.each_ref().map(String::as_str)).await;
+    fixture.restart_node(call);
+    let resumed = [
         format!("forget {c}"),
         format!("forget {f}"),
         format!("resume {c}"),
@@ -544,113 +544,113 @@ async fn former_owner_repeats_leg_end_until_committed() {
         format!("hear {c} bridge"),
         format!("hear {f} bridge"),
     ];
-    bench.expect(&anew.each_ref().map(String::as_str)).await;
-    let refused = || bench.exchange.refused.load(Ordering::Acquire);
+    fixture.expect(&resumed.each_ref().map(String::as_str)).await;
+    let refused = || fixture.cluster.refused.load(Ordering::Acquire);
     let before = refused();
-    let again = async {
+    let retried = async {
         while refused() == before {
             tokio::time::sleep(Duration::from_millis(1)).await;
         }
     };
-    let again = tokio::time::timeout(Duration::from_secs(10), again).await;
-    again.expect("the observation is proposed again");
-    bench.exchange.cut_off.store(false, Ordering::Release);
+    let retried = tokio::time::timeout(Duration::from_secs(10), retried).await;
+    retried.expect("the observation is proposed again");
+    fixture.cluster.no_quorum.store(false, Ordering::Release);
     let clearing = [format!("hear {c} silence"), format!("end {f} 200"), format!("hear {f} silence")];
-    bench.expect(&clearing.each_ref().map(String::as_str)).await;
-    bench.event(call, far, ended(Cause::NORMAL));
-    let over = [format!("forget {f}"), format!("end {c} 200"), format!("forget {f}")];
-    bench.expect(&over.each_ref().map(String::as_str)).await;
-    bench.event(call, caller, ended(Cause::NORMAL));
-    bench.expect(&[&format!("forget {c}")]).await;
-    assert_eq!(bench.exchange.records().len(), 1);
+    fixture.expect(&clearing.each_ref().map(String::as_str)).await;
+    fixture.event(call, far, ended(Cause::NORMAL));
+    let teardown = [format!("forget {f}"), format!("end {c} 200"), format!("forget {f}")];
+    fixture.expect(&teardown.each_ref().map(String::as_str)).await;
+    fixture.event(call, caller, ended(Cause::NORMAL));
+    fixture.expect(&[&format!("forget {c}")]).await;
+    assert_eq!(fixture.cluster.cdrs().len(), 1);
 }
 
 #[tokio::test]
-async fn a_change_of_session_is_agreed_after_its_commit() {
-    let mut bench = Bench::new().await;
-    let (call, _) = bench.call("1090").await;
-    let far = bench.far_leg(call);
-    bench.expect(&[&format!("invite {}", far.n())]).await;
-    let change = LegEvent::Changed { held: true, codec: None, checkpoint: vec![2] };
-    bench.event(call, far, change);
-    bench.expect(&[&format!("agree {} true", far.n())]).await;
-    let state = bench.exchange.state();
+async fn reinvite_is_answered_after_its_commit() {
+    let mut fixture = Fixture::new().await;
+    let (call, _) = fixture.call("1090").await;
+    let far = fixture.far_leg(call);
+    fixture.expect(&[&format!("invite {}", far.n())]).await;
+    let reinvite = LegEvent::Reinvited { held: true, codec: None, checkpoint: vec![2] };
+    fixture.event(call, far, reinvite);
+    fixture.expect(&[&format!("agree {} true", far.n())]).await;
+    let state = fixture.cluster.state();
     assert!(state.read().calls[&call].leg(far).is_some_and(|leg| leg.held));
 }
 
 #[tokio::test]
 async fn phones_are_cancelled_before_callers_end_is_committed() {
-    let mut bench = Bench::new().await;
-    let (call, caller, far) = bench.queued().await;
+    let mut fixture = Fixture::new().await;
+    let (call, caller, far) = fixture.queued().await;
     let (c, f) = (caller.n(), far.n());
-    bench.exchange.cut_off.store(true, Ordering::Release);
-    bench.event(call, caller, ended(Cause::NORMAL));
-    bench.expect(&[&format!("forget {c}"), &format!("end {f} 200")]).await;
+    fixture.cluster.no_quorum.store(true, Ordering::Release);
+    fixture.event(call, caller, ended(Cause::NORMAL));
+    fixture.expect(&[&format!("forget {c}"), &format!("end {f} 200")]).await;
     // The phone's answer crosses the CANCEL.
-    bench.event(call, far, answer());
-    bench.exchange.cut_off.store(false, Ordering::Release);
-    while bench.exchange.records().is_empty() {
+    fixture.event(call, far, answer());
+    fixture.cluster.no_quorum.store(false, Ordering::Release);
+    while fixture.cluster.cdrs().is_empty() {
         tokio::time::sleep(Duration::from_millis(1)).await;
     }
-    let state = bench.exchange.state();
+    let state = fixture.cluster.state();
     let dialog = state.read().calls[&call].leg(far).map(|leg| leg.checkpoint.clone());
     assert_eq!(dialog, Some(Some(vec![1])), "a new owner could end the leg");
-    bench.event(call, far, ended(Cause::NORMAL));
-    bench.expect(&[&format!("forget {f}")]).await;
-    bench.over(call).await;
-    let records = bench.exchange.records();
-    assert_eq!(records.len(), 1);
-    assert_eq!(records[0].disposition, Disposition::Abandoned);
+    fixture.event(call, far, ended(Cause::NORMAL));
+    fixture.expect(&[&format!("forget {f}")]).await;
+    fixture.wait_for_end(call).await;
+    let cdrs = fixture.cluster.cdrs();
+    assert_eq!(cdrs.len(), 1);
+    assert_eq!(cdrs[0].disposition, Disposition::Abandoned);
     let eve = (site::tenant(), AgentId::from("eve"));
     assert_eq!(state.read().agents[&eve].missed, 0);
 }
 
 #[tokio::test]
-async fn an_agent_hears_the_announcement_and_then_both_are_bridged() {
-    for by_key in [false, true] {
-        let mut told = site::site();
+async fn agent_whisper_plays_before_the_bridge() {
+    for skips_by_dtmf in [false, true] {
+        let mut config = site::site();
         let blob = BlobId([8; 32]);
-        let spec = told.queues.get_mut(&QueueName::from("support"));
+        let spec = config.queues.get_mut(&QueueName::from("support"));
         spec.expect("configured queue").agent_announcement = Some(blob);
-        let mut bench = Bench::with(told).await;
-        let (call, caller, far) = bench.queued().await;
+        let mut fixture = Fixture::with(config).await;
+        let (call, caller, far) = fixture.queued().await;
         let (c, f) = (caller.n(), far.n());
-        bench.event(call, far, answer());
-        bench.expect(&[&format!("confirm {f}"), &format!("hear {f} whisper")]).await;
+        fixture.event(call, far, answer());
+        fixture.expect(&[&format!("confirm {f}"), &format!("hear {f} whisper")]).await;
         // The greeting is over: the caller hears music, not yet the agent.
-        bench.event(call, caller, LegEvent::Played(Audio::Prompt(BlobId([1; 32]))));
-        bench.expect(&[&format!("hear {c} music")]).await;
-        let before = bench.commits();
-        let key = DtmfDigit::parse('#').expect("valid DTMF digit");
-        let over = if by_key { LegEvent::Key(key) } else { LegEvent::Played(Audio::Whisper(blob)) };
-        bench.event(call, far, over);
-        bench.expect(&[&format!("hear {f} bridge"), &format!("hear {c} bridge")]).await;
+        fixture.event(call, caller, LegEvent::Played(Audio::Prompt(BlobId([1; 32]))));
+        fixture.expect(&[&format!("hear {c} music")]).await;
+        let before = fixture.commits();
+        let digit = DtmfDigit::parse('#').expect("valid DTMF digit");
+        let whisper_end = if skips_by_dtmf { LegEvent::Dtmf(digit) } else { LegEvent::Played(Audio::Whisper(blob)) };
+        fixture.event(call, far, whisper_end);
+        fixture.expect(&[&format!("hear {f} bridge"), &format!("hear {c} bridge")]).await;
         // The bridge does not wait for its commit.
-        while bench.commits() == before {
+        while fixture.commits() == before {
             tokio::time::sleep(Duration::from_millis(1)).await;
         }
-        let state = bench.exchange.state();
+        let state = fixture.cluster.state();
         assert_eq!(state.read().calls[&call].whisper_leg(), None);
     }
 }
 
 #[tokio::test]
-async fn agent_offered_leaving_caller_is_not_rung_and_is_free() {
-    let mut bench = Bench::new().await;
-    let (call, caller) = bench.call("4008").await;
+async fn offer_of_an_abandoned_call_neither_rings_nor_counts_as_missed() {
+    let mut fixture = Fixture::new().await;
+    let (call, caller) = fixture.call("4008").await;
     let c = caller.n();
-    bench.expect(&[&format!("build_answer {c}")]).await;
-    bench.event(call, caller, answer());
-    bench.expect(&[&format!("answer {c}"), &format!("hear {c} prompt")]).await;
+    fixture.expect(&[&format!("build_answer {c}")]).await;
+    fixture.event(call, caller, answer());
+    fixture.expect(&[&format!("answer {c}"), &format!("hear {c} prompt")]).await;
     // The offer is committed, and the caller hangs up before the actor reconciles.
-    bench.sign_in("eve");
-    let far = bench.far_leg(call);
+    fixture.sign_in("eve");
+    let far = fixture.far_leg(call);
     assert_ne!(far, caller);
-    bench.event(call, caller, ended(Cause::NORMAL));
-    bench.expect(&[&format!("forget {c}"), &format!("end {} 200", far.n())]).await;
-    bench.over(call).await;
-    assert_eq!(bench.exchange.records()[0].disposition, Disposition::Abandoned);
-    let state = bench.exchange.state();
+    fixture.event(call, caller, ended(Cause::NORMAL));
+    fixture.expect(&[&format!("forget {c}"), &format!("end {} 200", far.n())]).await;
+    fixture.wait_for_end(call).await;
+    assert_eq!(fixture.cluster.cdrs()[0].disposition, Disposition::Abandoned);
+    let state = fixture.cluster.state();
     let eve = (site::tenant(), AgentId::from("eve"));
     assert_eq!(state.read().agents[&eve].missed, 0);
 }

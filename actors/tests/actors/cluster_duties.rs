@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use strowger_actors::command_client::CommandClient;
 use strowger_actors::membership::{ClusterJobs, Membership};
-use strowger_kit::rows::Copy;
+use strowger_kit::rows::Replica;
 use strowger_model::command::codec::encode_command;
 use strowger_model::command::{Command, Rejection, Reply};
 use strowger_model::ids::NodeId;
@@ -15,20 +15,20 @@ use strowger_model::ports::{EntryMeta, Outcome, Proposal, ProposeFuture, Propose
 use strowger_model::time::TimeMs;
 
 /// Commits immediately.
-struct Log(Mutex<(Copy, u64)>);
+struct Log(Mutex<(Replica, u64)>);
 
 impl Log {
     fn commit(&self, command: Vec<u8>) -> Vec<u8> {
         let mut guard = self.0.lock().expect("lock not poisoned");
-        let (copy, index) = &mut *guard;
+        let (replica, index) = &mut *guard;
         *index += 1;
         let request = RequestId { node: 1, incarnation: 1, sequence: *index };
         let meta = EntryMeta { index: *index, stamp_ms: 1_000_000 + *index };
-        let mut replies = copy.apply(meta, &[Proposal { request, command }]);
+        let mut replies = replica.apply(meta, &[Proposal { request, command }]);
         replies.pop().expect("one proposal has one reply")
     }
 
-    fn begin_life(&self, node: u64, incarnation: u64) {
+    fn node_up(&self, node: u64, incarnation: u64) {
         self.commit(encode_command(&Command::NodeUp {
             node: NodeId(node),
             incarnation,
@@ -46,9 +46,9 @@ impl Log {
     }
 }
 
-struct Door(Arc<Log>);
+struct FakeProposer(Arc<Log>);
 
-impl Proposer for Door {
+impl Proposer for FakeProposer {
     fn propose(&self, command: Vec<u8>, _deadline: Duration) -> ProposeFuture<'_> {
         Box::pin(async move { Outcome::Committed(self.0.commit(command)) })
     }
@@ -60,12 +60,12 @@ impl Proposer for Door {
 }
 
 /// A leader in its second incarnation, which sees every other node as expired.
-struct Alone {
-    over: u64,
+struct LoneLeader {
+    expired_incarnation: u64,
     up_to_date: AtomicBool,
 }
 
-impl Membership for Alone {
+impl Membership for LoneLeader {
     fn incarnation(&self) -> u64 {
         2
     }
@@ -81,7 +81,7 @@ impl Membership for Alone {
         self.up_to_date.load(Ordering::Acquire)
     }
     fn expired_incarnation(&self, _node: NodeId) -> Option<u64> {
-        Some(self.over)
+        Some(self.expired_incarnation)
     }
     fn now(&self) -> TimeMs {
         TimeMs(1_000_000)
@@ -92,15 +92,15 @@ impl Membership for Alone {
 }
 
 fn log() -> Arc<Log> {
-    Arc::new(Log(Mutex::new((Copy::new(), 0))))
+    Arc::new(Log(Mutex::new((Replica::new(), 0))))
 }
 
-fn cluster_duties(log: &Arc<Log>, over: u64) -> ClusterJobs {
+fn cluster_jobs(log: &Arc<Log>, expired_incarnation: u64) -> ClusterJobs {
     let up_to_date = AtomicBool::new(true);
-    cluster_duties_as(log, Arc::new(Alone { over, up_to_date }))
+    cluster_jobs_with(log, Arc::new(LoneLeader { expired_incarnation, up_to_date }))
 }
 
-fn cluster_duties_as(log: &Arc<Log>, cluster: Arc<Alone>) -> ClusterJobs {
+fn cluster_jobs_with(log: &Arc<Log>, cluster: Arc<LoneLeader>) -> ClusterJobs {
     let state = log.0.lock().expect("lock not poisoned").0.state.clone();
     ClusterJobs {
         witness: false,
@@ -108,7 +108,7 @@ fn cluster_duties_as(log: &Arc<Log>, cluster: Arc<Alone>) -> ClusterJobs {
         address: IpAddr::from([127, 0, 0, 1]),
         version: "1",
         state,
-        commands: CommandClient::new(Arc::new(Door(Arc::clone(log)))),
+        commands: CommandClient::new(Arc::new(FakeProposer(Arc::clone(log)))),
         cluster,
     }
 }
@@ -116,54 +116,54 @@ fn cluster_duties_as(log: &Arc<Log>, cluster: Arc<Alone>) -> ClusterJobs {
 #[tokio::test]
 async fn a_command_of_an_inactive_level_never_reaches_the_log() {
     let log = log();
-    log.begin_life(1, 1);
-    let duties = cluster_duties(&log, 0);
-    let commands = duties.commands.clone().gated_by(duties.state.clone());
+    log.node_up(1, 1);
+    let jobs = cluster_jobs(&log, 0);
+    let commands = jobs.commands.clone().gated_by(jobs.state.clone());
     let level_2 = Command::ArchivePurged(Vec::new());
-    let before = duties.state.read().meta.index;
+    let before = jobs.state.read().meta.index;
     let reply = commands.propose(&level_2, Duration::from_secs(1)).await;
     assert_eq!(reply, Ok(Reply::Refused(Rejection::Unreadable)));
-    assert_eq!(duties.state.read().meta.index, before);
-    duties.raise_feature_level().await;
+    assert_eq!(jobs.state.read().meta.index, before);
+    jobs.raise_feature_level().await;
     let reply = commands.propose(&level_2, Duration::from_secs(1)).await;
     assert_eq!(reply, Ok(Reply::Done));
 }
 
 #[tokio::test]
-async fn leader_declares_nobody_down_before_it_is_up() {
+async fn leader_declares_no_node_down_before_announcing_itself() {
     let log = log();
-    log.begin_life(1, 1);
-    log.begin_life(2, 1);
-    let cluster_duties = cluster_duties(&log, 0);
-    cluster_duties.declare_dead_nodes().await;
+    log.node_up(1, 1);
+    log.node_up(2, 1);
+    let jobs = cluster_jobs(&log, 0);
+    jobs.declare_dead_nodes().await;
     assert!(log.is_up(2), "no node could take over the calls of node 2");
-    cluster_duties.announce_up().await;
+    jobs.announce_up().await;
     assert!(log.is_up(1), "the leader has announced itself");
-    cluster_duties.declare_dead_nodes().await;
+    jobs.declare_dead_nodes().await;
     assert!(!log.is_up(2), "node 2 is declared down afterwards");
 }
 
 #[tokio::test]
-async fn end_of_unannounced_incarnation_ends_the_one_before() {
+async fn expiry_of_an_unannounced_incarnation_ends_the_previous_one() {
     let log = log();
-    log.begin_life(1, 2);
-    log.begin_life(2, 7);
-    cluster_duties(&log, 6).declare_dead_nodes().await;
+    log.node_up(1, 2);
+    log.node_up(2, 7);
+    cluster_jobs(&log, 6).declare_dead_nodes().await;
     assert!(log.is_up(2), "expiry of an older incarnation is ignored");
-    cluster_duties(&log, 8).declare_dead_nodes().await;
+    cluster_jobs(&log, 8).declare_dead_nodes().await;
     assert!(!log.is_up(2), "the calls of node 2 must not wait for its return");
 }
 
 #[tokio::test]
-async fn new_leader_applies_earlier_entries_before_it_declares() {
+async fn new_leader_catches_up_before_declaring_nodes_down() {
     let log = log();
-    log.begin_life(1, 2);
-    log.begin_life(2, 1);
-    let cluster = Arc::new(Alone { over: 0, up_to_date: AtomicBool::new(false) });
-    let cluster_duties = cluster_duties_as(&log, Arc::clone(&cluster));
-    cluster_duties.declare_dead_nodes().await;
+    log.node_up(1, 2);
+    log.node_up(2, 1);
+    let cluster = Arc::new(LoneLeader { expired_incarnation: 0, up_to_date: AtomicBool::new(false) });
+    let jobs = cluster_jobs_with(&log, Arc::clone(&cluster));
+    jobs.declare_dead_nodes().await;
     assert!(log.is_up(2), "node 1 may be down itself by now");
     cluster.up_to_date.store(true, Ordering::Release);
-    cluster_duties.declare_dead_nodes().await;
+    jobs.declare_dead_nodes().await;
     assert!(!log.is_up(2));
 }

@@ -30,7 +30,7 @@ use strowger_state::WakeSink;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::call::told::Told;
+use crate::call::told::FakeLegs;
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -46,7 +46,7 @@ impl Node {
         let mut world = self.world.lock();
         world.now += 1;
         let result = change(&mut world);
-        self.wakes.clone().wake(world.copy.wakes.take());
+        self.wakes.clone().wake(world.replica.wakes.take());
         result
     }
 }
@@ -97,13 +97,13 @@ impl Effects for Node {
     }
 }
 
-struct Bench {
+struct Fixture {
     node: Arc<Node>,
     host: Arc<ActorHost>,
     probes: mpsc::UnboundedReceiver<oneshot::Sender<u16>>,
 }
 
-impl Bench {
+impl Fixture {
     /// Amy is signed in at a registered phone with the default probe interval.
     async fn start() -> Self {
         let (mut world, mut site) = (World::empty(), site());
@@ -113,13 +113,13 @@ impl Bench {
         world.register("1001", "desk", 3_600);
         world.sign_in("amy");
         let (state, wakes, (sender, probes)) =
-            (world.copy.state.clone(), WakeHub::default(), mpsc::unbounded_channel());
+            (world.replica.state.clone(), WakeHub::default(), mpsc::unbounded_channel());
         let node = Arc::new(Node { world: Mutex::new(world), wakes: wakes.clone(), probes: sender });
         let commands = CommandClient::new(node.clone());
         let calls = CallContext {
             state: state.clone(),
             commands: commands.clone(),
-            legs: Arc::new(Told(mpsc::unbounded_channel().0)),
+            legs: Arc::new(FakeLegs(mpsc::unbounded_channel().0)),
             node: NodeId(1),
         };
         let calls = CallRegistry::start(NodeId(1), calls).await.expect("the call registry starts");
@@ -142,37 +142,37 @@ impl Bench {
 }
 
 #[tokio::test(start_paused = true)]
-async fn failed_phone_is_probed_at_once_when_it_registers() {
-    let mut bench = Bench::start().await;
-    assert_eq!([bench.respond(408).await, bench.respond(408).await], [AgentState::Ready, AgentState::NoPhone]);
-    let (outdated, registered) = (bench.probe().await, Instant::now());
-    bench.node.change(|world| world.register("1001", "desk", 3_600));
-    assert_eq!(bench.respond(200).await, AgentState::Ready);
+async fn failed_phone_is_probed_immediately_on_registration() {
+    let mut fixture = Fixture::start().await;
+    assert_eq!([fixture.respond(408).await, fixture.respond(408).await], [AgentState::Ready, AgentState::NoPhone]);
+    let (outdated, registered) = (fixture.probe().await, Instant::now());
+    fixture.node.change(|world| world.register("1001", "desk", 3_600));
+    assert_eq!(fixture.respond(200).await, AgentState::Ready);
     assert!(outdated.is_closed() && registered.elapsed() < SECOND);
 }
 
 #[tokio::test(start_paused = true)]
 async fn timeout_from_before_a_registration_does_not_count() {
-    let mut bench = Bench::start().await;
-    let outdated = bench.probe().await;
-    bench.node.change(|world| world.register("1001", "desk", 3_600));
+    let mut fixture = Fixture::start().await;
+    let outdated = fixture.probe().await;
+    fixture.node.change(|world| world.register("1001", "desk", 3_600));
     outdated.send(408).expect("the probe awaits a response");
-    assert_eq!(bench.respond(408).await, AgentState::Ready);
+    assert_eq!(fixture.respond(408).await, AgentState::Ready);
 }
 
 #[tokio::test(start_paused = true)]
 async fn panic_in_an_effect_restarts_only_its_actor() {
-    let mut bench = Bench::start().await;
-    drop(bench.probe().await);
-    assert_eq!(bench.respond(200).await, AgentState::Ready);
-    let mut actors = bench.host.list();
+    let mut fixture = Fixture::start().await;
+    drop(fixture.probe().await);
+    assert_eq!(fixture.respond(200).await, AgentState::Ready);
+    let mut actors = fixture.host.list();
     actors.retain(|(_, restarts)| *restarts > 0);
     assert_eq!(actors, [(ActorId::Agent(agent_key("amy")), 1)]);
 }
 
 #[tokio::test(start_paused = true)]
-async fn desktop_presence_follows_the_reports() {
-    let (bench, amy) = (Bench::start().await, agent_key("amy"));
+async fn desktop_presence_expires_without_heartbeats() {
+    let (fixture, amy) = (Fixture::start().await, agent_key("amy"));
     let spec = TokenSpec {
         tenant: tenant(),
         name: "amy".to_owned(),
@@ -185,27 +185,27 @@ async fn desktop_presence_follows_the_reports() {
         is_client_admin: false,
         extension: None,
     };
-    bench
+    fixture
         .node
-        .change(|world| world.propose(Command::TokenCreate { spec, lasts_ms: None, options: Default::default() }));
+        .change(|world| world.propose(Command::TokenCreate { spec, ttl_ms: None, options: Default::default() }));
     for (is_reported, seconds, expected) in
         [(false, 1, true), (false, 20, false), (true, 10, true), (true, 10, true), (false, 10, false)]
     {
         if is_reported {
-            bench.host.hint(ActorId::Agent(amy.clone()), Hint::DesktopSeen);
+            fixture.host.hint(ActorId::Agent(amy.clone()), Hint::DesktopSeen);
         }
         sleep(seconds * SECOND).await;
-        assert_eq!(bench.host.context.may_have_desktop(&amy), expected);
+        assert_eq!(fixture.host.context.may_have_desktop(&amy), expected);
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn queue_signals_when_a_wait_exceeds_its_target() {
-    let bench = Bench::start().await;
-    bench.node.change(|world| ["1007", "1008"].map(|from| world.call(from, "4008")));
-    let exceeded = || timeout(5 * SECOND, bench.host.context.threshold_exceeded.notified());
+    let fixture = Fixture::start().await;
+    fixture.node.change(|world| ["1007", "1008"].map(|from| world.call(from, "4008")));
+    let exceeded = || timeout(5 * SECOND, fixture.host.context.threshold_exceeded.notified());
     assert!(exceeded().await.is_err());
-    bench.node.world.lock().now += 60_000;
+    fixture.node.world.lock().now += 60_000;
     assert!(exceeded().await.is_ok());
     assert!(exceeded().await.is_err(), "once");
 }

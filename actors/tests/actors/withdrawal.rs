@@ -7,9 +7,9 @@ use std::time::Duration;
 
 use strowger_actors::call_limiter::CallLimiter;
 use strowger_actors::command_client::{CommandClient, CommandError};
-use strowger_actors::limits::ARRIVAL;
+use strowger_actors::limits::ARRIVAL_TIMEOUT;
 use strowger_actors::withdrawal::Withdrawal;
-use strowger_kit::rows::Copy;
+use strowger_kit::rows::Replica;
 use strowger_kit::site;
 use strowger_model::call::cdr::CdrRow;
 use strowger_model::call::{Caller, DesiredLegState, LegRow, ObservedLegState};
@@ -21,29 +21,29 @@ use strowger_model::ports::{EntryMeta, Outcome, Proposal, ProposeFuture, Propose
 use strowger_state::SharedState;
 
 /// The state machine, and the proposals in flight to its log.
-struct Log(Mutex<Written>);
+struct Log(Mutex<LogState>);
 
-struct Written {
-    copy: Copy,
+struct LogState {
+    replica: Replica,
     index: u64,
     sequence: u64,
     /// While `Some`, proposals are buffered here with an unknown outcome, and may commit later.
-    late: Option<Vec<Proposal>>,
+    in_flight: Option<Vec<Proposal>>,
 }
 
-impl Written {
+impl LogState {
     fn write(&mut self, proposal: Proposal) -> Vec<u8> {
         self.index += 1;
         let meta = EntryMeta { index: self.index, stamp_ms: 1_000_000 + self.index * 10 };
-        let mut replies = self.copy.apply(meta, &[proposal]);
+        let mut replies = self.replica.apply(meta, &[proposal]);
         replies.pop().expect("one proposal has one reply")
     }
 
     fn propose(&mut self, proposal: Proposal) -> Outcome {
         let request = proposal.request;
-        match &mut self.late {
-            Some(late) => {
-                late.push(proposal);
+        match &mut self.in_flight {
+            Some(in_flight) => {
+                in_flight.push(proposal);
                 Outcome::Unknown(request)
             }
             None => Outcome::Committed(self.write(proposal)),
@@ -52,35 +52,35 @@ impl Written {
 }
 
 impl Log {
-    fn with<T>(&self, act: impl FnOnce(&mut Written) -> T) -> T {
-        act(&mut self.0.lock().expect("lock not poisoned"))
+    fn with<T>(&self, f: impl FnOnce(&mut LogState) -> T) -> T {
+        f(&mut self.0.lock().expect("lock not poisoned"))
     }
 
     fn state(&self) -> SharedState {
-        self.with(|log| log.copy.state.clone())
+        self.with(|log| log.replica.state.clone())
     }
 
     /// Commits the in-flight proposals. Later proposals commit immediately.
-    fn arrive(&self) -> Vec<Reply> {
+    fn flush(&self) -> Vec<Reply> {
         self.with(|log| {
-            let late = log.late.take().unwrap_or_default();
-            let replies = late.into_iter().map(|proposal| log.write(proposal));
+            let in_flight = log.in_flight.take().unwrap_or_default();
+            let replies = in_flight.into_iter().map(|proposal| log.write(proposal));
             let replies = replies.map(|reply| decode_reply(&reply));
             replies.map(|reply| reply.expect("decodable reply")).collect()
         })
     }
 
-    fn records(&self) -> Vec<CdrRow> {
+    fn cdrs(&self) -> Vec<CdrRow> {
         self.with(|log| {
-            let rows = log.copy.rows.scan(Table::Cdr, &[], None, 10);
+            let rows = log.replica.rows.scan(Table::Cdr, &[], None, 10);
             rows.iter().filter_map(|(_, row)| decode_row(row)).collect()
         })
     }
 }
 
-struct Door(Arc<Log>);
+struct FakeProposer(Arc<Log>);
 
-impl Proposer for Door {
+impl Proposer for FakeProposer {
     fn propose(&self, command: Vec<u8>, _deadline: Duration) -> ProposeFuture<'_> {
         Box::pin(async move {
             self.0.with(|log| {
@@ -98,9 +98,9 @@ impl Proposer for Door {
 }
 
 /// A proposer that never learns the outcome.
-struct Unheard;
+struct TimingOutProposer;
 
-impl Proposer for Unheard {
+impl Proposer for TimingOutProposer {
     fn propose(&self, command: Vec<u8>, deadline: Duration) -> ProposeFuture<'_> {
         let request = RequestId { node: 1, incarnation: 1, sequence: 1 };
         self.retry_proposal(request, command, deadline)
@@ -115,19 +115,19 @@ impl Proposer for Unheard {
 }
 
 #[tokio::test(start_paused = true)]
-async fn two_proposals_take_no_longer_than_one_may() {
-    let begun = tokio::time::Instant::now();
-    let commands = CommandClient::new(Arc::new(Unheard));
-    let outcome = commands.propose_with_retry(&Command::Tick, ARRIVAL).await;
+async fn retry_shares_the_original_deadline() {
+    let started = tokio::time::Instant::now();
+    let commands = CommandClient::new(Arc::new(TimingOutProposer));
+    let outcome = commands.propose_with_retry(&Command::Tick, ARRIVAL_TIMEOUT).await;
     assert!(matches!(outcome, Err(CommandError::Unknown(_))), "{outcome:?}");
     // Timers have millisecond resolution.
-    assert!(begun.elapsed() < ARRIVAL + Duration::from_millis(5));
+    assert!(started.elapsed() < ARRIVAL_TIMEOUT + Duration::from_millis(5));
 }
 
 /// A log with a site, and a call from 1001 whose commit outcome is unknown.
-async fn refused() -> (Arc<Log>, Withdrawal, CallLimiter) {
-    let log = Arc::new(Log(Mutex::new(Written { copy: Copy::new(), index: 0, sequence: 0, late: None })));
-    let commands = CommandClient::new(Arc::new(Door(Arc::clone(&log))));
+async fn refused_call() -> (Arc<Log>, Withdrawal, CallLimiter) {
+    let log = Arc::new(Log(Mutex::new(LogState { replica: Replica::new(), index: 0, sequence: 0, in_flight: None })));
+    let commands = CommandClient::new(Arc::new(FakeProposer(Arc::clone(&log))));
     let up = Command::NodeUp {
         node: NodeId(1),
         incarnation: 1,
@@ -144,7 +144,7 @@ async fn refused() -> (Arc<Log>, Withdrawal, CallLimiter) {
         secrets: Vec::new(),
     });
     for command in [up, apply] {
-        commands.propose(&command, ARRIVAL).await.expect("committed");
+        commands.propose(&command, ARRIVAL_TIMEOUT).await.expect("committed");
     }
     let address = site::address(1);
     let arrived = Command::CallArrived(CallArrived {
@@ -166,15 +166,15 @@ async fn refused() -> (Arc<Log>, Withdrawal, CallLimiter) {
         called: None,
         checkpoint: Some(b"invite".to_vec()),
         replaces: None,
-        known_as: Vec::new(),
+        external_numbers: Vec::new(),
         data: Default::default(),
-        is_stranger: false,
+        is_guest: false,
         received_at: None,
         source: None,
         ack: Default::default(),
     });
-    log.with(|log| log.late = Some(Vec::new()));
-    let Err(CommandError::Unknown(request)) = commands.propose(&arrived, ARRIVAL).await else {
+    log.with(|log| log.in_flight = Some(Vec::new()));
+    let Err(CommandError::Unknown(request)) = commands.propose(&arrived, ARRIVAL_TIMEOUT).await else {
         panic!("expected an unknown outcome");
     };
     let limiter = CallLimiter::new(1);
@@ -182,54 +182,54 @@ async fn refused() -> (Arc<Log>, Withdrawal, CallLimiter) {
         commands,
         state: log.state(),
         request,
-        refusal_known: Arc::new(AtomicBool::new(true)),
+        rejection_acked: Arc::new(AtomicBool::new(true)),
         permit: limiter.try_acquire().expect("a free permit"),
     };
     (log, withdrawal, limiter)
 }
 
 /// Asserts that every leg of the call has ended or is being ended.
-fn is_ending(log: &Log, call: Option<CallId>) {
+fn assert_ending(log: &Log, call: Option<CallId>) {
     let state = log.state();
     let state = state.read();
     let row = call.and_then(|call| state.calls.get(&call));
     let row = row.expect("the call remains until its owner ends the other leg");
-    let over = |leg: &LegRow| leg.seen == ObservedLegState::Ended || matches!(leg.want, DesiredLegState::End(_));
-    assert!(row.legs.iter().all(over), "{row:?}");
+    let is_ending = |leg: &LegRow| leg.observed == ObservedLegState::Ended || matches!(leg.desired, DesiredLegState::End(_));
+    assert!(row.legs.iter().all(is_ending), "{row:?}");
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_call_that_was_made_after_all_ends() {
-    let (log, withdrawal, limiter) = refused().await;
+async fn late_committed_call_is_ended() {
+    let (log, withdrawal, limiter) = refused_call().await;
     let withdrawn = tokio::spawn(withdrawal.run());
     tokio::time::sleep(Duration::from_secs(60)).await;
     assert!(!withdrawn.is_finished(), "the outcome is still unknown");
     assert_eq!(limiter.in_use(), 1, "the permit is still held");
 
-    let replies = log.arrive();
+    let replies = log.flush();
     assert!(matches!(replies[0], Reply::Call { .. }), "{replies:?}");
     assert!(replies.len() > 1, "the request was retried meanwhile");
     assert!(replies.iter().all(|reply| *reply == replies[0]));
     let call = withdrawn.await.expect("no panic");
     assert_eq!(limiter.in_use(), 0);
-    is_ending(&log, call);
+    assert_ending(&log, call);
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_call_that_was_not_made_yet_is_never_made() {
-    let (log, withdrawal, _limiter) = refused().await;
-    let on_its_way = log.with(|log| log.late.take()).expect("in-flight proposals");
+async fn withdrawal_prevents_an_uncommitted_call() {
+    let (log, withdrawal, _limiter) = refused_call().await;
+    let delayed = log.with(|log| log.in_flight.take()).expect("in-flight proposals");
     assert_eq!(withdrawal.run().await, None);
-    log.with(|log| log.late = Some(on_its_way));
-    assert_eq!(log.arrive(), [Reply::Done], "the request ID is already used");
+    log.with(|log| log.in_flight = Some(delayed));
+    assert_eq!(log.flush(), [Reply::Done], "the request ID is already used");
     assert_eq!(log.state().read().calls.len(), 0);
-    assert_eq!(log.records(), []);
+    assert_eq!(log.cdrs(), []);
 }
 
 /// Another node owns the call by the time this one learns of it.
-async fn moved(known: bool) {
-    let (log, withdrawal, _limiter) = refused().await;
-    log.arrive();
+async fn withdraw_after_failover(is_acked: bool) {
+    let (log, withdrawal, _limiter) = refused_call().await;
+    log.flush();
     let down = Command::NodeDown { node: NodeId(1), incarnation: 1 };
     let other = Command::NodeUp {
         node: NodeId(2),
@@ -240,17 +240,17 @@ async fn moved(known: bool) {
         witness: false,
     };
     for command in [other, down] {
-        let said = withdrawal.commands.propose(&command, ARRIVAL).await;
-        said.expect("committed");
+        let reply = withdrawal.commands.propose(&command, ARRIVAL_TIMEOUT).await;
+        reply.expect("committed");
     }
     let state = log.state();
     let owner = state.read().calls.values().map(|call| call.owner).next();
     assert_eq!(owner, Some(NodeId(2)));
     // A caller who may not have received the refusal may have been answered by now.
-    withdrawal.refusal_known.store(known, Ordering::Release);
+    withdrawal.rejection_acked.store(is_acked, Ordering::Release);
     let call = withdrawal.run().await;
-    if known {
-        is_ending(&log, call);
+    if is_acked {
+        assert_ending(&log, call);
     } else {
         assert_eq!(call, None);
         assert_eq!(state.read().calls.len(), 1, "the call continues");
@@ -258,7 +258,7 @@ async fn moved(known: bool) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn taken_over_call_ends_if_caller_has_acknowledged_refusal() {
-    moved(true).await;
-    moved(false).await;
+async fn failed_over_call_ends_only_if_the_refusal_was_acked() {
+    withdraw_after_failover(true).await;
+    withdraw_after_failover(false).await;
 }

@@ -42,7 +42,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn words_are_those_of_the_description() {
+    fn as_str_matches_serialized_name() {
         let all = [
             CallState::Ringing,
             CallState::Transferring,
@@ -58,8 +58,8 @@ mod tests {
             CallState::Menu,
         ];
         for state in all {
-            let described = serde_json::to_value(state).expect("serializable state");
-            assert_eq!(described, state.as_str());
+            let serialized = serde_json::to_value(state).expect("serializable state");
+            assert_eq!(serialized, state.as_str());
         }
     }
 }

@@ -22,7 +22,7 @@ named_enum! {
 
 impl Codec {
     /// The codecs of a trunk that configures none.
-    pub const UNNAMED: [Self; 3] = [Self::Pcmu, Self::Pcma, Self::G722];
+    pub const TRUNK_DEFAULTS: [Self; 3] = [Self::Pcmu, Self::Pcma, Self::G722];
     /// Both G.711 variants, in order of preference. Every phone supports them.
     pub const G711: [Self; 2] = [Self::Pcmu, Self::Pcma];
 

@@ -18,44 +18,44 @@ pub enum Suite {
     /// AES-GCM with a 128-bit key.
     Gcm128,
     /// AES counter mode with an 80-bit authentication tag. Every SRTP phone supports it.
-    Counter80,
+    AesCm80,
     /// AES counter mode with a 32-bit authentication tag.
-    Counter32,
+    AesCm32,
 }
 
 impl Suite {
     /// All suites, in order of preference.
-    pub const ALL: [Self; 4] = [Self::Gcm256, Self::Gcm128, Self::Counter80, Self::Counter32];
+    pub const ALL: [Self; 4] = [Self::Gcm256, Self::Gcm128, Self::AesCm80, Self::AesCm32];
 
     /// The SDP name.
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Gcm256 => "AEAD_AES_256_GCM",
             Self::Gcm128 => "AEAD_AES_128_GCM",
-            Self::Counter80 => "AES_CM_128_HMAC_SHA1_80",
-            Self::Counter32 => "AES_CM_128_HMAC_SHA1_32",
+            Self::AesCm80 => "AES_CM_128_HMAC_SHA1_80",
+            Self::AesCm32 => "AES_CM_128_HMAC_SHA1_32",
         }
     }
 
     /// Parses an SDP name, ignoring case.
     pub fn from_name(name: &str) -> Option<Self> {
-        let is_it = |suite: &Self| name.eq_ignore_ascii_case(suite.as_str());
-        Self::ALL.into_iter().find(is_it)
+        let has_name = |suite: &Self| name.eq_ignore_ascii_case(suite.as_str());
+        Self::ALL.into_iter().find(has_name)
     }
 
     /// The master key length, excluding the salt.
-    pub const fn cipher_bytes(self) -> usize {
+    pub const fn cipher_key_bytes(self) -> usize {
         match self {
             Self::Gcm256 => 32,
-            Self::Gcm128 | Self::Counter80 | Self::Counter32 => 16,
+            Self::Gcm128 | Self::AesCm80 | Self::AesCm32 => 16,
         }
     }
 
     /// The master key length, including the salt.
     pub const fn key_bytes(self) -> usize {
         match self {
-            Self::Gcm256 | Self::Gcm128 => self.cipher_bytes() + 12,
-            Self::Counter80 | Self::Counter32 => self.cipher_bytes() + 14,
+            Self::Gcm256 | Self::Gcm128 => self.cipher_key_bytes() + 12,
+            Self::AesCm80 | Self::AesCm32 => self.cipher_key_bytes() + 14,
         }
     }
 }
@@ -74,9 +74,9 @@ impl MasterKey {
         if bytes.len() != suite.key_bytes() {
             return None;
         }
-        let mut own = [0; KEY_BYTES_MAX];
-        own.get_mut(..bytes.len())?.copy_from_slice(bytes);
-        Some(Self { suite, bytes: own })
+        let mut padded = [0; KEY_BYTES_MAX];
+        padded.get_mut(..bytes.len())?.copy_from_slice(bytes);
+        Some(Self { suite, bytes: padded })
     }
 
     pub const fn suite(&self) -> Suite {
@@ -90,12 +90,12 @@ impl MasterKey {
 
     /// The key without the salt: 16 or 32 bytes.
     pub fn key(&self) -> &[u8] {
-        self.as_bytes().split_at(self.suite.cipher_bytes()).0
+        self.as_bytes().split_at(self.suite.cipher_key_bytes()).0
     }
 
     /// The salt: 12 or 14 bytes.
     pub fn salt(&self) -> &[u8] {
-        self.as_bytes().split_at(self.suite.cipher_bytes()).1
+        self.as_bytes().split_at(self.suite.cipher_key_bytes()).1
     }
 }
 
@@ -141,9 +141,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_key_has_the_length_of_its_suite_and_hides_itself() {
+    fn master_key_checks_length_and_redacts_debug_output() {
         for (suite, key, salt) in
-            [(Suite::Gcm256, 32, 12), (Suite::Gcm128, 16, 12), (Suite::Counter80, 16, 14), (Suite::Counter32, 16, 14)]
+            [(Suite::Gcm256, 32, 12), (Suite::Gcm128, 16, 12), (Suite::AesCm80, 16, 14), (Suite::AesCm32, 16, 14)]
         {
             let bytes: Vec<u8> = (1..).take(key + salt).collect();
             let master = MasterKey::new(suite, &bytes).expect("valid key length");

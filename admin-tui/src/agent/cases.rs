@@ -10,11 +10,11 @@ pub struct Cases {
     /// All cases, if the agent has requested them. Otherwise only due cases are shown.
     pub all: Option<Vec<Case>>,
     /// The explicit selection; defaults to the most urgent case.
-    picked: Option<CaseId>,
+    selected_id: Option<CaseId>,
     /// The selected case with its notes.
     pub opened: Option<Case>,
     /// The case being edited. It is pinned, since another may become the most urgent while a note is typed.
-    pub meant: Option<CaseId>,
+    pub editing: Option<CaseId>,
     /// The draft note, kept until the server has stored it.
     pub note: String,
 }
@@ -39,37 +39,37 @@ impl Cases {
             desk.cases.clone_from(all);
         }
         // The selected case stays listed even when it is no longer due.
-        let chosen = self.opened.as_ref();
-        let chosen = chosen.filter(|one| self.picked.as_ref() == Some(&one.id));
-        if let Some(chosen) = chosen.filter(|one| one.state != "closed")
-            && desk.cases.iter().all(|known| known.id != chosen.id)
+        let selected = self.opened.as_ref();
+        let selected = selected.filter(|case| self.selected_id.as_ref() == Some(&case.id));
+        if let Some(selected) = selected.filter(|case| case.state != "closed")
+            && desk.cases.iter().all(|listed| listed.id != selected.id)
         {
-            desk.cases.push(chosen.clone());
+            desk.cases.push(selected.clone());
         }
-        let time = |case: &Case| due_at(case).and_then(text::instant_ms).unwrap_or(i64::MAX);
-        desk.cases.sort_by_key(time);
+        let due_ms = |case: &Case| due_at(case).and_then(text::instant_ms).unwrap_or(i64::MAX);
+        desk.cases.sort_by_key(due_ms);
     }
 
     /// The case that shortcuts act on.
     pub fn selected<'d>(&self, desk: &'d Desk) -> Option<&'d Case> {
-        let picked = self.picked.as_ref();
-        let chosen = desk.cases.iter().find(|case| picked == Some(&case.id));
+        let selected_id = self.selected_id.as_ref();
+        let chosen = desk.cases.iter().find(|case| selected_id == Some(&case.id));
         chosen.or(desk.cases.first())
     }
 
     /// Starts editing the selected case. Discards an unsaved note for another case.
     pub fn begin_edit(&mut self, desk: &Desk) {
         let case = self.selected(desk).map(|case| case.id.clone());
-        if case != self.meant {
+        if case != self.editing {
             self.note.clear();
         }
-        self.meant = case;
+        self.editing = case;
     }
 
     /// Selects the case at `index` and returns its id.
-    pub fn select(&mut self, desk: &Desk, place: usize) -> Option<String> {
-        let id = desk.cases.get(place)?.id.clone();
-        self.picked = Some(id.clone());
+    pub fn select(&mut self, desk: &Desk, index: usize) -> Option<String> {
+        let id = desk.cases.get(index)?.id.clone();
+        self.selected_id = Some(id.clone());
         Some(id.into())
     }
 
@@ -78,12 +78,12 @@ impl Cases {
         let is_closed = case.state == "closed";
         let lists = self.all.iter_mut().chain([&mut desk.cases]);
         for list in lists {
-            if let Some(known) = list.iter_mut().find(|known| known.id == case.id) {
-                known.clone_from(&case);
+            if let Some(listed) = list.iter_mut().find(|listed| listed.id == case.id) {
+                listed.clone_from(&case);
             }
-            list.retain(|known| known.state != "closed");
+            list.retain(|listed| listed.state != "closed");
         }
-        self.picked = (!is_closed).then(|| case.id.clone());
+        self.selected_id = (!is_closed).then(|| case.id.clone());
         self.opened = Some(case).filter(|_| !is_closed);
     }
 }

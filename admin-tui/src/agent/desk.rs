@@ -7,14 +7,14 @@ use strowger_api::{Desk, DeskOutcome, DeskStep};
 pub enum DeskStage {
     SignedOut,
     /// Waiting for a call.
-    Free,
+    Idle,
     Paused,
     /// The phone cannot be reached.
     NoPhone,
     /// The agent's phone is ringing, for an offered call or one that the agent originated.
-    Rings,
+    Ringing,
     /// An outbound call is ringing at the far end.
-    Dials,
+    Dialling,
     Talking,
     /// The far end is on hold.
     Held,
@@ -26,10 +26,10 @@ pub enum DeskStage {
 impl DeskStage {
     pub fn from_desk(desk: &Desk) -> Self {
         let call = desk.call.as_ref();
-        let waits = desk.can.iter().any(|word| word == "answer");
+        let can_answer = desk.available_commands.iter().any(|command| command == "answer");
         match call.map(|call| (call.state.as_str(), call.direction.as_str())) {
-            Some(("ringing", "out")) if !waits => Self::Dials,
-            Some(("offered" | "ringing", _)) => Self::Rings,
+            Some(("ringing", "out")) if !can_answer => Self::Dialling,
+            Some(("offered" | "ringing", _)) => Self::Ringing,
             Some(("talking", _)) => Self::Talking,
             Some(("held", _)) => Self::Held,
             Some(("consulting", _)) => Self::Consulting,
@@ -39,17 +39,17 @@ impl DeskStage {
                 "signed_out" | "" => Self::SignedOut,
                 "paused" => Self::Paused,
                 "no_phone" => Self::NoPhone,
-                _ => Self::Free,
+                _ => Self::Idle,
             },
         }
     }
 }
 
-pub fn child_outcomes<'d>(desk: &'d Desk, chosen: &[String]) -> &'d [DeskOutcome] {
-    let first = &desk.outcomes.tree[..];
-    chosen.iter().fold(first, |level, name| {
-        let found = level.iter().find(|one| one.name == *name);
-        found.map(|one| &one.children[..]).unwrap_or_default()
+pub fn child_outcomes<'d>(desk: &'d Desk, path: &[String]) -> &'d [DeskOutcome] {
+    let roots = &desk.outcomes.tree[..];
+    path.iter().fold(roots, |level, name| {
+        let outcome = level.iter().find(|outcome| outcome.name == *name);
+        outcome.map(|outcome| &outcome.children[..]).unwrap_or_default()
     })
 }
 
@@ -63,32 +63,32 @@ pub struct ScriptProgress {
 }
 
 /// The answers selected so far in the desk's script. After a restart of the TUI, they come from the server.
-pub fn script_answers<'d>(desk: &'d Desk, followed: &'d ScriptProgress) -> &'d [String] {
+pub fn script_answers<'d>(desk: &'d Desk, progress: &'d ScriptProgress) -> &'d [String] {
     let (Some(call), Some(script)) = (&desk.call, &desk.script) else {
         return &[];
     };
-    if call.id == followed.call && followed.script == script.name {
-        return &followed.answers;
+    if call.id == progress.call && progress.script == script.name {
+        return &progress.answers;
     }
-    let known = call.scripts.iter().find(|one| one.script == script.name);
-    known.map(|one| &one.answers[..]).unwrap_or_default()
+    let stored = call.scripts.iter().find(|path| path.script == script.name);
+    stored.map(|path| &path.answers[..]).unwrap_or_default()
 }
 
 /// The current script step, found by following the answers from the first step. `None` during wrap-up, when digits
 /// select the outcome.
-pub fn current_step<'d>(desk: &'d Desk, followed: &ScriptProgress) -> Option<&'d DeskStep> {
+pub fn current_step<'d>(desk: &'d Desk, progress: &ScriptProgress) -> Option<&'d DeskStep> {
     desk.call.as_ref().filter(|call| call.state != "wrap_up")?;
     let steps = &desk.script.as_ref()?.steps;
-    let mut now = steps.first()?;
-    for answer in script_answers(desk, followed) {
-        let choice = now.choices.iter().find(|choice| choice.label == *answer);
-        let next = choice.and_then(|choice| steps.iter().find(|step| step.id == choice.go));
-        now = next.unwrap_or(now);
+    let mut current = steps.first()?;
+    for answer in script_answers(desk, progress) {
+        let choice = current.choices.iter().find(|choice| choice.label == *answer);
+        let next = choice.and_then(|choice| steps.iter().find(|step| step.id == choice.next_step));
+        current = next.unwrap_or(current);
     }
-    Some(now)
+    Some(current)
 }
 
 /// The customer fields that must be set or skipped before wrap-up ends.
 pub fn required_fields(desk: &Desk) -> &[strowger_api::RequiredField] {
-    desk.wrap_up.as_ref().map(|one| one.missing_fields.as_slice()).unwrap_or_default()
+    desk.wrap_up.as_ref().map(|wrap_up| wrap_up.missing_fields.as_slice()).unwrap_or_default()
 }

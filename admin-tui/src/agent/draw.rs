@@ -14,7 +14,7 @@ use jiff::tz::TimeZone;
 use ratatui::Frame;
 use ratatui::layout::Rect;
 use ratatui::style::{Color, Modifier, Style};
-use strowger_api::{Customer, DeskCall, DeskCard, DeskContact};
+use strowger_api::{Customer, DeskCall, DeskScreenPop, DeskContact};
 
 use super::app::{App, Mode};
 use super::desk::{DeskStage, child_outcomes, current_step};
@@ -25,9 +25,9 @@ use crate::text::{duration, fit, fit_right, sanitise, width, wrap};
 
 /// Maximum lines of a script step or FAQ answer; the rest is truncated.
 const TEXT_LINES: usize = 8;
-const ANSWERS: usize = 5;
+const FAQ_RESULTS_MAX: usize = 5;
 /// A customer record synced from the external CRM is shown with its age after this many seconds.
-const OLD_S: i64 = 3_600;
+const STALE_AFTER_S: i64 = 3_600;
 
 /// Styles, without colours if `NO_COLOR` is set.
 #[derive(Clone, Copy, Debug)]
@@ -36,7 +36,7 @@ pub struct AgentTheme {
 }
 
 impl AgentTheme {
-    fn of(self, color: Color) -> Style {
+    fn fg(self, color: Color) -> Style {
         match self.has_color {
             true => Style::new().fg(color),
             false => Style::new(),
@@ -49,7 +49,7 @@ impl AgentTheme {
 
     /// A shortcut key, highlighted against its label.
     fn key(self) -> Style {
-        self.of(Color::Cyan).add_modifier(Modifier::BOLD)
+        self.fg(Color::Cyan).add_modifier(Modifier::BOLD)
     }
 
     fn dim(self) -> Style {
@@ -57,8 +57,8 @@ impl AgentTheme {
     }
 
     /// A line that needs the agent's attention.
-    fn loud(self) -> Style {
-        self.of(Color::Yellow).add_modifier(Modifier::BOLD | Modifier::REVERSED)
+    fn alert(self) -> Style {
+        self.fg(Color::Yellow).add_modifier(Modifier::BOLD | Modifier::REVERSED)
     }
 }
 
@@ -69,51 +69,51 @@ enum Row {
     /// Clickable items, each with its shortcut key.
     Keys(Vec<(char, String)>),
     /// Text followed by related shortcuts.
-    Told(String, Vec<(char, String)>),
+    TextWithKeys(String, Vec<(char, String)>),
 }
 
 /// Draws the screen. Returns the clickable areas, each with its shortcut key.
-pub fn draw(frame: &mut Frame<'_>, app: &App, look: AgentTheme, now: i64) -> Vec<(Rect, char)> {
+pub fn draw(frame: &mut Frame<'_>, app: &App, theme: AgentTheme, now: i64) -> Vec<(Rect, char)> {
     let area = frame.area();
     let columns = usize::from(area.width);
     if area.width < limits::TERMINAL_MIN.0 || area.height < limits::TERMINAL_MIN.1 {
-        let text = Text::Small.say(app.language);
-        put(frame, area, 0, 0, text, Style::new());
+        let text = Text::TerminalTooSmall.localise(app.language);
+        draw_text(frame, area, 0, 0, text, Style::new());
         return Vec::new();
     }
-    let mut work = key_rows(app, columns);
-    work.extend(typing(app, look));
-    work.push(news(app, look, now));
+    let mut footer = key_rows(app, columns);
+    footer.extend(input_rows(app, theme));
+    footer.push(status_line(app, theme, now));
     let height = usize::from(area.height);
-    let mut rows = vec![Row::Line(title(app, columns, now), look.loud())];
-    rows.extend(card(app, look));
-    rows.extend(customer::rows(app, columns, look));
-    rows.extend(script(app, columns, look));
-    rows.extend(answers(app, columns, look));
+    let mut rows = vec![Row::Line(title(app, columns, now), theme.alert())];
+    rows.extend(screen_pop_rows(app, theme));
+    rows.extend(customer::rows(app, columns, theme));
+    rows.extend(script_rows(app, columns, theme));
+    rows.extend(faq_rows(app, columns, theme));
     // The shortcuts take priority over the end of the screen pop.
-    rows.truncate(height.saturating_sub(work.len()).max(1));
-    let space = height.saturating_sub(rows.len() + work.len());
+    rows.truncate(height.saturating_sub(footer.len()).max(1));
+    let space = height.saturating_sub(rows.len() + footer.len());
     // A single line would only fit the heading.
     if space > 1 {
-        let records = customer::lead_columns(app, columns).into_iter().chain(customer::records(app, columns));
-        let contacts = contacts(app, columns, look).into_iter();
-        let reviews = reviews::rows(app, columns, look).into_iter();
+        let records = customer::lead_columns(app, columns).into_iter().chain(customer::record_rows(app, columns));
+        let contacts = contact_rows(app, columns, theme).into_iter();
+        let reviews = reviews::rows(app, columns, theme).into_iter();
         rows.extend(records.chain(contacts).chain(reviews).take(space));
     }
     // Padding keeps the shortcuts at the bottom of the screen.
-    let gap = height.saturating_sub(rows.len() + work.len());
+    let gap = height.saturating_sub(rows.len() + footer.len());
     rows.extend((0..gap).map(|_| Row::Line(String::new(), Style::new())));
-    rows.extend(work);
+    rows.extend(footer);
     let mut hits = Vec::new();
     for (y, row) in (0..area.height).zip(rows) {
         match row {
             Row::Line(text, style) => {
-                put(frame, area, 0, y, &text, style);
+                draw_text(frame, area, 0, y, &text, style);
             }
-            Row::Keys(all) => hits.extend(put_keys(frame, (area, 1, y), &all, look)),
-            Row::Told(text, keys) => {
-                let after = put(frame, area, 0, y, &text, look.strong());
-                hits.extend(put_keys(frame, (area, after + 2, y), &keys, look));
+            Row::Keys(bindings) => hits.extend(draw_keys(frame, (area, 1, y), &bindings, theme)),
+            Row::TextWithKeys(text, keys) => {
+                let after = draw_text(frame, area, 0, y, &text, theme.strong());
+                hits.extend(draw_keys(frame, (area, after + 2, y), &keys, theme));
             }
         }
     }
@@ -121,7 +121,7 @@ pub fn draw(frame: &mut Frame<'_>, app: &App, look: AgentTheme, now: i64) -> Vec
 }
 
 /// Draws text, truncated at the edge. Returns the column after it.
-fn put(frame: &mut Frame<'_>, area: Rect, x: u16, y: u16, text: &str, style: Style) -> u16 {
+fn draw_text(frame: &mut Frame<'_>, area: Rect, x: u16, y: u16, text: &str, style: Style) -> u16 {
     if x >= area.width || y >= area.height {
         return x;
     }
@@ -137,19 +137,19 @@ fn put(frame: &mut Frame<'_>, area: Rect, x: u16, y: u16, text: &str, style: Sty
 }
 
 /// Draws shortcuts starting at a position in the area.
-fn put_keys(
+fn draw_keys(
     frame: &mut Frame<'_>,
     (area, mut x, y): (Rect, u16, u16),
     keys: &[(char, String)],
-    look: AgentTheme,
+    theme: AgentTheme,
 ) -> Vec<(Rect, char)> {
     let mut hits = Vec::new();
-    for (letter, text) in keys {
-        let (key, word) = text.split_at(end_of_key(text));
-        let after = put(frame, area, x, y, key, look.key());
-        let after = put(frame, area, after, y, word, Style::new());
-        let place = Rect::new(area.x + x, area.y + y, after.saturating_sub(x), 1);
-        hits.push((place, *letter));
+    for (c, text) in keys {
+        let (key, label) = text.split_at(end_of_key(text));
+        let after = draw_text(frame, area, x, y, key, theme.key());
+        let after = draw_text(frame, area, after, y, label, Style::new());
+        let rect = Rect::new(area.x + x, area.y + y, after.saturating_sub(x), 1);
+        hits.push((rect, *c));
         x = after + 2;
     }
     hits
@@ -157,23 +157,23 @@ fn put_keys(
 
 /// The end of the key in a text such as `h hold`, `[e answer]` or `[ Space ANSWER ]`.
 fn end_of_key(text: &str) -> usize {
-    let begin = text.find(|letter: char| !"[ ".contains(letter));
+    let begin = text.find(|c: char| !"[ ".contains(c));
     let begin = begin.unwrap_or(0);
     let end = text[begin..].find(' ');
     end.map_or(text.len(), |end| begin + end)
 }
 
 /// Wraps shortcuts onto as many lines as needed.
-fn flow(keys: Vec<(char, String)>, columns: usize) -> Vec<Row> {
+fn wrap_keys(keys: Vec<(char, String)>, columns: usize) -> Vec<Row> {
     let mut lines: Vec<Vec<(char, String)>> = vec![Vec::new()];
     let mut used = 1;
     for key in keys {
-        let wide = width(&key.1) + 2;
-        if used > 1 && used + wide > columns + 2 {
+        let key_width = width(&key.1) + 2;
+        if used > 1 && used + key_width > columns + 2 {
             lines.push(Vec::new());
             used = 1;
         }
-        used += wide;
+        used += key_width;
         if let Some(line) = lines.last_mut() {
             line.push(key);
         }
@@ -182,14 +182,14 @@ fn flow(keys: Vec<(char, String)>, columns: usize) -> Vec<Row> {
     lines.map(Row::Keys).collect()
 }
 
-fn stage_word(stage: DeskStage) -> Text {
+fn stage_label(stage: DeskStage) -> Text {
     match stage {
         DeskStage::SignedOut => Text::SignedOut,
-        DeskStage::Free => Text::Free,
+        DeskStage::Idle => Text::Idle,
         DeskStage::Paused => Text::Paused,
         DeskStage::NoPhone => Text::NoPhone,
-        DeskStage::Rings => Text::Rings,
-        DeskStage::Dials => Text::Dials,
+        DeskStage::Ringing => Text::Ringing,
+        DeskStage::Dialling => Text::Dialling,
         DeskStage::Talking => Text::Talking,
         DeskStage::Held => Text::Held,
         DeskStage::Consulting => Text::Consulting,
@@ -204,31 +204,31 @@ fn title(app: &App, columns: usize, now: i64) -> String {
         return fit(" Strowger", columns);
     }
     let stage = DeskStage::from_desk(desk);
-    let begun = desk.call.as_ref().map_or(&desk.since_at, |call| &call.since_at);
+    let started = desk.call.as_ref().map_or(&desk.since_at, |call| &call.since_at);
     // The agent may place a call before wrap-up ends.
     let time = match desk.wrap_up.as_ref().filter(|_| stage == DeskStage::WrapUp) {
         Some(wrap_up) => {
             let left = duration(app.until(&wrap_up.ends_at, now));
-            format!("{left} {}", Text::Left.say(language))
+            format!("{left} {}", Text::Remaining.localise(language))
         }
-        None => duration(app.since(begun, now)),
+        None => duration(app.since(started, now)),
     };
     let mut left = format!(
         " {}  {}   {} {time}",
         desk.name,
         desk.extension.as_deref().unwrap_or_default(),
-        stage_word(stage).say(language),
+        stage_label(stage).localise(language),
     );
-    if let Some(why) = desk.reason.as_ref().filter(|_| stage == DeskStage::Paused) {
-        left.push_str(&format!(" ({why})"));
+    if let Some(reason) = desk.reason.as_ref().filter(|_| stage == DeskStage::Paused) {
+        left.push_str(&format!(" ({reason})"));
     }
     if let Some(next) = &desk.pending {
-        let next = followed(next, language);
-        left.push_str(&format!("  {}: {next}", Text::Then.say(language)));
+        let next = pending_label(next, language);
+        left.push_str(&format!("  {}: {next}", Text::Then.localise(language)));
     }
     let longest = desk.queues.iter().max_by_key(|queue| queue.waiting);
     let right = longest.map_or_else(String::new, |queue| {
-        let waiting = Text::Waiting.say(language);
+        let waiting = Text::Waiting.localise(language);
         format!("{}: {} {waiting} ", queue.title, queue.waiting)
     });
     let (left, right) = (sanitise(&left), sanitise(&right));
@@ -240,122 +240,122 @@ fn title(app: &App, columns: usize, now: i64) -> String {
 }
 
 /// The label for the state change pending after the call. The API sends `sign-out` or, for example, `pause: lunch`.
-fn followed(pending: &str, language: Language) -> String {
+fn pending_label(pending: &str, language: Language) -> String {
     match pending.strip_prefix("pause") {
-        Some(reason) => format!("{}{reason}", Text::Pause.say(language)),
-        None => Text::SignOut.say(language).to_owned(),
+        Some(reason) => format!("{}{reason}", Text::Pause.localise(language)),
+        None => Text::SignOut.localise(language).to_owned(),
     }
 }
 
 /// The screen pop: name, number, call data and notes.
-fn card(app: &App, look: AgentTheme) -> Vec<Row> {
+fn screen_pop_rows(app: &App, theme: AgentTheme) -> Vec<Row> {
     let (desk, language) = (&app.desk, app.language);
     let Some(call) = &desk.call else {
         return Vec::new();
     };
-    let none = DeskCard::default();
-    let card = desk.card.as_ref().unwrap_or(&none);
-    let customer = card.customer.as_ref();
-    let mut rows = Vec::from_iter(colleague(call, language).map(|text| Row::Line(text, look.loud())));
+    let empty = DeskScreenPop::default();
+    let screen_pop = desk.screen_pop.as_ref().unwrap_or(&empty);
+    let customer = screen_pop.customer.as_ref();
+    let mut rows = Vec::from_iter(consult_banner(call, language).map(|text| Row::Line(text, theme.alert())));
     let lead = desk.tasks.lead.as_ref().and_then(|lead| lead.name.as_deref());
-    rows.push(Row::Line(heading(call, lead, customer, language), look.strong()));
-    rows.push(Row::Line(facts(app, call, card), Style::new()));
+    rows.push(Row::Line(heading(call, lead, customer, language), theme.strong()));
+    rows.push(Row::Line(call_details(app, call, screen_pop), Style::new()));
     if !call.call_data.is_empty() {
-        rows.push(Row::Line(pairs(&call.call_data), look.strong()));
+        rows.push(Row::Line(format_pairs(&call.call_data), theme.strong()));
     }
-    if card.candidates.len() > 1 {
-        let names = card.candidates.iter().map(|one| one.name.as_str());
+    if screen_pop.candidates.len() > 1 {
+        let names = screen_pop.candidates.iter().map(|candidate| candidate.name.as_str());
         let names = names.collect::<Vec<_>>().join(", ");
-        let words = Text::Several.say(language);
-        rows.push(Row::Line(format!(" ! {words}: {names}"), look.strong()));
+        let label = Text::MultipleMatches.localise(language);
+        rows.push(Row::Line(format!(" ! {label}: {names}"), theme.strong()));
     }
     if let Some(customer) = customer.filter(|customer| !customer.fields.is_empty()) {
-        rows.push(Row::Line(pairs(&customer.fields), Style::new()));
+        rows.push(Row::Line(format_pairs(&customer.fields), Style::new()));
     }
     // Notes from agents who handled the call earlier.
     rows.extend(call.notes.iter().map(|note| {
-        let who = note.agent.as_ref().unwrap_or(&note.by);
-        let who = desk.agent_names.get(who).unwrap_or(who);
+        let author = note.agent.as_ref().unwrap_or(&note.by);
+        let author = desk.agent_names.get(author).unwrap_or(author);
         let text = note.text.lines().collect::<Vec<_>>().join(" ");
-        Row::Line(format!(" ! {who}: {text}"), look.strong())
+        Row::Line(format!(" ! {author}: {text}"), theme.strong())
     }));
-    let noted = card.contacts.iter().find_map(|contact| contact.note.as_ref());
-    if let Some(note) = noted {
-        rows.push(Row::Line(format!(" ! {note}"), look.strong()));
+    let last_note = screen_pop.contacts.iter().find_map(|contact| contact.note.as_ref());
+    if let Some(note) = last_note {
+        rows.push(Row::Line(format!(" ! {note}"), theme.strong()));
     }
     rows
 }
 
-fn pairs(values: &BTreeMap<String, String>) -> String {
+fn format_pairs(values: &BTreeMap<String, String>) -> String {
     let pairs: Vec<String> = values.iter().map(|(name, value)| format!("{name}: {value}")).collect();
     format!(" {}", pairs.join("   "))
 }
 
 /// The banner that names the colleague in a consult or transfer.
-fn colleague(call: &DeskCall, language: Language) -> Option<String> {
+fn consult_banner(call: &DeskCall, language: Language) -> Option<String> {
     let (text, name) = match &call.consult {
         Some(consult) if consult.incoming => (Text::ConsultFrom, &consult.with),
         Some(consult) => (Text::ConsultWith, &consult.with),
         None => (Text::TransferredBy, call.transferred_by.as_ref()?),
     };
-    Some(format!(" {} ", text.say(language).replace("{}", name)))
+    Some(format!(" {} ", text.localise(language).replace("{}", name)))
 }
 
 /// Wraps text to `columns`, up to `TEXT_LINES` lines.
-fn folded(text: &str, columns: usize) -> Vec<String> {
+fn wrap_text(text: &str, columns: usize) -> Vec<String> {
     let lines = text.lines().flat_map(|line| wrap(&sanitise(line), columns));
     lines.take(TEXT_LINES).collect()
 }
 
 /// The current script step and its answer options.
-fn script(app: &App, columns: usize, look: AgentTheme) -> Vec<Row> {
-    let Some(step) = current_step(&app.desk, &app.followed) else {
+fn script_rows(app: &App, columns: usize, theme: AgentTheme) -> Vec<Row> {
+    let Some(step) = current_step(&app.desk, &app.script_progress) else {
         return Vec::new();
     };
-    let said = folded(&step.say, columns.saturating_sub(3)).into_iter();
-    let said = said.map(|line| Row::Line(format!(" │ {line}"), look.strong()));
+    let lines = wrap_text(&step.say, columns.saturating_sub(3)).into_iter();
+    let lines = lines.map(|line| Row::Line(format!(" │ {line}"), theme.strong()));
     let labels = step.choices.iter().map(|choice| choice.label.as_str());
-    said.chain(flow(numbered(labels.collect()), columns)).collect()
+    lines.chain(wrap_keys(numbered(labels.collect()), columns)).collect()
 }
 
 /// FAQ results: the best match in full, and one line for each of the others.
-fn answers(app: &App, columns: usize, look: AgentTheme) -> Vec<Row> {
+fn faq_rows(app: &App, columns: usize, theme: AgentTheme) -> Vec<Row> {
     let language = app.language;
-    let Some(found) = &app.found else {
+    let Some(results) = &app.faq_results else {
         return Vec::new();
     };
-    let (name, help) = (Text::Search.say(language), Text::Closed.say(language));
-    let mut rows = vec![rule(&format!("{name} ({help})"), columns, look)];
-    let Some((best, others)) = found.split_first() else {
-        let words = Text::NothingFound.say(language);
-        rows.push(Row::Line(format!(" {words}"), Style::new()));
+    let (name, hint) = (Text::Search.localise(language), Text::HintClose.localise(language));
+    let mut rows = vec![rule(&format!("{name} ({hint})"), columns, theme)];
+    let Some((best, others)) = results.split_first() else {
+        let label = Text::NoResults.localise(language);
+        rows.push(Row::Line(format!(" {label}"), Style::new()));
         return rows;
     };
-    rows.push(Row::Line(format!(" {}", best.question), look.strong()));
-    let lines = folded(&best.answer, columns.saturating_sub(1)).into_iter();
+    rows.push(Row::Line(format!(" {}", best.question), theme.strong()));
+    let lines = wrap_text(&best.answer, columns.saturating_sub(1)).into_iter();
     rows.extend(lines.map(|line| Row::Line(format!(" {line}"), Style::new())));
-    let others = others.iter().take(ANSWERS - 1);
-    rows.extend(others.map(|one| {
-        let answer = one.answer.lines().next().unwrap_or_default();
-        Row::Line(format!(" {}  {answer}", one.question), Style::new())
+    let others = others.iter().take(FAQ_RESULTS_MAX - 1);
+    rows.extend(others.map(|faq| {
+        let answer = faq.answer.lines().next().unwrap_or_default();
+        Row::Line(format!(" {}  {answer}", faq.question), Style::new())
     }));
     rows
 }
 
 /// A horizontal rule with a heading.
-fn rule(heading: &str, columns: usize, look: AgentTheme) -> Row {
-    let words = format!("── {heading} ");
-    let rest = "─".repeat(columns.saturating_sub(width(&words)));
-    Row::Line(words + &rest, look.dim())
+fn rule(heading: &str, columns: usize, theme: AgentTheme) -> Row {
+    let label = format!("── {heading} ");
+    let rest = "─".repeat(columns.saturating_sub(width(&label)));
+    Row::Line(label + &rest, theme.dim())
 }
 
 fn heading(call: &DeskCall, lead: Option<&str>, customer: Option<&Customer>, language: Language) -> String {
-    let number = Some(number(call)).filter(|number| !number.is_empty());
+    let number = Some(remote_number(call)).filter(|number| !number.is_empty());
     let tier = customer.and_then(|customer| customer.tier.as_ref());
     let tier = tier.map(|tier| format!("★ {tier}  ")).unwrap_or_default();
     let name = lead.or(customer.map(|customer| customer.name.as_str()));
     let name = name.or(call.with.as_deref()).or(number);
-    let name = name.unwrap_or_else(|| Text::Withheld.say(language));
+    let name = name.unwrap_or_else(|| Text::Withheld.localise(language));
     let client = call.client.as_ref();
     let client = client.map(|client| format!(" → {}", client.title));
     let client = client.unwrap_or_default();
@@ -363,40 +363,40 @@ fn heading(call: &DeskCall, lead: Option<&str>, customer: Option<&Customer>, lan
     format!(" {tier}{name}{client}   {city}")
 }
 
-fn number(call: &DeskCall) -> &str {
+fn remote_number(call: &DeskCall) -> &str {
     match call.direction.as_str() {
         "out" => &call.to,
         _ => &call.from,
     }
 }
 
-fn facts(app: &App, call: &DeskCall, card: &DeskCard) -> String {
+fn call_details(app: &App, call: &DeskCall, screen_pop: &DeskScreenPop) -> String {
     let language = app.language;
-    let today = card.contacts.iter().filter(|contact| {
-        let now = day(&contact.at, &app.zone);
-        contact.channel != "visit" && now.is_some() && now == day(&call.since_at, &app.zone)
+    let today = screen_pop.contacts.iter().filter(|contact| {
+        let contact_day = day(&contact.at, &app.zone);
+        contact.channel != "visit" && contact_day.is_some() && contact_day == day(&call.since_at, &app.zone)
     });
     // A finished call is already among the contacts.
     let today = today.count() + usize::from(call.state != "wrap_up");
-    let owner = card.customer.as_ref().and_then(|one| one.owner.as_ref());
-    let owner = card.owner.as_ref().or(owner);
+    let owner = screen_pop.customer.as_ref().and_then(|customer| customer.owner.as_ref());
+    let owner = screen_pop.owner.as_ref().or(owner);
     let owner = owner.map(|id| app.desk.agent_names.get(id).unwrap_or(id));
     let waited = call.waited_ms.map(|ms| {
-        let words = Text::Waited.say(language);
-        format!("{words} {}", duration(ms))
+        let label = Text::Waited.localise(language);
+        format!("{label} {}", duration(ms))
     });
-    let secrecy = call.encrypted.map(|is_encrypted| match is_encrypted {
+    let encryption = call.encrypted.map(|is_encrypted| match is_encrypted {
         true => Text::Encrypted,
-        false => Text::InClear,
+        false => Text::Unencrypted,
     });
     let parts = [
-        Some(number(call).to_owned()).filter(|number| !number.is_empty()),
-        secrecy.map(|text| text.say(language).to_owned()),
+        Some(remote_number(call).to_owned()).filter(|number| !number.is_empty()),
+        encryption.map(|text| text.localise(language).to_owned()),
         call.queue.clone(),
         waited,
-        (today > 1).then(|| format!("{}: {today}", Text::CallsToday.say(language))),
-        owner.map(|name| format!("{}: {name}", Text::Owner.say(language))),
-        age(app, card),
+        (today > 1).then(|| format!("{}: {today}", Text::CallsToday.localise(language))),
+        owner.map(|name| format!("{}: {name}", Text::Owner.localise(language))),
+        sync_age(app, screen_pop),
     ];
     let parts: Vec<String> = parts.into_iter().flatten().collect();
     format!(" {}", parts.join("   "))
@@ -407,18 +407,18 @@ fn day(at: &str, zone: &TimeZone) -> Option<jiff::civil::Date> {
     Some(at.to_zoned(zone.clone()).date())
 }
 
-fn contacts(app: &App, columns: usize, look: AgentTheme) -> Vec<Row> {
-    let all = app.desk.card.iter().flat_map(|card| &card.contacts);
-    let mut rows: Vec<Row> = all.map(|contact| Row::Line(earlier(app, contact, columns), Style::new())).collect();
+fn contact_rows(app: &App, columns: usize, theme: AgentTheme) -> Vec<Row> {
+    let contacts = app.desk.screen_pop.iter().flat_map(|screen_pop| &screen_pop.contacts);
+    let mut rows: Vec<Row> = contacts.map(|contact| Row::Line(contact_line(app, contact, columns), Style::new())).collect();
     if !rows.is_empty() {
-        let heading = Text::LastContacts.say(app.language);
-        rows.insert(0, rule(heading, columns, look));
+        let heading = Text::LastContacts.localise(app.language);
+        rows.insert(0, rule(heading, columns, theme));
     }
     rows
 }
 
 /// Formats a timestamp in the site's time zone, with only the date if it is in another year; `None` if it is invalid.
-fn moment(app: &App, at: &str) -> Option<String> {
+fn format_time(app: &App, at: &str) -> Option<String> {
     let local = |at: &str| Some(at.parse::<Timestamp>().ok()?.to_zoned(app.zone.clone()));
     let at = local(at)?;
     let is_this_year = local(&app.desk.at).is_none_or(|now| now.year() == at.year());
@@ -432,51 +432,51 @@ fn moment(app: &App, at: &str) -> Option<String> {
 }
 
 /// The age of a customer record that was last synced from the external CRM over an hour ago.
-fn age(app: &App, card: &DeskCard) -> Option<String> {
-    let fetched = card.customer.as_ref()?.fetched_at.as_ref()?;
+fn sync_age(app: &App, screen_pop: &DeskScreenPop) -> Option<String> {
+    let fetched = screen_pop.customer.as_ref()?.fetched_at.as_ref()?;
     let at: Timestamp = fetched.parse().ok()?;
     let now: Timestamp = app.desk.at.parse().ok()?;
-    let is_old = now.duration_since(at).as_secs() > OLD_S;
-    let words = Text::AsOf.say(app.language);
-    moment(app, fetched).filter(|_| is_old).map(|when| format!("{words} {when}"))
+    let is_stale = now.duration_since(at).as_secs() > STALE_AFTER_S;
+    let label = Text::AsOf.localise(app.language);
+    format_time(app, fetched).filter(|_| is_stale).map(|when| format!("{label} {when}"))
 }
 
 /// An earlier contact: time, outcome, duration and agent.
-fn earlier(app: &App, contact: &DeskContact, columns: usize) -> String {
+fn contact_line(app: &App, contact: &DeskContact, columns: usize) -> String {
     let language = app.language;
-    let when = moment(app, &contact.at);
-    let has_left = contact.disposition == "abandoned";
-    let what = match (&contact.outcome, contact.disposition.as_str()) {
+    let when = format_time(app, &contact.at);
+    let is_abandoned = contact.disposition == "abandoned";
+    let summary = match (&contact.outcome, contact.disposition.as_str()) {
         (Some(outcome), _) => outcome.replace('/', " / "),
-        (None, "abandoned") => Text::GaveUp.say(language).to_owned(),
-        (None, _) if contact.channel == "message" => Text::LeftMessage.say(language).to_owned(),
-        (None, "self_service") => Text::SelfService.say(language).to_owned(),
-        (None, "answered") => Text::Answered.say(language).to_owned(),
-        (None, _) => Text::Unanswered.say(language).to_owned(),
+        (None, "abandoned") => Text::Abandoned.localise(language).to_owned(),
+        (None, _) if contact.channel == "message" => Text::LeftVoicemail.localise(language).to_owned(),
+        (None, "self_service") => Text::SelfService.localise(language).to_owned(),
+        (None, "answered") => Text::Answered.localise(language).to_owned(),
+        (None, _) => Text::Unanswered.localise(language).to_owned(),
     };
-    let way = match contact.channel.as_str() {
-        "callback" => Some(Text::CalledBack.say(language)),
+    let origin = match contact.channel.as_str() {
+        "callback" => Some(Text::CalledBack.localise(language)),
         "campaign" => contact.campaign.as_deref(),
         _ => None,
     };
-    let what = match way {
-        Some(way) => format!("{way}: {what}"),
-        None => what,
+    let summary = match origin {
+        Some(origin) => format!("{origin}: {summary}"),
+        None => summary,
     };
-    let lasted = match has_left {
+    let duration_ms = match is_abandoned {
         true => contact.waited_ms.unwrap_or(0),
         false => contact.talk_ms,
     };
     let agent = contact.agent.as_ref().map(|id| app.desk.agent_names.get(id).unwrap_or(id));
-    let who = agent.or(contact.queue.as_ref());
-    let who = sanitise(who.map_or("", String::as_str));
-    let what_columns = columns.saturating_sub(1 + 14 + 8 + 2 + 16);
+    let handler = agent.or(contact.queue.as_ref());
+    let handler = sanitise(handler.map_or("", String::as_str));
+    let summary_columns = columns.saturating_sub(1 + 14 + 8 + 2 + 16);
     format!(
         " {}{}{}  {}",
         fit(&when.unwrap_or_default(), 14),
-        fit(&sanitise(&what), what_columns),
-        fit_right(&duration(lasted), 8),
-        fit(&who, 16),
+        fit(&sanitise(&summary), summary_columns),
+        fit_right(&duration(duration_ms), 8),
+        fit(&handler, 16),
     )
 }
 
@@ -491,148 +491,148 @@ fn key_rows(app: &App, columns: usize) -> Vec<Row> {
     let (desk, language) = (&app.desk, app.language);
     if matches!(app.mode, Mode::Choice(_)) {
         let names = app.choices();
-        return flow(numbered(names.iter().map(String::as_str).collect()), columns);
+        return wrap_keys(numbered(names.iter().map(String::as_str).collect()), columns);
     }
     if !app.is_loaded() {
         return Vec::new();
     }
     let mut rows = Vec::new();
     if DeskStage::from_desk(desk) == DeskStage::WrapUp {
-        rows.extend(customer::required(app));
-        let outcomes = child_outcomes(desk, &app.chosen);
+        rows.extend(customer::required_fields_row(app));
+        let outcomes = child_outcomes(desk, &app.outcome_path);
         let names = outcomes
             .iter()
-            .map(|one| match one.name.as_str() {
-                "answering machine" => Text::AnsweringMachine.say(language),
+            .map(|outcome| match outcome.name.as_str() {
+                "answering machine" => Text::AnsweringMachine.localise(language),
                 name => name,
             })
             .collect();
-        rows.extend(flow(numbered(names), columns));
+        rows.extend(wrap_keys(numbered(names), columns));
     }
-    let others = keys::available_keys(desk).filter(|key| !key.act.is_inline());
-    let all = others.map(|key| {
-        let word = key.word.say(language);
-        let text = match key.letter {
-            ' ' => format!("[ {} {word} ]", Text::Space.say(language)),
-            letter => format!("{letter} {word}"),
+    let others = keys::available_keys(desk).filter(|key| !key.action.is_inline());
+    let bindings = others.map(|key| {
+        let label = key.label.localise(language);
+        let text = match key.shortcut {
+            ' ' => format!("[ {} {label} ]", Text::Space.localise(language)),
+            c => format!("{c} {label}"),
         };
-        (key.letter, text)
+        (key.shortcut, text)
     });
-    rows.extend(flow(all.collect(), columns));
+    rows.extend(wrap_keys(bindings.collect(), columns));
     rows
 }
 
 /// The input line: the note, or the text being typed.
-fn typing(app: &App, look: AgentTheme) -> Vec<Row> {
+fn input_rows(app: &App, theme: AgentTheme) -> Vec<Row> {
     let (desk, language) = (&app.desk, app.language);
-    let line = |name: Text, typed: &str, help: Text| {
-        let (name, help) = (name.say(language), help.say(language));
-        Row::Line(format!(" {name}: {typed}▏  ({help})"), look.strong())
+    let line = |name: Text, typed: &str, hint: Text| {
+        let (name, hint) = (name.localise(language), hint.localise(language));
+        Row::Line(format!(" {name}: {typed}▏  ({hint})"), theme.strong())
     };
     match &app.mode {
         Mode::Typing(AgentKeyAction::CaseField, typed) => {
-            vec![customer::case_field(app, typed, look)]
+            vec![customer::case_field(app, typed, theme)]
         }
-        Mode::Typing(act, typed) => {
-            let (name, shown) = match act {
-                AgentKeyAction::Search => (Text::Question, end(typed)),
-                AgentKeyAction::CaseNote => (Text::CaseNote, end(typed)),
-                AgentKeyAction::LeadProduct => (Text::LeadProduct, end(typed)),
-                AgentKeyAction::LeadNote => (Text::LeadNote, end(typed)),
-                AgentKeyAction::LeadNext => (Text::LeadNext, end(typed)),
-                AgentKeyAction::CallAgain => (Text::Time, typed.clone()),
+        Mode::Typing(key_action, typed) => {
+            let (name, visible) = match key_action {
+                AgentKeyAction::Search => (Text::SearchFaq, tail(typed)),
+                AgentKeyAction::CaseNote => (Text::CaseNote, tail(typed)),
+                AgentKeyAction::LeadProduct => (Text::LeadProduct, tail(typed)),
+                AgentKeyAction::LeadNote => (Text::LeadNote, tail(typed)),
+                AgentKeyAction::LeadNext => (Text::LeadNext, tail(typed)),
+                AgentKeyAction::ScheduleCallback => (Text::Time, typed.clone()),
                 _ => (Text::Number, typed.clone()),
             };
-            vec![line(name, &shown, Text::Taken)]
+            vec![line(name, &visible, Text::HintConfirm)]
         }
-        Mode::Choice(AgentKeyAction::Who) => vec![line(Text::Who, "", Text::Digit)],
-        Mode::Choice(AgentKeyAction::LeadProduct) => vec![line(Text::Lead, "", Text::Digit)],
-        Mode::Choice(AgentKeyAction::Pause) => vec![line(Text::Why, "", Text::Digit)],
-        Mode::Choice(AgentKeyAction::Fill) | Mode::Missing => vec![customer::question(app, look)],
-        Mode::Choice(AgentKeyAction::CaseField) => vec![customer::case_field(app, "", look)],
-        Mode::Choice(act) => {
-            let key = keys::KEYS.iter().find(|key| key.act == *act);
-            vec![line(key.map_or(Text::Why, |key| key.word), "", Text::Digit)]
+        Mode::Choice(AgentKeyAction::SelectCustomer) => vec![line(Text::SelectCustomer, "", Text::HintSelect)],
+        Mode::Choice(AgentKeyAction::LeadProduct) => vec![line(Text::Lead, "", Text::HintSelect)],
+        Mode::Choice(AgentKeyAction::Pause) => vec![line(Text::Reason, "", Text::HintSelect)],
+        Mode::Choice(AgentKeyAction::FillField) | Mode::FieldAnswer => vec![customer::field_prompt(app, theme)],
+        Mode::Choice(AgentKeyAction::CaseField) => vec![customer::case_field(app, "", theme)],
+        Mode::Choice(key_action) => {
+            let key = keys::KEYS.iter().find(|key| key.action == *key_action);
+            vec![line(key.map_or(Text::Reason, |key| key.label), "", Text::HintSelect)]
         }
         Mode::Case => {
-            let is_known = app.talk.case.as_ref().is_some_and(|one| one.case.is_some());
-            let name = match is_known {
+            let is_existing = app.editor.case.as_ref().is_some_and(|request| request.case.is_some());
+            let name = match is_existing {
                 true => Text::CaseNote,
                 false => Text::Subject,
             };
-            vec![line(name, &end(app.talk.case_text()), Text::Typed)]
+            vec![line(name, &tail(app.editor.case_text()), Text::HintSave)]
         }
         Mode::Note => {
             let name = match app.is_editing_previous_note() {
                 true => Text::EarlierNote,
                 false => Text::Note,
             };
-            vec![line(name, &end(&app.note.text), Text::Typed)]
+            vec![line(name, &tail(&app.note.text), Text::HintSave)]
         }
-        Mode::Over => {
-            let words = Text::TalkOver.say(language);
-            vec![Row::Line(format!(" {words}"), look.strong())]
+        Mode::Interrupted => {
+            let label = Text::InputInterrupted.localise(language);
+            vec![Row::Line(format!(" {label}"), theme.strong())]
         }
-        Mode::Keys if DeskStage::from_desk(desk) == DeskStage::WrapUp => {
-            let is_due = desk.wrap_up.as_ref().is_some_and(|one| one.awaits_outcome);
-            let chosen = match app.chosen.is_empty() {
-                true => desk.wrap_up.as_ref().and_then(|one| one.outcome.clone()),
-                false => Some(app.chosen.join("/")),
+        Mode::Normal if DeskStage::from_desk(desk) == DeskStage::WrapUp => {
+            let needs_outcome = desk.wrap_up.as_ref().is_some_and(|wrap_up| wrap_up.awaits_outcome);
+            let selected = match app.outcome_path.is_empty() {
+                true => desk.wrap_up.as_ref().and_then(|wrap_up| wrap_up.outcome.clone()),
+                false => Some(app.outcome_path.join("/")),
             };
-            let chosen = chosen.unwrap_or_default().replace('/', " / ");
-            let outcome = match is_due {
-                true => Text::OutcomeFirst.say(language),
-                false => Text::Outcome.say(language),
+            let selected = selected.unwrap_or_default().replace('/', " / ");
+            let outcome = match needs_outcome {
+                true => Text::OutcomeFirst.localise(language),
+                false => Text::Outcome.localise(language),
             };
-            vec![Row::Told(format!(" {outcome}: {chosen}"), vec![note(app)])]
+            vec![Row::TextWithKeys(format!(" {outcome}: {selected}"), vec![note_shortcut(app)])]
         }
-        Mode::Keys if desk.call.is_some() => vec![Row::Keys(vec![note(app)])],
-        Mode::Keys => Vec::new(),
+        Mode::Normal if desk.call.is_some() => vec![Row::Keys(vec![note_shortcut(app)])],
+        Mode::Normal => Vec::new(),
     }
 }
 
 /// The note so far, with the shortcut that opens it for editing.
-fn note(app: &App) -> (char, String) {
-    let name = Text::Note.say(app.language);
+fn note_shortcut(app: &App) -> (char, String) {
+    let name = Text::Note.localise(app.language);
     ('n', format!("[n {name}] {}", app.note.text))
 }
 
 /// The tail of a long text, so that the cursor stays visible.
-fn end(text: &str) -> String {
-    const LETTERS: usize = 24;
-    let all = text.chars().count();
-    match all > LETTERS {
-        true => "…".chars().chain(text.chars().skip(all - LETTERS)).collect(),
+fn tail(text: &str) -> String {
+    const CHARS_MAX: usize = 24;
+    let count = text.chars().count();
+    match count > CHARS_MAX {
+        true => "…".chars().chain(text.chars().skip(count - CHARS_MAX)).collect(),
         false => text.to_owned(),
     }
 }
 
 /// The status line, by priority: problems, supervisor messages, then today's statistics.
-fn news(app: &App, look: AgentTheme, now: i64) -> Row {
+fn status_line(app: &App, theme: AgentTheme, now: i64) -> Row {
     let (desk, language) = (&app.desk, app.language);
-    if let Some(silence) = app.offline_ms(now) {
-        let words = Text::Attaching.say(language);
-        return Row::Line(format!(" {}  {words}", duration(silence)), look.loud());
+    if let Some(offline_ms) = app.offline_ms(now) {
+        let label = Text::Reconnecting.localise(language);
+        return Row::Line(format!(" {}  {label}", duration(offline_ms)), theme.alert());
     }
     if app.desk.no_new_calls {
-        return Row::Line(format!(" {}", Text::CutOff.say(language)), look.loud());
+        return Row::Line(format!(" {}", Text::QuorumLost.localise(language)), theme.alert());
     }
-    let is_text = !matches!(app.mode, Mode::Keys | Mode::Choice(_));
-    if is_text && DeskStage::from_desk(desk) == DeskStage::Rings {
-        return Row::Line(format!(" {}", Text::EnterFirst.say(language)), look.loud());
+    let is_text = !matches!(app.mode, Mode::Normal | Mode::Choice(_));
+    if is_text && DeskStage::from_desk(desk) == DeskStage::Ringing {
+        return Row::Line(format!(" {}", Text::EnterFirst.localise(language)), theme.alert());
     }
     if let Some(notice) = app.notice(now) {
-        let style = match notice.is_bad {
-            true => look.loud(),
-            false => look.strong(),
+        let style = match notice.is_error {
+            true => theme.alert(),
+            false => theme.strong(),
         };
         return Row::Line(format!(" {}", notice.text), style);
     }
     if let Some(message) = app.message(now) {
         // The shortcut comes first, because a long message is truncated.
-        let read = Text::Read.say(language);
-        let text = format!(" [m {read}] {}: {}", message.from, message.text);
-        return Row::Line(text, look.loud());
+        let dismiss = Text::Dismiss.localise(language);
+        let text = format!(" [m {dismiss}] {}: {}", message.from, message.text);
+        return Row::Line(text, theme.alert());
     }
     if !app.is_loaded() {
         return Row::Line(String::new(), Style::new());
@@ -642,7 +642,7 @@ fn news(app: &App, look: AgentTheme, now: i64) -> Row {
         1 => Text::OneCall,
         _ => Text::Calls,
     };
-    let [words, calls, average] = [Text::Today, calls, Text::Mean].map(|text| text.say(language));
-    let today = format!(" {words}: {} {calls}   {average} {mean}", desk.today.calls);
-    Row::Line(today, look.dim())
+    let [label, calls, average] = [Text::Today, calls, Text::Mean].map(|text| text.localise(language));
+    let today = format!(" {label}: {} {calls}   {average} {mean}", desk.today.calls);
+    Row::Line(today, theme.dim())
 }

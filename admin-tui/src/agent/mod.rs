@@ -44,7 +44,7 @@ use crate::limits;
 /// The screen is redrawn this often even without messages, because it shows times.
 const REDRAW_MS: i64 = 200;
 /// How long to wait on exit for an in-flight command, such as the last note.
-const LAST_COMMAND: Duration = Duration::from_secs(1);
+const EXIT_FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Runs the TUI until the agent quits or a signal arrives.
 pub fn run(client: Client) -> Result<(), Failure> {
@@ -52,73 +52,73 @@ pub fn run(client: Client) -> Result<(), Failure> {
         return Err(Failure::terminal("stdin or stdout is not a TTY"));
     }
     // Commands need a longer timeout: they wait for the Raft commit, and a note may be queued behind the previous one.
-    let commands = client.fork(limits::ANSWER_TIMEOUT)?;
-    let broken = |error: io::Error| Failure::terminal(error.to_string());
-    let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().map_err(broken)?;
-    let ended = runtime.block_on(work(client, commands)).map_err(broken);
+    let commands = client.fork(limits::RESPONSE_TIMEOUT)?;
+    let terminal_error = |error: io::Error| Failure::terminal(error.to_string());
+    let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().map_err(terminal_error)?;
+    let result = runtime.block_on(event_loop(client, commands)).map_err(terminal_error);
     runtime.shutdown_background();
-    ended
+    result
 }
 
 /// The event loop. `client` is used for reads, and `commands` for commands.
-async fn work(client: Client, commands: Client) -> io::Result<()> {
-    let (to, mut messages) = mpsc::channel(limits::MESSAGES_MAX);
-    let (told, mut events) = mpsc::channel(limits::MESSAGES_MAX);
+async fn event_loop(client: Client, commands: Client) -> io::Result<()> {
+    let (message_tx, mut messages) = mpsc::channel(limits::MESSAGES_MAX);
+    let (event_tx, mut events) = mpsc::channel(limits::MESSAGES_MAX);
     let mut terminate = signal(SignalKind::terminate())?;
-    let mut hang_up = signal(SignalKind::hangup())?;
+    let mut hangup = signal(SignalKind::hangup())?;
     let has_color = std::env::var_os("NO_COLOR").is_none_or(|value| value.is_empty());
-    let look = AgentTheme { has_color };
-    let mut app = App::new(Language::from_env(), zone(), now());
+    let theme = AgentTheme { has_color };
+    let mut app = App::new(Language::from_env(), local_zone(), now());
     let mut screen = Screen::enter(true)?;
     let mut keys = EventStream::new();
     let mut tick = tokio::time::interval(limits::TICK_INTERVAL);
     tick.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Skip);
-    tokio::spawn(feed::stream_events(client.clone(), false, told));
+    tokio::spawn(feed::stream_events(client.clone(), false, event_tx));
     tokio::spawn(feed::run_discovery(client.clone()));
-    let spawn = |client: &Client, effect| feed::spawn_request(client, &to, |client| perform(&client, effect));
-    let (mut drawn, mut giving) = (0, None);
+    let spawn = |client: &Client, effect| feed::spawn_request(client, &message_tx, |client| perform(&client, effect));
+    let (mut drawn_at, mut in_flight) = (0, None);
     loop {
         let msg = tokio::select! {
             key = keys.next() => match key {
-                Some(event) => input(event?),
+                Some(event) => input_to_msg(event?),
                 None => break,
             },
             Some(msg) = messages.recv() => Some(msg),
-            Some(event) = events.recv() => heard(&event),
+            Some(event) = events.recv() => event_to_msg(&event),
             _ = tick.tick() => Some(Msg::Tick),
-            _ = terminate.recv() => Some(Msg::End),
-            _ = hang_up.recv() => Some(Msg::End),
+            _ = terminate.recv() => Some(Msg::Shutdown),
+            _ = hangup.recv() => Some(Msg::Shutdown),
         };
         let Some(msg) = msg else { continue };
-        let is_quiet = matches!(msg, Msg::Tick);
-        let mut is_over = false;
+        let is_tick = matches!(msg, Msg::Tick);
+        let mut should_quit = false;
         for effect in app.handle(msg, now()) {
             match effect {
-                Effect::Quit => is_over = true,
-                Effect::Change(..) | Effect::Give(_) => {
+                Effect::Quit => should_quit = true,
+                Effect::EditCase(..) | Effect::SendCommands(_) => {
                     commands.attach(client.attached());
-                    giving = Some(spawn(&commands, effect));
+                    in_flight = Some(spawn(&commands, effect));
                 }
                 _ => drop(spawn(&client, effect)),
             }
         }
-        if is_over {
+        if should_quit {
             break;
         }
-        if is_quiet && now() - drawn < REDRAW_MS {
+        if is_tick && now() - drawn_at < REDRAW_MS {
             continue;
         }
         // Coalesces redraws: draws only once the message queue is empty.
         if messages.is_empty() {
             let mut hits = Vec::new();
-            let draw = |frame: &mut ratatui::Frame<'_>| hits = draw::draw(frame, &app, look, now());
+            let draw = |frame: &mut ratatui::Frame<'_>| hits = draw::draw(frame, &app, theme, now());
             screen.terminal.draw(draw)?;
             app.hits = hits;
-            drawn = now();
+            drawn_at = now();
         }
     }
-    if let Some(giving) = giving {
-        let _ = tokio::time::timeout(LAST_COMMAND, giving).await;
+    if let Some(in_flight) = in_flight {
+        let _ = tokio::time::timeout(EXIT_FLUSH_TIMEOUT, in_flight).await;
     }
     Ok(())
 }
@@ -129,18 +129,18 @@ fn now() -> i64 {
 }
 
 /// The local time zone, defaulting to UTC.
-fn zone() -> TimeZone {
-    let of_link = || {
+fn local_zone() -> TimeZone {
+    let from_symlink = || {
         let link = std::fs::read_link("/etc/localtime").ok()?;
         let (_, name) = link.to_str()?.split_once("zoneinfo/")?;
         Some(name.to_owned())
     };
-    let named = std::env::var("TZ").ok().filter(|name| !name.is_empty());
-    let zone = named.or_else(of_link).map(|name| TimeZone::get(&name));
+    let from_env = std::env::var("TZ").ok().filter(|name| !name.is_empty());
+    let zone = from_env.or_else(from_symlink).map(|name| TimeZone::get(&name));
     zone.and_then(Result::ok).unwrap_or(TimeZone::UTC)
 }
 
-fn input(event: Event) -> Option<Msg> {
+fn input_to_msg(event: Event) -> Option<Msg> {
     match event {
         Event::Key(key) => Some(Msg::Key(key)),
         Event::Paste(text) => Some(Msg::Paste(text)),
@@ -153,9 +153,9 @@ fn input(event: Event) -> Option<Msg> {
 }
 
 /// The event stream for an agent's token carries only that agent's events, so each one triggers a refresh.
-fn heard(event: &news::Msg) -> Option<Msg> {
+fn event_to_msg(event: &news::Msg) -> Option<Msg> {
     match event {
-        news::Msg::Attached(_) | news::Msg::Event(_) | news::Msg::Lost(_) => Some(Msg::Changed),
+        news::Msg::Attached(_) | news::Msg::Event(_) | news::Msg::StreamLost(_) => Some(Msg::Changed),
         _ => None,
     }
 }
@@ -163,30 +163,30 @@ fn heard(event: &news::Msg) -> Option<Msg> {
 /// Sends an effect's requests and returns the result as a message. Blocks.
 fn perform(client: &Client, effect: Effect) -> Msg {
     match effect {
-        Effect::Look => {
-            let read = client.call(ops::agent_desk());
-            Msg::Read(client.endpoint(client.attached()).host, Box::new(read))
+        Effect::FetchDesk => {
+            let result = client.call(ops::agent_desk());
+            Msg::DeskLoaded(client.endpoint(client.attached()).host, Box::new(result))
         }
-        Effect::Search(question) => Msg::Found(client.call(ops::faq_list().param("limit", 5).param("q", &question))),
-        Effect::Products(call, words) => {
+        Effect::SearchFaq(question) => Msg::FaqLoaded(client.call(ops::faq_list().param("limit", 5).param("q", &question))),
+        Effect::SearchProducts(call, query) => {
             // At most nine, since a digit selects one.
-            let request = ops::product_search().param("limit", 9).param("call", &call).param("q", &words);
-            Msg::Products(call, words, client.call(request))
+            let request = ops::product_search().param("limit", 9).param("call", &call).param("q", &query);
+            Msg::ProductsLoaded(call, query, client.call(request))
         }
-        Effect::Open(case) => Msg::Opened(Box::new(client.call(ops::case_show(&case)))),
-        Effect::AllCases => {
+        Effect::FetchCase(case) => Msg::CaseLoaded(Box::new(client.call(ops::case_show(&case)))),
+        Effect::FetchAllCases => {
             let page = client.call(ops::case_list().param("mine", true).param("limit", 50));
-            Msg::Listed(page.map(|page: CasePage| page.cases))
+            Msg::CasesLoaded(page.map(|page: CasePage| page.cases))
         }
-        Effect::Change(case, wish) => Msg::Opened(Box::new(client.send(ops::case_edit(&case), &*wish))),
+        Effect::EditCase(case, request) => Msg::CaseLoaded(Box::new(client.send(ops::case_edit(&case), &*request))),
         Effect::SkipFields(agent, skip) => {
             let result = client.send(ops::agent_skip_fields(&agent), &skip);
-            Msg::Given(Vec::new(), result.map(drop))
+            Msg::CommandsDone(Vec::new(), result.map(drop))
         }
-        Effect::Give(actions) => {
+        Effect::SendCommands(actions) => {
             let outcome = actions.iter().try_for_each(|action| client.command(action.clone()).map(drop));
-            Msg::Given(actions, outcome)
+            Msg::CommandsDone(actions, outcome)
         }
-        Effect::Quit => Msg::End,
+        Effect::Quit => Msg::Shutdown,
     }
 }

@@ -9,11 +9,11 @@ use super::words::{Language, Text};
 use crate::text;
 
 /// Text is autosaved after this pause in typing.
-const PAUSE_MS: i64 = 700;
+const DEBOUNCE_MS: i64 = 700;
 /// The delay before a failed save is retried.
-const AGAIN_MS: i64 = 3_000;
+const RETRY_DELAY_MS: i64 = 3_000;
 /// Maximum text length in bytes, slightly below the server's limit.
-const TEXT_BYTES: usize = 250;
+const TEXT_BYTES_MAX: usize = 250;
 const HOUR_MS: i64 = 3_600_000;
 const DAY_MS: i64 = 24 * HOUR_MS;
 
@@ -44,36 +44,36 @@ pub struct WrapUpEditor {
     pub case: Option<CaseRequest>,
     pub next: Option<NextCall>,
     /// The field prompt that the agent is answering.
-    pub asked: Option<FieldPrompt>,
+    pub prompt: Option<FieldPrompt>,
     /// The index of the case field that is being filled in.
-    pub place: usize,
+    pub field_index: usize,
     /// The product search results to select from for the lead.
     pub products: Vec<DeskProduct>,
     /// When to autosave the case and follow-up call; `None` once sent.
     due: Option<i64>,
     /// When the server acknowledged the last save; `i64::MAX` until it has. A desk requested before then may be stale.
-    settled_at: i64,
+    acked_at: i64,
 }
 
 impl WrapUpEditor {
     /// Adopts the server's draft for the desk's call, unless the local one is newer. If the call has changed, returns
     /// the commands that save the previous call's data. `requested_at` is when the desk was requested.
-    pub fn sync_from(&mut self, desk: &Desk, is_typing: bool, began: i64) -> Vec<Action> {
+    pub fn sync_from(&mut self, desk: &Desk, is_typing: bool, requested_at: i64) -> Vec<Action> {
         let call = desk.call.as_ref().map(|call| call.id.as_str());
         let call = call.unwrap_or_default();
-        let mut last = Vec::new();
+        let mut unsaved = Vec::new();
         // Moves on to the next prompt once this one is saved and closed.
-        self.asked.take_if(|asked| asked.is_saved && !is_typing);
+        self.prompt.take_if(|prompt| prompt.is_saved && !is_typing);
         if call != self.call {
-            last = self.flush();
+            unsaved = self.flush();
             *self = Self { call: call.to_owned(), ..Self::default() };
-        } else if is_typing || self.due.is_some() || began < self.settled_at {
-            return last;
+        } else if is_typing || self.due.is_some() || requested_at < self.acked_at {
+            return unsaved;
         }
         let draft = desk.draft.as_ref().filter(|draft| draft.call == call);
         self.case = draft.and_then(|draft| draft.case.clone());
         self.next = draft.and_then(|draft| draft.next.clone());
-        last
+        unsaved
     }
 
     /// The commands that save all changes whose debounce has elapsed.
@@ -81,14 +81,14 @@ impl WrapUpEditor {
         let is_due = |due: &mut i64| *due <= now;
         let draft = self.due.take_if(is_due).map(|_| self.draft());
         if draft.is_some() {
-            self.settled_at = i64::MAX;
+            self.acked_at = i64::MAX;
         }
-        let answer = self.asked.as_mut().and_then(|asked| {
-            asked.due.take_if(is_due)?;
+        let answer = self.prompt.as_mut().and_then(|prompt| {
+            prompt.due.take_if(is_due)?;
             Some(Action::KeyField {
                 call: self.call.clone(),
-                field: asked.field.name.clone(),
-                value: asked.text.clone(),
+                field: prompt.field.name.clone(),
+                value: prompt.text.clone(),
             })
         });
         draft.into_iter().chain(answer).collect()
@@ -101,7 +101,7 @@ impl WrapUpEditor {
 
     /// The command that saves the case and follow-up call as a draft.
     fn draft(&self) -> Action {
-        Action::EndTalk {
+        Action::SubmitWrapUp {
             call: self.call.clone(),
             outcome: None,
             note: None,
@@ -114,8 +114,8 @@ impl WrapUpEditor {
     }
 
     pub fn apply_to(&self, desk: &mut Desk) {
-        let has_any = self.case.is_some() || self.next.is_some();
-        desk.draft = has_any.then(|| DeskDraft {
+        let has_draft = self.case.is_some() || self.next.is_some();
+        desk.draft = has_draft.then(|| DeskDraft {
             call: self.call.as_str().into(),
             case: self.case.clone(),
             next: self.next.clone(),
@@ -125,10 +125,10 @@ impl WrapUpEditor {
     /// The commands that submit the wrap-up. The data is kept locally until the server accepts it.
     pub fn submit(&mut self, outcome: Option<String>, note: Option<String>) -> Vec<Action> {
         // The server may still have a draft case that was just discarded, and would open it on submit.
-        let is_left_out = self.case.is_none() && self.next.is_none() && self.settled_at == i64::MAX;
-        let draft = is_left_out.then(|| self.draft());
-        (self.due, self.settled_at) = (None, i64::MAX);
-        let end = Action::EndTalk {
+        let is_discarded = self.case.is_none() && self.next.is_none() && self.acked_at == i64::MAX;
+        let draft = is_discarded.then(|| self.draft());
+        (self.due, self.acked_at) = (None, i64::MAX);
+        let submit = Action::SubmitWrapUp {
             call: self.call.clone(),
             outcome,
             note,
@@ -138,26 +138,26 @@ impl WrapUpEditor {
             done: Some(true),
             draft: None,
         };
-        draft.into_iter().chain([end]).collect()
+        draft.into_iter().chain([submit]).collect()
     }
 
     /// Handles a command's result, and schedules a retry if needed. `is_unreachable` means that no node responded.
-    pub fn on_response(&mut self, action: &Action, is_taken: bool, is_silence: bool, now: i64) {
-        let again = (!is_taken && is_silence).then_some(now + AGAIN_MS);
+    pub fn on_response(&mut self, action: &Action, is_accepted: bool, is_unreachable: bool, now: i64) {
+        let retry_at = (!is_accepted && is_unreachable).then_some(now + RETRY_DELAY_MS);
         match action {
-            Action::EndTalk { call, draft, .. } if *call == self.call => {
+            Action::SubmitWrapUp { call, draft, .. } if *call == self.call => {
                 // Rejected text is kept locally, so that it can be corrected.
-                self.settled_at = if is_taken { now } else { i64::MAX };
-                let has_any = self.case.is_some() || self.next.is_some();
+                self.acked_at = if is_accepted { now } else { i64::MAX };
+                let has_draft = self.case.is_some() || self.next.is_some();
                 // If the submit failed, the data is saved as a draft instead.
-                let refused = !is_taken && has_any && *draft != Some(true);
-                self.due = self.due.or(again).or(refused.then_some(now));
+                let submit_failed = !is_accepted && has_draft && *draft != Some(true);
+                self.due = self.due.or(retry_at).or(submit_failed.then_some(now));
             }
             Action::KeyField { call, field, value } if *call == self.call => {
-                if let Some(asked) = &mut self.asked {
-                    let is_same = asked.field.name == *field && asked.text == *value;
-                    asked.due = asked.due.or(again.filter(|_| is_same));
-                    asked.is_saved = is_taken && is_same;
+                if let Some(prompt) = &mut self.prompt {
+                    let is_same = prompt.field.name == *field && prompt.text == *value;
+                    prompt.due = prompt.due.or(retry_at.filter(|_| is_same));
+                    prompt.is_saved = is_accepted && is_same;
                 }
             }
             _ => {}
@@ -174,7 +174,7 @@ impl WrapUpEditor {
         text.unwrap_or_default()
     }
 
-    pub fn edit_case_text(&mut self, change: impl FnOnce(&mut String), now: i64) {
+    pub fn edit_case_text(&mut self, edit: impl FnOnce(&mut String), now: i64) {
         let Some(case) = &mut self.case else {
             return;
         };
@@ -182,8 +182,8 @@ impl WrapUpEditor {
             Some(_) => &mut case.note,
             None => &mut case.subject,
         };
-        change(text.get_or_insert_default());
-        self.due = Some(now + PAUSE_MS);
+        edit(text.get_or_insert_default());
+        self.due = Some(now + DEBOUNCE_MS);
     }
 
     /// Sets a case field. Empty text removes it.
@@ -195,25 +195,25 @@ impl WrapUpEditor {
             true => case.fields.remove(&name),
             false => case.fields.insert(name, Some(text)),
         };
-        self.due = Some(now + PAUSE_MS);
+        self.due = Some(now + DEBOUNCE_MS);
     }
 
-    pub fn edit_answer(&mut self, change: impl FnOnce(&mut String), now: i64) {
-        if let Some(asked) = &mut self.asked {
-            change(&mut asked.text);
-            (asked.due, asked.is_saved) = (Some(now + PAUSE_MS), false);
+    pub fn edit_answer(&mut self, edit: impl FnOnce(&mut String), now: i64) {
+        if let Some(prompt) = &mut self.prompt {
+            edit(&mut prompt.text);
+            (prompt.due, prompt.is_saved) = (Some(now + DEBOUNCE_MS), false);
         }
     }
 
     pub fn defer_answer(&mut self, now: i64) {
-        if let Some(asked) = &mut self.asked {
-            asked.due = asked.due.map(|_| now + PAUSE_MS);
+        if let Some(prompt) = &mut self.prompt {
+            prompt.due = prompt.due.map(|_| now + DEBOUNCE_MS);
         }
     }
 
     pub fn begin_case(&mut self, case: CaseRequest, now: i64) {
         self.case = Some(case);
-        self.due = Some(now + PAUSE_MS);
+        self.due = Some(now + DEBOUNCE_MS);
     }
 
     pub fn discard_case(&mut self, now: i64) {
@@ -234,11 +234,11 @@ impl WrapUpEditor {
 
     /// Toggles whether submitting the outcome also closes the call's case.
     pub fn toggle_close_case(&mut self, desk: &Desk, now: i64) {
-        let known = match &self.case {
+        let existing = match &self.case {
             Some(case) => case.case.clone(),
             None => existing_case(desk),
         };
-        let Some(id) = known else {
+        let Some(id) = existing else {
             return;
         };
         let case = self.case.get_or_insert_default();
@@ -257,9 +257,9 @@ impl WrapUpEditor {
     }
 }
 
-pub fn push_char(text: &mut String, letter: char) {
-    if !letter.is_control() && text.len() + letter.len_utf8() <= TEXT_BYTES {
-        text.push(letter);
+pub fn push_char(text: &mut String, c: char) {
+    if !c.is_control() && text.len() + c.len_utf8() <= TEXT_BYTES_MAX {
+        text.push(c);
     }
 }
 
@@ -275,11 +275,11 @@ pub fn case_label(case: &Case) -> String {
 
 /// The customer's open cases, with those linked to the call first.
 pub fn open_cases(desk: &Desk) -> Vec<&Case> {
-    let of_call = desk.call.iter().flat_map(|call| &call.cases);
-    let of_card = desk.card.iter().flat_map(|card| &card.cases);
+    let call_cases = desk.call.iter().flat_map(|call| &call.cases);
+    let customer_cases = desk.screen_pop.iter().flat_map(|screen_pop| &screen_pop.cases);
     let mut cases: Vec<&Case> = Vec::new();
-    for case in of_call.chain(of_card) {
-        if cases.iter().all(|known| known.id != case.id) {
+    for case in call_cases.chain(customer_cases) {
+        if cases.iter().all(|listed| listed.id != case.id) {
             cases.push(case);
         }
     }
@@ -292,21 +292,21 @@ pub fn existing_case(desk: &Desk) -> Option<String> {
     if let Some(draft) = draft {
         return draft.case.clone();
     }
-    let of_task = desk.tasks.task.as_ref().and_then(|task| task.case.clone());
-    let of_task = of_task.map(String::from);
-    of_task.or_else(|| Some(desk.call.as_ref()?.cases.first()?.id.to_string()))
+    let task_case = desk.tasks.task.as_ref().and_then(|task| task.case.clone());
+    let task_case = task_case.map(String::from);
+    task_case.or_else(|| Some(desk.call.as_ref()?.cases.first()?.id.to_string()))
 }
 
 /// The case options: a new case of each type, then the open cases.
 pub fn case_choices(desk: &Desk, language: Language) -> Vec<(String, CaseRequest)> {
-    let new = Text::New.say(language);
+    let new = Text::New.localise(language);
     let kinds = desk.case_kinds.iter().map(|kind| {
-        let wish = CaseRequest { kind: Some(kind.name.clone()), ..CaseRequest::default() };
-        (format!("{new} {}", kind.title), wish)
+        let request = CaseRequest { kind: Some(kind.name.clone()), ..CaseRequest::default() };
+        (format!("{new} {}", kind.title), request)
     });
     let open = open_cases(desk).into_iter().map(|case| {
-        let wish = CaseRequest { case: Some(case.id.to_string()), ..CaseRequest::default() };
-        (case_label(case), wish)
+        let request = CaseRequest { case: Some(case.id.to_string()), ..CaseRequest::default() };
+        (case_label(case), request)
     });
     kinds.chain(open).collect()
 }

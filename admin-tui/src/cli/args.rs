@@ -41,7 +41,7 @@ use crate::console::ConsoleArgs;
 use crate::render::Output;
 
 /// The help heading for options that every command takes.
-pub const EVERYWHERE: &str = "Global options";
+pub const GLOBAL_HEADING: &str = "Global options";
 
 /// Command-line client for the Strowger PBX and contact centre.
 #[derive(Debug, Parser)]
@@ -57,23 +57,23 @@ pub struct Args {
     #[arg(
         long,
         global = true,
-        help_heading = EVERYWHERE,
+        help_heading = GLOBAL_HEADING,
         env = "STROWGER_API",
         value_name = "URL,…",
         value_delimiter = ','
     )]
     pub api: Vec<String>,
     /// Access token file; defaults to the local node's, then the one in ~/.config/strowger or /etc/strowger
-    #[arg(long, global = true, help_heading = EVERYWHERE, env = "STROWGER_TOKEN_FILE", value_name = "FILE")]
+    #[arg(long, global = true, help_heading = GLOBAL_HEADING, env = "STROWGER_TOKEN_FILE", value_name = "FILE")]
     pub token_file: Option<PathBuf>,
     /// Cluster CA certificate (PEM) for HTTPS; same search order as the token
-    #[arg(long, global = true, help_heading = EVERYWHERE, env = "STROWGER_CA_FILE", value_name = "FILE")]
+    #[arg(long, global = true, help_heading = GLOBAL_HEADING, env = "STROWGER_CA_FILE", value_name = "FILE")]
     pub ca_file: Option<PathBuf>,
     /// Output format
-    #[arg(long, short, global = true, help_heading = EVERYWHERE, value_enum, default_value = "table")]
+    #[arg(long, short, global = true, help_heading = GLOBAL_HEADING, value_enum, default_value = "table")]
     pub output: Output,
     /// Shorthand for --output json
-    #[arg(long, global = true, help_heading = EVERYWHERE)]
+    #[arg(long, global = true, help_heading = GLOBAL_HEADING)]
     pub json: bool,
     #[command(subcommand)]
     pub verb: AnyVerb,

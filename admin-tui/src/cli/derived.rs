@@ -111,11 +111,11 @@ impl Invocation {
         match self.verb.print {
             Print::Filtered(shape) => listing::list_generic(session, (path, shape), &self.list),
             Print::Shaped(shape) if matches!(operation.response, Content::List(_)) => {
-                session.sorted(shape, session.client.request(operation.method, path, body)?)
+                session.print_sorted(shape, session.client.request(operation.method, path, body)?)
             }
-            Print::Shaped(shape) => session.one(shape, &send()?),
+            Print::Shaped(shape) => session.print_item(shape, &send()?),
             Print::Line(line) => send().and_then(|_| session.print(&format!("{line}\n"))),
-            Print::Count(done) => session.print(&format!("{} {done}\n", send()?["count"])),
+            Print::Count(label) => session.print(&format!("{} {label}\n", send()?["count"])),
             Print::With(print) => print(session, send()?),
         }
     }
@@ -161,8 +161,8 @@ fn add_verbs(mut family: Command) -> Command {
     let mut index = 0;
     for verb in VERBS.iter().filter(|verb| verb.family == noun) {
         if let Some(after) = verb.after {
-            let found = family.get_subcommands().position(|one| one.get_name() == after);
-            index = found.expect("`after` names a verb of the family") + 1;
+            let position = family.get_subcommands().position(|command| command.get_name() == after);
+            index = position.expect("`after` names a verb of the family") + 1;
         }
         // Clap can only append, so the new verb is carried to its position and the later ones move down.
         family = family.subcommand(Command::default());

@@ -4,21 +4,21 @@ use clap::error::ErrorKind;
 use strowger_tests::commands;
 
 #[test]
-fn commands_in_the_documents_can_be_parsed() {
-    let all = commands::documented("strowger");
-    assert!(all.len() > 100, "found only {} commands", all.len());
+fn documented_commands_parse() {
+    let documented_commands = commands::documented("strowger");
+    assert!(documented_commands.len() > 100, "found only {} commands", documented_commands.len());
     let mut command = super::help::command();
-    let wrong = all.into_iter().filter_map(|one| {
-        let error = command.try_get_matches_from_mut(&one.words).err()?;
-        let is_fine = match error.kind() {
+    let failures = documented_commands.into_iter().filter_map(|documented| {
+        let error = command.try_get_matches_from_mut(&documented.args).err()?;
+        let is_acceptable = match error.kind() {
             ErrorKind::DisplayHelp => true,
             ErrorKind::MissingRequiredArgument
             | ErrorKind::MissingSubcommand
-            | ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand => one.is_mention,
+            | ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand => documented.is_inline,
             _ => false,
         };
-        (!is_fine).then(|| format!("{}: {error}", one.place))
+        (!is_acceptable).then(|| format!("{}: {error}", documented.location))
     });
-    let wrong: Vec<String> = wrong.collect();
-    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+    let failures: Vec<String> = failures.collect();
+    assert!(failures.is_empty(), "{}", failures.join("\n"));
 }

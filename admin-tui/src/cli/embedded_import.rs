@@ -154,7 +154,7 @@ pub(super) fn check_cancelled() -> Result<(), Failure> {
 
 /// Refuses a file that differs from the previewed one.
 pub(super) fn check_unchanged(source: Source) -> Result<Source, Error> {
-    if let Some(digest) = OBSERVER.with_borrow(|observer| observer.as_ref().map(|one| Arc::clone(&one.digest))) {
+    if let Some(digest) = OBSERVER.with_borrow(|observer| observer.as_ref().map(|observer| Arc::clone(&observer.digest))) {
         let hash = blake3::Hasher::new().update_reader(source.reader())?.finalize();
         if *digest.get_or_init(|| hash) != hash {
             return Err(Error::new("the file has changed since its preview", "press Enter to preview it again"));
@@ -169,9 +169,9 @@ mod tests {
     use crate::cli::table::TableArgs;
 
     #[test]
-    fn a_file_that_changed_after_its_preview_is_refused() {
-        let folder = tempfile::tempdir().expect("temp dir");
-        let table = TableArgs { file: folder.path().join("leads.csv"), ..TableArgs::default() };
+    fn file_changed_after_preview_is_refused() {
+        let dir = tempfile::tempdir().expect("temp dir");
+        let table = TableArgs { file: dir.path().join("leads.csv"), ..TableArgs::default() };
         OBSERVER.set(Some(Observer {
             on_event: Box::new(drop),
             cancel: CancelFlag::default(),

@@ -13,19 +13,19 @@ const SYNONYMS: [(&str, &str); 3] = [("add", "create"), ("set", "edit"), ("remov
 /// Applies the rules to a command, and to the subtrees of the subcommands that `is_needed` selects.
 pub fn apply(command: Command, is_needed: &dyn Fn(&Command) -> bool) -> Command {
     let has_limit = option(&command, "limit").is_some();
-    let free: Vec<_> = SYNONYMS.into_iter().filter(|(_, synonym)| command.find_subcommand(synonym).is_none()).collect();
+    let unused_synonyms: Vec<_> = SYNONYMS.into_iter().filter(|(_, synonym)| command.find_subcommand(synonym).is_none()).collect();
     let noun = command.get_name().to_owned();
-    period::add_options(command.mut_args(|arg| respell(arg, has_limit))).mut_subcommands(|verb| {
+    period::add_options(command.mut_args(|arg| rename_option(arg, has_limit))).mut_subcommands(|verb| {
         if !is_needed(&verb) {
             return verb;
         }
-        let synonym = free.iter().find(|(name, _)| verb.get_name() == *name);
+        let synonym = unused_synonyms.iter().find(|(name, _)| verb.get_name() == *name);
         reason::add_option(&noun, apply(verb.aliases(synonym.map(|(_, synonym)| *synonym)), &|_| true))
     })
 }
 
 /// Gives an option its standard name, or hides it if another replaces it. Released spellings still parse.
-fn respell(arg: Arg, has_limit: bool) -> Arg {
+fn rename_option(arg: Arg, has_limit: bool) -> Arg {
     match arg.get_long() {
         Some("why") => arg.long("reason").alias("why"),
         Some("gave-up") => arg.long("abandoned").alias("gave-up"),

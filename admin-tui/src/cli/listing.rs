@@ -58,7 +58,7 @@ impl TimeRange {
 pub struct StateFilter(Vec<&'static str>);
 
 /// Agent states, each with its console label if that differs.
-const OF_AGENTS: [(&str, &str); 8] = [
+const AGENT_STATES: [(&str, &str); 8] = [
     ("ready", "free"),
     ("offered", "ringing"),
     ("talking", "on_call"),
@@ -70,7 +70,7 @@ const OF_AGENTS: [(&str, &str); 8] = [
 ];
 
 /// Call states, each with its console label if that differs.
-const OF_CALLS: [(&str, &str); 12] = [
+const CALL_STATES: [(&str, &str); 12] = [
     ("queued", "waiting"),
     ("offered", "ringing"),
     ("ringing", ""),
@@ -85,30 +85,30 @@ const OF_CALLS: [(&str, &str); 12] = [
     ("clearing", "ending"),
 ];
 
-fn agent_state(typed: &str) -> Result<StateFilter, String> {
-    states(&OF_AGENTS, typed)
+fn parse_agent_state(input: &str) -> Result<StateFilter, String> {
+    parse_states(&AGENT_STATES, input)
 }
 
-fn call_state(typed: &str) -> Result<StateFilter, String> {
-    states(&OF_CALLS, typed)
+fn parse_call_state(input: &str) -> Result<StateFilter, String> {
+    parse_states(&CALL_STATES, input)
 }
 
 /// Parses a state by API name or console label, ignoring case and separator style.
-fn states(all: &[(&'static str, &'static str)], typed: &str) -> Result<StateFilter, String> {
-    let wanted = typed.trim().to_lowercase().replace(['-', ' '], "_");
-    let meant = all.iter().filter(|(word, shown)| *word == wanted || *shown == wanted);
-    let meant: Vec<&str> = meant.map(|(word, _)| *word).collect();
-    if meant.is_empty() || wanted.is_empty() {
-        let words: Vec<&str> = all.iter().map(|(word, _)| *word).collect();
-        return Err(format!("use one of {}", words.join(", ")));
+fn parse_states(states: &[(&'static str, &'static str)], input: &str) -> Result<StateFilter, String> {
+    let normalised = input.trim().to_lowercase().replace(['-', ' '], "_");
+    let matching = states.iter().filter(|(name, label)| *name == normalised || *label == normalised);
+    let matching: Vec<&str> = matching.map(|(name, _)| *name).collect();
+    if matching.is_empty() || normalised.is_empty() {
+        let names: Vec<&str> = states.iter().map(|(name, _)| *name).collect();
+        return Err(format!("use one of {}", names.join(", ")));
     }
-    Ok(StateFilter(meant))
+    Ok(StateFilter(matching))
 }
 
 impl StateFilter {
     /// Whether the item is in one of these states.
-    fn has(&self, item: &Value) -> bool {
-        item["state"].as_str().is_some_and(|own| self.0.contains(&own))
+    fn matches(&self, item: &Value) -> bool {
+        item["state"].as_str().is_some_and(|state| self.0.contains(&state))
     }
 }
 
@@ -122,7 +122,7 @@ pub struct AgentListArgs {
     #[arg(long, value_name = "NAME")]
     pub team: Option<String>,
     /// Filter by state, such as ready or talking
-    #[arg(long, value_name = "STATE", value_parser = agent_state)]
+    #[arg(long, value_name = "STATE", value_parser = parse_agent_state)]
     pub state: Option<StateFilter>,
     #[command(flatten)]
     pub order: ListDisplayArgs,
@@ -138,7 +138,7 @@ pub struct CallListArgs {
     #[arg(long, value_name = "AGENT")]
     pub agent: Option<String>,
     /// Filter by state, such as queued or bridged
-    #[arg(long, value_name = "STATE", value_parser = call_state)]
+    #[arg(long, value_name = "STATE", value_parser = parse_call_state)]
     pub state: Option<StateFilter>,
     /// Filter by calling or called number
     #[arg(long, value_name = "N")]
@@ -150,40 +150,40 @@ pub struct CallListArgs {
     pub order: ListDisplayArgs,
 }
 
-pub fn agents(session: &Session, asked: &AgentListArgs) -> Result<Exit, Failure> {
-    let is_meant = |one: &Value| {
-        let team = one["team"].as_str().unwrap_or_default();
-        asked.team.as_ref().is_none_or(|name| name.eq_ignore_ascii_case(team))
-            && asked.state.as_ref().is_none_or(|state| state.has(one))
+pub fn agents(session: &Session, args: &AgentListArgs) -> Result<Exit, Failure> {
+    let predicate = |agent: &Value| {
+        let team = agent["team"].as_str().unwrap_or_default();
+        args.team.as_ref().is_none_or(|name| name.eq_ignore_ascii_case(team))
+            && args.state.as_ref().is_none_or(|state| state.matches(agent))
     };
-    let mut order = asked.order.clone();
+    let mut order = args.order.clone();
     if session.output == render::Output::Table && render::terminal_width().is_some() {
         order.sort.get_or_insert_with(|| "id".to_owned());
     }
-    let request = ops::agent_list().params(&[("queue", asked.queue.clone())]);
-    list(session, (request.target(), &shape::AGENT), &order, is_meant)
+    let request = ops::agent_list().params(&[("queue", args.queue.clone())]);
+    list(session, (request.target(), &shape::AGENT), &order, predicate)
 }
 
-pub fn calls(session: &Session, asked: &CallListArgs) -> Result<Exit, Failure> {
-    let is_meant = |one: &Value| {
-        let has = |number: &String| {
-            let now = [&one["now_from"]["number"], &one["now_to"]["number"]];
-            let mut ends = [&one["from"], &one["to"]].into_iter().chain(now);
-            ends.any(|end| end.as_str().is_some_and(|own| same(own, number)))
+pub fn calls(session: &Session, args: &CallListArgs) -> Result<Exit, Failure> {
+    let predicate = |call: &Value| {
+        let has_number = |number: &String| {
+            let current = [&call["now_from"]["number"], &call["now_to"]["number"]];
+            let mut parties = [&call["from"], &call["to"]].into_iter().chain(current);
+            parties.any(|party| party.as_str().is_some_and(|candidate| numbers_match(candidate, number)))
         };
-        let is_in = asked.state.as_ref().is_none_or(|state| state.has(one));
-        is_in && asked.number.as_ref().is_none_or(has)
+        let state_matches = args.state.as_ref().is_none_or(|state| state.matches(call));
+        state_matches && args.number.as_ref().is_none_or(has_number)
     };
     // The server resolves names and prefixes.
-    let query = [("queue", asked.queue.clone()), ("agent", asked.agent.clone()), ("client", asked.client.clone())];
-    list(session, (ops::call_list().params(&query).target(), &shape::CALL), &asked.order, is_meant)
+    let query = [("queue", args.queue.clone()), ("agent", args.agent.clone()), ("client", args.client.clone())];
+    list(session, (ops::call_list().params(&query).target(), &shape::CALL), &args.order, predicate)
 }
 
 /// Prints the list at an API path, filtered by `--find`.
-pub fn list_generic(session: &Session, list_at: (&str, &Shape), asked: &GenericListArgs) -> Result<Exit, Failure> {
-    let wanted = asked.find.as_ref().map(|text| text.to_lowercase());
-    let is_meant = |one: &Value| wanted.as_ref().is_none_or(|text| stands_in(one, text));
-    list(session, list_at, &asked.order, is_meant)
+pub fn list_generic(session: &Session, source: (&str, &Shape), args: &GenericListArgs) -> Result<Exit, Failure> {
+    let needle = args.find.as_ref().map(|text| text.to_lowercase());
+    let predicate = |value: &Value| needle.as_ref().is_none_or(|text| contains_text(value, text));
+    list(session, source, &args.order, predicate)
 }
 
 /// A paginated list request.
@@ -200,7 +200,7 @@ pub struct PagedList<'a> {
 
 /// Prints a paginated list, and warns if it was truncated.
 pub fn print_paged(session: &Session, list: PagedList<'_>, shape: &Shape) -> Result<Exit, Failure> {
-    let most = list.limit.unwrap_or(limits::RECORDS_USUAL);
+    let limit = list.limit.unwrap_or(limits::RECORDS_DEFAULT);
     let cursor = |rows: &[Value]| {
         let field = &rows.last()?[list.cursor];
         Some(field.as_str().map_or_else(|| field.to_string(), str::to_owned))
@@ -208,20 +208,20 @@ pub fn print_paged(session: &Session, list: PagedList<'_>, shape: &Shape) -> Res
     let mut rows: Vec<Value> = Vec::new();
     let has_more = loop {
         // Request one extra row to detect truncation.
-        let part = (most - rows.len()).min(limits::RECORDS_PAGE - 1) + 1;
+        let page_size = (limit - rows.len()).min(limits::RECORDS_PAGE - 1) + 1;
         let after = cursor(&rows).or_else(|| list.after.clone());
         let request = list.request.clone().params(&[("after", after)]);
-        let page = session.client.call(request.param("limit", part))?;
-        let is_last = page.len() < part;
+        let page = session.client.call(request.param("limit", page_size))?;
+        let is_last = page.len() < page_size;
         rows.extend(page);
-        if is_last || rows.len() > most {
-            break rows.len() > most;
+        if is_last || rows.len() > limit {
+            break rows.len() > limit;
         }
     };
-    rows.truncate(most);
+    rows.truncate(limit);
     let next = cursor(&rows).filter(|_| has_more);
     session.localise(shape, &mut rows);
-    let exit = session.rows(shape, &rows);
+    let exit = session.print_rows(shape, &rows);
     if let Some(next) = next {
         let next = format!("next page: --after {}; use --limit N for more", sanitise(&next));
         warn_truncated(session.output, list.limit, &next);
@@ -232,13 +232,13 @@ pub fn print_paged(session: &Session, list: PagedList<'_>, shape: &Shape) -> Res
 /// Warns on stderr that a list was truncated, and how to get the rest. CSV and JSON output with an explicit limit gets
 /// no warning.
 pub fn warn_truncated(output: render::Output, limit: Option<usize>, next: &str) {
-    let most = limit.unwrap_or(limits::RECORDS_USUAL);
+    let shown = limit.unwrap_or(limits::RECORDS_DEFAULT);
     match (output, limit) {
         (render::Output::Table, _) | (render::Output::Csv, None) => {
-            eprintln!("showing the first {most}; {next}");
+            eprintln!("showing the first {shown}; {next}");
         }
         (render::Output::Json, None) => {
-            let more = json!({ "more": { "listed": most, "next": next } });
+            let more = json!({ "more": { "listed": shown, "next": next } });
             eprint!("{}", render::json_line(&more));
         }
         (render::Output::Csv | render::Output::Json, Some(_)) => {}
@@ -246,45 +246,45 @@ pub fn warn_truncated(output: render::Output, limit: Option<usize>, next: &str) 
 }
 
 /// Whether any nested value contains `text`, which must be lower case.
-fn stands_in(value: &Value, text: &str) -> bool {
+fn contains_text(value: &Value, text: &str) -> bool {
     match value {
         Value::Null => false,
-        Value::String(own) => own.to_lowercase().contains(text),
+        Value::String(string) => string.to_lowercase().contains(text),
         Value::Bool(_) | Value::Number(_) => value.to_string().contains(text),
-        Value::Array(parts) => parts.iter().any(|one| stands_in(one, text)),
-        Value::Object(fields) => fields.values().any(|one| stands_in(one, text)),
+        Value::Array(parts) => parts.iter().any(|value| contains_text(value, text)),
+        Value::Object(fields) => fields.values().any(|value| contains_text(value, text)),
     }
 }
 
 /// Whether two numbers match, allowing one to omit the country or area code.
-fn same(one: &str, other: &str) -> bool {
-    let bare = |number: &str| {
-        let digits: String = number.chars().filter(|one| !" -/()".contains(*one)).collect();
+fn numbers_match(first: &str, second: &str) -> bool {
+    let normalise = |number: &str| {
+        let digits: String = number.chars().filter(|c| !" -/()".contains(*c)).collect();
         digits.trim_start_matches(['+', '0']).to_owned()
     };
-    let (one, other) = (bare(one), bare(other));
-    !one.is_empty() && !other.is_empty() && (one.ends_with(&other) || other.ends_with(&one))
+    let (first, second) = (normalise(first), normalise(second));
+    !first.is_empty() && !second.is_empty() && (first.ends_with(&second) || second.ends_with(&first))
 }
 
 pub(crate) fn list(
     session: &Session,
     (path, shape): (&str, &Shape),
     order: &ListDisplayArgs,
-    is_meant: impl Fn(&Value) -> bool,
+    predicate: impl Fn(&Value) -> bool,
 ) -> Result<Exit, Failure> {
     order.check(shape)?;
     print_or_watch(order, || {
         let mut items: Vec<Value> = session.client.get(path)?;
-        items.retain(&is_meant);
+        items.retain(&predicate);
         sort_names(session.output, shape, &mut items);
         order.apply(shape, &mut items);
         session.localise(shape, &mut items);
-        Ok(text_of(session.output, (path, shape), &items))
+        Ok(render_list(session.output, (path, shape), &items))
     })
 }
 
 /// Renders a list. An empty phone list points to `registration list`, which is often what the user wants.
-fn text_of(output: render::Output, (path, shape): (&str, &Shape), items: &[Value]) -> String {
+fn render_list(output: render::Output, (path, shape): (&str, &Shape), items: &[Value]) -> String {
     let text = render::list(output, shape, items);
     if path == ops::phone_list::OPERATION.path && items.is_empty() && output == render::Output::Table {
         return format!(
@@ -304,21 +304,21 @@ pub fn print_or_watch(
     if !order.watch {
         return super::print(&first);
     }
-    let is_screen = io::stdout().is_terminal();
+    let is_terminal = io::stdout().is_terminal();
     let mut next = Ok(first);
     loop {
-        let text_now = match &next {
+        let frame = match &next {
             Ok(text) => text.clone(),
             Err(failure) => render::failure(render::Output::Table, failure),
         };
         // Clear the screen and home the cursor.
-        let before = if is_screen { "\u{1b}[H\u{1b}[2J" } else { "" };
-        let printed = render::write_stdout(&format!("{before}{text_now}"));
+        let clear = if is_terminal { "\u{1b}[H\u{1b}[2J" } else { "" };
+        let printed = render::write_stdout(&format!("{clear}{frame}"));
         if printed.is_err() {
             // The pipe was closed, for example by `| head`.
             return Ok(Exit::Done);
         }
-        sleep(limits::WATCH_PAUSE);
+        sleep(limits::WATCH_INTERVAL);
         next = text();
     }
 }
@@ -326,17 +326,17 @@ pub fn print_or_watch(
 impl ListDisplayArgs {
     /// The sort field (`None` for an unknown column), and whether the order is descending.
     fn field(&self, shape: &Shape) -> Option<(Option<&'static str>, bool)> {
-        let wanted = self.sort.as_deref()?;
-        let (wanted, is_reverse) = match wanted.strip_prefix('-') {
-            Some(wanted) => (wanted, true),
-            None => (wanted, false),
+        let key = self.sort.as_deref()?;
+        let (key, is_descending) = match key.strip_prefix('-') {
+            Some(key) => (key, true),
+            None => (key, false),
         };
         let mut columns = shape.table.iter().chain(shape.sort_aliases);
-        let column = columns.find(|(head, _)| head.eq_ignore_ascii_case(wanted));
+        let column = columns.find(|(heading, _)| heading.eq_ignore_ascii_case(key));
         let mut fields = shape.csv.iter();
         let field = column.map(|(_, field)| *field);
-        let field = field.or_else(|| fields.find(|field| **field == wanted).copied());
-        Some((field, is_reverse))
+        let field = field.or_else(|| fields.find(|field| **field == key).copied());
+        Some((field, is_descending))
     }
 
     /// Rejects an unknown sort column.
@@ -344,22 +344,22 @@ impl ListDisplayArgs {
         let Some((None, _)) = self.field(shape) else {
             return Ok(());
         };
-        let heads: Vec<&str> = shape.table.iter().map(|(head, _)| *head).collect();
+        let headings: Vec<&str> = shape.table.iter().map(|(heading, _)| *heading).collect();
         Err(Failure::usage(
             format!("unknown sort column \"{}\"", self.sort.as_deref().unwrap_or_default()),
-            format!("use one of {}", heads.join(", ")),
+            format!("use one of {}", headings.join(", ")),
         ))
     }
 
     /// Stable sort, with nulls last.
     pub fn apply(&self, shape: &Shape, items: &mut [Value]) {
-        let Some((Some(field), is_reverse)) = self.field(shape) else {
+        let Some((Some(field), is_descending)) = self.field(shape) else {
             return;
         };
-        items.sort_by(|one, other| {
-            let (one, other) = (&one[field], &other[field]);
-            let order = compare(one, other);
-            one.is_null().cmp(&other.is_null()).then(if is_reverse { order.reverse() } else { order })
+        items.sort_by(|value, other| {
+            let (value, other) = (&value[field], &other[field]);
+            let order = compare(value, other);
+            value.is_null().cmp(&other.is_null()).then(if is_descending { order.reverse() } else { order })
         });
     }
 }
@@ -377,12 +377,12 @@ pub fn sort_names(output: render::Output, shape: &Shape, items: &mut [Value]) {
     }
 }
 
-fn compare(one: &Value, other: &Value) -> Ordering {
-    match (one.as_f64(), other.as_f64()) {
-        (Some(one), Some(other)) => one.total_cmp(&other),
-        _ => match (one.as_str(), other.as_str()) {
-            (Some(one), Some(other)) => natural_key(one).cmp(&natural_key(other)),
-            _ => one.to_string().cmp(&other.to_string()),
+fn compare(value: &Value, other: &Value) -> Ordering {
+    match (value.as_f64(), other.as_f64()) {
+        (Some(value), Some(other)) => value.total_cmp(&other),
+        _ => match (value.as_str(), other.as_str()) {
+            (Some(value), Some(other)) => natural_key(value).cmp(&natural_key(other)),
+            _ => value.to_string().cmp(&other.to_string()),
         },
     }
 }
@@ -408,16 +408,16 @@ mod tests {
     }
 
     #[test]
-    fn lists_are_sorted_by_the_column_that_people_see() {
+    fn lists_sort_by_heading_or_field() {
         let queues = [("a", json!(3)), ("b", json!(null)), ("c", json!(20))];
         let queues = queues.map(|(name, wait)| json!({"name": name, "longest_wait_ms": wait}));
-        for (sort, wanted) in [("longest", "acb"), ("-LONGEST", "cab"), ("longest_wait_ms", "acb"), ("-queue", "cba")] {
+        for (sort, expected) in [("longest", "acb"), ("-LONGEST", "cab"), ("longest_wait_ms", "acb"), ("-queue", "cba")] {
             let order = ListDisplayArgs { sort: Some(sort.to_owned()), watch: false };
             order.check(&shape::QUEUE).expect("known column");
             let mut items = queues.to_vec();
             order.apply(&shape::QUEUE, &mut items);
-            let names: Vec<&str> = items.iter().filter_map(|one| one["name"].as_str()).collect();
-            assert_eq!(names.concat(), wanted, "{sort}");
+            let names: Vec<&str> = items.iter().filter_map(|value| value["name"].as_str()).collect();
+            assert_eq!(names.concat(), expected, "{sort}");
         }
         let order = ListDisplayArgs { sort: Some("colour".to_owned()), watch: false };
         assert!(order.check(&shape::QUEUE).is_err());
@@ -432,19 +432,19 @@ mod tests {
     }
 
     #[test]
-    fn empty_list_of_phones_names_that_of_registrations() {
-        let text = |output, items: &[Value]| text_of(output, ("/v1/phones", &shape::PHONE), items);
-        let none = text(render::Output::Table, &[]);
-        assert!(none.contains("`strowger registration list`"), "{none}");
+    fn empty_phone_list_suggests_registration_list() {
+        let text = |output, items: &[Value]| render_list(output, ("/v1/phones", &shape::PHONE), items);
+        let empty = text(render::Output::Table, &[]);
+        assert!(empty.contains("`strowger registration list`"), "{empty}");
         assert_eq!(text(render::Output::Json, &[]), "[]\n");
-        let some = text(render::Output::Table, &[json!({"mac": "0015651234ab"})]);
-        assert!(!some.contains("registration"), "{some}");
+        let populated = text(render::Output::Table, &[json!({"mac": "0015651234ab"})]);
+        assert!(!populated.contains("registration"), "{populated}");
     }
 
     #[test]
-    fn states_are_named_as_lists_and_screens_do() {
-        let found = |state: Result<StateFilter, String>| state.map(|state| state.0.join(" "));
-        for (typed, wanted) in [
+    fn state_filter_accepts_api_names_and_console_labels() {
+        let joined = |state: Result<StateFilter, String>| state.map(|state| state.0.join(" "));
+        for (input, expected) in [
             ("signed_out", "signed_out"),
             ("signed-out", "signed_out"),
             ("Wrap-up", "wrap_up"),
@@ -452,21 +452,21 @@ mod tests {
             ("Not ready", "paused"),
             ("on-call", "talking"),
         ] {
-            assert_eq!(found(agent_state(typed)).as_deref(), Ok(wanted), "{typed}");
+            assert_eq!(joined(parse_agent_state(input)).as_deref(), Ok(expected), "{input}");
         }
-        let of_call = found(call_state("ringing"));
-        assert_eq!(of_call.as_deref(), Ok("offered ringing"));
-        for wrong in ["talkin", "", "bridged"] {
-            let refused = found(agent_state(wrong)).expect_err("invalid state");
-            assert!(refused.contains("no_phone, signed_out"), "{refused}");
+        let call_states = joined(parse_call_state("ringing"));
+        assert_eq!(call_states.as_deref(), Ok("offered ringing"));
+        for invalid in ["talkin", "", "bridged"] {
+            let error = joined(parse_agent_state(invalid)).expect_err("invalid state");
+            assert!(error.contains("no_phone, signed_out"), "{error}");
         }
     }
 
     #[test]
-    fn rows_are_found_by_any_text_in_them() {
+    fn find_matches_nested_values() {
         let hosts = json!([{"address": "192.0.2.5"}]);
         let trunk = json!({"name": "Telco", "channels": 30, "hosts": hosts, "why": null});
-        for (text, is_there) in [
+        for (text, expected) in [
             ("telco", true),
             ("30", true),
             ("2.5", true),
@@ -474,20 +474,20 @@ mod tests {
             ("address", false),
             ("null", false),
         ] {
-            assert_eq!(stands_in(&trunk, text), is_there, "{text}");
+            assert_eq!(contains_text(&trunk, text), expected, "{text}");
         }
     }
 
     #[test]
-    fn numbers_are_the_same_with_and_without_codes() {
-        for (one, other, is_same) in [
+    fn numbers_match_with_or_without_prefixes() {
+        for (first, second, is_same) in [
             ("+4930123450", "030 123450", true),
             ("030123450", "123450", true),
             ("1001", "1001", true),
             ("1001", "1002", false),
             ("", "1002", false),
         ] {
-            assert_eq!(same(one, other), is_same, "{one} {other}");
+            assert_eq!(numbers_match(first, second), is_same, "{first} {second}");
         }
     }
 }

@@ -74,74 +74,74 @@ pub struct Session {
 }
 
 /// Runs a command line and prints its result or error.
-pub fn main(line: impl Iterator<Item = OsString>) -> Exit {
+pub fn main(argv: impl Iterator<Item = OsString>) -> Exit {
     clap_complete::CompleteEnv::with_factory(help::command).var(completions::VARIABLE).complete();
-    let line: Vec<OsString> = line.collect();
-    let (mut args, matches) = match parse(&line) {
+    let argv: Vec<OsString> = argv.collect();
+    let (mut args, matches) = match parse(&argv) {
         Ok(parsed) => parsed,
         Err(error) if !error.use_stderr() => {
-            return printed(render::print(&error.to_string()));
+            return exit_for_print(render::print(&error.to_string()));
         }
         Err(error) => {
-            let output = if wants_json(&line) { Output::Json } else { Output::Table };
-            return failed(output, &misused(&error));
+            let output = if wants_json(&argv) { Output::Json } else { Output::Table };
+            return report_failure(output, &usage_failure(&error));
         }
     };
     if args.json {
         args.output = Output::Json;
     }
     let output = args.output;
-    match run(args, &line, &matches) {
+    match run(args, &argv, &matches) {
         Ok(exit) => exit,
-        Err(failure) => failed(output, &failure),
+        Err(failure) => report_failure(output, &failure),
     }
 }
 
-fn parse(line: &[OsString]) -> Result<(Args, ArgMatches), clap::Error> {
-    let matches = help::command_for(line).try_get_matches_from(line)?;
+fn parse(argv: &[OsString]) -> Result<(Args, ArgMatches), clap::Error> {
+    let matches = help::command_for(argv).try_get_matches_from(argv)?;
     Ok((Args::from_arg_matches(&matches)?, matches))
 }
 
-fn run(mut args: Args, line: &[OsString], matches: &ArgMatches) -> Result<Exit, Failure> {
+fn run(mut args: Args, argv: &[OsString], matches: &ArgMatches) -> Result<Exit, Failure> {
     if args.api.is_empty() {
         args.api = files::default_nodes();
     }
     let (api, output) = (args.api, args.output);
-    let timeout = patience(&args.verb.0);
-    let given = CredentialFiles { token: args.token_file, ca: args.ca_file };
+    let timeout = timeout_for(&args.verb.0);
+    let credentials = CredentialFiles { token: args.token_file, ca: args.ca_file };
     let today = || {
-        let zone = session(&api, &given, (output, timeout))?.try_zone()?;
+        let zone = session(&api, &credentials, (output, timeout))?.try_zone()?;
         Ok(jiff::Timestamp::now().to_zoned(zone).date())
     };
-    if let Some(line) = grammar::period::translate(line, matches, today)? {
-        args.verb = parse(&line).map_err(|error| misused(&error))?.0.verb;
+    if let Some(argv) = grammar::period::translate(argv, matches, today)? {
+        args.verb = parse(&argv).map_err(|error| usage_failure(&error))?.0.verb;
     }
     let client = OnceCell::new();
-    let done = carry_out(args.verb.0, (output, &given), || {
-        let mut session = session(&api, &given, (output, timeout))?;
+    let result = dispatch(args.verb.0, (output, &credentials), || {
+        let mut session = session(&api, &credentials, (output, timeout))?;
         session.client = session.client.with_reason(grammar::reason::value(matches));
         let _ = client.set(session.client.clone());
         Ok(session)
     });
     // The output is already printed, so discovery does not delay it.
-    if let (Ok(_), Some(client)) = (&done, client.get()) {
+    if let (Ok(_), Some(client)) = (&result, client.get()) {
         nodes::discover_if_stale(client);
     }
-    done
+    result
 }
 
 /// Dispatches a command. `session` is lazy, since some commands run before a cluster exists.
-fn carry_out(
+fn dispatch(
     verb: Verb,
-    (output, given): (Output, &CredentialFiles),
+    (output, credentials): (Output, &CredentialFiles),
     session: impl Fn() -> Result<Session, Failure>,
 ) -> Result<Exit, Failure> {
     match verb {
-        Verb::Login(login) => security::login::run(output, given, &login),
+        Verb::Login(login) => security::login::run(output, credentials, &login),
         Verb::Logout => security::login::logout(&session()?),
         Verb::User { verb } => security::user::run(&session()?, verb),
         Verb::Site { verb } => site::run(output, verb, session),
-        Verb::Console(wanted) => console::run(session()?.client, &wanted).map(|()| Exit::Done),
+        Verb::Console(args) => console::run(session()?.client, &args).map(|()| Exit::Done),
         Verb::Events { from, limit } => operations::events::run(&session()?, &from, limit),
         Verb::Explain { code } => operations::error_page::run(output, &code),
         Verb::Completions { shell } => print(&completions::script(shell).map_err(unwritable)?),
@@ -155,7 +155,7 @@ fn carry_out(
         Verb::Agent { verb: Some(verb) } => acd::agent::run(&session()?, verb),
         Verb::Call { verb } => call::run(&session()?, verb),
         Verb::Recording { verb } => recording::run(&session()?, verb),
-        Verb::Say(wanted) => ivr::tts::run(&session()?, wanted),
+        Verb::Say(args) => ivr::tts::run(&session()?, args),
         Verb::Mailbox { verb } => voicemail::run(&session()?, verb),
         Verb::Hours { verb } => pbx::hours::run(&session()?, verb),
         Verb::Ban { verb } => security::limit::ban(&session()?, verb),
@@ -175,7 +175,7 @@ fn carry_out(
         Verb::Extension { verb } => pbx::extension::run(&session()?, verb),
         Verb::Phone { verb } => pbx::phone::run(&session()?, verb),
         Verb::Token { verb } => security::token::run(&session()?, verb),
-        Verb::Audit(asked) => security::token::audit(&session()?, &asked),
+        Verb::Audit(args) => security::token::audit(&session()?, &args),
         Verb::Reporting { verb } => operations::reporting::run(&session()?, verb),
         Verb::Ca { verb } => cluster::ca::run(&session()?, verb),
         Verb::Clock { verb } => cluster::clock::run(&session()?, verb),
@@ -203,7 +203,7 @@ fn carry_out(
         Verb::Cdr { verb } => call::cdr::run(&session()?, &verb),
         Verb::Report { verb } => statistics::report::run(&session()?, verb),
         Verb::Query(args) => statistics::query::run(&session()?, args),
-        Verb::Figures(asked) => statistics::figures::run(&session()?, &asked),
+        Verb::Figures(args) => statistics::figures::run(&session()?, &args),
         Verb::Forecast(args) => acd::planning::forecast::run(output, &args, session),
         Verb::Staffing(args) => acd::planning::staffing::run(output, &args),
         Verb::Shift { verb } => acd::planning::shift::run(&session()?, verb),
@@ -215,8 +215,8 @@ fn carry_out(
 }
 
 /// Loads the token and CA certificate, and creates a client for the nodes at `api`.
-fn session(api: &[String], given: &CredentialFiles, (output, timeout): (Output, Duration)) -> Result<Session, Failure> {
-    let files = given.clone().with_defaults(api);
+fn session(api: &[String], credentials: &CredentialFiles, (output, timeout): (Output, Duration)) -> Result<Session, Failure> {
+    let files = credentials.clone().with_defaults(api);
     let access = Access::read(api, files.token.as_deref(), files.ca.as_deref())?;
     let client = Client::new(access, timeout)?;
     nodes::load_cached(&client);
@@ -224,7 +224,7 @@ fn session(api: &[String], given: &CredentialFiles, (output, timeout): (Output, 
 }
 
 /// The request timeout for a command.
-fn patience(verb: &Verb) -> Duration {
+fn timeout_for(verb: &Verb) -> Duration {
     match verb {
         Verb::Site { verb: SiteVerb::Apply { .. } | SiteVerb::Check { .. } }
         | Verb::Customer { verb: CustomerVerb::Import(_) }
@@ -239,35 +239,35 @@ fn patience(verb: &Verb) -> Duration {
         | Verb::Interaction { verb: conversation::InteractionVerb::Download { .. } }
         | Verb::Report { verb: statistics::report::ReportVerb::Html(_) }
         | Verb::Mailbox { verb: MailboxVerb::Export { .. } }
-        | Verb::Customer { verb: CustomerVerb::Data { .. } } => limits::SOUND_TIMEOUT,
+        | Verb::Customer { verb: CustomerVerb::Data { .. } } => limits::AUDIO_TIMEOUT,
         Verb::Say(_) | Verb::Outage { .. } | Verb::Statement { .. } => limits::APPLY_TIMEOUT,
         Verb::Query(_) | Verb::Report { verb: statistics::report::ReportVerb::Run { .. } } => limits::QUERY_TIMEOUT,
-        Verb::Figures(asked) if asked.file.is_some() => limits::APPLY_TIMEOUT,
+        Verb::Figures(args) if args.file.is_some() => limits::APPLY_TIMEOUT,
         Verb::Forecast(_) | Verb::Shift { .. } => limits::APPLY_TIMEOUT,
         Verb::Console(_) | Verb::Agent { verb: None } => limits::CONSOLE_TIMEOUT,
-        _ => limits::ANSWER_TIMEOUT,
+        _ => limits::RESPONSE_TIMEOUT,
     }
 }
 
 impl Session {
     fn list<T>(&self, request: Request<Vec<T>>, shape: &render::Shape) -> Result<Exit, Failure> {
-        self.sorted(shape, self.client.call(request.json_items())?)
+        self.print_sorted(shape, self.client.call(request.json_items())?)
     }
 
     /// Prints items. Tables are sorted by name in natural order, with times in the site's time zone.
-    fn sorted(&self, shape: &render::Shape, mut items: Vec<Value>) -> Result<Exit, Failure> {
+    fn print_sorted(&self, shape: &render::Shape, mut items: Vec<Value>) -> Result<Exit, Failure> {
         listing::sort_names(self.output, shape, &mut items);
         self.localise(shape, &mut items);
-        self.rows(shape, &items)
+        self.print_rows(shape, &items)
     }
 
     /// Prints items without sorting or localising them.
-    fn rows(&self, shape: &render::Shape, items: &[Value]) -> Result<Exit, Failure> {
+    fn print_rows(&self, shape: &render::Shape, items: &[Value]) -> Result<Exit, Failure> {
         self.print(&render::list(self.output, shape, items))
     }
 
     fn show<T>(&self, request: Request<T>, shape: &render::Shape) -> Result<Exit, Failure> {
-        self.one(shape, &self.client.call(request.json())?)
+        self.print_item(shape, &self.client.call(request.json())?)
     }
 
     /// Converts times to the site's time zone for tables. Machine-readable output stays in UTC.
@@ -296,17 +296,17 @@ impl Session {
         Ok(zone.unwrap_or(TimeZone::UTC))
     }
 
-    fn one(&self, shape: &render::Shape, item: &Value) -> Result<Exit, Failure> {
+    fn print_item(&self, shape: &render::Shape, item: &Value) -> Result<Exit, Failure> {
         let mut item = item.clone();
         self.localise(shape, std::slice::from_mut(&mut item));
-        self.print(&render::one(self.output, shape, &item))
+        self.print(&render::item(self.output, shape, &item))
     }
 
     /// Prints `text` instead of a table, and otherwise the item.
     fn summary(&self, shape: &render::Shape, item: &Value, text: &str) -> Result<Exit, Failure> {
         match self.output {
             Output::Table => self.print(text),
-            Output::Json | Output::Csv => self.one(shape, item),
+            Output::Json | Output::Csv => self.print_item(shape, item),
         }
     }
 
@@ -323,9 +323,9 @@ impl Session {
     }
 
     /// Sends a command and prints its result.
-    fn act(&self, action: Action) -> Result<Exit, Failure> {
+    fn run_action(&self, action: Action) -> Result<Exit, Failure> {
         let outcome = self.send(action)?;
-        self.outcome(&outcome)
+        self.print_outcome(&outcome)
     }
 
     /// Sends a command and returns its result.
@@ -333,16 +333,16 @@ impl Session {
         self.client.command(action)
     }
 
-    fn outcome(&self, outcome: &Value) -> Result<Exit, Failure> {
+    fn print_outcome(&self, outcome: &Value) -> Result<Exit, Failure> {
         if self.output == Output::Table {
-            let is_later = outcome["later"] == true;
-            return self.print(if is_later {
+            let is_deferred = outcome["later"] == true;
+            return self.print(if is_deferred {
                 "done: takes effect after the agent's current call or wrap-up\n"
             } else {
                 "done\n"
             });
         }
-        self.one(&shape::OUTCOME, outcome)
+        self.print_item(&shape::OUTCOME, outcome)
     }
 
     fn print(&self, text: &str) -> Result<Exit, Failure> {
@@ -369,20 +369,20 @@ pub fn command_id() -> String {
     format!("cmd_{now:x}_{:x}_{next}", std::process::id())
 }
 
-fn printed(result: std::io::Result<()>) -> Exit {
+fn exit_for_print(result: std::io::Result<()>) -> Exit {
     match result {
         Ok(()) => Exit::Done,
         Err(_) => Exit::Refused,
     }
 }
 
-fn failed(output: Output, failure: &Failure) -> Exit {
+fn report_failure(output: Output, failure: &Failure) -> Exit {
     eprint!("{}", render::failure(output, failure));
     failure.exit()
 }
 
 /// Converts a clap error to a one-line usage failure.
-fn misused(error: &clap::Error) -> Failure {
+fn usage_failure(error: &clap::Error) -> Failure {
     let text = error.to_string();
     let what: Vec<&str> = text
         .lines()
@@ -394,7 +394,7 @@ fn misused(error: &clap::Error) -> Failure {
     let what = what.strip_prefix("error: ").unwrap_or(&what);
     let next = match text.lines().find(|line| line.starts_with("Usage:")) {
         Some(usage) => {
-            let usage = own_usage(usage).replace("Usage:", "usage:");
+            let usage = strip_global_options(usage).replace("Usage:", "usage:");
             format!("{usage}, see --help")
         }
         None => "strowger --help lists the commands".to_owned(),
@@ -408,31 +408,31 @@ fn misused(error: &clap::Error) -> Failure {
 }
 
 /// Removes the global options from a usage line, where they would obscure the command's own arguments.
-fn own_usage(usage: &str) -> String {
+fn strip_global_options(usage: &str) -> String {
     let command = Args::command();
-    let everywhere = command.get_arguments().filter(|one| one.is_global_set());
-    let everywhere: Vec<(String, bool)> = everywhere
-        .filter_map(|one| Some((format!("--{}", one.get_long()?), one)))
-        .map(|(name, one)| (name, one.get_action().takes_values()))
+    let globals = command.get_arguments().filter(|arg| arg.is_global_set());
+    let globals: Vec<(String, bool)> = globals
+        .filter_map(|arg| Some((format!("--{}", arg.get_long()?), arg)))
+        .map(|(name, arg)| (name, arg.get_action().takes_values()))
         .collect();
-    let mut words = Vec::new();
+    let mut tokens = Vec::new();
     let mut is_value = false;
-    for word in usage.split(' ') {
+    for token in usage.split(' ') {
         if std::mem::take(&mut is_value) {
             continue;
         }
-        match everywhere.iter().find(|(name, _)| name == word) {
+        match globals.iter().find(|(name, _)| name == token) {
             Some((_, has_value)) => is_value = *has_value,
-            None => words.push(word),
+            None => tokens.push(token),
         }
     }
-    words.join(" ")
+    tokens.join(" ")
 }
 
 /// True if the command line requests JSON. It scans the raw arguments, because parsing has failed.
-fn wants_json(line: &[OsString]) -> bool {
-    line.iter().any(|word| word == "--output=json" || word == "-ojson" || word == "--json")
-        || line.windows(2).any(|pair| (pair[0] == "--output" || pair[0] == "-o") && pair[1] == "json")
+fn wants_json(argv: &[OsString]) -> bool {
+    argv.iter().any(|arg| arg == "--output=json" || arg == "-ojson" || arg == "--json")
+        || argv.windows(2).any(|pair| (pair[0] == "--output" || pair[0] == "-o") && pair[1] == "json")
 }
 
 #[cfg(test)]
@@ -440,21 +440,21 @@ mod tests {
     use super::*;
 
     #[test]
-    fn usage_names_what_the_command_needs() {
-        for (usage, wanted) in [
+    fn usage_omits_global_options() {
+        for (usage, expected) in [
             ("Usage: strowger call hangup --api <URL,…> --token-file <FILE> <ID>", "Usage: strowger call hangup <ID>"),
             ("Usage: strowger call hangup --json <ID>", "Usage: strowger call hangup <ID>"),
             ("Usage: strowger call hangup [OPTIONS] <ID>", "Usage: strowger call hangup [OPTIONS] <ID>"),
         ] {
-            assert_eq!(own_usage(usage), wanted);
+            assert_eq!(strip_global_options(usage), expected);
         }
     }
 
     #[test]
-    fn options_of_every_command_stand_apart_in_the_help() {
+    fn global_options_have_their_own_help_heading() {
         let command = Args::command();
-        let global = command.get_arguments().filter(|one| one.is_global_set());
+        let global = command.get_arguments().filter(|arg| arg.is_global_set());
         let headings: Vec<Option<&str>> = global.map(clap::Arg::get_help_heading).collect();
-        assert_eq!(headings, [Some(args::EVERYWHERE); 5]);
+        assert_eq!(headings, [Some(args::GLOBAL_HEADING); 5]);
     }
 }

@@ -66,14 +66,14 @@ impl Rejects {
 
     pub fn add(&mut self, row: &Row, reason: &str) {
         self.add_quietly(row, reason);
-        if self.path.is_none() || self.count <= limits::DOUBTS_TOLD as u64 {
+        if self.path.is_none() || self.count <= limits::WARNINGS_SHOWN as u64 {
             note!("line {} rejected: {}", row.line, sanitise(reason));
         }
     }
 
     /// Rejects each of `rows` whose line appears in `listed`, at most once.
     pub fn add_listed(&mut self, rows: &[Row], listed: &[CustomerReject]) {
-        let reasons: BTreeMap<u64, &str> = listed.iter().rev().map(|one| (one.line, one.reason.as_str())).collect();
+        let reasons: BTreeMap<u64, &str> = listed.iter().rev().map(|reject| (reject.line, reject.reason.as_str())).collect();
         for row in rows {
             if let Some(reason) = reasons.get(&row.line) {
                 self.add(row, reason);
@@ -86,7 +86,7 @@ impl Rejects {
         let writer = match (&self.path, &mut self.writer) {
             (None, _) => return Ok(()),
             (_, Some(writer)) => writer,
-            (Some(path), empty) => {
+            (Some(path), slot) => {
                 // Rows hold personal data or passwords.
                 let mut file = File::options().write(true).create(true).truncate(true).mode(0o600).open(path)?;
                 file.write_all("\u{feff}".as_bytes())?;
@@ -96,7 +96,7 @@ impl Rejects {
                     .flexible(true)
                     .from_writer(file);
                 writer.write_record(self.headings.iter().map(String::as_str).chain(REJECT_COLUMNS).map(guard))?;
-                empty.insert(writer)
+                slot.insert(writer)
             }
         };
         let mut cells = row.cells.clone();
@@ -111,7 +111,7 @@ impl Rejects {
         match (&self.path, self.count) {
             (Some(path), 0) if path.exists() => fs::remove_file(path).map_err(|error| Failure::CustomerFile {
                 what: format!("cannot remove the previous reject file: {error}"),
-                place: path.display().to_string(),
+                location: path.display().to_string(),
             })?,
             (Some(path), count @ 1..) => {
                 note!("rejected rows: {count}, see {}: correct and import that file", path.display())

@@ -48,10 +48,10 @@ pub fn run(session: &Session, args: SearchArgs) -> Result<Exit, Failure> {
         ("customer", args.customer),
     ]);
     let last = args.last.map(usize::from);
-    let wanted = last.unwrap_or(limits::RECORDS_USUAL);
+    let limit = last.unwrap_or(limits::RECORDS_DEFAULT);
     let (mut rows, mut before, mut warning) = (Vec::<Value>::new(), None, None);
-    while rows.len() < wanted {
-        let request = ops::history_search().params(&filters).param("last", wanted - rows.len());
+    while rows.len() < limit {
+        let request = ops::history_search().params(&filters).param("last", limit - rows.len());
         let page = session.client.call(request.params(&[("before", before)]))?;
         rows.extend(page.hits.iter().map(|hit| json!(hit)));
         (before, warning) = (page.cursor, warning.or(page.warning));
@@ -68,5 +68,5 @@ pub fn run(session: &Session, args: SearchArgs) -> Result<Exit, Failure> {
         listing::warn_truncated(session.output, last, "for older results, raise --limit or use --to");
     }
     session.localise(&shape::SEARCH_HIT, &mut rows);
-    session.rows(&shape::SEARCH_HIT, &rows)
+    session.print_rows(&shape::SEARCH_HIT, &rows)
 }

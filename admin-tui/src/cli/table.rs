@@ -66,7 +66,7 @@ impl TableArgs {
             Err(failure) if failure.status() == Some(403) => {
                 session.client.call(ops::session_show().json()).unwrap_or_default()
             }
-            answer => answer?,
+            result => result?,
         };
         let [country, timezone] =
             ["country", "timezone"].map(|field| site[field].as_str().unwrap_or_default().to_owned());
@@ -102,14 +102,14 @@ impl TableArgs {
     }
 
     /// Passes the rows to `import` in batches that fit a request, and shows the progress. It is called at least once.
-    pub fn each_batch(
+    pub fn for_each_batch(
         &self,
         table: &Table,
         mut import: impl FnMut(&[Row]) -> Result<(), Failure>,
     ) -> Result<(), Failure> {
-        let (began, mut shown) = (Instant::now(), Instant::now());
+        let (started, mut last_report) = (Instant::now(), Instant::now());
         let (mut batch, mut bytes, mut done) = (Vec::new(), 0, 0_u64);
-        let headings: usize = table.columns.iter().map(|column| column.heading.len()).sum();
+        let heading_bytes: usize = table.columns.iter().map(|column| column.heading.len()).sum();
         embedded_import::begin_pass(table);
         for row in table.rows() {
             let row = row.map_err(|error| self.failure(error))?;
@@ -117,13 +117,13 @@ impl TableArgs {
                 embedded_import::check_cancelled()?;
                 import(&std::mem::take(&mut batch))?;
                 bytes = 0;
-                if !embedded_import::emit(|| ImportEvent::Rows(done)) && shown.elapsed() > Duration::from_secs(1) {
-                    shown = Instant::now();
-                    let rate = u128::from(done) * 1_000 / began.elapsed().as_millis();
+                if !embedded_import::emit(|| ImportEvent::Rows(done)) && last_report.elapsed() > Duration::from_secs(1) {
+                    last_report = Instant::now();
+                    let rate = u128::from(done) * 1_000 / started.elapsed().as_millis();
                     note!("{done} of {} rows, {rate} rows/s", table.row_count);
                 }
             }
-            bytes += headings + row.non_empty_cells().map(str::len).sum::<usize>();
+            bytes += heading_bytes + row.non_empty_cells().map(str::len).sum::<usize>();
             done += 1;
             batch.push(row);
         }
@@ -139,11 +139,11 @@ impl TableArgs {
 pub fn failure(code: &str, file: &Path, error: Error) -> Failure {
     let problem = Problem {
         code: code.to_owned(),
-        place: Some(error.location(file.display())),
+        location: Some(error.location(file.display())),
         what: error.what,
         next: Some(error.next),
     };
-    Failure::Answered { exit: Exit::InvalidFile, status: None, problem }
+    Failure::Api { exit: Exit::InvalidFile, status: None, problem }
 }
 
 /// Prints how the table's columns were mapped.
@@ -166,10 +166,10 @@ impl Retry {
             return false;
         }
         let deadline = *self.deadline.get_or_insert_with(|| {
-            let seconds = limits::IMPORT_PATIENCE.as_secs();
+            let seconds = limits::IMPORT_TIMEOUT.as_secs();
             let cause = crate::error::format_problem(&failure.problem());
             note!("retrying for up to {seconds} s: {cause}");
-            Instant::now() + limits::IMPORT_PATIENCE
+            Instant::now() + limits::IMPORT_TIMEOUT
         });
         std::thread::sleep(limits::IMPORT_RETRY);
         Instant::now() < deadline
@@ -186,13 +186,13 @@ pub(super) fn send<T: DeserializeOwned, B: Serialize>(
     loop {
         match client.request(request.method(), request.target(), Some(body)) {
             Err(failure) if retry.wait_if_retryable(&failure) => {}
-            answer => return client.decode(&answer?),
+            result => return client.decode(&result?),
         }
     }
 }
 
 /// Validates rows on a node without storing them, and returns the rejects.
-pub(super) fn check(session: &Session, rows: &ImportCheck) -> Result<Vec<CustomerReject>, Failure> {
+pub(super) fn validate_rows(session: &Session, rows: &ImportCheck) -> Result<Vec<CustomerReject>, Failure> {
     send(session, &ops::import_check(), rows)
 }
 
@@ -209,7 +209,7 @@ pub(super) fn print_result(
     if embedded_import::emit(|| ImportEvent::Result(result.clone())) {
         return Ok(Exit::Done);
     }
-    session.one(shape, &result)
+    session.print_item(shape, &result)
 }
 
 pub(super) fn end_dry_run(session: &Session, table: &Table, rejects: Rejects) -> Result<Exit, Failure> {

@@ -5,13 +5,13 @@ use std::time::{Duration, Instant};
 
 use strowger_api::{IDEMPOTENCY_WINDOW_HEADER, ops};
 
-use super::{Client, Missed};
+use super::{Client, AttemptError};
 use crate::endpoint::Endpoint;
 use crate::error::Failure;
 use crate::limits;
 
 /// A status and body.
-type Outcome = Result<(u16, String), Missed>;
+type Outcome = Result<(u16, String), AttemptError>;
 
 /// 128 random bits: the operating system seeds `RandomState`.
 pub(super) fn new_key() -> String {
@@ -24,20 +24,20 @@ impl Client {
     pub(super) fn retry(
         &self,
         failed: usize,
-        began: Instant,
+        started: Instant,
         send: &dyn Fn(&Endpoint) -> Outcome,
     ) -> Option<(Endpoint, u16, String)> {
-        let (nodes, until) = (self.nodes(), Instant::now() + limits::RETRY_PERIOD);
+        let (nodes, deadline) = (self.nodes(), Instant::now() + limits::RETRY_PERIOD);
         let mut unreachable = 0;
         for (index, endpoint) in nodes.iter().enumerate().cycle().skip(failed + 1) {
-            if unreachable == nodes.len() || Instant::now() >= until {
+            if unreachable == nodes.len() || Instant::now() >= deadline {
                 break;
             }
             std::thread::sleep(limits::RETRY_PAUSE);
             match self.idempotency_window(endpoint) {
                 None => unreachable += 1,
                 // The cluster may have forgotten the key, so a retry could repeat the write.
-                Some(window) if window < began.elapsed() => break,
+                Some(window) if window < started.elapsed() => break,
                 Some(_) => match send(endpoint) {
                     Ok((429 | 503 | 504, _)) | Err(_) => unreachable = 0,
                     Ok((status, text)) => {

@@ -36,7 +36,7 @@ use crate::error::Failure;
 use crate::limits;
 
 /// How long the status line shows the last action.
-const DONE_SHOWN: Duration = Duration::from_secs(15);
+const RECENT_ACTION_TTL: Duration = Duration::from_secs(15);
 
 /// The input mode, which determines how keys are handled.
 #[derive(Clone, Debug, PartialEq)]
@@ -49,7 +49,7 @@ pub enum Mode {
     /// A disruptive action awaits confirmation.
     Confirm(Box<UserAction>),
     Bulk(Box<BulkRun>),
-    Ask(InputPrompt),
+    Prompt(InputPrompt),
     Form(Box<Form>),
     /// The configuration history or an import is shown.
     Page(super::page::Page),
@@ -66,8 +66,8 @@ pub enum Msg {
     Paste(String),
     Resize,
     /// A fetch response, with the node that served it.
-    Answered(Box<TopicResponse>, Endpoint),
-    Missed(Topic, Failure),
+    Fetched(Box<TopicResponse>, Endpoint),
+    FetchFailed(Topic, Failure),
     /// The result of a user action.
     Outcome(Box<UserAction>, Result<(), Failure>),
     /// A site edit has produced this version; its outcome follows.
@@ -75,22 +75,22 @@ pub enum Msg {
     /// The result of a generic action.
     Invoked(Box<UserAction>, Result<serde_json::Value, Failure>),
     /// The result of creating a recording link.
-    Linked(Result<String, Failure>),
+    LinkCreated(Result<String, Failure>),
     /// A form's request has finished.
     Form(Box<Result<Outcome, Failure>>),
     /// The event stream to this node is open.
     Attached(Endpoint),
     Event(Box<Event>),
-    Lost(String),
+    StreamLost(String),
     Tick,
 }
 
 #[derive(Clone, Debug, PartialEq)]
 pub enum Effect {
     /// Fetch a topic.
-    Ask(FetchRequest),
+    Fetch(FetchRequest),
     /// Send a user action.
-    Do(Box<UserAction>),
+    Execute(Box<UserAction>),
     /// Load or save a form.
     Form(Job),
     /// Create a link to this call's recording.
@@ -107,7 +107,7 @@ pub enum Effect {
 pub struct Notice {
     pub text: String,
     /// Errors stay until the next key press.
-    pub is_bad: bool,
+    pub is_error: bool,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -117,7 +117,7 @@ pub struct ClusterConnection {
     /// True while its event stream is open.
     pub stream: bool,
     /// The last request or stream error, cleared on success.
-    pub trouble: Option<String>,
+    pub error: Option<String>,
 }
 
 /// An open detail page, with its selected line.
@@ -130,15 +130,15 @@ pub struct DetailPage {
 #[derive(Clone, Debug, SmartDefault)]
 pub struct LastFrame {
     /// Clickable areas.
-    pub spots: Vec<HitArea>,
+    pub hit_areas: Vec<HitArea>,
     /// Number of rows that fit on the screen.
     #[default(10)]
     pub page: usize,
     /// Maximum scroll offset of the help or a page.
-    pub help_last: usize,
+    pub scroll_max: usize,
     /// The dashboard panes that fitted on screen.
-    #[default(Pane::FIRST.to_vec())]
-    pub parts: Vec<Pane>,
+    #[default(Pane::OVERVIEW.to_vec())]
+    pub panes: Vec<Pane>,
 }
 
 #[derive(Debug, SmartDefault)]
@@ -146,17 +146,17 @@ pub struct App {
     /// Data fetched from the cluster.
     pub model: Model,
     pub languages: Languages,
-    #[default(View::Now)]
+    #[default(View::Overview)]
     pub view: View,
     /// The focused dashboard pane.
     #[default(Pane::Queues)]
-    pub part: Pane,
+    pub pane: Pane,
     #[default(Mode::Browse)]
     pub mode: Mode,
     /// The open detail pages.
-    pub opened: Vec<DetailPage>,
-    pub link: ClusterConnection,
-    pub drawn: LastFrame,
+    pub page_stack: Vec<DetailPage>,
+    pub connection: ClusterConnection,
+    pub last_frame: LastFrame,
     pub marks: Marks,
     pub hides_detail_pane: bool,
     /// The site sections that the user may edit, once known.
@@ -171,19 +171,19 @@ pub struct App {
     pub is_read_only: bool,
     pub bell: super::bell::Bell,
     /// The last successful action.
-    pub last: Option<UserAction>,
+    pub last_action: Option<UserAction>,
     /// When `last_action` completed.
-    pub(super) done_at: Option<Instant>,
+    pub(super) last_action_at: Option<Instant>,
     /// Transfers in progress, oldest first.
-    pub(super) passing: Vec<UserAction>,
+    pub(super) pending_transfers: Vec<UserAction>,
     /// Whether the screen may need a redraw.
     #[default(true)]
     pub is_dirty: bool,
     pub(super) notice: Option<Notice>,
     /// Guards against stray keys, and against rows that move just before a key press.
-    pub(super) haste: InputGuard,
+    pub(super) input_guard: InputGuard,
     /// The reason for each topic that the server rejected.
-    refusals: BTreeMap<Topic, String>,
+    rejections: BTreeMap<Topic, String>,
     pub(super) filters: BTreeMap<View, String>,
     /// The selected row of each pane.
     pub(super) selections: BTreeMap<Pane, Selection>,
@@ -202,72 +202,72 @@ impl App {
     }
 
     pub fn view_context(&self, now: Instant) -> ViewContext<'_> {
-        ViewContext { model: &self.model, words: self.translations(), now }
+        ViewContext { model: &self.model, translations: self.translations(), now }
     }
 
     /// Handles a message; the caller carries out the effects in order.
     pub fn handle(&mut self, msg: Msg, now: Instant) -> Vec<Effect> {
-        let is_news = !matches!(msg, Msg::Answered(..) | Msg::Event(_) | Msg::Tick);
-        self.is_dirty |= is_news;
-        let may_change_rows = is_news && !is_cursor_key(&msg);
+        let forces_redraw = !matches!(msg, Msg::Fetched(..) | Msg::Event(_) | Msg::Tick);
+        self.is_dirty |= forces_redraw;
+        let may_change_rows = forces_redraw && !is_cursor_key(&msg);
         let mut effects = match msg {
-            Msg::Key(key) => self.key(key, now),
+            Msg::Key(key) => self.on_key_event(key, now),
             Msg::Mouse(mouse) => self.handle_mouse(mouse, now),
             Msg::Paste(text) => {
                 self.paste(&text);
                 Vec::new()
             }
-            Msg::Answered(answer, node) => {
-                let is_other = self.link.node.as_ref() != Some(&node) || self.link.trouble.is_some();
-                self.link.trouble = None;
-                self.link.node = Some(node);
-                let is_other = self.refusals.remove(&answer.topic()).is_some() || is_other;
-                self.is_dirty |= self.take(*answer, now) || is_other;
+            Msg::Fetched(response, node) => {
+                let status_changed = self.connection.node.as_ref() != Some(&node) || self.connection.error.is_some();
+                self.connection.error = None;
+                self.connection.node = Some(node);
+                let status_changed = self.rejections.remove(&response.topic()).is_some() || status_changed;
+                self.is_dirty |= self.apply_response(*response, now) || status_changed;
                 Vec::new()
             }
-            Msg::Missed(topic, failure) => {
-                let why = failure.summary();
+            Msg::FetchFailed(topic, failure) => {
+                let reason = failure.summary();
                 if matches!(failure.status(), Some(400..=499)) {
                     // A 4xx, such as a missing permission, still counts as a response.
-                    self.model.books.on_response(topic, now);
-                    if topic == Topic::Trial {
-                        self.model.trial.stop();
+                    self.model.scheduler.on_response(topic, now);
+                    if topic == Topic::DryRun {
+                        self.model.dry_run.stop();
                     } else if topic == Topic::Resource {
-                        self.on_query_rejected(&why);
+                        self.on_query_rejected(&reason);
                     }
-                    self.refusals.insert(topic, why);
+                    self.rejections.insert(topic, reason);
                 } else {
-                    self.model.books.on_failure(topic);
-                    self.link.trouble = Some(why);
+                    self.model.scheduler.on_failure(topic);
+                    self.connection.error = Some(reason);
                 }
                 Vec::new()
             }
-            Msg::Outcome(deed, outcome) => {
-                self.model.books.invalidate(&[]);
-                self.on_bulk_response(&deed, &outcome).unwrap_or_else(|| {
-                    self.on_action_response(*deed, outcome, now);
+            Msg::Outcome(action, outcome) => {
+                self.model.scheduler.invalidate(&[]);
+                self.on_bulk_response(&action, &outcome).unwrap_or_else(|| {
+                    self.on_action_response(*action, outcome, now);
                     Vec::new()
                 })
             }
             Msg::SiteVersion(version) => self.on_site_version(version),
             Msg::Form(outcome) => self.form_outcome(*outcome, now),
             Msg::Invoked(action, result) => self.on_operation_response(*action, result, now),
-            Msg::Linked(made) => self.on_link_created(made),
+            Msg::LinkCreated(result) => self.on_link_created(result),
             Msg::Attached(node) => {
                 self.mark_transfers_unknown();
-                self.link = ClusterConnection { node: Some(node), stream: true, trouble: None };
-                self.model.books.invalidate(&[]);
+                self.connection = ClusterConnection { node: Some(node), stream: true, error: None };
+                self.model.scheduler.invalidate(&[]);
                 Vec::new()
             }
             Msg::Event(event) => {
                 self.end_transfers(&event, now);
-                self.note(&event);
+                self.invalidate_for_event(&event);
                 Vec::new()
             }
-            Msg::Lost(why) => {
+            Msg::StreamLost(reason) => {
                 self.mark_transfers_unknown();
-                self.link.stream = false;
-                self.link.trouble = Some(crate::text::sanitise(&why).into_owned());
+                self.connection.stream = false;
+                self.connection.error = Some(crate::text::sanitise(&reason).into_owned());
                 Vec::new()
             }
             Msg::Tick => self.advance_bulk(),
@@ -278,46 +278,46 @@ impl App {
         }
         self.track_transfers(&effects);
         if self.is_dirty {
-            self.sync_past(now);
+            self.sync_historical(now);
             self.follow_cursor(now);
             self.show_secrets();
         }
-        let due = self.model.books.take_due(self.subscriptions(), now);
-        effects.extend(due.into_iter().map(Effect::Ask));
+        let due = self.model.scheduler.take_due(self.subscriptions(), now);
+        effects.extend(due.into_iter().map(Effect::Fetch));
         effects
     }
 
     /// Invalidates the topics that an event affects.
-    fn note(&mut self, event: &Event) {
-        let all = affected_topics(&event.kind);
-        if all.is_empty() {
-            return self.model.books.invalidate(&[]);
+    fn invalidate_for_event(&mut self, event: &Event) {
+        let affected = affected_topics(&event.kind);
+        if affected.is_empty() {
+            return self.model.scheduler.invalidate(&[]);
         }
-        let names = |id: &str| {
+        let mentions = |id: &str| {
             let mut fields = event.fields.values();
             event.entity == id || fields.any(|value| value.as_str() == Some(id))
         };
-        let open = self.opened.last().map(|page| page.target.id.as_str());
-        let is_about_open = open.is_some_and(names);
-        let is_old = |topic: &Topic| is_about_open || !Topic::OF_ONE.contains(topic);
-        let old: Vec<Topic> = all.iter().copied().filter(is_old).collect();
-        if !old.is_empty() {
-            self.model.books.invalidate(&old);
+        let open = self.page_stack.last().map(|page| page.target.id.as_str());
+        let affects_open_page = open.is_some_and(mentions);
+        let is_stale = |topic: &Topic| affects_open_page || !Topic::TARGET_SCOPED.contains(topic);
+        let stale: Vec<Topic> = affected.iter().copied().filter(is_stale).collect();
+        if !stale.is_empty() {
+            self.model.scheduler.invalidate(&stale);
         }
     }
 
     /// Applies a response, and remembers the previous selection if it moves. Returns true if anything changed.
-    fn take(&mut self, answer: TopicResponse, now: Instant) -> bool {
-        let may_move = !self.opened.is_empty() || answer.topic() == self.view.topic();
+    fn apply_response(&mut self, response: TopicResponse, now: Instant) -> bool {
+        let may_move = !self.page_stack.is_empty() || response.topic() == self.view.topic();
         let before = may_move.then(|| self.selected(now)).flatten();
-        let is_new = self.model.update(answer, now);
-        if is_new {
+        let changed = self.model.update(response, now);
+        if changed {
             self.grids.clear();
         }
-        if is_new && before.is_some() && before != self.selected(now) {
-            self.haste.on_selection_moved(before, now);
+        if changed && before.is_some() && before != self.selected(now) {
+            self.input_guard.on_selection_moved(before, now);
         }
-        is_new
+        changed
     }
 
     /// Whether the current view's list has been received.
@@ -328,66 +328,66 @@ impl App {
         if self.view == View::History {
             return self.model.history.for_path(&super::paths::history(self.filter())).is_some();
         }
-        self.model.books.age(self.view.topic(), now).is_some() || self.view == View::Anyone
+        self.model.scheduler.age(self.view.topic(), now).is_some() || self.view == View::Search
     }
 
     /// Why the server rejected the current view's request, if it did.
     pub fn rejection(&self) -> Option<&str> {
-        self.refusals.get(&self.view.topic()).map(String::as_str)
+        self.rejections.get(&self.view.topic()).map(String::as_str)
     }
 
     /// Whether the server rejected this topic.
     pub fn is_rejected(&self, topic: Topic) -> bool {
-        self.refusals.contains_key(&topic)
+        self.rejections.contains_key(&topic)
     }
 
     /// The focused pane.
     pub fn focus(&self) -> Pane {
         match self.view {
-            View::Now if self.drawn.parts.contains(&self.part) => self.part,
-            View::Now => Pane::Queues,
+            View::Overview if self.last_frame.panes.contains(&self.pane) => self.pane,
+            View::Overview => Pane::Queues,
             view => Pane::List(view),
         }
     }
 
     /// A pane's list, with the user's filter and sort order applied.
-    pub fn grid(&self, part: Pane, now: Instant) -> Arc<Grid> {
-        let (filter, sort) = (self.filter(), self.sort(part));
-        let made =
+    pub fn grid(&self, pane: Pane, now: Instant) -> Arc<Grid> {
+        let (filter, sort) = (self.filter(), self.sort(pane));
+        let key =
             GridCacheKey { filter: filter.to_owned(), sort, second: self.model.clock_ms(now).map(|ms| ms / 1_000) };
-        let make = || views::grid(part, &self.view_context(now), filter).sorted(sort);
-        self.grids.get(part, made, make)
+        let build = || views::grid(pane, &self.view_context(now), filter).sorted(sort);
+        self.grids.get(pane, key, build)
     }
 
     /// The column by which a list is sorted.
-    pub fn sort(&self, part: Pane) -> Option<Sort> {
-        self.sorts.get(&part).copied()
+    pub fn sort(&self, pane: Pane) -> Option<Sort> {
+        self.sorts.get(&pane).copied()
     }
 
     pub fn filter(&self) -> &str {
         self.filters.get(&self.view).map_or("", String::as_str)
     }
 
-    pub fn selected_index(&self, part: Pane, grid: &Grid) -> Option<usize> {
-        let selection = self.selections.get(&part);
-        selection.map_or((!grid.rows.is_empty()).then_some(0), |one| one.index(&grid.rows))
+    pub fn selected_index(&self, pane: Pane, grid: &Grid) -> Option<usize> {
+        let selection = self.selections.get(&pane);
+        selection.map_or((!grid.rows.is_empty()).then_some(0), |selection| selection.index(&grid.rows))
     }
 
     /// The lines of the open detail page, and the index of the selected one.
     pub fn detail_lines(&self, now: Instant) -> Option<(Vec<Line>, usize)> {
-        let page = self.opened.last()?;
+        let page = self.page_stack.last()?;
         let topic = views::main_topic(page.target.kind);
-        let look = self.view_context(now);
-        let lines = match topic.and_then(|topic| self.refusals.get(&topic)) {
-            Some(why) => views::rejection_lines(&page.target, &look, why),
-            None => views::detail(&page.target, &look),
+        let ctx = self.view_context(now);
+        let lines = match topic.and_then(|topic| self.rejections.get(&topic)) {
+            Some(reason) => views::rejection_lines(&page.target, &ctx, reason),
+            None => views::detail(&page.target, &ctx),
         };
-        let place = page.selection.index(&lines).unwrap_or(0);
-        Some((lines, place))
+        let index = page.selection.index(&lines).unwrap_or(0);
+        Some((lines, index))
     }
 
     pub(super) fn show_error(&mut self, text: String) {
-        self.notice = Some(Notice { text, is_bad: true });
+        self.notice = Some(Notice { text, is_error: true });
     }
 
     pub fn notice(&self) -> Option<&Notice> {
@@ -396,26 +396,26 @@ impl App {
 
     /// The last action, while it is still shown on the status line.
     pub fn recent_action(&self, now: Instant) -> Option<&UserAction> {
-        let age = now.saturating_duration_since(self.done_at?);
-        self.last.as_ref().filter(|_| age < DONE_SHOWN)
+        let age = now.saturating_duration_since(self.last_action_at?);
+        self.last_action.as_ref().filter(|_| age < RECENT_ACTION_TTL)
     }
 
     /// The target of a command: the selected row, or the previous one if the selection has only just moved.
     pub(super) fn intended_target(&self, now: Instant) -> Option<Target> {
-        let before = self.haste.intended_target(now).cloned();
+        let before = self.input_guard.intended_target(now).cloned();
         before.or_else(|| self.selected(now))
     }
 
     /// The target of the selected line or row.
     pub fn selected(&self, now: Instant) -> Option<Target> {
-        if let Some((lines, place)) = self.detail_lines(now) {
-            let line = lines.get(place).and_then(|line| line.target.clone());
-            return line.or_else(|| self.opened.last().map(|page| page.target.clone()));
+        if let Some((lines, index)) = self.detail_lines(now) {
+            let line = lines.get(index).and_then(|line| line.target.clone());
+            return line.or_else(|| self.page_stack.last().map(|page| page.target.clone()));
         }
-        let part = self.focus();
-        let grid = self.grid(part, now);
-        let place = self.selected_index(part, &grid)?;
-        grid.rows.get(place).map(|row| row.target.clone())
+        let pane = self.focus();
+        let grid = self.grid(pane, now);
+        let index = self.selected_index(pane, &grid)?;
+        grid.rows.get(index).map(|row| row.target.clone())
     }
 
     /// The key bindings that currently apply.
@@ -426,12 +426,12 @@ impl App {
     /// The key bindings that the user may use on a row of this kind.
     pub(super) fn bindings_for(&self, kind: Option<TargetKind>) -> impl Iterator<Item = &'static Binding> {
         let may_change = !self.is_read_only;
-        let all = BINDINGS.iter().filter(|one| self.fits_view(one.act));
-        all.filter(move |one| one.applies_to(kind) && (may_change || !one.act.is_mutating()))
-            .filter(move |one| self.permits(one.act, kind))
+        let all = BINDINGS.iter().filter(|binding| self.applies_to_view(binding.action));
+        all.filter(move |binding| binding.applies_to(kind) && (may_change || !binding.action.is_mutating()))
+            .filter(move |binding| self.permits(binding.action, kind))
     }
 
-    fn key(&mut self, key: KeyEvent, now: Instant) -> Vec<Effect> {
+    fn on_key_event(&mut self, key: KeyEvent, now: Instant) -> Vec<Effect> {
         if key.kind == KeyEventKind::Release {
             return Vec::new();
         }
@@ -449,7 +449,7 @@ impl App {
             return Vec::new();
         }
         let effects = self.handle_key(key.code, now);
-        self.haste.clear_target();
+        self.input_guard.clear_target();
         effects
     }
 
@@ -460,20 +460,20 @@ impl App {
                 self.filter_key(code, now);
                 Vec::new()
             }
-            Mode::Ask(question) => {
-                let reply = question.handle_key(code, self.drawn.page);
+            Mode::Prompt(prompt) => {
+                let reply = prompt.handle_key(code, self.last_frame.page);
                 self.on_reply(reply, now)
             }
-            Mode::Confirm(deed) => match code {
+            Mode::Confirm(action) => match code {
                 KeyCode::Char('y' | 'Y') => {
-                    let deed = deed.clone();
-                    self.return_to_form(&deed, true);
-                    vec![Effect::Do(deed)]
+                    let action = action.clone();
+                    self.return_to_form(&action, true);
+                    vec![Effect::Execute(action)]
                 }
                 KeyCode::Char(':') => self.dispatch(ConsoleKeyAction::Command, now),
                 KeyCode::Char('n' | 'N') | KeyCode::Esc => {
-                    let deed = deed.clone();
-                    self.return_to_form(&deed, false);
+                    let action = action.clone();
+                    self.return_to_form(&action, false);
                     Vec::new()
                 }
                 _ => Vec::new(),
@@ -486,17 +486,17 @@ impl App {
             Mode::Browse => {
                 let kind = self.intended_target(now).map(|target| target.kind);
                 let binding = find_binding(code, kind);
-                binding.map_or_else(Vec::new, |binding| self.dispatch(binding.act, now))
+                binding.map_or_else(Vec::new, |binding| self.dispatch(binding.action, now))
             }
         }
     }
 
     fn paste(&mut self, text: &str) {
-        for letter in text.chars() {
+        for c in text.chars() {
             match &mut self.mode {
-                Mode::Filter => self.type_letter(letter),
-                Mode::Ask(question) => question.push_char(letter),
-                Mode::Form(form) => form.handle_key(KeyCode::Char(letter)),
+                Mode::Filter => self.push_filter_char(c),
+                Mode::Prompt(prompt) => prompt.push_char(c),
+                Mode::Form(form) => form.handle_key(KeyCode::Char(c)),
                 Mode::Browse
                 | Mode::Help
                 | Mode::Bulk(_)
@@ -510,7 +510,7 @@ impl App {
 
     fn filter_key(&mut self, code: KeyCode, now: Instant) {
         match code {
-            KeyCode::Char(c) => self.type_letter(c),
+            KeyCode::Char(c) => self.push_filter_char(c),
             KeyCode::Backspace => {
                 self.filters.entry(self.view).or_default().pop();
             }
@@ -518,8 +518,8 @@ impl App {
             KeyCode::Esc => {
                 self.filters.remove(&self.view);
                 self.mode = Mode::Browse;
-                if self.view == View::Anyone {
-                    self.show_view(View::Now);
+                if self.view == View::Search {
+                    self.show_view(View::Overview);
                 }
             }
             KeyCode::Up => self.move_selection(CursorMove::Up, now),
@@ -528,7 +528,7 @@ impl App {
         }
     }
 
-    fn type_letter(&mut self, c: char) {
+    fn push_filter_char(&mut self, c: char) {
         let filter = self.filters.entry(self.view).or_default();
         if !c.is_control() && filter.chars().count() < limits::FILTER_CHARS_MAX {
             filter.push(c);
@@ -537,15 +537,15 @@ impl App {
 
     /// Handles a key in the help. Navigation scrolls the help, not the list behind it.
     fn help_key(&mut self, code: KeyCode, now: Instant) -> Vec<Effect> {
-        match find_binding(code, None).map(|binding| binding.act) {
-            Some(ConsoleKeyAction::Go(step)) => {
-                let places = self.drawn.help_last + 1;
-                self.help_scroll = step.apply(self.help_scroll, places, self.drawn.page);
+        match find_binding(code, None).map(|binding| binding.action) {
+            Some(ConsoleKeyAction::Navigate(step)) => {
+                let positions = self.last_frame.scroll_max + 1;
+                self.help_scroll = step.apply(self.help_scroll, positions, self.last_frame.page);
             }
             Some(ConsoleKeyAction::Language) => self.languages.cycle(),
             Some(ConsoleKeyAction::Quit) => return vec![Effect::Quit],
-            Some(act @ (ConsoleKeyAction::Show(_) | ConsoleKeyAction::Command)) => {
-                return self.dispatch(act, now);
+            Some(key_action @ (ConsoleKeyAction::Show(_) | ConsoleKeyAction::Command)) => {
+                return self.dispatch(key_action, now);
             }
             Some(ConsoleKeyAction::Back | ConsoleKeyAction::Help) => self.mode = Mode::Browse,
             _ => {}
@@ -554,55 +554,55 @@ impl App {
     }
 
     /// Why an action is unavailable, if it is.
-    fn refusal(&self, act: ConsoleKeyAction, now: Instant) -> Option<&str> {
-        let words = self.translations();
-        if self.is_read_only && act.is_mutating() {
-            return Some(words.translate("read-only mode: press R to allow changes"));
+    fn refusal(&self, key_action: ConsoleKeyAction, now: Instant) -> Option<&str> {
+        let translations = self.translations();
+        if self.is_read_only && key_action.is_mutating() {
+            return Some(translations.translate("read-only mode: press R to allow changes"));
         }
         let kind = self.intended_target(now).map(|target| target.kind);
-        (!self.permits(act, kind)).then(|| words.translate("not available here, or not permitted for your role"))
+        (!self.permits(key_action, kind)).then(|| translations.translate("not available here, or not permitted for your role"))
     }
 
-    pub(super) fn dispatch(&mut self, act: ConsoleKeyAction, now: Instant) -> Vec<Effect> {
-        if let Some(text) = self.refusal(act, now) {
+    pub(super) fn dispatch(&mut self, key_action: ConsoleKeyAction, now: Instant) -> Vec<Effect> {
+        if let Some(text) = self.refusal(key_action, now) {
             self.show_error(text.to_owned());
             return Vec::new();
         }
-        match act {
+        match key_action {
             ConsoleKeyAction::Quit => return vec![Effect::Quit],
             ConsoleKeyAction::ReadOnly => self.is_read_only = !self.is_read_only,
             ConsoleKeyAction::Bell => self.toggle_bell(),
-            ConsoleKeyAction::Past(key) => self.past_key(key, now),
-            ConsoleKeyAction::Show(view @ (View::FullText | View::Anyone)) => {
+            ConsoleKeyAction::Historical(key) => self.handle_historical_key(key, now),
+            ConsoleKeyAction::Show(view @ (View::FullText | View::Search)) => {
                 self.show_view(view);
                 return self.dispatch(ConsoleKeyAction::Find, now);
             }
             ConsoleKeyAction::Show(view) => self.show_view(view),
-            ConsoleKeyAction::Next => self.turn_to(1),
-            ConsoleKeyAction::Previous => self.turn_to(-1),
-            ConsoleKeyAction::Go(step) => self.move_selection(step, now),
+            ConsoleKeyAction::Next => self.cycle_focus(1),
+            ConsoleKeyAction::Previous => self.cycle_focus(-1),
+            ConsoleKeyAction::Navigate(step) => self.move_selection(step, now),
             ConsoleKeyAction::Describe => self.describe(now),
             ConsoleKeyAction::Query => self.edit_query(),
             ConsoleKeyAction::Open => self.open(now),
             ConsoleKeyAction::Back => self.back(now),
             ConsoleKeyAction::Find => {
-                if self.view == View::Now {
-                    self.show_view(View::Anyone);
+                if self.view == View::Overview {
+                    self.show_view(View::Search);
                 }
-                self.opened.clear();
+                self.page_stack.clear();
                 self.filters.remove(&self.view);
                 self.mode = Mode::Filter;
             }
             ConsoleKeyAction::Sort => {
-                let part = self.focus();
-                let columns = self.grid(part, now).columns;
-                let next = self.sort(part).map_or(0, |sort| sort.column + 1);
-                self.sort_by(part, Some(next).filter(|next| *next < columns.len()), now);
+                let pane = self.focus();
+                let columns = self.grid(pane, now).columns;
+                let next = self.sort(pane).map_or(0, |sort| sort.column + 1);
+                self.sort_by(pane, Some(next).filter(|next| *next < columns.len()), now);
             }
             ConsoleKeyAction::ToggleMark => self.toggle_mark(now),
             ConsoleKeyAction::MarkAll => self.toggle_all_marks(now),
             ConsoleKeyAction::DetailPane => self.hides_detail_pane = !self.hides_detail_pane,
-            ConsoleKeyAction::Turn => self.reverse_sort(self.focus()),
+            ConsoleKeyAction::ReverseSort => self.reverse_sort(self.focus()),
             ConsoleKeyAction::Help => {
                 self.help_scroll = 0;
                 self.mode = Mode::Help;
@@ -617,25 +617,25 @@ impl App {
             | ConsoleKeyAction::Import
             | ConsoleKeyAction::Do(_)
             | ConsoleKeyAction::Menu => {
-                return self.plan_for(act, now);
+                return self.handle_key_action(key_action, now);
             }
         }
         Vec::new()
     }
 
     /// Sorts a list by a column; `None` restores the server's order.
-    pub(super) fn sort_by(&mut self, part: Pane, column: Option<usize>, now: Instant) {
-        let columns = self.grid(part, now).columns;
+    pub(super) fn sort_by(&mut self, pane: Pane, column: Option<usize>, now: Instant) {
+        let columns = self.grid(pane, now).columns;
         let sort = column.map(|column| Sort::by(column, columns));
         match sort {
-            Some(sort) => self.sorts.insert(part, sort),
-            None => self.sorts.remove(&part),
+            Some(sort) => self.sorts.insert(pane, sort),
+            None => self.sorts.remove(&pane),
         };
     }
 
-    pub(super) fn reverse_sort(&mut self, part: Pane) {
-        if let Some(sort) = self.sorts.get_mut(&part) {
-            sort.is_down = !sort.is_down;
+    pub(super) fn reverse_sort(&mut self, pane: Pane) {
+        if let Some(sort) = self.sorts.get_mut(&pane) {
+            sort.is_descending = !sort.is_descending;
         }
     }
 
@@ -645,7 +645,7 @@ impl App {
         self.close_listings();
         self.view = view;
         self.marks.rows.clear();
-        self.opened.clear();
+        self.page_stack.clear();
         self.mode = Mode::Browse;
     }
 
@@ -656,18 +656,18 @@ impl App {
     }
 
     /// Focuses the next or previous pane on the dashboard; elsewhere, switches views.
-    fn turn_to(&mut self, by: isize) {
-        if self.view != View::Now || !self.opened.is_empty() {
-            let all = View::ALL.len();
-            let step = if by > 0 { 1 } else { all - 1 };
-            let next = (1..all).map(|count| self.view.cycle(count * step)).find(|view| self.permits_view(*view));
-            return self.show_view(next.unwrap_or(View::Now));
+    fn cycle_focus(&mut self, direction: isize) {
+        if self.view != View::Overview || !self.page_stack.is_empty() {
+            let view_count = View::ALL.len();
+            let step = if direction > 0 { 1 } else { view_count - 1 };
+            let next = (1..view_count).map(|count| self.view.cycle(count * step)).find(|view| self.permits_view(*view));
+            return self.show_view(next.unwrap_or(View::Overview));
         }
-        let parts = &self.drawn.parts;
-        let place = parts.iter().position(|part| *part == self.focus());
-        let step = if by > 0 { 1 } else { parts.len().max(1) - 1 };
-        let next = (place.unwrap_or(0) + step) % parts.len().max(1);
-        self.part = parts.get(next).copied().unwrap_or(Pane::Queues);
+        let panes = &self.last_frame.panes;
+        let index = panes.iter().position(|pane| *pane == self.focus());
+        let step = if direction > 0 { 1 } else { panes.len().max(1) - 1 };
+        let next = (index.unwrap_or(0) + step) % panes.len().max(1);
+        self.pane = panes.get(next).copied().unwrap_or(Pane::Queues);
     }
 
     fn open(&mut self, now: Instant) {
@@ -678,12 +678,12 @@ impl App {
 
     /// Opens a target's detail page, or the list that it represents.
     pub(super) fn open_page(&mut self, target: Target) {
-        let is_open = self.opened.last().is_some_and(|page| page.target == target);
-        if is_open || self.opened.len() >= limits::PAGES_MAX {
+        let is_open = self.page_stack.last().is_some_and(|page| page.target == target);
+        if is_open || self.page_stack.len() >= limits::PAGES_MAX {
             return;
         }
         match target.kind {
-            TargetKind::Past => return self.open_past_row(&target.id),
+            TargetKind::Historical => return self.open_historical_row(&target.id),
             TargetKind::List => {
                 let view = View::ALL.into_iter().find(|view| view.title() == target.id);
                 if let Some(list) =
@@ -693,39 +693,39 @@ impl App {
                     self.invoke(Invocation::new(list));
                     return;
                 }
-                return self.show_view(view.unwrap_or(View::Now));
+                return self.show_view(view.unwrap_or(View::Overview));
             }
             TargetKind::Cases => {
                 self.show_view(View::Cases);
                 self.filters.insert(View::Cases, target.id);
                 return;
             }
-            TargetKind::Trial => {
-                self.model.trial = DryRunProgress::for_campaign(&target.id);
-                self.refetch(Topic::Trial);
+            TargetKind::DryRun => {
+                self.model.dry_run = DryRunProgress::for_campaign(&target.id);
+                self.refetch(Topic::DryRun);
             }
             _ => {}
         }
-        self.opened.push(DetailPage { target, selection: Selection::default() });
-        self.ask_anew();
+        self.page_stack.push(DetailPage { target, selection: Selection::default() });
+        self.refetch_details();
     }
 
     /// Refetches the open page's data, since its events were ignored while it was closed.
-    fn ask_anew(&mut self) {
-        for topic in Topic::OF_ONE {
+    fn refetch_details(&mut self) {
+        for topic in Topic::TARGET_SCOPED {
             self.refetch(topic);
         }
     }
 
     /// Fetches a topic immediately, and clears its last rejection.
     pub(super) fn refetch(&mut self, topic: Topic) {
-        self.model.books.force_refresh(topic);
-        self.refusals.remove(&topic);
+        self.model.scheduler.force_refresh(topic);
+        self.rejections.remove(&topic);
     }
 
     fn back(&mut self, now: Instant) {
-        if self.opened.pop().is_some() {
-            return self.ask_anew();
+        if self.page_stack.pop().is_some() {
+            return self.refetch_details();
         }
         if self.close_intervals() {
             return;
@@ -733,7 +733,7 @@ impl App {
         if !self.marks.rows.is_empty() {
             return self.marks.rows.clear();
         }
-        if self.view == View::Now {
+        if self.view == View::Overview {
             // Revert to showing the callers of the worst queue.
             self.selections.remove(&Pane::Queues);
         } else if !self.filter().is_empty()
@@ -747,42 +747,42 @@ impl App {
             && let Some(listing) = self.model.resources.stack.pop()
         {
             self.restore_position(listing.origin);
-        } else if filter.is_empty() || self.view == View::Anyone {
-            self.show_view(View::Now);
+        } else if filter.is_empty() || self.view == View::Search {
+            self.show_view(View::Overview);
         }
     }
 
     pub(super) fn move_selection(&mut self, step: CursorMove, now: Instant) {
-        let page = self.drawn.page;
+        let page = self.last_frame.page;
         if let Some((lines, _)) = self.detail_lines(now) {
-            if let Some(open) = self.opened.last_mut() {
+            if let Some(open) = self.page_stack.last_mut() {
                 open.selection.step(step, &lines, page);
             }
             return;
         }
-        let part = self.focus();
-        let grid = self.grid(part, now);
-        let selection = self.selections.entry(part).or_default();
+        let pane = self.focus();
+        let grid = self.grid(pane, now);
+        let selection = self.selections.entry(pane).or_default();
         selection.step(step, &grid.rows, page);
     }
 
     /// Selects a list row or a detail line. Returns true if it was already selected.
-    pub(super) fn select(&mut self, part: Pane, place: usize, now: Instant) -> bool {
-        self.haste.clear_target();
+    pub(super) fn select(&mut self, pane: Pane, index: usize, now: Instant) -> bool {
+        self.input_guard.clear_target();
         if let Some((lines, before)) = self.detail_lines(now) {
-            if let Some(open) = self.opened.last_mut() {
-                open.selection.select(place, &lines);
+            if let Some(open) = self.page_stack.last_mut() {
+                open.selection.select(index, &lines);
             }
-            return before == place;
+            return before == index;
         }
-        let was_there = self.focus() == part;
-        if self.view == View::Now {
-            self.part = part;
+        let was_focused = self.focus() == pane;
+        if self.view == View::Overview {
+            self.pane = pane;
         }
-        let grid = self.grid(part, now);
-        let before = self.selected_index(part, &grid);
-        let selection = self.selections.entry(part).or_default();
-        selection.select(place, &grid.rows);
-        was_there && before == Some(place)
+        let grid = self.grid(pane, now);
+        let before = self.selected_index(pane, &grid);
+        let selection = self.selections.entry(pane).or_default();
+        selection.select(index, &grid.rows);
+        was_focused && before == Some(index)
     }
 }

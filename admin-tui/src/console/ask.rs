@@ -22,7 +22,7 @@ pub enum PromptPurpose {
     /// Agent to reserve this waiting call for.
     Prefer(String),
     /// Transfer destination for this call.
-    PassOn {
+    Transfer {
         call: String,
         /// Attended transfer instead of blind.
         consult: bool,
@@ -30,7 +30,7 @@ pub enum PromptPurpose {
     /// Forwarding number for this extension; empty clears forwarding.
     Forward(String),
     /// Mailbox to forward this voicemail to.
-    Give(String),
+    ForwardVoicemail(String),
     /// Transfer destination for this conversation: `queue:NAME` or `agent:ID`.
     TransferConversation(String),
     /// Extension to dial this number from.
@@ -38,13 +38,13 @@ pub enum PromptPurpose {
     /// Message to send to this agent's desktop.
     Message(String),
     /// Score for this call's recording.
-    Mark(String),
+    Score(String),
     /// Duration of a business hours override.
     Hours {
         hours: String,
         open: bool,
     },
-    Serve(CustomerAction),
+    Customer(CustomerAction),
     /// The next step of a configuration change.
     Config(super::act::config::Choice),
     /// The user's extension, with the action that is waiting for it, if any.
@@ -64,24 +64,24 @@ pub enum CustomerAction {
     /// Move the case to a step.
     Advance(String),
     /// Set the case's due date.
-    Date(String),
+    DueDate(String),
     /// Choose between the case's due date and its callback time.
-    WhichDate(String),
+    ChooseDate(String),
     /// Set the case's callback time.
-    CallTime(String),
+    CallbackTime(String),
     /// Reschedule the task.
     TaskTime(String),
     /// Close the case, with an optional note.
-    Settle(String),
+    Close(String),
     /// Add the customer, or the case's customer, to a campaign.
-    List(Target),
+    AddToCampaign(Target),
 }
 
 /// An action that plays audio on the user's phone.
 #[derive(Clone, Debug, PartialEq)]
 pub enum PhoneAction {
     /// Monitor a live call.
-    Listen {
+    Monitor {
         call: String,
         /// `listen`, `whisper`, `join` or `take_over`.
         mode: &'static str,
@@ -101,19 +101,19 @@ pub struct PromptChoice {
 impl PromptChoice {
     /// A view's exact title ranks first, then matches at the start of a word. Commands, which are in lower case, never
     /// overtake a view: `:record` must not start a recording.
-    fn rank(&self, wanted: &str) -> (bool, bool) {
+    fn rank(&self, query: &str) -> (bool, bool) {
         // Both start with the title, translated or in English, and two spaces.
-        let is_title = |text: &str| text.to_lowercase().split("  ").next() == Some(wanted);
+        let is_title = |text: &str| text.to_lowercase().split("  ").next() == Some(query);
         let is_exact = self.value.starts_with(char::is_uppercase) && (is_title(&self.label) || is_title(&self.value));
-        let words = format!(" {} {}", self.label, self.value).to_lowercase();
-        (!is_exact, wanted.is_ascii() && !words.contains(&format!(" {wanted}")))
+        let haystack = format!(" {} {}", self.label, self.value).to_lowercase();
+        (!is_exact, query.is_ascii() && !haystack.contains(&format!(" {query}")))
     }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PromptInputMode {
     /// Only the listed choices.
-    None,
+    ChoicesOnly,
     /// A choice or any number. Nothing is selected until the user types or presses an arrow key.
     Number,
     /// A choice or any number. The first choice is preselected.
@@ -126,11 +126,11 @@ pub enum PromptInputMode {
 pub struct InputPrompt {
     /// Translated prompt text.
     pub text: String,
-    pub then: PromptPurpose,
-    pub typed: String,
+    pub purpose: PromptPurpose,
+    pub input: String,
     items: Vec<PromptChoice>,
-    freedom: PromptInputMode,
-    place: usize,
+    input_mode: PromptInputMode,
+    selected: usize,
     /// Whether the user has moved the selection.
     has_moved: bool,
 }
@@ -139,96 +139,96 @@ pub struct InputPrompt {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum PromptReply {
     /// Still editing.
-    NotYet,
-    Nothing,
+    Pending,
+    Cancelled,
     /// The answer, with its index if it is one of the choices.
-    Given(String, Option<usize>),
+    Submitted(String, Option<usize>),
 }
 
 impl InputPrompt {
     /// A prompt with a list of choices.
-    pub fn new(text: String, then: PromptPurpose, items: Vec<PromptChoice>, freedom: PromptInputMode) -> Self {
-        Self { text, then, typed: String::new(), items, freedom, place: 0, has_moved: false }
+    pub fn new(text: String, purpose: PromptPurpose, items: Vec<PromptChoice>, input_mode: PromptInputMode) -> Self {
+        Self { text, purpose, input: String::new(), items, input_mode, selected: 0, has_moved: false }
     }
 
-    pub fn free_text(text: String, then: PromptPurpose) -> Self {
-        Self::new(text, then, Vec::new(), PromptInputMode::Text)
+    pub fn free_text(text: String, purpose: PromptPurpose) -> Self {
+        Self::new(text, purpose, Vec::new(), PromptInputMode::Text)
     }
 
     /// A prompt that accepts only one of `items`.
-    pub fn choice(text: String, then: PromptPurpose, items: Vec<PromptChoice>) -> Self {
-        Self::new(text, then, items, PromptInputMode::None)
+    pub fn choice(text: String, purpose: PromptPurpose, items: Vec<PromptChoice>) -> Self {
+        Self::new(text, purpose, items, PromptInputMode::ChoicesOnly)
     }
 
     /// The choices that contain the input, ignoring case, each with its index.
     pub fn matching(&self) -> Vec<(usize, &PromptChoice)> {
-        let wanted = self.typed.trim().to_lowercase();
+        let query = self.input.trim().to_lowercase();
         let items = self.items.iter().enumerate();
         let mut found: Vec<_> = items
             .filter(|(_, item)| {
-                let is_in = |text: &str| text.to_lowercase().contains(&wanted);
-                is_in(&item.label) || is_in(&item.value)
+                let contains_query = |text: &str| text.to_lowercase().contains(&query);
+                contains_query(&item.label) || contains_query(&item.value)
             })
             .collect();
-        if matches!(self.then, PromptPurpose::Command(_)) {
-            found.sort_by_cached_key(|(_, item)| item.rank(&wanted));
+        if matches!(self.purpose, PromptPurpose::Command(_)) {
+            found.sort_by_cached_key(|(_, item)| item.rank(&query));
         }
         found
     }
 
     /// Index of the selection among the matches; `None` if the input itself is the answer.
     pub fn selected_index(&self) -> Option<usize> {
-        let typed = self.typed.trim();
-        let is_number = typed.chars().all(|letter| "0123456789+*#".contains(letter));
+        let input = self.input.trim();
+        let is_number = input.chars().all(|c| "0123456789+*#".contains(c));
         let is_chosen = self.has_moved
-            || match self.freedom {
-                PromptInputMode::None => true,
-                PromptInputMode::Number => !typed.is_empty() && !is_number,
-                PromptInputMode::FirstOrNumber => typed.is_empty() || !is_number,
+            || match self.input_mode {
+                PromptInputMode::ChoicesOnly => true,
+                PromptInputMode::Number => !input.is_empty() && !is_number,
+                PromptInputMode::FirstOrNumber => input.is_empty() || !is_number,
                 PromptInputMode::Text => false,
             };
         let last = self.matching().len().checked_sub(1)?;
-        is_chosen.then_some(self.place.min(last))
+        is_chosen.then_some(self.selected.min(last))
     }
 
-    pub fn push_char(&mut self, letter: char) {
-        let most = match self.then {
-            PromptPurpose::Message(_) | PromptPurpose::Mark(_) | PromptPurpose::Bulk(Verb::Message) => {
+    pub fn push_char(&mut self, c: char) {
+        let max_chars = match self.purpose {
+            PromptPurpose::Message(_) | PromptPurpose::Score(_) | PromptPurpose::Bulk(Verb::Message) => {
                 limits::MESSAGE_CHARS_MAX
             }
-            PromptPurpose::Serve(CustomerAction::Note(_) | CustomerAction::Settle(_))
-            | PromptPurpose::Bulk(Verb::Note | Verb::Settle) => limits::NOTE_CHARS_MAX,
+            PromptPurpose::Customer(CustomerAction::Note(_) | CustomerAction::Close(_))
+            | PromptPurpose::Bulk(Verb::Note | Verb::Resolve) => limits::NOTE_CHARS_MAX,
             _ => limits::FILTER_CHARS_MAX,
         };
-        if !letter.is_control() && self.typed.chars().count() < most {
-            self.typed.push(letter);
-            self.begin_anew();
+        if !c.is_control() && self.input.chars().count() < max_chars {
+            self.input.push(c);
+            self.reset_selection();
         }
     }
 
-    fn begin_anew(&mut self) {
-        (self.place, self.has_moved) = (0, false);
+    fn reset_selection(&mut self) {
+        (self.selected, self.has_moved) = (0, false);
     }
 
     /// Submits the match at this index.
-    pub fn choose(&mut self, place: usize) -> PromptReply {
-        (self.place, self.has_moved) = (place, true);
+    pub fn choose(&mut self, index: usize) -> PromptReply {
+        (self.selected, self.has_moved) = (index, true);
         self.reply()
     }
 
     /// Handles a key. `page` is the number of visible choices.
     pub fn handle_key(&mut self, code: KeyCode, page: usize) -> PromptReply {
         let step = match code {
-            KeyCode::Esc => return PromptReply::Nothing,
+            KeyCode::Esc => return PromptReply::Cancelled,
             KeyCode::Enter => return self.reply(),
-            KeyCode::Char(letter) => {
-                self.push_char(letter);
-                return PromptReply::NotYet;
+            KeyCode::Char(c) => {
+                self.push_char(c);
+                return PromptReply::Pending;
             }
             KeyCode::Backspace => {
-                self.typed.pop();
-                self.begin_anew();
-                return PromptReply::NotYet;
+                self.input.pop();
+                self.reset_selection();
+                return PromptReply::Pending;
             }
             KeyCode::Up | KeyCode::BackTab => CursorMove::Up,
             KeyCode::Down | KeyCode::Tab => CursorMove::Down,
@@ -236,27 +236,27 @@ impl InputPrompt {
             KeyCode::PageDown => CursorMove::PageDown,
             KeyCode::Home => CursorMove::First,
             KeyCode::End => CursorMove::Last,
-            _ => return PromptReply::NotYet,
+            _ => return PromptReply::Pending,
         };
         // If nothing is selected yet, an arrow key selects the first choice.
-        let place = self.selected_index();
-        self.place = place.map_or(0, |place| step.apply(place, self.matching().len(), page));
+        let index = self.selected_index();
+        self.selected = index.map_or(0, |index| step.apply(index, self.matching().len(), page));
         self.has_moved = true;
-        PromptReply::NotYet
+        PromptReply::Pending
     }
 
     fn reply(&self) -> PromptReply {
-        let fitting = self.matching();
-        let chosen = self.selected_index().and_then(|place| fitting.get(place));
-        if let Some((place, item)) = chosen {
-            return PromptReply::Given(item.value.clone(), Some(*place));
+        let matches = self.matching();
+        let chosen = self.selected_index().and_then(|index| matches.get(index));
+        if let Some((index, item)) = chosen {
+            return PromptReply::Submitted(item.value.clone(), Some(*index));
         }
-        let typed = self.typed.trim();
-        match self.freedom {
-            PromptInputMode::None => PromptReply::NotYet,
-            PromptInputMode::Number | PromptInputMode::FirstOrNumber if typed.is_empty() => PromptReply::NotYet,
+        let input = self.input.trim();
+        match self.input_mode {
+            PromptInputMode::ChoicesOnly => PromptReply::Pending,
+            PromptInputMode::Number | PromptInputMode::FirstOrNumber if input.is_empty() => PromptReply::Pending,
             PromptInputMode::Number | PromptInputMode::FirstOrNumber | PromptInputMode::Text => {
-                PromptReply::Given(typed.to_owned(), None)
+                PromptReply::Submitted(input.to_owned(), None)
             }
         }
     }
@@ -266,41 +266,41 @@ impl InputPrompt {
 mod tests {
     use super::*;
 
-    fn question(freedom: PromptInputMode) -> InputPrompt {
+    fn prompt(input_mode: PromptInputMode) -> InputPrompt {
         let items = [("1001", "1001 王小明"), ("1002", "1002 李娜")];
         let items = items.map(|(value, label)| PromptChoice { value: value.to_owned(), label: label.to_owned() });
-        InputPrompt::new(String::new(), PromptPurpose::Phone(None), items.to_vec(), freedom)
+        InputPrompt::new(String::new(), PromptPurpose::Phone(None), items.to_vec(), input_mode)
     }
 
     #[test]
-    fn enter_takes_what_is_typed_or_chosen_and_nothing_else() {
+    fn enter_submits_input_or_selection_by_mode() {
         use PromptInputMode::{FirstOrNumber, Number, Text};
-        let given = |value: &str, place| PromptReply::Given(value.to_owned(), place);
-        for (freedom, keys, reply) in [
-            (PromptInputMode::None, "", given("1001", Some(0))),
-            (PromptInputMode::None, "李", given("1002", Some(1))),
-            (PromptInputMode::None, "zz", PromptReply::NotYet),
-            (Number, "", PromptReply::NotYet),
-            (Number, "100", given("100", None)),
-            (Number, "娜", given("1002", Some(1))),
-            (Number, "↓↓", given("1002", Some(1))),
-            (Number, " 1003 ", given("1003", None)),
-            (FirstOrNumber, "", given("1001", Some(0))),
-            (FirstOrNumber, "1003", given("1003", None)),
-            (Text, "", given("", None)),
-            (Text, "30m", given("30m", None)),
+        let submitted = |value: &str, index| PromptReply::Submitted(value.to_owned(), index);
+        for (input_mode, keys, reply) in [
+            (PromptInputMode::ChoicesOnly, "", submitted("1001", Some(0))),
+            (PromptInputMode::ChoicesOnly, "李", submitted("1002", Some(1))),
+            (PromptInputMode::ChoicesOnly, "zz", PromptReply::Pending),
+            (Number, "", PromptReply::Pending),
+            (Number, "100", submitted("100", None)),
+            (Number, "娜", submitted("1002", Some(1))),
+            (Number, "↓↓", submitted("1002", Some(1))),
+            (Number, " 1003 ", submitted("1003", None)),
+            (FirstOrNumber, "", submitted("1001", Some(0))),
+            (FirstOrNumber, "1003", submitted("1003", None)),
+            (Text, "", submitted("", None)),
+            (Text, "30m", submitted("30m", None)),
         ] {
-            let mut question = question(freedom);
-            for letter in keys.chars() {
-                let code = match letter {
+            let mut prompt = prompt(input_mode);
+            for c in keys.chars() {
+                let code = match c {
                     '↓' => KeyCode::Down,
-                    letter => KeyCode::Char(letter),
+                    c => KeyCode::Char(c),
                 };
-                assert_eq!(question.handle_key(code, 10), PromptReply::NotYet);
+                assert_eq!(prompt.handle_key(code, 10), PromptReply::Pending);
             }
-            let got = question.handle_key(KeyCode::Enter, 10);
-            assert_eq!(got, reply, "{freedom:?} {keys}");
+            let actual = prompt.handle_key(KeyCode::Enter, 10);
+            assert_eq!(actual, reply, "{input_mode:?} {keys}");
         }
-        assert_eq!(question(Text).handle_key(KeyCode::Esc, 10), PromptReply::Nothing);
+        assert_eq!(prompt(Text).handle_key(KeyCode::Esc, 10), PromptReply::Cancelled);
     }
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use strowger_api::BoardQueue;
+use strowger_api::DashboardQueue;
 
 use super::app::{App, Notice};
 
@@ -20,7 +20,7 @@ pub struct Bell {
 
 impl Bell {
     /// Records the current breaches. True if a new one should ring.
-    pub fn observe(&mut self, queues: &[BoardQueue], now: Instant) -> bool {
+    pub fn observe(&mut self, queues: &[DashboardQueue], now: Instant) -> bool {
         let mut is_new = false;
         for queue in queues {
             for threshold in &queue.breaches {
@@ -39,7 +39,7 @@ impl App {
             true => self.translations().translate("bell off"),
             false => self.translations().translate("bell on"),
         };
-        self.notice = Some(Notice { text: text.to_owned(), is_bad: false });
+        self.notice = Some(Notice { text: text.to_owned(), is_error: false });
     }
 }
 
@@ -60,7 +60,7 @@ mod tests {
         ] {
             bell.is_muted = is_muted;
             let queue =
-                BoardQueue { name: name.to_owned(), breaches: vec!["wait".to_owned()], ..BoardQueue::default() };
+                DashboardQueue { name: name.to_owned(), breaches: vec!["wait".to_owned()], ..DashboardQueue::default() };
             assert_eq!(bell.observe(&[queue], start + Duration::from_secs(second)), rings, "{second}");
         }
     }

@@ -13,7 +13,7 @@ use super::act::{UserAction, WriteRequest};
 use super::app::Msg;
 use super::due::FetchRequest;
 use super::mirror::Mirrors;
-use super::model::{CaseCauses, CustomerRecords, FunnelData, PathResponse, Topic, TopicResponse, Transcript};
+use super::model::{CallReasons, CustomerRecords, FunnelData, PathResponse, Topic, TopicResponse, Transcript};
 use super::resource::permissions::Permissions;
 use super::trial::DryRunPage;
 use crate::client::Client;
@@ -24,24 +24,24 @@ use crate::{limits, nodes};
 /// Runs blocking requests on another thread, and sends their result as a message.
 pub fn spawn_request<M: Send + 'static>(
     client: &Client,
-    to: &Sender<M>,
+    tx: &Sender<M>,
     request: impl FnOnce(Client) -> M + Send + 'static,
 ) -> JoinHandle<()> {
-    let (client, to) = (client.clone(), to.clone());
+    let (client, tx) = (client.clone(), tx.clone());
     // A send error only means that the console has exited.
-    tokio::task::spawn_blocking(move || drop(to.blocking_send(request(client))))
+    tokio::task::spawn_blocking(move || drop(tx.blocking_send(request(client))))
 }
 
-pub fn spawn_fetch(client: &Client, mirrors: &Arc<Mirrors>, ask: FetchRequest, to: &Sender<Msg>) {
+pub fn spawn_fetch(client: &Client, mirrors: &Arc<Mirrors>, request: FetchRequest, tx: &Sender<Msg>) {
     let mirrors = Arc::clone(mirrors);
-    spawn_request(client, to, move |mut client| {
-        if ask.topic.is_slow() {
+    spawn_request(client, tx, move |mut client| {
+        if request.topic.is_slow() {
             client = client.with_read_timeout(limits::LONG_TIMEOUT);
         }
-        let mirrored = mirrors.fetch(&client, &ask);
-        match mirrored.unwrap_or_else(|| fetch(&client, &ask)) {
-            Ok(answer) => Msg::Answered(Box::new(answer), client.endpoint(client.attached())),
-            Err(failure) => Msg::Missed(ask.topic, failure),
+        let mirrored = mirrors.fetch(&client, &request);
+        match mirrored.unwrap_or_else(|| fetch(&client, &request)) {
+            Ok(response) => Msg::Fetched(Box::new(response), client.endpoint(client.attached())),
+            Err(failure) => Msg::FetchFailed(request.topic, failure),
         }
     });
 }
@@ -49,7 +49,7 @@ pub fn spawn_fetch(client: &Client, mirrors: &Arc<Mirrors>, ask: FetchRequest, t
 /// Parked conversations must not crowd out older ones that need an agent.
 fn conversations(client: &Client, path: &str) -> Result<Vec<api::Conversation>, Failure> {
     let mut all: Vec<api::Conversation> = client.get(path)?;
-    let has_parked = all.iter().any(|one| matches!(one.state.as_str(), "pending" | "snoozed"));
+    let has_parked = all.iter().any(|conversation| matches!(conversation.state.as_str(), "pending" | "snoozed"));
     if let Some(last) = all.get(limits::CONVERSATIONS_SHOWN - 1).filter(|_| has_parked) {
         let older = ops::interaction_list()
             .param("state", "unparked")
@@ -76,13 +76,13 @@ fn transcript(client: &Client, path: &str) -> Result<Transcript, Failure> {
         messages.extend(page);
     }
     if is_merged {
-        messages.sort_by(|one, other| one.at.cmp(&other.at));
+        messages.sort_by(|message, other| message.at.cmp(&other.at));
     }
-    let shown = usize::try_from(limits::MESSAGES_SHOWN).unwrap_or(usize::MAX);
+    let limit = usize::try_from(limits::MESSAGES_SHOWN).unwrap_or(usize::MAX);
     Ok(Transcript {
-        messages: messages.split_off(messages.len().saturating_sub(shown)),
+        messages: messages.split_off(messages.len().saturating_sub(limit)),
         // Not every role may read routing decisions.
-        offers: client.call(ops::call_why(&conversation.id)).unwrap_or_default(),
+        offers: client.call(ops::call_routing_decisions(&conversation.id)).unwrap_or_default(),
         conversation,
     })
 }
@@ -96,13 +96,13 @@ fn reviews(client: &Client) -> Result<Vec<api::ReviewSummary>, Failure> {
     Ok(list)
 }
 
-fn fetch(client: &Client, ask: &FetchRequest) -> Result<TopicResponse, Failure> {
-    let path = ask.path.as_str();
-    Ok(match ask.topic {
-        Topic::Board => TopicResponse::Board(client.get(path)?),
+fn fetch(client: &Client, request: &FetchRequest) -> Result<TopicResponse, Failure> {
+    let path = request.path.as_str();
+    Ok(match request.topic {
+        Topic::Dashboard => TopicResponse::Dashboard(client.get(path)?),
         Topic::Agents => TopicResponse::Agents(client.get(path)?),
         Topic::Calls => TopicResponse::Calls(client.get(path)?),
-        Topic::Unreached => TopicResponse::Unreached(client.get(path)?),
+        Topic::Abandoned => TopicResponse::Abandoned(client.get(path)?),
         Topic::Callbacks => TopicResponse::Callbacks(client.get(path)?),
         Topic::Mailboxes => TopicResponse::Mailboxes(client.get(path)?),
         Topic::Messages => TopicResponse::Messages(client.get(path)?),
@@ -119,20 +119,20 @@ fn fetch(client: &Client, ask: &FetchRequest) -> Result<TopicResponse, Failure> 
         Topic::Adherence => TopicResponse::Adherence(client.get(path)?),
         Topic::Hours => TopicResponse::Hours(client.get(path)?),
         Topic::Customers => TopicResponse::Customers(client.get(path)?),
-        Topic::Card => TopicResponse::Card(client.get(path)?),
-        Topic::Belongings => TopicResponse::Belongings(PathResponse::new(path, belongings(client, path)?)),
-        Topic::OwnCases => TopicResponse::OwnCases(PathResponse::new(path, client.get(path)?)),
+        Topic::CustomerDetails => TopicResponse::CustomerDetails(client.get(path)?),
+        Topic::CustomerRecords => TopicResponse::CustomerRecords(PathResponse::new(path, customer_records(client, path)?)),
+        Topic::CustomerCases => TopicResponse::CustomerCases(PathResponse::new(path, client.get(path)?)),
         Topic::Versions => TopicResponse::Versions(PathResponse::new(path, client.get(path)?)),
-        Topic::Talk => TopicResponse::Talk(client.get(path)?),
+        Topic::Cdr => TopicResponse::Cdr(client.get(path)?),
         Topic::Outcomes => TopicResponse::Outcomes(PathResponse::new(path, client.get(path)?)),
-        Topic::Talks => TopicResponse::Talks(PathResponse::new(path, client.get(path)?)),
+        Topic::OutcomeCalls => TopicResponse::OutcomeCalls(PathResponse::new(path, client.get(path)?)),
         Topic::Cases => TopicResponse::Cases(client.get(path)?),
         Topic::Case => TopicResponse::Case(client.get(path)?),
         Topic::CaseKinds => TopicResponse::CaseKinds(client.get(path)?),
-        Topic::Causes => {
-            let counted = |by: &str| client.call(ops::case_count().param("by", by));
-            let (kinds, products) = (counted("kind")?.rows, counted("product")?.rows);
-            TopicResponse::Causes(CaseCauses { kinds, products })
+        Topic::CallReasons => {
+            let count_by = |by: &str| client.call(ops::case_count().param("by", by));
+            let (kinds, products) = (count_by("kind")?.rows, count_by("product")?.rows);
+            TopicResponse::CallReasons(CallReasons { kinds, products })
         }
         Topic::Campaigns => TopicResponse::Campaigns(client.get(path)?),
         Topic::LeadLists => TopicResponse::LeadLists(match client.get(path) {
@@ -142,31 +142,31 @@ fn fetch(client: &Client, ask: &FetchRequest) -> Result<TopicResponse, Failure> 
         }),
         Topic::Tasks => TopicResponse::Tasks(PathResponse::new(path, client.get(path)?)),
         Topic::Task => TopicResponse::Task(client.get(path)?),
-        Topic::Trial => {
-            let (path, part) = (path.to_owned(), client.get(path)?);
-            TopicResponse::Trial(DryRunPage { path, part })
+        Topic::DryRun => {
+            let (path, page) = (path.to_owned(), client.get(path)?);
+            TopicResponse::DryRun(DryRunPage { path, result: page })
         }
-        Topic::Steps => {
+        Topic::Funnel => {
             let (steps, segments) = (client.get(path)?, client.call(ops::segment_list())?);
-            TopicResponse::Steps(Box::new(FunnelData { steps, segments }))
+            TopicResponse::Funnel(Box::new(FunnelData { steps, segments }))
         }
         Topic::Members => TopicResponse::Members(PathResponse::new(path, client.get(path)?)),
         Topic::Permissions => TopicResponse::Permissions(Permissions::fetch(client)?),
-        Topic::Unwritten => TopicResponse::Unwritten(client.get(path)?),
+        Topic::WriteBacks => TopicResponse::WriteBacks(client.get(path)?),
         Topic::Targets => TopicResponse::Targets((client.get(path)?, client.call(ops::canary_list())?)),
-        Topic::Past | Topic::PastDetail => super::past::fetch(client, ask.topic, path)?,
+        Topic::Historical | Topic::HistoricalDetail => super::past::fetch(client, request.topic, path)?,
         Topic::History => TopicResponse::History(PathResponse::new(path, client.get(path)?)),
         Topic::Recordings => TopicResponse::Recordings(client.get(path)?),
     })
 }
 
 /// Fetches a customer's records, kind by kind.
-fn belongings(client: &Client, customer: &str) -> Result<Vec<CustomerRecords>, Failure> {
+fn customer_records(client: &Client, customer: &str) -> Result<Vec<CustomerRecords>, Failure> {
     let kinds = client.call(ops::record_kinds())?;
     let mut found = Vec::new();
     // Skip the first kind, which describes the customer fields.
     for kind in kinds.into_iter().skip(1) {
-        let request = ops::record_list(&kind.name).param("customer", customer).param("limit", limits::BELONGINGS_SHOWN);
+        let request = ops::record_list(&kind.name).param("customer", customer).param("limit", limits::CUSTOMER_RECORDS_SHOWN);
         let records = client.call(request)?;
         found.push(CustomerRecords { kind, records });
     }
@@ -174,32 +174,32 @@ fn belongings(client: &Client, customer: &str) -> Result<Vec<CustomerRecords>, F
 }
 
 /// Runs a user action in the background, and sends its result as a message.
-pub fn spawn_action(client: &Client, deed: Box<UserAction>, to: &Sender<Msg>) {
-    let (client, to) = (client.clone(), to.clone());
+pub fn spawn_action(client: &Client, user_action: Box<UserAction>, tx: &Sender<Msg>) {
+    let (client, tx) = (client.clone(), tx.clone());
     tokio::task::spawn_blocking(move || {
         // A configuration change revalidates the whole site, which outlasts the console's timeout.
-        let is_slow = matches!(&deed.order, WriteRequest::Request(_, path, _) if path.starts_with(ops::site_show::OPERATION.path));
+        let is_slow = matches!(&user_action.request, WriteRequest::Request(_, path, _) if path.starts_with(ops::site_show::OPERATION.path));
         let client = if is_slow { client.fork(limits::APPLY_TIMEOUT).unwrap_or(client) } else { client };
-        let outcome = match &deed.order {
+        let outcome = match &user_action.request {
             WriteRequest::Command(action) => client.command(action.clone()),
             WriteRequest::Request(method, path, body) => client.request(method, path, Some(body)),
             WriteRequest::Operation(request) => {
                 let response = request.send(&client);
-                let _ = to.blocking_send(Msg::Invoked(deed, response));
+                let _ = tx.blocking_send(Msg::Invoked(user_action, response));
                 return;
             }
         };
         if is_slow && let Some(version) = outcome.as_ref().ok().and_then(|change| change["version"].as_u64()) {
-            let _ = to.blocking_send(Msg::SiteVersion(version));
+            let _ = tx.blocking_send(Msg::SiteVersion(version));
         }
-        let _ = to.blocking_send(Msg::Outcome(deed, outcome.map(drop)));
+        let _ = tx.blocking_send(Msg::Outcome(user_action, outcome.map(drop)));
     });
 }
 
 /// Creates a link to a call's recording or a review, and sends it as a message.
-pub fn create_link(client: &Client, call: String, to: &Sender<Msg>) {
-    spawn_request(client, to, move |client| {
-        Msg::Linked(if call.starts_with("rev_") {
+pub fn create_link(client: &Client, call: String, tx: &Sender<Msg>) {
+    spawn_request(client, tx, move |client| {
+        Msg::LinkCreated(if call.starts_with("rev_") {
             Ok(crate::cli::quality::page_url(&client, &call))
         } else {
             crate::cli::create_recording_link(&client, &call).map(|(link, _)| link)
@@ -210,36 +210,36 @@ pub fn create_link(client: &Client, call: String, to: &Sender<Msg>) {
 /// Periodically rediscovers the cluster's nodes. Never returns.
 pub async fn run_discovery(client: Client) {
     loop {
-        let asked = client.clone();
-        let learned = tokio::task::spawn_blocking(move || nodes::discover(&asked)).await;
-        let pause = match learned {
-            Ok(Ok(())) => limits::NODES_INTERVAL,
-            Ok(Err(_)) | Err(_) => limits::NODES_RETRY,
+        let task_client = client.clone();
+        let result = tokio::task::spawn_blocking(move || nodes::discover(&task_client)).await;
+        let delay = match result {
+            Ok(Ok(())) => limits::DISCOVERY_INTERVAL,
+            Ok(Err(_)) | Err(_) => limits::DISCOVERY_RETRY,
         };
-        tokio::time::sleep(pause).await;
+        tokio::time::sleep(delay).await;
     }
 }
 
 /// Maintains an event stream to the attached node, reconnecting as needed. With `coalesce`, routine events may be
 /// omitted.
-pub async fn stream_events(client: Client, coalesce: bool, to: Sender<Msg>) {
+pub async fn stream_events(client: Client, coalesce: bool, tx: Sender<Msg>) {
     let path = ops::events().param("from", "now").param("coalesce", coalesce).to_string();
     // Nodes whose streams have ended or been refused since the last backoff.
     let mut failed = Vec::new();
     loop {
         let index = client.attached();
         let endpoint = client.endpoint(index);
-        let why = match EventStream::open_path(client.access(), &endpoint, &path).await {
-            Ok(open) => {
+        let reason = match EventStream::open_path(client.access(), &endpoint, &path).await {
+            Ok(stream) => {
                 failed.clear();
-                if to.send(Msg::Attached(endpoint)).await.is_err() {
+                if tx.send(Msg::Attached(endpoint)).await.is_err() {
                     return;
                 }
-                follow(&client, index, open, &to).await
+                forward_events(&client, index, stream, &tx).await
             }
             Err(failure) => failure.to_string(),
         };
-        if to.send(Msg::Lost(why)).await.is_err() {
+        if tx.send(Msg::StreamLost(reason)).await.is_err() {
             return;
         }
         failed.push(index);
@@ -256,20 +256,20 @@ pub async fn stream_events(client: Client, coalesce: bool, to: Sender<Msg>) {
 }
 
 /// Forwards events until the stream ends or requests fail over to another node.
-async fn follow(client: &Client, index: usize, mut open: EventStream, to: &Sender<Msg>) -> String {
-    let mut look = tokio::time::interval(limits::TICK_INTERVAL);
+async fn forward_events(client: &Client, index: usize, mut stream: EventStream, tx: &Sender<Msg>) -> String {
+    let mut poll = tokio::time::interval(limits::TICK_INTERVAL);
     loop {
         tokio::select! {
-            delivery = open.next() => match delivery {
+            item = stream.next() => match item {
                 StreamItem::Event(event, _) => {
-                    if to.send(Msg::Event(event)).await.is_err() {
+                    if tx.send(Msg::Event(event)).await.is_err() {
                         return String::new();
                     }
                 }
-                StreamItem::Ended(why) => return why,
+                StreamItem::Ended(reason) => return reason,
                 StreamItem::Refused(failure) => return failure.to_string(),
             },
-            _ = look.tick() => {
+            _ = poll.tick() => {
                 if client.attached() != index {
                     return format!("{} did not respond", client.endpoint(index));
                 }

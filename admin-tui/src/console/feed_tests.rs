@@ -24,14 +24,14 @@ use crate::limits;
 const AT: &str = "2026-11-22T01:00:00.000Z";
 
 /// A mock node with its own runtime. Dropping it closes all its sockets, like killing a process.
-struct TinyNode {
+struct MockNode {
     runtime: Option<Runtime>,
     url: String,
-    silent: watch::Sender<bool>,
+    unresponsive: watch::Sender<bool>,
     events: watch::Sender<u64>,
 }
 
-impl TinyNode {
+impl MockNode {
     fn start(calls: u64) -> Self {
         Self::start_at("127.0.0.1:0", calls)
     }
@@ -42,15 +42,15 @@ impl TinyNode {
         let listener = std::net::TcpListener::bind(address).expect("a free port");
         listener.set_nonblocking(true).expect("non-blocking socket");
         let url = format!("http://{}", listener.local_addr().expect("a bound address"));
-        let (silent, silence) = watch::channel(false);
+        let (unresponsive, unresponsive_rx) = watch::channel(false);
         let (events, count) = watch::channel(0);
         runtime.spawn(async move {
             let listener = TcpListener::from_std(listener).expect("a listening socket");
             while let Ok((socket, _)) = listener.accept().await {
-                tokio::spawn(serve(socket, calls, silence.clone(), count.clone()));
+                tokio::spawn(serve(socket, calls, unresponsive_rx.clone(), count.clone()));
             }
         });
-        Self { runtime: Some(runtime), url, silent, events }
+        Self { runtime: Some(runtime), url, unresponsive, events }
     }
 
     fn kill(&mut self) {
@@ -60,7 +60,7 @@ impl TinyNode {
     }
 }
 
-impl Drop for TinyNode {
+impl Drop for MockNode {
     fn drop(&mut self) {
         self.kill();
     }
@@ -69,7 +69,7 @@ impl Drop for TinyNode {
 async fn serve(
     mut socket: TcpStream,
     calls: u64,
-    mut silence: watch::Receiver<bool>,
+    mut unresponsive: watch::Receiver<bool>,
     mut events: watch::Receiver<u64>,
 ) {
     let mut head = [0; 512];
@@ -100,7 +100,7 @@ async fn serve(
             continue;
         }
         // An unresponsive node accepts requests but never replies.
-        if silence.wait_for(|silent| !silent).await.is_err() {
+        if unresponsive.wait_for(|is_unresponsive| !is_unresponsive).await.is_err() {
             return;
         }
         let body = if request.starts_with(b"GET /v1/board") {
@@ -117,8 +117,8 @@ async fn serve(
         let body = body.to_string();
         // Like a node of the previous release.
         let status = if request.starts_with(b"GET /v1/live") { "404 Not Found" } else { "200 OK" };
-        let answer = format!("HTTP/1.1 {status}\r\nContent-Length: {}\r\n\r\n{body}", body.len());
-        if socket.write_all(answer.as_bytes()).await.is_err() {
+        let response = format!("HTTP/1.1 {status}\r\nContent-Length: {}\r\n\r\n{body}", body.len());
+        if socket.write_all(response.as_bytes()).await.is_err() {
             return;
         }
         request.clear();
@@ -126,21 +126,21 @@ async fn serve(
 }
 
 /// The console's event loop, without keyboard or screen.
-struct Board {
+struct HeadlessConsole {
     app: App,
     client: Client,
     mirrors: Arc<Mirrors>,
-    to: mpsc::Sender<Msg>,
+    tx: mpsc::Sender<Msg>,
     messages: mpsc::Receiver<Msg>,
 }
 
-impl Board {
+impl HeadlessConsole {
     fn open(urls: &[String]) -> Self {
         let access = Access::read(urls, None, None).expect("valid URLs");
         let client = Client::new(access, limits::CONSOLE_TIMEOUT).expect("a client");
-        let (to, messages) = mpsc::channel(limits::MESSAGES_MAX);
-        tokio::spawn(feed::stream_events(client.clone(), true, to.clone()));
-        Self { app: App::default(), client, mirrors: Arc::default(), to, messages }
+        let (tx, messages) = mpsc::channel(limits::MESSAGES_MAX);
+        tokio::spawn(feed::stream_events(client.clone(), true, tx.clone()));
+        Self { app: App::default(), client, mirrors: Arc::default(), tx, messages }
     }
 
     /// Runs until `done`. Returns the time it took.
@@ -148,14 +148,14 @@ impl Board {
         let start = Instant::now();
         let mut tick = tokio::time::interval(limits::TICK_INTERVAL);
         while !done(&self.app) {
-            assert!(start.elapsed() < DEADLINE, "timed out: {:?}", self.app.link);
+            assert!(start.elapsed() < DEADLINE, "timed out: {:?}", self.app.connection);
             let msg = tokio::select! {
                 Some(msg) = self.messages.recv() => msg,
                 _ = tick.tick() => Msg::Tick,
             };
             for effect in self.app.handle(msg, Instant::now()) {
                 match effect {
-                    Effect::Ask(ask) => feed::spawn_fetch(&self.client, &self.mirrors, ask, &self.to),
+                    Effect::Fetch(request) => feed::spawn_fetch(&self.client, &self.mirrors, request, &self.tx),
                     other => panic!("unexpected effect {other:?}"),
                 }
             }
@@ -165,64 +165,64 @@ impl Board {
 }
 
 fn attached_to(app: &App, url: &str) -> bool {
-    app.link.stream && app.link.node.as_ref().is_some_and(|node| node.to_string() == url)
+    app.connection.stream && app.connection.node.as_ref().is_some_and(|node| node.to_string() == url)
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn console_fails_over_when_its_node_dies() {
-    let (mut first, second) = (TinyNode::start(11), TinyNode::start(22));
-    let mut board = Board::open(&[first.url.clone(), second.url.clone()]);
+    let (mut first, second) = (MockNode::start(11), MockNode::start(22));
+    let mut console = HeadlessConsole::open(&[first.url.clone(), second.url.clone()]);
     let url = first.url.clone();
-    board.run_until(|app| attached_to(app, &url) && app.model.board.calls == 11).await;
+    console.run_until(|app| attached_to(app, &url) && app.model.dashboard.calls == 11).await;
     first.kill();
     let url = second.url.clone();
-    let took = board.run_until(|app| attached_to(app, &url) && app.model.board.calls == 22).await;
-    latency::record("failover", took, Duration::from_secs(1));
+    let elapsed = console.run_until(|app| attached_to(app, &url) && app.model.dashboard.calls == 22).await;
+    latency::record("failover", elapsed, Duration::from_secs(1));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn console_turns_to_a_node_that_nobody_has_named() {
-    let mut first = TinyNode::start(11);
-    let second = TinyNode::start_at(&first.url.replace("http://127.0.0.1", "127.0.0.2"), 22);
-    let mut board = Board::open(std::slice::from_ref(&first.url));
-    let client = board.client.clone();
+async fn console_fails_over_to_a_discovered_node() {
+    let mut first = MockNode::start(11);
+    let second = MockNode::start_at(&first.url.replace("http://127.0.0.1", "127.0.0.2"), 22);
+    let mut console = HeadlessConsole::open(std::slice::from_ref(&first.url));
+    let client = console.client.clone();
     tokio::spawn(feed::run_discovery(client.clone()));
     let url = first.url.clone();
-    board.run_until(|app| attached_to(app, &url) && client.nodes().len() == 2).await;
+    console.run_until(|app| attached_to(app, &url) && client.nodes().len() == 2).await;
     first.kill();
     let url = second.url.clone();
-    let took = board.run_until(|app| attached_to(app, &url) && app.model.board.calls == 22).await;
-    latency::record("failover", took, Duration::from_secs(1));
+    let elapsed = console.run_until(|app| attached_to(app, &url) && app.model.dashboard.calls == 22).await;
+    latency::record("failover", elapsed, Duration::from_secs(1));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn a_node_that_falls_silent_is_left_too() {
-    let (first, second) = (TinyNode::start(11), TinyNode::start(22));
-    let mut board = Board::open(&[first.url.clone(), second.url.clone()]);
+async fn console_fails_over_from_an_unresponsive_node() {
+    let (first, second) = (MockNode::start(11), MockNode::start(22));
+    let mut console = HeadlessConsole::open(&[first.url.clone(), second.url.clone()]);
     let url = first.url.clone();
-    board.run_until(|app| attached_to(app, &url) && app.model.board.calls == 11).await;
-    first.silent.send_replace(true);
+    console.run_until(|app| attached_to(app, &url) && app.model.dashboard.calls == 11).await;
+    first.unresponsive.send_replace(true);
     let url = second.url.clone();
-    let took = board.run_until(|app| attached_to(app, &url) && app.model.board.calls == 22).await;
+    let elapsed = console.run_until(|app| attached_to(app, &url) && app.model.dashboard.calls == 22).await;
     // The poll interval plus the response timeout.
-    latency::record("failover", took, Duration::from_secs(2));
+    latency::record("failover", elapsed, Duration::from_secs(2));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn an_event_reaches_the_console_at_once() {
-    let node = TinyNode::start(11);
-    let mut board = Board::open(std::slice::from_ref(&node.url));
+async fn event_reaches_the_console_promptly() {
+    let node = MockNode::start(11);
+    let mut console = HeadlessConsole::open(std::slice::from_ref(&node.url));
     let url = node.url.clone();
-    board.run_until(|app| attached_to(app, &url) && app.model.board.calls == 11).await;
+    console.run_until(|app| attached_to(app, &url) && app.model.dashboard.calls == 11).await;
     let sent = Instant::now();
     node.events.send_replace(1);
     let kind = loop {
-        let next = tokio::time::timeout(DEADLINE, board.messages.recv()).await;
+        let next = tokio::time::timeout(DEADLINE, console.messages.recv()).await;
         let next = next.expect("event before the deadline");
         if let Msg::Event(event) = next.expect("the channel is open") {
             break event.kind;
         }
     };
     latency::record("event delivery", sent.elapsed(), limits::POLL_INTERVAL);
-    assert!(affected_topics(&kind).contains(&Topic::Board), "{kind}");
+    assert!(affected_topics(&kind).contains(&Topic::Dashboard), "{kind}");
 }

@@ -72,7 +72,7 @@ impl Form {
     }
 
     /// True if all fields are valid; otherwise the first invalid one gets the focus.
-    pub fn validate(&mut self, words: &Translations) -> bool {
+    pub fn validate(&mut self, translations: &Translations) -> bool {
         // Site values are TOML, which the cluster parses.
         let is_typed = self.site().is_none();
         let invalid = self.fields.iter().enumerate().find_map(|(index, field)| {
@@ -81,21 +81,21 @@ impl Form {
             }
             Some((index, field.parse().err().filter(|_| is_typed)?))
         });
-        if let Some((index, why)) = invalid {
-            self.show_error(index, words.translate(why).to_owned());
+        if let Some((index, reason)) = invalid {
+            self.show_error(index, translations.translate(reason).to_owned());
         }
         invalid.is_none()
     }
 
     /// Shows a failed submission, and focuses the field that it names.
-    pub fn fail(&mut self, failure: &Failure, words: &Translations) {
+    pub fn fail(&mut self, failure: &Failure, translations: &Translations) {
         let problem = failure.problem();
         let prefix = self.site().map(|site| format!("{}.", site.section.name)).unwrap_or_default();
-        let place = problem.place.as_deref().and_then(|place| place.strip_prefix(&prefix));
-        let key = place.or_else(|| problem.what.split('`').nth(1));
+        let location = problem.location.as_deref().and_then(|location| location.strip_prefix(&prefix));
+        let key = location.or_else(|| problem.what.split('`').nth(1));
         let index = self.fields.iter().position(|field| Some(field.key.as_str()) == key);
-        let why = failure.summary();
-        self.show_error(index.unwrap_or(self.focus), words.format("not saved: {why}", &[("why", &why)]));
+        let reason = failure.summary();
+        self.show_error(index.unwrap_or(self.focus), translations.format("not saved: {why}", &[("why", &reason)]));
     }
 
     /// Shows an error at a field.
@@ -116,7 +116,7 @@ impl Form {
             KeyCode::Up | KeyCode::BackTab => (self.focus + count - 1) % count,
             KeyCode::PageUp => 0,
             KeyCode::PageDown => count - 1,
-            _ => return field.key(code),
+            _ => return field.handle_key(code),
         };
         field.cursor = None;
     }
@@ -124,7 +124,7 @@ impl Form {
 
 /// An English label for a key: `sl_s` becomes `SL (s)`.
 pub fn label(key: &str) -> String {
-    let words = key.split(['_', '.']).enumerate().map(|(index, word)| match word {
+    let parts = key.split(['_', '.']).enumerate().map(|(index, word)| match word {
         "s" | "ms" => format!("({word})"),
         "mb" => "(MB)".to_owned(),
         "urls" => "URLs".to_owned(),
@@ -133,12 +133,12 @@ pub fn label(key: &str) -> String {
         _ if index == 0 => capitalised(word),
         _ => word.to_owned(),
     });
-    words.collect::<Vec<_>>().join(" ")
+    parts.collect::<Vec<_>>().join(" ")
 }
 
 fn capitalised(text: &str) -> String {
-    let mut letters = text.chars();
-    letters.next().into_iter().flat_map(char::to_uppercase).chain(letters).collect()
+    let mut chars = text.chars();
+    chars.next().into_iter().flat_map(char::to_uppercase).chain(chars).collect()
 }
 
 fn nested<'f>(fields: impl Iterator<Item = &'f Field>) -> Map<String, Value> {

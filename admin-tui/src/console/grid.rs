@@ -37,12 +37,12 @@ pub struct Cell {
     pub text: String,
     pub tone: Tone,
     /// Numeric sort key; without one, the cell sorts by its text.
-    pub rank: Option<u64>,
+    pub sort_key: Option<u64>,
 }
 
 /// A cell with untrusted text, which is sanitised.
 pub fn text_cell(text: &str) -> Cell {
-    Cell { text: text::sanitise(text).into_owned(), tone: Tone::Plain, rank: None }
+    Cell { text: text::sanitise(text).into_owned(), tone: Tone::Plain, sort_key: None }
 }
 
 pub fn optional_text_cell(text: Option<&str>) -> Cell {
@@ -58,11 +58,11 @@ pub fn optional_number_cell(value: Option<u64>) -> Cell {
 }
 
 pub fn percent_cell(permille: Option<u64>) -> Cell {
-    ranked_cell(permille, super::views::percent)
+    formatted_cell(permille, super::views::percent)
 }
 
 /// A formatted number that sorts by its value.
-pub fn ranked_cell(value: Option<u64>, format: impl FnOnce(u64) -> String) -> Cell {
+pub fn formatted_cell(value: Option<u64>, format: impl FnOnce(u64) -> String) -> Cell {
     match value {
         Some(value) => text_cell(&format(value)).with_sort_key(value),
         None => optional_text_cell(None),
@@ -70,7 +70,7 @@ pub fn ranked_cell(value: Option<u64>, format: impl FnOnce(u64) -> String) -> Ce
 }
 
 pub fn duration_cell(ms: Option<u64>) -> Cell {
-    ranked_cell(ms, text::duration)
+    formatted_cell(ms, text::duration)
 }
 
 impl Cell {
@@ -78,8 +78,8 @@ impl Cell {
         Self { tone, ..self }
     }
 
-    pub fn with_sort_key(self, rank: u64) -> Self {
-        Self { rank: Some(rank), ..self }
+    pub fn with_sort_key(self, sort_key: u64) -> Self {
+        Self { sort_key: Some(sort_key), ..self }
     }
 }
 
@@ -87,27 +87,27 @@ impl Cell {
 #[derive(Clone, Copy, Debug)]
 pub struct Column {
     /// Heading in English.
-    pub head: &'static str,
+    pub heading: &'static str,
     /// Minimum width in terminal columns.
     pub min: usize,
     pub align: Align,
     /// Grows to fit its content before other columns exceed their minimum.
-    pub is_vital: bool,
+    pub is_priority: bool,
 }
 
 /// A left-aligned text column.
-pub const fn left(head: &'static str, min: usize) -> Column {
-    Column { head, min, align: Align::Left, is_vital: false }
+pub const fn left(heading: &'static str, min: usize) -> Column {
+    Column { heading, min, align: Align::Left, is_priority: false }
 }
 
 /// A text column that is truncated last, such as an alarm's reason.
-pub const fn priority_column(head: &'static str, min: usize) -> Column {
-    Column { is_vital: true, ..left(head, min) }
+pub const fn priority_column(heading: &'static str, min: usize) -> Column {
+    Column { is_priority: true, ..left(heading, min) }
 }
 
 /// A right-aligned numeric column.
-pub const fn right(head: &'static str, min: usize) -> Column {
-    Column { align: Align::Right, ..left(head, min) }
+pub const fn right(heading: &'static str, min: usize) -> Column {
+    Column { align: Align::Right, ..left(heading, min) }
 }
 
 #[derive(Clone, Debug)]
@@ -118,11 +118,11 @@ pub struct Row {
     /// One cell for each column.
     pub cells: Vec<Cell>,
     /// Hidden text that the filter also matches.
-    pub also: Option<String>,
+    pub alias: Option<String>,
 }
 
 pub fn row(kind: TargetKind, id: &str, cells: Vec<Cell>) -> Row {
-    Row { target: Target::new(kind, id), is_urgent: false, cells, also: None }
+    Row { target: Target::new(kind, id), is_urgent: false, cells, alias: None }
 }
 
 impl Row {
@@ -131,8 +131,8 @@ impl Row {
     }
 
     pub fn with_alias(self, name: Option<&str>) -> Self {
-        let also = name.map(str::to_owned);
-        Self { also, ..self }
+        let alias = name.map(str::to_owned);
+        Self { alias, ..self }
     }
 }
 
@@ -145,14 +145,14 @@ impl HasTarget for Row {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Sort {
     pub column: usize,
-    pub is_down: bool,
+    pub is_descending: bool,
 }
 
 impl Sort {
     /// A column's default order: descending for numbers, ascending for text.
     pub fn by(column: usize, columns: &[Column]) -> Self {
         let align = columns.get(column).map(|column| column.align);
-        Self { column, is_down: align == Some(Align::Right) }
+        Self { column, is_descending: align == Some(Align::Right) }
     }
 }
 
@@ -160,7 +160,7 @@ impl Sort {
 pub struct Grid {
     pub columns: &'static [Column],
     /// Translated column headings.
-    pub heads: Vec<String>,
+    pub headings: Vec<String>,
     /// Rows that pass the filter.
     pub rows: Vec<Row>,
     /// Number of rows without the filter.
@@ -168,23 +168,23 @@ pub struct Grid {
     /// The server truncated the list.
     pub has_more: bool,
     /// Number of rows that the server omitted, if known.
-    pub unsent: usize,
-    pub has_heads: bool,
+    pub omitted: usize,
+    pub has_headings: bool,
     /// The first layout computed, keyed by the available width.
     layout: OnceLock<(usize, layout::Layout)>,
 }
 
 impl Grid {
     /// An unfiltered, unsorted grid.
-    pub fn new(columns: &'static [Column], rows: Vec<Row>, words: &Translations) -> Self {
-        let heads = columns.iter().map(|column| words.translate(column.head).to_owned());
+    pub fn new(columns: &'static [Column], rows: Vec<Row>, translations: &Translations) -> Self {
+        let headings = columns.iter().map(|column| translations.translate(column.heading).to_owned());
         Self {
             columns,
-            heads: heads.collect(),
+            headings: headings.collect(),
             total: rows.len(),
             has_more: false,
-            unsent: 0,
-            has_heads: true,
+            omitted: 0,
+            has_headings: true,
             layout: OnceLock::new(),
             rows,
         }
@@ -193,7 +193,7 @@ impl Grid {
     /// Sets the server-side row count of a truncated list.
     pub fn with_total(self, count: u64) -> Self {
         let count = usize::try_from(count).unwrap_or(usize::MAX);
-        Self { unsent: count.saturating_sub(self.rows.len()), ..self }
+        Self { omitted: count.saturating_sub(self.rows.len()), ..self }
     }
 
     /// Marks the list as truncated, with an unknown total.
@@ -204,43 +204,43 @@ impl Grid {
     /// Keeps the rows in which every term of `filter` is a case-insensitive substring of a cell or the alias. A leading
     /// `!` inverts the filter; `column:value` must match a whole cell.
     pub fn filtered(mut self, filter: &str) -> Self {
-        let wanted = filter.to_lowercase();
-        let (wanted, is_inverse) = match wanted.strip_prefix('!') {
+        let query = filter.to_lowercase();
+        let (query, is_negated) = match query.strip_prefix('!') {
             Some(rest) => (rest.to_owned(), true),
-            None => (wanted, false),
+            None => (query, false),
         };
-        if wanted.trim().is_empty() {
+        if query.trim().is_empty() {
             return self;
         }
-        let terms: Vec<_> = wanted.split_whitespace().map(|word| self.term(word)).collect();
+        let terms: Vec<_> = query.split_whitespace().map(|term| self.parse_term(term)).collect();
         self.rows.retain(|row| {
-            let fits = terms.iter().all(|&(column, word)| match column {
+            let is_match = terms.iter().all(|&(column, term)| match column {
                 Some(column) => row.cells.get(column).is_some_and(|cell| {
                     let text = cell.text.to_lowercase();
                     // Only the QUEUES column is multi-valued.
-                    let is_list = self.columns.get(column).is_some_and(|one| one.head == "QUEUES");
-                    text.replace(' ', "_") == word || is_list && text.split(' ').any(|one| one == word)
+                    let is_list = self.columns.get(column).is_some_and(|column| column.heading == "QUEUES");
+                    text.replace(' ', "_") == term || is_list && text.split(' ').any(|item| item == term)
                 }),
                 None => {
-                    let cells = row.cells.iter().map(|one| one.text.as_str());
-                    cells.chain(row.also.as_deref()).any(|text| text.to_lowercase().contains(word))
+                    let cells = row.cells.iter().map(|cell| cell.text.as_str());
+                    cells.chain(row.alias.as_deref()).any(|text| text.to_lowercase().contains(term))
                 }
             });
-            fits != is_inverse
+            is_match != is_negated
         });
         self
     }
 
     /// Splits `column:value`, if the list has that column.
-    fn term<'w>(&self, word: &'w str) -> (Option<usize>, &'w str) {
-        let Some((name, value)) = word.split_once(':') else {
-            return (None, word);
+    fn parse_term<'w>(&self, term: &'w str) -> (Option<usize>, &'w str) {
+        let Some((name, value)) = term.split_once(':') else {
+            return (None, term);
         };
-        let is_named = |head: &str| !name.is_empty() && head.to_lowercase().replace(' ', "_") == name;
-        let mut columns = self.columns.iter().zip(&self.heads);
-        match columns.position(|(column, head)| is_named(column.head) || is_named(head)) {
+        let is_named = |heading: &str| !name.is_empty() && heading.to_lowercase().replace(' ', "_") == name;
+        let mut columns = self.columns.iter().zip(&self.headings);
+        match columns.position(|(column, heading)| is_named(column.heading) || is_named(heading)) {
             Some(column) => (Some(column), value),
-            None => (None, word),
+            None => (None, term),
         }
     }
 
@@ -249,9 +249,9 @@ impl Grid {
         let Some(sort) = sort else { return self };
         let key = |row: &Row| {
             let cell = row.cells.get(sort.column)?;
-            Some((cell.rank, cell.rank.is_none().then(|| text::natural_key(&cell.text))))
+            Some((cell.sort_key, cell.sort_key.is_none().then(|| text::natural_key(&cell.text))))
         };
-        if sort.is_down {
+        if sort.is_descending {
             self.rows.sort_by_cached_key(|row| Reverse(key(row)));
         } else {
             self.rows.sort_by_cached_key(key);
@@ -264,7 +264,7 @@ impl Grid {
 #[derive(Clone, Debug, Default)]
 pub struct Selection {
     target: Option<Target>,
-    place: usize,
+    index: usize,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -279,13 +279,13 @@ pub enum CursorMove {
 
 impl CursorMove {
     /// The index after this move, in a list of `count` rows with `page` rows visible.
-    pub fn apply(self, place: usize, count: usize, page: usize) -> usize {
+    pub fn apply(self, index: usize, count: usize, page: usize) -> usize {
         let last = count.saturating_sub(1);
         match self {
-            Self::Up => place.saturating_sub(1),
-            Self::Down => (place + 1).min(last),
-            Self::PageUp => place.saturating_sub(page),
-            Self::PageDown => (place + page).min(last),
+            Self::Up => index.saturating_sub(1),
+            Self::Down => (index + 1).min(last),
+            Self::PageUp => index.saturating_sub(page),
+            Self::PageDown => (index + page).min(last),
             Self::First => 0,
             Self::Last => last,
         }
@@ -300,20 +300,20 @@ impl Selection {
 
     pub fn index<T: HasTarget>(&self, rows: &[T]) -> Option<usize> {
         let last = rows.len().checked_sub(1)?;
-        let is_near = rows.get(self.place).map(HasTarget::target) == Some(self.target.as_ref());
-        let found = self.target.as_ref().filter(|_| !is_near);
+        let is_unmoved = rows.get(self.index).map(HasTarget::target) == Some(self.target.as_ref());
+        let found = self.target.as_ref().filter(|_| !is_unmoved);
         let found = found.and_then(|target| rows.iter().position(|row| row.target() == Some(target)));
-        Some(found.unwrap_or(self.place.min(last)))
+        Some(found.unwrap_or(self.index.min(last)))
     }
 
-    pub fn select<T: HasTarget>(&mut self, place: usize, rows: &[T]) {
-        self.place = place;
-        self.target = rows.get(place).and_then(|row| row.target().cloned());
+    pub fn select<T: HasTarget>(&mut self, index: usize, rows: &[T]) {
+        self.index = index;
+        self.target = rows.get(index).and_then(|row| row.target().cloned());
     }
 
     pub fn step<T: HasTarget>(&mut self, step: CursorMove, rows: &[T], page: usize) {
-        if let Some(place) = self.index(rows) {
-            self.select(step.apply(place, rows.len(), page), rows);
+        if let Some(index) = self.index(rows) {
+            self.select(step.apply(index, rows.len(), page), rows);
         }
     }
 }
@@ -324,7 +324,7 @@ mod tests {
 
     static COLUMNS: [Column; 3] = [left("NAME", 6), right("CALLS", 5), left("CONTACT", 8)];
 
-    fn line(id: &str, calls: u64, contact: &str) -> Row {
+    fn agent_row(id: &str, calls: u64, contact: &str) -> Row {
         let cells = vec![text_cell(id), number_cell(calls), text_cell(contact)];
         row(TargetKind::Agent, id, cells)
     }
@@ -338,26 +338,26 @@ mod tests {
     }
 
     fn selected<'a>(selection: &Selection, rows: &'a [Row]) -> Option<&'a str> {
-        let place = selection.index(rows)?;
-        rows.get(place).map(|row| row.target.id.as_str())
+        let index = selection.index(rows)?;
+        rows.get(index).map(|row| row.target.id.as_str())
     }
 
     #[test]
-    fn the_selection_stays_on_its_row_when_rows_move() {
-        let rows = ["a", "b", "c"].map(|id| line(id, 0, ""));
+    fn selection_follows_its_row_when_rows_move() {
+        let rows = ["a", "b", "c"].map(|id| agent_row(id, 0, ""));
         let mut selection = Selection::default();
         selection.step(CursorMove::Down, &rows, 10);
         assert_eq!(selected(&selection, &rows), Some("b"));
-        let moved = ["b", "c"].map(|id| line(id, 0, ""));
+        let moved = ["b", "c"].map(|id| agent_row(id, 0, ""));
         assert_eq!(selected(&selection, &moved), Some("b"));
-        let gone = ["a", "c"].map(|id| line(id, 0, ""));
-        assert_eq!(selected(&selection, &gone), Some("c"), "falls back to the index");
+        let removed = ["a", "c"].map(|id| agent_row(id, 0, ""));
+        assert_eq!(selected(&selection, &removed), Some("c"), "falls back to the index");
         assert_eq!(selected(&selection, &[]), None);
     }
 
     #[test]
     fn widths_fill_the_space_and_drop_columns_from_the_right() {
-        let wide = line("東京支店東京支店", 3, "sip:a@b.example;line=1234567890");
+        let wide = agent_row("東京支店東京支店", 3, "sip:a@b.example;line=1234567890");
         let grid = grid(vec![wide]);
         assert_eq!(grid.layout(80).widths, [16, 5, 31]);
         assert_eq!(grid.layout(40).widths.iter().sum::<usize>() + 4, 40);
@@ -365,7 +365,7 @@ mod tests {
     }
 
     #[test]
-    fn reason_is_cut_after_everything_else() {
+    fn priority_column_is_truncated_last() {
         static REASONS: [Column; 2] = [left("AGENT", 5), priority_column("WHY", 3)];
         let cells = vec![text_cell("Lisa Berg-Meier"), text_cell("no answer 3 times")];
         let grid = Grid::new(&REASONS, vec![row(TargetKind::Agent, "a", cells)], &Translations::default());
@@ -374,9 +374,9 @@ mod tests {
     }
 
     #[test]
-    fn the_filter_finds_any_cell_in_any_case() {
-        let bert = || line("Bert", 3, "SIP:Y").with_alias(Some("Bert Brown"));
-        let all = || grid(vec![line("Anna", 3, "sip:x"), bert()]);
+    fn filter_matches_any_cell_case_insensitively() {
+        let bert = || agent_row("Bert", 3, "SIP:Y").with_alias(Some("Bert Brown"));
+        let all = || grid(vec![agent_row("Anna", 3, "sip:x"), bert()]);
         for (filter, found) in [
             ("sip:y", &["Bert"][..]),
             ("AN", &["Anna"]),
@@ -392,11 +392,11 @@ mod tests {
     }
 
     #[test]
-    fn columns_are_sorted_as_numbers_or_words() {
-        let rows = || vec![line("b", 9, ""), line("C", 10, ""), line("a", 9, "")];
-        for (column, down, order) in [(0, false, ["a", "b", "C"]), (1, true, ["C", "b", "a"])] {
+    fn columns_sort_numerically_or_alphabetically() {
+        let rows = || vec![agent_row("b", 9, ""), agent_row("C", 10, ""), agent_row("a", 9, "")];
+        for (column, is_descending, order) in [(0, false, ["a", "b", "C"]), (1, true, ["C", "b", "a"])] {
             let sort = Sort::by(column, &COLUMNS);
-            assert_eq!(sort.is_down, down);
+            assert_eq!(sort.is_descending, is_descending);
             assert_eq!(ids(&grid(rows()).sorted(Some(sort))), order);
         }
         assert_eq!(ids(&grid(rows()).sorted(None)), ["b", "C", "a"]);

@@ -24,12 +24,12 @@ pub struct GridCache(RefCell<BTreeMap<Pane, (GridCacheKey, Arc<Grid>)>>);
 
 impl GridCache {
     /// Returns a pane's grid, rebuilding it if the key has changed.
-    pub fn get(&self, part: Pane, made: GridCacheKey, make: impl FnOnce() -> Grid) -> Arc<Grid> {
-        if let Some((_, grid)) = self.0.borrow().get(&part).filter(|(own, _)| *own == made) {
+    pub fn get(&self, pane: Pane, key: GridCacheKey, build: impl FnOnce() -> Grid) -> Arc<Grid> {
+        if let Some((_, grid)) = self.0.borrow().get(&pane).filter(|(cached, _)| *cached == key) {
             return Arc::clone(grid);
         }
-        let grid = Arc::new(make());
-        self.0.borrow_mut().insert(part, (made, Arc::clone(&grid)));
+        let grid = Arc::new(build());
+        self.0.borrow_mut().insert(pane, (key, Arc::clone(&grid)));
         grid
     }
 
@@ -42,7 +42,7 @@ impl GridCache {
 /// True for a key that moves the selection. It repeats quickly and changes no row, so the cache outlives it.
 pub fn is_cursor_key(msg: &Msg) -> bool {
     let Msg::Key(key) = msg else { return false };
-    find_binding(key.code, None).is_some_and(|binding| matches!(binding.act, ConsoleKeyAction::Go(_)))
+    find_binding(key.code, None).is_some_and(|binding| matches!(binding.action, ConsoleKeyAction::Navigate(_)))
 }
 
 #[cfg(test)]
@@ -50,22 +50,22 @@ mod tests {
     use super::*;
     use crate::console::words::Translations;
 
-    fn get(kept: &GridCache, filter: &str, second: i64) -> Arc<Grid> {
-        let made = GridCacheKey { filter: filter.to_owned(), sort: None, second: Some(second) };
-        let make = || Grid::new(&[], Vec::new(), &Translations::default());
-        kept.get(Pane::Agents, made, make)
+    fn get(cache: &GridCache, filter: &str, second: i64) -> Arc<Grid> {
+        let key = GridCacheKey { filter: filter.to_owned(), sort: None, second: Some(second) };
+        let build = || Grid::new(&[], Vec::new(), &Translations::default());
+        cache.get(Pane::Agents, key, build)
     }
 
     #[test]
-    fn list_is_made_once_until_something_changes() {
-        let mut kept = GridCache::default();
-        let first = get(&kept, "", 1);
-        assert!(Arc::ptr_eq(&first, &get(&kept, "", 1)));
-        let later = get(&kept, "", 2);
+    fn grid_is_cached_until_key_changes_or_clear() {
+        let mut cache = GridCache::default();
+        let first = get(&cache, "", 1);
+        assert!(Arc::ptr_eq(&first, &get(&cache, "", 1)));
+        let later = get(&cache, "", 2);
         assert!(!Arc::ptr_eq(&first, &later));
-        let filtered = get(&kept, "amy", 2);
+        let filtered = get(&cache, "amy", 2);
         assert!(!Arc::ptr_eq(&later, &filtered));
-        kept.clear();
-        assert!(!Arc::ptr_eq(&filtered, &get(&kept, "amy", 2)));
+        cache.clear();
+        assert!(!Arc::ptr_eq(&filtered, &get(&cache, "amy", 2)));
     }
 }

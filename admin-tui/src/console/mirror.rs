@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-use strowger_api::{Agent, BoardQueue, Call, LiveChanges, ops};
+use strowger_api::{Agent, DashboardQueue, Call, LiveChanges, ops};
 
 use super::due::FetchRequest;
 use super::model::{Topic, TopicResponse};
@@ -17,31 +17,31 @@ use crate::limits;
 /// The mirrored lists.
 #[derive(Default)]
 pub struct Mirrors {
-    board: Mutex<Mirror>,
+    dashboard: Mutex<Mirror>,
     agents: Mutex<Mirror>,
     calls: Mutex<Mirror>,
 }
 
 impl Mirrors {
     /// Updates a list incrementally; `None` if the topic needs a full fetch.
-    pub fn fetch(&self, client: &Client, ask: &FetchRequest) -> Option<Result<TopicResponse, Failure>> {
-        let (list, mirror) = match ask.topic {
-            Topic::Board => ("board", &self.board),
+    pub fn fetch(&self, client: &Client, request: &FetchRequest) -> Option<Result<TopicResponse, Failure>> {
+        let (list, mirror) = match request.topic {
+            Topic::Dashboard => ("board", &self.dashboard),
             Topic::Agents => ("agents", &self.agents),
             Topic::Calls => ("calls", &self.calls),
             _ => return None,
         };
         let mut mirror = mirror.lock().unwrap_or_else(PoisonError::into_inner);
-        if mirror.refused_at.is_some_and(|at| at.elapsed() < limits::SELDOM_INTERVAL) {
+        if mirror.refused_at.is_some_and(|at| at.elapsed() < limits::VERY_SLOW_POLL_INTERVAL) {
             return None;
         }
         let mut path = ops::live().param("list", list).param("since", &mirror.cursor).to_string();
-        if let Some((_, query)) = ask.path.split_once('?') {
+        if let Some((_, query)) = request.path.split_once('?') {
             path.extend(["&", query]);
         }
         // On a slow link or a busy node, a whole list would never arrive within the failover timeout. The dashboard
         // keeps that timeout, and detects a failed node.
-        let client = match mirror.is_current || ask.topic == Topic::Board {
+        let client = match mirror.is_current || request.topic == Topic::Dashboard {
             true => client.clone(),
             false => client.clone().with_read_timeout(limits::LONG_TIMEOUT),
         };
@@ -52,7 +52,7 @@ impl Mirrors {
                 mirror.refused_at = Some(Instant::now());
                 None
             }
-            response => Some(response.map(|changes| mirror.apply(ask.topic, changes))),
+            response => Some(response.map(|changes| mirror.apply(request.topic, changes))),
         }
     }
 }
@@ -64,7 +64,7 @@ struct Mirror {
     /// The last request succeeded, so the next response should be small.
     is_current: bool,
     refused_at: Option<Instant>,
-    queues: BTreeMap<String, BoardQueue>,
+    queues: BTreeMap<String, DashboardQueue>,
     agents: BTreeMap<String, Agent>,
     calls: BTreeMap<String, Call>,
 }
@@ -83,19 +83,19 @@ impl Mirror {
         self.queues.extend(changes.queues.into_iter().map(|row| (row.name.clone(), row)));
         self.agents.extend(changes.agents.into_iter().map(|row| (row.id.clone(), row)));
         self.calls.extend(changes.calls.into_iter().map(|row| (row.id.to_string(), row)));
-        let whole = match topic {
+        let response = match topic {
             Topic::Agents => TopicResponse::Agents(self.agents.values().cloned().collect()),
             Topic::Calls => TopicResponse::Calls(self.calls.values().cloned().collect()),
             _ => {
-                let ranked: BTreeMap<u32, &BoardQueue> = changes.ranks.into_iter().zip(self.queues.values()).collect();
-                let mut board = changes.board.unwrap_or_default();
-                board.queues = ranked.into_values().cloned().collect();
-                TopicResponse::Board(Box::new(board))
+                let ranked: BTreeMap<u32, &DashboardQueue> = changes.ranks.into_iter().zip(self.queues.values()).collect();
+                let mut dashboard = changes.dashboard.unwrap_or_default();
+                dashboard.queues = ranked.into_values().cloned().collect();
+                TopicResponse::Dashboard(Box::new(dashboard))
             }
         };
         match changes.age_ms {
-            0 => whole,
-            age_ms => TopicResponse::Aged(Box::new(whole), Duration::from_millis(age_ms)),
+            0 => response,
+            age_ms => TopicResponse::Aged(Box::new(response), Duration::from_millis(age_ms)),
         }
     }
 }
@@ -110,10 +110,10 @@ mod tests {
     fn changes_are_merged_and_a_full_list_replaces_the_copy() {
         let mut mirror = Mirror::default();
         let mut apply = |is_full, changed: &[(&str, u64)], removed: &[&str], ranks: &[u32]| {
-            let queues = changed.iter().map(|&(name, waiting)| BoardQueue {
+            let queues = changed.iter().map(|&(name, waiting)| DashboardQueue {
                 name: name.to_owned(),
                 waiting,
-                ..BoardQueue::default()
+                ..DashboardQueue::default()
             });
             let changes = LiveChanges {
                 is_full,
@@ -122,8 +122,8 @@ mod tests {
                 ranks: ranks.to_vec(),
                 ..LiveChanges::default()
             };
-            let TopicResponse::Board(board) = mirror.apply(Topic::Board, changes) else { panic!("not a dashboard") };
-            board.queues.iter().map(|queue| format!("{}{}", queue.name, queue.waiting)).collect::<Vec<_>>()
+            let TopicResponse::Dashboard(dashboard) = mirror.apply(Topic::Dashboard, changes) else { panic!("not a dashboard") };
+            dashboard.queues.iter().map(|queue| format!("{}{}", queue.name, queue.waiting)).collect::<Vec<_>>()
         };
         assert_eq!(apply(true, &[("a", 1), ("b", 0), ("c", 2)], &[], &[1, 2, 0]), ["c2", "a1", "b0"]);
         assert_eq!(apply(false, &[("b", 5)], &["c"], &[1, 0]), ["b5", "a1"]);

@@ -94,26 +94,26 @@ pub struct ConsoleArgs {
 }
 
 /// Runs the console until the user or a signal ends it.
-pub fn run(client: Client, wanted: &ConsoleArgs) -> Result<(), Failure> {
-    let broken = |error: io::Error| Failure::terminal(error.to_string());
-    if wanted.texts {
-        return crate::render::print(words::EXAMPLE).map_err(broken);
+pub fn run(client: Client, args: &ConsoleArgs) -> Result<(), Failure> {
+    let terminal_error = |error: io::Error| Failure::terminal(error.to_string());
+    if args.texts {
+        return crate::render::print(words::TEMPLATE).map_err(terminal_error);
     }
-    let languages = Languages::load(wanted.language.as_deref())?;
-    let mut app = App::new(languages, wanted.phone.clone());
-    app.is_read_only = wanted.readonly;
-    app.bell.is_muted = wanted.no_bell;
+    let languages = Languages::load(args.language.as_deref())?;
+    let mut app = App::new(languages, args.phone.clone());
+    app.is_read_only = args.readonly;
+    app.bell.is_muted = args.no_bell;
     app.has_browser = has_desktop();
     if !io::stdin().is_terminal() || !io::stdout().is_terminal() {
         return Err(Failure::terminal("stdin or stdout is not a TTY"));
     }
     // With a second thread, each event would wake both.
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(broken)?;
-    let watching = watch(client, app, !wanted.no_mouse);
-    let ended = runtime.block_on(watching).map_err(broken);
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(terminal_error)?;
+    let event_loop = run_event_loop(client, app, !args.no_mouse);
+    let result = runtime.block_on(event_loop).map_err(terminal_error);
     // Do not wait for in-flight requests.
     runtime.shutdown_background();
-    ended
+    result
 }
 
 fn has_desktop() -> bool {
@@ -125,29 +125,29 @@ fn has_desktop() -> bool {
     ["DISPLAY", "WAYLAND_DISPLAY"].into_iter().any(is_set)
 }
 
-async fn watch(client: Client, mut app: App, with_mouse: bool) -> io::Result<()> {
-    let (to, mut messages) = mpsc::channel(limits::MESSAGES_MAX);
+async fn run_event_loop(client: Client, mut app: App, with_mouse: bool) -> io::Result<()> {
+    let (tx, mut messages) = mpsc::channel(limits::MESSAGES_MAX);
     let mut terminate = signal(SignalKind::terminate())?;
-    let mut hang_up = signal(SignalKind::hangup())?;
+    let mut hangup = signal(SignalKind::hangup())?;
     let theme = Theme::from_env();
     let mut screen = Screen::enter(with_mouse)?;
-    let (typed, mut keys) = mpsc::channel(limits::MESSAGES_MAX);
-    tokio::spawn(read_keys(typed));
+    let (key_tx, mut keys) = mpsc::channel(limits::MESSAGES_MAX);
+    tokio::spawn(read_keys(key_tx));
     let mut tick = tokio::time::interval(limits::TICK_INTERVAL);
     tick.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Skip);
-    let mut drawn: Option<Instant> = None;
-    let mut second = None;
-    let mut undrawn_since: Option<Instant> = None;
+    let mut last_draw: Option<Instant> = None;
+    let mut drawn_second = None;
+    let mut dirty_since: Option<Instant> = None;
     let mirrors = std::sync::Arc::default();
-    tokio::spawn(feed::stream_events(client.clone(), true, to.clone()));
+    tokio::spawn(feed::stream_events(client.clone(), true, tx.clone()));
     tokio::spawn(feed::run_discovery(client.clone()));
     loop {
         let msg = tokio::select! {
             biased;
             _ = terminate.recv() => return Ok(()),
-            _ = hang_up.recv() => return Ok(()),
+            _ = hangup.recv() => return Ok(()),
             key = keys.recv() => match key {
-                Some(event) => input(event?),
+                Some(event) => input_message(event?),
                 None => return Ok(()),
             },
             Some(msg) = messages.recv() => Some(msg),
@@ -155,17 +155,17 @@ async fn watch(client: Client, mut app: App, with_mouse: bool) -> io::Result<()>
         };
         let Some(msg) = msg else { continue };
         if matches!(msg, Msg::Attached(_)) {
-            form::job::spawn(&client, form::job::Job::Sections, &to);
+            form::job::spawn(&client, form::job::Job::Sections, &tx);
         }
-        let is_of_user = matches!(msg, Msg::Key(_) | Msg::Mouse(_) | Msg::Paste(_) | Msg::Resize);
+        let is_user_input = matches!(msg, Msg::Key(_) | Msg::Mouse(_) | Msg::Paste(_) | Msg::Resize);
         let now = Instant::now();
         for effect in app.handle(msg, now) {
             match effect {
                 Effect::Quit => return Ok(()),
-                Effect::Ask(ask) => feed::spawn_fetch(&client, &mirrors, ask, &to),
-                Effect::Do(deed) => feed::spawn_action(&client, deed, &to),
-                Effect::Form(job) => form::job::spawn(&client, job, &to),
-                Effect::Link(call) => feed::create_link(&client, call, &to),
+                Effect::Fetch(request) => feed::spawn_fetch(&client, &mirrors, request, &tx),
+                Effect::Execute(action) => feed::spawn_action(&client, action, &tx),
+                Effect::Form(job) => form::job::spawn(&client, job, &tx),
+                Effect::Link(call) => feed::create_link(&client, call, &tx),
                 Effect::Copy(text) => screen.copy_to_clipboard(&text)?,
                 // The link stays on screen in case no browser opens.
                 Effect::Browse(link) => drop(spawn_blocking(move || open::that_detached(link))),
@@ -173,39 +173,39 @@ async fn watch(client: Client, mut app: App, with_mouse: bool) -> io::Result<()>
         }
         // Redraw only on a change, or once a second to advance the timers.
         let clock = app.model.clock_ms(now).map(|ms| ms / 1_000);
-        let is_due = drawn.is_none_or(|at| now.duration_since(at) >= limits::DRAW_INTERVAL);
-        let is_new = app.is_dirty || clock != second;
-        if !is_new {
+        let is_due = last_draw.is_none_or(|at| now.duration_since(at) >= limits::DRAW_INTERVAL);
+        let needs_redraw = app.is_dirty || clock != drawn_second;
+        if !needs_redraw {
             continue;
         }
         // Draw the responses to concurrent requests together, unless one is late.
-        let undrawn = now.duration_since(*undrawn_since.get_or_insert(now));
-        let is_whole = !app.model.books.is_waiting() || undrawn >= limits::TICK_INTERVAL;
+        let dirty_for = now.duration_since(*dirty_since.get_or_insert(now));
+        let is_settled = !app.model.scheduler.has_in_flight() || dirty_for >= limits::TICK_INTERVAL;
         // Coalesce queued messages into one redraw. User input never waits for data.
-        if (is_of_user && keys.is_empty()) || (is_due && is_whole && messages.is_empty()) {
-            let mut shown = None;
-            screen.terminal.draw(|frame| shown = Some(draw::draw(frame, &app, theme, now)))?;
-            app.drawn = shown.unwrap_or_default();
+        if (is_user_input && keys.is_empty()) || (is_due && is_settled && messages.is_empty()) {
+            let mut last_frame = None;
+            screen.terminal.draw(|frame| last_frame = Some(draw::draw(frame, &app, theme, now)))?;
+            app.last_frame = last_frame.unwrap_or_default();
             app.is_dirty = false;
-            if app.bell.observe(&app.model.board.queues, now) {
+            if app.bell.observe(&app.model.dashboard.queues, now) {
                 screen.ring_bell()?;
             }
-            (drawn, second, undrawn_since) = (Some(now), clock, None);
+            (last_draw, drawn_second, dirty_since) = (Some(now), clock, None);
         }
     }
 }
 
 /// Forwards terminal events. It runs as a separate task, because each poll of this stream takes a lock.
-async fn read_keys(to: mpsc::Sender<io::Result<Event>>) {
+async fn read_keys(tx: mpsc::Sender<io::Result<Event>>) {
     let mut events = EventStream::new();
     while let Some(event) = events.next().await {
-        if to.send(event).await.is_err() {
+        if tx.send(event).await.is_err() {
             return;
         }
     }
 }
 
-fn input(event: Event) -> Option<Msg> {
+fn input_message(event: Event) -> Option<Msg> {
     match event {
         Event::Key(key) => Some(Msg::Key(key)),
         Event::Mouse(mouse) => match mouse.kind {

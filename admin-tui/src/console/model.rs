@@ -5,14 +5,14 @@ use std::time::{Duration, Instant};
 
 use jiff::tz::TimeZone;
 use strowger_api::{
-    self as api, AbandonedCaller, Agent, Board, Call, CallStats, Callback, Campaign, Case, CaseKind, CasePage, Cdr,
-    Cluster, Customer, CustomerCard, Hours, Mailbox, Node, PastVersion, PendingWriteBack, Recording, Registration,
+    self as api, AbandonedCaller, Agent, Dashboard, Call, CallStats, Callback, Campaign, Case, CaseKind, CasePage, Cdr,
+    Cluster, Customer, CustomerDetails, Hours, Mailbox, Node, HistoricalVersion, PendingWriteBack, Recording, Registration,
     Task, TaskPage, Trunk, VoicemailMessage,
 };
 use strowger_api::{Canary, KpiTarget};
 
 use super::due::{FetchScheduler, Freshness};
-use super::past::{PastModel, PastResponse};
+use super::past::{HistoricalModel, HistoricalResponse};
 use super::resource::listing::Resources;
 use super::resource::permissions::Permissions;
 use super::trial::{DryRunPage, DryRunProgress};
@@ -21,12 +21,12 @@ use crate::text;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Topic {
     /// The overview dashboard.
-    Board,
+    Dashboard,
     Agents,
     /// Live calls.
     Calls,
     /// Abandoned callers who have not been reached since.
-    Unreached,
+    Abandoned,
     Callbacks,
     Mailboxes,
     /// The messages of one mailbox.
@@ -53,25 +53,25 @@ pub enum Topic {
     /// Customer search results.
     Customers,
     /// One customer with recent interactions.
-    Card,
+    CustomerDetails,
     /// That customer's custom records.
-    Belongings,
+    CustomerRecords,
     /// That customer's cases.
-    OwnCases,
+    CustomerCases,
     /// Change history of the open customer or case.
     Versions,
     /// A completed call.
-    Talk,
+    Cdr,
     /// Today's outcome statistics for the open queue or agent.
     Outcomes,
     /// The calls with one of these outcomes.
-    Talks,
+    OutcomeCalls,
     Cases,
     /// One case with its notes.
     Case,
     CaseKinds,
     /// Cases by kind and product.
-    Causes,
+    CallReasons,
     Campaigns,
     /// The lead lists of a campaign.
     LeadLists,
@@ -80,36 +80,36 @@ pub enum Topic {
     /// One task with its calls.
     Task,
     /// The customers matched by a campaign's rule.
-    Trial,
+    DryRun,
     /// The sales funnel and customer segments.
-    Steps,
+    Funnel,
     /// The customers of a segment.
     Members,
     /// The operations that the user may use.
     Permissions,
     /// Calls awaiting write-back to the external CRM.
-    Unwritten,
+    WriteBacks,
     /// Targets and canaries.
     Targets,
     Recordings,
     /// Results of a replay, daily statistics or a full-text search.
-    Past,
+    Historical,
     /// Hourly statistics of the row selected in [`Topic::Historical`], or a SIP ladder.
-    PastDetail,
+    HistoricalDetail,
     /// Finished calls that match a search.
     History,
 }
 
 impl Topic {
     /// Topics scoped to the open target.
-    pub const OF_ONE: [Self; 9] = [
+    pub const TARGET_SCOPED: [Self; 9] = [
         Self::Review,
         Self::Transcript,
-        Self::Card,
-        Self::Belongings,
-        Self::OwnCases,
+        Self::CustomerDetails,
+        Self::CustomerRecords,
+        Self::CustomerCases,
         Self::Versions,
-        Self::Talk,
+        Self::Cdr,
         Self::Case,
         Self::Task,
     ];
@@ -117,10 +117,10 @@ impl Topic {
     /// The topic's refresh policy.
     pub fn freshness(self) -> Freshness {
         match self {
-            Self::Board
+            Self::Dashboard
             | Self::Agents
             | Self::Calls
-            | Self::Unreached
+            | Self::Abandoned
             | Self::Callbacks
             | Self::Mailboxes
             | Self::Messages
@@ -136,12 +136,12 @@ impl Topic {
             | Self::Campaigns
             | Self::LeadLists
             // Polled page by page until the dry run is complete.
-            | Self::Trial => Freshness::Live,
-            Self::Card
-            | Self::Belongings
-            | Self::OwnCases
+            | Self::DryRun => Freshness::Live,
+            Self::CustomerDetails
+            | Self::CustomerRecords
+            | Self::CustomerCases
             | Self::Versions
-            | Self::Talk
+            | Self::Cdr
             | Self::MessageProblems
             | Self::Reviews
             | Self::Review
@@ -150,13 +150,13 @@ impl Topic {
             | Self::Case
             | Self::Tasks
             | Self::Task
-            | Self::Steps
+            | Self::Funnel
             | Self::Members
-            | Self::History | Self::Recordings => Freshness::News,
-            Self::Past | Self::PastDetail => Freshness::Seldom,
-            Self::Resource => Freshness::Rare,
-            Self::Talks | Self::CaseKinds | Self::Causes | Self::Permissions | Self::Targets | Self::Unwritten => {
-                Freshness::Seldom
+            | Self::History | Self::Recordings => Freshness::OnEvent,
+            Self::Historical | Self::HistoricalDetail => Freshness::VerySlow,
+            Self::Resource => Freshness::Slow,
+            Self::OutcomeCalls | Self::CaseKinds | Self::CallReasons | Self::Permissions | Self::Targets | Self::WriteBacks => {
+                Freshness::VerySlow
             }
         }
     }
@@ -165,14 +165,14 @@ impl Topic {
     pub fn is_slow(self) -> bool {
         matches!(
             self,
-            Self::Talks
+            Self::OutcomeCalls
                 | Self::Resource
                 | Self::Cases
-                | Self::Past
-                | Self::PastDetail
-                | Self::Causes
+                | Self::Historical
+                | Self::HistoricalDetail
+                | Self::CallReasons
                 | Self::Tasks
-                | Self::Trial
+                | Self::DryRun
                 | Self::Members
                 | Self::History
                 | Self::Recordings
@@ -208,7 +208,7 @@ pub struct CustomerRecords {
 
 /// Call reasons: case counts for the last 30 days.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct CaseCauses {
+pub struct CallReasons {
     pub kinds: Vec<api::CaseCount>,
     pub products: Vec<api::CaseCount>,
 }
@@ -235,10 +235,10 @@ pub struct Transcript {
 pub enum TopicResponse {
     /// From a shared snapshot of this age, which lacks later changes.
     Aged(Box<TopicResponse>, Duration),
-    Board(Box<Board>),
+    Dashboard(Box<Dashboard>),
     Agents(Vec<Agent>),
     Calls(Vec<Call>),
-    Unreached(Vec<AbandonedCaller>),
+    Abandoned(Vec<AbandonedCaller>),
     Callbacks(Vec<Callback>),
     Mailboxes(Vec<Mailbox>),
     Messages(Vec<VoicemailMessage>),
@@ -255,30 +255,30 @@ pub enum TopicResponse {
     Adherence(Vec<api::Adherence>),
     Hours(Vec<Hours>),
     Customers(Vec<Customer>),
-    Card(Box<CustomerCard>),
-    Belongings(PathResponse<Vec<CustomerRecords>>),
-    OwnCases(PathResponse<CasePage>),
-    Versions(PathResponse<Vec<PastVersion>>),
-    Talk(Box<Cdr>),
+    CustomerDetails(Box<CustomerDetails>),
+    CustomerRecords(PathResponse<Vec<CustomerRecords>>),
+    CustomerCases(PathResponse<CasePage>),
+    Versions(PathResponse<Vec<HistoricalVersion>>),
+    Cdr(Box<Cdr>),
     Outcomes(PathResponse<Vec<CallStats>>),
-    Talks(PathResponse<Vec<Cdr>>),
+    OutcomeCalls(PathResponse<Vec<Cdr>>),
     Cases(CasePage),
     Case(Box<Case>),
     CaseKinds(Vec<CaseKind>),
-    Causes(CaseCauses),
+    CallReasons(CallReasons),
     Campaigns(Vec<Campaign>),
     LeadLists(Vec<api::LeadList>),
     Tasks(PathResponse<TaskPage>),
     Task(Box<Task>),
-    Trial(DryRunPage),
-    Steps(Box<FunnelData>),
+    DryRun(DryRunPage),
+    Funnel(Box<FunnelData>),
     Members(PathResponse<Vec<Customer>>),
     Permissions(Permissions),
-    Unwritten(Vec<PendingWriteBack>),
+    WriteBacks(Vec<PendingWriteBack>),
     Targets((Vec<KpiTarget>, Vec<Canary>)),
     Recordings(Vec<Recording>),
     /// For [`Topic::Historical`] or [`Topic::HistoricalDetail`].
-    Past(Topic, Box<PastResponse>),
+    Historical(Topic, Box<HistoricalResponse>),
     History(PathResponse<Option<api::CdrPage>>),
 }
 
@@ -286,10 +286,10 @@ impl TopicResponse {
     pub fn topic(&self) -> Topic {
         match self {
             Self::Aged(response, _) => response.topic(),
-            Self::Board(_) => Topic::Board,
+            Self::Dashboard(_) => Topic::Dashboard,
             Self::Agents(_) => Topic::Agents,
             Self::Calls(_) => Topic::Calls,
-            Self::Unreached(_) => Topic::Unreached,
+            Self::Abandoned(_) => Topic::Abandoned,
             Self::Callbacks(_) => Topic::Callbacks,
             Self::Mailboxes(_) => Topic::Mailboxes,
             Self::Messages(_) => Topic::Messages,
@@ -306,29 +306,29 @@ impl TopicResponse {
             Self::Adherence(_) => Topic::Adherence,
             Self::Hours(_) => Topic::Hours,
             Self::Customers(_) => Topic::Customers,
-            Self::Card(_) => Topic::Card,
-            Self::Belongings(_) => Topic::Belongings,
-            Self::OwnCases(_) => Topic::OwnCases,
+            Self::CustomerDetails(_) => Topic::CustomerDetails,
+            Self::CustomerRecords(_) => Topic::CustomerRecords,
+            Self::CustomerCases(_) => Topic::CustomerCases,
             Self::Versions(_) => Topic::Versions,
-            Self::Talk(_) => Topic::Talk,
+            Self::Cdr(_) => Topic::Cdr,
             Self::Outcomes(_) => Topic::Outcomes,
-            Self::Talks(_) => Topic::Talks,
+            Self::OutcomeCalls(_) => Topic::OutcomeCalls,
             Self::Cases(_) => Topic::Cases,
             Self::Case(_) => Topic::Case,
             Self::CaseKinds(_) => Topic::CaseKinds,
-            Self::Causes(_) => Topic::Causes,
+            Self::CallReasons(_) => Topic::CallReasons,
             Self::Campaigns(_) => Topic::Campaigns,
             Self::LeadLists(_) => Topic::LeadLists,
             Self::Tasks(_) => Topic::Tasks,
             Self::Task(_) => Topic::Task,
-            Self::Trial(_) => Topic::Trial,
-            Self::Steps(_) => Topic::Steps,
+            Self::DryRun(_) => Topic::DryRun,
+            Self::Funnel(_) => Topic::Funnel,
             Self::Members(_) => Topic::Members,
             Self::Permissions(_) => Topic::Permissions,
-            Self::Unwritten(_) => Topic::Unwritten,
+            Self::WriteBacks(_) => Topic::WriteBacks,
             Self::Targets(_) => Topic::Targets,
             Self::Recordings(_) => Topic::Recordings,
-            Self::Past(topic, _) => *topic,
+            Self::Historical(topic, _) => *topic,
             Self::History(_) => Topic::History,
         }
     }
@@ -338,26 +338,26 @@ impl TopicResponse {
 /// only if the event refers to the open target.
 pub fn affected_topics(event: &str) -> &'static [Topic] {
     match event.split('.').next().unwrap_or_default() {
-        "agent" => &[Topic::Board, Topic::Agents],
+        "agent" => &[Topic::Dashboard, Topic::Agents],
         "call" => &[
-            Topic::Board,
+            Topic::Dashboard,
             Topic::Calls,
             Topic::Agents,
-            Topic::Unreached,
-            Topic::Talk,
+            Topic::Abandoned,
+            Topic::Cdr,
             Topic::Outcomes,
             Topic::Recordings,
             Topic::History,
         ],
-        "callback" => &[Topic::Board, Topic::Callbacks, Topic::Unreached],
+        "callback" => &[Topic::Dashboard, Topic::Callbacks, Topic::Abandoned],
         "mailbox" => &[Topic::Mailboxes, Topic::Messages],
         "target" | "canary" => &[Topic::Targets],
-        "interaction" => &[Topic::Board, Topic::Conversations, Topic::MessageProblems, Topic::Transcript, Topic::Card],
-        "trunk" => &[Topic::Board, Topic::Trunks],
-        "customer" => &[Topic::Customers, Topic::Card, Topic::Versions, Topic::Steps, Topic::Members],
-        "record" => &[Topic::Belongings],
+        "interaction" => &[Topic::Dashboard, Topic::Conversations, Topic::MessageProblems, Topic::Transcript, Topic::CustomerDetails],
+        "trunk" => &[Topic::Dashboard, Topic::Trunks],
+        "customer" => &[Topic::Customers, Topic::CustomerDetails, Topic::Versions, Topic::Funnel, Topic::Members],
+        "record" => &[Topic::CustomerRecords],
         "review" => &[Topic::Reviews, Topic::Review],
-        "case" => &[Topic::Cases, Topic::Case, Topic::OwnCases, Topic::Versions],
+        "case" => &[Topic::Cases, Topic::Case, Topic::CustomerCases, Topic::Versions],
         "task" => &[Topic::Campaigns, Topic::Tasks, Topic::Task],
         "campaign" => &[Topic::Campaigns, Topic::LeadLists, Topic::Tasks],
         "optout" => &[Topic::Tasks],
@@ -368,10 +368,10 @@ pub fn affected_topics(event: &str) -> &'static [Topic] {
 /// The latest response of each [`Topic`].
 #[derive(Debug, Default)]
 pub struct Model {
-    pub board: Board,
+    pub dashboard: Dashboard,
     pub agents: Vec<Agent>,
     pub calls: Vec<Call>,
-    pub unreached: Vec<AbandonedCaller>,
+    pub abandoned: Vec<AbandonedCaller>,
     pub callbacks: Vec<Callback>,
     pub mailboxes: Vec<Mailbox>,
     /// Messages in the open mailbox.
@@ -394,21 +394,21 @@ pub struct Model {
     pub hours: Vec<Hours>,
     pub customers: Vec<Customer>,
     /// The open customer.
-    pub card: Option<Box<CustomerCard>>,
-    pub belongings: PathResponse<Vec<CustomerRecords>>,
-    pub own_cases: PathResponse<CasePage>,
-    pub versions: PathResponse<Vec<PastVersion>>,
+    pub customer_details: Option<Box<CustomerDetails>>,
+    pub customer_records: PathResponse<Vec<CustomerRecords>>,
+    pub customer_cases: PathResponse<CasePage>,
+    pub versions: PathResponse<Vec<HistoricalVersion>>,
     /// The open completed call.
-    pub talk: Option<Box<Cdr>>,
+    pub cdr: Option<Box<Cdr>>,
     /// Today's statistics for the open queue or agent.
     pub outcomes: PathResponse<Vec<CallStats>>,
     /// The calls with one of its outcomes.
-    pub talks: PathResponse<Vec<Cdr>>,
+    pub outcome_calls: PathResponse<Vec<Cdr>>,
     pub cases: CasePage,
     /// The open case.
     pub case: Option<Box<Case>>,
     pub case_kinds: Vec<CaseKind>,
-    pub causes: CaseCauses,
+    pub call_reasons: CallReasons,
     pub campaigns: Vec<Campaign>,
     /// Lead lists of the open campaign.
     pub lead_lists: Vec<api::LeadList>,
@@ -417,97 +417,97 @@ pub struct Model {
     /// The open task.
     pub task: Option<Box<Task>>,
     /// The open dry run.
-    pub trial: DryRunProgress,
+    pub dry_run: DryRunProgress,
     /// Customer counts by funnel stage and segment.
-    pub steps: Box<FunnelData>,
+    pub funnel: Box<FunnelData>,
     /// Customers in the open segment.
     pub members: PathResponse<Vec<Customer>>,
     pub permissions: Permissions,
-    pub unwritten: Vec<PendingWriteBack>,
+    pub write_backs: Vec<PendingWriteBack>,
     pub targets: (Vec<KpiTarget>, Vec<Canary>),
     /// Recordings, newest first.
     pub recordings: Vec<Recording>,
     /// The latest search of finished calls.
     pub history: PathResponse<Option<api::CdrPage>>,
     /// Replay, daily statistics, full-text search and SIP ladders.
-    pub past: PastModel,
-    pub books: FetchScheduler,
+    pub historical: HistoricalModel,
+    pub scheduler: FetchScheduler,
     clock: Option<(i64, Instant)>,
     zone: Option<TimeZone>,
 }
 
 /// Stores `value` in `slot`. True if it changed.
-fn put<T: PartialEq>(place: &mut T, value: T) -> bool {
-    let differs = *place != value;
-    *place = value;
-    differs
+fn replace<T: PartialEq>(slot: &mut T, value: T) -> bool {
+    let changed = *slot != value;
+    *slot = value;
+    changed
 }
 
 impl Model {
     /// Stores a response. False if nothing changed, so no redraw is needed.
-    pub fn update(&mut self, answer: TopicResponse, now: Instant) -> bool {
-        self.books.on_response(answer.topic(), now);
-        match answer {
+    pub fn update(&mut self, response: TopicResponse, now: Instant) -> bool {
+        self.scheduler.on_response(response.topic(), now);
+        match response {
             TopicResponse::Aged(response, age) => self.update_aged(*response, age, now),
-            TopicResponse::Board(mut board) => {
-                let at = std::mem::take(&mut board.at);
+            TopicResponse::Dashboard(mut dashboard) => {
+                let at = std::mem::take(&mut dashboard.at);
                 self.clock = text::instant_ms(&at).map(|at| (at, now));
-                put(&mut self.board, *board)
+                replace(&mut self.dashboard, *dashboard)
             }
-            TopicResponse::Agents(agents) => put(&mut self.agents, agents),
-            TopicResponse::Calls(calls) => put(&mut self.calls, calls),
-            TopicResponse::Unreached(callers) => put(&mut self.unreached, callers),
-            TopicResponse::Callbacks(callbacks) => put(&mut self.callbacks, callbacks),
-            TopicResponse::Mailboxes(mailboxes) => put(&mut self.mailboxes, mailboxes),
-            TopicResponse::Messages(messages) => put(&mut self.messages, messages),
-            TopicResponse::Phones(phones) => put(&mut self.phones, phones),
-            TopicResponse::Nodes(nodes) => put(&mut self.nodes, nodes),
+            TopicResponse::Agents(agents) => replace(&mut self.agents, agents),
+            TopicResponse::Calls(calls) => replace(&mut self.calls, calls),
+            TopicResponse::Abandoned(callers) => replace(&mut self.abandoned, callers),
+            TopicResponse::Callbacks(callbacks) => replace(&mut self.callbacks, callbacks),
+            TopicResponse::Mailboxes(mailboxes) => replace(&mut self.mailboxes, mailboxes),
+            TopicResponse::Messages(messages) => replace(&mut self.messages, messages),
+            TopicResponse::Phones(phones) => replace(&mut self.phones, phones),
+            TopicResponse::Nodes(nodes) => replace(&mut self.nodes, nodes),
             TopicResponse::Cluster(cluster) => {
                 self.zone = TimeZone::get(&cluster.timezone).ok();
-                put(&mut self.cluster, Some(cluster))
+                replace(&mut self.cluster, Some(cluster))
             }
-            TopicResponse::Trunks(trunks) => put(&mut self.trunks, trunks),
-            TopicResponse::Conversations(new) => put(&mut self.conversations, new),
-            TopicResponse::MessageProblems(new) => put(&mut self.message_problems, new),
-            TopicResponse::Reviews(new) => put(&mut self.reviews, new),
-            TopicResponse::Review(new) => put(&mut self.review, Some(new)),
-            TopicResponse::Transcript(new) => put(&mut self.transcript, new),
+            TopicResponse::Trunks(trunks) => replace(&mut self.trunks, trunks),
+            TopicResponse::Conversations(new) => replace(&mut self.conversations, new),
+            TopicResponse::MessageProblems(new) => replace(&mut self.message_problems, new),
+            TopicResponse::Reviews(new) => replace(&mut self.reviews, new),
+            TopicResponse::Review(new) => replace(&mut self.review, Some(new)),
+            TopicResponse::Transcript(new) => replace(&mut self.transcript, new),
             TopicResponse::Resource(page) => self.resources.store(&page.path, &page.value),
-            TopicResponse::Adherence(agents) => put(&mut self.adherence, agents),
-            TopicResponse::Hours(hours) => put(&mut self.hours, hours),
-            TopicResponse::Customers(customers) => put(&mut self.customers, customers),
-            TopicResponse::Card(card) => put(&mut self.card, Some(card)),
-            TopicResponse::Belongings(told) => put(&mut self.belongings, told),
-            TopicResponse::OwnCases(told) => put(&mut self.own_cases, told),
-            TopicResponse::Versions(told) => put(&mut self.versions, told),
-            TopicResponse::Talk(talk) => put(&mut self.talk, Some(talk)),
-            TopicResponse::Outcomes(told) => put(&mut self.outcomes, told),
-            TopicResponse::Talks(told) => put(&mut self.talks, told),
-            TopicResponse::Cases(cases) => put(&mut self.cases, cases),
-            TopicResponse::Case(case) => put(&mut self.case, Some(case)),
-            TopicResponse::CaseKinds(kinds) => put(&mut self.case_kinds, kinds),
-            TopicResponse::Causes(causes) => put(&mut self.causes, causes),
-            TopicResponse::Campaigns(campaigns) => put(&mut self.campaigns, campaigns),
-            TopicResponse::LeadLists(lists) => put(&mut self.lead_lists, lists),
-            TopicResponse::Tasks(told) => put(&mut self.tasks, told),
-            TopicResponse::Task(task) => put(&mut self.task, Some(task)),
-            TopicResponse::Trial(part) => self.trial.add(part),
-            TopicResponse::Steps(steps) => put(&mut self.steps, steps),
-            TopicResponse::Members(told) => put(&mut self.members, told),
-            TopicResponse::Permissions(new) => put(&mut self.permissions, new),
-            TopicResponse::Unwritten(calls) => put(&mut self.unwritten, calls),
-            TopicResponse::Targets(targets) => put(&mut self.targets, targets),
-            TopicResponse::Past(topic, response) => self.past.update(topic, *response),
-            TopicResponse::History(told) => put(&mut self.history, told),
-            TopicResponse::Recordings(recordings) => put(&mut self.recordings, recordings),
+            TopicResponse::Adherence(agents) => replace(&mut self.adherence, agents),
+            TopicResponse::Hours(hours) => replace(&mut self.hours, hours),
+            TopicResponse::Customers(customers) => replace(&mut self.customers, customers),
+            TopicResponse::CustomerDetails(details) => replace(&mut self.customer_details, Some(details)),
+            TopicResponse::CustomerRecords(value) => replace(&mut self.customer_records, value),
+            TopicResponse::CustomerCases(value) => replace(&mut self.customer_cases, value),
+            TopicResponse::Versions(value) => replace(&mut self.versions, value),
+            TopicResponse::Cdr(cdr) => replace(&mut self.cdr, Some(cdr)),
+            TopicResponse::Outcomes(value) => replace(&mut self.outcomes, value),
+            TopicResponse::OutcomeCalls(value) => replace(&mut self.outcome_calls, value),
+            TopicResponse::Cases(cases) => replace(&mut self.cases, cases),
+            TopicResponse::Case(case) => replace(&mut self.case, Some(case)),
+            TopicResponse::CaseKinds(kinds) => replace(&mut self.case_kinds, kinds),
+            TopicResponse::CallReasons(reasons) => replace(&mut self.call_reasons, reasons),
+            TopicResponse::Campaigns(campaigns) => replace(&mut self.campaigns, campaigns),
+            TopicResponse::LeadLists(lists) => replace(&mut self.lead_lists, lists),
+            TopicResponse::Tasks(value) => replace(&mut self.tasks, value),
+            TopicResponse::Task(task) => replace(&mut self.task, Some(task)),
+            TopicResponse::DryRun(page) => self.dry_run.add(page),
+            TopicResponse::Funnel(funnel) => replace(&mut self.funnel, funnel),
+            TopicResponse::Members(value) => replace(&mut self.members, value),
+            TopicResponse::Permissions(new) => replace(&mut self.permissions, new),
+            TopicResponse::WriteBacks(calls) => replace(&mut self.write_backs, calls),
+            TopicResponse::Targets(targets) => replace(&mut self.targets, targets),
+            TopicResponse::Historical(topic, response) => self.historical.update(topic, *response),
+            TopicResponse::History(value) => replace(&mut self.history, value),
+            TopicResponse::Recordings(recordings) => replace(&mut self.recordings, recordings),
         }
     }
 
     fn update_aged(&mut self, response: TopicResponse, age: Duration, now: Instant) -> bool {
         let topic = response.topic();
-        let is_new = self.update(response, now);
-        self.books.backdate(topic, age, now);
-        is_new
+        let changed = self.update(response, now);
+        self.scheduler.backdate(topic, age, now);
+        changed
     }
 
     /// The site's time zone; UTC until a node has reported it.
@@ -522,22 +522,22 @@ impl Model {
 
     /// Current server time, in Unix milliseconds.
     pub fn clock_ms(&self, now: Instant) -> Option<i64> {
-        let (at, seen) = self.clock?;
-        let passed = i64::try_from(now.saturating_duration_since(seen).as_millis()).ok()?;
-        Some(at.saturating_add(passed))
+        let (at, received_at) = self.clock?;
+        let elapsed = i64::try_from(now.saturating_duration_since(received_at).as_millis()).ok()?;
+        Some(at.saturating_add(elapsed))
     }
 
     /// Milliseconds since `time`, by the server's clock.
     pub fn since_ms(&self, time: &str, now: Instant) -> Option<u64> {
         let then = text::instant_ms(time)?;
-        let passed = self.clock_ms(now)?.saturating_sub(then);
-        u64::try_from(passed.max(0)).ok()
+        let elapsed = self.clock_ms(now)?.saturating_sub(then);
+        u64::try_from(elapsed.max(0)).ok()
     }
 
     /// Milliseconds until `time`, by the server's clock; `None` once it has passed.
     pub fn until_ms(&self, time: &str, now: Instant) -> Option<u64> {
-        let left = text::instant_ms(time)?.checked_sub(self.clock_ms(now)?)?;
-        u64::try_from(left).ok().filter(|left| *left > 0)
+        let remaining_ms = text::instant_ms(time)?.checked_sub(self.clock_ms(now)?)?;
+        u64::try_from(remaining_ms).ok().filter(|ms| *ms > 0)
     }
 
     /// A live call.
@@ -548,7 +548,7 @@ impl Model {
     /// A finished call that is open or in the history.
     pub fn cdr(&self, call: &str) -> Option<&Cdr> {
         let listed = self.history.value.iter().flat_map(|page| &page.records);
-        self.talk.as_deref().into_iter().chain(listed).find(|cdr| cdr.call == call)
+        self.cdr.as_deref().into_iter().chain(listed).find(|cdr| cdr.call == call)
     }
 
     pub fn agent(&self, id: &str) -> Option<&Agent> {
@@ -561,17 +561,17 @@ impl Model {
 
     /// Finds a customer in the open record, the search results or the open segment.
     pub fn customer(&self, id: &str) -> Option<&Customer> {
-        let card = self.card.iter().map(|card| &card.customer);
+        let details = self.customer_details.iter().map(|details| &details.customer);
         let listed = self.customers.iter().chain(&self.members.value);
-        card.chain(listed).find(|one| one.id == id)
+        details.chain(listed).find(|customer| customer.id == id)
     }
 
     /// The newest cached version of a case, from the open case, the list or the customer record.
     pub fn find_case(&self, id: &str) -> Option<&Case> {
-        let listed = self.cases.cases.iter().chain(&self.own_cases.value.cases);
-        let known = self.case.as_deref().into_iter().chain(listed);
-        let known = known.filter(|case| case.id == id);
-        known.max_by_key(|case| case.version)
+        let listed = self.cases.cases.iter().chain(&self.customer_cases.value.cases);
+        let candidates = self.case.as_deref().into_iter().chain(listed);
+        let candidates = candidates.filter(|case| case.id == id);
+        candidates.max_by_key(|case| case.version)
     }
 
     /// A lead list by `CAMPAIGN/LIST`.
@@ -583,18 +583,18 @@ impl Model {
     /// The newest cached version of a task.
     pub fn find_task(&self, id: &str) -> Option<&Task> {
         let listed = self.tasks.value.tasks.iter();
-        let known = self.task.as_deref().into_iter().chain(listed);
-        let known = known.filter(|task| task.id == id);
-        known.max_by(|one, other| one.changed_at.cmp(&other.changed_at))
+        let candidates = self.task.as_deref().into_iter().chain(listed);
+        let candidates = candidates.filter(|task| task.id == id);
+        candidates.max_by(|task, other| task.changed_at.cmp(&other.changed_at))
     }
 
-    pub fn queue(&self, name: &str) -> Option<&api::BoardQueue> {
-        self.board.queues.iter().find(|queue| queue.name == name)
+    pub fn queue(&self, name: &str) -> Option<&api::DashboardQueue> {
+        self.dashboard.queues.iter().find(|queue| queue.name == name)
     }
 
     /// The queue whose callers the dashboard lists.
-    pub fn shown_queue(&self) -> Option<&api::BoardQueue> {
-        self.queue(self.board.queue.as_deref()?)
+    pub fn selected_queue(&self) -> Option<&api::DashboardQueue> {
+        self.queue(self.dashboard.queue.as_deref()?)
     }
 
     pub fn campaign(&self, name: &str) -> Option<&Campaign> {
@@ -621,25 +621,25 @@ impl Model {
 mod tests {
     use super::*;
 
-    fn board(at: &str, calls: u64) -> TopicResponse {
-        TopicResponse::Board(Box::new(Board { at: at.into(), calls, ..Board::default() }))
+    fn dashboard(at: &str, calls: u64) -> TopicResponse {
+        TopicResponse::Dashboard(Box::new(Dashboard { at: at.into(), calls, ..Dashboard::default() }))
     }
 
     #[test]
-    fn ages_run_on_the_clock_of_the_exchange() {
+    fn ages_use_the_server_clock() {
         let (start, mut model) = (Instant::now(), Model::default());
-        model.update(board("2026-11-22T01:00:10.000Z", 0), start);
+        model.update(dashboard("2026-11-22T01:00:10.000Z", 0), start);
         let later = start + Duration::from_millis(1_500);
-        for (time, passed) in [("2026-11-22T01:00:00.000Z", 11_500), ("2026-11-22T02:00:00.000Z", 0)] {
-            assert_eq!(model.since_ms(time, later), Some(passed));
+        for (time, elapsed) in [("2026-11-22T01:00:00.000Z", 11_500), ("2026-11-22T02:00:00.000Z", 0)] {
+            assert_eq!(model.since_ms(time, later), Some(elapsed));
         }
     }
 
     #[test]
-    fn an_answer_that_says_nothing_new_changes_nothing() {
+    fn unchanged_response_needs_no_redraw() {
         let (now, mut model) = (Instant::now(), Model::default());
-        assert!(model.update(board("2026-11-22T01:00:10.000Z", 7), now));
-        assert!(!model.update(board("2026-11-22T01:00:11.000Z", 7), now));
-        assert!(model.update(board("2026-11-22T01:00:12.000Z", 8), now));
+        assert!(model.update(dashboard("2026-11-22T01:00:10.000Z", 7), now));
+        assert!(!model.update(dashboard("2026-11-22T01:00:11.000Z", 7), now));
+        assert!(model.update(dashboard("2026-11-22T01:00:12.000Z", 8), now));
     }
 }

@@ -20,10 +20,10 @@ pub enum ClickAction {
     /// Selects a row, and opens it if it was selected.
     Row(Pane, usize),
     /// Sorts by a column, or reverses the sort order.
-    Head(Pane, usize),
+    Heading(Pane, usize),
     Show(View),
     /// Picks an option in the open prompt.
-    Answer(usize),
+    Choice(usize),
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -34,35 +34,35 @@ pub struct HitArea {
 
 impl App {
     pub(super) fn handle_mouse(&mut self, mouse: MouseEvent, now: Instant) -> Vec<Effect> {
-        let place = Position::new(mouse.column, mouse.row);
+        let position = Position::new(mouse.column, mouse.row);
         // The area drawn last is on top.
-        let mut spots = self.drawn.spots.iter().rev();
-        let spot = spots.find(|spot| spot.area.contains(place));
-        let hit = spot.map(|spot| spot.hit);
+        let mut areas = self.last_frame.hit_areas.iter().rev();
+        let area = areas.find(|area| area.area.contains(position));
+        let hit = area.map(|area| area.hit);
         match mouse.kind {
             MouseEventKind::Down(MouseButton::Left) => {
                 self.notice = None;
-                hit.map_or_else(Vec::new, |hit| self.click(hit, now))
+                hit.map_or_else(Vec::new, |hit| self.handle_click(hit, now))
             }
-            MouseEventKind::ScrollDown => self.wheel(hit, CursorMove::Down, now),
-            MouseEventKind::ScrollUp => self.wheel(hit, CursorMove::Up, now),
+            MouseEventKind::ScrollDown => self.handle_wheel(hit, CursorMove::Down, now),
+            MouseEventKind::ScrollUp => self.handle_wheel(hit, CursorMove::Up, now),
             _ => Vec::new(),
         }
     }
 
-    fn click(&mut self, hit: ClickAction, now: Instant) -> Vec<Effect> {
+    fn handle_click(&mut self, hit: ClickAction, now: Instant) -> Vec<Effect> {
         match (hit, &mut self.mode) {
             (ClickAction::Key(code), _) => return self.handle_key(code, now),
-            (ClickAction::Answer(place), Mode::Ask(question)) => {
-                let reply = question.choose(place);
+            (ClickAction::Choice(index), Mode::Prompt(prompt)) => {
+                let reply = prompt.choose(index);
                 return self.on_reply(reply, now);
             }
-            (ClickAction::Answer(index), Mode::Form(form)) => form.focus = index,
-            (ClickAction::Answer(index), Mode::Page(super::page::Page::History(page))) => page.selected = index,
+            (ClickAction::Choice(index), Mode::Form(form)) => form.focus = index,
+            (ClickAction::Choice(index), Mode::Page(super::page::Page::History(page))) => page.selected = index,
             // Modal dialogs block clicks on the view behind them.
             (
                 _,
-                Mode::Ask(_)
+                Mode::Prompt(_)
                 | Mode::Bulk(_)
                 | Mode::Confirm(_)
                 | Mode::Help
@@ -71,30 +71,30 @@ impl App {
                 | Mode::Page(_)
                 | Mode::Credentials(_),
             )
-            | (ClickAction::Answer(_), _) => {}
+            | (ClickAction::Choice(_), _) => {}
             (ClickAction::Show(view), _) => self.show_view(view),
-            (ClickAction::Row(part, place), _) => {
+            (ClickAction::Row(pane, index), _) => {
                 self.mode = Mode::Browse;
-                if self.select(part, place, now) {
+                if self.select(pane, index, now) {
                     return self.dispatch(ConsoleKeyAction::Open, now);
                 }
             }
-            (ClickAction::Head(part, column), _) => match self.sort(part) {
+            (ClickAction::Heading(pane, column), _) => match self.sort(pane) {
                 Some(sort) if sort.column == column => {
-                    self.reverse_sort(part);
+                    self.reverse_sort(pane);
                 }
-                _ => self.sort_by(part, Some(column), now),
+                _ => self.sort_by(pane, Some(column), now),
             },
         }
         Vec::new()
     }
 
-    fn wheel(&mut self, hit: Option<ClickAction>, step: CursorMove, now: Instant) -> Vec<Effect> {
+    fn handle_wheel(&mut self, hit: Option<ClickAction>, step: CursorMove, now: Instant) -> Vec<Effect> {
         let code = if step == CursorMove::Down { KeyCode::Down } else { KeyCode::Up };
-        if let (Some(ClickAction::Row(part, _) | ClickAction::Head(part, _)), Mode::Browse) = (hit, &self.mode)
-            && self.view == View::Now
+        if let (Some(ClickAction::Row(pane, _) | ClickAction::Heading(pane, _)), Mode::Browse) = (hit, &self.mode)
+            && self.view == View::Overview
         {
-            self.part = part;
+            self.pane = pane;
         }
         (0..WHEEL_ROWS).flat_map(|_| self.handle_key(code, now)).collect()
     }

@@ -13,32 +13,32 @@ pub fn key_priority(model: &Model, verb: Verb, target: &Target) -> Option<u8> {
         _ if verb == Verb::Acknowledge => {
             super::views::unacknowledged(model, target).map(|_| if target.kind == TargetKind::Alarm { 0 } else { 8 })
         }
-        TargetKind::Agent => of_agent(model, verb, &target.id),
-        TargetKind::Call => of_call(model, verb, &target.id),
+        TargetKind::Agent => agent_priority(model, verb, &target.id),
+        TargetKind::Call => call_priority(model, verb, &target.id),
         TargetKind::Node => {
             let node = model.nodes.iter().find(|node| node.id == target.id);
-            let is_out = node.is_some_and(|node| node.state == "draining");
-            in_or_out(verb, is_out)
+            let is_disabled = node.is_some_and(|node| node.state == "draining");
+            enable_disable_priority(verb, is_disabled)
         }
         TargetKind::Trunk => {
             let trunk = model.trunks.iter().find(|trunk| trunk.name == target.id);
-            in_or_out(verb, trunk.is_some_and(|trunk| trunk.off))
+            enable_disable_priority(verb, trunk.is_some_and(|trunk| trunk.disabled))
         }
-        TargetKind::Case => of_case(model, verb, &target.id),
+        TargetKind::Case => case_priority(model, verb, &target.id),
         TargetKind::Campaign => {
-            let state = model.campaign(&target.id).map(|one| one.state.as_str());
+            let state = model.campaign(&target.id).map(|campaign| campaign.state.as_str());
             match verb {
-                Verb::Halt => (state != Some("paused")).then_some(1),
+                Verb::PauseDialling => (state != Some("paused")).then_some(1),
                 Verb::Resume => (state == Some("paused")).then_some(0),
                 _ => Some(2),
             }
         }
         TargetKind::LeadList => {
             let state = model.lead_list(&target.id)?.state.as_str();
-            matches!((verb, state), (Verb::Halt, "active") | (Verb::Resume, "paused")).then_some(0)
+            matches!((verb, state), (Verb::PauseDialling, "active") | (Verb::Resume, "paused")).then_some(0)
         }
-        TargetKind::Unreached => {
-            let mut callers = model.unreached.iter();
+        TargetKind::Abandoned => {
+            let mut callers = model.abandoned.iter();
             let caller = callers.find(|caller| caller.id == target.id);
             let is_possible = caller.is_none_or(|caller| match verb {
                 Verb::CallBack => caller.no_callback.is_none(),
@@ -60,15 +60,15 @@ pub fn key_priority(model: &Model, verb: Verb, target: &Target) -> Option<u8> {
         | TargetKind::Resource
         | TargetKind::Hours
         | TargetKind::Customer
-        | TargetKind::Talk
-        | TargetKind::Past
+        | TargetKind::Cdr
+        | TargetKind::Historical
         | TargetKind::Ladder
-        | TargetKind::Talks
+        | TargetKind::OutcomeCalls
         | TargetKind::Cases
         | TargetKind::Tasks
         | TargetKind::Task
-        | TargetKind::Trial
-        | TargetKind::Step
+        | TargetKind::DryRun
+        | TargetKind::FunnelStage
         | TargetKind::Segment
         | TargetKind::Document
         | TargetKind::List => Some(0),
@@ -77,7 +77,7 @@ pub fn key_priority(model: &Model, verb: Verb, target: &Target) -> Option<u8> {
 
 /// The operation that a verb needs permission for; `None` if a generic list has none.
 pub fn operation(model: &Model, verb: Verb, kind: TargetKind) -> Option<&'static Operation> {
-    let command = |tag: &str| ops::COMMANDS.iter().find(|one| one.command == Some(tag));
+    let command = |tag: &str| ops::COMMANDS.iter().find(|operation| operation.command == Some(tag));
     let generic = |method: &str| Some(model.resources.stack.last()?.entry.item_action(method)?.operation);
     Some(match (verb, kind) {
         (Verb::Edit, TargetKind::Resource) => generic("PATCH")?,
@@ -90,52 +90,52 @@ pub fn operation(model: &Model, verb: Verb, kind: TargetKind) -> Option<&'static
         (Verb::SignIn, _) => command("agent_sign_in")?,
         (Verb::SignOut, _) => command("agent_sign_out")?,
         (Verb::Message, _) => command("message")?,
-        (Verb::HelpSeen, _) => command("help_seen")?,
+        (Verb::AcknowledgeHelp, _) => command("help_seen")?,
         (Verb::Acknowledge, _) => ops::alarm_acknowledge::OPERATION,
-        (Verb::First, _) => command("call_prioritize")?,
-        (Verb::Prefer, _) => command("call_prefer")?,
-        (Verb::Lend, _) => ops::queue_add_agent::OPERATION,
+        (Verb::Prioritize, _) => command("call_prioritize")?,
+        (Verb::Reserve, _) => command("call_prefer")?,
+        (Verb::AssignTemporarily, _) => ops::queue_add_agent::OPERATION,
         (Verb::Invite, _) => ops::user_add::OPERATION,
         (Verb::HangUp, _) => command("call_hangup")?,
         (Verb::Listen | Verb::Whisper | Verb::Barge | Verb::TakeOver, _) => command("call_listen")?,
-        (Verb::PassOn | Verb::AskFirst, _) => command("call_transfer")?,
-        (Verb::Connect, _) => command("call_complete")?,
-        (Verb::TakeBack, _) => command("call_reconnect")?,
-        (Verb::JoinAll, _) => command("call_join")?,
+        (Verb::Transfer | Verb::Consult, _) => command("call_transfer")?,
+        (Verb::CompleteTransfer, _) => command("call_complete")?,
+        (Verb::Retrieve, _) => command("call_reconnect")?,
+        (Verb::Merge, _) => command("call_join")?,
         (Verb::Park, _) => command("call_park")?,
         (Verb::Record, _) => command("call_record")?,
-        (Verb::Hear, TargetKind::Message) => ops::mailbox_play::OPERATION,
-        (Verb::Hear, _) => ops::recording_play::OPERATION,
+        (Verb::Play, TargetKind::Message) => ops::mailbox_play::OPERATION,
+        (Verb::Play, _) => ops::recording_play::OPERATION,
         (Verb::Link, TargetKind::Review) => ops::review_show::OPERATION,
         (Verb::Link, _) => ops::recording_link::OPERATION,
         (Verb::Review, _) => ops::review_add::OPERATION,
-        (Verb::Mark, _) => ops::recording_mark::OPERATION,
+        (Verb::Score, _) => ops::recording_mark::OPERATION,
         (Verb::Dial, _) => command("call_dial")?,
         (Verb::CallBack, _) => command("callback_take")?,
         (Verb::Cancel, _) => ops::callback_cancel::OPERATION,
-        (Verb::Give, _) => ops::mailbox_forward::OPERATION,
+        (Verb::AssignVoicemail, _) => ops::mailbox_forward::OPERATION,
         (Verb::Delete, _) => ops::mailbox_delete::OPERATION,
         (Verb::Forward, _) => command("extension_forward")?,
-        (Verb::Silence | Verb::Ring, _) => command("extension_dnd")?,
-        (Verb::TakeOut, TargetKind::Node) => command("node_drain")?,
-        (Verb::PutBack, TargetKind::Node) => command("node_undrain")?,
-        (Verb::TakeOut | Verb::PutBack, _) => command("trunk_use")?,
-        (Verb::Open | Verb::Close | Verb::Follow | Verb::NightMode, _) => command("hours_override")?,
-        (Verb::List, _) => ops::task_add::OPERATION,
-        (Verb::Date, TargetKind::Task) => ops::task_edit::OPERATION,
-        (Verb::Assign | Verb::Note | Verb::Advance | Verb::Date | Verb::Settle | Verb::Reopen, _) => {
+        (Verb::EnableDnd | Verb::DisableDnd, _) => command("extension_dnd")?,
+        (Verb::Disable, TargetKind::Node) => command("node_drain")?,
+        (Verb::Enable, TargetKind::Node) => command("node_undrain")?,
+        (Verb::Disable | Verb::Enable, _) => command("trunk_use")?,
+        (Verb::ForceOpen | Verb::ForceClosed | Verb::ClearOverride | Verb::NightMode, _) => command("hours_override")?,
+        (Verb::AddToCampaign, _) => ops::task_add::OPERATION,
+        (Verb::Reschedule, TargetKind::Task) => ops::task_edit::OPERATION,
+        (Verb::Assign | Verb::Note | Verb::Advance | Verb::Reschedule | Verb::Resolve | Verb::Reopen, _) => {
             ops::case_edit::OPERATION
         }
-        (Verb::Halt | Verb::Resume, TargetKind::LeadList) => ops::list_set::OPERATION,
-        (Verb::Halt, _) => ops::campaign_pause::OPERATION,
+        (Verb::PauseDialling | Verb::Resume, TargetKind::LeadList) => ops::list_set::OPERATION,
+        (Verb::PauseDialling, _) => ops::campaign_pause::OPERATION,
         (Verb::Resume, _) => ops::campaign_resume::OPERATION,
-        (Verb::DryRun, _) => ops::campaign_try::OPERATION,
-        (Verb::Drop, _) => ops::task_drop::OPERATION,
+        (Verb::DryRun, _) => ops::campaign_preview::OPERATION,
+        (Verb::RemoveTask, _) => ops::task_drop::OPERATION,
     })
 }
 
 /// Dialling ranks first, since the customer expects a call. An overdue case needs reassigning or rescheduling.
-fn of_case(model: &Model, verb: Verb, id: &str) -> Option<u8> {
+fn case_priority(model: &Model, verb: Verb, id: &str) -> Option<u8> {
     let case = model.find_case(id);
     let is_closed = case.is_some_and(|case| case.state == "closed");
     let is_overdue = case.is_some_and(|case| case.overdue);
@@ -145,72 +145,72 @@ fn of_case(model: &Model, verb: Verb, id: &str) -> Option<u8> {
         Verb::Dial => Some(if is_closed { 4 } else { 0 }),
         _ if is_closed => None,
         Verb::Assign => Some(1),
-        Verb::Date if is_overdue => Some(2),
-        Verb::Settle => Some(2),
+        Verb::Reschedule if is_overdue => Some(2),
+        Verb::Resolve => Some(2),
         Verb::Advance => Some(4),
         _ => Some(5),
     }
 }
 
-fn in_or_out(verb: Verb, is_out: bool) -> Option<u8> {
+fn enable_disable_priority(verb: Verb, is_disabled: bool) -> Option<u8> {
     match verb {
-        Verb::TakeOut => (!is_out).then_some(0),
-        Verb::PutBack => is_out.then_some(0),
+        Verb::Disable => (!is_disabled).then_some(0),
+        Verb::Enable => is_disabled.then_some(0),
         _ => Some(1),
     }
 }
 
-fn of_agent(model: &Model, verb: Verb, id: &str) -> Option<u8> {
+fn agent_priority(model: &Model, verb: Verb, id: &str) -> Option<u8> {
     let Some(agent) = model.agent(id) else {
         return Some(0);
     };
-    let notice = model.board.notices.iter().find(|one| one.id == id);
-    let calls_for_help = notice.is_some_and(|one| one.why == "help");
-    let has_call = agent.call.is_some() || notice.is_some_and(|one| one.call.is_some());
+    let notice = model.dashboard.notices.iter().find(|agent| agent.id == id);
+    let needs_help = notice.is_some_and(|agent| agent.issue == "help");
+    let has_call = agent.call.is_some() || notice.is_some_and(|agent| agent.call.is_some());
     let state = agent.state.as_str();
-    let is_there = state != "signed_out";
+    let is_signed_in = state != "signed_out";
     match verb {
         Verb::Ready => {
             let is_away = matches!(state, "paused" | "wrap_up") || agent.next_pause.is_some();
             is_away.then_some(2)
         }
-        Verb::Pause => (is_there && state != "paused").then_some(3),
-        Verb::SignIn => (!is_there).then_some(2),
-        Verb::SignOut => is_there.then_some(5),
-        Verb::Message if calls_for_help => Some(1),
-        Verb::Message => is_there.then_some(6),
+        Verb::Pause => (is_signed_in && state != "paused").then_some(3),
+        Verb::SignIn => (!is_signed_in).then_some(2),
+        Verb::SignOut => is_signed_in.then_some(5),
+        Verb::Message if needs_help => Some(1),
+        Verb::Message => is_signed_in.then_some(6),
         Verb::Edit => Some(5),
-        Verb::Invite => (!is_there).then_some(6),
-        Verb::HelpSeen => calls_for_help.then_some(1),
-        Verb::Listen if calls_for_help => has_call.then_some(0),
+        Verb::Invite => (!is_signed_in).then_some(6),
+        Verb::AcknowledgeHelp => needs_help.then_some(1),
+        Verb::Listen if needs_help => has_call.then_some(0),
         Verb::Listen => has_call.then_some(4),
         _ => has_call.then_some(7),
     }
 }
 
-fn of_call(model: &Model, verb: Verb, id: &str) -> Option<u8> {
-    let board = &model.board;
-    let known = model.call(id);
-    let state = known.map_or("", |call| call.state.as_str());
-    let waits = board.callers.iter().any(|one| one.call == id) || matches!(state, "queued" | "offered");
-    let mut stuck = board.stuck.iter().filter(|one| one.call == id);
-    let is_silent = stuck.any(|one| one.why.starts_with("no_sound"))
-        || known.is_some_and(|call| {
-            let sound = &call.sound;
-            !sound.no_sound_from.is_empty() || !sound.no_sound_to.is_empty()
+fn call_priority(model: &Model, verb: Verb, id: &str) -> Option<u8> {
+    let dashboard = &model.dashboard;
+    let live_call = model.call(id);
+    let state = live_call.map_or("", |call| call.state.as_str());
+    let is_waiting = dashboard.callers.iter().any(|caller| caller.call == id) || matches!(state, "queued" | "offered");
+    let mut stuck = dashboard.stuck.iter().filter(|call| call.call == id);
+    let is_silent = stuck.any(|call| call.issue.starts_with("no_sound"))
+        || live_call.is_some_and(|call| {
+            let audio = &call.audio_quality;
+            !audio.no_audio_from.is_empty() || !audio.no_audio_to.is_empty()
         });
-    let recording = known.and_then(|call| call.recording.as_deref());
+    let recording = live_call.and_then(|call| call.recording.as_deref());
     match verb {
-        Verb::First | Verb::Lend => waits.then_some(0),
-        Verb::Prefer => waits.then_some(1),
-        Verb::Listen => (!waits).then_some(0),
+        Verb::Prioritize | Verb::AssignTemporarily => is_waiting.then_some(0),
+        Verb::Reserve => is_waiting.then_some(1),
+        Verb::Listen => (!is_waiting).then_some(0),
         Verb::HangUp if is_silent => Some(1),
         Verb::HangUp => Some(4),
         // During a consultation the other party is on hold.
-        Verb::Connect | Verb::TakeBack | Verb::JoinAll => (state == "held").then_some(2),
-        Verb::Whisper | Verb::Barge | Verb::TakeOver | Verb::PassOn => (!waits).then_some(3),
-        Verb::Hear | Verb::Link => recording.map(|_| 6),
-        _ => (!waits).then_some(5),
+        Verb::CompleteTransfer | Verb::Retrieve | Verb::Merge => (state == "held").then_some(2),
+        Verb::Whisper | Verb::Barge | Verb::TakeOver | Verb::Transfer => (!is_waiting).then_some(3),
+        Verb::Play | Verb::Link => recording.map(|_| 6),
+        _ => (!is_waiting).then_some(5),
     }
 }
 
@@ -219,30 +219,30 @@ mod tests {
     use std::time::Instant;
 
     use serde_json::json;
-    use strowger_api::Board;
+    use strowger_api::Dashboard;
 
     use super::*;
     use crate::console::model::TopicResponse;
 
     #[test]
-    fn keys_of_a_call_are_those_that_help_now() {
-        let board = json!({
+    fn call_keys_are_ranked_by_call_state() {
+        let dashboard = json!({
             "callers": [{ "call": "waits" }],
             "stuck": [{ "call": "silent", "why": "no_sound_from" }],
         });
-        let board: Board = serde_json::from_value(board).expect("a dashboard");
+        let dashboard: Dashboard = serde_json::from_value(dashboard).expect("a dashboard");
         let mut model = Model::default();
-        model.update(TopicResponse::Board(Box::new(board)), Instant::now());
-        let first = |call: &str| {
+        model.update(TopicResponse::Dashboard(Box::new(dashboard)), Instant::now());
+        let ranked = |call: &str| {
             let target = Target::new(TargetKind::Call, call);
-            let verbs = [Verb::First, Verb::Whisper, Verb::HangUp, Verb::Listen];
+            let verbs = [Verb::Prioritize, Verb::Whisper, Verb::HangUp, Verb::Listen];
             let mut verbs: Vec<(u8, Verb)> =
                 verbs.into_iter().filter_map(|verb| Some((key_priority(&model, verb, &target)?, verb))).collect();
-            verbs.sort_by_key(|(place, _)| *place);
+            verbs.sort_by_key(|(rank, _)| *rank);
             verbs.into_iter().map(|(_, verb)| verb).collect::<Vec<_>>()
         };
-        assert_eq!(first("waits"), [Verb::First, Verb::HangUp]);
-        let wanted = [Verb::Listen, Verb::HangUp, Verb::Whisper];
-        assert_eq!(first("silent"), wanted);
+        assert_eq!(ranked("waits"), [Verb::Prioritize, Verb::HangUp]);
+        let expected = [Verb::Listen, Verb::HangUp, Verb::Whisper];
+        assert_eq!(ranked("silent"), expected);
     }
 }

@@ -32,7 +32,7 @@ impl Page {
     pub fn is_busy(&self) -> bool {
         match self {
             Self::History(page) => page.phase == HistoryPhase::RollingBack,
-            Self::Import(page) => page.ended.is_none(),
+            Self::Import(page) => page.outcome.is_none(),
         }
     }
 

@@ -16,7 +16,7 @@ pub fn versions(target: &Target) -> String {
 
 /// A customer's cases, including closed ones.
 pub fn customer_cases(customer: &str) -> String {
-    let limit = limits::BELONGINGS_SHOWN;
+    let limit = limits::CUSTOMER_RECORDS_SHOWN;
     ops::case_list().param("customer", customer).param("state", "all").param("limit", limit).to_string()
 }
 
@@ -53,7 +53,7 @@ pub fn outcome_calls(target: &Target) -> String {
     let mut parts = target.id.split('\t');
     let mut next = || parts.next().unwrap_or_default();
     let (of, name, from, outcome) = (next(), next(), next(), next());
-    let calls = ops::cdr_list().param("last", limits::TALKS_SHOWN);
+    let calls = ops::cdr_list().param("last", limits::CDRS_SHOWN);
     let request = match (of, from) {
         ("target" | "canary", "") => calls.param(of, name),
         ("canary", guard) => calls.param(of, name).param("target", guard),
@@ -64,7 +64,7 @@ pub fn outcome_calls(target: &Target) -> String {
 
 /// The latest finished calls that match a search.
 pub fn history(search: &str) -> String {
-    let (search, limit) = (search.trim(), limits::TALKS_SHOWN);
+    let (search, limit) = (search.trim(), limits::CDRS_SHOWN);
     ops::cdr_page().param("last", limit).param("search", search).to_string()
 }
 
@@ -78,11 +78,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn tasks_are_those_of_a_campaign_or_of_one_state() {
-        let of = |kind, id: &str| tasks(&Target::new(kind, id));
+    fn tasks_path_filters_by_campaign_and_state() {
+        let path = |kind, id: &str| tasks(&Target::new(kind, id));
         let all = "/v1/tasks?campaign=check%20up&state=&limit=200";
-        assert_eq!(of(TargetKind::Campaign, "check up"), all);
-        let again = "/v1/tasks?campaign=check%20up&state=again&limit=200";
-        assert_eq!(of(TargetKind::Tasks, "again check up"), again);
+        assert_eq!(path(TargetKind::Campaign, "check up"), all);
+        let by_state = "/v1/tasks?campaign=check%20up&state=again&limit=200";
+        assert_eq!(path(TargetKind::Tasks, "again check up"), by_state);
     }
 }

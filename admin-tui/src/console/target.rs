@@ -8,7 +8,7 @@ pub enum TargetKind {
     /// A live call.
     Call,
     /// An abandoned caller who has not been reached since.
-    Unreached,
+    Abandoned,
     Callback,
     Mailbox,
     Message,
@@ -25,15 +25,15 @@ pub enum TargetKind {
     Hours,
     Customer,
     /// A completed call.
-    Talk,
+    Cdr,
     /// A row of a replay or of daily statistics. Live actions do not apply to it.
-    Past,
+    Historical,
     /// A call's SIP ladder, or one of its steps as `CALL#STEP`.
     Ladder,
     Review,
     /// Today's calls with an outcome. The id is tab-separated: `queue` or `agent`, its name, the start of the day and
     /// the outcome.
-    Talks,
+    OutcomeCalls,
     Case,
     /// The cases that match a list filter.
     Cases,
@@ -44,9 +44,9 @@ pub enum TargetKind {
     LeadList,
     Task,
     /// The customers matched by a campaign's rule.
-    Trial,
+    DryRun,
     /// One of the four stages of the sales funnel.
-    Step,
+    FunnelStage,
     Segment,
     /// The inspected JSON value, by its title.
     Document,

@@ -12,8 +12,8 @@ use crossterm::terminal::{EnterAlternateScreen, LeaveAlternateScreen, disable_ra
 use ratatui::Terminal;
 use ratatui::backend::CrosstermBackend;
 
-static TAKEN: AtomicBool = AtomicBool::new(false);
-static HOOK: Once = Once::new();
+static IS_ACTIVE: AtomicBool = AtomicBool::new(false);
+static PANIC_HOOK: Once = Once::new();
 
 /// The terminal while the console uses it. Dropping this restores it.
 pub struct Screen {
@@ -23,22 +23,22 @@ pub struct Screen {
 impl Screen {
     /// Sets up the terminal. Without mouse capture, the terminal's own text selection works.
     pub fn enter(with_mouse: bool) -> io::Result<Self> {
-        HOOK.call_once(|| {
-            let before = std::panic::take_hook();
+        PANIC_HOOK.call_once(|| {
+            let previous_hook = std::panic::take_hook();
             std::panic::set_hook(Box::new(move |panic| {
-                give_back();
-                before(panic);
+                restore();
+                previous_hook(panic);
             }));
         });
         enable_raw_mode()?;
-        TAKEN.store(true, Ordering::SeqCst);
+        IS_ACTIVE.store(true, Ordering::SeqCst);
         // Bracketed paste distinguishes pasted text from keys, so that it is not read as
         // commands.
-        execute!(io::stdout(), EnterAlternateScreen, EnableBracketedPaste).inspect_err(|_| give_back())?;
+        execute!(io::stdout(), EnterAlternateScreen, EnableBracketedPaste).inspect_err(|_| restore())?;
         if with_mouse {
-            execute!(io::stdout(), EnableMouseCapture).inspect_err(|_| give_back())?;
+            execute!(io::stdout(), EnableMouseCapture).inspect_err(|_| restore())?;
         }
-        let terminal = Terminal::new(CrosstermBackend::new(io::stdout())).inspect_err(|_| give_back())?;
+        let terminal = Terminal::new(CrosstermBackend::new(io::stdout())).inspect_err(|_| restore())?;
         Ok(Self { terminal })
     }
 
@@ -54,13 +54,13 @@ impl Screen {
 
 impl Drop for Screen {
     fn drop(&mut self) {
-        give_back();
+        restore();
     }
 }
 
 /// Undoes the changes of [`Screen::enter`], once. Errors are ignored: the terminal may be gone.
-fn give_back() {
-    if TAKEN.swap(false, Ordering::SeqCst) {
+fn restore() {
+    if IS_ACTIVE.swap(false, Ordering::SeqCst) {
         let mut out = io::stdout();
         let _ = execute!(out, DisableMouseCapture, DisableBracketedPaste, LeaveAlternateScreen, Show);
         let _ = disable_raw_mode();

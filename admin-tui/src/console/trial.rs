@@ -10,23 +10,23 @@ use crate::limits;
 pub struct DryRunPage {
     /// The request path.
     pub path: String,
-    pub part: CampaignDryRun,
+    pub result: CampaignDryRun,
 }
 
 #[derive(Clone, Debug, Default)]
 pub struct DryRunProgress {
     pub campaign: String,
     /// Totals of all pages so far.
-    pub sum: CampaignDryRun,
+    pub totals: CampaignDryRun,
     /// The next page's path; `None` when complete.
     next: Option<String>,
 }
 
 impl DryRunProgress {
     pub fn for_campaign(campaign: &str) -> Self {
-        let mut trial = Self { campaign: campaign.to_owned(), ..Self::default() };
-        trial.next = Some(trial.path(None));
-        trial
+        let mut progress = Self { campaign: campaign.to_owned(), ..Self::default() };
+        progress.next = Some(progress.path(None));
+        progress
     }
 
     /// The next page's path; `None` once all customers have been evaluated.
@@ -39,23 +39,23 @@ impl DryRunProgress {
     }
 
     /// Accumulates a page, ignoring one from an earlier dry run. True if anything changed.
-    pub fn add(&mut self, DryRunPage { path, part }: DryRunPage) -> bool {
+    pub fn add(&mut self, DryRunPage { path, result }: DryRunPage) -> bool {
         if self.next.as_deref() != Some(path.as_str()) {
             return false;
         }
-        let sum = &mut self.sum;
-        sum.customers += part.customers;
-        sum.found += part.found;
-        sum.callable += part.callable;
-        sum.people.extend(part.people);
-        self.next = part.next.map(|after| self.path(Some(&after)));
+        let totals = &mut self.totals;
+        totals.customers += result.customers;
+        totals.found += result.found;
+        totals.callable += result.callable;
+        totals.matches.extend(result.matches);
+        self.next = result.next.map(|after| self.path(Some(&after)));
         true
     }
 
     fn path(&self, after: Option<&str>) -> String {
-        let limit = limits::PEOPLE_NAMED.saturating_sub(self.sum.people.len());
+        let limit = limits::DRY_RUN_MATCHES_SHOWN.saturating_sub(self.totals.matches.len());
         let query = [("limit", Some(limit.to_string())), ("after", after.map(str::to_owned))];
-        ops::campaign_try(&self.campaign).params(&query).to_string()
+        ops::campaign_preview(&self.campaign).params(&query).to_string()
     }
 }
 
@@ -64,25 +64,25 @@ mod tests {
     use super::*;
 
     #[test]
-    fn parts_are_added_up_until_there_is_none() {
-        let mut trial = DryRunProgress::for_campaign("check");
-        let answer = |trial: &mut DryRunProgress, next: Option<&str>| {
-            let path = trial.next_path().expect("another page").to_owned();
-            let part = CampaignDryRun {
+    fn pages_are_accumulated_until_the_last() {
+        let mut progress = DryRunProgress::for_campaign("check");
+        let respond = |progress: &mut DryRunProgress, next: Option<&str>| {
+            let path = progress.next_path().expect("another page").to_owned();
+            let result = CampaignDryRun {
                 customers: 20_000,
                 found: 3,
                 callable: 2,
                 next: next.map(str::to_owned),
                 ..CampaignDryRun::default()
             };
-            assert!(trial.add(DryRunPage { path: path.clone(), part: part.clone() }));
-            assert!(!trial.add(DryRunPage { path, part }), "duplicate page");
+            assert!(progress.add(DryRunPage { path: path.clone(), result: result.clone() }));
+            assert!(!progress.add(DryRunPage { path, result }), "duplicate page");
         };
-        answer(&mut trial, Some("4b31"));
+        respond(&mut progress, Some("4b31"));
         let next = "/v1/campaigns/check/try?limit=100&after=4b31";
-        assert_eq!(trial.next_path(), Some(next));
-        answer(&mut trial, None);
-        assert_eq!(trial.next_path(), None);
-        assert_eq!((trial.sum.customers, trial.sum.callable), (40_000, 4));
+        assert_eq!(progress.next_path(), Some(next));
+        respond(&mut progress, None);
+        assert_eq!(progress.next_path(), None);
+        assert_eq!((progress.totals.customers, progress.totals.callable), (40_000, 4));
     }
 }

@@ -9,7 +9,7 @@ named_enum! {
     #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
     pub enum View {
         /// The start screen: everything that needs attention.
-        Now = "Overview",
+        Overview = "Overview",
         Queues = "Queues",
         Agents = "Agents",
         /// Live calls.
@@ -20,19 +20,19 @@ named_enum! {
         Alarms = "Alarms",
         Trunks = "Trunks",
         /// Abandoned callers who have not been reached since.
-        Unreached = "Abandoned",
+        Abandoned = "Abandoned",
         Mailboxes = "Voicemail",
         /// Open cases.
         Cases = "Cases",
         /// Case counts by kind and product.
-        Causes = "Call reasons",
+        CallReasons = "Call reasons",
         Campaigns = "Campaigns",
         /// The sales funnel and customer segments.
-        Steps = "Customers",
+        Funnel = "Customers",
         Callbacks = "Callbacks",
         Hours = "Business hours",
         /// Calls awaiting write-back to the external CRM.
-        Unwritten = "CRM write-backs",
+        WriteBacks = "CRM write-backs",
         /// Targets and IVR canaries.
         Targets = "Targets",
         Recordings = "Recordings",
@@ -58,7 +58,7 @@ named_enum! {
         /// Full-text search of the history.
         FullText = "Full-text search",
         /// Global search by name or number.
-        Anyone = "Search",
+        Search = "Search",
     }
 }
 
@@ -71,7 +71,7 @@ impl View {
     /// Search synonyms for the palette.
     pub fn aliases(self) -> &'static str {
         let synonyms = [
-            (Self::Now, "dashboard"),
+            (Self::Overview, "dashboard"),
             (Self::Phones, "registrations extensions"),
             (Self::QueueStatistics, "stats yesterday"),
             (Self::Staffing, "forecast coverage tomorrow"),
@@ -83,38 +83,38 @@ impl View {
             (Self::Alarms, "alerts"),
             (Self::Adherence, "shifts roster"),
             (Self::Mailboxes, "mailboxes"),
-            (Self::Steps, "segments"),
+            (Self::Funnel, "segments"),
             (Self::Targets, "kpi goals canary canaries"),
             (Self::Hours, "night mode"),
         ];
         let found = synonyms.into_iter().find(|(view, _)| *view == self);
-        found.map_or("", |(_, words)| words)
+        found.map_or("", |(_, aliases)| aliases)
     }
 
     /// The view `step` positions ahead, wrapping around.
     pub fn cycle(self, step: usize) -> Self {
-        let place = Self::ALL.iter().position(|view| *view == self).unwrap_or(0);
-        Self::ALL[(place + step) % Self::ALL.len()]
+        let index = Self::ALL.iter().position(|view| *view == self).unwrap_or(0);
+        Self::ALL[(index + step) % Self::ALL.len()]
     }
 
     pub fn topic(self) -> Topic {
         match self {
-            Self::Now | Self::Queues | Self::Alarms | Self::Channels => Topic::Board,
+            Self::Overview | Self::Queues | Self::Alarms | Self::Channels => Topic::Dashboard,
             Self::Conversations => Topic::Conversations,
             Self::Agents => Topic::Agents,
             Self::Calls => Topic::Calls,
             Self::Phones => Topic::Phones,
             Self::Nodes => Topic::Nodes,
             Self::Trunks => Topic::Trunks,
-            Self::Unreached => Topic::Unreached,
+            Self::Abandoned => Topic::Abandoned,
             Self::Mailboxes => Topic::Mailboxes,
             Self::Cases => Topic::Cases,
-            Self::Causes => Topic::Causes,
+            Self::CallReasons => Topic::CallReasons,
             Self::Campaigns => Topic::Campaigns,
-            Self::Steps => Topic::Steps,
+            Self::Funnel => Topic::Funnel,
             Self::Callbacks => Topic::Callbacks,
             Self::Hours => Topic::Hours,
-            Self::Unwritten => Topic::Unwritten,
+            Self::WriteBacks => Topic::WriteBacks,
             Self::Targets => Topic::Targets,
             Self::Recordings => Topic::Recordings,
             Self::Reviews => Topic::Reviews,
@@ -122,9 +122,9 @@ impl View {
             Self::Resources => Topic::Resource,
             Self::Adherence => Topic::Adherence,
             Self::Replay | Self::QueueStatistics | Self::AgentStatistics | Self::Staffing | Self::FullText => {
-                Topic::Past
+                Topic::Historical
             }
-            Self::Anyone => Topic::Customers,
+            Self::Search => Topic::Customers,
         }
     }
 }
@@ -148,5 +148,5 @@ pub enum Pane {
 
 impl Pane {
     /// The overview's panes, in drawing order.
-    pub const FIRST: [Self; 5] = [Self::Alarms, Self::Queues, Self::Callers, Self::Agents, Self::Stuck];
+    pub const OVERVIEW: [Self; 5] = [Self::Alarms, Self::Queues, Self::Callers, Self::Agents, Self::Stuck];
 }

@@ -9,20 +9,20 @@ use std::sync::LazyLock;
 use crate::error::Failure;
 
 /// Built-in languages: code and translation file.
-const KNOWN: [(&str, &str); 1] = [(
+const BUILT_IN: [(&str, &str); 1] = [(
     "zh",
-    concat!(include_str!("words/zh.toml"), include_str!("words/zh-site.toml"), include_str!("words/zh-api.toml")),
+    concat!(include_str!("i18n/zh.toml"), include_str!("i18n/zh-site.toml"), include_str!("i18n/zh-api.toml")),
 )];
 
 /// A complete translation file, printed as a template for other languages.
-pub const EXAMPLE: &str = KNOWN[0].1;
+pub const TEMPLATE: &str = BUILT_IN[0].1;
 
 /// Locale environment variables, in order of precedence.
-const VARIABLES: [&str; 3] = ["LC_ALL", "LC_MESSAGES", "LANG"];
+const LOCALE_VARIABLES: [&str; 3] = ["LC_ALL", "LC_MESSAGES", "LANG"];
 
 /// Pairs of old and current keys, which keep existing translation files and `:` names working.
 static RENAMED: LazyLock<Vec<(String, String)>> = LazyLock::new(|| {
-    let table: BTreeMap<String, toml::Value> = toml::from_str(include_str!("words/renamed.toml")).unwrap_or_default();
+    let table: BTreeMap<String, toml::Value> = toml::from_str(include_str!("i18n/renamed.toml")).unwrap_or_default();
     let mut pairs = Vec::new();
     for (old, value) in table {
         let keys = match value {
@@ -78,19 +78,19 @@ impl Translations {
 
     /// Translates a text and substitutes its `{name}` placeholders.
     pub fn format(&self, english: &str, values: &[(&str, impl Display)]) -> String {
-        let mut filled = String::new();
+        let mut output = String::new();
         let mut rest = self.translate(english);
         while let Some((before, after)) = rest.split_once('{') {
-            filled.push_str(before);
-            let (name, behind) = after.split_once('}').unwrap_or((after, ""));
-            match values.iter().find(|(own, _)| *own == name) {
-                Some((_, value)) => filled.push_str(&value.to_string()),
-                None => filled.push_str(name),
+            output.push_str(before);
+            let (name, tail) = after.split_once('}').unwrap_or((after, ""));
+            match values.iter().find(|(key, _)| *key == name) {
+                Some((_, value)) => output.push_str(&value.to_string()),
+                None => output.push_str(name),
             }
-            rest = behind;
+            rest = tail;
         }
-        filled.push_str(rest);
-        filled
+        output.push_str(rest);
+        output
     }
 }
 
@@ -98,60 +98,60 @@ impl Translations {
 #[derive(Clone, Debug)]
 pub struct Languages {
     all: Vec<Translations>,
-    present: usize,
+    current: usize,
 }
 
 impl Default for Languages {
     fn default() -> Self {
-        let known = KNOWN.iter().filter_map(|(_, text)| Translations::parse(text).ok());
-        Self { all: [Translations::default()].into_iter().chain(known).collect(), present: 0 }
+        let built_in = BUILT_IN.iter().filter_map(|(_, text)| Translations::parse(text).ok());
+        Self { all: [Translations::default()].into_iter().chain(built_in).collect(), current: 0 }
     }
 }
 
 impl Languages {
     /// Starts in the requested language: `en`, a built-in language code, or a translation file. Defaults to the
     /// environment's locale.
-    pub fn load(wanted: Option<&str>) -> Result<Self, Failure> {
+    pub fn load(requested: Option<&str>) -> Result<Self, Failure> {
         let mut languages = Self::default();
-        match wanted {
+        match requested {
             Some("en") => {}
-            Some(name) => match place_of(name) {
-                Some(place) => languages.present = place,
+            Some(name) => match built_in_index(name) {
+                Some(index) => languages.current = index,
                 None => {
                     languages.all.push(read_file(Path::new(name))?);
-                    languages.present = languages.all.len() - 1;
+                    languages.current = languages.all.len() - 1;
                 }
             },
             None => {
-                let mut set = VARIABLES.iter().filter_map(|name| std::env::var(name).ok());
-                let set = set.find(|value| !value.is_empty());
-                let name = set.as_deref().and_then(|value| value.get(..2));
-                languages.present = name.and_then(place_of).unwrap_or(0);
+                let mut locale = LOCALE_VARIABLES.iter().filter_map(|name| std::env::var(name).ok());
+                let locale = locale.find(|value| !value.is_empty());
+                let name = locale.as_deref().and_then(|value| value.get(..2));
+                languages.current = name.and_then(built_in_index).unwrap_or(0);
             }
         }
         Ok(languages)
     }
 
     pub fn current(&self) -> &Translations {
-        self.all.get(self.present).unwrap_or(&self.all[0])
+        self.all.get(self.current).unwrap_or(&self.all[0])
     }
 
     pub fn cycle(&mut self) {
-        self.present = (self.present + 1) % self.all.len();
+        self.current = (self.current + 1) % self.all.len();
     }
 }
 
 /// The index of a built-in language; English is first.
-fn place_of(name: &str) -> Option<usize> {
-    let place = KNOWN.iter().position(|(known, _)| *known == name);
-    place.map(|place| place + 1)
+fn built_in_index(name: &str) -> Option<usize> {
+    let index = BUILT_IN.iter().position(|(code, _)| *code == name);
+    index.map(|index| index + 1)
 }
 
 fn read_file(path: &Path) -> Result<Translations, Failure> {
     let text = std::fs::read_to_string(path).map_err(|error| error.to_string());
-    text.and_then(|text| Translations::parse(&text)).map_err(|why| {
+    text.and_then(|text| Translations::parse(&text)).map_err(|reason| {
         Failure::usage(
-            format!("cannot load language {}: {why}", path.display()),
+            format!("cannot load language {}: {reason}", path.display()),
             "use en, zh or a translation file; see docs/supervisors/console.md",
         )
     })
@@ -164,10 +164,10 @@ mod tests {
     use super::*;
 
     /// The string literals that `source` passes as the first argument of `call`.
-    fn texts_of(source: &str, call: &str) -> Vec<String> {
+    fn literal_arguments(source: &str, call: &str) -> Vec<String> {
         let calls = source.match_indices(call).filter(|(at, _)| {
             let before = source[..*at].chars().next_back();
-            !before.is_some_and(|letter| letter.is_alphanumeric() || letter == '_')
+            !before.is_some_and(|c| c.is_alphanumeric() || c == '_')
         });
         let texts = calls.filter_map(|(at, call)| {
             let text = source[at + call.len()..].trim_start().strip_prefix('"')?;
@@ -177,51 +177,51 @@ mod tests {
     }
 
     /// Collects the translatable strings in the console's sources.
-    fn said(folder: &Path, found: &mut BTreeSet<String>) {
-        for entry in std::fs::read_dir(folder).expect("a readable directory").flatten() {
+    fn collect_texts(dir: &Path, found: &mut BTreeSet<String>) {
+        for entry in std::fs::read_dir(dir).expect("a readable directory").flatten() {
             let path = entry.path();
             if path.is_dir() {
-                said(&path, found);
-            } else if path.extension().is_some_and(|ending| ending == "rs") {
+                collect_texts(&path, found);
+            } else if path.extension().is_some_and(|extension| extension == "rs") {
                 let source = std::fs::read_to_string(&path).expect("a source");
                 let source = source.split("#[cfg(test)]\nmod tests {").next().unwrap_or_default();
-                for call in ["translate(", "format(", "look.field(", "with(", "english("] {
-                    found.extend(texts_of(source, call));
+                for call in ["translate(", "format(", "ctx.field(", "with(", "english("] {
+                    found.extend(literal_arguments(source, call));
                 }
             }
         }
     }
 
-    fn places(text: &str) -> BTreeSet<&str> {
+    fn placeholders(text: &str) -> BTreeSet<&str> {
         let parts = text.split('{').skip(1);
         parts.filter_map(|part| part.split('}').next()).collect()
     }
 
     #[test]
-    fn every_text_has_a_translation_with_the_same_values() {
+    fn every_text_is_translated_with_the_same_placeholders() {
         let mut texts = BTreeSet::new();
-        said(&Path::new(env!("CARGO_MANIFEST_DIR")).join("src/console"), &mut texts);
+        collect_texts(&Path::new(env!("CARGO_MANIFEST_DIR")).join("src/console"), &mut texts);
         assert!(texts.len() > 50, "{texts:?}");
         let bindings = super::super::keys::BINDINGS.iter();
-        let bindings = bindings.flat_map(|one| [one.word, one.help]);
+        let bindings = bindings.flat_map(|binding| [binding.label, binding.help]);
         texts.extend(bindings.filter(|text| !text.is_empty()).map(str::to_owned));
         let views = super::super::view::View::ALL.iter();
         texts.extend(views.map(|view| view.title().to_owned()));
         texts.extend(super::super::views::all_headings().map(str::to_owned));
         let reasons = (300..700).map(crate::transfer::reason);
-        texts.extend(reasons.chain([crate::transfer::CALL_OVER]).map(str::to_owned));
-        for (name, text) in KNOWN {
-            let words = Translations::parse(text).expect("a translation");
-            let missing = texts.iter().filter(|text| words.find(text).is_none());
+        texts.extend(reasons.chain([crate::transfer::CALL_ENDED]).map(str::to_owned));
+        for (name, text) in BUILT_IN {
+            let translations = Translations::parse(text).expect("a translation");
+            let missing = texts.iter().filter(|text| translations.find(text).is_none());
             let missing: Vec<&String> = missing.collect();
             assert!(missing.is_empty(), "{name} lacks {missing:#?}");
-            for (english, own) in &words.texts {
+            for (english, translation) in &translations.texts {
                 if english.starts_with("SW") {
                     // Alarms are keyed by code and share one set of placeholders.
-                    let known = BTreeSet::from(["about", "count", "waiting", "paused", "pauses"]);
-                    assert!(places(own).is_subset(&known), "{name}: {own}");
+                    let allowed = BTreeSet::from(["about", "count", "waiting", "paused", "pauses"]);
+                    assert!(placeholders(translation).is_subset(&allowed), "{name}: {translation}");
                 } else {
-                    assert_eq!(places(english), places(own), "{name}: {own}");
+                    assert_eq!(placeholders(english), placeholders(translation), "{name}: {translation}");
                 }
             }
         }
@@ -230,31 +230,31 @@ mod tests {
     #[test]
     fn old_translation_keys_still_apply() {
         let file = "'pass on' = 'a'\n'GAVE UP' = 'b'\nProblems = 'old'\nAlarms = 'new'";
-        let words = Translations::parse(file).expect("a translation");
-        let shown = ["transfer", "ABANDONED", "ABAND", "Alarms"].map(|key| words.translate(key));
-        assert_eq!(shown, ["a", "b", "b", "new"]);
+        let translations = Translations::parse(file).expect("a translation");
+        let translated = ["transfer", "ABANDONED", "ABAND", "Alarms"].map(|key| translations.translate(key));
+        assert_eq!(translated, ["a", "b", "b", "new"]);
     }
 
     #[test]
     fn renamed_keys_map_to_current_keys() {
-        let current: BTreeMap<String, String> = toml::from_str(EXAMPLE).expect("a translation");
+        let current: BTreeMap<String, String> = toml::from_str(TEMPLATE).expect("a translation");
         assert!(!RENAMED.is_empty());
         for (old, new) in RENAMED.iter() {
             assert!(current.contains_key(new), "{new}");
-            assert_eq!(places(old), places(new), "{old}");
+            assert_eq!(placeholders(old), placeholders(new), "{old}");
         }
     }
 
     #[test]
-    fn values_are_filled_in_once() {
-        let words = Translations::parse("\"{a} calls {b}\" = \"{b} 接到 {a}\"").expect("a translation");
-        let filled = words.format("{a} calls {b}", &[("a", "{b}"), ("b", "王伟")]);
-        assert_eq!(filled, "王伟 接到 {b}");
-        assert_eq!(words.translate("unknown"), "unknown");
+    fn placeholders_are_not_expanded_recursively() {
+        let translations = Translations::parse("\"{a} calls {b}\" = \"{b} 接到 {a}\"").expect("a translation");
+        let formatted = translations.format("{a} calls {b}", &[("a", "{b}"), ("b", "王伟")]);
+        assert_eq!(formatted, "王伟 接到 {b}");
+        assert_eq!(translations.translate("unknown"), "unknown");
     }
 
     #[test]
-    fn languages_follow_each_other_and_come_round() {
+    fn languages_cycle_and_missing_file_is_an_error() {
         let mut languages = Languages::load(Some("zh")).expect("a built-in language");
         assert_eq!(languages.current().translate("Queues"), "技能组");
         languages.cycle();

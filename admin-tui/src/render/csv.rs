@@ -21,15 +21,15 @@ pub fn records<'v>(
     header: &[impl AsRef<str>],
     rows: impl Iterator<Item = impl IntoIterator<Item = &'v Value>>,
 ) -> String {
-    let guarded = |value: &Value| {
+    let escape = |value: &Value| {
         let text = cell(value);
         if !value.is_number() && is_formula(&text) { format!("'{text}") } else { text }
     };
     let mut writer = csv::WriterBuilder::new().flexible(true).from_writer(Vec::new());
-    let header = header.iter().map(|name| guarded(&name.as_ref().into()));
+    let header = header.iter().map(|name| escape(&name.as_ref().into()));
     writer.write_record(header).expect("writing into memory");
     for row in rows {
-        writer.write_record(row.into_iter().map(guarded)).expect("writing into memory");
+        writer.write_record(row.into_iter().map(escape)).expect("writing into memory");
     }
     let bytes = writer.into_inner().expect("flushing into memory");
     String::from_utf8(bytes).expect("CSV of strings is a string")
@@ -39,7 +39,7 @@ fn cell(value: &Value) -> String {
     match value {
         Value::Null => String::new(),
         Value::Bool(_) | Value::Number(_) => value.to_string(),
-        Value::String(words) => text::sanitise(words).into_owned(),
+        Value::String(string) => text::sanitise(string).into_owned(),
         Value::Array(items) if items.iter().all(Value::is_string) => {
             items.iter().map(cell).collect::<Vec<_>>().join(" ")
         }

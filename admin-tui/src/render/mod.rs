@@ -40,9 +40,9 @@ pub fn list(output: Output, shape: &Shape, items: &[Value]) -> String {
     }
 }
 
-pub fn one(output: Output, shape: &Shape, item: &Value) -> String {
+pub fn item(output: Output, shape: &Shape, item: &Value) -> String {
     match output {
-        Output::Table => table::one(shape, item),
+        Output::Table => table::details(shape, item),
         Output::Json => json(item),
         Output::Csv => csv::list(shape, std::slice::from_ref(item)),
     }

@@ -13,9 +13,9 @@ pub struct Shape {
 impl Shape {
     /// True if an object of this shape has times. `show` also prints fields that are not among the columns.
     pub fn has_times(&self, item: &serde_json::Value) -> bool {
-        let set = item.as_object().into_iter().flatten().filter(|(_, value)| value.is_string());
+        let strings = item.as_object().into_iter().flatten().filter(|(_, value)| value.is_string());
         self.csv.iter().any(|field| super::table::is_time(field))
-            || set.map(|(field, _)| field.as_str()).any(super::table::is_time)
+            || strings.map(|(field, _)| field.as_str()).any(super::table::is_time)
     }
 }
 
@@ -61,7 +61,7 @@ shapes! {
     ACTOR: ["KIND" "kind", "ID" "id", "NODE" "node", "STATE" "state", "RESTARTS" "restarts"],
         csv ["kind" "id" "node" "state" "restarts"];
     /// A replica of the reporting database.
-    REPORTING_COPY: ["NODE" "node", "DATABASE" "database", "STATE" "state", "LAG" "lag_ms",
+    REPORTING_REPLICA: ["NODE" "node", "DATABASE" "database", "STATE" "state", "LAG" "lag_ms",
         "BACKFILL %" "backfill_percent", "BYTES" "bytes", "DETAIL" "detail"],
         csv ["node" "database" "state" "lag_ms" "backfill_percent" "bytes" "detail"];
     /// A forecast interval.
@@ -264,7 +264,7 @@ shapes! {
             "score_milli" "weight" "priority" "aged" "meant" "candidates_in_all" "members"
             "working" "unfit"];
     /// An eligible agent in a routing decision.
-    CONSIDERED: ["AGENT" "agent", "IDLE" "idle_ms", "CALLS" "calls", "TALK" "talk_ms",
+    CANDIDATE: ["AGENT" "agent", "IDLE" "idle_ms", "CALLS" "calls", "TALK" "talk_ms",
         "ORDER (LOWEST FIRST)" "last_offer"],
         csv ["agent" "idle_ms" "calls" "talk_ms" "last_offer"];
     /// An ineligible agent in a routing decision.
@@ -278,7 +278,7 @@ shapes! {
             "agent" "customer"],
         sort_aliases ["TAKEN" "taken_at"];
     /// An abandoned caller who has not been reached since.
-    UNREACHED: ["CALLER" "id", "NUMBER" "from", "NAME" "name", "QUEUE" "queue", "CALLS" "times",
+    ABANDONED_CALLER: ["CALLER" "id", "NUMBER" "from", "NAME" "name", "QUEUE" "queue", "CALLS" "times",
         "WAITED" "waited_ms", "LAST" "last_at", "DIAL" "dial", "CALLBACK" "callback"],
         csv ["id" "from" "name" "customer" "queue" "times" "waited_ms" "since_at" "last_at" "dial"
             "callback" "call" "live"],
@@ -324,7 +324,7 @@ shapes! {
         "LOOKUP" "looked_up"],
         csv ["place" "hears" "presses" "wrong" "looked_up"];
     /// The result of a test lookup in a flow's data source.
-    LOOK_UP_TEST: ["NAME" "name", "KEY" "key", "OUTCOME" "outcome", "LATENCY" "took_ms",
+    LOOKUP_TEST: ["NAME" "name", "KEY" "key", "OUTCOME" "outcome", "LATENCY" "took_ms",
         "WHY" "why", "FIELDS" "fields"],
         csv ["name" "key" "outcome" "why" "took_ms" "fields"];
     /// A destination of a trunk.
@@ -358,7 +358,7 @@ shapes! {
     EXIT: ["AT" "at", "QUEUE" "queue", "CAUSE" "cause", "WAITED" "waited_ms"],
         csv ["queue" "cause" "at" "waited_ms"];
     /// A leg of a completed call, part of a CDR.
-    RECORD_LEG: ["LEG" "id", "DIRECTION" "direction", "PARTY" "party", "STARTED" "started_at",
+    CDR_LEG: ["LEG" "id", "DIRECTION" "direction", "PARTY" "party", "STARTED" "started_at",
         "ANSWERED" "answered_at", "ENDED" "ended_at", "STATE" "state", "CODEC" "codec",
         "MEDIA" "media", "REMOTE" "remote", "SIP CALL-ID" "sip_call_id"],
         csv ["id" "sip_call_id" "direction" "party" "remote" "codec" "media" "state" "started_at"
@@ -396,7 +396,7 @@ shapes! {
         csv ["id" "name" "tier" "tags" "numbers" "owner" "client" "fields" "version" "created_at"
             "updated_at" "last_contact_at" "last_agent" "fetched_from" "fetched_at" "by" "tier_by_rule"];
     /// A customer's computed profile, as text.
-    STANDING: ["MISSING" "missing", "TO CONFIRM" "unconfirmed", "SERVED AS" "served_as", "SEGMENTS" "segments",
+    COMPUTED_PROFILE: ["MISSING" "missing", "TO CONFIRM" "unconfirmed", "SERVED AS" "served_as", "SEGMENTS" "segments",
         "VALUES" "values", "OFFER" "offer", "LAST ANSWER" "last_answer"],
         csv ["missing" "served_as" "segments" "values" "offer" "last_answer" "unconfirmed"];
     /// A segment of customers.
@@ -408,19 +408,19 @@ shapes! {
     CUSTOMER_VALUE: ["VALUE" "name", "TITLE" "title", "FORMULA" "formula", "EXAMPLE" "example"],
         csv ["name" "title" "formula" "example"];
     /// The customers matched by a formula.
-    SEGMENT_TRY: ["CHECKED" "looked", "FOUND" "found", "CUSTOMERS" "customers"],
+    SEGMENT_PREVIEW: ["CHECKED" "looked", "FOUND" "found", "CUSTOMERS" "customers"],
         csv ["looked" "found" "customers"];
     /// A sales funnel stage.
-    CUSTOMER_STEP: ["STEP" "step", "CUSTOMERS" "customers", "SHARE" "share_permille",
+    FUNNEL_STAGE: ["STEP" "step", "CUSTOMERS" "customers", "SHARE" "share_permille",
         "REMARK" "remark"],
         csv ["step" "customers" "share_permille" "remark"];
     /// The whole sales funnel.
-    CUSTOMER_STEPS: ["CUSTOMERS" "customers", "EFFECTIVE" "effective", "IN SEGMENTS" "in_segments",
+    FUNNEL: ["CUSTOMERS" "customers", "EFFECTIVE" "effective", "IN SEGMENTS" "in_segments",
         "VALUED" "valued", "WITH OFFER" "with_offer", "ACCEPTED" "taken", "DECLINED" "declined"],
         csv ["client" "customers" "effective" "missing" "in_segments" "valued" "with_offer" "taken"
             "declined" "unconfirmed"];
     /// The result of an external CRM lookup by number.
-    CARD_TEST: ["CRM" "crm", "NUMBER" "number", "OUTCOME" "outcome", "LATENCY" "took_ms", "WHY" "why",
+    CRM_LOOKUP_TEST: ["CRM" "crm", "NUMBER" "number", "OUTCOME" "outcome", "LATENCY" "took_ms", "WHY" "why",
         "ANSWER" "answer", "CUSTOMER" "id", "NAME" "name", "TIER" "tier", "TAGS" "tags",
         "OWNER" "owner", "CLIENT" "client", "NUMBERS" "numbers", "FIELDS" "fields",
         "WARNINGS" "doubts"],
@@ -493,7 +493,7 @@ shapes! {
         csv ["id" "state" "rows" "created" "updated" "unchanged" "rejected" "began_at"
             "updated_at" "ended_at"];
     /// A scheduled CRM sync.
-    COPY: ["NAME" "name", "STATE" "state", "ROWS" "rows", "CREATED" "created",
+    CRM_SYNC: ["NAME" "name", "STATE" "state", "ROWS" "rows", "CREATED" "created",
         "UPDATED" "updated", "REJECTED" "rejected", "ENDED" "ended_at", "NEXT" "next_at",
         "ERROR" "why"],
         csv ["name" "state" "rows" "created" "updated" "rejected" "began_at" "ended_at"
@@ -515,7 +515,7 @@ shapes! {
         "QUOTA" "quota"],
         csv ["question" "answer" "count" "percent" "quota"];
     /// A dry run of a campaign's rule.
-    CAMPAIGN_TRIAL: ["CUSTOMERS" "customers", "FOUND" "found", "CALLABLE" "callable"],
+    CAMPAIGN_DRY_RUN: ["CUSTOMERS" "customers", "FOUND" "found", "CALLABLE" "callable"],
         csv ["customers" "found" "callable" "people"];
     /// A period or day of a compliance report.
     COMPLIANCE: ["FROM" "first_day", "TO" "last_day", "DIALLED" "dialled", "ANSWERED" "answered",
@@ -524,7 +524,7 @@ shapes! {
         csv ["first_day" "last_day" "dialled" "answered" "abandoned" "abandon_percent" "abandon_max_percent"
             "within_limit" "messages" "interrupted" "machines"];
     /// A customer matched by a campaign's rule.
-    CAMPAIGN_PERSON: ["CUSTOMER" "customer", "NAME" "name", "NUMBER" "number",
+    CAMPAIGN_MATCH: ["CUSTOMER" "customer", "NAME" "name", "NUMBER" "number",
         "EXCLUDED" "hindrance", "REASON" "why"],
         csv ["customer" "name" "number" "hindrance" "why"];
     /// A call-list task.
@@ -537,7 +537,7 @@ shapes! {
         "OUTCOME" "outcome", "CALL" "call", "RECORDING" "recording"],
         csv ["at" "number" "agent" "disposition" "outcome" "call" "recording" "result"];
     /// The result of a lead import.
-    TASKS_TAKEN: ["NEW" "made", "KNOWN" "known", "REJECTED" "rejects", "REACHED" "reached"],
+    TASKS_IMPORTED: ["NEW" "made", "KNOWN" "known", "REJECTED" "rejects", "REACHED" "reached"],
         csv ["made" "known" "rejects" "reached" "finished" "dnc" "updated"];
     /// A lead list.
     LEAD_LIST: ["CAMPAIGN" "campaign", "LIST" "name", "STATE" "state", "PRIORITY" "priority", "LEADS" "leads",
@@ -551,7 +551,7 @@ shapes! {
     DNC_IMPORTED: ["NUMBERS" "numbers", "ROWS" "rows", "REJECTED" "rejected"],
         csv ["numbers" "rows" "rejected" "dry_run"];
     /// The result of a case import, with its reject file.
-    CASES_TAKEN: ["OPENED" "opened", "REJECTED" "refused", "FILE" "file"],
+    CASES_IMPORTED: ["OPENED" "opened", "REJECTED" "refused", "FILE" "file"],
         csv ["opened" "refused" "file"];
     /// The result of undoing a case import.
     CASES_UNDONE: ["DELETED" "deleted", "KEPT" "kept", "DRY RUN" "dry_run"],
@@ -569,10 +569,10 @@ shapes! {
         csv ["customer" "into" "done" "numbers" "contacts" "records" "cases" "tasks" "opted_out"
             "left_out"];
     /// A rejected import row.
-    REFUSED: ["ROW" "line", "REASON" "reason"],
+    REJECTED_ROW: ["ROW" "line", "REASON" "reason"],
         csv ["line" "reason"];
     /// Live statistics of a queue or tenant.
-    FIGURES: ["TENANT" "tenant", "NAME" "name", "OFFERED" "offered", "ANSWERED" "answered",
+    STATS: ["TENANT" "tenant", "NAME" "name", "OFFERED" "offered", "ANSWERED" "answered",
         "ABANDONED" "abandoned", "OVERFLOWED" "overflowed", "CALLBACK" "callback_taken",
         "NODE LOST" "node_lost", "WAITING" "waiting",
         "FORMULA" "sl_formula", "SL" "sl_permille",
@@ -588,11 +588,11 @@ shapes! {
             "resolved_permille" "outbound" "outbound_connected" "outbound_talk_ms" "outbound_wrap_ms"
             "ivr_calls" "self_service" "containment_permille"];
     /// Interval statistics of a queue or tenant.
-    FIGURES_INTERVAL: ["FROM" "from_at", "TO" "to_at", "NAME" "name", "OFFERED" "offered", "ANSWERED" "answered",
+    STATS_INTERVAL: ["FROM" "from_at", "TO" "to_at", "NAME" "name", "OFFERED" "offered", "ANSWERED" "answered",
         "ABANDONED" "abandoned", "OVERFLOWED" "overflowed", "CALLBACK" "callback_taken",
         "NODE LOST" "node_lost", "FORMULA" "sl_formula", "SL" "sl_permille",
         "ASA" "asa_ms", "P90" "wait_p90_ms", "AHT" "aht_ms"],
-        csv as FIGURES;
+        csv as STATS;
     /// Statistics of an IVR entry point.
     IVR: ["FROM" "from_at", "TO" "to_at", "NAME" "name", "CALLS" "ivr_calls",
         "SELF-SERVICE" "self_service", "CONTAINMENT" "containment_permille"],
@@ -631,21 +631,21 @@ shapes! {
     PAUSES: ["FROM" "from_at", "TO" "to_at", "NAME" "name", "REASON" "reason", "TIME" "paused_ms"],
         csv ["tenant" "of" "name" "from_at" "to_at" "reason" "paused_ms"];
     /// Live statistics of an agent or team.
-    WORK: ["TENANT" "tenant", "NAME" "name", "OFFERS" "offers", "ANSWERED" "answered",
+    AGENT_STATS: ["TENANT" "tenant", "NAME" "name", "OFFERS" "offers", "ANSWERED" "answered",
         "MISSED" "missed", "TRANSFERS" "transfers", "AHT" "aht_ms", "TALK" "talk_ms",
         "HOLD" "hold_ms", "WRAP-UP" "wrap_ms", "SIGNED IN" "staffed_ms",
         "NOT READY" "paused_ms", "OCCUPANCY" "occupancy_permille", "OUTBOUND" "outbound",
         "OUT TALK" "outbound_talk_ms"],
-        csv as FIGURES;
+        csv as STATS;
     /// Interval statistics of an agent or team.
-    WORK_INTERVAL: ["FROM" "from_at", "TO" "to_at", "NAME" "name", "OFFERS" "offers", "ANSWERED" "answered",
+    AGENT_STATS_INTERVAL: ["FROM" "from_at", "TO" "to_at", "NAME" "name", "OFFERS" "offers", "ANSWERED" "answered",
         "MISSED" "missed", "TRANSFERS" "transfers", "AHT" "aht_ms", "TALK" "talk_ms",
         "HOLD" "hold_ms", "WRAP-UP" "wrap_ms", "SIGNED IN" "staffed_ms",
         "NOT READY" "paused_ms", "OCCUPANCY" "occupancy_permille", "OUTBOUND" "outbound",
         "OUT TALK" "outbound_talk_ms"],
-        csv as FIGURES;
+        csv as STATS;
     /// One statistic of a queue, agent, team, client or tenant, with its definition.
-    FIGURE: ["STATISTIC" "figure", "VALUE" "value", "DEFINITION" "words"],
+    STATISTIC: ["STATISTIC" "figure", "VALUE" "value", "DEFINITION" "words"],
         csv ["figure" "value" "words"];
     /// The calls with one outcome in an interval.
     OUTCOME_CALLS: ["FROM" "from_at", "TO" "to_at", "NAME" "name", "OUTCOME" "outcome", "CALLS" "calls"],

@@ -14,8 +14,8 @@ pub enum Align {
 }
 
 /// Converts a response's timestamps to a time zone.
-pub fn localise(answer: &mut Value, zone: &TimeZone) {
-    match answer {
+pub fn localise(response: &mut Value, zone: &TimeZone) {
+    match response {
         Value::Array(items) => items.iter_mut().for_each(|item| localise(item, zone)),
         Value::Object(fields) => {
             for (field, value) in fields.iter_mut() {
@@ -39,16 +39,16 @@ pub fn list(shape: &Shape, items: &[Value]) -> String {
         return "none\n".to_owned();
     }
     // Omit the encryption and team columns if the site does not use them.
-    let is_needless =
+    let is_unused =
         |field: &str| matches!(field, "encrypted" | "team") && items.iter().all(|item| item[field].is_null());
-    let columns = shape.table.iter().filter(|(_, field)| !is_needless(field));
+    let columns = shape.table.iter().filter(|(_, field)| !is_unused(field));
     let columns: Vec<_> = columns.collect();
-    let heads: Vec<String> = columns.iter().map(|(head, _)| (*head).to_owned()).collect();
-    let mut aligns = vec![Align::Left; heads.len()];
-    let mut rows = vec![heads];
+    let headings: Vec<String> = columns.iter().map(|(heading, _)| (*heading).to_owned()).collect();
+    let mut aligns = vec![Align::Left; headings.len()];
+    let mut rows = vec![headings];
     for item in items {
         let cells = columns.iter().zip(&mut aligns).map(|((_, field), align)| {
-            let value = present(item, field);
+            let value = display_value(item, field);
             if value.is_number() {
                 *align = Align::Right;
             }
@@ -64,45 +64,45 @@ pub fn list(shape: &Shape, items: &[Value]) -> String {
 }
 
 /// A field of a list item. A live call shows its current parties rather than the original ones.
-fn present<'a>(item: &'a Value, field: &str) -> &'a Value {
-    let now = match field {
+fn display_value<'a>(item: &'a Value, field: &str) -> &'a Value {
+    let current = match field {
         "from" => item["now_from"].get("number"),
         "from_name" => item["now_from"].get("name"),
         "to" => item["now_to"].get("number"),
         _ => None,
     };
-    now.unwrap_or(&item[field])
+    current.unwrap_or(&item[field])
 }
 
 /// One object: a line for each field, then a table for each list of nested objects.
-pub fn one(shape: &Shape, item: &Value) -> String {
+pub fn details(shape: &Shape, item: &Value) -> String {
     let Some(fields) = item.as_object() else {
         return format!("{}\n", cell("", item));
     };
-    let known = shape.csv.iter().filter_map(|field| fields.get_key_value(*field));
-    let further = fields.iter().filter(|(field, _)| !shape.csv.contains(&field.as_str()));
+    let declared = shape.csv.iter().filter_map(|field| fields.get_key_value(*field));
+    let extra = fields.iter().filter(|(field, _)| !shape.csv.contains(&field.as_str()));
     let width = terminal::width();
     let label = |field: &str| width.and(terminal::label(field)).map_or_else(|| label(field), str::to_owned);
     let mut lines = Vec::new();
-    let mut parts = String::new();
-    for (field, value) in known.chain(further) {
-        match (parts_shape(field), value) {
+    let mut nested = String::new();
+    for (field, value) in declared.chain(extra) {
+        match (nested_shape(field), value) {
             // A node's service addresses are plain text and stay on one line.
             (Some(shape), Value::Array(items)) if items.iter().all(Value::is_object) => {
                 let title = field.replace('_', " ");
-                parts.push_str(&format!("\n{title}\n{}", list(shape, items)));
+                nested.push_str(&format!("\n{title}\n{}", list(shape, items)));
             }
             _ => lines.push(vec![label(field), cell(field, value)]),
         }
     }
     if let Some(width) = width {
-        lines = terminal::pairs(&lines, width);
+        lines = terminal::wrap_pairs(&lines, width);
     }
-    layout(&lines, &[Align::Left, Align::Left]) + &parts
+    layout(&lines, &[Align::Left, Align::Left]) + &nested
 }
 
 /// The shape of the objects in `field`, if it contains objects.
-fn parts_shape(field: &str) -> Option<&'static Shape> {
+fn nested_shape(field: &str) -> Option<&'static Shape> {
     match field {
         "legs" => Some(&shape::LEG),
         "quality" => Some(&shape::QUALITY),
@@ -113,7 +113,7 @@ fn parts_shape(field: &str) -> Option<&'static Shape> {
         "trunks" => Some(&shape::ROUTE_TRUNK),
         "steps" => Some(&shape::FLOW_TEST_STEP),
         "destinations" => Some(&shape::DESTINATION),
-        "candidates" => Some(&shape::CONSIDERED),
+        "candidates" => Some(&shape::CANDIDATE),
         "excluded" => Some(&shape::EXCLUDED),
         "limits" => Some(&shape::LIMIT),
         "calls" => Some(&shape::LIMITED_CALL),
@@ -155,18 +155,18 @@ pub fn cell(field: &str, value: &Value) -> String {
         Value::Bool(true) => "yes".to_owned(),
         Value::Bool(false) => "no".to_owned(),
         Value::Number(number) => match number.as_u64() {
-            Some(ms) if is_short(field) => format!("{ms} ms"),
+            Some(ms) if is_short_duration(field) => format!("{ms} ms"),
             Some(ms) if field.ends_with("_ms") => text::duration(ms),
-            Some(share) if field.ends_with("_permille") => text::format_percent(share),
+            Some(ratio) if field.ends_with("_permille") => text::format_percent(ratio),
             _ => number.to_string(),
         },
         Value::String(time) if is_time(field) => text::format_timestamp(time),
-        Value::String(words) if words.contains('\n') => {
+        Value::String(string) if string.contains('\n') => {
             // Notes may span several lines, but a table row has only one.
-            let lines = words.lines().filter(|line| !line.trim().is_empty());
+            let lines = string.lines().filter(|line| !line.trim().is_empty());
             text::sanitise(&lines.collect::<Vec<_>>().join("; ")).into_owned()
         }
-        Value::String(words) => text::sanitise(words).into_owned(),
+        Value::String(string) => text::sanitise(string).into_owned(),
         Value::Array(items) if items.is_empty() => "-".to_owned(),
         Value::Array(items) => items.iter().map(|item| cell("", item)).collect::<Vec<_>>().join(" "),
         // Users name these variables, so they may resemble any of the objects below.
@@ -176,7 +176,7 @@ pub fn cell(field: &str, value: &Value) -> String {
             .collect::<Vec<_>>()
             .join(", "),
         // A transfer: who transferred the call, and to which number.
-        Value::Object(way) if way.contains_key("by") && way.contains_key("to") => {
+        Value::Object(transfer) if transfer.contains_key("by") && transfer.contains_key("to") => {
             format!("{} to {}", cell("", &value["by"]), cell("", &value["to"]))
         }
         // The remote party of an agent's call, or a party that has replaced another.
@@ -187,8 +187,8 @@ pub fn cell(field: &str, value: &Value) -> String {
         }
         // A supervisor's score and comment on a recording.
         Value::Object(review) if review.contains_key("mark") => {
-            let [mark, by, text] = ["mark", "by", "text"].map(|name| cell("", &value[name]));
-            let review = format!("{mark} by {by}: {text}");
+            let [score, by, text] = ["mark", "by", "text"].map(|name| cell("", &value[name]));
+            let review = format!("{score} by {by}: {text}");
             review.trim_end_matches(": ").to_owned()
         }
         // The offer shown on the screen pop, with its result.
@@ -208,7 +208,7 @@ pub fn cell(field: &str, value: &Value) -> String {
 }
 
 /// True for a duration that is shown in milliseconds.
-fn is_short(field: &str) -> bool {
+fn is_short_duration(field: &str) -> bool {
     let fields = ["jitter", "round_trip", "took"];
     field.ends_with("_ms") && fields.iter().any(|short| field.starts_with(short))
 }

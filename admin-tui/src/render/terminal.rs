@@ -59,15 +59,15 @@ pub fn width() -> Option<usize> {
 pub fn list(fields: &[&str], rows: &[Vec<String>], aligns: &[Align], space: usize) -> String {
     let compact = COMPACT
         .iter()
-        .find(|one| one.columns.first() == fields.first() && one.columns.iter().all(|field| fields.contains(field)));
+        .find(|compact| compact.columns.first() == fields.first() && compact.columns.iter().all(|field| fields.contains(field)));
     let is_detail = |column: &usize| {
-        compact.is_some_and(|one| one.details.contains(&fields[*column]) || one.columns.contains(&fields[*column]))
+        compact.is_some_and(|compact| compact.details.contains(&fields[*column]) || compact.columns.contains(&fields[*column]))
     };
     let (mut rows, mut notes) = (rows.to_vec(), Vec::new());
-    let (mut shown, mut hidden) = select(fields, &rows, compact, space);
+    let (mut shown, mut hidden) = select_columns(fields, &rows, compact, space);
     if hidden.iter().any(is_detail) {
         notes.extend(shorten_times(&mut rows));
-        (shown, hidden) = select(fields, &rows, compact, space);
+        (shown, hidden) = select_columns(fields, &rows, compact, space);
     }
     let (details, hidden): (Vec<usize>, Vec<usize>) = hidden.into_iter().partition(is_detail);
     let aligns: Vec<Align> = shown.iter().map(|(column, _)| aligns[*column]).collect();
@@ -86,8 +86,8 @@ pub fn list(fields: &[&str], rows: &[Vec<String>], aligns: &[Align], space: usiz
         }
     }
     if !hidden.is_empty() {
-        let heads: Vec<&str> = hidden.iter().map(|column| rows[0][*column].as_str()).collect();
-        notes.push(format!("hidden: {}; pipe to `less -S` for all columns", heads.join(", ")));
+        let headings: Vec<&str> = hidden.iter().map(|column| rows[0][*column].as_str()).collect();
+        notes.push(format!("hidden: {}; pipe to `less -S` for all columns", headings.join(", ")));
     }
     lines.extend(notes.iter().flat_map(|note| text::wrap(note, space)));
     lines.join("\n") + "\n"
@@ -109,16 +109,16 @@ fn shorten_times(rows: &mut [Vec<String>]) -> Option<String> {
 }
 
 /// The columns to show, with their widths, and those with data that do not fit.
-fn select(
+fn select_columns(
     fields: &[&str],
     rows: &[Vec<String>],
     compact: Option<&Compact>,
     space: usize,
 ) -> (Vec<(usize, usize)>, Vec<usize>) {
     let priority =
-        |field: &str| compact.and_then(|one| one.columns.iter().chain(one.details).position(|own| *own == field));
+        |field: &str| compact.and_then(|compact| compact.columns.iter().chain(compact.details).position(|name| *name == field));
     let cells = |column: usize| rows.iter().map(move |row| row[column].as_str());
-    let needs: Vec<usize> = (0..fields.len()).map(|column| cells(column).map(text::width).max().unwrap_or(0)).collect();
+    let content_widths: Vec<usize> = (0..fields.len()).map(|column| cells(column).map(text::width).max().unwrap_or(0)).collect();
     let mut order: Vec<(u8, usize, usize)> = fields
         .iter()
         .enumerate()
@@ -138,21 +138,21 @@ fn select(
         })
         .collect();
     order.sort_unstable();
-    let (mut shown, mut hidden, mut free) = (Vec::new(), Vec::new(), space + 2);
+    let (mut shown, mut hidden, mut remaining) = (Vec::new(), Vec::new(), space + 2);
     for (rank, _, column) in order {
-        let word = cells(column).flat_map(|cell| cell.split(' ')).filter(|word| word.is_ascii()).map(str::len).max();
-        let least = needs[column].min(word.unwrap_or(0).max(WRAP_MIN));
-        let is_wrapped = || shown.iter().any(|&(column, width): &(usize, usize)| width < needs[column]);
-        let is_crowded = rank == 4 && is_wrapped() && needs.iter().map(|need| need + 2).sum::<usize>() > space + 2;
-        if rank == 0 || least + 2 <= free && !is_crowded {
-            free = free.saturating_sub(least + 2);
-            shown.push((column, least));
+        let longest_token = cells(column).flat_map(|cell| cell.split(' ')).filter(|longest_token| longest_token.is_ascii()).map(str::len).max();
+        let min = content_widths[column].min(longest_token.unwrap_or(0).max(WRAP_MIN));
+        let is_wrapped = || shown.iter().any(|&(column, width): &(usize, usize)| width < content_widths[column]);
+        let is_crowded = rank == 4 && is_wrapped() && content_widths.iter().map(|content_width| content_width + 2).sum::<usize>() > space + 2;
+        if rank == 0 || min + 2 <= remaining && !is_crowded {
+            remaining = remaining.saturating_sub(min + 2);
+            shown.push((column, min));
         } else if rank < 4 {
             hidden.push(column);
         }
     }
-    for _ in 0..free {
-        let wrapped = shown.iter_mut().filter(|(column, width)| *width < needs[*column]);
+    for _ in 0..remaining {
+        let wrapped = shown.iter_mut().filter(|(column, width)| *width < content_widths[*column]);
         if let Some((_, width)) = wrapped.min_by_key(|(_, width)| *width) {
             *width += 1;
         }
@@ -162,9 +162,9 @@ fn select(
 }
 
 /// Wraps the values of label and value pairs.
-pub fn pairs(rows: &[Vec<String>], space: usize) -> Vec<Vec<String>> {
-    let labels = rows.iter().map(|row| text::width(&row[0])).max().unwrap_or(0);
-    wrap(rows, &[(0, labels), (1, space.saturating_sub(labels + 2).max(WRAP_MIN))])
+pub fn wrap_pairs(rows: &[Vec<String>], space: usize) -> Vec<Vec<String>> {
+    let label_width = rows.iter().map(|row| text::width(&row[0])).max().unwrap_or(0);
+    wrap(rows, &[(0, label_width), (1, space.saturating_sub(label_width + 2).max(WRAP_MIN))])
 }
 
 /// Selects columns by index and width, and continues long cells on further lines.

@@ -31,28 +31,28 @@ fn tables_align_wide_names_and_escape_controls() {
 #[test]
 fn json_is_one_array_and_keeps_unknown_fields() {
     let text = list(Output::Json, &shape::CALL, &calls());
-    let back: Value = serde_json::from_str(&text).expect("valid JSON");
-    assert_eq!(back, Value::Array(calls()));
+    let parsed: Value = serde_json::from_str(&text).expect("valid JSON");
+    assert_eq!(parsed, Value::Array(calls()));
     assert!(!text.chars().any(|c| c.is_control() && c != '\n'), "{text:?}");
     assert_eq!(list(Output::Json, &shape::CALL, &[]), "[]\n");
 }
 
 #[test]
-fn csv_has_the_fields_of_the_interface() {
+fn csv_uses_api_field_names() {
     insta::assert_snapshot!("calls_csv", list(Output::Csv, &shape::CALL, &calls()));
     insta::assert_snapshot!("calls_csv_none", list(Output::Csv, &shape::CALL, &[]));
 }
 
 #[test]
-fn one_thing_shows_each_field_and_its_parts() {
-    insta::assert_snapshot!("call_one", one(Output::Table, &shape::CALL, &calls()[0]));
+fn single_object_shows_fields_and_nested_tables() {
+    insta::assert_snapshot!("call_one", item(Output::Table, &shape::CALL, &calls()[0]));
     let node = json!({"id": "node_1", "state": "up", "service_addresses":
         ["127.0.0.1", "127.0.0.4"], "term": null});
-    insta::assert_snapshot!("node_one", one(Output::Table, &shape::NODE, &node));
+    insta::assert_snapshot!("node_one", item(Output::Table, &shape::NODE, &node));
 }
 
 #[test]
-fn agents_read_the_mark_on_a_recording_in_the_list() {
+fn recording_list_shows_the_review_score() {
     let recording = |text: &str| {
         json!({"id": "rec_1", "review": {"mark": 4, "text": text, "by": "sue",
             "at": "2026-11-22T01:38:36.000Z"}})
@@ -65,27 +65,27 @@ fn agents_read_the_mark_on_a_recording_in_the_list() {
 }
 
 #[test]
-fn sound_is_told_in_milliseconds_and_per_cent() {
+fn audio_quality_is_shown_in_milliseconds_and_percent() {
     let line = json!({"leg": "leg_1", "way": "from", "party": "1001", "mos": 4.39,
         "loss_permille": 12, "jitter_ms": 7, "round_trip_ms": null, "silent_ms": 50_000});
     let text = list(Output::Table, &shape::QUALITY, &[line]);
-    for wanted in ["4.39", "1.2%", "7 ms", "0:50"] {
-        assert!(text.contains(wanted), "{text}");
+    for expected in ["4.39", "1.2%", "7 ms", "0:50"] {
+        assert!(text.contains(expected), "{text}");
     }
 }
 
 #[test]
-fn table_of_calls_names_the_parties_that_are_there_now() {
-    let passed = [json!({"from": "1001", "from_name": "Anna", "to": "1002", "now_to": null,
+fn call_table_shows_current_parties() {
+    let transferred = [json!({"from": "1001", "from_name": "Anna", "to": "1002", "now_to": null,
         "now_from": {"number": "1003", "name": null, "talks": true}})];
-    let table = list(Output::Table, &shape::CALL, &passed);
+    let table = list(Output::Table, &shape::CALL, &transferred);
     assert!(table.contains("1003") && table.contains("1002"), "{table}");
     assert!(!table.contains("1001") && !table.contains("Anna"), "{table}");
-    assert!(list(Output::Csv, &shape::CALL, &passed).contains("1001"));
+    assert!(list(Output::Csv, &shape::CALL, &transferred).contains("1001"));
 }
 
 #[test]
-fn call_data_is_listed_whatever_its_variables_are_called() {
+fn call_data_is_listed_regardless_of_variable_names() {
     let data = json!({"account": "42", "segment": "gold"});
     assert_eq!(super::table::cell("call_data", &data), "account=42, segment=gold");
 }

@@ -22,8 +22,8 @@ fn record() -> Value {
 }
 
 #[test]
-fn text_is_no_formula_and_numbers_keep_their_digits() {
-    for (text, wanted) in [
+fn csv_escapes_formulas_and_phone_numbers() {
+    for (text, expected) in [
         ("=1+1", "'=1+1"),
         ("+4930123450", "'+4930123450"),
         ("@SUM(A1)", "'@SUM(A1)"),
@@ -34,14 +34,14 @@ fn text_is_no_formula_and_numbers_keep_their_digits() {
         ("0", "0"),
         ("王伟", "王伟"),
     ] {
-        assert_eq!(csv_text(Cell::Text(text.to_owned())), wanted);
+        assert_eq!(csv_text(Cell::Text(text.to_owned())), expected);
     }
 }
 
 #[test]
-fn the_proof_of_a_statement_shows_that_a_minute_has_begun() {
-    let folder = tempfile::tempdir().expect("a temporary directory");
-    let (path, zone) = (folder.path().join("proof.csv"), zone("Europe/Berlin"));
+fn statement_export_keeps_exact_durations() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let (path, zone) = (dir.path().join("proof.csv"), zone("Europe/Berlin"));
     let mut sheet = Sheet::with_layout(&path, None, &zone, Layout::for_statement()).expect("sheet created");
     let call = json!({"wait_ms": 20_004, "talk_ms": 60_400});
     sheet.add(&call).expect("added");
@@ -51,9 +51,9 @@ fn the_proof_of_a_statement_shows_that_a_minute_has_begun() {
 }
 
 #[test]
-fn a_german_file_has_semicolons_and_local_times() {
-    let folder = tempfile::tempdir().expect("a temporary directory");
-    let path = folder.path().join("calls.csv");
+fn german_csv_uses_semicolons_and_local_times() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let path = dir.path().join("calls.csv");
     let mut sheet = Sheet::create(&path, None, &zone("Europe/Berlin")).expect("sheet created");
     sheet.add(&record()).expect("added");
     assert!(!path.exists(), "the file is renamed only when complete");
@@ -69,14 +69,14 @@ fn a_german_file_has_semicolons_and_local_times() {
         ("UTC", Separator::Comma),
         ("Europe/Vienna", Separator::Semicolon),
     ] {
-        assert_eq!(Separator::usual(&zone(name)), separator, "{name}");
+        assert_eq!(Separator::default_for(&zone(name)), separator, "{name}");
     }
 }
 
 #[test]
-fn a_workbook_has_numbers_as_text_and_local_times() {
-    let folder = tempfile::tempdir().expect("a temporary directory");
-    let path = folder.path().join("calls.xlsx");
+fn workbook_stores_phone_numbers_as_text_and_local_times() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let path = dir.path().join("calls.xlsx");
     let mut sheet = Sheet::create(&path, None, &zone("Europe/Berlin")).expect("sheet created");
     sheet.add(&record()).expect("added");
     sheet.finish().expect("written");
@@ -98,10 +98,10 @@ fn a_workbook_has_numbers_as_text_and_local_times() {
 }
 
 #[test]
-fn decimal_numbers_are_written_as_excel_reads_them() {
-    let folder = tempfile::tempdir().expect("a temporary directory");
-    let path = folder.path().join("a.csv");
-    for (name, wanted) in [("Europe/Berlin", "12,5"), ("Asia/Shanghai", "12.5")] {
+fn decimals_use_the_locale_decimal_mark() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let path = dir.path().join("a.csv");
+    for (name, expected) in [("Europe/Berlin", "12,5"), ("Asia/Shanghai", "12.5")] {
         let column = Column { heading: "=price".to_owned(), width: 9, field: "price".to_owned(), kind: Kind::Decimal };
         let layout = Layout { name: "a".to_owned(), columns: vec![column] };
         let mut sheet = Sheet::with_layout(&path, None, &zone(name), layout).expect("sheet created");
@@ -110,24 +110,24 @@ fn decimal_numbers_are_written_as_excel_reads_them() {
         }
         sheet.finish().expect("written");
         let text = std::fs::read_to_string(&path).expect("readable file");
-        assert_eq!(text, format!("\u{feff}'=price\r\n{wanted}\r\ncheap\r\n"));
+        assert_eq!(text, format!("\u{feff}'=price\r\n{expected}\r\ncheap\r\n"));
     }
 }
 
 #[test]
-fn a_broken_export_leaves_no_file() {
-    let folder = tempfile::tempdir().expect("a temporary directory");
+fn aborted_export_leaves_no_file() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
     for name in ["calls.csv", "calls.xlsx"] {
-        let path = folder.path().join(name);
+        let path = dir.path().join(name);
         let mut sheet = Sheet::create(&path, None, &TimeZone::UTC).expect("sheet created");
         sheet.add(&record()).expect("added");
     }
-    let left = std::fs::read_dir(folder.path()).expect("readable directory").count();
-    assert_eq!(left, 0);
+    let remaining_files = std::fs::read_dir(dir.path()).expect("readable directory").count();
+    assert_eq!(remaining_files, 0);
 }
 
 /// Peak resident memory of this process, in kB.
-fn memory_kb() -> u64 {
+fn peak_memory_kb() -> u64 {
     let status = std::fs::read_to_string("/proc/self/status").expect("Linux");
     let line = status.lines().find(|line| line.starts_with("VmHWM:"));
     let digits: String = line.expect("a VmHWM line").chars().filter(char::is_ascii_digit).collect();
@@ -136,27 +136,27 @@ fn memory_kb() -> u64 {
 
 #[test]
 #[ignore = "make test-long PART=crates"]
-fn more_rows_than_a_sheet_holds_need_little_memory() {
-    let folder = tempfile::tempdir().expect("a temporary directory");
-    let before = memory_kb();
+fn multi_sheet_export_uses_bounded_memory() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let before = peak_memory_kb();
     let record = record();
     for name in ["calls.csv", "calls.xlsx"] {
-        let path = folder.path().join(name);
+        let path = dir.path().join(name);
         let mut sheet = Sheet::create(&path, None, &zone("Asia/Shanghai")).expect("sheet created");
         for _ in 0..1_100_000 {
             sheet.add(&record).expect("added");
         }
         sheet.finish().expect("written");
         let bytes = std::fs::metadata(&path).expect("file metadata").len();
-        println!("{name}: {bytes} bytes, {} kB of memory", memory_kb());
+        println!("{name}: {bytes} bytes, {} kB of memory", peak_memory_kb());
     }
-    let more = memory_kb() - before;
-    assert!(more < 50_000, "{more} kB");
+    let growth = peak_memory_kb() - before;
+    assert!(growth < 50_000, "{growth} kB");
 }
 
 #[test]
 fn imported_numbers_are_exported_unchanged() {
-    for (text, wanted) in [("-5.00", "-5.00"), ("01234", "01234"), ("2123000005", "2123000005"), ("-5+1", "'-5+1")] {
-        assert_eq!(csv_text(Cell::of(&text.into(), Kind::Imported, &TimeZone::UTC)), wanted);
+    for (text, expected) in [("-5.00", "-5.00"), ("01234", "01234"), ("2123000005", "2123000005"), ("-5+1", "'-5+1")] {
+        assert_eq!(csv_text(Cell::from_value(&text.into(), Kind::Imported, &TimeZone::UTC)), expected);
     }
 }

@@ -11,44 +11,44 @@ mod nodes;
 mod retries;
 mod tables;
 
-type Answers = BTreeMap<&'static str, (u16, &'static str)>;
+type Responses = BTreeMap<&'static str, (u16, &'static str)>;
 
 /// A mock node that serves a canned response per `METHOD path` and records the requests.
-struct TinyNode {
+struct MockNode {
     url: String,
-    asked: Arc<Mutex<Vec<String>>>,
+    requests: Arc<Mutex<Vec<String>>>,
 }
 
-impl TinyNode {
-    fn start(answers: &[(&'static str, u16, &'static str)]) -> Self {
+impl MockNode {
+    fn start(responses: &[(&'static str, u16, &'static str)]) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").expect("a free port on loopback");
         let url = format!("http://{}", listener.local_addr().expect("a bound address"));
-        let answers: Answers = answers.iter().map(|(request, status, body)| (*request, (*status, *body))).collect();
-        let asked = Arc::new(Mutex::new(Vec::new()));
-        let book = Arc::clone(&asked);
+        let responses: Responses = responses.iter().map(|(request, status, body)| (*request, (*status, *body))).collect();
+        let requests = Arc::new(Mutex::new(Vec::new()));
+        let request_log = Arc::clone(&requests);
         std::thread::spawn(move || {
             for socket in listener.incoming().flatten() {
-                let (answers, book) = (answers.clone(), Arc::clone(&book));
-                std::thread::spawn(move || serve(socket, &answers, &book));
+                let (responses, request_log) = (responses.clone(), Arc::clone(&request_log));
+                std::thread::spawn(move || serve(socket, &responses, &request_log));
             }
         });
-        Self { url, asked }
+        Self { url, requests }
     }
 
-    fn run(&self, words: &[&str]) -> Output {
-        run(&self.url, words)
+    fn run(&self, args: &[&str]) -> Output {
+        run(&self.url, args)
     }
 
     /// The requests received, excluding credential and node discovery.
-    fn asked(&self) -> Vec<String> {
-        let asked = self.asked.lock().expect("lock not poisoned");
-        let by_itself = ["/health/files", "/v1/nodes/addresses"];
-        let is_wanted = |one: &&String| !by_itself.iter().any(|path| one.contains(path));
-        asked.iter().filter(is_wanted).cloned().collect()
+    fn requests(&self) -> Vec<String> {
+        let requests = self.requests.lock().expect("lock not poisoned");
+        let discovery_paths = ["/health/files", "/v1/nodes/addresses"];
+        let is_explicit = |request: &&String| !discovery_paths.iter().any(|path| request.contains(path));
+        requests.iter().filter(is_explicit).cloned().collect()
     }
 }
 
-fn serve(socket: TcpStream, answers: &Answers, book: &Mutex<Vec<String>>) {
+fn serve(socket: TcpStream, responses: &Responses, request_log: &Mutex<Vec<String>>) {
     let mut reader = BufReader::new(socket);
     loop {
         let mut head = Vec::new();
@@ -77,10 +77,10 @@ fn serve(socket: TcpStream, answers: &Answers, book: &Mutex<Vec<String>>) {
         let request = head[0].trim_end_matches(" HTTP/1.1").to_owned();
         let token = header("authorization").unwrap_or_default();
         let body = String::from_utf8_lossy(&body).into_owned();
-        book.lock().expect("lock not poisoned").push(format!("{request} {token} {body}"));
-        let (status, answer) = answers.get(request.as_str()).copied().unwrap_or((404, ""));
-        let length = answer.len();
-        let text = format!("HTTP/1.1 {status} X\r\nContent-Length: {length}\r\n\r\n{answer}");
+        request_log.lock().expect("lock not poisoned").push(format!("{request} {token} {body}"));
+        let (status, response) = responses.get(request.as_str()).copied().unwrap_or((404, ""));
+        let length = response.len();
+        let text = format!("HTTP/1.1 {status} X\r\nContent-Length: {length}\r\n\r\n{response}");
         if reader.get_mut().write_all(text.as_bytes()).is_err() {
             return;
         }
@@ -102,12 +102,12 @@ fn read_chunks(reader: &mut impl BufRead) -> Vec<u8> {
     }
 }
 
-fn run(api: &str, words: &[&str]) -> Output {
+fn run(api: &str, args: &[&str]) -> Output {
     Command::new(env!("CARGO_BIN_EXE_strowger"))
         .env_remove("STROWGER_TOKEN_FILE")
         .env_remove("STROWGER_CA_FILE")
         .env("STROWGER_API", api)
-        .args(words)
+        .args(args)
         .output()
         .expect("the binary runs")
 }
@@ -142,8 +142,8 @@ const REFUSED: &str = r#"{"error":{"code":"SW0310","what":"agent a1 is not signe
     "where":"agent a1","next":"sign the agent in"}}"#;
 
 #[test]
-fn a_list_in_each_form() {
-    let node = TinyNode::start(&[("GET /v1/agents", 200, AGENTS)]);
+fn list_prints_as_table_json_and_csv() {
+    let node = MockNode::start(&[("GET /v1/agents", 200, AGENTS)]);
     let table = node.run(&["agent", "list"]);
     assert_eq!(
         stdout(&table),
@@ -152,8 +152,8 @@ fn a_list_in_each_form() {
     );
     let json = node.run(&["agent", "list", "--output", "json"]);
     let sent: serde_json::Value = serde_json::from_str(AGENTS).expect("JSON");
-    let came: serde_json::Value = serde_json::from_str(&stdout(&json)).expect("JSON");
-    assert_eq!(came, sent);
+    let printed: serde_json::Value = serde_json::from_str(&stdout(&json)).expect("JSON");
+    assert_eq!(printed, sent);
     let csv = node.run(&["--output", "csv", "agent", "list"]);
     assert_eq!(
         stdout(&csv),
@@ -164,14 +164,14 @@ fn a_list_in_each_form() {
         assert_eq!((code(&output), stderr(&output)), (0, String::new()));
     }
     let extensions = r#"[{"extension":"1001","name":"Anna Meyer","registrations":1}]"#;
-    let node = TinyNode::start(&[("GET /v1/extensions", 200, extensions)]);
+    let node = MockNode::start(&[("GET /v1/extensions", 200, extensions)]);
     let table = stdout(&node.run(&["extension", "list"]));
     assert!(table.contains("1001       Anna Meyer"), "{table}");
 }
 
 #[test]
-fn times_are_local_without_access_to_the_cluster() {
-    let node = TinyNode::start(&[
+fn times_are_local_without_cluster_read_permission() {
+    let node = MockNode::start(&[
         ("GET /v1/agents", 200, AGENTS),
         ("GET /v1/cluster", 403, REFUSED),
         ("GET /v1/session", 200, r#"{"timezone":"Europe/Berlin"}"#),
@@ -182,14 +182,14 @@ fn times_are_local_without_access_to_the_cluster() {
 
 #[test]
 fn each_outcome_has_its_exit_code() {
-    let node = TinyNode::start(&[
+    let node = MockNode::start(&[
         ("GET /v1/agents", 200, "[]"),
         ("POST /v1/commands", 409, REFUSED),
         ("GET /v1/queues", 401, ""),
         ("GET /v1/trunks", 503, ""),
         ("GET /v1/calls", 200, "<html>"),
     ]);
-    for (words, expected, text) in [
+    for (args, expected, text) in [
         (&["agent", "list"][..], 0, ""),
         (&["agent", "pause", "a1"], 1, "SW0310 agent a1 is not signed in; agent a1; sign the"),
         (&["queue", "list"], 1, "SW0911 "),
@@ -203,15 +203,15 @@ fn each_outcome_has_its_exit_code() {
         (&["--api", "http://192.0.2.1:80", "agent", "list"], 2, "SW0910 "),
         (&["console"], 2, "SW0909 "),
     ] {
-        let output = node.run(words);
-        assert_eq!(code(&output), expected, "{words:?}: {}", stderr(&output));
-        assert!(stderr(&output).starts_with(text), "{words:?}: {}", stderr(&output));
-        assert!(stderr(&output).lines().count() <= 1, "{words:?}: {}", stderr(&output));
+        let output = node.run(args);
+        assert_eq!(code(&output), expected, "{args:?}: {}", stderr(&output));
+        assert!(stderr(&output).starts_with(text), "{args:?}: {}", stderr(&output));
+        assert!(stderr(&output).lines().count() <= 1, "{args:?}: {}", stderr(&output));
     }
 }
 
 #[test]
-fn nobody_there_is_exit_code_4_in_the_form_asked_for() {
+fn unreachable_node_exits_4_in_the_requested_format() {
     let output = run(&dead_url(), &["node", "list"]);
     assert_eq!(code(&output), 4);
     assert!(stderr(&output).starts_with("SW0902 no node reachable; http://127.0.0.1:"));
@@ -229,21 +229,21 @@ fn nobody_there_is_exit_code_4_in_the_form_asked_for() {
 }
 
 #[test]
-fn a_refused_export_leaves_the_file_that_was_there() {
-    let node = TinyNode::start(&[("GET /v1/recordings/", 404, REFUSED)]);
-    let folder = tempfile::tempdir().expect("a temporary directory");
-    let file = folder.path().join("call.wav");
+fn refused_export_keeps_the_existing_file() {
+    let node = MockNode::start(&[("GET /v1/recordings/", 404, REFUSED)]);
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let file = dir.path().join("call.wav");
     std::fs::write(&file, "older").expect("written");
     let name = file.to_str().expect("UTF-8");
     let output = node.run(&["recording", "export", "rec_0000000001A45", name]);
     assert_ne!(code(&output), 0, "{}", stdout(&output));
     assert_eq!(std::fs::read(&file).expect("still there"), b"older");
-    assert_eq!(folder.path().read_dir().expect("a readable directory").count(), 1);
+    assert_eq!(dir.path().read_dir().expect("a readable directory").count(), 1);
 }
 
 #[test]
-fn the_next_node_is_asked_when_one_is_dead() {
-    let node = TinyNode::start(&[("GET /v1/agents", 200, "[]"), ("POST /v1/commands", 200, "{}")]);
+fn commands_fail_over_to_the_next_node() {
+    let node = MockNode::start(&[("GET /v1/agents", 200, "[]"), ("POST /v1/commands", 200, "{}")]);
     let api = format!("{},{}", dead_url(), node.url);
     assert_eq!(code(&run(&api, &["agent", "list"])), 0);
     let output = run(&api, &["agent", "ready", "a1"]);
@@ -251,13 +251,13 @@ fn the_next_node_is_asked_when_one_is_dead() {
 }
 
 #[test]
-fn commands_and_the_token_go_over_the_wire_as_agreed() {
-    let folder = tempfile::tempdir().expect("a temporary directory");
-    let token = folder.path().join("token");
+fn commands_and_token_match_the_wire_format() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let token = dir.path().join("token");
     std::fs::write(&token, "s3cret\n").expect("written");
     let token = token.to_str().expect("UTF-8");
-    let node = TinyNode::start(&[("POST /v1/commands", 200, r#"{"id":"x","outcome":"done"}"#)]);
-    for (words, fields) in [
+    let node = MockNode::start(&[("POST /v1/commands", 200, r#"{"id":"x","outcome":"done"}"#)]);
+    for (args, fields) in [
         (
             &["agent", "sign-in", "a1", "--extension", "1002"][..],
             r#""type":"agent_sign_in","agent":"a1","extension":"1002"}"#,
@@ -270,11 +270,11 @@ fn commands_and_the_token_go_over_the_wire_as_agreed() {
         ),
         (&["node", "undrain", "2"], r#""type":"node_undrain","node":"node_2"}"#),
     ] {
-        let words = [&["--token-file", token], words].concat();
-        assert_eq!(code(&node.run(&words)), 0);
-        let asked = node.asked().pop().expect("a request");
-        assert!(asked.starts_with("POST /v1/commands Bearer s3cret {\"id\":\"cmd_"), "{asked}");
-        assert!(asked.ends_with(fields), "{asked}");
+        let args = [&["--token-file", token], args].concat();
+        assert_eq!(code(&node.run(&args)), 0);
+        let request = node.requests().pop().expect("a request");
+        assert!(request.starts_with("POST /v1/commands Bearer s3cret {\"id\":\"cmd_"), "{request}");
+        assert!(request.ends_with(fields), "{request}");
     }
     let output = node.run(&["call", "hangup", "call_1", "-o", "json"]);
     let outcome: serde_json::Value = serde_json::from_str(&stdout(&output)).expect("JSON");
@@ -282,68 +282,68 @@ fn commands_and_the_token_go_over_the_wire_as_agreed() {
 }
 
 #[test]
-fn link_made_at_the_exchange_works_elsewhere_too() {
+fn recording_link_uses_the_external_address() {
     let link = r#"{"path":"/listen/rec_1.x","expires_at":"2026-11-22T02:00:00.000Z"}"#;
     let nodes = r#"[{"id":"node_1","address":"192.0.2.11","state":"up"}]"#;
-    let node = TinyNode::start(&[("POST /v1/recordings/rec_1/link", 200, link), ("GET /v1/nodes", 200, nodes)]);
+    let node = MockNode::start(&[("POST /v1/recordings/rec_1/link", 200, link), ("GET /v1/nodes", 200, nodes)]);
     let link = stdout(&node.run(&["recording", "link", "rec_1"]));
     assert!(link.starts_with("https://192.0.2.11:"), "{link}");
     assert!(link.ends_with("/listen/rec_1.x\n"), "{link}");
 }
 
 #[test]
-fn a_new_phone_is_answered_with_the_address_to_enter() {
+fn phone_add_prints_the_provisioning_url() {
     let url = r#"{"mac":"001565abcdef","url":"http://192.0.2.10:8088/"}"#;
-    let node = TinyNode::start(&[("POST /v1/phones", 200, url)]);
-    let words = ["phone", "add", "00:15:65:AB:CD:EF", "1007", "--model", "yealink-t4x"];
-    let output = node.run(&words);
-    let told = "provisioning URL for the phone: http://192.0.2.10:8088/\n";
-    assert_eq!((code(&output), stdout(&output).as_str()), (0, told));
-    let asked = node.asked().pop().expect("a request");
-    let wish = r#"{"mac":"00:15:65:AB:CD:EF","extensions":["1007"],"model":"yealink-t4x","#;
-    assert!(asked.contains(wish), "{asked}");
+    let node = MockNode::start(&[("POST /v1/phones", 200, url)]);
+    let args = ["phone", "add", "00:15:65:AB:CD:EF", "1007", "--model", "yealink-t4x"];
+    let output = node.run(&args);
+    let expected = "provisioning URL for the phone: http://192.0.2.10:8088/\n";
+    assert_eq!((code(&output), stdout(&output).as_str()), (0, expected));
+    let sent = node.requests().pop().expect("a request");
+    let request = r#"{"mac":"00:15:65:AB:CD:EF","extensions":["1007"],"model":"yealink-t4x","#;
+    assert!(sent.contains(request), "{sent}");
 
-    let nowhere = r#"{"mac":"001565abcdef","url":null}"#;
-    let node = TinyNode::start(&[("POST /v1/phones", 200, nowhere)]);
-    assert!(stdout(&node.run(&words)).contains("[provisioning]"));
+    let no_url = r#"{"mac":"001565abcdef","url":null}"#;
+    let node = MockNode::start(&[("POST /v1/phones", 200, no_url)]);
+    assert!(stdout(&node.run(&args)).contains("[provisioning]"));
 }
 
 #[test]
-fn tokens_are_printed_once_and_the_file_in_use_is_renewed() {
-    let folder = tempfile::tempdir().expect("a temporary directory");
-    let file = folder.path().join("admin.token");
+fn token_create_prints_and_renew_updates_the_file() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let file = dir.path().join("admin.token");
     std::fs::write(&file, "old\n").expect("written");
-    let made = r#"{"token":"tok_1.secret","id":"tok_1","expires_at":null}"#;
+    let created = r#"{"token":"tok_1.secret","id":"tok_1","expires_at":null}"#;
     let renewed = r#"{"token":"new","was_used":true}"#;
-    let node = TinyNode::start(&[("POST /v1/tokens", 200, made), ("POST /v1/tokens/renew-admin", 200, renewed)]);
+    let node = MockNode::start(&[("POST /v1/tokens", 200, created), ("POST /v1/tokens/renew-admin", 200, renewed)]);
     let file = file.to_str().expect("plain ASCII");
-    let words = ["--token-file", file, "token", "create", "--role", "reader"];
-    let output = node.run(&words);
+    let args = ["--token-file", file, "token", "create", "--role", "reader"];
+    let output = node.run(&args);
     assert_eq!((code(&output), stdout(&output)), (0, "tok_1.secret\n".into()));
-    let output = node.run(&[&words[..3], &["renew-admin"]].concat());
+    let output = node.run(&[&args[..3], &["renew-admin"]].concat());
     assert_eq!((code(&output), stdout(&output)), (0, "done\n".into()));
     assert_eq!(std::fs::read_to_string(file).expect("readable file"), "new\n");
-    let asked = node.asked();
-    assert!(asked[0].contains(r#""role":"reader""#), "{asked:?}");
+    let requests = node.requests();
+    assert!(requests[0].contains(r#""role":"reader""#), "{requests:?}");
     let output = node.run(&["token", "create", "--role", "boss"]);
     assert_eq!(code(&output), 2, "no such role");
 }
 
 #[test]
-fn draining_waits_until_no_call_is_left_and_says_how_many_are() {
+fn drain_waits_for_calls_and_reports_the_count() {
     let done = ("POST /v1/commands", 200, r#"{"id":"x","outcome":"done"}"#);
-    let empty = TinyNode::start(&[done, ("GET /v1/nodes/node_2", 200, DRAINED)]);
+    let empty = MockNode::start(&[done, ("GET /v1/nodes/node_2", 200, DRAINED)]);
     let output = empty.run(&["node", "drain", "2"]);
     assert_eq!((code(&output), stdout(&output)), (0, "done\n".to_owned()));
     assert_eq!(stderr(&output), "node_2 has 0 calls\n");
-    let asked = empty.asked();
-    assert!(asked[0].ends_with(r#""type":"node_drain","node":"node_2"}"#), "{asked:?}");
+    let requests = empty.requests();
+    assert!(requests[0].ends_with(r#""type":"node_drain","node":"node_2"}"#), "{requests:?}");
     let output = empty.run(&["node", "drain", "2", "-o", "json"]);
     let outcome: serde_json::Value = serde_json::from_str(&stdout(&output)).expect("JSON");
     assert_eq!(outcome["outcome"], "done");
     assert_eq!(stderr(&output), "");
 
-    let busy = TinyNode::start(&[done, ("GET /v1/nodes/node_2", 200, DRAINING)]);
+    let busy = MockNode::start(&[done, ("GET /v1/nodes/node_2", 200, DRAINING)]);
     let output = busy.run(&["node", "drain", "2", "--within-s", "0"]);
     assert_eq!((code(&output), stdout(&output)), (4, String::new()));
     assert_eq!(
@@ -354,31 +354,31 @@ fn draining_waits_until_no_call_is_left_and_says_how_many_are() {
 }
 
 #[test]
-fn a_site_is_sent_with_its_files_and_the_change_is_shown() {
-    let folder = tempfile::tempdir().expect("a temporary directory");
-    let site = folder.path().join("site.toml");
+fn site_apply_sends_attachments_and_prints_the_diff() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let site = dir.path().join("site.toml");
     std::fs::write(&site, "[[queue]]\nname = \"main\"\nmusic = \"hold.wav\"\n").expect("written");
     let change = r#"{"version":4,"dry_run":false,"diff":["+ queue main"],"calls_affected":0,
         "agents_affected":2,"generated":[{"extension":"1001","password":"abc"}],
         "warnings":["nobody reaches extension 112"]}"#;
-    let node = TinyNode::start(&[("POST /v1/site", 200, change)]);
-    let words = ["site", "apply", site.to_str().expect("UTF-8")];
-    let missing = node.run(&words);
+    let node = MockNode::start(&[("POST /v1/site", 200, change)]);
+    let args = ["site", "apply", site.to_str().expect("UTF-8")];
+    let missing = node.run(&args);
     assert_eq!(code(&missing), 5);
     assert!(stderr(&missing).contains("site.toml:3"), "{}", stderr(&missing));
-    std::fs::write(folder.path().join("hold.wav"), "RIFF").expect("written");
-    let applied = node.run(&words);
+    std::fs::write(dir.path().join("hold.wav"), "RIFF").expect("written");
+    let applied = node.run(&args);
     assert_eq!(
         stdout(&applied),
         "+ queue main\nactive: version 4; 0 calls, 2 agents affected\n\n\
          generated passwords (shown only once)\nEXTENSION  PASSWORD\n1001       abc\n\
          warning: nobody reaches extension 112\n"
     );
-    assert!(node.asked()[0].contains(r#""attachments":{"hold.wav":"UklGRg=="}"#));
-    let wrong = r#"{"error":{"code":"SW0120","what":"unknown key rings","where":"site.toml:3",
+    assert!(node.requests()[0].contains(r#""attachments":{"hold.wav":"UklGRg=="}"#));
+    let invalid = r#"{"error":{"code":"SW0120","what":"unknown key rings","where":"site.toml:3",
         "next":"did you mean ring_s?"}}"#;
-    let node = TinyNode::start(&[("POST /v1/site", 422, wrong)]);
-    let refused = node.run(&words);
+    let node = MockNode::start(&[("POST /v1/site", 422, invalid)]);
+    let refused = node.run(&args);
     assert_eq!(code(&refused), 5);
     assert_eq!(stderr(&refused), "SW0120 unknown key rings; site.toml:3; did you mean ring_s?\n");
 }
@@ -391,19 +391,19 @@ const RECORDS: &str = r#"{"records":[{"id":"cdr_2","cursor":"0000000000000002","
 const NO_RECORDS: &str = r#"{"records":[],"next":null,"timezone":"Asia/Shanghai"}"#;
 
 #[test]
-fn records_come_page_by_page_and_by_the_clock_of_the_site() {
-    let node = TinyNode::start(&[
+fn cdr_list_paginates_and_uses_the_site_time_zone() {
+    let node = MockNode::start(&[
         ("GET /v1/cdrs/page?last=1&gave_up=true", 200, RECORDS),
         ("GET /v1/cdrs/page?last=100", 200, RECORDS),
         ("GET /v1/cdrs/page?last=99&before=0000000000000002", 200, NO_RECORDS),
         ("GET /v1/cdrs/page?limit=100&after=0000000000000001", 200, RECORDS),
         ("GET /v1/cdrs/page?limit=99&after=0000000000000002", 200, NO_RECORDS),
     ]);
-    let cut = node.run(&["cdr", "list", "--last", "1", "--gave-up"]);
+    let truncated = node.run(&["cdr", "list", "--last", "1", "--gave-up"]);
     let line = "2026-11-22 09:38:35+08  in         +4930123450  4008  -         abandoned";
-    assert!(stdout(&cut).contains(line));
-    let more = "older records: --before 0000000000000002; use --limit N for more\n";
-    assert_eq!((code(&cut), stderr(&cut).as_str()), (0, more));
+    assert!(stdout(&truncated).contains(line));
+    let hint = "older records: --before 0000000000000002; use --limit N for more\n";
+    assert_eq!((code(&truncated), stderr(&truncated).as_str()), (0, hint));
     let json = node.run(&["cdr", "list", "-o", "json"]);
     let records: serde_json::Value = serde_json::from_str(&stdout(&json)).expect("JSON");
     assert_eq!(records[0]["started_at"], "2026-11-22T01:38:35.123Z");
@@ -414,12 +414,12 @@ fn records_come_page_by_page_and_by_the_clock_of_the_site() {
 }
 
 #[test]
-fn a_figure_leads_to_its_calls() {
-    let figures = r#"[{"tenant":"t","of":"queue","name":"main","from_at":"2026-11-21T16:00:00Z",
+fn statistic_drills_down_to_its_calls() {
+    let stats = r#"[{"tenant":"t","of":"queue","name":"main","from_at":"2026-11-21T16:00:00Z",
         "to_at":"2026-11-22T02:00:00Z","offered":1,"answered":0,"abandoned":1,"sl_formula":"SL-D",
         "sl_words":"answered within 0:20, divided by all offered","sl_permille":0}]"#;
-    let node = TinyNode::start(&[
-        ("GET /v1/figures/intervals?of=queue&name=main&by=whole&from=today", 200, figures),
+    let node = MockNode::start(&[
+        ("GET /v1/figures/intervals?of=queue&name=main&by=whole&from=today", 200, stats),
         (
             "GET /v1/cdrs/page?last=1000&from=2026-11-21T16%3A00%3A00Z&to=2026-11-22T02%3A00%3A00Z\
              &queue=main&counted=abandoned",
@@ -431,52 +431,52 @@ fn a_figure_leads_to_its_calls() {
     let text = stdout(&today);
     assert!(text.contains("divided by all offered"), "{text}");
     let calls = node.run(&["figures", "--queue", "main", "--calls", "abandoned"]);
-    let told = (code(&calls), stdout(&calls));
-    assert_eq!(told, (0, "none\n".to_owned()), "{}", stderr(&calls));
+    let result = (code(&calls), stdout(&calls));
+    assert_eq!(result, (0, "none\n".to_owned()), "{}", stderr(&calls));
 }
 
 #[test]
 fn lists_are_filtered_and_sorted() {
     let queues = r#"[{"name":"a","waiting":0},{"name":"b","waiting":2},{"name":"c","waiting":7}]"#;
-    let node = TinyNode::start(&[("GET /v1/queues", 200, queues)]);
-    let words = ["queue", "list", "--waiting", "--sort", "-WAITING", "-o", "csv"];
+    let node = MockNode::start(&[("GET /v1/queues", 200, queues)]);
+    let args = ["queue", "list", "--waiting", "--sort", "-WAITING", "-o", "csv"];
     let names = |output: &Output| {
         let lines = stdout(output);
         let lines = lines.lines().skip(1);
         let names: Vec<String> = lines.map(|line| line.chars().take(1).collect()).collect();
         names.concat()
     };
-    assert_eq!(names(&node.run(&words)), "cb");
+    assert_eq!(names(&node.run(&args)), "cb");
     let unknown = node.run(&["queue", "list", "--sort", "COLOUR"]);
     assert_eq!(code(&unknown), 2);
     assert!(stderr(&unknown).contains("LONGEST"), "{}", stderr(&unknown));
 }
 
 #[test]
-fn one_record_is_shown_and_tells_why_no_agent_was_chosen() {
+fn cdr_show_and_why_explain_an_unqueued_call() {
     let record = r#"{"id":"cdr_2","call":"call_1","from":"1001","to":"1999","queue":null,
         "agent":null,"disposition":"rejected","sip_status":404,"q850":1,"exits":[],"segments":[]}"#;
-    let node = TinyNode::start(&[("GET /v1/cdrs/call_1", 200, record), ("GET /v1/calls/call_1/why", 200, "[]")]);
+    let node = MockNode::start(&[("GET /v1/cdrs/call_1", 200, record), ("GET /v1/calls/call_1/why", 200, "[]")]);
     let json = node.run(&["cdr", "show", "call_1", "--json"]);
-    let shown: serde_json::Value = serde_json::from_str(&stdout(&json)).expect("JSON");
-    assert_eq!(shown["sip_status"], 404);
+    let parsed: serde_json::Value = serde_json::from_str(&stdout(&json)).expect("JSON");
+    assert_eq!(parsed["sip_status"], 404);
     let table = stdout(&node.run(&["cdr", "show", "call_1"]));
     assert!(table.contains("404 unknown number"), "{table}");
     let why = node.run(&["why", "call_1"]);
-    let words = "the call was not queued, so no agent was selected: \
+    let expected = "the call was not queued, so no agent was selected: \
                  it was not connected (404 unknown number)\n";
-    assert_eq!((code(&why), stdout(&why).as_str()), (0, words));
+    assert_eq!((code(&why), stdout(&why).as_str()), (0, expected));
     assert_eq!(code(&node.run(&["cdr", "show", "call_2"])), 3);
 }
 
 #[test]
 fn records_are_exported_for_excel() {
-    let node = TinyNode::start(&[
+    let node = MockNode::start(&[
         ("GET /v1/cdrs/page?limit=1000", 200, RECORDS),
         ("GET /v1/cdrs/page?limit=1000&after=0000000000000002", 200, NO_RECORDS),
     ]);
-    let folder = tempfile::tempdir().expect("a temporary directory");
-    let path = |name: &str| folder.path().join(name).display().to_string();
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let path = |name: &str| dir.path().join(name).display().to_string();
     let csv = node.run(&["cdr", "export", &path("calls.csv")]);
     assert_eq!(code(&csv), 0, "{}", stderr(&csv));
     assert!(stdout(&csv).starts_with("exported 1 calls to "), "{}", stdout(&csv));
@@ -485,26 +485,26 @@ fn records_are_exported_for_excel() {
     assert!(lines[0].starts_with("\u{feff}Started,From,To,Result,"), "{text}");
     assert!(lines[1].starts_with("2026-11-22 09:38:35,'+4930123450,4008,abandoned,29,0,客服,,"), "{text}");
     let excel = node.run(&["cdr", "export", &path("calls.xlsx"), "-o", "json"]);
-    let told: serde_json::Value = serde_json::from_str(&stdout(&excel)).expect("JSON");
-    assert_eq!((&told["records"], &told["timezone"]), (&1.into(), &"Asia/Shanghai".into()));
+    let summary: serde_json::Value = serde_json::from_str(&stdout(&excel)).expect("JSON");
+    assert_eq!((&summary["records"], &summary["timezone"]), (&1.into(), &"Asia/Shanghai".into()));
     let bytes = std::fs::read(path("calls.xlsx")).expect("written");
     assert!(bytes.starts_with(b"PK"), "a workbook is a ZIP file");
-    let names = std::fs::read_dir(folder.path()).expect("readable directory").count();
-    assert_eq!(names, 2, "no other file is left");
+    let file_count = std::fs::read_dir(dir.path()).expect("readable directory").count();
+    assert_eq!(file_count, 2, "no other file is left");
     assert_eq!(code(&node.run(&["cdr", "export", &path("calls.txt")])), 2);
     assert_eq!(code(&node.run(&["cdr", "export", "/no/such/folder/calls.csv"])), 1);
 }
 
 #[test]
-fn a_file_is_kept_if_a_text_cannot_be_spoken() {
+fn failed_tts_keeps_the_existing_file() {
     let refusal = r#"{"error":{"code":"SW0230","what":"it is not installed","next":"install it"}}"#;
     let node =
-        TinyNode::start(&[("GET /v1/say?text=Hello", 200, "RIFF"), ("GET /v1/say?text=Hello&voice=xx", 422, refusal)]);
-    let folder = tempfile::tempdir().expect("a temporary directory");
-    let file = folder.path().join("menu.wav");
+        MockNode::start(&[("GET /v1/say?text=Hello", 200, "RIFF"), ("GET /v1/say?text=Hello&voice=xx", 422, refusal)]);
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let file = dir.path().join("menu.wav");
     let path = file.display().to_string();
-    let spoken = node.run(&["say", "Hello", "--out", &path]);
-    assert_eq!(code(&spoken), 0, "{}", stderr(&spoken));
+    let synthesised = node.run(&["say", "Hello", "--out", &path]);
+    assert_eq!(code(&synthesised), 0, "{}", stderr(&synthesised));
     let refused = node.run(&["say", "Hello", "--voice", "xx", "--out", &path]);
     assert_ne!(code(&refused), 0);
     assert!(stderr(&refused).contains("SW0230"), "{}", stderr(&refused));
@@ -512,15 +512,15 @@ fn a_file_is_kept_if_a_text_cannot_be_spoken() {
 }
 
 #[test]
-fn a_site_is_described_or_its_mistakes_are_named() {
-    let folder = tempfile::tempdir().expect("a temporary directory");
-    let site = folder.path().join("site.toml");
+fn site_check_prints_a_summary_or_errors() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let site = dir.path().join("site.toml");
     std::fs::write(&site, "[[queue]]\nmusic = \"hold.wav\"\n").expect("written");
-    let words = ["site", "check", site.to_str().expect("UTF-8")];
-    let fine = r#"{"mistakes":[],"missing":["no [[trunk]]"],
+    let args = ["site", "check", site.to_str().expect("UTF-8")];
+    let valid = r#"{"mistakes":[],"missing":["no [[trunk]]"],
         "topics":[{"title":"Numbers","lines":["4008 leads to queue main"]}],
         "warnings":["nobody reaches extension 112"]}"#;
-    let checked = TinyNode::start(&[("POST /v1/site/check", 200, fine)]).run(&words);
+    let checked = MockNode::start(&[("POST /v1/site/check", 200, valid)]).run(&args);
     assert_eq!(
         (code(&checked), stdout(&checked).as_str()),
         (
@@ -529,11 +529,11 @@ fn a_site_is_described_or_its_mistakes_are_named() {
              Warnings\n  nobody reaches extension 112\n"
         )
     );
-    let wrong = r#"{"mistakes":[
+    let invalid = r#"{"mistakes":[
         {"code":"SW0203","what":"[[queue]] lacks `name`","where":"site.toml:1","next":"add one"},
         {"code":"SW0208","what":"the file is missing","where":"site.toml:2","next":"put it there"}],
         "topics":[],"missing":[]}"#;
-    let checked = TinyNode::start(&[("POST /v1/site/check", 200, wrong)]).run(&words);
+    let checked = MockNode::start(&[("POST /v1/site/check", 200, invalid)]).run(&args);
     assert_eq!(
         (code(&checked), stderr(&checked).as_str()),
         (
@@ -545,15 +545,15 @@ fn a_site_is_described_or_its_mistakes_are_named() {
 }
 
 #[test]
-fn a_site_is_begun_and_explained_without_a_cluster() {
-    let folder = tempfile::tempdir().expect("a temporary directory");
-    let site = folder.path().join("site.toml").display().to_string();
+fn site_new_and_explain_work_without_a_cluster() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let site = dir.path().join("site.toml").display().to_string();
     let new = run(&dead_url(), &["site", "new", &site, "--name", "example"]);
     assert_eq!(code(&new), 0, "{}", stderr(&new));
     assert!(stdout(&new).contains("strowger site apply"), "{}", stdout(&new));
-    let again = run(&dead_url(), &["site", "new", &site, "--name", "example"]);
-    assert_eq!(code(&again), 1);
-    assert!(stderr(&again).starts_with("SW0921 "), "{}", stderr(&again));
+    let repeated = run(&dead_url(), &["site", "new", &site, "--name", "example"]);
+    assert_eq!(code(&repeated), 1);
+    assert!(stderr(&repeated).starts_with("SW0921 "), "{}", stderr(&repeated));
     let key = run(&dead_url(), &["site", "explain", "queue.ring_s"]);
     assert!(stdout(&key).contains("1 to 600"), "{}", stdout(&key));
     let unknown = run(&dead_url(), &["site", "explain", "rings"]);
@@ -562,7 +562,7 @@ fn a_site_is_begun_and_explained_without_a_cluster() {
 }
 
 #[test]
-fn doctor_says_what_is_wrong() {
+fn doctor_reports_failed_checks() {
     let cluster = r#"{"name":"t","id":"1","leader":"node_1","term":1,"applied":7,"nodes":1,
         "nodes_up":1,"feature_level":1,"service_addresses":[{"address":"127.0.0.1","node":"node_1",
         "epoch":1,"calls":0}]}"#;
@@ -571,7 +571,7 @@ fn doctor_says_what_is_wrong() {
         "service_addresses":["127.0.0.1"]}]"#;
     let overview = r#"{"at":"2026-11-22T01:00:00.000Z","calls":0,"registrations":0,"waiting":0,
         "longest_wait_ms":0,"agents":{},"figures":[],"alarms":[]}"#;
-    let fine = TinyNode::start(&[
+    let healthy = MockNode::start(&[
         ("GET /v1/cluster", 200, cluster),
         ("GET /v1/nodes", 200, nodes),
         ("GET /v1/figures", 200, "[]"),
@@ -580,30 +580,30 @@ fn doctor_says_what_is_wrong() {
         ("GET /v1/calls", 200, "[]"),
         ("GET /v1/extensions", 200, "[]"),
     ]);
-    let output = fine.run(&["doctor", "--output", "json"]);
+    let output = healthy.run(&["doctor", "--output", "json"]);
     assert_eq!(code(&output), 0, "{}{}", stdout(&output), stderr(&output));
     let checks: serde_json::Value = serde_json::from_str(&stdout(&output)).expect("JSON");
     assert_eq!(checks.as_array().map(Vec::len), Some(21));
-    let figures = r#"[{"tenant":"t","name":"main","queue":"main","offered":3,"answered":1,"abandoned":1,
+    let stats = r#"[{"tenant":"t","name":"main","queue":"main","offered":3,"answered":1,"abandoned":1,
         "overflowed":0,"callback_taken":0,"node_lost":0,"waiting":0,"answered_wait_ms":0,
         "talk_ms":0}]"#;
-    let wrong = TinyNode::start(&[
+    let unhealthy = MockNode::start(&[
         ("GET /v1/cluster", 200, cluster),
         ("GET /v1/nodes", 200, nodes),
-        ("GET /v1/figures", 200, figures),
+        ("GET /v1/figures", 200, stats),
         ("GET /v1/overview", 200, overview),
         ("GET /v1/trunks", 200, "[]"),
         ("GET /v1/calls", 200, "[]"),
         ("GET /v1/extensions", 200, "[]"),
     ]);
-    let output = wrong.run(&["doctor"]);
+    let output = unhealthy.run(&["doctor"]);
     assert_eq!(code(&output), 1);
     assert!(stdout(&output).contains("t main: offered 3, sum 2"), "{}", stdout(&output));
     assert!(stderr(&output).starts_with("SW0908 1 of 21 checks failed"), "{}", stderr(&output));
 }
 
 #[test]
-fn help_offers_every_verb() {
+fn help_lists_every_subcommand() {
     let output = run(&dead_url(), &["--help"]);
     assert_eq!(code(&output), 0);
     let help = stdout(&output);

@@ -3,7 +3,7 @@
 use super::*;
 
 /// Runs a write against a node that drops the first POST. Returns the exit code and the keys of all POSTs.
-fn after_a_lost_response(header: &'static str, command: &str) -> (i32, Vec<String>) {
+fn run_with_lost_response(header: &'static str, command: &str) -> (i32, Vec<String>) {
     let listener = TcpListener::bind("127.0.0.1:0").expect("a free port on loopback");
     let url = format!("http://{}", listener.local_addr().expect("a bound address"));
     let (sender, keys) = std::sync::mpsc::channel();
@@ -33,7 +33,7 @@ fn after_a_lost_response(header: &'static str, command: &str) -> (i32, Vec<Strin
 
 #[test]
 fn lost_write_is_retried_with_the_same_key() {
-    let (code, keys) = after_a_lost_response("Strowger-Idempotency-Window-Ms: 86400000\r\n", "call hangup call_1");
+    let (code, keys) = run_with_lost_response("Strowger-Idempotency-Window-Ms: 86400000\r\n", "call hangup call_1");
     assert_eq!((code, keys.len()), (0, 2));
     assert_eq!(keys[0], keys[1]);
 }
@@ -41,13 +41,13 @@ fn lost_write_is_retried_with_the_same_key() {
 #[test]
 fn lost_write_is_not_retried_if_its_key_was_ignored() {
     for header in ["", "Strowger-Idempotency-Window-Ms: 0\r\n"] {
-        let (code, keys) = after_a_lost_response(header, "call hangup call_1");
+        let (code, keys) = run_with_lost_response(header, "call hangup call_1");
         assert_eq!((code, keys.len()), (4, 1), "{header}");
     }
 }
 
 #[test]
-fn options_that_an_older_node_would_ignore_are_not_sent() {
+fn level_3_options_are_not_sent_to_older_nodes() {
     for command in [
         "call dial 1001 030123456 --customer-first",
         "call dial 1001 030123456 --caller-id +4930555010",
@@ -55,7 +55,7 @@ fn options_that_an_older_node_would_ignore_are_not_sent() {
         "token add --role supervisor --team north",
     ] {
         for (header, expected) in [("", (1, 0)), ("Strowger-Idempotency-Window-Ms: 86400000\r\n", (0, 2))] {
-            let (code, keys) = after_a_lost_response(header, command);
+            let (code, keys) = run_with_lost_response(header, command);
             assert_eq!((code, keys.len()), expected, "{command}");
         }
     }

@@ -10,24 +10,24 @@ fn exported_records_can_be_imported_again() {
         {"name":"serial","title":"Serial number","form":"text"}]}]"#;
     let records = r#"[{"kind":"purchase","id":"P1","customer":"C1","client":null,
         "fields":{"price":"499.5","product":"007","serial":"A\n-1"},"version":1}]"#;
-    let taken = r#"{"id":"x","state":"running","rows":0,"created":1,"updated":0,"unchanged":0,
+    let imported = r#"{"id":"x","state":"running","rows":0,"created":1,"updated":0,"unchanged":0,
         "rejected":0,"began_at":"","updated_at":"","ended_at":null}"#;
-    let node = TinyNode::start(&[
+    let node = MockNode::start(&[
         ("GET /v1/kinds", 200, kinds),
         ("GET /v1/records/purchase?limit=1000", 200, records),
         ("GET /v1/records/purchase?after=P1&limit=1000", 200, "[]"),
         ("GET /v1/cluster", 200, "{}"),
-        ("POST /v1/records/purchase/import", 200, taken),
+        ("POST /v1/records/purchase/import", 200, imported),
     ]);
-    let folder = tempfile::tempdir().expect("a temporary directory");
+    let dir = tempfile::tempdir().expect("a temporary directory");
     for name in ["a.csv", "a.xlsx"] {
-        let path = folder.path().join(name).display().to_string();
-        let written = node.run(&["record", "export", "purchase", &path]);
-        assert_eq!(code(&written), 0, "{}", stderr(&written));
-        let read = node.run(&["record", "import", "purchase", &path]);
-        assert_eq!(code(&read), 0, "{}", stderr(&read));
-        let asked = node.asked();
-        let sent = asked.iter().rfind(|one| one.starts_with("POST"));
+        let path = dir.path().join(name).display().to_string();
+        let export = node.run(&["record", "export", "purchase", &path]);
+        assert_eq!(code(&export), 0, "{}", stderr(&export));
+        let import = node.run(&["record", "import", "purchase", &path]);
+        assert_eq!(code(&import), 0, "{}", stderr(&import));
+        let requests = node.requests();
+        let sent = requests.iter().rfind(|request| request.starts_with("POST"));
         let sent = sent.expect("the rows were sent");
         let row = r#""fields":{"price":"499.5","product":"007","serial":"A\n-1"}"#;
         assert!(sent.contains(row), "{name}: {sent}");
@@ -38,11 +38,11 @@ fn exported_records_can_be_imported_again() {
 fn an_assumed_date_order_is_reported() {
     let site = r#"{"country":"49","timezone":"Europe/Berlin"}"#;
     let forbidden = r#"{"error":{"code":"SW0600","what":"not for agents","next":"-"}}"#;
-    let folder = tempfile::tempdir().expect("a temporary directory");
-    let path = folder.path().join("open.csv").display().to_string();
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let path = dir.path().join("open.csv").display().to_string();
     std::fs::write(&path, "Betreff;Due\nRouter;3/4/2025\n").expect("written");
     for (status, cluster, flags) in [(200, site, &["--dry-run"][..]), (403, forbidden, &[])] {
-        let node = TinyNode::start(&[
+        let node = MockNode::start(&[
             ("GET /v1/cases/kinds", 200, "[]"),
             ("GET /v1/cluster", status, cluster),
             ("GET /v1/session", 200, site),
@@ -54,24 +54,24 @@ fn an_assumed_date_order_is_reported() {
         for text in [stdout(&output), stderr(&output)] {
             assert!(text.contains("assuming --date-order dmy"), "{text}");
         }
-        let sent = node.asked().concat();
+        let sent = node.requests().concat();
         assert!(sent.contains(r#""due":"2025-04-03""#), "{sent}");
     }
 }
 
 #[test]
-fn an_audit_trail_that_is_cut_says_so() {
+fn truncated_audit_log_prints_a_hint() {
     let entry = r#"{"cursor":"01","at":"2026-11-22T01:00:00.000Z","by":"sue","token":null,
         "what":"site apply","on":"","outcome":"done","error":null}"#;
     let newest: &'static str = format!("[{}]", [entry; 100].join(",")).leak();
-    let node = TinyNode::start(&[("GET /v1/audit?last=100", 200, newest)]);
-    let cut = node.run(&["audit"]);
-    assert_eq!(code(&cut), 0, "{}", stderr(&cut));
-    let told = "showing the latest 100; use --limit N for more\n";
-    assert_eq!(stderr(&cut), told);
-    let asked_for = node.run(&["audit", "--last", "100"]);
-    assert_eq!(stderr(&asked_for), "");
-    assert_eq!(stderr(&node.run(&["audit", "list"])), told);
+    let node = MockNode::start(&[("GET /v1/audit?last=100", 200, newest)]);
+    let truncated = node.run(&["audit"]);
+    assert_eq!(code(&truncated), 0, "{}", stderr(&truncated));
+    let hint = "showing the latest 100; use --limit N for more\n";
+    assert_eq!(stderr(&truncated), hint);
+    let explicit = node.run(&["audit", "--last", "100"]);
+    assert_eq!(stderr(&explicit), "");
+    assert_eq!(stderr(&node.run(&["audit", "list"])), hint);
 }
 
 /// A list of rows in which each cursor is the row's number.
@@ -81,9 +81,9 @@ fn rows(numbers: std::ops::RangeInclusive<u32>) -> &'static str {
 }
 
 #[test]
-fn lists_that_are_cut_say_so_in_each_format() {
+fn truncated_lists_print_a_hint_in_every_format() {
     let tasks = vec![strowger_api::Task::default(); 100];
-    let node = TinyNode::start(&[
+    let node = MockNode::start(&[
         ("GET /v1/customers?limit=101", 200, rows(1..=101)),
         ("GET /v1/records/purchase?limit=101", 200, rows(1..=101)),
         ("GET /v1/optouts?limit=101", 200, rows(1..=101)),
@@ -94,7 +94,7 @@ fn lists_that_are_cut_say_so_in_each_format() {
             serde_json::json!({"tasks": tasks, "next": "00"}).to_string().leak(),
         ),
     ]);
-    for (words, next) in [
+    for (args, next) in [
         (&["customer", "list"][..], "--after 100"),
         (&["record", "list", "purchase"], "--after 100"),
         (&["optout", "list"], "--after 100"),
@@ -102,20 +102,20 @@ fn lists_that_are_cut_say_so_in_each_format() {
         (&["task", "list", "check"], "--limit N"),
     ] {
         for format in ["table", "csv", "json"] {
-            let cut = node.run(&[words, &["--output", format]].concat());
-            let told = stderr(&cut);
-            assert_eq!(code(&cut), 0, "{told}");
-            assert!(told.contains(next), "{words:?} {format}: {told}");
-            assert!(!stdout(&cut).contains("101"), "{words:?} {format}");
+            let truncated = node.run(&[args, &["--output", format]].concat());
+            let hint = stderr(&truncated);
+            assert_eq!(code(&truncated), 0, "{hint}");
+            assert!(hint.contains(next), "{args:?} {format}: {hint}");
+            assert!(!stdout(&truncated).contains("101"), "{args:?} {format}");
         }
-        let help = stdout(&node.run(&[words, &["--help"]].concat()));
+        let help = stdout(&node.run(&[args, &["--help"]].concat()));
         assert!(help.contains("(default 100"), "{help}");
     }
 }
 
 #[test]
-fn long_list_is_read_in_pages_and_a_whole_one_is_silent() {
-    let node = TinyNode::start(&[
+fn long_list_is_paged_and_complete_list_has_no_hint() {
+    let node = MockNode::start(&[
         ("GET /v1/customers?limit=101", 200, rows(1..=100)),
         ("GET /v1/customers?limit=1000", 200, rows(1..=1000)),
         ("GET /v1/customers?after=1000&limit=501", 200, rows(1001..=1200)),
@@ -126,19 +126,19 @@ fn long_list_is_read_in_pages_and_a_whole_one_is_silent() {
 }
 
 #[test]
-fn part_of_a_name_changes_nothing_and_names_who_fits() {
+fn partial_name_only_suggests_matching_agents() {
     let missing = r#"{"error":{"code":"SW0301","what":"no such agent An"}}"#;
-    let node = TinyNode::start(&[("POST /v1/commands", 404, missing), ("GET /v1/agents", 200, AGENTS)]);
-    let told = stderr(&node.run(&["agent", "pause", "An"]));
-    assert!(told.contains("Anna (a1)"), "{told}");
-    let given = node.asked().into_iter().filter(|one| one.starts_with("POST"));
-    assert_eq!(given.count(), 1);
+    let node = MockNode::start(&[("POST /v1/commands", 404, missing), ("GET /v1/agents", 200, AGENTS)]);
+    let error = stderr(&node.run(&["agent", "pause", "An"]));
+    assert!(error.contains("Anna (a1)"), "{error}");
+    let commands = node.requests().into_iter().filter(|request| request.starts_with("POST"));
+    assert_eq!(commands.count(), 1);
 }
 
 #[test]
-fn agent_without_a_terminal_is_not_called_the_console() {
-    let told = stderr(&TinyNode::start(&[]).run(&["agent"]));
-    assert!(told.contains("this command needs a terminal"), "{told}");
+fn agent_without_a_terminal_reports_a_generic_error() {
+    let error = stderr(&MockNode::start(&[]).run(&["agent"]));
+    assert!(error.contains("this command needs a terminal"), "{error}");
 }
 
 #[test]
@@ -151,15 +151,15 @@ fn cases_are_exported_with_the_fields_of_all_kinds() {
     let first = r#"{"cases":[{"id":"case_1","title":"Complaint","subject":"It leaks",
         "state":"open","fields":{"product":"WM-7"}}],"next":"00"}"#;
     let rest = r#"{"cases":[{"id":"case_2","title":"Repair","state":"waiting"}],"next":null}"#;
-    let node = TinyNode::start(&[
+    let node = MockNode::start(&[
         ("GET /v1/cases/kinds", 200, kinds),
         ("GET /v1/cases?limit=1000", 200, first),
         ("GET /v1/cases?limit=1000&after=00", 200, rest),
     ]);
-    let folder = tempfile::tempdir().expect("a temporary directory");
-    let path = folder.path().join("cases.csv");
-    let written = node.run(&["case", "export", &path.display().to_string()]);
-    assert_eq!(code(&written), 0, "{}", stderr(&written));
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let path = dir.path().join("cases.csv");
+    let export = node.run(&["case", "export", &path.display().to_string()]);
+    assert_eq!(code(&export), 0, "{}", stderr(&export));
     let text = std::fs::read_to_string(path).expect("written");
     let lines: Vec<&str> = text.lines().collect();
     assert!(lines[0].ends_with(",Client,Product,Refund"), "{text}");
@@ -169,56 +169,56 @@ fn cases_are_exported_with_the_fields_of_all_kinds() {
 }
 
 #[test]
-fn refused_cases_are_kept_with_the_reason_and_sent_again() {
+fn rejected_cases_are_saved_with_reason_and_reimported() {
     let kinds = r#"[{"name":"complaint","title":"Complaint","fields":[
         {"name":"product","title":"Device","form":"link"}]}]"#;
     let refusal = r#"{"error":{"code":"SW0600","what":"there is no customer C9","next":"-"}}"#;
-    let refuses = TinyNode::start(&[
+    let rejecting = MockNode::start(&[
         ("GET /v1/cases/kinds", 200, kinds),
         ("GET /v1/cluster", 200, "{}"),
         ("POST /v1/cases", 400, refusal),
     ]);
-    let takes = TinyNode::start(&[
+    let accepting = MockNode::start(&[
         ("GET /v1/cases/kinds", 200, kinds),
         ("GET /v1/cluster", 200, "{}"),
         ("POST /v1/cases", 200, "{}"),
     ]);
-    let folder = tempfile::tempdir().expect("a temporary directory");
-    let path = folder.path().join("open.csv").display().to_string();
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let path = dir.path().join("open.csv").display().to_string();
     std::fs::write(&path, "Kind,Customer,Device\nComplaint,C9,007\n").expect("written");
-    let refused = refuses.run(&["case", "import", &path]);
+    let refused = rejecting.run(&["case", "import", &path]);
     assert_eq!(code(&refused), 1, "{}", stderr(&refused));
     let path = format!("{path}.rejected.csv");
     let text = std::fs::read_to_string(&path).expect("written");
     assert!(text.contains("Kind,Customer,Device,line,reason"), "{text}");
     assert!(text.contains("there is no customer C9"), "{text}");
-    let taken = takes.run(&["case", "import", &path]);
-    assert_eq!(code(&taken), 0, "{}", stderr(&taken));
-    let asked = takes.asked();
-    let sent = asked.iter().find(|one| one.starts_with("POST"));
+    let accepted = accepting.run(&["case", "import", &path]);
+    assert_eq!(code(&accepted), 0, "{}", stderr(&accepted));
+    let requests = accepting.requests();
+    let sent = requests.iter().find(|request| request.starts_with("POST"));
     let sent = sent.expect("the case was sent");
     for part in [r#""kind":"complaint""#, r#""fields":{"product":"007"}"#] {
         assert!(sent.contains(part), "{sent}");
     }
     std::fs::write(&path, "Kind,Colour\nComplaint,red\n").expect("written");
-    let unknown = takes.run(&["case", "import", &path]);
+    let unknown = accepting.run(&["case", "import", &path]);
     assert_eq!(code(&unknown), 5, "{}", stderr(&unknown));
 }
 
 #[test]
 fn case_import_runs_actions_only_on_request() {
-    let folder = tempfile::tempdir().expect("a temporary directory");
-    let path = folder.path().join("open.csv").display().to_string();
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let path = dir.path().join("open.csv").display().to_string();
     std::fs::write(&path, "Kind,Subject\nrepair,Router\n").expect("written");
     for flags in [&["--run-actions"][..], &[]] {
-        let node = TinyNode::start(&[
+        let node = MockNode::start(&[
             ("GET /v1/cases/kinds", 200, "[]"),
             ("GET /v1/cluster", 200, "{}"),
             ("POST /v1/cases", 200, "{}"),
         ]);
         let output = node.run(&[&["case", "import", &path][..], flags].concat());
         assert_eq!(code(&output), 0, "{}", stderr(&output));
-        let sent = node.asked().concat();
+        let sent = node.requests().concat();
         assert!(sent.contains("Router"), "{sent}");
         assert_eq!(sent.contains(r#""skip_actions":true"#), flags.is_empty());
     }
@@ -226,12 +226,12 @@ fn case_import_runs_actions_only_on_request() {
 
 #[test]
 fn case_import_undo_keeps_changed_cases() {
-    let folder = tempfile::tempdir().expect("a temporary directory");
-    let path = folder.path().join("open.csv").display().to_string();
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let path = dir.path().join("open.csv").display().to_string();
     std::fs::write(&path, "Kind,Subject,Ticket ID\nrepair,Router,T1\n").expect("written");
     let page = r#"{"cases":[{"id":"case_1","kind":"repair","external_id":"T1"}]}"#;
     for (case, is_deleted) in [(r#"{"id":"case_1","version":1}"#, true), (r#"{"id":"case_1","version":2}"#, false)] {
-        let node = TinyNode::start(&[
+        let node = MockNode::start(&[
             ("GET /v1/cases/kinds", 200, "[]"),
             ("GET /v1/cluster", 200, "{}"),
             ("GET /v1/cases?state=all&external_id=T1", 200, page),
@@ -240,6 +240,6 @@ fn case_import_undo_keeps_changed_cases() {
         ]);
         let output = node.run(&["case", "import", &path, "--undo"]);
         assert_eq!(code(&output), 0, "{}", stderr(&output));
-        assert_eq!(node.asked().concat().contains("DELETE"), is_deleted);
+        assert_eq!(node.requests().concat().contains("DELETE"), is_deleted);
     }
 }

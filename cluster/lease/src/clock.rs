@@ -55,13 +55,13 @@ struct Steering {
 impl ClusterClock {
     /// The stamp for a new entry.
     pub fn stamp_ms(&self, now: BootTime) -> u64 {
-        unsigned(self.0.lock().stamp(now))
+        clamp_to_u64(self.0.lock().stamp(now))
     }
 
     /// The date, in ms since 1970 UTC. Until [`Self::is_synced`] it lacks the downtime; `None` with an empty log.
     pub fn date_ms(&self, now: BootTime) -> Option<u64> {
         let state = self.0.lock();
-        (state.is_synced || state.log.stamp_ms > 0).then(|| unsigned(state.date(now)))
+        (state.is_synced || state.log.stamp_ms > 0).then(|| clamp_to_u64(state.date(now)))
     }
 
     /// False until this process has received the leader's time, or has polled the voters as leader. It must not stamp
@@ -90,11 +90,11 @@ impl ClusterClock {
     /// Tracks the leader, whose stamp now lies in `bounds`.
     pub fn follow(&self, bounds: RangeInclusive<u64>, system_ms: u64, now: BootTime) {
         let mut state = self.0.lock();
-        let own = unsigned(state.stamp(now));
+        let local = clamp_to_u64(state.stamp(now));
         let lowest = state.log.stamp_ms.max(*bounds.start());
         // The round trip only bounds the leader's stamp, so the local one moves no further than those bounds require.
-        let stamp = own.min(*bounds.end()).max(lowest);
-        if stamp != own {
+        let stamp = local.min(*bounds.end()).max(lowest);
+        if stamp != local {
             state.set_stamp(stamp.cast_signed(), now);
         }
         state.was_confirmed |= agrees(system_ms.cast_signed(), state.date(now));
@@ -110,12 +110,12 @@ impl ClusterClock {
     /// Append a returned step with the stamp of `now`, and report its commit to [`Self::on_step_applied`].
     pub fn steer(
         &self,
-        (own, system_ms): (NodeNumber, u64),
+        (self_id, system_ms): (NodeNumber, u64),
         voters: &[NodeNumber],
         now: BootTime,
     ) -> Option<ClockStep> {
         let mut state = self.0.lock();
-        state.readings.insert(own, (system_ms, now));
+        state.readings.insert(self_id, (system_ms, now));
         // An empty log has no cluster time to continue from.
         if state.log.stamp_ms == 0 {
             state.set_stamp(system_ms.cast_signed(), now);
@@ -124,14 +124,14 @@ impl ClusterClock {
         }
         let fresh = Steering { since: now, last: now, error: None };
         // After a pause in steering, the earlier error is stale and must not count towards `STEP_DELAY`.
-        let before = state.steering.filter(|known| now.since(known.last) < READING_AGE_MAX).unwrap_or(fresh);
+        let previous = state.steering.filter(|known| now.since(known.last) < READING_AGE_MAX).unwrap_or(fresh);
         let (poll, date) = (state.poll(voters, now), state.date(now));
         let error = poll.target(date, system_ms.cast_signed()) - date;
-        let lasting = before.error.filter(|(known, _)| agrees(*known, error)).unwrap_or((error, now));
-        state.steering = Some(Steering { since: before.since, last: now, error: Some(lasting) });
+        let persistent = previous.error.filter(|(known, _)| agrees(*known, error)).unwrap_or((error, now));
+        state.steering = Some(Steering { since: previous.since, last: now, error: Some(persistent) });
         if !state.is_synced {
             let is_decided = poll.is_complete || poll.confirms(date + error);
-            if !is_decided && now.since(before.since) < START_WAIT {
+            if !is_decided && now.since(previous.since) < START_WAIT {
                 return None;
             }
             // Any positive error at startup is downtime, which is stepped even if it is small enough to slew.
@@ -142,12 +142,12 @@ impl ClusterClock {
         }
         if agrees(error, 0) {
             state.was_confirmed |= poll.confirms(date);
-            let most_us = micros(now.since(before.last)) / SLEW_DIVISOR;
-            state.base_us += (error * 1_000).clamp(-most_us, most_us);
+            let max_slew_us = micros(now.since(previous.last)) / SLEW_DIVISOR;
+            state.base_us += (error * 1_000).clamp(-max_slew_us, max_slew_us);
             return None;
         }
         let cause = if state.was_confirmed { StepCause::Jump } else { StepCause::LateMajority };
-        (now.since(lasting.1) >= STEP_DELAY).then(|| state.step(error, cause, now)).flatten()
+        (now.since(persistent.1) >= STEP_DELAY).then(|| state.step(error, cause, now)).flatten()
     }
 
     /// Call once this leader's step is committed and applied.
@@ -178,10 +178,10 @@ impl State {
     /// length of an outage, but no further.
     fn step(&mut self, error: i64, cause: StepCause, now: BootTime) -> Option<ClockStep> {
         if self.log.can_step {
-            let date_ms = unsigned(self.date(now) + error);
+            let date_ms = clamp_to_u64(self.date(now) + error);
             return Some(ClockStep { date_ms, cause });
         }
-        if cause != StepCause::Jump && unsigned(error) <= OUTAGE_MS_MAX {
+        if cause != StepCause::Jump && clamp_to_u64(error) <= OUTAGE_MS_MAX {
             self.base_us += error.max(0) * 1_000;
         }
         None
@@ -213,13 +213,13 @@ struct Poll {
 
 impl Poll {
     /// Clamps `date` so that no majority of the clocks is ahead of it or behind it.
-    fn target(&self, date: i64, own: i64) -> i64 {
+    fn target(&self, date: i64, local: i64) -> i64 {
         let earliest = self.clocks.iter().nth_back(self.majority - 1);
         let Some((earliest, latest)) = earliest.zip(self.clocks.get(self.majority - 1)) else {
             return date;
         };
         let target = date.max(*earliest).min(*latest);
-        if (own - target).abs() <= OWN_CLOCK_MARGIN_MS { own } else { target }
+        if (local - target).abs() <= OWN_CLOCK_MARGIN_MS { local } else { target }
     }
 
     fn confirms(&self, date: i64) -> bool {
@@ -227,15 +227,15 @@ impl Poll {
     }
 }
 
-fn agrees(one: i64, other: i64) -> bool {
-    one.abs_diff(other) <= CLOCK_OFFSET_MAX_MS.unsigned_abs()
+fn agrees(value: i64, other: i64) -> bool {
+    value.abs_diff(other) <= CLOCK_OFFSET_MAX_MS.unsigned_abs()
 }
 
 fn micros(span: Duration) -> i64 {
     i64::try_from(span.as_micros()).unwrap_or(i64::MAX)
 }
 
-fn unsigned(ms: i64) -> u64 {
+fn clamp_to_u64(ms: i64) -> u64 {
     u64::try_from(ms).unwrap_or(0)
 }
 

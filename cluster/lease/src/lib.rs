@@ -63,23 +63,23 @@ struct State {
     /// Length of the leases that this node grants.
     length: Duration,
     /// The longest lease length seen from other leaders, if any.
-    others: Option<Duration>,
-    own_until: Option<BootTime>,
+    longest_seen: Option<Duration>,
+    expires_at: Option<BootTime>,
     /// The last verdict for which the lease was surrendered, and when.
     surrendered: Option<(u64, BootTime)>,
     /// See [`Leases::lapses`].
     lapses: u64,
-    confirmed: Option<BootTime>,
+    confirmed_at: Option<BootTime>,
     leader_since: Option<BootTime>,
     /// When this leader regained its quorum after losing it for longer than a lease.
-    found_again: Option<BootTime>,
+    quorum_regained_at: Option<BootTime>,
     /// When this node last saw each peer as leader.
-    met: HashMap<NodeNumber, BootTime>,
+    leaders_seen: HashMap<NodeNumber, BootTime>,
     /// This node does not know which leaders it confirmed before this time, because it had just started, the membership
     /// had changed, or it was the leader itself. `None` if even that time is unknown.
-    unsure_until: Option<BootTime>,
+    uncertain_until: Option<BootTime>,
     /// On a leader: no majority confirmed an earlier leader after this time.
-    last_confirmation: Option<BootTime>,
+    previous_leader_bound: Option<BootTime>,
     granted: HashMap<NodeNumber, BootTime>,
     offsets: HashMap<NodeNumber, i64>,
     own_offset: i64,
@@ -99,25 +99,25 @@ impl Leases {
     /// Records another leader's lease length.
     pub fn observe_length(&self, length: Duration) {
         let mut state = self.state.lock();
-        state.others = state.others.max(Some(length));
+        state.longest_seen = state.longest_seen.max(Some(length));
     }
 
-    pub fn set_leading(&self, leads: bool, now: BootTime) {
+    pub fn set_leading(&self, is_leader: bool, now: BootTime) {
         let mut state = self.state.lock();
-        if leads == state.leader_since.is_some() {
+        if is_leader == state.leader_since.is_some() {
             return;
         }
-        if !leads {
+        if !is_leader {
             // A later leader's poll must allow for the leases that this node granted until now.
-            state.unsure_until = state.unsure_until.max(Some(now));
+            state.uncertain_until = state.uncertain_until.max(Some(now));
             // The next leader waits for all leases granted here to expire, so this node may keep its own until then.
-            let own = state.confirmed.map(|at| at.plus(state.length));
-            state.own_until = state.own_until.max(own);
+            let own_expiry = state.confirmed_at.map(|at| at.plus(state.length));
+            state.expires_at = state.expires_at.max(own_expiry);
         }
-        state.leader_since = leads.then_some(now);
-        state.last_confirmation = None;
-        state.confirmed = None;
-        state.found_again = None;
+        state.leader_since = is_leader.then_some(now);
+        state.previous_leader_bound = None;
+        state.confirmed_at = None;
+        state.quorum_regained_at = None;
         state.granted.clear();
         state.offsets.clear();
     }
@@ -125,43 +125,43 @@ impl Leases {
     /// Records that this node may have confirmed unknown leaders until `at`.
     pub fn set_uncertain_until(&self, at: BootTime) {
         let mut state = self.state.lock();
-        state.unsure_until = state.unsure_until.max(Some(at));
+        state.uncertain_until = state.uncertain_until.max(Some(at));
     }
 
     /// Records that this node saw `leader` as leader at `at` or slightly later.
     pub fn observe_leader(&self, leader: NodeNumber, at: BootTime) {
         let mut state = self.state.lock();
-        let met = state.met.entry(leader).or_insert(at);
-        *met = (*met).max(at);
+        let last_seen = state.leaders_seen.entry(leader).or_insert(at);
+        *last_seen = (*last_seen).max(at);
     }
 
     /// The reply to a poll by the leader `requester`: a lower bound on the time since this node confirmed any other
     /// leader or was the leader itself. `None` while it is the leader, or if unknown.
-    pub fn since_other_leader(&self, asker: NodeNumber, now: BootTime) -> Option<Duration> {
+    pub fn since_other_leader(&self, requester: NodeNumber, now: BootTime) -> Option<Duration> {
         let state = self.state.lock();
-        let unsure = state.unsure_until?;
+        let uncertain_until = state.uncertain_until?;
         if state.leader_since.is_some() {
             return None;
         }
-        Some(now.since(state.last_met(asker).map_or(unsure, |met| met.max(unsure))))
+        Some(now.since(state.last_other_leader(requester).map_or(uncertain_until, |seen| seen.max(uncertain_until))))
     }
 
     /// On a leader: whether polling the voters could still shorten its wait for inherited leases.
     pub fn should_poll_voters(&self, now: BootTime) -> bool {
         let state = self.state.lock();
-        let waits = |since: BootTime| now < since.plus(state.inherited());
-        state.last_confirmation.is_none() && state.leader_since.is_some_and(waits)
+        let is_waiting = |since: BootTime| now < since.plus(state.inherited_length());
+        state.previous_leader_bound.is_none() && state.leader_since.is_some_and(is_waiting)
     }
 
     /// On the leader `self_id`: records that a majority, including itself, has confirmed no other leader after `at`.
-    pub fn bound_previous_leases(&self, own: NodeNumber, at: BootTime) {
+    pub fn bound_previous_leases(&self, self_id: NodeNumber, at: BootTime) {
         let mut state = self.state.lock();
         if state.leader_since.is_some()
             // Its own response counts towards the majority, so its own history must be known too.
-            && let Some(unsure) = state.unsure_until
+            && let Some(uncertain_until) = state.uncertain_until
         {
-            let last = state.last_met(own).max(Some(unsure.max(at)));
-            state.last_confirmation = last;
+            let last = state.last_other_leader(self_id).max(Some(uncertain_until.max(at)));
+            state.previous_leader_bound = last;
         }
     }
 
@@ -169,15 +169,15 @@ impl Leases {
     pub fn confirm(&self, at: BootTime) {
         let mut state = self.state.lock();
         let lapsed = |last: BootTime| last.plus(state.length) < at;
-        if state.confirmed.is_some_and(lapsed) {
-            state.found_again = Some(at);
+        if state.confirmed_at.is_some_and(lapsed) {
+            state.quorum_regained_at = Some(at);
         }
-        state.confirmed = state.confirmed.max(Some(at));
+        state.confirmed_at = state.confirmed_at.max(Some(at));
     }
 
     /// On a leader: the send time of the last requests that a quorum acknowledged.
     pub fn confirmed_at(&self) -> Option<BootTime> {
-        self.state.lock().confirmed
+        self.state.lock().confirmed_at
     }
 
     /// Remaining time of this leader's own lease; zero when it is not the leader.
@@ -205,7 +205,7 @@ impl Leases {
         let is_void = state.surrendered.is_some_and(|(_, at)| sent < at);
         if !remaining.is_zero() && !is_void {
             // Counting from `sent` makes the lease end here no later than on the leader, whatever the network delay.
-            state.own_until = state.own_until.max(Some(sent.plus(remaining)));
+            state.expires_at = state.expires_at.max(Some(sent.plus(remaining)));
         }
         state.own_offset = offset_ms;
     }
@@ -215,7 +215,7 @@ impl Leases {
     pub fn surrender(&self, verdict: u64, now: BootTime) {
         let mut state = self.state.lock();
         if state.surrendered.is_none_or(|(last, _)| last != verdict) {
-            (state.surrendered, state.own_until) = (Some((verdict, now)), None);
+            (state.surrendered, state.expires_at) = (Some((verdict, now)), None);
         }
     }
 
@@ -239,8 +239,8 @@ impl Leases {
     /// How long this node may act without a renewal; zero if it may not act.
     pub fn time_left(&self, now: BootTime) -> Duration {
         let state = self.state.lock();
-        let own = state.own_until.map(|until| until.since(now));
-        state.remaining(now).max(own.unwrap_or_default())
+        let granted = state.expires_at.map(|until| until.since(now));
+        state.remaining(now).max(granted.unwrap_or_default())
     }
 
     /// On a confirmed leader: whether the lease of `node` has definitely expired.
@@ -255,12 +255,12 @@ impl Leases {
         }
         // A previous leader could grant leases until it lost its quorum, at the latest when this leader took over. Live
         // nodes get a grace period to renew with this leader.
-        let last = state.last_confirmation.map_or(since, |last| last.min(since));
-        let come_forward = since.plus(limits::COME_FORWARD);
+        let last = state.previous_leader_bound.map_or(since, |last| last.min(since));
+        let grace_end = since.plus(limits::NEW_LEADER_GRACE);
         // Without a quorum this leader could grant nothing, so give the others time to renew.
-        let found_again = state.found_again.map(|at| at.plus(state.length));
-        let come_forward = come_forward.max(found_again.unwrap_or(since));
-        let inherited = last.plus(state.inherited()).max(come_forward);
+        let regained_grace_end = state.quorum_regained_at.map(|at| at.plus(state.length));
+        let grace_end = grace_end.max(regained_grace_end.unwrap_or(since));
+        let inherited = last.plus(state.inherited_length()).max(grace_end);
         let granted = state.granted.get(&node).copied().unwrap_or(inherited);
         now > inherited.max(granted).plus(limits::LEASE_MARGIN)
     }
@@ -287,18 +287,18 @@ impl Leases {
 
 impl State {
     /// When this node last saw a leader other than `except`.
-    fn last_met(&self, except: NodeNumber) -> Option<BootTime> {
-        let others = self.met.iter().filter(|(leader, _)| **leader != except);
+    fn last_other_leader(&self, except: NodeNumber) -> Option<BootTime> {
+        let others = self.leaders_seen.iter().filter(|(leader, _)| **leader != except);
         others.map(|(_, at)| *at).max()
     }
 
     /// The longest possible length of a lease granted by a previous leader.
-    fn inherited(&self) -> Duration {
-        self.others.unwrap_or(limits::LEASE_MAX).max(self.length)
+    fn inherited_length(&self) -> Duration {
+        self.longest_seen.unwrap_or(limits::LEASE_MAX).max(self.length)
     }
 
     fn remaining(&self, now: BootTime) -> Duration {
-        match (self.leader_since, self.confirmed) {
+        match (self.leader_since, self.confirmed_at) {
             (Some(_), Some(confirmed)) => confirmed.plus(self.length).since(now),
             _ => Duration::ZERO,
         }
@@ -314,7 +314,7 @@ mod tests {
     }
 
     #[test]
-    fn lease_counts_from_request_and_ends_with_leaders_quorum() {
+    fn lease_counts_from_request_and_expires_with_quorum() {
         let start = at(0);
         let ms = |ms| start.plus(Duration::from_millis(ms));
         let leader = Leases::new(Duration::from_millis(500));
@@ -333,7 +333,7 @@ mod tests {
     }
 
     #[test]
-    fn surrendered_lease_returns_only_with_a_later_request() {
+    fn surrender_voids_grants_in_flight() {
         let (node, length) = (Leases::new(limits::LEASE_MAX), limits::LEASE_MAX);
         node.on_granted(at(0), length, 0);
         node.surrender(7, at(200));
@@ -345,7 +345,7 @@ mod tests {
     }
 
     #[test]
-    fn grant_after_the_end_of_a_lease_leaves_a_trace() {
+    fn grant_after_expiry_counts_as_lapse() {
         let start = at(0);
         let ms = |ms| start.plus(Duration::from_millis(ms));
         let node = Leases::new(Duration::from_millis(500));
@@ -357,7 +357,7 @@ mod tests {
     }
 
     #[test]
-    fn old_leader_acts_until_its_own_lease_ends() {
+    fn deposed_leader_keeps_its_lease_until_expiry() {
         let start = at(0);
         let ms = |ms| start.plus(Duration::from_millis(ms));
         let leader = Leases::new(Duration::from_millis(500));
@@ -374,7 +374,7 @@ mod tests {
     }
 
     #[test]
-    fn silent_node_is_dead_after_its_last_possible_lease() {
+    fn silent_node_expires_after_its_last_possible_lease() {
         let start = at(0);
         let ms = |ms| start.plus(Duration::from_millis(ms));
         let leader = Leases::new(Duration::from_millis(500));
@@ -395,30 +395,30 @@ mod tests {
     fn new_leader_waits_for_the_longest_earlier_lease() {
         let start = at(0);
         let ms = |ms| start.plus(Duration::from_millis(ms));
-        let over = |heard: Option<u64>, now: u64| {
+        let has_expired = |observed_ms: Option<u64>, now: u64| {
             let leader = Leases::new(Duration::from_millis(500));
-            if let Some(heard) = heard {
-                leader.observe_length(Duration::from_millis(heard));
+            if let Some(observed_ms) = observed_ms {
+                leader.observe_length(Duration::from_millis(observed_ms));
             }
             leader.set_leading(true, ms(0));
             leader.confirm(ms(now));
             leader.has_expired(2, ms(now))
         };
-        assert!(!over(Some(1_000), 1_049));
-        assert!(over(Some(1_000), 1_051));
-        assert!(over(Some(300), 551));
-        assert!(!over(None, 1_049), "an unknown lease may be the longest");
-        assert!(over(None, 1_051));
+        assert!(!has_expired(Some(1_000), 1_049));
+        assert!(has_expired(Some(1_000), 1_051));
+        assert!(has_expired(Some(300), 551));
+        assert!(!has_expired(None, 1_049), "an unknown lease may be the longest");
+        assert!(has_expired(None, 1_051));
     }
 
     #[test]
     fn new_leader_counts_from_the_voters_last_confirmation() {
         let start = at(0);
         let ms = |ms| start.plus(Duration::from_millis(ms));
-        let leads = |known: bool| {
+        let new_leader = |knows_history: bool| {
             let leader = Leases::new(Duration::from_millis(500));
             leader.observe_length(Duration::from_millis(1_000));
-            if known {
+            if knows_history {
                 leader.set_uncertain_until(ms(0));
             }
             leader.observe_leader(3, ms(1_000));
@@ -427,7 +427,7 @@ mod tests {
             leader.confirm(ms(2_400));
             leader
         };
-        let leader = leads(true);
+        let leader = new_leader(true);
         assert!(leader.should_poll_voters(ms(2_001)));
         assert!(!leader.has_expired(3, ms(2_060)), "the voters have not been polled");
         leader.bound_previous_leases(1, ms(900));
@@ -436,11 +436,11 @@ mod tests {
         assert!(leader.has_expired(3, ms(2_351)), "its own sighting of leader 3 is the latest");
         leader.grant(3, 0, ms(2_400));
         assert!(!leader.has_expired(3, ms(2_451)), "its own grant is still valid");
-        let leader = leads(true);
+        let leader = new_leader(true);
         leader.bound_previous_leases(1, ms(1_500));
         assert!(!leader.has_expired(3, ms(2_550)));
         assert!(leader.has_expired(3, ms(2_551)));
-        let leader = leads(true);
+        let leader = new_leader(true);
         leader.bound_previous_leases(1, ms(2_300));
         assert!(!leader.has_expired(3, ms(2_800)), "the wait is counted from its election at the latest");
         leader.confirm(ms(2_800));
@@ -449,20 +449,20 @@ mod tests {
         assert!(!leader.has_expired(3, ms(3_850)), "nodes get time to renew after a quorum loss");
         leader.confirm(ms(3_800));
         assert!(leader.has_expired(3, ms(3_951)));
-        let leader = leads(false);
+        let leader = new_leader(false);
         leader.bound_previous_leases(1, ms(900));
         assert!(!leader.has_expired(3, ms(2_800)), "its own history is unknown");
     }
 
     #[test]
-    fn a_voter_tells_of_every_leader_but_the_one_that_asks() {
+    fn voter_reports_every_leader_except_the_requester() {
         let start = at(0);
         let ms = |ms| start.plus(Duration::from_millis(ms));
         let voter = Leases::new(Duration::from_millis(500));
         voter.observe_leader(1, ms(100));
         assert_eq!(voter.since_other_leader(2, ms(900)), None, "its history is unknown");
         voter.set_uncertain_until(ms(50));
-        let since = |asker, now| voter.since_other_leader(asker, ms(now));
+        let since = |requester, now| voter.since_other_leader(requester, ms(now));
         assert_eq!(since(2, 900), Some(Duration::from_millis(800)));
         voter.observe_leader(2, ms(890));
         assert_eq!(since(2, 900), Some(Duration::from_millis(800)));
@@ -474,7 +474,7 @@ mod tests {
     }
 
     #[test]
-    fn the_odd_clock_is_found_even_when_it_is_the_leaders() {
+    fn outlier_clock_is_detected_even_on_the_leader() {
         let leases = Leases::new(Duration::from_millis(500));
         let now = at(0);
         leases.set_leading(true, now);

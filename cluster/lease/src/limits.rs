@@ -11,44 +11,44 @@ pub const LEASE_RENEWAL: Duration = Duration::from_millis(100);
 
 /// How long a new leader waits for a node's first lease request before it treats the node as silent. Covers three
 /// renewals.
-pub const COME_FORWARD: Duration = Duration::from_millis(300);
+pub const NEW_LEADER_GRACE: Duration = Duration::from_millis(300);
 
 /// Clock drift allowance, added to a lease before it counts as expired.
 pub const LEASE_MARGIN: Duration = Duration::from_millis(50);
 
-pub const PULSE: Duration = Duration::from_millis(25);
+pub const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(25);
 
 /// Heartbeat silence after which the peer's host is probed.
-pub const MISSED: Duration = Duration::from_millis(125);
+pub const PROBE_AFTER: Duration = Duration::from_millis(125);
 
 /// A node is reported when neither it nor its host has responded for this long. Covers a 200 ms pause, one
 /// [`HEARTBEAT_INTERVAL`] before it and one probe after it.
-pub const VANISHED: Duration = Duration::from_millis(235);
+pub const HOST_TIMEOUT: Duration = Duration::from_millis(235);
 /// Unanswered probes required before a host counts as unreachable.
 pub const PROBES_MIN: u32 = 8;
 /// The last unanswered probe must have been sent this far into the silence, so that it follows a 200 ms pause.
-pub const LAST_PROBE: Duration = Duration::from_millis(225);
+pub const LAST_PROBE_MIN: Duration = Duration::from_millis(225);
 
 /// Heartbeat silence after which a node is reported even though its host responds. Heartbeats have a dedicated thread,
 /// so they continue while the node is merely busy.
-pub const HANGS: Duration = Duration::from_millis(500);
+pub const HANG_TIMEOUT: Duration = Duration::from_millis(500);
 /// Heartbeat ticks that the reporting node must itself have run during [`HANG_TIMEOUT`].
-pub const TURNS_MIN: u32 = 12;
+pub const TICKS_MIN: u32 = 12;
 
 /// Peers pre-warm a failover this long before a node can be reported, which is enough for hundreds of calls. A process
 /// pause of 200 ms does not trigger it.
-pub const FORESIGHT: Duration = Duration::from_millis(90);
+pub const PREWARM_LEAD: Duration = Duration::from_millis(90);
 
 /// The lease that a heartbeat ack grants. Shorter than [`HOST_TIMEOUT`] to allow for clock drift and for packets that
 /// the node has queued but not yet sent.
-pub const ECHO_LEASE: Duration = Duration::from_millis(200);
+pub const ACK_LEASE: Duration = Duration::from_millis(200);
 
 // A wall clock jump can make a heartbeat appear one `HEARTBEAT_INTERVAL` older than it is.
-const _: () = assert!(ECHO_LEASE.as_millis() + PULSE.as_millis() < VANISHED.as_millis());
+const _: () = assert!(ACK_LEASE.as_millis() + HEARTBEAT_INTERVAL.as_millis() < HOST_TIMEOUT.as_millis());
 
 /// How long a voter may report a node after the node's last permit. By then the leader's lease is about to expire
 /// anyway.
-pub const PERMIT: Duration = Duration::from_millis(1_000);
+pub const PERMIT_TTL: Duration = Duration::from_millis(1_000);
 
 /// How long a crash verdict overrides messages from the process, which may still be in flight. A later message
 /// disproves the verdict: a firewall's REJECT looks like a closed port.

@@ -45,7 +45,7 @@ pub struct Heartbeat {
     /// Send time, on the sender's clock.
     pub sent: BootTime,
     /// `sent` of the last heartbeat from the receiver.
-    pub echo: Option<BootTime>,
+    pub ack: Option<BootTime>,
     /// The receiver may report the sender for [`limits::PERMIT_TTL`] from this time, on the receiver's clock.
     pub permit: Option<BootTime>,
     /// The voter set from which the sender computes its majority.
@@ -58,7 +58,7 @@ pub struct Heartbeat {
 
 /// This node's heartbeat lease and failure detector state.
 pub struct HeartbeatTracker {
-    own: NodeNumber,
+    node: NodeNumber,
     state: Mutex<State>,
 }
 
@@ -69,8 +69,8 @@ struct State {
     /// The voter set used for the majority; `None` before the first revalidation.
     voters: Option<BTreeSet<NodeNumber>>,
     /// This node has applied the log of a leader that a quorum confirmed at this time.
-    checked: BootTime,
-    checks: u64,
+    revalidated_at: BootTime,
+    revalidations: u64,
     /// See [`HeartbeatTracker::with_timeout_factor`].
     factor: u32,
 }
@@ -81,39 +81,39 @@ struct Peer {
     incarnation: Option<IncarnationNumber>,
     /// The last heartbeat and its arrival time.
     last: Heartbeat,
-    heard: BootTime,
+    received_at: BootTime,
     /// `sent` of the last heartbeat with a timely ack, and when it was read.
     permit: Option<BootTime>,
-    permitted: BootTime,
+    permitted_at: BootTime,
     /// The latest time at which the peer may have reported this node, according to its heartbeats.
-    reported_us: BootTime,
+    reported_us_at: BootTime,
     /// How often this node has reported it.
     reports: u32,
     /// The time of the last heartbeat or probe response.
-    machine_heard: BootTime,
+    host_seen_at: BootTime,
     /// Probes sent since `host_seen_at`, and the time of the last one.
     probes: u32,
-    probed: BootTime,
+    probed_at: BootTime,
     /// Ticks that this node has run since the last heartbeat.
-    turns: u32,
+    ticks: u32,
 }
 
 impl HeartbeatTracker {
-    pub fn new(own: NodeNumber, now: BootTime) -> Self {
+    pub fn new(node: NodeNumber, now: BootTime) -> Self {
         let state = State {
             started: now,
             peers: BTreeMap::new(),
             voters: None,
-            checked: BootTime::default(),
-            checks: 0,
+            revalidated_at: BootTime::default(),
+            revalidations: 0,
             factor: 1,
         };
-        Self { own, state: Mutex::new(state) }
+        Self { node, state: Mutex::new(state) }
     }
 
     /// Multiplies [`limits::ACK_LEASE`] and the timeouts after which a peer is reported.
     #[must_use]
-    pub fn stretched(mut self, factor: u32) -> Self {
+    pub fn with_timeout_factor(mut self, factor: u32) -> Self {
         self.state.get_mut().factor = factor;
         self
     }
@@ -126,11 +126,11 @@ impl HeartbeatTracker {
         let same = peer.filter(|peer| peer.incarnation == Some(incarnation));
         Heartbeat {
             sent: now,
-            echo: same.map(|peer| peer.last.sent),
+            ack: same.map(|peer| peer.last.sent),
             permit: same.and_then(|peer| peer.permit),
             voters: state.voters.as_ref().map(VotersHash::from_voters).unwrap_or_default(),
             reports: peer.map_or(0, |peer| peer.reports),
-            is_urgent: !same.is_some_and(|peer| is_prompt(&peer.last, now, state.factor)),
+            is_urgent: !same.is_some_and(|peer| has_timely_ack(&peer.last, now, state.factor)),
         }
     }
 
@@ -138,9 +138,9 @@ impl HeartbeatTracker {
     /// is a voter.
     pub fn needs_fast_heartbeat(&self, node: NodeNumber, now: BootTime) -> bool {
         let state = self.state.lock();
-        let votes = |voters: &BTreeSet<_>| voters.contains(&node) || voters.contains(&self.own);
-        let is_recent = |peer: &Peer| now.since(peer.heard) < limits::PERMIT;
-        state.voters.as_ref().is_none_or(votes) && state.peers.get(&node).is_some_and(is_recent)
+        let has_voter = |voters: &BTreeSet<_>| voters.contains(&node) || voters.contains(&self.node);
+        let is_recent = |peer: &Peer| now.since(peer.received_at) < limits::PERMIT_TTL;
+        state.voters.as_ref().is_none_or(has_voter) && state.peers.get(&node).is_some_and(is_recent)
     }
 
     /// Records a heartbeat that was read at `now` after being queued for `waited`.
@@ -148,77 +148,77 @@ impl HeartbeatTracker {
         &self,
         node: NodeNumber,
         incarnation: IncarnationNumber,
-        pulse: Heartbeat,
+        heartbeat: Heartbeat,
         waited: Duration,
         now: BootTime,
     ) {
         // A future timestamp comes from another host or an earlier boot, and would overextend a lease or permit.
-        if pulse.echo.max(pulse.permit) > Some(now) {
+        if heartbeat.ack.max(heartbeat.permit) > Some(now) {
             return;
         }
         let mut state = self.state.lock();
-        let (permitted, factor) = (state.started, state.factor);
-        let peer = state.peers.entry(node).or_insert_with(|| Peer { permitted, ..Peer::default() });
+        let (permitted_at, factor) = (state.started, state.factor);
+        let peer = state.peers.entry(node).or_insert_with(|| Peer { permitted_at, ..Peer::default() });
         let is_same = peer.incarnation == Some(incarnation);
         // A restart resets the peer's report count, so a new incarnation may hide a report. No report can be later than
         // the expiry of our last permit.
-        if !is_same || pulse.reports != peer.last.reports {
-            peer.reported_us = now.min(permit_end(peer.permitted));
+        if !is_same || heartbeat.reports != peer.last.reports {
+            peer.reported_us_at = now.min(permit_expiry(peer.permitted_at));
         }
         // A voter whose acks are late gets no new permit. Otherwise its latency alone would keep this node from acting.
-        if is_prompt(&pulse, now, factor) {
-            (peer.permit, peer.permitted) = (Some(pulse.sent), now);
+        if has_timely_ack(&heartbeat, now, factor) {
+            (peer.permit, peer.permitted_at) = (Some(heartbeat.sent), now);
         } else if !is_same {
             peer.permit = None;
         }
         peer.incarnation = Some(incarnation);
-        peer.last = pulse;
+        peer.last = heartbeat;
         // `waited` is measured on the wall clock, which may have jumped.
-        let arrived = now.minus(waited.min(limits::PULSE));
-        (peer.heard, peer.machine_heard) = (arrived, arrived);
-        (peer.probes, peer.turns) = (0, 0);
+        let arrived = now.minus(waited.min(limits::HEARTBEAT_INTERVAL));
+        (peer.received_at, peer.host_seen_at) = (arrived, arrived);
+        (peer.probes, peer.ticks) = (0, 0);
     }
 
     /// How long no majority can report this node; zero if one already may have.
     pub fn lease_remaining(&self, now: BootTime) -> Duration {
         let state = self.state.lock();
         let voters = state.voters.as_ref();
-        voters.map_or(Duration::ZERO, |voters| state.left(self.own, voters, now))
+        voters.map_or(Duration::ZERO, |voters| state.time_left(self.node, voters, now))
     }
 
     /// Whether a revalidation would let this node rely on more of the current `voters`.
     pub fn needs_revalidation(&self, voters: &BTreeSet<NodeNumber>, now: BootTime) -> bool {
         let state = self.state.lock();
-        let is_open = |voter: &NodeNumber| {
-            let end = state.permit_end(*voter);
-            let reported = state.peers.get(voter).map(|peer| peer.reported_us);
-            state.checked < end && (end <= now || Some(state.checked) < reported)
+        let is_stale = |voter: &NodeNumber| {
+            let end = state.permit_expiry(*voter);
+            let reported = state.peers.get(voter).map(|peer| peer.reported_us_at);
+            state.revalidated_at < end && (end <= now || Some(state.revalidated_at) < reported)
         };
-        let mut others = voters.iter().filter(|voter| **voter != self.own);
-        state.voters.as_ref() != Some(voters) || others.any(is_open)
+        let mut others = voters.iter().filter(|voter| **voter != self.node);
+        state.voters.as_ref() != Some(voters) || others.any(is_stale)
     }
 
     /// Records that this node has applied the log of a leader that a quorum confirmed at `confirmed`, and that this log
     /// lists `voters`.
     pub fn on_revalidated(&self, confirmed: BootTime, voters: &BTreeSet<NodeNumber>, now: BootTime) {
         let mut state = self.state.lock();
-        state.checked = state.checked.max(confirmed);
-        state.checks += 1;
+        state.revalidated_at = state.revalidated_at.max(confirmed);
+        state.revalidations += 1;
         // Keeping an outdated voter set is safe: the leader accepts only reports for its own set.
-        if !state.left(self.own, voters, now).is_zero() {
+        if !state.time_left(self.node, voters, now).is_zero() {
             state.voters = Some(voters.clone());
         }
     }
 
     /// The revalidation count. If it is unchanged after a lease gap, the node was not declared down during the gap.
     pub fn revalidations(&self) -> u64 {
-        self.state.lock().checks
+        self.state.lock().revalidations
     }
 
     /// Call every [`limits::HEARTBEAT_INTERVAL`], so that a stall of this node does not count as silence of `node`.
     pub fn tick(&self, node: NodeNumber) {
         if let Some(peer) = self.state.lock().peers.get_mut(&node) {
-            peer.turns = peer.turns.saturating_add(1);
+            peer.ticks = peer.ticks.saturating_add(1);
         }
     }
 
@@ -226,23 +226,23 @@ impl HeartbeatTracker {
     pub fn is_overdue(&self, node: NodeNumber, now: BootTime) -> bool {
         let state = self.state.lock();
         let peer = state.peers.get(&node);
-        peer.is_some_and(|peer| peer.may_report(now) && now.since(peer.heard) >= limits::MISSED * state.factor)
+        peer.is_some_and(|peer| peer.may_report(now) && now.since(peer.received_at) >= limits::PROBE_AFTER * state.factor)
     }
 
     /// Whether a probe of the host of `node` is due; if so, counts it as sent.
     pub fn take_probe(&self, node: NodeNumber, now: BootTime) -> bool {
         let mut state = self.state.lock();
         let peer = state.peers.get_mut(&node);
-        let Some(peer) = peer.filter(|peer| now.since(peer.machine_heard) >= limits::MISSED) else {
+        let Some(peer) = peer.filter(|peer| now.since(peer.host_seen_at) >= limits::PROBE_AFTER) else {
             return false;
         };
-        (peer.probes, peer.probed) = (peer.probes.saturating_add(1), now);
+        (peer.probes, peer.probed_at) = (peer.probes.saturating_add(1), now);
         true
     }
 
     pub fn on_probe_response(&self, node: NodeNumber, now: BootTime) {
         if let Some(peer) = self.state.lock().peers.get_mut(&node) {
-            (peer.machine_heard, peer.probes) = (now, 0);
+            (peer.host_seen_at, peer.probes) = (now, 0);
         }
     }
 
@@ -254,13 +254,13 @@ impl HeartbeatTracker {
 
     /// Whether this node will report `node` within [`limits::PREWARM_LEAD`] if it stays silent.
     pub fn is_nearly_silent(&self, node: NodeNumber, now: BootTime) -> bool {
-        let (state, then) = (self.state.lock(), now.plus(limits::FORESIGHT));
-        let fades = |peer: &Peer| {
+        let (state, then) = (self.state.lock(), now.plus(limits::PREWARM_LEAD));
+        let will_time_out = |peer: &Peer| {
             // The first probe may not have been answered yet.
-            let vanishes = then.since(peer.machine_heard) >= limits::VANISHED * state.factor && peer.probes > 1;
-            peer.may_report(now) && (vanishes || then.since(peer.heard) >= limits::HANGS * state.factor)
+            let host_times_out = then.since(peer.host_seen_at) >= limits::HOST_TIMEOUT * state.factor && peer.probes > 1;
+            peer.may_report(now) && (host_times_out || then.since(peer.received_at) >= limits::HANG_TIMEOUT * state.factor)
         };
-        state.peers.get(&node).is_some_and(fades)
+        state.peers.get(&node).is_some_and(will_time_out)
     }
 
     /// Reports `node` if it is silent and uses the same voter set.
@@ -281,60 +281,60 @@ impl HeartbeatTracker {
 }
 
 impl State {
-    fn permit_end(&self, voter: NodeNumber) -> BootTime {
+    fn permit_expiry(&self, voter: NodeNumber) -> BootTime {
         let peer = self.peers.get(&voter);
-        permit_end(peer.map_or(self.started, |peer| peer.permitted))
+        permit_expiry(peer.map_or(self.started, |peer| peer.permitted_at))
     }
 
-    fn left(&self, own: NodeNumber, voters: &BTreeSet<NodeNumber>, now: BootTime) -> Duration {
-        let others = voters.iter().filter(|voter| **voter != own);
-        let mut spans: Vec<Duration> = others.map(|voter| self.left_by(*voter, now)).collect();
-        spans.sort_unstable();
+    fn time_left(&self, node: NodeNumber, voters: &BTreeSet<NodeNumber>, now: BootTime) -> Duration {
+        let others = voters.iter().filter(|voter| **voter != node);
+        let mut leases: Vec<Duration> = others.map(|voter| self.time_left_from(*voter, now)).collect();
+        leases.sort_unstable();
         // The lease ends when the last voter of a majority can report.
-        let last = spans.get(voters.len() / 2);
+        let last = leases.get(voters.len() / 2);
         // If the other voters cannot form a majority, this node can never be reported.
         last.copied().unwrap_or(Duration::MAX)
     }
 
     /// How long `voter` cannot report this node.
-    fn left_by(&self, voter: NodeNumber, now: BootTime) -> Duration {
+    fn time_left_from(&self, voter: NodeNumber, now: BootTime) -> Duration {
         // This voter's permit has expired, and the revalidation since then covers any report that it made.
-        if self.checked >= self.permit_end(voter) {
+        if self.revalidated_at >= self.permit_expiry(voter) {
             return Duration::MAX;
         }
         let peer = self.peers.get(&voter);
-        let relied_on = peer.filter(|peer| self.checked >= peer.reported_us);
-        let echo = relied_on.and_then(|peer| peer.last.echo);
-        echo.map_or(Duration::ZERO, |echo| echo.plus(limits::ECHO_LEASE * self.factor).since(now))
+        let relied_on = peer.filter(|peer| self.revalidated_at >= peer.reported_us_at);
+        let ack = relied_on.and_then(|peer| peer.last.ack);
+        ack.map_or(Duration::ZERO, |ack| ack.plus(limits::ACK_LEASE * self.factor).since(now))
     }
 }
 
 impl Peer {
     fn may_report(&self, now: BootTime) -> bool {
-        let lasts = |permit| now.since(permit) < limits::PERMIT;
-        self.last.permit.is_some_and(lasts)
+        let is_valid = |permit| now.since(permit) < limits::PERMIT_TTL;
+        self.last.permit.is_some_and(is_valid)
     }
 
     fn is_silent(&self, now: BootTime, factor: u32) -> bool {
         // Elapsed time alone would blame the peer for a stall of this node, so both conditions also require probes or
         // ticks that really ran.
-        let has_vanished = now.since(self.machine_heard) >= limits::VANISHED * factor
+        let is_host_down = now.since(self.host_seen_at) >= limits::HOST_TIMEOUT * factor
             && self.probes >= limits::PROBES_MIN
-            && self.probed.since(self.machine_heard) >= limits::LAST_PROBE;
-        let hangs = now.since(self.heard) >= limits::HANGS * factor && self.turns >= limits::TURNS_MIN;
-        self.may_report(now) && (has_vanished || hangs)
+            && self.probed_at.since(self.host_seen_at) >= limits::LAST_PROBE_MIN;
+        let is_hung = now.since(self.received_at) >= limits::HANG_TIMEOUT * factor && self.ticks >= limits::TICKS_MIN;
+        self.may_report(now) && (is_host_down || is_hung)
     }
 }
 
 /// Whether the ack in `heartbeat` has at least half of its lease left at `now`.
-fn is_prompt(pulse: &Heartbeat, now: BootTime, factor: u32) -> bool {
-    let is_recent = |echo| now.since(echo) < limits::ECHO_LEASE * factor / 2;
-    pulse.echo.is_some_and(is_recent)
+fn has_timely_ack(heartbeat: &Heartbeat, now: BootTime, factor: u32) -> bool {
+    let is_recent = |ack| now.since(ack) < limits::ACK_LEASE * factor / 2;
+    heartbeat.ack.is_some_and(is_recent)
 }
 
 /// The latest expiry of a permit for a heartbeat that was read at `permitted_at`.
-fn permit_end(permitted: BootTime) -> BootTime {
-    permitted.plus(limits::PERMIT + limits::LEASE_MARGIN)
+fn permit_expiry(permitted_at: BootTime) -> BootTime {
+    permitted_at.plus(limits::PERMIT_TTL + limits::LEASE_MARGIN)
 }
 
 #[cfg(test)]

@@ -72,7 +72,7 @@ tables! {
     /// Recent events, by log index and position.
     Event = 11, "event";
     /// Statistics, by tenant, kind and name.
-    Figure = 12, "figure";
+    Stats = 12, "figure";
     /// Blob directory, by content hash.
     Blob = 13, "blob";
     /// Encrypted secrets, by tenant and name.
@@ -106,15 +106,15 @@ tables! {
     /// Banned sources, by address and account.
     Ban = 39, "ban";
     /// Abandoned callers who have not been reached since, by their first abandoned call.
-    Unreached = 36, "unreached";
+    AbandonedCaller = 36, "unreached";
     /// Orphaned legs, by leg id.
-    Leftover = 24, "leftover";
+    OrphanedLeg = 24, "leftover";
     /// Unreachable phones, by tenant and name.
-    Failing = 25, "failing";
+    UnreachablePhone = 25, "failing";
     /// Received faxes awaiting e-mail delivery.
     FaxMail = 27, "fax_mail";
     /// Saved queue positions of callers who hung up, by tenant, queue and number.
-    Place = 28, "place";
+    SavedPosition = 28, "place";
     /// Callbacks, by the id of the requesting call.
     Callback = 29, "callback";
     /// Opening hours, by tenant and name.
@@ -134,11 +134,11 @@ tables! {
     /// Lead lists of campaigns.
     LeadList = 45, "lead_list";
     /// Voicemail messages, by tenant, mailbox and id.
-    Message = 57, "message";
+    Voicemail = 57, "message";
     /// Counts of open and overdue cases, by tenant and kind.
     CaseSum = 58, "case_sum";
     /// Cursors of cluster-wide jobs, by tenant and job.
-    Progress = 62, "progress";
+    JobCursor = 62, "progress";
     /// Erasures in progress, by id, until every node has purged the data subject.
     Erasure = 59, "erasure";
     /// Acknowledgements of alarms, by code.
@@ -193,13 +193,13 @@ tables! {
     /// FAQ view counts, by tenant and question.
     Faq = 77, "faq";
     /// The write-back outbox of calls for external CRMs, by tenant, CRM and sequence number.
-    Owed = 79, "owed";
+    WriteBack = 79, "owed";
     /// Statistics in 15-minute intervals, by tenant, kind, name and interval start.
     Interval = 80, "interval";
     /// Outcome counts in 15-minute intervals, by tenant, kind, name and interval start.
     IntervalOutcome = 81, "interval_outcome";
     /// Each caller's last answered queue call, by period and caller.
-    Contact = 85, "contact";
+    LastContact = 85, "contact";
     /// Issued monthly statements, by tenant, client and month.
     Statement = 87, "statement";
     /// Quality reviews, newest first.
@@ -218,7 +218,7 @@ tables! {
     /// id.
     CaseIndex = 91, "case_index";
     /// Segmentation counts by tenant and client, and the progress of re-segmentation.
-    Standing = 92, "standing";
+    Segmentation = 92, "standing";
     /// Index of customers by tenant and segment. Rows are empty; the key ends with the id.
     CustomerBySegment = 93, "customer_by_segment";
     /// Campaign tasks, by tenant and id.

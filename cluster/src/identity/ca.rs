@@ -93,7 +93,7 @@ impl Identity {
                 set.admin_keys.push((admin_renewals + 1, rand::random()));
             }
             (CaStep::Activate, Some(next), None) => {
-                if next.expires_ms().is_some_and(|end| end <= now_ms) {
+                if next.expires_ms().is_some_and(|expires_ms| expires_ms <= now_ms) {
                     return Err(CaError::Expired);
                 }
                 set.previous = Some(std::mem::replace(&mut set.active, next));
@@ -114,7 +114,7 @@ impl Identity {
 mod tests {
     use super::CaStep::{Activate, Cancel, Retire, Rollback};
     use super::*;
-    use crate::identity::{self, ENDLESS, Keyring, SanFormat};
+    use crate::identity::{self, NO_EXPIRY, Keyring, SanFormat};
     use crate::transport::tls;
 
     const DAY_MS: u64 = 86_400_000;
@@ -128,14 +128,14 @@ mod tests {
     }
 
     /// The steps happen in 1970, so the new CAs have long expired.
-    fn after(identity: &Identity, steps: &[CaStep]) -> Identity {
+    fn after_steps(identity: &Identity, steps: &[CaStep]) -> Identity {
         steps
             .iter()
             .fold(identity.clone(), |identity, step| identity.with_cas(identity.cas_after(*step, 0).expect("allowed")))
     }
 
     fn accepts(verifier: &Identity, peer: &Identity) -> bool {
-        let issued = peer.issue_server_certificate(&[], SanFormat::Usual, &ENDLESS);
+        let issued = peer.issue_server_certificate(&[], SanFormat::Standard, &NO_EXPIRY);
         tls::is_trusted(verifier, &issued.expect("issued").0.into())
     }
 
@@ -144,7 +144,7 @@ mod tests {
         let first = founder();
         let mut behind = first.clone();
         for step in [stage(0), Activate, Rollback, Cancel, stage(0), Activate, Retire] {
-            let ahead = after(&behind, &[step]);
+            let ahead = after_steps(&behind, &[step]);
             assert!(accepts(&ahead, &behind) && accepts(&behind, &ahead), "{step:?}");
             behind = ahead;
         }
@@ -154,10 +154,10 @@ mod tests {
     }
 
     #[test]
-    fn steps_out_of_order_are_refused() {
+    fn out_of_order_steps_are_rejected() {
         let stable = founder();
-        let staged = after(&stable, &[stage(0)]);
-        let activated = after(&staged, &[Activate]);
+        let staged = after_steps(&stable, &[stage(0)]);
+        let activated = after_steps(&staged, &[Activate]);
         for (identity, steps, error) in [
             (&stable, [Activate, Retire, Cancel], CaError::NoRotation),
             (&staged, [stage(0), Retire, Rollback], CaError::Staged),
@@ -173,9 +173,9 @@ mod tests {
     #[test]
     fn only_later_admin_tokens_get_a_new_key() {
         let key = |identity: &Identity, renewals| Keyring::from(identity.clone()).admin_key(renewals);
-        let once = after(&founder(), &[stage(3), Activate, Retire]);
+        let once = after_steps(&founder(), &[stage(3), Activate, Retire]);
         assert!(key(&once, 3).is_none() && key(&once, 4).is_some());
-        let twice = after(&once, &[stage(5)]);
+        let twice = after_steps(&once, &[stage(5)]);
         assert_eq!(key(&twice, 5), key(&once, 5));
         assert_ne!(key(&twice, 6), key(&once, 6));
     }

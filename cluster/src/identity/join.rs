@@ -31,7 +31,8 @@ pub struct BootstrapRequest {
 #[derive(Serialize, Deserialize)]
 pub enum BootstrapReply {
     Admitted(Box<JoinGrant>),
-    Wrong,
+    #[serde(rename = "Wrong")]
+    UnknownToken,
     Used,
     Expired,
     NodeTaken(NodeNumber),
@@ -86,27 +87,27 @@ pub fn join_as(
     address: SocketAddr,
 ) -> Result<JoinedNode, JoinError> {
     let token: JoinToken = token.parse()?;
-    if super::file(data_dir).exists() {
+    if super::identity_path(data_dir).exists() {
         return Err(IdentityError::Exists(data_dir.to_owned()).into());
     }
     // The caller may be inside a runtime, where `block_on` would panic.
-    let asked = std::thread::scope(|scope| scope.spawn(|| ask_members(&token, node, address)).join());
-    let (key, welcome) = asked.map_err(|_| JoinError::Refused("the join thread failed".to_owned()))??;
-    let clock_offset_ms = match welcome.now_ms {
+    let result = std::thread::scope(|scope| scope.spawn(|| request_join(&token, node, address)).join());
+    let (key, grant) = result.map_err(|_| JoinError::Refused("the join thread failed".to_owned()))??;
+    let clock_offset_ms = match grant.now_ms {
         0 => 0,
-        theirs => wall_clock_ms().cast_signed() - theirs.cast_signed(),
+        cluster_ms => wall_clock_ms().cast_signed() - cluster_ms.cast_signed(),
     };
     let identity = Identity {
         cluster: token.cluster,
-        name: welcome.name,
-        node: welcome.node,
+        name: grant.name,
+        node: grant.node,
         founder: false,
-        seeds: welcome.members,
-        certificate: welcome.certificate,
+        seeds: grant.members,
+        certificate: grant.certificate,
         key: key.into_der(),
-        authority: welcome.authority,
-        authority_key: welcome.authority_key,
-        rotated: welcome.rotated,
+        authority: grant.authority,
+        authority_key: grant.authority_key,
+        rotated: grant.rotated,
     };
     identity.store(data_dir)?;
     Ok(JoinedNode { identity, clock_offset_ms })
@@ -114,7 +115,7 @@ pub fn join_as(
 
 /// Tries each member in turn until one responds. All requests use the same key, so that a lost response does not
 /// consume the token.
-fn ask_members(
+fn request_join(
     token: &JoinToken,
     node: Option<NodeNumber>,
     address: SocketAddr,
@@ -128,56 +129,56 @@ fn ask_members(
         .build()
         .map_err(|error| JoinError::Refused(error.to_string()))?;
     runtime.block_on(async {
-        let mut last = JoinError::Unreachable("the token lists no members".to_owned());
+        let mut last_error = JoinError::Unreachable("the token lists no members".to_owned());
         for (node, member) in &token.members {
-            match ask_member(token, *node, member, &body).await {
-                Ok(reply) => match outcome(reply, token) {
+            match send_join_request(token, *node, member, &body).await {
+                Ok(reply) => match check_reply(reply, token) {
                     // This member may be partitioned while another has a quorum. Any other refusal is final.
-                    Err(JoinError::NoQuorum) => last = JoinError::NoQuorum,
+                    Err(JoinError::NoQuorum) => last_error = JoinError::NoQuorum,
                     Err(error) => return Err(error),
-                    Ok(welcome) => return Ok((key, welcome)),
+                    Ok(grant) => return Ok((key, grant)),
                 },
-                Err(error) => last = error,
+                Err(error) => last_error = error,
             }
         }
-        Err(last)
+        Err(last_error)
     })
 }
 
-fn outcome(reply: BootstrapReply, token: &JoinToken) -> Result<JoinGrant, JoinError> {
+fn check_reply(reply: BootstrapReply, token: &JoinToken) -> Result<JoinGrant, JoinError> {
     match reply {
-        BootstrapReply::Admitted(welcome) => {
-            let named = subject_of(&welcome.certificate);
-            let has_pinned_ca = match &welcome.rotated {
+        BootstrapReply::Admitted(grant) => {
+            let subject = subject_of(&grant.certificate);
+            let has_pinned_ca = match &grant.rotated {
                 Some(set) => set.trusted().any(|ca| fingerprint(&ca.certificate) == token.authority_hash),
-                None => fingerprint(&welcome.authority) == token.authority_hash,
+                None => fingerprint(&grant.authority) == token.authority_hash,
             };
-            if !has_pinned_ca || named != Some((welcome.node, token.cluster)) {
+            if !has_pinned_ca || subject != Some((grant.node, token.cluster)) {
                 return Err(JoinError::Refused("inconsistent response".to_owned()));
             }
-            Ok(*welcome)
+            Ok(*grant)
         }
         // The cluster deletes a token a day after it expires.
-        BootstrapReply::Wrong if wall_clock_ms() >= token.expires_ms => Err(JoinError::Expired),
-        BootstrapReply::Wrong => Err(JoinError::Wrong),
+        BootstrapReply::UnknownToken if wall_clock_ms() >= token.expires_ms => Err(JoinError::Expired),
+        BootstrapReply::UnknownToken => Err(JoinError::UnknownToken),
         BootstrapReply::Used => Err(JoinError::Used),
         BootstrapReply::Expired => Err(JoinError::Expired),
         BootstrapReply::NodeTaken(node) => Err(JoinError::NodeTaken(node)),
         BootstrapReply::OtherNode(node) => Err(JoinError::OtherNode(node)),
         BootstrapReply::NoQuorum => Err(JoinError::NoQuorum),
-        BootstrapReply::Refused(why) => Err(JoinError::Refused(why)),
+        BootstrapReply::Refused(reason) => Err(JoinError::Refused(reason)),
     }
 }
 
-async fn ask_member(
+async fn send_join_request(
     token: &JoinToken,
     node: NodeNumber,
     address: &str,
     body: &[u8],
 ) -> Result<BootstrapReply, JoinError> {
-    let unreachable = |why: String| JoinError::Unreachable(format!("{address}: {why}"));
-    let socket = resolve(address).await.map_err(unreachable)?;
-    let local: IpAddr = match socket {
+    let unreachable = |reason: String| JoinError::Unreachable(format!("{address}: {reason}"));
+    let remote = resolve(address).await.map_err(unreachable)?;
+    let local: IpAddr = match remote {
         SocketAddr::V4(_) => Ipv4Addr::UNSPECIFIED.into(),
         SocketAddr::V6(_) => std::net::Ipv6Addr::UNSPECIFIED.into(),
     };
@@ -186,15 +187,15 @@ async fn ask_member(
     let name = name_of(node, token.cluster);
     let exchange = async {
         let connecting =
-            endpoint.connect_with(config, socket, &name).map_err(|error| unreachable(error.to_string()))?;
-        let connection = connecting.await.map_err(|error| refusal(address, &error))?;
+            endpoint.connect_with(config, remote, &name).map_err(|error| unreachable(error.to_string()))?;
+        let connection = connecting.await.map_err(|error| handshake_error(address, &error))?;
         let (mut send, mut receive) = connection.open_bi().await.map_err(|error| unreachable(error.to_string()))?;
         send.write_all(body).await.map_err(|error| unreachable(error.to_string()))?;
         send.finish().map_err(|error| unreachable(error.to_string()))?;
-        let answer = receive.read_to_end(limits::JOIN_BYTES_MAX).await;
-        let answer = answer.map_err(|error| unreachable(error.to_string()))?;
+        let response = receive.read_to_end(limits::JOIN_BYTES_MAX).await;
+        let response = response.map_err(|error| unreachable(error.to_string()))?;
         connection.close(wire::CLOSE_GONE, b"done");
-        decode("answer", &answer).map_err(|error| unreachable(error.to_string()))
+        decode("answer", &response).map_err(|error| unreachable(error.to_string()))
     };
     let mut reply = tokio::time::timeout(Duration::from_secs(12), exchange).await;
     let received = std::time::Instant::now();
@@ -210,13 +211,13 @@ async fn ask_member(
 }
 
 /// Maps a handshake failure to a join error. A certificate failure means that the host belongs to another cluster.
-fn refusal(address: &str, error: &ConnectionError) -> JoinError {
+fn handshake_error(address: &str, error: &ConnectionError) -> JoinError {
     // These QUIC error codes carry a TLS alert (RFC 9001 §4.8).
     const CRYPTO: std::ops::Range<u64> = 0x100..0x200;
     let address = address.to_owned();
     match error {
         ConnectionError::TransportError(inner) if CRYPTO.contains(&u64::from(inner.code)) => {
-            JoinError::Foreign { address, why: inner.reason.clone() }
+            JoinError::WrongCluster { address, reason: inner.reason.clone() }
         }
         error => JoinError::Unreachable(format!("{address}: {error}")),
     }
@@ -244,13 +245,13 @@ impl Identity {
     pub(crate) fn grant_join(
         &self,
         node: NodeNumber,
-        request: &[u8],
+        csr: &[u8],
         members: Vec<(NodeNumber, String)>,
     ) -> Result<JoinGrant, IdentityError> {
         Ok(JoinGrant {
             node,
             name: self.name.clone(),
-            certificate: self.sign(node, request)?,
+            certificate: self.sign(node, csr)?,
             authority: self.authority.clone(),
             authority_key: self.authority_key.clone(),
             members,

@@ -28,7 +28,7 @@ use strowger_port::NodeNumber;
 use crate::error::IdentityError;
 pub use ca::{Ca, CaSet, CaStep};
 pub use certificate::SanFormat;
-pub(crate) use certificate::{ENDLESS, NodeKey, fingerprint, name_of, subject_of};
+pub(crate) use certificate::{NO_EXPIRY, NodeKey, fingerprint, name_of, subject_of};
 pub(crate) use join::{BootstrapReply, BootstrapRequest};
 pub use join::{JoinedNode, join, join_as};
 pub use keyring::Keyring;
@@ -78,8 +78,8 @@ impl fmt::Debug for Identity {
     }
 }
 
-const FILE: &str = "identity";
-const INCARNATIONS: &str = "incarnations";
+const IDENTITY_DIR: &str = "identity";
+const INCARNATIONS_FILE: &str = "incarnations";
 /// 1 January 2026. A machine whose clock is not set yet must not create a CA that has already expired.
 const EARLIEST_FOUNDING_MS: u64 = 1_767_225_600_000;
 const VERSION: u8 = 2;
@@ -88,17 +88,17 @@ pub const POSTCARD_VERSION: u8 = 1;
 
 impl Identity {
     pub fn load(data_dir: &Path) -> Result<Self, IdentityError> {
-        let damaged = |why: String| IdentityError::Damaged { path: file(data_dir), why };
+        let corrupt = |reason: String| IdentityError::Corrupt { path: identity_path(data_dir), reason };
         match read_encoded(data_dir)? {
-            (VERSION, body) => strowger_port::encoding::decode(&body).map_err(|error| damaged(error.to_string())),
+            (VERSION, body) => strowger_port::encoding::decode(&body).map_err(|error| corrupt(error.to_string())),
             (POSTCARD_VERSION, _) => Err(IdentityError::Postcard(data_dir.to_owned())),
-            _ => Err(damaged("written by another version".to_owned())),
+            _ => Err(corrupt("written by another version".to_owned())),
         }
     }
 
     /// Writes the identity under `data_dir` and syncs it. Fails if one exists.
     pub(crate) fn store(&self, data_dir: &Path) -> Result<(), IdentityError> {
-        if file(data_dir).exists() {
+        if identity_path(data_dir).exists() {
             return Err(IdentityError::Exists(data_dir.to_owned()));
         }
         self.replace(data_dir)
@@ -106,35 +106,35 @@ impl Identity {
 
     /// Writes the identity atomically, and syncs it.
     pub(crate) fn replace(&self, data_dir: &Path) -> Result<(), IdentityError> {
-        let path = file(data_dir);
-        let at = |source| IdentityError::File { path: path.clone(), source };
+        let path = identity_path(data_dir);
+        let file_error = |source| IdentityError::File { path: path.clone(), source };
         let dir = path.parent().unwrap_or(data_dir);
-        fs::DirBuilder::new().recursive(true).mode(0o700).create(dir).map_err(at)?;
+        fs::DirBuilder::new().recursive(true).mode(0o700).create(dir).map_err(file_error)?;
         let mut body = vec![VERSION];
         body.extend(crate::store::encode(self));
         let mut bytes = blake3::hash(&body).as_bytes().to_vec();
         bytes.extend(body);
-        let draft = path.with_extension("new");
+        let temp_path = path.with_extension("new");
         let mut options = fs::OpenOptions::new();
         options.write(true).create(true).truncate(true).mode(0o600);
-        let mut out = options.open(&draft).map_err(at)?;
-        out.write_all(&bytes).and_then(|()| out.sync_all()).map_err(at)?;
-        fs::rename(&draft, &path).map_err(at)?;
+        let mut out = options.open(&temp_path).map_err(file_error)?;
+        out.write_all(&bytes).and_then(|()| out.sync_all()).map_err(file_error)?;
+        fs::rename(&temp_path, &path).map_err(file_error)?;
         // The rename is durable only once the directory is synced.
-        fs::File::open(dir).and_then(|dir| dir.sync_all()).map_err(at)
+        fs::File::open(dir).and_then(|dir| dir.sync_all()).map_err(file_error)
     }
 }
 
-fn file(data_dir: &Path) -> PathBuf {
-    data_dir.join(FILE).join("node.identity")
+fn identity_path(data_dir: &Path) -> PathBuf {
+    data_dir.join(IDENTITY_DIR).join("node.identity")
 }
 
 /// The incarnation count of the node in `data_dir`, from a file next to its identity. A store with a lower count is a
 /// stale copy or was lost.
 pub(crate) fn incarnations(data_dir: &Path) -> Result<u64, IdentityError> {
-    let path = data_dir.join(FILE).join(INCARNATIONS);
+    let path = data_dir.join(IDENTITY_DIR).join(INCARNATIONS_FILE);
     match fs::read_to_string(&path) {
-        Ok(text) => text.trim().parse().map_err(|_| IdentityError::Damaged { path, why: "not a number".to_owned() }),
+        Ok(text) => text.trim().parse().map_err(|_| IdentityError::Corrupt { path, reason: "not a number".to_owned() }),
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(0),
         Err(source) => Err(IdentityError::File { path, source }),
     }
@@ -142,17 +142,17 @@ pub(crate) fn incarnations(data_dir: &Path) -> Result<u64, IdentityError> {
 
 /// Durably records the start of an incarnation.
 pub(crate) fn record_incarnation(data_dir: &Path, incarnation: u64) -> Result<(), IdentityError> {
-    let dir = data_dir.join(FILE);
-    let path = dir.join(INCARNATIONS);
-    let draft = dir.join("incarnations.new");
-    let written = || -> std::io::Result<()> {
-        let mut file = fs::File::create(&draft)?;
+    let dir = data_dir.join(IDENTITY_DIR);
+    let path = dir.join(INCARNATIONS_FILE);
+    let temp_path = dir.join("incarnations.new");
+    let write = || -> std::io::Result<()> {
+        let mut file = fs::File::create(&temp_path)?;
         writeln!(file, "{incarnation}")?;
         file.sync_all()?;
-        fs::rename(&draft, &path)?;
+        fs::rename(&temp_path, &path)?;
         fs::File::open(&dir)?.sync_all()
     };
-    written().map_err(|source| IdentityError::File { path: path.clone(), source })
+    write().map_err(|source| IdentityError::File { path: path.clone(), source })
 }
 
 /// Creates a cluster: generates its CA and the certificate of its first node, which has the number `node` and
@@ -166,7 +166,7 @@ pub fn init(
     node: NodeNumber,
     address: std::net::SocketAddr,
 ) -> Result<Identity, IdentityError> {
-    if file(data_dir).exists() {
+    if identity_path(data_dir).exists() {
         return Err(IdentityError::Exists(data_dir.to_owned()));
     }
     let identity = new(name, node, address)?;
@@ -176,7 +176,7 @@ pub fn init(
 
 /// Reads the identity file under `data_dir` without decoding it. Returns its version byte and its body.
 pub fn read_encoded(data_dir: &Path) -> Result<(u8, Vec<u8>), IdentityError> {
-    let path = file(data_dir);
+    let path = identity_path(data_dir);
     let bytes = match fs::read(&path) {
         Ok(bytes) => bytes,
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => {
@@ -184,12 +184,12 @@ pub fn read_encoded(data_dir: &Path) -> Result<(u8, Vec<u8>), IdentityError> {
         }
         Err(source) => return Err(IdentityError::File { path, source }),
     };
-    let damaged = |why: &str| IdentityError::Damaged { path: path.clone(), why: why.into() };
-    let (sum, rest) = bytes.split_first_chunk::<32>().ok_or_else(|| damaged("too short"))?;
-    if blake3::hash(rest) != *sum {
-        return Err(damaged("checksum mismatch"));
+    let corrupt = |reason: &str| IdentityError::Corrupt { path: path.clone(), reason: reason.into() };
+    let (checksum, rest) = bytes.split_first_chunk::<32>().ok_or_else(|| corrupt("too short"))?;
+    if blake3::hash(rest) != *checksum {
+        return Err(corrupt("checksum mismatch"));
     }
-    let (version, body) = rest.split_first().ok_or_else(|| damaged("too short"))?;
+    let (version, body) = rest.split_first().ok_or_else(|| corrupt("too short"))?;
     Ok((*version, body.to_vec()))
 }
 
@@ -206,7 +206,7 @@ pub fn new(name: &str, node: NodeNumber, address: std::net::SocketAddr) -> Resul
     let ca = certificate::generate_ca(cluster, name, 0, now_ms, crate::limits::CA_DAYS_DEFAULT)?;
     let key = NodeKey::generate()?;
     let certificate =
-        certificate::sign(&ca, cluster, node, &key.csr(cluster)?, &[], SanFormat::Usual, &certificate::ENDLESS)?;
+        certificate::sign(&ca, cluster, node, &key.csr(cluster)?, &[], SanFormat::Standard, &certificate::NO_EXPIRY)?;
     let identity = Identity {
         cluster,
         name: name.to_owned(),
@@ -258,11 +258,11 @@ impl Identity {
     }
 
     /// Signs a joining node's CSR for number `node`.
-    pub(crate) fn sign(&self, node: NodeNumber, request: &[u8]) -> Result<Vec<u8>, IdentityError> {
+    pub(crate) fn sign(&self, node: NodeNumber, csr: &[u8]) -> Result<Vec<u8>, IdentityError> {
         let ca = self.cas().active;
-        let valid = &certificate::ENDLESS;
-        let usual = SanFormat::Usual;
-        certificate::sign(&ca, self.cluster, node, request, &[], usual, valid)
+        let validity = &certificate::NO_EXPIRY;
+        let san_format = SanFormat::Standard;
+        certificate::sign(&ca, self.cluster, node, csr, &[], san_format, validity)
     }
 
     /// Issues a TLS server certificate and its PKCS #8 key, DER, for these addresses and host names, for clients that
@@ -270,10 +270,10 @@ impl Identity {
     pub fn issue_server_certificate(
         &self,
         names: &[String],
-        addresses: SanFormat,
-        valid: &Range<u64>,
+        san_format: SanFormat,
+        validity: &Range<u64>,
     ) -> Result<(Vec<u8>, Vec<u8>), IdentityError> {
-        self.issue(&self.cas().active, names, addresses, valid)
+        self.issue(&self.cas().active, names, san_format, validity)
     }
 
     /// Like [`Self::issue_server_certificate`], signed by `ca`.
@@ -281,13 +281,13 @@ impl Identity {
         &self,
         ca: &Ca,
         names: &[String],
-        addresses: SanFormat,
-        valid: &Range<u64>,
+        san_format: SanFormat,
+        validity: &Range<u64>,
     ) -> Result<(Vec<u8>, Vec<u8>), IdentityError> {
         let key = NodeKey::generate()?;
-        let request = key.csr(self.cluster)?;
+        let csr = key.csr(self.cluster)?;
         let (cluster, node) = (self.cluster, self.node);
-        let signed = certificate::sign(ca, cluster, node, &request, names, addresses, valid);
+        let signed = certificate::sign(ca, cluster, node, &csr, names, san_format, validity);
         Ok((signed?, key.into_der()))
     }
 }
@@ -297,19 +297,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_identity_survives_the_disk_and_damage_is_named() {
+    fn identity_round_trips_and_corruption_is_detected() {
         let dir = tempfile::tempdir().expect("temporary directory");
         assert!(matches!(Identity::load(dir.path()), Err(IdentityError::Missing(_))));
         let address = "127.0.0.1:7000".parse().expect("address");
-        let made = init(dir.path(), "lab", 1, address).expect("init");
+        let created = init(dir.path(), "lab", 1, address).expect("init");
         assert!(matches!(init(dir.path(), "lab", 1, address), Err(IdentityError::Exists(_))));
-        let read = Identity::load(dir.path()).expect("load");
-        assert_eq!((read.node, read.cluster), (1, made.cluster));
-        assert_eq!(subject_of(&read.certificate), Some((1, made.cluster)));
-        let path = file(dir.path());
+        let loaded = Identity::load(dir.path()).expect("load");
+        assert_eq!((loaded.node, loaded.cluster), (1, created.cluster));
+        assert_eq!(subject_of(&loaded.certificate), Some((1, created.cluster)));
+        let path = identity_path(dir.path());
         let mut bytes = fs::read(&path).expect("read");
         bytes[100] ^= 4;
         fs::write(&path, bytes).expect("write");
-        assert!(matches!(Identity::load(dir.path()), Err(IdentityError::Damaged { .. })));
+        assert!(matches!(Identity::load(dir.path()), Err(IdentityError::Corrupt { .. })));
     }
 }

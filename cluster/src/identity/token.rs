@@ -43,9 +43,9 @@ impl fmt::Debug for JoinToken {
 impl fmt::Display for JoinToken {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let bytes = crate::store::encode(self);
-        let mut sealed = blake3::hash(&bytes).as_bytes()[..4].to_vec();
-        sealed.extend(bytes);
-        write!(f, "{PREFIX}{}", URL_SAFE_NO_PAD.encode(sealed))
+        let mut payload = blake3::hash(&bytes).as_bytes()[..4].to_vec();
+        payload.extend(bytes);
+        write!(f, "{PREFIX}{}", URL_SAFE_NO_PAD.encode(payload))
     }
 }
 
@@ -53,12 +53,12 @@ impl FromStr for JoinToken {
     type Err = JoinError;
 
     fn from_str(text: &str) -> Result<Self, JoinError> {
-        let malformed = |why: &str| JoinError::Malformed(why.to_owned());
+        let malformed = |reason: &str| JoinError::Malformed(reason.to_owned());
         let text = text.trim();
         let body = text.strip_prefix(PREFIX).ok_or_else(|| malformed("expected the prefix swj1."))?;
-        let sealed = URL_SAFE_NO_PAD.decode(body).map_err(|_| malformed("invalid base64"))?;
-        let (sum, bytes) = sealed.split_first_chunk::<4>().ok_or_else(|| malformed("too short"))?;
-        if blake3::hash(bytes).as_bytes()[..4] != *sum {
+        let payload = URL_SAFE_NO_PAD.decode(body).map_err(|_| malformed("invalid base64"))?;
+        let (checksum, bytes) = payload.split_first_chunk::<4>().ok_or_else(|| malformed("too short"))?;
+        if blake3::hash(bytes).as_bytes()[..4] != *checksum {
             return Err(malformed("checksum mismatch; copy the entire token"));
         }
         strowger_port::encoding::decode(bytes).map_err(|error| malformed(&error.to_string()))
@@ -70,7 +70,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_token_survives_copying_and_notices_mistakes() {
+    fn token_round_trips_and_detects_typos() {
         let token = JoinToken {
             cluster: ClusterId([1; 16]),
             authority_hash: [2; 32],

@@ -34,7 +34,7 @@ pub struct Position {
 }
 
 impl Position {
-    fn of(id: Option<LogId>) -> Self {
+    fn from_log_id(id: Option<LogId>) -> Self {
         id.map_or_else(Self::default, |id| Self { index: id.index, leader: (id.leader_id.term, id.leader_id.node_id) })
     }
 }
@@ -163,10 +163,10 @@ fn records<'a>(
     let mode = IteratorMode::From(&from, direction);
     let items = snapshot.iterator_cf_opt(store.family(Family::Local), options, mode);
     items.map(|item| {
-        let (key, sealed) = item?;
-        let value = verify_checksum(Family::Local, &key, sealed.into_vec())?;
+        let (key, stored) = item?;
+        let value = verify_checksum(Family::Local, &key, stored.into_vec())?;
         Record::parse(&key, &value)
-            .ok_or_else(|| StoreError::Format { what: "a journal record", why: "it is truncated".to_owned() })
+            .ok_or_else(|| StoreError::Format { what: "a journal record", reason: "it is truncated".to_owned() })
     })
 }
 

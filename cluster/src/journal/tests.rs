@@ -46,7 +46,7 @@ impl Node {
         let key = keys::internal_row(GroupId::FIRST, APPLIED);
         self.store.put(&mut batch, Family::State, &key, &encode(&self.applied));
         self.store.write(batch, false).expect("writable");
-        Position::of(Some(id))
+        Position::from_log_id(Some(id))
     }
 
     fn restart(&mut self, table: Table) {
@@ -57,8 +57,8 @@ impl Node {
         JournalView::take(&self.store, GroupId::FIRST).expect("readable")
     }
 
-    fn continues(&self, at: Position) -> bool {
-        self.view().continues(at.index, at)
+    fn can_resume(&self, at: Position) -> bool {
+        self.view().can_resume(at.index, at)
     }
 
     fn changes(&self, cursor: u64, limit: usize) -> (Vec<u8>, u64) {
@@ -75,7 +75,7 @@ fn cursor_or_wipe_within_a_batch_covers_the_whole_batch() {
     assert_eq!(node.changes(3, 9), (b"bc".to_vec(), 9));
     wipe(&node.store, 3).expect("writable");
     assert_eq!(node.changes(0, 9), (b"c".to_vec(), 9));
-    assert!(!node.continues(first) && node.continues(second));
+    assert!(!node.can_resume(first) && node.can_resume(second));
 }
 
 #[test]
@@ -83,24 +83,24 @@ fn restart_keeps_the_journal_unless_it_may_have_gaps() {
     let mut node = Node::new();
     let [first, second] = [1, 2].map(|index| node.write(1, index, b"a"));
     node.restart(Table::Cdr);
-    assert!(node.continues(first) && node.writer.head() == 2);
+    assert!(node.can_resume(first) && node.writer.head() == 2);
     // Simulates a start of a version without a journal.
     node.store.next_incarnation().expect("writable");
     node.restart(Table::Cdr);
-    assert!(!node.continues(first) && node.continues(second));
+    assert!(!node.can_resume(first) && node.can_resume(second));
     node.write(1, 3, b"b");
     node.restart(Table::Case);
-    assert!(!node.continues(second));
+    assert!(!node.can_resume(second));
 }
 
 #[test]
-fn entry_that_a_recovery_lost_does_not_continue() {
+fn cannot_resume_from_an_entry_lost_in_recovery() {
     let (mut lost, mut survivor) = (Node::new(), Node::new());
     let [shared, unshared] = [1, 2].map(|index| lost.write(1, index, b"a"));
     survivor.write(1, 1, b"a");
-    assert!(!survivor.continues(unshared));
+    assert!(!survivor.can_resume(unshared));
     survivor.write(2, 2, b"b");
-    assert!(survivor.continues(shared) && !survivor.continues(unshared));
+    assert!(survivor.can_resume(shared) && !survivor.can_resume(unshared));
 }
 
 #[test]
@@ -111,6 +111,6 @@ fn oldest_segment_is_dropped_across_restarts() {
         node.restart(Table::Cdr);
         node.write(1, index, &vec![0; half])
     });
-    assert_eq!(written.map(|at| node.continues(at)), [false, true, true, true]);
+    assert_eq!(written.map(|at| node.can_resume(at)), [false, true, true, true]);
     assert_eq!(node.view().changes(0, 1).1, 3);
 }

@@ -24,7 +24,7 @@ pub struct JournalView<'a> {
     snapshot: Snapshot<'a>,
     header: Header,
     position: Position,
-    failure: Cell<Option<StoreError>>,
+    read_error: Cell<Option<StoreError>>,
 }
 
 impl<'a> JournalView<'a> {
@@ -35,16 +35,16 @@ impl<'a> JournalView<'a> {
             snapshot: store.db().snapshot(),
             header: Header::default(),
             position: Position::default(),
-            failure: Cell::new(None),
+            read_error: Cell::new(None),
         };
         if view.read(Family::Local, keys::INSTALLING)?.is_some() {
-            return Err(StoreError::Format { what: "the rows", why: "a snapshot is being installed".to_owned() });
+            return Err(StoreError::Format { what: "the rows", reason: "a snapshot is being installed".to_owned() });
         }
-        let applied: AppliedPosition = view.decoded(Family::State, &keys::internal_row(group, APPLIED))?;
-        view.position = Position::of(applied.log_id);
-        view.header = view.decoded(Family::Local, HEADER)?;
+        let applied: AppliedPosition = view.load_or_default(Family::State, &keys::internal_row(group, APPLIED))?;
+        view.position = Position::from_log_id(applied.log_id);
+        view.header = view.load_or_default(Family::Local, HEADER)?;
         // A wipe cannot write the header, so it stores its floor under a separate key.
-        view.header.floor = view.header.floor.max(view.decoded(Family::Local, WIPED)?);
+        view.header.floor = view.header.floor.max(view.load_or_default(Family::Local, WIPED)?);
         Ok(view)
     }
 
@@ -54,7 +54,7 @@ impl<'a> JournalView<'a> {
     }
 
     /// Whether all changes after `cursor` are retained, and `seen` is an entry that this node has applied.
-    pub fn continues(&self, cursor: u64, seen: Position) -> bool {
+    pub fn can_resume(&self, cursor: u64, seen: Position) -> bool {
         let mut leaders = self.header.leaders.iter();
         let first = leaders.rfind(|first| first.index <= seen.index);
         cursor >= self.header.floor
@@ -92,7 +92,7 @@ impl<'a> JournalView<'a> {
 
     /// Confirms that all reads so far were complete.
     pub fn check(&self) -> Result<(), StoreError> {
-        self.failure.take().map_or(Ok(()), Err)
+        self.read_error.take().map_or(Ok(()), Err)
     }
 
     fn latch<T>(&self, result: Result<T, StoreError>) -> Option<T> {
@@ -100,13 +100,13 @@ impl<'a> JournalView<'a> {
             Ok(value) => Some(value),
             Err(error) => {
                 self.store.error_latch().raise(&error);
-                self.failure.set(Some(error));
+                self.read_error.set(Some(error));
                 None
             }
         }
     }
 
-    fn decoded<T: DeserializeOwned + Default>(&self, family: Family, key: &[u8]) -> Result<T, StoreError> {
+    fn load_or_default<T: DeserializeOwned + Default>(&self, family: Family, key: &[u8]) -> Result<T, StoreError> {
         match self.read(family, key)? {
             Some(value) => decode("the journal's position", &value),
             None => Ok(T::default()),
@@ -114,8 +114,8 @@ impl<'a> JournalView<'a> {
     }
 
     fn read(&self, family: Family, key: &[u8]) -> Result<Option<Vec<u8>>, StoreError> {
-        let sealed = self.snapshot.get_cf(self.store.family(family), key)?;
-        sealed.map(|sealed| verify_checksum(family, key, sealed)).transpose()
+        let stored = self.snapshot.get_cf(self.store.family(family), key)?;
+        stored.map(|stored| verify_checksum(family, key, stored)).transpose()
     }
 }
 

@@ -49,7 +49,7 @@ impl JournalWriter {
             // A skipped incarnation may have run a version without a journal, and a newly added table has no records of
             // its earlier changes.
             Some(header) if header.incarnation + 1 >= incarnation && header.tables == self.header.tables => {
-                self.written = Position::of(applied).index;
+                self.written = Position::from_log_id(applied).index;
                 (self.head, self.offset) = self.last_record()?.map_or(header.boundary, |last| (last.index, last.end()));
                 self.header = Header { incarnation, ..header };
                 self.put_header(&mut batch);
@@ -61,7 +61,7 @@ impl JournalWriter {
 
     /// Discards all changes up to `applied`.
     pub fn reset(&mut self, batch: &mut WriteBatch, applied: Option<LogId>) {
-        let at = Position::of(applied);
+        let at = Position::from_log_id(applied);
         if applied.is_some() {
             delete_through(&self.store, batch, u64::MAX);
         }
@@ -74,7 +74,7 @@ impl JournalWriter {
 
     /// Records the leader of an applied entry.
     pub fn on_applied(&mut self, id: LogId) {
-        let (at, leaders) = (Position::of(Some(id)), &mut self.header.leaders);
+        let (at, leaders) = (Position::from_log_id(Some(id)), &mut self.header.leaders);
         if leaders.last().is_none_or(|last| last.leader != at.leader) {
             leaders.push(at);
             leaders.drain(..leaders.len().saturating_sub(limits::JOURNAL_LEADERS_MAX));

@@ -9,40 +9,40 @@ use super::BootTime;
 use crate::limits;
 
 #[derive(Clone, Copy)]
-struct Moment {
-    runs: BootTime,
-    stops: TokioInstant,
+struct ClockSample {
+    boot: BootTime,
+    monotonic: TokioInstant,
 }
 
-impl Moment {
+impl ClockSample {
     fn now() -> Self {
         // Order matters: if the process is suspended between the two readings, converted times err on the early side.
-        let runs = BootTime::now();
-        let stops = TokioInstant::now();
-        Self { runs, stops }
+        let boot = BootTime::now();
+        let monotonic = TokioInstant::now();
+        Self { boot, monotonic }
     }
 }
 
 /// Two samples of both clocks, at least one lease apart once the process has run long enough.
 pub struct ClockConverter {
-    older: Moment,
-    newer: Moment,
+    older: ClockSample,
+    newer: ClockSample,
 }
 
 impl ClockConverter {
     pub fn new() -> Self {
-        let now = Moment::now();
+        let now = ClockSample::now();
         Self { older: now, newer: now }
     }
 
     /// Call this frequently. After a suspend it takes two calls, one lease apart, to discard the samples from before
     /// it.
     pub fn sample(&mut self) {
-        self.look_at(Moment::now());
+        self.record(ClockSample::now());
     }
 
-    fn look_at(&mut self, now: Moment) {
-        if now.stops - self.newer.stops >= limits::LEASE_MAX {
+    fn record(&mut self, now: ClockSample) {
+        if now.monotonic - self.newer.monotonic >= limits::LEASE_MAX {
             (self.older, self.newer) = (self.newer, now);
         }
     }
@@ -51,7 +51,7 @@ impl ClockConverter {
     /// lease.
     pub fn to_boot_time(&self, at: TokioInstant) -> Option<BootTime> {
         let older = self.older;
-        (at >= older.stops).then(|| older.runs.plus(at - older.stops))
+        (at >= older.monotonic).then(|| older.boot.plus(at - older.monotonic))
     }
 }
 
@@ -61,25 +61,25 @@ mod tests {
     use std::time::Duration;
 
     #[test]
-    fn no_moment_is_too_late_when_the_machine_was_suspended() {
+    fn converted_time_is_never_late_after_a_suspend() {
         let ms = Duration::from_millis;
-        let start = Moment::now();
-        let at = |stops: u64, suspended: u64| Moment {
-            runs: start.runs.plus(ms(stops + suspended)),
-            stops: start.stops + ms(stops),
+        let start = ClockSample::now();
+        let at = |monotonic_ms: u64, suspended_ms: u64| ClockSample {
+            boot: start.boot.plus(ms(monotonic_ms + suspended_ms)),
+            monotonic: start.monotonic + ms(monotonic_ms),
         };
         let mut clocks = ClockConverter { older: start, newer: start };
-        let after = |clocks: &ClockConverter, stops: u64| {
-            let found = clocks.to_boot_time(start.stops + ms(stops))?;
-            Some(found.since(start.runs))
+        let convert = |clocks: &ClockConverter, monotonic_ms: u64| {
+            let found = clocks.to_boot_time(start.monotonic + ms(monotonic_ms))?;
+            Some(found.since(start.boot))
         };
-        clocks.look_at(at(500, 0));
-        assert_eq!(after(&clocks, 400), Some(ms(400)));
-        clocks.look_at(at(1_000, 9_000));
-        assert_eq!(after(&clocks, 900), Some(ms(900)), "before the suspension");
-        assert_eq!(after(&clocks, 1_200), Some(ms(1_200)), "early by the suspended time");
-        clocks.look_at(at(2_000, 9_000));
-        assert_eq!(after(&clocks, 1_900), Some(ms(10_900)));
-        assert_eq!(after(&clocks, 900), None);
+        clocks.record(at(500, 0));
+        assert_eq!(convert(&clocks, 400), Some(ms(400)));
+        clocks.record(at(1_000, 9_000));
+        assert_eq!(convert(&clocks, 900), Some(ms(900)), "before the suspension");
+        assert_eq!(convert(&clocks, 1_200), Some(ms(1_200)), "early by the suspended time");
+        clocks.record(at(2_000, 9_000));
+        assert_eq!(convert(&clocks, 1_900), Some(ms(10_900)));
+        assert_eq!(convert(&clocks, 900), None);
     }
 }

@@ -38,13 +38,13 @@ use crate::store::Threads;
 use crate::transport::{Transport, rejection_backoff, resolve};
 
 const MAGIC: [u8; 8] = *b"SWdeath2";
-const GREETING: usize = 40;
-const PROOF: usize = 32;
+const GREETING_LEN: usize = 40;
+const MAC_LEN: usize = 32;
 
 /// Consecutive rejections by a node before redialling backs off.
-const REFUSALS_AT_ONCE: u32 = 20;
+const REJECTIONS_BEFORE_BACKOFF: u32 = 20;
 
-const PROBE_PAUSE: Duration = Duration::from_millis(1);
+const PROBE_RETRY_DELAY: Duration = Duration::from_millis(1);
 
 /// Identifies the sender: magic number, cluster, node, incarnation; big endian.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -55,8 +55,8 @@ pub struct Greeting {
 }
 
 impl Greeting {
-    fn encode(self) -> [u8; GREETING] {
-        let mut bytes = [0; GREETING];
+    fn encode(self) -> [u8; GREETING_LEN] {
+        let mut bytes = [0; GREETING_LEN];
         bytes[..8].copy_from_slice(&MAGIC);
         bytes[8..24].copy_from_slice(&self.cluster.0);
         bytes[24..32].copy_from_slice(&self.node.to_be_bytes());
@@ -64,7 +64,7 @@ impl Greeting {
         bytes
     }
 
-    fn decode(bytes: &[u8; GREETING]) -> Option<Self> {
+    fn decode(bytes: &[u8; GREETING_LEN]) -> Option<Self> {
         let (magic, rest) = bytes.split_first_chunk::<8>()?;
         let (cluster, rest) = rest.split_first_chunk::<16>()?;
         let (node, rest) = rest.split_first_chunk::<8>()?;
@@ -78,7 +78,7 @@ impl Greeting {
 }
 
 /// The server's random challenge.
-type Word = [u8; 16];
+type Challenge = [u8; 16];
 
 /// The sender's role. It is part of the MAC, which prevents reflection attacks.
 #[derive(Clone, Copy)]
@@ -90,79 +90,79 @@ enum Side {
 /// The identity and key with which this node authenticates as a cluster member.
 #[derive(Clone)]
 pub struct WatchIdentity {
-    pub ours: Greeting,
+    pub greeting: Greeting,
     /// A key that only members know.
     pub key: [u8; 32],
     /// Produces and consumes the heartbeats of its connections.
-    pub pulses: Arc<HeartbeatTracker>,
+    pub heartbeats: Arc<HeartbeatTracker>,
     /// Signalled when a connection without heartbeats closes. Heartbeat connections then check for their own close.
-    pub ended: watch::Sender<()>,
+    pub closed: watch::Sender<()>,
 }
 
 /// A mutually authenticated connection.
-struct Greeted {
+struct WatchConnection {
     stream: TcpStream,
-    ends: HeartbeatEndpoints,
-    has_pulses: bool,
+    endpoints: HeartbeatEndpoints,
+    has_heartbeats: bool,
 }
 
-impl Greeted {
+impl WatchConnection {
     /// Holds the connection until it closes.
     async fn hold(mut self, member: &WatchIdentity) {
-        if self.has_pulses {
+        if self.has_heartbeats {
             // The error is irrelevant: the watcher reconnects to find the cause.
-            let _ = pulse::exchange_heartbeats(self.stream, &self.ends, member).await;
+            let _ = pulse::exchange_heartbeats(self.stream, &self.endpoints, member).await;
         } else {
             while matches!(self.stream.read(&mut [0]).await, Ok(1..)) {}
-            member.ended.send_replace(());
+            member.closed.send_replace(());
         }
     }
 }
 
 impl WatchIdentity {
     /// Wraps an authenticated `stream` on which this node has the role `our_side`.
-    fn greeted(&self, stream: TcpStream, ours: Side, word: &Word, peer: Greeting) -> Greeted {
+    fn connection(&self, stream: TcpStream, our_side: Side, challenge: &Challenge, peer: Greeting) -> WatchConnection {
         // Keys are specific to the connection and direction, so a heartbeat can be neither replayed on another
         // connection nor reflected.
         let key = |side: Side| {
             let mut hasher = blake3::Hasher::new_keyed(&self.key);
-            hasher.update(b"pulse").update(&[side as u8]).update(word);
+            hasher.update(b"pulse").update(&[side as u8]).update(challenge);
             *hasher.finalize().as_bytes()
         };
         // Each pair of nodes has two connections. Comparing node numbers lets both ends pick the same one for
         // heartbeats.
-        let (theirs, has_pulses) = match ours {
-            Side::Watcher => (Side::Watched, self.ours.node < peer.node),
-            Side::Watched => (Side::Watcher, peer.node < self.ours.node),
+        let (their_side, has_heartbeats) = match our_side {
+            Side::Watcher => (Side::Watched, self.greeting.node < peer.node),
+            Side::Watched => (Side::Watcher, peer.node < self.greeting.node),
         };
-        let ends = HeartbeatEndpoints { peer, our_key: key(ours), their_key: key(theirs) };
-        Greeted { stream, ends, has_pulses }
+        let endpoints = HeartbeatEndpoints { peer, our_key: key(our_side), their_key: key(their_side) };
+        WatchConnection { stream, endpoints, has_heartbeats }
     }
 
-    fn proof(&self, side: Side, word: &Word, greeting: &[u8; GREETING]) -> blake3::Hash {
+    fn mac(&self, side: Side, challenge: &Challenge, greeting: &[u8; GREETING_LEN]) -> blake3::Hash {
         let mut hasher = blake3::Hasher::new_keyed(&self.key);
-        hasher.update(&[side as u8]).update(word).update(greeting);
+        hasher.update(&[side as u8]).update(challenge).update(greeting);
         hasher.finalize()
     }
 
-    async fn say(&self, stream: &mut TcpStream, side: Side, word: &Word) -> io::Result<()> {
-        let greeting = self.ours.encode();
-        let proof = self.proof(side, word, &greeting);
-        let mut bytes = [0; GREETING + PROOF];
-        bytes[..GREETING].copy_from_slice(&greeting);
-        bytes[GREETING..].copy_from_slice(proof.as_bytes());
+    async fn send_greeting(&self, stream: &mut TcpStream, side: Side, challenge: &Challenge) -> io::Result<()> {
+        let greeting = self.greeting.encode();
+        let mac = self.mac(side, challenge, &greeting);
+        let mut bytes = [0; GREETING_LEN + MAC_LEN];
+        bytes[..GREETING_LEN].copy_from_slice(&greeting);
+        bytes[GREETING_LEN..].copy_from_slice(mac.as_bytes());
         stream.write_all(&bytes).await
     }
 
     /// Reads and verifies the peer's greeting.
-    async fn read(&self, stream: &mut TcpStream, side: Side, word: &Word) -> io::Result<Greeting> {
-        let (mut greeting, mut proof) = ([0; GREETING], [0; PROOF]);
+    async fn read_greeting(&self, stream: &mut TcpStream, side: Side, challenge: &Challenge) -> io::Result<Greeting> {
+        let (mut greeting, mut mac) = ([0; GREETING_LEN], [0; MAC_LEN]);
         stream.read_exact(&mut greeting).await?;
-        stream.read_exact(&mut proof).await?;
+        stream.read_exact(&mut mac).await?;
         // `blake3::Hash` compares in constant time.
-        let is_proved = self.proof(side, word, &greeting) == proof;
-        let theirs = Greeting::decode(&greeting).filter(|_| is_proved);
-        theirs.ok_or_else(|| io::Error::other("handshake is not from a cluster member"))
+        let is_authentic = self.mac(side, challenge, &greeting) == mac;
+        let peer = Greeting::decode(&greeting).filter(|_| is_authentic);
+        peer.ok_or_else(|| io::Error::other("handshake is not from a cluster member"))
     }
 }
 
@@ -179,7 +179,7 @@ pub fn bind(address: SocketAddr) -> Result<std::net::TcpListener, OpenError> {
 /// Starts the crash detector's thread, which runs until `stop` is cancelled.
 pub fn spawn_thread(threads: &Threads, stop: CancellationToken) -> Result<Handle, OpenError> {
     let runtime = Builder::new_current_thread().enable_all().build();
-    let runtime = runtime.map_err(|error| OpenError::Agreement(error.to_string()))?;
+    let runtime = runtime.map_err(|error| OpenError::Raft(error.to_string()))?;
     let handle = runtime.handle().clone();
     threads.spawn("watch", move || {
         runtime.block_on(stop.cancelled());
@@ -198,7 +198,7 @@ pub async fn serve_watchers(listener: std::net::TcpListener, member: WatchIdenti
 }
 
 async fn accept(listener: &TcpListener, member: &WatchIdentity, stop: &CancellationToken) {
-    let lobby = PreAuthLimiter::new(limits::UNPROVED_MAX);
+    let limiter = PreAuthLimiter::new(limits::UNAUTHENTICATED_MAX);
     let watchers = Arc::new(Watchers::default());
     loop {
         let accepted = tokio::select! {
@@ -210,18 +210,18 @@ async fn accept(listener: &TcpListener, member: &WatchIdentity, stop: &Cancellat
             tokio::time::sleep(Duration::from_millis(10)).await;
             continue;
         };
-        let place = lobby.acquire(remote.ip());
+        let slot = limiter.acquire(remote.ip());
         let (member, watchers, stop) = (member.clone(), watchers.clone(), stop.clone());
         task::spawn(async move {
-            let greeted = tokio::time::timeout(limits::PROOF_WAIT, meet(stream, &member));
-            let Some(Ok(Ok(greeted))) = place.run_until_evicted(greeted).await else {
+            let handshake = tokio::time::timeout(limits::AUTH_TIMEOUT, server_handshake(stream, &member));
+            let Some(Ok(Ok(connection))) = slot.run_until_evicted(handshake).await else {
                 return;
             };
-            drop(place);
-            let replaced = watchers.replace(greeted.ends.peer.node, &stop);
+            drop(slot);
+            let replaced = watchers.replace(connection.endpoints.peer.node, &stop);
             tokio::select! {
                 () = replaced.cancelled() => {}
-                () = greeted.hold(&member) => {}
+                () = connection.hold(&member) => {}
             }
         });
     }
@@ -235,27 +235,27 @@ impl Watchers {
     /// Registers a new connection from `watcher` and closes its previous one. The new connection must close when the
     /// returned token is cancelled.
     fn replace(&self, watcher: NodeNumber, stop: &CancellationToken) -> CancellationToken {
-        let own = stop.child_token();
-        if let Some(before) = self.0.lock().insert(watcher, own.clone()) {
-            before.cancel();
+        let token = stop.child_token();
+        if let Some(previous) = self.0.lock().insert(watcher, token.clone()) {
+            previous.cancel();
         }
-        own
+        token
     }
 }
 
-async fn meet(mut stream: TcpStream, member: &WatchIdentity) -> io::Result<Greeted> {
-    prepare(&stream)?;
-    let word: Word = rand::random();
-    stream.write_all(&word).await?;
-    let theirs = member.read(&mut stream, Side::Watcher, &word).await?;
+async fn server_handshake(mut stream: TcpStream, member: &WatchIdentity) -> io::Result<WatchConnection> {
+    configure_socket(&stream)?;
+    let challenge: Challenge = rand::random();
+    stream.write_all(&challenge).await?;
+    let peer = member.read_greeting(&mut stream, Side::Watcher, &challenge).await?;
     // Sent only after the peer has authenticated, so that other clients do not learn this node's identity.
-    member.say(&mut stream, Side::Watched, &word).await?;
-    Ok(member.greeted(stream, Side::Watched, &word, theirs))
+    member.send_greeting(&mut stream, Side::Watched, &challenge).await?;
+    Ok(member.connection(stream, Side::Watched, &challenge, peer))
 }
 
 /// Enables TCP keep-alive. A connection without heartbeats is idle, so a host that lost network or power would
 /// otherwise go unnoticed, and its next incarnation would not be watched.
-fn prepare(stream: &TcpStream) -> io::Result<()> {
+fn configure_socket(stream: &TcpStream) -> io::Result<()> {
     let keepalive = TcpKeepalive::new()
         .with_time(limits::WATCH_IDLE)
         .with_interval(limits::WATCH_INTERVAL)
@@ -264,19 +264,19 @@ fn prepare(stream: &TcpStream) -> io::Result<()> {
     stream.set_nodelay(true)
 }
 
-async fn greet(address: SocketAddr, member: &WatchIdentity) -> io::Result<Greeted> {
+async fn connect(address: SocketAddr, member: &WatchIdentity) -> io::Result<WatchConnection> {
     let mut stream = TcpStream::connect(address).await?;
-    prepare(&stream)?;
-    let mut word = Word::default();
-    stream.read_exact(&mut word).await?;
-    member.say(&mut stream, Side::Watcher, &word).await?;
-    let theirs = member.read(&mut stream, Side::Watched, &word).await;
-    let theirs = theirs.map_err(|error| match error.kind() {
+    configure_socket(&stream)?;
+    let mut challenge = Challenge::default();
+    stream.read_exact(&mut challenge).await?;
+    member.send_greeting(&mut stream, Side::Watcher, &challenge).await?;
+    let peer = member.read_greeting(&mut stream, Side::Watched, &challenge).await;
+    let peer = peer.map_err(|error| match error.kind() {
         // The peer closed the connection after our greeting: it does not accept us as a member.
         io::ErrorKind::UnexpectedEof => io::ErrorKind::PermissionDenied.into(),
         _ => error,
     });
-    Ok(member.greeted(stream, Side::Watcher, &word, theirs?))
+    Ok(member.connection(stream, Side::Watcher, &challenge, peer?))
 }
 
 #[derive(Clone)]
@@ -287,18 +287,18 @@ pub struct Watcher {
     /// Receives liveness updates.
     pub peers: Arc<Peers>,
     /// Receives the nodes whose crash is confirmed.
-    pub deaths: tokio::sync::mpsc::Sender<NodeNumber>,
+    pub crashes: tokio::sync::mpsc::Sender<NodeNumber>,
     /// Receives the nodes whose heartbeats have timed out.
     pub silent: tokio::sync::mpsc::Sender<NodeNumber>,
 }
 
-enum Found {
-    Node(SocketAddr, Greeted),
+enum DialResult {
+    Connected(SocketAddr, WatchConnection),
     /// A different node responded, or the peer rejected our greeting.
-    Stranger,
+    Rejected,
     /// Nothing listens at this address.
     Refused(SocketAddr),
-    Nobody,
+    Unreachable,
 }
 
 /// A connection that ended, after which the probe was inconclusive.
@@ -313,10 +313,10 @@ struct Unconfirmed {
 
 enum Probe {
     /// The same incarnation responds.
-    Same(Greeted),
+    Same(WatchConnection),
     /// The port is closed, or another incarnation responds.
     Gone,
-    Unclear,
+    Inconclusive,
 }
 
 impl Watcher {
@@ -329,89 +329,89 @@ impl Watcher {
     }
 
     async fn run(&self, node: NodeNumber) {
-        let mut strangers = 0_u32;
+        let mut rejections = 0_u32;
         let mut unconfirmed: Option<Unconfirmed> = None;
         loop {
-            let found = self.find(node).await;
-            if let Found::Refused(address) = found
+            let result = self.dial(node).await;
+            if let DialResult::Refused(address) = result
                 && let Some(lost) = unconfirmed.take()
                 // A refusal is evidence only at the address where that incarnation ran, and only soon after the
                 // disconnect.
                 && lost.address == address
-                && lost.since.elapsed() < limits::DEATH_CONFIRM_WINDOW
+                && lost.since.elapsed() < limits::CRASH_CONFIRM_WINDOW
             {
-                self.confirm_death(node, lost.incarnation);
+                self.confirm_crash(node, lost.incarnation);
             }
-            let (address, greeted) = match found {
-                Found::Node(address, greeted) => (address, greeted),
-                Found::Refused(_) | Found::Nobody => {
-                    strangers = 0;
+            let (address, connection) = match result {
+                DialResult::Connected(address, connection) => (address, connection),
+                DialResult::Refused(_) | DialResult::Unreachable => {
+                    rejections = 0;
                     self.peers.mark_suspect(node);
-                    tokio::time::sleep(limits::DEATH_REDIAL).await;
+                    tokio::time::sleep(limits::WATCH_REDIAL_INTERVAL).await;
                     continue;
                 }
-                Found::Stranger => {
-                    strangers = strangers.saturating_add(1);
+                DialResult::Rejected => {
+                    rejections = rejections.saturating_add(1);
                     self.peers.mark_suspect(node);
                     // The node may have evicted us only because unauthenticated connections took all its slots.
-                    let pause = match strangers.checked_sub(REFUSALS_AT_ONCE) {
-                        Some(refusals) => rejection_backoff(refusals),
-                        None => limits::DEATH_REDIAL,
+                    let delay = match rejections.checked_sub(REJECTIONS_BEFORE_BACKOFF) {
+                        Some(excess) => rejection_backoff(excess),
+                        None => limits::WATCH_REDIAL_INTERVAL,
                     };
-                    tokio::time::sleep(pause).await;
+                    tokio::time::sleep(delay).await;
                     continue;
                 }
             };
-            strangers = 0;
-            if self.peers.is_in_hold_down(node, greeted.ends.peer.incarnation) {
+            rejections = 0;
+            if self.peers.is_in_hold_down(node, connection.endpoints.peer.incarnation) {
                 // Only a handshake after the hold-down can clear the verdict.
-                tokio::time::sleep(limits::DEATH_REDIAL).await;
+                tokio::time::sleep(limits::WATCH_REDIAL_INTERVAL).await;
                 continue;
             }
             self.transport.allow_redial(node);
-            self.peers.mark_alive(node, greeted.ends.peer.incarnation);
+            self.peers.mark_alive(node, connection.endpoints.peer.incarnation);
             self.peers.set_watched(node, true);
-            unconfirmed = self.follow(node, address, greeted).await;
+            unconfirmed = self.monitor(node, address, connection).await;
             self.peers.set_watched(node, false);
         }
     }
 
     /// Dials `node` at its current address.
-    async fn find(&self, node: NodeNumber) -> Found {
+    async fn dial(&self, node: NodeNumber) -> DialResult {
         let Some(address) = self.transport.address(node) else {
-            return Found::Nobody;
+            return DialResult::Unreachable;
         };
         let Ok(address) = resolve(&address).await else {
-            return Found::Nobody;
+            return DialResult::Unreachable;
         };
-        let dial = greet(address, &self.member);
+        let dial = connect(address, &self.member);
         match tokio::time::timeout(limits::DIAL_TIMEOUT, dial).await {
-            Ok(Ok(greeted)) if self.is(node, &greeted) => Found::Node(address, greeted),
-            Ok(Ok(_)) => Found::Stranger,
-            Ok(Err(error)) if error.kind() == io::ErrorKind::PermissionDenied => Found::Stranger,
-            Ok(Err(error)) if error.kind() == io::ErrorKind::ConnectionRefused => Found::Refused(address),
-            Ok(Err(_)) | Err(_) => Found::Nobody,
+            Ok(Ok(connection)) if self.is_expected_peer(node, &connection) => DialResult::Connected(address, connection),
+            Ok(Ok(_)) => DialResult::Rejected,
+            Ok(Err(error)) if error.kind() == io::ErrorKind::PermissionDenied => DialResult::Rejected,
+            Ok(Err(error)) if error.kind() == io::ErrorKind::ConnectionRefused => DialResult::Refused(address),
+            Ok(Err(_)) | Err(_) => DialResult::Unreachable,
         }
     }
 
     /// True if the other end is `node` of this cluster.
-    fn is(&self, node: NodeNumber, greeted: &Greeted) -> bool {
-        let theirs = greeted.ends.peer;
-        (theirs.cluster, theirs.node) == (self.member.ours.cluster, node)
+    fn is_expected_peer(&self, node: NodeNumber, connection: &WatchConnection) -> bool {
+        let peer = connection.endpoints.peer;
+        (peer.cluster, peer.node) == (self.member.greeting.cluster, node)
     }
 
     /// Stays connected to one incarnation of `node` until it crashes or becomes unreachable.
-    async fn follow(&self, node: NodeNumber, address: SocketAddr, mut greeted: Greeted) -> Option<Unconfirmed> {
-        let incarnation = greeted.ends.peer.incarnation;
+    async fn monitor(&self, node: NodeNumber, address: SocketAddr, mut connection: WatchConnection) -> Option<Unconfirmed> {
+        let incarnation = connection.endpoints.peer.incarnation;
         loop {
-            greeted.hold(&self.member).await;
+            connection.hold(&self.member).await;
             match self.probe(node, address, incarnation).await {
-                Probe::Same(again) => greeted = again,
+                Probe::Same(reconnected) => connection = reconnected,
                 Probe::Gone => {
-                    self.confirm_death(node, incarnation);
+                    self.confirm_crash(node, incarnation);
                     return None;
                 }
-                Probe::Unclear => {
+                Probe::Inconclusive => {
                     self.peers.mark_suspect(node);
                     return Some(Unconfirmed { address, incarnation, since: Instant::now() });
                 }
@@ -419,8 +419,8 @@ impl Watcher {
         }
     }
 
-    fn confirm_death(&self, node: NodeNumber, incarnation: IncarnationNumber) {
-        if self.peers.is_ending.load(Ordering::Relaxed) {
+    fn confirm_crash(&self, node: NodeNumber, incarnation: IncarnationNumber) {
+        if self.peers.is_shutting_down.load(Ordering::Relaxed) {
             tracing::info!(node, incarnation, "peer shut down");
         } else {
             tracing::warn!(node, incarnation, "peer crash confirmed");
@@ -428,33 +428,33 @@ impl Watcher {
         self.transport.drop_connection(node);
         self.peers.mark_dead(node, incarnation);
         // If the queue is full, unhandled crashes are already pending; one more adds nothing.
-        let _ = self.deaths.try_send(node);
+        let _ = self.crashes.try_send(node);
     }
 
     /// Reconnects until the result is conclusive. An exiting process closes its connections before its listener, so a
     /// reset proves nothing, but the next attempt will.
     async fn probe(&self, node: NodeNumber, address: SocketAddr, incarnation: u64) -> Probe {
-        let ask = async {
+        let reconnect = async {
             loop {
-                match greet(address, &self.member).await {
-                    Ok(greeted) if self.is(node, &greeted) => {
-                        return if greeted.ends.peer.incarnation == incarnation {
-                            Probe::Same(greeted)
+                match connect(address, &self.member).await {
+                    Ok(connection) if self.is_expected_peer(node, &connection) => {
+                        return if connection.endpoints.peer.incarnation == incarnation {
+                            Probe::Same(connection)
                         } else {
                             Probe::Gone
                         };
                     }
                     // Another member at this address does not prove that `node` has exited.
-                    Ok(_) => return Probe::Unclear,
+                    Ok(_) => return Probe::Inconclusive,
                     Err(error) if error.kind() == io::ErrorKind::ConnectionRefused => {
                         return Probe::Gone;
                     }
-                    Err(_) => tokio::time::sleep(PROBE_PAUSE).await,
+                    Err(_) => tokio::time::sleep(PROBE_RETRY_DELAY).await,
                 }
             }
         };
-        let asked = tokio::time::timeout(limits::DEATH_PROBE_TIMEOUT, ask).await;
-        asked.unwrap_or(Probe::Unclear)
+        let result = tokio::time::timeout(limits::CRASH_PROBE_TIMEOUT, reconnect).await;
+        result.unwrap_or(Probe::Inconclusive)
     }
 }
 
@@ -464,14 +464,14 @@ mod tests {
     use crate::event::{ClusterEvent, Liveness};
 
     fn member(node: NodeNumber, key: u8) -> WatchIdentity {
-        let ours = Greeting { cluster: ClusterId([9; 16]), node, incarnation: 7 };
+        let greeting = Greeting { cluster: ClusterId([9; 16]), node, incarnation: 7 };
         let key = [key; 32];
-        let pulses = Arc::new(HeartbeatTracker::new(node, strowger_lease::BootTime::now()));
-        WatchIdentity { ours, key, pulses, ended: watch::Sender::new(()) }
+        let heartbeats = Arc::new(HeartbeatTracker::new(node, strowger_lease::BootTime::now()));
+        WatchIdentity { greeting, key, heartbeats, closed: watch::Sender::new(()) }
     }
 
     /// Serves watchers as node 1 until the token is cancelled.
-    fn watched() -> (SocketAddr, CancellationToken) {
+    fn serve_node_1() -> (SocketAddr, CancellationToken) {
         let listener = bind(SocketAddr::from(([127, 0, 0, 1], 0))).expect("binds");
         let address = listener.local_addr().expect("bound");
         let stop = CancellationToken::new();
@@ -480,18 +480,18 @@ mod tests {
     }
 
     /// Reads until the stream is closed or reset.
-    async fn rest(stream: &mut TcpStream) -> Vec<u8> {
+    async fn read_until_closed(stream: &mut TcpStream) -> Vec<u8> {
         let mut bytes = Vec::new();
-        let end = stream.read_to_end(&mut bytes);
-        let end = tokio::time::timeout(Duration::from_secs(20), end).await;
+        let read = stream.read_to_end(&mut bytes);
+        let result = tokio::time::timeout(Duration::from_secs(20), read).await;
         // A reset counts as a close.
-        let _ = end.expect("closed in time");
+        let _ = result.expect("closed in time");
         bytes
     }
 
     #[test]
-    fn a_greeting_is_read_back_and_noise_is_not() {
-        let greeting = member(3, 1).ours;
+    fn greeting_round_trips_and_bad_magic_is_rejected() {
+        let greeting = member(3, 1).greeting;
         let mut bytes = greeting.encode();
         assert_eq!(Greeting::decode(&bytes), Some(greeting));
         bytes[0] ^= 1;
@@ -499,41 +499,41 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn strangers_learn_nothing_and_hold_no_place_of_a_member() {
-        let (address, stop) = watched();
-        let mut strangers = Vec::new();
-        for _ in 0..3 * limits::UNPROVED_MAX {
-            strangers.push(TcpStream::connect(address).await.expect("connects"));
+    async fn unauthenticated_clients_learn_nothing_and_cannot_evict_members() {
+        let (address, stop) = serve_node_1();
+        let mut unauthenticated = Vec::new();
+        for _ in 0..3 * limits::UNAUTHENTICATED_MAX {
+            unauthenticated.push(TcpStream::connect(address).await.expect("connects"));
         }
-        let greeted = greet(address, &member(2, 1)).await.expect("a member");
-        let (mut stream, theirs) = (greeted.stream, greeted.ends.peer);
-        assert_eq!((theirs.node, theirs.incarnation), (1, 7));
-        let refused = greet(address, &member(2, 66)).await.map(drop);
+        let connection = connect(address, &member(2, 1)).await.expect("a member");
+        let (mut stream, peer) = (connection.stream, connection.endpoints.peer);
+        assert_eq!((peer.node, peer.incarnation), (1, 7));
+        let refused = connect(address, &member(2, 66)).await.map(drop);
         let refused = refused.expect_err("wrong key");
         assert_eq!(refused.kind(), io::ErrorKind::PermissionDenied);
-        let mut first = strangers.swap_remove(0);
-        let heard = rest(&mut first).await;
-        assert!(heard.len() <= size_of::<Word>(), "at most the challenge");
+        let mut first = unauthenticated.swap_remove(0);
+        let received = read_until_closed(&mut first).await;
+        assert!(received.len() <= size_of::<Challenge>(), "at most the challenge");
         // The member's connection outlives the unauthenticated ones.
-        let mut last = strangers.pop().expect("not empty");
-        rest(&mut last).await;
+        let mut last = unauthenticated.pop().expect("not empty");
+        read_until_closed(&mut last).await;
         let mut byte = [0];
-        let silence = tokio::time::timeout(Duration::from_millis(50), stream.read(&mut byte));
-        assert!(silence.await.is_err(), "the connection stays open");
+        let read = tokio::time::timeout(Duration::from_millis(50), stream.read(&mut byte));
+        assert!(read.await.is_err(), "the connection stays open");
         stop.cancel();
-        assert!(rest(&mut stream).await.is_empty());
+        assert!(read_until_closed(&mut stream).await.is_empty());
     }
 
     #[tokio::test]
-    async fn end_of_a_connection_without_pulses_is_passed_on() {
+    async fn close_of_a_non_heartbeat_connection_is_signalled() {
         let listener = bind(SocketAddr::from(([127, 0, 0, 1], 0))).expect("binds");
         let address = listener.local_addr().expect("bound");
-        let own = member(1, 1);
-        let mut ended = own.ended.subscribe();
-        tokio::spawn(serve_watchers(listener, own, CancellationToken::new()));
-        drop(greet(address, &member(2, 1)).await.expect("a member"));
-        let told = tokio::time::timeout(Duration::from_secs(20), ended.changed()).await;
-        told.expect("in time").expect("the detector is running");
+        let identity = member(1, 1);
+        let mut closed = identity.closed.subscribe();
+        tokio::spawn(serve_watchers(listener, identity, CancellationToken::new()));
+        drop(connect(address, &member(2, 1)).await.expect("a member"));
+        let signalled = tokio::time::timeout(Duration::from_secs(20), closed.changed()).await;
+        signalled.expect("in time").expect("the detector is running");
     }
 
     #[tokio::test]
@@ -554,7 +554,7 @@ mod tests {
             member: member(2, 1),
             transport,
             peers: Arc::new(Peers::new(events)),
-            deaths: tokio::sync::mpsc::channel(1).0,
+            crashes: tokio::sync::mpsc::channel(1).0,
             silent: tokio::sync::mpsc::channel(1).0,
         };
         tokio::spawn(async move { watcher.run(1).await });
@@ -572,20 +572,20 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn each_node_has_one_place() {
-        let (address, _stop) = watched();
-        let mut first = greet(address, &member(2, 1)).await.expect("a member");
-        let _other = greet(address, &member(3, 1)).await.expect("a member");
-        let _second = greet(address, &member(2, 1)).await.expect("a member");
-        assert!(rest(&mut first.stream).await.is_empty());
+    async fn new_connection_replaces_the_same_nodes_old_one() {
+        let (address, _stop) = serve_node_1();
+        let mut first = connect(address, &member(2, 1)).await.expect("a member");
+        let _other = connect(address, &member(3, 1)).await.expect("a member");
+        let _second = connect(address, &member(2, 1)).await.expect("a member");
+        assert!(read_until_closed(&mut first.stream).await.is_empty());
     }
 
     #[tokio::test]
-    async fn proof_does_not_fit_another_word_or_the_other_side() {
+    async fn mac_is_bound_to_challenge_and_side() {
         let member = member(2, 1);
-        let greeting = member.ours.encode();
-        let proof = member.proof(Side::Watcher, &[1; 16], &greeting);
-        assert_ne!(proof, member.proof(Side::Watcher, &[2; 16], &greeting));
-        assert_ne!(proof, member.proof(Side::Watched, &[1; 16], &greeting));
+        let greeting = member.greeting.encode();
+        let mac = member.mac(Side::Watcher, &[1; 16], &greeting);
+        assert_ne!(mac, member.mac(Side::Watcher, &[2; 16], &greeting));
+        assert_ne!(mac, member.mac(Side::Watched, &[1; 16], &greeting));
     }
 }

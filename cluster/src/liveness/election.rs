@@ -29,13 +29,13 @@ pub struct Position(pub Option<LogId>);
 /// This node's rank among the successors of the leader that was elected with `vote`.
 pub(super) struct Candidacy {
     vote: Vote,
-    turn: u32,
+    rank: u32,
 }
 
 /// Starts an election if `dead` was the leader and this node is a voter.
 pub async fn on_node_failure(core: Arc<Core>, dead: NodeNumber) {
     if let Some(candidacy) = candidacy(&core, dead).await {
-        stand(&core, candidacy).await;
+        campaign(&core, candidacy).await;
     }
 }
 
@@ -48,49 +48,49 @@ pub(super) async fn candidacy(core: &Core, dead: NodeNumber) -> Option<Candidacy
         (metrics.vote, voters)
     };
     // An uncommitted vote names a candidate, not a leader.
-    let led = vote.committed && vote.leader_id.node_id == dead;
-    if !led || !voters.contains(&core.node) || !core.is_amnesia_checked() {
+    let was_leader = vote.committed && vote.leader_id.node_id == dead;
+    if !was_leader || !voters.contains(&core.node) || !core.is_amnesia_checked() {
         return None;
     }
-    let mine = core.log.last();
+    let local_last = core.log.last();
     let timeout = limits::POSITION_TIMEOUT + core.round_trip();
     let count = voters.len();
     let others = voters.into_iter().filter(|voter| *voter != dead && *voter != core.node);
     let ahead = join_all(others.map(|voter| {
         let transport = core.transport.clone();
         async move {
-            let asked = transport.rpc::<_, Position>(voter, StreamKind::Position, &(), timeout);
-            (voter, asked.await)
+            let rpc = transport.rpc::<_, Position>(voter, StreamKind::Position, &(), timeout);
+            (voter, rpc.await)
         }
     }))
     .await
     .into_iter()
     .filter(|(voter, position)| match position {
         // The node numbers are swapped so that the lower one ranks first among equal logs.
-        Ok(Position(theirs)) => (*theirs, core.node) > (mine, *voter),
+        Ok(Position(peer_last)) => (*peer_last, core.node) > (local_last, *voter),
         // If a live survivor is slow to respond, the node number decides instead, so that two slow survivors do not
         // both rank first.
         Err(_) => *voter < core.node && matches!(core.liveness(*voter), Liveness::Alive { .. }),
     })
     .count();
     // A node with clock skew ranks last.
-    let off = core.leases.own_offset().abs() > limits::CLOCK_OFFSET_MAX_MS;
-    let turn = u32::try_from(ahead + if off { count } else { 0 }).unwrap_or(u32::MAX);
-    Some(Candidacy { vote, turn })
+    let is_skewed = core.leases.own_offset().abs() > limits::CLOCK_OFFSET_MAX_MS;
+    let rank = u32::try_from(ahead + if is_skewed { count } else { 0 }).unwrap_or(u32::MAX);
+    Some(Candidacy { vote, rank })
 }
 
-pub(super) async fn stand(core: &Core, Candidacy { vote, turn }: Candidacy) {
+pub(super) async fn campaign(core: &Core, Candidacy { vote, rank }: Candidacy) {
     // Even a zero-length sleep lasts until the next millisecond.
-    if turn > 0 {
+    if rank > 0 {
         // The candidate before this one may learn of the failure a round trip later, and its request takes time too.
         let stagger = limits::ELECTION_STAGGER + 2 * core.round_trip();
-        tokio::time::sleep(stagger.saturating_mul(turn)).await;
+        tokio::time::sleep(stagger.saturating_mul(rank)).await;
     }
     // Another survivor has already started an election, which a second candidacy would disrupt.
     if core.raft.metrics().borrow_watched().vote != vote {
         return;
     }
-    tracing::info!(dead = vote.leader_id.node_id, turn, "leader failed or unresponsive; starting an election");
+    tracing::info!(dead = vote.leader_id.node_id, rank, "leader failed or unresponsive; starting an election");
     core.forced_elections.fetch_add(1, Ordering::Relaxed);
     let request = TransferLeaderRequest::new(vote, core.node, core.log.last());
     match core.raft.handle_transfer_leader(request).await {

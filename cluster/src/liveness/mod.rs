@@ -30,11 +30,11 @@ use crate::limits;
 
 /// The liveness state of all peers.
 pub struct Peers {
-    known: Mutex<HashMap<NodeNumber, Liveness>>,
+    states: Mutex<HashMap<NodeNumber, Liveness>>,
     incarnations: Mutex<HashMap<NodeNumber, IncarnationNumber>>,
     watched: Mutex<BTreeSet<NodeNumber>>,
     /// When each node's lease was found to have expired.
-    over_since: Mutex<HashMap<NodeNumber, Instant>>,
+    expired_since: Mutex<HashMap<NodeNumber, Instant>>,
     /// For each node, when its process was last found dead.
     dead_since: Mutex<HashMap<NodeNumber, Instant>>,
     /// Nodes for which `NodeDown` is being proposed. Locked during a lease grant, so that either the proposer sees that
@@ -44,27 +44,27 @@ pub struct Peers {
     granted: Mutex<HashMap<NodeNumber, BootTime>>,
     events: broadcast::Sender<ClusterEvent>,
     /// This node is shutting down. Its peers may be too, so their exit is not logged as a warning.
-    pub is_ending: AtomicBool,
+    pub is_shutting_down: AtomicBool,
 }
 
 impl Peers {
     pub fn new(events: broadcast::Sender<ClusterEvent>) -> Self {
         Self {
-            known: Mutex::default(),
+            states: Mutex::default(),
             incarnations: Mutex::default(),
             watched: Mutex::default(),
-            over_since: Mutex::default(),
+            expired_since: Mutex::default(),
             dead_since: Mutex::default(),
             declaring: Mutex::default(),
             granted: Mutex::default(),
             events,
-            is_ending: AtomicBool::new(false),
+            is_shutting_down: AtomicBool::new(false),
         }
     }
 
     /// Whether `node` is alive, as far as known.
     pub fn liveness(&self, node: NodeNumber) -> Option<Liveness> {
-        self.known.lock().get(&node).copied()
+        self.states.lock().get(&node).copied()
     }
 
     /// The last incarnation of `node` that was seen; 0 if none was.
@@ -73,9 +73,9 @@ impl Peers {
     }
 
     /// Records whether the crash detector is connected to `node`.
-    pub fn set_watched(&self, node: NodeNumber, holds: bool) {
+    pub fn set_watched(&self, node: NodeNumber, is_connected: bool) {
         let mut watched = self.watched.lock();
-        if holds {
+        if is_connected {
             watched.insert(node);
         } else {
             watched.remove(&node);
@@ -90,23 +90,23 @@ impl Peers {
     /// Records a response from this incarnation of `node`.
     pub fn mark_alive(&self, node: NodeNumber, incarnation: IncarnationNumber) {
         {
-            let mut known = self.incarnations.lock();
-            let last = known.entry(node).or_insert(incarnation);
+            let mut incarnations = self.incarnations.lock();
+            let last = incarnations.entry(node).or_insert(incarnation);
             // A late message from an earlier incarnation says nothing about the current one.
             if *last > incarnation {
                 return;
             }
             *last = incarnation;
         }
-        self.set(node, Liveness::Alive { incarnation }, |old| !self.stands(old, node, incarnation));
+        self.set(node, Liveness::Alive { incarnation }, |old| !self.verdict_holds(old, node, incarnation));
     }
 
     /// True while messages from the node are ignored, because a dead process's last ones may still be in flight.
     pub fn is_in_hold_down(&self, node: NodeNumber, incarnation: IncarnationNumber) -> bool {
-        self.stands(self.liveness(node), node, incarnation)
+        self.verdict_holds(self.liveness(node), node, incarnation)
     }
 
-    fn stands(&self, verdict: Option<Liveness>, node: NodeNumber, incarnation: IncarnationNumber) -> bool {
+    fn verdict_holds(&self, verdict: Option<Liveness>, node: NodeNumber, incarnation: IncarnationNumber) -> bool {
         let is_recent = |since: &Instant| since.elapsed() < limits::VERDICT_HOLD;
         verdict == Some(Liveness::Dead { incarnation, certain: true })
             && self.dead_since.lock().get(&node).is_some_and(is_recent)
@@ -121,7 +121,7 @@ impl Peers {
     /// Signals that the heartbeat timeout of `node` is about to expire.
     pub fn mark_nearly_silent(&self, node: NodeNumber) {
         // Having no subscribers is fine: this event is only an optimisation.
-        let _ = self.events.send(ClusterEvent::Fading { node });
+        let _ = self.events.send(ClusterEvent::NearlySilent { node });
     }
 
     /// Records that this incarnation of `node` has exited.
@@ -143,26 +143,26 @@ impl Peers {
         // The leader repeats this call on every check. Restarting the hold each time would deny the node a lease
         // forever.
         if !matches!(self.liveness(node), Some(Liveness::Dead { .. })) {
-            self.over_since.lock().insert(node, Instant::now());
+            self.expired_since.lock().insert(node, Instant::now());
         }
         self.set(node, liveness, |old| !matches!(old, Some(Liveness::Dead { .. })));
     }
 
     /// Expires the lease of `node`, which a majority reported as silent in this leader's poll at `polled_at`. Returns
     /// false, without effect, if it has been granted a lease since.
-    pub fn mark_reported(&self, node: NodeNumber, asked: BootTime) -> bool {
+    pub fn mark_reported(&self, node: NodeNumber, polled_at: BootTime) -> bool {
         let _no_grants = self.declaring.lock();
-        let is_over = self.granted.lock().get(&node).is_none_or(|at| *at < asked);
-        if is_over {
+        let is_expired = self.granted.lock().get(&node).is_none_or(|at| *at < polled_at);
+        if is_expired {
             self.mark_lease_expired(node);
         }
-        is_over
+        is_expired
     }
 
     /// Denies `node` a lease while a command that declares it down is being proposed.
-    pub fn set_declaring_down(&self, node: NodeNumber, begins: bool) {
+    pub fn set_declaring_down(&self, node: NodeNumber, is_declaring: bool) {
         let mut declaring = self.declaring.lock();
-        if begins {
+        if is_declaring {
             declaring.insert(node);
         } else {
             declaring.remove(&node);
@@ -188,21 +188,21 @@ impl Peers {
 
     /// True while `node` is being declared down because its lease ran out.
     fn is_being_declared(&self, node: NodeNumber) -> bool {
-        let since = self.over_since.lock().get(&node).copied();
-        let still = matches!(self.liveness(node), Some(Liveness::Dead { certain: false, .. }));
-        still && since.is_some_and(|since| since.elapsed() < limits::DECLARING)
+        let since = self.expired_since.lock().get(&node).copied();
+        let is_expired = matches!(self.liveness(node), Some(Liveness::Dead { certain: false, .. }));
+        is_expired && since.is_some_and(|since| since.elapsed() < limits::DECLARE_DOWN_HOLD)
     }
 
     /// Clears verdicts based on lease expiry. Only the leader sees renewals, so a former leader would otherwise keep
     /// them forever.
     pub fn clear_lease_verdicts(&self) {
-        let concluded: Vec<(NodeNumber, Liveness)> = {
-            let known = self.known.lock();
+        let verdicts: Vec<(NodeNumber, Liveness)> = {
+            let states = self.states.lock();
             let dead = |liveness: &Liveness| matches!(liveness, Liveness::Dead { certain: false, .. });
-            let dead = known.iter().filter(|(_, liveness)| dead(liveness));
+            let dead = states.iter().filter(|(_, liveness)| dead(liveness));
             dead.map(|(node, liveness)| (*node, *liveness)).collect()
         };
-        for (node, verdict) in concluded {
+        for (node, verdict) in verdicts {
             let watched = self.watched.lock().contains(&node);
             let liveness = if watched {
                 Liveness::Alive { incarnation: self.incarnation(node) }
@@ -216,18 +216,18 @@ impl Peers {
 
     /// Drops the state of a node that is no longer a member.
     pub fn forget(&self, node: NodeNumber) {
-        self.known.lock().remove(&node);
+        self.states.lock().remove(&node);
         self.granted.lock().remove(&node);
     }
 
     fn set(&self, node: NodeNumber, liveness: Liveness, may_replace: impl FnOnce(Option<Liveness>) -> bool) {
-        let mut known = self.known.lock();
-        let old = known.get(&node).copied();
+        let mut states = self.states.lock();
+        let old = states.get(&node).copied();
         if old == Some(liveness) || !may_replace(old) {
             return;
         }
-        known.insert(node, liveness);
-        drop(known);
+        states.insert(node, liveness);
+        drop(states);
         // Having no subscribers is fine: the state can also be queried.
         let _ = self.events.send(ClusterEvent::Liveness { node, liveness });
     }
@@ -242,7 +242,7 @@ mod tests {
     }
 
     #[test]
-    fn only_a_leader_keeps_what_it_concluded_from_leases() {
+    fn stepping_down_clears_only_lease_verdicts() {
         let peers = peers();
         peers.mark_alive(2, 5);
         peers.set_watched(2, true);
@@ -259,7 +259,7 @@ mod tests {
     }
 
     #[test]
-    fn wrong_verdict_denies_leases_and_is_then_withdrawn() {
+    fn false_crash_verdict_denies_leases_until_hold_down_ends() {
         let peers = peers();
         peers.mark_alive(2, 5);
         peers.mark_dead(2, 5);
@@ -275,7 +275,7 @@ mod tests {
         let grant = || peers.unless_declaring_down(2, 5, || ()).is_some();
         assert!(grant());
         peers.mark_lease_expired(2);
-        peers.over_since.lock().clear();
+        peers.expired_since.lock().clear();
         peers.set_declaring_down(2, true);
         assert!(!grant(), "NodeDown is being proposed");
         assert!(matches!(peers.liveness(2), Some(Liveness::Dead { .. })));
@@ -285,18 +285,18 @@ mod tests {
     }
 
     #[test]
-    fn report_does_not_count_if_a_lease_was_granted_since() {
+    fn report_is_ignored_after_a_newer_lease_grant() {
         let peers = peers();
-        let asked = BootTime::now();
+        let polled_at = BootTime::now();
         assert!(peers.unless_declaring_down(2, 5, || ()).is_some());
-        assert!(!peers.mark_reported(2, asked));
+        assert!(!peers.mark_reported(2, polled_at));
         assert_eq!(peers.liveness(2), Some(Liveness::Alive { incarnation: 5 }));
-        assert!(peers.mark_reported(2, BootTime::now().plus(limits::PULSE)));
+        assert!(peers.mark_reported(2, BootTime::now().plus(limits::HEARTBEAT_INTERVAL)));
         assert!(matches!(peers.liveness(2), Some(Liveness::Dead { .. })));
     }
 
     #[test]
-    fn node_declared_down_stays_so_until_it_answers_again() {
+    fn declare_down_hold_ends_on_response_or_crash() {
         let peers = peers();
         peers.mark_alive(2, 5);
         assert!(!peers.is_being_declared(2));
@@ -309,7 +309,7 @@ mod tests {
     }
 
     #[test]
-    fn death_of_old_incarnation_spares_the_new_one() {
+    fn crash_of_old_incarnation_does_not_affect_the_new_one() {
         let peers = peers();
         peers.mark_alive(2, 5);
         peers.mark_dead(2, 4);

@@ -20,7 +20,7 @@ const READ_MAX: usize = 2_048;
 pub struct HeartbeatSocket {
     stream: std::net::TcpStream,
     /// A duplicate of the socket, registered with the reactor while data or EOF should wake the reader.
-    alarm: Option<TcpStream>,
+    wakeup: Option<TcpStream>,
     control: Vec<u8>,
 }
 
@@ -30,34 +30,34 @@ impl HeartbeatSocket {
         let stream = stream.into_std()?;
         // If this fails, the read time serves as the arrival time.
         let _ = setsockopt(&stream, sockopt::ReceiveTimestampns, &true);
-        Ok(Self { stream, alarm: None, control: nix::cmsg_space!(TimeSpec) })
+        Ok(Self { stream, wakeup: None, control: nix::cmsg_space!(TimeSpec) })
     }
 
     /// Lets [`HeartbeatSocket::readable`] complete. A no-op if no file descriptor is available.
     pub fn enable_wakeup(&mut self) {
-        if self.alarm.is_none() {
-            self.alarm = self.stream.try_clone().and_then(TcpStream::from_std).ok();
+        if self.wakeup.is_none() {
+            self.wakeup = self.stream.try_clone().and_then(TcpStream::from_std).ok();
         }
     }
 
     pub fn disable_wakeup(&mut self) {
-        self.alarm = None;
+        self.wakeup = None;
     }
 
     /// Waits until wake-ups are enabled and the socket may be readable. The caller must then drain it.
     pub async fn readable(&self) -> io::Result<()> {
-        let Some(alarm) = &self.alarm else {
+        let Some(wakeup) = &self.wakeup else {
             return std::future::pending().await;
         };
-        alarm.readable().await?;
+        wakeup.readable().await?;
         // Clears the runtime's readiness flag.
-        let _: io::Result<()> = alarm.try_io(Interest::READABLE, || Err(io::ErrorKind::WouldBlock.into()));
+        let _: io::Result<()> = wakeup.try_io(Interest::READABLE, || Err(io::ErrorKind::WouldBlock.into()));
         Ok(())
     }
 
     /// Appends received bytes to `buffer`, and returns how long the last of them was queued, by the wall clock. `None`
     /// if there are none. EOF is an error.
-    pub fn read(&mut self, unread: &mut Vec<u8>) -> io::Result<Option<Duration>> {
+    pub fn read(&mut self, buffer: &mut Vec<u8>) -> io::Result<Option<Duration>> {
         let mut bytes = [0; READ_MAX];
         let mut parts = [IoSliceMut::new(&mut bytes)];
         let (socket, control) = (self.stream.as_raw_fd(), self.control.as_mut_slice());
@@ -68,15 +68,15 @@ impl HeartbeatSocket {
             Err(error) => return Err(error.into()),
         };
         let length = message.bytes;
-        let mut notes = message.cmsgs().into_iter().flatten();
-        let waited = notes.find_map(|note| match note {
+        let mut cmsgs = message.cmsgs().into_iter().flatten();
+        let waited = cmsgs.find_map(|cmsg| match cmsg {
             ControlMessageOwned::ScmTimestampns(arrived) => {
                 let now = SystemTime::UNIX_EPOCH.elapsed().ok()?;
                 now.checked_sub(arrived.into())
             }
             _ => None,
         });
-        unread.extend_from_slice(&bytes[..length]);
+        buffer.extend_from_slice(&bytes[..length]);
         Ok(Some(waited.unwrap_or_default()))
     }
 
@@ -93,8 +93,8 @@ mod tests {
 
     use super::*;
 
-    const MOMENT: Duration = Duration::from_millis(20);
-    const PATIENCE: Duration = Duration::from_secs(20);
+    const SHORT_WAIT: Duration = Duration::from_millis(20);
+    const TIMEOUT: Duration = Duration::from_secs(20);
 
     async fn pair() -> [HeartbeatSocket; 2] {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("binds");
@@ -105,14 +105,14 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn bytes_wake_nobody_and_tell_how_long_they_waited() {
+    async fn data_does_not_wake_and_reports_its_queueing_delay() {
         let [mut ours, mut theirs] = pair().await;
         // The kernel starts timestamping shortly after the option is set.
         for _ in 0..500 {
             theirs.write(b"pulse").expect("write");
-            assert!(timeout(MOMENT, ours.readable()).await.is_err());
+            assert!(timeout(SHORT_WAIT, ours.readable()).await.is_err());
             let waited = ours.read(&mut Vec::new()).expect("read");
-            if waited.is_some_and(|waited| waited >= MOMENT / 2) {
+            if waited.is_some_and(|waited| waited >= SHORT_WAIT / 2) {
                 return;
             }
         }
@@ -120,19 +120,19 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn alarm_tells_of_bytes_and_of_the_end() {
+    async fn wakeup_fires_on_data_and_on_eof() {
         let [mut ours, mut theirs] = pair().await;
-        let mut unread = Vec::new();
+        let mut buffer = Vec::new();
         theirs.write(b"pulse").expect("write");
         ours.enable_wakeup();
-        let woken = timeout(PATIENCE, ours.readable()).await;
+        let woken = timeout(TIMEOUT, ours.readable()).await;
         woken.expect("in time").expect("readable");
-        while ours.read(&mut unread).expect("read").is_some() {}
-        assert_eq!(unread, b"pulse");
-        assert!(timeout(MOMENT, ours.readable()).await.is_err());
+        while ours.read(&mut buffer).expect("read").is_some() {}
+        assert_eq!(buffer, b"pulse");
+        assert!(timeout(SHORT_WAIT, ours.readable()).await.is_err());
         drop(theirs);
-        let woken = timeout(PATIENCE, ours.readable()).await;
+        let woken = timeout(TIMEOUT, ours.readable()).await;
         woken.expect("in time").expect("readable");
-        assert!(ours.read(&mut unread).is_err());
+        assert!(ours.read(&mut buffer).is_err());
     }
 }

@@ -31,9 +31,9 @@ pub struct SilenceQuery {
 }
 
 impl Core {
-    pub fn handle_silence_query(&self, question: &SilenceQuery) -> bool {
-        let SilenceQuery { node, voters } = *question;
-        self.pulses.report_if_silent(node, voters, BootTime::now())
+    pub fn handle_silence_query(&self, query: &SilenceQuery) -> bool {
+        let SilenceQuery { node, voters } = *query;
+        self.heartbeats.report_if_silent(node, voters, BootTime::now())
     }
 
     pub(crate) fn voter_set(&self) -> BTreeSet<NodeNumber> {
@@ -43,7 +43,7 @@ impl Core {
     }
 
     /// The term in which this node leads; `None` if it does not.
-    fn term_led(&self) -> Option<u64> {
+    fn leader_term(&self) -> Option<u64> {
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow_watched();
         (metrics.current_leader == Some(self.node)).then_some(metrics.current_term)
@@ -51,7 +51,7 @@ impl Core {
 
     /// Whether this node has to catch up with a leader before it relies on the acks of all voters.
     pub fn needs_revalidation(&self) -> bool {
-        self.pulses.needs_revalidation(&self.voter_set(), BootTime::now())
+        self.heartbeats.needs_revalidation(&self.voter_set(), BootTime::now())
     }
 
     /// The leader's own log is authoritative, so it revalidates itself.
@@ -60,7 +60,7 @@ impl Core {
             && self.is_caught_up_leader()
             && let Some(confirmed) = self.leases.confirmed_at()
         {
-            self.pulses.on_revalidated(confirmed, &self.voter_set(), BootTime::now());
+            self.heartbeats.on_revalidated(confirmed, &self.voter_set(), BootTime::now());
         }
     }
 }
@@ -68,8 +68,8 @@ impl Core {
 /// Waits until this node has applied the log of `leader`, which has just granted it a lease and was confirmed by a
 /// quorum at `confirmed` or later. On failure, the next grant retries.
 pub async fn revalidate(core: Arc<Core>, leader: NodeNumber, confirmed: BootTime) {
-    let asked = core.transport.rpc::<_, Position>(leader, StreamKind::Position, &(), limits::CHECK_WAIT);
-    let Ok(Position(end)) = asked.await else {
+    let rpc = core.transport.rpc::<_, Position>(leader, StreamKind::Position, &(), limits::REVALIDATION_TIMEOUT);
+    let Ok(Position(end)) = rpc.await else {
         return;
     };
     let end = end.map_or(0, |id| id.index);
@@ -80,53 +80,53 @@ pub async fn revalidate(core: Arc<Core>, leader: NodeNumber, confirmed: BootTime
         () = core.wait_leader_change(leader) => false,
     };
     if caught_up {
-        core.pulses.on_revalidated(confirmed, &core.voter_set(), BootTime::now());
+        core.heartbeats.on_revalidated(confirmed, &core.voter_set(), BootTime::now());
     }
 }
 
 /// Acts on the silence of `node` for as long as it lasts.
 pub async fn handle_silence(core: Arc<Core>, node: NodeNumber) {
-    let is_open = || !matches!(core.liveness(node), Liveness::Dead { .. });
-    while is_open() && core.pulses.is_silent(node, BootTime::now()) {
+    let is_undecided = || !matches!(core.liveness(node), Liveness::Dead { .. });
+    while is_undecided() && core.heartbeats.is_silent(node, BootTime::now()) {
         // Taken before the poll, so that a lease granted while it runs voids the reports.
-        let (term, asked) = (core.term_led(), BootTime::now());
+        let (term, polled_at) = (core.leader_term(), BootTime::now());
         if term.is_some() {
             // The reports hold only against this leader's own grants. If the term has changed, another leader may have
             // granted a lease.
-            if is_reported(&core, node).await && core.term_led() == term && core.peers.mark_reported(node, asked) {
+            if is_reported(&core, node).await && core.leader_term() == term && core.peers.mark_reported(node, polled_at) {
                 return tracing::warn!(node, "a majority of voters report missed heartbeats from a node");
             }
         } else if core.leader() == Some(node) {
             // Concurrently, which saves a round trip.
-            let asked = tokio::join!(is_reported(&core, node), election::candidacy(&core, node));
-            if let (true, Some(candidacy)) = asked {
-                election::stand(&core, candidacy).await;
+            let results = tokio::join!(is_reported(&core, node), election::candidacy(&core, node));
+            if let (true, Some(candidacy)) = results {
+                election::campaign(&core, candidacy).await;
             }
         }
-        tokio::time::sleep(limits::SILENCE_LOOK).await;
+        tokio::time::sleep(limits::SILENCE_POLL_INTERVAL).await;
     }
 }
 
 /// True if a majority of the voters reports `node`.
 async fn is_reported(core: &Core, node: NodeNumber) -> bool {
     let voters = core.voter_set();
-    let question = SilenceQuery { node, voters: VotersHash::from_voters(&voters) };
-    let ask = |voter: NodeNumber| async move {
+    let query = SilenceQuery { node, voters: VotersHash::from_voters(&voters) };
+    let poll = |voter: NodeNumber| async move {
         if voter == core.node {
-            return core.handle_silence_query(&question);
+            return core.handle_silence_query(&query);
         }
-        let (kind, wait) = (StreamKind::Silence, limits::SILENCE_WAIT);
-        let answer = core.transport.rpc(voter, kind, &question, wait).await;
-        answer.unwrap_or(false)
+        let (kind, timeout) = (StreamKind::Silence, limits::SILENCE_POLL_TIMEOUT);
+        let response = core.transport.rpc(voter, kind, &query, timeout).await;
+        response.unwrap_or(false)
     };
     let others = voters.iter().copied().filter(|voter| *voter != node);
-    let mut answers: FuturesUnordered<_> = others.map(ask).collect();
-    let mut missing = voters.len() / 2 + 1;
-    while missing > 0
-        && let Some(reports) = answers.next().await
+    let mut responses: FuturesUnordered<_> = others.map(poll).collect();
+    let mut needed = voters.len() / 2 + 1;
+    while needed > 0
+        && let Some(has_reported) = responses.next().await
     {
-        missing -= usize::from(reports);
+        needed -= usize::from(has_reported);
     }
     // After a membership change during the poll, these reports may no longer be a majority.
-    missing == 0 && core.voter_set() == voters
+    needed == 0 && core.voter_set() == voters
 }

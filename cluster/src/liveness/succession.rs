@@ -25,16 +25,16 @@ pub struct SinceOtherLeader(pub Option<u64>);
 impl Core {
     /// Responds to the leader `from`, which was elected with `vote`.
     pub fn since_other_leader(&self, from: NodeNumber, vote: &Vote) -> SinceOtherLeader {
-        let turned = {
+        let has_accepted = {
             let metrics = self.raft.metrics();
             let metrics = metrics.borrow_watched();
             // Until this voter has accepted the requester, it could still confirm an earlier leader and invalidate its
             // response.
             vote.leader_id.node_id == from && metrics.vote.leader_id == vote.leader_id
         };
-        let since = turned.then(|| self.leases.since_other_leader(from, BootTime::now()));
-        let whole = |since: Duration| u64::try_from(since.as_millis()).unwrap_or(u64::MAX);
-        SinceOtherLeader(since.flatten().map(whole))
+        let since = has_accepted.then(|| self.leases.since_other_leader(from, BootTime::now()));
+        let to_ms = |since: Duration| u64::try_from(since.as_millis()).unwrap_or(u64::MAX);
+        SinceOtherLeader(since.flatten().map(to_ms))
     }
 }
 
@@ -55,20 +55,20 @@ pub async fn poll_voters(core: &Core) {
         (metrics.vote, voters)
     };
     let others = voters.iter().filter(|voter| **voter != core.node);
-    let asked = others.map(|voter| {
+    let requests = others.map(|voter| {
         let timeout = limits::POSITION_TIMEOUT + core.round_trip();
         let kind = StreamKind::OtherLeader;
-        let asked = core.transport.rpc::<_, SinceOtherLeader>(*voter, kind, &vote, timeout);
+        let rpc = core.transport.rpc::<_, SinceOtherLeader>(*voter, kind, &vote, timeout);
         async move {
-            let SinceOtherLeader(since) = asked.await.ok()?;
+            let SinceOtherLeader(since) = rpc.await.ok()?;
             // Counting from the response's arrival errs on the late side, which is safe.
             Some(BootTime::now().minus(Duration::from_millis(since?)))
         }
     });
-    let answers: Vec<BootTime> = join_all(asked).await.into_iter().flatten().collect();
-    let majority = voters.contains(&core.node) && 2 * (answers.len() + 1) > voters.len();
+    let responses: Vec<BootTime> = join_all(requests).await.into_iter().flatten().collect();
+    let has_majority = voters.contains(&core.node) && 2 * (responses.len() + 1) > voters.len();
     // Any one of these voters may be the overlap with an earlier quorum, so only the latest time is a safe bound.
-    if majority && let Some(last) = answers.into_iter().max() {
+    if has_majority && let Some(last) = responses.into_iter().max() {
         core.leases.bound_previous_leases(core.node, last);
         tracing::info!(
             ago = ?BootTime::now().since(last),

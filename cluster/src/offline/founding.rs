@@ -37,10 +37,10 @@ pub struct BootstrapSource<'a> {
     /// The path of a [`crate::copy::RowsFile`].
     pub rows: &'a Path,
     /// The position in the other cluster's log at which the copy was taken.
-    pub taken: CopyPosition,
+    pub position: CopyPosition,
     /// Further rows, which replace those of the file.
     pub added: &'a [(Table, Row)],
-    pub first: &'a [Vec<u8>],
+    pub initial_commands: &'a [Vec<u8>],
 }
 
 /// Populates the empty `data_dir` from `source`. Each row passes through `edit`, which may change or drop it, and
@@ -50,17 +50,17 @@ pub struct BootstrapSource<'a> {
 /// [`OpenError`]; the directory then has no identity and should be deleted.
 pub fn bootstrap_from(
     data_dir: &Path,
-    founding: &BootstrapSource<'_>,
+    source: &BootstrapSource<'_>,
     mut edit: impl FnMut(Table, &[u8], Vec<u8>) -> Option<Vec<u8>>,
     check: impl FnOnce(&dyn RowsRead) -> Result<(), String>,
 ) -> Result<u64, OpenError> {
     let _lock = lock(data_dir)?;
     let group = GroupId::FIRST;
     let store = Store::open(&data_dir.join(STORE_DIR))?;
-    let at = StoreError::at(founding.rows);
-    let mut staged = SnapshotReader::open(founding.rows).map_err(at)?;
+    let io_error = StoreError::at(source.rows);
+    let mut reader = SnapshotReader::open(source.rows).map_err(io_error)?;
     let (mut kept, mut bytes) = (0, 0);
-    while let Some(chunk) = staged.next().map_err(at)? {
+    while let Some(chunk) = reader.next().map_err(io_error)? {
         let mut batch = WriteBatch::default();
         for (key, value) in chunk.rows {
             // Join tokens, node numbers and removed nodes belong to the other cluster. Skip them,
@@ -80,39 +80,39 @@ pub fn bootstrap_from(
             store.flush()?;
         }
     }
-    let own = founding.identity.node;
-    let leader_id = LeaderId { term: founding.taken.term, node_id: founding.taken.leader };
-    let last = LogId::new(leader_id, founding.taken.index);
-    let seeds = founding.identity.seeds.iter();
+    let local_node = source.identity.node;
+    let leader_id = LeaderId { term: source.position.term, node_id: source.position.leader };
+    let last = LogId::new(leader_id, source.position.index);
+    let seeds = source.identity.seeds.iter();
     let peers = seeds.map(|(node, address)| (*node, address.clone()));
     let membership = membership_of(peers.collect())?;
     let applied = AppliedPosition { log_id: Some(last), membership: StoredMembership::new(Some(last), membership) };
     let mut batch = WriteBatch::default();
-    for (table, (key, value)) in founding.added {
+    for (table, (key, value)) in source.added {
         store.put(&mut batch, keys::family_of(*table), &keys::row(group, *table, key), value);
     }
-    let single = |which| keys::log_meta(group, which);
+    let meta_key = |which| keys::log_meta(group, which);
     let key = keys::internal_row(group, APPLIED);
     store.put(&mut batch, Family::State, &key, &encode(&applied));
     // Marking the log as purged up to the copy makes new members start from a snapshot, which is the only source of
     // these rows.
-    store.put(&mut batch, Family::Raft, &single(PURGED), &encode(&last));
+    store.put(&mut batch, Family::Raft, &meta_key(PURGED), &encode(&last));
     let committed = encode(&Some(last));
-    store.put(&mut batch, Family::Raft, &single(COMMITTED), &committed);
-    let mut tail = Tail::after(&store, group, last, own, founding.taken.term);
-    for commands in founding.first.chunks(COMMANDS_PER_ENTRY) {
-        tail.commands(&mut batch, commands.to_vec());
+    store.put(&mut batch, Family::Raft, &meta_key(COMMITTED), &committed);
+    let mut appender = LogAppender::after(&store, group, last, local_node, source.position.term);
+    for commands in source.initial_commands.chunks(COMMANDS_PER_ENTRY) {
+        appender.append_commands(&mut batch, commands.to_vec());
     }
-    tail.vote(&mut batch);
+    appender.write_vote(&mut batch);
     store.write_unlogged(batch)?;
     // The writes bypassed the WAL, so they must be flushed before the identity makes this directory startable.
     store.flush()?;
-    check(&StoredRows::new(store.clone(), group)).map_err(OpenError::Agreement)?;
-    if let Some(why) = store.error_latch().message() {
-        return Err(OpenError::Agreement(why));
+    check(&StoredRows::new(store.clone(), group)).map_err(OpenError::Raft)?;
+    if let Some(reason) = store.error_latch().message() {
+        return Err(OpenError::Raft(reason));
     }
     drop(store);
-    founding.identity.store(data_dir)?;
+    source.identity.store(data_dir)?;
     Ok(kept)
 }
 
@@ -164,21 +164,21 @@ pub fn recover(data_dir: &Path, commands: impl FnOnce(&Recovery) -> Vec<Vec<u8>>
         let purged = keys::log_meta(group, PURGED);
         store.put(&mut batch, Family::Raft, &purged, &encode(&stopped.last));
     }
-    let mut tail = Tail::after(&store, group, stopped.last, identity.node, stopped.term);
+    let mut appender = LogAppender::after(&store, group, stopped.last, identity.node, stopped.term);
     // Record the removals before the membership change, so that there is no log position at which those nodes could
     // rejoin.
     for node in &recovery.lost {
         let stamp_ms = wall_clock_ms();
         let command = InternalCommand::Remove { node: *node };
-        let payload = Payload::Own { stamp_ms, command };
-        tail.entry(&mut batch, EntryPayload::Normal(EntryData(Arc::new(payload))));
+        let payload = Payload::Internal { stamp_ms, command };
+        appender.append(&mut batch, EntryPayload::Normal(EntryData(Arc::new(payload))));
     }
-    let own = BTreeMap::from([(identity.node, stopped.address)]);
-    tail.entry(&mut batch, EntryPayload::Membership(membership_of(own)?));
-    tail.commands(&mut batch, commands(&recovery));
-    tail.vote(&mut batch);
+    let members = BTreeMap::from([(identity.node, stopped.address)]);
+    appender.append(&mut batch, EntryPayload::Membership(membership_of(members)?));
+    appender.append_commands(&mut batch, commands(&recovery));
+    appender.write_vote(&mut batch);
     // An operator who recovers a node has accepted the data loss, so clear the marker that fences it.
-    batch.delete_cf(store.family(Family::Local), keys::FORGOT);
+    batch.delete_cf(store.family(Family::Local), keys::DATA_LOST);
     store.write(batch, true)?;
     crate::store::fault::remove_marker(data_dir)?;
     Ok(recovery)
@@ -195,7 +195,7 @@ struct StoppedNode {
 impl StoppedNode {
     fn read(store: &Store, identity: &Identity) -> Result<Self, OpenError> {
         let group = GroupId::FIRST;
-        let refused = |why: &str| OpenError::Agreement(why.to_owned());
+        let refused = |reason: &str| OpenError::Raft(reason.to_owned());
         if store.read(Family::Local, keys::INSTALLING)?.is_some() {
             return Err(refused("snapshot installation was interrupted: the state is incomplete"));
         }
@@ -210,17 +210,17 @@ impl StoppedNode {
         let from = keys::log(group, applied.log_id.map_or(0, |id| id.index + 1));
         let mode = IteratorMode::From(&from, Direction::Forward);
         for item in store.db().iterator_cf(store.family(Family::Raft), mode) {
-            let (key, sealed) = item.map_err(StoreError::from)?;
+            let (key, stored) = item.map_err(StoreError::from)?;
             if !key.starts_with(&keys::log(group, 0)[..5]) {
                 break;
             }
-            let bytes = verify_checksum(Family::Raft, &key, sealed.into_vec())?;
+            let bytes = verify_checksum(Family::Raft, &key, stored.into_vec())?;
             let entry: Entry = decode("log entry", &bytes)?;
             let id = entry.log_id();
             let expected = last.map_or(0, |last: LogId| last.index + 1);
             if id.index != expected {
-                let why = format!("the log has a gap before entry {}", id.index);
-                return Err(refused(&why));
+                let reason = format!("the log has a gap before entry {}", id.index);
+                return Err(refused(&reason));
             }
             last = Some(id);
             // In Raft a membership takes effect once it is in the log, even if it is not committed.
@@ -229,18 +229,18 @@ impl StoppedNode {
             }
         }
         let last = last.ok_or_else(|| refused("this node never joined the cluster"))?;
-        let own = identity.node;
-        let address = membership.get_node(&own).map(|peer| peer.address.clone());
+        let local_node = identity.node;
+        let address = membership.get_node(&local_node).map(|peer| peer.address.clone());
         let address = address.ok_or_else(|| refused("this node is not a cluster member"))?;
         let nodes = membership.nodes().map(|(node, _)| *node);
-        let lost: Vec<NodeNumber> = nodes.filter(|node| *node != own).collect();
+        let lost: Vec<NodeNumber> = nodes.filter(|node| *node != local_node).collect();
         if lost.is_empty() {
             return Err(refused("this node is the only member: nothing to recover"));
         }
         let term = vote.map_or(0, |vote| vote.leader_id.term);
         Ok(Self {
             recovery: Recovery {
-                node: own,
+                node: local_node,
                 lost,
                 last: last.index,
                 committed: committed.max(applied.log_id).map_or(0, |id| id.index),
@@ -257,23 +257,23 @@ impl StoppedNode {
 fn membership_of(peers: BTreeMap<NodeNumber, String>) -> Result<Membership<NodeNumber, Peer>, OpenError> {
     let voters: BTreeSet<NodeNumber> = peers.keys().copied().collect();
     let peers: BTreeMap<NodeNumber, Peer> = peers.into_iter().map(|(node, address)| (node, Peer { address })).collect();
-    Membership::new(vec![voters], peers).map_err(|error| OpenError::Agreement(error.to_string()))
+    Membership::new(vec![voters], peers).map_err(|error| OpenError::Raft(error.to_string()))
 }
 
 /// Appends entries to an offline log, in a new term.
-struct Tail<'a> {
+struct LogAppender<'a> {
     store: &'a Store,
     group: GroupId,
     leader: LeaderId,
     next: u64,
 }
 
-impl<'a> Tail<'a> {
+impl<'a> LogAppender<'a> {
     fn after(store: &'a Store, group: GroupId, last: LogId, node: NodeNumber, term: u64) -> Self {
         Self { store, group, leader: LeaderId { term: term + 1, node_id: node }, next: last.index + 1 }
     }
 
-    fn entry(&mut self, batch: &mut WriteBatch, payload: EntryPayload<EntryData, Membership<NodeNumber, Peer>>) {
+    fn append(&mut self, batch: &mut WriteBatch, payload: EntryPayload<EntryData, Membership<NodeNumber, Peer>>) {
         let entry = Entry::new(LogId::new(self.leader, self.next), payload);
         let key = keys::log(self.group, self.next);
         self.store.put(batch, Family::Raft, &key, &encode(&entry));
@@ -281,7 +281,7 @@ impl<'a> Tail<'a> {
     }
 
     /// Appends one entry with state machine commands, attributed to [`NO_NODE`].
-    fn commands(&mut self, batch: &mut WriteBatch, commands: Vec<Vec<u8>>) {
+    fn append_commands(&mut self, batch: &mut WriteBatch, commands: Vec<Vec<u8>>) {
         if commands.is_empty() {
             return;
         }
@@ -296,11 +296,11 @@ impl<'a> Tail<'a> {
             stamp_ms: 0,
             proposals: proposals.collect(),
         };
-        self.entry(batch, EntryPayload::Normal(EntryData(Arc::new(payload))));
+        self.append(batch, EntryPayload::Normal(EntryData(Arc::new(payload))));
     }
 
     /// Writes the vote that belongs to the new entries. The next election raises the term.
-    fn vote(&self, batch: &mut WriteBatch) {
+    fn write_vote(&self, batch: &mut WriteBatch) {
         let vote = Vote::new(self.leader.term, self.leader.node_id);
         let key = keys::log_meta(self.group, VOTE);
         self.store.put(batch, Family::Raft, &key, &encode(&vote));

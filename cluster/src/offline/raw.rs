@@ -31,12 +31,12 @@ impl RawStore {
             return Err(OpenError::Locked(data_dir.to_owned()));
         }
         let store = Store::open_read_only(&data_dir.join(STORE_DIR))?;
-        for (marker, why) in [
+        for (marker, reason) in [
             (keys::INSTALLING, "the node stopped while installing a snapshot"),
-            (keys::FORGOT, "the node had lost acknowledged data"),
+            (keys::DATA_LOST, "the node had lost acknowledged data"),
         ] {
             if store.read(Family::Local, marker)?.is_some() {
-                return Err(StoreError::Format { what: "the rows", why: why.to_owned() }.into());
+                return Err(StoreError::Format { what: "the rows", reason: reason.to_owned() }.into());
             }
         }
         Ok(Self { store, _lock: lock })
@@ -50,7 +50,7 @@ impl RawStore {
         let applied = self.store.read(Family::State, &keys::internal_row(GroupId::FIRST, APPLIED))?;
         applied.ok_or_else(|| StoreError::Format {
             what: "the applied position",
-            why: "no log entry has been applied yet".to_owned(),
+            reason: "no log entry has been applied yet".to_owned(),
         })
     }
 

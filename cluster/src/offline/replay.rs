@@ -19,7 +19,7 @@ use crate::store::keys::GroupId;
 use crate::store::{Overlay, Store, StoredRows, decode};
 
 /// Rows read per scan.
-const PAGE: usize = 256;
+const PAGE_SIZE: usize = 256;
 
 /// A state machine and its rows.
 pub struct Replay {
@@ -41,15 +41,15 @@ impl Replay {
     /// Creates an empty store in `directory`.
     pub fn scratch(directory: &Path, machine: Box<dyn Machine>) -> Result<Self, String> {
         let store = Store::open(directory).map_err(|error| error.to_string())?;
-        Ok(Self::on(StoredRows::new(store, GroupId::FIRST), machine))
+        Ok(Self::new(StoredRows::new(store, GroupId::FIRST), machine))
     }
 
     /// Starts from a stopped node's rows. They are read-only, so it cannot commit.
-    pub fn stopped(node: &RawStore, machine: Box<dyn Machine>) -> Self {
-        Self::on(StoredRows::new(node.store.clone(), GroupId::FIRST), machine)
+    pub fn from_stopped_node(node: &RawStore, machine: Box<dyn Machine>) -> Self {
+        Self::new(StoredRows::new(node.store.clone(), GroupId::FIRST), machine)
     }
 
-    fn on(stored: StoredRows, machine: Box<dyn Machine>) -> Self {
+    fn new(stored: StoredRows, machine: Box<dyn Machine>) -> Self {
         Self { machine, overlay: Overlay::new(stored.clone()), stored }
     }
 
@@ -71,7 +71,7 @@ impl Replay {
         self.overlay = Overlay::new(self.stored.clone());
         self.machine.restore(&self.stored);
         self.check_reads()?;
-        self.machine.unsupported_level(&[]).map_or(Ok(()), |level| Err(StoreError::Beyond(level).to_string()))
+        self.machine.unsupported_level(&[]).map_or(Ok(()), |level| Err(StoreError::UnsupportedLevel(level).to_string()))
     }
 
     /// Applies an entry. Its writes stay pending.
@@ -80,7 +80,7 @@ impl Replay {
     /// It panics, reads a corrupt row, or needs a newer feature level.
     pub fn apply(&mut self, entry: &LogEntry) -> Result<(), String> {
         if let Some(level) = self.machine.unsupported_level(&entry.proposals) {
-            return Err(StoreError::Beyond(level).to_string());
+            return Err(StoreError::UnsupportedLevel(level).to_string());
         }
         let meta = EntryMeta { index: entry.index, stamp_ms: entry.stamp_ms };
         let applying = AssertUnwindSafe(|| self.machine.apply(&mut self.overlay, meta, &entry.proposals));
@@ -114,7 +114,7 @@ impl Replay {
         for &table in tables {
             let mut after: Option<Vec<u8>> = None;
             loop {
-                let page = self.rows(as_of).scan(table, &[], after.as_deref(), PAGE);
+                let page = self.rows(as_of).scan(table, &[], after.as_deref(), PAGE_SIZE);
                 self.check_reads()?;
                 let Some((last, _)) = page.last() else { break };
                 after = Some(last.clone());
@@ -136,7 +136,7 @@ impl RawStore {
     /// # Errors
     /// [`StoreError`] if the log is corrupt, has a gap or is in an older format.
     pub fn unapplied(&self) -> Result<Vec<LogEntry>, StoreError> {
-        let invalid = |why: String| StoreError::Format { what: "the log", why };
+        let invalid = |reason: String| StoreError::Format { what: "the log", reason };
         let applied: AppliedPosition = decode("applied position", &self.applied()?)?;
         let last = applied.log_id.ok_or_else(|| invalid("no entry has been applied yet".to_owned()))?;
         let mut entries = Vec::new();

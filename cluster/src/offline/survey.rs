@@ -27,8 +27,8 @@ const FINDINGS_MAX: usize = 100;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Finding {
     /// A table and key, or a part of the log.
-    pub place: String,
-    pub what: String,
+    pub location: String,
+    pub description: String,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -43,7 +43,7 @@ pub struct TableSize {
 }
 
 impl TableSize {
-    fn count(&mut self, key: usize, value: usize) {
+    fn record(&mut self, key: usize, value: usize) {
         let bytes = |length: usize| u64::try_from(length).unwrap_or(u64::MAX);
         self.rows += 1;
         self.key_bytes += bytes(key);
@@ -80,16 +80,16 @@ pub struct StoreInspection {
     /// The first 100 findings.
     pub findings: Vec<Finding>,
     /// The total number of findings.
-    pub wrong: usize,
+    pub finding_count: usize,
     /// Whether every row is intact and the state machine was restored from them.
     pub restored: bool,
 }
 
 impl StoreInspection {
-    pub fn add_finding(&mut self, place: impl Into<String>, what: impl Into<String>) {
-        self.wrong += 1;
+    pub fn add_finding(&mut self, location: impl Into<String>, description: impl Into<String>) {
+        self.finding_count += 1;
         if self.findings.len() < FINDINGS_MAX {
-            self.findings.push(Finding { place: place.into(), what: what.into() });
+            self.findings.push(Finding { location: location.into(), description: description.into() });
         }
     }
 }
@@ -108,12 +108,12 @@ pub fn inspect_store(
     let identity = Identity::load(data_dir)?;
     let _lock = lock(data_dir)?;
     let store = Store::open_read_only(&data_dir.join(STORE_DIR))?;
-    let mut surveyor = Surveyor {
+    let mut inspector = Inspector {
         data_dir,
         store: store.clone(),
         group: GroupId::FIRST,
         hasher: blake3::Hasher::new(),
-        survey: StoreInspection {
+        report: StoreInspection {
             cluster: identity.cluster,
             node: identity.node,
             incarnation: 0,
@@ -126,126 +126,126 @@ pub fn inspect_store(
             rows_hash: [0; 32],
             tables: BTreeMap::new(),
             findings: Vec::new(),
-            wrong: 0,
+            finding_count: 0,
             restored: false,
         },
     };
-    surveyor.local();
-    surveyor.log();
-    let before = surveyor.survey.wrong;
+    inspector.check_local();
+    inspector.check_log();
+    let before = inspector.report.finding_count;
     for family in Family::REPLICATED {
-        surveyor.rows(family, &is_readable);
+        inspector.check_rows(family, &is_readable);
     }
-    let rows_are_sound = surveyor.survey.wrong == before;
-    surveyor.positions();
-    let mut survey = surveyor.survey;
-    survey.rows_hash = *surveyor.hasher.finalize().as_bytes();
-    if rows_are_sound {
+    let rows_are_intact = inspector.report.finding_count == before;
+    inspector.check_positions();
+    let mut report = inspector.report;
+    report.rows_hash = *inspector.hasher.finalize().as_bytes();
+    if rows_are_intact {
         machine.restore(&StoredRows::new(store.clone(), GroupId::FIRST));
         match store.error_latch().message() {
-            Some(why) => survey.add_finding("rows", why),
-            None => survey.restored = true,
+            Some(reason) => report.add_finding("rows", reason),
+            None => report.restored = true,
         }
     }
-    Ok(survey)
+    Ok(report)
 }
 
-struct Surveyor<'a> {
+struct Inspector<'a> {
     data_dir: &'a Path,
     store: Arc<Store>,
     group: GroupId,
     hasher: blake3::Hasher,
-    survey: StoreInspection,
+    report: StoreInspection,
 }
 
 type RawRow = (Box<[u8]>, Box<[u8]>);
 
-impl Surveyor<'_> {
+impl Inspector<'_> {
     /// Visits the rows of a column family. An unreadable block ends the scan and becomes a finding.
-    fn walk(&mut self, family: Family, mut each: impl FnMut(&mut Self, RawRow)) {
+    fn scan(&mut self, family: Family, mut visit: impl FnMut(&mut Self, RawRow)) {
         let store = self.store.clone();
         for item in store.db().iterator_cf(store.family(family), IteratorMode::Start) {
             match item {
-                Ok(row) => each(self, row),
+                Ok(row) => visit(self, row),
                 Err(error) => {
-                    let what = format!("cannot read the remainder: {error}");
-                    return self.survey.add_finding(family.name(), what);
+                    let description = format!("cannot read the remainder: {error}");
+                    return self.report.add_finding(family.name(), description);
                 }
             }
         }
     }
 
     /// The verified and decoded value at `key`. A corrupt value becomes a finding.
-    fn single<T: serde::de::DeserializeOwned>(&mut self, family: Family, key: &[u8], what: &'static str) -> Option<T> {
-        self.store.load(family, key, what).unwrap_or_else(|error| {
-            self.survey.add_finding(what, error.to_string());
+    fn load<T: serde::de::DeserializeOwned>(&mut self, family: Family, key: &[u8], name: &'static str) -> Option<T> {
+        self.store.load(family, key, name).unwrap_or_else(|error| {
+            self.report.add_finding(name, error.to_string());
             None
         })
     }
 
     /// Checks node-local data: the incarnation, and the marker of an interrupted snapshot installation.
-    fn local(&mut self) {
-        let incarnations = self.single(Family::Local, keys::INCARNATION, "incarnation");
-        self.survey.incarnation = incarnations.unwrap_or(0);
-        let installing = self.single::<InstallMarker>(Family::Local, keys::INSTALLING, "snapshot installation marker");
+    fn check_local(&mut self) {
+        let incarnations = self.load(Family::Local, keys::INCARNATION, "incarnation");
+        self.report.incarnation = incarnations.unwrap_or(0);
+        let installing = self.load::<InstallMarker>(Family::Local, keys::INSTALLING, "snapshot installation marker");
         if let Some(marker) = installing {
             let path = self.data_dir.join(&marker.file);
             if let Err(error) = SnapshotReader::verify(&path) {
-                let what =
+                let description =
                     format!("cannot resume an interrupted snapshot installation: {error}; the state is incomplete");
-                self.survey.add_finding(path.display().to_string(), what);
+                self.report.add_finding(path.display().to_string(), description);
             }
         }
     }
 
     /// Checks the log for checksum errors, gaps and decreasing terms.
-    fn log(&mut self) {
-        let single = |which| keys::log_meta(self.group, which);
-        let (vote, purged, committed) = (single(VOTE), single(PURGED), single(COMMITTED));
-        let vote: Option<Vote> = self.single(Family::Raft, &vote, "vote");
-        let purged: Option<LogId> = self.single(Family::Raft, &purged, "purged position");
-        let committed: Option<Option<LogId>> = self.single(Family::Raft, &committed, "committed position");
-        self.survey.vote = vote.map(|vote| (vote.leader_id.term, vote.leader_id.node_id));
-        self.survey.purged = purged.map(|id| id.index);
-        self.survey.committed = committed.flatten().map(|id| id.index);
+    fn check_log(&mut self) {
+        let meta_key = |which| keys::log_meta(self.group, which);
+        let (vote, purged, committed) = (meta_key(VOTE), meta_key(PURGED), meta_key(COMMITTED));
+        let vote: Option<Vote> = self.load(Family::Raft, &vote, "vote");
+        let purged: Option<LogId> = self.load(Family::Raft, &purged, "purged position");
+        let committed: Option<Option<LogId>> = self.load(Family::Raft, &committed, "committed position");
+        self.report.vote = vote.map(|vote| (vote.leader_id.term, vote.leader_id.node_id));
+        self.report.purged = purged.map(|id| id.index);
+        self.report.committed = committed.flatten().map(|id| id.index);
         let prefix = keys::log(self.group, 0);
         let prefix = prefix.get(..5).unwrap_or_default().to_vec();
         let mut last = purged;
-        self.walk(Family::Raft, |own, (key, sealed)| {
+        self.scan(Family::Raft, |this, (key, stored)| {
             if !key.starts_with(&prefix) {
                 return;
             }
             let index = key.get(5..).and_then(|index| index.try_into().ok());
             let index = index.map_or(0, u64::from_be_bytes);
-            let place = format!("log entry {index}");
-            let first = own.survey.log.map_or(index, |(first, _)| first);
-            let expected = match (own.survey.log, last) {
+            let location = format!("log entry {index}");
+            let first = this.report.log.map_or(index, |(first, _)| first);
+            let expected = match (this.report.log, last) {
                 (None, None) => index,
                 (None, Some(purged)) => purged.index + 1,
                 (Some((_, before)), _) => before + 1,
             };
             if index != expected {
-                let what = format!("entries {expected} to {} are missing", index.wrapping_sub(1));
-                own.survey.add_finding(place.clone(), what);
+                let description = format!("entries {expected} to {} are missing", index.wrapping_sub(1));
+                this.report.add_finding(location.clone(), description);
             }
-            own.survey.log = Some((first, index));
-            let size = sealed.len().saturating_sub(8);
-            own.survey.tables.entry("log").or_default().count(key.len() - prefix.len(), size);
-            let entry = verify_checksum(Family::Raft, &key, sealed.into_vec())
+            this.report.log = Some((first, index));
+            let size = stored.len().saturating_sub(8);
+            this.report.tables.entry("log").or_default().record(key.len() - prefix.len(), size);
+            let entry = verify_checksum(Family::Raft, &key, stored.into_vec())
                 .and_then(|bytes| decode::<Entry>("log entry", &bytes));
             match entry {
-                Err(error) => own.survey.add_finding(place, error.to_string()),
+                Err(error) => this.report.add_finding(location, error.to_string()),
                 Ok(entry) => {
                     let id = entry.log_id();
                     if id.index != index {
-                        own.survey.add_finding(place.clone(), format!("index mismatch: contains entry {}", id.index));
+                        this.report.add_finding(location.clone(), format!("index mismatch: contains entry {}", id.index));
                     }
                     if last.is_some_and(|last| last.leader_id > id.leader_id) {
-                        own.survey.add_finding(place, "term is lower than that of the previous entry");
+                        this.report.add_finding(location, "term is lower than that of the previous entry");
                     }
                     last = Some(id);
                     if let Some(membership) = entry.get_membership() {
-                        own.survey.voters = membership.voter_ids().collect();
+                        this.report.voters = membership.voter_ids().collect();
                     }
                 }
             }
@@ -253,80 +253,80 @@ impl Surveyor<'_> {
         if let (Some(vote), Some(last)) = (vote, last)
             && vote.leader_id.term < last.leader_id.term
         {
-            let what = format!(
+            let description = format!(
                 "the vote has term {}, but the last entry has term {}",
                 vote.leader_id.term, last.leader_id.term
             );
-            self.survey.add_finding("vote", what);
+            self.report.add_finding("vote", description);
         }
     }
 
     /// Checks the rows of one column family for checksum errors, unknown tables and undecodable values.
-    fn rows(&mut self, family: Family, is_readable: &impl Fn(Table, &[u8], &[u8]) -> bool) {
+    fn check_rows(&mut self, family: Family, is_readable: &impl Fn(Table, &[u8], &[u8]) -> bool) {
         let group = self.group.0.to_be_bytes();
-        self.walk(family, |own, (key, sealed)| {
-            let place = || format!("{} key {}", family.name(), hex::encode(&key));
+        self.scan(family, |this, (key, stored)| {
+            let location = || format!("{} key {}", family.name(), hex::encode(&key));
             let parts = key.strip_prefix(&group).and_then(<[u8]>::split_first);
             let Some((&number, row)) = parts else {
-                return own.survey.add_finding(place(), "key belongs to no Raft group");
+                return this.report.add_finding(location(), "key belongs to no Raft group");
             };
-            let value = match verify_checksum(family, &key, sealed.into_vec()) {
+            let value = match verify_checksum(family, &key, stored.into_vec()) {
                 Ok(value) => value,
-                Err(error) => return own.survey.add_finding(place(), error.to_string()),
+                Err(error) => return this.report.add_finding(location(), error.to_string()),
             };
             // Different versions may encode the same reply differently.
             let is_reply = Table::from_number(number) == Some(Table::Reply);
             for part in [&*key, if is_reply { &[] } else { &value }] {
                 // The length prefix keeps different splits of key and value from hashing alike.
                 let length = u64::try_from(part.len()).unwrap_or(u64::MAX);
-                own.hasher.update(&length.to_be_bytes());
-                own.hasher.update(part);
+                this.hasher.update(&length.to_be_bytes());
+                this.hasher.update(part);
             }
             let name = match Table::from_number(number) {
                 Some(table) if keys::family_of(table) != family => {
-                    return own.survey.add_finding(place(), "key is in the wrong column family");
+                    return this.report.add_finding(location(), "key is in the wrong column family");
                 }
                 Some(table) => {
                     if !is_readable(table, row, &value) {
-                        let what = format!("cannot decode a row of {}", table.name());
-                        own.survey.add_finding(place(), what);
+                        let description = format!("cannot decode a row of {}", table.name());
+                        this.report.add_finding(location(), description);
                     }
                     table.name()
                 }
-                None if number == keys::OWN_TABLE => "cluster",
+                None if number == keys::INTERNAL_TABLE => "cluster",
                 None => {
-                    let what = format!("table {number} is unknown to this version");
-                    return own.survey.add_finding(place(), what);
+                    let description = format!("table {number} is unknown to this version");
+                    return this.report.add_finding(location(), description);
                 }
             };
-            let size = own.survey.tables.entry(name).or_default();
-            size.count(row.len(), value.len());
+            let size = this.report.tables.entry(name).or_default();
+            size.record(row.len(), value.len());
         });
     }
 
     /// Compares the positions of log and rows.
-    fn positions(&mut self) {
+    fn check_positions(&mut self) {
         let key = keys::internal_row(self.group, APPLIED);
-        let applied: Option<AppliedPosition> = self.single(Family::State, &key, "applied position");
+        let applied: Option<AppliedPosition> = self.load(Family::State, &key, "applied position");
         let Some(applied) = applied else { return };
-        self.survey.applied = applied.log_id.map(|id| id.index);
-        self.survey.voters = applied.membership.voter_ids().collect();
-        let at = self.survey.applied.unwrap_or(0);
-        let (purged, last) = (self.survey.purged.unwrap_or(0), self.survey.log.map(|(_, last)| last));
+        self.report.applied = applied.log_id.map(|id| id.index);
+        self.report.voters = applied.membership.voter_ids().collect();
+        let applied_index = self.report.applied.unwrap_or(0);
+        let (purged, last) = (self.report.purged.unwrap_or(0), self.report.log.map(|(_, last)| last));
         let last = last.unwrap_or(purged);
-        if at > last {
-            let what = format!("entries up to {at} are applied, but the log ends at {last}");
-            self.survey.add_finding("applied position", what);
+        if applied_index > last {
+            let description = format!("entries up to {applied_index} are applied, but the log ends at {last}");
+            self.report.add_finding("applied position", description);
         }
-        if at < purged {
-            let what = format!("entries up to {purged} were purged, but only {at} are applied");
-            self.survey.add_finding("applied position", what);
+        if applied_index < purged {
+            let description = format!("entries up to {purged} were purged, but only {applied_index} are applied");
+            self.report.add_finding("applied position", description);
         }
-        if let Some(committed) = self.survey.committed
+        if let Some(committed) = self.report.committed
             && committed > last
         {
-            let what = format!("entries up to {committed} are committed, but the log ends at {last}");
-            self.survey.add_finding("committed position", what);
+            let description = format!("entries up to {committed} are committed, but the log ends at {last}");
+            self.report.add_finding("committed position", description);
         }
     }
 }

@@ -15,7 +15,7 @@ use parking_lot::Mutex;
 use strowger_port::NodeNumber;
 use tokio::time::Instant;
 
-use super::{Types, weight};
+use super::{Types, command_bytes};
 use crate::limits;
 
 pub type Request = AppendEntriesRequest<Types>;
@@ -25,32 +25,32 @@ pub type Request = AppendEntriesRequest<Types>;
 /// openraft commits an entry shortly after the ack that completes a majority. An ack that arrives in between was not
 /// needed either, which only these indexes can reveal. They are never used to commit anything.
 #[derive(Clone, Default)]
-pub struct MatchIndexes(Arc<Mutex<Known>>);
+pub struct MatchIndexes(Arc<Mutex<MatchState>>);
 
 #[derive(Default)]
-struct Known {
+struct MatchState {
     /// The voter sets; two during joint consensus.
     voters: Vec<BTreeSet<NodeNumber>>,
-    reached: BTreeMap<NodeNumber, u64>,
+    matched: BTreeMap<NodeNumber, u64>,
 }
 
 impl MatchIndexes {
     pub fn set_voters(&self, voters: Vec<BTreeSet<NodeNumber>>) {
-        let reached = BTreeMap::new();
-        *self.0.lock() = Known { voters, reached };
+        let matched = BTreeMap::new();
+        *self.0.lock() = MatchState { voters, matched };
     }
 
     /// `node` has the entries up to `last`.
     pub fn record(&self, node: NodeNumber, last: u64) {
-        self.0.lock().reached.insert(node, last);
+        self.0.lock().matched.insert(node, last);
     }
 
     /// True if a majority has the entry `index`.
     pub fn has_majority(&self, index: u64) -> bool {
-        let known = self.0.lock();
-        let has = |node: &&NodeNumber| known.reached.get(node).is_some_and(|last| *last >= index);
-        let agree = |voters: &BTreeSet<_>| 2 * voters.iter().filter(has).count() > voters.len();
-        !known.voters.is_empty() && known.voters.iter().all(agree)
+        let state = self.0.lock();
+        let has_entry = |node: &&NodeNumber| state.matched.get(node).is_some_and(|last| *last >= index);
+        let has_quorum = |voters: &BTreeSet<_>| 2 * voters.iter().filter(has_entry).count() > voters.len();
+        !state.voters.is_empty() && state.voters.iter().all(has_quorum)
     }
 }
 
@@ -65,9 +65,9 @@ impl SpareFlag {
 
     /// Records the follower's ack of the entries up to `last`, which were sent when the commit index was `committed`.
     /// An ack of already committed entries says nothing about which follower is faster.
-    pub fn on_ack(&self, last: u64, committed: u64, after_a_majority: bool) {
+    pub fn on_ack(&self, last: u64, committed: u64, after_quorum: bool) {
         if committed < last {
-            self.0.store(after_a_majority, Ordering::Relaxed);
+            self.0.store(after_quorum, Ordering::Relaxed);
         }
     }
 }
@@ -98,7 +98,7 @@ impl Backlog {
 
     /// Appends the next request.
     pub fn add(&mut self, next: Request, now: Instant) {
-        self.bytes += next.entries.iter().map(weight).sum::<usize>();
+        self.bytes += next.entries.iter().map(command_bytes).sum::<usize>();
         self.request.entries.extend(next.entries);
         self.request.leader_commit = next.leader_commit;
         let last = self.request.entries.last().map(RaftEntry::index);
@@ -111,9 +111,9 @@ impl Backlog {
             // `since` has passed, so a full backlog is flushed immediately.
             return self.since;
         }
-        let late = self.since + limits::NEWS_LATE_BUSY;
-        let awaited = |since| late.min(since + limits::SPARE_AWAITED);
-        self.uncommitted_since.map_or(late, awaited)
+        let latest = self.since + limits::COMMIT_NOTIFY_DELAY_BUSY;
+        let commit_deadline = |since| latest.min(since + limits::SPARE_TIMEOUT);
+        self.uncommitted_since.map_or(latest, commit_deadline)
     }
 
     /// The merged request.
@@ -127,9 +127,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn majority_is_one_of_each_set_of_voters() {
+    fn quorum_needs_a_majority_of_each_voter_set() {
         let (three, five, other) = (vec![1, 2, 3], vec![1, 2, 3, 4, 5], vec![1, 4, 5]);
-        for (voters, having, is_majority) in [
+        for (voters, acked, is_majority) in [
             (vec![], vec![1, 2], false),
             (vec![&three], vec![1, 2], true),
             (vec![&three], vec![1, 4], false),
@@ -138,13 +138,13 @@ mod tests {
             (vec![&three, &other], vec![1, 2], false),
             (vec![&three, &other], vec![1, 2, 4], true),
         ] {
-            let answers = MatchIndexes::default();
+            let indexes = MatchIndexes::default();
             let sets = voters.iter().map(|set| set.iter().copied().collect());
-            answers.set_voters(sets.collect());
-            (1..=5).for_each(|node| answers.record(node, 6));
-            having.iter().for_each(|node| answers.record(*node, 7));
-            let found = answers.has_majority(7);
-            assert_eq!(found, is_majority, "{having:?} of {voters:?}");
+            indexes.set_voters(sets.collect());
+            (1..=5).for_each(|node| indexes.record(node, 6));
+            acked.iter().for_each(|node| indexes.record(*node, 7));
+            let has_majority = indexes.has_majority(7);
+            assert_eq!(has_majority, is_majority, "{acked:?} of {voters:?}");
         }
     }
 }

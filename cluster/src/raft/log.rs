@@ -65,8 +65,8 @@ struct Cache {
 impl Cache {
     fn insert(&mut self, entry: Entry, bytes: usize) {
         self.bytes += bytes;
-        if let Some((_, before)) = self.entries.insert(entry.index(), (entry, bytes)) {
-            self.bytes -= before;
+        if let Some((_, replaced_bytes)) = self.entries.insert(entry.index(), (entry, bytes)) {
+            self.bytes -= replaced_bytes;
         }
     }
 
@@ -86,7 +86,7 @@ impl Cache {
         }
     }
 
-    fn keep(&mut self, indices: impl RangeBounds<u64>) {
+    fn retain(&mut self, indices: impl RangeBounds<u64>) {
         self.entries.retain(|index, (_, bytes)| {
             let kept = indices.contains(index);
             self.bytes -= if kept { 0 } else { *bytes };
@@ -199,21 +199,21 @@ impl LogStore {
         (state.vote, committed, state.last)
     }
 
-    async fn ask<F>(&self, operation: F) -> io::Result<()>
+    async fn submit<F>(&self, operation: F) -> io::Result<()>
     where
         F: FnOnce(oneshot::Sender<io::Result<()>>) -> Operation,
     {
-        let (done, answer) = oneshot::channel();
+        let (done, result) = oneshot::channel();
         self.queue.send(operation(done)).await.map_err(|_| io::Error::other(StoreError::Closed))?;
-        answer.await.map_err(|_| io::Error::other(StoreError::Closed))?
+        result.await.map_err(|_| io::Error::other(StoreError::Closed))?
     }
 }
 
 impl Shared {
     fn run(&self, mut operations: mpsc::Receiver<Operation>) {
-        let mut gathered = Vec::new();
-        while operations.blocking_recv_many(&mut gathered, limits::LOG_GATHER_MAX) > 0 {
-            self.write(std::mem::take(&mut gathered));
+        let mut ops = Vec::new();
+        while operations.blocking_recv_many(&mut ops, limits::LOG_BATCH_MAX) > 0 {
+            self.write(std::mem::take(&mut ops));
         }
     }
 
@@ -235,16 +235,16 @@ impl Shared {
         } else if flushed > 0 {
             self.trim_cache(flushed);
         }
-        let answer = || match &result {
+        let outcome = || match &result {
             Ok(()) => Ok(()),
             Err(error) => Err(io::Error::other(error.to_string())),
         };
         for operation in operations {
             match operation {
-                Operation::Append { callback, .. } => callback.io_completed(answer()),
+                Operation::Append { callback, .. } => callback.io_completed(outcome()),
                 Operation::Vote { done, .. } | Operation::Truncate { done, .. } | Operation::Purge { done, .. } => {
                     // The caller may be gone by now.
-                    let _ = done.send(answer());
+                    let _ = done.send(outcome());
                 }
             }
         }
@@ -252,7 +252,7 @@ impl Shared {
 
     /// Adds `operation` to `batch`; true when the batch must be synced.
     fn stage(&self, operation: &Operation, batch: &mut WriteBatch, flushed: &mut u64) -> bool {
-        let single = |which| keys::log_meta(self.group, which);
+        let meta_key = |which| keys::log_meta(self.group, which);
         let store = &self.store;
         match operation {
             Operation::Append { entries, committed, .. } => {
@@ -260,11 +260,11 @@ impl Shared {
                     store.put(batch, Family::Raft, &keys::log(self.group, *index), bytes);
                     *flushed = *index;
                 }
-                store.put(batch, Family::Raft, &single(COMMITTED), &encode(committed));
+                store.put(batch, Family::Raft, &meta_key(COMMITTED), &encode(committed));
                 true
             }
             Operation::Vote { vote, .. } => {
-                store.put(batch, Family::Raft, &single(VOTE), &encode(vote));
+                store.put(batch, Family::Raft, &meta_key(VOTE), &encode(vote));
                 true
             }
             Operation::Truncate { from, .. } => {
@@ -277,7 +277,7 @@ impl Shared {
                 let family = store.family(Family::Raft);
                 let end = keys::log(self.group, upto.index + 1);
                 batch.delete_range_cf(family, keys::log(self.group, 0), end);
-                store.put(batch, Family::Raft, &single(PURGED), &encode(upto));
+                store.put(batch, Family::Raft, &meta_key(PURGED), &encode(upto));
                 // No sync is needed: if a crash loses the purge, the entries merely remain.
                 false
             }
@@ -296,17 +296,17 @@ impl Shared {
         if start >= end {
             return Ok(Vec::new());
         }
-        let mut left = bytes_max;
+        let mut remaining = bytes_max;
         let mut fits = |bytes: usize, first: bool| {
             // The first entry is always returned, or one that exceeds the limit would block replication forever.
-            let fits = first || bytes <= left;
-            left = left.saturating_sub(bytes);
+            let fits = first || bytes <= remaining;
+            remaining = remaining.saturating_sub(bytes);
             fits
         };
         let (cached, purged) = {
             let state = self.state.lock();
             let cached = state.cache.entries.range(start..end);
-            let cached: Vec<(Entry, usize)> = cached.map(|(_, held)| held.clone()).collect();
+            let cached: Vec<(Entry, usize)> = cached.map(|(_, item)| item.clone()).collect();
             (cached, state.purged)
         };
         let start = start.max(purged.map_or(0, |id| id.index + 1));
@@ -392,7 +392,7 @@ impl RaftLogStorage<Types> for LogStore {
 
     async fn save_vote(&mut self, vote: &Vote) -> Result<(), io::Error> {
         let vote = *vote;
-        self.ask(|done| Operation::Vote { vote, done }).await?;
+        self.submit(|done| Operation::Vote { vote, done }).await?;
         // Published only after the sync, so that peers never record a vote that a crash could lose.
         self.shared.state.lock().vote = Some(vote);
         Ok(())
@@ -434,9 +434,9 @@ impl RaftLogStorage<Types> for LogStore {
 
     async fn truncate_after(&mut self, last: Option<LogId>) -> Result<(), io::Error> {
         let from = last.map_or(0, |id| id.index + 1);
-        self.ask(|done| Operation::Truncate { from, done }).await?;
+        self.submit(|done| Operation::Truncate { from, done }).await?;
         let mut state = self.shared.state.lock();
-        state.cache.keep(..from);
+        state.cache.retain(..from);
         state.last = state.last.min(last).max(state.purged);
         // Entries appended in their place are not on disk yet.
         state.flushed = state.flushed.min(last.map_or(0, |id| id.index));
@@ -444,11 +444,11 @@ impl RaftLogStorage<Types> for LogStore {
     }
 
     async fn purge(&mut self, upto: LogId) -> Result<(), io::Error> {
-        self.ask(|done| Operation::Purge { upto, done }).await?;
+        self.submit(|done| Operation::Purge { upto, done }).await?;
         let mut state = self.shared.state.lock();
-        state.cache.keep(upto.index + 1..);
+        state.cache.retain(upto.index + 1..);
         state.purged = Some(upto).max(state.purged);
-        state.size.delete(upto.index);
+        state.size.record_purge(upto.index);
         state.last = state.last.max(state.purged);
         Ok(())
     }

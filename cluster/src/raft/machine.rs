@@ -66,7 +66,7 @@ pub struct ApplyStats {
     pub entries: AtomicU64,
     pub proposals: AtomicU64,
     pub installed: AtomicU64,
-    pub begun: AtomicU64,
+    pub started: AtomicU64,
 }
 
 /// State that the apply thread publishes to the rest of the node.
@@ -80,19 +80,19 @@ pub struct ApplyOutputs {
     pub last_applied_leader: Arc<Mutex<Option<LeaderId>>>,
     /// Cluster time, which never falls behind the applied entries.
     pub clock: Arc<ClusterClock>,
-    pub figures: Arc<ApplyStats>,
+    pub stats: Arc<ApplyStats>,
     /// The unsupported feature level that halted apply.
-    pub beyond: Arc<OnceLock<u32>>,
+    pub unsupported_level: Arc<OnceLock<u32>>,
 }
 
 /// Replies for applied entries. They are returned to the Raft thread together, so that it is woken only once.
-type Answers = Vec<(ApplyResponder<Types>, Replies)>;
+type Responses = Vec<(ApplyResponder<Types>, Replies)>;
 
-enum Ask {
+enum ApplyRequest {
     Position(oneshot::Sender<AppliedPosition>),
     Apply {
         entries: Vec<(Entry, Option<ApplyResponder<Types>>)>,
-        done: oneshot::Sender<(Answers, io::Result<()>)>,
+        done: oneshot::Sender<(Responses, io::Result<()>)>,
     },
     Install {
         meta: SnapshotMeta,
@@ -101,13 +101,13 @@ enum Ask {
     },
     Hash(oneshot::Sender<(u64, [u8; 16])>),
     /// Flushes the buffered entries.
-    Write(oneshot::Sender<Result<(), StoreError>>),
+    Flush(oneshot::Sender<Result<(), StoreError>>),
 }
 
 /// openraft's handle to the apply thread.
 #[derive(Clone)]
 pub struct Applier {
-    asks: mpsc::Sender<Ask>,
+    requests: mpsc::Sender<ApplyRequest>,
     store: Arc<Store>,
     group: GroupId,
 }
@@ -135,34 +135,34 @@ impl Applier {
             rows,
             journal,
             applied: AppliedPosition::default(),
-            held: 0,
+            buffered: 0,
             data_dir: data_dir.to_owned(),
             outputs,
         };
         worker.resume_installation()?;
         worker.load()?;
-        let (asks, inbox) = mpsc::channel(64);
+        let (requests, inbox) = mpsc::channel(64);
         let threads = store.threads();
         threads.spawn("cluster-apply", move || worker.run(inbox))?;
-        Ok(Self { asks, store, group })
+        Ok(Self { requests, store, group })
     }
 
     /// The state machine's hash with its log index.
     pub async fn state_hash(&self) -> Option<(u64, [u8; 16])> {
-        self.ask(Ask::Hash).await.ok()
+        self.call(ApplyRequest::Hash).await.ok()
     }
 
-    async fn ask<T>(&self, ask: impl FnOnce(oneshot::Sender<T>) -> Ask) -> io::Result<T> {
-        let (tell, answer) = oneshot::channel();
+    async fn call<T>(&self, make_request: impl FnOnce(oneshot::Sender<T>) -> ApplyRequest) -> io::Result<T> {
+        let (reply_tx, reply_rx) = oneshot::channel();
         let closed = || io::Error::other(StoreError::Closed);
-        self.asks.send(ask(tell)).await.map_err(|_| closed())?;
-        answer.await.map_err(|_| closed())
+        self.requests.send(make_request(reply_tx)).await.map_err(|_| closed())?;
+        reply_rx.await.map_err(|_| closed())
     }
 
     /// Pins a view of the rows of all applied entries, and returns its position.
     pub async fn view(&self) -> Result<(SnapshotMeta, PinnedView), StoreError> {
         // Buffered entries exist only in the overlay, and a view without them would lag behind the applied position.
-        let written = self.ask(Ask::Write).await;
+        let written = self.call(ApplyRequest::Flush).await;
         written.map_err(|_| StoreError::Closed)??;
         PinnedView::take(self.store.clone(), self.group).await
     }
@@ -185,85 +185,85 @@ struct Worker {
     journal: JournalWriter,
     applied: AppliedPosition,
     /// Applied entries whose rows are still only in `overlay`.
-    held: u64,
+    buffered: u64,
     data_dir: PathBuf,
     outputs: ApplyOutputs,
 }
 
 impl Worker {
-    fn run(mut self, mut inbox: mpsc::Receiver<Ask>) {
-        while let Some(ask) = inbox.blocking_recv() {
+    fn run(mut self, mut inbox: mpsc::Receiver<ApplyRequest>) {
+        while let Some(request) = inbox.blocking_recv() {
             // Send errors are ignored: they mean that the caller is gone.
-            match ask {
-                Ask::Position(tell) => drop(tell.send(self.applied.clone())),
-                Ask::Apply { entries, done } => {
-                    let mut answers = Answers::new();
-                    let result = self.apply(entries, &mut answers);
-                    self.note_fault(result.as_ref().err());
-                    drop(done.send((answers, result.map_err(io::Error::other))));
+            match request {
+                ApplyRequest::Position(reply_tx) => drop(reply_tx.send(self.applied.clone())),
+                ApplyRequest::Apply { entries, done } => {
+                    let mut responses = Responses::new();
+                    let result = self.apply(entries, &mut responses);
+                    self.latch_error(result.as_ref().err());
+                    drop(done.send((responses, result.map_err(io::Error::other))));
                 }
-                Ask::Install { meta, rows, done } => {
+                ApplyRequest::Install { meta, rows, done } => {
                     let result = self.receive(meta, rows);
-                    self.note_fault(result.as_ref().err());
+                    self.latch_error(result.as_ref().err());
                     if let Err(error) = &result {
                         tracing::error!(%error, "cannot install snapshot");
                     }
                     drop(done.send(result.map_err(io::Error::other)));
                 }
-                Ask::Hash(tell) => {
+                ApplyRequest::Hash(reply_tx) => {
                     let index = self.applied.log_id.map_or(0, |id| id.index);
-                    let _ = tell.send((index, self.machine.state_hash()));
+                    let _ = reply_tx.send((index, self.machine.state_hash()));
                 }
-                Ask::Write(tell) => drop(tell.send(self.write_held())),
+                ApplyRequest::Flush(reply_tx) => drop(reply_tx.send(self.flush_buffered())),
             }
         }
         // If this fails, the next start applies those entries again.
-        let _ = self.write_held();
+        let _ = self.flush_buffered();
     }
 
     fn load(&mut self) -> Result<(), StoreError> {
         let key = keys::internal_row(self.group, APPLIED);
         self.applied = self.store.load(Family::State, &key, "applied position")?.unwrap_or_default();
         self.overlay = Overlay::new(self.rows.clone());
-        self.held = 0;
+        self.buffered = 0;
         self.journal.resume(self.applied.log_id)?;
         self.machine.restore(&self.rows);
-        self.check_fault()?;
+        self.check_latch()?;
         self.check_level(&[])?;
-        self.tell_applied();
+        self.publish_applied();
         Ok(())
     }
 
-    fn tell_applied(&self) {
+    fn publish_applied(&self) {
         self.outputs.clock.on_applied(self.machine.time(), BootTime::now());
         let last = self.applied.log_id;
         *self.outputs.last_applied_leader.lock() = last.map(|id| id.leader_id);
         let index = last.map_or(0, |id| id.index);
         let head = self.journal.head();
-        self.outputs.journal_head.send_if_modified(|known| std::mem::replace(known, head) != head);
+        self.outputs.journal_head.send_if_modified(|current| std::mem::replace(current, head) != head);
         self.outputs.applied.send_replace(index);
     }
 
     /// Halts apply before proposals that this build does not support.
     fn check_level(&self, proposals: &[Proposal]) -> Result<(), StoreError> {
         match self.machine.unsupported_level(proposals) {
-            Some(level) => Err(StoreError::Beyond(*self.outputs.beyond.get_or_init(|| level))),
+            Some(level) => Err(StoreError::UnsupportedLevel(*self.outputs.unsupported_level.get_or_init(|| level))),
             None => Ok(()),
         }
     }
 
     /// Latches the error before it stops Raft, so that the root cause is reported.
-    fn note_fault(&self, error: Option<&StoreError>) {
+    fn latch_error(&self, error: Option<&StoreError>) {
         if let Some(error) = error
-            && !matches!(error, StoreError::Beyond(_))
+            && !matches!(error, StoreError::UnsupportedLevel(_))
         {
             self.store.error_latch().raise(error);
         }
     }
 
-    fn check_fault(&self) -> Result<(), StoreError> {
+    fn check_latch(&self) -> Result<(), StoreError> {
         match self.store.error_latch().fence_reason() {
-            Some(why) => Err(StoreError::Format { what: "a row", why: why.to_string() }),
+            Some(reason) => Err(StoreError::Format { what: "a row", reason: reason.to_string() }),
             None => Ok(()),
         }
     }
@@ -272,21 +272,21 @@ impl Worker {
     fn apply(
         &mut self,
         entries: Vec<(Entry, Option<ApplyResponder<Types>>)>,
-        written: &mut Answers,
+        written: &mut Responses,
     ) -> Result<(), StoreError> {
-        self.check_fault()?;
+        self.check_latch()?;
         let mut batch = WriteBatch::default();
-        let mut answers = Vec::new();
+        let mut responses = Vec::new();
         let mut count = 0;
-        let mut ended = Ok(());
-        let mut is_ordinary = true;
+        let mut result = Ok(());
+        let mut only_machine_commands = true;
         for (entry, responder) in entries {
-            is_ordinary &= is_of_machine(&entry);
+            only_machine_commands &= has_machine_commands(&entry);
             let replies = match self.apply_entry(&entry, &mut batch) {
                 Ok(replies) => replies,
-                Err(error @ StoreError::Beyond(_)) => {
+                Err(error @ StoreError::UnsupportedLevel(_)) => {
                     // Earlier entries remain applied. A newer build resumes from here.
-                    ended = Err(error);
+                    result = Err(error);
                     break;
                 }
                 Err(error) => return Err(error),
@@ -295,41 +295,41 @@ impl Worker {
             self.applied.log_id = Some(entry.log_id());
             self.journal.on_applied(entry.log_id());
             if let Some(responder) = responder {
-                answers.push((responder, replies));
+                responses.push((responder, replies));
             }
         }
         // If a corrupt row was read during apply, the whole batch must be discarded.
-        self.check_fault()?;
-        self.held += count;
+        self.check_latch()?;
+        self.buffered += count;
         // Only the overlay can be buffered. An internal command writes to `batch`, which would be lost.
-        if !(is_ordinary && ended.is_ok() && self.may_hold()) {
+        if !(only_machine_commands && result.is_ok() && self.may_buffer()) {
             self.write(batch)?;
         }
         let index = self.applied.log_id.map_or(0, |id| id.index);
-        self.outputs.figures.entries.fetch_add(count, Ordering::Relaxed);
-        self.tell_applied();
+        self.outputs.stats.entries.fetch_add(count, Ordering::Relaxed);
+        self.publish_applied();
         self.machine.on_published(index);
-        *written = answers;
-        ended
+        *written = responses;
+        result
     }
 
     /// Whether the unwritten rows are all private and within the buffer limits.
-    fn may_hold(&self) -> bool {
+    fn may_buffer(&self) -> bool {
         let mut tables = self.overlay.tables().iter();
-        self.held < limits::HELD_ENTRIES_MAX
-            && self.overlay.rows() < limits::HELD_ROWS_MAX
+        self.buffered < limits::BUFFERED_ENTRIES_MAX
+            && self.overlay.row_count() < limits::BUFFERED_ROWS_MAX
             && !self.overlay.has_pending_wipe()
             && tables.all(|table| self.machine.is_private(*table))
     }
 
-    fn write_held(&mut self) -> Result<(), StoreError> {
-        if self.held == 0 {
+    fn flush_buffered(&mut self) -> Result<(), StoreError> {
+        if self.buffered == 0 {
             return Ok(());
         }
         // After an error, the overlay may hold a partially applied entry.
-        self.check_fault()?;
+        self.check_latch()?;
         let result = self.write(WriteBatch::default());
-        self.note_fault(result.as_ref().err());
+        self.latch_error(result.as_ref().err());
         result
     }
 
@@ -346,7 +346,7 @@ impl Worker {
         self.overlay.drain_into(&mut batch);
         let key = keys::internal_row(self.group, APPLIED);
         self.store.put(&mut batch, Family::State, &key, &encode(&self.applied));
-        self.held = 0;
+        self.buffered = 0;
         self.store.write(batch, false)?;
         if has_secrets {
             self.store.bump_secrets_version();
@@ -366,17 +366,17 @@ impl Worker {
                 let meta = EntryMeta { index: entry.index(), stamp_ms: *stamp_ms };
                 self.check_level(proposals)?;
                 let replies = self.machine.apply(&mut self.overlay, meta, proposals);
-                let figures = &self.outputs.figures;
-                figures.proposals.fetch_add(proposals.len() as u64, Ordering::Relaxed);
-                Ok(Replies { replies, own: None })
+                let stats = &self.outputs.stats;
+                stats.proposals.fetch_add(proposals.len() as u64, Ordering::Relaxed);
+                Ok(Replies { replies, internal: None })
             }
-            Payload::Own { stamp_ms, command } => {
+            Payload::Internal { stamp_ms, command } => {
                 // Internal commands are rare, and read rows that earlier entries of this batch wrote, so write those
                 // first.
                 self.store.write(std::mem::take(batch), false)?;
                 let members = self.applied.membership.nodes().map(|(node, _)| *node).collect();
                 let reply = admission::apply(&self.store, self.group, batch, *stamp_ms, command, &members)?;
-                Ok(Replies { replies: Vec::new(), own: Some(reply) })
+                Ok(Replies { replies: Vec::new(), internal: Some(reply) })
             }
         }
     }
@@ -384,16 +384,16 @@ impl Worker {
     /// Stores the rows of a snapshot in a synced file, then installs them from there.
     fn receive(&mut self, meta: SnapshotMeta, rows: SnapshotRows) -> Result<(), StoreError> {
         // Buffered rows must not overwrite those of the snapshot.
-        self.write_held()?;
-        let at = StoreError::at(&self.data_dir);
+        self.flush_buffered()?;
+        let io_error = StoreError::at(&self.data_dir);
         let file = match rows {
             SnapshotRows::Staged(file) => file,
             SnapshotRows::Pinned(mut pin) => {
-                let mut staging = super::snapshot::SnapshotWriter::start(&self.data_dir).map_err(at)?;
+                let mut staging = super::snapshot::SnapshotWriter::start(&self.data_dir).map_err(io_error)?;
                 while let Some(chunk) = pin.next_blocking()? {
-                    staging.add(&encode(&chunk)).map_err(at)?;
+                    staging.add(&encode(&chunk)).map_err(io_error)?;
                 }
-                staging.finish().map_err(at)?
+                staging.finish().map_err(io_error)?
             }
         };
         let marker = InstallMarker {
@@ -402,10 +402,10 @@ impl Worker {
             file: file.file_name().map(PathBuf::from).unwrap_or_default(),
         };
         self.store.write_local(keys::INSTALLING, &encode(&marker), true)?;
-        self.outputs.figures.begun.fetch_add(1, Ordering::Relaxed);
+        self.outputs.stats.started.fetch_add(1, Ordering::Relaxed);
         self.install(marker)?;
         self.load()?;
-        self.outputs.figures.installed.fetch_add(1, Ordering::Relaxed);
+        self.outputs.stats.installed.fetch_add(1, Ordering::Relaxed);
         self.machine.on_published(self.applied.log_id.map_or(0, |id| id.index));
         Ok(())
     }
@@ -427,7 +427,7 @@ impl Worker {
     /// the marker is deleted last, in one synced batch with the new applied position.
     fn install(&mut self, marker: InstallMarker) -> Result<(), StoreError> {
         let path = self.data_dir.join(&marker.file);
-        let at = StoreError::at(&path);
+        let io_error = StoreError::at(&path);
         let mut batch = WriteBatch::default();
         for family in Family::REPLICATED {
             let start = self.group.0.to_be_bytes();
@@ -435,9 +435,9 @@ impl Worker {
             batch.delete_range_cf(self.store.family(family), start, end);
         }
         self.store.write(batch, false)?;
-        let mut staged = SnapshotReader::open(&path).map_err(at)?;
+        let mut reader = SnapshotReader::open(&path).map_err(io_error)?;
         let mut first = true;
-        while let Some(Chunk { family, rows }) = staged.next().map_err(at)? {
+        while let Some(Chunk { family, rows }) = reader.next().map_err(io_error)? {
             let mut batch = WriteBatch::default();
             for (key, value) in rows {
                 self.store.put(&mut batch, family, &key, &value);
@@ -453,8 +453,8 @@ impl Worker {
         self.store.put(&mut batch, Family::State, &key, &encode(&applied));
         for family in [Family::Crm, Family::CrmIdx] {
             // The old rows are no longer readable, but are still on disk.
-            let noted = keys::wipe_marker(family, &[]);
-            self.store.put(&mut batch, Family::Local, &noted, &[]);
+            let wipe_marker = keys::wipe_marker(family, &[]);
+            self.store.put(&mut batch, Family::Local, &wipe_marker, &[]);
         }
         self.journal.reset(&mut batch, applied.log_id);
         batch.delete_cf(self.store.family(Family::Local), keys::INSTALLING);
@@ -467,13 +467,13 @@ impl Worker {
 }
 
 /// Whether the entry carries state machine commands.
-fn is_of_machine(entry: &Entry) -> bool {
+fn has_machine_commands(entry: &Entry) -> bool {
     matches!(&entry.payload, EntryPayload::Normal(data) if matches!(*data.0, Payload::Batch { .. }))
 }
 
 /// Aborts the process at a named step if a test requests it through the environment. Debug builds only.
 fn crash_point(name: &str) {
-    if cfg!(debug_assertions) && std::env::var("STROWGER_CRASH_POINT").is_ok_and(|wanted| wanted == name) {
+    if cfg!(debug_assertions) && std::env::var("STROWGER_CRASH_POINT").is_ok_and(|point| point == name) {
         tracing::error!(name, "aborting at a crash point");
         std::process::abort();
     }
@@ -495,7 +495,7 @@ impl RaftStateMachine<Types> for Applier {
     type SnapshotBuilder = Builder;
 
     async fn applied_state(&mut self) -> Result<(Option<LogId>, StoredMembership), io::Error> {
-        let applied = self.ask(Ask::Position).await?;
+        let applied = self.call(ApplyRequest::Position).await?;
         Ok((applied.log_id, applied.membership))
     }
 
@@ -506,21 +506,21 @@ impl RaftStateMachine<Types> for Applier {
         // Batches are bounded, so that a long replay does not accumulate all its rows in one write.
         let mut ended = false;
         while !ended {
-            let mut gathered = Vec::new();
-            while gathered.len() < limits::APPLY_ENTRIES_MAX {
+            let mut batch = Vec::new();
+            while batch.len() < limits::APPLY_ENTRIES_MAX {
                 match entries.next().await {
-                    Some(entry) => gathered.push(entry?),
+                    Some(entry) => batch.push(entry?),
                     None => {
                         ended = true;
                         break;
                     }
                 }
             }
-            if !gathered.is_empty() {
-                let applying = self.ask(|done| Ask::Apply { entries: gathered, done });
-                let (answers, result) = applying.await?;
+            if !batch.is_empty() {
+                let applying = self.call(|done| ApplyRequest::Apply { entries: batch, done });
+                let (responses, result) = applying.await?;
                 // Entries that were written before an error still get their replies.
-                for (responder, replies) in answers {
+                for (responder, replies) in responses {
                     responder.send(replies);
                 }
                 result?;
@@ -535,7 +535,7 @@ impl RaftStateMachine<Types> for Applier {
 
     async fn install_snapshot(&mut self, meta: &SnapshotMeta, snapshot: SnapshotRows) -> Result<(), io::Error> {
         let meta = meta.clone();
-        self.ask(|done| Ask::Install { meta, rows: snapshot, done }).await?
+        self.call(|done| ApplyRequest::Install { meta, rows: snapshot, done }).await?
     }
 
     async fn get_current_snapshot(&mut self) -> Result<Option<Snapshot>, io::Error> {

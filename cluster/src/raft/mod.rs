@@ -60,7 +60,7 @@ impl fmt::Display for EntryData {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &*self.0 {
             Payload::Batch { proposals, .. } => write!(f, "{} proposals", proposals.len()),
-            Payload::Own { command, .. } => write!(f, "{command:?}"),
+            Payload::Internal { command, .. } => write!(f, "{command:?}"),
         }
     }
 }
@@ -74,7 +74,8 @@ pub enum Payload {
         proposals: Vec<Proposal>,
     },
     /// An internal command.
-    Own {
+    #[serde(rename = "Own")]
+    Internal {
         /// Cluster time, in ms since 1970 UTC.
         stamp_ms: u64,
         command: InternalCommand,
@@ -123,7 +124,8 @@ pub enum InternalReply {
     Done,
     /// The joining node is admitted with this number.
     Admitted(NodeNumber),
-    Wrong,
+    #[serde(rename = "Wrong")]
+    UnknownToken,
     Used,
     Expired,
     NodeTaken(NodeNumber),
@@ -139,17 +141,18 @@ pub struct Replies {
     /// The state machine's replies, in order.
     pub replies: Vec<Vec<u8>>,
     /// The reply to an internal command.
-    pub own: Option<InternalReply>,
+    #[serde(rename = "own")]
+    pub internal: Option<InternalReply>,
 }
 
-fn weight(entry: &Entry) -> usize {
+fn command_bytes(entry: &Entry) -> usize {
     match &entry.payload {
         EntryPayload::Normal(EntryData(payload)) => match &**payload {
             Payload::Batch { proposals, .. } => {
                 let bytes = proposals.iter().map(|proposal| proposal.command.len());
                 bytes.sum()
             }
-            Payload::Own { .. } => 0,
+            Payload::Internal { .. } => 0,
         },
         EntryPayload::Blank | EntryPayload::Membership(_) => 0,
     }
@@ -176,8 +179,8 @@ pub fn settings(config: &ClusterConfig) -> Result<Arc<openraft::Config>, String>
         install_snapshot_timeout: ms(limits::SNAPSHOT_IDLE_MAX),
         max_payload_entries: 256,
         snapshot_policy: SnapshotPolicy::LogsSinceLast(config.snapshot_every),
-        max_in_snapshot_log_to_keep: config.log_kept,
-        purge_batch_size: (config.log_kept / 8).clamp(1, 4_096),
+        max_in_snapshot_log_to_keep: config.log_retained,
+        purge_batch_size: (config.log_retained / 8).clamp(1, 4_096),
         backoff: Some("50ms 100ms 200ms ...500ms".to_owned()),
         ..openraft::Config::default()
     };

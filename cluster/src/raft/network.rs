@@ -25,7 +25,7 @@ use super::commit_notify::CommitNotifier;
 use super::log::LogStore;
 use super::messages::{self, AppendEntriesResponse};
 use super::snapshot::SnapshotRows;
-use super::{Entry, EntryData, Payload, Peer, Snapshot, SnapshotMeta, Types, Vote, weight};
+use super::{Entry, EntryData, Payload, Peer, Snapshot, SnapshotMeta, Types, Vote, command_bytes};
 use crate::error::CallError;
 use crate::limits;
 use crate::liveness::election::Position;
@@ -40,9 +40,9 @@ pub struct Network {
     /// Supplies the commit index.
     pub log: LogStore,
     /// Shared by the clients of all peers.
-    pub answers: MatchIndexes,
+    pub match_indexes: MatchIndexes,
     /// As in [`crate::ClusterConfig`].
-    pub is_own_affair: fn(&[u8]) -> bool,
+    pub is_proposer_local: fn(&[u8]) -> bool,
 }
 
 pub struct PeerClient {
@@ -52,7 +52,7 @@ pub struct PeerClient {
 }
 
 /// The responses to a stream of append requests.
-type Appended<'a> = BoxStream<'a, Result<AppendResult<Types>, RPCError<Types>>>;
+type AppendResponses<'a> = BoxStream<'a, Result<AppendResult<Types>, RPCError<Types>>>;
 
 /// First frame of a snapshot stream.
 #[derive(Serialize, Deserialize)]
@@ -68,21 +68,21 @@ impl RaftNetworkFactory<Types> for Network {
     async fn new_client(&mut self, target: NodeNumber, peer: &Peer) -> PeerClient {
         self.transport.set_address(target, &peer.address);
         // Another leader may have overwritten this peer's entries.
-        self.answers.record(target, 0);
+        self.match_indexes.record(target, 0);
         PeerClient { network: self.clone(), target, spare: SpareFlag::default() }
     }
 }
 
 impl PeerClient {
-    async fn ask<Q: Serialize, A: DeserializeOwned>(
+    async fn rpc<Q: Serialize, A: DeserializeOwned>(
         &self,
         kind: StreamKind,
-        question: &Q,
+        request: &Q,
         deadline: Duration,
         action: RPCTypes,
     ) -> Result<A, RPCError<Types>> {
-        let answer = self.network.transport.rpc(self.target, kind, question, deadline).await;
-        answer.map_err(|error| match error {
+        let response = self.network.transport.rpc(self.target, kind, request, deadline).await;
+        response.map_err(|error| match error {
             CallError::Timeout(target) => Timeout { action, id: self.network.node, target, timeout: deadline }.into(),
             CallError::Refused { .. } => RPCError::Network(NetworkError::new(&error)),
             error => RPCError::Unreachable(Unreachable::new(&error)),
@@ -98,46 +98,46 @@ impl PeerClient {
     }
 
     async fn stream_snapshot(&self, vote: Vote, snapshot: Snapshot) -> Result<SnapshotResponse<Types>, CallError> {
-        let broken =
-            |error: &dyn std::fmt::Display| CallError::Unreachable { node: self.target, why: error.to_string() };
-        let idle = |_| CallError::Timeout(self.target);
+        let stream_error =
+            |error: &dyn std::fmt::Display| CallError::Unreachable { node: self.target, reason: error.to_string() };
+        let timed_out = |_| CallError::Timeout(self.target);
         let SnapshotRows::Pinned(mut pin) = snapshot.snapshot else {
-            return Err(broken(&"only a pinned snapshot can be sent"));
+            return Err(stream_error(&"only a pinned snapshot can be sent"));
         };
         let (mut send, mut receive) = self.network.transport.stream(self.target, StreamKind::Snapshot).await?;
         let header = crate::store::encode(&SnapshotHeader { vote, meta: snapshot.meta });
-        wire::send_frame(&mut send, &header).await.map_err(|error| broken(&error))?;
+        wire::send_frame(&mut send, &header).await.map_err(|error| stream_error(&error))?;
         let mut hasher = blake3::Hasher::new();
-        while let Some(chunk) = pin.next().await.map_err(|error| broken(&error))? {
+        while let Some(chunk) = pin.next().await.map_err(|error| stream_error(&error))? {
             // On Raft's only thread, this could delay heartbeats until an election cancels the transfer.
             let encoding = task::spawn_blocking(move || crate::store::encode(&chunk));
-            let bytes = encoding.await.map_err(|error| broken(&error))?;
+            let bytes = encoding.await.map_err(|error| stream_error(&error))?;
             hasher.update(&bytes);
             let sending = wire::send_frame(&mut send, &bytes);
             let sent = tokio::time::timeout(limits::SNAPSHOT_IDLE_MAX, sending).await;
-            sent.map_err(idle)?.map_err(|error| broken(&error))?;
+            sent.map_err(timed_out)?.map_err(|error| stream_error(&error))?;
         }
-        wire::send_frame(&mut send, &[]).await.map_err(|error| broken(&error))?;
+        wire::send_frame(&mut send, &[]).await.map_err(|error| stream_error(&error))?;
         let hash = *hasher.finalize().as_bytes();
-        wire::send_frame(&mut send, &hash).await.map_err(|error| broken(&error))?;
-        send.finish().map_err(|error| broken(&error))?;
+        wire::send_frame(&mut send, &hash).await.map_err(|error| stream_error(&error))?;
+        send.finish().map_err(|error| stream_error(&error))?;
         // No timeout, since installation time grows with the row count. If the peer crashes, the connection's idle
         // timeout ends this wait.
-        let answer = wire::read_response(&mut receive).await.map_err(|error| broken(&error))?;
-        strowger_port::encoding::decode(&answer).map_err(|error| broken(&error))
+        let response = wire::read_response(&mut receive).await.map_err(|error| stream_error(&error))?;
+        strowger_port::encoding::decode(&response).map_err(|error| stream_error(&error))
     }
 }
 
 /// True if `node` has to act on the entry as soon as it is committed.
-fn concerns(entry: &Entry, node: NodeNumber, is_own_affair: fn(&[u8]) -> bool) -> bool {
+fn is_urgent_for(entry: &Entry, node: NodeNumber, is_proposer_local: fn(&[u8]) -> bool) -> bool {
     let EntryPayload::Normal(EntryData(payload)) = &entry.payload else {
         return true;
     };
     match &**payload {
         Payload::Batch { proposals, .. } => {
-            proposals.iter().any(|one| one.request.node == node || !is_own_affair(&one.command))
+            proposals.iter().any(|proposal| proposal.request.node == node || !is_proposer_local(&proposal.command))
         }
-        Payload::Own { .. } => true,
+        Payload::Internal { .. } => true,
     }
 }
 
@@ -148,17 +148,17 @@ impl RaftNetworkV2<Types> for PeerClient {
         &'s mut self,
         requests: S,
         option: RPCOption,
-    ) -> BoxFuture<'s, Result<Appended<'s>, RPCError<Types>>>
+    ) -> BoxFuture<'s, Result<AppendResponses<'s>, RPCError<Types>>>
     where
         S: Stream<Item = AppendEntriesRequest<Types>> + OptionalSend + Unpin + 'static,
     {
         let (transport, target) = (self.network.transport.clone(), self.target);
-        let tell = move |request: &AppendEntriesRequest<Types>| {
+        let notify = move |request: &AppendEntriesRequest<Types>| {
             transport.notify(target, StreamKind::Append, &crate::store::encode(request));
         };
-        let is_own_affair = self.network.is_own_affair;
-        let concerns = move |entry: &Entry| concerns(entry, target, is_own_affair);
-        let requests = CommitNotifier::new(concerns, tell, self.spare.clone()).filter(requests);
+        let is_proposer_local = self.network.is_proposer_local;
+        let is_urgent = move |entry: &Entry| is_urgent_for(entry, target, is_proposer_local);
+        let requests = CommitNotifier::new(is_urgent, notify, self.spare.clone()).filter(requests);
         stream_append_sequential(self, requests, option)
     }
 
@@ -171,23 +171,23 @@ impl RaftNetworkV2<Types> for PeerClient {
         let deadline = if rpc.entries.is_empty() {
             option.hard_ttl()
         } else {
-            let bytes: usize = rpc.entries.iter().map(weight).sum();
+            let bytes: usize = rpc.entries.iter().map(command_bytes).sum();
             let ms = u64::try_from(bytes * 1_000 / limits::APPEND_RATE_MIN).unwrap_or(0);
             option.hard_ttl().max(Duration::from_millis(500)) + Duration::from_millis(ms)
         };
-        let before = self.network.log.committed();
-        let asked = self.ask(StreamKind::Append, &rpc, deadline, RPCTypes::AppendEntries);
-        let answer = asked.await?;
+        let committed_before = self.network.log.committed();
+        let call = self.rpc(StreamKind::Append, &rpc, deadline, RPCTypes::AppendEntries);
+        let response = call.await?;
         if let Some(last) = rpc.entries.last().map(RaftEntry::index) {
-            self.network.answers.record(self.network.node, self.network.log.flushed());
+            self.network.match_indexes.record(self.network.node, self.network.log.flushed());
             // Evaluated before this ack is recorded, so that it shows whether a majority existed without this follower.
-            let is_late = self.network.log.committed() >= last || self.network.answers.has_majority(last);
-            self.spare.on_ack(last, before, is_late);
-            if matches!(answer, AppendEntriesResponse::Success) {
-                self.network.answers.record(self.target, last);
+            let is_late = self.network.log.committed() >= last || self.network.match_indexes.has_majority(last);
+            self.spare.on_ack(last, committed_before, is_late);
+            if matches!(response, AppendEntriesResponse::Success) {
+                self.network.match_indexes.record(self.target, last);
             }
         }
-        Ok(match answer {
+        Ok(match response {
             AppendEntriesResponse::Success => Ok(rpc.last_log_id()),
             AppendEntriesResponse::PartialSuccess(matched) => Ok(matched),
             AppendEntriesResponse::HigherVote(vote) => Err(AppendError::HigherVote(vote)),
@@ -208,7 +208,7 @@ impl RaftNetworkV2<Types> for PeerClient {
         option: RPCOption,
     ) -> Result<VoteResponse<Types>, RPCError<Types>> {
         let rpc = messages::VoteRequest::from(rpc);
-        self.ask(StreamKind::Vote, &rpc, option.hard_ttl(), RPCTypes::Vote).await
+        self.rpc(StreamKind::Vote, &rpc, option.hard_ttl(), RPCTypes::Vote).await
     }
 
     async fn pre_vote(
@@ -217,7 +217,7 @@ impl RaftNetworkV2<Types> for PeerClient {
         option: RPCOption,
     ) -> Result<VoteResponse<Types>, RPCError<Types>> {
         let rpc = messages::VoteRequest::from(rpc);
-        self.ask(StreamKind::PreVote, &rpc, option.hard_ttl(), RPCTypes::Vote).await
+        self.rpc(StreamKind::PreVote, &rpc, option.hard_ttl(), RPCTypes::Vote).await
     }
 
     async fn full_snapshot(
@@ -241,6 +241,6 @@ impl RaftNetworkV2<Types> for PeerClient {
         request: TransferLeaderRequest<Types>,
         option: RPCOption,
     ) -> Result<Result<(), TransferLeaderError<Types>>, RPCError<Types>> {
-        self.ask(StreamKind::Transfer, &request, option.hard_ttl(), RPCTypes::TransferLeader).await
+        self.rpc(StreamKind::Transfer, &request, option.hard_ttl(), RPCTypes::TransferLeader).await
     }
 }

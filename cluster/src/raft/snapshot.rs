@@ -42,81 +42,81 @@ pub enum SnapshotRows {
 /// A point-in-time view of the rows. A thread holds it until this is dropped.
 #[derive(Debug)]
 pub struct PinnedView {
-    asks: mpsc::Sender<Ask>,
+    requests: mpsc::Sender<ChunkRequest>,
 }
 
-type Ask = oneshot::Sender<Result<Option<Chunk>, StoreError>>;
+type ChunkRequest = oneshot::Sender<Result<Option<Chunk>, StoreError>>;
 
 impl PinnedView {
     /// Pins a view of the current rows, and returns its position.
     pub async fn take(store: Arc<Store>, group: GroupId) -> Result<(SnapshotMeta, Self), StoreError> {
-        let (asks, inbox) = mpsc::channel(1);
-        let (tell, covered) = oneshot::channel();
+        let (requests, inbox) = mpsc::channel(1);
+        let (reply_tx, meta_rx) = oneshot::channel();
         let threads = store.threads().clone();
-        threads.spawn("cluster-pin", move || hold(&store, group, tell, inbox))?;
-        let meta = covered.await.map_err(|_| StoreError::Closed)??;
-        Ok((meta, Self { asks }))
+        threads.spawn("cluster-pin", move || serve_view(&store, group, reply_tx, inbox))?;
+        let meta = meta_rx.await.map_err(|_| StoreError::Closed)??;
+        Ok((meta, Self { requests }))
     }
 
     /// The next chunk; `None` at the end.
     pub async fn next(&mut self) -> Result<Option<Chunk>, StoreError> {
-        let (tell, answer) = oneshot::channel();
-        self.asks.send(tell).await.map_err(|_| StoreError::Closed)?;
-        answer.await.map_err(|_| StoreError::Closed)?
+        let (reply_tx, reply_rx) = oneshot::channel();
+        self.requests.send(reply_tx).await.map_err(|_| StoreError::Closed)?;
+        reply_rx.await.map_err(|_| StoreError::Closed)?
     }
 
     /// Like [`PinnedView::next`], for a thread that may block.
     pub fn next_blocking(&mut self) -> Result<Option<Chunk>, StoreError> {
-        let (tell, answer) = oneshot::channel();
-        self.asks.blocking_send(tell).map_err(|_| StoreError::Closed)?;
-        answer.blocking_recv().map_err(|_| StoreError::Closed)?
+        let (reply_tx, reply_rx) = oneshot::channel();
+        self.requests.blocking_send(reply_tx).map_err(|_| StoreError::Closed)?;
+        reply_rx.blocking_recv().map_err(|_| StoreError::Closed)?
     }
 }
 
-type Covered = Result<SnapshotMeta, StoreError>;
+type MetaResult = Result<SnapshotMeta, StoreError>;
 
 /// Holds a RocksDB snapshot on its stack and serves chunk requests.
-fn hold(store: &Store, group: GroupId, tell: oneshot::Sender<Covered>, mut inbox: mpsc::Receiver<Ask>) {
+fn serve_view(store: &Store, group: GroupId, reply_tx: oneshot::Sender<MetaResult>, mut inbox: mpsc::Receiver<ChunkRequest>) {
     let view = store.db().snapshot();
     let key = keys::internal_row(group, super::machine::APPLIED);
-    let covered = || -> Covered {
+    let read_meta = || -> MetaResult {
         // The marker is deleted together with the last write. While it exists, the rows are a mix of two positions.
         if view.get_cf(store.family(Family::Local), keys::INSTALLING)?.is_some() {
-            return Err(StoreError::Format { what: "the rows", why: "a snapshot is being installed".to_owned() });
+            return Err(StoreError::Format { what: "the rows", reason: "a snapshot is being installed".to_owned() });
         }
-        let Some(sealed) = view.get_cf(store.family(Family::State), &key)? else {
+        let Some(stored) = view.get_cf(store.family(Family::State), &key)? else {
             return Ok(SnapshotMeta::default());
         };
-        let applied: AppliedPosition = decode("applied position", &verify_checksum(Family::State, &key, sealed)?)?;
+        let applied: AppliedPosition = decode("applied position", &verify_checksum(Family::State, &key, stored)?)?;
         Ok(applied.meta())
     };
-    if tell.send(covered()).is_err() {
+    if reply_tx.send(read_meta()).is_err() {
         return;
     }
     let mut families = Family::REPLICATED.into_iter();
-    let mut at = families.next().map(|family| (family, group.0.to_be_bytes().to_vec()));
+    let mut cursor = families.next().map(|family| (family, group.0.to_be_bytes().to_vec()));
     let end = group.0.checked_add(1).map(u32::to_be_bytes);
-    while let Some(tell) = inbox.blocking_recv() {
-        let answer = loop {
-            let Some((family, from)) = at.take() else {
+    while let Some(reply_tx) = inbox.blocking_recv() {
+        let result = loop {
+            let Some((family, from)) = cursor.take() else {
                 break Ok(None);
             };
             let mut options = ReadOptions::default();
             if let Some(end) = end {
                 options.set_iterate_upper_bound(end);
             }
-            let walk =
+            let iter =
                 view.iterator_cf_opt(store.family(family), options, IteratorMode::From(&from, Direction::Forward));
-            match gather(family, walk) {
+            match read_chunk(family, iter) {
                 Ok(rows) if rows.is_empty() => {
-                    at = families.next().map(|family| (family, group.0.to_be_bytes().to_vec()));
+                    cursor = families.next().map(|family| (family, group.0.to_be_bytes().to_vec()));
                 }
                 Ok(rows) => {
-                    at = rows.last().map(|(key, _)| {
+                    cursor = rows.last().map(|(key, _)| {
                         // Appending a zero byte gives the smallest key after the last one sent.
-                        let mut past = key.clone();
-                        past.push(0);
-                        (family, past)
+                        let mut next_key = key.clone();
+                        next_key.push(0);
+                        (family, next_key)
                     });
                     break Ok(Some(Chunk { family, rows }));
                 }
@@ -127,18 +127,18 @@ fn hold(store: &Store, group: GroupId, tell: oneshot::Sender<Covered>, mut inbox
             }
         };
         // If the caller is gone, the next receive notices the closed channel.
-        let _ = tell.send(answer);
+        let _ = reply_tx.send(result);
     }
 }
 
 type RawRow = Result<(Box<[u8]>, Box<[u8]>), rocksdb::Error>;
 
-fn gather(family: Family, walk: impl Iterator<Item = RawRow>) -> Result<Vec<Row>, StoreError> {
+fn read_chunk(family: Family, iter: impl Iterator<Item = RawRow>) -> Result<Vec<Row>, StoreError> {
     let mut rows = Vec::new();
     let mut bytes = 0;
-    for item in walk {
-        let (key, sealed) = item?;
-        let value = verify_checksum(family, &key, sealed.into_vec())?;
+    for item in iter {
+        let (key, stored) = item?;
+        let value = verify_checksum(family, &key, stored.into_vec())?;
         bytes += key.len() + value.len();
         rows.push((key.into_vec(), value));
         if bytes >= limits::SNAPSHOT_CHUNK_BYTES {
@@ -199,7 +199,7 @@ pub struct SnapshotReader {
     hasher: blake3::Hasher,
 }
 
-fn damaged() -> io::Error {
+fn corrupt_file() -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, "the snapshot file is corrupt")
 }
 
@@ -213,7 +213,7 @@ impl SnapshotReader {
     /// # Errors
     /// An I/O error, or `InvalidData` if the file is corrupt.
     pub fn next(&mut self) -> io::Result<Option<Chunk>> {
-        let decode = |bytes: Vec<u8>| strowger_port::encoding::decode(&bytes).map_err(|_| damaged());
+        let decode = |bytes: Vec<u8>| strowger_port::encoding::decode(&bytes).map_err(|_| corrupt_file());
         self.next_encoded()?.map(decode).transpose()
     }
 
@@ -225,11 +225,11 @@ impl SnapshotReader {
         if length == 0 {
             let mut hash = [0; 32];
             self.file.read_exact(&mut hash)?;
-            return if self.hasher.finalize() == hash { Ok(None) } else { Err(damaged()) };
+            return if self.hasher.finalize() == hash { Ok(None) } else { Err(corrupt_file()) };
         }
         // A corrupt length must not cause a huge allocation before the hash can be checked.
         if length > limits::RPC_BYTES_MAX {
-            return Err(damaged());
+            return Err(corrupt_file());
         }
         let mut bytes = vec![0; length];
         self.file.read_exact(&mut bytes)?;
@@ -239,8 +239,8 @@ impl SnapshotReader {
 
     /// Reads the whole file only to check it.
     pub fn verify(path: &Path) -> io::Result<()> {
-        let mut staged = Self::open(path)?;
-        while staged.next()?.is_some() {}
+        let mut reader = Self::open(path)?;
+        while reader.next()?.is_some() {}
         Ok(())
     }
 }

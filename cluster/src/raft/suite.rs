@@ -16,9 +16,9 @@ use super::{Entry, LeaderId, LogId, Types};
 use crate::store::keys::GroupId;
 use crate::store::{Store, Threads};
 
-struct Mute;
+struct NoopMachine;
 
-impl Machine for Mute {
+impl Machine for NoopMachine {
     fn apply(&mut self, _: &mut dyn Rows, _: EntryMeta, batch: &[Proposal]) -> Vec<Vec<u8>> {
         batch.iter().map(|_| Vec::new()).collect()
     }
@@ -38,7 +38,7 @@ struct Builder(Mutex<Vec<Arc<Threads>>>);
 
 impl Builder {
     /// Waits until every store is closed, because RocksDB must not be in use at process exit.
-    fn closed(&self) {
+    fn wait_closed(&self) {
         for threads in self.0.lock().drain(..) {
             assert!(threads.join(Duration::from_secs(60)), "a store stays open");
         }
@@ -59,7 +59,7 @@ impl StoreBuilder<Types, LogStore, Applier, tempfile::TempDir> for Builder {
         let log = LogStore::open(store.clone(), group, Arc::default()).map_err(|error| failed(&error))?;
         let outputs = ApplyOutputs::default();
         let applier =
-            Applier::start(store, group, Box::new(Mute), dir.path(), outputs, &[]).map_err(|error| failed(&error))?;
+            Applier::start(store, group, Box::new(NoopMachine), dir.path(), outputs, &[]).map_err(|error| failed(&error))?;
         Ok((dir, log, applier))
     }
 }
@@ -77,16 +77,16 @@ async fn replaced_entries_are_not_reported_as_on_disk() {
     assert_eq!(log.positions().1, Some(id(5)));
     log.truncate_after(Some(id(2))).await.expect("truncated");
     assert_eq!(log.positions().1, None);
-    let again = (3..=5).map(|index| Entry::new(id(index), EntryPayload::Blank));
-    log.blocking_append(again).await.expect("written");
+    let replacements = (3..=5).map(|index| Entry::new(id(index), EntryPayload::Blank));
+    log.blocking_append(replacements).await.expect("written");
     assert_eq!(log.positions().1, Some(id(5)));
     drop((log, applier, dir));
-    tokio::task::block_in_place(|| builder.closed());
+    tokio::task::block_in_place(|| builder.wait_closed());
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_store_passes_the_suite_of_the_library() {
+async fn store_passes_the_openraft_suite() {
     let builder = Builder::default();
     Suite::test_store(&builder).await.expect("the suite passes");
-    tokio::task::block_in_place(|| builder.closed());
+    tokio::task::block_in_place(|| builder.wait_closed());
 }

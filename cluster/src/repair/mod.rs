@@ -29,7 +29,7 @@ pub use stores::staging_dir;
 use stores::{Checkpoint, NewStore, Salvage};
 use strowger_supervisor::task;
 
-const RETRY: Duration = Duration::from_millis(100);
+const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
@@ -83,7 +83,7 @@ impl Repair<'_> {
     /// Repairs the node, or resumes an interrupted repair. Blocks on the disk, so it needs a runtime of its own.
     pub async fn run(&self, config: &ClusterConfig) -> Result<Progress, RepairError> {
         let result = async {
-            let _lock = take_over(&config.data_dir).await?;
+            let _lock = lock_data_dir(&config.data_dir).await?;
             let salvage = Salvage::read(&config.data_dir);
             let peers = Peers::bind(config, &salvage.members)?;
             let result = self.replace_store(&config.data_dir, &peers, &salvage).await;
@@ -106,22 +106,22 @@ impl Repair<'_> {
         let mut store = match resume(data_dir, peers).await {
             Some(store) => store,
             None => {
-                let begun = peers.request(leader, &RepairRequest::Begin(self.barrier.clone())).await;
-                let snapshot: RepairSnapshot = begun.map_err(|error| RepairError::NoSource(error.to_string()))?;
-                let starts = identity::incarnations(data_dir).map_err(OpenError::from)?;
+                let response = peers.request(leader, &RepairRequest::Begin(self.barrier.clone())).await;
+                let snapshot: RepairSnapshot = response.map_err(|error| RepairError::NoSource(error.to_string()))?;
+                let incarnations = identity::incarnations(data_dir).map_err(OpenError::from)?;
                 let voters = snapshot.applied.membership.voter_ids().filter(|voter| *voter != peers.node);
                 // Probed again after the barrier, so that the votes are no older than the snapshot.
-                let promises = promises(&peers.probe().await, voters, salvage, starts)?;
-                NewStore::create(data_dir, leader, snapshot, promises)?
+                let raft_state = safe_incarnation_and_vote(&peers.probe().await, voters, salvage, incarnations)?;
+                NewStore::create(data_dir, leader, snapshot, raft_state)?
             }
         };
         self.copy(peers, &mut store).await?;
         let checked = (self.check)(&store.rows());
-        if let Err(why) = checked {
+        if let Err(reason) = checked {
             // A rejected copy must not be resumed by the next run.
             drop(store);
             discard(data_dir)?;
-            return Err(RepairError::NoSource(why));
+            return Err(RepairError::NoSource(reason));
         }
         Ok(store.install(data_dir)?.progress())
     }
@@ -145,11 +145,11 @@ impl Repair<'_> {
 
 /// Reports to the peers why this node failed to start, if the cause is its store. Best effort.
 pub async fn report_failed_start(config: &ClusterConfig, error: &OpenError) {
-    let is_damage = matches!(
+    let is_store_error = matches!(
         error,
         OpenError::StillFenced(_) | OpenError::Store(_) | OpenError::Unrepairable { .. } | OpenError::Outdated { .. }
     );
-    if is_damage
+    if is_store_error
         && let Ok(_lock) = cluster::lock(&config.data_dir)
         && let Ok(peers) = Peers::bind(config, &Salvage::read(&config.data_dir).members)
     {
@@ -159,12 +159,12 @@ pub async fn report_failed_start(config: &ClusterConfig, error: &OpenError) {
 }
 
 /// Locks the data directory. A fenced daemon exits when it sees the staging directory; a healthy one does not.
-async fn take_over(data_dir: &Path) -> Result<File, RepairError> {
+async fn lock_data_dir(data_dir: &Path) -> Result<File, RepairError> {
     let until = Instant::now() + limits::REPAIR_TIMEOUT;
     stores::create_staging_dir(data_dir)?;
     loop {
         match cluster::lock(data_dir) {
-            Err(OpenError::Locked(_)) if Instant::now() < until => tokio::time::sleep(RETRY).await,
+            Err(OpenError::Locked(_)) if Instant::now() < until => tokio::time::sleep(RETRY_INTERVAL).await,
             locked => return Ok(locked?),
         }
     }
@@ -177,7 +177,7 @@ async fn find_leader(peers: &Peers) -> Result<NodeNumber, RepairError> {
         if peers.removed.is_cancelled() {
             return Err(OpenError::FencedOff(FenceReason::Removed).into());
         }
-        if let Some((leader, _)) = probes.iter().find(|(_, probe)| probe.as_ref().is_ok_and(|peer| peer.leads)) {
+        if let Some((leader, _)) = probes.iter().find(|(_, probe)| probe.as_ref().is_ok_and(|peer| peer.is_leader)) {
             return Ok(*leader);
         }
         if Instant::now() >= until {
@@ -185,10 +185,10 @@ async fn find_leader(peers: &Peers) -> Result<NodeNumber, RepairError> {
                 Ok(_) => format!("node {node} is not a leader with quorum"),
                 Err(error) => error.to_string(),
             });
-            let states = states.reduce(|all, one| format!("{all}, {one}"));
+            let states = states.reduce(|all, state| format!("{all}, {state}"));
             return Err(RepairError::NoSource(states.unwrap_or_else(|| "none was found".to_owned())));
         }
-        tokio::time::sleep(RETRY).await;
+        tokio::time::sleep(RETRY_INTERVAL).await;
     }
 }
 
@@ -206,25 +206,25 @@ async fn fetch(peers: &Peers, checkpoint: &Checkpoint) -> Result<Option<Chunk>, 
 
 /// An incarnation and a vote that are no lower than any this node has used. `incarnations` is the count stored with its
 /// identity.
-fn promises(
+fn safe_incarnation_and_vote(
     probes: &Probes,
     mut voters: impl Iterator<Item = NodeNumber>,
     salvage: &Salvage,
-    starts: IncarnationNumber,
+    incarnations: IncarnationNumber,
 ) -> Result<(IncarnationNumber, Vote), RepairError> {
     let peers = || probes.values().flatten();
     // Reusing an incarnation that a peer has seen would fail the amnesia check at the next start.
-    let incarnation = peers().map(|peer| peer.incarnation).fold(starts.max(salvage.incarnation), u64::max);
+    let incarnation = peers().map(|peer| peer.incarnation).fold(incarnations.max(salvage.incarnation), u64::max);
     // An older copy of the store may lack a vote.
-    let own = salvage.vote.filter(|_| salvage.incarnation == incarnation);
-    if own.is_none()
-        && let Some(silent) = voters.find(|voter| !matches!(probes.get(voter), Some(Ok(_))))
+    let local_vote = salvage.vote.filter(|_| salvage.incarnation == incarnation);
+    if local_vote.is_none()
+        && let Some(unreachable) = voters.find(|voter| !matches!(probes.get(voter), Some(Ok(_))))
     {
         return Err(RepairError::NoSource(format!(
-            "this node has lost its vote, so node {silent} must be started or removed first"
+            "this node has lost its vote, so node {unreachable} must be started or removed first"
         )));
     }
-    let votes = peers().flat_map(|peer| peer.votes.iter().copied()).chain(own);
+    let votes = peers().flat_map(|peer| peer.votes.iter().copied()).chain(local_vote);
     // Votes are only partially ordered, so `max` is not available.
     let highest = votes.reduce(|highest, vote| if vote > highest { vote } else { highest });
     Ok((incarnation, highest.ok_or_else(|| RepairError::NoSource("no peer responds".to_owned()))?))
@@ -238,7 +238,7 @@ mod tests {
     #[test]
     fn lost_vote_needs_every_other_voter() {
         let peer = |term| {
-            Ok(RepairPeer { leads: false, members: Vec::new(), votes: vec![Vote::new(term, 2)], incarnation: 4 })
+            Ok(RepairPeer { is_leader: false, members: Vec::new(), votes: vec![Vote::new(term, 2)], incarnation: 4 })
         };
         let probes = Probes::from([(2, peer(7)), (3, peer(8)), (4, peer(7)), (5, Err(CallError::Timeout(5)))]);
         // The last voter; the incarnation and term in the old store; the resulting term.
@@ -246,7 +246,7 @@ mod tests {
             [(4, 0, None, Some(8)), (5, 0, None, None), (5, 3, Some(6), None), (5, 4, Some(9), Some(9))]
         {
             let salvage = Salvage { members: Vec::new(), vote: term.map(|term| Vote::new(term, 2)), incarnation };
-            let found = promises(&probes, 2..=last, &salvage, 3).ok();
+            let found = safe_incarnation_and_vote(&probes, 2..=last, &salvage, 3).ok();
             assert_eq!(found, expected.map(|term| (4, Vote::new(term, 2))));
         }
     }

@@ -87,11 +87,11 @@ impl Peers {
         availability::report(&self.transport, self.known(), Some(state)).await;
     }
 
-    fn refuse(&self, from: NodeNumber) -> ServeFuture<'static, Result<Vec<u8>, String>> {
+    fn reject(&self, from: NodeNumber) -> ServeFuture<'static, Result<Vec<u8>, String>> {
         self.known.lock().insert(from);
         Box::pin(async {
             // Without a delay, the leader would resend its entries in a tight loop.
-            tokio::time::sleep(limits::REFUSAL_DELAY).await;
+            tokio::time::sleep(limits::REJECTION_DELAY).await;
             Err("its store needs repair".to_owned())
         })
     }
@@ -104,11 +104,11 @@ impl Serve for Peers {
         _: StreamKind,
         _: Vec<u8>,
     ) -> ServeFuture<'static, Result<Vec<u8>, String>> {
-        self.refuse(from)
+        self.reject(from)
     }
 
     fn snapshot(self: Arc<Self>, from: NodeNumber, _: RecvStream) -> ServeFuture<'static, Result<Vec<u8>, String>> {
-        self.refuse(from)
+        self.reject(from)
     }
 
     fn message(&self, _: NodeNumber, _: Vec<u8>) {}

@@ -33,7 +33,8 @@ pub enum RepairRequest {
 #[derive(Serialize, Deserialize)]
 pub struct RepairPeer {
     /// The peer is the leader and has a quorum.
-    pub leads: bool,
+    #[serde(rename = "leads")]
+    pub is_leader: bool,
     pub members: Vec<(NodeNumber, String)>,
     /// The peer's own vote, and the requester's last vote known to it.
     pub votes: Vec<Vote>,
@@ -63,7 +64,7 @@ impl Core {
                 let seen = amnesia::last_seen(&self.store, from);
                 let (incarnation, vote) = seen.map_err(|error| error.to_string())?;
                 Ok(encode(&RepairPeer {
-                    leads: self.is_caught_up_leader() && self.lease_valid() && self.clock.is_synced(),
+                    is_leader: self.is_caught_up_leader() && self.lease_valid() && self.clock.is_synced(),
                     members: self.member_addresses(),
                     votes: vote.into_iter().chain(self.log.positions().0).collect(),
                     incarnation,
@@ -71,9 +72,9 @@ impl Core {
             }
             RepairRequest::Begin(barrier) => Ok(encode(&self.begin_repair(from, barrier).await?)),
             RepairRequest::Fetch { session, chunk } => {
-                let held = self.repairs.0.lock().get(&from).cloned();
+                let current = self.repairs.0.lock().get(&from).cloned();
                 let (_, fetches) =
-                    held.filter(|(id, _)| *id == session && self.fence_reason().is_none()).ok_or(EXPIRED)?;
+                    current.filter(|(id, _)| *id == session && self.fence_reason().is_none()).ok_or(EXPIRED)?;
                 let (reply, response) = oneshot::channel();
                 fetches.send((chunk, reply)).await.map_err(|_| EXPIRED)?;
                 response.await.map_err(|_| EXPIRED.to_owned())

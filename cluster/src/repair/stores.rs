@@ -31,7 +31,7 @@ pub fn staging_dir(data_dir: &Path) -> PathBuf {
 /// Deletes whatever a repair has left behind.
 pub(crate) fn discard(data_dir: &Path) -> Result<(), StoreError> {
     let path = staging_dir(data_dir);
-    unless_missing(fs::remove_dir_all(&path)).map_err(|source| StoreError::File { path, source })
+    ignore_not_found(fs::remove_dir_all(&path)).map_err(|source| StoreError::File { path, source })
 }
 
 pub fn create_staging_dir(data_dir: &Path) -> Result<(), StoreError> {
@@ -39,7 +39,7 @@ pub fn create_staging_dir(data_dir: &Path) -> Result<(), StoreError> {
     fs::create_dir_all(&path).map_err(|source| StoreError::File { path, source })
 }
 
-fn unless_missing(result: io::Result<()>) -> io::Result<()> {
+fn ignore_not_found(result: io::Result<()>) -> io::Result<()> {
     match result {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
         other => other,
@@ -143,9 +143,9 @@ impl NewStore {
         self.store.flush()?;
         drop(self.store);
         let (staging, path) = (staging_dir(data_dir), data_dir.join(STORE_DIR));
-        let swapped = unless_missing(fs::rename(&path, staging.join("damaged")))
+        let swapped = ignore_not_found(fs::rename(&path, staging.join("damaged")))
             .and_then(|()| fs::rename(staging.join(STORE_DIR), &path))
-            .and_then(|()| unless_missing(fs::remove_file(data_dir.join(STAGED_FILE))))
+            .and_then(|()| ignore_not_found(fs::remove_file(data_dir.join(STAGED_FILE))))
             .and_then(|()| File::open(data_dir)?.sync_all());
         swapped.map_err(|source| StoreError::File { path, source })?;
         fault::remove_marker(data_dir)?;

@@ -4,7 +4,7 @@
 use super::Family;
 use crate::error::StoreError;
 
-const SUM: usize = 8;
+const CHECKSUM_LEN: usize = 8;
 
 /// Appends checksums to values, reusing one buffer.
 #[derive(Default)]
@@ -18,25 +18,25 @@ impl Checksummer {
         let parts = [family.name().as_bytes(), &length, key, value];
         let covered: usize = parts.iter().map(|part| part.len()).sum();
         self.0.clear();
-        self.0.reserve(covered + SUM);
+        self.0.reserve(covered + CHECKSUM_LEN);
         for part in parts {
             self.0.extend_from_slice(part);
         }
         let hash = blake3::hash(&self.0);
-        self.0.extend_from_slice(&hash.as_bytes()[..SUM]);
+        self.0.extend_from_slice(&hash.as_bytes()[..CHECKSUM_LEN]);
         &self.0[covered - value.len()..]
     }
 }
 
 /// Verifies and strips the checksum of `stored`.
-pub fn verify_checksum(family: Family, key: &[u8], mut sealed: Vec<u8>) -> Result<Vec<u8>, StoreError> {
+pub fn verify_checksum(family: Family, key: &[u8], mut stored: Vec<u8>) -> Result<Vec<u8>, StoreError> {
     let corrupt = || StoreError::Corrupt { family: family.name(), key: hex::encode(key) };
-    let length = sealed.len().checked_sub(SUM).ok_or_else(corrupt)?;
-    if sealed != Checksummer::default().append_checksum(family, key, &sealed[..length]) {
+    let length = stored.len().checked_sub(CHECKSUM_LEN).ok_or_else(corrupt)?;
+    if stored != Checksummer::default().append_checksum(family, key, &stored[..length]) {
         return Err(corrupt());
     }
-    sealed.truncate(length);
-    Ok(sealed)
+    stored.truncate(length);
+    Ok(stored)
 }
 
 #[cfg(test)]
@@ -44,18 +44,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_flipped_bit_is_noticed() {
-        let sealed = Checksummer::default().append_checksum(Family::State, b"key", b"value").to_vec();
+    fn every_bit_flip_is_detected() {
+        let stored = Checksummer::default().append_checksum(Family::State, b"key", b"value").to_vec();
         let covered = blake3::hash(b"state\0\0\0\0\0\0\0\x03keyvalue");
-        assert_eq!(sealed, [b"value", &covered.as_bytes()[..SUM]].concat());
-        assert_eq!(verify_checksum(Family::State, b"key", sealed.clone()).expect("intact"), b"value");
-        for bit in 0..sealed.len() * 8 {
-            let mut rotten = sealed.clone();
-            rotten[bit / 8] ^= 1 << (bit % 8);
-            assert!(verify_checksum(Family::State, b"key", rotten).is_err(), "bit {bit}");
+        assert_eq!(stored, [b"value", &covered.as_bytes()[..CHECKSUM_LEN]].concat());
+        assert_eq!(verify_checksum(Family::State, b"key", stored.clone()).expect("intact"), b"value");
+        for bit in 0..stored.len() * 8 {
+            let mut corrupt = stored.clone();
+            corrupt[bit / 8] ^= 1 << (bit % 8);
+            assert!(verify_checksum(Family::State, b"key", corrupt).is_err(), "bit {bit}");
         }
-        assert!(verify_checksum(Family::State, b"kez", sealed.clone()).is_err());
-        assert!(verify_checksum(Family::Crm, b"key", sealed).is_err());
+        assert!(verify_checksum(Family::State, b"kez", stored.clone()).is_err());
+        assert!(verify_checksum(Family::Crm, b"key", stored).is_err());
         assert!(verify_checksum(Family::Crm, b"key", vec![1, 2]).is_err());
     }
 }

@@ -29,31 +29,31 @@ pub struct ErrorLatch {
 impl ErrorLatch {
     /// Reports `error`; only the first one is kept.
     pub fn raise(&self, error: &StoreError) {
-        let why =
+        let reason =
             if error.is_io() { FenceReason::Disk(error.to_string()) } else { FenceReason::Store(error.to_string()) };
         self.first.send_if_modified(|slot| {
             if slot.is_some() {
                 return false;
             }
             tracing::error!(%error, "store failed; node is self-fencing");
-            *slot = Some(why.clone());
+            *slot = Some(reason.clone());
             true
         });
         self.fenced.cancel();
         if error.is_corruption() {
-            self.persist(&why);
+            self.persist(&reason);
         }
     }
 
     /// Writes the marker, unless there is one.
-    pub(crate) fn persist(&self, why: &FenceReason) {
+    pub(crate) fn persist(&self, reason: &FenceReason) {
         let Some(data_dir) = self.data_dir.get() else {
             return;
         };
         let written = File::create_new(data_dir.join(MARKER_FILE)).and_then(|mut file| {
             // On a full disk the file stays empty, which fences too.
             File::open(data_dir)?.sync_all()?;
-            file.write_all(why.to_string().as_bytes())?;
+            file.write_all(reason.to_string().as_bytes())?;
             file.sync_all()
         });
         if let Err(error) = written
@@ -70,7 +70,7 @@ impl ErrorLatch {
     /// The underlying error message, if an error is latched.
     pub fn message(&self) -> Option<String> {
         match self.fence_reason()? {
-            FenceReason::Store(why) | FenceReason::Disk(why) => Some(why),
+            FenceReason::Store(reason) | FenceReason::Disk(reason) => Some(reason),
             other => Some(other.to_string()),
         }
     }
@@ -87,8 +87,8 @@ pub(crate) fn check_marker(data_dir: &Path) -> Result<(), OpenError> {
         return Ok(());
     }
     let cause = std::fs::read_to_string(path).ok().filter(|text| text.starts_with("SW"));
-    let unknown = || FenceReason::Store("see the log of the previous run".to_owned()).to_string();
-    Err(OpenError::StillFenced(cause.unwrap_or_else(unknown)))
+    let fallback = || FenceReason::Store("see the log of the previous run".to_owned()).to_string();
+    Err(OpenError::StillFenced(cause.unwrap_or_else(fallback)))
 }
 
 /// Lifts the persisted fence.
@@ -105,15 +105,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_corruption_outlives_the_process() {
+    fn only_corruption_persists_across_restarts() {
         let full = StoreError::File { path: "store".into(), source: io::ErrorKind::StorageFull.into() };
         let corrupt = StoreError::Corrupt { family: "crm", key: "00".to_owned() };
         for (error, persists) in [(full, false), (StoreError::Closed, false), (corrupt, true)] {
             let dir = tempfile::tempdir().expect("a directory");
-            let fault = ErrorLatch::default();
-            fault.data_dir.get_or_init(|| dir.path().to_owned());
-            fault.raise(&error);
-            assert!(fault.fenced.is_cancelled());
+            let latch = ErrorLatch::default();
+            latch.data_dir.get_or_init(|| dir.path().to_owned());
+            latch.raise(&error);
+            assert!(latch.fenced.is_cancelled());
             assert_eq!(check_marker(dir.path()).is_err(), persists, "{error}");
         }
     }

@@ -23,24 +23,24 @@ pub const INCARNATION: &[u8] = b"incarnation";
 pub const INSTALLING: &[u8] = b"installing";
 
 /// Present once peers have found that this node lost data it had acknowledged, in `local`.
-pub const FORGOT: &[u8] = b"forgot";
+pub const DATA_LOST: &[u8] = b"forgot";
 
 /// The log index up to which deleted data has been erased from this node's disk, in `local`.
 pub const WIPED: &[u8] = b"wiped";
 
 /// Prefix of the wipe markers, which list rows whose old versions must be erased, in `local`.
-pub const REMAINS: &[u8] = b"remains/";
+pub const WIPE_MARKER_PREFIX: &[u8] = b"remains/";
 
 /// Key of the wipe marker for row `key` of `family`. An empty key means the whole family.
 pub fn wipe_marker(family: Family, key: &[u8]) -> Vec<u8> {
-    [REMAINS, family.name().as_bytes(), b"/", key].concat()
+    [WIPE_MARKER_PREFIX, family.name().as_bytes(), b"/", key].concat()
 }
 
 /// The inverse of [`wipe_marker`].
-pub fn parse_wipe_marker(noted: &[u8]) -> Option<(Family, &[u8])> {
-    let noted = noted.strip_prefix(REMAINS)?;
+pub fn parse_wipe_marker(marker: &[u8]) -> Option<(Family, &[u8])> {
+    let marker = marker.strip_prefix(WIPE_MARKER_PREFIX)?;
     Family::ALL.into_iter().find_map(|family| {
-        let rest = noted.strip_prefix(family.name().as_bytes())?;
+        let rest = marker.strip_prefix(family.name().as_bytes())?;
         Some((family, rest.strip_prefix(b"/")?))
     })
 }
@@ -51,7 +51,7 @@ pub fn peer_position(node: u64) -> Vec<u8> {
 }
 
 /// The cluster's internal table in `state`.
-pub const OWN_TABLE: u8 = 0;
+pub const INTERNAL_TABLE: u8 = 0;
 
 pub fn log(group: GroupId, index: u64) -> [u8; 13] {
     let mut key = [0; 13];
@@ -87,7 +87,7 @@ pub fn parse_row(group: GroupId, full: &[u8]) -> Option<(Table, &[u8])> {
 
 /// Key of an internal row, in `state`.
 pub fn internal_row(group: GroupId, key: &[u8]) -> Vec<u8> {
-    in_table(group, OWN_TABLE, key)
+    in_table(group, INTERNAL_TABLE, key)
 }
 
 /// Bytes of a row key before the machine's key.
@@ -146,16 +146,16 @@ mod tests {
     }
 
     #[test]
-    fn a_note_about_remains_names_family_and_row() {
+    fn wipe_marker_round_trips() {
         for family in Family::ALL {
-            let noted = wipe_marker(family, b"crm/k");
-            assert_eq!(parse_wipe_marker(&noted), Some((family, b"crm/k".as_slice())));
+            let marker = wipe_marker(family, b"crm/k");
+            assert_eq!(parse_wipe_marker(&marker), Some((family, b"crm/k".as_slice())));
         }
         assert_eq!(parse_wipe_marker(INCARNATION), None);
     }
 
     #[test]
-    fn the_end_of_a_prefix_skips_full_bytes() {
+    fn prefix_upper_bound_skips_0xff_bytes() {
         assert_eq!(after_prefix(&[1, 255]), Some(vec![2]));
         assert_eq!(after_prefix(&[255, 255]), None);
     }

@@ -71,11 +71,11 @@ impl Family {
 /// The open store. Shared behind an `Arc`.
 pub struct Store {
     db: DB,
-    fault: ErrorLatch,
+    error_latch: ErrorLatch,
     /// Start times of the writes in progress.
-    writing: Mutex<Vec<Instant>>,
+    pending_writes: Mutex<Vec<Instant>>,
     /// Held during a manual compaction, which can take minutes.
-    rewriting: Mutex<()>,
+    compaction_lock: Mutex<()>,
     threads: Arc<Threads>,
     /// See [`strowger_port::RowsRead::secrets_version`].
     secrets_version: AtomicU64,
@@ -92,9 +92,9 @@ impl Store {
         let mut options = options();
         // Compaction takes a whole core for seconds, and no call waits for it, so its threads run at low priority. On a
         // saturated host, erased data therefore stays in the files for longer.
-        let mut threads = rocksdb::Env::new()?;
-        threads.lower_thread_pool_cpu_priority();
-        options.set_env(&threads);
+        let mut env = rocksdb::Env::new()?;
+        env.lower_thread_pool_cpu_priority();
+        options.set_env(&env);
         options.set_max_open_files(files_max);
         options.create_if_missing(true);
         options.create_missing_column_families(true);
@@ -109,21 +109,21 @@ impl Store {
             }
             opened => opened?,
         };
-        Ok(Self::of(db))
+        Ok(Self::from_db(db))
     }
 
     /// Opens the store at `path` read-only; nothing on disk changes.
     pub fn open_read_only(path: &Path) -> Result<Arc<Self>, StoreError> {
         let db = DB::open_cf_descriptors_read_only(&options(), path, families(), false)?;
-        Ok(Self::of(db))
+        Ok(Self::from_db(db))
     }
 
-    fn of(db: DB) -> Arc<Self> {
+    fn from_db(db: DB) -> Arc<Self> {
         Arc::new(Self {
             db,
-            fault: ErrorLatch::default(),
-            writing: Mutex::default(),
-            rewriting: Mutex::default(),
+            error_latch: ErrorLatch::default(),
+            pending_writes: Mutex::default(),
+            compaction_lock: Mutex::default(),
             threads: Arc::default(),
             secrets_version: AtomicU64::new(0),
         })
@@ -133,8 +133,8 @@ impl Store {
     pub fn memory(&self) -> u64 {
         let properties =
             ["rocksdb.size-all-mem-tables", "rocksdb.block-cache-usage", "rocksdb.estimate-table-readers-mem"];
-        let of_family = |family| properties.map(|name| self.property(family, name));
-        Family::ALL.into_iter().flat_map(of_family).sum()
+        let family_usage = |family| properties.map(|name| self.property(family, name));
+        Family::ALL.into_iter().flat_map(family_usage).sum()
     }
 
     /// The estimated live data size of a family, in bytes; 0 if it is not reported.
@@ -154,7 +154,7 @@ impl Store {
     }
 
     pub fn error_latch(&self) -> &ErrorLatch {
-        &self.fault
+        &self.error_latch
     }
 
     /// The RocksDB handle, for iterators and snapshots.
@@ -169,7 +169,7 @@ impl Store {
     /// The value at `key`, after verifying its checksum.
     pub fn read(&self, family: Family, key: &[u8]) -> Result<Option<Vec<u8>>, StoreError> {
         match self.db.get_cf(self.family(family), key)? {
-            Some(sealed) => verify_checksum(family, key, sealed).map(Some),
+            Some(stored) => verify_checksum(family, key, stored).map(Some),
             None => Ok(None),
         }
     }
@@ -195,8 +195,8 @@ impl Store {
         let mode = IteratorMode::From(from, direction);
         let items = self.db.iterator_cf_opt(self.family(family), options, mode);
         items.map(move |item| {
-            let (key, sealed) = item?;
-            let value = verify_checksum(family, &key, sealed.into_vec())?;
+            let (key, stored) = item?;
+            let value = verify_checksum(family, &key, stored.into_vec())?;
             Ok((key.into_vec(), value))
         })
     }
@@ -221,13 +221,13 @@ impl Store {
     }
 
     fn write_timed(&self, batch: WriteBatch, options: &WriteOptions) -> Result<(), StoreError> {
-        let began = Instant::now();
+        let started = Instant::now();
         // Registered before the write, so that the stall detector sees one that never returns.
-        self.writing.lock().push(began);
+        self.pending_writes.lock().push(started);
         let written = self.db.write_opt(batch, options);
-        let mut writing = self.writing.lock();
-        if let Some(at) = writing.iter().position(|at| *at == began) {
-            writing.swap_remove(at);
+        let mut pending = self.pending_writes.lock();
+        if let Some(at) = pending.iter().position(|at| *at == started) {
+            pending.swap_remove(at);
         }
         Ok(written?)
     }
@@ -239,8 +239,8 @@ impl Store {
 
     /// How long the oldest unfinished write has taken so far.
     pub(crate) fn oldest_write_age(&self) -> Duration {
-        let oldest = self.writing.lock().iter().min().copied();
-        oldest.map_or(Duration::ZERO, |began| began.elapsed())
+        let oldest = self.pending_writes.lock().iter().min().copied();
+        oldest.map_or(Duration::ZERO, |started| started.elapsed())
     }
 
     /// Writes `batch` without the WAL. It is durable only after the next [`Store::flush`].
@@ -252,14 +252,14 @@ impl Store {
 
     /// Marks a manual compaction as running until the guard is dropped.
     pub(crate) fn compaction_guard(&self) -> MutexGuard<'_, ()> {
-        self.rewriting.lock()
+        self.compaction_lock.lock()
     }
 
     /// Cancels a running manual compaction before the store is closed. The files are left unchanged.
     pub(crate) fn cancel_compaction(&self) {
         // This stops all background work permanently, so it is used only when a manual compaction would delay the
         // shutdown.
-        if self.rewriting.is_locked() {
+        if self.compaction_lock.is_locked() {
             self.db.cancel_all_background_work(false);
         }
     }
@@ -288,8 +288,8 @@ impl Store {
 fn options() -> Options {
     // The manifest lists the first and last key of each file, and keys may contain phone numbers. These two settings
     // rewrite it on every change, so that deleted files drop out of it immediately.
-    let listed = Options::default().get_options_from_string("max_manifest_space_amp_pct=0");
-    let mut options = listed.unwrap_or_default();
+    let parsed = Options::default().get_options_from_string("max_manifest_space_amp_pct=0");
+    let mut options = parsed.unwrap_or_default();
     options.set_max_manifest_file_size(1);
     // For the same reason, keep key ranges out of the info log.
     options.set_log_level(LogLevel::Warn);
@@ -333,7 +333,7 @@ fn families() -> [ColumnFamilyDescriptor; Family::ALL.len()] {
 }
 
 pub(crate) fn decode<T: serde::de::DeserializeOwned>(what: &'static str, value: &[u8]) -> Result<T, StoreError> {
-    strowger_port::encoding::decode(value).map_err(|error| StoreError::Format { what, why: error.to_string() })
+    strowger_port::encoding::decode(value).map_err(|error| StoreError::Format { what, reason: error.to_string() })
 }
 
 #[cfg(test)]
@@ -352,9 +352,9 @@ mod tests {
     }
 
     #[test]
-    fn compaction_gives_way_to_calls() {
-        let folder = tempfile::tempdir().expect("temporary directory");
-        let store = Store::open(folder.path()).expect("opened");
+    fn compaction_runs_at_low_priority() {
+        let dir = tempfile::tempdir().expect("temporary directory");
+        let store = Store::open(dir.path()).expect("opened");
         store.db().put(b"key", b"value").expect("written");
         store.db().compact_range::<&[u8], &[u8]>(None, None);
         assert!(nice_values("rocksdb:low").contains(&19));

@@ -15,7 +15,7 @@ use super::{Family, keys};
 const ROW_FRAME_BYTES: usize = 48;
 
 /// A pending write.
-struct Written {
+struct PendingWrite {
     /// `None` means deleted.
     value: Option<Vec<u8>>,
     /// The store is known to have no row with this key.
@@ -27,17 +27,17 @@ struct Written {
 /// The writes of one batch, layered over the stored rows.
 pub struct Overlay {
     stored: StoredRows,
-    written: BTreeMap<(Table, Vec<u8>), Written>,
+    written: BTreeMap<(Table, Vec<u8>), PendingWrite>,
     /// Rows that were created and deleted again. A node that batched differently has stored them meanwhile.
     transient: Vec<(Table, Vec<u8>)>,
     /// The tables of these writes.
     tables: Vec<Table>,
     /// Rows whose old versions must be erased from disk.
-    remains: BTreeSet<(Table, Vec<u8>)>,
+    to_wipe: BTreeSet<(Table, Vec<u8>)>,
     /// The number of the last savepoint.
     savepoint: u64,
     /// The writes of earlier entries that were replaced since then.
-    undo: Vec<((Table, Vec<u8>), Written)>,
+    undo: Vec<((Table, Vec<u8>), PendingWrite)>,
 }
 
 impl Overlay {
@@ -47,7 +47,7 @@ impl Overlay {
             written: BTreeMap::new(),
             transient: Vec::new(),
             tables: Vec::new(),
-            remains: BTreeSet::new(),
+            to_wipe: BTreeSet::new(),
             savepoint: 0,
             undo: Vec::new(),
         }
@@ -69,35 +69,35 @@ impl Overlay {
         self.written.keys().chain(&self.transient)
     }
 
-    pub(crate) fn rows(&self) -> usize {
+    pub(crate) fn row_count(&self) -> usize {
         self.written.len()
     }
 
     /// Whether any row is marked for erasure.
     pub(crate) fn has_pending_wipe(&self) -> bool {
-        !self.remains.is_empty()
+        !self.to_wipe.is_empty()
     }
 
     /// Moves the writes and their wipe markers into `batch`.
     pub(crate) fn drain_into(&mut self, batch: &mut WriteBatch) {
         let store = self.stored.store();
-        let (mut sealer, mut full) = (Checksummer::default(), Vec::new());
+        let (mut checksummer, mut full) = (Checksummer::default(), Vec::new());
         let mut last = None;
         self.tables.clear();
         self.transient.clear();
         self.undo.clear();
-        for ((table, key), Written { value, .. }) in std::mem::take(&mut self.written) {
+        for ((table, key), PendingWrite { value, .. }) in std::mem::take(&mut self.written) {
             let family = keys::family_of(table);
             // Cache the handle: RocksDB looks families up by name, and the rows of a table are adjacent.
-            last.take_if(|(known, _)| *known != family);
+            last.take_if(|(cached, _)| *cached != family);
             let (_, handle) = *last.get_or_insert_with(|| (family, store.family(family)));
             keys::row_into(self.stored.group(), table, &key, &mut full);
             match value {
-                Some(value) => batch.put_cf(handle, &full, sealer.append_checksum(family, &full, &value)),
+                Some(value) => batch.put_cf(handle, &full, checksummer.append_checksum(family, &full, &value)),
                 None => batch.delete_cf(handle, &full),
             }
         }
-        for (table, key) in std::mem::take(&mut self.remains) {
+        for (table, key) in std::mem::take(&mut self.to_wipe) {
             let family = keys::family_of(table);
             // The other families are small, so every wipe compacts them in full.
             if matches!(family, Family::Crm | Family::CrmIdx) {
@@ -120,7 +120,7 @@ impl Overlay {
         let prefix = prefix.to_vec();
         self.written
             .range((start, Bound::Unbounded))
-            .take_while(move |((at, key), _)| *at == table && key.starts_with(&prefix))
+            .take_while(move |((row_table, key), _)| *row_table == table && key.starts_with(&prefix))
             .map(|((_, key), row)| (key, &row.value))
     }
 
@@ -129,19 +129,19 @@ impl Overlay {
             self.tables.push(table);
         }
         let savepoint = self.savepoint;
-        let mut row = Written { value, is_new, savepoint };
+        let mut row = PendingWrite { value, is_new, savepoint };
         match self.written.entry((table, key.to_vec())) {
-            Entry::Vacant(place) => drop(place.insert(row)),
-            Entry::Occupied(mut place) => {
+            Entry::Vacant(entry) => drop(entry.insert(row)),
+            Entry::Occupied(mut entry) => {
                 // Only the first write of the batch knows whether the store has this row. A `put_new` after a delete
                 // must not cancel that delete.
-                row.is_new = place.get().is_new;
+                row.is_new = entry.get().is_new;
                 let replaced = if row.is_new && row.value.is_none() {
-                    let (key, replaced) = place.remove_entry();
+                    let (key, replaced) = entry.remove_entry();
                     self.transient.push(key);
                     replaced
                 } else {
-                    place.insert(row)
+                    entry.insert(row)
                 };
                 // Only the version from before the savepoint is needed for a rollback.
                 if replaced.savepoint != savepoint {
@@ -175,12 +175,12 @@ impl RowsRead for Overlay {
                 }
                 (Some(Ok(_)), None) => true,
                 (None, Some(_)) => false,
-                (Some(Ok((key, _))), Some((own, _))) if key == *own => {
+                (Some(Ok((key, _))), Some((written_key, _))) if key == *written_key => {
                     // The batch contains a newer version of this row, so skip the stored one.
                     stored.next();
                     continue;
                 }
-                (Some(Ok((key, _))), Some((own, _))) => key < *own,
+                (Some(Ok((key, _))), Some((written_key, _))) => key < *written_key,
             };
             if stored_first {
                 if let Some(Ok(row)) = stored.next() {
@@ -208,7 +208,7 @@ impl Rows for Overlay {
     }
 
     fn wipe_later(&mut self, table: Table, key: &[u8]) {
-        self.remains.insert((table, key.to_vec()));
+        self.to_wipe.insert((table, key.to_vec()));
     }
 
     fn savepoint(&mut self) {
@@ -230,7 +230,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn writes_hide_stored_rows_in_order() {
+    fn writes_shadow_stored_rows_in_key_order() {
         let dir = tempfile::tempdir().expect("temporary directory");
         let store = Store::open(dir.path()).expect("open");
         let stored = StoredRows::new(store.clone(), GroupId::FIRST);
@@ -256,13 +256,13 @@ mod tests {
     }
 
     #[test]
-    fn rollback_keeps_the_held_writes_of_earlier_entries() {
+    fn rollback_keeps_buffered_writes_of_earlier_entries() {
         let dir = tempfile::tempdir().expect("temporary directory");
         let store = Store::open(dir.path()).expect("open");
         let mut overlay = Overlay::new(StoredRows::new(store, GroupId::FIRST));
         overlay.put(Table::Reply, b"changed", vec![1]);
         overlay.put_new(Table::Reply, b"deleted", vec![1]);
-        let held = overlay.scan(Table::Reply, &[], None, 9);
+        let buffered = overlay.scan(Table::Reply, &[], None, 9);
         overlay.savepoint();
         for _ in 0..2 {
             overlay.delete(Table::Reply, b"deleted");
@@ -270,12 +270,12 @@ mod tests {
                 overlay.put(Table::Reply, key.as_bytes(), vec![2]);
             }
             assert!(overlay.rollback());
-            assert_eq!(overlay.scan(Table::Reply, &[], None, 9), held);
+            assert_eq!(overlay.scan(Table::Reply, &[], None, 9), buffered);
         }
     }
 
     #[test]
-    fn new_row_that_is_deleted_again_is_not_written() {
+    fn row_created_and_deleted_in_a_batch_is_not_written() {
         let dir = tempfile::tempdir().expect("temporary directory");
         let store = Store::open(dir.path()).expect("open");
         let stored = StoredRows::new(store.clone(), GroupId::FIRST);

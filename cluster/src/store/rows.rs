@@ -83,11 +83,11 @@ pub fn walk_rows<'a>(
     let full = keys::row(group, table, prefix);
     let mut start = full.clone();
     if let Some(after) = after {
-        let mut past = keys::row(group, table, after);
+        let mut next_key = keys::row(group, table, after);
         // Appending a zero byte gives the smallest key after `after`.
-        past.push(0);
-        if past > start {
-            start = past;
+        next_key.push(0);
+        if next_key > start {
+            start = next_key;
         }
     }
     if let Some(end) = keys::after_prefix(&full) {

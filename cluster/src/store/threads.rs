@@ -13,54 +13,54 @@ use crate::error::StoreError;
 
 /// Threads that exit when their request channels close.
 #[derive(Default)]
-pub struct Threads(Mutex<Vec<Holder>>);
+pub struct Threads(Mutex<Vec<StoreThread>>);
 
-struct Holder {
+struct StoreThread {
     thread: JoinHandle<()>,
     /// Disconnected once the thread has dropped everything it held.
-    held: Receiver<()>,
+    done: Receiver<()>,
 }
 
 impl Threads {
     /// Starts a thread that holds the store.
     pub fn spawn(&self, name: &'static str, run: impl FnOnce() + Send + 'static) -> Result<(), StoreError> {
-        let (holds, held) = mpsc::channel();
-        let named = std::thread::Builder::new().name(name.to_owned());
-        let spawned = named.spawn(move || {
+        let (done_tx, done) = mpsc::channel();
+        let builder = std::thread::Builder::new().name(name.to_owned());
+        let spawned = builder.spawn(move || {
             // Dropped after `run`, even on a panic. It lets `join` wait with a timeout, which `JoinHandle` cannot.
-            let _holds: Sender<()> = holds;
+            let _done_tx: Sender<()> = done_tx;
             run();
         });
         let thread = spawned.map_err(|source| StoreError::File { path: name.into(), source })?;
         let mut threads = self.0.lock();
-        let ended = threads.extract_if(.., |holder| holder.thread.is_finished());
-        ended.for_each(Holder::end);
-        threads.push(Holder { thread, held });
+        let finished = threads.extract_if(.., |entry| entry.thread.is_finished());
+        finished.for_each(StoreThread::join);
+        threads.push(StoreThread { thread, done });
         Ok(())
     }
 
     /// Waits up to `timeout` for all threads to exit. False if one has not, which means that a handle to it still
     /// exists.
     #[must_use]
-    pub fn join(&self, patience: Duration) -> bool {
-        let until = Instant::now() + patience;
+    pub fn join(&self, timeout: Duration) -> bool {
+        let until = Instant::now() + timeout;
         let threads = std::mem::take(&mut *self.0.lock());
-        let mut left = Vec::new();
-        for holder in threads {
-            let patience = until.saturating_duration_since(Instant::now());
-            match holder.held.recv_timeout(patience) {
-                Err(RecvTimeoutError::Timeout) => left.push(holder),
-                Ok(()) | Err(RecvTimeoutError::Disconnected) => holder.end(),
+        let mut running = Vec::new();
+        for entry in threads {
+            let timeout = until.saturating_duration_since(Instant::now());
+            match entry.done.recv_timeout(timeout) {
+                Err(RecvTimeoutError::Timeout) => running.push(entry),
+                Ok(()) | Err(RecvTimeoutError::Disconnected) => entry.join(),
             }
         }
-        let all = left.is_empty();
-        self.0.lock().extend(left);
-        all
+        let all_exited = running.is_empty();
+        self.0.lock().extend(running);
+        all_exited
     }
 }
 
-impl Holder {
-    fn end(self) {
+impl StoreThread {
+    fn join(self) {
         if self.thread.join().is_err() {
             tracing::error!("store thread panicked");
         }

@@ -11,13 +11,13 @@ use std::fs::File;
 use std::io;
 use std::path::Path;
 
-const BLOCK: usize = 32 << 10;
-const HEADER: usize = 7;
-const SECTOR: usize = 512;
+const BLOCK_LEN: usize = 32 << 10;
+const HEADER_LEN: usize = 7;
+const SECTOR_LEN: usize = 512;
 /// Every value ends with a checksum of this length, so an intact write does not end in as many zeros.
 const ZEROS_MIN: usize = 8;
 /// The record types that start a write: a complete one, and a first fragment.
-const STARTS: [u8; 2] = [1, 2];
+const START_TYPES: [u8; 2] = [1, 2];
 const CRC_MASK_DELTA: u32 = 0xa282_ead8;
 static CRC: crc::Crc<u32> = crc::Crc::<u32>::new(&crc::CRC_32_ISCSI);
 
@@ -52,20 +52,20 @@ fn torn_tail(log: &[u8]) -> Option<usize> {
     let mut offset = 0;
     while let Some(end) = valid_record(log, offset) {
         // The rest of a block is padding if no header fits.
-        let left = BLOCK - end % BLOCK;
-        offset = if left < HEADER { end + left } else { end };
+        let left = BLOCK_LEN - end % BLOCK_LEN;
+        offset = if left < HEADER_LEN { end + left } else { end };
     }
     let is_zero = |bytes: &[u8]| bytes.iter().all(|byte| *byte == 0);
-    let &[.., low, high, _] = log.get(offset..)?.first_chunk::<HEADER>()?;
-    let end = offset + HEADER + usize::from(u16::from_le_bytes([low, high]));
+    let &[.., low, high, _] = log.get(offset..)?.first_chunk::<HEADER_LEN>()?;
+    let end = offset + HEADER_LEN + usize::from(u16::from_le_bytes([low, high]));
     let record = log.get(offset..end)?;
-    let ends_unwritten = record.ends_with(&[0; ZEROS_MIN]) || is_zero(log.get(offset + HEADER - 1..)?);
-    let sectors = log.get(offset.next_multiple_of(SECTOR)..end).unwrap_or_default();
-    let has_hole = sectors.chunks_exact(SECTOR).any(is_zero);
+    let ends_unwritten = record.ends_with(&[0; ZEROS_MIN]) || is_zero(log.get(offset + HEADER_LEN - 1..)?);
+    let sectors = log.get(offset.next_multiple_of(SECTOR_LEN)..end).unwrap_or_default();
+    let has_hole = sectors.chunks_exact(SECTOR_LEN).any(is_zero);
     // A valid later write means that the damaged one may have been synced and acknowledged, so it must not be
     // truncated.
     let starts_write = |at: usize| {
-        log.get(at + HEADER - 1).is_some_and(|kind| STARTS.contains(kind)) && valid_record(log, at).is_some()
+        log.get(at + HEADER_LEN - 1).is_some_and(|kind| START_TYPES.contains(kind)) && valid_record(log, at).is_some()
     };
     ((ends_unwritten || has_hole) && !(offset..log.len()).any(starts_write)).then_some(offset)
 }
@@ -76,9 +76,9 @@ fn valid_record(log: &[u8], offset: usize) -> Option<usize> {
     let (length, rest) = rest.split_first_chunk::<2>()?;
     let length = usize::from(u16::from_le_bytes(*length));
     // The checksum covers the type and the payload.
-    let covered = rest.get(..=length).filter(|_| offset % BLOCK + HEADER + length <= BLOCK)?;
+    let covered = rest.get(..=length).filter(|_| offset % BLOCK_LEN + HEADER_LEN + length <= BLOCK_LEN)?;
     let masked = CRC.checksum(covered).rotate_right(15).wrapping_add(CRC_MASK_DELTA);
-    (masked == u32::from_le_bytes(*stored)).then_some(offset + HEADER + length)
+    (masked == u32::from_le_bytes(*stored)).then_some(offset + HEADER_LEN + length)
 }
 
 #[cfg(test)]
@@ -98,7 +98,7 @@ mod tests {
         }
         drop(store);
         let mut files = std::fs::read_dir(dir.path()).expect("readable directory").flatten();
-        let path = files.find(|file| file.path().extension().is_some_and(|end| end == "log")).expect("a log").path();
+        let path = files.find(|file| file.path().extension().is_some_and(|extension| extension == "log")).expect("a log").path();
         let mut log = std::fs::read(&path).expect("readable");
         let middle_of_last = log.len() - size / 2;
         damage(&mut log, middle_of_last);
@@ -119,7 +119,7 @@ mod tests {
     }
 
     #[test]
-    fn damage_to_acknowledged_writes_is_refused() {
+    fn corrupt_acknowledged_writes_prevent_opening() {
         assert_eq!(reopen_after(4_000, |log, at| log[at] ^= 1), None);
         assert_eq!(reopen_after(4_000, |log, _| log[1_024..2_048].fill(0)), None);
         let flipped_before_torn = |log: &mut [u8], at: usize| {

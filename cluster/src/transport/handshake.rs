@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use strowger_port::{NodeNumber, encoding};
 use tokio::time::timeout;
 
-use super::{Transport, is_refusal, tls, was_removed, wire};
+use super::{Transport, is_rejection, tls, was_removed, wire};
 use crate::{Build, limits};
 
 const INCOMPATIBLE: &str = "incompatible build";
@@ -50,7 +50,7 @@ impl Transport {
                     server.on_removed();
                 }
                 Err(match connection.close_reason() {
-                    Some(error) => (error.to_string(), is_refusal(&error)),
+                    Some(error) => (error.to_string(), is_rejection(&error)),
                     None => ("no build announcement".to_owned(), false),
                 })
             }
@@ -58,15 +58,15 @@ impl Transport {
     }
 
     /// The accepting side. True if the connection may be used.
-    pub(super) async fn answer_handshake(&self, node: NodeNumber, connection: &Connection) -> bool {
+    pub(super) async fn accept_handshake(&self, node: NodeNumber, connection: &Connection) -> bool {
         if !tls::has_alpn(connection, tls::ALPN) {
             return true;
         }
         let exchange = async { self.compare_builds(node, connection.accept_bi().await.ok()?).await };
-        let is_compatible = timeout(limits::PROOF_WAIT, exchange).await == Ok(Some(true));
+        let is_compatible = timeout(limits::AUTH_TIMEOUT, exchange).await == Ok(Some(true));
         if !is_compatible {
             // Closing first would discard our announcement, which the peer needs for its error.
-            let _ = timeout(limits::PROOF_WAIT, connection.closed()).await;
+            let _ = timeout(limits::AUTH_TIMEOUT, connection.closed()).await;
         }
         is_compatible
     }
@@ -85,7 +85,7 @@ impl Transport {
         if ours.build.is_compatible(&theirs.build) {
             return Some(true);
         }
-        if self.told.should_log(&node.to_string(), &theirs.build.version) {
+        if self.rejection_log.should_log(&node.to_string(), &theirs.build.version) {
             tracing::error!(
                 node, theirs = %theirs.build, ours = %ours.build,
                 "SW0428: rejected a peer with an incompatible build"

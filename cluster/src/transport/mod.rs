@@ -78,9 +78,9 @@ pub struct Transport {
     /// Weak, because the server also holds the transport.
     server: std::sync::OnceLock<Weak<dyn Serve>>,
     /// Suppresses repeated rejection log messages.
-    told: told::RejectionLog,
-    newcomers: tokio::sync::Semaphore,
-    lobby: Arc<PreAuthLimiter>,
+    rejection_log: told::RejectionLog,
+    join_permits: tokio::sync::Semaphore,
+    pre_auth: Arc<PreAuthLimiter>,
     /// Maps old host addresses to new ones.
     moved: BTreeMap<IpAddr, IpAddr>,
     stop: CancellationToken,
@@ -91,52 +91,52 @@ struct Peer {
     state: Mutex<PeerState>,
     dialling: tokio::sync::Mutex<()>,
     /// Signals that the peer's process has exited, which aborts a dial in progress.
-    ended: tokio::sync::Notify,
+    exited: tokio::sync::Notify,
 }
 
 #[derive(Default)]
 struct PeerState {
     address: Option<String>,
     connection: Option<Connection>,
-    failed: Option<Failed>,
+    failed: Option<DialFailure>,
     /// When the peer's process was found to have exited. Datagrams to it get no response, so a dial would block its
     /// caller for [`limits::DIAL_TIMEOUT`].
-    gone: Option<Instant>,
+    exited_at: Option<Instant>,
     /// Consecutive rejections by the peer.
-    refusals: u32,
+    rejections: u32,
     /// The peer's last announcement, if it was rejected.
     incompatible: Option<BuildAnnouncement>,
     messages: Option<mpsc::Sender<Vec<u8>>>,
 }
 
 /// Close reason for a joining node that should retry.
-const CROWDED: &[u8] = b"others are joining; try again";
+const BUSY: &[u8] = b"too many concurrent joins; retry";
 
 /// Close reason for a node that was removed.
 const REMOVED: &[u8] = b"removed";
 
-struct Failed {
+struct DialFailure {
     at: Instant,
-    why: String,
+    reason: String,
     /// The dial is not repeated for this long.
-    pause: Duration,
+    backoff: Duration,
 }
 
 /// Backoff after a dial without a response. It is short because the peer may just be starting.
-const REDIAL_PAUSE: Duration = Duration::from_millis(100);
+const REDIAL_DELAY: Duration = Duration::from_millis(100);
 
 /// Maximum backoff before redialling a peer that rejected us.
-const REFUSED_PAUSE_MAX: Duration = Duration::from_secs(5);
+const REJECTION_BACKOFF_MAX: Duration = Duration::from_secs(5);
 
 /// Exponential backoff after this many consecutive rejections, less up to 20% jitter, so that nodes rejected together
 /// do not retry together.
-pub fn rejection_backoff(refusals: u32) -> Duration {
-    let whole = Backoff::new(REDIAL_PAUSE, REFUSED_PAUSE_MAX).delay(refusals);
-    whole.mul_f64(1.0 - 0.2 * rand::random::<f64>())
+pub fn rejection_backoff(rejections: u32) -> Duration {
+    let nominal = Backoff::new(REDIAL_DELAY, REJECTION_BACKOFF_MAX).delay(rejections);
+    nominal.mul_f64(1.0 - 0.2 * rand::random::<f64>())
 }
 
 /// Whether the peer was reached but one side rejected the other.
-fn is_refusal(error: &ConnectionError) -> bool {
+fn is_rejection(error: &ConnectionError) -> bool {
     // Codes 0x100 to 0x1ff carry the TLS alert (RFC 9001 §4.8).
     let alert = |code: u64| (0x100..0x200).contains(&code);
     match error {
@@ -155,16 +155,16 @@ fn was_removed(connection: &Connection) -> bool {
 
 /// Resets a request's stream if the caller stops waiting for the response. Otherwise QUIC would keep retransmitting the
 /// request for as long as the connection lasts, and after an outage a stale proposal could arrive after newer ones.
-struct Asking {
+struct PendingRequest {
     send: SendStream,
-    answered: bool,
+    is_complete: bool,
 }
 
-impl Drop for Asking {
+impl Drop for PendingRequest {
     fn drop(&mut self) {
-        if !self.answered {
+        if !self.is_complete {
             // This fails only if the stream is already closed.
-            let _ = self.send.reset(wire::WITHDRAWN);
+            let _ = self.send.reset(wire::RESET_CANCELLED);
         }
     }
 }
@@ -194,9 +194,9 @@ impl Transport {
             client: Mutex::new(client),
             peers,
             server,
-            told: told::RejectionLog::default(),
-            newcomers: tokio::sync::Semaphore::new(limits::NEWCOMERS_MAX),
-            lobby: PreAuthLimiter::new(limits::UNPROVED_MAX),
+            rejection_log: told::RejectionLog::default(),
+            join_permits: tokio::sync::Semaphore::new(limits::CONCURRENT_JOINS_MAX),
+            pre_auth: PreAuthLimiter::new(limits::UNAUTHENTICATED_MAX),
             moved,
             stop,
         }))
@@ -224,14 +224,14 @@ impl Transport {
     /// Closes all connections, and waits briefly for the peers to be notified.
     pub async fn close(&self) {
         self.endpoint.close(wire::CLOSE_GONE, b"closing");
-        let _ = tokio::time::timeout(REDIAL_PAUSE, self.endpoint.wait_idle()).await;
+        let _ = tokio::time::timeout(REDIAL_DELAY, self.endpoint.wait_idle()).await;
     }
 
     /// Sets the dial address of `node`, translating it if its host has moved.
     pub fn set_address(&self, node: NodeNumber, address: &str) {
-        let moved = address.parse::<SocketAddr>().ok().and_then(|known| {
-            let new = self.moved.get(&known.ip())?;
-            Some(SocketAddr::new(*new, known.port()).to_string())
+        let moved = address.parse::<SocketAddr>().ok().and_then(|old| {
+            let new = self.moved.get(&old.ip())?;
+            Some(SocketAddr::new(*new, old.port()).to_string())
         });
         let address = moved.unwrap_or_else(|| address.to_owned());
         let peer = self.peer(node);
@@ -240,8 +240,8 @@ impl Transport {
             // Failures at the old address must not delay a dial to the new one.
             state.address = Some(address);
             state.failed = None;
-            state.gone = None;
-            state.refusals = 0;
+            state.exited_at = None;
+            state.rejections = 0;
         }
     }
 
@@ -255,17 +255,17 @@ impl Transport {
         let peer = self.peer(node);
         let connection = {
             let mut state = peer.state.lock();
-            state.gone = Some(Instant::now());
+            state.exited_at = Some(Instant::now());
             state.connection.take()
         };
-        peer.ended.notify_waiters();
+        peer.exited.notify_waiters();
         if let Some(connection) = connection {
             connection.close(wire::CLOSE_GONE, b"peer is gone");
         }
     }
 
     pub fn allow_redial(&self, node: NodeNumber) {
-        self.peer(node).state.lock().gone = None;
+        self.peer(node).state.lock().exited_at = None;
     }
 
     /// The highest smoothed RTT of the live connections.
@@ -275,11 +275,11 @@ impl Transport {
     }
 
     /// Closes the connections to removed nodes, with a close reason that says so.
-    pub fn close_removed(&self, removed: impl Fn(NodeNumber) -> bool) {
+    pub fn close_removed(&self, is_removed: impl Fn(NodeNumber) -> bool) {
         let live: Vec<(NodeNumber, Connection)> =
             self.peers.lock().iter().filter_map(|(node, peer)| Some((*node, peer.live()?))).collect();
         for (node, connection) in live {
-            if removed(node) {
+            if is_removed(node) {
                 connection.close(wire::CLOSE_REFUSED, REMOVED);
             }
         }
@@ -311,19 +311,19 @@ impl Transport {
         let mut sent = false;
         let exchange = async {
             let connection = self.connect(node).await?;
-            let unreachable = |error: WireError| CallError::Unreachable { node, why: error.to_string() };
+            let unreachable = |error: WireError| CallError::Unreachable { node, reason: error.to_string() };
             let (send, mut receive) =
                 connection.open_bi().await.map_err(|error| unreachable(WireError::stream(error)))?;
             // From here on the peer may act on the request, so a failure must be a `Timeout`. Callers treat
             // `Unreachable` as proof that it did not.
             sent = true;
-            let mut asking = Asking { send, answered: false };
-            wire::send_request(&mut asking.send, kind, body).await.map_err(|_| CallError::Timeout(node))?;
-            let answer = wire::read_response(&mut receive).await;
-            asking.answered = true;
-            match answer {
-                Ok(answer) => Ok(answer),
-                Err(WireError::Refused(why)) => Err(CallError::Refused { node, why }),
+            let mut pending = PendingRequest { send, is_complete: false };
+            wire::send_request(&mut pending.send, kind, body).await.map_err(|_| CallError::Timeout(node))?;
+            let response = wire::read_response(&mut receive).await;
+            pending.is_complete = true;
+            match response {
+                Ok(response) => Ok(response),
+                Err(WireError::Refused(reason)) => Err(CallError::Refused { node, reason }),
                 // The request may have arrived before the connection broke.
                 Err(WireError::Stream(_)) => Err(CallError::Timeout(node)),
             }
@@ -331,7 +331,7 @@ impl Transport {
         match tokio::time::timeout(deadline, exchange).await {
             Ok(result) => result,
             Err(_) if sent => Err(CallError::Timeout(node)),
-            Err(_) => Err(CallError::Unreachable { node, why: "connection timed out".into() }),
+            Err(_) => Err(CallError::Unreachable { node, reason: "connection timed out".into() }),
         }
     }
 
@@ -343,11 +343,11 @@ impl Transport {
         self: &Arc<Self>,
         node: NodeNumber,
         kind: StreamKind,
-        question: &Q,
+        request: &Q,
         deadline: Duration,
     ) -> Result<A, CallError> {
-        let answer = self.request(node, kind, &crate::store::encode(question), deadline).await?;
-        strowger_port::encoding::decode(&answer).map_err(|error| CallError::Refused { node, why: error.to_string() })
+        let response = self.request(node, kind, &crate::store::encode(request), deadline).await?;
+        strowger_port::encoding::decode(&response).map_err(|error| CallError::Refused { node, reason: error.to_string() })
     }
 
     /// Sends a notification as a datagram, if there is a connection to `node`. It may be lost.
@@ -364,7 +364,7 @@ impl Transport {
         node: NodeNumber,
         kind: StreamKind,
     ) -> Result<(SendStream, RecvStream), CallError> {
-        let unreachable = |why: String| CallError::Unreachable { node, why };
+        let unreachable = |reason: String| CallError::Unreachable { node, reason };
         let connection = self.connect(node).await?;
         let (mut send, receive) = connection.open_bi().await.map_err(|error| unreachable(error.to_string()))?;
         send.set_priority(kind.priority()).map_err(|error| unreachable(error.to_string()))?;
@@ -432,32 +432,32 @@ impl Transport {
         if let Some(connection) = peer.live() {
             return Ok(connection);
         }
-        let _turn = peer.dialling.lock().await;
+        let _guard = peer.dialling.lock().await;
         // Another caller may have connected while this one waited for the lock.
         if let Some(connection) = peer.live() {
             return Ok(connection);
         }
         // Subscribe before reading the state, so that no notification is missed in between.
-        let ended = peer.ended.notified();
-        tokio::pin!(ended);
-        ended.as_mut().enable();
-        let gone = || CallError::Unreachable { node, why: "peer process exited".to_owned() };
+        let exited = peer.exited.notified();
+        tokio::pin!(exited);
+        exited.as_mut().enable();
+        let exited_error = || CallError::Unreachable { node, reason: "peer process exited".to_owned() };
         let address = {
             let state = peer.state.lock();
-            if state.gone.is_some_and(|at| at.elapsed() < limits::GONE_MAX) {
-                return Err(gone());
+            if state.exited_at.is_some_and(|at| at.elapsed() < limits::REDIAL_HOLD_MAX) {
+                return Err(exited_error());
             }
             if let Some(failed) = &state.failed
-                && failed.at.elapsed() < failed.pause
+                && failed.at.elapsed() < failed.backoff
             {
-                let why = failed.why.clone();
-                return Err(CallError::Unreachable { node, why });
+                let reason = failed.reason.clone();
+                return Err(CallError::Unreachable { node, reason });
             }
             state.address.clone().ok_or(CallError::Unknown(node))?
         };
         let dialled = tokio::select! {
             dialled = self.dial(node, &address) => dialled,
-            () = ended => return Err(gone()),
+            () = exited => return Err(exited_error()),
         };
         match dialled {
             Ok(connection) => {
@@ -466,27 +466,27 @@ impl Transport {
                 self.adopt(node, &peer, connection.clone());
                 Ok(connection)
             }
-            Err((why, refused)) => {
-                tracing::debug!(node, address, why, "cannot connect to peer");
-                peer.state.lock().note_failure(why.clone(), refused);
-                Err(CallError::Unreachable { node, why })
+            Err((reason, is_rejected)) => {
+                tracing::debug!(node, address, reason, "cannot connect to peer");
+                peer.state.lock().record_failure(reason.clone(), is_rejected);
+                Err(CallError::Unreachable { node, reason })
             }
         }
     }
 
     /// Dials `node`. The error includes whether it was a rejection.
     async fn dial(&self, node: NodeNumber, address: &str) -> Result<Connection, (String, bool)> {
-        let socket = resolve(address).await.map_err(|why| (why, false))?;
+        let remote = resolve(address).await.map_err(|reason| (reason, false))?;
         let name = name_of(node, self.cluster);
         let client = self.client.lock().clone();
         let connecting =
-            self.endpoint.connect_with(client, socket, &name).map_err(|error| (error.to_string(), false))?;
+            self.endpoint.connect_with(client, remote, &name).map_err(|error| (error.to_string(), false))?;
         match tokio::time::timeout(limits::DIAL_TIMEOUT, connecting).await {
             Ok(Ok(connection)) => {
                 self.start_handshake(node, &connection).await?;
                 Ok(connection)
             }
-            Ok(Err(error)) => Err((error.to_string(), is_refusal(&error))),
+            Ok(Err(error)) => Err((error.to_string(), is_rejection(&error))),
             Err(_) => Err(("timed out".to_owned(), false)),
         }
     }
@@ -499,7 +499,7 @@ impl Transport {
         connection.set_max_concurrent_uni_streams(limits::MESSAGE_STREAMS_MAX.into());
         {
             let mut state = peer.state.lock();
-            state.gone = None;
+            state.exited_at = None;
             state.incompatible = None;
             state.connection = Some(connection.clone());
         }
@@ -530,17 +530,17 @@ impl Transport {
             Some((node, cluster)) if cluster == self.cluster => {
                 let name = format!("{node}");
                 if server.is_removed(node) {
-                    if self.told.should_log(&name, "removed") {
+                    if self.rejection_log.should_log(&name, "removed") {
                         tracing::warn!(node, %remote, "rejected a connection from a removed node");
                     }
                     connection.close(wire::CLOSE_REFUSED, REMOVED);
-                } else if self.answer_handshake(node, &connection).await {
-                    self.told.forget(&name);
+                } else if self.accept_handshake(node, &connection).await {
+                    self.rejection_log.forget(&name);
                     self.adopt(node, &self.peer(node), connection);
                 }
             }
             _ => {
-                if self.told.should_log(&remote.ip().to_string(), "no certificate") {
+                if self.rejection_log.should_log(&remote.ip().to_string(), "no certificate") {
                     tracing::error!(
                         %remote,
                         "SW0442: rejected a peer without a cluster certificate"
@@ -557,43 +557,43 @@ impl Transport {
             return;
         };
         let source = connection.remote_address().ip();
-        let question = async {
+        let request = async {
             let (send, mut receive) = connection.accept_bi().await.ok()?;
             let body = receive.read_to_end(limits::JOIN_BYTES_MAX).await.ok()?;
             Some((send, body))
         };
-        let question = tokio::time::timeout(limits::PROOF_WAIT, question);
-        let (mut send, body) = match self.lobby.acquire(source).run_until_evicted(question).await {
-            Some(Ok(Some(asked))) => asked,
+        let request = tokio::time::timeout(limits::AUTH_TIMEOUT, request);
+        let (mut send, body) = match self.pre_auth.acquire(source).run_until_evicted(request).await {
+            Some(Ok(Some(received))) => received,
             Some(Ok(None)) => return,
             Some(Err(_)) => return connection.close(wire::CLOSE_REFUSED, b"too slow"),
-            None => return connection.close(wire::CLOSE_REFUSED, CROWDED),
+            None => return connection.close(wire::CLOSE_REFUSED, BUSY),
         };
-        let answer = async {
+        let response = async {
             // This semaphore is never closed.
-            let _turn = self.newcomers.acquire().await.ok()?;
+            let _guard = self.join_permits.acquire().await.ok()?;
             Some(server.bootstrap(body).await)
         };
-        let answer = tokio::time::timeout(limits::JOIN_WAIT, answer);
-        let Some(Ok(Some(answer))) = self.lobby.acquire(source).run_until_evicted(answer).await else {
-            return connection.close(wire::CLOSE_REFUSED, CROWDED);
+        let response = tokio::time::timeout(limits::JOIN_TIMEOUT, response);
+        let Some(Ok(Some(response))) = self.pre_auth.acquire(source).run_until_evicted(response).await else {
+            return connection.close(wire::CLOSE_REFUSED, BUSY);
         };
-        let told = async {
-            send.write_all(&answer).await.ok()?;
+        let delivery = async {
+            send.write_all(&response).await.ok()?;
             send.finish().ok()?;
             // Dropping the connection would discard a response that the peer has not received yet.
             send.stopped().await.ok()
         };
         // A joining node that misses the response retries.
-        let told = tokio::time::timeout(limits::JOIN_WAIT, told);
-        let _ = self.lobby.acquire(source).run_until_evicted(told).await;
+        let delivery = tokio::time::timeout(limits::JOIN_TIMEOUT, delivery);
+        let _ = self.pre_auth.acquire(source).run_until_evicted(delivery).await;
     }
 
     async fn serve(self: Arc<Self>, node: NodeNumber, peer: Arc<Peer>, connection: Connection) {
         let Some(server) = self.server() else {
             return;
         };
-        task::spawn(serve_notices(server.clone(), node, connection.clone()));
+        task::spawn(serve_notifications(server.clone(), node, connection.clone()));
         loop {
             tokio::select! {
                 () = self.stop.cancelled() => break,
@@ -601,7 +601,7 @@ impl Transport {
                     Ok((send, receive)) => {
                         // Only a request proves that the peer accepted us, since it may reject a connection after the
                         // dial has succeeded.
-                        peer.state.lock().refusals = 0;
+                        peer.state.lock().rejections = 0;
                         task::spawn(serve_stream(server.clone(), node, send, receive));
                     }
                     Err(_) => break,
@@ -619,9 +619,9 @@ impl Transport {
         }
         let mut state = peer.state.lock();
         if let Some(error) = connection.close_reason()
-            && is_refusal(&error)
+            && is_rejection(&error)
         {
-            state.note_failure(error.to_string(), true);
+            state.record_failure(error.to_string(), true);
         }
         let current = state.connection.as_ref().map(Connection::stable_id);
         // A newer connection may have replaced this one, and must be kept.
@@ -632,16 +632,16 @@ impl Transport {
 }
 
 impl PeerState {
-    fn note_failure(&mut self, why: String, refused: bool) {
-        let pause = if refused {
-            self.refusals = self.refusals.saturating_add(1);
-            rejection_backoff(self.refusals)
+    fn record_failure(&mut self, reason: String, is_rejected: bool) {
+        let backoff = if is_rejected {
+            self.rejections = self.rejections.saturating_add(1);
+            rejection_backoff(self.rejections)
         } else {
-            self.refusals = 0;
-            REDIAL_PAUSE
+            self.rejections = 0;
+            REDIAL_DELAY
         };
         let at = Instant::now();
-        self.failed = Some(Failed { at, why, pause });
+        self.failed = Some(DialFailure { at, reason, backoff });
     }
 }
 
@@ -657,8 +657,8 @@ pub async fn resolve(address: &str) -> Result<SocketAddr, String> {
     if let Ok(socket) = address.parse() {
         return Ok(socket);
     }
-    let mut found = tokio::net::lookup_host(address).await.map_err(|error| error.to_string())?;
-    found.next().ok_or_else(|| format!("cannot resolve {address}"))
+    let mut addresses = tokio::net::lookup_host(address).await.map_err(|error| error.to_string())?;
+    addresses.next().ok_or_else(|| format!("cannot resolve {address}"))
 }
 
 async fn serve_stream(server: Arc<dyn Serve>, node: NodeNumber, mut send: SendStream, mut receive: RecvStream) {
@@ -667,18 +667,18 @@ async fn serve_stream(server: Arc<dyn Serve>, node: NodeNumber, mut send: SendSt
     };
     let _ = send.set_priority(kind.priority());
     if kind == StreamKind::Snapshot {
-        let answer = server.snapshot(node, receive).await;
-        return wire::send_response(&mut send, answer).await;
+        let response = server.snapshot(node, receive).await;
+        return wire::send_response(&mut send, response).await;
     }
     let Ok(body) = receive.read_to_end(limits::RPC_BYTES_MAX).await else {
         return;
     };
-    let answer = server.serve(node, kind, body).await;
-    wire::send_response(&mut send, answer).await;
+    let response = server.serve(node, kind, body).await;
+    wire::send_response(&mut send, response).await;
 }
 
 /// Handles notifications sequentially. If they arrive faster, the connection drops the oldest.
-async fn serve_notices(server: Arc<dyn Serve>, node: NodeNumber, connection: Connection) {
+async fn serve_notifications(server: Arc<dyn Serve>, node: NodeNumber, connection: Connection) {
     while let Ok(datagram) = connection.read_datagram().await {
         if let Some((kind, body)) = datagram.split_first()
             && let Some(kind) = StreamKind::from_byte(*kind)
@@ -699,21 +699,21 @@ mod tests {
     use super::*;
 
     #[test]
-    fn refusing_peer_is_dialled_less_and_less_often() {
+    fn redial_backs_off_after_rejections() {
         let mut state = PeerState::default();
-        let mut pause = |refused| {
-            state.note_failure(String::new(), refused);
-            state.failed.as_ref().map(|failed| failed.pause)
+        let mut backoff = |is_rejected| {
+            state.record_failure(String::new(), is_rejected);
+            state.failed.as_ref().map(|failed| failed.backoff)
         };
         let mut longest = Duration::ZERO;
-        for at in 1..40_u32 {
-            let pause = pause(true).expect("recorded");
-            let whole = Duration::from_millis(100 * (1 << at.min(6))).min(REFUSED_PAUSE_MAX);
-            assert!(pause <= whole && pause >= whole.mul_f64(0.79), "{at}: {pause:?}");
-            longest = longest.max(pause);
+        for attempt in 1..40_u32 {
+            let backoff = backoff(true).expect("recorded");
+            let nominal = Duration::from_millis(100 * (1 << attempt.min(6))).min(REJECTION_BACKOFF_MAX);
+            assert!(backoff <= nominal && backoff >= nominal.mul_f64(0.79), "{attempt}: {backoff:?}");
+            longest = longest.max(backoff);
         }
         assert!(longest > Duration::from_secs(4));
-        assert_eq!(pause(false), Some(REDIAL_PAUSE));
-        assert!(pause(true) < Some(Duration::from_millis(201)), "the backoff is reset");
+        assert_eq!(backoff(false), Some(REDIAL_DELAY));
+        assert!(backoff(true) < Some(Duration::from_millis(201)), "the backoff is reset");
     }
 }

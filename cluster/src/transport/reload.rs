@@ -51,7 +51,7 @@ impl Transport {
 
     async fn redial_if_untrusted(self: &Arc<Self>, node: NodeNumber) {
         let peer = self.peer(node);
-        let _turn = peer.dialling.lock().await;
+        let _guard = peer.dialling.lock().await;
         // The peer may already have replaced the connection from its side.
         if peer.live().is_some_and(|current| !self.is_trusted(&current))
             && let Some(address) = self.address(node)

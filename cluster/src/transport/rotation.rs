@@ -13,11 +13,11 @@ use rustls::server::{ClientHello, ResolvesServerCert};
 use rustls::sign::CertifiedKey;
 use rustls_pki_types::PrivatePkcs8KeyDer;
 
-use crate::identity::{Ca, ENDLESS, Identity, SanFormat, fingerprint};
+use crate::identity::{Ca, NO_EXPIRY, Identity, SanFormat, fingerprint};
 
 const KEY_LIFETIME: Duration = Duration::from_secs(3_600);
 
-type Failed = Box<dyn std::error::Error + Send + Sync>;
+type BoxError = Box<dyn std::error::Error + Send + Sync>;
 
 /// Issues a new certificate at the first handshake after the key's lifetime.
 #[derive(Debug)]
@@ -30,11 +30,11 @@ pub struct RotatingCertificate {
 
 impl RotatingCertificate {
     /// Issues the first certificate from the active CA.
-    pub fn new(identity: &Identity) -> Result<Arc<Self>, Failed> {
+    pub fn new(identity: &Identity) -> Result<Arc<Self>, BoxError> {
         Self::with_issuer(identity, 0)
     }
 
-    fn with_issuer(identity: &Identity, issuer: usize) -> Result<Arc<Self>, Failed> {
+    fn with_issuer(identity: &Identity, issuer: usize) -> Result<Arc<Self>, BoxError> {
         Ok(Arc::new(Self {
             identity: identity.clone(),
             issuer,
@@ -58,10 +58,10 @@ impl RotatingCertificate {
     }
 }
 
-fn issue(identity: &Identity, issuer: usize) -> Result<Arc<CertifiedKey>, Failed> {
+fn issue(identity: &Identity, issuer: usize) -> Result<Arc<CertifiedKey>, BoxError> {
     let cas = identity.cas();
     let ca: &Ca = cas.trusted().nth(issuer).unwrap_or(&cas.active);
-    let (certificate, key) = identity.issue(ca, &[], SanFormat::Usual, &ENDLESS)?;
+    let (certificate, key) = identity.issue(ca, &[], SanFormat::Standard, &NO_EXPIRY)?;
     // A joining node compares the CA certificate with the hash in its token.
     let chain = vec![certificate.into(), ca.certificate.clone().into()];
     let provider = rustls::crypto::ring::default_provider();
@@ -74,7 +74,7 @@ pub struct ServerCertificates(Vec<([u8; 32], Arc<RotatingCertificate>)>);
 
 impl ServerCertificates {
     /// Issues the first certificates.
-    pub fn new(identity: &Identity) -> Result<Arc<Self>, Failed> {
+    pub fn new(identity: &Identity) -> Result<Arc<Self>, BoxError> {
         let mut all = Vec::new();
         for (issuer, ca) in identity.cas().trusted().enumerate() {
             all.push((fingerprint(&ca.certificate), RotatingCertificate::with_issuer(identity, issuer)?));

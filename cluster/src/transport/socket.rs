@@ -43,7 +43,7 @@ impl Socket {
 
 impl AsyncUdpSocket for Socket {
     fn create_io_poller(self: Arc<Self>) -> Pin<Box<dyn UdpPoller>> {
-        Box::pin(Room { socket: self, pause: None })
+        Box::pin(SendPoller { socket: self, delay: None })
     }
 
     fn try_send(&self, transmit: &Transmit<'_>) -> io::Result<()> {
@@ -87,19 +87,19 @@ impl AsyncUdpSocket for Socket {
 
 /// Signals to one connection when it may send.
 #[derive(Debug)]
-struct Room {
+struct SendPoller {
     socket: Arc<Socket>,
-    pause: Option<Pin<Box<Sleep>>>,
+    delay: Option<Pin<Box<Sleep>>>,
 }
 
-impl UdpPoller for Room {
+impl UdpPoller for SendPoller {
     fn poll_writable(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
         if self.socket.is_full.swap(false, Ordering::Relaxed) {
-            self.pause = Some(Box::pin(tokio::time::sleep(limits::SEND_AGAIN)));
+            self.delay = Some(Box::pin(tokio::time::sleep(limits::SEND_RETRY_DELAY)));
         }
-        if let Some(pause) = &mut self.pause {
-            ready!(pause.as_mut().poll(context));
-            self.pause = None;
+        if let Some(delay) = &mut self.delay {
+            ready!(delay.as_mut().poll(context));
+            self.delay = None;
         }
         Poll::Ready(Ok(()))
     }
@@ -110,15 +110,15 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn sending_pauses_only_after_a_datagram_without_room() {
+    async fn send_is_delayed_only_after_a_full_buffer() {
         let socket = Arc::new(Socket::bind(([127, 0, 0, 1], 0).into()).expect("bound"));
-        let mut room = socket.clone().create_io_poller();
-        for (is_full, pause) in [(true, limits::SEND_AGAIN), (false, Default::default())] {
+        let mut poller = socket.clone().create_io_poller();
+        for (is_full, delay) in [(true, limits::SEND_RETRY_DELAY), (false, Default::default())] {
             socket.is_full.fetch_or(is_full, Ordering::Relaxed);
-            let began = tokio::time::Instant::now();
-            let waiting = std::future::poll_fn(|context| room.as_mut().poll_writable(context));
+            let started = tokio::time::Instant::now();
+            let waiting = std::future::poll_fn(|context| poller.as_mut().poll_writable(context));
             waiting.await.expect("writable");
-            assert_eq!(began.elapsed(), pause);
+            assert_eq!(started.elapsed(), delay);
         }
     }
 }

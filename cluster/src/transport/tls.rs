@@ -23,14 +23,14 @@ const ALPN_LEGACY: &[u8] = b"strowger/1";
 /// Protocol for a joining node, which has no certificate yet.
 pub const ALPN_JOIN: &[u8] = b"strowger-join/1";
 
-type Failed = Box<dyn std::error::Error + Send + Sync>;
+type BoxError = Box<dyn std::error::Error + Send + Sync>;
 
 fn provider() -> Arc<CryptoProvider> {
     Arc::new(rustls::crypto::ring::default_provider())
 }
 
 /// A trust anchor has no validity period, so neither an expired CA nor a wrong clock can partition the cluster.
-fn roots(cas: Vec<Vec<u8>>) -> Result<Arc<RootCertStore>, Failed> {
+fn roots(cas: Vec<Vec<u8>>) -> Result<Arc<RootCertStore>, BoxError> {
     let mut roots = RootCertStore::empty();
     for ca in cas {
         roots.add(CertificateDer::from(ca))?;
@@ -57,22 +57,22 @@ pub fn transport_settings() -> Arc<quinn::TransportConfig> {
     // peer.
     settings.max_concurrent_bidi_streams(1u32.into());
     settings.max_concurrent_uni_streams(0u32.into());
-    settings.datagram_receive_buffer_size(Some(limits::NOTICES_BYTES_MAX));
-    let mut acknowledging = quinn::AckFrequencyConfig::default();
-    acknowledging.ack_eliciting_threshold(limits::UNACKNOWLEDGED_PACKETS.into());
-    settings.ack_frequency_config(Some(acknowledging));
+    settings.datagram_receive_buffer_size(Some(limits::DATAGRAM_BUFFER_BYTES));
+    let mut ack_frequency = quinn::AckFrequencyConfig::default();
+    ack_frequency.ack_eliciting_threshold(limits::ACK_THRESHOLD_PACKETS.into());
+    settings.ack_frequency_config(Some(ack_frequency));
     let mut congestion = quinn::congestion::CubicConfig::default();
-    congestion.initial_window(limits::FIRST_WINDOW_BYTES);
+    congestion.initial_window(limits::INITIAL_WINDOW_BYTES);
     settings.congestion_controller_factory(Arc::new(congestion));
     Arc::new(settings)
 }
 
 /// The server configuration: members present a certificate from the cluster CA, joining nodes present none.
-pub fn server(identity: &Identity) -> Result<quinn::ServerConfig, Failed> {
+pub fn server(identity: &Identity) -> Result<quinn::ServerConfig, BoxError> {
     let inner = WebPkiClientVerifier::builder_with_provider(roots(identity.ca_bundle())?, provider())
         .allow_unauthenticated()
         .build()?;
-    let verifier = MemberVerifier { inner, cluster: identity.cluster, told: RejectionLog::default() };
+    let verifier = MemberVerifier { inner, cluster: identity.cluster, rejection_log: RejectionLog::default() };
     let mut tls = rustls::ServerConfig::builder_with_provider(provider())
         .with_protocol_versions(&[&rustls::version::TLS13])?
         .with_client_cert_verifier(Arc::new(verifier))
@@ -84,9 +84,9 @@ pub fn server(identity: &Identity) -> Result<quinn::ServerConfig, Failed> {
 }
 
 /// For dialling another member.
-pub fn client(identity: &Identity) -> Result<quinn::ClientConfig, Failed> {
+pub fn client(identity: &Identity) -> Result<quinn::ClientConfig, BoxError> {
     let inner = WebPkiServerVerifier::builder_with_provider(roots(identity.ca_bundle())?, provider()).build()?;
-    let verifier = PeerVerifier { inner, cluster: identity.cluster, told: RejectionLog::default() };
+    let verifier = PeerVerifier { inner, cluster: identity.cluster, rejection_log: RejectionLog::default() };
     let tls = rustls::ClientConfig::builder_with_provider(provider())
         .with_protocol_versions(&[&rustls::version::TLS13])?
         .dangerous()
@@ -97,7 +97,7 @@ pub fn client(identity: &Identity) -> Result<quinn::ClientConfig, Failed> {
 
 /// For dialling a member without a certificate of our own. The peer is pinned by the hash in a
 /// join token.
-pub fn join_client(authority_hash: [u8; 32]) -> Result<quinn::ClientConfig, Failed> {
+pub fn join_client(authority_hash: [u8; 32]) -> Result<quinn::ClientConfig, BoxError> {
     let verifier = PinVerifier { authority_hash, provider: provider() };
     let tls = rustls::ClientConfig::builder_with_provider(provider())
         .with_protocol_versions(&[&rustls::version::TLS13])?
@@ -107,7 +107,7 @@ pub fn join_client(authority_hash: [u8; 32]) -> Result<quinn::ClientConfig, Fail
     finish_client(tls, &[ALPN_JOIN, authority_hash.as_slice()])
 }
 
-fn finish_client(mut tls: rustls::ClientConfig, protocols: &[&[u8]]) -> Result<quinn::ClientConfig, Failed> {
+fn finish_client(mut tls: rustls::ClientConfig, protocols: &[&[u8]]) -> Result<quinn::ClientConfig, BoxError> {
     tls.alpn_protocols = protocols.iter().map(|name| name.to_vec()).collect();
     let mut config = quinn::ClientConfig::new(Arc::new(QuicClientConfig::try_from(tls)?));
     config.transport_config(transport_settings());
@@ -121,13 +121,13 @@ pub fn has_alpn(connection: &quinn::Connection, protocol: &[u8]) -> bool {
 }
 
 /// Logs why a certificate was rejected, once per reason.
-fn explain(told: &RejectionLog, certificate: &CertificateDer<'_>, ours: ClusterId, error: &Error) {
+fn log_rejection(rejection_log: &RejectionLog, certificate: &CertificateDer<'_>, ours: ClusterId, error: &Error) {
     let subject = subject_of(certificate);
     // Drop the text after the second colon. It may contain a time, which would make each message
     // look new.
     let text = error.to_string();
-    let why: Vec<&str> = text.split(':').take(2).collect();
-    if !told.should_log(&format!("{subject:?}"), &why.concat()) {
+    let reason: Vec<&str> = text.split(':').take(2).collect();
+    if !rejection_log.should_log(&format!("{subject:?}"), &reason.concat()) {
         return;
     }
     match subject {
@@ -148,7 +148,7 @@ fn explain(told: &RejectionLog, certificate: &CertificateDer<'_>, ours: ClusterI
 struct MemberVerifier {
     inner: Arc<dyn ClientCertVerifier>,
     cluster: ClusterId,
-    told: RejectionLog,
+    rejection_log: RejectionLog,
 }
 
 impl ClientCertVerifier for MemberVerifier {
@@ -170,8 +170,8 @@ impl ClientCertVerifier for MemberVerifier {
     ) -> Result<ClientCertVerified, Error> {
         self.inner
             .verify_client_cert(end_entity, intermediates, now)
-            .inspect_err(|error| explain(&self.told, end_entity, self.cluster, error))
-            .inspect(|_| self.told.forget(&format!("{:?}", subject_of(end_entity))))
+            .inspect_err(|error| log_rejection(&self.rejection_log, end_entity, self.cluster, error))
+            .inspect(|_| self.rejection_log.forget(&format!("{:?}", subject_of(end_entity))))
     }
 
     strowger_types::tls_signature_checks!();
@@ -182,7 +182,7 @@ impl ClientCertVerifier for MemberVerifier {
 struct PeerVerifier {
     inner: Arc<WebPkiServerVerifier>,
     cluster: ClusterId,
-    told: RejectionLog,
+    rejection_log: RejectionLog,
 }
 
 impl ServerCertVerifier for PeerVerifier {
@@ -196,8 +196,8 @@ impl ServerCertVerifier for PeerVerifier {
     ) -> Result<ServerCertVerified, Error> {
         self.inner
             .verify_server_cert(end_entity, intermediates, server_name, ocsp_response, now)
-            .inspect_err(|error| explain(&self.told, end_entity, self.cluster, error))
-            .inspect(|_| self.told.forget(&format!("{:?}", subject_of(end_entity))))
+            .inspect_err(|error| log_rejection(&self.rejection_log, end_entity, self.cluster, error))
+            .inspect(|_| self.rejection_log.forget(&format!("{:?}", subject_of(end_entity))))
     }
 
     strowger_types::tls_signature_checks!();

@@ -7,7 +7,7 @@ use std::collections::HashMap;
 use parking_lot::Mutex;
 
 /// Peers tracked. Beyond this the map is cleared, and rejections are logged again.
-const TOLD_MAX: usize = 256;
+const PEERS_MAX: usize = 256;
 
 /// The last rejection reason for each peer.
 #[derive(Debug, Default)]
@@ -17,15 +17,15 @@ pub struct RejectionLog {
 
 impl RejectionLog {
     /// Whether `reason` differs from the last one logged for `peer`.
-    pub fn should_log(&self, peer: &str, why: &str) -> bool {
+    pub fn should_log(&self, peer: &str, reason: &str) -> bool {
         let mut last = self.last.lock();
-        if last.get(peer).is_some_and(|known| known == why) {
+        if last.get(peer).is_some_and(|previous| previous == reason) {
             return false;
         }
-        if last.len() >= TOLD_MAX {
+        if last.len() >= PEERS_MAX {
             last.clear();
         }
-        last.insert(peer.to_owned(), why.to_owned());
+        last.insert(peer.to_owned(), reason.to_owned());
         true
     }
 
@@ -40,17 +40,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn refusal_is_logged_once_for_each_reason() {
-        let told = RejectionLog::default();
-        assert!(told.should_log("3 of a", "foreign"));
-        assert!(!told.should_log("3 of a", "foreign"));
-        assert!(told.should_log("4 of a", "foreign"), "another peer");
-        assert!(told.should_log("3 of a", "not signed"), "another reason");
-        told.forget("3 of a");
-        assert!(told.should_log("3 of a", "not signed"), "logged again after an accept");
-        for n in 0..2 * TOLD_MAX {
-            told.should_log(&n.to_string(), "foreign");
+    fn rejection_is_logged_once_per_reason() {
+        let log = RejectionLog::default();
+        assert!(log.should_log("3 of a", "foreign"));
+        assert!(!log.should_log("3 of a", "foreign"));
+        assert!(log.should_log("4 of a", "foreign"), "another peer");
+        assert!(log.should_log("3 of a", "not signed"), "another reason");
+        log.forget("3 of a");
+        assert!(log.should_log("3 of a", "not signed"), "logged again after an accept");
+        for n in 0..2 * PEERS_MAX {
+            log.should_log(&n.to_string(), "foreign");
         }
-        assert!(told.last.lock().len() <= TOLD_MAX);
+        assert!(log.last.lock().len() <= PEERS_MAX);
     }
 }

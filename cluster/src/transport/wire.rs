@@ -21,7 +21,7 @@ pub enum StreamKind {
     /// Proposals for the leader.
     Propose = 6,
     /// An internal command, for the leader.
-    Own = 7,
+    Internal = 7,
     Lease = 8,
     /// Announces that a node has started, with its address.
     Hello = 9,
@@ -55,7 +55,7 @@ impl StreamKind {
         Self::Transfer,
         Self::Snapshot,
         Self::Propose,
-        Self::Own,
+        Self::Internal,
         Self::Lease,
         Self::Hello,
         Self::Position,
@@ -86,7 +86,7 @@ impl StreamKind {
             | Self::Silence => 20,
             Self::Append => 10,
             Self::Propose
-            | Self::Own
+            | Self::Internal
             | Self::Hello
             | Self::Call
             | Self::Remove
@@ -117,9 +117,9 @@ impl WireError {
 }
 
 /// Prefixes `body` with the byte `tag`.
-pub fn frame(first: u8, body: &[u8]) -> Vec<u8> {
+pub fn frame(tag: u8, body: &[u8]) -> Vec<u8> {
     let mut frame = Vec::with_capacity(1 + body.len());
-    frame.push(first);
+    frame.push(tag);
     frame.extend_from_slice(body);
     frame
 }
@@ -144,10 +144,10 @@ pub async fn read_response(stream: &mut RecvStream) -> Result<Vec<u8>, WireError
 }
 
 /// Sends a response and closes our side of the stream.
-pub async fn send_response(stream: &mut SendStream, answer: Result<Vec<u8>, String>) {
-    let (status, body) = match answer {
+pub async fn send_response(stream: &mut SendStream, response: Result<Vec<u8>, String>) {
+    let (status, body) = match response {
         Ok(body) => (OK, body),
-        Err(why) => (REFUSED, why.into_bytes()),
+        Err(reason) => (REFUSED, reason.into_bytes()),
     };
     let frame = frame(status, &body);
     // If the peer has stopped reading, it needs no response.
@@ -186,4 +186,4 @@ pub const CLOSE_REFUSED: VarInt = VarInt::from_u32(1);
 /// Close code: this node is shutting down, or the peer's process has exited.
 pub const CLOSE_GONE: VarInt = VarInt::from_u32(2);
 /// Stream reset code: the caller has stopped waiting for the response.
-pub const WITHDRAWN: VarInt = VarInt::from_u32(3);
+pub const RESET_CANCELLED: VarInt = VarInt::from_u32(3);

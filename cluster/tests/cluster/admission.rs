@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use strowger_cluster::{Cluster, FenceReason, JoinError, MemberError, OpenError, Role, identity};
 use strowger_kit::cluster as common;
-use strowger_kit::cluster::{block, cluster_of, config, founder, free_address, joiner, voters, wait, write};
+use strowger_kit::cluster::{block_on, cluster_of, config, founder, free_address, joiner, voters, wait, write};
 
 #[test]
-fn a_token_works_once_and_every_refusal_has_its_reason() {
+fn token_is_single_use_and_rejections_have_specific_errors() {
     let node = founder(|_| {});
     let member = node.cluster();
     let dir = || tempfile::tempdir().expect("directory");
@@ -19,42 +19,42 @@ fn a_token_works_once_and_every_refusal_has_its_reason() {
 
     assert!(matches!(join("nonsense"), Err(JoinError::Malformed(_))));
 
-    let token = block(member.invite(Some(7), minute)).expect("invite").to_string();
+    let token = block_on(member.invite(Some(7), minute)).expect("invite").to_string();
     assert_eq!(join(&token).expect("join"), 7);
     assert!(matches!(join(&token), Err(JoinError::Used)));
-    let taken = block(member.invite(Some(7), minute));
-    assert!(matches!(taken, Err(MemberError::Refused(_))), "node numbers are not reused");
-    let next = block(member.invite(None, minute)).expect("invite").to_string();
+    let duplicate = block_on(member.invite(Some(7), minute));
+    assert!(matches!(duplicate, Err(MemberError::Refused(_))), "node numbers are not reused");
+    let next = block_on(member.invite(None, minute)).expect("invite").to_string();
     assert_eq!(join(&next).expect("join"), 2, "the next free number");
 
-    let wished = block(member.invite(Some(9), minute)).expect("invite");
+    let pinned = block_on(member.invite(Some(9), minute)).expect("invite");
     let join_as = |node| {
         let dir = dir();
-        let joined = identity::join_as(dir.path(), &wished.to_string(), node, free_address());
+        let joined = identity::join_as(dir.path(), &pinned.to_string(), node, free_address());
         joined.map(|joined| joined.identity.node)
     };
     assert!(matches!(join_as(Some(8)), Err(JoinError::OtherNode(9))));
     assert_eq!(join_as(Some(9)).expect("the token is still valid"), 9);
 
-    let short = block(member.invite(None, Duration::from_millis(1))).expect("invite").to_string();
+    let short = block_on(member.invite(None, Duration::from_millis(1))).expect("invite").to_string();
     std::thread::sleep(Duration::from_millis(5));
     assert!(matches!(join(&short), Err(JoinError::Expired)));
 
     // A token from a cluster that was since deleted and recreated at the same address.
     let mut other = founder(|_| {});
-    let stale = block(other.cluster().invite(None, minute)).expect("invite").to_string();
+    let stale = block_on(other.cluster().invite(None, minute)).expect("invite").to_string();
     other.close();
     let fresh = dir();
     identity::init(fresh.path(), "lab", 1, other.address).expect("init");
-    let again = Cluster::open(config(fresh.path(), other.address), common::Counter::default());
-    let again = again.expect("open");
-    assert!(matches!(join(&stale), Err(JoinError::Foreign { .. })));
-    again.close();
+    let recreated = Cluster::open(config(fresh.path(), other.address), common::Counter::default());
+    let recreated = recreated.expect("open");
+    assert!(matches!(join(&stale), Err(JoinError::WrongCluster { .. })));
+    recreated.close();
     assert!(matches!(join(&stale), Err(JoinError::Unreachable(_))));
 }
 
 #[test]
-fn admitted_node_is_awaited_until_it_starts() {
+fn join_is_pending_until_the_node_starts() {
     let node = founder(|_| {});
     let mut second = joiner(node.cluster());
     assert_eq!(node.cluster().pending_joins(), [2]);
@@ -63,9 +63,9 @@ fn admitted_node_is_awaited_until_it_starts() {
 }
 
 #[test]
-fn a_token_the_cluster_forgot_is_wrong() {
+fn token_missing_from_the_store_is_unknown() {
     let mut node = founder(|_| {});
-    let token = block(node.cluster().invite(None, Duration::from_secs(60))).expect("invite");
+    let token = block_on(node.cluster().invite(None, Duration::from_secs(60))).expect("invite");
     node.close();
     // The same CA, but rows from before the token was created.
     std::fs::remove_dir_all(node.dir.path().join("store")).expect("wipe");
@@ -74,13 +74,13 @@ fn a_token_the_cluster_forgot_is_wrong() {
     wait("the node is the leader", || node.cluster().leader() == Some(1));
     let dir = tempfile::tempdir().expect("directory");
     let joined = identity::join(dir.path(), &token.to_string(), free_address());
-    assert!(matches!(joined, Err(JoinError::Wrong)), "{joined:?}");
+    assert!(matches!(joined, Err(JoinError::UnknownToken)), "{joined:?}");
 }
 
 #[test]
-fn used_tokens_are_remembered_over_restarts() {
+fn used_token_stays_used_after_a_restart() {
     let mut node = founder(|_| {});
-    let token = block(node.cluster().invite(None, Duration::from_secs(60))).expect("invite");
+    let token = block_on(node.cluster().invite(None, Duration::from_secs(60))).expect("invite");
     let dir = tempfile::tempdir().expect("directory");
     identity::join(dir.path(), &token.to_string(), free_address()).expect("join");
     node.close();
@@ -92,58 +92,58 @@ fn used_tokens_are_remembered_over_restarts() {
 }
 
 #[test]
-fn a_second_daemon_on_the_same_data_is_refused() {
+fn open_fails_on_locked_data_missing_identity_or_busy_port() {
     let node = founder(|_| {});
     let second = Cluster::open(config(node.dir.path(), free_address()), common::Counter::default());
     assert!(matches!(second.err(), Some(OpenError::Locked(_))));
     let empty = tempfile::tempdir().expect("directory");
-    let nobody = Cluster::open(config(empty.path(), free_address()), common::Counter::default());
-    assert!(matches!(nobody.err(), Some(OpenError::Identity(_))));
-    let stranger = tempfile::tempdir().expect("directory");
-    identity::init(stranger.path(), "lab", 1, node.address).expect("init");
-    let taken = Cluster::open(config(stranger.path(), node.address), common::Counter::default());
-    assert!(matches!(taken.err(), Some(OpenError::Bind { .. })));
+    let no_identity = Cluster::open(config(empty.path(), free_address()), common::Counter::default());
+    assert!(matches!(no_identity.err(), Some(OpenError::Identity(_))));
+    let other_dir = tempfile::tempdir().expect("directory");
+    identity::init(other_dir.path(), "lab", 1, node.address).expect("init");
+    let port_in_use = Cluster::open(config(other_dir.path(), node.address), common::Counter::default());
+    assert!(matches!(port_in_use.err(), Some(OpenError::Bind { .. })));
     write(node.cluster(), "undisturbed");
 }
 
 #[test]
-fn a_certificate_of_another_cluster_is_refused() {
+fn certificate_from_another_cluster_is_rejected() {
     let ours = founder(|_| {});
     // Member 2 of another cluster, which believes that member 1 of its cluster is at our address.
     let mut theirs = founder(|_| {});
-    let mut stranger = joiner(theirs.cluster());
+    let mut foreign = joiner(theirs.cluster());
     theirs.close();
     let mut moved = ours;
     moved.close();
     moved.address = theirs.address;
     moved.open(|_| {});
-    stranger.open(|_| {});
+    foreign.open(|_| {});
     write(moved.cluster(), "ours");
-    let refused = block(stranger.cluster().call(
+    let refused = block_on(foreign.cluster().call(
         1,
         strowger_cluster::RequestPriority::Control,
         Vec::new(),
         Duration::from_secs(2),
     ));
     assert!(
-        matches!(&refused, Err(strowger_cluster::CallError::Unreachable { why, .. })
-            if why.contains("certificate")),
+        matches!(&refused, Err(strowger_cluster::CallError::Unreachable { reason, .. })
+            if reason.contains("certificate")),
         "{refused:?}"
     );
     assert_eq!(moved.cluster().members().len(), 1, "the foreign node did not become a member");
 }
 
 #[test]
-fn a_removed_node_is_gone_for_good_and_five_vote_at_most() {
+fn removed_node_cannot_return_and_its_number_is_not_reused() {
     let mut nodes = cluster_of(3, |_| {});
     nodes[2].close();
-    block(nodes[0].cluster().remove(3)).expect("remove");
+    block_on(nodes[0].cluster().remove(3)).expect("remove");
     wait("two voters remain", || voters(nodes[1].cluster()) == 2);
     write(nodes[1].cluster(), "still-here");
     nodes[2].open(|_| {});
     wait("the removed node is fenced", || nodes[2].cluster().fence_reason() == Some(FenceReason::Removed));
     assert_eq!(nodes[0].cluster().members().len(), 2);
-    let unknown = block(nodes[1].cluster().remove(9));
+    let unknown = block_on(nodes[1].cluster().remove(9));
     assert!(unknown.is_err());
     let mut late = joiner(nodes[1].cluster());
     assert_eq!(late.dir.path().join("identity").exists().then_some(()), Some(()), "any member admits");

@@ -6,18 +6,18 @@ use std::time::Duration;
 use strowger_cluster::cluster::PeerHandler;
 use strowger_cluster::{CallError, Liveness, RequestPriority, limits};
 use strowger_kit::cluster as common;
-use strowger_kit::cluster::{Node, block, cluster_of, founder, leader_of, rows, wait, write};
+use strowger_kit::cluster::{Node, block_on, cluster_of, founder, leader_of, rows, wait, write};
 use strowger_port::{Outcome, Proposer, RequestId};
 
 #[test]
-fn three_nodes_agree_from_whichever_node_proposes() {
+fn proposals_from_any_node_replicate_to_all() {
     let nodes = cluster_of(3, |_| {});
-    for turn in 0..60 {
-        let node = &nodes[turn % 3];
-        assert!(write(node.cluster(), &format!("call-{turn:03}=x")).starts_with(&format!("{}@", turn + 1)));
+    for n in 0..60 {
+        let node = &nodes[n % 3];
+        assert!(write(node.cluster(), &format!("call-{n:03}=x")).starts_with(&format!("{}@", n + 1)));
     }
     wait("every node has applied all entries", || nodes.iter().all(|node| rows(node.cluster()).len() == 60));
-    let hashes: Vec<_> = nodes.iter().map(|node| block(node.cluster().state_hash()).expect("hash").1).collect();
+    let hashes: Vec<_> = nodes.iter().map(|node| block_on(node.cluster().state_hash()).expect("hash").1).collect();
     assert!(hashes.windows(2).all(|pair| pair[0] == pair[1]));
     wait("every node holds a lease and sees the others", || {
         nodes.iter().all(|node| {
@@ -28,7 +28,7 @@ fn three_nodes_agree_from_whichever_node_proposes() {
 }
 
 #[test]
-fn a_learner_beside_the_only_voter_is_never_declared_dead() {
+fn live_learner_of_a_single_voter_is_not_declared_dead() {
     let learners = |config: &mut strowger_cluster::ClusterConfig| config.promote = false;
     let node = founder(learners);
     let mut learner = common::joiner(node.cluster());
@@ -46,7 +46,7 @@ fn a_learner_beside_the_only_voter_is_never_declared_dead() {
 }
 
 #[test]
-fn restarted_node_keeps_its_data_and_may_move() {
+fn node_keeps_its_data_after_a_restart_at_a_new_address() {
     let mut node = founder(|_| {});
     write(node.cluster(), "kept=1");
     let (incarnation, id) = (node.cluster().incarnation(), node.cluster().cluster_id());
@@ -62,7 +62,7 @@ fn restarted_node_keeps_its_data_and_may_move() {
 }
 
 #[test]
-fn nodes_that_all_moved_at_once_find_each_other_when_told() {
+fn renumbered_nodes_reconnect_via_the_address_map() {
     let mut nodes = cluster_of(3, |_| {});
     write(nodes[0].cluster(), "kept=1");
     let mut moved = std::collections::BTreeMap::new();
@@ -89,13 +89,13 @@ fn nodes_that_all_moved_at_once_find_each_other_when_told() {
 }
 
 #[test]
-fn a_restarted_follower_catches_up() {
+fn restarted_follower_catches_up() {
     let mut nodes = cluster_of(3, |_| {});
     let follower = (leader_of(&nodes) + 1) % 3;
     nodes[follower].close();
     let writer = (follower + 1) % 3;
-    for turn in 0..20 {
-        write(nodes[writer].cluster(), &format!("while-away-{turn}"));
+    for n in 0..20 {
+        write(nodes[writer].cluster(), &format!("while-away-{n}"));
     }
     nodes[follower].open(|_| {});
     wait("the follower has caught up", || rows(nodes[follower].cluster()).len() == 20);
@@ -103,29 +103,29 @@ fn a_restarted_follower_catches_up() {
 }
 
 #[test]
-fn without_quorum_new_work_is_refused_and_leases_run_out() {
+fn quorum_loss_expires_leases_and_rejects_proposals() {
     let mut nodes = cluster_of(3, |_| {});
     let leader = leader_of(&nodes);
-    let (one, two) = ((leader + 1) % 3, (leader + 2) % 3);
+    let (first, second) = ((leader + 1) % 3, (leader + 2) % 3);
     write(nodes[leader].cluster(), "before");
     // Otherwise the first confirmation by the new voters could arrive after the lease appears to have expired.
     wait("the leader has its lease", || nodes[leader].cluster().lease_valid());
-    nodes[one].close();
-    nodes[two].close();
-    let alone = nodes[leader].cluster();
-    wait("the lease of a leader without quorum expires", || !alone.lease_valid());
-    let outcome = block(alone.propose(b"lost".to_vec(), Duration::from_millis(500)));
+    nodes[first].close();
+    nodes[second].close();
+    let isolated = nodes[leader].cluster();
+    wait("the lease of a leader without quorum expires", || !isolated.lease_valid());
+    let outcome = block_on(isolated.propose(b"lost".to_vec(), Duration::from_millis(500)));
     assert_eq!(outcome, Outcome::NoQuorum, "definitely not appended");
     // The result is also definite when the deadline passes in the middle of an attempt.
-    let hurried = (0..2_000).map(|n| async move {
+    let short_deadlines = (0..2_000).map(|n| async move {
         tokio::time::sleep(Duration::from_micros(250 * n)).await;
         let deadline = Duration::from_micros(100 * (n % 40));
-        alone.propose(b"lost".to_vec(), deadline).await
+        isolated.propose(b"lost".to_vec(), deadline).await
     });
-    let outcomes = block(futures_util::future::join_all(hurried));
-    let unsure = outcomes.iter().filter(|one| **one != Outcome::NoQuorum);
-    assert_eq!(unsure.count(), 0);
-    nodes[one].open(|_| {});
+    let outcomes = block_on(futures_util::future::join_all(short_deadlines));
+    let uncertain = outcomes.iter().filter(|outcome| **outcome != Outcome::NoQuorum);
+    assert_eq!(uncertain.count(), 0);
+    nodes[first].open(|_| {});
     write(nodes[leader].cluster(), "after");
     assert!(!rows(nodes[leader].cluster()).contains_key("lost"));
 }
@@ -136,11 +136,11 @@ impl PeerHandler for Echo {
     fn call(
         &self,
         from: u64,
-        lane: RequestPriority,
+        priority: RequestPriority,
         body: Vec<u8>,
     ) -> std::pin::Pin<Box<dyn Future<Output = Result<Vec<u8>, String>> + Send + '_>> {
         Box::pin(async move {
-            match (&*body, lane) {
+            match (&*body, priority) {
                 (b"refuse", _) => Err("not today".to_owned()),
                 (b"hang", _) => std::future::pending().await,
                 (_, RequestPriority::Control) => Ok([format!("{from}:").into_bytes(), body].concat()),
@@ -150,86 +150,86 @@ impl PeerHandler for Echo {
     }
 
     fn message(&self, from: u64, body: Vec<u8>) {
-        let told = (from, body);
-        TOLD.lock().expect("not poisoned").push(told);
+        let message = (from, body);
+        RECEIVED.lock().expect("not poisoned").push(message);
     }
 }
 
-static TOLD: std::sync::Mutex<Vec<(u64, Vec<u8>)>> = std::sync::Mutex::new(Vec::new());
+static RECEIVED: std::sync::Mutex<Vec<(u64, Vec<u8>)>> = std::sync::Mutex::new(Vec::new());
 
 #[test]
-fn daemons_reach_each_other_with_deadlines() {
+fn peer_rpcs_and_messages_are_delivered_or_time_out() {
     let nodes = cluster_of(2, |_| {});
-    let (one, two) = (nodes[0].cluster(), nodes[1].cluster());
-    let ask = |body: &[u8], lane, ms| block(one.call(two.node(), lane, body.to_vec(), Duration::from_millis(ms)));
-    assert!(matches!(ask(b"early", RequestPriority::Control, 2_000), Err(CallError::Refused { .. })));
-    two.set_handler(Arc::new(Echo));
-    assert_eq!(ask(b"hi", RequestPriority::Control, 2_000), Ok(b"1:hi".to_vec()));
+    let (cluster, peer) = (nodes[0].cluster(), nodes[1].cluster());
+    let call = |body: &[u8], priority, ms| block_on(cluster.call(peer.node(), priority, body.to_vec(), Duration::from_millis(ms)));
+    assert!(matches!(call(b"early", RequestPriority::Control, 2_000), Err(CallError::Refused { .. })));
+    peer.set_handler(Arc::new(Echo));
+    assert_eq!(call(b"hi", RequestPriority::Control, 2_000), Ok(b"1:hi".to_vec()));
     let large = vec![7; 8 << 20];
-    assert_eq!(ask(&large, RequestPriority::Bulk, 10_000), Ok(large));
-    let refused = CallError::Refused { node: 2, why: "not today".to_owned() };
-    assert_eq!(ask(b"refuse", RequestPriority::Control, 2_000), Err(refused));
-    assert_eq!(ask(b"hang", RequestPriority::Control, 100), Err(CallError::Timeout(2)));
-    let nobody = block(one.call(9, RequestPriority::Control, Vec::new(), Duration::from_secs(1)));
-    assert_eq!(nobody, Err(CallError::Unknown(9)));
-    for turn in 0..100_u8 {
-        one.send(2, vec![turn]).expect("queued");
+    assert_eq!(call(&large, RequestPriority::Bulk, 10_000), Ok(large));
+    let refused = CallError::Refused { node: 2, reason: "not today".to_owned() };
+    assert_eq!(call(b"refuse", RequestPriority::Control, 2_000), Err(refused));
+    assert_eq!(call(b"hang", RequestPriority::Control, 100), Err(CallError::Timeout(2)));
+    let unknown = block_on(cluster.call(9, RequestPriority::Control, Vec::new(), Duration::from_secs(1)));
+    assert_eq!(unknown, Err(CallError::Unknown(9)));
+    for n in 0..100_u8 {
+        cluster.send(2, vec![n]).expect("queued");
     }
-    let arrived = || TOLD.lock().expect("not poisoned").clone();
+    let arrived = || RECEIVED.lock().expect("not poisoned").clone();
     wait("all messages arrive", || arrived().len() == 100);
-    let expected: Vec<_> = (0..100_u8).map(|turn| (1, vec![turn])).collect();
+    let expected: Vec<_> = (0..100_u8).map(|n| (1, vec![n])).collect();
     assert_eq!(arrived(), expected, "in order");
 }
 
 #[test]
-fn a_repeated_request_is_answered_and_not_repeated() {
+fn retried_request_returns_the_cached_reply() {
     let nodes = cluster_of(3, |_| {});
     let follower = nodes[(leader_of(&nodes) + 1) % 3].cluster();
     let first = write(follower, "once");
     let request = RequestId { node: follower.node(), incarnation: follower.incarnation(), sequence: 1 };
-    let second = Duration::from_secs(5);
-    let again = block(follower.retry_proposal(request, b"once".to_vec(), second));
-    assert_eq!(again, Outcome::Committed(first.into_bytes()));
+    let deadline = Duration::from_secs(5);
+    let retried = block_on(follower.retry_proposal(request, b"once".to_vec(), deadline));
+    assert_eq!(retried, Outcome::Committed(first.into_bytes()));
     assert!(write(follower, "twice").starts_with("2@"), "the retry was not applied again");
 }
 
 #[test]
-fn many_writers_share_entries() {
+fn concurrent_proposals_are_batched() {
     let nodes = cluster_of(3, |_| {});
     let follower = nodes[(leader_of(&nodes) + 1) % 3].cluster();
-    let replies: Vec<_> = block(async {
-        let all = (0..2_000).map(|turn| follower.propose(format!("key-{turn}").into_bytes(), Duration::from_secs(10)));
+    let replies: Vec<_> = block_on(async {
+        let all = (0..2_000).map(|n| follower.propose(format!("key-{n}").into_bytes(), Duration::from_secs(10)));
         futures_util::future::join_all(all).await
     });
     assert!(replies.iter().all(|reply| matches!(reply, Outcome::Committed(_))));
     wait("the follower has applied all proposals", || rows(follower).len() == 2_000);
-    let figures = follower.stats();
-    assert!(figures.entries < 500, "2000 proposals took {} entries", figures.entries);
+    let stats = follower.stats();
+    assert!(stats.entries < 500, "2000 proposals took {} entries", stats.entries);
 }
 
 #[test]
 fn busy_log_loses_nothing_with_a_spare_follower() {
-    let tune = |config: &mut strowger_cluster::ClusterConfig| config.is_own_affair = |_| true;
+    let tune = |config: &mut strowger_cluster::ClusterConfig| config.is_proposer_local = |_| true;
     let mut nodes = cluster_of(3, tune);
     let mut written = 0;
-    let mut write_for = |nodes: &[Node], time: Duration| {
-        let (leader, began) = (nodes[leader_of(nodes)].cluster(), std::time::Instant::now());
-        while began.elapsed() < time {
+    let mut write_for = |nodes: &[Node], duration: Duration| {
+        let (leader, started) = (nodes[leader_of(nodes)].cluster(), std::time::Instant::now());
+        while started.elapsed() < duration {
             written += 1;
             write(leader, &format!("key{written}"));
         }
         written
     };
     // Each node is stopped once right after a commit: the leader, the spare follower and the other one.
-    for ending in 0..nodes.len() {
-        let running = limits::NEWS_EAGER + 5 * limits::NEWS_LATE_BUSY;
-        write_for(&nodes, running);
-        let ended = nodes[ending].cluster().node();
-        nodes[ending].close();
-        let left = nodes[(ending + 1) % nodes.len()].cluster();
-        wait("a survivor is elected leader", || left.leader().is_some_and(|leader| leader != ended));
-        let written = write_for(&nodes, limits::NEWS_LATE_BUSY);
-        nodes[ending].open(tune);
+    for victim in 0..nodes.len() {
+        let duration = limits::COMMIT_NOTIFY_EAGER_PERIOD + 5 * limits::COMMIT_NOTIFY_DELAY_BUSY;
+        write_for(&nodes, duration);
+        let stopped = nodes[victim].cluster().node();
+        nodes[victim].close();
+        let survivor = nodes[(victim + 1) % nodes.len()].cluster();
+        wait("a survivor is elected leader", || survivor.leader().is_some_and(|leader| leader != stopped));
+        let written = write_for(&nodes, limits::COMMIT_NOTIFY_DELAY_BUSY);
+        nodes[victim].open(tune);
         for node in &nodes {
             wait("each node has each row", || rows(node.cluster()).len() == written);
         }

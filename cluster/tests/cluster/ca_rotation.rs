@@ -6,13 +6,13 @@ use std::time::Duration;
 
 use strowger_cluster::identity::{self, CaStep};
 use strowger_cluster::{CaError, JoinError};
-use strowger_kit::cluster::{Node, block, cluster_of, founder, free_address, joiner, voters, wait, write};
+use strowger_kit::cluster::{Node, block_on, cluster_of, founder, free_address, joiner, voters, wait, write};
 
 const STAGE: CaStep = CaStep::Stage { days: 365, admin_renewals: 0 };
 
 /// Takes a step as soon as all members respond.
 fn step(node: &Node, step: CaStep) {
-    wait("all members respond", || match block(node.cluster().rotate_ca(step, false)) {
+    wait("all members respond", || match block_on(node.cluster().rotate_ca(step, false)) {
         Ok(()) => true,
         Err(CaError::Waiting(_)) => false,
         Err(error) => panic!("{step:?}: {error}"),
@@ -24,7 +24,7 @@ fn identity_file(node: &Node) -> PathBuf {
 }
 
 #[test]
-fn rotation_resumes_after_a_crash_and_then_refuses_the_old_ca() {
+fn rotation_resumes_after_a_crash_and_retires_the_old_ca() {
     let mut nodes = cluster_of(3, |_| {});
     step(&nodes[1], STAGE);
     let staged = fs::read(identity_file(&nodes[2])).expect("readable");
@@ -33,7 +33,7 @@ fn rotation_resumes_after_a_crash_and_then_refuses_the_old_ca() {
     // As if node 3 had crashed before it stored the step.
     nodes[2].close();
     fs::write(identity_file(&nodes[2]), &staged).expect("writable");
-    let refused = block(nodes[1].cluster().rotate_ca(CaStep::Retire, true));
+    let refused = block_on(nodes[1].cluster().rotate_ca(CaStep::Retire, true));
     assert_eq!(refused, Err(CaError::Waiting(vec![3])));
     nodes.iter_mut().for_each(Node::close);
     nodes.iter_mut().for_each(|node| node.open(|_| {}));
@@ -46,9 +46,9 @@ fn rotation_resumes_after_a_crash_and_then_refuses_the_old_ca() {
     fs::write(identity_file(&nodes[2]), &staged).expect("writable");
     nodes[2].open(|_| {});
     wait("node 3 has the membership", || voters(nodes[2].cluster()) == 3);
-    let versions = block(nodes[2].cluster().ca_versions());
+    let versions = block_on(nodes[2].cluster().ca_versions());
     assert_eq!(versions, [(1, None), (2, None), (3, Some(1))].into());
-    let versions = block(nodes[0].cluster().ca_versions());
+    let versions = block_on(nodes[0].cluster().ca_versions());
     assert_eq!(versions, [(1, Some(3)), (2, Some(3)), (3, None)].into());
 }
 
@@ -56,7 +56,7 @@ fn rotation_resumes_after_a_crash_and_then_refuses_the_old_ca() {
 fn nodes_join_during_a_rotation() {
     let first = founder(|_| {});
     let invite = || {
-        let token = block(first.cluster().invite(None, Duration::from_secs(600)));
+        let token = block_on(first.cluster().invite(None, Duration::from_secs(600)));
         token.expect("invite").to_string()
     };
     let join = |token: &str| {
@@ -68,15 +68,15 @@ fn nodes_join_during_a_rotation() {
     step(&first, STAGE);
     let during = invite();
     let mut second = joiner(first.cluster());
-    let refused = block(first.cluster().rotate_ca(CaStep::Activate, false));
+    let refused = block_on(first.cluster().rotate_ca(CaStep::Activate, false));
     assert_eq!(refused, Err(CaError::Unstarted(vec![2])));
     second.open(|_| {});
     wait("the second node is a voter", || voters(second.cluster()) == 2);
     step(&second, CaStep::Activate);
 
     join(&before[0]).expect("the previous CA is still trusted");
-    wait("the forced step succeeds", || block(first.cluster().rotate_ca(CaStep::Retire, true)).is_ok());
-    assert!(matches!(join(&before[1]), Err(JoinError::Foreign { .. })));
+    wait("the forced step succeeds", || block_on(first.cluster().rotate_ca(CaStep::Retire, true)).is_ok());
+    assert!(matches!(join(&before[1]), Err(JoinError::WrongCluster { .. })));
     let joined = join(&during).expect("the token pins the new CA");
     assert_eq!(joined.derive_key("secrets"), key);
     assert_eq!(joined.ca_bundle(), second.cluster().keyring().identity().ca_bundle());

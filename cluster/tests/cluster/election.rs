@@ -10,16 +10,16 @@ use strowger_port::{Outcome, Proposer};
 #[test]
 #[ignore = "make test, as a child process of other tests"]
 fn child_node() {
-    child::body(|_| {});
+    child::run_child(|_| {});
 }
 
 /// Transfers leadership to node 1, which runs in a child process, and waits until the others' crash detectors are
 /// connected to it.
-fn child_leads(nodes: &[Node]) {
+fn make_child_leader(nodes: &[Node]) {
     wait("the child is the leader", || {
         for node in nodes {
             if node.cluster().leader() == Some(node.cluster().node()) {
-                common::block(node.cluster().transfer_leader(1));
+                common::block_on(node.cluster().transfer_leader(1));
             }
         }
         std::thread::sleep(Duration::from_millis(50));
@@ -31,7 +31,7 @@ fn child_leads(nodes: &[Node]) {
 }
 
 #[test]
-fn proposal_survives_the_death_of_the_leader() {
+fn proposals_survive_a_leader_crash() {
     /// Shorter than the dial timeout.
     const DEADLINE: Duration = Duration::from_millis(900);
     let mut nodes = cluster_of(3, |_| {});
@@ -40,43 +40,43 @@ fn proposal_survives_the_death_of_the_leader() {
     let (dir, address) = (old.dir.path().to_owned(), old.address);
     for round in 0..3 {
         let mut process = child::spawn("election::child_node", &dir, address, &[]);
-        assert!(child::is_up(&mut process));
-        child_leads(&nodes);
+        assert!(child::wait_until_up(&mut process));
+        make_child_leader(&nodes);
 
         process.kill().expect("kill");
-        let outcomes = common::block(async {
-            let each = (0..60_u32).flat_map(|at| nodes.iter().map(move |node| (at, node)));
-            let proposals = each.map(|(at, node)| async move {
-                tokio::time::sleep(Duration::from_millis(2) * at).await;
-                let command = format!("round-{round}-{at}-{}", node.cluster().node());
+        let outcomes = common::block_on(async {
+            let schedule = (0..60_u32).flat_map(|tick| nodes.iter().map(move |node| (tick, node)));
+            let proposals = schedule.map(|(tick, node)| async move {
+                tokio::time::sleep(Duration::from_millis(2) * tick).await;
+                let command = format!("round-{round}-{tick}-{}", node.cluster().node());
                 let cluster = node.cluster();
-                (at, cluster.propose(command.into_bytes(), DEADLINE).await)
+                (tick, cluster.propose(command.into_bytes(), DEADLINE).await)
             });
             futures_util::future::join_all(proposals).await
         });
         process.wait().expect("wait");
 
-        for (at, outcome) in outcomes {
+        for (tick, outcome) in outcomes {
             assert!(
                 matches!(outcome, Outcome::Committed(_)),
                 "round {round}, {} ms after the kill: {outcome:?}",
-                2 * at
+                2 * tick
             );
         }
     }
 }
 
 #[test]
-fn a_killed_leader_is_replaced_long_before_its_lease_ends() {
+fn killed_leader_is_replaced_before_its_lease_expires() {
     let mut nodes = cluster_of(3, |_| {});
     let mut old = nodes.remove(0);
     old.close();
     let (dir, address) = (old.dir.path().to_owned(), old.address);
     for round in 0..3 {
         let mut process = child::spawn("election::child_node", &dir, address, &[]);
-        assert!(child::is_up(&mut process));
+        assert!(child::wait_until_up(&mut process));
         write(nodes[1].cluster(), &format!("before-{round}"));
-        child_leads(&nodes);
+        make_child_leader(&nodes);
         let term = nodes[0].cluster().stats().term;
         let mut events = nodes[0].cluster().events();
         let forced: u64 = nodes.iter().map(|node| node.cluster().stats().forced_elections).sum();
@@ -87,10 +87,10 @@ fn a_killed_leader_is_replaced_long_before_its_lease_ends() {
         let took = killed.elapsed();
         process.wait().expect("wait");
 
-        let figures = nodes[0].cluster().stats();
-        assert_eq!(figures.term, term + 1, "exactly one election");
-        let now: u64 = nodes.iter().map(|node| node.cluster().stats().forced_elections).sum();
-        assert!(now > forced, "a survivor campaigned without waiting for the lease");
+        let stats = nodes[0].cluster().stats();
+        assert_eq!(stats.term, term + 1, "exactly one election");
+        let forced_after: u64 = nodes.iter().map(|node| node.cluster().stats().forced_elections).sum();
+        assert!(forced_after > forced, "a survivor campaigned without waiting for the lease");
         // Another survivor may have detected the crash first and started the election.
         wait("this node confirms the crash too", || {
             std::iter::from_fn(|| events.try_recv().ok()).any(|event| {
@@ -114,7 +114,7 @@ fn new_leader_of_a_long_log_reaches_current_and_lagging_followers() {
     let old = common::leader_of(&nodes[..2]);
     let new = nodes[1 - old].cluster().node();
     wait("leadership moves", || {
-        common::block(nodes[old].cluster().transfer_leader(new));
+        common::block_on(nodes[old].cluster().transfer_leader(new));
         nodes[old].cluster().leader() == Some(new)
     });
     write(nodes[old].cluster(), "last");

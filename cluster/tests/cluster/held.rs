@@ -3,7 +3,7 @@
 use std::process::Command;
 
 use strowger_cluster::{Cluster, limits};
-use strowger_kit::cluster::{block, founder, write};
+use strowger_kit::cluster::{block_on, founder, write};
 use strowger_port::Table;
 
 fn is_stored(cluster: &Cluster, key: &str) -> bool {
@@ -12,7 +12,7 @@ fn is_stored(cluster: &Cluster, key: &str) -> bool {
 }
 
 #[test]
-fn held_rows_are_written_when_somebody_needs_them() {
+fn buffered_rows_are_flushed_when_needed() {
     let mut node = founder(|_| {});
     let cluster = node.cluster();
     // The first write may share a batch with the bootstrap entries, which are never buffered.
@@ -23,12 +23,12 @@ fn held_rows_are_written_when_somebody_needs_them() {
     assert!(is_stored(cluster, "private-1"), "flushed with a public row");
 
     let reply = write(cluster, "private-2");
-    let copy = block(cluster.copy_rows()).expect("a copy");
+    let copy = block_on(cluster.copy_rows()).expect("a copy");
     assert_eq!(reply, format!("4@{}", copy.position().index));
     assert!(is_stored(cluster, "private-2"), "flushed for a backup");
     drop(copy);
 
-    for _ in 0..limits::HELD_ENTRIES_MAX {
+    for _ in 0..limits::BUFFERED_ENTRIES_MAX {
         write(cluster, "private-3");
     }
     assert!(is_stored(cluster, "private-3"), "flushed at the buffer limit");
@@ -40,19 +40,19 @@ fn held_rows_are_written_when_somebody_needs_them() {
 }
 
 #[test]
-fn held_entries_are_applied_once_after_a_crash() {
+fn buffered_entries_are_applied_once_after_a_crash() {
     let mut node = founder(|_| {});
     for command in ["public", "private-1", "private-2"] {
         write(node.cluster(), command);
     }
     assert!(!is_stored(node.cluster(), "private-1"));
     // A copy of a running node's files is what a crash would leave.
-    let left = tempfile::tempdir().expect("directory");
-    let mut copying = Command::new("cp");
-    copying.arg("-aT").arg(node.dir.path()).arg(left.path());
-    assert!(copying.status().expect("cp runs").success());
+    let crash_image = tempfile::tempdir().expect("directory");
+    let mut cp = Command::new("cp");
+    cp.arg("-aT").arg(node.dir.path()).arg(crash_image.path());
+    assert!(cp.status().expect("cp runs").success());
     node.close();
-    node.dir = left;
+    node.dir = crash_image;
     node.open(|_| {});
     let reply = write(node.cluster(), "public");
     assert!(reply.starts_with("4@"), "{reply}");

@@ -2,7 +2,7 @@
 //! data. Builds that define the open level differently reject each other.
 
 use strowger_cluster::{ClusterConfig, FenceReason, OpenError};
-use strowger_kit::cluster::{Counter, Node, block, cluster_of, leader_of, rows, wait, write};
+use strowger_kit::cluster::{Counter, Node, block_on, cluster_of, leader_of, rows, wait, write};
 
 fn is_too_old(node: &Node) -> bool {
     node.cluster().fence_reason() == Some(FenceReason::TooOld(2))
@@ -10,17 +10,17 @@ fn is_too_old(node: &Node) -> bool {
 
 fn small_log(config: &mut ClusterConfig) {
     config.snapshot_every = 20;
-    config.log_kept = 5;
+    config.log_retained = 5;
 }
 
-fn reopen(node: &mut Node, reads: u32) -> Result<(), OpenError> {
+fn reopen(node: &mut Node, max_level: u32) -> Result<(), OpenError> {
     node.close();
-    node.try_open(small_log, Counter::reading(reads))
+    node.try_open(small_log, Counter::with_max_level(max_level))
 }
 
 /// Starts a build that supports only level 1 on data that needs more. It fails to open, or is fenced when it reaches
 /// the entry.
-fn is_refused(node: &mut Node) {
+fn assert_too_old(node: &mut Node) {
     match reopen(node, 1) {
         Ok(()) => wait("the node fences itself", || is_too_old(node)),
         Err(error) => {
@@ -31,7 +31,7 @@ fn is_refused(node: &mut Node) {
 }
 
 /// Three nodes; one follower supports only level 1.
-fn with_an_older_one() -> (Vec<Node>, usize) {
+fn cluster_with_old_follower() -> (Vec<Node>, usize) {
     let mut nodes = cluster_of(3, small_log);
     let old = (leader_of(&nodes) + 1) % 3;
     reopen(&mut nodes[old], 1).expect("level 1 is supported");
@@ -40,18 +40,18 @@ fn with_an_older_one() -> (Vec<Node>, usize) {
 }
 
 #[test]
-fn older_program_stops_and_newer_one_continues() {
-    let (mut nodes, old) = with_an_older_one();
+fn older_build_halts_and_newer_build_resumes() {
+    let (mut nodes, old) = cluster_with_old_follower();
     let other = (old + 1) % 3;
     write(nodes[other].cluster(), "level=2");
     wait("the old node fences itself", || is_too_old(&nodes[old]));
-    let kept = rows(nodes[old].cluster());
-    let before = kept.contains_key("before") && !kept.contains_key("level");
-    assert!(before, "{kept:?}");
+    let stored = rows(nodes[old].cluster());
+    let halted_before_entry = stored.contains_key("before") && !stored.contains_key("level");
+    assert!(halted_before_entry, "{stored:?}");
     write(nodes[other].cluster(), "after");
     // This happens at every start, because the entry is in its log.
-    is_refused(&mut nodes[old]);
-    is_refused(&mut nodes[old]);
+    assert_too_old(&mut nodes[old]);
+    assert_too_old(&mut nodes[old]);
     reopen(&mut nodes[old], 2).expect("level 2 is supported");
     wait("the node catches up", || rows(nodes[old].cluster()) == rows(nodes[other].cluster()));
     // The rows are at level 2 now, so the older build does not even start.
@@ -63,20 +63,20 @@ fn older_program_stops_and_newer_one_continues() {
 }
 
 #[test]
-fn older_program_refuses_a_newer_snapshot() {
-    let (mut nodes, old) = with_an_older_one();
+fn older_build_rejects_a_newer_snapshot() {
+    let (mut nodes, old) = cluster_with_old_follower();
     nodes[old].close();
     let other = (old + 1) % 3;
     write(nodes[other].cluster(), "level=2");
     let leader = nodes.iter().filter_map(|node| node.cluster.as_ref());
     let mut leader = leader.filter(|cluster| cluster.leader() == Some(cluster.node()));
     let leader = leader.next().expect("a leader");
-    for turn in 0..60 {
-        write(leader, &format!("row-{turn}"));
+    for n in 0..60 {
+        write(leader, &format!("row-{n}"));
     }
-    block(leader.trigger_snapshot());
-    for turn in 0..30 {
-        write(leader, &format!("more-{turn}"));
+    block_on(leader.trigger_snapshot());
+    for n in 0..30 {
+        write(leader, &format!("more-{n}"));
     }
     reopen(&mut nodes[old], 1).expect("the rows are at level 1");
     wait("the old node fences itself", || is_too_old(&nodes[old]));
@@ -96,28 +96,28 @@ fn is_incompatible(node: &Node) -> bool {
 }
 
 #[test]
-fn another_open_level_gets_no_entry_and_may_return_with_the_right_build() {
+fn incompatible_build_gets_no_entries_until_replaced() {
     let mut nodes = cluster_of(3, fingerprint("a"));
     let leader = leader_of(&nodes);
-    let odd = (leader + 1) % 3;
-    nodes[odd].close();
+    let mismatched = (leader + 1) % 3;
+    nodes[mismatched].close();
     write(nodes[leader].cluster(), "meanwhile");
-    nodes[odd].open(fingerprint("b"));
-    wait("the node is rejected", || is_incompatible(&nodes[odd]));
+    nodes[mismatched].open(fingerprint("b"));
+    wait("the node is rejected", || is_incompatible(&nodes[mismatched]));
     wait("the leader reports the incompatible build", || {
         let refused = nodes[leader].cluster().incompatible_nodes();
         refused.iter().any(|(_, build)| build.version == "dev+b")
     });
     write(nodes[leader].cluster(), "after");
-    assert!(!rows(nodes[odd].cluster()).contains_key("meanwhile"));
-    nodes[odd].close();
-    nodes[odd].open(fingerprint("a"));
-    wait("the node catches up", || rows(nodes[odd].cluster()).contains_key("after"));
+    assert!(!rows(nodes[mismatched].cluster()).contains_key("meanwhile"));
+    nodes[mismatched].close();
+    nodes[mismatched].open(fingerprint("a"));
+    wait("the node catches up", || rows(nodes[mismatched].cluster()).contains_key("after"));
     assert_eq!(nodes[leader].cluster().incompatible_nodes(), []);
 }
 
 #[test]
-fn after_a_full_stop_the_build_of_the_majority_wins() {
+fn majority_build_wins_after_a_full_restart() {
     let mut nodes = cluster_of(3, fingerprint("a"));
     write(nodes[0].cluster(), "before");
     nodes.iter_mut().for_each(Node::close);

@@ -5,17 +5,17 @@ use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
 use strowger_cluster::{PeerHandler, RequestPriority};
-use strowger_kit::cluster::{block, cluster_of, wait};
+use strowger_kit::cluster::{block_on, cluster_of, wait};
 use strowger_port::NodeNumber;
 
-const PATIENCE: Duration = Duration::from_secs(10);
+const TIMEOUT: Duration = Duration::from_secs(10);
 
-type Answer = Pin<Box<dyn Future<Output = Result<Vec<u8>, String>> + Send>>;
+type ResponseFuture = Pin<Box<dyn Future<Output = Result<Vec<u8>, String>> + Send>>;
 
 struct Inbox(mpsc::Sender<Vec<u8>>);
 
 impl PeerHandler for Inbox {
-    fn call(&self, _: NodeNumber, _: RequestPriority, body: Vec<u8>) -> Answer {
+    fn call(&self, _: NodeNumber, _: RequestPriority, body: Vec<u8>) -> ResponseFuture {
         Box::pin(async { Ok(body) })
     }
 
@@ -34,13 +34,13 @@ fn first_message_to_a_restarted_node_arrives() {
         let sender = nodes[0].cluster();
         wait("the receiver responds", || {
             let call = sender.call(receiver, RequestPriority::Control, Vec::new(), Duration::from_secs(1));
-            block(call).is_ok()
+            block_on(call).is_ok()
         });
         for number in 0..2 {
             sender.send(receiver, vec![start, number]).expect("queued");
         }
         for number in 0..2 {
-            assert_eq!(messages.recv_timeout(PATIENCE), Ok(vec![start, number]));
+            assert_eq!(messages.recv_timeout(TIMEOUT), Ok(vec![start, number]));
         }
         nodes[2].close();
         nodes[2].open(|_| {});

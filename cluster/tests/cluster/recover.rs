@@ -8,7 +8,7 @@ use strowger_kit::cluster::{Node, cluster_of, rows, voters, wait, write};
 
 /// Removes the last `count` log entries. A crash can do that when the rows already reflect an entry that was durable on
 /// other nodes but not yet on this one.
-fn cut_off(dir: &Path, count: usize) {
+fn truncate_log(dir: &Path, count: usize) {
     let families = ["default", "raft", "state", "crm", "crm_idx", "local"];
     let db = DB::open_cf(&Options::default(), dir.join("store"), families).expect("open");
     let raft = db.cf_handle("raft").expect("family");
@@ -23,7 +23,7 @@ fn cut_off(dir: &Path, count: usize) {
     }
 }
 
-fn recovered(entries_lost: usize) {
+fn assert_recovers(entries_lost: usize) {
     let mut nodes = cluster_of(2, |_| {});
     let keys = ["one", "two", "three", "four"];
     for key in keys {
@@ -34,35 +34,35 @@ fn recovered(entries_lost: usize) {
         node.close();
     }
     let mut survivor: Node = nodes.pop().expect("two");
-    let data = survivor.dir.path().to_owned();
+    let data_dir = survivor.dir.path().to_owned();
     if entries_lost > 0 {
-        cut_off(&data, entries_lost);
+        truncate_log(&data_dir, entries_lost);
     }
-    let found = offline::recover(&data, |_| Vec::new()).expect("recovery succeeds");
-    assert_eq!(found.lost.len(), 1, "{found:?}");
+    let recovery = offline::recover(&data_dir, |_| Vec::new()).expect("recovery succeeds");
+    assert_eq!(recovery.lost.len(), 1, "{recovery:?}");
     // Start it twice: the second start must work with the data that the first has written.
-    for life in ["first", "second"] {
+    for run in ["first", "second"] {
         survivor.open(|config| {
             config.snapshot_every = 5;
-            config.log_kept = 2;
+            config.log_retained = 2;
         });
         let cluster = survivor.cluster();
         wait("the survivor leads as the only voter", || voters(cluster) == 1 && cluster.lease_valid());
-        let kept = rows(cluster);
-        assert!(keys.iter().all(|key| kept.contains_key(*key)), "{kept:?}");
-        for turn in 0..12 {
-            write(cluster, &format!("{life}-{turn}"));
+        let stored = rows(cluster);
+        assert!(keys.iter().all(|key| stored.contains_key(*key)), "{stored:?}");
+        for n in 0..12 {
+            write(cluster, &format!("{run}-{n}"));
         }
         survivor.close();
     }
 }
 
 #[test]
-fn a_survivor_goes_on_with_all_it_has() {
-    recovered(0);
+fn survivor_recovers_with_all_its_data() {
+    assert_recovers(0);
 }
 
 #[test]
-fn a_survivor_whose_rows_are_ahead_of_its_log_goes_on_as_well() {
-    recovered(2);
+fn survivor_recovers_with_rows_ahead_of_its_log() {
+    assert_recovers(2);
 }

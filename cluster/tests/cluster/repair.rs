@@ -4,13 +4,13 @@ use std::cell::RefCell;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use strowger_cluster::repair::{Progress, Repair, RepairError, staging_dir};
-use strowger_kit::cluster::{Counter, Node, block, cluster_of, config, rows, wait, write};
+use strowger_kit::cluster::{Counter, Node, block_on, cluster_of, config, rows, wait, write};
 
-use crate::rot::{flip, scrub};
+use crate::rot::{flip_bit, scrub};
 
 fn repair(node: &Node, progress: &dyn Fn(Progress)) -> Result<Progress, RepairError> {
     let repair = Repair { barrier: b"barrier".to_vec(), check: &|_| Ok(()), progress };
-    block(repair.run(&config(node.dir.path(), node.address)))
+    block_on(repair.run(&config(node.dir.path(), node.address)))
 }
 
 /// Starts the first node, and asserts that it has all rows and counts towards the quorum.
@@ -33,23 +33,23 @@ fn interrupted_repair_resumes() {
         write(nodes[0].cluster(), &format!("row-{row:02}={large}"));
     }
     nodes[0].close();
-    flip(nodes[0].dir.path(), "crm", b"row-20");
+    flip_bit(nodes[0].dir.path(), "crm", b"row-20");
     nodes[0].open(|_| {});
     wait("the scrub fences the node", || scrub(nodes[0].cluster()).is_err() && nodes[0].cluster().fence_reason().is_some());
     nodes[0].close();
 
-    let seen = RefCell::new(Vec::new());
+    let reports = RefCell::new(Vec::new());
     let progress = |progress| {
-        seen.borrow_mut().push(progress);
-        assert_ne!(seen.borrow().len(), 2, "the interruption");
+        reports.borrow_mut().push(progress);
+        assert_ne!(reports.borrow().len(), 2, "the interruption");
     };
     assert!(catch_unwind(AssertUnwindSafe(|| repair(&nodes[0], &progress))).is_err());
     assert!(nodes[0].try_open(|_| {}, Counter::default()).is_err(), "still fenced");
     write(nodes[1].cluster(), "meanwhile");
-    let done = repair(&nodes[0], &progress).expect("repaired");
-    let seen: Vec<Progress> = seen.take();
-    assert_eq!(seen[0].index, done.index, "the same snapshot");
-    assert!(seen.is_sorted_by(|a, b| a.rows < b.rows), "{seen:?}");
+    let final_progress = repair(&nodes[0], &progress).expect("repaired");
+    let reports: Vec<Progress> = reports.take();
+    assert_eq!(reports[0].index, final_progress.index, "the same snapshot");
+    assert!(reports.is_sorted_by(|a, b| a.rows < b.rows), "{reports:?}");
     assert_repaired(&mut nodes);
 }
 

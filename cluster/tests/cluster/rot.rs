@@ -12,7 +12,7 @@ use strowger_port::encoding::strict;
 use strowger_port::{Outcome, Proposer, Table};
 
 /// Flips one bit in the value of the last key of `family` that contains `part`.
-pub fn flip(dir: &Path, family: &str, part: &[u8]) {
+pub fn flip_bit(dir: &Path, family: &str, part: &[u8]) {
     let families = ["default", "raft", "state", "crm", "crm_idx", "local"];
     let db = DB::open_cf(&Options::default(), dir.join("store"), families).expect("open");
     let handle = db.cf_handle(family).expect("family");
@@ -26,34 +26,34 @@ pub fn flip(dir: &Path, family: &str, part: &[u8]) {
 }
 
 #[test]
-fn damaged_row_fences_off_only_its_node() {
+fn corrupt_row_fences_only_its_node() {
     let mut nodes = cluster_of(3, |_| {});
     write(nodes[0].cluster(), "victim=precious");
-    let rotten = (leader_of(&nodes) + 1) % 3;
-    wait("the node has the row", || common::rows(nodes[rotten].cluster()).len() == 1);
-    nodes[rotten].close();
-    flip(nodes[rotten].dir.path(), "crm", b"victim");
-    nodes[rotten].open(|_| {});
-    let bad = nodes[rotten].cluster();
-    assert_eq!(bad.rows().get(Table::Call, b"victim"), Some(b"precious".to_vec()));
-    assert_eq!(bad.rows().get(Table::Cdr, b"victim"), None, "a corrupt row is not served");
-    assert!(bad.read_guard().is_cancelled(), "before the read returns");
-    let proposal = bad.propose(b"nothing-found".to_vec(), Duration::from_millis(100));
-    assert_eq!(common::block(proposal), Outcome::NoQuorum);
-    let rows = bad.rows();
+    let corrupt = (leader_of(&nodes) + 1) % 3;
+    wait("the node has the row", || common::rows(nodes[corrupt].cluster()).len() == 1);
+    nodes[corrupt].close();
+    flip_bit(nodes[corrupt].dir.path(), "crm", b"victim");
+    nodes[corrupt].open(|_| {});
+    let corrupt_node = nodes[corrupt].cluster();
+    assert_eq!(corrupt_node.rows().get(Table::Call, b"victim"), Some(b"precious".to_vec()));
+    assert_eq!(corrupt_node.rows().get(Table::Cdr, b"victim"), None, "a corrupt row is not served");
+    assert!(corrupt_node.read_guard().is_cancelled(), "before the read returns");
+    let proposal = corrupt_node.propose(b"nothing-found".to_vec(), Duration::from_millis(100));
+    assert_eq!(common::block_on(proposal), Outcome::NoQuorum);
+    let rows = corrupt_node.rows();
     let job = std::thread::spawn(move || {
         strict::enable();
         rows.scan(Table::Cdr, b"", None, 10)
     });
     assert!(job.join().is_err(), "a strict reader unwinds instead of seeing an empty page");
-    wait("the node fences itself", || matches!(bad.fence_reason(), Some(FenceReason::Store(_))));
-    assert!(!bad.lease_valid());
-    let other = nodes[(rotten + 1) % 3].cluster();
+    wait("the node fences itself", || matches!(corrupt_node.fence_reason(), Some(FenceReason::Store(_))));
+    assert!(!corrupt_node.lease_valid());
+    let other = nodes[(corrupt + 1) % 3].cluster();
     write(other, "goes-on");
-    wait("the peer reports the cause", || other.unavailable_nodes().get(&bad.node()) == bad.unavailable().as_ref());
-    nodes[rotten].close();
-    let reopened = nodes[rotten].try_open(|_| {}, common::Counter::default());
-    assert!(matches!(reopened, Err(OpenError::StillFenced(why)) if why.starts_with("SW0401")));
+    wait("the peer reports the cause", || other.unavailable_nodes().get(&corrupt_node.node()) == corrupt_node.unavailable().as_ref());
+    nodes[corrupt].close();
+    let reopened = nodes[corrupt].try_open(|_| {}, common::Counter::default());
+    assert!(matches!(reopened, Err(OpenError::StillFenced(reason)) if reason.starts_with("SW0401")));
 }
 
 /// Runs a full scrub pass.
@@ -69,18 +69,18 @@ fn scrub_does_not_fence_a_node_that_quorum_depends_on() {
     write(node.cluster(), "victim=precious");
     scrub(node.cluster()).expect("intact");
     node.close();
-    flip(node.dir.path(), "crm", b"victim");
+    flip_bit(node.dir.path(), "crm", b"victim");
     node.open(|_| {});
     assert!(scrub(node.cluster()).is_err_and(|error| error.is_corruption()));
     write(node.cluster(), "goes-on");
 }
 
 #[test]
-fn a_flipped_bit_in_the_log_is_named_at_start() {
+fn bit_flip_in_the_log_is_reported_at_startup() {
     let mut node = common::founder(|_| {});
     write(node.cluster(), "entry");
     node.close();
-    flip(node.dir.path(), "raft", b"l");
+    flip_bit(node.dir.path(), "raft", b"l");
     let config = common::config(node.dir.path(), node.address);
     let opened = Cluster::open(config, common::Counter::default());
     let error = opened.err().expect("refused").to_string();

@@ -6,25 +6,25 @@ use strowger_kit::cluster::{child, cluster_of, leader_of, rows, wait, write};
 
 fn small_log(config: &mut ClusterConfig) {
     config.snapshot_every = 20;
-    config.log_kept = 5;
+    config.log_retained = 5;
 }
 
 #[test]
 #[ignore = "make test, as a child process of other tests"]
 fn child_node() {
-    child::body(small_log);
+    child::run_child(small_log);
 }
 
 /// Three nodes, one of which is stopped and lags behind the start of the log.
-fn with_one_far_behind() -> (Vec<common::Node>, usize) {
+fn cluster_with_lagging_node() -> (Vec<common::Node>, usize) {
     let mut nodes = cluster_of(3, small_log);
     write(nodes[0].cluster(), "gone-later=old");
-    let late = (leader_of(&nodes) + 1) % 3;
-    nodes[late].close();
-    let writer = (late + 1) % 3;
+    let lagging = (leader_of(&nodes) + 1) % 3;
+    nodes[lagging].close();
+    let writer = (lagging + 1) % 3;
     let large = "x".repeat(20_000);
-    for turn in 0..150 {
-        write(nodes[writer].cluster(), &format!("row-{turn:03}={large}"));
+    for n in 0..150 {
+        write(nodes[writer].cluster(), &format!("row-{n:03}={large}"));
     }
     write(nodes[writer].cluster(), "gone-later=new");
     let leader = nodes
@@ -32,63 +32,63 @@ fn with_one_far_behind() -> (Vec<common::Node>, usize) {
         .filter_map(|node| node.cluster.as_ref())
         .find(|cluster| cluster.leader() == Some(cluster.node()))
         .expect("a leader");
-    common::block(leader.trigger_snapshot());
+    common::block_on(leader.trigger_snapshot());
     // The log is purged after the snapshot is taken; a few more entries give it time for that.
-    for turn in 0..30 {
-        write(nodes[writer].cluster(), &format!("more-{turn:03}"));
+    for n in 0..30 {
+        write(nodes[writer].cluster(), &format!("more-{n:03}"));
     }
-    (nodes, late)
+    (nodes, lagging)
 }
 
 #[test]
-fn a_node_far_behind_gets_a_snapshot() {
-    let (mut nodes, late) = with_one_far_behind();
-    nodes[late].open(small_log);
-    let other = (late + 1) % 3;
-    let guard = nodes[late].cluster().read_guard();
-    let is_before_snapshot = nodes[late].cluster().stats().snapshots_begun == 0;
-    wait("the node has the same rows", || rows(nodes[late].cluster()) == rows(nodes[other].cluster()));
+fn lagging_node_gets_a_snapshot() {
+    let (mut nodes, lagging) = cluster_with_lagging_node();
+    nodes[lagging].open(small_log);
+    let other = (lagging + 1) % 3;
+    let guard = nodes[lagging].cluster().read_guard();
+    let is_before_snapshot = nodes[lagging].cluster().stats().snapshots_started == 0;
+    wait("the node has the same rows", || rows(nodes[lagging].cluster()) == rows(nodes[other].cluster()));
     // One snapshot is enough. If the leader purges more of its log meanwhile, a second one
     // follows. A snapshot is counted after its rows can be read.
-    wait("a snapshot was installed", || nodes[late].cluster().stats().snapshots_installed > 0);
-    let figures = nodes[late].cluster().stats();
-    assert!(figures.snapshots_begun >= figures.snapshots_installed);
+    wait("a snapshot was installed", || nodes[lagging].cluster().stats().snapshots_installed > 0);
+    let stats = nodes[lagging].cluster().stats();
+    assert!(stats.snapshots_started >= stats.snapshots_installed);
     assert!(guard.is_cancelled() || !is_before_snapshot, "reads that overlap the installation are invalidated");
     wait("the node is available again", || {
-        nodes[late].cluster().unavailable().is_none() && !nodes[late].cluster().read_guard().is_cancelled()
+        nodes[lagging].cluster().unavailable().is_none() && !nodes[lagging].cluster().read_guard().is_cancelled()
     });
     let secrets = |node: usize| nodes[node].cluster().rows().secrets_version();
-    assert!(secrets(late) > Some(0), "a snapshot may have other secrets");
+    assert!(secrets(lagging) > Some(0), "a snapshot may have other secrets");
     assert_eq!(secrets(other), Some(0), "no entry has written one");
-    write(nodes[late].cluster(), "goes-on");
-    nodes[late].close();
-    nodes[late].open(small_log);
-    wait("the row survives a restart", || rows(nodes[late].cluster()).contains_key("goes-on"));
+    write(nodes[lagging].cluster(), "goes-on");
+    nodes[lagging].close();
+    nodes[lagging].open(small_log);
+    wait("the row survives a restart", || rows(nodes[lagging].cluster()).contains_key("goes-on"));
 }
 
 #[test]
-fn killed_installation_is_finished_at_next_start() {
-    let (mut nodes, late) = with_one_far_behind();
-    let (dir, address) = (nodes[late].dir.path().to_owned(), nodes[late].address);
+fn interrupted_installation_resumes_at_next_start() {
+    let (mut nodes, lagging) = cluster_with_lagging_node();
+    let (dir, address) = (nodes[lagging].dir.path().to_owned(), nodes[lagging].address);
     let crash = [("STROWGER_CRASH_POINT", "install")];
     let mut process = child::spawn("snapshot::child_node", &dir, address, &crash);
-    child::is_up(&mut process);
+    child::wait_until_up(&mut process);
     let status = process.wait().expect("wait");
     assert!(!status.success(), "the child aborted at the crash point");
-    nodes[late].open(small_log);
-    assert!(rows(nodes[late].cluster()).contains_key("gone-later"), "the rows were complete before the node was open");
-    let other = (late + 1) % 3;
-    wait("the node has the same rows", || rows(nodes[late].cluster()) == rows(nodes[other].cluster()));
-    write(nodes[late].cluster(), "goes-on");
+    nodes[lagging].open(small_log);
+    assert!(rows(nodes[lagging].cluster()).contains_key("gone-later"), "the rows were complete before the node was open");
+    let other = (lagging + 1) % 3;
+    wait("the node has the same rows", || rows(nodes[lagging].cluster()) == rows(nodes[other].cluster()));
+    write(nodes[lagging].cluster(), "goes-on");
 }
 
 #[test]
 fn lost_snapshot_file_is_reported_at_start() {
-    let (nodes, late) = with_one_far_behind();
-    let (dir, address) = (nodes[late].dir.path().to_owned(), nodes[late].address);
+    let (nodes, lagging) = cluster_with_lagging_node();
+    let (dir, address) = (nodes[lagging].dir.path().to_owned(), nodes[lagging].address);
     let crash = [("STROWGER_CRASH_POINT", "install")];
     let mut process = child::spawn("snapshot::child_node", &dir, address, &crash);
-    child::is_up(&mut process);
+    child::wait_until_up(&mut process);
     process.wait().expect("wait");
     std::fs::remove_file(dir.join("snapshot.received")).expect("the file exists");
     let mut config = common::config(&dir, address);

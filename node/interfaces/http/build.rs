@@ -8,11 +8,11 @@ use std::{env, fs, io};
 const VENDOR: &str = "../../web/vendor";
 const ENTRY_POINTS: [&str; 4] = ["htm.js", "jssip.js", "lucide.js", "preact.js"];
 /// Environment variable pointing to a preinstalled `node_modules`, for builds without npm or network access.
-const OFFLINE: &str = "STROWGER_NODE_MODULES";
+const NODE_MODULES_VAR: &str = "STROWGER_NODE_MODULES";
 
 fn main() {
     println!("cargo::rerun-if-changed={VENDOR}");
-    println!("cargo::rerun-if-env-changed={OFFLINE}");
+    println!("cargo::rerun-if-env-changed={NODE_MODULES_VAR}");
     if let Err(error) = bundle() {
         println!("cargo::error=cannot bundle the web pages' libraries: {error}");
     }
@@ -26,8 +26,8 @@ fn bundle() -> io::Result<()> {
     for name in ENTRY_POINTS.iter().chain(&["package.json", "package-lock.json"]) {
         fs::copy(Path::new(VENDOR).join(name), work.join(name))?;
     }
-    let modules = match env::var_os(OFFLINE).filter(|path| !path.is_empty()) {
-        Some(path) => verified(path.into(), &work)?,
+    let modules = match env::var_os(NODE_MODULES_VAR).filter(|path| !path.is_empty()) {
+        Some(path) => verify_modules(path.into(), &work)?,
         None => install(&work)?,
     };
     // The native binary, so that an offline build needs no Node.js either.
@@ -55,13 +55,13 @@ fn install(work: &Path) -> io::Result<PathBuf> {
             io::ErrorKind::NotFound => "npm is missing. Install it (apt install npm)".to_owned(),
             _ => format!("{error}. Check the connection to the npm registry"),
         };
-        io::Error::other(format!("{cause}, or set {OFFLINE} as docs/getting-started/installation.md describes"))
+        io::Error::other(format!("{cause}, or set {NODE_MODULES_VAR} as docs/getting-started/installation.md describes"))
     })?;
     Ok(work.join("node_modules"))
 }
 
 /// Rejects a directory that was installed from a different lockfile.
-fn verified(modules: PathBuf, work: &Path) -> io::Result<PathBuf> {
+fn verify_modules(modules: PathBuf, work: &Path) -> io::Result<PathBuf> {
     let locked = fs::read_to_string(work.join("package-lock.json"))?;
     let installed = fs::read_to_string(modules.join(".package-lock.json")).unwrap_or_default();
     let hashes = installed.lines().filter(|line| line.contains("integrity"));
@@ -70,7 +70,7 @@ fn verified(modules: PathBuf, work: &Path) -> io::Result<PathBuf> {
         return Ok(modules);
     }
     Err(io::Error::other(format!(
-        "{OFFLINE} is {}, but must be the absolute path of the node_modules that `npm ci` creates from this \
+        "{NODE_MODULES_VAR} is {}, but must be the absolute path of the node_modules that `npm ci` creates from this \
          commit's node/web/vendor",
         modules.display()
     )))

@@ -16,10 +16,10 @@ use strowger_tests::poll::DEADLINE;
 use tokio_tungstenite::tungstenite::Message;
 
 use super::markers::requests::Values;
-use super::{Bench, Reader, SITE, bench, text_at, upload};
+use super::{Bench, EventStream, SITE, bench, text_at, upload};
 
 /// A second queue with its own agent.
-const MORE: &str = r#"[[queue]]
+const SALES_QUEUE: &str = r#"[[queue]]
 name = "sales"
 [[agent]]
 id = "b1"
@@ -28,7 +28,7 @@ queues = ["sales"]
 "#;
 
 /// An agent who is always signed in, with a static contact.
-pub(super) const AT_WORK: &str = r#"[[agent]]
+pub(super) const STATIC_AGENT: &str = r#"[[agent]]
 id = "c1"
 contact = "sip:c1@127.0.0.60:6060"
 queues = ["main"]
@@ -52,23 +52,23 @@ qualify_s = 0
 
 impl Bench {
     async fn with_site() -> Self {
-        Self::with_agent("").await
+        Self::with_extra_config("").await
     }
 
-    async fn with_agent(agent: &str) -> Self {
+    async fn with_extra_config(extra: &str) -> Self {
         let bench = bench().await;
-        let site = format!("{SITE}{MORE}{agent}");
-        let applied = upload(&site, &[], false);
-        let (status, _, text) = bench.ask("POST", "/v1/site", Some(&applied)).await;
+        let site = format!("{SITE}{SALES_QUEUE}{extra}");
+        let body = upload(&site, &[], false);
+        let (status, _, text) = bench.request("POST", "/v1/site", Some(&body)).await;
         assert_eq!(status, 200, "{text}");
         bench
     }
 
     /// Creates a token.
-    pub(super) async fn token(&self, wish: Value) -> String {
-        let (status, made, text) = self.ask("POST", "/v1/tokens", Some(&wish)).await;
-        assert_eq!(status, 200, "{wish}: {text}");
-        text_at(&made, "/token").to_owned()
+    pub(super) async fn token(&self, request: Value) -> String {
+        let (status, created, text) = self.request("POST", "/v1/tokens", Some(&request)).await;
+        assert_eq!(status, 200, "{request}: {text}");
+        text_at(&created, "/token").to_owned()
     }
 
     /// A call from extension 1003 to the queue main.
@@ -92,9 +92,9 @@ impl Bench {
             called: None,
             checkpoint: None,
             replaces: None,
-            known_as: Vec::new(),
+            external_numbers: Vec::new(),
             data: Default::default(),
-            is_stranger: false,
+            is_guest: false,
             received_at: None,
             source: None,
             ack: Default::default(),
@@ -112,23 +112,23 @@ impl Bench {
     }
 
     /// The first leg whose role matches `predicate`.
-    pub(super) fn leg(&self, call: CallId, is_meant: impl Fn(&LegRole) -> bool) -> LegId {
+    pub(super) fn leg(&self, call: CallId, predicate: impl Fn(&LegRole) -> bool) -> LegId {
         let legs = self.context.state.read().calls[&call].legs.clone();
-        let found = legs.iter().find(|leg| is_meant(&leg.role));
+        let found = legs.iter().find(|leg| predicate(&leg.role));
         found.expect("matching leg").id
     }
 
     /// The caller cancels an unanswered call.
-    pub(super) async fn caller_leaves(&self, call: CallId) {
-        let hangs_up = Observation::LegEnded {
+    pub(super) async fn caller_cancels(&self, call: CallId) {
+        let hangup = Observation::LegEnded {
             leg: self.leg(call, |role| *role == LegRole::Caller),
             sip_call_id: "x".to_owned(),
             cause: Cause::CANCELLED,
             forward: Vec::new(),
-            other_than: None,
+            failed_address: None,
             quality: None,
         };
-        self.observe(call, vec![hangs_up]).await;
+        self.observe(call, vec![hangup]).await;
     }
 
     /// Proposes observations for a call.
@@ -141,8 +141,8 @@ impl Bench {
 
     /// The HTTP status and error code of a request made with `token`.
     pub(super) async fn status(&self, token: &str, method: &str, path: &str, body: &Value) -> (u16, String) {
-        let answer = self.ask_as(Some(token), method, path, Some(body)).await;
-        (answer.0, text_at(&answer.1, "/error/code").to_owned())
+        let response = self.request_as(Some(token), method, path, Some(body)).await;
+        (response.0, text_at(&response.1, "/error/code").to_owned())
     }
 }
 
@@ -171,7 +171,7 @@ fn request(values: &Values, operation: &'static Operation) -> (String, Value) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_role_may_use_what_the_table_says() {
+async fn permission_table_is_enforced_for_every_role() {
     let bench = Bench::with_site().await;
     let limited = AccessScope::Queues([QueueName::from("main")].into(), std::sync::Arc::default());
     let tokens = [
@@ -188,15 +188,15 @@ async fn every_role_may_use_what_the_table_says() {
         (json!({"role": "admin"}), Role::Admin, AccessScope::Everything),
     ];
     let values = Values::new(|name| {
-        let known =
+        let fixtures =
             json!({"agent": "a1", "queue": "main", "extension": "1001", "lent_agent": "a1", "spare_queue": "main"});
-        known[name].as_str().unwrap_or("nothing").to_owned()
+        fixtures[name].as_str().unwrap_or("nothing").to_owned()
     });
-    let mut refused = 0;
-    for (wish, role, scope) in tokens {
-        let token = bench.token(wish.clone()).await;
+    let mut forbidden = 0;
+    for (params, role, scope) in tokens {
+        let token = bench.token(params.clone()).await;
         // Skip the backup, whose response is binary.
-        let is_text = |one: &&Operation| role != Role::Admin || one.name != "backup";
+        let is_text = |operation: &&Operation| role != Role::Admin || operation.name != "backup";
         for operation in permissions::all().filter(is_text) {
             // Metrics are public on loopback. The customer is not on a live call, so scoped tokens cannot see it.
             let is_open = operation.path == "/metrics";
@@ -205,64 +205,64 @@ async fn every_role_may_use_what_the_table_says() {
             let (path, body) = request(&values, operation);
             let (status, code) = bench.status(&token, operation.method, &path, &body).await;
             let permitted = is_open || (operation.permits(role, &scope) && !is_hidden);
-            let what = format!("{wish} {} {path} {:?}", operation.method, operation.command);
+            let label = format!("{params} {} {path} {:?}", operation.method, operation.command);
             if permitted {
-                assert!(![401, 403].contains(&status), "{what}: {status} {code}");
+                assert!(![401, 403].contains(&status), "{label}: {status} {code}");
             } else {
-                assert_eq!((status, code.as_str()), (403, "SW0650"), "{what}");
-                refused += 1;
+                assert_eq!((status, code.as_str()), (403, "SW0650"), "{label}");
+                forbidden += 1;
             }
         }
     }
-    for operation in permissions::all().filter(|one| one.path != "/metrics") {
+    for operation in permissions::all().filter(|operation| operation.path != "/metrics") {
         let (path, body) = request(&values, operation);
         let (status, code) = bench.status("wrong", operation.method, &path, &body).await;
         assert_eq!((status, code.as_str()), (401, "SW0601"), "{path}");
     }
-    let metrics = bench.ask("GET", "/metrics", None).await.2;
-    let counted = metrics.lines().filter_map(|line| {
+    let metrics = bench.request("GET", "/metrics", None).await.2;
+    let counts = metrics.lines().filter_map(|line| {
         let rest = line.strip_prefix("strowger_forbidden_total{")?;
         rest.split_once(' ')?.1.parse::<u64>().ok()
     });
-    assert_eq!(counted.sum::<u64>(), refused);
+    assert_eq!(counts.sum::<u64>(), forbidden);
     bench.context.stop.cancel();
 }
 
 #[test]
-fn only_agents_have_grants_of_their_own() {
-    for one in permissions::all() {
+fn only_agent_role_has_own_grants() {
+    for operation in permissions::all() {
         for role in [Role::Supervisor, Role::Reader] {
-            assert_ne!(one.grant(role), Grant::Own, "{one:?}");
+            assert_ne!(operation.grant(role), Grant::Own, "{operation:?}");
         }
-        let agent = one.grant(Role::Agent);
-        assert!([Grant::No, Grant::Yes, Grant::Own].contains(&agent), "{one:?}");
+        let agent = operation.grant(Role::Agent);
+        assert!([Grant::No, Grant::Yes, Grant::Own].contains(&agent), "{operation:?}");
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn limited_tokens_see_and_change_only_their_part() {
+async fn scoped_tokens_only_access_their_scope() {
     let bench = Bench::with_site().await;
     let names = |list: &Value, field: &str| -> Vec<String> {
         let list = list.as_array().into_iter().flatten();
-        list.map(|one| text_at(one, field).to_owned()).collect()
+        list.map(|entry| text_at(entry, field).to_owned()).collect()
     };
     let agent = bench.token(json!({"role": "agent", "agent": "a1"})).await;
-    let wish = json!({"role": "supervisor", "queues": ["sales"]});
-    let leader = bench.token(wish).await;
-    for (token, own, other) in [(&agent, "a1", "b1"), (&leader, "b1", "a1")] {
-        let (_, agents, _) = bench.ask_as(Some(token), "GET", "/v1/agents", None).await;
-        assert_eq!(names(&agents, "/id"), [own]);
-        for (who, wanted) in [(own, 200), (other, 403)] {
-            let path = format!("/v1/agents/{who}");
-            assert_eq!(bench.status(token, "GET", &path, &Value::Null).await.0, wanted);
-            let sign_in = json!({"id": "x", "type": "agent_sign_in", "agent": who});
-            let given = bench.status(token, "POST", "/v1/commands", &sign_in).await;
-            assert_eq!(given.0, wanted, "{who}");
+    let request = json!({"role": "supervisor", "queues": ["sales"]});
+    let supervisor = bench.token(request).await;
+    for (token, in_scope, out_of_scope) in [(&agent, "a1", "b1"), (&supervisor, "b1", "a1")] {
+        let (_, agents, _) = bench.request_as(Some(token), "GET", "/v1/agents", None).await;
+        assert_eq!(names(&agents, "/id"), [in_scope]);
+        for (agent_id, expected) in [(in_scope, 200), (out_of_scope, 403)] {
+            let path = format!("/v1/agents/{agent_id}");
+            assert_eq!(bench.status(token, "GET", &path, &Value::Null).await.0, expected);
+            let sign_in = json!({"id": "x", "type": "agent_sign_in", "agent": agent_id});
+            let response = bench.status(token, "POST", "/v1/commands", &sign_in).await;
+            assert_eq!(response.0, expected, "{agent_id}");
         }
     }
-    let (_, queues, _) = bench.ask_as(Some(&leader), "GET", "/v1/queues", None).await;
+    let (_, queues, _) = bench.request_as(Some(&supervisor), "GET", "/v1/queues", None).await;
     assert_eq!(names(&queues, "/name"), ["sales"]);
-    let (_, overview, _) = bench.ask_as(Some(&leader), "GET", "/v1/overview", None).await;
+    let (_, overview, _) = bench.request_as(Some(&supervisor), "GET", "/v1/overview", None).await;
     assert_eq!(names(&overview["figures"], "/name"), ["sales"]);
     let agents = overview["agents"].as_object().expect("by state").values();
     assert_eq!(agents.filter_map(Value::as_u64).sum::<u64>(), 1);
@@ -270,88 +270,88 @@ async fn limited_tokens_see_and_change_only_their_part() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn calls_and_customers_are_seen_by_those_concerned() {
-    let bench = Bench::with_agent(AT_WORK).await;
-    let own = bench.token(json!({"role": "agent", "agent": "c1"})).await;
-    let other = bench.token(json!({"role": "agent", "agent": "a1"})).await;
-    let wish = |queue: &str| json!({"role": "supervisor", "queues": [queue]});
-    let leader = bench.token(wish("main")).await;
-    let stranger = bench.token(wish("sales")).await;
+async fn calls_and_customers_are_visible_only_in_scope() {
+    let bench = Bench::with_extra_config(STATIC_AGENT).await;
+    let agent = bench.token(json!({"role": "agent", "agent": "c1"})).await;
+    let other_agent = bench.token(json!({"role": "agent", "agent": "a1"})).await;
+    let request = |queue: &str| json!({"role": "supervisor", "queues": [queue]});
+    let supervisor = bench.token(request("main")).await;
+    let outsider = bench.token(request("sales")).await;
     let call = bench.call().await;
-    let known = json!({"name": "Ann"});
-    assert_eq!(bench.ask("PUT", "/v1/customers/C1", Some(&known)).await.0, 200);
-    let with = json!({"id": "x", "type": "call_customer", "call": call.to_string(),
+    let customer = json!({"name": "Ann"});
+    assert_eq!(bench.request("PUT", "/v1/customers/C1", Some(&customer)).await.0, 200);
+    let link = json!({"id": "x", "type": "call_customer", "call": call.to_string(),
         "customer": "C1"});
-    assert_eq!(bench.ask("POST", "/v1/commands", Some(&with)).await.0, 200);
+    assert_eq!(bench.request("POST", "/v1/commands", Some(&link)).await.0, 200);
 
     let null = Value::Null;
-    let card = "/v1/customers/C1";
-    assert_eq!(bench.status(&own, "GET", card, &null).await.0, 403, "hidden while the call is ringing");
+    let customer_path = "/v1/customers/C1";
+    assert_eq!(bench.status(&agent, "GET", customer_path, &null).await.0, 403, "hidden while the call is ringing");
     bench.agent_answers(call).await;
     let hang_up = json!({"id": "x", "type": "call_hangup", "call": call.to_string()});
-    for (token, sees) in [(&other, false), (&stranger, false), (&leader, true), (&own, true)] {
-        let (_, calls, text) = bench.ask_as(Some(token), "GET", "/v1/calls", None).await;
-        assert_eq!(calls.as_array().map(Vec::len), Some(usize::from(sees)), "{text}");
-        let wanted = if sees { 200 } else { 403 };
+    for (token, is_visible) in [(&other_agent, false), (&outsider, false), (&supervisor, true), (&agent, true)] {
+        let (_, calls, text) = bench.request_as(Some(token), "GET", "/v1/calls", None).await;
+        assert_eq!(calls.as_array().map(Vec::len), Some(usize::from(is_visible)), "{text}");
+        let expected = if is_visible { 200 } else { 403 };
         let path = format!("/v1/calls/{call}");
-        assert_eq!(bench.status(token, "GET", &path, &null).await.0, wanted);
-        assert_eq!(bench.status(token, "GET", card, &null).await.0, wanted);
+        assert_eq!(bench.status(token, "GET", &path, &null).await.0, expected);
+        assert_eq!(bench.status(token, "GET", customer_path, &null).await.0, expected);
     }
-    let ended = bench.status(&other, "POST", "/v1/commands", &hang_up).await;
-    assert_eq!(ended.0, 403);
-    let ended = bench.status(&own, "POST", "/v1/commands", &hang_up).await;
-    assert_eq!(ended.0, 200);
+    let response = bench.status(&other_agent, "POST", "/v1/commands", &hang_up).await;
+    assert_eq!(response.0, 403);
+    let response = bench.status(&agent, "POST", "/v1/commands", &hang_up).await;
+    assert_eq!(response.0, 200);
     bench.context.stop.cancel();
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn mailboxes_are_open_to_those_who_may_hear_them() {
-    let bench = Bench::with_agent(MAILBOXES).await;
-    let leader = |queue: &str| json!({"role": "supervisor", "queues": [queue]});
+async fn mailbox_access_follows_token_scope() {
+    let bench = Bench::with_extra_config(MAILBOXES).await;
+    let supervisor = |queue: &str| json!({"role": "supervisor", "queues": [queue]});
     let agent = |id: &str| json!({"role": "agent", "agent": id});
-    for (wish, wanted) in [
+    for (request, expected) in [
         (agent("a1"), vec!["1001"]),
         (agent("b1"), vec![]),
-        (leader("main"), vec!["main"]),
-        (leader("sales"), vec![]),
+        (supervisor("main"), vec!["main"]),
+        (supervisor("sales"), vec![]),
         (json!({"role": "supervisor"}), vec!["main"]),
         // Last, since it renews the admin token.
         (json!({"role": "admin"}), vec!["1001", "main"]),
     ] {
-        let token = bench.token(wish.clone()).await;
-        let (_, listed, text) = bench.ask_as(Some(&token), "GET", "/v1/mailboxes", None).await;
+        let token = bench.token(request.clone()).await;
+        let (_, listed, text) = bench.request_as(Some(&token), "GET", "/v1/mailboxes", None).await;
         let listed = listed.as_array().expect("a list").iter();
-        let names: Vec<&str> = listed.map(|one| text_at(one, "/name")).collect();
-        assert_eq!(names, wanted, "{wish}: {text}");
+        let names: Vec<&str> = listed.map(|mailbox| text_at(mailbox, "/name")).collect();
+        assert_eq!(names, expected, "{request}: {text}");
         for name in ["1001", "main"] {
             let path = format!("/v1/mailboxes/{name}");
             let (status, _) = bench.status(&token, "GET", &path, &Value::Null).await;
-            let is_open = wanted.contains(&name);
-            assert_eq!(status, if is_open { 200 } else { 404 }, "{wish}: {name}");
+            let is_visible = expected.contains(&name);
+            assert_eq!(status, if is_visible { 200 } else { 404 }, "{request}: {name}");
         }
     }
     bench.context.stop.cancel();
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_record_is_shown_to_those_concerned() {
+async fn cdr_is_visible_only_in_scope() {
     let bench = Bench::with_site().await;
-    let wish = |queue: &str| json!({"role": "reader", "queues": [queue]});
-    let reader = bench.token(wish("main")).await;
-    let stranger = bench.token(wish("sales")).await;
+    let request = |queue: &str| json!({"role": "reader", "queues": [queue]});
+    let reader = bench.token(request("main")).await;
+    let outsider = bench.token(request("sales")).await;
     let call = bench.call().await;
     let path = format!("/v1/cdrs/{call}");
-    let (status, _, text) = bench.ask("GET", &path, None).await;
+    let (status, _, text) = bench.request("GET", &path, None).await;
     assert!(status == 404 && text.contains("the call is in progress"), "{text}");
-    bench.caller_leaves(call).await;
+    bench.caller_cancels(call).await;
 
-    let (status, record, text) = bench.ask_as(Some(&reader), "GET", &path, None).await;
+    let (status, record, text) = bench.request_as(Some(&reader), "GET", &path, None).await;
     assert_eq!(status, 200, "{text}");
     assert_eq!(text_at(&record, "/call"), call.to_string());
     assert_eq!(text_at(&record, "/segments/0/kind"), "queue");
-    let by_itself = format!("/v1/cdrs/{}", text_at(&record, "/id"));
-    assert_eq!(bench.ask("GET", &by_itself, None).await.1, record);
-    for (token, path) in [(&stranger, &*path), (&reader, "/v1/cdrs/nothing")] {
+    let by_cdr_id = format!("/v1/cdrs/{}", text_at(&record, "/id"));
+    assert_eq!(bench.request("GET", &by_cdr_id, None).await.1, record);
+    for (token, path) in [(&outsider, &*path), (&reader, "/v1/cdrs/nothing")] {
         let (status, code) = bench.status(token, "GET", path, &Value::Null).await;
         assert_eq!((status, code.as_str()), (404, "SW0602"), "{path}");
     }
@@ -359,152 +359,152 @@ async fn a_record_is_shown_to_those_concerned() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn agents_take_back_only_callers_whom_they_hold() {
-    let bench = Bench::with_agent(AT_WORK).await;
-    let own = bench.token(json!({"role": "agent", "agent": "c1"})).await;
+async fn agent_can_reconnect_only_own_consultation() {
+    let bench = Bench::with_extra_config(STATIC_AGENT).await;
+    let token = bench.token(json!({"role": "agent", "agent": "c1"})).await;
     let call = bench.call().await;
     bench.agent_answers(call).await;
     let caller = bench.leg(call, |role| *role == LegRole::Caller);
     let agent = bench.leg(call, |role| matches!(role, LegRole::Agent(_)));
-    let dials = |leg: LegId, digits: &str| Observation::Dialled { leg, digits: digits.to_owned() };
-    let back = json!({"id": "x", "type": "call_reconnect", "call": call.to_string()});
+    let dial = |leg: LegId, digits: &str| Observation::Dialled { leg, digits: digits.to_owned() };
+    let reconnect = json!({"id": "x", "type": "call_reconnect", "call": call.to_string()});
     // First the caller puts the agent on hold, then vice versa.
-    let first = vec![answered(caller), dials(caller, "*2")];
-    let second = vec![dials(caller, ""), dials(agent, "*2")];
-    for (seen, why) in [
+    let first = vec![answered(caller), dial(caller, "*2")];
+    let second = vec![dial(caller, ""), dial(agent, "*2")];
+    for (observations, reason) in [
         (first, "another party started the consult"),
         // The number is still being dialled.
         (second, "no consult is in progress"),
     ] {
-        bench.observe(call, seen).await;
-        let (status, _, text) = bench.ask_as(Some(&own), "POST", "/v1/commands", Some(&back)).await;
-        assert!(status == 409 && text.contains(why), "{text}");
+        bench.observe(call, observations).await;
+        let (status, _, text) = bench.request_as(Some(&token), "POST", "/v1/commands", Some(&reconnect)).await;
+        assert!(status == 409 && text.contains(reason), "{text}");
     }
     bench.context.stop.cancel();
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn supervisors_listen_only_in_their_queues() {
-    for (word, is_shown) in [("shown", true), ("hidden", false)] {
+async fn supervisors_monitor_only_their_queues() {
+    for (setting, agent_sees_monitor) in [("shown", true), ("hidden", false)] {
         let bench = bench().await;
-        let site = format!("{SITE}{MORE}{AT_WORK}{PHONE}");
-        let site = site.replace("[tenant]\n", &format!("[tenant]\nlistening = \"{word}\"\n"));
-        let applied = upload(&site, &[], false);
-        let (status, _, text) = bench.ask("POST", "/v1/site", Some(&applied)).await;
+        let site = format!("{SITE}{SALES_QUEUE}{STATIC_AGENT}{PHONE}");
+        let site = site.replace("[tenant]\n", &format!("[tenant]\nlistening = \"{setting}\"\n"));
+        let body = upload(&site, &[], false);
+        let (status, _, text) = bench.request("POST", "/v1/site", Some(&body)).await;
         assert_eq!(status, 200, "{text}");
-        let wish = |queue: &str| json!({"role": "supervisor", "queues": [queue]});
-        let leader = bench.token(wish("main")).await;
-        let stranger = bench.token(wish("sales")).await;
-        let own = bench.token(json!({"role": "agent", "agent": "c1"})).await;
+        let request = |queue: &str| json!({"role": "supervisor", "queues": [queue]});
+        let supervisor = bench.token(request("main")).await;
+        let outsider = bench.token(request("sales")).await;
+        let agent = bench.token(json!({"role": "agent", "agent": "c1"})).await;
         let call = bench.call().await;
         bench.agent_answers(call).await;
-        let listen = json!({"id": "x", "type": "call_listen", "call": call.to_string(),
+        let monitor = json!({"id": "x", "type": "call_listen", "call": call.to_string(),
             "at": "1050", "mode": "whisper"});
-        for (token, wanted) in [(&stranger, 403), (&own, 403), (&leader, 200)] {
-            let given = bench.status(token, "POST", "/v1/commands", &listen).await;
-            assert_eq!(given.0, wanted, "{given:?}");
+        for (token, expected) in [(&outsider, 403), (&agent, 403), (&supervisor, 200)] {
+            let response = bench.status(token, "POST", "/v1/commands", &monitor).await;
+            assert_eq!(response.0, expected, "{response:?}");
         }
         let last = bench.get("/v1/audit?last=1").await;
         assert_eq!(text_at(&last, "/0/what"), "call listen");
-        let on = format!("{call} with c1, whisper at 1050");
-        assert_eq!(text_at(&last, "/0/on"), on);
+        let target = format!("{call} with c1, whisper at 1050");
+        assert_eq!(text_at(&last, "/0/on"), target);
         let path = format!("/v1/calls/{call}");
-        for (token, sees) in [(&leader, true), (&own, is_shown)] {
-            let (_, seen, text) = bench.ask_as(Some(token), "GET", &path, None).await;
-            assert_eq!(text_at(&seen, "/listeners/0/mode") == "whisper", sees, "{text}");
-            assert_eq!(text.contains("1050"), sees, "{text}");
+        for (token, is_visible) in [(&supervisor, true), (&agent, agent_sees_monitor)] {
+            let (_, view, text) = bench.request_as(Some(token), "GET", &path, None).await;
+            assert_eq!(text_at(&view, "/listeners/0/mode") == "whisper", is_visible, "{text}");
+            assert_eq!(text.contains("1050"), is_visible, "{text}");
         }
         bench.context.stop.cancel();
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn only_administrators_let_phones_of_others_answer() {
+async fn only_admins_trigger_auto_answer_on_other_phones() {
     let bench = bench().await;
     let other = PHONE.replace("1050", "1051");
-    let site = format!("{SITE}{AT_WORK}{PHONE}{other}");
+    let site = format!("{SITE}{STATIC_AGENT}{PHONE}{other}");
     let site = site.replace("id = \"a1\"\n", "id = \"a1\"\nauto_answer = true\n");
-    let applied = upload(&site, &[], false);
-    let (status, _, text) = bench.ask("POST", "/v1/site", Some(&applied)).await;
+    let body = upload(&site, &[], false);
+    let (status, _, text) = bench.request("POST", "/v1/site", Some(&body)).await;
     assert_eq!(status, 200, "{text}");
-    let leader = bench.token(json!({"role": "supervisor"})).await;
+    let supervisor = bench.token(json!({"role": "supervisor"})).await;
     let call = bench.call().await;
     bench.agent_answers(call).await;
-    let is_asked = |role: LegRole| {
+    let requests_auto_answer = |role: LegRole| {
         let state = bench.context.state.read();
         let headers = auto_answer::headers(&state, &state.calls[&call], &role, "host");
         !headers.is_empty()
     };
-    for (token, at, wanted) in [(&leader, "1050", false), (&bench.token, "1051", true)] {
-        let listen = json!({"id": "x", "type": "call_listen", "call": call.to_string(), "at": at});
-        let given = bench.status(token, "POST", "/v1/commands", &listen).await;
-        assert_eq!(given.0, 200, "{given:?}");
-        assert_eq!(is_asked(LegRole::Supervisor(at.into())), wanted, "{at}");
+    for (token, extension, expected) in [(&supervisor, "1050", false), (&bench.token, "1051", true)] {
+        let monitor = json!({"id": "x", "type": "call_listen", "call": call.to_string(), "at": extension});
+        let response = bench.status(token, "POST", "/v1/commands", &monitor).await;
+        assert_eq!(response.0, 200, "{response:?}");
+        assert_eq!(requests_auto_answer(LegRole::Supervisor(extension.into())), expected, "{extension}");
     }
     // Agent a1's configured extension is 1001. Any other phone may belong to a different user.
-    for (token, at, wanted) in [(&leader, "1002", false), (&leader, "1001", true), (&bench.token, "1002", true)] {
-        let sign_in = json!({"id": "x", "type": "agent_sign_in", "agent": "a1", "extension": at});
-        let given = bench.status(token, "POST", "/v1/commands", &sign_in).await;
-        assert_eq!(given.0, 200, "{given:?}");
-        assert_eq!(is_asked(LegRole::Agent("a1".into())), wanted, "{at}");
+    for (token, extension, expected) in [(&supervisor, "1002", false), (&supervisor, "1001", true), (&bench.token, "1002", true)] {
+        let sign_in = json!({"id": "x", "type": "agent_sign_in", "agent": "a1", "extension": extension});
+        let response = bench.status(token, "POST", "/v1/commands", &sign_in).await;
+        assert_eq!(response.0, 200, "{response:?}");
+        assert_eq!(requests_auto_answer(LegRole::Agent("a1".into())), expected, "{extension}");
     }
     bench.context.stop.cancel();
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn revoked_token_is_refused_and_its_stream_closed() {
+async fn revoked_token_is_rejected_and_stream_closed() {
     let bench = Bench::with_site().await;
     let token = bench.token(json!({"role": "agent", "agent": "a1", "name": "amy"})).await;
     let mut events = bench.events_as(&token, "now").await;
-    let pause = json!({"id": "own", "type": "agent_sign_in", "agent": "a1"});
-    assert_eq!(bench.status(&token, "POST", "/v1/commands", &pause).await.0, 200);
-    let outcome = events.until("command.outcome").await;
+    let sign_in = json!({"id": "own", "type": "agent_sign_in", "agent": "a1"});
+    assert_eq!(bench.status(&token, "POST", "/v1/commands", &sign_in).await.0, 200);
+    let outcome = events.wait_for("command.outcome").await;
     assert_eq!(text_at(&outcome, "/author"), "amy");
     let listed = bench.get("/v1/tokens").await;
     assert_eq!(text_at(&listed, "/0/name"), "amy");
     assert!(!listed.to_string().contains(&token), "the listing must not expose the secret");
-    assert_eq!(bench.ask("DELETE", "/v1/tokens/amy", None).await.0, 200);
+    assert_eq!(bench.request("DELETE", "/v1/tokens/amy", None).await.0, 200);
     assert_eq!(bench.status(&token, "GET", "/v1/agents", &Value::Null).await.0, 401);
     assert_eq!(events.closed().await, 4001);
-    assert_eq!(bench.ask("DELETE", "/v1/tokens/amy", None).await.0, 404);
+    assert_eq!(bench.request("DELETE", "/v1/tokens/amy", None).await.0, 404);
 
     let trail = bench.get("/v1/audit").await;
-    let shown: Vec<[&str; 4]> = trail
+    let entries: Vec<[&str; 4]> = trail
         .as_array()
         .into_iter()
         .flatten()
         .map(|entry| ["/by", "/what", "/on", "/outcome"].map(|field| text_at(entry, field)))
         .collect();
-    assert_eq!(shown[0], ["admin", "token revoke", "amy", "done"]);
-    assert_eq!(shown[1], ["amy", "agent sign-in", "a1", "done"]);
-    assert_eq!(shown[2][..2], ["admin", "token create"]);
-    assert_eq!(shown[3], ["admin", "site apply", "version 1", "done"]);
-    let own = bench.get("/v1/audit?by=amy&last=5").await;
-    assert_eq!(own.as_array().map(Vec::len), Some(1));
-    let later = bench.get("/v1/audit?from=2100-01-01").await;
-    assert_eq!(later, json!([]));
+    assert_eq!(entries[0], ["admin", "token revoke", "amy", "done"]);
+    assert_eq!(entries[1], ["amy", "agent sign-in", "a1", "done"]);
+    assert_eq!(entries[2][..2], ["admin", "token create"]);
+    assert_eq!(entries[3], ["admin", "site apply", "version 1", "done"]);
+    let by_amy = bench.get("/v1/audit?by=amy&last=5").await;
+    assert_eq!(by_amy.as_array().map(Vec::len), Some(1));
+    let future = bench.get("/v1/audit?from=2100-01-01").await;
+    assert_eq!(future, json!([]));
     bench.context.stop.cancel();
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_token_and_its_stream_end_in_time() {
+async fn expired_token_is_rejected_and_stream_closed() {
     let bench = Bench::with_site().await;
     let token = bench.token(json!({"role": "reader", "days": 1})).await;
     let mut rows: Vec<_> = bench.context.state.read().tokens.values().cloned().collect();
     let mut spec = rows.pop().expect("the new token").spec;
     spec.name = "short".to_owned();
-    let create = Command::TokenCreate { spec, lasts_ms: Some(700), options: Default::default() };
-    let given = Command::Given(AuthoredCommand {
+    let create = Command::TokenCreate { spec, ttl_ms: Some(700), options: Default::default() };
+    let command = Command::Authored(AuthoredCommand {
         author: Author::Admin { renewals: 0 },
-        what: String::new(),
-        on: String::new(),
+        operation: String::new(),
+        target: String::new(),
         command: Box::new(create),
         reason: None,
         idempotency: None,
     });
-    let made = bench.context.commands.propose(&given, DEADLINE).await;
-    let Ok(Reply::Token { token: id, .. }) = made else {
-        panic!("no token: {made:?}");
+    let reply = bench.context.commands.propose(&command, DEADLINE).await;
+    let Ok(Reply::Token { token: id, .. }) = reply else {
+        panic!("no token: {reply:?}");
     };
     // The cloned spec shares the first token's secret.
     let secret = token.split_once('.').expect("id and secret").1;
@@ -518,9 +518,9 @@ async fn a_token_and_its_stream_end_in_time() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn wishes_for_tokens_are_checked() {
+async fn token_requests_are_validated() {
     let bench = Bench::with_site().await;
-    for (wish, status) in [
+    for (request, status) in [
         (json!({"role": "boss"}), 400),
         (json!({"role": "agent"}), 400),
         (json!({"role": "reader", "agent": "a1"}), 400),
@@ -529,18 +529,18 @@ async fn wishes_for_tokens_are_checked() {
         (json!({"role": "agent", "agent": "nobody"}), 404),
         (json!({"role": "reader", "queues": ["nowhere"]}), 404),
     ] {
-        let (found, body, _) = bench.ask("POST", "/v1/tokens", Some(&wish)).await;
-        assert_eq!(found, status, "{wish}: {body}");
+        let (actual, body, _) = bench.request("POST", "/v1/tokens", Some(&request)).await;
+        assert_eq!(actual, status, "{request}: {body}");
     }
-    let (status, new, text) = bench.ask("POST", "/v1/tokens/renew-admin", None).await;
-    assert_eq!((status, &new["was_used"]), (200, &json!(true)), "{text}");
-    assert_eq!(bench.ask("GET", "/v1/tokens", None).await.0, 401);
-    let new = text_at(&new, "/token");
-    assert_eq!(bench.status(new, "GET", "/v1/tokens", &Value::Null).await.0, 200);
+    let (status, renewed, text) = bench.request("POST", "/v1/tokens/renew-admin", None).await;
+    assert_eq!((status, &renewed["was_used"]), (200, &json!(true)), "{text}");
+    assert_eq!(bench.request("GET", "/v1/tokens", None).await.0, 401);
+    let renewed = text_at(&renewed, "/token");
+    assert_eq!(bench.status(renewed, "GET", "/v1/tokens", &Value::Null).await.0, 200);
     bench.context.stop.cancel();
 }
 
-impl Reader {
+impl EventStream {
     /// Waits for the close frame and returns its code.
     async fn closed(&mut self) -> u16 {
         loop {

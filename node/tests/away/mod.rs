@@ -13,7 +13,7 @@ const MAILBOX: &str = "[[extension]]\nrange = \"1050\"\n[[mailbox]]\nextension =
 
 impl Bench {
     /// Registers a phone over TLS.
-    async fn registers(&self, extension: &str) {
+    async fn register_phone(&self, extension: &str) {
         let contact = ContactRequest {
             contact: format!("sip:{extension}@192.168.1.7:5061"),
             expires_s: 30,
@@ -40,14 +40,14 @@ impl Bench {
     }
 
     /// Simulates a node restart, which drops all its connections.
-    async fn starts_anew(&self) {
-        let known = self.context.state.read().nodes[&NodeId(1)].clone();
+    async fn restart_node(&self) {
+        let node = self.context.state.read().nodes[&NodeId(1)].clone();
         let up = Command::NodeUp {
-            node: known.id,
-            incarnation: known.incarnation + 1,
-            address: known.address,
-            version: known.version,
-            level: known.level,
+            node: node.id,
+            incarnation: node.incarnation + 1,
+            address: node.address,
+            version: node.version,
+            level: node.level,
             witness: false,
         };
         let reply = self.context.commands.propose(&up, DEADLINE).await;
@@ -56,22 +56,22 @@ impl Bench {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn caller_waits_for_a_lost_phone_that_has_no_mailbox() {
+async fn call_awaits_reconnect_only_without_mailbox() {
     let bench = bench().await;
     let site = upload(&format!("{SITE}{MAILBOX}"), &[], false);
-    let (status, _, text) = bench.ask("POST", "/v1/site", Some(&site)).await;
+    let (status, _, text) = bench.request("POST", "/v1/site", Some(&site)).await;
     assert_eq!(status, 200, "{text}");
     let phones = [("1002", true), ("1050", false)];
     for (extension, _) in phones {
-        bench.registers(extension).await;
+        bench.register_phone(extension).await;
     }
-    bench.starts_anew().await;
-    for (extension, is_awaited) in phones {
+    bench.restart_node().await;
+    for (extension, expected) in phones {
         let call = bench.call_to(extension).await;
         let leg = bench.leg(call, |role| matches!(role, LegRole::Extension(_)));
         let state = bench.context.state.read();
-        let found = bindings::awaits_reconnect(&state, &state.calls[&call], leg);
-        assert_eq!(found, is_awaited, "{extension}");
+        let awaits_reconnect = bindings::awaits_reconnect(&state, &state.calls[&call], leg);
+        assert_eq!(awaits_reconnect, expected, "{extension}");
     }
     bench.context.stop.cancel();
 }

@@ -5,7 +5,7 @@ use strowger_model::call::{Cause, LegRole};
 use strowger_model::command::Observation;
 use strowger_model::ids::{CallId, LegId};
 
-use super::exchange_with;
+use super::campaign_bench_with;
 use crate::access::answered;
 use crate::{Bench, text_at};
 
@@ -31,11 +31,11 @@ async fn connect(bench: &Bench) -> (CallId, [LegId; 2]) {
 }
 
 pub(super) async fn connect_to(bench: &Bench, task: &Value) -> (CallId, [LegId; 2]) {
-    let (status, _, text) = bench.ask("POST", "/v1/tasks", Some(task)).await;
+    let (status, _, text) = bench.request("POST", "/v1/tasks", Some(task)).await;
     assert_eq!(status, 200, "{text}");
     let next = json!({"id": "1", "type": "task_next", "agent": "d1"});
-    let (_, begun, text) = bench.ask("POST", "/v1/commands", Some(&next)).await;
-    let call: CallId = text_at(&begun, "/call").parse().expect(&text);
+    let (_, started, text) = bench.request("POST", "/v1/commands", Some(&next)).await;
+    let call: CallId = text_at(&started, "/call").parse().expect(&text);
     let agent = bench.leg(call, |_| true);
     bench.observe(call, vec![answered(agent)]).await;
     let customer = bench.leg(call, |role| matches!(role, LegRole::Trunk(..)));
@@ -49,15 +49,15 @@ pub(super) async fn hang_up<const N: usize>(bench: &Bench, call: CallId, legs: [
         sip_call_id: "x".to_owned(),
         cause: Cause::NORMAL,
         forward: Vec::new(),
-        other_than: None,
+        failed_address: None,
         quality: None,
     });
     bench.observe(call, ends.into()).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_campaign_call_reaches_its_supervisors_and_client() {
-    let bench = exchange_with(CLIENTS).await;
+async fn campaign_call_is_visible_to_its_supervisors_and_client() {
+    let bench = campaign_bench_with(CLIENTS).await;
     let (call, legs) = connect(&bench).await;
 
     let supervisor = bench.token(json!({"role": "supervisor", "name": "main", "queues": ["main"]})).await;
@@ -66,7 +66,7 @@ async fn a_campaign_call_reaches_its_supervisors_and_client() {
     assert_eq!(status, 200, "{code}");
     hang_up(&bench, call, legs).await;
 
-    for (mut scope, is_seen) in [
+    for (mut scope, is_visible) in [
         (json!({"name": "a", "queues": ["main"]}), true),
         (json!({"name": "b", "queues": ["sales"]}), false),
         (json!({"name": "c", "client": "acme"}), true),
@@ -75,32 +75,32 @@ async fn a_campaign_call_reaches_its_supervisors_and_client() {
         scope["role"] = json!("supervisor");
         let token = bench.token(scope.clone()).await;
         for path in ["/v1/cdrs", "/v1/recordings"] {
-            let (status, _, text) = bench.ask_as(Some(&token), "GET", path, None).await;
-            assert_eq!((status, text.contains(&call.to_string())), (200, is_seen), "{scope} {path}: {text}");
+            let (status, _, text) = bench.request_as(Some(&token), "GET", path, None).await;
+            assert_eq!((status, text.contains(&call.to_string())), (200, is_visible), "{scope} {path}: {text}");
         }
     }
     for path in
         ["/v1/cdrs?queue=main", "/v1/cdrs?client=acme&counted=outcomes", "/v1/figures/intervals?of=client&name=acme"]
     {
-        let (_, _, found) = bench.ask("GET", path, None).await;
-        assert!(found.contains("appointment"), "{path}: {found}");
+        let (_, _, body) = bench.request("GET", path, None).await;
+        assert!(body.contains("appointment"), "{path}: {body}");
     }
     bench.context.stop.cancel();
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_outbound_report_is_scoped_and_agrees_with_the_statement() {
+async fn outbound_report_is_scoped_and_matches_statement() {
     let priced = CLIENTS.replace(
         "name = \"acme\"\n",
         "name = \"acme\"\nprice = [{per = \"dial\", amount = \"0.05\"}, {per = \"agent_hour\", amount = \"30\"}]\n",
     );
-    let bench = exchange_with(&format!("conversion = [\"appointment\"]\n{priced}")).await;
+    let bench = campaign_bench_with(&format!("conversion = [\"appointment\"]\n{priced}")).await;
     let (call, legs) = connect(&bench).await;
     let outcome = json!({"id": "2", "type": "outcome", "call": call.to_string(), "outcome": "appointment"});
-    let (status, _, text) = bench.ask("POST", "/v1/commands", Some(&outcome)).await;
+    let (status, _, text) = bench.request("POST", "/v1/commands", Some(&outcome)).await;
     assert_eq!(status, 200, "{text}");
     hang_up(&bench, call, legs).await;
-    for (mut scope, is_seen) in [
+    for (mut scope, is_visible) in [
         (json!({"name": "a", "queues": ["main"]}), true),
         (json!({"name": "b", "queues": ["sales"]}), false),
         (json!({"name": "c", "client": "acme"}), true),
@@ -108,14 +108,14 @@ async fn the_outbound_report_is_scoped_and_agrees_with_the_statement() {
     ] {
         scope["role"] = json!("supervisor");
         let token = bench.token(scope.clone()).await;
-        let (status, _, html) = bench.ask_as(Some(&token), "GET", "/v1/reports/html?period=2d&language=en", None).await;
+        let (status, _, html) = bench.request_as(Some(&token), "GET", "/v1/reports/html?period=2d&language=en", None).await;
         assert_eq!(status, 200, "{html}");
         for part in
             ["<dt>Dials</dt><dd>1<", "<dt>Conversions</dt><dd>1<", "Contact rate by hour", "autumn", "heat-pump-check"]
         {
-            assert_eq!(html.contains(part), is_seen, "{scope} {part}: {html}");
+            assert_eq!(html.contains(part), is_visible, "{scope} {part}: {html}");
         }
-        assert_eq!(html.contains("<dt>Answered</dt>"), !is_seen, "{scope}");
+        assert_eq!(html.contains("<dt>Answered</dt>"), !is_visible, "{scope}");
     }
     let statement = bench.get("/v1/clients/acme/statements/now").await;
     assert_eq!(text_at(&statement, "/prices/0/sum"), "0.05", "{statement}");
@@ -135,8 +135,8 @@ signed_in = true
 "#;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_receivers_history_shows_the_customers_number() {
-    let bench = exchange_with(COLLEAGUE).await;
+async fn transfer_target_history_shows_customer_number() {
+    let bench = campaign_bench_with(COLLEAGUE).await;
     let (call, [customer, agent]) = connect(&bench).await;
     let caller = bench.token(json!({"role": "agent", "agent": "d1"})).await;
     let transfer = json!({"id": "2", "type": "call_transfer", "call": call.to_string(), "to": "1051"});
@@ -147,7 +147,7 @@ async fn a_receivers_history_shows_the_customers_number() {
     bench.observe(call, vec![answered(leg)]).await;
     hang_up(&bench, call, [agent, customer, leg]).await;
     let receiver = bench.token(json!({"role": "agent", "agent": "d2"})).await;
-    let (_, history, text) = bench.ask_as(Some(&receiver), "GET", "/v1/desk/history", None).await;
+    let (_, history, text) = bench.request_as(Some(&receiver), "GET", "/v1/desk/history", None).await;
     assert!(text_at(&history, "/calls/0/number").ends_with("5600"), "{text}");
     bench.context.stop.cancel();
 }

@@ -7,7 +7,7 @@ use crate::{Bench, text_at, upload};
 
 const SECRET: &str = "Zq8rTw4mKp7Lx2Vb9Nc5Hd3J";
 const FILES: &[(&str, &[u8])] = &[("secret", SECRET.as_bytes())];
-const MORE: &str = r#"[[agent]]
+const EXTRA_CONFIG: &str = r#"[[agent]]
 id = "g1"
 contact = "sip:g1@127.0.0.60:6060"
 queues = ["zeta-sales"]
@@ -23,7 +23,7 @@ secret_file = "secret"
 "#;
 
 async fn post(bench: &Bench, token: &str, path: &str, body: Value) -> Value {
-    let (status, response, text) = bench.ask_as(Some(token), "POST", path, Some(&body)).await;
+    let (status, response, text) = bench.request_as(Some(token), "POST", path, Some(&body)).await;
     assert!(status < 300, "{path}: {text}");
     response
 }
@@ -40,23 +40,23 @@ async fn handle_conversation(bench: &Bench, agent: &str, id: usize) {
 async fn assert_handled(bench: &Bench, expected: [u64; 2]) {
     for (client, expected) in ["acme", "zeta"].into_iter().zip(expected) {
         let statement = bench.get(&format!("/v1/clients/{client}/statements/now")).await;
-        let mut figures = statement["figures"].as_array().expect("a list").iter();
-        let handled = figures.find(|one| one["name"] == "connector_handled");
-        assert_eq!(handled.and_then(|one| one["value"].as_u64()).unwrap_or(0), expected, "{client}");
+        let mut stats = statement["figures"].as_array().expect("a list").iter();
+        let handled = stats.find(|metric| metric["name"] == "connector_handled");
+        assert_eq!(handled.and_then(|metric| metric["value"].as_u64()).unwrap_or(0), expected, "{client}");
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_interval_is_split_exactly_between_the_owners_of_a_queue() {
+async fn interval_is_split_exactly_between_queue_owners() {
     let endpoint = std::net::TcpListener::bind("127.0.0.1:0").expect("a free port");
-    let more = MORE.replace("ADDRESS", &endpoint.local_addr().expect("bound").to_string());
-    let bench = Bench::for_two(&more, FILES).await;
+    let extra = EXTRA_CONFIG.replace("ADDRESS", &endpoint.local_addr().expect("bound").to_string());
+    let bench = Bench::with_two_clients(&extra, FILES).await;
     let agent = bench.token(json!({"role": "agent", "agent": "g1"})).await;
     let (to_acme, rename) = (("client = \"zeta\"", "client = \"acme\""), ("zeta-sales", "renamed"));
     let mut expected = [0, 1];
     handle_conversation(&bench, &agent, 0).await;
     for (id, ((old, new), owner)) in (1..).zip([(to_acme, 0), (rename, 1), (to_acme, 0)]) {
-        let text = format!("{}{more}", site()).replace(old, new);
+        let text = format!("{}{extra}", site()).replace(old, new);
         post(&bench, &bench.token, "/v1/site", upload(&text, FILES, false)).await;
         assert_handled(&bench, expected).await;
         handle_conversation(&bench, &agent, id).await;

@@ -4,7 +4,7 @@ use serde_json::{Map, Value, json};
 
 use crate::Bench;
 
-const MORE: &str = r#"[[hours]]
+const EXTRA_CONFIG: &str = r#"[[hours]]
 name = "calls"
 mon = "09:00-17:00"
 [[trunk]]
@@ -66,20 +66,20 @@ delete brief |";
 
 /// Sends `OP NAME KEY=VALUE…`.
 async fn edit(bench: &Bench, token: &str, line: &str) -> (u16, String) {
-    let mut words = line.split_whitespace();
-    let (op, name) = (words.next(), words.next());
+    let mut tokens = line.split_whitespace();
+    let (op, name) = (tokens.next(), tokens.next());
     let required = ["queue=main", "hours=calls"].into_iter().filter(|_| op == Some("create"));
-    let pairs = required.chain(words).filter_map(|word| word.split_once('='));
+    let pairs = required.chain(tokens).filter_map(|pair| pair.split_once('='));
     let values: Map<String, Value> = pairs.map(|(key, value)| (key.to_owned(), value.into())).collect();
     let body = json!({"edits": [{"op": op, "section": "campaign", "name": name, "values": values}]});
-    let (status, _, text) = bench.ask_as(Some(token), "POST", "/v1/site/edits", Some(&body)).await;
+    let (status, _, text) = bench.request_as(Some(token), "POST", "/v1/site/edits", Some(&body)).await;
     (status, text)
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_delegated_campaign_stays_within_scope_and_limits() {
+async fn delegated_campaign_stays_within_scope_and_limits() {
     for scope in [json!({"role": "admin", "client": "acme"}), json!({"role": "supervisor", "queues": ["main"]})] {
-        let bench = Bench::for_two(MORE, &[]).await;
+        let bench = Bench::with_two_clients(EXTRA_CONFIG, &[]).await;
         let token = bench.token(scope).await;
         for (line, error) in EDITS.lines().filter_map(|line| line.split_once('|')) {
             let (status, text) = edit(&bench, &token, line).await;
@@ -102,10 +102,10 @@ async fn a_delegated_campaign_stays_within_scope_and_limits() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_reused_name_does_not_inherit_another_clients_leads() {
-    let bench = Bench::for_two(MORE, &[]).await;
+async fn reused_campaign_name_does_not_inherit_other_clients_leads() {
+    let bench = Bench::with_two_clients(EXTRA_CONFIG, &[]).await;
     let lead = json!({"campaign": "theirs", "number": "+493012345600", "list": "secret"});
-    let (status, _, text) = bench.ask("POST", "/v1/tasks", Some(&lead)).await;
+    let (status, _, text) = bench.request("POST", "/v1/tasks", Some(&lead)).await;
     assert_eq!(status, 200, "{text}");
     assert_eq!(edit(&bench, &bench.token, "delete theirs").await.0, 200);
     let token = bench.token(json!({"role": "admin", "client": "acme"})).await;
@@ -121,10 +121,10 @@ async fn a_reused_name_does_not_inherit_another_clients_leads() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_import_preview_equals_the_import_and_stores_nothing() {
-    let bench = Bench::for_two(MORE, &[]).await;
+async fn import_preview_matches_import_and_stores_nothing() {
+    let bench = Bench::with_two_clients(EXTRA_CONFIG, &[]).await;
     let post = async |path: &str, body: &Value| {
-        let (status, result, text) = bench.ask("POST", &format!("/v1/campaigns/strict/{path}"), Some(body)).await;
+        let (status, result, text) = bench.request("POST", &format!("/v1/campaigns/strict/{path}"), Some(body)).await;
         assert_eq!(status, 200, "{text}");
         result
     };

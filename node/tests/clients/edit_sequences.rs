@@ -13,7 +13,7 @@ use strowger_model::site::{MailboxOwner, Site};
 use strowger_site::edit::policy::Editor;
 use strowger_site::edit::{Draft, Files, Values};
 use strowger_site::import::ImportedExtensions;
-use strowger_tests::dice::Dice;
+use strowger_tests::dice::SeededRng;
 
 const SITE: &str = r#"[cluster]
 service_addresses = ["127.0.1.1", "127.0.1.2", "127.0.1.3"]
@@ -96,24 +96,24 @@ struct Run {
     versions: Vec<(Arc<Site>, String)>,
 }
 
-fn read(text: &str) -> Option<(Arc<Site>, String)> {
-    let read = strowger_site::read_with_imports("site.toml", text, &Files::new(), &ImportedExtensions::new()).ok()?;
-    Some((Arc::new(read.site), read.text))
+fn parse_site(text: &str) -> Option<(Arc<Site>, String)> {
+    let parsed = strowger_site::read_with_imports("site.toml", text, &Files::new(), &ImportedExtensions::new()).ok()?;
+    Some((Arc::new(parsed.site), parsed.text))
 }
 
 impl Run {
     /// Leaves a private voicemail at 1011, and creates an unscoped, a queue-scoped or a client's supervisor.
     fn new(seed: u64) -> Self {
-        let first = read(SITE).expect("a valid site");
+        let first = parse_site(SITE).expect("a valid site");
         let mut world = World::with_site(Site::clone(&first.0));
         let call = world.call("1002", "1011");
         let (prompt, _) = world.row(call).prompt().expect("the greeting");
         let leg = world.caller_leg(call);
-        world.observe(call, vec![Observation::MenuAnswered { leg, prompt, answer: MenuAnswer::Silence }]);
+        world.observe(call, vec![Observation::MenuAnswered { leg, prompt, answer: MenuAnswer::NoInput }]);
         world.run();
         world.advance(5_000);
-        world.leaves(call);
-        world.advance(strowger_model::limits::MESSAGE_SAVED_MS);
+        world.caller_hangs_up(call);
+        world.advance(strowger_model::limits::MESSAGE_SAVE_TIMEOUT_MS);
         assert_eq!(world.state(|state| state.messages.len()), 1);
         let scope = TokenSpec {
             tenant: tenant(),
@@ -128,7 +128,7 @@ impl Run {
             extension: None,
         };
         let Reply::Token { token, .. } =
-            world.propose(Command::TokenCreate { spec: scope.clone(), lasts_ms: None, options: Default::default() })
+            world.propose(Command::TokenCreate { spec: scope.clone(), ttl_ms: None, options: Default::default() })
         else {
             panic!("token creation failed");
         };
@@ -140,12 +140,12 @@ impl Run {
     }
 
     /// Applies a step; `None` if it is rejected. Forwards bypass the API, as they do from an agent's phone.
-    fn take(&mut self, step: &str, dice: &mut Dice) -> Option<()> {
-        let words: Vec<&str> = step.split(' ').collect();
-        if words[0] == "forward" {
-            let change = ForwardChange { when: ForwardWhen::Always, to: words.get(2).map(ToString::to_string) };
-            let wish = ForwardRequest { changes: vec![change], ..ForwardRequest::default() };
-            return (self.world.act(Action::Forward { extension: words[1].into(), wish }) == Reply::Done).then_some(());
+    fn apply_step(&mut self, step: &str, rng: &mut SeededRng) -> Option<()> {
+        let tokens: Vec<&str> = step.split(' ').collect();
+        if tokens[0] == "forward" {
+            let change = ForwardChange { when: ForwardWhen::Always, to: tokens.get(2).map(ToString::to_string) };
+            let request = ForwardRequest { changes: vec![change], ..ForwardRequest::default() };
+            return (self.world.act(Action::Forward { extension: tokens[1].into(), request }) == Reply::Done).then_some(());
         }
         let editor = Editor {
             queues: self.is_scoped().then(|| ["main".into()].into()),
@@ -154,17 +154,17 @@ impl Run {
         };
         let open = |(site, text): &(Arc<Site>, String)| Draft::new(Arc::clone(site), text).expect("TOML");
         let (mut draft, base) = (open(self.versions.last()?), u64::try_from(self.versions.len()).ok()?);
-        let rollback = (step == "rollback").then(|| dice.between(1, base));
+        let rollback = (step == "rollback").then(|| rng.between(1, base));
         let (site, text) = if let Some(version) = rollback {
             let earlier = &self.versions[usize::try_from(version - 1).ok()?];
             editor.check_rollback(&draft, open(earlier)).ok()?;
             earlier.clone()
         } else {
-            let pairs = words.iter().filter_map(|word| word.split_once('='));
+            let pairs = tokens.iter().filter_map(|pair| pair.split_once('='));
             let values: Values = pairs.map(|(key, value)| (key.to_owned(), value.into())).collect();
-            let edit = json!({"op": words[0], "section": words[1], "name": words[2], "values": values});
+            let edit = json!({"op": tokens[0], "section": tokens[1], "name": tokens[2], "values": values});
             editor.edit(&mut draft, &[serde_json::from_value(edit).expect("an edit")], &Files::new()).ok()?;
-            read(&draft.text())?
+            parse_site(&draft.text())?
         };
         self.versions.push((Arc::clone(&site), text.clone()));
         let site = SiteApply { site, text, base, secrets: Vec::new(), times: Vec::new() };
@@ -172,15 +172,15 @@ impl Run {
             Some(version) => Command::SiteRollback { site, version },
             None => Command::SiteApply(site),
         });
-        let given = AuthoredCommand {
+        let authored = AuthoredCommand {
             author: self.author,
-            what: "site set".to_owned(),
-            on: String::new(),
+            operation: "site set".to_owned(),
+            target: String::new(),
             command,
             reason: None,
             idempotency: None,
         };
-        assert_eq!(self.world.propose(Command::Given(given)), Reply::Site { version: base + 1 });
+        assert_eq!(self.world.propose(Command::Authored(authored)), Reply::Site { version: base + 1 });
         Some(())
     }
 
@@ -192,22 +192,22 @@ impl Run {
         let row = self.world.row(call);
         self.world.run();
         if self.world.is_live(call) {
-            self.world.leaves(call);
+            self.world.caller_hangs_up(call);
         }
         row.legs.iter().any(|leg| matches!(leg.role, LegRole::Trunk(..)))
-            || self.is_scoped() && row.visit.is_some_and(|visit| visit.queue.as_str() == "other")
+            || self.is_scoped() && row.queue_entry.is_some_and(|queue_entry| queue_entry.queue.as_str() == "other")
     }
 
     /// A privilege that the supervisor did not have at the start.
-    fn gained_right(&mut self) -> Option<&'static str> {
+    fn escalation(&mut self) -> Option<&'static str> {
         let (site, mailbox) = (Arc::clone(&self.versions.last()?.0), (tenant(), "1011".into()));
-        let own = || site.agents.values().filter(|agent| agent.queues.contains(&"main".into()));
-        let has_agent_at = |number: &str| own().any(|agent| agent.extension == Some(number.into()));
-        let is_queues = site.mailboxes.all.values().any(|spec| matches!(spec.owner, MailboxOwner::Queue(_)));
-        if (has_agent_at("1011") || is_queues) && self.world.state(|state| state.voicemail_counts(&mailbox).new > 0) {
+        let scoped_agents = || site.agents.values().filter(|agent| agent.queues.contains(&"main".into()));
+        let has_agent_at = |number: &str| scoped_agents().any(|agent| agent.extension == Some(number.into()));
+        let has_queue_mailbox = site.mailboxes.all.values().any(|spec| matches!(spec.owner, MailboxOwner::Queue(_)));
+        if (has_agent_at("1011") || has_queue_mailbox) && self.world.state(|state| state.voicemail_counts(&mailbox).new > 0) {
             Some("private voicemail")
         } else if self.is_scoped()
-            && (has_agent_at("1003") || has_agent_at("1011") || own().any(|agent| agent.queues.len() > 1))
+            && (has_agent_at("1003") || has_agent_at("1011") || scoped_agents().any(|agent| agent.queues.len() > 1))
         {
             Some("someone else's extension or queue")
         } else {
@@ -217,18 +217,18 @@ impl Run {
 }
 
 #[test]
-fn no_sequence_of_permitted_edits_widens_a_supervisors_rights() {
+fn permitted_edits_never_escalate_supervisor_privileges() {
     let (mut accepted, mut forwarded) = (0, 0);
     for seed in 0..40 {
-        let (mut run, mut dice, mut taken) = (Run::new(seed), Dice::new(seed), Vec::new());
+        let (mut run, mut rng, mut applied) = (Run::new(seed), SeededRng::new(seed), Vec::new());
         for _ in 0..30 {
-            let step = *dice.pick(&STEPS);
-            if run.take(step, &mut dice).is_some() {
-                taken.push(step);
-                assert_eq!(run.gained_right(), None, "seed {seed}: {taken:#?}");
+            let step = *rng.pick(&STEPS);
+            if run.apply_step(step, &mut rng).is_some() {
+                applied.push(step);
+                assert_eq!(run.escalation(), None, "seed {seed}: {applied:#?}");
             }
         }
-        accepted += taken.len();
+        accepted += applied.len();
         forwarded += usize::from(run.escapes("1001"));
     }
     assert!(accepted > 400, "only {accepted} steps were permitted");

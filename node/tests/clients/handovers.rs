@@ -12,7 +12,7 @@ use crate::access::answered;
 use crate::{Bench, text_at, upload};
 
 /// Zeta's agent g1 answers a recorded call.
-const MORE: &str = r#"[[agent]]
+const EXTRA_CONFIG: &str = r#"[[agent]]
 id = "g1"
 contact = "sip:g1@127.0.0.60:6060"
 queues = ["zeta-sales"]
@@ -56,7 +56,7 @@ impl Drop for Centre {
 
 impl Centre {
     async fn new() -> Self {
-        let bench = Bench::for_two(MORE, &[]).await;
+        let bench = Bench::with_two_clients(EXTRA_CONFIG, &[]).await;
         let call = recorded_call(&bench).await;
         let recording = text_at(&bench.get("/v1/recordings").await, "/0/id").to_owned();
         let ids = vec![call.to_string(), scored_review(&bench, call).await, recording];
@@ -64,27 +64,27 @@ impl Centre {
         let case = json!({"kind": "complaint", "subject": "late", "client": "zeta", "owner": "agent:g1"});
         let case = text_at(&centre.post("/v1/cases", case).await, "/id").to_owned();
         let closed = json!({"state": "closed"});
-        let (status, _, text) = centre.bench.ask("PATCH", &format!("/v1/cases/{case}"), Some(&closed)).await;
+        let (status, _, text) = centre.bench.request("PATCH", &format!("/v1/cases/{case}"), Some(&closed)).await;
         assert_eq!(status, 200, "{text}");
         centre.ids.push(case);
         centre
     }
 
     async fn get(&self, token: &str, path: &str) -> Value {
-        let (status, response, text) = self.bench.ask_as(Some(token), "GET", path, None).await;
+        let (status, response, text) = self.bench.request_as(Some(token), "GET", path, None).await;
         assert_eq!(status, 200, "{path}: {text}");
         response
     }
 
     async fn post(&self, path: &str, body: Value) -> Value {
-        let (status, response, text) = self.bench.ask("POST", path, Some(&body)).await;
+        let (status, response, text) = self.bench.request("POST", path, Some(&body)).await;
         assert!(status < 300, "{path} {body}: {text}");
         response
     }
 
     /// Applies the initial site with one text replacement.
     async fn apply(&self, old: &str, new: &str) -> Value {
-        self.post("/v1/site", edited(old, new)).await
+        self.post("/v1/site", edited_site(old, new)).await
     }
 
     async fn try_post(&self, token: &str, path: &str, body: Value) -> (u16, String) {
@@ -98,51 +98,51 @@ impl Centre {
     }
 
     async fn enrol(&self, inviter: &str, user: Value) -> String {
-        let (_, invited, text) = self.bench.ask_as(Some(inviter), "POST", "/v1/users", Some(&user)).await;
+        let (_, invited, text) = self.bench.request_as(Some(inviter), "POST", "/v1/users", Some(&user)).await;
         let (_, secret) = text_at(&invited, "/link").split_once('#').expect(&text);
         let session = self.post("/v1/login/invitation", json!({"invitation": secret, "password": PASSWORD})).await;
         text_at(&session, "/token").to_owned()
     }
 
     /// The read operations and events that expose any of g1's work to a token.
-    async fn traces(&self, token: &str) -> Vec<String> {
-        let reads = ops::all().filter(|one| one.method == "GET" && one.path.starts_with("/v1"));
+    async fn exposures(&self, token: &str) -> Vec<String> {
+        let reads = ops::all().filter(|operation| operation.method == "GET" && operation.path.starts_with("/v1"));
         let mut paths: Vec<String> =
-            reads.flat_map(|one| self.ids.iter().map(move |id| one.path.replace("{id}", id))).collect();
+            reads.flat_map(|operation| self.ids.iter().map(move |id| operation.path.replace("{id}", id))).collect();
         // Binary downloads are authorised by the same rows.
         paths.retain(|path| !["{", "openapi", "/file", "/sound", "/audio"].iter().any(|part| path.contains(part)));
         paths.dedup();
-        for of in ["agent", "client"] {
-            paths.extend([format!("/v1/figures?of={of}"), format!("/v1/figures/intervals?of={of}")]);
+        for grouping in ["agent", "client"] {
+            paths.extend([format!("/v1/figures?of={grouping}"), format!("/v1/figures/intervals?of={grouping}")]);
         }
         let counts = ["\"answered\":1", "\"calls\":1", "reviews\":1", "\"last_caller\":{"];
-        let has_trace =
-            |text: &str| self.ids.iter().map(String::as_str).chain(counts).any(|trace| text.contains(trace));
+        let exposes_history =
+            |text: &str| self.ids.iter().map(String::as_str).chain(counts).any(|marker| text.contains(marker));
         let mut found = Vec::new();
         for path in paths {
-            let (status, _, text) = self.bench.ask_as(Some(token), "GET", &path, None).await;
+            let (status, _, text) = self.bench.request_as(Some(token), "GET", &path, None).await;
             // The `Link` header of a deprecated path repeats the requested ID.
             let mut lines = text.lines().filter(|line| !line.starts_with("link: "));
-            if status == 200 && lines.any(has_trace) {
+            if status == 200 && lines.any(exposes_history) {
                 found.push(path);
             }
         }
         self.assert_saved_report_agrees(token).await;
-        let end = json!({"id": token.split('.').next(), "type": "agent_sign_out", "agent": "g1"});
-        assert_eq!(self.try_post(token, "/v1/commands", end).await.0, 200);
+        let sign_out = json!({"id": token.split('.').next(), "type": "agent_sign_out", "agent": "g1"});
+        assert_eq!(self.try_post(token, "/v1/commands", sign_out).await.0, 200);
         let mut events = self.bench.events_as(token, "0").await;
         loop {
             let event = events.event().await;
             if event["type"] == "command.outcome" {
                 return found;
             }
-            found.extend(has_trace(&event.to_string()).then(|| text_at(&event, "/type").to_owned()));
+            found.extend(exposes_history(&event.to_string()).then(|| text_at(&event, "/type").to_owned()));
         }
     }
 
     /// The saved report includes g1's call, review and case exactly when their REST routes expose them.
     async fn assert_saved_report_agrees(&self, token: &str) {
-        let get = async |path: &str| self.bench.ask_as(Some(token), "GET", path, None).await;
+        let get = async |path: &str| self.bench.request_as(Some(token), "GET", path, None).await;
         let (status, _, report) = get("/v1/saved-reports/ids").await;
         // Agents have no reports.
         if status == 403 {
@@ -155,14 +155,14 @@ impl Centre {
         }
     }
 
-    async fn assert_blank(&self, token: &str) {
-        assert_eq!(self.traces(token).await, [""; 0]);
+    async fn assert_no_history(&self, token: &str) {
+        assert_eq!(self.exposures(token).await, [""; 0]);
     }
 
     async fn assert_history(&self, token: &str, paths: &[&str]) {
-        let traces = self.traces(token).await;
+        let exposures = self.exposures(token).await;
         for path in ["/v1/cdrs/page", "/v1/recordings", "/v1/reviews", "/v1/cases/case", "call."].iter().chain(paths) {
-            assert!(traces.iter().any(|trace| trace.starts_with(path)), "{path}: {traces:?}");
+            assert!(exposures.iter().any(|exposure| exposure.starts_with(path)), "{path}: {exposures:?}");
         }
     }
 
@@ -185,29 +185,29 @@ async fn recorded_call(bench: &Bench) -> CallId {
         sip_call_id: "y".to_owned(),
         cause: Cause::NORMAL,
         forward: Vec::new(),
-        other_than: None,
+        failed_address: None,
     });
     bench.observe(call, ended.into()).await;
     call
 }
 
 async fn scored_review(bench: &Bench, call: CallId) -> String {
-    let (_, review, text) = bench.ask("POST", "/v1/reviews", Some(&json!({"contact": call.to_string()}))).await;
+    let (_, review, text) = bench.request("POST", "/v1/reviews", Some(&json!({"contact": call.to_string()}))).await;
     let id = review["id"].as_str().expect(&text);
     let score = json!({"answers": {"zeta-criterion": 1}});
-    let (status, _, text) = bench.ask("POST", &format!("/v1/reviews/{id}/evaluations"), Some(&score)).await;
+    let (status, _, text) = bench.request("POST", &format!("/v1/reviews/{id}/evaluations"), Some(&score)).await;
     assert_eq!(status, 200, "{text}");
     id.to_owned()
 }
 
-fn edited(old: &str, new: &str) -> Value {
-    let text = format!("{}{MORE}", site());
+fn edited_site(old: &str, new: &str) -> Value {
+    let text = format!("{}{EXTRA_CONFIG}", site());
     assert!(text.contains(old), "{old}");
     upload(&text.replace(old, new), &[], false)
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_reused_agent_id_has_no_history_until_a_rollback() {
+async fn reused_agent_id_has_no_history_until_rollback() {
     let centre = Centre::new().await;
     let original = centre.bench.token(json!({"role": "agent", "agent": "g1"})).await;
     centre.apply("\"g1\"", "\"g2\"").await;
@@ -216,7 +216,7 @@ async fn a_reused_agent_id_has_no_history_until_a_rollback() {
     assert_eq!(centre.try_post(&acme, "/v1/site/objects/agent", agent).await.0, 200);
     let successor = centre.bench.token(json!({"role": "agent", "agent": "g1"})).await;
     for token in [&centre.invite(&acme).await, &acme, &successor] {
-        centre.assert_blank(token).await;
+        centre.assert_no_history(token).await;
     }
     assert!(centre.bench.context.authenticate(&original).is_none());
     centre.post("/v1/site/rollback", json!({"version": 1})).await;
@@ -225,20 +225,20 @@ async fn a_reused_agent_id_has_no_history_until_a_rollback() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_queue_and_its_agents_move_to_another_client_without_their_history() {
+async fn queue_moves_to_another_client_without_history() {
     let centre = Centre::new().await;
-    let witness = centre.bench.token(json!({"role": "agent", "agent": "g1"})).await;
+    let original = centre.bench.token(json!({"role": "agent", "agent": "g1"})).await;
     centre.apply("client = \"zeta\"", "client = \"acme\"").await;
     let acme = centre.supervisor(json!({"client": "acme"})).await;
     let newcomer = centre.supervisor(json!({"queues": ["zeta-sales"]})).await;
     for token in [&centre.invite(&acme).await, &acme, &newcomer] {
-        centre.assert_blank(token).await;
+        centre.assert_no_history(token).await;
     }
-    centre.assert_history(&witness, &[]).await;
+    centre.assert_history(&original, &[]).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_tokens_of_a_reused_queue_name_see_only_their_own_queue() {
+async fn tokens_for_reused_queue_name_see_only_their_ownership_period() {
     let centre = Centre::new().await;
     let original = centre.supervisor(json!({"queues": ["zeta-sales"]})).await;
     centre.apply("zeta-sales", "interim").await;
@@ -249,68 +249,68 @@ async fn the_tokens_of_a_reused_queue_name_see_only_their_own_queue() {
     assert!(change["warnings"].to_string().contains("queue zeta-sales does not inherit"));
     let successor = centre.supervisor(json!({"queues": ["zeta-sales"]})).await;
     // The agent is the same person, and keeps their own statistics and cases, which the saved report lists.
-    let traces = centre.traces(&successor).await;
+    let exposures = centre.exposures(&successor).await;
     assert!(
-        traces.iter().all(|trace| trace.ends_with("of=agent")
-            || trace == "/v1/agents"
-            || trace == "/v1/reports/html"
-            || trace.contains("case")
-            || trace.starts_with("agent.")),
-        "{traces:?}"
+        exposures.iter().all(|exposure| exposure.ends_with("of=agent")
+            || exposure == "/v1/agents"
+            || exposure == "/v1/reports/html"
+            || exposure.contains("case")
+            || exposure.starts_with("agent.")),
+        "{exposures:?}"
     );
     let call = centre.bench.call_to("994499449").await;
-    centre.bench.caller_leaves(call).await;
+    centre.bench.caller_cancels(call).await;
     let path = format!("/v1/cdrs/{call}");
-    let status = async |token: &str| centre.bench.ask_as(Some(token), "GET", &path, None).await.0;
+    let status = async |token: &str| centre.bench.request_as(Some(token), "GET", &path, None).await.0;
     assert_eq!([status(&original).await, status(&successor).await], [404, 200]);
-    let (_, figures, _) = centre.bench.ask_as(Some(&successor), "GET", "/v1/figures", None).await;
-    assert_eq!(figures[0]["offered"], 1);
+    let (_, stats, _) = centre.bench.request_as(Some(&successor), "GET", "/v1/figures", None).await;
+    assert_eq!(stats[0]["offered"], 1);
     centre.post("/v1/site/rollback", json!({"version": 1})).await;
     assert_eq!(status(&original).await, 404);
     centre.assert_history(&original, &["/v1/overview"]).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_invitation_opens_no_calls_beyond_the_inviters_queues() {
+async fn invitation_exposes_no_calls_outside_inviters_queues() {
     let centre = Centre::new().await;
     centre.apply("queues = [\"zeta-sales\"]\nrecord", "record").await;
     centre.post("/v1/site/objects/queue", json!({"name": "desk", "values": {}})).await;
     let supervisor = centre.supervisor(json!({"queues": ["desk"]})).await;
-    let claim = json!({"queues": ["desk"]});
-    assert_eq!(centre.bench.status(&supervisor, "PATCH", "/v1/site/objects/agent/g1", &claim).await.0, 200);
+    let assignment = json!({"queues": ["desk"]});
+    assert_eq!(centre.bench.status(&supervisor, "PATCH", "/v1/site/objects/agent/g1", &assignment).await.0, 200);
     // These expose the agent's totals, which the supervisor sees too.
-    let traces = centre.traces(&centre.invite(&supervisor).await).await;
-    assert!(traces.iter().all(|trace| trace == "/v1/desk" || trace == "/v1/agents"), "{traces:?}");
+    let exposures = centre.exposures(&centre.invite(&supervisor).await).await;
+    assert!(exposures.iter().all(|exposure| exposure == "/v1/desk" || exposure == "/v1/agents"), "{exposures:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_client_or_campaign_name_with_data_is_not_given_to_another() {
+async fn client_or_campaign_name_with_data_cannot_be_reassigned() {
     let centre = Centre::new().await;
-    let (admin, refused) = (&centre.bench.token, (409, "SW0490".to_owned()));
+    let (admin, conflict) = (&centre.bench.token, (409, "SW0490".to_owned()));
     let campaign = |queue: &str| {
-        edited(
+        edited_site(
             "[[hours]]",
             &format!("[[campaign]]\nname = \"spring\"\nqueue = \"{queue}\"\nhours = \"office\"\n[[hours]]"),
         )
     };
     centre.post("/v1/site", campaign("zeta-sales")).await;
     centre.post("/v1/tasks", json!({"campaign": "spring", "number": "+494099449944"})).await;
-    assert_eq!(centre.try_post(admin, "/v1/site", campaign("main")).await, refused);
+    assert_eq!(centre.try_post(admin, "/v1/site", campaign("main")).await, conflict);
     centre.apply("\"acme\"", "\"other\"").await;
-    assert_eq!(centre.try_post(admin, "/v1/site", campaign("main")).await, refused);
+    assert_eq!(centre.try_post(admin, "/v1/site", campaign("main")).await, conflict);
     // Acme has no data, and the campaign returns to its own queue.
     centre.post("/v1/site", campaign("zeta-sales")).await;
     let zeta = centre.supervisor(json!({"client": "zeta"})).await;
-    let (_, _, tasks) = centre.bench.ask_as(Some(&zeta), "GET", "/v1/tasks?campaign=spring", None).await;
+    let (_, _, tasks) = centre.bench.request_as(Some(&zeta), "GET", "/v1/tasks?campaign=spring", None).await;
     assert!(tasks.contains("99449944"), "{tasks}");
     centre.apply("\"zeta\"", "\"other\"").await;
-    assert_eq!(centre.try_post(admin, "/v1/site", edited("ring_s = 600", "ring_s = 60")).await, refused);
+    assert_eq!(centre.try_post(admin, "/v1/site", edited_site("ring_s = 600", "ring_s = 60")).await, conflict);
     centre.post("/v1/site/rollback", json!({})).await;
     centre.assert_history(&zeta, &[]).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_supervisor_cannot_combine_overflow_and_external_forwarding() {
+async fn supervisor_cannot_combine_overflow_and_external_forwarding() {
     let centre = Centre::new().await;
     let acme = centre.supervisor(json!({"client": "acme"})).await;
     let forward = async |to: &str| {
@@ -324,7 +324,7 @@ async fn a_supervisor_cannot_combine_overflow_and_external_forwarding() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn disabling_a_user_closes_its_stream_and_refuses_logins() {
+async fn disabling_user_closes_stream_and_rejects_logins() {
     let centre = Centre::new().await;
     let session = centre.invite(&centre.bench.token).await;
     let mut events = centre.bench.events_as(&session, "now").await;
@@ -339,7 +339,7 @@ async fn disabling_a_user_closes_its_stream_and_refuses_logins() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_rollback_neither_undoes_a_sip_password_reset_nor_passes_a_password_on() {
+async fn rollback_neither_reverts_nor_reuses_sip_passwords() {
     let centre = Centre::new().await;
     centre.apply("1001-1003", "1001-1004").await;
     let reset = centre.post("/v1/extensions/1001/reset-password", json!({})).await;
@@ -348,14 +348,14 @@ async fn a_rollback_neither_undoes_a_sip_password_reset_nor_passes_a_password_on
     assert_eq!(text_at(&change, "/generated/0/extension"), "1004");
     let (context, tenant, extension) = (&centre.bench.context, "demo".into(), "1001".into());
     let rows = context.cluster.rows();
-    let wanted = Credentials::from_password("1001", "demo.invalid", text_at(&reset, "/password"));
-    assert!(context.vault.credentials(&*rows, &tenant, &extension).is_some_and(|stored| *stored == wanted));
+    let expected = Credentials::from_password("1001", "demo.invalid", text_at(&reset, "/password"));
+    assert!(context.vault.credentials(&*rows, &tenant, &extension).is_some_and(|stored| *stored == expected));
     assert_eq!(context.vault.former_credentials(&*rows, &tenant, &extension).len(), 1);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_late_review_does_not_count_for_the_next_holder_of_an_agent_id() {
-    let bench = Bench::for_two(MORE, &[]).await;
+async fn late_review_is_not_credited_to_reused_agent_id() {
+    let bench = Bench::with_two_clients(EXTRA_CONFIG, &[]).await;
     let call = recorded_call(&bench).await;
     let centre = Centre { bench, ids: Vec::new() };
     let agent = json!({"role": "agent", "agent": "g1"});
@@ -370,7 +370,7 @@ async fn a_late_review_does_not_count_for_the_next_holder_of_an_agent_id() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn targets_hide_the_previous_holder_of_a_queue_name() {
+async fn targets_hide_the_previous_queue_with_the_same_name() {
     let centre = Centre::new().await;
     centre.apply("zeta-sales", "interim").await;
     let metrics = ["abandonment", "quality"];
@@ -392,7 +392,7 @@ async fn targets_hide_the_previous_holder_of_a_queue_name() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_clients_agent_cannot_hand_a_case_to_another_client() {
+async fn agent_cannot_assign_case_to_another_client() {
     let centre = Centre::new().await;
     let login = json!({"role": "agent", "agent": "g1", "client": "zeta"});
     let agent = centre.bench.token(login).await;
@@ -408,7 +408,7 @@ async fn a_clients_agent_cannot_hand_a_case_to_another_client() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_wallboard_does_not_show_the_text_of_a_help_request() {
+async fn wallboard_hides_help_request_text() {
     let centre = Centre::new().await;
     let help = json!({"id": "help", "type": "help", "agent": "g1", "text": "Ann Orrin is upset"});
     centre.post("/v1/commands", help).await;
@@ -438,8 +438,8 @@ impl Centre {
                 (login, "/v1/figures/intervals?of=queue"),
             ] {
                 let list = self.get(token, path).await;
-                let lines = list.as_array().expect("a list").iter();
-                let sum: u64 = lines.filter_map(|one| one["answered"].as_u64()).sum();
+                let rows = list.as_array().expect("a list").iter();
+                let sum: u64 = rows.filter_map(|stats| stats["answered"].as_u64()).sum();
                 assert_eq!(sum, expected, "{client} {path}");
             }
         }
@@ -469,7 +469,7 @@ async fn statistics_stay_with_the_client_that_owned_the_queue() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_users_new_role_and_queues_apply_from_the_next_login() {
+async fn new_role_and_queues_apply_from_next_login() {
     let centre = Centre::new().await;
     let (bench, admin) = (&centre.bench, &centre.bench.token);
     let session = centre.enrol(admin, json!({"name": "sue", "role": "supervisor", "queues": ["main"]})).await;
@@ -488,29 +488,29 @@ async fn a_users_new_role_and_queues_apply_from_the_next_login() {
         (admin, pinned.as_str(), json!({"role": "admin"}), 409),
         (admin, "sue", json!({"role": "reader"}), 200),
     ] {
-        let found = bench.status(token, "PATCH", &format!("/v1/users/{user}"), &edit).await;
-        assert_eq!(found.0, status, "{edit}");
+        let response = bench.status(token, "PATCH", &format!("/v1/users/{user}"), &edit).await;
+        assert_eq!(response.0, status, "{edit}");
     }
-    assert_eq!(bench.ask("DELETE", &format!("/v1/users/sue?version={version}"), None).await.0, 409);
+    assert_eq!(bench.request("DELETE", &format!("/v1/users/sue?version={version}"), None).await.0, 409);
     assert!(bench.context.authenticate(&session).is_none());
     let login = centre.post("/v1/login", json!({"user": "sue", "password": PASSWORD})).await;
     let session = text_at(&login, "/token");
     assert_eq!(centre.get(session, "/v1/session").await["role"], "reader");
     let queues = centre.get(session, "/v1/queues").await;
     assert!(queues[0]["name"] == "zeta-sales" && queues[1].is_null(), "{queues}");
-    let (status, _, cdrs) = bench.ask_as(Some(session), "GET", "/v1/cdrs", None).await;
+    let (status, _, cdrs) = bench.request_as(Some(session), "GET", "/v1/cdrs", None).await;
     assert!(status == 200 && !cdrs.contains(&centre.ids[0]), "{cdrs}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_replay_does_not_mistake_an_agent_for_the_next_holder_of_the_id() {
+async fn replay_distinguishes_owners_of_reused_agent_id() {
     let centre = Centre::new().await;
     let context = &centre.bench.context;
     let path = format!("/v1/replay?at={}", context.now().rfc3339());
     let replayed = async |token: &str| {
         context.analytics.catch_up(std::time::Duration::from_secs(60)).expect("the feed");
-        let floor = centre.get(token, &path).await;
-        let agent = floor["agents"].as_array()?.iter().find(|one| one["id"] == "g1")?;
+        let snapshot = centre.get(token, &path).await;
+        let agent = snapshot["agents"].as_array()?.iter().find(|agent| agent["id"] == "g1")?;
         Some(json!([agent["former"], agent["name"], agent["queues"]]))
     };
     let before = replayed(&centre.bench.token).await;

@@ -21,7 +21,7 @@ const SCRIPT: [(&str, u16, &str); 9] = [
 ];
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_sync_retries_pages_and_never_succeeds_on_a_part() {
+async fn sync_retries_pages_and_fails_on_partial_results() {
     let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");
     let address = listener.local_addr().expect("bound");
     let server = std::thread::spawn(move || {
@@ -34,15 +34,15 @@ async fn a_sync_retries_pages_and_never_succeeds_on_a_part() {
             stream.write_all(response.as_bytes()).expect("the client reads");
         }
     });
-    let (bench, told) = (bench().await, &mut BTreeSet::new());
+    let (bench, reported) = (bench().await, &mut BTreeSet::new());
     let keys = format!("url = 'http://{address}/c'\nitems = 'results'\nfields = {{id = 'id', name = 'id'}}");
-    bench.copies(&keys, &[]).await;
-    let copy = bench.copied(0, told).await;
-    assert_eq!((text_at(&copy, "/state"), counts(&copy)), ("ended", [3, 3, 0, 0]), "{copy}");
+    bench.configure_sync(&keys, &[]).await;
+    let sync_status = bench.run_sync(0, reported).await;
+    assert_eq!((text_at(&sync_status, "/state"), counts(&sync_status)), ("ended", [3, 3, 0, 0]), "{sync_status}");
     for (days, field) in [(1, "has_more"), (2, "nextCursor"), (3, "total")] {
-        let copy = bench.copied(days, told).await;
-        assert_eq!(text_at(&copy, "/state"), "failed", "{copy}");
-        assert!(copy.to_string().contains(field), "{copy}");
+        let sync_status = bench.run_sync(days, reported).await;
+        assert_eq!(text_at(&sync_status, "/state"), "failed", "{sync_status}");
+        assert!(sync_status.to_string().contains(field), "{sync_status}");
     }
     server.join().expect("the requests match the script");
     bench.context.stop.cancel();

@@ -12,9 +12,9 @@ use super::{Bench, SITE, bench_with, text_at, upload};
 const DEVICE: &str = "[[extension]]\nrange = \"2001\"\ncontact = \"sip:2001@127.0.0.60:5080\"\nqualify_s = 0\n";
 
 /// Commands of the kind `failing` are not applied, as if the node had crashed before them.
-async fn started(failing: &'static str) -> Bench {
+async fn start(failing: &'static str) -> Bench {
     let bench = bench_with(Some(Arc::new(move |step: &Step| assert_ne!(step.kind, failing)))).await;
-    let (status, _, text) = bench.ask("POST", "/v1/site", Some(&upload(&format!("{SITE}{DEVICE}"), &[], false))).await;
+    let (status, _, text) = bench.request("POST", "/v1/site", Some(&upload(&format!("{SITE}{DEVICE}"), &[], false))).await;
     assert_eq!(status, 200, "{text}");
     bench
 }
@@ -22,11 +22,11 @@ async fn started(failing: &'static str) -> Bench {
 async fn send_as(bench: &Bench, token: &str, key: &str, request: &str, body: &Value) -> (u16, Value, String) {
     let (method, path) = request.split_once(' ').expect("a method and path");
     let headers = format!("{token}\r\nIdempotency-Key: {key}");
-    bench.ask_as(Some(&headers), method, path, Some(body)).await
+    bench.request_as(Some(&headers), method, path, Some(body)).await
 }
 
 /// Sends a request three times concurrently and once more, and returns the response that all must share.
-async fn repeated(bench: &Bench, request: &str, body: Value) -> Value {
+async fn send_repeatedly(bench: &Bench, request: &str, body: Value) -> Value {
     let send = || send_as(bench, &bench.token, request, request, &body);
     let concurrent = join_all([send(), send(), send()]).await;
     let (status, last, text) = send().await;
@@ -41,26 +41,26 @@ fn dial(extension: &str) -> Value {
     json!({"id": "1", "type": "call_dial", "extension": extension, "to": "4008"})
 }
 
-async fn writes_run_once(bench: &Bench) {
+async fn assert_writes_run_once(bench: &Bench) {
     let customers = async {
-        repeated(bench, "POST /v1/customers", json!({"name": "Ann"})).await;
+        send_repeatedly(bench, "POST /v1/customers", json!({"name": "Ann"})).await;
         let rows: Vec<_> = (0..450).map(|n| json!({"line": n + 2, "id": format!("c{n}"), "name": "Bo"})).collect();
         let file = json!({"import": "i", "offset": 0, "restart": true, "last": true, "rows": rows});
-        assert_eq!(repeated(bench, "POST /v1/customers/import", file).await["created"], 450);
+        assert_eq!(send_repeatedly(bench, "POST /v1/customers/import", file).await["created"], 450);
         assert_eq!(bench.context.cluster.rows().scan(Table::Customer, &[], None, 999).len(), 451);
     };
     let tokens = async {
-        let created = repeated(bench, "POST /v1/tokens", json!({"role": "reader", "name": "crm"})).await;
+        let created = send_repeatedly(bench, "POST /v1/tokens", json!({"role": "reader", "name": "crm"})).await;
         let token = text_at(&created, "/token");
-        assert_eq!(bench.ask_as(Some(token), "GET", "/v1/queues", None).await.0, 200);
+        assert_eq!(bench.request_as(Some(token), "GET", "/v1/queues", None).await.0, 200);
         let (_, secret) = token.split_once('.').expect("an id and secret");
         for (_, row) in bench.context.cluster.rows().scan(Table::Idempotency, &[], None, 99) {
             assert!(!String::from_utf8_lossy(&row).contains(secret));
         }
-        repeated(bench, "DELETE /v1/tokens/crm", json!({})).await;
+        send_repeatedly(bench, "DELETE /v1/tokens/crm", json!({})).await;
     };
     let site = async {
-        let change = repeated(
+        let change = send_repeatedly(
             bench,
             "POST /v1/site",
             upload(&format!("{SITE}{DEVICE}[[extension]]\nrange = \"1004\"\n"), &[], false),
@@ -68,30 +68,30 @@ async fn writes_run_once(bench: &Bench) {
         .await;
         assert_eq!(text_at(&change, "/generated/0/extension"), "1004");
         assert_eq!(bench.get("/v1/site").await["version"], 2);
-        repeated(bench, "POST /v1/extensions/1001/reset-password", json!({})).await;
+        send_repeatedly(bench, "POST /v1/extensions/1001/reset-password", json!({})).await;
     };
     let others = async {
-        assert!(repeated(bench, "POST /v1/commands", dial("2001")).await["call"].is_string());
+        assert!(send_repeatedly(bench, "POST /v1/commands", dial("2001")).await["call"].is_string());
         assert_eq!(bench.context.state.read().calls.len(), 1);
-        repeated(bench, "POST /v1/attachments?name=a.txt", json!("text")).await;
+        send_repeatedly(bench, "POST /v1/attachments?name=a.txt", json!("text")).await;
     };
     tokio::join!(customers, tokens, site, others);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn repeats_return_the_first_response() {
-    Box::pin(writes_run_once(&started("").await)).await;
+    Box::pin(assert_writes_run_once(&start("").await)).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn repeats_resume_when_no_response_was_stored() {
-    Box::pin(writes_run_once(&started("command CompleteRequest").await)).await;
+    Box::pin(assert_writes_run_once(&start("command CompleteRequest").await)).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn key_belongs_to_one_token_and_one_request() {
-    let bench = started("").await;
-    let (_, other, _) = bench.ask("POST", "/v1/tokens", Some(&json!({"role": "admin"}))).await;
+    let bench = start("").await;
+    let (_, other, _) = bench.request("POST", "/v1/tokens", Some(&json!({"role": "admin"}))).await;
     let (admin, long) = (bench.token.as_str(), "k".repeat(256));
     for (token, key, body, expected) in [
         (admin, "a", json!({}), (400, false)),

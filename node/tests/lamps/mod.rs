@@ -29,46 +29,46 @@ const SDP: &str = "v=0\r\no=a 1 1 IN IP4 127.0.0.1\r\ns=-\r\nc=IN IP4 127.0.0.1\
     m=audio 4000 RTP/AVP 0\r\n";
 
 /// A test node with telephony running.
-struct Exchange {
+struct Pbx {
     bench: Bench,
     server: SocketAddr,
     passwords: Value,
     telephony: Telephony,
 }
 
-async fn exchange() -> Exchange {
+async fn start_pbx() -> Pbx {
     let bench = bench().await;
     let site = upload(SITE, &[], false);
-    let (status, done, text) = bench.ask("POST", "/v1/site", Some(&site)).await;
+    let (status, applied, text) = bench.request("POST", "/v1/site", Some(&site)).await;
     assert_eq!(status, 200, "{text}");
     let port = free_port();
-    Exchange {
+    Pbx {
         server: (Ipv4Addr::LOCALHOST, port).into(),
-        passwords: done["generated"].clone(),
-        telephony: telephony(&bench, port).await,
+        passwords: applied["generated"].clone(),
+        telephony: start_telephony(&bench, port).await,
         bench,
     }
 }
 
 /// Starts telephony and waits until it serves SIP.
-async fn telephony(bench: &Bench, port: u16) -> Telephony {
+async fn start_telephony(bench: &Bench, port: u16) -> Telephony {
     let context = &bench.context;
     let telephony = Telephony::start(TelephonyDeps {
-        new_machine: |state, wakes| Box::new(strowger_engine::ExchangeMachine::new(state, wakes)),
+        new_machine: |state, wakes| Box::new(strowger_engine::PbxMachine::new(state, wakes)),
         node: NodeId(1),
         address: Ipv4Addr::LOCALHOST.into(),
         cluster: context.cluster.clone(),
         state: context.state.clone(),
         wakes: bench.wakes.clone(),
-        conditions: context.conditions.clone(),
+        alarms: context.alarms.clone(),
         vault: Arc::clone(&context.vault),
-        sounds: Arc::new(AudioCache::new(Arc::clone(&context.blobs) as _)),
-        voices: context.gauges.tts(),
+        audio_cache: Arc::new(AudioCache::new(Arc::clone(&context.blobs) as _)),
+        tts: context.facade.tts(),
         sip: EndpointConfig::new(context.vault.sip_key()),
         media: EngineConfig { ports: 31_000..=31_099, pairs_max: 50, ..EngineConfig::default() },
         ports: SipPorts { udp: port, tcp: port, ..SipPorts::default() },
-        shown: None,
-        disk: Arc::new(DiskWatch::new(bench._folder.path())),
+        trunk_client_cert: None,
+        disk: Arc::new(DiskWatch::new(bench._dir.path())),
         name_servers: Vec::new(),
         routing: Default::default(),
         witness: false,
@@ -76,21 +76,21 @@ async fn telephony(bench: &Bench, port: u16) -> Telephony {
         archive: None,
     });
     let telephony = telephony.await.expect("telephony started");
-    let serves = async {
+    let ready = async {
         while !telephony.is_serving() {
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     };
-    timeout(DEADLINE, serves).await.expect("the address is bound");
+    timeout(DEADLINE, ready).await.expect("the address is bound");
     telephony
 }
 
-impl Exchange {
+impl Pbx {
     fn password(&self, extension: &str) -> String {
         let all = self.passwords.as_array().into_iter().flatten();
-        let mut own = all.filter(|one| text_at(one, "/extension") == extension);
-        let own = own.next().expect("a generated password");
-        text_at(own, "/password").to_owned()
+        let mut matching = all.filter(|entry| text_at(entry, "/extension") == extension);
+        let entry = matching.next().expect("a generated password");
+        text_at(entry, "/password").to_owned()
     }
 
     async fn phone(&self, user: &str) -> (Phone, mpsc::Receiver<strowger_sip::endpoint::IncomingInvite>) {
@@ -115,26 +115,26 @@ impl Exchange {
 }
 
 /// A phone that subscribes to dialog state.
-struct Lamp {
+struct Watcher {
     socket: UdpSocket,
     account: Credentials,
     server: SocketAddr,
     /// The last successful SUBSCRIBE and its response, whose dialog a refresh reuses.
     last: Option<(Request, Response)>,
     cseq: u32,
-    reports: VecDeque<Request>,
+    notifies: VecDeque<Request>,
 }
 
-impl Lamp {
-    async fn of(exchange: &Exchange, user: &str) -> Self {
+impl Watcher {
+    async fn new(pbx: &Pbx, user: &str) -> Self {
         let socket = UdpSocket::bind("127.0.0.1:0").await.expect("a port");
         Self {
             socket,
-            account: Credentials { user: user.to_owned(), password: exchange.password(user), realms: Vec::new() },
-            server: exchange.server,
+            account: Credentials { user: user.to_owned(), password: pbx.password(user), realms: Vec::new() },
+            server: pbx.server,
             last: None,
             cseq: 0,
-            reports: VecDeque::new(),
+            notifies: VecDeque::new(),
         }
     }
 
@@ -170,7 +170,7 @@ impl Lamp {
             let response = loop {
                 match self.receive().await {
                     Message::Response(response) => break response,
-                    Message::Request(report) => self.reports.push_back(report),
+                    Message::Request(notify) => self.notifies.push_back(notify),
                 }
             };
             if !self.account.answer_challenge(&mut request, &response) {
@@ -190,110 +190,110 @@ impl Lamp {
         let message = parse(&buffer[..length]).expect("well-formed");
         if let Message::Request(request) = &message {
             assert_eq!(request.method, Method::Notify);
-            let answer = response_to(request, 200, "", None).to_bytes();
-            self.socket.send_to(&answer, from).await.expect("sent");
+            let response = response_to(request, 200, "", None).to_bytes();
+            self.socket.send_to(&response, from).await.expect("sent");
         }
         message
     }
 
     /// The next NOTIFY's CSeq, Subscription-State and body.
-    async fn told(&mut self) -> (u32, String, String) {
-        let report = match self.reports.pop_front() {
-            Some(report) => report,
+    async fn next_notify(&mut self) -> (u32, String, String) {
+        let notify = match self.notifies.pop_front() {
+            Some(notify) => notify,
             None => match self.receive().await {
-                Message::Request(report) => report,
+                Message::Request(notify) => notify,
                 Message::Response(response) => panic!("unexpected {} response", response.status),
             },
         };
-        let headers = &report.headers;
-        let number = headers.cseq().expect("a CSeq header").number;
+        let headers = &notify.headers;
+        let cseq = headers.cseq().expect("a CSeq header").number;
         let state = headers.get(&HeaderName::SubscriptionState);
-        let document = String::from_utf8_lossy(&report.body).into_owned();
-        (number, state.unwrap_or_default().to_owned(), document)
+        let document = String::from_utf8_lossy(&notify.body).into_owned();
+        (cseq, state.unwrap_or_default().to_owned(), document)
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_lamp_follows_the_calls_of_a_colleague() {
-    let mut exchange = exchange().await;
-    refuses(&exchange).await;
-    let ((caller, _), (called, mut calls)) = (exchange.phone("1001").await, exchange.phone("1002").await);
-    let mut lamp = Lamp::of(&exchange, "1003").await;
-    let granted = lamp.subscribe("1002", "dialog", 600).await;
+async fn blf_tracks_calls_and_survives_telephony_restart() {
+    let mut pbx = start_pbx().await;
+    assert_invalid_subscribes_rejected(&pbx).await;
+    let ((caller, _), (callee, mut calls)) = (pbx.phone("1001").await, pbx.phone("1002").await);
+    let mut watcher = Watcher::new(&pbx, "1003").await;
+    let granted = watcher.subscribe("1002", "dialog", 600).await;
     assert_eq!(granted.status, 200);
     assert_eq!(granted.headers.expires(), Some(600));
-    let (first, state, free) = lamp.told().await;
+    let (first, state, idle) = watcher.next_notify().await;
     assert!(state.starts_with("active;expires="), "{state}");
-    assert!(free.contains("<state>terminated</state>"), "{free}");
+    assert!(idle.contains("<state>terminated</state>"), "{idle}");
 
-    let (events, mut seen) = mpsc::unbounded_channel();
+    let (events, mut caller_events) = mpsc::unbounded_channel();
     let call = caller.call("1002", Some(SDP.to_owned()), channel_sink(events));
     let call = call.expect("INVITE sent");
     let invite = timeout(DEADLINE, calls.recv()).await.expect("INVITE before the timeout");
     let invite = invite.expect("the phone rings");
-    let (second, _, rings) = lamp.told().await;
-    assert!(rings.contains("<state>early</state>"), "{rings}");
-    assert!(!rings.contains("sip:1001@"), "the caller's identity is private: {rings}");
+    let (second, _, early) = watcher.next_notify().await;
+    assert!(early.contains("<state>early</state>"), "{early}");
+    assert!(!early.contains("sip:1001@"), "the caller's identity is private: {early}");
 
-    let (answers, _kept) = mpsc::unbounded_channel();
-    let leg = called.accept(invite, channel_sink(answers));
+    let (callee_sink, _callee_events) = mpsc::unbounded_channel();
+    let leg = callee.accept(invite, channel_sink(callee_sink));
     let leg = leg.expect("the INVITE is still pending");
     leg.answer(SDP.to_owned()).expect("answered");
-    while let Some((_, event)) = timeout(DEADLINE, seen.recv()).await.expect("event before the timeout") {
+    while let Some((_, event)) = timeout(DEADLINE, caller_events.recv()).await.expect("event before the timeout") {
         if matches!(event, LegEvent::Answered { .. }) {
             call.ack(None).expect("acknowledged");
             break;
         }
     }
-    let (third, _, talks) = lamp.told().await;
-    assert!(talks.contains("<state>confirmed</state>"), "{talks}");
-    assert!(!talks.contains("sip:1001@"), "the remote party is private: {talks}");
+    let (third, _, confirmed) = watcher.next_notify().await;
+    assert!(confirmed.contains("<state>confirmed</state>"), "{confirmed}");
+    assert!(!confirmed.contains("sip:1001@"), "the remote party is private: {confirmed}");
     call.bye(None).expect("hung up");
-    let (fourth, _, free) = lamp.told().await;
-    assert!(free.contains("<state>terminated</state>"), "{free}");
+    let (fourth, _, idle) = watcher.next_notify().await;
+    assert!(idle.contains("<state>terminated</state>"), "{idle}");
     assert!(first < second && second < third && third < fourth);
 
     // Like a node after failover, the restarted telephony has only the replicated rows. A failover appends a log entry,
     // hence the tick.
-    exchange.telephony.stop().await;
-    let entry = exchange.bench.context.commands.propose(&Command::Tick, DEADLINE);
+    pbx.telephony.stop().await;
+    let entry = pbx.bench.context.commands.propose(&Command::Tick, DEADLINE);
     entry.await.expect("committed");
-    exchange.telephony = telephony(&exchange.bench, exchange.server.port()).await;
-    let again = timeout(Duration::from_secs(2), lamp.told()).await;
-    let (fifth, state, _) = again.expect("an immediate NOTIFY");
+    pbx.telephony = start_telephony(&pbx.bench, pbx.server.port()).await;
+    let resumed = timeout(Duration::from_secs(2), watcher.next_notify()).await;
+    let (fifth, state, _) = resumed.expect("an immediate NOTIFY");
     assert!(fifth > fourth && state.starts_with("active"));
-    assert_eq!(lamp.subscribe("1002", "dialog", 600).await.status, 200);
-    let (sixth, state, _) = lamp.told().await;
+    assert_eq!(watcher.subscribe("1002", "dialog", 600).await.status, 200);
+    let (sixth, state, _) = watcher.next_notify().await;
     assert!(sixth > fifth && state.starts_with("active"));
-    assert_eq!(lamp.subscribe("1002", "dialog", 0).await.status, 200);
-    let (_, state, _) = lamp.told().await;
+    assert_eq!(watcher.subscribe("1002", "dialog", 0).await.status, 200);
+    let (_, state, _) = watcher.next_notify().await;
     assert_eq!(state, "terminated;reason=timeout");
-    assert_eq!(lamp.subscribe("1002", "dialog", 600).await.status, 481);
-    exchange.stop().await;
+    assert_eq!(watcher.subscribe("1002", "dialog", 600).await.status, 481);
+    pbx.stop().await;
 }
 
 /// Bad credentials, unsupported event packages and unknown extensions create no subscription.
-async fn refuses(exchange: &Exchange) {
-    let mut lamp = Lamp::of(exchange, "1003").await;
-    let unknown = lamp.subscribe("1003", "conference", 600).await;
+async fn assert_invalid_subscribes_rejected(pbx: &Pbx) {
+    let mut watcher = Watcher::new(pbx, "1003").await;
+    let unknown = watcher.subscribe("1003", "conference", 600).await;
     let events = unknown.headers.get(&HeaderName::AllowEvents);
-    let known = "dialog, presence, message-summary";
-    assert_eq!((unknown.status, events), (489, Some(known)));
+    let supported = "dialog, presence, message-summary";
+    assert_eq!((unknown.status, events), (489, Some(supported)));
     for (extension, expires_s, status) in [("1077", 600, 404), ("1002", 5, 423)] {
-        let refused = lamp.subscribe(extension, "dialog", expires_s).await;
-        assert_eq!(refused.status, status, "{extension}");
+        let response = watcher.subscribe(extension, "dialog", expires_s).await;
+        assert_eq!(response.status, status, "{extension}");
     }
-    let mut stranger = Lamp::of(exchange, "1003").await;
-    stranger.account.password = "guess".to_owned();
-    let refused = stranger.subscribe("1002", "dialog", 600).await;
-    assert_eq!(refused.status, 401);
-    let is_empty = || exchange.bench.context.state.read().subscriptions.is_empty();
+    let mut unauthenticated = Watcher::new(pbx, "1003").await;
+    unauthenticated.account.password = "guess".to_owned();
+    let response = unauthenticated.subscribe("1002", "dialog", 600).await;
+    assert_eq!(response.status, 401);
+    let is_empty = || pbx.bench.context.state.read().subscriptions.is_empty();
     assert!(is_empty());
 
     // A one-time fetch with `Expires: 0` creates no subscription.
-    let mut once = Lamp::of(exchange, "1003").await;
-    assert_eq!(once.subscribe("1002", "presence", 0).await.status, 200);
-    let (_, state, presence) = once.told().await;
+    let mut fetcher = Watcher::new(pbx, "1003").await;
+    assert_eq!(fetcher.subscribe("1002", "presence", 0).await.status, 200);
+    let (_, state, presence) = fetcher.next_notify().await;
     assert_eq!(state, "terminated;reason=timeout");
     assert!(presence.contains("<basic>closed</basic>"), "{presence}");
     assert!(is_empty());

@@ -9,20 +9,20 @@ use super::{Bench, SITE, bench, text_at, upload};
 
 /// A client's copy of a list.
 #[derive(Default)]
-struct Follower {
+struct LiveList {
     token: String,
     list: &'static str,
     cursor: String,
     rows: BTreeMap<String, Value>,
 }
 
-impl Follower {
+impl LiveList {
     fn new(token: &str, list: &'static str) -> Self {
         Self { token: token.to_owned(), list, ..Self::default() }
     }
 
     async fn get(&self, bench: &Bench, path: &str) -> Value {
-        let (status, body, text) = bench.ask_as(Some(&self.token), "GET", path, None).await;
+        let (status, body, text) = bench.request_as(Some(&self.token), "GET", path, None).await;
         assert_eq!(status, 200, "{text}");
         body
     }
@@ -33,9 +33,9 @@ impl Follower {
             "board" => ("queues", "/name"),
             list => (list, "/id"),
         };
-        let (began, mut received) = (Instant::now(), Vec::new());
+        let (started, mut received) = (Instant::now(), Vec::new());
         loop {
-            let waited = began.elapsed();
+            let waited = started.elapsed();
             let changes = self.get(bench, &format!("/v1/live?list={}&since={}", self.list, self.cursor)).await;
             let typed: strowger_api::LiveChanges = serde_json::from_value(changes.clone()).expect("the declared type");
             self.rows.retain(|id, _| !typed.is_full && typed.removed.iter().all(|row| row.id != *id));
@@ -70,7 +70,7 @@ fn by_key(list: &Value, key: &str) -> BTreeMap<String, Value> {
 }
 
 async fn post(bench: &Bench, path: &str, body: Value) {
-    let (status, _, text) = bench.ask("POST", path, Some(&body)).await;
+    let (status, _, text) = bench.request("POST", path, Some(&body)).await;
     assert_eq!(status, 200, "{text}");
 }
 
@@ -83,25 +83,25 @@ async fn apply(bench: &Bench, last_agent: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn agents_follow_commands_loans_and_site_changes_within_the_scope() {
+async fn live_agent_list_tracks_changes_within_scope() {
     let bench = bench().await;
     apply(&bench, "s600").await;
     let token = bench.token(json!({"role": "supervisor", "queues": ["main"]})).await;
-    let (mut all, mut own) = (Follower::new(&bench.token, "agents"), Follower::new(&token, "agents"));
-    assert_eq!(all.catch_up(&bench).await.len(), 601);
-    own.cursor.clone_from(&all.cursor);
-    assert_eq!(own.catch_up(&bench).await, ["a1"]);
+    let (mut unscoped, mut scoped) = (LiveList::new(&bench.token, "agents"), LiveList::new(&token, "agents"));
+    assert_eq!(unscoped.catch_up(&bench).await.len(), 601);
+    scoped.cursor.clone_from(&unscoped.cursor);
+    assert_eq!(scoped.catch_up(&bench).await, ["a1"]);
     post(&bench, "/v1/commands", json!({"id": "c1", "type": "agent_sign_in", "agent": "s590"})).await;
-    assert_eq!(all.catch_up(&bench).await, ["s590"]);
-    assert!(own.catch_up(&bench).await.is_empty());
+    assert_eq!(unscoped.catch_up(&bench).await, ["s590"]);
+    assert!(scoped.catch_up(&bench).await.is_empty());
     post(&bench, "/v1/loans", json!({"queue": "main", "agent": "s590", "for_s": 600})).await;
-    assert_eq!(own.catch_up(&bench).await, ["s590"]);
-    assert_eq!(bench.ask("DELETE", "/v1/loans/main/s590", None).await.0, 200);
-    assert_eq!(own.catch_up(&bench).await, ["s590"]);
-    assert_eq!(own.rows.len(), 1);
+    assert_eq!(scoped.catch_up(&bench).await, ["s590"]);
+    assert_eq!(bench.request("DELETE", "/v1/loans/main/s590", None).await.0, 200);
+    assert_eq!(scoped.catch_up(&bench).await, ["s590"]);
+    assert_eq!(scoped.rows.len(), 1);
     apply(&bench, "s599").await;
-    all.catch_up(&bench).await;
-    assert_eq!(all.rows.len(), 600);
+    unscoped.catch_up(&bench).await;
+    assert_eq!(unscoped.rows.len(), 600);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -109,13 +109,13 @@ async fn a_call_updates_only_its_queue_and_its_scope() {
     let bench = bench().await;
     apply(&bench, "s002").await;
     let token = bench.token(json!({"role": "supervisor", "queues": ["sales"]})).await;
-    let mut followers = [(&bench.token, "calls"), (&bench.token, "board"), (&token, "calls"), (&token, "board")]
-        .map(|(token, list)| Follower::new(token, list));
-    for follower in &mut followers {
-        follower.catch_up(&bench).await;
+    let mut lists = [(&bench.token, "calls"), (&bench.token, "board"), (&token, "calls"), (&token, "board")]
+        .map(|(token, list)| LiveList::new(token, list));
+    for list in &mut lists {
+        list.catch_up(&bench).await;
     }
     let call = bench.call().await.to_string();
-    for (follower, expected) in followers.iter_mut().zip([call.as_str(), "main", "", ""]) {
-        assert_eq!(follower.catch_up(&bench).await.concat(), expected);
+    for (list, expected) in lists.iter_mut().zip([call.as_str(), "main", "", ""]) {
+        assert_eq!(list.catch_up(&bench).await.concat(), expected);
     }
 }

@@ -30,34 +30,34 @@ async fn send_strict(bench: &Bench, request: &Request) -> String {
 }
 
 /// Appends an error for each value that its schema's enum lacks.
-fn check_enums(document: &Value, schema: &Value, value: &Value, faults: &mut Vec<String>) {
+fn check_enums(document: &Value, schema: &Value, value: &Value, errors: &mut Vec<String>) {
     if schema.is_null() || value.is_null() {
         return;
     }
     if let Some(name) = schema["$ref"].as_str() {
         let target = document.pointer(&name[1..]).expect(name);
         if target["enum"].as_array().is_some_and(|all| !all.contains(value)) {
-            faults.push(format!("{name} lacks {value}"));
+            errors.push(format!("{name} lacks {value}"));
         }
-        check_enums(document, target, value, faults);
+        check_enums(document, target, value, errors);
     }
     for part in items(&schema["allOf"]).chain(items(&schema["oneOf"])) {
-        check_enums(document, part, value, faults);
+        check_enums(document, part, value, errors);
     }
     for item in items(value) {
-        check_enums(document, &schema["items"], item, faults);
+        check_enums(document, &schema["items"], item, errors);
     }
     for (name, field) in value.as_object().into_iter().flatten() {
-        check_enums(document, &schema["properties"][name], field, faults);
+        check_enums(document, &schema["properties"][name], field, errors);
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_operation_refuses_unknown_inputs_and_keeps_to_its_enums() {
+async fn every_operation_rejects_unknown_inputs_and_matches_its_enums() {
     let fixture = Fixture::plant("").await;
     let bench = &fixture.bench;
     let document = bench.get("/v1/openapi.json").await;
-    let mut faults = Vec::new();
+    let mut errors = Vec::new();
     for template in templates(&fixture, 0) {
         let (operation, mut request) = (template.operation, template.minimal());
         if operation.path.starts_with("/reports") {
@@ -67,7 +67,7 @@ async fn every_operation_refuses_unknown_inputs_and_keeps_to_its_enums() {
             let token = template.setting("$token").as_str().unwrap_or(&bench.token);
             let body = serde_json::from_str(&fixture.send(token, &request).await.1).unwrap_or_default();
             let content = &document["paths"][operation.path]["get"]["responses"]["200"]["content"];
-            check_enums(&document, &content["application/json"]["schema"], &body, &mut faults);
+            check_enums(&document, &content["application/json"]["schema"], &body, &mut errors);
         }
         let separator = if request.path.contains('?') { "&" } else { "?" };
         request.path.extend([separator, "typo=1"]);
@@ -83,10 +83,10 @@ async fn every_operation_refuses_unknown_inputs_and_keeps_to_its_enums() {
         }
         let response = send_strict(bench, &request).await;
         if !response.contains(expected) || !response.contains("SW1282") {
-            faults.push(format!("{request}: {response:.500}"));
+            errors.push(format!("{request}: {response:.500}"));
         }
     }
-    assert_none(faults);
+    assert_none(errors);
 
     let dispositions = async |query: &str| {
         let page = bench.get(&format!("/v1/cdrs/page?{query}")).await;
@@ -96,27 +96,27 @@ async fn every_operation_refuses_unknown_inputs_and_keeps_to_its_enums() {
     let names = BTreeSet::from_iter(&all);
     assert!(names.len() > 1, "{names:?}");
     for name in names {
-        let expected = Vec::from_iter(all.iter().filter(|one| *one == name).cloned());
+        let expected = Vec::from_iter(all.iter().filter(|disposition| *disposition == name).cloned());
         assert_eq!(dispositions(&format!("disposition={name}")).await, expected);
     }
 }
 
-async fn configured() -> Bench {
+async fn configured_bench() -> Bench {
     let bench = bench().await;
     let site = SITE.replace("[tenant]", "[privacy]\nsupervisor = 'last 4'\n[tenant]");
-    let (status, _, text) = bench.ask("POST", "/v1/site", Some(&upload(&site, &[], false))).await;
+    let (status, _, text) = bench.request("POST", "/v1/site", Some(&upload(&site, &[], false))).await;
     assert_eq!(status, 200, "{text}");
     bench
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_unknown_field_stops_only_a_strict_write() {
-    let bench = configured().await;
+async fn unknown_field_is_rejected_only_in_strict_mode() {
+    let bench = configured_bench().await;
     let mut request = Request::new("PUT", "/v1/customers/c1", json!({"name": "Ann", "teir": "gold"}));
-    let refused = send_strict(&bench, &request).await;
-    assert!(refused.starts_with("HTTP/1.0 400"), "{refused}");
+    let rejected = send_strict(&bench, &request).await;
+    assert!(rejected.starts_with("HTTP/1.0 400"), "{rejected}");
     assert_eq!(bench.get("/v1/customers").await, json!([]));
-    let (status, _, text) = bench.ask("PUT", &request.path, Some(&request.body)).await;
+    let (status, _, text) = bench.request("PUT", &request.path, Some(&request.body)).await;
     assert!(status == 200 && text.contains("strowger-unknown-inputs: body.teir\r"), "{text}");
     request.body = json!({"name": "Bea"});
     let text = send_strict(&bench, &request).await;
@@ -125,32 +125,32 @@ async fn an_unknown_field_stops_only_a_strict_write() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_renamed_path_is_the_same_operation() {
-    let bench = configured().await;
+async fn deprecated_path_aliases_the_renamed_operation() {
+    let bench = configured_bench().await;
     let agent = bench.token(json!({"role": "agent", "agent": "a1", "name": "a1"})).await;
     let document = bench.get("/v1/openapi.json").await;
-    for (path, is_old) in [("/v1/figures", true), ("/v1/statistics", false)] {
-        let (_, body, text) = bench.ask("GET", &format!("{path}?of=agent"), None).await;
+    for (path, is_deprecated) in [("/v1/figures", true), ("/v1/statistics", false)] {
+        let (_, body, text) = bench.request("GET", &format!("{path}?of=agent"), None).await;
         assert_eq!(body[0]["name"], "a1", "{text}");
-        assert_eq!(text.contains("deprecation: @"), is_old);
-        assert_eq!(text.contains("link: </v1/statistics>"), is_old);
-        assert_eq!(document["paths"][path]["get"]["deprecated"].is_boolean(), is_old);
-        assert_eq!(bench.ask_as(Some(&agent), "GET", path, None).await.0, 403);
+        assert_eq!(text.contains("deprecation: @"), is_deprecated);
+        assert_eq!(text.contains("link: </v1/statistics>"), is_deprecated);
+        assert_eq!(document["paths"][path]["get"]["deprecated"].is_boolean(), is_deprecated);
+        assert_eq!(bench.request_as(Some(&agent), "GET", path, None).await.0, 403);
     }
-    assert_eq!(bench.ask_as(Some(&agent), "GET", "/v1/record-types", None).await.0, 200);
+    assert_eq!(bench.request_as(Some(&agent), "GET", "/v1/record-types", None).await.0, 200);
     bench.context.stop.cancel();
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn customers_are_found_by_phone_and_email() {
-    let bench = configured().await;
+    let bench = configured_bench().await;
     for (id, name, number, field) in [
         ("c1", "Ann Meyer", "+4930111207", "dealer_email"),
         ("c2", "Bea Meyer", "+4930111207", "email"),
         ("c3", "Cem Kaya", "+4930111208", "work_email"),
     ] {
         let body = json!({"name": name, "numbers": [number], "fields": {field: "Shop@a.example"}});
-        let (status, _, text) = bench.ask("PUT", &format!("/v1/customers/{id}"), Some(&body)).await;
+        let (status, _, text) = bench.request("PUT", &format!("/v1/customers/{id}"), Some(&body)).await;
         assert_eq!(status, 200, "{text}");
     }
     let masked = bench.token(json!({"role": "supervisor", "name": "masked"})).await;
@@ -167,12 +167,12 @@ async fn customers_are_found_by_phone_and_email() {
     ] {
         let path = format!("/v1/customers?{query}");
         let found = bench.get(&path).await;
-        let ids = Vec::from_iter(items(&found).map(|one| text_at(one, "/id")));
+        let ids = Vec::from_iter(items(&found).map(|customer| text_at(customer, "/id")));
         assert_eq!(ids.join(" "), expected, "{query}");
-        assert_eq!(bench.ask_as(Some(&masked), "GET", &path, None).await.0, 403);
+        assert_eq!(bench.request_as(Some(&masked), "GET", &path, None).await.0, 403);
     }
     for invalid in ["customers?phone=", "customers?phone=anonymous", "customers?email=", "cdrs?disposition=lost"] {
-        assert_eq!(bench.ask("GET", &format!("/v1/{invalid}"), None).await.0, 400, "{invalid}");
+        assert_eq!(bench.request("GET", &format!("/v1/{invalid}"), None).await.0, 400, "{invalid}");
     }
     bench.context.stop.cancel();
 }

@@ -15,9 +15,9 @@ pub(super) async fn replay(fixture: &Fixture, token: &str, agent: &str) -> Vec<V
     let mut live = bench.events("now").await;
     for kind in ["agent_sign_in", "message"] {
         let command = json!({"id": "end", "type": kind, "agent": agent, "text": "end"});
-        bench.ask("POST", "/v1/commands", Some(&command)).await;
+        bench.request("POST", "/v1/commands", Some(&command)).await;
     }
-    let last = live.until("agent.message").await;
+    let last = live.wait_for("agent.message").await;
     let (mut stream, mut events) = (bench.events_as(token, "0").await, Vec::new());
     loop {
         let event = stream.event().await;
@@ -43,20 +43,20 @@ pub(super) async fn assert_catalogue_is_scoped(fixture: &Fixture) {
     };
     for role in ["admin", "supervisor", "reader", "agent"] {
         let access = json!({"role": role, "client": "acme", "agent": (role == "agent").then_some(&agent)});
-        let bearer = bench.context.authenticate(&bench.token(access).await).expect("a valid token");
-        let mut watch = EventScopeFilter::new(bearer.scope, bearer.name.clone(), false);
+        let principal = bench.context.authenticate(&bench.token(access).await).expect("a valid token");
+        let mut filter = EventScopeFilter::new(principal.scope, principal.name.clone(), false);
         let state = bench.context.state.read();
         for (kind, _, list) in EVENT_TYPES {
             for entity in foreign.values() {
                 let fields = fields(list)
                     .map(|(name, _)| (name.to_owned(), foreign.find(name).unwrap_or(SUBJECT.client).into()));
                 let event = event(kind, entity, fields.collect());
-                assert!(!watch.sees(&state, u64::MAX, &event), "{role}: {event:?}");
+                assert!(!filter.can_view(&state, u64::MAX, &event), "{role}: {event:?}");
             }
         }
-        for (author, shown) in [("zeta1-token", 0), ("admin", 1), (bearer.name.as_str(), 1)] {
+        for (author, expected_fields) in [("zeta1-token", 0), ("admin", 1), (principal.name.as_str(), 1)] {
             let event = event("agent.state", &agent, vec![("author".to_owned(), author.into())]);
-            assert_eq!(watch.without_foreign_author(&state, event).fields.len(), shown, "{role}: {author}");
+            assert_eq!(filter.without_foreign_author(&state, event).fields.len(), expected_fields, "{role}: {author}");
         }
     }
 }

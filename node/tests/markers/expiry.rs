@@ -6,7 +6,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use strowger_model::command::Command;
 use strowger_model::crm::keys;
-use strowger_model::limits::{DAY_MS, EVENTS_PRUNE_EVERY_MS};
+use strowger_model::limits::{DAY_MS, EVENTS_PRUNE_INTERVAL_MS};
 use strowger_model::ports::{RowsRead, Table};
 use strowger_state::table::RowKey;
 use strowger_state::tables::calls::RECORDING;
@@ -25,7 +25,7 @@ pub(super) fn assert_expiry(fixture: &Fixture) {
     let planted = fixture.snapshot();
     let mut checkpoints = BTreeMap::<u64, Vec<(Table, bool)>>::new();
     // FAQ counts hold no personal data, and are pruned only when another question is viewed.
-    for declared in tables::all().filter(|one| one.table() != Table::Faq) {
+    for declared in tables::all().filter(|declaration| declaration.table() != Table::Faq) {
         let Some(period) = declared.period() else {
             continue;
         };
@@ -33,27 +33,27 @@ pub(super) fn assert_expiry(fixture: &Fixture) {
         checkpoints.entry(due - HOUR_MS).or_default().push((table, true));
         checkpoints.entry(due + granularity_ms(table)).or_default().push((table, false));
     }
-    let (mut current, mut faults) = (fixture.snapshot(), Vec::new());
+    let (mut current, mut errors) = (fixture.snapshot(), Vec::new());
     for (at, expectations) in checkpoints {
-        current = current.after((0..SWEEPS).map(|sweep| (at + sweep * EVENTS_PRUNE_EVERY_MS, Command::Tick)));
-        for (table, is_kept) in expectations {
+        current = current.after((0..SWEEPS).map(|sweep| (at + sweep * EVENTS_PRUNE_INTERVAL_MS, Command::Tick)));
+        for (table, is_retained) in expectations {
             let rows: Vec<_> = planted.rows(table).filter(|row| is_ageing(&planted, row)).collect();
             if rows.is_empty() {
-                faults.push(format!("{table:?} has no row that expires: extend plant.txt"));
+                errors.push(format!("{table:?} has no row that expires: extend plant.txt"));
             }
-            let wrong = rows.iter().find(|row| current.get(table, row.key).is_some() != is_kept);
-            faults.extend(wrong.map(|row| format!("{}: {row}", if is_kept { "deleted early" } else { "not expired" })));
+            let mismatch = rows.iter().find(|row| current.get(table, row.key).is_some() != is_retained);
+            errors.extend(mismatch.map(|row| format!("{}: {row}", if is_retained { "deleted early" } else { "not expired" })));
         }
     }
-    faults.extend(orphans(&planted, &current));
-    assert_none(faults);
+    errors.extend(orphans(&planted, &current));
+    assert_none(errors);
 }
 
 /// How long a row may outlast its period.
 fn granularity_ms(table: Table) -> u64 {
     match table {
         // These are stored by the week and by the day.
-        Table::Contact | Table::AttemptLog => 7 * DAY_MS + HOUR_MS,
+        Table::LastContact | Table::AttemptLog => 7 * DAY_MS + HOUR_MS,
         Table::Shift => 3 * DAY_MS,
         _ => HOUR_MS,
     }
@@ -77,15 +77,15 @@ fn is_ageing(planted: &Snapshot, row: &RawRow<'_>) -> bool {
 
 /// The rows that have outlived a parent with which they should have been deleted.
 pub(super) fn orphans(before: &Snapshot, after: &Snapshot) -> Vec<String> {
-    let mut search = OrphanSearch { before, after, faults: Vec::new() };
+    let mut search = OrphanSearch { before, after, errors: Vec::new() };
     tables::visit(&mut search);
-    search.faults
+    search.errors
 }
 
 struct OrphanSearch<'a> {
     before: &'a Snapshot,
     after: &'a Snapshot,
-    faults: Vec<String>,
+    errors: Vec<String>,
 }
 
 impl Visitor for OrphanSearch<'_> {
@@ -99,7 +99,7 @@ impl Visitor for OrphanSearch<'_> {
         };
         for row in self.after.rows(declared.table).filter(|row| parent(row).is_none()) {
             if self.before.rows(row.table).any(|old| old.key == row.key && parent(&old).is_some()) {
-                self.faults.push(format!("orphaned: {row}"));
+                self.errors.push(format!("orphaned: {row}"));
             }
         }
     }

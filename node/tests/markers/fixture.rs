@@ -18,7 +18,7 @@ use tokio::net::TcpStream;
 
 use super::requests::Request;
 use super::{PEOPLE, SUBJECT, THIRD_PARTY, assert_none, data_file, expand};
-use crate::privacy::{arrives, proposed};
+use crate::privacy::{propose_arrival, propose};
 use crate::{Bench, bench, upload};
 
 /// A person's names and IDs.
@@ -79,7 +79,7 @@ impl Fixture {
         });
         let variables: Vec<_> = variables.collect();
         let mut site = expand(&data_file("site.toml"), |name| variables[0].get(name)) + sections;
-        site.extend(variables.iter().map(|own| expand(&data_file("unit.toml"), |name| own.get(name))));
+        site.extend(variables.iter().map(|vars| expand(&data_file("unit.toml"), |name| vars.get(name))));
         let mut fixture = Self { bench, variables, site, started_at: now.0 };
         fixture.apply(&fixture.site).await;
         fixture.run_script().await;
@@ -99,13 +99,13 @@ impl Fixture {
             ("sms.secret", b"password"),
             ("prompt.wav", &wav),
         ];
-        let (status, _, text) = self.bench.ask("POST", "/v1/site", Some(&upload(site, &files, false))).await;
+        let (status, _, text) = self.bench.request("POST", "/v1/site", Some(&upload(site, &files, false))).await;
         assert_eq!(status, 200, "{text}");
     }
 
     /// Runs each line of `plant.txt` for each person.
     async fn run_script(&mut self) {
-        let mut faults = Vec::new();
+        let mut errors = Vec::new();
         for line in super::statements(&data_file("plant.txt")) {
             let (only, line) = line.strip_prefix('@').and_then(|rest| rest.split_once(' ')).unwrap_or(("", line));
             let (line, capture) = line.split_once(" => ").unwrap_or((line, ""));
@@ -114,21 +114,21 @@ impl Fixture {
                 if !["", person.client, person.marker].contains(&only) {
                     continue;
                 }
-                let own = &self.variables[index];
-                let line = expand(line, |name| own.get(name));
-                let result = self.step(own, &line).await.and_then(|result| match result.pointer(pointer) {
+                let vars = &self.variables[index];
+                let line = expand(line, |name| vars.get(name));
+                let result = self.step(vars, &line).await.and_then(|result| match result.pointer(pointer) {
                     _ if name.is_empty() => Ok(String::new()),
                     Some(value) => Ok(value.as_str().map_or_else(|| value.to_string(), str::to_owned)),
                     None => Err(format!("no {pointer} in {result}")),
                 });
-                faults.extend(result.as_ref().err().map(|error| format!("{line}: {error}")));
+                errors.extend(result.as_ref().err().map(|error| format!("{line}: {error}")));
                 self.variables[index].0.insert(name.to_owned(), result.unwrap_or_default());
             }
         }
-        assert_none(faults);
+        assert_none(errors);
     }
 
-    async fn step(&self, own: &Variables, line: &str) -> Result<Value, String> {
+    async fn step(&self, vars: &Variables, line: &str) -> Result<Value, String> {
         let bench = &self.bench;
         let (verb, rest) = line.split_once(' ').expect("a verb and an argument");
         let (target, body) = rest.split_once(' ').unwrap_or((rest, ""));
@@ -148,7 +148,7 @@ impl Fixture {
                     .find(|row| row.call.to_string() == target)
                     .map(|row| row.id)
                     .ok_or("no voicemail")?;
-                proposed(bench, strowger_model::command::Command::VoicemailScreened { message, is_silent: false })
+                propose(bench, strowger_model::command::Command::VoicemailSilenceChecked { message, is_silent: false })
                     .await;
             }
             "STATEMENT" => {
@@ -159,16 +159,16 @@ impl Fixture {
             }
             "PROPOSE" => {
                 let command = serde_json::from_str(rest).map_err(|error| error.to_string())?;
-                if let Reply::Refused(refusal) = proposed(bench, command).await {
-                    return Err(refusal.to_string());
+                if let Reply::Refused(rejection) = propose(bench, command).await {
+                    return Err(rejection.to_string());
                 }
             }
             "CALL" | "DIAL" => {
                 let from = match verb {
                     "DIAL" => Caller::from_extension(body.into()),
-                    _ => Caller { display: body.to_owned(), ..strowger_kit::world::caller(&own.get("number")) },
+                    _ => Caller { display: body.to_owned(), ..strowger_kit::world::caller(&vars.get("number")) },
                 };
-                return Ok(match arrives(bench, from, target).await {
+                return Ok(match propose_arrival(bench, from, target).await {
                     Reply::Call { call, .. } => json!({"id": call.to_string()}),
                     other => json!(format!("{other:?}")),
                 });
@@ -176,21 +176,21 @@ impl Fixture {
             "ANSWER" | "HANGUP" | "DTMF" | "PLAYED" => {
                 self.signal(target.parse().map_err(|_| "no call")?, verb, body).await;
             }
-            _ => return self.http_step(own, verb, target, body).await,
+            _ => return self.http_step(vars, verb, target, body).await,
         }
         Ok(Value::Null)
     }
 
-    async fn http_step(&self, own: &Variables, verb: &str, target: &str, body: &str) -> Result<Value, String> {
+    async fn http_step(&self, vars: &Variables, verb: &str, target: &str, body: &str) -> Result<Value, String> {
         let (mut method, mut path) = (verb, target);
         let mut body = serde_json::from_str(body).unwrap_or_else(|_| json!(body));
         if verb == "COMMAND" {
             (body["id"], body["type"]) = (json!("plant"), json!(target));
             (method, path) = ("POST", "/v1/commands");
         }
-        let token = own.0.get("bearer").filter(|token| *token != "admin").unwrap_or(&self.bench.token);
+        let token = vars.0.get("bearer").filter(|token| *token != "admin").unwrap_or(&self.bench.token);
         let (status, text) = self.send(token, &Request::new(method, path, body)).await;
-        let is_own = |item: &Value| ["m", "unit"].iter().any(|name| item.to_string().contains(&own.get(name)));
+        let is_own = |item: &Value| ["m", "unit"].iter().any(|name| item.to_string().contains(&vars.get(name)));
         match serde_json::from_str(&text).unwrap_or_default() {
             _ if status >= 300 => Err(text),
             Value::Array(list) => {
@@ -205,14 +205,14 @@ impl Fixture {
         let Some(row) = self.bench.context.state.read().calls.get(&call).cloned() else {
             return;
         };
-        let observations = row.legs.iter().filter(|leg| leg.is_live()).filter_map(|party| {
-            let leg = party.id;
+        let observations = row.legs.iter().filter(|leg| leg.is_live()).filter_map(|leg_row| {
+            let leg = leg_row.id;
             match (verb, row.prompt()) {
-                ("ANSWER", _) => party.answered_at.is_none().then(|| answered(leg)),
+                ("ANSWER", _) => leg_row.answered_at.is_none().then(|| answered(leg)),
                 ("HANGUP", _) => Some(ended(leg, Cause::NORMAL)),
-                ("DTMF", _) => Some(Observation::KeyPressed { leg, key: DtmfDigit::parse(digit.parse().ok()?)? }),
-                _ if party.role != LegRole::Caller => Some(Observation::Introduced { leg }),
-                (_, Some((prompt, _))) => Some(Observation::MenuAnswered { leg, prompt, answer: MenuAnswer::Silence }),
+                ("DTMF", _) => Some(Observation::Dtmf { leg, digit: DtmfDigit::parse(digit.parse().ok()?)? }),
+                _ if leg_row.role != LegRole::Caller => Some(Observation::WhisperEnded { leg }),
+                (_, Some((prompt, _))) => Some(Observation::MenuAnswered { leg, prompt, answer: MenuAnswer::NoInput }),
                 (_, None) => Some(Observation::Confirmed { leg }),
             }
         });
@@ -224,12 +224,12 @@ impl Fixture {
         let row = self.bench.context.state.read().calls[&call].clone();
         let (leg, first) = (row.legs[0].id, row.prompts);
         let answer = |prompt, answer| Observation::MenuAnswered { leg, prompt, answer };
-        let key = |digit| MenuAnswer::Key(DtmfDigit::parse(digit).expect("a digit"));
+        let dtmf = |digit| MenuAnswer::Digit(DtmfDigit::parse(digit).expect("a digit"));
         let inputs = vec![
-            answer(first, key('0')),
-            answer(first + 1, key('5')),
+            answer(first, dtmf('0')),
+            answer(first + 1, dtmf('5')),
             Observation::NewPin { leg, prompt: first + 2, hash: PinHash::new("4711", [1; 32]) },
-            answer(first + 3, MenuAnswer::Code { is_right: true }),
+            answer(first + 3, MenuAnswer::Code { is_valid: true }),
         ];
         self.bench.observe(call, inputs).await;
     }

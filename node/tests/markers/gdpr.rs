@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use strowger_model::command::Command;
 use strowger_model::crm;
 use strowger_model::ids::NodeId;
-use strowger_model::limits::EVENTS_PRUNE_EVERY_MS;
+use strowger_model::limits::EVENTS_PRUNE_INTERVAL_MS;
 use strowger_model::ports::{RowsRead, Table};
 use strowger_state::crm::personal_data::SubjectScanner;
 use strowger_state::tables::{self, PersonalData};
@@ -19,29 +19,29 @@ use super::snapshot::{RawRow, Snapshot};
 use super::{NUMBER_TWIN, PEOPLE, Person, SUBJECT, THIRD_PARTY, assert_none};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_table_holds_what_it_declares() {
+async fn stored_rows_match_table_declarations() {
     let fixture = Fixture::plant("").await;
     let (planted, context) = (fixture.snapshot(), &fixture.bench.context);
     // Some rows exist only during a failover or an erasure, or after a retention sweep.
     let down = Command::NodeDown { node: NodeId(1), incarnation: context.cluster.incarnation() };
     let failed_over = planted.after([(context.now().0, down)]);
-    let swept = planted.after([(context.now().0 + EVENTS_PRUNE_EVERY_MS, Command::Tick)]);
+    let swept = planted.after([(context.now().0 + EVENTS_PRUNE_INTERVAL_MS, Command::Tick)]);
     start_erasure(&fixture).await;
     let subject =
         crm::DataSubject { customer: Some(fixture.variables[0].get("customer").as_str().into()), ..Default::default() };
     let site = Arc::clone(&planted.site);
-    let traces = SubjectScanner::new(&site.tenant, &site, &subject);
+    let scanner = SubjectScanner::new(&site.tenant, &site, &subject);
     let snapshots = [planted, failed_over, swept, fixture.snapshot()];
-    let mut faults = Vec::new();
+    let mut errors = Vec::new();
     for declared in tables::all() {
         let table = declared.table();
         let rows = || snapshots.iter().flat_map(|snapshot| snapshot.rows(table));
-        let has_client = rows().any(|row| row.is_of(SUBJECT.client));
+        let has_client = rows().any(|row| row.belongs_to(SUBJECT.client));
         if declared.has_client() && !has_client {
-            faults.push(format!("{table:?} has no row of the client: extend plant.txt"));
+            errors.push(format!("{table:?} has no row of the client: extend plant.txt"));
         }
         match (declared.personal_data(), rows().find(|row| row.identifies(&SUBJECT))) {
-            (PersonalData::None, Some(row)) => faults.push(format!("undeclared personal data in {row}")),
+            (PersonalData::None, Some(row)) => errors.push(format!("undeclared personal data in {row}")),
             (PersonalData::None, None) | (_, Some(_)) => {}
             // A row of IDs or hashes cannot hold a marker, but references a seeded parent.
             (PersonalData::Derived, None) if has_client => {}
@@ -49,15 +49,15 @@ async fn every_table_holds_what_it_declares() {
             (PersonalData::Derived, None) if table == Table::Idempotency => {}
             // These hashes span clients and outlive their tasks, so they have no parent.
             (PersonalData::Derived, None) if table == Table::AttemptLog && rows().next().is_some() => {}
-            (_, None) if rows().any(|row| declared.belongs_to(&traces, &row.context(), row.value)) => {}
-            (_, None) => faults.push(format!("{table:?} has no marked row: extend plant.txt")),
+            (_, None) if rows().any(|row| declared.belongs_to(&scanner, &row.context(), row.value)) => {}
+            (_, None) => errors.push(format!("{table:?} has no marked row: extend plant.txt")),
         }
         for (person, other) in [(SUBJECT, NUMBER_TWIN), (NUMBER_TWIN, SUBJECT)] {
-            let crossed = rows().find(|row| row.text().contains(person.marker) && row.is_of(other.client));
-            faults.extend(crossed.map(|row| format!("{} is in {}'s {row}", person.marker, other.client)));
+            let crossed = rows().find(|row| row.text().contains(person.marker) && row.belongs_to(other.client));
+            errors.extend(crossed.map(|row| format!("{} is in {}'s {row}", person.marker, other.client)));
         }
     }
-    assert_none(faults);
+    assert_none(errors);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -73,20 +73,20 @@ async fn export_expiry_and_erasure_follow_the_declarations() {
 async fn erasure_and_merge_reach_the_reporting_database() {
     use crate::reporting_feed::{assert_exact, is_on_disk};
     let fixture = Fixture::plant("").await;
-    let (context, copy) = (&fixture.bench.context, &fixture.bench.context.analytics);
-    assert_exact(context, copy, "planted");
+    let (context, analytics) = (&fixture.bench.context, &fixture.bench.context.analytics);
+    assert_exact(context, analytics, "planted");
     fixture.end_live_calls().await;
     let [customer, unit] = ["customer", "unit"].map(|name| fixture.variables[2].get(name));
     let (path, body) = (format!("/v1/customers/{customer}/merge"), json!({"into": format!("{unit}-other")}));
-    let (status, _, text) = fixture.bench.ask("POST", &path, Some(&body)).await;
+    let (status, _, text) = fixture.bench.request("POST", &path, Some(&body)).await;
     assert_eq!(status, 200, "{text}");
-    assert_exact(context, copy, "merged");
-    assert!(is_on_disk(copy, SUBJECT.marker));
+    assert_exact(context, analytics, "merged");
+    assert!(is_on_disk(analytics, SUBJECT.marker));
     erase(&fixture).await;
     let applied = *context.cluster.applied().borrow();
-    copy.purge(applied).await.expect("purged");
-    assert!(!is_on_disk(copy, SUBJECT.marker) && is_on_disk(copy, THIRD_PARTY.marker));
-    assert_exact(context, copy, "erased");
+    analytics.purge(applied).await.expect("purged");
+    assert!(!is_on_disk(analytics, SUBJECT.marker) && is_on_disk(analytics, THIRD_PARTY.marker));
+    assert_exact(context, analytics, "erased");
 }
 
 /// The export has all of the subject's markers, and no other person's.
@@ -95,10 +95,10 @@ async fn assert_export(fixture: &Fixture) {
     let path = format!("/v1/person/data?customer={}", fixture.variables[0].get("customer"));
     let (status, export) = fixture.send(&fixture.bench.token, &Request::new("GET", &path, Value::Null)).await;
     assert_eq!(status, 200, "{export}");
-    let mut faults = Vec::new();
+    let mut errors = Vec::new();
     for row in stored.all() {
         let missing = markers(&row.text(), &SUBJECT).into_iter().filter(|marker| !export.contains(marker));
-        faults.extend(missing.map(|marker| format!("the export lacks {marker} of {row}")));
+        errors.extend(missing.map(|marker| format!("the export lacks {marker} of {row}")));
     }
     let foreign = [
         THIRD_PARTY.marker,
@@ -110,15 +110,15 @@ async fn assert_export(fixture: &Fixture) {
     ];
     for marker in foreign {
         let lines = export.lines().filter(|line| line.contains(marker)).take(5);
-        faults.extend(lines.map(|line| format!("the export discloses {marker}: {line:.600}")));
+        errors.extend(lines.map(|line| format!("the export discloses {marker}: {line:.600}")));
     }
     // Rows that hold only the number have no marker, so check that no section is empty.
     let start = export.find("{\"made_at\"").expect("data.json");
     let data: Value =
         serde_json::Deserializer::from_str(&export[start..]).into_iter().next().expect("a value").expect("JSON");
     let empty = data.as_object().expect("sections").iter().filter(|(_, section)| **section == json!([]));
-    faults.extend(empty.map(|(name, _)| format!("the export's section `{name}` is empty")));
-    assert_none(faults);
+    errors.extend(empty.map(|(name, _)| format!("the export's section `{name}` is empty")));
+    assert_none(errors);
 }
 
 /// An erasure removes all of the subject's markers and no other person's, and its receipt counts the rows.
@@ -128,12 +128,12 @@ async fn assert_erasure(fixture: &Fixture) {
     let (receipts, after) = (fixture.bench.get("/v1/erasures").await, fixture.snapshot());
 
     let is_retained = |row: &RawRow<'_>| tables::declaration(row.table).personal_data() == PersonalData::Retained;
-    let is_twins = |row: &RawRow<'_>| {
+    let belongs_to_twin = |row: &RawRow<'_>| {
         !row.text().contains(SUBJECT.marker)
-            && (row.is_of(NUMBER_TWIN.client) || row.text().contains(NUMBER_TWIN.client))
+            && (row.belongs_to(NUMBER_TWIN.client) || row.text().contains(NUMBER_TWIN.client))
     };
-    let left = after.all().filter(|row| row.identifies(&SUBJECT) && !is_retained(row) && !is_twins(row));
-    let mut faults: Vec<_> = left.map(|row| format!("not erased: {row}")).collect();
+    let remaining = after.all().filter(|row| row.identifies(&SUBJECT) && !is_retained(row) && !belongs_to_twin(row));
+    let mut errors: Vec<_> = remaining.map(|row| format!("not erased: {row}")).collect();
     // The reply cache drops its oldest rows with every command.
     for table in Table::ALL.into_iter().filter(|table| *table != Table::Reply) {
         for row in before.difference(&after, table) {
@@ -148,38 +148,38 @@ async fn assert_erasure(fixture: &Fixture) {
             if is_retained(&row)
                 || lost_marker
                 || lost_number(&THIRD_PARTY)
-                || row.is_of(NUMBER_TWIN.client) && lost_number(&NUMBER_TWIN)
+                || row.belongs_to(NUMBER_TWIN.client) && lost_number(&NUMBER_TWIN)
             {
-                faults.push(format!("wrongly erased: {row}"));
+                errors.push(format!("wrongly erased: {row}"));
             }
         }
     }
-    faults.extend(super::expiry::orphans(&before, &after));
-    faults.extend(miscounts(&receipts[0]["tables"], &before, &after));
-    assert_none(faults);
+    errors.extend(super::expiry::orphans(&before, &after));
+    errors.extend(miscounts(&receipts[0]["tables"], &before, &after));
+    assert_none(errors);
 }
 
 pub(super) async fn erase(fixture: &Fixture) {
     let context = &fixture.bench.context;
     start_erasure(fixture).await;
     let job = tokio::spawn(strowger_background::gdpr::search::run(Arc::clone(context)));
-    let done = context.until(|state| state.erasures.values().all(|row| row.gone_at.is_some()));
+    let done = context.until(|state| state.erasures.values().all(|row| row.erased_at.is_some()));
     tokio::time::timeout(Duration::from_secs(60), done).await.expect("the erasure completes");
     job.abort();
-    crate::privacy::proposed(&fixture.bench, Command::Tick).await;
+    crate::privacy::propose(&fixture.bench, Command::Tick).await;
 }
 
 async fn start_erasure(fixture: &Fixture) {
     let request = json!({"customer": fixture.variables[0].get("customer"), "sure": true});
-    let (status, _, text) = fixture.bench.ask("POST", "/v1/erasures", Some(&request)).await;
+    let (status, _, text) = fixture.bench.request("POST", "/v1/erasures", Some(&request)).await;
     assert_eq!(status, 200, "{text}");
 }
 
 /// The tables for which a receipt differs from the rows that changed.
 fn miscounts(receipt: &Value, before: &Snapshot, after: &Snapshot) -> Vec<String> {
     let counted =
-        tables::all().filter(|one| matches!(one.personal_data(), PersonalData::Owned | PersonalData::Mentioned));
-    let wrong = counted.filter_map(|declared| {
+        tables::all().filter(|declaration| matches!(declaration.personal_data(), PersonalData::Owned | PersonalData::Mentioned));
+    let mismatches = counted.filter_map(|declared| {
         let (table, mut changed) = (declared.table(), [0, 0]);
         for row in before.difference(after, table) {
             match after.get(table, row.key) {
@@ -191,14 +191,14 @@ fn miscounts(receipt: &Value, before: &Snapshot, after: &Snapshot) -> Vec<String
             }
         }
         let line = receipt.as_array().expect("a list").iter().find(|line| line["table"] == table.name());
-        let stated = ["deleted", "redacted"].map(|field| line.and_then(|line| line[field].as_u64()).unwrap_or(0));
+        let reported = ["deleted", "redacted"].map(|field| line.and_then(|line| line[field].as_u64()).unwrap_or(0));
         // The erasure also redacts the events and audit entries that it causes.
         let added = after.rows(table).filter(|row| before.get(table, row.key).is_none()).count() as u64;
-        let is_right = stated[0] == changed[0] && (changed[1]..=changed[1] + added).contains(&stated[1]);
-        (!is_right)
-            .then(|| format!("{table:?}: {changed:?} rows were deleted and redacted, but the receipt says {stated:?}"))
+        let is_match = reported[0] == changed[0] && (changed[1]..=changed[1] + added).contains(&reported[1]);
+        (!is_match)
+            .then(|| format!("{table:?}: {changed:?} rows were deleted and redacted, but the receipt says {reported:?}"))
     });
-    wrong.collect()
+    mismatches.collect()
 }
 
 /// A person's markers in a text, such as `quill-note-x`. The suffix separates them from the bytes that follow.

@@ -64,7 +64,7 @@ fn expand(template: &str, lookup: impl Fn(&str) -> String) -> String {
 }
 
 #[track_caller]
-fn assert_none(mut faults: Vec<String>) {
-    faults.dedup();
-    assert!(faults.is_empty(), "{} errors:\n{}", faults.len(), faults.join("\n"));
+fn assert_none(mut errors: Vec<String>) {
+    errors.dedup();
+    assert!(errors.is_empty(), "{} errors:\n{}", errors.len(), errors.join("\n"));
 }

@@ -20,7 +20,7 @@ const SHARED_AGENT: &str = "zorro";
 async fn every_request_is_valid_for_an_administrator() {
     let fixture = Fixture::plant("").await;
     let admin = fixture.bench.token(json!({"role": "admin", "name": "root"})).await;
-    let mut faults = Vec::new();
+    let mut errors = Vec::new();
     for template in templates(&fixture, 0) {
         let token = template.setting("$token").as_str().unwrap_or(&admin);
         let (mut is_reached, mut first) = (false, None);
@@ -31,13 +31,13 @@ async fn every_request_is_valid_for_an_administrator() {
             is_reached |= status < 300 || status == 409 || is_expected;
             let outcome = format!("{request}: {status} {response:.300}");
             if status >= 300 && ![404, 409].contains(&status) && !is_expected {
-                faults.push(format!("fix requests.txt for {outcome}"));
+                errors.push(format!("fix requests.txt for {outcome}"));
             }
             first.get_or_insert(outcome);
         }
-        faults.extend(first.filter(|_| !is_reached).map(|outcome| format!("fix requests.txt for {outcome}")));
+        errors.extend(first.filter(|_| !is_reached).map(|outcome| format!("fix requests.txt for {outcome}")));
     }
-    assert_none(faults);
+    assert_none(errors);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -69,7 +69,7 @@ async fn no_operation_exceeds_a_queue_agent_or_extension_scope() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn no_operation_gives_a_reused_agent_id_its_history() {
+async fn no_operation_exposes_history_of_reused_agent_id() {
     let fixture = Fixture::plant("").await;
     fixture.end_live_calls().await;
     let (agent, queue) = (fixture.variables[0].get("agent"), fixture.variables[2].get("queue"));
@@ -86,17 +86,17 @@ async fn no_operation_gives_a_reused_agent_id_its_history() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn no_operation_reveals_what_is_masked() {
+async fn no_operation_reveals_masked_data() {
     let fixture = Fixture::plant("[privacy]\nsupervisor = 'last 4'\nagent = 'last 4'\n").await;
     // Password guessing can name any account, including a customer's number.
     let suspect = Suspect {
         source: [198, 51, 100, 8].into(),
         account: Some(SUBJECT.number.to_owned()),
-        why: BanReason::Guesses,
+        cause: BanReason::BruteForce,
         count: 5,
     };
     let ban = Command::Suspects { node: NodeId(1), suspects: vec![suspect] };
-    assert_eq!(crate::privacy::proposed(&fixture.bench, ban).await, Reply::Done);
+    assert_eq!(crate::privacy::propose(&fixture.bench, ban).await, Reply::Done);
     let agent = fixture.variables[0].get("agent");
     let scopes = [
         json!({"role": "reader"}),
@@ -159,12 +159,12 @@ impl Principal {
     }
 
     /// The first word in `text` that contains a hidden marker and is not allowed, with its preceding context.
-    fn leak(&self, text: &str, is_excused: impl Fn(&str) -> bool) -> Option<String> {
-        let is_word = |letter: char| letter.is_ascii_alphanumeric() || "-_".contains(letter);
+    fn leak(&self, text: &str, is_allowed: impl Fn(&str) -> bool) -> Option<String> {
+        let is_word = |c: char| c.is_ascii_alphanumeric() || "-_".contains(c);
         occurrences(text, &self.hidden).into_iter().find_map(|(start, marker)| {
             let end = text.len() - text[start + marker.len()..].trim_start_matches(is_word).len();
             let word = &text[start..end];
-            (!word.starts_with(&self.agent) && !is_excused(word))
+            (!word.starts_with(&self.agent) && !is_allowed(word))
                 .then(|| text[text.floor_char_boundary(start.saturating_sub(80))..end].to_owned())
         })
     }
@@ -194,7 +194,7 @@ impl Principal {
         let is_foreign = self.is_outsider && self.leak(target, is_visible).is_some();
         let is_expected = template.setting("$error").as_str().is_some_and(|error| response.contains(error));
         // A conflict would show that the request got past authorisation.
-        let is_wrong = match self.is_granted(fixture, template) {
+        let is_unexpected = match self.is_granted(fixture, template) {
             false => status != 403,
             true => {
                 (status >= 500 || status == 401) && !is_expected
@@ -203,17 +203,17 @@ impl Principal {
                         && response != "[]"
             }
         };
-        is_wrong.then(|| format!("unexpected {status} {response:.200}"))
+        is_unexpected.then(|| format!("unexpected {status} {response:.200}"))
     }
 
     fn is_granted(&self, fixture: &Fixture, template: &Template) -> bool {
-        let bearer = fixture.bench.context.authenticate(&self.token).expect("a valid token");
+        let principal = fixture.bench.context.authenticate(&self.token).expect("a valid token");
         let needs_unmasked = template.operation.path == ops::sql_query::OPERATION.path;
-        template.operation.permits(bearer.role, &bearer.scope) && (!needs_unmasked || bearer.mask.shows_numbers())
+        template.operation.permits(principal.role, &principal.scope) && (!needs_unmasked || principal.mask.shows_numbers())
     }
 
     /// Describes a change outside this principal's scope, if any.
-    fn trespass(&self, fixture: &Fixture, before: &Snapshot, after: &Snapshot) -> Option<String> {
+    fn out_of_scope_change(&self, fixture: &Fixture, before: &Snapshot, after: &Snapshot) -> Option<String> {
         let mut idle = None;
         // The first two also record rejected requests, and a job maintains the alarms. The site is compared by section.
         let mut ignored = vec![Table::Audit, Table::Reply, Table::Alarm, Table::Site];
@@ -225,19 +225,19 @@ impl Principal {
         for row in tables.flat_map(|table| after.difference(before, table).chain(before.difference(after, table))) {
             let text = row.text();
             if ["command.outcome", "alarm.raised", "alarm.cleared"].iter().any(|kind| text.contains(kind))
-                || !row.is_of(SUBJECT.client) && self.leak(&text, |_| false).is_none()
+                || !row.belongs_to(SUBJECT.client) && self.leak(&text, |_| false).is_none()
             {
                 continue;
             }
             // Any commit also fires the timers that are due.
             let now = fixture.bench.context.state.read().meta.now;
             let idle = idle.get_or_insert_with(|| before.after([(now.0, Command::Tick)]));
-            let is_timers = match before.get(row.table, row.key) {
+            let is_timer_effect = match before.get(row.table, row.key) {
                 // The key of a new row may depend on its position in the log.
                 None => idle.difference(before, row.table).any(|new| before.get(new.table, new.key).is_none()),
                 old => idle.get(row.table, row.key) != old,
             };
-            if !is_timers {
+            if !is_timer_effect {
                 return Some(format!("changes {row}"));
             }
         }
@@ -284,9 +284,9 @@ fn markers_are_found_anywhere_in_a_text() {
 /// others need come last.
 pub(super) fn templates(fixture: &Fixture, person: usize) -> Vec<Template> {
     let values = Values::new(|name| fixture.variables[person].get(name));
-    let operations = permissions::all().chain(ops::all().filter(|one| one.access == Access::Public));
+    let operations = permissions::all().chain(ops::all().filter(|operation| operation.access == Access::Public));
     let mut templates: Vec<_> = operations.flat_map(|operation| values.templates(operation)).collect();
-    templates.sort_by_key(|one| (one.operation.method != "GET", one.setting("$order").as_i64().unwrap_or(0)));
+    templates.sort_by_key(|template| (template.operation.method != "GET", template.setting("$order").as_i64().unwrap_or(0)));
     templates
 }
 
@@ -295,7 +295,7 @@ fn log_index(fixture: &Fixture) -> u64 {
 }
 
 async fn walk(fixture: &Fixture, principals: &mut [Principal]) -> Vec<String> {
-    let mut faults = Vec::new();
+    let mut errors = Vec::new();
     for principal in &mut *principals {
         principal.renew_token(fixture).await;
         // The walk below checks that this role is refused the event stream.
@@ -304,12 +304,12 @@ async fn walk(fixture: &Fixture, principals: &mut [Principal]) -> Vec<String> {
         }
         for event in super::events::replay(fixture, &principal.token, &principal.agent).await {
             let leak = principal.leak(&event.to_string(), |_| false);
-            faults.extend(leak.map(|_| format!("{} receives {event}", principal.access)));
+            errors.extend(leak.map(|_| format!("{} receives {event}", principal.access)));
         }
     }
     let sections = principals[0].foreign_sections(fixture).await;
     let (mut index, mut before) = (log_index(fixture), fixture.snapshot());
-    for (foreign, own) in templates(fixture, 0).iter().zip(&templates(fixture, 2)) {
+    for (foreign, in_scope) in templates(fixture, 0).iter().zip(&templates(fixture, 2)) {
         // A login ignores the token.
         if foreign.operation.class == Class::Login {
             continue;
@@ -317,10 +317,10 @@ async fn walk(fixture: &Fixture, principals: &mut [Principal]) -> Vec<String> {
         let mut requests = foreign.requests();
         if principals[0].is_outsider {
             let is_allowed = |input: &str| {
-                principals[0].access["client"].is_null() && items(own.setting("$handover")).any(|one| one == input)
+                principals[0].access["client"].is_null() && items(in_scope.setting("$handover")).any(|value| value == input)
             };
-            let reads = own.requests().into_iter().filter(|one| one.method == "GET");
-            for request in own.mixed_with(foreign, is_allowed).into_iter().chain(reads) {
+            let reads = in_scope.requests().into_iter().filter(|request| request.method == "GET");
+            for request in in_scope.mixed_with(foreign, is_allowed).into_iter().chain(reads) {
                 if !requests.contains(&request) {
                     requests.push(request);
                 }
@@ -332,15 +332,15 @@ async fn walk(fixture: &Fixture, principals: &mut [Principal]) -> Vec<String> {
                 let mut found = Vec::from_iter(principal.check(fixture, foreign, request).await);
                 if principal.is_outsider && log_index(fixture) != index {
                     let after = fixture.snapshot();
-                    found.extend(principal.trespass(fixture, &before, &after));
+                    found.extend(principal.out_of_scope_change(fixture, &before, &after));
                     if before.site != after.site && principal.foreign_sections(fixture).await != sections {
                         found.push("changes the site outside its scope".to_owned());
                     }
                     (index, before) = (log_index(fixture), after);
                 }
-                faults.extend(found.iter().map(|fault| format!("{} {request}: {fault}", principal.access)));
+                errors.extend(found.iter().map(|error| format!("{} {request}: {error}", principal.access)));
             }
         }
     }
-    faults
+    errors
 }

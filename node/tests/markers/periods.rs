@@ -5,14 +5,14 @@ use serde_json::Value;
 use super::fixture::Fixture;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_time_splits_version_histories_and_tasks() {
+async fn from_and_to_filter_histories_and_tasks() {
     let fixture = Fixture::plant("").await;
-    let (bench, own) = (&fixture.bench, &fixture.variables[0]);
+    let (bench, vars) = (&fixture.bench, &fixture.variables[0]);
     for (path, field) in [
         ("/v1/site/history?".to_owned(), "applied_at"),
-        (format!("/v1/customers/{}/history?", own.get("customer")), "from_at"),
-        (format!("/v1/cases/{}/history?", own.get("case")), "from_at"),
-        (format!("/v1/tasks?campaign={}&", own.get("campaign")), "made_at"),
+        (format!("/v1/customers/{}/history?", vars.get("customer")), "from_at"),
+        (format!("/v1/cases/{}/history?", vars.get("case")), "from_at"),
+        (format!("/v1/tasks?campaign={}&", vars.get("campaign")), "made_at"),
     ] {
         let times = async |query: &str| -> Vec<String> {
             let body = bench.get(&format!("{path}{query}")).await;
@@ -26,6 +26,6 @@ async fn a_time_splits_version_histories_and_tasks() {
             assert_eq!(times(&format!("to={at}")).await, older, "{path}");
             assert!(times(&format!("from={at}")).await.contains(at), "{path}");
         }
-        assert_eq!(bench.ask("GET", &format!("{path}from=soon"), None).await.0, 400);
+        assert_eq!(bench.request("GET", &format!("{path}from=soon"), None).await.0, 400);
     }
 }

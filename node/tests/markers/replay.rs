@@ -11,30 +11,30 @@ use super::fixture::Fixture;
 use super::requests::Request;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_replay_shows_what_the_live_floor_showed() {
+async fn replay_matches_past_live_state() {
     let fixture = Fixture::plant("[privacy]\nsupervisor = 'last 4'\n").await;
-    let (own, admin) = (&fixture.variables[0], &fixture.bench.token);
-    let mut floors = vec![live_floor(&fixture).await];
+    let (vars, admin) = (&fixture.variables[0], &fixture.bench.token);
+    let mut snapshots = vec![live_snapshot(&fixture).await];
     for (person, call) in [(0, "waiting"), (1, "call")] {
         let call = fixture.variables[person].get(call).parse().expect("a call");
         fixture.signal(call, "HANGUP", "").await;
-        floors.push(live_floor(&fixture).await);
+        snapshots.push(live_snapshot(&fixture).await);
     }
-    assert!(floors[0].1.iter().any(|row| row.starts_with(&own.get("waiting"))));
-    assert_replays(&fixture, &floors).await;
+    assert!(snapshots[0].1.iter().any(|row| row.starts_with(&vars.get("waiting"))));
+    assert_replays(&fixture, &snapshots).await;
     fixture.end_live_calls().await;
-    floors.push(live_floor(&fixture).await);
-    assert_replays(&fixture, &floors).await;
+    snapshots.push(live_snapshot(&fixture).await);
+    assert_replays(&fixture, &snapshots).await;
 
-    let abandon = replay(&fixture, admin, &format!("call={}&queue={}", own.get("waiting"), own.get("queue"))).await;
-    let wait = abandon.waiting.iter().find(|wait| wait.contact.id == own.get("waiting")).expect("the caller");
+    let abandon = replay(&fixture, admin, &format!("call={}&queue={}", vars.get("waiting"), vars.get("queue"))).await;
+    let wait = abandon.waiting.iter().find(|wait| wait.contact.id == vars.get("waiting")).expect("the caller");
     assert_eq!((wait.result.as_deref(), wait.total_ms), (Some("abandoned"), Some(wait.wait_ms + 1)));
-    assert_eq!(Vec::from_iter(abandon.agents.iter().map(|agent| agent.id.clone())), [own.get("agent")]);
+    assert_eq!(Vec::from_iter(abandon.agents.iter().map(|agent| agent.id.clone())), [vars.get("agent")]);
     for (query, status) in [("at=2999-01-01", 400), ("at=noon", 400), ("queue=none", 404), ("call=x", 404)] {
-        assert_eq!(fixture.bench.ask("GET", &format!("/v1/replay?{query}"), None).await.0, status, "{query}");
+        assert_eq!(fixture.bench.request("GET", &format!("/v1/replay?{query}"), None).await.0, status, "{query}");
     }
     assert!(replay(&fixture, admin, "at=1990-01-01").await.gaps.contains(&"expired".to_owned()));
-    assert_privacy(&fixture, &floors[0].0).await;
+    assert_privacy(&fixture, &snapshots[0].0).await;
 }
 
 async fn replay(fixture: &Fixture, token: &str, query: &str) -> Replay {
@@ -44,7 +44,7 @@ async fn replay(fixture: &Fixture, token: &str, query: &str) -> Replay {
 }
 
 /// The replay query for this instant, and the agents and waiting contacts according to the live lists.
-async fn live_floor(fixture: &Fixture) -> (String, BTreeSet<String>) {
+async fn live_snapshot(fixture: &Fixture) -> (String, BTreeSet<String>) {
     let (bench, context) = (&fixture.bench, &fixture.bench.context);
     loop {
         let index = context.state.read().meta.index;
@@ -56,28 +56,28 @@ async fn live_floor(fixture: &Fixture) -> (String, BTreeSet<String>) {
         if context.now() == at || context.state.read().meta.index != index {
             continue;
         }
-        let agents = agents.iter().filter(|one| one.state != "signed_out");
-        let calls = calls.iter().filter(|one| matches!(one.state.as_str(), "queued" | "offered"));
+        let agents = agents.iter().filter(|agent| agent.state != "signed_out");
+        let calls = calls.iter().filter(|call| matches!(call.state.as_str(), "queued" | "offered"));
         let chats =
-            chats.iter().filter(|one| one.channel == "chat" && matches!(one.state.as_str(), "waiting" | "offered"));
+            chats.iter().filter(|conversation| conversation.channel == "chat" && matches!(conversation.state.as_str(), "waiting" | "offered"));
         let rows = agents
-            .map(|one| format!("{} {} {:?}", one.id, one.state, one.call.as_deref()))
-            .chain(calls.map(|one| format!("{} {:?}", one.id, one.queue)))
-            .chain(chats.map(|one| format!("{} {:?}", one.id, Some(&one.queue))));
+            .map(|agent| format!("{} {} {:?}", agent.id, agent.state, agent.call.as_deref()))
+            .chain(calls.map(|call| format!("{} {:?}", call.id, call.queue)))
+            .chain(chats.map(|conversation| format!("{} {:?}", conversation.id, Some(&conversation.queue))));
         return (format!("at={}", at.rfc3339()), rows.collect());
     }
 }
 
-async fn assert_replays(fixture: &Fixture, floors: &[(String, BTreeSet<String>)]) {
-    let fed = fixture.bench.context.analytics.catch_up(Duration::from_secs(60));
-    assert!(fed.expect("the feed").is_complete());
-    for (query, live) in floors {
+async fn assert_replays(fixture: &Fixture, snapshots: &[(String, BTreeSet<String>)]) {
+    let progress = fixture.bench.context.analytics.catch_up(Duration::from_secs(60));
+    assert!(progress.expect("the feed").is_complete());
+    for (query, live) in snapshots {
         let past = replay(fixture, &fixture.bench.token, query).await;
-        let agents = past.agents.iter().map(|one| {
-            let call = one.contact.as_ref().filter(|contact| contact.channel == "voice");
-            format!("{} {} {:?}", one.id, one.state, call.map(|call| &call.id))
+        let agents = past.agents.iter().map(|agent| {
+            let call = agent.contact.as_ref().filter(|contact| contact.channel == "voice");
+            format!("{} {} {:?}", agent.id, agent.state, call.map(|call| &call.id))
         });
-        let waiting = past.waiting.iter().map(|one| format!("{} {:?}", one.contact.id, one.contact.queue));
+        let waiting = past.waiting.iter().map(|wait| format!("{} {:?}", wait.contact.id, wait.contact.queue));
         assert_eq!(&agents.chain(waiting).collect::<BTreeSet<_>>(), live, "{query}");
         assert!(past.gaps.is_empty(), "{:?}", past.gaps);
     }
@@ -85,19 +85,19 @@ async fn assert_replays(fixture: &Fixture, floors: &[(String, BTreeSet<String>)]
 
 async fn assert_privacy(fixture: &Fixture, query: &str) {
     let (bench, number) = (&fixture.bench, SUBJECT.subscriber_number());
-    let own = format!("{query}&queue={}", fixture.variables[0].get("queue"));
-    let shown = json!(replay(fixture, &bench.token, &own).await).to_string();
-    assert!(shown.contains(number) && shown.contains(SUBJECT.marker), "{shown}");
+    let queue_query = format!("{query}&queue={}", fixture.variables[0].get("queue"));
+    let body = json!(replay(fixture, &bench.token, &queue_query).await).to_string();
+    assert!(body.contains(number) && body.contains(SUBJECT.marker), "{body}");
     for (login, hidden) in [
         (json!({"role": "supervisor", "name": "masked"}), vec![number.to_owned()]),
         (json!({"role": "reader", "name": "wall"}), vec![SUBJECT.marker.to_owned()]),
         (json!({"role": "admin", "name": "other", "client": "acme"}), fixture.first_client_markers()),
         (json!({"role": "supervisor", "name": "scoped", "queues": ["acme3-sales"]}), fixture.first_client_markers()),
     ] {
-        let shown = json!(replay(fixture, &bench.token(login).await, query).await).to_string();
-        assert!(shown.contains("acme3-agent") && !hidden.iter().any(|text| shown.contains(text)), "{shown}");
+        let body = json!(replay(fixture, &bench.token(login).await, query).await).to_string();
+        assert!(body.contains("acme3-agent") && !hidden.iter().any(|text| body.contains(text)), "{body}");
     }
     super::gdpr::erase(fixture).await;
-    let shown = json!(replay(fixture, &bench.token, &own).await).to_string();
-    assert!(!shown.contains(number) && !shown.contains(SUBJECT.marker), "{shown}");
+    let body = json!(replay(fixture, &bench.token, &queue_query).await).to_string();
+    assert!(!body.contains(number) && !body.contains(SUBJECT.marker), "{body}");
 }

@@ -121,10 +121,10 @@ impl Template {
 
     /// The minimal request with one input at a time taken from another person's template.
     pub fn mixed_with(&self, other: &Self, is_skipped: impl Fn(&str) -> bool) -> Vec<Request> {
-        let pairs = self.inputs.iter().zip(&other.inputs).filter(|(own, _)| !is_skipped(&own.name));
-        let mixed = pairs.flat_map(|(own, other)| {
-            let foreign = other.values.iter().filter(|value| !own.values.contains(value));
-            foreign.map(move |value| self.request(Some((own, value))))
+        let pairs = self.inputs.iter().zip(&other.inputs).filter(|(input, _)| !is_skipped(&input.name));
+        let mixed = pairs.flat_map(|(input, other)| {
+            let foreign = other.values.iter().filter(|value| !input.values.contains(value));
+            foreign.map(move |value| self.request(Some((input, value))))
         });
         mixed.collect()
     }
@@ -166,20 +166,20 @@ impl Template {
             self.add_body(part, tag);
         }
         for variant in items(&schema["oneOf"]) {
-            let own = variant["properties"]["type"]["enum"][0].as_str();
+            let variant_tag = variant["properties"]["type"]["enum"][0].as_str();
             if tag.is_none() {
-                self.tags.extend(own.map(str::to_owned));
-            } else if own == tag {
+                self.tags.extend(variant_tag.map(str::to_owned));
+            } else if variant_tag == tag {
                 self.add_body(variant, tag);
             }
         }
         for (name, property) in schema["properties"].as_object().into_iter().flatten() {
-            self.add(Location::Body, name, property, items(&schema["required"]).any(|one| one == name));
+            self.add(Location::Body, name, property, items(&schema["required"]).any(|value| value == name));
         }
     }
 
     fn add(&mut self, location: Location, name: &str, schema: &Value, is_required: bool) {
-        let is_required = is_required || items(self.setting("$with")).any(|one| one == name);
+        let is_required = is_required || items(self.setting("$with")).any(|value| value == name);
         let schema = self.resolve(schema);
         let in_path = self.settings.get(&format!("{{{name}}}")).filter(|_| location == Location::Path);
         let values = match in_path.unwrap_or(self.setting(name)) {

@@ -32,8 +32,8 @@ use super::{SUBJECT, THIRD_PARTY};
 async fn the_index_agrees_with_the_store() {
     let fixture = Fixture::plant("[privacy]\nsupervisor = 'last 4'\n").await;
     fixture.end_live_calls().await;
-    let fed = fixture.bench.context.analytics.catch_up(Duration::from_secs(60));
-    assert!(fed.expect("the feed").is_complete());
+    let progress = fixture.bench.context.analytics.catch_up(Duration::from_secs(60));
+    assert!(progress.expect("the feed").is_complete());
     assert_kinds_and_masking(&fixture).await;
     assert_paging_and_fresh_writes(&fixture).await;
     let stored = fixture.snapshot();
@@ -64,7 +64,7 @@ async fn assert_kinds_and_masking(fixture: &Fixture) {
     let wallboard = &fixture.bench.token(json!({"role": "reader", "name": "wall"})).await;
     let outsider = &fixture.bench.token(json!({"role": "admin", "name": "other", "client": "acme"})).await;
     let everywhere = "call case conversation note transcript";
-    for (token, text, wanted) in [
+    for (token, text, expected) in [
         (admin, "quill-note-x", "note"),
         (admin, "\"QUILL casenote\"", "case"),
         (admin, "\"casenote quill\"", ""),
@@ -84,7 +84,7 @@ async fn assert_kinds_and_masking(fixture: &Fixture) {
         (outsider, "quill", ""),
         (outsider, "orrin-casenote-x", "case"),
     ] {
-        assert_eq!(kinds(fixture, token, text).await, wanted, "{text}");
+        assert_eq!(kinds(fixture, token, text).await, expected, "{text}");
     }
     for (token, text, options, status) in [
         (admin, "\"* ()", "", 400),
@@ -98,21 +98,21 @@ async fn assert_kinds_and_masking(fixture: &Fixture) {
 
 async fn assert_paging_and_fresh_writes(fixture: &Fixture) {
     let admin = &fixture.bench.token;
-    let (_, whole) = search(fixture, admin, "quill", "").await;
+    let (_, unpaged) = search(fixture, admin, "quill", "").await;
     let (mut hits, mut cursor) = (Vec::new(), Some(String::new()));
     while let Some(before) = cursor {
         let (_, page) = search(fixture, admin, "quill", &format!("&last=3&before={before}")).await;
         hits.extend(page["hits"].as_array().expect("a list").clone());
         cursor = page["cursor"].as_str().map(str::to_owned);
     }
-    assert_eq!(json!(hits), whole["hits"]);
-    assert!(hits.len() > 6 && hits.is_sorted_by(|new, old| new["at"].as_str() >= old["at"].as_str()), "{whole}");
+    assert_eq!(json!(hits), unpaged["hits"]);
+    assert!(hits.len() > 6 && hits.is_sorted_by(|new, old| new["at"].as_str() >= old["at"].as_str()), "{unpaged}");
 
     let path = format!("/v1/cases/{}", fixture.variables[0].get("case"));
     let note = Request::new("PATCH", &path, json!({"note": "客户要求退款"}));
     assert_eq!(fixture.send(admin, &note).await.0, 200);
-    for (text, wanted) in [("退", "case"), ("退款", "case"), ("要求退款", "case"), ("款退", "")] {
-        assert_eq!(kinds(fixture, admin, text).await, wanted, "{text}");
+    for (text, expected) in [("退", "case"), ("退款", "case"), ("要求退款", "case"), ("款退", "")] {
+        assert_eq!(kinds(fixture, admin, text).await, expected, "{text}");
     }
     assert_eq!(search(fixture, admin, "退款", "").await.1["hits"][0]["snippet"], "客户要求退款");
     assert_eq!(search(fixture, admin, "退款", "&to=yesterday").await.1["hits"], json!([]));
@@ -120,10 +120,10 @@ async fn assert_paging_and_fresh_writes(fixture: &Fixture) {
 
 fn assert_call_filters(fixture: &Fixture, stored: &Snapshot) {
     let index = SearchIndex::new(&fixture.bench.context.analytics);
-    let compare = |set: &dyn Fn(&mut CdrSearchFilter, &mut Facets)| {
+    let compare = |configure: &dyn Fn(&mut CdrSearchFilter, &mut Facets)| {
         let [indexed, scanned] = [&index, &SearchIndex::default()].map(|index| {
             let (mut filter, mut facets) = (CdrSearchFilter::default(), Facets::new(stored.site.clone(), true));
-            set(&mut filter, &mut facets);
+            configure(&mut filter, &mut facets);
             filter.facets = Some(facets);
             let found = CdrScan::begin(filter, Order::OldestFirst(None), stored).next_indexed(
                 stored,
@@ -145,13 +145,13 @@ fn assert_call_filters(fixture: &Fixture, stored: &Snapshot) {
     assert!(compare(&|filter, _| filter.outcome = Some("zeta1-outcome".into())));
     let answered = Some(strowger_model::call::Disposition::Answered);
     assert!(compare(&|filter, _| filter.disposition = answered));
-    assert!(compare(&|filter, _| filter.gave_up = true));
+    assert!(compare(&|filter, _| filter.abandoned = true));
     assert!(compare(&|_, facets| facets.campaign = planted("campaign")));
-    for figure in DrillDownStat::ALL {
-        compare(&|filter, _| (filter.counted, filter.queue) = (Some(figure), planted("queue")));
+    for stat in DrillDownStat::ALL {
+        compare(&|filter, _| (filter.counted, filter.queue) = (Some(stat), planted("queue")));
     }
-    for word in ["ill-na", "an", "a1-sal", "outc", "aband", "733", "03077337733", &fixture.variables[0].get("ended")] {
-        assert!(compare(&|_, facets| facets.terms = terms(&[word], &stored.site, &Mask::default())), "{word}");
+    for term in ["ill-na", "an", "a1-sal", "outc", "aband", "733", "03077337733", &fixture.variables[0].get("ended")] {
+        assert!(compare(&|_, facets| facets.terms = terms(&[term], &stored.site, &Mask::default())), "{term}");
     }
     assert!(index.is_available());
 }
@@ -196,7 +196,7 @@ fn assert_subjects(stored: &Snapshot, seed: u64) {
     let (rows, site) = (scrambled(stored, seed), &*stored.site);
     let db = Rc::new(backfill(&rows, site).expect("backfilled database"));
     let mut customers = stored.rows(Table::Customer).filter_map(|row| decode_row::<Customer>(row.value));
-    let customer = customers.find(|one| one.profile.name.contains(SUBJECT.marker)).expect("the subject");
+    let customer = customers.find(|customer| customer.profile.name.contains(SUBJECT.marker)).expect("the subject");
     for person in [
         DataSubject::scoped(&rows, &customer, Default::default()),
         DataSubject::from_number(THIRD_PARTY.number.parse().expect("a number")),
@@ -210,12 +210,12 @@ fn assert_subjects(stored: &Snapshot, seed: u64) {
             let table = declared.table();
             let candidates = narrowed.scan(table, &[], None, usize::MAX);
             for (key, value) in scan_all(&rows, table, Vec::new(), None) {
-                if candidates.binary_search_by(|(own, _)| own.cmp(&key)).is_ok() {
+                if candidates.binary_search_by(|(candidate, _)| candidate.cmp(&key)).is_ok() {
                     continue;
                 }
-                let is_theirs = declared.belongs_to(&scanner, &scanner.context(&rows, &key), &value)
-                    || scanner.action_for(&rows, table, &key, &value) != ErasureAction::Stays;
-                assert!(!is_theirs, "seed {seed}: {person:?} misses {table:?} {}", String::from_utf8_lossy(&value));
+                let belongs_to_person = declared.belongs_to(&scanner, &scanner.context(&rows, &key), &value)
+                    || scanner.action_for(&rows, table, &key, &value) != ErasureAction::Keep;
+                assert!(!belongs_to_person, "seed {seed}: {person:?} misses {table:?} {}", String::from_utf8_lossy(&value));
                 skipped += 1;
             }
         }

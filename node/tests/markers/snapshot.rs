@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
-use strowger_kit::rows::{Copy, MemRows};
+use strowger_kit::rows::{Replica, MemRows};
 use strowger_model::command::Command;
 use strowger_model::command::codec::encode_command;
 use strowger_model::number::E164;
@@ -62,16 +62,16 @@ impl Snapshot {
     pub fn after(&self, commands: impl IntoIterator<Item = (u64, Command)>) -> Self {
         let mut rows = MemRows::default();
         self.all().for_each(|row| rows.replace(row.table, row.key, row.value.to_vec()));
-        let mut copy = Copy::restored(&rows);
+        let mut replica = Replica::restored(&rows);
         for (at, command) in commands {
             let meta = {
-                let state = copy.state.read();
+                let state = replica.state.read();
                 EntryMeta { index: state.meta.index + 1, stamp_ms: state.meta.clock.stamp_of(TimeMs(at)) }
             };
             let request = RequestId { node: 2, incarnation: 1, sequence: meta.index };
-            copy.apply(meta, &[Proposal { request, command: encode_command(&command) }]);
+            replica.apply(meta, &[Proposal { request, command: encode_command(&command) }]);
         }
-        Self::new(&copy.rows, Arc::clone(&self.site))
+        Self::new(&replica.rows, Arc::clone(&self.site))
     }
 }
 
@@ -95,7 +95,7 @@ impl RawRow<'_> {
     }
 
     /// Whether the table's declaration assigns it to this client.
-    pub fn is_of(&self, client: &str) -> bool {
+    pub fn belongs_to(&self, client: &str) -> bool {
         tables::declaration(self.table).client(&self.context(), self.value) == Some(client.into())
     }
 

@@ -25,7 +25,7 @@ const IDS: &str = "SELECT call_id FROM calls UNION SELECT conversation_id FROM c
 
 async fn run(fixture: &Fixture, token: &str, report: &str) -> Vec<String> {
     let path = format!("/v1/saved-reports/{report}");
-    let (status, result, text) = fixture.bench.ask_as(Some(token), "GET", &path, None).await;
+    let (status, result, text) = fixture.bench.request_as(Some(token), "GET", &path, None).await;
     assert_eq!(status, 200, "{text}");
     let rows: Vec<Vec<String>> = serde_json::from_value(result["rows"].clone()).expect(&text);
     rows.concat()
@@ -39,8 +39,8 @@ fn team_lead(fixture: &Fixture, person: usize) -> Value {
 /// Returns the number of visible rows.
 async fn assert_same_rows(fixture: &Fixture, token: &str) -> usize {
     let context = &fixture.bench.context;
-    let bearer = context.authenticate(token).expect("a valid token");
-    let reader = with_principal(bearer, AuditedAction::default(), async { Reader::new(context.clone()) });
+    let principal = context.authenticate(token).expect("a valid token");
+    let reader = with_principal(principal, AuditedAction::default(), async { Reader::new(context.clone()) });
     let reader = reader.await.expect("a principal");
     let mut ids = BTreeSet::new();
     ids.extend(reader.scan(vec![], None).map(|row: CdrRow| row.call.to_string()));
@@ -89,7 +89,7 @@ async fn saved_reports_obey_scope_and_masking() {
     fixture.end_live_calls().await;
     fixture.bench.context.analytics.catch_up(Duration::from_secs(60)).expect("feed caught up");
     assert_digests_match_cdrs(&fixture);
-    let [own, other] = [0, 2].map(|person| fixture.variables[person].get("queue"));
+    let [zeta_queue, acme_queue] = [0, 2].map(|person| fixture.variables[person].get("queue"));
 
     let full = dump(&fixture, json!({"role": "supervisor"})).await;
     let masked = dump(&fixture, json!({"role": "reader"})).await;
@@ -99,18 +99,18 @@ async fn saved_reports_obey_scope_and_masking() {
     }
     let supervisor = |name: &str, key: &str, value: Value| json!({"role": "supervisor", "name": name, key: value});
     for access in
-        [supervisor("a", "client", json!("acme")), supervisor("b", "queues", json!([other])), team_lead(&fixture, 2)]
+        [supervisor("a", "client", json!("acme")), supervisor("b", "queues", json!([acme_queue])), team_lead(&fixture, 2)]
     {
-        let seen = dump(&fixture, access).await;
-        assert!(seen.contains(&other));
+        let visible = dump(&fixture, access).await;
+        assert!(visible.contains(&acme_queue));
         for marker in fixture.first_client_markers() {
-            assert_eq!(seen.lines().find(|line| line.contains(&marker)), None);
+            assert_eq!(visible.lines().find(|line| line.contains(&marker)), None);
         }
     }
 
     let mut tokens = Vec::new();
     for access in
-        [supervisor("c", "client", json!("zeta")), supervisor("d", "queues", json!([own])), team_lead(&fixture, 0)]
+        [supervisor("c", "client", json!("zeta")), supervisor("d", "queues", json!([zeta_queue])), team_lead(&fixture, 0)]
     {
         let token = fixture.bench.token(access).await;
         assert!(assert_same_rows(&fixture, &token).await >= 5);
@@ -119,8 +119,8 @@ async fn saved_reports_obey_scope_and_masking() {
     let agent = fixture.variables[0].get("agent");
     let without = fixture.site.replace(&agent, "zeta1-replacement");
     fixture.apply(&without).await;
-    fixture.apply(&format!("{without}[[agent]]\nid = '{agent}'\nextension = '1900'\nqueues = ['{other}']\n")).await;
-    tokens.push(fixture.bench.token(supervisor("e", "queues", json!([other]))).await);
+    fixture.apply(&format!("{without}[[agent]]\nid = '{agent}'\nextension = '1900'\nqueues = ['{acme_queue}']\n")).await;
+    tokens.push(fixture.bench.token(supervisor("e", "queues", json!([acme_queue]))).await);
     for token in &tokens {
         assert_same_rows(&fixture, token).await;
     }

@@ -12,8 +12,8 @@ use strowger_model::ids::{CallId, CustomerId, NodeId};
 use strowger_tests::poll::DEADLINE;
 use tokio::time::timeout;
 
-use super::copies::{Program, sql};
-use super::jobs::loop_until;
+use super::copies::{SqlConnector, sql};
+use super::jobs::poll_until;
 use super::privacy::call_to;
 use super::{Bench, SITE, bench, free_port, text_at, upload};
 
@@ -21,27 +21,27 @@ const TRUNK: &str = "[[trunk]]\nname = \"out\"\ndestinations = [\"sip:127.0.0.50
                      sources = [\"127.0.0.50/32\"]\nauth = \"ip\"\n";
 
 /// A mock external CRM that knows the callers in these tests.
-struct Crm {
+struct MockCrm {
     address: SocketAddr,
     /// The HTTP status returned to write-back requests.
     status: Mutex<u16>,
     /// The calls received, each with its `webhook-id`.
-    got: Mutex<Vec<(String, Value)>>,
+    received: Mutex<Vec<(String, Value)>>,
 }
 
-impl Crm {
+impl MockCrm {
     fn start() -> Arc<Self> {
         let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");
         let crm = Arc::new(Self {
             address: listener.local_addr().expect("bound"),
             status: Mutex::new(503),
-            got: Mutex::default(),
+            received: Mutex::default(),
         });
-        let own = Arc::clone(&crm);
+        let shared = Arc::clone(&crm);
         std::thread::spawn(move || {
             for stream in listener.incoming().flatten() {
                 // The client may have disconnected.
-                let _ = own.serve(&stream);
+                let _ = shared.serve(&stream);
             }
         });
         crm
@@ -65,9 +65,9 @@ impl Crm {
         }
         let mut body = vec![0; length];
         reader.read_exact(&mut body)?;
-        let (status, answer) = if request.starts_with("POST") {
+        let (status, response) = if request.starts_with("POST") {
             let call = serde_json::from_slice(&body).expect("JSON");
-            self.got.lock().expect("not poisoned").push((id, call));
+            self.received.lock().expect("not poisoned").push((id, call));
             (*self.status.lock().expect("not poisoned"), String::new())
         } else if request.contains("13800138000") {
             let person = json!({"number": 4711, "person": {"name": "Lee"}, "level": "gold"});
@@ -75,14 +75,14 @@ impl Crm {
         } else {
             (404, String::new())
         };
-        let length = answer.len();
-        write!(stream, "HTTP/1.1 {status} X\r\nConnection: close\r\nContent-Length: {length}\r\n\r\n{answer}")
+        let length = response.len();
+        write!(stream, "HTTP/1.1 {status} X\r\nConnection: close\r\nContent-Length: {length}\r\n\r\n{response}")
     }
 
     /// The ids of the calls received.
     fn calls(&self) -> Vec<String> {
-        let got = self.got.lock().expect("not poisoned");
-        let calls = got.iter().map(|(_, call)| text_at(call, "/call"));
+        let received = self.received.lock().expect("not poisoned");
+        let calls = received.iter().map(|(_, call)| text_at(call, "/call"));
         calls.map(str::to_owned).collect()
     }
 
@@ -102,24 +102,24 @@ impl Crm {
 
 impl Bench {
     /// A bench with a trunk, and `extra` appended to the site.
-    async fn with_crm(more: &str) -> Self {
+    async fn with_crm(extra: &str) -> Self {
         let bench = bench().await;
         let secret = ("own.secret", b"geheim\n".as_slice());
-        let site = upload(&format!("{SITE}{TRUNK}{more}"), &[secret], false);
-        let (status, _, text) = bench.ask("POST", "/v1/site", Some(&site)).await;
+        let site = upload(&format!("{SITE}{TRUNK}{extra}"), &[secret], false);
+        let (status, _, text) = bench.request("POST", "/v1/site", Some(&site)).await;
         assert_eq!(status, 200, "{text}");
         bench
     }
 
     /// Waits for the write-back alarm, and returns its text.
     async fn write_back_alarm(&self) -> String {
-        loop_until(async || self.context.conditions.list().into_iter().find(|one| one.code == "SW0665")).await.what
+        poll_until(async || self.context.alarms.list().into_iter().find(|alarm| alarm.code == "SW0665")).await.what
     }
 
     /// Waits until the call is linked to `customer`, and checks its tier priority.
-    async fn until_known(&self, call: CallId, customer: &str) {
+    async fn wait_for_customer(&self, call: CallId, customer: &str) {
         let mut applied = self.context.cluster.applied();
-        let knowing = async {
+        let linked = async {
             loop {
                 applied.mark_unchanged();
                 let row = self.context.state.read().calls[&call].clone();
@@ -129,35 +129,35 @@ impl Bench {
                 applied.changed().await.expect("the cluster is running");
             }
         };
-        let row = timeout(DEADLINE, knowing).await.expect("the lookup completes");
+        let row = timeout(DEADLINE, linked).await.expect("the lookup completes");
         assert_eq!(row.priority, 50, "the tier sets the priority");
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_card_is_fetched_and_calls_are_written_in_order() {
-    let crm = Crm::start();
+async fn customer_is_looked_up_and_calls_are_written_back_in_order() {
+    let crm = MockCrm::start();
     let bench = Bench::with_crm(&crm.site()).await;
-    let test = bench.get("/v1/card?number=%2B8613800138000").await;
-    let shown = ["/outcome", "/id", "/name", "/tier"].map(|place| text_at(&test, place));
-    assert_eq!(shown, ["found", "4711", "Lee", "gold"], "{test}");
-    let test = bench.get("/v1/card?number=%2B861062345678").await;
-    assert_eq!(text_at(&test, "/outcome"), "unknown");
-    let stored = bench.ask("GET", "/v1/customers/4711", None).await.0;
+    let result = bench.get("/v1/card?number=%2B8613800138000").await;
+    let fields = ["/outcome", "/id", "/name", "/tier"].map(|pointer| text_at(&result, pointer));
+    assert_eq!(fields, ["found", "4711", "Lee", "gold"], "{result}");
+    let result = bench.get("/v1/card?number=%2B861062345678").await;
+    assert_eq!(text_at(&result, "/outcome"), "unknown");
+    let stored = bench.request("GET", "/v1/customers/4711", None).await.0;
     assert_eq!(stored, 404, "a test lookup stores nothing");
 
-    let asking = screen_pop::ScreenPopLookup {
+    let lookup = screen_pop::ScreenPopLookup {
         node: NodeId(1),
         state: bench.context.state.clone(),
         commands: bench.context.commands.clone(),
-        look_ups: bench.context.gauges.lookups().expect("lookups are available"),
+        lookups: bench.context.facade.lookups().expect("lookups are available"),
     };
-    tokio::spawn(screen_pop::run(asking, bench.wakes.clone()));
+    tokio::spawn(screen_pop::run(lookup, bench.wakes.clone()));
     let mut calls = Vec::new();
     for _ in 0..2 {
         let call = call_to(&bench, "4008").await;
-        bench.until_known(call, "4711").await;
-        bench.caller_leaves(call).await;
+        bench.wait_for_customer(call, "4711").await;
+        bench.caller_cancels(call).await;
         calls.push(call.to_string());
     }
     let lee = bench.get("/v1/customers/4711").await;
@@ -165,43 +165,43 @@ async fn a_card_is_fetched_and_calls_are_written_in_order() {
     assert_eq!(text_at(&lee, "/interactions/1/call"), calls[0]);
 
     tokio::spawn(write_back::run(Arc::clone(&bench.context)));
-    let told = bench.write_back_alarm().await;
-    assert!(told.ends_with("CRM own: HTTP 503"), "{told}");
+    let alarm = bench.write_back_alarm().await;
+    assert!(alarm.ends_with("CRM own: HTTP 503"), "{alarm}");
     assert!(!crm.calls().contains(&calls[1]), "the second call must wait for the first");
     let waiting = bench.get("/v1/unwritten").await;
     let number = text_at(&waiting, "/0/number");
     assert!(number.ends_with("13800138000"), "{waiting}");
-    let waiting = ["/0/call", "/1/call"].map(|place| text_at(&waiting, place).to_owned());
+    let waiting = ["/0/call", "/1/call"].map(|pointer| text_at(&waiting, pointer).to_owned());
     assert_eq!(waiting, calls[..]);
     *crm.status.lock().expect("not poisoned") = 204;
-    bench.until_jobs("", 0).await;
+    bench.wait_for_jobs("", 0).await;
     assert!(crm.calls().ends_with(&calls));
-    assert!(bench.context.conditions.list().iter().all(|one| one.code != "SW0665"));
-    let got = crm.got.lock().expect("not poisoned").pop();
-    let (id, call) = got.expect("a request");
+    assert!(bench.context.alarms.list().iter().all(|alarm| alarm.code != "SW0665"));
+    let received = crm.received.lock().expect("not poisoned").pop();
+    let (id, call) = received.expect("a request");
     assert_eq!(text_at(&call, "/id"), id);
-    let places = ["/customer", "/number", "/queue", "/disposition"];
-    let told = places.map(|place| text_at(&call, place));
-    assert_eq!(told, ["4711", "+8613800138000", "main", "abandoned"]);
+    let pointers = ["/customer", "/number", "/queue", "/disposition"];
+    let values = pointers.map(|pointer| text_at(&call, pointer));
+    assert_eq!(values, ["4711", "+8613800138000", "main", "abandoned"]);
     bench.context.stop.cancel();
 }
 
 /// The rows of the `calls` table in `crm.db` in `dir`.
-fn stored(folder: &Path) -> String {
+fn stored_calls(dir: &Path) -> String {
     let script = "import sqlite3; print(*sqlite3.connect('crm.db').execute('SELECT * FROM calls'))";
     let mut python = Command::new("python3");
-    let read = python.current_dir(folder).args(["-c", script]).output();
-    let read = read.expect("tests need python3").stdout;
-    String::from_utf8(read).expect("text").trim().to_owned()
+    let output = python.current_dir(dir).args(["-c", script]).output();
+    let output = output.expect("tests need python3").stdout;
+    String::from_utf8(output).expect("text").trim().to_owned()
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_old_host_gets_calls_in_a_table_or_a_file() {
-    let folder = tempfile::tempdir().expect("temporary directory");
+async fn sql_connector_writes_calls_to_table_or_csv() {
+    let dir = tempfile::tempdir().expect("temporary directory");
     let address = SocketAddr::from(([127, 0, 0, 1], free_port()));
     let sections = "[table]\nsqlite = crm.db\nwrite = INSERT INTO calls VALUES ({call}, {number})\n\
                     [file]\ncsv = calls.csv\nwrite = call, disposition\n";
-    let _program = Program::start(folder.path(), address, sections).await;
+    let _connector = SqlConnector::start(dir.path(), address, sections).await;
     let crm = |name: &str, queue: &str| {
         format!(
             "[[crm]]\nname = \"{name}\"\nqueues = [\"{queue}\"]\ncalls = \"{address}\"\n\
@@ -216,20 +216,20 @@ async fn an_old_host_gets_calls_in_a_table_or_a_file() {
     let mut calls = Vec::new();
     for number in ["4008", "4009"] {
         let call = call_to(&bench, number).await;
-        bench.caller_leaves(call).await;
+        bench.caller_cancels(call).await;
         calls.push(call);
     }
     tokio::spawn(write_back::run(Arc::clone(&bench.context)));
-    let told = bench.write_back_alarm().await;
-    assert!(told.ends_with("unable to open database file"), "{told}");
-    sql(folder.path(), "CREATE TABLE calls (id TEXT PRIMARY KEY, number TEXT)");
+    let alarm = bench.write_back_alarm().await;
+    assert!(alarm.ends_with("unable to open database file"), "{alarm}");
+    sql(dir.path(), "CREATE TABLE calls (id TEXT PRIMARY KEY, number TEXT)");
     bench.change_jobs("retry", json!({"kind": "crm"})).await;
-    bench.until_jobs("", 0).await;
+    bench.wait_for_jobs("", 0).await;
     let row = format!("('{}', '+8613800138000')", calls[0]);
-    assert_eq!(stored(folder.path()), row);
-    let file = std::fs::read_to_string(folder.path().join("calls.csv")).expect("the CSV file exists");
-    let (head, line) = file.split_once("\r\n").expect("two lines");
-    assert_eq!(head, "id,call,disposition");
+    assert_eq!(stored_calls(dir.path()), row);
+    let file = std::fs::read_to_string(dir.path().join("calls.csv")).expect("the CSV file exists");
+    let (header, line) = file.split_once("\r\n").expect("two lines");
+    assert_eq!(header, "id,call,disposition");
     let end = format!(",{},abandoned\r\n", calls[1]);
     assert!(line.ends_with(&end) && line.lines().count() == 1, "{line}");
     bench.context.stop.cancel();
@@ -237,32 +237,32 @@ async fn an_old_host_gets_calls_in_a_table_or_a_file() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn unique_violation_is_a_dead_letter_but_a_repeat_is_not() {
-    let folder = tempfile::tempdir().expect("temporary directory");
+    let dir = tempfile::tempdir().expect("temporary directory");
     let address = SocketAddr::from(([127, 0, 0, 1], free_port()));
     let section = "[table]\nsqlite = crm.db\nwrite = INSERT INTO calls VALUES ({call}, {number})\n";
-    let _program = Program::start(folder.path(), address, section).await;
+    let _connector = SqlConnector::start(dir.path(), address, section).await;
     let site = format!("[[crm]]\nname = \"table\"\ncalls = \"{address}\"\nsecret_file = \"own.secret\"\n");
     let bench = Bench::with_crm(&site).await;
     let mut calls = Vec::new();
     for _ in 0..3 {
         let call = call_to(&bench, "4008").await;
-        bench.caller_leaves(call).await;
+        bench.caller_cancels(call).await;
         calls.push(call.to_string());
     }
-    sql(folder.path(), "CREATE TABLE calls (id TEXT PRIMARY KEY, number TEXT UNIQUE)");
-    sql(folder.path(), &format!("INSERT INTO calls VALUES ('{}', NULL)", calls[0]));
+    sql(dir.path(), "CREATE TABLE calls (id TEXT PRIMARY KEY, number TEXT UNIQUE)");
+    sql(dir.path(), &format!("INSERT INTO calls VALUES ('{}', NULL)", calls[0]));
     tokio::spawn(write_back::run(Arc::clone(&bench.context)));
-    bench.until_jobs("state=failed", 1).await;
+    bench.wait_for_jobs("state=failed", 1).await;
     let listed = bench.get("/v1/dead-letters").await;
     assert_eq!(text_at(&listed, "/0/entity"), calls[2], "{listed}");
     assert_eq!(text_at(&listed, "/0/reason"), "UNIQUE constraint failed: calls.number");
     assert!(bench.get("/v1/alarms").await.to_string().contains("rejected by crm table: 1"));
 
-    sql(folder.path(), "DELETE FROM calls");
-    let resend = || bench.ask("POST", "/v1/dead-letters/table/resend", None);
+    sql(dir.path(), "DELETE FROM calls");
+    let resend = || bench.request("POST", "/v1/dead-letters/table/resend", None);
     assert_eq!((resend().await.1["count"].as_u64(), resend().await.0), (Some(1), 404));
-    bench.until_jobs("", 0).await;
-    assert!(stored(folder.path()).contains(&calls[2]));
+    bench.wait_for_jobs("", 0).await;
+    assert!(stored_calls(dir.path()).contains(&calls[2]));
     assert!(!bench.get("/v1/alarms").await.to_string().contains("SW0666"));
     bench.context.stop.cancel();
 }

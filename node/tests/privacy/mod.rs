@@ -10,7 +10,7 @@ use strowger_model::ids::{CallId, NodeId};
 use strowger_platform::masking::Mask;
 use strowger_service::security::permissions;
 
-use super::access::{AT_WORK, answered};
+use super::access::{STATIC_AGENT, answered};
 use super::desk::ended;
 use super::{Bench, SITE, bench, text_at, upload};
 
@@ -18,7 +18,7 @@ const NUMBER: &str = "+8613800138000";
 /// Fragments of the number that must not appear in any format.
 const HIDDEN: [&str; 3] = ["3800138", "138 0013", "0013 8000"];
 
-const MORE: &str = r#"[[script]]
+const EXTRA_CONFIG: &str = r#"[[script]]
 name = "moved"
 steps = [{id = "where", say = "Where?", choices = [{label = "at 139 0013 9000", go = "where"}]}]
 [[trunk]]
@@ -40,7 +40,7 @@ agent = "last 4"
 "#;
 
 /// An agent who is always signed in at an extension with a static contact.
-const AT_PHONE: &str = r#"[[extension]]
+const EXTENSION_AGENT: &str = r#"[[extension]]
 range = "1050"
 contact = "sip:1050@127.0.0.60:6060"
 qualify_s = 0
@@ -51,12 +51,12 @@ queues = ["main"]
 signed_in = true
 "#;
 
-pub(super) async fn proposed(bench: &Bench, command: Command) -> Reply {
+pub(super) async fn propose(bench: &Bench, command: Command) -> Reply {
     let reply = bench.context.commands.propose(&command, Duration::from_secs(5));
     reply.await.expect("committed")
 }
 
-pub(super) async fn arrives(bench: &Bench, from: Caller, to: &str) -> Reply {
+pub(super) async fn propose_arrival(bench: &Bench, from: Caller, to: &str) -> Reply {
     let address = IpAddr::from([127, 0, 0, 1]);
     let epoch = bench.context.state.read().addresses[&address].epoch;
     let arrived = Command::CallArrived(CallArrived {
@@ -71,14 +71,14 @@ pub(super) async fn arrives(bench: &Bench, from: Caller, to: &str) -> Reply {
         called: None,
         checkpoint: None,
         replaces: None,
-        known_as: Vec::new(),
+        external_numbers: Vec::new(),
         data: Default::default(),
-        is_stranger: false,
+        is_guest: false,
         received_at: None,
         source: None,
         ack: Default::default(),
     });
-    proposed(bench, arrived).await
+    propose(bench, arrived).await
 }
 
 /// An inbound call to the queue main.
@@ -96,48 +96,48 @@ pub(super) async fn call_to(bench: &Bench, number: &str) -> CallId {
         e164: NUMBER.parse().ok(),
         hidden: false,
     };
-    match arrives(bench, from, number).await {
+    match propose_arrival(bench, from, number).await {
         Reply::Call { call, .. } => call,
         other => panic!("not admitted: {other:?}"),
     }
 }
 
 /// Extension 1060 is barred from calling the customer.
-async fn refuse(bench: &Bench) {
+async fn place_barred_call(bench: &Bench) {
     let (from, to) = (Caller::from_extension("1060".into()), format!("9{NUMBER}"));
-    let reply = arrives(bench, from, &to).await;
+    let reply = propose_arrival(bench, from, &to).await;
     assert!(matches!(reply, Reply::CallRefused(_)), "{reply:?}");
 }
 
 /// A customer with one connected call and one abandoned call. A note on the first contains their number.
-async fn exchange() -> (Bench, [CallId; 2]) {
+async fn bench_with_calls() -> (Bench, [CallId; 2]) {
     let bench = bench().await;
-    let applied = upload(&format!("{SITE}{AT_WORK}{MORE}"), &[], false);
-    let (status, _, text) = bench.ask("POST", "/v1/site", Some(&applied)).await;
+    let site = upload(&format!("{SITE}{STATIC_AGENT}{EXTRA_CONFIG}"), &[], false);
+    let (status, _, text) = bench.request("POST", "/v1/site", Some(&site)).await;
     assert_eq!(status, 200, "{text}");
     let ann = json!({"name": "Ann", "numbers": [NUMBER], "tags": ["order 20231234567"],
         "fields": {"home": "138 0013 8000"}});
-    let put = bench.ask("PUT", "/v1/customers/C1", Some(&ann)).await;
+    let put = bench.request("PUT", "/v1/customers/C1", Some(&ann)).await;
     assert_eq!(put.0, 200, "{}", put.2);
     let live = call(&bench).await;
     let caller = bench.leg(live, |role| *role == LegRole::Caller);
     let agent = bench.leg(live, |role| matches!(role, LegRole::Agent(_)));
     bench.observe(live, vec![answered(caller), answered(agent)]).await;
-    let over = call(&bench).await;
-    bench.caller_leaves(over).await;
+    let abandoned = call(&bench).await;
+    bench.caller_cancels(abandoned).await;
     let note = json!({"id": "x", "type": "note", "call": live.to_string(),
         "text": "home:\n138 0013 8000"});
-    let noted = bench.ask("POST", "/v1/commands", Some(&note)).await;
-    assert_eq!(noted.0, 200, "{}", noted.2);
-    refuse(&bench).await;
-    (bench, [live, over])
+    let response = bench.request("POST", "/v1/commands", Some(&note)).await;
+    assert_eq!(response.0, 200, "{}", response.2);
+    place_barred_call(&bench).await;
+    (bench, [live, abandoned])
 }
 
-fn path_to(path: &str, [live, over]: [CallId; 2]) -> String {
+fn path_to(path: &str, [live, abandoned]: [CallId; 2]) -> String {
     let id = match path.split('/').nth(2) {
         Some("agents") => "c1".to_owned(),
         Some("calls") => live.to_string(),
-        Some("cdrs") => over.to_string(),
+        Some("cdrs") => abandoned.to_string(),
         Some("customers") => "C1".to_owned(),
         Some("limits") => "extension:1060".to_owned(),
         _ => "nothing".to_owned(),
@@ -152,86 +152,86 @@ fn path_to(path: &str, [live, over]: [CallId; 2]) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_request_can_ask_for_masked_numbers() {
-    let (bench, _) = exchange().await;
-    let is_told = |text: &str| HIDDEN.iter().any(|part| text.contains(part));
+async fn request_can_opt_in_to_number_masking() {
+    let (bench, _) = bench_with_calls().await;
+    let leaks = |text: &str| HIDDEN.iter().any(|part| text.contains(part));
     let path = "/v1/limits/extension:1060?numbers=last4";
     let limits = bench.get(path).await;
     assert_eq!(text_at(&limits, "/calls/0/to"), "****8000", "{limits}");
     let amounts = limits["limits"].to_string();
     assert!(amounts.contains("1000000000"), "amounts must not be masked as phone numbers: {limits}");
-    let (.., cut) = bench.ask("GET", "/v1/calls?numbers=last4", None).await;
-    assert!(cut.contains("****8000") && !is_told(&cut), "{cut}");
+    let (.., masked) = bench.request("GET", "/v1/calls?numbers=last4", None).await;
+    assert!(masked.contains("****8000") && !leaks(&masked), "{masked}");
     bench.context.stop.cancel();
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn searches_and_stories_tell_nothing_hidden() {
-    let (bench, [live, _]) = exchange().await;
+async fn searches_and_call_summaries_leak_no_masked_data() {
+    let (bench, [live, _]) = bench_with_calls().await;
     let reader = bench.token(json!({"role": "reader"})).await;
-    let story = format!("/v1/calls/{live}/sentence");
+    let summary = format!("/v1/calls/{live}/sentence");
     let lists = ["/v1/calls", "/v1/agents", "/v1/cdrs?last=5"];
-    for path in lists.into_iter().chain([story.as_str()]) {
-        let (.., whole) = bench.ask("GET", path, None).await;
-        assert!(whole.contains("Ann"), "{path}: {whole}");
-        let (.., told) = bench.ask_as(Some(&reader), "GET", path, None).await;
-        assert!(told.contains("****8000"), "{path}: {told}");
-        assert!(!told.contains("Ann"), "{path}: {told}");
+    for path in lists.into_iter().chain([summary.as_str()]) {
+        let (.., unmasked) = bench.request("GET", path, None).await;
+        assert!(unmasked.contains("Ann"), "{path}: {unmasked}");
+        let (.., masked) = bench.request_as(Some(&reader), "GET", path, None).await;
+        assert!(masked.contains("****8000"), "{path}: {masked}");
+        assert!(!masked.contains("Ann"), "{path}: {masked}");
     }
     for (number, is_found) in [("****8000", true), ("13999998000", true), ("13800138001", false)] {
         let path = format!("/v1/cdrs/page?number={number}");
-        let (_, page, text) = bench.ask_as(Some(&reader), "GET", &path, None).await;
+        let (_, page, text) = bench.request_as(Some(&reader), "GET", &path, None).await;
         let found = page["records"].as_array().expect("a list");
         assert_eq!(!found.is_empty(), is_found, "{number}: {text}");
     }
-    let leader = bench.token(json!({"role": "supervisor"})).await;
+    let supervisor = bench.token(json!({"role": "supervisor"})).await;
     for list in ["customers", "tasks", "optouts"] {
         let path = format!("/v1/{list}?number=%2B8613800138000");
-        let (status, _, text) = bench.ask_as(Some(&leader), "GET", &path, None).await;
+        let (status, _, text) = bench.request_as(Some(&supervisor), "GET", &path, None).await;
         assert_eq!(status, 403, "{text}");
     }
     bench.context.stop.cancel();
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_somebody_could_not_see_is_not_lost() {
-    let (bench, [live, _]) = exchange().await;
-    let leader = bench.token(json!({"role": "supervisor"})).await;
+async fn writing_back_masked_values_preserves_originals() {
+    let (bench, [live, _]) = bench_with_calls().await;
+    let supervisor = bench.token(json!({"role": "supervisor"})).await;
     // A masked script answer still matches the original choice.
-    let way = json!({"id": "x", "type": "script", "call": live.to_string(), "script": "moved",
+    let script_path = json!({"id": "x", "type": "script", "call": live.to_string(), "script": "moved",
         "answers": ["at ****9000"]});
-    let told = bench.ask_as(Some(&leader), "POST", "/v1/commands", Some(&way));
-    assert_eq!(told.await.0, 200);
+    let response = bench.request_as(Some(&supervisor), "POST", "/v1/commands", Some(&script_path));
+    assert_eq!(response.await.0, 200);
     let path = "/v1/customers/C1";
-    let (_, mut shown, text) = bench.ask_as(Some(&leader), "GET", path, None).await;
-    assert_eq!(text_at(&shown, "/numbers/0"), "****8000", "{text}");
-    shown["name"] = json!("Ann Lee");
+    let (_, mut customer, text) = bench.request_as(Some(&supervisor), "GET", path, None).await;
+    assert_eq!(text_at(&customer, "/numbers/0"), "****8000", "{text}");
+    customer["name"] = json!("Ann Lee");
     // Likewise for a row of a previously exported file.
-    let mut row = shown.clone();
+    let mut row = customer.clone();
     (row["line"], row["name"]) = (json!(2), json!("Ann Li"));
     let file = json!({"import": "x", "offset": 0, "last": true, "rows": [row]});
     let import = "/v1/customers/import";
-    for (method, to, body, name) in [("PUT", path, shown, "Ann Lee"), ("POST", import, file, "Ann Li")] {
-        let put = bench.ask_as(Some(&leader), method, to, Some(&body)).await;
-        assert_eq!(put.0, 200, "{}", put.2);
-        let kept: Value = bench.get(path).await;
-        for (place, wanted) in [
+    for (method, to, body, name) in [("PUT", path, customer, "Ann Lee"), ("POST", import, file, "Ann Li")] {
+        let written = bench.request_as(Some(&supervisor), method, to, Some(&body)).await;
+        assert_eq!(written.0, 200, "{}", written.2);
+        let stored: Value = bench.get(path).await;
+        for (pointer, expected) in [
             ("/name", name),
             ("/numbers/0", NUMBER),
             ("/fields/home", "138 0013 8000"),
             ("/tags/0", "order 20231234567"),
         ] {
-            assert_eq!(text_at(&kept, place), wanted, "{kept}");
+            assert_eq!(text_at(&stored, pointer), expected, "{stored}");
         }
     }
     bench.context.stop.cancel();
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn phone_that_calls_the_last_caller_again_hides_the_number() {
+async fn calling_back_last_caller_masks_number_on_phone() {
     let bench = bench().await;
-    let applied = upload(&format!("{SITE}{AT_PHONE}{MORE}"), &[], false);
-    let (status, _, text) = bench.ask("POST", "/v1/site", Some(&applied)).await;
+    let site = upload(&format!("{SITE}{EXTENSION_AGENT}{EXTRA_CONFIG}"), &[], false);
+    let (status, _, text) = bench.request("POST", "/v1/site", Some(&site)).await;
     assert_eq!(status, 200, "{text}");
     let id = call(&bench).await;
     let legs =
@@ -242,10 +242,10 @@ async fn phone_that_calls_the_last_caller_again_hides_the_number() {
     row.from = Caller::from_extension("1050".into());
     let state = bench.context.state.read();
     let other = "+8613800138001";
-    for (to, shown) in [(NUMBER, "****8000"), (other, other)] {
+    for (to, expected) in [(NUMBER, "****8000"), (other, other)] {
         row.to = to.to_owned();
         let mask = Mask::for_phone(&state, &row, &LegRole::Caller);
-        assert_eq!(mask.redact_text(to), shown);
+        assert_eq!(mask.redact_text(to), expected);
     }
     drop(state);
     bench.context.stop.cancel();
@@ -254,8 +254,8 @@ async fn phone_that_calls_the_last_caller_again_hides_the_number() {
 #[tokio::test(flavor = "multi_thread")]
 async fn agent_never_sees_a_withheld_number() {
     let bench = bench().await;
-    let site = format!("{SITE}{AT_WORK}{MORE}").replace("agent = \"last 4\"\n", "");
-    assert_eq!(bench.ask("POST", "/v1/site", Some(&upload(&site, &[], false))).await.0, 200);
+    let site = format!("{SITE}{STATIC_AGENT}{EXTRA_CONFIG}").replace("agent = \"last 4\"\n", "");
+    assert_eq!(bench.request("POST", "/v1/site", Some(&upload(&site, &[], false))).await.0, 200);
     let token = bench.token(json!({"role": "agent", "agent": "c1"})).await;
     let from = Caller {
         number: NUMBER.to_owned(),
@@ -265,22 +265,22 @@ async fn agent_never_sees_a_withheld_number() {
         e164: NUMBER.parse().ok(),
         hidden: true,
     };
-    let Reply::Call { call, .. } = arrives(&bench, from, "4008").await else { panic!("not admitted") };
+    let Reply::Call { call, .. } = propose_arrival(&bench, from, "4008").await else { panic!("not admitted") };
     let mut events = bench.events_as(&token, "0").await;
     let legs =
         [bench.leg(call, |role| *role == LegRole::Caller), bench.leg(call, |role| matches!(role, LegRole::Agent(_)))];
     let mut redacted = 0;
     for step in [legs.map(answered), legs.map(ended)] {
         bench.observe(call, step.into()).await;
-        for operation in permissions::all().filter(|one| one.method == "GET" && one.path != "/v1/events") {
+        for operation in permissions::all().filter(|operation| operation.method == "GET" && operation.path != "/v1/events") {
             let path = path_to(operation.path, [call; 2]);
-            let (.., text) = bench.ask_as(Some(&token), "GET", &path, None).await;
+            let (.., text) = bench.request_as(Some(&token), "GET", &path, None).await;
             assert!(!text.contains(HIDDEN[0]), "{path}: {text}");
             redacted += usize::from(text.contains("\"anonymous\""));
         }
     }
     assert!(redacted >= 2, "{redacted}");
-    assert!(bench.ask("GET", "/v1/cdrs", None).await.2.contains(NUMBER));
+    assert!(bench.request("GET", "/v1/cdrs", None).await.2.contains(NUMBER));
     loop {
         let event = events.event().await;
         assert!(!event.to_string().contains(HIDDEN[0]), "{event}");

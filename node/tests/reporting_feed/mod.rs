@@ -22,40 +22,40 @@ fn dump(db: &Connection) -> BTreeSet<(String, usize)> {
         let mut select = db.prepare(&format!("SELECT * FROM \"{}\"", table.name)).expect("a table");
         let mut rows = select.query(()).expect("readable");
         while let Some(row) = rows.next().expect("readable") {
-            let cells: Vec<rusqlite::types::Value> = (0..=table.columns.len()).map(|at| row.get_unwrap(at)).collect();
-            let mut number = 0;
-            while !all.insert((format!("{} {cells:?}", table.name), number)) {
-                number += 1;
+            let cells: Vec<rusqlite::types::Value> = (0..=table.columns.len()).map(|column| row.get_unwrap(column)).collect();
+            let mut occurrence = 0;
+            while !all.insert((format!("{} {cells:?}", table.name), occurrence)) {
+                occurrence += 1;
             }
         }
     }
     all
 }
 
-pub fn assert_exact(context: &NodeContext, copy: &Analytics, when: &str) {
-    let (view, fed) = loop {
+pub fn assert_exact(context: &NodeContext, analytics: &Analytics, when: &str) {
+    let (view, incremental) = loop {
         let view = context.cluster.journal().expect("readable");
-        let progress = copy.catch_up(DEADLINE).expect("feed caught up");
+        let progress = analytics.catch_up(DEADLINE).expect("feed caught up");
         assert!(progress.is_complete(), "{when}: {progress:?}");
         if progress.index == view.position().index {
-            break (view, dump(&copy.read().expect("readable")));
+            break (view, dump(&analytics.read().expect("readable")));
         }
     };
     let site = context.state.read().sites.values().next().cloned().expect("a site");
     let fresh = dump(&sqlite::backfill(&view, &site.site).expect("built"));
-    let (stale, missing) = (&fed - &fresh, &fresh - &fed);
-    assert!(!fresh.is_empty() && fed == fresh, "{when}: stale {stale:#?}, missing {missing:#?}");
+    let (stale, missing) = (&incremental - &fresh, &fresh - &incremental);
+    assert!(!fresh.is_empty() && incremental == fresh, "{when}: stale {stale:#?}, missing {missing:#?}");
 }
 
-pub fn is_on_disk(copy: &Analytics, text: &str) -> bool {
+pub fn is_on_disk(analytics: &Analytics, text: &str) -> bool {
     // Closing the files in this process would release SQLite's locks.
     let mut grep = std::process::Command::new("grep");
-    grep.args(["-rqiF", text]).arg(copy.path().parent().expect("a directory"));
+    grep.args(["-rqiF", text]).arg(analytics.path().parent().expect("a directory"));
     grep.status().expect("grep runs").success()
 }
 
 async fn send(bench: &Bench, method: &str, path: &str, body: Value) -> Value {
-    let (status, response, text) = bench.ask(method, path, Some(&body)).await;
+    let (status, response, text) = bench.request(method, path, Some(&body)).await;
     assert_eq!(status, 200, "{path}: {text}");
     response
 }
@@ -78,9 +78,9 @@ fn restart(bench: &Bench) -> Arc<Analytics> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn fed_copy_equals_a_fresh_backfill() {
+async fn incremental_feed_equals_fresh_backfill() {
     let bench = with_customers(12).await;
-    let (mut copy, mut accepted) = (restart(&bench), 0);
+    let (mut analytics, mut accepted) = (restart(&bench), 0);
     for seed in 0..12 {
         let mut rng = StdRng::seed_from_u64(seed);
         for step in 0..12 {
@@ -98,31 +98,31 @@ async fn fed_copy_equals_a_fresh_backfill() {
                     upload(&format!("{SITE}[[queue]]\nname = 'q{step}x{seed}'\n"), &[], false),
                 ),
             };
-            accepted += usize::from(bench.ask(method, &path, Some(&body)).await.0 == 200);
+            accepted += usize::from(bench.request(method, &path, Some(&body)).await.0 == 200);
             match rng.random_range(0..16) {
-                0 => copy = restart(&bench),
-                1..4 => drop(copy.catch_up(Duration::ZERO).expect("feed caught up")),
+                0 => analytics = restart(&bench),
+                1..4 => drop(analytics.catch_up(Duration::ZERO).expect("feed caught up")),
                 _ => {}
             }
         }
-        assert_exact(&bench.context, &copy, &format!("seed {seed}"));
+        assert_exact(&bench.context, &analytics, &format!("seed {seed}"));
     }
     assert!(accepted > 60, "only {accepted} changes");
     bench.context.stop.cancel();
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn backfill_resumes_and_follows_changes_on_both_sides() {
+async fn backfill_resumes_with_changes_on_both_sides_of_cursor() {
     let bench = with_customers(1_200).await;
     let first = restart(&bench).catch_up(Duration::ZERO).expect("feed caught up");
     assert!(first.pending.contains(&"customer") && !first.is_complete(), "{first:?}");
     for (method, id) in [("DELETE", 1), ("PUT", 2), ("DELETE", 1_198), ("PUT", 1_199)] {
         send(&bench, method, &format!("/v1/customers/C{id:04}"), json!({"name": "Bob"})).await;
     }
-    let copy = restart(&bench);
-    let second = copy.catch_up(Duration::ZERO).expect("feed caught up");
+    let analytics = restart(&bench);
+    let second = analytics.catch_up(Duration::ZERO).expect("feed caught up");
     assert!(second.rows > first.rows, "{first:?}, then {second:?}");
-    assert_exact(&bench.context, &copy, "resumed");
+    assert_exact(&bench.context, &analytics, "resumed");
     bench.context.stop.cancel();
 }
 
@@ -132,17 +132,17 @@ async fn lost_or_damaged_file_is_rebuilt() {
     let (context, path) = (&bench.context, bench.context.analytics.path());
     for is_running in [true, false] {
         for content in [None, Some(Vec::new()), Some(vec![7; 9_000])] {
-            let mut copy = restart(&bench);
-            copy.catch_up(DEADLINE).expect("feed caught up");
+            let mut analytics = restart(&bench);
+            analytics.catch_up(DEADLINE).expect("feed caught up");
             if !is_running {
-                copy = restart(&bench);
+                analytics = restart(&bench);
             }
             match content {
                 Some(bytes) => std::fs::write(path, bytes),
                 None => std::fs::remove_dir_all(path.parent().expect("a directory")),
             }
             .expect("writable");
-            assert_exact(context, &copy, "damaged");
+            assert_exact(context, &analytics, "damaged");
         }
     }
     // The journal loses a change that the file has not seen.

@@ -18,88 +18,88 @@ use super::{Bench, SITE, bench, text_at, upload};
 
 impl Bench {
     /// Downloads the data export of customer C1.
-    async fn data(&self, token: &str) -> ZipArchive<Cursor<Vec<u8>>> {
+    async fn export_data(&self, token: &str) -> ZipArchive<Cursor<Vec<u8>>> {
         // With HTTP/1.0 the body ends with the connection.
         let request = format!("GET /v1/person/data?customer=C1 HTTP/1.0\r\nAuthorization: Bearer {token}\r\n\r\n");
         let mut stream = TcpStream::connect(self.address).await.expect("connected");
         stream.write_all(request.as_bytes()).await.expect("sent");
-        let mut answer = Vec::new();
-        stream.read_to_end(&mut answer).await.expect("response received");
-        let head = answer.windows(4).position(|part| part == b"\r\n\r\n");
-        let body = answer.split_off(head.expect("response headers") + 4);
-        let head = String::from_utf8_lossy(&answer);
-        ZipArchive::new(Cursor::new(body)).unwrap_or_else(|why| panic!("{why}: {head}"))
+        let mut response = Vec::new();
+        stream.read_to_end(&mut response).await.expect("response received");
+        let head = response.windows(4).position(|part| part == b"\r\n\r\n");
+        let body = response.split_off(head.expect("response headers") + 4);
+        let head = String::from_utf8_lossy(&response);
+        ZipArchive::new(Cursor::new(body)).unwrap_or_else(|error| panic!("{error}: {head}"))
     }
 }
 
-fn part(file: &mut ZipArchive<Cursor<Vec<u8>>>, name: &str) -> Vec<u8> {
+fn read_entry(archive: &mut ZipArchive<Cursor<Vec<u8>>>, name: &str) -> Vec<u8> {
     let mut bytes = Vec::new();
-    let mut part = file.by_name(name).expect("archive entry");
-    part.read_to_end(&mut bytes).expect("readable entry");
+    let mut entry = archive.by_name(name).expect("archive entry");
+    entry.read_to_end(&mut bytes).expect("readable entry");
     bytes
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_customer_gets_everything_and_is_then_forgotten() {
+async fn customer_data_is_exported_then_erased() {
     let bench = bench().await;
-    let recording = bench.recorded_with(Some(("C1", "Ann Quill"))).await;
-    let leader = json!({"role": "supervisor", "name": "sue"});
-    let leader = bench.token(leader).await;
+    let recording = bench.record_call_with(Some(("C1", "Ann Quill"))).await;
+    let supervisor = json!({"role": "supervisor", "name": "sue"});
+    let supervisor = bench.token(supervisor).await;
     let agent = bench.context.state.read().agents.values().find(|row| row.signed_in).expect("a signed-in agent").id.to_string();
     let help = json!({"id": "h", "type": "help", "agent": agent, "text": "Ann Quill is shouting"});
-    let (status, _, text) = bench.ask("POST", "/v1/commands", Some(&help)).await;
+    let (status, _, text) = bench.request("POST", "/v1/commands", Some(&help)).await;
     assert_eq!(status, 200, "{text}");
-    let mut file = bench.data(&leader).await;
-    let data: Value = serde_json::from_slice(&part(&mut file, "data.json")).expect("JSON");
+    let mut archive = bench.export_data(&supervisor).await;
+    let data: Value = serde_json::from_slice(&read_entry(&mut archive, "data.json")).expect("JSON");
     assert_eq!(text_at(&data, "/customer/0/name"), "Ann Quill");
     assert_eq!(text_at(&data, "/calls/0/customer"), "C1");
-    let sound = text_at(&data, "/recordings/0/file");
-    assert_eq!(sound, format!("sound/{recording}.wav"));
-    assert!(part(&mut file, sound).starts_with(b"RIFF"));
-    let page = String::from_utf8(part(&mut file, "index.html")).expect("text");
-    assert!(page.contains("Ann Quill") && page.contains(sound));
+    let audio_path = text_at(&data, "/recordings/0/file");
+    assert_eq!(audio_path, format!("sound/{recording}.wav"));
+    assert!(read_entry(&mut archive, audio_path).starts_with(b"RIFF"));
+    let page = String::from_utf8(read_entry(&mut archive, "index.html")).expect("text");
+    assert!(page.contains("Ann Quill") && page.contains(audio_path));
 
     assert!(data["other"].to_string().contains("Ann Quill is shouting"), "{}", data["other"]);
     let preview = bench.get("/v1/erasures/preview?customer=C1").await;
 
-    let wish = json!({"customer": "C1"});
+    let request = json!({"customer": "C1"});
     let path = "/v1/erasures";
-    let (status, ..) = bench.ask_as(Some(&leader), "POST", path, Some(&wish)).await;
+    let (status, ..) = bench.request_as(Some(&supervisor), "POST", path, Some(&request)).await;
     assert_eq!(status, 403);
-    let (status, begun, text) = bench.ask("POST", path, Some(&wish)).await;
+    let (status, started, text) = bench.request("POST", path, Some(&request)).await;
     assert_eq!(status, 200, "{text}");
-    let erasing = tokio::spawn(search::run(Arc::clone(&bench.context)));
-    let until = Instant::now() + Duration::from_secs(10);
-    let shown = loop {
-        let shown = bench.get(path).await;
-        if text_at(&shown, "/0/state") == "gone" {
-            break shown;
+    let job = tokio::spawn(search::run(Arc::clone(&bench.context)));
+    let deadline = Instant::now() + Duration::from_secs(10);
+    let receipts = loop {
+        let receipts = bench.get(path).await;
+        if text_at(&receipts, "/0/state") == "gone" {
+            break receipts;
         }
-        assert!(Instant::now() < until, "{shown}");
+        assert!(Instant::now() < deadline, "{receipts}");
         tokio::time::sleep(Duration::from_millis(10)).await;
     };
-    erasing.abort();
+    job.abort();
     for (table, deleted, redacted) in [("customer", 1, 0), ("recording", 1, 0), ("cdr", 0, 1), ("agent", 0, 1)] {
         let counts = json!({"table": table, "deleted": deleted, "redacted": redacted});
-        for answer in [&preview, &shown[0]] {
-            assert!(answer["tables"].as_array().expect("a list").contains(&counts), "{counts}: {answer}");
+        for response in [&preview, &receipts[0]] {
+            assert!(response["tables"].as_array().expect("a list").contains(&counts), "{counts}: {response}");
         }
     }
     assert!(!bench.get("/v1/board").await.to_string().contains("Quill"));
-    assert_eq!(shown[0]["id"], begun["id"]);
-    assert_eq!([&shown[0]["calls"], &shown[0]["recordings"]], [1, 1]);
-    assert_eq!(bench.ask("GET", "/v1/customers/C1", None).await.0, 404);
+    assert_eq!(receipts[0]["id"], started["id"]);
+    assert_eq!([&receipts[0]["calls"], &receipts[0]["recordings"]], [1, 1]);
+    assert_eq!(bench.request("GET", "/v1/customers/C1", None).await.0, 404);
     assert_eq!(bench.get("/v1/recordings").await, json!([]));
     let call = text_at(&data, "/calls/0/call");
     let record = bench.get(&format!("/v1/cdrs/{call}")).await;
     assert_eq!(record["customer"], Value::Null, "the CDR remains without its customer");
-    let (status, body, _) = bench.ask("POST", path, Some(&wish)).await;
+    let (status, body, _) = bench.request("POST", path, Some(&request)).await;
     assert_eq!((status, text_at(&body, "/error/code")), (404, "SW0602"));
     bench.context.stop.cancel();
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn export_and_removal_leave_out_other_peoples_mail() {
+async fn export_and_deletion_exclude_other_peoples_mail() {
     let bench = bench().await;
     let site = format!(
         "{SITE}\n[[connector]]\nname = 'mail'\nqueue = 'main'\nurl = 'http://{}/'\ninside = true\nsecret_file = 's'\n",
@@ -111,7 +111,7 @@ async fn export_and_removal_leave_out_other_peoples_mail() {
         ("PUT", "/v1/customers/C1", json!({"name": "Ann", "fields": fields})),
         ("PUT", "/v1/customers/C2", json!({"name": "Ben", "fields": {"email": "family@a.example"}})),
     ] {
-        let (status, _, text) = bench.ask(method, path, Some(&body)).await;
+        let (status, _, text) = bench.request(method, path, Some(&body)).await;
         assert_eq!(status, 200, "{text}");
     }
     let tenant = bench.context.state.read().sites.keys().next().cloned().expect("a site");
@@ -130,7 +130,7 @@ async fn export_and_removal_leave_out_other_peoples_mail() {
         }
     }
     let token = bench.token(json!({"role": "supervisor", "name": "sue"})).await;
-    let data = String::from_utf8(part(&mut bench.data(&token).await, "data.json")).expect("text");
+    let data = String::from_utf8(read_entry(&mut bench.export_data(&token).await, "data.json")).expect("text");
     assert!(
         data.contains("letter of own") && data.matches("letter of").count() == data.matches("letter of own").count(),
         "{data}"
@@ -138,11 +138,11 @@ async fn export_and_removal_leave_out_other_peoples_mail() {
     let dealer = bench.get("/v1/erasures/preview?number=dealer@a.example").await;
     assert_eq!(dealer["open"], json!([format!("{} is open", ids[2])]));
 
-    let (status, _, text) = bench.ask_as(Some(&token), "DELETE", "/v1/customers/C1", None).await;
+    let (status, _, text) = bench.request_as(Some(&token), "DELETE", "/v1/customers/C1", None).await;
     assert_eq!(status, 200, "{text}");
     let rows = bench.context.cluster.rows();
-    let remain = ids.iter().map(|id| read::conversation(&*rows, *id).is_some());
-    assert_eq!(Vec::from_iter(remain), [false, true, true]);
+    let remaining = ids.iter().map(|id| read::conversation(&*rows, *id).is_some());
+    assert_eq!(Vec::from_iter(remaining), [false, true, true]);
     bench.context.stop.cancel();
 }
 
@@ -159,7 +159,7 @@ async fn unlinked_rows_of_a_customers_address_can_be_erased() {
         ("PUT", "/v1/customers/C1", relative.clone()),
         ("PUT", "/v1/customers/C2", relative),
     ] {
-        let (status, _, text) = bench.ask(method, path, Some(&body)).await;
+        let (status, _, text) = bench.request(method, path, Some(&body)).await;
         assert_eq!(status, 200, "{text}");
     }
     let change = Box::new(ConversationChange::Receive(InboundMessage {
@@ -169,7 +169,7 @@ async fn unlinked_rows_of_a_customers_address_can_be_erased() {
         ..InboundMessage::default()
     }));
     let tenant = bench.context.tenant();
-    crate::privacy::proposed(&bench, Command::Conversation { tenant, change }).await;
+    crate::privacy::propose(&bench, Command::Conversation { tenant, change }).await;
     let address = "Family@a.example";
     for (request, expected, hint, remaining) in [
         (json!({"number": address}), 400, "--unlinked", 1),
@@ -179,7 +179,7 @@ async fn unlinked_rows_of_a_customers_address_can_be_erased() {
         (json!({"customer": "C1"}), 200, "--email family@a.example --unlinked", 1),
         (json!({"number": address, "unlinked": true, "sure": true}), 200, "conversation", 0),
     ] {
-        let (status, _, text) = bench.ask("POST", "/v1/erasures", Some(&request)).await;
+        let (status, _, text) = bench.request("POST", "/v1/erasures", Some(&request)).await;
         assert!(status == expected && text.contains(hint), "{request}: {text}");
         assert_eq!(bench.context.state.read().conversations.len(), remaining);
     }

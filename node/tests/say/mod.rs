@@ -16,70 +16,70 @@ otherwise = "hang_up"
 
 /// Installs a mock TTS command that logs each text and outputs a tone.
 pub(super) fn install(bench: &Bench) {
-    let folder = bench._folder.path();
-    let tone = (0..4_000).map(|place| if place % 20 < 10 { 9_000 } else { -9_000 });
-    let sound = Clip::from_pcm(tone.collect()).to_wav();
-    fs::write(folder.join("tone.wav"), sound).expect("written");
-    let (said, tone) = (folder.join("said"), folder.join("tone.wav"));
-    let script = format!("echo \"$1: $(cat)\" >> {}\ncat {}\n", said.display(), tone.display());
-    fs::write(folder.join("speaks"), script).expect("written");
+    let dir = bench._dir.path();
+    let tone = (0..4_000).map(|index| if index % 20 < 10 { 9_000 } else { -9_000 });
+    let wav = Clip::from_pcm(tone.collect()).to_wav();
+    fs::write(dir.join("tone.wav"), wav).expect("written");
+    let (log, tone) = (dir.join("said"), dir.join("tone.wav"));
+    let script = format!("echo \"$1: $(cat)\" >> {}\ncat {}\n", log.display(), tone.display());
+    fs::write(dir.join("speaks"), script).expect("written");
 }
 
 /// The voices and texts synthesised so far.
-fn said(bench: &Bench) -> Vec<String> {
-    let said = fs::read_to_string(bench._folder.path().join("said"));
-    said.unwrap_or_default().lines().map(str::to_owned).collect()
+fn synthesised(bench: &Bench) -> Vec<String> {
+    let log = fs::read_to_string(bench._dir.path().join("said"));
+    log.unwrap_or_default().lines().map(str::to_owned).collect()
 }
 
 async fn apply(bench: &Bench, text: &str) -> (u16, Value, String) {
     let site = upload(text, &[], false);
-    bench.ask("POST", "/v1/site", Some(&site)).await
+    bench.request("POST", "/v1/site", Some(&site)).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn texts_are_spoken_once_when_a_site_is_applied() {
+async fn prompts_are_synthesised_once_on_site_apply() {
     let bench = bench().await;
     let site = format!("{SITE}{MENU}");
-    let (status, refused, text) = apply(&bench, &site).await;
-    assert_eq!((status, text_at(&refused, "/error/code")), (422, "SW0230"), "{text}");
-    let place = text_at(&refused, "/error/where");
+    let (status, error, text) = apply(&bench, &site).await;
+    assert_eq!((status, text_at(&error, "/error/code")), (422, "SW0230"), "{text}");
+    let location = text_at(&error, "/error/where");
     let line = site.lines().position(|line| line.starts_with("say = "));
-    assert_eq!(place, format!("site.toml:{}", line.expect("a `say` line") + 1));
-    assert!(text_at(&refused, "/error/what").contains("TTS failed for"), "{text}");
+    assert_eq!(location, format!("site.toml:{}", line.expect("a `say` line") + 1));
+    assert!(text_at(&error, "/error/what").contains("TTS failed for"), "{text}");
 
     install(&bench);
     let (status, _, text) = apply(&bench, &site).await;
     assert_eq!(status, 200, "{text}");
-    assert_eq!(said(&bench), ["en-us: For orders press 1."]);
-    let sound = |bench: &Bench| {
+    assert_eq!(synthesised(&bench), ["en-us: For orders press 1."]);
+    let prompt_audio = |bench: &Bench| {
         let state = bench.context.state.read();
         let row = state.sites.values().next().expect("applied").clone();
         let menu = row.site.menus.values().next().expect("a menu");
-        assert!(row.site.blobs.contains_key(&menu.prompt.sound));
-        menu.prompt.sound
+        assert!(row.site.blobs.contains_key(&menu.prompt.audio));
+        menu.prompt.audio
     };
-    let first = sound(&bench);
+    let first = prompt_audio(&bench);
 
     let other = site.replace("range = \"1001-1003\"", "range = \"1001-1004\"");
     let (status, _, text) = apply(&bench, &other).await;
     assert_eq!(status, 200, "{text}");
-    assert_eq!(sound(&bench), first);
-    assert_eq!(said(&bench).len(), 1, "an unchanged text is not synthesised again");
+    assert_eq!(prompt_audio(&bench), first);
+    assert_eq!(synthesised(&bench).len(), 1, "an unchanged text is not synthesised again");
 
     let british = other.replace("[tenant]", "[tenant]\nvoice = \"en-gb\"");
     let (status, _, text) = apply(&bench, &british).await;
     assert_eq!(status, 200, "{text}");
-    assert_eq!(said(&bench)[1..], ["en-gb: For orders press 1."]);
+    assert_eq!(synthesised(&bench)[1..], ["en-gb: For orders press 1."]);
 
     let path = "/v1/say?text=Good%20morning";
-    let answer = bench.answer(Some(&bench.token), path, "0-").await;
-    assert!(answer.starts_with(b"HTTP/1.1 200"));
-    assert!(answer.windows(4).any(|bytes| bytes == b"RIFF"));
-    assert_eq!(said(&bench)[2..], ["en-gb: Good morning"]);
+    let response = bench.range_request(Some(&bench.token), path, "0-").await;
+    assert!(response.starts_with(b"HTTP/1.1 200"));
+    assert!(response.windows(4).any(|bytes| bytes == b"RIFF"));
+    assert_eq!(synthesised(&bench)[2..], ["en-gb: Good morning"]);
     let path = "/v1/say?text=Your%20total%20is%20%7Btotal:money%7D.";
-    let (status, refused, _) = bench.ask("GET", path, None).await;
+    let (status, error, _) = bench.request("GET", path, None).await;
     assert_eq!(status, 400);
-    assert!(text_at(&refused, "/error/what").contains("{total:money}"));
-    assert_eq!(said(&bench).len(), 3, "placeholders are never synthesised");
+    assert!(text_at(&error, "/error/what").contains("{total:money}"));
+    assert_eq!(synthesised(&bench).len(), 3, "placeholders are never synthesised");
     bench.context.stop.cancel();
 }

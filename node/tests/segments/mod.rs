@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 use strowger_background::crm::segmentation;
 
-use super::access::AT_WORK;
+use super::access::STATIC_AGENT;
 use super::{Bench, SITE, bench, text_at, upload};
 
 const SEGMENTS: &str = r#"[[tier]]
@@ -22,18 +22,18 @@ offer = "Offer the warranty"
 "#;
 
 impl Bench {
-    async fn applies(&self, site: &str) {
-        let applied = upload(site, &[], false);
-        let (status, _, text) = self.ask("POST", "/v1/site", Some(&applied)).await;
+    async fn apply_site(&self, site: &str) {
+        let body = upload(site, &[], false);
+        let (status, _, text) = self.request("POST", "/v1/site", Some(&body)).await;
         assert_eq!(status, 200, "{text}");
     }
 
-    async fn puts(&self, path: &str, body: Value) {
-        let (status, _, text) = self.ask("PUT", path, Some(&body)).await;
+    async fn put(&self, path: &str, body: Value) {
+        let (status, _, text) = self.request("PUT", path, Some(&body)).await;
         assert_eq!(status, 200, "{path}: {text}");
     }
 
-    async fn sorted(&self) -> Value {
+    async fn resegment(&self) -> Value {
         // The first run starts the re-segmentation, and the second completes it.
         segmentation::run_once(&self.context).await;
         segmentation::run_once(&self.context).await;
@@ -42,39 +42,39 @@ impl Bench {
 }
 
 /// Two customers, one of whom made a purchase before the segments were defined.
-async fn shop() -> Bench {
+async fn bench_with_segments() -> Bench {
     let bench = bench().await;
-    bench.applies(&format!("{SITE}{AT_WORK}")).await;
+    bench.apply_site(&format!("{SITE}{STATIC_AGENT}")).await;
     for (id, name) in [("C1", "Ann"), ("C2", "Bob")] {
         let path = format!("/v1/customers/{id}");
-        bench.puts(&path, json!({"name": name})).await;
+        bench.put(&path, json!({"name": name})).await;
     }
     let purchase = json!({"customer": "C1", "fields": {"price": "499"}});
-    bench.puts("/v1/records/purchase/P1", purchase).await;
-    bench.applies(&format!("{SITE}{AT_WORK}{SEGMENTS}")).await;
+    bench.put("/v1/records/purchase/P1", purchase).await;
+    bench.apply_site(&format!("{SITE}{STATIC_AGENT}{SEGMENTS}")).await;
     bench
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn another_site_sorts_customers_and_they_are_counted() {
-    let bench = shop().await;
-    let shown = bench.get("/v1/segments").await;
-    assert_eq!(shown["segments"][0]["customers"], json!(0), "{shown}");
-    let shown = bench.sorted().await;
-    for (place, wanted) in [
+async fn site_change_resegments_customers() {
+    let bench = bench_with_segments().await;
+    let segments = bench.get("/v1/segments").await;
+    assert_eq!(segments["segments"][0]["customers"], json!(0), "{segments}");
+    let segments = bench.resegment().await;
+    for (pointer, expected) in [
         ("/segments/0/customers", json!(1)),
         ("/sorting/state", json!("ended")),
         ("/sorting/looked", json!(2)),
         ("/values/2/name", json!("money")),
     ] {
-        assert_eq!(shown.pointer(place), Some(&wanted), "{place}: {shown}");
+        assert_eq!(segments.pointer(pointer), Some(&expected), "{pointer}: {segments}");
     }
     let regular = bench.get("/v1/customers?segment=regular").await;
     assert_eq!(regular.as_array().map(Vec::len), Some(1), "{regular}");
     assert_eq!(text_at(&regular, "/0/id"), "C1");
     assert_eq!(text_at(&regular, "/0/tier_by_rule"), "vip");
     let steps = bench.get("/v1/steps").await;
-    for (place, wanted) in [
+    for (pointer, expected) in [
         ("/customers", json!(2)),
         ("/effective", json!(0)),
         ("/missing/0/title", json!("Region")),
@@ -83,52 +83,52 @@ async fn another_site_sorts_customers_and_they_are_counted() {
         ("/valued", json!(1)),
         ("/with_offer", json!(1)),
     ] {
-        assert_eq!(steps.pointer(place), Some(&wanted), "{place}: {steps}");
+        assert_eq!(steps.pointer(pointer), Some(&expected), "{pointer}: {steps}");
     }
-    let again = bench.sorted().await;
-    assert_eq!(again["sorting"], shown["sorting"], "no second re-segmentation on the same day");
+    let rerun = bench.resegment().await;
+    assert_eq!(rerun["sorting"], segments["sorting"], "no second re-segmentation on the same day");
 
-    for question in ["when=money%20%3E%20100", "name=regular"] {
-        let found = bench.get(&format!("/v1/segments/try?{question}")).await;
+    for query in ["when=money%20%3E%20100", "name=regular"] {
+        let found = bench.get(&format!("/v1/segments/try?{query}")).await;
         let counts = (&found["looked"], &found["found"]);
         assert_eq!(counts, (&json!(2), &json!(1)), "{found}");
         assert_eq!(text_at(&found, "/customers/0/name"), "Ann");
-        let why = text_at(&found, "/customers/0/why/0");
-        assert!(why.ends_with(": yes"), "{found}");
+        let reason = text_at(&found, "/customers/0/why/0");
+        assert!(reason.ends_with(": yes"), "{found}");
     }
-    let (status, fault, _) = bench.ask("GET", "/v1/segments/try?when=mony%20%3E%201", None).await;
+    let (status, error, _) = bench.request("GET", "/v1/segments/try?when=mony%20%3E%201", None).await;
     assert_eq!(status, 400);
-    let told = text_at(&fault, "/error/what");
-    assert!(told.contains("character 1") && told.contains("`money`"), "{told}");
+    let message = text_at(&error, "/error/what");
+    assert!(message.contains("character 1") && message.contains("`money`"), "{message}");
     bench.context.stop.cancel();
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_agent_sees_the_offer_and_notes_the_answer() {
-    let bench = shop().await;
-    bench.sorted().await;
-    let own = bench.token(json!({"role": "agent", "agent": "c1"})).await;
+async fn agent_sees_offer_and_records_response() {
+    let bench = bench_with_segments().await;
+    bench.resegment().await;
+    let token = bench.token(json!({"role": "agent", "agent": "c1"})).await;
     let call = bench.call().await.to_string();
-    let with = json!({"id": "x", "type": "call_customer", "call": call, "customer": "C1"});
-    assert_eq!(bench.ask("POST", "/v1/commands", Some(&with)).await.0, 200);
-    let (_, desk, _) = bench.ask_as(Some(&own), "GET", "/v1/desk", None).await;
-    for (place, wanted) in [
+    let link = json!({"id": "x", "type": "call_customer", "call": call, "customer": "C1"});
+    assert_eq!(bench.request("POST", "/v1/commands", Some(&link)).await.0, 200);
+    let (_, desk, _) = bench.request_as(Some(&token), "GET", "/v1/desk", None).await;
+    for (pointer, expected) in [
         ("/card/standing/offer/text", "Offer the warranty"),
         ("/card/standing/segments/0/title", "Regular customers"),
         ("/card/standing/missing/0/ask", "In which region do you live?"),
         ("/card/standing/tier", "vip"),
     ] {
-        assert_eq!(text_at(&desk, place), wanted, "{place}: {desk}");
+        assert_eq!(text_at(&desk, pointer), expected, "{pointer}: {desk}");
     }
-    let can = desk["can"].as_array().expect("a list");
-    assert!(can.contains(&json!("offer")), "{desk}");
+    let allowed = desk["can"].as_array().expect("a list");
+    assert!(allowed.contains(&json!("offer")), "{desk}");
     for (result, status) in [("perhaps", 400), ("taken", 200)] {
         let answer = json!({"id": "x", "type": "offer", "call": call, "result": result});
-        let given = bench.ask_as(Some(&own), "POST", "/v1/commands", Some(&answer));
-        let (given, _, text) = given.await;
-        assert_eq!(given, status, "{result}: {text}");
+        let response = bench.request_as(Some(&token), "POST", "/v1/commands", Some(&answer));
+        let (actual, _, text) = response.await;
+        assert_eq!(actual, status, "{result}: {text}");
     }
-    let (_, desk, _) = bench.ask_as(Some(&own), "GET", "/v1/desk", None).await;
+    let (_, desk, _) = bench.request_as(Some(&token), "GET", "/v1/desk", None).await;
     assert_eq!(text_at(&desk, "/call/offer"), "taken", "{desk}");
     bench.context.stop.cancel();
 }

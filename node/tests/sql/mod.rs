@@ -23,7 +23,7 @@ sql = "SELECT queue FROM queues"
 "#;
 
 async fn bench() -> Bench {
-    let bench = Bench::for_two(REPORTS, &[]).await;
+    let bench = Bench::with_two_clients(REPORTS, &[]).await;
     bench.context.analytics.catch_up(Duration::from_secs(60)).expect("feed caught up");
     bench
 }
@@ -32,12 +32,12 @@ async fn bench() -> Bench {
 async fn a_query_is_audited_and_needs_an_unrestricted_login() {
     let bench = bench().await;
     let query = json!({"sql": "SELECT count(*) AS n FROM customers WHERE name = 'Anna'"});
-    let (_, result, text) = bench.ask("POST", "/v1/query", Some(&query)).await;
+    let (_, result, text) = bench.request("POST", "/v1/query", Some(&query)).await;
     assert_eq!(result, json!({"columns": ["n"], "rows": [[0]], "complete": true, "warnings": []}), "{text}");
     let audit = bench.get("/v1/audit").await.to_string();
     assert!(audit.contains("FROM customers WHERE name = ?") && !audit.contains("Anna"), "{audit}");
     let bad = json!({"sql": "SELECT agnt FROM calls"});
-    bench.ask("POST", "/v1/query", Some(&bad)).await;
+    bench.request("POST", "/v1/query", Some(&bad)).await;
     let audit = bench.get("/v1/audit?last=2").await;
     let outcome = |index: usize| json!(["what", "outcome", "error"].map(|field| audit[index][field].clone()));
     assert_eq!(outcome(0), json!(["query", "failed", "SW1155"]));
@@ -58,22 +58,22 @@ async fn a_reader_cannot_filter_calls_by_a_masked_customer_id() {
     let bench = bench().await;
     let reader = bench.token(json!({"role": "reader"})).await;
     for (path, status) in [("/v1/cdrs", 200), ("/v1/cdrs?customer=C1", 403)] {
-        assert_eq!(bench.ask_as(Some(&reader), "GET", path, None).await.0, status, "{path}");
+        assert_eq!(bench.request_as(Some(&reader), "GET", path, None).await.0, status, "{path}");
     }
     bench.context.stop.cancel();
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_failing_report_leaves_the_others_on_the_page() {
+async fn failing_report_does_not_break_report_page() {
     let bench = bench().await;
-    let (status, _, page) = bench.ask("GET", "/reports?period=2026-02&language=zh", None).await;
+    let (status, _, page) = bench.request("GET", "/reports?period=2026-02&language=zh", None).await;
     assert_eq!(status, 200, "{page}");
     for part in ["malformed JSON (SW1155)", "<h2>净推荐值", "&lt;b&gt;2026-02-28\nNPS: -40", "<h2>private"] {
         assert!(page.contains(part), "{part}");
     }
     assert_eq!(bench.get("/v1/saved-reports/private").await["rows"], json!([["zeta-sales"]]));
     let acme = bench.token(json!({"role": "reader", "client": "acme"})).await;
-    assert_eq!(bench.ask_as(Some(&acme), "GET", "/v1/saved-reports/private", None).await.0, 404);
+    assert_eq!(bench.request_as(Some(&acme), "GET", "/v1/saved-reports/private", None).await.0, 404);
     bench.context.stop.cancel();
 }
 

@@ -5,7 +5,7 @@ use super::bench;
 #[tokio::test(flavor = "multi_thread")]
 async fn crash_loop_shows_in_health_alarms_and_metrics() {
     let bench = bench().await;
-    assert_eq!(bench.ask("GET", "/health/live", None).await.0, 200);
+    assert_eq!(bench.request("GET", "/health/live", None).await.0, 200);
     let (started, mut starts) = tokio::sync::watch::channel(0);
     bench.context.spawn("faulty", move |_| {
         started.send_modify(|count| *count += 1);
@@ -21,7 +21,7 @@ async fn crash_loop_shows_in_health_alarms_and_metrics() {
         ("/v1/alarms", 200, "SW0130"),
         ("/metrics", 200, "strowger_task_restarts_total{task=\"faulty\"} 8"),
     ] {
-        let (actual, _, text) = bench.ask("GET", path, None).await;
+        let (actual, _, text) = bench.request("GET", path, None).await;
         assert!(actual == status && text.contains(expected), "{path}: {text}");
     }
     bench.context.stop.cancel();

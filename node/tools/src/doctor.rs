@@ -7,7 +7,7 @@ use std::path::Path;
 
 use serde_json::{Value, json};
 use strowger_cluster::offline::{self, AsOf, RawStore, Replay, StoreInspection, TableSize};
-use strowger_engine::ExchangeMachine;
+use strowger_engine::PbxMachine;
 use strowger_model::conversation::AttachmentFile;
 use strowger_model::ports::{FEATURE_LEVEL, Table};
 use strowger_state::SharedState;
@@ -22,7 +22,7 @@ const REJOIN: &str = "keep a copy of the data directory for analysis, remove the
  data directory and node file, and rejoin: it resyncs from its peers";
 
 #[derive(Debug, Default)]
-struct BlobsFound {
+struct BlobStats {
     files: u64,
     bytes: u64,
 }
@@ -33,63 +33,63 @@ struct BlobsFound {
 /// [`code::DATA_INTEGRITY`] if there are problems; other codes if a daemon is using the directory, or it has no data.
 pub fn run(data: &Path, output: Output, has_attachment: impl Fn(&AttachmentFile) -> bool) -> Result<(), OperatorError> {
     let (state, mut machine) = crate::offline_machine();
-    let surveyed = offline::inspect_store(data, &mut machine, is_readable);
-    let mut survey = surveyed
-        .map_err(|error| OperatorError::from_error(code::DATA_FOLDER, &error, REJOIN).at(data.display().to_string()))?;
+    let result = offline::inspect_store(data, &mut machine, is_readable);
+    let mut inspection = result
+        .map_err(|error| OperatorError::from_error(code::DATA_DIR, &error, REJOIN).at(data.display().to_string()))?;
     // Skipped for a corrupt store, whose damage would only be reported twice.
-    if survey.restored
-        && survey.wrong == 0
-        && let Err(why) = examine_attachments(&mut survey, machine, data, has_attachment)
+    if inspection.restored
+        && inspection.finding_count == 0
+        && let Err(reason) = check_attachments(&mut inspection, machine, data, has_attachment)
     {
-        survey.add_finding("attachments", why);
+        inspection.add_finding("attachments", reason);
     }
-    let blobs = examine_state(&mut survey, &state, data);
+    let blobs = check_state(&mut inspection, &state, data);
     let text = match output {
-        Output::Table => table(&survey, &state, &blobs),
-        Output::Json => as_json(&survey, &state, &blobs).to_string() + "\n",
+        Output::Table => table(&inspection, &state, &blobs),
+        Output::Json => as_json(&inspection, &state, &blobs).to_string() + "\n",
     };
     // If standard output is closed, the exit code still gives the result.
     let _ = std::io::Write::write_all(&mut std::io::stdout(), text.as_bytes());
-    match survey.wrong {
+    match inspection.finding_count {
         0 => Ok(()),
-        wrong => {
-            let what = format!("problems found in the data directory: {wrong}");
-            Err(OperatorError::new(code::DATA_UNWELL, what, REJOIN).at(data.display().to_string()))
+        count => {
+            let what = format!("problems found in the data directory: {count}");
+            Err(OperatorError::new(code::DATA_INTEGRITY, what, REJOIN).at(data.display().to_string()))
         }
     }
 }
 
 /// Checks the state's invariants, and the audio files that its sites reference.
-fn examine_state(survey: &mut StoreInspection, state: &SharedState, data: &Path) -> BlobsFound {
+fn check_state(inspection: &mut StoreInspection, state: &SharedState, data: &Path) -> BlobStats {
     let state = state.read();
-    if survey.restored {
-        for broken in state.check_invariants() {
-            survey.add_finding("state", broken);
+    if inspection.restored {
+        for violation in state.check_invariants() {
+            inspection.add_finding("state", violation);
         }
         if state.meta.feature_level > FEATURE_LEVEL {
             let what = format!(
                 "the data is at feature level {}, but this version supports up to {FEATURE_LEVEL}",
                 state.meta.feature_level
             );
-            survey.add_finding("state", what);
+            inspection.add_finding("state", what);
         }
-        if let Some(applied) = survey.applied
+        if let Some(applied) = inspection.applied
             && state.meta.index > applied
         {
             let what = format!("the state is at entry {}, ahead of applied index {applied}", state.meta.index);
-            survey.add_finding("state", what);
+            inspection.add_finding("state", what);
         }
     }
-    let mut found = BlobsFound::default();
+    let mut stats = BlobStats::default();
     let store = BlobStore::new(data.join("blobs"));
     match store.verify_all() {
-        Err(error) => survey.add_finding("blobs", error.to_string()),
+        Err(error) => inspection.add_finding("blobs", error.to_string()),
         Ok(files) => {
             for file in files {
-                found.files += 1;
+                stats.files += 1;
                 match file.content {
-                    Ok(bytes) => found.bytes += bytes,
-                    Err(why) => survey.add_finding(file.path.display().to_string(), why),
+                    Ok(bytes) => stats.bytes += bytes,
+                    Err(reason) => inspection.add_finding(file.path.display().to_string(), reason),
                 }
             }
         }
@@ -97,30 +97,30 @@ fn examine_state(survey: &mut StoreInspection, state: &SharedState, data: &Path)
     for id in &state.needed_blobs() {
         if !store.path(*id).exists() {
             let what = "a configured audio file is missing; the node fetches it once started";
-            survey.add_finding(format!("blob {id}"), what);
+            inspection.add_finding(format!("blob {id}"), what);
         }
     }
-    found
+    stats
 }
 
-fn examine_attachments(
-    survey: &mut StoreInspection,
-    machine: ExchangeMachine,
+fn check_attachments(
+    inspection: &mut StoreInspection,
+    machine: PbxMachine,
     data: &Path,
     has_attachment: impl Fn(&AttachmentFile) -> bool,
 ) -> Result<(), String> {
-    let store = RawStore::open(data).map_err(|why| why.to_string())?;
-    let rows = Replay::stopped(&store, Box::new(machine));
+    let store = RawStore::open(data).map_err(|error| error.to_string())?;
+    let rows = Replay::from_stopped_node(&store, Box::new(machine));
     rows.for_each(AsOf::Committed, &[Table::Attachment], |_, _, row| {
         if let Some(file) = AttachmentFile::from_row(&row).filter(|file| !has_attachment(file)) {
             let what = "the attachment is missing or corrupt; the node fetches it once started";
-            survey.add_finding(file.id.to_string(), what);
+            inspection.add_finding(file.id.to_string(), what);
         }
         Ok(())
     })
 }
 
-fn mean(size: &TableSize) -> u64 {
+fn mean_value_bytes(size: &TableSize) -> u64 {
     size.value_bytes.checked_div(size.rows).unwrap_or(0)
 }
 
@@ -128,77 +128,77 @@ fn or_none(index: Option<u64>) -> String {
     index.map_or_else(|| "none".to_owned(), |index| index.to_string())
 }
 
-fn table(survey: &StoreInspection, state: &SharedState, blobs: &BlobsFound) -> String {
+fn table(inspection: &StoreInspection, state: &SharedState, blobs: &BlobStats) -> String {
     let mut lines = vec![
-        format!("node {} cluster {} incarnation {}", survey.node, survey.cluster, survey.incarnation),
+        format!("node {} cluster {} incarnation {}", inspection.node, inspection.cluster, inspection.incarnation),
         format!(
             "log {} purged {} committed {} applied {} vote {}",
-            survey.log.map_or_else(|| "empty".to_owned(), |(first, last)| format!("{first}-{last}")),
-            or_none(survey.purged),
-            or_none(survey.committed),
-            or_none(survey.applied),
-            survey.vote.map_or_else(|| "none".to_owned(), |(term, node)| format!("{term}/{node}")),
+            inspection.log.map_or_else(|| "empty".to_owned(), |(first, last)| format!("{first}-{last}")),
+            or_none(inspection.purged),
+            or_none(inspection.committed),
+            or_none(inspection.applied),
+            inspection.vote.map_or_else(|| "none".to_owned(), |(term, node)| format!("{term}/{node}")),
         ),
     ];
-    if survey.restored {
+    if inspection.restored {
         let meta = &state.read().meta;
         let (hash, level) = (hex::encode(meta.hash), meta.feature_level);
-        let (index, rows) = (meta.index, hex::encode(survey.rows_hash));
+        let (index, rows) = (meta.index, hex::encode(inspection.rows_hash));
         lines.push(format!("state hash {hash} entry {index} level {level} rows {rows}"));
     }
-    for (name, size) in &survey.tables {
+    for (name, size) in &inspection.tables {
         lines.push(format!(
             "table {name} rows {} keys {} values {} mean {} largest {}",
             size.rows,
             size.key_bytes,
             size.value_bytes,
-            mean(size),
+            mean_value_bytes(size),
             size.largest
         ));
     }
     lines.push(format!("blobs {} bytes {}", blobs.files, blobs.bytes));
-    for finding in &survey.findings {
-        let (place, what) = (printable(&finding.place), printable(&finding.what));
-        lines.push(format!("wrong {place}: {what}"));
+    for finding in &inspection.findings {
+        let (location, what) = (printable(&finding.location), printable(&finding.description));
+        lines.push(format!("wrong {location}: {what}"));
     }
-    lines.push(match survey.wrong {
+    lines.push(match inspection.finding_count {
         0 => "fine".to_owned(),
-        wrong => format!("found {wrong}"),
+        count => format!("found {count}"),
     });
     lines.join("\n") + "\n"
 }
 
-fn as_json(survey: &StoreInspection, state: &SharedState, blobs: &BlobsFound) -> Value {
-    let tables = survey.tables.iter().map(|(name, size)| {
-        let of = json!({
+fn as_json(inspection: &StoreInspection, state: &SharedState, blobs: &BlobStats) -> Value {
+    let tables = inspection.tables.iter().map(|(name, size)| {
+        let stats = json!({
             "rows": size.rows, "key_bytes": size.key_bytes, "value_bytes": size.value_bytes,
-            "mean": mean(size), "largest": size.largest,
+            "mean": mean_value_bytes(size), "largest": size.largest,
         });
-        ((*name).to_owned(), of)
+        ((*name).to_owned(), stats)
     });
-    let state = survey.restored.then(|| {
+    let state = inspection.restored.then(|| {
         let meta = &state.read().meta;
         json!({
             "hash": hex::encode(meta.hash), "index": meta.index,
-            "feature_level": meta.feature_level, "rows_hash": hex::encode(survey.rows_hash),
+            "feature_level": meta.feature_level, "rows_hash": hex::encode(inspection.rows_hash),
         })
     });
-    let findings = survey.findings.iter();
-    let findings = findings.map(|one| json!({ "where": one.place, "what": one.what }));
+    let findings = inspection.findings.iter();
+    let findings = findings.map(|finding| json!({ "where": finding.location, "what": finding.description }));
     json!({
-        "node": format!("node_{}", survey.node),
-        "cluster": survey.cluster.to_string(),
-        "incarnation": survey.incarnation,
-        "vote": survey.vote.map(|(term, node)| json!({ "term": term, "node": node })),
-        "log": survey.log.map(|(first, last)| json!({ "first": first, "last": last })),
-        "purged": survey.purged,
-        "committed": survey.committed,
-        "applied": survey.applied,
-        "voters": survey.voters,
+        "node": format!("node_{}", inspection.node),
+        "cluster": inspection.cluster.to_string(),
+        "incarnation": inspection.incarnation,
+        "vote": inspection.vote.map(|(term, node)| json!({ "term": term, "node": node })),
+        "log": inspection.log.map(|(first, last)| json!({ "first": first, "last": last })),
+        "purged": inspection.purged,
+        "committed": inspection.committed,
+        "applied": inspection.applied,
+        "voters": inspection.voters,
         "state": state,
         "tables": serde_json::Map::from_iter(tables),
         "blobs": { "files": blobs.files, "bytes": blobs.bytes },
-        "wrong": survey.wrong,
+        "wrong": inspection.finding_count,
         "findings": findings.collect::<Vec<_>>(),
     })
 }

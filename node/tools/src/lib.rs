@@ -17,12 +17,12 @@ pub mod recover;
 pub mod repair;
 pub mod setup;
 
-use strowger_engine::ExchangeMachine;
+use strowger_engine::PbxMachine;
 use strowger_state::{NoopWakeSink, SharedState};
 
 /// A state machine that wakes no actors, with its state.
-fn offline_machine() -> (SharedState, ExchangeMachine) {
+fn offline_machine() -> (SharedState, PbxMachine) {
     let state = SharedState::default();
-    let machine = ExchangeMachine::new(state.clone(), Box::new(NoopWakeSink));
+    let machine = PbxMachine::new(state.clone(), Box::new(NoopWakeSink));
     (state, machine)
 }

@@ -26,48 +26,48 @@ pub fn run(file: &Path, force: bool) -> Result<(), OperatorError> {
     bootstrap::load(&config)?;
     let failed = |error: &dyn std::fmt::Display| {
         let next = "run `strowger explain` with this code; `strowgerd doctor --data` checks the data directory";
-        let fault = OperatorError::from_error(code::DATA_FOLDER, error, next);
-        let fault = fault.with_node_paths(&config.file, &config.data);
-        fault.at(config.data.display().to_string())
+        let failure = OperatorError::from_error(code::DATA_DIR, error, next);
+        let failure = failure.with_node_paths(&config.file, &config.data);
+        failure.at(config.data.display().to_string())
     };
     let (state, mut machine) = crate::offline_machine();
-    let survey = offline::inspect_store(&config.data, &mut machine, is_readable);
-    let survey = survey.map_err(|error| failed(&error))?;
-    if let Some(finding) = survey.findings.first().filter(|_| !survey.restored) {
-        return Err(failed(&format!("{}: {}", finding.place, finding.what)));
+    let inspection = offline::inspect_store(&config.data, &mut machine, is_readable);
+    let inspection = inspection.map_err(|error| failed(&error))?;
+    if let Some(finding) = inspection.findings.first().filter(|_| !inspection.restored) {
+        return Err(failed(&format!("{}: {}", finding.location, finding.description)));
     }
     let recovery = offline::preview_recovery(&config.data).map_err(|error| failed(&error))?;
     print!("{}", consequences(&recovery));
     if !force {
         let what = "nothing was changed";
         let next = "rerun with --force if the other nodes are permanently lost";
-        return Err(OperatorError::new(code::RECOVER_UNFORCED, what, next));
+        return Err(OperatorError::new(code::RECOVER_NEEDS_FORCE, what, next));
     }
-    let lives: Vec<(NodeId, u64)> = {
+    let incarnations: Vec<(NodeId, u64)> = {
         let state = state.read();
         let nodes = state.nodes.values().filter(|node| node.up);
         let others = nodes.filter(|node| node.id.0 != recovery.node);
         others.map(|node| (node.id, node.incarnation)).collect()
     };
-    let done = offline::recover(&config.data, |_| {
+    let recovered = offline::recover(&config.data, |_| {
         let down =
-            lives.into_iter().map(|(node, incarnation)| encode_command(&Command::NodeDown { node, incarnation }));
+            incarnations.into_iter().map(|(node, incarnation)| encode_command(&Command::NodeDown { node, incarnation }));
         down.collect()
     });
-    let done = done.map_err(|error| failed(&error))?;
+    let recovered = recovered.map_err(|error| failed(&error))?;
     let owner = Owner::for_daemon(&config, None)?;
     owner.map_or(Ok(()), |owner| owner.chown_files(&config))?;
-    println!("recovered node={} lost={} entry={}", done.node, list(&done.lost), done.last);
+    println!("recovered node={} lost={} entry={}", recovered.node, format_nodes(&recovered.lost), recovered.last);
     Ok(())
 }
 
-fn list(nodes: &[u64]) -> String {
+fn format_nodes(nodes: &[u64]) -> String {
     let names = nodes.iter().map(|node| NodeId(*node).to_string());
     names.collect::<Vec<_>>().join(",")
 }
 
 fn consequences(recovery: &Recovery) -> String {
-    let (node, lost) = (NodeId(recovery.node), list(&recovery.lost));
+    let (node, lost) = (NodeId(recovery.node), format_nodes(&recovery.lost));
     format!(
         "{node} becomes the only voter of its cluster. This means:\n\
          - The log of {node} is kept, up to entry {last} (term {term}; known to be committed up \

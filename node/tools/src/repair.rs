@@ -27,10 +27,10 @@ pub fn run(file: &Path, settings: fn(&NodeConfig) -> ClusterConfig) -> Result<()
     // Root-owned files, even from an interrupted run, would prevent the daemon from starting.
     Owner::switch_to_owner(&config.data)?;
     let node = NodeId(config.id);
-    let next_line = Cell::new(Instant::now());
+    let next_report_at = Cell::new(Instant::now());
     let progress = |Progress { source, rows, total, .. }: Progress| {
-        if Instant::now() >= next_line.get() {
-            next_line.set(Instant::now() + PROGRESS_INTERVAL);
+        if Instant::now() >= next_report_at.get() {
+            next_report_at.set(Instant::now() + PROGRESS_INTERVAL);
             eprintln!("copied {rows} of about {total} rows from {}", NodeId(source));
         }
     };
@@ -41,11 +41,11 @@ pub fn run(file: &Path, settings: fn(&NodeConfig) -> ClusterConfig) -> Result<()
     };
     eprintln!("repairing {node} from its peers");
     runtime::run(async {
-        let done = repair.run(&settings(&config)).await.map_err(|error| {
-            OperatorError::from_error(code::DATA_FOLDER, &error, "run `strowger explain` with this code")
+        let repaired = repair.run(&settings(&config)).await.map_err(|error| {
+            OperatorError::from_error(code::DATA_DIR, &error, "run `strowger explain` with this code")
                 .with_node_paths(&config.file, &config.data)
         })?;
-        println!("repaired node={} from={} entry={} rows={}", config.id, done.source, done.index, done.rows);
+        println!("repaired node={} from={} entry={} rows={}", config.id, repaired.source, repaired.index, repaired.rows);
         eprintln!("the old store was deleted; start the node, unless its service manager restarts it");
         Ok(())
     })

@@ -10,7 +10,7 @@ use strowger_tests::bench::{EFFECT_ROUNDS, effect, median, scale_factor};
 use strowger_tests::cluster::Cluster;
 use strowger_tests::sipp::Sipp;
 
-use crate::{CALL_RATE, checked};
+use crate::{CALL_RATE, assert_successful};
 
 const CLIENTS: usize = 50;
 
@@ -18,7 +18,7 @@ const CLIENTS: usize = 50;
 pub fn measure(text: &mut String) {
     let calls = (350.0 * scale_factor()) as u32;
     let cluster =
-        Cluster::start_in("queue_figures.toml", |_| vec![("STROWGER__LISTEN__AMI".to_owned(), "5038".to_owned())]);
+        Cluster::start_with_env("queue_figures.toml", |_| vec![("STROWGER__LISTEN__AMI".to_owned(), "5038".to_owned())]);
     let _agents = Sipp::new("answer", SocketAddr::from(([127, 0, 0, 60], 6060)))
         .pause(Duration::from_millis(200))
         .calls(calls * 2 * (EFFECT_ROUNDS as u32 + 1), 10)
@@ -55,7 +55,7 @@ fn round(cluster: &Cluster, calls: u32, clients: usize) -> f64 {
         .calls(calls, CALL_RATE)
         .timeout(Duration::from_secs(60))
         .run();
-    checked("queue calls", &counts, calls);
+    assert_successful("queue calls", &counts, calls);
     for reader in readers {
         reader.join().expect("every client sees every Hangup");
     }
@@ -68,10 +68,10 @@ fn read_events(host: IpAddr, token: &str, calls: u32) -> JoinHandle<()> {
     stream.set_read_timeout(Some(Duration::from_secs(30))).expect("a socket");
     write!(stream, "Action: Login\r\nSecret: {token}\r\n\r\n").expect("connected");
     let (mut reader, mut line) = (BufReader::with_capacity(1 << 16, stream), Vec::<u8>::new());
-    let mut read_to = move |wanted: &[u8]| loop {
+    let mut read_to = move |expected: &[u8]| loop {
         line.clear();
         assert!(reader.read_until(b'\n', &mut line).expect("events") > 0, "disconnected");
-        if line == wanted {
+        if line == expected {
             break;
         }
     };

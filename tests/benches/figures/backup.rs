@@ -12,7 +12,7 @@ use strowger_tests::network::Network;
 use strowger_tests::single::{strowgerd, timed};
 use strowger_tests::sipp::Sipp;
 
-use crate::{CALL_RATE, checked};
+use crate::{CALL_RATE, assert_successful};
 
 const ROUNDS: u32 = EFFECT_ROUNDS as u32;
 const WARM_UP_CALLS: u32 = 250;
@@ -22,15 +22,15 @@ const TAIL: Duration = Duration::from_secs(12);
 /// Measures and writes the table.
 pub fn measure(text: &mut String) {
     let calls = (1_000.0 * scale_factor()) as u32;
-    let folder = tempfile::tempdir().expect("a temporary directory");
-    let [archive, key, node] = ["archive", "key", "node"].map(|name| folder.path().join(name));
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let [archive, key, node] = ["archive", "key", "node"].map(|name| dir.path().join(name));
     std::fs::create_dir(&archive).expect("writable");
     let [without, with] = std::thread::scope(|scope| {
         let runs = [None, Some(archive.as_path())].map(|archive| scope.spawn(move || cpu_per_call(calls, archive)));
         runs.map(|run| run.join().expect("all calls succeed"))
     });
-    let (_network, file) = (Network::own(), node_file(&node, 1));
-    let (_, took) = timed(strowgerd(&["restore"], &file).arg("--from").arg(&archive).arg("--key").arg(key));
+    let (_network, file) = (Network::isolated(), node_file(&node, 1));
+    let (_, elapsed) = timed(strowgerd(&["restore"], &file).arg("--from").arg(&archive).arg("--key").arg(key));
     let restored = Daemon::run(&file, 1).api().cdrs().expect("CDRs").len();
     assert_eq!(restored, (WARM_UP_CALLS + ROUNDS * calls) as usize);
     let _ = writeln!(
@@ -44,31 +44,31 @@ pub fn measure(text: &mut String) {
         median(&without),
         median(&with),
         effect(&with, &without),
-        bytes(&archive) as f64 / 1e3 / restored as f64,
-        took.as_secs_f64()
+        total_bytes(&archive) as f64 / 1e3 / restored as f64,
+        elapsed.as_secs_f64()
     );
 }
 
 /// CPU per call in each round, in ms. The backup key is saved beside the archive.
 fn cpu_per_call(calls: u32, archive: Option<&Path>) -> [f64; EFFECT_ROUNDS] {
     let setting = archive.map(|path| ("STROWGER__BACKUP__DIRECTORY".to_owned(), path.display().to_string()));
-    let cluster = Cluster::start_in("queue_figures.toml", |_| Vec::from_iter(setting));
+    let cluster = Cluster::start_with_env("queue_figures.toml", |_| Vec::from_iter(setting));
     let timeout = Duration::from_secs(u64::from(120 + ROUNDS * calls / CALL_RATE));
     let _agents = Sipp::new("answer", SocketAddr::from(([127, 0, 0, 60], 6060)))
         .pause(Duration::from_millis(200))
         .calls(2 * (WARM_UP_CALLS + ROUNDS * calls), 10)
         .timeout(timeout)
         .start();
-    let place = |calls: u32| {
+    let place_calls = |calls: u32| {
         let callers = Sipp::new("call", SocketAddr::from(([127, 0, 0, 1], 6092)))
             .to(cluster.service(0), "4008")
             .rows((1..=calls).map(|n| format!("c{n:05};0")));
-        checked("queue calls", &callers.calls(calls, CALL_RATE).timeout(timeout).run(), calls);
+        assert_successful("queue calls", &callers.calls(calls, CALL_RATE).timeout(timeout).run(), calls);
     };
-    place(WARM_UP_CALLS);
+    place_calls(WARM_UP_CALLS);
     let rounds = std::array::from_fn(|_| {
         let before = cluster.cpu_ms();
-        place(calls);
+        place_calls(calls);
         (cluster.cpu_ms() - before) / f64::from(calls)
     });
     std::thread::sleep(TAIL);
@@ -84,9 +84,9 @@ fn cpu_per_call(calls: u32, archive: Option<&Path>) -> [f64; EFFECT_ROUNDS] {
     rounds
 }
 
-fn bytes(path: &Path) -> u64 {
+fn total_bytes(path: &Path) -> u64 {
     match std::fs::read_dir(path) {
-        Ok(entries) => entries.flatten().map(|entry| bytes(&entry.path())).sum(),
+        Ok(entries) => entries.flatten().map(|entry| total_bytes(&entry.path())).sum(),
         Err(_) => path.metadata().expect("a file").len(),
     }
 }

@@ -10,7 +10,7 @@ use strowger_tests::bench::{percentile, scale_factor};
 use strowger_tests::bot::{Bot, incoming, payload};
 use strowger_tests::cluster::Cluster;
 use strowger_tests::phone::Phone;
-use strowger_tests::rtp::Light;
+use strowger_tests::rtp::RtpPump;
 
 use crate::{extension, write_users};
 
@@ -41,10 +41,10 @@ pub fn measure(text: &mut String) {
         let site = include_str!("../../sites/figures.toml").to_owned() + SITE;
         std::fs::write(directory.join("figures.toml"), site).expect("a temporary directory");
     });
-    let (server, light) = (TcpListener::bind("127.0.0.1:8765").expect("a free port"), Light::start());
+    let (server, pump) = (TcpListener::bind("127.0.0.1:8765").expect("a free port"), RtpPump::start());
     let (mut calls, mut sockets, mut bots) = (Vec::new(), Vec::new(), Vec::new());
     for user in (0..).map(extension).take(count) {
-        let phone = Phone::new(CALLERS, &user, &format!("p{user}"), 440).served_by(&light);
+        let phone = Phone::new(CALLERS, &user, &format!("p{user}"), 440).with_rtp_pump(&pump);
         let call = phone.call(cluster.service(0), "4001");
         call.audio().set_muted(true);
         assert!(call.answered(Duration::from_secs(30)), "{:?}", call.view());
@@ -55,11 +55,11 @@ pub fn measure(text: &mut String) {
         sockets.push(socket);
         calls.push((phone, call));
     }
-    let copies = sockets.iter().map(|socket| socket.try_clone().expect("a descriptor"));
-    let callers: Vec<_> = copies.map(|socket| spawn(move || listen(&socket))).collect();
-    let (cpu_ms, began) = (cluster.cpu_ms(), Instant::now());
-    talk(&sockets);
-    let percent = (cluster.cpu_ms() - cpu_ms) / began.elapsed().as_secs_f64() / 10.0;
+    let clones = sockets.iter().map(|socket| socket.try_clone().expect("a descriptor"));
+    let callers: Vec<_> = clones.map(|socket| spawn(move || receive_delays(&socket))).collect();
+    let (cpu_ms, started) = (cluster.cpu_ms(), Instant::now());
+    send_rtp(&sockets);
+    let percent = (cluster.cpu_ms() - cpu_ms) / started.elapsed().as_secs_f64() / 10.0;
     sleep(Duration::from_secs(1));
     calls.iter().for_each(|(_, call)| call.hang_up());
     let _ = writeln!(text, "## Voice bots\n\n{count} {METHOD}");
@@ -73,7 +73,7 @@ pub fn measure(text: &mut String) {
 }
 
 /// A frame whose payload encodes the current time.
-fn stamped() -> Vec<u8> {
+fn timestamped_frame() -> Vec<u8> {
     format!("{:016}", EPOCH.elapsed().as_micros()).repeat(10).into_bytes()
 }
 
@@ -85,13 +85,13 @@ fn age_ms(frame: &[u8]) -> Option<f64> {
 }
 
 /// Sends the RTP of all callers, spread evenly over each 20 ms.
-fn talk(sockets: &[UdpSocket]) {
+fn send_rtp(sockets: &[UdpSocket]) {
     let mut due = Instant::now();
     for n in 0..WARM_UP + (TURNS * TURN) as u16 {
         for socket in sockets {
             due += PTIME / sockets.len() as u32;
             sleep(due.saturating_duration_since(Instant::now()));
-            let frame = if n < WARM_UP { vec![0xff; 160] } else { stamped() };
+            let frame = if n < WARM_UP { vec![0xff; 160] } else { timestamped_frame() };
             let packet =
                 [&[0x80, 0][..], &n.to_be_bytes(), &(u32::from(n) * 160).to_be_bytes(), &[7; 4], &frame].concat();
             socket.send(&packet).expect("the call is up");
@@ -100,7 +100,7 @@ fn talk(sockets: &[UdpSocket]) {
 }
 
 /// Returns the delay of each received frame, in ms.
-fn listen(socket: &UdpSocket) -> Vec<f64> {
+fn receive_delays(socket: &UdpSocket) -> Vec<f64> {
     socket.set_read_timeout(Some(Duration::from_secs(3))).expect("a socket");
     let (mut packet, mut delays) = ([0; 1_500], Vec::new());
     while let Ok(length) = socket.recv(&mut packet) {
@@ -114,7 +114,7 @@ fn reply(mut bot: Bot) -> Vec<f64> {
     while let Some(message) = bot.receive().filter(|message| message["event"] == "media") {
         if let Some(ms) = age_ms(&payload(&message["media"])) {
             if delays.len() % TURN < REPLY {
-                bot.play(&stamped());
+                bot.play(&timestamped_frame());
             }
             delays.push(ms);
         }

@@ -8,7 +8,7 @@ use std::process::Command;
 use std::time::Duration;
 
 use rocksdb::{DB, DBCompressionType, Options};
-use strowger_tests::bench::{Figure, maximum, record, scale_factor};
+use strowger_tests::bench::{BenchMetric, maximum, record, scale_factor};
 use strowger_tests::cluster::Cluster;
 use strowger_tests::poll::eventually;
 use strowger_tests::programs::run;
@@ -16,10 +16,10 @@ use strowger_tests::sipp::Sipp;
 use strowger_tests::usage::cpu_ms;
 
 use crate::console::{AGENTS_PER_QUEUE, site};
-use crate::{CALL_RATE, checked};
+use crate::{CALL_RATE, assert_successful};
 
 const QUEUES: u32 = 300;
-const TALK: Duration = Duration::from_secs(1);
+const TALK_TIME: Duration = Duration::from_secs(1);
 const RAFT_THREADS: [&str; 3] = ["cluster", "cluster-log", "cluster-apply"];
 /// The store's column families that grow with the history.
 const HISTORY: [&str; 2] = ["crm", "crm_idx"];
@@ -31,10 +31,10 @@ pub fn measure(text: &mut String) {
         let site = site(QUEUES).replace("[[queue]]\n", "[[queue]]\nrecord = 'always'\n");
         fs::write(directory.join("large.toml"), site).expect("a temporary directory");
     });
-    let read = || RAFT_THREADS.map(|name| [1, 2, 3].map(|node| thread_cpu_ms(&cluster, node, name)));
-    let before = read();
+    let sample = || RAFT_THREADS.map(|name| [1, 2, 3].map(|node| thread_cpu_ms(&cluster, node, name)));
+    let before = sample();
     place_calls(&cluster, calls);
-    let after = read();
+    let after = sample();
     let raft_ms = [0, 1, 2]
         .map(|thread| maximum(&[0, 1, 2].map(|node| after[thread][node] - before[thread][node])) / f64::from(calls));
     let data = cluster.node_file(1).with_file_name("data");
@@ -44,11 +44,11 @@ pub fn measure(text: &mut String) {
     });
     let recordings = cluster.api(1).list("/v1/recordings?limit=1");
     assert!(recordings.is_some_and(|list| !list.is_empty()), "calls are recorded");
-    cluster.end(1);
+    cluster.terminate(1);
     let reporting = query(&data, "SELECT page_count * page_size FROM pragma_page_count, pragma_page_size");
     let [store, reporting] = [history_bytes(&data), reporting.expect("a size")].map(|bytes| bytes / f64::from(calls));
-    record(Figure::CallDiskBytes, store + reporting);
-    record(Figure::CallRaftMs, maximum(&raft_ms));
+    record(BenchMetric::CallDiskBytes, store + reporting);
+    record(BenchMetric::CallRaftMs, maximum(&raft_ms));
     let [replication, log, apply] = raft_ms;
     let _ = writeln!(
         text,
@@ -60,7 +60,7 @@ pub fn measure(text: &mut String) {
          | Store, KB | Reporting database, KB | Replication thread, ms | Log thread, ms | Apply thread, ms |\n\
          |---|---|---|---|---|\n| {:.2} | {:.2} | {replication:.2} | {log:.2} | {apply:.2} |\n",
         QUEUES * AGENTS_PER_QUEUE,
-        TALK.as_secs(),
+        TALK_TIME.as_secs(),
         store / 1e3,
         reporting / 1e3,
     );
@@ -69,7 +69,7 @@ pub fn measure(text: &mut String) {
 fn place_calls(cluster: &Cluster, calls: u32) {
     let timeout = Duration::from_secs(u64::from(60 + 2 * calls / CALL_RATE));
     let _agents = Sipp::new("answer", SocketAddr::from(([127, 0, 0, 60], 6060)))
-        .pause(TALK)
+        .pause(TALK_TIME)
         .calls(2 * calls, CALL_RATE)
         .timeout(timeout)
         .start();
@@ -80,7 +80,7 @@ fn place_calls(cluster: &Cluster, calls: u32) {
         .rows((0..calls).map(row))
         .calls(calls, CALL_RATE)
         .timeout(timeout);
-    checked("queue calls", &callers.run(), calls);
+    assert_successful("queue calls", &callers.run(), calls);
 }
 
 /// A runtime's blocking threads share its worker's name, so this takes the busiest thread, which is the worker.

@@ -10,11 +10,11 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use strowger_tests::bench::{Figure, Load, ratio, record, size, withhold};
-use strowger_tests::unpacked::Unpacked;
+use strowger_tests::bench::{BenchMetric, Load, ratio, record, numeric_setting, withhold};
+use strowger_tests::unpacked::DebPackage;
 
 use self::site::Centre;
-use crate::compare::server::Used;
+use crate::compare::server::Usage;
 use crate::workload::{check_target, includes, scaled_seconds};
 
 const AGENTS: u32 = 200;
@@ -33,7 +33,7 @@ struct Run {
     /// Mean concurrent calls.
     calls: f64,
     /// Resource usage per call-second.
-    used: Used,
+    usage: Usage,
     relayed_percent: f64,
     recorded_percent: f64,
     requests_per_second: f64,
@@ -45,16 +45,16 @@ impl Run {
     }
 
     fn load(&self) -> Load {
-        Load::Fixed { busy: self.used.busy, dropped: self.dropped_audio() }
+        Load::Fixed { busy: self.usage.busy, dropped: self.dropped_audio() }
     }
 
     fn row(&self, server: &str) -> String {
         format!(
             "| {server} | {} | {:.3} | {:.0} | {:.0} | {:.0} | {:.1} | {:.1} |\n",
             self.agents,
-            self.used.cpu_ms / 10.0,
-            self.used.busy * 100.0,
-            self.used.memory_mib,
+            self.usage.cpu_ms / 10.0,
+            self.usage.busy * 100.0,
+            self.usage.memory_mib,
             self.requests_per_second,
             self.relayed_percent,
             self.recorded_percent
@@ -64,7 +64,7 @@ impl Run {
 
 /// Runs the benchmark and appends its section.
 pub fn measure(text: &mut String) {
-    let package = includes("asterisk").then(|| Unpacked::new("asterisk")).flatten();
+    let package = includes("asterisk").then(|| DebPackage::new("asterisk")).flatten();
     let _ = writeln!(
         text,
         "## Contact centre\n\nOn a voice-only site, known customers call a queue over a trunk, and talk for {} s. Calls are evenly staggered, \
@@ -79,18 +79,18 @@ pub fn measure(text: &mut String) {
         scaled_seconds(TALK_S).as_secs(),
         PAUSE.as_secs()
     );
-    let full = strowger(text, size("AGENTS", AGENTS));
-    record(Figure::CentreCalls, full.calls);
-    record(Figure::CentreCpuPercent, full.used.cpu_ms / 10.0);
-    record(Figure::CentreMemoryMib, full.used.memory_mib);
+    let full = strowger(text, numeric_setting("AGENTS", AGENTS));
+    record(BenchMetric::CentreCalls, full.calls);
+    record(BenchMetric::CentreCpuPercent, full.usage.cpu_ms / 10.0);
+    record(BenchMetric::CentreMemoryMib, full.usage.memory_mib);
     let Some(peer) = package.and_then(|package| asterisk(&package, full.agents)) else {
         withhold("no comparison with an unsaturated Asterisk");
         return text.push('\n');
     };
-    let own = if peer.agents == full.agents { full } else { strowger(text, peer.agents) };
-    let ratio = ratio(own.used.cpu_ms, peer.used.cpu_ms, peer.load());
-    record(Figure::CentreComparedCalls, own.calls);
-    record(Figure::CentreCpuRatio, ratio);
+    let ours = if peer.agents == full.agents { full } else { strowger(text, peer.agents) };
+    let ratio = ratio(ours.usage.cpu_ms, peer.usage.cpu_ms, peer.load());
+    record(BenchMetric::CentreComparedCalls, ours.calls);
+    record(BenchMetric::CentreCpuRatio, ratio);
     check_target("contact centre CPU, ratio to Asterisk", ratio, 0.3);
     let _ = writeln!(
         text,
@@ -111,7 +111,7 @@ fn strowger(text: &mut String, agents: u32) -> Run {
 }
 
 /// The largest run that does not overload Asterisk.
-fn asterisk(package: &Unpacked, agents: u32) -> Option<Run> {
+fn asterisk(package: &DebPackage, agents: u32) -> Option<Run> {
     let limit = probe_limit(Centre::asterisk(package, agents), agents);
     let sizes = (1..=limit).rev().step_by(STEP);
     sizes
@@ -144,13 +144,13 @@ fn probe_limit(mut centre: Centre, agents: u32) -> u32 {
 }
 
 fn run(mut centre: Centre, agents: u32) -> Run {
-    let talk = scaled_seconds(TALK_S);
-    let cycle = talk + PAUSE;
-    let began = Instant::now();
-    let arrival = |call: u32| began + cycle * call / agents;
+    let talk_time = scaled_seconds(TALK_S);
+    let cycle = talk_time + PAUSE;
+    let started = Instant::now();
+    let arrival = |call: u32| started + cycle * call / agents;
     let (mut dialled, mut ended) = (0, 0);
-    let mut play_until = |centre: &mut Centre, until: Instant| loop {
-        let (dial, hangup) = (arrival(dialled), arrival(ended) + talk);
+    let mut run_until = |centre: &mut Centre, until: Instant| loop {
+        let (dial, hangup) = (arrival(dialled), arrival(ended) + talk_time);
         let next = dial.min(hangup).min(until);
         sleep(next - Instant::now());
         if next == until {
@@ -163,20 +163,20 @@ fn run(mut centre: Centre, agents: u32) -> Run {
             ended += 1;
         }
     };
-    play_until(&mut centre, began + cycle);
+    run_until(&mut centre, started + cycle);
     let before = centre.server.start_measurement("contact centre");
-    centre.phones.heard();
+    centre.phones.take_stats();
     let (requests, window) = (centre.requests(), Instant::now());
-    play_until(&mut centre, window + cycle);
-    let (heard, seconds) = (centre.phones.heard(), window.elapsed().as_secs_f64());
-    let calls = f64::from(agents) * talk.div_duration_f64(cycle);
+    run_until(&mut centre, window + cycle);
+    let (rtp_stats, seconds) = (centre.phones.take_stats(), window.elapsed().as_secs_f64());
+    let calls = f64::from(agents) * talk_time.div_duration_f64(cycle);
     Run {
         agents,
         calls,
-        used: centre.server.reading().since(&before, calls * seconds),
+        usage: centre.server.reading().since(&before, calls * seconds),
         // A call has 100 packets per second.
-        relayed_percent: heard.packets as f64 / (calls * seconds),
+        relayed_percent: rtp_stats.packets as f64 / (calls * seconds),
         requests_per_second: (centre.requests() - requests) as f64 / seconds,
-        recorded_percent: 100.0 * centre.finish(ended).div_duration_f64(talk * ended),
+        recorded_percent: 100.0 * centre.finish(ended).div_duration_f64(talk_time * ended),
     }
 }

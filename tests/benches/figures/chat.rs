@@ -19,8 +19,8 @@ use strowger_tests::poll::eventually;
 use strowger_tests::usage::resident_kib;
 
 use crate::compare::server::Server;
-use crate::compare::{EXTENSIONS, answering, callers, registering};
-use crate::{CALL_RATE, checked, extension, write_users};
+use crate::compare::{EXTENSIONS, start_callees, callers, registrations};
+use crate::{CALL_RATE, assert_successful, extension, write_users};
 
 const OPEN: usize = 1_000;
 const AGENTS: u32 = 100;
@@ -46,25 +46,25 @@ const OBSERVE: &str = "window.latencies = [];
 pub fn measure(text: &mut String) {
     let (chromium, scale) = (browser::install(), scale_factor());
     let [open, stored] = [OPEN as f64, STORED].map(|count| (count * scale.min(1.0)) as usize);
-    let (mut cluster, began) = (Cluster::start_with("figures.toml", write_site), Instant::now());
+    let (mut cluster, started) = (Cluster::start_with("figures.toml", write_site), Instant::now());
     let entries = seed::closed_chats(&mut cluster, stored);
     assert!(entries <= AGENTS as usize, "each token commits one entry");
-    eprintln!("{stored} chats seeded in {:.0?}", began.elapsed());
+    eprintln!("{stored} chats seeded in {:.0?}", started.elapsed());
     let (apis, pids) = (cluster.apis(), [1, 2, 3].map(|node| cluster.pid(node)));
     let token =
         |n| cluster.command(&["token", "create", "--role", "agent", "--agent", &format!("a{n}")]).1.trim().to_owned();
     let tokens: Vec<String> = (0..AGENTS).map(token).collect();
     let server = Server::Strowger(cluster);
-    checked(
+    assert_successful(
         "registrations",
-        &registering(&server, EXTENSIONS / 2).calls(EXTENSIONS / 2, 500).together(50).run(),
+        &registrations(&server, EXTENSIONS / 2).calls(EXTENSIONS / 2, 500).max_concurrent(50).run(),
         EXTENSIONS / 2,
     );
-    let _phones = answering();
+    let _phones = start_callees();
     let calls = (1_100.0 * scale) as u32;
     call_setup(&server, CALL_RATE);
     let rounds = || [(); EFFECT_ROUNDS].map(|()| call_setup(&server, calls));
-    let alone = rounds();
+    let unloaded = rounds();
 
     let (mut probe, mut visitors) = open_chats(&apis, open);
     let is_running = &AtomicBool::new(true);
@@ -73,7 +73,7 @@ pub fn measure(text: &mut String) {
         let desktops: Vec<_> = desktops.map(|(n, api)| threads.spawn(move || follow(&api, n, is_running))).collect();
         threads.spawn(|| send(&mut visitors, INTERVAL / open as u32, |_| is_running.load(Ordering::Relaxed)));
         let url = format!("{}/agent#token={}", apis[1].base(), tokens[0]);
-        let _stop = Stop(is_running);
+        let _stop = StopGuard(is_running);
         let loaded = rounds();
         let on_screen = chromium.map(|chromium| watch(&chromium, &url, &mut probe, (SAMPLES * scale) as u32));
         is_running.store(false, Ordering::Relaxed);
@@ -93,21 +93,21 @@ pub fn measure(text: &mut String) {
     for (name, rounds) in [
         ("Visitor to the agent's screen", on_screen.as_slice()),
         ("Visitor to the other agents' HTTP clients", &[fetched]),
-        ("Call setup without open chats", &alone),
+        ("Call setup without open chats", &unloaded),
         ("Call setup with them", &loaded),
     ] {
         let [p50, p99] = [50, 99].map(|percent| median_percentile(rounds, percent));
         let _ = writeln!(text, "| {name} | {p50:.1} | {p99:.1} | {} |", rounds.concat().len());
     }
-    let ratio = p99_effect(&loaded, &alone);
+    let ratio = p99_effect(&loaded, &unloaded);
     let _ =
         writeln!(text, "\nRatio of the call setup p99: {ratio}. The largest node has {memory_mb:.0} MB resident.\n");
 }
 
 /// Stops the load threads if a measurement panics.
-struct Stop<'a>(&'a AtomicBool);
+struct StopGuard<'a>(&'a AtomicBool);
 
-impl Drop for Stop<'_> {
+impl Drop for StopGuard<'_> {
     fn drop(&mut self) {
         self.0.store(false, Ordering::Relaxed);
     }
@@ -134,21 +134,21 @@ fn write_site(directory: &Path) {
 /// Latencies from the authenticated INVITE to its 200, in ms.
 fn call_setup(server: &Server, calls: u32) -> Vec<f64> {
     let counts = callers(server, "0").calls(calls, CALL_RATE).response_times().run();
-    checked("calls", &counts, calls);
+    assert_successful("calls", &counts, calls);
     counts.response_ms
 }
 
 /// Opens the chats. Returns the visitor of the first chat in a0's inbox, with its long transcript, and the others.
 fn open_chats(apis: &[Api], count: usize) -> (Visitor, Vec<Visitor>) {
     let mut visitors: Vec<Visitor> = (0..count).map(|n| Visitor::new(apis[n % 3].base(), n)).collect();
-    visitors.iter_mut().for_each(|visitor| visitor.say("hello"));
+    visitors.iter_mut().for_each(|visitor| visitor.send_message("hello"));
     let inbox = apis[0].get("/v1/agents/a0/inbox").expect("an inbox").json;
     let first = inbox["interactions"][0]["id"].as_str().expect("a0 has chats");
-    let position = visitors.iter().position(|one| one.path().ends_with(first));
+    let position = visitors.iter().position(|visitor| visitor.path().ends_with(first));
     let mut probe = visitors.remove(position.expect("its visitor"));
     probe.connect(apis[0].base()).expect("node 1 is up");
     for n in 2..=TRANSCRIPT {
-        probe.say(&format!("Message {n}: the parcel was due on Monday, and is not here."));
+        probe.send_message(&format!("Message {n}: the parcel was due on Monday, and is not here."));
     }
     (probe, visitors)
 }
@@ -158,10 +158,10 @@ fn now_ms() -> u128 {
 }
 
 /// Sends on a fixed schedule without waiting for acknowledgements, to avoid coordinated omission.
-fn send(visitors: &mut [Visitor], interval: Duration, continues: impl Fn(u32) -> bool) {
-    let (began, count) = (Instant::now(), visitors.len());
-    for n in (0..u32::MAX).take_while(|n| continues(*n)) {
-        sleep((interval * n).saturating_sub(began.elapsed()));
+fn send(visitors: &mut [Visitor], interval: Duration, should_continue: impl Fn(u32) -> bool) {
+    let (started, count) = (Instant::now(), visitors.len());
+    for n in (0..u32::MAX).take_while(|n| should_continue(*n)) {
+        sleep((interval * n).saturating_sub(started.elapsed()));
         let message = json!({"type": "message", "id": n.to_string(), "text": format!("<{:x}>", now_ms())});
         visitors[n as usize % count].write(&message).expect("the chat is open");
     }
@@ -198,13 +198,13 @@ fn follow(api: &Api, agent: usize, is_running: &AtomicBool) -> Vec<f64> {
 fn watch(chromium: &Path, url: &str, visitor: &mut Visitor, count: u32) -> Vec<f64> {
     let mut page = Browser::start(chromium, (1366, 768));
     page.open(url);
-    page.shows_in(TIMEOUT, "#transcript", &format!("Message {TRANSCRIPT}:"));
-    eventually(TIMEOUT, "the whole transcript is loaded", || (page.run(LOAD_EARLIER) == TRANSCRIPT).then_some(()));
+    page.wait_for_text_in(TIMEOUT, "#transcript", &format!("Message {TRANSCRIPT}:"));
+    eventually(TIMEOUT, "the whole transcript is loaded", || (page.eval(LOAD_EARLIER) == TRANSCRIPT).then_some(()));
     // Chromium's start-up would compete with the nodes.
     sleep(Duration::from_secs(3));
-    page.run(OBSERVE);
+    page.eval(OBSERVE);
     send(std::slice::from_mut(visitor), PROBE_INTERVAL, |n| n < count);
     eventually(TIMEOUT, "every message is shown once", || {
-        serde_json::from_value::<Vec<f64>>(page.run("latencies")).ok().filter(|all| all.len() == count as usize)
+        serde_json::from_value::<Vec<f64>>(page.eval("latencies")).ok().filter(|all| all.len() == count as usize)
     })
 }

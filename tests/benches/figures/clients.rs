@@ -41,10 +41,10 @@ pub fn measure(text: &mut String) {
         .start();
     // Warm-up.
     phase(&cluster, 1, &mut Samples::default());
-    let (mut usual, mut noisy) = (Samples::default(), Samples::default());
+    let (mut normal, mut noisy) = (Samples::default(), Samples::default());
     // Phases alternate, so that drift in machine speed affects both loads equally.
     for _ in 0..EFFECT_ROUNDS {
-        phase(&cluster, 1, &mut usual);
+        phase(&cluster, 1, &mut normal);
         phase(&cluster, 10, &mut noisy);
     }
     let _ = writeln!(
@@ -56,7 +56,7 @@ pub fn measure(text: &mut String) {
          | Load of one client | Its calls answered / offered | Others' calls answered / failed | Others' setup p50 / p99, ms |\n\
          |---|---|---|---|"
     );
-    for (load, samples) in [("1×", &usual), ("10×", &noisy)] {
+    for (load, samples) in [("1×", &normal), ("10×", &noisy)] {
         let [p50, p99] = [50, 99].map(|percent| median_percentile(&samples.setup_ms, percent));
         let _ = writeln!(
             text,
@@ -67,7 +67,7 @@ pub fn measure(text: &mut String) {
             samples.failed
         );
     }
-    let ratio = p99_effect(&noisy.setup_ms, &usual.setup_ms);
+    let ratio = p99_effect(&noisy.setup_ms, &normal.setup_ms);
     let _ = writeln!(text, "\nRatio of the others' p99: {ratio}.\n");
 }
 
@@ -80,14 +80,14 @@ fn phase(cluster: &Cluster, factor: u32, samples: &mut Samples) {
             .to(cluster.service(usize::from(client) % 3), &format!("50{client:02}"))
             .rows((0..rate * phase_s()).map(|n| format!("+49305{client:02}{n:04};0")))
             .calls(rate * phase_s(), rate)
-            .together(1_000)
+            .max_concurrent(1_000)
             .short_messages()
             .start()
     };
     let callers: Vec<Running> = (0..CLIENTS).map(start).collect();
     let mut setup_ms = Vec::new();
     for (client, caller) in callers.into_iter().enumerate() {
-        eventually(Duration::from_secs(60), "SIPp finishes", || (!caller.runs()).then_some(()));
+        eventually(Duration::from_secs(60), "SIPp finishes", || (!caller.is_running()).then_some(()));
         let times = setup_times(&caller.messages());
         let counts = caller.wait();
         if client == 0 {

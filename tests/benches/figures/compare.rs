@@ -10,34 +10,34 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use strowger_tests::bench::{baseline, size};
-use strowger_tests::cores::Cores;
+use strowger_tests::bench::{baseline, numeric_setting};
+use strowger_tests::cores::AffinityGuard;
 use strowger_tests::light_talks::timed::{self, Setup};
-use strowger_tests::light_talks::{LightTalks, Options, Pair};
+use strowger_tests::light_talks::{CallLoad, Options, Pair};
 use strowger_tests::programs;
 use strowger_tests::sipp::{Running, Sipp};
 
-use self::server::{Server, Subject, Used};
+use self::server::{Server, Subject, Usage};
 use self::table::{Column, title};
 use crate::workload::{includes, login, scaled, scaled_seconds, selected};
-use crate::{REGISTRATIONS, checked, digest, extension};
+use crate::{REGISTRATIONS, assert_successful, digest, extension};
 
 const ROUNDS: usize = 3;
 /// Registrations or calls in flight at saturation.
-const TOGETHER: u32 = 50;
+const CONCURRENCY: u32 = 50;
 /// SIPp's offered rate at saturation, higher than any server can sustain.
 const RATE_MAX: u32 = 20_000;
 const REGISTERS: u32 = 16_000;
 const CALLS: u32 = 4_000;
 const WARM_UP_S: u32 = 5;
 const STEADY_S: u32 = 20;
-const STEADY_TALK: Duration = Duration::from_millis(500);
+const STEADY_TALK_TIME: Duration = Duration::from_millis(500);
 const RELAYED_CALLS: u32 = 200;
 const RELAY_S: u32 = 10;
 /// Extensions for the signalling workloads, where the first half calls the second. The rest are used for relayed calls.
 pub const EXTENSIONS: u32 = REGISTRATIONS - 2 * RELAYED_CALLS;
 /// Time for the server to go idle and for SIPp to open its port.
-const SETTLES: Duration = Duration::from_millis(300);
+const SETTLE_TIME: Duration = Duration::from_millis(300);
 
 #[derive(Clone, Copy, PartialEq)]
 enum Workload {
@@ -59,7 +59,7 @@ const WORKLOADS: [(&str, Workload); 6] = [
 
 /// The cost of one registration, one call, or one second of a relayed call.
 struct Cost {
-    each: Used,
+    usage: Usage,
     /// NaN unless the server is saturated.
     per_second: f64,
     /// Latency from each authenticated request to its 200.
@@ -71,9 +71,9 @@ struct Cost {
 /// Runs the benchmark and appends its table. This thread must still be in the host's network namespace, to download the
 /// peers.
 pub fn measure(text: &mut String) {
-    let (workloads, rounds) = (selected("WORK", &WORKLOADS), size("PAIRS", ROUNDS));
-    let own = ("Strowger".to_owned(), programs::folder());
-    let builds = std::iter::once(own).chain(baseline().filter(|_| includes("from")));
+    let (workloads, rounds) = (selected("WORK", &WORKLOADS), numeric_setting("PAIRS", ROUNDS));
+    let current = ("Strowger".to_owned(), programs::dir());
+    let builds = std::iter::once(current).chain(baseline().filter(|_| includes("from")));
     let builds = builds.map(|(name, directory)| Column::new(name, Subject::Strowger(directory)));
     let peers = Subject::peers().into_iter().map(|(name, peer)| Column::new(name.to_owned(), peer));
     let mut columns: Vec<Column> = builds.chain(peers).collect();
@@ -98,26 +98,26 @@ pub fn measure(text: &mut String) {
 
 /// Pins the server to one core and SIPp to the other.
 fn saturated(subject: &Subject, workload: Workload, label: &str) -> Cost {
-    let cores = Cores::of_this_thread();
-    assert!(cores.keep_to(0), "the machine has a core");
+    let cores = AffinityGuard::current();
+    assert!(cores.pin_to(0), "the machine has a core");
     let server = subject.start();
-    assert!(cores.keep_to(1), "the machine has two cores");
-    let flood = |sipp: Sipp, count| sipp.calls(count, RATE_MAX).together(TOGETHER).response_times().run();
+    assert!(cores.pin_to(1), "the machine has two cores");
+    let flood = |sipp: Sipp, count| sipp.calls(count, RATE_MAX).max_concurrent(CONCURRENCY).response_times().run();
     let (phones, count, _callees) = if workload == Workload::Register {
-        (registering(&server, 0), REGISTERS, None)
+        (registrations(&server, 0), REGISTERS, None)
     } else {
-        checked("registrations", &flood(registering(&server, 0), EXTENSIONS), EXTENSIONS);
-        (callers(&server, "0"), CALLS, Some(answering()))
+        assert_successful("registrations", &flood(registrations(&server, 0), EXTENSIONS), EXTENSIONS);
+        (callers(&server, "0"), CALLS, Some(start_callees()))
     };
-    sleep(SETTLES);
-    let (before, began) = (server.start_measurement(label), Instant::now());
+    sleep(SETTLE_TIME);
+    let (before, started) = (server.start_measurement(label), Instant::now());
     let counts = flood(phones, scaled(count));
-    let took = began.elapsed();
+    let elapsed = started.elapsed();
     assert!(counts.successful > 0, "{counts:?}");
-    let done = counts.successful as f64;
+    let completed = counts.successful as f64;
     Cost {
-        each: server.reading().since(&before, done),
-        per_second: done / took.as_secs_f64(),
+        usage: server.reading().since(&before, completed),
+        per_second: completed / elapsed.as_secs_f64(),
         failed: counts.created - counts.successful,
         setup_ms: counts.response_ms,
     }
@@ -125,15 +125,15 @@ fn saturated(subject: &Subject, workload: Workload, label: &str) -> Cost {
 
 fn steady(server: &Server, rate: u32, label: &str) -> Cost {
     let pairs = pairs(server, 0, EXTENSIONS / 2);
-    LightTalks::start(Options::default()).register(&pairs);
+    CallLoad::start(Options::default()).register(&pairs);
     let mut pairs = pairs.into_iter().cycle();
     let mut calls = |seconds| -> Vec<Pair> { pairs.by_ref().take((scaled(seconds) * rate) as usize).collect() };
-    timed::run(&calls(WARM_UP_S), rate, STEADY_TALK);
+    timed::run(&calls(WARM_UP_S), rate, STEADY_TALK_TIME);
     let (calls, before) = (calls(STEADY_S), server.start_measurement(label));
-    let setups = timed::run(&calls, rate, STEADY_TALK);
+    let setups = timed::run(&calls, rate, STEADY_TALK_TIME);
     assert!(!setups.is_empty(), "{label}: all calls failed");
     Cost {
-        each: server.reading().since(&before, setups.len() as f64),
+        usage: server.reading().since(&before, setups.len() as f64),
         per_second: f64::NAN,
         setup_ms: setups.iter().map(Setup::ms).collect(),
         failed: (calls.len() - setups.len()) as u64,
@@ -141,25 +141,25 @@ fn steady(server: &Server, rate: u32, label: &str) -> Cost {
 }
 
 fn relayed(server: &Server, label: &str) -> Cost {
-    let calls = LightTalks::begin(&pairs(server, EXTENSIONS, RELAYED_CALLS));
+    let calls = CallLoad::establish(&pairs(server, EXTENSIONS, RELAYED_CALLS));
     sleep(scaled_seconds(WARM_UP_S));
     let before = server.start_measurement(label);
-    calls.heard();
+    calls.take_stats();
     sleep(scaled_seconds(RELAY_S));
-    let (heard, after) = (calls.heard(), server.reading());
-    calls.end();
+    let (rtp_stats, after) = (calls.take_stats(), server.reading());
+    calls.hang_up_all();
     Cost {
         // A call has 100 packets per second.
-        each: after.since(&before, heard.packets as f64 / 100.0),
+        usage: after.since(&before, rtp_stats.packets as f64 / 100.0),
         per_second: f64::NAN,
         setup_ms: Vec::new(),
-        failed: heard.lost,
+        failed: rtp_stats.lost,
     }
 }
 
 /// Pairs `count` callers, starting at extension `first`, with the next `count` extensions.
 fn pairs(server: &Server, first: u32, count: u32) -> Vec<Pair> {
-    let pair = |n| Pair { server: server.address(), caller: login(n), called: login(n + count) };
+    let pair = |n| Pair { server: server.address(), caller: login(n), callee: login(n + count) };
     (first..first + count).map(pair).collect()
 }
 
@@ -170,14 +170,14 @@ fn sipp(scenario: &str, port: u16) -> Sipp {
 }
 
 /// Repeatedly registers the extensions starting at `first`.
-pub fn registering(server: &Server, first: u32) -> Sipp {
+pub fn registrations(server: &Server, first: u32) -> Sipp {
     let rows = (first..EXTENSIONS).map(extension);
-    let rows = rows.map(|own| format!("{own};{}", digest(&own)));
+    let rows = rows.map(|user| format!("{user};{}", digest(&user)));
     sipp("register", 6_090).to(server.address(), "0").rows(rows)
 }
 
 /// Starts the callees.
-pub fn answering() -> Running {
+pub fn start_callees() -> Running {
     sipp("stay", 6_090).calls(1_000_000, 10).start()
 }
 

@@ -6,7 +6,7 @@ use std::process::Command;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use strowger_tests::bench::{EFFECT_ROUNDS, effect, median, percentile, scale_factor, size};
+use strowger_tests::bench::{EFFECT_ROUNDS, effect, median, percentile, scale_factor, numeric_setting};
 use strowger_tests::cluster::Cluster;
 use strowger_tests::poll::eventually;
 use strowger_tests::sipp::{Running, Sipp};
@@ -15,7 +15,7 @@ use strowger_tests::terminal::Terminal;
 use crate::CALL_RATE;
 
 pub const AGENTS_PER_QUEUE: u32 = 10;
-const TALK: Duration = Duration::from_secs(10);
+const TALK_TIME: Duration = Duration::from_secs(10);
 const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A key, and the text that appears on screen when it is pressed.
@@ -31,17 +31,17 @@ const KEYS: [Step; 6] = [AGENTS, ("G", "zz-last"), ("g", "a001x01"), QUEUES, CAL
 /// Runs the benchmark and appends its table. `SCALE` shrinks the site, the call rate and the duration.
 pub fn measure(text: &mut String) {
     let scaled = |full: u32| (f64::from(full) * scale_factor()).ceil() as u32;
-    let (queues, rate, rounds) = (scaled(30) * 10, scaled(CALL_RATE), size("ROUNDS", EFFECT_ROUNDS));
+    let (queues, rate, rounds) = (scaled(30) * 10, scaled(CALL_RATE), numeric_setting("ROUNDS", EFFECT_ROUNDS));
     let window = Duration::from_secs(scaled(30).max(5).into());
-    let cluster = Cluster::start_with("large.toml", |folder| {
-        std::fs::write(folder.join("large.toml"), site(queues)).expect("a temporary directory");
+    let cluster = Cluster::start_with("large.toml", |dir| {
+        std::fs::write(dir.join("large.toml"), site(queues)).expect("a temporary directory");
     });
-    let groups = [0, queues / 10].map(|own| supervisors(&cluster, own));
+    let groups = [0, queues / 10].map(|queues_each| supervisors(&cluster, queues_each));
     let (_agents, callers) = start_calls(&cluster, queues, rate);
-    let mut slowest = f64::from(rate);
+    let mut min_rate = f64::from(rate);
     let mut cpu_per_call = || {
         let (ms, achieved) = measure_window(&cluster, &callers, rate, window);
-        slowest = slowest.min(achieved);
+        min_rate = min_rate.min(achieved);
         ms
     };
     let keys = key_latencies(&groups[0][0], scaled(1_200));
@@ -67,11 +67,11 @@ pub fn measure(text: &mut String) {
         "## Supervisor consoles\n\n{} agents, each in two of {queues} queues, answer {rate} calls/s of {} s without RTP. Ten \
          consoles at 160×45 start on one node: four show the overview, three agents, two calls and one queues. Each CPU figure \
          is the median of {rounds} windows of {} s, compared with the windows without consoles before and after. The \
-         slowest window completed {slowest:.0} calls/s, and {failed} calls failed. If the consoles saturate the machine, \
+         slowest window completed {min_rate:.0} calls/s, and {failed} calls failed. If the consoles saturate the machine, \
          they poll less often and the leader batches more, so the ratio understates their cost and can fall below 1.\n\n\
          | Consoles | Node CPU per call without them, ms | With them | Ratio |\n|---|---|---|---|",
         queues * AGENTS_PER_QUEUE,
-        TALK.as_secs(),
+        TALK_TIME.as_secs(),
         window.as_secs(),
     );
     for (name, (with, without)) in ["unscoped", "each scoped to a tenth of the queues"].iter().zip(&windows) {
@@ -105,12 +105,12 @@ pub fn site(queues: u32) -> String {
 }
 
 /// Console commands for ten supervisors, each scoped to `queues_each` queues, or unscoped if that is 0.
-fn supervisors(cluster: &Cluster, own: u32) -> Vec<Command> {
+fn supervisors(cluster: &Cluster, queues_each: u32) -> Vec<Command> {
     let supervisor = |index: u32| {
-        let queues: Vec<String> = (1..=own).map(|n| format!("--queue=q{:03}", index * own + n)).collect();
+        let queues: Vec<String> = (1..=queues_each).map(|n| format!("--queue=q{:03}", index * queues_each + n)).collect();
         let mut options = vec!["--role=supervisor"];
         options.extend(queues.iter().map(String::as_str));
-        let mut command = cluster.client_as(&format!("s{own}-{index}"), &options);
+        let mut command = cluster.client_as(&format!("s{queues_each}-{index}"), &options);
         command.args(["console", "--language", "en"]);
         command
     };
@@ -122,8 +122,8 @@ fn start_calls(cluster: &Cluster, queues: u32, rate: u32) -> (Running, Running) 
     const RUN_S: u32 = 3_600;
     let address = |text: &str| -> SocketAddr { text.parse().expect("an address") };
     let start =
-        |sipp: Sipp| sipp.calls(rate * RUN_S, rate).together(2_000).timeout(Duration::from_secs(RUN_S.into())).start();
-    let agents = start(Sipp::new("answer", address("127.0.0.60:6060")).pause(TALK));
+        |sipp: Sipp| sipp.calls(rate * RUN_S, rate).max_concurrent(2_000).timeout(Duration::from_secs(RUN_S.into())).start();
+    let agents = start(Sipp::new("answer", address("127.0.0.60:6060")).pause(TALK_TIME));
     let rows = (0..queues * 100).map(|n| format!("c{n:05};4{:03}", n % queues + 1));
     let callers =
         start(Sipp::new("call_numbers", address("127.0.0.61:6061")).to(cluster.service(0), "unused").rows(rows));
@@ -141,9 +141,9 @@ fn set_session_niceness(nice: i8) {
 /// The nodes' CPU per call in ms, and the call rate. SIPp reports only once a second, so its count is used only if it
 /// shows an overload.
 fn measure_window(cluster: &Cluster, callers: &Running, rate: u32, window: Duration) -> (f64, f64) {
-    let (calls, cpu_ms, began) = (callers.counts().successful, cluster.cpu_ms(), Instant::now());
+    let (calls, cpu_ms, started) = (callers.counts().successful, cluster.cpu_ms(), Instant::now());
     sleep(window);
-    let (used_ms, offered) = (cluster.cpu_ms() - cpu_ms, began.elapsed().as_secs_f64() * f64::from(rate));
+    let (used_ms, offered) = (cluster.cpu_ms() - cpu_ms, started.elapsed().as_secs_f64() * f64::from(rate));
     let completed = (callers.counts().successful - calls) as f64;
     let is_overloaded = completed < offered - f64::from(3 * rate);
     let handled = if is_overloaded { completed } else { offered };

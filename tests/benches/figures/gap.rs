@@ -8,16 +8,16 @@ use std::net::SocketAddr;
 use std::time::{Duration, Instant, SystemTime};
 
 use serde_json::Value;
-use strowger_tests::apart::site::{Site, Takeover, passwords, secret};
-use strowger_tests::apart::{Apart, moving, phones, phones_at, service};
+use strowger_tests::apart::site::{Site, FailoverMode, passwords, secret};
+use strowger_tests::apart::{NetnsCluster, floating, phone_ip, nth_phone_ip, service};
 use strowger_tests::audio_gap::{RtpCapture, Stream};
 use strowger_tests::baresip::{Account, Baresip};
-use strowger_tests::bench::{Figure, Guarded, maximum, median, percentile, record, setting, size, withhold};
+use strowger_tests::bench::{BenchMetric, Guarded, maximum, median, percentile, record, setting, numeric_setting, withhold};
 use strowger_tests::cluster::node_number;
 use strowger_tests::phone::Phone;
 use strowger_tests::poll::{DEADLINE, eventually};
-use strowger_tests::rtp::Light;
-use strowger_tests::talks::Talks;
+use strowger_tests::rtp::RtpPump;
+use strowger_tests::talks::ConcurrentCalls;
 use strowger_tests::usage;
 
 use crate::workload::{SRTP, check_target};
@@ -40,8 +40,8 @@ const INTERRUPTED_MS: f64 = 60.0;
 const ROUNDS: [(&str, Victim, Fault); 5] = [
     ("follower killed", Victim::Follower, Fault::Killed),
     ("leader killed", Victim::Leader, Fault::Killed),
-    ("follower without power", Victim::Follower, Fault::NoPower),
-    ("leader without power", Victim::Leader, Fault::NoPower),
+    ("follower without power", Victim::Follower, Fault::PowerLoss),
+    ("leader without power", Victim::Leader, Fault::PowerLoss),
     ("leader's process stopped", Victim::Leader, Fault::Stopped),
 ];
 
@@ -61,16 +61,16 @@ enum Media {
 #[derive(Clone, Copy, PartialEq)]
 pub enum Fault {
     Killed,
-    NoPower,
+    PowerLoss,
     Stopped,
 }
 
 impl Fault {
     /// Returns the time of the fault.
-    pub fn inject(self, cluster: &mut Apart, node: u8) -> Instant {
+    pub fn inject(self, cluster: &mut NetnsCluster, node: u8) -> Instant {
         match self {
             Self::Killed => cluster.kill_process(node),
-            Self::NoPower => cluster.pull_plug(node),
+            Self::PowerLoss => cluster.power_off(node),
             Self::Stopped => {
                 cluster.freeze(node);
                 Instant::now()
@@ -79,13 +79,13 @@ impl Fault {
     }
 
     /// Restores the node and waits for failback.
-    pub fn repair(self, cluster: &mut Apart, node: u8) {
+    pub fn repair(self, cluster: &mut NetnsCluster, node: u8) {
         match self {
             Self::Killed => cluster.run(node),
-            Self::NoPower => cluster.plug_in(node),
+            Self::PowerLoss => cluster.power_on(node),
             Self::Stopped => cluster.thaw(node),
         }
-        cluster.wait_at_home();
+        cluster.wait_for_addresses();
     }
 }
 
@@ -100,16 +100,16 @@ enum Victim {
 struct Round {
     busy_percent: f64,
     streams: Vec<Stream>,
-    moments: [Option<f64>; 4],
+    milestones: [Option<f64>; 4],
 }
 
 fn calls() -> usize {
-    CALLS.min(size("TALKS", CALLS))
+    CALLS.min(numeric_setting("TALKS", CALLS))
 }
 
 fn is_selected(row: &str) -> bool {
-    let fits = |entry: &str| entry.split_whitespace().all(|word| row.contains(word));
-    setting("ROUNDS").is_none_or(|entries| entries.split(',').any(fits))
+    let matches = |entry: &str| entry.split_whitespace().all(|word| row.contains(word));
+    setting("ROUNDS").is_none_or(|entries| entries.split(',').any(matches))
 }
 
 /// Runs the benchmark and appends its table.
@@ -127,7 +127,7 @@ pub fn measure(text: &mut String) {
         calls(),
         BEFORE.as_secs(),
         AFTER.as_secs(),
-        size("PAIRS", REPETITIONS),
+        numeric_setting("PAIRS", REPETITIONS),
         "---|".repeat(14),
     );
     let mut headlines = Vec::new();
@@ -140,10 +140,10 @@ pub fn measure(text: &mut String) {
                 if !is_selected(&name) {
                     continue;
                 }
-                let Some(mut cluster) = Apart::start(site(mode, media).text(), &passwords()) else {
+                let Some(mut cluster) = NetnsCluster::start(site(mode, media).text(), &passwords()) else {
                     return;
                 };
-                let rounds = (0..size("PAIRS", repetitions)).map(|_| round(&mut cluster, mode, media, victim, fault));
+                let rounds = (0..numeric_setting("PAIRS", repetitions)).map(|_| round(&mut cluster, mode, media, victim, fault));
                 let p99 = write_row(text, &name, &rounds.collect::<Vec<_>>());
                 if (media, fault) == (Media::RecordedSrtp, Fault::Killed) {
                     check_target(&format!("audio gap p99, {mode_name} failover, {fault_name}, ms"), p99, 100.0);
@@ -154,7 +154,7 @@ pub fn measure(text: &mut String) {
             }
         }
     }
-    record_figures(&headlines);
+    record_metrics(&headlines);
     text.push_str(
         "\nThe last five columns are milliseconds after the fault: a survivor detects the exit; the leader proposes \
          `NodeDown`; the first new owner applies it; all calls are bridged and their re-INVITEs sent; half of the \
@@ -162,25 +162,25 @@ pub fn measure(text: &mut String) {
     );
 }
 
-fn record_figures(p99s: &[(Fault, Guarded)]) {
-    record(Figure::FailoverCalls, calls() as f64);
-    for (figure, fault) in [(Figure::KillGapP99Ms, Fault::Killed), (Figure::PowerLossGapP99Ms, Fault::NoPower)] {
+fn record_metrics(p99s: &[(Fault, Guarded)]) {
+    record(BenchMetric::FailoverCalls, calls() as f64);
+    for (metric, fault) in [(BenchMetric::KillGapP99Ms, Fault::Killed), (BenchMetric::PowerLossGapP99Ms, Fault::PowerLoss)] {
         let rows = p99s.iter().filter(|row| row.0 == fault).map(|row| row.1);
-        let worst = rows.reduce(|one, other| one.zip_with(other, f64::max));
-        record(figure, worst.unwrap_or(Guarded::Undefined));
+        let worst = rows.reduce(|worst, p99| worst.zip_with(p99, f64::max));
+        record(metric, worst.unwrap_or(Guarded::Undefined));
     }
 }
 
 /// Returns the p99 gap.
 fn write_row(text: &mut String, name: &str, rounds: &[Round]) -> Guarded {
     let streams = rounds.iter().flat_map(|round| &round.streams);
-    let gaps: Vec<f64> = streams.clone().map(|stream| stream.pause_ms).collect();
-    let interrupted = streams.filter(|stream| stream.pause_ms > INTERRUPTED_MS);
-    let restored: Vec<f64> = interrupted.map(|stream| stream.back_ms).collect();
+    let gaps: Vec<f64> = streams.clone().map(|stream| stream.gap_ms).collect();
+    let interrupted = streams.filter(|stream| stream.gap_ms > INTERRUPTED_MS);
+    let restored: Vec<f64> = interrupted.map(|stream| stream.resumed_ms).collect();
     let [p50, p90, p99] = [50, 90, 99].map(|percent| percentile(&gaps, percent));
     let busy: Vec<f64> = rounds.iter().map(|round| round.busy_percent).collect();
-    let moments = [0, 1, 2, 3].map(|index| {
-        let times: Vec<f64> = rounds.iter().filter_map(|round| round.moments[index]).collect();
+    let milestones = [0, 1, 2, 3].map(|index| {
+        let times: Vec<f64> = rounds.iter().filter_map(|round| round.milestones[index]).collect();
         format!("{:.0}", Guarded::from(median(&times)))
     });
     let _ = writeln!(
@@ -189,28 +189,28 @@ fn write_row(text: &mut String, name: &str, rounds: &[Round]) -> Guarded {
         median(&busy),
         gaps.len(),
         maximum(&gaps),
-        moments.join(" | "),
+        milestones.join(" | "),
         percentile(&restored, 50),
     );
     p99
 }
 
 fn site(mode: Mode, media: Media) -> Site {
-    let (takeover, at): (_, fn(u8) -> SocketAddr) = match mode {
-        Mode::Address => (Takeover::Address, moving),
-        Mode::Reinvite => (Takeover::Reinvite, service),
+    let (failover, address_of): (_, fn(u8) -> SocketAddr) = match mode {
+        Mode::Address => (FailoverMode::Address, floating),
+        Mode::Reinvite => (FailoverMode::Reinvite, service),
     };
-    let (caller_keys, callee_keys) = match media {
+    let (caller_settings, callee_settings) = match media {
         Media::RecordedSrtp => ("secure = 'wanted'", "secure = 'wanted'\nrecord = 'always'"),
         Media::Plain => ("", ""),
     };
-    Site::new(takeover, (1..=3).map(at))
-        .and(caller_keys)
-        .device("3001-3200", (phones(), DEVICE_PORT).into())
-        .and(callee_keys)
+    Site::new(failover, (1..=3).map(address_of))
+        .append(caller_settings)
+        .device("3001-3200", (phone_ip(), DEVICE_PORT).into())
+        .append(callee_settings)
 }
 
-fn round(cluster: &mut Apart, mode: Mode, media: Media, victim: Victim, fault: Fault) -> Round {
+fn round(cluster: &mut NetnsCluster, mode: Mode, media: Media, victim: Victim, fault: Fault) -> Round {
     let leader = cluster.leader();
     let victim = match victim {
         Victim::Leader => leader,
@@ -219,130 +219,130 @@ fn round(cluster: &mut Apart, mode: Mode, media: Media, victim: Victim, fault: F
     let server = match mode {
         Mode::Reinvite => service(victim),
         Mode::Address => (1..=3)
-            .map(moving)
-            .find(|at| holder(cluster, &at.ip().to_string()) == Some(victim))
+            .map(floating)
+            .find(|at| address_owner(cluster, &at.ip().to_string()) == Some(victim))
             .expect("each node holds an address"),
     };
-    let records = cluster.any_api().cdrs().map_or(0, |rows| rows.len());
-    let (light, frame_bytes, recorded) = match media {
-        Media::RecordedSrtp => (Light::with_srtp(SRTP), 224, calls()),
-        Media::Plain => (Light::start(), 214, 0),
+    let cdrs_before = cluster.any_api().cdrs().map_or(0, |rows| rows.len());
+    let (pump, frame_bytes, recorded) = match media {
+        Media::RecordedSrtp => (RtpPump::with_srtp(SRTP), 224, calls()),
+        Media::Plain => (RtpPump::start(), 214, 0),
     };
-    let talks = start_calls(server, &light);
-    let mut pairs: Vec<_> = (0..BARESIP_CALLS).map(|pair| talk(server, pair)).collect();
+    let load = start_calls(server, &pump);
+    let mut pairs: Vec<_> = (0..BARESIP_CALLS).map(|pair| baresip_call(server, pair)).collect();
     assert_recording(cluster, victim, recorded);
     // Excludes baresip, whose silent calls get only RTP keep-alives.
-    let filter = format!("udp and dst host {} and len = {frame_bytes}", phones());
+    let filter = format!("udp and dst host {} and len = {frame_bytes}", phone_ip());
     let capture = RtpCapture::start("bridge", &filter);
     let busy_percent = busy_during(BEFORE);
-    let killed = fault.inject(cluster, victim);
-    let wall = SystemTime::now() - killed.elapsed();
-    std::thread::sleep(AFTER.saturating_sub(killed.elapsed()));
-    let wall = wall.duration_since(SystemTime::UNIX_EPOCH);
-    let wall = wall.expect("after 1970").as_secs_f64();
-    let streams = capture.finish(wall);
-    let moments = moments(cluster, victim, wall);
+    let failed_at = fault.inject(cluster, victim);
+    let fault_time = SystemTime::now() - failed_at.elapsed();
+    std::thread::sleep(AFTER.saturating_sub(failed_at.elapsed()));
+    let fault_time = fault_time.duration_since(SystemTime::UNIX_EPOCH);
+    let fault_time = fault_time.expect("after 1970").as_secs_f64();
+    let streams = capture.finish(fault_time);
+    let timings = failover_milestones(cluster, victim, fault_time);
     assert!(streams.len() >= 2 * calls(), "{} streams", streams.len());
-    for (one, other) in &mut pairs {
-        one.hang_up();
+    for (baresip, other) in &mut pairs {
+        baresip.hang_up();
         assert!(other.wait_for("CALL_CLOSED", DEADLINE), "the other baresip receives the hangup");
     }
-    talks.gaps();
-    let corrupt: u64 = talks.ends.iter().map(|end| end.audio().counts().corrupt).sum();
+    load.gaps();
+    let corrupt: u64 = load.legs.iter().map(|leg| leg.audio().counts().corrupt).sum();
     if corrupt > 0 {
         withhold(format!("{corrupt} SRTP packets were corrupt, so the capture understates the gap"));
     }
     assert_recording(cluster, victim % 3 + 1, recorded);
-    talks.end();
+    load.hang_up_all();
     fault.repair(cluster, victim);
-    let made = calls() + usize::from(BARESIP_CALLS);
+    let placed = calls() + usize::from(BARESIP_CALLS);
     let rows = eventually(DEADLINE, "every call has a CDR", || {
         let rows = cluster.any_api().cdrs();
-        rows.filter(|rows| rows.len() >= records + made)
+        rows.filter(|rows| rows.len() >= cdrs_before + placed)
     });
-    assert_eq!(rows.len(), records + made, "one CDR per call");
+    assert_eq!(rows.len(), cdrs_before + placed, "one CDR per call");
     assert!(rows.iter().all(|row| row["disposition"] == "answered"));
-    Round { busy_percent, streams: streams.into_values().collect(), moments }
+    Round { busy_percent, streams: streams.into_values().collect(), milestones: timings }
 }
 
-fn start_calls(server: SocketAddr, light: &Light) -> Talks {
-    let callers = ["1001", "1002", "1003"].map(|user| Phone::new(phones(), user, &secret(user), 440).served_by(light));
-    let device = Phone::at((phones(), DEVICE_PORT).into(), "all", "", 620).served_by(light);
-    Talks::begin(server, callers.into(), device, 3_001, calls())
+fn start_calls(server: SocketAddr, pump: &RtpPump) -> ConcurrentCalls {
+    let callers = ["1001", "1002", "1003"].map(|user| Phone::new(phone_ip(), user, &secret(user), 440).with_rtp_pump(pump));
+    let device = Phone::at((phone_ip(), DEVICE_PORT).into(), "all", "", 620).with_rtp_pump(pump);
+    ConcurrentCalls::establish(server, callers.into(), device, 3_001, calls())
 }
 
-fn assert_recording(cluster: &Apart, node: u8, calls: usize) {
+fn assert_recording(cluster: &NetnsCluster, node: u8, calls: usize) {
     eventually(DEADLINE, &format!("{calls} calls are being recorded"), || {
         let recordings = cluster.api(node).list(&format!("/v1/recordings?last={CALLS}"))?;
-        let running = recordings.iter().filter(|one| one["ended_at"].is_null());
+        let running = recordings.iter().filter(|recording| recording["ended_at"].is_null());
         (running.count() == calls).then_some(())
     });
 }
 
 /// Establishes a call between two baresip phones through `server`.
-fn talk(server: std::net::SocketAddr, pair: u8) -> (Baresip, Baresip) {
+fn baresip_call(server: std::net::SocketAddr, pair: u8) -> (Baresip, Baresip) {
     let users = [0, 1].map(|end| (1_011 + 2 * u32::from(pair) + end).to_string());
     let account = |end: u8| Account {
-        address: phones_at(1 + 2 * pair + end),
+        address: nth_phone_ip(1 + 2 * pair + end),
         port: 0,
         server: Some(server),
         user: &users[usize::from(end)],
         password: "",
         transport: "udp",
         tone_hz: 440,
-        answers: end == 1,
+        auto_answer: end == 1,
     };
     let secrets = users.clone().map(|user| secret(&user));
     let mut ends = [0_u8, 1].map(|end| {
         let password = secrets[usize::from(end)].as_str();
         let mut phone = Baresip::start(&Account { password, ..account(end) });
         // The API would also list the stale binding of the previous round.
-        assert!(phone.registers(DEADLINE), "baresip is registered");
+        assert!(phone.wait_registered(DEADLINE), "baresip is registered");
         phone
     });
     ends[0].dial(&format!("sip:{}@{}", users[1], server.ip()));
     for end in &mut ends {
         assert!(end.wait_for("CALL_ESTABLISHED", DEADLINE), "the baresip call is established");
     }
-    let [one, other] = ends;
-    (one, other)
+    let [baresip, other] = ends;
+    (baresip, other)
 }
 
-fn holder(cluster: &Apart, address: &str) -> Option<u8> {
+fn address_owner(cluster: &NetnsCluster, address: &str) -> Option<u8> {
     let nodes = cluster.any_api().list("/v1/nodes")?;
-    let holds = nodes.iter().find(|node| {
-        let held = node["service_addresses"].as_array();
-        held.is_some_and(|held| held.iter().any(|at| at == address))
+    let owner = nodes.iter().find(|node| {
+        let addresses = node["service_addresses"].as_array();
+        addresses.is_some_and(|addresses| addresses.iter().any(|at| at == address))
     });
-    u8::try_from(node_number(&holds?["id"])?).ok()
+    u8::try_from(node_number(&owner?["id"])?).ok()
 }
 
 /// Sleeps for `time`, and returns the CPU utilisation of all cores during it, in percent.
 fn busy_during(time: Duration) -> f64 {
-    let (began, before) = (Instant::now(), usage::machine_cpu_ms());
+    let (started, before) = (Instant::now(), usage::machine_cpu_ms());
     std::thread::sleep(time);
-    let processors = std::thread::available_parallelism().map_or(1, usize::from);
-    let all_ms = began.elapsed().as_secs_f64() * 1_000.0 * processors as f64;
-    100.0 * (usage::machine_cpu_ms() - before) / all_ms
+    let cores = std::thread::available_parallelism().map_or(1, usize::from);
+    let available_ms = started.elapsed().as_secs_f64() * 1_000.0 * cores as f64;
+    100.0 * (usage::machine_cpu_ms() - before) / available_ms
 }
 
 /// When the surviving nodes detected the failure, proposed `NodeDown`, applied it, and finished bridging the calls. In
 /// ms after `fault_time`, taken from their logs.
-fn moments(cluster: &Apart, victim: u8, killed: f64) -> [Option<f64>; 4] {
+fn failover_milestones(cluster: &NetnsCluster, victim: u8, fault_time: f64) -> [Option<f64>; 4] {
     let others = cluster.numbers().filter(|number| *number != victim);
     let events: Vec<Value> = others.flat_map(|number| cluster.log(number)).collect();
     // Yields each matching event's log time and the start time of its work.
-    let said = |message: &'static str| {
-        let said = events.iter();
-        let said = said.filter(move |event| event["fields"]["message"] == message);
-        said.filter_map(|event| {
-            let at = (after_1970(&event["timestamp"])? - killed) * 1_000.0;
-            let took = event["fields"]["took_ms"].as_f64().unwrap_or(0.0);
-            (at > -5.0).then_some((at, at - took))
+    let logged = |message: &'static str| {
+        let logged = events.iter();
+        let logged = logged.filter(move |event| event["fields"]["message"] == message);
+        logged.filter_map(|event| {
+            let at = (unix_seconds(&event["timestamp"])? - fault_time) * 1_000.0;
+            let took_ms = event["fields"]["took_ms"].as_f64().unwrap_or(0.0);
+            (at > -5.0).then_some((at, at - took_ms))
         })
     };
-    let first = |message| said(message).map(|(_, began)| began).reduce(f64::min);
-    let last = |message| said(message).map(|(at, _)| at).reduce(f64::max);
+    let first = |message| logged(message).map(|(_, started)| started).reduce(f64::min);
+    let last = |message| logged(message).map(|(at, _)| at).reduce(f64::max);
     [
         first("peer crash confirmed"),
         first("declaring a node down"),
@@ -352,7 +352,7 @@ fn moments(cluster: &Apart, victim: u8, killed: f64) -> [Option<f64>; 4] {
 }
 
 /// Converts an RFC 3339 timestamp to Unix seconds.
-fn after_1970(text: &Value) -> Option<f64> {
+fn unix_seconds(text: &Value) -> Option<f64> {
     let time: jiff::Timestamp = text.as_str()?.parse().ok()?;
     Some(time.as_duration().as_secs_f64())
 }

@@ -8,9 +8,9 @@ use std::path::Path;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use strowger_tests::apart::site::{Site, Takeover};
-use strowger_tests::apart::{Apart, moving, phones};
-use strowger_tests::bench::{baseline, median, size};
+use strowger_tests::apart::site::{Site, FailoverMode};
+use strowger_tests::apart::{NetnsCluster, floating, phone_ip};
+use strowger_tests::bench::{baseline, median, numeric_setting};
 use strowger_tests::cluster::{Cluster, node_number};
 use strowger_tests::phone::Phone;
 use strowger_tests::poll::eventually;
@@ -35,23 +35,23 @@ type Row = (&'static str, f64);
 /// Runs the benchmark and appends its section.
 pub fn measure(text: &mut String) {
     let work = selected("WORK", &["cpu", "detection"].map(|name| (name, name)));
-    let mut builds = vec![("Strowger".to_owned(), programs::folder())];
+    let mut builds = vec![("Strowger".to_owned(), programs::dir())];
     builds.extend(baseline().filter(|_| includes("from")));
     let mut columns: Vec<Vec<Row>> = vec![Vec::new(); builds.len()];
     if work.contains(&"cpu") {
         // Each cluster has its own network namespace, so both run at once and see the same noise.
         std::thread::scope(|scope| {
-            for ((name, programs), column) in builds.iter().zip(&mut columns) {
-                scope.spawn(|| column.extend(cpu(name, programs)));
+            for ((name, bin_dir), column) in builds.iter().zip(&mut columns) {
+                scope.spawn(|| column.extend(cpu(name, bin_dir)));
             }
         });
-        if let [own, old] = &columns[..] {
-            check_target("idle CPU, ratio to the baseline", own[0].1 / old[0].1, 0.6);
+        if let [current, old] = &columns[..] {
+            check_target("idle CPU, ratio to the baseline", current[0].1 / old[0].1, 0.6);
         }
     }
     if work.contains(&"detection") {
-        for ((_, programs), column) in builds.iter().zip(&mut columns) {
-            column.extend(detection(programs));
+        for ((_, bin_dir), column) in builds.iter().zip(&mut columns) {
+            column.extend(detection(bin_dir));
         }
     }
     let names: Vec<&str> = builds.iter().map(|(name, _)| name.as_str()).collect();
@@ -61,52 +61,52 @@ pub fn measure(text: &mut String) {
          follower's failure counts as detected when the leader's API reports it (median of {}), and that of all phones \
          when no agent is ready any more.\n\n| Measure | {} |\n|---|{}",
         scaled_seconds(MEASURED_S).as_secs(),
-        size("PAIRS", ROUNDS),
+        numeric_setting("PAIRS", ROUNDS),
         names.join(" | "),
         "---|".repeat(names.len())
     );
-    for (row, (name, own)) in columns[0].iter().enumerate() {
-        let decimals = if *own < 20.0 { 2 } else { 0 };
-        let _ = write!(text, "| {name} | {own:.decimals$} |");
+    for (row, (name, current)) in columns[0].iter().enumerate() {
+        let decimals = if *current < 20.0 { 2 } else { 0 };
+        let _ = write!(text, "| {name} | {current:.decimals$} |");
         for (_, old) in columns[1..].iter().map(|column| column[row]) {
-            let _ = write!(text, " {old:.decimals$} ({:.2}) |", own / old);
+            let _ = write!(text, " {old:.decimals$} ({:.2}) |", current / old);
         }
         text.push('\n');
     }
     text.push('\n');
 }
 
-fn cpu(build: &str, programs: &Path) -> [Row; 2] {
-    let server = Server::Strowger(Cluster::start_from(programs, "idle.toml", |_| Vec::new()));
+fn cpu(build: &str, bin_dir: &Path) -> [Row; 2] {
+    let server = Server::Strowger(Cluster::start_with_binaries(bin_dir, "idle.toml", |_| Vec::new()));
     let device = Phone::at(SocketAddr::from(([127, 0, 0, 60], 6_060)), "agents", "", 440);
     sleep(scaled_seconds(WARM_UP_S));
-    let (before, probes) = (server.start_measurement(build), device.options_seen());
+    let (before, probes) = (server.start_measurement(build), device.options_count());
     let window = scaled_seconds(MEASURED_S);
     sleep(window);
     let seconds = window.as_secs_f64();
     [
         ("CPU, % of a core", server.reading().since(&before, seconds).cpu_ms / 10.0),
-        ("OPTIONS probes per second", (device.options_seen() - probes) as f64 / seconds),
+        ("OPTIONS probes per second", (device.options_count() - probes) as f64 / seconds),
     ]
 }
 
-fn detection(programs: &Path) -> Vec<Row> {
-    let address = SocketAddr::new(phones(), 6_060);
-    let site = Site::new(Takeover::Address, (1..=3).map(moving)).and(&format!(
+fn detection(bin_dir: &Path) -> Vec<Row> {
+    let address = SocketAddr::new(phone_ip(), 6_060);
+    let site = Site::new(FailoverMode::Address, (1..=3).map(floating)).append(&format!(
         "[[queue]]\nname = 'main'\n[[agent]]\nrange = 's001-s{AGENTS}'\ncontact = 'sip:{{id}}@{address}'\n\
          queues = ['main']\nsigned_in = true"
     ));
-    let Some(mut cluster) = Apart::start_programs(programs, 3, site.text(), "") else {
+    let Some(mut cluster) = NetnsCluster::start_with_binaries(bin_dir, 3, site.text(), "") else {
         return Vec::new();
     };
     let device = Phone::at(address, "agents", "", 440);
     let mut rows = Vec::new();
     for (name, fault) in [
         ("Killed node detected, ms", Fault::Killed),
-        ("Power loss detected, ms", Fault::NoPower),
+        ("Power loss detected, ms", Fault::PowerLoss),
         ("Stopped process detected, ms", Fault::Stopped),
     ] {
-        let times = (0..size("PAIRS", ROUNDS)).map(|_| node_detection_ms(&mut cluster, fault));
+        let times = (0..numeric_setting("PAIRS", ROUNDS)).map(|_| node_detection_ms(&mut cluster, fault));
         rows.push((name, median(&times.collect::<Vec<_>>())));
     }
     let wait_for_ready = |count: usize| {
@@ -126,7 +126,7 @@ fn detection(programs: &Path) -> Vec<Row> {
     rows
 }
 
-fn node_detection_ms(cluster: &mut Apart, fault: Fault) -> f64 {
+fn node_detection_ms(cluster: &mut NetnsCluster, fault: Fault) -> f64 {
     let leader = cluster.leader();
     let (api, victim) = (cluster.api(leader), leader % 3 + 1);
     sleep(QUIET);

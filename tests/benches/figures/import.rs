@@ -27,10 +27,10 @@ fn run(text: &mut String, rows: u64) {
     }
     let path = cluster.dir().join("customers.csv");
     std::fs::write(&path, csv).expect("a temporary directory");
-    let (mut command, began) = (cluster.client(), Instant::now());
+    let (mut command, started) = (cluster.client(), Instant::now());
     command.args(["customer", "import"]).arg(path).stdout(Stdio::null()).stderr(Stdio::null());
     let peak_kib = peak_kib(&mut command);
-    let seconds = began.elapsed().as_secs_f64();
+    let seconds = started.elapsed().as_secs_f64();
     let per_row = seconds * 1e6 / rows as f64;
     let _ = writeln!(text, "| {rows} | {seconds:.1} | {per_row:.0} | {} |", peak_kib / 1_024);
 }

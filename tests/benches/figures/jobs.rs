@@ -16,7 +16,7 @@ use strowger_tests::poll::eventually;
 use strowger_tests::sipp::Sipp;
 use strowger_tests::usage::resident_kib;
 
-use crate::checked;
+use crate::assert_successful;
 
 const SITE: &str = "queue_figures.toml";
 const CALL_RATE: u32 = 10;
@@ -50,11 +50,11 @@ fn delay(text: &mut String) {
         .start();
     // The cluster's start-up events were emitted before the receivers were listening.
     sleep(TAIL);
-    let began = Timestamp::now();
+    let started = Timestamp::now();
     let callers = Sipp::new("call", SocketAddr::from(([127, 0, 0, 1], 6092)))
         .to(cluster.service(0), "4008")
         .rows((1..=calls).map(|n| format!("c{n:05};0")));
-    checked("queue calls", &callers.calls(calls, CALL_RATE).timeout(timeout).run(), calls);
+    assert_successful("queue calls", &callers.calls(calls, CALL_RATE).timeout(timeout).run(), calls);
     sleep(TAIL);
     let _ = writeln!(
         text,
@@ -69,7 +69,7 @@ fn delay(text: &mut String) {
         let ended = arrivals.iter().filter(|(_, event)| event["type"] == "call.ended").count();
         let delay = |(arrived, event): &(Timestamp, Value)| {
             let at: Timestamp = event["at"].as_str()?.parse().ok()?;
-            (at >= began).then(|| arrived.duration_since(at).as_secs_f64())
+            (at >= started).then(|| arrived.duration_since(at).as_secs_f64())
         };
         let delays: Vec<f64> = arrivals.iter().filter_map(delay).collect();
         assert!(!delays.is_empty(), "events arrive");
@@ -94,8 +94,8 @@ fn assert_ordered(arrivals: &[(Timestamp, Value)], is_total: bool) {
     for (_, event) in arrivals {
         let parts = event["cursor"].as_str().expect("a cursor").split('.');
         let cursor: Vec<u64> = parts.map(|part| part.parse().expect("a number")).collect();
-        let lane = event["entity"].as_str().filter(|_| !is_total);
-        assert!(latest.insert(lane, cursor.clone()) < Some(cursor), "out of order: {event}");
+        let ordering_key = event["entity"].as_str().filter(|_| !is_total);
+        assert!(latest.insert(ordering_key, cursor.clone()) < Some(cursor), "out of order: {event}");
     }
 }
 

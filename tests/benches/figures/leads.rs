@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use strowger_tests::bench::{EFFECT_ROUNDS, effect, median, size};
+use strowger_tests::bench::{EFFECT_ROUNDS, effect, median, numeric_setting};
 use strowger_tests::cluster::Cluster;
 use strowger_tests::sipp::Sipp;
 use strowger_tests::usage::resident_kib;
@@ -17,8 +17,8 @@ const SETTLE_TIMEOUT: Duration = Duration::from_secs(1_800);
 
 /// Runs the benchmark and appends its section.
 pub fn measure(text: &mut String) {
-    let dials = size("DIALS", 2_000_u32);
-    let sizes = [size("LEADS_SMALL", 1e4), size("LEADS_LARGE", 1e6)].map(|leads| leads as u32);
+    let dials = numeric_setting("DIALS", 2_000_u32);
+    let sizes = [numeric_setting("LEADS_SMALL", 1e4), numeric_setting("LEADS_LARGE", 1e6)].map(|leads| leads as u32);
     assert!(
         dials >= 200 && sizes.iter().all(|leads| *leads >= 2 * dials),
         "DIALS must be at least 200, and each list needs twice as many leads"
@@ -42,11 +42,11 @@ fn run(text: &mut String, leads: u32, dials: u32) -> [f64; EFFECT_ROUNDS] {
     let file = cluster.dir().join("leads.csv");
     std::fs::write(&file, lead_file(leads)).expect("a temporary directory");
     command(&cluster, &["campaign", "pause", "offer"]);
-    let began = Instant::now();
+    let started = Instant::now();
     command(&cluster, &["list", "import", "offer", &file.to_string_lossy()]);
-    let import_s = began.elapsed().as_secs_f64();
+    let import_s = started.elapsed().as_secs_f64();
     wait_until_idle(&cluster);
-    let idle_s = began.elapsed().as_secs_f64();
+    let idle_s = started.elapsed().as_secs_f64();
     assert_eq!(count(&cluster, "all"), leads);
 
     let timeout = Duration::from_secs(u64::from(60 + dials));
@@ -79,14 +79,14 @@ fn lead_file(leads: u32) -> String {
 
 /// Compaction and indexing belong to the import, not to the dials.
 fn wait_until_idle(cluster: &Cluster) {
-    let began = Instant::now();
+    let started = Instant::now();
     loop {
         let before = cluster.cpu_ms();
         sleep(IDLE_WINDOW);
         if cluster.cpu_ms() - before < IDLE_CPU_MS {
             return;
         }
-        assert!(began.elapsed() < SETTLE_TIMEOUT, "the node stays busy after the import");
+        assert!(started.elapsed() < SETTLE_TIMEOUT, "the node stays busy after the import");
     }
 }
 

@@ -30,7 +30,7 @@ use std::path::Path;
 use std::process::ExitCode;
 
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
-use strowger_tests::bench::{nested_build, setting, variable};
+use strowger_tests::bench::{nested_build, setting, env_var};
 use strowger_tests::programs::{repository, run};
 use strowger_tests::sipp::Counts;
 
@@ -39,9 +39,9 @@ const REGISTRATIONS: u32 = 2_000;
 const CALL_RATE: u32 = 50;
 
 /// A name for `ONLY`, the expected minutes on two cores, and the function that appends its section.
-type Part = (&'static str, u64, fn(&mut String));
+type SectionSpec = (&'static str, u64, fn(&mut String));
 
-const PARTS: &[Part] = &[
+const SECTIONS: &[SectionSpec] = &[
     ("compare", 25, compare::measure),
     ("centre", 31, centre::measure),
     ("scale", 12, scale::measure),
@@ -93,7 +93,7 @@ fn media(text: &mut String) {
     for name in ["WORK", "SCALE"] {
         setting(name);
     }
-    let mut cargo = nested_build(variable("CARGO").unwrap_or_else(|| "cargo".into()));
+    let mut cargo = nested_build(env_var("CARGO").unwrap_or_else(|| "cargo".into()));
     let arguments = "bench --locked --workspace --bench calls";
     let (code, out, err) = run(cargo.current_dir(repository()).args(arguments.split(' ')));
     eprint!("{err}");
@@ -116,14 +116,14 @@ fn digest(extension: &str) -> String {
     format!("[authentication username={extension} password=p{extension}]")
 }
 
-fn checked(what: &str, counts: &Counts, wanted: u32) {
+fn assert_successful(what: &str, counts: &Counts, expected: u32) {
     let errors = &counts.errors;
-    assert_eq!(counts.successful, u64::from(wanted), "{what}: {errors}");
+    assert_eq!(counts.successful, u64::from(expected), "{what}: {errors}");
 }
 
 /// Writes the generated extensions to `users.csv` in `dir`.
-fn write_users(folder: &Path) {
+fn write_users(dir: &Path) {
     let rows: String = (0..REGISTRATIONS).map(|n| format!("{0},p{0}\n", extension(n))).collect();
     let text = format!("extension,password\n{rows}");
-    std::fs::write(folder.join("users.csv"), text).expect("writable temporary directory");
+    std::fs::write(dir.join("users.csv"), text).expect("writable temporary directory");
 }

@@ -44,21 +44,21 @@ fn run(text: &mut String, callers: u32, talk_ms: u32, calls: u32) {
         .timeout(Duration::from_secs(180))
         .start();
     let before = cluster.cpu_ms();
-    let began = Instant::now();
+    let started = Instant::now();
     // The demo site trusts this address, so it may exceed a single phone's rate limit.
     let counts = Sipp::new("call", address("127.0.0.1:6092"))
         .to(cluster.service(0), "4008")
         .rows((1..=calls).map(|n| format!("c{n:05};0")))
         .calls(calls, 500)
-        .together(callers)
+        .max_concurrent(callers)
         .timeout(Duration::from_secs(170))
         .run();
-    let took = began.elapsed();
+    let elapsed = started.elapsed();
     let per_call = (cluster.cpu_ms() - before) / f64::from(calls);
     assert_eq!(counts.successful, u64::from(calls), "{counts:?}");
-    let gaps = AgentCalls::read(&agents.messages()).gaps;
+    let gaps = AgentCalls::parse(&agents.messages()).gaps;
     let gaps: Vec<f64> = gaps.iter().map(|gap| gap.seconds * 1_000.0).collect();
-    let rate = f64::from(calls) / took.as_secs_f64();
+    let rate = f64::from(calls) / elapsed.as_secs_f64();
     let ideal = f64::from(AGENTS) * 1_000.0 / f64::from(talk_ms);
     let _ = writeln!(
         text,

@@ -30,7 +30,7 @@ pub fn measure(text: &mut String) {
         large / small
     );
     let runs = ((10.0 * scale) as u32).max(3);
-    let files = Rehearsal::of_queue(50, 0, vec![2_880.0; ((4.0 * scale) as usize).max(2)]);
+    let files = Rehearsal::for_queue(50, 0, vec![2_880.0; ((4.0 * scale) as usize).max(2)]);
     let report = files.report(&format!("--talk 60s --patience 120s --runs {runs}"));
     let totals = &report["scenarios"][0]["totals"];
     for (name, expected) in ERLANG_A {
@@ -44,10 +44,10 @@ pub fn measure(text: &mut String) {
 fn run(text: &mut String, days: usize, scale: f64) -> f64 {
     let hours = [[0; 8], DAY, [0; 8]].concat().repeat(days).into_iter().map(|calls| f64::from(calls) * scale);
     let calls: f64 = hours.clone().sum();
-    let files = Rehearsal::of_queue(200, 30, hours);
-    let began = Instant::now();
+    let files = Rehearsal::for_queue(200, 30, hours);
+    let started = Instant::now();
     let peak_kib = crate::import::peak_kib(files.command("--talk 510s").stdout(Stdio::null()));
-    let seconds = began.elapsed().as_secs_f64();
+    let seconds = started.elapsed().as_secs_f64();
     let _ = writeln!(text, "| {days} | {calls:.0} | {seconds:.2} | {} |", peak_kib / 1_024);
     seconds
 }

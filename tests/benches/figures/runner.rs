@@ -11,7 +11,7 @@ use strowger_tests::bench::store::{RESULTS, Section, Store};
 use strowger_tests::bench::{baseline, recorded};
 use strowger_tests::programs::repository;
 
-use crate::{PARTS, Part};
+use crate::{SECTIONS, SectionSpec};
 
 /// The sections that compare with the baseline build.
 const WITH_BASELINE: [&str; 2] = ["compare", "idle"];
@@ -22,28 +22,28 @@ const TIMEOUT_MARGIN_MINUTES: u64 = 20;
 /// Measures the sections in `only`, or all missing ones if it is empty. Explicitly selected sections run even if the
 /// results cannot be published.
 pub fn run(only: &[&str]) -> Result<(), String> {
-    let names: Vec<&str> = PARTS.iter().map(|part| part.0).collect();
+    let names: Vec<&str> = SECTIONS.iter().map(|spec| spec.0).collect();
     let (build, is_full) = (Build::inspect(repository()), only.is_empty());
-    if !build.objections.is_empty() {
-        let message = format!("this run cannot be published:\n- {}", build.objections.join("\n- "));
+    if !build.blockers.is_empty() {
+        let message = format!("this run cannot be published:\n- {}", build.blockers.join("\n- "));
         if is_full {
             return Err(format!("{message}\nUse ONLY=NAME to measure anyway."));
         }
         eprintln!("bench: {message}");
     }
     let store = Store::new(&repository().join(RESULTS), &build);
-    let chosen = if is_full { store.missing(&names) } else { only.to_vec() };
-    if is_full && let Some(name) = chosen.iter().find(|name| lacks_baseline(name)) {
+    let selected = if is_full { store.missing(&names) } else { only.to_vec() };
+    if is_full && let Some(name) = selected.iter().find(|name| lacks_baseline(name)) {
         return Err(format!("{name} needs a baseline: set FROM=COMMIT"));
     }
-    let parts = chosen.into_iter().map(find).collect::<Result<Vec<_>, _>>()?;
-    let minutes: u64 = parts.iter().map(|part| part.1).sum();
-    eprintln!("bench: {}, {} of {} sections, about {minutes} min", build.key, parts.len(), names.len());
+    let specs = selected.into_iter().map(find).collect::<Result<Vec<_>, _>>()?;
+    let minutes: u64 = specs.iter().map(|spec| spec.1).sum();
+    eprintln!("bench: {}, {} of {} sections, about {minutes} min", build.key, specs.len(), names.len());
     let mut failures = Vec::new();
-    for part in parts {
-        let (name, began) = (part.0, Instant::now());
-        let outcome = match attempt(part, &build, is_full) {
-            Ok(_) if !build.objections.is_empty() => Ok("not stored".to_owned()),
+    for spec in specs {
+        let (name, started) = (spec.0, Instant::now());
+        let outcome = match attempt(spec, &build, is_full) {
+            Ok(_) if !build.blockers.is_empty() => Ok("not stored".to_owned()),
             Ok(_) if lacks_baseline(name) => Ok("not stored: it needs a baseline".to_owned()),
             Ok(section) => match store.insert(section, &Build::inspect(repository())) {
                 Ok(()) => Ok("stored".to_owned()),
@@ -53,7 +53,7 @@ pub fn run(only: &[&str]) -> Result<(), String> {
             Err(reason) => Err(reason),
         };
         let (Ok(status) | Err(status)) = &outcome;
-        eprintln!("bench: {name}, after {} s: {status}", began.elapsed().as_secs());
+        eprintln!("bench: {name}, after {} s: {status}", started.elapsed().as_secs());
         failures.extend(outcome.err().map(|reason| format!("\n- {name}: {reason}")));
     }
     if !failures.is_empty() {
@@ -62,7 +62,7 @@ pub fn run(only: &[&str]) -> Result<(), String> {
             failures.concat()
         ));
     }
-    if build.objections.is_empty() {
+    if build.blockers.is_empty() {
         if let Some(sections) = store.complete(&names) {
             publish(repository(), &build, &sections)?;
             eprintln!("bench: wrote {} from the stored sections", GENERATED.join(", "));
@@ -77,29 +77,29 @@ fn lacks_baseline(name: &str) -> bool {
     WITH_BASELINE.contains(&name) && baseline().is_none()
 }
 
-fn find(name: &str) -> Result<Part, String> {
-    PARTS.iter().copied().find(|part| part.0 == name).ok_or_else(|| {
-        let names: Vec<&str> = PARTS.iter().map(|part| part.0).collect();
+fn find(name: &str) -> Result<SectionSpec, String> {
+    SECTIONS.iter().copied().find(|spec| spec.0 == name).ok_or_else(|| {
+        let names: Vec<&str> = SECTIONS.iter().map(|spec| spec.0).collect();
         format!("unknown section {name}: choose from {}", names.join(" "))
     })
 }
 
-fn attempt(part: Part, build: &Build, needs_idle: bool) -> Result<Section, String> {
-    if !build.objections.is_empty() {
-        return spawn(part);
+fn attempt(spec: SectionSpec, build: &Build, needs_idle: bool) -> Result<Section, String> {
+    if !build.blockers.is_empty() {
+        return spawn(spec);
     }
-    eprintln!("bench: {}: waiting for an idle machine", part.0);
+    eprintln!("bench: {}: waiting for an idle machine", spec.0);
     let background_percent = wait_until_idle(IDLE_TIMEOUT);
     if needs_idle && background_percent > IDLE_PERCENT {
         return Err(format!(
             "skipped, because other work takes {background_percent:.0} % of a core (limit {IDLE_PERCENT} %)"
         ));
     }
-    Ok(Section { background_percent, ..spawn(part)? })
+    Ok(Section { background_percent, ..spawn(spec)? })
 }
 
 /// A process per section, so that its threads, memory and CPU affinity cannot affect the next one.
-fn spawn((name, minutes, _): Part) -> Result<Section, String> {
+fn spawn((name, minutes, _): SectionSpec) -> Result<Section, String> {
     eprintln!("bench: {name}: measuring, about {minutes} min");
     let directory = tempfile::tempdir().expect("a temporary directory");
     let [result, skipped] = ["result", "skipped"].map(|file| directory.path().join(file));
@@ -119,7 +119,7 @@ fn spawn((name, minutes, _): Part) -> Result<Section, String> {
     })?;
     let skipped = fs::read_to_string(skipped).expect("a temporary directory");
     eprint!("{skipped}");
-    section.notes.objections.extend(skipped.lines().map(str::to_owned));
+    section.notes.blockers.extend(skipped.lines().map(str::to_owned));
     Ok(section)
 }
 

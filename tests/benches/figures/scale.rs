@@ -8,7 +8,7 @@ use std::ops::Range;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use strowger_tests::bench::{Figure, maximum, median, percentile, record, size};
+use strowger_tests::bench::{BenchMetric, maximum, median, percentile, record, numeric_setting};
 use strowger_tests::cluster::Cluster;
 use strowger_tests::light_talks::timed::{self, Setup};
 use strowger_tests::light_talks::{Pair, SIP};
@@ -23,12 +23,12 @@ const AGENTS_PER_QUEUE: u32 = 10;
 const ROUNDS: usize = 3;
 const WARM_UP_S: u32 = 5;
 const MEASURED_S: u32 = 20;
-const TALK: Duration = Duration::from_secs(1);
+const TALK_TIME: Duration = Duration::from_secs(1);
 /// Queue edits per round. One agent edit follows them.
 const EDITS: u32 = 3;
 const EDIT_INTERVAL_S: u32 = 6;
 /// Followers and actors still react to an edit after its command has returned.
-const AFTERMATH: Duration = Duration::from_secs(1);
+const EDIT_SETTLE_TIME: Duration = Duration::from_secs(1);
 
 #[derive(Clone, Copy, PartialEq)]
 struct Site {
@@ -60,7 +60,7 @@ struct Samples {
 
 /// Runs the benchmark and appends its section.
 pub fn measure(text: &mut String) {
-    let rounds = size("PAIRS", ROUNDS);
+    let rounds = numeric_setting("PAIRS", ROUNDS);
     let sites = selected("WORK", &SITES).into_iter();
     let mut results: Vec<_> = sites.map(|site| (site, Samples::default())).collect();
     for _ in 0..rounds {
@@ -97,7 +97,7 @@ fn write_row(text: &mut String, site: Site, samples: &Samples, tenth: Option<&Sa
     let setup = percentile(&samples.setup_ms, 50);
     let [queue_delay, agent_delay, control] =
         [&samples.setup_during_queue_edit_ms, &samples.setup_during_agent_edit_ms, &samples.control_setup_ms]
-            .map(|times| setup.zip_with(maximum(times).into(), |usual, longest| longest - usual));
+            .map(|times| setup.zip_with(maximum(times).into(), |typical, longest| longest - typical));
     let _ = writeln!(
         text,
         "| {agents} | {} | {qualify} | {cpu_ms:.2} | {} | {memory_mib:.0} | {setup:.1} | {:.0} | \
@@ -113,8 +113,8 @@ fn write_row(text: &mut String, site: Site, samples: &Samples, tenth: Option<&Sa
         }
     }
     if site == LARGE {
-        record(Figure::ScaleAgents, f64::from(agents));
-        record(Figure::ScaleMemoryMib, memory_mib);
+        record(BenchMetric::ScaleAgents, f64::from(agents));
+        record(BenchMetric::ScaleMemoryMib, memory_mib);
     }
 }
 
@@ -133,11 +133,11 @@ fn run(site: Site, samples: &mut Samples) {
     let mut callers = (0..).map(|n| Pair {
         server: server.balanced_address(n),
         caller: customer(n),
-        called: Login::new(&format!("4{:03}", n % site.queues + 1), ""),
+        callee: Login::new(&format!("4{:03}", n % site.queues + 1), ""),
     });
     let mut call_for = |seconds: u32| {
         let pairs: Vec<Pair> = callers.by_ref().take((seconds * CALL_RATE) as usize).collect();
-        let setups = timed::run(&pairs, CALL_RATE, TALK);
+        let setups = timed::run(&pairs, CALL_RATE, TALK_TIME);
         (pairs.len() - setups.len(), setups)
     };
     // Calls may fail here, until the phones have answered their first OPTIONS.
@@ -145,9 +145,9 @@ fn run(site: Site, samples: &mut Samples) {
     let before = server.start_measurement(&format!("{} queues", site.queues));
     let (failed, undisturbed) = call_for(scaled(MEASURED_S));
     assert_eq!(failed, 0, "calls failed");
-    let used = server.reading().since(&before, undisturbed.len() as f64);
-    samples.cpu_ms.push(used.cpu_ms);
-    samples.memory_mib.push(used.memory_mib);
+    let usage = server.reading().since(&before, undisturbed.len() as f64);
+    samples.cpu_ms.push(usage.cpu_ms);
+    samples.memory_mib.push(usage.memory_mib);
     samples.setup_ms.extend(undisturbed.iter().map(Setup::ms));
     let mut control = undisturbed.iter().rev().map(Setup::ms);
     for (command, is_agent_edit) in edits {
@@ -155,8 +155,8 @@ fn run(site: Site, samples: &mut Samples) {
         let (failed, setups) = call_for(EDIT_INTERVAL_S);
         assert_eq!(failed, 0, "calls failed during `site set`");
         let Range { start, end } = editing.join().expect("the edit succeeds");
-        assert!(setups.iter().any(|call| call.invited > end + AFTERMATH), "`site set` outlasted the calls");
-        for call in setups.iter().filter(|call| call.connected >= start && call.invited <= end + AFTERMATH) {
+        assert!(setups.iter().any(|call| call.invited > end + EDIT_SETTLE_TIME), "`site set` outlasted the calls");
+        for call in setups.iter().filter(|call| call.connected >= start && call.invited <= end + EDIT_SETTLE_TIME) {
             if is_agent_edit {
                 samples.setup_during_agent_edit_ms.push(call.ms());
             } else {
@@ -170,11 +170,11 @@ fn run(site: Site, samples: &mut Samples) {
 
 /// Runs the command once the first calls are ending.
 fn run_edit(mut command: std::process::Command) -> Range<Instant> {
-    sleep(TALK);
-    let began = Instant::now();
+    sleep(TALK_TIME);
+    let started = Instant::now();
     let (code, _, error) = programs::run(&mut command);
     assert_eq!(code, 0, "site set: {error}");
-    began..Instant::now()
+    started..Instant::now()
 }
 
 fn site_file(site: Site) -> String {

@@ -7,7 +7,7 @@ use serde_json::json;
 use strowger_tests::bench::{maximum, percentile};
 use strowger_tests::cluster::Cluster;
 use strowger_tests::poll::{DEADLINE, eventually};
-use strowger_tests::process::is_gone;
+use strowger_tests::process::has_exited;
 
 /// Number of leader kills measured.
 const KILLS: usize = 40;
@@ -24,8 +24,8 @@ pub fn measure(text: &mut String) {
             serial += 1;
             let kind = ["agent_sign_in", "agent_sign_out"][serial % 2];
             let body = json!({"id": format!("w{serial}"), "type": kind, "agent": "a1"});
-            let answer = survivor.post("/v1/commands", &body).ok();
-            answer.is_some_and(|answer| answer.status == 200)
+            let response = survivor.post("/v1/commands", &body).ok();
+            response.is_some_and(|response| response.status == 200)
         };
         // Warm up, to avoid measuring right after start-up.
         for _ in 0..20 {
@@ -34,7 +34,7 @@ pub fn measure(text: &mut String) {
         let pid = cluster.pid(leader);
         let killed = cluster.kill_process(leader);
         // Wait for the process to exit, so that its last messages are not counted.
-        while !is_gone(pid) {
+        while !has_exited(pid) {
             std::thread::sleep(Duration::from_micros(200));
         }
         while !write() {
@@ -45,8 +45,8 @@ pub fn measure(text: &mut String) {
         eventually(DEADLINE, "the cluster is healthy", || {
             let nodes = cluster.any_api().list("/v1/nodes")?;
             let applied: Vec<_> = nodes.iter().filter_map(|node| node["applied"].as_u64()).collect();
-            let close = applied.iter().max()? - applied.iter().min()? < 50;
-            (close && nodes.iter().all(|node| node["state"] == "up")).then_some(())
+            let is_caught_up = applied.iter().max()? - applied.iter().min()? < 50;
+            (is_caught_up && nodes.iter().all(|node| node["state"] == "up")).then_some(())
         });
     }
     let _ = writeln!(

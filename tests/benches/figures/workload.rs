@@ -5,7 +5,7 @@ use std::time::Duration;
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use strowger_media::srtp::{SrtpReceiver, SrtpSender};
 use strowger_media::{MasterKey, Suite};
-use strowger_tests::bench::{Guarded, setting, size};
+use strowger_tests::bench::{Guarded, setting, numeric_setting};
 use strowger_tests::light_talks::{Encrypt, SIP};
 use strowger_tests::phone::Login;
 use strowger_tests::rtp::{Decrypt, Srtp};
@@ -33,7 +33,7 @@ pub fn includes(server: &str) -> bool {
 
 /// A count multiplied by `SCALE`.
 pub fn scaled(count: u32) -> u32 {
-    (f64::from(count) * size("SCALE", 1.0)).ceil() as u32
+    (f64::from(count) * numeric_setting("SCALE", 1.0)).ceil() as u32
 }
 
 /// A duration multiplied by `SCALE`.
@@ -73,7 +73,7 @@ pub fn trunk() -> String {
 
 fn master_key(base64: &str) -> MasterKey {
     let bytes = BASE64_STANDARD.decode(base64).expect("base64");
-    MasterKey::new(Suite::Counter80, &bytes).expect("30 bytes")
+    MasterKey::new(Suite::AesCm80, &bytes).expect("30 bytes")
 }
 
 fn sender() -> Encrypt {

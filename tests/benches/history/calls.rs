@@ -32,7 +32,7 @@ fn rate() -> u32 {
 }
 
 /// Places calls, and returns the latency from each INVITE to its 200, in ms.
-pub fn place(calls: u32) -> Vec<f64> {
+pub fn place_calls(calls: u32) -> Vec<f64> {
     let timeout = Duration::from_secs(u64::from(60 + calls / rate()));
     let agents = Sipp::new("answer", ([127, 0, 0, 60], AGENT_PORT).into());
     let _agents = agents.pause(Duration::from_millis(200)).calls(2 * calls, 10).timeout(timeout).start();
@@ -43,9 +43,9 @@ pub fn place(calls: u32) -> Vec<f64> {
     });
     let callers = Sipp::new("call", ([127, 0, 0, 50], 5070).into())
         .to(([127, 0, 0, 1], 5060).into(), "4001")
-        .rows((0..calls).map(|n| format!("{};0", people::number(crate::periods::LATEST, people::draw(n, 100_000)))));
+        .rows((0..calls).map(|n| format!("{};0", people::number(crate::periods::LATEST, people::random_below(n, 100_000)))));
     let running = callers.calls(calls, rate()).short_messages().timeout(timeout).start();
-    while running.runs() {
+    while running.is_running() {
         std::thread::sleep(Duration::from_millis(50));
     }
     let (mut times, counts) = (setup_times(&running.messages()), running.wait());
@@ -59,22 +59,22 @@ pub fn place(calls: u32) -> Vec<f64> {
 }
 
 /// The setup p99 in ms with and without `work`, which runs at most once per `interval`.
-pub fn p99_beside(interval: Duration, mut work: impl FnMut() + Send) -> [f64; 2] {
+pub fn p99_under_load(interval: Duration, mut work: impl FnMut() + Send) -> [f64; 2] {
     let (mut loaded, mut idle, calls) = (Vec::new(), Vec::new(), count().div_ceil(ROUNDS));
     for _ in 0..ROUNDS {
-        idle.extend(place(calls));
+        idle.extend(place_calls(calls));
         std::thread::scope(|scope| {
             let ((_running, stop), work) = (channel::<()>(), &mut work);
             scope.spawn(move || {
                 loop {
-                    let began = Instant::now();
+                    let started = Instant::now();
                     work();
-                    if stop.recv_timeout(interval.saturating_sub(began.elapsed())) != Err(RecvTimeoutError::Timeout) {
+                    if stop.recv_timeout(interval.saturating_sub(started.elapsed())) != Err(RecvTimeoutError::Timeout) {
                         break;
                     }
                 }
             });
-            loaded.extend(place(calls));
+            loaded.extend(place_calls(calls));
         });
     }
     [loaded, idle].map(|times| quantile(&times, 0.99))
@@ -86,9 +86,9 @@ fn setup_times(messages: &str) -> Vec<f64> {
     for line in messages.lines() {
         if let [_, _, seconds, direction, call, _, first_line] = line.split('\t').collect::<Vec<_>>()[..] {
             let at: f64 = seconds.parse().expect("a timestamp");
-            let began = *invited.entry(call).or_insert(at);
+            let started = *invited.entry(call).or_insert(at);
             if direction == "R" && first_line.starts_with("SIP/2.0 200") {
-                answered.entry(call).or_insert((at - began) * 1e3);
+                answered.entry(call).or_insert((at - started) * 1e3);
             }
         }
     }

@@ -29,10 +29,10 @@ const ACCOUNT: &str = "[[email]]\nname = 'support'\nqueue = 'chat'\naddress = 's
 
 /// The setup p99 in ms with and without the e-mails.
 pub fn measure() -> [f64; 2] {
-    let cluster = Cluster::start_with(SITE, |folder| {
-        let site = fs::read_to_string(folder.join(SITE)).expect("the fixture");
-        fs::write(folder.join(SITE), site + ACCOUNT).expect("writable");
-        fs::write(folder.join("mail.secret"), "s3cret").expect("writable");
+    let cluster = Cluster::start_with(SITE, |dir| {
+        let site = fs::read_to_string(dir.join(SITE)).expect("the fixture");
+        fs::write(dir.join(SITE), site + ACCOUNT).expect("writable");
+        fs::write(dir.join("mail.secret"), "s3cret").expect("writable");
     });
     let directory = tempfile::tempdir().expect("a directory");
     let (home, template) = (directory.path(), programs::fixture("fixtures/dovecot.conf"));
@@ -56,8 +56,8 @@ pub fn measure() -> [f64; 2] {
         });
     };
     deliver();
-    calls::place(calls::count().div_ceil(4));
-    let p99 = calls::p99_beside(INTERVAL, deliver);
+    calls::place_calls(calls::count().div_ceil(4));
+    let p99 = calls::p99_under_load(INTERVAL, deliver);
     eprintln!("{delivered} e-mails stored");
     dovecot.terminate();
     p99

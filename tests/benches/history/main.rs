@@ -23,14 +23,14 @@ use crate::people::Subject;
 use crate::requests::{MonthReport, READS};
 
 const SITE: &str = "history.toml";
-const PARTS: [&str; 6] = ["prepare", "lookups", "report", "feed", "setup", "mail"];
+const SECTIONS: [&str; 6] = ["prepare", "lookups", "report", "feed", "setup", "mail"];
 /// Requests per median.
 const SAMPLES: u64 = 5;
 const READ_INTERVAL: Duration = Duration::from_millis(100);
 const ERASURE_INTERVAL: Duration = Duration::from_secs(1);
 
 struct Run {
-    parts: String,
+    sections: String,
     /// The directory of the baseline's daemon.
     baseline: Option<PathBuf>,
     misses: u32,
@@ -50,9 +50,9 @@ fn main() -> ExitCode {
         return ExitCode::SUCCESS;
     }
     let baseline = std::env::var_os("STROWGER_FROM_DIR").filter(|path| !path.is_empty());
-    let mut run = Run { parts: setting("ONLY", PARTS.join(",")), baseline: baseline.map(PathBuf::from), misses: 0 };
-    for part in run.parts.split(',') {
-        assert!(PARTS.contains(&part), "unknown section {part}: choose from {PARTS:?}");
+    let mut run = Run { sections: setting("ONLY", SECTIONS.join(",")), baseline: baseline.map(PathBuf::from), misses: 0 };
+    for section in run.sections.split(',') {
+        assert!(SECTIONS.contains(&section), "unknown section {section}: choose from {SECTIONS:?}");
     }
     let (small, large): (u64, u64) = (setting("SMALL", 300_000), setting("LARGE", 3_000_000));
     assert!((1_000..=large).contains(&small), "SMALL must be between 1000 and LARGE");
@@ -60,7 +60,7 @@ fn main() -> ExitCode {
         eprintln!("no FROM or FROM_DIR: the comparisons with a baseline are skipped");
     }
     println!("| Measurement | A | B | Result | Target |\n|---|---|---|---|---|");
-    if run.parts != "mail" {
+    if run.sections != "mail" {
         let stores = setting("STORES", programs::repository().join("target/history"));
         let prepare = |cdrs: u64| {
             let plain = store::cached(&stores, cdrs);
@@ -101,8 +101,8 @@ impl Run {
         if let Some(small_ms) = small_ms {
             let large_ms = self.lookups(&node, "large", old_large);
             let names = READS.iter().map(|(name, _)| *name).chain(["erasure"]);
-            for (at, name) in names.enumerate() {
-                self.growth_ratio(name, [large_ms[at], small_ms[at]]);
+            for (index, name) in names.enumerate() {
+                self.growth_ratio(name, [large_ms[index], small_ms[index]]);
             }
         }
         if self.has("report") {
@@ -129,17 +129,17 @@ impl Run {
         }
         MonthReport::install(&node);
         let mut subjects = (0..Subject::count(store.cdrs)).map(Subject);
-        calls::place(calls::count().div_ceil(4));
+        calls::place_calls(calls::count().div_ceil(4));
         for (name, read) in READS {
             let mut subjects = subjects.clone().cycle();
-            let p99 = calls::p99_beside(READ_INTERVAL, || read(&node, subjects.next().expect("endless")));
+            let p99 = calls::p99_under_load(READ_INTERVAL, || read(&node, subjects.next().expect("endless")));
             self.setup_ratio(name, p99);
         }
-        self.setup_ratio("HTML report", calls::p99_beside(READ_INTERVAL, || requests::html_report(&node)));
-        self.setup_ratio("saved report", calls::p99_beside(READ_INTERVAL, || drop(MonthReport::run(&node))));
+        self.setup_ratio("HTML report", calls::p99_under_load(READ_INTERVAL, || requests::html_report(&node)));
+        self.setup_ratio("saved report", calls::p99_under_load(READ_INTERVAL, || drop(MonthReport::run(&node))));
         // Erasures come last: they remove subjects, and start a purge ten minutes later.
         let erase = || requests::erase(&node, subjects.next().expect("a subject is left: lower DURATION"));
-        self.setup_ratio("erasure", calls::p99_beside(ERASURE_INTERVAL, erase));
+        self.setup_ratio("erasure", calls::p99_under_load(ERASURE_INTERVAL, erase));
     }
 
     /// Latency in ms of each of [`READS`], then of an erasure. Each read uses a different subject, to avoid cached
@@ -147,7 +147,7 @@ impl Run {
     fn lookups(&mut self, node: &Node, size: &str, old_ms: Option<f64>) -> Vec<f64> {
         let mut times: Vec<f64> = (0..)
             .zip(READS)
-            .map(|(at, (_, read)): (u64, _)| median_ms(|sample| read(node, Subject(at * SAMPLES + sample))))
+            .map(|(index, (_, read)): (u64, _)| median_ms(|sample| read(node, Subject(index * SAMPLES + sample))))
             .collect();
         if let Some(old_ms) = old_ms {
             self.ratio(
@@ -174,8 +174,8 @@ impl Run {
         }
     }
 
-    fn has(&self, part: &str) -> bool {
-        self.parts.split(',').any(|chosen| chosen == part)
+    fn has(&self, section: &str) -> bool {
+        self.sections.split(',').any(|selected| selected == section)
     }
 
     fn growth_ratio(&mut self, name: &str, times: [f64; 2]) {
@@ -226,9 +226,9 @@ fn median_ms(work: impl Fn(u64)) -> f64 {
 }
 
 fn elapsed_ms(work: impl FnOnce()) -> f64 {
-    let began = Instant::now();
+    let started = Instant::now();
     work();
-    began.elapsed().as_secs_f64() * 1e3
+    started.elapsed().as_secs_f64() * 1e3
 }
 
 /// An environment variable, or its default.

@@ -50,7 +50,7 @@ impl Node {
 
     /// Runs this build on a copy of the result of [`Self::backfill`].
     pub fn start_backfilled(store: &Path) -> Self {
-        let node = Self::start(&programs::folder(), store);
+        let node = Self::start(&programs::dir(), store);
         node.wait_backfilled();
         node
     }
@@ -64,20 +64,20 @@ impl Node {
             copy_store(store, &copy.path().join("data"));
             fs::rename(copy.path(), &home).expect("writable");
         }
-        let (node, began) = (Self::run(&programs::folder(), home, None), Instant::now());
+        let (node, started) = (Self::run(&programs::dir(), home, None), Instant::now());
         node.wait_backfilled();
         let data = node.data();
         let (sizes, _) = timed(Command::new("du").args(["-smc", "store", "reporting"]).current_dir(&data));
         let peak_mib = node.daemon.memory_kib("VmHWM").expect("the daemon is running") / 1_024;
-        eprintln!("backfilled in {:.0?}, peak memory {peak_mib} MiB; on disk, MiB:\n{sizes}", began.elapsed());
-        node.daemon.end();
+        eprintln!("backfilled in {:.0?}, peak memory {peak_mib} MiB; on disk, MiB:\n{sizes}", started.elapsed());
+        node.daemon.terminate();
         data
     }
 
     fn run(binaries: &Path, home: PathBuf, _copy: Option<TempDir>) -> Self {
-        let _network = Network::own();
+        let _network = Network::isolated();
         let command = Command::new(programs::path_in(binaries, "strowgerd"));
-        let daemon = Daemon::run_by(command, &node_file(&home, 1), 1);
+        let daemon = Daemon::run_with_command(command, &node_file(&home, 1), 1);
         let token = fs::read_to_string(home.join("data/admin.token")).expect("a token");
         let api = Api::with_timeout(daemon.api().base(), token.trim(), TIMEOUT);
         Self { api, daemon, home, _copy, _network }
@@ -94,13 +94,13 @@ impl Node {
     }
 
     fn wait_backfilled(&self) {
-        let began = Instant::now();
+        let started = Instant::now();
         loop {
             let status = self.get("/v1/reporting");
             if status[0]["state"] == "current" {
                 break;
             }
-            assert!(status[0]["state"] != "failed" && began.elapsed() < TIMEOUT, "{status}");
+            assert!(status[0]["state"] != "failed" && started.elapsed() < TIMEOUT, "{status}");
             std::thread::sleep(Duration::from_secs(1));
         }
     }
@@ -118,7 +118,7 @@ impl Node {
     pub fn measure_usage(&self) -> Usage {
         let (pid, count) = (self.daemon.pid(), calls::count());
         let after_calls = |count: u32| {
-            calls::place(count);
+            calls::place_calls(count);
             std::thread::sleep(FEED_TAIL);
             (usage::cpu_ms(pid), self.feed_cpu_ms())
         };

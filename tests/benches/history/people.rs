@@ -21,10 +21,10 @@ impl Subject {
     }
 
     /// The subject, if any, of contact `n` out of `total`, given `per_subject` contacts for each.
-    pub fn at(n: u64, total: u64, each: u64, cdrs: u64) -> Option<Self> {
+    pub fn at(n: u64, total: u64, per_subject: u64, cdrs: u64) -> Option<Self> {
         let count = Self::count(cdrs);
-        let stride = total / (count * each);
-        (n.is_multiple_of(stride) && n / stride < count * each).then_some(Self(n / stride % count))
+        let stride = total / (count * per_subject);
+        (n.is_multiple_of(stride) && n / stride < count * per_subject).then_some(Self(n / stride % count))
     }
 
     pub fn number(self) -> String {
@@ -44,7 +44,7 @@ impl Subject {
 }
 
 /// A reproducible random number below `limit`.
-pub fn draw(key: impl Hash, limit: u64) -> u64 {
+pub fn random_below(key: impl Hash, limit: u64) -> u64 {
     let mut hasher = DefaultHasher::new();
     key.hash(&mut hasher);
     hasher.finish() % limit
@@ -58,7 +58,7 @@ pub fn number(period: u8, caller: u64) -> String {
 /// A sentence with a skewed word distribution and a ticket number.
 pub fn sentence(seed: u64, length: u64) -> String {
     let vocabulary: Vec<&str> = WORDS.split(' ').collect();
-    let word = |at: u64| vocabulary[draw((at, seed, 0), 1 + draw((seed, at), vocabulary.len() as u64)) as usize];
+    let word = |index: u64| vocabulary[random_below((index, seed, 0), 1 + random_below((seed, index), vocabulary.len() as u64)) as usize];
     let words: Vec<&str> = (0..length).map(word).collect();
-    format!("{}, ticket T{}.", words.join(" "), draw(seed, 1_000_000))
+    format!("{}, ticket T{}.", words.join(" "), random_below(seed, 1_000_000))
 }

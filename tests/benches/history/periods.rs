@@ -10,7 +10,7 @@ pub const CDRS: u64 = 300_000;
 /// The period that is applied. A period's number is the fourth byte of its ids, and appears in octal in its phone
 /// numbers.
 pub const LATEST: u8 = 0o76;
-const QUARTER_MS: u64 = 900_000;
+const QUARTER_HOUR_MS: u64 = 900_000;
 /// The MessagePack marker for 64-bit integers, which covers all ids and timestamps.
 const UINT64: u8 = 0xcf;
 
@@ -94,7 +94,7 @@ fn rewrite(period: u8, bytes: &mut [u8]) -> bool {
 
 /// A period's age, in whole statistics intervals so that no two periods share one.
 fn age_ms(period: u8) -> i64 {
-    i64::from(LATEST - period) * (span_ms(CDRS).next_multiple_of(QUARTER_MS) + QUARTER_MS) as i64
+    i64::from(LATEST - period) * (span_ms(CDRS).next_multiple_of(QUARTER_HOUR_MS) + QUARTER_HOUR_MS) as i64
 }
 
 fn shift(bytes: &mut [u8], by_ms: i64) {

@@ -37,9 +37,9 @@ pub fn calls_of_number(node: &Node, subject: Subject) {
 /// Returns once the subject's rows are deleted.
 pub fn erase(node: &Node, subject: Subject) {
     let response = node.api.post("/v1/erasures", &json!({"number": subject.number(), "sure": true}));
-    let (mut erasure, began) = (response.expect("a response").json, Instant::now());
+    let (mut erasure, started) = (response.expect("a response").json, Instant::now());
     while erasure["gone_at"].is_null() {
-        assert!(erasure["id"].is_string() && began.elapsed() < TIMEOUT, "{erasure}");
+        assert!(erasure["id"].is_string() && started.elapsed() < TIMEOUT, "{erasure}");
         std::thread::sleep(Duration::from_millis(20));
         erasure = node.get("/v1/erasures")[0].take();
     }
@@ -128,8 +128,8 @@ fn count_calls(node: &Node, filter: &str) -> u64 {
     }
 }
 
-fn count_hits(node: &Node, words: &str, kind: &str) -> u64 {
-    let result = node.get(&format!("/v1/search?q={words}"));
+fn count_hits(node: &Node, query: &str, kind: &str) -> u64 {
+    let result = node.get(&format!("/v1/search?q={query}"));
     assert_eq!(result["indexed"], true, "{result}");
     result["hits"].as_array().expect("hits").iter().filter(|hit| hit["kind"] == kind).count() as u64
 }

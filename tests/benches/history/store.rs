@@ -9,7 +9,7 @@ use strowger_cluster::copy::{CopyPosition, RowsWriter};
 use strowger_cluster::identity;
 use strowger_cluster::log_copy::LogEntry;
 use strowger_cluster::offline::{self, BootstrapSource, RawStore, Replay};
-use strowger_engine::ExchangeMachine;
+use strowger_engine::PbxMachine;
 use strowger_model::command::codec::{decode_command, decode_reply, encode_command};
 use strowger_model::command::{Command, Reply, SiteApply};
 use strowger_model::ports::{EntryMeta, Machine, Proposal, RequestId, Row, Rows, RowsRead, Table};
@@ -19,7 +19,7 @@ use strowger_tests::cluster::Cluster;
 use crate::{SITE, periods, traffic};
 
 /// Cache lifetime. The history in an older store would no longer end at the present.
-const CACHED_FOR: Duration = Duration::from_secs(24 * 3_600);
+const CACHE_TTL: Duration = Duration::from_secs(24 * 3_600);
 /// Older events are never written, since retention would have deleted them by the end of the run.
 const EVENTS_MS: u64 = 20 * 3_600_000;
 const ENTRIES_PER_WRITE: u64 = 64;
@@ -29,15 +29,15 @@ pub fn cached(stores: &Path, cdrs: u64) -> PathBuf {
     let data = stores.join(cdrs.to_string());
     // The identity is written last.
     let built = data.join("identity").metadata().and_then(|file| file.modified());
-    if !built.is_ok_and(|at| at.elapsed().is_ok_and(|age| age < CACHED_FOR)) {
+    if !built.is_ok_and(|at| at.elapsed().is_ok_and(|age| age < CACHE_TTL)) {
         for stale in [&backfilled(&data), &data] {
             if stale.exists() {
                 std::fs::remove_dir_all(stale).expect("writable");
             }
         }
-        let (site, began) = (compile_site(), Instant::now());
+        let (site, started) = (compile_site(), Instant::now());
         build(&data, site, cdrs);
-        eprintln!("{cdrs} CDRs written in {:.1?}", began.elapsed());
+        eprintln!("{cdrs} CDRs written in {:.1?}", started.elapsed());
     }
     data
 }
@@ -53,8 +53,8 @@ fn compile_site() -> SiteApply {
     cluster.stop();
     let store = RawStore::open(&cluster.node_file(1).with_file_name("data")).expect("a stopped node");
     let state = SharedState::default();
-    let machine = ExchangeMachine::new(state.clone(), Box::new(NoWakes));
-    Replay::stopped(&store, Box::new(machine)).load().expect("readable");
+    let machine = PbxMachine::new(state.clone(), Box::new(NoWakes));
+    Replay::from_stopped_node(&store, Box::new(machine)).load().expect("readable");
     let row = state.read().first_site().cloned().expect("a site");
     SiteApply { site: Arc::clone(&row.site), text: row.text.clone(), base: 0, secrets: Vec::new(), times: Vec::new() }
 }
@@ -63,7 +63,7 @@ fn build(data: &Path, site: SiteApply, cdrs: u64) {
     std::fs::create_dir_all(data).expect("writable");
     let (state, now) = (SharedState::default(), jiff::Timestamp::now().as_millisecond() as u64);
     let machine = HistoryMachine {
-        machine: ExchangeMachine::new(state.clone(), Box::new(NoWakes)),
+        machine: PbxMachine::new(state.clone(), Box::new(NoWakes)),
         events_from: now - EVENTS_MS,
         earlier: periods::earlier(cdrs),
     };
@@ -77,14 +77,14 @@ fn build(data: &Path, site: SiteApply, cdrs: u64) {
     };
     traffic::run(&mut log, site, cdrs);
     log.replay.commit().expect("disk space");
-    let taken = CopyPosition { term: 1, leader: 1, index: log.index };
+    let position = CopyPosition { term: 1, leader: 1, index: log.index };
     drop(log);
     // The rows are in place, so restoring an empty file adds only the Raft state and the identity.
     let rows = data.join("rows");
     RowsWriter::create(&rows).and_then(RowsWriter::finish).expect("writable");
     let identity = identity::new("history", 1, ([127, 0, 0, 1], 7400).into()).expect("valid");
-    let first = [encode_command(&Command::Refounded)];
-    let source = BootstrapSource { identity: &identity, rows: &rows, taken, added: &[], first: &first };
+    let first = [encode_command(&Command::Restored)];
+    let source = BootstrapSource { identity: &identity, rows: &rows, position, added: &[], initial_commands: &first };
     offline::bootstrap_from(data, &source, |_, _, value| Some(value), |_| Ok(())).expect("bootstrapped");
     std::fs::remove_file(rows).expect("writable");
 }
@@ -127,7 +127,7 @@ impl WakeSink for NoWakes {
 }
 
 struct HistoryMachine {
-    machine: ExchangeMachine,
+    machine: PbxMachine,
     events_from: u64,
     earlier: Range<u8>,
 }

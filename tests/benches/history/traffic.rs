@@ -14,7 +14,7 @@ use strowger_model::crm::Profile;
 use strowger_model::ids::NodeId;
 use strowger_model::limits::IMPORT_ROWS;
 
-use crate::people::{self, BILLING_ABANDONERS, CALLS_PER_SUBJECT, Subject, draw, sentence};
+use crate::people::{self, BILLING_ABANDONERS, CALLS_PER_SUBJECT, Subject, random_below, sentence};
 use crate::periods::{self, LATEST};
 use crate::store::Log;
 
@@ -23,15 +23,15 @@ const LEVEL: u32 = 2;
 const TENANT: &str = "history";
 const ADDRESS: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
 /// With `BATCH_MS`, 8,640 calls a day.
-const WAVE_CALLS: u64 = 40;
-const WAVE_MS: u64 = 400_000;
+const BATCH_CALLS: u64 = 40;
+const BATCH_MS: u64 = 400_000;
 const BILLING: &str = "4003";
 const NUMBERS: [&str; 4] = ["4001", "4001", "4002", BILLING];
 const OUTCOMES: [&str; 3] = ["order", "complaint", "question"];
 
 /// The time span covered by `cdrs` calls.
 pub fn span_ms(cdrs: u64) -> u64 {
-    cdrs.div_ceil(WAVE_CALLS) * WAVE_MS
+    cdrs.div_ceil(BATCH_CALLS) * BATCH_MS
 }
 
 pub fn run(log: &mut Log, site: SiteApply, cdrs: u64) {
@@ -43,18 +43,18 @@ pub fn run(log: &mut Log, site: SiteApply, cdrs: u64) {
         level: LEVEL,
         witness: false,
     }]);
-    log.commit([Command::Raise { level: LEVEL }]);
+    log.commit([Command::RaiseLevel { level: LEVEL }]);
     log.commit([Command::SiteApply(site)]);
     let earlier = periods::earlier(cdrs);
     let cdrs = cdrs.min(periods::CDRS);
     for period in earlier.chain([LATEST]) {
         import_customers(log, period, cdrs / 30);
     }
-    for first in (0..cdrs).step_by(WAVE_CALLS as usize) {
-        let (last, next_wave) = (cdrs.min(first + WAVE_CALLS), log.now + WAVE_MS);
+    for first in (0..cdrs).step_by(BATCH_CALLS as usize) {
+        let (last, next_batch_at) = (cdrs.min(first + BATCH_CALLS), log.now + BATCH_MS);
         chats(log, first / 10..last / 10, cdrs);
         calls(log, first..last, cdrs);
-        log.now = next_wave;
+        log.now = next_batch_at;
         log.commit([Command::Tick]);
         let state = log.state.read();
         assert!(state.conversations.is_empty(), "all chats are closed");
@@ -90,18 +90,18 @@ fn import_customers(log: &mut Log, period: u8, total: u64) {
     }
 }
 
-fn calls(log: &mut Log, wave: Range<u64>, cdrs: u64) {
+fn calls(log: &mut Log, batch: Range<u64>, cdrs: u64) {
     let epoch = log.state.read().addresses.get(&ADDRESS).expect("a service address").epoch;
     let mut abandons = Vec::new();
-    log.commit(wave.clone().map(|n| {
+    log.commit(batch.clone().map(|n| {
         let subject = Subject::at(n, cdrs, CALLS_PER_SUBJECT, cdrs);
-        let from = subject.map_or_else(|| people::number(LATEST, draw((n, "caller"), cdrs / 3)), Subject::number);
+        let from = subject.map_or_else(|| people::number(LATEST, random_below((n, "caller"), cdrs / 3)), Subject::number);
         let is_planted = subject.is_some_and(|subject| subject.0 < BILLING_ABANDONERS);
-        let to = if is_planted { BILLING } else { NUMBERS[draw((n, "queue"), 4) as usize] };
-        abandons.push(is_planted || to != BILLING && draw((n, "abandons"), 12) == 0);
+        let to = if is_planted { BILLING } else { NUMBERS[random_below((n, "queue"), 4) as usize] };
+        abandons.push(is_planted || to != BILLING && random_below((n, "abandons"), 12) == 0);
         arrival(n, &from, to, epoch)
     }));
-    log.now += 2_000 + draw((wave.start, "wait"), 28_000);
+    log.now += 2_000 + random_below((batch.start, "wait"), 28_000);
     let mut abandons = abandons.into_iter();
     for_each_call(log, |call| {
         if abandons.next()? {
@@ -110,9 +110,9 @@ fn calls(log: &mut Log, wave: Range<u64>, cdrs: u64) {
         // The agent answers first.
         Some(observed(call, call.legs.iter().rev().map(|leg| answered(leg.id))))
     });
-    log.now += 30_000 + draw((wave.start, "talk"), 240_000);
+    log.now += 30_000 + random_below((batch.start, "talk"), 240_000);
     for_each_call(log, |call| {
-        let choice = draw(call.id, 6);
+        let choice = random_below(call.id, 6);
         let action = Action::Outcome {
             call: call.id,
             agent: None,
@@ -139,14 +139,14 @@ fn arrival(n: u64, from: &str, to: &str, epoch: u32) -> Command {
             hidden: false,
         },
         to: to.to_owned(),
-        sip_call_id: format!("{:016x}@127.0.0.50", draw(n, u64::MAX)),
+        sip_call_id: format!("{:016x}@127.0.0.50", random_below(n, u64::MAX)),
         remote: Some(format!("sip:{from}@127.0.0.50")),
         called: None,
         checkpoint: None,
         replaces: None,
-        known_as: Vec::new(),
+        external_numbers: Vec::new(),
         data: Default::default(),
-        is_stranger: false,
+        is_guest: false,
         received_at: None,
         source: None,
         ack: Default::default(),
@@ -166,17 +166,17 @@ fn observed(call: &CallRow, observations: impl Iterator<Item = Observation>) -> 
     Command::CallObserved { call: call.id, epoch: call.epoch, observations: observations.collect() }
 }
 
-fn chats(log: &mut Log, wave: Range<u64>, cdrs: u64) {
-    log.commit(wave.map(|n| {
+fn chats(log: &mut Log, batch: Range<u64>, cdrs: u64) {
+    log.commit(batch.map(|n| {
         let subject = Subject::at(n, cdrs / 10, 1, cdrs);
         let rare_word = subject.map(Subject::rare_word).unwrap_or_default();
         conversation(ConversationChange::Receive(InboundMessage {
             account: "chat:web".into(),
             from: ConversationParty {
-                address: format!("visitor-{:016x}", draw(n, u64::MAX)),
+                address: format!("visitor-{:016x}", random_below(n, u64::MAX)),
                 name: format!("Ben{}", n % 997),
                 claimed: subject
-                    .map_or_else(|| people::number(LATEST, draw((n, "visitor"), cdrs / 3)), Subject::number),
+                    .map_or_else(|| people::number(LATEST, random_below((n, "visitor"), cdrs / 3)), Subject::number),
             },
             content: MessageContent::text(format!("{} {rare_word}", sentence(n, 30))),
             ..InboundMessage::default()
@@ -195,7 +195,7 @@ fn handle_chat(row: &ConversationRow) -> [Command; 3] {
         dedup: None,
     };
     let close =
-        ConversationAction::Close { outcome: Some(OUTCOMES[draw(row.id, 3) as usize].to_owned()), note: String::new() };
+        ConversationAction::Close { outcome: Some(OUTCOMES[random_below(row.id, 3) as usize].to_owned()), note: String::new() };
     [ConversationAction::Accept, reply, close]
         .map(|action| conversation(ConversationChange::Act { id: row.id, agent: Some(agent.clone()), action }))
 }

@@ -34,5 +34,5 @@ pub fn document(input: &[u8]) {
     let parsed = Element::parse(written.as_bytes()).expect("well-formed");
     assert!(parsed.children.is_empty(), "{written:?}");
     assert_eq!(parsed.text.chars().count(), text.chars().count());
-    assert!(parsed.text.chars().zip(text.chars()).all(|(read, given)| read == given || read == '\u{fffd}'));
+    assert!(parsed.text.chars().zip(text.chars()).all(|(read, original)| read == original || read == '\u{fffd}'));
 }

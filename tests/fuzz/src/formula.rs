@@ -15,7 +15,7 @@ pub fn evaluation(input: &[u8]) {
     };
     let clock = ZonedClock::utc(TimeMs(1_800_000_000_000));
     black_box((formula.check_condition(&Sample), formula.references(), formula.explain(&Sample, &clock)));
-    assert_eq!(formula.matches(&Sample, &clock), formula.eval(&Sample, &clock) == Value::YesNo(true));
+    assert_eq!(formula.matches(&Sample, &clock), formula.eval(&Sample, &clock) == Value::Bool(true));
 }
 
 impl FormulaSource for Sample {
@@ -32,14 +32,14 @@ impl FormulaSource for Sample {
         Date::parse("2024-02-29")
     }
 
-    fn for_each_record(&self, _kind: &str, most: usize, take: &mut dyn FnMut(&dyn FormulaSource)) {
-        (0..most.min(2)).for_each(|_| take(self));
+    fn for_each_record(&self, _kind: &str, max: usize, visit: &mut dyn FnMut(&dyn FormulaSource)) {
+        (0..max.min(2)).for_each(|_| visit(self));
     }
 }
 
 impl FormulaSchema for Sample {
     fn fields(&self, _kind: Option<&str>) -> Option<BTreeMap<String, Type>> {
-        let fields = [("price", Type::Number), ("name", Type::Text), ("day", Type::Date), ("tags", Type::Texts)];
+        let fields = [("price", Type::Number), ("name", Type::Text), ("day", Type::Date), ("tags", Type::List)];
         Some(fields.map(|(name, kind)| (name.to_owned(), kind)).into())
     }
 

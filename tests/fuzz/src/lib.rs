@@ -60,9 +60,9 @@ mod tests {
     #[test]
     fn corpus_passes() {
         for (name, target) in super::TARGETS {
-            let folder = format!("{}/corpus/{name}", env!("CARGO_MANIFEST_DIR"));
-            let files: Vec<_> = std::fs::read_dir(&folder).expect(&folder).flatten().collect();
-            assert!(!files.is_empty(), "{folder}");
+            let dir = format!("{}/corpus/{name}", env!("CARGO_MANIFEST_DIR"));
+            let files: Vec<_> = std::fs::read_dir(&dir).expect(&dir).flatten().collect();
+            assert!(!files.is_empty(), "{dir}");
             for file in files {
                 let input = std::fs::read(file.path()).expect("readable");
                 assert!(std::panic::catch_unwind(|| target(&input)).is_ok(), "{}", file.path().display());

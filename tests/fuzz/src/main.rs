@@ -7,8 +7,8 @@ use std::sync::LazyLock;
 use strowger_fuzz::{TARGETS, Target};
 
 static SELECTED: LazyLock<Target> = LazyLock::new(|| {
-    let wanted = std::env::var("FUZZ_TARGET").unwrap_or_default();
-    let target = TARGETS.iter().find(|(name, _)| *name == wanted);
+    let selected = std::env::var("FUZZ_TARGET").unwrap_or_default();
+    let target = TARGETS.iter().find(|(name, _)| *name == selected);
     target.expect("FUZZ_TARGET names a corpus directory").1
 });
 

@@ -40,19 +40,19 @@ pub fn negotiation(input: &[u8]) {
         ip: [192, 0, 2, 1].into(),
         port: 20_000,
         codecs: vec![Codec::Opus, Codec::G722, Codec::Pcma, Codec::Pcmu],
-        events: true,
+        telephone_events: true,
         direction: Direction::SendRecv,
         session: 1,
         previous: None,
         fax: None,
-        protection: SrtpPolicy::Off,
-        web: None,
+        srtp_policy: SrtpPolicy::Off,
+        webrtc: None,
     };
     let browser = WebRtcAttributes::new("name".to_owned(), "p".repeat(22), [1; 32]);
     for mut local in [
-        LocalMedia { protection: SrtpPolicy::Wanted(LocalSrtpKeys::draw()), ..plain.clone() },
+        LocalMedia { srtp_policy: SrtpPolicy::Optional(LocalSrtpKeys::generate()), ..plain.clone() },
         LocalMedia { fax: Some(T38Params::default()), ..plain.clone() },
-        LocalMedia { web: Some(browser), ..plain.clone() },
+        LocalMedia { webrtc: Some(browser), ..plain.clone() },
         plain,
     ] {
         if let Ok(answered) = sdp::answer(&text, &local) {

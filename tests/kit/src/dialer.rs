@@ -19,7 +19,7 @@ use strowger_model::site::{CampaignSpec, DiallingMode, ExtensionSpec};
 use strowger_model::time::TimeMs;
 use strowger_state::{State, Wake};
 
-use crate::world::{BEGIN, World, agent_spec, answered, ended, site, tenant};
+use crate::world::{START_MS, World, agent_spec, answered, ended, site, tenant};
 
 pub const MINUTE: u64 = 60_000;
 /// The interval of the queue actor's pacer.
@@ -28,25 +28,25 @@ const WRAP_MS: u64 = 15_000;
 /// The time that a phone takes to auto-answer or to hang up.
 const PHONE_MS: u64 = 100;
 /// The end of the first compliance period.
-const PERIOD_END: u64 = (BEGIN / DAY_MS + 30) * DAY_MS;
+const PERIOD_END: u64 = (START_MS / DAY_MS + 30) * DAY_MS;
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Event {
     Answer,
     /// Checks for abandonment two seconds after the callee answers.
-    Judge,
+    CheckAbandoned,
     End(u16),
     /// The far end confirms a CANCEL or BYE.
     Release,
     /// Marks a conversation whose end is scheduled.
-    Talk,
+    Conversation,
 }
 
 pub struct Simulation {
     world: World,
     campaigns: Vec<CampaignName>,
     agents: u32,
-    random: u64,
+    rng_state: u64,
     events: BTreeSet<(u64, CallId, LegId, Event)>,
     handled: BTreeMap<CallId, BTreeSet<(LegId, Event)>>,
     leads: u64,
@@ -94,22 +94,22 @@ impl Simulation {
         let mut spec = CampaignSpec {
             queue: Some("support".into()),
             hours: "always".into(),
-            pace: DiallingMode::Predictive,
+            dialling_mode: DiallingMode::Predictive,
             wrap_ms: WRAP_MS,
             pause_ms: 5 * MINUTE,
             calls_per_customer: 3,
             ..CampaignSpec::default()
         };
         spec.dialer.abandon_max_percent = limit_percent;
-        if let Some((pace, weight)) = second {
+        if let Some((mode, weight)) = second {
             site.records
                 .campaigns
-                .insert("second".into(), CampaignSpec { pace, weight: Some(weight), place: 1, ..spec.clone() });
+                .insert("second".into(), CampaignSpec { dialling_mode: mode, weight: Some(weight), position: 1, ..spec.clone() });
         }
         site.records.campaigns.insert(campaign().1, spec);
         let campaigns = site.records.campaigns.keys().cloned().collect();
         site.hours.insert("always".into(), HoursSpec::default());
-        let until = TimeMs(BEGIN + 60 * DAY_MS);
+        let until = TimeMs(START_MS + 60 * DAY_MS);
         let mut world = World::new();
         world.check_every = 0;
         let reply = world.propose(Command::SiteApply(SiteApply {
@@ -117,14 +117,14 @@ impl Simulation {
             text: String::new(),
             base: 1,
             secrets: Vec::new(),
-            times: vec![OpenTimes { name: "always".into(), until, open: vec![(TimeMs(BEGIN), until)] }],
+            times: vec![OpenTimes { name: "always".into(), until, open: vec![(TimeMs(START_MS), until)] }],
         }));
         assert_eq!(reply, Reply::Site { version: 2 });
         Self {
             world,
             campaigns,
             agents,
-            random: seed,
+            rng_state: seed,
             events: BTreeSet::new(),
             handled: BTreeMap::new(),
             leads: 0,
@@ -142,12 +142,12 @@ impl Simulation {
     pub fn run(&mut self, minutes: u64) {
         for minute in 1..=minutes {
             for _ in 0..MINUTE / TICK_MS {
-                self.pace();
+                self.run_pacing();
                 self.advance(TICK_MS);
             }
             self.world.log.clear();
             if minute.is_multiple_of(60) {
-                self.world.copy.rows.truncate(&[Table::Cdr, Table::CdrByCall, Table::Event]);
+                self.world.replica.rows.truncate(&[Table::Cdr, Table::CdrByCall, Table::Event]);
             }
         }
         assert_eq!(self.world.state(State::check_invariants), Vec::<String>::new());
@@ -156,18 +156,18 @@ impl Simulation {
     /// Dials with a disturbance every minute. The period ends after three quarters of the time.
     pub fn run_disturbed(&mut self, minutes: u64, is_greedy: bool) {
         self.is_greedy = is_greedy;
-        self.pace();
+        self.run_pacing();
         self.advance(30 * MINUTE);
         self.world.now = PERIOD_END - minutes * MINUTE * 3 / 4;
         self.world.propose(Command::Tick);
         for _ in 0..minutes {
             self.disturb();
             self.run(1);
-            for day in
-                read_compliance(&self.world.copy.rows, &campaign()).chunk_by(|one, next| one.period == next.period)
+            for period in
+                read_compliance(&self.world.replica.rows, &campaign()).chunk_by(|compliance, next| compliance.period == next.period)
             {
-                let answered: u64 = day.iter().map(|day| day.answered).sum();
-                let abandoned: u64 = day.iter().map(|day| day.abandoned).sum();
+                let answered: u64 = period.iter().map(|day| day.answered).sum();
+                let abandoned: u64 = period.iter().map(|day| day.abandoned).sum();
                 self.peak_percent = self.peak_percent.max(100.0 * abandoned as f64 / answered.max(1) as f64);
             }
         }
@@ -177,7 +177,7 @@ impl Simulation {
     pub fn occupancy_percent(&self) -> f64 {
         let now = self.world.now;
         let busy: u64 = self.work.iter().map(|(from, to)| now.min(*to) - from).sum();
-        100.0 * busy as f64 / ((now - BEGIN) * u64::from(self.agents)) as f64
+        100.0 * busy as f64 / ((now - START_MS) * u64::from(self.agents)) as f64
     }
 
     /// Today's dials of each campaign.
@@ -226,7 +226,7 @@ impl Simulation {
         }
     }
 
-    fn pace(&mut self) {
+    fn run_pacing(&mut self) {
         let keys: Vec<_> = self.campaigns.iter().map(|name| (tenant(), name.clone())).collect();
         for key in &keys {
             if self.world.state(|state| state.campaigns.get(key).is_none_or(|row| row.counts.due < 100)) {
@@ -240,11 +240,11 @@ impl Simulation {
 
     fn pace_campaign(&mut self, key: &TenantKey<CampaignName>) {
         let now = TimeMs(self.world.now);
-        if let Some(mut pace) = self.world.state(|state| state.plan_pace(key, now)) {
+        if let Some(mut plan) = self.world.state(|state| state.plan_pacing(key, now)) {
             if self.is_greedy {
-                pace.surplus = usize::MAX;
+                plan.surplus = usize::MAX;
             }
-            self.propose(TaskChange::Pace(pace));
+            self.propose(TaskChange::Pacing(plan));
         }
     }
 
@@ -256,12 +256,12 @@ impl Simulation {
             due: None,
             case: None,
             agent: None,
-            why: String::new(),
+            reason: String::new(),
             data: Default::default(),
         };
         let tasks = (self.leads..).take(TASKS_PER_COMMAND).map(lead).collect();
         self.leads += TASKS_PER_COMMAND as u64;
-        self.propose(TaskChange::List(TaskBatch { campaign: name.clone(), tasks, round: None, skip_reached: false }));
+        self.propose(TaskChange::List(TaskBatch { campaign: name.clone(), tasks, scan: None, skip_reached: false }));
     }
 
     fn propose(&mut self, change: TaskChange) {
@@ -287,31 +287,31 @@ impl Simulation {
 
     /// Schedules the phones' reactions to the calls that have changed.
     fn react(&mut self) {
-        let shared = self.world.copy.state.clone();
+        let shared = self.world.replica.state.clone();
         let state = shared.read();
-        for wake in self.world.copy.wakes.take() {
+        for wake in self.world.replica.wakes.take() {
             let Wake::Call(id) = wake else { continue };
             let Some(call) = state.calls.get(&id) else {
                 self.handled.remove(&id);
                 continue;
             };
             for leg in call.legs.iter().filter(|leg| leg.is_live()) {
-                let need = match leg.want {
+                let pending = match leg.desired {
                     DesiredLegState::End(_) => Event::Release,
                     _ if leg.answered_at.is_none() => Event::Answer,
-                    _ if call.answered_at.is_some() && State::trunk_of(call, leg).is_some() => Event::Talk,
+                    _ if call.answered_at.is_some() && State::trunk_of(call, leg).is_some() => Event::Conversation,
                     _ => continue,
                 };
-                if self.handled.entry(id).or_default().insert((leg.id, need)) {
-                    let (after_ms, event) = self.reaction(call, leg, need);
+                if self.handled.entry(id).or_default().insert((leg.id, pending)) {
+                    let (after_ms, event) = self.reaction(call, leg, pending);
                     self.events.insert((self.world.now + after_ms, id, leg.id, event));
                 }
             }
         }
     }
 
-    fn reaction(&mut self, call: &CallRow, leg: &LegRow, need: Event) -> (u64, Event) {
-        match (need, &leg.role) {
+    fn reaction(&mut self, call: &CallRow, leg: &LegRow, pending: Event) -> (u64, Event) {
+        match (pending, &leg.role) {
             (Event::Answer, LegRole::Trunk(..)) => {
                 let task = call.task.as_ref().expect("a campaign call");
                 assert!(task.has_agent() || !self.abandoned_numbers.contains(&task.number), "a redial needs an agent");
@@ -322,7 +322,7 @@ impl Simulation {
                 }
             }
             (Event::Answer, _) => (self.pickup_ms, Event::Answer),
-            (Event::Talk, _) => {
+            (Event::Conversation, _) => {
                 // Lognormal, with mean and standard deviation 120 s.
                 let variance = 2f64.ln();
                 let normal = (-2.0 * self.uniform().ln()).sqrt() * (std::f64::consts::TAU * self.uniform()).cos();
@@ -338,19 +338,19 @@ impl Simulation {
         let role =
             self.world.state(|state| Some(state.calls.get(&id)?.leg(leg).filter(|leg| leg.is_live())?.role.clone()));
         let observation = match event {
-            Event::Judge => return self.judge(id, leg),
+            Event::CheckAbandoned => return self.check_abandoned(id, leg),
             _ if role.is_none() => return,
             Event::Answer => answered(leg),
             Event::End(status) => ended(leg, Cause::from_status(status)),
-            Event::Release | Event::Talk => ended(leg, Cause::NORMAL),
+            Event::Release | Event::Conversation => ended(leg, Cause::NORMAL),
         };
         if event == Event::Answer && matches!(role, Some(LegRole::Trunk(..))) {
-            self.events.insert((self.world.now + 2_000, id, leg, Event::Judge));
+            self.events.insert((self.world.now + 2_000, id, leg, Event::CheckAbandoned));
         }
         self.world.observe(id, vec![observation]);
     }
 
-    fn judge(&mut self, id: CallId, leg: LegId) {
+    fn check_abandoned(&mut self, id: CallId, leg: LegId) {
         let call = self.world.row(id);
         let audio = call.steady_audio(call.leg(leg).expect("the callee"));
         let period = &mut self.periods[usize::from(self.world.now - 2_000 >= PERIOD_END)];
@@ -366,8 +366,8 @@ impl Simulation {
 
     /// SplitMix64, scaled to between 0 and 1.
     fn uniform(&mut self) -> f64 {
-        self.random = self.random.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mut bits = (self.random ^ (self.random >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
+        self.rng_state = self.rng_state.wrapping_add(0x9e37_79b9_7f4a_7c15);
+        let mut bits = (self.rng_state ^ (self.rng_state >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
         bits = (bits ^ (bits >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
         (((bits ^ (bits >> 31)) >> 12) as f64 + 0.5) / (1u64 << 52) as f64
     }

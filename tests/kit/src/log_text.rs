@@ -29,8 +29,8 @@ pub(crate) fn capture(meta: EntryMeta, batch: &[Proposal]) {
 
 pub fn parse(line: &str) -> (EntryMeta, Vec<Proposal>) {
     let number = |text: &str| text.parse::<u64>().expect("a number");
-    let words: Vec<&str> = line.split(' ').collect();
-    let ["entry", index, stamp, proposals @ ..] = words.as_slice() else {
+    let fields: Vec<&str> = line.split(' ').collect();
+    let ["entry", index, stamp, proposals @ ..] = fields.as_slice() else {
         panic!("not a log entry: {line}");
     };
     let batch = proposals.chunks(2).map(|pair| {

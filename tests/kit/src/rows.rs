@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
-use strowger_engine::ExchangeMachine;
+use strowger_engine::PbxMachine;
 use strowger_model::encoding::decode_row;
 use strowger_model::operations::event_types;
 use strowger_model::ports::{EntryMeta, Machine, Proposal, Row, Rows, RowsRead, Table};
@@ -25,7 +25,7 @@ impl MemRows {
     }
 
     /// Deletes a row, bypassing the state machine.
-    pub fn lose(&mut self, table: Table, key: &[u8]) {
+    pub fn remove(&mut self, table: Table, key: &[u8]) {
         self.0.remove(&(table, key.to_vec()));
     }
 }
@@ -39,7 +39,7 @@ impl RowsRead for MemRows {
         let from = (table, after.unwrap_or(prefix).to_vec());
         self.0
             .range(from..)
-            .take_while(|((of, key), _)| *of == table && key.starts_with(prefix))
+            .take_while(|((row_table, key), _)| *row_table == table && key.starts_with(prefix))
             .filter(|((_, key), _)| after.is_none_or(|after| key.as_slice() > after))
             .take(limit)
             .map(|((_, key), value)| (key.clone(), value.clone()))
@@ -68,10 +68,10 @@ impl RowsRead for Overlay<'_> {
         let base = self.base.scan(table, prefix, after, limit.saturating_add(self.writes.len()));
         let mut merged: BTreeMap<Vec<u8>, Vec<u8>> = base.into_iter().collect();
         let from = (table, after.unwrap_or(prefix).to_vec());
-        for ((of, key), value) in self.writes.range(from..) {
-            let wanted = *of == table && key.starts_with(prefix) && after.is_none_or(|after| key.as_slice() > after);
+        for ((row_table, key), value) in self.writes.range(from..) {
+            let in_range = *row_table == table && key.starts_with(prefix) && after.is_none_or(|after| key.as_slice() > after);
             match value {
-                _ if !wanted => {}
+                _ if !in_range => {}
                 Some(value) => drop(merged.insert(key.clone(), value.clone())),
                 None => drop(merged.remove(key)),
             }
@@ -85,7 +85,7 @@ impl Rows for Overlay<'_> {
         if table == Table::Event
             && let Some(event) = decode_row(&value)
         {
-            assert!(event_types::describes(&event), "update EVENT_TYPES: {event:?}");
+            assert!(event_types::is_catalogued(&event), "update EVENT_TYPES: {event:?}");
         }
         self.writes.insert((table, key.to_vec()), Some(value));
     }
@@ -102,50 +102,50 @@ impl Rows for Overlay<'_> {
 
 /// Buffers wake-ups until they are taken.
 #[derive(Clone, Default)]
-pub struct Recorder(Arc<Mutex<Vec<Wake>>>);
+pub struct WakeRecorder(Arc<Mutex<Vec<Wake>>>);
 
-impl Recorder {
+impl WakeRecorder {
     /// Drains the buffered wake-ups.
     pub fn take(&self) -> Vec<Wake> {
         std::mem::take(&mut *self.0.lock().expect("lock not poisoned"))
     }
 }
 
-impl WakeSink for Recorder {
+impl WakeSink for WakeRecorder {
     fn wake(&mut self, wakes: Vec<Wake>) {
-        let mut kept = self.0.lock().expect("lock not poisoned");
-        kept.extend(wakes);
+        let mut buffered = self.0.lock().expect("lock not poisoned");
+        buffered.extend(wakes);
     }
 }
 
 /// One node's state machine and its rows.
-pub struct Copy {
-    pub machine: ExchangeMachine,
+pub struct Replica {
+    pub machine: PbxMachine,
     pub state: SharedState,
     pub rows: MemRows,
-    pub wakes: Recorder,
+    pub wakes: WakeRecorder,
 }
 
-impl Default for Copy {
+impl Default for Replica {
     fn default() -> Self {
         Self::new()
     }
 }
 
-impl Copy {
+impl Replica {
     pub fn new() -> Self {
-        let (state, wakes) = (SharedState::default(), Recorder::default());
-        let machine = ExchangeMachine::new(state.clone(), Box::new(wakes.clone()));
+        let (state, wakes) = (SharedState::default(), WakeRecorder::default());
+        let machine = PbxMachine::new(state.clone(), Box::new(wakes.clone()));
         let rows = MemRows::default();
         Self { machine, state, rows, wakes }
     }
 
     /// A replica restored from `rows`, as after a restart or a snapshot install.
     pub fn restored(rows: &MemRows) -> Self {
-        let mut copy = Self::new();
-        copy.machine.restore(rows);
-        copy.rows = rows.clone();
-        copy
+        let mut replica = Self::new();
+        replica.machine.restore(rows);
+        replica.rows = rows.clone();
+        replica
     }
 
     /// Applies one entry, commits its rows and publishes them.
@@ -170,7 +170,7 @@ impl Copy {
     }
 
     /// A debug dump of the whole state, for comparing replicas.
-    pub fn words(&self) -> String {
+    pub fn dump(&self) -> String {
         format!("{:?}", *self.state.read())
     }
 }

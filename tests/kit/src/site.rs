@@ -35,7 +35,7 @@ pub fn agent_spec(extension: Option<&str>, queues: &[&str], signed_in: bool) -> 
         skills: BTreeMap::new(),
         team: None,
         wrap_ms: None,
-        place: 0,
+        position: 0,
         queues: queues.iter().map(|name| QueueName::from(*name)).collect(),
         signed_in,
         qualify_s: 0,
@@ -43,7 +43,7 @@ pub fn agent_spec(extension: Option<&str>, queues: &[&str], signed_in: bool) -> 
         capacity: Default::default(),
         assume_inbox: false,
         record: None,
-        outside: Default::default(),
+        external: Default::default(),
     }
 }
 
@@ -82,9 +82,9 @@ fn number(target: Target, public: bool, greeting: Option<u8>) -> NumberSpec {
 /// Eight extensions, a static device, two queues, a trunk and five agents: `amy`, `bob`, `cat` and `dan` at 1001 to
 /// 1004, and `eve` at a static contact.
 pub fn site() -> Site {
-    let lines = (1001..=1008).map(|n: u32| (n.to_string(), None));
+    let dynamic = (1001..=1008).map(|n: u32| (n.to_string(), None));
     let fixed = ("1090".to_string(), Some("sip:door@127.0.0.90".to_string()));
-    let extensions = lines.chain([fixed]).map(|(number, contact)| {
+    let extensions = dynamic.chain([fixed]).map(|(number, contact)| {
         (
             Extension::from(number),
             ExtensionSpec { contact, qualify_s: Some(0), calls_out: None, ..ExtensionSpec::default() },
@@ -104,7 +104,7 @@ pub fn site() -> Site {
         music: Some(BlobId([3; 32])),
         tiers: BTreeMap::from([("gold".to_string(), 50), ("vip".to_string(), 100)]),
         service_addresses: (1..=6).map(address).collect(),
-        takeover: FailoverMode::Address,
+        failover: FailoverMode::Address,
         extensions: extensions.collect(),
         imported: BTreeSet::new(),
         numbers: BTreeMap::from([

@@ -17,26 +17,26 @@ use strowger_state::outbound::dialer::next_task_due;
 use strowger_state::{SharedState, State};
 use tokio::sync::watch;
 
-use crate::node::Lived;
+use crate::node::NodeHandle;
 use crate::world::{Event, World};
 
 const DAY_MS: u64 = 86_400_000;
 
 /// Side effects for one incarnation's actors.
 pub struct SimEffects {
-    pub lived: Lived,
+    pub handle: NodeHandle,
     pub state: SharedState,
     pub wakes: WakeHub,
 }
 
 impl Effects for SimEffects {
     fn has_lease(&self) -> bool {
-        let (mut world, node) = (self.lived.sim.world(), self.lived.node);
-        world.life(node, self.lived.life).is_some() && !world.is_frozen(node) && world.has_lease(node)
+        let (mut world, node) = (self.handle.sim.world(), self.handle.node);
+        world.process_mut(node, self.handle.incarnation).is_some() && !world.is_frozen(node) && world.has_lease(node)
     }
 
     fn now(&self) -> TimeMs {
-        TimeMs(self.lived.sim.world().clock(self.lived.node))
+        TimeMs(self.handle.sim.world().clock(self.handle.node))
     }
 
     fn applied(&self) -> watch::Receiver<u64> {
@@ -44,16 +44,16 @@ impl Effects for SimEffects {
     }
 
     fn send(&self, node: NodeId, envelope: &Envelope) {
-        let mut world = self.lived.sim.world();
-        if world.is_open(self.lived.node, node.0) {
-            let delay = world.travel();
-            world.after(delay, Event::Actors(node.0, Box::new(envelope.clone())));
-            self.lived.sim.stirred.notify_one();
+        let mut world = self.handle.sim.world();
+        if world.can_reach(self.handle.node, node.0) {
+            let delay = world.link_delay();
+            world.schedule(delay, Event::Actors(node.0, Box::new(envelope.clone())));
+            self.handle.sim.event_added.notify_one();
         }
     }
 
     fn set_alarm(&self, name: &str, alarm: &Alarm, is_active: bool) {
-        self.lived.sim.world().note(&format!("alarm {alarm:?} of {name}: {is_active}"));
+        self.handle.sim.world().add_trace(&format!("alarm {alarm:?} of {name}: {is_active}"));
     }
 
     /// While faults are active, one probe in ten is lost.
@@ -62,8 +62,8 @@ impl Effects for SimEffects {
         _: Vec<(IpAddr, LegTarget)>,
         _: Option<TenantKey<strowger_model::ids::TrunkName>>,
     ) -> BoxFuture<'_, u16> {
-        let mut world = self.lived.sim.world();
-        let (status, ms) = if !world.calm && world.chance.once_in(100) { (408, 1_500) } else { (200, 5) };
+        let mut world = self.handle.sim.world();
+        let (status, ms) = if !world.is_settling && world.rng.chance_per_mille(100) { (408, 1_500) } else { (200, 5) };
         Box::pin(async move {
             tokio::time::sleep(Duration::from_millis(ms)).await;
             status
@@ -76,9 +76,9 @@ impl Effects for SimEffects {
     }
 
     fn next_task_due(&self, agent: TenantKey<AgentId>, campaigns: Vec<CampaignName>) -> BoxFuture<'_, Option<TimeMs>> {
-        let world = self.lived.sim.world();
+        let world = self.handle.sim.world();
         // No tasks fall due once the faults have stopped, so that the run quiesces.
-        let node = world.nodes.get(&self.lived.node).filter(|_| !world.calm);
+        let node = world.nodes.get(&self.handle.node).filter(|_| !world.is_settling);
         Box::pin(std::future::ready(node.and_then(|node| next_task_due(&node.disk, &agent, &campaigns))))
     }
 
@@ -101,18 +101,18 @@ impl Effects for SimEffects {
 
 impl World {
     /// Delivers a message between actors. A frozen node drops it.
-    pub fn reach_actors(&self, node: u64, envelope: Envelope) {
+    pub fn deliver_to_actors(&self, node: u64, envelope: Envelope) {
         let node = self.nodes.get(&node).filter(|node| !node.frozen);
-        if let Some(host) = node.and_then(|node| node.life.as_ref()?.actors.as_ref()) {
+        if let Some(host) = node.and_then(|node| node.process.as_ref()?.actors.as_ref()) {
             host.receive(envelope);
         }
     }
 
     /// Makes one actor of a node panic.
     pub fn crash_actor(&mut self, node: u64) -> Option<()> {
-        let host = self.nodes.get(&node)?.life.as_ref()?.actors.clone()?;
-        let (id, _) = self.chance.pick(&host.list())?.clone();
-        self.note(&format!("the actor of {} {} panics", id.kind(), id.name()));
+        let host = self.nodes.get(&node)?.process.as_ref()?.actors.clone()?;
+        let (id, _) = self.rng.pick(&host.list())?.clone();
+        self.add_trace(&format!("the actor of {} {} panics", id.kind(), id.name()));
         host.crash(&id).then_some(())
     }
 
@@ -121,7 +121,7 @@ impl World {
     pub fn check_actors(&self, state: &State) -> Option<String> {
         let entities = ActorId::entities(state);
         for (number, node) in &self.nodes {
-            let host = node.life.as_ref()?.actors.as_ref()?;
+            let host = node.process.as_ref()?.actors.as_ref()?;
             let running: Vec<ActorId> = host.list().into_iter().map(|(id, _)| id).collect();
             if !running.iter().eq(entities.iter().filter(|id| id.node(state) == Some(NodeId(*number)))) {
                 return Some(format!("node {number} runs {running:?}"));
@@ -135,7 +135,7 @@ impl World {
                 ActorId::Trunk(trunk) => state.trunks.get(trunk).is_none_or(|row| {
                     row.destinations.values().all(|to| !to.checked || to.reach == TrunkReachability::Up)
                 }),
-                ActorId::Agent(_) => state.failing.is_empty(),
+                ActorId::Agent(_) => state.unreachable_phones.is_empty(),
                 ActorId::Connector(account) => {
                     let connected = self.providers.connected_nodes(&account.1);
                     connected.into_iter().map(NodeId).eq(id.node(state))

@@ -15,8 +15,8 @@ use strowger_model::number::E164;
 use strowger_model::time::TimeMs;
 
 use crate::customers;
-use crate::exchange::{Entry, FromExchange, checkpoint};
-use crate::node::{Lived, Refusal};
+use crate::exchange::{Leg, FromPbx, checkpoint};
+use crate::node::{NodeHandle, RejectedInvite};
 use crate::site;
 use crate::world::{Sim, World};
 
@@ -25,66 +25,66 @@ const TRYING_AFTER: Duration = Duration::from_millis(150);
 
 impl World {
     /// Queues an INVITE for admission at a node incarnation.
-    pub fn admit(&mut self, node: u64, life: u64, far: u64) {
+    pub fn admit(&mut self, node: u64, incarnation: u64, far: u64) {
         if !self.has_lease(node) {
-            return self.reply(node, life, far, FromExchange::Final(503));
+            return self.reply(node, incarnation, far, FromPbx::Final(503));
         }
-        if let Some(own) = self.life(node, life) {
-            own.admitting.insert(far);
+        if let Some(process) = self.process_mut(node, incarnation) {
+            process.admitting.insert(far);
         }
-        self.admissions.push_back((node, life, far));
+        self.admissions.push_back((node, incarnation, far));
     }
 }
 
 /// Spawns a task for each queued admission.
-pub fn begin(sim: &Sim) {
+pub fn spawn_pending(sim: &Sim) {
     loop {
         let next = sim.world().admissions.pop_front();
-        let Some((node, life, far)) = next else {
+        let Some((node, incarnation, far)) = next else {
             return;
         };
-        let lived = Lived { sim: sim.clone(), node, life };
-        tokio::spawn(admit(lived, far));
+        let handle = NodeHandle { sim: sim.clone(), node, incarnation };
+        tokio::spawn(admit(handle, far));
     }
 }
 
-async fn admit(lived: Lived, far: u64) {
-    let asked = {
-        let mut world = lived.sim.world();
-        let Some(caller) = world.fars.get(&far).cloned() else {
+async fn admit(handle: NodeHandle, far: u64) {
+    let admission = {
+        let mut world = handle.sim.world();
+        let Some(caller) = world.far_ends.get(&far).cloned() else {
             return;
         };
-        let Some(own) = world.life(lived.node, lived.life) else {
+        let Some(process) = world.process_mut(handle.node, handle.incarnation) else {
             return;
         };
-        let held = {
-            let state = own.state.read();
+        let owned_epoch = {
+            let state = process.state.read();
             let row = state.addresses.get(&caller.address);
-            let row = row.filter(|row| row.holder == Some(NodeId(lived.node)));
+            let row = row.filter(|row| row.holder == Some(NodeId(handle.node)));
             row.map(|row| row.epoch)
         };
-        let permit = own.limiter.try_acquire();
-        let ready = held.zip(permit).zip(own.call_registry.clone());
-        ready.map(|((epoch, permit), board)| (caller, epoch, permit, board, own.commands.clone()))
+        let permit = process.limiter.try_acquire();
+        let ready = owned_epoch.zip(permit).zip(process.call_registry.clone());
+        ready.map(|((epoch, permit), registry)| (caller, epoch, permit, registry, process.commands.clone()))
     };
-    let Some((caller, epoch, permit, board, commands)) = asked else {
-        return refuse(&lived, far, 503);
+    let Some((caller, epoch, permit, registry, commands)) = admission else {
+        return reject(&handle, far, 503);
     };
-    let line = caller.phone.starts_with("10");
+    let is_extension = caller.phone.starts_with("10");
     // Only customers have an E.164 caller ID.
     let number: Option<E164> = caller.phone.parse().ok();
-    let now = TimeMs(lived.sim.world().clock(lived.node));
-    let received_at = lived.with(|life| life.state.read().has_level(3).then_some(now)).flatten();
+    let now = TimeMs(handle.sim.world().clock(handle.node));
+    let received_at = handle.with(|process| process.state.read().has_level(3).then_some(now)).flatten();
     let command = Command::CallArrived(CallArrived {
         tenant: site::tenant(),
         address: caller.address,
-        node: NodeId(lived.node),
+        node: NodeId(handle.node),
         epoch,
         from: Caller {
             number: caller.phone.clone(),
             display: String::new(),
-            extension: line.then(|| Extension::from(caller.phone.as_str())),
-            trunk: number.map(|_| customers::site::TOWN.into()),
+            extension: is_extension.then(|| Extension::from(caller.phone.as_str())),
+            trunk: number.map(|_| customers::site::INBOUND_TRUNK.into()),
             e164: number,
             hidden: false,
         },
@@ -94,91 +94,91 @@ async fn admit(lived: Lived, far: u64) {
         called: None,
         checkpoint: Some(checkpoint(far)),
         replaces: None,
-        known_as: Vec::new(),
+        external_numbers: Vec::new(),
         data: Default::default(),
-        is_stranger: false,
+        is_guest: false,
         received_at,
         source: None,
         ack: Default::default(),
     });
-    let proposal = commands.propose_with_retry(&command, strowger_actors::limits::ARRIVAL);
+    let proposal = commands.propose_with_retry(&command, strowger_actors::limits::ARRIVAL_TIMEOUT);
     tokio::pin!(proposal);
     let reply = tokio::select! {
         biased;
         reply = &mut proposal => reply,
         () = tokio::time::sleep(TRYING_AFTER) => {
-            say(&lived, far, FromExchange::Trying);
+            respond(&handle, far, FromPbx::Trying);
             proposal.await
         }
     };
     match reply {
         Ok(Reply::Call { call, leg }) => {
             {
-                let mut world = lived.sim.world();
-                let withdrawn = world.fars.get_mut(&far).is_none_or(|far| {
+                let mut world = handle.sim.world();
+                let is_cancelled = world.far_ends.get_mut(&far).is_none_or(|far| {
                     far.leg = Some(leg);
-                    far.withdrawn
+                    far.cancelled_early
                 });
-                let Some(own) = world.life(lived.node, lived.life) else {
+                let Some(process) = world.process_mut(handle.node, handle.incarnation) else {
                     return;
                 };
-                own.admitting.remove(&far);
-                let known = Some(far).filter(|_| !withdrawn);
-                own.legs.insert(leg, Entry::new(call, known, epoch, true));
-                if withdrawn {
+                process.admitting.remove(&far);
+                let far_end = Some(far).filter(|_| !is_cancelled);
+                process.legs.insert(leg, Leg::new(call, far_end, epoch, true));
+                if is_cancelled {
                     // The caller hung up before the leg was created.
-                    let gone = LegEvent::Ended {
+                    let cancelled = LegEvent::Ended {
                         sip_call_id: String::new(),
                         cause: Cause::CANCELLED,
                         forward: Vec::new(),
-                        other_than: None,
+                        failed_address: None,
                         quality: None,
                     };
-                    world.report(lived.node, lived.life, leg, gone);
+                    world.report(handle.node, handle.incarnation, leg, cancelled);
                 }
             }
-            say(&lived, far, FromExchange::Trying);
-            board.admit(call, leg, permit).await;
-            lived.sim.world().opened(lived.node, lived.life, leg);
+            respond(&handle, far, FromPbx::Trying);
+            registry.admit(call, leg, permit).await;
+            handle.sim.world().flush_backlog(handle.node, handle.incarnation, leg);
         }
-        Ok(Reply::CallRefused(cause)) => refuse(&lived, far, cause.status),
+        Ok(Reply::CallRefused(cause)) => reject(&handle, far, cause.status),
         Err(CommandError::Unknown(request)) => {
-            let refusal_known = Arc::<AtomicBool>::default();
-            refuse_noting(&lived, far, 503, Arc::clone(&refusal_known));
-            let own = lived.with(|life| (life.state.clone(), life.limiter.clone()));
-            let Some((state, limiter)) = own else { return };
-            let withdrawal = Withdrawal { commands: commands.clone(), state, request, refusal_known, permit };
+            let rejection_acked = Arc::<AtomicBool>::default();
+            reject_tracking_ack(&handle, far, 503, Arc::clone(&rejection_acked));
+            let shared = handle.with(|process| (process.state.clone(), process.limiter.clone()));
+            let Some((state, limiter)) = shared else { return };
+            let withdrawal = Withdrawal { commands: commands.clone(), state, request, rejection_acked, permit };
             if let Some(call) = withdrawal.run().await {
-                board.ensure_actor(call, limiter.try_acquire()).await;
+                registry.ensure_actor(call, limiter.try_acquire()).await;
             }
         }
-        Ok(_) | Err(CommandError::NoQuorum) => refuse(&lived, far, 503),
-        Err(_) => refuse(&lived, far, 500),
+        Ok(_) | Err(CommandError::NoQuorum) => reject(&handle, far, 503),
+        Err(_) => reject(&handle, far, 500),
     }
 }
 
-fn say(lived: &Lived, far: u64, message: FromExchange) {
-    let mut world = lived.sim.world();
-    world.reply(lived.node, lived.life, far, message);
+fn respond(handle: &NodeHandle, far: u64, message: FromPbx) {
+    let mut world = handle.sim.world();
+    world.reply(handle.node, handle.incarnation, far, message);
     drop(world);
-    lived.sim.stirred.notify_one();
+    handle.sim.event_added.notify_one();
 }
 
-fn refuse(lived: &Lived, far: u64, status: u16) {
-    refuse_noting(lived, far, status, Arc::default());
+fn reject(handle: &NodeHandle, far: u64, status: u16) {
+    reject_tracking_ack(handle, far, status, Arc::default());
 }
 
 /// Rejects a caller. `is_acked` is set once the far end has acknowledged the rejection.
-fn refuse_noting(lived: &Lived, far: u64, status: u16, known: Arc<AtomicBool>) {
-    let mut world = lived.sim.world();
-    if world.life(lived.node, lived.life).is_some() {
-        let (invite, now) = ((far, (lived.node, lived.life)), world.now());
+fn reject_tracking_ack(handle: &NodeHandle, far: u64, status: u16, is_acked: Arc<AtomicBool>) {
+    let mut world = handle.sim.world();
+    if world.process_mut(handle.node, handle.incarnation).is_some() {
+        let (invite, now) = ((far, (handle.node, handle.incarnation)), world.now());
         world.checks.rejections.rejected.insert(invite, now);
     }
     drop(world);
-    lived.with(|life| {
-        life.admitting.remove(&far);
-        life.refused.insert(far, Refusal { status, known });
+    handle.with(|process| {
+        process.admitting.remove(&far);
+        process.rejected.insert(far, RejectedInvite { status, is_acked });
     });
-    say(lived, far, FromExchange::Final(status));
+    respond(handle, far, FromPbx::Final(status));
 }

@@ -13,7 +13,7 @@ use strowger_model::ports::{EntryMeta, Machine, Proposal};
 use strowger_state::State;
 use strowger_state::step::{BlockedCalls, ENTRY_FINISH, ENTRY_START, Failpoint, Step};
 
-use crate::chance::Chance;
+use crate::chance::Rng;
 use crate::disk::Writes;
 use crate::world::{Event, Sim, World};
 
@@ -56,9 +56,9 @@ struct Victim {
 
 /// Fault injection state for `apply`.
 pub struct ApplyFaults {
-    chance: Chance,
+    rng: Rng,
     /// The poison that all nodes apply to new entries, and when it expires.
-    outbreak: Option<(Poison, u64)>,
+    cluster_poison: Option<(Poison, u64)>,
     /// Keyed by log index, so that every node and every replay panics identically.
     poisoned: BTreeMap<u64, Poison>,
     victim: Option<Victim>,
@@ -70,8 +70,8 @@ impl ApplyFaults {
     /// Starts with no active fault.
     pub fn new(seed: u64) -> Self {
         Self {
-            chance: Chance::new(seed ^ 0xBAD),
-            outbreak: None,
+            rng: Rng::new(seed ^ 0xBAD),
+            cluster_poison: None,
             poisoned: BTreeMap::new(),
             victim: None,
             backoff_until: 0,
@@ -84,12 +84,12 @@ impl ApplyFaults {
     }
 
     /// True for a node whose state is corrupt and not yet repaired.
-    pub fn is_damaged(&self, node: u64) -> bool {
+    pub fn is_corrupt(&self, node: u64) -> bool {
         matches!(self.phase(node), Some(Phase::Diverged | Phase::Fenced))
     }
 
     fn phase(&self, node: u64) -> Option<Phase> {
-        self.victim.filter(|one| one.node == node).map(|one| one.phase)
+        self.victim.filter(|victim| victim.node == node).map(|victim| victim.phase)
     }
 }
 
@@ -113,11 +113,11 @@ impl Poison {
 pub fn step(sim: &Sim) {
     let mut world = sim.world();
     let victim = world.apply_faults.victim;
-    if victim.is_none() && world.calm {
+    if victim.is_none() && world.is_settling {
         return;
     }
-    world.after(STEP_MS, Event::ApplyFault);
-    let state = world.agreed_state();
+    world.schedule(STEP_MS, Event::ApplyFault);
+    let state = world.committed_state();
     let Some(Victim { node, phase, since }) = victim else {
         if let Some(state) = state {
             world.draw_apply_fault(&state.read());
@@ -129,7 +129,7 @@ pub fn step(sim: &Sim) {
     match (phase, row) {
         (Phase::WillPanic(_) | Phase::WillFailRead, _) if age > ARMED_MS_MAX => world.apply_faults.victim = None,
         (Phase::Diverged, _) if age > FENCE_MS_MAX => {
-            world.broken("fence", format!("node {node} has diverged for {age} ms"))
+            world.record_violation("fence", format!("node {node} has diverged for {age} ms"))
         }
         (Phase::Fenced, Some(row)) if row.diverged.is_some() => {
             drop(world);
@@ -150,7 +150,7 @@ impl World {
     ) -> Option<(Vec<Vec<u8>>, Writes)> {
         let (now, index) = (self.now(), meta.index);
         let faults = &mut self.apply_faults;
-        if let Some((poison, _)) = faults.outbreak.filter(|(_, until)| is_first && now < *until) {
+        if let Some((poison, _)) = faults.cluster_poison.filter(|(_, until)| is_first && now < *until) {
             faults.poisoned.insert(index, poison);
         }
         let phase = faults.phase(number);
@@ -159,17 +159,17 @@ impl World {
             _ => faults.poisoned.get(&index).copied(),
         };
         let node = self.nodes.get_mut(&number)?;
-        let life = node.life.as_mut()?;
+        let process = node.process.as_mut()?;
         let hits = Arc::<Mutex<Vec<Step>>>::default();
-        life.machine.set_failpoint(poison.map(|poison| poison.failpoint(Arc::clone(&hits))));
+        process.machine.set_failpoint(poison.map(|poison| poison.failpoint(Arc::clone(&hits))));
         let mut overlay = node.disk.overlay();
         // Any other panic is a real bug, and ends the run.
         overlay.can_roll_back = poison.is_some();
         let is_failing = matches!(phase, Some(Phase::WillFailRead));
         overlay.fails_next_read.set(is_failing);
-        let replies = life.machine.apply(&mut overlay, meta, batch);
+        let replies = process.machine.apply(&mut overlay, meta, batch);
         let has_failed = is_failing && !overlay.fails_next_read.get();
-        let (writes, state) = (overlay.writes, life.state.clone());
+        let (writes, state) = (overlay.writes, process.state.clone());
         if has_failed {
             // Like the store, write and acknowledge nothing of this entry.
             self.count("read errors");
@@ -178,7 +178,7 @@ impl World {
         }
         let hits = std::mem::take(&mut *hits.lock());
         if !hits.is_empty() {
-            self.note(&format!("node {number} panics at entry {index}"));
+            self.add_trace(&format!("node {number} panics at entry {index}"));
             self.check_quarantine(&state.read(), &hits);
             if phase.is_some() {
                 self.set_phase(number, Phase::Diverged);
@@ -189,8 +189,8 @@ impl World {
 
     /// Fences a node that the hash comparison has found to be diverged.
     pub fn fence_diverged(&mut self, node: u64, index: u64) {
-        if !self.apply_faults.is_damaged(node) {
-            return self.broken("state-hash", format!("node {node} was wrongly reported as diverged at {index}"));
+        if !self.apply_faults.is_corrupt(node) {
+            return self.record_violation("state-hash", format!("node {node} was wrongly reported as diverged at {index}"));
         }
         self.count("single-node panics fenced");
         self.fence(node);
@@ -200,17 +200,17 @@ impl World {
     fn check_quarantine(&mut self, state: &State, hits: &[Step]) {
         let index = state.meta.index;
         if state.last_panic_index() != index {
-            self.broken("quarantine", format!("entry {index} panicked without a quarantine"));
+            self.record_violation("quarantine", format!("entry {index} panicked without a quarantine"));
         }
         for (kind, row) in &state.quarantine {
-            for (subject, panics) in row.subjects.iter().filter(|(_, one)| one.index == index) {
+            for (subject, panics) in row.subjects.iter().filter(|(_, panics)| panics.index == index) {
                 let Some(step) = hits.iter().find(|hit| hit.kind == *kind && hit.subject == *subject) else {
-                    return self.broken("quarantine", format!("entry {index}: {kind} was not poisoned"));
+                    return self.record_violation("quarantine", format!("entry {index}: {kind} was not poisoned"));
                 };
                 self.count(if kind.starts_with("deadline") { "deadline panics" } else { "command panics" });
                 let until = self.now() + panics.retry_at().since(panics.at) + RETRY_MS;
                 self.apply_faults.backoff_until = self.apply_faults.backoff_until.max(until);
-                let hung_up = &mut self.checks.talks.hung_up;
+                let hung_up = &mut self.checks.connected.hung_up;
                 match step.blocks.filter(|_| panics.count >= strowger_model::limits::QUARANTINE_TEARDOWN_PANICS) {
                     Some(BlockedCalls::Call(call)) => hung_up.extend([call]),
                     Some(BlockedCalls::Node(node)) => hung_up.extend(state.calls_of(node).map(|call| call.id)),
@@ -222,38 +222,38 @@ impl World {
 
     fn draw_apply_fault(&mut self, state: &State) {
         let now = self.now();
-        let is_healthy = self.is_level()
-            && self.cuts.values().all(|until| *until < now)
+        let is_healthy = self.all_caught_up()
+            && self.partitions.values().all(|until| *until < now)
             && self.nodes.iter().all(|(number, node)| {
                 let row = state.nodes.get(&NodeId(*number));
                 let is_up = row.is_some_and(|row| row.up && row.incarnation == node.incarnation);
                 is_up && !node.frozen && node.slow_until + 1_000 < now
             });
         let faults = &mut self.apply_faults;
-        let is_busy = now < faults.backoff_until || faults.outbreak.is_some_and(|(_, until)| now < until);
-        let chance = &mut faults.chance;
-        if is_busy || !state.has_level(3) || !chance.once_in(50) {
+        let is_busy = now < faults.backoff_until || faults.cluster_poison.is_some_and(|(_, until)| now < until);
+        let rng = &mut faults.rng;
+        if is_busy || !state.has_level(3) || !rng.chance_per_mille(50) {
             return;
         }
         let poison = Poison {
-            prefix: chance.pick(&KINDS).copied().unwrap_or(ENTRY_START),
-            subject_bit: chance.within(0, 63),
-            is_delayed: chance.once_in(300),
+            prefix: rng.pick(&KINDS).copied().unwrap_or(ENTRY_START),
+            subject_bit: rng.range(0, 63),
+            is_delayed: rng.chance_per_mille(300),
         };
-        let node = chance.within(1, self.plan.nodes);
-        match chance.within(0, 3) {
+        let node = rng.range(1, self.plan.nodes);
+        match rng.range(0, 3) {
             0 if is_healthy => self.set_phase(node, Phase::WillPanic(poison)),
             1 if is_healthy => self.set_phase(node, Phase::WillFailRead),
             _ => {
-                let until = now + chance.span(500, 10_000);
-                faults.outbreak = Some((poison, until));
-                self.note(&format!("{poison:?} on all nodes until {until}"));
+                let until = now + rng.log_uniform(500, 10_000);
+                faults.cluster_poison = Some((poison, until));
+                self.add_trace(&format!("{poison:?} on all nodes until {until}"));
             }
         }
     }
 
     fn set_phase(&mut self, node: u64, phase: Phase) {
-        self.note(&format!("node {node}: {phase:?}"));
+        self.add_trace(&format!("node {node}: {phase:?}"));
         let since = self.now();
         self.apply_faults.victim = Some(Victim { node, phase, since });
     }
@@ -265,16 +265,16 @@ impl World {
 
     /// Replaces a fenced node's rows with the leader's, and starts it.
     fn repair(&mut self, number: u64) {
-        let leader = self.agreement.leader.and_then(|leader| self.nodes.get(&leader));
+        let leader = self.raft.leader.and_then(|leader| self.nodes.get(&leader));
         if let Some(source) = leader.map(|leader| leader.disk.clone())
             && let Some(node) = self.nodes.get_mut(&number)
-            && let Some(member) = self.agreement.members.get_mut(&number)
+            && let Some(member) = self.raft.members.get_mut(&number)
         {
             node.disk.install(&source);
-            member.have = member.have.max(source.applied);
+            member.synced = member.synced.max(source.applied);
             self.apply_faults.victim = None;
-            self.note(&format!("node {number} is repaired"));
-            self.after(0, Event::Start(number));
+            self.add_trace(&format!("node {number} is repaired"));
+            self.schedule(0, Event::Start(number));
         }
     }
 }

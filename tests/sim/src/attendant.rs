@@ -24,10 +24,10 @@ pub fn extend(site: &mut Site) {
     });
     site.flows.insert("names".into(), FlowSpec::new(vec![directory]));
     let mut menu = MenuSpec { tries: 2, otherwise, ..MenuSpec::default() };
-    menu.prompt.sound = BlobId([1; 32]);
+    menu.prompt.audio = BlobId([1; 32]);
     menu.attendant.direct_dial = true;
     let names = IvrTarget::To(Target::Script(Script::Flow("names".into())));
-    menu.keys.extend(DtmfDigit::parse('3').map(|key| (key, names)));
+    menu.keys.extend(DtmfDigit::parse('3').map(|digit| (digit, names)));
     site.menus.insert("front".into(), menu);
     let mut number = NumberSpec::new(Target::Script(Script::Menu("front".into())));
     number.public = true;
@@ -36,11 +36,11 @@ pub fn extend(site: &mut Site) {
 
 /// A caller's DTMF digits, each with its delay in ms.
 pub fn input(caller: u64) -> impl Iterator<Item = (u64, char)> {
-    let keys = match caller % 4 {
+    let digits = match caller % 4 {
         0 => "1003",
         1 => TEMP_EXTENSION,
         2 => "3764#1",
         _ => "0777",
     };
-    (1_000..).step_by(400).zip(keys.chars())
+    (1_000..).step_by(400).zip(digits.chars())
 }

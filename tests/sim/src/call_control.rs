@@ -10,27 +10,27 @@ use crate::world::World;
 
 /// A random command, which may race with an answer or a failover.
 pub fn command(world: &mut World, state: &State) -> Option<Command> {
-    let to = *world.chance.pick(&["1001", "4001", "4003"])?;
+    let to = *world.rng.pick(&["1001", "4001", "4003"])?;
     let unconnected = state.calls.values().filter(|call| call.is_waiting() || call.is_ringing());
     let calls: Vec<_> = unconnected.map(|call| call.id).collect();
-    match (world.chance.within(0, 3), world.chance.pick(&calls).copied()) {
+    match (world.rng.range(0, 3), world.rng.pick(&calls).copied()) {
         (0 | 1, Some(call)) => act(Action::Redirect { call, to: to.to_owned() }),
         (2, Some(call)) => {
             let sequence = DtmfSequence { digits: "1w2".to_owned(), duration_ms: 100, is_received: false };
             act(Action::SendDtmf { call, leg: None, sequence, agent: None })
         }
         _ => {
-            let mut wish = Dial::new(to.into(), "0770".to_owned());
-            wish.options.customer_first = true;
-            Some(Command::Dial { id: String::new(), tenant: site::tenant(), wish })
+            let mut request = Dial::new(to.into(), "0770".to_owned());
+            request.options.customer_first = true;
+            Some(Command::Dial { id: String::new(), tenant: site::tenant(), request })
         }
     }
 }
 
 /// Originates a call between an extension and a customer, ringing either one first.
 pub fn originate(world: &mut World) -> Command {
-    let n = world.chance.within(1, site::EXTENSIONS);
-    let mut wish = Dial::new(format!("10{n:02}").as_str().into(), format!("077{n}"));
-    wish.options.customer_first = world.chance.once_in(500);
-    Command::Dial { id: String::new(), tenant: site::tenant(), wish }
+    let n = world.rng.range(1, site::EXTENSIONS);
+    let mut request = Dial::new(format!("10{n:02}").as_str().into(), format!("077{n}"));
+    request.options.customer_first = world.rng.chance_per_mille(500);
+    Command::Dial { id: String::new(), tenant: site::tenant(), request }
 }

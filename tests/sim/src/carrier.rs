@@ -34,18 +34,18 @@ impl World {
     /// True while the carrier rejects every call.
     pub fn is_carrier_down(&self) -> bool {
         let phase = (self.now() + self.plan.seed % 70 * 1_000) % CYCLE_MS;
-        self.plan.customers > 0 && !self.calm && phase < OUTAGE_MS
+        self.plan.customers > 0 && !self.is_settling && phase < OUTAGE_MS
     }
 
     /// Reports a 180 on the trunk leg of an automatic call, as the daemon does.
-    pub fn report_ringing(&mut self, (node, life): (u64, u64), call: CallId, leg: LegId) {
-        let is_automatic = self.life(node, life).is_some_and(|own| {
-            let state = own.state.read();
+    pub fn report_ringing(&mut self, (node, incarnation): (u64, u64), call: CallId, leg: LegId) {
+        let is_automatic = self.process_mut(node, incarnation).is_some_and(|process| {
+            let state = process.state.read();
             let dial = state.calls.get(&call).and_then(|call| call.auto_dialling());
             dial.is_some_and(|dial| dial.progress.leg == leg)
         });
         if is_automatic {
-            self.report(node, life, leg, LegEvent::Carrier(CarrierResponse::Ringing));
+            self.report(node, incarnation, leg, LegEvent::Carrier(CarrierResponse::Ringing));
         }
     }
 
@@ -53,26 +53,26 @@ impl World {
     pub fn check_carrier(&mut self, state: &State) {
         let trunk = (tenant(), "out".into());
         let is_open = state.trunk_outage(&trunk).is_some();
-        let was_open = std::mem::replace(&mut self.books.carrier.was_open, is_open);
+        let was_open = std::mem::replace(&mut self.oracle.carrier.was_open, is_open);
         if is_open && !was_open {
             self.count("breakers opened");
         }
-        let (before, mut recent) = (std::mem::take(&mut self.books.carrier.dialled), 0);
+        let (before, mut recent) = (std::mem::take(&mut self.oracle.carrier.dialled), 0);
         for call in state.calls.values() {
             let first = trunk_legs(&call.legs).min_by_key(|leg| leg.id);
             let Some((dial, leg)) = call.auto_dialling().zip(first) else {
                 continue;
             };
-            self.books.carrier.dialled.insert(call.id);
+            self.oracle.carrier.dialled.insert(call.id);
             let applied_at = state.sites.get(&trunk.0).map(|row| row.applied_at);
             recent += u32::from(state.meta.now.since(leg.started_at) < 1_000 && Some(leg.started_at) > applied_at);
             if was_open && is_open && dial.probe.is_none() && !before.contains(&call.id) {
-                self.broken("breaker", format!("{} was dialled through an open breaker", call.id));
+                self.record_violation("breaker", format!("{} was dialled through an open breaker", call.id));
             }
         }
         let limit = state.site(&trunk.0).and_then(|site| site.trunks.get(&trunk.1));
         if limit.is_some_and(|spec| spec.cps_out > 0 && recent > spec.cps_out) {
-            self.broken("cps-out", format!("{recent} automatic calls began within a second"));
+            self.record_violation("cps-out", format!("{recent} automatic calls began within a second"));
         }
     }
 }
@@ -82,39 +82,39 @@ fn trunk_legs(legs: &[LegRow]) -> impl Iterator<Item = &LegRow> {
 }
 
 /// The final status of a call's last trunk leg, if that was not answered.
-fn rejection(record: &CdrRow) -> Option<u16> {
-    let last = trunk_legs(&record.legs).max_by_key(|leg| leg.id)?;
+fn rejection(cdr: &CdrRow) -> Option<u16> {
+    let last = trunk_legs(&cdr.legs).max_by_key(|leg| leg.id)?;
     last.cause.filter(|_| last.answered_at.is_none()).map(|cause| cause.status)
 }
 
 /// True for a call whose failure may be due to a carrier or a node.
-pub fn is_refundable(record: &CdrRow) -> bool {
-    rejection(record).is_some_and(|status| {
-        record.disposition == Disposition::NodeLost || is_failover_status(status) || status == 603
+pub fn is_refundable(cdr: &CdrRow) -> bool {
+    rejection(cdr).is_some_and(|status| {
+        cdr.disposition == Disposition::NodeLost || is_failover_status(status) || status == 603
     })
 }
 
 /// A call rejected by an outage does not count as an attempt, unless its task had already failed twice, as a bad number
 /// would.
-pub fn check_refunds<'r>(tasks: &[Task], records: impl Iterator<Item = &'r CdrRow>) -> Result<(), String> {
+pub fn check_refunds<'r>(tasks: &[Task], cdrs: impl Iterator<Item = &'r CdrRow>) -> Result<(), String> {
     let mut failures = BTreeMap::<TaskId, u32>::new();
-    for record in records.filter(|record| is_refundable(record)) {
+    for cdr in cdrs.filter(|cdr| is_refundable(cdr)) {
         // Only calls at level 3 record their campaign's queue.
-        let Some(own) = record.task.as_ref().filter(|own| own.queue.is_some()) else {
+        let Some(call_task) = cdr.task.as_ref().filter(|call_task| call_task.queue.is_some()) else {
             continue;
         };
-        let count = failures.entry(own.id).or_default();
+        let count = failures.entry(call_task.id).or_default();
         *count += 1;
-        let is_spent = tasks.iter().any(|task| {
+        let is_counted = tasks.iter().any(|task| {
             task.state.as_str() != "never"
-                && task.attempts.iter().any(|one| one.call == record.call && one.outcome.is_none())
+                && task.attempts.iter().any(|attempt| attempt.call == cdr.call && attempt.outcome.is_none())
         });
-        if is_spent
+        if is_counted
             && *count <= 2
-            && record.cause.status == OUTAGE_STATUS
-            && trunk_legs(&record.legs).all(|leg| leg.cause.is_some_and(|cause| cause.status == OUTAGE_STATUS))
+            && cdr.cause.status == OUTAGE_STATUS
+            && trunk_legs(&cdr.legs).all(|leg| leg.cause.is_some_and(|cause| cause.status == OUTAGE_STATUS))
         {
-            return Err(format!("{} counted an attempt for {} during an outage", own.id, record.call));
+            return Err(format!("{} counted an attempt for {} during an outage", call_task.id, cdr.call));
         }
     }
     Ok(())

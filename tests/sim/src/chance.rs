@@ -2,15 +2,15 @@
 
 /// SplitMix64 (Steele, Lea, Flood 2014): small, and every seed gives a different stream.
 #[derive(Clone, Debug)]
-pub struct Chance(u64);
+pub struct Rng(u64);
 
-impl Chance {
+impl Rng {
     /// Creates the stream for `seed`.
     pub fn new(seed: u64) -> Self {
         // Make neighbouring seeds differ from the first draw on.
-        let mut chance = Self(seed ^ 0x5851_F42D_4C95_7F2D);
-        chance.next();
-        chance
+        let mut rng = Self(seed ^ 0x5851_F42D_4C95_7F2D);
+        rng.next();
+        rng
     }
 
     /// The next 64 bits.
@@ -23,21 +23,21 @@ impl Chance {
     }
 
     /// A uniform number in `low..=high`.
-    pub fn within(&mut self, low: u64, high: u64) -> u64 {
+    pub fn range(&mut self, low: u64, high: u64) -> u64 {
         low + self.next() % (high.saturating_sub(low) + 1)
     }
 
     /// True with a probability of `per_mille` in a thousand.
-    pub fn once_in(&mut self, share: u64) -> bool {
-        self.next() % 1_000 < share
+    pub fn chance_per_mille(&mut self, per_mille: u64) -> bool {
+        self.next() % 1_000 < per_mille
     }
 
     /// A log-uniform duration, so that short ones are as frequent as long ones.
-    pub fn span(&mut self, low: u64, high: u64) -> u64 {
+    pub fn log_uniform(&mut self, low: u64, high: u64) -> u64 {
         let mut top = high.max(low);
         let doublings = u64::from((top / low.max(1)).max(1).ilog2());
-        top >>= self.within(0, doublings);
-        self.within(low.min(top), top.max(low))
+        top >>= self.range(0, doublings);
+        self.range(low.min(top), top.max(low))
     }
 
     /// A random element of `choices`.
@@ -45,7 +45,7 @@ impl Chance {
         if choices.is_empty() {
             return None;
         }
-        let at = self.next() % u64::try_from(choices.len()).unwrap_or(1);
-        choices.get(usize::try_from(at).unwrap_or(0))
+        let index = self.next() % u64::try_from(choices.len()).unwrap_or(1);
+        choices.get(usize::try_from(index).unwrap_or(0))
     }
 }

@@ -17,12 +17,12 @@ use strowger_model::ports::{RowsRead, Table};
 use strowger_state::{SharedState, State};
 
 use crate::customers::accounts;
-use crate::phones::{Far, Progress, RINGS_MAX};
-use crate::promises::Talks;
+use crate::phones::{FarEnd, FarEndState, RING_TIMEOUT_MS};
+use crate::promises::ConnectedCalls;
 use crate::world::{Event, World};
 
 /// Interval of the periodic checks, in ms.
-const LOOK: u64 = 1_000;
+const CHECK_INTERVAL_MS: u64 = 1_000;
 /// Time within which a node that can reach the majority commits its observations, in ms: one proposal attempt with an
 /// unknown outcome because the leader crashed (2,000), the election (1,300), two slow syncs (1,800), and the next
 /// check.
@@ -35,16 +35,16 @@ const GHOST_MAX: u64 = COMMIT_MAX + 5_000;
 /// Replaces those two limits if no reachable node has received the phone's message. A phone retransmits an unanswered
 /// BYE for 32 s. Alternatively, a partitioned node received it after its calls had moved, and reports it on rejoining
 /// (20 s).
-const UNTOLD_MAX: u64 = 32_000 + COMMIT_MAX;
+const UNDELIVERED_END_MAX: u64 = 32_000 + COMMIT_MAX;
 /// Replaces those two limits if the node that received the phone's message crashed before committing it. The session
 /// refresh, every 90 s, then clears the call.
-const UNHEARD_MAX: u64 = 90_000 + COMMIT_MAX + 5_000;
+const LOST_END_MAX: u64 = 90_000 + COMMIT_MAX + 5_000;
 /// How long a phone may stay connected, in ms, after its leg has ended: until its session refresh, every 60 s, is
 /// rejected by the node that owns its address by then.
 const STRAY_MAX: u64 = 60_000 + COMMIT_MAX;
 /// How long a phone may ring for an ended call, in ms: until its own timeout, if the node that should have cancelled
 /// the INVITE has also crashed.
-const RINGING_MAX: u64 = RINGS_MAX + 2_000;
+const RINGING_MAX: u64 = RING_TIMEOUT_MS + 2_000;
 /// How long an agent's phone may have two calls, in ms. Covers the late-answer notice and retransmissions.
 const DOUBLE_MAX: u64 = 15_000;
 /// How long a deadline may be overdue, in ms.
@@ -52,7 +52,7 @@ const OVERDUE_MAX: u64 = 5_000;
 
 /// Tracks the current occurrences of a time-bounded condition.
 #[derive(Clone, Debug, Default)]
-struct Lasting {
+struct TimedCondition {
     since: BTreeMap<String, u64>,
     /// The longest duration so far, in ms.
     longest: u64,
@@ -61,21 +61,21 @@ struct Lasting {
 /// The first violated property, and how close the others came to their limits.
 #[derive(Debug, Default)]
 pub struct Checks {
-    broken: Option<(&'static str, String)>,
-    stuck: Lasting,
-    ghosts: Lasting,
-    untold: Lasting,
-    unheard: Lasting,
-    strays: Lasting,
-    ringing: Lasting,
-    doubles: Lasting,
-    overdue: Lasting,
+    violation: Option<(&'static str, String)>,
+    stuck: TimedCondition,
+    ghosts: TimedCondition,
+    undelivered_ends: TimedCondition,
+    lost_ends: TimedCondition,
+    strays: TimedCondition,
+    ringing: TimedCondition,
+    doubles: TimedCondition,
+    overdue: TimedCondition,
     /// Faults so far.
     pub faults: u64,
     /// Number of calls that were connected.
-    pub talked: u64,
+    pub connected_count: u64,
     /// Currently connected calls.
-    pub talks: Talks,
+    pub connected: ConnectedCalls,
     /// Service address placement after the previous entry.
     pub placements: crate::zones::Placements,
     /// Calls that were rejected at admission.
@@ -86,8 +86,8 @@ pub struct Checks {
 
 impl Checks {
     /// True once a property has been violated.
-    pub fn is_broken(&self) -> bool {
-        self.broken.is_some()
+    pub fn has_violation(&self) -> bool {
+        self.violation.is_some()
     }
 
     /// Excludes the current check interval from all time limits.
@@ -95,21 +95,21 @@ impl Checks {
         let all = [
             &mut self.stuck,
             &mut self.ghosts,
-            &mut self.untold,
-            &mut self.unheard,
+            &mut self.undelivered_ends,
+            &mut self.lost_ends,
             &mut self.strays,
             &mut self.ringing,
             &mut self.doubles,
             &mut self.overdue,
         ];
         for since in all.into_iter().flat_map(|kind| kind.since.values_mut()) {
-            *since += LOOK;
+            *since += CHECK_INTERVAL_MS;
         }
     }
 
     /// The violated property and a description.
-    pub fn broken(&self) -> Option<(&'static str, String)> {
-        self.broken.clone()
+    pub fn violation(&self) -> Option<(&'static str, String)> {
+        self.violation.clone()
     }
 
     /// The longest duration of each time-bounded condition, in ms.
@@ -117,10 +117,10 @@ impl Checks {
         [
             ("stuck-agent", self.stuck.longest),
             ("ghost-call", self.ghosts.longest),
-            ("untold-end", self.untold.longest),
-            ("unheard-end", self.unheard.longest),
+            ("undelivered-end", self.undelivered_ends.longest),
+            ("lost-end", self.lost_ends.longest),
             ("stray-phone", self.strays.longest),
-            ("rings-in-vain", self.ringing.longest),
+            ("stale-ringing", self.ringing.longest),
             ("double-ring", self.doubles.longest),
             ("overdue-timer", self.overdue.longest),
         ]
@@ -129,9 +129,9 @@ impl Checks {
 
 impl World {
     /// Records a property violation, which ends the run. Only the first is kept.
-    pub fn broken(&mut self, property: &'static str, why: String) {
-        self.note(&format!("BROKEN {property}: {why}"));
-        self.checks.broken.get_or_insert((property, why));
+    pub fn record_violation(&mut self, property: &'static str, reason: String) {
+        self.add_trace(&format!("BROKEN {property}: {reason}"));
+        self.checks.violation.get_or_insert((property, reason));
     }
 
     /// Counts an activity, so that tests can show that it occurred.
@@ -142,31 +142,31 @@ impl World {
     /// Checks the rows after an entry.
     pub fn check_state(&mut self, index: u64, state: &State) {
         self.check_networks(state);
-        if let Some(why) = state.check_invariants().into_iter().next() {
-            self.broken("rows", format!("entry {index}: {why}"));
+        if let Some(reason) = state.check_invariants().into_iter().next() {
+            self.record_violation("rows", format!("entry {index}: {reason}"));
         }
-        self.check_talks(index, state);
+        self.check_connected_calls(index, state);
         self.check_level(state);
         self.check_moves(index, state);
     }
 
     /// The leader's state, if it has a quorum and has applied all committed entries.
-    pub fn agreed_state(&self) -> Option<SharedState> {
-        let leader = self.agreement.leader?;
+    pub fn committed_state(&self) -> Option<SharedState> {
+        let leader = self.raft.leader?;
         let node = self.nodes.get(&leader)?;
-        let life = node.life.as_ref().filter(|_| !node.frozen)?;
-        let state = life.state.clone();
-        let led = self.leads(leader) && self.is_electable(leader) && !self.apply_faults.is_damaged(leader);
-        (led && node.disk.applied == self.agreement.commit).then_some(state)
+        let process = node.process.as_ref().filter(|_| !node.frozen)?;
+        let state = process.state.clone();
+        let is_valid_leader = self.is_leader(leader) && self.is_electable(leader) && !self.apply_faults.is_corrupt(leader);
+        (is_valid_leader && node.disk.applied == self.raft.commit).then_some(state)
     }
 
     /// Checks the state against the phones.
-    pub fn look(&mut self) {
-        self.after(LOOK, Event::Look);
-        self.forget_fars();
+    pub fn run_periodic_checks(&mut self) {
+        self.schedule(CHECK_INTERVAL_MS, Event::Check);
+        self.prune_far_ends();
         self.read_events();
-        self.audit_at_times();
-        let Some(state) = self.agreed_state() else {
+        self.audit_if_due();
+        let Some(state) = self.committed_state() else {
             // Without a quorum, the cluster cannot repair anything.
             return self.checks.pause();
         };
@@ -174,9 +174,9 @@ impl World {
             return self.checks.pause();
         }
         let state = state.read();
-        let mut found = Found::default();
+        let mut findings = Findings::default();
         for call in state.calls.values() {
-            self.look_at_call(call, &mut found);
+            self.check_call(call, &mut findings);
         }
         for agent in state.agents.values() {
             let (AgentActivity::Offered(call) | AgentActivity::Talking(call)) = &agent.activity else {
@@ -188,11 +188,11 @@ impl World {
             let role = LegRole::Agent(agent.id.clone());
             let legs = || call.legs.iter().filter(|leg| leg.role == role);
             // An agent reserved for an outbound call has no leg yet.
-            let kept = matches!(call.stage, Stage::Dialling { .. }) && legs().next().is_none();
-            if !kept && !legs().any(|leg| self.is_at_phone(leg.id)) {
-                let left = legs().filter(|leg| leg.is_live()).map(|leg| leg.id);
-                let what = format!("{} at {} of epoch {}", agent.id, call.id, call.epoch);
-                found.put(self.knowing(left, "stuck"), what);
+            let is_reserved = matches!(call.stage, Stage::Dialling { .. }) && legs().next().is_none();
+            if !is_reserved && !legs().any(|leg| self.has_live_far_end(leg.id)) {
+                let departed = legs().filter(|leg| leg.is_live()).map(|leg| leg.id);
+                let description = format!("{} at {} of epoch {}", agent.id, call.id, call.epoch);
+                findings.insert(self.classify_hangup(departed, "stuck"), description);
             }
         }
         let live: BTreeSet<LegId> = state
@@ -206,169 +206,169 @@ impl World {
             .calls
             .values()
             .flat_map(|call| {
-                call.legs.iter().filter(move |leg| call.transfers.iter().any(|one| leg.id > one.leg)).map(|leg| leg.id)
+                call.legs.iter().filter(move |leg| call.transfers.iter().any(|transfer| leg.id > transfer.leg)).map(|leg| leg.id)
             })
             .collect();
-        self.look_at_phones(&live, &second_lines, &mut found);
+        self.check_phones(&live, &second_lines, &mut findings);
         if let Some(due) = state.next_deadline()
-            && due.0 + 1_000 < state.meta.now.0.max(self.clock(self.agreement.leader.unwrap_or(0)))
+            && due.0 + 1_000 < state.meta.now.0.max(self.clock(self.raft.leader.unwrap_or(0)))
         {
-            found.put("overdue", due.to_string());
+            findings.insert("overdue", due.to_string());
         }
-        self.judge(found);
+        self.enforce_time_limits(findings);
     }
 
-    fn is_at_phone(&self, leg: LegId) -> bool {
-        let mut fars = self.fars.values();
-        fars.any(|far| far.leg == Some(leg) && far.is_live())
+    fn has_live_far_end(&self, leg: LegId) -> bool {
+        let mut far_ends = self.far_ends.values();
+        far_ends.any(|far| far.leg == Some(leg) && far.is_live())
     }
 
     /// The finding kind for legs whose far ends have hung up: `if_known` if a node that can reach the leader has
     /// received every hangup.
-    fn knowing(&self, left: impl Iterator<Item = LegId>, known: &'static str) -> &'static str {
-        let mut all = true;
-        for leg in left {
-            let far = self.fars.values().find(|far| far.leg == Some(leg));
+    fn classify_hangup(&self, departed: impl Iterator<Item = LegId>, if_known: &'static str) -> &'static str {
+        let mut all_known = true;
+        for leg in departed {
+            let far = self.far_ends.values().find(|far| far.leg == Some(leg));
             match far {
-                Some(far) if far.unheard => return "unheard",
-                Some(far) => all &= far.heard_by.is_some_and(|by| self.is_reachable(by)),
+                Some(far) if far.is_end_lost => return "lost",
+                Some(far) => all_known &= far.end_received_by.is_some_and(|by| self.is_reachable(by)),
                 // The phone never rang.
                 None => {}
             }
         }
-        if all { known } else { "untold" }
+        if all_known { if_known } else { "undelivered" }
     }
 
     /// True for an incarnation that is still running and can reach the leader.
-    fn is_reachable(&self, (node, life): (u64, u64)) -> bool {
-        let own = self.nodes.get(&node).filter(|node| !node.frozen);
-        let lives = own.and_then(|node| node.life.as_ref());
-        let leader = self.agreement.leader.unwrap_or(0);
-        lives.is_some_and(|own| own.incarnation == life) && (node == leader || self.is_linked(node, leader))
+    fn is_reachable(&self, (node, incarnation): (u64, u64)) -> bool {
+        let running = self.nodes.get(&node).filter(|node| !node.frozen);
+        let process = running.and_then(|node| node.process.as_ref());
+        let leader = self.raft.leader.unwrap_or(0);
+        process.is_some_and(|process| process.incarnation == incarnation) && (node == leader || self.is_linked(node, leader))
     }
 
-    fn look_at_call(&self, call: &CallRow, found: &mut Found) {
+    fn check_call(&self, call: &CallRow, findings: &mut Findings) {
         let live = call.legs.iter().filter(|leg| leg.is_live());
-        if !live.clone().any(|leg| self.is_at_phone(leg.id)) {
-            let left = live.map(|leg| leg.id);
-            let what = format!("{} of epoch {} {:?}", call.id, call.epoch, call.stage);
-            found.put(self.knowing(left, "ghost"), what);
+        if !live.clone().any(|leg| self.has_live_far_end(leg.id)) {
+            let departed = live.map(|leg| leg.id);
+            let description = format!("{} of epoch {} {:?}", call.id, call.epoch, call.stage);
+            findings.insert(self.classify_hangup(departed, "ghost"), description);
         }
         // A caller who has hung up must not remain queued.
-        let left = call.caller().is_some_and(|leg| {
-            leg.role == LegRole::Caller && leg.seen != ObservedLegState::Ended && !self.is_at_phone(leg.id)
+        let caller_hung_up = call.caller().is_some_and(|leg| {
+            leg.role == LegRole::Caller && leg.observed != ObservedLegState::Ended && !self.has_live_far_end(leg.id)
         });
-        if left && call.is_waiting() {
+        if caller_hung_up && call.is_waiting() {
             let caller = call.caller().map(|leg| leg.id);
             let epoch = call.epoch;
-            let what = format!("{} of epoch {epoch} waits without its caller", call.id);
-            found.put(self.knowing(caller.into_iter(), "ghost"), what);
+            let description = format!("{} of epoch {epoch} waits without its caller", call.id);
+            findings.insert(self.classify_hangup(caller.into_iter(), "ghost"), description);
         }
     }
 
-    fn look_at_phones(&self, live: &BTreeSet<LegId>, second_lines: &BTreeSet<LegId>, found: &mut Found) {
-        let mut at: BTreeMap<&str, BTreeSet<LegId>> = BTreeMap::new();
-        for (number, far) in self.fars.iter().filter(|(_, far)| far.is_live()) {
-            let known = far.leg.is_some_and(|leg| live.contains(&leg));
-            if !known && far.progress >= Progress::Answered {
-                found.put("stray", format!("far end {number} of {:?}", far.leg));
+    fn check_phones(&self, live: &BTreeSet<LegId>, second_lines: &BTreeSet<LegId>, findings: &mut Findings) {
+        let mut legs_by_phone: BTreeMap<&str, BTreeSet<LegId>> = BTreeMap::new();
+        for (number, far) in self.far_ends.iter().filter(|(_, far)| far.is_live()) {
+            let has_leg = far.leg.is_some_and(|leg| live.contains(&leg));
+            if !has_leg && far.state >= FarEndState::Answered {
+                findings.insert("stray", format!("far end {number} of {:?}", far.leg));
             }
-            if !known && !far.incoming && far.progress < Progress::Answered {
-                found.put("ringing", format!("far end {number} of {:?}", far.leg));
+            if !has_leg && !far.incoming && far.state < FarEndState::Answered {
+                findings.insert("ringing", format!("far end {number} of {:?}", far.leg));
             }
             if far.phone.contains("agent")
                 && let Some(leg) = far.leg
                 && !second_lines.contains(&leg)
             {
-                at.entry(&far.phone).or_default().insert(leg);
+                legs_by_phone.entry(&far.phone).or_default().insert(leg);
             }
         }
-        for (phone, legs) in at.into_iter().filter(|(_, legs)| legs.len() > 1) {
-            found.put("double", format!("{phone}: {legs:?}"));
+        for (phone, legs) in legs_by_phone.into_iter().filter(|(_, legs)| legs.len() > 1) {
+            findings.insert("double", format!("{phone}: {legs:?}"));
         }
     }
 
     /// Deletes far ends that ended long ago.
-    fn forget_fars(&mut self) {
+    fn prune_far_ends(&mut self) {
         let now = self.now();
-        let old = |far: &Far| {
-            let over = !far.is_live() && far.over_at > 0 && now > far.over_at + 600_000;
-            let never = !far.is_live() && far.over_at == 0 && now > far.began + 600_000;
-            over || never
+        let is_expired = |far: &FarEnd| {
+            let ended_long_ago = !far.is_live() && far.ended_at > 0 && now > far.ended_at + 600_000;
+            let never_rang = !far.is_live() && far.ended_at == 0 && now > far.started_at + 600_000;
+            ended_long_ago || never_rang
         };
-        self.fars.retain(|_, far| !old(far));
-        if self.far_of.len() > 4_096 {
-            let fars = &self.fars;
-            self.far_of.retain(|_, far| fars.contains_key(far));
+        self.far_ends.retain(|_, far| !is_expired(far));
+        if self.far_end_by_leg.len() > 4_096 {
+            let far_ends = &self.far_ends;
+            self.far_end_by_leg.retain(|_, far| far_ends.contains_key(far));
         }
     }
 
-    fn judge(&mut self, mut found: Found) {
+    fn enforce_time_limits(&mut self, mut findings: Findings) {
         let now = self.now();
         let checks = &mut self.checks;
-        let kinds: [(&'static str, &'static str, &mut Lasting, u64); 8] = [
+        let kinds: [(&'static str, &'static str, &mut TimedCondition, u64); 8] = [
             ("stuck", "stuck-agent", &mut checks.stuck, STUCK_MAX),
             ("ghost", "ghost-call", &mut checks.ghosts, GHOST_MAX),
-            ("untold", "untold-end", &mut checks.untold, UNTOLD_MAX),
-            ("unheard", "unheard-end", &mut checks.unheard, UNHEARD_MAX),
+            ("undelivered", "undelivered-end", &mut checks.undelivered_ends, UNDELIVERED_END_MAX),
+            ("lost", "lost-end", &mut checks.lost_ends, LOST_END_MAX),
             ("stray", "stray-phone", &mut checks.strays, STRAY_MAX),
-            ("ringing", "rings-in-vain", &mut checks.ringing, RINGING_MAX),
+            ("ringing", "stale-ringing", &mut checks.ringing, RINGING_MAX),
             ("double", "double-ring", &mut checks.doubles, DOUBLE_MAX),
             ("overdue", "overdue-timer", &mut checks.overdue, OVERDUE_MAX),
         ];
-        let mut broken = None;
-        for (kind, property, lasting, most) in kinds {
-            let what = found.0.remove(kind).unwrap_or_default();
-            lasting.since.retain(|one, _| what.contains(one));
-            for one in what {
-                let since = *lasting.since.entry(one.clone()).or_insert(now);
-                lasting.longest = lasting.longest.max(now - since);
-                if now - since > most {
-                    broken = Some((property, format!("{one} for {} ms", now - since)));
+        let mut violation = None;
+        for (kind, property, condition, limit_ms) in kinds {
+            let occurrences = findings.0.remove(kind).unwrap_or_default();
+            condition.since.retain(|occurrence, _| occurrences.contains(occurrence));
+            for occurrence in occurrences {
+                let since = *condition.since.entry(occurrence.clone()).or_insert(now);
+                condition.longest = condition.longest.max(now - since);
+                if now - since > limit_ms {
+                    violation = Some((property, format!("{occurrence} for {} ms", now - since)));
                 }
             }
         }
-        if let Some((property, why)) = broken {
-            self.broken(property, why);
+        if let Some((property, reason)) = violation {
+            self.record_violation(property, reason);
         }
     }
 
     /// True if nothing is left to do: no call, no callback, no live far end, no conversation, no erasure.
-    pub fn is_quiet(&self) -> bool {
-        let Some(state) = self.agreed_state().filter(|_| self.is_date_right()) else {
+    pub fn is_quiescent(&self) -> bool {
+        let Some(state) = self.committed_state().filter(|_| self.is_date_correct()) else {
             return false;
         };
         let state = state.read();
-        let fars = self.fars.values().all(|far| !far.is_live());
-        let centre = state.calls.is_empty()
+        let are_phones_idle = self.far_ends.values().all(|far| !far.is_live());
+        let are_calls_done = state.calls.is_empty()
             && state.callbacks.is_empty()
             && state.orphaned_legs.is_empty()
-            && state.places.is_empty();
-        fars && centre
-            && self.is_level()
+            && state.saved_positions.is_empty();
+        are_phones_idle && are_calls_done
+            && self.all_caught_up()
             && self.is_work_done(&state)
             && self.are_channels_idle(&state)
             && self.are_erasures_done(&state)
     }
 
     /// True if every node is running and has applied all committed entries.
-    pub fn is_level(&self) -> bool {
-        let commit = self.agreement.commit;
+    pub fn all_caught_up(&self) -> bool {
+        let commit = self.raft.commit;
         let mut nodes = self.nodes.values();
-        nodes.all(|node| node.life.is_some() && node.disk.applied == commit)
+        nodes.all(|node| node.process.is_some() && node.disk.applied == commit)
     }
 
     /// Describes all outstanding work.
-    pub fn going_on(&self) -> String {
-        let Some(state) = self.agreed_state() else {
+    pub fn describe_outstanding(&self) -> String {
+        let Some(state) = self.committed_state() else {
             let nodes = self.nodes.iter();
             let nodes: Vec<_> = nodes.map(|(n, node)| (n, node.disk.applied)).collect();
-            let (leader, commit) = (self.agreement.leader, self.agreement.commit);
+            let (leader, commit) = (self.raft.leader, self.raft.commit);
             return format!("leader {leader:?}, committed {commit}, applied {nodes:?}");
         };
         let state = state.read();
-        let fars = self.fars.iter().filter(|(_, far)| far.is_live());
-        let fars: Vec<_> = fars.map(|(n, far)| (n, &far.phone, far.progress)).collect();
+        let far_ends = self.far_ends.iter().filter(|(_, far)| far.is_live());
+        let far_ends: Vec<_> = far_ends.map(|(n, far)| (n, &far.phone, far.state)).collect();
         let calls: Vec<_> = state.calls.values().map(|c| (c.id, &c.stage)).collect();
         let agents: Vec<_> = state.agents.values().map(|agent| (&agent.id, &agent.activity, &agent.paused)).collect();
         let open = state.conversations.values();
@@ -376,11 +376,11 @@ impl World {
         let (accounts, erasures) = (&state.accounts, &state.erasures);
         format!(
             "conversations {conversations:?}, accounts {accounts:?}, erasures {erasures:?}, calls \
-             {calls:?}, callbacks {:?}, orphaned legs {}, saved positions {}, far ends {fars:?}, agents \
-             {agents:?}",
+             {calls:?}, callbacks {:?}, orphaned legs {}, saved positions {}, far ends {far_ends:?}, \
+             agents {agents:?}",
             state.callbacks.values().map(|row| &row.state).collect::<Vec<_>>(),
             state.orphaned_legs.len(),
-            state.places.len()
+            state.saved_positions.len()
         )
     }
 
@@ -388,23 +388,23 @@ impl World {
     pub fn has_call_timers(&self) -> bool {
         self.nodes.values().any(|node| {
             let timers = node.disk.scan(Table::Timer, &[], None, usize::MAX);
-            timers.iter().any(|(key, _)| accounts::is_for_a_call(key))
+            timers.iter().any(|(key, _)| accounts::is_call_deadline(key))
         })
     }
 
     /// Checks the properties that must hold at the end of a run.
     pub fn check_end(&mut self) {
-        let Some(state) = self.agreed_state() else {
-            return self.broken("end", String::from("no leader"));
+        let Some(state) = self.committed_state() else {
+            return self.record_violation("end", String::from("no leader"));
         };
         let Some(first) = self.nodes.values().next() else {
             return;
         };
         let disk = first.disk.clone();
-        let differs = self.nodes.iter().find(|(_, node)| !node.disk.has_same_rows(&disk));
-        if let Some((number, _)) = differs {
-            let why = format!("rows of node {number} differ from those of node 1");
-            return self.broken("rows-equal", why);
+        let diverged = self.nodes.iter().find(|(_, node)| !node.disk.has_same_rows(&disk));
+        if let Some((number, _)) = diverged {
+            let reason = format!("rows of node {number} differ from those of node 1");
+            return self.record_violation("rows-equal", reason);
         }
         self.check_events();
         self.check_delivery(&disk);
@@ -413,58 +413,58 @@ impl World {
         self.check_erasures();
         self.check_upgraded(&state.read());
         self.check_failed_back(&state.read());
-        let mut records: BTreeMap<CallId, u64> = BTreeMap::new();
+        let mut cdr_counts: BTreeMap<CallId, u64> = BTreeMap::new();
         for (_, value) in disk.scan(Table::Cdr, &[], None, usize::MAX) {
-            if let Some(record) = decode_row::<CdrRow>(&value) {
-                *records.entry(record.call).or_default() += 1;
-                self.checks.talked += u64::from(record.talk_ms > 0);
+            if let Some(cdr) = decode_row::<CdrRow>(&value) {
+                *cdr_counts.entry(cdr.call).or_default() += 1;
+                self.checks.connected_count += u64::from(cdr.talk_ms > 0);
             }
         }
-        let twice = records.iter().find(|(_, count)| **count > 1);
-        if let Some((call, count)) = twice {
-            let why = format!("{call} has {count} CDRs");
-            return self.broken("one-record", why);
+        let duplicate = cdr_counts.iter().find(|(_, count)| **count > 1);
+        if let Some((call, count)) = duplicate {
+            let reason = format!("{call} has {count} CDRs");
+            return self.record_violation("one-cdr", reason);
         }
-        let without = self.arrived.keys().find(|call| !records.contains_key(call));
-        if let Some(call) = without {
-            let why = format!("{call} has no CDR");
-            return self.broken("one-record", why);
+        let missing = self.arrived.keys().find(|call| !cdr_counts.contains_key(call));
+        if let Some(call) = missing {
+            let reason = format!("{call} has no CDR");
+            return self.record_violation("one-cdr", reason);
         }
-        if let Some(why) = self.check_actors(&state.read()) {
-            return self.broken("actors", why);
+        if let Some(reason) = self.check_actors(&state.read()) {
+            return self.record_violation("actors", reason);
         }
         let leaked = self.nodes.iter().find_map(|(number, node)| {
-            let legs = &node.life.as_ref()?.legs;
-            let (leg, _) = legs.iter().find(|(_, entry)| !entry.gone)?;
+            let legs = &node.process.as_ref()?.legs;
+            let (leg, _) = legs.iter().find(|(_, entry)| !entry.is_discarded)?;
             Some(format!("node {number} still has {leg}"))
         });
-        if let Some(why) = leaked {
-            return self.broken("leaked-leg", why);
+        if let Some(reason) = leaked {
+            return self.record_violation("leaked-leg", reason);
         }
         // The expected remaining deadlines are event expiry and one per agent.
         let agents = state.read().agents.len();
         let timers = disk.scan(Table::Timer, &[], None, usize::MAX);
         // Cases and opening hours have future deadlines.
-        let has_dates = self.plan.customers > 0;
-        let timers = timers.iter().filter(|(key, _)| !has_dates || accounts::is_for_a_call(key));
+        let has_crm_deadlines = self.plan.customers > 0;
+        let timers = timers.iter().filter(|(key, _)| !has_crm_deadlines || accounts::is_call_deadline(key));
         // A key starts with the due time.
         let timers: Vec<Option<Deadline>> = timers
             .map(|(key, _)| key.get(8..).and_then(decode_row))
             .filter(|deadline| !matches!(deadline, Some(Deadline::Hours(..))))
             .collect();
         if timers.len() > 1 + agents {
-            let why = format!("deadlines remain in an idle cluster: {timers:?}");
-            self.broken("orphan-timer", why);
+            let reason = format!("deadlines remain in an idle cluster: {timers:?}");
+            self.record_violation("orphan-timer", reason);
         }
     }
 }
 
 /// The findings of one check, by kind.
 #[derive(Default)]
-struct Found(BTreeMap<&'static str, BTreeSet<String>>);
+struct Findings(BTreeMap<&'static str, BTreeSet<String>>);
 
-impl Found {
-    fn put(&mut self, kind: &'static str, what: String) {
-        self.0.entry(kind).or_default().insert(what);
+impl Findings {
+    fn insert(&mut self, kind: &'static str, description: String) {
+        self.0.entry(kind).or_default().insert(description);
     }
 }

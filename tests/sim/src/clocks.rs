@@ -3,7 +3,7 @@
 
 use strowger_lease::ClusterClock;
 use strowger_model::call::cdr::CdrRow;
-use strowger_model::command::codec::encode_step;
+use strowger_model::command::codec::encode_clock_step;
 use strowger_model::ports::{Machine, Proposal, RequestId};
 use strowger_state::State;
 
@@ -24,7 +24,7 @@ pub struct Clocks {
     /// The error common to all clocks.
     common_ms: i64,
     /// The one node with an additional error, and that error.
-    odd: Option<(u64, i64)>,
+    outlier: Option<(u64, i64)>,
     was_majority_wrong: bool,
     /// The term and index of a clock step that has not been applied yet.
     pending: Option<(u64, u64)>,
@@ -41,49 +41,49 @@ impl World {
 
     /// The cluster clock of a running node.
     pub fn cluster_clock(&self, node: u64) -> Option<&ClusterClock> {
-        Some(&self.nodes.get(&node)?.life.as_ref()?.clock)
+        Some(&self.nodes.get(&node)?.process.as_ref()?.clock)
     }
 
     fn system_clock(&self, node: u64) -> u64 {
         let skew = self.nodes.get(&node).map_or(0, |node| node.clock_offset_ms);
-        let odd = self.clocks.odd.filter(|(odd, _)| *odd == node).map_or(0, |(_, ms)| ms);
-        (self.plan.start_ms + self.now()).saturating_add_signed(skew + odd + self.clocks.common_ms)
+        let outlier = self.clocks.outlier.filter(|(outlier, _)| *outlier == node).map_or(0, |(_, ms)| ms);
+        (self.plan.start_ms + self.now()).saturating_add_signed(skew + outlier + self.clocks.common_ms)
     }
 
     /// Sometimes steps one clock, or all of them.
     pub fn disturb_clocks(&mut self, node: u64) {
-        let step = self.chance.pick(&STEPS).copied().unwrap_or(DAY);
-        match self.chance.within(0, 9) {
+        let step = self.rng.pick(&STEPS).copied().unwrap_or(DAY);
+        match self.rng.range(0, 9) {
             // Always the same node, because the readings of two outliers could overlap and form a majority.
-            0..=1 => self.clocks.odd = Some((self.clocks.odd.map_or(node, |(odd, _)| odd), step)),
+            0..=1 => self.clocks.outlier = Some((self.clocks.outlier.map_or(node, |(outlier, _)| outlier), step)),
             2 if self.clocks.common_ms != 0 => self.clocks.common_ms = 0,
-            2 if self.level_in_force() >= 3 => {
+            2 if self.active_level() >= 3 => {
                 self.clocks.common_ms = if self.plan.customers > 0 { STEP_WITH_CUSTOMERS } else { step };
                 self.clocks.was_majority_wrong = true;
             }
             _ => return,
         }
         self.count("clock steps");
-        self.note(&format!("clocks are off by {} ms, and {:?}", self.clocks.common_ms, self.clocks.odd));
+        self.add_trace(&format!("clocks are off by {} ms, and {:?}", self.clocks.common_ms, self.clocks.outlier));
     }
 
-    fn level_in_force(&self) -> u32 {
-        let lives = self.nodes.values().filter_map(|node| node.life.as_ref());
-        lives.map(|life| life.state.read().meta.feature_level).max().unwrap_or(0)
+    fn active_level(&self) -> u32 {
+        let processes = self.nodes.values().filter_map(|node| node.process.as_ref());
+        processes.map(|process| process.state.read().meta.feature_level).max().unwrap_or(0)
     }
 
     /// Corrects all clocks.
     pub fn correct_clocks(&mut self) {
-        (self.clocks.common_ms, self.clocks.odd) = (0, None);
+        (self.clocks.common_ms, self.clocks.outlier) = (0, None);
     }
 
     /// Updates a node's cluster clock after its state has been loaded or has advanced.
     pub fn clock_applied(&self, node: u64) {
-        if let Some(life) = self.nodes.get(&node).and_then(|node| node.life.as_ref()) {
-            if !self.leads(node) {
-                life.clock.resign();
+        if let Some(process) = self.nodes.get(&node).and_then(|node| node.process.as_ref()) {
+            if !self.is_leader(node) {
+                process.clock.resign();
             }
-            life.clock.on_applied(life.machine.time(), self.boot_time());
+            process.clock.on_applied(process.machine.time(), self.boot_time());
         }
     }
 
@@ -101,28 +101,28 @@ impl World {
 
     /// Has the leader compare the clock readings and append a step if needed.
     pub fn steer_clock(&mut self, leader: u64) {
-        let (now, term, own) = (self.boot_time(), self.agreement.term, (leader, self.system_clock(leader)));
-        let (voters, is_current) = (Vec::from_iter(1..=self.plan.nodes), self.leads_up_to_date(leader));
+        let (now, term, own_reading) = (self.boot_time(), self.raft.term, (leader, self.system_clock(leader)));
+        let (voters, is_current) = (Vec::from_iter(1..=self.plan.nodes), self.is_caught_up_leader(leader));
         let Some(node) = self.nodes.get_mut(&leader) else {
             return;
         };
-        let Some(life) = node.life.as_mut() else {
+        let Some(process) = node.process.as_mut() else {
             return;
         };
         if !is_current {
-            return life.clock.resign();
+            return process.clock.resign();
         }
-        match self.clocks.pending.filter(|(of, _)| *of == term) {
+        match self.clocks.pending.filter(|(step_term, _)| *step_term == term) {
             Some((_, index)) if node.disk.applied < index => return,
-            Some(_) => life.clock.on_step_applied(),
+            Some(_) => process.clock.on_step_applied(),
             None => {}
         }
         self.clocks.pending = None;
-        if let Some(step) = life.clock.steer(own, &voters, now) {
-            life.sequence += 1;
-            let request = RequestId { node: leader, incarnation: life.incarnation, sequence: life.sequence };
-            self.push_entry(leader, vec![Proposal { request, command: encode_step(step) }], Vec::new());
-            self.clocks.pending = Some((term, self.agreement.last()));
+        if let Some(step) = process.clock.steer(own_reading, &voters, now) {
+            process.sequence += 1;
+            let request = RequestId { node: leader, incarnation: process.incarnation, sequence: process.sequence };
+            self.push_entry(leader, vec![Proposal { request, command: encode_clock_step(step) }], Vec::new());
+            self.clocks.pending = Some((term, self.raft.last()));
         }
     }
 
@@ -131,15 +131,15 @@ impl World {
         let (real, date) = (self.plan.start_ms + self.now(), state.meta.now.0);
         let before = std::mem::replace(&mut self.clocks.date_ms, date);
         if !self.clocks.was_majority_wrong && (date > real + SLACK_MS || date + SLACK_MS < before) {
-            self.broken("cluster-time", format!("a minority moved the date from {before} to {date} at {real}"));
+            self.record_violation("cluster-time", format!("a minority moved the date from {before} to {date} at {real}"));
         }
         // After a jump that looked like an outage, catching up takes as long as the apparent outage.
         if state.retention_now().0 > real + self.now() + SLACK_MS {
-            self.broken("early-retention", format!("data expires by {} at {real}", state.retention_now()));
+            self.record_violation("early-retention", format!("data expires by {} at {real}", state.retention_now()));
         }
         for cdr in cdrs {
             if cdr.ended_at < cdr.started_at || cdr.ended_at.since(cdr.started_at) > self.now() + HOUR.unsigned_abs() {
-                self.broken(
+                self.record_violation(
                     "call-duration",
                     format!("{} lasted from {} to {}", cdr.call, cdr.started_at, cdr.ended_at),
                 );
@@ -148,8 +148,8 @@ impl World {
     }
 
     /// True once the leader's date matches real time.
-    pub fn is_date_right(&self) -> bool {
-        let date = self.clock(self.agreement.leader.unwrap_or(0));
+    pub fn is_date_correct(&self) -> bool {
+        let date = self.clock(self.raft.leader.unwrap_or(0));
         date.abs_diff(self.plan.start_ms + self.now()) <= SLACK_MS
     }
 }

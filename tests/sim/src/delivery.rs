@@ -67,7 +67,7 @@ impl World {
         };
         let before = self.ledger.items.insert(text.clone(), item);
         if before.is_some_and(|before| before != item) && !self.is_released(text) {
-            self.broken("delivery", format!("`{text}` is stored twice: {before:?}, {item:?}"));
+            self.record_violation("delivery", format!("`{text}` is stored twice: {before:?}, {item:?}"));
         }
     }
 
@@ -118,22 +118,22 @@ impl World {
             if self.is_released(&text) {
                 continue;
             }
-            match self.fate(disk, &text, item) {
-                Some(fate) => self.count(fate),
+            match self.final_state(disk, &text, item) {
+                Some(activity) => self.count(activity),
                 None => {
-                    let why = format!("`{text}` is neither delivered nor visibly failed: {item:?}");
-                    return self.broken("delivery", why);
+                    let reason = format!("`{text}` is neither delivered nor visibly failed: {item:?}");
+                    return self.record_violation("delivery", reason);
                 }
             }
         }
     }
 
     fn is_released(&self, text: &str) -> bool {
-        site::marked_in(text).is_some_and(|customer| self.erasures.contains_key(&customer))
+        site::customer_in(text).is_some_and(|customer| self.erasures.contains_key(&customer))
     }
 
     /// The activity counter for an item's final state; `None` if the item was lost.
-    fn fate(&self, disk: &Disk, text: &str, item: Item) -> Option<&'static str> {
+    fn final_state(&self, disk: &Disk, text: &str, item: Item) -> Option<&'static str> {
         let stored = |id| read::message(disk, id).filter(|message| message.content.text == text);
         let failed = |id| {
             let is_listed = read::problems(disk, None, usize::MAX).contains(&id);
@@ -157,21 +157,21 @@ impl World {
             }
             Item::CampaignLead(id) => {
                 let task = read_task(disk, &tenant(), id)?;
-                if task.attempts.iter().any(|attempt| self.books.dialled.contains_key(&attempt.call)) {
+                if task.attempts.iter().any(|attempt| self.oracle.dialled.contains_key(&attempt.call)) {
                     return Some("leads dialled");
                 }
                 match task.state {
                     // The diallers stop when the faults do. The `task-lists` check shows that they would find this
                     // task.
-                    TaskState::Due | TaskState::Again => Some("leads pending"),
-                    TaskState::Never => Some("leads closed"),
+                    TaskState::Due | TaskState::Retry => Some("leads pending"),
+                    TaskState::DoNotCall => Some("leads closed"),
                     TaskState::Done => (!task.note.is_empty()).then_some("leads closed"),
                     TaskState::Dialling { .. } | TaskState::Sending => None,
                 }
             }
             Item::SalesLead => {
-                let records = accounts::all::<Record>(disk, Table::Record);
-                let mut notes = records.iter().filter_map(|one| one.content.fields.get("note"));
+                let records = accounts::read_table::<Record>(disk, Table::Record);
+                let mut notes = records.iter().filter_map(|record| record.content.fields.get("note"));
                 notes.any(|note| note == text).then_some("sales leads")
             }
         }
@@ -180,8 +180,8 @@ impl World {
 
 fn lead<'c>(change: &'c CrmChange, reply: &Reply) -> Option<(&'c String, Item)> {
     match (change, reply) {
-        (CrmChange::Task(TaskChange::Add(new)), Reply::Task(TaskReply::Made { task, .. })) => {
-            Some((&new.why, Item::CampaignLead(*task)))
+        (CrmChange::Task(TaskChange::Add(new)), Reply::Task(TaskReply::Created { task, .. })) => {
+            Some((&new.reason, Item::CampaignLead(*task)))
         }
         (CrmChange::Lead(lead), Reply::Done) => Some((lead.fields.get("note")?, Item::SalesLead)),
         _ => None,

@@ -10,7 +10,7 @@ type Key = (Table, Vec<u8>);
 /// The writes of one entry; `None` deletes a row.
 pub type Writes = BTreeMap<Key, Option<Vec<u8>>>;
 /// An entry's undo record: the previously applied index, and the rows that the entry overwrote.
-type Before = (u64, Vec<(Key, Option<Vec<u8>>)>);
+type UndoRecord = (u64, Vec<(Key, Option<Vec<u8>>)>);
 
 /// Maximum number of entries that a power failure may lose.
 const UNSYNCED_MAX: usize = 128;
@@ -22,7 +22,7 @@ pub struct Disk {
     /// Index of the last applied entry.
     pub applied: u64,
     /// The rows overwritten by the newest entries, oldest first.
-    undo: VecDeque<Before>,
+    undo: VecDeque<UndoRecord>,
 }
 
 impl Disk {
@@ -101,7 +101,7 @@ impl RowsRead for Disk {
         let from = (table, after.unwrap_or(prefix).to_vec());
         self.rows
             .range(from..)
-            .take_while(|((of, key), _)| *of == table && key.starts_with(prefix))
+            .take_while(|((row_table, key), _)| *row_table == table && key.starts_with(prefix))
             .filter(|((_, key), _)| after.is_none_or(|after| key.as_slice() > after))
             .take(limit)
             .map(|((_, key), value)| (key.clone(), value.clone()))
@@ -134,12 +134,12 @@ impl RowsRead for Overlay<'_> {
             return Vec::new();
         }
         // Read more rows, since this entry may have deleted some.
-        let limit_below = limit.saturating_add(self.writes.len());
-        let base = self.base.scan(table, prefix, after, limit_below);
+        let base_limit = limit.saturating_add(self.writes.len());
+        let base = self.base.scan(table, prefix, after, base_limit);
         let mut merged: BTreeMap<Vec<u8>, Vec<u8>> = base.into_iter().collect();
         let from = (table, after.unwrap_or(prefix).to_vec());
-        for ((of, key), value) in self.writes.range(from..) {
-            if *of != table || !key.starts_with(prefix) {
+        for ((row_table, key), value) in self.writes.range(from..) {
+            if *row_table != table || !key.starts_with(prefix) {
                 break;
             }
             if after.is_some_and(|after| key.as_slice() <= after) {
@@ -174,7 +174,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_power_cut_takes_the_newest_entries_and_nothing_else() {
+    fn power_loss_drops_only_the_newest_entries() {
         let mut disk = Disk::default();
         for index in 1..=3u8 {
             let mut overlay = disk.overlay();

@@ -11,13 +11,13 @@ use strowger_model::limits::LEG_RECOVERY_MS;
 use strowger_model::pbx::transfer::TransferReport;
 use strowger_model::time::TimeMs;
 
-use crate::node::Lived;
+use crate::node::NodeHandle;
 use crate::phones::FromPhone;
-use crate::world::{Duty, Event, Sender, World};
+use crate::world::{LegTimer, Event, Sender, World};
 
 /// A message to a phone.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum FromExchange {
+pub enum FromPbx {
     /// INVITE, sent under this epoch.
     Invite(u32),
     /// 100 Trying.
@@ -31,39 +31,39 @@ pub enum FromExchange {
     /// ACK of a phone's 200.
     Ack,
     /// ACK of a phone's final error response.
-    AckRefusal,
+    AckFailure,
     /// CANCEL of the INVITE of this epoch.
     Cancel(u32),
     /// BYE under this epoch.
     Bye(u32),
     /// A re-INVITE is accepted or rejected.
-    Agree(bool),
+    ReinviteResponse(bool),
     /// 200 to a refresh.
-    Refreshed,
+    RefreshOk,
     /// 200 to BYE.
-    Done,
+    ByeOk,
     /// 200 to CANCEL.
-    TakenBack,
+    CancelOk,
     /// 481 Call/Transaction Does Not Exist.
-    Gone,
+    NoSuchCall,
 }
 
 /// Time allowed for a leg to end after we request it, in ms, as in the daemon.
-const ENDING: u64 = 2_000;
+const HANGUP_TIMEOUT_MS: u64 = 2_000;
 /// The same for a leg that occupies a trunk channel.
-const ENDING_TRUNK: u64 = 5_000;
+const TRUNK_HANGUP_TIMEOUT_MS: u64 = 5_000;
 /// How long a final response is retransmitted, and how long an INVITE waits for any response (64 · T1), in ms.
-const PATIENCE: u64 = 32_000;
+const TRANSACTION_TIMEOUT_MS: u64 = 32_000;
 /// How long the response to a BYE waits for the commit, in ms.
-const BYE_WAIT: u64 = 5_000;
+const BYE_COMMIT_TIMEOUT_MS: u64 = 5_000;
 /// Session refresh interval, in ms.
-const REFRESH: u64 = 90_000;
+const SESSION_REFRESH_MS: u64 = 90_000;
 /// Duration of every prompt, in ms.
-pub const SOUND: u64 = 3_000;
+pub const PROMPT_MS: u64 = 3_000;
 
 /// A leg's signalling state in one incarnation.
 #[derive(Clone, Debug)]
-pub struct Entry {
+pub struct Leg {
     pub call: CallId,
     /// The far end's number.
     pub far: Option<u64>,
@@ -74,22 +74,22 @@ pub struct Entry {
     incoming: bool,
     answered: bool,
     acked: bool,
-    heard: bool,
+    has_response: bool,
     /// Set once we are ending the leg. True while its agent is played the late-answer notice.
     ending: Option<bool>,
     /// The leg's end has been reported.
     pub ended: bool,
     /// The far end sent a BYE that has not been answered yet.
-    bye_waits: bool,
+    is_bye_pending: bool,
     held: bool,
     /// The call actor no longer needs the leg.
-    pub gone: bool,
-    plays: u64,
+    pub is_discarded: bool,
+    playback_count: u64,
     playing: Option<(u64, Audio)>,
     backlog: Vec<LegEvent>,
 }
 
-impl Entry {
+impl Leg {
     /// A new leg with no events.
     pub fn new(call: CallId, far: Option<u64>, epoch: u32, incoming: bool) -> Self {
         Self {
@@ -100,19 +100,19 @@ impl Entry {
             incoming,
             answered: false,
             acked: false,
-            heard: false,
+            has_response: false,
             ending: None,
             ended: false,
-            bye_waits: false,
+            is_bye_pending: false,
             held: false,
-            gone: false,
-            plays: 0,
+            is_discarded: false,
+            playback_count: 0,
             playing: None,
             backlog: Vec::new(),
         }
     }
 
-    fn facts(&self) -> LegAnswer {
+    fn answer_info(&self) -> LegAnswer {
         LegAnswer {
             sip_call_id: format!("far-{}", self.far.unwrap_or(0)),
             remote: None,
@@ -129,91 +129,91 @@ pub fn checkpoint(far: u64) -> Vec<u8> {
 }
 
 /// Decodes the far end's number from a checkpoint.
-pub fn far_of(checkpoint: &[u8]) -> Option<u64> {
+pub fn parse_checkpoint(checkpoint: &[u8]) -> Option<u64> {
     checkpoint.try_into().ok().map(u64::from_be_bytes)
 }
 
 fn ended(cause: Cause) -> LegEvent {
-    LegEvent::Ended { sip_call_id: String::new(), cause, forward: Vec::new(), other_than: None, quality: None }
+    LegEvent::Ended { sip_call_id: String::new(), cause, forward: Vec::new(), failed_address: None, quality: None }
 }
 
 /// Delay before the next retransmission in ms; `None` once the transaction times out (RFC 3261 §17.1.2.2, timers E and
 /// F; error responses use the same intervals, §17.2.1, timers G and H).
-pub fn repeat_after(attempt: u32) -> Option<u64> {
+pub fn retransmit_delay(attempt: u32) -> Option<u64> {
     let sent_for: u64 = (0..attempt).map(|n| (500u64 << n.min(3)).min(4_000)).sum();
-    (sent_for < PATIENCE).then(|| (500u64 << attempt.min(3)).min(4_000))
+    (sent_for < TRANSACTION_TIMEOUT_MS).then(|| (500u64 << attempt.min(3)).min(4_000))
 }
 
 /// One incarnation's signalling and media, as used by its call actors.
-pub struct SimLegs(pub Lived);
+pub struct SimLegs(pub NodeHandle);
 
 impl SimLegs {
-    fn act<T>(&self, otherwise: T, act: impl FnOnce(&mut World, u64, u64) -> T) -> T {
+    fn with_world<T>(&self, default: T, f: impl FnOnce(&mut World, u64, u64) -> T) -> T {
         let result = {
             let mut world = self.0.sim.world();
-            if world.life(self.0.node, self.0.life).is_none() {
-                return otherwise;
+            if world.process_mut(self.0.node, self.0.incarnation).is_none() {
+                return default;
             }
-            act(&mut world, self.0.node, self.0.life)
+            f(&mut world, self.0.node, self.0.incarnation)
         };
-        self.0.sim.stirred.notify_one();
+        self.0.sim.event_added.notify_one();
         result
     }
 }
 
 impl Legs for SimLegs {
-    fn resume(&self, call: &CallRow, leg: LegId, patient: bool) -> bool {
-        self.act(true, |world, node, life| world.resume(node, life, call, leg, patient))
+    fn resume(&self, call: &CallRow, leg: LegId, may_retry: bool) -> bool {
+        self.with_world(true, |world, node, incarnation| world.resume(node, incarnation, call, leg, may_retry))
     }
 
     fn invite(&self, call: &CallRow, leg: LegId) {
-        self.act((), |world, node, life| {
-            world.tell_orphaned_legs(node, life);
+        self.with_world((), |world, node, incarnation| {
+            world.terminate_orphaned_legs(node, incarnation);
             world.check_not_rejected(call);
-            world.invite(node, life, call, leg);
+            world.invite(node, incarnation, call, leg);
         });
     }
 
     fn alert(&self, leg: LegId, _early: Option<LegId>) {
-        self.act((), |world, node, life| {
-            world.say(node, life, leg, FromExchange::Ringing);
+        self.with_world((), |world, node, incarnation| {
+            world.send_on_leg(node, incarnation, leg, FromPbx::Ringing);
         });
     }
 
     fn build_answer(&self, call: &CallRow, leg: LegId) {
-        self.act((), |world, node, life| {
+        self.with_world((), |world, node, incarnation| {
             world.check_not_rejected(call);
-            let Some(own) = world.life(node, life) else {
+            let Some(process) = world.process_mut(node, incarnation) else {
                 return;
             };
-            let known = own.legs.get(&leg).filter(|entry| entry.far.is_some());
-            let event = match known {
-                Some(entry) => LegEvent::Answered(entry.facts()),
+            let existing = process.legs.get(&leg).filter(|sim_leg| sim_leg.far.is_some());
+            let event = match existing {
+                Some(sim_leg) => LegEvent::Answered(sim_leg.answer_info()),
                 // The caller's leg was lost when its admission was interrupted.
                 None => {
-                    own.legs.entry(leg).or_insert_with(|| Entry::new(call.id, None, call.epoch, true));
+                    process.legs.entry(leg).or_insert_with(|| Leg::new(call.id, None, call.epoch, true));
                     ended(Cause::FAILURE)
                 }
             };
-            world.report(node, life, leg, event);
+            world.report(node, incarnation, leg, event);
         });
     }
 
     fn answer(&self, leg: LegId) {
-        self.act((), |world, node, life| world.answer_caller(node, life, leg));
+        self.with_world((), |world, node, incarnation| world.answer_caller(node, incarnation, leg));
     }
 
     fn send_ack(&self, leg: LegId) {
-        self.act((), |world, node, life| {
-            world.with_leg(node, life, leg, |entry| entry.acked = true);
-            world.say(node, life, leg, FromExchange::Ack);
-            world.duty_after(REFRESH, (node, life), leg, Duty::Refresh);
+        self.with_world((), |world, node, incarnation| {
+            world.with_leg(node, incarnation, leg, |sim_leg| sim_leg.acked = true);
+            world.send_on_leg(node, incarnation, leg, FromPbx::Ack);
+            world.start_timer(SESSION_REFRESH_MS, (node, incarnation), leg, LegTimer::Refresh);
         });
     }
 
-    fn answer_reinvite(&self, leg: LegId, yes: bool) {
-        self.act((), |world, node, life| {
-            world.say(node, life, leg, FromExchange::Agree(yes));
+    fn answer_reinvite(&self, leg: LegId, is_accepted: bool) {
+        self.with_world((), |world, node, incarnation| {
+            world.send_on_leg(node, incarnation, leg, FromPbx::ReinviteResponse(is_accepted));
         });
     }
 
@@ -222,7 +222,7 @@ impl Legs for SimLegs {
     }
 
     fn end(&self, leg: LegId, cause: Cause) {
-        self.act((), |world, node, life| world.end(node, life, leg, cause));
+        self.with_world((), |world, node, incarnation| world.end(node, incarnation, leg, cause));
     }
 
     fn wall_clock(&self) -> TimeMs {
@@ -230,22 +230,22 @@ impl Legs for SimLegs {
     }
 
     fn can_signal(&self) -> bool {
-        self.act(false, |world, node, _| world.has_lease(node))
+        self.with_world(false, |world, node, _| world.has_lease(node))
     }
 
     fn set_audio(&self, _call: CallId, leg: LegId, audio: Audio) {
-        self.act((), |world, node, life| {
-            let lasts = match audio {
+        self.with_world((), |world, node, incarnation| {
+            let duration_ms = match audio {
                 Audio::Prompt(_)
                 | Audio::Say(..)
                 | Audio::Advert(_)
                 | Audio::Whisper(_)
-                | Audio::Informs(_)
+                | Audio::RecordingNotice(_)
                 | Audio::Replay(..)
                 | Audio::MenuPrompt(..)
                 | Audio::Text(..)
-                | Audio::Mailbox(..) => SOUND,
-                Audio::Tone(_) | Audio::Report(_) | Audio::Notice(..) | Audio::Fax => 600,
+                | Audio::Mailbox(..) => PROMPT_MS,
+                Audio::Tone(_) | Audio::Report(_) | Audio::ConferenceTone(..) | Audio::Fax => 600,
                 Audio::Silence
                 | Audio::Bridge(_)
                 | Audio::Mix(_)
@@ -255,118 +255,118 @@ impl Legs for SimLegs {
                 | Audio::Ringing => 0,
             };
             if audio.may_be_abandon_message() {
-                world.report(node, life, leg, LegEvent::PlaybackStarted);
+                world.report(node, incarnation, leg, LegEvent::PlaybackStarted);
             }
-            let token = world.with_leg(node, life, leg, |entry| {
-                entry.plays += 1;
-                entry.playing = Some((entry.plays, audio));
-                entry.plays
+            let token = world.with_leg(node, incarnation, leg, |sim_leg| {
+                sim_leg.playback_count += 1;
+                sim_leg.playing = Some((sim_leg.playback_count, audio));
+                sim_leg.playback_count
             });
-            if let Some(token) = token.filter(|_| lasts > 0) {
-                world.duty_after(lasts, (node, life), leg, Duty::Played(token));
+            if let Some(token) = token.filter(|_| duration_ms > 0) {
+                world.start_timer(duration_ms, (node, incarnation), leg, LegTimer::Played(token));
             }
         });
     }
 
-    fn audio_duration(&self, _sound: BlobId) -> Duration {
-        Duration::from_millis(SOUND)
+    fn audio_duration(&self, _audio: BlobId) -> Duration {
+        Duration::from_millis(PROMPT_MS)
     }
 
     fn relinquish(&self, leg: LegId) {
-        self.act((), |world, node, life| {
-            world.with_leg(node, life, leg, |entry| entry.bye_waits = false);
+        self.with_world((), |world, node, incarnation| {
+            world.with_leg(node, incarnation, leg, |sim_leg| sim_leg.is_bye_pending = false);
         });
         self.discard(leg);
     }
 
     fn end_committed(&self, leg: LegId) {
-        self.act((), |world, node, life| world.parted(node, life, leg));
+        self.with_world((), |world, node, incarnation| world.respond_to_bye(node, incarnation, leg));
     }
 
     fn discard(&self, leg: LegId) {
-        self.act((), |world, node, life| {
-            let Some(own) = world.life(node, life) else {
+        self.with_world((), |world, node, incarnation| {
+            let Some(process) = world.process_mut(node, incarnation) else {
                 return;
             };
             // A leg that has ended locally is kept, so that its far end is still hung up properly.
-            match own.legs.get_mut(&leg) {
-                Some(entry) if entry.ended => entry.gone = true,
-                _ => drop(own.legs.remove(&leg)),
+            match process.legs.get_mut(&leg) {
+                Some(sim_leg) if sim_leg.ended => sim_leg.is_discarded = true,
+                _ => drop(process.legs.remove(&leg)),
             }
-            world.duty_after(PATIENCE * 2, (node, life), leg, Duty::Drop);
+            world.start_timer(TRANSACTION_TIMEOUT_MS * 2, (node, incarnation), leg, LegTimer::Drop);
         });
     }
 }
 
 impl World {
-    fn with_leg<T>(&mut self, node: u64, life: u64, leg: LegId, act: impl FnOnce(&mut Entry) -> T) -> Option<T> {
-        self.life(node, life)?.legs.get_mut(&leg).map(act)
+    fn with_leg<T>(&mut self, node: u64, incarnation: u64, leg: LegId, f: impl FnOnce(&mut Leg) -> T) -> Option<T> {
+        self.process_mut(node, incarnation)?.legs.get_mut(&leg).map(f)
     }
 
-    fn sender(&mut self, node: u64, life: u64, leg: LegId) -> Option<Sender> {
-        let far = self.with_leg(node, life, leg, |entry| entry.far)??;
-        Some(Sender { node, life, leg, far })
+    fn sender(&mut self, node: u64, incarnation: u64, leg: LegId) -> Option<Sender> {
+        let far = self.with_leg(node, incarnation, leg, |sim_leg| sim_leg.far)??;
+        Some(Sender { node, incarnation, leg, far })
     }
 
     /// Sends a message on a leg.
-    fn say(&mut self, node: u64, life: u64, leg: LegId, message: FromExchange) {
-        if let Some(sender) = self.sender(node, life, leg) {
-            self.leave(sender, message, 0);
+    fn send_on_leg(&mut self, node: u64, incarnation: u64, leg: LegId, message: FromPbx) {
+        if let Some(sender) = self.sender(node, incarnation, leg) {
+            self.transmit(sender, message, 0);
         }
     }
 
-    fn duty_after(&mut self, ms: u64, (node, life): (u64, u64), leg: LegId, duty: Duty) {
-        if let Some(sender) = self.sender(node, life, leg) {
-            self.after(ms, Event::Duty(sender, duty));
+    fn start_timer(&mut self, ms: u64, (node, incarnation): (u64, u64), leg: LegId, timer: LegTimer) {
+        if let Some(sender) = self.sender(node, incarnation, leg) {
+            self.schedule(ms, Event::LegTimer(sender, timer));
         }
     }
 
     /// Passes an event to the call actor, or buffers it until the actor is running.
-    pub fn report(&mut self, node: u64, life: u64, leg: LegId, event: LegEvent) {
-        self.note(&format!("node {node} reports for {leg}: {event:?}"));
-        let Some(own) = self.life(node, life) else {
+    pub fn report(&mut self, node: u64, incarnation: u64, leg: LegId, event: LegEvent) {
+        self.add_trace(&format!("node {node} reports for {leg}: {event:?}"));
+        let Some(process) = self.process_mut(node, incarnation) else {
             return;
         };
-        let Some(entry) = own.legs.get_mut(&leg) else {
+        let Some(sim_leg) = process.legs.get_mut(&leg) else {
             return;
         };
-        if matches!(event, LegEvent::Ended { .. }) && std::mem::replace(&mut entry.ended, true) {
+        if matches!(event, LegEvent::Ended { .. }) && std::mem::replace(&mut sim_leg.ended, true) {
             return;
         }
-        let call = entry.call;
-        let board = own.call_registry.as_ref();
-        let heard = board.is_some_and(|board| board.send_leg_event(call, leg, event.clone()));
-        if !heard && let Some(entry) = own.legs.get_mut(&leg) {
-            entry.backlog.push(event);
+        let call = sim_leg.call;
+        let registry = process.call_registry.as_ref();
+        let is_delivered = registry.is_some_and(|registry| registry.send_leg_event(call, leg, event.clone()));
+        if !is_delivered && let Some(sim_leg) = process.legs.get_mut(&leg) {
+            sim_leg.backlog.push(event);
         }
     }
 
     /// Delivers the buffered events once the call actor is running.
-    pub fn opened(&mut self, node: u64, life: u64, leg: LegId) {
-        let Some(own) = self.life(node, life) else {
+    pub fn flush_backlog(&mut self, node: u64, incarnation: u64, leg: LegId) {
+        let Some(process) = self.process_mut(node, incarnation) else {
             return;
         };
-        let Some(entry) = own.legs.get_mut(&leg) else {
+        let Some(sim_leg) = process.legs.get_mut(&leg) else {
             return;
         };
-        let (call, backlog) = (entry.call, std::mem::take(&mut entry.backlog));
+        let (call, backlog) = (sim_leg.call, std::mem::take(&mut sim_leg.backlog));
         for event in backlog {
-            if let Some(board) = &own.call_registry {
-                board.send_leg_event(call, leg, event);
+            if let Some(registry) = &process.call_registry {
+                registry.send_leg_event(call, leg, event);
             }
         }
     }
 
-    fn resume(&mut self, node: u64, life: u64, call: &CallRow, leg: LegId, patient: bool) -> bool {
+    fn resume(&mut self, node: u64, incarnation: u64, call: &CallRow, leg: LegId, may_retry: bool) -> bool {
         // The old process may still hold the ports briefly.
-        let occupied = patient && self.chance.once_in(100);
-        let Some(own) = self.life(node, life) else {
+        let are_ports_busy = may_retry && self.rng.chance_per_mille(100);
+        let Some(process) = self.process_mut(node, incarnation) else {
             return true;
         };
-        if own.legs.get(&leg).is_some_and(|entry| !entry.ended) {
+        if process.legs.get(&leg).is_some_and(|sim_leg| !sim_leg.ended) {
             return true;
         }
-        if occupied || !own.bound.contains(&call.address) {
+        if are_ports_busy || !process.bound.contains(&call.address) {
             return false;
         }
         let Some(row) = call.leg(leg) else {
@@ -374,49 +374,49 @@ impl World {
         };
         if row.continued_epoch().is_some() {
             self.count("continued INVITEs");
-            self.invite(node, life, call, leg);
+            self.invite(node, incarnation, call, leg);
             return true;
         }
         let incoming = row.role == LegRole::Caller && row.target.is_none();
-        let far = row.checkpoint.as_deref().and_then(far_of);
-        let answered = row.seen == ObservedLegState::Answered;
+        let far = row.checkpoint.as_deref().and_then(parse_checkpoint);
+        let answered = row.observed == ObservedLegState::Answered;
         // The caller's INVITE may already have been retransmitted and admitted as another call.
-        let taken = !answered && own.legs.values().any(|entry| entry.far == far && !entry.ended);
-        let mut entry = Entry::new(call.id, far.filter(|_| !taken), call.epoch, incoming);
-        (entry.answered, entry.held) = (answered, row.held);
-        entry.acked = answered;
-        entry.heard = true;
-        let now = own.state.read().meta.now;
-        let recent = now.since(row.answered_at.unwrap_or_default()) < PATIENCE;
-        let is_recoverable = own.state.read().has_level(3)
+        let is_superseded = !answered && process.legs.values().any(|sim_leg| sim_leg.far == far && !sim_leg.ended);
+        let mut sim_leg = Leg::new(call.id, far.filter(|_| !is_superseded), call.epoch, incoming);
+        (sim_leg.answered, sim_leg.held) = (answered, row.held);
+        sim_leg.acked = answered;
+        sim_leg.has_response = true;
+        let now = process.state.read().meta.now;
+        let is_recent = now.since(row.answered_at.unwrap_or_default()) < TRANSACTION_TIMEOUT_MS;
+        let is_recoverable = process.state.read().has_level(3)
             && answered
             && matches!(row.transport_role(), LegRole::Agent(_) | LegRole::Extension(_));
-        own.legs.insert(leg, entry);
-        let Some(far) = far.filter(|_| !taken) else {
-            self.report(node, life, leg, ended(Cause::FAILURE));
+        process.legs.insert(leg, sim_leg);
+        let Some(far) = far.filter(|_| !is_superseded) else {
+            self.report(node, incarnation, leg, ended(Cause::FAILURE));
             return true;
         };
-        if let Some(far) = self.fars.get_mut(&far) {
+        if let Some(far) = self.far_ends.get_mut(&far) {
             far.leg = Some(leg);
         }
         self.track_failover(call.id);
-        self.note(&format!("node {node} resumes {leg}, far end {far}"));
+        self.add_trace(&format!("node {node} resumes {leg}, far end {far}"));
         if answered {
-            self.duty_after(REFRESH, (node, life), leg, Duty::Refresh);
+            self.start_timer(SESSION_REFRESH_MS, (node, incarnation), leg, LegTimer::Refresh);
         }
-        if answered && incoming && recent {
-            self.answer_caller(node, life, leg);
+        if answered && incoming && is_recent {
+            self.answer_caller(node, incarnation, leg);
         }
         if is_recoverable && self.plan.loses_dialogs {
-            self.report(node, life, leg, LegEvent::DialogLost);
+            self.report(node, incarnation, leg, LegEvent::DialogLost);
             let delay =
-                if self.chance.once_in(500) { 2 * LEG_RECOVERY_MS } else { self.chance.span(100, LEG_RECOVERY_MS) };
-            self.duty_after(delay, (node, life), leg, Duty::Recovered);
+                if self.rng.chance_per_mille(500) { 2 * LEG_RECOVERY_MS } else { self.rng.log_uniform(100, LEG_RECOVERY_MS) };
+            self.start_timer(delay, (node, incarnation), leg, LegTimer::Recovered);
         }
         true
     }
 
-    fn invite(&mut self, node: u64, life: u64, call: &CallRow, leg: LegId) {
+    fn invite(&mut self, node: u64, incarnation: u64, call: &CallRow, leg: LegId) {
         let Some(row) = call.leg(leg) else { return };
         let Some(target) = row.target.clone() else {
             return;
@@ -424,349 +424,349 @@ impl World {
         let epoch = row.continued_epoch().unwrap_or(call.epoch);
         let far = self.invited_callee(leg, epoch).or_else(|| self.new_callee(&target.uri, call.address, (leg, epoch)));
         let failover = {
-            let Some(own) = self.life(node, life) else {
+            let Some(process) = self.process_mut(node, incarnation) else {
                 return;
             };
-            let mut entry = Entry::new(call.id, far, call.epoch, false);
-            entry.invite_epoch = epoch;
-            own.legs.insert(leg, entry);
-            let patience = own.state.read().trunk_timeout(call, row);
-            patience.map(|patience| patience.next_ms)
+            let mut sim_leg = Leg::new(call.id, far, call.epoch, false);
+            sim_leg.invite_epoch = epoch;
+            process.legs.insert(leg, sim_leg);
+            let timeout = process.state.read().trunk_timeout(call, row);
+            timeout.map(|timeout| timeout.failover_ms)
         };
         if far.is_none() {
-            return self.report(node, life, leg, ended(Cause::UNKNOWN_NUMBER));
+            return self.report(node, incarnation, leg, ended(Cause::UNKNOWN_NUMBER));
         }
-        self.say(node, life, leg, FromExchange::Invite(epoch));
-        self.duty_after(PATIENCE, (node, life), leg, Duty::Unanswered);
-        if let Some(patience) = failover {
-            self.duty_after(patience, (node, life), leg, Duty::Silent);
+        self.send_on_leg(node, incarnation, leg, FromPbx::Invite(epoch));
+        self.start_timer(TRANSACTION_TIMEOUT_MS, (node, incarnation), leg, LegTimer::InviteTimeout);
+        if let Some(timeout) = failover {
+            self.start_timer(timeout, (node, incarnation), leg, LegTimer::TrunkTimeout);
         }
     }
 
-    fn answer_caller(&mut self, node: u64, life: u64, leg: LegId) {
-        let fresh = self.with_leg(node, life, leg, |entry| {
-            entry.acked = false;
-            !std::mem::replace(&mut entry.answered, true)
+    fn answer_caller(&mut self, node: u64, incarnation: u64, leg: LegId) {
+        let is_first_answer = self.with_leg(node, incarnation, leg, |sim_leg| {
+            sim_leg.acked = false;
+            !std::mem::replace(&mut sim_leg.answered, true)
         });
-        if fresh == Some(true) {
-            self.duty_after(REFRESH, (node, life), leg, Duty::Refresh);
+        if is_first_answer == Some(true) {
+            self.start_timer(SESSION_REFRESH_MS, (node, incarnation), leg, LegTimer::Refresh);
         }
-        self.duty_after(0, (node, life), leg, Duty::Repeat(0));
+        self.start_timer(0, (node, incarnation), leg, LegTimer::RetransmitOk(0));
     }
 
-    fn end(&mut self, node: u64, life: u64, leg: LegId, cause: Cause) {
-        let entry = self.with_leg(node, life, leg, |entry| {
-            let before = entry.ending.replace(false);
-            (entry.clone(), before)
+    fn end(&mut self, node: u64, incarnation: u64, leg: LegId, cause: Cause) {
+        let sim_leg = self.with_leg(node, incarnation, leg, |sim_leg| {
+            let before = sim_leg.ending.replace(false);
+            (sim_leg.clone(), before)
         });
-        let Some((entry, _)) = entry else { return };
-        if entry.far.is_none() {
-            return self.report(node, life, leg, ended(cause));
+        let Some((sim_leg, _)) = sim_leg else { return };
+        if sim_leg.far.is_none() {
+            return self.report(node, incarnation, leg, ended(cause));
         }
-        let trunk = {
-            let own = self.life(node, life);
-            own.is_some_and(|own| {
-                let state = own.state.read();
-                let row = state.calls.get(&entry.call);
+        let is_trunk = {
+            let process = self.process_mut(node, incarnation);
+            process.is_some_and(|process| {
+                let state = process.state.read();
+                let row = state.calls.get(&sim_leg.call);
                 let role = row.and_then(|row| row.leg(leg)).map(|leg| leg.role.clone());
                 matches!(role, Some(LegRole::Trunk(..)))
             })
         };
-        let patience = if trunk { ENDING_TRUNK } else { ENDING };
-        self.duty_after(patience, (node, life), leg, Duty::Force);
-        if entry.incoming && !entry.answered {
+        let timeout_ms = if is_trunk { TRUNK_HANGUP_TIMEOUT_MS } else { HANGUP_TIMEOUT_MS };
+        self.start_timer(timeout_ms, (node, incarnation), leg, LegTimer::HangupTimeout);
+        if sim_leg.incoming && !sim_leg.answered {
             let status = if (300..700).contains(&cause.status) { cause.status } else { 480 };
-            self.say(node, life, leg, FromExchange::Final(status));
-            self.report(node, life, leg, ended(cause));
-        } else if entry.answered {
+            self.send_on_leg(node, incarnation, leg, FromPbx::Final(status));
+            self.report(node, incarnation, leg, ended(cause));
+        } else if sim_leg.answered {
             // The agent's answer crossed the hangup, so play the late-answer notice first.
-            let parts = !entry.incoming && !entry.acked && self.is_agent(node, life, leg);
-            if parts && self.chance.once_in(700) {
-                self.part(node, life, leg);
-            } else if !entry.incoming {
-                self.say(node, life, leg, FromExchange::Ack);
-                self.say(node, life, leg, FromExchange::Bye(entry.epoch));
-            } else if entry.acked {
-                self.say(node, life, leg, FromExchange::Bye(entry.epoch));
+            let is_late_answer = !sim_leg.incoming && !sim_leg.acked && self.is_agent(node, incarnation, leg);
+            if is_late_answer && self.rng.chance_per_mille(700) {
+                self.play_late_answer_notice(node, incarnation, leg);
+            } else if !sim_leg.incoming {
+                self.send_on_leg(node, incarnation, leg, FromPbx::Ack);
+                self.send_on_leg(node, incarnation, leg, FromPbx::Bye(sim_leg.epoch));
+            } else if sim_leg.acked {
+                self.send_on_leg(node, incarnation, leg, FromPbx::Bye(sim_leg.epoch));
             }
             // A caller who has not acknowledged our 200 gets the BYE only after the ACK (RFC 3261
             // §15).
         } else {
-            self.say(node, life, leg, FromExchange::Cancel(entry.invite_epoch));
+            self.send_on_leg(node, incarnation, leg, FromPbx::Cancel(sim_leg.invite_epoch));
         }
     }
 
     /// Plays the late-answer notice to an agent, and then ends the leg.
-    fn part(&mut self, node: u64, life: u64, leg: LegId) {
-        self.with_leg(node, life, leg, |entry| {
-            entry.acked = true;
-            entry.ending = Some(true);
+    fn play_late_answer_notice(&mut self, node: u64, incarnation: u64, leg: LegId) {
+        self.with_leg(node, incarnation, leg, |sim_leg| {
+            sim_leg.acked = true;
+            sim_leg.ending = Some(true);
         });
-        self.say(node, life, leg, FromExchange::Ack);
-        let words = self.chance.within(1_500, 5_000);
-        self.duty_after(words, (node, life), leg, Duty::Parted);
+        self.send_on_leg(node, incarnation, leg, FromPbx::Ack);
+        let notice_ms = self.rng.range(1_500, 5_000);
+        self.start_timer(notice_ms, (node, incarnation), leg, LegTimer::NoticePlayed);
     }
 
-    fn is_agent(&mut self, node: u64, life: u64, leg: LegId) -> bool {
-        let Some(own) = self.life(node, life) else {
+    fn is_agent(&mut self, node: u64, incarnation: u64, leg: LegId) -> bool {
+        let Some(process) = self.process_mut(node, incarnation) else {
             return false;
         };
-        let state = own.state.read();
+        let state = process.state.read();
         let mut calls = state.calls.values();
         calls.any(|call| call.leg(leg).is_some_and(|leg| matches!(leg.role, LegRole::Agent(_))))
     }
 
     /// Transmits a message, unless the incarnation has ended, is frozen or has no lease, or the network drops it.
     /// Messages that need a response are then retransmitted.
-    pub fn leave(&mut self, sender: Sender, message: FromExchange, attempt: u32) {
+    pub fn transmit(&mut self, sender: Sender, message: FromPbx, attempt: u32) {
         let has_lease = self.has_lease(sender.node);
         let frozen = self.is_frozen(sender.node);
-        let Some(own) = self.life(sender.node, sender.life) else {
+        let Some(process) = self.process_mut(sender.node, sender.incarnation) else {
             return;
         };
-        let entry = own.legs.get(&sender.leg);
-        let gone = entry.is_none_or(|entry| entry.ended);
-        let own_leg = matches!(message, FromExchange::Invite(_) | FromExchange::Ringing);
+        let sim_leg = process.legs.get(&sender.leg);
+        let has_ended = sim_leg.is_none_or(|sim_leg| sim_leg.ended);
+        let needs_live_leg = matches!(message, FromPbx::Invite(_) | FromPbx::Ringing);
         // Nothing is sent for a leg that another node owns now.
-        if own_leg && gone {
+        if needs_live_leg && has_ended {
             return;
         }
         // A CANCEL waits for the first response to its INVITE (RFC 3261 §9.1).
-        let early =
-            matches!(message, FromExchange::Cancel(_)) && self.fars.get(&sender.far).is_some_and(|far| !far.is_rung());
-        if early {
-            if let Some(pause) = repeat_after(attempt) {
-                let pause = pause / 10;
-                self.after(pause, Event::Leave(sender, message, attempt + 1));
+        let is_premature =
+            matches!(message, FromPbx::Cancel(_)) && self.far_ends.get(&sender.far).is_some_and(|far| !far.has_invite());
+        if is_premature {
+            if let Some(delay_ms) = retransmit_delay(attempt) {
+                let delay_ms = delay_ms / 10;
+                self.schedule(delay_ms, Event::PbxSend(sender, message, attempt + 1));
             }
             return;
         }
         if frozen {
             if let Some(node) = self.nodes.get_mut(&sender.node) {
-                node.held.push(Event::Leave(sender, message, attempt));
+                node.deferred.push(Event::PbxSend(sender, message, attempt));
             }
             return;
         }
-        let always = matches!(message, FromExchange::Done | FromExchange::TakenBack);
-        let quiet = !has_lease && !always;
-        let lost = !self.calm && self.chance.once_in(self.plan.lost);
-        if !quiet {
-            let fate = if lost { ", lost" } else { "" };
-            self.note(&format!("node {} -> far end {} of {}: {message:?}{fate}", sender.node, sender.far, sender.leg));
+        let is_lease_exempt = matches!(message, FromPbx::ByeOk | FromPbx::CancelOk);
+        let is_suppressed = !has_lease && !is_lease_exempt;
+        let lost = !self.is_settling && self.rng.chance_per_mille(self.plan.loss_per_mille);
+        if !is_suppressed {
+            let suffix = if lost { ", lost" } else { "" };
+            self.add_trace(&format!("node {} -> far end {} of {}: {message:?}{suffix}", sender.node, sender.far, sender.leg));
         }
-        if !quiet && !lost {
-            let travel = self.chance.within(1, 20);
-            return self.after(travel, Event::ToPhone(sender.far, message));
+        if !is_suppressed && !lost {
+            let delay = self.rng.range(1, 20);
+            return self.schedule(delay, Event::ToPhone(sender.far, message));
         }
         // If the ACK of an error response is lost, the phone retransmits the response and gets another ACK.
-        let once = matches!(message, FromExchange::Trying | FromExchange::Ringing | FromExchange::AckRefusal);
-        if let Some(pause) = repeat_after(attempt).filter(|_| !once) {
-            self.after(pause, Event::Leave(sender, message, attempt + 1));
+        let is_sent_once = matches!(message, FromPbx::Trying | FromPbx::Ringing | FromPbx::AckFailure);
+        if let Some(delay_ms) = retransmit_delay(attempt).filter(|_| !is_sent_once) {
+            self.schedule(delay_ms, Event::PbxSend(sender, message, attempt + 1));
         }
     }
 
     /// Handles a message for a leg on this node.
-    pub fn signal(&mut self, node: u64, life: u64, leg: LegId, message: &FromPhone) {
-        let Some(entry) = self.with_leg(node, life, leg, |entry| {
-            entry.heard = true;
-            entry.clone()
+    pub fn handle_leg_message(&mut self, node: u64, incarnation: u64, leg: LegId, message: &FromPhone) {
+        let Some(sim_leg) = self.with_leg(node, incarnation, leg, |sim_leg| {
+            sim_leg.has_response = true;
+            sim_leg.clone()
         }) else {
             return;
         };
         match message {
-            FromPhone::Invite if entry.answered => {
-                self.say(node, life, leg, FromExchange::Ok);
+            FromPhone::Invite if sim_leg.answered => {
+                self.send_on_leg(node, incarnation, leg, FromPbx::Ok);
             }
-            FromPhone::Invite => self.say(node, life, leg, FromExchange::Trying),
+            FromPhone::Invite => self.send_on_leg(node, incarnation, leg, FromPbx::Trying),
             FromPhone::Cancel => {
-                self.say(node, life, leg, FromExchange::TakenBack);
-                if !entry.answered {
-                    self.report(node, life, leg, ended(Cause::CANCELLED));
+                self.send_on_leg(node, incarnation, leg, FromPbx::CancelOk);
+                if !sim_leg.answered {
+                    self.report(node, incarnation, leg, ended(Cause::CANCELLED));
                 }
             }
-            FromPhone::AckRefusal => {
-                let refused_here = entry.answered || entry.ended || entry.ending.is_some();
-                if entry.incoming && !refused_here {
-                    self.report(node, life, leg, ended(Cause::CANCELLED));
+            FromPhone::AckFailure => {
+                let is_finished_locally = sim_leg.answered || sim_leg.ended || sim_leg.ending.is_some();
+                if sim_leg.incoming && !is_finished_locally {
+                    self.report(node, incarnation, leg, ended(Cause::CANCELLED));
                 }
             }
             FromPhone::Ack => {
-                self.with_leg(node, life, leg, |entry| entry.acked = true);
-                if entry.incoming && entry.ending.is_some() && !entry.acked {
-                    self.say(node, life, leg, FromExchange::Bye(entry.epoch));
+                self.with_leg(node, incarnation, leg, |sim_leg| sim_leg.acked = true);
+                if sim_leg.incoming && sim_leg.ending.is_some() && !sim_leg.acked {
+                    self.send_on_leg(node, incarnation, leg, FromPbx::Bye(sim_leg.epoch));
                 }
             }
-            FromPhone::Bye if entry.bye_waits => {}
+            FromPhone::Bye if sim_leg.is_bye_pending => {}
             FromPhone::Bye => {
-                let waits = entry.answered && !entry.ended;
-                self.with_leg(node, life, leg, |entry| entry.bye_waits = true);
-                if waits {
-                    self.duty_after(BYE_WAIT, (node, life), leg, Duty::AnswerBye);
+                let await_commit = sim_leg.answered && !sim_leg.ended;
+                self.with_leg(node, incarnation, leg, |sim_leg| sim_leg.is_bye_pending = true);
+                if await_commit {
+                    self.start_timer(BYE_COMMIT_TIMEOUT_MS, (node, incarnation), leg, LegTimer::RespondToBye);
                 } else {
-                    self.parted(node, life, leg);
+                    self.respond_to_bye(node, incarnation, leg);
                 }
-                self.report(node, life, leg, ended(Cause::NORMAL));
+                self.report(node, incarnation, leg, ended(Cause::NORMAL));
             }
             // The phone responds to a stale CANCEL in the same way; its INVITE gets a separate response.
-            FromPhone::Done if !entry.answered => {}
-            FromPhone::Done | FromPhone::Gone => {
-                if entry.ending.is_some() {
-                    self.report(node, life, leg, ended(Cause::NORMAL));
+            FromPhone::ByeOk if !sim_leg.answered => {}
+            FromPhone::ByeOk | FromPhone::NoSuchCall => {
+                if sim_leg.ending.is_some() {
+                    self.report(node, incarnation, leg, ended(Cause::NORMAL));
                 }
             }
-            FromPhone::Ringing if !entry.answered => {
-                self.report_ringing((node, life), entry.call, leg);
+            FromPhone::Ringing if !sim_leg.answered => {
+                self.report_ringing((node, incarnation), sim_leg.call, leg);
                 let event = LegEvent::Alerting { early_media: false };
-                self.report(node, life, leg, event);
+                self.report(node, incarnation, leg, event);
             }
             FromPhone::Ringing => {}
-            FromPhone::Answer => self.far_answered(node, life, leg, &entry),
+            FromPhone::Answer => self.on_answer(node, incarnation, leg, &sim_leg),
             // The phone stopped ringing on its own, or because of a CANCEL.
             FromPhone::Final(status) => {
-                self.say(node, life, leg, FromExchange::AckRefusal);
-                self.report(node, life, leg, ended(Cause::from_status(*status)));
+                self.send_on_leg(node, incarnation, leg, FromPbx::AckFailure);
+                self.report(node, incarnation, leg, ended(Cause::from_status(*status)));
             }
-            FromPhone::Change(held) if entry.answered && entry.ending.is_none() => {
-                self.with_leg(node, life, leg, |entry| entry.held = *held);
-                let event = LegEvent::Changed { held: *held, codec: None, checkpoint: entry.facts().checkpoint };
-                self.report(node, life, leg, event);
+            FromPhone::Hold(held) if sim_leg.answered && sim_leg.ending.is_none() => {
+                self.with_leg(node, incarnation, leg, |sim_leg| sim_leg.held = *held);
+                let event = LegEvent::Reinvited { held: *held, codec: None, checkpoint: sim_leg.answer_info().checkpoint };
+                self.report(node, incarnation, leg, event);
             }
             // The session of a leg that has ended is not refreshed.
-            FromPhone::Refresh if entry.ended => self.say(node, life, leg, FromExchange::Gone),
-            FromPhone::Refresh => self.say(node, life, leg, FromExchange::Refreshed),
-            FromPhone::Change(_) => self.say(node, life, leg, FromExchange::Agree(false)),
-            FromPhone::Key(key) => self.report(node, life, leg, LegEvent::Key(*key)),
+            FromPhone::Refresh if sim_leg.ended => self.send_on_leg(node, incarnation, leg, FromPbx::NoSuchCall),
+            FromPhone::Refresh => self.send_on_leg(node, incarnation, leg, FromPbx::RefreshOk),
+            FromPhone::Hold(_) => self.send_on_leg(node, incarnation, leg, FromPbx::ReinviteResponse(false)),
+            FromPhone::Dtmf(digit) => self.report(node, incarnation, leg, LegEvent::Dtmf(*digit)),
         }
     }
 
     /// Responds to the far end's pending BYE, at most once.
-    fn parted(&mut self, node: u64, life: u64, leg: LegId) {
-        let waits = |entry: &mut Entry| std::mem::take(&mut entry.bye_waits);
-        if self.with_leg(node, life, leg, waits) == Some(true) {
-            self.say(node, life, leg, FromExchange::Done);
+    fn respond_to_bye(&mut self, node: u64, incarnation: u64, leg: LegId) {
+        let take_pending = |sim_leg: &mut Leg| std::mem::take(&mut sim_leg.is_bye_pending);
+        if self.with_leg(node, incarnation, leg, take_pending) == Some(true) {
+            self.send_on_leg(node, incarnation, leg, FromPbx::ByeOk);
         }
     }
 
-    fn far_answered(&mut self, node: u64, life: u64, leg: LegId, entry: &Entry) {
-        self.with_leg(node, life, leg, |entry| entry.answered = true);
-        match entry.ending {
-            None if !entry.answered => {
-                self.report(node, life, leg, LegEvent::Answered(entry.facts()));
+    fn on_answer(&mut self, node: u64, incarnation: u64, leg: LegId, sim_leg: &Leg) {
+        self.with_leg(node, incarnation, leg, |sim_leg| sim_leg.answered = true);
+        match sim_leg.ending {
+            None if !sim_leg.answered => {
+                self.report(node, incarnation, leg, LegEvent::Answered(sim_leg.answer_info()));
             }
-            None if entry.acked => self.say(node, life, leg, FromExchange::Ack),
+            None if sim_leg.acked => self.send_on_leg(node, incarnation, leg, FromPbx::Ack),
             // The answer is still being committed.
             None => {}
-            Some(true) => self.say(node, life, leg, FromExchange::Ack),
+            Some(true) => self.send_on_leg(node, incarnation, leg, FromPbx::Ack),
             Some(false) => {
-                let may = self.has_lease(node) && self.is_agent(node, life, leg);
-                if may && !entry.answered && self.chance.once_in(700) {
-                    self.part(node, life, leg);
-                    self.report(node, life, leg, LegEvent::Answered(entry.facts()));
+                let may_play_notice = self.has_lease(node) && self.is_agent(node, incarnation, leg);
+                if may_play_notice && !sim_leg.answered && self.rng.chance_per_mille(700) {
+                    self.play_late_answer_notice(node, incarnation, leg);
+                    self.report(node, incarnation, leg, LegEvent::Answered(sim_leg.answer_info()));
                 } else {
-                    self.say(node, life, leg, FromExchange::Ack);
-                    self.say(node, life, leg, FromExchange::Bye(entry.epoch));
+                    self.send_on_leg(node, incarnation, leg, FromPbx::Ack);
+                    self.send_on_leg(node, incarnation, leg, FromPbx::Bye(sim_leg.epoch));
                 }
             }
         }
     }
 
-    fn answer_redial(&mut self, sender: Sender, entry: &Entry) {
-        if entry.ending.is_none() {
+    fn answer_redial(&mut self, sender: Sender, sim_leg: &Leg) {
+        if sim_leg.ending.is_none() {
             self.count("recovered legs");
-            self.report(sender.node, sender.life, sender.leg, LegEvent::Answered(entry.facts()));
+            self.report(sender.node, sender.incarnation, sender.leg, LegEvent::Answered(sim_leg.answer_info()));
         }
     }
 
     /// Handles a signalling or media timer.
-    pub fn duty(&mut self, sender: Sender, duty: Duty) {
-        let (node, life, leg) = (sender.node, sender.life, sender.leg);
+    pub fn on_timer(&mut self, sender: Sender, timer: LegTimer) {
+        let (node, incarnation, leg) = (sender.node, sender.incarnation, sender.leg);
         if self.is_frozen(node) {
-            if let Some(own) = self.nodes.get_mut(&node) {
-                own.held.push(Event::Duty(sender, duty));
+            if let Some(frozen) = self.nodes.get_mut(&node) {
+                frozen.deferred.push(Event::LegTimer(sender, timer));
             }
             return;
         }
-        if let Duty::Seek(message, looks) = &duty {
-            return self.take_in_message(node, life, sender.far, message, (false, *looks));
+        if let LegTimer::RetryLookup(message, retries) = &timer {
+            return self.handle_phone_message(node, incarnation, sender.far, message, (false, *retries));
         }
-        let Some(entry) = self.with_leg(node, life, leg, |entry| entry.clone()) else {
+        let Some(sim_leg) = self.with_leg(node, incarnation, leg, |sim_leg| sim_leg.clone()) else {
             return;
         };
-        if entry.far != Some(sender.far) {
+        if sim_leg.far != Some(sender.far) {
             return;
         }
-        match duty {
-            Duty::Drop => {
-                if entry.gone
-                    && let Some(own) = self.life(node, life)
+        match timer {
+            LegTimer::Drop => {
+                if sim_leg.is_discarded
+                    && let Some(process) = self.process_mut(node, incarnation)
                 {
-                    own.legs.remove(&leg);
+                    process.legs.remove(&leg);
                 }
             }
-            Duty::Repeat(attempt) if entry.ended => {
-                if entry.acked {
+            LegTimer::RetransmitOk(attempt) if sim_leg.ended => {
+                if sim_leg.acked {
                     return;
                 }
-                match repeat_after(attempt) {
-                    Some(pause) => {
-                        self.say(node, life, leg, FromExchange::Ok);
-                        self.duty_after(pause, (node, life), leg, Duty::Repeat(attempt + 1));
+                match retransmit_delay(attempt) {
+                    Some(delay_ms) => {
+                        self.send_on_leg(node, incarnation, leg, FromPbx::Ok);
+                        self.start_timer(delay_ms, (node, incarnation), leg, LegTimer::RetransmitOk(attempt + 1));
                     }
-                    None => self.say(node, life, leg, FromExchange::Bye(entry.epoch)),
+                    None => self.send_on_leg(node, incarnation, leg, FromPbx::Bye(sim_leg.epoch)),
                 }
             }
-            Duty::AnswerBye => self.parted(node, life, leg),
-            _ if entry.ended => {}
-            Duty::Played(token) => {
-                if let Some((playing, audio)) = entry.playing.filter(|(now, _)| *now == token) {
+            LegTimer::RespondToBye => self.respond_to_bye(node, incarnation, leg),
+            _ if sim_leg.ended => {}
+            LegTimer::Played(token) => {
+                if let Some((playing, audio)) = sim_leg.playing.filter(|(current, _)| *current == token) {
                     let _ = playing;
-                    self.with_leg(node, life, leg, |entry| entry.playing = None);
-                    self.report(node, life, leg, LegEvent::Played(audio));
+                    self.with_leg(node, incarnation, leg, |sim_leg| sim_leg.playing = None);
+                    self.report(node, incarnation, leg, LegEvent::Played(audio));
                 }
             }
-            Duty::Recovered => self.answer_redial(sender, &entry),
-            Duty::Force => {
-                if entry.ending == Some(false) {
-                    self.report(node, life, leg, ended(Cause::NORMAL));
+            LegTimer::Recovered => self.answer_redial(sender, &sim_leg),
+            LegTimer::HangupTimeout => {
+                if sim_leg.ending == Some(false) {
+                    self.report(node, incarnation, leg, ended(Cause::NORMAL));
                 }
             }
-            Duty::Repeat(attempt) => {
-                if entry.acked {
+            LegTimer::RetransmitOk(attempt) => {
+                if sim_leg.acked {
                     return;
                 }
-                match repeat_after(attempt) {
-                    Some(pause) => {
-                        self.say(node, life, leg, FromExchange::Ok);
-                        self.duty_after(pause, (node, life), leg, Duty::Repeat(attempt + 1));
+                match retransmit_delay(attempt) {
+                    Some(delay_ms) => {
+                        self.send_on_leg(node, incarnation, leg, FromPbx::Ok);
+                        self.start_timer(delay_ms, (node, incarnation), leg, LegTimer::RetransmitOk(attempt + 1));
                     }
                     None => {
-                        self.say(node, life, leg, FromExchange::Bye(entry.epoch));
-                        self.report(node, life, leg, ended(Cause::SILENCE));
+                        self.send_on_leg(node, incarnation, leg, FromPbx::Bye(sim_leg.epoch));
+                        self.report(node, incarnation, leg, ended(Cause::NO_RESPONSE));
                     }
                 }
             }
-            Duty::Refresh => {
-                let lives = self.fars.get(&sender.far).is_some_and(|far| far.is_live());
-                if lives {
-                    self.duty_after(REFRESH, (node, life), leg, Duty::Refresh);
+            LegTimer::Refresh => {
+                let is_live = self.far_ends.get(&sender.far).is_some_and(|far| far.is_live());
+                if is_live {
+                    self.start_timer(SESSION_REFRESH_MS, (node, incarnation), leg, LegTimer::Refresh);
                 } else if self.has_lease(node) {
-                    self.report(node, life, leg, ended(Cause::SILENCE));
+                    self.report(node, incarnation, leg, ended(Cause::NO_RESPONSE));
                 }
             }
-            Duty::Parted => {
-                self.with_leg(node, life, leg, |entry| entry.ending = Some(false));
-                self.say(node, life, leg, FromExchange::Bye(entry.epoch));
-                self.duty_after(ENDING, (node, life), leg, Duty::Force);
+            LegTimer::NoticePlayed => {
+                self.with_leg(node, incarnation, leg, |sim_leg| sim_leg.ending = Some(false));
+                self.send_on_leg(node, incarnation, leg, FromPbx::Bye(sim_leg.epoch));
+                self.start_timer(HANGUP_TIMEOUT_MS, (node, incarnation), leg, LegTimer::HangupTimeout);
             }
-            Duty::Unanswered if !entry.heard => {
-                self.report(node, life, leg, ended(Cause::SILENCE));
+            LegTimer::InviteTimeout if !sim_leg.has_response => {
+                self.report(node, incarnation, leg, ended(Cause::NO_RESPONSE));
             }
-            Duty::Silent if !entry.heard => {
-                let silent = LegEvent::Silent { other_than: None };
-                self.report(node, life, leg, silent);
+            LegTimer::TrunkTimeout if !sim_leg.has_response => {
+                let silent = LegEvent::NoResponse { failed_address: None };
+                self.report(node, incarnation, leg, silent);
             }
-            Duty::Unanswered | Duty::Silent => {}
-            Duty::Seek(..) => {}
+            LegTimer::InviteTimeout | LegTimer::TrunkTimeout => {}
+            LegTimer::RetryLookup(..) => {}
         }
     }
 }

@@ -20,16 +20,16 @@ pub fn retry(world: &mut World) -> Command {
     let request = KeyedRequest {
         key: u128::from(world.now() / KEY_MS).to_be_bytes(),
         fingerprint: [0; 16],
-        execution: world.chance.within(0, 3) / 3,
+        execution: world.rng.range(0, 3) / 3,
     };
-    match world.chance.within(0, 2) {
+    match world.rng.range(0, 2) {
         2 => {
             Command::CompleteRequest(Box::new(KeyedResponse { author, request, steps: 1, status: 200, response: None }))
         }
-        id => Command::Given(AuthoredCommand {
+        id => Command::Authored(AuthoredCommand {
             author,
-            what: OPERATION.to_owned(),
-            on: label(request, id),
+            operation: OPERATION.to_owned(),
+            target: label(request, id),
             command: Box::new(Command::Tick),
             reason: None,
             idempotency: Some(Box::new(KeyedStep { request, id, checkpoint: None })),
@@ -47,15 +47,15 @@ impl World {
         let values = |table| disk.scan(table, &[], None, usize::MAX).into_iter().map(|(_, value)| value);
         let mut effects = BTreeSet::new();
         for entry in values(Table::Audit).filter_map(|value| decode_row::<AuditRow>(&value)) {
-            if entry.what == OPERATION && !effects.insert(entry.on.clone()) {
-                self.broken("idempotency", format!("{} ran twice", entry.on));
+            if entry.operation == OPERATION && !effects.insert(entry.target.clone()) {
+                self.record_violation("idempotency", format!("{} ran twice", entry.target));
             }
         }
         for row in values(Table::Idempotency).filter_map(|value| decode_row::<IdempotencyRow>(&value)) {
             self.count("idempotency keys");
             let is_lost = row.steps.iter().any(|step| !effects.contains(&label(row.request, step.id)));
             if is_lost || row.status.is_some() && row.steps.len() > 1 {
-                self.broken("idempotency", format!("the journal contradicts the effects: {row:?}"));
+                self.record_violation("idempotency", format!("the journal contradicts the effects: {row:?}"));
             }
         }
     }

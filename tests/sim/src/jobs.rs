@@ -13,12 +13,12 @@ fn queue() -> QueueId {
 
 /// A random change to one of three jobs.
 pub fn change(world: &mut World) -> Option<Command> {
-    let job = Job::new(world.chance.within(1, 3), "");
-    let change = match world.chance.within(0, 6) {
+    let job = Job::new(world.rng.range(1, 3), "");
+    let change = match world.rng.range(0, 6) {
         0 => JobChange::Done(job.item),
         1 => JobChange::Retry(vec![job]),
         2 => JobChange::Discard(vec![job]),
-        _ => JobChange::Record(JobStatus::new(job, *world.chance.pick(&JobState::ALL)?, "550")),
+        _ => JobChange::Record(JobStatus::new(job, *world.rng.pick(&JobState::ALL)?, "550")),
     };
     Some(Command::Jobs(queue(), change))
 }
@@ -30,12 +30,12 @@ impl World {
         for row in queue.rows(disk, false) {
             stored += u64::from(row.status.state != JobState::Discarded);
             if queue.row(disk, &row.status.job.item).as_ref() != Some(&row) {
-                self.broken("jobs", format!("job {} has two rows", row.status.job.item));
+                self.record_violation("jobs", format!("job {} has two rows", row.status.job.item));
             }
         }
         let counted = state.job_queues.get(&queue).map_or(0, |row| row.dead_letters);
         if counted != stored {
-            self.broken("jobs", format!("{counted} dead letters counted, {stored} stored"));
+            self.record_violation("jobs", format!("{counted} dead letters counted, {stored} stored"));
         }
     }
 }

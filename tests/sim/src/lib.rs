@@ -91,12 +91,12 @@ pub use crate::plan::Plan;
 use crate::world::{Event, Sim};
 
 /// Start-up period without callers or faults, in ms.
-pub(crate) const QUIET_START: u64 = 5_000;
+pub(crate) const WARM_UP_MS: u64 = 5_000;
 /// Time allowed for the cluster to quiesce after the faults stop, in ms. Waiting callers no longer hang up by then, so
 /// one who reaches voicemail records for the full five minutes.
-const REST_MAX: u64 = 600_000;
+const QUIESCE_TIMEOUT_MS: u64 = 600_000;
 /// Added per phone in a call, since two agents may have to serve hundreds of callers.
-const REST_PER_PHONE: u64 = 5_000;
+const QUIESCE_MS_PER_PHONE: u64 = 5_000;
 
 /// The result of a run.
 #[derive(Clone, Debug)]
@@ -106,15 +106,15 @@ pub struct Outcome {
     /// Hash of the trace. Equal seeds give equal hashes.
     pub hash: String,
     /// The violated property and a description.
-    pub broken: Option<(&'static str, String)>,
+    pub violation: Option<(&'static str, String)>,
     /// The last lines of the trace, or all if requested.
     pub trace: String,
     /// Simulated time, ms.
-    pub lasted_ms: u64,
+    pub duration_ms: u64,
     /// Calls admitted.
     pub calls: usize,
     /// Calls that were connected.
-    pub talks: u64,
+    pub connected_calls: u64,
     /// Outbound campaign calls.
     pub campaign_calls: u64,
     /// Cases that were opened.
@@ -147,86 +147,86 @@ pub fn run(plan: Plan) -> Outcome {
         .start_paused(true)
         .build()
         .expect("a runtime without I/O always builds");
-    runtime.block_on(play(plan))
+    runtime.block_on(simulate(plan))
 }
 
-async fn play(plan: Plan) -> Outcome {
+async fn simulate(plan: Plan) -> Outcome {
     let seed = plan.seed;
     let sim = Sim::new(plan.clone());
     {
         let mut world = sim.world();
-        world.after(0, Event::Heartbeat);
+        world.schedule(0, Event::Heartbeat);
         for node in 1..=plan.nodes {
-            let at = world.chance.within(0, 500);
-            world.after(at, Event::Start(node));
+            let at = world.rng.range(0, 500);
+            world.schedule(at, Event::Start(node));
         }
     }
-    tokio::spawn(operators::establish(sim.clone()));
-    sim.play(QUIET_START).await;
+    tokio::spawn(operators::bootstrap(sim.clone()));
+    sim.run_until(WARM_UP_MS).await;
     {
         let mut world = sim.world();
-        world.after(0, Event::Look);
-        world.after(0, Event::Call);
-        world.after(0, Event::Operate);
+        world.schedule(0, Event::Check);
+        world.schedule(0, Event::Call);
+        world.schedule(0, Event::OperatorAction);
         if world.plan.customers > 0 {
-            world.after(0, Event::Work);
+            world.schedule(0, Event::CrmAction);
         }
         if plan.channels {
-            world.after(0, Event::Converse);
+            world.schedule(0, Event::ChannelAction);
             // Wait until there is data to erase.
-            world.after(plan.busy_ms / 3, Event::Erase);
+            world.schedule(plan.busy_ms / 3, Event::Erase);
         }
         // A recorded log is replayed without fault injection.
-        if plan.apply_faults && plan.kill_every_ms.is_none() && !plan.whole_log {
-            world.after(0, Event::ApplyFault);
+        if plan.apply_faults && plan.kill_every_ms.is_none() && !plan.full_log {
+            world.schedule(0, Event::ApplyFault);
         }
         world.schedule_upgrade(1);
         match plan.kill_every_ms {
-            Some(every) => world.after(every, Event::Fault(Fault::Kill)),
-            None => world.after(0, Event::Fault(Fault::Any)),
+            Some(interval) => world.schedule(interval, Event::Fault(Fault::Kill)),
+            None => world.schedule(0, Event::Fault(Fault::Any)),
         }
     }
-    sim.play(QUIET_START + plan.busy_ms).await;
-    sim.world().calm_down();
-    let mut until = QUIET_START + plan.busy_ms;
-    let phones = sim.world().fars.values().filter(|far| far.is_live()).count();
-    let last = until + REST_MAX + REST_PER_PHONE * phones as u64;
+    sim.run_until(WARM_UP_MS + plan.busy_ms).await;
+    sim.world().stop_faults();
+    let mut until = WARM_UP_MS + plan.busy_ms;
+    let phones = sim.world().far_ends.values().filter(|far| far.is_live()).count();
+    let deadline = until + QUIESCE_TIMEOUT_MS + QUIESCE_MS_PER_PHONE * phones as u64;
     loop {
         until += 5_000;
-        sim.play(until).await;
+        sim.run_until(until).await;
         let mut world = sim.world();
-        if world.checks.is_broken() {
+        if world.checks.has_violation() {
             break;
         }
-        if world.is_quiet() {
+        if world.is_quiescent() {
             break;
         }
-        if until > last {
-            let why = world.going_on();
-            world.broken("rest", why);
+        if until > deadline {
+            let reason = world.describe_outstanding();
+            world.record_violation("quiescence", reason);
             break;
         }
     }
     // Let the remaining timers of ended calls fire.
-    if !sim.world().checks.is_broken() {
-        let mut last = until + 120_000;
-        sim.play(last).await;
+    if !sim.world().checks.has_violation() {
+        let mut deadline = until + 120_000;
+        sim.run_until(deadline).await;
         // Voicemail and echo test timers run for five minutes.
-        while last < until + 320_000 && sim.world().has_call_timers() {
-            last += 20_000;
-            sim.play(last).await;
+        while deadline < until + 320_000 && sim.world().has_call_timers() {
+            deadline += 20_000;
+            sim.run_until(deadline).await;
         }
         // The last entry may still be in flight to a node.
-        let mut more = 0;
-        while !sim.world().is_level() && more < 1_000 {
-            more += 10;
-            sim.play(last + more).await;
+        let mut extra_ms = 0;
+        while !sim.world().all_caught_up() && extra_ms < 1_000 {
+            extra_ms += 10;
+            sim.run_until(deadline + extra_ms).await;
         }
         let mut world = sim.world();
-        if !world.checks.is_broken() {
+        if !world.checks.has_violation() {
             world.check_end();
         }
-        if !world.checks.is_broken() {
+        if !world.checks.has_violation() {
             world.audit(true);
         }
     }
@@ -234,19 +234,19 @@ async fn play(plan: Plan) -> Outcome {
     let outcome = Outcome {
         seed,
         hash: world.trace.hash(),
-        broken: world.checks.broken(),
+        violation: world.checks.violation(),
         trace: world.trace.text(),
-        lasted_ms: world.now(),
+        duration_ms: world.now(),
         calls: world.arrived.len(),
-        talks: world.checks.talked,
-        campaign_calls: world.books.dials,
-        cases: world.books.cases,
-        opt_outs: world.books.opted_out.len(),
+        connected_calls: world.checks.connected_count,
+        campaign_calls: world.oracle.dials,
+        cases: world.oracle.cases,
+        opt_outs: world.oracle.opted_out.len(),
         counts: std::mem::take(&mut world.checks.counts),
-        events: world.readers.read(),
-        entries: world.agreement.last(),
+        events: world.readers.events_read(),
+        entries: world.raft.last(),
         faults: world.checks.faults,
-        elections: world.agreement.elections,
+        elections: world.raft.elections,
         longest: world.checks.longest(),
         log: std::mem::take(&mut world.log),
     };

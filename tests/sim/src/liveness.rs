@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use strowger_lease::{BootTime, HeartbeatTracker, VotersHash, limits};
 
-use crate::agreement::{HEARTBEAT, Message};
+use crate::agreement::{HEARTBEAT_MS, Message};
 use crate::world::{Event, World};
 
 /// The lease clock's reading at `ms` milliseconds of simulated time.
@@ -16,48 +16,48 @@ pub fn boot_time(ms: u64) -> BootTime {
 
 /// A pending check of whether this node was declared down (`liveness::silence` in the cluster crate).
 #[derive(Clone, Copy)]
-pub struct Check {
+pub struct Revalidation {
     /// The term of the leader that granted the lease.
     term: u64,
     /// When a quorum last confirmed that leader.
     confirmed: BootTime,
     /// That leader's last log index.
-    end: u64,
+    last_index: u64,
 }
 
 impl World {
     /// True while a node holds both leases, and so may act.
     pub fn has_lease(&self, node: u64) -> bool {
-        let life = self.nodes.get(&node).and_then(|node| node.life.as_ref());
+        let process = self.nodes.get(&node).and_then(|node| node.process.as_ref());
         let now = self.boot_time();
-        life.is_some_and(|life| life.leases.is_valid(now) && !life.pulses.lease_remaining(now).is_zero())
+        process.is_some_and(|process| process.leases.is_valid(now) && !process.heartbeats.lease_remaining(now).is_zero())
     }
 
     /// The incarnation of `node` that `observer` knows to have ended.
-    pub fn surely_over(&self, observer: u64, node: u64) -> Option<u64> {
+    pub fn expired_incarnation(&self, observer: u64, node: u64) -> Option<u64> {
         let other = self.nodes.get(&node)?;
-        let watched = self.is_linked(observer, node);
-        match &other.life {
-            None if watched && other.is_noticed(self.now()) => Some(other.incarnation),
-            Some(_) if watched && !other.frozen => None,
+        let is_linked = self.is_linked(observer, node);
+        match &other.process {
+            None if is_linked && other.is_crash_detected(self.now()) => Some(other.incarnation),
+            Some(_) if is_linked && !other.frozen => None,
             // Killed, partitioned or frozen: the node does not respond, so only the voters or lease expiry can
             // establish that it is down.
             _ => {
-                let own = self.nodes.get(&observer)?.life.as_ref()?;
-                let is_over = own.leases.has_expired(node, self.boot_time());
-                (is_over || self.is_reported(observer, node)).then_some(0)
+                let process = self.nodes.get(&observer)?.process.as_ref()?;
+                let has_expired = process.leases.has_expired(node, self.boot_time());
+                (has_expired || self.is_reported(observer, node)).then_some(0)
             }
         }
     }
 
     /// A firewall rejects the crash detector's connections to a live node, so its peers wrongly consider it dead.
-    pub fn reject(&mut self, node: u64) {
-        let Some(life) = self.nodes.get(&node).and_then(|node| node.life.as_ref()) else {
+    pub fn inject_firewall_reject(&mut self, node: u64) {
+        let Some(process) = self.nodes.get(&node).and_then(|node| node.process.as_ref()) else {
             return;
         };
-        let verdict = (life.incarnation, self.now());
-        self.note(&format!("a firewall rejects connections to node {node}"));
-        for observer in self.reached_by(node).into_iter().filter(|other| *other != node) {
+        let verdict = (process.incarnation, self.now());
+        self.add_trace(&format!("a firewall rejects connections to node {node}"));
+        for observer in self.connected_to(node).into_iter().filter(|other| *other != node) {
             self.wrong_verdicts.insert((observer, node), verdict);
         }
     }
@@ -76,149 +76,149 @@ impl World {
     /// True if any node has a majority of reports that the leader is silent.
     pub fn is_leader_reported(&self) -> bool {
         let is_reported = |leader| self.nodes.keys().any(|node| self.is_reported(*node, leader));
-        self.agreement.leader.is_some_and(is_reported)
+        self.raft.leader.is_some_and(is_reported)
     }
 
     /// True if `observer` finds `node` silent, and a majority confirms it when polled.
-    fn is_reported(&self, asker: u64, node: u64) -> bool {
+    fn is_reported(&self, observer: u64, node: u64) -> bool {
         let now = self.boot_time();
-        let own = self.running_pulses(asker);
-        if !own.is_some_and(|own| own.is_silent(node, now)) {
+        let tracker = self.running_tracker(observer);
+        if !tracker.is_some_and(|tracker| tracker.is_silent(node, now)) {
             return false;
         }
         let voters = VotersHash::from_voters(&self.voters());
-        let asked = self.reached_by(asker).into_iter();
-        let asked = asked.filter_map(|voter| self.running_pulses(voter));
-        let reports = asked.filter(|voter| voter.report_if_silent(node, voters, now));
-        reports.count() >= self.agreement.majority()
+        let polled = self.connected_to(observer).into_iter();
+        let polled = polled.filter_map(|voter| self.running_tracker(voter));
+        let reports = polled.filter(|voter| voter.report_if_silent(node, voters, now));
+        reports.count() >= self.raft.majority()
     }
 
     fn voters(&self) -> BTreeSet<u64> {
         self.nodes.keys().copied().collect()
     }
 
-    fn running_pulses(&self, node: u64) -> Option<&HeartbeatTracker> {
+    fn running_tracker(&self, node: u64) -> Option<&HeartbeatTracker> {
         let node = self.nodes.get(&node).filter(|node| !node.frozen)?;
-        Some(&node.life.as_ref()?.pulses)
+        Some(&node.process.as_ref()?.heartbeats)
     }
 
     /// Runs the peer heartbeats, probes and revalidations due since the last Raft heartbeat. They are instantaneous
     /// here; the tests of [`HeartbeatTracker`] cover delays.
-    pub fn pulse(&mut self) {
+    pub fn exchange_heartbeats(&mut self) {
         self.withdraw_verdicts();
         let (voters, now) = (self.voters(), self.boot_time());
         for (from, sender) in &self.nodes {
-            let Some(own) = self.running_pulses(*from) else {
+            let Some(tracker) = self.running_tracker(*from) else {
                 continue;
             };
             for (to, receiver) in self.nodes.iter().filter(|(to, _)| *to != from) {
                 let is_linked = self.is_linked(*from, *to);
-                match self.running_pulses(*to).filter(|_| is_linked) {
-                    Some(theirs) => {
-                        let pulse = own.next_heartbeat(*to, receiver.incarnation, now);
-                        theirs.on_heartbeat(*from, sender.incarnation, pulse, Duration::ZERO, now);
+                match self.running_tracker(*to).filter(|_| is_linked) {
+                    Some(peer) => {
+                        let heartbeat = tracker.next_heartbeat(*to, receiver.incarnation, now);
+                        peer.on_heartbeat(*from, sender.incarnation, heartbeat, Duration::ZERO, now);
                     }
                     None => {
-                        let is_there = receiver.life.is_some() || !receiver.silent;
-                        miss(own, *to, is_linked && is_there, now);
+                        let is_host_up = receiver.process.is_some() || !receiver.silent;
+                        record_missed_heartbeats(tracker, *to, is_linked && is_host_up, now);
                     }
                 }
             }
         }
         for node in &voters {
-            self.check(*node, &voters);
+            self.revalidate(*node, &voters);
         }
     }
 
-    fn check(&mut self, number: u64, voters: &BTreeSet<u64>) {
-        let (now, leads) = (self.boot_time(), self.leads_up_to_date(number));
-        let term = self.agreement.members.get(&number).map(|own| own.term);
+    fn revalidate(&mut self, number: u64, voters: &BTreeSet<u64>) {
+        let (now, is_leader) = (self.boot_time(), self.is_caught_up_leader(number));
+        let term = self.raft.members.get(&number).map(|member| member.term);
         let Some(node) = self.nodes.get_mut(&number).filter(|node| !node.frozen) else {
             return;
         };
-        let (applied, Some(life)) = (node.disk.applied, node.life.as_mut()) else {
+        let (applied, Some(process)) = (node.disk.applied, node.process.as_mut()) else {
             return;
         };
-        life.check.take_if(|check| Some(check.term) != term);
-        let done = life.check.take_if(|check| applied >= check.end);
-        let own = life.leases.confirmed_at().filter(|_| leads);
-        if let Some(confirmed) = done.map(|check| check.confirmed).or(own)
-            && life.pulses.needs_revalidation(voters, now)
+        process.revalidation.take_if(|check| Some(check.term) != term);
+        let done = process.revalidation.take_if(|check| applied >= check.last_index);
+        let own_confirmation = process.leases.confirmed_at().filter(|_| is_leader);
+        if let Some(confirmed) = done.map(|check| check.confirmed).or(own_confirmation)
+            && process.heartbeats.needs_revalidation(voters, now)
         {
-            life.pulses.on_revalidated(confirmed, voters, now);
+            process.heartbeats.on_revalidated(confirmed, voters, now);
         }
     }
 
     /// Requests a lease renewal from the leader.
-    pub fn renew(&mut self, leader: u64, node: u64, sent: u64) {
-        let follows = self.agreement.members.get(&node);
-        if follows.is_none_or(|member| member.leader != Some(leader))
+    pub fn renew_lease(&mut self, leader: u64, node: u64, sent: u64) {
+        let member = self.raft.members.get(&node);
+        if member.is_none_or(|member| member.leader != Some(leader))
             || self.wrong_verdicts.contains_key(&(leader, node))
         {
             return;
         }
         let now = self.boot_time();
-        let life = self.nodes.get(&leader).and_then(|node| node.life.as_ref());
-        let Some(life) = life else { return };
-        let remaining = life.leases.grant(node, 0, now);
+        let process = self.nodes.get(&leader).and_then(|node| node.process.as_ref());
+        let Some(process) = process else { return };
+        let remaining = process.leases.grant(node, 0, now);
         if !remaining.is_zero() {
             self.exchange_clocks(leader, node);
         }
         let message = Message::Granted {
             sent,
             remaining: u64::try_from(remaining.as_millis()).unwrap_or(0),
-            length: u64::try_from(life.leases.length().as_millis()).unwrap_or(0),
+            length: u64::try_from(process.leases.length().as_millis()).unwrap_or(0),
         };
-        let confirmed = life.leases.confirmed_at().filter(|_| !remaining.is_zero());
-        let (term, end) = (self.agreement.term, self.agreement.last());
+        let confirmed = process.leases.confirmed_at().filter(|_| !remaining.is_zero());
+        let (term, last_index) = (self.raft.term, self.raft.last());
         if let Some(confirmed) = confirmed
-            && let Some(own) = self.nodes.get_mut(&node).and_then(|own| own.life.as_mut())
+            && let Some(follower) = self.nodes.get_mut(&node).and_then(|follower| follower.process.as_mut())
         {
-            own.check.get_or_insert(Check { term, confirmed, end });
+            follower.revalidation.get_or_insert(Revalidation { term, confirmed, last_index });
         }
-        let travel = self.travel() + self.travel();
-        self.after(travel, Event::Agreement(node, message));
+        let delay = self.link_delay() + self.link_delay();
+        self.schedule(delay, Event::Raft(node, message));
     }
 
     /// A new leader polls the voters in its term for when they last confirmed another leader, until a majority has
     /// responded (`liveness::succession` in the cluster crate).
-    pub fn ask_voters(&mut self, leader: u64, linked: &[u64]) {
-        let (now, term) = (self.boot_time(), self.agreement.term);
-        let life = self.nodes.get(&leader).and_then(|node| node.life.as_ref());
-        if !life.is_some_and(|life| life.leases.should_poll_voters(now)) {
+    pub fn poll_voters(&mut self, leader: u64, linked: &[u64]) {
+        let (now, term) = (self.boot_time(), self.raft.term);
+        let process = self.nodes.get(&leader).and_then(|node| node.process.as_ref());
+        if !process.is_some_and(|process| process.leases.should_poll_voters(now)) {
             return;
         }
-        let turned = linked.iter().filter(|voter| **voter != leader);
-        let turned = turned.filter(|voter| {
-            let member = self.agreement.members.get(voter);
+        let followers = linked.iter().filter(|voter| **voter != leader);
+        let followers = followers.filter(|voter| {
+            let member = self.raft.members.get(voter);
             member.is_some_and(|member| member.term == term)
         });
-        let answers: Vec<Duration> = turned
-            .filter_map(|voter| self.nodes.get(voter)?.life.as_ref())
-            .filter_map(|life| life.leases.since_other_leader(leader, now))
+        let responses: Vec<Duration> = followers
+            .filter_map(|voter| self.nodes.get(voter)?.process.as_ref())
+            .filter_map(|process| process.leases.since_other_leader(leader, now))
             .collect();
-        if answers.len() + 1 < self.agreement.majority() {
+        if responses.len() + 1 < self.raft.majority() {
             return;
         }
-        let Some(shortest) = answers.into_iter().min() else {
+        let Some(shortest) = responses.into_iter().min() else {
             return;
         };
         let ago = u64::try_from(shortest.as_millis()).unwrap_or(0);
-        let travel = self.travel() + self.travel();
+        let delay = self.link_delay() + self.link_delay();
         let message = Message::OtherLeader(term, ago);
-        self.after(travel, Event::Agreement(leader, message));
+        self.schedule(delay, Event::Raft(leader, message));
     }
 }
 
 /// Records that no peer heartbeat arrived from `node` during one Raft heartbeat interval.
-fn miss(own: &HeartbeatTracker, node: u64, machine_answers: bool, now: BootTime) {
-    let turns = Duration::from_millis(HEARTBEAT).as_millis() / limits::PULSE.as_millis();
-    for _ in 0..turns {
-        own.tick(node);
+fn record_missed_heartbeats(tracker: &HeartbeatTracker, node: u64, host_responds: bool, now: BootTime) {
+    let ticks = Duration::from_millis(HEARTBEAT_MS).as_millis() / limits::HEARTBEAT_INTERVAL.as_millis();
+    for _ in 0..ticks {
+        tracker.tick(node);
     }
     for _ in 0..limits::PROBES_MIN / 2 {
-        if own.is_overdue(node, now) && own.take_probe(node, now) && machine_answers {
-            own.on_probe_response(node, now);
+        if tracker.is_overdue(node, now) && tracker.take_probe(node, now) && host_responds {
+            tracker.on_probe_response(node, now);
         }
     }
 }

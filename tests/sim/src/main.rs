@@ -18,7 +18,7 @@ use strowger_sim::{Outcome, Plan, decisions, run};
 
 /// Command-line options.
 #[derive(Clone, Default)]
-struct Wanted {
+struct Options {
     seeds: u64,
     from: u64,
     seed: Option<u64>,
@@ -31,24 +31,24 @@ struct Wanted {
     compare: Option<PathBuf>,
 }
 
-fn wanted() -> Result<Wanted, String> {
-    let mut wanted = Wanted { seeds: 100, from: 1, ..Wanted::default() };
-    let mut words = std::env::args().skip(1);
-    while let Some(word) = words.next() {
-        match word.as_str() {
-            "--trace" => wanted.trace = true,
-            "--first" => wanted.first = true,
-            "--customers" => wanted.customers = true,
-            "--channels" => wanted.channels = true,
+fn parse_options() -> Result<Options, String> {
+    let mut options = Options { seeds: 100, from: 1, ..Options::default() };
+    let mut args = std::env::args().skip(1);
+    while let Some(arg) = args.next() {
+        match arg.as_str() {
+            "--trace" => options.trace = true,
+            "--first" => options.first = true,
+            "--customers" => options.customers = true,
+            "--channels" => options.channels = true,
             _ => {}
         }
-        if matches!(word.as_str(), "--trace" | "--first" | "--customers" | "--channels") {
+        if matches!(arg.as_str(), "--trace" | "--first" | "--customers" | "--channels") {
             continue;
         }
-        let value = words.next().ok_or(format!("{word} requires a value"))?;
-        let path = match word.as_str() {
-            "--record" => Some(&mut wanted.record),
-            "--compare" => Some(&mut wanted.compare),
+        let value = args.next().ok_or(format!("{arg} requires a value"))?;
+        let path = match arg.as_str() {
+            "--record" => Some(&mut options.record),
+            "--compare" => Some(&mut options.compare),
             _ => None,
         };
         if let Some(path) = path {
@@ -56,25 +56,25 @@ fn wanted() -> Result<Wanted, String> {
             continue;
         }
         let number: u64 = value.parse().map_err(|_| format!("not a number: {value}"))?;
-        match word.as_str() {
-            "--seeds" => wanted.seeds = number,
-            "--from" => wanted.from = number,
-            "--seed" => wanted.seed = Some(number),
-            "--hours" => wanted.hours = number,
-            _ => return Err(format!("unknown option: {word}")),
+        match arg.as_str() {
+            "--seeds" => options.seeds = number,
+            "--from" => options.from = number,
+            "--seed" => options.seed = Some(number),
+            "--hours" => options.hours = number,
+            _ => return Err(format!("unknown option: {arg}")),
         }
     }
-    Ok(wanted)
+    Ok(options)
 }
 
-fn plan(wanted: &Wanted, seed: u64) -> Plan {
-    let plan = match wanted.hours {
-        _ if wanted.customers => Plan::with_customers(seed),
-        0 if wanted.channels => Plan::with_channels(seed),
+fn plan(options: &Options, seed: u64) -> Plan {
+    let plan = match options.hours {
+        _ if options.customers => Plan::with_customers(seed),
+        0 if options.channels => Plan::with_channels(seed),
         0 => Plan::short(seed),
         hours => Plan::long(seed, hours),
     };
-    Plan { whole_trace: wanted.trace, ..plan }
+    Plan { full_trace: options.trace, ..plan }
 }
 
 fn describe(outcome: &Outcome) -> String {
@@ -83,9 +83,9 @@ fn describe(outcome: &Outcome) -> String {
         "seed {}: {} s simulated, {} calls, {} connected, {} for campaigns, {} cases, {} events, {} \
          entries, {} faults, {} elections, {:?}, trace {}; longest, ms: {}",
         outcome.seed,
-        outcome.lasted_ms / 1_000,
+        outcome.duration_ms / 1_000,
         outcome.calls,
-        outcome.talks,
+        outcome.connected_calls,
         outcome.campaign_calls,
         outcome.cases,
         outcome.events,
@@ -98,51 +98,51 @@ fn describe(outcome: &Outcome) -> String {
     )
 }
 
-fn one(wanted: &Wanted, seed: u64) -> bool {
-    let began = Instant::now();
-    let outcome = run(plan(wanted, seed));
-    if wanted.trace || outcome.broken.is_some() {
+fn run_one(options: &Options, seed: u64) -> bool {
+    let started = Instant::now();
+    let outcome = run(plan(options, seed));
+    if options.trace || outcome.violation.is_some() {
         print!("{}", outcome.trace);
     }
-    println!("{} ({:.1} s)", describe(&outcome), began.elapsed().as_secs_f64());
-    if let Some((property, why)) = &outcome.broken {
-        println!("seed {seed} breaks {property}: {why}");
+    println!("{} ({:.1} s)", describe(&outcome), started.elapsed().as_secs_f64());
+    if let Some((property, reason)) = &outcome.violation {
+        println!("seed {seed} breaks {property}: {reason}");
     }
-    outcome.broken.is_none()
+    outcome.violation.is_none()
 }
 
-fn many(wanted: &Wanted) -> bool {
-    let began = Instant::now();
-    let (next, done) = (AtomicU64::new(wanted.from), AtomicU64::new(0));
-    let end = wanted.from + wanted.seeds;
-    let broken = Mutex::new(Vec::new());
+fn run_many(options: &Options) -> bool {
+    let started = Instant::now();
+    let (next, done) = (AtomicU64::new(options.from), AtomicU64::new(0));
+    let end = options.from + options.seeds;
+    let failures = Mutex::new(Vec::new());
     let longest = Mutex::new(std::collections::BTreeMap::new());
     let (calls, events) = (AtomicU64::new(0), AtomicU64::new(0));
-    let processors = std::thread::available_parallelism().map_or(1, usize::from);
+    let cores = std::thread::available_parallelism().map_or(1, usize::from);
     std::thread::scope(|scope| {
-        for _ in 0..processors {
+        for _ in 0..cores {
             scope.spawn(|| {
                 loop {
                     let seed = next.fetch_add(1, Ordering::Relaxed);
                     if seed >= end {
                         return;
                     }
-                    let outcome = run(plan(wanted, seed));
+                    let outcome = run(plan(options, seed));
                     done.fetch_add(1, Ordering::Relaxed);
                     let admitted = u64::try_from(outcome.calls).unwrap_or(0);
                     calls.fetch_add(admitted, Ordering::Relaxed);
-                    let read = u64::try_from(outcome.events).unwrap_or(0);
-                    events.fetch_add(read, Ordering::Relaxed);
+                    let event_count = u64::try_from(outcome.events).unwrap_or(0);
+                    events.fetch_add(event_count, Ordering::Relaxed);
                     if let Ok(mut longest) = longest.lock() {
                         for (property, ms) in outcome.longest {
-                            let most: &mut (u64, u64) = longest.entry(property).or_default();
-                            *most = (*most).max((ms, seed));
+                            let max: &mut (u64, u64) = longest.entry(property).or_default();
+                            *max = (*max).max((ms, seed));
                         }
                     }
-                    if let (Some((property, why)), Ok(mut broken)) = (outcome.broken, broken.lock()) {
-                        println!("seed {seed} breaks {property}: {why}");
-                        broken.push((seed, property));
-                        if wanted.first {
+                    if let (Some((property, reason)), Ok(mut failures)) = (outcome.violation, failures.lock()) {
+                        println!("seed {seed} breaks {property}: {reason}");
+                        failures.push((seed, property));
+                        if options.first {
                             next.store(end, Ordering::Relaxed);
                         }
                     }
@@ -150,40 +150,40 @@ fn many(wanted: &Wanted) -> bool {
             });
         }
     });
-    let spent = began.elapsed().as_secs_f64();
+    let seconds = started.elapsed().as_secs_f64();
     let done = done.load(Ordering::Relaxed);
     println!(
-        "{done} seeds, {} calls, {} events in {spent:.1} s: {:.2} seeds/s",
+        "{done} seeds, {} calls, {} events in {seconds:.1} s: {:.2} seeds/s",
         calls.load(Ordering::Relaxed),
         events.load(Ordering::Relaxed),
-        f64::from(u32::try_from(done).unwrap_or(u32::MAX)) / spent
+        f64::from(u32::try_from(done).unwrap_or(u32::MAX)) / seconds
     );
     if let Ok(longest) = longest.lock() {
         for (property, (ms, seed)) in &*longest {
             println!("longest {property}: {ms} ms (seed {seed})");
         }
     }
-    let broken = broken.into_inner().unwrap_or_default();
-    let channels = if wanted.channels { " CHANNELS=1" } else { "" };
-    for (seed, property) in &broken {
+    let failures = failures.into_inner().unwrap_or_default();
+    let channels = if options.channels { " CHANNELS=1" } else { "" };
+    for (seed, property) in &failures {
         println!("reproduce: make sim{channels} SEED={seed}   ({property})");
     }
-    broken.is_empty()
+    failures.is_empty()
 }
 
 /// Runs `work` on each item, using all cores.
-fn on_all_processors<T: Sync>(all: &[T], work: impl Fn(&T) + Sync) {
+fn for_each_parallel<T: Sync>(items: &[T], work: impl Fn(&T) + Sync) {
     let next = AtomicU64::new(0);
-    let processors = std::thread::available_parallelism().map_or(1, usize::from);
+    let cores = std::thread::available_parallelism().map_or(1, usize::from);
     std::thread::scope(|scope| {
-        for _ in 0..processors {
+        for _ in 0..cores {
             scope.spawn(|| {
                 loop {
-                    let at = next.fetch_add(1, Ordering::Relaxed);
-                    let Some(one) = usize::try_from(at).ok().and_then(|at| all.get(at)) else {
+                    let index = next.fetch_add(1, Ordering::Relaxed);
+                    let Some(item) = usize::try_from(index).ok().and_then(|index| items.get(index)) else {
                         return;
                     };
-                    work(one);
+                    work(item);
                 }
             });
         }
@@ -191,59 +191,59 @@ fn on_all_processors<T: Sync>(all: &[T], work: impl Fn(&T) + Sync) {
 }
 
 /// Records the decisions for the golden log and for each seed's log in `dir`.
-fn record(wanted: &Wanted, folder: &Path) -> std::io::Result<()> {
-    std::fs::create_dir_all(folder)?;
+fn record(options: &Options, dir: &Path) -> std::io::Result<()> {
+    std::fs::create_dir_all(dir)?;
     let golden = decisions::record(&decisions::golden_log());
-    std::fs::write(folder.join("golden.jsonl"), golden)?;
-    let seeds: Vec<u64> = (wanted.from..wanted.from + wanted.seeds).collect();
+    std::fs::write(dir.join("golden.jsonl"), golden)?;
+    let seeds: Vec<u64> = (options.from..options.from + options.seeds).collect();
     let failed = Mutex::new(None);
-    on_all_processors(&seeds, |seed| {
-        let plan = Plan { whole_log: true, ..plan(wanted, *seed) };
+    for_each_parallel(&seeds, |seed| {
+        let plan = Plan { full_log: true, ..plan(options, *seed) };
         let record = decisions::record(&run(plan).log);
-        let written = std::fs::write(folder.join(format!("seed-{seed}.jsonl")), record);
+        let written = std::fs::write(dir.join(format!("seed-{seed}.jsonl")), record);
         if let (Err(error), Ok(mut failed)) = (written, failed.lock()) {
             *failed = Some(error);
         }
     });
     let failed = failed.into_inner().unwrap_or_default();
-    println!("{} seeds recorded in {}", seeds.len(), folder.display());
+    println!("{} seeds recorded in {}", seeds.len(), dir.display());
     failed.map_or(Ok(()), Err)
 }
 
 /// Checks the current state machine against the recordings in `dir`. Returns true if all match.
-fn compare(folder: &Path) -> std::io::Result<bool> {
-    let files = std::fs::read_dir(folder)?.map(|file| file.map(|file| file.path()));
+fn compare(dir: &Path) -> std::io::Result<bool> {
+    let files = std::fs::read_dir(dir)?.map(|file| file.map(|file| file.path()));
     let mut files = files.collect::<std::io::Result<Vec<_>>>()?;
     files.sort();
-    let differ = Mutex::new(Vec::new());
-    on_all_processors(&files, |file| {
+    let mismatches = Mutex::new(Vec::new());
+    for_each_parallel(&files, |file| {
         let compared = std::fs::read_to_string(file)
             .map_err(|error| error.to_string())
             .and_then(|record| decisions::compare(&record));
-        if let (Err(why), Ok(mut differ)) = (compared, differ.lock()) {
-            differ.push((file.clone(), why));
+        if let (Err(reason), Ok(mut mismatches)) = (compared, mismatches.lock()) {
+            mismatches.push((file.clone(), reason));
         }
     });
-    let mut differ = differ.into_inner().unwrap_or_default();
-    differ.sort();
-    if let Some((file, why)) = differ.first() {
-        println!("{}:\n{why}", file.display());
+    let mut mismatches = mismatches.into_inner().unwrap_or_default();
+    mismatches.sort();
+    if let Some((file, reason)) = mismatches.first() {
+        println!("{}:\n{reason}", file.display());
     }
-    println!("{} logs compared, {} differ", files.len(), differ.len());
-    Ok(differ.is_empty())
+    println!("{} logs compared, {} differ", files.len(), mismatches.len());
+    Ok(mismatches.is_empty())
 }
 
 fn main() -> ExitCode {
-    let wanted = match wanted() {
-        Ok(wanted) => wanted,
-        Err(why) => {
-            eprintln!("strowger-sim: {why}");
+    let options = match parse_options() {
+        Ok(options) => options,
+        Err(reason) => {
+            eprintln!("strowger-sim: {reason}");
             return ExitCode::from(2);
         }
     };
-    let compared = match (&wanted.record, &wanted.compare) {
-        (Some(folder), _) => Some(record(&wanted, folder).map(|()| true)),
-        (None, Some(folder)) => Some(compare(folder)),
+    let compared = match (&options.record, &options.compare) {
+        (Some(dir), _) => Some(record(&options, dir).map(|()| true)),
+        (None, Some(dir)) => Some(compare(dir)),
         (None, None) => None,
     };
     if let Some(compared) = compared {
@@ -256,10 +256,10 @@ fn main() -> ExitCode {
             }
         };
     }
-    let fine = match wanted.seed {
-        Some(seed) => one(&wanted, seed),
-        None if wanted.hours > 0 || wanted.customers => one(&wanted, wanted.from),
-        None => many(&wanted),
+    let passed = match options.seed {
+        Some(seed) => run_one(&options, seed),
+        None if options.hours > 0 || options.customers => run_one(&options, options.from),
+        None => run_many(&options),
     };
-    if fine { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+    if passed { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }

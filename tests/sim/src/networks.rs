@@ -35,15 +35,15 @@ impl World {
         if !state.has_groups() {
             return;
         }
-        let before = std::mem::take(&mut self.books.carrier_addresses);
+        let before = std::mem::take(&mut self.oracle.carrier_addresses);
         for call in state.calls.values() {
             for leg in call.legs.iter().filter(|leg| leg.is_live()) {
                 let new = || state.address_on_network(call.address, carrier(1), carrier(99));
                 let address = before.get(&(call.id, leg.id)).copied().unwrap_or_else(new);
-                if let Some(address) = address.filter(|one| state.holder(*one) != Some(call.owner)) {
-                    self.broken("networks", format!("{} has lost its address {address}", leg.id));
+                if let Some(address) = address.filter(|address| state.holder(*address) != Some(call.owner)) {
+                    self.record_violation("networks", format!("{} has lost its address {address}", leg.id));
                 }
-                self.books.carrier_addresses.insert((call.id, leg.id), address);
+                self.oracle.carrier_addresses.insert((call.id, leg.id), address);
             }
         }
     }

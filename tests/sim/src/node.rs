@@ -13,10 +13,10 @@ use strowger_actors::call_registry::CallRegistry;
 use strowger_actors::command_client::CommandClient;
 use strowger_actors::context::{ActorContext, Mode};
 use strowger_actors::host::ActorHost;
-use strowger_actors::membership::{ClusterJobs, LOOK, Membership};
+use strowger_actors::membership::{ClusterJobs, LIVENESS_POLL_INTERVAL, Membership};
 use strowger_actors::wake::WakeHub;
 use strowger_actors::wake_dispatcher::WakeDispatcher;
-use strowger_engine::ExchangeMachine;
+use strowger_engine::PbxMachine;
 use strowger_lease::{ClusterClock, HeartbeatTracker, Leases};
 use strowger_model::command::{Command, Reply};
 use strowger_model::ids::{LegId, NodeId};
@@ -28,21 +28,21 @@ use tokio::task::AbortHandle;
 use tokio::time::Instant;
 
 use crate::actors::SimEffects;
-use crate::agreement::{Answer, Message, Origin};
+use crate::agreement::{ProposalResult, Message, Origin};
 use crate::disk::Disk;
-use crate::exchange::{Entry, SimLegs};
-use crate::liveness::{Check, boot_time};
+use crate::exchange::{Leg, SimLegs};
+use crate::liveness::{Revalidation, boot_time};
 use crate::world::{Event, Sim, World};
 use crate::{channels, customers, erasure, operators, site};
 
 /// After this time an attempt's outcome is unknown, as in the cluster crate.
-const ATTEMPT_MAX: Duration = Duration::from_secs(2);
+const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(2);
 /// Delay between attempts, as in the cluster crate.
-const RETRY_PAUSE: Duration = Duration::from_millis(20);
+const RETRY_DELAY: Duration = Duration::from_millis(20);
 /// Time for the other nodes to detect a process exit, in ms.
-const NOTICED: u64 = 20;
+const CRASH_DETECTION_MS: u64 = 20;
 /// Interval at which addresses and orphaned legs are reconciled without a wake-up.
-const SETTLE: Duration = Duration::from_secs(1);
+const RECONCILE_INTERVAL: Duration = Duration::from_secs(1);
 /// Call limit per simulated node.
 const CALLS_MAX: usize = 500;
 
@@ -55,16 +55,16 @@ pub struct Node {
     /// The highest feature level that its build supports.
     pub level: u32,
     /// The running process, if any.
-    pub life: Option<Life>,
+    pub process: Option<Process>,
     /// The process is suspended.
     pub frozen: bool,
     /// Events deferred until the process resumes.
-    pub held: Vec<Event>,
+    pub deferred: Vec<Event>,
     /// The system clock's offset from true time, in ms.
     pub clock_offset_ms: i64,
     /// The disk is slow until this time.
     pub slow_until: u64,
-    died_at: u64,
+    crashed_at: u64,
     /// The host is down too, so the other nodes get no notification of the exit.
     pub silent: bool,
 }
@@ -76,37 +76,37 @@ impl Node {
             disk: Disk::default(),
             incarnation: 0,
             level,
-            life: None,
+            process: None,
             frozen: false,
-            held: Vec::new(),
+            deferred: Vec::new(),
             clock_offset_ms: 0,
             slow_until: 0,
-            died_at: 0,
+            crashed_at: 0,
             silent: false,
         }
     }
 
     /// True once the other nodes have detected the crash.
-    pub fn is_noticed(&self, now: u64) -> bool {
-        !self.silent && now >= self.died_at + NOTICED
+    pub fn is_crash_detected(&self, now: u64) -> bool {
+        !self.silent && now >= self.crashed_at + CRASH_DETECTION_MS
     }
 }
 
 /// The in-memory state of one node incarnation.
-pub struct Life {
+pub struct Process {
     pub incarnation: u64,
     /// This process's view of cluster time.
     pub clock: ClusterClock,
     /// The real state machine.
-    pub machine: ExchangeMachine,
+    pub machine: PbxMachine,
     /// The state shared with readers.
     pub state: SharedState,
     /// Leader-granted leases, using the cluster's real code.
     pub leases: Leases,
     /// The short leases from the voters, also using the real code.
-    pub pulses: HeartbeatTracker,
+    pub heartbeats: HeartbeatTracker,
     /// A revalidation that waits for the log to be applied.
-    pub check: Option<Check>,
+    pub revalidation: Option<Revalidation>,
     /// Call actors.
     pub call_registry: Option<CallRegistry>,
     /// All actors.
@@ -117,17 +117,17 @@ pub struct Life {
     pub commands: CommandClient,
     /// Bound service addresses.
     pub bound: BTreeSet<IpAddr>,
-    pub legs: BTreeMap<LegId, Entry>,
+    pub legs: BTreeMap<LegId, Leg>,
     /// Orphaned legs whose far ends have been sent a BYE or CANCEL.
-    pub told: BTreeSet<LegId>,
+    pub terminating: BTreeSet<LegId>,
     /// Orphaned legs whose far ends have responded.
     pub released: BTreeSet<LegId>,
     /// INVITEs whose calls are being committed, by far end.
     pub admitting: BTreeSet<u64>,
     /// Rejected INVITEs. A retransmission gets the same response.
-    pub refused: BTreeMap<u64, Refusal>,
-    waits: BTreeMap<u64, oneshot::Sender<Answer>>,
-    tokens: u64,
+    pub rejected: BTreeMap<u64, RejectedInvite>,
+    waiters: BTreeMap<u64, oneshot::Sender<ProposalResult>>,
+    last_token: u64,
     /// The sequence number of the last request.
     pub sequence: u64,
     tasks: Vec<AbortHandle>,
@@ -135,86 +135,86 @@ pub struct Life {
 
 /// A task's handle to its node incarnation.
 #[derive(Clone)]
-pub struct Lived {
+pub struct NodeHandle {
     pub sim: Sim,
     pub node: u64,
-    pub life: u64,
+    pub incarnation: u64,
 }
 
-impl Lived {
+impl NodeHandle {
     /// Runs `action` on this incarnation's process, unless it has ended.
-    pub fn with<T>(&self, act: impl FnOnce(&mut Life) -> T) -> Option<T> {
-        self.sim.world().life(self.node, self.life).map(act)
+    pub fn with<T>(&self, action: impl FnOnce(&mut Process) -> T) -> Option<T> {
+        self.sim.world().process_mut(self.node, self.incarnation).map(action)
     }
 
     /// Proposes a command from this incarnation; `None` without a reply.
     pub async fn propose(&self, command: &Command) -> Option<Reply> {
-        let commands = self.with(|life| life.commands.clone())?;
-        commands.propose(command, operators::WAIT).await.ok()
+        let commands = self.with(|process| process.commands.clone())?;
+        commands.propose(command, operators::PROPOSE_TIMEOUT).await.ok()
     }
 }
 
 impl World {
     /// The process of an incarnation, if it is still alive.
-    pub fn life(&mut self, node: u64, life: u64) -> Option<&mut Life> {
-        let own = self.nodes.get_mut(&node)?.life.as_mut()?;
-        (own.incarnation == life).then_some(own)
+    pub fn process_mut(&mut self, node: u64, incarnation: u64) -> Option<&mut Process> {
+        let process = self.nodes.get_mut(&node)?.process.as_mut()?;
+        (process.incarnation == incarnation).then_some(process)
     }
 
     /// Delivers the result of a proposal attempt.
-    pub fn attempt_over(&mut self, origin: Origin, answer: Answer) {
-        if let Some(life) = self.life(origin.node, origin.life)
-            && let Some(tell) = life.waits.remove(&origin.token)
+    pub fn complete_attempt(&mut self, origin: Origin, result: ProposalResult) {
+        if let Some(process) = self.process_mut(origin.node, origin.incarnation)
+            && let Some(sender) = process.waiters.remove(&origin.token)
         {
             // The proposer may have given up.
-            let _ = tell.send(answer);
+            let _ = sender.send(result);
         }
     }
 
     /// Kills a process without notifying its peers. With `is_power_loss`, unsynced rows are lost too.
-    pub fn kill(&mut self, number: u64, power: bool, silent: bool) {
+    pub fn kill(&mut self, number: u64, is_power_loss: bool, silent: bool) {
         let now = self.now();
         let unsynced = self.nodes.get(&number).map_or(0, |node| node.disk.unsynced());
-        let lost = if power { self.chance.within(0, u64::try_from(unsynced).unwrap_or(0)) } else { 0 };
+        let lost = if is_power_loss { self.rng.range(0, u64::try_from(unsynced).unwrap_or(0)) } else { 0 };
         let Some(node) = self.nodes.get_mut(&number) else {
             return;
         };
-        let Some(life) = node.life.take() else {
+        let Some(process) = node.process.take() else {
             return;
         };
         node.disk.lose(usize::try_from(lost).unwrap_or(0));
-        (node.died_at, node.silent, node.frozen) = (now, silent, false);
-        node.held.clear();
-        for task in &life.tasks {
+        (node.crashed_at, node.silent, node.frozen) = (now, silent, false);
+        node.deferred.clear();
+        for task in &process.tasks {
             task.abort();
         }
-        if let Some(host) = &life.actors {
+        if let Some(host) = &process.actors {
             host.kill_all();
         }
         // The last messages it received may be lost with it.
-        for far in life.legs.values().filter_map(|entry| entry.far) {
-            if let Some(far) = self.fars.get_mut(&far).filter(|far| !far.is_live()) {
-                far.unheard = true;
+        for far in process.legs.values().filter_map(|sim_leg| sim_leg.far) {
+            if let Some(far) = self.far_ends.get_mut(&far).filter(|far| !far.is_live()) {
+                far.is_end_lost = true;
             }
         }
         let applied = node.disk.applied;
-        self.agreement.leader.take_if(|leader| *leader == number);
-        if let Some(member) = self.agreement.members.get_mut(&number) {
+        self.raft.leader.take_if(|leader| *leader == number);
+        if let Some(member) = self.raft.members.get_mut(&number) {
             member.leader = None;
             member.commit = applied;
         }
-        self.note(&format!("node {number} crashes, losing the rows of {lost} entries"));
+        self.add_trace(&format!("node {number} crashes, losing the rows of {lost} entries"));
     }
 
     /// Suspends a process for `ms` milliseconds.
     pub fn freeze(&mut self, number: u64, ms: u64) {
         if let Some(node) = self.nodes.get_mut(&number)
-            && node.life.is_some()
+            && node.process.is_some()
             && !node.frozen
         {
             node.frozen = true;
-            self.note(&format!("node {number} is frozen for {ms} ms"));
-            self.after(ms, Event::Thaw(number));
+            self.add_trace(&format!("node {number} is frozen for {ms} ms"));
+            self.schedule(ms, Event::Thaw(number));
         }
     }
 
@@ -226,83 +226,83 @@ impl World {
         if !std::mem::take(&mut node.frozen) {
             return;
         }
-        let held = std::mem::take(&mut node.held);
-        self.note(&format!("node {number} resumes with {} deferred events", held.len()));
-        for event in held {
-            self.after(0, event);
+        let deferred = std::mem::take(&mut node.deferred);
+        self.add_trace(&format!("node {number} resumes with {} deferred events", deferred.len()));
+        for event in deferred {
+            self.schedule(0, event);
         }
     }
 }
 
-pub struct Refusal {
+pub struct RejectedInvite {
     pub status: u16,
     /// Set once the far end has acknowledged it.
-    pub known: Arc<AtomicBool>,
+    pub is_acked: Arc<AtomicBool>,
 }
 
 /// Submits an incarnation's commands to the simulated Raft.
-struct Door(Lived);
+struct SimProposer(NodeHandle);
 
-impl Door {
-    async fn attempt(&self, proposal: Proposal, until: Instant) -> Option<Answer> {
-        let answer = {
+impl SimProposer {
+    async fn attempt(&self, proposal: Proposal, until: Instant) -> Option<ProposalResult> {
+        let result = {
             let mut world = self.0.sim.world();
-            let (tell, answer) = oneshot::channel();
-            let life = world.life(self.0.node, self.0.life)?;
-            life.tokens += 1;
-            let origin = Origin { node: self.0.node, life: self.0.life, token: life.tokens };
-            life.waits.insert(origin.token, tell);
+            let (sender, result) = oneshot::channel();
+            let process = world.process_mut(self.0.node, self.0.incarnation)?;
+            process.last_token += 1;
+            let origin = Origin { node: self.0.node, incarnation: self.0.incarnation, token: process.last_token };
+            process.waiters.insert(origin.token, sender);
             let message = Message::Propose(origin, proposal);
-            world.after(0, Event::Agreement(self.0.node, message));
-            answer
+            world.schedule(0, Event::Raft(self.0.node, message));
+            result
         };
-        self.0.sim.stirred.notify_one();
-        let until = until.min(Instant::now() + ATTEMPT_MAX);
-        match tokio::time::timeout_at(until, answer).await {
-            Ok(Ok(answer)) => Some(answer),
+        self.0.sim.event_added.notify_one();
+        let until = until.min(Instant::now() + ATTEMPT_TIMEOUT);
+        match tokio::time::timeout_at(until, result).await {
+            Ok(Ok(result)) => Some(result),
             _ => None,
         }
     }
 }
 
-impl Door {
-    async fn propose_as(&self, proposal: Proposal, deadline: Duration) -> Outcome {
+impl SimProposer {
+    async fn propose_with_retries(&self, proposal: Proposal, deadline: Duration) -> Outcome {
         let until = Instant::now() + deadline;
         let request = proposal.request;
-        let mut perhaps = false;
+        let mut may_be_appended = false;
         loop {
             match self.attempt(proposal.clone(), until).await {
-                Some(Answer::Applied(reply)) => return Outcome::Committed(reply),
-                Some(Answer::NotAppended) => {}
-                None => perhaps = true,
+                Some(ProposalResult::Applied(reply)) => return Outcome::Committed(reply),
+                Some(ProposalResult::NotAppended) => {}
+                None => may_be_appended = true,
             }
-            if Instant::now() + RETRY_PAUSE >= until {
-                return if perhaps { Outcome::Unknown(request) } else { Outcome::NoQuorum };
+            if Instant::now() + RETRY_DELAY >= until {
+                return if may_be_appended { Outcome::Unknown(request) } else { Outcome::NoQuorum };
             }
-            tokio::time::sleep(RETRY_PAUSE).await;
+            tokio::time::sleep(RETRY_DELAY).await;
         }
     }
 }
 
-impl Proposer for Door {
+impl Proposer for SimProposer {
     fn propose(&self, command: Vec<u8>, deadline: Duration) -> ProposeFuture<'_> {
         Box::pin(async move {
-            let sequence = self.0.with(|life| {
-                life.sequence += 1;
-                life.sequence
+            let sequence = self.0.with(|process| {
+                process.sequence += 1;
+                process.sequence
             });
             let Some(sequence) = sequence else {
                 return std::future::pending().await;
             };
-            let request = RequestId { node: self.0.node, incarnation: self.0.life, sequence };
+            let request = RequestId { node: self.0.node, incarnation: self.0.incarnation, sequence };
             let command = self.0.sim.world().announce_own_level(self.0.node, command);
-            self.propose_as(Proposal { request, command }, deadline).await
+            self.propose_with_retries(Proposal { request, command }, deadline).await
         })
     }
 
     fn retry_proposal(&self, request: RequestId, command: Vec<u8>, deadline: Duration) -> ProposeFuture<'_> {
         Box::pin(async move {
-            match self.propose_as(Proposal { request, command }, deadline).await {
+            match self.propose_with_retries(Proposal { request, command }, deadline).await {
                 Outcome::NoQuorum => Outcome::Unknown(request),
                 outcome => outcome,
             }
@@ -311,11 +311,11 @@ impl Proposer for Door {
 }
 
 /// One incarnation's view of cluster membership.
-struct Member(Lived);
+struct SimMembership(NodeHandle);
 
-impl Membership for Member {
+impl Membership for SimMembership {
     fn incarnation(&self) -> u64 {
-        self.0.life
+        self.0.incarnation
     }
 
     fn lease_valid(&self) -> bool {
@@ -326,17 +326,17 @@ impl Membership for Member {
     fn surrender_lease(&self, declared: TimeMs) {
         let mut world = self.0.sim.world();
         let now = world.boot_time();
-        if let Some(life) = world.life(self.0.node, self.0.life) {
-            life.leases.surrender(declared.0, now);
+        if let Some(process) = world.process_mut(self.0.node, self.0.incarnation) {
+            process.leases.surrender(declared.0, now);
         }
     }
 
     fn is_leader(&self) -> bool {
-        self.0.sim.world().leads(self.0.node)
+        self.0.sim.world().is_leader(self.0.node)
     }
 
     fn is_caught_up_leader(&self) -> bool {
-        self.0.sim.world().leads_up_to_date(self.0.node)
+        self.0.sim.world().is_caught_up_leader(self.0.node)
     }
 
     fn expired_incarnation(&self, node: NodeId) -> Option<u64> {
@@ -344,11 +344,11 @@ impl Membership for Member {
         if let Some((incarnation, _)) = world.wrong_verdicts.get(&(self.0.node, node.0)) {
             return Some(*incarnation);
         }
-        let over = world.surely_over(self.0.node, node.0);
-        if over.is_some() {
-            world.check_over(self.0.node, node.0);
+        let expired = world.expired_incarnation(self.0.node, node.0);
+        if expired.is_some() {
+            world.check_lease_expired(self.0.node, node.0);
         }
-        over
+        expired
     }
 
     fn now(&self) -> TimeMs {
@@ -362,9 +362,9 @@ impl Membership for Member {
 
 /// Starts an incarnation of a node.
 pub async fn start(sim: &Sim, number: u64) {
-    let (state, wakes, context, lived) = {
+    let (state, wakes, context, handle) = {
         let mut world = sim.world();
-        if world.apply_faults.is_damaged(number) {
+        if world.apply_faults.is_corrupt(number) {
             return;
         }
         let lease = Duration::from_millis(500);
@@ -372,153 +372,153 @@ pub async fn start(sim: &Sim, number: u64) {
         let Some(node) = world.nodes.get_mut(&number) else {
             return;
         };
-        if node.life.is_some() {
+        if node.process.is_some() {
             return;
         }
         node.incarnation += 1;
-        node.died_at = now;
-        let lived = Lived { sim: sim.clone(), node: number, life: node.incarnation };
+        node.crashed_at = now;
+        let handle = NodeHandle { sim: sim.clone(), node: number, incarnation: node.incarnation };
         let (state, wakes) = (SharedState::default(), WakeHub::default());
-        let machine = ExchangeMachine::new(state.clone(), Box::new(wakes.clone()));
+        let machine = PbxMachine::new(state.clone(), Box::new(wakes.clone()));
         let mut machine = machine.for_node(NodeId(number));
         machine.restore(&node.disk);
         let leases = Leases::new(lease);
         // Confirmations given by an earlier incarnation are unknown.
         leases.set_uncertain_until(boot_time(now));
-        let commands = CommandClient::new(Arc::new(Door(lived.clone()))).gated_by(state.clone());
+        let commands = CommandClient::new(Arc::new(SimProposer(handle.clone()))).gated_by(state.clone());
         let context = CallContext {
             state: state.clone(),
             commands: commands.clone(),
-            legs: Arc::new(SimLegs(lived.clone())),
+            legs: Arc::new(SimLegs(handle.clone())),
             node: NodeId(number),
         };
-        node.life = Some(Life {
+        node.process = Some(Process {
             incarnation: node.incarnation,
             machine,
             state: state.clone(),
             leases,
-            pulses: HeartbeatTracker::new(number, boot_time(now)),
+            heartbeats: HeartbeatTracker::new(number, boot_time(now)),
             clock: ClusterClock::default(),
-            check: None,
+            revalidation: None,
             call_registry: None,
             actors: None,
             limiter: CallLimiter::new(CALLS_MAX),
             commands,
             bound: BTreeSet::new(),
             legs: BTreeMap::new(),
-            told: BTreeSet::new(),
+            terminating: BTreeSet::new(),
             released: BTreeSet::new(),
             admitting: BTreeSet::new(),
-            refused: BTreeMap::new(),
-            waits: BTreeMap::new(),
-            tokens: 0,
+            rejected: BTreeMap::new(),
+            waiters: BTreeMap::new(),
+            last_token: 0,
             sequence: 0,
             tasks: Vec::new(),
         });
-        let life = node.incarnation;
+        let incarnation = node.incarnation;
         world.clock_applied(number);
-        world.note(&format!("node {number} starts incarnation {life}"));
-        (state, wakes, context, lived)
+        world.add_trace(&format!("node {number} starts incarnation {incarnation}"));
+        (state, wakes, context, handle)
     };
     let commands = context.commands.clone();
     let Ok(call_registry) = CallRegistry::start(NodeId(number), context).await else {
         return;
     };
-    let effects = Arc::new(SimEffects { lived: lived.clone(), state: state.clone(), wakes: wakes.clone() });
+    let effects = Arc::new(SimEffects { handle: handle.clone(), state: state.clone(), wakes: wakes.clone() });
     let context = ActorContext::new(
         NodeId(number),
-        Mode::Replicated(lived.life),
+        Mode::Replicated(handle.incarnation),
         state.clone(),
         commands.clone(),
         wakes.clone(),
         effects,
     );
-    context.connector_driver.send_replace(Some(channels::connector::driver(lived.clone())));
+    context.connector_driver.send_replace(Some(channels::connector::driver(handle.clone())));
     let Ok(host) = ActorHost::start(context, call_registry.clone()).await else {
         return;
     };
-    let cluster_duties = ClusterJobs {
+    let cluster_jobs = ClusterJobs {
         witness: false,
         node: NodeId(number),
         address: site::node_address(number),
         version: "simulated",
         state: state.clone(),
         commands,
-        cluster: Arc::new(Member(lived.clone())),
+        cluster: Arc::new(SimMembership(handle.clone())),
     };
-    let limiter = lived.with(|life| life.limiter.clone());
+    let limiter = handle.with(|process| process.limiter.clone());
     let Some(limiter) = limiter else { return };
     let dispatcher = WakeDispatcher {
         node: NodeId(number),
-        incarnation: lived.life,
+        incarnation: handle.incarnation,
         state,
         call_registry: call_registry.clone(),
         limiter,
     };
     let mut tasks = vec![
         tokio::spawn(Arc::clone(&host).run()).abort_handle(),
-        tokio::spawn(keep(cluster_duties.clone())).abort_handle(),
-        tokio::spawn(cluster_duties.clone().run_ticks(wakes.clone())).abort_handle(),
-        tokio::spawn(cluster_duties.run_hash_comparison()).abort_handle(),
+        tokio::spawn(run_cluster_jobs(cluster_jobs.clone())).abort_handle(),
+        tokio::spawn(cluster_jobs.clone().run_ticks(wakes.clone())).abort_handle(),
+        tokio::spawn(cluster_jobs.run_hash_comparison()).abort_handle(),
         tokio::spawn(dispatcher.clone().dispatch(wakes.clone())).abort_handle(),
         tokio::spawn(dispatcher.sweep()).abort_handle(),
-        tokio::spawn(settle(lived.clone(), wakes)).abort_handle(),
-        tokio::spawn(release(lived.clone())).abort_handle(),
+        tokio::spawn(run_reconciler(handle.clone(), wakes)).abort_handle(),
+        tokio::spawn(run_leg_releaser(handle.clone())).abort_handle(),
     ];
-    let has_customers = lived.sim.world().plan.customers > 0;
+    let has_customers = handle.sim.world().plan.customers > 0;
     if has_customers {
-        tasks.push(tokio::spawn(customers::sorting::keep(lived.clone())).abort_handle());
+        tasks.push(tokio::spawn(customers::sorting::run(handle.clone())).abort_handle());
     }
-    if lived.sim.world().plan.channels {
-        tasks.push(tokio::spawn(erasure::job::run(lived.clone())).abort_handle());
+    if handle.sim.world().plan.channels {
+        tasks.push(tokio::spawn(erasure::job::run(handle.clone())).abort_handle());
     }
-    lived.with(|life| {
-        life.call_registry = Some(call_registry);
-        life.tasks = tasks;
-        life.actors = Some(host);
+    handle.with(|process| {
+        process.call_registry = Some(call_registry);
+        process.tasks = tasks;
+        process.actors = Some(host);
     });
 }
 
 /// Runs the cluster jobs by polling, as the daemon does in the absence of events.
-async fn keep(cluster_duties: ClusterJobs) {
+async fn run_cluster_jobs(cluster_jobs: ClusterJobs) {
     loop {
-        cluster_duties.announce_up().await;
-        cluster_duties.declare_dead_nodes().await;
-        cluster_duties.raise_feature_level().await;
-        tokio::time::sleep(LOOK).await;
+        cluster_jobs.announce_up().await;
+        cluster_jobs.declare_dead_nodes().await;
+        cluster_jobs.raise_feature_level().await;
+        tokio::time::sleep(LIVENESS_POLL_INTERVAL).await;
     }
 }
 
 /// Keeps the bound addresses in sync with the owned ones, and terminates orphaned legs.
-async fn settle(lived: Lived, wakes: WakeHub) {
+async fn run_reconciler(handle: NodeHandle, wakes: WakeHub) {
     let mut changed = wakes.cluster();
     loop {
         {
-            let mut world = lived.sim.world();
-            if !world.is_frozen(lived.node) {
-                world.settle_addresses(lived.node, lived.life);
-                world.tell_orphaned_legs(lived.node, lived.life);
+            let mut world = handle.sim.world();
+            if !world.is_frozen(handle.node) {
+                world.reconcile_addresses(handle.node, handle.incarnation);
+                world.terminate_orphaned_legs(handle.node, handle.incarnation);
             }
         }
-        lived.sim.stirred.notify_one();
+        handle.sim.event_added.notify_one();
         tokio::select! {
             biased;
             _ = changed.changed() => {}
-            () = tokio::time::sleep(SETTLE) => {}
+            () = tokio::time::sleep(RECONCILE_INTERVAL) => {}
         }
     }
 }
 
 /// Reports orphaned legs whose far ends have responded.
-async fn release(lived: Lived) {
+async fn run_leg_releaser(handle: NodeHandle) {
     loop {
         tokio::time::sleep(Duration::from_millis(50)).await;
-        let waiting = lived.with(|life| {
-            let state = life.state.read();
-            life.released.retain(|leg| state.orphaned_legs.contains_key(leg));
-            (life.released.iter().copied().collect::<Vec<_>>(), life.commands.clone())
+        let pending = handle.with(|process| {
+            let state = process.state.read();
+            process.released.retain(|leg| state.orphaned_legs.contains_key(leg));
+            (process.released.iter().copied().collect::<Vec<_>>(), process.commands.clone())
         });
-        let Some((legs, commands)) = waiting else {
+        let Some((legs, commands)) = pending else {
             return;
         };
         if !legs.is_empty() {
@@ -529,20 +529,20 @@ async fn release(lived: Lived) {
 }
 
 impl World {
-    fn settle_addresses(&mut self, number: u64, life: u64) {
-        let Some(own) = self.life(number, life) else {
+    fn reconcile_addresses(&mut self, number: u64, incarnation: u64) {
+        let Some(process) = self.process_mut(number, incarnation) else {
             return;
         };
-        let held: BTreeSet<IpAddr> = {
-            let state = own.state.read();
+        let owned: BTreeSet<IpAddr> = {
+            let state = process.state.read();
             let node = state.nodes.get(&NodeId(number));
-            let up = node.is_some_and(|node| node.up && node.incarnation == life);
+            let up = node.is_some_and(|node| node.up && node.incarnation == incarnation);
             let rows = state.addresses.values();
             rows.filter(|row| up && row.holder == Some(NodeId(number))).map(|row| row.address).collect()
         };
-        let before = std::mem::replace(&mut own.bound, held.clone());
-        for address in before.difference(&held) {
-            self.note(&format!("node {number} releases {address}"));
+        let before = std::mem::replace(&mut process.bound, owned.clone());
+        for address in before.difference(&owned) {
+            self.add_trace(&format!("node {number} releases {address}"));
             if self.route.get(address) == Some(&number) {
                 self.route.remove(address);
                 // Another node that has the address announces it again.
@@ -552,18 +552,18 @@ impl World {
                 }
             }
         }
-        for address in &held {
-            let fresh = !before.contains(address);
-            if fresh {
-                self.note(&format!("node {number} binds {address}"));
+        for address in &owned {
+            let is_new = !before.contains(address);
+            if is_new {
+                self.add_trace(&format!("node {number} binds {address}"));
             }
-            let answers = self.route.get(address).copied();
+            let routed_to = self.route.get(address).copied();
             // The rows may be stale: a holder with a lease sees the conflicting announcement and re-announces the
             // address, while one without a lease releases it (`telephony::interface` in the daemon).
-            let stays = answers.is_some_and(|other| {
+            let keeps_route = routed_to.is_some_and(|other| {
                 self.has_bound(other, *address) && !self.is_frozen(other) && self.has_lease(other)
             });
-            if !stays && (fresh || self.has_lease(number)) {
+            if !keeps_route && (is_new || self.has_lease(number)) {
                 self.route.insert(*address, number);
             }
         }
@@ -571,7 +571,7 @@ impl World {
 
     /// True if the node's current process has bound the address.
     pub fn has_bound(&self, node: u64, address: IpAddr) -> bool {
-        let life = self.nodes.get(&node).and_then(|node| node.life.as_ref());
-        life.is_some_and(|life| life.bound.contains(&address))
+        let process = self.nodes.get(&node).and_then(|node| node.process.as_ref());
+        process.is_some_and(|process| process.bound.contains(&address))
     }
 }

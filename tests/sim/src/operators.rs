@@ -15,15 +15,15 @@ use crate::site;
 use crate::world::{Event, Sim, World};
 
 /// Maximum interval between actions, in ms.
-const EVERY: u64 = 4_000;
-pub const WAIT: Duration = Duration::from_secs(3);
+const INTERVAL_MS_MAX: u64 = 4_000;
+pub const PROPOSE_TIMEOUT: Duration = Duration::from_secs(3);
 
 impl World {
     /// A random live node and its incarnation.
     pub fn any_node(&mut self) -> Option<(u64, u64)> {
         let alive: Vec<(u64, u64)> =
-            self.nodes.iter().filter_map(|(n, node)| Some((*n, node.life.as_ref()?.incarnation))).collect();
-        self.chance.pick(&alive).copied()
+            self.nodes.iter().filter_map(|(n, node)| Some((*n, node.process.as_ref()?.incarnation))).collect();
+        self.rng.pick(&alive).copied()
     }
 }
 
@@ -31,15 +31,15 @@ impl Sim {
     /// Proposes the command that `choose` derives from the state of a random node. A failure is not retried.
     pub fn propose_at_any_node(&self, choose: impl FnOnce(&mut World, u64, &State) -> Option<Command>) {
         let mut world = self.world();
-        let Some((node, life)) = world.any_node() else {
+        let Some((node, incarnation)) = world.any_node() else {
             return;
         };
-        let Some(own) = world.life(node, life) else {
+        let Some(process) = world.process_mut(node, incarnation) else {
             return;
         };
-        let (state, commands) = (own.state.clone(), own.commands.clone());
+        let (state, commands) = (process.state.clone(), process.commands.clone());
         if let Some(command) = choose(&mut world, node, &state.read()) {
-            tokio::spawn(async move { commands.propose(&command, WAIT).await });
+            tokio::spawn(async move { commands.propose(&command, PROPOSE_TIMEOUT).await });
         }
     }
 }
@@ -48,12 +48,12 @@ impl Sim {
 pub fn operate(sim: &Sim) {
     {
         let mut world = sim.world();
-        let pause = world.chance.within(1, EVERY);
-        world.after(pause, Event::Operate);
+        let pause = world.rng.range(1, INTERVAL_MS_MAX);
+        world.schedule(pause, Event::OperatorAction);
     }
     sim.propose_at_any_node(|world, _, state| choose(world, state));
     sim.propose_at_any_node(|world, _, state| {
-        (!world.calm && state.has_level(3)).then(|| crate::idempotency::retry(world))
+        (!world.is_settling && state.has_level(3)).then(|| crate::idempotency::retry(world))
     });
 }
 
@@ -66,11 +66,11 @@ fn choose(world: &mut World, state: &State) -> Option<Command> {
     if let Some(report) = crate::zones::report(&world.plan, state) {
         return Some(report);
     }
-    if world.plan.originates && !world.calm && world.chance.once_in(700) {
+    if world.plan.originates && !world.is_settling && world.rng.chance_per_mille(700) {
         return Some(crate::call_control::originate(world));
     }
     let agents: Vec<_> = state.agents.values().collect();
-    let agent = world.chance.pick(&agents).map(|row| (*row).clone())?;
+    let agent = world.rng.pick(&agents).map(|row| (*row).clone())?;
     if agent.paused.is_some() || agent.manual_wrap_up.is_some() || !agent.signed_in {
         let agent = agent.id;
         let extension = None;
@@ -79,11 +79,11 @@ fn choose(world: &mut World, state: &State) -> Option<Command> {
             false => Action::SignIn { agent, extension },
         });
     }
-    if world.calm && agent.memberships.values().any(|member| !member.is_active()) {
+    if world.is_settling && agent.memberships.values().any(|member| !member.is_active()) {
         // Signing in again rejoins every queue.
         return act(Action::SignIn { agent: agent.id, extension: None });
     }
-    if world.calm {
+    if world.is_settling {
         // Undrain any node that is still draining.
         let draining = state.nodes.values().find(|node| node.draining);
         let node = draining.map(|node| node.id)?;
@@ -92,12 +92,12 @@ fn choose(world: &mut World, state: &State) -> Option<Command> {
     if world.plan.kill_every_ms.is_some() {
         return None;
     }
-    match world.chance.within(0, 99) {
+    match world.rng.range(0, 99) {
         6..=13 if state.has_level(3) && world.plan.customers == 0 => {
             let spec = state.site(&agent.tenant)?.agents.get(&agent.id);
             let queues: Vec<_> = agent.queues(spec).cloned().collect();
-            let queue = world.chance.pick(&queues)?.clone();
-            let change = match world.chance.within(0, 2) {
+            let queue = world.rng.pick(&queues)?.clone();
+            let change = match world.rng.range(0, 2) {
                 _ if agent.has_left(&queue) => MembershipChange::Join(queue, Box::default()),
                 _ if agent.queue_pause(&queue).is_some() => MembershipChange::Unpause(Some(queue)),
                 0 => MembershipChange::Leave(queue),
@@ -111,22 +111,22 @@ fn choose(world: &mut World, state: &State) -> Option<Command> {
         10..=19 => act(Action::Pause { agent: agent.id, reason: String::from("tea") }),
         20..=24 => {
             let calls: Vec<_> = state.calls.keys().copied().collect();
-            let call = *world.chance.pick(&calls)?;
+            let call = *world.rng.pick(&calls)?;
             act(Action::Hangup { call })
         }
         25..=29 => {
             let calls: Vec<_> = state.calls.keys().copied().collect();
-            let call = *world.chance.pick(&calls)?;
+            let call = *world.rng.pick(&calls)?;
             let weight = 5;
             act(Action::Prioritize { call, weight })
         }
         30..=34 => {
             let callbacks: Vec<_> = state.callbacks.keys().copied().collect();
-            let callback = *world.chance.pick(&callbacks)?;
-            act(Action::Withdraw { callback })
+            let callback = *world.rng.pick(&callbacks)?;
+            act(Action::CancelCallback { callback })
         }
         35..=41 => {
-            let node = NodeId(world.chance.within(1, world.plan.nodes));
+            let node = NodeId(world.rng.range(1, world.plan.nodes));
             let on = state.nodes.values().all(|node| !node.draining);
             let draining = state.nodes.values().find(|node| node.draining);
             let node = draining.map_or(node, |node| node.id);
@@ -167,22 +167,22 @@ pub fn change_site(world: &World, state: &State) -> Option<Command> {
 }
 
 /// Applies the initial site and imports its customers.
-pub async fn establish(sim: Sim) {
+pub async fn bootstrap(sim: Sim) {
     loop {
         let first = {
             let mut world = sim.world();
             let site = Arc::new(site::site(&world.plan, 0, world.plan.first_level));
             let times = customers::site::times(&world.plan);
-            world.any_node().and_then(|(node, life)| {
-                let commands: CommandClient = world.life(node, life)?.commands.clone();
+            world.any_node().and_then(|(node, incarnation)| {
+                let commands: CommandClient = world.process_mut(node, incarnation)?.commands.clone();
                 Some((commands, site, times))
             })
         };
         if let Some((commands, site, times)) = first {
             let command =
                 Command::SiteApply(SiteApply { site, text: String::new(), base: 0, secrets: Vec::new(), times });
-            if matches!(commands.propose(&command, WAIT).await, Ok(Reply::Site { .. })) {
-                return customers::work::take_in(&sim).await;
+            if matches!(commands.propose(&command, PROPOSE_TIMEOUT).await, Ok(Reply::Site { .. })) {
+                return customers::work::import_customers(&sim).await;
             }
         }
         tokio::time::sleep(Duration::from_millis(100)).await;

@@ -8,7 +8,7 @@ use strowger_model::ivr::speech::DtmfDigit;
 
 use crate::carrier::OUTAGE_STATUS;
 use crate::customers;
-use crate::exchange::{FromExchange, SOUND, repeat_after};
+use crate::exchange::{FromPbx, PROMPT_MS, retransmit_delay};
 use crate::site;
 use crate::world::{Event, World};
 
@@ -22,7 +22,7 @@ pub enum FromPhone {
     /// ACK of our 200.
     Ack,
     /// ACK of a final error response.
-    AckRefusal,
+    AckFailure,
     /// 180 Ringing.
     Ringing,
     /// 200 OK.
@@ -32,42 +32,42 @@ pub enum FromPhone {
     /// BYE.
     Bye,
     /// A re-INVITE for hold or resume.
-    Change(bool),
+    Hold(bool),
     /// A DTMF digit.
-    Key(DtmfDigit),
+    Dtmf(DtmfDigit),
     /// A re-INVITE that only refreshes the session.
     Refresh,
     /// 200 to BYE.
-    Done,
+    ByeOk,
     /// 481 to BYE or CANCEL.
-    Gone,
+    NoSuchCall,
 }
 
 impl FromPhone {
     /// True for messages that show that the far end has ended the call.
     pub fn is_end(&self) -> bool {
-        matches!(self, Self::Cancel | Self::AckRefusal | Self::Final(_) | Self::Bye | Self::Done | Self::Gone)
+        matches!(self, Self::Cancel | Self::AckFailure | Self::Final(_) | Self::Bye | Self::ByeOk | Self::NoSuchCall)
     }
 
     /// True for messages that a phone retransmits: requests until they get a response, and its final response to an
     /// INVITE until the ACK (RFC 3261 §13.3.1.4, §17.2.1). It retransmits no other response unprompted.
-    fn is_repeated(&self) -> bool {
+    fn is_retransmitted(&self) -> bool {
         matches!(
             self,
-            Self::Invite | Self::Cancel | Self::Answer | Self::Final(_) | Self::Bye | Self::Change(_) | Self::Refresh
+            Self::Invite | Self::Cancel | Self::Answer | Self::Final(_) | Self::Bye | Self::Hold(_) | Self::Refresh
         )
     }
 }
 
 /// A scheduled action of a phone or its user.
 #[derive(Clone, Debug)]
-pub enum Habit {
+pub enum PhoneAction {
     /// The phone starts ringing.
     Ring,
     /// The user answers.
     Answer,
     /// The phone rejects the call with this status.
-    Refuse(u16),
+    Reject(u16),
     /// The phone's ring timeout expires.
     StopRinging,
     /// The user hangs up.
@@ -75,14 +75,14 @@ pub enum Habit {
     /// The user holds or resumes the call.
     Hold(bool),
     /// The user sends a DTMF digit.
-    Key(char),
+    Dtmf(char),
     /// The phone refreshes its session.
     Refresh,
 }
 
 /// A far end's call state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Progress {
+pub enum FarEndState {
     /// A caller has sent an INVITE, or a called phone has received one.
     Calling,
     Ringing,
@@ -90,12 +90,12 @@ pub enum Progress {
     Answered,
     /// Established.
     Up,
-    Over,
+    Ended,
 }
 
 /// The far end of one leg.
 #[derive(Clone, Debug)]
-pub struct Far {
+pub struct FarEnd {
     /// The phone's name.
     pub phone: String,
     /// True for a caller.
@@ -107,47 +107,47 @@ pub struct Far {
     /// The highest epoch received. Requests from earlier epochs are rejected.
     pub epoch: u32,
     /// The epoch of the INVITE it received.
-    invited_under: u32,
-    pub progress: Progress,
+    invite_epoch: u32,
+    pub state: FarEndState,
     /// Start time, in ms.
-    pub began: u64,
+    pub started_at: u64,
     /// End time, in ms.
-    pub over_at: u64,
+    pub ended_at: u64,
     /// As far as it knows, its hangup has not reached the PBX.
-    pub unheard: bool,
+    pub is_end_lost: bool,
     /// The node and incarnation that received its hangup.
-    pub heard_by: Option<(u64, u64)>,
+    pub end_received_by: Option<(u64, u64)>,
     /// The caller cancelled before the leg was created.
-    pub withdrawn: bool,
+    pub cancelled_early: bool,
     /// Number dialled.
     pub to: String,
     /// The phone is unreachable and never responds.
     silent: bool,
-    tried: bool,
+    has_response: bool,
     /// The caller hung up before any response, so the CANCEL waits for the first one.
-    leaving: bool,
-    taken_back: bool,
-    parted: bool,
+    is_cancel_pending: bool,
+    cancel_done: bool,
+    bye_done: bool,
     /// The PBX has acknowledged the error response.
-    refusal_acked: bool,
-    agreed: bool,
-    refreshed: bool,
+    failure_acked: bool,
+    reinvite_done: bool,
+    refresh_done: bool,
 }
 
 /// A phone's session refresh interval, in ms.
-const REFRESH: u64 = 60_000;
+const SESSION_REFRESH_MS: u64 = 60_000;
 /// A phone's own ring timeout, in ms.
-pub const RINGS_MAX: u64 = 60_000;
+pub const RING_TIMEOUT_MS: u64 = 60_000;
 
-impl Far {
+impl FarEnd {
     /// True for a caller, and for a phone that has received its INVITE.
-    pub fn is_rung(&self) -> bool {
-        self.incoming || self.is_live() || self.over_at > 0
+    pub fn has_invite(&self) -> bool {
+        self.incoming || self.is_live() || self.ended_at > 0
     }
 
     /// True until the call has ended.
     pub fn is_live(&self) -> bool {
-        self.progress != Progress::Over
+        self.state != FarEndState::Ended
     }
 }
 
@@ -155,112 +155,112 @@ impl Far {
 #[derive(Clone, Debug, Default)]
 pub struct Phone {
     /// This phone's most recent far ends, which may still be live.
-    pub fars: Vec<u64>,
+    pub far_ends: Vec<u64>,
 }
 
 impl World {
-    fn add_far(&mut self, phone: &str, incoming: bool, address: IpAddr, to: &str) -> u64 {
+    fn add_far_end(&mut self, phone: &str, incoming: bool, address: IpAddr, to: &str) -> u64 {
         self.last_far += 1;
-        let far = Far {
+        let far = FarEnd {
             phone: phone.to_owned(),
             incoming,
             address,
             leg: None,
             epoch: 0,
-            invited_under: 0,
-            progress: Progress::Calling,
-            began: self.now(),
-            over_at: 0,
-            unheard: false,
-            heard_by: None,
-            withdrawn: false,
+            invite_epoch: 0,
+            state: FarEndState::Calling,
+            started_at: self.now(),
+            ended_at: 0,
+            is_end_lost: false,
+            end_received_by: None,
+            cancelled_early: false,
             to: to.to_owned(),
             silent: false,
-            tried: false,
-            leaving: false,
-            taken_back: false,
-            parted: false,
-            refusal_acked: false,
-            agreed: true,
-            refreshed: true,
+            has_response: false,
+            is_cancel_pending: false,
+            cancel_done: false,
+            bye_done: false,
+            failure_acked: false,
+            reinvite_done: true,
+            refresh_done: true,
         };
-        self.fars.insert(self.last_far, far);
+        self.far_ends.insert(self.last_far, far);
         self.last_far
     }
 
     /// Places one call and schedules the next.
-    pub fn somebody_calls(&mut self) {
-        if self.calm {
+    pub fn place_call(&mut self) {
+        if self.is_settling {
             return;
         }
-        let pause = self.chance.within(1, self.plan.call_every_ms);
-        self.after(pause, Event::Call);
-        let line = self.chance.once_in(150);
-        let from = if line {
-            format!("10{:02}", self.chance.within(1, site::EXTENSIONS))
-        } else if self.plan.customers > 0 && self.chance.once_in(900) {
+        let pause = self.rng.range(1, self.plan.call_every_ms);
+        self.schedule(pause, Event::Call);
+        let is_extension = self.rng.chance_per_mille(150);
+        let from = if is_extension {
+            format!("10{:02}", self.rng.range(1, site::EXTENSIONS))
+        } else if self.plan.customers > 0 && self.rng.chance_per_mille(900) {
             let n = self.any_customer();
             customers::site::number(n).to_string()
         } else {
-            format!("5{:03}", self.chance.within(0, 60))
+            format!("5{:03}", self.rng.range(0, 60))
         };
-        let to = match self.chance.within(0, 99) {
+        let to = match self.rng.range(0, 99) {
             0..=36 => "4001",
             37..=39 => crate::attendant::NUMBER,
             40..=64 => "4002",
             65..=79 => "4003",
             80..=89 => "4004",
-            90..=94 if line => "1002",
-            95 if line => "*43",
-            96 if line => "*280",
-            97..=98 if line => "0777",
+            90..=94 if is_extension => "1002",
+            95 if is_extension => "*43",
+            96 if is_extension => "*280",
+            97..=98 if is_extension => "0777",
             97..=98 => crate::voicemail::NUMBER,
             99 => "4999",
             _ => "4001",
         };
         let addresses = site::service_addresses();
-        let Some(address) = self.chance.pick(&addresses).copied() else {
+        let Some(address) = self.rng.pick(&addresses).copied() else {
             return;
         };
-        let far = self.add_far(&from, true, address, to);
-        self.note(&format!("far end {far}: {from} calls {to} at {address}"));
-        self.send(far, FromPhone::Invite, 0);
+        let far = self.add_far_end(&from, true, address, to);
+        self.add_trace(&format!("far end {far}: {from} calls {to} at {address}"));
+        self.send_from_phone(far, FromPhone::Invite, 0);
         if to == crate::attendant::NUMBER {
-            for (at, key) in crate::attendant::input(far) {
-                self.after(at, Event::Habit(far, Habit::Key(key)));
+            for (at, digit) in crate::attendant::input(far) {
+                self.schedule(at, Event::PhoneAction(far, PhoneAction::Dtmf(digit)));
             }
         }
-        let least = if self.plan.loses_dialogs { 20_000 } else { 5 };
-        let patience = self.chance.span(least, 120_000);
-        self.after(patience, Event::Habit(far, Habit::HangUp));
-        if self.chance.once_in(100) {
-            let at = self.chance.span(100, 20_000);
-            self.after(at, Event::Habit(far, Habit::Key('1')));
+        let min = if self.plan.loses_dialogs { 20_000 } else { 5 };
+        let patience = self.rng.log_uniform(min, 120_000);
+        self.schedule(patience, Event::PhoneAction(far, PhoneAction::HangUp));
+        if self.rng.chance_per_mille(100) {
+            let at = self.rng.log_uniform(100, 20_000);
+            self.schedule(at, Event::PhoneAction(far, PhoneAction::Dtmf('1')));
         }
-        if self.chance.once_in(100) {
-            let at = self.chance.span(100, 20_000);
-            self.after(at, Event::Habit(far, Habit::Key('2')));
+        if self.rng.chance_per_mille(100) {
+            let at = self.rng.log_uniform(100, 20_000);
+            self.schedule(at, Event::PhoneAction(far, PhoneAction::Dtmf('2')));
         }
         if to == crate::voicemail::NUMBER {
-            let (at, zeroes_out) = (self.chance.span(500, 10_000), self.chance.once_in(300));
-            self.after(at, Event::Habit(far, if zeroes_out { Habit::Key('0') } else { Habit::HangUp }));
+            let (at, zeroes_out) = (self.rng.log_uniform(500, 10_000), self.rng.chance_per_mille(300));
+            self.schedule(at, Event::PhoneAction(far, if zeroes_out { PhoneAction::Dtmf('0') } else { PhoneAction::HangUp }));
         }
-        self.may_hold(far);
+        self.maybe_hold(far);
     }
 
-    fn may_hold(&mut self, far: u64) {
-        if self.chance.once_in(100) {
-            let at = self.chance.span(500, 30_000);
-            self.after(at, Event::Habit(far, Habit::Hold(true)));
-            let back = at + self.chance.span(50, 10_000);
-            self.after(back, Event::Habit(far, Habit::Hold(false)));
+    fn maybe_hold(&mut self, far: u64) {
+        if self.rng.chance_per_mille(100) {
+            let at = self.rng.log_uniform(500, 30_000);
+            self.schedule(at, Event::PhoneAction(far, PhoneAction::Hold(true)));
+            let resume_at = at + self.rng.log_uniform(50, 10_000);
+            self.schedule(resume_at, Event::PhoneAction(far, PhoneAction::Hold(false)));
         }
     }
 
     /// The far end for which an INVITE with this leg and epoch is a retransmission.
     pub fn invited_callee(&self, leg: LegId, epoch: u32) -> Option<u64> {
-        let number = *self.far_of.get(&leg)?;
-        (self.fars.get(&number)?.invited_under == epoch).then_some(number)
+        let number = *self.far_end_by_leg.get(&leg)?;
+        (self.far_ends.get(&number)?.invite_epoch == epoch).then_some(number)
     }
 
     /// Creates the far end of an outgoing leg; `None` if no phone has that address.
@@ -268,152 +268,152 @@ impl World {
         // There is a phone for each number behind the trunk.
         let (name, host) = uri.strip_prefix("sip:")?.rsplit_once('@').unwrap_or(("", ""));
         let phone = if host.starts_with("127.0.4.") { format!("pstn:{name}") } else { uri.to_owned() };
-        let far = self.add_far(&phone, false, address, "");
-        if let Some(far) = self.fars.get_mut(&far) {
-            (far.leg, far.invited_under, far.epoch) = (Some(leg), epoch, epoch);
+        let far = self.add_far_end(&phone, false, address, "");
+        if let Some(far) = self.far_ends.get_mut(&far) {
+            (far.leg, far.invite_epoch, far.epoch) = (Some(leg), epoch, epoch);
             // The far end is not live until the INVITE arrives.
-            far.progress = Progress::Over;
+            far.state = FarEndState::Ended;
         }
-        self.far_of.insert(leg, far);
+        self.far_end_by_leg.insert(leg, far);
         Some(far)
     }
 
     /// Sends a message from a phone, and retransmits it until it gets a response. `attempt` counts the retransmissions
     /// so far.
-    pub fn send(&mut self, number: u64, message: FromPhone, attempt: u32) {
-        let Some(far) = self.fars.get(&number) else {
+    pub fn send_from_phone(&mut self, number: u64, message: FromPhone, attempt: u32) {
+        let Some(far) = self.far_ends.get(&number) else {
             return;
         };
-        let answered = match &message {
-            FromPhone::Invite => far.tried,
-            FromPhone::Cancel => far.taken_back,
-            FromPhone::Bye => far.parted,
-            FromPhone::Answer => far.progress != Progress::Answered,
-            FromPhone::Final(_) => far.refusal_acked,
-            FromPhone::Change(_) => far.agreed || !far.is_live(),
-            FromPhone::Refresh => far.refreshed || !far.is_live(),
+        let has_response = match &message {
+            FromPhone::Invite => far.has_response,
+            FromPhone::Cancel => far.cancel_done,
+            FromPhone::Bye => far.bye_done,
+            FromPhone::Answer => far.state != FarEndState::Answered,
+            FromPhone::Final(_) => far.failure_acked,
+            FromPhone::Hold(_) => far.reinvite_done || !far.is_live(),
+            FromPhone::Refresh => far.refresh_done || !far.is_live(),
             _ => false,
         };
-        if answered && attempt > 0 {
+        if has_response && attempt > 0 {
             return;
         }
-        if message.is_repeated() {
-            match repeat_after(attempt) {
-                Some(pause) => {
-                    let again = Event::ToExchange(number, message.clone(), attempt + 1);
-                    self.after(pause, again);
+        if message.is_retransmitted() {
+            match retransmit_delay(attempt) {
+                Some(delay_ms) => {
+                    let retransmission = Event::PhoneSend(number, message.clone(), attempt + 1);
+                    self.schedule(delay_ms, retransmission);
                 }
-                None => return self.given_up(number, &message),
+                None => return self.on_transaction_timeout(number, &message),
             }
         }
-        let lost = !self.calm && self.chance.once_in(self.plan.lost);
+        let lost = !self.is_settling && self.rng.chance_per_mille(self.plan.loss_per_mille);
         if lost {
-            return self.note(&format!("far end {number} sends {message:?}, lost"));
+            return self.add_trace(&format!("far end {number} sends {message:?}, lost"));
         }
-        let travel = self.chance.within(1, 20);
-        self.after(travel, Event::Arrive(number, message));
+        let delay = self.rng.range(1, 20);
+        self.schedule(delay, Event::ToPbx(number, message));
     }
 
     /// Handles a transaction that got no response within 32 s.
-    fn given_up(&mut self, number: u64, message: &FromPhone) {
-        self.note(&format!("far end {number} times out on {message:?}"));
-        if let Some(far) = self.fars.get_mut(&number) {
+    fn on_transaction_timeout(&mut self, number: u64, message: &FromPhone) {
+        self.add_trace(&format!("far end {number} times out on {message:?}"));
+        if let Some(far) = self.far_ends.get_mut(&number) {
             // After an unanswered refresh, the phone stays in the call and retries later.
-            far.unheard |= !matches!(message, FromPhone::Refresh);
+            far.is_end_lost |= !matches!(message, FromPhone::Refresh);
         }
         if matches!(message, FromPhone::Answer | FromPhone::Invite) {
-            self.over(number);
+            self.end_far_end(number);
         }
     }
 
-    fn over(&mut self, number: u64) {
+    fn end_far_end(&mut self, number: u64) {
         let now = self.now();
-        if let Some(far) = self.fars.get_mut(&number)
+        if let Some(far) = self.far_ends.get_mut(&number)
             && far.is_live()
         {
-            far.progress = Progress::Over;
-            far.over_at = now;
-            self.note(&format!("far end {number} has ended"));
+            far.state = FarEndState::Ended;
+            far.ended_at = now;
+            self.add_trace(&format!("far end {number} has ended"));
         }
     }
 
     /// Handles a message at a phone.
-    pub fn reach_phone(&mut self, number: u64, message: FromExchange) {
-        let Some(far) = self.fars.get_mut(&number) else {
+    pub fn deliver_to_phone(&mut self, number: u64, message: FromPbx) {
+        let Some(far) = self.far_ends.get_mut(&number) else {
             return;
         };
         if far.silent {
             return;
         }
         match message {
-            FromExchange::Invite(epoch) => {
-                let known = far.over_at > 0 || far.is_live();
+            FromPbx::Invite(epoch) => {
+                let known = far.ended_at > 0 || far.is_live();
                 far.epoch = far.epoch.max(epoch);
                 if !known {
-                    self.rung(number);
-                } else if far.progress == Progress::Ringing {
-                    self.send(number, FromPhone::Ringing, 0);
+                    self.on_invite(number);
+                } else if far.state == FarEndState::Ringing {
+                    self.send_from_phone(number, FromPhone::Ringing, 0);
                 }
             }
-            FromExchange::Trying => self.may_take_back(number),
-            FromExchange::Ringing => {
-                self.may_take_back(number);
-                let Some(far) = self.fars.get_mut(&number) else {
+            FromPbx::Trying => self.on_provisional(number),
+            FromPbx::Ringing => {
+                self.on_provisional(number);
+                let Some(far) = self.far_ends.get_mut(&number) else {
                     return;
                 };
-                if far.progress == Progress::Calling {
-                    far.progress = Progress::Ringing;
+                if far.state == FarEndState::Calling {
+                    far.state = FarEndState::Ringing;
                 }
             }
-            FromExchange::Ok => {
-                far.tried = true;
-                match far.progress {
-                    Progress::Calling | Progress::Ringing => {
-                        far.progress = Progress::Up;
-                        self.after(REFRESH, Event::Habit(number, Habit::Refresh));
+            FromPbx::Ok => {
+                far.has_response = true;
+                match far.state {
+                    FarEndState::Calling | FarEndState::Ringing => {
+                        far.state = FarEndState::Up;
+                        self.schedule(SESSION_REFRESH_MS, Event::PhoneAction(number, PhoneAction::Refresh));
                     }
-                    Progress::Answered | Progress::Up => {}
-                    Progress::Over => {
+                    FarEndState::Answered | FarEndState::Up => {}
+                    FarEndState::Ended => {
                         // The caller has already hung up, so end the answered call.
-                        self.send(number, FromPhone::Ack, 0);
-                        return self.send(number, FromPhone::Bye, 0);
+                        self.send_from_phone(number, FromPhone::Ack, 0);
+                        return self.send_from_phone(number, FromPhone::Bye, 0);
                     }
                 }
-                self.send(number, FromPhone::Ack, 0);
+                self.send_from_phone(number, FromPhone::Ack, 0);
             }
-            FromExchange::Final(_) => {
-                far.tried = true;
-                if far.progress < Progress::Up {
-                    far.unheard = false;
-                    self.over(number);
+            FromPbx::Final(_) => {
+                far.has_response = true;
+                if far.state < FarEndState::Up {
+                    far.is_end_lost = false;
+                    self.end_far_end(number);
                 }
-                if let Some(far) = self.fars.get_mut(&number) {
-                    far.taken_back = true;
+                if let Some(far) = self.far_ends.get_mut(&number) {
+                    far.cancel_done = true;
                 }
-                self.send(number, FromPhone::AckRefusal, 0);
+                self.send_from_phone(number, FromPhone::AckFailure, 0);
             }
-            FromExchange::Ack => {
-                if far.progress == Progress::Answered {
-                    far.progress = Progress::Up;
-                    self.picked_up(number);
+            FromPbx::Ack => {
+                if far.state == FarEndState::Answered {
+                    far.state = FarEndState::Up;
+                    self.on_established(number);
                 }
             }
-            FromExchange::AckRefusal => far.refusal_acked = true,
-            FromExchange::Cancel(epoch) if epoch != far.invited_under => {
-                self.send(number, FromPhone::Gone, 0);
+            FromPbx::AckFailure => far.failure_acked = true,
+            FromPbx::Cancel(epoch) if epoch != far.invite_epoch => {
+                self.send_from_phone(number, FromPhone::NoSuchCall, 0);
             }
-            FromExchange::Cancel(_) => match far.progress {
-                Progress::Calling | Progress::Ringing if !far.incoming => {
-                    self.over(number);
-                    self.send(number, FromPhone::Final(487), 0);
+            FromPbx::Cancel(_) => match far.state {
+                FarEndState::Calling | FarEndState::Ringing if !far.incoming => {
+                    self.end_far_end(number);
+                    self.send_from_phone(number, FromPhone::Final(487), 0);
                 }
-                Progress::Over => {
+                FarEndState::Ended => {
                     // A CANCEL that arrived before its INVITE finds nothing to cancel.
-                    self.send(number, FromPhone::Gone, 0);
+                    self.send_from_phone(number, FromPhone::NoSuchCall, 0);
                 }
                 _ => {}
             },
-            FromExchange::Bye(epoch) => {
+            FromPbx::Bye(epoch) => {
                 if epoch < far.epoch {
                     // A stale CSeq gets a 500 and changes nothing.
                     return;
@@ -421,169 +421,169 @@ impl World {
                 if epoch != u32::MAX {
                     far.epoch = epoch;
                 }
-                let unanswered = far.progress < Progress::Answered;
+                let unanswered = far.state < FarEndState::Answered;
                 if !unanswered {
-                    far.unheard = false;
-                    self.over(number);
+                    far.is_end_lost = false;
+                    self.end_far_end(number);
                 }
-                self.send(number, FromPhone::Done, 0);
+                self.send_from_phone(number, FromPhone::ByeOk, 0);
             }
-            FromExchange::Agree(_) => far.agreed = true,
-            FromExchange::Refreshed => far.refreshed = true,
-            FromExchange::Done => {
-                far.parted = true;
+            FromPbx::ReinviteResponse(_) => far.reinvite_done = true,
+            FromPbx::RefreshOk => far.refresh_done = true,
+            FromPbx::ByeOk => {
+                far.bye_done = true;
                 // The responding node may have crashed since, losing the BYE.
-                let taken_in_by = far.heard_by;
-                let lives = taken_in_by.is_none_or(|(node, life)| self.life(node, life).is_some());
-                if let Some(far) = self.fars.get_mut(&number) {
-                    far.unheard = !lives;
+                let receiver = far.end_received_by;
+                let is_alive = receiver.is_none_or(|(node, incarnation)| self.process_mut(node, incarnation).is_some());
+                if let Some(far) = self.far_ends.get_mut(&number) {
+                    far.is_end_lost = !is_alive;
                 }
             }
-            FromExchange::TakenBack => far.taken_back = true,
-            FromExchange::Gone => {
-                (far.taken_back, far.parted, far.refreshed) = (true, true, true);
-                if far.progress == Progress::Up {
+            FromPbx::CancelOk => far.cancel_done = true,
+            FromPbx::NoSuchCall => {
+                (far.cancel_done, far.bye_done, far.refresh_done) = (true, true, true);
+                if far.state == FarEndState::Up {
                     // A re-INVITE found no leg, so the call has ended.
-                    far.agreed = true;
-                    self.over(number);
+                    far.reinvite_done = true;
+                    self.end_far_end(number);
                 }
-                if let Some(far) = self.fars.get_mut(&number) {
-                    far.unheard = true;
+                if let Some(far) = self.far_ends.get_mut(&number) {
+                    far.is_end_lost = true;
                 }
             }
         }
     }
 
     /// Handles a provisional response. A caller who has already hung up sends the CANCEL now.
-    fn may_take_back(&mut self, number: u64) {
-        if let Some(far) = self.fars.get_mut(&number) {
-            far.tried = true;
-            if std::mem::take(&mut far.leaving) {
-                self.send(number, FromPhone::Cancel, 0);
+    fn on_provisional(&mut self, number: u64) {
+        if let Some(far) = self.far_ends.get_mut(&number) {
+            far.has_response = true;
+            if std::mem::take(&mut far.is_cancel_pending) {
+                self.send_from_phone(number, FromPhone::Cancel, 0);
             }
         }
     }
 
     /// Handles a new INVITE at a phone.
-    fn rung(&mut self, number: u64) {
+    fn on_invite(&mut self, number: u64) {
         let now = self.now();
-        let Some(far) = self.fars.get_mut(&number) else {
+        let Some(far) = self.far_ends.get_mut(&number) else {
             return;
         };
-        (far.progress, far.began) = (Progress::Calling, now);
+        (far.state, far.started_at) = (FarEndState::Calling, now);
         let name = far.phone.clone();
-        let others = self.phones.entry(name.clone()).or_default();
-        let before = std::mem::take(&mut others.fars);
-        let fars = &self.fars;
-        let live = |far: &u64| fars.get(far).is_some_and(Far::is_live);
-        let before: Vec<u64> = before.into_iter().filter(live).collect();
-        let busy = !before.is_empty();
+        let callee = self.phones.entry(name.clone()).or_default();
+        let previous = std::mem::take(&mut callee.far_ends);
+        let far_ends = &self.far_ends;
+        let live = |far: &u64| far_ends.get(far).is_some_and(FarEnd::is_live);
+        let live_far_ends: Vec<u64> = previous.into_iter().filter(live).collect();
+        let busy = !live_far_ends.is_empty();
         if let Some(phone) = self.phones.get_mut(&name) {
-            phone.fars = before;
-            phone.fars.push(number);
+            phone.far_ends = live_far_ends;
+            phone.far_ends.push(number);
         }
-        self.note(&format!("far end {number} at {name} gets an INVITE, busy: {busy}"));
-        if name.starts_with("pstn") && self.is_carrier_down() {
-            return self.after(5, Event::Habit(number, Habit::Refuse(OUTAGE_STATUS)));
+        self.add_trace(&format!("far end {number} at {name} gets an INVITE, busy: {busy}"));
+        if name.starts_with("pstn:") && self.is_carrier_down() {
+            return self.schedule(5, Event::PhoneAction(number, PhoneAction::Reject(OUTAGE_STATUS)));
         }
-        if name.strip_prefix("pstn").is_some_and(crate::customers::leads::is_dead) {
-            return self.after(5, Event::Habit(number, Habit::Refuse(404)));
+        if name.strip_prefix("pstn:").is_some_and(crate::customers::leads::is_unallocated) {
+            return self.schedule(5, Event::PhoneAction(number, PhoneAction::Reject(404)));
         }
-        let agent = name.contains("agent");
-        let draw = if self.calm { 0 } else { self.chance.within(0, 99) };
-        if draw >= 97 || name.ends_with(site::DEAD) {
+        let is_agent = name.contains("agent");
+        let draw = if self.is_settling { 0 } else { self.rng.range(0, 99) };
+        if draw >= 97 || name.ends_with(site::UNREACHABLE_HOST) {
             // The phone is unreachable and never responds.
-            if let Some(far) = self.fars.get_mut(&number) {
-                (far.silent, far.progress, far.over_at) = (true, Progress::Over, now.max(1));
+            if let Some(far) = self.far_ends.get_mut(&number) {
+                (far.silent, far.state, far.ended_at) = (true, FarEndState::Ended, now.max(1));
             }
             return;
         }
-        let ring = self.chance.within(5, 150);
-        self.after(ring, Event::Habit(number, Habit::Ring));
-        self.after(RINGS_MAX, Event::Habit(number, Habit::StopRinging));
-        let (at, habit) = match draw {
-            _ if busy => (10, Habit::Refuse(486)),
-            0..=77 if agent => (self.chance.span(20, 9_000), Habit::Answer),
-            0..=69 => (self.chance.span(50, 15_000), Habit::Answer),
+        let ring = self.rng.range(5, 150);
+        self.schedule(ring, Event::PhoneAction(number, PhoneAction::Ring));
+        self.schedule(RING_TIMEOUT_MS, Event::PhoneAction(number, PhoneAction::StopRinging));
+        let (at, action) = match draw {
+            _ if busy => (10, PhoneAction::Reject(486)),
+            0..=77 if is_agent => (self.rng.log_uniform(20, 9_000), PhoneAction::Answer),
+            0..=69 => (self.rng.log_uniform(50, 15_000), PhoneAction::Answer),
             70..=85 => return,
-            86..=91 => (self.chance.span(20, 5_000), Habit::Refuse(486)),
-            92..=93 => (self.chance.span(20, 5_000), Habit::Refuse(603)),
-            _ => (5, Habit::Refuse(503)),
+            86..=91 => (self.rng.log_uniform(20, 5_000), PhoneAction::Reject(486)),
+            92..=93 => (self.rng.log_uniform(20, 5_000), PhoneAction::Reject(603)),
+            _ => (5, PhoneAction::Reject(503)),
         };
-        self.after(at, Event::Habit(number, habit));
+        self.schedule(at, Event::PhoneAction(number, action));
     }
 
     /// Schedules a called phone's actions once its call is established.
-    fn picked_up(&mut self, number: u64) {
-        self.may_confirm(number);
-        self.after(REFRESH, Event::Habit(number, Habit::Refresh));
-        let talk = if self.calm {
+    fn on_established(&mut self, number: u64) {
+        self.maybe_confirm(number);
+        self.schedule(SESSION_REFRESH_MS, Event::PhoneAction(number, PhoneAction::Refresh));
+        let talk_ms = if self.is_settling {
             // An agent who hangs up during the announcement has served no caller.
-            SOUND + self.chance.within(500, 3_000)
+            PROMPT_MS + self.rng.range(500, 3_000)
         } else if self.plan.loses_dialogs {
             // Long enough for a failover and the grace period.
-            self.chance.within(30_000, 40_000)
+            self.rng.range(30_000, 40_000)
         } else {
             // An agent on a campaign call stays until the customer has answered.
-            let least = if self.plan.customers > 0 { 2_000 } else { 20 };
-            self.chance.span(least, 40_000)
+            let min = if self.plan.customers > 0 { 2_000 } else { 20 };
+            self.rng.log_uniform(min, 40_000)
         };
-        self.after(talk, Event::Habit(number, Habit::HangUp));
-        self.may_hold(number);
+        self.schedule(talk_ms, Event::PhoneAction(number, PhoneAction::HangUp));
+        self.maybe_hold(number);
     }
 
     /// Performs a scheduled action.
-    pub fn habit(&mut self, number: u64, habit: Habit) {
+    pub fn perform_phone_action(&mut self, number: u64, action: PhoneAction) {
         /// Numbers that may end in voicemail or the echo test.
         const UNQUEUED: [&str; 3] = [crate::voicemail::NUMBER, "4004", "*43"];
         // Once the faults have stopped, queued callers wait for an agent instead of abandoning.
-        let is_patient = self.calm;
-        let Some(far) = self.fars.get_mut(&number) else {
+        let is_patient = self.is_settling;
+        let Some(far) = self.far_ends.get_mut(&number) else {
             return;
         };
-        match (habit, far.progress) {
-            (_, Progress::Over) => {}
-            (Habit::Ring, Progress::Calling) => {
-                far.progress = Progress::Ringing;
-                self.send(number, FromPhone::Ringing, 0);
+        match (action, far.state) {
+            (_, FarEndState::Ended) => {}
+            (PhoneAction::Ring, FarEndState::Calling) => {
+                far.state = FarEndState::Ringing;
+                self.send_from_phone(number, FromPhone::Ringing, 0);
             }
-            (Habit::Answer, Progress::Calling | Progress::Ringing) => {
-                far.progress = Progress::Answered;
-                self.send(number, FromPhone::Answer, 0);
+            (PhoneAction::Answer, FarEndState::Calling | FarEndState::Ringing) => {
+                far.state = FarEndState::Answered;
+                self.send_from_phone(number, FromPhone::Answer, 0);
             }
-            (Habit::Refuse(status), Progress::Calling | Progress::Ringing) => {
-                self.over(number);
-                self.send(number, FromPhone::Final(status), 0);
+            (PhoneAction::Reject(status), FarEndState::Calling | FarEndState::Ringing) => {
+                self.end_far_end(number);
+                self.send_from_phone(number, FromPhone::Final(status), 0);
             }
-            (Habit::HangUp, Progress::Up) if is_patient && far.incoming && !UNQUEUED.contains(&far.to.as_str()) => {}
-            (Habit::HangUp, Progress::Up) => {
-                self.over(number);
-                self.send(number, FromPhone::Bye, 0);
+            (PhoneAction::HangUp, FarEndState::Up) if is_patient && far.incoming && !UNQUEUED.contains(&far.to.as_str()) => {}
+            (PhoneAction::HangUp, FarEndState::Up) => {
+                self.end_far_end(number);
+                self.send_from_phone(number, FromPhone::Bye, 0);
             }
-            (Habit::HangUp, Progress::Calling | Progress::Ringing) if far.incoming => {
-                let tried = far.tried;
-                far.leaving = !tried;
-                self.over(number);
-                if tried {
-                    self.send(number, FromPhone::Cancel, 0);
+            (PhoneAction::HangUp, FarEndState::Calling | FarEndState::Ringing) if far.incoming => {
+                let has_response = far.has_response;
+                far.is_cancel_pending = !has_response;
+                self.end_far_end(number);
+                if has_response {
+                    self.send_from_phone(number, FromPhone::Cancel, 0);
                 }
             }
-            (Habit::StopRinging, Progress::Calling | Progress::Ringing) => {
-                self.over(number);
-                self.send(number, FromPhone::Final(480), 0);
+            (PhoneAction::StopRinging, FarEndState::Calling | FarEndState::Ringing) => {
+                self.end_far_end(number);
+                self.send_from_phone(number, FromPhone::Final(480), 0);
             }
-            (Habit::Refresh, Progress::Up) => {
-                far.refreshed = false;
-                self.after(REFRESH, Event::Habit(number, Habit::Refresh));
-                self.send(number, FromPhone::Refresh, 0);
+            (PhoneAction::Refresh, FarEndState::Up) => {
+                far.refresh_done = false;
+                self.schedule(SESSION_REFRESH_MS, Event::PhoneAction(number, PhoneAction::Refresh));
+                self.send_from_phone(number, FromPhone::Refresh, 0);
             }
-            (Habit::Hold(held), Progress::Up) => {
-                far.agreed = false;
-                self.send(number, FromPhone::Change(held), 0);
+            (PhoneAction::Hold(held), FarEndState::Up) => {
+                far.reinvite_done = false;
+                self.send_from_phone(number, FromPhone::Hold(held), 0);
             }
-            (Habit::Key(key), Progress::Up) => {
-                if let Some(key) = DtmfDigit::parse(key) {
-                    self.send(number, FromPhone::Key(key), 0);
+            (PhoneAction::Dtmf(digit), FarEndState::Up) => {
+                if let Some(digit) = DtmfDigit::parse(digit) {
+                    self.send_from_phone(number, FromPhone::Dtmf(digit), 0);
                 }
             }
             _ => {}
@@ -598,26 +598,26 @@ mod tests {
     use crate::world::Sim;
 
     #[tokio::test(start_paused = true)]
-    async fn a_refusal_is_repeated_until_its_ack_and_ringing_is_not() {
-        let sim = Sim::new(Plan { lost: 1_000, ..Plan::short(1) });
+    async fn final_response_is_retransmitted_until_ack_but_180_is_not() {
+        let sim = Sim::new(Plan { loss_per_mille: 1_000, ..Plan::short(1) });
         let far = {
             let mut world = sim.world();
             let address = IpAddr::from([127, 0, 1, 1]);
             let leg = (LegId::default(), 1);
             let far = world.new_callee("sip:line1@127.0.3.1", address, leg);
             let far = far.expect("a phone has this address");
-            let phone = world.fars.get_mut(&far).expect("it was just added");
-            phone.progress = Progress::Calling;
-            world.habit(far, Habit::Ring);
-            world.habit(far, Habit::Refuse(486));
+            let phone = world.far_ends.get_mut(&far).expect("it was just added");
+            phone.state = FarEndState::Calling;
+            world.perform_phone_action(far, PhoneAction::Ring);
+            world.perform_phone_action(far, PhoneAction::Reject(486));
             far
         };
         // Every message is lost, and the trace has a line for each.
         let sent = |message: &str| sim.world().trace.text().matches(message).count();
-        sim.play(2_000).await;
+        sim.run_until(2_000).await;
         assert_eq!(sent("Final(486), lost"), 3, "after 0, 0.5 and 1.5 s");
-        sim.world().reach_phone(far, FromExchange::AckRefusal);
-        sim.play(40_000).await;
+        sim.world().deliver_to_phone(far, FromPbx::AckFailure);
+        sim.run_until(40_000).await;
         assert_eq!(sent("Final(486), lost"), 3, "the ACK stops retransmission");
         assert_eq!(sent("Ringing, lost"), 1, "180 is sent once");
     }

@@ -2,7 +2,7 @@
 
 use strowger_model::ports::FEATURE_LEVEL;
 
-use crate::chance::Chance;
+use crate::chance::Rng;
 
 /// The parameters of one run.
 #[derive(Clone, Debug)]
@@ -28,9 +28,9 @@ pub struct Plan {
     /// Operators mostly originate calls.
     pub originates: bool,
     /// Packet loss between the phones and the PBX, per mille.
-    pub lost: u64,
+    pub loss_per_mille: u64,
     /// Log entries retained. A node that is further behind gets a snapshot.
-    pub log_kept: u64,
+    pub log_retention: u64,
     /// Number of agents.
     pub agents: u64,
     /// Number of known customers, who have cases and get campaign calls. 0 disables the CRM workload.
@@ -44,9 +44,9 @@ pub struct Plan {
     /// Start time, in ms since 1970.
     pub start_ms: u64,
     /// Keep every line of the trace.
-    pub whole_trace: bool,
+    pub full_trace: bool,
     /// Keep every entry of the log.
-    pub whole_log: bool,
+    pub full_log: bool,
 }
 
 impl Plan {
@@ -70,40 +70,40 @@ impl Plan {
 
     /// A short run with calls only. One seed in eight has customers, and one in four a rolling upgrade.
     pub fn voice(seed: u64) -> Self {
-        let mut chance = Chance::new(seed ^ 0xA5A5);
+        let mut rng = Rng::new(seed ^ 0xA5A5);
         let plan = Self {
             seed,
-            nodes: if chance.once_in(150) { 5 } else { 3 },
-            busy_ms: chance.within(60_000, 150_000),
-            call_every_ms: chance.span(300, 4_000),
-            fault_every_ms: chance.span(2_000, 40_000),
+            nodes: if rng.chance_per_mille(150) { 5 } else { 3 },
+            busy_ms: rng.range(60_000, 150_000),
+            call_every_ms: rng.log_uniform(300, 4_000),
+            fault_every_ms: rng.log_uniform(2_000, 40_000),
             kill_every_ms: None,
             apply_faults: seed.is_multiple_of(3),
             zones: seed.is_multiple_of(5),
             loses_dialogs: seed % 16 == 7,
             originates: false,
-            lost: *chance.pick(&[0, 10, 50, 150]).unwrap_or(&0),
-            log_kept: chance.span(20, 2_000),
-            agents: chance.within(2, 10),
+            loss_per_mille: *rng.pick(&[0, 10, 50, 150]).unwrap_or(&0),
+            log_retention: rng.log_uniform(20, 2_000),
+            agents: rng.range(2, 10),
             customers: 0,
             work_every_ms: 800,
             channels: false,
-            first_level: match chance.once_in(250) {
-                true => *chance.pick(&Vec::from_iter(1..FEATURE_LEVEL)).unwrap_or(&1),
+            first_level: match rng.chance_per_mille(250) {
+                true => *rng.pick(&Vec::from_iter(1..FEATURE_LEVEL)).unwrap_or(&1),
                 false => FEATURE_LEVEL,
             },
             // A Sunday at noon.
             start_ms: 1_790_510_400_000,
-            whole_trace: false,
-            whole_log: false,
+            full_trace: false,
+            full_log: false,
         };
         // A separate stream, so that these draws do not affect the runs of other seeds.
-        let mut chance = Chance::new(seed ^ 0xCA11);
-        if !chance.once_in(120) {
+        let mut rng = Rng::new(seed ^ 0xCA11);
+        if !rng.chance_per_mille(120) {
             return plan;
         }
         Self {
-            customers: chance.within(20, 60),
+            customers: rng.range(20, 60),
             // Agents make campaign calls only while no caller is waiting.
             agents: plan.agents.max(8),
             call_every_ms: 4_000,

@@ -7,20 +7,20 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use strowger_model::crm::ErasureMatch;
 use strowger_model::ports::{RowsRead, Table};
 
-use crate::chance::Chance;
+use crate::chance::Rng;
 use crate::disk::Disk;
 use crate::world::World;
 
 const READERS: u64 = 2;
 /// Probability per mille that a reader switches nodes before a read.
-const WANDERS: u64 = 150;
+const SWITCH_PER_MILLE: u64 = 150;
 /// Events per read.
-const PAGE: usize = 1_024;
+const PAGE_SIZE: usize = 1_024;
 
 #[derive(Debug)]
 struct Reader {
     /// A separate RNG, so that the readers do not affect the rest of the run.
-    chance: Chance,
+    rng: Rng,
     node: u64,
     /// The key of each event and a hash of its contents.
     seen: Vec<(Vec<u8>, u64)>,
@@ -37,7 +37,7 @@ pub struct Readers {
 impl Readers {
     /// Creates the readers for this seed.
     pub fn new(seed: u64) -> Self {
-        let reader = |n| Reader { chance: Chance::new(seed ^ (0xE7E7 + n)), node: 1, seen: Vec::new() };
+        let reader = |n| Reader { rng: Rng::new(seed ^ (0xE7E7 + n)), node: 1, seen: Vec::new() };
         Self { all: (0..READERS).map(reader).collect(), redacted: BTreeSet::new() }
     }
 
@@ -48,7 +48,7 @@ impl Readers {
     }
 
     /// The number of events that every reader has read.
-    pub fn read(&self) -> usize {
+    pub fn events_read(&self) -> usize {
         let counts = self.all.iter().map(|reader| reader.seen.len());
         counts.min().unwrap_or(0)
     }
@@ -59,25 +59,25 @@ impl Reader {
     fn read(&mut self, disk: &Disk) {
         loop {
             let last = self.seen.last().map(|(key, _)| key.as_slice());
-            let page = disk.scan(Table::Event, &[], last, PAGE);
-            let whole = page.len() < PAGE;
+            let page = disk.scan(Table::Event, &[], last, PAGE_SIZE);
+            let is_last_page = page.len() < PAGE_SIZE;
             let rows = page.into_iter();
             self.seen.extend(rows.map(|(key, value)| (key, hash(&value))));
-            if whole {
+            if is_last_page {
                 return;
             }
         }
     }
 
     /// Describes how the events read differ from those that a node serves to a new reader starting at the oldest event.
-    fn differs(&self, told: &[(Vec<u8>, u64)]) -> Option<String> {
-        let (oldest, _) = told.first()?;
+    fn mismatch(&self, served: &[(Vec<u8>, u64)]) -> Option<String> {
+        let (oldest, _) = served.first()?;
         let from = self.seen.partition_point(|(key, _)| key < oldest);
         let seen = self.seen.get(from..).unwrap_or_default();
-        if let Some((told, seen)) = told.iter().zip(seen).find(|(told, seen)| told != seen) {
-            return Some(format!("read {:?}, but the node serves {:?}", seen.0, told.0));
+        if let Some((served, seen)) = served.iter().zip(seen).find(|(served, seen)| served != seen) {
+            return Some(format!("read {:?}, but the node serves {:?}", seen.0, served.0));
         }
-        (told.len() != seen.len()).then(|| format!("read {} events, but the node serves {}", seen.len(), told.len()))
+        (served.len() != seen.len()).then(|| format!("read {} events, but the node serves {}", seen.len(), served.len()))
     }
 }
 
@@ -92,12 +92,12 @@ impl World {
     pub fn read_events(&mut self) {
         let numbers: Vec<u64> = self.nodes.keys().copied().collect();
         for reader in &mut self.readers.all {
-            if reader.chance.once_in(WANDERS) {
-                reader.node = *reader.chance.pick(&numbers).unwrap_or(&1);
+            if reader.rng.chance_per_mille(SWITCH_PER_MILLE) {
+                reader.node = *reader.rng.pick(&numbers).unwrap_or(&1);
             }
             let node = self.nodes.get(&reader.node);
-            let serves = node.filter(|node| node.life.is_some() && !node.frozen);
-            if let Some(node) = serves.filter(|_| !self.apply_faults.is_damaged(reader.node)) {
+            let serving = node.filter(|node| node.process.is_some() && !node.frozen);
+            if let Some(node) = serving.filter(|_| !self.apply_faults.is_corrupt(reader.node)) {
                 reader.read(&node.disk);
             }
         }
@@ -105,10 +105,10 @@ impl World {
 
     /// Reads all streams to the end and compares them.
     pub fn check_events(&mut self) {
-        let mut wrong = None;
+        let mut violation = None;
         for (number, node) in &self.nodes {
             let rows = node.disk.scan(Table::Event, &[], None, usize::MAX).into_iter();
-            let told: Vec<_> = rows.map(|(key, value)| (key, hash(&value))).collect();
+            let served: Vec<_> = rows.map(|(key, value)| (key, hash(&value))).collect();
             for (n, reader) in self.readers.all.iter_mut().enumerate() {
                 reader.read(&node.disk);
                 for (key, seen) in &mut reader.seen {
@@ -116,12 +116,12 @@ impl World {
                         *seen = hash(&node.disk.get(Table::Event, key).unwrap_or_default());
                     }
                 }
-                let differs = reader.differs(&told);
-                wrong = wrong.or(differs.map(|why| format!("reader {n}, node {number}: {why}")));
+                let mismatch = reader.mismatch(&served);
+                violation = violation.or(mismatch.map(|reason| format!("reader {n}, node {number}: {reason}")));
             }
         }
-        if let Some(why) = wrong {
-            self.broken("events", why);
+        if let Some(reason) = violation {
+            self.record_violation("events", reason);
         }
     }
 }
@@ -130,20 +130,20 @@ impl World {
 mod tests {
     use super::*;
 
-    fn told(of: std::ops::Range<u8>) -> Vec<(Vec<u8>, u64)> {
-        of.map(|n| (vec![n], u64::from(n))).collect()
+    fn events(range: std::ops::Range<u8>) -> Vec<(Vec<u8>, u64)> {
+        range.map(|n| (vec![n], u64::from(n))).collect()
     }
 
     #[test]
-    fn missing_doubled_and_different_events_are_found() {
-        let mut reader = Reader { chance: Chance::new(1), node: 1, seen: told(0..9) };
-        assert_eq!(reader.differs(&told(0..9)), None);
-        assert_eq!(reader.differs(&told(4..9)), None, "older events have expired");
-        assert!(reader.differs(&told(0..10)).is_some(), "the last is missing");
-        assert!(reader.differs(&told(0..8)).is_some(), "one too many");
+    fn detects_missing_extra_and_altered_events() {
+        let mut reader = Reader { rng: Rng::new(1), node: 1, seen: events(0..9) };
+        assert_eq!(reader.mismatch(&events(0..9)), None);
+        assert_eq!(reader.mismatch(&events(4..9)), None, "older events have expired");
+        assert!(reader.mismatch(&events(0..10)).is_some(), "the last is missing");
+        assert!(reader.mismatch(&events(0..8)).is_some(), "one too many");
         reader.seen[5].1 = 77;
-        assert!(reader.differs(&told(0..9)).is_some(), "one event differs");
+        assert!(reader.mismatch(&events(0..9)).is_some(), "one event differs");
         reader.seen.remove(5);
-        assert!(reader.differs(&told(0..9)).is_some(), "one is missing");
+        assert!(reader.mismatch(&events(0..9)).is_some(), "one is missing");
     }
 }

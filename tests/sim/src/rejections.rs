@@ -6,7 +6,7 @@ use strowger_model::call::CallRow;
 use strowger_model::command::{Command, Reply};
 use strowger_model::ids::CallId;
 
-use crate::exchange::far_of;
+use crate::exchange::parse_checkpoint;
 use crate::world::World;
 
 /// A new owner uses its own clock, which may lag the first owner's by this much.
@@ -37,7 +37,7 @@ impl World {
     pub fn track_admission(&mut self, proposer: (u64, u64), command: &Command, reply: &Reply) {
         if let (Command::CallArrived(arrived), Reply::Call { call, .. }) = (command, reply)
             && arrived.received_at.is_some()
-            && let Some(far) = arrived.checkpoint.as_deref().and_then(far_of)
+            && let Some(far) = arrived.checkpoint.as_deref().and_then(parse_checkpoint)
         {
             self.checks.rejections.invites.insert(*call, (far, proposer));
         }
@@ -46,20 +46,20 @@ impl World {
     /// A new owner has resumed a leg of this call.
     pub fn track_failover(&mut self, call: CallId) {
         let now = self.now();
-        let all = &mut self.checks.rejections;
-        all.resumed.entry(call).or_insert(now);
-        if all.rejected_at(call).is_some_and(|at| now > at + SKEW_MS) {
+        let rejections = &mut self.checks.rejections;
+        rejections.resumed.entry(call).or_insert(now);
+        if rejections.rejected_at(call).is_some_and(|at| now > at + SKEW_MS) {
             self.count("failovers of rejected calls");
         }
     }
 
     /// A phone is about to ring for this call, or its caller is about to be answered.
     pub fn check_not_rejected(&mut self, call: &CallRow) {
-        let all = &self.checks.rejections;
-        if let Some(at) = all.rejected_at(call.id)
-            && all.resumed.get(&call.id).is_none_or(|resumed| *resumed > at + SKEW_MS)
+        let rejections = &self.checks.rejections;
+        if let Some(at) = rejections.rejected_at(call.id)
+            && rejections.resumed.get(&call.id).is_none_or(|resumed| *resumed > at + SKEW_MS)
         {
-            self.broken("rejected-call", format!("{} continues after its rejection at {at} ms", call.id));
+            self.record_violation("rejected-call", format!("{} continues after its rejection at {at} ms", call.id));
         }
     }
 }

@@ -35,14 +35,14 @@ pub fn agent_uri(n: u64) -> String {
 }
 
 /// Host of unreachable phones: registered, then powered off.
-pub const DEAD: &str = "127.0.5.1";
+pub const UNREACHABLE_HOST: &str = "127.0.5.1";
 
 /// The URIs of an agent's additional phones. Of every three agents, one has none, one a working phone, and one an
 /// unreachable phone.
 fn devices(n: u64) -> Vec<String> {
     match n % 3 {
         0 => Vec::new(),
-        1 => vec![format!("sip:agent{n}@{DEAD}")],
+        1 => vec![format!("sip:agent{n}@{UNREACHABLE_HOST}")],
         _ => vec![format!("sip:agent{n}@127.0.6.{n}")],
     }
 }
@@ -63,23 +63,23 @@ pub fn agent_id(n: u64) -> AgentId {
 /// Number of directly dialled extensions.
 pub const EXTENSIONS: u64 = 4;
 
-fn queue(strategy: Strategy, ring_ms: u64, wrap_ms: u64, first: CallbackOrder) -> QueueSpec {
+fn queue(strategy: Strategy, ring_ms: u64, wrap_ms: u64, order: CallbackOrder) -> QueueSpec {
     QueueSpec {
         music: Some(BlobId([2; 32])),
         treatment: Treatment {
             announce_ms: 15_000,
             position: true,
             redial_ms: 60_000,
-            advert: DtmfDigit::parse('2').map(|key| (key, BlobId([4; 32]))),
+            advert: DtmfDigit::parse('2').map(|digit| (digit, BlobId([4; 32]))),
             max_wait: None,
-            callback: DtmfDigit::parse('1').map(|key| Callback {
-                key,
+            callback: DtmfDigit::parse('1').map(|digit| Callback {
+                key: digit,
                 after_ms: 0,
                 attempts: 2,
                 pause_ms: 10_000,
                 prefix: "0".to_string(),
                 hours: None,
-                first,
+                first: order,
                 messages_only: false,
             }),
             ..Treatment::default()
@@ -93,7 +93,7 @@ pub const TEMP_EXTENSION: &str = "1999";
 
 /// A run's site at a feature level. `version` varies only settings that may change while calls are active.
 pub fn site(plan: &Plan, version: u64, level: u32) -> Site {
-    let mut site = centre(plan, version);
+    let mut site = base_site(plan, version);
     if plan.customers > 0 {
         customers::site::extend(&mut site, plan, version);
     }
@@ -145,7 +145,7 @@ fn add_office_features(site: &mut Site) {
 }
 
 /// The site without its CRM configuration.
-fn centre(plan: &Plan, version: u64) -> Site {
+fn base_site(plan: &Plan, version: u64) -> Site {
     let extensions = (1..=EXTENSIONS).map(|n| {
         let spec = ExtensionSpec {
             contact: Some(extension_uri(n)),
@@ -177,7 +177,7 @@ fn centre(plan: &Plan, version: u64) -> Site {
             skills: BTreeMap::new(),
             team: None,
             wrap_ms: None,
-            place: u32::try_from(n).unwrap_or(0),
+            position: u32::try_from(n).unwrap_or(0),
             queues: queues.iter().map(|name| QueueName::from(*name)).collect(),
             signed_in: true,
             qualify_s: 20,
@@ -185,7 +185,7 @@ fn centre(plan: &Plan, version: u64) -> Site {
             capacity: Default::default(),
             assume_inbox: false,
             record: None,
-            outside: Default::default(),
+            external: Default::default(),
         };
         (agent_id(n), spec)
     });
@@ -203,7 +203,7 @@ fn centre(plan: &Plan, version: u64) -> Site {
         music: Some(BlobId([2; 32])),
         tiers: BTreeMap::new(),
         service_addresses: service_addresses(),
-        takeover: FailoverMode::Address,
+        failover: FailoverMode::Address,
         extensions: extensions.collect(),
         imported: BTreeSet::new(),
         numbers: BTreeMap::from([

@@ -3,20 +3,20 @@
 use std::collections::VecDeque;
 
 /// Lines retained unless the full trace is requested.
-const KEPT: usize = 400;
+const TAIL_LINES: usize = 400;
 
 /// The trace of a run.
 #[derive(Default)]
 pub struct Trace {
     hasher: blake3::Hasher,
     lines: VecDeque<String>,
-    whole: bool,
+    is_full: bool,
 }
 
 impl Trace {
     /// An empty trace that retains every line if `is_full`, otherwise only the tail.
-    pub fn new(whole: bool) -> Self {
-        Self { whole, ..Self::default() }
+    pub fn new(is_full: bool) -> Self {
+        Self { is_full, ..Self::default() }
     }
 
     /// Adds a line.
@@ -24,7 +24,7 @@ impl Trace {
         let line = format!("{:>10}.{:03} {text}", now / 1_000, now % 1_000);
         self.hasher.update(line.as_bytes());
         self.hasher.update(b"\n");
-        if !self.whole && self.lines.len() >= KEPT {
+        if !self.is_full && self.lines.len() >= TAIL_LINES {
             self.lines.pop_front();
         }
         self.lines.push_back(line);

@@ -14,20 +14,20 @@ impl World {
     pub fn schedule_upgrade(&mut self, number: u64) {
         if self.nodes.get(&number).is_some_and(|node| node.level < FEATURE_LEVEL) {
             let slot = self.plan.busy_ms / 2 / self.plan.nodes;
-            let pause = self.chance.within(slot / 2, slot);
-            self.after(pause, Event::Upgrade(number));
+            let pause = self.rng.range(slot / 2, slot);
+            self.schedule(pause, Event::Upgrade(number));
         }
     }
 
     /// Restarts a node at the current level, whatever other faults are active.
     pub fn upgrade(&mut self, number: u64) {
-        self.note(&format!("node {number} is upgraded"));
+        self.add_trace(&format!("node {number} is upgraded"));
         self.kill(number, false, false);
         if let Some(node) = self.nodes.get_mut(&number) {
             node.level = FEATURE_LEVEL;
         }
-        let down = self.chance.span(100, 2_000);
-        self.after(down, Event::Start(number));
+        let downtime_ms = self.rng.log_uniform(100, 2_000);
+        self.schedule(downtime_ms, Event::Start(number));
         self.schedule_upgrade(number + 1);
     }
 
@@ -47,16 +47,16 @@ impl World {
     pub fn check_level(&mut self, state: &State) {
         let active = state.meta.feature_level;
         if let Some((number, _)) = self.nodes.iter().find(|(_, node)| node.level < active) {
-            let why = format!("level {active} is active before node {number} is upgraded");
-            self.broken("level", why);
+            let reason = format!("level {active} is active before node {number} is upgraded");
+            self.record_violation("level", reason);
         }
     }
 
     /// At the end of a run, the current level is active.
     pub fn check_upgraded(&mut self, state: &State) {
         if !state.has_level(FEATURE_LEVEL) {
-            let why = format!("the cluster stays at level {}", state.meta.feature_level);
-            self.broken("level", why);
+            let reason = format!("the cluster stays at level {}", state.meta.feature_level);
+            self.record_violation("level", reason);
         } else if self.plan.first_level < FEATURE_LEVEL {
             self.count("upgrades");
         }

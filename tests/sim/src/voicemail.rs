@@ -27,9 +27,9 @@ pub fn extend(site: &mut Site) {
 pub fn change(world: &mut World, state: &State) -> Option<Command> {
     let row = state.messages.values().next_back()?;
     let (tenant, message) = (tenant(), row.id);
-    Some(match world.chance.within(0, 5) {
+    Some(match world.rng.range(0, 5) {
         0 => Command::VoicemailPinReset { tenant, extension: OWNER.into() },
-        1 => Command::Message { tenant, message, change: VoicemailChange::Keep(!row.is_kept) },
-        draw => Command::VoicemailScreened { message, is_silent: draw > 3 },
+        1 => Command::Voicemail { tenant, message, change: VoicemailChange::Keep(!row.is_kept) },
+        draw => Command::VoicemailSilenceChecked { message, is_silent: draw > 3 },
     })
 }

@@ -15,18 +15,18 @@ use strowger_model::ids::{CallId, LegId};
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
-use crate::agreement::{Agreement, Message};
+use crate::agreement::{Raft, Message};
 use crate::apply_faults::ApplyFaults;
-use crate::chance::Chance;
+use crate::chance::Rng;
 use crate::channels::providers::Providers;
 use crate::checks::Checks;
-use crate::customers::books::Books;
+use crate::customers::books::Oracle;
 use crate::delivery::Ledger;
 use crate::erasure::Erasure;
-use crate::exchange::FromExchange;
+use crate::exchange::FromPbx;
 use crate::faults::Fault;
 use crate::node::Node;
-use crate::phones::{Far, FromPhone, Habit, Phone};
+use crate::phones::{FarEnd, FromPhone, PhoneAction, Phone};
 use crate::plan::Plan;
 use crate::readers::Readers;
 use crate::trace::Trace;
@@ -35,7 +35,7 @@ use crate::trace::Trace;
 #[derive(Clone, Debug)]
 pub enum Event {
     /// A Raft message arrives at a node, or a local Raft step completes.
-    Agreement(u64, Message),
+    Raft(u64, Message),
     /// The cluster's own timers: heartbeats, leases, elections.
     Heartbeat,
     /// A node's process starts.
@@ -49,31 +49,31 @@ pub enum Event {
     /// A new call.
     Call,
     /// An operator or agent action.
-    Operate,
+    OperatorAction,
     /// An agent's CRM action.
-    Work,
+    CrmAction,
     /// A customer writes, or an agent works on a conversation.
-    Converse,
+    ChannelAction,
     /// An administrator requests an erasure.
     Erase,
     /// A node restarts at the current feature level.
     Upgrade(u64),
     /// A phone sends or retransmits a message.
-    ToExchange(u64, FromPhone, u32),
+    PhoneSend(u64, FromPhone, u32),
     /// The message arrives at the node that has bound the far end's service address.
-    Arrive(u64, FromPhone),
+    ToPbx(u64, FromPhone),
     /// The message arrives at this node, directly or forwarded.
-    AtNode(u64, u64, FromPhone, bool),
+    ToNode(u64, u64, FromPhone, bool),
     /// A node incarnation sends or retransmits a message.
-    Leave(Sender, FromExchange, u32),
+    PbxSend(Sender, FromPbx, u32),
     /// That message arrives at the phone.
-    ToPhone(u64, FromExchange),
+    ToPhone(u64, FromPbx),
     /// A phone's scheduled action is due.
-    Habit(u64, Habit),
+    PhoneAction(u64, PhoneAction),
     /// A leg's signalling or media timer fires.
-    Duty(Sender, Duty),
+    LegTimer(Sender, LegTimer),
     /// The periodic property checks run.
-    Look,
+    Check,
     /// A message between actors arrives at a node.
     Actors(u64, Box<Envelope>),
 }
@@ -82,7 +82,7 @@ pub enum Event {
 #[derive(Clone, Copy, Debug)]
 pub struct Sender {
     pub node: u64,
-    pub life: u64,
+    pub incarnation: u64,
     pub leg: LegId,
     /// The far end's number.
     pub far: u64,
@@ -90,25 +90,25 @@ pub struct Sender {
 
 /// Signalling and media timers.
 #[derive(Clone, Debug)]
-pub enum Duty {
+pub enum LegTimer {
     /// Playback has finished.
     Played(u64),
     /// The leg did not end in time.
-    Force,
+    HangupTimeout,
     /// Retransmit our 200.
-    Repeat(u32),
+    RetransmitOk(u32),
     /// Refresh the session.
     Refresh,
     /// The late-answer notice to an agent has finished.
-    Parted,
+    NoticePlayed,
     /// Retry the leg lookup for a message whose leg was not found.
-    Seek(FromPhone, u32),
+    RetryLookup(FromPhone, u32),
     /// An outgoing leg got no response within its trunk's failover timeout.
-    Silent,
+    TrunkTimeout,
     /// An INVITE transaction has timed out.
-    Unanswered,
+    InviteTimeout,
     /// Respond to the far end's BYE, whether or not it is committed.
-    AnswerBye,
+    RespondToBye,
     /// A phone that lost its dialog answers the redial.
     Recovered,
     /// Delete an ended leg.
@@ -120,15 +120,15 @@ pub struct World {
     /// The parameters of this run.
     pub plan: Plan,
     /// The start of virtual time.
-    pub began: Instant,
-    pub chance: Chance,
+    pub started_at: Instant,
+    pub rng: Rng,
     pub trace: Trace,
     /// The Raft model.
-    pub agreement: Agreement,
+    pub raft: Raft,
     /// Nodes by number.
     pub nodes: BTreeMap<u64, Node>,
     /// Blocked links by direction, and when they recover.
-    pub cuts: BTreeMap<(u64, u64), u64>,
+    pub partitions: BTreeMap<(u64, u64), u64>,
     /// By observer and node: the incarnation that a firewall made appear dead, and when.
     pub wrong_verdicts: BTreeMap<(u64, u64), (u64, u64)>,
     /// The node that has bound each service address.
@@ -136,9 +136,9 @@ pub struct World {
     /// Phones of agents, extensions and trunks.
     pub phones: BTreeMap<String, Phone>,
     /// Far ends by number.
-    pub fars: BTreeMap<u64, Far>,
+    pub far_ends: BTreeMap<u64, FarEnd>,
     /// The far end of every outgoing leg.
-    pub far_of: BTreeMap<LegId, u64>,
+    pub far_end_by_leg: BTreeMap<LegId, u64>,
     /// INVITEs awaiting admission.
     pub admissions: VecDeque<(u64, u64, u64)>,
     /// Panics and read errors.
@@ -148,7 +148,7 @@ pub struct World {
     /// The event stream readers.
     pub readers: Readers,
     /// The expected customer state.
-    pub books: Books,
+    pub oracle: Oracle,
     /// Injected system clock errors.
     pub clocks: crate::clocks::Clocks,
     /// The providers of the channel accounts.
@@ -158,7 +158,7 @@ pub struct World {
     /// Requested erasures, by customer.
     pub erasures: BTreeMap<u64, Erasure>,
     /// Faults and new callers have stopped.
-    pub calm: bool,
+    pub is_settling: bool,
     /// Calls that were admitted.
     pub arrived: BTreeMap<CallId, u64>,
     /// The last far end number assigned.
@@ -174,34 +174,34 @@ pub struct World {
 pub struct Sim {
     world: Arc<Mutex<World>>,
     /// Notified when an event is scheduled that may precede all others.
-    pub stirred: Arc<Notify>,
+    pub event_added: Arc<Notify>,
 }
 
 impl Sim {
     /// Creates the initial world for `plan`.
     pub fn new(plan: Plan) -> Self {
         let world = World {
-            began: Instant::now(),
-            chance: Chance::new(plan.seed),
-            trace: Trace::new(plan.whole_trace),
-            agreement: Agreement::new(plan.nodes),
+            started_at: Instant::now(),
+            rng: Rng::new(plan.seed),
+            trace: Trace::new(plan.full_trace),
+            raft: Raft::new(plan.nodes),
             nodes: (1..=plan.nodes).map(|n| (n, Node::new(plan.first_level))).collect(),
-            cuts: BTreeMap::new(),
+            partitions: BTreeMap::new(),
             clocks: crate::clocks::Clocks::default(),
             wrong_verdicts: BTreeMap::new(),
             route: BTreeMap::new(),
             phones: BTreeMap::new(),
-            fars: BTreeMap::new(),
-            far_of: BTreeMap::new(),
+            far_ends: BTreeMap::new(),
+            far_end_by_leg: BTreeMap::new(),
             admissions: VecDeque::new(),
             apply_faults: ApplyFaults::new(plan.seed),
             checks: Checks::default(),
             readers: Readers::new(plan.seed),
-            books: Books::default(),
+            oracle: Oracle::default(),
             providers: Providers::default(),
             ledger: Ledger::default(),
             erasures: BTreeMap::new(),
-            calm: false,
+            is_settling: false,
             arrived: BTreeMap::new(),
             last_far: 0,
             log: Vec::new(),
@@ -209,7 +209,7 @@ impl Sim {
             sequence: 0,
             plan,
         };
-        Self { world: Arc::new(Mutex::new(world)), stirred: Arc::new(Notify::new()) }
+        Self { world: Arc::new(Mutex::new(world)), event_added: Arc::new(Notify::new()) }
     }
 
     /// Locks the world. The lock is never held across an await.
@@ -218,22 +218,22 @@ impl Sim {
     }
 
     /// Processes events until time `until`, or until a property is violated.
-    pub async fn play(&self, until: u64) {
+    pub async fn run_until(&self, until: u64) {
         loop {
-            let (now, next, broken) = {
+            let (now, next, has_violation) = {
                 let world = self.world();
-                (world.now(), world.next_at(), world.checks.is_broken())
+                (world.now(), world.next_at(), world.checks.has_violation())
             };
-            if now >= until || broken {
+            if now >= until || has_violation {
                 return;
             }
             let at = next.unwrap_or(until).min(until);
             if at > now {
-                let began = self.world().began;
+                let started = self.world().started_at;
                 tokio::select! {
                     biased;
-                    () = self.stirred.notified() => {}
-                    () = tokio::time::sleep_until(began + Duration::from_millis(at)) => {}
+                    () = self.event_added.notified() => {}
+                    () = tokio::time::sleep_until(started + Duration::from_millis(at)) => {}
                 }
                 continue;
             }
@@ -247,44 +247,44 @@ impl Sim {
     async fn handle(&self, event: Event) {
         match event {
             Event::Start(node) => crate::node::start(self, node).await,
-            Event::Agreement(node, message) => self.world().agreement_message(node, message),
+            Event::Raft(node, message) => self.world().handle_raft_message(node, message),
             Event::Heartbeat => self.world().heartbeat(),
             Event::Thaw(node) => self.world().thaw(node),
-            Event::Fault(fault) => self.world().fault(fault),
+            Event::Fault(fault) => self.world().inject_fault(fault),
             Event::ApplyFault => crate::apply_faults::step(self),
-            Event::Call => self.world().somebody_calls(),
-            Event::Operate => crate::operators::operate(self),
-            Event::Work => crate::customers::work::work(self),
-            Event::Converse => crate::channels::step(self),
+            Event::Call => self.world().place_call(),
+            Event::OperatorAction => crate::operators::operate(self),
+            Event::CrmAction => crate::customers::work::step(self),
+            Event::ChannelAction => crate::channels::step(self),
             Event::Erase => crate::erasure::request(self),
             Event::Upgrade(node) => self.world().upgrade(node),
-            Event::ToExchange(far, message, attempt) => {
-                self.world().send(far, message, attempt);
+            Event::PhoneSend(far, message, attempt) => {
+                self.world().send_from_phone(far, message, attempt);
             }
-            Event::Arrive(far, message) => self.world().arrive(far, &message),
-            Event::AtNode(node, far, message, forwarded) => {
-                self.world().arrive_at(node, far, &message, forwarded);
+            Event::ToPbx(far, message) => self.world().deliver_to_pbx(far, &message),
+            Event::ToNode(node, far, message, forwarded) => {
+                self.world().deliver_to_node(node, far, &message, forwarded);
             }
-            Event::Leave(sender, message, attempt) => self.world().leave(sender, message, attempt),
-            Event::ToPhone(far, message) => self.world().reach_phone(far, message),
-            Event::Habit(far, habit) => self.world().habit(far, habit),
-            Event::Duty(sender, duty) => self.world().duty(sender, duty),
-            Event::Actors(node, envelope) => self.world().reach_actors(node, *envelope),
-            Event::Look => self.world().look(),
+            Event::PbxSend(sender, message, attempt) => self.world().transmit(sender, message, attempt),
+            Event::ToPhone(far, message) => self.world().deliver_to_phone(far, message),
+            Event::PhoneAction(far, action) => self.world().perform_phone_action(far, action),
+            Event::LegTimer(sender, timer) => self.world().on_timer(sender, timer),
+            Event::Actors(node, envelope) => self.world().deliver_to_actors(node, *envelope),
+            Event::Check => self.world().run_periodic_checks(),
         }
-        crate::admission::begin(self);
+        crate::admission::spawn_pending(self);
     }
 }
 
 impl World {
     /// Virtual time, in ms since the start.
     pub fn now(&self) -> u64 {
-        let since = Instant::now().duration_since(self.began);
+        let since = Instant::now().duration_since(self.started_at);
         u64::try_from(since.as_millis()).unwrap_or(u64::MAX)
     }
 
     /// Schedules an event in `ms` milliseconds.
-    pub fn after(&mut self, ms: u64, event: Event) {
+    pub fn schedule(&mut self, ms: u64, event: Event) {
         let at = self.now() + ms;
         self.sequence += 1;
         self.queue.insert((at, self.sequence), event);
@@ -300,24 +300,24 @@ impl World {
     }
 
     /// Adds a line to the trace.
-    pub fn note(&mut self, text: &str) {
+    pub fn add_trace(&mut self, text: &str) {
         let now = self.now();
         self.trace.line(now, text);
     }
 
     /// True if messages from `from` arrive at `to`.
-    pub fn is_open(&self, from: u64, to: u64) -> bool {
-        let until = self.cuts.get(&(from, to));
+    pub fn can_reach(&self, from: u64, to: u64) -> bool {
+        let until = self.partitions.get(&(from, to));
         until.is_none_or(|until| *until <= self.now())
     }
 
     /// True if messages arrive in both directions.
     pub fn is_linked(&self, a: u64, b: u64) -> bool {
-        self.is_open(a, b) && self.is_open(b, a)
+        self.can_reach(a, b) && self.can_reach(b, a)
     }
 
     /// Latency of a message between nodes, in ms. Jitter stops with the faults, which saves timer wake-ups.
-    pub fn travel(&mut self) -> u64 {
-        if self.calm { 1 } else { self.chance.within(1, 3) }
+    pub fn link_delay(&mut self) -> u64 {
+        if self.is_settling { 1 } else { self.rng.range(1, 3) }
     }
 }

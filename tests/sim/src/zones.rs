@@ -35,7 +35,7 @@ pub fn extend(site: &mut Site) {
 /// A host report for a node whose zone is not known yet.
 pub fn report(plan: &Plan, state: &State) -> Option<Command> {
     let node = state.nodes.values().find(|node| node.up && node.zone().is_none())?;
-    (plan.zones && state.has_level(3)).then(|| Command::HostTold {
+    (plan.zones && state.has_level(3)).then(|| Command::HostStatus {
         node: node.id,
         incarnation: node.incarnation,
         host: HostReport { zone: Some(zone_of(plan, node.id.0).to_owned()), ..node.host.clone() },
@@ -53,18 +53,18 @@ impl World {
         let zone = zone_of(&self.plan, node);
         let (inside, outside): (Vec<u64>, Vec<u64>) =
             (1..=self.plan.nodes).partition(|node| zone_of(&self.plan, *node) == zone);
-        let (is_power, lasts) = (self.chance.once_in(600), self.chance.span(1_000, 15_000));
-        self.note(&format!("zone {zone} is lost, power {is_power}"));
+        let (is_power_loss, duration_ms) = (self.rng.chance_per_mille(600), self.rng.log_uniform(1_000, 15_000));
+        self.add_trace(&format!("zone {zone} is lost, power {is_power_loss}"));
         self.count("zone losses");
-        let until = self.now() + lasts;
+        let until = self.now() + duration_ms;
         for node in inside {
-            if is_power {
+            if is_power_loss {
                 self.kill(node, true, true);
-                let boot = self.chance.within(0, 2_000);
-                self.after(lasts + boot, Event::Start(node));
+                let boot = self.rng.range(0, 2_000);
+                self.schedule(duration_ms + boot, Event::Start(node));
             } else {
                 for other in &outside {
-                    self.cuts.extend([((node, *other), until), ((*other, node), until)]);
+                    self.partitions.extend([((node, *other), until), ((*other, node), until)]);
                 }
             }
         }
@@ -90,15 +90,15 @@ impl World {
             };
             let (from, to) = (&state.nodes[from], &state.nodes[&to]);
             let preferred = state.placement().preferred_zone(&state.addresses[address]);
-            let why = format!("entry {index}: {address} moved from {} to {}", from.id, to.id);
+            let reason = format!("entry {index}: {address} moved from {} to {}", from.id, to.id);
             if from.zone() == to.zone() {
                 let was_zoned = before.nodes[&from.id].zone().is_some();
                 if !from.up && was_zoned && is_steady(to) && has_intact_zone {
-                    self.broken("zone-failover", why);
+                    self.record_violation("zone-failover", reason);
                 }
             } else if is_steady(from) && preferred.is_some() {
                 if from.zone() == preferred {
-                    self.broken("failback", why);
+                    self.record_violation("failback", reason);
                 } else if to.zone() == preferred {
                     self.count("failbacks");
                 }
@@ -114,7 +114,7 @@ impl World {
                 && zone != Some(preferred)
                 && !state.nodes.values().any(NodeRow::is_leaving)
             {
-                self.broken("failback", format!("{} is not in {preferred}", row.address));
+                self.record_violation("failback", format!("{} is not in {preferred}", row.address));
             }
         }
     }

@@ -8,91 +8,91 @@ use std::time::Instant;
 
 use nix::sys::signal::Signal;
 
-use super::{Apart, at, in_namespace, service};
+use super::{NetnsCluster, index_of, in_namespace, service};
 use crate::programs::{ip, run};
 
 /// A locally administered MAC address that no interface has.
-const NOBODY: &str = "02:00:00:00:00:ff";
+const BLACKHOLE_MAC: &str = "02:00:00:00:00:ff";
 /// The port of the TCP connections that detect node crashes.
 const CLUSTER_PORT: u16 = 7_400;
 
-impl Apart {
+impl NetnsCluster {
     /// Takes a node's link down, cutting it off from both nodes and phones.
-    pub fn cut(&self, number: u8) {
+    pub fn link_down(&self, number: u8) {
         ip(&format!("link set n{number} down")).expect("the link exists");
     }
 
     /// Brings a node's link back up.
-    pub fn mend(&self, number: u8) {
+    pub fn link_up(&self, number: u8) {
         ip(&format!("link set n{number} up")).expect("the link exists");
     }
 
     /// Simulates a power loss: the node dies without its peers getting a FIN or RST. Returns the time of the kill.
-    pub fn pull_plug(&mut self, number: u8) -> Instant {
-        self.cut(number);
+    pub fn power_off(&mut self, number: u8) -> Instant {
+        self.link_down(number);
         self.kill_process(number)
     }
 
     /// Restores the link and restarts the node.
-    pub fn plug_in(&mut self, number: u8) {
-        self.mend(number);
+    pub fn power_on(&mut self, number: u8) {
+        self.link_up(number);
         self.run(number);
     }
 
     /// Silently drops everything that `from` sends to `address`.
-    pub fn lose(&self, from: u8, address: IpAddr) {
+    pub fn blackhole(&self, from: u8, address: IpAddr) {
         let name = self.namespace(from);
-        let entry = format!("{address} lladdr {NOBODY} dev lan nud permanent");
+        let entry = format!("{address} lladdr {BLACKHOLE_MAC} dev lan nud permanent");
         ip(&format!("-n {name} neigh replace {entry}")).expect("the namespace exists");
     }
 
     /// Undoes [`Self::blackhole`], if it is in effect.
-    pub fn carry(&self, from: u8, address: IpAddr) {
+    pub fn remove_blackhole(&self, from: u8, address: IpAddr) {
         let name = self.namespace(from);
         let _ = ip(&format!("-n {name} neigh delete {address} dev lan"));
     }
 
     /// Partitions two nodes from each other. Phones still reach both.
-    pub fn separate(&self, one: u8, other: u8) {
-        self.lose(one, service(other).ip());
-        self.lose(other, service(one).ip());
+    pub fn partition(&self, number: u8, other: u8) {
+        self.blackhole(number, service(other).ip());
+        self.blackhole(other, service(number).ip());
     }
 
     /// Undoes [`Self::partition`].
-    pub fn join(&self, one: u8, other: u8) {
-        self.carry(one, service(other).ip());
-        self.carry(other, service(one).ip());
+    pub fn heal(&self, number: u8, other: u8) {
+        self.remove_blackhole(number, service(other).ip());
+        self.remove_blackhole(other, service(number).ip());
     }
 
     /// Partitions a node from all others.
     pub fn isolate(&self, number: u8) {
         let others = self.numbers().filter(|other| *other != number);
-        others.for_each(|other| self.separate(number, other));
+        others.for_each(|other| self.partition(number, other));
     }
 
     /// Partitions every node from every other. One direction is enough to break a link, so all links lose one first;
     /// this leaves no majority for long enough to declare the others down.
     pub fn isolate_all(&self) {
-        for is_upwards in [true, false] {
+        for is_ascending in [true, false] {
             for from in self.numbers() {
                 let others = self.numbers().filter(|to| *to != from);
-                let others = others.filter(|to| (*to > from) == is_upwards);
-                others.for_each(|to| self.lose(from, service(to).ip()));
+                let others = others.filter(|to| (*to > from) == is_ascending);
+                others.for_each(|to| self.blackhole(from, service(to).ip()));
             }
         }
     }
 
     /// How many times the nodes have logged this message.
-    pub fn said(&self, message: &str) -> usize {
+    pub fn log_count(&self, message: &str) -> usize {
         let events = self.numbers().flat_map(|number| self.log(number));
-        let same = events.filter(|event| event["fields"]["message"] == message);
-        same.count()
+        let matching = events.filter(|event| event["fields"]["message"] == message);
+        matching.count()
     }
 
     /// Undoes [`Self::isolate`].
     pub fn rejoin(&self, number: u8) {
         let others = self.numbers().filter(|other| *other != number);
-        others.for_each(|other| self.join(number, other));
+        others.for_each(|other| self.heal(number, other));
     }
 
     /// Suspends a node with SIGSTOP.
@@ -123,7 +123,7 @@ impl Apart {
     }
 
     /// Makes a live node's firewall reject TCP on the cluster port, as a closed port would.
-    pub fn reject(&self, number: u8) {
+    pub fn block_cluster_port(&self, number: u8) {
         let rule = format!("tcp dport {CLUSTER_PORT} reject with tcp reset");
         let chain = format!("chain input {{ type filter hook input priority 0; {rule}; }}");
         self.nft(number, &format!("table inet fault {{ {chain}; }}"));
@@ -131,7 +131,7 @@ impl Apart {
     }
 
     /// Undoes [`Self::block_cluster_port`].
-    pub fn accept(&self, number: u8) {
+    pub fn unblock_cluster_port(&self, number: u8) {
         self.nft(number, "delete table inet fault");
     }
 
@@ -142,12 +142,12 @@ impl Apart {
     }
 
     /// Runs `action` in a node's namespace, like an operator at the local console.
-    pub fn on_machine<T: Send>(&self, number: u8, act: impl FnOnce() -> T + Send) -> T {
-        in_namespace(&self.namespace(number), act)
+    pub fn on_machine<T: Send>(&self, number: u8, action: impl FnOnce() -> T + Send) -> T {
+        in_namespace(&self.namespace(number), action)
     }
 
     /// Stops a node with SIGTERM and waits for it to exit.
-    pub fn end(&mut self, number: u8) {
-        self.nodes[at(number)].take().expect("the node is running").terminate();
+    pub fn terminate(&mut self, number: u8) {
+        self.nodes[index_of(number)].take().expect("the node is running").terminate();
     }
 }

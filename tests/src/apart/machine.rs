@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use nix::sys::signal::Signal;
 
-use super::{Apart, at};
+use super::{NetnsCluster, index_of};
 use crate::process::{Process, use_production_leases};
 use crate::programs;
 
@@ -17,13 +17,13 @@ pub struct Disk(PathBuf);
 
 impl Disk {
     /// Creates `dir` and mounts a tmpfs of this size on it. Reports a skip and returns `None` if mounting fails.
-    pub fn mount(folder: &Path, megabytes: u32) -> Option<Self> {
-        std::fs::create_dir_all(folder).expect("writable directory");
+    pub fn mount(dir: &Path, megabytes: u32) -> Option<Self> {
+        std::fs::create_dir_all(dir).expect("writable directory");
         let mut mount = Command::new("mount");
         let size = format!("size={megabytes}m");
-        mount.args(["-t", "tmpfs", "-o", &size, "tmpfs"]).arg(folder);
+        mount.args(["-t", "tmpfs", "-o", &size, "tmpfs"]).arg(dir);
         if mount.status().is_ok_and(|status| status.success()) {
-            return Some(Self(folder.to_owned()));
+            return Some(Self(dir.to_owned()));
         }
         crate::prerequisite::missing("root, to mount a tmpfs");
         None
@@ -39,9 +39,9 @@ impl Disk {
     }
 
     /// Fills the disk until this many megabytes are left.
-    pub fn fill_but(&self, megabytes: u64) {
-        let room = nix::sys::statvfs::statvfs(&self.0).expect("mounted");
-        let free = room.blocks_available() * room.fragment_size();
+    pub fn fill_leaving(&self, megabytes: u64) {
+        let stats = nix::sys::statvfs::statvfs(&self.0).expect("mounted");
+        let free = stats.blocks_available() * stats.fragment_size();
         let ballast = free.saturating_sub(megabytes << 20);
         let zeros = std::io::Read::take(std::io::repeat(0), ballast);
         let mut file = File::create(self.0.join("ballast")).expect("the ballast file is created");
@@ -61,58 +61,58 @@ impl Drop for Disk {
     }
 }
 
-impl Apart {
+impl NetnsCluster {
     /// Moves a stopped node's data to `dir`, leaving a symlink.
-    pub fn move_data(&self, number: u8, folder: &Path) {
-        let data = self.node_folder(number).join("data");
+    pub fn move_data(&self, number: u8, dir: &Path) {
+        let data = self.node_dir(number).join("data");
         let mut copy = Command::new("cp");
-        copy.arg("-a").arg(&data).arg(folder);
+        copy.arg("-a").arg(&data).arg(dir);
         assert!(copy.status().is_ok_and(|status| status.success()), "cp failed");
         std::fs::remove_dir_all(&data).expect("removable data directory");
-        std::os::unix::fs::symlink(folder, &data).expect("writable directory");
+        std::os::unix::fs::symlink(dir, &data).expect("writable directory");
     }
 
     /// Starts a node without `CAP_NET_ADMIN` and `CAP_NET_RAW`, as under a plain service account. Does not wait for
     /// readiness.
     pub fn run_unprivileged(&mut self, number: u8) {
         let run = self.daemon_command(number, &["run"]);
-        let mut words = run.get_args();
-        let namespace: Vec<_> = words.by_ref().take(3).collect();
+        let mut args = run.get_args();
+        let namespace: Vec<_> = args.by_ref().take(3).collect();
         let mut command = Command::new("ip");
         command.args(namespace);
         command.args(["setpriv", "--bounding-set=-net_admin,-net_raw"]);
-        command.args(words);
-        self.nodes[at(number)] = Some(Process::spawn(&command));
+        command.args(args);
+        self.nodes[index_of(number)] = Some(Process::spawn(&command));
     }
 
     /// A node's exit code, if it exits within `timeout`.
-    pub fn exit_code(&mut self, number: u8, within: Duration) -> Option<i32> {
-        let child = self.nodes[at(number)].as_mut().expect("the node is running");
-        let status = child.wait(within)?;
-        self.nodes[at(number)] = None;
+    pub fn exit_code(&mut self, number: u8, timeout: Duration) -> Option<i32> {
+        let child = self.nodes[index_of(number)].as_mut().expect("the node is running");
+        let status = child.wait(timeout)?;
+        self.nodes[index_of(number)] = None;
         status.code()
     }
 
     /// Starts a node without waiting for readiness, as a supervisor does.
-    pub fn start_again(&mut self, number: u8) {
+    pub fn spawn(&mut self, number: u8) {
         // Whichever thread restarts a node, it must have the timing of its peers.
         use_production_leases();
-        self.nodes[at(number)] = Some(Process::spawn(&self.daemon_command(number, &["run"])));
+        self.nodes[index_of(number)] = Some(Process::spawn(&self.daemon_command(number, &["run"])));
     }
 
     /// Sends SIGHUP, which makes the node reopen its log.
-    pub fn hang_up(&self, number: u8) {
+    pub fn sighup(&self, number: u8) {
         self.signal(number, Signal::SIGHUP);
     }
 
     /// The log file of a node.
     pub fn log_file(&self, number: u8) -> PathBuf {
-        self.node_folder(number).join("log/strowgerd.log")
+        self.node_dir(number).join("log/strowgerd.log")
     }
 
     /// Runs the CLI on a node's machine, with no connection flags or configuration.
-    pub fn command_there(&self, number: u8, arguments: &[&str]) -> (i32, String, String) {
-        let program = programs::path_in(&self.programs[at(number)], "strowger");
+    pub fn local_command(&self, number: u8, arguments: &[&str]) -> (i32, String, String) {
+        let program = programs::path_in(&self.bin_dirs[index_of(number)], "strowger");
         let mut command = Command::new("ip");
         command
             .args(["netns", "exec", &self.namespace(number)])

@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 
 /// How calls survive the failure of their node.
 #[derive(Clone, Copy, Debug)]
-pub enum Takeover {
+pub enum FailoverMode {
     /// Calls keep their service address, which moves to another node.
     Address,
     /// Calls move to another node's address by re-INVITE.
@@ -19,16 +19,16 @@ pub struct Site {
 
 impl Site {
     /// A site with these service addresses.
-    pub fn new(takeover: Takeover, services: impl IntoIterator<Item = SocketAddr>) -> Self {
+    pub fn new(failover: FailoverMode, services: impl IntoIterator<Item = SocketAddr>) -> Self {
         let services = services.into_iter();
         let services: Vec<String> = services.map(|at| format!("\"{}\"", at.ip())).collect();
-        let takeover = match takeover {
-            Takeover::Address => "address",
-            Takeover::Reinvite => "reinvite",
+        let failover = match failover {
+            FailoverMode::Address => "address",
+            FailoverMode::Reinvite => "reinvite",
         };
         Self {
             text: format!(
-                "[cluster]\nservice_addresses = [{}]\ntakeover = \"{takeover}\"\n\n\
+                "[cluster]\nservice_addresses = [{}]\ntakeover = \"{failover}\"\n\n\
                  [tenant]\nname = \"apart\"\ndomain = \"apart.invalid\"\ndigest = [\"MD5\"]\n\n\
                  [[extension]]\nrange = \"1001-1040\"\n\n",
                 services.join(", ")
@@ -37,12 +37,12 @@ impl Site {
     }
 
     /// Starts from the text of an existing site file.
-    pub fn of(text: String) -> Self {
+    pub fn from_text(text: String) -> Self {
         Self { text }
     }
 
     /// Appends TOML.
-    pub fn and(mut self, text: &str) -> Self {
+    pub fn append(mut self, text: &str) -> Self {
         self.text += text;
         self.text += "\n";
         self
@@ -50,13 +50,13 @@ impl Site {
 
     /// Routes a range of extensions (`3001-3099`) to one static device.
     pub fn device(self, range: &str, at: SocketAddr) -> Self {
-        self.and(&format!("[[extension]]\nrange = \"{range}\"\ncontact = \"sip:{{id}}@{at}\"\nqualify_s = 0\n"))
+        self.append(&format!("[[extension]]\nrange = \"{range}\"\ncontact = \"sip:{{id}}@{at}\"\nqualify_s = 0\n"))
     }
 
     /// A queue with music. Its agents have `wrap_s` seconds of wrap-up, and are paused after this
     /// many missed offers (0: never).
     pub fn queue(self, name: &str, wrap_s: u32, missed_max: u32) -> Self {
-        self.and(&format!(
+        self.append(&format!(
             "[[queue]]\nname = \"{name}\"\nstrategy = \"longest-idle\"\nring_s = 10\n\
              wrap_s = {wrap_s}\nmissed_max = {missed_max}\nmusic = \"hold.wav\"\n"
         ))
@@ -64,7 +64,7 @@ impl Site {
 
     /// A public number that plays a greeting and routes to the queue.
     pub fn number(self, number: &str, queue: &str) -> Self {
-        self.and(&format!(
+        self.append(&format!(
             "[[number]]\nnumber = \"{number}\"\ntarget = \"queue:{queue}\"\npublic = true\n\
              greeting = \"hello.wav\"\n"
         ))
@@ -72,12 +72,12 @@ impl Site {
 
     /// An agent of the queue at an extension.
     pub fn agent(self, id: &str, extension: &str, queue: &str) -> Self {
-        self.and(&format!("[[agent]]\nid = \"{id}\"\nextension = \"{extension}\"\nqueues = [\"{queue}\"]\n"))
+        self.append(&format!("[[agent]]\nid = \"{id}\"\nextension = \"{extension}\"\nqueues = [\"{queue}\"]\n"))
     }
 
     /// Agents of the queue (`s001-s006`) at one device.
     pub fn agents(self, range: &str, at: SocketAddr, queue: &str, signed_in: bool) -> Self {
-        self.and(&format!(
+        self.append(&format!(
             "[[agent]]\nrange = \"{range}\"\ncontact = \"sip:{{id}}@{at}\"\n\
              queues = [\"{queue}\"]\nsigned_in = {signed_in}\nqualify_s = 0\n"
         ))

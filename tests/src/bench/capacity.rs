@@ -2,8 +2,8 @@
 
 use std::fmt::Write as _;
 
-use super::Figure;
-use super::documents::Figures;
+use super::BenchMetric;
+use super::documents::Metrics;
 
 const AGENTS: [f64; 5] = [20.0, 50.0, 200.0, 1_000.0, 3_000.0];
 const NODES: f64 = 3.0;
@@ -33,19 +33,19 @@ struct Costs {
     call_raft_ms: f64,
 }
 
-pub(super) fn render(hardware: &str, figures: &Figures<'_>) -> Result<String, String> {
-    let positive = |figure: Figure| match figures.get(figure)? {
+pub(super) fn render(hardware: &str, metrics: &Metrics<'_>) -> Result<String, String> {
+    let positive = |metric: BenchMetric| match metrics.get(metric)? {
         value if value > 0.0 => Ok(value),
-        value => Err(format!("{figure:?} is {value}, but must be positive")),
+        value => Err(format!("{metric:?} is {value}, but must be positive")),
     };
     let costs = Costs {
-        measured_calls: positive(Figure::CentreCalls)?,
-        measured_agents: positive(Figure::ScaleAgents)?,
-        call_cpu_percent: positive(Figure::CentreCpuPercent)?,
-        call_mib: positive(Figure::CentreMemoryMib)? / positive(Figure::CentreCalls)?,
-        node_mib: positive(Figure::ScaleMemoryMib)? / NODES,
-        call_disk_bytes: positive(Figure::CallDiskBytes)?,
-        call_raft_ms: positive(Figure::CallRaftMs)?,
+        measured_calls: positive(BenchMetric::CentreCalls)?,
+        measured_agents: positive(BenchMetric::ScaleAgents)?,
+        call_cpu_percent: positive(BenchMetric::CentreCpuPercent)?,
+        call_mib: positive(BenchMetric::CentreMemoryMib)? / positive(BenchMetric::CentreCalls)?,
+        node_mib: positive(BenchMetric::ScaleMemoryMib)? / NODES,
+        call_disk_bytes: positive(BenchMetric::CallDiskBytes)?,
+        call_raft_ms: positive(BenchMetric::CallRaftMs)?,
     };
     Ok([costs.table(hardware), costs.derivation(), costs.limits()].join("\n"))
 }
@@ -75,8 +75,8 @@ impl Costs {
              |---|---|---|---|---|---|\n",
             self.measured_calls
         );
-        let max = self.max_agents();
-        for agents in AGENTS.into_iter().filter(|agents| *agents < max).chain([max]) {
+        let max_agents = self.max_agents();
+        for agents in AGENTS.into_iter().filter(|agents| *agents < max_agents).chain([max_agents]) {
             let calls_per_year = agents * CALLS_PER_AGENT_DAY * WORKING_DAYS;
             let [threads, memory, network, databases, recordings] = [
                 agents * self.call_cpu_percent / MEDIA_LIMIT_PERCENT,

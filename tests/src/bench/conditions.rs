@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use super::documents::GENERATED;
 use super::store::RESULTS;
-use super::{checksum, variable};
+use super::{checksum, env_var};
 use crate::programs::{self, run};
 use crate::usage::machine_cpu_ms;
 
@@ -40,19 +40,19 @@ pub struct Build {
     /// The kernel's boot ID, which distinguishes machines with identical hardware.
     pub boot: String,
     /// Why its results must not be published.
-    pub objections: Vec<String>,
+    pub blockers: Vec<String>,
 }
 
 impl Build {
     /// Inspects the checkout, the binaries under test and the environment.
     pub fn inspect(root: &Path) -> Self {
         let commit = measured_commit(root).unwrap_or_else(|| "unknown".to_owned());
-        let mut objections = Vec::from_iter(uncommitted(root));
-        objections.extend(not_a_release_build(root, &commit));
+        let mut blockers = Vec::from_iter(uncommitted_changes(root));
+        blockers.extend(release_build_blockers(root, &commit));
         let hardware = hardware();
         let (_, compiler, _) = run(Command::new("rustc").arg("--version"));
-        let tuned = variable("TUNED").map_or("", |_| " with PGO, unlike the baseline");
-        let description = format!("commit {commit:.8} (release build{tuned}), {}", compiler.trim());
+        let pgo_note = env_var("TUNED").map_or("", |_| " with PGO, unlike the baseline");
+        let description = format!("commit {commit:.8} (release build{pgo_note}), {}", compiler.trim());
         let binaries = BINARIES.map(|name| checksum(fs::read(programs::path(name)).expect(name)));
         Self {
             key: key(&commit, &description, &hardware),
@@ -60,7 +60,7 @@ impl Build {
             hardware,
             binaries: checksum(binaries.concat()),
             boot: checksum(fs::read("/proc/sys/kernel/random/boot_id").expect("procfs is mounted")),
-            objections,
+            blockers,
         }
     }
 }
@@ -78,7 +78,7 @@ pub(super) fn measured_commit(root: &Path) -> Option<String> {
 }
 
 /// Reports uncommitted changes, other than the files that `make bench` writes.
-pub(super) fn uncommitted(root: &Path) -> Option<String> {
+pub(super) fn uncommitted_changes(root: &Path) -> Option<String> {
     let (code, changes, error) = run(Command::new("git")
         .args(["status", "--porcelain", "--untracked-files=normal", "--", "."])
         .args(GENERATED.map(|path| format!(":!{path}")))
@@ -91,31 +91,31 @@ pub(super) fn uncommitted(root: &Path) -> Option<String> {
     Some(format!("the checkout has uncommitted changes ({first})"))
 }
 
-fn not_a_release_build(root: &Path, commit: &str) -> Vec<String> {
-    let mut objections = Vec::new();
-    if cfg!(debug_assertions) || !programs::folder().ends_with("release") {
-        objections.push("the binaries and the harness must be release builds".to_owned());
+fn release_build_blockers(root: &Path, commit: &str) -> Vec<String> {
+    let mut blockers = Vec::new();
+    if cfg!(debug_assertions) || !programs::dir().ends_with("release") {
+        blockers.push("the binaries and the harness must be release builds".to_owned());
     }
     for name in BINARIES {
         let (_, version, _) = run(Command::new(programs::path(name)).arg("--version"));
         if !version.contains(&format!("+{commit:.8}")) {
-            objections.push(format!("{} was not built from {commit:.8}", version.trim()));
+            blockers.push(format!("{} was not built from {commit:.8}", version.trim()));
         }
     }
     for (name, value) in std::env::vars_os() {
         if !value.is_empty() && is_override(&name.to_string_lossy()) {
-            objections.push(format!("{} is set", name.display()));
+            blockers.push(format!("{} is set", name.display()));
         }
     }
     let directories = root.ancestors().map(|directory| directory.join(".cargo"));
-    for directory in directories.chain(variable("CARGO_HOME").map(PathBuf::from)) {
+    for directory in directories.chain(env_var("CARGO_HOME").map(PathBuf::from)) {
         let path = directory.join("config.toml");
         let text = fs::read_to_string(&path).unwrap_or_default();
         if ["profile.release", "profile.bench", "rustflags"].iter().any(|key| text.contains(key)) {
-            objections.push(format!("{} changes the release build", path.display()));
+            blockers.push(format!("{} changes the release build", path.display()));
         }
     }
-    objections
+    blockers
 }
 
 pub(super) fn is_override(name: &str) -> bool {

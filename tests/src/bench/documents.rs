@@ -8,7 +8,7 @@ use std::path::Path;
 use super::conditions::{Build, IDLE_PERCENT, IDLE_WINDOW};
 use super::guard::{SATURATED, TAIL_SAMPLES};
 use super::store::Section;
-use super::{Figure, capacity, checksum};
+use super::{BenchMetric, capacity, checksum};
 
 /// The files with a generated block.
 pub const GENERATED: [&str; 3] = ["docs/reference/benchmarks.md", "README.md", "docs/operators/capacity.md"];
@@ -16,12 +16,12 @@ const BEGIN: &str = "<!-- make bench overwrites this block. -->\n";
 const END: &str = "<!-- End of block. ";
 
 /// The named metrics recorded by a run.
-pub(super) struct Figures<'s>(pub &'s [Section]);
+pub(super) struct Metrics<'s>(pub &'s [Section]);
 
-impl Figures<'_> {
-    pub fn get(&self, figure: Figure) -> Result<f64, String> {
-        let name = format!("{figure:?}");
-        let found = self.0.iter().find_map(|section| section.notes.figures.get(&name));
+impl Metrics<'_> {
+    pub fn get(&self, metric: BenchMetric) -> Result<f64, String> {
+        let name = format!("{metric:?}");
+        let found = self.0.iter().find_map(|section| section.notes.metrics.get(&name));
         found.copied().ok_or_else(|| format!("no section recorded the metric {name}"))
     }
 }
@@ -31,11 +31,11 @@ impl Figures<'_> {
 /// # Errors
 /// The build is not publishable, or a metric or marker is missing; then no file has changed. Or a write failed.
 pub fn publish(root: &Path, build: &Build, sections: &[Section]) -> Result<(), String> {
-    if !build.objections.is_empty() {
-        return Err(build.objections.join("; "));
+    if !build.blockers.is_empty() {
+        return Err(build.blockers.join("; "));
     }
-    let figures = Figures(sections);
-    let blocks = [page(build, sections), headlines(build, &figures)?, capacity::render(&build.hardware, &figures)?];
+    let metrics = Metrics(sections);
+    let blocks = [page(build, sections), headlines(build, &metrics)?, capacity::render(&build.hardware, &metrics)?];
     let mut documents = Vec::new();
     for (path, block) in GENERATED.into_iter().zip(blocks) {
         let old = fs::read_to_string(root.join(path)).map_err(|error| format!("{path}: {error}"))?;
@@ -51,15 +51,15 @@ pub fn publish(root: &Path, build: &Build, sections: &[Section]) -> Result<(), S
 
 /// Whether a document has a generated block that matches its checksum, if it has one.
 pub fn is_intact(document: &str) -> bool {
-    split(document).is_some_and(|[_, block, sum, _]| sum.is_empty() || sum == checksum(block))
+    split(document).is_some_and(|[_, block, digest, _]| digest.is_empty() || digest == checksum(block))
 }
 
 /// The text before the block, the block, its checksum, and the text after it.
 fn split(document: &str) -> Option<[&str; 4]> {
     let (before, rest) = document.split_once(BEGIN)?;
     let (block, rest) = rest.split_once(END)?;
-    let (sum, after) = rest.split_once("-->")?;
-    Some([before, block, sum.trim(), after])
+    let (digest, after) = rest.split_once("-->")?;
+    Some([before, block, digest.trim(), after])
 }
 
 fn page(build: &Build, sections: &[Section]) -> String {
@@ -75,7 +75,7 @@ fn page(build: &Build, sections: &[Section]) -> String {
          includes 1, the difference is within noise.\n",
         build.description,
         build.hardware,
-        resumption(sections),
+        resumption_note(sections),
         IDLE_WINDOW.as_secs(),
         TAIL_SAMPLES * 100,
         SATURATED * 100.0,
@@ -98,7 +98,7 @@ fn page(build: &Build, sections: &[Section]) -> String {
 }
 
 /// Discloses that a run was resumed on another machine, or with other binaries.
-fn resumption(sections: &[Section]) -> String {
+fn resumption_note(sections: &[Section]) -> String {
     let boots: BTreeSet<_> = sections.iter().map(|section| &section.boot).collect();
     let builds: BTreeSet<_> = sections.iter().map(|section| &section.binaries).collect();
     let mut text = String::new();
@@ -111,7 +111,7 @@ fn resumption(sections: &[Section]) -> String {
     text
 }
 
-fn headlines(build: &Build, figures: &Figures<'_>) -> Result<String, String> {
+fn headlines(build: &Build, metrics: &Metrics<'_>) -> Result<String, String> {
     Ok(format!(
         "Three nodes and the load generator share {}. CPU figures are the sum over all nodes, replication included.\n\n\
          | Measurement | Result |\n|---|---|\n\
@@ -122,15 +122,15 @@ fn headlines(build: &Build, figures: &Figures<'_>) -> Result<String, String> {
          | The same at 10 calls/s | {:.2} × Asterisk's |\n\
          | Median setup time at 10 calls/s | {:.1} ms, against Asterisk's {:.1} ms |",
         build.hardware,
-        figures.get(Figure::FailoverCalls)?,
-        figures.get(Figure::KillGapP99Ms)?,
-        figures.get(Figure::PowerLossGapP99Ms)?,
-        figures.get(Figure::CentreComparedCalls)?,
-        figures.get(Figure::CentreCpuRatio)?,
-        figures.get(Figure::SaturationCallRate)?,
-        figures.get(Figure::SaturationCpuRatio)?,
-        figures.get(Figure::LowLoadCpuRatio)?,
-        figures.get(Figure::SetupMs)?,
-        figures.get(Figure::AsteriskSetupMs)?,
+        metrics.get(BenchMetric::FailoverCalls)?,
+        metrics.get(BenchMetric::KillGapP99Ms)?,
+        metrics.get(BenchMetric::PowerLossGapP99Ms)?,
+        metrics.get(BenchMetric::CentreComparedCalls)?,
+        metrics.get(BenchMetric::CentreCpuRatio)?,
+        metrics.get(BenchMetric::SaturationCallRate)?,
+        metrics.get(BenchMetric::SaturationCpuRatio)?,
+        metrics.get(BenchMetric::LowLoadCpuRatio)?,
+        metrics.get(BenchMetric::SetupMs)?,
+        metrics.get(BenchMetric::AsteriskSetupMs)?,
     ))
 }

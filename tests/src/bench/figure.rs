@@ -7,7 +7,7 @@ use super::Guarded;
 
 /// CPU and memory are sums over three nodes, and ratios are Strowger divided by Asterisk, unless noted.
 #[derive(Clone, Copy, Debug)]
-pub enum Figure {
+pub enum BenchMetric {
     /// `gap`: recorded SRTP calls on the failing node.
     FailoverCalls,
     /// `gap`: their p99 RTP gap after SIGKILL with address failover, the worse of leader and follower.
@@ -48,25 +48,25 @@ pub enum Figure {
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Notes {
     /// Values by the name of their [`BenchMetric`].
-    pub figures: BTreeMap<String, f64>,
+    pub metrics: BTreeMap<String, f64>,
     /// Why the section must not be published.
-    pub objections: BTreeSet<String>,
+    pub blockers: BTreeSet<String>,
 }
 
 /// Global because each section has its own process.
-static NOTES: Mutex<Notes> = Mutex::new(Notes { figures: BTreeMap::new(), objections: BTreeSet::new() });
+static NOTES: Mutex<Notes> = Mutex::new(Notes { metrics: BTreeMap::new(), blockers: BTreeSet::new() });
 
 pub(super) fn notes() -> MutexGuard<'static, Notes> {
     NOTES.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// Records a metric for the running section. A suppressed value blocks its publication.
-pub fn record(figure: Figure, value: impl Into<Guarded>) {
+pub fn record(metric: BenchMetric, value: impl Into<Guarded>) {
     let value = value.into();
     if let Some(number) = value.value() {
-        notes().figures.insert(format!("{figure:?}"), number);
+        notes().metrics.insert(format!("{metric:?}"), number);
     } else {
-        super::withhold(format!("{figure:?} is {value}"));
+        super::withhold(format!("{metric:?} is {value}"));
     }
 }
 

@@ -33,7 +33,7 @@ impl Guarded {
     pub fn zip_with(self, other: Self, combine: impl FnOnce(f64, f64) -> f64) -> Self {
         match (self, other) {
             (Self::Value(left), Self::Value(right)) => combine(left, right).into(),
-            (Self::Value(_), refused) | (refused, _) => refused,
+            (Self::Value(_), suppressed) | (suppressed, _) => suppressed,
         }
     }
 }
@@ -92,11 +92,11 @@ impl Load {
 }
 
 /// `ours` divided by `peer`, unless the peer was overloaded.
-pub fn ratio(own: impl Into<Guarded>, peer: impl Into<Guarded>, peer_load: Load) -> Guarded {
+pub fn ratio(ours: impl Into<Guarded>, peer: impl Into<Guarded>, peer_load: Load) -> Guarded {
     if peer_load.is_overloaded() {
         return Guarded::Saturated;
     }
-    own.into().zip_with(peer.into(), |own, peer| own / peer)
+    ours.into().zip_with(peer.into(), |ours, peer| ours / peer)
 }
 
 /// The median of repeated runs, or NaN without any. For samples of a distribution, use [`percentile`].
@@ -135,14 +135,14 @@ pub fn effect(with: &[f64], without: &[f64]) -> String {
 
 /// The median of each round's percentile, unless one of them is suppressed.
 pub fn median_percentile(rounds: &[Vec<f64>], percent: usize) -> Guarded {
-    percentiles(rounds, percent).map_or_else(|refused| refused, |values| median(&values).into())
+    percentiles(rounds, percent).map_or_else(|suppressed| suppressed, |values| median(&values).into())
 }
 
 /// The [`effect`] on each round's p99.
 pub fn p99_effect(with: &[Vec<f64>], without: &[Vec<f64>]) -> String {
     match (percentiles(with, 99), percentiles(without, 99)) {
         (Ok(with), Ok(without)) => effect(&with, &without),
-        (Err(refused), _) | (_, Err(refused)) => refused.to_string(),
+        (Err(suppressed), _) | (_, Err(suppressed)) => suppressed.to_string(),
     }
 }
 

@@ -39,8 +39,8 @@ impl Section {
             name: from_value(field("name")?).ok()?,
             text: from_value(field("text")?).ok()?,
             notes: Notes {
-                figures: from_value(field("figures")?).ok()?,
-                objections: from_value(field("objections")?).ok()?,
+                metrics: from_value(field("figures")?).ok()?,
+                blockers: from_value(field("objections")?).ok()?,
             },
             background_percent: field("background_percent")?.as_f64()?,
             replaced: field("replaced")?.as_u64()?,
@@ -54,8 +54,8 @@ impl Section {
         let json = json!({
             "name": self.name,
             "text": self.text,
-            "figures": self.notes.figures,
-            "objections": self.notes.objections,
+            "figures": self.notes.metrics,
+            "objections": self.notes.blockers,
             "background_percent": self.background_percent,
             "replaced": self.replaced,
             "binaries": self.binaries,
@@ -97,19 +97,19 @@ impl<'b> Store<'b> {
     /// # Errors
     /// Why the section must not be published. An earlier result is kept.
     pub fn insert(&self, mut section: Section, after: &Build) -> Result<(), String> {
-        let mut objections = section.notes.objections.clone();
-        objections.extend(self.build.objections.iter().chain(&after.objections).cloned());
+        let mut blockers = section.notes.blockers.clone();
+        blockers.extend(self.build.blockers.iter().chain(&after.blockers).cloned());
         if after.key != self.build.key || after.binaries != self.build.binaries {
-            objections.insert("the commit or the binaries changed during the run".to_owned());
+            blockers.insert("the commit or the binaries changed during the run".to_owned());
         }
         if section.background_percent > IDLE_PERCENT {
-            objections.insert(format!("the machine was not idle ({:.0} % of a core)", section.background_percent));
+            blockers.insert(format!("the machine was not idle ({:.0} % of a core)", section.background_percent));
         }
         if section.text.split(|c: char| !c.is_alphabetic()).any(|word| matches!(word, "NaN" | "inf")) {
-            objections.insert("a result is not a finite number".to_owned());
+            blockers.insert("a result is not a finite number".to_owned());
         }
-        if !objections.is_empty() {
-            return Err(Vec::from_iter(objections).join("; "));
+        if !blockers.is_empty() {
+            return Err(Vec::from_iter(blockers).join("; "));
         }
         section.replaced = self.get(&section.name).map_or(0, |old| old.replaced + 1);
         section.binaries.clone_from(&self.build.binaries);

@@ -7,7 +7,7 @@ use std::process::Command;
 use tempfile::{TempDir, tempdir};
 
 use super::conditions::{self, Build};
-use super::documents::{Figures, GENERATED, is_intact, publish};
+use super::documents::{Metrics, GENERATED, is_intact, publish};
 use super::store::{RESULTS, Section, Store};
 use super::*;
 use crate::programs::{fixture, repository, run};
@@ -19,7 +19,7 @@ fn build(key: &str) -> Build {
         hardware: "2 cores".into(),
         binaries: String::new(),
         boot: String::new(),
-        objections: Vec::new(),
+        blockers: Vec::new(),
     }
 }
 
@@ -27,29 +27,29 @@ fn section(name: &str) -> Section {
     Section { name: name.into(), text: format!("## {name}\n\nResult.\n"), ..Section::default() }
 }
 
-fn full_run(changed: &[(Figure, f64)]) -> [Section; 1] {
-    let figures = [
-        (Figure::FailoverCalls, 200.0),
-        (Figure::KillGapP99Ms, 91.0),
-        (Figure::PowerLossGapP99Ms, 300.0),
-        (Figure::CentreComparedCalls, 50.0),
-        (Figure::CentreCpuRatio, 0.25),
-        (Figure::CentreCalls, 200.0),
-        (Figure::CentreCpuPercent, 0.25),
-        (Figure::CentreMemoryMib, 400.0),
-        (Figure::SaturationCallRate, 400.0),
-        (Figure::SaturationCpuRatio, 0.5),
-        (Figure::LowLoadCpuRatio, 1.5),
-        (Figure::SetupMs, 8.0),
-        (Figure::AsteriskSetupMs, 4.0),
-        (Figure::ScaleAgents, 3_000.0),
-        (Figure::ScaleMemoryMib, 600.0),
-        (Figure::CallDiskBytes, 4_000.0),
-        (Figure::CallRaftMs, 2.0),
+fn full_run(changed: &[(BenchMetric, f64)]) -> [Section; 1] {
+    let metrics = [
+        (BenchMetric::FailoverCalls, 200.0),
+        (BenchMetric::KillGapP99Ms, 91.0),
+        (BenchMetric::PowerLossGapP99Ms, 300.0),
+        (BenchMetric::CentreComparedCalls, 50.0),
+        (BenchMetric::CentreCpuRatio, 0.25),
+        (BenchMetric::CentreCalls, 200.0),
+        (BenchMetric::CentreCpuPercent, 0.25),
+        (BenchMetric::CentreMemoryMib, 400.0),
+        (BenchMetric::SaturationCallRate, 400.0),
+        (BenchMetric::SaturationCpuRatio, 0.5),
+        (BenchMetric::LowLoadCpuRatio, 1.5),
+        (BenchMetric::SetupMs, 8.0),
+        (BenchMetric::AsteriskSetupMs, 4.0),
+        (BenchMetric::ScaleAgents, 3_000.0),
+        (BenchMetric::ScaleMemoryMib, 600.0),
+        (BenchMetric::CallDiskBytes, 4_000.0),
+        (BenchMetric::CallRaftMs, 2.0),
     ];
     let mut all = section("all");
-    let figures = figures.iter().chain(changed);
-    all.notes.figures.extend(figures.map(|(figure, value)| (format!("{figure:?}"), *value)));
+    let metrics = metrics.iter().chain(changed);
+    all.notes.metrics.extend(metrics.map(|(metric, value)| (format!("{metric:?}"), *value)));
     [all]
 }
 
@@ -85,7 +85,7 @@ fn percentiles_need_ten_samples_in_the_tail() {
 }
 
 #[test]
-fn ratios_refuse_an_overloaded_peer() {
+fn ratio_is_suppressed_for_overloaded_peer() {
     let fixed = |busy, dropped| Load::Fixed { busy, dropped };
     for load in [fixed(0.69, false), Load::Saturation] {
         assert_eq!(ratio(1.0, 4.0, load), Guarded::Value(0.25));
@@ -107,7 +107,7 @@ fn an_effect_needs_all_rounds_to_agree() {
 }
 
 #[test]
-fn one_short_round_refuses_the_percentile() {
+fn one_short_round_suppresses_the_percentile() {
     let without = [1.0, 5.0, 2.0, 4.0, 3.0].map(|ms| vec![ms; 1_000]);
     let mut with = vec![vec![6.0; 1_000]; 5];
     assert_eq!(median_percentile(&without, 99), Guarded::Value(3.0));
@@ -118,14 +118,14 @@ fn one_short_round_refuses_the_percentile() {
 }
 
 #[test]
-fn overrides_and_refused_figures_withhold_the_section() {
-    assert_eq!(size("AN_UNSET_VARIABLE", 7), 7);
-    record(Figure::SetupMs, 8.0);
-    assert!(recorded().objections.is_empty());
+fn overrides_and_suppressed_metrics_withhold_the_section() {
+    assert_eq!(numeric_setting("AN_UNSET_VARIABLE", 7), 7);
+    record(BenchMetric::SetupMs, 8.0);
+    assert!(recorded().blockers.is_empty());
     assert!(setting("PATH").is_some());
-    record(Figure::KillGapP99Ms, percentile(&[28.0; 400], 99));
-    assert_eq!(recorded().objections.len(), 2);
-    assert_eq!(recorded().figures, [("SetupMs".to_owned(), 8.0)].into());
+    record(BenchMetric::KillGapP99Ms, percentile(&[28.0; 400], 99));
+    assert_eq!(recorded().blockers.len(), 2);
+    assert_eq!(recorded().metrics, [("SetupMs".to_owned(), 8.0)].into());
 }
 
 #[test]
@@ -145,15 +145,15 @@ fn a_run_resumes_only_with_the_same_key() {
 }
 
 #[test]
-fn an_unpublishable_result_keeps_the_stored_one() {
+fn unpublishable_result_does_not_replace_stored_one() {
     let (parent, clean) = (tempdir().expect("a directory"), build("key"));
-    let dirty = Build { objections: vec!["uncommitted".into()], ..build("key") };
+    let dirty = Build { blockers: vec!["uncommitted".into()], ..build("key") };
     let rebuilt = Build { binaries: "other".into(), ..build("key") };
     let store = Store::new(parent.path(), &clean);
     store.insert(section("gap"), &clean).expect("publishable");
     let [mut busy, mut scaled, mut undefined] = ["gap"; 3].map(section);
     busy.background_percent = 11.0;
-    scaled.notes.objections.insert("SCALE".into());
+    scaled.notes.blockers.insert("SCALE".into());
     undefined.text.push_str("| NaN |");
     for (result, reason) in [
         (store.insert(busy, &clean), "not idle"),
@@ -196,12 +196,12 @@ fn the_page_discloses_another_machine_or_build() {
         let sections = store.complete(&["all", "gap"]).expect("both are stored");
         publish(root.path(), &resumed, &sections).expect("complete");
         let [page, ..] = read_documents(root.path());
-        assert_eq!(["2 boots", "2 builds"].map(|words| page.contains(words)), expected);
+        assert_eq!(["2 boots", "2 builds"].map(|phrase| page.contains(phrase)), expected);
     }
 }
 
 #[test]
-fn only_commits_that_can_change_the_binaries_start_a_new_run() {
+fn only_build_affecting_commits_start_a_new_run() {
     let root = tempdir().expect("a directory");
     let git = |arguments: &str| {
         let (code, out, error) = run(Command::new("git")
@@ -234,9 +234,9 @@ fn only_results_and_generated_documents_may_be_uncommitted() {
     let root = copy_documents();
     assert_eq!(run(Command::new("git").arg("init").arg(root.path())).0, 0);
     write_file(root.path(), &format!("{RESULTS}/key/gap.json"));
-    assert_eq!(conditions::uncommitted(root.path()), None);
+    assert_eq!(conditions::uncommitted_changes(root.path()), None);
     write_file(root.path(), "main.rs");
-    assert!(conditions::uncommitted(root.path()).is_some_and(|why| why.contains("main.rs")));
+    assert!(conditions::uncommitted_changes(root.path()).is_some_and(|reason| reason.contains("main.rs")));
 }
 
 #[test]
@@ -257,11 +257,11 @@ fn io_wait_and_steal_count_as_background_load() {
 #[test]
 fn publishing_writes_all_documents_or_none() {
     let (root, clean) = (copy_documents(), build("key"));
-    let (root, dirty) = (root.path(), Build { objections: vec!["uncommitted".into()], ..build("key") });
+    let (root, dirty) = (root.path(), Build { blockers: vec!["uncommitted".into()], ..build("key") });
     let before = read_documents(root);
     assert!(publish(root, &dirty, &full_run(&[])).is_err());
     assert!(publish(root, &clean, &[section("gap")]).is_err());
-    assert!(publish(root, &clean, &full_run(&[(Figure::CallRaftMs, 0.0)])).is_err());
+    assert!(publish(root, &clean, &full_run(&[(BenchMetric::CallRaftMs, 0.0)])).is_err());
     assert_eq!(read_documents(root), before);
 
     publish(root, &clean, &full_run(&[])).expect("complete");
@@ -275,20 +275,20 @@ fn publishing_writes_all_documents_or_none() {
     assert_eq!(read_documents(root), after);
 
     fs::write(root.join(GENERATED[2]), "No markers.").expect("writable");
-    assert!(publish(root, &clean, &full_run(&[(Figure::SetupMs, 1.0)])).is_err());
+    assert!(publish(root, &clean, &full_run(&[(BenchMetric::SetupMs, 1.0)])).is_err());
     assert_eq!(read_documents(root)[..2], after[..2]);
 }
 
 #[test]
 fn the_capacity_table_ends_at_the_lowest_limit() {
-    let render = |changed: &[_]| capacity::render("2 cores", &Figures(&full_run(changed))).expect("complete");
+    let render = |changed: &[_]| capacity::render("2 cores", &Metrics(&full_run(changed))).expect("complete");
     let text = render(&[]);
     assert!(text.contains("| 1000 | 8 | 5 | 311 | 100 | 48000 |"), "{text}");
     assert!(text.contains("250 calls/s, or 45000 agents"), "{text}");
     for (text, agents) in [
         (text, 3_000),
-        (render(&[(Figure::CentreCpuPercent, 1.0)]), 1_200),
-        (render(&[(Figure::CallRaftMs, 100.0)]), 900),
+        (render(&[(BenchMetric::CentreCpuPercent, 1.0)]), 1_200),
+        (render(&[(BenchMetric::CallRaftMs, 100.0)]), 900),
     ] {
         let last = text.lines().rfind(|line| line.starts_with('|')).expect("a table");
         assert!(last.starts_with(&format!("| {agents} |")), "{text}");

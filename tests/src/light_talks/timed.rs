@@ -9,7 +9,7 @@ use std::sync::mpsc::{Sender, channel};
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
-use super::{Options, Pair, Request, SIP, T1, accept, acknowledgement, in_dialog, prove, set, unique_invite};
+use super::{Options, Pair, Request, SIP, T1, accept, ack_for, in_dialog, authorize, set_header, unique_invite};
 use crate::arrival;
 use crate::phone::message::{Message, response_to};
 use crate::poll::DEADLINE;
@@ -40,7 +40,7 @@ struct Call<'p> {
 
 struct Callers<'p> {
     socket: Arc<UdpSocket>,
-    talk: Duration,
+    talk_time: Duration,
     /// By Call-ID.
     calls: HashMap<String, Call<'p>>,
     /// When the callee got its INVITE, by the caller's number.
@@ -50,9 +50,9 @@ struct Callers<'p> {
 
 /// Makes one call per pair, `rate` per second, and returns those that were connected and cleared. Concurrent calls need
 /// different callers.
-pub fn run(pairs: &[Pair], rate: u32, talk: Duration) -> Vec<Setup> {
+pub fn run(pairs: &[Pair], rate: u32, talk_time: Duration) -> Vec<Setup> {
     let socket = Arc::new(UdpSocket::bind(SIP).expect("the port is free"));
-    arrival::note_times(&socket);
+    arrival::enable_timestamps(&socket);
     socket.set_read_timeout(Some(Duration::from_millis(100))).expect("non-zero timeout");
     let (sender, received) = channel();
     let weak = Arc::downgrade(&socket);
@@ -61,13 +61,13 @@ pub fn run(pairs: &[Pair], rate: u32, talk: Duration) -> Vec<Setup> {
     let mut callers = Callers {
         socket,
         // Hangups fall between the arrivals, so that the two do not always share a commit.
-        talk: talk + interval / 2,
+        talk_time: talk_time + interval / 2,
         calls: HashMap::new(),
         offers: HashMap::new(),
         completed: Vec::new(),
     };
-    let began = Instant::now();
-    let mut arrivals = (0..).map(|n| began + interval * n).zip(pairs).peekable();
+    let started = Instant::now();
+    let mut arrivals = (0..).map(|n| started + interval * n).zip(pairs).peekable();
     loop {
         if let Some((_, pair)) = arrivals.next_if(|(due, _)| *due <= Instant::now()) {
             callers.dial(pair);
@@ -96,7 +96,7 @@ impl<'p> Callers<'p> {
 
     fn send_due(&mut self) {
         let now = Instant::now();
-        self.calls.retain(|_, call| now < call.invited + self.talk + DEADLINE);
+        self.calls.retain(|_, call| now < call.invited + self.talk_time + DEADLINE);
         for call in self.calls.values_mut().filter(|call| call.due <= now) {
             let sent = self.socket.send_to(&call.request.message.bytes(), call.request.server);
             sent.expect("loopback send succeeds");
@@ -116,13 +116,13 @@ impl<'p> Callers<'p> {
         };
         match (status, call.request.login.take(), call.answered) {
             (401, Some(login), None) => {
-                prove(&mut call.request.message, message, login);
+                authorize(&mut call.request.message, message, login);
                 call.invited = Instant::now();
                 call.due = call.invited;
             }
             (200, _, None) => {
                 call.request.message = in_dialog(message, "BYE", 3);
-                (call.answered, call.due) = (Some(at), at + self.talk);
+                (call.answered, call.due) = (Some(at), at + self.talk_time);
             }
             (200, _, Some(answered)) => {
                 let offered = self.offers.remove(&message.user("From"));
@@ -131,7 +131,7 @@ impl<'p> Callers<'p> {
                 self.calls.remove(&id);
             }
             _ => {
-                eprintln!("{}: {}", call.request.message.start, message.start);
+                eprintln!("{}: {}", call.request.message.start_line, message.start_line);
                 self.calls.remove(&id);
             }
         }
@@ -151,12 +151,12 @@ fn respond(socket: &Weak<UdpSocket>, callers: &Sender<(Message, Instant)>) {
         let send = |reply: Message| drop(socket.send_to(&reply.bytes(), arrival.from));
         match (message.status(), message.cseq()) {
             (Some(..200), _) | (None, Some((_, "ACK"))) => continue,
-            (Some(_), Some((number, "INVITE"))) => send(acknowledgement(&message, number)),
+            (Some(_), Some((cseq, "INVITE"))) => send(ack_for(&message, cseq)),
             (Some(_), _) => {}
             (None, Some((_, "INVITE"))) if message.tag("To").is_none() => {
                 let answer = accept(&message, Options::default());
                 let mut ringing = response_to(&message, 180).with("Contact", format!("<sip:{SIP}>"));
-                set(&mut ringing, "To", answer.header("To").unwrap_or_default().to_owned());
+                set_header(&mut ringing, "To", answer.header("To").unwrap_or_default().to_owned());
                 send(ringing);
                 send(answer);
             }
@@ -176,9 +176,9 @@ mod tests {
     use crate::phone::Login;
 
     #[test]
-    fn setup_time_includes_the_servers_delay_and_rejected_calls_are_omitted() {
+    fn setup_time_includes_server_delay_and_omits_rejected_calls() {
         const DELAY: Duration = Duration::from_millis(30);
-        let _network = Network::own();
+        let _network = Network::isolated();
         let proxy = UdpSocket::bind("127.0.0.1:0").expect("a free port");
         proxy.set_read_timeout(Some(DEADLINE)).expect("non-zero timeout");
         let server = proxy.local_addr().expect("bound");
@@ -197,7 +197,7 @@ mod tests {
         let pairs = ["1001", "barred", "1003"].map(|caller| Pair {
             server,
             caller: Login::new(caller, ""),
-            called: Login::new("2000", ""),
+            callee: Login::new("2000", ""),
         });
         let setups = run(&pairs, 50, Duration::ZERO);
         assert_eq!(setups.len(), 2);

@@ -23,7 +23,7 @@ pub enum Phase {
 
 /// A snapshot of a call.
 #[derive(Clone, Debug)]
-pub struct View {
+pub struct CallView {
     /// Its state.
     pub phase: Phase,
     /// True for an incoming call.
@@ -41,11 +41,11 @@ pub struct View {
     /// The time and sender of each.
     pub byes_from: Vec<(Instant, SocketAddr)>,
     /// The statuses reported for this phone's REFERs, by NOTIFY CSeq.
-    pub reports: BTreeMap<u32, u16>,
+    pub refer_statuses: BTreeMap<u32, u16>,
     /// The connected party, from the last UPDATE's P-Asserted-Identity.
-    pub connected: Option<String>,
+    pub connected_party: Option<String>,
     /// When the call started.
-    pub began: Instant,
+    pub started: Instant,
     /// When it was answered.
     pub answered: Option<Instant>,
     /// When it ended.
@@ -57,16 +57,16 @@ pub struct View {
 }
 
 /// The dialog state behind a [`CallView`].
-pub(super) struct Record {
-    pub view: View,
+pub(super) struct CallState {
+    pub view: CallView,
     pub audio: Arc<Audio>,
     pub server: SocketAddr,
     /// Request-URI for requests within the dialog (the Contact of the other end).
     pub target: String,
     /// Our name-addr with tag: From of an outgoing call, To of an incoming one.
-    pub own: String,
+    pub local_party: String,
     /// The peer's name-addr, with its tag once known.
-    pub other: String,
+    pub remote_party: String,
     pub cseq: u32,
     /// Our last INVITE, needed for CANCEL, ACK and the authenticated retry.
     pub invite: Option<Message>,
@@ -75,10 +75,10 @@ pub(super) struct Record {
     /// Our own direction, for SDP.
     pub direction: &'static str,
     /// The direction to restore if the pending re-INVITE fails.
-    pub direction_before: &'static str,
+    pub previous_direction: &'static str,
     pub sdp_version: u32,
     /// The CSeq and To tag of the last SDP answer applied.
-    pub heard: Option<(Option<u32>, Option<String>)>,
+    pub applied_answer: Option<(Option<u32>, Option<String>)>,
     /// The INVITE received, and our last response to it.
     pub request: Option<Message>,
     pub response: Option<Vec<u8>>,
@@ -87,19 +87,19 @@ pub(super) struct Record {
     /// The Via branches of the BYEs received.
     pub byes: BTreeSet<String>,
     /// Retransmits our INVITE, or our 200 until the ACK.
-    pub repeat: Option<Repeat>,
+    pub retransmit: Option<Retransmit>,
     /// Retransmits our BYE until its final response.
-    pub farewell: Option<Repeat>,
+    pub bye_retransmit: Option<Retransmit>,
     /// When the policy answers the call.
     pub answer_at: Option<Instant>,
     /// When to accept the pending re-INVITE.
-    pub change_at: Option<Instant>,
+    pub accept_reinvite_at: Option<Instant>,
     pub hang_up_at: Option<Instant>,
-    pub talk: Option<Duration>,
+    pub talk_time: Option<Duration>,
 }
 
 /// A message retransmitted with exponential backoff (RFC 3261 timers A and G).
-pub(super) struct Repeat {
+pub(super) struct Retransmit {
     pub bytes: Vec<u8>,
     pub to: SocketAddr,
     pub at: Instant,
@@ -111,7 +111,7 @@ const T1: Duration = Duration::from_millis(500);
 /// T2, the longest interval.
 const T2: Duration = Duration::from_secs(4);
 
-impl Repeat {
+impl Retransmit {
     /// The first retransmission is due after T1.
     pub fn new(bytes: Vec<u8>, to: SocketAddr) -> Self {
         Self { bytes, to, at: Instant::now() + T1, interval: T1 }
@@ -128,11 +128,11 @@ impl Repeat {
     }
 }
 
-impl Record {
+impl CallState {
     /// A call that starts now.
     pub fn new(audio: Arc<Audio>, server: SocketAddr, peer: String, incoming: bool) -> Self {
         Self {
-            view: View {
+            view: CallView {
                 phase: if incoming { Phase::Ringing } else { Phase::Calling },
                 incoming,
                 peer,
@@ -141,9 +141,9 @@ impl Record {
                 ended_by_peer: false,
                 byes: 0,
                 byes_from: Vec::new(),
-                reports: BTreeMap::new(),
-                connected: None,
-                began: Instant::now(),
+                refer_statuses: BTreeMap::new(),
+                connected_party: None,
+                started: Instant::now(),
                 answered: None,
                 ended: None,
                 peer_direction: "sendrecv",
@@ -152,92 +152,92 @@ impl Record {
             audio,
             server,
             target: String::new(),
-            own: String::new(),
-            other: String::new(),
+            local_party: String::new(),
+            remote_party: String::new(),
             cseq: 1,
             invite: None,
             authorized: false,
             cancelled: false,
             direction: "sendrecv",
-            direction_before: "sendrecv",
+            previous_direction: "sendrecv",
             sdp_version: 1,
-            heard: None,
+            applied_answer: None,
             request: None,
             response: None,
             peer_message: Message::default(),
             byes: BTreeSet::new(),
-            repeat: None,
-            farewell: None,
+            retransmit: None,
+            bye_retransmit: None,
             answer_at: None,
-            change_at: None,
+            accept_reinvite_at: None,
             hang_up_at: None,
-            talk: None,
+            talk_time: None,
         }
     }
 
     /// Stores the peer's tag from a provisional response, since a transfer may refer to the early dialog.
-    pub fn begin_dialog(&mut self, response: &Message) {
+    pub fn set_early_dialog(&mut self, response: &Message) {
         if response.tag("To").is_some() {
-            self.other = response.header("To").unwrap_or_default().to_owned();
+            self.remote_party = response.header("To").unwrap_or_default().to_owned();
         }
     }
 
     /// Handles an informational request: a connected-party UPDATE or a transfer NOTIFY.
-    pub fn take_in(&mut self, request: &Message) {
+    pub fn handle_notification(&mut self, request: &Message) {
         match request.header("P-Asserted-Identity") {
-            Some(party) => self.view.connected = Some(party.to_owned()),
-            None => self.take_report(request),
+            Some(party) => self.view.connected_party = Some(party.to_owned()),
+            None => self.handle_refer_notify(request),
         }
     }
 
     /// Records the status in a transfer NOTIFY (RFC 3515 §2.4.5).
-    fn take_report(&mut self, notify: &Message) {
-        let number = notify.cseq().map(|(number, _)| number);
+    fn handle_refer_notify(&mut self, notify: &Message) {
+        let cseq = notify.cseq().map(|(cseq, _)| cseq);
         let status = Message::new(notify.body.clone()).status();
-        self.view.reports.extend(number.zip(status));
+        self.view.refer_statuses.extend(cseq.zip(status));
     }
 
     /// Applies the peer's SDP, if the message has one.
-    pub fn hear(&mut self, message: &Message) {
-        if let Some((address, direction)) = super::message::audio_of(&message.body) {
-            self.audio.agree(&message.body);
-            self.audio.speak_sound();
+    pub fn apply_sdp(&mut self, message: &Message) {
+        if let Some((address, direction)) = super::message::audio_stream(&message.body) {
+            self.audio.set_remote_sdp(&message.body);
+            self.audio.switch_to_audio();
             self.view.peer_audio = Some(address);
             self.view.peer_direction = direction;
-        } else if let Some(address) = super::message::fax_of(&message.body) {
-            self.audio.speak_fax();
+        } else if let Some(address) = super::message::fax_address(&message.body) {
+            self.audio.switch_to_fax();
             self.view.peer_audio = Some(address);
         }
     }
 
     /// Applies the SDP in a response to our INVITE. Only the first in a dialog counts; later ones are ignored (RFC 3261
     /// §13.2.1).
-    pub fn hear_once(&mut self, response: &Message) {
+    pub fn apply_answer(&mut self, response: &Message) {
         if response.body.is_empty() {
             return;
         }
-        let of = (response.cseq().map(|(number, _)| number), response.tag("To"));
-        if self.heard.as_ref() != Some(&of) {
-            self.heard = Some(of);
-            self.hear(response);
+        let key = (response.cseq().map(|(cseq, _)| cseq), response.tag("To"));
+        if self.applied_answer.as_ref() != Some(&key) {
+            self.applied_answer = Some(key);
+            self.apply_sdp(response);
         }
     }
 
     /// Sends audio if the negotiated directions allow it.
     pub fn connect_audio(&self) {
         self.audio.set_remote(self.view.peer_audio);
-        let wanted = matches!(self.view.peer_direction, "sendrecv" | "recvonly") && self.direction == "sendrecv";
-        self.audio.set_sending(wanted);
+        let should_send = matches!(self.view.peer_direction, "sendrecv" | "recvonly") && self.direction == "sendrecv";
+        self.audio.set_sending(should_send);
     }
 
     /// Marks the call as answered.
-    pub fn up(&mut self) {
+    pub fn mark_answered(&mut self) {
         let now = Instant::now();
         self.view.phase = Phase::Up;
         // A re-INVITE is answered again, but the talk time counts from the first answer.
         if self.view.answered.is_none() {
             self.view.answered = Some(now);
-            self.hang_up_at = self.talk.map(|talk| now + talk);
+            self.hang_up_at = self.talk_time.map(|talk_time| now + talk_time);
         }
         self.connect_audio();
     }

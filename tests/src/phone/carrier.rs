@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 use md5::{Digest, Md5};
 
 use super::link::lock;
-use super::message::{Message, address_of, description, parameter, uri_of};
+use super::message::{Message, address_of, audio_sdp, parameter, uri_of};
 use super::{Call, Login, Phase, Phone};
 
 /// The realm of all challenges.
@@ -20,7 +20,7 @@ const REALM: &str = "lines.invalid";
 
 /// A call received by the carrier.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Taken {
+pub struct ReceivedCall {
     /// The number in the Request-URI.
     pub number: String,
     /// The caller's address in From.
@@ -37,7 +37,7 @@ pub struct Contact {
     /// Its URI.
     pub uri: String,
     /// When it expires.
-    pub until: Instant,
+    pub expires_at: Instant,
 }
 
 #[derive(Default)]
@@ -46,16 +46,16 @@ struct State {
     expires_s: u64,
     contacts: Vec<Contact>,
     /// The last CSeq of each Call-ID.
-    numbers: BTreeMap<String, u32>,
+    cseqs: BTreeMap<String, u32>,
     /// The number of successful REGISTER requests.
-    registered: usize,
+    registrations: usize,
     registered_at: Option<Instant>,
     /// Outstanding single-use nonces.
     nonces: BTreeSet<String>,
-    calls: BTreeMap<String, Taken>,
+    calls: BTreeMap<String, ReceivedCall>,
     /// The last response to each transaction.
     responses: BTreeMap<String, Message>,
-    wrong: Vec<String>,
+    violations: Vec<String>,
 }
 
 /// The mock carrier, stopped on drop.
@@ -78,8 +78,8 @@ impl Carrier {
             login: Mutex::new(Login::new(user, password)),
             state: Mutex::new(State { expires_s, ..State::default() }),
         });
-        let (phone, own) = (Phone::at(address, "carrier", "", 440), Arc::clone(&service));
-        phone.set_script(move |request| own.respond(request));
+        let (phone, handler) = (Phone::at(address, "carrier", "", 440), Arc::clone(&service));
+        phone.set_script(move |request| handler.respond(request));
         Self { _phone: phone, service }
     }
 
@@ -91,14 +91,14 @@ impl Carrier {
     pub fn contacts(&self) -> Vec<String> {
         let now = Instant::now();
         let mut state = self.lock();
-        state.contacts.retain(|contact| contact.until > now);
+        state.contacts.retain(|contact| contact.expires_at > now);
         let contacts = state.contacts.iter();
         contacts.map(|contact| contact.uri.clone()).collect()
     }
 
     /// The number of successful REGISTER requests.
-    pub fn registered(&self) -> usize {
-        self.lock().registered
+    pub fn registrations(&self) -> usize {
+        self.lock().registrations
     }
 
     /// When the last REGISTER succeeded.
@@ -107,13 +107,13 @@ impl Carrier {
     }
 
     /// The calls received from the PBX so far.
-    pub fn calls(&self) -> Vec<Taken> {
+    pub fn calls(&self) -> Vec<ReceivedCall> {
         self.lock().calls.values().cloned().collect()
     }
 
     /// Protocol violations so far, such as a CSeq that did not increase.
-    pub fn wrong(&self) -> Vec<String> {
-        self.lock().wrong.clone()
+    pub fn violations(&self) -> Vec<String> {
+        self.lock().violations.clone()
     }
 
     /// Changes the password of the account.
@@ -123,17 +123,17 @@ impl Carrier {
 
     /// Calls `number` at the most recently registered contact, from the address `from`, and hangs up once answered.
     /// Returns the final status, or `None` on timeout.
-    pub fn call(&self, from: IpAddr, number: &str, within: Duration) -> Option<u16> {
+    pub fn call(&self, from: IpAddr, number: &str, timeout: Duration) -> Option<u16> {
         let (contact, domain) = (self.contacts().pop()?, self.service.address);
-        let (caller, called) = (format!("<sip:+4930555001@{domain}>;tag=c"), format!("<sip:{number}@{domain}>"));
-        let border = Phone::new(from, "carrier", "", 440);
-        let headers = [("From", caller.as_str()), ("To", called.as_str())];
-        let call_id = border.core.invite_uri(address_of(&contact)?, contact, number, &headers);
-        let call = Call { core: Arc::clone(&border.core), call_id };
-        let view = call.wait(within, |view| matches!(view.phase, Phase::Up | Phase::Ended))?;
+        let (caller, callee) = (format!("<sip:+4930555001@{domain}>;tag=c"), format!("<sip:{number}@{domain}>"));
+        let sbc = Phone::new(from, "carrier", "", 440);
+        let headers = [("From", caller.as_str()), ("To", callee.as_str())];
+        let call_id = sbc.core.invite_uri(address_of(&contact)?, contact, number, &headers);
+        let call = Call { core: Arc::clone(&sbc.core), call_id };
+        let view = call.wait(timeout, |view| matches!(view.phase, Phase::Up | Phase::Ended))?;
         if view.phase == Phase::Up {
-            let (bye, server) = border.core.in_dialog(call.id(), "BYE")?;
-            border.core.exchange(bye, server, within)?;
+            let (bye, server) = sbc.core.in_dialog(call.id(), "BYE")?;
+            sbc.core.send_request(bye, server, timeout)?;
         }
         view.history.last().map(|(_, status)| *status)
     }
@@ -150,22 +150,22 @@ impl Service {
         if method == "ACK" {
             return None;
         }
-        if let Some(known) = self.lock().responses.get(&branch) {
-            return Some(known.clone());
+        if let Some(cached) = self.lock().responses.get(&branch) {
+            return Some(cached.clone());
         }
-        let is_known = method == "OPTIONS" || self.is_authorized(request, &method);
-        let response = match (&*method, is_known) {
+        let is_authorized = method == "OPTIONS" || self.is_authorized(request, &method);
+        let response = match (&*method, is_authorized) {
             ("REGISTER", false) => self.challenge(request, 401, "WWW-Authenticate"),
             (_, false) => self.challenge(request, 407, "Proxy-Authenticate"),
             ("REGISTER", true) => self.register(request),
-            ("INVITE", true) => self.take_call(request),
+            ("INVITE", true) => self.accept_call(request),
             ("BYE", true) => {
                 if let Some(call) = self.lock().calls.get_mut(&request.call_id()) {
                     call.ended = true;
                 }
-                answer(request, 200)
+                tagged_response(request, 200)
             }
-            _ => answer(request, 200),
+            _ => tagged_response(request, 200),
         };
         self.lock().responses.insert(branch, response.clone());
         Some(response)
@@ -176,68 +176,68 @@ impl Service {
         let nonce = format!("n{}", state.responses.len());
         state.nonces.insert(nonce.clone());
         let value = format!("Digest realm=\"{REALM}\", nonce=\"{nonce}\", qop=\"auth\"");
-        answer(request, status).with(header, value)
+        tagged_response(request, status).with(header, value)
     }
 
     /// Whether the request has a valid digest response for an unused nonce.
     fn is_authorized(&self, request: &Message, method: &str) -> bool {
-        let given = request.header("Authorization");
-        let Some(given) = given.or(request.header("Proxy-Authorization")) else {
+        let credentials = request.header("Authorization");
+        let Some(credentials) = credentials.or(request.header("Proxy-Authorization")) else {
             return false;
         };
         let field = |name: &str| {
-            let parts = given.trim_start_matches("Digest ").split(',');
+            let parts = credentials.trim_start_matches("Digest ").split(',');
             let mut pairs = parts.filter_map(|part| part.split_once('='));
-            let found = pairs.find(|(own, _)| own.trim() == name);
+            let found = pairs.find(|(key, _)| key.trim() == name);
             found.map_or(String::new(), |(_, value)| value.trim().trim_matches('"').to_owned())
         };
         let hash = |text: String| hex::encode(Md5::digest(text));
         let Login { name, password } = lock(&self.login).clone();
-        let secret = hash(format!("{name}:{REALM}:{password}"));
+        let ha1 = hash(format!("{name}:{REALM}:{password}"));
         let request = hash(format!("{method}:{}", field("uri")));
         let (nonce, nc, cnonce) = (field("nonce"), field("nc"), field("cnonce"));
-        let wanted = hash(format!("{secret}:{nonce}:{nc}:{cnonce}:auth:{request}"));
-        self.lock().nonces.remove(&nonce) && field("response") == wanted
+        let expected = hash(format!("{ha1}:{nonce}:{nc}:{cnonce}:auth:{request}"));
+        self.lock().nonces.remove(&nonce) && field("response") == expected
     }
 
     fn register(&self, request: &Message) -> Message {
         let mut state = self.lock();
-        let number = request.cseq().map_or(0, |(number, _)| number);
-        let last = state.numbers.insert(request.call_id(), number);
-        if last.is_some_and(|last| last >= number) {
-            state.wrong.push(format!("CSeq {number} after {last:?}"));
-            return answer(request, 500);
+        let cseq = request.cseq().map_or(0, |(cseq, _)| cseq);
+        let last = state.cseqs.insert(request.call_id(), cseq);
+        if last.is_some_and(|last| last >= cseq) {
+            state.violations.push(format!("CSeq {cseq} after {last:?}"));
+            return tagged_response(request, 500);
         }
-        let asked = request.header("Expires").and_then(|text| text.parse().ok());
-        let granted = asked.unwrap_or(3_600).min(state.expires_s);
-        let until = Instant::now() + Duration::from_secs(granted);
+        let requested = request.header("Expires").and_then(|text| text.parse().ok());
+        let granted = requested.unwrap_or(3_600).min(state.expires_s);
+        let expires_at = Instant::now() + Duration::from_secs(granted);
         for contact in request.all("Contact") {
             let uri = uri_of(contact);
             state.contacts.retain(|known| known.uri != uri);
             if granted > 0 {
-                state.contacts.push(Contact { uri, until });
+                state.contacts.push(Contact { uri, expires_at });
             }
         }
-        state.registered += 1;
+        state.registrations += 1;
         state.registered_at = Some(Instant::now());
-        state.contacts.iter().fold(answer(request, 200), |response, contact| {
-            let left = contact.until.saturating_duration_since(Instant::now());
-            let left = left.as_secs_f64().ceil();
-            response.with("Contact", format!("<{}>;expires={left}", contact.uri))
+        state.contacts.iter().fold(tagged_response(request, 200), |response, contact| {
+            let remaining = contact.expires_at.saturating_duration_since(Instant::now());
+            let remaining = remaining.as_secs_f64().ceil();
+            response.with("Contact", format!("<{}>;expires={remaining}", contact.uri))
         })
     }
 
-    fn take_call(&self, request: &Message) -> Message {
-        let target = request.start.split(' ').nth(1).unwrap_or_default();
+    fn accept_call(&self, request: &Message) -> Message {
+        let target = request.start_line.split(' ').nth(1).unwrap_or_default();
         let user = target.trim_start_matches("sip:").split('@').next();
-        let taken = Taken {
+        let call = ReceivedCall {
             number: user.unwrap_or_default().to_owned(),
             from: uri_of(request.header("From").unwrap_or_default()),
             identity: uri_of(request.header("P-Asserted-Identity").unwrap_or_default()),
             ended: false,
         };
-        self.lock().calls.entry(request.call_id()).or_insert(taken);
-        answer(request, 200).with("Contact", format!("<sip:carrier@{}>", self.address)).with_sdp(description(
+        self.lock().calls.entry(request.call_id()).or_insert(call);
+        tagged_response(request, 200).with("Contact", format!("<sip:carrier@{}>", self.address)).with_sdp(audio_sdp(
             self.address.ip(),
             40_000,
             "sendrecv",
@@ -247,12 +247,12 @@ impl Service {
 }
 
 /// A response with the headers copied from the request (RFC 3261 §8.2.6), and a To tag.
-pub fn answer(request: &Message, status: u16) -> Message {
+pub fn tagged_response(request: &Message, status: u16) -> Message {
     let mut response = Message::new(format!("SIP/2.0 {status} Answer"));
     for name in ["Via", "Record-Route", "From", "To", "Call-ID", "CSeq"] {
         for value in request.all(name) {
-            let has_tag = name != "To" || parameter(value, "tag").is_some();
-            let tag = if has_tag { "" } else { ";tag=carrier" };
+            let needs_no_tag = name != "To" || parameter(value, "tag").is_some();
+            let tag = if needs_no_tag { "" } else { ";tag=carrier" };
             response = response.with(name, format!("{value}{tag}"));
         }
     }

@@ -9,11 +9,11 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 use std::time::{Duration, Instant};
 
-use super::calls::{Phase, Record, Repeat, View};
+use super::calls::{Phase, CallState, Retransmit, CallView};
 use super::link::{Connection, Link, TICK, lock};
 use super::message::{Algorithm, Login, Message, address_of, authorization, response_to, same_transaction, uri_of};
-use crate::poll::{DEADLINE, within_time};
-use crate::rtp::{Audio, Light};
+use crate::poll::{DEADLINE, poll_until};
+use crate::rtp::{Audio, RtpPump};
 
 /// Like many real phones, it backs off this long after a refused TCP connection.
 const REFUSED_BACKOFF: Duration = Duration::from_secs(30);
@@ -32,31 +32,31 @@ pub enum Policy {
         /// From ringing to answer.
         after: Duration,
         /// From answer to BYE.
-        talk: Option<Duration>,
+        talk_time: Option<Duration>,
     },
     /// Rejects with this status.
-    Refuse(u16),
+    Reject(u16),
     /// Redirects the caller to this number (302).
-    Moved(&'static str),
+    Redirect(&'static str),
     /// Rings, but returns busy during a call.
-    OneLine,
+    SingleLine,
     /// Never responds, like a powered-off phone.
     Silent,
     /// Rings, and answers when a CANCEL arrives, so that the 200 and the CANCEL cross.
-    Cross,
+    RaceCancel,
 }
 
 /// How a phone handles re-INVITEs.
 #[derive(Clone, Copy, Debug)]
-pub enum Changes {
+pub enum ReinvitePolicy {
     /// Accepts them.
-    Taken,
+    Accept,
     /// Rejects this many with the status, and accepts later ones.
-    Refused(u16, usize),
+    Reject(u16, usize),
     /// Accepts after this delay, and rejects overlapping ones meanwhile (RFC 3261 §14.2).
-    Slow(Duration),
+    Delay(Duration),
     /// Ignores them, as if a firewall dropped them.
-    Unheard,
+    Ignore,
 }
 
 /// Sees each request first. If it returns a response, the phone sends that instead of its own.
@@ -68,15 +68,15 @@ pub(super) struct State {
     pub registrations: usize,
     pub closed: bool,
     pub policy: Policy,
-    pub changes: Changes,
+    pub reinvite_policy: ReinvitePolicy,
     /// Re-INVITEs received, excluding retransmissions.
-    pub changes_seen: usize,
+    pub reinvite_count: usize,
     /// OPTIONS requests answered.
-    pub options_seen: usize,
+    pub options_count: usize,
     pub order: Vec<String>,
-    calls: BTreeMap<String, Record>,
+    calls: BTreeMap<String, CallState>,
     /// Final responses to non-INVITE requests, by branch.
-    answers: BTreeMap<String, Message>,
+    responses: BTreeMap<String, Message>,
 }
 
 pub(super) struct Core {
@@ -90,27 +90,27 @@ pub(super) struct Core {
     serial: AtomicU64,
     md5_only: AtomicBool,
     withholds_acks: AtomicBool,
-    offers_late: AtomicBool,
+    late_offer: AtomicBool,
     pub allows_update: AtomicBool,
-    pub speaks_g722: AtomicBool,
-    pub needs_g722: AtomicBool,
-    light: OnceLock<Light>,
+    pub supports_g722: AtomicBool,
+    pub requires_g722: AtomicBool,
+    rtp_pump: OnceLock<RtpPump>,
     state: Mutex<State>,
 }
 
 impl Core {
     pub fn start(address: SocketAddr, user: &str, login: Login, tone_hz: u32) -> Arc<Self> {
         let core = Self::new(Link::udp(address), user, login, tone_hz);
-        let own = Arc::clone(&core);
-        std::thread::spawn(move || own.run_udp());
+        let worker = Arc::clone(&core);
+        std::thread::spawn(move || worker.run_udp());
         core
     }
 
     pub fn start_tcp(address: IpAddr, server: SocketAddr, login: Login) -> Arc<Self> {
         let link = (Link::Tcp(Mutex::default()), SocketAddr::new(address, 5060));
         let core = Self::new(link, &login.name.clone(), login, 440);
-        let own = Arc::clone(&core);
-        std::thread::spawn(move || own.run_tcp(server));
+        let worker = Arc::clone(&core);
+        std::thread::spawn(move || worker.run_tcp(server));
         core
     }
 
@@ -125,22 +125,22 @@ impl Core {
             serial: AtomicU64::new(1),
             md5_only: AtomicBool::new(false),
             withholds_acks: AtomicBool::new(false),
-            offers_late: AtomicBool::new(false),
+            late_offer: AtomicBool::new(false),
             allows_update: AtomicBool::new(false),
-            speaks_g722: AtomicBool::new(false),
-            needs_g722: AtomicBool::new(false),
-            light: OnceLock::new(),
+            supports_g722: AtomicBool::new(false),
+            requires_g722: AtomicBool::new(false),
+            rtp_pump: OnceLock::new(),
             state: Mutex::new(State {
                 script: None,
                 registrations: 0,
                 closed: false,
                 policy: Policy::Ring,
-                changes: Changes::Taken,
-                changes_seen: 0,
-                options_seen: 0,
+                reinvite_policy: ReinvitePolicy::Accept,
+                reinvite_count: 0,
+                options_count: 0,
                 order: Vec::new(),
                 calls: BTreeMap::new(),
-                answers: BTreeMap::new(),
+                responses: BTreeMap::new(),
             }),
         })
     }
@@ -149,10 +149,10 @@ impl Core {
         lock(&self.state)
     }
 
-    pub fn forget_ended(&self, ago: Duration) {
+    pub fn prune_ended(&self, age: Duration) {
         let mut state = self.lock();
         let State { calls, order, .. } = &mut *state;
-        calls.retain(|_, record| record.view.ended.is_none_or(|at| at.elapsed() < ago));
+        calls.retain(|_, call| call.view.ended.is_none_or(|at| at.elapsed() < age));
         order.retain(|call_id| calls.contains_key(call_id));
     }
 
@@ -160,7 +160,7 @@ impl Core {
         self.withholds_acks.store(withheld, Ordering::Relaxed);
     }
 
-    pub fn speak_md5_only(&self) {
+    pub fn use_md5_only(&self) {
         self.md5_only.store(true, Ordering::Relaxed);
     }
 
@@ -188,10 +188,10 @@ impl Core {
             match Connection::open(self.local.ip(), server) {
                 Ok((mut connection, stream)) => {
                     *lock(writer) = Some(stream);
-                    let own = Arc::clone(&self);
+                    let core = Arc::clone(&self);
                     std::thread::spawn(move || {
-                        let status = own.register(server, 600, DEADLINE).and_then(|response| response.status());
-                        own.lock().registrations += usize::from(status == Some(200));
+                        let status = core.register(server, 600, DEADLINE).and_then(|response| response.status());
+                        core.lock().registrations += usize::from(status == Some(200));
                     });
                     while let Ok(message) = connection.receive()
                         && self.step(message.map(|message| (message, server)))
@@ -229,7 +229,7 @@ impl Core {
     }
 
     /// A token that is unique within the phone, for tags, branches and Call-IDs.
-    fn unique(&self) -> String {
+    fn unique_id(&self) -> String {
         let serial = self.serial.fetch_add(1, Ordering::Relaxed);
         let nanos = std::time::UNIX_EPOCH.elapsed().map_or(0, |since| since.as_nanos());
         format!("{}{:x}{nanos:x}", self.local.port(), serial)
@@ -240,7 +240,7 @@ impl Core {
             "SIP/2.0/{} {};branch=z9hG4bK{};rport",
             if self.is_tcp() { "TCP" } else { "UDP" },
             self.local,
-            self.unique()
+            self.unique_id()
         )
     }
 
@@ -261,7 +261,7 @@ impl Core {
     /// An out-of-dialog request.
     pub fn request(&self, method: &str, uri: &str, server: SocketAddr) -> Message {
         // A phone without an account puts its own address in From.
-        let own = if self.login.password.is_empty() {
+        let aor = if self.login.password.is_empty() {
             format!("<sip:{}@{}>", self.user, self.local)
         } else {
             format!("<sip:{}@{}>", self.user, self.host(server))
@@ -269,54 +269,54 @@ impl Core {
         Message::new(format!("{method} {uri} SIP/2.0"))
             .with("Via", self.via())
             .with("Max-Forwards", "70")
-            .with("From", format!("{own};tag={}", self.unique()))
-            .with("To", if method == "REGISTER" { own } else { format!("<{uri}>") })
-            .with("Call-ID", self.unique())
+            .with("From", format!("{aor};tag={}", self.unique_id()))
+            .with("To", if method == "REGISTER" { aor } else { format!("<{uri}>") })
+            .with("Call-ID", self.unique_id())
             .with("CSeq", format!("1 {method}"))
             .with("Contact", self.contact())
-            .with("Allow", self.allowed())
+            .with("Allow", self.allowed_methods())
             .with("User-Agent", "test phone")
     }
 
     /// Sends a request with retransmissions, and waits for the final response.
-    pub fn exchange(&self, request: Message, to: SocketAddr, within: Duration) -> Option<Message> {
+    pub fn send_request(&self, request: Message, to: SocketAddr, timeout: Duration) -> Option<Message> {
         let branch = request.branch()?;
         let bytes = request.bytes();
-        let mut repeat = Repeat::new(bytes.clone(), to);
+        let mut retransmit = Retransmit::new(bytes.clone(), to);
         self.send(&bytes, to);
-        within_time(within, || {
-            if let Some((bytes, to)) = repeat.due(Instant::now()).filter(|_| !self.is_tcp()) {
+        poll_until(timeout, || {
+            if let Some((bytes, to)) = retransmit.due(Instant::now()).filter(|_| !self.is_tcp()) {
                 self.send(&bytes, to);
             }
-            self.lock().answers.remove(&branch)
+            self.lock().responses.remove(&branch)
         })
     }
 
-    pub fn register(&self, server: SocketAddr, expires_s: u32, within: Duration) -> Option<Message> {
+    pub fn register(&self, server: SocketAddr, expires_s: u32, timeout: Duration) -> Option<Message> {
         let (contact, expires_s) = (self.contact(), expires_s.to_string());
         let headers = [("Contact", &*contact), ("Expires", &*expires_s)];
-        self.register_as(server, &headers, within)
+        self.register_with_headers(server, &headers, timeout)
     }
 
     /// Rebuilds the request with digest credentials, a new branch and the next CSeq.
-    fn authorize(&self, mut request: Message, challenged: &Message) -> Option<Message> {
-        let (challenge, name) = match challenged.status()? {
+    fn authorize(&self, mut request: Message, response: &Message) -> Option<Message> {
+        let (challenge, name) = match response.status()? {
             407 => ("Proxy-Authenticate", "Proxy-Authorization"),
             _ => ("WWW-Authenticate", "Authorization"),
         };
         let (cseq, method) = request.cseq().map(|(cseq, method)| (cseq, method.to_owned()))?;
-        let uri = request.start.split(' ').nth(1)?.to_owned();
-        let known: &[Algorithm] = if self.md5_only.load(Ordering::Relaxed) {
+        let uri = request.start_line.split(' ').nth(1)?.to_owned();
+        let algorithms: &[Algorithm] = if self.md5_only.load(Ordering::Relaxed) {
             &[Algorithm::Md5]
         } else {
             &[Algorithm::Md5, Algorithm::Sha256]
         };
-        let value = challenged.all(challenge).find_map(|challenge| {
+        let value = response.all(challenge).find_map(|challenge| {
             let request = (method.as_str(), uri.as_str());
-            authorization(challenge, known, request, self.login.pair())
+            authorization(challenge, algorithms, request, self.login.pair())
         })?;
-        for (own, text) in &mut request.headers {
-            match own.as_str() {
+        for (key, text) in &mut request.headers {
+            match key.as_str() {
                 "Via" => *text = self.via(),
                 "CSeq" => *text = format!("{} {method}", cseq + 1),
                 _ => {}
@@ -333,23 +333,23 @@ impl Core {
     /// As [`Self::invite`], with an arbitrary Request-URI.
     pub fn invite_uri(&self, server: SocketAddr, uri: String, number: &str, headers: &[(&str, &str)]) -> String {
         let audio = self.audio_at(self.local.ip());
-        let mut record = Record::new(audio, server, number.to_owned(), false);
+        let mut call = CallState::new(audio, server, number.to_owned(), false);
         let request = self.request("INVITE", &uri, server).overriding(headers);
-        let request = if self.offers_late.load(Ordering::Relaxed) {
+        let request = if self.late_offer.load(Ordering::Relaxed) {
             request
         } else {
-            request.with_sdp(record.audio.description("sendrecv", 1))
+            request.with_sdp(call.audio.local_sdp("sendrecv", 1))
         };
         let call_id = request.call_id();
-        record.own = request.header("From").unwrap_or_default().to_owned();
-        record.other = request.header("To").unwrap_or_default().to_owned();
-        record.target = uri;
+        call.local_party = request.header("From").unwrap_or_default().to_owned();
+        call.remote_party = request.header("To").unwrap_or_default().to_owned();
+        call.target = uri;
         let bytes = request.bytes();
-        record.repeat = Some(Repeat::new(bytes.clone(), server));
-        record.invite = Some(request);
+        call.retransmit = Some(Retransmit::new(bytes.clone(), server));
+        call.invite = Some(request);
         let mut state = self.lock();
         state.order.push(call_id.clone());
-        state.calls.insert(call_id.clone(), record);
+        state.calls.insert(call_id.clone(), call);
         self.send(&bytes, server);
         call_id
     }
@@ -357,131 +357,131 @@ impl Core {
     /// A request within a call's dialog, and its destination.
     pub fn in_dialog(&self, call_id: &str, method: &str) -> Option<(Message, SocketAddr)> {
         let mut state = self.lock();
-        let record = state.calls.get_mut(call_id)?;
-        Some(self.dialog_request(record, call_id, method))
+        let call = state.calls.get_mut(call_id)?;
+        Some(self.dialog_request(call, call_id, method))
     }
 
-    fn dialog_request(&self, record: &mut Record, call_id: &str, method: &str) -> (Message, SocketAddr) {
-        record.cseq += 1;
-        let to = address_of(&record.target).unwrap_or(record.server);
-        let request = Message::new(format!("{method} {} SIP/2.0", record.target))
+    fn dialog_request(&self, call: &mut CallState, call_id: &str, method: &str) -> (Message, SocketAddr) {
+        call.cseq += 1;
+        let to = address_of(&call.target).unwrap_or(call.server);
+        let request = Message::new(format!("{method} {} SIP/2.0", call.target))
             .with("Via", self.via())
             .with("Max-Forwards", "70")
-            .with("From", record.own.clone())
-            .with("To", record.other.clone())
+            .with("From", call.local_party.clone())
+            .with("To", call.remote_party.clone())
             .with("Call-ID", call_id)
-            .with("CSeq", format!("{} {method}", record.cseq))
+            .with("CSeq", format!("{} {method}", call.cseq))
             .with("Contact", self.contact());
         (request, to)
     }
 
-    pub fn refuse(&self, call_id: &str, status: u16) {
+    pub fn reject(&self, call_id: &str, status: u16) {
         let mut state = self.lock();
-        if let Some(record) = state.calls.get_mut(call_id)
-            && matches!((record.view.phase, record.view.incoming), (Phase::Ringing, true))
+        if let Some(call) = state.calls.get_mut(call_id)
+            && matches!((call.view.phase, call.view.incoming), (Phase::Ringing, true))
         {
-            self.respond_invite(record, status);
+            self.respond_invite(call, status);
         }
     }
 
     pub fn hang_up(&self, call_id: &str) {
         let mut state = self.lock();
-        let Some(record) = state.calls.get_mut(call_id) else {
+        let Some(call) = state.calls.get_mut(call_id) else {
             return;
         };
-        match (record.view.phase, record.view.incoming) {
-            (Phase::Up, _) => self.bye(record, call_id),
-            (Phase::Ringing, true) => self.respond_invite(record, 603),
+        match (call.view.phase, call.view.incoming) {
+            (Phase::Up, _) => self.bye(call, call_id),
+            (Phase::Ringing, true) => self.respond_invite(call, 603),
             (Phase::Calling | Phase::Ringing, false) => {
-                record.cancelled = true;
+                call.cancelled = true;
                 // A CANCEL may be sent only after a response (RFC 3261 §9.1).
-                if !record.view.history.is_empty() {
-                    self.cancel(record);
+                if !call.view.history.is_empty() {
+                    self.cancel(call);
                 }
             }
             (Phase::Calling, true) | (Phase::Ended, _) => {}
         }
     }
 
-    fn bye(&self, record: &mut Record, call_id: &str) {
-        let (request, to) = self.dialog_request(record, call_id, "BYE");
+    fn bye(&self, call: &mut CallState, call_id: &str) {
+        let (request, to) = self.dialog_request(call, call_id, "BYE");
         let bytes = request.bytes();
-        record.end(None, false);
-        record.repeat = None;
-        record.farewell = Some(Repeat::new(bytes.clone(), to));
+        call.end(None, false);
+        call.retransmit = None;
+        call.bye_retransmit = Some(Retransmit::new(bytes.clone(), to));
         self.send(&bytes, to);
     }
 
-    fn cancel(&self, record: &Record) {
-        let Some(invite) = &record.invite else { return };
-        let mut request = Message::new(invite.start.replacen("INVITE", "CANCEL", 1));
+    fn cancel(&self, call: &CallState) {
+        let Some(invite) = &call.invite else { return };
+        let mut request = Message::new(invite.start_line.replacen("INVITE", "CANCEL", 1));
         for name in ["Via", "Max-Forwards", "From", "To", "Call-ID"] {
             request = request.with(name, invite.header(name).unwrap_or_default());
         }
-        let number = invite.cseq().map_or(1, |(number, _)| number);
-        let request = request.with("CSeq", format!("{number} CANCEL"));
-        self.send(&request.bytes(), record.server);
+        let cseq = invite.cseq().map_or(1, |(cseq, _)| cseq);
+        let request = request.with("CSeq", format!("{cseq} CANCEL"));
+        self.send(&request.bytes(), call.server);
     }
 
     pub fn answer(&self, call_id: &str) {
         let mut state = self.lock();
-        if let Some(record) = state.calls.get_mut(call_id)
-            && record.view.phase == Phase::Ringing
-            && record.view.incoming
+        if let Some(call) = state.calls.get_mut(call_id)
+            && call.view.phase == Phase::Ringing
+            && call.view.incoming
         {
-            self.respond_invite(record, 200);
+            self.respond_invite(call, 200);
         }
     }
 
     /// Responds to the received INVITE, with our tag and Contact.
-    fn respond_invite(&self, record: &mut Record, status: u16) {
-        let Some(request) = record.request.clone() else {
+    fn respond_invite(&self, call: &mut CallState, status: u16) {
+        let Some(request) = call.request.clone() else {
             return;
         };
         let mut response = response_to(&request, status);
         for (name, value) in &mut response.headers {
             if name == "To" {
-                *value = record.own.clone();
+                *value = call.local_party.clone();
             }
         }
         response = response.with("Contact", self.contact());
         if matches!(status, 183 | 200) {
-            let sdp = record.audio.description(record.direction, record.sdp_version);
+            let sdp = call.audio.local_sdp(call.direction, call.sdp_version);
             response = response.with_sdp(sdp);
         }
         let bytes = response.bytes();
-        self.send(&bytes, record.server);
-        record.response = Some(bytes.clone());
+        self.send(&bytes, call.server);
+        call.response = Some(bytes.clone());
         match status {
             200 => {
-                record.repeat = Some(Repeat::new(bytes, record.server));
-                record.up();
+                call.retransmit = Some(Retransmit::new(bytes, call.server));
+                call.mark_answered();
             }
-            183 => record.connect_audio(),
-            300.. => record.end(Some(status), false),
+            183 => call.connect_audio(),
+            300.. => call.end(Some(status), false),
             _ => {}
         }
     }
 
     fn run_timers(&self, state: &mut State) {
         let now = Instant::now();
-        for (call_id, record) in &mut state.calls {
-            let repeats = [&mut record.repeat, &mut record.farewell];
-            for repeat in repeats.into_iter().flatten() {
-                if let Some((bytes, to)) = repeat.due(now) {
+        for (call_id, call) in &mut state.calls {
+            let timers = [&mut call.retransmit, &mut call.bye_retransmit];
+            for retransmit in timers.into_iter().flatten() {
+                if let Some((bytes, to)) = retransmit.due(now) {
                     self.send(&bytes, to);
                 }
             }
-            if record.change_at.is_some_and(|at| now >= at) {
-                record.change_at = None;
-                self.take_change(record);
+            if call.accept_reinvite_at.is_some_and(|at| now >= at) {
+                call.accept_reinvite_at = None;
+                self.accept_reinvite(call);
             }
-            if record.answer_at.is_some_and(|at| now >= at) {
-                record.answer_at = None;
-                self.respond_invite(record, 200);
+            if call.answer_at.is_some_and(|at| now >= at) {
+                call.answer_at = None;
+                self.respond_invite(call, 200);
             }
-            if record.hang_up_at.is_some_and(|at| now >= at) {
-                self.bye(record, call_id);
+            if call.hang_up_at.is_some_and(|at| now >= at) {
+                self.bye(call, call_id);
             }
         }
     }
@@ -492,128 +492,128 @@ impl Core {
         let call_id = response.call_id();
         match method.as_str() {
             "INVITE" => {
-                if let Some(record) = state.calls.get_mut(&call_id) {
-                    self.handle_invite_response(record, &response, status);
+                if let Some(call) = state.calls.get_mut(&call_id) {
+                    self.handle_invite_response(call, &response, status);
                 }
             }
             _ if status >= 200 => {
-                let record = state.calls.get_mut(&call_id).filter(|_| method == "BYE");
-                let ends_hangup = record.is_some_and(|record| record.farewell.take().is_some());
-                if let Some(branch) = response.branch().filter(|_| !ends_hangup) {
-                    state.answers.insert(branch, response);
+                let call = state.calls.get_mut(&call_id).filter(|_| method == "BYE");
+                let completes_bye = call.is_some_and(|call| call.bye_retransmit.take().is_some());
+                if let Some(branch) = response.branch().filter(|_| !completes_bye) {
+                    state.responses.insert(branch, response);
                 }
             }
             _ => {}
         }
     }
 
-    fn handle_invite_response(&self, record: &mut Record, response: &Message, status: u16) {
-        let Some(invite) = record.invite.clone() else {
+    fn handle_invite_response(&self, call: &mut CallState, response: &Message, status: u16) {
+        let Some(invite) = call.invite.clone() else {
             return;
         };
         if response.cseq() != invite.cseq() {
             // A late response to an earlier INVITE. A final one still needs an ACK.
             return;
         }
-        let ours = response.branch() == invite.branch();
-        if !ours {
+        let matches_branch = response.branch() == invite.branch();
+        if !matches_branch {
             return;
         }
-        let first_final = record.repeat.is_some() || status < 200;
+        let is_first_final = call.retransmit.is_some() || status < 200;
         if status < 200 {
-            record.repeat = None;
-            record.view.history.push((Instant::now(), status));
-            record.begin_dialog(response);
-            record.hear_once(response);
-            if status > 100 && record.view.phase == Phase::Calling {
-                record.view.phase = Phase::Ringing;
+            call.retransmit = None;
+            call.view.history.push((Instant::now(), status));
+            call.set_early_dialog(response);
+            call.apply_answer(response);
+            if status > 100 && call.view.phase == Phase::Calling {
+                call.view.phase = Phase::Ringing;
             }
             if status == 183 || (status == 180 && !response.body.is_empty()) {
-                record.connect_audio();
+                call.connect_audio();
             }
-            if record.cancelled && record.view.phase != Phase::Up {
-                self.cancel(record);
+            if call.cancelled && call.view.phase != Phase::Up {
+                self.cancel(call);
             }
             return;
         }
         // Drop a non-2xx that follows the 2xx (RFC 6026 §7.2). A node that was stalled may send one.
-        let before = &record.peer_message;
-        let is_taken = before.status().is_some_and(|status| status / 100 == 2);
-        if status >= 300 && is_taken && before.cseq() == response.cseq() {
+        let previous = &call.peer_message;
+        let is_answered = previous.status().is_some_and(|status| status / 100 == 2);
+        if status >= 300 && is_answered && previous.cseq() == response.cseq() {
             return;
         }
-        self.acknowledge(record, &invite, response, status);
-        if record.view.phase == Phase::Ended {
+        self.send_ack(call, &invite, response, status);
+        if call.view.phase == Phase::Ended {
             // After hanging up, ignore further messages in the dialog (§15.1.1).
             return;
         }
-        let repeated = record.peer_message.bytes() == response.bytes();
-        record.repeat = None;
-        if repeated && !first_final {
+        let is_retransmission = call.peer_message.bytes() == response.bytes();
+        call.retransmit = None;
+        if is_retransmission && !is_first_final {
             return;
         }
         if matches!(status, 401 | 407)
-            && !record.authorized
-            && let Some(again) = self.authorize(invite, response)
+            && !call.authorized
+            && let Some(retry) = self.authorize(invite, response)
         {
-            record.authorized = true;
-            record.cseq = again.cseq().map_or(record.cseq, |(number, _)| number);
-            let bytes = again.bytes();
-            record.repeat = Some(Repeat::new(bytes.clone(), record.server));
-            record.invite = Some(again);
-            self.send(&bytes, record.server);
+            call.authorized = true;
+            call.cseq = retry.cseq().map_or(call.cseq, |(cseq, _)| cseq);
+            let bytes = retry.bytes();
+            call.retransmit = Some(Retransmit::new(bytes.clone(), call.server));
+            call.invite = Some(retry);
+            self.send(&bytes, call.server);
             return;
         }
-        if repeated {
+        if is_retransmission {
             return;
         }
-        record.view.history.push((Instant::now(), status));
-        record.peer_message = response.clone();
+        call.view.history.push((Instant::now(), status));
+        call.peer_message = response.clone();
         if status < 300 {
-            record.other = response.header("To").unwrap_or_default().to_owned();
+            call.remote_party = response.header("To").unwrap_or_default().to_owned();
             if let Some(contact) = response.header("Contact") {
-                record.target = uri_of(contact);
+                call.target = uri_of(contact);
             }
-            record.hear_once(response);
-            record.up();
-            if record.cancelled {
+            call.apply_answer(response);
+            call.mark_answered();
+            if call.cancelled {
                 // The 200 crossed our CANCEL (§9.1, §15).
                 let call_id = response.call_id();
-                self.bye(record, &call_id);
+                self.bye(call, &call_id);
             }
-        } else if record.view.phase == Phase::Up {
-            record.direction = record.direction_before;
+        } else if call.view.phase == Phase::Up {
+            call.direction = call.previous_direction;
         } else {
-            record.end(Some(status), true);
+            call.end(Some(status), true);
         }
     }
 
-    fn acknowledge(&self, record: &Record, invite: &Message, response: &Message, status: u16) {
+    fn send_ack(&self, call: &CallState, invite: &Message, response: &Message, status: u16) {
         if status < 300 && self.withholds_acks.load(Ordering::Relaxed) {
             return;
         }
-        let number = invite.cseq().map_or(1, |(number, _)| number);
+        let cseq = invite.cseq().map_or(1, |(cseq, _)| cseq);
         // The ACK for a 2xx is a separate transaction and goes to the Contact (§13.2.2.4). For other responses it
         // belongs to the INVITE transaction (§17.1.1.3).
         let (uri, via, to) = if status < 300 {
-            let target = response.header("Contact").map_or(record.target.clone(), uri_of);
-            let to = address_of(&target).unwrap_or(record.server);
+            let target = response.header("Contact").map_or(call.target.clone(), uri_of);
+            let to = address_of(&target).unwrap_or(call.server);
             (target, self.via(), to)
         } else {
-            let uri = invite.start.split(' ').nth(1).unwrap_or_default().to_owned();
-            (uri, invite.header("Via").unwrap_or_default().to_owned(), record.server)
+            let uri = invite.start_line.split(' ').nth(1).unwrap_or_default().to_owned();
+            (uri, invite.header("Via").unwrap_or_default().to_owned(), call.server)
         };
         let ack = Message::new(format!("ACK {uri} SIP/2.0"))
             .with("Via", via)
             .with("Max-Forwards", "70")
-            .with("From", record.own.clone())
+            .with("From", call.local_party.clone())
             .with("To", response.header("To").unwrap_or_default())
             .with("Call-ID", response.call_id())
-            .with("CSeq", format!("{number} ACK"));
+            .with("CSeq", format!("{cseq} ACK"));
         let ack = if status < 300 && invite.body.is_empty() {
             // Our answer to the offer in the 200 (RFC 3261 §13.2.1).
-            let audio = &record.audio;
-            ack.with_sdp(audio.description(record.direction, record.sdp_version))
+            let audio = &call.audio;
+            ack.with_sdp(audio.local_sdp(call.direction, call.sdp_version))
         } else {
             ack
         };
@@ -633,72 +633,72 @@ impl Core {
                 if matches!(policy, Policy::Silent) {
                     return;
                 }
-                let mut record = self.incoming(request, from);
-                if self.needs_g722.load(Ordering::Relaxed) && !request.body.contains("G722/") {
-                    return self.respond_invite(&mut record, 488);
+                let mut call = self.incoming(request, from);
+                if self.requires_g722.load(Ordering::Relaxed) && !request.body.contains("G722/") {
+                    return self.respond_invite(&mut call, 488);
                 }
-                let talks = |other: &Record| other.view.phase == Phase::Up;
+                let is_connected = |other: &CallState| other.view.phase == Phase::Up;
                 match policy {
-                    Policy::Refuse(status) => self.respond_invite(&mut record, status),
-                    Policy::Moved(to) => self.redirect(&mut record, to),
-                    Policy::OneLine if state.calls.values().any(talks) => {
-                        self.respond_invite(&mut record, 486);
+                    Policy::Reject(status) => self.respond_invite(&mut call, status),
+                    Policy::Redirect(to) => self.redirect(&mut call, to),
+                    Policy::SingleLine if state.calls.values().any(is_connected) => {
+                        self.respond_invite(&mut call, 486);
                     }
                     Policy::EarlyMedia => {
-                        self.respond_invite(&mut record, 180);
-                        self.respond_invite(&mut record, 183);
+                        self.respond_invite(&mut call, 180);
+                        self.respond_invite(&mut call, 183);
                     }
-                    _ => self.respond_invite(&mut record, 180),
+                    _ => self.respond_invite(&mut call, 180),
                 }
-                if let Policy::Answer { after, talk } = policy {
-                    record.answer_at = Some(Instant::now() + after);
-                    record.talk = talk;
+                if let Policy::Answer { after, talk_time } = policy {
+                    call.answer_at = Some(Instant::now() + after);
+                    call.talk_time = talk_time;
                 }
                 state.order.push(call_id.clone());
-                state.calls.insert(call_id, record);
+                state.calls.insert(call_id, call);
             }
             "INVITE" if known => {
-                let State { calls, changes, changes_seen, .. } = &mut *state;
-                if matches!(changes, Changes::Unheard) {
+                let State { calls, reinvite_policy, reinvite_count, .. } = &mut *state;
+                if matches!(reinvite_policy, ReinvitePolicy::Ignore) {
                     return;
                 }
-                let record = calls.get_mut(&call_id).expect("known");
-                self.handle_reinvite(record, request, from, (changes, changes_seen));
+                let call = calls.get_mut(&call_id).expect("known");
+                self.handle_reinvite(call, request, from, (reinvite_policy, reinvite_count));
             }
             "ACK" => {
-                if let Some(record) = state.calls.get_mut(&call_id) {
-                    record.repeat = None;
+                if let Some(call) = state.calls.get_mut(&call_id) {
+                    call.retransmit = None;
                 }
             }
             "BYE" if known => {
                 self.send(&response_to(request, 200).bytes(), from);
-                let record = state.calls.get_mut(&call_id).expect("known");
-                (record.repeat, record.farewell) = (None, None);
-                if request.branch().is_some_and(|branch| record.byes.insert(branch)) {
-                    record.view.byes_from.push((Instant::now(), from));
+                let call = state.calls.get_mut(&call_id).expect("known");
+                (call.retransmit, call.bye_retransmit) = (None, None);
+                if request.branch().is_some_and(|branch| call.byes.insert(branch)) {
+                    call.view.byes_from.push((Instant::now(), from));
                 }
-                record.view.byes = record.byes.len();
-                record.end(None, true);
+                call.view.byes = call.byes.len();
+                call.end(None, true);
             }
             "CANCEL" if known => {
-                let record = state.calls.get_mut(&call_id).expect("known");
-                let invite = record.request.as_ref();
+                let call = state.calls.get_mut(&call_id).expect("known");
+                let invite = call.request.as_ref();
                 if !invite.is_some_and(|invite| same_transaction(invite, request)) {
                     self.send(&response_to(request, 481).bytes(), from);
                     return;
                 }
                 self.send(&response_to(request, 200).bytes(), from);
-                if record.view.phase == Phase::Ringing && matches!(policy, Policy::Cross) {
-                    self.respond_invite(record, 200);
-                } else if record.view.phase == Phase::Ringing {
-                    self.respond_invite(record, 487);
-                    record.view.ended_by_peer = true;
+                if call.view.phase == Phase::Ringing && matches!(policy, Policy::RaceCancel) {
+                    self.respond_invite(call, 200);
+                } else if call.view.phase == Phase::Ringing {
+                    self.respond_invite(call, 487);
+                    call.view.ended_by_peer = true;
                 }
             }
             "NOTIFY" | "UPDATE" if known => {
                 self.send(&response_to(request, 200).bytes(), from);
-                let record = state.calls.get_mut(&call_id).expect("known");
-                record.take_in(request);
+                let call = state.calls.get_mut(&call_id).expect("known");
+                call.handle_notification(request);
             }
             "INVITE" | "BYE" | "CANCEL" => {
                 self.send(&response_to(request, 481).bytes(), from);
@@ -706,89 +706,89 @@ impl Core {
             "OPTIONS" if matches!(policy, Policy::Silent) => {}
             "OPTIONS" => {
                 self.send(&response_to(request, 200).bytes(), from);
-                state.options_seen += 1;
+                state.options_count += 1;
             }
             _ => self.send(&response_to(request, 200).bytes(), from),
         }
     }
 
-    fn incoming(&self, request: &Message, from: SocketAddr) -> Record {
+    fn incoming(&self, request: &Message, from: SocketAddr) -> CallState {
         let audio = self.audio_at(self.local.ip());
-        let mut record = Record::new(audio, from, request.user("From"), true);
+        let mut call = CallState::new(audio, from, request.user("From"), true);
         let to = request.header("To").unwrap_or_default();
-        record.own = format!("{to};tag={}", self.unique());
-        record.other = request.header("From").unwrap_or_default().to_owned();
-        record.target = request.header("Contact").map(uri_of).unwrap_or_default();
-        record.request = Some(request.clone());
-        record.peer_message = request.clone();
-        record.hear(request);
-        record
+        call.local_party = format!("{to};tag={}", self.unique_id());
+        call.remote_party = request.header("From").unwrap_or_default().to_owned();
+        call.target = request.header("Contact").map(uri_of).unwrap_or_default();
+        call.request = Some(request.clone());
+        call.peer_message = request.clone();
+        call.apply_sdp(request);
+        call
     }
 
     fn handle_reinvite(
         &self,
-        record: &mut Record,
+        call: &mut CallState,
         request: &Message,
         from: SocketAddr,
-        (changes, seen): (&mut Changes, &mut usize),
+        (policy, count): (&mut ReinvitePolicy, &mut usize),
     ) {
-        let last = record.request.as_ref().and_then(Message::cseq);
+        let last = call.request.as_ref().and_then(Message::cseq);
         if last.is_some() && last == request.cseq() {
-            if let Some(bytes) = &record.response {
+            if let Some(bytes) = &call.response {
                 self.send(bytes, from);
             }
             return;
         }
-        if record.view.phase != Phase::Up {
+        if call.view.phase != Phase::Up {
             self.send(&response_to(request, 481).bytes(), from);
             return;
         }
-        *seen += 1;
-        if record.change_at.is_some() {
+        *count += 1;
+        if call.accept_reinvite_at.is_some() {
             let response = response_to(request, 500).with("Retry-After", "1");
             return self.send(&response.bytes(), from);
         }
-        record.request = Some(request.clone());
-        record.server = from;
-        record.response = None;
-        match changes {
-            Changes::Refused(status, left @ 1..) => {
-                *left -= 1;
+        call.request = Some(request.clone());
+        call.server = from;
+        call.response = None;
+        match policy {
+            ReinvitePolicy::Reject(status, remaining @ 1..) => {
+                *remaining -= 1;
                 let response = response_to(request, *status).bytes();
                 self.send(&response, from);
-                record.response = Some(response);
+                call.response = Some(response);
             }
-            Changes::Slow(after) => {
+            ReinvitePolicy::Delay(after) => {
                 let trying = response_to(request, 100).bytes();
                 self.send(&trying, from);
-                record.response = Some(trying);
-                record.change_at = Some(Instant::now() + *after);
+                call.response = Some(trying);
+                call.accept_reinvite_at = Some(Instant::now() + *after);
             }
-            _ => self.take_change(record),
+            _ => self.accept_reinvite(call),
         }
     }
 
     /// Accepts the last re-INVITE.
-    fn take_change(&self, record: &mut Record) {
-        let Some(request) = record.request.clone() else {
+    fn accept_reinvite(&self, call: &mut CallState) {
+        let Some(request) = call.request.clone() else {
             return;
         };
         if let Some(contact) = request.header("Contact") {
-            record.target = uri_of(contact);
+            call.target = uri_of(contact);
         }
-        record.hear(&request);
-        record.direction = match record.view.peer_direction {
+        call.apply_sdp(&request);
+        call.direction = match call.view.peer_direction {
             "sendonly" => "recvonly",
             // Mirror the direction of the offer.
             "recvonly" => "sendonly",
             "inactive" => "inactive",
             _ => "sendrecv",
         };
-        record.sdp_version += 1;
-        self.respond_invite(record, 200);
+        call.sdp_version += 1;
+        self.respond_invite(call, 200);
     }
 
-    pub fn view(&self, call_id: &str) -> View {
+    pub fn view(&self, call_id: &str) -> CallView {
         self.lock().calls.get(call_id).expect("known Call-ID").view.clone()
     }
 

@@ -7,22 +7,22 @@ use std::time::{Duration, Instant};
 use super::link::lock;
 use super::message::{Message, response_to, uri_of};
 use super::{Login, Phone};
-use crate::poll::{DEADLINE, within_time};
+use crate::poll::{DEADLINE, poll_until};
 
 /// The state shown by a BLF key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Light {
+pub enum BlfState {
     /// The extension is idle.
-    Free,
+    Idle,
     /// The extension is ringing.
-    Rings,
+    Ringing,
     /// The extension is in a call.
-    Talks,
+    Busy,
 }
 
 /// A received NOTIFY.
 #[derive(Clone, Debug)]
-pub struct Report {
+pub struct Notification {
     /// When it arrived.
     pub at: Instant,
     /// The NOTIFY.
@@ -30,7 +30,7 @@ pub struct Report {
 }
 
 /// A phone with one BLF key.
-pub struct Lamp {
+pub struct BlfPhone {
     phone: Phone,
     server: SocketAddr,
     /// The next SUBSCRIBE.
@@ -39,21 +39,21 @@ pub struct Lamp {
 }
 
 struct Inbox {
-    reports: Vec<Report>,
+    notifications: Vec<Notification>,
     status: u16,
 }
 
-impl Lamp {
+impl BlfPhone {
     /// A phone at `address` that subscribes through `server`.
     pub fn new(address: IpAddr, login: Login, server: SocketAddr) -> Self {
         let phone = Phone::with_login(address, &login.name.clone(), login);
-        let inbox = Arc::new(Mutex::new(Inbox { reports: Vec::new(), status: 200 }));
-        let own = Arc::clone(&inbox);
+        let inbox = Arc::new(Mutex::new(Inbox { notifications: Vec::new(), status: 200 }));
+        let shared = Arc::clone(&inbox);
         phone.set_script(move |notify| {
-            let mut inbox = lock(&own);
-            let is_same = |known: &Report| known.message.branch() == notify.branch();
-            if !inbox.reports.iter().any(is_same) {
-                inbox.reports.push(Report { at: Instant::now(), message: notify.clone() });
+            let mut inbox = lock(&shared);
+            let is_retransmission = |known: &Notification| known.message.branch() == notify.branch();
+            if !inbox.notifications.iter().any(is_retransmission) {
+                inbox.notifications.push(Notification { at: Instant::now(), message: notify.clone() });
             }
             Some(response_to(notify, inbox.status))
         });
@@ -72,19 +72,19 @@ impl Lamp {
         let core = &self.phone.core;
         let request = self.request.clone().overriding(&[("Via", &core.via()), ("Expires", &expires_s.to_string())]);
         let response = core.transact(request, self.server, DEADLINE).expect("a response to SUBSCRIBE");
-        let (number, _) = response.cseq().expect("a response has a CSeq");
-        let mut next = self.request.clone().overriding(&[("CSeq", &format!("{} SUBSCRIBE", number + 1))]);
+        let (cseq, _) = response.cseq().expect("a response has a CSeq");
+        let mut next = self.request.clone().overriding(&[("CSeq", &format!("{} SUBSCRIBE", cseq + 1))]);
         if response.status() == Some(200) {
             let header = |name| response.header(name).unwrap_or_default();
             next = next.overriding(&[("To", header("To"))]);
-            next.start = format!("SUBSCRIBE {} SIP/2.0", uri_of(header("Contact")));
+            next.start_line = format!("SUBSCRIBE {} SIP/2.0", uri_of(header("Contact")));
         }
         self.request = next;
         response
     }
 
     /// Sets the status with which it responds to NOTIFYs.
-    pub fn answer_with(&self, status: u16) {
+    pub fn respond_with(&self, status: u16) {
         lock(&self.inbox).status = status;
     }
 
@@ -92,40 +92,40 @@ impl Lamp {
     ///
     /// # Panics
     /// If they are out of order within a dialog.
-    pub fn reports(&self) -> Vec<Report> {
-        let reports = lock(&self.inbox).reports.clone();
-        let numbers = |of: &Message| (of.cseq().map(|(number, _)| number), version(of));
-        for [Report { message: last, .. }, Report { message, .. }] in reports.array_windows() {
-            assert_eq!(message.method(), Some("NOTIFY"), "{}", message.start);
+    pub fn notifications(&self) -> Vec<Notification> {
+        let notifications = lock(&self.inbox).notifications.clone();
+        let order_key = |notify: &Message| (notify.cseq().map(|(cseq, _)| cseq), version(notify));
+        for [Notification { message: last, .. }, Notification { message, .. }] in notifications.array_windows() {
+            assert_eq!(message.method(), Some("NOTIFY"), "{}", message.start_line);
             let is_same_dialog = last.tag("From") == message.tag("From");
-            assert!(!is_same_dialog || numbers(message) > numbers(last), "{message:?} after {last:?}");
+            assert!(!is_same_dialog || order_key(message) > order_key(last), "{message:?} after {last:?}");
         }
-        reports
+        notifications
     }
 
     /// Waits for a NOTIFY that satisfies `predicate`, skipping the first `skip`.
-    pub fn wait(&self, from: usize, within: Duration, fits: impl Fn(&Message) -> bool) -> Option<Report> {
-        within_time(within, || self.reports().into_iter().skip(from).find(|report| fits(&report.message)))
+    pub fn wait(&self, skip: usize, timeout: Duration, predicate: impl Fn(&Message) -> bool) -> Option<Notification> {
+        poll_until(timeout, || self.notifications().into_iter().skip(skip).find(|notification| predicate(&notification.message)))
     }
 
     /// Waits until the latest NOTIFY has this state, and returns it.
-    pub fn shows(&self, wanted: Light, within: Duration) -> Option<Report> {
-        within_time(within, || self.reports().pop().filter(|last| light(&last.message) == wanted))
+    pub fn wait_for_state(&self, expected: BlfState, timeout: Duration) -> Option<Notification> {
+        poll_until(timeout, || self.notifications().pop().filter(|last| blf_state(&last.message) == expected))
     }
 }
 
 /// The BLF state in a NOTIFY's body.
-pub fn light(report: &Message) -> Light {
-    match &report.body {
-        body if body.contains("<state>confirmed</state>") => Light::Talks,
-        body if body.contains("<state>early</state>") => Light::Rings,
-        _ => Light::Free,
+pub fn blf_state(notify: &Message) -> BlfState {
+    match &notify.body {
+        body if body.contains("<state>confirmed</state>") => BlfState::Busy,
+        body if body.contains("<state>early</state>") => BlfState::Ringing,
+        _ => BlfState::Idle,
     }
 }
 
 /// The version of a NOTIFY's dialog-info document.
-fn version(report: &Message) -> Option<u32> {
-    let (_, rest) = report.body.split_once("<dialog-info ")?;
+fn version(notify: &Message) -> Option<u32> {
+    let (_, rest) = notify.body.split_once("<dialog-info ")?;
     attribute(rest, "version")?.parse().ok()
 }
 

@@ -75,11 +75,11 @@ impl Connection {
     }
 
     fn take_message(&mut self) -> Option<Message> {
-        let end = self.buffer.windows(4).position(|four| four == b"\r\n\r\n")? + 4;
+        let end = self.buffer.windows(4).position(|window| window == b"\r\n\r\n")? + 4;
         let head = Message::parse(&self.buffer[..end])?;
-        let body: usize = head.header("Content-Length")?.parse().ok()?;
-        let message = Message::parse(self.buffer.get(..end + body)?)?;
-        self.buffer.drain(..end + body);
+        let body_len: usize = head.header("Content-Length")?.parse().ok()?;
+        let message = Message::parse(self.buffer.get(..end + body_len)?)?;
+        self.buffer.drain(..end + body_len);
         Some(message)
     }
 }

@@ -11,7 +11,7 @@ use crate::rtp::EVENT_TYPE;
 #[derive(Clone, Debug, Default)]
 pub struct Message {
     /// The request or status line.
-    pub start: String,
+    pub start_line: String,
     /// Header names (long forms) and values, in order.
     pub headers: Vec<(String, String)>,
     /// The body.
@@ -24,7 +24,7 @@ impl Message {
         let text = std::str::from_utf8(bytes).ok()?;
         let (head, body) = text.split_once("\r\n\r\n")?;
         let mut lines = head.split("\r\n");
-        let start = lines.next().filter(|line| line.contains("SIP/2.0"))?.to_owned();
+        let start_line = lines.next().filter(|line| line.contains("SIP/2.0"))?.to_owned();
         let mut headers: Vec<(String, String)> = Vec::new();
         for line in lines {
             if line.starts_with([' ', '\t']) {
@@ -36,12 +36,12 @@ impl Message {
             let (name, value) = line.split_once(':')?;
             headers.push((long_name(name.trim()).to_owned(), value.trim().to_owned()));
         }
-        Some(Self { start, headers, body: body.to_owned() })
+        Some(Self { start_line, headers, body: body.to_owned() })
     }
 
     /// A message that has only a start line.
-    pub fn new(start: String) -> Self {
-        Self { start, ..Self::default() }
+    pub fn new(start_line: String) -> Self {
+        Self { start_line, ..Self::default() }
     }
 
     /// Adds a header.
@@ -53,7 +53,7 @@ impl Message {
     /// Adds these headers, replacing any with the same names.
     #[must_use]
     pub fn overriding(mut self, headers: &[(&str, &str)]) -> Self {
-        self.headers.retain(|(name, _)| headers.iter().all(|(given, _)| given != name));
+        self.headers.retain(|(name, _)| headers.iter().all(|(key, _)| key != name));
         headers.iter().fold(self, |message, (name, value)| message.with(name, *value))
     }
 
@@ -68,23 +68,23 @@ impl Message {
 
     /// The first value of a header.
     pub fn header(&self, name: &str) -> Option<&str> {
-        let mut fitting = self.headers.iter().filter(|(own, _)| own.eq_ignore_ascii_case(name));
-        fitting.next().map(|(_, value)| value.as_str())
+        let mut matching = self.headers.iter().filter(|(key, _)| key.eq_ignore_ascii_case(name));
+        matching.next().map(|(_, value)| value.as_str())
     }
 
     /// All values of a header.
     pub fn all<'a>(&'a self, name: &'a str) -> impl Iterator<Item = &'a str> {
-        self.headers.iter().filter(move |(own, _)| own.eq_ignore_ascii_case(name)).map(|(_, value)| value.as_str())
+        self.headers.iter().filter(move |(key, _)| key.eq_ignore_ascii_case(name)).map(|(_, value)| value.as_str())
     }
 
     /// The status of a response.
     pub fn status(&self) -> Option<u16> {
-        self.start.strip_prefix("SIP/2.0 ")?.get(..3)?.parse().ok()
+        self.start_line.strip_prefix("SIP/2.0 ")?.get(..3)?.parse().ok()
     }
 
     /// The method of a request.
     pub fn method(&self) -> Option<&str> {
-        self.status().is_none().then(|| self.start.split(' ').next())?
+        self.status().is_none().then(|| self.start_line.split(' ').next())?
     }
 
     /// The number and method of CSeq.
@@ -118,7 +118,7 @@ impl Message {
 
     /// The bytes to send.
     pub fn bytes(&self) -> Vec<u8> {
-        let mut text = format!("{}\r\n", self.start);
+        let mut text = format!("{}\r\n", self.start_line);
         for (name, value) in &self.headers {
             text.push_str(&format!("{name}: {value}\r\n"));
         }
@@ -151,8 +151,8 @@ pub fn uri_of(value: &str) -> String {
 /// A `;name=value` parameter.
 pub fn parameter(value: &str, name: &str) -> Option<String> {
     value.split(';').skip(1).find_map(|part| {
-        let (own, text) = part.split_once('=')?;
-        own.trim().eq_ignore_ascii_case(name).then(|| text.trim().to_owned())
+        let (key, text) = part.split_once('=')?;
+        key.trim().eq_ignore_ascii_case(name).then(|| text.trim().to_owned())
     })
 }
 
@@ -170,7 +170,7 @@ fn family(ip: IpAddr) -> &'static str {
 }
 
 /// The SDP connection address; `None` if it does not match its declared address type.
-fn host_in(sdp: &str) -> Option<IpAddr> {
+fn connection_address(sdp: &str) -> Option<IpAddr> {
     let mut lines = sdp.lines();
     let line = lines.find_map(|line| line.strip_prefix("c=IN "))?;
     let (kind, address) = line.split_once(' ')?;
@@ -179,7 +179,7 @@ fn host_in(sdp: &str) -> Option<IpAddr> {
 }
 
 /// A phone's SDP: G.711 and telephone events.
-pub fn description(ip: IpAddr, port: u16, direction: &str, version: u32) -> String {
+pub fn audio_sdp(ip: IpAddr, port: u16, direction: &str, version: u32) -> String {
     let kind = family(ip);
     format!(
         "v=0\r\no=- {port} {version} IN {kind} {ip}\r\ns=-\r\nc=IN {kind} {ip}\r\nt=0 0\r\n\
@@ -190,8 +190,8 @@ pub fn description(ip: IpAddr, port: u16, direction: &str, version: u32) -> Stri
 }
 
 /// A phone's SDP for T.38 fax.
-pub fn fax_description(own: SocketAddr, version: u32) -> String {
-    let (ip, port) = (own.ip(), own.port());
+pub fn fax_sdp(local: SocketAddr, version: u32) -> String {
+    let (ip, port) = (local.ip(), local.port());
     let kind = family(ip);
     format!(
         "v=0\r\no=- {port} {version} IN {kind} {ip}\r\ns=-\r\nc=IN {kind} {ip}\r\nt=0 0\r\n\
@@ -202,17 +202,17 @@ pub fn fax_description(own: SocketAddr, version: u32) -> String {
 }
 
 /// The address of an SDP's T.38 stream.
-pub fn fax_of(sdp: &str) -> Option<SocketAddr> {
+pub fn fax_address(sdp: &str) -> Option<SocketAddr> {
     let line = |prefix: &str| sdp.lines().find_map(|line| line.strip_prefix(prefix));
-    let address = host_in(sdp)?;
+    let address = connection_address(sdp)?;
     let port = line("m=image ")?.split(' ').next()?.parse().ok()?;
     Some(SocketAddr::new(address, port))
 }
 
 /// The address and direction of an SDP's audio stream.
-pub fn audio_of(sdp: &str) -> Option<(SocketAddr, &'static str)> {
+pub fn audio_stream(sdp: &str) -> Option<(SocketAddr, &'static str)> {
     let line = |prefix: &str| sdp.lines().find_map(|line| line.strip_prefix(prefix));
-    let address = host_in(sdp)?;
+    let address = connection_address(sdp)?;
     let port = line("m=audio ")?.split(' ').next()?.parse().ok()?;
     let direction = ["sendonly", "recvonly", "inactive"]
         .into_iter()
@@ -271,19 +271,19 @@ impl Login {
 /// with `qop=auth`, RFC 8760).
 pub fn authorization(
     challenge: &str,
-    known: &[Algorithm],
+    supported: &[Algorithm],
     (method, uri): (&str, &str),
     (user, password): (&str, &str),
 ) -> Option<String> {
     let field = |name: &str| -> Option<String> {
         let rest = challenge.trim_start().strip_prefix("Digest ")?;
         rest.split(',').find_map(|part| {
-            let (own, value) = part.split_once('=')?;
-            (own.trim() == name).then(|| value.trim().trim_matches('"').to_owned())
+            let (key, value) = part.split_once('=')?;
+            (key.trim() == name).then(|| value.trim().trim_matches('"').to_owned())
         })
     };
-    let asked = field("algorithm").unwrap_or_else(|| "MD5".to_owned());
-    let algorithm = *known.iter().find(|one| asked.eq_ignore_ascii_case(one.name()))?;
+    let requested = field("algorithm").unwrap_or_else(|| "MD5".to_owned());
+    let algorithm = *supported.iter().find(|algorithm| requested.eq_ignore_ascii_case(algorithm.name()))?;
     let (realm, nonce) = (field("realm")?, field("nonce")?);
     let hash = |text: String| algorithm.hash(&text);
     let ha1 = hash(format!("{user}:{realm}:{password}"));
@@ -340,23 +340,23 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_message_survives_the_wire() {
+    fn message_round_trips() {
         let message = Message::new("INVITE sip:a@127.0.0.1 SIP/2.0".to_owned())
             .with("Via", "SIP/2.0/UDP 127.0.0.1:5060;branch=z9hG4bKx;rport")
             .with("From", "\"A; b\" <sip:1001@127.0.0.1;user=phone>;tag=t1")
             .with("CSeq", "7 INVITE")
             .with_sdp("v=0\r\nc=IN IP4 127.0.0.9\r\nm=audio 4000 RTP/AVP 0\r\na=sendonly\r\n".into());
-        let again = Message::parse(&message.bytes()).expect("valid SIP");
-        assert_eq!(again.branch().as_deref(), Some("z9hG4bKx"));
-        assert_eq!(again.tag("From").as_deref(), Some("t1"));
-        assert_eq!(again.user("From"), "1001");
-        assert_eq!(again.cseq(), Some((7, "INVITE")));
-        let audio = audio_of(&again.body).expect("has audio");
+        let parsed = Message::parse(&message.bytes()).expect("valid SIP");
+        assert_eq!(parsed.branch().as_deref(), Some("z9hG4bKx"));
+        assert_eq!(parsed.tag("From").as_deref(), Some("t1"));
+        assert_eq!(parsed.user("From"), "1001");
+        assert_eq!(parsed.cseq(), Some((7, "INVITE")));
+        let audio = audio_stream(&parsed.body).expect("has audio");
         assert_eq!(audio, ("127.0.0.9:4000".parse().expect("an address"), "sendonly"));
     }
 
     #[test]
-    fn addresses_in_uris() {
+    fn address_is_extracted_from_uri() {
         let address = |text: &str| address_of(text).map(|address| address.to_string());
         assert_eq!(address("sip:a@127.0.0.3;x=y").as_deref(), Some("127.0.0.3:5060"));
         assert_eq!(address("sip:127.0.0.3:5080").as_deref(), Some("127.0.0.3:5080"));
@@ -366,19 +366,19 @@ mod tests {
     }
 
     #[test]
-    fn sound_goes_to_addresses_of_both_kinds() {
+    fn sdp_supports_ipv4_and_ipv6() {
         for host in ["127.0.0.9", "::1"] {
             let host: IpAddr = host.parse().expect("an address");
-            let text = description(host, 4_000, "sendrecv", 1);
-            let named = audio_of(&text).map(|(address, _)| address);
-            assert_eq!(named, Some(SocketAddr::new(host, 4_000)));
+            let text = audio_sdp(host, 4_000, "sendrecv", 1);
+            let parsed = audio_stream(&text).map(|(address, _)| address);
+            assert_eq!(parsed, Some(SocketAddr::new(host, 4_000)));
         }
-        let wrong = "v=0\r\nc=IN IP4 ::1\r\nm=audio 4000 RTP/AVP 0\r\n";
-        assert_eq!(audio_of(wrong), None);
+        let mismatched = "v=0\r\nc=IN IP4 ::1\r\nm=audio 4000 RTP/AVP 0\r\n";
+        assert_eq!(audio_stream(mismatched), None);
     }
 
     #[test]
-    fn the_digest_example_of_rfc_2617() {
+    fn digest_matches_rfc_2617_example() {
         // The example in §3.5 has a fixed cnonce, so check the older RFC 2069 form instead.
         let value = authorization(
             "Digest realm=\"testrealm@host.com\", nonce=\"dcd98b7102dd2f0e8b11d0f600bfb0c093\"",
@@ -389,7 +389,7 @@ mod tests {
         .expect("MD5 is supported");
         assert!(value.contains("response=\"670fd8c2df070c60b045671b8b24ff02\""), "{value}");
         let other = "Digest algorithm=SHA-256, realm=\"a\", nonce=\"n\", qop=\"auth\"";
-        let answer = |known: &[Algorithm]| authorization(other, known, ("M", "u"), ("a", "b"));
+        let answer = |supported: &[Algorithm]| authorization(other, supported, ("M", "u"), ("a", "b"));
         assert_eq!(answer(&[Algorithm::Md5]), None);
         let value = answer(&[Algorithm::Md5, Algorithm::Sha256]).expect("SHA-256 is supported");
         let response = value.split("response=\"").nth(1).and_then(|rest| rest.find('"'));

@@ -9,12 +9,12 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Instant;
 
 use super::sdes::{Srtp, TAG_BYTES};
-use super::{PACKET_TIME, SAMPLES, Shared};
+use super::{PACKET_TIME, SAMPLES_PER_PACKET, Shared};
 use crate::light_talks::Encrypt;
 use crate::{g711, tone};
 
 /// Send slots per 20 ms packet time.
-const MOMENTS: u32 = 10;
+const SLOTS: u32 = 10;
 /// Each socket is drained once per this many sent packets.
 const READ_EVERY: u16 = 5;
 /// A frequency with a whole number of periods per packet.
@@ -23,12 +23,12 @@ const HEADER_BYTES: usize = 12;
 
 /// A handle to the shared RTP thread, which exits once all clones are dropped and its calls have ended.
 #[derive(Clone)]
-pub struct Light {
-    ends: Sender<End>,
+pub struct RtpPump {
+    endpoints: Sender<Endpoint>,
     pub(super) srtp: Option<Srtp>,
 }
 
-struct End {
+struct Endpoint {
     socket: UdpSocket,
     shared: Arc<Mutex<Shared>>,
     encrypt: Option<Encrypt>,
@@ -37,12 +37,12 @@ struct End {
     timestamp: u32,
 }
 
-impl Light {
+impl RtpPump {
     /// Starts the thread.
     pub fn start() -> Self {
-        let (new, added) = channel();
+        let (sender, added) = channel();
         std::thread::spawn(move || run(&added));
-        Self { ends: new, srtp: None }
+        Self { endpoints: sender, srtp: None }
     }
 
     /// As [`Self::start`], for calls that require SRTP. Every received packet is decrypted and checked.
@@ -55,8 +55,8 @@ impl Light {
         let port = socket.local_addr().expect("bound").port();
         let mut packet = vec![0x80, 0, 0, 0, 0, 0, 0, 0, 0x57, 0];
         packet.extend(port.to_be_bytes());
-        packet.extend((0..SAMPLES).map(|n| g711::encode(tone::sample(TONE_HZ, n))));
-        let end = End {
+        packet.extend((0..SAMPLES_PER_PACKET).map(|n| g711::encode(tone::sample(TONE_HZ, n))));
+        let endpoint = Endpoint {
             socket,
             shared,
             encrypt: self.srtp.map(|srtp| (srtp.sender)()),
@@ -64,29 +64,29 @@ impl Light {
             sequence: port,
             timestamp: 0,
         };
-        self.ends.send(end).expect("the pump thread is running");
+        self.endpoints.send(endpoint).expect("the pump thread is running");
     }
 }
 
-fn run(added: &Receiver<End>) {
+fn run(added: &Receiver<Endpoint>) {
     // Real phones have their own CPUs and send on time however busy the PBX is. Without permission to raise the
     // priority, a stall of this thread is measured as a gap in the PBX's audio.
     let _ = rustix::process::nice(-10);
-    let mut moments: Vec<Vec<End>> = (0..MOMENTS).map(|_| Vec::new()).collect();
+    let mut slots: Vec<Vec<Endpoint>> = (0..SLOTS).map(|_| Vec::new()).collect();
     let mut buffer = [0; 2_048];
     let mut due = Instant::now();
-    for moment in (0..moments.len()).cycle() {
-        if moments.iter().all(Vec::is_empty) {
+    for slot in (0..slots.len()).cycle() {
+        if slots.iter().all(Vec::is_empty) {
             let Ok(first) = added.recv() else { return };
-            moments[moment].push(first);
+            slots[slot].push(first);
             due = Instant::now();
         }
-        for end in added.try_iter() {
-            let fewest = moments.iter_mut().min_by_key(|ends| ends.len());
-            fewest.expect("at least one slot").push(end);
+        for endpoint in added.try_iter() {
+            let emptiest = slots.iter_mut().min_by_key(|endpoints| endpoints.len());
+            emptiest.expect("at least one slot").push(endpoint);
         }
-        moments[moment].retain_mut(|end| end.turn(&mut buffer));
-        due += PACKET_TIME / MOMENTS;
+        slots[slot].retain_mut(|endpoint| endpoint.tick(&mut buffer));
+        due += PACKET_TIME / SLOTS;
         std::thread::sleep(due.saturating_duration_since(Instant::now()));
     }
 }
@@ -101,12 +101,12 @@ fn protect<'a>(packet: &'a [u8], encrypt: &mut Option<Encrypt>, buffer: &'a mut 
     &buffer[..packet.len() + TAG_BYTES]
 }
 
-impl End {
+impl Endpoint {
     /// Sends a packet, and periodically counts received ones. False once the `Audio` is dropped.
-    fn turn(&mut self, buffer: &mut [u8]) -> bool {
+    fn tick(&mut self, buffer: &mut [u8]) -> bool {
         let mut state = self.shared.lock().unwrap_or_else(PoisonError::into_inner);
         self.sequence = self.sequence.wrapping_add(1);
-        self.timestamp = self.timestamp.wrapping_add(SAMPLES as u32);
+        self.timestamp = self.timestamp.wrapping_add(SAMPLES_PER_PACKET as u32);
         self.packet[2..4].copy_from_slice(&self.sequence.to_be_bytes());
         self.packet[4..8].copy_from_slice(&self.timestamp.to_be_bytes());
         if let Some(remote) = state.remote.filter(|_| state.sending && !state.muted)

@@ -38,7 +38,7 @@ impl Session {
         self.peer_sdp = Some(sdp.to_owned());
     }
 
-    pub(super) fn describe(&self, plain_sdp: String) -> String {
+    pub(super) fn local_sdp(&self, plain_sdp: String) -> String {
         with_crypto(plain_sdp, self.srtp.key, self.peer_sdp.as_deref())
     }
 

@@ -12,8 +12,8 @@ use crate::browser::Browser;
 use crate::cluster::MUSIC_HZ;
 use crate::phone::{Call, Phone};
 use crate::poll::{DEADLINE, eventually};
-use crate::rtp::Light;
-use crate::talks::Talks;
+use crate::rtp::RtpPump;
+use crate::talks::ConcurrentCalls;
 use crate::tone;
 
 const PHONES: IpAddr = IpAddr::V4(Ipv4Addr::new(10, 75, 9, 1));
@@ -27,7 +27,7 @@ const TLS_CALLS: [(&str, u8, u8); 3] = [("1031", NORTH, NORTH), ("1032", SOUTH, 
 const IDLE_EXTENSION: &str = "1034";
 
 pub(super) struct Traffic {
-    outbound: Talks,
+    outbound: ConcurrentCalls,
     carrier: Phone,
     tls: Vec<(Call, Baresip)>,
     idle: Baresip,
@@ -45,19 +45,19 @@ impl Traffic {
         answer(&mut desktop);
         let queued = [NORTH, SOUTH, NORTH, SOUTH].map(|building| {
             let call = dial(sites, &carrier, building, QUEUE);
-            assert_hears(&call, MUSIC_HZ);
+            assert_tone(&call, MUSIC_HZ);
             call
         });
-        let light = Light::start();
-        let callers = ["1002", "1003"].map(|user| Phone::new(PHONES, user, &secret(user), PHONE_HZ).served_by(&light));
-        let gateway = sites.on("sbc", || Phone::at((SBC, 5060).into(), "gateway", "", CALLER_HZ).served_by(&light));
+        let pump = RtpPump::start();
+        let callers = ["1002", "1003"].map(|user| Phone::new(PHONES, user, &secret(user), PHONE_HZ).with_rtp_pump(&pump));
+        let gateway = sites.on("sbc", || Phone::at((SBC, 5060).into(), "gateway", "", CALLER_HZ).with_rtp_pump(&pump));
         let servers = [NORTH, SOUTH].map(office_address);
-        let outbound = Talks::begin_over(&servers, callers.into(), gateway, 9_555_000, outbound_calls);
+        let outbound = ConcurrentCalls::establish_across(&servers, callers.into(), gateway, 9_555_000, outbound_calls);
         let idle = tls_phone(IDLE_EXTENSION, NORTH);
         let tls = TLS_CALLS.map(|(extension, registrar, building)| {
             let phone = tls_phone(extension, registrar);
             let call = dial(sites, &carrier, building, &format!("5{extension}"));
-            assert_hears(&call, PHONE_HZ);
+            assert_tone(&call, PHONE_HZ);
             (call, phone)
         });
         let positions = positions(sites);
@@ -81,7 +81,7 @@ impl Traffic {
         }
         assert_agent_audio(&self.agent_call, &mut self.desktop);
         for call in &self.queued {
-            assert_hears(call, MUSIC_HZ);
+            assert_tone(call, MUSIC_HZ);
         }
         assert_eq!(positions(sites), self.positions);
     }
@@ -90,7 +90,7 @@ impl Traffic {
     pub(super) fn call_idle_phone(&mut self, sites: &TwoSites) {
         let call = dial(sites, &self.carrier, NORTH, &format!("5{IDLE_EXTENSION}"));
         assert!(call.answered(DEADLINE), "{:?}", call.view());
-        eprintln!("a call during the outage was answered after {:?}", call.view().began.elapsed());
+        eprintln!("a call during the outage was answered after {:?}", call.view().started.elapsed());
         assert_two_way_audio(&call, &self.idle);
         call.hang_up();
         assert!(self.idle.wait_for("CALL_CLOSED", DEADLINE));
@@ -102,15 +102,15 @@ impl Traffic {
             call.hang_up();
             assert!(phone.wait_for("CALL_CLOSED", DEADLINE), "the TLS phone gets the BYE");
         }
-        self.outbound.end();
+        self.outbound.hang_up_all();
         self.agent_call.hang_up();
         for call in &self.queued {
             answer(&mut self.desktop);
-            eventually(DEADLINE, "the next caller's music stops", || (!call.audio().hears(MUSIC_HZ)).then_some(()));
+            eventually(DEADLINE, "the next caller's music stops", || (!call.audio().detects_tone(MUSIC_HZ)).then_some(()));
             assert_agent_audio(call, &mut self.desktop);
             call.hang_up();
         }
-        let (api, calls) = (sites.api(), self.outbound.calls + self.carrier.calls().len());
+        let (api, calls) = (sites.api(), self.outbound.count + self.carrier.calls().len());
         let cdrs = eventually(DEADLINE, "every call has a CDR", || api.cdrs().filter(|cdrs| cdrs.len() >= calls));
         assert_eq!(cdrs.len(), calls);
         for id in self.positions.keys() {
@@ -121,8 +121,8 @@ impl Traffic {
                 Some(api.get(&path).ok()?.json).filter(|recording| recording["copies"] == 2)
             });
             // A power cut loses the audio that was not yet replicated.
-            let with_losses = recording["length_ms"].as_u64().map(|ms| ms + 3_000);
-            assert!(with_losses >= cdr["talk_ms"].as_u64(), "{recording}\n{cdr}");
+            let padded_length_ms = recording["length_ms"].as_u64().map(|ms| ms + 3_000);
+            assert!(padded_length_ms >= cdr["talk_ms"].as_u64(), "{recording}\n{cdr}");
         }
     }
 }
@@ -146,9 +146,9 @@ fn tls_phone(extension: &str, building: u8) -> Baresip {
         password: &secret(extension),
         transport: "tls",
         tone_hz: PHONE_HZ,
-        answers: true,
+        auto_answer: true,
     });
-    assert!(phone.registers(DEADLINE));
+    assert!(phone.wait_registered(DEADLINE));
     phone
 }
 
@@ -158,44 +158,44 @@ fn sign_in(sites: &TwoSites, chromium: &Path) -> Browser {
     assert_eq!(code, 0, "{error}");
     let mut desktop = Browser::start(chromium, (1024, 700));
     desktop.open(&format!("{}/agent#token={}", sites.cluster.api(NORTH).base(), token.trim()));
-    desktop.shows(DEADLINE, "Signed out");
+    desktop.wait_for_text(DEADLINE, "Signed out");
     desktop.disable_audio_processing();
     desktop.click("#phone-on");
-    desktop.shows_in(DEADLINE, "#phone-state", "ready");
+    desktop.wait_for_text_in(DEADLINE, "#phone-state", "ready");
     desktop.shortcut("i");
-    desktop.shows_in(DEADLINE, "#state", "Ready");
+    desktop.wait_for_text_in(DEADLINE, "#state", "Ready");
     desktop
 }
 
 fn answer(desktop: &mut Browser) {
-    desktop.shows_in(DEADLINE, "#phone-state", "ringing");
-    desktop.shows_in(DEADLINE, "#state", "Ringing");
+    desktop.wait_for_text_in(DEADLINE, "#phone-state", "ringing");
+    desktop.wait_for_text_in(DEADLINE, "#state", "Ringing");
     desktop.click("#do-answer");
-    desktop.shows_in(DEADLINE, "#state", "On call");
+    desktop.wait_for_text_in(DEADLINE, "#state", "On call");
 }
 
 #[track_caller]
-pub(super) fn assert_hears(call: &Call, hz: u32) {
-    call.audio().forget();
-    let heard = call.wait(DEADLINE, |_| call.audio().hears(hz));
-    assert!(heard.is_some(), "no {hz} Hz tone: {:?}", call.view());
+pub(super) fn assert_tone(call: &Call, hz: u32) {
+    call.audio().clear_samples();
+    let detected = call.wait(DEADLINE, |_| call.audio().detects_tone(hz));
+    assert!(detected.is_some(), "no {hz} Hz tone: {:?}", call.view());
 }
 
 #[track_caller]
 fn assert_two_way_audio(call: &Call, phone: &Baresip) {
-    let before = phone.loud_tenths();
-    assert_hears(call, PHONE_HZ);
-    eventually(DEADLINE, "the TLS phone hears the caller", || (phone.loud_tenths() >= before + 3).then_some(()));
+    let before = phone.audible_windows();
+    assert_tone(call, PHONE_HZ);
+    eventually(DEADLINE, "the TLS phone hears the caller", || (phone.audible_windows() >= before + 3).then_some(()));
 }
 
 fn assert_agent_audio(call: &Call, desktop: &mut Browser) {
-    call.audio().forget();
+    call.audio().clear_samples();
     eventually(DEADLINE, "the caller hears the agent", || {
-        let samples = call.audio().heard(Duration::from_secs(2));
-        (tone::loud_stretches(&samples, tone::RATE) > 0).then_some(())
+        let samples = call.audio().recent_samples(Duration::from_secs(2));
+        (tone::audible_windows(&samples, tone::RATE) > 0).then_some(())
     });
     eventually(DEADLINE, "the agent hears the caller", || {
-        let level = desktop.run("document.getElementById('heard')?.value");
+        let level = desktop.eval("document.getElementById('heard')?.value");
         level.as_f64().filter(|level| *level > 0.02)
     });
 }

@@ -32,7 +32,7 @@ const BANNED_IN_CORE: &[&str] =
 
 /// The only files that may name `Stage` variants: the stages, the row, their queries and the invariants. Other code
 /// goes through methods of the row or stage, so that a new stage touches few files.
-const KNOW_STAGES: &[&str] = &[
+const STAGE_VARIANT_ALLOWLIST: &[&str] = &[
     "/stages/",
     "actors/model/src/call/stage.rs",
     "actors/model/src/call.rs",
@@ -47,8 +47,8 @@ const ENGINE: &str = "actors/engine/src/machine.rs";
 
 /// Every file in the repository, outside `.git` and `target`.
 fn files() -> Vec<PathBuf> {
-    fn walk(folder: &Path, found: &mut Vec<PathBuf>) {
-        let entries = std::fs::read_dir(folder).expect("readable directory");
+    fn walk(dir: &Path, found: &mut Vec<PathBuf>) {
+        let entries = std::fs::read_dir(dir).expect("readable directory");
         for entry in entries.flatten() {
             let path = entry.path();
             let name = entry.file_name();
@@ -71,10 +71,10 @@ fn relative(path: &Path) -> String {
 }
 
 /// The relative path and content of each file that ends in one of `suffixes`.
-fn texts(endings: &[&str]) -> Vec<(String, String)> {
+fn read_files(suffixes: &[&str]) -> Vec<(String, String)> {
     files()
         .into_iter()
-        .filter(|path| endings.iter().any(|ending| relative(path).ends_with(ending)))
+        .filter(|path| suffixes.iter().any(|suffix| relative(path).ends_with(suffix)))
         .filter_map(|path| Some((relative(&path), std::fs::read_to_string(&path).ok()?)))
         .collect()
 }
@@ -95,10 +95,10 @@ fn crates_depend_downward_only() {
         TIERS.iter().position(|tier| tier.contains(&short)).unwrap_or_else(|| panic!("{name} is in no tier"))
     };
     for package in &metadata.packages {
-        let own = package.dependencies.iter().filter(|dependency| {
+        let internal = package.dependencies.iter().filter(|dependency| {
             dependency.path.is_some() && dependency.kind == cargo_metadata::DependencyKind::Normal
         });
-        for dependency in own {
+        for dependency in internal {
             assert!(
                 tier(&dependency.name) < tier(&package.name),
                 "{} must not depend on {}",
@@ -110,93 +110,93 @@ fn crates_depend_downward_only() {
 }
 
 #[test]
-fn deciding_code_has_no_clock_randomness_or_hash_order() {
-    let mut wrong = Vec::new();
-    for (path, text) in texts(&[".rs"]) {
+fn replicated_code_avoids_clocks_randomness_and_hash_order() {
+    let mut violations = Vec::new();
+    for (path, text) in read_files(&[".rs"]) {
         let deterministic =
             ["actors/engine/src/", "actors/model/src/", "actors/state/src/", "actors/types/src/", "cluster/port/src/"];
-        if !deterministic.iter().any(|folder| path.starts_with(folder)) {
+        if !deterministic.iter().any(|dir| path.starts_with(dir)) {
             continue;
         }
         for (number, line) in text.lines().enumerate().filter(|(_, line)| !is_comment(line)) {
             if let Some(banned) = BANNED_IN_CORE.iter().find(|banned| line.contains(**banned)) {
-                wrong.push(format!("{path}:{}: {banned}", number + 1));
+                violations.push(format!("{path}:{}: {banned}", number + 1));
             }
         }
     }
-    assert!(wrong.is_empty(), "{wrong:#?}");
+    assert!(violations.is_empty(), "{violations:#?}");
 }
 
 #[test]
-fn a_stage_is_known_in_its_own_file() {
-    let mut wrong = Vec::new();
-    for (path, text) in texts(&[".rs"]) {
-        let is_program = !path.starts_with("tests/") && !path.contains("/tests/");
-        if !is_program || KNOW_STAGES.iter().any(|known| path.contains(known)) {
+fn stage_variants_are_named_only_in_allowed_files() {
+    let mut violations = Vec::new();
+    for (path, text) in read_files(&[".rs"]) {
+        let is_production = !path.starts_with("tests/") && !path.contains("/tests/");
+        if !is_production || STAGE_VARIANT_ALLOWLIST.iter().any(|allowed| path.contains(allowed)) {
             continue;
         }
         for (number, line) in text.lines().enumerate() {
-            let mut named = line.match_indices("Stage::").filter(|(at, name)| {
+            let mut variants = line.match_indices("Stage::").filter(|(at, name)| {
                 let before = line[..*at].chars().next_back();
                 let after = line[at + name.len()..].chars().next();
                 !before.is_some_and(char::is_alphanumeric) && after.is_some_and(char::is_uppercase)
             });
-            if !is_comment(line) && named.next().is_some() {
-                wrong.push(format!("{path}:{}: {}", number + 1, line.trim()));
+            if !is_comment(line) && variants.next().is_some() {
+                violations.push(format!("{path}:{}: {}", number + 1, line.trim()));
             }
         }
     }
-    assert!(wrong.is_empty(), "use the row's methods or `Stage::view`: {wrong:#?}");
+    assert!(violations.is_empty(), "use the row's methods or `Stage::view`: {violations:#?}");
 }
 
 #[test]
-fn rules_that_follow_from_changes_run_from_one_place() {
-    let sources = texts(&[".rs"]);
+fn reactive_rules_run_only_from_apply() {
+    let sources = read_files(&[".rs"]);
     let engine = sources.iter().find(|(path, _)| path == ENGINE);
     let (_, engine) = engine.expect("the engine source");
-    let executed = "let reply = self.execute(rows, command);";
-    let (_, after) = engine.split_once(executed).expect("`apply` calls `execute`");
+    let execute_call = "let reply = self.execute(rows, command);";
+    let (_, after) = engine.split_once(execute_call).expect("`apply` calls `execute`");
     let (after, _) = after.split_once("\n    }").expect("the end of `apply`");
-    let called = after.lines().filter_map(|line| {
+    let callees = after.lines().filter_map(|line| {
         let (name, _) = line.trim().strip_prefix("self.")?.split_once('(')?;
         Some(name)
     });
-    let rules: BTreeSet<&str> = called.collect();
+    let rules: BTreeSet<&str> = callees.collect();
     assert!(rules.contains("assign_calls"), "{rules:?}");
-    let mut wrong = Vec::new();
+    let mut violations = Vec::new();
     for (path, text) in &sources {
         if !path.starts_with("actors/engine/src/") || path == ENGINE {
             continue;
         }
-        let program = text.split("#[cfg(test)]").next().unwrap_or_default();
+        let production = text.split("#[cfg(test)]").next().unwrap_or_default();
         for rule in &rules {
             let calls = ["self", "engine"].map(|engine| format!("{engine}.{rule}("));
-            if calls.iter().any(|call| program.contains(call)) {
-                wrong.push(format!("{path}: {rule}"));
+            if calls.iter().any(|call| production.contains(call)) {
+                violations.push(format!("{path}: {rule}"));
             }
         }
     }
-    assert!(wrong.is_empty(), "change the rows instead: {wrong:#?}");
+    assert!(violations.is_empty(), "change the rows instead: {violations:#?}");
 }
 
 #[test]
-fn files_begin_with_their_purpose() {
-    for (path, text) in texts(&[".rs"]) {
+fn every_file_has_a_module_doc_comment() {
+    for (path, text) in read_files(&[".rs"]) {
         assert!(text.trim_start().starts_with("//!"), "{path} does not open with //!");
     }
 }
 
 #[test]
 fn only_listed_modules_bypass_the_scope() {
-    let (_, page) = texts(&["docs/internals/extending.md"]).remove(0);
+    let (_, page) = read_files(&["docs/internals/extending.md"]).remove(0);
     let table = page.lines().filter(|line| line.starts_with("| `api/"));
     let listed: BTreeSet<&str> = table.flat_map(quoted).filter(|name| name.starts_with("api/")).collect();
     let mut used = BTreeSet::new();
-    for (path, text) in texts(&[".rs"]) {
+    for (path, text) in read_files(&[".rs"]) {
         let Some(file) = path.strip_prefix("node/interfaces/http/src/") else {
             continue;
         };
-        let bypasses = words(&text).contains("Bypass") || text.contains(": State<");
+        let bypasses = identifiers(&text).contains("Bypass") || text.contains(": State<");
         if bypasses && file != "api/binding.rs" {
             let covers = |name: &&str| file == format!("{name}.rs") || name.ends_with('/') && file.starts_with(name);
             let entry = listed.iter().copied().find(covers);
@@ -207,18 +207,18 @@ fn only_listed_modules_bypass_the_scope() {
 }
 
 #[test]
-fn nothing_is_left_unfinished() {
+fn no_leftover_markers_or_debug_macros() {
     // Escaped, so that this file does not match itself.
-    let marks = ["TO\u{44}O", "FIX\u{4d}E", "db\u{67}!(", "unimplemente\u{64}!(", "tod\u{6f}!("];
-    let mut wrong = Vec::new();
-    for (path, text) in texts(&[".rs", ".sh", "Makefile", ".toml"]) {
+    let markers = ["TO\u{44}O", "FIX\u{4d}E", "db\u{67}!(", "unimplemente\u{64}!(", "tod\u{6f}!("];
+    let mut violations = Vec::new();
+    for (path, text) in read_files(&[".rs", ".sh", "Makefile", ".toml"]) {
         for (number, line) in text.lines().enumerate() {
-            if let Some(mark) = marks.iter().find(|mark| line.contains(**mark)) {
-                wrong.push(format!("{path}:{}: {mark}", number + 1));
+            if let Some(marker) = markers.iter().find(|marker| line.contains(**marker)) {
+                violations.push(format!("{path}:{}: {marker}", number + 1));
             }
         }
     }
-    assert!(wrong.is_empty(), "{wrong:#?}");
+    assert!(violations.is_empty(), "{violations:#?}");
 }
 
 /// Every `SWnnnn` in a text.
@@ -236,8 +236,8 @@ fn codes(text: &str) -> BTreeSet<String> {
 }
 
 #[test]
-fn every_error_code_has_a_page_and_every_page_a_code() {
-    let used: BTreeSet<String> = texts(&[".rs"])
+fn error_codes_and_doc_pages_match() {
+    let used: BTreeSet<String> = read_files(&[".rs"])
         .into_iter()
         .filter(|(path, _)| !path.contains("/tests/") && !path.starts_with("tests/"))
         .flat_map(|(_, text)| codes(&text))
@@ -255,28 +255,28 @@ fn every_error_code_has_a_page_and_every_page_a_code() {
 }
 
 #[test]
-fn links_in_documents_lead_somewhere() {
-    let mut wrong = Vec::new();
-    for (path, text) in texts(&[".md"]) {
-        let folder = repository().join(&path);
-        let folder = folder.parent().expect("a parent directory");
+fn relative_links_in_docs_resolve() {
+    let mut violations = Vec::new();
+    for (path, text) in read_files(&[".md"]) {
+        let dir = repository().join(&path);
+        let dir = dir.parent().expect("a parent directory");
         for (at, _) in text.match_indices("](") {
             let target = text[at + 2..].split(')').next().unwrap_or_default();
             let file = target.split(['#', ' ']).next().unwrap_or_default();
-            let elsewhere = file.is_empty() || file.contains("://") || file.starts_with("mailto:");
-            if !elsewhere && !folder.join(file).exists() {
-                wrong.push(format!("{path}: {target}"));
+            let is_skipped = file.is_empty() || file.contains("://") || file.starts_with("mailto:");
+            if !is_skipped && !dir.join(file).exists() {
+                violations.push(format!("{path}: {target}"));
             }
         }
     }
-    assert!(wrong.is_empty(), "dead links: {wrong:#?}");
+    assert!(violations.is_empty(), "dead links: {violations:#?}");
 }
 
 #[test]
-fn no_file_names_a_folder_of_one_machine() {
+fn no_file_contains_machine_specific_paths() {
     let roots = ["wor\u{6b}", "roo\u{74}", "hom\u{65}"].map(|name| format!("/{name}/"));
-    let mut wrong = Vec::new();
-    for (path, text) in texts(&[".rs", ".toml", ".md", ".sh", ".xml", "Makefile", ".ci/run"]) {
+    let mut violations = Vec::new();
+    for (path, text) in read_files(&[".rs", ".toml", ".md", ".sh", ".xml", "Makefile", ".ci/run"]) {
         for (number, line) in text.lines().enumerate() {
             let found = roots.iter().any(|root| {
                 line.match_indices(root.as_str()).any(|(at, _)| {
@@ -285,15 +285,15 @@ fn no_file_names_a_folder_of_one_machine() {
                 })
             });
             if found {
-                wrong.push(format!("{path}:{}: {}", number + 1, line.trim()));
+                violations.push(format!("{path}:{}: {}", number + 1, line.trim()));
             }
         }
     }
-    assert!(wrong.is_empty(), "{wrong:#?}");
+    assert!(violations.is_empty(), "{violations:#?}");
 }
 
 #[test]
-fn documents_name_make_targets_that_exist() {
+fn documented_make_targets_exist() {
     let makefile = std::fs::read_to_string(repository().join("Makefile")).expect("readable Makefile");
     let targets: BTreeSet<&str> =
         makefile.lines().filter_map(|line| line.strip_prefix(".PHONY:")).flat_map(str::split_whitespace).collect();
@@ -306,29 +306,29 @@ fn documents_name_make_targets_that_exist() {
     for target in ["build", "demo", "test", "package", "install", "help"] {
         assert!(targets.contains(target), "`make {target}` must exist");
     }
-    let mut wrong = Vec::new();
-    for (path, text) in texts(&[".md"]) {
+    let mut violations = Vec::new();
+    for (path, text) in read_files(&[".md"]) {
         for (at, found) in text.match_indices("`make ") {
             let rest = text[at + found.len()..].split('`').next().unwrap_or_default();
             let target = rest.split_whitespace().next().unwrap_or_default();
             if !targets.contains(target) {
-                wrong.push(format!("{path}: make {target}"));
+                violations.push(format!("{path}: make {target}"));
             }
         }
     }
-    assert!(wrong.is_empty(), "{wrong:#?}");
+    assert!(violations.is_empty(), "{violations:#?}");
 }
 
 #[test]
 fn every_ignored_test_names_the_make_target_that_runs_it() {
-    let (_, makefile) = texts(&["Makefile"]).remove(0);
+    let (_, makefile) = read_files(&["Makefile"]).remove(0);
     let parts: BTreeSet<&str> = makefile
         .lines()
         .filter_map(|line| line.strip_prefix("PARTS")?.split_once(" := "))
         .flat_map(|(_, parts)| parts.split(' '))
         .collect();
-    let mut wrong = Vec::new();
-    for (path, text) in texts(&[".rs"]) {
+    let mut violations = Vec::new();
+    for (path, text) in read_files(&[".rs"]) {
         let lines: Vec<&str> = text.lines().map(str::trim).collect();
         for pair in lines.windows(2).filter(|pair| pair[0].starts_with("#[ignore")) {
             let command = pair[0].split(['"', ';', ',']).nth(1).unwrap_or_default();
@@ -340,18 +340,18 @@ fn every_ignored_test_names_the_make_target_that_runs_it() {
                 _ => makefile.contains(&format!("--ignored-by '{command}'")),
             };
             if test.is_empty() || !is_run {
-                wrong.push(format!("{path}: {} {test}", pair[0]));
+                violations.push(format!("{path}: {} {test}", pair[0]));
             }
         }
     }
-    assert!(wrong.is_empty(), "write \"make test-long PART=NAME\" above the function: {wrong:#?}");
+    assert!(violations.is_empty(), "write \"make test-long PART=NAME\" above the function: {violations:#?}");
 }
 
 /// Real-process tests take most of the time of `make test`. Raise the cap only after making them cheaper.
 #[test]
 fn real_process_tests_stay_within_their_cap() {
     const CAP: usize = 290;
-    let suite = texts(&[".rs"])
+    let suite = read_files(&[".rs"])
         .into_iter()
         .filter(|(path, _)| path.starts_with("tests/tests/e2e/") && !path.ends_with("/tidy.rs"));
     let count: usize = suite.map(|(_, text)| text.matches("#[test]\nfn ").count()).sum();
@@ -362,7 +362,7 @@ fn real_process_tests_stay_within_their_cap() {
 }
 
 #[test]
-fn every_demonstration_is_a_test() {
+fn every_listed_demo_is_a_test() {
     let read = |name: &str| std::fs::read_to_string(repository().join(name)).expect(name);
     let list = read("tests/demonstrations");
     let lines: Vec<&str> = list.lines().filter(|line| !line.starts_with('#')).collect();
@@ -382,19 +382,19 @@ fn quoted(cell: &str) -> impl Iterator<Item = &str> {
 }
 
 /// The identifiers in source text.
-fn words(text: &str) -> BTreeSet<&str> {
+fn identifiers(text: &str) -> BTreeSet<&str> {
     text.split(|c: char| !c.is_alphanumeric() && c != '_').collect()
 }
 
 #[test]
-fn tables_name_code_that_exists() {
-    let sources: BTreeMap<String, String> = texts(&[".rs"]).into_iter().collect();
+fn doc_tables_reference_existing_code() {
+    let sources: BTreeMap<String, String> = read_files(&[".rs"]).into_iter().collect();
     let is_known = |name: &str| {
         let mut texts = sources.values();
-        texts.any(|text| text.contains(name) && words(text).contains(name))
+        texts.any(|text| text.contains(name) && identifiers(text).contains(name))
     };
-    let mut wrong = Vec::new();
-    for (path, text) in texts(&[".md"]) {
+    let mut violations = Vec::new();
+    for (path, text) in read_files(&[".md"]) {
         let mut is_glossary = false;
         for line in text.lines() {
             let cells: Vec<&str> = line.split('|').map(str::trim).collect();
@@ -406,7 +406,7 @@ fn tables_name_code_that_exists() {
                     continue;
                 }
                 let Some(source) = sources.get(file) else {
-                    wrong.push(format!("{path}: there is no {file}"));
+                    violations.push(format!("{path}: there is no {file}"));
                     continue;
                 };
                 let missing = quoted(pair[1]).filter(|name| {
@@ -414,15 +414,15 @@ fn tables_name_code_that_exists() {
                     let mut found = source.match_indices(&function);
                     !found.any(|(at, _)| source[at + function.len()..].starts_with(['(', '<']))
                 });
-                wrong.extend(missing.map(|name| format!("{path}: {file} has no {name}")));
+                violations.extend(missing.map(|name| format!("{path}: {file} has no {name}")));
             }
             if let [.., last, ""] = cells[..]
                 && is_glossary
             {
                 let missing = quoted(last).filter(|name| !is_known(name));
-                wrong.extend(missing.map(|name| format!("{path}: unknown identifier {name}")));
+                violations.extend(missing.map(|name| format!("{path}: unknown identifier {name}")));
             }
         }
     }
-    assert!(wrong.is_empty(), "{wrong:#?}");
+    assert!(violations.is_empty(), "{violations:#?}");
 }

@@ -12,58 +12,58 @@ use crate::Engine;
 
 impl Engine {
     /// Called when the caller is connected to `far_leg`. If that is a signed-in agent, the call is assigned to them.
-    pub(crate) fn assign_transferred_call(&mut self, id: CallId, far: LegId) {
-        let Some((key, queue)) = self.takes_over(id, far) else {
+    pub(crate) fn assign_transferred_call(&mut self, id: CallId, far_leg: LegId) {
+        let Some((key, queue)) = self.receiving_agent(id, far_leg) else {
             return;
         };
         let activity = self.state.agents.get(&key).map(|agent| &agent.activity);
         if !matches!(activity, Some(AgentActivity::Idle | AgentActivity::WrapUp(_)))
             || self.has_level(3) && self.has_other_campaign_call(&key, id)
         {
-            self.add_receiver(id, far);
+            self.add_receiver(id, far_leg);
             return;
         }
         let Some(call) = self.state.calls.get_mut(&id) else {
             return;
         };
         call.agent = Some(key.1.clone());
-        let talks_since = call.answered_at.unwrap_or(self.state.meta.now);
-        let Some(leg) = call.leg_mut(far) else {
+        let connected_at = call.answered_at.unwrap_or(self.state.meta.now);
+        let Some(leg) = call.leg_mut(far_leg) else {
             return;
         };
-        let before = std::mem::replace(&mut leg.role, LegRole::Agent(key.1.clone()));
-        self.vacate_leg(id, &before);
+        let previous_role = std::mem::replace(&mut leg.role, LegRole::Agent(key.1.clone()));
+        self.vacate_leg(id, &previous_role);
         self.count_agent_time(&key);
         if let Some(agent) = self.state.agents.get_mut(&key) {
             agent.activity = AgentActivity::Talking(id);
             agent.serving = queue;
             // The caller is back with the same agent, who is asked for the outcome when this conversation ends.
-            agent.workplace.last.take_if(|last| last.call == id);
+            agent.desktop.last.take_if(|last| last.call == id);
         }
         self.record_missing_outcome(&key);
         // If the agent was in the conference, the answer is already counted.
-        let receiver = self.remove_receiver(id, far, talks_since);
+        let receiver = self.remove_receiver(id, far_leg, connected_at);
         if receiver.is_none_or(|receiver| receiver.agent != key.1) {
             self.count_received(id, &key);
         }
     }
 
     /// The agent who receives the caller on this leg, and the queue that the caller came from.
-    fn takes_over(&self, id: CallId, far: LegId) -> Option<(TenantKey<AgentId>, Option<QueueName>)> {
+    fn receiving_agent(&self, id: CallId, far_leg: LegId) -> Option<(TenantKey<AgentId>, Option<QueueName>)> {
         let call = self.state.calls.get(&id)?;
-        let is_served = call.visit.is_some() || call.agent.is_some();
+        let has_queue_or_agent = call.queue_entry.is_some() || call.agent.is_some();
         // In a conference, the customer may have left while colleagues keep talking.
-        if is_served || !call.is_acd_customer(call.caller()?) {
+        if has_queue_or_agent || !call.is_acd_customer(call.caller()?) {
             return None;
         }
         let queue = call.transferred_from_queue();
-        let leg = call.leg(far).filter(|leg| leg.is_live())?;
+        let leg = call.leg(far_leg).filter(|leg| leg.is_live())?;
         if !matches!(leg.role, LegRole::Extension(_)) {
             return None;
         }
         let key = (call.tenant.clone(), self.agent_of_leg(call, leg)?);
         let spec = self.agent_spec(&key)?;
-        let is_member = self.state.agents.get(&key)?.queues(Some(spec)).any(|own| Some(own) == queue);
+        let is_member = self.state.agents.get(&key)?.queues(Some(spec)).any(|member_queue| Some(member_queue) == queue);
         (is_member || self.has_level(3)).then(|| (key, queue.cloned()))
     }
 }

@@ -1,6 +1,6 @@
 //! Agents: sign-in and sign-out, pauses, wrap-up, and the events that report their state.
 
-use strowger_model::acd::agent::{AgentActivity, AgentState, MISSED};
+use strowger_model::acd::agent::{AgentActivity, AgentState, MISSED_REASON_PREFIX};
 use strowger_model::call::{CallRow, Cause};
 use strowger_model::collections::remove_member;
 use strowger_model::command::Rejection;
@@ -22,17 +22,17 @@ impl Engine {
         let spec = site.as_ref().and_then(|site| site.agents.get(&key.1));
         let spec = spec.ok_or_else(|| Rejection::NotFound(format!("agent {}", key.1)))?;
         let station = extension.or_else(|| spec.extension.clone());
-        if let (Some(wanted), Some(site)) = (&station, &site) {
-            if !site.extensions.contains_key(wanted) {
-                return Err(Rejection::NotFound(format!("extension {wanted}")));
+        if let (Some(requested), Some(site)) = (&station, &site) {
+            if !site.extensions.contains_key(requested) {
+                return Err(Rejection::NotFound(format!("extension {requested}")));
             }
-            if let Some(other) = self.other_at(&(key.0.clone(), wanted.clone()), &key.1) {
-                return Err(Rejection::Conflict(format!("agent {other} is signed in at extension {wanted}")));
+            if let Some(other) = self.other_agent_at(&(key.0.clone(), requested.clone()), &key.1) {
+                return Err(Rejection::Conflict(format!("agent {other} is signed in at extension {requested}")));
             }
         }
         let now = self.state.meta.now;
         let by_supervisor = self.state.batch.role == Some(Role::Supervisor);
-        let seated_by_other = by_supervisor && station != spec.extension;
+        let seated_by_supervisor = by_supervisor && station != spec.extension;
         // A station's recording rule depends on who is signed in, so both the old and the new station are rechecked.
         self.recheck_station_recordings(key);
         self.leave_station(key);
@@ -54,7 +54,7 @@ impl Engine {
                 }
             }
             agent.extension = station;
-            agent.seated_by_other = seated_by_other;
+            agent.signed_in_by_supervisor = seated_by_supervisor;
             agent.answers_promptly = false;
             agent.inbox.mark_present();
         }
@@ -69,7 +69,7 @@ impl Engine {
     }
 
     /// Returns another agent signed in at this extension, if any.
-    fn other_at(&self, station: &TenantKey<Extension>, agent: &AgentId) -> Option<&AgentId> {
+    fn other_agent_at(&self, station: &TenantKey<Extension>, agent: &AgentId) -> Option<&AgentId> {
         self.state.stations.get(station).into_iter().flatten().find(|other| {
             *other != agent
                 && self.state.agents.get(&(station.0.clone(), (*other).clone())).is_some_and(|row| row.signed_in)
@@ -79,21 +79,21 @@ impl Engine {
     /// Signs an agent out and restores the configured extension, where the next sign-in by feature code is expected. A
     /// call in progress continues.
     pub(crate) fn sign_out(&mut self, key: &TenantKey<AgentId>) -> Result<(), Rejection> {
-        let home = self.agent_spec(key).and_then(|spec| spec.extension.clone());
+        let configured_extension = self.agent_spec(key).and_then(|spec| spec.extension.clone());
         self.recheck_station_recordings(key);
         self.leave_station(key);
         let agent = self.state.agents.get_mut(key);
         let agent = agent.ok_or_else(|| unknown_agent(key))?;
         // Otherwise `*11` would sign the agent in at the hot desk again without a PIN.
         let was_hot_desk = agent.hot_desk.take().is_some();
-        agent.extension = home.or_else(|| agent.extension.take().filter(|_| !was_hot_desk));
+        agent.extension = configured_extension.or_else(|| agent.extension.take().filter(|_| !was_hot_desk));
         agent.signed_in = false;
         agent.memberships.clear();
         agent.manual_wrap_up = None;
         agent.paused = None;
         agent.missed = 0;
-        agent.workplace.help = None;
-        agent.workplace.messages.clear();
+        agent.desktop.help = None;
+        agent.desktop.messages.clear();
         if matches!(agent.activity, AgentActivity::WrapUp(_)) {
             agent.activity = AgentActivity::Idle;
         }
@@ -110,7 +110,7 @@ impl Engine {
         let agent = self.state.agents.get_mut(key);
         let agent = agent.ok_or_else(|| unknown_agent(key))?;
         agent.paused = Some(reason.clone());
-        if agent.shown == AgentState::Paused {
+        if agent.reported_state == AgentState::Paused {
             // A pause for another reason is timed separately.
             agent.close_interval(now);
             let fields = [("state", "paused".into()), ("reason", reason.into())];
@@ -132,21 +132,21 @@ impl Engine {
         };
         let known = listed.is_empty() || listed.iter().any(|pause| pause.reason == reason);
         if !known {
-            let words: Vec<&str> = listed.iter().map(|pause| pause.reason.as_str()).collect();
-            let words = words.join(", ");
-            let what = format!("\"{reason}\" is no reason for a pause; there are {words}");
-            return Err(Rejection::Conflict(what));
+            let reasons: Vec<&str> = listed.iter().map(|pause| pause.reason.as_str()).collect();
+            let reasons = reasons.join(", ");
+            let message = format!("\"{reason}\" is no reason for a pause; there are {reasons}");
+            return Err(Rejection::Conflict(message));
         }
         Ok(reason)
     }
 
     /// The pause reason that a feature code selects by index into the site's list, or `phone` if the list is empty.
-    pub(crate) fn pause_reason(&self, tenant: &TenantId, place: usize) -> Option<String> {
+    pub(crate) fn pause_reason(&self, tenant: &TenantId, index: usize) -> Option<String> {
         let pauses = &self.site(tenant)?.pauses;
         if pauses.is_empty() {
-            return (place == 0).then(|| String::from("phone"));
+            return (index == 0).then(|| String::from("phone"));
         }
-        pauses.get(place).map(|pause| pause.reason.clone())
+        pauses.get(index).map(|pause| pause.reason.clone())
     }
 
     /// Starts the pause time limit if the reported state is now `Paused`.
@@ -157,9 +157,9 @@ impl Engine {
             return;
         };
         let reason = self.not_ready_reason(agent);
-        let reason = reason.as_ref().filter(|_| agent.shown == AgentState::Paused);
+        let reason = reason.as_ref().filter(|_| agent.reported_state == AgentState::Paused);
         let spec = reason.and_then(|reason| self.site(&key.0)?.pause(reason));
-        let counted = reason.and_then(|reason| self.pause_category(key, reason));
+        let category = reason.and_then(|reason| self.pause_category(key, reason));
         let productive = spec.is_some_and(|pause| pause.productive);
         let until = spec.and_then(|pause| pause.limit_ms).map(|limit| now.plus(limit));
         if let Some(until) = until {
@@ -169,7 +169,7 @@ impl Engine {
             agent.pause_until = until;
             agent.overdue = false;
             agent.productive = productive;
-            agent.counted_pause = counted;
+            agent.counted_pause = category;
         }
     }
 
@@ -177,16 +177,16 @@ impl Engine {
         let latest = self.state.meta.now.plus(limits::WRAP_MAX_MS);
         let agent = self.state.known_agent(key)?;
         let AgentActivity::WrapUp(until) = agent.activity else {
-            let what = format!("agent {} is not in wrap-up", key.1);
-            return Err(Rejection::Conflict(what));
+            let message = format!("agent {} is not in wrap-up", key.1);
+            return Err(Rejection::Conflict(message));
         };
         let until = until.max(until.plus(by_ms).min(latest));
         let now = self.state.meta.now;
         if let Some(agent) = self.state.agents.get_mut(key) {
             agent.activity = AgentActivity::WrapUp(until);
-            if let Some(last) = &mut agent.workplace.last {
-                let wraps_until = last.wraps_until.max(now).plus(by_ms);
-                last.wraps_until = wraps_until.min(latest);
+            if let Some(last) = &mut agent.desktop.last {
+                let extended = last.wrap_up_until.max(now).plus(by_ms);
+                last.wrap_up_until = extended.min(latest);
             }
         }
         self.state.set_deadline(until, Deadline::Agent(key.0.clone(), key.1.clone()));
@@ -194,11 +194,11 @@ impl Engine {
     }
 
     pub(crate) fn prioritize(&mut self, tenant: &TenantId, call: CallId, weight: i64) -> Result<(), Rejection> {
-        self.check_waits(tenant, call)?;
+        self.check_waiting(tenant, call)?;
         self.set_queue_priority(call, weight);
-        let visit = self.state.calls.visit(call);
-        let shown = visit.map_or(0, |visit| visit.priority).to_string();
-        self.event("call.prioritized", call, [("weight", shown.into())]);
+        let queue_entry = self.state.calls.queue_entry(call);
+        let priority = queue_entry.map_or(0, |queue_entry| queue_entry.priority).to_string();
+        self.event("call.prioritized", call, [("weight", priority.into())]);
         Ok(())
     }
 
@@ -207,16 +207,16 @@ impl Engine {
             return;
         };
         let tenant = row.tenant.clone();
-        let Some(visit) = &mut row.visit else {
+        let Some(queue_entry) = &mut row.queue_entry else {
             return;
         };
-        let before = visit.priority;
-        visit.priority = weight.clamp(-limits::PRIORITY_MAX, limits::PRIORITY_MAX);
-        visit.put_back = 0;
-        let queue = (tenant, visit.queue.clone());
-        let (priority, since, order) = (visit.priority, visit.since, visit.order);
+        let old_priority = queue_entry.priority;
+        queue_entry.priority = weight.clamp(-limits::PRIORITY_MAX, limits::PRIORITY_MAX);
+        queue_entry.guest_penalty = 0;
+        let queue = (tenant, queue_entry.queue.clone());
+        let (priority, since, order) = (queue_entry.priority, queue_entry.since, queue_entry.order);
         if let Some(line) = self.state.lines.get_mut(&queue) {
-            line.remove(before, since, order);
+            line.remove(old_priority, since, order);
             line.insert(priority, since, order);
         }
     }
@@ -228,21 +228,21 @@ impl Engine {
         call: CallId,
         agent: AgentId,
     ) -> Result<(), Rejection> {
-        self.check_waits(tenant, call)?;
+        self.check_waiting(tenant, call)?;
         if !self.reserve_for_agent(call, &agent) {
-            let what = format!("agent {agent} cannot be waited for in this queue now");
-            return Err(Rejection::Conflict(what));
+            let message = format!("agent {agent} cannot be waited for in this queue now");
+            return Err(Rejection::Conflict(message));
         }
-        if let Some(visit) = self.queue_entry_mut(call) {
-            visit.preferred = Some(agent.clone());
+        if let Some(queue_entry) = self.queue_entry_mut(call) {
+            queue_entry.preferred = Some(agent.clone());
         }
         self.event("call.preferred", call, [("agent", Value::from(agent.as_str()))]);
         Ok(())
     }
 
-    pub(crate) fn check_waits(&self, tenant: &TenantId, call: CallId) -> Result<(), Rejection> {
+    pub(crate) fn check_waiting(&self, tenant: &TenantId, call: CallId) -> Result<(), Rejection> {
         let row = self.state.calls.of_tenant(tenant, call)?;
-        if row.visit.is_none() || !row.is_waiting() {
+        if row.queue_entry.is_none() || !row.is_waiting() {
             return Err(Rejection::Conflict(format!("{call} does not wait")));
         }
         Ok(())
@@ -296,26 +296,26 @@ impl Engine {
     /// Releases the agent of `call`: to wrap-up after a connected call, otherwise to idle.
     pub(crate) fn release_agent(&mut self, key: &TenantKey<AgentId>, call: &CallRow) {
         let now = self.state.meta.now;
-        let talk = call.talk_of(&key.1, now);
+        let segment = call.period_of(&key.1, now);
         // An agent who received the call by transfer wraps up for the original queue.
-        let queue = talk.queue.as_ref().or_else(|| call.transferred_from_queue());
+        let queue = segment.queue.as_ref().or_else(|| call.transferred_from_queue());
         let wrap_ms = self.wrap_up_ms(key, call, queue);
-        let last = self.build_last_talk(key, call, (queue, wrap_ms));
+        let last = self.build_last_call(key, call, (queue, wrap_ms));
         let Some(agent) = self.state.agents.get_mut(key) else {
             return;
         };
         if agent.activity == AgentActivity::Talking(call.id) {
-            agent.talk_ms += talk.talk_ms;
+            agent.talk_ms += segment.talk_ms;
         }
         match agent.activity {
             // The callback customer never answered, or the caller hung up before media was connected. There is nothing
             // to wrap up, and the agent's idle time is not reset.
-            AgentActivity::Talking(at) if at == call.id && (talk.answered_at.is_none() || left_unheard(call)) => {
+            AgentActivity::Talking(call_id) if call_id == call.id && (segment.answered_at.is_none() || bye_crossed_answer(call)) => {
                 agent.activity = AgentActivity::Idle;
             }
-            AgentActivity::Talking(at) if at == call.id => {
+            AgentActivity::Talking(call_id) if call_id == call.id => {
                 let until = last.wrap_up_ends_at();
-                agent.workplace.last = Some(last);
+                agent.desktop.last = Some(last);
                 if until > now && agent.signed_in {
                     agent.activity = AgentActivity::WrapUp(until);
                     self.state.set_deadline(until, Deadline::Agent(key.0.clone(), key.1.clone()));
@@ -326,34 +326,34 @@ impl Engine {
                     self.record_missing_outcome(key);
                 }
             }
-            AgentActivity::Offered(at) if at == call.id => agent.activity = AgentActivity::Idle,
+            AgentActivity::Offered(call_id) if call_id == call.id => agent.activity = AgentActivity::Idle,
             _ => {}
         }
     }
 
     /// Counts a missed offer, and auto-pauses the agent after `max_missed` misses (0 disables this).
-    pub(crate) fn count_missed(&mut self, key: &TenantKey<AgentId>, max: u32) {
+    pub(crate) fn count_missed(&mut self, key: &TenantKey<AgentId>, max_missed: u32) {
         let Some(agent) = self.state.agents.get_mut(key) else {
             return;
         };
         agent.missed += 1;
-        if max > 0 && agent.missed >= max {
+        if max_missed > 0 && agent.missed >= max_missed {
             let missed = agent.missed;
-            agent.paused = Some(format!("{MISSED}{missed}"));
+            agent.paused = Some(format!("{MISSED_REASON_PREFIX}{missed}"));
             agent.missed = 0;
             self.event("agent.missed", &key.1, [("missed", Value::from(u64::from(missed)))]);
         }
     }
 
     pub(crate) fn claim_agent_station(&mut self, key: &TenantKey<AgentId>) {
-        let Some(station) = self.state.agent_station(key) else {
+        let Some(station) = self.state.agent_extension_key(key) else {
             return;
         };
         self.state.stations.entry(station).or_default().insert(key.1.clone());
     }
 
     pub(crate) fn leave_station(&mut self, key: &TenantKey<AgentId>) {
-        let Some(station) = self.state.agent_station(key) else {
+        let Some(station) = self.state.agent_extension_key(key) else {
             return;
         };
         self.wake_watchers(&station);
@@ -362,25 +362,25 @@ impl Engine {
 
     /// Emits one `agent.state` event for each dirty agent whose reported state has changed.
     pub(crate) fn emit_agent_states(&mut self) {
-        for key in std::mem::take(&mut self.state.batch.noted) {
+        for key in std::mem::take(&mut self.state.batch.dirty_agents) {
             let Some(agent) = self.state.agents.get(&key) else {
                 continue;
             };
             let state = self.agent_state(agent);
-            if state == agent.shown {
+            if state == agent.reported_state {
                 continue;
             }
-            if agent.shown == AgentState::WrapUp {
-                let last = agent.workplace.last.as_ref();
+            if agent.reported_state == AgentState::WrapUp {
+                let last = agent.desktop.last.as_ref();
                 let last = last.map(|last| last.call);
-                self.state.batch.own_crm.wrapped_up.extend(last);
+                self.state.batch.external_crm.wrapped_up.extend(last);
             }
             let reason = match state {
                 AgentState::Paused => self.not_ready_reason(agent),
                 AgentState::NoPhone => Some(self.no_phone_reason(agent)),
                 _ => None,
             };
-            self.turn_agent(&key, state);
+            self.transition_agent(&key, state);
             let fields = [("state", state.as_str().into()), ("reason", Value::from(reason))];
             self.event("agent.state", &key.1, fields);
         }
@@ -389,7 +389,7 @@ impl Engine {
     }
 
     /// Accounts for the time spent in the reported state, then switches to `state`.
-    fn turn_agent(&mut self, key: &TenantKey<AgentId>, state: AgentState) {
+    fn transition_agent(&mut self, key: &TenantKey<AgentId>, state: AgentState) {
         let now = self.state.meta.now;
         self.count_agent_time(key);
         let Some(agent) = self.state.agents.get_mut(key) else {
@@ -403,7 +403,7 @@ impl Engine {
 
 /// Whether the caller's BYE crossed the answer, so that no conversation took place. The call still counts as answered,
 /// since an answer is final (RFC 3261 §9.1).
-fn left_unheard(call: &CallRow) -> bool {
+fn bye_crossed_answer(call: &CallRow) -> bool {
     let caller = call.caller().filter(|leg| leg.answered_at.is_some());
     let cause = caller.and_then(|leg| leg.cause);
     cause == Some(Cause::CANCELLED) && call.transfers.is_empty()

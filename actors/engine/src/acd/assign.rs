@@ -24,22 +24,22 @@ impl Engine {
     /// Runs at most `rounds` assignment rounds, and defers the rest.
     fn assign_within(&mut self, rounds: usize) {
         for round in 0.. {
-            self.place_changed();
+            self.reindex_changed();
             let searches = self.state.dispatch.take_dirty();
             if searches.is_empty() {
                 return;
             }
             // Bounded, so that a faulty rule cannot hang every node on the same log entry.
             if round == rounds {
-                return self.search_later(&searches);
+                return self.defer_searches(&searches);
             }
-            self.pair(searches);
+            self.match_callers(searches);
         }
     }
 
     /// Defers these searches to a later tick. The deadlines are persisted, so a node that restarts in the meantime
     /// makes the same decisions as its peers.
-    fn search_later(&mut self, searches: &[AgentSearch]) {
+    fn defer_searches(&mut self, searches: &[AgentSearch]) {
         let now = self.state.meta.now;
         for search in searches {
             let next = self.state.dispatch.next_caller(search, PoolCursor::Start, self.pool_scan());
@@ -49,57 +49,57 @@ impl Engine {
             } else {
                 Deadline::Call(caller)
             };
-            self.state.set_deadline(now.plus(limits::ASSIGN_AGAIN_MS), deadline);
+            self.state.set_deadline(now.plus(limits::ASSIGN_RETRY_MS), deadline);
         }
     }
 
-    fn place_changed(&mut self) {
+    fn reindex_changed(&mut self) {
         // Agents first: when an agent stops working, callers reserved for that agent are released to others.
         for key in self.state.agents.take_pending() {
             self.advance_manual_wrap_up(&key);
-            self.place_agent(&key);
-            self.state.batch.noted.insert(key);
+            self.reindex_agent(&key);
+            self.state.batch.dirty_agents.insert(key);
         }
-        let mut seekers = self.state.calls.take_pending();
-        for call in &seekers {
+        let mut work_items = self.state.calls.take_pending();
+        for call in &work_items {
             self.update_segments(*call);
             self.update_recording(*call);
             self.track_room_notices(*call);
             self.update_monitors(*call);
         }
-        seekers.extend(self.state.callbacks.take_pending());
-        for seeker in seekers {
-            self.place_call(seeker);
+        work_items.extend(self.state.callbacks.take_pending());
+        for work_item in work_items {
+            self.reindex_call(work_item);
         }
     }
 
-    fn place_agent(&mut self, key: &TenantKey<AgentId>) {
+    fn reindex_agent(&mut self, key: &TenantKey<AgentId>) {
         let presence = self.presence_of(key);
-        let working = presence.as_ref().is_some_and(|one| one.working);
-        let serves_all = presence.as_ref().is_some_and(|one| one.overrides.excluded.is_empty());
+        let working = presence.as_ref().is_some_and(|presence| presence.working);
+        let serves_all = presence.as_ref().is_some_and(|presence| presence.overrides.excluded.is_empty());
         self.state.dispatch.update_agent(key, presence);
-        self.update_agent_lanes(key);
+        self.update_agent_channel_pools(key);
         if working && serves_all {
             return;
         }
         // This agent can no longer take the callers reserved for them, so release those to any eligible agent.
-        let meant: Vec<CallId> = self.state.dispatch.reserved_for(key).collect();
-        for call in meant {
+        let reserved: Vec<CallId> = self.state.dispatch.reserved_for(key).collect();
+        for call in reserved {
             if working {
                 self.drop_ineligible_preference(call);
-            } else if let Some(visit) = self.queue_entry_mut(call) {
-                visit.meant_until = None;
+            } else if let Some(queue_entry) = self.queue_entry_mut(call) {
+                queue_entry.reserved_until = None;
             }
         }
     }
 
-    fn place_call(&mut self, call: CallId) {
+    fn reindex_call(&mut self, call: CallId) {
         let callback = self.state.callbacks.get(&call);
-        let seeker = callback.and_then(|row| self.callback_routing_request(row, &self.state.dispatch));
-        let caller = || self.state.calls.get(&call).and_then(|row| self.seeker_of(row));
+        let request = callback.and_then(|row| self.callback_routing_request(row, &self.state.dispatch));
+        let caller = || self.state.calls.get(&call).and_then(|row| self.routing_request_of(row));
         // A caller who requested a callback has left the queue; the id then refers to the callback.
-        let seeker = seeker.or_else(caller);
-        self.state.dispatch.update_request(call, seeker);
+        let request = request.or_else(caller);
+        self.state.dispatch.update_request(call, request);
     }
 
     /// Rebuilds the pools after a site change, and marks them all dirty.
@@ -113,7 +113,7 @@ impl Engine {
             self.drop_ineligible_preference(call);
         }
         self.state.dispatch.mark_all_dirty();
-        self.rebuild_lanes();
+        self.rebuild_channel_pools();
     }
 
     /// A cheaper `rebuild_dispatch` for a site change that leaves the pools intact, so that only routing requests can
@@ -122,20 +122,20 @@ impl Engine {
         let calls = self.state.waiting.values().flat_map(BTreeMap::values);
         let waiting: Vec<CallId> = calls.chain(self.state.callbacks.keys()).copied().collect();
         for call in waiting {
-            self.place_call(call);
+            self.reindex_call(call);
         }
         self.state.dispatch.mark_all_dirty();
-        self.refresh_lane_requests();
+        self.refresh_channel_requests();
     }
 
-    fn seeker_of(&self, row: &CallRow) -> Option<RoutingRequest> {
-        let visit = row.visit.as_ref()?;
-        let queue = (row.tenant.clone(), visit.queue.clone());
-        self.seeker_in(row, &queue, &self.state.dispatch)
+    fn routing_request_of(&self, row: &CallRow) -> Option<RoutingRequest> {
+        let queue_entry = row.queue_entry.as_ref()?;
+        let queue = (row.tenant.clone(), queue_entry.queue.clone());
+        self.call_routing_request(row, &queue, &self.state.dispatch)
     }
 
     /// Matches callers to agents in precedence order across all `searches`.
-    fn pair(&mut self, searches: Vec<AgentSearch>) {
+    fn match_callers(&mut self, searches: Vec<AgentSearch>) {
         let mut heads: BTreeMap<(Precedence, CallId), (AgentSearch, PoolCursor)> = BTreeMap::new();
         for search in searches {
             self.push_head(&mut heads, search, PoolCursor::Start);
@@ -153,17 +153,17 @@ impl Engine {
                 } else {
                     self.offer_call(call, &search, &agents);
                 }
-                let is_undialled = tenant.as_ref().is_some_and(|tenant| {
+                let all_undiallable = tenant.as_ref().is_some_and(|tenant| {
                     agents.iter().all(|agent| self.is_undiallable(&(tenant.clone(), agent.clone())))
                 });
                 // Reindex immediately, or the next caller in this pass would be offered to the same agents.
                 for agent in agents {
                     if let Some(tenant) = tenant.clone() {
-                        self.place_agent(&(tenant, agent));
+                        self.reindex_agent(&(tenant, agent));
                     }
                 }
-                self.place_call(call);
-                if is_undialled && matches!(search, AgentSearch::Pool(_)) {
+                self.reindex_call(call);
+                if all_undiallable && matches!(search, AgentSearch::Pool(_)) {
                     // These agents have left the pool; the caller keeps their position.
                     heads.insert((precedence, call), (search, cursor));
                     continue;
@@ -204,23 +204,23 @@ impl Engine {
         }
         match search {
             AgentSearch::Agent(key) => {
-                let ready = self.state.dispatch.presence(key).is_some_and(|one| one.ready.is_some());
-                let fits = ready && self.is_ready_now(key);
-                fits.then(|| key.1.clone()).into_iter().collect()
+                let ready = self.state.dispatch.presence(key).is_some_and(|presence| presence.ready.is_some());
+                let is_available = ready && self.is_ready_now(key);
+                is_available.then(|| key.1.clone()).into_iter().collect()
             }
             AgentSearch::Pool(id) => {
                 let Some(pool) = self.state.dispatch.pool(*id) else {
                     return Vec::new();
                 };
-                let most = match pool.strategy {
+                let max = match pool.strategy {
                     Strategy::RingAll if !callback => limits::RING_ALL_AGENTS,
                     _ => 1,
                 };
-                let mut agents: Vec<AgentId> = self.eligible_agents(pool, call).take(most).cloned().collect();
+                let mut agents: Vec<AgentId> = self.eligible_agents(pool, call).take(max).cloned().collect();
                 if agents.len() > 1 {
                     let penalty = |agent: &AgentId| {
                         let presence = self.state.dispatch.presence(&(pool.queue.0.clone(), agent.clone()));
-                        presence.map(|one| one.penalty_in(pool))
+                        presence.map(|presence| presence.penalty_in(pool))
                     };
                     let lowest = agents.first().and_then(penalty);
                     agents.retain(|agent| penalty(agent) == lowest);
@@ -248,9 +248,9 @@ mod tests {
 
     const ADDRESS: IpAddr = IpAddr::V4(std::net::Ipv4Addr::new(127, 0, 1, 1));
 
-    struct Forgetful;
+    struct NullStore;
 
-    impl RowsRead for Forgetful {
+    impl RowsRead for NullStore {
         fn get(&self, _: Table, _: &[u8]) -> Option<Vec<u8>> {
             None
         }
@@ -260,16 +260,16 @@ mod tests {
         }
     }
 
-    impl Rows for Forgetful {
+    impl Rows for NullStore {
         fn put(&mut self, _: Table, _: &[u8], _: Vec<u8>) {}
 
         fn delete(&mut self, _: Table, _: &[u8]) {}
     }
 
     /// Executes a command without running the follow-up rules.
-    fn carry_out(state: &mut Engine, command: Command) -> Reply {
+    fn execute_only(state: &mut Engine, command: Command) -> Reply {
         state.meta.index += 1;
-        state.execute(&mut Forgetful, command)
+        state.execute(&mut NullStore, command)
     }
 
     /// A queue with one agent, who is ready as soon as the site is applied.
@@ -304,7 +304,7 @@ mod tests {
     }
 
     /// A single-node engine with [`site`] applied.
-    fn exchange() -> Engine {
+    fn engine() -> Engine {
         let mut state = Engine::default();
         let node = Command::NodeUp {
             node: NodeId(1),
@@ -314,7 +314,7 @@ mod tests {
             level: FEATURE_LEVEL,
             witness: false,
         };
-        assert_eq!(carry_out(&mut state, node), Reply::Done);
+        assert_eq!(execute_only(&mut state, node), Reply::Done);
         let site = Command::SiteApply(SiteApply {
             site: Arc::new(site()),
             text: String::new(),
@@ -322,7 +322,7 @@ mod tests {
             secrets: Vec::new(),
             times: Vec::new(),
         });
-        assert_eq!(carry_out(&mut state, site), Reply::Site { version: 1 });
+        assert_eq!(execute_only(&mut state, site), Reply::Site { version: 1 });
         state.assign_calls();
         state
     }
@@ -348,34 +348,34 @@ mod tests {
             called: None,
             checkpoint: None,
             replaces: None,
-            known_as: Vec::new(),
+            external_numbers: Vec::new(),
             data: Default::default(),
-            is_stranger: false,
+            is_guest: false,
             received_at: None,
             source: None,
             ack: Default::default(),
         };
-        match carry_out(state, Command::CallArrived(arrived)) {
+        match execute_only(state, Command::CallArrived(arrived)) {
             Reply::Call { call, .. } => call,
             refused => panic!("the call was not admitted: {refused:?}"),
         }
     }
 
     #[test]
-    fn callers_left_over_are_offered_by_a_later_tick() {
-        let mut state = exchange();
+    fn deferred_callers_are_offered_on_a_later_tick() {
+        let mut state = engine();
         let call = call(&mut state);
         let offers = |state: &Engine| {
-            let visit = state.calls[&call].visit.as_ref();
-            visit.map_or(0, |visit| visit.offers.len())
+            let queue_entry = state.calls[&call].queue_entry.as_ref();
+            queue_entry.map_or(0, |queue_entry| queue_entry.offers.len())
         };
         state.assign_within(0);
         assert_eq!(offers(&state), 0);
         assert_eq!(state.dispatch, state.derived_dispatch(), "dispatch differs from its rebuild after a restart");
 
-        state.flush(&mut Forgetful);
-        state.meta.now = state.meta.now.plus(limits::ASSIGN_AGAIN_MS);
-        assert_eq!(carry_out(&mut state, Command::Tick), Reply::Done);
+        state.flush(&mut NullStore);
+        state.meta.now = state.meta.now.plus(limits::ASSIGN_RETRY_MS);
+        assert_eq!(execute_only(&mut state, Command::Tick), Reply::Done);
         state.assign_calls();
         assert_eq!(offers(&state), 1);
     }

@@ -23,8 +23,8 @@ impl Engine {
     /// The number to dial for an outbound call: the external target that the site routes to, the number the caller
     /// dialled, or the callback customer's number.
     pub(crate) fn dialled_number(&self, site: &Site, call: &CallRow) -> String {
-        if let Some(outside) = &call.outside {
-            return outside.clone();
+        if let Some(external) = &call.external_target {
+            return external.clone();
         }
         let row = call.callback.and_then(|origin| self.state.callbacks.get(&origin));
         let Some(row) = row else {
@@ -36,10 +36,10 @@ impl Engine {
     pub(crate) fn callback_number(&self, site: &Site, row: &CallbackRow, from: &Caller) -> String {
         let rule = site.queues.get(&row.queue);
         let rule = rule.and_then(|spec| spec.treatment.callback.as_ref());
-        let is_found = rule.map_or(row.from_outage, |rule| rule.prefix.is_empty());
-        let found = is_found.then(|| self.callback_dial_string(&row.tenant, from));
-        if let Some(found) = found.flatten() {
-            return found;
+        let derives_number = rule.map_or(row.from_outage, |rule| rule.prefix.is_empty());
+        let derived = derives_number.then(|| self.callback_dial_string(&row.tenant, from));
+        if let Some(derived) = derived.flatten() {
+            return derived;
         }
         let prefix = rule.map_or("", |rule| rule.prefix.as_str());
         format!("{prefix}{}", from.number)
@@ -74,7 +74,7 @@ impl Engine {
 
     /// Retains a callback whose queue no longer offers callbacks, in case the site is rolled back.
     pub(crate) fn suspend_callback(&mut self, id: CallId) {
-        let until = self.state.meta.now.plus(limits::REMOVED_KEPT_MS);
+        let until = self.state.meta.now.plus(limits::REMOVED_RETENTION_MS);
         let Some(row) = self.drop_callback(id).filter(|_| self.has_level(2)) else {
             return self.event("callback.given_up", id, []);
         };
@@ -87,40 +87,40 @@ impl Engine {
 
     /// Schedules an early retry for a callback that cannot proceed now.
     pub(crate) fn back_off_callback(&mut self, origin: CallId) {
-        self.rest_callback(origin, self.state.meta.now.plus(limits::UNREACHABLE_MS));
+        self.retry_callback_at(origin, self.state.meta.now.plus(limits::UNREACHABLE_MS));
     }
 
-    pub(crate) fn rest_callback(&mut self, origin: CallId, until: TimeMs) {
+    pub(crate) fn retry_callback_at(&mut self, origin: CallId, until: TimeMs) {
         if let Some(row) = self.state.callbacks.get_mut(&origin) {
-            row.state = CallbackState::Resting { until };
+            row.state = CallbackState::RetryWait { until };
             self.state.set_deadline(until, Deadline::Callback(origin));
             self.index_callback(origin);
         }
     }
 
     /// The customer's oldest unplayed voicemail in the queue's mailbox.
-    pub(crate) fn unheard_voicemail(&self, callback: &CallbackRow) -> Option<RecordingId> {
+    pub(crate) fn unplayed_voicemail(&self, callback: &CallbackRow) -> Option<RecordingId> {
         let (tenant, queue) = (&callback.tenant, &callback.queue);
         let owner = owner_key(tenant, queue, &callback.from)?;
         let mailbox = MailboxName::from(queue.as_str());
-        let at = |id| (tenant.clone(), mailbox.clone(), RecordingId(id));
-        let mut rows = self.state.messages.range(at(0)..=at(u64::MAX));
+        let key = |id| (tenant.clone(), mailbox.clone(), RecordingId(id));
+        let mut rows = self.state.messages.range(key(0)..=key(u64::MAX));
         let found = rows.find(|(_, row)| {
-            let is_own = owner_key(tenant, queue, &row.from).as_ref() == Some(&owner);
-            is_own && row.removal.is_none() && row.is_message() && row.heard_at.is_none() && !row.is_lost
+            let is_same_owner = owner_key(tenant, queue, &row.from).as_ref() == Some(&owner);
+            is_same_owner && row.removal.is_none() && row.is_message() && row.played_at.is_none() && !row.is_lost
         });
         found.map(|(_, row)| row.id)
     }
 
     /// Postpones a callback until `repeat_call` ends: the customer called the queue again before an agent played their
     /// voicemail.
-    pub(crate) fn postpone_callback(&mut self, id: CallId, came_in: CallId) {
-        let call = self.state.calls.get(&came_in);
-        let has_talked = call.is_some_and(|call| call.agent.is_some());
+    pub(crate) fn postpone_callback(&mut self, id: CallId, repeat_call: CallId) {
+        let call = self.state.calls.get(&repeat_call);
+        let reached_agent = call.is_some_and(|call| call.agent.is_some());
         let row = self.state.callbacks.get(&id);
-        let message = row.and_then(|row| self.unheard_voicemail(row));
+        let message = row.and_then(|row| self.unplayed_voicemail(row));
         if let Some(row) = self.state.callbacks.get_mut(&id) {
-            (row.came_in, row.has_talked) = (Some(came_in), has_talked);
+            (row.repeat_call, row.reached_agent) = (Some(repeat_call), reached_agent);
             row.message = message.or(row.message);
         }
         self.back_off_callback(id);
@@ -152,7 +152,7 @@ impl Engine {
         &mut self,
         id: CallId,
         origin: Option<CallId>,
-        (how, refund): (Disposition, Option<Refund>),
+        (disposition, refund): (Disposition, Option<Refund>),
     ) {
         // This runs when the call is cleared and again when it is closed. The filter keeps the attempt from being
         // settled twice.
@@ -164,10 +164,10 @@ impl Engine {
             return;
         };
         if let CallbackState::Offered { agent, .. } = &row.state {
-            if let Some(kept) = self.state.callbacks.get_mut(&row.id) {
-                kept.state = CallbackState::Waiting;
+            if let Some(stored) = self.state.callbacks.get_mut(&row.id) {
+                stored.state = CallbackState::Waiting;
             }
-            if how != Disposition::NodeLost {
+            if disposition != Disposition::NodeLost {
                 // The offer was hung up manually, so do not ring the same agent again immediately.
                 self.skip_agent_for_callback(row.id, agent);
             }
@@ -178,15 +178,15 @@ impl Engine {
         let fallback = row.from_outage.then(outage::default_callback);
         let rule = spec.and_then(|spec| spec.treatment.callback.as_ref().or(fallback.as_ref()));
         if let Some((refund, pause_ms)) = refund.zip(rule.map(|rule| rule.pause_ms)) {
-            if let Some(kept) = self.state.callbacks.get_mut(&row.id) {
-                (kept.attempts, kept.refunds) = (row.attempts.saturating_sub(1), refund.refunds);
+            if let Some(stored) = self.state.callbacks.get_mut(&row.id) {
+                (stored.attempts, stored.refunds) = (row.attempts.saturating_sub(1), refund.refunds);
             }
             let fields = [("call", Value::from(id.to_string())), ("reason", refund.reason.into())];
             self.event("callback.refunded", row.id, fields);
-            return self.rest_callback(row.id, self.state.meta.now.plus(refund.delay_ms.unwrap_or(pause_ms)));
+            return self.retry_callback_at(row.id, self.state.meta.now.plus(refund.delay_ms.unwrap_or(pause_ms)));
         }
         // A new voicemail from the customer resets the attempt count.
-        let has_message = self.unheard_voicemail(&row).is_some();
+        let has_message = self.unplayed_voicemail(&row).is_some();
         let attempts = if has_message { 0 } else { row.attempts };
         let next = rule.filter(|rule| attempts < rule.attempts);
         let next = next.map(|rule| self.state.meta.now.plus(rule.pause_ms));
@@ -194,9 +194,9 @@ impl Engine {
         match next {
             Some(until) => {
                 self.event("callback.missed", row.id, fields);
-                if let Some(kept) = self.state.callbacks.get_mut(&row.id) {
-                    kept.state = CallbackState::Resting { until };
-                    (kept.attempts, kept.refunds) = (attempts, Refunds::default());
+                if let Some(stored) = self.state.callbacks.get_mut(&row.id) {
+                    stored.state = CallbackState::RetryWait { until };
+                    (stored.attempts, stored.refunds) = (attempts, Refunds::default());
                 }
                 self.state.set_deadline(until, Deadline::Callback(row.id));
                 self.index_callback(row.id);
@@ -212,8 +212,8 @@ impl Engine {
     pub(crate) fn callback_due(&mut self, id: CallId) {
         let now = self.state.meta.now;
         let is_live = |id: CallId| self.state.calls.get(&id).is_some_and(|call| !call.is_over());
-        let came_in = self.state.callbacks.get(&id).and_then(|row| row.came_in);
-        let is_here = is_live(id) || came_in.is_some_and(is_live);
+        let repeat_call = self.state.callbacks.get(&id).and_then(|row| row.repeat_call);
+        let is_on_call = is_live(id) || repeat_call.is_some_and(is_live);
         let Some(row) = self.state.callbacks.get_mut(&id) else {
             return;
         };
@@ -224,16 +224,16 @@ impl Engine {
             }
             return;
         }
-        if is_here && row.message.is_some() && row.state.call().is_none() {
+        if is_on_call && row.message.is_some() && row.state.call().is_none() {
             // The caller left the voicemail in a flow and is still on that call, or has called again.
             return self.back_off_callback(id);
         }
         let is_held = self.state.meta.restore_hold.covers(&HeldWork::Callbacks, id.index());
-        if !is_held && matches!(row.state, CallbackState::Resting { until } if until <= now) {
+        if !is_held && matches!(row.state, CallbackState::RetryWait { until } if until <= now) {
             row.state = CallbackState::Waiting;
         }
-        for passed in &mut row.passed_over {
-            passed.until = passed.until.filter(|until| *until > now);
+        for skipped in &mut row.skipped_agents {
+            skipped.until = skipped.until.filter(|until| *until > now);
         }
         self.index_callback(id);
     }
@@ -245,8 +245,8 @@ impl Engine {
         let Some(row) = self.state.callbacks.get_mut(&origin) else {
             return;
         };
-        row.passed_over.retain(|passed| passed.agent != *agent);
-        row.passed_over.push(SkippedAgent { agent: agent.clone(), until: Some(until) });
+        row.skipped_agents.retain(|skipped| skipped.agent != *agent);
+        row.skipped_agents.push(SkippedAgent { agent: agent.clone(), until: Some(until) });
         self.state.set_deadline(until, Deadline::Callback(origin));
         self.index_callback(origin);
     }

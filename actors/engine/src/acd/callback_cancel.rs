@@ -28,12 +28,12 @@ impl Engine {
         let Some(row) = self.state.calls.get(&call) else {
             return;
         };
-        let Some(visit) = &row.visit else { return };
-        let origin = self.callback_of_caller(&row.tenant, &visit.queue, &self.served_party(row));
+        let Some(queue_entry) = &row.queue_entry else { return };
+        let origin = self.callback_of_caller(&row.tenant, &queue_entry.queue, &self.served_party(row));
         let Some(row) = origin.and_then(|origin| self.state.callbacks.get(&origin)) else {
             return;
         };
-        if self.unheard_voicemail(row).is_none() {
+        if self.unplayed_voicemail(row).is_none() {
             return self.cancel_callback(row.id, Some(call));
         }
         let row = row.clone();
@@ -43,20 +43,20 @@ impl Engine {
 
     pub(crate) fn is_waiting_in(&self, call: CallId, queue: &QueueName) -> bool {
         let row = self.state.calls.get(&call).filter(|row| row.is_waiting());
-        let visit = row.and_then(|row| row.visit.as_ref());
-        visit.is_some_and(|visit| visit.queue == *queue)
+        let queue_entry = row.and_then(|row| row.queue_entry.as_ref());
+        queue_entry.is_some_and(|queue_entry| queue_entry.queue == *queue)
     }
 
     /// Cancels a callback and any attempt in progress.
-    pub(crate) fn cancel_callback(&mut self, id: CallId, by: Option<CallId>) {
+    pub(crate) fn cancel_callback(&mut self, id: CallId, superseding_call: Option<CallId>) {
         let Some(row) = self.drop_callback(id) else {
             return;
         };
-        let why = if by.is_some() { "caller" } else { "command" };
+        let reason = if superseding_call.is_some() { "caller" } else { "command" };
         let fields = [
             ("queue", Value::from(row.queue.as_str())),
-            ("by", why.into()),
-            ("call", by.map(|call| call.to_string()).into()),
+            ("by", reason.into()),
+            ("call", superseding_call.map(|call| call.to_string()).into()),
         ];
         self.event("callback.withdrawn", id, fields);
         self.end_attempt(&row);

@@ -19,36 +19,36 @@ impl Engine {
         let Some(call) = self.state.calls.get(&id) else {
             return false;
         };
-        let (Some(rule), Some(visit)) = (self.callback_rule(call), call.visit.as_ref()) else {
+        let (Some(rule), Some(queue_entry)) = (self.callback_rule(call), call.queue_entry.as_ref()) else {
             return false;
         };
-        if now.since(visit.entered_at) < rule.after_ms {
+        if now.since(queue_entry.entered_at) < rule.after_ms {
             return false;
         }
         // A customer who was called by an extension and then transferred knows that extension's number.
-        let is_outside = |first: &LegRow| matches!(first.role, LegRole::Trunk(..));
-        let was_called = call.from.extension.is_some() && call.caller().is_some_and(is_outside);
-        let known = if was_called { &call.from.number } else { &call.to };
+        let is_trunk = |first: &LegRow| matches!(first.role, LegRole::Trunk(..));
+        let was_called = call.from.extension.is_some() && call.caller().is_some_and(is_trunk);
+        let known_number = if was_called { &call.from.number } else { &call.to };
         let row = CallbackRow {
-            order: visit.order,
-            since: visit.since,
-            priority: visit.priority,
-            step: visit.step,
+            order: queue_entry.order,
+            since: queue_entry.since,
+            priority: queue_entry.priority,
+            step: queue_entry.step,
             customer: call.customer.clone(),
             data: call.data.clone(),
             ..CallbackRow::new(
                 id,
                 call.tenant.clone(),
-                visit.queue.clone(),
+                queue_entry.queue.clone(),
                 self.served_party(call),
-                known.clone(),
+                known_number.clone(),
                 now,
             )
         };
         // A repeated request results in one callback, at the position of the first.
-        let stands = self.callback_of_caller(&row.tenant, &row.queue, &row.from);
-        let stands = stands.is_some();
-        if !stands && self.state.callbacks.len() >= limits::CALLBACKS {
+        let exists = self.callback_of_caller(&row.tenant, &row.queue, &row.from);
+        let exists = exists.is_some();
+        if !exists && self.state.callbacks.len() >= limits::CALLBACKS {
             return false;
         }
         let language = self
@@ -58,9 +58,9 @@ impl Engine {
         self.cancel_offers(id);
         self.dequeue_call(id, Disposition::CallbackTaken);
         let ending = (Disposition::CallbackTaken, Cause::NORMAL);
-        self.announce_and_hang_up(id, (language, Announcement::CallbackKept), ending);
+        self.announce_and_hang_up(id, (language, Announcement::CallbackConfirmed), ending);
         self.emit_callback_taken(id, &row.queue, &row.from.number);
-        if !stands {
+        if !exists {
             // The caller may already have left a voicemail for another queue in a flow. One callback is enough; that
             // voicemail stays in its mailbox.
             self.drop_callback(id);
@@ -82,7 +82,7 @@ impl Engine {
                 for callback in self.state.callback_index.queued(&queue) {
                     self.state.callbacks.mark_pending(&callback);
                 }
-                self.stop_asking(&queue);
+                self.withdraw_callback_offers(&queue);
             }
         }
     }
@@ -110,18 +110,18 @@ impl Engine {
     /// After a site change, suspends the callbacks of queues that no longer offer them, and resumes those of queues
     /// that do again. An attempt in progress continues.
     pub(crate) fn reconcile_callbacks(&mut self, site: &Site) {
-        let tenures = self.tenures(&site.tenant);
-        let stands = |row: &CallbackRow| {
+        let ownership_history = self.ownership_history(&site.tenant);
+        let is_valid = |row: &CallbackRow| {
             // The queue's name may have passed to another client, which must not inherit these callbacks.
-            let is_own = tenures.has_custody_of(NameKind::Queue, row.queue.as_str(), row.id.0);
-            let spec = site.queues.get(&row.queue).filter(|_| is_own);
+            let is_same_queue = ownership_history.has_same_custody(NameKind::Queue, row.queue.as_str(), row.id.0);
+            let spec = site.queues.get(&row.queue).filter(|_| is_same_queue);
             spec.is_some_and(|spec| spec.treatment.callback.is_some() || row.from_outage)
                 || matches!(row.state, CallbackState::Dialling { .. })
         };
         let is_suspended = |row: &CallbackRow| matches!(row.state, CallbackState::Suspended { .. });
         let rows = self.state.callbacks.values().filter(|row| row.tenant == site.tenant);
-        let changed = rows.filter(|row| stands(row) == is_suspended(row));
-        let changed: Vec<_> = changed.map(|row| (row.id, stands(row), row.state.call())).collect();
+        let changed = rows.filter(|row| is_valid(row) == is_suspended(row));
+        let changed: Vec<_> = changed.map(|row| (row.id, is_valid(row), row.state.call())).collect();
         for (id, resumes, offer) in changed {
             if resumes {
                 self.back_off_callback(id);
@@ -133,20 +133,20 @@ impl Engine {
             }
         }
         for name in site.queues.keys() {
-            self.stop_asking(&(site.tenant.clone(), name.clone()));
+            self.withdraw_callback_offers(&(site.tenant.clone(), name.clone()));
         }
     }
 
     /// Withdraws a queue's callback offers if its callback window is closed.
-    fn stop_asking(&mut self, queue: &TenantKey<QueueName>) {
+    fn withdraw_callback_offers(&mut self, queue: &TenantKey<QueueName>) {
         if self.is_callback_window_open(queue) {
             return;
         }
-        let turns = self.state.callback_index.queued(queue);
-        let rows = turns.filter_map(|id| self.state.callbacks.get(&id));
-        let asked = rows.filter(|row| matches!(row.state, CallbackState::Offered { .. }));
-        let asked: Vec<CallId> = asked.filter_map(|row| row.state.call()).collect();
-        for call in asked {
+        let queued = self.state.callback_index.queued(queue);
+        let rows = queued.filter_map(|id| self.state.callbacks.get(&id));
+        let offered = rows.filter(|row| matches!(row.state, CallbackState::Offered { .. }));
+        let offered: Vec<CallId> = offered.filter_map(|row| row.state.call()).collect();
+        for call in offered {
             self.requeue_callback(call);
         }
     }

@@ -9,11 +9,11 @@ use crate::Engine;
 
 impl Engine {
     /// Starts or renews a temporary assignment, or ends it if `for_ms` is `None`.
-    pub(crate) fn lend_agent(&mut self, key: &TenantKey<AgentId>, queue: QueueName, for_ms: Option<u64>) -> Reply {
+    pub(crate) fn set_temporary_assignment(&mut self, key: &TenantKey<AgentId>, queue: QueueName, for_ms: Option<u64>) -> Reply {
         let result = match for_ms {
-            Some(for_ms) => self.start_loan(key, queue, for_ms),
+            Some(for_ms) => self.start_temporary_assignment(key, queue, for_ms),
             None => self
-                .end_loan(key, &queue)
+                .end_temporary_assignment(key, &queue)
                 .ok_or_else(|| Rejection::NotFound(format!("loan of agent {} to queue {queue}", key.1))),
         };
         if let Err(refusal) = result {
@@ -24,10 +24,10 @@ impl Engine {
     }
 
     /// Ends the temporary assignments that are due, or whose agent or queue was removed.
-    pub(crate) fn expire_loans(&mut self) {
+    pub(crate) fn expire_temporary_assignments(&mut self) {
         let mut expired = Vec::new();
         for (key, agent) in &self.state.agents {
-            for (queue, until) in &agent.loans {
+            for (queue, until) in &agent.temporary_assignments {
                 let site = self.site(&key.0);
                 let exists =
                     site.is_some_and(|site| site.queues.contains_key(queue) && site.agents.contains_key(&key.1));
@@ -37,14 +37,14 @@ impl Engine {
             }
         }
         for (key, queue) in &expired {
-            self.end_loan(key, queue);
+            self.end_temporary_assignment(key, queue);
         }
         if !expired.is_empty() {
             self.rebuild_dispatch();
         }
     }
 
-    pub(crate) fn start_loan(
+    pub(crate) fn start_temporary_assignment(
         &mut self,
         key: &TenantKey<AgentId>,
         queue: QueueName,
@@ -66,14 +66,14 @@ impl Engine {
             self.update_membership(key, &queue, |member| member.has_left = false);
         }
         if let Some(agent) = self.state.agents.get_mut(key) {
-            agent.loans.insert(queue, until);
+            agent.temporary_assignments.insert(queue, until);
         }
-        self.state.set_deadline(until, Deadline::Loans);
+        self.state.set_deadline(until, Deadline::TemporaryAssignments);
         Ok(())
     }
 
-    pub(crate) fn end_loan(&mut self, key: &TenantKey<AgentId>, queue: &QueueName) -> Option<()> {
-        self.state.agents.get_mut(key)?.loans.remove(queue)?;
+    pub(crate) fn end_temporary_assignment(&mut self, key: &TenantKey<AgentId>, queue: &QueueName) -> Option<()> {
+        self.state.agents.get_mut(key)?.temporary_assignments.remove(queue)?;
         let spec = self.agent_spec(key);
         if !spec.is_some_and(|spec| spec.queues.contains(queue)) {
             self.state.agents.get_mut(key)?.memberships.remove(queue);

@@ -15,7 +15,7 @@ impl Engine {
     /// When a held caller is due to return to the queue.
     pub(crate) fn hold_deadline(&self, call: &CallRow) -> Option<TimeMs> {
         let since = call.agent_hold()?.since;
-        let return_ms = self.rules_of_queue(call)?.hold_return_ms;
+        let return_ms = self.queue_spec_of_call(call)?.hold_return_ms;
         (return_ms > 0).then(|| since.plus(return_ms))
     }
 

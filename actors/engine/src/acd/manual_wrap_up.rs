@@ -50,10 +50,10 @@ impl Engine {
         };
         if agent.activity == AgentActivity::Idle {
             // Reopening a finished call would show its customer again, and repeat its CRM write-back.
-            (agent.workplace.last, agent.serving) = (None, None);
+            (agent.desktop.last, agent.serving) = (None, None);
         }
-        if let Some(last) = &mut agent.workplace.last {
-            last.wraps_until = until;
+        if let Some(last) = &mut agent.desktop.last {
+            last.wrap_up_until = until;
         }
         agent.activity = AgentActivity::WrapUp(until);
         agent.manual_wrap_up = Some(ManualWrapUp::Active);

@@ -67,7 +67,7 @@ impl Engine {
         for (key, agent) in &self.state.agents {
             let spec = self.agent_spec(key);
             for queue in agent.memberships.keys() {
-                if !agent.queues(spec).any(|own| own == queue) {
+                if !agent.queues(spec).any(|served| served == queue) {
                     stale.push((key.clone(), queue.clone()));
                 }
             }

@@ -20,7 +20,7 @@ use strowger_model::security::access::{Role, TokenRow};
 use strowger_model::site::MonitoringVisibility;
 
 use crate::Engine;
-use crate::call::legs::make_fork_room;
+use crate::call::legs::reserve_fork_slots;
 
 impl Engine {
     /// Starts monitoring a call from `extension`, or changes the mode of an existing monitor.
@@ -28,89 +28,89 @@ impl Engine {
         &mut self,
         tenant: &TenantId,
         id: CallId,
-        at: Extension,
+        extension: Extension,
         (mode, whisper_to): (MonitorMode, Option<LegId>),
     ) -> Result<(), Rejection> {
         let call = self.state.calls.of_tenant(tenant, id)?;
         let token = self.author_token();
         let queues = token.map(|row| row.spec.queues.clone()).unwrap_or_default();
         let token = token.map(|row| row.id);
-        if let Some(why) = call.closed_to(&queues, self.monitoring_queue(call)) {
-            return Err(Rejection::Conflict(why));
+        if let Some(reason) = call.monitoring_refusal(&queues, self.monitoring_queue(call)) {
+            return Err(Rejection::Conflict(reason));
         }
         if let Some(target) = whisper_to
             && !call.leg(target).is_some_and(|leg| leg.is_live() && call.is_staff(leg))
         {
-            let why = format!("cannot whisper to {target}: it is a customer's leg, or not in {id}");
-            return Err(Rejection::Conflict(why));
+            let reason = format!("cannot whisper to {target}: it is a customer's leg, or not in {id}");
+            return Err(Rejection::Conflict(reason));
         }
         let by = self.state.batch.author.clone().unwrap_or_default();
-        if call.listener(&at).is_some() {
-            let changed = self.change_listening(id, &at, mode);
+        if call.monitor(&extension).is_some() {
+            let changed = self.change_monitor_mode(id, &extension, mode);
             changed.map_err(Rejection::Conflict)?;
-            self.update_listener(id, &at, whisper_to, (by, token, queues));
+            self.update_monitor(id, &extension, whisper_to, (by, token, queues));
             return Ok(());
         }
         let site = self.site(tenant);
-        if !site.is_some_and(|site| site.extensions.contains_key(&at)) {
-            return Err(Rejection::NotFound(format!("extension {at}")));
+        if !site.is_some_and(|site| site.extensions.contains_key(&extension)) {
+            return Err(Rejection::NotFound(format!("extension {extension}")));
         }
-        let is_shown = site.is_some_and(|site| site.listening == MonitoringVisibility::Shown);
-        let talk = call.connected_legs().count() > 1 || call.consulting_leg().is_some();
-        let why = if !talk || call.emergency.is_some() || call.whisper_leg().is_some() {
+        let is_visible = site.is_some_and(|site| site.monitoring == MonitoringVisibility::Shown);
+        let is_connected = call.connected_legs().count() > 1 || call.consulting_leg().is_some();
+        let reason = if !is_connected || call.emergency.is_some() || call.whisper_leg().is_some() {
             Some(format!("there is no talk in {id} to listen to now"))
         } else {
-            self.has_no_place(call, &at)
+            self.add_monitor_error(call, &extension)
         };
-        if let Some(why) = why {
-            return Err(Rejection::Conflict(why));
+        if let Some(reason) = reason {
+            return Err(Rejection::Conflict(reason));
         }
-        let targets = self.extension_targets(&(tenant.clone(), at.clone()));
+        let targets = self.extension_targets(&(tenant.clone(), extension.clone()));
         if targets.is_empty() {
-            let why = format!("no phone is registered at {at}");
-            return Err(Rejection::Conflict(why));
+            let reason = format!("no phone is registered at {extension}");
+            return Err(Rejection::Conflict(reason));
         }
-        let listener = CallMonitor {
-            at,
+        let monitor = CallMonitor {
+            extension,
             mode,
             whisper_to,
-            is_shown,
+            is_visible,
             auto_answer: self.state.batch.role == Some(Role::Admin),
             queues,
             by,
             token,
             since: None,
-            heard: BTreeSet::new(),
+            monitored: BTreeSet::new(),
         };
-        self.ring_listener(id, listener, targets);
+        self.ring_monitor(id, monitor, targets);
         Ok(())
     }
 
     /// The reason, if any, why a monitor at this extension cannot be added to the call.
-    fn has_no_place(&self, call: &CallRow, at: &Extension) -> Option<String> {
-        let (id, count) = (call.id, call.listeners.len());
-        let is_there = |leg: &LegRow| leg.is_live() && self.party_at(call, leg).extension.as_ref() == Some(at);
-        if call.legs.iter().any(is_there) {
-            Some(format!("{at} takes part in {id} already"))
-        } else if count >= limits::LISTENERS_PER_CALL {
+    fn add_monitor_error(&self, call: &CallRow, extension: &Extension) -> Option<String> {
+        let (id, count) = (call.id, call.monitors.len());
+        let is_participant = |leg: &LegRow| leg.is_live() && self.party_at(call, leg).extension.as_ref() == Some(extension);
+        if call.legs.iter().any(is_participant) {
+            Some(format!("{extension} takes part in {id} already"))
+        } else if count >= limits::MONITORS_PER_CALL {
             Some(format!("{count} supervisors listen to {id} already"))
         } else {
             None
         }
     }
 
-    fn ring_listener(&mut self, id: CallId, listener: CallMonitor, targets: Vec<LegTarget>) {
-        let (at, mode) = (listener.at.clone(), listener.mode);
+    fn ring_monitor(&mut self, id: CallId, monitor: CallMonitor, targets: Vec<LegTarget>) {
+        let (extension, mode) = (monitor.extension.clone(), monitor.mode);
         if let Some(call) = self.state.calls.get_mut(&id) {
-            make_fork_room(call);
-            call.listeners.push(listener);
+            reserve_fork_slots(call);
+            call.monitors.push(monitor);
         }
         for target in targets {
-            self.add_leg(id, LegRole::Supervisor(at.clone()), target);
+            self.add_leg(id, LegRole::Supervisor(extension.clone()), target);
         }
-        let until = self.state.meta.now.plus(limits::LISTENER_RING_MS);
+        let until = self.state.meta.now.plus(limits::MONITOR_RING_MS);
         self.state.set_deadline(until, Deadline::Call(id));
-        self.tell_listening(id, &at, mode);
+        self.emit_monitoring(id, &extension, mode);
     }
 
     /// The token that issued the current command; `None` for the admin token.
@@ -122,10 +122,10 @@ impl Engine {
     /// that is still ringing is redialled.
     pub(crate) fn move_monitors(&mut self, from: CallId, to: CallId) {
         let call = self.state.calls.get(&from);
-        let listeners = call.map(|call| call.listeners.clone());
-        for one in listeners.into_iter().flatten() {
-            if self.may_follow(&one, to) && self.follow((from, &one), to) {
-                self.end_monitoring(from, &one, Some(to));
+        let monitors = call.map(|call| call.monitors.clone());
+        for monitor in monitors.into_iter().flatten() {
+            if self.can_move_monitor(&monitor, to) && self.move_monitor((from, &monitor), to) {
+                self.end_monitoring(from, &monitor, Some(to));
             }
         }
     }
@@ -136,184 +136,184 @@ impl Engine {
         current.or(self.live_attribution(call).campaign_queue)
     }
 
-    fn may_follow(&self, one: &CallMonitor, to: CallId) -> bool {
+    fn can_move_monitor(&self, monitor: &CallMonitor, to: CallId) -> bool {
         let call = self.state.calls.get(&to);
         call.is_some_and(|call| {
-            let is_open =
-                call.emergency.is_none() && call.closed_to(&one.queues, self.monitoring_queue(call)).is_none();
-            let has_room = call.legs.len() < limits::LEGS_PER_CALL;
-            is_open && has_room && self.has_no_place(call, &one.at).is_none()
+            let is_allowed =
+                call.emergency.is_none() && call.monitoring_refusal(&monitor.queues, self.monitoring_queue(call)).is_none();
+            let has_capacity = call.legs.len() < limits::LEGS_PER_CALL;
+            is_allowed && has_capacity && self.add_monitor_error(call, &monitor.extension).is_none()
         })
     }
 
     /// Moves one monitor to another call. Returns false if the supervisor has barged in or is no longer monitoring.
-    fn follow(&mut self, (from, one): (CallId, &CallMonitor), to: CallId) -> bool {
-        let role = LegRole::Supervisor(one.at.clone());
+    fn move_monitor(&mut self, (from, monitor): (CallId, &CallMonitor), to: CallId) -> bool {
+        let role = LegRole::Supervisor(monitor.extension.clone());
         let Some(call) = self.state.calls.get(&from) else {
             return false;
         };
-        let own = call.legs.iter().filter(|leg| leg.role == role);
-        let own: Vec<&LegRow> = own.collect();
-        let up = own.iter().find(|leg| leg.listens()).map(|leg| leg.id);
-        let is_rung = own.iter().any(|leg| is_ringing_leg(leg));
+        let legs = call.legs.iter().filter(|leg| leg.role == role);
+        let legs: Vec<&LegRow> = legs.collect();
+        let answered = legs.iter().find(|leg| leg.is_monitoring()).map(|leg| leg.id);
+        let is_ringing = legs.iter().any(|leg| is_ringing_leg(leg));
         let tenant = call.tenant.clone();
-        let mut listener = CallMonitor { since: None, heard: BTreeSet::new(), ..one.clone() };
-        let Some(leg) = up else {
-            let targets = self.extension_targets(&(tenant, one.at.clone()));
-            let goes_on = is_rung && !targets.is_empty();
-            if goes_on {
-                self.ring_listener(to, listener, targets);
+        let mut moved = CallMonitor { since: None, monitored: BTreeSet::new(), ..monitor.clone() };
+        let Some(leg) = answered else {
+            let targets = self.extension_targets(&(tenant, monitor.extension.clone()));
+            let should_redial = is_ringing && !targets.is_empty();
+            if should_redial {
+                self.ring_monitor(to, moved, targets);
             }
-            return goes_on;
+            return should_redial;
         };
         if self.move_leg((from, leg), to, role).is_none() {
             return false;
         }
-        listener.since = Some(self.state.meta.now);
+        moved.since = Some(self.state.meta.now);
         if let Some(call) = self.state.calls.get_mut(&to) {
-            call.listeners.push(listener);
+            call.monitors.push(moved);
         }
-        self.tell_listening(to, &one.at, one.mode);
+        self.emit_monitoring(to, &monitor.extension, monitor.mode);
         true
     }
 
     /// Records the monitored parties, and disconnects monitors that are no longer authorised because the call was
     /// routed elsewhere.
     pub(crate) fn update_monitors(&mut self, id: CallId) {
-        self.note_heard(id);
+        self.record_monitored_parties(id);
         let fallback = self.state.calls.get(&id).and_then(|call| self.monitoring_queue(call)).cloned();
-        self.let_listeners_go(id, |call, one| call.closed_to(&one.queues, fallback.as_ref()).is_some());
+        self.disconnect_monitors(id, |call, monitor| call.monitoring_refusal(&monitor.queues, fallback.as_ref()).is_some());
     }
 
     /// Disconnects the monitors started with a revoked token (`None` is the admin token).
     pub(crate) fn revoke_monitoring(&mut self, token: Option<TokenId>) {
-        let is_own = |one: &CallMonitor| one.token == token && !one.by.is_empty();
-        for id in self.state.calls.keys_if(|_, call| call.listeners.iter().any(is_own)) {
-            self.let_listeners_go(id, |_, one| is_own(one));
+        let uses_token = |monitor: &CallMonitor| monitor.token == token && !monitor.by.is_empty();
+        for id in self.state.calls.keys_if(|_, call| call.monitors.iter().any(uses_token)) {
+            self.disconnect_monitors(id, |_, monitor| uses_token(monitor));
         }
     }
 
-    fn note_heard(&mut self, id: CallId) {
+    fn record_monitored_parties(&mut self, id: CallId) {
         let call = self.state.calls.get(&id);
-        let Some(call) = call.filter(|call| !call.listeners.is_empty()) else {
+        let Some(call) = call.filter(|call| !call.monitors.is_empty()) else {
             return;
         };
-        let hears = call.listeners.iter().filter(|one| {
-            let has_room = one.heard.len() < limits::HEARD_NAMED;
-            has_room && one.since.is_some()
+        let active = call.monitors.iter().filter(|monitor| {
+            let has_capacity = monitor.monitored.len() < limits::MONITORED_PARTIES_RECORDED;
+            has_capacity && monitor.since.is_some()
         });
-        let heard = hears.map(|one| (one.at.clone(), self.monitored_parties(call, &one.at)));
-        let is_new = |(at, heard): &(Extension, BTreeSet<String>)| {
-            let known = call.listener(at).map(|one| &one.heard);
-            known.is_some_and(|known| !heard.is_subset(known))
+        let parties = active.map(|monitor| (monitor.extension.clone(), self.monitored_parties(call, &monitor.extension)));
+        let is_new = |(extension, parties): &(Extension, BTreeSet<String>)| {
+            let known = call.monitor(extension).map(|monitor| &monitor.monitored);
+            known.is_some_and(|known| !parties.is_subset(known))
         };
-        let new: Vec<(Extension, BTreeSet<String>)> = heard.filter(is_new).collect();
+        let new: Vec<(Extension, BTreeSet<String>)> = parties.filter(is_new).collect();
         if new.is_empty() {
             return;
         }
         let call = self.state.calls.get_mut_quietly(&id);
-        for one in call.into_iter().flat_map(|call| &mut call.listeners) {
-            let own = new.iter().filter(|(at, _)| *at == one.at);
-            one.heard.extend(own.flat_map(|(_, heard)| heard).cloned());
+        for monitor in call.into_iter().flat_map(|call| &mut call.monitors) {
+            let additions = new.iter().filter(|(extension, _)| *extension == monitor.extension);
+            monitor.monitored.extend(additions.flat_map(|(_, parties)| parties).cloned());
         }
     }
 
-    fn let_listeners_go(&mut self, id: CallId, is_over: impl Fn(&CallRow, &CallMonitor) -> bool) {
+    fn disconnect_monitors(&mut self, id: CallId, predicate: impl Fn(&CallRow, &CallMonitor) -> bool) {
         let Some(call) = self.state.calls.get(&id) else {
             return;
         };
-        let gone = call.listeners.iter().filter(|one| is_over(call, one));
-        let gone = gone.map(|one| LegRole::Supervisor(one.at.clone()));
-        let gone: Vec<LegRole> = gone.collect();
-        let is_gone = |leg: &LegRow| {
-            let stays = leg.is_live() && !matches!(leg.want, DesiredLegState::End(_));
-            stays && gone.contains(&leg.role)
+        let roles = call.monitors.iter().filter(|monitor| predicate(call, monitor));
+        let roles = roles.map(|monitor| LegRole::Supervisor(monitor.extension.clone()));
+        let roles: Vec<LegRole> = roles.collect();
+        let should_end = |leg: &LegRow| {
+            let is_active = leg.is_live() && !matches!(leg.desired, DesiredLegState::End(_));
+            is_active && roles.contains(&leg.role)
         };
-        if !call.legs.iter().any(is_gone) {
+        if !call.legs.iter().any(should_end) {
             return;
         }
         let call = self.state.calls.get_mut_quietly(&id);
         let legs = call.into_iter().flat_map(|call| &mut call.legs);
-        for leg in legs.filter(|leg| is_gone(leg)) {
-            leg.want = DesiredLegState::End(Cause::NORMAL);
+        for leg in legs.filter(|leg| should_end(leg)) {
+            leg.desired = DesiredLegState::End(Cause::NORMAL);
         }
     }
 
-    fn tell_listening(&mut self, id: CallId, at: &Extension, mode: MonitorMode) {
+    fn emit_monitoring(&mut self, id: CallId, extension: &Extension, mode: MonitorMode) {
         let agent = self.state.calls.get(&id).and_then(|call| call.agent.as_ref());
         let fields = [
-            ("at", Value::from(at.as_str())),
+            ("at", Value::from(extension.as_str())),
             ("agent", agent.map(ToString::to_string).into()),
             ("mode", mode.as_str().into()),
         ];
         self.event("call.listened", id, fields);
     }
 
-    fn change_listening(&mut self, id: CallId, at: &Extension, mode: MonitorMode) -> Result<(), String> {
+    fn change_monitor_mode(&mut self, id: CallId, extension: &Extension, mode: MonitorMode) -> Result<(), String> {
         let Some(call) = self.state.calls.get(&id) else {
             return Ok(());
         };
-        let is_own = |leg: &&LegRow| {
+        let is_supervisor_leg = |leg: &&LegRow| {
             let role = &leg.role;
-            *role == LegRole::Supervisor(at.clone()) || *role == LegRole::Extension(at.clone())
+            *role == LegRole::Supervisor(extension.clone()) || *role == LegRole::Extension(extension.clone())
         };
-        let mut up = call.legs.iter().filter(is_own);
-        let up = up.find(|leg| leg.is_live() && leg.seen == ObservedLegState::Answered);
-        let up = up.map(|leg| (leg.id, leg.is_monitor()));
-        let changed = match (up, mode.is_party()) {
+        let mut answered = call.legs.iter().filter(is_supervisor_leg);
+        let answered = answered.find(|leg| leg.is_live() && leg.observed == ObservedLegState::Answered);
+        let answered = answered.map(|leg| (leg.id, leg.is_monitor()));
+        let changed = match (answered, mode.is_party()) {
             // Takes effect when the phone answers.
             (None, _) | (Some((_, true)), false) => true,
-            (Some((leg, true)), true) => self.joins_talk(id, leg, at, mode),
-            (Some((leg, false)), false) => self.return_to_monitoring(id, leg, at),
+            (Some((leg, true)), true) => self.promote_monitor(id, leg, extension, mode),
+            (Some((leg, false)), false) => self.return_to_monitoring(id, leg, extension),
             (Some((leg, false)), true) => {
-                self.let_agent_go(id, leg, mode);
+                self.drop_agent_on_takeover(id, leg, mode);
                 true
             }
         };
         if !changed {
-            return Err(format!("{at} cannot do that in {id} now"));
+            return Err(format!("{extension} cannot do that in {id} now"));
         }
-        self.note_mode(id, at, mode);
-        self.tell_listening(id, at, mode);
+        self.set_monitor_mode(id, extension, mode);
+        self.emit_monitoring(id, extension, mode);
         Ok(())
     }
 
-    fn note_mode(&mut self, id: CallId, at: &Extension, mode: MonitorMode) {
+    fn set_monitor_mode(&mut self, id: CallId, extension: &Extension, mode: MonitorMode) {
         let call = self.state.calls.get_mut(&id);
-        let listeners = call.into_iter().flat_map(|call| &mut call.listeners);
-        for one in listeners.filter(|one| one.at == *at) {
-            one.mode = mode;
+        let monitors = call.into_iter().flat_map(|call| &mut call.monitors);
+        for monitor in monitors.filter(|monitor| monitor.extension == *extension) {
+            monitor.mode = mode;
         }
     }
 
     /// Stores a repeated command's whisper target, and its token's name, id and scope.
-    fn update_listener(
+    fn update_monitor(
         &mut self,
         id: CallId,
-        at: &Extension,
+        extension: &Extension,
         whisper_to: Option<LegId>,
         (by, token, queues): (String, Option<TokenId>, BTreeSet<QueueName>),
     ) {
         let call = self.state.calls.get_mut(&id);
-        let mut listeners = call.into_iter().flat_map(|call| &mut call.listeners);
-        if let Some(one) = listeners.find(|one| one.at == *at) {
-            (one.by, one.token, one.queues) = (by, token, queues);
-            one.whisper_to = whisper_to;
+        let mut monitors = call.into_iter().flat_map(|call| &mut call.monitors);
+        if let Some(monitor) = monitors.find(|monitor| monitor.extension == *extension) {
+            (monitor.by, monitor.token, monitor.queues) = (by, token, queues);
+            monitor.whisper_to = whisper_to;
         }
     }
 
     /// Makes a monitor a party to the call, alongside the agent or replacing them.
-    fn joins_talk(&mut self, id: CallId, leg: LegId, at: &Extension, mode: MonitorMode) -> bool {
-        let joins = self.barge_in(id, leg, at);
-        if joins {
-            self.let_agent_go(id, leg, mode);
+    fn promote_monitor(&mut self, id: CallId, leg: LegId, extension: &Extension, mode: MonitorMode) -> bool {
+        let joined = self.barge_in(id, leg, extension);
+        if joined {
+            self.drop_agent_on_takeover(id, leg, mode);
         }
-        joins
+        joined
     }
 
     /// Hangs up the agent's leg on a takeover.
-    fn let_agent_go(&mut self, id: CallId, by: LegId, mode: MonitorMode) {
-        let call = self.state.calls.get(&id).filter(|_| mode == MonitorMode::TakesOver);
+    fn drop_agent_on_takeover(&mut self, id: CallId, by: LegId, mode: MonitorMode) {
+        let call = self.state.calls.get(&id).filter(|_| mode == MonitorMode::TakeOver);
         let Some(call) = call else {
             return;
         };
@@ -322,10 +322,10 @@ impl Engine {
         let agent = others().find(is_agent).or_else(|| {
             // In a two-party call without an agent, prefer the called extension to the calling one.
             let is_called = |leg: &&LegRow| matches!(leg.role, LegRole::Extension(_));
-            let is_ours = |leg: &&LegRow| self.party_at(call, leg).extension.is_some();
+            let is_internal = |leg: &&LegRow| self.party_at(call, leg).extension.is_some();
             let called = others().filter(is_called).last();
-            let ours = called.or_else(|| others().find(is_ours));
-            ours.filter(|_| others().count() == 2)
+            let internal = called.or_else(|| others().find(is_internal));
+            internal.filter(|_| others().count() == 2)
         });
         if let Some(leg) = agent.map(|leg| leg.id) {
             self.mark_ending(id, leg, Cause::NORMAL);
@@ -333,40 +333,40 @@ impl Engine {
     }
 
     pub(crate) fn monitor_answered(&mut self, id: CallId, leg: &LegRow) {
-        let LegRole::Supervisor(at) = &leg.role else {
+        let LegRole::Supervisor(extension) = &leg.role else {
             return;
         };
         let now = self.state.meta.now;
         let Some(call) = self.state.calls.get_mut(&id) else {
             return;
         };
-        let mode = call.listener(at).map(|one| one.mode);
-        for one in call.listeners.iter_mut().filter(|one| one.at == *at) {
-            one.since.get_or_insert(now);
+        let mode = call.monitor(extension).map(|monitor| monitor.mode);
+        for monitor in call.monitors.iter_mut().filter(|monitor| monitor.extension == *extension) {
+            monitor.since.get_or_insert(now);
         }
-        for one in call.legs.iter_mut().filter(|one| one.role == leg.role) {
-            if one.id == leg.id && mode.is_some() {
-                one.want = DesiredLegState::Answer;
-            } else if one.is_live() {
-                one.want = DesiredLegState::End(Cause::ELSEWHERE);
+        for other in call.legs.iter_mut().filter(|other| other.role == leg.role) {
+            if other.id == leg.id && mode.is_some() {
+                other.desired = DesiredLegState::Answer;
+            } else if other.is_live() {
+                other.desired = DesiredLegState::End(Cause::ANSWERED_ELSEWHERE);
             }
         }
         let mode = mode.unwrap_or_default();
-        if mode.is_party() && !self.joins_talk(id, leg.id, at, mode) {
+        if mode.is_party() && !self.promote_monitor(id, leg.id, extension, mode) {
             // The call has changed in the meantime; fall back to silent monitoring.
-            self.note_mode(id, at, MonitorMode::Hears);
+            self.set_monitor_mode(id, extension, MonitorMode::Listen);
         }
     }
 
     pub(crate) fn monitors_due(&mut self, id: CallId) {
         let now = self.state.meta.now;
-        let is_late = |leg: &LegRow| {
-            let until = leg.started_at.plus(limits::LISTENER_RING_MS);
+        let is_timed_out = |leg: &LegRow| {
+            let until = leg.started_at.plus(limits::MONITOR_RING_MS);
             leg.is_monitor() && is_ringing_leg(leg) && until <= now
         };
-        let late = self.state.calls.legs(id);
-        let late: Vec<LegId> = late.filter(|leg| is_late(leg)).map(|leg| leg.id).collect();
-        for leg in late {
+        let timed_out = self.state.calls.legs(id);
+        let timed_out: Vec<LegId> = timed_out.filter(|leg| is_timed_out(leg)).map(|leg| leg.id).collect();
+        for leg in timed_out {
             self.mark_ending(id, leg, Cause::NO_ANSWER);
         }
     }

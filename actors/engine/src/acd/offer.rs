@@ -15,7 +15,7 @@ use strowger_model::deadline::Deadline;
 use strowger_model::ids::{AgentId, BlobId, CallId, LegId, QueueName, TenantKey};
 use strowger_model::limits;
 use strowger_model::operations::event::Value;
-use strowger_model::statistics::tally::Fact;
+use strowger_model::statistics::tally::StatsEvent;
 use strowger_state::acd::callback::callback_priority_factors;
 use strowger_state::acd::queues::priority_factors;
 
@@ -26,9 +26,9 @@ const CANDIDATES: usize = 32;
 
 /// The call, callback or conversation being routed, as input to a routing explanation.
 pub(crate) struct OfferSubject {
-    pub(crate) seeker: CallId,
+    pub(crate) work_item: CallId,
     pub(crate) queue: TenantKey<QueueName>,
-    pub(crate) claim: PriorityFactors,
+    pub(crate) factors: PriorityFactors,
     /// Number of the queue's skill relaxation steps reached.
     pub(crate) step: usize,
     pub(crate) priority: i64,
@@ -54,9 +54,9 @@ impl Engine {
                 break;
             };
             first.get_or_insert(leg);
-            if let Some(visit) = self.queue_entry_mut(call) {
+            if let Some(queue_entry) = self.queue_entry_mut(call) {
                 let agent = agent.clone();
-                visit.offers.push(Offer { agent, until });
+                queue_entry.offers.push(Offer { agent, until });
             }
             let fields = [("agent", Value::from(agent.as_str()))];
             self.event("call.offered", call, fields);
@@ -69,8 +69,8 @@ impl Engine {
             self.announce_failure(call, (Disposition::Failed, Cause::CONGESTION));
             return;
         };
-        if let Some(visit) = self.queue_entry_mut(call) {
-            visit.meant_until = None;
+        if let Some(queue_entry) = self.queue_entry_mut(call) {
+            queue_entry.reserved_until = None;
         }
         self.state.set_deadline(until, Deadline::Call(call));
         explanation.leg = first;
@@ -81,12 +81,12 @@ impl Engine {
     /// can be dialled.
     fn ring_agent(&mut self, call: CallId, key: &TenantKey<AgentId>) -> Option<LegId> {
         let targets = self.agent_targets(key);
-        let wanted = targets.len() + usize::from(self.has_outside_phone(key));
-        if wanted == 0 || !self.make_leg_room(call, wanted) {
+        let needed = targets.len() + usize::from(self.has_external_phone(key));
+        if needed == 0 || !self.reserve_legs(call, needed) {
             return None;
         }
         let first = self.add_agent_legs(call, key, targets)?;
-        let queue = self.state.calls.get(&call)?.visit.as_ref()?.queue.clone();
+        let queue = self.state.calls.get(&call)?.queue_entry.as_ref()?.queue.clone();
         self.record_offer(call, key, &queue, first);
         Some(first)
     }
@@ -103,8 +103,8 @@ impl Engine {
         for target in targets {
             first.get_or_insert(self.add_leg(call, LegRole::Agent(key.1.clone()), target));
         }
-        let outside = self.ring_outside_agent(call, key);
-        let first = first.or(outside);
+        let external = self.ring_external_agent(call, key);
+        let first = first.or(external);
         if first.is_none() {
             self.phone_failed(key, Cause::CONGESTION);
         }
@@ -113,13 +113,13 @@ impl Engine {
 
     /// Whether the agent is skipped because no trunk accepted the call to their external number.
     pub(crate) fn is_undiallable(&self, key: &TenantKey<AgentId>) -> bool {
-        self.has_outside_phone(key) && self.state.agents.get(key).is_some_and(|agent| agent.unreachable_until.is_some())
+        self.has_external_phone(key) && self.state.agents.get(key).is_some_and(|agent| agent.unreachable_until.is_some())
     }
 
     pub(crate) fn record_offer(&mut self, call: CallId, key: &TenantKey<AgentId>, queue: &QueueName, first: LegId) {
         self.count_agent_time(key);
-        self.count_queue(&key.0, queue, Fact::Offered);
-        self.count_agent(key, Fact::Offered);
+        self.count_queue(&key.0, queue, StatsEvent::Offered);
+        self.count_agent(key, StatsEvent::Offered);
         if let Some(agent) = self.state.agents.get_mut(key) {
             agent.activity = AgentActivity::Offered(call);
             agent.serving = Some(queue.clone());
@@ -129,47 +129,47 @@ impl Engine {
 
     /// Evicts the oldest ended agent legs to fit `needed` more within the leg limit. Returns false if that is not
     /// enough.
-    fn make_leg_room(&mut self, call: CallId, wanted: usize) -> bool {
+    fn reserve_legs(&mut self, call: CallId, needed: usize) -> bool {
         let Some(row) = self.state.calls.get_mut(&call) else {
             return false;
         };
-        let mut excess = (row.legs.len() + wanted).saturating_sub(limits::LEGS_PER_CALL);
+        let mut excess = (row.legs.len() + needed).saturating_sub(limits::LEGS_PER_CALL);
         row.legs.retain(|leg| {
-            let in_vain =
-                excess > 0 && matches!(leg.role, LegRole::Agent(_)) && leg.seen == ObservedLegState::Ended && !leg.late;
-            excess -= usize::from(in_vain);
-            !in_vain
+            let evict =
+                excess > 0 && matches!(leg.role, LegRole::Agent(_)) && leg.observed == ObservedLegState::Ended && !leg.answered_late;
+            excess -= usize::from(evict);
+            !evict
         });
         excess == 0
     }
 
     /// An agent's ring targets: the station's phones, or else the static contact, plus any additional devices.
     pub(crate) fn agent_targets(&self, key: &TenantKey<AgentId>) -> Vec<LegTarget> {
-        let station = self.state.agent_station(key);
+        let station = self.state.agent_extension_key(key);
         let station = station.filter(|station| !self.is_station_unreachable(station));
-        let seated = station.map(|station| self.extension_targets(&station));
-        let mut targets = seated.unwrap_or_default();
+        let registered = station.map(|station| self.extension_targets(&station));
+        let mut targets = registered.unwrap_or_default();
         let spec = self.agent_spec(key);
-        let fixed = spec.and_then(|spec| spec.contact.as_ref());
-        let fixed = fixed.filter(|_| targets.is_empty()).into_iter();
-        let further = spec.into_iter().flat_map(|spec| &spec.devices);
-        targets.extend(fixed.chain(further).map(|uri| LegTarget { uri: uri.clone(), flow: None }));
+        let contact = spec.and_then(|spec| spec.contact.as_ref());
+        let contact = contact.filter(|_| targets.is_empty()).into_iter();
+        let devices = spec.into_iter().flat_map(|spec| &spec.devices);
+        targets.extend(contact.chain(devices).map(|uri| LegTarget { uri: uri.clone(), flow: None }));
         targets.truncate(limits::FORKS_PER_CALL);
         targets
     }
 
     fn explain_call(&self, call: CallId, search: &AgentSearch, agents: &[AgentId]) -> Option<RoutingExplanation> {
         let row = self.state.calls.get(&call)?;
-        let visit = row.visit.as_ref()?;
-        let queue = (row.tenant.clone(), visit.queue.clone());
-        let wish = OfferSubject {
-            seeker: call,
-            claim: priority_factors(visit, self.queue_spec(&queue)?),
+        let queue_entry = row.queue_entry.as_ref()?;
+        let queue = (row.tenant.clone(), queue_entry.queue.clone());
+        let subject = OfferSubject {
+            work_item: call,
+            factors: priority_factors(queue_entry, self.queue_spec(&queue)?),
             queue,
-            step: visit.step,
-            priority: visit.priority,
+            step: queue_entry.step,
+            priority: queue_entry.priority,
         };
-        self.explain(call, &wish, search, agents)
+        self.explain(call, &subject, search, agents)
     }
 
     pub(crate) fn explain_callback(
@@ -180,46 +180,46 @@ impl Engine {
         agent: &AgentId,
     ) -> Option<RoutingExplanation> {
         let queue = (row.tenant.clone(), row.queue.clone());
-        let wish = OfferSubject {
-            seeker: row.id,
-            claim: callback_priority_factors(row, self.queue_spec(&queue)?),
+        let subject = OfferSubject {
+            work_item: row.id,
+            factors: callback_priority_factors(row, self.queue_spec(&queue)?),
             queue,
             step: row.step,
             priority: row.priority,
         };
-        self.explain(call, &wish, search, std::slice::from_ref(agent))
+        self.explain(call, &subject, search, std::slice::from_ref(agent))
     }
 
     fn explain(
         &self,
         call: CallId,
-        wish: &OfferSubject,
+        subject: &OfferSubject,
         search: &AgentSearch,
         agents: &[AgentId],
     ) -> Option<RoutingExplanation> {
-        let pool = self.pool_at(&wish.queue, wish.step)?;
-        self.explain_assignment(pool, call, wish, search, agents)
+        let pool = self.pool_at(&subject.queue, subject.step)?;
+        self.explain_assignment(pool, call, subject, search, agents)
     }
 
     pub(crate) fn explain_assignment(
         &self,
         pool: &AgentPool,
         call: CallId,
-        wish: &OfferSubject,
+        subject: &OfferSubject,
         search: &AgentSearch,
         agents: &[AgentId],
     ) -> Option<RoutingExplanation> {
-        let spec = self.queue_spec(&wish.queue)?;
+        let spec = self.queue_spec(&subject.queue)?;
         let now = self.state.meta.now;
-        let claim = &wish.claim;
-        let meant = matches!(search, AgentSearch::Agent(_));
-        let suitable: Vec<&AgentId> = if meant || self.state.batch.is_dry_run {
+        let factors = &subject.factors;
+        let is_reserved = matches!(search, AgentSearch::Agent(_));
+        let eligible: Vec<&AgentId> = if is_reserved || self.state.batch.is_dry_run {
             agents.iter().collect()
         } else {
-            self.eligible_agents(pool, wish.seeker).take(CANDIDATES).collect()
+            self.eligible_agents(pool, subject.work_item).take(CANDIDATES).collect()
         };
-        let considered = suitable.iter().filter_map(|id| {
-            let agent = self.state.agents.get(&(wish.queue.0.clone(), (*id).clone()))?;
+        let considered = eligible.iter().filter_map(|id| {
+            let agent = self.state.agents.get(&(subject.queue.0.clone(), (*id).clone()))?;
             Some(CandidateAgent {
                 agent: (*id).clone(),
                 idle_ms: now.since(agent.idle_since),
@@ -228,36 +228,36 @@ impl Engine {
                 last_offer: agent.last_offer,
             })
         });
-        let passed_over = self.skipped_agents(wish.seeker);
-        let missed = |agent: &AgentId| passed_over.iter().any(|one| one.agent == *agent);
+        let skipped = self.skipped_agents(subject.work_item);
+        let missed = |agent: &AgentId| skipped.iter().any(|skipped_agent| skipped_agent.agent == *agent);
         let ready = pool.ready.iter().map(|(_, agent)| agent);
-        let passed = ready.filter(|agent| missed(agent)).take(passed_over.len()).count();
+        let skipped_count = ready.filter(|agent| missed(agent)).take(skipped.len()).count();
         // Once every eligible agent has missed the caller, the skipped agents are candidates again.
-        let passed = if suitable.iter().any(|agent| missed(agent)) { 0 } else { passed };
-        let candidates = if meant { 1 } else { pool.ready.len() - passed };
+        let skipped_count = if eligible.iter().any(|agent| missed(agent)) { 0 } else { skipped_count };
+        let candidates = if is_reserved { 1 } else { pool.ready.len() - skipped_count };
         let mut explanation = RoutingExplanation {
             index: self.state.meta.index,
             at: now,
             call,
             leg: LegId::default(),
-            tenant: wish.queue.0.clone(),
-            queue: wish.queue.1.clone(),
-            step: u32::try_from(wish.step).unwrap_or(u32::MAX),
+            tenant: subject.queue.0.clone(),
+            queue: subject.queue.1.clone(),
+            step: u32::try_from(subject.step).unwrap_or(u32::MAX),
             strategy: pool.strategy,
-            score: claim.score(now),
+            score: factors.score(now),
             weight: spec.weight,
-            priority: wish.priority,
-            waited_ms: now.since(claim.entered_at),
-            aged: claim.is_aged(now),
-            meant,
+            priority: subject.priority,
+            waited_ms: now.since(factors.entered_at),
+            aged: factors.is_aged(now),
+            is_reserved,
             winners: agents.to_vec(),
             candidates: considered.collect(),
-            excluded: self.excluded(passed_over, pool, &suitable, meant),
+            excluded: self.excluded_agents(skipped, pool, &eligible, is_reserved),
             counts: CandidateCounts {
-                candidates: count(candidates),
-                members: count(pool.members.len()),
-                working: count(pool.working.len()),
-                unfit: count(pool.unfit.len()),
+                candidates: saturating_u32(candidates),
+                members: saturating_u32(pool.members.len()),
+                working: saturating_u32(pool.working.len()),
+                unskilled: saturating_u32(pool.unskilled.len()),
             },
         };
         explanation.truncate();
@@ -266,25 +266,25 @@ impl Engine {
 
     /// Excluded agents with their reasons: first those who missed this caller, then a bounded number of other queue
     /// members.
-    fn excluded(
+    fn excluded_agents(
         &self,
-        passed_over: &[SkippedAgent],
+        skipped: &[SkippedAgent],
         pool: &AgentPool,
-        suitable: &[&AgentId],
-        meant: bool,
+        eligible: &[&AgentId],
+        is_reserved: bool,
     ) -> Vec<(AgentId, Exclusion)> {
         if self.state.batch.is_dry_run {
             return Vec::new();
         }
-        let missed = passed_over
+        let missed = skipped
             .iter()
-            .map(|passed| &passed.agent)
-            .filter(|agent| !suitable.contains(agent))
+            .map(|entry| &entry.agent)
+            .filter(|agent| !eligible.contains(agent))
             .map(|agent| (agent.clone(), Exclusion::Missed));
         let members = pool.members.iter().take(limits::EXPLAINED_AGENTS);
         let others = members.filter_map(|id| {
-            let is_missed = passed_over.iter().any(|passed| passed.agent == *id);
-            if suitable.contains(&id) || is_missed {
+            let is_missed = skipped.iter().any(|entry| entry.agent == *id);
+            if eligible.contains(&id) || is_missed {
                 return None;
             }
             let key = (pool.queue.0.clone(), id.clone());
@@ -297,20 +297,20 @@ impl Engine {
                 self.agent_state(agent)
             };
             match state {
-                AgentState::Ready => meant.then(|| (id.clone(), Exclusion::Meant)),
+                AgentState::Ready => is_reserved.then(|| (id.clone(), Exclusion::ReservedForOther)),
                 state => Some((id.clone(), Exclusion::State(state))),
             }
         });
-        let unfit = pool.unfit.iter().take(limits::EXPLAINED_AGENTS);
-        let unfit = unfit.map(|id| (id.clone(), Exclusion::Skills));
-        missed.chain(others).chain(unfit).collect()
+        let unskilled = pool.unskilled.iter().take(limits::EXPLAINED_AGENTS);
+        let unskilled = unskilled.map(|id| (id.clone(), Exclusion::Skills));
+        missed.chain(others).chain(unskilled).collect()
     }
 
     /// Releases the agent once their last leg in the call has ended.
     pub(crate) fn agent_leg_ended(&mut self, id: CallId, agent: &AgentId) {
         let call = self.state.calls.get(&id);
-        let left = call.filter(|call| !Self::has_live_agent_leg(call, agent));
-        if let Some(call) = left.cloned() {
+        let released = call.filter(|call| !Self::has_live_agent_leg(call, agent));
+        if let Some(call) = released.cloned() {
             self.release_agent(&(call.tenant.clone(), agent.clone()), &call);
         }
     }
@@ -318,7 +318,7 @@ impl Engine {
     pub(crate) fn is_ringing_agent(call: &CallRow, agent: &AgentId) -> bool {
         let role = LegRole::Agent(agent.clone());
         let mut legs = call.legs.iter().filter(|leg| leg.is_live());
-        legs.any(|leg| leg.want == DesiredLegState::Alert && leg.role == role)
+        legs.any(|leg| leg.desired == DesiredLegState::Alert && leg.role == role)
     }
 
     /// Handles an offer that all of an agent's phones rejected, through device failure or because the agent declined.
@@ -326,7 +326,7 @@ impl Engine {
         if is_device_failure(cause) {
             self.phone_failed(key, cause);
         } else {
-            self.miss(call, key);
+            self.offer_missed(call, key);
         }
     }
 
@@ -335,11 +335,11 @@ impl Engine {
         let Some(call) = self.state.calls.get(&id).cloned() else {
             return;
         };
-        let offers = call.visit.iter().flat_map(|visit| &visit.offers);
+        let offers = call.queue_entry.iter().flat_map(|queue_entry| &queue_entry.offers);
         for offer in offers.filter(|offer| offer.until <= now) {
             let key = (call.tenant.clone(), offer.agent.clone());
             self.end_offer(id, &offer.agent);
-            self.miss(&call, &key);
+            self.offer_missed(&call, &key);
         }
     }
 
@@ -349,36 +349,36 @@ impl Engine {
         let Some(call) = self.state.calls.get_mut(&id) else {
             return;
         };
-        let Some(visit) = call.visit.as_mut() else {
+        let Some(queue_entry) = call.queue_entry.as_mut() else {
             return;
         };
-        visit.offers.retain(|offer| offer.agent != *agent);
+        queue_entry.offers.retain(|offer| offer.agent != *agent);
         let role = LegRole::Agent(agent.clone());
-        let rings = |leg: &&mut LegRow| leg.role == role && leg.is_live() && leg.want == DesiredLegState::Alert;
-        for leg in call.legs.iter_mut().filter(rings) {
-            leg.want = DesiredLegState::End(Cause::NO_ANSWER);
+        let is_ringing = |leg: &&mut LegRow| leg.role == role && leg.is_live() && leg.desired == DesiredLegState::Alert;
+        for leg in call.legs.iter_mut().filter(is_ringing) {
+            leg.desired = DesiredLegState::End(Cause::NO_ANSWER);
         }
     }
 
     /// Counts a missed offer and skips the agent for this caller.
-    fn miss(&mut self, call: &CallRow, key: &TenantKey<AgentId>) {
+    fn offer_missed(&mut self, call: &CallRow, key: &TenantKey<AgentId>) {
         let until = self.state.meta.now.plus(limits::MISSED_SKIP_MS);
-        if let Some(visit) = self.queue_entry_mut(call.id) {
-            visit.passed_over.retain(|passed| passed.agent != key.1);
-            visit.passed_over.push(SkippedAgent { agent: key.1.clone(), until: Some(until) });
+        if let Some(queue_entry) = self.queue_entry_mut(call.id) {
+            queue_entry.skipped_agents.retain(|skipped| skipped.agent != key.1);
+            queue_entry.skipped_agents.push(SkippedAgent { agent: key.1.clone(), until: Some(until) });
         }
         self.state.set_deadline(until, Deadline::Call(call.id));
-        let queue = call.visit.as_ref().map(|visit| (key.0.clone(), visit.queue.clone()));
-        let max = queue.and_then(|queue| self.queue_spec(&queue)).map_or(0, |queue| queue.missed_max);
-        if let Some(visit) = &call.visit {
-            self.count_queue(&key.0, &visit.queue, Fact::Missed);
+        let queue = call.queue_entry.as_ref().map(|queue_entry| (key.0.clone(), queue_entry.queue.clone()));
+        let missed_max = queue.and_then(|queue| self.queue_spec(&queue)).map_or(0, |queue| queue.missed_max);
+        if let Some(queue_entry) = &call.queue_entry {
+            self.count_queue(&key.0, &queue_entry.queue, StatsEvent::Missed);
         }
-        self.count_agent(key, Fact::Missed);
-        let queue = call.visit.as_ref().map(|visit| &visit.queue);
-        self.attach_fact(call.id, queue, Some(&key.1), Fact::Missed);
+        self.count_agent(key, StatsEvent::Missed);
+        let queue = call.queue_entry.as_ref().map(|queue_entry| &queue_entry.queue);
+        self.attach_stats_event(call.id, queue, Some(&key.1), StatsEvent::Missed);
         let fields = [("agent", Value::from(key.1.as_str()))];
         self.event("call.missed", call.id, fields);
-        self.count_missed(key, max);
+        self.count_missed(key, missed_max);
     }
 
     /// The whisper announcement played to an agent before the caller is connected.
@@ -388,14 +388,14 @@ impl Engine {
 
     pub(crate) fn queue_and_position(&self, id: CallId) -> Option<(TenantKey<QueueName>, u64)> {
         let call = self.state.calls.get(&id)?;
-        let place = self.queue_position(call)?;
-        let queue = call.visit.as_ref()?.queue.clone();
-        Some(((call.tenant.clone(), queue), place))
+        let position = self.queue_position(call)?;
+        let queue = call.queue_entry.as_ref()?.queue.clone();
+        Some(((call.tenant.clone(), queue), position))
     }
 
     pub(crate) fn cancel_offers(&mut self, id: CallId) {
-        let visit = self.state.calls.visit(id);
-        let offers = visit.into_iter().flat_map(|visit| &visit.offers);
+        let queue_entry = self.state.calls.queue_entry(id);
+        let offers = queue_entry.into_iter().flat_map(|queue_entry| &queue_entry.offers);
         let offered: Vec<AgentId> = offers.map(|offer| offer.agent.clone()).collect();
         for agent in &offered {
             self.end_offer(id, agent);
@@ -412,15 +412,15 @@ pub(crate) fn is_device_failure(cause: Cause) -> bool {
 /// ended last.
 pub(crate) fn rejection_cause(call: &CallRow, agent: &AgentId, last: Cause) -> Cause {
     let role = LegRole::Agent(agent.clone());
-    let is_own = |leg: &&LegRow| leg.role == role;
-    let legs = || call.legs.iter().filter(is_own);
+    let is_agent_leg = |leg: &&LegRow| leg.role == role;
+    let legs = || call.legs.iter().filter(is_agent_leg);
     // All legs of an offer are created in one commit, so they share a start time.
-    let began = legs().map(|leg| leg.started_at).max();
-    let own = legs().filter(|leg| Some(leg.started_at) == began && leg.want == DesiredLegState::Alert);
-    let mut causes = own.filter_map(|leg| leg.cause);
+    let started = legs().map(|leg| leg.started_at).max();
+    let offered = legs().filter(|leg| Some(leg.started_at) == started && leg.desired == DesiredLegState::Alert);
+    let mut causes = offered.filter_map(|leg| leg.cause);
     causes.find(|cause| !is_device_failure(*cause)).unwrap_or(last)
 }
 
-fn count(number: usize) -> u32 {
+fn saturating_u32(number: usize) -> u32 {
     u32::try_from(number).unwrap_or(u32::MAX)
 }

@@ -22,8 +22,8 @@ impl Engine {
             let until = old.until;
             self.cancel_deadline(until, Deadline::Outage(row.id.clone()));
         } else if self.state.outages.len() >= limits::OUTAGES {
-            let why = format!("{} outages are active; end one first", limits::OUTAGES);
-            return Reply::Refused(Rejection::Conflict(why));
+            let reason = format!("{} outages are active; end one first", limits::OUTAGES);
+            return Reply::Refused(Rejection::Conflict(reason));
         }
         self.state.set_deadline(row.until, Deadline::Outage(row.id.clone()));
         self.event("outage.started", &row.id, [("until", Value::from(row.until.rfc3339()))]);
@@ -51,7 +51,7 @@ impl Engine {
             )?;
             Some(OutageEncounter { id: row.id.clone(), queue })
         });
-        found.and_then(|heard| self.play_outage(id, heard, None)).is_some()
+        found.and_then(|encounter| self.play_outage(id, encounter, None)).is_some()
     }
 
     /// Diverts a call to an outage notice or callback offer before it enters a queue. Returns whether it did.
@@ -59,7 +59,7 @@ impl Engine {
         let call = self.state.calls.get(&id).filter(|call| {
             call.transfers.is_empty()
                 && call.callback.is_none()
-                && call.outage.as_ref().is_none_or(|heard| heard.queue.is_none())
+                && call.outage.as_ref().is_none_or(|encounter| encounter.queue.is_none())
         });
         let found = call.and_then(|call| {
             let row = self.matching_outage(
@@ -70,20 +70,20 @@ impl Engine {
             )?;
             Some(OutageEncounter { id: row.id.clone(), queue: Some(next.queue.clone()) })
         });
-        found.and_then(|heard| self.play_outage(id, heard, Some(next.clone()))).is_some()
+        found.and_then(|encounter| self.play_outage(id, encounter, Some(next.clone()))).is_some()
     }
 
     /// `None` if there is nothing left to play.
-    fn play_outage(&mut self, id: CallId, heard: OutageEncounter, next: Option<AwaitingAck>) -> Option<()> {
-        let (call, row) = (self.state.calls.get(&id)?, self.state.outages.get(&heard.id)?);
-        let is_new = call.outage.as_ref().is_none_or(|before| before.id != heard.id);
+    fn play_outage(&mut self, id: CallId, encounter: OutageEncounter, next: Option<AwaitingAck>) -> Option<()> {
+        let (call, row) = (self.state.calls.get(&id)?, self.state.outages.get(&encounter.id)?);
+        let is_new = call.outage.as_ref().is_none_or(|previous| previous.id != encounter.id);
         let notice = is_new.then_some(row.notice);
-        let queue = heard.queue.as_ref();
+        let queue = encounter.queue.as_ref();
         let offer = queue.and_then(|queue| self.outage_callback_language(row, &call.from, queue));
         let client = queue.and_then(|queue| self.site(&call.tenant)?.client_of_queue(queue)).cloned();
         let timeout_ms = if is_new {
-            self.state.outages.get_mut(&heard.id)?.calls += 1;
-            let fields = [("outage", Value::from(heard.id.as_str())), ("queue", queue.map(QueueName::as_str).into())];
+            self.state.outages.get_mut(&encounter.id)?.calls += 1;
+            let fields = [("outage", Value::from(encounter.id.as_str())), ("queue", queue.map(QueueName::as_str).into())];
             self.event("call.outage", id, fields);
             // Doubled, because the notice restarts after a failover.
             2 * limits::OUTAGE_NOTICE_MS
@@ -92,9 +92,9 @@ impl Engine {
         };
         let until = self.state.meta.now.plus(timeout_ms);
         let call = self.state.calls.get_mut(&id)?;
-        call.legs.first_mut()?.want = DesiredLegState::Answer;
+        call.legs.first_mut()?.desired = DesiredLegState::Answer;
         call.client = call.client.take().or(client);
-        call.outage = Some(heard);
+        call.outage = Some(encounter);
         call.enter_outage(OutageNotice { notice, offer, until, next });
         self.state.set_deadline(until, Deadline::Call(id));
         Some(())

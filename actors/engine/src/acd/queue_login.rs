@@ -11,7 +11,7 @@ use strowger_state::pbx::station::unknown_agent;
 use crate::Engine;
 
 /// Duration of the temporary assignment that a login to another queue starts: longer than any shift.
-const LOAN_MS: u64 = limits::DAY_MS;
+const TEMPORARY_ASSIGNMENT_MS: u64 = limits::DAY_MS;
 
 impl Engine {
     pub(crate) fn change_membership(
@@ -30,7 +30,7 @@ impl Engine {
                 self.selected_queues(key, Some(&queue))?;
                 let reason = self.pause_code(&key.0, reason)?;
                 self.pause_in_queue(key, &queue, &reason);
-                if self.pause_in_every_queue(key).is_some() {
+                if self.all_queues_pause_reason(key).is_some() {
                     self.pause(key, reason)?;
                 }
             }
@@ -52,7 +52,7 @@ impl Engine {
                 }
             }
         }
-        if let Some(reason) = self.pause_in_every_queue(key)
+        if let Some(reason) = self.all_queues_pause_reason(key)
             && let Some(agent) = self.state.agents.get_mut(key)
         {
             agent.paused.get_or_insert(reason);
@@ -64,7 +64,7 @@ impl Engine {
     pub(crate) fn reset_queue_counters(&mut self, queue: &TenantKey<QueueName>) -> Result<(), Rejection> {
         let pool = self.pool_at(queue, 0);
         let pool = pool.ok_or_else(|| Rejection::NotFound(format!("queue {}", queue.1)))?;
-        let agents: Vec<AgentId> = pool.members.union(&pool.unfit).cloned().collect();
+        let agents: Vec<AgentId> = pool.members.union(&pool.unskilled).cloned().collect();
         for agent in agents {
             let key = (queue.0.clone(), agent);
             if self.state.agents.get(&key).is_some_and(|row| row.memberships.contains_key(&queue.1))
@@ -73,8 +73,8 @@ impl Engine {
                 member.calls = 0;
             }
         }
-        let row = self.figure_row(&(queue.0.clone(), Subject::Queue(queue.1.clone())));
-        row.at_reset = Some(QueueTotals::between(&QueueTotals::default(), &row.tally));
+        let row = self.stats_row_mut(&(queue.0.clone(), Subject::Queue(queue.1.clone())));
+        row.at_reset = Some(QueueTotals::between(&QueueTotals::default(), &row.counters));
         Ok(())
     }
 
@@ -86,8 +86,8 @@ impl Engine {
     ) -> Result<(), Rejection> {
         let agent = self.state.known_agent(key)?;
         let spec = self.agent_spec(key);
-        let (is_signed_in, needs_loan) = (agent.signed_in, !agent.queues(spec).any(|own| own == queue));
-        if needs_loan && (!login.may_lend || self.queue_spec(&(key.0.clone(), queue.clone())).is_none()) {
+        let (is_signed_in, needs_assignment) = (agent.signed_in, !agent.queues(spec).any(|served| served == queue));
+        if needs_assignment && (!login.may_assign || self.queue_spec(&(key.0.clone(), queue.clone())).is_none()) {
             return Err(Rejection::NotFound(format!("queue {queue}")));
         }
         if self.queues_joined_by(key).contains(queue) {
@@ -95,7 +95,7 @@ impl Engine {
         }
         let paused = login.paused.map(|reason| self.pause_code(&key.0, reason)).transpose()?;
         // Not ready ends only if it results from per-queue pauses: an agent on a break stays there.
-        let becomes_ready = paused.is_none() && self.pause_in_every_queue(key).is_some();
+        let becomes_ready = paused.is_none() && self.all_queues_pause_reason(key).is_some();
         if !is_signed_in {
             self.sign_in(key, None)?;
             // Signing in joins all of the agent's queues, but this login is for one only.
@@ -103,8 +103,8 @@ impl Engine {
                 self.update_membership(key, other, |member| member.has_left = true);
             }
         }
-        if needs_loan {
-            self.start_loan(key, queue.clone(), LOAN_MS)?;
+        if needs_assignment {
+            self.start_temporary_assignment(key, queue.clone(), TEMPORARY_ASSIGNMENT_MS)?;
             self.rebuild_dispatch();
         }
         let joined = QueueMembership {
@@ -116,7 +116,7 @@ impl Engine {
         };
         self.update_membership(key, queue, |member| *member = joined);
         if becomes_ready {
-            self.lift_not_ready(key)?;
+            self.clear_global_pause(key)?;
         }
         Ok(())
     }
@@ -126,7 +126,7 @@ impl Engine {
         self.update_membership(key, queue, |member| {
             *member = QueueMembership { has_left: true, ..QueueMembership::default() };
         });
-        if self.end_loan(key, queue).is_some() {
+        if self.end_temporary_assignment(key, queue).is_some() {
             self.rebuild_dispatch();
         }
         if self.queues_joined_by(key).is_empty() {
@@ -154,11 +154,11 @@ impl Engine {
                 _ => {}
             }
         }
-        self.lift_not_ready(key)
+        self.clear_global_pause(key)
     }
 
     /// Unlike `set_ready`, this does not cut wrap-up short; per-queue pauses are kept.
-    fn lift_not_ready(&mut self, key: &TenantKey<AgentId>) -> Result<(), Rejection> {
+    fn clear_global_pause(&mut self, key: &TenantKey<AgentId>) -> Result<(), Rejection> {
         let agent = self.state.agents.get_mut(key).ok_or_else(|| unknown_agent(key))?;
         agent.paused = None;
         if agent.activity == AgentActivity::Idle {
@@ -168,7 +168,7 @@ impl Engine {
     }
 
     /// One of the pause reasons, if the agent is paused individually in every joined queue.
-    fn pause_in_every_queue(&self, key: &TenantKey<AgentId>) -> Option<String> {
+    fn all_queues_pause_reason(&self, key: &TenantKey<AgentId>) -> Option<String> {
         let agent = self.state.agents.get(key)?;
         let mut reason = None;
         for queue in self.queues_joined_by(key) {

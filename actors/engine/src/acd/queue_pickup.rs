@@ -11,16 +11,16 @@ impl Engine {
     /// Whether extension `by` may pick up this waiting call: not if it or its agent serves only other clients.
     pub(crate) fn may_pick_up_queued(&self, call: &CallRow, by: &Extension) -> bool {
         let site = self.site(&call.tenant).filter(|_| self.has_level(3) && call.is_waiting());
-        let Some((site, visit)) = site.zip(call.visit.as_ref()) else {
+        let Some((site, queue_entry)) = site.zip(call.queue_entry.as_ref()) else {
             return false;
         };
-        let client = site.client_of_queue(&visit.queue);
+        let client = site.client_of_queue(&queue_entry.queue);
         let agent = self.agent_at(&(call.tenant.clone(), by.clone())).and_then(|key| self.state.agents.get(&key));
         let queues = agent.into_iter().flat_map(|agent| agent.queues(site.agents.get(&agent.id)));
         let mut served = queues.map(|queue| site.client_of_queue(queue)).peekable();
         match site.extensions.get(by).and_then(|spec| spec.client.as_ref()) {
-            Some(own) => client == Some(own),
-            None => served.peek().is_none() || served.any(|own| own.is_none() || own == client),
+            Some(assigned) => client == Some(assigned),
+            None => served.peek().is_none() || served.any(|assigned| assigned.is_none() || assigned == client),
         }
     }
 
@@ -46,15 +46,15 @@ impl Engine {
             None => LegRole::Extension(station.1.clone()),
         };
         let leg = self.move_leg(picker, id, role)?.id;
-        let visit = self.queue_entry_mut(id)?;
-        visit.offers.clear();
-        visit.passed_over.clear();
-        let queue = visit.queue.clone();
+        let queue_entry = self.queue_entry_mut(id)?;
+        queue_entry.offers.clear();
+        queue_entry.skipped_agents.clear();
+        let queue = queue_entry.queue.clone();
         if let Some(key) = agent {
             self.count_agent_time(&key);
             let row = self.state.agents.get_mut(&key)?;
             (row.activity, row.serving) = (AgentActivity::Talking(id), Some(queue));
-            row.workplace.last.take_if(|last| last.call == id);
+            row.desktop.last.take_if(|last| last.call == id);
             self.record_missing_outcome(&key);
             self.state.calls.get_mut(&id)?.agent = Some(key.1);
             self.commit_queue_answer(id);

@@ -15,7 +15,7 @@ impl Engine {
     /// `age_max_ms`, after which no one can overtake them. Until then, other callers of the same priority are served
     /// first.
     pub(crate) fn guest_priority_penalty(&self, id: CallId, queue: &QueueName) -> i64 {
-        let call = self.state.calls.get(&id).filter(|call| call.stranger.is_some());
+        let call = self.state.calls.get(&id).filter(|call| call.guest.is_some());
         let spec = call.and_then(|call| self.queue_spec(&(call.tenant.clone(), queue.clone())));
         spec.map_or(0, |spec| {
             let age_max_ms = i64::try_from(spec.age_max_ms).unwrap_or(i64::MAX);
@@ -27,24 +27,24 @@ impl Engine {
     /// Returns false if this call is a guest and exceeds the queue's guest quota.
     pub(crate) fn has_guest_capacity(&self, id: CallId, queue: &TenantKey<QueueName>) -> bool {
         let call = self.state.calls.get(&id);
-        if call.is_none_or(|call| call.stranger.is_none()) {
+        if call.is_none_or(|call| call.guest.is_none()) {
             return true;
         }
         let limit = self.queue_spec(queue);
         let limit = limit.and_then(|spec| spec.treatment.max_length.as_ref());
-        let part = limit.map_or(limits::STRANGERS_PER_QUEUE, |(most, _)| {
-            let most = usize::try_from(*most).unwrap_or(usize::MAX);
-            most.div_ceil(2).min(limits::STRANGERS_PER_QUEUE)
+        let quota = limit.map_or(limits::GUESTS_PER_QUEUE, |(max, _)| {
+            let max = usize::try_from(*max).unwrap_or(usize::MAX);
+            max.div_ceil(2).min(limits::GUESTS_PER_QUEUE)
         });
-        let strangers = self.waiting_calls(queue).filter(|call| call.stranger.is_some());
+        let guests = self.waiting_calls(queue).filter(|call| call.guest.is_some());
         // The count includes this call, which has already entered the queue.
-        strangers.count() <= part
+        guests.count() <= quota
     }
 
     /// Schedules the media checks for a waiting caller who is a silent guest.
     pub(crate) fn arm_guest_media_timer(&mut self, id: CallId) {
         if self.state.calls.get(&id).and_then(CallRow::silent_guest_leg).is_some() {
-            for wait_ms in [limits::SILENT_LOOK_MS, limits::UNHEARD_MS] {
+            for wait_ms in [limits::SILENT_GUEST_POLL_MS, limits::GUEST_MEDIA_TIMEOUT_MS] {
                 self.set_deadline_in(wait_ms, Deadline::Call(id));
             }
         }
@@ -57,8 +57,8 @@ impl Engine {
             return;
         }
         if let Some(call) = self.state.calls.get_mut(&id) {
-            call.stranger = Some(GuestState::Heard);
+            call.guest = Some(GuestState::Active);
         }
-        self.state.batch.own_crm.released.push(id);
+        self.state.batch.external_crm.released.push(id);
     }
 }

@@ -10,7 +10,7 @@ use crate::Engine;
 
 impl Engine {
     pub(crate) fn queue_entry_mut(&mut self, call: CallId) -> Option<&mut QueueEntry> {
-        self.state.calls.get_mut(&call)?.visit.as_mut()
+        self.state.calls.get_mut(&call)?.queue_entry.as_mut()
     }
 
     /// Drops the reservation for a preferred agent who is no longer eligible: a relaxation step or a site change may
@@ -19,18 +19,18 @@ impl Engine {
         let Some(row) = self.state.calls.get(&call) else {
             return;
         };
-        let Some(visit) = row.visit.as_ref().filter(|visit| visit.meant_until.is_some()) else {
+        let Some(queue_entry) = row.queue_entry.as_ref().filter(|queue_entry| queue_entry.reserved_until.is_some()) else {
             return;
         };
-        let queue = (row.tenant.clone(), visit.queue.clone());
-        let pool = self.pool_at(&queue, visit.step);
-        let serves =
-            visit.preferred.as_ref().is_some_and(|agent| pool.is_some_and(|pool| pool.working.contains(agent)));
-        if serves {
+        let queue = (row.tenant.clone(), queue_entry.queue.clone());
+        let pool = self.pool_at(&queue, queue_entry.step);
+        let is_eligible =
+            queue_entry.preferred.as_ref().is_some_and(|agent| pool.is_some_and(|pool| pool.working.contains(agent)));
+        if is_eligible {
             return;
         }
-        if let Some(visit) = self.queue_entry_mut(call) {
-            visit.meant_until = None;
+        if let Some(queue_entry) = self.queue_entry_mut(call) {
+            queue_entry.reserved_until = None;
         }
     }
 
@@ -40,22 +40,22 @@ impl Engine {
         let Some(row) = self.state.calls.get(&call).filter(|row| row.is_waiting()) else {
             return;
         };
-        let Some(visit) = &row.visit else { return };
-        let Some(spec) = self.queue_spec(&(row.tenant.clone(), visit.queue.clone())) else {
+        let Some(queue_entry) = &row.queue_entry else { return };
+        let Some(spec) = self.queue_spec(&(row.tenant.clone(), queue_entry.queue.clone())) else {
             return;
         };
-        let step = spec.step_at(now.since(visit.since));
-        let next = spec.relax.get(step).map(|step| visit.since.plus(step.after_ms));
+        let step = spec.step_at(now.since(queue_entry.since));
+        let next = spec.relax.get(step).map(|step| queue_entry.since.plus(step.after_ms));
         let rule = spec.skills_at(step).to_string();
-        let changed = step != visit.step;
+        let changed = step != queue_entry.step;
         if let Some(due) = next {
             self.state.set_deadline(due, Deadline::Call(call));
         }
         if !changed {
             return;
         }
-        if let Some(visit) = self.queue_entry_mut(call) {
-            visit.step = step;
+        if let Some(queue_entry) = self.queue_entry_mut(call) {
+            queue_entry.step = step;
         }
         self.drop_ineligible_preference(call);
         let step = u64::try_from(step).unwrap_or(u64::MAX);
@@ -71,17 +71,17 @@ impl Engine {
             return;
         }
         let until = self.state.meta.now.plus(wait_ms);
-        if let Some(visit) = self.queue_entry_mut(call) {
-            visit.route_until = Some(until);
+        if let Some(queue_entry) = self.queue_entry_mut(call) {
+            queue_entry.route_until = Some(until);
         }
         self.state.set_deadline(until, Deadline::Call(call));
     }
 
     /// Releases a queued call to the queue's agents.
     pub(crate) fn end_route_wait(&mut self, tenant: &TenantId, call: CallId) -> Result<(), Rejection> {
-        self.check_waits(tenant, call)?;
-        if let Some(visit) = self.queue_entry_mut(call) {
-            visit.route_until = None;
+        self.check_waiting(tenant, call)?;
+        if let Some(queue_entry) = self.queue_entry_mut(call) {
+            queue_entry.route_until = None;
         }
         Ok(())
     }

@@ -5,7 +5,7 @@ use strowger_model::acd::agent::AgentActivity;
 use strowger_model::call::{LegRole, LegRow};
 use strowger_model::ids::{AgentId, CallId, LegId, TenantKey};
 use strowger_model::pbx::transfer::ReceivingAgent;
-use strowger_model::statistics::tally::Fact;
+use strowger_model::statistics::tally::StatsEvent;
 use strowger_model::time::TimeMs;
 
 use crate::Engine;
@@ -40,9 +40,9 @@ impl Engine {
             agent.calls += 1;
             agent.missed = 0;
         }
-        let fact = Fact::Answered { wait_ms: 0, in_target: true };
-        self.count_agent(key, fact);
-        self.attach_fact(id, None, Some(&key.1), fact);
+        let event = StatsEvent::Answered { wait_ms: 0, in_target: true };
+        self.count_agent(key, event);
+        self.attach_stats_event(id, None, Some(&key.1), event);
     }
 
     /// Removes the receiver at this leg, if there is one, and counts the talk time up to `until`.
@@ -55,9 +55,9 @@ impl Engine {
         if let Some(agent) = self.state.agents.get_mut(&key) {
             agent.talk_ms += talk_ms;
         }
-        let fact = Fact::Talked { talk_ms, hold_ms: 0 };
-        self.count_agent(&key, fact);
-        self.attach_fact(id, None, Some(&key.1), fact);
+        let event = StatsEvent::TalkTime { talk_ms, hold_ms: 0 };
+        self.count_agent(&key, event);
+        self.attach_stats_event(id, None, Some(&key.1), event);
         Some(receiver)
     }
 
@@ -68,8 +68,8 @@ impl Engine {
             None => {
                 // A campaign agent may be wrapping up a transfer that came in on the second line.
                 let call = self.state.calls.get(&id).filter(|call| {
-                    let has_talked = call.answered_at.is_some() || !call.transfers.is_empty();
-                    self.has_level(3) && leg.role == LegRole::Caller && has_talked
+                    let was_answered = call.answered_at.is_some() || !call.transfers.is_empty();
+                    self.has_level(3) && leg.role == LegRole::Caller && was_answered
                 });
                 let key = call.and_then(|call| Some((call.tenant.clone(), call.task.as_ref()?.agent.clone())));
                 if let Some(key) = key {
@@ -82,8 +82,8 @@ impl Engine {
 
     /// True if an agent is on a campaign call other than `id`, which leaves the agent's activity idle.
     pub(crate) fn has_other_campaign_call(&self, key: &TenantKey<AgentId>, id: CallId) -> bool {
-        let station = self.state.agent_station(key);
-        let calls = station.and_then(|station| self.state.occupied.get(&station));
+        let station = self.state.agent_extension_key(key);
+        let calls = station.and_then(|station| self.state.extension_calls.get(&station));
         let others = calls.into_iter().flatten().filter(|other| **other != id);
         others.filter_map(|other| self.state.calls.get(other)?.task.as_ref()).any(|task| task.agent == key.1)
     }
@@ -96,9 +96,9 @@ impl Engine {
         self.count_agent_time(key);
         let agent = self.state.agents.get_mut(key)?;
         agent.activity = AgentActivity::Idle;
-        agent.workplace.last.take_if(|previous| previous.call == id);
-        let previous = agent.workplace.last.as_ref().map(|previous| previous.call);
-        self.state.batch.own_crm.wrapped_up.extend(previous);
+        agent.desktop.last.take_if(|previous| previous.call == id);
+        let previous = agent.desktop.last.as_ref().map(|previous| previous.call);
+        self.state.batch.external_crm.wrapped_up.extend(previous);
         self.record_missing_outcome(key);
         Some(())
     }
@@ -106,7 +106,7 @@ impl Engine {
     fn wrap_up_receiver(&mut self, id: CallId, receiver: &ReceivingAgent) -> Option<()> {
         let call = self.state.calls.get(&id)?;
         let (key, queue) = ((call.tenant.clone(), receiver.agent.clone()), receiver.queue.as_ref());
-        let mut last = self.build_last_talk(&key, call, (queue, self.wrap_up_ms(&key, call, queue)));
+        let mut last = self.build_last_call(&key, call, (queue, self.wrap_up_ms(&key, call, queue)));
         self.interrupt_wrap_up(&key, id);
         let agent = self.state.agents.get_mut(&key)?;
         if agent.activity == AgentActivity::Idle {
@@ -114,7 +114,7 @@ impl Engine {
         } else {
             // The other call is still in progress, so the outcome is optional.
             last.awaits_outcome = false;
-            agent.workplace.last = Some(last);
+            agent.desktop.last = Some(last);
             self.mark_fields_pending(&key);
             self.mark_draft_pending(&key);
         }

@@ -19,40 +19,40 @@ impl Engine {
         let Some(call) = self.state.calls.get(&id) else {
             return;
         };
-        let (Some(visit), Some(number)) = (&call.visit, redial_number(&self.served_party(call))) else {
+        let (Some(queue_entry), Some(number)) = (&call.queue_entry, redial_number(&self.served_party(call))) else {
             return;
         };
-        let spec = self.queue_spec(&(call.tenant.clone(), visit.queue.clone()));
-        let Some(kept_ms) = spec.map(|spec| spec.treatment.redial_ms).filter(|ms| *ms > 0) else {
+        let spec = self.queue_spec(&(call.tenant.clone(), queue_entry.queue.clone()));
+        let Some(ttl_ms) = spec.map(|spec| spec.treatment.redial_ms).filter(|ms| *ms > 0) else {
             return;
         };
         let mut row = SavedPositionRow {
             tenant: call.tenant.clone(),
-            queue: visit.queue.clone(),
+            queue: queue_entry.queue.clone(),
             number,
-            order: visit.order,
-            since: visit.since,
-            until: self.state.meta.now.plus(kept_ms),
+            order: queue_entry.order,
+            since: queue_entry.since,
+            until: self.state.meta.now.plus(ttl_ms),
         };
         let key = row.key();
-        match self.state.places.get(&key) {
-            Some(before) if before.until > self.state.meta.now && before.order < row.order => {
-                (row.order, row.since) = (before.order, before.since);
+        match self.state.saved_positions.get(&key) {
+            Some(existing) if existing.until > self.state.meta.now && existing.order < row.order => {
+                (row.order, row.since) = (existing.order, existing.since);
             }
             Some(_) => {}
-            None if self.state.places.len() >= limits::PLACES_KEPT => return,
+            None if self.state.saved_positions.len() >= limits::SAVED_POSITIONS => return,
             None => {}
         }
-        let deadline = Deadline::Place(key.0.clone(), key.1.clone(), key.2.clone());
+        let deadline = Deadline::SavedPosition(key.0.clone(), key.1.clone(), key.2.clone());
         self.state.set_deadline(row.until, deadline);
-        self.state.places.insert(row);
+        self.state.saved_positions.insert(row);
     }
 
     /// Removes and returns this caller's saved position, with the time from which the wait counts.
     pub(crate) fn take_saved_position(&mut self, id: CallId, queue: &QueueName) -> Option<(u64, TimeMs)> {
         let call = self.state.calls.get(&id)?;
         let key = (call.tenant.clone(), queue.clone(), redial_number(&self.served_party(call))?);
-        let row = self.state.places.remove(&key)?;
+        let row = self.state.saved_positions.remove(&key)?;
         if row.until <= self.state.meta.now {
             return None;
         }
@@ -62,9 +62,9 @@ impl Engine {
     }
 
     pub(crate) fn saved_position_due(&mut self, key: SavedPositionKey) {
-        let over = |row: &SavedPositionRow| row.until <= self.state.meta.now;
-        if self.state.places.get(&key).is_some_and(over) {
-            self.state.places.remove(&key);
+        let is_expired = |row: &SavedPositionRow| row.until <= self.state.meta.now;
+        if self.state.saved_positions.get(&key).is_some_and(is_expired) {
+            self.state.saved_positions.remove(&key);
         }
     }
 }

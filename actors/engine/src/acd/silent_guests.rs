@@ -19,37 +19,37 @@ impl Engine {
     /// changed.
     pub(crate) fn assign_silent_guests(&mut self) -> bool {
         let mut has_changed = false;
-        for id in std::mem::take(&mut self.state.batch.silent) {
-            has_changed |= self.look_at_silent(id);
+        for id in std::mem::take(&mut self.state.batch.silent_guest_checks) {
+            has_changed |= self.poll_silent_guest(id);
         }
         has_changed
     }
 
-    fn look_at_silent(&mut self, id: CallId) -> bool {
+    fn poll_silent_guest(&mut self, id: CallId) -> bool {
         let now = self.state.meta.now;
         let call = self.state.calls.get(&id).filter(|call| call.is_waiting());
         let Some(call) = call.filter(|call| call.silent_guest_leg().is_some()) else {
             return false;
         };
-        let Some(visit) = &call.visit else {
+        let Some(queue_entry) = &call.queue_entry else {
             return false;
         };
-        let waited_ms = now.since(visit.entered_at);
-        if waited_ms < limits::SILENT_LOOK_MS {
+        let waited_ms = now.since(queue_entry.entered_at);
+        if waited_ms < limits::SILENT_GUEST_POLL_MS {
             return false;
         }
-        let queue = (call.tenant.clone(), visit.queue.clone());
-        let is_rung = !visit.offers.is_empty();
-        let left_over = self.left_over_for(call, visit, &queue);
-        if !is_rung && left_over.is_none() && waited_ms >= limits::UNHEARD_MS {
-            self.clear_call(id, (Disposition::Abandoned, Cause::UNHEARD));
+        let queue = (call.tenant.clone(), queue_entry.queue.clone());
+        let is_offered = !queue_entry.offers.is_empty();
+        let spare = self.spare_agents_for(call, queue_entry, &queue);
+        if !is_offered && spare.is_none() && waited_ms >= limits::GUEST_MEDIA_TIMEOUT_MS {
+            self.clear_call(id, (Disposition::Abandoned, Cause::GUEST_TIMEOUT));
             return true;
         }
         // Align the polls, so that many guests cost no more log entries than one.
-        let pause_ms = limits::SILENT_LOOK_MS;
-        let next = TimeMs(now.0 - now.0 % pause_ms + pause_ms);
+        let interval_ms = limits::SILENT_GUEST_POLL_MS;
+        let next = TimeMs(now.0 - now.0 % interval_ms + interval_ms);
         self.state.set_deadline(next, Deadline::Call(id));
-        let free = left_over.filter(|_| !self.serves_silent(&queue));
+        let free = spare.filter(|_| !self.is_serving_silent_guest(&queue));
         let Some((search, agents)) = free else {
             return false;
         };
@@ -58,33 +58,33 @@ impl Engine {
     }
 
     /// The spare agents for a silent guest, if that guest is next in line.
-    fn left_over_for(
+    fn spare_agents_for(
         &self,
         call: &CallRow,
-        visit: &QueueEntry,
+        queue_entry: &QueueEntry,
         queue: &TenantKey<QueueName>,
     ) -> Option<(AgentSearch, Vec<AgentId>)> {
         let silent = self.waiting_calls(queue).filter(|call| call.silent_guest_leg().is_some());
-        let mut unrung = silent.filter(|call| {
-            let visit = call.visit.as_ref();
-            visit.is_some_and(|visit| visit.offers.is_empty())
+        let mut unoffered = silent.filter(|call| {
+            let queue_entry = call.queue_entry.as_ref();
+            queue_entry.is_some_and(|queue_entry| queue_entry.offers.is_empty())
         });
-        unrung.next().filter(|next| next.id == call.id)?;
-        let search = AgentSearch::Pool(self.state.dispatch.pool_of(queue, visit.step)?);
+        unoffered.next().filter(|next| next.id == call.id)?;
+        let search = AgentSearch::Pool(self.state.dispatch.pool_of(queue, queue_entry.step)?);
         let agents = self.select_agents(&search, call.id);
         (!agents.is_empty()).then_some((search, agents))
     }
 
     /// Whether a silent guest from this queue is being offered to or connected with an agent.
-    fn serves_silent(&self, queue: &TenantKey<QueueName>) -> bool {
+    fn is_serving_silent_guest(&self, queue: &TenantKey<QueueName>) -> bool {
         self.state.agents.values().any(|agent| {
             let (AgentActivity::Offered(call) | AgentActivity::Talking(call)) = &agent.activity else {
                 return false;
             };
             let call = self.state.calls.get(call).filter(|call| call.tenant == queue.0);
             let silent = call.filter(|call| call.silent_guest_leg().is_some());
-            let visit = silent.and_then(|call| call.visit.as_ref());
-            visit.is_some_and(|visit| visit.queue == queue.1)
+            let queue_entry = silent.and_then(|call| call.queue_entry.as_ref());
+            queue_entry.is_some_and(|queue_entry| queue_entry.queue == queue.1)
         })
     }
 }

@@ -15,8 +15,8 @@ impl Engine {
     pub(crate) fn try_start_survey(&mut self, id: CallId, leg: &LegRow) -> bool {
         let now = self.state.meta.now;
         let call = self.state.calls.get(&id).zip(leg.cause);
-        let asked = call.and_then(|(call, cause)| self.survey_after(call, leg.id, cause));
-        let (Some((queue, script)), LegRole::Agent(agent)) = (asked, &leg.role) else {
+        let survey = call.and_then(|(call, cause)| self.survey_after(call, leg.id, cause));
+        let (Some((queue, script)), LegRole::Agent(agent)) = (survey, &leg.role) else {
             return false;
         };
         let Some(call) = self.state.calls.get_mut(&id) else {

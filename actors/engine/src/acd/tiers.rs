@@ -7,7 +7,7 @@ use strowger_model::call::CallRow;
 use strowger_model::deadline::Deadline;
 use strowger_model::ids::{AgentId, BlobId, CallId, QueueName};
 use strowger_model::site::TierSpec;
-use strowger_model::statistics::tally::{Fact, Subject};
+use strowger_model::statistics::tally::{StatsEvent, Subject};
 
 use crate::Engine;
 
@@ -38,7 +38,7 @@ impl Engine {
 
     /// Records a queue departure in the tier's statistics, using the tier's goal instead of the queue's service level
     /// target. A caller is counted as entered only when the wait ends.
-    pub(crate) fn count_tier(&mut self, id: CallId, wait_ms: u64, fact: Fact) {
+    pub(crate) fn count_tier(&mut self, id: CallId, wait_ms: u64, event: StatsEvent) {
         let Some(call) = self.state.calls.get(&id) else {
             return;
         };
@@ -47,15 +47,15 @@ impl Engine {
             return;
         };
         let in_target = wait_ms <= goal;
-        let fact = match fact {
-            Fact::Answered { wait_ms, .. } => Fact::Answered { wait_ms, in_target },
-            Fact::Abandoned { short, .. } => Fact::Abandoned { in_target, short },
+        let event = match event {
+            StatsEvent::Answered { wait_ms, .. } => StatsEvent::Answered { wait_ms, in_target },
+            StatsEvent::Abandoned { short, .. } => StatsEvent::Abandoned { in_target, short },
             other => other,
         };
         let subject = (call.tenant.clone(), Subject::Tier(tier.clone()));
         let now = self.state.meta.now;
-        self.count(subject.clone(), now, Fact::Entered);
-        self.count(subject, now, fact);
+        self.count(subject.clone(), now, StatsEvent::Entered);
+        self.count(subject, now, event);
     }
 
     /// Temporarily reserves a caller for an agent. Returns false unless the queue allows it and the agent is working
@@ -65,21 +65,21 @@ impl Engine {
         let Some(row) = self.state.calls.get(&call) else {
             return false;
         };
-        let Some(visit) = &row.visit else {
+        let Some(queue_entry) = &row.queue_entry else {
             return false;
         };
-        let queue = (row.tenant.clone(), visit.queue.clone());
-        let of_queue = || self.queue_spec(&queue).map_or(0, |spec| spec.sticky_ms);
-        let sticky_ms = self.preferred_agent_wait_ms(row).unwrap_or_else(of_queue);
-        let serves = self
-            .pool_at(&queue, visit.step)
+        let queue = (row.tenant.clone(), queue_entry.queue.clone());
+        let queue_default = || self.queue_spec(&queue).map_or(0, |spec| spec.sticky_ms);
+        let sticky_ms = self.preferred_agent_wait_ms(row).unwrap_or_else(queue_default);
+        let is_eligible = self
+            .pool_at(&queue, queue_entry.step)
             .is_some_and(|pool| pool.working.contains(agent) && self.skill_filter(pool, call)(agent));
-        if sticky_ms == 0 || !serves || visit.missed_by(agent).is_some() {
+        if sticky_ms == 0 || !is_eligible || queue_entry.missed_by(agent).is_some() {
             return false;
         }
         let until = now.plus(sticky_ms);
-        if let Some(visit) = self.queue_entry_mut(call) {
-            visit.meant_until = Some(until);
+        if let Some(queue_entry) = self.queue_entry_mut(call) {
+            queue_entry.reserved_until = Some(until);
         }
         self.state.set_deadline(until, Deadline::Call(call));
         true

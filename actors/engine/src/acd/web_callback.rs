@@ -24,7 +24,7 @@ impl Engine {
     pub(crate) fn request_web_callback(&mut self, rows: &mut dyn Rows, request: &WebCallback) -> Reply {
         match self.admit_web_callback(rows, request) {
             Ok(()) => Reply::Done,
-            Err(why) => Reply::Refused(Rejection::Conflict(why.to_owned())),
+            Err(reason) => Reply::Refused(Rejection::Conflict(reason.to_owned())),
         }
     }
 
@@ -39,11 +39,11 @@ impl Engine {
         self.count_web_callback(rows, request, spec.chat.callbacks_per_day)?;
         // The agent is connected to the number's owner, so the screen pop reveals nothing to the web visitor.
         let mut customers = customers_by_number(&*rows, tenant, *number).into_iter();
-        let customer = customers.find(|one| one.is_visible_to(site.client_of_queue(&spec.queue)));
+        let customer = customers.find(|customer| customer.is_visible_to(site.client_of_queue(&spec.queue)));
         let (id, now) = (CallId(self.mint_id()), self.state.meta.now);
         self.emit_callback_taken(id, &spec.queue, &from.number);
         self.state.callbacks.insert(CallbackRow {
-            customer: customer.map(|one| one.profile.id),
+            customer: customer.map(|customer| customer.profile.id),
             ..CallbackRow::new(id, tenant.clone(), spec.queue.clone(), from, spec.chat.callback_caller_id.clone(), now)
         });
         self.index_callback(id);

@@ -68,7 +68,7 @@ impl Engine {
         let now = self.state.meta.now;
         let recheck = now.plus(limits::DIAL_RECHECK_MS);
         let rotation = ROTATION_MS * u64::from(refunds.count.min(ROTATION_STEPS));
-        let (cause, until) = if self.state.trunks.get(trunk).is_some_and(|row| row.is_off) {
+        let (cause, until) = if self.state.trunks.get(trunk).is_some_and(|row| row.is_disabled) {
             (HoldCause::Disabled, recheck)
         } else if let Some(open) = self.trunk_outage(trunk)
             && open.probe_at.plus(rotation) > now
@@ -93,7 +93,7 @@ impl Engine {
         let site = self.site(&row.tenant)?;
         let to = self.callback_number(site, row, &row.from);
         let hold = self.dial_hold(site, DialTarget { to: &to, trunk: None, refunds: row.refunds })?;
-        self.rest_callback(origin, hold.until);
+        self.retry_callback_at(origin, hold.until);
         Some(())
     }
 

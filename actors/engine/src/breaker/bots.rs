@@ -37,12 +37,12 @@ impl Engine {
     /// Counts a session that has lasted long enough as a success.
     pub(crate) fn confirm_bot_session(&mut self, id: CallId) -> Option<()> {
         let since = self.auto_dial_of(id)?.bot_active_at?;
-        (self.state.meta.now.since(since) >= limits::BOT_PROOF_MS).then_some(())?;
-        self.judge_bot_session(id, &BotStatus::Completed, "")
+        (self.state.meta.now.since(since) >= limits::BOT_HEALTHY_MS).then_some(())?;
+        self.evaluate_bot_session(id, &BotStatus::Completed, "")
     }
 
     /// Updates the breaker with the new status of a call's bot session. `Connecting` denotes the end of the call.
-    pub(crate) fn judge_bot_session(&mut self, id: CallId, status: &BotStatus, error: &str) -> Option<()> {
+    pub(crate) fn evaluate_bot_session(&mut self, id: CallId, status: &BotStatus, error: &str) -> Option<()> {
         use BotFailure::{Disconnected, Idle, InvalidMessage, MaxDuration, Timeout, Unreachable};
         let call = self.state.calls.get(&id).filter(|_| self.has_level(3))?;
         let session =
@@ -60,7 +60,7 @@ impl Engine {
                 (dial.bot_served, dial.bot_active_at, dial.refund) = (Some(true), Some(now), None);
                 // The bot may still fail soon after its first response, so the session is confirmed only after this
                 // delay.
-                self.state.set_deadline(now.plus(limits::BOT_PROOF_MS), Deadline::Call(id));
+                self.state.set_deadline(now.plus(limits::BOT_HEALTHY_MS), Deadline::Call(id));
                 return Some(());
             }
             (BotStatus::Connecting, false) => SessionFault::Hangup,
@@ -146,7 +146,7 @@ impl Engine {
             call.auto_dialling()?;
             let row =
                 self.state.breakers.values().find(|row| {
-                    row.open.as_ref().is_some_and(|open| !open.is_half_open) && self.may_meet_bot(call, row)
+                    row.open.as_ref().is_some_and(|open| !open.is_half_open) && self.may_reach_bot(call, row)
                 })?;
             Some((call.id, row.provider.clone()))
         };

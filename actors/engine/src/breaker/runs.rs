@@ -20,7 +20,7 @@ impl Engine {
         self.accept_leg(key, dialled);
         let (results, leg) = (&mut self.state.breakers.get_mut(key)?.results, dialled.0);
         if !is_answered_since(results, leg) {
-            results.retain(|one| one.leg > leg);
+            results.retain(|result| result.leg > leg);
             // The answer stays as a marker, so that late results of earlier-dialled legs cannot start a run.
             results.insert(0, CalleeResult { leg, status: None, charged: None });
         }
@@ -28,7 +28,7 @@ impl Engine {
     }
 
     /// Returns a refund if the result belongs to a run that opens the breaker, or keeps it open.
-    pub(super) fn judge_callee_result(
+    pub(super) fn evaluate_callee_result(
         &mut self,
         key: &BreakerKey,
         id: CallId,
@@ -46,7 +46,7 @@ impl Engine {
                 return None;
             }
             let run = self.extend_run(key, result)?;
-            let charged = run.into_iter().filter_map(|one| one.charged);
+            let charged = run.into_iter().filter_map(|result| result.charged);
             let earlier = charged.filter(|(_, call)| *call != id);
             self.state.batch.tasks.refunds.extend(earlier.map(|(task, call)| (key.clone(), task, call)));
         }
@@ -72,15 +72,15 @@ impl Engine {
             results.remove(0);
         }
         // Results arrive out of order, but a run is defined in dial order.
-        results.insert(results.partition_point(|one| one.leg < leg), result);
+        results.insert(results.partition_point(|result| result.leg < leg), result);
         let length = if status == Some(NO_ANSWER) { limits::IDENTICAL_NO_ANSWERS } else { limits::IDENTICAL_RESULTS };
         let results = &self.state.breakers.get(key)?.results;
         let run = results
-            .chunk_by(|one, next| one.status == next.status)
-            .find(|run| run.len() >= length && run.iter().any(|one| one.leg == leg))?;
+            .chunk_by(|result, next| result.status == next.status)
+            .find(|run| run.len() >= length && run.iter().any(|result| result.leg == leg))?;
         // Invalid numbers fail first, while the calls dialled between them are still ringing.
         let live: Vec<LegId> = self.automatic_legs(key).collect();
-        run.chunk_by(|one, next| !live.iter().any(|leg| (one.leg..next.leg).contains(leg)))
+        run.chunk_by(|result, next| !live.iter().any(|leg| (result.leg..next.leg).contains(leg)))
             .find(|part| part.len() >= length)?;
         let run = run.to_vec();
         self.breaker_mut(key).results.clear();

@@ -27,8 +27,8 @@ impl Engine {
     }
 
     /// The refund for a call with this disposition, if it does not consume an attempt.
-    pub(crate) fn refund_of(&self, id: CallId, how: Disposition) -> Option<Refund> {
-        self.auto_dial_of(id)?.refund_for(how)
+    pub(crate) fn refund_of(&self, id: CallId, disposition: Disposition) -> Option<Refund> {
+        self.auto_dial_of(id)?.refund_for(disposition)
     }
 
     pub(super) fn auto_dial_mut(&mut self, id: CallId) -> Option<&mut AutoDial> {
@@ -44,7 +44,7 @@ impl Engine {
         let now = self.state.meta.now;
         let row = self.breaker_mut(key);
         row.outage_leg = row.streak.last().map(|last| last.leg);
-        let charged = row.streak.iter_mut().filter_map(|one| one.charged.take());
+        let charged = row.streak.iter_mut().filter_map(|item| item.charged.take());
         let charged: Vec<_> = charged.map(|(task, call)| (key.clone(), task, call)).collect();
         self.state.batch.tasks.refunds.extend(charged);
         self.wake_breaker(key);

@@ -67,7 +67,7 @@ impl Engine {
         if response == CarrierResponse::Ringing {
             let since = *dial.progress.ringing_at.get_or_insert(now);
             if self.state.breakers.contains_key(&key) {
-                self.state.set_deadline(since.plus(limits::RINGING_PROOF_MS), Deadline::Call(id));
+                self.state.set_deadline(since.plus(limits::RINGING_HEALTHY_MS), Deadline::Call(id));
             }
         }
         Some(())
@@ -84,12 +84,12 @@ impl Engine {
     }
 
     /// Updates the breaker with the answer (`None`) or failure of a call's last trunk leg.
-    pub(crate) fn judge_trunk_leg(&mut self, id: CallId, leg: LegId, cause: Option<Cause>) -> Option<()> {
+    pub(crate) fn evaluate_trunk_leg(&mut self, id: CallId, leg: LegId, cause: Option<Cause>) -> Option<()> {
         let call = self.state.calls.get(&id)?;
         let row = call.leg(leg)?;
         let (key, dialled_at) = (breaker_of(call, row)?, row.started_at);
         let Some(cause) = cause else {
-            let is_connected = call.auto_dialling().is_some() && !row.late;
+            let is_connected = call.auto_dialling().is_some() && !row.answered_late;
             self.record_trunk_answer(&key, (leg, dialled_at));
             let dial = self.auto_dial_mut(id)?;
             dial.may_have_rung = true;
@@ -109,7 +109,7 @@ impl Engine {
         let may_have_rung = scope == SipScope::Callee
             || scope == SipScope::Ambiguous && ended_at.since(dialled_at) >= limits::INSTANT_REJECTION_MS;
         let refund = if scope == SipScope::Callee {
-            self.judge_callee_result(&key, id, (leg, dialled_at), (status, &reason))
+            self.evaluate_callee_result(&key, id, (leg, dialled_at), (status, &reason))
         } else {
             let seconds = progress.response.and_then(|(_, seconds)| seconds).filter(|_| scope != SipScope::Ambiguous);
             let failure = Failure {
@@ -130,7 +130,7 @@ impl Engine {
         dial.progress.status = Some(status);
         dial.progress.has_failed = scope != SipScope::Callee || refund.is_some();
         // A call that was cancelled for its bot keeps that refund.
-        dial.refund = dial.refund.take().filter(|kept| kept.has_rung).or(refund);
+        dial.refund = dial.refund.take().filter(|existing| existing.has_rung).or(refund);
         Some(())
     }
 
@@ -158,10 +158,10 @@ impl Engine {
             ..dial.refunds
         };
         let streak = &mut self.breaker_mut(key).streak;
-        let is_alone = *scope != SipScope::Account && streak.iter().all(|one| one.item == dial.item);
+        let is_alone = *scope != SipScope::Account && streak.iter().all(|item| item.item == dial.item);
         // Without other calls to compare with, a bad number looks like an outage, so its refunds are capped.
         if strikes_max.is_some_and(|max| refunds.strikes >= max) || is_alone && refunds.count > limits::LONE_REFUNDS {
-            streak.retain(|one| one.item != dial.item);
+            streak.retain(|item| item.item != dial.item);
             if streak.is_empty() {
                 self.close_breaker(key);
             }
@@ -190,7 +190,7 @@ impl Engine {
         // The carrier may limit calls per second, or concurrent calls.
         let may_throttle =
             failure.dialled_at.since(accepted_at) < 1_000 || self.automatic_legs(key).any(|leg| leg < failure.leg);
-        Some(if may_throttle || row.streak.iter().any(|one| !one.is_suspect && one.item != failure.dial.item) {
+        Some(if may_throttle || row.streak.iter().any(|item| !item.is_suspect && item.item != failure.dial.item) {
             Evidence::Inconclusive
         } else if row.outage_leg.is_some_and(|leg| leg.index() >= first.index()) {
             Evidence::Weak
@@ -231,7 +231,7 @@ impl Engine {
 }
 
 fn has_rung(progress: &DialProgress, now: TimeMs) -> bool {
-    progress.ringing_at.is_some_and(|at| now.since(at) >= limits::RINGING_PROOF_MS)
+    progress.ringing_at.is_some_and(|at| now.since(at) >= limits::RINGING_HEALTHY_MS)
 }
 
 /// Classifies a failed leg. `None` if its end implies nothing about the trunk.
@@ -241,15 +241,15 @@ fn diagnose(leg: &LegRow, progress: &DialProgress, cause: Cause, at: TimeMs) -> 
     let timeout = |scope, reason: &str| Diagnosis { scope, status: NO_ANSWER, reason: reason.to_owned() };
     // A carrier may end its own announcement with 487.
     let is_terminated = cause.status == 487 && (response.is_none() || has_timed_out);
-    if leg.want != DesiredLegState::Alert || is_terminated {
+    if leg.desired != DesiredLegState::Alert || is_terminated {
         if progress.has_progress {
             return has_timed_out.then(|| timeout(SipScope::Callee, "no answer"));
         }
         // A campaign's ring time can end before the INVITE times out.
         if has_timed_out
             && response.is_none()
-            && cause == Cause::SILENCE
-            && leg.want == DesiredLegState::End(Cause::NORMAL)
+            && cause == Cause::NO_RESPONSE
+            && leg.desired == DesiredLegState::End(Cause::NORMAL)
         {
             return Some(timeout(SipScope::Account, "no response"));
         }
@@ -267,13 +267,13 @@ fn diagnose(leg: &LegRow, progress: &DialProgress, cause: Cause, at: TimeMs) -> 
         // The cause is locally generated, and the carrier had accepted the call.
         None if has_rung(progress, at) || progress.has_progress && cause.status == 408 => SipScope::Callee,
         None if cause == UNREACHABLE => SipScope::Account,
-        Some(_) if progress.has_progress && cause == Cause::SILENCE => SipScope::Callee,
+        Some(_) if progress.has_progress && cause == Cause::NO_RESPONSE => SipScope::Callee,
         _ => classify(cause, phase, response.is_some_and(|(_, seconds)| seconds.is_some())),
     };
     let reason = match (response, cause) {
         (Some((text, _)), _) => text.clone(),
         (None, UNREACHABLE) => "DNS, TCP or TLS failure".to_owned(),
-        (None, Cause::SILENCE) => "no response".to_owned(),
+        (None, Cause::NO_RESPONSE) => "no response".to_owned(),
         (None, _) => format!("SIP {}, Q.850 cause {}", cause.status, cause.q850),
     };
     let is_unanswered = scope == SipScope::Callee && has_timed_out;

@@ -24,7 +24,7 @@ impl Engine {
         }
         for attribute in &assigned {
             if let Attribute::Sms(account, text) = attribute {
-                self.text_caller(id, account, text);
+                self.send_flow_sms(id, account, text);
             }
         }
         let Some(call) = self.state.calls.get_mut(&id).filter(|call| !call.is_in_survey()) else {
@@ -48,7 +48,7 @@ impl Engine {
 
     /// Sends a flow's SMS, once per call even if the caller repeats the flow. None is sent to an untrusted caller ID,
     /// which may be spoofed.
-    fn text_caller(&mut self, id: CallId, account: &AccountId, text: &str) -> Option<()> {
+    fn send_flow_sms(&mut self, id: CallId, account: &AccountId, text: &str) -> Option<()> {
         let call = self.state.calls.get(&id).filter(|call| !failed_verification(&call.data.variables))?;
         let party = self.served_party(call);
         let number = party.e164.filter(|_| party.is_authenticated() && !party.hidden)?;
@@ -72,7 +72,7 @@ impl Engine {
     }
 
     fn identify_customer(&mut self, rows: &dyn Rows, id: CallId, customer: CustomerId) -> Option<()> {
-        let call = self.state.calls.get(&id).filter(|call| !call.recorded)?;
+        let call = self.state.calls.get(&id).filter(|call| !call.is_cdr_written)?;
         let site = self.site(&call.tenant)?.clone();
         let customer = read_customer(rows, &call.tenant, &canonical_id(rows, &call.tenant, customer))?;
         if customer.is_visible_to(call.client.as_ref()) {
@@ -103,7 +103,7 @@ impl Engine {
 
     /// Sets variables of a live call, and removes those with an empty value.
     pub(crate) fn set_call_data(&mut self, tenant: &TenantId, id: CallId, data: Variables) -> Result<(), Rejection> {
-        let call = self.state.calls.get_mut_quietly(&id).filter(|call| call.tenant == *tenant && !call.recorded);
+        let call = self.state.calls.get_mut_quietly(&id).filter(|call| call.tenant == *tenant && !call.is_cdr_written);
         let call = call.ok_or_else(|| Rejection::NotFound(id.to_string()))?;
         let merge = |variables: &mut Variables| {
             for (name, value) in &data {

@@ -39,7 +39,7 @@ impl Engine {
         }
         // The tone would interrupt a whole conference once for each party.
         if let Some(call) = self.state.calls.get_mut(&id).filter(|call| !call.is_multiparty()) {
-            call.last_minute.get_or_insert(leg);
+            call.warned_leg.get_or_insert(leg);
         }
         self.state.set_deadline(now.plus(limits::LAST_MINUTE_TONE_MS), Deadline::Duration(id, leg));
     }
@@ -74,11 +74,11 @@ impl Engine {
 
     fn enforced_duration(&self, id: CallId, leg: LegId) -> Option<(TimeMs, TimeMs)> {
         let call = self.state.calls.get(&id)?;
-        let applies = call.leg(leg)?.is_live() && !call.is_over() && !self.has_no_time_limit(call);
+        let applies = call.leg(leg)?.is_live() && !call.is_over() && !self.is_duration_exempt(call);
         self.duration_times(id, leg).filter(|_| applies)
     }
 
-    fn has_no_time_limit(&self, call: &CallRow) -> bool {
+    fn is_duration_exempt(&self, call: &CallRow) -> bool {
         let is_emergency = call.emergency.is_some()
             || self.site(&call.tenant).is_some_and(|site| emergency_service(site, &call.to).is_some());
         let mut inbound = call.legs.iter().filter(|leg| {

@@ -8,7 +8,7 @@
 //! still reported by the old owner are merged into the destination call. A ringing leg has no checkpoint, so it can
 //! only move to a call on the same node.
 
-use strowger_model::call::join::{Moves, OtherLeg};
+use strowger_model::call::join::{MovePreference, OtherLeg};
 use strowger_model::call::stage::Stage;
 use strowger_model::call::{
     CallRow, Cause, DesiredLegState, Disposition, ForwardInfo, ForwardReason, LegRole, LegRow, ObservedLegState,
@@ -17,11 +17,11 @@ use strowger_model::deadline::Deadline;
 use strowger_model::ids::{CallId, LegId};
 use strowger_model::limits;
 use strowger_model::operations::event::Value;
-use strowger_model::pbx::transfer::{Talk, Transfer, TransferProgress};
+use strowger_model::pbx::transfer::{HandlingPeriod, Transfer, TransferProgress};
 use strowger_state::State;
 
 use crate::Engine;
-use crate::call::legs::{host_part, is_conference_invite, make_fork_room};
+use crate::call::legs::{host_part, is_conference_invite, reserve_fork_slots};
 use crate::pbx::transfer::TransferMode;
 
 /// The two parties cannot be connected.
@@ -30,16 +30,16 @@ const DECLINED: Cause = Cause { status: 603, q850: 21 };
 impl Engine {
     /// Whether two legs belong to the same party: one extension, or two lines of one phone. A phone can put any host in
     /// its Contact, so the two lines must also have registered from the same host.
-    pub(crate) fn is_same_party(&self, (call, leg): (&CallRow, &LegRow), (other, own): (&CallRow, &LegRow)) -> bool {
-        let one = self.party_at(call, leg).extension;
-        let two = self.party_at(other, own).extension;
-        let Some((one, two)) = one.zip(two) else {
+    pub(crate) fn is_same_party(&self, (call, leg): (&CallRow, &LegRow), (other, other_leg): (&CallRow, &LegRow)) -> bool {
+        let extension = self.party_at(call, leg).extension;
+        let other_extension = self.party_at(other, other_leg).extension;
+        let Some((extension, other_extension)) = extension.zip(other_extension) else {
             return false;
         };
-        let phones = leg.remote.as_deref().zip(own.remote.as_deref());
-        let is_one_host = phones.is_some_and(|(one, two)| host_part(one) == host_part(two));
-        let (one, two) = ((call.tenant.clone(), one), (other.tenant.clone(), two));
-        one == two || is_one_host && self.is_registered_from_same_host(&one, &two)
+        let remotes = leg.remote.as_deref().zip(other_leg.remote.as_deref());
+        let is_same_host = remotes.is_some_and(|(remote, other_remote)| host_part(remote) == host_part(other_remote));
+        let (key, other_key) = ((call.tenant.clone(), extension), (other.tenant.clone(), other_extension));
+        key == other_key || is_same_host && self.is_registered_from_same_host(&key, &other_key)
     }
 
     /// The number of the party consulted or dialled in another call.
@@ -64,12 +64,12 @@ impl Engine {
         {
             return format!("mailbox:{mailbox}");
         }
-        let passed_on = call.transfers.last().and_then(|last| match last.progress {
-            TransferProgress::Rings => Some(last.to.clone()),
-            TransferProgress::Returns(_) => Some(last.by.clone()),
-            TransferProgress::Over(_) => None,
+        let transfer_target = call.transfers.last().and_then(|last| match last.progress {
+            TransferProgress::Ringing => Some(last.to.clone()),
+            TransferProgress::Recalling(_) => Some(last.by.clone()),
+            TransferProgress::Finished(_) => None,
         });
-        passed_on.unwrap_or_else(|| call.to.clone())
+        transfer_target.unwrap_or_else(|| call.to.clone())
     }
 
     /// Completes an attended transfer requested by `leg`: connects its peer with the peer in its other call. If that
@@ -77,11 +77,11 @@ impl Engine {
     pub(crate) fn join_calls(&mut self, id: CallId, leg: LegId, other: OtherLeg) -> Result<(), Cause> {
         let call = self.state.calls.get(&id).ok_or(Cause::NO_DIALOG)?;
         let consult = self.state.calls.get(&other.call);
-        let consult = consult.filter(|one| one.tenant == call.tenant && one.id != id);
-        let consult = consult.filter(|one| !one.is_over()).ok_or(Cause::NO_DIALOG)?;
-        let own = consult.leg(other.leg).filter(|leg| leg.is_live());
-        let (asks, own) = (call.leg(leg).ok_or(Cause::NO_DIALOG)?, own.ok_or(Cause::NO_DIALOG)?);
-        if !self.is_same_party((call, asks), (consult, own)) {
+        let consult = consult.filter(|consult| consult.tenant == call.tenant && consult.id != id);
+        let consult = consult.filter(|call| !call.is_over()).ok_or(Cause::NO_DIALOG)?;
+        let consult_leg = consult.leg(other.leg).filter(|leg| leg.is_live());
+        let (transferor, consult_leg) = (call.leg(leg).ok_or(Cause::NO_DIALOG)?, consult_leg.ok_or(Cause::NO_DIALOG)?);
+        if !self.is_same_party((call, transferor), (consult, consult_leg)) {
             return Err(DECLINED);
         }
         if let Some(last) = self.last_transfer(id) {
@@ -94,119 +94,119 @@ impl Engine {
             return self.transfer_into_room((id, leg), (other.call, other.leg));
         }
         if !self.can_transfer(consult, other.leg) {
-            let calls = consult.caller().is_some_and(|caller| caller.id == other.leg);
-            let is_free = consult.emergency.is_none() && consult.consulting_leg().is_none();
-            let talks = consult.connected_legs().chain(consult.secure_dtmf_legs()).next().is_some();
-            let rings = is_free && !talks;
-            return if calls && rings { self.pass_on_to_dialled(id, leg, other.call) } else { Err(DECLINED) };
+            let is_caller = consult.caller().is_some_and(|caller| caller.id == other.leg);
+            let is_eligible = consult.emergency.is_none() && consult.consulting_leg().is_none();
+            let is_connected = consult.connected_legs().chain(consult.secure_dtmf_legs()).next().is_some();
+            let is_ringing = is_eligible && !is_connected;
+            return if is_caller && is_ringing { self.transfer_semi_attended(id, leg, other.call) } else { Err(DECLINED) };
         }
-        let (Some(one), Some(two)) = (call.peers(leg).next(), consult.peers(other.leg).next()) else {
+        let (Some(transferee), Some(target)) = (call.peers(leg).next(), consult.peers(other.leg).next()) else {
             return Err(Cause::NO_DIALOG);
         };
-        let moves = |call: &CallRow, leg: &LegRow| {
+        let preference = |call: &CallRow, leg: &LegRow| {
             if self.has_level(3) && call.is_acd_customer(leg) {
-                call.moves(leg).max(Moves::LastResort)
+                call.move_preference(leg).max(MovePreference::LastResort)
             } else {
-                call.moves(leg)
+                call.move_preference(leg)
             }
         };
-        let (stays, comes) = (moves(call, one), moves(consult, two));
-        let (one, two) = (one.id, two.id);
-        if comes <= stays && comes != Moves::Never {
-            self.set_transfer_progress(id, TransferProgress::Rings);
-            self.bring_together((id, one), (other.call, two));
+        let (transferee_preference, target_preference) = (preference(call, transferee), preference(consult, target));
+        let (transferee_id, target_id) = (transferee.id, target.id);
+        if target_preference <= transferee_preference && target_preference != MovePreference::Never {
+            self.set_transfer_progress(id, TransferProgress::Ringing);
+            self.merge_calls((id, transferee_id), (other.call, target_id));
             return Ok(());
         }
-        if stays == Moves::Never {
+        if transferee_preference == MovePreference::Never {
             return Err(DECLINED);
         }
-        self.connect_there((id, leg), other, (one, two));
+        self.join_into_consult((id, leg), other, (transferee_id, target_id));
         Ok(())
     }
 
     /// The variant of `join_calls` in which the consultation call survives. The transferor is notified on this call,
     /// and then released.
-    fn connect_there(&mut self, (id, leg): (CallId, LegId), other: OtherLeg, (one, two): (LegId, LegId)) {
+    fn join_into_consult(&mut self, (id, leg): (CallId, LegId), other: OtherLeg, (transferee, target): (LegId, LegId)) {
         let now = self.state.meta.now;
         let to = self.consulted_number(OtherLeg { call: id, leg });
         let by = self.last_transfer(id).map(|last| last.by.clone());
-        self.set_transfer_progress(id, TransferProgress::Over(Cause::NORMAL));
+        self.set_transfer_progress(id, TransferProgress::Finished(Cause::NORMAL));
         if let Some(call) = self.state.calls.get_mut(&other.call) {
             call.transfers
                 .push(Transfer { consult: Some(id), ..Transfer::new(other.leg, by.unwrap_or_default(), to, now) });
         }
-        self.bring_together((other.call, two), (id, one));
+        self.merge_calls((other.call, target), (id, transferee));
         // Ending this call marked the transferor's leg for release. Keep it up for the grace period, so that the phone
         // is notified and can hang up first.
         if let Some(leg) = self.state.calls.leg_mut(id, leg) {
-            leg.want = DesiredLegState::Answer;
+            leg.desired = DesiredLegState::Answer;
         }
-        self.state.set_deadline(now.plus(limits::TRANSFER_LEFT_MS), Deadline::Call(id));
+        self.state.set_deadline(now.plus(limits::TRANSFER_GRACE_MS), Deadline::Call(id));
     }
 
     /// Moves a leg from call `from` into call `id` and bridges it with the remaining leg. Call `from` ends.
-    fn bring_together(&mut self, (id, stays): (CallId, LegId), (from, comes): (CallId, LegId)) {
+    fn merge_calls(&mut self, (id, remaining): (CallId, LegId), (from, moving): (CallId, LegId)) {
         let now = self.state.meta.now;
         let Some(source) = self.state.calls.get(&from) else {
             return;
         };
-        let Some(role) = source.leg(comes).map(|leg| source.role_after_move(leg)) else {
+        let Some(role) = source.leg(moving).map(|leg| source.role_after_move(leg)) else {
             return;
         };
         let customer = source.customer.clone();
-        let offer = source.summary.strategy.clone();
-        let (tenant, talk) = (source.tenant.clone(), Talk::for_call(source, now));
+        let offer = source.summary.offer_segment.clone();
+        let (tenant, record) = (source.tenant.clone(), HandlingPeriod::for_call(source, now));
         if let Some(call) = self.state.calls.get_mut(&id) {
-            call.move_leg_first(stays);
+            call.move_leg_first(remaining);
             call.stage = Stage::ringing(now);
             call.update_hold_time(now);
             if call.customer.is_none() {
-                (call.customer, call.summary.strategy) = (customer, offer);
+                (call.customer, call.summary.offer_segment) = (customer, offer);
             }
         }
         self.inherit_recording(from, id);
         self.inherit_data(from, id);
-        self.move_leg((from, comes), id, role);
-        self.bridge(id, comes);
+        self.move_leg((from, moving), id, role);
+        self.bridge(id, moving);
         let is_agent = |leg: &LegRow| matches!(leg.role, LegRole::Agent(_));
         if let Some(call) = self.state.calls.get_mut(&id)
             && call.caller().is_some_and(is_agent)
-            && call.leg(comes).is_some_and(|leg| !is_agent(leg))
+            && call.leg(moving).is_some_and(|leg| !is_agent(leg))
         {
             // Make the other party the caller, so that it returns to the queue if the agent's phone fails.
-            call.move_leg_first(comes);
-            call.stage = Stage::bridged(stays);
+            call.move_leg_first(moving);
+            call.stage = Stage::bridged(remaining);
         }
         // The moving party is not an agent, so any agent of the ending call has transferred it.
-        self.count_transfer(from, &tenant, &talk);
+        self.count_transfer(from, &tenant, &record);
         self.event("call.joined", id, [("with", Value::from(from.to_string()))]);
-        self.leave_for(from, id, (Disposition::Answered, Cause::NORMAL));
+        self.end_joined_call(from, id, (Disposition::Answered, Cause::NORMAL));
     }
 
     /// Semi-attended transfer: the consultation call is unanswered, so this call's peer is transferred to the number
     /// dialled there. Phones ringing there keep ringing if their legs can move to this call.
-    fn pass_on_to_dialled(&mut self, id: CallId, leg: LegId, other: CallId) -> Result<(), Cause> {
+    fn transfer_semi_attended(&mut self, id: CallId, leg: LegId, other: CallId) -> Result<(), Cause> {
         let call = self.state.calls.get(&id).ok_or(Cause::NO_DIALOG)?;
         let by = self.party_at(call, call.leg(leg).ok_or(Cause::NO_DIALOG)?);
         // Mark the consultation call as joined first, or its target would appear busy.
         self.record_join(other, Some(id));
-        let rung = self.legs_that_ring_on(id, other);
-        if !rung.is_empty() {
+        let ringing = self.movable_ringing_legs(id, other);
+        if !ringing.is_empty() {
             self.begin_transfer_ringing(id, leg);
-            self.take_ringing(id, other, &rung);
+            self.adopt_ringing_legs(id, other, &ringing);
         } else if let Err(cause) = self.route_transfer(id, leg, &by) {
             self.record_join(other, None);
             return Err(cause);
         }
-        let waits = self.state.calls.get(&other).is_some_and(CallRow::is_waiting);
+        let is_waiting = self.state.calls.get(&other).is_some_and(CallRow::is_waiting);
         let ending =
-            if waits { (Disposition::Overflowed, Cause::NORMAL) } else { (Disposition::Abandoned, Cause::CANCELLED) };
-        self.leave_for(other, id, ending);
+            if is_waiting { (Disposition::Overflowed, Cause::NORMAL) } else { (Disposition::Abandoned, Cause::CANCELLED) };
+        self.end_joined_call(other, id, ending);
         Ok(())
     }
 
     /// The ringing legs of call `other` if all of them can move to call `id`; otherwise empty.
-    fn legs_that_ring_on(&self, id: CallId, other: CallId) -> Vec<LegRow> {
+    fn movable_ringing_legs(&self, id: CallId, other: CallId) -> Vec<LegRow> {
         let (Some(call), Some(consult)) = (self.state.calls.get(&id), self.state.calls.get(&other)) else {
             return Vec::new();
         };
@@ -214,43 +214,43 @@ impl Engine {
         if !is_plain || consult.owner != call.owner {
             return Vec::new();
         }
-        let rung = consult.legs.iter().filter(|leg| is_conference_invite(leg));
-        let rung: Vec<LegRow> = rung.cloned().collect();
+        let ringing = consult.legs.iter().filter(|leg| is_conference_invite(leg));
+        let ringing: Vec<LegRow> = ringing.cloned().collect();
         let can_move = |leg: &LegRow| {
             let number = self.party_at(consult, leg).number;
-            let mut talking = call.connected_legs();
-            let is_loop = talking.any(|one| self.party_at(call, one).number == number);
+            let mut connected = call.connected_legs();
+            let is_loop = connected.any(|leg| self.party_at(call, leg).number == number);
             let is_party = matches!(leg.role, LegRole::Extension(_) | LegRole::Trunk(..));
             // After a second move, the row could no longer identify the epoch in which the INVITE was sent.
-            is_party && !is_loop && leg.seen == ObservedLegState::Fresh && leg.epochs == 0
+            is_party && !is_loop && leg.observed == ObservedLegState::Fresh && leg.epoch_offset == 0
         };
-        let has_room = call.legs.len() + rung.len() <= limits::LEGS_PER_CALL;
-        if has_room && rung.iter().all(can_move) { rung } else { Vec::new() }
+        let has_capacity = call.legs.len() + ringing.len() <= limits::LEGS_PER_CALL;
+        if has_capacity && ringing.iter().all(can_move) { ringing } else { Vec::new() }
     }
 
     /// Moves ringing legs from call `other` to call `id`, as if its transfer had dialled them.
-    fn take_ringing(&mut self, id: CallId, other: CallId, rung: &[LegRow]) {
+    fn adopt_ringing_legs(&mut self, id: CallId, other: CallId, ringing: &[LegRow]) {
         let now = self.state.meta.now;
         let Some(consult) = self.state.calls.get(&other).cloned() else {
             return;
         };
         if let Some(call) = self.state.calls.get_mut(&id) {
             call.forward.clone_from(&consult.forward);
-            if let Some(until) = consult.group_rings_until() {
+            if let Some(until) = consult.group_ring_deadline() {
                 // Keep the ring group's schedule for its remaining members.
                 call.stage = consult.stage.clone();
                 self.state.set_deadline(until, Deadline::Call(id));
             }
         }
-        let dialled = consult.outside.as_ref().unwrap_or(&consult.to);
-        for old in rung {
+        let dialled = consult.external_target.as_ref().unwrap_or(&consult.to);
+        for old in ringing {
             self.move_leg((other, old.id), id, old.role.clone());
             // If a trunk rejects the call, the next attempt dials the number recorded here.
             let payer = State::payer(&consult, old);
-            let paid = payer.map(|(_, by)| ForwardInfo::new(&by, dialled, ForwardReason::Transfer, None));
+            let forward = payer.map(|(_, by)| ForwardInfo::new(&by, dialled, ForwardReason::Transfer, None));
             if let Some(leg) = self.state.calls.leg_mut(id, old.id) {
-                (leg.want, leg.started_at) = (DesiredLegState::Alert, now);
-                leg.forwarded = old.forwarded.clone().or(paid);
+                (leg.desired, leg.started_at) = (DesiredLegState::Alert, now);
+                leg.forwarded = old.forwarded.clone().or(forward);
             }
             self.track_outbound_call(id);
             if consult.ring_group().is_none() {
@@ -260,7 +260,7 @@ impl Engine {
     }
 
     /// Ends a call whose party or destination has moved to call `other`.
-    fn leave_for(&mut self, id: CallId, other: CallId, ending: (Disposition, Cause)) {
+    fn end_joined_call(&mut self, id: CallId, other: CallId, ending: (Disposition, Cause)) {
         self.record_join(id, Some(other));
         self.move_monitors(id, other);
         self.clear_call(id, ending);
@@ -268,26 +268,26 @@ impl Engine {
 
     /// Handles a REFER on a conference leg as a transfer of the other call into the conference, and returns its
     /// outcome. `None` if the other dialog does not exist.
-    fn refer_from_room(&mut self, seat: OtherLeg, other: OtherLeg) -> Option<Cause> {
-        let room = self.state.calls.get(&seat.call)?;
+    fn refer_from_room(&mut self, room_leg: OtherLeg, other: OtherLeg) -> Option<Cause> {
+        let room = self.state.calls.get(&room_leg.call)?;
         let call = self.state.calls.get(&other.call).filter(|call| call.tenant == room.tenant && !call.is_over())?;
-        let own = call.leg(other.leg).filter(|leg| leg.is_live())?;
-        let may = call.room().is_none()
+        let other_leg = call.leg(other.leg).filter(|leg| leg.is_live())?;
+        let is_allowed = call.room().is_none()
             && self.can_transfer(call, other.leg)
-            && self.is_same_party((room, room.leg(seat.leg)?), (call, own));
-        if !may {
+            && self.is_same_party((room, room.leg(room_leg.leg)?), (call, other_leg));
+        if !is_allowed {
             return Some(DECLINED);
         }
-        self.handle_refer(other.call, (other.leg, 0), String::new(), TransferMode::There(seat));
+        self.handle_refer(other.call, (other.leg, 0), String::new(), TransferMode::AttendedOtherCall(room_leg));
         match self.transfer_progress(other.call)? {
-            TransferProgress::Over(cause) | TransferProgress::Returns(cause) => Some(cause),
-            TransferProgress::Rings => None,
+            TransferProgress::Finished(cause) | TransferProgress::Recalling(cause) => Some(cause),
+            TransferProgress::Ringing => None,
         }
     }
 
     /// Handles a transfer request from a leg: to a number, or to the party consulted in another call. A rejected
     /// request is recorded too, so that its sender is notified.
-    pub(crate) fn handle_refer(&mut self, id: CallId, (leg, request): (LegId, u32), to: String, asks: TransferMode) {
+    pub(crate) fn handle_refer(&mut self, id: CallId, (leg, request): (LegId, u32), to: String, mode: TransferMode) {
         let now = self.state.meta.now;
         let call = self.state.calls.get(&id);
         let Some((call, row)) = call.and_then(|call| Some((call, call.leg(leg)?))) else {
@@ -295,47 +295,47 @@ impl Engine {
         };
         // A request that is already recorded must not run twice. 0 marks a transfer without a request of its own, such
         // as one by command.
-        let is_same = |one: &Transfer| request != 0 && (one.leg, one.request) == (leg, request);
-        if !row.is_live() || call.transfers.iter().any(is_same) {
+        let is_duplicate = |transfer: &Transfer| request != 0 && (transfer.leg, transfer.request) == (leg, request);
+        if !row.is_live() || call.transfers.iter().any(is_duplicate) {
             return;
         }
         let by = self.party_at(call, row);
-        if let TransferMode::There(other) = asks
+        if let TransferMode::AttendedOtherCall(other) = mode
             && self.can_transfer_seat(call, leg)
         {
-            let seat = OtherLeg { call: id, leg };
-            let to = self.consulted_number(seat);
-            let outcome = self.refer_from_room(seat, other).unwrap_or(Cause::NO_DIALOG);
+            let room_leg = OtherLeg { call: id, leg };
+            let to = self.consulted_number(room_leg);
+            let outcome = self.refer_from_room(room_leg, other).unwrap_or(Cause::NO_DIALOG);
             if let Some(room) = self.state.calls.get_mut(&id) {
                 room.record_room_refer(Transfer {
                     request,
-                    progress: TransferProgress::Over(outcome),
+                    progress: TransferProgress::Finished(outcome),
                     consult: (outcome == Cause::NORMAL).then_some(other.call),
                     ..Transfer::new(leg, by.number, to, now)
                 });
             }
             return;
         }
-        let may = self.can_transfer(call, leg);
-        let to = match asks {
-            TransferMode::There(other) => self.consulted_number(other),
-            TransferMode::Nobody | TransferMode::Here => to,
+        let is_allowed = self.can_transfer(call, leg);
+        let to = match mode {
+            TransferMode::AttendedOtherCall(other) => self.consulted_number(other),
+            TransferMode::Blind | TransferMode::AttendedInCall => to,
         };
         // The entry starts as refused, and routing overwrites that. If it is still `Finished` after a failure, there is
         // nothing to recall.
         let transfer = Transfer {
             request,
-            progress: TransferProgress::Over(Cause::FORBIDDEN),
-            asks_first: asks == TransferMode::Here,
+            progress: TransferProgress::Finished(Cause::FORBIDDEN),
+            is_attended: mode == TransferMode::AttendedInCall,
             ..Transfer::new(leg, by.number.clone(), to.clone(), now)
         };
-        if may {
+        if is_allowed {
             self.release_command_hold(id, leg);
         }
         let Some(call) = self.state.calls.get_mut(&id) else {
             return;
         };
-        if !may {
+        if !is_allowed {
             // Both parties requested a transfer concurrently: the first one's entry must stay last.
             if (1..=limits::TRANSFERS_PER_CALL).contains(&call.transfers.len()) {
                 call.transfers.insert(0, transfer);
@@ -348,18 +348,18 @@ impl Engine {
         {
             call.transfers.remove(failed);
         }
-        make_fork_room(call);
+        reserve_fork_slots(call);
         call.transfers.push(transfer);
         let fields = [("by", Value::from(by.number.as_str())), ("to", to.into())];
         self.event("call.transferred", id, fields);
-        let refused = match asks {
-            TransferMode::There(other) => self.join_calls(id, leg, other).err(),
-            TransferMode::Nobody | TransferMode::Here => self.route_transfer(id, leg, &by).err(),
+        let failure = match mode {
+            TransferMode::AttendedOtherCall(other) => self.join_calls(id, leg, other).err(),
+            TransferMode::Blind | TransferMode::AttendedInCall => self.route_transfer(id, leg, &by).err(),
         };
-        match (refused, self.transfer_progress(id)) {
+        match (failure, self.transfer_progress(id)) {
             // Nothing has changed yet.
-            (Some(cause), Some(TransferProgress::Over(_))) => {
-                self.set_transfer_progress(id, TransferProgress::Over(cause))
+            (Some(cause), Some(TransferProgress::Finished(_))) => {
+                self.set_transfer_progress(id, TransferProgress::Finished(cause))
             }
             (Some(cause), _) => {
                 self.recall_transfer(id, cause);

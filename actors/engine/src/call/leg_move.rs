@@ -17,10 +17,10 @@ impl Engine {
         let payer = State::payer(source, &old).map(|(_, extension)| extension);
         // Our CSeq range derives from the call's epoch, which may be lower in the target call. The offset keeps the
         // dialog's CSeq rising.
-        let epochs = old.epochs.saturating_add(source.epoch);
+        let epoch_offset = old.epoch_offset.saturating_add(source.epoch);
         let hidden = self.party_at(source, &old).hidden;
-        let was_served = source.is_queue_caller(&old);
-        let (owner, at) = (source.owner, old.address.unwrap_or(source.address));
+        let was_queue_caller = source.is_queue_caller(&old);
+        let (owner, media_address) = (source.owner, old.address.unwrap_or(source.address));
         let forwarded = match (payer, &role) {
             // The extension that placed the external call is still billed for it.
             (Some(by), LegRole::Trunk(_, number)) => {
@@ -31,21 +31,21 @@ impl Engine {
         };
         let target = self.state.calls.get(&to)?;
         // The media address is kept unless the leg moves to another node.
-        let address = Some(at).filter(|at| target.owner == owner && target.address != *at);
+        let address = Some(media_address).filter(|media_address| target.owner == owner && target.address != *media_address);
         let copy = self.state.calls.leg_mut(from, leg)?;
-        (copy.seen, copy.want) = (ObservedLegState::Ended, DesiredLegState::End(Cause::NORMAL));
-        let still_rings = old.target.is_some() && old.seen == ObservedLegState::Fresh;
-        let cause = if still_rings { Cause::ELSEWHERE } else { Cause::NORMAL };
+        (copy.observed, copy.desired) = (ObservedLegState::Ended, DesiredLegState::End(Cause::NORMAL));
+        let is_ringing = old.target.is_some() && old.observed == ObservedLegState::Fresh;
+        let cause = if is_ringing { Cause::ANSWERED_ELSEWHERE } else { Cause::NORMAL };
         (copy.ended_at, copy.cause) = (Some(now), Some(cause));
-        (copy.held, copy.held_here, copy.checkpoint) = (false, false, None);
+        (copy.held, copy.held_by_command, copy.checkpoint) = (false, false, None);
         let moved = LegRow {
             role,
-            want: DesiredLegState::Answer,
+            desired: DesiredLegState::Answer,
             forwarded,
-            epochs,
+            epoch_offset,
             address,
             hidden,
-            was_served,
+            was_queue_caller,
             ..old.clone()
         };
         let call = self.state.calls.get_mut(&to)?;

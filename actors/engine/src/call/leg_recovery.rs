@@ -34,7 +34,7 @@ impl Engine {
     ) -> Option<()> {
         let row = self.state.calls.leg_mut(id, leg)?;
         store_dialog(row);
-        (row.recovery_until, row.held) = (None, row.held_here);
+        (row.recovery_until, row.held) = (None, row.held_by_command);
         let is_resumed = !row.held;
         self.event("call.leg_recovered", id, [("leg", leg.to_string().into())]);
         self.hold_updated(id, leg, self.state.meta.now, is_resumed);
@@ -47,19 +47,19 @@ impl Engine {
         let due = legs.filter(|leg| leg.is_recovering() && leg.recovery_until <= Some(now));
         let due: Vec<LegId> = due.map(|leg| leg.id).collect();
         for leg in due {
-            self.mark_ending(id, leg, Cause::SILENCE);
+            self.mark_ending(id, leg, Cause::NO_RESPONSE);
         }
     }
 
     /// Treats an expired or failed recovery as a dead phone, and returns the cause to use.
     pub(super) fn fail_leg_recovery(&mut self, id: CallId, leg: LegId, cause: Cause) -> Option<Cause> {
         let row = self.state.calls.leg(id, leg)?;
-        let has_expired = row.recovery_until.is_some() && row.want == DesiredLegState::End(Cause::SILENCE);
+        let has_expired = row.recovery_until.is_some() && row.desired == DesiredLegState::End(Cause::NO_RESPONSE);
         if !(has_expired || row.is_recovering() && cause.status != Cause::NORMAL.status) {
             return None;
         }
         // Undo any release, so that the stage sees a lost phone, not a leg that we hung up (see `rescue_peer`).
-        self.state.calls.leg_mut(id, leg)?.want = DesiredLegState::Answer;
-        Some(Cause::SILENCE)
+        self.state.calls.leg_mut(id, leg)?.desired = DesiredLegState::Answer;
+        Some(Cause::NO_RESPONSE)
     }
 }

@@ -97,13 +97,13 @@ impl Engine {
 
     pub(crate) fn mark_ending(&mut self, id: CallId, leg: LegId, cause: Cause) {
         if let Some(leg) = self.state.calls.leg_mut(id, leg) {
-            leg.want = DesiredLegState::End(cause);
+            leg.desired = DesiredLegState::End(cause);
         }
     }
 
     pub(crate) fn end_legs(&mut self, id: CallId, cause: Cause, predicate: impl Fn(&LegRow) -> bool) {
         for leg in self.state.calls.legs_mut(id).filter(|leg| predicate(leg)) {
-            leg.want = DesiredLegState::End(cause);
+            leg.desired = DesiredLegState::End(cause);
         }
     }
 
@@ -115,18 +115,18 @@ impl Engine {
 
     pub(crate) fn has_live_agent_leg(row: &CallRow, agent: &AgentId) -> bool {
         let role = LegRole::Agent(agent.clone());
-        row.legs.iter().any(|leg| leg.role == role && leg.seen != ObservedLegState::Ended)
+        row.legs.iter().any(|leg| leg.role == role && leg.observed != ObservedLegState::Ended)
     }
 
     /// Releases a commanded hold before a consultation or transfer; otherwise the phone would get no audio.
     pub(crate) fn release_command_hold(&mut self, id: CallId, leg: LegId) {
         let row = self.state.calls.leg_mut(id, leg);
-        let Some(row) = row.filter(|row| row.held_here) else {
+        let Some(row) = row.filter(|row| row.held_by_command) else {
             return;
         };
         // A recovering leg has no dialog, so it stays on hold until the phone answers again.
         let is_recovering = row.is_recovering();
-        (row.held, row.held_here) = (is_recovering, false);
+        (row.held, row.held_by_command) = (is_recovering, false);
         self.hold_updated(id, leg, self.state.meta.now, !is_recovering);
     }
 
@@ -154,7 +154,7 @@ pub(crate) fn is_conference_invite(leg: &LegRow) -> bool {
 }
 
 /// Prunes unanswered legs if the leg limit would not allow forking to every phone of one more party.
-pub(crate) fn make_fork_room(call: &mut CallRow) {
+pub(crate) fn reserve_fork_slots(call: &mut CallRow) {
     if call.legs.len() + limits::FORKS_PER_CALL > limits::LEGS_PER_CALL {
         call.prune_unanswered_legs();
     }

@@ -10,7 +10,7 @@ use strowger_model::ivr::speech::DtmfDigit;
 use strowger_model::pbx::dial_plan::{Destination, route};
 use strowger_model::ports::Rows;
 use strowger_model::site::Site;
-use strowger_model::statistics::tally::Fact;
+use strowger_model::statistics::tally::StatsEvent;
 use strowger_model::time::TimeMs;
 use strowger_state::State;
 
@@ -42,21 +42,21 @@ impl Engine {
         // Fencing: the address may have moved between the INVITE and this commit. The epoch also catches a move away
         // and back.
         let current = self.state.addresses.get(&arrived.address);
-        let entitled = current.is_some_and(|row| row.holder == Some(arrived.node) && row.epoch == arrived.epoch);
-        if !entitled {
+        let is_holder = current.is_some_and(|row| row.holder == Some(arrived.node) && row.epoch == arrived.epoch);
+        if !is_holder {
             return Reply::Refused(Rejection::Stale);
         }
         let Some(site) = self.site(&arrived.tenant).cloned() else {
             return Reply::Refused(Rejection::NotFound(format!("tenant {}", arrived.tenant)));
         };
         let replaces = arrived.replaces;
-        let turned_away = self.guest_rejection(&arrived.tenant, &arrived.from, &arrived.to);
-        if let Some(cause) = turned_away.filter(|_| replaces.is_none()) {
+        let rejection = self.guest_rejection(&arrived.tenant, &arrived.from, &arrived.to);
+        if let Some(cause) = rejection.filter(|_| replaces.is_none()) {
             return Reply::CallRefused(cause);
         }
         let source = arrived.source;
         if source.is_some_and(|source| self.is_at_guest_limit(source)) {
-            return Reply::CallRefused(Cause::STRANGERS);
+            return Reply::CallRefused(Cause::GUEST_CALL_LIMIT);
         }
         let blocked = self.blocked_by(&site, (&arrived.from, &arrived.to), self.state.meta.now);
         let blocked = blocked.map(|entry| entry.pattern.clone());
@@ -125,7 +125,7 @@ impl Engine {
         let replaces = arrived.replaces;
         let is_emergency = matches!(destination, Destination::Emergency { .. });
         let is_closed = replaces.is_none() && self.is_after_hours(site, &arrived.to, &destination);
-        let crowded = self.reject_over_call_limit(&arrived.tenant, &arrived.from, &destination);
+        let over_limit = self.reject_over_call_limit(&arrived.tenant, &arrived.from, &destination);
         let party = self.match_customer(rows, &arrived);
         let called = arrived.called;
         let mut call = self.new_call(arrived);
@@ -138,14 +138,14 @@ impl Engine {
         let caller = call.from.extension.clone();
         self.state.calls.insert(call);
         if is_closed {
-            self.attach_fact(id, None, None, Fact::Closed);
+            self.attach_stats_event(id, None, None, StatsEvent::AfterHours);
         }
-        self.state.batch.own_crm.callers.push((id, called));
+        self.state.batch.external_crm.callers.push((id, called));
         if let Some(extension) = caller {
             self.occupy_station(&(tenant.clone(), extension), id);
         }
         let seized = self.seize_incoming(id, is_emergency);
-        let refused = if let Some(cause) = crowded {
+        let refused = if let Some(cause) = over_limit {
             Some((Disposition::Rejected, cause))
         } else if let Err(cause) = seized {
             Some((Disposition::Failed, cause))
@@ -171,35 +171,35 @@ impl Engine {
         let current = self.state.calls.get(&id).map(|call| call.epoch);
         let is_stale = current.is_some_and(|current| current != epoch);
         let mut is_out_of_date = is_stale;
-        for one in observations {
+        for observation in observations {
             // An earlier observation may have moved the leg to another call.
-            let joined = self.joined_call(one.observation.leg());
+            let joined = self.joined_call(observation.observation.leg());
             if let Some(other) = joined.filter(|other| *other != id) {
-                is_out_of_date |= !one.observation.outlives_owner();
+                is_out_of_date |= !observation.observation.outlives_owner();
                 // No call has this epoch, so the other call treats the observation as a former owner's.
-                self.call_observed(other, u32::MAX, vec![one]);
+                self.call_observed(other, u32::MAX, vec![observation]);
                 continue;
             }
             // A hangup or DTMF digit is a fact about the far end, whoever saw it. A former owner's answers, holds and
             // timeouts say nothing about legs that another node has resumed.
-            if current.is_none() || is_stale && !one.observation.outlives_owner() {
+            if current.is_none() || is_stale && !observation.observation.outlives_owner() {
                 continue;
             }
             // Backdated, so that commit latency does not count as talk or hold time.
-            let seen_at = self.state.meta.now.before(one.age_ms);
-            match one.observation {
+            let observed_at = self.state.meta.now.before(observation.age_ms);
+            match observation.observation {
                 Observation::LegAnswered { leg, sip_call_id, remote, codec, checkpoint, is_secure } => {
                     let answered = Answered { sip_call_id, remote, codec, checkpoint, is_secure };
                     self.leg_answered(id, leg, answered);
                 }
-                Observation::LegEnded { leg, sip_call_id, cause, forward, other_than, quality } => {
+                Observation::LegEnded { leg, sip_call_id, cause, forward, failed_address, quality } => {
                     self.record_redirect(id, leg, forward);
-                    self.record_failed_address(id, leg, other_than);
-                    self.note_quality(id, leg, quality);
-                    self.leg_ended(id, leg, (seen_at, sip_call_id), cause);
+                    self.record_failed_address(id, leg, failed_address);
+                    self.record_leg_quality(id, leg, quality);
+                    self.leg_ended(id, leg, (observed_at, sip_call_id), cause);
                 }
                 Observation::LegHeld { leg, held, codec, checkpoint } => {
-                    self.leg_held(id, leg, (seen_at, held), (codec, checkpoint));
+                    self.leg_held(id, leg, (observed_at, held), (codec, checkpoint));
                 }
                 Observation::Confirmed { leg } => {
                     self.room_prompt_finished(id, leg);
@@ -207,9 +207,9 @@ impl Engine {
                         handler(&stage).on_playback_finished(self, id);
                     }
                 }
-                Observation::KeyPressed { leg, key } => self.digit_received(id, leg, key),
-                Observation::LegSilent { leg, other_than } => {
-                    self.record_failed_address(id, leg, other_than);
+                Observation::Dtmf { leg, digit } => self.digit_received(id, leg, digit),
+                Observation::LegTimedOut { leg, failed_address } => {
+                    self.record_failed_address(id, leg, failed_address);
                     let row = self.state.calls.leg(id, leg);
                     if row.is_some_and(|row| row.external.is_some()) {
                         self.attempt_timed_out(id, leg);
@@ -220,38 +220,38 @@ impl Engine {
                 Observation::Carrier { leg, response } => {
                     self.carrier_responded(id, leg, response);
                 }
-                Observation::HungUpDuring { leg, prompt } => self.note_hangup_prompt(id, leg, prompt),
+                Observation::HungUpDuring { leg, prompt } => self.record_hangup_prompt(id, leg, prompt),
                 Observation::AbandonMessageStarted { waited_ms, .. } => {
-                    self.abandon_message_started(id, seen_at, waited_ms);
+                    self.abandon_message_started(id, observed_at, waited_ms);
                 }
                 Observation::DialogLost { leg } => _ = self.begin_leg_recovery(id, leg),
-                Observation::Admitted { .. } => self.note_admitted(id),
+                Observation::Admitted { .. } => self.confirm_admission(id),
                 Observation::Amd { result, .. } => self.amd_ended(id, result),
-                Observation::Introduced { leg } => self.whisper_finished(id, leg),
+                Observation::WhisperEnded { leg } => self.whisper_finished(id, leg),
                 Observation::LegMedia { leg, media } => self.set_media_kind(id, leg, media),
-                Observation::LegHeard { leg } => {
+                Observation::LegVerified { leg } => {
                     self.leg_media_received(id, leg);
                     if let Some(stage) = self.stage_of(id, leg) {
                         handler(&stage).on_caller_confirmed(self, id);
                     }
                 }
-                Observation::Referred { leg, request, to, joins } => {
-                    let asks = joins.map_or(TransferMode::Nobody, TransferMode::There);
-                    self.handle_refer(id, (leg, request), to, asks);
+                Observation::Referred { leg, request, to, replaces } => {
+                    let mode = replaces.map_or(TransferMode::Blind, TransferMode::AttendedOtherCall);
+                    self.handle_refer(id, (leg, request), to, mode);
                 }
                 Observation::Dialled { leg, digits } => self.handle_in_call_digits(id, leg, digits),
-                Observation::ModeratorPinTyped { leg } => self.moderator_pin_entered(id, leg),
-                Observation::PinTyped { leg, is_right } => self.room_pin_entered(id, leg, is_right),
+                Observation::ModeratorPinEntered { leg } => self.moderator_pin_entered(id, leg),
+                Observation::PinEntered { leg, is_correct } => self.room_pin_entered(id, leg, is_correct),
                 Observation::MenuAnswered { leg, prompt, answer } => self.handle_menu_input(id, (leg, prompt), &answer),
                 Observation::Bot { leg, prompt, report } => {
                     self.bot_reported(id, (leg, prompt), report);
                 }
-                Observation::DigitsTyped { leg, prompt, digits } => self.save_partial_digits(id, (leg, prompt), digits),
+                Observation::DigitsEntered { leg, prompt, digits } => self.save_partial_digits(id, (leg, prompt), digits),
                 Observation::NewPin { prompt, hash, .. } => self.new_pin_entered(id, prompt, hash),
-                Observation::SoundKept { recording, is_safe, is_silent, .. } => {
-                    self.audio_replicated(id, recording, (is_safe, is_silent))
+                Observation::AudioStored { recording, is_replicated, is_silent, .. } => {
+                    self.audio_replicated(id, recording, (is_replicated, is_silent))
                 }
-                Observation::SoundMissing { leg, sound, is_lost } => self.audio_missing(id, leg, (sound, is_lost)),
+                Observation::AudioMissing { leg, recording, is_lost } => self.audio_missing(id, leg, (recording, is_lost)),
             }
         }
         if current.is_some() {
@@ -264,32 +264,32 @@ impl Engine {
         }
     }
 
-    fn digit_received(&mut self, id: CallId, leg: LegId, key: DtmfDigit) {
-        if self.handle_confirmation_digit(id, leg, key).is_some() {
+    fn digit_received(&mut self, id: CallId, leg: LegId, digit: DtmfDigit) {
+        if self.handle_confirmation_digit(id, leg, digit).is_some() {
             return;
         }
         let caller = self.state.calls.caller(id);
-        let is_callers = caller.is_some_and(|caller| caller.id == leg);
-        let stage = self.stage_of(id, leg).filter(|_| is_callers);
-        if let Some(stage) = stage.filter(|_| !self.handle_recording_opt_out(id, key)) {
-            handler(&stage).on_dtmf(self, id, key);
+        let is_caller = caller.is_some_and(|caller| caller.id == leg);
+        let stage = self.stage_of(id, leg).filter(|_| is_caller);
+        if let Some(stage) = stage.filter(|_| !self.handle_recording_opt_out(id, digit)) {
+            handler(&stage).on_dtmf(self, id, digit);
         }
     }
 
-    fn note_hangup_prompt(&mut self, id: CallId, leg: LegId, prompt: HangupPrompt) {
+    fn record_hangup_prompt(&mut self, id: CallId, leg: LegId, prompt: HangupPrompt) {
         // An agent's answer may have been committed first.
         if let Some(call) = self.state.calls.get_mut_quietly(&id).filter(|call| call.records_hangup_prompt(leg)) {
             call.hangup_prompt = Some(prompt);
         }
     }
 
-    fn note_admitted(&mut self, id: CallId) {
+    fn confirm_admission(&mut self, id: CallId) {
         if let Some(call) = self.state.calls.get_mut_quietly(&id) {
             call.unconfirmed_since = None;
         }
     }
 
-    fn note_quality(&mut self, id: CallId, leg: LegId, quality: Option<LegQuality>) {
+    fn record_leg_quality(&mut self, id: CallId, leg: LegId, quality: Option<LegQuality>) {
         let leg = self.state.calls.leg_mut(id, leg);
         if let Some(leg) = leg.filter(|_| quality.is_some()) {
             leg.quality = quality;
@@ -306,20 +306,20 @@ impl Engine {
             return;
         }
         // The caller's leg may have been prepared for an answer that came too late.
-        let is_late = leg.role == LegRole::Caller && leg.want != DesiredLegState::Answer;
-        if leg.seen != ObservedLegState::Fresh || is_late {
+        let is_late = leg.role == LegRole::Caller && leg.desired != DesiredLegState::Answer;
+        if leg.observed != ObservedLegState::Fresh || is_late {
             return;
         }
         let Some(leg) = self.state.calls.leg_mut(id, leg_id) else {
             return;
         };
-        leg.seen = ObservedLegState::Answered;
+        leg.observed = ObservedLegState::Answered;
         leg.answered_at = Some(now);
         answered.store_in(leg);
         // An answer that crossed our release is still stored and billed, but the stage never sees it.
-        leg.late = matches!(leg.want, DesiredLegState::End(_));
+        leg.answered_late = matches!(leg.desired, DesiredLegState::End(_));
         let leg = leg.clone();
-        self.note_admitted(id);
+        self.confirm_admission(id);
         self.update_trunk_health(id, leg_id, None);
         self.record_contact_answer(id, &leg);
         self.start_billing(leg_id);
@@ -327,7 +327,7 @@ impl Engine {
             return;
         }
         self.arm_duration(id, leg_id);
-        let Some(stage) = self.stage_of(id, leg_id).filter(|_| !leg.late) else {
+        let Some(stage) = self.stage_of(id, leg_id).filter(|_| !leg.answered_late) else {
             return;
         };
         self.emit_party_event("call.answered", id, leg_id);
@@ -338,7 +338,7 @@ impl Engine {
         }
     }
 
-    fn leg_ended(&mut self, id: CallId, leg_id: LegId, (seen_at, sip_call_id): (TimeMs, String), cause: Cause) {
+    fn leg_ended(&mut self, id: CallId, leg_id: LegId, (observed_at, sip_call_id): (TimeMs, String), cause: Cause) {
         // After a failover, both the former and the current owner may report the same end.
         if !self.is_leg_live(id, leg_id) {
             return;
@@ -353,17 +353,17 @@ impl Engine {
         let Some(leg) = call.leg_mut(leg_id) else {
             return;
         };
-        leg.seen = ObservedLegState::Ended;
-        (leg.held, leg.held_here) = (false, false);
+        leg.observed = ObservedLegState::Ended;
+        (leg.held, leg.held_by_command) = (false, false);
         // No leg ends before its committed start.
-        let ended_at = seen_at.max(leg.answered_at.unwrap_or(leg.started_at));
+        let ended_at = observed_at.max(leg.answered_at.unwrap_or(leg.started_at));
         leg.ended_at = Some(ended_at);
         leg.cause = Some(cause);
         leg.checkpoint = None;
         if leg.sip_call_id.is_empty() {
             // A failover ends unanswered legs itself, so this report is from the node that would have sent the INVITE.
             leg.is_unsent =
-                is_campaign && leg.is_outside_party() && leg.answered_at.is_none() && sip_call_id.is_empty();
+                is_campaign && leg.is_external_party() && leg.answered_at.is_none() && sip_call_id.is_empty();
             leg.sip_call_id = sip_call_id;
         }
         let leg = leg.clone();
@@ -408,7 +408,7 @@ impl Engine {
         &mut self,
         id: CallId,
         leg_id: LegId,
-        (seen_at, held): (TimeMs, bool),
+        (observed_at, held): (TimeMs, bool),
         (codec, checkpoint): (Option<Codec>, Vec<u8>),
     ) {
         if !self.is_leg_live(id, leg_id) {
@@ -418,13 +418,13 @@ impl Engine {
             return;
         };
         // A session refresh does not end a commanded hold.
-        leg.held_here &= !held;
-        let held = held || leg.held_here || leg.is_recovering();
+        leg.held_by_command &= !held;
+        let held = held || leg.held_by_command || leg.is_recovering();
         let changed = leg.held != held;
         leg.held = held;
         leg.codec = codec.or(leg.codec);
         leg.checkpoint = Some(checkpoint);
-        self.hold_updated(id, leg_id, seen_at, changed);
+        self.hold_updated(id, leg_id, observed_at, changed);
     }
 
     fn is_leg_live(&self, id: CallId, leg: LegId) -> bool {
@@ -447,10 +447,10 @@ impl Engine {
         self.confirm_bot_session(id);
         self.dial_paced(id);
         let call = self.state.calls.get(&id);
-        let now = call.map(|call| (call.stage.clone(), call.record_phase().copied()));
-        if let Some((stage, speaking)) = now {
+        let snapshot = call.map(|call| (call.stage.clone(), call.record_phase().copied()));
+        if let Some((stage, record_phase)) = snapshot {
             handler(&stage).on_deadline(self, id);
-            self.voice_capture_due(id, speaking);
+            self.voice_capture_due(id, record_phase);
         }
     }
 }

@@ -32,7 +32,7 @@ impl Engine {
                 Some((self.party_at(call, leg).extension, agent))
             }
             LegRole::Trunk(..) => {
-                let follow_me = leg.forwarded.as_ref().filter(|one| one.why == ForwardReason::FollowMe);
+                let follow_me = leg.forwarded.as_ref().filter(|forward| forward.reason == ForwardReason::FollowMe);
                 Some((Some(follow_me?.by.clone()), None))
             }
             LegRole::Caller | LegRole::Supervisor(_) => None,

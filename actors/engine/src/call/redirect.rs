@@ -10,7 +10,7 @@ use strowger_model::pbx::dial_plan::Destination;
 use strowger_model::site::Target;
 
 use crate::Engine;
-use crate::call::legs::make_fork_room;
+use crate::call::legs::reserve_fork_slots;
 use crate::ivr::stages::bot::internal_target;
 
 impl Engine {
@@ -19,22 +19,22 @@ impl Engine {
         let call = self.state.calls.get(&id).filter(|call| is_redirectable(call) && self.can_enter_ivr(id));
         let call = call.ok_or(ControlError::NotRedirectable)?;
         let Some(target) = self.redirect_target(call, to) else {
-            return self.deflect_outside(id, to);
+            return self.deflect_external(id, to);
         };
         self.check_redirect_target(call, &target, to)?;
         let (is_waiting, run) = (call.is_waiting(), call.ivr().map(|ivr| ivr.run.clone()));
         self.event("call.redirected", id, [("to", Value::from(to))]);
         if let Some(call) = self.state.calls.get_mut(&id) {
-            make_fork_room(call);
+            reserve_fork_slots(call);
             call.return_path.clear();
             (call.returned_at, call.redirected_to) = (now, Some(to.to_owned()));
-            (call.forward, call.outside, call.paced_since) = (None, None, None);
+            (call.forward, call.external_target, call.paced_since) = (None, None, None);
         }
         let ending = if is_waiting {
             self.overflow_call(id, &target, ExitCause::Redirect);
             None
         } else if let Some(run) = run {
-            self.advance_ivr(id, run, IvrAction::Leaves(target))
+            self.advance_ivr(id, run, IvrAction::Exit(target))
         } else {
             self.cancel_ringing_legs(id);
             self.route_to_target(id, &target)
@@ -58,16 +58,16 @@ impl Engine {
     }
 
     fn check_redirect_target(&self, call: &CallRow, target: &Target, to: &str) -> Result<(), ControlError> {
-        let (is_there, is_unavailable) = match target {
+        let (is_current, is_unavailable) = match target {
             Target::Queue(queue) => (self.is_waiting_in(call.id, queue), false),
             Target::Extension(extension) => (
                 self.served_party(call).extension.as_ref() == Some(extension)
                     || call.may_forward() && ringing_extension(call) == Some(extension),
                 self.extension_rejection(&(call.tenant.clone(), extension.clone())).is_some(),
             ),
-            Target::Group(_) | Target::Outside(_) | Target::Script(_) => (false, false),
+            Target::Group(_) | Target::External(_) | Target::Script(_) => (false, false),
         };
-        match (is_there, is_unavailable) {
+        match (is_current, is_unavailable) {
             (true, _) => Err(ControlError::AlreadyThere(to.to_owned())),
             (false, true) => Err(ControlError::Unavailable(to.to_owned())),
             (false, false) => Ok(()),
@@ -75,7 +75,7 @@ impl Engine {
     }
 
     /// Forwards a call as its ringing phone could, under that extension's permissions and toll limits.
-    fn deflect_outside(&mut self, id: CallId, to: &str) -> Result<(), ControlError> {
+    fn deflect_external(&mut self, id: CallId, to: &str) -> Result<(), ControlError> {
         let call = self.state.calls.get(&id).filter(|call| call.may_forward());
         let (call, by) = call
             .and_then(|call| Some((call, ringing_extension(call)?)))
@@ -88,7 +88,7 @@ impl Engine {
             return Err(ControlError::Unavailable(to.to_owned()));
         }
         for leg in cancelled {
-            self.mark_ending(id, leg, Cause::ELSEWHERE);
+            self.mark_ending(id, leg, Cause::ANSWERED_ELSEWHERE);
         }
         Ok(())
     }
@@ -96,7 +96,7 @@ impl Engine {
 
 fn is_redirectable(call: &CallRow) -> bool {
     let is_ringing = call.is_ringing() && call.consulting_leg().is_none() && !call.is_dialling_task();
-    let is_in_ivr = call.ivr().is_some_and(|ivr| ivr.spoken.is_none()) && !call.is_in_survey();
+    let is_in_ivr = call.ivr().is_some_and(|ivr| ivr.recording.is_none()) && !call.is_in_survey();
     call.emergency.is_none() && (call.is_waiting() || is_ringing || is_in_ivr)
 }
 

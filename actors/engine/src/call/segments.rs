@@ -23,10 +23,10 @@ impl Engine {
     }
 }
 
-/// One leg for each party that has started ringing in `updated`.
-fn newly_ringing(call: &CallRow, updated: &[Segment]) -> Vec<LegId> {
-    let is_ringing = |one: &Segment| one.kind == SegmentKind::Ring && one.to.is_none();
-    updated
+/// One leg for each party that has started ringing in `segments`.
+fn newly_ringing(call: &CallRow, segments: &[Segment]) -> Vec<LegId> {
+    let is_ringing = |segment: &Segment| segment.kind == SegmentKind::Ring && segment.to.is_none();
+    segments
         .iter()
         .filter(|new| is_ringing(new) && !call.segments.iter().any(|old| is_ringing(old) && old.party == new.party))
         .filter_map(|new| call.legs.iter().rfind(|leg| leg.role == new.party))

@@ -19,16 +19,16 @@ impl Engine {
     ) -> Result<(), Rejection> {
         let now = self.state.meta.now;
         let (call, agent) = self.call_and_agent(tenant, id, agent)?;
-        let own = agent.map(|agent| self.live_agent_leg(call, agent));
+        let agent_leg = agent.map(|agent| self.live_agent_leg(call, agent));
         let candidates = call.legs.iter().filter(|row| {
-            takes_dtmf(call, row)
+            accepts_dtmf(call, row)
                 && leg.is_none_or(|leg| leg == row.id)
-                && own.is_none_or(|own| own.is_some_and(|own| is_peer(call, own.id, row.id)))
+                && agent_leg.is_none_or(|agent_leg| agent_leg.is_some_and(|agent_leg| is_peer(call, agent_leg.id, row.id)))
         });
         // Prefer the consulted party, then an external one, then the one called last.
         let consulted = call.consulting_leg().and_then(|leg| call.consult_peer(leg));
         let remote = candidates.max_by_key(|row| {
-            (consulted.is_some_and(|one| one.id == row.id), self.party_at(call, row).extension.is_none())
+            (consulted.is_some_and(|leg| leg.id == row.id), self.party_at(call, row).extension.is_none())
         });
         let leg = remote.ok_or(Rejection::CallControl(ControlError::NoDtmfLeg))?.id;
         let epoch = call.epoch;
@@ -41,21 +41,21 @@ impl Engine {
         }
         let serial = self.mint_id();
         if let Some(call) = self.state.calls.get_mut(&id) {
-            call.dtmf.retain(|one| one.until.plus(limits::DTMF_KEPT_MS) > now);
+            call.dtmf.retain(|dtmf| dtmf.until.plus(limits::DTMF_RETENTION_MS) > now);
             call.dtmf.push(QueuedDtmf { serial, epoch, leg, sequence, until });
         }
         Ok(())
     }
 }
 
-fn takes_dtmf(call: &CallRow, leg: &LegRow) -> bool {
-    leg.seen == ObservedLegState::Answered
-        && leg.want == DesiredLegState::Answer
+fn accepts_dtmf(call: &CallRow, leg: &LegRow) -> bool {
+    leg.observed == ObservedLegState::Answered
+        && leg.desired == DesiredLegState::Answer
         && !leg.is_monitor()
         && call.emergency.is_none()
         && call.secure_dtmf_requester().is_none()
 }
 
-fn is_peer(call: &CallRow, own: LegId, other: LegId) -> bool {
-    call.peers(own).chain(call.consult_peer(own)).any(|peer| peer.id == other)
+fn is_peer(call: &CallRow, leg: LegId, other: LegId) -> bool {
+    call.peers(leg).chain(call.consult_peer(leg)).any(|peer| peer.id == other)
 }

@@ -57,8 +57,8 @@ impl Engine {
 
     /// Returns the number of rows examined, as do the other sweeps.
     fn expire_cdrs(&mut self, rows: &mut dyn Rows, client: Client<'_>) -> usize {
-        let kept_ms = CDR.retention_ms(self, Some(client.0), Some(client.1));
-        let cutoff = self.retention_now().before(kept_ms);
+        let retention_ms = CDR.retention_ms(self, Some(client.0), Some(client.1));
+        let cutoff = self.retention_now().before(retention_ms);
         let mut storage = read_storage(rows, client.0, client.1);
         let old = page_after(rows, Table::Cdr, storage.cdrs_swept_to, |cdr: &CdrRow| {
             self.state.meta.clock.written_at(Some(cdr.id.0), cdr.ended_at) < cutoff
@@ -77,8 +77,8 @@ impl Engine {
 
     /// Ended campaign tasks hold survey answers and call list variables.
     fn expire_tasks(&mut self, rows: &mut dyn Rows, client: Client<'_>) -> usize {
-        let kept_ms = TASK.retention_ms(self, Some(client.0), Some(client.1));
-        let cutoff = self.retention_now().before(kept_ms);
+        let retention_ms = TASK.retention_ms(self, Some(client.0), Some(client.1));
+        let cutoff = self.retention_now().before(retention_ms);
         let mut storage = read_storage(rows, client.0, client.1);
         let (ended, after) = (keys::ended(client.0), storage.tasks_swept_to.as_deref());
         let mut old = rows.scan(Table::TaskIndex, &ended, after, PAGE);
@@ -91,7 +91,7 @@ impl Engine {
                 continue;
             };
             let owner = self.site(client.0).and_then(|site| site.client_of_campaign(site.campaign(&task.campaign)?));
-            if owner == Some(client.1) && !self.retain_suppression(rows, &task, kept_ms) {
+            if owner == Some(client.1) && !self.retain_suppression(rows, &task, retention_ms) {
                 self.remove_task(rows, task);
             }
         }
@@ -100,11 +100,11 @@ impl Engine {
     }
 
     fn expire_recordings(&mut self, rows: &mut dyn Rows, client: Client<'_>) -> usize {
-        let kept_ms = RECORDING.retention_ms(self, Some(client.0), Some(client.1));
-        let cutoff = self.retention_now().before(kept_ms);
+        let retention_ms = RECORDING.retention_ms(self, Some(client.0), Some(client.1));
+        let cutoff = self.retention_now().before(retention_ms);
         let mut storage = read_storage(rows, client.0, client.1);
         let old = page_after(rows, Table::Recording, storage.recordings_swept_to, |row: &RecordingRow| {
-            self.state.meta.clock.written_at(Some(row.id.0), row.began_at) < cutoff
+            self.state.meta.clock.written_at(Some(row.id.0), row.started_at) < cutoff
         });
         if let Some(last) = old.last() {
             storage.recordings_swept_to = last.id.0;
@@ -114,7 +114,7 @@ impl Engine {
         for row in &old {
             if row.client.as_ref() == Some(client.1) && !row.is_held && !row.is_message {
                 self.release_flow_recording_quota(row.spoken_ms());
-                self.note_untranscribed(rows, row.id);
+                self.expire_transcription_job(rows, row.id);
                 self.writer(rows).delete(Table::Recording, &row.id.0.to_be_bytes());
             }
         }
@@ -125,8 +125,8 @@ impl Engine {
     fn count_recordings(&mut self, rows: &mut dyn Rows, client: Client<'_>) -> usize {
         let mut storage = read_storage(rows, client.0, client.1);
         let page = page_after(rows, Table::Recording, storage.counted_to, |_: &RecordingRow| true);
-        let own = page.iter().filter(|row| row.client.as_ref() == Some(client.1));
-        storage.bytes += own.map(RecordingRow::quota_bytes).sum::<u64>();
+        let owned = page.iter().filter(|row| row.client.as_ref() == Some(client.1));
+        storage.bytes += owned.map(RecordingRow::quota_bytes).sum::<u64>();
         storage.counted_to = page.get(PAGE - 1).map_or(u64::MAX, |last| last.id.0);
         self.save_storage(rows, client, &storage);
         page.len()

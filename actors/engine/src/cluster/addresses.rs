@@ -52,7 +52,7 @@ impl Engine {
     pub(crate) fn is_pinned(&self, address: IpAddr) -> bool {
         let holder = self.holder(address).and_then(|holder| self.state.nodes.get(&holder));
         let mut pinned = holder.into_iter().flat_map(|node| &node.host.pinned);
-        pinned.any(|one| self.placement_lead(*one) == self.placement_lead(address))
+        pinned.any(|ip| self.placement_lead(*ip) == self.placement_lead(address))
     }
 
     pub(crate) fn move_address(&mut self, address: IpAddr, holder: NodeId) {
@@ -62,7 +62,7 @@ impl Engine {
         };
         row.holder = Some(holder);
         // Only a last-resort holder can be barred from the address that it is assigned.
-        row.trouble = row.barred.remove(&holder);
+        row.holder_error = row.barred.remove(&holder);
         // Fences the previous holder: calls that it admitted under the old epoch are refused.
         row.epoch += 1;
         // Routers order the holders by serial. It follows the clock, because the epoch falls after a restore or when an

@@ -29,7 +29,7 @@ enum Timescale {
     /// A timer of calls, agents or phones.
     Live,
     /// A timer of a row that survives an outage; it is not shifted by downtime.
-    Lasting,
+    Durable,
     /// An absolute date; never shifted.
     Calendar,
 }
@@ -47,7 +47,7 @@ impl Engine {
     pub(crate) fn step_clock(&mut self, rows: &mut dyn Rows, step: ClockStep) -> Reply {
         let (from, to) = (self.state.meta.now, TimeMs(step.date_ms));
         let by_ms = to.0.cast_signed().saturating_sub(from.0.cast_signed());
-        let (size, is_first) = (from.distance(to), self.state.meta.clock.offset_ms == 0);
+        let (size, is_first_step) = (from.distance(to), self.state.meta.clock.offset_ms == 0);
         let is_long = size > OUTAGE_MS_MAX;
         // A step changes the offset, not the stamps, so entries in flight stay valid.
         self.state.meta.clock.offset_ms = self.state.meta.clock.offset_ms.saturating_add(by_ms);
@@ -66,10 +66,10 @@ impl Engine {
             let undone = self.state.meta.clock.step_back(to, size, first_id);
             // Timestamps that predate a large erroneous forward jump were correct.
             shift.after = if is_long { to } else { TimeMs(0) };
-            self.shift_lasting(rows, shift);
+            self.shift_durable(rows, shift);
             self.rewind_cursors();
             // An older release's forward step left no trace, so the first step may be undoing one.
-            if size > JUMP_MS_MAX && (is_first || undone > size / 2) {
+            if size > JUMP_MS_MAX && (is_first_step || undone > size / 2) {
                 self.rewind_schedules(size);
             }
         } else {
@@ -81,7 +81,7 @@ impl Engine {
             // Durable timers run through real downtime. A step that reverses a large backward step must reverse its
             // shift too.
             if !is_downtime || regained > OUTAGE_MS_MAX {
-                self.shift_lasting(rows, shift);
+                self.shift_durable(rows, shift);
             }
         }
         self.shift_agents(shift, is_downtime);
@@ -135,7 +135,7 @@ impl Engine {
             None if sweep.is_at_cases => return,
             None => (sweep.is_at_cases, sweep.after) = (true, Vec::new()),
         }
-        sweep.next_at = now.plus(limits::RECORDS_PRUNE_AGAIN_MS);
+        sweep.next_at = now.plus(limits::RECORDS_PRUNE_BATCH_DELAY_MS);
         self.state.set_deadline(sweep.next_at, Deadline::RedateSweep);
         self.state.meta.clock.sweep = Some(sweep);
     }
@@ -145,7 +145,7 @@ impl Engine {
             return;
         };
         let is_misdated = self.state.meta.now < task.changed_at && task.changed_at <= task.due;
-        if is_misdated && task.state.is_open() && task.agreed.is_none() && task.case.is_none() {
+        if is_misdated && task.state.is_open() && task.agreed_callback.is_none() && task.case.is_none() {
             let moved = Task { due: shift.instant(task.due), ..task.clone() };
             self.write_task(rows, Some(&task), moved);
         }
@@ -154,12 +154,12 @@ impl Engine {
     /// A case opened under the wrong date is shifted entirely. An older one only stops being overdue.
     fn redate_case(&mut self, rows: &mut dyn Rows, row: &[u8], shift: TimeShift) {
         let now = self.state.meta.now;
-        if let Some(case) = decode_row::<Case>(row).filter(|case| case.told_to > now) {
+        if let Some(case) = decode_row::<Case>(row).filter(|case| case.notified_until > now) {
             let moved = if case.opened_at > now {
                 // A shifted appointment would leave its slot, and could overbook another.
                 Case { appointments: case.appointments.clone(), ..shift.row(&case) }
             } else {
-                Case { told_to: now, ..case.clone() }
+                Case { notified_until: now, ..case.clone() }
             };
             self.replace_case(rows, Some(&case), Some(&moved));
         }
@@ -169,14 +169,14 @@ impl Engine {
     fn shift_agents(&mut self, shift: TimeShift, is_downtime: bool) {
         let now = self.state.meta.now;
         for agent in self.state.agents.iter_mut_if(|_| true) {
-            let dates = (agent.since, agent.idle_since, agent.at_work_since);
+            let dates = (agent.since, agent.idle_since, agent.signed_in_since);
             *agent = shift.row(&*agent);
             if is_downtime && agent.activity == AgentActivity::Idle {
-                (agent.since, agent.idle_since, agent.at_work_since) = dates;
+                (agent.since, agent.idle_since, agent.signed_in_since) = dates;
             }
             // A sign-in that predates a wrong date was not shifted, but later state durations include the jump.
-            let current = agent.at_work_since.map_or(0, |since| now.since(since));
-            agent.at_work_ms = agent.times_at(now).iter().sum::<u64>().saturating_sub(current);
+            let current = agent.signed_in_since.map_or(0, |since| now.since(since));
+            agent.signed_in_ms = agent.times_at(now).iter().sum::<u64>().saturating_sub(current);
         }
     }
 
@@ -186,19 +186,19 @@ impl Engine {
         self.state.registrations.shift_times(shift);
         self.state.subscriptions.shift_times(shift);
         self.state.orphaned_legs.shift_times(shift);
-        self.state.places.shift_times(shift);
+        self.state.saved_positions.shift_times(shift);
         self.state.trunks.shift_times(shift);
         self.state.breakers.shift_times(shift);
         self.state.usage.shift_times(shift);
         self.state.bills.shift_times(shift);
-        self.state.failing.shift_times(shift);
+        self.state.unreachable_phones.shift_times(shift);
         self.state.sms_parts.shift_times(shift);
         self.state.addresses.shift_times(shift);
         for row in self.state.messages.iter_mut_if(|row| row.ended_at.is_none()) {
             row.left_at = shift.instant(row.left_at);
         }
-        for row in self.state.spending.iter_mut_if(|row| !row.begun.is_empty()) {
-            for (minute, _) in &mut row.begun {
+        for row in self.state.spending.iter_mut_if(|row| !row.recent_starts.is_empty()) {
+            for (minute, _) in &mut row.recent_starts {
                 *minute = shift.instant(TimeMs(*minute * MINUTE_MS)).0 / MINUTE_MS;
             }
         }
@@ -212,7 +212,7 @@ impl Engine {
         self.shift_deadlines(shift, Timescale::Live);
     }
 
-    fn shift_lasting(&mut self, rows: &mut dyn Rows, shift: TimeShift) {
+    fn shift_durable(&mut self, rows: &mut dyn Rows, shift: TimeShift) {
         self.state.conversations.shift_times(shift);
         for row in self.state.hours.iter_mut_if(|row| row.closed.since.is_some()) {
             row.closed = shift.row(&row.closed);
@@ -229,7 +229,7 @@ impl Engine {
         for (end, token) in expiries.collect::<Vec<_>>() {
             self.state.set_deadline(end, Deadline::Token(token));
         }
-        self.shift_deadlines(shift, Timescale::Lasting);
+        self.shift_deadlines(shift, Timescale::Durable);
         self.shift_outboxes(rows, shift);
     }
 
@@ -251,9 +251,9 @@ impl Engine {
         self.state.pruned = PruneCursors::default();
         self.state.meta.clock.has_stale_hours = !self.state.hours.is_empty();
         let now = self.state.meta.now;
-        for list in self.state.lead_lists.iter_mut_if(|list| !list.lanes.is_empty()) {
-            for lane in &mut list.lanes {
-                lane.closed_until = TimeMs(0);
+        for list in self.state.lead_lists.iter_mut_if(|list| !list.partitions.is_empty()) {
+            for partition in &mut list.partitions {
+                partition.closed_until = TimeMs(0);
             }
         }
         for row in self.state.acknowledgements.iter_mut_if(|row| row.at > now) {
@@ -264,7 +264,7 @@ impl Engine {
     /// Rewinds the schedules that were set while the clock was `by_ms` ahead.
     fn rewind_schedules(&mut self, by_ms: u64) {
         let now = self.state.meta.now;
-        for row in self.state.progress.iter_mut_if(|row| matches!(row.duty, ClusterJob::Report(_)) && row.done > now.0)
+        for row in self.state.progress.iter_mut_if(|row| matches!(row.job, ClusterJob::Report(_)) && row.done > now.0)
         {
             (row.done, row.part) = (now.0, 0);
         }
@@ -284,19 +284,19 @@ fn timescale(deadline: &Deadline) -> Timescale {
         | Deadline::Clearing(_)
         | Deadline::Events
         | Deadline::Wait(_)
-        | Deadline::Leftover(_)
-        | Deadline::Place(..)
+        | Deadline::OrphanedLeg(_)
+        | Deadline::SavedPosition(..)
         | Deadline::Usage(..)
         | Deadline::Subscription(..)
-        | Deadline::Minute(_)
-        | Deadline::CasesOf(..)
+        | Deadline::BilledMinute(_)
+        | Deadline::OrphanedCases(..)
         | Deadline::Merge(..)
         | Deadline::ImportUndo(..)
         | Deadline::LeadLists
         | Deadline::Voicemail(_)
         | Deadline::DurationWarning(..)
         | Deadline::Duration(..)
-        | Deadline::Loans
+        | Deadline::TemporaryAssignments
         | Deadline::ConversationRouting
         | Deadline::ConversationRetention
         | Deadline::EmailIndex(_)
@@ -304,7 +304,7 @@ fn timescale(deadline: &Deadline) -> Timescale {
         | Deadline::Failback
         | Deadline::RedateSweep => Timescale::Live,
         Deadline::Conversation(_) | Deadline::Outage(_) | Deadline::Callback(_) | Deadline::Ban(..) | Deadline::Fax => {
-            Timescale::Lasting
+            Timescale::Durable
         }
         Deadline::Hours(..) | Deadline::Token(_) | Deadline::Case(..) => Timescale::Calendar,
     }

@@ -15,17 +15,17 @@ impl Engine {
     /// The trunk leg of an originated call that keeps ringing if the call moves with its service address.
     pub(crate) fn continuable_leg(&self, call: &CallRow) -> Option<LegId> {
         let site =
-            self.site(&call.tenant).filter(|site| self.has_level(3) && site.takeover != FailoverMode::Reinvite)?;
+            self.site(&call.tenant).filter(|site| self.has_level(3) && site.failover != FailoverMode::Reinvite)?;
         let has_originator = call.was_originated() && call.caller().is_some_and(LegRow::is_resumable);
         let until = match call.ringing() {
-            Some(stage) if has_originator && !stage.is_list() => stage.until,
+            Some(stage) if has_originator && !stage.is_group_or_follow_me() => stage.until,
             _ => call.outdial_until()?,
         };
         if until <= self.state.meta.now || call.task.is_some() || call.emergency.is_some() {
             return None;
         }
         let mut ringing =
-            call.legs.iter().filter(|leg| leg.seen == ObservedLegState::Fresh && leg.want == DesiredLegState::Alert);
+            call.legs.iter().filter(|leg| leg.observed == ObservedLegState::Fresh && leg.desired == DesiredLegState::Alert);
         let (Some(leg), None) = (ringing.next(), ringing.next()) else {
             return None;
         };
@@ -38,7 +38,7 @@ impl Engine {
         // DNS records.
         let is_repeatable =
             trunk.account.is_none() && trunk.secure == EncryptionPolicy::Off && is_udp_address(next_hop);
-        (is_repeatable && leg.is_outside_party() && leg.epochs == 0).then_some(leg.id)
+        (is_repeatable && leg.is_external_party() && leg.epoch_offset == 0).then_some(leg.id)
     }
 }
 

@@ -12,7 +12,7 @@ use strowger_model::cluster::zone::{Failback, HOLD_DOWN_MS, OVERDUE_MS, SUSPECT_
 use strowger_model::deadline::Deadline;
 use strowger_model::ids::NodeId;
 
-use super::failover::rings;
+use super::failover::has_ringing_legs;
 use crate::Engine;
 
 /// Poll interval for the calls of an address that is due to fail back.
@@ -53,7 +53,7 @@ impl Engine {
         // The incarnation must match, so that a restart of the target node also restarts the hold-down.
         if let Some(timer) = self.state.meta.failbacks.pending.get(&row.address)
             && timer.hold_down_ms == hold_down_ms
-            && targets.iter().any(|one| (one.id, one.incarnation) == (timer.node, timer.incarnation))
+            && targets.iter().any(|node| (node.id, node.incarnation) == (timer.node, timer.incarnation))
         {
             return Some(*timer);
         }
@@ -74,12 +74,12 @@ impl Engine {
     fn try_failback(&mut self, address: IpAddr, timer: &mut Failback) -> bool {
         let waited_ms = self.state.meta.now.since(timer.due);
         // A new owner may have to reject a call whose admission is unconfirmed.
-        let is_in_setup = |call: &CallRow| rings(call) || call.unconfirmed_since.is_some();
+        let is_in_setup = |call: &CallRow| has_ringing_legs(call) || call.unconfirmed_since.is_some();
         let is_pinned = self.is_pinned(address);
-        let waits = is_pinned
+        let must_wait = is_pinned
             || self.failback_blockers(address).next().is_some()
             || waited_ms < RINGING_WAIT_MS && self.live_calls_at(address).any(is_in_setup);
-        if !waits && let Some((from, to)) = self.failback_move(address, timer) {
+        if !must_wait && let Some((from, to)) = self.failback_move(address, timer) {
             self.move_address(address, to);
             self.move_calls(from);
             return true;

@@ -16,29 +16,29 @@ use strowger_model::command::Reply;
 use strowger_model::ids::{AgentId, CallId, Extension, LegId, NodeId, TenantKey, TrunkName};
 use strowger_model::operations::event::Value;
 use strowger_state::Wake;
-use strowger_state::cluster::failover::unheld;
+use strowger_state::cluster::failover::unassigned_addresses;
 
 use crate::Engine;
 use crate::trunk::channels::DialOutError;
 
 /// Whether an outbound leg is ringing or awaiting a redial.
-pub(super) fn rings(call: &CallRow) -> bool {
-    let mut ours = call.legs.iter().filter(|leg| leg.target.is_some());
-    call.awaits_redial() || ours.any(|leg| leg.is_live() && leg.want != DesiredLegState::Answer)
+pub(super) fn has_ringing_legs(call: &CallRow) -> bool {
+    let mut outbound = call.legs.iter().filter(|leg| leg.target.is_some());
+    call.awaits_redial() || outbound.any(|leg| leg.is_live() && leg.desired != DesiredLegState::Answer)
 }
 
 /// A party that was ringing, with its forwarding chain, if any.
-type Rung = (LegRole, Option<ForwardInfo>);
+type RingingParty = (LegRole, Option<ForwardInfo>);
 
 impl Engine {
     /// Moves the calls of a node whose addresses have new holders, or are held by another
     /// incarnation of it.
     pub(crate) fn move_calls(&mut self, owner: NodeId) {
-        let stays = |call: &&CallRow| {
+        let is_current = |call: &&CallRow| {
             let row = self.state.addresses.get(&call.address);
             row.is_some_and(|row| row.holder == Some(owner) && row.epoch == call.address_epoch)
         };
-        let calls = self.calls_of(owner).filter(|call| !stays(call));
+        let calls = self.calls_of(owner).filter(|call| !is_current(call));
         let calls: Vec<CallId> = calls.map(|call| call.id).collect();
         for id in calls {
             match self.successor(id) {
@@ -55,7 +55,7 @@ impl Engine {
     pub(crate) fn evacuate_calls(&mut self, owner: NodeId, from: Option<IpAddr>) {
         let calls = self.calls_of(owner);
         let calls = calls.filter(|call| from.is_none_or(|from| call.address == from));
-        let calls = calls.filter(|call| self.leaves_address(call) && self.can_go_on(call));
+        let calls = calls.filter(|call| self.changes_address_on_failover(call) && self.can_resume(call));
         let calls: Vec<CallId> = calls.map(|call| call.id).collect();
         for id in calls {
             if let Some(anchor) = self.anchor_elsewhere(id, owner) {
@@ -73,16 +73,16 @@ impl Engine {
             let mut moved = false;
             for address in held {
                 // A call being cleared already has its outcome, and the address's next holder notifies its far ends.
-                let done = |call: &CallRow| call.is_over() || self.can_go_on(call);
-                let free = |call: &CallRow| !self.moves_call(address, call) || done(call);
+                let is_movable = |call: &CallRow| call.is_over() || self.can_resume(call);
+                let allows_move = |call: &CallRow| !self.moves_call(address, call) || is_movable(call);
                 // If every node is draining, the address would otherwise move around forever.
-                let rests = |holder: &NodeId| {
+                let is_staying = |holder: &NodeId| {
                     let holder = self.state.nodes.get(holder);
                     holder.is_some_and(|holder| !holder.is_leaving())
                 };
-                let holder = self.next_holder(address).filter(rests);
+                let holder = self.next_holder(address).filter(is_staying);
                 if let Some(holder) = holder.filter(|holder| *holder != node)
-                    && self.calls_of(node).all(free)
+                    && self.calls_of(node).all(allows_move)
                 {
                     self.move_address(address, holder);
                     moved = true;
@@ -97,13 +97,13 @@ impl Engine {
     /// The anchor at which a call resumes; `None` if no node can resume it.
     fn successor(&self, id: CallId) -> Option<Anchor> {
         // A drain waits for a ringing customer-first call, so `can_resume` excludes it.
-        let survives = |call: &&CallRow| self.can_go_on(call) || self.continuable_leg(call).is_some();
+        let survives = |call: &&CallRow| self.can_resume(call) || self.continuable_leg(call).is_some();
         let call = self.state.calls.get(&id).filter(survives)?;
         let row = self.state.addresses.get(&call.address);
         let anchor = row.and_then(|row| Some((row.address, row.epoch, row.holder?)));
         anchor.or_else(|| {
-            let leaves = self.leaves_address(call);
-            leaves.then(|| self.anchor_elsewhere(id, call.owner))?
+            let changes_address = self.changes_address_on_failover(call);
+            changes_address.then(|| self.anchor_elsewhere(id, call.owner))?
         })
     }
 
@@ -115,7 +115,7 @@ impl Engine {
             .get(&id)
             .filter(|call| call.address == anchor.0)
             .and_then(|call| self.continuable_leg(call));
-        let rung = self.ring_no_more(id, continued);
+        let ringing = self.orphan_ringing_legs(id, continued);
         let Some(call) = self.state.calls.get_mut(&id) else {
             return;
         };
@@ -127,7 +127,7 @@ impl Engine {
         call.move_to(anchor);
         self.state.moved.insert(id);
         // A call that waits for `cps_out` is dialled at its deadline.
-        let rings = call.is_ringing() && call.paced_since.is_none() || call.is_originating();
+        let should_redial = call.is_ringing() && call.paced_since.is_none() || call.is_originating();
         let tenant = call.tenant.clone();
         let fields = [
             ("node", Value::from(call.owner.to_string())),
@@ -139,32 +139,32 @@ impl Engine {
         if continued.is_some() {
             return;
         }
-        if rings {
-            self.ring_anew(id, tenant, &rung);
+        if should_redial {
+            self.redial_parties(id, tenant, &ringing);
         } else {
-            self.redial_added_parties(id, rung.iter().map(|(role, _)| role));
+            self.redial_added_parties(id, ringing.iter().map(|(role, _)| role));
         }
     }
 
     /// Orphans the unanswered outbound legs except `continued`; the new owner notifies their far ends. Offers are
     /// cancelled without being counted. Returns the parties that were ringing.
-    fn ring_no_more(&mut self, id: CallId, continued: Option<LegId>) -> Vec<Rung> {
+    fn orphan_ringing_legs(&mut self, id: CallId, continued: Option<LegId>) -> Vec<RingingParty> {
         let now = self.state.meta.now;
-        let ours =
-            |leg: &&LegRow| leg.target.is_some() && leg.seen == ObservedLegState::Fresh && Some(leg.id) != continued;
-        let has_any = |call: &&CallRow| call.legs.iter().any(|leg| ours(&leg));
+        let is_unanswered =
+            |leg: &&LegRow| leg.target.is_some() && leg.observed == ObservedLegState::Fresh && Some(leg.id) != continued;
+        let has_any = |call: &&CallRow| call.legs.iter().any(|leg| is_unanswered(&leg));
         let Some(call) = self.state.calls.get(&id).filter(has_any).cloned() else {
             return Vec::new();
         };
-        let mut rung: Vec<Rung> = Vec::new();
-        for leg in call.legs.iter().filter(ours) {
+        let mut ringing: Vec<RingingParty> = Vec::new();
+        for leg in call.legs.iter().filter(is_unanswered) {
             // The call continues and may ring this phone again, so it must not show a missed call.
-            self.orphan_leg(&call, leg, Cause::ELSEWHERE);
+            self.orphan_leg(&call, leg, Cause::ANSWERED_ELSEWHERE);
             if let LegRole::Agent(agent) = &leg.role {
                 self.end_offer(id, agent);
             }
             if let Some(row) = self.state.calls.leg_mut(id, leg.id) {
-                row.seen = ObservedLegState::Ended;
+                row.observed = ObservedLegState::Ended;
                 row.ended_at = Some(now);
                 row.cause = Some(Cause::NODE_LOST);
             }
@@ -174,40 +174,40 @@ impl Engine {
             self.vacate_leg(id, &leg.role);
             if leg.external.is_some() && matches!(leg.role, LegRole::Trunk(..)) {
                 // The phone is busy until the carrier releases the lost leg, so `redial_released_leg` redials it later.
-                if leg.want == DesiredLegState::Alert
+                if leg.desired == DesiredLegState::Alert
                     && let Some(ringing) = self.state.calls.get_mut(&id).and_then(CallRow::ringing_mut)
                 {
                     ringing.redial.push(leg.id);
                 }
                 continue;
             }
-            let who = (leg.role.clone(), leg.forwarded.clone());
-            if !rung.contains(&who) {
-                rung.push(who);
+            let party = (leg.role.clone(), leg.forwarded.clone());
+            if !ringing.contains(&party) {
+                ringing.push(party);
             }
         }
-        for (role, _) in &rung {
+        for (role, _) in &ringing {
             let LegRole::Agent(agent) = role else {
                 continue;
             };
             let key: TenantKey<AgentId> = (call.tenant.clone(), agent.clone());
-            let talks = self.state.calls.get(&id).is_some_and(|row| Self::has_live_agent_leg(row, agent));
-            if !talks {
+            let has_live_leg = self.state.calls.get(&id).is_some_and(|row| Self::has_live_agent_leg(row, agent));
+            if !has_live_leg {
                 self.release_agent(&key, &call);
             }
         }
-        rung
+        ringing
     }
 
     /// Redials the parties that were ringing when the call moved.
-    fn ring_anew(&mut self, id: CallId, tenant: strowger_model::ids::TenantId, rung: &[Rung]) {
+    fn redial_parties(&mut self, id: CallId, tenant: strowger_model::ids::TenantId, ringing: &[RingingParty]) {
         if self.state.emergencies.contains(&id) {
             // Redialled at the end of this command.
             self.state.undialled.insert(id);
-            return self.forget_lost_attempt(id);
+            return self.remove_lost_attempts(id);
         }
         let mut failed = None;
-        for (role, forwarded) in rung {
+        for (role, forwarded) in ringing {
             let refused = match role {
                 LegRole::Extension(extension) => {
                     let key: TenantKey<Extension> = (tenant.clone(), extension.clone());
@@ -215,14 +215,14 @@ impl Engine {
                     self.add_legs(id, role, targets, forwarded.as_ref())
                 }
                 LegRole::Trunk(..) => {
-                    self.forget_lost_attempt(id);
+                    self.remove_lost_attempts(id);
                     match self.dial_out(id, forwarded.clone()) {
                         Ok(()) => return,
                         // The lost leg's channel is freed once the far end releases it.
                         Err(DialOutError::Full) => {
                             return self.requeue_forward(id, forwarded.as_ref());
                         }
-                        Err(DialOutError::Tried) => Some((Disposition::Failed, Cause::CONGESTION)),
+                        Err(DialOutError::Exhausted) => Some((Disposition::Failed, Cause::CONGESTION)),
                         Err(DialOutError::Limited(limit)) => Some((Disposition::Rejected, limit.cause())),
                     }
                 }
@@ -230,9 +230,9 @@ impl Engine {
             };
             failed = failed.or(refused);
         }
-        if !self.state.calls.get(&id).is_some_and(rings) && !self.advance_ring_group(id) {
-            let lost = (Disposition::Failed, Cause::CONGESTION);
-            self.end_or_recall(id, failed.unwrap_or(lost));
+        if !self.state.calls.get(&id).is_some_and(has_ringing_legs) && !self.advance_ring_group(id) {
+            let fallback = (Disposition::Failed, Cause::CONGESTION);
+            self.end_or_recall(id, failed.unwrap_or(fallback));
         }
     }
 
@@ -250,17 +250,17 @@ impl Engine {
     }
 
     pub(crate) fn retry_trunk(&mut self, id: CallId) {
-        let waits = self.state.calls.get(&id).is_some_and(|call| call.is_ringing() && !rings(call));
-        let is_free = waits && !self.state.emergencies.contains(&id);
-        if is_free && !self.follow_forward(id) && self.dial_out(id, None).is_err() {
+        let is_waiting = self.state.calls.get(&id).is_some_and(|call| call.is_ringing() && !has_ringing_legs(call));
+        let can_retry = is_waiting && !self.state.emergencies.contains(&id);
+        if can_retry && !self.follow_forward(id) && self.dial_out(id, None).is_err() {
             self.end_or_recall(id, (Disposition::Failed, Cause::CONGESTION));
         }
     }
 
     /// Removes trunk attempts that ended with their node: they did not fail, so the same destination may be retried.
-    fn forget_lost_attempt(&mut self, id: CallId) {
+    fn remove_lost_attempts(&mut self, id: CallId) {
         if let Some(call) = self.state.calls.get_mut(&id) {
-            call.legs.retain(|leg| !(leg.is_outside_party() && leg.cause == Some(Cause::NODE_LOST)));
+            call.legs.retain(|leg| !(leg.is_external_party() && leg.cause == Some(Cause::NODE_LOST)));
         }
     }
 
@@ -289,7 +289,7 @@ impl Engine {
     }
 
     pub(crate) fn assign_addresses(&mut self) {
-        for address in unheld(&self.state.addresses) {
+        for address in unassigned_addresses(&self.state.addresses) {
             if let Some(holder) = self.holder_or_last_resort(address) {
                 self.move_address(address, holder);
             }
@@ -300,8 +300,8 @@ impl Engine {
     pub(crate) fn colocate_paired_addresses(&mut self) {
         let rows = self.state.addresses.values().filter(|row| row.follows.is_some());
         let rows = rows.map(|row| (row.address, row.holder, self.holder_or_last_resort(row.address)));
-        let astray: Vec<_> = rows.filter(|(_, now, next)| now != next).collect();
-        for (address, before, next) in astray {
+        let misplaced: Vec<_> = rows.filter(|(_, current, next)| current != next).collect();
+        for (address, previous, next) in misplaced {
             if let Some(holder) = next {
                 self.move_address(address, holder);
             } else if let Some(row) = self.state.addresses.get_mut(&address) {
@@ -309,8 +309,8 @@ impl Engine {
                 self.state.batch.wakes.push(Wake::Cluster);
             }
             // It may have been placed independently under an earlier site, and have calls of its own.
-            if let Some(before) = before {
-                self.move_calls(before);
+            if let Some(previous) = previous {
+                self.move_calls(previous);
             }
         }
     }

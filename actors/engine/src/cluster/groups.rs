@@ -31,13 +31,13 @@ impl Engine {
         let retired = self.state.addresses.values().filter(|row| !plan.contains_key(&row.address));
         let retired = retired.map(|row| {
             // An address that cannot move must not join another machine's group.
-            let near = || plan.iter().find(|(address, _)| self.holder(**address) == row.holder);
-            let heir = plan
+            let colocated = || plan.iter().find(|(address, _)| self.holder(**address) == row.holder);
+            let successor = plan
                 .get_key_value(&row.lead())
-                .or_else(near)
-                .or(plan.first_key_value().filter(|_| site.site.takeover == FailoverMode::Address));
+                .or_else(colocated)
+                .or(plan.first_key_value().filter(|_| site.site.failover == FailoverMode::Address));
             let membership = GroupMembership {
-                lead: heir.map(|(address, member)| member.lead.unwrap_or(*address)),
+                lead: successor.map(|(address, member)| member.lead.unwrap_or(*address)),
                 is_retired: true,
                 ..row.membership.unwrap_or_default()
             };
@@ -46,8 +46,8 @@ impl Engine {
         let retired: Vec<_> = retired.collect();
         plan.extend(retired);
         // `since` dates the plan, so comparing it would make an unchanged plan look new.
-        let undated = |member: GroupMembership| GroupMembership { since: 0, ..member };
-        let is_current = |row: &AddressRow| row.membership.map(undated) == plan.get(&row.address).copied().map(undated);
+        let without_since = |member: GroupMembership| GroupMembership { since: 0, ..member };
+        let is_current = |row: &AddressRow| row.membership.map(without_since) == plan.get(&row.address).copied().map(without_since);
         if self.state.addresses.values().all(is_current) {
             return;
         }
@@ -70,7 +70,7 @@ impl Engine {
     /// Assigns new leads before their members, which would otherwise start on other nodes and move immediately.
     pub(crate) fn assign_new_groups(&mut self) {
         let new = self.state.addresses.values().filter(|row| row.epoch == 0 && row.membership.is_some());
-        let mut new: Vec<_> = new.map(|row| (row.place, row.address, row.lead())).collect();
+        let mut new: Vec<_> = new.map(|row| (row.position, row.address, row.lead())).collect();
         new.sort_unstable();
         for (_, address, lead) in new {
             if address == lead
@@ -113,7 +113,7 @@ impl Engine {
         let leads = self.state.addresses.values().filter(|row| row.follows.is_none() && row.lead() == row.address);
         let leads: Vec<_> = leads.filter_map(|row| Some((row.address, row.holder?))).collect();
         for (lead, holder) in leads {
-            if self.can_hold_group(holder, lead) || self.may_be_barred(lead) || self.is_pinned(lead) {
+            if self.can_hold_group(holder, lead) || self.is_fixed_address(lead) || self.is_pinned(lead) {
                 continue;
             }
             if let Some(next) = self.next_holder(lead).filter(|next| self.can_hold_group(*next, lead)) {
@@ -135,7 +135,7 @@ impl Engine {
             let holder = placement.get(&row.address).and_then(|lead| self.holder(*lead));
             let may_hold = |node: NodeId| !row.barred.contains_key(&node);
             if !holder.is_some_and(may_hold)
-                && !self.may_be_barred(row.address)
+                && !self.is_fixed_address(row.address)
                 && self.state.nodes.values().any(|node| node.is_serving() && may_hold(node.id))
             {
                 placement.insert(row.address, row.address);
@@ -148,11 +148,11 @@ impl Engine {
     fn merge_with_current(&self, mut placement: Leads) -> Leads {
         for row in self.state.addresses.values().filter(|row| row.holder.is_some()) {
             let current = row.follows.and_then(|lead| placement.get(&lead).copied());
-            let Some((one, other)) = current.zip(placement.get(&row.address).copied()) else {
+            let Some((current_lead, planned_lead)) = current.zip(placement.get(&row.address).copied()) else {
                 continue;
             };
-            for lead in placement.values_mut().filter(|lead| **lead == other) {
-                *lead = one;
+            for lead in placement.values_mut().filter(|lead| **lead == planned_lead) {
+                *lead = current_lead;
             }
         }
         placement
@@ -174,8 +174,8 @@ impl Engine {
         moving.iter().all(|address| {
             let survives = |call: &CallRow| {
                 moving.contains(&call.address)
-                    && !self.may_be_barred(*address)
-                    && (call.is_over() || self.can_go_on(call))
+                    && !self.is_fixed_address(*address)
+                    && (call.is_over() || self.can_resume(call))
             };
             !self.is_pinned(*address)
                 && self.state.calls.values().filter(|call| call.uses_address(*address)).all(survives)

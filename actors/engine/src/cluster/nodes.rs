@@ -30,9 +30,9 @@ use crate::Engine;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum RemovalMode {
     /// Delete them with their extensions.
-    Forgotten,
+    Purge,
     /// Retain them in case the extensions are restored.
-    Kept,
+    Retain,
 }
 
 impl Engine {
@@ -44,39 +44,39 @@ impl Engine {
         address: IpAddr,
         (version, level, witness): (String, u32, bool),
     ) -> Reply {
-        let in_force = self.state.meta.feature_level;
-        if level < in_force {
-            let why = format!("{id} reads feature level {level}, {in_force} is in force");
-            return Reply::Refused(Rejection::Conflict(why));
+        let active_level = self.state.meta.feature_level;
+        if level < active_level {
+            let reason = format!("{id} reads feature level {level}, {active_level} is in force");
+            return Reply::Refused(Rejection::Conflict(reason));
         }
         match self.state.nodes.get(&id) {
-            Some(known) if known.diverged.is_some() => {
-                let why = format!("the state of {id} was found wrong; remove it and join anew");
-                return Reply::Refused(Rejection::Conflict(why));
+            Some(existing) if existing.diverged.is_some() => {
+                let reason = format!("the state of {id} was found wrong; remove it and join anew");
+                return Reply::Refused(Rejection::Conflict(reason));
             }
             // A delayed `NodeUp` from an earlier process must not displace its successor.
-            Some(known) if known.incarnation > incarnation => {
+            Some(existing) if existing.incarnation > incarnation => {
                 return Reply::Refused(Rejection::Stale);
             }
-            Some(known) if known.incarnation == incarnation && known.up && known.witness == witness => {
+            Some(existing) if existing.incarnation == incarnation && existing.up && existing.witness == witness => {
                 return Reply::Done;
             }
-            Some(known) if known.incarnation == incarnation => {
+            Some(existing) if existing.incarnation == incarnation => {
                 // It was declared down while still alive, so it may rejoin as the same incarnation.
             }
             // The new incarnation resumes the older one's calls.
             Some(_) | None => {}
         }
-        if let Some(why) = self.node_address_conflict(address) {
-            return Reply::Refused(Rejection::Conflict(why));
+        if let Some(reason) = self.node_address_conflict(address) {
+            return Reply::Refused(Rejection::Conflict(reason));
         }
-        let mut due = self.state.deadlines.iter();
-        if self.state.nodes.is_empty() && !due.any(|(_, due)| *due == Deadline::Events) {
-            self.set_deadline_in(limits::EVENTS_PRUNE_EVERY_MS, Deadline::Events);
+        let mut deadlines = self.state.deadlines.iter();
+        if self.state.nodes.is_empty() && !deadlines.any(|(_, deadline)| *deadline == Deadline::Events) {
+            self.set_deadline_in(limits::EVENTS_PRUNE_INTERVAL_MS, Deadline::Events);
         }
-        let known = self.state.nodes.get(&id);
-        let draining = known.is_some_and(|known| known.draining);
-        let is_new_life = known.is_some_and(|known| known.incarnation != incarnation);
+        let existing = self.state.nodes.get(&id);
+        let draining = existing.is_some_and(|existing| existing.draining);
+        let is_new_incarnation = existing.is_some_and(|existing| existing.incarnation != incarnation);
         let since = self.state.meta.now;
         let row = NodeRow {
             id,
@@ -88,19 +88,19 @@ impl Engine {
             draining,
             since,
             diverged: None,
-            conditions: Vec::new(),
-            host: known.map(|known| known.host.clone()).unwrap_or_default(),
+            alarms: Vec::new(),
+            host: existing.map(|existing| existing.host.clone()).unwrap_or_default(),
             witness,
         };
         self.state.nodes.insert(row);
         self.event("node.up", id, [("address", address.to_string().into())]);
         // The host may have gained addresses in the meantime, so retry them. After an address conflict, the node probes
         // first and reports once the other machine stops answering.
-        let is_tried_anew = |row: &AddressRow| {
-            let why = row.barred.get(&id);
-            why.is_some_and(|why| !matches!(why, AddressBarReason::Answers(_)))
+        let should_retry = |row: &AddressRow| {
+            let reason = row.barred.get(&id);
+            reason.is_some_and(|reason| !matches!(reason, AddressBarReason::Conflict(_)))
         };
-        for row in self.state.addresses.iter_mut_if(is_tried_anew) {
+        for row in self.state.addresses.iter_mut_if(should_retry) {
             row.barred.remove(&id);
         }
         if witness {
@@ -117,7 +117,7 @@ impl Engine {
             self.move_address(address, id);
         }
         self.assign_addresses();
-        if is_new_life || witness {
+        if is_new_incarnation || witness {
             self.move_calls(id);
         }
         self.state.batch.wakes.push(Wake::Cluster);
@@ -131,9 +131,9 @@ impl Engine {
         }
         // A restored cluster has no nodes yet. Raising it to level 2 is still refused, because that level's behaviour
         // is sealed.
-        if self.supported_level().map_or(level < 3, |read| read < level) {
-            let why = format!("a node does not read feature level {level}");
-            return Reply::Refused(Rejection::Conflict(why));
+        if self.supported_level().map_or(level < 3, |supported| supported < level) {
+            let reason = format!("a node does not read feature level {level}");
+            return Reply::Refused(Rejection::Conflict(reason));
         }
         if level >= 3 && !self.has_level(3) {
             self.presume_inboxes_connected();
@@ -184,7 +184,7 @@ impl Engine {
         for address in self.state.addresses.iter_mut_if(|_| true) {
             address.holder = None;
             address.barred.clear();
-            address.trouble = None;
+            address.holder_error = None;
         }
         self.state.nodes.remove_if(|_, _| true);
         let calls: Vec<CallId> = self.state.calls.keys().copied().collect();
@@ -257,12 +257,12 @@ impl Engine {
         let Some((from, to)) = placement.imbalance() else {
             return false;
         };
-        let own = self.calls_of(from).flat_map(|call| {
+        let used = self.calls_of(from).flat_map(|call| {
             let legs = call.legs.iter().filter(|leg| leg.is_live());
             let legs = legs.filter_map(|leg| leg.address);
             std::iter::once(call.address).chain(legs)
         });
-        let in_use: BTreeSet<IpAddr> = own.map(|address| self.placement_lead(address)).collect();
+        let in_use: BTreeSet<IpAddr> = used.map(|address| self.placement_lead(address)).collect();
         let idle = self
             .state
             .addresses
@@ -273,8 +273,8 @@ impl Engine {
             .min_by_key(|row| {
                 // Prefer the addresses that the node held initially.
                 let count = u32::try_from(self.state.nodes.len()).unwrap_or(1).max(1);
-                let home = self.state.nodes.keys().nth(usize::try_from(row.place % count).unwrap_or(0));
-                (home != Some(&to), row.place)
+                let home = self.state.nodes.keys().nth(usize::try_from(row.position % count).unwrap_or(0));
+                (home != Some(&to), row.position)
             })
             .map(|row| row.address);
         if let Some(address) = idle {
@@ -289,7 +289,7 @@ impl Engine {
         &mut self,
         rows: &mut dyn Rows,
         apply: SiteApply,
-        leaving: RemovalMode,
+        mode: RemovalMode,
         rollback: Option<u64>,
     ) -> Reply {
         let tenant = apply.site.tenant.clone();
@@ -299,8 +299,8 @@ impl Engine {
         if apply.base != current {
             return Reply::Refused(Rejection::Stale);
         }
-        if let Some(why) = self.site_address_error(&apply.site) {
-            return Reply::Refused(Rejection::Conflict(why));
+        if let Some(reason) = self.site_address_error(&apply.site) {
+            return Reply::Refused(Rejection::Conflict(reason));
         }
         let version = current + 1;
         let site = Arc::clone(&apply.site);
@@ -309,73 +309,73 @@ impl Engine {
             applied_at: self.state.meta.now,
             site: apply.site,
             text: apply.text,
-            tenures: match (leaving, rollback) {
+            ownership_history: match (mode, rollback) {
                 // A level-1 rollback does not specify the version that it restores.
-                (RemovalMode::Kept, None) => self.tenures(&tenant),
-                _ => Arc::new(self.tenures_after(&site, rollback)),
+                (RemovalMode::Retain, None) => self.ownership_history(&tenant),
+                _ => Arc::new(self.ownership_history_after(&site, rollback)),
             },
             delegated_routes: self.delegated_routes_after(&site),
         };
-        let before = self.state.sites.get(&tenant).map(|row| Arc::clone(&row.site));
-        let gone = before.iter().flat_map(|site| site.extensions.keys());
-        let gone = gone.filter(|one| !site.extensions.contains_key(one));
-        for extension in gone.filter(|_| leaving == RemovalMode::Forgotten) {
+        let old_site = self.state.sites.get(&tenant).map(|row| Arc::clone(&row.site));
+        let removed = old_site.iter().flat_map(|site| site.extensions.keys());
+        let removed = removed.filter(|extension| !site.extensions.contains_key(extension));
+        for extension in removed.filter(|_| mode == RemovalMode::Purge) {
             // Invalidate the password, in case the extension is added again later.
             let key = (tenant.clone(), extension.clone());
             self.state.batch.secrets.push((key, None));
         }
-        self.reconcile_trunk_accounts(before.as_deref(), &site, leaving);
-        self.reconcile_lookup_secrets(before.as_deref(), &site, leaving);
+        self.reconcile_trunk_accounts(old_site.as_deref(), &site, mode);
+        self.reconcile_lookup_secrets(old_site.as_deref(), &site, mode);
         for (extension, secret) in apply.secrets {
             self.state.batch.secrets.push(((tenant.clone(), extension), Some(secret)));
         }
         self.state.sites.insert(Arc::new(row));
         let removal = Removal { version, at: self.state.meta.now };
         // The next owner of a name that a rollback has freed inherits no data either.
-        let data = if rollback.is_some() && self.has_level(3) { RemovalMode::Forgotten } else { leaving };
-        self.retire_predecessors(rows, &site, removal, data);
+        let data_mode = if rollback.is_some() && self.has_level(3) { RemovalMode::Purge } else { mode };
+        self.retire_predecessors(rows, &site, removal, data_mode);
         if let Some(version) = rollback {
             self.restore_removed(&site, version);
         }
         self.reconcile_hours(&tenant, &site, apply.times);
-        self.site_queues(&tenant, &site);
-        self.site_addresses(&site);
-        self.site_registrations(&tenant, &site);
+        self.reconcile_queues(&tenant, &site);
+        self.reconcile_addresses(&site);
+        self.reconcile_registrations(&tenant, &site);
         self.reconcile_bindings(&tenant, &site);
         // A rollback can give an unchanged agent's name to another owner.
         let keeps_pools = self.has_level(3)
-            && leaving == RemovalMode::Forgotten
-            && before.as_deref().is_some_and(|old| has_same_pools(old, &site));
+            && mode == RemovalMode::Purge
+            && old_site.as_deref().is_some_and(|old| has_same_pools(old, &site));
         if keeps_pools {
             self.remove_unlisted_agents(&tenant, &site);
             self.reset_signed_out_stations(&site);
         } else {
-            self.site_agents(&tenant, &site);
+            self.reconcile_agents(&tenant, &site);
         }
         self.reconcile_trunks(&site);
         self.reconcile_breakers(&site);
-        self.reconcile_attempt_caps(before.as_deref(), &site);
+        self.reconcile_attempt_caps(old_site.as_deref(), &site);
         self.reconcile_usage(&site);
-        self.reconcile_forwarding(&site, data);
-        if data == RemovalMode::Forgotten {
+        self.reconcile_forwarding(&site, data_mode);
+        if data_mode == RemovalMode::Purge {
             self.reconcile_mailboxes(&site, removal);
         }
         self.reconcile_subscriptions(&site);
         self.reconcile_phone_probes(&site);
         self.reconcile_callbacks(&site);
-        self.reconcile_tokens(&site, data);
+        self.reconcile_tokens(&site, data_mode);
         self.reconcile_users(&site);
-        self.retire_webhooks(rows, before.as_deref(), &site);
-        self.reconcile_jobs(before.as_deref(), &site, leaving);
-        self.reconcile_targets(before.as_deref(), &site);
-        self.reconcile_case_owners(before.as_deref(), &site);
-        self.reconcile_segment_rules(before.as_deref(), &site);
-        self.reconcile_email_index(before.as_deref(), &site);
-        self.reconcile_provisioning(&site, data);
+        self.retire_webhooks(rows, old_site.as_deref(), &site);
+        self.reconcile_jobs(old_site.as_deref(), &site, mode);
+        self.reconcile_targets(old_site.as_deref(), &site);
+        self.reconcile_case_owners(old_site.as_deref(), &site);
+        self.reconcile_segment_rules(old_site.as_deref(), &site);
+        self.reconcile_email_index(old_site.as_deref(), &site);
+        self.reconcile_provisioning(&site, data_mode);
         for queue in site.queues.keys() {
             let key = (tenant.clone(), Subject::Queue(queue.clone()));
-            if !self.state.figures.contains_key(&key) {
-                self.state.figures.insert(StatsRow::new(key.0, key.1));
+            if !self.state.stats.contains_key(&key) {
+                self.state.stats.insert(StatsRow::new(key.0, key.1));
             }
         }
         self.event("site.applied", &tenant, [("version", Value::from(version))]);
@@ -385,17 +385,17 @@ impl Engine {
         } else {
             self.rebuild_dispatch();
         }
-        self.expire_loans();
+        self.expire_temporary_assignments();
         self.prune_memberships();
         self.recheck_recordings(|call| call.tenant == site.tenant);
         Reply::Site { version }
     }
 
     /// Retains the rows of removed objects. An object whose name passes to another owner is removed first.
-    fn retire_predecessors(&mut self, rows: &dyn Rows, site: &Site, removal: Removal, leaving: RemovalMode) {
-        let tenures = self.tenures(&site.tenant);
+    fn retire_predecessors(&mut self, rows: &dyn Rows, site: &Site, removal: Removal, mode: RemovalMode) {
+        let ownership_history = self.ownership_history(&site.tenant);
         let mut remaining = Cow::Borrowed(site);
-        for handover in tenures.name_handovers(removal.version) {
+        for handover in ownership_history.name_handovers(removal.version) {
             self.retain_handed_over(&site.tenant, handover, removal);
             let name = handover.name;
             match handover.kind {
@@ -407,54 +407,54 @@ impl Engine {
             }
         }
         if self.has_level(2) {
-            self.retain_removed(rows, &remaining, removal, leaving);
+            self.retain_removed(rows, &remaining, removal, mode);
         }
         if let Cow::Owned(remaining) = remaining {
-            self.site_registrations(&site.tenant, &remaining);
-            self.site_agents(&site.tenant, &remaining);
+            self.reconcile_registrations(&site.tenant, &remaining);
+            self.reconcile_agents(&site.tenant, &remaining);
             self.reconcile_usage(&remaining);
             self.reconcile_subscriptions(&remaining);
-            self.reconcile_tokens(&remaining, leaving);
+            self.reconcile_tokens(&remaining, mode);
             self.reconcile_users(&remaining);
-            self.reconcile_provisioning(&remaining, leaving);
+            self.reconcile_provisioning(&remaining, mode);
         }
     }
 
     /// Ends the calls waiting in removed queues, which no agent would ever be offered.
-    fn site_queues(&mut self, tenant: &TenantId, site: &Site) {
+    fn reconcile_queues(&mut self, tenant: &TenantId, site: &Site) {
         let stranded: Vec<CallId> = self
             .state
             .waiting
             .iter()
-            .filter(|((of, queue), _)| of == tenant && !site.queues.contains_key(queue))
-            .flat_map(|(_, places)| places.values().copied())
+            .filter(|((key_tenant, queue), _)| key_tenant == tenant && !site.queues.contains_key(queue))
+            .flat_map(|(_, positions)| positions.values().copied())
             .collect();
         for call in stranded {
             self.announce_failure(call, (Disposition::Rejected, Cause::REMOVED));
         }
     }
 
-    fn site_addresses(&mut self, site: &Site) {
+    fn reconcile_addresses(&mut self, site: &Site) {
         let in_use: BTreeSet<IpAddr> =
             self.state.calls.values().map(|call| self.placement_lead(call.address)).collect();
         // Addresses are cluster-wide: another tenant's site may list them too.
-        let named: BTreeSet<IpAddr> =
+        let configured: BTreeSet<IpAddr> =
             self.state.sites.values().flat_map(|row| &row.site.service_addresses).copied().collect();
         // A call anchored at an IPv4 address may have a party on the paired IPv6 address.
         let is_free = |row: &&AddressRow| {
             let mut used = std::iter::once(row.address).chain(row.follows);
-            !named.contains(&row.address) && !used.any(|one| in_use.contains(&one))
+            !configured.contains(&row.address) && !used.any(|address| in_use.contains(&address))
         };
-        let gone = self.state.addresses.values().filter(is_free);
-        let gone: Vec<IpAddr> = gone.map(|row| row.address).collect();
-        for address in &gone {
+        let removed = self.state.addresses.values().filter(is_free);
+        let removed: Vec<IpAddr> = removed.map(|row| row.address).collect();
+        for address in &removed {
             self.state.addresses.remove(address);
         }
-        let follows_none = |row: &AddressRow| row.follows.is_some_and(|one| gone.contains(&one));
-        for row in self.state.addresses.iter_mut_if(follows_none) {
+        let follows_removed = |row: &AddressRow| row.follows.is_some_and(|address| removed.contains(&address));
+        for row in self.state.addresses.iter_mut_if(follows_removed) {
             row.follows = None;
         }
-        for (place, address) in (0u32..).zip(&site.service_addresses) {
+        for (position, address) in (0u32..).zip(&site.service_addresses) {
             let new = || AddressRow {
                 address: *address,
                 holder: None,
@@ -462,24 +462,24 @@ impl Engine {
                 serial: 0,
                 routed: false,
                 lost_at: TimeMs::default(),
-                place,
+                position,
                 barred: BTreeMap::new(),
-                trouble: None,
+                holder_error: None,
                 follows: None,
                 membership: None,
             };
             let row = self.state.addresses.get_or_insert_with(address, new);
-            row.place = place;
+            row.position = position;
             row.routed = site.is_routed(*address);
-            if site.takeover == FailoverMode::Address {
+            if site.failover == FailoverMode::Address {
                 // In this mode addresses move with their holder, whichever machine had them before.
-                row.barred.retain(|_, why| *why != AddressBarReason::NotHere);
+                row.barred.retain(|_, reason| *reason != AddressBarReason::NotLocal);
             }
         }
         self.plan_groups();
         let leads: BTreeMap<IpAddr, IpAddr> = dual_stack_pairs(&site.service_addresses).collect();
-        let is_named = |row: &AddressRow| site.service_addresses.contains(&row.address);
-        for row in self.state.addresses.iter_mut_if(|row| is_named(row) && row.membership.is_none()) {
+        let is_configured = |row: &AddressRow| site.service_addresses.contains(&row.address);
+        for row in self.state.addresses.iter_mut_if(|row| is_configured(row) && row.membership.is_none()) {
             row.follows = leads.get(&row.address).copied();
         }
         self.assign_new_groups();
@@ -487,7 +487,7 @@ impl Engine {
     }
 
     fn remove_unlisted_agents(&mut self, tenant: &TenantId, site: &Site) {
-        let unlisted = self.state.agents.keys_if(|(of, id), _| of == tenant && !site.agents.contains_key(id));
+        let unlisted = self.state.agents.keys_if(|(key_tenant, id), _| key_tenant == tenant && !site.agents.contains_key(id));
         for key in unlisted {
             // An agent on a call is kept, and removed by a site change after the call ends.
             let idle = self
@@ -498,14 +498,14 @@ impl Engine {
             if idle {
                 self.count_agent_time(&key);
                 self.leave_station(&key);
-                let mut gone = self.state.agents.remove(&key);
-                let draft = gone.as_mut().and_then(|agent| agent.workplace.draft.take());
-                let left = draft.map(|draft| (key, draft));
-                self.state.batch.cases.left_behind.extend(left);
-                let wraps = |agent: &AgentRow| matches!(agent.activity, AgentActivity::WrapUp(_));
-                let last = gone.filter(wraps).and_then(|agent| agent.workplace.last);
-                let noted = &mut self.state.batch.own_crm.wrapped_up;
-                noted.extend(last.map(|last| last.call));
+                let mut removed = self.state.agents.remove(&key);
+                let draft = removed.as_mut().and_then(|agent| agent.desktop.draft.take());
+                let orphaned = draft.map(|draft| (key, draft));
+                self.state.batch.cases.orphaned_drafts.extend(orphaned);
+                let is_in_wrap_up = |agent: &AgentRow| matches!(agent.activity, AgentActivity::WrapUp(_));
+                let last = removed.filter(is_in_wrap_up).and_then(|agent| agent.desktop.last);
+                let wrapped_up = &mut self.state.batch.external_crm.wrapped_up;
+                wrapped_up.extend(last.map(|last| last.call));
             }
         }
     }
@@ -515,15 +515,15 @@ impl Engine {
         for (id, spec) in &site.agents {
             let agent = self.state.agents.get(&(site.tenant.clone(), id.clone()));
             if agent.is_none_or(|agent| agent.extension != spec.extension) {
-                self.site_agent(&site.tenant, id, spec);
+                self.reconcile_agent(&site.tenant, id, spec);
             }
         }
     }
 
-    fn site_agents(&mut self, tenant: &TenantId, site: &Site) {
+    fn reconcile_agents(&mut self, tenant: &TenantId, site: &Site) {
         self.remove_unlisted_agents(tenant, site);
         for (id, spec) in &site.agents {
-            self.site_agent(tenant, id, spec);
+            self.reconcile_agent(tenant, id, spec);
         }
         // The change may have added or removed phones, so recompute every agent's state.
         for key in self.state.agents.keys_if(|key, _| key.0 == *tenant) {
@@ -531,7 +531,7 @@ impl Engine {
         }
     }
 
-    fn site_agent(&mut self, tenant: &TenantId, id: &AgentId, spec: &AgentSpec) {
+    fn reconcile_agent(&mut self, tenant: &TenantId, id: &AgentId, spec: &AgentSpec) {
         let key = (tenant.clone(), id.clone());
         let now = self.state.meta.now;
         let is_new = !self.state.agents.contains_key(&key);
@@ -549,9 +549,9 @@ impl Engine {
         self.claim_agent_station(&key);
     }
 
-    fn site_registrations(&mut self, tenant: &TenantId, site: &Site) {
+    fn reconcile_registrations(&mut self, tenant: &TenantId, site: &Site) {
         self.state
             .registrations
-            .remove_if(|(of, extension), _| of == tenant && !site.extensions.contains_key(extension));
+            .remove_if(|(key_tenant, extension), _| key_tenant == tenant && !site.extensions.contains_key(extension));
     }
 }

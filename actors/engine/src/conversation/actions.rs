@@ -15,7 +15,7 @@ use strowger_model::limits;
 use strowger_model::operations::event::Value;
 use strowger_model::ports::{Rows, Table};
 use strowger_model::site::OutcomeRule;
-use strowger_model::statistics::tally::Fact;
+use strowger_model::statistics::tally::StatsEvent;
 
 use crate::Engine;
 use crate::conversation::save::message_id;
@@ -87,8 +87,8 @@ impl Engine {
         let mut row = row.ok_or_else(|| Rejection::NotFound(format!("interaction {id}")))?;
         // Before the checks, because the first attempt may have changed the phase or the agent so that a retry fails
         // them.
-        if let Some(known) = repeated(rows, &row, agent.as_ref(), &action) {
-            return Ok(self.message_reply(known, true));
+        if let Some(message) = detect_retry(rows, &row, agent.as_ref(), &action) {
+            return Ok(self.message_reply(message, true));
         }
         check_phase(&row, &action)?;
         self.check_actor(&row, agent.as_ref(), &action)?;
@@ -186,7 +186,7 @@ impl Engine {
 
     fn decline_conversation(&mut self, row: &mut ConversationRow) -> Result<(), Rejection> {
         let agent = offered_agent(row)?;
-        self.count_queue_fact(row, Some(&agent), Fact::Missed);
+        self.count_queue_event(row, Some(&agent), StatsEvent::Missed);
         row.owner.take_if(|owner| owner.agent == agent);
         self.conversation_event("interaction.missed", row, [("cause", Value::from("declined"))]);
         self.skip_agent(row, agent);
@@ -228,7 +228,7 @@ impl Engine {
                 self.discard_draft(rows, row);
             }
             if is_queued(row) && row.owner_id() == Some(&holder) {
-                self.take_up_conversation(rows, row, holder);
+                self.claim_conversation(rows, row, holder);
                 // The owner may be signed out.
                 self.state.batch.conversations.review.insert(row.id);
             }
@@ -263,13 +263,13 @@ impl Engine {
             return Err(Rejection::NotFound(format!("queue {queue}")));
         }
         let from = row.agent.clone().filter(|_| row.is_active());
-        self.note_conversation_transfer(row, format!("queue:{queue}"));
+        self.record_conversation_transfer(row, format!("queue:{queue}"));
         (row.owner, row.reopened) = (None, None);
-        if let ConversationPhase::Waiting(visit) = &mut row.phase
-            && visit.queue == queue
+        if let ConversationPhase::Waiting(queue_entry) = &mut row.phase
+            && queue_entry.queue == queue
             && self.has_level(3)
         {
-            visit.meant_until = None;
+            queue_entry.reserved_until = None;
             return Ok(());
         }
         self.enqueue_conversation(rows, row, queue);
@@ -308,14 +308,14 @@ impl Engine {
                 row.medium().as_str()
             )));
         }
-        self.note_conversation_transfer(row, format!("agent:{id}"));
-        self.take_up_conversation(rows, row, id);
+        self.record_conversation_transfer(row, format!("agent:{id}"));
+        self.claim_conversation(rows, row, id);
         Ok(())
     }
 
-    fn note_conversation_transfer(&mut self, row: &mut ConversationRow, to: String) {
+    fn record_conversation_transfer(&mut self, row: &mut ConversationRow, to: String) {
         if row.is_active() {
-            self.count_conversation(row, row.agent.as_ref(), |tally| tally.record(Fact::Transferred));
+            self.count_conversation(row, row.agent.as_ref(), |counters| counters.record(StatsEvent::Transferred));
         }
         // The next agent owes a reply, so the idle timeout must not close it.
         row.unanswered_since.get_or_insert(self.state.meta.now);
@@ -333,14 +333,14 @@ impl Engine {
             return Err(Rejection::NotFound(id.to_string()));
         }
         if let Some(id) = customer {
-            let present = canonical_id(rows, &row.tenant, id.clone());
-            if !read_customer(rows, &row.tenant, &present)
+            let canonical = canonical_id(rows, &row.tenant, id.clone());
+            if !read_customer(rows, &row.tenant, &canonical)
                 .is_some_and(|customer| customer.is_visible_to(row.client.as_ref()))
             {
                 return Err(Rejection::NotFound(format!("customer {id}")));
             }
             self.remove_from_timeline(rows, row);
-            row.customer = Some(present);
+            row.customer = Some(canonical);
             self.identify_party(rows, row);
             self.write_timeline(rows, row);
         }
@@ -360,10 +360,10 @@ impl Engine {
         check_text("the note", &note, limits::NOTE_BYTES)?;
         let site = self.site(&row.tenant).cloned().ok_or(Rejection::Stale)?;
         let client = site.client_of_queue(&row.queue);
-        let is_forced = site.queues.get(&row.queue).is_some_and(|spec| spec.outcome == OutcomeRule::Forced);
+        let is_required = site.queues.get(&row.queue).is_some_and(|spec| spec.outcome == OutcomeRule::Required);
         if let Some(name) = &outcome {
             self.check_outcome_exists(&row.tenant, client, name)?;
-        } else if agent.is_some() && is_forced && site.outcomes_for(client).next().is_some() {
+        } else if agent.is_some() && is_required && site.outcomes_for(client).next().is_some() {
             return Err(Rejection::Conflict(format!("queue {} requires an outcome", row.queue)));
         }
         if !note.is_empty() {
@@ -375,7 +375,7 @@ impl Engine {
             self.open_conversation_case(rows, row, kind.clone())?;
         }
         if let Some(owner) = agent.filter(|_| is_queued(row)) {
-            self.take_up_conversation(rows, row, owner.clone());
+            self.claim_conversation(rows, row, owner.clone());
         }
         if let Some(question) = self.survey_question(row) {
             row.survey_pending =
@@ -474,9 +474,9 @@ impl Engine {
         }
         self.check_script_path(&row.tenant, row.client.as_ref(), &name, &answers)?;
         let path = AgentScriptPath {
-            guide: name,
+            script: name,
             answers,
-            by: self.writer_name(row.agent.as_ref()),
+            by: self.annotation_author(row.agent.as_ref()),
             agent: row.agent.clone(),
             at: self.state.meta.now,
         };
@@ -486,24 +486,24 @@ impl Engine {
 }
 
 fn reply_alias(row: &ConversationRow, key: &str) -> Vec<u8> {
-    keys::alias(AliasKind::Outbound, (&row.tenant, &row.account, &row.id.to_string()), key)
+    keys::alias_key(AliasKind::Outbound, (&row.tenant, &row.account, &row.id.to_string()), key)
 }
 
 /// Recognises the retry of an operation whose response was lost.
-fn repeated(rows: &dyn Rows, row: &ConversationRow, agent: Option<&AgentId>, action: &Action) -> Option<MessageId> {
-    let is_own = agent.is_none_or(|agent| row.agent.as_ref() == Some(agent));
+fn detect_retry(rows: &dyn Rows, row: &ConversationRow, agent: Option<&AgentId>, action: &Action) -> Option<MessageId> {
+    let is_same_agent = agent.is_none_or(|agent| row.agent.as_ref() == Some(agent));
     let is_done = match action {
         Action::Send { dedup, .. } => {
             return read::resolve_alias(rows, &reply_alias(row, dedup.as_ref()?));
         }
-        Action::Accept => is_own && row.is_active(),
+        Action::Accept => is_same_agent && row.is_active(),
         Action::Assign(to) if row.is_parked() => row.owner_id() == Some(to),
         Action::ToAgent(to) | Action::Assign(to) => {
             row.is_active() && row.agent.as_ref() == Some(to) || row.is_assigned() && row.owner_id() == Some(to)
         }
         Action::ToQueue(to) => row.queue_entry().is_some() && row.queue == *to && row.owner.is_none(),
         Action::Snooze(until) => row.snoozed_until() == Some(*until),
-        Action::Resume => is_own && row.is_active() || agent.is_none() && is_queued(row),
+        Action::Resume => is_same_agent && row.is_active() || agent.is_none() && is_queued(row),
         Action::Merge(into) => row.merged_into == Some(*into),
         Action::Spam => matches!(row.closed(), Some((_, CloseReason::Spam))),
         Action::Close { outcome, note } => {
@@ -524,7 +524,7 @@ fn has_unrelated_draft(rows: &dyn Rows, row: &ConversationRow, sent: &MessageCon
         return false;
     };
     let parent = draft.envelope.parent.and_then(|id| read::message(rows, id));
-    let is_side = draft.envelope.is_forward || parent.is_some_and(|one| one.content.envelope.is_side);
+    let is_side = draft.envelope.is_forward || parent.is_some_and(|message| message.content.envelope.is_side);
     is_side != (sent.envelope.is_forward || sent.envelope.is_side)
 }
 

@@ -6,7 +6,7 @@ use strowger_model::ids::AgentId;
 use strowger_model::limits;
 use strowger_model::operations::event::Value;
 use strowger_model::ports::Rows;
-use strowger_model::statistics::tally::Fact;
+use strowger_model::statistics::tally::StatsEvent;
 
 use crate::Engine;
 
@@ -28,7 +28,7 @@ impl Engine {
         }
         row.owner = self.ownership_for(row, &agent);
         if row.is_active() {
-            self.count_conversation(row, row.agent.as_ref(), |tally| tally.record(Fact::Transferred));
+            self.count_conversation(row, row.agent.as_ref(), |counters| counters.record(StatsEvent::Transferred));
         }
         let to = Value::from(format!("agent:{agent}"));
         self.conversation_event("interaction.transferred", row, [("to", to)]);
@@ -38,14 +38,14 @@ impl Engine {
         row.reopened = Some(ReopenCause::Assigned);
         row.unanswered_since.get_or_insert(self.state.meta.now);
         let hold_ms = self.conversation_settings(row).assign_ms;
-        let presence = self.lane_presence(&(row.tenant.clone(), agent.clone()), row.medium());
+        let presence = self.channel_presence(&(row.tenant.clone(), agent.clone()), row.medium());
         if presence.is_some_and(|presence| presence.ready.is_some()) || row.assignee() == Some(&agent) {
-            self.take_up_conversation(rows, row, agent);
-        } else if let ConversationPhase::Waiting(visit) = &mut row.phase {
-            visit.offers.clear();
-            visit.passed_over.clear();
-            visit.preferred = Some(agent);
-            visit.meant_until = Some(self.state.meta.now.plus(hold_ms.unwrap_or(limits::ASSIGNMENT_MS)));
+            self.claim_conversation(rows, row, agent);
+        } else if let ConversationPhase::Waiting(queue_entry) = &mut row.phase {
+            queue_entry.offers.clear();
+            queue_entry.skipped_agents.clear();
+            queue_entry.preferred = Some(agent);
+            queue_entry.reserved_until = Some(self.state.meta.now.plus(hold_ms.unwrap_or(limits::ASSIGNMENT_MS)));
         } else {
             self.requeue_conversation(rows, row);
         }
@@ -53,12 +53,12 @@ impl Engine {
     }
 
     /// Assigns a conversation to an agent without an offer. If it was never queued, it is counted for its queue now.
-    pub(crate) fn take_up_conversation(&mut self, rows: &dyn Rows, row: &mut ConversationRow, agent: AgentId) {
+    pub(crate) fn claim_conversation(&mut self, rows: &dyn Rows, row: &mut ConversationRow, agent: AgentId) {
         self.backfill_counts(row);
         if self.has_level(3) && row.counts.queues.is_empty() {
             self.count_queue_entry(row);
-            let answered = self.answered_now(row);
-            self.count_queue_fact(row, Some(&agent), answered);
+            let answered = self.answered_event(row);
+            self.count_queue_event(row, Some(&agent), answered);
         }
         self.activate_conversation(rows, row, agent);
     }
@@ -79,14 +79,14 @@ impl Engine {
         };
         let key = (row.tenant.clone(), agent.clone());
         self.check_signed_in(&key)?;
-        let load = self.state.agents.get(&key).map_or(0, |one| one.inbox.load(row.medium()));
+        let load = self.state.agents.get(&key).map_or(0, |agent| agent.inbox.load(row.medium()));
         if load >= usize::from(limits::CAPACITY_MAX) {
             return Err(Rejection::Conflict(format!(
                 "agent {agent} has {load} active conversations; close some first"
             )));
         }
         row.survey_pending = false;
-        self.take_up_conversation(rows, row, agent.clone());
+        self.claim_conversation(rows, row, agent.clone());
         Ok(())
     }
 

@@ -23,7 +23,7 @@ impl Engine {
         };
         let mut writer = self.writer(rows);
         writer.put(Table::Attachment, &id.0.to_be_bytes(), &reserved);
-        writer.put_bytes(Table::ConversationIndex, &keys::attachment_entry(None, id), Vec::new());
+        writer.put_bytes(Table::ConversationIndex, &keys::attachment_key(None, id), Vec::new());
         id
     }
 
@@ -85,9 +85,9 @@ impl Engine {
         }
         let mut writer = self.writer(rows);
         writer.put(Table::Attachment, &id.0.to_be_bytes(), &stored);
-        writer.put_bytes(Table::ConversationIndex, &keys::attachment_entry(stored.conversation, id), Vec::new());
+        writer.put_bytes(Table::ConversationIndex, &keys::attachment_key(stored.conversation, id), Vec::new());
         for (offset, chunk) in (offset..).step_by(limits::CHUNK_BYTES).zip(bytes.chunks(limits::CHUNK_BYTES)) {
-            writer.put_bytes(Table::AttachmentChunk, &keys::chunk(id, offset), chunk.to_vec());
+            writer.put_bytes(Table::AttachmentChunk, &keys::chunk_key(id, offset), chunk.to_vec());
         }
         Ok(id)
     }
@@ -102,8 +102,8 @@ impl Engine {
         let mut unbound = Vec::new();
         for file in content.files() {
             let stored = read::attachment(rows, file.id).filter(|stored| {
-                let is_own = stored.conversation.map_or(stored.uploader == self.state.batch.author, |id| id == row.id);
-                is_own && stored.file == *file && stored.stored == file.bytes
+                let is_allowed = stored.conversation.map_or(stored.uploader == self.state.batch.author, |id| id == row.id);
+                is_allowed && stored.file == *file && stored.stored == file.bytes
             });
             let stored = stored.ok_or_else(|| Rejection::NotFound(format!("attachment {}", file.id)))?;
             if stored.conversation.is_none() && !unbound.contains(&stored) {
@@ -138,8 +138,8 @@ impl Engine {
         self.account_row(&row.tenant, &row.account).attachment_bytes += stored.file.bytes;
         let mut writer = self.writer(rows);
         writer.put(Table::Attachment, &id.0.to_be_bytes(), &*stored);
-        writer.delete(Table::ConversationIndex, &keys::attachment_entry(None, id));
-        writer.put_bytes(Table::ConversationIndex, &keys::attachment_entry(Some(row.id), id), Vec::new());
+        writer.delete(Table::ConversationIndex, &keys::attachment_key(None, id));
+        writer.put_bytes(Table::ConversationIndex, &keys::attachment_key(Some(row.id), id), Vec::new());
     }
 
     pub(crate) fn discard_uploads(&mut self, rows: &mut dyn Rows, content: &MessageContent) {
@@ -156,20 +156,20 @@ impl Engine {
     pub(crate) fn delete_attachment(&mut self, rows: &mut dyn Rows, stored: &AttachmentRow) {
         let (id, mut writer) = (stored.file.id, self.writer(rows));
         writer.delete(Table::Attachment, &id.0.to_be_bytes());
-        writer.delete(Table::ConversationIndex, &keys::attachment_entry(stored.conversation, id));
+        writer.delete(Table::ConversationIndex, &keys::attachment_key(stored.conversation, id));
         // Content stored outside the log has no chunk rows to delete.
         if stored.hash.is_some() || stored.is_reserved() {
             writer.wakes.push(Wake::Attachment(id));
             return;
         }
         for offset in (0..stored.stored).step_by(limits::CHUNK_BYTES) {
-            writer.delete(Table::AttachmentChunk, &keys::chunk(id, offset));
+            writer.delete(Table::AttachmentChunk, &keys::chunk_key(id, offset));
         }
     }
 }
 
-fn check_total(row: &ConversationRow, more: u64) -> Result<(), Rejection> {
-    if row.attachment_bytes + more > limits::CONVERSATION_BYTES {
+fn check_total(row: &ConversationRow, added_bytes: u64) -> Result<(), Rejection> {
+    if row.attachment_bytes + added_bytes > limits::CONVERSATION_BYTES {
         return Err(Rejection::Conflict(format!(
             "the attachments of {} would exceed {} MiB",
             row.id,

@@ -7,7 +7,7 @@ use std::mem::take;
 
 use strowger_model::conversation::{CloseReason, ConversationCounts, ConversationRow};
 use strowger_model::ids::{AgentId, TenantId};
-use strowger_model::statistics::tally::{Fact, Subject};
+use strowger_model::statistics::tally::{StatsEvent, Subject};
 use strowger_model::time::TimeMs;
 
 use super::save::stats_subjects;
@@ -30,9 +30,9 @@ impl Engine {
                 ..take(&mut row.counts)
             };
         }
-        if let Some(at) = row.queue_entry().map(|visit| visit.entered_at) {
+        if let Some(at) = row.queue_entry().map(|queue_entry| queue_entry.entered_at) {
             let queue = Subject::ChannelQueue(row.medium(), row.queue.clone());
-            row.counts.facts.push((at.0, queue, Fact::Entered));
+            row.counts.counted_events.push((at.0, queue, StatsEvent::Entered));
         }
     }
 
@@ -41,37 +41,37 @@ impl Engine {
         if self.has_level(3) {
             row.counts.is_revisit = !row.counts.queues.insert(row.queue.clone());
         }
-        self.count_queue_fact(row, None, Fact::Entered);
+        self.count_queue_event(row, None, StatsEvent::Entered);
     }
 
     /// Counts an event of the current queue entry. A revisit counts only for an agent who is new to the conversation.
-    pub(crate) fn count_queue_fact(&mut self, row: &mut ConversationRow, agent: Option<&AgentId>, fact: Fact) {
+    pub(crate) fn count_queue_event(&mut self, row: &mut ConversationRow, agent: Option<&AgentId>, event: StatsEvent) {
         let subjects = if !row.counts.is_revisit {
-            self.count_conversation(row, agent, |tally| tally.record(fact));
-            self.subjects_with_shares(row, agent)
+            self.count_conversation(row, agent, |counters| counters.record(event));
+            self.subjects_with_per_client(row, agent)
         } else if let Some(agent) = agent.filter(|agent| !row.agents.contains(*agent)) {
             let subject = Subject::ChannelAgent(row.medium(), agent.clone());
-            self.count_with((row.tenant.clone(), subject.clone()), |tally| tally.record(fact));
+            self.count_with((row.tenant.clone(), subject.clone()), |counters| counters.record(event));
             vec![subject]
         } else {
             return;
         };
         // Offers to agents are unbounded, and are never retracted.
-        if self.has_level(3) && !matches!(fact, Fact::Offered | Fact::Missed) {
+        if self.has_level(3) && !matches!(event, StatsEvent::Offered | StatsEvent::Missed) {
             let now = self.state.meta.now.0;
-            row.counts.facts.extend(subjects.into_iter().map(|subject| (now, subject, fact)));
+            row.counts.counted_events.extend(subjects.into_iter().map(|subject| (now, subject, event)));
         }
     }
 
     pub(crate) fn count_closing(&mut self, row: &mut ConversationRow, reason: CloseReason, outcome: Option<&str>) {
-        let was_worked = row.is_active() || row.counts.is_accepted;
-        let agent = row.agent.clone().filter(|_| was_worked);
+        let was_accepted = row.is_active() || row.counts.is_accepted;
+        let agent = row.agent.clone().filter(|_| was_accepted);
         let is_void = matches!(reason, CloseReason::Spam | CloseReason::Merged | CloseReason::Abandoned);
         if agent.is_some() && !is_void && !row.counts.is_handled {
             row.counts.is_handled = self.has_level(3);
-            let subjects = self.subjects_with_shares(row, agent.as_ref());
+            let subjects = self.subjects_with_per_client(row, agent.as_ref());
             row.counts.handled = self.has_level(3).then_some((self.state.meta.now.0, subjects));
-            self.count_conversation(row, agent.as_ref(), |tally| tally.handled += 1);
+            self.count_conversation(row, agent.as_ref(), |counters| counters.handled += 1);
         }
         let is_repeated = self.has_level(3) && outcome == row.outcome.as_deref();
         let Some(name) = outcome.filter(|_| !is_repeated) else {
@@ -79,7 +79,7 @@ impl Engine {
         };
         self.retract_outcome(row);
         let (tenant, now) = (&row.tenant, self.state.meta.now);
-        let subjects = self.subjects_with_shares(row, agent.as_ref());
+        let subjects = self.subjects_with_per_client(row, agent.as_ref());
         for subject in &subjects {
             self.count_outcome_at((tenant.clone(), subject.clone()), now, name, 1);
         }
@@ -89,7 +89,7 @@ impl Engine {
     /// Removes spam from the statistics. If it is resumed, it is counted again.
     pub(crate) fn retract_spam(&mut self, row: &mut ConversationRow) {
         self.backfill_counts(row);
-        self.retract_queue_facts(row, |_| false);
+        self.retract_queue_events(row, |_| false);
         self.retract_outcome(row);
         if let Some(counted) = row.counts.handled.take() {
             self.retract_handled(&row.tenant, counted);
@@ -101,16 +101,16 @@ impl Engine {
     pub(crate) fn merge_counts(&mut self, source: &mut ConversationRow, target: &mut ConversationRow) {
         self.backfill_counts(source);
         self.backfill_counts(target);
-        let is_taken_up = |row: &ConversationRow| {
+        let is_counted = |row: &ConversationRow| {
             !row.counts.queues.is_empty() && (row.counts.is_accepted || row.queue_entry().is_none())
         };
-        let keeps_source = is_taken_up(source) && (source.id < target.id || !is_taken_up(target));
+        let keeps_source = is_counted(source) && (source.id < target.id || !is_counted(target));
         let (kept, duplicate) = match keeps_source {
             true => (&*source, &mut *target),
             false => (&*target, &mut *source),
         };
         // Each agent who has accepted either keeps one count.
-        self.retract_queue_facts(duplicate, |agent| !kept.agents.contains(agent));
+        self.retract_queue_events(duplicate, |agent| !kept.agents.contains(agent));
         if keeps_source {
             target.counts.queues.insert(target.queue.clone());
         }
@@ -132,14 +132,14 @@ impl Engine {
         to.is_accepted |= from.is_accepted;
     }
 
-    fn retract_queue_facts(&mut self, row: &mut ConversationRow, keeps: impl Fn(&AgentId) -> bool) {
-        for (at, subject, fact) in take(&mut row.counts.facts) {
-            if matches!(&subject, Subject::ChannelAgent(_, agent) if keeps(agent)) {
-                row.counts.facts.push((at, subject, fact));
+    fn retract_queue_events(&mut self, row: &mut ConversationRow, should_retain: impl Fn(&AgentId) -> bool) {
+        for (at, subject, event) in take(&mut row.counts.counted_events) {
+            if matches!(&subject, Subject::ChannelAgent(_, agent) if should_retain(agent)) {
+                row.counts.counted_events.push((at, subject, event));
                 continue;
             }
-            self.retract_count((row.tenant.clone(), subject), TimeMs(at), |tally| tally.record(fact));
-            if fact == Fact::Entered {
+            self.retract_count((row.tenant.clone(), subject), TimeMs(at), |counters| counters.record(event));
+            if event == StatsEvent::Entered {
                 row.counts.queues.clear();
             }
         }
@@ -148,7 +148,7 @@ impl Engine {
 
     fn retract_handled(&mut self, tenant: &TenantId, (at, subjects): (u64, Vec<Subject>)) {
         for subject in subjects {
-            self.retract_count((tenant.clone(), subject), TimeMs(at), |tally| tally.handled += 1);
+            self.retract_count((tenant.clone(), subject), TimeMs(at), |counters| counters.handled += 1);
         }
     }
 
@@ -162,10 +162,10 @@ impl Engine {
         }
     }
 
-    fn subjects_with_shares(&self, row: &ConversationRow, agent: Option<&AgentId>) -> Vec<Subject> {
+    fn subjects_with_per_client(&self, row: &ConversationRow, agent: Option<&AgentId>) -> Vec<Subject> {
         stats_subjects(row, agent)
             .into_iter()
-            .flat_map(|subject| self.with_current_share((row.tenant.clone(), subject)))
+            .flat_map(|subject| self.with_current_client_subject((row.tenant.clone(), subject)))
             .collect()
     }
 

@@ -24,7 +24,7 @@ fn entries(tenant: &TenantId, profile: Option<&Profile>) -> Vec<Vec<u8>> {
     let Some(profile) = profile else {
         return Vec::new();
     };
-    let key = |email: &String| [keys::email(tenant, email).as_slice(), profile.id.as_str().as_bytes()].concat();
+    let key = |email: &String| [keys::email_prefix(tenant, email).as_slice(), profile.id.as_str().as_bytes()].concat();
     read::emails(profile).iter().map(key).collect()
 }
 
@@ -55,7 +55,7 @@ impl Engine {
     }
 
     pub(crate) fn backfill_emails(&mut self, rows: &mut dyn Rows, tenant: TenantId) {
-        let cursor = keys::email_backfill(&tenant);
+        let cursor = keys::email_backfill_key(&tenant);
         let after = rows.get(Table::ConversationIndex, &cursor);
         let page = rows.scan(Table::Customer, &customers(&tenant), after.as_deref(), BACKFILL_PAGE);
         for customer in page.iter().filter_map(|(_, value)| decode_row::<Customer>(value)) {

@@ -30,10 +30,10 @@ impl Engine {
     ) -> Result<ConversationReply, Rejection> {
         let (account, cursor) = (new.account.clone(), new.cursor.take());
         let dedup =
-            new.dedup.as_ref().map(|id| keys::alias(AliasKind::Inbound, (tenant, &account, &new.from.address), id));
-        let reply = if let Some(known) = dedup.as_ref().and_then(|alias| resolve_alias(rows, alias)) {
+            new.dedup.as_ref().map(|id| keys::alias_key(AliasKind::Inbound, (tenant, &account, &new.from.address), id));
+        let reply = if let Some(existing) = dedup.as_ref().and_then(|alias| resolve_alias(rows, alias)) {
             self.discard_uploads(rows, &new.content);
-            self.message_reply(known, true)
+            self.message_reply(existing, true)
         } else {
             self.store_inbound(rows, tenant, new, dedup)?
         };
@@ -59,7 +59,7 @@ impl Engine {
         };
         let (is_new, answer) = (row.messages == 0, self.survey_answer(rows, (&row, role), &new.content));
         let needs_agent = matches!(new.routing, InboundRouting::Queue | InboundRouting::Offline)
-            && answer.is_none_or(|answer| answer.says_more);
+            && answer.is_none_or(|answer| answer.has_comment);
         let opens = needs_agent && (is_new || row.closed().is_some());
         if opens && self.open_conversations(tenant, &new.account) >= self.open_limit(is_new) {
             return Err(Rejection::Conflict(format!(
@@ -83,7 +83,7 @@ impl Engine {
             });
             self.close_conversation(rows, &mut row, CloseReason::SetAside, None);
         } else {
-            aliases.extend(is_new.then(|| keys::alias(AliasKind::Address, party, "")));
+            aliases.extend(is_new.then(|| keys::alias_key(AliasKind::Address, party, "")));
             aliases.extend(threads);
             if is_new && !needs_agent {
                 self.close_conversation(rows, &mut row, CloseReason::Automatic, None);
@@ -159,11 +159,11 @@ impl Engine {
         }
         let party = (tenant, &new.account, new.to.address.as_str());
         let (address, dedup) = (
-            keys::alias(AliasKind::Address, party, ""),
-            new.dedup.map(|id| keys::alias(AliasKind::Outbound, party, &id)),
+            keys::alias_key(AliasKind::Address, party, ""),
+            new.dedup.map(|id| keys::alias_key(AliasKind::Outbound, party, &id)),
         );
-        if let Some(known) = dedup.as_ref().and_then(|alias| resolve_alias(rows, alias)) {
-            return Ok(self.message_reply(known, true));
+        if let Some(existing) = dedup.as_ref().and_then(|alias| resolve_alias(rows, alias)) {
+            return Ok(self.message_reply(existing, true));
         }
         let open = resolve_alias(rows, &address).and_then(|id| self.state.conversations.get(&id.conversation));
         let is_threaded = !self.is_third_party_notice(&new.content);
@@ -244,7 +244,7 @@ impl Engine {
             blocks_calls,
             offline: false,
             customer_left: false,
-            gone_at: None,
+            disconnected_at: None,
             started_at: self.state.meta.now,
             updated_at: self.state.meta.now,
             unanswered_since: None,
@@ -266,9 +266,9 @@ impl Engine {
 }
 
 fn update_party(party: &mut ConversationParty, from: &ConversationParty) {
-    for (known, given) in [(&mut party.name, &from.name), (&mut party.claimed, &from.claimed)] {
-        if !given.is_empty() {
-            known.clone_from(given);
+    for (current, update) in [(&mut party.name, &from.name), (&mut party.claimed, &from.claimed)] {
+        if !update.is_empty() {
+            current.clone_from(update);
         }
     }
 }

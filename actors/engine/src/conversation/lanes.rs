@@ -19,23 +19,23 @@ impl Engine {
 
     /// Updates an agent in every channel's pools. If the agent is unavailable, schedules a review of the conversations
     /// that depend on them.
-    pub(crate) fn update_agent_lanes(&mut self, key: &TenantKey<AgentId>) {
-        if self.state.conversation_index.lanes.is_empty() {
+    pub(crate) fn update_agent_channel_pools(&mut self, key: &TenantKey<AgentId>) {
+        if self.state.conversation_index.pools.is_empty() {
             return;
         }
-        let mut lanes = std::mem::take(&mut self.state.conversation_index.lanes);
-        for (medium, lane) in &mut lanes {
-            let presence = self.lane_presence(key, *medium);
-            if presence.as_ref().is_none_or(|one| !one.overrides.excluded.is_empty()) {
+        let mut channel_pools = std::mem::take(&mut self.state.conversation_index.pools);
+        for (medium, pools) in &mut channel_pools {
+            let presence = self.channel_presence(key, *medium);
+            if presence.as_ref().is_none_or(|presence| !presence.overrides.excluded.is_empty()) {
                 self.state
                     .batch
                     .conversations
                     .review
-                    .extend(lane.reserved_for(key).map(|seeker| InteractionId(seeker.0)));
+                    .extend(pools.reserved_for(key).map(|work_item| InteractionId(work_item.0)));
             }
-            lane.update_agent(key, presence);
+            pools.update_agent(key, presence);
         }
-        self.state.conversation_index.lanes = lanes;
+        self.state.conversation_index.pools = channel_pools;
         if let Some(agent) = self.state.agents.get(key).filter(|agent| !self.takes_conversations(agent)) {
             self.state.batch.conversations.review.extend(agent.inbox.slots.keys());
         }
@@ -43,36 +43,36 @@ impl Engine {
 
     /// Rebuilds the pools after the site or a temporary assignment changes, and schedules a review of every open
     /// conversation.
-    pub(crate) fn rebuild_lanes(&mut self) {
+    pub(crate) fn rebuild_channel_pools(&mut self) {
         self.state.conversation_index = self.derived_conversation_index();
-        self.review_all_lanes();
+        self.review_all_conversations();
     }
 
     /// A cheaper `rebuild_channel_pools` for a site change that leaves the pools intact.
-    pub(crate) fn refresh_lane_requests(&mut self) {
-        let mut lanes = std::mem::take(&mut self.state.conversation_index.lanes);
+    pub(crate) fn refresh_channel_requests(&mut self) {
+        let mut channel_pools = std::mem::take(&mut self.state.conversation_index.pools);
         for row in self.state.conversations.values() {
-            if let Some(lane) = lanes.get_mut(&row.medium()) {
-                let request = self.lane_routing_request(row, lane);
-                lane.update_request(row.routing_id(), request);
+            if let Some(pools) = channel_pools.get_mut(&row.medium()) {
+                let request = self.conversation_routing_request(row, pools);
+                pools.update_request(row.routing_id(), request);
             }
         }
-        self.state.conversation_index.lanes = lanes;
-        self.review_all_lanes();
+        self.state.conversation_index.pools = channel_pools;
+        self.review_all_conversations();
     }
 
-    fn review_all_lanes(&mut self) {
-        self.mark_lanes_dirty();
+    fn review_all_conversations(&mut self) {
+        self.mark_channel_pools_dirty();
         let review = &mut self.state.batch.conversations.review;
         review.extend(self.state.conversations.keys());
     }
 
-    pub(crate) fn mark_lanes_dirty(&mut self) {
-        self.state.conversation_index.lanes.values_mut().for_each(Dispatch::mark_all_dirty);
+    pub(crate) fn mark_channel_pools_dirty(&mut self) {
+        self.state.conversation_index.pools.values_mut().for_each(Dispatch::mark_all_dirty);
     }
 
     /// A channel's searches in which a match may have become possible.
-    pub(crate) fn take_lane_searches(&mut self, medium: Medium) -> Vec<AgentSearch> {
-        self.state.conversation_index.lanes.get_mut(&medium).map(Dispatch::take_dirty).unwrap_or_default()
+    pub(crate) fn take_channel_searches(&mut self, medium: Medium) -> Vec<AgentSearch> {
+        self.state.conversation_index.pools.get_mut(&medium).map(Dispatch::take_dirty).unwrap_or_default()
     }
 }

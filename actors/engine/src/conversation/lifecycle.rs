@@ -15,7 +15,7 @@ use strowger_model::ports::{Rows, Table};
 use strowger_model::quality::Contact;
 use strowger_model::security::tenure::NameKind;
 use strowger_model::site::Target;
-use strowger_model::statistics::tally::Fact;
+use strowger_model::statistics::tally::StatsEvent;
 
 use crate::Engine;
 
@@ -47,7 +47,7 @@ impl Engine {
 
     /// Ends the current phase, and puts the conversation into a queue or defers it.
     pub(crate) fn enqueue_conversation(&mut self, rows: &dyn Rows, row: &mut ConversationRow, queue: QueueName) {
-        self.end_conversation_phase(row, Fact::Overflowed);
+        self.end_conversation_phase(row, StatsEvent::Overflowed);
         self.drop_departed_owner(row);
         let now = self.state.meta.now;
         // An owned conversation keeps its seniority; behind the queue's backlog, its owner would never reach it.
@@ -74,7 +74,7 @@ impl Engine {
                 .unwrap_or(0)
                 .saturating_add(row.priority),
             step: spec.map_or(0, |spec| spec.step_at(0)),
-            meant_until: sticky_ms.map(|ms| now.plus(ms)),
+            reserved_until: sticky_ms.map(|ms| now.plus(ms)),
             preferred,
             ..QueueEntry::new(queue, order, now, since)
         }));
@@ -114,9 +114,9 @@ impl Engine {
 
     /// The current or last agent, unless their ID has since been reassigned.
     pub(crate) fn last_agent_of<'r>(&self, row: &'r ConversationRow) -> Option<&'r AgentId> {
-        let tenures = self.tenures(&row.tenant);
+        let ownership_history = self.ownership_history(&row.tenant);
         row.agent.as_ref().filter(|agent| {
-            tenures.has_custody_of(NameKind::Agent, agent.as_str(), row.id.0)
+            ownership_history.has_same_custody(NameKind::Agent, agent.as_str(), row.id.0)
                 || row.owner.is_some() && row.owner == self.ownership_for(row, agent)
         })
     }
@@ -126,7 +126,7 @@ impl Engine {
         let exists = self.site(&row.tenant)?.agents.contains_key(agent);
         (exists && self.has_level(3) && !row.is_live_chat()).then(|| ConversationOwner {
             agent: agent.clone(),
-            custody: self.tenures(&row.tenant).custody_of(NameKind::Agent, agent.as_str()),
+            custody: self.ownership_history(&row.tenant).custody_of(NameKind::Agent, agent.as_str()),
         })
     }
 
@@ -138,16 +138,16 @@ impl Engine {
 
     /// The queue that a waiting conversation overflows to. Other targets take only calls, and no queue is entered twice.
     pub(crate) fn conversation_overflow(&self, row: &ConversationRow, is_entering: bool) -> Option<QueueName> {
-        let visit = row.queue_entry().filter(|visit| visit.offers.is_empty() && !row.is_assigned())?;
+        let queue_entry = row.queue_entry().filter(|queue_entry| queue_entry.offers.is_empty() && !row.is_assigned())?;
         let queue = (row.tenant.clone(), row.queue.clone());
         let rules = &self.queue_spec(&queue)?.treatment;
-        let unstaffed = rules.unstaffed.as_ref().filter(|_| is_entering && !self.lane_is_staffed(&queue, row.medium()));
-        let full = rules
+        let unstaffed = rules.unstaffed.as_ref().filter(|_| is_entering && !self.channel_is_staffed(&queue, row.medium()));
+        let over_length = rules
             .max_length
             .as_ref()
             .filter(|(max, _)| is_entering && self.conversations_waiting(&queue, row.medium()) >= *max as usize);
-        let late = rules.max_wait.as_ref().filter(|(ms, _)| self.state.meta.now.since(visit.entered_at) >= *ms);
-        [unstaffed, full.map(|rule| &rule.1), late.map(|rule| &rule.1)].into_iter().find_map(|target| match target {
+        let over_wait = rules.max_wait.as_ref().filter(|(ms, _)| self.state.meta.now.since(queue_entry.entered_at) >= *ms);
+        [unstaffed, over_length.map(|rule| &rule.1), over_wait.map(|rule| &rule.1)].into_iter().find_map(|target| match target {
             Some(Target::Queue(queue)) if !row.queues.contains(queue) => Some(queue.clone()),
             _ => None,
         })
@@ -156,15 +156,15 @@ impl Engine {
     /// Ends the current phase, and assigns the conversation to an agent.
     pub(crate) fn activate_conversation(&mut self, rows: &dyn Rows, row: &mut ConversationRow, agent: AgentId) {
         self.backfill_counts(row);
-        if let Some(visit) = row.queue_entry() {
-            row.wait_ms += self.state.meta.now.since(visit.entered_at);
-            let answered = self.answered_now(row);
-            self.count_queue_fact(row, Some(&agent), answered);
+        if let Some(queue_entry) = row.queue_entry() {
+            row.wait_ms += self.state.meta.now.since(queue_entry.entered_at);
+            let answered = self.answered_event(row);
+            self.count_queue_event(row, Some(&agent), answered);
         }
-        let is_return = row.counts.is_accepted && row.agents.contains(&agent);
+        let is_returning_agent = row.counts.is_accepted && row.agents.contains(&agent);
         self.end_handling(row);
         if let Some(agent) = self.state.agents.get_mut(&(row.tenant.clone(), agent.clone())) {
-            agent.inbox.accepted += u64::from(!is_return);
+            agent.inbox.accepted += u64::from(!is_returning_agent);
         }
         self.identify_party(rows, row);
         row.agents.insert(agent.clone());
@@ -176,17 +176,17 @@ impl Engine {
     }
 
     /// The `Answered` event for a waiting conversation that is accepted now.
-    pub(crate) fn answered_now(&self, row: &ConversationRow) -> Fact {
-        let wait_ms = row.queue_entry().map_or(0, |visit| self.state.meta.now.since(visit.entered_at));
-        Fact::Answered { wait_ms, in_target: wait_ms <= self.conversation_settings(row).sl_ms }
+    pub(crate) fn answered_event(&self, row: &ConversationRow) -> StatsEvent {
+        let wait_ms = row.queue_entry().map_or(0, |queue_entry| self.state.meta.now.since(queue_entry.entered_at));
+        StatsEvent::Answered { wait_ms, in_target: wait_ms <= self.conversation_settings(row).sl_ms }
     }
 
     /// Accounts for the current phase: queue time, counted as `departure`, or handle time.
-    pub(crate) fn end_conversation_phase(&mut self, row: &mut ConversationRow, departure: Fact) {
+    pub(crate) fn end_conversation_phase(&mut self, row: &mut ConversationRow, departure: StatsEvent) {
         self.backfill_counts(row);
-        if let Some(visit) = row.queue_entry() {
-            row.wait_ms += self.state.meta.now.since(visit.entered_at);
-            self.count_queue_fact(row, None, departure);
+        if let Some(queue_entry) = row.queue_entry() {
+            row.wait_ms += self.state.meta.now.since(queue_entry.entered_at);
+            self.count_queue_event(row, None, departure);
         }
         self.end_handling(row);
     }
@@ -197,7 +197,7 @@ impl Engine {
         };
         let talk_ms = self.state.meta.now.since(*since);
         row.handle_ms += talk_ms;
-        self.count_conversation(row, Some(&agent), |tally| tally.record(Fact::Talked { talk_ms, hold_ms: 0 }));
+        self.count_conversation(row, Some(&agent), |counters| counters.record(StatsEvent::TalkTime { talk_ms, hold_ms: 0 }));
         if let Some(agent) = self.state.agents.get_mut(&(row.tenant.clone(), agent)) {
             agent.inbox.handle_ms += talk_ms;
         }
@@ -211,15 +211,15 @@ impl Engine {
         outcome: Option<String>,
     ) {
         let now = self.state.meta.now;
-        let wait_ms = row.queue_entry().map_or(0, |visit| now.since(visit.entered_at));
+        let wait_ms = row.queue_entry().map_or(0, |queue_entry| now.since(queue_entry.entered_at));
         let in_target = wait_ms <= self.conversation_settings(row).sl_ms;
         let short_ms =
             self.queue_spec(&(row.tenant.clone(), row.queue.clone())).map_or(0, |spec| spec.short_abandon_ms);
         // A conversation that a supervisor closes in the queue does not count against the service level.
         let short = reason != CloseReason::Abandoned || wait_ms < short_ms;
         let departure = match reason == CloseReason::Merged {
-            true => self.answered_now(row),
-            false => Fact::Abandoned { in_target, short },
+            true => self.answered_event(row),
+            false => StatsEvent::Abandoned { in_target, short },
         };
         self.end_conversation_phase(row, departure);
         self.count_closing(row, reason, outcome.as_deref());
@@ -252,8 +252,8 @@ impl Engine {
     pub(crate) fn score_conversation(&mut self, rows: &mut dyn Rows, row: &mut ConversationRow, score: u8) {
         (row.score, row.survey_pending) = (Some(score), false);
         self.state.batch.reviews.finished.insert(Contact::Conversation(row.id));
-        self.count_conversation(row, row.agent.as_ref(), |tally| {
-            tally.record(Fact::Surveyed { satisfied: score >= SATISFIED })
+        self.count_conversation(row, row.agent.as_ref(), |counters| {
+            counters.record(StatsEvent::Surveyed { satisfied: score >= SATISFIED })
         });
         self.write_timeline(rows, row);
         self.conversation_event("interaction.surveyed", row, [("score", Value::from(u64::from(score)))]);
@@ -288,8 +288,8 @@ impl Engine {
             outcome: row.outcome.clone(),
             note: row.note.clone(),
             offer: None,
-            guides: row.script.iter().map(|path| path.text()).collect(),
-            message: None,
+            script_paths: row.script.iter().map(|path| path.text()).collect(),
+            voicemail: None,
             campaign: row.campaign.clone(),
         };
         if customer.last_contact_at <= Some(closed_at) {

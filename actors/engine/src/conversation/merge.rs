@@ -36,7 +36,7 @@ impl Engine {
         self.check_mergeable(source, &target, agent).map_err(refusal)?;
         check_same_person(rows, source, &target).map_err(refusal)?;
         let messages = movable_messages(rows, source, &target).map_err(refusal)?;
-        let draft = joined_draft(rows, source, &target).map_err(refusal)?;
+        let draft = merged_draft(rows, source, &target).map_err(refusal)?;
 
         if let Some(draft) = draft {
             self.writer(rows).put(Table::ConversationDraft, &into.0.to_be_bytes(), &draft);
@@ -57,7 +57,7 @@ impl Engine {
         self.continue_merged(rows, source, &mut target);
         self.conversation_event("interaction.merged", source, [("into", Value::from(into.to_string()))]);
         self.close_conversation(rows, source, CloseReason::Merged, None);
-        target.counts.facts.append(&mut source.counts.facts);
+        target.counts.counted_events.append(&mut source.counts.counted_events);
         self.conversation_event("interaction.updated", &target, []);
         self.save_conversation(rows, target);
         Ok(())
@@ -106,11 +106,11 @@ impl Engine {
         if let Some(agent) = source.agent.clone().filter(|_| source.is_active()) {
             if !target.is_active() {
                 target.survey_pending = false;
-                self.take_up_conversation(rows, target, agent);
+                self.claim_conversation(rows, target, agent);
             }
         } else if source.is_parked() {
             let is_sooner =
-                source.snoozed_until().is_some_and(|until| target.snoozed_until().is_none_or(|own| until < own));
+                source.snoozed_until().is_some_and(|until| target.snoozed_until().is_none_or(|current| until < current));
             if is_closed {
                 (target.owner, target.survey_pending) = (source.owner.clone(), false);
             }
@@ -147,7 +147,7 @@ impl Engine {
 
     /// Repoints aliases, so that replies, redeliveries and bounces find the moved messages.
     fn move_aliases(&mut self, rows: &mut dyn Rows, source: InteractionId, target: &ConversationRow) {
-        let prefix = keys::aliases_of(source);
+        let prefix = keys::aliases_prefix(source);
         for (entry, _) in rows.scan(Table::ConversationIndex, &prefix, None, usize::MAX) {
             let alias = entry.get(prefix.len()..).unwrap_or_default();
             if let Some(id) = read::resolve_alias(rows, alias).filter(|id| id.conversation == source) {
@@ -158,7 +158,7 @@ impl Engine {
     }
 
     fn move_attachments(&mut self, rows: &mut dyn Rows, source: InteractionId, target: InteractionId) {
-        let prefix = keys::attachments_of(source);
+        let prefix = keys::attachments_prefix(source);
         for (entry, _) in rows.scan(Table::ConversationIndex, &prefix, None, usize::MAX) {
             let id = AttachmentId(keys::trailing_id(&entry));
             let Some(mut stored) = read::attachment(rows, id) else {
@@ -168,7 +168,7 @@ impl Engine {
             let mut writer = self.writer(rows);
             writer.put(Table::Attachment, &id.0.to_be_bytes(), &stored);
             writer.delete(Table::ConversationIndex, &entry);
-            writer.put_bytes(Table::ConversationIndex, &keys::attachment_entry(Some(target), id), Vec::new());
+            writer.put_bytes(Table::ConversationIndex, &keys::attachment_key(Some(target), id), Vec::new());
         }
     }
 }
@@ -186,18 +186,18 @@ fn renumber_parent(content: &mut MessageContent, source: &ConversationRow, targe
 }
 
 fn has_same_address(source: &ConversationRow, target: &ConversationRow) -> bool {
-    let (one, other) = (&source.party.address, &target.party.address);
+    let (source_address, target_address) = (&source.party.address, &target.party.address);
     match source.medium() == Medium::Email {
         // Mail without a valid sender has a placeholder address, which must not match.
-        true => one.contains('@') && one.eq_ignore_ascii_case(other),
-        false => one == other,
+        true => source_address.contains('@') && source_address.eq_ignore_ascii_case(target_address),
+        false => source_address == target_address,
     }
 }
 
 /// An access request discloses a whole conversation and an erasure deletes it, so it must belong to one person.
 fn check_same_person(rows: &dyn Rows, source: &ConversationRow, target: &ConversationRow) -> Result<(), &'static str> {
     let linked = source.customer.as_ref().zip(target.customer.as_ref());
-    if linked.is_some_and(|(one, other)| one != other) {
+    if linked.is_some_and(|(id, other)| id != other) {
         return Err("they are linked to different customers");
     }
     if has_same_address(source, target) {
@@ -243,7 +243,7 @@ fn movable_messages(
 }
 
 /// The target's new draft, if the source has one.
-fn joined_draft(
+fn merged_draft(
     rows: &dyn Rows,
     source: &ConversationRow,
     target: &ConversationRow,
@@ -281,7 +281,7 @@ fn absorb(target: &mut ConversationRow, source: &mut ConversationRow) {
     target.script = target.script.take().or_else(|| source.script.clone());
     target.priority = target.priority.max(source.priority);
     target.first_response_ms = target.first_response_ms.or(source.first_response_ms);
-    if source.unanswered_since.is_some_and(|since| target.unanswered_since.is_none_or(|own| since < own)) {
+    if source.unanswered_since.is_some_and(|since| target.unanswered_since.is_none_or(|current| since < current)) {
         target.unanswered_since = source.unanswered_since;
         target.counts.closed_baseline = source.counts.closed_baseline.take();
     }

@@ -49,9 +49,9 @@ impl Engine {
             Medium::Fax | Medium::Sms | Medium::Connector | Medium::Email => MessageStatus::Queued,
         };
         let agent = row.agent.clone().filter(|_| row.is_active());
-        self.count_conversation(row, agent.as_ref(), |tally| {
-            tally.messages_in += u64::from(sender == MessageSender::Customer);
-            tally.messages_out += u64::from(is_outbound);
+        self.count_conversation(row, agent.as_ref(), |counters| {
+            counters.messages_in += u64::from(sender == MessageSender::Customer);
+            counters.messages_out += u64::from(is_outbound);
         });
         if matches!(sender, MessageSender::Agent(_))
             && !content.envelope.is_side
@@ -60,9 +60,9 @@ impl Engine {
         {
             let response_ms = self.first_response_time(row, since);
             row.first_response_ms = Some(response_ms);
-            self.count_conversation(row, agent.as_ref(), |tally| {
-                tally.first_responses += 1;
-                tally.first_response_ms += response_ms;
+            self.count_conversation(row, agent.as_ref(), |counters| {
+                counters.first_responses += 1;
+                counters.first_response_ms += response_ms;
             });
         }
         (row.messages, row.updated_at) = (row.messages + 1, now);
@@ -95,17 +95,17 @@ impl Engine {
         mut message: Message,
         change: impl FnOnce(&mut Message),
     ) {
-        let (before, was_pending) = (message.status, message.due.is_some());
+        let (old_status, was_pending) = (message.status, message.due.is_some());
         self.index_message(rows, row, &message, false);
         change(&mut message);
         message.error = message.error.take().map(truncate_for_audit);
         self.store_message(rows, &message);
         self.index_message(rows, row, &message, true);
-        if message.status != before && message.due.is_none() {
+        if message.status != old_status && message.due.is_none() {
             let fields = [("seq", Value::from(u64::from(message.id.seq))), ("status", message.status.as_str().into())];
             self.conversation_event("interaction.delivery", row, fields);
             if message.status == MessageStatus::Failed {
-                self.note_failed_message(row, &message.sender);
+                self.record_failed_message(row, &message.sender);
             }
             self.update_task_delivery(rows, row, &message);
             if was_pending {
@@ -129,8 +129,8 @@ impl Engine {
     /// Adds a message to the outbox or the problem list, as its status requires, or removes it.
     pub(crate) fn index_message(&mut self, rows: &mut dyn Rows, row: &ConversationRow, message: &Message, add: bool) {
         let key = match message.due {
-            Some(due) => keys::outbox_entry(row, due, message.id),
-            None if message.is_problem() => keys::problem(message.id),
+            Some(due) => keys::outbox_key(row, due, message.id),
+            None if message.is_problem() => keys::problem_index_key(message.id),
             None => return,
         };
         for key in std::iter::once(key).chain(self.ordering_keys(row, message)) {
@@ -170,11 +170,11 @@ impl Engine {
         let max = limits::CONVERSATION_BATCH.min(max as usize);
         let mut page = self.priority_messages(rows, account, from);
         // Messages that have to wait do not count towards `max`.
-        let considered = match self.has_level(3) {
+        let scan_limit = match self.has_level(3) {
             true => limits::CONVERSATION_BATCH,
             false => max,
         };
-        page.extend(read::outbox(rows, (&account.0, &account.1), from, considered));
+        page.extend(read::outbox(rows, (&account.0, &account.1), from, scan_limit));
         page.retain(|(due, _)| *due <= now);
         let mut visited = BTreeSet::new();
         page.retain(|(_, id)| visited.insert(*id));
@@ -276,7 +276,7 @@ impl Engine {
                 true => u64::from(message.undelivered.is_empty()),
                 false => parts.len().max(1) as u64,
             };
-            self.count_conversation(&row, None, |tally| tally.message_parts += billed);
+            self.count_conversation(&row, None, |counters| counters.message_parts += billed);
         }
         self.update_message(rows, &row, message, |message| {
             (message.status, message.due, message.error) = (status, due, error);
@@ -298,7 +298,7 @@ impl Engine {
         part: String,
         error: Option<String>,
     ) -> Option<MessageId> {
-        let id = read::resolve_alias(rows, &keys::alias(AliasKind::Part, (&account.0, &account.1, ""), &part))?;
+        let id = read::resolve_alias(rows, &keys::alias_key(AliasKind::Part, (&account.0, &account.1, ""), &part))?;
         let (row, message) = self.load_message(rows, account, id).ok()?;
         // Any other receipt is a duplicate, or belongs to an earlier attempt.
         let is_sent = message.status == MessageStatus::Sent;

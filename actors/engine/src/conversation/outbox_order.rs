@@ -19,8 +19,8 @@ impl Engine {
             return Vec::new();
         };
         let id = keys::message_key(message.id);
-        let priority = keys::priority_outbox(&row.tenant, &row.account);
-        vec![[priority, due.0.to_be_bytes().to_vec(), id.clone()].concat(), [keys::sequence(row), id].concat()]
+        let priority = keys::priority_outbox_prefix(&row.tenant, &row.account);
+        vec![[priority, due.0.to_be_bytes().to_vec(), id.clone()].concat(), [keys::ordering_prefix(row), id].concat()]
     }
 
     /// The messages that a claim considers before the rest of the outbox.
@@ -34,7 +34,7 @@ impl Engine {
         if self.state.accounts.get(account).is_none_or(|row| row.is_probing) {
             return Vec::new();
         }
-        let prefix = keys::priority_outbox(&account.0, &account.1);
+        let prefix = keys::priority_outbox_prefix(&account.0, &account.1);
         read::due_page(rows, &prefix, from, limits::CONVERSATION_BATCH)
     }
 
@@ -46,7 +46,7 @@ impl Engine {
 
     /// The first unsent message of the sequence that `message` belongs to.
     pub(crate) fn sequence_head(&self, rows: &dyn Rows, row: &ConversationRow, message: &Message) -> Option<Message> {
-        let prefix = self.is_sequenced(row, message).then(|| keys::sequence(row))?;
+        let prefix = self.is_sequenced(row, message).then(|| keys::ordering_prefix(row))?;
         let (_, id) = rows.scan(Table::ConversationIndex, &prefix, None, 1).pop()?;
         read::message(rows, decode_row(&id)?)
     }

@@ -32,7 +32,7 @@ impl Engine {
         if row.is_active() && row.owner.is_none() {
             row.owner = self.last_agent_of(row).and_then(|agent| self.ownership_for(row, agent));
         }
-        let departure = self.answered_now(row);
+        let departure = self.answered_event(row);
         self.end_conversation_phase(row, departure);
         row.phase = until.map_or(ConversationPhase::Pending(now), ConversationPhase::Snoozed);
         row.reopened = None;
@@ -111,8 +111,8 @@ impl Engine {
             // The review ends the reservation unless the owner is working.
             row.reopened = Some(ReopenCause::Reply);
             let until = self.state.meta.now.plus(self.conversation_settings(row).accept_ms);
-            if let ConversationPhase::Waiting(visit) = &mut row.phase {
-                visit.meant_until = Some(until);
+            if let ConversationPhase::Waiting(queue_entry) = &mut row.phase {
+                queue_entry.reserved_until = Some(until);
             }
             self.state.batch.conversations.review.insert(row.id);
         }
@@ -128,11 +128,11 @@ impl Engine {
     }
 
     /// Schedules a conversation to be reopened at the end of the command, if the failed message was an agent's reply.
-    pub(crate) fn note_failed_message(&mut self, row: &ConversationRow, sender: &MessageSender) {
+    pub(crate) fn record_failed_message(&mut self, row: &ConversationRow, sender: &MessageSender) {
         // No agent is responsible for a notification sent by an integration.
-        let is_worked = row.agent.is_some() || row.first_response_ms.is_some() || row.closed().is_none();
+        let is_agent_work = row.agent.is_some() || row.first_response_ms.is_some() || row.closed().is_none();
         let is_reply = matches!(sender, MessageSender::Agent(_)) && row.medium() != Medium::Fax;
-        if is_reply && is_worked && self.has_level(3) {
+        if is_reply && is_agent_work && self.has_level(3) {
             self.state.batch.conversations.bounced.insert(row.id);
         }
     }
@@ -177,13 +177,13 @@ impl Engine {
             return;
         }
         let latest =
-            participants::recent(rows, row).find(|one| one.id.seq == seq || one.sender == MessageSender::Customer);
-        if latest.is_some_and(|one| one.id.seq == seq) && (row.is_active() || self.park_conversation(row, None).is_ok())
+            participants::recent(rows, row).find(|message| message.id.seq == seq || message.sender == MessageSender::Customer);
+        if latest.is_some_and(|message| message.id.seq == seq) && (row.is_active() || self.park_conversation(row, None).is_ok())
         {
             // A resent forward is not a reply to the customer.
             let last = participants::recent(rows, row)
-                .find(|one| one.sender != MessageSender::Automatic && !one.content.envelope.is_side);
-            if last.is_some_and(|one| one.sender != MessageSender::Customer) {
+                .find(|message| message.sender != MessageSender::Automatic && !message.content.envelope.is_side);
+            if last.is_some_and(|message| message.sender != MessageSender::Customer) {
                 row.unanswered_since = None;
             }
             (row.reopened, row.updated_at) = (None, self.state.meta.now);

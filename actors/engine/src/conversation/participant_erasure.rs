@@ -12,19 +12,19 @@ impl Engine {
     pub(crate) fn erase_message_files(
         &mut self,
         rows: &mut dyn Rows,
-        before: &[u8],
+        previous: &[u8],
         redacted: &mut Vec<u8>,
     ) -> Option<()> {
-        let before: Message = decode_row(before)?;
+        let previous: Message = decode_row(previous)?;
         let mut after: Message = decode_row(redacted)?;
         after.content.original = None;
         *redacted = encode_row(&after);
-        let mut row = self.load_conversation(rows, before.id.conversation)?;
+        let mut row = self.load_conversation(rows, previous.id.conversation)?;
         let is_erased = |file: &Attachment| {
-            let has = |content: &MessageContent| content.files().any(|one| one.id == file.id);
-            has(&before.content) && !has(&after.content)
+            let contains = |content: &MessageContent| content.files().any(|attachment| attachment.id == file.id);
+            contains(&previous.content) && !contains(&after.content)
         };
-        for file in before.content.files().filter(|file| is_erased(file)) {
+        for file in previous.content.files().filter(|file| is_erased(file)) {
             let Some(stored) = read::attachment(rows, file.id) else {
                 continue;
             };
@@ -34,9 +34,9 @@ impl Engine {
                 *total = total.saturating_sub(file.bytes);
             }
         }
-        if before.content.attachments.iter().any(is_erased) {
-            for seq in before.id.seq + 1..=row.messages {
-                if let Some(mut later) = read::message(rows, MessageId { seq, ..before.id })
+        if previous.content.attachments.iter().any(is_erased) {
+            for seq in previous.id.seq + 1..=row.messages {
+                if let Some(mut later) = read::message(rows, MessageId { seq, ..previous.id })
                     && later.content.attachments.iter().any(is_erased)
                 {
                     later.content.attachments.retain(|file| !is_erased(file));

@@ -43,7 +43,7 @@ impl Engine {
         for (key, is_signed_in) in agents {
             let chats = (key.0.clone(), Subject::ChannelAgent(Medium::Chat, key.1.clone()));
             let took_chats =
-                self.state.figures.get(&chats).is_some_and(|row| row.tally.answered + row.tally.messages_out > 0);
+                self.state.stats.get(&chats).is_some_and(|row| row.counters.answered + row.counters.messages_out > 0);
             if took_chats && let Some(agent) = self.state.agents.get_mut(&key) {
                 agent.inbox.is_assumed = true;
             } else if is_signed_in {
@@ -69,7 +69,7 @@ impl Engine {
             // The review withdraws offers that the agent would not see.
             self.state.batch.conversations.review.extend(agent.inbox.slots.keys());
         }
-        self.update_agent_lanes(key);
+        self.update_agent_channel_pools(key);
     }
 
     fn set_visitor_connected(&mut self, rows: &mut dyn Rows, id: InteractionId, is_connected: bool) {
@@ -77,9 +77,9 @@ impl Engine {
             .state
             .conversations
             .get(&id)
-            .filter(|row| row.medium() == Medium::Chat && row.gone_at.is_none() != is_connected);
+            .filter(|row| row.medium() == Medium::Chat && row.disconnected_at.is_none() != is_connected);
         if let Some(mut row) = changed.cloned() {
-            row.gone_at = (!is_connected).then_some(self.state.meta.now);
+            row.disconnected_at = (!is_connected).then_some(self.state.meta.now);
             self.conversation_event("interaction.updated", &row, []);
             self.save_conversation(rows, row);
         }

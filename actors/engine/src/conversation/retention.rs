@@ -6,7 +6,7 @@ use strowger_model::deadline::Deadline;
 use strowger_model::ids::{AttachmentId, InteractionId, TenantId};
 use strowger_model::limits;
 use strowger_model::ports::{Rows, Table};
-use strowger_model::statistics::tally::Fact;
+use strowger_model::statistics::tally::StatsEvent;
 use strowger_model::time::TimeMs;
 use strowger_state::crm::personal_data::SubjectScanner;
 use strowger_state::tables::conversations::{CLOSED_CONVERSATION, CONVERSATION};
@@ -32,7 +32,7 @@ impl Engine {
             self.cancel_task_delivery(rows, row, &message);
             self.delete_message(rows, message.id);
         }
-        let prefix = keys::aliases_of(id);
+        let prefix = keys::aliases_prefix(id);
         for (entry, _) in rows.scan(Table::ConversationIndex, &prefix, None, usize::MAX) {
             let alias = entry.get(prefix.len()..).unwrap_or_default();
             // A newer conversation may have taken the alias over.
@@ -41,7 +41,7 @@ impl Engine {
             }
             self.writer(rows).delete(Table::ConversationIndex, &entry);
         }
-        for (entry, _) in rows.scan(Table::ConversationIndex, &keys::attachments_of(id), None, usize::MAX) {
+        for (entry, _) in rows.scan(Table::ConversationIndex, &keys::attachments_prefix(id), None, usize::MAX) {
             if let Some(stored) = read::attachment(rows, AttachmentId(keys::trailing_id(&entry))) {
                 self.delete_attachment(rows, &stored);
             }
@@ -51,8 +51,8 @@ impl Engine {
         let account = self.account_row(&row.tenant, &row.account);
         account.attachment_bytes = account.attachment_bytes.saturating_sub(row.attachment_bytes);
         if row.queue_entry().is_some() && !row.counts.is_revisit {
-            let fact = Fact::Abandoned { in_target: false, short: true };
-            self.count_conversation(row, None, |tally| tally.record(fact));
+            let event = StatsEvent::Abandoned { in_target: false, short: true };
+            self.count_conversation(row, None, |counters| counters.record(event));
         }
         for merged in row.merged.keys() {
             if let Some(stub) = read::closed_conversation(rows, *merged) {
@@ -64,7 +64,7 @@ impl Engine {
         let mut writer = self.writer(rows);
         writer.delete_children(Table::Conversation, &key, None);
         writer.delete(Table::Conversation, &key);
-        writer.delete(Table::ClosedConversation, &keys::closed(id));
+        writer.delete(Table::ClosedConversation, &keys::closed_key(id));
     }
 
     /// Deletes a conversation for an erasure, with its anonymous case.
@@ -85,13 +85,13 @@ impl Engine {
         let Some(site) = self.site(tenant).cloned() else {
             return;
         };
-        let traces = SubjectScanner::new(tenant, &site, person);
-        let theirs = self.state.conversations.values().filter(|row| traces.owns(&*rows, &CONVERSATION, row));
-        for row in theirs.cloned().collect::<Vec<_>>() {
+        let scanner = SubjectScanner::new(tenant, &site, person);
+        let owned = self.state.conversations.values().filter(|row| scanner.owns(&*rows, &CONVERSATION, row));
+        for row in owned.cloned().collect::<Vec<_>>() {
             self.erase_conversation(rows, &row);
             self.conversation_event("interaction.deleted", &row, []);
         }
-        let unlinked = self.state.conversations.values().filter_map(|row| traces.unlinked(row));
+        let unlinked = self.state.conversations.values().filter_map(|row| scanner.unlinked(row));
         for row in unlinked.collect::<Vec<_>>() {
             self.save_conversation(rows, row);
             self.count_erased(Table::Conversation).redacted += 1;
@@ -108,8 +108,8 @@ impl Engine {
             let row = read::closed_conversation(rows, InteractionId(keys::trailing_id(&key)));
             after = Some(key);
             let Some(row) = row else { continue };
-            let kept_ms = CLOSED_CONVERSATION.retention_ms(self, Some(&row.tenant), row.client.as_ref());
-            if row.closed().is_some_and(|(at, _)| self.retention_age(None, at) > kept_ms) {
+            let retention_ms = CLOSED_CONVERSATION.retention_ms(self, Some(&row.tenant), row.client.as_ref());
+            if row.closed().is_some_and(|(at, _)| self.retention_age(None, at) > retention_ms) {
                 // No message leaves the outbox without a status.
                 let messages = read::messages(rows, row.id, 0, row.messages as usize);
                 if messages.iter().any(|message| message.due.is_some()) {
@@ -119,7 +119,7 @@ impl Engine {
                 pruned += 1 + u64::from(row.messages) + row.attachment_bytes / chunk;
             } else {
                 // Skip the client's remaining conversations, which are newer.
-                after = Some(keys::expiry(&row, TimeMs(u64::MAX)));
+                after = Some(keys::expiry_key(&row, TimeMs(u64::MAX)));
             }
         }
         while pruned < PRUNED_ROWS
@@ -131,7 +131,7 @@ impl Engine {
             pruned += 1 + stored.stored / chunk;
         }
         if pruned >= PRUNED_ROWS {
-            self.state.set_deadline(now.plus(limits::RECORDS_PRUNE_AGAIN_MS), Deadline::ConversationRetention);
+            self.state.set_deadline(now.plus(limits::RECORDS_PRUNE_BATCH_DELAY_MS), Deadline::ConversationRetention);
         }
     }
 }

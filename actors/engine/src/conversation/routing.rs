@@ -15,7 +15,7 @@ use strowger_model::ids::{AgentId, InteractionId, LegId};
 use strowger_model::limits;
 use strowger_model::operations::event::Value;
 use strowger_model::ports::{Rows, Table};
-use strowger_model::statistics::tally::Fact;
+use strowger_model::statistics::tally::StatsEvent;
 use strowger_model::time::TimeMs;
 use strowger_state::acd::queues::priority_factors;
 
@@ -48,7 +48,7 @@ impl Engine {
                 self.review_parked(rows, &mut row, is_orphaned);
             }
             self.review_waiting(rows, &mut row);
-            let is_sooner = self.conversation_deadline(&row).is_some_and(|due| row.due.is_none_or(|set| due < set));
+            let is_sooner = self.conversation_deadline(&row).is_some_and(|due| row.due.is_none_or(|scheduled| due < scheduled));
             if is_sooner || self.state.conversations.get(id) != Some(&row) {
                 self.save_conversation(rows, row);
             }
@@ -85,39 +85,39 @@ impl Engine {
 
     fn review_waiting(&mut self, rows: &dyn Rows, row: &mut ConversationRow) {
         let now = self.state.meta.now;
-        let Some(visit) = row.queue_entry() else {
+        let Some(queue_entry) = row.queue_entry() else {
             return;
         };
         let Some(spec) = self.queue_spec(&(row.tenant.clone(), row.queue.clone())) else {
             return self.requeue_conversation(rows, row);
         };
-        let step = spec.step_at(now.since(visit.entered_at));
+        let step = spec.step_at(now.since(queue_entry.entered_at));
         let is_working = |agent: &AgentId| self.conversation_pool(row).is_some_and(|pool| pool.working.contains(agent));
-        let is_kept = match row.is_assigned() {
+        let keeps_reservation = match row.is_assigned() {
             true => row.owner.is_some(),
-            false => visit.preferred.as_ref().is_some_and(is_working),
+            false => queue_entry.preferred.as_ref().is_some_and(is_working),
         };
         let was_assigned = row.is_assigned();
         // An offer to an agent who has become unavailable is withdrawn without penalty.
-        let offer = visit.offers.first().cloned().filter(|offer| {
+        let offer = queue_entry.offers.first().cloned().filter(|offer| {
             self.state
                 .agents
                 .get(&(row.tenant.clone(), offer.agent.clone()))
                 .is_some_and(|agent| self.takes_conversations(agent) && self.has_inbox_for(agent, row.medium()))
         });
-        if let ConversationPhase::Waiting(visit) = &mut row.phase {
-            visit.step = step;
-            visit.offers = offer.iter().cloned().collect();
-            visit.meant_until.take_if(|until| *until <= now || !is_kept);
-            for passed in &mut visit.passed_over {
-                passed.until.take_if(|until| *until <= now);
+        if let ConversationPhase::Waiting(queue_entry) = &mut row.phase {
+            queue_entry.step = step;
+            queue_entry.offers = offer.iter().cloned().collect();
+            queue_entry.reserved_until.take_if(|until| *until <= now || !keeps_reservation);
+            for skipped in &mut queue_entry.skipped_agents {
+                skipped.until.take_if(|until| *until <= now);
             }
         }
         if was_assigned && !row.is_assigned() {
             row.reopened = None;
         }
         if let Some(Offer { agent, .. }) = offer.filter(|offer| offer.until <= now) {
-            self.count_queue_fact(row, Some(&agent), Fact::Missed);
+            self.count_queue_event(row, Some(&agent), StatsEvent::Missed);
             self.count_timeout(row, &agent, "timeout");
             self.skip_agent(row, agent);
         }
@@ -129,58 +129,58 @@ impl Engine {
     /// Unlike missed calls, timeouts do not make an agent Not ready: one who has no desktop must still get calls.
     fn count_timeout(&mut self, row: &ConversationRow, agent: &AgentId, cause: &str) {
         self.conversation_event("interaction.missed", row, [("cause", Value::from(cause))]);
-        let max = self.queue_spec(&(row.tenant.clone(), row.queue.clone())).map_or(0, |spec| spec.missed_max);
+        let max_missed = self.queue_spec(&(row.tenant.clone(), row.queue.clone())).map_or(0, |spec| spec.missed_max);
         if let Some(agent) = self.state.agents.get_mut(&(row.tenant.clone(), agent.clone())) {
             agent.inbox.missed += 1;
-            agent.inbox.away |= max > 0 && agent.inbox.missed >= max;
+            agent.inbox.away |= max_missed > 0 && agent.inbox.missed >= max_missed;
         }
     }
 
     /// Withdraws the offer, and tries other agents before this one.
     pub(crate) fn skip_agent(&self, row: &mut ConversationRow, agent: AgentId) {
-        if let ConversationPhase::Waiting(visit) = &mut row.phase {
-            visit.offers.clear();
+        if let ConversationPhase::Waiting(queue_entry) = &mut row.phase {
+            queue_entry.offers.clear();
             if self.has_level(3) {
-                visit.meant_until = None;
+                queue_entry.reserved_until = None;
                 row.reopened.take_if(|cause| *cause == ReopenCause::Assigned);
             }
-            visit.passed_over.retain(|passed| passed.agent != agent);
-            visit.passed_over.push(SkippedAgent { agent, until: Some(self.state.meta.now.plus(limits::REOFFER_MS)) });
+            queue_entry.skipped_agents.retain(|skipped| skipped.agent != agent);
+            queue_entry.skipped_agents.push(SkippedAgent { agent, until: Some(self.state.meta.now.plus(limits::REOFFER_MS)) });
         }
     }
 
     /// Offers conversations to the agents left over after call assignment. Returns whether agents may have changed.
     pub(crate) fn route_conversations(&mut self, rows: &mut dyn Rows) -> bool {
-        if self.state.conversation_index.lanes.is_empty() {
+        if self.state.conversation_index.pools.is_empty() {
             return false;
         }
         self.release_deferred(rows);
         let (mut offers, mut yielded) = (0, false);
         for medium in Medium::ALL {
-            let searches = self.take_lane_searches(medium);
+            let searches = self.take_channel_searches(medium);
             while let Some(best) = searches
                 .iter()
                 .filter_map(|search| self.next_match(medium, search, &mut yielded))
-                .max_by_key(|found| found.precedence)
+                .max_by_key(|matched| matched.precedence)
             {
                 if offers == limits::CONVERSATION_BATCH {
-                    self.route_later(limits::CONVERSATION_BATCH_MS);
+                    self.schedule_routing(limits::CONVERSATION_BATCH_MS);
                     break;
                 }
                 self.offer_conversation(rows, best);
                 offers += 1;
             }
             // An offer cannot enable another match, so discard the searches that it marked dirty.
-            self.take_lane_searches(medium);
+            self.take_channel_searches(medium);
         }
         if yielded {
-            self.route_later(YIELD_MS);
+            self.schedule_routing(YIELD_MS);
         }
         offers > 0
     }
 
     /// Schedules a routing pass. Rounding coalesces the deadlines of many commands into one.
-    fn route_later(&mut self, within_ms: u64) {
+    fn schedule_routing(&mut self, within_ms: u64) {
         self.state
             .set_deadline(TimeMs((self.state.meta.now.0 / within_ms + 1) * within_ms), Deadline::ConversationRouting);
     }
@@ -191,7 +191,7 @@ impl Engine {
             .filter(|ids| ids.first().and_then(|id| self.admitting_queue(self.state.conversations.get(id)?)).is_some());
         let ids: Vec<InteractionId> = admitted.flatten().take(limits::CONVERSATION_BATCH).copied().collect();
         if ids.len() == limits::CONVERSATION_BATCH {
-            self.route_later(limits::CONVERSATION_BATCH_MS);
+            self.schedule_routing(limits::CONVERSATION_BATCH_MS);
         }
         for id in ids {
             let Some(mut row) = self.state.conversations.get(&id).cloned() else {
@@ -204,11 +204,11 @@ impl Engine {
 
     /// The first conversation in a search that an agent can take.
     fn next_match(&self, medium: Medium, search: &AgentSearch, yielded: &mut bool) -> Option<Match> {
-        let (lane, scan) = (self.state.conversation_index.lanes.get(&medium)?, self.pool_scan());
+        let (pools, scan) = (self.state.conversation_index.pools.get(&medium)?, self.pool_scan());
         let mut cursor = PoolCursor::Start;
         loop {
-            let (precedence, seeker, next) = lane.next_caller(search, cursor, scan)?;
-            let row = self.state.conversations.get(&InteractionId(seeker.0))?;
+            let (precedence, work_item, next) = pools.next_caller(search, cursor, scan)?;
+            let row = self.state.conversations.get(&InteractionId(work_item.0))?;
             let mut waits_for_call = false;
             // Otherwise overlapping chats could starve a waiting call indefinitely.
             let mut is_free = |agent: &&AgentId| {
@@ -220,10 +220,10 @@ impl Engine {
             };
             let agent = match search {
                 AgentSearch::Agent(key) => {
-                    Some(lane.presence(key)?.ready.as_ref().map(|_| &key.1)?).filter(&mut is_free)
+                    Some(pools.presence(key)?.ready.as_ref().map(|_| &key.1)?).filter(&mut is_free)
                 }
                 AgentSearch::Pool(id) => self
-                    .eligible_agents(lane.pool(*id).filter(|pool| !pool.ready.is_empty())?, seeker)
+                    .eligible_agents(pools.pool(*id).filter(|pool| !pool.ready.is_empty())?, work_item)
                     .find(&mut is_free),
             };
             if let Some(agent) = agent {
@@ -237,51 +237,51 @@ impl Engine {
         }
     }
 
-    fn offer_conversation(&mut self, rows: &mut dyn Rows, found: Match) {
-        let Some(mut row) = self.state.conversations.get(&found.id).cloned() else {
+    fn offer_conversation(&mut self, rows: &mut dyn Rows, matched: Match) {
+        let Some(mut row) = self.state.conversations.get(&matched.id).cloned() else {
             return;
         };
-        let (now, number) = (self.state.meta.now, self.mint_id());
-        if let Some(mut explanation) = self.explain_match(&row, &found) {
-            explanation.leg = LegId(number);
+        let (now, offer_id) = (self.state.meta.now, self.mint_id());
+        if let Some(mut explanation) = self.explain_match(&row, &matched) {
+            explanation.leg = LegId(offer_id);
             self.writer(rows).put(Table::Explanation, &explanation.key(), &explanation);
         }
-        if let Some(agent) = self.state.agents.get_mut(&(row.tenant.clone(), found.agent.clone())) {
-            (agent.inbox.offered_at, agent.inbox.last_offer) = (now, number);
+        if let Some(agent) = self.state.agents.get_mut(&(row.tenant.clone(), matched.agent.clone())) {
+            (agent.inbox.offered_at, agent.inbox.last_offer) = (now, offer_id);
         }
         let (accept_ms, auto_accept) = {
             let settings = self.conversation_settings(&row);
             (settings.accept_ms, settings.auto_accept)
         };
-        if let ConversationPhase::Waiting(visit) = &mut row.phase {
+        if let ConversationPhase::Waiting(queue_entry) = &mut row.phase {
             // An assignment survives an offer that a call interrupts.
             if row.reopened != Some(ReopenCause::Assigned) {
-                visit.meant_until = None;
+                queue_entry.reserved_until = None;
             }
-            visit.offers.push(Offer { agent: found.agent.clone(), until: now.plus(accept_ms) });
+            queue_entry.offers.push(Offer { agent: matched.agent.clone(), until: now.plus(accept_ms) });
         }
-        self.count_queue_fact(&mut row, Some(&found.agent), Fact::Offered);
+        self.count_queue_event(&mut row, Some(&matched.agent), StatsEvent::Offered);
         self.conversation_event("interaction.offered", &row, []);
         if auto_accept {
-            self.activate_conversation(rows, &mut row, found.agent);
+            self.activate_conversation(rows, &mut row, matched.agent);
         }
         self.save_conversation(rows, row);
     }
 
     /// The ACD's routing explanation, with this channel's statistics and exclusions.
-    fn explain_match(&self, row: &ConversationRow, found: &Match) -> Option<RoutingExplanation> {
-        let (visit, queue, pool) =
+    fn explain_match(&self, row: &ConversationRow, matched: &Match) -> Option<RoutingExplanation> {
+        let (queue_entry, queue, pool) =
             (row.queue_entry()?, (row.tenant.clone(), row.queue.clone()), self.conversation_pool(row)?);
-        let wish = OfferSubject {
-            seeker: row.routing_id(),
-            claim: priority_factors(visit, self.queue_spec(&queue)?),
+        let request = OfferSubject {
+            work_item: row.routing_id(),
+            factors: priority_factors(queue_entry, self.queue_spec(&queue)?),
             queue,
-            step: visit.step,
-            priority: visit.priority,
+            step: queue_entry.step,
+            priority: queue_entry.priority,
         };
-        let mut why =
-            self.explain_assignment(pool, row.routing_id(), &wish, &found.search, std::slice::from_ref(&found.agent))?;
-        for candidate in &mut why.candidates {
+        let mut explanation =
+            self.explain_assignment(pool, row.routing_id(), &request, &matched.search, std::slice::from_ref(&matched.agent))?;
+        for candidate in &mut explanation.candidates {
             let inbox = &self.state.agents.get(&(row.tenant.clone(), candidate.agent.clone()))?.inbox;
             if inbox.last_offer > 0 {
                 candidate.idle_ms = self.state.meta.now.since(inbox.offered_at);
@@ -289,27 +289,27 @@ impl Engine {
             (candidate.calls, candidate.talk_ms, candidate.last_offer) =
                 (inbox.accepted, inbox.handle_ms, inbox.last_offer);
         }
-        why.excluded.retain(|(_, reason)| matches!(reason, Exclusion::Missed | Exclusion::Skills));
+        explanation.excluded.retain(|(_, reason)| matches!(reason, Exclusion::Missed | Exclusion::Skills));
         for id in pool
             .members
             .iter()
             .take(limits::EXPLAINED_AGENTS)
-            .filter(|id| **id != found.agent && visit.missed_by(id).is_none())
+            .filter(|id| **id != matched.agent && queue_entry.missed_by(id).is_none())
         {
             let key = (row.tenant.clone(), id.clone());
             let agent = self.state.agents.get(&key)?;
-            let reason = match self.lane_presence(&key, row.medium()).and_then(|presence| presence.ready) {
-                Some(_) if why.meant => Exclusion::Meant,
+            let reason = match self.channel_presence(&key, row.medium()).and_then(|presence| presence.ready) {
+                Some(_) if explanation.is_reserved => Exclusion::ReservedForOther,
                 Some(_) => continue,
                 None if agent.signed_in && !self.has_inbox_for(agent, row.medium()) => Exclusion::NoInbox,
                 None if self.takes_conversations(agent) => Exclusion::Capacity,
                 None if agent.signed_in && agent.inbox.away => Exclusion::Away,
                 None => Exclusion::State(self.agent_state(agent)),
             };
-            why.excluded.push((id.clone(), reason));
+            explanation.excluded.push((id.clone(), reason));
         }
-        why.truncate();
-        Some(why)
+        explanation.truncate();
+        Some(explanation)
     }
 
     /// The final rule: sends the messages that other rules queued, does housekeeping, and schedules unfinished routing.
@@ -331,8 +331,8 @@ impl Engine {
             self.set_deadline_in(limits::CONVERSATION_BATCH_MS, Deadline::Conversation(id));
         }
         for medium in Medium::ALL {
-            if !self.take_lane_searches(medium).is_empty() {
-                self.route_later(limits::CONVERSATION_BATCH_MS);
+            if !self.take_channel_searches(medium).is_empty() {
+                self.schedule_routing(limits::CONVERSATION_BATCH_MS);
             }
         }
     }

@@ -38,7 +38,7 @@ impl Engine {
     /// Overwrites a closed row in place, because an erasure's receipt counts every deleted row.
     pub(crate) fn save_redacted_conversation(&mut self, rows: &mut dyn Rows, row: ConversationRow) {
         match row.closed() {
-            Some(_) => self.writer(rows).put(Table::ClosedConversation, &keys::closed(row.id), &row),
+            Some(_) => self.writer(rows).put(Table::ClosedConversation, &keys::closed_key(row.id), &row),
             None => self.save_conversation(rows, row),
         }
     }
@@ -56,8 +56,8 @@ impl Engine {
             && let Some((at, _)) = closed.closed()
         {
             let mut writer = self.writer(rows);
-            writer.delete(Table::ClosedConversation, &keys::closed(id));
-            writer.delete(Table::ConversationIndex, &keys::expiry(&closed, at));
+            writer.delete(Table::ClosedConversation, &keys::closed_key(id));
+            writer.delete(Table::ConversationIndex, &keys::expiry_key(&closed, at));
         }
         let (before, after) = (old.as_ref().and_then(|row| row.due), new.as_ref().and_then(|row| row.due));
         if let Some(due) = before.filter(|_| before != after) {
@@ -67,14 +67,14 @@ impl Engine {
             self.state.set_deadline(due, Deadline::Conversation(id));
         }
         if let Some(row) = new.as_ref().or(old.as_ref()) {
-            let lane = self.state.conversation_index.lanes.get(&row.medium());
-            let seeker = new.as_ref().zip(lane).and_then(|(new, lane)| self.lane_routing_request(new, lane));
-            if let Some(lane) = self.state.conversation_index.lanes.get_mut(&row.medium()) {
-                lane.update_request(row.routing_id(), seeker);
+            let pools = self.state.conversation_index.pools.get(&row.medium());
+            let request = new.as_ref().zip(pools).and_then(|(new, pools)| self.conversation_routing_request(new, pools));
+            if let Some(pools) = self.state.conversation_index.pools.get_mut(&row.medium()) {
+                pools.update_request(row.routing_id(), request);
             }
-            let holders = [&old, &new].map(|row| row.as_ref().and_then(ConversationRow::assignee));
-            for agent in holders.into_iter().flatten() {
-                self.set_inbox_slot(row, agent, holders[1] == Some(agent));
+            let assignees = [&old, &new].map(|row| row.as_ref().and_then(ConversationRow::assignee));
+            for agent in assignees.into_iter().flatten() {
+                self.set_inbox_slot(row, agent, assignees[1] == Some(agent));
             }
         }
         for owner in old.iter().chain(&new).filter_map(ConversationRow::owner_id) {
@@ -85,8 +85,8 @@ impl Engine {
         let Some(row) = new else { return };
         if let Some((at, _)) = row.closed() {
             let mut writer = self.writer(rows);
-            writer.put(Table::ClosedConversation, &keys::closed(id), &row);
-            writer.put_bytes(Table::ConversationIndex, &keys::expiry(&row, at), Vec::new());
+            writer.put(Table::ClosedConversation, &keys::closed_key(id), &row);
+            writer.put_bytes(Table::ConversationIndex, &keys::expiry_key(&row, at), Vec::new());
         } else {
             self.state.conversation_index.insert(&row);
             self.state.conversations.insert(row);
@@ -104,10 +104,10 @@ impl Engine {
         }
     }
 
-    fn set_inbox_slot(&mut self, row: &ConversationRow, agent: &AgentId, holds: bool) {
+    fn set_inbox_slot(&mut self, row: &ConversationRow, agent: &AgentId, is_assigned: bool) {
         self.state.batch.wakes.push(Wake::Conversation(WakeTopic::Inbox(agent.clone())));
         let key = (row.tenant.clone(), agent.clone());
-        let slot = holds.then_some(InboxSlot { medium: row.medium(), blocks_calls: row.is_blocking() });
+        let slot = is_assigned.then_some(InboxSlot { medium: row.medium(), blocks_calls: row.is_blocking() });
         if self.state.agents.get(&key).is_none_or(|agent| agent.inbox.slots.get(&row.id) == slot.as_ref()) {
             return;
         }
@@ -117,7 +117,7 @@ impl Engine {
                 None => agent.inbox.slots.remove(&row.id),
             };
         }
-        self.update_agent_lanes(&key);
+        self.update_agent_channel_pools(&key);
     }
 
     pub(crate) fn conversation_deadline(&self, row: &ConversationRow) -> Option<TimeMs> {
@@ -136,7 +136,7 @@ impl Engine {
                 };
                 (timeout > 0).then(|| from.plus(timeout))
             }
-            ConversationPhase::Waiting(visit) => {
+            ConversationPhase::Waiting(queue_entry) => {
                 let spec = self.queue_spec(&(row.tenant.clone(), row.queue.clone()))?;
                 let waits = spec
                     .relax
@@ -145,11 +145,11 @@ impl Engine {
                     .chain(spec.treatment.max_wait.as_ref().map(|(ms, _)| *ms));
                 // A threshold in the past counts until its review, which clears `row.due`.
                 let waits = waits
-                    .map(|ms| visit.entered_at.plus(ms))
-                    .filter(|due| *due > self.state.meta.now || row.due.is_some_and(|set| set <= *due));
-                let offers = visit.offers.iter().map(|offer| offer.until);
-                let passed = visit.passed_over.iter().filter_map(|passed| passed.until);
-                waits.chain(offers).chain(passed).chain(visit.meant_until).min()
+                    .map(|ms| queue_entry.entered_at.plus(ms))
+                    .filter(|due| *due > self.state.meta.now || row.due.is_some_and(|scheduled| scheduled <= *due));
+                let offers = queue_entry.offers.iter().map(|offer| offer.until);
+                let skipped = queue_entry.skipped_agents.iter().filter_map(|skipped| skipped.until);
+                waits.chain(offers).chain(skipped).chain(queue_entry.reserved_until).min()
             }
         }
     }
@@ -169,9 +169,9 @@ impl Engine {
             problems: 0,
             attachment_bytes: 0,
         };
-        if !self.state.conversation_index.lanes.contains_key(&id.medium()) {
+        if !self.state.conversation_index.pools.contains_key(&id.medium()) {
             self.state.accounts.get_or_insert_with(&key, new);
-            self.rebuild_lanes();
+            self.rebuild_channel_pools();
         }
         self.state.accounts.get_or_insert_with(&key, new)
     }
@@ -181,7 +181,7 @@ impl Engine {
         writer.put(Table::ConversationIndex, alias, &id);
         writer.put_bytes(
             Table::ConversationIndex,
-            &[keys::aliases_of(id.conversation).as_slice(), alias].concat(),
+            &[keys::aliases_prefix(id.conversation).as_slice(), alias].concat(),
             Vec::new(),
         );
     }
@@ -203,7 +203,7 @@ impl Engine {
         id: MessageId,
     ) {
         for part in parts {
-            let alias = keys::alias(AliasKind::Part, (&row.tenant, &row.account, ""), part);
+            let alias = keys::alias_key(AliasKind::Part, (&row.tenant, &row.account, ""), part);
             self.put_alias(rows, &alias, id);
         }
     }
@@ -217,7 +217,7 @@ impl Engine {
         &mut self,
         kind: &str,
         row: &ConversationRow,
-        more: impl IntoIterator<Item = (&'static str, Value)>,
+        extra: impl IntoIterator<Item = (&'static str, Value)>,
     ) {
         let owner = row.owner_id().filter(|_| row.is_parked() || row.is_assigned());
         let agent = row.assignee().or(owner).or(row.closed().and(row.agent.as_ref()));
@@ -228,7 +228,7 @@ impl Engine {
             ("agent", agent.map(AgentId::as_str).into()),
             ("client", row.client.as_ref().map(|client| client.as_str()).into()),
         ];
-        self.event(kind, row.id, fields.into_iter().chain(more));
+        self.event(kind, row.id, fields.into_iter().chain(extra));
     }
 
     pub(crate) fn count_conversation(

@@ -64,14 +64,14 @@ impl Engine {
         let related = self.state.sms_parts.values().filter(|row| row.envelope == envelope && row.tenant == tenant);
         let (finished, open): (Vec<&SmsPartsRow>, Vec<&SmsPartsRow>) =
             related.partition(|row| row.state == Reassembly::Finished);
-        let is_repeat = finished.iter().any(|row| row.parts.get(&number) == Some(&part));
+        let is_duplicate = finished.iter().any(|row| row.parts.get(&number) == Some(&part));
         // Different content under the same part number belongs to the next text that reuses this reference.
-        let fitting = open.into_iter().rfind(|row| row.parts.get(&number).is_none_or(|known| *known == part));
-        let mut row = match fitting.cloned() {
+        let matching = open.into_iter().rfind(|row| row.parts.get(&number).is_none_or(|stored| *stored == part));
+        let mut row = match matching.cloned() {
             Some(row) => row,
             None => self.begin_reassembly(tenant, envelope)?,
         };
-        if !is_repeat {
+        if !is_duplicate {
             row.state = Reassembly::Pending;
         }
         row.at = self.state.meta.now;

@@ -22,8 +22,8 @@ impl Engine {
             Some(entry) => entry.is_from_sms().then_some(entry.sms_stops),
             None => self.has_level(3).then(BTreeSet::new),
         };
-        let why = format!("opted out by SMS to {}", account.name());
-        self.add_to_dnc(rows, (tenant, list.as_ref()), number, (why, None));
+        let reason = format!("opted out by SMS to {}", account.name());
+        self.add_to_dnc(rows, (tenant, list.as_ref()), number, (reason, None));
         if let Some(earlier) = earlier
             && let Some(mut entry) = read_row::<OptOut>(rows, Table::OptOut, &key)
         {
@@ -44,8 +44,8 @@ impl Engine {
             self.site(tenant).and_then(|site| site.client_of_queue(&site.accounts.get(account)?.queue).cloned());
         for mut entry in dnc_entries(rows, tenant, number) {
             // The account may have belonged to another client at the time of the STOP.
-            let is_own = entry.client.is_none() || entry.client == client;
-            if !is_own || !entry.sms_stops.remove(account) {
+            let is_same_client = entry.client.is_none() || entry.client == client;
+            if !is_same_client || !entry.sms_stops.remove(account) {
                 continue;
             }
             if entry.sms_stops.is_empty() {

@@ -37,14 +37,14 @@ impl Engine {
         let lists = [None, site.client_of_queue(&spec.queue)].map(|list| keys::dnc_entry(&row.tenant, list, number));
         let listed_at =
             lists.iter().filter_map(|key| Some(decode_row::<OptOut>(&rows.get(Table::OptOut, key)?)?.at)).max()?;
-        let is_invited =
-            matches!(sender, MessageSender::Agent(_)) && invited_at(rows, row, &spec.sms) > Some(listed_at);
-        (!is_invited).then(|| "the recipient is on the do-not-call list".to_owned())
+        let is_solicited =
+            matches!(sender, MessageSender::Agent(_)) && solicited_at(rows, row, &spec.sms) > Some(listed_at);
+        (!is_solicited).then(|| "the recipient is on the do-not-call list".to_owned())
     }
 }
 
 /// When the customer last wrote in this conversation, unless that was an opt-out.
-fn invited_at(rows: &dyn Rows, row: &ConversationRow, sms: &SmsSpec) -> Option<TimeMs> {
+fn solicited_at(rows: &dyn Rows, row: &ConversationRow, sms: &SmsSpec) -> Option<TimeMs> {
     let latest = (1..=row.messages).rev().take(limits::SMS_CONSENT_MESSAGES);
     let mut latest = latest.filter_map(|seq| read::message(rows, message_id(row.id, seq)));
     let last = latest.find(|message| message.sender == MessageSender::Customer)?;

@@ -28,17 +28,17 @@ impl Engine {
         if matches!(new.routing, InboundRouting::SetAside(_)) {
             return None;
         }
-        let (party, anybody) = ((tenant, &new.account, new.from.address.as_str()), (tenant, &new.account, ""));
-        let (address, has_participants) = (keys::alias(AliasKind::Address, party, ""), self.has_participants(new));
+        let (party, any_party) = ((tenant, &new.account, new.from.address.as_str()), (tenant, &new.account, ""));
+        let (address, has_participants) = (keys::alias_key(AliasKind::Address, party, ""), self.has_participants(new));
         let by_key = new
             .thread
             .iter()
-            .flat_map(|key| [keys::alias(AliasKind::Thread, party, key), keys::alias(AliasKind::Part, anybody, key)]);
-        let by_copy =
-            new.thread.iter().filter(|_| has_participants).map(|key| keys::alias(AliasKind::Thread, anybody, key));
+            .flat_map(|key| [keys::alias_key(AliasKind::Thread, party, key), keys::alias_key(AliasKind::Part, any_party, key)]);
+        let by_cc =
+            new.thread.iter().filter(|_| has_participants).map(|key| keys::alias_key(AliasKind::Thread, any_party, key));
         let by_address = (new.thread.is_empty() && new.account.medium().threads_by_address()).then(|| address.clone());
         let ids =
-            by_key.chain(by_copy).chain(by_address).filter_map(|alias| Some(resolve_alias(rows, &alias)?.conversation));
+            by_key.chain(by_cc).chain(by_address).filter_map(|alias| Some(resolve_alias(rows, &alias)?.conversation));
         let mut visited = BTreeSet::new();
         new.conversation
             .into_iter()
@@ -53,10 +53,10 @@ impl Engine {
                     && !self.starts_with_notice(rows, row)
             })
             .find_map(|row| {
-                let own = keys::alias(AliasKind::Address, (tenant, &row.account, &row.party.address), "");
+                let row_address = keys::alias_key(AliasKind::Address, (tenant, &row.account, &row.party.address), "");
                 let role = match has_participants {
                     true => participants::sender_role(rows, &row, &new.from)?,
-                    false => (own == address).then_some(SenderRole::Customer)?,
+                    false => (row_address == address).then_some(SenderRole::Customer)?,
                 };
                 let reopen_ms = self.conversation_settings(&row).reopen_ms;
                 let window_ms = match self.survey_answer(rows, (&row, role), &new.content) {
@@ -78,7 +78,7 @@ impl Engine {
         let first = message_id(row.id, 1);
         row.case.is_some()
             && row.messages == 1
-            && read::message(rows, first).is_some_and(|one| self.is_third_party_notice(&one.content))
+            && read::message(rows, first).is_some_and(|message| self.is_third_party_notice(&message.content))
     }
 
     fn has_participants(&self, new: &InboundMessage) -> bool {
@@ -87,15 +87,15 @@ impl Engine {
 
     /// The threading aliases to register for an inbound message.
     pub(crate) fn thread_aliases(&self, rows: &dyn Rows, tenant: &TenantId, new: &InboundMessage) -> Vec<Vec<u8>> {
-        let alias = |address: &str, key: &str| keys::alias(AliasKind::Thread, (tenant, &new.account, address), key);
+        let alias = |address: &str, key: &str| keys::alias_key(AliasKind::Thread, (tenant, &new.account, address), key);
         let is_free = |alias: &Vec<u8>| resolve_alias(rows, alias).is_none();
         let mut aliases: Vec<Vec<u8>> = new.thread.iter().map(|key| alias(&new.from.address, key)).collect();
         if self.has_participants(new) {
             // A `Reply-To` header must not hijack that address's threads.
             aliases.retain(|alias| new.from.claimed.is_empty() || is_free(alias));
             // Cc recipients may reply to this message before they receive one of ours.
-            let has_copies = new.content.envelope.recipients().nth(1).is_some();
-            aliases.extend(new.thread.first().filter(|_| has_copies).map(|id| alias("", id)).filter(is_free));
+            let has_cc = new.content.envelope.recipients().nth(1).is_some();
+            aliases.extend(new.thread.first().filter(|_| has_cc).map(|id| alias("", id)).filter(is_free));
         }
         aliases
     }
@@ -134,23 +134,23 @@ impl Engine {
         }
         let answer = SurveyAnswer::parse(content)?;
         // After reopening, the survey stays open until an agent writes to the customer again.
-        let ours = participants::recent(rows, row)
-            .find(|one| one.sender != MessageSender::Customer && !one.content.envelope.is_side);
-        (is_pending || ours?.sender == MessageSender::Automatic).then_some(answer)
+        let last_outbound = participants::recent(rows, row)
+            .find(|message| message.sender != MessageSender::Customer && !message.content.envelope.is_side);
+        (is_pending || last_outbound?.sender == MessageSender::Automatic).then_some(answer)
     }
 
     /// Our unanswered texts to the sender of a late SMS reply, oldest first.
     pub(crate) fn unanswered_texts(&self, rows: &dyn Rows, row: &ConversationRow) -> Vec<Message> {
-        let is_wanted = self.has_level(3) && row.medium() == Medium::Sms;
-        let earlier = is_wanted.then(|| read::latest(rows, &row.tenant, &row.account, &row.party.address)).flatten();
+        let applies = self.has_level(3) && row.medium() == Medium::Sms;
+        let earlier = applies.then(|| read::latest(rows, &row.tenant, &row.account, &row.party.address)).flatten();
         let Some(earlier) = earlier.filter(|earlier| earlier.client == row.client) else {
             return Vec::new();
         };
         let mut texts: Vec<Message> = participants::recent(rows, &earlier)
-            .take_while(|one| {
-                one.sender != MessageSender::Customer && self.state.meta.now.since(one.at) < limits::SMS_CONTEXT_MS
+            .take_while(|message| {
+                message.sender != MessageSender::Customer && self.state.meta.now.since(message.at) < limits::SMS_CONTEXT_MS
             })
-            .filter(|one| matches!(one.status, MessageStatus::Sent | MessageStatus::Delivered | MessageStatus::Unknown))
+            .filter(|message| matches!(message.status, MessageStatus::Sent | MessageStatus::Delivered | MessageStatus::Unknown))
             .take(limits::SMS_CONTEXT_MESSAGES)
             .collect();
         texts.reverse();

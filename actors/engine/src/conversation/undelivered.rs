@@ -28,7 +28,7 @@ impl Engine {
         }
         self.put_part_aliases(rows, &row, &ids, id);
         if message.undelivered.is_empty() {
-            self.count_conversation(&row, None, |tally| tally.message_parts += 1);
+            self.count_conversation(&row, None, |counters| counters.message_parts += 1);
         }
         self.update_message(rows, &row, message, |message| message.undelivered = rejected);
         self.save_conversation(rows, row);
@@ -44,9 +44,9 @@ impl Engine {
         mut bounced: Vec<FailedRecipient>,
     ) -> Result<(), Rejection> {
         let (row, message) = self.load_message(rows, account, id)?;
-        let known = &message.undelivered;
-        bounced.retain(|new| !known.iter().any(|one| is_same_address(&one.address, &new.address)));
-        bounced.truncate(limits::MAIL_RECIPIENTS.saturating_sub(known.len()));
+        let recorded = &message.undelivered;
+        bounced.retain(|new| !recorded.iter().any(|recipient| is_same_address(&recipient.address, &new.address)));
+        bounced.truncate(limits::MAIL_RECIPIENTS.saturating_sub(recorded.len()));
         if bounced.is_empty() || matches!(message.status, MessageStatus::Received | MessageStatus::SetAside) {
             return Ok(());
         }
@@ -69,17 +69,17 @@ impl Engine {
     ) -> Result<(), Rejection> {
         let id = message_id(row.id, seq);
         let message = read::message(rows, id).ok_or_else(|| Rejection::NotFound(format!("message {id}")))?;
-        let refusal = |why: &str| Rejection::Conflict(format!("message {id} {why}"));
+        let refusal = |reason: &str| Rejection::Conflict(format!("message {id} {reason}"));
         if row.medium() != Medium::Email || !matches!(message.status, MessageStatus::Failed | MessageStatus::Unknown) {
             return Err(refusal("is not a failed e-mail"));
         }
         self.check_outbox(row)?;
         let mut envelope = participants::envelope_of(row, &message);
-        let mut failed: Vec<&String> = message.undelivered.iter().map(|one| &one.address).collect();
+        let mut failed: Vec<&String> = message.undelivered.iter().map(|recipient| &recipient.address).collect();
         if failed.is_empty() {
             failed.extend(envelope.recipients());
         }
-        failed.retain(|one| replaces.as_ref().is_none_or(|old| is_same_address(one, old)));
+        failed.retain(|address| replaces.as_ref().is_none_or(|old| is_same_address(address, old)));
         let old = match failed.as_slice() {
             [old] => String::clone(old),
             [] => return Err(refusal("has no such undelivered recipient")),
@@ -90,8 +90,8 @@ impl Engine {
         if envelope.is_side && row.is_customer_address(&to) {
             return Err(refusal("belongs to a side thread, and cannot be resent to the customer"));
         }
-        for one in envelope.to.iter_mut().chain(&mut envelope.cc).filter(|one| is_same_address(one, &old)) {
-            one.clone_from(&to);
+        for address in envelope.to.iter_mut().chain(&mut envelope.cc).filter(|address| is_same_address(address, &old)) {
+            address.clone_from(&to);
         }
         // A bounce may name a recipient's forwarding target instead of the recipient.
         envelope.cc.push(to.clone());
@@ -103,14 +103,14 @@ impl Engine {
                 row.party.claimed.clone_from(&old);
             }
             row.party.address.clone_from(&to);
-            self.put_alias(rows, &keys::alias(AliasKind::Address, (&row.tenant, &row.account, &to), ""), id);
+            self.put_alias(rows, &keys::alias_key(AliasKind::Address, (&row.tenant, &row.account, &to), ""), id);
             self.identify_party(rows, row);
             self.conversation_event("interaction.updated", row, []);
         }
         self.update_message(rows, row, message, |message| {
             *message.content.envelope = envelope;
-            for one in message.undelivered.iter_mut().filter(|one| one.address == old) {
-                one.address.clone_from(&to);
+            for recipient in message.undelivered.iter_mut().filter(|recipient| recipient.address == old) {
+                recipient.address.clone_from(&to);
             }
         });
         Ok(())

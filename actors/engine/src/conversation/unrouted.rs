@@ -38,13 +38,13 @@ impl Engine {
         new: &InboundMessage,
     ) -> Result<ConversationReply, Rejection> {
         let party = (tenant, &new.account, new.from.address.as_str());
-        let dedup = new.dedup.as_ref().map(|id| keys::alias(AliasKind::Inbound, party, id));
-        let known = dedup.as_ref().and_then(|alias| read::resolve_alias(rows, alias));
-        let id = match known {
+        let dedup = new.dedup.as_ref().map(|id| keys::alias_key(AliasKind::Inbound, party, id));
+        let existing = dedup.as_ref().and_then(|alias| read::resolve_alias(rows, alias));
+        let id = match existing {
             Some(id) => id,
             None => self.store_unrouted(rows, tenant, new)?,
         };
-        if known.is_some() {
+        if existing.is_some() {
             self.discard_uploads(rows, &new.content);
         } else if let Some(alias) = dedup {
             self.put_alias(rows, &alias, id);
@@ -52,7 +52,7 @@ impl Engine {
         if new.cursor.is_some() {
             self.account_row(tenant, &new.account).cursor.clone_from(&new.cursor);
         }
-        Ok(self.message_reply(id, known.is_some()))
+        Ok(self.message_reply(id, existing.is_some()))
     }
 
     fn store_unrouted(
@@ -108,7 +108,7 @@ impl Engine {
         let party = (tenant, &new.account, new.from.address.as_str());
         for key in &new.thread {
             for kind in [AliasKind::History, AliasKind::Thread] {
-                let alias = keys::alias(kind, party, key);
+                let alias = keys::alias_key(kind, party, key);
                 if read::resolve_alias(rows, &alias).is_none() {
                     self.put_alias(rows, &alias, id);
                 }
@@ -125,7 +125,7 @@ fn imported_thread(rows: &dyn Rows, tenant: &TenantId, new: &InboundMessage) -> 
     let party = (tenant, &new.account, new.from.address.as_str());
     new.thread
         .iter()
-        .filter_map(|key| read::resolve_alias(rows, &keys::alias(AliasKind::History, party, key)))
+        .filter_map(|key| read::resolve_alias(rows, &keys::alias_key(AliasKind::History, party, key)))
         .filter_map(|id| read::closed_conversation(rows, id.conversation))
         .find(|row| {
             matches!(row.closed(), Some((_, CloseReason::Imported)))

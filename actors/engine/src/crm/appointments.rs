@@ -42,7 +42,7 @@ impl Engine {
         match change {
             // A repeated request changes nothing.
             AppointmentChange::Book(slot) | AppointmentChange::Reschedule(slot)
-                if booking.is_some_and(|one| one.station == slot.station && one.start == slot.start) => {}
+                if booking.is_some_and(|appointment| appointment.station == slot.station && appointment.start == slot.start) => {}
             AppointmentChange::Book(slot) => {
                 refuse_if(booking.is_some(), AppointmentError::AlreadyBooked)?;
                 let is_full = before.appointments.len() >= limits::CASE_APPOINTMENTS;
@@ -55,12 +55,12 @@ impl Engine {
             }
             AppointmentChange::Cancel => end_booking(&mut after, AppointmentState::Cancelled)?,
             AppointmentChange::NoShow => {
-                refuse_if(booking.is_some_and(|one| one.start > now), AppointmentError::NotStarted)?;
+                refuse_if(booking.is_some_and(|appointment| appointment.start > now), AppointmentError::NotStarted)?;
                 end_booking(&mut after, AppointmentState::NoShow)?;
             }
             AppointmentChange::Complete => {
                 refuse_if(
-                    booking.is_some_and(|one| one.start > now.plus(EARLY_ARRIVAL_MS)),
+                    booking.is_some_and(|appointment| appointment.start > now.plus(EARLY_ARRIVAL_MS)),
                     AppointmentError::NotStarted,
                 )?;
                 end_booking(&mut after, AppointmentState::Completed)?;
@@ -86,23 +86,23 @@ impl Engine {
         let is_foreign = spec.client.is_some() && spec.client != case.content.client;
         refuse_if(is_foreign, AppointmentError::OtherClient)?;
         refuse_if(start <= now, AppointmentError::SlotStarted)?;
-        let taken = station_bookings(rows, &case.tenant, &slot.station, (start, end))
+        let booked = station_bookings(rows, &case.tenant, &slot.station, (start, end))
             .iter()
             .filter(|(_, _, other)| *other != case.id)
             .count();
-        let is_full = u32::try_from(taken).unwrap_or(u32::MAX) >= spec.capacity;
+        let is_full = u32::try_from(booked).unwrap_or(u32::MAX) >= spec.capacity;
         refuse_if(is_full, AppointmentError::SlotFull)?;
         let has_field = site
             .and_then(|site| site.case_kind(&case.content.kind))
             .and_then(|kind| field::find_spec(&kind.fields, STATION_FIELD))
-            .is_some_and(|one| one.form.parse(&slot.station).is_some());
+            .is_some_and(|field| field.field_type.parse(&slot.station).is_some());
         if has_field {
             case.content.fields.insert(STATION_FIELD.to_owned(), slot.station.clone());
             case.content.check().map_err(Rejection::Conflict)?;
         }
-        let moved = case.booking().map(|one| (one.booked_at, one.rescheduled.saturating_add(1)));
+        let moved = case.booking().map(|appointment| (appointment.booked_at, appointment.rescheduled.saturating_add(1)));
         let (booked_at, rescheduled) = moved.unwrap_or((now, 0));
-        case.appointments.retain(|one| !one.is_booked());
+        case.appointments.retain(|appointment| !appointment.is_booked());
         case.appointments.push(Appointment {
             station: slot.station,
             start,
@@ -123,18 +123,18 @@ impl Engine {
             return;
         };
         let now = self.state.meta.now;
-        let is_due = |at: Option<TimeMs>| at.is_some_and(|at| case.told_to < at && at <= now);
+        let is_due = |at: Option<TimeMs>| at.is_some_and(|at| case.notified_until < at && at <= now);
         // After downtime, do not send a reminder for a past appointment.
         if is_due(booking.remind_at) && now < booking.start {
             self.fire_case_trigger(case, CaseTrigger::AppointmentReminder);
             self.case_event("case.appointment_reminder", case, case.appointment_fields());
         }
         // A wrong date must not free every slot, and a restore may have lost the real outcome.
-        let is_doubtful = self.state.meta.clock.is_unconfirmed() || booking.no_show_at <= self.state.meta.restored_at;
-        if is_due(booking.no_show_at) && !is_doubtful {
+        let is_uncertain = self.state.meta.clock.is_unconfirmed() || booking.no_show_at <= self.state.meta.restored_at;
+        if is_due(booking.no_show_at) && !is_uncertain {
             let change = (case.id, AppointmentChange::NoShow);
             // Cannot fail: the appointment is booked and has started.
-            let _ = self.change_appointment(rows, &case.tenant, change, WrittenBy::Exchange);
+            let _ = self.change_appointment(rows, &case.tenant, change, WrittenBy::System);
         }
     }
 }

@@ -25,10 +25,10 @@ impl Engine {
         self.check_signed_in(key)?;
         let (tenant, agent) = key;
         let row = self.state.known_agent(key)?;
-        let answers = !row.seated_by_other;
+        let auto_answer = !row.signed_in_by_supervisor;
         let extension = row.extension.clone().ok_or_else(|| {
-            let what = format!("agent {agent} works at no extension, which is needed to call");
-            Rejection::Conflict(what)
+            let reason = format!("agent {agent} works at no extension, which is needed to call");
+            Rejection::Conflict(reason)
         })?;
         // Guards against a double click or a retried request.
         if self.has_other_call(&(tenant.clone(), extension.clone()), None) {
@@ -37,21 +37,21 @@ impl Engine {
         let case = read_case(rows, tenant, id).ok_or_else(|| Rejection::NotFound(id.to_string()))?;
         let customer = case.content.customer.as_ref();
         let customer = customer.and_then(|customer| read_customer(rows, tenant, customer));
-        let main = customer.as_ref().and_then(|customer| customer.profile.numbers.first().copied());
-        let number = case.content.number.or(main).ok_or_else(|| {
-            let what = format!("no number is known of the customer who waits for {id}");
-            Rejection::Conflict(what)
+        let primary = customer.as_ref().and_then(|customer| customer.profile.numbers.first().copied());
+        let number = case.content.number.or(primary).ok_or_else(|| {
+            let reason = format!("no number is known of the customer who waits for {id}");
+            Rejection::Conflict(reason)
         })?;
-        let wish = Dial {
+        let request = Dial {
             called: Some(number),
-            auto_answer: answers,
-            ..Dial::new(extension, self.way_outside(tenant, number)?)
+            auto_answer,
+            ..Dial::new(extension, self.external_dial_string(tenant, number)?)
         };
-        let (call, leg) = self.begin_dial(rows, tenant.clone(), wish, self.pick_anchor())?;
+        let (call, leg) = self.begin_dial(rows, tenant.clone(), request, self.pick_anchor())?;
         let site = self.site(tenant).cloned();
-        let known = self.state.calls.get(&call).and_then(|row| row.customer.clone());
-        if let Some(customer) = customer.as_ref().map(|one| &one.profile.id)
-            && known.as_ref() != Some(customer)
+        let matched = self.state.calls.get(&call).and_then(|row| row.customer.clone());
+        if let Some(customer) = customer.as_ref().map(|customer| &customer.profile.id)
+            && matched.as_ref() != Some(customer)
         {
             let customer = Value::from(customer.as_str());
             self.event("call.customer", call, [("customer", customer)]);
@@ -67,21 +67,21 @@ impl Engine {
             }
             row.case = Some(id);
         }
-        let noted = CaseEdit { case: id, call: Some(call), ..CaseEdit::default() };
+        let edit = CaseEdit { case: id, call: Some(call), ..CaseEdit::default() };
         // The call has started, so a failure here must not reject the command.
-        if let Ok(planned) = self.plan_case(rows, tenant, CaseChange::Edit(noted)) {
+        if let Ok(planned) = self.plan_case(rows, tenant, CaseChange::Edit(edit)) {
             self.store_case(rows, planned, self.written_by());
         }
         Ok(Reply::Call { call, leg })
     }
 
     /// The dial string that an internal phone would use for `number`.
-    fn way_outside(&self, tenant: &TenantId, number: E164) -> Result<String, Rejection> {
+    fn external_dial_string(&self, tenant: &TenantId, number: E164) -> Result<String, Rejection> {
         let party = Caller { number: number.to_string(), e164: Some(number), ..Caller::default() };
-        let way = self.callback_dial_string(tenant, &party);
-        way.ok_or_else(|| {
-            let what = format!("no route of the site leads to {number}, or it is closed");
-            Rejection::Conflict(what)
+        let dial_string = self.callback_dial_string(tenant, &party);
+        dial_string.ok_or_else(|| {
+            let reason = format!("no route of the site leads to {number}, or it is closed");
+            Rejection::Conflict(reason)
         })
     }
 }

@@ -17,7 +17,7 @@ use strowger_model::ports::Rows;
 
 use crate::Engine;
 
-const REPEAT: &str = "it has already run for this `once_per` value";
+const ALREADY_RUN: &str = "it has already run for this `once_per` value";
 
 impl Engine {
     /// Runs the triggered actions, and those that they trigger.
@@ -42,24 +42,24 @@ impl Engine {
     fn start_case_action(&mut self, rows: &mut dyn Rows, before: &Case, action: &CaseAction) {
         let (queue, mut case) = (action.effect.queue(), before.clone());
         let once_key = self.once_key(rows, before, action);
-        let is_repeat = once_key.is_some()
+        let is_duplicate = once_key.is_some()
             && before.actions.iter().any(|run| run.action == action.name && run.once_key == once_key);
         let run = ActionRun {
             id: self.mint_id(),
             action: action.name.clone(),
             target: queue.target.clone(),
             at: self.state.meta.now,
-            result: is_repeat.then(|| ActionResult::Skipped(REPEAT.to_owned())),
-            once_key: once_key.filter(|_| !is_repeat),
+            result: is_duplicate.then(|| ActionResult::Skipped(ALREADY_RUN.to_owned())),
+            once_key: once_key.filter(|_| !is_duplicate),
         };
-        let job = Job::new(run.item(), case.id).in_lane(case.id.0);
+        let job = Job::new(run.item(), case.id).in_partition(case.id.0);
         if case.actions.len() >= limits::CASE_ACTION_LOG {
             let finished = case.actions.iter().position(|run| run.result.is_some() && run.once_key.is_none());
             case.actions.remove(finished.unwrap_or(0));
         }
         case.actions.push(run);
         self.replace_case(rows, Some(before), Some(&case));
-        if is_repeat {
+        if is_duplicate {
             let fields = [("action", Value::from(action.name.as_str())), ("result", Value::from("skipped"))];
             self.case_event("case.action", &case, fields);
             return;

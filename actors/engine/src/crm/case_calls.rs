@@ -13,7 +13,7 @@ use crate::Engine;
 
 impl Engine {
     /// The task for a case's promised callback; `None` if there is no callback, or the owner makes it without a task.
-    fn promised_call(&self, case: &Case) -> Option<NewTask> {
+    fn callback_task(&self, case: &Case) -> Option<NewTask> {
         let content = &case.content;
         let due = content.call_back.filter(|_| case.is_open())?;
         let kind = self.site(&case.tenant)?.case_kind(&content.kind)?;
@@ -28,7 +28,7 @@ impl Engine {
             due: Some(due),
             case: Some(case.id),
             agent,
-            why: content.subject.clone(),
+            reason: content.subject.clone(),
             data: Default::default(),
         })
     }
@@ -38,20 +38,20 @@ impl Engine {
         if let Some(before) = before {
             self.end_outdated_tasks(rows, before, after);
         }
-        let old = before.and_then(|before| self.promised_call(before));
-        let new = self.promised_call(after);
+        let old = before.and_then(|before| self.callback_task(before));
+        let new = self.callback_task(after);
         let is_closed = before.is_some_and(Case::is_open) && !after.is_open();
         if old == new && !is_closed {
             return;
         }
-        let party = |wish: &NewTask| (wish.campaign.clone(), wish.customer.clone(), wish.number);
+        let party = |request: &NewTask| (request.campaign.clone(), request.customer.clone(), request.number);
         let is_withdrawn = old.is_some() && old.as_ref().map(party) != new.as_ref().map(party);
         if is_closed || is_withdrawn {
-            let why = if is_closed { "the case is closed" } else { "the case does not promise this call any more" };
+            let reason = if is_closed { "the case is closed" } else { "the case does not promise this call any more" };
             let list = keys::by_case(&after.tenant, after.id);
-            for task in tasks_by_index(rows, &after.tenant, (&list, None), limits::TASKS_OF_ONE) {
+            for task in tasks_by_index(rows, &after.tenant, (&list, None), limits::TASKS_SCANNED_PER_CONTACT) {
                 if is_closed || !self.is_action_task(&task) {
-                    self.end_task(rows, task, why.to_owned());
+                    self.end_task(rows, task, reason.to_owned());
                 }
             }
         }
@@ -72,17 +72,17 @@ impl Engine {
             return;
         }
         let list = keys::by_case(&after.tenant, after.id);
-        for task in tasks_by_index(rows, &after.tenant, (&list, None), limits::TASKS_OF_ONE) {
-            let trigger = self.site(&after.tenant).and_then(|site| site.case_kind(&new.kind)?.root_trigger(&task.why));
+        for task in tasks_by_index(rows, &after.tenant, (&list, None), limits::TASKS_SCANNED_PER_CONTACT) {
+            let trigger = self.site(&after.tenant).and_then(|site| site.case_kind(&new.kind)?.root_trigger(&task.reason));
             let is_for_appointment = task.data.appointment.is_some()
                 || matches!(trigger, Some(Booked | AppointmentReminder | Cancelled | NoShow));
-            let why = match trigger {
+            let reason = match trigger {
                 _ if is_moved && is_for_appointment => "the appointment has changed",
                 Some(_) if is_reassigned => "the case has another customer",
                 Some(Closed | Waiting) if old.state != new.state => "the case's state has changed",
                 _ => continue,
             };
-            self.end_task(rows, task, why.to_owned());
+            self.end_task(rows, task, reason.to_owned());
         }
     }
 
@@ -92,7 +92,7 @@ impl Engine {
             return false;
         };
         let list = keys::by_case(&task.tenant, case);
-        let all = tasks_by_index(rows, &task.tenant, (&list, None), limits::TASKS_OF_ONE);
+        let all = tasks_by_index(rows, &task.tenant, (&list, None), limits::TASKS_SCANNED_PER_CONTACT);
         let mut others = all.iter().filter(|other| other.id != task.id);
         others.any(|other| other.state.is_open() && !self.is_action_task(other))
     }
@@ -101,7 +101,7 @@ impl Engine {
     pub(crate) fn is_action_task(&self, task: &Task) -> bool {
         self.site(&task.tenant).is_some_and(|site| {
             let effect = CaseEffect::Task(task.campaign.clone());
-            site.case_actions().any(|action| action.effect == effect && action.name == task.why)
+            site.case_actions().any(|action| action.effect == effect && action.name == task.reason)
         })
     }
 }

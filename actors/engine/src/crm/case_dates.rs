@@ -25,8 +25,8 @@ use crate::crm::cases::first_cases;
 
 impl Engine {
     pub(crate) fn link_cases_to_customer(&mut self, tenant: &TenantId, call: CallId, customer: &CustomerId) {
-        let introduced = (tenant.clone(), call, customer.clone());
-        self.state.batch.cases.introduced.push(introduced);
+        let entry = (tenant.clone(), call, customer.clone());
+        self.state.batch.cases.identified.push(entry);
     }
 
     /// Collects the case owners that a site change removes.
@@ -41,44 +41,44 @@ impl Engine {
         let teams = old_teams.difference(&teams).map(|&team| CaseOwner::Team(team.clone()));
         let agents = before.agents.keys().cloned().map(CaseOwner::Agent);
         let queues = before.queues.keys().cloned().map(CaseOwner::Queue);
-        let left = agents.chain(queues).filter(|owner| !site.has_owner(owner));
-        let left: BTreeSet<CaseOwner> = left.chain(teams).collect();
-        let left = left.into_iter().map(|owner| (site.tenant.clone(), owner));
-        self.state.batch.cases.left.extend(left);
+        let removed = agents.chain(queues).filter(|owner| !site.has_owner(owner));
+        let removed: BTreeSet<CaseOwner> = removed.chain(teams).collect();
+        let removed = removed.into_iter().map(|owner| (site.tenant.clone(), owner));
+        self.state.batch.cases.removed_owners.extend(removed);
     }
 
     /// Applies the case changes that the command deferred.
     pub(crate) fn process_pending_cases(&mut self, rows: &mut dyn Rows) {
-        let noted = std::mem::take(&mut self.state.batch.cases);
-        for (tenant, case, since) in noted.called {
-            self.customer_called(rows, &tenant, (case, since));
+        let pending = std::mem::take(&mut self.state.batch.cases);
+        for (tenant, case, since) in pending.called {
+            self.fulfil_case_callback(rows, &tenant, (case, since));
         }
         // Drafts go first, because an outcome does not open a second case of the same kind.
-        for key in noted.drafts {
+        for key in pending.drafts {
             self.finish_draft(rows, &key);
         }
-        for (key, draft) in noted.left_behind {
+        for (key, draft) in pending.orphaned_drafts {
             self.write_draft(rows, &key, *draft);
         }
-        for (tenant, call, agent, kind) in noted.wanted {
+        for (tenant, call, agent, kind) in pending.to_open {
             self.open_for_outcome(rows, &tenant, (call, agent), kind);
         }
-        for (tenant, call, customer) in noted.introduced {
+        for (tenant, call, customer) in pending.identified {
             let mut cases = cases_of_call(rows, &tenant, call);
             cases.extend(cases_of_numbers(rows, &tenant, &customer));
             for case in cases {
                 if case.content.customer.is_none() {
                     let edit = CaseEdit { case: case.id, customer: Some(customer.clone()), ..CaseEdit::default() };
-                    self.write_following(rows, &tenant, CaseChange::Edit(edit), self.written_by());
+                    self.write_derived_change(rows, &tenant, CaseChange::Edit(edit), self.written_by());
                 }
             }
         }
-        for (tenant, owner) in noted.left {
-            self.owner_left(rows, &tenant, owner);
+        for (tenant, owner) in pending.removed_owners {
+            self.reassign_orphaned_cases(rows, &tenant, owner);
         }
-        for (tenant, kind) in noted.due {
+        for (tenant, kind) in pending.due {
             let now = self.state.meta.now;
-            for case in due_cases(rows, &tenant, &kind, (now, limits::CASES_AT_ONCE)) {
+            for case in due_cases(rows, &tenant, &kind, (now, limits::CASE_BATCH)) {
                 if self.state.meta.restored_at.is_some() && case.next_date() <= self.state.meta.restored_at {
                     let reason = "its deadline passed between the backup and the restore";
                     self.state.batch.case_actions.withheld.insert(case.id, reason);
@@ -86,14 +86,14 @@ impl Engine {
                     let reason = "its deadline passed while the cluster's date was unconfirmed";
                     self.state.batch.case_actions.withheld.insert(case.id, reason);
                 }
-                self.tell_dates(rows, &case);
+                self.notify_due_dates(rows, &case);
                 self.run_appointment_timers(rows, &case);
             }
         }
     }
 
     /// Writes a derived change, or skips it if it is no longer valid.
-    fn write_following(&mut self, rows: &mut dyn Rows, tenant: &TenantId, change: CaseChange, by: WrittenBy) {
+    fn write_derived_change(&mut self, rows: &mut dyn Rows, tenant: &TenantId, change: CaseChange, by: WrittenBy) {
         if let Ok(planned) = self.plan_case(rows, tenant, change) {
             self.write_case(rows, planned, by);
         }
@@ -108,13 +108,13 @@ impl Engine {
         (call, agent): (CallId, Option<AgentId>),
         kind: KindName,
     ) {
-        let known = cases_of_call(rows, tenant, call);
-        if known.iter().any(|case| case.content.kind == kind) {
+        let existing = cases_of_call(rows, tenant, call);
+        if existing.iter().any(|case| case.content.kind == kind) {
             return;
         }
         let by = match (self.written_by(), &agent) {
             // The agent dialled the outcome's feature code.
-            (WrittenBy::Exchange, Some(agent)) => WrittenBy::Token(agent.to_string()),
+            (WrittenBy::System, Some(agent)) => WrittenBy::Token(agent.to_string()),
             (by, _) => by,
         };
         if let Some(open) = self.open_case_of_party(rows, tenant, call, &kind) {
@@ -126,46 +126,46 @@ impl Engine {
             }
         }
         let new = NewCase { call: Some(call), agent, ..NewCase::new(kind) };
-        self.write_following(rows, tenant, CaseChange::Open(new), by);
+        self.write_derived_change(rows, tenant, CaseChange::Open(new), by);
     }
 
     /// The remote party's newest open case of this kind for the same client. A non-customer is identified by a verified
     /// number.
     fn open_case_of_party(&self, rows: &dyn Rows, tenant: &TenantId, call: CallId, kind: &KindName) -> Option<Case> {
-        let facts = self.case_call_context(rows, tenant, call).ok()?;
-        let customer = facts.customer.and_then(|id| read_customer(rows, tenant, &id));
+        let context = self.case_call_context(rows, tenant, call).ok()?;
+        let customer = context.customer.and_then(|id| read_customer(rows, tenant, &id));
         let list = match &customer {
             Some(customer) => CaseList::Customer(customer.profile.id.clone()),
-            None => CaseList::Number(facts.number.filter(|_| facts.is_proven)?),
+            None => CaseList::Number(context.number.filter(|_| context.is_verified)?),
         };
-        let client = facts.client.or_else(|| customer?.profile.client);
+        let client = context.client.or_else(|| customer?.profile.client);
         let search = open_cases_of_caller(list);
-        let is_same = |case: &Case| case.content.kind == *kind && case.content.client == client;
-        let found = find_cases(rows, tenant, &search, is_same).cases;
+        let is_match = |case: &Case| case.content.kind == *kind && case.content.client == client;
+        let found = find_cases(rows, tenant, &search, is_match).cases;
         found.into_iter().max_by_key(|case| case.id)
     }
 
     /// Reassigns a removed owner's open cases, in batches.
-    fn owner_left(&mut self, rows: &mut dyn Rows, tenant: &TenantId, owner: CaseOwner) {
+    fn reassign_orphaned_cases(&mut self, rows: &mut dyn Rows, tenant: &TenantId, owner: CaseOwner) {
         let site = self.site(tenant).cloned();
         let Some(site) = site.filter(|site| !site.has_owner(&owner)) else {
             return;
         };
         let search = CaseSearch {
-            is_over: Some(false),
-            ..first_cases(CaseList::Owner(Some(owner.clone())), limits::CASES_AT_ONCE)
+            is_closed: Some(false),
+            ..first_cases(CaseList::Owner(Some(owner.clone())), limits::CASE_BATCH)
         };
         let found = find_cases(rows, tenant, &search, |_| true);
         for before in found.cases {
-            let unknown = CaseSpec::default();
-            let spec = site.case_kind(&before.content.kind).unwrap_or(&unknown);
+            let fallback = CaseSpec::default();
+            let spec = site.case_kind(&before.content.kind).unwrap_or(&fallback);
             let mut after = before.clone();
             after.content.owner = initial_owner(&site, spec, None, before.queue.as_ref());
             after.version += 1;
             after.updated_at = self.state.meta.now;
             after.written_by = self.written_by();
-            let of = HistorySubject::Case(before.id);
-            self.archive_version(rows, tenant, &of, (&before).into());
+            let subject = HistorySubject::Case(before.id);
+            self.archive_version(rows, tenant, &subject, (&before).into());
             self.replace_case(rows, Some(&before), Some(&after));
             self.mark_case_customer_dirty(&after);
             let fields = [("from", Value::from(owner.to_string())), ("why", "the owner has left the site".into())];
@@ -174,15 +174,15 @@ impl Engine {
             self.sync_case_task(rows, Some(&before), &after);
         }
         if found.next.is_some() {
-            let deadline = Deadline::CasesOf(tenant.clone(), owner);
+            let deadline = Deadline::OrphanedCases(tenant.clone(), owner);
             self.state.set_deadline(self.state.meta.now, deadline);
         }
     }
 
     /// Emits events and triggers for the case dates that have come due since the last check.
-    fn tell_dates(&mut self, rows: &mut dyn Rows, before: &Case) {
+    fn notify_due_dates(&mut self, rows: &mut dyn Rows, before: &Case) {
         let now = self.state.meta.now;
-        let has_come = |date: Option<TimeMs>| date.is_some_and(|date| before.told_to < date && date <= now);
+        let is_due = |date: Option<TimeMs>| date.is_some_and(|date| before.notified_until < date && date <= now);
         let content = &before.content;
         let dates = [
             ("case.reminder", before.remind_at),
@@ -191,9 +191,9 @@ impl Engine {
             ("case.overdue", content.due),
         ];
         let mut after = before.clone();
-        after.told_to = now;
+        after.notified_until = now;
         self.replace_case(rows, Some(before), Some(&after));
-        for (kind, _) in dates.into_iter().filter(|(_, date)| has_come(*date)) {
+        for (kind, _) in dates.into_iter().filter(|(_, date)| is_due(*date)) {
             let step = Some(content.step.as_str()).filter(|step| !step.is_empty());
             self.case_event(kind, &after, [("step", Value::from(step))]);
             if let Some(trigger) = kind.strip_prefix("case.").and_then(CaseTrigger::from_name) {
@@ -217,21 +217,21 @@ impl Engine {
         let search = open_cases_of_caller(CaseList::Customer(customer.clone()));
         let found = find_cases(rows, tenant, &search, |_| true);
         let kinds = found.cases.iter().map(|case| &case.content.kind);
-        let scores = kinds.filter_map(|kind| Some(site.case_kind(kind)?.priority));
-        scores.max().unwrap_or(0)
+        let priorities = kinds.filter_map(|kind| Some(site.case_kind(kind)?.priority));
+        priorities.max().unwrap_or(0)
     }
 
     /// Clears a case's promised callback after an agent has spoken to the customer, unless a future callback was
     /// promised during that call.
-    fn customer_called(&mut self, rows: &mut dyn Rows, tenant: &TenantId, (id, since): (CaseId, TimeMs)) {
+    fn fulfil_case_callback(&mut self, rows: &mut dyn Rows, tenant: &TenantId, (id, since): (CaseId, TimeMs)) {
         let case = read_case(rows, tenant, id);
-        let is_kept = case.is_some_and(|case| {
+        let is_fulfilled = case.is_some_and(|case| {
             let promised = case.content.call_back;
             promised.is_some_and(|at| at <= self.state.meta.now || case.updated_at <= since)
         });
-        let kept = CaseEdit { case: id, call_back: Some(TimeMs(0)), ..CaseEdit::default() };
-        if is_kept {
-            self.write_following(rows, tenant, CaseChange::Edit(kept), self.written_by());
+        let edit = CaseEdit { case: id, call_back: Some(TimeMs(0)), ..CaseEdit::default() };
+        if is_fulfilled {
+            self.write_derived_change(rows, tenant, CaseChange::Edit(edit), self.written_by());
         }
     }
 }
@@ -244,14 +244,14 @@ fn cases_of_numbers(rows: &(impl RowsRead + ?Sized), tenant: &TenantId, id: &Cus
     let numbers = customer.profile.numbers.iter().copied();
     let search = CaseSearch {
         lists: numbers.map(CaseList::Number).collect(),
-        most: limits::CASES_OF_CALLER,
-        look_at: limits::CASES_OF_CALLER,
+        limit: limits::CASES_PER_CALLER,
+        scan_limit: limits::CASES_PER_CALLER,
         ..CaseSearch::default()
     };
-    let is_theirs = |case: &Case| customer.is_visible_to(case.content.client.as_ref());
-    find_cases(rows, tenant, &search, is_theirs).cases
+    let is_visible = |case: &Case| customer.is_visible_to(case.content.client.as_ref());
+    find_cases(rows, tenant, &search, is_visible).cases
 }
 
 fn open_cases_of_caller(list: CaseList) -> CaseSearch {
-    CaseSearch { is_over: Some(false), look_at: limits::CASES_OF_CALLER, ..first_cases(list, limits::CASES_OF_CALLER) }
+    CaseSearch { is_closed: Some(false), scan_limit: limits::CASES_PER_CALLER, ..first_cases(list, limits::CASES_PER_CALLER) }
 }

@@ -32,8 +32,8 @@ const MOBILE_PREFIXES: &str = "+316 +3245 +3246 +3247 +3248 +3249 +336 +337 +346
 /// The first mobile number of the case or its customer, falling back to the first number.
 fn sms_number(rows: &dyn Rows, case: &Case) -> Option<E164> {
     let customer = case.content.customer.as_ref().and_then(|id| read_customer(rows, &case.tenant, id));
-    let known = customer.into_iter().flat_map(|one| one.profile.numbers);
-    case.content.number.into_iter().chain(known).min_by_key(|number| {
+    let numbers = customer.into_iter().flat_map(|customer| customer.profile.numbers);
+    case.content.number.into_iter().chain(numbers).min_by_key(|number| {
         let text = number.to_string();
         !MOBILE_PREFIXES.split(' ').any(|prefix| text.starts_with(prefix))
     })
@@ -97,11 +97,11 @@ impl Engine {
         account: &AccountId,
     ) -> Result<ActionResult, String> {
         let (values, is_email) = (case_variables(&*rows, site, case), account.medium() == Medium::Email);
-        let own =
+        let customer_address =
             if is_email { values.get(EMAIL).cloned() } else { sms_number(rows, case).map(|number| number.to_string()) };
-        let address = match (&action.to, &own) {
+        let address = match (&action.to, &customer_address) {
             (Some(to), _) => render_case_template(to, &values)?,
-            (None, Some(own)) => own.clone(),
+            (None, Some(customer_address)) => customer_address.clone(),
             (None, None) => return Ok(skipped(NO_ADDRESS)),
         };
         if is_email {
@@ -121,8 +121,8 @@ impl Engine {
         {
             content.headers.insert(BOOKING_HEADER.to_owned(), tag);
         }
-        let is_own = own.iter().chain(values.get("number")).any(|own| own.eq_ignore_ascii_case(address.trim()));
-        if !is_own {
+        let is_customer = customer_address.iter().chain(values.get("number")).any(|customer_address| customer_address.eq_ignore_ascii_case(address.trim()));
+        if !is_customer {
             content.headers.insert(MessageContent::THIRD_PARTY_HEADER.to_owned(), "yes".to_owned());
         }
         let message = OutboundMessage {
@@ -171,7 +171,7 @@ impl Engine {
         }
         let columns = content.list_columns();
         values.retain(|name, value| columns.contains(&name.as_str()) && !value.is_empty());
-        let appointment = content.remind_ms.and(case.appointment()).map(|one| one.start);
+        let appointment = content.remind_ms.and(case.appointment()).map(|appointment| appointment.start);
         let task = NewTask {
             campaign: campaign.clone(),
             customer: case.content.customer.clone(),
@@ -179,7 +179,7 @@ impl Engine {
             due: action.delay.map(|delay| self.state.meta.now.plus(delay.as_ms())),
             case: Some(case.id),
             agent: None,
-            why: action.name.clone(),
+            reason: action.name.clone(),
             data: TaskData { appointment, values },
         };
         let added = self.add_task(rows, &case.tenant, task).map_err(|error| error.to_string())?;

@@ -17,15 +17,15 @@ impl Engine {
         {
             self.state.batch.case_actions.corrected.push((after.tenant.clone(), after.id));
         }
-        let left = old.map(|old| old.state).filter(|state| *state != new.state);
-        let entered = |state: CaseState| left.is_some() && new.state == state;
+        let old_state = old.map(|old| old.state).filter(|state| *state != new.state);
+        let entered = |state: CaseState| old_state.is_some() && new.state == state;
         let triggers = [
             (CaseTrigger::Opened, old.is_none()),
-            (CaseTrigger::Reopened, left == Some(CaseState::Closed)),
+            (CaseTrigger::Reopened, old_state == Some(CaseState::Closed)),
             (CaseTrigger::Step, old.map_or("", |old| old.step.as_str()) != new.step.as_str()),
             (CaseTrigger::Assigned, old.is_some_and(|old| old.owner != new.owner)),
             (CaseTrigger::Waiting, entered(CaseState::Waiting)),
-            (CaseTrigger::Resumed, left == Some(CaseState::Waiting) && entered(CaseState::Open)),
+            (CaseTrigger::Resumed, old_state == Some(CaseState::Waiting) && entered(CaseState::Open)),
             (CaseTrigger::Closed, entered(CaseState::Closed)),
         ];
         for (trigger, _) in triggers.into_iter().filter(|(_, fires)| *fires) {

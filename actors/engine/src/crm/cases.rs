@@ -7,10 +7,10 @@
 use strowger_model::command::{Rejection, Reply};
 use strowger_model::crm::case::{
     Case, CaseChange, CaseContent, CaseEdit, CaseList, CaseNote, CaseOwner, CaseProgress, CaseSearch, CaseSpec,
-    CaseState, CaseStep, CaseStepTarget, NOBODY, NewCase, SlaDuration, case_key, find_cases, first_due, index_rows,
+    CaseState, CaseStep, CaseStepTarget, UNASSIGNED, NewCase, SlaDuration, case_key, find_cases, first_due, index_rows,
     next_timer, read_case,
 };
-use strowger_model::crm::case_sum::CaseSumRow;
+use strowger_model::crm::case_sum::CaseSummaryRow;
 use strowger_model::crm::customer::read_customer;
 use strowger_model::crm::merge::canonical_id;
 use strowger_model::crm::{Customer, Direction, HistorySubject, WrittenBy, field};
@@ -37,20 +37,20 @@ impl PlannedCase {
     /// Merges the new note into an earlier one that it continues, since notes are autosaved while typing and resent on
     /// timeout. The earlier note must have been written at or after `since`, by the same author or by `agent`.
     pub(crate) fn merge_note(&mut self, since: TimeMs, agent: Option<&AgentId>) {
-        let known = self.before.as_ref().map_or(0, |before| before.notes.len());
-        if self.after.notes.len() <= known {
+        let old_count = self.before.as_ref().map_or(0, |before| before.notes.len());
+        if self.after.notes.len() <= old_count {
             return;
         }
         let Some(new) = self.after.notes.pop() else {
             return;
         };
-        let goes_on = |note: &CaseNote| {
-            let is_agents = agent.is_some_and(|agent| note.by.as_deref() == Some(agent.as_str()));
-            let is_own = note.at >= since && (note.by == new.by || is_agents);
-            is_own && (new.text.starts_with(&note.text) || note.text.starts_with(&new.text))
+        let is_continued = |note: &CaseNote| {
+            let is_by_agent = agent.is_some_and(|agent| note.by.as_deref() == Some(agent.as_str()));
+            let is_same_author = note.at >= since && (note.by == new.by || is_by_agent);
+            is_same_author && (new.text.starts_with(&note.text) || note.text.starts_with(&new.text))
         };
-        let place = self.after.notes.iter().position(goes_on);
-        match place.and_then(|place| self.after.notes.get_mut(place)) {
+        let index = self.after.notes.iter().position(is_continued);
+        match index.and_then(|index| self.after.notes.get_mut(index)) {
             Some(note) if note.text.len() < new.text.len() => note.text = new.text,
             Some(_) => {}
             None => self.after.notes.push(new),
@@ -66,10 +66,10 @@ pub(crate) struct CaseCallContext {
     pub(crate) client: Option<ClientName>,
     pub(crate) queue: Option<QueueName>,
     /// The number is authenticated, or we dialled it.
-    pub(crate) is_proven: bool,
+    pub(crate) is_verified: bool,
 }
 
-fn ahead(what: &str, date: Option<TimeMs>, now: TimeMs) -> Result<(), Rejection> {
+fn check_in_future(what: &str, date: Option<TimeMs>, now: TimeMs) -> Result<(), Rejection> {
     if date.is_some_and(|date| date <= now) {
         return Err(Rejection::Conflict(format!("{what} is over already")));
     }
@@ -81,12 +81,12 @@ fn check_external_id(rows: &dyn Rows, new: &Case) -> Result<(), Rejection> {
         return Ok(());
     };
     if id.len() > limits::LABEL_BYTES || id.contains(char::is_control) {
-        let what = format!("the external ID must be one line of at most {} bytes", limits::LABEL_BYTES);
-        return Err(Rejection::Conflict(what));
+        let reason = format!("the external ID must be one line of at most {} bytes", limits::LABEL_BYTES);
+        return Err(Rejection::Conflict(reason));
     }
     let search = first_cases(CaseList::External(id.clone()), 1);
-    let is_same = |old: &Case| old.content.kind == new.content.kind && old.content.client == new.content.client;
-    let found = find_cases(rows, &new.tenant, &search, is_same).cases;
+    let is_duplicate = |old: &Case| old.content.kind == new.content.kind && old.content.client == new.content.client;
+    let found = find_cases(rows, &new.tenant, &search, is_duplicate).cases;
     found.first().map_or(Ok(()), |old| Err(Rejection::Conflict(format!("already imported as {}", old.id))))
 }
 
@@ -114,10 +114,10 @@ impl Engine {
         tenant: &TenantId,
         id: CaseId,
     ) -> Result<Reply, Rejection> {
-        let known = read_case(rows, tenant, id);
-        let known = known.ok_or_else(|| Rejection::NotFound(id.to_string()))?;
-        self.remove_case(rows, &known);
-        self.mark_case_customer_dirty(&known);
+        let case = read_case(rows, tenant, id);
+        let case = case.ok_or_else(|| Rejection::NotFound(id.to_string()))?;
+        self.remove_case(rows, &case);
+        self.mark_case_customer_dirty(&case);
         Ok(Reply::Done)
     }
 
@@ -129,8 +129,8 @@ impl Engine {
     }
 
     pub(crate) fn remove_case(&mut self, rows: &mut dyn Rows, case: &Case) {
-        let why = (case.id, "the case was deleted");
-        self.end_tasks_of_case(rows, &case.tenant, why);
+        let reason = (case.id, "the case was deleted");
+        self.end_tasks_of_case(rows, &case.tenant, reason);
         for run in case.actions.iter().filter(|run| run.result.is_none()) {
             self.delete_job(rows, &run.queue(), &run.item());
         }
@@ -141,7 +141,7 @@ impl Engine {
 
     /// Removes a batch of a customer's cases with their history. Returns true if more may remain.
     pub(crate) fn remove_cases_of(&mut self, rows: &mut dyn Rows, tenant: &TenantId, customer: &CustomerId) -> bool {
-        let search = first_cases(CaseList::Customer(customer.clone()), limits::RECORDS_REMOVED);
+        let search = first_cases(CaseList::Customer(customer.clone()), limits::RECORD_DELETE_BATCH);
         let found = find_cases(rows, tenant, &search, |_| true);
         for case in &found.cases {
             self.remove_case(rows, case);
@@ -159,36 +159,36 @@ impl Engine {
         let site = self.known_site(tenant)?;
         match change {
             CaseChange::Open(new) => {
-                let planned = self.plan_new(rows, site, new)?;
+                let planned = self.plan_new_case(rows, site, new)?;
                 check_external_id(rows, &planned.after)?;
                 Ok(planned)
             }
-            CaseChange::Edit(edit) => self.plan_edit(rows, site, edit),
+            CaseChange::Edit(edit) => self.plan_case_edit(rows, site, edit),
         }
     }
 
-    fn plan_new(&self, rows: &dyn Rows, site: &Site, new: NewCase) -> Result<PlannedCase, Rejection> {
+    fn plan_new_case(&self, rows: &dyn Rows, site: &Site, new: NewCase) -> Result<PlannedCase, Rejection> {
         let (now, tenant) = (self.state.meta.now, &site.tenant);
         let spec = site.case_kind(&new.kind);
         let spec = spec.ok_or_else(|| Rejection::NotFound(format!("kind of case {}", new.kind)))?;
-        let of_call = match new.call {
+        let context = match new.call {
             Some(call) => self.case_call_context(rows, tenant, call)?,
             None => CaseCallContext::default(),
         };
         let customer = match &new.customer {
-            Some(id) => Some(known_customer(rows, tenant, id)?),
+            Some(id) => Some(require_customer(rows, tenant, id)?),
             // The call's customer may have been deleted since.
-            None => of_call.customer.and_then(|id| read_customer(rows, tenant, &id)),
+            None => context.customer.and_then(|id| read_customer(rows, tenant, &id)),
         };
-        let of_customer = customer.as_ref().and_then(|one| one.profile.client.clone());
-        let unknown = |client: &&ClientName| !site.clients.contains_key(*client);
-        if let Some(client) = new.client.as_ref().filter(unknown) {
+        let customer_client = customer.as_ref().and_then(|customer| customer.profile.client.clone());
+        let is_unknown = |client: &&ClientName| !site.clients.contains_key(*client);
+        if let Some(client) = new.client.as_ref().filter(is_unknown) {
             return Err(Rejection::NotFound(format!("client {client}")));
         }
         // The call's or customer's client may have been removed from the site since; the case is still created.
-        let client = new.client.or(of_call.client).or(of_customer);
+        let client = new.client.or(context.client).or(customer_client);
         let owner = match new.owner {
-            Some(owner) => Some(known_owner(site, owner)?),
+            Some(owner) => Some(require_owner(site, owner)?),
             None => new
                 .call
                 .zip(client.as_ref())
@@ -196,10 +196,10 @@ impl Engine {
                 .and_then(|(call, client)| {
                     self.owner_within_client(rows, (site, spec), (call, new.agent.as_ref()), client)
                 })
-                .or_else(|| initial_owner(site, spec, new.agent.as_ref(), of_call.queue.as_ref())),
+                .or_else(|| initial_owner(site, spec, new.agent.as_ref(), context.queue.as_ref())),
         };
-        ahead("the date", new.due.filter(|_| new.external_id.is_none()), now)?;
-        ahead("the time of the call back", new.call_back, now)?;
+        check_in_future("the date", new.due.filter(|_| new.external_id.is_none()), now)?;
+        check_in_future("the time of the call back", new.call_back, now)?;
         let step = spec.steps.first();
         let content = CaseContent {
             kind: new.kind,
@@ -207,11 +207,11 @@ impl Engine {
             state: CaseState::Open,
             owner,
             step: step.map(|step| step.title.clone()).unwrap_or_default(),
-            due: new.due.or_else(|| self.term_end(site, spec, spec.due)),
+            due: new.due.or_else(|| self.sla_deadline(site, spec, spec.due)),
             call_back: new.call_back,
-            customer: customer.map(|one| one.profile.id),
+            customer: customer.map(|customer| customer.profile.id),
             client,
-            number: new.number.or(of_call.number),
+            number: new.number.or(context.number),
             fields: new.fields,
         };
         content.check().map_err(Rejection::Conflict)?;
@@ -227,17 +227,17 @@ impl Engine {
             actions: Vec::new(),
             external_id: new.external_id,
             calls: new.call.into_iter().collect(),
-            queue: of_call.queue,
-            is_proven: new.number.is_some() || of_call.is_proven,
+            queue: context.queue,
+            is_number_verified: new.number.is_some() || context.is_verified,
             notes: Vec::new(),
             appointments: Vec::new(),
             remind_at: None,
-            step_due: self.term_end(site, spec, step.and_then(|step| step.due)),
-            told_to: now,
+            step_due: self.sla_deadline(site, spec, step.and_then(|step| step.due)),
+            notified_until: now,
             written_by: WrittenBy::default(),
             content,
         };
-        remind(&mut case, spec, now);
+        schedule_reminder(&mut case, spec, now);
         if let Some(progress) = new.progress {
             self.restore_progress(&mut case, (site, spec), *progress)?;
         }
@@ -254,12 +254,12 @@ impl Engine {
     ) -> Result<(), Rejection> {
         let now = self.state.meta.now;
         if let Some(title) = progress.step {
-            let step = step_to(spec, case, CaseStepTarget::Named(title))?;
+            let step = resolve_step(spec, case, CaseStepTarget::Named(title))?;
             case.content.step.clone_from(&step.title);
-            case.step_due = self.term_end(site, spec, step.due);
+            case.step_due = self.sla_deadline(site, spec, step.due);
         }
         if let Some(state) = progress.state.or(progress.closed_at.map(|_| CaseState::Closed)) {
-            self.turn(case, (site, spec), state);
+            self.set_case_state(case, (site, spec), state);
         }
         case.opened_at = progress.opened_at.into_iter().chain(progress.closed_at).fold(now, Ord::min);
         if !case.is_open() {
@@ -268,7 +268,7 @@ impl Engine {
         Ok(())
     }
 
-    fn plan_edit(&self, rows: &dyn Rows, site: &Site, edit: CaseEdit) -> Result<PlannedCase, Rejection> {
+    fn plan_case_edit(&self, rows: &dyn Rows, site: &Site, edit: CaseEdit) -> Result<PlannedCase, Rejection> {
         let (now, tenant, id) = (self.state.meta.now, &site.tenant, edit.case);
         let before = read_case(rows, tenant, id);
         let before = before.ok_or_else(|| Rejection::NotFound(id.to_string()))?;
@@ -277,46 +277,46 @@ impl Engine {
             return Err(Rejection::Conflict(format!("{id} is at version {version}")));
         }
         // A kind that was removed from the site has no rules.
-        let unknown = CaseSpec::default();
-        let spec = site.case_kind(&before.content.kind).unwrap_or(&unknown);
+        let fallback = CaseSpec::default();
+        let spec = site.case_kind(&before.content.kind).unwrap_or(&fallback);
         let mut case = before.clone();
         if let Some(state) = edit.state {
-            self.turn(&mut case, (site, spec), state);
+            self.set_case_state(&mut case, (site, spec), state);
         }
         // Clearing the callback is allowed on a closed case: the customer may have been called just before it was
         // closed.
-        let calls_back = edit.call_back.is_some_and(|time| time > TimeMs(0));
-        let has_dates = edit.due.is_some() || calls_back || edit.step.is_some();
+        let sets_callback = edit.call_back.is_some_and(|time| time > TimeMs(0));
+        let has_dates = edit.due.is_some() || sets_callback || edit.step.is_some();
         if has_dates && !case.is_open() {
-            let what = format!("{id} is closed: open it again first");
-            return Err(Rejection::Conflict(what));
+            let reason = format!("{id} is closed: open it again first");
+            return Err(Rejection::Conflict(reason));
         }
         if let Some(to) = edit.step {
-            let step = step_to(spec, &case, to)?;
+            let step = resolve_step(spec, &case, to)?;
             case.content.step.clone_from(&step.title);
             if step.title != before.content.step || !self.has_level(3) {
-                case.step_due = self.term_end(site, spec, step.due);
+                case.step_due = self.sla_deadline(site, spec, step.due);
             }
         }
         if edit.due.is_some() && edit.due != case.content.due {
-            ahead("the date", edit.due, now)?;
+            check_in_future("the date", edit.due, now)?;
             case.content.due = edit.due;
-            remind(&mut case, spec, now);
+            schedule_reminder(&mut case, spec, now);
         }
         match edit.call_back {
             None => {}
             Some(TimeMs(0)) => case.content.call_back = None,
             same if same == case.content.call_back => {}
             time => {
-                ahead("the time of the call back", time, now)?;
+                check_in_future("the time of the call back", time, now)?;
                 case.content.call_back = time;
             }
         }
         if let Some(owner) = edit.owner {
-            case.content.owner = Some(known_owner(site, owner)?);
+            case.content.owner = Some(require_owner(site, owner)?);
         }
         if let Some(customer) = edit.customer {
-            let customer = known_customer(rows, tenant, &customer)?;
+            let customer = require_customer(rows, tenant, &customer)?;
             let is_replaced = case.content.customer.as_ref().is_some_and(|old| *old != customer.profile.id);
             if is_replaced && self.has_level(3) {
                 // The number would still reach the former customer.
@@ -349,9 +349,9 @@ impl Engine {
         (call, agent): (CallId, Option<&AgentId>),
         client: &ClientName,
     ) -> Option<CaseOwner> {
-        let serves = |queue: &QueueName| site.client_of_queue(queue).is_none_or(|own| own == client);
+        let serves = |queue: &QueueName| site.client_of_queue(queue).is_none_or(|queue_client| queue_client == client);
         let agent = agent.filter(|id| {
-            site.agents.get(*id).is_some_and(|one| one.queues.is_empty() || one.queues.iter().any(serves))
+            site.agents.get(*id).is_some_and(|agent| agent.queues.is_empty() || agent.queues.iter().any(serves))
         });
         let cdr = self.ended_call_cdr(rows, call);
         let attribution = match &cdr {
@@ -364,7 +364,7 @@ impl Engine {
 
     /// Changes a case's state. Reopening recomputes its dates unless they are still in the future, and reassigns it if
     /// its owner was removed from the site.
-    fn turn(&self, case: &mut Case, (site, spec): (&Site, &CaseSpec), state: CaseState) {
+    fn set_case_state(&self, case: &mut Case, (site, spec): (&Site, &CaseSpec), state: CaseState) {
         let (now, was_open) = (self.state.meta.now, case.is_open());
         case.content.state = state;
         match (was_open, case.is_open()) {
@@ -376,27 +376,27 @@ impl Engine {
             (false, true) => {
                 case.closed_at = None;
                 case.reopened += 1;
-                case.told_to = now;
+                case.notified_until = now;
                 let owner = case.content.owner.take();
                 let owner = owner.filter(|owner| site.has_owner(owner));
-                let other = || initial_owner(site, spec, None, case.queue.as_ref());
-                case.content.owner = owner.or_else(other);
+                let fallback = || initial_owner(site, spec, None, case.queue.as_ref());
+                case.content.owner = owner.or_else(fallback);
                 if case.content.due.is_none_or(|due| due <= now) {
-                    case.content.due = self.term_end(site, spec, spec.due);
+                    case.content.due = self.sla_deadline(site, spec, spec.due);
                 }
                 let step = spec.step(&case.content.step);
-                case.step_due = self.term_end(site, spec, step.and_then(|step| step.due));
-                remind(case, spec, now);
+                case.step_due = self.sla_deadline(site, spec, step.and_then(|step| step.due));
+                schedule_reminder(case, spec, now);
             }
             _ => {}
         }
     }
 
     /// The deadline of an SLA term that starts now, in the case kind's business hours.
-    fn term_end(&self, site: &Site, spec: &CaseSpec, term: Option<SlaDuration>) -> Option<TimeMs> {
+    fn sla_deadline(&self, site: &Site, spec: &CaseSpec, term: Option<SlaDuration>) -> Option<TimeMs> {
         let now = self.state.meta.now;
         let key = |hours: &HoursName| (site.tenant.clone(), hours.clone());
-        let hours = spec.hours.as_ref().and_then(|one| self.state.hours.get(&key(one)));
+        let hours = spec.hours.as_ref().and_then(|name| self.state.hours.get(&key(name)));
         let open = hours.map(|hours| &hours.times);
         Some(term?.deadline(now, open, &site.clock(now)))
     }
@@ -408,8 +408,8 @@ impl Engine {
         check_text("the note", &text, limits::NOTE_BYTES)?;
         let bytes: usize = case.notes.iter().map(|note| note.text.len()).sum();
         if bytes + text.len() > limits::CASE_NOTES_BYTES {
-            let what = "the notes of this case are full: open another one for what follows";
-            return Err(Rejection::Conflict(what.to_owned()));
+            let reason = "the notes of this case are full: open another one for what follows";
+            return Err(Rejection::Conflict(reason.to_owned()));
         }
         case.notes.push(CaseNote { at: self.state.meta.now, by: self.state.batch.author.clone(), text });
         Ok(())
@@ -425,31 +425,31 @@ impl Engine {
         // The CDR has the number as the trunk sent it. The last call of an agent who handled it has the number in
         // E.164.
         let agents = self.state.agents.iter().filter(|(key, _)| key.0 == *tenant);
-        let mut talks = agents.filter_map(|(_, agent)| agent.workplace.last.as_ref());
-        let last = talks.find(|last| last.call == id);
+        let mut last_calls = agents.filter_map(|(_, agent)| agent.desktop.last.as_ref());
+        let last = last_calls.find(|last| last.call == id);
         let number = last.and_then(|last| last.number.parse::<E164>().ok());
-        let live = self.state.calls.get(&id).filter(|call| !call.recorded);
+        let live = self.state.calls.get(&id).filter(|call| !call.is_cdr_written);
         if let Some(call) = live {
-            let other = Some(self.served_party(call)).filter(|other| !other.hidden);
+            let party = Some(self.served_party(call)).filter(|party| !party.hidden);
             let client = || self.outbound_client(call);
             return Ok(CaseCallContext {
                 customer: call.customer.clone(),
-                number: number.or(other.and_then(|other| other.e164)),
+                number: number.or(party.and_then(|party| party.e164)),
                 client: call.client.clone().or_else(client),
-                queue: call.visit.as_ref().map(|visit| visit.queue.clone()),
-                is_proven: call.from.is_authenticated(),
+                queue: call.queue_entry.as_ref().map(|queue_entry| queue_entry.queue.clone()),
+                is_verified: call.from.is_authenticated(),
             });
         }
-        let record = self.ended_call_cdr(rows, id);
-        let record = record.ok_or_else(|| Rejection::NotFound(id.to_string()))?;
-        let customer = record.customer;
+        let cdr = self.ended_call_cdr(rows, id);
+        let cdr = cdr.ok_or_else(|| Rejection::NotFound(id.to_string()))?;
+        let customer = cdr.customer;
         Ok(CaseCallContext {
             // The CDR may reference a customer who has since been merged.
             customer: customer.map(|id| canonical_id(rows, tenant, id)),
             number,
-            client: record.client,
-            queue: record.queue,
-            is_proven: record.trunk.is_some() || record.direction == Direction::Out,
+            client: cdr.client,
+            queue: cdr.queue,
+            is_verified: cdr.trunk.is_some() || cdr.direction == Direction::Out,
         })
     }
 
@@ -484,13 +484,13 @@ impl Engine {
             after.version += 1;
             after.updated_at = self.state.meta.now;
             after.written_by = by;
-            let of = HistorySubject::Case(after.id);
-            self.archive_version(rows, &after.tenant, &of, (&before).into());
+            let subject = HistorySubject::Case(after.id);
+            self.archive_version(rows, &after.tenant, &subject, (&before).into());
             self.mark_case_customer_dirty(&before);
             self.mark_case_customer_dirty(&after);
         }
         self.replace_case(rows, Some(&before), Some(&after));
-        self.tell_changes(&before, &after);
+        self.emit_case_changes(&before, &after);
         after
     }
 
@@ -508,15 +508,15 @@ impl Engine {
     }
 
     /// Emits an event for each change.
-    fn tell_changes(&mut self, before: &Case, after: &Case) {
+    fn emit_case_changes(&mut self, before: &Case, after: &Case) {
         let (old, new) = (&before.content, &after.content);
         self.fire_case_changes(Some(before), after);
         if before.is_open() != after.is_open() {
-            let word = if after.is_open() { "case.reopened" } else { "case.closed" };
-            self.case_event(word, after, []);
+            let event_kind = if after.is_open() { "case.reopened" } else { "case.closed" };
+            self.case_event(event_kind, after, []);
         }
         if old.owner != new.owner {
-            let from = [("from", Value::from(owner_word(old.owner.as_ref())))];
+            let from = [("from", Value::from(owner_label(old.owner.as_ref())))];
             self.case_event("case.assigned", after, from);
         }
         if old.step != new.step {
@@ -545,72 +545,72 @@ impl Engine {
         &mut self,
         kind: &str,
         case: &Case,
-        more: impl IntoIterator<Item = (&'static str, Value)>,
+        extra: impl IntoIterator<Item = (&'static str, Value)>,
     ) {
         let content = &case.content;
         let agent = match &content.owner {
             Some(CaseOwner::Agent(agent)) => Some(agent.to_string()),
             _ => None,
         };
-        let owned_by = match &content.owner {
+        let owner_queue = match &content.owner {
             Some(CaseOwner::Queue(queue)) => Some(queue.to_string()),
             _ => None,
         };
-        let queue = owned_by.or_else(|| case.queue.as_ref().map(ToString::to_string));
+        let queue = owner_queue.or_else(|| case.queue.as_ref().map(ToString::to_string));
         let customer = content.customer.as_ref().map(ToString::to_string);
         let client = content.client.as_ref().map(ToString::to_string);
         let fields = [
             ("kind", Value::from(content.kind.as_str())),
             ("state", content.state.as_str().into()),
-            ("owner", owner_word(content.owner.as_ref()).into()),
+            ("owner", owner_label(content.owner.as_ref()).into()),
             ("agent", agent.into()),
             ("queue", queue.into()),
             ("customer", customer.into()),
             ("client", client.into()),
             ("due", content.due.map(TimeMs::rfc3339).into()),
         ];
-        self.event(kind, case.id, fields.into_iter().chain(more));
+        self.event(kind, case.id, fields.into_iter().chain(extra));
     }
 
     /// Replaces a case, and updates its index rows and its kind's summary.
     pub(crate) fn replace_case(&mut self, rows: &mut dyn Rows, before: Option<&Case>, after: Option<&Case>) {
-        let Some(one) = after.or(before) else {
+        let Some(case) = after.or(before) else {
             return;
         };
         let old = before.map(index_rows).unwrap_or_default();
         let new = after.map(index_rows).unwrap_or_default();
         let mut writer = self.writer(rows);
         writer.update_index(Table::CaseIndex, &old, &new);
-        let key = case_key(&one.tenant, one.id);
+        let key = case_key(&case.tenant, case.id);
         match after {
             Some(after) => writer.put(Table::Case, &key, after),
             None => writer.delete(Table::Case, &key),
         }
-        self.count_case(rows, one, (before, after));
+        self.count_case(rows, case, (before, after));
     }
 
     /// Updates a kind's summary after a case has changed, and sets the deadline for its next date.
-    fn count_case(&mut self, rows: &dyn Rows, one: &Case, (before, after): (Option<&Case>, Option<&Case>)) {
-        let (tenant, kind) = (&one.tenant, &one.content.kind);
+    fn count_case(&mut self, rows: &dyn Rows, case: &Case, (before, after): (Option<&Case>, Option<&Case>)) {
+        let (tenant, kind) = (&case.tenant, &case.content.kind);
         let key = (tenant.clone(), kind.clone());
-        let known = self.state.case_sums.get(&key).cloned();
-        let mut sum = known.unwrap_or_else(|| CaseSumRow::new(key.0.clone(), key.1.clone()));
+        let existing = self.state.case_sums.get(&key).cloned();
+        let mut summary = existing.unwrap_or_else(|| CaseSummaryRow::new(key.0.clone(), key.1.clone()));
         let open = |case: Option<&Case>| u64::from(case.is_some_and(Case::is_open));
         let overdue = |case: Option<&Case>| u64::from(case.is_some_and(Case::is_overdue));
-        sum.open = (sum.open + open(after)).saturating_sub(open(before));
-        sum.overdue = (sum.overdue + overdue(after)).saturating_sub(overdue(before));
-        sum.first_due = first_due(rows, tenant, kind);
-        let look_at = next_timer(rows, tenant, kind);
+        summary.open = (summary.open + open(after)).saturating_sub(open(before));
+        summary.overdue = (summary.overdue + overdue(after)).saturating_sub(overdue(before));
+        summary.first_due = first_due(rows, tenant, kind);
+        let check_at = next_timer(rows, tenant, kind);
         let deadline = || Deadline::Case(tenant.clone(), kind.clone());
-        if let Some(old) = sum.look_at.filter(|_| sum.look_at != look_at) {
+        if let Some(old) = summary.next_check_at.filter(|_| summary.next_check_at != check_at) {
             self.cancel_deadline(old, deadline());
         }
-        if let Some(next) = look_at {
+        if let Some(next) = check_at {
             self.state.set_deadline(next, deadline());
         }
-        sum.look_at = look_at;
-        if sum.open > 0 {
-            self.state.case_sums.insert(sum);
+        summary.next_check_at = check_at;
+        if summary.open > 0 {
+            self.state.case_sums.insert(summary);
         } else {
             self.state.case_sums.remove(&key);
         }
@@ -648,28 +648,28 @@ pub(crate) fn initial_owner(
     let agent = agent.cloned().map(CaseOwner::Agent);
     let queue = queue.cloned().map(CaseOwner::Queue);
     let owners = [spec.owner.clone(), agent, queue];
-    let mut there = owners.into_iter().flatten();
-    there.find(|owner| site.has_owner(owner))
+    let mut candidates = owners.into_iter().flatten();
+    candidates.find(|owner| site.has_owner(owner))
 }
 
-fn owner_word(owner: Option<&CaseOwner>) -> String {
-    owner.map_or_else(|| NOBODY.to_owned(), ToString::to_string)
+fn owner_label(owner: Option<&CaseOwner>) -> String {
+    owner.map_or_else(|| UNASSIGNED.to_owned(), ToString::to_string)
 }
 
-fn known_owner(site: &Site, owner: CaseOwner) -> Result<CaseOwner, Rejection> {
+fn require_owner(site: &Site, owner: CaseOwner) -> Result<CaseOwner, Rejection> {
     if site.has_owner(&owner) {
         return Ok(owner);
     }
     Err(Rejection::NotFound(format!("owner {owner} in the site")))
 }
 
-fn known_customer(rows: &dyn Rows, tenant: &TenantId, id: &CustomerId) -> Result<Customer, Rejection> {
+fn require_customer(rows: &dyn Rows, tenant: &TenantId, id: &CustomerId) -> Result<Customer, Rejection> {
     // A client or import file may still use the id of a merged customer.
     let customer = read_customer(rows, tenant, &canonical_id(rows, tenant, id.clone()));
     customer.ok_or_else(|| Rejection::NotFound(format!("customer {id}")))
 }
 
-fn step_to<'s>(spec: &'s CaseSpec, case: &Case, to: CaseStepTarget) -> Result<&'s CaseStep, Rejection> {
+fn resolve_step<'s>(spec: &'s CaseSpec, case: &Case, to: CaseStepTarget) -> Result<&'s CaseStep, Rejection> {
     let kind = &case.content.kind;
     match to {
         CaseStepTarget::Named(title) => {
@@ -685,14 +685,14 @@ fn step_to<'s>(spec: &'s CaseSpec, case: &Case, to: CaseStepTarget) -> Result<&'
     }
 }
 
-fn remind(case: &mut Case, spec: &CaseSpec, now: TimeMs) {
-    let remind = case.content.due.zip(spec.remind);
-    let remind = remind.map(|(due, before)| due.before(before.as_ms()));
-    case.remind_at = remind.filter(|at| *at > now);
+fn schedule_reminder(case: &mut Case, spec: &CaseSpec, now: TimeMs) {
+    let reminder = case.content.due.zip(spec.remind);
+    let reminder = reminder.map(|(due, lead)| due.before(lead.as_ms()));
+    case.remind_at = reminder.filter(|at| *at > now);
 }
 
 /// A search for the first cases of a list. The scan is unlimited: otherwise dangling index rows would be hit again on
 /// every search.
-pub(crate) fn first_cases(list: CaseList, most: usize) -> CaseSearch {
-    CaseSearch { lists: vec![list], most, look_at: usize::MAX, ..CaseSearch::default() }
+pub(crate) fn first_cases(list: CaseList, limit: usize) -> CaseSearch {
+    CaseSearch { lists: vec![list], limit, scan_limit: usize::MAX, ..CaseSearch::default() }
 }

@@ -48,25 +48,25 @@ impl Engine {
             CrmChange::CaseJob(queue, item, fields) => self.complete_case_job(rows, tenant, (&queue, &item), fields),
             CrmChange::UndoImport(run) => self.undo_import(rows, tenant, run),
             CrmChange::Attach { call, customer } => self.attach_customer(rows, tenant, call, customer),
-            CrmChange::Copy { copy, note } => self.record_sync_status(rows, tenant, &copy, note),
-            CrmChange::Card(answer) => self.apply_screen_pop(rows, tenant, answer),
-            CrmChange::Written { crm, calls } => self.ack_write_backs(rows, tenant, &crm, calls),
+            CrmChange::Sync { name, update } => self.record_sync_status(rows, tenant, &name, update),
+            CrmChange::ScreenPop(answer) => self.apply_screen_pop(rows, tenant, answer),
+            CrmChange::AckWriteBacks { crm, calls } => self.ack_write_backs(rows, tenant, &crm, calls),
             CrmChange::PutRecord { content, expected } => self.put_record(rows, tenant, content, expected),
             CrmChange::DeleteRecord { kind, id } => self.delete_record(rows, tenant, &kind, &id),
             CrmChange::Case(change) => self.change_case(rows, tenant, *change),
             CrmChange::DeleteCase { case } => self.delete_case(rows, tenant, case),
-            CrmChange::EndTalk(end) => self.submit_wrap_up(rows, tenant, *end),
-            CrmChange::Sort { site_version, step } => self.apply_segmentation_step(rows, tenant, (site_version, step)),
+            CrmChange::SubmitWrapUp(end) => self.submit_wrap_up(rows, tenant, *end),
+            CrmChange::Resegment { site_version, step } => self.apply_segmentation_step(rows, tenant, (site_version, step)),
             CrmChange::Task(change) => self.change_tasks(rows, tenant, change),
-            CrmChange::Erase(wish) => {
-                self.with_receipt(rows, None, |state, rows| state.begin_erasure(rows, tenant, wish))
+            CrmChange::Erase(request) => {
+                self.with_receipt(rows, None, |engine, rows| engine.begin_erasure(rows, tenant, request))
             }
-            CrmChange::EraseOn(portion) => {
-                self.with_receipt(rows, Some(portion.erasure), |state, rows| state.erase_batch(rows, tenant, portion))
+            CrmChange::ContinueErasure(batch) => {
+                self.with_receipt(rows, Some(batch.erasure), |engine, rows| engine.erase_batch(rows, tenant, batch))
             }
             CrmChange::Draft(agent, draft) => self.save_wrap_up_draft(rows, &(tenant.clone(), agent), *draft),
-            CrmChange::CallFor(agent, case) => self.call_for_case(rows, &(tenant.clone(), agent), case),
-            CrmChange::Meet { call, profile } => self.create_customer_for_call(rows, tenant, (call, profile)),
+            CrmChange::CallForCase(agent, case) => self.call_for_case(rows, &(tenant.clone(), agent), case),
+            CrmChange::CreateForCall { call, profile } => self.create_customer_for_call(rows, tenant, (call, profile)),
             CrmChange::Merge(from, into) => self.merge_customers(rows, tenant, (from, into)),
             CrmChange::Lead(lead) => self.write_lead(rows, tenant, *lead),
             CrmChange::Appointment(case, change) => {
@@ -83,10 +83,10 @@ impl Engine {
 
     fn change_tasks(&mut self, rows: &mut dyn Rows, tenant: &TenantId, change: TaskChange) -> Result<Reply, Rejection> {
         match change {
-            TaskChange::Next { agent, campaign, is_paced } => {
+            TaskChange::Next { agent, campaign, is_auto_dialled } => {
                 let key = (tenant.clone(), agent);
-                let request = match is_paced {
-                    true => TaskRequest::Paced,
+                let request = match is_auto_dialled {
+                    true => TaskRequest::AutoDial,
                     false => TaskRequest::Manual,
                 };
                 return self.take_next_task(rows, &key, campaign.as_ref(), request);
@@ -99,13 +99,13 @@ impl Engine {
                 };
                 return self.take_next_task(rows, &key, campaign.as_ref(), request);
             }
-            TaskChange::Pace(pace) => self.pace_campaign(rows, tenant, &pace)?,
+            TaskChange::Pacing(plan) => self.pace_campaign(rows, tenant, &plan)?,
             TaskChange::Blend { campaign, sl_permille } => {
                 self.blend_campaign(&(tenant.clone(), campaign), sl_permille)
             }
-            TaskChange::Add(wish) => {
-                let AddedTask { id, is_new } = self.add_task(rows, tenant, wish)?;
-                return Ok(Reply::Task(TaskReply::Made { task: id, is_new }));
+            TaskChange::Add(request) => {
+                let AddedTask { id, is_new } = self.add_task(rows, tenant, request)?;
+                return Ok(Reply::Task(TaskReply::Created { task: id, is_new }));
             }
             TaskChange::List(batch) => return self.add_task_batch(rows, tenant, batch),
             TaskChange::Import(batch) => {
@@ -119,11 +119,11 @@ impl Engine {
             }
             TaskChange::Agentless(campaign) => self.run_agentless(rows, &(tenant.clone(), campaign))?,
             TaskChange::Convert { task, converted } => self.report_conversion(rows, tenant, task, converted)?,
-            TaskChange::Drop { task, why } => {
-                self.drop_task(rows, tenant, task, why)?;
-                self.cancel_previews(|call| call.task.as_ref().is_some_and(|own| own.id == task));
+            TaskChange::Drop { task, reason } => {
+                self.drop_task(rows, tenant, task, reason)?;
+                self.cancel_previews(|call| call.task.as_ref().is_some_and(|call_task| call_task.id == task));
             }
-            TaskChange::Again { task, at, agent } => {
+            TaskChange::Reschedule { task, at, agent } => {
                 let before = self.validate_reschedule(rows, tenant, task, (at, agent.as_ref()))?;
                 self.reschedule_task(rows, &before, (at, agent));
             }
@@ -132,7 +132,7 @@ impl Engine {
                 let paused = Some((tenant.clone(), campaign));
                 self.cancel_previews(|call| on && call.campaign_key() == paused);
             }
-            TaskChange::OptOut(wishes) => self.opt_out_by_command(rows, (tenant, None), wishes)?,
+            TaskChange::OptOut(entries) => self.opt_out_by_command(rows, (tenant, None), entries)?,
             TaskChange::ClientOptOut { client, entries } => {
                 self.opt_out_by_command(rows, (tenant, Some(&client)), entries)?;
             }

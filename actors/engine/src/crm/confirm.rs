@@ -19,24 +19,24 @@ impl Engine {
     pub(crate) fn field_confirmations(
         &self,
         tenant: &TenantId,
-        known: Option<&Customer>,
+        existing: Option<&Customer>,
         profile: &Profile,
         by: &WrittenBy,
     ) -> FieldConfirmations {
-        let is_persons = matches!(self.state.batch.role, Some(Role::Agent | Role::Supervisor));
-        let by = match by {
-            WrittenBy::Token(name) if is_persons => {
+        let is_user = matches!(self.state.batch.role, Some(Role::Agent | Role::Supervisor));
+        let confirmation = match by {
+            WrittenBy::Token(name) if is_user => {
                 Some(FieldConfirmation { at: self.state.meta.now, by: name.clone() })
             }
             WrittenBy::Token(_)
-            | WrittenBy::Exchange
+            | WrittenBy::System
             | WrittenBy::Import(_)
             | WrittenBy::Action(_)
             | WrittenBy::Crm(_) => None,
         };
         let site = self.site(tenant);
         let fields = site.map_or(&[][..], |site| site.records.customer_fields.as_slice());
-        updated_confirmations(known, profile, (fields, by.as_ref()))
+        updated_confirmations(existing, profile, (fields, confirmation.as_ref()))
     }
 
     pub(crate) fn confirm_field(
@@ -50,16 +50,16 @@ impl Engine {
         let spec = spec.filter(|spec| spec.key);
         let spec = spec.ok_or_else(|| Rejection::NotFound(format!("key field {name}")))?;
         let id = canonical_id(rows, tenant, customer);
-        let known = read_customer(rows, tenant, &id);
-        let mut known = known.ok_or_else(|| Rejection::NotFound(format!("customer {id}")))?;
-        if !known.profile.has_field(spec) {
-            let what = format!("{name} of customer {id} is not known: write it down first");
-            return Err(Rejection::Conflict(what));
+        let stored = read_customer(rows, tenant, &id);
+        let mut stored = stored.ok_or_else(|| Rejection::NotFound(format!("customer {id}")))?;
+        if !stored.profile.has_field(spec) {
+            let reason = format!("{name} of customer {id} is not known: write it down first");
+            return Err(Rejection::Conflict(reason));
         }
         let confirmation =
             FieldConfirmation { at: self.state.meta.now, by: self.state.batch.author.clone().unwrap_or_default() };
-        known.confirmed.insert(name.clone(), confirmation);
-        self.store_customer(rows, tenant, &id, &known);
+        stored.confirmations.insert(name.clone(), confirmation);
+        self.store_customer(rows, tenant, &id, &stored);
         self.mark_customer_dirty(tenant, &id);
         self.event("customer.confirmed", &id, [("field", Value::from(name))]);
         Ok(Reply::Done)

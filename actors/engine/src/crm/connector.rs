@@ -26,63 +26,63 @@ use crate::crm::customers::set_call_customer;
 impl Engine {
     /// Starts external CRM lookups, where needed, for the calls that arrived or entered a queue in this command.
     pub(crate) fn request_screen_pops(&mut self, rows: &dyn Rows) {
-        for (id, called) in std::mem::take(&mut self.state.batch.own_crm.callers) {
-            self.ask_card(rows, id, called);
+        for (id, called) in std::mem::take(&mut self.state.batch.external_crm.callers) {
+            self.request_screen_pop(rows, id, called);
         }
     }
 
-    fn ask_card(&mut self, rows: &dyn Rows, id: CallId, called: Option<E164>) {
+    fn request_screen_pop(&mut self, rows: &dyn Rows, id: CallId, called: Option<E164>) {
         let now = self.state.meta.now;
         let Some(call) = self.state.calls.get(&id) else {
             return;
         };
         // Anonymous callers are not looked up. A caller awaiting the ACK is looked up on entering the queue.
-        let is_open = call.from.is_authenticated() && !call.from.hidden && call.emergency.is_none();
-        let is_open = is_open && call.leg_awaiting_ack().is_none();
-        let is_open = is_open && !call.data.is_identified && !failed_verification(&call.data.variables);
-        let number = call.from.e164.or(called).filter(|_| is_open);
+        let is_eligible = call.from.is_authenticated() && !call.from.hidden && call.emergency.is_none();
+        let is_eligible = is_eligible && call.leg_awaiting_ack().is_none();
+        let is_eligible = is_eligible && !call.data.is_identified && !failed_verification(&call.data.variables);
+        let number = call.from.e164.or(called).filter(|_| is_eligible);
         let (Some(number), Some(site)) = (number, self.site(&call.tenant).cloned()) else {
             return;
         };
-        let queue = call.visit.as_ref().map(|visit| &visit.queue);
+        let queue = call.queue_entry.as_ref().map(|queue_entry| &queue_entry.queue);
         let crm = site.crm_of(queue, call.client.as_ref());
-        let Some((name, spec)) = crm.filter(|(_, spec)| spec.card.is_some()) else {
+        let Some((name, spec)) = crm.filter(|(_, spec)| spec.customer_lookup.is_some()) else {
             return;
         };
         // Another queue may use another client's CRM, so only skip a lookup in the same one.
-        if call.card.as_ref().is_some_and(|card| card.from == *name) {
+        if call.screen_pop.as_ref().is_some_and(|screen_pop| screen_pop.from == *name) {
             return;
         }
-        let (present, waits) = (call.customer.clone(), call.is_waiting());
-        let mut own = customers_by_number(rows, &call.tenant, number);
-        own.retain(|one| one.fetched.as_ref().is_some_and(|copy| copy.from == *name));
-        let is_new = own.iter().any(|one| {
-            let copy = one.fetched.as_ref();
-            copy.is_some_and(|copy| now.since(copy.at) < spec.cache_ms)
+        let (current, is_waiting) = (call.customer.clone(), call.is_waiting());
+        let mut cached = customers_by_number(rows, &call.tenant, number);
+        cached.retain(|customer| customer.fetch_origin.as_ref().is_some_and(|origin| origin.from == *name));
+        let is_fresh = cached.iter().any(|customer| {
+            let origin = customer.fetch_origin.as_ref();
+            origin.is_some_and(|origin| now.since(origin.at) < spec.cache_ms)
         });
-        let is_met = own.iter().any(|one| Some(&one.profile.id) == present.as_ref());
-        let last = own.into_iter().max_by_key(|one| one.last_contact_at);
-        let holds = !is_new && waits && spec.wait_ms > 0 && present.is_none() && last.is_none();
-        let until = holds.then(|| now.plus(spec.wait_ms));
+        let is_attached = cached.iter().any(|customer| Some(&customer.profile.id) == current.as_ref());
+        let last = cached.into_iter().max_by_key(|customer| customer.last_contact_at);
+        let should_hold = !is_fresh && is_waiting && spec.wait_ms > 0 && current.is_none() && last.is_none();
+        let until = should_hold.then(|| now.plus(spec.wait_ms));
         if let Some(call) = self.state.calls.get_mut(&id) {
-            call.card = Some(ScreenPop { from: name.clone(), number, is_wanted: !is_new, until });
+            call.screen_pop = Some(ScreenPop { from: name.clone(), number, is_pending: !is_fresh, until });
         }
         if let Some(until) = until {
             self.state.set_deadline(until, Deadline::Call(id));
         }
-        if !is_new {
-            self.state.batch.wakes.push(Wake::Card(id));
+        if !is_fresh {
+            self.state.batch.wakes.push(Wake::CrmLookup(id));
         }
         // The number may also belong to another client's customer.
-        if let Some(last) = last.filter(|_| !is_met) {
+        if let Some(last) = last.filter(|_| !is_attached) {
             self.customer_identified(rows, id, &site, &last);
         }
     }
 
     pub(crate) fn screen_pop_due(&mut self, id: CallId) {
         let now = self.state.meta.now;
-        let card = self.state.calls.get(&id).and_then(|call| call.card.as_ref());
-        let until = card.and_then(|card| card.until);
+        let screen_pop = self.state.calls.get(&id).and_then(|call| call.screen_pop.as_ref());
+        let until = screen_pop.and_then(|screen_pop| screen_pop.until);
         if until.is_some_and(|until| until <= now) {
             self.end_screen_pop_wait(id);
         }
@@ -92,69 +92,69 @@ impl Engine {
         &mut self,
         rows: &mut dyn Rows,
         tenant: &TenantId,
-        answer: ScreenPopResponse,
+        response: ScreenPopResponse,
     ) -> Result<Reply, Rejection> {
         let site = self.site(tenant).cloned();
-        let site = site.filter(|site| site.crms.contains_key(&answer.crm));
-        let site = site.ok_or_else(|| Rejection::NotFound(format!("crm {}", answer.crm)))?;
-        let call = self.state.calls.get(&answer.call);
-        let call = call.filter(|call| call.tenant == *tenant && !call.recorded);
-        let card = call.and_then(|call| call.card.as_ref());
-        let is_wanted = card.is_some_and(|card| card.is_wanted && card.from == answer.crm);
-        if is_wanted {
-            self.pin_customer(answer.call);
+        let site = site.filter(|site| site.crms.contains_key(&response.crm));
+        let site = site.ok_or_else(|| Rejection::NotFound(format!("crm {}", response.crm)))?;
+        let call = self.state.calls.get(&response.call);
+        let call = call.filter(|call| call.tenant == *tenant && !call.is_cdr_written);
+        let screen_pop = call.and_then(|call| call.screen_pop.as_ref());
+        let is_awaited = screen_pop.is_some_and(|screen_pop| screen_pop.is_pending && screen_pop.from == response.crm);
+        if is_awaited {
+            self.pin_customer(response.call);
         }
-        let number = answer.number;
-        let stored = answer.card.and_then(|card| self.store_card(rows, tenant, (&answer.crm, number), card));
+        let number = response.number;
+        let stored = response.contact.and_then(|contact| self.store_external_contact(rows, tenant, (&response.crm, number), contact));
         let Some(customer) = stored else {
             return Ok(Reply::Done);
         };
-        if is_wanted {
-            self.customer_identified(rows, answer.call, &site, &customer);
+        if is_awaited {
+            self.customer_identified(rows, response.call, &site, &customer);
         }
         Ok(Reply::Customer { id: customer.profile.id, version: customer.version })
     }
 
     /// Stores a customer from the external CRM, preserving the fields that it does not provide. `None` if the customer
     /// cannot be stored.
-    fn store_card(
+    fn store_external_contact(
         &mut self,
         rows: &mut dyn Rows,
         tenant: &TenantId,
         (crm, number): (&CrmName, E164),
-        card: ExternalContact,
+        contact: ExternalContact,
     ) -> Option<Customer> {
-        let id = card.profile.id.clone();
-        let known = read_customer(rows, tenant, &id);
-        let mut profile = match &known {
-            Some(known) => {
-                let mut whole = card.profile.overlay(&known.profile, &card.columns);
-                restore_merged_numbers(rows, known, &mut whole);
-                whole
+        let id = contact.profile.id.clone();
+        let existing = read_customer(rows, tenant, &id);
+        let mut profile = match &existing {
+            Some(existing) => {
+                let mut combined = contact.profile.overlay(&existing.profile, &contact.columns);
+                restore_merged_numbers(rows, existing, &mut combined);
+                combined
             }
-            None => card.profile,
+            None => contact.profile,
         };
         if !profile.numbers.contains(&number) && profile.numbers.len() < limits::CUSTOMER_NUMBERS {
             // Otherwise the next call from this number would not match.
             profile.numbers.push(number);
         }
-        if known.is_none()
+        if existing.is_none()
             && let Some(merged) = read_merged(rows, tenant, &id)
         {
             return read_customer(rows, tenant, &merged.into);
         }
         if id.as_str().is_empty() || profile.check().is_err() {
             // Combined with local edits, the profile may exceed the limits.
-            return known;
+            return existing;
         }
-        let is_new = known.is_none();
-        let before = known.as_ref().map(|known| known.version);
+        let is_new = existing.is_none();
+        let old_version = existing.as_ref().map(|existing| existing.version);
         let by = WrittenBy::Crm(crm.clone());
-        self.write_profile(rows, tenant, known.as_ref(), profile, None, by);
+        self.write_profile(rows, tenant, existing.as_ref(), profile, None, by);
         let mut customer = read_customer(rows, tenant, &id)?;
-        customer.fetched = Some(FetchOrigin { from: crm.clone(), at: self.state.meta.now });
+        customer.fetch_origin = Some(FetchOrigin { from: crm.clone(), at: self.state.meta.now });
         self.store_customer(rows, tenant, &id, &customer);
-        if before != Some(customer.version) {
+        if old_version != Some(customer.version) {
             let kind = if is_new { "customer.created" } else { "customer.changed" };
             let fields = [("version", Value::from(customer.version)), ("crm", crm.as_str().into())];
             self.event(kind, &id, fields);
@@ -165,27 +165,27 @@ impl Engine {
     /// Attaches an identified customer to a call. Tier, open cases and owner take effect if the caller is still waiting
     /// and the priority or preferred agent was not set manually.
     pub(crate) fn customer_identified(&mut self, rows: &dyn Rows, id: CallId, site: &Site, customer: &Customer) {
-        let (tenant, own) = (&site.tenant, &customer.profile.id);
-        let of_cases = self.case_priority(rows, tenant, own);
-        self.link_cases_to_customer(tenant, id, own);
+        let (tenant, customer_id) = (&site.tenant, &customer.profile.id);
+        let case_priority = self.case_priority(rows, tenant, customer_id);
+        self.link_cases_to_customer(tenant, id, customer_id);
         let Some(call) = self.state.calls.get_mut(&id) else {
             return;
         };
         let before = (call.priority, call.preferred.clone());
         set_call_customer(call, site, customer);
-        call.priority += of_cases;
+        call.priority += case_priority;
         let (priority, preferred) = (call.priority, call.preferred.clone());
-        let visit = call.visit.as_ref().filter(|_| call.is_waiting());
-        let ranks = visit.is_some_and(|visit| visit.priority == before.0) && priority != before.0;
-        let prefers = visit.is_some_and(|visit| visit.preferred == before.1);
-        if ranks {
+        let queue_entry = call.queue_entry.as_ref().filter(|_| call.is_waiting());
+        let updates_priority = queue_entry.is_some_and(|queue_entry| queue_entry.priority == before.0) && priority != before.0;
+        let updates_preference = queue_entry.is_some_and(|queue_entry| queue_entry.preferred == before.1);
+        if updates_priority {
             self.set_queue_priority(id, priority);
         }
-        if prefers && preferred != before.1 {
-            if let Some(visit) = self.queue_entry_mut(id) {
-                visit.preferred.clone_from(&preferred);
+        if updates_preference && preferred != before.1 {
+            if let Some(queue_entry) = self.queue_entry_mut(id) {
+                queue_entry.preferred.clone_from(&preferred);
                 // The reservation was for the previous agent, and the new one may not be working.
-                visit.meant_until = None;
+                queue_entry.reserved_until = None;
             }
             if let Some(agent) = &preferred {
                 self.reserve_for_agent(id, agent);

@@ -16,8 +16,8 @@ impl Engine {
     /// Adds the calls that ended in this command to their customers' timelines, so that CDR, contact and statistics
     /// commit together.
     pub(crate) fn record_contacts(&mut self, rows: &mut dyn Rows) {
-        while let Some(cdr) = self.state.batch.cdrs.get(self.state.batch.recorded) {
-            self.state.batch.recorded += 1;
+        while let Some(cdr) = self.state.batch.cdrs.get(self.state.batch.cdrs_on_timeline) {
+            self.state.batch.cdrs_on_timeline += 1;
             if cdr.customer.is_none() {
                 continue;
             }
@@ -46,24 +46,24 @@ impl Engine {
         if contact.agent.is_some() && was_reached {
             customer.last_agent.clone_from(&contact.agent);
         }
-        let (tenant, who) = (&contact.tenant, &contact.customer);
-        let key = keys::interaction(tenant, who, contact.at, id);
+        let (tenant, customer_id) = (&contact.tenant, &contact.customer);
+        let key = keys::interaction(tenant, customer_id, contact.at, id);
         let mut writer = self.writer(rows);
         writer.put(Table::Interaction, &key, &contact);
-        writer.put(Table::Customer, &keys::customer(tenant, who), &customer);
+        writer.put(Table::Customer, &keys::customer(tenant, customer_id), &customer);
         self.contact_written(cdr, None);
         let fields = [
             ("interaction", Value::from(id.to_string())),
             ("call", cdr.call.to_string().into()),
             ("disposition", cdr.disposition.as_str().into()),
         ];
-        self.event("customer.contact", who, fields);
+        self.event("customer.contact", customer_id, fields);
     }
 
     /// Links an ended call to a customer, updating its CDR and the timeline.
     pub(crate) fn link_cdr_to_customer(&mut self, rows: &mut dyn Rows, call: CallId, customer: &CustomerId) {
-        let mut new = self.state.batch.cdrs.iter_mut();
-        let record = match new.find(|cdr| cdr.call == call) {
+        let mut pending = self.state.batch.cdrs.iter_mut();
+        let cdr = match pending.find(|cdr| cdr.call == call) {
             Some(cdr) => {
                 cdr.customer = Some(customer.clone());
                 cdr.clone()
@@ -77,6 +77,6 @@ impl Engine {
                 cdr
             }
         };
-        self.record_contact(rows, &record);
+        self.record_contact(rows, &cdr);
     }
 }

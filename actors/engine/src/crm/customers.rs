@@ -13,10 +13,10 @@ use strowger_model::crm::from_file::FileColumns;
 use strowger_model::crm::journal::{self, ImportedChange, ImportedContact};
 use strowger_model::crm::merge::{canonical_id, read_merged, restore_merged_numbers};
 use strowger_model::crm::{
-    Customer, DerivedProfile, HistorySubject, ImportRow, Interaction, PastContact, Profile, WrittenBy, field, keys,
+    Customer, DerivedProfile, HistorySubject, ImportRow, Interaction, HistoricalContact, Profile, WrittenBy, field, keys,
 };
 use strowger_model::encoding::decode_row;
-use strowger_model::ids::{CallId, ClientName, CopyName, CustomerId, TenantId};
+use strowger_model::ids::{CallId, ClientName, CrmSyncName, CustomerId, TenantId};
 use strowger_model::limits;
 use strowger_model::operations::event::Value;
 use strowger_model::ports::{Rows, Table};
@@ -50,48 +50,48 @@ impl Engine {
             return None;
         }
         let number = arrived.from.e164.or(arrived.called);
-        let known_as = arrived.known_as.iter().take(limits::KNOWN_AS).copied();
-        let mut numbers = number.into_iter().chain(known_as.filter(|_| number.is_none()));
-        let client = self.client_meant(arrived);
-        let mut found = numbers.find_map(|number| {
-            let mut found = customers_by_number(rows, &arrived.tenant, number);
-            found.retain(|one| one.is_visible_to(client));
-            (!found.is_empty()).then_some(found)
+        let aliases = arrived.external_numbers.iter().take(limits::EXTERNAL_ALIASES).copied();
+        let mut numbers = number.into_iter().chain(aliases.filter(|_| number.is_none()));
+        let client = self.client_of_arrival(arrived);
+        let mut matches = numbers.find_map(|number| {
+            let mut matches = customers_by_number(rows, &arrived.tenant, number);
+            matches.retain(|customer| customer.is_visible_to(client));
+            (!matches.is_empty()).then_some(matches)
         })?;
         // The sort is stable, so customers who were never contacted stay in id order.
-        found.sort_by_key(|one| {
-            let is_general = client.is_some() && one.profile.client.is_none();
-            (is_general, std::cmp::Reverse(one.last_contact_at))
+        matches.sort_by_key(|customer| {
+            let is_shared = client.is_some() && customer.profile.client.is_none();
+            (is_shared, std::cmp::Reverse(customer.last_contact_at))
         });
-        let mut found = found.into_iter();
-        let customer = found.next()?;
-        let others = found.map(|other| other.profile.id).collect();
+        let mut matches = matches.into_iter();
+        let customer = matches.next()?;
+        let others = matches.map(|other| other.profile.id).collect();
         let priority = self.case_priority(rows, &arrived.tenant, &customer.profile.id);
         Some(CustomerMatch { customer, others, priority })
     }
 
     /// The client of a new call: that of the dialled number or its queue, or else that of the calling extension.
-    fn client_meant(&self, arrived: &CallArrived) -> Option<&ClientName> {
+    fn client_of_arrival(&self, arrived: &CallArrived) -> Option<&ClientName> {
         let site = self.site(&arrived.tenant)?;
         let caller = arrived.from.extension.as_ref();
         let caller = caller.and_then(|extension| site.extensions.get(extension));
-        let of_number = site.client_of_number(&arrived.to);
-        of_number.or_else(|| caller?.client.as_ref())
+        let number_client = site.client_of_number(&arrived.to);
+        number_client.or_else(|| caller?.client.as_ref())
     }
 
-    pub(crate) fn attach_matched_customer(&mut self, call: &mut CallRow, site: &Site, party: CustomerMatch) {
-        set_call_customer(call, site, &party.customer);
-        call.priority += party.priority;
-        if party.others.is_empty() {
+    pub(crate) fn attach_matched_customer(&mut self, call: &mut CallRow, site: &Site, matched: CustomerMatch) {
+        set_call_customer(call, site, &matched.customer);
+        call.priority += matched.priority;
+        if matched.others.is_empty() {
             // Cases may have been opened for this caller before they became a customer.
-            self.link_cases_to_customer(&call.tenant, call.id, &party.customer.profile.id);
+            self.link_cases_to_customer(&call.tenant, call.id, &matched.customer.profile.id);
         }
-        let others: Vec<&str> = party.others.iter().map(CustomerId::as_str).collect();
+        let others: Vec<&str> = matched.others.iter().map(CustomerId::as_str).collect();
         let others = (!others.is_empty()).then(|| others.join(","));
         let preferred = call.preferred.as_ref().map(ToString::to_string);
         let fields = [
-            ("customer", Value::from(party.customer.profile.id.as_str())),
-            ("tier", party.customer.tier().into()),
+            ("customer", Value::from(matched.customer.profile.id.as_str())),
+            ("tier", matched.customer.tier().into()),
             ("preferred", preferred.into()),
             ("others", others.into()),
         ];
@@ -111,21 +111,21 @@ impl Engine {
             profile.id = CustomerId::minted(self.mint_id());
         }
         let id = profile.id.clone();
-        let known = read_customer(rows, tenant, &id);
-        let version = known.as_ref().map_or(0, |known| known.version);
+        let existing = read_customer(rows, tenant, &id);
+        let version = existing.as_ref().map_or(0, |existing| existing.version);
         if expected.is_some_and(|expected| expected != version) {
-            let what = match version {
+            let reason = match version {
                 0 => format!("customer {id} does not exist"),
                 _ => format!("customer {id} is at version {version}"),
             };
-            return Err(Rejection::Conflict(what));
+            return Err(Rejection::Conflict(reason));
         }
-        let before = known.as_ref().map(|known| &known.profile.fields);
+        let before = existing.as_ref().map(|existing| &existing.profile.fields);
         field::check_values(&site.records.customer_fields, before, &profile.fields).map_err(Rejection::Conflict)?;
-        let former = self.reuse_merged_id(rows, tenant, (&id, known.is_some(), expected))?;
+        let former = self.reuse_merged_id(rows, tenant, (&id, existing.is_some(), expected))?;
         let by = self.written_by();
-        let taken = self.write_profile(rows, tenant, known.as_ref(), profile, None, by);
-        let (kind, version) = match taken {
+        let result = self.write_profile(rows, tenant, existing.as_ref(), profile, None, by);
+        let (kind, version) = match result {
             UpsertResult::Created => {
                 let version = self.resume_version_history(rows, tenant, (&id, former));
                 ("customer.created", version)
@@ -134,9 +134,9 @@ impl Engine {
             UpsertResult::Unchanged => return Ok(Reply::Customer { id, version }),
         };
         self.event(kind, &id, [("version", Value::from(version))]);
-        if let Some(now) = read_customer(rows, tenant, &id) {
-            let before = known.map(|known| known.standing).unwrap_or_default();
-            self.emit_profile_change(&before, &now);
+        if let Some(stored) = read_customer(rows, tenant, &id) {
+            let before = existing.map(|existing| existing.derived).unwrap_or_default();
+            self.emit_profile_change(&before, &stored);
         }
         Ok(Reply::Customer { id, version })
     }
@@ -149,47 +149,47 @@ impl Engine {
         tenant: &TenantId,
         id: &CustomerId,
     ) -> Result<Reply, Rejection> {
-        let known = read_customer(rows, tenant, id);
-        let known = known.ok_or_else(|| Rejection::NotFound(format!("customer {id}")))?;
+        let existing = read_customer(rows, tenant, id);
+        let existing = existing.ok_or_else(|| Rejection::NotFound(format!("customer {id}")))?;
         if self.remove_next_merged(rows, tenant, id) {
             return Ok(Reply::More);
         }
         let timeline = keys::timeline(tenant, id);
-        let most = limits::INTERACTIONS_REMOVED;
-        let contacts = rows.scan(Table::Interaction, &timeline, None, most);
+        let max = limits::INTERACTION_DELETE_BATCH;
+        let contacts = rows.scan(Table::Interaction, &timeline, None, max);
         let mut writer = self.writer(rows);
         for (key, _) in &contacts {
             writer.delete(Table::Interaction, key);
         }
-        if contacts.len() == most
+        if contacts.len() == max
             || self.remove_records_of(rows, tenant, id)
             || self.remove_cases_of(rows, tenant, id)
             || self.remove_tasks_of(rows, tenant, id)
         {
             return Ok(Reply::More);
         }
-        self.remove_customer_row(rows, tenant, &known);
+        self.remove_customer_row(rows, tenant, &existing);
         self.event("customer.deleted", id, []);
         Ok(Reply::Done)
     }
 
     /// Removes a customer who has no dependent rows left, with their history and index rows.
-    pub(crate) fn remove_customer_row(&mut self, rows: &mut dyn Rows, tenant: &TenantId, known: &Customer) {
-        let id = &known.profile.id;
+    pub(crate) fn remove_customer_row(&mut self, rows: &mut dyn Rows, tenant: &TenantId, customer: &Customer) {
+        let id = &customer.profile.id;
         self.delete_versions(rows, tenant, &HistorySubject::Customer(id.clone()));
-        self.delete_customer_row(rows, tenant, known);
+        self.delete_customer_row(rows, tenant, customer);
         self.remove_abandoned(tenant, id);
     }
 
     /// Deletes a customer's row and its index rows, but not the history.
-    pub(super) fn delete_customer_row(&mut self, rows: &mut dyn Rows, tenant: &TenantId, known: &Customer) {
+    pub(super) fn delete_customer_row(&mut self, rows: &mut dyn Rows, tenant: &TenantId, customer: &Customer) {
         let mut writer = self.writer(rows);
-        writer.delete(Table::Customer, &keys::customer(tenant, &known.profile.id));
-        for (table, key) in index_rows(tenant, &known.profile) {
+        writer.delete(Table::Customer, &keys::customer(tenant, &customer.profile.id));
+        for (table, key) in index_rows(tenant, &customer.profile) {
             writer.delete(table, &key);
         }
-        self.index_emails(rows, tenant, Some(&known.profile), None);
-        self.index_derived_profile(rows, Some(known), None);
+        self.index_emails(rows, tenant, Some(&customer.profile), None);
+        self.index_derived_profile(rows, Some(customer), None);
     }
 
     /// Writes a customer's row, without its index rows or history.
@@ -204,11 +204,11 @@ impl Engine {
         (call, mut profile): (CallId, Profile),
     ) -> Result<Reply, Rejection> {
         let row = self.state.calls.get(&call);
-        let row = row.filter(|row| row.tenant == *tenant && !row.recorded);
+        let row = row.filter(|row| row.tenant == *tenant && !row.is_cdr_written);
         let row = row.ok_or_else(|| Rejection::NotFound(format!("live call {call}")))?;
-        if let Some(known) = &row.customer {
-            let what = format!("{call} is with customer {known} already");
-            return Err(Rejection::Conflict(what));
+        if let Some(existing) = &row.customer {
+            let reason = format!("{call} is with customer {existing} already");
+            return Err(Rejection::Conflict(reason));
         }
         profile.client.clone_from(&row.client);
         let reply = self.put_customer(rows, tenant, profile, Some(0))?;
@@ -229,29 +229,29 @@ impl Engine {
         let id = id.map(|id| canonical_id(rows, tenant, id));
         let site = self.site(tenant).cloned();
         let row = self.state.calls.get(&call);
-        let is_live = row.is_some_and(|row| row.tenant == *tenant && !row.recorded);
+        let is_live = row.is_some_and(|row| row.tenant == *tenant && !row.is_cdr_written);
         let Some(site) = site.filter(|_| is_live) else {
             return Err(Rejection::NotFound(call.to_string()));
         };
-        let known = match &id {
+        let customer = match &id {
             Some(id) => {
-                let known = read_customer(rows, tenant, id);
-                Some(known.ok_or_else(|| Rejection::NotFound(format!("customer {id}")))?)
+                let customer = read_customer(rows, tenant, id);
+                Some(customer.ok_or_else(|| Rejection::NotFound(format!("customer {id}")))?)
             }
             None => None,
         };
         if let Some(row) = self.state.calls.get_mut(&call) {
             // A waiting caller keeps the priority from arrival: the change only affects the CDR.
             let rank = (row.priority, row.preferred.clone(), row.tier.clone());
-            let offer = (row.summary.strategy.take(), row.summary.answer.take());
+            let offer = (row.summary.offer_segment.take(), row.summary.answer.take());
             let is_same = row.customer.take() == id;
-            if let Some(known) = known {
-                set_call_customer(row, &site, &known);
+            if let Some(customer) = customer {
+                set_call_customer(row, &site, &customer);
             }
             (row.priority, row.preferred, row.tier) = rank;
             if is_same && offer.1.is_some() {
                 // The same customer was selected again, so keep their response to the offer.
-                (row.summary.strategy, row.summary.answer) = offer;
+                (row.summary.offer_segment, row.summary.answer) = offer;
             }
         }
         self.pin_customer(call);
@@ -269,7 +269,7 @@ impl Engine {
         tenant: &TenantId,
         batch: ImportBatch,
     ) -> Result<ImportRow, Rejection> {
-        if !is_valid(&batch) {
+        if !is_valid_batch(&batch) {
             return Err(Rejection::Conflict("the batch is not a valid one".to_owned()));
         }
         let site = self.known_site(tenant)?;
@@ -279,40 +279,40 @@ impl Engine {
         }
         let key = keys::import(tenant, &batch.import);
         let now = self.state.meta.now;
-        let known = read_row::<ImportRow>(rows, Table::CustomerImport, &key);
-        let mut progress = match known {
-            Some(known) if !(batch.restart && batch.offset == 0) => known,
-            Some(known) => {
+        let existing = read_row::<ImportRow>(rows, Table::CustomerImport, &key);
+        let mut progress = match existing {
+            Some(existing) if !(batch.restart && batch.offset == 0) => existing,
+            Some(existing) => {
                 self.delete_rejected_rows(rows, tenant, &batch.import);
-                known.restarted(now)
+                existing.restarted(now)
             }
             None => {
-                self.make_room(rows, tenant);
+                self.evict_oldest_import(rows, tenant);
                 ImportRow::new(tenant.clone(), batch.import.clone(), now)
             }
         };
         let end = batch.offset.saturating_add(batch.count);
-        if end <= progress.next && (batch.count > 0 || progress.ended_at.is_some()) {
+        if end <= progress.next_offset && (batch.count > 0 || progress.ended_at.is_some()) {
             // A duplicate of a batch that was already imported.
             return Ok(progress);
         }
-        if batch.offset != progress.next {
-            let next = progress.next;
-            let what = format!("import {} goes on at row {next}", progress.id);
-            return Err(Rejection::Conflict(what));
+        if batch.offset != progress.next_offset {
+            let next = progress.next_offset;
+            let reason = format!("import {} goes on at row {next}", progress.id);
+            return Err(Rejection::Conflict(reason));
         }
-        let (is_last, mark) = (batch.last, batch.mark.clone());
-        self.take_rows(rows, tenant, batch, &mut progress);
-        progress.next = end;
+        let (is_last, watermark) = (batch.last, batch.watermark.clone());
+        self.import_rows(rows, tenant, batch, &mut progress);
+        progress.next_offset = end;
         progress.updated_at = now;
         progress.ended_at = is_last.then_some(now);
         if is_last {
-            progress.mark = mark;
+            progress.source_version = watermark;
             (progress.failures, progress.failure) = (0, String::new());
         }
         self.writer(rows).put(Table::CustomerImport, &key, &progress);
         let fields = [
-            ("rows", Value::from(progress.next)),
+            ("rows", Value::from(progress.next_offset)),
             ("created", progress.created.into()),
             ("updated", progress.updated.into()),
             ("rejected", progress.rejected.into()),
@@ -324,24 +324,24 @@ impl Engine {
 
     /// Writes an import batch's rows and counts the results. The segmentation rules are evaluated with one shared
     /// segmenter.
-    fn take_rows(&mut self, rows: &mut dyn Rows, tenant: &TenantId, batch: ImportBatch, progress: &mut ImportRow) {
-        self.state.batch.touched.by_import = true;
+    fn import_rows(&mut self, rows: &mut dyn Rows, tenant: &TenantId, batch: ImportBatch, progress: &mut ImportRow) {
+        self.state.batch.dirty_customers.by_import = true;
         // The next run of a CRM sync would repeat whatever was undone.
-        let is_journalled = self.has_level(3) && !CopyName::is_import_id(&progress.id);
+        let is_journalled = self.has_level(3) && !CrmSyncName::is_import_id(&progress.id);
         self.state.batch.imported = is_journalled.then(Vec::new);
         let by = || WrittenBy::Import(progress.id.clone());
         let file = FileColumns { names: &batch.columns, overwrites: batch.overwrites };
-        let is_copy = CopyName::is_import_id(&progress.id) && !batch.columns.is_empty();
-        let order = self.segmentation_inputs(rows, tenant);
-        let sorting = order.as_ref().map(SegmentationInputs::segmenter);
-        let sorting = sorting.as_ref();
-        let mut done = Vec::with_capacity(batch.rows.len() + batch.records.len());
+        let is_sync = CrmSyncName::is_import_id(&progress.id) && !batch.columns.is_empty();
+        let inputs = self.segmentation_inputs(rows, tenant);
+        let segmenter = inputs.as_ref().map(SegmentationInputs::segmenter);
+        let segmenter = segmenter.as_ref();
+        let mut results = Vec::with_capacity(batch.rows.len() + batch.records.len());
         for profile in batch.rows {
-            done.push(if is_copy {
-                let copied = (progress.id.as_str(), profile.digest());
-                self.copy_profile(rows, (tenant, sorting), (profile, &batch.columns), copied)
+            results.push(if is_sync {
+                let source = (progress.id.as_str(), profile.digest());
+                self.sync_profile(rows, (tenant, segmenter), (profile, &batch.columns), source)
             } else {
-                self.take_profile(rows, (tenant, sorting), (profile, file), by())
+                self.import_profile(rows, (tenant, segmenter), (profile, file), by())
             });
         }
         let mut orphans = 0;
@@ -354,11 +354,11 @@ impl Engine {
                 orphans += 1;
                 continue;
             }
-            done.push(self.import_record(rows, tenant, (content, file), by()));
+            results.push(self.import_record(rows, tenant, (content, file), by()));
         }
-        for past in batch.contacts {
-            match self.take_contact(rows, tenant, past) {
-                Some(taken) => done.push(taken),
+        for contact in batch.contacts {
+            match self.import_contact(rows, tenant, contact) {
+                Some(result) => results.push(result),
                 None => orphans += 1,
             }
         }
@@ -366,8 +366,8 @@ impl Engine {
         self.append_to_journal(rows, progress, changes);
         progress.unchanged += batch.unchanged;
         progress.rejected += orphans;
-        for taken in done {
-            match taken {
+        for result in results {
+            match result {
                 UpsertResult::Created => progress.created += 1,
                 UpsertResult::Updated => progress.updated += 1,
                 UpsertResult::Unchanged => progress.unchanged += 1,
@@ -383,18 +383,18 @@ impl Engine {
     }
 
     /// Adds an imported contact to its customer's timeline. `None` if the customer was deleted after the row was read.
-    fn take_contact(&mut self, rows: &mut dyn Rows, tenant: &TenantId, past: PastContact) -> Option<UpsertResult> {
-        let id = canonical_id(rows, tenant, past.contact.customer.clone());
+    fn import_contact(&mut self, rows: &mut dyn Rows, tenant: &TenantId, imported: HistoricalContact) -> Option<UpsertResult> {
+        let id = canonical_id(rows, tenant, imported.contact.customer.clone());
         let mut customer = read_customer(rows, tenant, &id)?;
-        let contact = Interaction { tenant: tenant.clone(), customer: id.clone(), ..past.contact };
+        let contact = Interaction { tenant: tenant.clone(), customer: id.clone(), ..imported.contact };
         let key_at = |at| keys::interaction(tenant, &id, at, contact.id);
-        let old_key = key_at(past.moved_from.unwrap_or(contact.at));
-        let known = read_row::<Interaction>(rows, Table::Interaction, &old_key);
-        if known.as_ref() == Some(&contact) {
+        let old_key = key_at(imported.moved_from.unwrap_or(contact.at));
+        let existing = read_row::<Interaction>(rows, Table::Interaction, &old_key);
+        if existing.as_ref() == Some(&contact) {
             return Some(UpsertResult::Unchanged);
         }
         let mut writer = self.writer(rows);
-        if known.as_ref().is_some_and(|known| known.at != contact.at) {
+        if existing.as_ref().is_some_and(|existing| existing.at != contact.at) {
             writer.delete(Table::Interaction, &old_key);
         }
         writer.put(Table::Interaction, &key_at(contact.at), &contact);
@@ -405,20 +405,20 @@ impl Engine {
                 id: contact.id,
                 at: contact.at,
                 digest: journal::digest(&contact, contact.at),
-                replaced: known.clone().map(Box::new),
+                replaced: existing.clone().map(Box::new),
                 last_contact_at: before,
             })
         });
         // The last contact's time may just have been corrected.
-        let kept = before.filter(|at| Some(*at) != past.moved_from);
+        let previous = before.filter(|at| Some(*at) != imported.moved_from);
         let newest = rows.scan(Table::Interaction, &keys::timeline(tenant, &id), None, 1);
         let newest = newest.first().and_then(|(_, row)| decode_row::<Interaction>(row));
-        customer.last_contact_at = kept.max(newest.map(|newest| newest.at));
+        customer.last_contact_at = previous.max(newest.map(|newest| newest.at));
         if customer.last_contact_at != before {
             self.store_customer(rows, tenant, &id, &customer);
         }
         self.mark_customer_dirty(tenant, &id);
-        Some(known.map_or(UpsertResult::Created, |_| UpsertResult::Updated))
+        Some(existing.map_or(UpsertResult::Created, |_| UpsertResult::Updated))
     }
 
     /// Records that a CRM sync was requested or has failed. Customers are unaffected.
@@ -426,29 +426,29 @@ impl Engine {
         &mut self,
         rows: &mut dyn Rows,
         tenant: &TenantId,
-        copy: &CopyName,
-        note: SyncUpdate,
+        sync: &CrmSyncName,
+        update: SyncUpdate,
     ) -> Result<Reply, Rejection> {
         let site = self.site(tenant);
-        if !site.is_some_and(|site| site.copies.contains_key(copy)) {
-            return Err(Rejection::NotFound(format!("copy {copy}")));
+        if !site.is_some_and(|site| site.syncs.contains_key(sync)) {
+            return Err(Rejection::NotFound(format!("copy {sync}")));
         }
-        let (import, now) = (copy.import_id(), self.state.meta.now);
+        let (import, now) = (sync.import_id(), self.state.meta.now);
         let key = keys::import(tenant, &import);
-        let known = read_row::<ImportRow>(rows, Table::CustomerImport, &key);
-        if known.is_none() {
-            self.make_room(rows, tenant);
+        let existing = read_row::<ImportRow>(rows, Table::CustomerImport, &key);
+        if existing.is_none() {
+            self.evict_oldest_import(rows, tenant);
         }
-        let mut row = known.unwrap_or_else(|| ImportRow::new(tenant.clone(), import, now));
+        let mut row = existing.unwrap_or_else(|| ImportRow::new(tenant.clone(), import, now));
         row.updated_at = now;
-        let state = match note {
-            SyncUpdate::Wanted => {
+        let state = match update {
+            SyncUpdate::Requested => {
                 (row.ended_at, row.failures) = (None, 0);
                 "wanted"
             }
-            SyncUpdate::Failed(mut why) => {
-                why.truncate(why.floor_char_boundary(limits::IMPORT_TEXT_BYTES));
-                (row.failures, row.failure) = (row.failures.saturating_add(1), why);
+            SyncUpdate::Failed(mut reason) => {
+                reason.truncate(reason.floor_char_boundary(limits::IMPORT_TEXT_BYTES));
+                (row.failures, row.failure) = (row.failures.saturating_add(1), reason);
                 "failed"
             }
         };
@@ -458,14 +458,14 @@ impl Engine {
     }
 
     /// Evicts the least recently updated import if the retention limit is reached.
-    fn make_room(&mut self, rows: &mut dyn Rows, tenant: &TenantId) {
+    fn evict_oldest_import(&mut self, rows: &mut dyn Rows, tenant: &TenantId) {
         let prefix = keys::imports(tenant);
-        let page = rows.scan(Table::CustomerImport, &prefix, None, limits::IMPORTS_KEPT);
-        if page.len() < limits::IMPORTS_KEPT {
+        let page = rows.scan(Table::CustomerImport, &prefix, None, limits::IMPORTS_RETAINED);
+        if page.len() < limits::IMPORTS_RETAINED {
             return;
         }
-        let known = page.iter().filter_map(|(_, row)| decode_row::<ImportRow>(row));
-        let oldest = known.min_by(|a, b| (a.updated_at, &a.id).cmp(&(b.updated_at, &b.id)));
+        let imports = page.iter().filter_map(|(_, row)| decode_row::<ImportRow>(row));
+        let oldest = imports.min_by(|a, b| (a.updated_at, &a.id).cmp(&(b.updated_at, &b.id)));
         if let Some(oldest) = oldest {
             self.delete_rejected_rows(rows, tenant, &oldest.id);
             let key = keys::import(tenant, &oldest.id);
@@ -474,9 +474,9 @@ impl Engine {
     }
 
     pub(crate) fn delete_rejected_rows(&mut self, rows: &mut dyn Rows, tenant: &TenantId, import: &str) {
-        let most = usize::try_from(limits::IMPORT_REJECTS).unwrap_or(usize::MAX);
+        let max = usize::try_from(limits::IMPORT_REJECTS).unwrap_or(usize::MAX);
         let prefix = keys::rejects(tenant, import);
-        let page = rows.scan(Table::CustomerImport, &prefix, None, most);
+        let page = rows.scan(Table::CustomerImport, &prefix, None, max);
         let mut writer = self.writer(rows);
         for (key, _) in &page {
             writer.delete(Table::CustomerImport, key);
@@ -484,64 +484,64 @@ impl Engine {
     }
 
     /// Writes a profile from an import file. Rows for merged customers are ignored.
-    fn take_profile(
+    fn import_profile(
         &mut self,
         rows: &mut dyn Rows,
-        (tenant, sorting): (&TenantId, Option<&Segmenter<'_>>),
+        (tenant, segmenter): (&TenantId, Option<&Segmenter<'_>>),
         (profile, file): (Profile, FileColumns<'_>),
         by: WrittenBy,
     ) -> UpsertResult {
-        let known = read_customer(rows, tenant, &profile.id);
-        if known.is_none() && read_merged(rows, tenant, &profile.id).is_some() {
+        let existing = read_customer(rows, tenant, &profile.id);
+        if existing.is_none() && read_merged(rows, tenant, &profile.id).is_some() {
             return UpsertResult::Unchanged;
         }
         if file.names.is_empty() {
             let written = (profile, None);
-            return self.write_segmented_profile(rows, sorting, (tenant, known.as_ref()), written, by);
+            return self.write_segmented_profile(rows, segmenter, (tenant, existing.as_ref()), written, by);
         }
-        let (mut whole, copied) = file.merge_customer(known.as_ref(), profile);
-        if let Some(known) = known.as_ref().filter(|_| !file.overwrites) {
-            restore_merged_numbers(rows, known, &mut whole);
+        let (mut combined, hashes) = file.merge_customer(existing.as_ref(), profile);
+        if let Some(existing) = existing.as_ref().filter(|_| !file.overwrites) {
+            restore_merged_numbers(rows, existing, &mut combined);
         }
-        if whole.check().is_err() {
+        if combined.check().is_err() {
             // Combined with edits made since the row was read, the profile exceeds the limits.
             return UpsertResult::Unchanged;
         }
-        let written = (whole, Some(copied));
-        self.write_segmented_profile(rows, sorting, (tenant, known.as_ref()), written, by)
+        let written = (combined, Some(hashes));
+        self.write_segmented_profile(rows, segmenter, (tenant, existing.as_ref()), written, by)
     }
 
     /// Writes a profile from a CRM sync, preserving local values for the fields that the source lacks. `import` is the
     /// sync's import id, and `digest` the hash of the source row.
-    fn copy_profile(
+    fn sync_profile(
         &mut self,
         rows: &mut dyn Rows,
-        (tenant, sorting): (&TenantId, Option<&Segmenter<'_>>),
+        (tenant, segmenter): (&TenantId, Option<&Segmenter<'_>>),
         (profile, columns): (Profile, &BTreeSet<String>),
         (import, digest): (&str, u64),
     ) -> UpsertResult {
-        let known = read_customer(rows, tenant, &profile.id);
-        if known.is_none() && read_merged(rows, tenant, &profile.id).is_some() {
+        let existing = read_customer(rows, tenant, &profile.id);
+        if existing.is_none() && read_merged(rows, tenant, &profile.id).is_some() {
             return UpsertResult::Unchanged;
         }
-        let before = known.as_ref().map(|known| known.copied.clone());
-        let mut copied = before.unwrap_or_default();
-        if copied.get(import) == Some(&digest) {
+        let before = existing.as_ref().map(|existing| existing.source_hashes.clone());
+        let mut hashes = before.unwrap_or_default();
+        if hashes.get(import) == Some(&digest) {
             return UpsertResult::Unchanged;
         }
         // Drop the hashes of syncs that were removed from the site.
         let site = self.site(tenant);
-        let stands = |import: &str| {
-            let mut copies = site.into_iter().flat_map(|site| site.copies.keys());
-            copies.any(|copy| copy.import_id() == import)
+        let is_configured = |import: &str| {
+            let mut syncs = site.into_iter().flat_map(|site| site.syncs.keys());
+            syncs.any(|sync| sync.import_id() == import)
         };
-        copied.retain(|import, _| !CopyName::is_import_id(import) || stands(import));
-        copied.insert(import.to_owned(), digest);
-        let profile = match &known {
-            Some(known) => {
-                let mut whole = profile.overlay(&known.profile, columns);
-                restore_merged_numbers(rows, known, &mut whole);
-                whole
+        hashes.retain(|import, _| !CrmSyncName::is_import_id(import) || is_configured(import));
+        hashes.insert(import.to_owned(), digest);
+        let profile = match &existing {
+            Some(existing) => {
+                let mut combined = profile.overlay(&existing.profile, columns);
+                restore_merged_numbers(rows, existing, &mut combined);
+                combined
             }
             None => profile,
         };
@@ -550,8 +550,8 @@ impl Engine {
             return UpsertResult::Unchanged;
         }
         let by = WrittenBy::Import(import.to_owned());
-        let written = (profile, Some(copied));
-        self.write_segmented_profile(rows, sorting, (tenant, known.as_ref()), written, by)
+        let written = (profile, Some(hashes));
+        self.write_segmented_profile(rows, segmenter, (tenant, existing.as_ref()), written, by)
     }
 
     /// Writes a profile and its index rows. `hashes` holds the hashes of its source rows, if it comes from a CRM sync.
@@ -559,106 +559,106 @@ impl Engine {
         &mut self,
         rows: &mut dyn Rows,
         tenant: &TenantId,
-        known: Option<&Customer>,
+        existing: Option<&Customer>,
         profile: Profile,
-        copied: Option<BTreeMap<String, u64>>,
+        hashes: Option<BTreeMap<String, u64>>,
         by: WrittenBy,
     ) -> UpsertResult {
-        let order = self.segmentation_inputs(rows, tenant);
-        let sorting = order.as_ref().map(SegmentationInputs::segmenter);
-        self.write_segmented_profile(rows, sorting.as_ref(), (tenant, known), (profile, copied), by)
+        let inputs = self.segmentation_inputs(rows, tenant);
+        let segmenter = inputs.as_ref().map(SegmentationInputs::segmenter);
+        self.write_segmented_profile(rows, segmenter.as_ref(), (tenant, existing), (profile, hashes), by)
     }
 
     /// Like `write_profile`, with a segmenter shared by many customers.
     pub(crate) fn write_segmented_profile(
         &mut self,
         rows: &mut dyn Rows,
-        sorting: Option<&Segmenter<'_>>,
-        (tenant, known): (&TenantId, Option<&Customer>),
-        (profile, copied): (Profile, Option<BTreeMap<String, u64>>),
+        segmenter: Option<&Segmenter<'_>>,
+        (tenant, existing): (&TenantId, Option<&Customer>),
+        (profile, hashes): (Profile, Option<BTreeMap<String, u64>>),
         by: WrittenBy,
     ) -> UpsertResult {
-        let before = || known.map(|known| known.copied.clone());
-        let copied = copied.or_else(before).unwrap_or_default();
-        if let Some(same) = known.filter(|known| known.profile == profile) {
-            if same.copied != copied {
-                let row = Customer { copied, ..same.clone() };
+        let before = || existing.map(|existing| existing.source_hashes.clone());
+        let source_hashes = hashes.or_else(before).unwrap_or_default();
+        if let Some(unchanged) = existing.filter(|existing| existing.profile == profile) {
+            if unchanged.source_hashes != source_hashes {
+                let row = Customer { source_hashes, ..unchanged.clone() };
                 self.store_customer(rows, tenant, &row.profile.id, &row);
             }
             return UpsertResult::Unchanged;
         }
         let now = self.state.meta.now;
-        let old = known.map_or_else(Vec::new, |known| index_rows(tenant, &known.profile));
+        let old = existing.map_or_else(Vec::new, |existing| index_rows(tenant, &existing.profile));
         let new = index_rows(tenant, &profile);
         let mut customer = Customer {
             tenant: tenant.clone(),
-            version: known.map_or(0, |known| known.version) + 1,
-            created_at: known.map_or(now, |known| known.created_at),
+            version: existing.map_or(0, |existing| existing.version) + 1,
+            created_at: existing.map_or(now, |existing| existing.created_at),
             updated_at: now,
-            last_contact_at: known.and_then(|known| known.last_contact_at),
-            last_agent: known.and_then(|known| known.last_agent.clone()),
-            copied,
-            fetched: known.and_then(|known| known.fetched.clone()),
-            confirmed: self.field_confirmations(tenant, known, &profile, &by),
+            last_contact_at: existing.and_then(|existing| existing.last_contact_at),
+            last_agent: existing.and_then(|existing| existing.last_agent.clone()),
+            source_hashes,
+            fetch_origin: existing.and_then(|existing| existing.fetch_origin.clone()),
+            confirmations: self.field_confirmations(tenant, existing, &profile, &by),
             profile,
             written_by: by,
-            standing: DerivedProfile::default(),
-            offered: known.and_then(|known| known.offered.clone()),
-            touched: self.state.meta.index,
+            derived: DerivedProfile::default(),
+            last_offer: existing.and_then(|existing| existing.last_offer.clone()),
+            modified_index: self.state.meta.index,
         };
-        if let Some(sorting) = sorting {
-            customer = sorting.segmented(rows, (customer, known.is_none()), now);
+        if let Some(segmenter) = segmenter {
+            customer = segmenter.segmented(rows, (customer, existing.is_none()), now);
         }
-        if let Some(known) = known {
-            let of = HistorySubject::Customer(known.profile.id.clone());
-            self.archive_version(rows, tenant, &of, known.into());
+        if let Some(existing) = existing {
+            let subject = HistorySubject::Customer(existing.profile.id.clone());
+            self.archive_version(rows, tenant, &subject, existing.into());
         }
         let mut writer = self.writer(rows);
         for (table, key) in old.iter().filter(|row| !new.contains(row)) {
             writer.delete(*table, key);
         }
         // Always rewrite the name index rows: an older release wrote only the first of them.
-        let is_due = |row: &(Table, Vec<u8>)| row.0 == Table::CustomerByName || !old.contains(row);
-        for (table, key) in new.into_iter().filter(is_due) {
+        let needs_write = |row: &(Table, Vec<u8>)| row.0 == Table::CustomerByName || !old.contains(row);
+        for (table, key) in new.into_iter().filter(needs_write) {
             writer.put_bytes(table, &key, Vec::new());
         }
         let key = keys::customer(tenant, &customer.profile.id);
         writer.put(Table::Customer, &key, &customer);
-        self.index_emails(rows, tenant, known.map(|known| &known.profile), Some(&customer.profile));
-        self.index_derived_profile(rows, known, Some(&customer));
-        self.journal_import_change(|| ImportedChange::for_customer(known, &customer));
-        match known {
+        self.index_emails(rows, tenant, existing.map(|existing| &existing.profile), Some(&customer.profile));
+        self.index_derived_profile(rows, existing, Some(&customer));
+        self.journal_import_change(|| ImportedChange::for_customer(existing, &customer));
+        match existing {
             Some(_) => UpsertResult::Updated,
             None => UpsertResult::Created,
         }
     }
 
     pub(crate) fn end_screen_pop_wait(&mut self, id: CallId) {
-        let card = self.state.calls.get_mut(&id).and_then(|call| call.card.as_mut());
-        if card.is_some_and(|card| card.until.take().is_some()) {
-            self.state.batch.own_crm.released.push(id);
+        let screen_pop = self.state.calls.get_mut(&id).and_then(|call| call.screen_pop.as_mut());
+        if screen_pop.is_some_and(|screen_pop| screen_pop.until.take().is_some()) {
+            self.state.batch.external_crm.released.push(id);
         }
     }
 
     /// Pins a call's customer, so that a late screen pop response cannot change it.
     pub(crate) fn pin_customer(&mut self, id: CallId) {
-        if self.state.calls.get(&id).is_none_or(|call| call.card.is_none()) {
+        if self.state.calls.get(&id).is_none_or(|call| call.screen_pop.is_none()) {
             return;
         }
         self.end_screen_pop_wait(id);
-        let card = self.state.calls.get_mut(&id).and_then(|call| call.card.as_mut());
-        if let Some(card) = card {
-            card.is_wanted = false;
+        let screen_pop = self.state.calls.get_mut(&id).and_then(|call| call.screen_pop.as_mut());
+        if let Some(screen_pop) = screen_pop {
+            screen_pop.is_pending = false;
         }
     }
 }
 
-fn is_valid(batch: &ImportBatch) -> bool {
+fn is_valid_batch(batch: &ImportBatch) -> bool {
     let size = batch.rows.len() + batch.records.len() + batch.contacts.len() + batch.rejects.len();
     let count = u64::try_from(size).unwrap_or(u64::MAX);
     size <= limits::IMPORT_ROWS
         && count.checked_add(batch.unchanged) == Some(batch.count)
-        && batch.mark.len() <= limits::IMPORT_TEXT_BYTES
+        && batch.watermark.len() <= limits::IMPORT_TEXT_BYTES
         && batch.columns.len() <= limits::IMPORT_COLUMNS
         && (1..=limits::IMPORT_TEXT_BYTES).contains(&batch.import.len())
         && !batch.import.chars().any(char::is_control)
@@ -673,7 +673,7 @@ pub(crate) fn set_call_customer(call: &mut CallRow, site: &Site, customer: &Cust
     call.priority = tier.and_then(|tier| site.tiers.get(tier)).copied().unwrap_or(0);
     call.priority += call.data.priority;
     call.tier = tier.map(str::to_owned);
-    let strategy = &customer.standing.strategy;
-    call.summary.strategy.clone_from(strategy);
+    let segment = &customer.derived.offer_segment;
+    call.summary.offer_segment.clone_from(segment);
     call.preferred = customer.preferred_agent().cloned();
 }

@@ -14,7 +14,7 @@ use strowger_model::call::cdr::{CdrRow, read_cdr};
 use strowger_model::command::{Rejection, Reply};
 use strowger_model::crm::customer::{customers_by_number, index_rows, read_customer};
 use strowger_model::crm::erasure::{ErasedCounts, ErasureTableCounts, ManualAction};
-use strowger_model::crm::ownership::PersonScope;
+use strowger_model::crm::ownership::SubjectScope;
 use strowger_model::crm::sharing::shared_addresses;
 use strowger_model::crm::{Case, Customer, DataSubject, EraseBatch, EraseRequest, ErasureMatch, ErasureRow, keys};
 use strowger_model::deadline::Deadline;
@@ -36,48 +36,48 @@ use strowger_state::tables;
 use crate::Engine;
 
 /// Number of first-call-resolution periods still retained (see [`contact_key`]).
-const PERIODS: u64 = 3;
+const FCR_PERIODS: u64 = 3;
 
 /// Resolves the data subject of an erasure request.
-fn wanted(
+fn resolve_subject(
     rows: &dyn RowsRead,
     tenant: &TenantId,
     site: &Site,
-    wish: &EraseRequest,
+    request: &EraseRequest,
     is_scoped: bool,
 ) -> Result<DataSubject, Rejection> {
-    if let Some(id) = &wish.customer {
-        let known = read_customer(rows, tenant, id);
-        let mut known = known.ok_or_else(|| Rejection::NotFound(format!("customer {id}")))?;
-        return Ok(match &wish.original {
-            _ if !is_scoped => DataSubject::from_customer(rows, &known),
+    if let Some(id) = &request.customer {
+        let customer = read_customer(rows, tenant, id);
+        let mut customer = customer.ok_or_else(|| Rejection::NotFound(format!("customer {id}")))?;
+        return Ok(match &request.original {
+            _ if !is_scoped => DataSubject::from_customer(rows, &customer),
             Some(original) => {
-                known.profile.client.clone_from(&original.client);
-                DataSubject::scoped(rows, &known, wish.shared.clone())
+                customer.profile.client.clone_from(&original.client);
+                DataSubject::scoped(rows, &customer, request.shared.clone())
             }
-            None => DataSubject::scoped(rows, &known, shared_addresses(rows, site, &known, wish.shared.clone())),
+            None => DataSubject::scoped(rows, &customer, shared_addresses(rows, site, &customer, request.shared.clone())),
         });
     }
-    if wish.is_unlinked
-        && let Some(address) = wish.email.clone().or_else(|| Some(wish.number?.to_string()))
+    if request.is_unlinked
+        && let Some(address) = request.email.clone().or_else(|| Some(request.number?.to_string()))
     {
-        return Ok(DataSubject::unlinked(&address, wish.client.clone()));
+        return Ok(DataSubject::unlinked(&address, request.client.clone()));
     }
-    let scope = is_scoped.then(|| PersonScope {
-        client: wish.original.as_ref().and_then(|original| original.client.clone()),
-        ..PersonScope::default()
+    let scope = is_scoped.then(|| SubjectScope {
+        client: request.original.as_ref().and_then(|original| original.client.clone()),
+        ..SubjectScope::default()
     });
-    if let Some(address) = &wish.email {
+    if let Some(address) = &request.email {
         return Ok(DataSubject { scope, ..DataSubject::from_email(address) });
     }
-    let number = wish.number;
+    let number = request.number;
     let number = number.ok_or_else(|| Rejection::Conflict("nobody is named".to_owned()))?;
     // A restore may bring back an owner whom an earlier erasure is about to delete again.
-    match customers_by_number(rows, tenant, number).first().filter(|_| wish.original.is_none()) {
+    match customers_by_number(rows, tenant, number).first().filter(|_| request.original.is_none()) {
         Some(owner) => {
             let id = &owner.profile.id;
-            let what = format!("{number} belongs to the customer {id}: erase that one");
-            Err(Rejection::Conflict(what))
+            let reason = format!("{number} belongs to the customer {id}: erase that one");
+            Err(Rejection::Conflict(reason))
         }
         None => Ok(DataSubject { scope, ..DataSubject::from_number(number) }),
     }
@@ -89,67 +89,67 @@ impl Engine {
         &mut self,
         rows: &mut dyn Rows,
         tenant: &TenantId,
-        mut wish: EraseRequest,
+        mut request: EraseRequest,
     ) -> Result<Reply, Rejection> {
         let site = self.known_site(tenant)?.clone();
-        if !(1..=limits::ERASURE_MARKS).contains(&wish.marks.len()) {
+        if !(1..=limits::ERASURE_TOMBSTONES).contains(&request.tombstones.len()) {
             return Err(Rejection::Conflict("the marks are no valid ones".to_owned()));
         }
         let secret = secret_key(tenant, &tombstone_secret());
         let has_key = rows.get(Table::Secret, &secret).is_some();
-        if has_key != wish.key.is_empty() {
+        if has_key != request.key.is_empty() {
             return Err(Rejection::Stale);
         }
         if !has_key {
-            let key = std::mem::take(&mut wish.key);
+            let key = std::mem::take(&mut request.key);
             self.writer(rows).put_bytes(Table::Secret, &secret, key);
         }
-        let mut person = wanted(&*rows, tenant, &site, &wish, self.has_level(3))?;
+        let mut person = resolve_subject(&*rows, tenant, &site, &request, self.has_level(3))?;
         let has_channels = !self.state.accounts.is_empty() || !site.accounts.is_empty();
-        if !has_channels && wish.email.is_none() && !self.has_level(3) {
+        if !has_channels && request.email.is_none() && !self.has_level(3) {
             // Feature level 1 has no channels or e-mail requests, and must not store addresses in the erasure.
             person.emails.clear();
         }
         // Former ids are removed one by one while the customer is erased, so compare without them.
-        let is_one = |one: &DataSubject| {
-            let mut same = person.clone();
-            same.former.clone_from(&one.former);
-            *one == same && person.former.iter().all(|id| one.former.contains(id))
+        let is_same_subject = |subject: &DataSubject| {
+            let mut normalised = person.clone();
+            normalised.former_ids.clone_from(&subject.former_ids);
+            *subject == normalised && person.former_ids.iter().all(|id| subject.former_ids.contains(id))
         };
-        let is_same = |row: &&ErasureRow| row.tenant == *tenant && row.person.as_ref().is_some_and(is_one);
-        if let Some(row) = self.state.erasures.values().find(is_same) {
+        let is_duplicate = |row: &&ErasureRow| row.tenant == *tenant && row.subject.as_ref().is_some_and(is_same_subject);
+        if let Some(row) = self.state.erasures.values().find(is_duplicate) {
             return Ok(Reply::Erasure { id: row.id });
         }
         if self.state.erasures.len() >= limits::ERASURES {
-            let most = limits::ERASURES;
-            let what =
-                format!("{most} erasures still have to leave the disks: wait, and start or remove nodes that are down");
-            return Err(Rejection::Conflict(what));
+            let max = limits::ERASURES;
+            let reason =
+                format!("{max} erasures still have to leave the disks: wait, and start or remove nodes that are down");
+            return Err(Rejection::Conflict(reason));
         }
-        self.state.batch.erases = true;
+        self.state.batch.needs_wipe = true;
         self.erase_open_conversations(rows, tenant, &person);
-        let (id, messages) = (ErasureId(self.mint_id()), self.forget_in_memory(rows, tenant, &person));
-        let (original_id, asked_at, by) = match wish.original {
-            Some(original) => (Some(original.id), original.asked_at, original.by),
+        let (id, messages) = (ErasureId(self.mint_id()), self.erase_in_memory(rows, tenant, &person));
+        let (original_id, requested_at, by) = match request.original {
+            Some(original) => (Some(original.id), original.requested_at, original.by),
             None => (None, self.state.meta.now, self.state.batch.author.clone().unwrap_or_default()),
         };
         self.state.erasures.insert(ErasureRow {
             id,
             tenant: tenant.clone(),
-            asked_at,
+            requested_at,
             by,
             original_id,
             client: person.client().cloned(),
             tables: ErasureTableCounts::new(),
-            marks: wish.marks,
-            manual_actions: wish.manual_actions,
+            tombstones: request.tombstones,
+            manual_actions: request.manual_actions,
             archive_objects: Vec::new(),
-            person: Some(person),
-            is_card_gone: false,
-            searched: None,
+            subject: Some(person),
+            is_customer_deleted: false,
+            cursor: None,
             counts: ErasedCounts { messages, ..ErasedCounts::default() },
             held: Vec::new(),
-            gone_at: None,
+            erased_at: None,
             index: 0,
             confirmed_at: None,
         });
@@ -162,32 +162,32 @@ impl Engine {
         &mut self,
         rows: &mut dyn Rows,
         tenant: &TenantId,
-        portion: EraseBatch,
+        batch: EraseBatch,
     ) -> Result<Reply, Rejection> {
-        let id = portion.erasure;
-        if portion.found.len() > limits::ERASED_AT_ONCE {
-            let most = limits::ERASED_AT_ONCE;
-            return Err(Rejection::Conflict(format!("at most {most} rows at once")));
+        let id = batch.erasure;
+        if batch.matches.len() > limits::ERASURE_BATCH {
+            let max = limits::ERASURE_BATCH;
+            return Err(Rejection::Conflict(format!("at most {max} rows at once")));
         }
         let row = self.state.erasures.get(&id).filter(|row| row.tenant == *tenant);
         let row = row.ok_or_else(|| Rejection::NotFound(id.to_string()))?;
-        let Some(person) = row.person.clone() else {
+        let Some(person) = row.subject.clone() else {
             return Ok(Reply::Done);
         };
         if self.is_erasure_blocked(row) {
-            let what = format!("{id} waits for the end of a call");
-            return Err(Rejection::Conflict(what));
+            let reason = format!("{id} waits for the end of a call");
+            return Err(Rejection::Conflict(reason));
         }
-        let is_card_gone = row.is_card_gone;
-        self.state.batch.erases = true;
-        if !is_card_gone {
-            return self.erase_card(rows, tenant, id, &person);
+        let is_customer_deleted = row.is_customer_deleted;
+        self.state.batch.needs_wipe = true;
+        if !is_customer_deleted {
+            return self.erase_customer(rows, tenant, id, &person);
         }
-        let (mut counts, held) = self.erase_rows(rows, tenant, (&person, portion.found.as_slice()))?;
-        let is_last = portion.next.is_none();
+        let (mut counts, held) = self.erase_rows(rows, tenant, (&person, batch.matches.as_slice()))?;
+        let is_last = batch.next.is_none();
         if is_last {
             // Repeat the in-memory pass: a call may have ended since, for example.
-            counts.messages += self.forget_in_memory(rows, tenant, &person);
+            counts.messages += self.erase_in_memory(rows, tenant, &person);
             self.erase_open_conversations(rows, tenant, &person);
         }
         let (now, index) = (self.state.meta.now, self.state.meta.index);
@@ -200,11 +200,11 @@ impl Engine {
         row.counts.others += counts.others;
         row.held.extend(held);
         row.held.truncate(limits::ERASURE_HELD);
-        row.searched = portion.next;
+        row.cursor = batch.next;
         if !is_last {
             return Ok(Reply::More);
         }
-        (row.person, row.gone_at, row.index) = (None, Some(now), index);
+        (row.subject, row.erased_at, row.index) = (None, Some(now), index);
         let counts = row.counts;
         let fields = [
             ("calls", Value::from(counts.calls)),
@@ -212,21 +212,21 @@ impl Engine {
             ("messages", counts.messages.into()),
         ];
         self.event("person.erased", id, fields);
-        self.state.batch.forgotten = Some(person);
+        self.state.batch.erased_subject = Some(person);
         Ok(Reply::Done)
     }
 
     /// Deletes the customer with all dependent rows, in batches, and then the person's last-contact entries.
-    fn erase_card(
+    fn erase_customer(
         &mut self,
         rows: &mut dyn Rows,
         tenant: &TenantId,
         id: ErasureId,
         person: &DataSubject,
     ) -> Result<Reply, Rejection> {
-        let known = person.customer.as_ref();
-        let known = known.filter(|id| read_customer(&*rows, tenant, id).is_some());
-        if let Some(customer) = known
+        let customer_id = person.customer.as_ref();
+        let customer_id = customer_id.filter(|id| read_customer(&*rows, tenant, id).is_some());
+        if let Some(customer) = customer_id
             && self.delete_customer(rows, tenant, customer)? == Reply::More
         {
             return Ok(Reply::More);
@@ -234,10 +234,10 @@ impl Engine {
         if self.has_level(3) && self.erase_pending_work(rows, tenant, id, person)? {
             return Ok(Reply::More);
         }
-        self.forget_answers(rows, tenant, person);
+        self.erase_last_contacts(rows, tenant, person);
         self.erase_attempt_log(rows, tenant, person);
         if let Some(row) = self.state.erasures.get_mut(&id) {
-            row.is_card_gone = true;
+            row.is_customer_deleted = true;
         }
         Ok(Reply::More)
     }
@@ -251,45 +251,45 @@ impl Engine {
         id: ErasureId,
         person: &DataSubject,
     ) -> Result<bool, Rejection> {
-        let most = limits::ERASED_AT_ONCE;
+        let max = limits::ERASURE_BATCH;
         let lists = person
             .numbers
             .iter()
             .copied()
-            .chain(person.claimed().filter_map(|address| address.parse().ok()))
+            .chain(person.attributable_addresses().filter_map(|address| address.parse().ok()))
             .map(|number| task_keys::by_number(tenant, number));
-        let tasks = lists.flat_map(|list| tasks_by_index(&*rows, tenant, (&list, None), most));
+        let tasks = lists.flat_map(|list| tasks_by_index(&*rows, tenant, (&list, None), max));
         let found = tasks.map(|task| ErasureMatch::new(Table::Task, task_keys::task(tenant, task.id)));
-        let found: Vec<ErasureMatch> = found.take(most).collect();
+        let found: Vec<ErasureMatch> = found.take(max).collect();
         let (counts, _) = self.erase_rows(rows, tenant, (person, &found))?;
-        let messages = self.forget_in_memory(rows, tenant, person);
+        let messages = self.erase_in_memory(rows, tenant, person);
         self.erase_open_conversations(rows, tenant, person);
         if let Some(row) = self.state.erasures.get_mut(&id) {
             row.counts.others += counts.others;
             row.counts.messages += messages;
         }
-        Ok(found.len() == most && counts.others > 0)
+        Ok(found.len() == max && counts.others > 0)
     }
 
     /// Deletes the records of which agents answered the person in each queue. These rows are keyed by hash.
-    fn forget_answers(&mut self, rows: &mut dyn Rows, tenant: &TenantId, person: &DataSubject) {
+    fn erase_last_contacts(&mut self, rows: &mut dyn Rows, tenant: &TenantId, person: &DataSubject) {
         let Some(site) = self.site(tenant).cloned() else {
             return;
         };
         let customers = person.ids().map(|id| format!("customer {id}"));
         let numbers = person.numbers.iter().map(ToString::to_string);
         let names: Vec<String> = numbers.chain(customers).collect();
-        for period in 0..PERIODS {
-            let at = self.state.meta.now.before(period * limits::RESOLVED_MS);
+        for period in 0..FCR_PERIODS {
+            let at = self.state.meta.now.before(period * limits::FCR_WINDOW_MS);
             for queue in
                 site.queues.keys().filter(|queue| person.covers_client(|| site.client_of_queue(queue).cloned()))
             {
                 let claimed =
-                    person.claimed().filter(|address| !person.is_ambiguous(address, site.client_of_queue(queue)));
+                    person.attributable_addresses().filter(|address| !person.is_ambiguous(address, site.client_of_queue(queue)));
                 for name in names.iter().chain(claimed) {
                     let key = contact_key(at, tenant, queue, name);
-                    if rows.get(Table::Contact, &key).is_some() {
-                        self.writer(rows).delete(Table::Contact, &key);
+                    if rows.get(Table::LastContact, &key).is_some() {
+                        self.writer(rows).delete(Table::LastContact, &key);
                     }
                 }
             }
@@ -302,35 +302,35 @@ impl Engine {
         &mut self,
         rows: &mut dyn Rows,
         tenant: &TenantId,
-        (person, found): (&DataSubject, &[ErasureMatch]),
+        (person, matches): (&DataSubject, &[ErasureMatch]),
     ) -> Result<(ErasedCounts, Vec<RecordingId>), Rejection> {
         let site = self.known_site(tenant)?.clone();
-        let traces = SubjectScanner::new(tenant, &site, person);
+        let scanner = SubjectScanner::new(tenant, &site, person);
         let (mut counts, mut held) = (ErasedCounts::default(), Vec::new());
-        for ErasureMatch { table, key } in found {
+        for ErasureMatch { table, key } in matches {
             let table = Table::from_number(*table);
             let table = table.filter(|table| tables::declaration(*table).is_searched());
             let row = table.and_then(|table| Some((table, rows.get(table, key)?)));
             let Some((table, value)) = row else { continue };
-            match traces.action_for(&*rows, table, key, &value) {
-                ErasureAction::Stays => {}
-                ErasureAction::Goes if table == Table::Recording => {
+            match scanner.action_for(&*rows, table, key, &value) {
+                ErasureAction::Keep => {}
+                ErasureAction::Delete if table == Table::Recording => {
                     let id = decode_row::<RecordingRow>(&value).map(|row| row.id);
-                    let is_gone = id.and_then(|id| self.erase_recording(rows, id));
-                    counts.recordings += u64::from(is_gone == Some(true));
+                    let is_deleted = id.and_then(|id| self.erase_recording(rows, id));
+                    counts.recordings += u64::from(is_deleted == Some(true));
                 }
-                ErasureAction::Goes => {
+                ErasureAction::Delete => {
                     self.erase_row(rows, table, (key, &value));
                     counts.others += 1;
                 }
                 // Most of these are about other people, so the receipt does not count them.
-                ErasureAction::Becomes(erased) if table == Table::Idempotency => {
+                ErasureAction::Redact(erased) if table == Table::Idempotency => {
                     self.writer(rows).put_bytes(table, key, erased);
                 }
-                ErasureAction::Becomes(mut erased) => {
+                ErasureAction::Redact(mut erased) => {
                     self.count_erased(table).redacted += 1;
                     if table == Table::Customer {
-                        self.rename(rows, &value, &erased);
+                        self.reindex_customer(rows, &value, &erased);
                     }
                     if table == Table::Task {
                         self.reindex_lead(rows, &value, &erased);
@@ -338,19 +338,19 @@ impl Engine {
                     if table == Table::ConversationMessage && self.has_level(3) {
                         self.erase_message_files(rows, &value, &mut erased);
                     }
-                    let record = (table == Table::Cdr).then(|| decode_row::<CdrRow>(&erased));
+                    let cdr = (table == Table::Cdr).then(|| decode_row::<CdrRow>(&erased));
                     self.writer(rows).put_bytes(table, key, erased);
-                    let record = record.flatten().filter(|record| record.is_erased);
-                    let Some(record) = record else {
+                    let cdr = cdr.flatten().filter(|cdr| cdr.is_erased);
+                    let Some(cdr) = cdr else {
                         counts.others += 1;
                         continue;
                     };
                     counts.calls += 1;
-                    self.writer(rows).delete_children(Table::CdrByCall, &record.call.0.to_be_bytes(), None);
-                    let recording = record.recording;
-                    let is_gone = recording.and_then(|id| self.erase_recording(rows, id));
-                    counts.recordings += u64::from(is_gone == Some(true));
-                    held.extend(recording.filter(|_| is_gone == Some(false)));
+                    self.writer(rows).delete_children(Table::CdrByCall, &cdr.call.0.to_be_bytes(), None);
+                    let recording = cdr.recording;
+                    let is_deleted = recording.and_then(|id| self.erase_recording(rows, id));
+                    counts.recordings += u64::from(is_deleted == Some(true));
+                    held.extend(recording.filter(|_| is_deleted == Some(false)));
                 }
             }
         }
@@ -380,12 +380,12 @@ impl Engine {
     }
 
     /// Updates the index rows of another customer whose name contained the person's number.
-    fn rename(&mut self, rows: &mut dyn Rows, before: &[u8], after: &[u8]) {
-        let leading = |row: &[u8]| {
+    fn reindex_customer(&mut self, rows: &mut dyn Rows, before: &[u8], after: &[u8]) {
+        let index_of = |row: &[u8]| {
             let row = decode_row::<Customer>(row);
             row.map_or_else(Vec::new, |row| index_rows(&row.tenant, &row.profile))
         };
-        let (old, new) = (leading(before), leading(after));
+        let (old, new) = (index_of(before), index_of(after));
         let mut writer = self.writer(rows);
         for (table, key) in old.iter().filter(|row| !new.contains(row)) {
             writer.delete(*table, key);
@@ -410,8 +410,8 @@ impl Engine {
 
     pub(crate) fn is_erased_recording(&self, rows: &dyn Rows, id: RecordingId) -> bool {
         let row = read_row::<RecordingRow>(rows, Table::Recording, &id.0.to_be_bytes());
-        let record = row.and_then(|row| read_cdr(rows, row.call));
-        record.is_some_and(|record| record.is_erased)
+        let cdr = row.and_then(|row| read_cdr(rows, row.call));
+        cdr.is_some_and(|cdr| cdr.is_erased)
     }
 
     /// Deletes a recording. Nodes delete its audio when they see that the row is gone, or on recovery if they are down.
@@ -425,26 +425,26 @@ impl Engine {
             // A mailbox must not list a voicemail without audio.
             if let Some(key) = self.recorded_voicemail(id).map(VoicemailRow::key) {
                 self.delete_voicemail(&key);
-                self.count_erased(Table::Message).deleted += 1;
+                self.count_erased(Table::Voicemail).deleted += 1;
             }
         }
         Some(!row.is_held)
     }
 
     /// Erases a person from the tables in memory, except conversations. Returns the number of voicemails deleted.
-    fn forget_in_memory(&mut self, rows: &dyn Rows, tenant: &TenantId, person: &DataSubject) -> u64 {
+    fn erase_in_memory(&mut self, rows: &dyn Rows, tenant: &TenantId, person: &DataSubject) -> u64 {
         let Some(site) = self.site(tenant).cloned() else {
             return 0;
         };
-        let (traces, mut messages) = (SubjectScanner::new(tenant, &site, person), 0);
-        for declared in tables::starting_with(&[Table::Unreached, Table::Callback, Table::Message]) {
+        let (scanner, mut messages) = (SubjectScanner::new(tenant, &site, person), 0);
+        for declared in tables::starting_with(&[Table::AbandonedCaller, Table::Callback, Table::Voicemail]) {
             let table = declared.table();
             match table {
                 Table::Conversation => continue,
                 Table::Agent => self.erase_drafts(tenant, person),
                 _ => {}
             }
-            for (old, new) in declared.traces_in_memory(&traces, self, rows) {
+            for (old, new) in declared.erasures_in_memory(&scanner, self, rows) {
                 let counts = self.count_erased(table);
                 counts.deleted += u64::from(new.is_none());
                 counts.redacted += u64::from(new.is_some());
@@ -453,7 +453,7 @@ impl Engine {
                 {
                     // Cannot fail: the callback was just read.
                     let _ = self.cancel_callback_by_command(tenant, row.id);
-                } else if table == Table::Message
+                } else if table == Table::Voicemail
                     && let Some(row) = decode_row::<VoicemailRow>(&old)
                 {
                     self.delete_voicemail(&row.key());
@@ -468,21 +468,21 @@ impl Engine {
                 }
             }
         }
-        self.forget_places(tenant, person, &traces);
+        self.erase_position_deadlines(tenant, person, &scanner);
         messages
     }
 
     /// Cancels the deadlines of saved queue positions, since they contain the number.
-    fn forget_places(&mut self, tenant: &TenantId, person: &DataSubject, traces: &SubjectScanner<'_>) {
-        let is_theirs =
-            |of: &TenantId, number: &str| of == tenant && (person.owns_number(number) || traces.matches_number(number));
-        let is_place = |deadline: &Deadline| match deadline {
-            Deadline::Place(of, queue, number) => {
-                is_theirs(of, number) && !self.state.places.contains_key(&(of.clone(), queue.clone(), number.clone()))
+    fn erase_position_deadlines(&mut self, tenant: &TenantId, person: &DataSubject, scanner: &SubjectScanner<'_>) {
+        let is_subject =
+            |key_tenant: &TenantId, number: &str| key_tenant == tenant && (person.owns_number(number) || scanner.matches_number(number));
+        let is_stale_position = |deadline: &Deadline| match deadline {
+            Deadline::SavedPosition(key_tenant, queue, number) => {
+                is_subject(key_tenant, number) && !self.state.saved_positions.contains_key(&(key_tenant.clone(), queue.clone(), number.clone()))
             }
             _ => false,
         };
-        let deadlines = self.state.deadlines.iter().filter(|(_, one)| is_place(one));
+        let deadlines = self.state.deadlines.iter().filter(|(_, deadline)| is_stale_position(deadline));
         let deadlines: Vec<(TimeMs, Deadline)> = deadlines.cloned().collect();
         for (due, deadline) in deadlines {
             self.cancel_deadline(due, deadline);
@@ -496,9 +496,9 @@ impl Engine {
         }
         let wiped = self.state.nodes.values().map(|node| node.host.wiped);
         let wiped = wiped.min().unwrap_or(0);
-        let over =
+        let confirmed =
             self.state.erasures.keys_if(|_, row| (1..=wiped).contains(&row.index) && row.archive_objects.is_empty());
-        for id in over {
+        for id in confirmed {
             let Some(mut row) = self.state.erasures.remove(&id) else {
                 continue;
             };

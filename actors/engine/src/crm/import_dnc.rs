@@ -29,12 +29,12 @@ impl Engine {
         let mut progress = self.import_batch(rows, tenant, batch)?;
         let (by, mut added) = (WrittenBy::Import(progress.id.clone()), Vec::new());
         for number in numbers {
-            let known = read_opt_out(rows, tenant, number);
-            if known.as_ref().is_some_and(|entry| entry.by == by) {
+            let existing = read_opt_out(rows, tenant, number);
+            if existing.as_ref().is_some_and(|entry| entry.by == by) {
                 continue;
             }
             self.add_to_dnc(rows, (tenant, None), number, (FLAGGED.to_owned(), None));
-            if known.is_none()
+            if existing.is_none()
                 && let Some(entry) = read_opt_out(rows, tenant, number)
             {
                 added.push(ImportedChange::Dnc(number, entry.at));

@@ -31,23 +31,23 @@ impl Engine {
         (from, into): (CustomerId, CustomerId),
     ) -> Result<Reply, Rejection> {
         if let Some(merged) = read_merged(rows, tenant, &from).filter(|row| row.into == into) {
-            let version = read_customer(rows, tenant, &into).map_or(0, |known| known.version);
+            let version = read_customer(rows, tenant, &into).map_or(0, |existing| existing.version);
             return Ok(Reply::Customer { id: merged.into, version });
         }
-        let old = known(rows, tenant, &from)?;
-        let new = known(rows, tenant, &into)?;
-        let plan = plan(&old, &new).map_err(Rejection::Conflict)?;
-        self.may_merge(rows, &old, &new)?;
+        let source = require_unmerged_customer(rows, tenant, &from)?;
+        let target = require_unmerged_customer(rows, tenant, &into)?;
+        let plan = plan(&source, &target).map_err(Rejection::Conflict)?;
+        self.check_can_merge(rows, &source, &target)?;
         let by = self.written_by();
-        self.remove_card(rows, &old);
-        self.write_profile(rows, tenant, Some(&new), plan.profile, None, by.clone());
-        let version = self.take_over(rows, &old, &into);
-        self.refuse_alike(rows, tenant, &into);
-        self.rename_in_memory(tenant, &from, &into);
+        self.retire_customer(rows, &source);
+        self.write_profile(rows, tenant, Some(&target), plan.profile, None, by.clone());
+        let version = self.merge_metadata(rows, &source, &into);
+        self.propagate_dnc(rows, tenant, &into);
+        self.repoint_in_memory(tenant, &from, &into);
         for mut former in merged_into(rows, tenant, &from) {
-            let [_, leading] = former.keys();
-            self.writer(rows).delete(Table::Merged, &leading);
-            (former.into, former.taken_with) = (into.clone(), version);
+            let [_, index_key] = former.keys();
+            self.writer(rows).delete(Table::Merged, &index_key);
+            (former.into, former.target_version) = (into.clone(), version);
             self.store_merged(rows, &former);
         }
         let fields = [("customer", Value::from(into.as_str())), ("version", version.into())];
@@ -56,9 +56,9 @@ impl Engine {
             tenant: tenant.clone(),
             from,
             into: into.clone(),
-            version: old.version,
-            taken_with: version,
-            numbers: old.profile.numbers,
+            version: source.version,
+            target_version: version,
+            numbers: source.profile.numbers,
             at: self.state.meta.now,
             by,
             is_moving: true,
@@ -68,28 +68,28 @@ impl Engine {
     }
 
     /// Rejects the merge if either customer is being erased, or the limit of merges per customer is reached.
-    fn may_merge(&self, rows: &dyn Rows, old: &Customer, new: &Customer) -> Result<(), Rejection> {
-        let ids = [&old.profile.id, &new.profile.id];
-        let mut erased = self.state.erasures.values().filter(|row| row.tenant == old.tenant);
-        let is_erased = erased.any(|row| {
-            let person = row.person.as_ref();
+    fn check_can_merge(&self, rows: &dyn Rows, source: &Customer, target: &Customer) -> Result<(), Rejection> {
+        let ids = [&source.profile.id, &target.profile.id];
+        let mut erasures = self.state.erasures.values().filter(|row| row.tenant == source.tenant);
+        let is_being_erased = erasures.any(|row| {
+            let person = row.subject.as_ref();
             person.is_some_and(|person| ids.iter().any(|id| person.is_customer(Some(*id))))
         });
-        if is_erased {
-            let what = "one of the two is being erased".to_owned();
-            return Err(Rejection::Conflict(what));
+        if is_being_erased {
+            let reason = "one of the two is being erased".to_owned();
+            return Err(Rejection::Conflict(reason));
         }
-        let former = ids.map(|id| merged_into(rows, &old.tenant, id).len());
-        if former.iter().sum::<usize>() >= limits::MERGED_INTO_ONE {
-            let most = limits::MERGED_INTO_ONE;
-            let what = format!("{most} customers were merged into one already, and no more can be");
-            return Err(Rejection::Conflict(what));
+        let former = ids.map(|id| merged_into(rows, &source.tenant, id).len());
+        if former.iter().sum::<usize>() >= limits::MERGES_PER_CUSTOMER {
+            let max = limits::MERGES_PER_CUSTOMER;
+            let reason = format!("{max} customers were merged into one already, and no more can be");
+            return Err(Rejection::Conflict(reason));
         }
         Ok(())
     }
 
     /// Archives a customer's current version and deletes their row.
-    fn remove_card(&mut self, rows: &mut dyn Rows, old: &Customer) {
+    fn retire_customer(&mut self, rows: &mut dyn Rows, old: &Customer) {
         let (tenant, id) = (&old.tenant, &old.profile.id);
         self.archive_version(rows, tenant, &HistorySubject::Customer(id.clone()), old.into());
         self.delete_customer_row(rows, tenant, old);
@@ -97,24 +97,24 @@ impl Engine {
 
     /// Carries the system-maintained fields of the merged customer over to the survivor. Returns the survivor's
     /// version.
-    fn take_over(&mut self, rows: &mut dyn Rows, old: &Customer, into: &CustomerId) -> u64 {
-        let tenant = &old.tenant;
-        let Some(mut new) = read_customer(rows, tenant, into) else {
+    fn merge_metadata(&mut self, rows: &mut dyn Rows, source: &Customer, into: &CustomerId) -> u64 {
+        let tenant = &source.tenant;
+        let Some(mut target) = read_customer(rows, tenant, into) else {
             return 0;
         };
-        new.created_at = new.created_at.min(old.created_at);
-        if old.last_contact_at > new.last_contact_at {
-            new.last_contact_at = old.last_contact_at;
-            new.last_agent = old.last_agent.clone().or(new.last_agent);
+        target.created_at = target.created_at.min(source.created_at);
+        if source.last_contact_at > target.last_contact_at {
+            target.last_contact_at = source.last_contact_at;
+            target.last_agent = source.last_agent.clone().or(target.last_agent);
         }
-        let answers = [new.offered.take(), old.offered.clone()];
-        new.offered = answers.into_iter().flatten().max_by_key(|one| one.at);
-        self.store_customer(rows, tenant, into, &new);
-        new.version
+        let offers = [target.last_offer.take(), source.last_offer.clone()];
+        target.last_offer = offers.into_iter().flatten().max_by_key(|offer| offer.at);
+        self.store_customer(rows, tenant, into, &target);
+        target.version
     }
 
     /// Propagates DNC entries: an opt-out on one of a customer's numbers applies to all of them.
-    fn refuse_alike(&mut self, rows: &mut dyn Rows, tenant: &TenantId, id: &CustomerId) {
+    fn propagate_dnc(&mut self, rows: &mut dyn Rows, tenant: &TenantId, id: &CustomerId) {
         let customer = read_customer(rows, tenant, id);
         let numbers = customer.map_or_else(Vec::new, |customer| customer.profile.numbers);
         let entries = numbers.iter().flat_map(|number| dnc_entries(rows, tenant, *number));
@@ -122,51 +122,51 @@ impl Engine {
             for &number in &numbers {
                 if dnc_entries(rows, tenant, number)
                     .iter()
-                    .all(|known| known.client != entry.client || known.is_from_sms() && !entry.is_from_sms())
+                    .all(|existing| existing.client != entry.client || existing.is_from_sms() && !entry.is_from_sms())
                 {
-                    self.add_to_dnc(rows, (tenant, entry.client.as_ref()), number, (entry.why.clone(), entry.call));
+                    self.add_to_dnc(rows, (tenant, entry.client.as_ref()), number, (entry.reason.clone(), entry.call));
                 }
             }
         }
     }
 
     /// Repoints every in-memory reference from customer `from` to `into`.
-    fn rename_in_memory(&mut self, tenant: &TenantId, from: &CustomerId, into: &CustomerId) {
-        let is_theirs = |of: &TenantId, id: &Option<CustomerId>| of == tenant && id.as_ref() == Some(from);
-        let calls = self.state.calls.iter_mut_if(|row| is_theirs(&row.tenant, &row.customer));
+    fn repoint_in_memory(&mut self, tenant: &TenantId, from: &CustomerId, into: &CustomerId) {
+        let is_source = |row_tenant: &TenantId, id: &Option<CustomerId>| row_tenant == tenant && id.as_ref() == Some(from);
+        let calls = self.state.calls.iter_mut_if(|row| is_source(&row.tenant, &row.customer));
         calls.for_each(|row| row.customer = Some(into.clone()));
-        let conversations = self.state.conversations.iter_mut_if(|row| is_theirs(&row.tenant, &row.customer));
+        let conversations = self.state.conversations.iter_mut_if(|row| is_source(&row.tenant, &row.customer));
         conversations.for_each(|row| row.customer = Some(into.clone()));
-        let callbacks = self.state.callbacks.iter_mut_if(|row| is_theirs(&row.tenant, &row.customer));
+        let callbacks = self.state.callbacks.iter_mut_if(|row| is_source(&row.tenant, &row.customer));
         callbacks.for_each(|row| row.customer = Some(into.clone()));
-        let messages = self.state.messages.iter_mut_if(|row| is_theirs(&row.tenant, &row.customer));
+        let messages = self.state.messages.iter_mut_if(|row| is_source(&row.tenant, &row.customer));
         messages.for_each(|row| row.customer = Some(into.clone()));
-        let records = self.state.batch.cdrs.iter_mut();
-        let records = records.filter(|row| is_theirs(&row.tenant, &row.customer));
-        records.for_each(|row| row.customer = Some(into.clone()));
-        self.rename_unreached(tenant, from, into);
-        let works = |row: &AgentRow| row.tenant == *tenant && names(row, from);
-        for agent in self.state.agents.iter_mut_if(works) {
-            rename_at_work(agent, from, into);
+        let cdrs = self.state.batch.cdrs.iter_mut();
+        let cdrs = cdrs.filter(|row| is_source(&row.tenant, &row.customer));
+        cdrs.for_each(|row| row.customer = Some(into.clone()));
+        self.repoint_abandoned_callers(tenant, from, into);
+        let is_affected = |row: &AgentRow| row.tenant == *tenant && references_customer(row, from);
+        for agent in self.state.agents.iter_mut_if(is_affected) {
+            repoint_desktop(agent, from, into);
         }
     }
 
     /// Repoints abandoned callers, merging rows to keep one per customer and client.
-    fn rename_unreached(&mut self, tenant: &TenantId, from: &CustomerId, into: &CustomerId) {
-        let own = self.state.unreached.keys_if(|_, row| row.tenant == *tenant && row.customer.as_ref() == Some(from));
-        for id in own {
-            let Some(mut row) = self.state.unreached.remove(&id) else {
+    fn repoint_abandoned_callers(&mut self, tenant: &TenantId, from: &CustomerId, into: &CustomerId) {
+        let ids = self.state.abandoned_callers.keys_if(|_, row| row.tenant == *tenant && row.customer.as_ref() == Some(from));
+        for id in ids {
+            let Some(mut row) = self.state.abandoned_callers.remove(&id) else {
                 continue;
             };
             row.customer = Some(into.clone());
             let last_call = self.has_level(3).then_some(row.last_call.unwrap_or(row.id));
             let is_same = |other: &&AbandonedCallerRow| {
-                let is_theirs = other.tenant == *tenant && other.client == row.client;
-                is_theirs && other.customer == row.customer
+                let is_same_client = other.tenant == *tenant && other.client == row.client;
+                is_same_client && other.customer == row.customer
             };
-            let other = self.state.unreached.values().find(is_same).map(|other| other.id);
-            let Some(other) = other.and_then(|other| self.state.unreached.get_mut(&other)) else {
-                self.state.unreached.insert(row);
+            let other = self.state.abandoned_callers.values().find(is_same).map(|other| other.id);
+            let Some(other) = other.and_then(|other| self.state.abandoned_callers.get_mut(&other)) else {
+                self.state.abandoned_callers.insert(row);
                 continue;
             };
             other.times = other.times.saturating_add(row.times);
@@ -180,44 +180,44 @@ impl Engine {
     }
 }
 
-fn known(rows: &dyn Rows, tenant: &TenantId, id: &CustomerId) -> Result<Customer, Rejection> {
+fn require_unmerged_customer(rows: &dyn Rows, tenant: &TenantId, id: &CustomerId) -> Result<Customer, Rejection> {
     read_customer(rows, tenant, id).ok_or_else(|| match read_merged(rows, tenant, id) {
         Some(row) => merged_rejection(&row),
         None => Rejection::NotFound(format!("customer {id}")),
     })
 }
 
-fn names(agent: &AgentRow, id: &CustomerId) -> bool {
-    let work = &agent.workplace;
-    let last = work.last.as_ref().and_then(|last| last.customer.as_ref());
-    let draft = work.draft.as_ref();
-    let of_case = draft.and_then(|draft| match draft.case.as_ref()? {
+fn references_customer(agent: &AgentRow, id: &CustomerId) -> bool {
+    let desktop = &agent.desktop;
+    let last = desktop.last.as_ref().and_then(|last| last.customer.as_ref());
+    let draft = desktop.draft.as_ref();
+    let case_customer = draft.and_then(|draft| match draft.case.as_ref()? {
         CaseChange::Open(new) => new.customer.as_ref(),
         CaseChange::Edit(edit) => edit.customer.as_ref(),
     });
-    let of_next = draft.and_then(|draft| draft.next.as_ref()?.customer.as_ref());
-    [last, of_case, of_next].contains(&Some(id))
+    let next_customer = draft.and_then(|draft| draft.next.as_ref()?.customer.as_ref());
+    [last, case_customer, next_customer].contains(&Some(id))
 }
 
-fn rename_at_work(agent: &mut AgentRow, from: &CustomerId, into: &CustomerId) {
-    let rename = |customer: &mut Option<CustomerId>| {
+fn repoint_desktop(agent: &mut AgentRow, from: &CustomerId, into: &CustomerId) {
+    let repoint = |customer: &mut Option<CustomerId>| {
         if customer.as_ref() == Some(from) {
             *customer = Some(into.clone());
         }
     };
-    let work = &mut agent.workplace;
-    if let Some(last) = &mut work.last {
-        rename(&mut last.customer);
+    let desktop = &mut agent.desktop;
+    if let Some(last) = &mut desktop.last {
+        repoint(&mut last.customer);
     }
-    let Some(draft) = &mut work.draft else {
+    let Some(draft) = &mut desktop.draft else {
         return;
     };
     match &mut draft.case {
-        Some(CaseChange::Open(new)) => rename(&mut new.customer),
-        Some(CaseChange::Edit(edit)) => rename(&mut edit.customer),
+        Some(CaseChange::Open(new)) => repoint(&mut new.customer),
+        Some(CaseChange::Edit(edit)) => repoint(&mut edit.customer),
         None => {}
     }
     if let Some(next) = &mut draft.next {
-        rename(&mut next.customer);
+        repoint(&mut next.customer);
     }
 }

@@ -36,13 +36,13 @@ impl Engine {
 
     /// Moves the next batch of a merged customer's rows, and sets a deadline if more may remain.
     pub(crate) fn move_merge_batch(&mut self, rows: &mut dyn Rows, mut row: MergedRow) {
-        let mut room = limits::MERGED_AT_ONCE;
-        room -= self.move_contacts(rows, &row, room);
-        room -= self.move_records(rows, &row, room);
-        room -= self.move_cases(rows, &row, room);
-        room -= self.move_tasks(rows, &row, room);
-        room -= self.move_listed(rows, &row, room);
-        row.is_moving = room == 0;
+        let mut budget = limits::MERGE_BATCH;
+        budget -= self.move_contacts(rows, &row, budget);
+        budget -= self.move_records(rows, &row, budget);
+        budget -= self.move_cases(rows, &row, budget);
+        budget -= self.move_tasks(rows, &row, budget);
+        budget -= self.move_listings(rows, &row, budget);
+        row.is_moving = budget == 0;
         self.store_merged(rows, &row);
         if row.is_moving {
             let deadline = Deadline::Merge(row.tenant.clone(), row.from.clone());
@@ -51,10 +51,10 @@ impl Engine {
         self.mark_customer_dirty(&row.tenant, &row.into);
     }
 
-    fn move_contacts(&mut self, rows: &mut dyn Rows, row: &MergedRow, most: usize) -> usize {
+    fn move_contacts(&mut self, rows: &mut dyn Rows, row: &MergedRow, max: usize) -> usize {
         let (tenant, from, into) = (&row.tenant, &row.from, &row.into);
         let timeline = keys::timeline(tenant, from);
-        let page = rows.scan(Table::Interaction, &timeline, None, most);
+        let page = rows.scan(Table::Interaction, &timeline, None, max);
         for (key, value) in &page {
             self.writer(rows).delete(Table::Interaction, key);
             let Some(mut contact) = decode_row::<Interaction>(value) else {
@@ -63,38 +63,38 @@ impl Engine {
             contact.customer = into.clone();
             let key = keys::interaction(tenant, into, contact.at, contact.id);
             self.writer(rows).put(Table::Interaction, &key, &contact);
-            let record = contact.call.and_then(|call| read_cdr(rows, call));
-            let is_theirs = |record: &CdrRow| record.customer.as_ref() == Some(from);
-            if let Some(mut record) = record.filter(is_theirs) {
-                record.customer = Some(into.clone());
-                self.rewrite_cdr(rows, &record);
+            let cdr = contact.call.and_then(|call| read_cdr(rows, call));
+            let is_source = |cdr: &CdrRow| cdr.customer.as_ref() == Some(from);
+            if let Some(mut cdr) = cdr.filter(is_source) {
+                cdr.customer = Some(into.clone());
+                self.rewrite_cdr(rows, &cdr);
             }
         }
         page.len()
     }
 
-    fn move_records(&mut self, rows: &mut dyn Rows, row: &MergedRow, most: usize) -> usize {
+    fn move_records(&mut self, rows: &mut dyn Rows, row: &MergedRow, max: usize) -> usize {
         let prefix = keys::customer_records(&row.tenant, &row.from);
-        let page = rows.scan(Table::RecordByCustomer, &prefix, None, most);
+        let page = rows.scan(Table::RecordByCustomer, &prefix, None, max);
         for (key, _) in &page {
-            let known =
+            let existing =
                 keys::parse_customer_record(key).and_then(|(kind, id)| read_record(rows, &row.tenant, &kind, &id));
-            let known = known.filter(|one| one.content.customer.as_ref() == Some(&row.from));
-            let Some(known) = known else {
+            let existing = existing.filter(|record| record.content.customer.as_ref() == Some(&row.from));
+            let Some(existing) = existing else {
                 // Delete the dangling index row, which every scan would otherwise hit again.
                 self.writer(rows).delete(Table::RecordByCustomer, key);
                 continue;
             };
-            let mut content = known.content.clone();
+            let mut content = existing.content.clone();
             content.customer = Some(row.into.clone());
             let by = row.by.clone();
-            self.write_record(rows, &row.tenant, Some(&known), content, None, by);
+            self.write_record(rows, &row.tenant, Some(&existing), content, None, by);
         }
         page.len()
     }
 
-    fn move_cases(&mut self, rows: &mut dyn Rows, row: &MergedRow, most: usize) -> usize {
-        let search = first_cases(CaseList::Customer(row.from.clone()), most);
+    fn move_cases(&mut self, rows: &mut dyn Rows, row: &MergedRow, max: usize) -> usize {
+        let search = first_cases(CaseList::Customer(row.from.clone()), max);
         let found = find_cases(rows, &row.tenant, &search, |_| true).cases;
         let count = found.len();
         for case in found {
@@ -103,9 +103,9 @@ impl Engine {
         count
     }
 
-    fn move_tasks(&mut self, rows: &mut dyn Rows, row: &MergedRow, most: usize) -> usize {
+    fn move_tasks(&mut self, rows: &mut dyn Rows, row: &MergedRow, max: usize) -> usize {
         let prefix = task_keys::by_customer(&row.tenant, &row.from);
-        let tasks = tasks_by_index(rows, &row.tenant, (&prefix, None), most);
+        let tasks = tasks_by_index(rows, &row.tenant, (&prefix, None), max);
         for before in &tasks {
             let mut task = before.clone();
             task.customer = Some(row.into.clone());
@@ -113,7 +113,7 @@ impl Engine {
             task.is_main_number = false;
             self.write_task(rows, Some(before), task);
             if let Some(task) = read_task(rows, &row.tenant, before.id) {
-                self.end_double(rows, &row.into, &task);
+                self.end_duplicate_task(rows, &row.into, &task);
             }
         }
         tasks.len()
@@ -121,43 +121,43 @@ impl Engine {
 
     /// Ends a duplicate task, so that a merge does not cause two calls for one campaign. Tasks for a case and tasks in
     /// progress are kept. Otherwise, a task agreed with the customer takes precedence.
-    fn end_double(&mut self, rows: &mut dyn Rows, into: &CustomerId, task: &Task) {
+    fn end_duplicate_task(&mut self, rows: &mut dyn Rows, into: &CustomerId, task: &Task) {
         if !task.state.is_open() {
             return;
         }
         let prefix = task_keys::by_customer(&task.tenant, into);
-        let own = tasks_by_index(rows, &task.tenant, (&prefix, None), limits::TASKS_OF_ONE);
-        let mut own = own.into_iter();
-        let other = own.find(|other| {
-            let is_same = other.campaign == task.campaign && other.state.is_open();
-            is_same && other.id != task.id
+        let tasks = tasks_by_index(rows, &task.tenant, (&prefix, None), limits::TASKS_SCANNED_PER_CONTACT);
+        let mut tasks = tasks.into_iter();
+        let other = tasks.find(|other| {
+            let is_same_campaign = other.campaign == task.campaign && other.state.is_open();
+            is_same_campaign && other.id != task.id
         });
-        let is_free = |task: &Task| task.case.is_none() && !task.is_in_progress();
-        let is_promised = |task: &Task| task.agent.is_some() || task.agreed.is_some();
-        let spare = match other {
-            Some(other) if is_free(&other) && is_promised(task) && !is_promised(&other) => Some(other),
-            Some(_) if is_free(task) => Some(task.clone()),
-            other => other.filter(is_free),
+        let can_end = |task: &Task| task.case.is_none() && !task.is_in_progress();
+        let is_promised = |task: &Task| task.agent.is_some() || task.agreed_callback.is_some();
+        let duplicate = match other {
+            Some(other) if can_end(&other) && is_promised(task) && !is_promised(&other) => Some(other),
+            Some(_) if can_end(task) => Some(task.clone()),
+            other => other.filter(can_end),
         };
-        if let Some(spare) = spare {
-            let why = "the same person has another task there";
-            self.end_task(rows, spare, why.to_owned());
+        if let Some(duplicate) = duplicate {
+            let reason = "the same person has another task there";
+            self.end_task(rows, duplicate, reason.to_owned());
         }
     }
 
     /// Moves campaign listing markers, so that rules do not list the customer again under the new id.
-    fn move_listed(&mut self, rows: &mut dyn Rows, row: &MergedRow, most: usize) -> usize {
+    fn move_listings(&mut self, rows: &mut dyn Rows, row: &MergedRow, max: usize) -> usize {
         let prefix = task_keys::listings_by_customer(&row.tenant, &row.from);
-        let own = task_keys::listings_by_customer(&row.tenant, &row.into);
-        let page = rows.scan(Table::TaskIndex, &prefix, None, most);
+        let target_prefix = task_keys::listings_by_customer(&row.tenant, &row.into);
+        let page = rows.scan(Table::TaskIndex, &prefix, None, max);
         for (key, at) in &page {
             let campaign = key.get(prefix.len()..).unwrap_or_default();
-            let new = [own.as_slice(), campaign].concat();
-            let known = rows.get(Table::TaskIndex, &new);
+            let new = [target_prefix.as_slice(), campaign].concat();
+            let existing = rows.get(Table::TaskIndex, &new);
             let mut writer = self.writer(rows);
             writer.delete(Table::TaskIndex, key);
             // Both are encoded times, which sort chronologically.
-            if known.is_none_or(|known| known < *at) {
+            if existing.is_none_or(|existing| existing < *at) {
                 writer.put_bytes(Table::TaskIndex, &new, at.clone());
             }
         }
@@ -170,9 +170,9 @@ impl Engine {
         &mut self,
         rows: &mut dyn Rows,
         tenant: &TenantId,
-        (id, is_known, expected): (&CustomerId, bool, Option<u64>),
+        (id, exists, expected): (&CustomerId, bool, Option<u64>),
     ) -> Result<Option<u64>, Rejection> {
-        let merged = if is_known { None } else { read_merged(rows, tenant, id) };
+        let merged = if exists { None } else { read_merged(rows, tenant, id) };
         let Some(row) = merged else {
             return Ok(None);
         };
@@ -211,11 +211,11 @@ impl Engine {
             self.move_merge_batch(rows, row);
             return true;
         }
-        let of = HistorySubject::Customer(row.from.clone());
-        if self.state.batch.erases {
-            self.wipe_former(rows, &row);
+        let subject = HistorySubject::Customer(row.from.clone());
+        if self.state.batch.needs_wipe {
+            self.wipe_former_id(rows, &row);
         }
-        self.delete_versions(rows, tenant, &of);
+        self.delete_versions(rows, tenant, &subject);
         let mut writer = self.writer(rows);
         for key in row.keys() {
             writer.delete(Table::Merged, &key);
@@ -225,33 +225,33 @@ impl Engine {
 
     /// Wipes a former id's rows. They are already deleted, but may persist in old files on disk; deleting them again
     /// forces those key ranges to be rewritten.
-    fn wipe_former(&mut self, rows: &mut dyn Rows, row: &MergedRow) {
+    fn wipe_former_id(&mut self, rows: &mut dyn Rows, row: &MergedRow) {
         let (tenant, from) = (&row.tenant, &row.from);
-        let most = usize::try_from(limits::VERSIONS_KEPT).unwrap_or(usize::MAX);
+        let max = usize::try_from(limits::VERSIONS_RETAINED).unwrap_or(usize::MAX);
         let history = keys::history(tenant, &HistorySubject::Customer(from.clone()));
-        let versions = rows.scan(Table::History, &history, None, most);
-        let mut gone = vec![(Table::Customer, keys::customer(tenant, from))];
+        let versions = rows.scan(Table::History, &history, None, max);
+        let mut targets = vec![(Table::Customer, keys::customer(tenant, from))];
         for (_, version) in &versions {
             let content = decode_row::<Version>(version).map(|version| version.content);
             if let Some(VersionContent::Customer(profile)) = content {
-                gone.extend(index_rows(tenant, &profile));
+                targets.extend(index_rows(tenant, &profile));
             }
         }
         // These two keys bound all contacts.
         let timeline = keys::timeline(tenant, from);
         let end = [timeline.as_slice(), &[u8::MAX; 16]].concat();
-        gone.extend([timeline, end].map(|key| (Table::Interaction, key)));
+        targets.extend([timeline, end].map(|key| (Table::Interaction, key)));
         let mut writer = self.writer(rows);
-        for (table, key) in gone {
+        for (table, key) in targets {
             writer.delete(table, &key);
         }
     }
 
     pub(crate) fn store_merged(&mut self, rows: &mut dyn Rows, row: &MergedRow) {
-        let [key, leading] = row.keys();
+        let [key, index_key] = row.keys();
         let mut writer = self.writer(rows);
         writer.put(Table::Merged, &key, row);
-        writer.put_bytes(Table::Merged, &leading, Vec::new());
+        writer.put_bytes(Table::Merged, &index_key, Vec::new());
     }
 }
 

@@ -39,16 +39,16 @@ impl Engine {
             content.id = RecordId::minted(&kind, self.mint_id());
         }
         let id = content.id.clone();
-        let known = read_record(rows, tenant, &kind, &id);
-        let version = known.as_ref().map_or(0, |known| known.version);
+        let existing = read_record(rows, tenant, &kind, &id);
+        let version = existing.as_ref().map_or(0, |existing| existing.version);
         if expected.is_some_and(|expected| expected != version) {
-            let what = match version {
+            let reason = match version {
                 0 => format!("{kind} {id} does not exist"),
                 _ => format!("{kind} {id} is at version {version}"),
             };
-            return Err(Rejection::Conflict(what));
+            return Err(Rejection::Conflict(reason));
         }
-        let before = known.as_ref().map(|known| &known.content.fields);
+        let before = existing.as_ref().map(|existing| &existing.content.fields);
         field::check_values(&spec.fields, before, &content.fields).map_err(Rejection::Conflict)?;
         // The customer may have been merged since the request was made.
         content.customer = content.customer.map(|id| canonical_id(rows, tenant, id));
@@ -59,8 +59,8 @@ impl Engine {
         }
         let customer = content.customer.as_ref().map(ToString::to_string);
         let by = self.written_by();
-        let taken = self.write_record(rows, tenant, known.as_ref(), content, None, by);
-        let (event, version) = match taken {
+        let result = self.write_record(rows, tenant, existing.as_ref(), content, None, by);
+        let (event, version) = match result {
             UpsertResult::Created => ("record.created", 1),
             UpsertResult::Updated => ("record.changed", version + 1),
             UpsertResult::Unchanged => return Ok(Reply::Record { id, version }),
@@ -78,10 +78,10 @@ impl Engine {
         kind: &KindName,
         id: &RecordId,
     ) -> Result<Reply, Rejection> {
-        let known = read_record(rows, tenant, kind, id);
-        let known = known.ok_or_else(|| Rejection::NotFound(format!("{kind} {id}")))?;
-        self.remove_record(rows, &known);
-        if let Some(customer) = &known.content.customer {
+        let record = read_record(rows, tenant, kind, id);
+        let record = record.ok_or_else(|| Rejection::NotFound(format!("{kind} {id}")))?;
+        self.remove_record(rows, &record);
+        if let Some(customer) = &record.content.customer {
             self.mark_customer_dirty(tenant, customer);
         }
         self.event("record.deleted", id, [("kind", kind.as_str().into())]);
@@ -90,8 +90,8 @@ impl Engine {
 
     /// Removes a batch of a customer's records with their history. Returns true if more may remain.
     pub(crate) fn remove_records_of(&mut self, rows: &mut dyn Rows, tenant: &TenantId, customer: &CustomerId) -> bool {
-        let (prefix, most) = (keys::customer_records(tenant, customer), limits::RECORDS_REMOVED);
-        let page = rows.scan(Table::RecordByCustomer, &prefix, None, most);
+        let (prefix, max) = (keys::customer_records(tenant, customer), limits::RECORD_DELETE_BATCH);
+        let page = rows.scan(Table::RecordByCustomer, &prefix, None, max);
         for (key, _) in &page {
             let found = match keys::parse_customer_record(key) {
                 Some((kind, id)) => read_record(rows, tenant, &kind, &id),
@@ -103,13 +103,13 @@ impl Engine {
                 None => self.writer(rows).delete(Table::RecordByCustomer, key),
             }
         }
-        page.len() == most
+        page.len() == max
     }
 
     pub(crate) fn remove_record(&mut self, rows: &mut dyn Rows, record: &Record) {
         let (tenant, content) = (&record.tenant, &record.content);
-        let of = HistorySubject::Record(content.kind.clone(), content.id.clone());
-        self.delete_versions(rows, tenant, &of);
+        let subject = HistorySubject::Record(content.kind.clone(), content.id.clone());
+        self.delete_versions(rows, tenant, &subject);
         let mut writer = self.writer(rows);
         for key in index_rows(record) {
             writer.delete(Table::RecordByCustomer, &key);
@@ -125,16 +125,16 @@ impl Engine {
         (content, file): (RecordContent, FileColumns<'_>),
         by: WrittenBy,
     ) -> UpsertResult {
-        let known = read_record(rows, tenant, &content.kind, &content.id);
+        let existing = read_record(rows, tenant, &content.kind, &content.id);
         if file.names.is_empty() {
-            return self.write_record(rows, tenant, known.as_ref(), content, None, by);
+            return self.write_record(rows, tenant, existing.as_ref(), content, None, by);
         }
-        let (whole, copied) = file.merge_record(known.as_ref(), content);
-        if whole.check().is_err() {
+        let (combined, hashes) = file.merge_record(existing.as_ref(), content);
+        if combined.check().is_err() {
             // Combined with edits made since the row was read, the record exceeds the limits.
             return UpsertResult::Unchanged;
         }
-        self.write_record(rows, tenant, known.as_ref(), whole, Some(copied), by)
+        self.write_record(rows, tenant, existing.as_ref(), combined, Some(hashes), by)
     }
 
     /// Writes a record and its index rows. `hashes` holds its column hashes, if it comes from an import file.
@@ -142,16 +142,16 @@ impl Engine {
         &mut self,
         rows: &mut dyn Rows,
         tenant: &TenantId,
-        known: Option<&Record>,
+        existing: Option<&Record>,
         content: RecordContent,
-        copied: Option<ColumnHashes>,
+        hashes: Option<ColumnHashes>,
         by: WrittenBy,
     ) -> UpsertResult {
-        let before = || known.map(|known| known.copied.clone());
-        let copied = copied.or_else(before).unwrap_or_default();
-        if let Some(same) = known.filter(|known| known.content == content) {
-            if same.copied != copied {
-                let row = Record { copied, ..same.clone() };
+        let before = || existing.map(|existing| existing.source_hashes.clone());
+        let source_hashes = hashes.or_else(before).unwrap_or_default();
+        if let Some(unchanged) = existing.filter(|existing| existing.content == content) {
+            if unchanged.source_hashes != source_hashes {
+                let row = Record { source_hashes, ..unchanged.clone() };
                 let key = keys::record(tenant, &row.content.kind, &row.content.id);
                 self.writer(rows).put(Table::Record, &key, &row);
             }
@@ -160,29 +160,29 @@ impl Engine {
         let now = self.state.meta.now;
         let record = Record {
             tenant: tenant.clone(),
-            version: known.map_or(0, |known| known.version) + 1,
-            created_at: known.map_or(now, |known| known.created_at),
+            version: existing.map_or(0, |existing| existing.version) + 1,
+            created_at: existing.map_or(now, |existing| existing.created_at),
             updated_at: now,
             written_by: by,
             content,
-            copied,
+            source_hashes,
         };
         let (kind, id) = (&record.content.kind, &record.content.id);
-        if let Some(known) = known {
-            let of = HistorySubject::Record(kind.clone(), id.clone());
-            self.archive_version(rows, tenant, &of, known.into());
+        if let Some(existing) = existing {
+            let subject = HistorySubject::Record(kind.clone(), id.clone());
+            self.archive_version(rows, tenant, &subject, existing.into());
         }
-        let old = known.map(index_rows).unwrap_or_default();
+        let old = existing.map(index_rows).unwrap_or_default();
         let new = index_rows(&record);
         let mut writer = self.writer(rows);
         writer.update_index(Table::RecordByCustomer, &old, &new);
         writer.put(Table::Record, &keys::record(tenant, kind, id), &record);
-        self.journal_import_change(|| ImportedChange::for_record(known, &record));
-        let before = known.and_then(|known| known.content.customer.as_ref());
+        self.journal_import_change(|| ImportedChange::for_record(existing, &record));
+        let before = existing.and_then(|existing| existing.content.customer.as_ref());
         for owner in before.into_iter().chain(&record.content.customer) {
             self.mark_customer_dirty(tenant, owner);
         }
-        match known {
+        match existing {
             Some(_) => UpsertResult::Updated,
             None => UpsertResult::Created,
         }
@@ -192,7 +192,7 @@ impl Engine {
     pub(crate) fn written_by(&self) -> WrittenBy {
         match &self.state.batch.author {
             Some(name) => WrittenBy::Token(name.clone()),
-            None => WrittenBy::Exchange,
+            None => WrittenBy::System,
         }
     }
 
@@ -201,34 +201,34 @@ impl Engine {
         &mut self,
         rows: &mut dyn Rows,
         tenant: &TenantId,
-        of: &HistorySubject,
+        subject: &HistorySubject,
         mut version: Version,
     ) {
-        if let Some(oldest) = version.number.checked_sub(limits::VERSIONS_KEPT) {
-            let key = keys::version(tenant, of, oldest);
+        if let Some(oldest) = version.number.checked_sub(limits::VERSIONS_RETAINED) {
+            let key = keys::version(tenant, subject, oldest);
             if let Some(row) = read_row::<Version>(rows, Table::History, &key) {
-                self.forget_version(rows, &key, row.until);
+                self.delete_version(rows, &key, row.until);
             }
         }
         let now = self.state.meta.now;
         version.until = Some(now);
-        let key = keys::version(tenant, of, version.number);
+        let key = keys::version(tenant, subject, version.number);
         let mut writer = self.writer(rows);
         writer.put(Table::History, &key, &version);
         writer.put_bytes(Table::HistoryByAge, &keys::by_age(now, &key), Vec::new());
     }
 
     /// Deletes a subject's version history.
-    pub(crate) fn delete_versions(&mut self, rows: &mut dyn Rows, tenant: &TenantId, of: &HistorySubject) {
-        let most = usize::try_from(limits::VERSIONS_KEPT).unwrap_or(usize::MAX);
-        let page = rows.scan(Table::History, &keys::history(tenant, of), None, most);
+    pub(crate) fn delete_versions(&mut self, rows: &mut dyn Rows, tenant: &TenantId, subject: &HistorySubject) {
+        let max = usize::try_from(limits::VERSIONS_RETAINED).unwrap_or(usize::MAX);
+        let page = rows.scan(Table::History, &keys::history(tenant, subject), None, max);
         for (key, row) in &page {
             let until = decode_row::<Version>(row).and_then(|row| row.until);
-            self.forget_version(rows, key, until);
+            self.delete_version(rows, key, until);
         }
     }
 
-    fn forget_version(&mut self, rows: &mut dyn Rows, key: &[u8], until: Option<TimeMs>) {
+    fn delete_version(&mut self, rows: &mut dyn Rows, key: &[u8], until: Option<TimeMs>) {
         let mut writer = self.writer(rows);
         writer.delete(Table::History, key);
         if let Some(until) = until {
@@ -239,9 +239,9 @@ impl Engine {
 
 /// A record's index keys: by customer and, for a lead, by follow-up owner.
 fn index_rows(record: &Record) -> Vec<Vec<u8>> {
-    let (content, made_at) = (&record.content, record.created_at);
+    let (content, created_at) = (&record.content, record.created_at);
     let (kind, id) = (&content.kind, &content.id);
-    let of_customer =
-        content.customer.as_ref().map(|customer| keys::customer_record(&record.tenant, customer, kind, made_at, id));
-    of_customer.into_iter().chain(owner_index_key(record)).collect()
+    let by_customer =
+        content.customer.as_ref().map(|customer| keys::customer_record(&record.tenant, customer, kind, created_at, id));
+    by_customer.into_iter().chain(owner_index_key(record)).collect()
 }

@@ -22,7 +22,7 @@ use strowger_model::operations::event::Value;
 use strowger_model::ports::{Rows, Table};
 use strowger_model::site::Site;
 use strowger_model::time::TimeMs;
-use strowger_state::crm::{Answered, DirtyCustomers};
+use strowger_state::crm::{OfferResponse, DirtyCustomers};
 use strowger_state::store::Writer;
 
 use crate::Engine;
@@ -34,37 +34,37 @@ pub(crate) struct SegmentationInputs {
 }
 
 pub(crate) struct Segmenter<'o> {
-    known: SegmentationRules<'o>,
+    existing: SegmentationRules<'o>,
     /// Rules for newly created customers, who have no dependent rows yet.
     new: SegmentationRules<'o>,
 }
 
 impl SegmentationInputs {
     pub(crate) fn segmenter(&self) -> Segmenter<'_> {
-        let known = SegmentationRules::new(&self.site, &self.thresholds);
-        let new = known.clone().for_new_customers();
-        Segmenter { known, new }
+        let existing = SegmentationRules::new(&self.site, &self.thresholds);
+        let new = existing.clone().for_new_customers();
+        Segmenter { existing, new }
     }
 }
 
 impl Segmenter<'_> {
     /// Returns the customer with their derived profile as of `now`.
     pub(crate) fn segmented(&self, rows: &dyn Rows, (customer, is_new): (Customer, bool), now: TimeMs) -> Customer {
-        let rules = if is_new { &self.new } else { &self.known };
+        let rules = if is_new { &self.new } else { &self.existing };
         rules.segmented(rows, customer, now)
     }
 }
 
 /// Writes the profile counts that a log entry has changed.
-pub(crate) fn write_counts(touched: DirtyCustomers, writer: &mut Writer<'_>) {
-    for ((tenant, client), counted) in touched.counts {
-        if counted == ProfileCounts::default() {
+pub(crate) fn write_counts(dirty: DirtyCustomers, writer: &mut Writer<'_>) {
+    for ((tenant, client), delta) in dirty.counts {
+        if delta == ProfileCounts::default() {
             continue;
         }
         let key = counts_key(&tenant, client.as_ref());
-        let mut counts: ProfileCounts = writer.read(Table::Standing, &key).unwrap_or_default();
-        counts.add(&counted, 1);
-        writer.put(Table::Standing, &key, &counts);
+        let mut counts: ProfileCounts = writer.read(Table::Segmentation, &key).unwrap_or_default();
+        counts.add(&delta, 1);
+        writer.put(Table::Segmentation, &key, &counts);
     }
 }
 
@@ -72,48 +72,48 @@ impl Engine {
     /// Marks a customer for re-segmentation at the end of the command.
     pub(crate) fn mark_customer_dirty(&mut self, tenant: &TenantId, id: &CustomerId) {
         let key = (tenant.clone(), id.clone());
-        self.state.batch.touched.customers.entry(key).or_default();
+        self.state.batch.dirty_customers.customers.entry(key).or_default();
     }
 
     /// Handles a call's contact being written or updated. `previous` is the offer result that it had before.
-    pub(crate) fn contact_written(&mut self, record: &CdrRow, before: Option<OfferResult>) {
-        let Some(id) = &record.customer else {
+    pub(crate) fn contact_written(&mut self, cdr: &CdrRow, previous: Option<OfferResult>) {
+        let Some(id) = &cdr.customer else {
             return;
         };
-        self.mark_customer_dirty(&record.tenant, id);
-        let WrapUpSummary { strategy, answer, .. } = &record.summary;
-        let (Some(segment), Some(answer)) = (strategy, answer) else {
+        self.mark_customer_dirty(&cdr.tenant, id);
+        let WrapUpSummary { offer_segment, answer, .. } = &cdr.summary;
+        let (Some(segment), Some(answer)) = (offer_segment, answer) else {
             return;
         };
-        if before == Some(answer.result) {
+        if previous == Some(answer.result) {
             return;
         }
         let offered = LastOffer { segment: segment.clone(), result: answer.result, at: answer.at };
-        let key = (record.tenant.clone(), id.clone());
-        let answers = self.state.batch.touched.customers.entry(key).or_default();
-        answers.push(Answered { offered, before });
+        let key = (cdr.tenant.clone(), id.clone());
+        let responses = self.state.batch.dirty_customers.customers.entry(key).or_default();
+        responses.push(OfferResponse { offered, previous });
     }
 
     pub(crate) fn segment_dirty_customers(&mut self, rows: &mut dyn Rows) {
-        let mut touched = std::mem::take(&mut self.state.batch.touched.customers);
-        while let Some(((tenant, _), _)) = touched.first_key_value() {
+        let mut dirty = std::mem::take(&mut self.state.batch.dirty_customers.customers);
+        while let Some(((tenant, _), _)) = dirty.first_key_value() {
             let tenant = tenant.clone();
-            let order = self.segmentation_inputs(rows, &tenant);
-            let sorting = order.as_ref().map(SegmentationInputs::segmenter);
-            let next = |touched: &mut BTreeMap<TenantKey<CustomerId>, Vec<Answered>>| {
-                let first = touched.first_entry()?;
+            let inputs = self.segmentation_inputs(rows, &tenant);
+            let segmenter = inputs.as_ref().map(SegmentationInputs::segmenter);
+            let next = |dirty: &mut BTreeMap<TenantKey<CustomerId>, Vec<OfferResponse>>| {
+                let first = dirty.first_entry()?;
                 (first.key().0 == tenant).then(|| first.remove_entry())
             };
-            while let Some(((_, id), answers)) = next(&mut touched) {
-                if !answers.is_empty() {
-                    self.note_answers(rows, (&tenant, &id), answers);
+            while let Some(((_, id), responses)) = next(&mut dirty) {
+                if !responses.is_empty() {
+                    self.record_offer_responses(rows, (&tenant, &id), responses);
                 }
-                self.segment_customer(rows, sorting.as_ref(), (&tenant, &id));
+                self.segment_customer(rows, segmenter.as_ref(), (&tenant, &id));
             }
         }
-        self.state.batch.touched.by_import = false;
-        for tenant in std::mem::take(&mut self.state.batch.touched.other_rules) {
-            self.forget_round(rows, &tenant);
+        self.state.batch.dirty_customers.by_import = false;
+        for tenant in std::mem::take(&mut self.state.batch.dirty_customers.rules_changed) {
+            self.invalidate_round(rows, &tenant);
         }
     }
 
@@ -122,46 +122,46 @@ impl Engine {
         let rules = |site: &Site| SegmentationRound::for_site(site, now, None).rules;
         if before.is_some_and(|before| rules(before) != rules(site)) {
             let tenant = site.tenant.clone();
-            self.state.batch.touched.other_rules.push(tenant);
+            self.state.batch.dirty_customers.rules_changed.push(tenant);
         }
     }
 
     /// Invalidates the last full pass, even if its rules are restored soon: customers who change in the meantime are
     /// segmented by different rules.
-    fn forget_round(&mut self, rows: &mut dyn Rows, tenant: &TenantId) {
+    fn invalidate_round(&mut self, rows: &mut dyn Rows, tenant: &TenantId) {
         if let Some(mut row) = read_segmentation(rows, tenant) {
             // The default round matches no site.
             row.round = SegmentationRound::default();
             let key = segmentation_key(tenant);
-            self.writer(rows).put(Table::Standing, &key, &row);
+            self.writer(rows).put(Table::Segmentation, &key, &row);
         }
     }
 
     /// Sets the customer's tier and offer on callback calls, which are created without access to on-disk rows.
     pub(crate) fn enrich_callback_calls(&mut self, rows: &dyn Rows) {
-        for id in std::mem::take(&mut self.state.batch.touched.called_back) {
+        for id in std::mem::take(&mut self.state.batch.dirty_customers.called_back) {
             let call = self.state.calls.get(&id);
-            let known = call.and_then(|call| read_customer(rows, &call.tenant, call.customer.as_ref()?));
-            if let Some((known, call)) = known.zip(self.state.calls.get_mut_quietly(&id)) {
-                call.tier = known.tier().map(str::to_owned);
-                call.summary.strategy = known.standing.strategy;
+            let customer = call.and_then(|call| read_customer(rows, &call.tenant, call.customer.as_ref()?));
+            if let Some((customer, call)) = customer.zip(self.state.calls.get_mut_quietly(&id)) {
+                call.tier = customer.tier().map(str::to_owned);
+                call.summary.offer_segment = customer.derived.offer_segment;
             }
         }
     }
 
     /// Stores and counts a customer's responses to offers.
-    fn note_answers(&mut self, rows: &mut dyn Rows, (tenant, id): (&TenantId, &CustomerId), answers: Vec<Answered>) {
+    fn record_offer_responses(&mut self, rows: &mut dyn Rows, (tenant, id): (&TenantId, &CustomerId), responses: Vec<OfferResponse>) {
         let Some(mut customer) = read_customer(rows, tenant, id) else {
             return;
         };
         let client = (tenant.clone(), customer.profile.client.clone());
-        let counts = self.state.batch.touched.counts.entry(client).or_default();
-        for Answered { offered, before } in answers {
-            if let Some(before) = before {
+        let counts = self.state.batch.dirty_customers.counts.entry(client).or_default();
+        for OfferResponse { offered, previous } in responses {
+            if let Some(before) = previous {
                 counts.add(&ProfileCounts::for_offer_result(&offered.segment, before), -1);
             }
             counts.add(&ProfileCounts::for_offer_result(&offered.segment, offered.result), 1);
-            customer.offered = Some(offered);
+            customer.last_offer = Some(offered);
         }
         self.store_customer(rows, tenant, id, &customer);
     }
@@ -170,7 +170,7 @@ impl Engine {
     pub(crate) fn segment_customer(
         &mut self,
         rows: &mut dyn Rows,
-        sorting: Option<&Segmenter<'_>>,
+        segmenter: Option<&Segmenter<'_>>,
         (tenant, id): (&TenantId, &CustomerId),
     ) {
         // The customer may have been deleted by the same command.
@@ -178,20 +178,20 @@ impl Engine {
             return;
         };
         let mut customer = before.clone();
-        customer.touched = self.state.meta.index;
-        if let Some(sorting) = sorting {
-            customer = sorting.segmented(rows, (customer, false), self.state.meta.now);
+        customer.modified_index = self.state.meta.index;
+        if let Some(segmenter) = segmenter {
+            customer = segmenter.segmented(rows, (customer, false), self.state.meta.now);
         }
-        self.store_sorted(rows, &before, &customer);
-        if !self.state.batch.touched.by_import {
-            self.emit_profile_change(&before.standing, &customer);
+        self.store_segmented(rows, &before, &customer);
+        if !self.state.batch.dirty_customers.by_import {
+            self.emit_profile_change(&before.derived, &customer);
         }
     }
 
     pub(crate) fn segmentation_inputs(&self, rows: &dyn Rows, tenant: &TenantId) -> Option<SegmentationInputs> {
         let site = Arc::clone(self.site(tenant)?);
-        let mut segments = site.standing.segments.iter();
-        let row = match segments.any(|one| one.top_percent.is_some()) {
+        let mut segments = site.segmentation.segments.iter();
+        let row = match segments.any(|segment| segment.top_percent.is_some()) {
             true => read_segmentation(rows, tenant),
             false => None,
         };
@@ -199,7 +199,7 @@ impl Engine {
         Some(SegmentationInputs { site, thresholds })
     }
 
-    fn store_sorted(&mut self, rows: &mut dyn Rows, before: &Customer, after: &Customer) {
+    fn store_segmented(&mut self, rows: &mut dyn Rows, before: &Customer, after: &Customer) {
         self.store_customer(rows, &after.tenant, &after.profile.id, after);
         self.index_derived_profile(rows, Some(before), Some(after));
     }
@@ -212,13 +212,13 @@ impl Engine {
         before: Option<&Customer>,
         after: Option<&Customer>,
     ) {
-        let Some(one) = after.or(before) else {
+        let Some(customer) = after.or(before) else {
             return;
         };
-        let (tenant, id) = (&one.tenant, &one.profile.id);
-        let none = DerivedProfile::default();
-        let old = &before.map_or(&none, |before| &before.standing).segments;
-        let new = &after.map_or(&none, |after| &after.standing).segments;
+        let (tenant, id) = (&customer.tenant, &customer.profile.id);
+        let empty = DerivedProfile::default();
+        let old = &before.map_or(&empty, |before| &before.derived).segments;
+        let new = &after.map_or(&empty, |after| &after.derived).segments;
         let mut writer = self.writer(rows);
         for left in old.difference(new) {
             let key = segment_key(tenant, left, id);
@@ -229,29 +229,29 @@ impl Engine {
             writer.put_bytes(Table::CustomerBySegment, &key, Vec::new());
         }
         // Customers written by an older release were never counted.
-        let before = before.filter(|before| before.touched > 0);
-        let counts = &mut self.state.batch.touched.counts;
-        for (one, times) in [(before, -1), (after, 1)] {
-            let Some(one) = one else {
+        let before = before.filter(|before| before.modified_index > 0);
+        let counts = &mut self.state.batch.dirty_customers.counts;
+        for (version, sign) in [(before, -1), (after, 1)] {
+            let Some(customer) = version else {
                 continue;
             };
-            let client = (tenant.clone(), one.profile.client.clone());
+            let client = (tenant.clone(), customer.profile.client.clone());
             let counts = counts.entry(client).or_default();
-            counts.add(&ProfileCounts::for_customer(one), times);
+            counts.add(&ProfileCounts::for_customer(customer), sign);
         }
     }
 
     pub(crate) fn emit_profile_change(&mut self, before: &DerivedProfile, customer: &Customer) {
-        let now = &customer.standing;
-        let is_same = before.segments == now.segments && before.tier == now.tier && before.strategy == now.strategy;
-        if is_same {
+        let after = &customer.derived;
+        let is_unchanged = before.segments == after.segments && before.tier == after.tier && before.offer_segment == after.offer_segment;
+        if is_unchanged {
             return;
         }
-        let segments: Vec<&str> = now.segments.iter().map(String::as_str).collect();
+        let segments: Vec<&str> = after.segments.iter().map(String::as_str).collect();
         let fields = [
             ("segments", Value::from(segments.join(","))),
             ("tier", customer.tier().into()),
-            ("offer", now.strategy.clone().into()),
+            ("offer", after.offer_segment.clone().into()),
         ];
         self.event("customer.sorted", &customer.profile.id, fields);
     }
@@ -269,19 +269,19 @@ impl Engine {
             return Err(Rejection::Stale);
         }
         match step {
-            SegmentationStep::Begin { round, thresholds } => self.begin_sorting(rows, tenant, (round, thresholds)),
-            SegmentationStep::Portion(portion) => self.take_portion(rows, tenant, portion),
+            SegmentationStep::Begin { round, thresholds } => self.begin_segmentation(rows, tenant, (round, thresholds)),
+            SegmentationStep::Batch(batch) => self.apply_segmentation_batch(rows, tenant, batch),
         }
     }
 
-    fn begin_sorting(
+    fn begin_segmentation(
         &mut self,
         rows: &mut dyn Rows,
         tenant: &TenantId,
         (round, thresholds): (SegmentationRound, Thresholds),
     ) -> Result<Reply, Rejection> {
-        let known = read_segmentation(rows, tenant);
-        if known.is_some_and(|known| known.round == round) {
+        let existing = read_segmentation(rows, tenant);
+        if existing.is_some_and(|existing| existing.round == round) {
             return Err(Rejection::Stale);
         }
         let now = self.state.meta.now;
@@ -290,72 +290,72 @@ impl Engine {
             round,
             index: self.state.meta.index,
             after: None,
-            looked: 0,
+            scanned: 0,
             changed: 0,
             thresholds,
-            began_at: now,
+            started_at: now,
             updated_at: now,
             ended_at: None,
         };
         let key = segmentation_key(tenant);
-        self.writer(rows).put(Table::Standing, &key, &row);
+        self.writer(rows).put(Table::Segmentation, &key, &row);
         Ok(Reply::Done)
     }
 
-    fn take_portion(
+    fn apply_segmentation_batch(
         &mut self,
         rows: &mut dyn Rows,
         tenant: &TenantId,
-        portion: SegmentationBatch,
+        batch: SegmentationBatch,
     ) -> Result<Reply, Rejection> {
         let row = read_segmentation(rows, tenant);
-        let row = row.filter(|row| row.ended_at.is_none() && row.after == portion.after);
+        let row = row.filter(|row| row.ended_at.is_none() && row.after == batch.after);
         let mut row = row.ok_or(Rejection::Stale)?;
-        let (count, most) = (portion.changes.len(), limits::SORTED_AT_ONCE);
-        if count > most {
-            let what = format!("{count} customers at once, at most {most} are taken");
-            return Err(Rejection::Conflict(what));
+        let (count, max) = (batch.changes.len(), limits::SEGMENTATION_BATCH);
+        if count > max {
+            let reason = format!("{count} customers at once, at most {max} are taken");
+            return Err(Rejection::Conflict(reason));
         }
-        for SegmentedCustomer { customer, standing } in portion.changes {
+        for SegmentedCustomer { customer, derived } in batch.changes {
             let Some(before) = read_customer(rows, tenant, &customer) else {
                 continue;
             };
             // The customer has changed since the node read it.
-            let is_newer = before.touched > portion.seen;
-            if is_newer || (before.touched > 0 && before.standing == standing) {
+            let is_newer = before.modified_index > batch.read_index;
+            if is_newer || (before.modified_index > 0 && before.derived == derived) {
                 continue;
             }
-            let after = Customer { standing, touched: before.touched.max(1), ..before.clone() };
-            self.store_sorted(rows, &before, &after);
+            let after = Customer { derived, modified_index: before.modified_index.max(1), ..before.clone() };
+            self.store_segmented(rows, &before, &after);
             row.changed += 1;
         }
         let now = self.state.meta.now;
-        row.after = portion.until;
-        row.looked = row.looked.saturating_add(portion.looked);
+        row.after = batch.until;
+        row.scanned = row.scanned.saturating_add(batch.scanned);
         row.updated_at = now;
-        row.ended_at = portion.is_last.then_some(now);
+        row.ended_at = batch.is_last.then_some(now);
         let key = segmentation_key(tenant);
-        self.writer(rows).put(Table::Standing, &key, &row);
-        if portion.is_last {
-            let fields = [("looked", Value::from(row.looked)), ("changed", row.changed.into())];
+        self.writer(rows).put(Table::Segmentation, &key, &row);
+        if batch.is_last {
+            let fields = [("looked", Value::from(row.scanned)), ("changed", row.changed.into())];
             self.event("customer.all_sorted", tenant, fields);
         }
         Ok(Reply::Done)
     }
 
     pub(crate) fn check_call_has_offer(&self, rows: &dyn Rows, call: CallId) -> Result<(), Rejection> {
-        if self.strategy_in(rows, call).is_some() {
+        if self.offer_segment_of_call(rows, call).is_some() {
             return Ok(());
         }
-        let what = format!("there is no offer on the card of the customer in {call}");
-        Err(Rejection::Conflict(what))
+        let reason = format!("there is no offer on the card of the customer in {call}");
+        Err(Rejection::Conflict(reason))
     }
 
     /// The segment whose offer was shown in a call's screen pop.
-    fn strategy_in(&self, rows: &dyn Rows, id: CallId) -> Option<String> {
-        if let Some(call) = self.state.calls.get(&id).filter(|call| !call.recorded) {
-            return call.summary.strategy.clone();
+    fn offer_segment_of_call(&self, rows: &dyn Rows, id: CallId) -> Option<String> {
+        if let Some(call) = self.state.calls.get(&id).filter(|call| !call.is_cdr_written) {
+            return call.summary.offer_segment.clone();
         }
-        self.ended_call_cdr(rows, id)?.summary.strategy
+        self.ended_call_cdr(rows, id)?.summary.offer_segment
     }
 }

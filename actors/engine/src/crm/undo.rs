@@ -29,7 +29,7 @@ use crate::crm::segmentation::{SegmentationInputs, Segmenter};
 
 struct UndoBatch<'b> {
     tenant: &'b TenantId,
-    sorting: Option<Segmenter<'b>>,
+    segmenter: Option<Segmenter<'b>>,
     by: WrittenBy,
     /// Customers with a live call, an open conversation or a callback.
     in_contact: BTreeSet<CustomerId>,
@@ -45,9 +45,9 @@ impl Engine {
     ) -> Result<Reply, Rejection> {
         let run = ImportRun::read(rows, tenant, id);
         let mut run = run.ok_or_else(|| Rejection::NotFound(id.to_string()))?;
-        if run.undo.is_none_or(|undo| undo.remaining == 0 && undo.spared > 0) {
+        if run.undo.is_none_or(|undo| undo.remaining == 0 && undo.skipped > 0) {
             let undo = run.undo.get_or_insert_default();
-            (undo.remaining, undo.spared) = (run.entries, 0);
+            (undo.remaining, undo.skipped) = (run.entries, 0);
         }
         let mut writer = self.writer(rows);
         writer.put(Table::CustomerImport, &keys::import_run(tenant, id), &run);
@@ -71,7 +71,7 @@ impl Engine {
                 continue;
             };
             let mut pause_ms = limits::UNDO_ERASURE_WAIT_MS;
-            if self.state.erasures.values().all(|row| row.person.is_none()) {
+            if self.state.erasures.values().all(|row| row.subject.is_none()) {
                 self.undo_batch(rows, &tenant, &mut run);
                 pause_ms = limits::UNDO_PAUSE_MS;
             }
@@ -83,15 +83,15 @@ impl Engine {
 
     fn undo_batch(&mut self, rows: &mut dyn Rows, tenant: &TenantId, run: &mut ImportRun) {
         // Like the import, it emits no event per customer.
-        self.state.batch.touched.by_import = true;
+        self.state.batch.dirty_customers.by_import = true;
         let calls = self.state.calls.values().map(|row| &row.customer);
         let conversations = self.state.conversations.values().map(|row| &row.customer);
         let callbacks = self.state.callbacks.values().map(|row| &row.customer);
         let in_contact = calls.chain(conversations).chain(callbacks).flatten().cloned().collect();
-        let order = self.segmentation_inputs(rows, tenant);
+        let inputs = self.segmentation_inputs(rows, tenant);
         let batch = UndoBatch {
             tenant,
-            sorting: order.as_ref().map(SegmentationInputs::segmenter),
+            segmenter: inputs.as_ref().map(SegmentationInputs::segmenter),
             by: WrittenBy::Import(format!("{} (undo)", run.import)),
             in_contact,
         };
@@ -100,32 +100,32 @@ impl Engine {
             false => limits::UNDO_ROWS,
         };
         let mut undo = run.undo.unwrap_or_default();
-        let rest = undo.remaining.saturating_sub(size);
-        for seq in (rest..undo.remaining).rev() {
+        let remaining = undo.remaining.saturating_sub(size);
+        for seq in (remaining..undo.remaining).rev() {
             let key = keys::journal_entry(tenant, run.id, seq);
             let Some(mut entry) = read_row::<JournalEntry>(rows, Table::CustomerImport, &key) else {
                 continue;
             };
-            if entry.spared != Some(UndoSkipReason::Erased) {
-                entry.spared = self.revert_change(rows, &batch, &entry.change).err();
+            if entry.skip_reason != Some(UndoSkipReason::Erased) {
+                entry.skip_reason = self.revert_change(rows, &batch, &entry.change).err();
             }
-            if entry.spared.is_some() {
-                undo.spared += 1;
+            if entry.skip_reason.is_some() {
+                undo.skipped += 1;
                 self.writer(rows).put(Table::CustomerImport, &key, &entry);
             } else {
                 undo.reverted.add(&entry.change);
                 self.writer(rows).delete(Table::CustomerImport, &key);
             }
         }
-        undo.remaining = rest;
+        undo.remaining = remaining;
         run.undo = Some(undo);
         self.writer(rows).put(Table::CustomerImport, &keys::import_run(tenant, run.id), &*run);
-        if rest == 0 {
+        if remaining == 0 {
             let fields = [
                 ("removed", Value::from(undo.reverted.created)),
                 ("restored", undo.reverted.updated.into()),
                 ("dnc_removed", undo.reverted.dnc.into()),
-                ("spared", undo.spared.into()),
+                ("spared", undo.skipped.into()),
             ];
             self.event("customer.import_undone", run.id, fields);
         }
@@ -193,13 +193,13 @@ impl Engine {
         let Some(VersionContent::Customer(profile)) = old else {
             return Err(UndoSkipReason::HistoryExpired);
         };
-        let written = (profile, Some(replaced.copied.clone()));
-        self.write_segmented_profile(rows, batch.sorting.as_ref(), (tenant, Some(row)), written, batch.by.clone());
+        let written = (profile, Some(replaced.source_hashes.clone()));
+        self.write_segmented_profile(rows, batch.segmenter.as_ref(), (tenant, Some(row)), written, batch.by.clone());
         if !replaced.confirmed.is_empty()
             && let Some(mut row) = read_customer(rows, tenant, id)
         {
             for (field, confirmation) in replaced.confirmed.clone() {
-                row.confirmed.entry(field).or_insert(confirmation);
+                row.confirmations.entry(field).or_insert(confirmation);
             }
             self.store_customer(rows, tenant, id, &row);
             self.mark_customer_dirty(tenant, id);
@@ -232,7 +232,7 @@ impl Engine {
         if content.customer.as_ref().is_some_and(|id| read_customer(rows, tenant, id).is_none()) {
             return Err(UndoSkipReason::Deleted);
         }
-        self.write_record(rows, tenant, Some(row), content, Some(replaced.copied.clone()), batch.by.clone());
+        self.write_record(rows, tenant, Some(row), content, Some(replaced.source_hashes.clone()), batch.by.clone());
         Ok(())
     }
 
@@ -270,11 +270,11 @@ impl Engine {
 fn has_dependants(rows: &dyn Rows, tenant: &TenantId, id: &CustomerId) -> bool {
     let has_any = |table, prefix: Vec<u8>| !rows.scan(table, &prefix, None, 1).is_empty();
     let cases = first_cases(CaseList::Customer(id.clone()), 1);
-    let tasks = tasks_by_index(rows, tenant, (&task_keys::by_customer(tenant, id), None), limits::TASKS_OF_ONE);
+    let tasks = tasks_by_index(rows, tenant, (&task_keys::by_customer(tenant, id), None), limits::TASKS_SCANNED_PER_CONTACT);
     let was_tried = |task: &Task| !task.attempts.is_empty() || task.response.message.is_some();
     has_any(Table::Interaction, keys::timeline(tenant, id))
         || has_any(Table::RecordByCustomer, keys::customer_records(tenant, id))
         || !find_cases(rows, tenant, &cases, |_| true).cases.is_empty()
-        || tasks.len() == limits::TASKS_OF_ONE
+        || tasks.len() == limits::TASKS_SCANNED_PER_CONTACT
         || tasks.iter().any(was_tried)
 }

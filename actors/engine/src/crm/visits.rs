@@ -7,7 +7,7 @@ use strowger_model::command::{Rejection, Reply};
 use strowger_model::crm::customer::read_customer;
 use strowger_model::crm::interaction::OnSiteVisit;
 use strowger_model::crm::merge::canonical_id;
-use strowger_model::crm::{Channel, Interaction, PastContact, keys};
+use strowger_model::crm::{Channel, Interaction, HistoricalContact, keys};
 use strowger_model::encoding::decode_row;
 use strowger_model::ids::TenantId;
 use strowger_model::limits;
@@ -24,25 +24,25 @@ impl Engine {
         tenant: &TenantId,
         visit: OnSiteVisit,
     ) -> Result<Reply, Rejection> {
-        let who = canonical_id(rows, tenant, visit.customer);
+        let customer_id = canonical_id(rows, tenant, visit.customer);
         let mut customer =
-            read_customer(rows, tenant, &who).ok_or_else(|| Rejection::NotFound(format!("customer {who}")))?;
-        let (id, at) = (PastContact::id(&visit.reference), visit.at);
-        let known = rows
-            .scan(Table::Interaction, &keys::timeline(tenant, &who), None, limits::FACTS)
+            read_customer(rows, tenant, &customer_id).ok_or_else(|| Rejection::NotFound(format!("customer {customer_id}")))?;
+        let (id, at) = (HistoricalContact::id(&visit.reference), visit.at);
+        let existing = rows
+            .scan(Table::Interaction, &keys::timeline(tenant, &customer_id), None, limits::FACTS_PER_KIND)
             .iter()
             .filter_map(|(_, row)| decode_row::<Interaction>(row))
-            .find(|one| one.id == id);
-        if known.as_ref().is_some_and(|one| one.channel != Channel::Visit) {
-            let what = "the reference belongs to an imported contact that is not a visit";
-            return Err(Rejection::Conflict(what.to_owned()));
+            .find(|interaction| interaction.id == id);
+        if existing.as_ref().is_some_and(|interaction| interaction.channel != Channel::Visit) {
+            let reason = "the reference belongs to an imported contact that is not a visit";
+            return Err(Rejection::Conflict(reason.to_owned()));
         }
-        let past = PastContact {
-            moved_from: known.as_ref().map(|one| one.at).filter(|old| *old != at),
+        let historical = HistoricalContact {
+            moved_from: existing.as_ref().map(|interaction| interaction.at).filter(|old| *old != at),
             contact: Interaction {
                 id,
                 tenant: tenant.clone(),
-                customer: who.clone(),
+                customer: customer_id.clone(),
                 at,
                 channel: Channel::Visit,
                 direction: visit.direction,
@@ -56,22 +56,22 @@ impl Engine {
                 outcome: visit.outcome,
                 note: visit.note,
                 offer: None,
-                guides: String::new(),
-                message: None,
+                script_paths: String::new(),
+                voicemail: None,
                 campaign: None,
             },
         };
-        past.check().map_err(Rejection::Conflict)?;
+        historical.check().map_err(Rejection::Conflict)?;
         customer.last_contact_at = customer.last_contact_at.max(Some(at));
         let mut writer = self.writer(rows);
-        if let Some(old) = past.moved_from {
-            writer.delete(Table::Interaction, &keys::interaction(tenant, &who, old, id));
+        if let Some(old) = historical.moved_from {
+            writer.delete(Table::Interaction, &keys::interaction(tenant, &customer_id, old, id));
         }
-        writer.put(Table::Interaction, &keys::interaction(tenant, &who, at, id), &past.contact);
-        writer.put(Table::Customer, &keys::customer(tenant, &who), &customer);
-        self.mark_customer_dirty(tenant, &who);
-        if known.is_none() {
-            self.event("customer.visit", &who, [("interaction", Value::from(id.to_string()))]);
+        writer.put(Table::Interaction, &keys::interaction(tenant, &customer_id, at, id), &historical.contact);
+        writer.put(Table::Customer, &keys::customer(tenant, &customer_id), &customer);
+        self.mark_customer_dirty(tenant, &customer_id);
+        if existing.is_none() {
+            self.event("customer.visit", &customer_id, [("interaction", Value::from(id.to_string()))]);
         }
         Ok(Reply::Done)
     }

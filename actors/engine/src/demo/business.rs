@@ -33,13 +33,13 @@ impl Engine {
             external_id: None,
             calls: calls.iter().filter(|call| call.ended_at() == closed_at).map(SyntheticCall::call_id).collect(),
             queue: Some(queue.clone()),
-            is_proven: false,
+            is_number_verified: false,
             notes: Vec::new(),
             appointments: Vec::new(),
             remind_at: None,
             step_due: None,
-            told_to: closed_at,
-            written_by: WrittenBy::Exchange,
+            notified_until: closed_at,
+            written_by: WrittenBy::System,
         };
         self.replace_case(rows, None, Some(&case));
     }
@@ -76,15 +76,15 @@ impl Engine {
             due: lead.at,
             agent: None,
             case: None,
-            why: String::new(),
+            reason: String::new(),
             consent: String::new(),
-            made_at: lead.at,
-            made_by: WrittenBy::Exchange,
+            created_at: lead.at,
+            created_by: WrittenBy::System,
             changed_at: self.state.meta.now,
             tries: u32::try_from(attempts.len()).unwrap_or(u32::MAX),
             is_reached: attempts.iter().any(|attempt| attempt.outcome.is_some()),
             attempts,
-            agreed: None,
+            agreed_callback: None,
             is_last: false,
             note: "synthetic".to_owned(),
             data: Default::default(),
@@ -93,7 +93,7 @@ impl Engine {
             disputed: None,
             lead: Default::default(),
         };
-        let dials = task.attempts.iter().map(|one| (one.call, call_task(&task, one))).collect();
+        let dials = task.attempts.iter().map(|attempt| (attempt.call, call_task(&task, attempt))).collect();
         self.write_task(rows, None, task);
         dials
     }
@@ -105,9 +105,9 @@ fn call_task(task: &Task, attempt: &Attempt) -> CallTask {
         campaign: task.campaign.clone(),
         number: task.number,
         agent: attempt.agent.clone(),
-        is_paced: false,
+        is_auto_dialled: false,
         is_preview: false,
-        fate: None,
+        predictive_status: None,
         day: 0,
         queue: None,
         time_zones: Vec::new(),

@@ -16,8 +16,8 @@ use strowger_model::ports::{Rows, Table};
 use strowger_model::quality::ReviewChange;
 use strowger_model::recording::RecordingRow;
 use strowger_model::site::{QueueSpec, Site};
-use strowger_model::statistics::counted::CountedFact;
-use strowger_model::statistics::tally::{Fact, QUARTER_MS, Subject, quarter_of};
+use strowger_model::statistics::counted::CountedEvent;
+use strowger_model::statistics::tally::{StatsEvent, STATS_INTERVAL_MS, Subject, interval_start};
 use strowger_model::targets::canary::CanaryMark;
 use strowger_model::training::{Training, TrainingRow};
 use strowger_model::transcript::TranscriptRow;
@@ -26,7 +26,7 @@ use crate::Engine;
 
 impl Engine {
     pub(crate) fn load_synthetic_day(&mut self, rows: &mut dyn Rows, day: SyntheticDay) -> Reply {
-        let refuse = |why: &str| Reply::Refused(Rejection::Conflict(why.to_owned()));
+        let refuse = |reason: &str| Reply::Refused(Rejection::Conflict(reason.to_owned()));
         let site = self.state.sites.values().map(|row| row.site.clone()).find(|site| site.domain == DOMAIN);
         let Some((site, spec)) = site.as_deref().and_then(|site| Some((site, site.queues.get(&day.queue)?))) else {
             return refuse("only a queue of the demo site accepts synthetic history");
@@ -64,33 +64,33 @@ impl Engine {
 
     fn load_synthetic_statistics(&mut self, site: &Site, day: &SyntheticDay) {
         for (agent, at, busy_ms) in &day.staffing {
-            let busy = u64::from(busy_ms.unwrap_or(0)).min(QUARTER_MS);
-            for (ms, busy) in [(busy, true), (QUARTER_MS - busy, false)] {
-                let fact = Fact::Staffed { ms, paused: busy_ms.is_none(), busy };
-                self.count_in_interval((site.tenant.clone(), Subject::Agent(agent.clone())), *at, fact);
+            let busy = u64::from(busy_ms.unwrap_or(0)).min(STATS_INTERVAL_MS);
+            for (ms, busy) in [(busy, true), (STATS_INTERVAL_MS - busy, false)] {
+                let event = StatsEvent::StaffedTime { ms, paused: busy_ms.is_none(), busy };
+                self.count_in_interval((site.tenant.clone(), Subject::Agent(agent.clone())), *at, event);
             }
         }
-        for (subject, at, tally) in &day.tallies {
+        for (subject, at, counters) in &day.interval_counters {
             let subject = (site.tenant.clone(), subject.clone());
-            self.figure_row(&subject);
-            self.state.intervals.tallies.entry((subject, quarter_of(*at))).or_default().add(tally);
+            self.stats_row_mut(&subject);
+            self.state.intervals.counters.entry((subject, interval_start(*at))).or_default().add(counters);
         }
         // A higher id could overwrite a real span.
         let states = day.states.iter().filter(|span| span.id <= u64::from(u16::MAX));
         self.state.batch.agent_spans.extend(states.cloned());
     }
 
-    fn count_synthetic_facts(&mut self, cdr: &CdrRow) {
-        for one in &cdr.counted {
-            let agent = one.agent.iter().cloned().map(Subject::Agent);
-            for subject in agent.chain(one.queue.clone().map(Subject::Queue)) {
-                self.count_in_interval((cdr.tenant.clone(), subject), one.at, one.fact);
+    fn count_synthetic_events(&mut self, cdr: &CdrRow) {
+        for event in &cdr.counted {
+            let agent = event.agent.iter().cloned().map(Subject::Agent);
+            for subject in agent.chain(event.queue.clone().map(Subject::Queue)) {
+                self.count_in_interval((cdr.tenant.clone(), subject), event.at, event.event);
             }
-            if let (Fact::Ivr { .. }, Some(visit)) = (one.fact, cdr.menus.first()) {
+            if let (StatsEvent::Ivr { .. }, Some(visit)) = (event.event, cdr.menus.first()) {
                 let subject = (cdr.tenant.clone(), Subject::Ivr(visit.script.to_string()));
                 // Listings enumerate subjects by these rows.
-                self.figure_row(&subject);
-                self.count_in_interval(subject, one.at, one.fact);
+                self.stats_row_mut(&subject);
+                self.count_in_interval(subject, event.at, event.event);
             }
         }
     }
@@ -113,7 +113,7 @@ impl Engine {
         } else if ivr.is_some_and(|visit| visit.to == Some(cdr.ended_at)) {
             (cdr.disposition, cdr.cause) = (Disposition::SelfService, Cause::NORMAL);
         } else {
-            (cdr.queue, cdr.queued_at, cdr.counted) = (Some(queue.clone()), Some(call.at), facts(queue, spec, call));
+            (cdr.queue, cdr.queued_at, cdr.counted) = (Some(queue.clone()), Some(call.at), stats_events(queue, spec, call));
             if call.agent.is_some() {
                 (cdr.agent, cdr.answered_at, cdr.talk_ms) =
                     (call.agent.clone(), Some(call.left_at()), call.talk_ms.into());
@@ -127,7 +127,7 @@ impl Engine {
             details.add_to(&mut cdr);
             self.count_outcome(&cdr, &[]);
         }
-        self.count_synthetic_facts(&cdr);
+        self.count_synthetic_events(&cdr);
         self.count_for_canaries(&mut cdr);
         let (key, mut writer) = (cdr.id.0.to_be_bytes(), self.writer(rows));
         writer.put(Table::Cdr, &key, &cdr);
@@ -203,22 +203,22 @@ impl Engine {
     }
 }
 
-fn facts(queue: &QueueName, spec: &QueueSpec, call: &SyntheticCall) -> Vec<CountedFact> {
-    let counted = |at, agent, fact| CountedFact { at, queue: Some(queue.clone()), agent, fact };
+fn stats_events(queue: &QueueName, spec: &QueueSpec, call: &SyntheticCall) -> Vec<CountedEvent> {
+    let counted = |at, agent, event| CountedEvent { at, queue: Some(queue.clone()), agent, event };
     let wait_ms = u64::from(call.wait_ms);
     let in_target = wait_ms <= spec.sl_ms;
-    let mut all = vec![counted(call.at, None, Fact::Entered)];
-    all.extend(call.is_repeat.then(|| counted(call.at, None, Fact::CalledAgain)));
+    let mut events = vec![counted(call.at, None, StatsEvent::Entered)];
+    events.extend(call.is_repeat.then(|| counted(call.at, None, StatsEvent::RepeatCall)));
     if call.agent.is_none() {
-        all.push(counted(call.left_at(), None, Fact::Abandoned { in_target, short: wait_ms < spec.short_abandon_ms }));
-        return all;
+        events.push(counted(call.left_at(), None, StatsEvent::Abandoned { in_target, short: wait_ms < spec.short_abandon_ms }));
+        return events;
     }
-    let answer = [Fact::Offered, Fact::Answered { wait_ms, in_target }];
-    all.extend(answer.map(|fact| counted(call.left_at(), call.agent.clone(), fact)));
-    let end = [Fact::Talked { talk_ms: call.talk_ms.into(), hold_ms: 0 }, Fact::Wrapped(spec.wrap_ms)];
-    let end = end.into_iter().chain(call.is_satisfied.map(|satisfied| Fact::Surveyed { satisfied }));
-    all.extend(end.map(|fact| counted(call.ended_at(), call.agent.clone(), fact)));
-    all
+    let answer = [StatsEvent::Offered, StatsEvent::Answered { wait_ms, in_target }];
+    events.extend(answer.map(|event| counted(call.left_at(), call.agent.clone(), event)));
+    let end = [StatsEvent::TalkTime { talk_ms: call.talk_ms.into(), hold_ms: 0 }, StatsEvent::WrapUpTime(spec.wrap_ms)];
+    let end = end.into_iter().chain(call.is_satisfied.map(|satisfied| StatsEvent::Surveyed { satisfied }));
+    events.extend(end.map(|event| counted(call.ended_at(), call.agent.clone(), event)));
+    events
 }
 
 /// The CDR of a call before it reaches a queue.
@@ -229,7 +229,7 @@ fn abandoned_cdr(site: &Site, call: &SyntheticCall) -> CdrRow {
         tenant: site.tenant.clone(),
         from: call.from.clone(),
         to: call.to.clone(),
-        line: 0,
+        access_code_len: 0,
         direction: Direction::In,
         callback: None,
         customer: None,
@@ -246,7 +246,7 @@ fn abandoned_cdr(site: &Site, call: &SyntheticCall) -> CdrRow {
         exits: Vec::new(),
         transfers: Vec::new(),
         segments: Vec::new(),
-        not_forwarded: Vec::new(),
+        failed_forwards: Vec::new(),
         legs: Vec::new(),
         joined: None,
         recording: call.recording_id(),
@@ -257,7 +257,7 @@ fn abandoned_cdr(site: &Site, call: &SyntheticCall) -> CdrRow {
         summary: WrapUpSummary::default(),
         client: None,
         counted: Vec::new(),
-        hindrance: None,
+        wait_reason: None,
         hangup_prompt: None,
         outage: None,
         canaries: Vec::new(),

@@ -34,18 +34,18 @@ impl Engine {
 
     /// The ringing phone legs of this agent, or else of the first ringing party.
     fn ringing_phones(&self, call: &CallRow, row: Option<&AgentRow>) -> Vec<LegRow> {
-        let is_meant = |leg: &&LegRow| {
-            let is_own = match row {
+        let is_candidate = |leg: &&LegRow| {
+            let is_match = match row {
                 Some(row) => self.is_agent_leg(call, leg, row),
                 None => matches!(leg.role, LegRole::Agent(_) | LegRole::Extension(_)),
             };
-            is_own && is_ringing_leg(leg) && leg.seen == ObservedLegState::Fresh
+            is_match && is_ringing_leg(leg) && leg.observed == ObservedLegState::Fresh
         };
-        let Some(first) = call.legs.iter().find(is_meant) else {
+        let Some(first) = call.legs.iter().find(is_candidate) else {
             return Vec::new();
         };
-        let own = call.legs.iter().filter(|leg| leg.role == first.role);
-        own.filter(is_meant).cloned().collect()
+        let party_legs = call.legs.iter().filter(|leg| leg.role == first.role);
+        party_legs.filter(is_candidate).cloned().collect()
     }
 
     /// Auto-answers the agent's ringing phones, or else those of the first ringing party.
@@ -57,42 +57,42 @@ impl Engine {
     ) -> Result<(), Rejection> {
         let (call, row) = self.call_and_agent(tenant, id, agent)?;
         if call.is_preview() && row.is_none_or(|row| self.live_agent_leg(call, row).is_some()) {
-            let rings =
-                call.is_originating() && !call.requests_auto_answer() && !row.is_some_and(|row| row.seated_by_other);
+            let should_answer =
+                call.is_originating() && !call.requests_auto_answer() && !row.is_some_and(|row| row.signed_in_by_supervisor);
             self.dial_preview(id);
-            return if rings { self.answer_by_command(tenant, id, agent) } else { Ok(()) };
+            return if should_answer { self.answer_by_command(tenant, id, agent) } else { Ok(()) };
         }
-        if row.is_some_and(|row| row.seated_by_other) {
-            let what = "a supervisor has chosen this phone, so it is answered by hand";
-            return Err(Rejection::Conflict(what.to_owned()));
+        if row.is_some_and(|row| row.signed_in_by_supervisor) {
+            let reason = "a supervisor has chosen this phone, so it is answered by hand";
+            return Err(Rejection::Conflict(reason.to_owned()));
         }
         self.answer_phones(id, self.ringing_phones(call, row))
     }
 
-    fn answer_phones(&mut self, id: CallId, mut rung: Vec<LegRow>) -> Result<(), Rejection> {
+    fn answer_phones(&mut self, id: CallId, mut ringing: Vec<LegRow>) -> Result<(), Rejection> {
         // Carriers do not forward auto-answer headers.
-        rung.retain(|leg| leg.external.is_none());
-        let first = rung.first();
+        ringing.retain(|leg| leg.external.is_none());
+        let first = ringing.first();
         let first = first.ok_or_else(|| Rejection::Conflict(format!("no phone rings for {id}")))?;
-        if first.answers {
+        if first.auto_answer {
             return Ok(());
         }
-        for before in rung {
-            self.call_anew(id, before);
+        for leg in ringing {
+            self.redial_with_auto_answer(id, leg);
         }
         Ok(())
     }
 
     /// Cancels a ringing leg, and redials the phone with auto-answer.
-    fn call_anew(&mut self, id: CallId, before: LegRow) {
-        self.mark_ending(id, before.id, Cause::ELSEWHERE);
+    fn redial_with_auto_answer(&mut self, id: CallId, previous: LegRow) {
+        self.mark_ending(id, previous.id, Cause::ANSWERED_ELSEWHERE);
         let leg = LegRow {
             id: LegId(self.mint_id()),
             started_at: self.state.meta.now,
-            answers: true,
-            after: Some(before.id),
+            auto_answer: true,
+            predecessor: Some(previous.id),
             sip_call_id: String::new(),
-            ..before
+            ..previous
         };
         if let Some(call) = self.state.calls.get_mut(&id) {
             call.legs.push(leg);
@@ -107,34 +107,34 @@ impl Engine {
         (on, agent): (bool, Option<&AgentId>),
     ) -> Result<(), Rejection> {
         let (call, row) = self.call_and_agent(tenant, id, agent)?;
-        let is_meant = |leg: &&LegRow| match row {
+        let is_candidate = |leg: &&LegRow| match row {
             Some(row) => self.is_agent_leg(call, leg, row),
             None => call.is_extension_or_agent(&leg.role),
         };
-        let leg = call.connected_legs().filter(is_meant).last().map(|leg| leg.id);
+        let leg = call.connected_legs().filter(is_candidate).last().map(|leg| leg.id);
         self.hold_leg(tenant, id, leg, on)
     }
 
     fn hold_leg(&mut self, tenant: &TenantId, id: CallId, leg: Option<LegId>, on: bool) -> Result<(), Rejection> {
         let (call, _) = self.call_and_agent(tenant, id, None)?;
-        let is_up = call.whisper_leg().is_none() && call.connected_legs().all(|leg| leg.answered_at.is_some());
-        let holds = call.connected_legs().find(|one| is_up && Some(one.id) == leg);
-        let holds =
-            holds.ok_or_else(|| Rejection::Conflict(format!("nobody talks in {id} who can hold the others")))?;
-        if holds.is_recovering() {
-            let what = "the phone is reconnecting after a failover; try again in a few seconds";
-            return Err(Rejection::Conflict(what.to_owned()));
+        let is_established = call.whisper_leg().is_none() && call.connected_legs().all(|leg| leg.answered_at.is_some());
+        let holder = call.connected_legs().find(|connected| is_established && Some(connected.id) == leg);
+        let holder =
+            holder.ok_or_else(|| Rejection::Conflict(format!("nobody talks in {id} who can hold the others")))?;
+        if holder.is_recovering() {
+            let reason = "the phone is reconnecting after a failover; try again in a few seconds";
+            return Err(Rejection::Conflict(reason.to_owned()));
         }
-        if holds.held == on {
+        if holder.held == on {
             return Ok(());
         }
-        if !on && !holds.held_here {
-            let what = "the phone itself holds: press its key to talk on";
-            return Err(Rejection::Conflict(what.to_owned()));
+        if !on && !holder.held_by_command {
+            let reason = "the phone itself holds: press its key to talk on";
+            return Err(Rejection::Conflict(reason.to_owned()));
         }
-        let leg = holds.id;
+        let leg = holder.id;
         if let Some(row) = self.state.calls.leg_mut(id, leg) {
-            (row.held, row.held_here) = (on, on);
+            (row.held, row.held_by_command) = (on, on);
         }
         self.hold_updated(id, leg, self.state.meta.now, true);
         Ok(())
@@ -149,30 +149,30 @@ impl Engine {
         agent: Option<&AgentId>,
     ) -> Result<(), Rejection> {
         let (call, row) = self.call_and_agent(tenant, id, agent)?;
-        let rung = self.ringing_phones(call, row);
-        self.decline_phones(tenant, id, &rung)
+        let ringing = self.ringing_phones(call, row);
+        self.decline_phones(tenant, id, &ringing)
     }
 
-    fn decline_phones(&mut self, tenant: &TenantId, id: CallId, rung: &[LegRow]) -> Result<(), Rejection> {
+    fn decline_phones(&mut self, tenant: &TenantId, id: CallId, ringing: &[LegRow]) -> Result<(), Rejection> {
         let (call, _) = self.call_and_agent(tenant, id, None)?;
-        let first = rung.first().cloned();
+        let first = ringing.first().cloned();
         let first = first.ok_or_else(|| Rejection::Conflict(format!("no phone rings for {id}")))?;
-        let LegRole::Agent(own) = &first.role else {
+        let LegRole::Agent(agent) = &first.role else {
             self.decline_at_extension(id, &first);
             return Ok(());
         };
         // An agent-first callback rings the agent without a queue entry.
-        if call.visit.is_none() {
-            self.callback_offer_missed(id, own);
+        if call.queue_entry.is_none() {
+            self.callback_offer_missed(id, agent);
             return Ok(());
         }
         let call = call.clone();
         // 603 distinguishes a decline from an unanswered offer in the CDR.
-        for leg in rung {
+        for leg in ringing {
             self.mark_ending(id, leg.id, Cause::from_status(603));
         }
-        self.end_offer(id, own);
-        self.offer_rejected(&call, &(tenant.clone(), own.clone()), Cause::BUSY);
+        self.end_offer(id, agent);
+        self.offer_rejected(&call, &(tenant.clone(), agent.clone()), Cause::BUSY);
         Ok(())
     }
 
@@ -183,19 +183,19 @@ impl Engine {
         if call.is_ringing_customer() && call.placed_by.as_ref() == Some(agent) {
             return self.hang_up(tenant, id);
         }
-        let own = row.and_then(|row| self.live_agent_leg(call, row));
-        let own = own.ok_or_else(|| Rejection::Conflict(format!("agent {agent} is not in {id}")))?;
-        if own.answered_at.is_some() {
-            let stays = (own.want == DesiredLegState::Answer).then_some(own.id);
-            if let Some(leg) = stays {
+        let agent_leg = row.and_then(|row| self.live_agent_leg(call, row));
+        let agent_leg = agent_leg.ok_or_else(|| Rejection::Conflict(format!("agent {agent} is not in {id}")))?;
+        if agent_leg.answered_at.is_some() {
+            let active = (agent_leg.desired == DesiredLegState::Answer).then_some(agent_leg.id);
+            if let Some(leg) = active {
                 self.mark_ending(id, leg, Cause::NORMAL);
             }
             return Ok(());
         }
         // The agent is the caller, either from this phone, which is not yet connected, or by click-to-dial.
-        let is_prompting = call.is_originating();
-        if is_prompting || own.role == LegRole::Caller {
-            if is_prompting {
+        let is_originating = call.is_originating();
+        if is_originating || agent_leg.role == LegRole::Caller {
+            if is_originating {
                 // Otherwise the same campaign task would be offered again and again.
                 self.task_offer_missed(id);
             }
@@ -213,21 +213,21 @@ impl Engine {
         agent: Option<&AgentId>,
     ) -> Result<(), Rejection> {
         let (call, agent_row) = self.call_and_agent(tenant, id, agent)?;
-        let is_active = |row: &&LegRow| row.is_live() && !matches!(row.want, DesiredLegState::End(_));
+        let is_active = |row: &&LegRow| row.is_live() && !matches!(row.desired, DesiredLegState::End(_));
         let row = call.leg(leg).filter(|row| !row.is_monitor()).filter(is_active);
         let row = row.ok_or_else(|| Rejection::NotFound(leg.to_string()))?;
         if agent_row.is_some_and(|agent| !self.is_agent_leg(call, row, agent)) {
             return Err(Rejection::Conflict(format!("{leg} is another party's leg")));
         }
         let is_phone = matches!(row.role, LegRole::Agent(_) | LegRole::Extension(_));
-        let is_ringing = |one: &&LegRow| {
-            is_phone && one.role == row.role && is_ringing_leg(one) && one.seen == ObservedLegState::Fresh
+        let is_ringing = |other: &&LegRow| {
+            is_phone && other.role == row.role && is_ringing_leg(other) && other.observed == ObservedLegState::Fresh
         };
-        let rung: Vec<LegRow> = call.legs.iter().filter(is_ringing).cloned().collect();
+        let ringing: Vec<LegRow> = call.legs.iter().filter(is_ringing).cloned().collect();
         let has_peer = call.peers(leg).next().is_some() || call.consulting_leg().is_some();
         match action {
             LegAction::Answer if agent.is_some() || call.is_preview() => self.answer_by_command(tenant, id, agent),
-            LegAction::Answer => self.answer_phones(id, rung),
+            LegAction::Answer => self.answer_phones(id, ringing),
             LegAction::Hold | LegAction::Resume => {
                 let is_internal = is_phone || self.party_at(call, row).extension.is_some();
                 self.hold_leg(tenant, id, is_internal.then_some(leg), action == LegAction::Hold)
@@ -236,7 +236,7 @@ impl Engine {
                 self.task_offer_missed(id);
                 self.hang_up(tenant, id)
             }
-            LegAction::Hangup if !rung.is_empty() => self.decline_phones(tenant, id, &rung),
+            LegAction::Hangup if !ringing.is_empty() => self.decline_phones(tenant, id, &ringing),
             LegAction::Hangup if call.is_caller_leg(row) && (!has_peer || row.answered_at.is_none()) => {
                 self.hang_up(tenant, id)
             }

@@ -18,7 +18,7 @@ impl Engine {
         let mut row = read_faq_usage(rows, tenant, question);
         let key = faq_key(tenant, question);
         if row.opened == 0 {
-            self.forget_questions(rows, tenant, &key);
+            self.prune_faq_usage(rows, tenant, &key);
         }
         row.opened = row.opened.saturating_add(1);
         row.last_at = self.state.meta.now;
@@ -30,12 +30,12 @@ impl Engine {
 
     /// Deletes some entries that have not been opened for a year. The scan starts at a new entry's key, which is a
     /// hash, so all entries are eventually visited.
-    fn forget_questions(&mut self, rows: &mut dyn Rows, tenant: &TenantId, new: &[u8]) {
-        let (now, kept_ms) = (self.retention_now(), FAQ.retention_ms(self, None, None));
-        let page = rows.scan(Table::Faq, &faq_prefix(tenant), Some(new), limits::FAQS_LOOKED);
+    fn prune_faq_usage(&mut self, rows: &mut dyn Rows, tenant: &TenantId, start_key: &[u8]) {
+        let (now, retention_ms) = (self.retention_now(), FAQ.retention_ms(self, None, None));
+        let page = rows.scan(Table::Faq, &faq_prefix(tenant), Some(start_key), limits::FAQS_SCANNED);
         let is_old = |row: &[u8]| {
             let row = decode_row::<FaqRow>(row);
-            row.is_none_or(|row| now.since(row.last_at) > kept_ms)
+            row.is_none_or(|row| now.since(row.last_at) > retention_ms)
         };
         let mut writer = self.writer(rows);
         for (key, _) in page.iter().filter(|(_, row)| is_old(row)) {

@@ -13,8 +13,8 @@ use strowger_model::call::{CallRow, LegRole, LegRow};
 use strowger_model::command::{Action, Rejection};
 use strowger_model::crm::{Interaction, OfferResult, keys};
 use strowger_model::deadline::Deadline;
-use strowger_model::desktop::notes::{AgentScriptPath, ChosenOutcome, NONE_GIVEN, OfferAnswer, SummaryEntry, TalkNote};
-use strowger_model::desktop::session::LastTalk;
+use strowger_model::desktop::notes::{AgentScriptPath, ChosenOutcome, NONE_GIVEN, OfferAnswer, SummaryEntry, CallNote};
+use strowger_model::desktop::session::LastCall;
 use strowger_model::encoding::decode_row;
 use strowger_model::ids::{AgentId, CallId, ClientName, QueueName, TenantId, TenantKey};
 use strowger_model::limits;
@@ -27,17 +27,17 @@ use strowger_state::State;
 use crate::Engine;
 
 /// Maximum interactions scanned to find a call among those of its customer that began in the same millisecond.
-const CONTACTS_AT_ONCE: usize = 16;
+const INTERACTION_SCAN_LIMIT: usize = 16;
 
 impl Engine {
     /// Builds the agent's `LastCall` for a call that is ending. Wrap-up lasts `wrap_ms`, or longer while a required
     /// outcome is missing.
-    pub(crate) fn build_last_talk(
+    pub(crate) fn build_last_call(
         &self,
         key: &TenantKey<AgentId>,
         call: &CallRow,
         (queue, wrap_ms): (Option<&QueueName>, u64),
-    ) -> LastTalk {
+    ) -> LastCall {
         let now = self.state.meta.now;
         let outcome = if self.has_level(3) {
             call.summary.outcome_for(&key.1, call.attribution())
@@ -54,29 +54,29 @@ impl Engine {
         let task = self.task_handled_by(call, &key.1, queue);
         let campaign = task.and_then(|task| site?.campaign(&task.campaign));
         let rule = campaign.map(|spec| spec.outcome).or(spec.map(|spec| spec.outcome));
-        let is_forced = rule == Some(OutcomeRule::Forced);
+        let is_required = rule == Some(OutcomeRule::Required);
         // The customer is an on-disk row, so `settle_required_fields` later removes the fields that are already set.
         let required = campaign.map(|spec| &spec.required_fields).or(spec.map(|spec| &spec.required_fields));
         // Respects caller ID privacy.
-        let other = Some(self.served_party(call)).filter(|other| !other.hidden);
-        let number = other.as_ref().map(|other| match other.e164 {
+        let remote = Some(self.served_party(call)).filter(|remote| !remote.hidden);
+        let number = remote.as_ref().map(|remote| match remote.e164 {
             Some(number) => number.to_string(),
-            None => other.number.clone(),
+            None => remote.number.clone(),
         });
-        LastTalk {
+        LastCall {
             call: call.id,
             number: number.unwrap_or_default(),
-            name: other.map(|other| other.display).unwrap_or_default(),
+            name: remote.map(|remote| remote.display).unwrap_or_default(),
             queue: queue.cloned(),
             customer: call.customer.clone(),
             ended_at: now,
-            awaits_outcome: is_forced && has_outcomes && outcome.is_none(),
+            awaits_outcome: is_required && has_outcomes && outcome.is_none(),
             outcome,
             missing_fields: required.cloned().unwrap_or_default(),
-            wraps_until: now.plus(wrap_ms),
+            wrap_up_until: now.plus(wrap_ms),
             has_note: call.summary.note_of(&key.1).is_some(),
             task: task.cloned(),
-            is_proven: call.from.is_authenticated(),
+            is_number_verified: call.from.is_authenticated(),
             client,
         }
     }
@@ -87,13 +87,13 @@ impl Engine {
         let Some(call) = self.state.calls.get(&id) else {
             return;
         };
-        let is_up = |one: &LegRow| one.answered_at.is_some() && !one.is_monitor();
+        let is_connected = |row: &LegRow| row.answered_at.is_some() && !row.is_monitor();
         let mut others = call.legs.iter().filter(|other| other.id != leg.id);
         let is_page = self.site(&call.tenant).is_some_and(|site| site.pages.contains_key(&call.to));
-        let has_talked = is_up(leg) && others.any(is_up) && !is_page
+        let was_connected = is_connected(leg) && others.any(is_connected) && !is_page
             // An agent who answers an overdialled call too late was never connected to the callee.
  && !(call.is_unattended() && call.answered_at.is_none() && call.transfers.is_empty());
-        let station = State::station_of(call, &leg.role).filter(|_| has_talked);
+        let station = State::station_of(call, &leg.role).filter(|_| was_connected);
         let Some(key) = station.and_then(|station| self.agent_at(&station)) else {
             return;
         };
@@ -114,7 +114,7 @@ impl Engine {
             return;
         }
         let wrap_ms = task.map_or(0, |_| self.wrap_up_ms(&key, call, None));
-        let mut last = self.build_last_talk(&key, call, (None, wrap_ms));
+        let mut last = self.build_last_call(&key, call, (None, wrap_ms));
         if leg.role == LegRole::Caller {
             let number = last.task.as_ref().map(|task| task.number.to_string());
             let number = number.unwrap_or_else(|| call.to.clone());
@@ -124,7 +124,7 @@ impl Engine {
             return self.begin_wrap_up(&key, last);
         }
         if let Some(agent) = self.state.agents.get_mut_quietly(&key) {
-            agent.workplace.last = Some(last);
+            agent.desktop.last = Some(last);
         }
         self.mark_draft_pending(&key);
     }
@@ -135,16 +135,16 @@ impl Engine {
             return limits::WRAP_MAX_MS;
         }
         let site = self.site(&key.0);
-        let own = site.and_then(|site| site.agents.get(&key.1)?.wrap_ms);
+        let agent_wrap_ms = site.and_then(|site| site.agents.get(&key.1)?.wrap_ms);
         let inherited = || match queue {
             Some(queue) => Some(site?.queues.get(queue)?.wrap_ms),
             None => Some(site?.campaign(&self.task_handled_by(call, &key.1, None)?.campaign)?.wrap_ms),
         };
-        own.or_else(inherited).unwrap_or(0)
+        agent_wrap_ms.or_else(inherited).unwrap_or(0)
     }
 
     /// Starts wrap-up for an idle agent after a call that did not come from a queue.
-    pub(crate) fn begin_wrap_up(&mut self, key: &TenantKey<AgentId>, last: LastTalk) {
+    pub(crate) fn begin_wrap_up(&mut self, key: &TenantKey<AgentId>, last: LastCall) {
         let until = last.wrap_up_ends_at();
         // Account for the elapsed time first, so that it is not attributed to the last call's queue.
         self.count_agent_time(key);
@@ -152,7 +152,7 @@ impl Engine {
             return;
         };
         agent.serving.clone_from(&last.queue);
-        agent.workplace.last = Some(last);
+        agent.desktop.last = Some(last);
         if until > self.state.meta.now && agent.signed_in {
             agent.activity = AgentActivity::WrapUp(until);
             self.state.set_deadline(until, Deadline::Agent(key.0.clone(), key.1.clone()));
@@ -165,7 +165,7 @@ impl Engine {
     /// Schedules a check of the agent's required fields for later in this command. Clones the last call, since another
     /// may replace it before then.
     pub(crate) fn mark_fields_pending(&mut self, key: &TenantKey<AgentId>) {
-        let last = self.last_talk_of(key);
+        let last = self.last_call_of(key);
         if let Some(last) = last.filter(|last| !last.missing_fields.is_empty()) {
             self.state.batch.required_fields.insert((key.clone(), last.call), last.clone());
         }
@@ -194,32 +194,32 @@ impl Engine {
         self.mark_draft_pending(key);
         let agent = self.state.agents.get(key);
         let agent = agent.filter(|agent| !matches!(agent.activity, AgentActivity::WrapUp(_)));
-        let last = agent.and_then(|agent| agent.workplace.last.as_ref());
+        let last = agent.and_then(|agent| agent.desktop.last.as_ref());
         let Some(last) = last.filter(|last| last.awaits_outcome).cloned() else {
             return;
         };
         let fields =
             [("call", Value::from(last.call.to_string())), ("queue", last.queue.map(|queue| queue.to_string()).into())];
         self.event("agent.outcome_missing", &key.1, fields);
-        self.note_outcome(key, last.call, NONE_GIVEN);
+        self.set_last_call_outcome(key, last.call, NONE_GIVEN);
         let outcome = ChosenOutcome {
             name: NONE_GIVEN.to_owned(),
             agent: Some(key.1.clone()),
-            by: self.writer_name(Some(&key.1)),
+            by: self.annotation_author(Some(&key.1)),
             at: self.state.meta.now,
             credited_to: None,
         };
         let entry =
             if self.has_level(3) { SummaryEntry::MissingOutcome(outcome) } else { SummaryEntry::Outcome(outcome) };
-        self.write_about(last.call, entry);
+        self.write_summary_entry(last.call, entry);
     }
 
     /// Sets the outcome of the agent's last call. A wrap-up that was waiting for it reverts to its normal timer.
-    fn note_outcome(&mut self, key: &TenantKey<AgentId>, call: CallId, name: &str) {
+    fn set_last_call_outcome(&mut self, key: &TenantKey<AgentId>, call: CallId, name: &str) {
         let Some(agent) = self.state.agents.get_mut(key) else {
             return;
         };
-        let last = agent.workplace.last.as_mut();
+        let last = agent.desktop.last.as_mut();
         let Some(last) = last.filter(|last| last.call == call) else {
             return;
         };
@@ -242,9 +242,9 @@ impl Engine {
             .agents
             .get(key)
             .filter(|agent| matches!(agent.activity, AgentActivity::WrapUp(_)))
-            .and_then(|agent| agent.workplace.last.as_ref())
+            .and_then(|agent| agent.desktop.last.as_ref())
             .filter(|last| !last.is_incomplete())
-            .map(|last| last.wraps_until);
+            .map(|last| last.wrap_up_until);
         let Some(until) = until else {
             return;
         };
@@ -262,14 +262,14 @@ impl Engine {
     }
 
     /// The author to record: the token's name, or the agent who dialled a feature code.
-    pub(crate) fn writer_name(&self, agent: Option<&AgentId>) -> String {
+    pub(crate) fn annotation_author(&self, agent: Option<&AgentId>) -> String {
         let author = self.state.batch.author.clone();
         author.unwrap_or_else(|| agent.map(ToString::to_string).unwrap_or_default())
     }
 
     /// Rejects a non-agent's annotation of a call that the tenant never had or whose CDR was deleted. Both cases get
     /// the same rejection.
-    pub(crate) fn check_action_call(
+    pub(crate) fn check_annotated_call(
         &self,
         rows: &dyn Rows,
         tenant: &TenantId,
@@ -278,7 +278,7 @@ impl Engine {
         let (Action::Outcome { call, agent, .. }
         | Action::Note { call, agent, .. }
         | Action::Offer { call, agent, .. }
-        | Action::Guide { call, agent, .. }) = action
+        | Action::AgentScript { call, agent, .. }) = action
         else {
             return Ok(());
         };
@@ -297,9 +297,9 @@ impl Engine {
     /// Rejects a call that the tenant never had or whose CDR was deleted.
     pub(crate) fn check_call_exists(&self, rows: &dyn Rows, tenant: &TenantId, call: CallId) -> Result<(), Rejection> {
         let live = self.state.calls.get(&call).map(|row| row.tenant == *tenant);
-        let is_theirs =
+        let exists =
             live.unwrap_or_else(|| self.ended_call_cdr(rows, call).is_some_and(|cdr| cdr.tenant == *tenant));
-        if is_theirs { Ok(()) } else { Err(Rejection::NotFound(call.to_string())) }
+        if exists { Ok(()) } else { Err(Rejection::NotFound(call.to_string())) }
     }
 
     /// Rejects an agent's annotation of another agent's call. Non-agents are checked in `Self::check_annotated_call`.
@@ -323,7 +323,7 @@ impl Engine {
         name: &str,
     ) -> Result<(), Rejection> {
         let site = self.site(tenant);
-        if site.is_some_and(|site| site.outcomes_for(client).any(|one| one == name)) {
+        if site.is_some_and(|site| site.outcomes_for(client).any(|outcome| outcome == name)) {
             return Ok(());
         }
         Err(Rejection::NotFound(format!("outcome \"{name}\" in the site")))
@@ -344,7 +344,7 @@ impl Engine {
         if self.is_machine_outcome(name) && is_campaign_call() {
             return Ok(());
         }
-        let client = self.talk_client(rows, tenant, (id, agent));
+        let client = self.client_of_call(rows, tenant, (id, agent));
         self.check_outcome_exists(tenant, client.as_ref(), name)
     }
 
@@ -363,21 +363,21 @@ impl Engine {
         if let Some(note) = &note {
             check_text("the note", note, limits::NOTE_BYTES)?;
         }
-        let own = agent.as_ref().map(|agent| (tenant.clone(), agent.clone()));
-        let of_call = |(key, row): (&TenantKey<AgentId>, &AgentRow)| {
-            let last = row.workplace.last.as_ref();
-            let is_theirs = key.0 == *tenant && last.is_some_and(|last| last.call == id);
-            is_theirs.then(|| key.clone())
+        let agent_key = agent.as_ref().map(|agent| (tenant.clone(), agent.clone()));
+        let key_if_handled = |(key, row): (&TenantKey<AgentId>, &AgentRow)| {
+            let last = row.desktop.last.as_ref();
+            let has_handled = key.0 == *tenant && last.is_some_and(|last| last.call == id);
+            has_handled.then(|| key.clone())
         };
         // A call-level outcome applies to every agent who handled the call.
-        let talked: Vec<TenantKey<AgentId>> = match own {
-            Some(own) => vec![own],
-            None => self.state.agents.iter().filter_map(of_call).collect(),
+        let handlers: Vec<TenantKey<AgentId>> = match agent_key {
+            Some(agent_key) => vec![agent_key],
+            None => self.state.agents.iter().filter_map(key_if_handled).collect(),
         };
-        let live = self.state.calls.visit(id);
-        let last = talked.first().and_then(|key| self.state.agents.get(key));
-        let last = last.and_then(|agent| agent.workplace.last.as_ref());
-        let queue = live.map(|visit| &visit.queue);
+        let live = self.state.calls.queue_entry(id);
+        let last = handlers.first().and_then(|key| self.state.agents.get(key));
+        let last = last.and_then(|agent| agent.desktop.last.as_ref());
+        let queue = live.map(|queue_entry| &queue_entry.queue);
         let queue = queue.or_else(|| last.filter(|last| last.call == id)?.queue.as_ref());
         let call = self.state.calls.get(&id).filter(|_| self.has_level(3));
         let queue = queue
@@ -393,29 +393,29 @@ impl Engine {
             ("queue", queue.map(ToString::to_string).into()),
         ];
         self.event("call.outcome", id, fields);
-        self.outcome_opens(tenant, (id, agent.as_ref()), client, &name);
-        for key in &talked {
-            self.note_outcome(key, id, &name);
+        self.open_case_for_outcome(tenant, (id, agent.as_ref()), client, &name);
+        for key in &handlers {
+            self.set_last_call_outcome(key, id, &name);
         }
-        let note = note.map(|text| self.note_of_writer(agent.clone(), text));
+        let note = note.map(|text| self.note_entry(agent.clone(), text));
         let outcome =
-            ChosenOutcome { name, by: self.writer_name(agent.as_ref()), agent, at: self.state.meta.now, credited_to };
-        self.write_about(id, SummaryEntry::Outcome(outcome));
+            ChosenOutcome { name, by: self.annotation_author(agent.as_ref()), agent, at: self.state.meta.now, credited_to };
+        self.write_summary_entry(id, SummaryEntry::Outcome(outcome));
         if let Some(note) = note {
-            self.write_about(id, note);
+            self.write_summary_entry(id, note);
         }
         Ok(())
     }
 
     /// Records an outcome dialled by feature code, for the agent's current call or else the last one.
-    pub(crate) fn dial_outcome(&mut self, key: &TenantKey<AgentId>, place: usize) -> Result<(), Rejection> {
+    pub(crate) fn dial_outcome(&mut self, key: &TenantKey<AgentId>, position: usize) -> Result<(), Rejection> {
         let (client, outcome) =
-            self.outcome_at(key, place).ok_or_else(|| Rejection::NotFound(format!("outcome {place}")))?;
+            self.outcome_at(key, position).ok_or_else(|| Rejection::NotFound(format!("outcome {position}")))?;
         let agent = self.state.known_agent(key)?;
         let call = match &agent.activity {
             AgentActivity::Talking(call) => Some(*call),
             AgentActivity::Idle | AgentActivity::Offered(_) | AgentActivity::WrapUp(_) => {
-                agent.workplace.last.as_ref().map(|last| last.call)
+                agent.desktop.last.as_ref().map(|last| last.call)
             }
         };
         let call = call.ok_or_else(|| Rejection::NotFound(String::from("talk yet")))?;
@@ -423,29 +423,29 @@ impl Engine {
     }
 
     /// The outcome at a 1-based position in the list for an agent's current or last call, with that call's client.
-    pub(crate) fn outcome_at(&self, key: &TenantKey<AgentId>, place: usize) -> Option<(Option<ClientName>, String)> {
+    pub(crate) fn outcome_at(&self, key: &TenantKey<AgentId>, position: usize) -> Option<(Option<ClientName>, String)> {
         let client = self.state.agents.get(key).and_then(|agent| match &agent.activity {
             AgentActivity::Talking(call) => self.served_client(self.state.calls.get(call)?),
             AgentActivity::Idle | AgentActivity::Offered(_) | AgentActivity::WrapUp(_) => {
-                self.last_client(&key.0, agent.workplace.last.as_ref()?)
+                self.last_client(&key.0, agent.desktop.last.as_ref()?)
             }
         });
         let is_after_campaign_call = self.state.agents.get(key).is_some_and(|agent| {
             !matches!(agent.activity, AgentActivity::Talking(_))
-                && agent.workplace.last.as_ref().is_some_and(|last| last.task.is_some())
+                && agent.desktop.last.as_ref().is_some_and(|last| last.task.is_some())
         });
         let outcome = self
             .site(&key.0)?
             .outcomes_for(client.as_ref())
             .map(String::as_str)
             .chain((self.has_level(3) && is_after_campaign_call).then_some(MACHINE_OUTCOME))
-            .nth(place.checked_sub(1)?)?
+            .nth(position.checked_sub(1)?)?
             .to_owned();
         Some((client, outcome))
     }
 
-    fn note_of_writer(&self, agent: Option<AgentId>, text: String) -> SummaryEntry {
-        SummaryEntry::Note(TalkNote { by: self.writer_name(agent.as_ref()), agent, at: self.state.meta.now, text })
+    fn note_entry(&self, agent: Option<AgentId>, text: String) -> SummaryEntry {
+        SummaryEntry::Note(CallNote { by: self.annotation_author(agent.as_ref()), agent, at: self.state.meta.now, text })
     }
 
     /// Writes an author's note on a call. Other authors' notes are unaffected.
@@ -458,18 +458,18 @@ impl Engine {
         self.check_can_annotate(tenant, (id, agent.as_ref()))?;
         check_text("the note", &text, limits::NOTE_BYTES)?;
         let live = self.state.calls.get(&id);
-        let (own, by) = (agent.as_ref(), self.writer_name(agent.as_ref()));
-        let mut goes_on = live.is_some_and(|call| call.summary.note_by(own, &by).is_some());
-        let note = self.note_of_writer(agent.clone(), text);
+        let (agent_id, author) = (agent.as_ref(), self.annotation_author(agent.as_ref()));
+        let mut is_continued = live.is_some_and(|call| call.summary.note_by(agent_id, &author).is_some());
+        let note = self.note_entry(agent.clone(), text);
         let key = agent.map(|agent| (tenant.clone(), agent));
         let row = key.and_then(|key| self.state.agents.get_mut_quietly(&key));
-        let last = row.and_then(|row| row.workplace.last.as_mut());
+        let last = row.and_then(|row| row.desktop.last.as_mut());
         if let Some(last) = last.filter(|last| last.call == id) {
-            goes_on |= std::mem::replace(&mut last.has_note, true);
+            is_continued |= std::mem::replace(&mut last.has_note, true);
         }
         // The audit log records only the first save of a note.
-        self.state.batch.is_continued = goes_on;
-        self.write_about(id, note);
+        self.state.batch.is_continued = is_continued;
+        self.write_summary_entry(id, note);
         Ok(())
     }
 
@@ -483,8 +483,8 @@ impl Engine {
         let fields =
             [("result", Value::from(result.as_str())), ("agent", agent.as_ref().map(ToString::to_string).into())];
         self.event("call.offer", id, fields);
-        let answer = OfferAnswer { result, by: self.writer_name(agent.as_ref()), agent, at: self.state.meta.now };
-        self.write_about(id, SummaryEntry::Answer(answer));
+        let answer = OfferAnswer { result, by: self.annotation_author(agent.as_ref()), agent, at: self.state.meta.now };
+        self.write_summary_entry(id, SummaryEntry::Answer(answer));
         Ok(())
     }
 
@@ -494,16 +494,16 @@ impl Engine {
         tenant: &TenantId,
         (id, agent): (CallId, Option<AgentId>),
         client: Option<&ClientName>,
-        (guide, answers): (String, Vec<String>),
+        (script, answers): (String, Vec<String>),
     ) -> Result<(), Rejection> {
         self.check_can_annotate(tenant, (id, agent.as_ref()))?;
-        self.check_script_path(tenant, client, &guide, &answers)?;
+        self.check_script_path(tenant, client, &script, &answers)?;
         let live = self.state.calls.get(&id);
         // The audit log records only the first answer.
-        self.state.batch.is_continued = live.is_some_and(|call| call.summary.has_script_path(agent.as_ref(), &guide));
-        let way =
-            AgentScriptPath { guide, answers, by: self.writer_name(agent.as_ref()), agent, at: self.state.meta.now };
-        self.write_about(id, SummaryEntry::Guide(way));
+        self.state.batch.is_continued = live.is_some_and(|call| call.summary.has_script_path(agent.as_ref(), &script));
+        let path =
+            AgentScriptPath { script, answers, by: self.annotation_author(agent.as_ref()), agent, at: self.state.meta.now };
+        self.write_summary_entry(id, SummaryEntry::ScriptPath(path));
         Ok(())
     }
 
@@ -512,29 +512,29 @@ impl Engine {
         &self,
         tenant: &TenantId,
         client: Option<&ClientName>,
-        guide: &str,
+        script: &str,
         answers: &[String],
     ) -> Result<(), Rejection> {
-        if answers.len() > limits::GUIDE_ANSWERS {
-            let (given, most) = (answers.len(), limits::GUIDE_ANSWERS);
-            let why = format!("{given} answers in a script, and {most} are kept: leave out the last");
-            return Err(Rejection::Conflict(why));
+        if answers.len() > limits::AGENT_SCRIPT_ANSWERS {
+            let (count, max) = (answers.len(), limits::AGENT_SCRIPT_ANSWERS);
+            let reason = format!("{count} answers in a script, and {max} are kept: leave out the last");
+            return Err(Rejection::Conflict(reason));
         }
-        let spec = self.site(tenant).filter(|site| site.can_use_script(client, guide));
-        let spec = spec.and_then(|site| site.workplace.guides.get(guide));
-        let spec = spec.ok_or_else(|| Rejection::NotFound(format!("script \"{guide}\" in the site")))?;
+        let spec = self.site(tenant).filter(|site| site.can_use_script(client, script));
+        let spec = spec.and_then(|site| site.desktop.agent_scripts.get(script));
+        let spec = spec.ok_or_else(|| Rejection::NotFound(format!("script \"{script}\" in the site")))?;
         if !spec.is_valid_path(answers) {
-            let why = format!("the script \"{guide}\" has no way with these answers");
-            return Err(Rejection::Conflict(why));
+            let reason = format!("the script \"{script}\" has no way with these answers");
+            return Err(Rejection::Conflict(reason));
         }
         Ok(())
     }
 
     /// Adds a summary entry to the call's row, or to its CDR if that has already been written.
-    pub(super) fn write_about(&mut self, id: CallId, entry: SummaryEntry) {
-        let is_live = self.state.calls.get(&id).is_some_and(|call| !call.recorded);
+    pub(super) fn write_summary_entry(&mut self, id: CallId, entry: SummaryEntry) {
+        let is_live = self.state.calls.get(&id).is_some_and(|call| !call.is_cdr_written);
         if !is_live {
-            self.state.batch.written_later.push((id, entry));
+            self.state.batch.late_summaries.push((id, entry));
             return;
         }
         let Some(call) = self.state.calls.get_mut_quietly(&id) else {
@@ -543,23 +543,23 @@ impl Engine {
         call.summary.write(entry);
     }
 
-    pub(crate) fn update_interaction(&mut self, rows: &mut dyn Rows, record: &CdrRow) {
-        let Some(customer) = &record.customer else {
+    pub(crate) fn update_interaction(&mut self, rows: &mut dyn Rows, cdr: &CdrRow) {
+        let Some(customer) = &cdr.customer else {
             return;
         };
-        let prefix = keys::contacts_at(&record.tenant, customer, record.started_at);
-        let page = rows.scan(Table::Interaction, &prefix, None, CONTACTS_AT_ONCE);
-        let read = |(key, row): (Vec<u8>, Vec<u8>)| Some((key, decode_row::<Interaction>(&row)?));
-        let mut contacts = page.into_iter().filter_map(read);
-        let own = contacts.find(|(_, contact)| contact.call == Some(record.call));
-        if let Some((key, mut contact)) = own {
-            contact.apply_summary(&record.summary);
-            self.writer(rows).put(Table::Interaction, &key, &contact);
+        let prefix = keys::contacts_at(&cdr.tenant, customer, cdr.started_at);
+        let page = rows.scan(Table::Interaction, &prefix, None, INTERACTION_SCAN_LIMIT);
+        let decode = |(key, row): (Vec<u8>, Vec<u8>)| Some((key, decode_row::<Interaction>(&row)?));
+        let mut interactions = page.into_iter().filter_map(decode);
+        let found = interactions.find(|(_, interaction)| interaction.call == Some(cdr.call));
+        if let Some((key, mut interaction)) = found {
+            interaction.apply_summary(&cdr.summary);
+            self.writer(rows).put(Table::Interaction, &key, &interaction);
         }
     }
 
     /// Schedules a case to be opened if the chosen outcome calls for one.
-    fn outcome_opens(
+    fn open_case_for_outcome(
         &mut self,
         tenant: &TenantId,
         (call, agent): (CallId, Option<&AgentId>),
@@ -569,29 +569,29 @@ impl Engine {
         let site = self.site(tenant);
         let kind = site.and_then(|site| site.outcome_case(client, outcome));
         if let Some(kind) = kind.cloned() {
-            let wanted = (tenant.clone(), call, agent.cloned(), kind);
-            self.state.batch.cases.wanted.push(wanted);
+            let request = (tenant.clone(), call, agent.cloned(), kind);
+            self.state.batch.cases.to_open.push(request);
         }
     }
 
     /// Flags that the agent may have left a call. If so, the draft is committed at the end of the command.
     pub(crate) fn mark_draft_pending(&mut self, key: &TenantKey<AgentId>) {
         let agent = self.state.agents.get(key);
-        if agent.is_some_and(|agent| agent.workplace.draft.is_some()) {
+        if agent.is_some_and(|agent| agent.desktop.draft.is_some()) {
             self.state.batch.cases.drafts.insert(key.clone());
         }
     }
 }
 
 /// Rejects text that is too long or contains control characters other than newline and tab.
-pub(crate) fn check_text(what: &str, text: &str, most: usize) -> Result<(), Rejection> {
-    if text.len() > most {
+pub(crate) fn check_text(what: &str, text: &str, max: usize) -> Result<(), Rejection> {
+    if text.len() > max {
         let bytes = text.len();
-        let why = format!("{what} has {bytes} bytes, and {most} are kept: write it shorter");
-        return Err(Rejection::Conflict(why));
+        let reason = format!("{what} has {bytes} bytes, and {max} are kept: write it shorter");
+        return Err(Rejection::Conflict(reason));
     }
-    let is_odd = |letter: char| letter.is_control() && !matches!(letter, '\n' | '\t');
-    if text.chars().any(is_odd) {
+    let is_forbidden = |c: char| c.is_control() && !matches!(c, '\n' | '\t');
+    if text.chars().any(is_forbidden) {
         return Err(Rejection::Conflict(format!("{what} has control characters")));
     }
     Ok(())

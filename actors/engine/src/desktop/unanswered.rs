@@ -16,7 +16,7 @@ impl Engine {
             return;
         };
         let ending = call.ending.unwrap_or(ending);
-        let is_vain = match ending.0 {
+        let is_unanswered = match ending.0 {
             // `REMOVED` means that the call was ended manually.
             Disposition::Rejected => ending.1 != Cause::REMOVED,
             Disposition::Busy | Disposition::NoAnswer | Disposition::Failed => true,
@@ -28,14 +28,14 @@ impl Engine {
             | Disposition::NodeLost => false,
         };
         // In a callback, the agent answers first and waits while the customer is dialled.
-        let calls = |leg: &&LegRow| match &leg.role {
+        let is_calling_leg = |leg: &&LegRow| match &leg.role {
             LegRole::Caller => leg.is_live() && call.callback.is_none(),
             LegRole::Agent(_) => leg.answered_at.is_some() && call.callback.is_some(),
             LegRole::Extension(_) | LegRole::Trunk(..) | LegRole::Supervisor(_) => false,
         };
-        let has_begun = call.answered_at.is_some() || !call.transfers.is_empty();
-        let leg = call.legs.iter().find(calls).map(|leg| leg.id);
-        if let Some(leg) = leg.filter(|_| is_vain && !has_begun) {
+        let was_connected = call.answered_at.is_some() || !call.transfers.is_empty();
+        let leg = call.legs.iter().find(is_calling_leg).map(|leg| leg.id);
+        if let Some(leg) = leg.filter(|_| is_unanswered && !was_connected) {
             self.report_unanswered_leg(id, leg, ending.1);
         }
     }
@@ -52,7 +52,7 @@ impl Engine {
         });
         let at = self.state.meta.now;
         if let Some(agent) = key.and_then(|key| self.state.agents.get_mut_quietly(&key)) {
-            agent.workplace.unanswered = Some(UnansweredCall { call: id, cause, at });
+            agent.desktop.unanswered = Some(UnansweredCall { call: id, cause, at });
         }
     }
 }

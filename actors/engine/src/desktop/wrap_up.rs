@@ -24,23 +24,23 @@ impl Engine {
         &mut self,
         rows: &mut dyn Rows,
         tenant: &TenantId,
-        end: WrapUpSubmission,
+        submission: WrapUpSubmission,
     ) -> Result<Reply, Rejection> {
-        self.check_talk_end(rows, tenant, &end)?;
-        let talk = (end.call, end.agent.clone());
-        let case = end.case.map(|change| link_to_call(change, &talk));
+        self.validate_wrap_up(rows, tenant, &submission)?;
+        let agent_call = (submission.call, submission.agent.clone());
+        let case = submission.case.map(|change| link_to_call(change, &agent_call));
         let case = case.map(|change| self.deduplicate_case(rows, tenant, change));
         let case = case.map(|change| self.plan_case(rows, tenant, change));
         let mut case = case.transpose()?;
         if let Some(planned) = &mut case {
-            planned.merge_note(self.call_started_at(rows, end.call), end.agent.as_ref());
+            planned.merge_note(self.call_started_at(rows, submission.call), submission.agent.as_ref());
         }
-        let next = end.next;
-        let next = next.map(|wish| self.plan_next_call(rows, tenant, (end.call, wish)));
+        let next = submission.next;
+        let next = next.map(|request| self.plan_next_call(rows, tenant, (submission.call, request)));
         let next = next.transpose()?;
 
         // Validation is complete; nothing below is rejected.
-        self.supersede_draft(tenant, &talk, (case.is_some(), next.is_some()));
+        self.supersede_draft(tenant, &agent_call, (case.is_some(), next.is_some()));
         let reply = match case {
             Some(planned) => {
                 let (id, version) = self.write_case(rows, planned, self.written_by());
@@ -51,49 +51,49 @@ impl Engine {
         if let Some(next) = next {
             self.write_next_call(rows, tenant, next);
         }
-        if let Some(outcome) = end.outcome {
-            let client = self.talk_client(rows, tenant, (talk.0, talk.1.as_ref()));
-            self.choose_outcome(tenant, talk.clone(), client.as_ref(), (outcome, None))?;
+        if let Some(outcome) = submission.outcome {
+            let client = self.client_of_call(rows, tenant, (agent_call.0, agent_call.1.as_ref()));
+            self.choose_outcome(tenant, agent_call.clone(), client.as_ref(), (outcome, None))?;
         }
-        if let Some(result) = end.offer {
-            self.record_offer_result(tenant, talk.clone(), result)?;
+        if let Some(result) = submission.offer {
+            self.record_offer_result(tenant, agent_call.clone(), result)?;
         }
-        if let Some(note) = end.note {
-            self.write_note(tenant, talk, note)?;
+        if let Some(note) = submission.note {
+            self.write_note(tenant, agent_call, note)?;
             // `write_note` skips the audit log for a repeated save, but a submission is always audited.
             self.state.batch.is_continued = false;
         }
-        if let Some(agent) = end.agent.filter(|_| end.is_done) {
+        if let Some(agent) = submission.agent.filter(|_| submission.is_done) {
             self.end_wrap_up(&(tenant.clone(), agent))?;
         }
         Ok(reply)
     }
 
-    fn check_talk_end(&self, rows: &dyn Rows, tenant: &TenantId, end: &WrapUpSubmission) -> Result<(), Rejection> {
-        match &end.agent {
-            Some(agent) => self.check_can_annotate(tenant, (end.call, Some(agent)))?,
-            None => self.check_call_exists(rows, tenant, end.call)?,
+    fn validate_wrap_up(&self, rows: &dyn Rows, tenant: &TenantId, submission: &WrapUpSubmission) -> Result<(), Rejection> {
+        match &submission.agent {
+            Some(agent) => self.check_can_annotate(tenant, (submission.call, Some(agent)))?,
+            None => self.check_call_exists(rows, tenant, submission.call)?,
         }
-        if let Some(outcome) = &end.outcome {
-            self.check_call_outcome(rows, tenant, (end.call, end.agent.as_ref()), outcome)?;
+        if let Some(outcome) = &submission.outcome {
+            self.check_call_outcome(rows, tenant, (submission.call, submission.agent.as_ref()), outcome)?;
         }
-        if let Some(note) = &end.note {
+        if let Some(note) = &submission.note {
             check_text("the note", note, limits::NOTE_BYTES)?;
         }
-        if end.offer.is_some() {
-            self.check_call_has_offer(rows, end.call)?;
+        if submission.offer.is_some() {
+            self.check_call_has_offer(rows, submission.call)?;
         }
-        if end.is_done {
-            let what = "only an agent has a wrap-up that could end";
-            let agent = end.agent.clone();
-            let agent = agent.ok_or_else(|| Rejection::Conflict(what.to_owned()))?;
+        if submission.is_done {
+            let reason = "only an agent has a wrap-up that could end";
+            let agent = submission.agent.clone();
+            let agent = agent.ok_or_else(|| Rejection::Conflict(reason.to_owned()))?;
             let key = (tenant.clone(), agent);
-            let last = self.last_talk_of(&key);
-            let is_last = last.is_some_and(|last| last.call == end.call);
+            let last = self.last_call_of(&key);
+            let is_last = last.is_some_and(|last| last.call == submission.call);
             // An outcome in this submission meets the requirement, although it is not written yet.
-            if end.outcome.is_none() || !is_last {
+            if submission.outcome.is_none() || !is_last {
                 self.check_can_end_wrap_up(&key)?;
-            } else if end.outcome.as_deref() != Some(MACHINE_OUTCOME) {
+            } else if submission.outcome.as_deref() != Some(MACHINE_OUTCOME) {
                 self.check_required_fields(&key)?;
             }
         }
@@ -103,7 +103,7 @@ impl Engine {
     /// Applies this command's late summary entries to the CDRs of ended calls. The CDRs and their customer interactions
     /// exist by this point.
     pub(crate) fn update_cdr_summaries(&mut self, rows: &mut dyn Rows) {
-        for (id, mut entry) in std::mem::take(&mut self.state.batch.written_later) {
+        for (id, mut entry) in std::mem::take(&mut self.state.batch.late_summaries) {
             if let SummaryEntry::Outcome(outcome) = &mut entry
                 && outcome.owner().is_none()
                 && self.has_level(3)
@@ -113,37 +113,37 @@ impl Engine {
                 outcome.credited_to = cdr.attribution().agents().last().cloned();
             }
             let result = |summary: &WrapUpSummary| summary.answer.as_ref().map(|answer| answer.result);
-            let told = |cdr: &CdrRow| (result(&cdr.summary), cdr.counted_outcomes(), cdr.is_marked_machine());
-            let mut new = self.state.batch.cdrs.iter_mut();
-            let (record, before, is_other) = match new.find(|cdr| cdr.call == id) {
+            let counted_state = |cdr: &CdrRow| (result(&cdr.summary), cdr.counted_outcomes(), cdr.is_marked_machine());
+            let mut new_cdrs = self.state.batch.cdrs.iter_mut();
+            let (updated_cdr, before, changed) = match new_cdrs.find(|cdr| cdr.call == id) {
                 Some(cdr) => {
-                    let before = told(cdr);
-                    let is_other = cdr.summary.write(entry);
-                    (cdr.clone(), before, is_other)
+                    let before = counted_state(cdr);
+                    let changed = cdr.summary.write(entry);
+                    (cdr.clone(), before, changed)
                 }
                 None => {
                     // Drop personal data if the data subject was erased while the agent was still typing.
-                    let is_personal = matches!(entry, SummaryEntry::Note(_) | SummaryEntry::Guide(_));
+                    let is_personal = matches!(entry, SummaryEntry::Note(_) | SummaryEntry::ScriptPath(_));
                     let is_too_late = |cdr: &CdrRow| cdr.is_erased && is_personal;
                     let cdr = read_cdr(rows, id).filter(|cdr| !is_too_late(cdr));
                     let Some(mut cdr) = cdr else { continue };
-                    let before = told(&cdr);
-                    let is_other = cdr.summary.write(entry);
-                    if is_other {
+                    let before = counted_state(&cdr);
+                    let changed = cdr.summary.write(entry);
+                    if changed {
                         self.rewrite_cdr(rows, &cdr);
                     }
-                    (cdr, before, is_other)
+                    (cdr, before, changed)
                 }
             };
-            if is_other {
+            if changed {
                 let (answer, outcomes, was_machine) = before;
-                if was_machine != record.is_marked_machine() {
-                    self.recount_machine(rows, &record);
+                if was_machine != updated_cdr.is_marked_machine() {
+                    self.recount_machine(rows, &updated_cdr);
                 }
-                self.count_outcome(&record, &outcomes);
-                self.update_interaction(rows, &record);
-                self.contact_written(&record, answer);
-                self.apply_task_outcome(rows, &record);
+                self.count_outcome(&updated_cdr, &outcomes);
+                self.update_interaction(rows, &updated_cdr);
+                self.contact_written(&updated_cdr, answer);
+                self.apply_task_outcome(rows, &updated_cdr);
                 self.state.batch.reviews.finished.insert(strowger_model::quality::Contact::Call(id));
             }
         }

@@ -22,7 +22,7 @@ impl Engine {
         }
         if let Some(call) = self.state.calls.get_mut(&id) {
             call.stage = Stage::ringing(until);
-            call.emergency = Some(Emergency { number, cleared_at: None, again_at: TimeMs::default() });
+            call.emergency = Some(Emergency { number, preempted_at: None, retry_at: TimeMs::default() });
         }
         self.state.emergencies.insert(id);
         self.state.undialled.insert(id);
@@ -56,7 +56,7 @@ impl Engine {
     /// Whether the call may be the emergency service calling back: any trunk call during the window.
     pub(crate) fn may_be_emergency_callback(&self, id: CallId, key: &TenantKey<Extension>) -> bool {
         let party = self.state.calls.get(&id).map(|call| self.served_party(call));
-        let is_outside = party.is_some_and(|party| party.trunk.is_some());
-        is_outside && self.awaits_emergency_callback(key)
+        let is_external = party.is_some_and(|party| party.trunk.is_some());
+        is_external && self.awaits_emergency_callback(key)
     }
 }

@@ -91,7 +91,7 @@ impl Engine {
             let Some(mut fax) = self.load_fax(rows, attempt.message).filter(|fax| is_current(&fax.1, attempt)) else {
                 continue;
             };
-            if let Some(refund) = unanswered.and_then(|(how, _)| self.refund_of(call, how)) {
+            if let Some(refund) = unanswered.and_then(|(disposition, _)| self.refund_of(call, disposition)) {
                 self.refund_fax(rows, fax, refund);
                 continue;
             }
@@ -200,14 +200,14 @@ impl Engine {
     fn refund_fax(&mut self, rows: &mut dyn Rows, mut fax: Fax, refund: Refund) {
         let Refunds { first, count, strikes, rung, .. } = refund.refunds;
         let line = self.fax_line(&fax.0.tenant, fax.0.account.name());
-        let pause_ms = line.map_or(limits::LOST_REDIAL_MS, |line| line.retry_ms);
+        let retry_ms = line.map_or(limits::LOST_REDIAL_MS, |line| line.retry_ms);
         let text = format!("{} {count} {strikes} {rung}", first.map_or(0, |call| call.0));
         fax.1.content.headers.insert(header::REFUNDS.to_owned(), text);
         fax.1.attempts = fax.1.attempts.saturating_sub(1);
         self.set_fax_status(
             rows,
             fax,
-            (MessageStatus::Queued, Some(refund.delay_ms.unwrap_or(pause_ms))),
+            (MessageStatus::Queued, Some(refund.delay_ms.unwrap_or(retry_ms))),
             Some(refund.reason),
         );
     }
@@ -215,7 +215,7 @@ impl Engine {
     fn retry_fax(&mut self, rows: &mut dyn Rows, fax: Fax, error: String) {
         let spec = self.fax_line(&fax.0.tenant, fax.0.account.name());
         match spec.filter(|spec| fax.1.attempts < spec.attempts).map(|spec| spec.retry_ms) {
-            Some(pause_ms) => self.set_fax_status(rows, fax, (MessageStatus::Queued, Some(pause_ms)), Some(error)),
+            Some(retry_ms) => self.set_fax_status(rows, fax, (MessageStatus::Queued, Some(retry_ms)), Some(error)),
             None => self.abandon_fax(rows, fax, error),
         }
     }

@@ -8,18 +8,18 @@ use crate::cluster::nodes::RemovalMode;
 
 impl Engine {
     /// Deletes the host secrets that a site change invalidates.
-    pub(crate) fn reconcile_lookup_secrets(&mut self, before: Option<&Site>, site: &Site, leaving: RemovalMode) {
+    pub(crate) fn reconcile_lookup_secrets(&mut self, before: Option<&Site>, site: &Site, removal: RemovalMode) {
         let before = before.map(Site::hosts_with_secret).unwrap_or_default();
         let hosts = site.hosts_with_secret();
         for (name, old) in &before {
             let new = hosts.get(name);
-            let is_void = match leaving {
-                RemovalMode::Forgotten => new.is_none(),
+            let is_obsolete = match removal {
+                RemovalMode::Purge => new.is_none(),
                 // The current secret must not be sent to a different host. A restored version's secret comes with the
                 // command.
-                RemovalMode::Kept => new.is_some_and(|new| new != old),
+                RemovalMode::Retain => new.is_some_and(|new| new != old),
             };
-            if is_void {
+            if is_obsolete {
                 let secret = (site.tenant.clone(), lookup_secret(name));
                 self.state.batch.secrets.push((secret, None));
             }

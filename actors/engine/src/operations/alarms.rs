@@ -12,7 +12,7 @@ use crate::Engine;
 
 impl Engine {
     /// Replaces a node's alarms. An alarm that was already raised keeps its start time.
-    pub(crate) fn node_alarms_reported(&mut self, id: NodeId, incarnation: u64, told: Vec<NodeAlarm>) -> Reply {
+    pub(crate) fn node_alarms_reported(&mut self, id: NodeId, incarnation: u64, reported: Vec<NodeAlarm>) -> Reply {
         let now = self.state.meta.now;
         let Some(node) = self.state.nodes.get(&id) else {
             return Reply::Refused(Rejection::NotFound(id.to_string()));
@@ -20,33 +20,33 @@ impl Engine {
         if !node.up || node.incarnation != incarnation {
             return Reply::Refused(Rejection::Stale);
         }
-        let before = node.conditions.clone();
+        let before = node.alarms.clone();
         let mut after: Vec<NodeAlarm> = Vec::new();
-        for one in told.into_iter().take(limits::CONDITIONS_MAX) {
-            let mut one = one.truncated();
-            if after.iter().any(|known| known.has_same_key(&one)) {
+        for alarm in reported.into_iter().take(limits::NODE_ALARMS_MAX) {
+            let mut alarm = alarm.truncated();
+            if after.iter().any(|known| known.has_same_key(&alarm)) {
                 continue;
             }
-            let known = before.iter().find(|known| known.has_same_key(&one));
-            one.since = known.map_or(now, |known| known.since);
-            after.push(one);
+            let known = before.iter().find(|known| known.has_same_key(&alarm));
+            alarm.since = known.map_or(now, |known| known.since);
+            after.push(alarm);
         }
         if after == before {
             return Reply::Done;
         }
         if let Some(node) = self.state.nodes.get_mut(&id) {
-            node.conditions.clone_from(&after);
+            node.alarms.clone_from(&after);
         }
-        let is_in = |list: &[NodeAlarm], one: &NodeAlarm| list.iter().any(|it| it.has_same_key(one));
+        let contains = |list: &[NodeAlarm], alarm: &NodeAlarm| list.iter().any(|other| other.has_same_key(alarm));
         let reports_severity = self.has_level(2);
-        let is_known = |one: &NodeAlarm| {
-            before.iter().any(|it| it.has_same_key(one) && (it.severity == one.severity || !reports_severity))
+        let is_known = |alarm: &NodeAlarm| {
+            before.iter().any(|other| other.has_same_key(alarm) && (other.severity == alarm.severity || !reports_severity))
         };
-        for one in after.iter().filter(|one| !is_known(one)) {
-            self.condition_event("alarm.raised", id, one);
+        for alarm in after.iter().filter(|alarm| !is_known(alarm)) {
+            self.emit_alarm_event("alarm.raised", id, alarm);
         }
-        for one in before.iter().filter(|one| !is_in(&after, one)) {
-            self.condition_event("alarm.cleared", id, one);
+        for alarm in before.iter().filter(|alarm| !contains(&after, alarm)) {
+            self.emit_alarm_event("alarm.cleared", id, alarm);
         }
         Reply::Done
     }
@@ -61,13 +61,13 @@ impl Engine {
         for alarm in raised.into_iter().map(NodeAlarm::truncated) {
             let known = self.state.alarms.get(&(alarm.code.clone(), alarm.key.clone()));
             if known.is_none_or(|known| known.severity != alarm.severity) {
-                self.condition_event("alarm.raised", node, &alarm);
+                self.emit_alarm_event("alarm.raised", node, &alarm);
                 self.state.alarms.insert(alarm);
             }
         }
         for key in cleared {
             if let Some(alarm) = self.state.alarms.remove(key) {
-                self.condition_event("alarm.cleared", node, &alarm);
+                self.emit_alarm_event("alarm.cleared", node, &alarm);
             }
         }
         Reply::Done
@@ -84,17 +84,17 @@ impl Engine {
         Reply::Done
     }
 
-    fn condition_event(&mut self, kind: &str, id: NodeId, one: &NodeAlarm) {
+    fn emit_alarm_event(&mut self, kind: &str, id: NodeId, alarm: &NodeAlarm) {
         let fields = [
-            ("code", Value::from(one.code.clone())),
-            ("severity", one.severity.as_str().to_owned().into()),
-            ("what", one.what.clone().into()),
+            ("code", Value::from(alarm.code.clone())),
+            ("severity", alarm.severity.as_str().to_owned().into()),
+            ("what", alarm.what.clone().into()),
         ];
         if !self.has_level(2) {
             return self.event(kind, id, fields);
         }
         let [code, severity, what] = fields;
-        let (cause, since) = (("cause", one.key.as_str().into()), ("since_at", one.since.rfc3339().into()));
+        let (cause, since) = (("cause", alarm.key.as_str().into()), ("since_at", alarm.since.rfc3339().into()));
         self.event(kind, id, [code, severity, what, cause, since]);
     }
 }

@@ -22,13 +22,13 @@ impl Engine {
     }
 
     fn add_dead_letter(&mut self, tenant: TenantId, delivery: Delivery, reason: String) -> Reply {
-        let all = self.state.dead_letters.values();
-        let listed = all.filter(|row| row.tenant == tenant && row.delivery.receiver() == delivery.receiver());
-        let known = listed.clone().find(|row| row.delivery == delivery).map(|row| (row.id, row.at));
-        if known.is_none() && listed.count() >= DEAD_LETTERS_MAX {
+        let dead_letters = self.state.dead_letters.values();
+        let listed = dead_letters.filter(|row| row.tenant == tenant && row.delivery.receiver() == delivery.receiver());
+        let existing = listed.clone().find(|row| row.delivery == delivery).map(|row| (row.id, row.at));
+        if existing.is_none() && listed.count() >= DEAD_LETTERS_MAX {
             return Reply::Refused(Rejection::Conflict("its dead-letter list is full".to_owned()));
         }
-        let (id, at) = known.unwrap_or_else(|| (self.mint_id(), self.state.meta.now));
+        let (id, at) = existing.unwrap_or_else(|| (self.mint_id(), self.state.meta.now));
         self.state.dead_letters.insert(DeadLetterRow { id, tenant, delivery, reason, at, is_resending: false });
         Reply::Done
     }

@@ -18,7 +18,7 @@ impl Engine {
         if row.request != step.request {
             return Some(taken);
         }
-        match row.steps.into_iter().find(|one| one.id == step.id) {
+        match row.steps.into_iter().find(|journalled_step| journalled_step.id == step.id) {
             Some(journalled) => Some(journalled.reply.unwrap_or(taken)),
             None => row.status.map(|_| taken),
         }
@@ -38,15 +38,15 @@ impl Engine {
     }
 
     /// Stores the first response that accounts for all steps, and fences any further step.
-    pub(crate) fn complete_keyed_request(&mut self, rows: &mut dyn Rows, done: KeyedResponse) -> Reply {
-        let mut row = self.claim_idempotency_key(rows, done.author, done.request);
-        if row.request != done.request || row.status.is_some() || row.steps.len() as u64 > done.steps {
+    pub(crate) fn complete_keyed_request(&mut self, rows: &mut dyn Rows, completion: KeyedResponse) -> Reply {
+        let mut row = self.claim_idempotency_key(rows, completion.author, completion.request);
+        if row.request != completion.request || row.status.is_some() || row.steps.len() as u64 > completion.steps {
             return Reply::KeyTaken { index: self.state.meta.index };
         }
-        if done.response.is_some() {
+        if completion.response.is_some() {
             row.checkpoint = None;
         }
-        (row.status, row.response) = (Some(done.status), done.response);
+        (row.status, row.response) = (Some(completion.status), completion.response);
         self.store_idempotency_row(rows, row);
         Reply::Done
     }
@@ -84,7 +84,7 @@ impl Engine {
             .state
             .erasures
             .values()
-            .any(|erasure| erasure.is_card_gone && erasure.gone_at.is_none_or(|at| at >= row.at))
+            .any(|erasure| erasure.is_customer_deleted && erasure.erased_at.is_none_or(|at| at >= row.at))
         {
             row.drop_personal_payloads();
         }

@@ -80,7 +80,7 @@ impl Engine {
     }
 
     /// Fails the pending transcription job of a recording that is about to expire.
-    pub(crate) fn note_untranscribed(&mut self, rows: &dyn Rows, id: RecordingId) {
+    pub(crate) fn expire_transcription_job(&mut self, rows: &dyn Rows, id: RecordingId) {
         if let Some(endpoint) = TranscriptRow::read(rows, id).and_then(|row| row.pending_at) {
             self.state.batch.expired_jobs.push((QueueId::new(JobKind::Transcription, &endpoint), Job::new(id, id)));
         }

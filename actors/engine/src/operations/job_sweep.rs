@@ -37,7 +37,7 @@ impl Engine {
         }
         for queue in queues_on_disk(rows).into_iter().filter(|queue| queue.kind == JobKind::Crm) {
             let prefix = keys::write_backs(&site.tenant, &queue.target.as_str().into());
-            for (key, value) in rows.scan(Table::Owed, &prefix, None, JOB_BATCH) {
+            for (key, value) in rows.scan(Table::WriteBack, &prefix, None, JOB_BATCH) {
                 if let Some(((.., number), row)) = keys::parse_write_back(&key).zip(decode_row::<WriteBack>(&value))
                     && self.state.batch.cdrs.iter().all(|cdr| cdr.call != row.call)
                     && read_cdr(&*rows, row.call).is_none()
@@ -64,7 +64,7 @@ impl Engine {
             if *table == Table::Event {
                 self.preserve_event(rows, &site, key);
             } else if let (Table::Recording, Some(id)) = (table, key.first_chunk()) {
-                self.note_untranscribed(rows, RecordingId(u64::from_be_bytes(*id)));
+                self.expire_transcription_job(rows, RecordingId(u64::from_be_bytes(*id)));
             }
         }
         for (queue, job) in std::mem::take(&mut self.state.batch.expired_jobs) {
@@ -135,7 +135,7 @@ impl Engine {
             };
             let (job, client) = (Job::for_event(backlog.after, &event), backlog.spec.client.clone());
             let is_foreign = client.is_some()
-                && EVENT.client_of(&Context { site, rows: &*rows, key }, &event).is_some_and(|own| Some(own) != client);
+                && EVENT.client_of(&Context { site, rows: &*rows, key }, &event).is_some_and(|owner| Some(owner) != client);
             if !is_foreign && queue.row(&*rows, &job.item).is_none_or(|row| !row.is_final()) {
                 let row = self.job_row(rows, queue, JobStatus::new(job, JobState::Failed, TARGET_REMOVED));
                 self.store_job(rows, &JobRow { client, ..row });

@@ -75,15 +75,15 @@ impl Engine {
                     &row.queue.target.as_str().into(),
                     job.write_back_number()?,
                 );
-                self.writer(rows).delete(Table::Owed, &key);
+                self.writer(rows).delete(Table::WriteBack, &key);
             }
             JobKind::Voicemail => {
                 for message in self
                     .state
                     .messages
-                    .iter_mut_if(|message| message.is_to_mail && Job::for_voicemail(message).item == job.item)
+                    .iter_mut_if(|message| message.is_mail_due && Job::for_voicemail(message).item == job.item)
                 {
-                    message.is_to_mail = false;
+                    message.is_mail_due = false;
                 }
             }
             JobKind::Fax => drop(self.state.fax_mail.remove(&job.item.parse::<InteractionId>().ok()?.0)),
@@ -189,7 +189,7 @@ impl Engine {
 /// The CRMs and transcription endpoints with pending rows.
 pub(crate) fn queues_on_disk(rows: &dyn Rows) -> Vec<QueueId> {
     let mut queues = Vec::new();
-    for (kind, table) in [(JobKind::Crm, Table::Owed), (JobKind::Transcription, Table::TranscriptQueue)] {
+    for (kind, table) in [(JobKind::Crm, Table::WriteBack), (JobKind::Transcription, Table::TranscriptQueue)] {
         let mut after: Option<Vec<u8>> = None;
         // A key ends with the target, a zero byte and a 64-bit id.
         while let Some((key, _)) = rows.scan(table, &[], after.as_deref(), 1).pop()

@@ -18,27 +18,27 @@ use crate::cluster::nodes::RemovalMode;
 
 impl Engine {
     /// Retains the rows that applying `site` is about to delete.
-    pub(crate) fn retain_removed(&mut self, rows: &dyn Rows, site: &Site, removal: Removal, leaving: RemovalMode) {
+    pub(crate) fn retain_removed(&mut self, rows: &dyn Rows, site: &Site, removal: Removal, mode: RemovalMode) {
         let tenant = &site.tenant;
         let usage = self.state.usage.values().filter(|row| row.tenant == *tenant);
-        let mut all: Vec<RemovedContent> = usage.cloned().map(RemovedContent::Usage).collect();
+        let mut candidates: Vec<RemovedContent> = usage.cloned().map(RemovedContent::Usage).collect();
         let progress = self.state.progress.values().filter(|row| row.tenant == *tenant);
-        all.extend(progress.cloned().map(RemovedContent::Progress));
-        let hours = self.state.hours.values().filter(|row| row.tenant == *tenant && row.spoken.is_some());
-        all.extend(hours.cloned().map(RemovedContent::Hours));
+        candidates.extend(progress.cloned().map(RemovedContent::Progress));
+        let hours = self.state.hours.values().filter(|row| row.tenant == *tenant && row.manual_override.is_some());
+        candidates.extend(hours.cloned().map(RemovedContent::Hours));
         let users = self.state.users.values().filter(|row| row.access.tenant == *tenant);
-        all.extend(users.cloned().map(Box::new).map(RemovedContent::User));
+        candidates.extend(users.cloned().map(Box::new).map(RemovedContent::User));
         let pins = self.state.voicemail_pins.values().filter(|row| row.tenant == *tenant);
-        all.extend(pins.cloned().map(RemovedContent::VoicemailPin));
-        if leaving == RemovalMode::Forgotten {
+        candidates.extend(pins.cloned().map(RemovedContent::VoicemailPin));
+        if mode == RemovalMode::Purge {
             let forwarding = self.state.forwarding.values().filter(|row| row.tenant == *tenant);
-            all.extend(forwarding.cloned().map(RemovedContent::Forwarding));
+            candidates.extend(forwarding.cloned().map(RemovedContent::Forwarding));
             let tokens = self.state.tokens.values().filter(|row| row.spec.tenant == *tenant && !row.is_session);
-            all.extend(tokens.cloned().map(RemovedContent::Token));
+            candidates.extend(tokens.cloned().map(RemovedContent::Token));
             let phones = self.state.phones.values().filter(|row| row.spec.tenant == *tenant);
-            all.extend(phones.map(|row| RemovedContent::Phone(row.clone(), None)));
+            candidates.extend(phones.map(|row| RemovedContent::Phone(row.clone(), None)));
         }
-        for mut content in all.into_iter().filter(|content| !content.has_owner_in(site)) {
+        for mut content in candidates.into_iter().filter(|content| !content.has_owner_in(site)) {
             // A phone that keeps a line keeps its password.
             if let RemovedContent::Phone(row, secret) = &mut content
                 && !row.spec.extensions.iter().any(|line| site.extensions.contains_key(line))
@@ -104,16 +104,16 @@ impl Engine {
     /// Restores what was removed after `version`, to which the site is being rolled back.
     pub(crate) fn restore_removed(&mut self, site: &Site, version: u64) {
         self.restore_voicemails(site, version);
-        let tenures = self.tenures(&site.tenant);
-        let returning = self.state.removed.values().filter(|row| {
+        let ownership_history = self.ownership_history(&site.tenant);
+        let restorable = self.state.removed.values().filter(|row| {
             row.tenant == site.tenant
                 && version < row.removal.version
                 && row.content.has_owner_in(site)
-                && row.content.has_holder_in(&tenures, row.removal.version - 1)
+                && row.content.has_entity_in(&ownership_history, row.removal.version - 1)
         });
         // Newest first, so that the row closest to `version` wins.
-        let returning: Vec<u64> = returning.rev().map(|row| row.id).collect();
-        for id in returning {
+        let restorable: Vec<u64> = restorable.rev().map(|row| row.id).collect();
+        for id in restorable {
             if let Some(row) = self.state.removed.remove(&id) {
                 self.restore_row(row.content);
             }
@@ -153,7 +153,7 @@ impl Engine {
             }
             RemovedContent::Phone(row, secret) => match self.state.phones.get_mut(&row.spec.mac) {
                 Some(phone) if phone.added_at == row.added_at => phone.spec.extensions = row.spec.extensions,
-                None if secret.is_some() || row.is_due => {
+                None if secret.is_some() || row.is_password_due => {
                     let name = (row.spec.tenant.clone(), phone_secret(row.spec.mac));
                     self.state.batch.secrets.push((name, secret));
                     self.state.phones.insert(row);
@@ -168,7 +168,7 @@ impl Engine {
     pub(crate) fn reset_removed_after_restore(&mut self) {
         for id in self.state.removed.keys().copied().collect::<Vec<_>>() {
             match self.state.removed.get_mut(&id).map(|row| &mut row.content) {
-                Some(RemovedContent::Phone(row, secret)) => row.is_due |= secret.take().is_some(),
+                Some(RemovedContent::Phone(row, secret)) => row.is_password_due |= secret.take().is_some(),
                 Some(RemovedContent::Progress(_)) => drop(self.state.removed.remove(&id)),
                 Some(_) | None => {}
             }

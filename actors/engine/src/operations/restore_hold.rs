@@ -32,7 +32,7 @@ impl Engine {
         self.state.meta.restored_at = Some(at);
         // The backup itself may have been taken during a hold.
         let RestoreHold { mut work, mut paused, .. } = std::mem::take(&mut self.state.meta.restore_hold);
-        let mut has_mail = !self.state.fax_mail.is_empty() || self.state.messages.values().any(|row| row.is_to_mail);
+        let mut has_mail = !self.state.fax_mail.is_empty() || self.state.messages.values().any(|row| row.is_mail_due);
         let sites = self.state.all_sites();
         for site in &sites {
             let tenant = &site.tenant;
@@ -67,7 +67,7 @@ impl Engine {
         // A callback in `RetryWait` is not offered by its queue, and `callback_due` does not wake a held one.
         let until = self.state.meta.now;
         for row in self.state.callbacks.iter_mut_if(|row| row.state == CallbackState::Waiting) {
-            row.state = CallbackState::Resting { until };
+            row.state = CallbackState::RetryWait { until };
         }
         for id in self.held_callbacks() {
             self.index_callback(id);
@@ -97,16 +97,16 @@ impl Engine {
         if !hold.work.contains(&HeldWork::Notifications) {
             return;
         }
-        for row in self.state.messages.iter_mut_if(|row| row.is_to_mail && row.id.index() <= hold.index) {
-            row.is_to_mail = false;
+        for row in self.state.messages.iter_mut_if(|row| row.is_mail_due && row.id.index() <= hold.index) {
+            row.is_mail_due = false;
         }
         self.state.fax_mail.remove_if(|_, row| row.id.index() <= hold.index);
         let sites = &self.state.sites;
         let is_mailed = |row: &JobCursor| {
-            let (ClusterJob::Report(name), Some(own)) = (&row.duty, sites.get(&row.tenant)) else {
+            let (ClusterJob::Report(name), Some(site_row)) = (&row.job, sites.get(&row.tenant)) else {
                 return false;
             };
-            own.site.reports.get(name).is_some_and(|spec| !spec.email.is_empty())
+            site_row.site.reports.get(name).is_some_and(|spec| !spec.email.is_empty())
         };
         for row in self.state.progress.iter_mut_if(is_mailed) {
             row.done = row.done.max(hold.at.0);

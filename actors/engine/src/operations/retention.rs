@@ -24,7 +24,7 @@ const SEALED_ORDER: &[Table] = &[
     Table::Shift,
     Table::Cdr,
     Table::Recording,
-    Table::Contact,
+    Table::LastContact,
     Table::HistoryByAge,
     Table::Task,
     Table::Audit,
@@ -44,49 +44,49 @@ impl Engine {
 
     /// Finds the expired rows on disk, and schedules the next sweep.
     pub(crate) fn find_expired(&mut self, rows: &mut dyn Rows, mut has_backlog: bool) -> Vec<RowRef> {
-        let (mut old, mut next) = (Vec::new(), limits::EVENTS_PRUNE_EVERY_MS);
+        let (mut expired_rows, mut delay_ms) = (Vec::new(), limits::EVENTS_PRUNE_INTERVAL_MS);
         for declared in tables::starting_with(SEALED_ORDER) {
-            let has_more = declared.is_swept() && self.sweep_table(rows, declared, &mut old);
+            let has_more = declared.is_swept() && self.sweep_table(rows, declared, &mut expired_rows);
             match declared.table() {
-                Table::Event if has_more => next = limits::EVENTS_PRUNE_AGAIN_MS,
-                Table::Task => has_backlog |= self.find_old_tasks(rows, &mut old),
+                Table::Event if has_more => delay_ms = limits::EVENTS_PRUNE_BATCH_DELAY_MS,
+                Table::Task => has_backlog |= self.find_expired_tasks(rows, &mut expired_rows),
                 // So few expire each day that one batch per sweep keeps up.
                 Table::Shift => {}
                 _ => has_backlog |= has_more,
             }
         }
         if has_backlog {
-            next = limits::RECORDS_PRUNE_AGAIN_MS;
+            delay_ms = limits::RECORDS_PRUNE_BATCH_DELAY_MS;
         }
-        self.set_deadline_in(next, Deadline::Events);
-        old
+        self.set_deadline_in(delay_ms, Deadline::Events);
+        expired_rows
     }
 
     /// Adds a batch of a table's expired rows. True if more may be left.
-    fn sweep_table(&mut self, rows: &dyn Rows, declared: &dyn AnyTable, old: &mut Vec<RowRef>) -> bool {
+    fn sweep_table(&mut self, rows: &dyn Rows, declared: &dyn AnyTable, expired_rows: &mut Vec<RowRef>) -> bool {
         let table = declared.table();
-        let (mut room, mut advances) = (batch_size(table), declared.is_append_only());
+        let (mut budget, mut advances) = (batch_size(table), declared.is_append_only());
         let after = self.state.pruned.tables.get(&table).cloned();
         for (key, value) in scan_all(rows, table, Vec::new(), after) {
             // Unreadable rows are deleted only from the event table.
             match declared.age(self, &key, &value).or((table == Table::Event).then_some(Age::Expired)) {
                 None | Some(Age::Young) => return false,
-                Some(_) if room == 0 => return true,
+                Some(_) if budget == 0 => return true,
                 Some(Age::Skipped) => advances = false,
                 Some(Age::Expired) => {
                     if advances {
                         self.state.pruned.tables.insert(table, key.clone());
                     }
                     if table == Table::HistoryByAge {
-                        old.extend(keys::parse_by_age(&key).map(|(.., key)| (Table::History, key.to_vec())));
+                        expired_rows.extend(keys::parse_by_age(&key).map(|(.., key)| (Table::History, key.to_vec())));
                     }
                     self.release_expired(table, &value);
-                    old.push((table, key));
-                    room -= 1;
+                    expired_rows.push((table, key));
+                    budget -= 1;
                 }
             }
             // At sealed levels, only the recording table is scanned past a full batch.
-            if room == 0 && table != Table::Recording {
+            if budget == 0 && table != Table::Recording {
                 return true;
             }
         }
@@ -102,9 +102,9 @@ impl Engine {
                 self.state.meta.records_deleted_to = self.state.meta.records_deleted_to.max(ended_at);
             }
             Table::Recording => self.release_flow_recording_quota(decode_row::<RecordingRow>(value)?.spoken_ms()),
-            Table::Message => {
+            Table::Voicemail => {
                 let row: VoicemailRow = decode_row(value)?;
-                if row.is_to_mail {
+                if row.is_mail_due {
                     self.state
                         .batch
                         .expired_jobs
@@ -123,23 +123,23 @@ impl Engine {
     }
 
     /// Campaign tasks expire in the order in which they ended, which is indexed per tenant.
-    fn find_old_tasks(&mut self, rows: &mut dyn Rows, old: &mut Vec<RowRef>) -> bool {
+    fn find_expired_tasks(&mut self, rows: &mut dyn Rows, expired_rows: &mut Vec<RowRef>) -> bool {
         let (limit, mut is_full) = (batch_size(Table::Task), false);
         let tenants: Vec<_> = self.state.sites.keys().cloned().collect();
         for tenant in &tenants {
-            let (kept_ms, mut expired) = (TASK.retention_ms(self, Some(tenant), None), 0);
+            let (retention_ms, mut expired) = (TASK.retention_ms(self, Some(tenant), None), 0);
             let after = self.state.pruned.tasks.get(tenant).map(Vec::as_slice);
             for (key, _) in rows.scan(Table::TaskIndex, &task_keys::ended(tenant), after, limit) {
-                if task_keys::time_of(&key).is_none_or(|at| self.retention_age(None, at) <= kept_ms) {
+                if task_keys::time_of(&key).is_none_or(|at| self.retention_age(None, at) <= retention_ms) {
                     break;
                 }
                 self.state.pruned.tasks.insert(tenant.clone(), key.clone());
                 expired += 1;
                 match task_keys::id_of(&key).and_then(|id| read_task(rows, tenant, id)) {
-                    Some(task) if self.retain_suppression(rows, &task, kept_ms) => {}
-                    Some(task) => old.push((Table::Task, task_keys::task(tenant, task.id))),
+                    Some(task) if self.retain_suppression(rows, &task, retention_ms) => {}
+                    Some(task) => expired_rows.push((Table::Task, task_keys::task(tenant, task.id))),
                     // Otherwise every sweep would find the dangling entry again.
-                    None => old.push((Table::TaskIndex, key)),
+                    None => expired_rows.push((Table::TaskIndex, key)),
                 }
             }
             is_full |= expired == limit;
@@ -151,7 +151,7 @@ impl Engine {
 fn batch_size(table: Table) -> usize {
     match table {
         Table::Event => limits::EVENTS_PRUNED_PER_TICK,
-        Table::Unreached => usize::MAX,
+        Table::AbandonedCaller => usize::MAX,
         _ => limits::RECORDS_PRUNED_PER_TICK,
     }
 }

@@ -14,9 +14,9 @@ use crate::Engine;
 
 impl Engine {
     /// Sets the status of a predictive call. A no-op for other calls.
-    pub(crate) fn set_pacing_result(&mut self, id: CallId, fate: PredictiveCallStatus) {
+    pub(crate) fn set_pacing_result(&mut self, id: CallId, status: PredictiveCallStatus) {
         if let Some(task) = self.state.calls.get_mut(&id).and_then(|call| call.task.as_mut()) {
-            task.fate = task.fate.and(Some(fate));
+            task.predictive_status = task.predictive_status.and(Some(status));
         }
     }
 
@@ -30,17 +30,17 @@ impl Engine {
         dialer.last_call = Some(id);
         dialer.surplus.extend(is_surplus.then_some(id));
         if let Some(task) = self.state.calls.get_mut(&id).and_then(|call| call.task.as_mut()) {
-            task.fate = Some(if is_surplus { PredictiveCallStatus::Ringing } else { PredictiveCallStatus::Reserved });
+            task.predictive_status = Some(if is_surplus { PredictiveCallStatus::Ringing } else { PredictiveCallStatus::Reserved });
             task.day = day;
         }
     }
 
     /// Counts an ended call of a predictive campaign. True if it counts as abandoned.
-    pub(crate) fn count_call_end(&mut self, rows: &mut dyn Rows, own: &CallTask, cdr: &CdrRow) -> bool {
-        let Some(fate) = own.fate else {
+    pub(crate) fn count_call_end(&mut self, rows: &mut dyn Rows, task: &CallTask, cdr: &CdrRow) -> bool {
+        let Some(status) = task.predictive_status else {
             return false;
         };
-        let key = (cdr.tenant.clone(), own.campaign.clone());
+        let key = (cdr.tenant.clone(), task.campaign.clone());
         let limit = self.campaign_spec(&key).map(|spec| spec.dialer.abandon_max_percent);
         let is_marked = self.has_level(3) && cdr.is_marked_machine();
         let dialled = if self.has_level(3) { cdr.dials() } else { 1 };
@@ -53,40 +53,40 @@ impl Engine {
             return false;
         };
         let answered_at = callees().filter_map(|leg| leg.answered_at).min();
-        let has_talked = cdr.first_answered_at().is_some();
+        let was_connected = cdr.first_answered_at().is_some();
         // It is unknown whether the callee of a lost call answered, so assume the worst.
         let is_lost = cdr.disposition == Disposition::NodeLost;
-        let is_interrupted = !is_rejected && !has_talked && (is_lost || callees().any(|leg| leg.late));
-        let is_abandoned = match fate {
+        let is_interrupted = !is_rejected && !was_connected && (is_lost || callees().any(|leg| leg.answered_late));
+        let is_abandoned = match status {
             PredictiveCallStatus::Reserved | PredictiveCallStatus::Machine | PredictiveCallStatus::Connected => false,
             PredictiveCallStatus::Ringing => !is_rejected && (is_lost || answered_at.is_some()),
             PredictiveCallStatus::Waiting | PredictiveCallStatus::Abandoned => true,
         };
         // An answered surplus call was sampled at its answer.
         if matches!(
-            fate,
+            status,
             PredictiveCallStatus::Reserved | PredictiveCallStatus::Ringing | PredictiveCallStatus::Machine
         ) && !is_lost
             && !is_rejected
         {
-            dialer.profile.add_ring(answered_at.unwrap_or(cdr.ended_at).since(dialled_at), has_talked);
+            dialer.profile.add_ring(answered_at.unwrap_or(cdr.ended_at).since(dialled_at), was_connected);
         }
-        if has_talked {
-            dialer.profile.add_talk(cdr.transferred_talks().next().map_or(cdr.talk_ms, |talk| talk.talk_ms));
+        if was_connected {
+            dialer.profile.add_talk_time(cdr.transferred_talks().next().map_or(cdr.talk_ms, |period| period.talk_ms));
         }
-        let day_key = compliance_key(&key, own.day);
+        let day_key = compliance_key(&key, task.day);
         let stored = read_row::<ComplianceRow>(rows, Table::Compliance, &day_key);
         let limit = limit.or(stored.map(|row| row.limit_percent));
         let call = ComplianceRow {
-            day: own.day,
-            period: dialer.period_of(own.day),
+            day: task.day,
+            period: dialer.period_of(task.day),
             limit_percent: limit.unwrap_or(DialerSpec::default().abandon_max_percent),
             dialled,
-            answered: u64::from((has_talked && !is_marked) || is_abandoned),
+            answered: u64::from((was_connected && !is_marked) || is_abandoned),
             abandoned: u64::from(is_abandoned),
-            messages: u64::from(fate == PredictiveCallStatus::Abandoned),
+            messages: u64::from(status == PredictiveCallStatus::Abandoned),
             interrupted: u64::from(is_interrupted),
-            machines: u64::from(is_marked || fate == PredictiveCallStatus::Machine),
+            machines: u64::from(is_marked || status == PredictiveCallStatus::Machine),
         };
         if call.period == dialer.period {
             dialer.answered += call.answered;

@@ -27,14 +27,14 @@ impl Engine {
         let site = self.known_site(&key.0)?.clone();
         let (spec, now) = (campaign_of(&site, &key.1)?, self.state.meta.now);
         let interval = 60_000_u64.div_ceil(u64::from(spec.content.per_minute.max(1)));
-        while self.has_agentless_room(&site, &key.1, now) {
+        while self.has_agentless_capacity(&site, &key.1, now) {
             let started = match &spec.content.account {
                 Some(account) => self.send_next(rows, key, (&*site, spec), account),
                 None => self.broadcast_next(rows, key, &spec.content),
             };
             let throttle = &mut self.campaign_row_mut(key).throttle;
             throttle.blocked = match &started {
-                Err(Rejection::Conflict(why)) => Some(why.clone()),
+                Err(Rejection::Conflict(reason)) => Some(reason.clone()),
                 _ => None,
             };
             started?;
@@ -80,7 +80,7 @@ impl Engine {
                     task.state = TaskState::Sending;
                 }
             }
-            Err(why) => task.note = format!("not sent: {why}"),
+            Err(reason) => task.note = format!("not sent: {reason}"),
         }
         if task.state == TaskState::Done {
             self.task_event("task.done", &task, None);
@@ -108,11 +108,11 @@ impl Engine {
     /// Stores the answers given with the last command, and screens out respondents whose quota is full.
     pub(crate) fn update_respondents(&mut self, rows: &mut dyn Rows) {
         for id in std::mem::take(&mut self.state.batch.tasks.respondents) {
-            self.follow_respondent(rows, id);
+            self.update_respondent(rows, id);
         }
     }
 
-    fn follow_respondent(&mut self, rows: &mut dyn Rows, id: CallId) -> Option<()> {
+    fn update_respondent(&mut self, rows: &mut dyn Rows, id: CallId) -> Option<()> {
         let call = self.state.calls.get(&id)?;
         let before = read_task(rows, &call.tenant, call.task.as_ref()?.id)?;
         let mut task = before.clone();

@@ -30,7 +30,7 @@ impl PersonHistory {
     /// Until when, and why, the campaign may not contact the person.
     pub(crate) fn deferral(&self, (site, spec): (&Site, &CampaignSpec), now: TimeMs) -> Option<(TimeMs, &'static str)> {
         if self.is_being_dialled {
-            return Some((now.plus(limits::TASK_REST_MS), "the customer is being called for another task"));
+            return Some((now.plus(limits::TASK_RETRY_MS), "the customer is being called for another task"));
         }
         let times = self.attempts.iter().map(|(at, _)| *at);
         let weekly_cap = weekly_cap(site, spec);
@@ -126,6 +126,6 @@ pub(super) fn weekly_cap(site: &Site, spec: &CampaignSpec) -> Option<u32> {
 /// The next midnight in the site's time zone.
 fn next_day(site: &Site, now: TimeMs) -> TimeMs {
     let day_ms = i64::try_from(DAY_MS).unwrap_or(i64::MAX);
-    let gone = local_ms(&site.tariff.offsets, now).rem_euclid(day_ms);
-    now.plus(u64::try_from(day_ms - gone).unwrap_or(DAY_MS))
+    let elapsed = local_ms(&site.tariff.offsets, now).rem_euclid(day_ms);
+    now.plus(u64::try_from(day_ms - elapsed).unwrap_or(DAY_MS))
 }

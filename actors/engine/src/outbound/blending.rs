@@ -16,8 +16,8 @@ impl Engine {
     ) -> Result<(), Rejection> {
         campaigns.retain(|(name, spec)| !self.is_blended_out(agent, name, spec));
         if campaigns.is_empty() {
-            let what = "campaign calls are suspended until the inbound service level recovers";
-            return Err(Rejection::NobodyDue(what.to_owned()));
+            let reason = "campaign calls are suspended until the inbound service level recovers";
+            return Err(Rejection::NoTaskDue(reason.to_owned()));
         }
         Ok(())
     }

@@ -25,7 +25,7 @@ use crate::Engine;
 use crate::desktop::outcomes::check_text;
 
 pub(crate) struct PlannedTask {
-    pub(super) wish: NewTask,
+    pub(super) request: NewTask,
     pub(super) number: E164,
     pub(super) due: TimeMs,
     pub(super) consent: String,
@@ -43,9 +43,9 @@ impl Engine {
         &mut self,
         rows: &mut dyn Rows,
         tenant: &TenantId,
-        wish: NewTask,
+        request: NewTask,
     ) -> Result<AddedTask, Rejection> {
-        let planned = self.plan_task(rows, tenant, wish)?;
+        let planned = self.plan_task(rows, tenant, request)?;
         Ok(self.add_planned_task(rows, tenant, planned))
     }
 
@@ -55,61 +55,61 @@ impl Engine {
         tenant: &TenantId,
         planned: PlannedTask,
     ) -> AddedTask {
-        let made = self.make_task(rows, tenant, planned);
-        if made.is_new
-            && let Some(task) = read_task(rows, tenant, made.id)
+        let added = self.upsert_task(rows, tenant, planned);
+        if added.is_new
+            && let Some(task) = read_task(rows, tenant, added.id)
         {
             self.task_event("task.added", &task, None);
         }
-        made
+        added
     }
 
     pub(crate) fn plan_task(
         &self,
         rows: &dyn Rows,
         tenant: &TenantId,
-        mut wish: NewTask,
+        mut request: NewTask,
     ) -> Result<PlannedTask, Rejection> {
         // The customer may have been merged since the request was made.
-        wish.customer = wish.customer.map(|id| canonical_id(rows, tenant, id));
+        request.customer = request.customer.map(|id| canonical_id(rows, tenant, id));
         let site = self.known_site(tenant)?;
-        let spec = campaign_of(site, &wish.campaign)?;
-        check_wish(site, &wish)?;
+        let spec = campaign_of(site, &request.campaign)?;
+        check_task_request(site, &request)?;
         let address = spec
             .content
-            .check_recipient(rows, tenant, &wish, self.state.meta.now, self.state.meta.feature_level)
+            .check_recipient(rows, tenant, &request, self.state.meta.now, self.state.meta.feature_level)
             .map_err(Rejection::Conflict)?;
-        if address.is_some_and(|key| is_do_not_call(rows, site, &wish.campaign, key)) {
+        if address.is_some_and(|key| is_do_not_call(rows, site, &request.campaign, key)) {
             return Err(Rejection::Conflict("the recipient has unsubscribed".to_owned()));
         }
-        let number = number_of(rows, tenant, &wish, address)?;
-        if is_do_not_call(rows, site, &wish.campaign, number) {
-            let what = format!("{number} does not want to be called for campaigns");
-            return Err(Rejection::Conflict(what));
+        let number = resolve_task_number(rows, tenant, &request, address)?;
+        if is_do_not_call(rows, site, &request.campaign, number) {
+            let reason = format!("{number} does not want to be called for campaigns");
+            return Err(Rejection::Conflict(reason));
         }
         let now = self.state.meta.now;
-        let reminder = wish.data.appointment.zip(spec.content.remind_ms).map(|(at, ahead_ms)| at.before(ahead_ms));
-        let due = wish.due.or(reminder).unwrap_or(now).max(now);
-        if due > now.plus(limits::TASK_AHEAD_MS) {
-            let what = "a task can be due in two years at most";
-            return Err(Rejection::Conflict(what.to_owned()));
+        let reminder = request.data.appointment.zip(spec.content.remind_ms).map(|(at, remind_ms)| at.before(remind_ms));
+        let due = request.due.or(reminder).unwrap_or(now).max(now);
+        if due > now.plus(limits::TASK_HORIZON_MS) {
+            let reason = "a task can be due in two years at most";
+            return Err(Rejection::Conflict(reason.to_owned()));
         }
-        let key = (tenant.clone(), wish.campaign.clone());
+        let key = (tenant.clone(), request.campaign.clone());
         let open = self.state.campaigns.get(&key).map_or(0, |row| row.counts.remaining());
         let limit = if self.has_level(3) { limits::LEADS_PER_CAMPAIGN } else { limits::TASKS_PER_CAMPAIGN };
         let is_full = open >= limit;
         // A request that reuses an open task adds none, so the limit does not apply to it.
-        if is_full && open_task(rows, tenant, &wish, number).is_none() {
-            let what = format!("campaign {} has {open} open tasks, and takes no more", key.1);
-            return Err(Rejection::Conflict(what));
+        if is_full && find_open_task(rows, tenant, &request, number).is_none() {
+            let reason = format!("campaign {} has {open} open tasks, and takes no more", key.1);
+            return Err(Rejection::Conflict(reason));
         }
-        Ok(PlannedTask { consent: spec.consent.clone(), wish, number, due })
+        Ok(PlannedTask { consent: spec.consent.clone(), request, number, due })
     }
 
-    fn make_task(&mut self, rows: &mut dyn Rows, tenant: &TenantId, planned: PlannedTask) -> AddedTask {
-        if let Some(open) = open_task(rows, tenant, &planned.wish, planned.number) {
+    fn upsert_task(&mut self, rows: &mut dyn Rows, tenant: &TenantId, planned: PlannedTask) -> AddedTask {
+        if let Some(open) = find_open_task(rows, tenant, &planned.request, planned.number) {
             let id = open.id;
-            self.join_task(rows, open, planned.wish);
+            self.merge_into_task(rows, open, planned.request);
             return AddedTask { id, is_new: false };
         }
         let task = self.build_task(tenant, planned);
@@ -125,31 +125,31 @@ impl Engine {
 
     /// A planned task, still without an id.
     pub(super) fn build_task(&self, tenant: &TenantId, planned: PlannedTask) -> Task {
-        let PlannedTask { wish, number, due, consent } = planned;
+        let PlannedTask { request, number, due, consent } = planned;
         let now = self.state.meta.now;
         Task {
             id: TaskId::default(),
             tenant: tenant.clone(),
-            campaign: wish.campaign,
-            customer: wish.customer,
+            campaign: request.campaign,
+            customer: request.customer,
             number,
-            is_main_number: wish.number.is_none(),
+            is_main_number: request.number.is_none(),
             state: TaskState::Due,
             due,
-            agent: wish.agent,
-            case: wish.case,
-            why: wish.why,
+            agent: request.agent,
+            case: request.case,
+            reason: request.reason,
             consent,
-            made_at: now,
-            made_by: self.written_by(),
+            created_at: now,
+            created_by: self.written_by(),
             changed_at: now,
             tries: 0,
             attempts: Vec::new(),
-            agreed: None,
+            agreed_callback: None,
             is_last: false,
             is_reached: false,
             note: String::new(),
-            data: wish.data,
+            data: request.data,
             response: Default::default(),
             refunds: Default::default(),
             disputed: None,
@@ -159,41 +159,41 @@ impl Engine {
 
     /// Merges a case's request into an open task. A task without a case is assigned to the case, with its agent and due
     /// time; for the same case, the request may change the time or the agent.
-    fn join_task(&mut self, rows: &mut dyn Rows, open: Task, wish: NewTask) {
-        if wish.case.is_none() {
+    fn merge_into_task(&mut self, rows: &mut dyn Rows, open: Task, request: NewTask) {
+        if request.case.is_none() {
             return;
         }
         let now = self.state.meta.now;
-        let is_own = open.case == wish.case;
+        let is_same_case = open.case == request.case;
         let mut task = open.clone();
         task.is_last = false;
         // Repeating the same due time is not a reschedule.
-        let due = wish.due.filter(|due| !is_own || *due != open.due);
+        let due = request.due.filter(|due| !is_same_case || *due != open.due);
         // The call in progress owns the task's state, so the time is stored for its end to apply.
         if open.call().is_some() {
-            task.agreed = due.or(task.agreed);
-        } else if due.is_some() || !is_own {
+            task.agreed_callback = due.or(task.agreed_callback);
+        } else if due.is_some() || !is_same_case {
             task.reschedule(due.unwrap_or(now).max(now));
         }
-        task.agent = wish.agent.or(task.agent.filter(|_| !is_own));
-        (task.case, task.why) = (wish.case, wish.why);
+        task.agent = request.agent.or(task.agent.filter(|_| !is_same_case));
+        (task.case, task.reason) = (request.case, request.reason);
         if task != open {
             self.write_task(rows, Some(&open), task);
         }
     }
 
     /// Ends a case's tasks. A call in progress continues, but is not retried.
-    pub(crate) fn end_tasks_of_case(&mut self, rows: &mut dyn Rows, tenant: &TenantId, (case, why): (CaseId, &str)) {
+    pub(crate) fn end_tasks_of_case(&mut self, rows: &mut dyn Rows, tenant: &TenantId, (case, reason): (CaseId, &str)) {
         let prefix = keys::by_case(tenant, case);
-        let tasks = tasks_by_index(rows, tenant, (&prefix, None), limits::TASKS_OF_ONE);
+        let tasks = tasks_by_index(rows, tenant, (&prefix, None), limits::TASKS_SCANNED_PER_CONTACT);
         for task in tasks {
-            self.end_task(rows, task, why.to_owned());
+            self.end_task(rows, task, reason.to_owned());
         }
     }
 
     /// Ends a task with no further attempts, regardless of the outcome that the last call's agent may still choose.
     pub(crate) fn end_task(&mut self, rows: &mut dyn Rows, before: Task, note: String) {
-        if before.is_last || before.state == TaskState::Never {
+        if before.is_last || before.state == TaskState::DoNotCall {
             return;
         }
         let mut task = before.clone();
@@ -219,54 +219,54 @@ impl Engine {
         if batch.tasks.len() > limits::TASKS_PER_COMMAND {
             return Err(Rejection::Conflict("the batch is too large".to_owned()));
         }
-        let by_rule = batch.round.is_some();
-        let (mut made, mut known, mut reached, mut refused) = (0u64, 0u64, 0u64, Vec::new());
-        for (place, wish) in (0u64..).zip(batch.tasks) {
-            let wish = NewTask {
+        let by_rule = batch.scan.is_some();
+        let (mut created, mut existing, mut reached, mut refused) = (0u64, 0u64, 0u64, Vec::new());
+        for (index, request) in (0u64..).zip(batch.tasks) {
+            let request = NewTask {
                 campaign: batch.campaign.clone(),
                 // The last-listed index row is keyed by the canonical customer.
-                customer: wish.customer.map(|id| canonical_id(rows, tenant, id)),
-                ..wish
+                customer: request.customer.map(|id| canonical_id(rows, tenant, id)),
+                ..request
             };
-            let customer = wish.customer.clone().filter(|_| by_rule);
+            let customer = request.customer.clone().filter(|_| by_rule);
             let listed = customer.map(|id| keys::last_listed(tenant, &id, &batch.campaign));
             if let Some(key) = &listed
                 && self.is_listed(rows, spec, key)
             {
-                known += 1;
+                existing += 1;
                 continue;
             }
-            let planned = match self.plan_task(rows, tenant, wish) {
+            let planned = match self.plan_task(rows, tenant, request) {
                 Ok(planned) => planned,
-                Err(refusal) => {
-                    refused.push((place, refusal.to_string()));
+                Err(rejection) => {
+                    refused.push((index, rejection.to_string()));
                     continue;
                 }
             };
             if batch.skip_reached && is_already_reached(rows, tenant, &planned) {
                 reached += 1;
-            } else if self.make_task(rows, tenant, planned).is_new {
-                made += 1;
+            } else if self.upsert_task(rows, tenant, planned).is_new {
+                created += 1;
             } else {
-                known += 1;
+                existing += 1;
             }
             if let Some(key) = listed {
                 let now = self.state.meta.now.0.to_be_bytes().to_vec();
                 self.writer(rows).put_bytes(Table::TaskIndex, &key, now);
             }
         }
-        if let Some(round) = batch.round {
-            self.note_round(tenant, &batch.campaign, round, made);
+        if let Some(scan) = batch.scan {
+            self.record_scan_progress(tenant, &batch.campaign, scan, created);
         }
-        if made > 0 {
+        if created > 0 {
             let fields = [
-                ("made", Value::from(made)),
-                ("known", known.into()),
+                ("made", Value::from(created)),
+                ("known", existing.into()),
                 ("by_rule", Value::from(by_rule.then_some("yes"))),
             ];
             self.campaign_event("campaign.listed", tenant, &batch.campaign, fields);
         }
-        Ok(Reply::Task(TaskReply::Listed { made, known, refused, reached }))
+        Ok(Reply::Task(TaskReply::Listed { created, known: existing, refused, reached }))
     }
 
     /// Whether a rule listed the customer too recently to list them again.
@@ -277,16 +277,16 @@ impl Engine {
     }
 
     /// Records the progress of a customer scan. Stale progress from a former leader is ignored.
-    fn note_round(&mut self, tenant: &TenantId, campaign: &CampaignName, round: ListScan, made: u64) {
+    fn record_scan_progress(&mut self, tenant: &TenantId, campaign: &CampaignName, scan: ListScan, added: u64) {
         let row = self.campaign_row_mut(&(tenant.clone(), campaign.clone()));
-        let place = |round: &ListScan| (round.begun_at, round.ended_at.is_some(), round.looked_at);
-        let known = row.round.as_ref();
-        if known.is_some_and(|known| place(known) >= place(&round)) {
+        let progress = |scan: &ListScan| (scan.started_at, scan.ended_at.is_some(), scan.scanned);
+        let stored = row.scan.as_ref();
+        if stored.is_some_and(|stored| progress(stored) >= progress(&scan)) {
             return;
         }
-        let before = known.filter(|known| known.begun_at == round.begun_at);
-        let made = before.map_or(0, |known| known.made) + made;
-        row.round = Some(ListScan { made, ..round });
+        let before = stored.filter(|stored| stored.started_at == scan.started_at);
+        let created = before.map_or(0, |stored| stored.created) + added;
+        row.scan = Some(ListScan { created, ..scan });
     }
 
     pub(crate) fn drop_task(
@@ -294,12 +294,12 @@ impl Engine {
         rows: &mut dyn Rows,
         tenant: &TenantId,
         id: TaskId,
-        why: String,
+        reason: String,
     ) -> Result<(), Rejection> {
-        check_text("the reason", &why, limits::TASK_TEXT_BYTES)?;
+        check_text("the reason", &reason, limits::TASK_TEXT_BYTES)?;
         let task = read_task(rows, tenant, id);
         let task = task.ok_or_else(|| Rejection::NotFound(id.to_string()))?;
-        let note = if why.is_empty() { "taken off the list".to_owned() } else { why };
+        let note = if reason.is_empty() { "taken off the list".to_owned() } else { reason };
         self.end_task(rows, task, note);
         Ok(())
     }
@@ -318,21 +318,21 @@ impl Engine {
         if let Some(agent) = agent.filter(|agent| !is_known(agent)) {
             return Err(Rejection::NotFound(format!("agent {agent}")));
         }
-        if at <= now || at > now.plus(limits::TASK_AHEAD_MS) {
-            let what = "the time must lie ahead, by two years at most";
-            return Err(Rejection::Conflict(what.to_owned()));
+        if at <= now || at > now.plus(limits::TASK_HORIZON_MS) {
+            let reason = "the time must lie ahead, by two years at most";
+            return Err(Rejection::Conflict(reason.to_owned()));
         }
         let before = read_task(rows, tenant, id);
         let before = before.ok_or_else(|| Rejection::NotFound(id.to_string()))?;
-        if before.state == TaskState::Never
+        if before.state == TaskState::DoNotCall
             || self.site(tenant).is_some_and(|site| is_do_not_call(rows, site, &before.campaign, before.number))
         {
-            let what = format!("{} does not want to be called again", before.number);
-            return Err(Rejection::Conflict(what));
+            let reason = format!("{} does not want to be called again", before.number);
+            return Err(Rejection::Conflict(reason));
         }
         if before.attempts.len() >= limits::TASK_ATTEMPTS {
-            let what = format!("{id} has had as many calls as a task may have");
-            return Err(Rejection::Conflict(what));
+            let reason = format!("{id} has had as many calls as a task may have");
+            return Err(Rejection::Conflict(reason));
         }
         Ok(before)
     }
@@ -341,18 +341,18 @@ impl Engine {
         &mut self,
         tenant: &TenantId,
         campaign: CampaignName,
-        on: bool,
+        is_paused: bool,
     ) -> Result<(), Rejection> {
         campaign_of(self.known_site(tenant)?, &campaign)?;
         // The user's choice overrides a restore hold.
         let held = HeldWork::Campaign(tenant.clone(), campaign.clone());
         self.state.meta.restore_hold.release(&held);
         let key = (tenant.clone(), campaign);
-        if self.state.campaigns.get(&key).is_some_and(|row| row.is_paused) == on {
+        if self.state.campaigns.get(&key).is_some_and(|row| row.is_paused) == is_paused {
             return Ok(());
         }
-        self.campaign_row_mut(&key).is_paused = on;
-        let kind = if on { "campaign.paused" } else { "campaign.resumed" };
+        self.campaign_row_mut(&key).is_paused = is_paused;
+        let kind = if is_paused { "campaign.paused" } else { "campaign.resumed" };
         self.campaign_event(kind, tenant, &key.1, []);
         Ok(())
     }
@@ -366,30 +366,30 @@ impl Engine {
     /// Writes a task and its index rows, and updates the counters.
     pub(crate) fn write_task(&mut self, rows: &mut dyn Rows, before: Option<&Task>, mut task: Task) {
         // Retention counts from a task's end, even if its customer is merged or its list is deleted later.
-        let is_given = |before: &Task| {
+        let is_reassigned = |before: &Task| {
             !before.state.is_open()
                 && (before.customer != task.customer
                     || before.lead.list != task.lead.list
                     || before.lead.memberships.len() != task.lead.memberships.len())
                 && (before.lead.memberships.is_empty() || !task.state.is_open())
         };
-        if !before.is_some_and(is_given) {
+        if !before.is_some_and(is_reassigned) {
             task.changed_at = self.state.meta.now;
         }
         let spec = self.site(&task.tenant).and_then(|site| site.campaign(&task.campaign));
         if let Some((spec, before)) = spec.zip(before) {
             spec.content.score_task(before, &mut task);
         }
-        self.assign_lane(before, &mut task);
+        self.assign_partition(before, &mut task);
         self.store_task(rows, before, &task);
         // Must follow `store_task`, because a lane finds its next head in the index.
         self.recount_lead(rows, before, Some(&task));
         // Formulas do not depend on the due time.
-        let same = |before: &Task| {
-            let is_same = before.customer == task.customer && before.state == task.state;
-            is_same && before.outcome() == task.outcome()
+        let is_unchanged = |before: &Task| {
+            let has_same_state = before.customer == task.customer && before.state == task.state;
+            has_same_state && before.outcome() == task.outcome()
         };
-        if let Some(customer) = task.customer.as_ref().filter(|_| !before.is_some_and(same)) {
+        if let Some(customer) = task.customer.as_ref().filter(|_| !before.is_some_and(is_unchanged)) {
             self.mark_customer_dirty(&task.tenant, customer);
         }
         let row = self.campaign_row_mut(&(task.tenant.clone(), task.campaign.clone()));
@@ -411,9 +411,9 @@ impl Engine {
 
     /// Reduces an expired lead to a suppression entry if an import renewed it within `retention_ms`. Returns whether it
     /// did.
-    pub(crate) fn retain_suppression(&mut self, rows: &mut dyn Rows, task: &Task, kept_ms: u64) -> bool {
+    pub(crate) fn retain_suppression(&mut self, rows: &mut dyn Rows, task: &Task, retention_ms: u64) -> bool {
         let renewed =
-            task.lead.renewed_at.filter(|at| *at > task.changed_at && self.retention_age(None, *at) <= kept_ms);
+            task.lead.renewed_at.filter(|at| *at > task.changed_at && self.retention_age(None, *at) <= retention_ms);
         if let Some(at) = renewed {
             self.store_task(rows, Some(task), &task.to_suppression(at));
         }
@@ -423,19 +423,19 @@ impl Engine {
     /// Removes a batch of a deleted customer's tasks. Campaign statistics are retained. Returns true if more may
     /// remain.
     pub(crate) fn remove_tasks_of(&mut self, rows: &mut dyn Rows, tenant: &TenantId, customer: &CustomerId) -> bool {
-        let most = limits::RECORDS_REMOVED;
+        let max = limits::RECORD_DELETE_BATCH;
         let prefix = keys::by_customer(tenant, customer);
-        let tasks = tasks_by_index(rows, tenant, (&prefix, None), most);
-        let is_full = tasks.len() == most;
+        let tasks = tasks_by_index(rows, tenant, (&prefix, None), max);
+        let is_full = tasks.len() == max;
         for task in tasks {
             self.remove_task(rows, task);
         }
-        let listed = rows.scan(Table::TaskIndex, &keys::listings_by_customer(tenant, customer), None, most);
+        let listed = rows.scan(Table::TaskIndex, &keys::listings_by_customer(tenant, customer), None, max);
         let mut writer = self.writer(rows);
         for (key, _) in &listed {
             writer.delete(Table::TaskIndex, key);
         }
-        is_full || listed.len() == most
+        is_full || listed.len() == max
     }
 
     /// Removes a task. Its campaign's statistics keep counting it as done.
@@ -492,12 +492,12 @@ impl Engine {
         let spec = site.and_then(|site| Some((site, site.campaign(campaign)?)));
         let queue = spec.and_then(|(_, spec)| spec.queue.as_ref());
         let client = spec.and_then(|(site, spec)| site.client_of_campaign(spec));
-        let of_campaign = [
+        let scope_fields = [
             ("campaign", Value::from(campaign.as_str())),
             ("queue", queue.map(ToString::to_string).into()),
             ("client", client.map(ToString::to_string).into()),
         ];
-        of_campaign.into_iter().chain(fields).collect()
+        scope_fields.into_iter().chain(fields).collect()
     }
 }
 
@@ -507,54 +507,54 @@ pub(crate) fn campaign_of<'s>(site: &'s Site, name: &CampaignName) -> Result<&'s
 }
 
 /// Rejects a request with an overlong reason or an unknown agent.
-fn check_wish(site: &Site, wish: &NewTask) -> Result<(), Rejection> {
-    check_text("the reason", &wish.why, limits::TASK_TEXT_BYTES)?;
-    match &wish.agent {
+fn check_task_request(site: &Site, request: &NewTask) -> Result<(), Rejection> {
+    check_text("the reason", &request.reason, limits::TASK_TEXT_BYTES)?;
+    match &request.agent {
         Some(agent) if !site.agents.contains_key(agent) => Err(Rejection::NotFound(format!("agent {agent}"))),
         _ => Ok(()),
     }
 }
 
 /// The number to dial for a new task, or else the key of its e-mail address.
-pub(super) fn number_of(
+pub(super) fn resolve_task_number(
     rows: &dyn Rows,
     tenant: &TenantId,
-    wish: &NewTask,
+    request: &NewTask,
     address: Option<E164>,
 ) -> Result<E164, Rejection> {
-    let Some(id) = &wish.customer else {
-        let what = "a task needs a customer or a number";
-        return wish.number.or(address).ok_or_else(|| Rejection::Conflict(what.to_owned()));
+    let Some(id) = &request.customer else {
+        let reason = "a task needs a customer or a number";
+        return request.number.or(address).ok_or_else(|| Rejection::Conflict(reason.to_owned()));
     };
     let customer = read_customer(rows, tenant, id);
     let customer = customer.ok_or_else(|| Rejection::NotFound(format!("customer {id}")))?;
-    let number = wish.number.or_else(|| customer.profile.numbers.first().copied());
+    let number = request.number.or_else(|| customer.profile.numbers.first().copied());
     number.or(address).ok_or_else(|| Rejection::Conflict(format!("customer {id} has no number")))
 }
 
 /// Whether a new task would contact a person whom its campaign has already reached.
 fn is_already_reached(rows: &dyn Rows, tenant: &TenantId, planned: &PlannedTask) -> bool {
-    let PlannedTask { wish, number, .. } = planned;
-    let tasks = tasks_of_person(rows, tenant, *number, wish.customer.as_ref());
+    let PlannedTask { request, number, .. } = planned;
+    let tasks = tasks_of_person(rows, tenant, *number, request.customer.as_ref());
     let has_contact = tasks.iter().any(|task| {
-        task.campaign == wish.campaign && task.data.has_same_purpose(&wish.data) && task.has_made_contact()
+        task.campaign == request.campaign && task.data.has_same_purpose(&request.data) && task.has_made_contact()
     });
-    has_contact && open_task(rows, tenant, wish, *number).is_none()
+    has_contact && find_open_task(rows, tenant, request, *number).is_none()
 }
 
 /// The open task of a customer or number in the request's campaign. Each case has its own task, so that its promised
 /// callback is not closed by another case or by a call already in progress.
-fn open_task(rows: &dyn Rows, tenant: &TenantId, wish: &NewTask, number: E164) -> Option<Task> {
-    let tasks = tasks_of_person(rows, tenant, number, wish.customer.as_ref()).into_iter();
-    let is_own = |task: &Task| wish.case.is_none() || task.case == wish.case;
+fn find_open_task(rows: &dyn Rows, tenant: &TenantId, request: &NewTask, number: E164) -> Option<Task> {
+    let tasks = tasks_of_person(rows, tenant, number, request.customer.as_ref()).into_iter();
+    let matches_case = |task: &Task| request.case.is_none() || task.case == request.case;
     let is_free = |task: &Task| task.case.is_none() && task.call().is_none();
     let open = tasks.filter(|task| {
         // An appointment gets one reminder, however often it is imported.
         let is_open = task.state.is_open() || (task.data.appointment.is_some() && !task.is_last);
         is_open
-            && task.campaign == wish.campaign
-            && task.data.has_same_purpose(&wish.data)
-            && (is_own(task) || is_free(task))
+            && task.campaign == request.campaign
+            && task.data.has_same_purpose(&request.data)
+            && (matches_case(task) || is_free(task))
     });
-    open.min_by_key(|task| !is_own(task))
+    open.min_by_key(|task| !matches_case(task))
 }

@@ -21,7 +21,7 @@ use strowger_model::outbound::task::{Attempt, CallTask, Task, TaskState, keys, r
 use strowger_model::ports::{Rows, Table};
 use strowger_model::security::access::Role;
 use strowger_model::site::{DiallingMode, Site};
-use strowger_state::outbound::dialer::Taker;
+use strowger_state::outbound::dialer::TaskAssignee;
 
 use crate::Engine;
 use crate::breaker::admission::DialTarget;
@@ -31,7 +31,7 @@ use crate::outbound::eligibility::{EligibleTask, Outreach};
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum TaskRequest {
     /// Assigned by the dialer.
-    Paced,
+    AutoDial,
     /// Explicitly requested.
     Manual,
     /// The agent reads the screen pop while the phone rings.
@@ -49,29 +49,29 @@ impl Engine {
         campaign: Option<&CampaignName>,
         request: TaskRequest,
     ) -> Result<Reply, Rejection> {
-        let is_paced = request == TaskRequest::Paced;
-        let taker = self.task_taker(key, None)?;
+        let is_auto_dialled = request == TaskRequest::AutoDial;
+        let assignee = self.task_assignee(key, None)?;
         let agent = self.state.known_agent(key)?;
         // The agent's actor may have proposed this from a stale view of the state.
-        if is_paced && agent.activity != AgentActivity::Idle {
+        if is_auto_dialled && agent.activity != AgentActivity::Idle {
             return Err(Rejection::Conflict(format!("agent {} is not free", key.1)));
         }
         let spec = self.agent_spec(key);
         // Auto-answer is safe when agents request the call themselves. Otherwise the phone may be unattended.
-        let has_asked = !is_paced && self.state.batch.role == Some(Role::Agent);
-        let answers = has_asked || spec.is_some_and(|spec| spec.auto_answer);
-        let answers = answers && !agent.seated_by_other && request != TaskRequest::RingingPreview;
-        let EligibleTask { task, number, to, .. } = self.find_task(rows, &taker, campaign, is_paced)?;
-        let wish = Dial { called: Some(number), auto_answer: answers, ..Dial::new(taker.station.1.clone(), to) };
-        let (call, _) = self.begin_dial(rows, key.0.clone(), wish, self.campaign_anchor())?;
+        let is_self_requested = !is_auto_dialled && self.state.batch.role == Some(Role::Agent);
+        let auto_answer = is_self_requested || spec.is_some_and(|spec| spec.auto_answer);
+        let auto_answer = auto_answer && !agent.signed_in_by_supervisor && request != TaskRequest::RingingPreview;
+        let EligibleTask { task, number, to, .. } = self.find_task(rows, &assignee, campaign, is_auto_dialled)?;
+        let params = Dial { called: Some(number), auto_answer, ..Dial::new(assignee.station.1.clone(), to) };
+        let (call, _) = self.begin_dial(rows, key.0.clone(), params, self.campaign_anchor())?;
         self.end_wrap_up(key)?;
         // From here on nothing can fail, so a rejected request never spends an attempt.
         let id = task.id;
-        self.begin_task_attempt(rows, (task, number), call, (&key.1, is_paced));
-        if !is_paced {
+        self.begin_task_attempt(rows, (task, number), call, (&key.1, is_auto_dialled));
+        if !is_auto_dialled {
             self.mark_preview(call, request == TaskRequest::Preview);
         }
-        Ok(Reply::Task(TaskReply::Begun { task: id, call }))
+        Ok(Reply::Task(TaskReply::Started { task: id, call }))
     }
 
     /// Handles the next-task feature code: the call that dialled it is routed on to the customer.
@@ -83,8 +83,8 @@ impl Engine {
     ) -> Result<(), Rejection> {
         let agent = self.agent_at(station);
         let key = agent.ok_or_else(|| Rejection::NotFound("agent".to_owned()))?;
-        let taker = self.task_taker(&key, Some(id))?;
-        let EligibleTask { task, number, to, .. } = self.find_task(rows, &taker, None, false)?;
+        let assignee = self.task_assignee(&key, Some(id))?;
+        let EligibleTask { task, number, to, .. } = self.find_task(rows, &assignee, None, false)?;
         self.end_wrap_up(&key)?;
         if let Some(call) = self.state.calls.get_mut(&id) {
             call.to.clone_from(&to);
@@ -104,14 +104,14 @@ impl Engine {
 
     /// Processes the last command's next-task feature codes and IVR opt-outs.
     pub(crate) fn process_task_requests(&mut self, rows: &mut dyn Rows) {
-        for (id, station) in std::mem::take(&mut self.state.batch.tasks.asks) {
-            if let Err(refusal) = self.take_next_by_phone(rows, id, &station) {
-                self.report_no_task(id, &station, &refusal);
+        for (id, station) in std::mem::take(&mut self.state.batch.tasks.task_requests) {
+            if let Err(rejection) = self.take_next_by_phone(rows, id, &station) {
+                self.report_no_task(id, &station, &rejection);
             }
         }
         for (tenant, number, call) in std::mem::take(&mut self.state.batch.tasks.opt_outs) {
-            let why = "said so in a menu".to_owned();
-            self.opt_out(rows, &tenant, number, (why, Some(call)));
+            let reason = "said so in a menu".to_owned();
+            self.opt_out(rows, &tenant, number, (reason, Some(call)));
         }
     }
 
@@ -121,53 +121,53 @@ impl Engine {
     fn find_task(
         &mut self,
         rows: &mut dyn Rows,
-        taker: &Taker,
+        assignee: &TaskAssignee,
         campaign: Option<&CampaignName>,
-        is_paced: bool,
+        is_auto_dialled: bool,
     ) -> Result<EligibleTask, Rejection> {
-        let (tenant, agent) = &taker.key;
-        let whole = self.known_site(tenant)?.clone();
-        let site: &Site = &whole;
-        let mut own = site.campaigns_of(agent);
-        own.retain(|(name, spec)| {
-            let is_meant = campaign.is_none_or(|campaign| campaign == *name);
-            let is_automatic = spec.pace == DiallingMode::Progressive
-                || spec.pace == DiallingMode::Predictive && (campaign.is_some() || self.has_level(3));
-            is_meant && (!is_paced || is_automatic)
+        let (tenant, agent) = &assignee.key;
+        let shared_site = self.known_site(tenant)?.clone();
+        let site: &Site = &shared_site;
+        let mut campaigns = site.campaigns_of(agent);
+        campaigns.retain(|(name, spec)| {
+            let matches = campaign.is_none_or(|campaign| campaign == *name);
+            let is_automatic = spec.dialling_mode == DiallingMode::Progressive
+                || spec.dialling_mode == DiallingMode::Predictive && (campaign.is_some() || self.has_level(3));
+            matches && (!is_auto_dialled || is_automatic)
         });
-        if own.is_empty() {
-            let of = campaign.map_or_else(|| "any campaign".to_owned(), |one| format!("campaign {one}"));
-            let what = format!("agent {agent} does not call for {of}");
-            return Err(Rejection::Conflict(what));
+        if campaigns.is_empty() {
+            let scope = campaign.map_or_else(|| "any campaign".to_owned(), |name| format!("campaign {name}"));
+            let reason = format!("agent {agent} does not call for {scope}");
+            return Err(Rejection::Conflict(reason));
         }
-        self.drop_blended(&taker.key, &mut own)?;
-        own.retain(|(name, spec)| self.is_campaign_active(site, name, spec));
+        self.drop_blended(&assignee.key, &mut campaigns)?;
+        campaigns.retain(|(name, spec)| self.is_campaign_active(site, name, spec));
         // Sealed levels try the campaigns in site order, with one scan budget for all.
-        let takes_turns = self.has_level(3);
-        let lists = own.iter().filter(|_| !takes_turns).map(|(name, _)| keys::waiting(tenant, name));
-        let lists = std::iter::once(keys::promised(tenant, agent)).chain(lists);
-        let mut left = limits::TASKS_LOOKED_AT;
-        let mut refused = None;
-        let how = if is_paced { Outreach::Agent(&taker.station) } else { Outreach::Requested(&taker.station) };
-        for (place, list) in lists.enumerate() {
-            let is_promised = place == 0;
-            for (key, _) in rows.scan(Table::TaskIndex, &list, None, left) {
+        let uses_rotation = self.has_level(3);
+        let lists = campaigns.iter().filter(|_| !uses_rotation).map(|(name, _)| keys::waiting(tenant, name));
+        let lists = std::iter::once(keys::reserved_for(tenant, agent)).chain(lists);
+        let mut budget = limits::TASKS_SCANNED;
+        let mut last_rejection = None;
+        let outreach = if is_auto_dialled { Outreach::Agent(&assignee.station) } else { Outreach::Requested(&assignee.station) };
+        for (index, list) in lists.enumerate() {
+            let is_promised = index == 0;
+            for (key, _) in rows.scan(Table::TaskIndex, &list, None, budget) {
                 if keys::time_of(&key).is_none_or(|due| due > self.state.meta.now) {
                     break;
                 }
                 let task = keys::id_of(&key).and_then(|id| read_task(rows, tenant, id));
                 // A promised task may belong to a campaign that is closed now.
                 let task = task.and_then(|task| {
-                    let spec = own.iter().find(|(name, _)| **name == task.campaign)?;
+                    let spec = campaigns.iter().find(|(name, _)| **name == task.campaign)?;
                     Some((task, spec.1))
                 });
                 let Some((task, spec)) = task else { continue };
-                left = left.saturating_sub(1);
-                match self.check_eligibility(rows, (site, spec), task, how) {
+                budget = budget.saturating_sub(1);
+                match self.check_eligibility(rows, (site, spec), task, outreach) {
                     Ok(Some(found)) => return Ok(found),
                     Ok(None) => {}
-                    Err(refusal) => {
-                        refused = Some(refusal);
+                    Err(rejection) => {
+                        last_rejection = Some(rejection);
                         // The promised list spans several campaigns; every other list belongs to one.
                         if !is_promised {
                             break;
@@ -176,22 +176,22 @@ impl Engine {
                 }
             }
         }
-        if takes_turns {
-            let mut turn = self.campaign_turn(rows, tenant, &own);
+        if uses_rotation {
+            let mut turn = self.campaign_turn(rows, tenant, &campaigns);
             while let Some(key) = turn.front() {
-                match self.next_eligible_task(rows, &key, how) {
+                match self.next_eligible_task(rows, &key, outreach) {
                     Ok(found) => {
                         self.charge_turn(&turn);
                         return Ok(found);
                     }
-                    Err(Rejection::NobodyDue(_)) => {}
-                    Err(refusal) => refused = Some(refusal),
+                    Err(Rejection::NoTaskDue(_)) => {}
+                    Err(rejection) => last_rejection = Some(rejection),
                 }
-                turn.pass();
+                turn.skip();
             }
         }
-        let what = format!("nobody is to be called by agent {agent} now");
-        Err(refused.unwrap_or(Rejection::NobodyDue(what)))
+        let reason = format!("nobody is to be called by agent {agent} now");
+        Err(last_rejection.unwrap_or(Rejection::NoTaskDue(reason)))
     }
 
     /// Records the attempt that this call makes. The agent is empty for a call without one.
@@ -200,13 +200,13 @@ impl Engine {
         rows: &mut dyn Rows,
         (before, number): (Task, E164),
         id: CallId,
-        (agent, is_paced): (&AgentId, bool),
+        (agent, is_auto_dialled): (&AgentId, bool),
     ) {
         let now = self.state.meta.now;
         let mut task = before.clone();
         task.state = TaskState::Dialling { call: id, agent: agent.clone() };
         task.tries += 1;
-        (task.agreed, task.is_last) = (None, false);
+        (task.agreed_callback, task.is_last) = (None, false);
         task.note.clear();
         if before.dial_result() == Some(DialResult::InvalidNumber) && before.has_valid_number() {
             // The same response for another number is new evidence about the trunk.
@@ -235,8 +235,8 @@ impl Engine {
         let spec = site.campaign(&task.campaign);
         let client = spec.and_then(|spec| site.client_of_campaign(spec));
         let queue = site.queue_of_campaign(&task.campaign).filter(|_| self.has_level(3));
-        let known = self.state.calls.get(&id).and_then(|call| call.customer.clone());
-        if customer.is_some() && known != task.customer {
+        let current_customer = self.state.calls.get(&id).and_then(|call| call.customer.clone());
+        if customer.is_some() && current_customer != task.customer {
             let name = task.customer.as_ref().map(ToString::to_string);
             self.event("call.customer", id, [("customer", Value::from(name))]);
         }
@@ -251,9 +251,9 @@ impl Engine {
                 campaign: task.campaign.clone(),
                 number,
                 agent: agent.clone(),
-                is_paced,
+                is_auto_dialled,
                 is_preview: false,
-                fate: None,
+                predictive_status: None,
                 day: 0,
                 queue: queue.cloned(),
             });
@@ -262,7 +262,7 @@ impl Engine {
         let target = DialTarget { to: &to, trunk: spec.and_then(|spec| spec.trunk.as_ref()), refunds: task.refunds };
         self.begin_auto_dial(id, task.id.0, target);
         self.campaign_row_mut(&key).hold = None;
-        if spec.is_some_and(|spec| spec.pace == DiallingMode::Predictive) {
+        if spec.is_some_and(|spec| spec.dialling_mode == DiallingMode::Predictive) {
             self.count_dial(&key, id, today);
         }
         self.write_task(rows, Some(&before), task);

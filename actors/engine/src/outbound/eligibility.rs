@@ -48,9 +48,9 @@ enum Verdict {
     /// Dial this string.
     Call(String),
     /// Defer the task until this time, with a reason.
-    Later(TimeMs, &'static str),
+    Defer(TimeMs, &'static str),
     /// Close the task in this state, with a reason.
-    Over(TaskState, &'static str),
+    Close(TaskState, &'static str),
     /// The campaign cannot place any call now.
     Stop(Rejection),
     /// Its trunks or its bot are unavailable.
@@ -63,27 +63,27 @@ impl Engine {
         &mut self,
         rows: &mut dyn Rows,
         (tenant, name): &TenantKey<CampaignName>,
-        how: Outreach<'_>,
+        outreach: Outreach<'_>,
     ) -> Result<EligibleTask, Rejection> {
         let site = self.known_site(tenant)?.clone();
         let spec = campaign_of(&site, name)?;
-        let nobody = || Rejection::NobodyDue(format!("no task of campaign {name} is due"));
+        let no_task_due = || Rejection::NoTaskDue(format!("no task of campaign {name} is due"));
         // Checked per call, since the plan may predate a pause or the end of the campaign.
         if !self.is_campaign_active(&site, name, spec) {
-            return Err(nobody());
+            return Err(no_task_due());
         }
         let mut cursor = DialCursor::default();
         // Bounded, because calls wait for `apply`. Tasks that were deferred or closed stay so, and the next request
         // gets further.
-        for _ in 0..limits::TASKS_LOOKED_AT {
+        for _ in 0..limits::TASKS_SCANNED {
             let next = self.next_due_task(rows, (&*site, spec), name, &mut cursor);
-            if let Some(task) = read_task(rows, tenant, next.ok_or_else(nobody)?)
-                && let Some(found) = self.check_eligibility(rows, (&*site, spec), task, how)?
+            if let Some(task) = read_task(rows, tenant, next.ok_or_else(no_task_due)?)
+                && let Some(found) = self.check_eligibility(rows, (&*site, spec), task, outreach)?
             {
                 return Ok(found);
             }
         }
-        Err(nobody())
+        Err(no_task_due())
     }
 
     pub(crate) fn check_eligibility(
@@ -91,7 +91,7 @@ impl Engine {
         rows: &mut dyn Rows,
         (site, spec): (&Site, &CampaignSpec),
         before: Task,
-        how: Outreach<'_>,
+        outreach: Outreach<'_>,
     ) -> Result<Option<EligibleTask>, Rejection> {
         if self.is_list_inactive(&before) {
             return Ok(None);
@@ -99,33 +99,33 @@ impl Engine {
         let mut task = before.clone();
         let customer = task.customer.as_ref().filter(|_| task.is_main_number);
         let customer = customer.and_then(|id| read_customer(rows, &site.tenant, id));
-        let main = customer.and_then(|customer| customer.profile.numbers.first().copied());
-        task.number = main.unwrap_or(task.number);
+        let main_number = customer.and_then(|customer| customer.profile.numbers.first().copied());
+        task.number = main_number.unwrap_or(task.number);
         let history = self.person_history(rows, &task);
         // Checked at dial time, because an opt-out or a site change may have come after the task was created.
         let (number, verdict) = match self.exclusion(rows, (site, spec), &task) {
-            Some((state, why)) => (task.number, Verdict::Over(state, why)),
-            None => self.choose_number((site, spec), (&task, &history), how),
+            Some((state, reason)) => (task.number, Verdict::Close(state, reason)),
+            None => self.choose_number((site, spec), (&task, &history), outreach),
         };
         match verdict {
             Verdict::Call(to) => {
                 if task != before {
                     self.write_task(rows, Some(&before), task.clone());
                 }
-                let needs_agent = spec.pace == DiallingMode::Predictive && history.was_abandoned;
+                let needs_agent = spec.dialling_mode == DiallingMode::Predictive && history.was_abandoned;
                 return Ok(Some(EligibleTask { task, number, to, needs_agent }));
             }
-            Verdict::Later(at, why) => {
+            Verdict::Defer(at, reason) => {
                 task.due = at;
-                why.clone_into(&mut task.note);
+                reason.clone_into(&mut task.note);
             }
-            Verdict::Over(state, why) => {
+            Verdict::Close(state, reason) => {
                 let kind = format!("task.{}", state.as_str());
                 task.state = state;
-                why.clone_into(&mut task.note);
+                reason.clone_into(&mut task.note);
                 self.task_event(&kind, &task, None);
             }
-            Verdict::Stop(refusal) => return Err(refusal),
+            Verdict::Stop(rejection) => return Err(rejection),
             Verdict::Held(hold) => {
                 let key = (site.tenant.clone(), task.campaign.clone());
                 self.campaign_row_mut(&key).hold = Some(hold.clone());
@@ -161,7 +161,7 @@ impl Engine {
     ) -> Option<(TaskState, &'static str)> {
         let is_blocked = |number| is_do_not_call(rows, site, &task.campaign, number);
         if task.known_numbers().into_iter().any(is_blocked) {
-            return Some((TaskState::Never, "the number is among the opt-outs"));
+            return Some((TaskState::DoNotCall, "the number is among the opt-outs"));
         }
         if task.tries >= spec.attempts || task.attempts.len() >= limits::TASK_ATTEMPTS {
             return Some((TaskState::Done, "called as often as the campaign allows"));
@@ -175,16 +175,16 @@ impl Engine {
         &self,
         campaign: (&Site, &CampaignSpec),
         (task, history): (&Task, &PersonHistory),
-        how: Outreach<'_>,
+        outreach: Outreach<'_>,
     ) -> (E164, Verdict) {
-        let judge = |number| (number, self.verdict(campaign, (task, history), number, how));
-        let rotation = task.dial_order(campaign.1).into_iter().filter(|_| !matches!(how, Outreach::Text));
+        let evaluate = |number| (number, self.verdict(campaign, (task, history), number, outreach));
+        let rotation = task.dial_order(campaign.1).into_iter().filter(|_| !matches!(outreach, Outreach::Text));
         // `None` sorts first, so any verdict beats a deferral, and a tie keeps the rotation order.
-        let best = rotation.map(judge).min_by_key(|(_, verdict)| match verdict {
-            Verdict::Later(at, _) => Some(*at),
-            Verdict::Call(_) | Verdict::Over(..) | Verdict::Stop(_) | Verdict::Held(_) => None,
+        let best = rotation.map(evaluate).min_by_key(|(_, verdict)| match verdict {
+            Verdict::Defer(at, _) => Some(*at),
+            Verdict::Call(_) | Verdict::Close(..) | Verdict::Stop(_) | Verdict::Held(_) => None,
         });
-        best.unwrap_or_else(|| judge(task.number))
+        best.unwrap_or_else(|| evaluate(task.number))
     }
 
     fn verdict(
@@ -192,63 +192,63 @@ impl Engine {
         (site, spec): (&Site, &CampaignSpec),
         (task, history): (&Task, &PersonHistory),
         number: E164,
-        how: Outreach<'_>,
+        outreach: Outreach<'_>,
     ) -> Verdict {
-        if let Some(opens) = self.calling_hours_open_at(site, spec, number, &task.lead.time_zones) {
-            return Verdict::Later(opens, "outside the hours of the campaign");
+        if let Some(opens_at) = self.calling_hours_open_at(site, spec, number, &task.lead.time_zones) {
+            return Verdict::Defer(opens_at, "outside the hours of the campaign");
         }
-        if let Some((at, why)) = history.deferral((site, spec), self.state.meta.now) {
-            return Verdict::Later(at, why);
+        if let Some((at, reason)) = history.deferral((site, spec), self.state.meta.now) {
+            return Verdict::Defer(at, reason);
         }
-        let verdict = self.way_to_customer((site, spec), number, how);
-        let (Verdict::Call(to), false) = (&verdict, matches!(how, Outreach::Text)) else {
+        let verdict = self.route_verdict((site, spec), number, outreach);
+        let (Verdict::Call(to), false) = (&verdict, matches!(outreach, Outreach::Text)) else {
             return verdict;
         };
         let target = DialTarget { to, trunk: spec.trunk.as_ref(), refunds: task.refunds };
         self.bot_hold(site, &spec.content)
             .or_else(|| self.dial_hold(site, target))
-            .filter(|hold| hold.cause != HoldCause::Paced || !matches!(how, Outreach::Requested(_)))
+            .filter(|hold| hold.cause != HoldCause::Paced || !matches!(outreach, Outreach::Requested(_)))
             .map_or(verdict, Verdict::Held)
     }
 
     /// Resolves the dial string for a task's number, and checks routes and limits.
-    fn way_to_customer(&self, (site, spec): (&Site, &CampaignSpec), number: E164, how: Outreach<'_>) -> Verdict {
-        let station = match how {
+    fn route_verdict(&self, (site, spec): (&Site, &CampaignSpec), number: E164, outreach: Outreach<'_>) -> Verdict {
+        let station = match outreach {
             Outreach::Agent(station) | Outreach::Requested(station) => Some(station),
             Outreach::Call => None,
             Outreach::Text => return self.message_verdict((site, spec), number),
         };
-        if let Err(refusal) = self.admit_campaign_call() {
-            return Verdict::Stop(refusal);
+        if let Err(rejection) = self.admit_campaign_call() {
+            return Verdict::Stop(rejection);
         }
         let (tenant, extension) = (&site.tenant, station.map(|station| &station.1));
         let party = Caller { number: number.to_string(), e164: Some(number), ..Caller::default() };
         let from = extension.cloned().map(Caller::from_extension);
-        let way = self.callback_dial_string(tenant, &party).and_then(|to| {
-            let leads_out = from
+        let route = self.callback_dial_string(tenant, &party).and_then(|to| {
+            let is_outbound = from
                 .as_ref()
                 .is_none_or(|from| matches!(self.route_dialled(tenant, from, &to), Destination::Trunk { .. }));
-            let (rule, beyond) = outbound_route(site, &to).filter(|_| leads_out)?;
-            let is_named = |trunk: &TrunkName| rule.trunks.iter().any(|one| one.what == *trunk);
-            let is_way = spec.trunk.as_ref().is_none_or(is_named);
-            is_way.then_some((to, beyond))
+            let (rule, dialled_number) = outbound_route(site, &to).filter(|_| is_outbound)?;
+            let is_in_route = |trunk: &TrunkName| rule.trunks.iter().any(|entry| entry.value == *trunk);
+            let has_trunk = spec.trunk.as_ref().is_none_or(is_in_route);
+            has_trunk.then_some((to, dialled_number))
         });
-        let later = self.state.meta.now.plus(limits::TASK_REST_MS);
-        let Some((to, beyond)) = way else {
-            return Verdict::Later(later, "no route of the site leads to the number, or it is closed");
+        let retry_at = self.state.meta.now.plus(limits::TASK_RETRY_MS);
+        let Some((to, dialled_number)) = route else {
+            return Verdict::Defer(retry_at, "no route of the site leads to the number, or it is closed");
         };
         let client = site.client_of_campaign(spec);
-        match self.predict_limit_for(tenant, (extension, client), &beyond) {
-            Some((_, Limit::Numbers)) => Verdict::Later(later, "the number is closed in the site"),
-            Some((_, Limit::Price)) => Verdict::Later(later, "no [[rate]] of the site says what the call costs"),
+        match self.predict_limit_for(tenant, (extension, client), &dialled_number) {
+            Some((_, Limit::Numbers)) => Verdict::Defer(retry_at, "the number is closed in the site"),
+            Some((_, Limit::Price)) => Verdict::Defer(retry_at, "no [[rate]] of the site says what the call costs"),
             Some((payer, limit)) => Verdict::Stop(Rejection::Conflict(format!("{payer} {}", limit.description()))),
             None => match station {
                 Some(station) if !self.is_below_outbound_limit(station) => {
                     let extension = &station.1;
-                    let what = format!("extension {extension} has as many calls outside as it may");
-                    Verdict::Stop(Rejection::Conflict(what))
+                    let reason = format!("extension {extension} has as many calls outside as it may");
+                    Verdict::Stop(Rejection::Conflict(reason))
                 }
-                Some(_) if spec.pace != DiallingMode::Predictive => Verdict::Call(to),
+                Some(_) if spec.dialling_mode != DiallingMode::Predictive => Verdict::Call(to),
                 Some(_) | None => self.trunk_verdict((site, spec), to),
             },
         }
@@ -257,7 +257,7 @@ impl Engine {
     fn message_verdict(&self, campaign: (&Site, &CampaignSpec), number: E164) -> Verdict {
         match self.message_limit(campaign, number) {
             None => Verdict::Call(number.to_string()),
-            Some(Limit::Numbers) => Verdict::Over(TaskState::Done, "not sent: the destination is barred"),
+            Some(Limit::Numbers) => Verdict::Close(TaskState::Done, "not sent: the destination is barred"),
             Some(limit) => Verdict::Stop(Rejection::Conflict(format!(
                 "the client's `{}` allows no further message",
                 limit.as_str()
@@ -271,13 +271,13 @@ impl Engine {
         let (trunks, number) =
             outbound_route(site, &to).map(|(rule, number)| (rule.trunks.clone(), number)).unwrap_or_default();
         for choice in trunks {
-            if spec.trunk.as_ref().is_some_and(|only| *only != choice.what) {
+            if spec.trunk.as_ref().is_some_and(|only| *only != choice.value) {
                 continue;
             }
-            let trunk = (site.tenant.clone(), choice.what);
-            let is_off = self.state.trunks.get(&trunk).is_some_and(|row| row.is_off);
+            let trunk = (site.tenant.clone(), choice.value);
+            let is_disabled = self.state.trunks.get(&trunk).is_some_and(|row| row.is_disabled);
             match self.trunk_limit(&trunk, &number) {
-                None if !is_off && self.has_trunk_capacity(site, &trunk) => {
+                None if !is_disabled && self.has_trunk_capacity(site, &trunk) => {
                     return Verdict::Call(to);
                 }
                 Some(Limit::Numbers | Limit::Price) => {}
@@ -285,9 +285,9 @@ impl Engine {
             }
         }
         if is_temporary {
-            let what = "the campaign's trunks are full, disabled or at a spending limit";
-            return Verdict::Stop(Rejection::Conflict(what.to_owned()));
+            let reason = "the campaign's trunks are full, disabled or at a spending limit";
+            return Verdict::Stop(Rejection::Conflict(reason.to_owned()));
         }
-        Verdict::Later(self.state.meta.now.plus(limits::TASK_REST_MS), "the trunk's limits bar the number")
+        Verdict::Defer(self.state.meta.now.plus(limits::TASK_RETRY_MS), "the trunk's limits bar the number")
     }
 }

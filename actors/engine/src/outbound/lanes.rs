@@ -35,7 +35,7 @@ impl Engine {
 
     /// True if a priority lead of the campaign is due.
     pub fn has_priority_lead(&self, tenant: &TenantId, campaign: &CampaignName) -> bool {
-        self.active_lanes(tenant, campaign).any(|(_, lane)| lane.is_priority && lane.ready_at() <= self.state.meta.now)
+        self.active_partitions(tenant, campaign).any(|(_, partition)| partition.is_priority && partition.ready_at() <= self.state.meta.now)
     }
 
     /// The next due task of a campaign, whose eligibility is yet to be checked.
@@ -54,9 +54,9 @@ impl Engine {
             Some((rank, key))
         });
         let mut heads: Vec<(Rank, ListId)> = self
-            .active_lanes(tenant, campaign)
-            .filter(|(_, lane)| lane.ready_at() <= now && !cursor.tried.contains(&lane.head))
-            .map(|(list, lane)| ((Reverse((lane.is_priority, list.priority)), lane.due, lane.head), list.id))
+            .active_partitions(tenant, campaign)
+            .filter(|(_, partition)| partition.ready_at() <= now && !cursor.tried.contains(&partition.head))
+            .map(|(list, partition)| ((Reverse((partition.is_priority, list.priority)), partition.due, partition.head), list.id))
             .filter(|(rank, _)| unlisted.as_ref().is_none_or(|(other, _)| rank < other))
             .collect();
         heads.sort_unstable();
@@ -68,16 +68,16 @@ impl Engine {
             };
             // A partition from before a site change may mix calling hours, so its leads are deferred one by one.
             let number = task.next_number(spec);
-            let opens = self
+            let opens_at = self
                 .calling_hours_open_at(site, spec, number, &task.lead.time_zones)
                 .filter(|_| task.lead.zone == zone_of(site, spec, number, &task.lead.time_zones));
-            let Some(opens) = opens else {
+            let Some(opens_at) = opens_at else {
                 cursor.tried.push(head);
                 return Some(head);
             };
-            let mut lanes = self.state.lead_lists.get_mut(&key)?.lanes.iter_mut();
+            let mut partitions = self.state.lead_lists.get_mut(&key)?.partitions.iter_mut();
             // Capped, because an override or a site change may open the hours earlier.
-            lanes.find(|lane| lane.head == head)?.closed_until = opens.min(now.plus(limits::CAMPAIGN_RECHECK_MS));
+            partitions.find(|partition| partition.head == head)?.closed_until = opens_at.min(now.plus(limits::CAMPAIGN_RECHECK_MS));
         }
         let ((.., id), key) = unlisted?;
         cursor.after = Some(key);
@@ -86,7 +86,7 @@ impl Engine {
 
     /// The list that should dial a lead: an active one before a paused one, then by priority. A tie keeps the current one.
     pub(super) fn preferred_list(&self, task: &Task) -> Option<ListId> {
-        let shared = task.lead.memberships.iter().map(|one| one.list);
+        let shared = task.lead.memberships.iter().map(|membership| membership.list);
         // `max_by_key` returns the last of equal items, so the current list goes last.
         shared.chain([task.lead.list?]).max_by_key(|id| {
             let list = self.state.lead_lists.get(&(task.tenant.clone(), task.campaign.clone(), *id))?;
@@ -96,7 +96,7 @@ impl Engine {
     }
 
     /// Assigns the list and partition of a lead that is about to be written.
-    pub(crate) fn assign_lane(&self, before: Option<&Task>, task: &mut Task) {
+    pub(crate) fn assign_partition(&self, before: Option<&Task>, task: &mut Task) {
         // A refund removes its attempt, so a lead whose phone never rang keeps its priority.
         let has_had_attempt = |before: &Task| {
             before.is_in_progress() && !task.is_in_progress() && task.attempts.len() >= before.attempts.len()
@@ -123,8 +123,8 @@ impl Engine {
     pub(crate) fn recount_lead(&mut self, rows: &dyn Rows, before: Option<&Task>, after: Option<&Task>) {
         let removed = before.map(|task| (task, false));
         for (task, is_added) in removed.into_iter().chain(after.map(|task| (task, true))) {
-            for one in &task.lead.memberships {
-                let key = (task.tenant.clone(), task.campaign.clone(), one.list);
+            for membership in &task.lead.memberships {
+                let key = (task.tenant.clone(), task.campaign.clone(), membership.list);
                 let Some(list) = self.state.lead_lists.get_mut(&key) else {
                     continue;
                 };

@@ -18,7 +18,7 @@ use strowger_model::ports::Rows;
 use strowger_model::site::Site;
 
 use crate::Engine;
-use crate::outbound::call_list::{PlannedTask, campaign_of, number_of};
+use crate::outbound::call_list::{PlannedTask, campaign_of, resolve_task_number};
 
 const MARKED: &str = "marked do-not-call in a lead file";
 const AMBIGUOUS: &str = "a finished lead has this ID with another number, and may be the same person; if it is not, \
@@ -36,7 +36,7 @@ enum RowResult {
 }
 
 #[derive(Default)]
-struct RowNotes {
+struct RowFlags {
     is_updated: bool,
     is_ambiguous: bool,
 }
@@ -54,35 +54,35 @@ impl Engine {
             return Err(Rejection::Unreadable);
         }
         let list = Some(self.open_list(tenant, &batch).map_err(Rejection::List)?);
-        let mut done = LeadsImported::default();
+        let mut report = LeadsImported::default();
         for (index, mut new) in (0u64..).zip(std::mem::take(&mut batch.leads)) {
             new.task.campaign = batch.campaign.clone();
             new.lead.list = list;
-            let mut notes = RowNotes::default();
-            match self.import_lead(rows, &site, &batch, new, &mut notes) {
-                Ok(RowResult::Added(id)) => (done.made, done.task) = (done.made + 1, Some(id)),
-                Ok(RowResult::Open(id, on)) => {
-                    (done.known, done.task) = (done.known + 1, Some(id));
-                    done.elsewhere += u64::from(on != list);
+            let mut flags = RowFlags::default();
+            match self.import_lead(rows, &site, &batch, new, &mut flags) {
+                Ok(RowResult::Added(id)) => (report.created, report.task) = (report.created + 1, Some(id)),
+                Ok(RowResult::Open(id, current_list)) => {
+                    (report.known, report.task) = (report.known + 1, Some(id));
+                    report.elsewhere += u64::from(current_list != list);
                 }
-                Ok(RowResult::Skipped) => done.skipped += 1,
-                Ok(RowResult::Finished) => done.finished += 1,
-                Ok(RowResult::DoNotCall) => done.dnc.push(index),
-                Ok(RowResult::Rejected(why)) => done.refused.push((index, why.to_owned())),
-                Err(refusal) => done.refused.push((index, refusal.to_string())),
+                Ok(RowResult::Skipped) => report.skipped += 1,
+                Ok(RowResult::Finished) => report.finished += 1,
+                Ok(RowResult::DoNotCall) => report.dnc.push(index),
+                Ok(RowResult::Rejected(reason)) => report.refused.push((index, reason.to_owned())),
+                Err(rejection) => report.refused.push((index, rejection.to_string())),
             }
-            done.updated += u64::from(notes.is_updated);
-            done.ambiguous.extend(notes.is_ambiguous.then_some(index));
+            report.updated += u64::from(flags.is_updated);
+            report.ambiguous.extend(flags.is_ambiguous.then_some(index));
         }
-        if done.made > 0 {
+        if report.created > 0 {
             let fields = [
-                ("made", Value::from(done.made)),
-                ("known", done.known.into()),
+                ("made", Value::from(report.created)),
+                ("known", report.known.into()),
                 ("by_rule", Value::from(None::<&str>)),
             ];
             self.campaign_event("campaign.listed", tenant, &batch.campaign, fields);
         }
-        Ok(done)
+        Ok(report)
     }
 
     fn import_lead(
@@ -91,77 +91,77 @@ impl Engine {
         site: &Site,
         batch: &LeadBatch,
         new: NewLead,
-        notes: &mut RowNotes,
+        flags: &mut RowFlags,
     ) -> Result<RowResult, Rejection> {
-        let (tenant, action, mut wish) = (&site.tenant, new.action, new.task);
-        wish.customer = wish.customer.map(|id| canonical_id(rows, tenant, id));
-        let address = wish.data.values.get(EMAIL).and_then(|text| address_key(text));
+        let (tenant, action, mut request) = (&site.tenant, new.action, new.task);
+        request.customer = request.customer.map(|id| canonical_id(rows, tenant, id));
+        let address = request.data.values.get(EMAIL).and_then(|text| address_key(text));
         if action != LeadAction::Dial
-            && number_of(rows, tenant, &wish, address).is_err()
-            && let Err(why) = self.complete_by_id(rows, tenant, &new.lead, &mut wish)
+            && resolve_task_number(rows, tenant, &request, address).is_err()
+            && let Err(reason) = self.complete_by_id(rows, tenant, &new.lead, &mut request)
         {
-            return Ok(RowResult::Rejected(why));
+            return Ok(RowResult::Rejected(reason));
         }
-        let further = new.lead.alternates.iter().chain(&new.lead.other_numbers);
-        let mut recipients = wish.number.into_iter().chain(address).chain(further.copied());
+        let extra_numbers = new.lead.alternates.iter().chain(&new.lead.other_numbers);
+        let mut recipients = request.number.into_iter().chain(address).chain(extra_numbers.copied());
         let is_open =
             action == LeadAction::Dial && !recipients.any(|key| is_do_not_call(rows, site, &batch.campaign, key));
         let planned = if is_open {
-            self.plan_task(rows, tenant, wish)?
+            self.plan_task(rows, tenant, request)?
         } else {
             PlannedTask {
-                number: number_of(rows, tenant, &wish, address)?,
+                number: resolve_task_number(rows, tenant, &request, address)?,
                 due: self.state.meta.now,
                 consent: String::new(),
-                wish,
+                request,
             }
         };
         let mut task = self.build_task(tenant, planned);
         task.lead = new.lead;
         // Taken before shared numbers are dropped, since a DNC mark covers every number in the row.
         let marked = task.known_numbers();
-        let (mut same, mut others): (Vec<Task>, Vec<Task>) =
+        let (mut matches, mut others): (Vec<Task>, Vec<Task>) =
             task.related_tasks(rows).into_iter().partition(|other| task.is_same_lead(other));
         drop_shared_numbers(&mut task, &others);
-        let is_identified = same.iter().any(|other| task.has_same_id(other));
+        let is_identified = matches.iter().any(|other| task.has_same_id(other));
         others.retain(|other| {
             !is_identified
                 && task.lead.id_match(&other.lead) == IdMatch::Ambiguous
                 && task.data.appointment == other.data.appointment
         });
-        for other in same.iter_mut().chain(&mut others) {
+        for other in matches.iter_mut().chain(&mut others) {
             self.renew_suppression(rows, other);
         }
-        notes.is_ambiguous = action != LeadAction::Dial && others.iter().any(|other| other.state.is_open());
-        let forbids = |other: &Task| other.state == TaskState::Never || stays_closed(other, batch.recycle);
-        if is_open && same.is_empty() && others.iter().any(forbids) {
+        flags.is_ambiguous = action != LeadAction::Dial && others.iter().any(|other| other.state.is_open());
+        let blocks_import = |other: &Task| other.state == TaskState::DoNotCall || stays_closed(other, batch.recycle);
+        if is_open && matches.is_empty() && others.iter().any(blocks_import) {
             return Ok(RowResult::Rejected(AMBIGUOUS));
         }
         match action {
             LeadAction::Dial if is_open => {
-                return Ok(self.add_open_lead(rows, site, task, same, batch.recycle, notes));
+                return Ok(self.add_open_lead(rows, site, task, matches, batch.recycle, flags));
             }
             LeadAction::Dial => {}
             LeadAction::Finish => {
-                self.add_finished_lead(rows, task, &same);
+                self.add_finished_lead(rows, task, &matches);
                 return Ok(RowResult::Finished);
             }
             LeadAction::DoNotCall | LeadAction::Suppress => {
-                let own = same.iter().filter(|other| task.has_same_id(other));
+                let same_id = matches.iter().filter(|other| task.has_same_id(other));
                 let list = (tenant, batch.dnc_list.as_ref());
-                let shared = own.clone().flat_map(|other| &other.lead.memberships).flat_map(|one| &one.numbers);
-                for number in own.flat_map(Task::numbers).chain(shared.copied()).chain(marked).chain(address) {
+                let shared = same_id.clone().flat_map(|other| &other.lead.memberships).flat_map(|membership| &membership.numbers);
+                for number in same_id.flat_map(Task::numbers).chain(shared.copied()).chain(marked).chain(address) {
                     self.add_to_dnc(rows, list, number, (MARKED.to_owned(), None));
                 }
             }
         }
-        for other in &same {
+        for other in &matches {
             self.block_lead(rows, other.id, &task, action != LeadAction::Dial);
         }
         // A named list keeps the rows that the DNC list blocks, so that its export accounts for them.
         let is_kept = action == LeadAction::DoNotCall || action == LeadAction::Dial && batch.list != DEFAULT_LIST;
-        if same.is_empty() && is_kept {
-            task.state = TaskState::Never;
+        if matches.is_empty() && is_kept {
+            task.state = TaskState::DoNotCall;
             self.insert_task(rows, task);
         }
         Ok(RowResult::DoNotCall)
@@ -173,16 +173,16 @@ impl Engine {
         rows: &dyn Rows,
         tenant: &TenantId,
         row: &Lead,
-        wish: &mut NewTask,
+        request: &mut NewTask,
     ) -> Result<(), &'static str> {
         let Some(hash) = row.id_hash else {
             return Ok(());
         };
-        let prefix = keys::by_external_id(tenant, &wish.campaign, hash);
-        let mut found = tasks_by_index(rows, tenant, (&prefix, None), limits::TASKS_OF_ONE);
-        found.retain(|one| self.is_current_custody(tenant, &one.campaign, one.id.0));
-        let task = identify(row, &found)?.clone();
-        (wish.number, wish.customer, wish.data) = (Some(task.number), task.customer, task.data);
+        let prefix = keys::by_external_id(tenant, &request.campaign, hash);
+        let mut found = tasks_by_index(rows, tenant, (&prefix, None), limits::TASKS_SCANNED_PER_CONTACT);
+        found.retain(|task| self.is_current_custody(tenant, &task.campaign, task.id.0));
+        let task = identify_lead(row, &found)?.clone();
+        (request.number, request.customer, request.data) = (Some(task.number), task.customer, task.data);
         Ok(())
     }
 
@@ -202,11 +202,11 @@ impl Engine {
         rows: &mut dyn Rows,
         site: &Site,
         task: Task,
-        mut same: Vec<Task>,
+        mut matches: Vec<Task>,
         recycle: bool,
-        notes: &mut RowNotes,
+        flags: &mut RowFlags,
     ) -> RowResult {
-        for other in &mut same {
+        for other in &mut matches {
             // The sweep of an ended list may not have reached it yet.
             if other.is_waiting() && self.list_of(other).is_some_and(|list| list.has_ended(self.state.meta.now)) {
                 self.settle_lead(rows, other);
@@ -217,20 +217,20 @@ impl Engine {
         }
         let is_blocked = |other: &Task| {
             let mut numbers = other.known_numbers().into_iter();
-            other.state == TaskState::Never && numbers.any(|number| is_do_not_call(rows, site, &task.campaign, number))
+            other.state == TaskState::DoNotCall && numbers.any(|number| is_do_not_call(rows, site, &task.campaign, number))
         };
-        if same.iter().any(is_blocked) {
+        if matches.iter().any(is_blocked) {
             return RowResult::DoNotCall;
         }
         // An appointment gets one reminder, however often it is imported.
         let is_open = |other: &&Task| other.state.is_open() || other.data.appointment.is_some() && !other.is_last;
-        let open = same.iter().filter(is_open);
+        let open = matches.iter().filter(is_open);
         if let Some(open) = open.min_by_key(|other| !task.has_same_id(other)) {
-            notes.is_updated = self.update_lead(rows, open, &task, &same);
+            flags.is_updated = self.update_lead(rows, open, &task, &matches);
             return RowResult::Open(open.id, open.lead.list);
         }
-        if let Some(finished) = same.iter().find(|other| stays_closed(other, recycle)) {
-            notes.is_updated = self.update_lead(rows, finished, &task, &same);
+        if let Some(finished) = matches.iter().find(|other| stays_closed(other, recycle)) {
+            flags.is_updated = self.update_lead(rows, finished, &task, &matches);
             return RowResult::Skipped;
         }
         RowResult::Added(self.insert_task(rows, task))
@@ -238,19 +238,19 @@ impl Engine {
 
     /// Adds a stored lead to the row's list, or updates its row there. Only the same ID can correct its numbers.
     /// True if an existing row has changed.
-    fn update_lead(&mut self, rows: &mut dyn Rows, before: &Task, row: &Task, same: &[Task]) -> bool {
+    fn update_lead(&mut self, rows: &mut dyn Rows, before: &Task, row: &Task, matches: &[Task]) -> bool {
         if !self.is_current_custody(&before.tenant, &before.campaign, before.id.0) {
             return false;
         }
         let mut task = before.clone();
         if task.lead.list.is_some() {
-            add_membership(&mut task, row, same);
+            add_membership(&mut task, row, matches);
             task = task.on_list(row.lead.list);
         }
         let stored = task.to_membership();
         let has_same_id = task.lead.list == row.lead.list && row.has_same_id(before);
         if has_same_id {
-            correct_numbers(&mut task, row, same);
+            correct_numbers(&mut task, row, matches);
         }
         let is_promoted = row.lead.is_priority && task.is_waiting();
         if is_promoted {
@@ -286,9 +286,9 @@ impl Engine {
         }
         let is_status = |heading: &&String| {
             is_heading(heading, "status")
-                || row.columns.iter().any(|(own, value)| *value == row.status && is_heading(heading, own))
+                || row.columns.iter().any(|(column, value)| *value == row.status && is_heading(heading, column))
         };
-        let shared = task.lead.memberships.iter_mut().map(|one| (one.list, &mut one.columns));
+        let shared = task.lead.memberships.iter_mut().map(|membership| (membership.list, &mut membership.columns));
         for (id, columns) in shared.chain(task.lead.list.zip(Some(&mut task.lead.columns))) {
             let key = (task.tenant.clone(), task.campaign.clone(), id);
             let Some(list) = self.state.lead_lists.get(&key) else {
@@ -300,7 +300,7 @@ impl Engine {
         }
     }
 
-    fn add_finished_lead(&mut self, rows: &mut dyn Rows, mut row: Task, same: &[Task]) {
+    fn add_finished_lead(&mut self, rows: &mut dyn Rows, mut row: Task, matches: &[Task]) {
         let finish = |task: &mut Task| {
             (task.is_last, task.lead.closed) = (true, Some(LeadClosure::FileStatus));
             "finished by its status in a lead file".clone_into(&mut task.note);
@@ -309,11 +309,11 @@ impl Engine {
             }
         };
         // A callback promised for a case is still made.
-        let same: Vec<&Task> = same.iter().filter(|task| task.case.is_none()).collect();
-        for before in &same {
+        let matches: Vec<&Task> = matches.iter().filter(|task| task.case.is_none()).collect();
+        for before in &matches {
             let is_known = before.lead.closed == Some(LeadClosure::FileStatus);
             let is_recycled = before.lead.is_status_recycled && before.lead.status == row.lead.status;
-            if is_recycled || before.state == TaskState::Never {
+            if is_recycled || before.state == TaskState::DoNotCall {
                 continue;
             }
             let mut task = (*before).clone();
@@ -330,7 +330,7 @@ impl Engine {
                 self.write_task(rows, Some(before), task);
             }
         }
-        if same.is_empty() {
+        if matches.is_empty() {
             finish(&mut row);
             self.insert_task(rows, row);
         }
@@ -345,8 +345,8 @@ impl Engine {
         if is_marked {
             self.copy_status(&mut task, &row.lead);
         }
-        if task.state != TaskState::Never {
-            task.state = TaskState::Never;
+        if task.state != TaskState::DoNotCall {
+            task.state = TaskState::DoNotCall;
             task.remember_numbers(row.known_numbers());
             self.task_event("task.never", &task, before.call());
         }
@@ -366,9 +366,9 @@ fn drop_shared_numbers(task: &mut Task, others: &[Task]) {
 }
 
 /// Adopts a row's numbers, except those that belong to another person's lead. A lead left without numbers is closed.
-fn correct_numbers(task: &mut Task, row: &Task, same: &[Task]) {
+fn correct_numbers(task: &mut Task, row: &Task, matches: &[Task]) {
     let known = task.known_numbers();
-    let others = same.iter().filter(|other| other.id != task.id && !row.has_same_id(other));
+    let others = matches.iter().filter(|other| other.id != task.id && !row.has_same_id(other));
     let taken: Vec<E164> = others.flat_map(Task::known_numbers).collect();
     let mut numbers = row.numbers();
     numbers.retain(|number| known.contains(number) || !taken.contains(number));
@@ -392,17 +392,17 @@ fn stays_closed(task: &Task, recycle: bool) -> bool {
 }
 
 /// The lead that a row without a number refers to, among those with its ID.
-fn identify<'t>(row: &Lead, found: &'t [Task]) -> Result<&'t Task, &'static str> {
-    let best = found.iter().map(|one| row.id_match(&one.lead)).max().filter(|best| *best != IdMatch::Different);
-    let mut candidates = found.iter().filter(|one| Some(row.id_match(&one.lead)) == best);
+fn identify_lead<'t>(row: &Lead, found: &'t [Task]) -> Result<&'t Task, &'static str> {
+    let best = found.iter().map(|task| row.id_match(&task.lead)).max().filter(|best| *best != IdMatch::Different);
+    let mut candidates = found.iter().filter(|task| Some(row.id_match(&task.lead)) == best);
     let first = candidates.next().ok_or(UNKNOWN_ID)?;
-    candidates.all(|one| first.has_same_id(one)).then_some(first).ok_or(SHARED_ID)
+    candidates.all(|task| first.has_same_id(task)).then_some(first).ok_or(SHARED_ID)
 }
 
 /// Puts an open lead on the row's list too, without the numbers of other leads. At the limit, it leaves its oldest list.
-fn add_membership(task: &mut Task, row: &Task, same: &[Task]) {
+fn add_membership(task: &mut Task, row: &Task, matches: &[Task]) {
     let is_member =
-        task.lead.list == row.lead.list || task.lead.memberships.iter().any(|one| Some(one.list) == row.lead.list);
+        task.lead.list == row.lead.list || task.lead.memberships.iter().any(|membership| Some(membership.list) == row.lead.list);
     if is_member || !task.state.is_open() {
         return;
     }
@@ -410,10 +410,10 @@ fn add_membership(task: &mut Task, row: &Task, same: &[Task]) {
         return;
     };
     let known = task.known_numbers();
-    let taken: Vec<E164> = same.iter().flat_map(Task::known_numbers).collect();
+    let taken: Vec<E164> = matches.iter().flat_map(Task::known_numbers).collect();
     added.numbers.retain(|number| known.contains(number) || !taken.contains(number));
     let lead = &mut task.lead;
-    lead.memberships.sort_by_key(|one| one.list);
+    lead.memberships.sort_by_key(|membership| membership.list);
     if lead.memberships.len() >= limits::LEAD_MEMBERSHIPS {
         lead.memberships.remove(0);
     }
@@ -428,8 +428,8 @@ fn add_membership(task: &mut Task, row: &Task, same: &[Task]) {
 }
 
 fn set_column(columns: &mut Vec<(String, String)>, heading: &str, value: &str) {
-    match columns.iter_mut().find(|(own, _)| own == heading) {
-        Some((_, own)) => value.clone_into(own),
+    match columns.iter_mut().find(|(name, _)| name == heading) {
+        Some((_, stored)) => value.clone_into(stored),
         None => columns.push((heading.to_owned(), value.to_owned())),
     }
 }

@@ -21,16 +21,16 @@ impl Engine {
     /// Finds or creates the list of a batch, and applies the batch's settings and headings.
     pub(crate) fn open_list(&mut self, tenant: &TenantId, batch: &LeadBatch) -> Result<ListId, ListError> {
         let now = self.state.meta.now;
-        let known = self.list_named(tenant, &batch.campaign, &batch.list).cloned();
-        let is_new = known.is_none();
+        let existing = self.list_named(tenant, &batch.campaign, &batch.list).cloned();
+        let is_new = existing.is_none();
         if is_new && self.lists_of(tenant, &batch.campaign).count() >= limits::LISTS_PER_CAMPAIGN {
             return Err(ListError::TooManyLists);
         }
-        let mut list = known.unwrap_or_else(|| {
+        let mut list = existing.unwrap_or_else(|| {
             let key = (tenant.clone(), batch.campaign.clone(), ListId(self.mint_id()));
             LeadList::new(key, batch.list.clone(), now)
         });
-        let is_changed = configure(&mut list, batch.settings, now);
+        let is_changed = apply_list_settings(&mut list, batch.settings, now);
         if list.has_ended(now) {
             return Err(ListError::Expired(list.name));
         }
@@ -58,7 +58,7 @@ impl Engine {
             ListChange::Delete if list.is_deleted() => {}
             ListChange::Delete => list.sweep = start(SweepAction::Delete),
             ListChange::Set(settings) if !list.is_deleted() => {
-                if configure(&mut list, settings, now) {
+                if apply_list_settings(&mut list, settings, now) {
                     self.list_event(&list, "updated");
                     self.request_reassign(&mut list);
                 }
@@ -81,7 +81,7 @@ impl Engine {
     }
 
     fn request_reassign(&mut self, list: &mut LeadList) {
-        list.needs_reassign = self.lists_of(&list.tenant, &list.campaign).any(|one| one.shared.tasks.remaining() > 0);
+        list.needs_reassign = self.lists_of(&list.tenant, &list.campaign).any(|list| list.shared.tasks.remaining() > 0);
         self.state.batch.tasks.sweeps_lists |= list.needs_reassign;
     }
 
@@ -127,16 +127,16 @@ impl Engine {
         }
         // Expiry and deletion depend on the date, so they wait while a clock jump is unconfirmed.
         let is_confirmed = !self.state.meta.clock.is_unconfirmed();
-        if is_confirmed && list.has_ended(self.state.meta.now) && !list.lanes.is_empty() {
+        if is_confirmed && list.has_ended(self.state.meta.now) && !list.partitions.is_empty() {
             return Some(SweepAction::Expire);
         }
         if list.needs_reassign {
             return Some(SweepAction::Reassign);
         }
-        let kept_ms = TASK.retention_ms(self, Some(&list.tenant), None);
+        let retention_ms = TASK.retention_ms(self, Some(&list.tenant), None);
         (is_confirmed
             && list.counts.tasks.remaining() + list.shared.tasks.remaining() == 0
-            && self.retention_age(None, list.changed_at) > kept_ms)
+            && self.retention_age(None, list.changed_at) > retention_ms)
             .then_some(SweepAction::Delete)
     }
 
@@ -183,7 +183,7 @@ impl Engine {
     pub(super) fn settle_lead(&mut self, rows: &mut dyn Rows, before: &Task) {
         let task = before.clone().on_list(self.preferred_list(before));
         if self.list_of(&task).is_some_and(|list| list.has_ended(self.state.meta.now)) {
-            self.write_task(rows, Some(before), withdrawn(before));
+            self.write_task(rows, Some(before), withdraw_lead(before));
         } else if task.lead.list != before.lead.list {
             self.write_task(rows, Some(before), task);
         }
@@ -194,9 +194,9 @@ impl Engine {
         let mut task = before.clone();
         if task.lead.list == Some(list) {
             let next = self.preferred_list(before).filter(|id| *id != list);
-            task = task.on_list(next.or(before.lead.memberships.first().map(|one| one.list)));
+            task = task.on_list(next.or(before.lead.memberships.first().map(|membership| membership.list)));
         }
-        task.lead.memberships.retain(|one| one.list != list);
+        task.lead.memberships.retain(|membership| membership.list != list);
         if task.is_attempted() || task.is_finished() {
             task.remember_numbers(before.known_numbers());
         }
@@ -223,7 +223,7 @@ impl Engine {
             task.lead.recycled_attempts = task.attempts.len();
         }
         task.lead.is_status_recycled |= task.lead.closed == Some(LeadClosure::FileStatus);
-        (task.is_last, task.agreed, task.agent, task.disputed) = (false, None, None, None);
+        (task.is_last, task.agreed_callback, task.agent, task.disputed) = (false, None, None, None);
         task.reschedule(self.state.meta.now);
         self.write_task(rows, Some(before), task);
         true
@@ -231,14 +231,14 @@ impl Engine {
 
     /// An attempted or finished lead is retained as a bare task, as an audit record and to suppress a reimport.
     fn delete_lead(&mut self, rows: &mut dyn Rows, before: &Task) {
-        let mut task = withdrawn(before);
+        let mut task = withdraw_lead(before);
         if task.is_attempted() || task.is_finished() || task.case.is_some() {
             task.lead = task.lead.without_details();
             task.lead.list = None;
             if task.case.is_none() {
                 // Neither a late outcome nor a refund may reopen it.
                 task.is_last = true;
-                task.why.clear();
+                task.reason.clear();
                 task.data.values.retain(|name, _| name == EMAIL);
             }
             return self.write_task(rows, Some(before), task);
@@ -258,7 +258,7 @@ impl Engine {
 }
 
 /// True if a setting has changed.
-fn configure(list: &mut LeadList, settings: ListSettings, now: TimeMs) -> bool {
+fn apply_list_settings(list: &mut LeadList, settings: ListSettings, now: TimeMs) -> bool {
     let before = (list.is_paused, list.priority, list.expires_at);
     list.is_paused = settings.is_paused.unwrap_or(list.is_paused);
     list.priority = settings.priority.unwrap_or(list.priority);
@@ -278,7 +278,7 @@ fn configure(list: &mut LeadList, settings: ListSettings, now: TimeMs) -> bool {
 
 /// The lead as updated for the end of its list. A callback promised for a case is detached from the list and stays
 /// open.
-fn withdrawn(before: &Task) -> Task {
+fn withdraw_lead(before: &Task) -> Task {
     let mut task = before.clone();
     if task.state.is_open() && task.case.is_some() {
         task.lead.list = None;
@@ -296,8 +296,8 @@ fn withdrawn(before: &Task) -> Task {
 /// A lead that awaits an automatic retry can be selected too, but not a scheduled callback. Result filters never match
 /// a converted lead.
 fn is_selected(filter: &RecycleFilter, task: &Task) -> bool {
-    let awaits_retry = task.state == TaskState::Again && task.tries > 0 && task.agreed.is_none();
-    let has_result = |result: &str| !task.is_converted() && filter.results.iter().any(|one| one == result);
+    let awaits_retry = task.state == TaskState::Retry && task.tries > 0 && task.agreed_callback.is_none();
+    let has_result = |result: &str| !task.is_converted() && filter.results.iter().any(|selected| selected == result);
     let has_outcome = |group: &String| {
         let rest = task.outcome().and_then(|outcome| outcome.strip_prefix(group.as_str()));
         rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))

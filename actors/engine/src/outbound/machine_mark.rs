@@ -17,9 +17,9 @@ impl Engine {
 
     /// Moves a counted predictive call between `answered` and `machines`, after its mark was set or withdrawn.
     pub(crate) fn recount_machine(&mut self, rows: &mut dyn Rows, cdr: &CdrRow) -> Option<()> {
-        let own = cdr.task.as_ref().filter(|own| own.fate.is_some() && self.has_level(3))?;
-        let campaign = (cdr.tenant.clone(), own.campaign.clone());
-        let key = compliance_key(&campaign, own.day);
+        let call_task = cdr.task.as_ref().filter(|call_task| call_task.predictive_status.is_some() && self.has_level(3))?;
+        let campaign = (cdr.tenant.clone(), call_task.campaign.clone());
+        let key = compliance_key(&campaign, call_task.day);
         let mut day = read_row::<ComplianceRow>(rows, Table::Compliance, &key)?;
         let machines: i64 = if cdr.is_marked_machine() { 1 } else { -1 };
         day.machines = day.machines.checked_add_signed(machines)?;

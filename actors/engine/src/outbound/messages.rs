@@ -29,9 +29,9 @@ impl WithholdReason {
     pub(crate) fn apply_to(self, message: &mut Message) {
         match self {
             Self::Until(due) => message.due = Some(due),
-            Self::Cancelled(why) => {
+            Self::Cancelled(reason) => {
                 (message.status, message.due, message.dismissed) = (MessageStatus::Failed, None, true);
-                message.error = Some(why.to_owned());
+                message.error = Some(reason.to_owned());
             }
         }
     }
@@ -50,7 +50,7 @@ impl Engine {
             .then(|| spec.content.task_variables(rows, task, self.state.meta.feature_level))?;
         let address = values.get(EMAIL).and_then(|address| address_key(address));
         if address.is_some_and(|key| is_do_not_call(rows, site, &task.campaign, key)) {
-            return Some((TaskState::Never, "the recipient has unsubscribed"));
+            return Some((TaskState::DoNotCall, "the recipient has unsubscribed"));
         }
         if task.data.appointment.is_some_and(|at| at <= self.state.meta.now) {
             return Some((TaskState::Done, "the appointment has passed"));
@@ -61,21 +61,21 @@ impl Engine {
 
     pub(crate) fn message_limit(&self, (site, spec): (&Site, &CampaignSpec), number: E164) -> Option<Limit> {
         let payer = site.client_of_campaign(spec).map(|client| (site.tenant.clone(), Payer::Client(client.clone())));
-        let own = payer.as_ref().and_then(|payer| self.limits_of(payer));
-        let (house, to) = (&site.tariff.numbers, site.normalize_number(&number.to_string()));
-        let is_open = LimitSpec::default().allows_number(house, &to, true)
-            && own.is_none_or(|own| own.allows_number(house, &to, false));
-        if spec.content.medium() == Some(Medium::Sms) && !is_open {
+        let client_limits = payer.as_ref().and_then(|payer| self.limits_of(payer));
+        let (site_numbers, to) = (&site.tariff.numbers, site.normalize_number(&number.to_string()));
+        let is_allowed = LimitSpec::default().allows_number(site_numbers, &to, true)
+            && client_limits.is_none_or(|client_limits| client_limits.allows_number(site_numbers, &to, false));
+        if spec.content.medium() == Some(Medium::Sms) && !is_allowed {
             return Some(Limit::Numbers);
         }
-        let (own, spent) = (own?, self.state.spending.get(payer.as_ref()?));
-        if own.hours.as_ref().is_some_and(|hours| !self.is_open(&site.tenant, hours)) {
+        let (client_limits, spent) = (client_limits?, self.state.spending.get(payer.as_ref()?));
+        if client_limits.hours.as_ref().is_some_and(|hours| !self.is_open(&site.tenant, hours)) {
             return Some(Limit::Hours);
         }
         let (now, cost) = (site.tariff.periods(self.state.meta.now), spec.content.message_cost?);
         let budgets = [
-            (Limit::CostPerDay, own.cost_per_day, spent.map_or(0, |row| row.day.in_period(now.day).cost)),
-            (Limit::CostPerMonth, own.cost_per_month, spent.map_or(0, |row| row.month.in_period(now.month).cost)),
+            (Limit::CostPerDay, client_limits.cost_per_day, spent.map_or(0, |row| row.day.in_period(now.day).cost)),
+            (Limit::CostPerMonth, client_limits.cost_per_month, spent.map_or(0, |row| row.month.in_period(now.month).cost)),
         ];
         budgets.into_iter().find_map(|(limit, max, spent)| (spent.saturating_add(cost) > max?).then_some(limit))
     }
@@ -113,13 +113,13 @@ impl Engine {
         let Some(task) = read_task(rows, &row.tenant, id).filter(|task| !task.is_last) else {
             return Some(WithholdReason::Cancelled("the task was cancelled"));
         };
-        let is_current = task.response.message.as_ref().is_some_and(|own| own.id == message.id);
+        let is_current = task.response.message.as_ref().is_some_and(|queued_message| queued_message.id == message.id);
         if self.has_level(3) && (!is_current || task.state == TaskState::Due) {
             return Some(WithholdReason::Cancelled("the task was rescheduled"));
         }
         // A failed message may be retried after its recipient was imported again.
         let queued = task.response.message.as_ref();
-        if self.has_level(3) && queued.is_some_and(|own| task.is_superseded(rows, own.at)) {
+        if self.has_level(3) && queued.is_some_and(|queued_message| task.is_superseded(rows, queued_message.at)) {
             return Some(WithholdReason::Cancelled("the recipient has a newer task"));
         }
         // The checks below depend on the date, and a wrong one could cancel the message for good.
@@ -132,16 +132,16 @@ impl Engine {
         if is_do_not_call(rows, site, &task.campaign, task.number) {
             return Some(WithholdReason::Cancelled("the recipient has opted out"));
         }
-        if let Some((_, why)) = self.agentless_exclusion(rows, (site, spec), &task) {
-            return Some(WithholdReason::Cancelled(why));
+        if let Some((_, reason)) = self.agentless_exclusion(rows, (site, spec), &task) {
+            return Some(WithholdReason::Cancelled(reason));
         }
         if self.list_of(&task).is_some_and(|list| list.has_ended(now)) {
             return Some(WithholdReason::Cancelled("the lead's list has ended"));
         }
         let is_paused = self.is_list_inactive(&task)
             || self.state.campaigns.get(&(task.tenant, task.campaign)).is_some_and(|row| row.is_paused);
-        let waits = is_paused || self.calling_hours_open_at(site, spec, task.number, &task.lead.time_zones).is_some();
-        waits.then_some(WithholdReason::Until(now.plus(limits::CAMPAIGN_RECHECK_MS)))
+        let must_wait = is_paused || self.calling_hours_open_at(site, spec, task.number, &task.lead.time_zones).is_some();
+        must_wait.then_some(WithholdReason::Until(now.plus(limits::CAMPAIGN_RECHECK_MS)))
     }
 
     /// A queued campaign message with the campaign's current content. `None` for other messages, and for an SMS that
@@ -172,8 +172,8 @@ impl Engine {
         let id = task_id(message).filter(|_| self.has_level(3) && message.due.is_some())?;
         let before = read_task(rows, &row.tenant, id)?;
         let mut task = before.clone();
-        let own = task.response.message.as_mut();
-        own.filter(|own| own.id == message.id)?.status = MessageStatus::Failed;
+        let queued = task.response.message.as_mut();
+        queued.filter(|queued| queued.id == message.id)?.status = MessageStatus::Failed;
         if task.state == TaskState::Sending {
             (task.state, task.note) = (TaskState::Done, "the message was deleted".to_owned());
             // The cause may be an erasure that has already searched the events.
@@ -194,8 +194,8 @@ impl Engine {
         let message = read::message(rows, id)?;
         let before = read_task(rows, &row.tenant, task_id(&message)?)?;
         let mut task = before.clone();
-        let own = task.response.message.as_mut();
-        own.filter(|own| own.id == id && !own.is_deferred)?.is_deferred = true;
+        let queued = task.response.message.as_mut();
+        queued.filter(|queued| queued.id == id && !queued.is_deferred)?.is_deferred = true;
         task.note = message.error.unwrap_or_default();
         self.task_event("task.updated", &task, None);
         self.write_task(rows, Some(&before), task);
@@ -211,8 +211,8 @@ impl Engine {
     ) -> Option<()> {
         let before = read_task(rows, &row.tenant, task_id(message)?)?;
         let mut task = before.clone();
-        let own = task.response.message.as_mut().filter(|own| own.id == message.id)?;
-        (own.status, own.is_deferred) = (message.status, false);
+        let queued = task.response.message.as_mut().filter(|queued| queued.id == message.id)?;
+        (queued.status, queued.is_deferred) = (message.status, false);
         task.is_reached = matches!(message.status, MessageStatus::Sent | MessageStatus::Delivered);
         task.note = message.error.clone().unwrap_or_default();
         let is_pending = message.due.is_some();
@@ -237,12 +237,12 @@ pub(crate) fn compose(
     level: u32,
 ) -> Result<OutboundMessage, String> {
     let (values, creative) = (spec.task_variables(rows, task, level), spec.creative_for(spec.variant_of(task)));
-    let (address, gap) = match account.medium() == Medium::Email {
+    let (address, separator) = match account.medium() == Medium::Email {
         true => (Some(render_template("{email}", &values)?).filter(|address| address_key(address).is_some()), "\n\n"),
         false => ((!is_address_key(task.number)).then(|| task.number.to_string()), "\n"),
     };
     let mut content =
-        MessageContent::text(render_template(&creative.text.unwrap_or_default(), &values)? + gap + &spec.footer);
+        MessageContent::text(render_template(&creative.text.unwrap_or_default(), &values)? + separator + &spec.footer);
     content.headers.insert(TASK_HEADER.to_owned(), task.id.to_string());
     let to = ConversationParty {
         address: address.ok_or("invalid address")?,

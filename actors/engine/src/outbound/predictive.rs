@@ -19,18 +19,18 @@ impl Engine {
         &mut self,
         rows: &mut dyn Rows,
         tenant: &TenantId,
-        pace: &PacingPlan,
+        plan: &PacingPlan,
     ) -> Result<(), Rejection> {
-        let key = (tenant.clone(), pace.campaign.clone());
+        let key = (tenant.clone(), plan.campaign.clone());
         let last_call = |engine: &Self| engine.state.campaigns.get(&key).and_then(|row| row.dialer.last_call);
         // A plan is valid only for the state it was computed from. This rejects a repeated plan, and one from a second
         // pacer during an actor handover.
-        if self.predictive_spec(&key).is_none() || last_call(self) != pace.after {
+        if self.predictive_spec(&key).is_none() || last_call(self) != plan.after {
             return Err(Rejection::Stale);
         }
-        let (mut result, mut started, mut surplus) = (Ok(()), 0, pace.surplus);
+        let (mut result, mut started, mut surplus) = (Ok(()), 0, plan.surplus);
         for agent in self.ready_for_campaign(&key) {
-            let is_planned = pace.reserved.contains(&agent.1);
+            let is_planned = plan.reserved.contains(&agent.1);
             if !is_planned && !self.has_promised_call(rows, &agent, &key.1) {
                 continue;
             }
@@ -44,13 +44,13 @@ impl Engine {
                 // The plan counted on this agent.
                 surplus = 0;
             }
-            if started == limits::CALLS_PER_PACE {
+            if started == limits::CALLS_PER_PACING_PLAN {
                 break;
             }
         }
         let result = self.dial_surplus(rows, &key, surplus).and(result);
         // A plan that started any call has succeeded, even if a later call was refused.
-        if last_call(self) == pace.after { result } else { Ok(()) }
+        if last_call(self) == plan.after { result } else { Ok(()) }
     }
 
     fn dial_surplus(
@@ -59,15 +59,15 @@ impl Engine {
         key: &TenantKey<CampaignName>,
         calls: usize,
     ) -> Result<(), Rejection> {
-        let calls = calls.min(limits::CALLS_PER_PACE);
+        let calls = calls.min(limits::CALLS_PER_PACING_PLAN);
         if calls > 0 && self.has_competing_campaign(rows, key) {
             return self.dial_shared(rows, key, calls);
         }
         for _ in 0..calls {
             // The plan is only advisory. This check enforces the abandon limit, and each call reduces the budget.
-            if self.surplus_allowance(key) == 0 {
-                let what = "the abandon limit admits no further surplus call";
-                return Err(Rejection::Conflict(what.to_owned()));
+            if self.surplus_budget(key) == 0 {
+                let reason = "the abandon limit admits no further surplus call";
+                return Err(Rejection::Conflict(reason.to_owned()));
             }
             let found = self.next_eligible_task(rows, key, Outreach::Call)?;
             if found.needs_agent {
@@ -94,7 +94,7 @@ impl Engine {
         agent: &TenantKey<AgentId>,
         campaign: &CampaignName,
     ) -> Result<(), Rejection> {
-        self.take_next_task(rows, agent, Some(campaign), TaskRequest::Paced).map(drop)
+        self.take_next_task(rows, agent, Some(campaign), TaskRequest::AutoDial).map(drop)
     }
 
     fn has_promised_call(
@@ -103,7 +103,7 @@ impl Engine {
         (tenant, agent): &TenantKey<AgentId>,
         campaign: &CampaignName,
     ) -> bool {
-        let promised = tasks_by_index(rows, tenant, (&keys::promised(tenant, agent), None), limits::TASKS_OF_ONE);
+        let promised = tasks_by_index(rows, tenant, (&keys::reserved_for(tenant, agent), None), limits::TASKS_SCANNED_PER_CONTACT);
         promised.iter().any(|task| task.campaign == *campaign && task.due <= self.state.meta.now)
     }
 }

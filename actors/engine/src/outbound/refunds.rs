@@ -12,12 +12,12 @@ use crate::Engine;
 
 impl Engine {
     /// Removes an attempt that the callee cannot have noticed from the task, the caps and the daily count.
-    pub(crate) fn forget_attempt(&mut self, rows: &mut dyn Rows, task: &mut Task, call: CallId) -> Option<()> {
-        let place = task.attempts.iter().position(|one| one.call == call)?;
-        let begun_at = task.attempts.remove(place).at;
-        self.unlog_attempt(rows, task, (begun_at, call.0));
+    pub(crate) fn remove_attempt(&mut self, rows: &mut dyn Rows, task: &mut Task, call: CallId) -> Option<()> {
+        let index = task.attempts.iter().position(|attempt| attempt.call == call)?;
+        let started_at = task.attempts.remove(index).at;
+        self.unlog_attempt(rows, task, (started_at, call.0));
         task.tries = task.tries.saturating_sub(1);
-        let day = self.site(&task.tenant)?.tariff.periods(begun_at).day;
+        let day = self.site(&task.tenant)?.tariff.periods(started_at).day;
         self.campaign_row_mut(&(task.tenant.clone(), task.campaign.clone())).uncount_call(day);
         Some(())
     }
@@ -31,17 +31,17 @@ impl Engine {
             }
             task.tries = task.tries.saturating_sub(1);
         } else {
-            self.forget_attempt(rows, task, call);
+            self.remove_attempt(rows, task, call);
         }
         if task.is_last {
             task.state = TaskState::Done;
             return self.task_event("task.done", task, Some(call));
         }
         let spec = self.campaign_spec(&(task.tenant.clone(), task.campaign.clone()));
-        let pause_ms = spec.map_or(limits::TASK_REST_MS, |spec| spec.pause_ms);
+        let pause_ms = spec.map_or(limits::TASK_RETRY_MS, |spec| spec.pause_ms);
         // A callee whose phone may have rung is never redialled early.
         let delay_ms = refund.delay_ms.filter(|_| !refund.has_rung).map_or(pause_ms, |delay_ms| delay_ms.min(pause_ms));
-        let (due, tries) = (task.agreed.take().unwrap_or(self.state.meta.now.plus(delay_ms)), task.tries);
+        let (due, tries) = (task.agreed_callback.take().unwrap_or(self.state.meta.now.plus(delay_ms)), task.tries);
         task.reschedule(due);
         // `reschedule` resets `tries`, but only this one call is refunded.
         (task.tries, task.refunds) = (tries, refund.refunds);
@@ -75,7 +75,7 @@ impl Engine {
             && !task.is_last
             && !task.is_superseded(rows, dialled_at)
         {
-            (task.state, task.due) = (TaskState::Again, self.state.meta.now.plus(limits::TASK_REST_MS));
+            (task.state, task.due) = (TaskState::Retry, self.state.meta.now.plus(limits::TASK_RETRY_MS));
             task.note.clear();
             self.task_event("task.again", &task, Some(call));
         }
@@ -118,7 +118,7 @@ impl Engine {
             dial.refund.get_or_insert(refund);
             return Some(());
         }
-        if before.is_last || before.state == TaskState::Never || before.is_superseded(rows, last.at) {
+        if before.is_last || before.state == TaskState::DoNotCall || before.is_superseded(rows, last.at) {
             return None;
         }
         let refund = refund_for(before.disputed?)?;

@@ -34,7 +34,7 @@ impl Engine {
 
     /// A spoken answer counts even if the respondent ends it by hanging up.
     pub(crate) fn store_spoken_response(&mut self, id: CallId, question: &str, recording: String) {
-        if self.campaign_content(id).is_some_and(|content| content.questions.iter().any(|one| one == question))
+        if self.campaign_content(id).is_some_and(|content| content.questions.iter().any(|name| name == question))
             && let Some(call) = self.state.calls.get_mut(&id)
         {
             call.data.variables.insert(question.to_owned(), recording);
@@ -92,9 +92,9 @@ impl Engine {
         if !is_machine(&cdr.data) || !self.has_level(2) {
             return false;
         }
-        let is_left = cdr.disposition == Disposition::Answered;
-        task.note = if is_left { "left a voicemail" } else { "answering machine" }.to_owned();
-        is_left
+        let left_message = cdr.disposition == Disposition::Answered;
+        task.note = if left_message { "left a voicemail" } else { "answering machine" }.to_owned();
+        left_message
     }
 
     /// Records or withdraws a conversion that happened outside the call.

@@ -33,30 +33,30 @@ impl Engine {
         // The cursor processes each CDR once, including those that this loop adds when an opt-out cancels other calls.
         while let Some(cdr) = self.state.batch.cdrs.get(self.state.batch.tasks.records) {
             self.state.batch.tasks.records += 1;
-            if let Some(own) = cdr.task.clone() {
+            if let Some(call_task) = cdr.task.clone() {
                 let cdr = cdr.clone();
-                self.task_called(rows, &own, &cdr);
+                self.task_call_ended(rows, &call_task, &cdr);
                 self.classify_campaign_call(rows, &cdr);
             }
         }
         self.refund_streaks(rows);
     }
 
-    fn task_called(&mut self, rows: &mut dyn Rows, own: &CallTask, cdr: &CdrRow) {
+    fn task_call_ended(&mut self, rows: &mut dyn Rows, call_task: &CallTask, cdr: &CdrRow) {
         // Count the call first, since the task may have been erased.
-        let is_abandoned = self.count_call_end(rows, own, cdr);
-        let Some(before) = read_task(rows, &cdr.tenant, own.id) else {
+        let is_abandoned = self.count_call_end(rows, call_task, cdr);
+        let Some(before) = read_task(rows, &cdr.tenant, call_task.id) else {
             self.opt_out_without_task(rows, cdr);
             return;
         };
         let mut task = before.clone();
-        let is_present = before.call() == Some(cdr.call);
-        let is_outside = |role: &LegRole| matches!(role, LegRole::Trunk(..));
-        let refund = self.refund_of(cdr.call, cdr.disposition).filter(|_| is_present);
-        if !cdr.legs.iter().any(|leg| is_outside(&leg.role)) {
+        let is_current = before.call() == Some(cdr.call);
+        let is_trunk = |role: &LegRole| matches!(role, LegRole::Trunk(..));
+        let refund = self.refund_of(cdr.call, cdr.disposition).filter(|_| is_current);
+        if !cdr.legs.iter().any(|leg| is_trunk(&leg.role)) {
             match refund {
                 Some(refund) => self.refund_task(rows, &mut task, cdr.call, &Refund { has_rung: false, ..refund }),
-                None => self.not_dialled(rows, &mut task, cdr, is_present),
+                None => self.requeue_undialled(rows, &mut task, cdr, is_current),
             }
             return self.write_task(rows, Some(&before), task);
         }
@@ -82,7 +82,7 @@ impl Engine {
             self.refund_task(rows, &mut task, cdr.call, &refund);
             return self.write_task(rows, Some(&before), task);
         }
-        if is_present {
+        if is_current {
             let dial = self.auto_dial_of(cdr.call).filter(|_| is_unsettled);
             task.disputed = dial.filter(|_| confirmed_invalid.is_none()).and_then(|dial| dial.dispute(cdr.call));
             task.refunds = Refunds {
@@ -90,12 +90,12 @@ impl Engine {
                 known_status: dial.and_then(|dial| dial.progress.status),
                 ..Refunds::default()
             };
-            self.next_step(&mut task, cdr);
+            self.schedule_next_step(&mut task, cdr);
         } else if result.is_some() {
             // A DNC entry has closed the task during the call, so no other event has the result.
             self.task_event("task.updated", &task, Some(cdr.call));
         }
-        self.move_on(rows, &before, task, cdr.call);
+        self.commit_attempt(rows, &before, task, cdr.call);
     }
 
     /// The result to store: the CDR's, unless a provider's failure explains it.
@@ -114,46 +114,46 @@ impl Engine {
 
     /// A `never` outcome holds even if the lead was deleted during the call or its wrap-up.
     fn opt_out_without_task(&mut self, rows: &mut dyn Rows, cdr: &CdrRow) -> Option<()> {
-        let own = cdr.task.as_ref().filter(|_| self.has_level(3))?;
-        let spec = self.site(&cdr.tenant)?.campaign(&own.campaign)?;
+        let call_task = cdr.task.as_ref().filter(|_| self.has_level(3))?;
+        let spec = self.site(&cdr.tenant)?.campaign(&call_task.campaign)?;
         let mut outcomes = cdr.final_outcomes().into_iter();
         let outcome = outcomes.find(|outcome| self.outcome_rule(spec, &outcome.name) == Some(Retry::Never))?;
-        self.opt_out(rows, &cdr.tenant, own.number, (outcome.name.clone(), Some(cdr.call)));
+        self.opt_out(rows, &cdr.tenant, call_task.number, (outcome.name.clone(), Some(cdr.call)));
         Some(())
     }
 
     /// Writes a task after an attempt. A do-not-call result also adds the number to the DNC list.
-    fn move_on(&mut self, rows: &mut dyn Rows, before: &Task, task: Task, call: CallId) {
-        let refuses = task.state == TaskState::Never && before.state != TaskState::Never;
+    fn commit_attempt(&mut self, rows: &mut dyn Rows, before: &Task, task: Task, call: CallId) {
+        let opts_out = task.state == TaskState::DoNotCall && before.state != TaskState::DoNotCall;
         let (tenant, number) = (task.tenant.clone(), task.number);
-        let why = task.outcome().unwrap_or_default().to_owned();
+        let reason = task.outcome().unwrap_or_default().to_owned();
         self.write_task(rows, Some(before), task.clone());
         self.record_case_attempt(rows, &task);
-        if refuses {
-            self.opt_out(rows, &tenant, number, (why, Some(call)));
+        if opts_out {
+            self.opt_out(rows, &tenant, number, (reason, Some(call)));
         }
     }
 
     /// Handles a call that never reached the trunk, because the agent did not answer or no channel was free. The
     /// customer noticed nothing, so it does not count as an attempt.
-    fn not_dialled(&mut self, rows: &mut dyn Rows, task: &mut Task, cdr: &CdrRow, is_present: bool) {
+    fn requeue_undialled(&mut self, rows: &mut dyn Rows, task: &mut Task, cdr: &CdrRow, is_current: bool) {
         let now = self.state.meta.now;
-        self.forget_attempt(rows, task, cdr.call);
-        if !is_present {
+        self.remove_attempt(rows, task, cdr.call);
+        if !is_current {
             return;
         }
-        let is_skipped = cdr.task.as_ref().is_some_and(|own| own.is_preview);
-        let was_taken = cdr.legs.iter().any(|leg| leg.answered_at.is_some())
-            || cdr.task.as_ref().is_some_and(|own| !own.has_agent());
+        let is_skipped = cdr.task.as_ref().is_some_and(|call_task| call_task.is_preview);
+        let was_accepted = cdr.legs.iter().any(|leg| leg.answered_at.is_some())
+            || cdr.task.as_ref().is_some_and(|call_task| !call_task.has_agent());
         if task.is_last {
             task.state = TaskState::Done;
             return self.task_event("task.done", task, Some(cdr.call));
         }
         let tries = task.tries;
-        let due = match task.agreed.take() {
+        let due = match task.agreed_callback.take() {
             Some(agreed) => agreed,
             // Unless the agent merely missed the call, the task is delayed, or it would be offered again immediately.
-            None if was_taken || is_skipped => now.plus(limits::TASK_REST_MS),
+            None if was_accepted || is_skipped => now.plus(limits::TASK_RETRY_MS),
             None => now,
         };
         task.reschedule(due);
@@ -161,7 +161,7 @@ impl Engine {
         task.tries = tries;
         if is_skipped {
             "skipped in preview".clone_into(&mut task.note);
-        } else if was_taken {
+        } else if was_accepted {
             "the customer could not be dialled".clone_into(&mut task.note);
         }
         self.task_event("task.again", task, Some(cdr.call));
@@ -170,8 +170,8 @@ impl Engine {
     /// Counts a dialer-assigned call that the agent did not answer; repeated misses pause the agent. Runs before queued
     /// callers are assigned, not when the CDR is written.
     pub(crate) fn task_offer_missed(&mut self, id: CallId) {
-        if let Some(key) = self.given_to(id) {
-            self.count_missed(&key, limits::PACED_CALLS_MISSED);
+        if let Some(key) = self.auto_dialled_agent(id) {
+            self.count_missed(&key, limits::MISSED_DIALLER_CALLS_MAX);
             if let Some(agent) = self.state.agents.get_mut_quietly(&key) {
                 // A callee cannot wait for this agent, who gets only progressive calls until the next prompt answer.
                 agent.answers_promptly = false;
@@ -181,42 +181,42 @@ impl Engine {
 
     /// Resets the agent's count of consecutive missed calls, and records whether the answer was prompt.
     pub(crate) fn task_offer_answered(&mut self, id: CallId) {
-        let key = self.given_to(id);
-        let call = self.state.calls.get(&id).filter(|call| call.pacing_result().is_some());
+        let key = self.auto_dialled_agent(id);
+        let call = self.state.calls.get(&id).filter(|call| call.predictive_status().is_some());
         let ring_ms = call.and_then(CallRow::caller).map(|leg| self.state.meta.now.since(leg.started_at));
         if let Some(agent) = key.and_then(|key| self.state.agents.get_mut_quietly(&key)) {
             agent.missed = 0;
             if let Some(ring_ms) = ring_ms {
-                agent.answers_promptly = ring_ms <= limits::PROMPT_ANSWER_MS;
+                agent.answers_promptly = ring_ms <= limits::FAST_ANSWER_MS;
             }
         }
     }
 
-    fn given_to(&self, id: CallId) -> Option<TenantKey<AgentId>> {
+    fn auto_dialled_agent(&self, id: CallId) -> Option<TenantKey<AgentId>> {
         let call = self.state.calls.get(&id)?;
-        let task = call.task.as_ref().filter(|task| task.is_paced)?;
+        let task = call.task.as_ref().filter(|task| task.is_auto_dialled)?;
         Some((call.tenant.clone(), task.agent.clone()))
     }
 
     /// Decides what follows an attempt, from the agent's outcome or else from the dial result.
-    fn next_step(&mut self, task: &mut Task, cdr: &CdrRow) {
+    fn schedule_next_step(&mut self, task: &mut Task, cdr: &CdrRow) {
         let now = self.state.meta.now;
         let site = self.site(&task.tenant).cloned();
         let spec = site.as_ref().and_then(|site| site.campaign(&task.campaign));
         let retry = task.outcome().and_then(|outcome| self.outcome_rule(spec?, outcome));
         // A removed campaign may be restored with its tasks.
         let attempts = spec.map_or(u32::MAX, |spec| spec.attempts);
-        let delay_ms = spec.map_or(Some(limits::TASK_REST_MS), |spec| task.redial_delay_ms(spec));
+        let delay_ms = spec.map_or(Some(limits::TASK_RETRY_MS), |spec| task.redial_delay_ms(spec));
         task.note.clear();
         let is_answered = self.record_amd_result(task, cdr) || self.has_reached_callee(task, cdr);
-        let due = match (retry, task.agreed) {
+        let due = match (retry, task.agreed_callback) {
             (Some(Retry::Never), _) => {
-                task.state = TaskState::Never;
+                task.state = TaskState::DoNotCall;
                 return self.task_event("task.never", task, Some(cdr.call));
             }
             _ if task.is_last || task.attempts.len() >= limits::TASK_ATTEMPTS => None,
             (_, Some(agreed)) => Some(agreed.max(now)),
-            (Some(Retry::Again(after_ms)), None) => Some(now.plus(after_ms)),
+            (Some(Retry::After(after_ms)), None) => Some(now.plus(after_ms)),
             (Some(Retry::Done), None) => None,
             (None, None) if is_answered => None,
             (None, None) if delay_ms.is_none() => {
@@ -237,7 +237,7 @@ impl Engine {
                 task.reschedule(due);
                 task.note = note;
                 // A connected call or an agreed callback resets the attempt count.
-                if !is_answered && task.agreed.is_none() {
+                if !is_answered && task.agreed_callback.is_none() {
                     task.tries = tries;
                 }
                 "task.again"
@@ -252,8 +252,8 @@ impl Engine {
 
     /// Applies an outcome chosen after the call, which may change the task's next step.
     pub(crate) fn apply_task_outcome(&mut self, rows: &mut dyn Rows, cdr: &CdrRow) {
-        let own = cdr.task.as_ref();
-        let Some(before) = own.and_then(|own| read_task(rows, &cdr.tenant, own.id)) else {
+        let call_task = cdr.task.as_ref();
+        let Some(before) = call_task.and_then(|call_task| read_task(rows, &cdr.tenant, call_task.id)) else {
             self.opt_out_without_task(rows, cdr);
             return;
         };
@@ -271,26 +271,26 @@ impl Engine {
             task.apply_machine_mark(cdr);
         }
         let last = task.attempts.last().map(|last| last.call);
-        let is_over = task.call().is_none() && task.state != TaskState::Never;
-        if last == Some(cdr.call) && is_over {
+        let is_idle = task.call().is_none() && task.state != TaskState::DoNotCall;
+        if last == Some(cdr.call) && is_idle {
             // A callback time agreed at wrap-up overrides the outcome's retry rule.
-            task.is_last |= task.agreed.is_none() && self.has_other_case_task(rows, &task);
-            self.next_step(&mut task, cdr);
+            task.is_last |= task.agreed_callback.is_none() && self.has_other_case_task(rows, &task);
+            self.schedule_next_step(&mut task, cdr);
         }
         // The opt-out applies even if another attempt began before the outcome was chosen.
-        let refuses = self.refuses_by(&task, outcome.as_deref()) && task.state != TaskState::Never;
+        let opts_out = self.is_opt_out_outcome(&task, outcome.as_deref()) && task.state != TaskState::DoNotCall;
         let number = task.number;
-        self.move_on(rows, &before, task, cdr.call);
-        if refuses {
-            let why = outcome.unwrap_or_default();
-            self.opt_out(rows, &cdr.tenant, number, (why, Some(cdr.call)));
+        self.commit_attempt(rows, &before, task, cdr.call);
+        if opts_out {
+            let reason = outcome.unwrap_or_default();
+            self.opt_out(rows, &cdr.tenant, number, (reason, Some(cdr.call)));
         }
     }
 
     /// The outcome that decides a task's next step: the latest, unless any agent of the call has recorded an opt-out.
     fn attempt_outcome(&self, task: &Task, cdr: &CdrRow) -> Option<String> {
         let mut names = cdr.final_outcomes().into_iter().map(|outcome| outcome.name.as_str());
-        let opt_out = names.rfind(|name| self.has_level(3) && self.refuses_by(task, Some(name)));
+        let opt_out = names.rfind(|name| self.has_level(3) && self.is_opt_out_outcome(task, Some(name)));
         opt_out.or(cdr.summary.outcome()).map(str::to_owned)
     }
 
@@ -298,7 +298,7 @@ impl Engine {
         if self.has_level(3) { spec.retry_or_dnc(outcome) } else { spec.retry_after(outcome) }
     }
 
-    fn refuses_by(&self, task: &Task, outcome: Option<&str>) -> bool {
+    fn is_opt_out_outcome(&self, task: &Task, outcome: Option<&str>) -> bool {
         let site = self.site(&task.tenant);
         let spec = site.and_then(|site| site.campaign(&task.campaign));
         let retry = outcome.and_then(|outcome| self.outcome_rule(spec?, outcome));
@@ -309,17 +309,17 @@ impl Engine {
         &mut self,
         rows: &mut dyn Rows,
         list: (&TenantId, Option<&ClientName>),
-        wishes: Vec<NewOptOut>,
+        requests: Vec<NewOptOut>,
     ) -> Result<(), Rejection> {
-        if wishes.len() > limits::OPT_OUTS_PER_COMMAND {
+        if requests.len() > limits::OPT_OUTS_PER_COMMAND {
             return Err(Rejection::Conflict("these are too many at once".to_owned()));
         }
         // All requests are validated first, so that a rejected command changes nothing.
-        for wish in &wishes {
-            check_text("the reason", &wish.why, limits::TASK_TEXT_BYTES)?;
+        for request in &requests {
+            check_text("the reason", &request.reason, limits::TASK_TEXT_BYTES)?;
         }
-        for wish in wishes {
-            self.add_to_dnc(rows, list, wish.number, (wish.why, wish.call));
+        for request in requests {
+            self.add_to_dnc(rows, list, request.number, (request.reason, request.call));
         }
         Ok(())
     }
@@ -330,10 +330,10 @@ impl Engine {
         rows: &mut dyn Rows,
         tenant: &TenantId,
         number: E164,
-        (why, call): (String, Option<CallId>),
+        (reason, call): (String, Option<CallId>),
     ) {
         let list = call.and_then(|call| self.dnc_list_of_call(rows, tenant, call));
-        self.add_to_dnc(rows, (tenant, list.as_ref()), number, (why, call));
+        self.add_to_dnc(rows, (tenant, list.as_ref()), number, (reason, call));
     }
 
     /// Adds a number to a client's DNC list or the global one. An opt-out in a campaign call covers all numbers of the
@@ -343,11 +343,11 @@ impl Engine {
         rows: &mut dyn Rows,
         list: (&TenantId, Option<&ClientName>),
         number: E164,
-        (why, call): (String, Option<CallId>),
+        (reason, call): (String, Option<CallId>),
     ) {
         let mut numbers = std::collections::BTreeSet::from([number]);
         let lead = call.filter(|_| self.has_level(3)).and_then(|call| {
-            let tasks = tasks_by_index(rows, list.0, (&keys::by_number(list.0, number), None), limits::TASKS_OF_ONE);
+            let tasks = tasks_by_index(rows, list.0, (&keys::by_number(list.0, number), None), limits::TASKS_SCANNED_PER_CONTACT);
             tasks.into_iter().find(|task| task.attempts.iter().any(|attempt| attempt.call == call))
         });
         if let Some(lead) = lead {
@@ -356,7 +356,7 @@ impl Engine {
             numbers.extend(customer.into_iter().flat_map(|customer| customer.profile.numbers));
         }
         for number in numbers {
-            self.add_dnc_entry(rows, list, number, (why.clone(), call));
+            self.add_dnc_entry(rows, list, number, (reason.clone(), call));
         }
     }
 
@@ -366,19 +366,19 @@ impl Engine {
         rows: &mut dyn Rows,
         (tenant, client): (&TenantId, Option<&ClientName>),
         number: E164,
-        (why, call): (String, Option<CallId>),
+        (reason, call): (String, Option<CallId>),
     ) {
         let key = keys::dnc_entry(tenant, client, number);
-        let known = read_row::<OptOut>(rows, Table::OptOut, &key);
+        let existing = read_row::<OptOut>(rows, Table::OptOut, &key);
         // An import's entry is replaced, so that undoing the import leaves this request in force.
-        if known.as_ref().is_none_or(OptOut::is_from_import) {
+        if existing.as_ref().is_none_or(OptOut::is_from_import) {
             let row = OptOut {
                 client: client.cloned(),
                 tenant: tenant.clone(),
                 number,
                 at: self.state.meta.now,
                 by: self.written_by(),
-                why,
+                reason,
                 call,
                 sms_stops: std::collections::BTreeSet::new(),
             };
@@ -387,25 +387,25 @@ impl Engine {
                 [("number", Value::from(number.to_string())), ("call", call.map(|call| call.to_string()).into())];
             let owner = client.map(|client| ("client", Value::from(client.as_str())));
             self.event("optout.added", "", fields.into_iter().chain(owner));
-        } else if let Some(mut entry) = known.filter(OptOut::is_from_sms) {
+        } else if let Some(mut entry) = existing.filter(OptOut::is_from_sms) {
             // An SMS START must not undo this opt-out.
             entry.sms_stops.clear();
             self.writer(rows).put(Table::OptOut, &key, &entry);
         }
         let prefix = keys::by_number(tenant, number);
-        let tasks = tasks_by_index(rows, tenant, (&prefix, None), limits::TASKS_OF_ONE);
+        let tasks = tasks_by_index(rows, tenant, (&prefix, None), limits::TASKS_SCANNED_PER_CONTACT);
         for before in tasks.into_iter().filter(|task| task.state.is_open()) {
             let owner = self.site(tenant).and_then(|site| site.client_of_campaign(site.campaign(&before.campaign)?));
             if client.is_some() && owner != client {
                 continue;
             }
             let mut task = before.clone();
-            task.state = TaskState::Never;
+            task.state = TaskState::DoNotCall;
             self.task_event("task.never", &task, before.call());
             self.write_task(rows, Some(&before), task);
             let row = before.call().and_then(|call| self.state.calls.get(&call));
-            let rings = row.filter(|row| row.is_dialling_task()).map(|row| row.id);
-            if let Some(call) = rings {
+            let ringing = row.filter(|row| row.is_dialling_task()).map(|row| row.id);
+            if let Some(call) = ringing {
                 self.clear_call(call, (Disposition::Rejected, Cause::CLOSED));
             }
         }
@@ -431,10 +431,10 @@ impl Engine {
 
     /// Queues an opt-out if a flow has just set the opt-out variable.
     pub(crate) fn detect_flow_opt_out(&mut self, id: CallId, run: &ScriptRun) {
-        let says_so = |run: &ScriptRun| run.values.get(OPT_OUT).is_some_and(|value| value == "yes");
-        let call = self.state.calls.get(&id).filter(|_| says_so(run));
-        let has_said_so = |call: &CallRow| call.ivr().is_some_and(|before| says_so(&before.run));
-        let Some(call) = call.filter(|call| !has_said_so(call)) else {
+        let is_opted_out = |run: &ScriptRun| run.values.get(OPT_OUT).is_some_and(|value| value == "yes");
+        let call = self.state.calls.get(&id).filter(|_| is_opted_out(run));
+        let was_opted_out = |call: &CallRow| call.ivr().is_some_and(|before| is_opted_out(&before.run));
+        let Some(call) = call.filter(|call| !was_opted_out(call)) else {
             return;
         };
         let party = self.served_party(call);

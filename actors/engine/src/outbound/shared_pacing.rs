@@ -46,19 +46,19 @@ impl Engine {
             .map(|(agent, _)| agent.clone())
             .filter(|agent| self.dials_for(agent, &planner.1))
             .collect();
-        let own_cost = self.surplus_cost(planner);
-        let mut budget = own_cost.saturating_mul(u32::try_from(calls).unwrap_or(u32::MAX));
+        let planner_cost = self.surplus_cost(planner);
+        let mut budget = planner_cost.saturating_mul(u32::try_from(calls).unwrap_or(u32::MAX));
         // Each call stands for one agent, so campaigns compete only for the part of the pool that they share.
         // Seeded by the log index, so that every node draws the same agent.
         let draw = usize::try_from(splitmix64(self.state.meta.index) >> 32).unwrap_or(0);
         let agents = pool.iter().cycle().skip(draw % pool.len().max(1));
-        for agent in agents.take(limits::CALLS_PER_PACE) {
+        for agent in agents.take(limits::CALLS_PER_PACING_PLAN) {
             let mut campaigns = self.automatic_campaigns(&site);
             campaigns.retain(|(name, _)| self.dials_for(agent, name));
             let cost = self.dial_in_turn(rows, (planner, pool.as_slice()), &campaigns)?;
-            budget = budget.saturating_sub(cost.unwrap_or(own_cost));
+            budget = budget.saturating_sub(cost.unwrap_or(planner_cost));
             // Rounds to the nearest whole call, since other campaigns' costs do not divide the budget evenly.
-            if budget <= own_cost / 2 {
+            if budget <= planner_cost / 2 {
                 break;
             }
         }
@@ -73,8 +73,8 @@ impl Engine {
         agent: &TenantKey<AgentId>,
         campaign: Option<&CampaignName>,
     ) -> Result<(), Rejection> {
-        if let Reply::Task(TaskReply::Begun { call, .. }) =
-            self.take_next_task(rows, agent, campaign, TaskRequest::Paced)?
+        if let Reply::Task(TaskReply::Started { call, .. }) =
+            self.take_next_task(rows, agent, campaign, TaskRequest::AutoDial)?
         {
             // The call may belong to another campaign, and the plan must still become stale.
             self.campaign_row_mut(planner).dialer.last_call = Some(call);
@@ -90,7 +90,7 @@ impl Engine {
         campaigns: &[(&CampaignName, &CampaignSpec)],
     ) -> Result<Option<u32>, Rejection> {
         let mut turn = self.campaign_turn(rows, &planner.0, campaigns);
-        let mut refusal = Rejection::NobodyDue(format!("no task of campaign {} is due", planner.1));
+        let mut rejection = Rejection::NoTaskDue(format!("no task of campaign {} is due", planner.1));
         while let Some(key) = turn.front() {
             match self.dial_contender(rows, (planner, pool), &key) {
                 Ok(None) => return Ok(None),
@@ -98,12 +98,12 @@ impl Engine {
                     self.charge_turn(&turn);
                     return Ok(cost);
                 }
-                Err(own) if key == *planner => refusal = own,
+                Err(error) if key == *planner => rejection = error,
                 Err(_) => {}
             }
-            turn.pass();
+            turn.skip();
         }
-        Err(refusal)
+        Err(rejection)
     }
 
     fn dial_contender(
@@ -113,10 +113,10 @@ impl Engine {
         key: &CampaignKey,
     ) -> Result<Option<u32>, Rejection> {
         let found = self.next_eligible_task(rows, key, Outreach::Call)?;
-        let is_predictive = self.campaign_spec(key).is_some_and(|spec| spec.pace == DiallingMode::Predictive);
+        let is_predictive = self.campaign_spec(key).is_some_and(|spec| spec.dialling_mode == DiallingMode::Predictive);
         // The forecast holds only if every agent in the pool can take the call.
         let is_covered = pool.iter().all(|agent| self.dials_for(agent, &key.1));
-        if is_predictive && is_covered && !found.needs_agent && self.surplus_allowance(key) > 0 {
+        if is_predictive && is_covered && !found.needs_agent && self.surplus_budget(key) > 0 {
             let call = self.campaign_anchor().and_then(|anchor| self.dial_unattended(rows, found, anchor));
             let call = call.ok_or_else(|| Rejection::Conflict("no node can call now".to_owned()))?;
             // Makes the plan stale even if the call belongs to another campaign.
@@ -143,16 +143,16 @@ impl Engine {
     fn automatic_campaigns<'s>(&self, site: &'s Site) -> Vec<(&'s CampaignName, &'s CampaignSpec)> {
         let mut campaigns: Vec<_> = site.records.campaigns.iter().collect();
         campaigns.retain(|(name, spec)| {
-            matches!(spec.pace, DiallingMode::Progressive | DiallingMode::Predictive)
+            matches!(spec.dialling_mode, DiallingMode::Progressive | DiallingMode::Predictive)
                 && self.is_campaign_active(site, name, spec)
         });
-        campaigns.sort_by_key(|(_, spec)| spec.place);
+        campaigns.sort_by_key(|(_, spec)| spec.position);
         campaigns
     }
 
     fn dials_for(&self, agent: &TenantKey<AgentId>, name: &CampaignName) -> bool {
-        let both = self.site(&agent.0).and_then(|site| site.campaign(name).zip(site.agents.get(&agent.1)));
-        both.is_some_and(|(spec, own)| spec.admits_agent(&agent.1, own) && !self.is_blended_out(agent, name, spec))
+        let specs = self.site(&agent.0).and_then(|site| site.campaign(name).zip(site.agents.get(&agent.1)));
+        specs.is_some_and(|(spec, agent_spec)| spec.admits_agent(&agent.1, agent_spec) && !self.is_blended_out(agent, name, spec))
     }
 
     fn surplus_cost(&self, key: &CampaignKey) -> u32 {

@@ -32,7 +32,7 @@ impl Turn {
     }
 
     /// Skips the front campaign, which cannot dial.
-    pub(crate) fn pass(&mut self) {
+    pub(crate) fn skip(&mut self) {
         self.0.pop_front();
     }
 }
@@ -54,9 +54,9 @@ impl Engine {
                 has_priority: self.has_priority_lead(tenant, name),
             })
             .collect();
-        contenders.sort_by_key(|one| {
-            let credit = self.state.campaigns.get(&one.key).map_or(0, |row| row.credit);
-            Reverse((one.has_priority, credit, one.weight))
+        contenders.sort_by_key(|contender| {
+            let credit = self.state.campaigns.get(&contender.key).map_or(0, |row| row.credit);
+            Reverse((contender.has_priority, credit, contender.weight))
         });
         Turn(contenders.into())
     }
@@ -67,8 +67,8 @@ impl Engine {
         let Some(winner) = turn.0.front() else {
             return;
         };
-        let peers = turn.0.iter().filter(|one| one.has_priority == winner.has_priority);
-        let total: i64 = peers.clone().map(|one| one.weight).sum();
+        let peers = turn.0.iter().filter(|contender| contender.has_priority == winner.has_priority);
+        let total: i64 = peers.clone().map(|contender| contender.weight).sum();
         for other in peers.skip(1) {
             let share = CALL_CREDIT * other.weight / total;
             // The same rounded share is credited and debited, so the credits always sum to the same total.

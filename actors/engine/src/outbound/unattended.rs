@@ -34,14 +34,14 @@ impl Engine {
             ..CallArrived::new(task.tenant.clone(), address, node, epoch, from, to)
         };
         let client = site.client_of_campaign(spec);
-        let mut known = customers_by_number(rows, &task.tenant, number).into_iter();
-        let known = known.find(|one| task.customer.is_none() && one.is_visible_to(client));
+        let mut candidates = customers_by_number(rows, &task.tenant, number).into_iter();
+        let matched = candidates.find(|customer| task.customer.is_none() && customer.is_visible_to(client));
         let mut call = self.new_call(arrived);
         let (id, until) = (call.id, self.state.meta.now.plus(spec.dialer.ring_ms));
         call.stage = Stage::from(Outdial { until });
         call.legs.clear();
         self.event("call.dialled", id, fields);
-        if let Some(customer) = &known {
+        if let Some(customer) = &matched {
             set_call_customer(&mut call, &site, customer);
             self.event("call.customer", id, [("customer", Value::from(customer.profile.id.as_str()))]);
         }

@@ -22,7 +22,7 @@ impl Engine {
         }
         let is_bare = match self.has_level(3) {
             true => self.classify_opt_out(rows, tenant, new)?,
-            false => classify_when_sealed(new)?,
+            false => classify_legacy_opt_out(new)?,
         };
         let (site, key) = (self.site(tenant).cloned()?, address_key(&new.from.address)?);
         let client = site.client_of_queue(&site.accounts.get(&new.account)?.queue);
@@ -62,7 +62,7 @@ impl Engine {
 }
 
 /// The classification used at feature level 2.
-fn classify_when_sealed(new: &InboundMessage) -> Option<bool> {
+fn classify_legacy_opt_out(new: &InboundMessage) -> Option<bool> {
     let mut lines = new.content.text.lines().filter(|line| !line.trim().is_empty() && !line.starts_with('>'));
     let in_body = lines.next().is_some_and(is_unsubscribe);
     (in_body || is_unsubscribe(&new.subject)).then(|| lines.all(|line| line.trim_end().ends_with([':', '：'])))

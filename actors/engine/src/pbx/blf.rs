@@ -17,47 +17,47 @@ use crate::Engine;
 
 impl Engine {
     /// Creates, refreshes or terminates a subscription.
-    pub(crate) fn subscribe(&mut self, wish: Subscribe) -> Reply {
-        let key = (wish.tenant.clone(), wish.by.clone(), wish.tag.clone());
-        let known = self.state.subscriptions.get(&key).cloned();
-        match &known {
-            None if wish.is_renewal => return no_subscription(),
+    pub(crate) fn subscribe(&mut self, request: Subscribe) -> Reply {
+        let key = (request.tenant.clone(), request.subscriber.clone(), request.tag.clone());
+        let existing = self.state.subscriptions.get(&key).cloned();
+        match &existing {
+            None if request.is_renewal => return subscription_not_found(),
             // A delayed SUBSCRIBE must not undo a newer one (RFC 3261 §12.2.2).
-            Some(row) if row.cseq > wish.cseq => return Reply::Refused(Rejection::OutOfOrder),
+            Some(row) if row.cseq > request.cseq => return Reply::Refused(Rejection::OutOfOrder),
             Some(_) | None => {}
         }
-        if wish.expires_s == 0 {
+        if request.expires_s == 0 {
             self.end_subscription(&key);
             return Reply::Done;
         }
-        if wish.dialog.len() > limits::SUBSCRIPTION_DIALOG_BYTES {
-            let what = "its routes and addresses are too long to be kept";
-            return Reply::Refused(Rejection::Conflict(what.into()));
+        if request.dialog.len() > limits::SUBSCRIPTION_DIALOG_BYTES {
+            let reason = "its routes and addresses are too long to be kept";
+            return Reply::Refused(Rejection::Conflict(reason.into()));
         }
         let (now, index) = (self.state.meta.now, self.state.meta.index);
-        let until = now.plus(u64::from(wish.expires_s.min(limits::SUBSCRIPTION_S_MAX)) * 1_000);
+        let until = now.plus(u64::from(request.expires_s.min(limits::SUBSCRIPTION_S_MAX)) * 1_000);
         // A pending deadline re-arms itself when it fires, so only an earlier expiry needs a new one.
-        let stands = known.as_ref().map(|row| row.until);
-        let row = match known {
+        let previous_until = existing.as_ref().map(|row| row.until);
+        let row = match existing {
             Some(row) => SubscriptionRow {
-                address: wish.address,
-                cseq: wish.cseq,
-                renewed: index,
+                address: request.address,
+                cseq: request.cseq,
+                refreshed_index: index,
                 until,
-                dialog: wish.dialog,
+                dialog: request.dialog,
                 ..row
             },
-            None => match self.admit_subscription(&wish) {
-                Ok(()) => SubscriptionRow::new(wish, index, until),
-                Err(refusal) => return Reply::Refused(refusal),
+            None => match self.admit_subscription(&request) {
+                Ok(()) => SubscriptionRow::new(request, index, until),
+                Err(rejection) => return Reply::Refused(rejection),
             },
         };
-        if stands.is_none_or(|stands| until < stands) {
-            let (tenant, by, tag) = key.clone();
-            self.state.set_deadline(until, Deadline::Subscription(tenant, by, tag));
+        if previous_until.is_none_or(|previous_until| until < previous_until) {
+            let (tenant, subscriber, tag) = key.clone();
+            self.state.set_deadline(until, Deadline::Subscription(tenant, subscriber, tag));
         }
         let watched = (key.0.clone(), row.watched.clone());
-        self.state.watched.entry(watched.clone()).or_default().insert(key);
+        self.state.watchers.entry(watched.clone()).or_default().insert(key);
         self.state.subscriptions.insert(row);
         self.wake_watchers(&watched);
         Reply::Done
@@ -65,28 +65,28 @@ impl Engine {
 
     /// Checks the subscription limits. At the limit, the subscriber's oldest subscription to the same target and event
     /// is evicted, since it probably belongs to a phone that has rebooted.
-    fn admit_subscription(&mut self, wish: &Subscribe) -> Result<(), Rejection> {
-        let (tenant, by) = (&wish.tenant, &wish.by);
+    fn admit_subscription(&mut self, request: &Subscribe) -> Result<(), Rejection> {
+        let (tenant, subscriber) = (&request.tenant, &request.subscriber);
         let site = self.site(tenant);
-        let is_there = |extension: &Extension| site.is_some_and(|site| site.extensions.contains_key(extension));
-        if !is_there(by) || !site.is_some_and(|site| self.is_watchable(site, &wish.watched)) {
-            let unknown = if is_there(by) { &wish.watched } else { by };
+        let exists = |extension: &Extension| site.is_some_and(|site| site.extensions.contains_key(extension));
+        if !exists(subscriber) || !site.is_some_and(|site| self.is_watchable(site, &request.watched)) {
+            let unknown = if exists(subscriber) { &request.watched } else { subscriber };
             return Err(Rejection::NotFound(format!("extension {unknown}")));
         }
-        let first = (tenant.clone(), by.clone(), String::new());
-        let own = self.state.subscriptions.range(first..);
-        let own = own.take_while(|((of, own, _), _)| of == tenant && own == by);
-        let own: Vec<&SubscriptionRow> = own.map(|(_, row)| row).collect();
-        let is_full = own.len() >= limits::SUBSCRIPTIONS_PER_EXTENSION;
+        let first = (tenant.clone(), subscriber.clone(), String::new());
+        let existing = self.state.subscriptions.range(first..);
+        let own_rows = existing.take_while(|((row_tenant, row_subscriber, _), _)| row_tenant == tenant && row_subscriber == subscriber);
+        let existing: Vec<&SubscriptionRow> = own_rows.map(|(_, row)| row).collect();
+        let is_full = existing.len() >= limits::SUBSCRIPTIONS_PER_EXTENSION;
         if !is_full && self.state.subscriptions.len() < limits::SUBSCRIPTIONS {
             return Ok(());
         }
-        let same = own.into_iter();
-        let same = same.filter(|row| row.watched == wish.watched && row.event == wish.event);
-        let Some(oldest) = same.min_by_key(|row| row.renewed).map(SubscriptionRow::key) else {
-            let most = limits::SUBSCRIPTIONS_PER_EXTENSION;
-            let what = format!("extension {by} watches {most} others already, or there is no room");
-            return Err(Rejection::Conflict(what));
+        let duplicates = existing.into_iter();
+        let duplicates = duplicates.filter(|row| row.watched == request.watched && row.event == request.event);
+        let Some(oldest) = duplicates.min_by_key(|row| row.refreshed_index).map(SubscriptionRow::key) else {
+            let max = limits::SUBSCRIPTIONS_PER_EXTENSION;
+            let reason = format!("extension {subscriber} watches {max} others already, or there is no room");
+            return Err(Rejection::Conflict(reason));
         };
         self.end_subscription(&oldest);
         Ok(())
@@ -95,8 +95,8 @@ impl Engine {
     /// Ends a subscription that the phone no longer recognises or responds to, unless it has been refreshed since.
     pub(crate) fn subscription_lost(&mut self, key: &SubscriptionKey, renewed: u64) -> Reply {
         let row = self.state.subscriptions.get(key);
-        if row.is_none_or(|row| row.renewed != renewed) {
-            return no_subscription();
+        if row.is_none_or(|row| row.refreshed_index != renewed) {
+            return subscription_not_found();
         }
         self.end_subscription(key);
         Reply::Done
@@ -105,8 +105,8 @@ impl Engine {
     pub(crate) fn subscription_due(&mut self, key: SubscriptionKey) {
         match self.state.subscriptions.get(&key).map(|row| row.until) {
             Some(until) if until > self.state.meta.now => {
-                let (tenant, by, tag) = key;
-                self.state.set_deadline(until, Deadline::Subscription(tenant, by, tag));
+                let (tenant, subscriber, tag) = key;
+                self.state.set_deadline(until, Deadline::Subscription(tenant, subscriber, tag));
             }
             Some(_) => self.end_subscription(&key),
             None => {}
@@ -120,29 +120,29 @@ impl Engine {
         let watched = (row.tenant, row.watched);
         // Triggers the terminating NOTIFY.
         self.wake_watchers(&watched);
-        remove_member(&mut self.state.watched, &watched, key);
+        remove_member(&mut self.state.watchers, &watched, key);
     }
 
     /// Ends the subscriptions by or to extensions that were removed from the site.
     pub(crate) fn reconcile_subscriptions(&mut self, site: &Site) {
-        let is_there = |extension: &Extension| site.extensions.contains_key(extension);
-        let gone = self.state.subscriptions.keys_if(|_, row| {
-            row.tenant == site.tenant && !(is_there(&row.by) && self.is_watchable(site, &row.watched))
+        let exists = |extension: &Extension| site.extensions.contains_key(extension);
+        let obsolete = self.state.subscriptions.keys_if(|_, row| {
+            row.tenant == site.tenant && !(exists(&row.subscriber) && self.is_watchable(site, &row.watched))
         });
-        gone.iter().for_each(|key| self.end_subscription(key));
+        obsolete.iter().for_each(|key| self.end_subscription(key));
     }
 
     /// Ends all subscriptions, since NOTIFY sequence numbers start over in a restored cluster. Phones resubscribe at
     /// their next refresh.
     pub(crate) fn clear_subscriptions(&mut self) {
-        let all: Vec<_> = self.state.subscriptions.keys().cloned().collect();
-        all.iter().for_each(|key| self.end_subscription(key));
+        let keys: Vec<_> = self.state.subscriptions.keys().cloned().collect();
+        keys.iter().for_each(|key| self.end_subscription(key));
     }
 
     /// Wakes the watchers of every extension whose state this entry may have changed. Calls that ended in it have
     /// already done so (`vacate_leg`).
     pub(crate) fn wake_all_watchers(&mut self) {
-        if self.state.watched.is_empty() {
+        if self.state.watchers.is_empty() {
             return;
         }
         let calls = self.state.calls.changed().filter_map(|id| self.state.calls.get(id));
@@ -182,6 +182,6 @@ impl Engine {
     }
 }
 
-fn no_subscription() -> Reply {
+fn subscription_not_found() -> Reply {
     Reply::Refused(Rejection::NotFound("subscription".into()))
 }

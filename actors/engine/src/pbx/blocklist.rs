@@ -21,16 +21,16 @@ impl Engine {
         let key = |entry: &BlockRow| BlockRow::key_of(&entry.tenant, &entry.pattern);
         let new = entries.iter().filter(|entry| !self.state.blocklist.contains_key(&key(entry)));
         if self.state.blocklist.len() + new.count() > limits::BLOCKLIST_ENTRIES {
-            let why = format!(
+            let reason = format!(
                 "the blocklist is limited to {} entries; remove some, or use prefixes",
                 limits::BLOCKLIST_ENTRIES
             );
-            return Reply::Refused(Rejection::Conflict(why));
+            return Reply::Refused(Rejection::Conflict(reason));
         }
         for mut entry in entries {
-            if let Some(known) = self.state.blocklist.get(&key(&entry)) {
-                entry.calls = known.calls;
-                entry.reason = entry.reason.or_else(|| known.reason.clone());
+            if let Some(existing) = self.state.blocklist.get(&key(&entry)) {
+                entry.calls = existing.calls;
+                entry.reason = entry.reason.or_else(|| existing.reason.clone());
             }
             self.state.blocklist.insert(entry);
         }

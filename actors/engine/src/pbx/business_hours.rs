@@ -16,20 +16,20 @@ use crate::Engine;
 impl Engine {
     /// Applies a site's schedules, preserving overrides.
     pub(crate) fn reconcile_hours(&mut self, tenant: &TenantId, site: &Site, times: Vec<OpenTimes>) {
-        self.state.hours.remove_if(|(of, name), _| of == tenant && !site.hours.contains_key(name));
+        self.state.hours.remove_if(|(row_tenant, name), _| row_tenant == tenant && !site.hours.contains_key(name));
         for name in site.hours.keys() {
             let key = (tenant.clone(), name.clone());
             let before = self.state.hours.get(&key);
-            let spoken = before.and_then(|row| row.spoken);
-            let noted = before.is_some_and(|row| row.noted);
+            let manual_override = before.and_then(|row| row.manual_override);
+            let was_open = before.is_some_and(|row| row.was_open);
             let unknown = || OpenTimes { name: name.clone(), until: TimeMs(0), open: Vec::new() };
             let found = times.iter().find(|times| times.name == *name).cloned();
             let row = HoursRow {
                 tenant: tenant.clone(),
                 times: found.unwrap_or_else(unknown),
-                spoken,
-                noted,
-                look_at: TimeMs(0),
+                manual_override,
+                was_open,
+                check_at: TimeMs(0),
                 closed: before.map(|row| row.closed).unwrap_or_default(),
             };
             self.state.hours.insert(row);
@@ -40,7 +40,7 @@ impl Engine {
 
     /// Computes when the next schedule check is due.
     pub(crate) fn index_hours(&mut self) {
-        self.state.hours_due = self.state.hours.values().map(|row| row.look_at).min();
+        self.state.hours_due = self.state.hours.values().map(|row| row.check_at).min();
     }
 
     pub(crate) fn update_hours_state(&mut self) {
@@ -48,32 +48,32 @@ impl Engine {
         if self.state.hours_due.is_none_or(|due| due > now) {
             return;
         }
-        let due = self.state.hours.keys_if(|_, row| row.look_at <= now);
+        let due = self.state.hours.keys_if(|_, row| row.check_at <= now);
         let counts_closures = self.has_level(3);
         for key in due {
             let Some(row) = self.state.hours.get_mut(&key) else {
                 continue;
             };
             let open = row.is_open(now);
-            let turned = open != row.noted;
-            row.noted = open;
+            let changed = open != row.was_open;
+            row.was_open = open;
             if counts_closures {
                 // The closed time so far is carried over, because `since` restarts at each check.
                 row.closed = ClosedTime { completed_ms: row.closed.total_at(now), since: (!open).then_some(now) };
             }
-            row.look_at = row.next_check_at(now);
-            let look_at = row.look_at;
-            self.state.set_deadline(look_at, Deadline::Hours(key.0.clone(), key.1.clone()));
-            if turned {
+            row.check_at = row.next_check_at(now);
+            let check_at = row.check_at;
+            self.state.set_deadline(check_at, Deadline::Hours(key.0.clone(), key.1.clone()));
+            if changed {
                 self.apply_callback_hours(&key);
             }
         }
         self.index_hours();
     }
 
-    fn look_at_hours(&mut self, key: &TenantKey<HoursName>) {
+    fn recheck_hours(&mut self, key: &TenantKey<HoursName>) {
         if let Some(row) = self.state.hours.get_mut(key) {
-            row.look_at = self.state.meta.now;
+            row.check_at = self.state.meta.now;
         }
         self.index_hours();
         self.update_hours_state();
@@ -82,7 +82,7 @@ impl Engine {
     /// Re-evaluates all schedules after a clock step.
     pub(crate) fn recheck_all_hours(&mut self) {
         for key in self.state.hours.keys().cloned().collect::<Vec<_>>() {
-            self.look_at_hours(&key);
+            self.recheck_hours(&key);
         }
     }
 
@@ -101,7 +101,7 @@ impl Engine {
                 && let Some(row) = self.state.hours.get_mut(&key)
             {
                 row.times = times;
-                self.look_at_hours(&key);
+                self.recheck_hours(&key);
             }
         }
         Reply::Done
@@ -121,15 +121,15 @@ impl Engine {
             return Err(Rejection::NotFound(format!("hours {}", key.1)));
         }
         if open.is_some() && until <= now {
-            let why = String::from("the time until which it was to hold has passed");
-            return Err(Rejection::Conflict(why));
+            let reason = String::from("the time until which it was to hold has passed");
+            return Err(Rejection::Conflict(reason));
         }
         if open.is_some() && until > now.plus(limits::OVERRIDE_MAX_MS) {
-            let why = String::from("hours are opened or closed for a year at most");
-            return Err(Rejection::Conflict(why));
+            let reason = String::from("hours are opened or closed for a year at most");
+            return Err(Rejection::Conflict(reason));
         }
         self.store_hours_override(&key, open.map(|open| Override { open, until }));
-        self.look_at_hours(&key);
+        self.recheck_hours(&key);
         Ok(())
     }
 }

@@ -22,26 +22,26 @@ use crate::Engine;
 use crate::call::legs::endpoints;
 
 impl Engine {
-    pub(crate) fn dial(&mut self, rows: &dyn Rows, id: String, tenant: TenantId, wish: Dial) -> Reply {
-        let begun = if wish.options.customer_first {
-            let from = Caller::from_extension(wish.extension.clone());
+    pub(crate) fn dial(&mut self, rows: &dyn Rows, id: String, tenant: TenantId, request: Dial) -> Reply {
+        let started = if request.options.customer_first {
+            let from = Caller::from_extension(request.extension.clone());
             let routes =
-                [wish.to.as_str(), wish.extension.as_str()].map(|number| self.route_dialled(&tenant, &from, number));
-            self.dial_customer_first(rows, tenant, &wish, &routes).map_err(Rejection::CallControl)
+                [request.to.as_str(), request.extension.as_str()].map(|number| self.route_dialled(&tenant, &from, number));
+            self.dial_customer_first(rows, tenant, &request, &routes).map_err(Rejection::CallControl)
         } else {
-            self.begin_dial(rows, tenant, wish, self.pick_anchor())
+            self.begin_dial(rows, tenant, request, self.pick_anchor())
         };
-        let (outcome, call, error) = match &begun {
+        let (outcome, call, error) = match &started {
             Ok((call, _)) => ("done", Some(call.to_string()), None),
-            Err(refusal) => ("refused", None, Some(refusal.to_string())),
+            Err(rejection) => ("refused", None, Some(rejection.to_string())),
         };
         if !id.is_empty() {
             let fields = [("outcome", outcome.into()), ("error", Value::from(error)), ("call", call.into())];
             self.event("command.outcome", id, fields);
         }
-        match begun {
+        match started {
             Ok((call, leg)) => Reply::Call { call, leg },
-            Err(refusal) => Reply::Refused(refusal),
+            Err(rejection) => Reply::Refused(rejection),
         }
     }
 
@@ -50,26 +50,26 @@ impl Engine {
         &mut self,
         rows: &dyn Rows,
         tenant: TenantId,
-        wish: Dial,
+        request: Dial,
         anchor: Option<Anchor>,
     ) -> Result<(CallId, LegId), Rejection> {
-        let (extension, to) = (wish.extension.clone(), wish.to.clone());
+        let (extension, to) = (request.extension.clone(), request.to.clone());
         let site = self.site(&tenant).filter(|site| site.extensions.contains_key(&extension));
         site.ok_or_else(|| Rejection::NotFound(format!("extension {extension}")))?;
         let from = Caller::from_extension(extension.clone());
         let destination = self.route_dialled(&tenant, &from, &to);
-        if let Some(recording) = wish.plays {
+        if let Some(recording) = request.recording {
             check_recording(rows, &tenant, recording)?;
-        } else if wish.says.is_none()
-            && let Some(why) = refused(&extension, &to, &destination)
+        } else if request.text.is_none()
+            && let Some(reason) = dial_rejection_reason(&extension, &to, &destination)
         {
-            return Err(Rejection::Conflict(why));
+            return Err(Rejection::Conflict(reason));
         }
         if self.reject_over_call_limit(&tenant, &from, &destination).is_some() {
-            let what = format!("extension {extension} has as many live calls as it may");
-            return Err(Rejection::Conflict(what));
+            let reason = format!("extension {extension} has as many live calls as it may");
+            return Err(Rejection::Conflict(reason));
         }
-        self.originate(rows, tenant, &wish, anchor, None)
+        self.originate(rows, tenant, &request, anchor, None)
     }
 
     /// Creates the call, and rings the extension's phones.
@@ -77,29 +77,29 @@ impl Engine {
         &mut self,
         rows: &dyn Rows,
         tenant: TenantId,
-        wish: &Dial,
+        request: &Dial,
         anchor: Option<Anchor>,
         training: Option<Training>,
     ) -> Result<(CallId, LegId), Rejection> {
-        let (extension, site) = (wish.extension.clone(), self.site(&tenant).cloned());
+        let (extension, site) = (request.extension.clone(), self.site(&tenant).cloned());
         let targets = self.extension_targets(&(tenant.clone(), extension.clone()));
         if targets.is_empty() {
-            let what = format!("no phone is registered at extension {extension}");
-            return Err(Rejection::Conflict(what));
+            let reason = format!("no phone is registered at extension {extension}");
+            return Err(Rejection::Conflict(reason));
         }
         let (address, epoch, node) = anchor.ok_or_else(|| Rejection::Conflict("no node can call now".to_owned()))?;
         let from = Caller::from_extension(extension.clone());
         let arrived = CallArrived {
-            called: wish.called,
-            data: wish.data.clone(),
-            ..CallArrived::new(tenant, address, node, epoch, from, wish.to.clone())
+            called: request.called,
+            data: request.data.clone(),
+            ..CallArrived::new(tenant, address, node, epoch, from, request.to.clone())
         };
         let party = self.match_customer(rows, &arrived);
         let mut call = self.new_call(arrived);
         let id = call.id;
-        let until = self.state.meta.now.plus(wish.options.ring_ms());
-        call.caller_id = wish.options.caller_id;
-        call.stage = Stage::originating(until, wish);
+        let until = self.state.meta.now.plus(request.options.ring_ms());
+        call.caller_id = request.options.caller_id;
+        call.stage = Stage::originating(until, request);
         // The leg that answers becomes the caller's leg.
         call.legs.clear();
         let fields = endpoints(call.from.number.as_str(), call.to.as_str());
@@ -124,12 +124,12 @@ impl Engine {
     pub(crate) fn dial_destination(&mut self, id: CallId, called: Option<E164>) -> Option<(Disposition, Cause)> {
         let call = self.state.calls.get(&id)?;
         // The hours and the route are checked again, since either may have changed while the phone rang.
-        if self.comes_too_late(call) {
+        if self.is_outside_calling_hours(call) {
             return Some((Disposition::Rejected, Cause::CLOSED));
         }
         let extension = call.from.extension.clone()?;
         let destination = self.route_dialled(&call.tenant, &call.from, &call.to);
-        if refused(&extension, &call.to, &destination).is_some() {
+        if dial_rejection_reason(&extension, &call.to, &destination).is_some() {
             return Some((Disposition::Rejected, Cause::UNKNOWN_NUMBER));
         }
         self.route_call(id, destination, called)
@@ -144,12 +144,12 @@ impl Engine {
     }
 
     /// Whether a campaign's calling hours ended while the agent's phone was ringing.
-    pub(crate) fn comes_too_late(&self, call: &CallRow) -> bool {
+    pub(crate) fn is_outside_calling_hours(&self, call: &CallRow) -> bool {
         let site = self.site(&call.tenant);
-        let opens = call.task.as_ref().and_then(|task| {
+        let opens_at = call.task.as_ref().and_then(|task| {
             self.calling_hours_open_at(site?, site?.campaign(&task.campaign)?, task.number, &task.time_zones)
         });
-        opens.is_some()
+        opens_at.is_some()
     }
 }
 
@@ -164,7 +164,7 @@ fn check_recording(rows: &dyn Rows, tenant: &TenantId, recording: RecordingId) -
 }
 
 /// The reason why click-to-dial cannot call this destination, if any.
-fn refused(extension: &Extension, to: &str, destination: &Destination) -> Option<String> {
+fn dial_rejection_reason(extension: &Extension, to: &str, destination: &Destination) -> Option<String> {
     match destination {
         Destination::Extension(_)
         | Destination::Queue { .. }
@@ -174,7 +174,7 @@ fn refused(extension: &Extension, to: &str, destination: &Destination) -> Option
         | Destination::Parking(_)
         | Destination::Room(_)
         | Destination::Closed(_)
-        | Destination::Code(FeatureCode::PickUp(_), _) => None,
+        | Destination::Code(FeatureCode::Pickup(_), _) => None,
         Destination::Emergency { .. } | Destination::Code(..) => {
             Some(format!("{to} is an emergency number or a feature code: it is dialled at a phone"))
         }

@@ -25,40 +25,40 @@ impl Engine {
         &mut self,
         rows: &dyn Rows,
         tenant: TenantId,
-        wish: &Dial,
+        request: &Dial,
         routes: &[Destination; 2],
     ) -> Result<(CallId, LegId), ControlError> {
         let site = self.site(&tenant).cloned().ok_or(ControlError::NoTrunk)?;
-        self.check_customer_first(rows, &site, wish, routes)?;
+        self.check_customer_first(rows, &site, request, routes)?;
         let (address, epoch, node) = self.pick_anchor().ok_or(ControlError::NoTrunk)?;
-        let from = Caller::from_extension(wish.extension.clone());
+        let from = Caller::from_extension(request.extension.clone());
         // Customers and clients are matched as for a call to the second party's number.
         let mut arrived = CallArrived {
-            called: wish.called,
-            data: wish.data.clone(),
-            ..CallArrived::new(tenant, address, node, epoch, from, wish.extension.to_string())
+            called: request.called,
+            data: request.data.clone(),
+            ..CallArrived::new(tenant, address, node, epoch, from, request.extension.to_string())
         };
         let party = self.match_customer(rows, &arrived);
         // The second party may be a queue, ring group or IVR, which is not billed as an extension.
         arrived.from.extension.take_if(|number| !site.extensions.contains_key(&*number));
         let mut call = self.new_call(arrived);
-        let (id, until) = (call.id, self.state.meta.now.plus(wish.options.ring_ms()));
-        call.to.clone_from(&wish.to);
+        let (id, until) = (call.id, self.state.meta.now.plus(request.options.ring_ms()));
+        call.to.clone_from(&request.to);
         call.stage = Stage::from(Outdial { until });
         call.legs.clear();
-        call.caller_id = wish.options.caller_id;
+        call.caller_id = request.options.caller_id;
         call.customer_first =
-            Some(Box::new(CustomerFirst { number: wish.called, auto_answer: wish.auto_answer, answered: None }));
-        let fields = endpoints(wish.extension.as_str(), wish.to.as_str());
+            Some(Box::new(CustomerFirst { number: request.called, auto_answer: request.auto_answer, answered: None }));
+        let fields = endpoints(request.extension.as_str(), request.to.as_str());
         self.event("call.dialled", id, fields);
         if let Some(party) = party {
             self.attach_matched_customer(&mut call, &site, party);
         }
         self.state.calls.insert(call);
-        if let Some(ending) = self.ring_trunk(id, wish.called, None) {
+        if let Some(ending) = self.ring_trunk(id, request.called, None) {
             self.close_call(id, ending);
             return Err(match ending {
-                (_, Cause::NUMBER_CLOSED) => ControlError::Barred,
+                (_, Cause::NUMBER_BARRED) => ControlError::Barred,
                 (Disposition::Rejected, _) => ControlError::Limited,
                 _ => ControlError::NoTrunk,
             });
@@ -72,7 +72,7 @@ impl Engine {
         &self,
         rows: &dyn Rows,
         site: &Site,
-        wish: &Dial,
+        request: &Dial,
         [first, second]: &[Destination; 2],
     ) -> Result<(), ControlError> {
         let is_available = match second {
@@ -82,25 +82,25 @@ impl Engine {
             }
             Destination::Closed(_) => false,
             _ if is_internal(second) => true,
-            _ => return Err(ControlError::NotInternal(wish.extension.to_string())),
+            _ => return Err(ControlError::NotInternal(request.extension.to_string())),
         };
         let number = match first {
-            Destination::Trunk { to, number } if *to == wish.to => number,
+            Destination::Trunk { to, number } if *to == request.to => number,
             Destination::Refused(Cause::FORBIDDEN) => return Err(ControlError::Barred),
             _ => return Err(ControlError::NotExternal),
         };
-        let extension = site.extensions.get(&wish.extension);
+        let extension = site.extensions.get(&request.extension);
         if extension.is_none() && !State::can_call_back(site, number) {
             return Err(ControlError::Barred);
         }
         let client: Option<&ClientName> =
-            site.client_of_number(wish.extension.as_str()).or_else(|| extension?.client.as_ref());
-        let mut entries = wish.called.into_iter().flat_map(|number| dnc_entries(rows, &site.tenant, number));
+            site.client_of_number(request.extension.as_str()).or_else(|| extension?.client.as_ref());
+        let mut entries = request.called.into_iter().flat_map(|number| dnc_entries(rows, &site.tenant, number));
         if entries.any(|entry| entry.client.is_none() || entry.client.as_ref() == client) {
             return Err(ControlError::DoNotCall);
         }
         if !is_available {
-            return Err(ControlError::Unavailable(wish.extension.to_string()));
+            return Err(ControlError::Unavailable(request.extension.to_string()));
         }
         Ok(())
     }
@@ -114,16 +114,16 @@ impl Engine {
         let now = self.state.meta.now;
         let call = self.state.calls.get_mut(&id)?;
         call.returned_at = now;
-        let first = call.customer_first.as_mut()?;
-        first.answered = Some(leg);
-        let auto_answer = first.auto_answer;
+        let customer_first = call.customer_first.as_mut()?;
+        customer_first.answered = Some(leg);
+        let auto_answer = customer_first.auto_answer;
         self.restart_ring_timeout(id);
         match destination {
             Destination::Extension(extension) => {
                 let ending = self.route_to_extension(id, &extension, None);
                 let role = LegRole::Extension(extension);
                 for leg in &mut self.state.calls.get_mut(&id)?.legs {
-                    leg.answers |= auto_answer && leg.role == role;
+                    leg.auto_answer |= auto_answer && leg.role == role;
                 }
                 ending
             }
@@ -134,16 +134,16 @@ impl Engine {
 
     /// Makes the originating extension the caller once it answers, so that the rest is an ordinary outbound call. `None`
     /// for any other answer.
-    pub(crate) fn connect_originator(&mut self, id: CallId, own: LegId) -> Option<()> {
+    pub(crate) fn connect_originator(&mut self, id: CallId, leg: LegId) -> Option<()> {
         let call = self.state.calls.get(&id).filter(|call| call.transfers.is_empty())?;
         let customer = call.customer_first.as_ref()?.answered?;
         let role = LegRole::Extension(call.from.extension.clone()?);
-        if call.leg(own)?.role != role || call.caller()?.id != customer {
+        if call.leg(leg)?.role != role || call.caller()?.id != customer {
             return None;
         }
         let call = self.state.calls.get_mut(&id)?;
-        call.leg_mut(own)?.role = LegRole::Caller;
-        call.move_leg_first(own);
+        call.leg_mut(leg)?.role = LegRole::Caller;
+        call.move_leg_first(leg);
         self.bridge(id, customer);
         Some(())
     }

@@ -93,7 +93,7 @@ impl Engine {
     fn ring_follow_me_numbers(&mut self, id: CallId, ring: &FollowMeRing) -> Option<()> {
         let key = (self.state.calls.get(&id)?.tenant.clone(), ring.extension.clone());
         let settings = self.follow_me_of(&key)?.clone();
-        let mut rings = false;
+        let mut is_ringing = false;
         for number in &settings.numbers {
             let forwarded = ForwardInfo::new(&key.1, number, ForwardReason::FollowMe, ring.via.as_ref());
             let destination = self.route_forward(id, &key.1, number);
@@ -101,17 +101,17 @@ impl Engine {
                 let other = (key.0.clone(), other);
                 if other != key && self.can_ring_member(id, &other) {
                     let phones = self.extension_targets(&other);
-                    rings |= self.add_legs(id, &LegRole::Extension(other.1), phones, Some(&forwarded)).is_none();
+                    is_ringing |= self.add_legs(id, &LegRole::Extension(other.1), phones, Some(&forwarded)).is_none();
                 }
             } else if let Destination::Trunk { to, .. } = &destination
                 && !self.exceeds_delegation(id, &forwarded, &destination)
-                && self.ring_outside_number(id, to, settings.confirm, Some(&forwarded)).is_some()
+                && self.ring_external_number(id, to, settings.confirm, Some(&forwarded)).is_some()
             {
-                rings = true;
+                is_ringing = true;
             } else {
                 self.record_failed_forward(id, &forwarded);
             }
         }
-        rings.then_some(())
+        is_ringing.then_some(())
     }
 }

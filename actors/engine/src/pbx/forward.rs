@@ -37,8 +37,8 @@ impl Engine {
         let Some(call) = self.state.calls.get_mut(&id) else {
             return;
         };
-        let known = call.forward.take().filter(|forward| forward.by == by);
-        let mut forward = known.unwrap_or(ForwardTargets { by, to: Vec::new(), why: ForwardReason::Phone, earlier });
+        let existing = call.forward.take().filter(|forward| forward.by == by);
+        let mut forward = existing.unwrap_or(ForwardTargets { by, to: Vec::new(), reason: ForwardReason::Phone, earlier });
         for number in to {
             if !forward.to.contains(&number) && forward.to.len() < limits::FORWARDS_PER_CALL {
                 forward.to.push(number);
@@ -53,22 +53,22 @@ impl Engine {
         let Some(call) = self.state.calls.get(&id) else {
             return;
         };
-        let ForwardInfo { by, to, why, .. } = forwarded;
-        let known = &call.not_forwarded;
-        let is_known = |one: &ForwardInfo| one.by == *by && one.to == *to && one.why == *why;
-        if known.len() >= limits::FORWARDS_PER_CALL || known.iter().any(is_known) {
+        let ForwardInfo { by, to, reason, .. } = forwarded;
+        let failed = &call.failed_forwards;
+        let is_duplicate = |forward: &ForwardInfo| forward.by == *by && forward.to == *to && forward.reason == *reason;
+        if failed.len() >= limits::FORWARDS_PER_CALL || failed.iter().any(is_duplicate) {
             return;
         }
-        if let (ForwardReason::Set(_), Destination::Extension(there)) = (why, self.route_forward(id, by, to))
-            && self.is_forwarding_loop(id, &there, forwarded)
+        if let (ForwardReason::Setting(_), Destination::Extension(target)) = (reason, self.route_forward(id, by, to))
+            && self.is_forwarding_loop(id, &target, forwarded)
         {
             return;
         }
-        let noted = ForwardInfo::new(by, to, *why, None);
+        let entry = ForwardInfo::new(by, to, *reason, None);
         if let Some(call) = self.state.calls.get_mut(&id) {
-            call.not_forwarded.push(noted);
+            call.failed_forwards.push(entry);
         }
-        let fields = [("by", Value::from(by.as_str())), ("to", to.as_str().into()), ("why", why.as_str().into())];
+        let fields = [("by", Value::from(by.as_str())), ("to", to.as_str().into()), ("why", reason.as_str().into())];
         self.event("call.not_forwarded", id, fields);
     }
 
@@ -81,12 +81,12 @@ impl Engine {
         if !call.may_forward() || is_forwarded_by(call, &forward.by) {
             return None;
         }
-        let alone = !call.legs.iter().any(is_ringing_leg);
-        let goes_beside = matches!(
+        let is_idle = !call.legs.iter().any(is_ringing_leg);
+        let can_ring_in_parallel = matches!(
             self.route_forward(id, &forward.by, to),
             Destination::Extension(_) | Destination::Trunk { .. } | Destination::Refused(_)
         );
-        if !alone && !goes_beside {
+        if !is_idle && !can_ring_in_parallel {
             return None;
         }
         self.state.calls.get_mut(&id)?.forward.as_mut()?.pop_next()
@@ -116,12 +116,12 @@ impl Engine {
         let Some(call) = self.state.calls.get(&id) else {
             return false;
         };
-        let is_there = |leg: &LegRow| match &leg.role {
-            LegRole::Extension(own) => own == extension && (leg.is_live() || leg.started_at >= call.returned_at),
+        let is_at_extension = |leg: &LegRow| match &leg.role {
+            LegRole::Extension(callee) => callee == extension && (leg.is_live() || leg.started_at >= call.returned_at),
             _ => leg.is_live() && self.party_at(call, leg).extension.as_ref() == Some(extension),
         };
         let mut forwarders = forwarded.forwarders().into_iter();
-        forwarders.any(|one| one.by == *extension) || call.legs.iter().any(is_there)
+        forwarders.any(|forwarder| forwarder.by == *extension) || call.legs.iter().any(is_at_extension)
     }
 
     pub(crate) fn cancel_ringing_legs(&mut self, id: CallId) {
@@ -141,12 +141,12 @@ impl Engine {
         let Some((call, forwarded)) = call.zip(forwarded) else {
             return;
         };
-        let known = call.forward.take();
-        let known = known.filter(|forward| forward.by == forwarded.by);
-        let mut forward = known.unwrap_or_else(|| ForwardTargets {
+        let existing = call.forward.take();
+        let existing = existing.filter(|forward| forward.by == forwarded.by);
+        let mut forward = existing.unwrap_or_else(|| ForwardTargets {
             by: forwarded.by.clone(),
             to: Vec::new(),
-            why: forwarded.why,
+            reason: forwarded.reason,
             earlier: forwarded.earlier.clone(),
         });
         forward.to.insert(0, forwarded.to.clone());

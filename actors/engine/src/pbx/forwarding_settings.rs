@@ -16,18 +16,18 @@ use crate::Engine;
 use crate::cluster::nodes::RemovalMode;
 
 impl Engine {
-    pub(crate) fn set_forwards(&mut self, key: &TenantKey<Extension>, wish: ForwardRequest) -> Result<(), Rejection> {
+    pub(crate) fn set_forwards(&mut self, key: &TenantKey<Extension>, request: ForwardRequest) -> Result<(), Rejection> {
         let mut row = self.forwarding_of(key)?;
-        let numbers = wish.changes.iter().filter_map(|change| change.to.as_deref());
+        let numbers = request.changes.iter().filter_map(|change| change.to.as_deref());
         for to in numbers {
             self.check_forward(key, to)?;
         }
-        let longest = limits::NO_ANSWER_MS_MAX;
-        if wish.no_answer_ms.is_some_and(|ms| !(1_000..=longest).contains(&ms)) {
-            let what = format!("phones ring for 1 to {} s", longest / 1_000);
-            return Err(Rejection::Conflict(what));
+        let max_ms = limits::NO_ANSWER_MS_MAX;
+        if request.no_answer_ms.is_some_and(|ms| !(1_000..=max_ms).contains(&ms)) {
+            let reason = format!("phones ring for 1 to {} s", max_ms / 1_000);
+            return Err(Rejection::Conflict(reason));
         }
-        row.apply(wish);
+        row.apply(request);
         self.store_forwarding(row);
         Ok(())
     }
@@ -44,19 +44,19 @@ impl Engine {
         if !site.is_some_and(|site| site.extensions.contains_key(&key.1)) {
             return Err(Rejection::NotFound(format!("extension {}", key.1)));
         }
-        let known = self.state.forwarding.get(key).cloned();
-        Ok(known.unwrap_or_else(|| ForwardingRow::new(key.0.clone(), key.1.clone())))
+        let existing = self.state.forwarding.get(key).cloned();
+        Ok(existing.unwrap_or_else(|| ForwardingRow::new(key.0.clone(), key.1.clone())))
     }
 
     fn check_forward(&self, key: &TenantKey<Extension>, to: &str) -> Result<(), Rejection> {
         let extension = &key.1;
         let from = Caller::from_extension(extension.clone());
         // Validated as if all hours were open, so that the result does not depend on the time of the change.
-        let leads_to =
+        let destination =
             self.site(&key.0).map(|site| self.or_direct_voicemail(site, &from, to, route(site, |_| true, &from, to)));
-        let why = match leads_to {
+        let reason = match destination {
             _ if to.len() > limits::FORWARD_BYTES => "the number is too long".to_owned(),
-            Some(Destination::Extension(own)) if own == *extension => {
+            Some(Destination::Extension(target)) if target == *extension => {
                 format!("extension {extension} cannot forward to itself")
             }
             Some(Destination::Emergency { .. } | Destination::Code(..)) => {
@@ -80,16 +80,16 @@ impl Engine {
                 | Destination::Closed(_),
             ) => return Ok(()),
         };
-        Err(Rejection::Conflict(why))
+        Err(Rejection::Conflict(reason))
     }
 
     pub(crate) fn store_forwarding(&mut self, row: ForwardingRow) {
         let key = (row.tenant.clone(), row.extension.clone());
-        let is_same = match self.state.forwarding.get(&key) {
-            Some(known) => *known == row,
+        let is_unchanged = match self.state.forwarding.get(&key) {
+            Some(existing) => *existing == row,
             None => row.is_empty(),
         };
-        if is_same {
+        if is_unchanged {
             return;
         }
         let to = |when| Value::from(row.target_for(when).map(str::to_owned));
@@ -101,7 +101,7 @@ impl Engine {
             ("do_not_disturb", u64::from(row.do_not_disturb).into()),
         ];
         self.event("extension.forwarding", &row.extension, fields);
-        let before = self.state.forwarding.get(&key).map(|known| known.follow_me.clone());
+        let before = self.state.forwarding.get(&key).map(|existing| existing.follow_me.clone());
         if before.unwrap_or_default() != row.follow_me {
             let fields = [("enabled", Value::from(u64::from(row.follow_me.enabled)))];
             self.event("extension.follow_me", &row.extension, fields);
@@ -114,8 +114,8 @@ impl Engine {
     }
 
     /// Deletes the settings of extensions removed from the site, unless a rollback may restore them.
-    pub(crate) fn reconcile_forwarding(&mut self, site: &Site, leaving: RemovalMode) {
-        if leaving == RemovalMode::Forgotten {
+    pub(crate) fn reconcile_forwarding(&mut self, site: &Site, removal: RemovalMode) {
+        if removal == RemovalMode::Purge {
             self.state.forwarding.remove_if(|key, _| key.0 == site.tenant && !site.extensions.contains_key(&key.1));
         }
     }

@@ -39,7 +39,7 @@ impl Engine {
             room.participants_mut().for_each(|seat| seat.prompt = None);
         }
         let prompt = if room.is_waiting {
-            Some(Announcement::RoomWaiting)
+            Some(Announcement::WaitingForModerator)
         } else {
             (room.is_all_muted && !is_moderator).then_some(Announcement::Muted)
         };
@@ -67,7 +67,7 @@ impl Engine {
             if may_end && spec.end_with_moderator {
                 (seat.prompt, seat.leaves_by) = (Some(Announcement::RoomEnded), Some(until));
             } else if spec.wait_for_moderator {
-                seat.prompt = Some(Announcement::RoomWaiting);
+                seat.prompt = Some(Announcement::WaitingForModerator);
             }
         }
         if may_end && spec.end_with_moderator {

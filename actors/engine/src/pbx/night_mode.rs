@@ -25,30 +25,30 @@ impl Engine {
             at: now,
             by: format!("extension {}", station.1),
             token: None,
-            what: String::from(if was_open { "night mode on" } else { "night mode off" }),
-            on: hours.to_string(),
+            operation: String::from(if was_open { "night mode on" } else { "night mode off" }),
+            target: hours.to_string(),
             refused: change.is_none().then(|| String::from("not in night_extensions")),
             reason: None,
         };
         let audit_id = self.mint_id();
         self.state.batch.audits.push((audit_id, audit));
-        let (result, mut said) = if let Some(change) = change {
+        let (result, mut phrases) = if let Some(change) = change {
             self.store_hours_override(&key, change);
             // The tick suspends or resumes callbacks.
             self.state.set_deadline(now, Deadline::Hours(key.0.clone(), hours.clone()));
-            (ConfirmationTone::Done, Vec::new())
+            (ConfirmationTone::Success, Vec::new())
         } else {
-            (ConfirmationTone::Refused, vec![ReportPhrase::Refused])
+            (ConfirmationTone::Error, vec![ReportPhrase::Refused])
         };
-        said.push(if self.is_open(&key.0, hours) { ReportPhrase::NightModeOff } else { ReportPhrase::NightModeOn });
+        phrases.push(if self.is_open(&key.0, hours) { ReportPhrase::NightModeOff } else { ReportPhrase::NightModeOn });
         let language = self.station_language(station);
-        self.play_feature_result(id, FeatureCodeReport { language, result, said });
+        self.play_feature_result(id, FeatureCodeReport { language, result, phrases });
     }
 
     /// Sets or cancels an override, and makes the hours due for a check.
     pub(crate) fn store_hours_override(&mut self, key: &TenantKey<HoursName>, change: Option<Override>) {
         if let Some(row) = self.state.hours.get_mut(key) {
-            (row.spoken, row.look_at) = (change, self.state.meta.now);
+            (row.manual_override, row.check_at) = (change, self.state.meta.now);
             self.state.hours_due = Some(self.state.meta.now);
         }
         let state = match change.map(|change| change.open) {
@@ -64,11 +64,11 @@ impl Engine {
 /// The override that inverts the current state; `None` if the schedule already does. Forcing open is never sticky, so
 /// that an early arrival does not leave the office open all night.
 fn toggled_override(row: &HoursRow, is_sticky: bool, now: TimeMs) -> Option<Override> {
-    let (open, longest) = (!row.is_open(now), now.plus(limits::OVERRIDE_MAX_MS));
+    let (open, max_until) = (!row.is_open(now), now.plus(limits::OVERRIDE_MAX_MS));
     if is_sticky && !open {
-        return Some(Override { open, until: longest });
+        return Some(Override { open, until: max_until });
     }
-    let schedule = HoursRow { spoken: None, ..row.clone() };
-    let until = if open { schedule.next_check_at(now) } else { schedule.next_change(now).unwrap_or(longest) };
+    let schedule = HoursRow { manual_override: None, ..row.clone() };
+    let until = if open { schedule.next_check_at(now) } else { schedule.next_change(now).unwrap_or(max_until) };
     (schedule.is_open(now) != open).then_some(Override { open, until })
 }

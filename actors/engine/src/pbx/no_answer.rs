@@ -16,11 +16,11 @@ fn is_redirection(cause: Cause) -> bool {
 }
 
 /// Whether a phone of this leg's extension redirected the call to an unreachable number.
-fn was_misled(call: &CallRow, leg: &LegRow) -> bool {
-    let mut wrong = call.not_forwarded.iter();
-    wrong.any(|one| {
-        let is_own = matches!(&leg.role, LegRole::Extension(own) if *own == one.by);
-        one.why == ForwardReason::Phone && is_own
+fn has_failed_redirect(call: &CallRow, leg: &LegRow) -> bool {
+    let mut failed = call.failed_forwards.iter();
+    failed.any(|forward| {
+        let is_same_extension = matches!(&leg.role, LegRole::Extension(extension) if *extension == forward.by);
+        forward.reason == ForwardReason::Phone && is_same_extension
     })
 }
 
@@ -43,14 +43,14 @@ impl Engine {
         let due: Vec<_> = call.legs.iter().filter(|leg| is_ringing_leg(leg)).filter_map(is_due).collect();
         for (key, via) in due {
             if self.try_forward(id, &key, ForwardWhen::NoAnswer, via.as_ref()) {
-                self.stop_phones(id, &LegRole::Extension(key.1), Cause::NO_ANSWER);
+                self.cancel_phones(id, &LegRole::Extension(key.1), Cause::NO_ANSWER);
                 return true;
             }
         }
         false
     }
 
-    fn stop_phones(&mut self, id: CallId, role: &LegRole, cause: Cause) {
+    fn cancel_phones(&mut self, id: CallId, role: &LegRole, cause: Cause) {
         self.end_legs(id, cause, |leg| is_ringing_leg(leg) && leg.role == *role);
     }
 
@@ -60,15 +60,15 @@ impl Engine {
         let LegRole::Extension(extension) = &leg.role else {
             return;
         };
-        self.stop_phones(id, &leg.role, Cause::BUSY);
+        self.cancel_phones(id, &leg.role, Cause::BUSY);
         // Outside the ringing stage, ending the legs is enough.
         let Some(call) = self.state.calls.get(&id).filter(|call| call.is_ringing()) else {
             return;
         };
         let key = (call.tenant.clone(), extension.clone());
-        let forwards = call.may_forward() && !is_forwarded_by(call, extension);
+        let can_forward = call.may_forward() && !is_forwarded_by(call, extension);
         let via = leg.forwarded.as_ref();
-        if !(forwards && self.try_forward(id, &key, ForwardWhen::Busy, via)) {
+        if !(can_forward && self.try_forward(id, &key, ForwardWhen::Busy, via)) {
             self.callee_legs_failed(id);
         }
     }
@@ -80,7 +80,7 @@ impl Engine {
             return false;
         };
         // A cancelled leg is not a rejection.
-        if leg.want != DesiredLegState::Alert {
+        if leg.desired != DesiredLegState::Alert {
             return false;
         }
         let Some(call) = self.state.calls.get(&id).filter(|call| call.may_forward()) else {
@@ -88,31 +88,31 @@ impl Engine {
         };
         // The phones of an extension are rung in one commit.
         // The start time therefore excludes the legs of an earlier attempt at the same extension.
-        let is_own = |one: &&LegRow| one.role == leg.role && one.started_at == leg.started_at;
-        let own = || call.legs.iter().filter(is_own);
-        if own().any(is_ringing_leg) || is_forwarded_by(call, extension) {
+        let is_sibling = |other: &&LegRow| other.role == leg.role && other.started_at == leg.started_at;
+        let siblings = || call.legs.iter().filter(is_sibling);
+        if siblings().any(is_ringing_leg) || is_forwarded_by(call, extension) {
             return false;
         }
         // Ignore the causes of cancelled legs.
-        let refused = own().filter(|one| one.want == DesiredLegState::Alert);
-        let causes: Vec<Cause> = refused.filter_map(|one| one.cause).collect();
+        let rejected = siblings().filter(|leg| leg.desired == DesiredLegState::Alert);
+        let causes: Vec<Cause> = rejected.filter_map(|leg| leg.cause).collect();
         if causes.is_empty() {
             return false;
         }
         let key = (call.tenant.clone(), extension.clone());
-        let when = self.refused_like(&key, &causes);
+        let when = self.forward_condition(&key, &causes);
         self.try_forward(id, &key, when, leg.forwarded.as_ref())
     }
 
     /// The forwarding condition that matches these rejection causes.
-    fn refused_like(&self, key: &TenantKey<Extension>, causes: &[Cause]) -> ForwardWhen {
+    fn forward_condition(&self, key: &TenantKey<Extension>, causes: &[Cause]) -> ForwardWhen {
         let row = self.state.forwarding.get(key);
-        let has_other = row.is_some_and(|row| row.target_for(ForwardWhen::NoAnswer).is_some());
+        let has_no_answer_target = row.is_some_and(|row| row.target_for(ForwardWhen::NoAnswer).is_some());
         // A failed redirect counts as no answer, not busy, unless another phone declined.
         let is_declined = |cause: &Cause| !is_device_failure(*cause) && !is_redirection(*cause);
         if causes.iter().copied().all(is_device_failure) {
             ForwardWhen::Unreachable
-        } else if has_other && !causes.iter().any(is_declined) {
+        } else if has_no_answer_target && !causes.iter().any(is_declined) {
             ForwardWhen::NoAnswer
         } else {
             ForwardWhen::Busy
@@ -178,23 +178,23 @@ impl Engine {
         };
         // Only the dialled party's legs count, not agent legs or a party that was already connected.
         let since = call.ringing_since();
-        let is_far = |leg: &&LegRow| {
+        let is_callee = |leg: &&LegRow| {
             let is_party = matches!(leg.role, LegRole::Extension(_) | LegRole::Trunk(..));
-            is_party && leg.want != DesiredLegState::Answer && leg.started_at >= since
+            is_party && leg.desired != DesiredLegState::Answer && leg.started_at >= since
         };
-        let far = || call.legs.iter().filter(is_far);
+        let callees = || call.legs.iter().filter(is_callee);
         // A leg that is being ended can no longer answer.
-        let rung = |leg: &LegRow| leg.is_live() && !matches!(leg.want, DesiredLegState::End(_));
-        if far().any(rung) || call.awaits_redial() || self.advance_ring_group(id) {
+        let is_ringing = |leg: &LegRow| leg.is_live() && !matches!(leg.desired, DesiredLegState::End(_));
+        if callees().any(is_ringing) || call.awaits_redial() || self.advance_ring_group(id) {
             return;
         }
         let Some(call) = self.state.calls.get(&id) else {
             return;
         };
-        let far = || call.legs.iter().filter(is_far);
+        let callees = || call.legs.iter().filter(is_callee);
         // For a cancelled leg, use our own cause instead of the phone's response.
-        let causes = far().filter_map(|leg| match leg.want {
-            DesiredLegState::End(Cause::ELSEWHERE) => None,
+        let causes = callees().filter_map(|leg| match leg.desired {
+            DesiredLegState::End(Cause::ANSWERED_ELSEWHERE) => None,
             DesiredLegState::End(cause) => Some(cause),
             DesiredLegState::Alert | DesiredLegState::Answer => leg.cause,
         });
@@ -207,18 +207,18 @@ impl Engine {
             _ => 5,
         };
         let best = causes.min_by_key(rank).unwrap_or(Cause::NO_ANSWER);
-        let beyond = |leg: &LegRow| matches!(leg.role, LegRole::Trunk(..));
-        let beyond = far().any(beyond);
-        let went_astray = far().any(|leg| was_misled(call, leg));
+        let is_trunk = |leg: &LegRow| matches!(leg.role, LegRole::Trunk(..));
+        let via_trunk = callees().any(is_trunk);
+        let redirect_failed = callees().any(|leg| has_failed_redirect(call, leg));
         let ending = match best.status {
             // A failure between us and a trunk is not about the number, so the caller may retry. Any other status is
             // relayed unchanged.
-            401 | 407 | 408 | 481 | 500..=599 if beyond => {
+            401 | 407 | 408 | 481 | 500..=599 if via_trunk => {
                 (Disposition::Failed, Cause { status: 503, q850: best.q850 })
             }
-            404 | 405 if beyond => (Disposition::Rejected, best),
+            404 | 405 if via_trunk => (Disposition::Rejected, best),
             // One phone's redirect failed, and another phone may be switched off (408).
-            300..=399 | 408 if went_astray => (Disposition::Failed, Cause::NOT_FORWARDED),
+            300..=399 | 408 if redirect_failed => (Disposition::Failed, Cause::NOT_FORWARDED),
             486 | 600 => (Disposition::Busy, Cause::BUSY),
             // Declined; the caller gets busy.
             603 => (Disposition::Rejected, Cause::BUSY),

@@ -17,17 +17,17 @@ use crate::Engine;
 impl Engine {
     /// Whether this call's originating extension has a party on hold in another call.
     pub(crate) fn has_party_on_hold(&self, id: CallId) -> bool {
-        let Some(own) = self.state.calls.get(&id) else {
+        let Some(current) = self.state.calls.get(&id) else {
             return false;
         };
-        if own.from.extension.is_none() {
+        if current.from.extension.is_none() {
             return false;
         }
         let others = self.state.calls.values();
-        let mut others = others.filter(|call| call.id != id && call.tenant == own.tenant);
+        let mut others = others.filter(|call| call.id != id && call.tenant == current.tenant);
         others.any(|call| {
             let mut holding = call.legs.iter().filter(|leg| leg.is_live() && leg.held);
-            holding.any(|leg| self.party_at(call, leg).extension == own.from.extension)
+            holding.any(|leg| self.party_at(call, leg).extension == current.from.extension)
         })
     }
 
@@ -39,22 +39,22 @@ impl Engine {
         self.state.set_deadline(until, Deadline::Call(id));
     }
 
-    pub(crate) fn park(&mut self, id: CallId, place: String, return_ms: u64) {
-        let until = self.state.meta.now.plus(return_ms);
+    pub(crate) fn park(&mut self, id: CallId, slot: String, timeout_ms: u64) {
+        let until = self.state.meta.now.plus(timeout_ms);
         let Some(call) = self.state.calls.get_mut(&id) else {
             return;
         };
         let by = call.transfers.last().map(|last| last.by.clone());
         for leg in call.legs.iter_mut().skip(1) {
-            if leg.is_live() && leg.want == DesiredLegState::Alert && !leg.is_monitor() {
-                leg.want = DesiredLegState::End(Cause::NO_ANSWER);
+            if leg.is_live() && leg.desired == DesiredLegState::Alert && !leg.is_monitor() {
+                leg.desired = DesiredLegState::End(Cause::NO_ANSWER);
             }
         }
         // Unanswered recall legs would otherwise fill the row.
         call.prune_unanswered_legs();
-        call.stage = Stage::parked(place.clone(), until);
+        call.stage = Stage::parked(slot.clone(), until);
         self.state.set_deadline(until, Deadline::Call(id));
-        let fields = [("place", Value::from(place)), ("by", by.into())];
+        let fields = [("place", Value::from(slot)), ("by", by.into())];
         self.event("call.parked", id, fields);
     }
 
@@ -76,42 +76,42 @@ impl Engine {
 
     /// The number of slots filled or reserved by a transferor.
     pub(crate) fn parked_by(&self, tenant: &TenantId, by: &str) -> usize {
-        let is_own = |call: &&CallRow| {
+        let uses_slot = |call: &&CallRow| {
             let last = call.transfers.last();
-            let is_by = last.is_some_and(|last| last.by == by);
+            let is_transferor = last.is_some_and(|last| last.by == by);
             let reserves = call.from.number == by && call.reserved_slot().is_some();
-            call.tenant == *tenant && (reserves || is_by && self.parking_slot(call).is_some())
+            call.tenant == *tenant && (reserves || is_transferor && self.parking_slot(call).is_some())
         };
-        self.state.calls.values().filter(is_own).count()
+        self.state.calls.values().filter(uses_slot).count()
     }
 
-    pub(crate) fn park_at(&mut self, id: CallId, place: &str) -> Result<(), Cause> {
+    pub(crate) fn park_at(&mut self, id: CallId, slot: &str) -> Result<(), Cause> {
         let call = self.state.calls.get(&id).ok_or(Cause::FAILURE)?;
-        let return_ms = self.park_timeout_ms(&call.tenant, place);
-        let return_ms = return_ms.ok_or(Cause::UNKNOWN_NUMBER)?;
-        if self.taken_slots(&call.tenant).contains(place) {
-            return Err(Cause::PLACE_TAKEN);
+        let timeout_ms = self.park_timeout_ms(&call.tenant, slot);
+        let timeout_ms = timeout_ms.ok_or(Cause::UNKNOWN_NUMBER)?;
+        if self.taken_slots(&call.tenant).contains(slot) {
+            return Err(Cause::SLOT_OCCUPIED);
         }
         let by = call.transfers.last().map(|last| last.by.as_str());
         if self.parked_by(&call.tenant, by.unwrap_or_default()) >= limits::PARKED_PER_PARTY {
-            return Err(Cause::MANY_PARKED);
+            return Err(Cause::TOO_MANY_PARKED);
         }
         self.release_transferor(id);
-        self.park(id, place.to_owned(), return_ms);
+        self.park(id, slot.to_owned(), timeout_ms);
         Ok(())
     }
 
     /// Re-parks a party whose recall went unanswered. Returns false if the site has no such slot.
-    pub(crate) fn park_again(&mut self, id: CallId) -> bool {
+    pub(crate) fn repark(&mut self, id: CallId) -> bool {
         let call = self.state.calls.get(&id);
-        let place = call.and_then(|call| Some((&call.tenant, &call.transfers.last()?.to)));
-        let Some((return_ms, place)) =
-            place.and_then(|(tenant, to)| Some((self.park_timeout_ms(tenant, to)?, to.clone())))
+        let slot = call.and_then(|call| Some((&call.tenant, &call.transfers.last()?.to)));
+        let Some((timeout_ms, slot)) =
+            slot.and_then(|(tenant, to)| Some((self.park_timeout_ms(tenant, to)?, to.clone())))
         else {
             return false;
         };
-        self.set_transfer_progress(id, TransferProgress::Over(Cause::NORMAL));
-        self.park(id, place, return_ms);
+        self.set_transfer_progress(id, TransferProgress::Finished(Cause::NORMAL));
+        self.park(id, slot, timeout_ms);
         true
     }
 }

@@ -21,32 +21,32 @@ use crate::cluster::nodes::RemovalMode;
 impl Engine {
     /// Adds phones atomically. Existing phones are updated if `replace` is set.
     pub(crate) fn add_phones(&mut self, phones: Vec<PhoneSpec>, replace: bool) -> Reply {
-        if let Err(refusal) = self.check_phones(&phones, replace) {
-            return Reply::Refused(refusal);
+        if let Err(rejection) = self.check_phones(&phones, replace) {
+            return Reply::Refused(rejection);
         }
         let (mut added, mut changed) = (0, 0);
         for spec in phones {
             let mac = spec.mac;
-            match self.state.phones.get(&mac).map(|known| &known.spec) {
+            match self.state.phones.get(&mac).map(|existing| &existing.spec) {
                 None => {
                     added += 1;
                     self.state.phones.insert(PhoneRow {
                         spec,
                         added_at: self.state.meta.now,
                         added_by: self.state.batch.author.clone().unwrap_or_default(),
-                        is_due: true,
+                        is_password_due: true,
                         fetched: None,
                     });
                     self.phone_event("phone.added", mac, None);
                 }
-                Some(known) if *known == spec => {}
-                Some(known) => {
+                Some(existing) if *existing == spec => {}
+                Some(existing) => {
                     changed += 1;
                     let mut extensions = spec.extensions.iter();
-                    let has_new_line = extensions.any(|one| !known.extensions.contains(one));
+                    let has_new_line = extensions.any(|extension| !existing.extensions.contains(extension));
                     if let Some(row) = self.state.phones.get_mut(&mac) {
                         // The phone has no password for a line that it did not have before.
-                        row.is_due |= has_new_line;
+                        row.is_password_due |= has_new_line;
                         row.spec = spec;
                     }
                     self.phone_event("phone.changed", mac, None);
@@ -57,17 +57,17 @@ impl Engine {
     }
 
     fn check_phones(&self, phones: &[PhoneSpec], replace: bool) -> Result<(), Rejection> {
-        let conflict = |what: String| Err(Rejection::Conflict(what));
-        let most = limits::PHONES_PER_COMMAND;
-        if phones.len() > most {
-            return conflict(format!("more than {most} phones at once"));
+        let conflict = |reason: String| Err(Rejection::Conflict(reason));
+        let max = limits::PHONES_PER_COMMAND;
+        if phones.len() > max {
+            return conflict(format!("more than {max} phones at once"));
         }
         let mut new = BTreeSet::new();
-        let mut named = BTreeSet::new();
+        let mut seen = BTreeSet::new();
         for spec in phones {
             let (mac, tenant) = (spec.mac, &spec.tenant);
             spec.validate().map_err(Rejection::Conflict)?;
-            if !named.insert(mac) {
+            if !seen.insert(mac) {
                 return conflict(format!("phone {mac} is there twice"));
             }
             let site = self.known_site(tenant)?;
@@ -78,13 +78,13 @@ impl Engine {
                 None => {
                     new.insert(mac);
                 }
-                Some(known) if replace && known.spec.tenant == *tenant => {}
+                Some(existing) if replace && existing.spec.tenant == *tenant => {}
                 Some(_) => return conflict(format!("phone {mac} is there already")),
             }
         }
         if self.state.phones.len() + new.len() > limits::PHONES {
-            let most = limits::PHONES;
-            return conflict(format!("there can be {most} phones at most; remove some"));
+            let max = limits::PHONES;
+            return conflict(format!("there can be {max} phones at most; remove some"));
         }
         Ok(())
     }
@@ -92,7 +92,7 @@ impl Engine {
     /// Removes a phone, and its password with it.
     pub(crate) fn remove_phone(&mut self, phone: Mac) -> Reply {
         let Some(row) = self.state.phones.remove(&phone) else {
-            return no_phone(phone);
+            return phone_not_found(phone);
         };
         let secret = (row.spec.tenant, phone_secret(phone));
         self.state.batch.secrets.push((secret, None));
@@ -103,9 +103,9 @@ impl Engine {
     /// Allows a phone to fetch a new password. The current one stays valid until then.
     pub(crate) fn renew_phone_password(&mut self, phone: Mac) -> Reply {
         let Some(row) = self.state.phones.get_mut(&phone) else {
-            return no_phone(phone);
+            return phone_not_found(phone);
         };
-        row.is_due = true;
+        row.is_password_due = true;
         self.event("phone.renewed", phone, []);
         Reply::Done
     }
@@ -115,19 +115,19 @@ impl Engine {
     pub(crate) fn provision_phone(&mut self, rows: &dyn Rows, phone: Mac, from: IpAddr, secret: Vec<u8>) -> Reply {
         let now = self.state.meta.now;
         let Some(row) = self.state.phones.get(&phone) else {
-            return no_phone(phone);
+            return phone_not_found(phone);
         };
         let key = (row.spec.tenant.clone(), phone_secret(phone));
-        if !row.is_due {
-            let again = row.can_fetch_password(from, now);
-            let secret = again.then(|| self.sealed_secret(rows, &key)).flatten();
+        if !row.is_password_due {
+            let is_retry = row.can_fetch_password(from, now);
+            let secret = is_retry.then(|| self.sealed_secret(rows, &key)).flatten();
             return Reply::PhoneSettings { secret };
         }
         if secret.is_empty() || secret.len() > limits::PHONE_SECRET_BYTES {
             return Reply::Refused(Rejection::Conflict("that is no sealed password".into()));
         }
         if let Some(row) = self.state.phones.get_mut(&phone) {
-            row.is_due = false;
+            row.is_password_due = false;
             row.fetched = Some(PasswordFetch { at: now, from });
         }
         self.state.batch.secrets.push((key, Some(secret.clone())));
@@ -146,21 +146,21 @@ impl Engine {
 
     /// Removes deleted extensions from their phones, and removes phones with no lines left. Otherwise an old phone
     /// would ring for the next user of that number.
-    pub(crate) fn reconcile_provisioning(&mut self, site: &Site, leaving: RemovalMode) {
-        if leaving == RemovalMode::Kept {
+    pub(crate) fn reconcile_provisioning(&mut self, site: &Site, removal: RemovalMode) {
+        if removal == RemovalMode::Retain {
             return;
         }
-        let is_there = |extension: &Extension| site.extensions.contains_key(extension);
-        let losing = self
+        let exists = |extension: &Extension| site.extensions.contains_key(extension);
+        let affected = self
             .state
             .phones
-            .keys_if(|_, row| row.spec.tenant == site.tenant && !row.spec.extensions.iter().all(is_there));
-        for phone in losing {
-            let left = self.state.phones.get_mut(&phone).map_or(0, |row| {
-                row.spec.extensions.retain(is_there);
+            .keys_if(|_, row| row.spec.tenant == site.tenant && !row.spec.extensions.iter().all(exists));
+        for phone in affected {
+            let remaining = self.state.phones.get_mut(&phone).map_or(0, |row| {
+                row.spec.extensions.retain(exists);
                 row.spec.extensions.len()
             });
-            if left == 0 {
+            if remaining == 0 {
                 self.remove_phone(phone);
             } else {
                 self.phone_event("phone.changed", phone, None);
@@ -172,7 +172,7 @@ impl Engine {
     pub(crate) fn reprovision_after_restore(&mut self, rows: &dyn Rows) {
         let lost = self.state.phones.keys_if(|_, row| {
             let key = (row.spec.tenant.clone(), phone_secret(row.spec.mac));
-            !row.is_due && self.sealed_secret(rows, &key).is_none()
+            !row.is_password_due && self.sealed_secret(rows, &key).is_none()
         });
         for phone in lost {
             self.renew_phone_password(phone);
@@ -189,6 +189,6 @@ impl Engine {
     }
 }
 
-fn no_phone(phone: Mac) -> Reply {
+fn phone_not_found(phone: Mac) -> Reply {
     Reply::Refused(Rejection::NotFound(format!("phone {phone}")))
 }

@@ -14,19 +14,19 @@ use strowger_model::site::Site;
 use crate::Engine;
 
 impl Engine {
-    pub(crate) fn update_phone_reachability(&mut self, seen: PhoneProbeResult) -> Reply {
-        let key = (seen.tenant, seen.phone);
+    pub(crate) fn update_phone_reachability(&mut self, result: PhoneProbeResult) -> Reply {
+        let key = (result.tenant, result.phone);
         let site = self.site(&key.0);
-        if !site.is_some_and(|site| is_checked(site, &key.1)) {
+        if !site.is_some_and(|site| is_qualified(site, &key.1)) {
             return Reply::Refused(Rejection::NotFound(key.1.to_string()));
         }
-        let Some(contact) = seen.contact else {
-            self.note_phone(key, seen.failed);
+        let Some(contact) = result.contact else {
+            self.set_phone_reachability(key, result.failed);
             return Reply::Done;
         };
         if let PhoneName::Extension(extension) = key.1 {
-            let is_asked = |binding: &Binding| binding.contact == contact;
-            self.set_contacts_unresponsive(&(key.0, extension), is_asked, seen.failed.is_some());
+            let is_probed = |binding: &Binding| binding.contact == contact;
+            self.set_contacts_unresponsive(&(key.0, extension), is_probed, result.failed.is_some());
         }
         Reply::Done
     }
@@ -35,11 +35,11 @@ impl Engine {
     /// not.
     pub(crate) fn mark_phone_reachable(&mut self, station: &TenantKey<Extension>) {
         let phone = PhoneName::Extension(station.1.clone());
-        self.note_phone((station.0.clone(), phone), None);
+        self.set_phone_reachability((station.0.clone(), phone), None);
         for agent in self.state.stations.get(station).cloned().unwrap_or_default() {
             let key = (station.0.clone(), agent);
-            let rests = |agent: &AgentRow| agent.unreachable_until.is_some();
-            if self.state.agents.get(&key).is_some_and(rests)
+            let is_backing_off = |agent: &AgentRow| agent.unreachable_until.is_some();
+            if self.state.agents.get(&key).is_some_and(is_backing_off)
                 && let Some(agent) = self.state.agents.get_mut(&key)
             {
                 agent.unreachable_until = None;
@@ -47,17 +47,17 @@ impl Engine {
         }
     }
 
-    fn note_phone(&mut self, key: TenantKey<PhoneName>, failed: Option<u16>) {
-        let (known, now) = (self.state.failing.contains_key(&key), self.state.meta.now);
+    fn set_phone_reachability(&mut self, key: TenantKey<PhoneName>, failed: Option<u16>) {
+        let (was_unreachable, now) = (self.state.unreachable_phones.contains_key(&key), self.state.meta.now);
         match failed {
-            Some(status) if !known => {
+            Some(status) if !was_unreachable => {
                 let row = UnreachablePhoneRow { tenant: key.0.clone(), phone: key.1.clone(), status, since: now };
                 let fields = [("reason", Value::from(row.reason()))];
                 self.event("phone.failed", &key.1, fields);
-                self.state.failing.insert(row);
+                self.state.unreachable_phones.insert(row);
             }
-            None if known => {
-                self.state.failing.remove(&key);
+            None if was_unreachable => {
+                self.state.unreachable_phones.remove(&key);
                 self.event("phone.answers", &key.1, []);
             }
             _ => return,
@@ -77,7 +77,7 @@ impl Engine {
     }
 
     pub(crate) fn clear_phone_failure(&mut self, key: &TenantKey<PhoneName>) {
-        if self.state.failing.remove(key).is_some() {
+        if self.state.unreachable_phones.remove(key).is_some() {
             self.touch_phone(key);
         }
     }
@@ -86,46 +86,46 @@ impl Engine {
     /// backed off.
     pub(crate) fn phone_failed(&mut self, key: &TenantKey<AgentId>, cause: Cause) {
         // Running out of our own ports is not the phone's failure.
-        let says = matches!(cause.status, 408 | 503) && cause != Cause::CONGESTION;
-        match self.checked_phone(key).filter(|_| says) {
-            Some(phone) => self.note_phone(phone, Some(cause.status)),
-            None => self.rest_phone(key),
+        let is_unreachable = matches!(cause.status, 408 | 503) && cause != Cause::CONGESTION;
+        match self.qualified_phone(key).filter(|_| is_unreachable) {
+            Some(phone) => self.set_phone_reachability(phone, Some(cause.status)),
+            None => self.back_off_phone(key),
         }
     }
 
     /// An agent's phone was lost mid-call. For a qualified phone, probes have already shown whether it is down or has
     /// rebooted. Any other phone is backed off.
     pub(crate) fn phone_lost_in_call(&mut self, key: &TenantKey<AgentId>) {
-        if self.checked_phone(key).is_none() {
-            self.rest_phone(key);
+        if self.qualified_phone(key).is_none() {
+            self.back_off_phone(key);
         }
     }
 
-    pub(crate) fn has_outside_phone(&self, key: &TenantKey<AgentId>) -> bool {
-        self.agent_spec(key).is_some_and(|spec| spec.outside.number.is_some())
+    pub(crate) fn has_external_phone(&self, key: &TenantKey<AgentId>) -> bool {
+        self.agent_spec(key).is_some_and(|spec| spec.external.number.is_some())
     }
 
     /// The agent's most preferred phone that is qualified.
-    fn checked_phone(&self, key: &TenantKey<AgentId>) -> Option<TenantKey<PhoneName>> {
+    fn qualified_phone(&self, key: &TenantKey<AgentId>) -> Option<TenantKey<PhoneName>> {
         // An external number cannot be probed, and without a backoff it would be redialled immediately.
-        if self.has_outside_phone(key) {
+        if self.has_external_phone(key) {
             return None;
         }
         let (row, site) = self.state.agents.get(key).zip(self.site(&key.0))?;
-        let mut own = self.phones_of(row).into_iter();
-        own.find(|phone| is_checked(site, &phone.1))
+        let mut phones = self.phones_of(row).into_iter();
+        phones.find(|phone| is_qualified(site, &phone.1))
     }
 
     /// Clears the failures of phones that the new site no longer qualifies.
     pub(crate) fn reconcile_phone_probes(&mut self, site: &Site) {
-        let gone = self.state.failing.keys_if(|(of, phone), _| *of == site.tenant && !is_checked(site, phone));
-        for key in gone {
+        let obsolete = self.state.unreachable_phones.keys_if(|(tenant, phone), _| *tenant == site.tenant && !is_qualified(site, phone));
+        for key in obsolete {
             self.clear_phone_failure(&key);
         }
     }
 
     /// Stops offering calls to an agent's failed phone for a while.
-    fn rest_phone(&mut self, key: &TenantKey<AgentId>) {
+    fn back_off_phone(&mut self, key: &TenantKey<AgentId>) {
         let until = self.state.meta.now.plus(limits::UNREACHABLE_MS);
         let Some(agent) = self.state.agents.get_mut(key) else {
             return;
@@ -138,23 +138,23 @@ impl Engine {
     pub(crate) fn set_contacts_unresponsive(
         &mut self,
         key: &TenantKey<Extension>,
-        is_meant: impl Fn(&Binding) -> bool,
-        is_silent: bool,
+        predicate: impl Fn(&Binding) -> bool,
+        is_unresponsive: bool,
     ) {
-        let changes = |binding: &Binding| is_meant(binding) && binding.is_silent != is_silent;
+        let needs_update = |binding: &Binding| predicate(binding) && binding.is_unresponsive != is_unresponsive;
         let row = self.state.registrations.get(key);
-        if !row.is_some_and(|row| row.bindings.iter().any(changes)) {
+        if !row.is_some_and(|row| row.bindings.iter().any(needs_update)) {
             return;
         }
         let row = self.state.registrations.get_mut(key);
         let bindings = row.into_iter().flat_map(|row| &mut row.bindings);
-        for binding in bindings.filter(|binding| changes(binding)) {
-            binding.is_silent = is_silent;
+        for binding in bindings.filter(|binding| needs_update(binding)) {
+            binding.is_unresponsive = is_unresponsive;
         }
     }
 }
 
-fn is_checked(site: &Site, phone: &PhoneName) -> bool {
+fn is_qualified(site: &Site, phone: &PhoneName) -> bool {
     match phone {
         PhoneName::Extension(extension) => site.extensions.get(extension).is_some_and(|spec| spec.qualify_s != Some(0)),
         PhoneName::Agent(agent) => {

@@ -16,55 +16,55 @@ use crate::Engine;
 use crate::acd::offer::is_device_failure;
 
 impl Engine {
-    pub(crate) fn register(&mut self, wish: &Register) -> Reply {
-        let key = (wish.tenant.clone(), wish.extension.clone());
-        let site = self.site(&wish.tenant);
-        let known =
-            site.is_some_and(|site| site.extensions.get(&wish.extension).is_some_and(|spec| spec.contact.is_none()));
-        if !known {
-            return Reply::Refused(Rejection::NotFound(format!("extension {}", wish.extension)));
+    pub(crate) fn register(&mut self, request: &Register) -> Reply {
+        let key = (request.tenant.clone(), request.extension.clone());
+        let site = self.site(&request.tenant);
+        let can_register =
+            site.is_some_and(|site| site.extensions.get(&request.extension).is_some_and(|spec| spec.contact.is_none()));
+        if !can_register {
+            return Reply::Refused(Rejection::NotFound(format!("extension {}", request.extension)));
         }
         // The node checked this before proposing, but the site may have changed since.
-        if site.is_some_and(|site| !site.allows_transport(&wish.extension, wish.flow.transport)) {
-            let why = format!("{} has to register over TLS", wish.extension);
-            return Reply::Refused(Rejection::Conflict(why));
+        if site.is_some_and(|site| !site.allows_transport(&request.extension, request.flow.transport)) {
+            let reason = format!("{} has to register over TLS", request.extension);
+            return Reply::Refused(Rejection::Conflict(reason));
         }
-        let mut tokens = wish.contacts.iter().filter_map(|contact| contact.token);
-        if tokens.any(|token| !self.is_softphone_of(token, &wish.extension)) {
+        let mut tokens = request.contacts.iter().filter_map(|contact| contact.token);
+        if tokens.any(|token| !self.is_softphone_of(token, &request.extension)) {
             return Reply::Refused(Rejection::Unauthorized);
         }
         let now = self.state.meta.now;
         let empty = RegistrationRow {
-            tenant: wish.tenant.clone(),
-            extension: wish.extension.clone(),
+            tenant: request.tenant.clone(),
+            extension: request.extension.clone(),
             bindings: Vec::new(),
-            is_crowded: false,
+            is_overflowing: false,
         };
         let stored = self.state.registrations.get(&key);
         let old = stored.unwrap_or(&empty);
         let before = old.bindings.len();
         // A phone keeps its Call-ID until it reboots (RFC 3261 §10.2).
-        let is_known = old.bindings.iter().any(|one| one.call_id == wish.call_id);
-        let RegisterResult { row, displaced } = match old.with_register(wish, now) {
-            Ok(done) => done,
+        let is_known = old.bindings.iter().any(|binding| binding.call_id == request.call_id);
+        let RegisterResult { row, displaced } = match old.with_register(request, now) {
+            Ok(result) => result,
             Err(RegisterRejection::OutOfOrder) => return Reply::Refused(Rejection::OutOfOrder),
             Err(RegisterRejection::TooMany) => return Reply::Refused(Rejection::TooManyContacts),
         };
         let is_changed = stored != Some(&row);
         if let Some(contact) = displaced {
             let fields = [("contact", Value::from(contact))];
-            self.event("phone.displaced", &wish.extension, fields);
+            self.event("phone.displaced", &request.extension, fields);
         }
         let bindings = row.reply_bindings();
         if (before == 0) != bindings.is_empty() {
             let kind = if bindings.is_empty() { "phone.left" } else { "phone.registered" };
-            self.event(kind, &wish.extension, []);
+            self.event(kind, &request.extension, []);
         }
         if is_changed {
             self.store_registration(key.clone(), row);
         }
-        let is_there = |one: &Binding| one.call_id == wish.call_id;
-        if !is_known && bindings.iter().any(is_there) {
+        let has_call_id = |binding: &Binding| binding.call_id == request.call_id;
+        if !is_known && bindings.iter().any(has_call_id) {
             self.mark_phone_reachable(&key);
         }
         Reply::Registered { now, bindings }
@@ -73,9 +73,9 @@ impl Engine {
     /// Drops the bindings that a new site invalidates: unencrypted ones where TLS is now required, and softphones whose
     /// agent no longer has the extension.
     pub(crate) fn reconcile_bindings(&mut self, tenant: &TenantId, site: &Site) {
-        self.drop_bindings(|state, (of, extension), binding| {
+        self.drop_bindings(|state, (row_tenant, extension), binding| {
             let has_moved = binding.token.is_some_and(|token| !state.is_softphone_of(token, extension));
-            of == tenant && (has_moved || !site.allows_transport(extension, binding.flow.transport))
+            row_tenant == tenant && (has_moved || !site.allows_transport(extension, binding.flow.transport))
         });
     }
 
@@ -96,20 +96,20 @@ impl Engine {
         if spec.is_none_or(|spec| spec.contact.is_some()) {
             return Reply::Refused(Rejection::Stale);
         }
-        let aside = (key.0.clone(), versioned_secret(&key.1, 0));
-        self.state.batch.secrets.extend([(key.clone(), Some(sealed)), (aside, former)]);
+        let former_key = (key.0.clone(), versioned_secret(&key.1, 0));
+        self.state.batch.secrets.extend([(key.clone(), Some(sealed)), (former_key, former)]);
         self.event("extension.password_reset", &key.1, []);
-        self.drop_bindings(|_, own, binding| own == key && binding.token.is_none());
+        self.drop_bindings(|_, row_key, binding| row_key == key && binding.token.is_none());
         Reply::Done
     }
 
     /// Removes bindings before they expire.
-    pub(crate) fn drop_bindings(&mut self, is_void: impl Fn(&Self, &TenantKey<Extension>, &Binding) -> bool) {
+    pub(crate) fn drop_bindings(&mut self, should_drop: impl Fn(&Self, &TenantKey<Extension>, &Binding) -> bool) {
         let rows = self.state.registrations.iter();
-        let rows = rows.filter(|(key, row)| row.bindings.iter().any(|one| is_void(self, key, one)));
+        let rows = rows.filter(|(key, row)| row.bindings.iter().any(|binding| should_drop(self, key, binding)));
         let rows: Vec<_> = rows.map(|(key, row)| (key.clone(), row.clone())).collect();
         for (key, mut row) in rows {
-            row.bindings.retain(|one| !is_void(self, &key, one));
+            row.bindings.retain(|binding| !should_drop(self, &key, binding));
             if row.bindings.is_empty() {
                 self.event("phone.left", &row.extension, []);
             }
@@ -123,9 +123,9 @@ impl Engine {
             return;
         };
         // A cancelled leg, or an INVITE that we could not send, is no evidence either way.
-        let is_silent = cause == Cause::SILENCE;
-        if leg.want == DesiredLegState::Alert && (is_silent || !is_device_failure(cause)) {
-            self.set_contacts_unresponsive(key, |binding| binding.matches_target(target), is_silent);
+        let is_unresponsive = cause == Cause::NO_RESPONSE;
+        if leg.desired == DesiredLegState::Alert && (is_unresponsive || !is_device_failure(cause)) {
+            self.set_contacts_unresponsive(key, |binding| binding.matches_target(target), is_unresponsive);
         }
     }
 
@@ -147,12 +147,12 @@ impl Engine {
         let row = self.state.registrations.get(key);
         let bindings = row.into_iter().flat_map(|row| &row.bindings);
         let mut live = bindings.filter(|binding| binding.expires_at > now);
-        live.next().is_some_and(|first| first.is_silent) && live.all(|binding| binding.is_silent)
+        live.next().is_some_and(|first| first.is_unresponsive) && live.all(|binding| binding.is_unresponsive)
     }
 
     pub(crate) fn is_registered_from_same_host(
         &self,
-        one: &TenantKey<Extension>,
+        first: &TenantKey<Extension>,
         other: &TenantKey<Extension>,
     ) -> bool {
         let now = self.state.meta.now;
@@ -163,7 +163,7 @@ impl Engine {
             live.map(|binding| binding.flow.remote.ip()).collect()
         };
         let others = hosts(other);
-        hosts(one).iter().any(|host| others.contains(host))
+        hosts(first).iter().any(|host| others.contains(host))
     }
 
     pub(crate) fn registration_due(&mut self, key: &TenantKey<Extension>) {
@@ -189,11 +189,11 @@ impl Engine {
     fn store_registration(&mut self, key: TenantKey<Extension>, row: RegistrationRow) {
         // One deadline is set at or before the earliest expiry, and re-arms itself when it fires. Phones behind NAT
         // refresh a one-hour registration every 30 seconds, and would otherwise add a deadline each time.
-        let stands = self.state.registrations.get(&key);
-        let stands = stands.and_then(RegistrationRow::next_expiry);
-        let stands = stands.filter(|stands| *stands > self.state.meta.now);
+        let pending_expiry = self.state.registrations.get(&key);
+        let pending_expiry = pending_expiry.and_then(RegistrationRow::next_expiry);
+        let pending_expiry = pending_expiry.filter(|pending_expiry| *pending_expiry > self.state.meta.now);
         if let Some(due) = row.next_expiry()
-            && stands.is_none_or(|stands| due < stands)
+            && pending_expiry.is_none_or(|pending_expiry| due < pending_expiry)
         {
             self.state.set_deadline(due, Deadline::Registration(key.0.clone(), key.1.clone()));
         }

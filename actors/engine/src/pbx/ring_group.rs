@@ -12,12 +12,12 @@ use crate::Engine;
 impl Engine {
     /// Whether a member can be rung for a group call: available, and not already on the call.
     pub(crate) fn can_ring_member(&self, id: CallId, key: &TenantKey<Extension>) -> bool {
-        let is_there = self.state.calls.get(&id).is_some_and(|call| {
-            let is_own = |leg: &LegRow| self.party_at(call, leg).extension.as_ref() == Some(&key.1);
-            let stays = |leg: &LegRow| leg.is_live() && !matches!(leg.want, DesiredLegState::End(_));
-            call.legs.iter().any(|leg| stays(leg) && is_own(leg))
+        let is_on_call = self.state.calls.get(&id).is_some_and(|call| {
+            let is_member = |leg: &LegRow| self.party_at(call, leg).extension.as_ref() == Some(&key.1);
+            let is_active = |leg: &LegRow| leg.is_live() && !matches!(leg.desired, DesiredLegState::End(_));
+            call.legs.iter().any(|leg| is_active(leg) && is_member(leg))
         });
-        !is_there && self.is_member_available(key, Some(id))
+        !is_on_call && self.is_member_available(key, Some(id))
     }
 
     /// Rings a destination outside the group. If `ring` fails, the call is left unchanged, since other phones may still
@@ -28,12 +28,12 @@ impl Engine {
         ring: impl FnOnce(&mut Self) -> Option<(Disposition, Cause)>,
     ) -> Option<(Disposition, Cause)> {
         let call = self.state.calls.get(&id)?;
-        let before = (call.stage.clone(), call.outside.clone());
+        let before = (call.stage.clone(), call.external_target.clone());
         self.restart_ring_timeout(id);
-        let refused = ring(self);
-        if let Some(call) = self.state.calls.get_mut(&id).filter(|_| refused.is_some()) {
-            (call.stage, call.outside) = before;
+        let failure = ring(self);
+        if let Some(call) = self.state.calls.get_mut(&id).filter(|_| failure.is_some()) {
+            (call.stage, call.external_target) = before;
         }
-        refused
+        failure
     }
 }

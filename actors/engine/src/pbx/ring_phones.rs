@@ -12,7 +12,7 @@ impl Engine {
     /// Records the external number that the call is routed to, unless the caller dialled it.
     pub(crate) fn set_external_target(&mut self, id: CallId, to: String) {
         if let Some(call) = self.state.calls.get_mut(&id) {
-            call.outside = Some(to).filter(|to| *to != call.to);
+            call.external_target = Some(to).filter(|to| *to != call.to);
         }
     }
 
@@ -23,10 +23,10 @@ impl Engine {
         let Some(call) = call.filter(|call| call.from.extension.as_ref() == Some(dialled)) else {
             return false;
         };
-        let own = call.caller().and_then(|leg| leg.remote.as_deref());
-        let own = own.map(host_part);
+        let caller_host = call.caller().and_then(|leg| leg.remote.as_deref());
+        let caller_host = caller_host.map(host_part);
         let is_only = targets.len() == 1;
-        targets.retain(|target| !is_only && Some(host_part(&target.uri)) != own);
+        targets.retain(|target| !is_only && Some(host_part(&target.uri)) != caller_host);
         true
     }
 
@@ -94,11 +94,11 @@ impl Engine {
 
     /// Rings all targets in parallel. Returns the call's ending if there are none.
     pub(crate) fn ring(&mut self, id: CallId, role: &LegRole, targets: Vec<LegTarget>) -> Option<(Disposition, Cause)> {
-        let refused = self.add_legs(id, role, targets, None);
-        if refused.is_none() {
+        let failure = self.add_legs(id, role, targets, None);
+        if failure.is_none() {
             self.start_ring_timeout(id);
         }
-        refused
+        failure
     }
 
     pub(crate) fn start_ring_timeout(&mut self, id: CallId) {

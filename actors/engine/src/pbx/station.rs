@@ -10,7 +10,7 @@ use crate::Engine;
 
 impl Engine {
     pub(crate) fn occupy_station(&mut self, station: &TenantKey<Extension>, call: CallId) {
-        let calls = self.state.occupied.entry(station.clone()).or_default();
+        let calls = self.state.extension_calls.entry(station.clone()).or_default();
         let was_free = calls.is_empty();
         calls.insert(call);
         if was_free {
@@ -26,18 +26,18 @@ impl Engine {
         let Some(station) = State::station_of(call, role) else {
             return;
         };
-        let still =
+        let has_live_leg =
             call.legs.iter().any(|leg| leg.is_live() && State::station_of(call, &leg.role).as_ref() == Some(&station));
-        if still {
+        if has_live_leg {
             return;
         }
         self.wake_watchers(&station);
-        let Some(calls) = self.state.occupied.get_mut(&station) else {
+        let Some(calls) = self.state.extension_calls.get_mut(&station) else {
             return;
         };
         calls.remove(&id);
         if calls.is_empty() {
-            self.state.occupied.remove(&station);
+            self.state.extension_calls.remove(&station);
             if let Some(agents) = self.state.stations.get(&station).cloned() {
                 let now: TimeMs = self.state.meta.now;
                 for agent in agents {
@@ -62,8 +62,8 @@ impl Engine {
             return Language::default();
         };
         let spec = agent.and_then(|(_, agent)| site.agents.get(agent));
-        let own = spec.and_then(|spec| spec.queues.iter().find_map(|name| site.queues.get(name)));
-        let queue = own.or_else(|| site.queues.values().next());
+        let agent_queue = spec.and_then(|spec| spec.queues.iter().find_map(|name| site.queues.get(name)));
+        let queue = agent_queue.or_else(|| site.queues.values().next());
         queue.map_or_else(Language::default, |queue| queue.treatment.language)
     }
 
@@ -73,9 +73,9 @@ impl Engine {
 
     /// Wakes the nodes that notify an extension's watchers, if it has any.
     pub(crate) fn wake_watchers(&mut self, extension: &TenantKey<Extension>) {
-        if self.state.watched.contains_key(extension) {
+        if self.state.watchers.contains_key(extension) {
             let (tenant, extension) = extension.clone();
-            self.state.batch.wakes.push(Wake::Watched(tenant, extension));
+            self.state.batch.wakes.push(Wake::Presence(tenant, extension));
         }
     }
 }

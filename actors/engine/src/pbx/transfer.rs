@@ -12,18 +12,18 @@ use strowger_model::deadline::Deadline;
 use strowger_model::ids::{CallId, LegId};
 use strowger_model::limits;
 use strowger_model::operations::event::Value;
-use strowger_model::pbx::transfer::{Talk, Transfer, TransferProgress};
+use strowger_model::pbx::transfer::{HandlingPeriod, Transfer, TransferProgress};
 
 use crate::Engine;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum TransferMode {
     /// No consultation.
-    Nobody,
+    Blind,
     /// Consultation in a separate call, in which the transferor has this leg.
-    There(OtherLeg),
+    AttendedOtherCall(OtherLeg),
     /// Consultation within the same call.
-    Here,
+    AttendedInCall,
 }
 
 impl Engine {
@@ -32,14 +32,14 @@ impl Engine {
     pub(crate) fn extend_recall_window(&mut self, id: CallId, leg: LegId, cause: Cause) {
         let now = self.state.meta.now;
         let is_left_on_hold = self.state.calls.get(&id).is_some_and(|call| {
-            let holds = call.leg(leg).is_some_and(|row| row.held && row.want == DesiredLegState::Answer);
+            let holds = call.leg(leg).is_some_and(|row| row.held && row.desired == DesiredLegState::Answer);
             holds
                 && call.transfers.last().is_some_and(|last| {
                     last.leg == leg && last.had_no_effect() && call.held_since.is_some_and(|since| since <= last.since)
                 })
         });
         if is_left_on_hold
-            && cause != Cause::SILENCE
+            && cause != Cause::NO_RESPONSE
             && self.has_level(3)
             && let Some(last) = self.last_transfer(id)
         {
@@ -59,9 +59,9 @@ impl Engine {
         let before = std::mem::replace(&mut last.progress, progress);
         last.since = now;
         let outcome = match (before, progress) {
-            (TransferProgress::Rings, TransferProgress::Over(cause) | TransferProgress::Returns(cause)) => cause,
+            (TransferProgress::Ringing, TransferProgress::Finished(cause) | TransferProgress::Recalling(cause)) => cause,
             // Until it begins, a transfer counts as forbidden.
-            (TransferProgress::Over(Cause::FORBIDDEN), TransferProgress::Over(cause)) => cause,
+            (TransferProgress::Finished(Cause::FORBIDDEN), TransferProgress::Finished(cause)) => cause,
             _ => return,
         };
         let fields = [
@@ -87,10 +87,10 @@ impl Engine {
         let Some(call) = self.state.calls.get_mut(&id) else {
             return;
         };
-        let last = call.transfers.last().and_then(|last| last.talk.as_ref());
-        let agent = last.and_then(|talk| talk.agent.clone());
-        if let Some((visit, agent)) = call.visit.as_mut().zip(agent) {
-            visit.passed_over.push(SkippedAgent { agent, until: Some(until) });
+        let last = call.transfers.last().and_then(|last| last.period.as_ref());
+        let agent = last.and_then(|segment| segment.agent.clone());
+        if let Some((queue_entry, agent)) = call.queue_entry.as_mut().zip(agent) {
+            queue_entry.skipped_agents.push(SkippedAgent { agent, until: Some(until) });
             self.state.set_deadline(until, Deadline::Call(id));
         }
     }
@@ -98,17 +98,17 @@ impl Engine {
     /// Completes a transfer once the transferee is connected or queued. The transferor is then expected to hang up.
     pub(crate) fn transfer_succeeded(&mut self, id: CallId) {
         match self.transfer_progress(id) {
-            None | Some(TransferProgress::Over(_)) => {}
-            Some(TransferProgress::Returns(cause)) => self.set_transfer_progress(id, TransferProgress::Over(cause)),
-            Some(TransferProgress::Rings) => {
+            None | Some(TransferProgress::Finished(_)) => {}
+            Some(TransferProgress::Recalling(cause)) => self.set_transfer_progress(id, TransferProgress::Finished(cause)),
+            Some(TransferProgress::Ringing) => {
                 self.release_transferor(id);
                 let call = self.state.calls.get(&id);
-                let passed = call.and_then(|call| {
-                    let talk = call.transfers.last()?.talk.clone()?;
-                    Some((call.tenant.clone(), talk))
+                let transferred = call.and_then(|call| {
+                    let segment = call.transfers.last()?.period.clone()?;
+                    Some((call.tenant.clone(), segment))
                 });
-                if let Some((tenant, talk)) = passed {
-                    self.count_transfer(id, &tenant, &talk);
+                if let Some((tenant, segment)) = transferred {
+                    self.count_transfer(id, &tenant, &segment);
                 }
             }
         }
@@ -117,9 +117,9 @@ impl Engine {
     /// Releases the transferor once the transferee is connected, parked or requeued. The leg is cleared if it does not
     /// hang up in time.
     pub(crate) fn release_transferor(&mut self, id: CallId) {
-        self.end_transferor_talk(id);
-        self.set_transfer_progress(id, TransferProgress::Over(Cause::NORMAL));
-        if let Some(until) = self.last_transfer(id).map(|last| last.left_by()) {
+        self.end_transferor_segment(id);
+        self.set_transfer_progress(id, TransferProgress::Finished(Cause::NORMAL));
+        if let Some(until) = self.last_transfer(id).map(|last| last.release_at()) {
             self.state.set_deadline(until, Deadline::Call(id));
         }
     }
@@ -127,16 +127,16 @@ impl Engine {
     pub(crate) fn transferors_due(&mut self, id: CallId) {
         let now = self.state.meta.now;
         let call = self.state.calls.get(&id);
-        let all = call.into_iter().flat_map(|call| &call.transfers);
-        let is_due = |one: &&Transfer| {
-            one.progress == TransferProgress::Over(Cause::NORMAL)
-                && one.left_by() <= now
-                && call.is_some_and(|call| !call.is_announcing_slot_to(one.leg))
+        let transfers = call.into_iter().flat_map(|call| &call.transfers);
+        let is_due = |transfer: &&Transfer| {
+            transfer.progress == TransferProgress::Finished(Cause::NORMAL)
+                && transfer.release_at() <= now
+                && call.is_some_and(|call| !call.is_announcing_slot_to(transfer.leg))
         };
-        let due: Vec<LegId> = all.filter(is_due).map(|one| one.leg).collect();
+        let due: Vec<LegId> = transfers.filter(is_due).map(|transfer| transfer.leg).collect();
         for leg in due {
             let row = self.state.calls.leg(id, leg);
-            if row.is_some_and(|row| row.is_live() && row.want == DesiredLegState::Answer) {
+            if row.is_some_and(|row| row.is_live() && row.desired == DesiredLegState::Answer) {
                 self.mark_ending(id, leg, Cause::NORMAL);
             }
         }
@@ -144,14 +144,14 @@ impl Engine {
 
     /// Closes and counts the transferor's talk segment. A transferring agent becomes free when the agent's leg ends; an
     /// agent who is the transferee stays on the same segment.
-    pub(crate) fn end_transferor_talk(&mut self, id: CallId) {
+    pub(crate) fn end_transferor_segment(&mut self, id: CallId) {
         let now = self.state.meta.now;
         let Some(call) = self.state.calls.get_mut(&id) else {
             return;
         };
         call.return_path.clear();
-        let talks_on = |leg: &LegRow| matches!(leg.role, LegRole::Agent(_));
-        if call.caller().is_some_and(talks_on) {
+        let is_agent = |leg: &LegRow| matches!(leg.role, LegRole::Agent(_));
+        if call.caller().is_some_and(is_agent) {
             call.talk_ended_at = None;
             return;
         }
@@ -159,29 +159,29 @@ impl Engine {
             return;
         }
         // In an attended transfer, the hold during the consultation counts as talk time.
-        let blind = call.transfers.last().filter(|last| !last.asks_first);
-        let asked_at = blind.map_or(now, |last| last.at);
-        call.talk_ended_at.get_or_insert(asked_at);
+        let blind = call.transfers.last().filter(|last| !last.is_attended);
+        let ended_at = blind.map_or(now, |last| last.at);
+        call.talk_ended_at.get_or_insert(ended_at);
         let before = call.clone();
-        let talk = Talk::for_call(&before, now);
-        let talk_ms = talk.talk_ms;
+        let segment = HandlingPeriod::for_call(&before, now);
+        let talk_ms = segment.talk_ms;
         if let Some(last) = call.transfers.last_mut() {
-            last.talk = Some(talk);
+            last.period = Some(segment);
         }
-        (call.visit, call.agent, call.preferred) = (None, None, None);
+        (call.queue_entry, call.agent, call.preferred) = (None, None, None);
         (call.answered_at, call.talk_ended_at) = (None, None);
         (call.held_since, call.held_ms, call.alone_ms) = (None, 0, 0);
-        let talked = self.count_talk(&before, talk_ms);
+        let counted = self.count_talk_time(&before, talk_ms);
         if let Some(call) = self.state.calls.get_mut_quietly(&id) {
-            call.counted.extend(talked);
+            call.counted.extend(counted);
         }
     }
 
     /// Cancels a transfer because the transferee hung up or the call was ended by command.
     pub(crate) fn abandon_transfer(&mut self, id: CallId) {
         if self.state.calls.get(&id).is_some_and(CallRow::is_transferring) {
-            self.end_transferor_talk(id);
-            self.set_transfer_progress(id, TransferProgress::Over(Cause::CANCELLED));
+            self.end_transferor_segment(id);
+            self.set_transfer_progress(id, TransferProgress::Finished(Cause::CANCELLED));
         }
     }
 }

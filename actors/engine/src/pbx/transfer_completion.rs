@@ -31,33 +31,33 @@ impl Engine {
             return self.state.set_deadline(until, Deadline::Call(id));
         }
         if self.is_in_other_call(call, held.leg) {
-            return self.state.set_deadline(now.plus(limits::HOLD_AGAIN_MS), Deadline::Call(id));
+            return self.state.set_deadline(now.plus(limits::HOLD_RECHECK_MS), Deadline::Call(id));
         }
         let (leg, agent) = (held.leg, held.agent.clone());
         if let Some(queue) = call.origin_queue(leg).cloned() {
-            self.go_back_to_queue(id, (leg, &agent), queue);
+            self.return_to_queue(id, (leg, &agent), queue);
             self.exclude_transferor(id);
         }
     }
 
-    pub(crate) fn recall_parked(&mut self, id: CallId, place: &str) {
-        self.event("call.returned", id, [("place", Value::from(place))]);
-        self.ring_back(id, Cause::NO_ANSWER);
+    pub(crate) fn recall_parked(&mut self, id: CallId, slot: &str) {
+        self.event("call.returned", id, [("place", Value::from(slot))]);
+        self.ring_transferor(id, Cause::NO_ANSWER);
     }
 
     /// Routes the call to the target of its last transfer.
-    pub(crate) fn route_transfer(&mut self, id: CallId, leg: LegId, by: &Caller) -> Result<(), Cause> {
+    pub(crate) fn route_transfer(&mut self, id: CallId, leg: LegId, transferor: &Caller) -> Result<(), Cause> {
         let call = self.state.calls.get(&id).ok_or(Cause::FAILURE)?;
         let to = call.transfers.last().map(|last| last.to.clone());
         let (to, tenant) = (to.unwrap_or_default(), call.tenant.clone());
         let site = self.site(&tenant).ok_or(Cause::FAILURE)?;
-        let named = named_queue(site, &to).filter(|_| by.extension.is_some() && self.has_level(2));
-        let leads_to = named.unwrap_or_else(|| route(site, |hours| self.is_open(&tenant, hours), by, &to));
-        let leads_to = self.or_direct_voicemail(site, by, &to, leads_to);
-        let is_there = |leg: &LegRow| match &leads_to {
+        let named = named_queue(site, &to).filter(|_| transferor.extension.is_some() && self.has_level(2));
+        let destination = named.unwrap_or_else(|| route(site, |hours| self.is_open(&tenant, hours), transferor, &to));
+        let destination = self.or_direct_voicemail(site, transferor, &to, destination);
+        let is_target = |leg: &LegRow| match &destination {
             Destination::Extension(number) => self.party_at(call, leg).extension.as_ref() == Some(number),
             Destination::Trunk { number, .. } => {
-                matches!(&leg.role, LegRole::Trunk(_, own) if own == number)
+                matches!(&leg.role, LegRole::Trunk(_, dialled) if dialled == number)
             }
             Destination::Queue { .. }
             | Destination::Group(_)
@@ -70,22 +70,22 @@ impl Engine {
             | Destination::Refused(_) => false,
         };
         // The target is already a party of this call.
-        let is_loop = call.connected_legs().any(is_there);
+        let is_loop = call.connected_legs().any(is_target);
         self.begin_transfer_ringing(id, leg);
         let first = self.state.calls.caller(id);
         let is_agent = first.is_some_and(|first| matches!(first.role, LegRole::Agent(_)));
-        let refused = match leads_to {
+        let failure = match destination {
             _ if is_loop => return Err(Cause::from_status(482)),
             Destination::Extension(extension) => self.route_to_extension(id, &extension, None),
             Destination::Trunk { to, .. } => {
-                let by = by.extension.clone().ok_or(Cause::FORBIDDEN)?;
-                let forwarded = ForwardInfo::new(&by, &to, ForwardReason::Transfer, None);
+                let transferor = transferor.extension.clone().ok_or(Cause::FORBIDDEN)?;
+                let forwarded = ForwardInfo::new(&transferor, &to, ForwardReason::Transfer, None);
                 self.ring_trunk(id, None, Some(forwarded))
             }
             // An agent cannot wait for an agent.
             Destination::Queue { .. } if is_agent => return Err(Cause::FORBIDDEN),
             Destination::Queue { .. } if self.exceeds_queued_call_limit(id) => {
-                return Err(Cause::QUEUED);
+                return Err(Cause::QUEUED_CALL_LIMIT);
             }
             Destination::Queue { queue, greeting, music } => {
                 self.transfer_succeeded(id);
@@ -96,16 +96,16 @@ impl Engine {
             Destination::Group(group) => self.ring_group(id, group, None),
             Destination::Script(_) if is_agent => return Err(Cause::FORBIDDEN),
             Destination::Script(script) => self.route_to_ivr(id, script),
-            Destination::Parking(place) => {
-                self.park_by_transfer(id, &place, by)?;
+            Destination::Parking(slot) => {
+                self.park_by_transfer(id, &slot, transferor)?;
                 None
             }
             Destination::Room(room) => {
-                if let Some(cause) = self.room_transfer_rejection(id, &room, by.extension.as_ref()) {
+                if let Some(cause) = self.room_transfer_rejection(id, &room, transferor.extension.as_ref()) {
                     return Err(cause);
                 }
                 self.transfer_succeeded(id);
-                self.route_to_room(id, room, by.extension.as_ref())
+                self.route_to_room(id, room, transferor.extension.as_ref())
             }
             Destination::Closed(_) => return Err(Cause::CLOSED),
             Destination::Emergency { .. } | Destination::Code(..) => {
@@ -113,7 +113,7 @@ impl Engine {
             }
             Destination::Refused(cause) => return Err(cause),
         };
-        refused.map_or(Ok(()), |(_, cause)| Err(cause))
+        failure.map_or(Ok(()), |(_, cause)| Err(cause))
     }
 
     /// Makes the peer of `leg` the transferee, and enters the ringing stage.
@@ -131,7 +131,7 @@ impl Engine {
         call.stage = Stage::ringing(until);
         call.forward = None;
         call.update_hold_time(now);
-        self.set_transfer_progress(id, TransferProgress::Rings);
+        self.set_transfer_progress(id, TransferProgress::Ringing);
         self.state.set_deadline(until, Deadline::Call(id));
     }
 
@@ -144,25 +144,25 @@ impl Engine {
         let Some(last) = call.transfers.last().filter(|last| last.leg == leg) else {
             return false;
         };
-        let stays = call.peers(leg).next().map(|other| other.id);
-        let is_fresh = self.state.meta.now.since(last.since) < limits::TRANSFER_LEFT_MS;
+        let transferee = call.peers(leg).next().map(|other| other.id);
+        let is_recent = self.state.meta.now.since(last.since) < limits::TRANSFER_GRACE_MS;
         match last.progress {
-            TransferProgress::Rings => {
-                self.end_transferor_talk(id);
+            TransferProgress::Ringing => {
+                self.end_transferor_segment(id);
                 true
             }
             // Many phones hang up as soon as their REFER is accepted.
-            TransferProgress::Over(cause)
-                if stays.is_some() && is_fresh && cause != Cause::NORMAL && last.talk.is_none() =>
+            TransferProgress::Finished(cause)
+                if transferee.is_some() && is_recent && cause != Cause::NORMAL && last.period.is_none() =>
             {
                 // A transfer that was rejected immediately has not reordered the legs.
-                if let Some((call, stays)) = self.state.calls.get_mut(&id).zip(stays) {
-                    call.move_leg_first(stays);
+                if let Some((call, transferee)) = self.state.calls.get_mut(&id).zip(transferee) {
+                    call.move_leg_first(transferee);
                 }
-                self.end_transferor_talk(id);
-                self.ring_back(id, cause)
+                self.end_transferor_segment(id);
+                self.ring_transferor(id, cause)
             }
-            TransferProgress::Over(_) | TransferProgress::Returns(_) => false,
+            TransferProgress::Finished(_) | TransferProgress::Recalling(_) => false,
         }
     }
 
@@ -177,14 +177,14 @@ impl Engine {
             return false;
         };
         let key = (call.tenant.clone(), agent.clone());
-        self.go_back_to_queue(id, (leg.id, agent), queue);
+        self.return_to_queue(id, (leg.id, agent), queue);
         // The agent is not excluded for this caller, so that no later caller is served first.
         self.phone_lost_in_call(&key);
         true
     }
 
     /// Returns the agent's caller to the queue, ahead of all later callers.
-    fn go_back_to_queue(&mut self, id: CallId, (leg, agent): (LegId, &AgentId), queue: QueueName) {
+    fn return_to_queue(&mut self, id: CallId, (leg, agent): (LegId, &AgentId), queue: QueueName) {
         let now = self.state.meta.now;
         let Some(call) = self.state.calls.get_mut(&id) else {
             return;
@@ -197,10 +197,10 @@ impl Engine {
 
     /// Recalls a transferor who has hung up. The transferee must be the call's first leg, since ringing always refers
     /// to that leg.
-    fn ring_back(&mut self, id: CallId, cause: Cause) -> bool {
+    fn ring_transferor(&mut self, id: CallId, cause: Cause) -> bool {
         let now = self.state.meta.now;
         let until = now.plus(limits::TRANSFER_RING_MS);
-        self.set_transfer_progress(id, TransferProgress::Returns(cause));
+        self.set_transfer_progress(id, TransferProgress::Recalling(cause));
         let Some(call) = self.state.calls.get_mut(&id) else {
             return false;
         };
@@ -213,11 +213,11 @@ impl Engine {
             let leg = call.leg(call.transfers.last()?.leg)?;
             Some((call.tenant.clone(), self.party_at(call, leg).extension?))
         });
-        let refused = extension.is_none_or(|key| {
+        let has_failed = extension.is_none_or(|key| {
             let targets = self.extension_targets(&key);
             self.ring(id, &LegRole::Extension(key.1), targets).is_some()
         });
-        !refused || self.recall_transfer(id, cause)
+        !has_failed || self.recall_transfer(id, cause)
     }
 
     /// Moves an unanswered transferee to the next fallback. Returns false if none is left.
@@ -228,36 +228,36 @@ impl Engine {
             return false;
         };
         let last = call.transfers.last();
-        let Some((leg, talk)) = last.map(|last| (last.leg, last.talk.clone())) else {
+        let Some((leg, segment)) = last.map(|last| (last.leg, last.period.clone())) else {
             return false;
         };
-        let rung = |leg: &&mut LegRow| leg.is_live() && leg.want == DesiredLegState::Alert && !leg.is_monitor();
-        for leg in call.legs.iter_mut().skip(1).filter(rung) {
-            leg.want = DesiredLegState::End(Cause::NO_ANSWER);
+        let is_ringing = |leg: &&mut LegRow| leg.is_live() && leg.desired == DesiredLegState::Alert && !leg.is_monitor();
+        for leg in call.legs.iter_mut().skip(1).filter(is_ringing) {
+            leg.desired = DesiredLegState::End(Cause::NO_ANSWER);
         }
         match progress {
-            None | Some(TransferProgress::Over(_)) => false,
-            Some(TransferProgress::Rings) if call.leg(leg).is_some_and(LegRow::is_live) => {
+            None | Some(TransferProgress::Finished(_)) => false,
+            Some(TransferProgress::Ringing) if call.leg(leg).is_some_and(LegRow::is_live) => {
                 call.stage = Stage::bridged(leg);
                 call.update_hold_time(now);
-                self.set_transfer_progress(id, TransferProgress::Over(cause));
+                self.set_transfer_progress(id, TransferProgress::Finished(cause));
                 true
             }
-            Some(TransferProgress::Rings) => self.ring_back(id, cause),
-            Some(TransferProgress::Returns(cause)) => {
+            Some(TransferProgress::Ringing) => self.ring_transferor(id, cause),
+            Some(TransferProgress::Recalling(cause)) => {
                 let call = self.state.calls.get(&id);
                 let was_parked = call.is_some_and(|call| self.recalled_from_slot(call).is_some());
-                self.set_transfer_progress(id, TransferProgress::Over(cause));
+                self.set_transfer_progress(id, TransferProgress::Finished(cause));
                 let tenant = self.state.calls.get(&id).map(|call| &call.tenant);
                 let site = tenant.and_then(|tenant| self.site(tenant));
-                let queue = talk
-                    .and_then(|talk| talk.queue)
+                let queue = segment
+                    .and_then(|segment| segment.queue)
                     .filter(|queue| !self.has_level(3) || site.is_some_and(|site| site.queues.contains_key(queue)));
-                let goes_on = queue.is_some();
+                let is_requeued = queue.is_some();
                 if let Some(queue) = queue {
                     self.enter_other_queue(id, queue);
                 }
-                goes_on || was_parked && self.park_again(id) || self.recall_failed(id, cause)
+                is_requeued || was_parked && self.repark(id) || self.recall_failed(id, cause)
             }
         }
     }
@@ -278,7 +278,7 @@ impl Engine {
         }
         owners.push((transferor, ForwardWhen::NoAnswer));
         let has_voicemail = owners.into_iter().any(|(owner, when)| {
-            caller.as_ref() != Some(&owner) && self.reach_mailbox(id, &(tenant.clone(), owner), when)
+            caller.as_ref() != Some(&owner) && self.try_voicemail(id, &(tenant.clone(), owner), when)
         });
         if !has_voicemail {
             self.announce_failure(id, (Disposition::NoAnswer, cause));
@@ -288,14 +288,14 @@ impl Engine {
 
     /// Ends an unanswered call, unless voicemail takes it or a transfer is recalled.
     pub(crate) fn end_or_recall(&mut self, id: CallId, ending: (Disposition, Cause)) {
-        if !self.reach_forwarders_mailbox(id) && !self.recall_transfer(id, ending.1) {
+        if !self.try_forwarder_voicemail(id) && !self.recall_transfer(id, ending.1) {
             self.fail_call(id, ending);
         }
     }
 
     /// Sends the call to the forwarding extension's voicemail after conditional forwarding to an external number has
     /// failed.
-    fn reach_forwarders_mailbox(&mut self, id: CallId) -> bool {
+    fn try_forwarder_voicemail(&mut self, id: CallId) -> bool {
         let call = self.state.calls.get(&id);
         let Some(call) = call.filter(|call| self.has_level(3) && call.may_forward()) else {
             return false;
@@ -310,11 +310,11 @@ impl Engine {
             return false;
         };
         let (tenant, forwarders) = (call.tenant.clone(), forwarded.forwarders());
-        forwarders.into_iter().rev().any(|one| {
-            let ForwardReason::Set(when) = one.why else {
+        forwarders.into_iter().rev().any(|forwarder| {
+            let ForwardReason::Setting(when) = forwarder.reason else {
                 return false;
             };
-            self.reach_mailbox(id, &(tenant.clone(), one.by), when)
+            self.try_voicemail(id, &(tenant.clone(), forwarder.by), when)
         })
     }
 }

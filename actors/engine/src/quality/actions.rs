@@ -31,16 +31,16 @@ impl Engine {
         action: ReviewAction,
     ) -> Result<ReviewId, Rejection> {
         let mut row = read_review(&*rows, id).ok_or_else(|| Rejection::NotFound(format!("review {id}")))?;
-        let deletes = action == ReviewAction::Delete;
+        let is_delete = action == ReviewAction::Delete;
         let event = self.edit_review(&mut row, action).map_err(Rejection::Conflict)?;
         let score = ScoreRow::from_review(&row)
             .map(|score| ScoreRow { contact: score.contact.filter(|_| self.has_level(3)), ..score });
         match score {
-            Some(score) if deletes => self.writer(rows).delete(Table::QualityScore, &score.key()),
+            Some(score) if is_delete => self.writer(rows).delete(Table::QualityScore, &score.key()),
             Some(score) => self.writer(rows).put(Table::QualityScore, &score.key(), &score),
             None => {}
         }
-        if deletes {
+        if is_delete {
             self.writer(rows).delete(Table::Review, &review_key(id));
         } else {
             self.save_review(rows, &row);
@@ -60,13 +60,13 @@ impl Engine {
                 add_evaluation(row, Evaluation { by, at, answers, grade, feedback }, revises)
             }
             ReviewAction::Comment(position, text) => {
-                ensure_room(row.comments.len(), limits::REVIEW_COMMENTS, "comments")?;
+                ensure_capacity(row.comments.len(), limits::REVIEW_COMMENTS, "comments")?;
                 row.push_comment(by, at, position, text);
                 Ok("review.updated")
             }
             ReviewAction::DeleteComment(id) => {
-                let own = row.comments.iter().position(|one| one.id == id && (is_admin || one.by == by));
-                row.comments.remove(own.ok_or_else(|| format!("the review has no comment {id} by {by}"))?);
+                let index = row.comments.iter().position(|comment| comment.id == id && (is_admin || comment.by == by));
+                row.comments.remove(index.ok_or_else(|| format!("the review has no comment {id} by {by}"))?);
                 Ok("review.updated")
             }
             ReviewAction::Acknowledge(text) => {
@@ -109,7 +109,7 @@ fn add_evaluation(row: &mut ReviewRow, evaluation: Evaluation, revises: bool) ->
             "review.scored"
         }
     };
-    ensure_room(row.evaluations.len(), limits::REVIEW_EVALUATIONS, "evaluations")?;
+    ensure_capacity(row.evaluations.len(), limits::REVIEW_EVALUATIONS, "evaluations")?;
     row.evaluations.push(evaluation);
     Ok(event)
 }
@@ -124,14 +124,14 @@ fn add_reply(row: &mut ReviewRow, reply: ReviewReply) -> Result<(), String> {
         (ReviewState::Disputed, ReviewState::Scored) | (ReviewState::Scored, ReviewState::Acknowledged)
     );
     if !settles {
-        ensure_room(row.replies.len(), limits::REVIEW_REPLIES, "replies")?;
+        ensure_capacity(row.replies.len(), limits::REVIEW_REPLIES, "replies")?;
     }
     row.state = reply.state;
     row.replies.push(reply);
     Ok(())
 }
 
-fn ensure_room(count: usize, limit: usize, what: &str) -> Result<(), String> {
+fn ensure_capacity(count: usize, limit: usize, what: &str) -> Result<(), String> {
     if count >= limit {
         return Err(format!("the review has reached its limit of {limit} {what}"));
     }

@@ -24,15 +24,15 @@ fn scorecard_for<'s>(
     name: Option<&String>,
     work: &ReviewedWork,
 ) -> Result<(&'s String, &'s Scorecard), Rejection> {
-    let (all, client) = (&site.quality.scorecards, work.client.as_ref());
+    let (scorecards, client) = (&site.quality.scorecards, work.client.as_ref());
     if let Some(name) = name {
         let is_training = matches!(work.contact, Contact::Training(_));
-        let found = all.get_key_value(name).filter(|(_, card)| is_training || card.applies_to(client));
+        let found = scorecards.get_key_value(name).filter(|(_, scorecard)| is_training || scorecard.applies_to(client));
         return found.ok_or_else(|| Rejection::NotFound(format!("scorecard {name:.64} for {}", work.contact)));
     }
     let owners: [Option<&ClientName>; 2] = [client, None];
     for owner in owners {
-        let owned: Vec<_> = all.iter().filter(|(_, card)| card.client.as_ref() == owner).collect();
+        let owned: Vec<_> = scorecards.iter().filter(|(_, scorecard)| scorecard.client.as_ref() == owner).collect();
         match owned.as_slice() {
             [] => {}
             [only] => return Ok(*only),
@@ -109,13 +109,13 @@ impl Engine {
         let (name, form) = scorecard_for(&site, scorecard, &work)?;
         let is_calibration = *origin == Origin::Calibration;
         let existing = reviews_of(rows, work.contact);
-        let same = existing.iter().find(|row| {
+        let matching = existing.iter().find(|row| {
             row.work.agent == work.agent
                 && row.scorecard == *name
                 && row.state.is_calibration() == is_calibration
                 && row.state != ReviewState::Calibrated
         });
-        if let Some(row) = same {
+        if let Some(row) = matching {
             return Ok(row.clone());
         }
         if existing.len() >= limits::REVIEWS_PER_CONTACT {
@@ -148,8 +148,8 @@ impl Engine {
         if !row.origins.insert(origin) {
             return false;
         }
-        let room = (limits::REVIEW_COMMENTS / 2).saturating_sub(row.comments.len());
-        for (position, text) in markers.into_iter().take(room) {
+        let capacity = (limits::REVIEW_COMMENTS / 2).saturating_sub(row.comments.len());
+        for (position, text) in markers.into_iter().take(capacity) {
             row.push_comment(by.clone(), self.state.meta.now, Some(position), text);
         }
         self.save_review(rows, &row);

@@ -20,19 +20,19 @@ use crate::Engine;
 impl Engine {
     /// Re-applies the recording policy to a call that has changed.
     pub(crate) fn update_recording(&mut self, id: CallId) {
-        let call = self.state.calls.get(&id).filter(|call| call.is_open_to_recording());
+        let call = self.state.calls.get(&id).filter(|call| call.allows_recording());
         let Some(call) = call else { return };
-        let talks = call.is_recordable();
-        if !talks && !call.has_queue_position() {
+        let is_recordable = call.is_recordable();
+        if !is_recordable && !call.has_queue_position() {
             return;
         }
         let rule = self.recording_policy(call);
         let is_barred = rule == Some(RecordRule::Never) && call.recording.id.is_some();
         let is_changed = call.recording.is_barred != is_barred;
-        let begins = call.recording.id.is_none() && talks;
+        let should_start = call.recording.id.is_none() && is_recordable;
         if rule == Some(RecordRule::Always) {
             self.announce_recording(id);
-            if begins {
+            if should_start {
                 self.begin_recording(id);
             }
         }
@@ -43,12 +43,12 @@ impl Engine {
         let queue =
             call.and_then(|call| self.recorded_queue(call).filter(|queue| !call.recording.queues.contains(*queue)));
         if let Some(queue) = queue.cloned() {
-            self.note_recorded_queue(id, queue);
+            self.add_recorded_queue(id, queue);
         }
     }
 
     fn recorded_queue<'c>(&self, call: &'c CallRow) -> Option<&'c QueueName> {
-        call.current_queue().filter(|_| call.visit.is_some() || self.has_level(3))
+        call.current_queue().filter(|_| call.queue_entry.is_some() || self.has_level(3))
     }
 
     fn save_recording(&mut self, id: CallId, ended_at: Option<TimeMs>) {
@@ -57,7 +57,7 @@ impl Engine {
     }
 
     /// Adds a queue to the recording. Queues determine who may access it, even while the call is in progress.
-    fn note_recorded_queue(&mut self, id: CallId, queue: QueueName) {
+    fn add_recorded_queue(&mut self, id: CallId, queue: QueueName) {
         if let Some(call) = self.state.calls.get_mut_quietly(&id) {
             call.recording.queues.insert(queue);
             self.save_recording(id, None);
@@ -68,7 +68,7 @@ impl Engine {
     pub(crate) fn disable_recording(&mut self, id: CallId) {
         let now = self.state.meta.now;
         if let Some(call) = self.state.calls.get_mut(&id) {
-            call.recording.is_over = true;
+            call.recording.is_ended = true;
             self.save_recording(id, Some(now));
         }
     }
@@ -77,12 +77,12 @@ impl Engine {
         let call = self.state.calls.get(&id);
         let call = call.filter(|call| call.recording.notice.is_none());
         let site = call.and_then(|call| self.site(&call.tenant));
-        let Some(sound) = site.and_then(|site| site.recordings.notice) else {
+        let Some(audio) = site.and_then(|site| site.recordings.notice) else {
             return;
         };
         let since = self.state.meta.now;
         if let Some(call) = self.state.calls.get_mut_quietly(&id) {
-            call.recording.notice = Some(RecordingNotice { sound, since });
+            call.recording.notice = Some(RecordingNotice { audio, since });
         }
     }
 
@@ -93,7 +93,7 @@ impl Engine {
             return;
         };
         call.recording.id = Some(recording);
-        call.recording.began_at = now;
+        call.recording.started_at = now;
         call.recording.queues.extend(queue);
         self.save_recording(id, None);
         let fields = [("recording", Value::from(recording.to_string()))];
@@ -107,9 +107,9 @@ impl Engine {
         let can_begin = call.is_recordable() || has_begun;
         let rule = self.recording_policy(call);
         let may_record = matches!(rule, Some(RecordRule::Always | RecordRule::OnDemand));
-        let why = if call.recording.is_refused {
+        let reason = if call.recording.is_refused {
             format!("a party of {id} is not to be recorded")
-        } else if !call.is_open_to_recording() || !can_begin {
+        } else if !call.allows_recording() || !can_begin {
             format!("there is no talk in {id} to record now")
         } else if on && self.exceeds_storage_quota(call) {
             format!("the client of {id} has used up its storage quota")
@@ -118,22 +118,22 @@ impl Engine {
         } else if !on && !has_begun {
             format!("{id} is not being recorded")
         } else {
-            self.switch_recording(id, on);
+            self.set_recording_active(id, on);
             return Ok(());
         };
-        Err(Rejection::Conflict(why))
+        Err(Rejection::Conflict(reason))
     }
 
-    fn switch_recording(&mut self, id: CallId, on: bool) {
+    fn set_recording_active(&mut self, id: CallId, on: bool) {
         let recording = self.state.calls.get(&id).map(|call| &call.recording);
         let Some(recording) = recording else { return };
-        let begins = recording.id.is_none();
-        let changes = recording.is_paused == on;
-        if begins {
+        let is_new = recording.id.is_none();
+        let is_change = recording.is_paused == on;
+        if is_new {
             self.announce_recording(id);
             return self.begin_recording(id);
         }
-        if !changes {
+        if !is_change {
             return;
         }
         if let Some(call) = self.state.calls.get_mut(&id) {
@@ -147,18 +147,18 @@ impl Engine {
     pub(crate) fn toggle_recording(&mut self, id: CallId, leg: LegId) {
         let call = self.state.calls.get(&id);
         let call = call.filter(|call| self.can_toggle_recording(call, leg));
-        let runs = call.map(|call| call.recording.running().is_some());
-        if let Some(runs) = runs {
-            self.switch_recording(id, !runs);
+        let is_running = call.map(|call| call.recording.running().is_some());
+        if let Some(is_running) = is_running {
+            self.set_recording_active(id, !is_running);
         }
     }
 
     /// Handles a DTMF digit from the caller. The opt-out digit deletes the recording so far.
-    pub(crate) fn handle_recording_opt_out(&mut self, id: CallId, key: DtmfDigit) -> bool {
+    pub(crate) fn handle_recording_opt_out(&mut self, id: CallId, digit: DtmfDigit) -> bool {
         let call = self.state.calls.get(&id);
-        let refuses = call.is_some_and(|call| self.is_recording_opt_out_digit(call, key));
+        let opts_out = call.is_some_and(|call| self.is_recording_opt_out_digit(call, digit));
         // The sealed levels rewrite the row for any digit, and the state hash covers writes.
-        self.state.calls.get_mut(&id).is_some() && refuses && self.opt_out_of_recording(id)
+        self.state.calls.get_mut(&id).is_some() && opts_out && self.opt_out_of_recording(id)
     }
 
     /// Deletes a call's recording, and prevents another.
@@ -167,8 +167,8 @@ impl Engine {
             return false;
         };
         call.recording.is_refused = true;
-        let begun = call.recording.id.take();
-        self.state.batch.unrecorded.extend(begun);
+        let started = call.recording.id.take();
+        self.state.batch.discarded_recordings.extend(started);
         self.event("call.recording_refused", id, []);
         true
     }
@@ -180,8 +180,8 @@ impl Engine {
             let Some(agent) = self.state.agents.get_mut_quietly(&agent) else {
                 continue;
             };
-            let reviewed = &mut agent.workplace.reviewed;
-            reviewed.retain(|one| *one != row.id);
+            let reviewed = &mut agent.desktop.reviewed;
+            reviewed.retain(|id| *id != row.id);
             if reviewed.len() >= limits::REVIEWS_PER_AGENT {
                 reviewed.remove(0);
             }
@@ -200,26 +200,26 @@ impl Engine {
         let key = id.0.to_be_bytes();
         let (now, by) = (self.state.meta.now, self.state.batch.author.clone().unwrap_or_default());
         // A recording of an erased data subject is retained only while under legal hold.
-        let is_due = change == RecordingChange::Hold(false) && self.is_erased_recording(&*rows, id);
-        self.state.batch.erases |= is_due;
+        let must_erase = change == RecordingChange::Hold(false) && self.is_erased_recording(&*rows, id);
+        self.state.batch.needs_wipe |= must_erase;
         let mut writer = self.writer(rows);
         let row = writer.read::<RecordingRow>(Table::Recording, &key);
         let Some(mut row) = row.filter(|row| row.tenant == *tenant) else {
             return Reply::Refused(Rejection::NotFound(format!("recording {id}")));
         };
         match change {
-            RecordingChange::Review { mark, text } => {
-                let is_valid = (1..=5).contains(&mark) && text.len() <= limits::REVIEW_TEXT_BYTES;
+            RecordingChange::Review { rating, text } => {
+                let is_valid = (1..=5).contains(&rating) && text.len() <= limits::REVIEW_TEXT_BYTES;
                 if !is_valid {
-                    let what = "a mark is from 1 to 5, and its sentence at most 1,024 bytes long";
-                    return Reply::Refused(Rejection::Conflict(what.to_owned()));
+                    let reason = "a mark is from 1 to 5, and its sentence at most 1,024 bytes long";
+                    return Reply::Refused(Rejection::Conflict(reason.to_owned()));
                 }
-                row.review = Some(Review { mark, text, by, at: now });
+                row.review = Some(Review { rating, text, by, at: now });
                 writer.put(Table::Recording, &key, &row);
                 self.show_review(&row);
                 return Reply::Done;
             }
-            RecordingChange::Hold(_) if is_due => {
+            RecordingChange::Hold(_) if must_erase => {
                 writer.delete(Table::Recording, &key);
                 self.release_flow_recording_quota(row.spoken_ms());
                 return Reply::Done;
@@ -232,12 +232,12 @@ impl Engine {
                 });
             }
             RecordingChange::Remove if row.is_held => {
-                let what = format!("{id} is held; let it go first");
-                return Reply::Refused(Rejection::Conflict(what));
+                let reason = format!("{id} is held; let it go first");
+                return Reply::Refused(Rejection::Conflict(reason));
             }
             RecordingChange::Remove if row.ended_at.is_none() => {
-                let what = format!("the call of {id} still goes on");
-                return Reply::Refused(Rejection::Conflict(what));
+                let reason = format!("the call of {id} still goes on");
+                return Reply::Refused(Rejection::Conflict(reason));
             }
             RecordingChange::Remove => {
                 writer.delete(Table::Recording, &key);

@@ -21,7 +21,7 @@ impl Engine {
         let Some(recording) = self.state.calls.get_mut(&to).map(|call| &mut call.recording) else {
             return;
         };
-        recording.is_refused |= before.is_refused || before.is_over || rule == Some(RecordRule::Never);
+        recording.is_refused |= before.is_refused || before.is_ended || rule == Some(RecordRule::Never);
         if inherits {
             let started = before.id.map(|_| RecordRule::Always);
             recording.inherited = recording.inherited.max(rule).max(started);
@@ -52,7 +52,7 @@ impl Engine {
         self.recheck_recordings(|call| {
             call.connected_legs().any(|leg| match &leg.role {
                 LegRole::Caller => call.from.extension.as_ref() == Some(&station),
-                LegRole::Extension(own) | LegRole::Supervisor(own) => *own == station,
+                LegRole::Extension(extension) | LegRole::Supervisor(extension) => *extension == station,
                 LegRole::Agent(_) | LegRole::Trunk(..) => false,
             })
         });

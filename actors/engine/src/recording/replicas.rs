@@ -18,8 +18,8 @@ use crate::Engine;
 impl Engine {
     /// False if the disks of all live nodes are critically full. Callers then get an announcement before the beep.
     pub(crate) fn can_store_audio(&self) -> bool {
-        let stores = |node: &NodeRow| node.is_serving() && node.host.disk != DiskStatus::Full;
-        !self.has_level(2) || self.state.nodes.values().any(stores)
+        let has_space = |node: &NodeRow| node.is_serving() && node.host.disk != DiskStatus::Full;
+        !self.has_level(2) || self.state.nodes.values().any(has_space)
     }
 
     /// Sets the encryption keys of recordings. An existing key is never replaced, because audio may already be
@@ -27,10 +27,10 @@ impl Engine {
     pub(crate) fn set_recording_keys(&mut self, rows: &mut dyn Rows, keys: Vec<SealedKey>) -> Reply {
         let mut writer = self.writer(rows);
         for SealedKey { recording, key } in keys {
-            let at = recording.0.to_be_bytes();
-            let row = writer.read::<RecordingRow>(Table::Recording, &at);
+            let row_key = recording.0.to_be_bytes();
+            let row = writer.read::<RecordingRow>(Table::Recording, &row_key);
             if let Some(row) = row.filter(|row| row.key.is_empty()) {
-                writer.put(Table::Recording, &at, &RecordingRow { key, ..row });
+                writer.put(Table::Recording, &row_key, &RecordingRow { key, ..row });
             }
         }
         Reply::Done
@@ -40,7 +40,7 @@ impl Engine {
     pub(crate) fn archive_recording(&mut self, rows: &mut dyn Rows, id: RecordingId, object: ArchiveObject) -> Reply {
         let (key, name) = (id.0.to_be_bytes(), object.name.clone());
         let mut writer = self.writer(rows);
-        let is_announced = |row: &RecordingRow| row.archive.as_ref().is_some_and(|known| known.name == name);
+        let is_announced = |row: &RecordingRow| row.archive.as_ref().is_some_and(|stored| stored.name == name);
         match writer.read::<RecordingRow>(Table::Recording, &key) {
             Some(row) if row.archived().is_some() && is_announced(&row) => {}
             Some(mut row) if row.archived().is_none() && (!object.is_verified || is_announced(&row)) => {
@@ -74,24 +74,24 @@ impl Engine {
         let nodes: BTreeSet<NodeId> = self.state.nodes.keys().copied().collect();
         let mut messages = BTreeSet::new();
         let mut writer = self.writer(rows);
-        for copy in copies {
-            let at = copy.recording.0.to_be_bytes();
-            if let Some(mut row) = writer.read::<RecordingRow>(Table::Recording, &at) {
-                row.copies.retain(|known| nodes.contains(known));
-                row.note_copy(node, copy.samples);
-                writer.put(Table::Recording, &at, &row);
-                if row.is_message && copy.samples.is_some() {
+        for report in copies {
+            let row_key = report.recording.0.to_be_bytes();
+            if let Some(mut row) = writer.read::<RecordingRow>(Table::Recording, &row_key) {
+                row.replicas.retain(|replica| nodes.contains(replica));
+                row.record_replica(node, report.samples);
+                writer.put(Table::Recording, &row_key, &row);
+                if row.is_message && report.samples.is_some() {
                     messages.insert(row.id);
                 }
             }
         }
-        self.messages_found(&messages);
+        self.mark_messages_recovered(&messages);
         Reply::Done
     }
 
     /// Clears the lost flag of voicemails and greetings whose audio a node has reported, for example after an old
     /// machine's data directory was restored.
-    fn messages_found(&mut self, found: &BTreeSet<RecordingId>) {
+    fn mark_messages_recovered(&mut self, found: &BTreeSet<RecordingId>) {
         if found.is_empty() {
             return;
         }
@@ -101,6 +101,6 @@ impl Engine {
     }
 
     pub(crate) fn release_flow_recording_quota(&mut self, ms: u64) {
-        self.state.meta.spoken_ms = self.state.meta.spoken_ms.saturating_sub(ms);
+        self.state.meta.ivr_recording_ms = self.state.meta.ivr_recording_ms.saturating_sub(ms);
     }
 }

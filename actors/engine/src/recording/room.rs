@@ -30,11 +30,11 @@ impl Engine {
     /// Records when each participant is first exposed to the running recording, and so to its notice.
     pub(crate) fn track_room_notices(&mut self, id: CallId) -> Option<()> {
         let call = self.state.calls.get(&id)?;
-        let known = &call.recording.room.as_ref()?.notified;
+        let previous = &call.recording.room.as_ref()?.notified;
         let now = call.recording.running().filter(|_| call.is_recordable()).map(|_| self.state.meta.now);
         let notified = call
             .connected_legs()
-            .filter_map(|leg| Some((leg.id, known.get(&leg.id).copied().or(now.filter(|_| !leg.held))?)))
+            .filter_map(|leg| Some((leg.id, previous.get(&leg.id).copied().or(now.filter(|_| !leg.held))?)))
             .collect();
         self.state.calls.get_mut_quietly(&id)?.recording.room.as_mut()?.notified = notified;
         Some(())

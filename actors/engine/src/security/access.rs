@@ -27,18 +27,18 @@ impl Engine {
         match reply {
             Reply::More => false,
             Reply::Done | Reply::Conversation(_) if self.state.batch.is_continued => false,
-            Reply::Import(import) => import.ended_at.is_some() || import.began_at == self.state.meta.now,
+            Reply::Import(import) => import.ended_at.is_some() || import.started_at == self.state.meta.now,
             _ => true,
         }
     }
 
-    pub(crate) fn create_token(&mut self, spec: TokenSpec, lasts_ms: Option<u64>, options: TokenOptions) -> Reply {
-        if let Err(refusal) = self.check_token(&spec) {
-            return Reply::Refused(refusal);
+    pub(crate) fn create_token(&mut self, spec: TokenSpec, ttl_ms: Option<u64>, options: TokenOptions) -> Reply {
+        if let Err(rejection) = self.check_token(&spec) {
+            return Reply::Refused(rejection);
         }
         let now = self.state.meta.now;
         let token = TokenId(self.mint_id());
-        let ends_at = lasts_ms.map(|lasts| now.plus(lasts.min(limits::TOKEN_MS_MAX)));
+        let ends_at = ttl_ms.map(|ttl| now.plus(ttl.min(limits::TOKEN_MS_MAX)));
         if let Some(end) = ends_at {
             self.state.set_deadline(end, Deadline::Token(token));
         }
@@ -66,16 +66,16 @@ impl Engine {
         spec.validate().map_err(Rejection::Conflict)?;
         let mut others = self.state.tokens.values().filter(|row| !row.is_session);
         if others.clone().count() >= limits::TOKENS {
-            let what = format!("there are {} tokens already; revoke some", limits::TOKENS);
-            return Err(Rejection::Conflict(what));
+            let reason = format!("there are {} tokens already; revoke some", limits::TOKENS);
+            return Err(Rejection::Conflict(reason));
         }
         if !spec.name.is_empty() && others.any(|other| other.spec.name == spec.name) {
-            let what = format!("another token is named \"{}\"", spec.name);
-            return Err(Rejection::Conflict(what));
+            let reason = format!("another token is named \"{}\"", spec.name);
+            return Err(Rejection::Conflict(reason));
         }
         if self.state.users.get(&spec.name).is_some_and(|user| spec.impersonates(&user.access)) {
-            let what = format!("a user with another role or agent is named {}", spec.name);
-            return Err(Rejection::Conflict(what));
+            let reason = format!("a user with another role or agent is named {}", spec.name);
+            return Err(Rejection::Conflict(reason));
         }
         self.check_scope(spec)
     }
@@ -160,8 +160,8 @@ impl Engine {
 
     /// Revokes the tokens of agents and clients removed from the site, so that they do not work for a later owner of
     /// the name.
-    pub(crate) fn reconcile_tokens(&mut self, site: &Site, leaving: RemovalMode) {
-        if leaving == RemovalMode::Kept {
+    pub(crate) fn reconcile_tokens(&mut self, site: &Site, removal: RemovalMode) {
+        if removal == RemovalMode::Retain {
             return;
         }
         let orphans =

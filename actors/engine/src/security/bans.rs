@@ -25,12 +25,12 @@ use crate::call::legs::host_part;
 
 /// The prefix length of a network; `None` for a single source.
 fn prefix_of(network: &IpNet) -> Option<u8> {
-    let whole = if network.addr().is_ipv4() { 32 } else { 64 };
-    Some(network.prefix_len()).filter(|prefix| *prefix < whole)
+    let host_prefix = if network.addr().is_ipv4() { 32 } else { 64 };
+    Some(network.prefix_len()).filter(|prefix| *prefix < host_prefix)
 }
 
-fn overlap(one: &IpNet, other: &IpNet) -> bool {
-    one.contains(&other.network()) || other.contains(&one.network())
+fn overlaps(network: &IpNet, other: &IpNet) -> bool {
+    network.contains(&other.network()) || other.contains(&network.network())
 }
 
 /// The IP address in a SIP URI; `None` if it has a host name.
@@ -44,23 +44,23 @@ fn address_in(uri: &str) -> Option<IpAddr> {
 
 /// The trunk of a site that has an address in this network.
 fn trunk_in(site: &Site, network: &IpNet) -> Option<String> {
-    let is_there = |trunk: &TrunkSpec| {
+    let is_in_network = |trunk: &TrunkSpec| {
         let mut sources = trunk.sources.iter();
         let mut servers = trunk.destinations.iter();
-        sources.any(|own| overlap(own, network))
-            || servers.any(|uri| address_in(&uri.what).is_some_and(|own| network.contains(&own)))
+        sources.any(|source| overlaps(source, network))
+            || servers.any(|uri| address_in(&uri.value).is_some_and(|address| network.contains(&address)))
     };
-    let found = site.trunks.iter().find(|(_, trunk)| is_there(trunk));
+    let found = site.trunks.iter().find(|(_, trunk)| is_in_network(trunk));
     found.map(|(name, _)| format!("trunk {name}"))
 }
 
 /// The extension or agent of a site that has a static contact in this network.
 fn device_in(site: &Site, network: &IpNet) -> Option<String> {
-    let is_there = |uri: &String| address_in(uri).is_some_and(|own| network.contains(&own));
+    let is_in_network = |uri: &String| address_in(uri).is_some_and(|address| network.contains(&address));
     let mut extensions = site.extensions.iter();
-    let extension = extensions.find(|(_, spec)| spec.contact.iter().any(is_there));
+    let extension = extensions.find(|(_, spec)| spec.contact.iter().any(is_in_network));
     let mut agents = site.agents.iter();
-    let agent = agents.find(|(_, spec)| spec.contact.iter().chain(&spec.devices).any(is_there));
+    let agent = agents.find(|(_, spec)| spec.contact.iter().chain(&spec.devices).any(is_in_network));
     let extension = extension.map(|(number, _)| format!("extension {number}"));
     extension.or_else(|| agent.map(|(id, _)| format!("agent {id}")))
 }
@@ -68,26 +68,26 @@ fn device_in(site: &Site, network: &IpNet) -> Option<String> {
 impl Engine {
     /// Bans the suspicious sources that a node has reported.
     pub(crate) fn ban_suspects(&mut self, node: NodeId, suspects: Vec<Suspect>) -> Reply {
-        for one in suspects.into_iter().take(limits::SUSPECTS_TOLD) {
-            let source = source_of(one.source);
-            let mut account = one.account.unwrap_or_default();
+        for suspect in suspects.into_iter().take(limits::SUSPECTS_PER_COMMAND) {
+            let source = source_of(suspect.source);
+            let mut account = suspect.account.unwrap_or_default();
             account.truncate(account.floor_char_boundary(limits::BANNED_ACCOUNT_BYTES));
             let key = (source, account);
-            let before = self.state.bans.get(&key).map(|row| row.hold);
+            let before = self.state.bans.get(&key).map(|row| row.level);
             // A ban can only escalate, for example from throttling for a scan to a block for brute force.
-            if let Some((hold, lasts_ms)) = self.hold_for(&key, one.why)
-                && before.is_none_or(|before| before < hold)
+            if let Some((level, duration_ms)) = self.ban_level_for(&key, suspect.cause)
+                && before.is_none_or(|before| before < level)
             {
                 if before.is_none() {
-                    self.make_room_for_ban();
+                    self.evict_ban_if_full();
                 }
-                let until = self.state.meta.now.plus(lasts_ms);
+                let until = self.state.meta.now.plus(duration_ms);
                 self.ban(BanRow {
                     source,
                     account: key.1,
-                    hold,
-                    why: one.why,
-                    count: one.count,
+                    level,
+                    cause: suspect.cause,
+                    count: suspect.count,
                     node,
                     since: self.state.meta.now,
                     until,
@@ -101,24 +101,24 @@ impl Engine {
 
     pub(crate) fn add_ban(&mut self, new: NewBan) -> Reply {
         let network = banned_network(new.network);
-        if let Some(why) = self.may_not_ban(&network) {
-            return Reply::Refused(Rejection::Conflict(why));
+        if let Some(reason) = self.manual_ban_rejection(&network) {
+            return Reply::Refused(Rejection::Conflict(reason));
         }
         let source = source_of(network.addr());
         let key = (source, String::new());
         if !self.state.bans.contains_key(&key) {
-            self.make_room_for_ban();
+            self.evict_ban_if_full();
         }
         let now = self.state.meta.now;
         self.ban(BanRow {
             source,
             account: key.1,
-            hold: BanLevel::Banned,
-            why: BanReason::ByHand,
+            level: BanLevel::Banned,
+            cause: BanReason::Manual,
             count: 0,
             node: new.node,
             since: now,
-            until: now.plus(new.lasts_ms.min(limits::BAN_BY_HAND_MS)),
+            until: now.plus(new.duration_ms.min(limits::MANUAL_BAN_MAX_MS)),
             prefix: prefix_of(&network),
             reason: new.reason,
         });
@@ -126,49 +126,49 @@ impl Engine {
     }
 
     /// The reason why a network cannot be banned manually, if any.
-    fn may_not_ban(&self, network: &IpNet) -> Option<String> {
-        let (least, least_v6) = limits::BANNED_PREFIXES;
-        let least = if network.addr().is_ipv4() { least } else { least_v6 };
-        if network.prefix_len() < least {
-            let what = format!("{network} is too large: the prefix has {least} bits at least");
-            return Some(what);
+    fn manual_ban_rejection(&self, network: &IpNet) -> Option<String> {
+        let (min, min_v6) = limits::BANNED_PREFIXES;
+        let min = if network.addr().is_ipv4() { min } else { min_v6 };
+        if network.prefix_len() < min {
+            let reason = format!("{network} is too large: the prefix has {min} bits at least");
+            return Some(reason);
         }
         let nodes = self.state.nodes.values().map(|row| row.address);
-        let mut own = nodes.chain(self.state.addresses.keys().copied());
-        if let Some(own) = own.find(|own| network.contains(own)) {
-            return Some(format!("{own} is an address of this exchange"));
+        let mut local = nodes.chain(self.state.addresses.keys().copied());
+        if let Some(local) = local.find(|local| network.contains(local)) {
+            return Some(format!("{local} is an address of this exchange"));
         }
         let mut sites = self.state.sites.values().map(|row| &row.site);
-        let known = sites.find_map(|site| {
+        let peer = sites.find_map(|site| {
             let trunk = trunk_in(site, network);
             trunk.or_else(|| device_in(site, network))
         });
-        if let Some(known) = known {
-            return Some(format!("{known} has an address there"));
+        if let Some(peer) = peer {
+            return Some(format!("{peer} has an address there"));
         }
         // Both bans would have the same key, so one would overwrite the other.
         let key = (source_of(network.addr()), String::new());
-        let same = self.state.bans.get(&key);
-        let same = same.filter(|row| row.why == BanReason::ByHand);
-        let other = same.filter(|row| row.prefix != prefix_of(network));
+        let existing = self.state.bans.get(&key);
+        let existing = existing.filter(|row| row.cause == BanReason::Manual);
+        let other = existing.filter(|row| row.prefix != prefix_of(network));
         if let Some(other) = other.map(BanRow::name) {
             return Some(format!("{other} is held back already: lift that first"));
         }
-        let is_new = same.is_none() && prefix_of(network).is_some();
+        let is_new = existing.is_none() && prefix_of(network).is_some();
         let networks = self.state.bans.values().filter(|row| row.prefix.is_some());
         let is_full = is_new && networks.count() >= limits::BANNED_NETWORKS;
         is_full.then(|| "too many networks are held back: lift one first".to_owned())
     }
 
     fn ban(&mut self, row: BanRow) {
-        let why = match row.reason.as_str() {
-            "" => row.why.as_str(),
+        let reason = match row.reason.as_str() {
+            "" => row.cause.as_str(),
             reason => reason,
         };
         let fields = [
             ("account", Value::from(row.account.as_str())),
-            ("hold", row.hold.as_str().into()),
-            ("why", why.into()),
+            ("hold", row.level.as_str().into()),
+            ("why", reason.into()),
             ("until", row.until.rfc3339().into()),
         ];
         self.event("source.banned", row.name(), fields);
@@ -180,33 +180,33 @@ impl Engine {
 
     /// The ban level and duration in ms for a source. `None` if it is exempt, such as a carrier that authenticates by
     /// IP address.
-    fn hold_for(&self, (source, account): &BanKey, why: BanReason) -> Option<(BanLevel, u64)> {
+    fn ban_level_for(&self, (source, account): &BanKey, reason: BanReason) -> Option<(BanLevel, u64)> {
         if !account.is_empty() {
             return Some((BanLevel::Account, limits::BAN_ACCOUNT_MS));
         }
         let sites = self.state.sites.values().map(|row| &row.site);
         let trunks = sites.flat_map(|site| site.trunks.values());
         let mut networks = trunks.flat_map(|trunk| &trunk.sources);
-        if networks.any(|one| one.contains(source) || source_of(one.addr()) == *source) {
+        if networks.any(|network| network.contains(source) || source_of(network.addr()) == *source) {
             return None;
         }
         let rows = self.state.registrations.values();
         let mut phones = rows.flat_map(|row| &row.bindings);
         let has_phones = phones.any(|phone| source_of(phone.flow.remote.ip()) == *source);
-        let hold = match (why, has_phones) {
+        let level = match (reason, has_phones) {
             (BanReason::ManyAccounts, _) => {
                 return Some((BanLevel::Logins, limits::BAN_ACCOUNT_MS));
             }
-            (BanReason::Guesses, false) | (BanReason::ByHand, _) => BanLevel::Banned,
+            (BanReason::BruteForce, false) | (BanReason::Manual, _) => BanLevel::Banned,
             // A spoofed datagram can start a scan, but cannot answer a challenge.
-            (BanReason::Guesses, true) | (BanReason::Scan, false) => BanLevel::Slowed,
+            (BanReason::BruteForce, true) | (BanReason::Scan, false) => BanLevel::Throttled,
             // Many phones booting at once look like a scan.
             (BanReason::Scan, true) => return None,
         };
-        Some((hold, limits::BAN_MS))
+        Some((level, limits::BAN_MS))
     }
 
-    fn make_room_for_ban(&mut self) {
+    fn evict_ban_if_full(&mut self) {
         if self.state.bans.len() < limits::BANS {
             return;
         }
@@ -220,15 +220,15 @@ impl Engine {
 
     pub(crate) fn lift_ban(&mut self, source: IpAddr) -> Reply {
         let source = source_of(source);
-        let own = self.state.bans.keys_if(|(banned, _), _| *banned == source);
-        if own.is_empty() {
-            let mut around = self.state.bans.values().filter_map(BanRow::network);
-            let around = around.find(|network| network.contains(&source));
-            let around = around.map(|network| format!(" alone; {network} is banned"));
-            let what = format!("ban of {source}{}", around.unwrap_or_default());
-            return Reply::Refused(Rejection::NotFound(what));
+        let keys = self.state.bans.keys_if(|(banned, _), _| *banned == source);
+        if keys.is_empty() {
+            let mut enclosing = self.state.bans.values().filter_map(BanRow::network);
+            let enclosing = enclosing.find(|network| network.contains(&source));
+            let enclosing = enclosing.map(|network| format!(" alone; {network} is banned"));
+            let subject = format!("ban of {source}{}", enclosing.unwrap_or_default());
+            return Reply::Refused(Rejection::NotFound(subject));
         }
-        for key in own {
+        for key in keys {
             self.end_ban(&key);
         }
         Reply::Done
@@ -242,9 +242,9 @@ impl Engine {
             return;
         };
         let until = row.since.plus(limits::BAN_MS);
-        if row.hold == BanLevel::Logins && until > self.state.meta.now {
-            let hold = BanLevel::Slowed;
-            return self.ban(BanRow { hold, until, ..row });
+        if row.level == BanLevel::Logins && until > self.state.meta.now {
+            let level = BanLevel::Throttled;
+            return self.ban(BanRow { level, until, ..row });
         }
         self.end_ban(key);
     }

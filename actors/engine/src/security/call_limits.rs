@@ -20,9 +20,9 @@ use crate::Engine;
 impl Engine {
     /// Whether an extension may place a trunk call. The attempt is counted either way.
     pub(crate) fn admit_outbound_call(&mut self, extension: &TenantKey<Extension>, to: Option<E164>) -> bool {
-        let may = self.is_below_outbound_limit(extension);
-        self.note_usage(extension, !may, to);
-        may
+        let is_allowed = self.is_below_outbound_limit(extension);
+        self.record_usage(extension, !is_allowed, to);
+        is_allowed
     }
 
     /// Records a call that exceeds its extension's limit, and returns the rejection cause.
@@ -33,15 +33,15 @@ impl Engine {
         to: &Destination,
     ) -> Option<Cause> {
         let key = (tenant.clone(), from.extension.clone()?);
-        let cause = self.bound_reached(&key, to)?;
+        let cause = self.call_limit_rejection(&key, to)?;
         let now = self.state.meta.now;
         let row = self.usage_row(&key);
-        let found = match cause {
-            Cause::QUEUED => UsageAnomaly::Queued,
-            _ => UsageAnomaly::Crowded,
+        let anomaly = match cause {
+            Cause::QUEUED_CALL_LIMIT => UsageAnomaly::QueuedCallLimit,
+            _ => UsageAnomaly::LiveCallLimit,
         };
-        let found = row.record_limit_rejection(found, now);
-        self.tell_unusual(&key, found);
+        let anomaly = row.record_limit_rejection(anomaly, now);
+        self.report_anomaly(&key, anomaly);
         Some(cause)
     }
 
@@ -51,12 +51,12 @@ impl Engine {
             return;
         }
         let now = self.state.meta.now;
-        let found = self.usage_row(key).record_excess_emergencies(now);
-        self.tell_unusual(key, found);
+        let anomaly = self.usage_row(key).record_excess_emergencies(now);
+        self.report_anomaly(key, anomaly);
     }
 
     /// Records an outbound call, or its rejection by the limit, for anomaly detection.
-    fn note_usage(&mut self, key: &TenantKey<Extension>, refused: bool, to: Option<E164>) {
+    fn record_usage(&mut self, key: &TenantKey<Extension>, is_rejected: bool, to: Option<E164>) {
         let now = self.state.meta.now;
         let Some(site) = self.site(&key.0) else {
             return;
@@ -66,10 +66,10 @@ impl Engine {
             // Extensions without an outbound limit are not monitored.
             return;
         }
-        let home = &site.numbering.country;
-        let abroad = to.filter(|to| is_international(*to, home));
-        let found = self.usage_row(key).record_call(refused, abroad, now);
-        self.tell_unusual(key, found);
+        let country = &site.numbering.country;
+        let international = to.filter(|to| is_international(*to, country));
+        let anomaly = self.usage_row(key).record_call(is_rejected, international, now);
+        self.report_anomaly(key, anomaly);
     }
 
     pub(crate) fn usage_row(&mut self, key: &TenantKey<Extension>) -> &mut UsageRow {
@@ -78,11 +78,11 @@ impl Engine {
     }
 
     /// Emits an event for a new usage anomaly, and schedules its expiry.
-    fn tell_unusual(&mut self, key: &TenantKey<Extension>, found: Option<UsageAnomaly>) {
-        let Some(found) = found else { return };
+    fn report_anomaly(&mut self, key: &TenantKey<Extension>, anomaly: Option<UsageAnomaly>) {
+        let Some(anomaly) = anomaly else { return };
         let row = self.state.usage.get(key);
-        let until = row.and_then(|row| row.unusual.map(|(_, until)| until));
-        self.event("extension.unusual", &key.1, [("what", found.description().into())]);
+        let until = row.and_then(|row| row.anomaly.map(|(_, until)| until));
+        self.event("extension.unusual", &key.1, [("what", anomaly.description().into())]);
         if let Some(until) = until {
             self.state.set_deadline(until, Deadline::Usage(key.0.clone(), key.1.clone()));
         }
@@ -94,13 +94,13 @@ impl Engine {
         let Some(row) = self.state.usage.get(key) else {
             return;
         };
-        match row.unusual {
+        match row.anomaly {
             Some((_, until)) if until > now => {
                 self.state.set_deadline(until, Deadline::Usage(key.0.clone(), key.1.clone()));
             }
             _ => {
                 if let Some(row) = self.state.usage.get_mut(key) {
-                    row.unusual = None;
+                    row.anomaly = None;
                 }
             }
         }
@@ -119,7 +119,7 @@ impl Engine {
         };
         let payers: Vec<_> = call.legs.iter().filter_map(|leg| State::payer(call, leg)).collect();
         for payer in payers {
-            self.state.outward.entry(payer).or_default().insert(id);
+            self.state.trunk_calls.entry(payer).or_default().insert(id);
         }
     }
 
@@ -138,6 +138,6 @@ impl Engine {
         if legs.any(|leg| State::payer(call, leg).as_ref() == Some(&payer)) {
             return;
         }
-        remove_member(&mut self.state.outward, &payer, &id);
+        remove_member(&mut self.state.trunk_calls, &payer, &id);
     }
 }

@@ -14,9 +14,9 @@ use crate::Engine;
 impl Engine {
     /// Marks a trunk as suspect if the call's node reports possible spoofing.
     pub(crate) fn flag_forged_calls(&mut self, trunk: &TenantKey<TrunkName>, ack: AckProof) {
-        let until = self.state.meta.now.plus(limits::DOUBTED_MS);
-        if ack == AckProof::Doubted {
-            self.trunk_row_mut(trunk).doubted_until = until;
+        let until = self.state.meta.now.plus(limits::FORGERY_SUSPICION_MS);
+        if ack == AckProof::Suspect {
+            self.trunk_row_mut(trunk).suspect_until = until;
         }
     }
 }

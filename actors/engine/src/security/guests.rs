@@ -20,11 +20,11 @@ use crate::Engine;
 impl Engine {
     /// Emits events for failed logins.
     pub(crate) fn logins_failed(&mut self, node: NodeId, failed: &[FailedLogins]) -> Reply {
-        for one in failed.iter().take(limits::FAILED_LOGINS_TOLD) {
+        for logins in failed.iter().take(limits::FAILED_LOGINS_REPORTED) {
             let fields = [
-                ("source", Value::from(one.source.to_string())),
-                ("account", one.account.as_str().into()),
-                ("count", one.count.into()),
+                ("source", Value::from(logins.source.to_string())),
+                ("account", logins.account.as_str().into()),
+                ("count", logins.count.into()),
             ];
             self.event("login.failed", node, fields);
         }

@@ -22,8 +22,8 @@ use strowger_state::security::spending::{BillableCall, payers};
 use crate::Engine;
 
 /// When to reserve the next minute, given that the current one ends at `until`.
-fn renewal(until: TimeMs) -> TimeMs {
-    let at = until.before(limits::MINUTE_AHEAD_MS);
+fn renewal_at(until: TimeMs) -> TimeMs {
+    let at = until.before(limits::MINUTE_LEAD_MS);
     TimeMs(at.0 / limits::MINUTE_GRID_MS * limits::MINUTE_GRID_MS)
 }
 
@@ -38,26 +38,26 @@ impl Engine {
         let is_callback = call.callback.is_some() && forwarded.is_none();
         let extension = match forwarded {
             Some(forwarded) => Some(forwarded.by.clone()),
-            None if is_callback => self.calls_customer_back(call),
+            None if is_callback => self.callback_agent_extension(call),
             None => call.from.extension.clone(),
         };
         let has_failed = |leg: &&LegRow| {
-            let goes_there = matches!(leg.transport_role(), LegRole::Trunk(_, to) if to == number);
-            let is_over = !leg.is_live() || matches!(leg.want, DesiredLegState::End(_));
-            goes_there && is_over && leg.connected_at().is_none()
+            let is_same_number = matches!(leg.transport_role(), LegRole::Trunk(_, to) if to == number);
+            let is_over = !leg.is_live() || matches!(leg.desired, DesiredLegState::End(_));
+            is_same_number && is_over && leg.connected_at().is_none()
         };
-        let mut before = call.legs.iter().rev().filter(has_failed);
+        let mut failed_legs = call.legs.iter().rev().filter(has_failed);
         let payers = payers(site, extension.as_ref(), call.client.as_ref());
         BillableCall {
             is_callback,
-            is_free: call.emergency.is_some(),
-            replaces: before.find_map(|leg| self.state.bills.get(&leg.id)).cloned(),
+            is_exempt: call.emergency.is_some(),
+            replaces: failed_legs.find_map(|leg| self.state.bills.get(&leg.id)).cloned(),
             ..BillableCall::new(site, call.id, number, payers)
         }
     }
 
     /// The extension of the agent who handles a callback.
-    fn calls_customer_back(&self, call: &CallRow) -> Option<Extension> {
+    fn callback_agent_extension(&self, call: &CallRow) -> Option<Extension> {
         let row = self.state.callbacks.get(&call.callback?)?;
         let agent = (call.tenant.clone(), row.state.agent()?.clone());
         self.state.agents.get(&agent)?.extension.clone()
@@ -68,7 +68,7 @@ impl Engine {
     /// # Errors
     /// The limit that rejects the call. The hit is recorded.
     pub(crate) fn enforce_spending_limits(&mut self, outgoing: &BillableCall) -> Result<(), Limit> {
-        let Some((payer, limit)) = self.limit_of_payers(outgoing) else {
+        let Some((payer, limit)) = self.payer_limit_hit(outgoing) else {
             return Ok(());
         };
         self.record_limit_hit(payer, outgoing, limit);
@@ -79,7 +79,7 @@ impl Engine {
     pub(crate) fn enforce_barring(&mut self, site: &Site, call: &BillableCall, number: &str) -> Result<(), Limit> {
         let outgoing = &BillableCall {
             is_callback: call.is_callback,
-            is_free: call.is_free,
+            is_exempt: call.is_exempt,
             ..BillableCall::new(site, call.call, number, call.payers.clone())
         };
         let is_barred = |payer| self.limit_reached(payer, outgoing) == Some(Limit::Numbers);
@@ -91,13 +91,13 @@ impl Engine {
 
     pub(crate) fn record_limit_hit(&mut self, payer: Payer, outgoing: &BillableCall, limit: Limit) {
         let hit =
-            LimitHit { at: self.state.meta.now, call: outgoing.call, to: outgoing.to.clone(), limit, has_ended: false };
-        self.note_hit((outgoing.tenant.clone(), payer), hit);
+            LimitHit { at: self.state.meta.now, call: outgoing.call, to: outgoing.to.clone(), limit, was_cut_off: false };
+        self.report_limit_hit((outgoing.tenant.clone(), payer), hit);
     }
 
     /// Records a limit hit and emits an event.
-    fn note_hit(&mut self, key: TenantKey<Payer>, hit: LimitHit) {
-        let outcome = if hit.has_ended { "ended" } else { "refused" };
+    fn report_limit_hit(&mut self, key: TenantKey<Payer>, hit: LimitHit) {
+        let outcome = if hit.was_cut_off { "ended" } else { "refused" };
         let fields = [
             ("limit", Value::from(hit.limit.as_str())),
             ("call", hit.call.to_string().into()),
@@ -114,7 +114,7 @@ impl Engine {
     }
 
     /// The payers whose limits require accounting for a call over this trunk.
-    fn counted(&self, outgoing: &BillableCall, trunk: &TrunkName) -> Vec<TenantKey<Payer>> {
+    fn accounted_payers(&self, outgoing: &BillableCall, trunk: &TrunkName) -> Vec<TenantKey<Payer>> {
         let payers = outgoing.payers.iter().cloned();
         let payers = payers.chain([Payer::Trunk(trunk.clone())]);
         let keys = payers.map(|payer| (outgoing.tenant.clone(), payer));
@@ -128,17 +128,17 @@ impl Engine {
             self.withdraw_bill(before.leg);
         }
         let now = self.state.meta.now;
-        let keys = self.counted(&outgoing, trunk);
+        let keys = self.accounted_payers(&outgoing, trunk);
         let site = self.site(&outgoing.tenant);
-        let Some(site) = site.filter(|_| !outgoing.is_free && !keys.is_empty()) else {
+        let Some(site) = site.filter(|_| !outgoing.is_exempt && !keys.is_empty()) else {
             return;
         };
-        let at = site.tariff.periods(now);
+        let periods = site.tariff.periods(now);
         let price = outgoing.price.unwrap_or(0);
         for key in &keys {
             let row = self.spending_row(key);
             row.count_call(now);
-            row.spend(at, 1, price);
+            row.spend(periods, 1, price);
         }
         self.state.bills.insert(BillRow {
             leg,
@@ -147,8 +147,8 @@ impl Engine {
             payers: keys.into_iter().map(|(_, payer)| payer).collect(),
             to: outgoing.to,
             price,
-            begun_at: now,
-            since: None,
+            started_at: now,
+            answered_at: None,
             minutes: 1,
             reserved_at: now,
             is_last: false,
@@ -158,25 +158,25 @@ impl Engine {
     pub(crate) fn start_billing(&mut self, leg: LegId) {
         let now = self.state.meta.now;
         if let Some(bill) = self.state.bills.get_mut(&leg) {
-            bill.since = Some(now);
-            self.watch_minutes(leg);
+            bill.answered_at = Some(now);
+            self.schedule_minute_renewal(leg);
         }
     }
 
     /// Schedules the reservation of the next minute if any payer has a duration limit.
-    fn watch_minutes(&mut self, leg: LegId) {
+    fn schedule_minute_renewal(&mut self, leg: LegId) {
         let bill = self.state.bills.get(&leg).filter(|bill| !bill.is_last);
         let Some((bill, until)) = bill.and_then(|bill| Some((bill, bill.paid_until()?))) else {
             return;
         };
-        if self.has_minutes(bill) {
-            self.state.set_deadline(renewal(until), Deadline::Minute(leg));
+        if self.has_duration_limit(bill) {
+            self.state.set_deadline(renewal_at(until), Deadline::BilledMinute(leg));
         }
     }
 
-    fn has_minutes(&self, bill: &BillRow) -> bool {
-        let has_minutes = |key| self.limits_of(&key).is_some_and(LimitSpec::limits_duration);
-        bill.payer_keys().any(has_minutes)
+    fn has_duration_limit(&self, bill: &BillRow) -> bool {
+        let is_limited = |key| self.limits_of(&key).is_some_and(LimitSpec::limits_duration);
+        bill.payer_keys().any(is_limited)
     }
 
     /// Closes the bill of an ended leg, and refunds the reserved minutes that were not started.
@@ -187,13 +187,13 @@ impl Engine {
         let site = self.site(&bill.tenant);
         let periods = |at| site.map(|site| site.tariff.periods(at)).unwrap_or_default();
         let (reserved, now) = (periods(bill.reserved_at), periods(self.state.meta.now));
-        let begun = bill.minutes_by(ended_at);
+        let started = bill.minutes_by(ended_at);
         for key in bill.payer_keys() {
             let row = self.spending_row(&key);
             row.calls = row.calls.saturating_sub(1);
-            row.refund(reserved, bill.minutes.saturating_sub(begun), bill.price);
+            row.refund(reserved, bill.minutes.saturating_sub(started), bill.price);
             // Further minutes are not reserved in advance if only the number of calls is limited.
-            row.spend(now, begun.saturating_sub(bill.minutes), bill.price);
+            row.spend(now, started.saturating_sub(bill.minutes), bill.price);
         }
     }
 
@@ -202,7 +202,7 @@ impl Engine {
     pub(crate) fn close_lost_bill(&mut self, leg: LegId) {
         let now = self.state.meta.now;
         if let Some(bill) = self.state.bills.get_mut(&leg) {
-            bill.since = Some(now);
+            bill.answered_at = Some(now);
         }
         self.close_bill(leg, now);
     }
@@ -213,7 +213,7 @@ impl Engine {
             return;
         };
         for key in bill.payer_keys() {
-            self.spending_row(&key).uncount_call(bill.begun_at);
+            self.spending_row(&key).uncount_call(bill.started_at);
         }
         self.close_bill(leg, self.state.meta.now);
     }
@@ -229,31 +229,31 @@ impl Engine {
         if bill.is_last {
             return self.last_minute_due(&bill, until);
         }
-        if renewal(until) > now {
-            return self.state.set_deadline(renewal(until), Deadline::Minute(leg));
+        if renewal_at(until) > now {
+            return self.state.set_deadline(renewal_at(until), Deadline::BilledMinute(leg));
         }
         let price = bill.price;
-        let refused = bill.payer_keys().find_map(|key| {
-            let limit = self.minute_refused(&key, Some(price))?;
+        let limit_hit = bill.payer_keys().find_map(|key| {
+            let limit = self.next_minute_limit(&key, Some(price))?;
             Some((key, limit))
         });
-        if let Some((key, limit)) = refused {
+        if let Some((key, limit)) = limit_hit {
             return self.begin_last_minute(&bill, key, limit);
         }
         let site = self.site(&bill.tenant);
-        let at = site.map(|site| site.tariff.periods(now));
+        let periods = site.map(|site| site.tariff.periods(now));
         // More than one if the deadline fired late, for example without quorum.
-        let soon = now.plus(limits::MINUTE_AHEAD_MS);
-        let more = bill.minutes_by(soon).saturating_sub(bill.minutes).max(1);
+        let horizon = now.plus(limits::MINUTE_LEAD_MS);
+        let extra_minutes = bill.minutes_by(horizon).saturating_sub(bill.minutes).max(1);
         for key in bill.payer_keys() {
             let row = self.spending_row(&key);
-            row.spend(at.unwrap_or_default(), more, price);
+            row.spend(periods.unwrap_or_default(), extra_minutes, price);
         }
         if let Some(bill) = self.state.bills.get_mut(&leg) {
-            bill.minutes = bill.minutes.saturating_add(more);
+            bill.minutes = bill.minutes.saturating_add(extra_minutes);
             bill.reserved_at = now;
         }
-        self.watch_minutes(leg);
+        self.schedule_minute_renewal(leg);
     }
 
     /// Starts the call's last permitted minute with a warning tone.
@@ -262,49 +262,49 @@ impl Engine {
         if let Some(bill) = self.state.bills.get_mut(&bill.leg) {
             bill.is_last = true;
         }
-        let call = self.call_billed(bill);
-        let hit = LimitHit { at: now, call: call.unwrap_or(bill.call), to: bill.to.clone(), limit, has_ended: true };
-        self.note_hit(key, hit);
+        let call = self.billed_call(bill);
+        let hit = LimitHit { at: now, call: call.unwrap_or(bill.call), to: bill.to.clone(), limit, was_cut_off: true };
+        self.report_limit_hit(key, hit);
         if let Some(id) = call
             && let Some(row) = self.state.calls.get_mut(&id)
         {
-            row.last_minute = Some(bill.leg);
+            row.warned_leg = Some(bill.leg);
         }
-        self.state.set_deadline(now.plus(limits::LAST_MINUTE_TONE_MS), Deadline::Minute(bill.leg));
+        self.state.set_deadline(now.plus(limits::LAST_MINUTE_TONE_MS), Deadline::BilledMinute(bill.leg));
     }
 
     /// Handles the end of the warning tone or of the last minute.
     fn last_minute_due(&mut self, bill: &BillRow, until: TimeMs) {
         let ends_at = until.before(limits::LAST_MINUTE_CUT_MS);
-        let Some(call) = self.call_billed(bill) else {
+        let Some(call) = self.billed_call(bill) else {
             return;
         };
         self.end_last_minute_tone(call, bill.leg);
         if ends_at > self.state.meta.now {
-            return self.state.set_deadline(ends_at, Deadline::Minute(bill.leg));
+            return self.state.set_deadline(ends_at, Deadline::BilledMinute(bill.leg));
         }
         let fields = [("leg", Value::from(bill.leg.to_string()))];
         self.event("call.limited", call, fields);
-        self.mark_ending(call, bill.leg, Cause::SPENT);
+        self.mark_ending(call, bill.leg, Cause::BUDGET_EXHAUSTED);
     }
 
     /// Stops the warning tone and restores the parties' audio.
     pub(crate) fn end_last_minute_tone(&mut self, id: CallId, leg: LegId) {
         let call = self.state.calls.get(&id);
-        if call.is_some_and(|call| call.last_minute == Some(leg))
+        if call.is_some_and(|call| call.warned_leg == Some(leg))
             && let Some(call) = self.state.calls.get_mut(&id)
         {
-            call.last_minute = None;
+            call.warned_leg = None;
         }
     }
 
     /// Applies a new site's limits, from now on also to calls in progress.
     pub(crate) fn reconcile_spending(&mut self, site: &Site) {
-        let gone = self
+        let obsolete = self
             .state
             .spending
             .keys_if(|key, row| key.0 == site.tenant && row.calls == 0 && self.limits_of(key).is_none());
-        for key in gone {
+        for key in obsolete {
             self.state.spending.remove(&key);
         }
         let calls = self
@@ -315,8 +315,8 @@ impl Engine {
         let legs = calls.flat_map(|call| call.legs.iter().map(move |leg| (call, leg)));
         // A leg without a target is inbound.
         let legs = legs
-            .filter(|(_, leg)| leg.is_live() && leg.target.is_some() && !matches!(leg.want, DesiredLegState::End(_)));
-        let outward = legs.filter_map(|(call, leg)| {
+            .filter(|(_, leg)| leg.is_live() && leg.target.is_some() && !matches!(leg.desired, DesiredLegState::End(_)));
+        let outbound = legs.filter_map(|(call, leg)| {
             let LegRole::Trunk(trunk, number) = leg.transport_role() else {
                 return None;
             };
@@ -325,14 +325,14 @@ impl Engine {
             let outgoing = BillableCall::new(site, call.id, number, payers);
             Some((leg.id, leg.connected_at().is_some(), outgoing, trunk.clone()))
         });
-        let outward: Vec<_> = outward.collect();
-        for (leg, is_up, outgoing, trunk) in outward {
+        let outbound: Vec<_> = outbound.collect();
+        for (leg, is_connected, outgoing, trunk) in outbound {
             if let Some(bill) = self.state.bills.get(&leg) {
-                let mut keys = self.counted(&outgoing, &trunk).into_iter();
-                let is_whole = keys.all(|(_, payer)| bill.payers.contains(&payer));
-                let until = bill.paid_until().filter(|_| self.has_minutes(bill));
-                if is_whole && until.is_none_or(|until| until > self.state.meta.now) {
-                    self.watch_minutes(leg);
+                let mut keys = self.accounted_payers(&outgoing, &trunk).into_iter();
+                let has_all_payers = keys.all(|(_, payer)| bill.payers.contains(&payer));
+                let until = bill.paid_until().filter(|_| self.has_duration_limit(bill));
+                if has_all_payers && until.is_none_or(|until| until > self.state.meta.now) {
+                    self.schedule_minute_renewal(leg);
                     continue;
                 }
                 // The bill lacks a new payer, or its minutes have not been reserved so far.
@@ -340,7 +340,7 @@ impl Engine {
                 self.end_last_minute_tone(outgoing.call, leg);
             }
             self.open_bill(leg, outgoing, &trunk);
-            if is_up {
+            if is_connected {
                 self.start_billing(leg);
             }
         }

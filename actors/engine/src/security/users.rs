@@ -23,8 +23,8 @@ const FIRST_AGENT_NUMBER: usize = 100;
 impl Engine {
     /// A team lead's team whose name was reused after the grant.
     pub fn lapsed_team<'u>(&self, user: &'u UserRow) -> Option<&'u strowger_model::ids::TeamName> {
-        let tenures = self.tenures(&user.access.tenant);
-        user.access.teams.iter().find(|team| !tenures.has_holder_of(NameKind::Team, team.as_str(), user.grant_id()))
+        let ownership_history = self.ownership_history(&user.access.tenant);
+        user.access.teams.iter().find(|team| !ownership_history.is_same_entity(NameKind::Team, team.as_str(), user.grant_id()))
     }
 
     pub(crate) fn add_user(&mut self, new: NewUser) -> Reply {
@@ -45,8 +45,8 @@ impl Engine {
             inviter: self.scoped_inviter(id),
             regrant_id: None,
         };
-        if let Err(refusal) = self.check_user(&user) {
-            return Reply::Refused(refusal);
+        if let Err(rejection) = self.check_user(&user) {
+            return Reply::Refused(rejection);
         }
         self.occupy_extension(&user);
         self.event("user.added", user.name(), [("role", user.access.role_name().into())]);
@@ -58,7 +58,7 @@ impl Engine {
     fn occupy_extension(&mut self, user: &UserRow) {
         let tenant = &user.access.tenant;
         if let Some(extension) = &user.access.extension
-            && self.tenures(tenant).succession(extension, user.grant_id()).is_some()
+            && self.ownership_history(tenant).succession(extension, user.grant_id()).is_some()
         {
             self.store_forwarding(ForwardingRow::new(tenant.clone(), extension.clone()));
             self.reset_mailbox_for_successor(&(tenant.clone(), extension.clone()));
@@ -103,11 +103,11 @@ impl Engine {
     /// A numeric agent id, else the agent's own extension, else the lowest free number.
     fn free_agent_number(&self, access: &TokenSpec) -> Option<String> {
         let agent = access.agent.as_ref()?;
-        let home = self.site(&access.tenant)?.agents.get(agent)?.extension.as_ref();
+        let extension = self.site(&access.tenant)?.agents.get(agent)?.extension.as_ref();
         let taken: BTreeSet<&String> =
             self.state.users.values().filter_map(|user| user.agent_number.as_ref()).collect();
         std::iter::once(agent.to_string())
-            .chain(home.map(ToString::to_string))
+            .chain(extension.map(ToString::to_string))
             .chain((0..=taken.len()).map(|offset| (FIRST_AGENT_NUMBER + offset).to_string()))
             .find(|number| number.bytes().all(|byte| byte.is_ascii_digit()) && !taken.contains(number))
     }
@@ -121,11 +121,11 @@ impl Engine {
         if self.is_admin_lockout(self.state.batch.token, &user, &change) {
             return Reply::Refused(Rejection::Stale);
         }
-        let what = match change {
+        let changed = match change {
             UserChange::Login { hash, source, totp_step, enrol } => {
                 return match self.consume_proof(&mut user, totp_step, enrol) {
                     Ok(()) => self.start_session(rows, user, hash, source),
-                    Err(refusal) => Reply::Refused(refusal),
+                    Err(rejection) => Reply::Refused(rejection),
                 };
             }
             UserChange::LoginFailed(source) => {
@@ -174,7 +174,7 @@ impl Engine {
             }
         };
         self.state.users.insert(user);
-        self.event("user.changed", name, [("what", what.into())]);
+        self.event("user.changed", name, [("what", changed.into())]);
         Reply::Done
     }
 
@@ -192,8 +192,8 @@ impl Engine {
         let mut user = old.clone();
         user.access = TokenSpec { name: old.access.name.clone(), hash: old.access.hash, ..new.access };
         user.agent_number = new.agent_number.or_else(|| self.free_agent_number(&user.access));
-        if let Err(refusal) = self.check_user(&user) {
-            return Reply::Refused(refusal);
+        if let Err(rejection) = self.check_user(&user) {
+            return Reply::Refused(rejection);
         }
         if user.access != old.access || self.lapsed_queue(old).is_some() || self.lapsed_team(old).is_some() {
             self.regrant_access(old, &mut user);
@@ -225,8 +225,8 @@ impl Engine {
         if user.access.agent != old.access.agent
             && let Some(inviter) = &mut user.inviter
         {
-            let (tenures, invited) = (self.tenures(tenant), inviter.first_id);
-            inviter.queues.retain(|queue| tenures.has_holder_of(NameKind::Queue, queue.as_str(), invited));
+            let (ownership_history, invited) = (self.ownership_history(tenant), inviter.first_id);
+            inviter.queues.retain(|queue| ownership_history.is_same_entity(NameKind::Queue, queue.as_str(), invited));
             inviter.first_id = id;
         }
     }
@@ -291,8 +291,8 @@ impl Engine {
             at: self.state.meta.now,
             by: name.to_owned(),
             token: session,
-            what: "login".to_owned(),
-            on: source,
+            operation: "login".to_owned(),
+            target: source,
             refused: session.is_none().then(|| "invalid credentials".to_owned()),
             reason: None,
         };
@@ -325,15 +325,15 @@ impl Engine {
         self.revoke_extension_tokens(tenant, &extension);
         let id = self.mint_id();
         if let Some(mut row) = self.state.sites.get(tenant).cloned() {
-            Arc::make_mut(&mut Arc::make_mut(&mut row).tenures).vacated.insert(extension, id);
+            Arc::make_mut(&mut Arc::make_mut(&mut row).ownership_history).vacated.insert(extension, id);
             self.state.sites.insert(row);
         }
     }
 
     /// Returns the revoked tokens and sessions.
     pub(crate) fn revoke_extension_tokens(&mut self, tenant: &TenantId, extension: &Extension) -> Vec<TokenRow> {
-        let is_own = |row: &&TokenRow| row.spec.tenant == *tenant && row.spec.extension.as_ref() == Some(extension);
-        let tokens: Vec<TokenRow> = self.state.tokens.values().filter(is_own).cloned().collect();
+        let is_for_extension = |row: &&TokenRow| row.spec.tenant == *tenant && row.spec.extension.as_ref() == Some(extension);
+        let tokens: Vec<TokenRow> = self.state.tokens.values().filter(is_for_extension).cloned().collect();
         for row in &tokens {
             self.revoke_token(row.id);
         }

@@ -7,8 +7,8 @@ use strowger_model::call::{CallRow, Cause, Disposition, LegRole};
 use strowger_model::ids::AgentId;
 use strowger_model::pbx::dial_plan::FeatureCode;
 use strowger_model::site::Script;
-use strowger_model::statistics::counted::CountedFact;
-use strowger_model::statistics::tally::{Fact, Subject};
+use strowger_model::statistics::counted::CountedEvent;
+use strowger_model::statistics::tally::{StatsEvent, Subject};
 
 use crate::Engine;
 
@@ -28,7 +28,7 @@ impl Engine {
             for queue in cdr.attribution().queues() {
                 let (client, current) = (cdr.client.as_ref(), site.client_of_queue(queue));
                 let owner = self.owners_of_queue(&cdr.tenant, queue).map_or(current, |owners| {
-                    owners.client_of_share(owners.share_during(cdr.call.0..=cdr.id.0, client))
+                    owners.client_at_index(owners.owner_index_during(cdr.call.0..=cdr.id.0, client))
                 });
                 if owner.is_none() {
                     unowned.insert(queue.clone());
@@ -39,25 +39,25 @@ impl Engine {
             (cdr.unowned_queues, cdr.former_queues) = (Some(unowned), former);
         }
         let at = self.state.meta.now;
-        let counted = |agent, fact| CountedFact { at, queue: None, agent, fact };
+        let counted = |agent, event| CountedEvent { at, queue: None, agent, event };
         let is_outbound = call.task.is_some() || call.case.is_some() || call.was_dialled_out();
         let is_outbound = is_outbound && !cdr.is_unanswered_originate();
         if is_outbound && (call.placed_by.is_some() || call.is_unattended()) {
-            let fact = Fact::Outbound {
+            let event = StatsEvent::Outbound {
                 connected: cdr.first_answered_at().is_some()
                     || (call.is_unattended() && cdr.disposition == Disposition::Answered),
-                talk_ms: cdr.transferred_talks().next().map_or(cdr.talk_ms, |talk| talk.talk_ms),
+                talk_ms: cdr.transferred_talks().next().map_or(cdr.talk_ms, |period| period.talk_ms),
             };
             if let Some(agent) = &call.placed_by {
-                self.count_agent(&(call.tenant.clone(), agent.clone()), fact);
+                self.count_agent(&(call.tenant.clone(), agent.clone()), event);
             }
-            cdr.counted.push(counted(call.placed_by.clone(), fact));
+            cdr.counted.push(counted(call.placed_by.clone(), event));
         }
         if let Some(entry) = ivr_entry(cdr).filter(|_| !call.is_unattended()) {
             let contained = is_self_service(cdr);
-            let fact = Fact::Ivr { contained };
-            self.count((call.tenant.clone(), Subject::Ivr(entry.to_string())), at, fact);
-            cdr.counted.push(counted(None, fact));
+            let event = StatsEvent::Ivr { contained };
+            self.count((call.tenant.clone(), Subject::Ivr(entry.to_string())), at, event);
+            cdr.counted.push(counted(None, event));
             if contained {
                 (cdr.disposition, cdr.cause) = (Disposition::SelfService, Cause::NORMAL);
             }
@@ -79,7 +79,7 @@ impl Engine {
         let mut answered = call
             .legs
             .iter()
-            .filter(|leg| matches!(leg.role, LegRole::Extension(_)) && leg.answered_at.is_some() && !leg.late);
+            .filter(|leg| matches!(leg.role, LegRole::Extension(_)) && leg.answered_at.is_some() && !leg.answered_late);
         let placed_by = call.placed_by.clone();
         placed_by.or_else(|| answered.find_map(|leg| self.agent_of_leg(call, leg)))
     }
@@ -88,9 +88,9 @@ impl Engine {
 /// The menu or flow in which a call started. A survey or an overflow destination is no entry point.
 fn ivr_entry(cdr: &CdrRow) -> Option<&Script> {
     let first = cdr.menus.first()?;
-    let entered = cdr.counted.iter().find(|one| one.fact == Fact::Entered);
-    let mut others = entered.map(|one| one.at).into_iter().chain(cdr.first_answered_at());
-    let is_first = others.all(|at| first.to.is_some_and(|left| left <= at));
+    let entered = cdr.counted.iter().find(|event| event.event == StatsEvent::Entered);
+    let mut others = entered.map(|event| event.at).into_iter().chain(cdr.first_answered_at());
+    let is_first = others.all(|at| first.to.is_some_and(|left_at| left_at <= at));
     (is_first && first.script.mailbox().is_none()).then_some(&first.script)
 }
 
@@ -101,6 +101,6 @@ fn is_self_service(cdr: &CdrRow) -> bool {
     ended_normally
         && cdr.legs.len() == 1
         && cdr.attribution().routed_queues().next().is_none()
-        && cdr.menus.iter().all(|visit| visit.script.mailbox().is_none())
-        && cdr.menus.iter().any(|visit| visit.has_input())
+        && cdr.menus.iter().all(|menu| menu.script.mailbox().is_none())
+        && cdr.menus.iter().any(|menu| menu.has_input())
 }

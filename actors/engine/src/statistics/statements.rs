@@ -19,23 +19,23 @@ use crate::Engine;
 impl Engine {
     /// Whether a call arrives at a number outside its business hours. Emergency calls and feature codes do not count.
     pub(crate) fn is_after_hours(&self, site: &Site, to: &str, destination: &Destination) -> bool {
-        let is_led =
+        let is_routed =
             !matches!(destination, Destination::Emergency { .. } | Destination::Refused(_) | Destination::Code(..));
-        let number = site.numbers.get(to).filter(|_| is_led);
+        let number = site.numbers.get(to).filter(|_| is_routed);
         let hours = number.and_then(|number| number.hours.as_ref());
         hours.is_some_and(|(hours, _)| !self.is_open(&site.tenant, hours))
     }
 
     /// Marks the new CDR of a campaign call for billing, once its task has the call's answers.
     pub(crate) fn classify_campaign_call(&mut self, rows: &mut dyn Rows, cdr: &CdrRow) -> Option<()> {
-        let own = cdr.task.as_ref().filter(|_| self.has_level(3))?;
-        let content = self.site(&cdr.tenant)?.campaign(&own.campaign).map(|spec| &spec.content);
+        let call_task = cdr.task.as_ref().filter(|_| self.has_level(3))?;
+        let content = self.site(&cdr.tenant)?.campaign(&call_task.campaign).map(|spec| &spec.content);
         let last_question = content.and_then(|content| content.questions.last());
         let call = CampaignCall {
             result: cdr.dial_result()?,
             is_agentless: content.is_some_and(|content| content.is_agentless()),
             completes_survey: last_question.is_some_and(|name| cdr.data.contains_key(name))
-                && read_task(rows, &cdr.tenant, own.id)
+                && read_task(rows, &cdr.tenant, call_task.id)
                     .is_some_and(|task| task.response.survey == Some(SurveyStatus::Complete)),
         };
         self.state.batch.cdrs.iter_mut().rfind(|new| new.id == cdr.id)?.campaign_call = Some(call);
@@ -44,17 +44,17 @@ impl Engine {
 
     /// Adds the wrap-ups that ended in this command to the CDRs of their calls.
     pub(crate) fn complete_wrap_ups(&mut self, rows: &mut dyn Rows) {
-        for (id, wrapped) in std::mem::take(&mut self.state.batch.wrapped) {
-            let mut new = self.state.batch.cdrs.iter_mut();
-            if let Some(cdr) = new.find(|cdr| cdr.call == id) {
+        for (id, wrapped) in std::mem::take(&mut self.state.batch.finished_wrap_ups) {
+            let mut new_cdrs = self.state.batch.cdrs.iter_mut();
+            if let Some(cdr) = new_cdrs.find(|cdr| cdr.call == id) {
                 cdr.counted.push(wrapped.clone());
                 let cdr = cdr.clone();
                 self.count_for_client(&cdr, &wrapped);
                 continue;
             }
             let record = read_cdr(rows, id);
-            let has_room = |cdr: &CdrRow| cdr.counted.len() < limits::COUNTED_PER_CALL;
-            let Some(mut cdr) = record.filter(has_room) else {
+            let has_capacity = |cdr: &CdrRow| cdr.counted.len() < limits::STATS_EVENTS_PER_CALL;
+            let Some(mut cdr) = record.filter(has_capacity) else {
                 continue;
             };
             self.count_for_client(&cdr, &wrapped);

@@ -8,7 +8,7 @@ use strowger_model::limits;
 use strowger_model::operations::event::Value;
 use strowger_model::security::access::AuditRow;
 use strowger_model::site::{Script, Site};
-use strowger_model::statistics::counted::CountedFact;
+use strowger_model::statistics::counted::CountedEvent;
 use strowger_model::targets::Goal;
 use strowger_model::targets::canary::{CanaryChoice, CanaryMark, CanaryRollback, CanaryRow, CanarySpec, Cohort};
 use strowger_model::targets::metric::{Metric, Sample};
@@ -20,21 +20,21 @@ use crate::Engine;
 impl Engine {
     /// Starts new and edited canaries. A rollback survives edits, and for a while the canary's removal from the site.
     pub(crate) fn reconcile_canaries(&mut self, before: Option<&Site>, site: &Site) {
-        let gone = self.state.canaries.keys_if(|_, row| {
+        let obsolete = self.state.canaries.keys_if(|_, row| {
             row.tenant == site.tenant
                 && !site.canaries.contains_key(&row.name)
                 && row
                     .rollback
                     .as_ref()
-                    .is_none_or(|rollback| self.retention_age(None, rollback.at) > limits::REMOVED_KEPT_MS)
+                    .is_none_or(|rollback| self.retention_age(None, rollback.at) > limits::REMOVED_RETENTION_MS)
         });
-        for key in gone {
+        for key in obsolete {
             self.state.canaries.remove(&key);
         }
         for (name, spec) in &site.canaries {
             let key = (site.tenant.clone(), name.clone());
             let row = self.state.canaries.get(&key).filter(|row| row.script == spec.candidate);
-            let is_unchanged = before.is_some_and(|before| measures_the_same(before, site, name, spec));
+            let is_unchanged = before.is_some_and(|before| samples_stay_valid(before, site, name, spec));
             if !row.is_some_and(|row| row.rollback.is_some() || is_unchanged) {
                 self.start_canary(key, spec);
             }
@@ -86,7 +86,7 @@ impl Engine {
         let reached = std::mem::take(&mut run.canaries).into_iter().filter(|choice| choice.is_reached);
         for CanaryChoice { mark, .. } in reached {
             let call = self.state.calls.get_mut(&id);
-            let Some(call) = call.filter(|call| call.canaries.iter().all(|one| one.name != mark.name)) else {
+            let Some(call) = call.filter(|call| call.canaries.iter().all(|canary_mark| canary_mark.name != mark.name)) else {
                 continue;
             };
             if mark.run.is_some()
@@ -114,17 +114,17 @@ impl Engine {
         let mut breach = None;
         for (name, target) in spec.targets.iter().filter_map(|name| site.targets.get_key_value(name)) {
             let goal = &target.goal;
-            let own = match goal.metric {
+            let call_sample = match goal.metric {
                 Metric::Abandonment if cdr.attribution().routed_queues().next().is_none() => {
                     Sample { misses: u64::from(is_lost_in_ivr(cdr, &mark.script)), size: 1 }
                 }
-                _ => sample_of_facts(goal, &site, &cdr.counted),
+                _ => sample_of_events(goal, &site, &cdr.counted),
             };
-            if own.misses > 0 {
+            if call_sample.misses > 0 {
                 mark.missed.insert(name.clone());
             }
             let cohort = self.state.canaries.get_mut(&key)?.cohort_mut(mark.is_candidate);
-            cohort.add_sample(name, own);
+            cohort.add_sample(name, call_sample);
             let finished = cohort.sample(name);
             let breaches = |sample| goal.is_met(goal.metric.measure(sample)) == Some(false);
             // Abandoned calls end sooner than answered ones, so finished calls alone look worse than they are.
@@ -147,12 +147,12 @@ impl Engine {
 
     /// The partial sample from the candidate's other active calls.
     fn active_sample(&self, goal: &Goal, site: &Site, run: Option<u64>, ended: CallId) -> Sample {
-        let is_meant = |call: &&CallRow| {
-            call.id != ended && !call.recorded && call.canaries.iter().any(|mark| mark.is_candidate && mark.run == run)
+        let is_active_candidate = |call: &&CallRow| {
+            call.id != ended && !call.is_cdr_written && call.canaries.iter().any(|mark| mark.is_candidate && mark.run == run)
         };
-        let samples = self.state.calls.values().filter(is_meant).map(|call| match goal.metric {
+        let samples = self.state.calls.values().filter(is_active_candidate).map(|call| match goal.metric {
             Metric::Abandonment => Sample { misses: 0, size: 1 },
-            _ => sample_of_facts(goal, site, &call.counted),
+            _ => sample_of_events(goal, site, &call.counted),
         });
         samples.fold(Sample::default(), Sample::plus)
     }
@@ -166,8 +166,8 @@ impl Engine {
                 at: self.state.meta.now,
                 by: "system".to_owned(),
                 token: None,
-                what: "canary rollback".to_owned(),
-                on: truncate_for_audit(format!("{}: {}", key.1, rollback.reason)),
+                operation: "canary rollback".to_owned(),
+                target: truncate_for_audit(format!("{}: {}", key.1, rollback.reason)),
                 refused: None,
                 reason: None,
             };
@@ -181,7 +181,7 @@ impl Engine {
 }
 
 /// True if a site change leaves a canary's samples valid, as a new percentage or threshold does.
-fn measures_the_same(before: &Site, site: &Site, name: &str, spec: &CanarySpec) -> bool {
+fn samples_stay_valid(before: &Site, site: &Site, name: &str, spec: &CanarySpec) -> bool {
     let is_same_script = match &spec.candidate {
         Script::Menu(menu) => before.menus.get(menu) == site.menus.get(menu),
         Script::Flow(flow) => before.flows.get(flow) == site.flows.get(flow),
@@ -193,17 +193,17 @@ fn measures_the_same(before: &Site, site: &Site, name: &str, spec: &CanarySpec) 
         && targets.all(|(old, new)| old.goal.metric == new.goal.metric && old.goal.queues == new.goal.queues)
 }
 
-fn sample_of_facts(goal: &Goal, site: &Site, facts: &[CountedFact]) -> Sample {
-    facts.iter().map(|one| goal.sample_of(site, one)).fold(Sample::default(), Sample::plus)
+fn sample_of_events(goal: &Goal, site: &Site, events: &[CountedEvent]) -> Sample {
+    events.iter().map(|event| goal.sample_of(site, event)).fold(Sample::default(), Sample::plus)
 }
 
 /// True if a call that reached no queue failed, or its caller gave up without using `script` or voicemail.
 fn is_lost_in_ivr(cdr: &CdrRow, script: &Script) -> bool {
-    let first = cdr.menus.iter().position(|visit| visit.script == *script);
-    let mut visits = cdr.menus.iter().skip(first.unwrap_or(0));
+    let first = cdr.menus.iter().position(|menu| menu.script == *script);
+    let mut menus = cdr.menus.iter().skip(first.unwrap_or(0));
     match cdr.disposition {
         Disposition::Abandoned => {
-            !visits.any(|visit| visit.script.mailbox().is_some() || cdr.legs.len() <= 1 && visit.has_input())
+            !menus.any(|menu| menu.script.mailbox().is_some() || cdr.legs.len() <= 1 && menu.has_input())
         }
         Disposition::Failed | Disposition::Rejected | Disposition::Busy | Disposition::NoAnswer => true,
         Disposition::Answered

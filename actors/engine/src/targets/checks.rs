@@ -54,11 +54,11 @@ impl Engine {
     }
 
     fn record_check(&mut self, key: TenantKey<String>, spec: &TargetSpec, check: TargetCheck) {
-        let known = self.state.targets.get(&key);
-        if known.is_some_and(|row| row.checked_to >= check.to) {
+        let existing = self.state.targets.get(&key);
+        if existing.is_some_and(|row| row.checked_to >= check.to) {
             return;
         }
-        let was_breached = known.is_some_and(|row| row.breached_at.is_some());
+        let was_breached = existing.is_some_and(|row| row.breached_at.is_some());
         let is_met = spec.goal.is_met(check.measured);
         let fields = [
             ("metric", Value::from(spec.goal.metric.as_str())),

@@ -14,7 +14,7 @@ impl Engine {
         let now = self.state.meta.now;
         let ended_at = call.caller().and_then(|leg| leg.ended_at).unwrap_or(now);
         let recording = call.recording.id;
-        let duration_ms = recording.map_or(0, |_| ended_at.since(call.recording.began_at));
+        let duration_ms = recording.map_or(0, |_| ended_at.since(call.recording.started_at));
         let fields = [("agent", Value::from(training.agent.as_str())), ("duration_ms", duration_ms.into())];
         self.event("training.ended", call.id, fields);
         if let Some(id) = recording {

@@ -23,24 +23,24 @@ impl Engine {
         let site = self.site(&tenant).filter(|site| site.training.contains_key(&scenario));
         let site = site.ok_or_else(|| Rejection::NotFound(format!("training scenario {scenario}")))?;
         let spec = site.agents.get(&agent).ok_or_else(|| Rejection::NotFound(format!("agent {agent}")))?;
-        let refusal = |why: &str| Rejection::Conflict(format!("agent {agent} {why}"));
+        let rejection = |reason: &str| Rejection::Conflict(format!("agent {agent} {reason}"));
         if spec.record == Some(RecordRule::Never) {
-            return Err(refusal("has record = \"never\", and training calls are recorded"));
+            return Err(rejection("has record = \"never\", and training calls are recorded"));
         }
         let current = row.filter(|row| row.signed_in).and_then(|row| row.extension.clone());
         let extension =
-            current.or_else(|| spec.extension.clone()).ok_or_else(|| refusal("must sign in at an extension first"))?;
+            current.or_else(|| spec.extension.clone()).ok_or_else(|| rejection("must sign in at an extension first"))?;
         let station = (tenant.clone(), extension.clone());
         if self.signed_in_at(&station).is_some_and(|other| other != agent) {
-            return Err(refusal("must sign in first: another agent is using the extension"));
+            return Err(rejection("must sign in first: another agent is using the extension"));
         }
-        if self.state.occupied.contains_key(&station) || row.is_some_and(|row| row.activity != AgentActivity::Idle) {
-            return Err(refusal("is on a call or in wrap-up"));
+        if self.state.extension_calls.contains_key(&station) || row.is_some_and(|row| row.activity != AgentActivity::Idle) {
+            return Err(rejection("is on a call or in wrap-up"));
         }
         let fields = [("agent", Value::from(agent.as_str())), ("scenario", scenario.as_str().into())];
         let training = Training { scenario, agent, queues: spec.queues.clone() };
-        let wish = Dial::new(extension, TRAINING.to_owned());
-        let (call, leg) = self.originate(rows, tenant, &wish, self.pick_anchor(), Some(training))?;
+        let request = Dial::new(extension, TRAINING.to_owned());
+        let (call, leg) = self.originate(rows, tenant, &request, self.pick_anchor(), Some(training))?;
         self.event("training.started", call, fields);
         Ok(Reply::Call { call, leg })
     }

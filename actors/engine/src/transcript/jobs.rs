@@ -13,7 +13,7 @@ use strowger_state::store::{Writer, read_row, truncate_for_audit};
 use crate::Engine;
 
 /// Stores a transcript, and moves it to the queue of `endpoint`, or out of its queue.
-fn store(writer: &mut Writer<'_>, row: &mut TranscriptRow, endpoint: Option<String>) {
+fn store_transcript(writer: &mut Writer<'_>, row: &mut TranscriptRow, endpoint: Option<String>) {
     if let Some(key) = row.queue_key() {
         writer.delete(Table::TranscriptQueue, &key);
     }
@@ -35,11 +35,11 @@ impl Engine {
         let (key, endpoint) = (recording.id.0.to_be_bytes(), self.transcription_endpoint(recording));
         if endpoint.is_some()
             && recording.ended_at.is_some()
-            && recording.answers.is_none()
+            && recording.variable.is_none()
             && writer.rows.get(Table::Recording, &key).is_some()
             && writer.rows.get(Table::Transcript, &key).is_none()
         {
-            store(writer, &mut TranscriptRow { recording: recording.id, ..TranscriptRow::default() }, endpoint);
+            store_transcript(writer, &mut TranscriptRow { recording: recording.id, ..TranscriptRow::default() }, endpoint);
         }
     }
 
@@ -78,7 +78,7 @@ impl Engine {
                     || Rejection::Conflict(format!("no [[transcription]] section of the site file covers {id}"));
                 let endpoint = self.transcription_endpoint(&recording).ok_or_else(missing)?;
                 self.delete_job(rows, &QueueId::new(JobKind::Transcription, &endpoint), &id.to_string());
-                store(&mut self.writer(rows), &mut row, Some(endpoint));
+                store_transcript(&mut self.writer(rows), &mut row, Some(endpoint));
                 return Ok(Reply::Done);
             }
             _ if row.pending_at.is_none() => return Err(Rejection::Stale),
@@ -91,7 +91,7 @@ impl Engine {
             }
             TranscriptChange::Failed(reason) => row.error = Some(truncate_for_audit(reason)),
         }
-        store(&mut self.writer(rows), &mut row, None);
+        store_transcript(&mut self.writer(rows), &mut row, None);
         if recording.training.is_none() {
             let fields = [
                 ("call", Value::from(recording.call.to_string())),

@@ -27,7 +27,7 @@ pub(crate) enum DialOutError {
     /// Every eligible trunk is full, rate-limited, or has an open breaker.
     Full,
     /// Every destination has been tried, or there is none.
-    Tried,
+    Exhausted,
     Limited(Limit),
 }
 
@@ -35,7 +35,7 @@ impl DialOutError {
     pub(crate) fn cause(self) -> Cause {
         match self {
             Self::Limited(limit) => limit.cause(),
-            Self::Full | Self::Tried => Cause::CONGESTION,
+            Self::Full | Self::Exhausted => Cause::CONGESTION,
         }
     }
 }
@@ -64,9 +64,9 @@ impl Engine {
         let is_available = |name: &TrunkName| {
             let trunk = (call.tenant.clone(), name.clone());
             let mut hosts = site.trunks.get(name).into_iter().flat_map(|spec| &spec.destinations);
-            self.state.trunks.get(&trunk).is_none_or(|row| !row.is_off)
+            self.state.trunks.get(&trunk).is_none_or(|row| !row.is_disabled)
                 && self.has_trunk_capacity(site, &trunk)
-                && hosts.any(|host| !self.is_destination_avoided(site, &trunk, &host.what))
+                && hosts.any(|host| !self.is_destination_avoided(site, &trunk, &host.value))
         };
         let trunks = usable_trunks(site, route, call, to);
         !trunks.is_empty() && !trunks.into_iter().any(is_available)
@@ -111,7 +111,7 @@ impl Engine {
     ) {
         self.free_channel(trunk, leg);
         // The far end did not answer our BYE, CANCEL or INVITE.
-        if cause == Cause::SILENCE {
+        if cause == Cause::NO_RESPONSE {
             self.warn_unconfirmed_release(trunk, leg, call);
         }
     }
@@ -119,7 +119,7 @@ impl Engine {
     /// Reports a channel that is released without confirmation from the far end.
     pub(crate) fn warn_unconfirmed_release(&mut self, trunk: &TenantKey<TrunkName>, leg: LegId, call: CallId) {
         if let Some(row) = self.state.trunks.get_mut(trunk) {
-            row.doubtful += 1;
+            row.unconfirmed_releases += 1;
         }
         let fields = [("leg", Value::from(leg.to_string())), ("call", call.to_string().into())];
         self.event("trunk.doubtful", &trunk.1, fields);
@@ -170,7 +170,7 @@ impl Engine {
 
     /// Replaces a failed or unresponsive trunk leg with the next attempt. Returns false if there is none.
     pub(crate) fn dial_next_trunk(&mut self, id: CallId, leg: &LegRow) -> bool {
-        let external = ExternalDial::repeating(leg, leg.first_attempt());
+        let external = ExternalDial::retry(leg, leg.first_attempt());
         self.dial_trunks(id, leg.forwarded.clone(), external).is_ok()
     }
 
@@ -183,10 +183,10 @@ impl Engine {
         external: Option<ExternalDial>,
     ) -> Result<(), DialOutError> {
         let Some(call) = self.state.calls.get(&id) else {
-            return Err(DialOutError::Tried);
+            return Err(DialOutError::Exhausted);
         };
         let Some(site) = self.site(&call.tenant).cloned() else {
-            return Err(DialOutError::Tried);
+            return Err(DialOutError::Exhausted);
         };
         let to = match (&external, &forwarded) {
             (Some(dial), _) => dial.leg.to.clone(),
@@ -194,14 +194,14 @@ impl Engine {
             (None, None) => self.dialled_number(&site, call),
         };
         // The route to an external agent or group member does not depend on the caller.
-        let by = routed_extension(call, forwarded.as_ref()).filter(|_| external.is_none() || forwarded.is_some());
-        let Some((rule, number)) = outbound_route_for(&site, by, &to) else {
-            return Err(DialOutError::Tried);
+        let extension = routed_extension(call, forwarded.as_ref()).filter(|_| external.is_none() || forwarded.is_some());
+        let Some((rule, number)) = outbound_route_for(&site, extension, &to) else {
+            return Err(DialOutError::Exhausted);
         };
         let tenant = call.tenant.clone();
         let trunks = usable_trunks(&site, rule, call, &to);
         let is_emergency = call.emergency.is_some();
-        let tried = call.ways_tried(external.as_ref()).ok_or(DialOutError::Tried)?;
+        let tried = call.destinations_tried(external.as_ref()).ok_or(DialOutError::Exhausted)?;
         let mut outgoing = self.billable_call(&site, call, (number.as_str(), forwarded.as_ref()));
         if forwarded.is_none() && external.as_ref().is_some_and(|dial| dial.agent.is_some()) {
             outgoing.exempt_caller();
@@ -214,21 +214,21 @@ impl Engine {
         let mut full = BTreeSet::new();
         let (mut is_barred, mut slots) = (false, BTreeSet::new());
         // Destinations that are down are tried only in a second pass.
-        let twice = [false, true].into_iter();
-        for (avoided, name) in twice.flat_map(|avoided| trunks.iter().map(move |name| (avoided, *name))) {
+        let passes = [false, true].into_iter();
+        for (avoided, name) in passes.flat_map(|avoided| trunks.iter().map(move |name| (avoided, *name))) {
             let Some(spec) = site.trunks.get(name) else {
                 continue;
             };
             let trunk = (tenant.clone(), name.clone());
-            let is_off = self.state.trunks.get(&trunk).is_some_and(|row| row.is_off);
-            if is_off && !is_emergency {
+            let is_disabled = self.state.trunks.get(&trunk).is_some_and(|row| row.is_disabled);
+            if is_disabled && !is_emergency {
                 continue;
             }
-            let ways = weighted_order(&spec.destinations, id.0).into_iter();
-            let mut ways = ways
-                .filter(|way| self.is_destination_avoided(&site, &trunk, way) == avoided)
+            let hosts = weighted_order(&spec.destinations, id.0).into_iter();
+            let mut uris = hosts
+                .filter(|host| self.is_destination_avoided(&site, &trunk, host) == avoided)
                 .map(|host| uri_at(host, &number));
-            let Some(uri) = ways.find(|uri| !tried.contains(&(name.clone(), uri.clone()))) else {
+            let Some(uri) = uris.find(|uri| !tried.contains(&(name.clone(), uri.clone()))) else {
                 continue;
             };
             if !self.has_trunk_capacity(&site, &trunk) {
@@ -283,7 +283,7 @@ impl Engine {
         Err(match limited.into_values().next() {
             _ if is_unavailable => DialOutError::Full,
             Some(limit) => DialOutError::Limited(limit),
-            None => DialOutError::Tried,
+            None => DialOutError::Exhausted,
         })
     }
 
@@ -293,10 +293,10 @@ impl Engine {
     }
 
     /// Records that one address of a destination's host has failed while others remain.
-    pub(crate) fn record_failed_address(&mut self, id: CallId, leg: LegId, other_than: Option<SocketAddr>) {
+    pub(crate) fn record_failed_address(&mut self, id: CallId, leg: LegId, address: Option<SocketAddr>) {
         let leg = self.state.calls.leg_mut(id, leg);
         if let Some(leg) = leg.filter(|leg| matches!(leg.transport_role(), LegRole::Trunk(..))) {
-            leg.other_than = other_than.or(leg.other_than);
+            leg.failed_address = address.or(leg.failed_address);
         }
     }
 
@@ -315,7 +315,7 @@ impl Engine {
         let row = self.orphaned_leg_row(call, leg, cause);
         let until = row.until;
         self.state.orphaned_legs.insert(row);
-        self.state.set_deadline(until, Deadline::Leftover(leg.id));
+        self.state.set_deadline(until, Deadline::OrphanedLeg(leg.id));
     }
 
     /// Rebuilds the channel index from live and orphaned legs.
@@ -325,12 +325,12 @@ impl Engine {
             let legs = call.legs.iter().filter(|leg| leg.is_live());
             legs.filter_map(|leg| Some((State::trunk_of(call, leg)?, leg.id)))
         });
-        let left = self.state.orphaned_legs.values().filter_map(|row| {
+        let orphaned = self.state.orphaned_legs.values().filter_map(|row| {
             let trunk = (row.tenant.clone(), row.trunk.clone()?);
             Some((trunk, row.leg))
         });
-        let all: Vec<_> = live.chain(left).collect();
-        for (trunk, leg) in all {
+        let held: Vec<_> = live.chain(orphaned).collect();
+        for (trunk, leg) in held {
             self.state.channels.entry(trunk).or_default().insert(leg);
         }
     }
@@ -339,22 +339,22 @@ impl Engine {
     /// for the trunk's health.
     fn fails_over_within_trunk(&self, id: CallId, leg: LegId, cause: Cause) -> Option<bool> {
         let call = self.state.calls.get(&id).filter(|_| Self::is_failover_cause(cause))?;
-        let own = call.leg(leg)?;
-        let LegRole::Trunk(name, number) = &own.role else {
+        let failed = call.leg(leg)?;
+        let LegRole::Trunk(name, number) = &failed.role else {
             return None;
         };
-        let tried = call.ways_tried(None)?;
+        let tried = call.destinations_tried(None)?;
         let mut destinations = self.site(&call.tenant)?.trunks.get(name)?.destinations.iter();
         Some(
-            call.legs.iter().any(|next| next.id > leg && next.role == own.role)
-                || destinations.any(|to| !tried.contains(&(name.clone(), uri_at(&to.what, number)))),
+            call.legs.iter().any(|next| next.id > leg && next.role == failed.role)
+                || destinations.any(|to| !tried.contains(&(name.clone(), uri_at(&to.value, number)))),
         )
     }
 
     /// Updates a destination's health from a leg's answer (`None`) or end, and counts carrier rejections.
     pub(crate) fn update_trunk_health(&mut self, call: CallId, leg: LegId, cause: Option<Cause>) {
         if self.has_level(3) && cause.is_none_or(|cause| self.fails_over_within_trunk(call, leg, cause) != Some(true)) {
-            self.judge_trunk_leg(call, leg, cause);
+            self.evaluate_trunk_leg(call, leg, cause);
         }
         let Some(call) = self.state.calls.get(&call) else {
             return;
@@ -365,28 +365,28 @@ impl Engine {
         let (LegRole::Trunk(name, _), Some(target)) = (leg.transport_role(), &leg.target) else {
             return;
         };
-        if cause.is_some() && leg.other_than.is_some() {
+        if cause.is_some() && leg.failed_address.is_some() {
             // Another address of the same host may still answer.
             return;
         }
         // An end after our own CANCEL, or after the answer, is no evidence about the destination.
-        let asked = leg.want == DesiredLegState::Alert && leg.connected_at().is_none();
+        let was_alerting = leg.desired == DesiredLegState::Alert && leg.connected_at().is_none();
         let trunk = (call.tenant.clone(), name.clone());
         let destination = self.destination_of(&trunk, &target.uri);
-        if asked && cause.is_some_and(|cause| is_carrier_rejection(cause.status)) {
+        if was_alerting && cause.is_some_and(|cause| is_carrier_rejection(cause.status)) {
             self.count_trunk_rejection(&trunk);
         }
-        let answers = match cause {
+        let is_up = match cause {
             None => true,
-            Some(Cause::SILENCE) if asked => false,
+            Some(Cause::NO_RESPONSE) if was_alerting => false,
             // 408, 503 and 504 are inconclusive: they may refer to the called party or to a congested carrier.
-            Some(cause) if asked && !matches!(cause.status, 408 | 503 | 504) => true,
+            Some(cause) if was_alerting && !matches!(cause.status, 408 | 503 | 504) => true,
             Some(_) => return,
         };
         let Some(destination) = destination else {
             return;
         };
-        if answers {
+        if is_up {
             self.mark_destination_up(&trunk, &destination, false);
         } else {
             self.mark_destination_down(&trunk, &destination, (408, 1), false);
@@ -406,7 +406,7 @@ impl Engine {
         let payer = payer.or_else(|| call.from.extension.clone());
         let payer = payer.map(|extension| (call.tenant.clone(), extension));
         if payer.is_some_and(|payer| !self.admit_outbound_call(&payer, to)) {
-            return Some((Disposition::Rejected, Cause::CALLS_OUT));
+            return Some((Disposition::Rejected, Cause::OUTBOUND_CALL_LIMIT));
         }
         match self.dial_out(id, forwarded) {
             Ok(()) => {
@@ -414,7 +414,7 @@ impl Engine {
                 None
             }
             Err(DialOutError::Full) => Some((Disposition::Failed, Cause::CONGESTION)),
-            Err(DialOutError::Tried) => Some((Disposition::Failed, Cause::UNKNOWN_NUMBER)),
+            Err(DialOutError::Exhausted) => Some((Disposition::Failed, Cause::UNKNOWN_NUMBER)),
             Err(DialOutError::Limited(limit)) => Some((Disposition::Rejected, limit.cause())),
         }
     }
@@ -429,11 +429,11 @@ fn routed_extension<'c>(call: &'c CallRow, forwarded: Option<&'c ForwardInfo>) -
 /// The trunks of a route that a call may use, in the order in which it tries them.
 fn usable_trunks<'r>(site: &Site, rule: &'r RouteSpec, call: &CallRow, to: &str) -> Vec<&'r TrunkName> {
     // A callback's customer dialled nothing in this call, so hairpin prevention does not apply.
-    let back = hairpin_trunk(&call.from, &call.to, to).filter(|_| call.callback.is_none());
+    let hairpin = hairpin_trunk(&call.from, &call.to, to).filter(|_| call.callback.is_none());
     let task = call.task.as_ref().filter(|_| call.is_dialling_task());
     let campaign = task.and_then(|task| site.campaign(&task.campaign));
-    let only = campaign.and_then(|spec| spec.trunk.as_ref());
+    let pinned_trunk = campaign.and_then(|spec| spec.trunk.as_ref());
     let mut trunks = weighted_order(&rule.trunks, call.id.0);
-    trunks.retain(|name| Some(*name) != back && only.is_none_or(|only| only == *name));
+    trunks.retain(|name| Some(*name) != hairpin && pinned_trunk.is_none_or(|pinned_trunk| pinned_trunk == *name));
     trunks
 }

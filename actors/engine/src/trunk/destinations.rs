@@ -14,51 +14,51 @@ impl Engine {
     /// after a cooldown, since its recovery would otherwise go unnoticed.
     pub(crate) fn is_destination_avoided(&self, site: &Site, trunk: &TenantKey<TrunkName>, destination: &str) -> bool {
         let row = self.state.trunks.get(trunk);
-        let known = row.and_then(|row| row.destinations.get(destination));
-        let checked = site.trunks.get(&trunk.1).is_some_and(|spec| spec.qualify_s > 0);
-        let is_down = known.is_some_and(|known| {
-            let rests = self.state.meta.now.since(known.failed_at) < limits::DESTINATION_REST_MS;
-            known.reach == TrunkReachability::Down && (checked || rests)
+        let health = row.and_then(|row| row.destinations.get(destination));
+        let is_qualified = site.trunks.get(&trunk.1).is_some_and(|spec| spec.qualify_s > 0);
+        let is_down = health.is_some_and(|health| {
+            let is_cooling_down = self.state.meta.now.since(health.failed_at) < limits::DESTINATION_COOLDOWN_MS;
+            health.reach == TrunkReachability::Down && (is_qualified || is_cooling_down)
         });
         is_down || self.is_unregistered(trunk)
     }
 
-    pub(crate) fn record_destination_probe(&mut self, seen: DestinationProbeResult) -> Reply {
-        let key = (seen.tenant, seen.trunk);
+    pub(crate) fn record_destination_probe(&mut self, result: DestinationProbeResult) -> Reply {
+        let key = (result.tenant, result.trunk);
         let spec = self.trunk_spec(&key);
-        let is_checked = spec.is_some_and(|spec| {
+        let is_qualified = spec.is_some_and(|spec| {
             let mut destinations = spec.destinations.iter();
-            spec.qualify_s > 0 && destinations.any(|choice| choice.what == seen.destination)
+            spec.qualify_s > 0 && destinations.any(|choice| choice.value == result.destination)
         });
-        if !is_checked {
-            return Reply::Refused(Rejection::NotFound(seen.destination));
+        if !is_qualified {
+            return Reply::Refused(Rejection::NotFound(result.destination));
         }
-        match seen.failed {
-            None => self.mark_destination_up(&key, &seen.destination, true),
+        match result.failed {
+            None => self.mark_destination_up(&key, &result.destination, true),
             Some(status) => {
                 let failures = limits::DESTINATION_FAILURES;
-                self.mark_destination_down(&key, &seen.destination, (status, failures), true);
+                self.mark_destination_down(&key, &result.destination, (status, failures), true);
             }
         }
         Reply::Done
     }
 
-    pub(crate) fn mark_destination_up(&mut self, trunk: &TenantKey<TrunkName>, destination: &str, checked: bool) {
+    pub(crate) fn mark_destination_up(&mut self, trunk: &TenantKey<TrunkName>, destination: &str, by_probe: bool) {
         let now = self.state.meta.now;
         let row = self.state.trunks.get(trunk);
-        let known = row.and_then(|row| row.destinations.get(destination));
-        if known.is_some_and(|known| known.reach == TrunkReachability::Up && known.failures == 0) {
+        let health = row.and_then(|row| row.destinations.get(destination));
+        if health.is_some_and(|health| health.reach == TrunkReachability::Up && health.failures == 0) {
             return;
         }
-        let was_down = known.is_some_and(|known| known.reach == TrunkReachability::Down);
-        let since = known.filter(|known| known.reach == TrunkReachability::Up);
-        let since = since.map_or(now, |known| known.since);
-        let failed_at = known.map_or(now, |known| known.failed_at);
-        let fresh = Destination { reach: TrunkReachability::Up, since, status: 200, failures: 0, failed_at, checked };
+        let was_down = health.is_some_and(|health| health.reach == TrunkReachability::Down);
+        let since = health.filter(|health| health.reach == TrunkReachability::Up);
+        let since = since.map_or(now, |health| health.since);
+        let failed_at = health.map_or(now, |health| health.failed_at);
+        let fresh = Destination { reach: TrunkReachability::Up, since, status: 200, failures: 0, failed_at, checked: by_probe };
         let row = self.trunk_row_mut(trunk);
         row.destinations.insert(destination.to_owned(), fresh);
         if was_down {
-            if checked {
+            if by_probe {
                 self.expedite_probe(trunk);
             }
             let fields = [("destination", Value::from(destination))];
@@ -71,31 +71,31 @@ impl Engine {
         trunk: &TenantKey<TrunkName>,
         destination: &str,
         (status, failures): (u16, u32),
-        checked: bool,
+        by_probe: bool,
     ) {
         let now = self.state.meta.now;
         let row = self.trunk_row_mut(trunk);
-        let known = row.destinations.entry(destination.to_owned());
-        let known = known.or_insert(Destination {
+        let health = row.destinations.entry(destination.to_owned());
+        let health = health.or_insert(Destination {
             reach: TrunkReachability::Unknown,
             since: now,
             status,
             failures: 0,
             failed_at: now,
-            checked,
+            checked: by_probe,
         });
-        known.failures = known.failures.saturating_add(failures);
-        known.failed_at = now;
-        let dies = known.reach != TrunkReachability::Down && known.failures >= limits::DESTINATION_FAILURES;
-        if dies {
-            known.reach = TrunkReachability::Down;
-            known.since = now;
-            known.status = status;
-            known.checked = checked;
+        health.failures = health.failures.saturating_add(failures);
+        health.failed_at = now;
+        let goes_down = health.reach != TrunkReachability::Down && health.failures >= limits::DESTINATION_FAILURES;
+        if goes_down {
+            health.reach = TrunkReachability::Down;
+            health.since = now;
+            health.status = status;
+            health.checked = by_probe;
         }
-        let why = known.down_reason();
-        if dies {
-            let fields = [("destination", Value::from(destination)), ("reason", why.into())];
+        let reason = health.down_reason();
+        if goes_down {
+            let fields = [("destination", Value::from(destination)), ("reason", reason.into())];
             self.event("trunk.down", &trunk.1, fields);
         }
     }
@@ -106,7 +106,7 @@ impl Engine {
         if !site.is_some_and(|site| site.trunks.contains_key(&trunk.1)) {
             return Err(Rejection::NotFound(format!("trunk {}", trunk.1)));
         }
-        self.trunk_row_mut(trunk).is_off = !on;
+        self.trunk_row_mut(trunk).is_disabled = !on;
         self.expedite_probe(trunk);
         let kind = if on { "trunk.used" } else { "trunk.unused" };
         self.event(kind, &trunk.1, []);
@@ -120,20 +120,20 @@ impl Engine {
 
     /// Drops the state of removed destinations, and probe results if qualify was disabled.
     pub(crate) fn reconcile_destinations(&mut self, site: &Site) {
-        let stays = |trunk: &TrunkName, destination: &str, known: &Destination| {
+        let is_current = |trunk: &TrunkName, destination: &str, health: &Destination| {
             let spec = site.trunks.get(trunk);
             spec.is_some_and(|spec| {
-                let mut own = spec.destinations.iter();
-                own.any(|choice| choice.what == destination) && (spec.qualify_s > 0 || !known.checked)
+                let mut configured = spec.destinations.iter();
+                configured.any(|choice| choice.value == destination) && (spec.qualify_s > 0 || !health.checked)
             })
         };
-        let has_gone = |row: &TrunkRow| {
-            let mut all = row.destinations.iter();
-            row.tenant == site.tenant && all.any(|(one, known)| !stays(&row.name, one, known))
+        let has_obsolete = |row: &TrunkRow| {
+            let mut destinations = row.destinations.iter();
+            row.tenant == site.tenant && destinations.any(|(destination, health)| !is_current(&row.name, destination, health))
         };
-        for row in self.state.trunks.iter_mut_if(has_gone) {
+        for row in self.state.trunks.iter_mut_if(has_obsolete) {
             let TrunkRow { name, destinations, .. } = row;
-            destinations.retain(|destination, known| stays(name, destination, known));
+            destinations.retain(|destination, health| is_current(name, destination, health));
         }
     }
 
@@ -142,6 +142,6 @@ impl Engine {
         let spec = self.trunk_spec(trunk);
         let row = self.state.trunks.get(trunk);
         let registration = row.and_then(|row| row.registration.as_ref());
-        spec.is_some_and(|spec| spec.auth == TrunkAuth::Register) && registration.is_some_and(|known| !known.is_up)
+        spec.is_some_and(|spec| spec.auth == TrunkAuth::Register) && registration.is_some_and(|registration| !registration.is_up)
     }
 }

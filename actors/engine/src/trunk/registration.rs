@@ -15,49 +15,49 @@ use crate::Engine;
 use crate::cluster::nodes::RemovalMode;
 
 impl Engine {
-    pub(crate) fn update_trunk_registration(&mut self, seen: RegistrarReport) -> Reply {
-        let key = (seen.tenant, seen.trunk);
-        let address = self.state.addresses.get(&seen.address);
+    pub(crate) fn update_trunk_registration(&mut self, report: RegistrarReport) -> Reply {
+        let key = (report.tenant, report.trunk);
+        let address = self.state.addresses.get(&report.address);
         let is_current =
-            address.is_some_and(|row| row.epoch == seen.epoch) && self.registration_address(&key) == Some(seen.address);
+            address.is_some_and(|row| row.epoch == report.epoch) && self.registration_address(&key) == Some(report.address);
         if !is_current {
             return Reply::Refused(Rejection::Stale);
         }
         let now = self.state.meta.now;
         let row = self.trunk_row_mut(&key);
         let before = row.registration.take();
-        let turned = before.as_ref().is_none_or(|old| old.is_up != seen.is_up);
-        let since = before.as_ref().filter(|_| !turned).map(|old| old.since);
+        let changed = before.as_ref().is_none_or(|old| old.is_up != report.is_up);
+        let since = before.as_ref().filter(|_| !changed).map(|old| old.since);
         let failing = before.as_ref().and_then(|old| old.failing_since);
-        let answer = cut(seen.answer);
-        let mut route = seen.route;
+        let response = truncate_carrier_text(report.response);
+        let mut route = report.route;
         route.truncate(limits::CARRIER_ROUTES);
-        let routes_fit = route.iter().all(|one| one.len() <= limits::CARRIER_ROUTE_BYTES);
+        let routes_fit = route.iter().all(|hop| hop.len() <= limits::CARRIER_ROUTE_BYTES);
         row.registration = Some(TrunkRegistration {
-            is_up: seen.is_up,
+            is_up: report.is_up,
             since: since.unwrap_or(now),
-            failing_since: seen.is_failing.then(|| failing.unwrap_or(now)),
-            answer: answer.clone(),
-            realm: seen.realm.map(cut).or(before.and_then(|old| old.realm)),
+            failing_since: report.is_failing.then(|| failing.unwrap_or(now)),
+            answer: response.clone(),
+            realm: report.realm.map(truncate_carrier_text).or(before.and_then(|old| old.realm)),
             route: if routes_fit { route } else { Vec::new() },
-            server: seen.server,
+            server: report.server,
         });
-        if turned && seen.is_up {
+        if changed && report.is_up {
             self.expedite_probe(&key);
-            let fields = [("address", Value::from(seen.address.to_string()))];
+            let fields = [("address", Value::from(report.address.to_string()))];
             self.event("trunk.registered", &key.1, fields);
-        } else if turned {
-            self.unregistered(&key.1, answer);
+        } else if changed {
+            self.emit_unregistered(&key.1, response);
         }
         Reply::Done
     }
 
-    fn unregistered(&mut self, trunk: &TrunkName, reason: String) {
+    fn emit_unregistered(&mut self, trunk: &TrunkName, reason: String) {
         self.event("trunk.unregistered", trunk, [("reason", reason.into())]);
     }
 
     /// Deletes the registrations and passwords of trunk accounts that a site change removes or replaces.
-    pub(crate) fn reconcile_trunk_accounts(&mut self, before: Option<&Site>, site: &Site, leaving: RemovalMode) {
+    pub(crate) fn reconcile_trunk_accounts(&mut self, before: Option<&Site>, site: &Site, removal: RemovalMode) {
         let before = before.into_iter().flat_map(|before| &before.trunks);
         for (name, old) in before {
             let new = site.trunks.get(name);
@@ -66,7 +66,7 @@ impl Engine {
                 continue;
             };
             let key = (site.tenant.clone(), name.clone());
-            let is_same = new.is_some_and(|new| {
+            let is_same_account = new.is_some_and(|new| {
                 new.registrar == account.registrar
                     && new.user == account.user
                     && new.login() == account.login()
@@ -74,30 +74,30 @@ impl Engine {
             });
             // The current password belongs to a different account. A restored version's password comes with the
             // command.
-            let is_void = match leaving {
-                RemovalMode::Forgotten => new.is_none(),
-                RemovalMode::Kept => new.is_some() && !is_same,
+            let is_obsolete = match removal {
+                RemovalMode::Purge => new.is_none(),
+                RemovalMode::Retain => new.is_some() && !is_same_account,
             };
-            if is_void {
+            if is_obsolete {
                 let secret = (key.0.clone(), account_secret(name));
                 self.state.batch.secrets.push((secret, None));
             }
-            if is_same {
+            if is_same_account {
                 continue;
             }
             let row = self.state.trunks.get(&key);
             if row.is_none_or(|row| row.registration.is_none()) {
                 continue;
             }
-            let known = self.trunk_row_mut(&key).registration.take();
-            if known.is_some_and(|known| known.is_up) {
-                self.unregistered(name, String::from("the site has no such account any more"));
+            let registration = self.trunk_row_mut(&key).registration.take();
+            if registration.is_some_and(|registration| registration.is_up) {
+                self.emit_unregistered(name, String::from("the site has no such account any more"));
             }
         }
     }
 }
 
-fn cut(mut text: String) -> String {
+fn truncate_carrier_text(mut text: String) -> String {
     text.truncate(text.floor_char_boundary(limits::CARRIER_TEXT_BYTES));
     text
 }

@@ -10,7 +10,7 @@ use strowger_model::call::cdr::CdrRow;
 use strowger_model::command::{Rejection, Reply, VoicemailChange};
 use strowger_model::deadline::Deadline;
 use strowger_model::ids::{CallId, Extension, MailboxName, QueueName, RecordingId, TenantId, TenantKey};
-use strowger_model::ivr::flow::MenuVisit;
+use strowger_model::ivr::flow::IvrSession;
 use strowger_model::limits;
 use strowger_model::operations::event::Value;
 use strowger_model::operations::removed::Removal;
@@ -28,7 +28,7 @@ impl Engine {
     pub(crate) fn reset_mailbox_for_successor(&mut self, owner: &TenantKey<Extension>) {
         self.state.voicemail_pins.remove(owner);
         let mailbox = (owner.0.clone(), MailboxName::from(owner.1.as_str()));
-        let complete = self.rows_in(&mailbox).filter(|row| row.ended_at.is_some());
+        let complete = self.mailbox_rows(&mailbox).filter(|row| row.ended_at.is_some());
         let keys: Vec<VoicemailKey> = complete.map(VoicemailRow::key).collect();
         for key in keys {
             // `get_mut` marks the row as changed, which refreshes MWI.
@@ -45,43 +45,43 @@ impl Engine {
 
     /// The message left in this call, in a mailbox or in a flow. Flows store its ID among the answers.
     pub(crate) fn voicemail_of_call(&self, cdr: &CdrRow) -> Option<RecordingId> {
-        let in_visit = |visit: &MenuVisit| match &visit.script {
+        let in_session = |session: &IvrSession| match &session.script {
             Script::Mailbox(mailbox) => {
                 let key = (cdr.tenant.clone(), mailbox.clone());
-                let left = self.rows_in(&key).filter(|row| row.is_recorded_message() && row.call == cdr.call);
-                left.last().map(|row| row.id)
+                let messages = self.mailbox_rows(&key).filter(|row| row.is_recorded_message() && row.call == cdr.call);
+                messages.last().map(|row| row.id)
             }
             Script::Fax(_) => None,
             Script::Menu(_) | Script::Flow(_) => {
-                let spoken = visit.keys.iter();
+                let spoken = session.inputs.iter();
                 let mut spoken = spoken.filter_map(|key| key.parse::<RecordingId>().ok());
                 spoken.find(|id| self.recorded_voicemail(*id).is_some())
             }
         };
-        cdr.menus.iter().rev().find_map(in_visit)
+        cdr.menus.iter().rev().find_map(in_session)
     }
 
     /// Usage by the matching rows in percent: of the mailbox's quota or the global ones, whichever is highest. A
     /// message still being recorded counts at its maximum length.
-    fn fullness(&self, key: &TenantKey<MailboxName>, counts: impl Fn(&VoicemailRow) -> bool) -> u64 {
+    fn usage_percent(&self, key: &TenantKey<MailboxName>, predicate: impl Fn(&VoicemailRow) -> bool) -> u64 {
         let count = |rows: usize| u64::try_from(rows).unwrap_or(u64::MAX);
-        let all = || self.state.messages.values().filter(|row| counts(row));
+        let all = || self.state.messages.values().filter(|row| predicate(row));
         let parts = [
-            (count(self.rows_in(key).filter(|row| counts(row)).count()), count(limits::MESSAGES_PER_MAILBOX)),
+            (count(self.mailbox_rows(key).filter(|row| predicate(row)).count()), count(limits::MESSAGES_PER_MAILBOX)),
             (count(all().count()), count(limits::MESSAGES)),
-            (all().map(VoicemailRow::quota_ms).sum(), limits::MESSAGES_MS),
+            (all().map(VoicemailRow::quota_ms).sum(), limits::MESSAGES_TOTAL_MS),
         ];
-        let percent = parts.map(|(is, most)| is.saturating_mul(100) / most);
+        let percent = parts.map(|(used, max)| used.saturating_mul(100) / max);
         percent.into_iter().max().unwrap_or(0)
     }
 
     /// Whether a mailbox has capacity for another message from this caller. One extension may use only a share, so that
     /// it cannot lock out other callers.
-    fn takes_messages(&self, key: &TenantKey<MailboxName>, from: &Caller) -> bool {
-        let own = self.personal_extension(&key.0, from);
-        let is_own = |row: &VoicemailRow| row.tenant == key.0 && row.from.extension == own;
-        let has_part = own.is_none() || self.fullness(key, is_own) < limits::MESSAGES_OF_EXTENSION_PERCENT;
-        has_part && self.fullness(key, |_| true) < 100
+    fn has_mailbox_capacity(&self, key: &TenantKey<MailboxName>, from: &Caller) -> bool {
+        let extension = self.personal_extension(&key.0, from);
+        let is_from_extension = |row: &VoicemailRow| row.tenant == key.0 && row.from.extension == extension;
+        let is_within_quota = extension.is_none() || self.usage_percent(key, is_from_extension) < limits::EXTENSION_MESSAGES_PERCENT;
+        is_within_quota && self.usage_percent(key, |_| true) < 100
     }
 
     /// Whether this call's caller may leave a message. Unauthenticated callers are also limited to a share.
@@ -90,32 +90,32 @@ impl Engine {
             && self.state.calls.get(&id).is_some_and(|call| {
                 let (key, from) = ((call.tenant.clone(), mailbox.clone()), self.served_party(call));
                 if from.is_authenticated() {
-                    self.takes_messages(&key, &from)
+                    self.has_mailbox_capacity(&key, &from)
                 } else {
-                    self.fullness(&key, |_| true) < limits::MESSAGES_OF_STRANGERS_PERCENT
+                    self.usage_percent(&key, |_| true) < limits::GUEST_MESSAGES_PERCENT
                 }
             })
     }
 
     /// The first of these that exists: the temporary greeting, `kind`, the unavailable greeting, the site's.
     pub(crate) fn greeting_of(&self, key: &TenantKey<MailboxName>, kind: GreetingKind) -> Option<MailboxAudio> {
-        let own = [GreetingKind::Temporary, kind, GreetingKind::Unavailable]
+        let personal = [GreetingKind::Temporary, kind, GreetingKind::Unavailable]
             .into_iter()
             .find_map(|kind| self.personal_greeting(key, kind).filter(|row| !row.is_lost));
-        let of_site = || self.mailbox_spec(key)?.greeting.map(MailboxAudio::Site);
-        own.map(|row| MailboxAudio::Spoken(row.id)).or_else(of_site)
+        let site_default = || self.mailbox_spec(key)?.greeting.map(MailboxAudio::Site);
+        personal.map(|row| MailboxAudio::Recorded(row.id)).or_else(site_default)
     }
 
     /// Finalises a recording. Returns false if it is too short to keep.
     pub(crate) fn finish_voicemail(&mut self, key: &VoicemailKey) -> bool {
         let now = self.state.meta.now;
         let row = self.state.messages.get(key).filter(|row| row.ended_at.is_none());
-        let Some(lasts_ms) = row.map(|row| now.since(row.left_at)) else {
+        let Some(duration_ms) = row.map(|row| now.since(row.left_at)) else {
             return false;
         };
-        let needs_screening = self.has_level(3) && row.is_some_and(|row| !row.is_greeting);
-        let shortest_ms = if needs_screening { limits::SCREENED_MS_MIN } else { limits::MESSAGE_MS_MIN };
-        if lasts_ms < shortest_ms {
+        let needs_silence_check = self.has_level(3) && row.is_some_and(|row| !row.is_greeting);
+        let min_ms = if needs_silence_check { limits::SILENCE_CHECK_MS_MIN } else { limits::MESSAGE_MS_MIN };
+        if duration_ms < min_ms {
             self.delete_voicemail(key);
             return false;
         }
@@ -124,12 +124,12 @@ impl Engine {
             return false;
         };
         row.ended_at = Some(now);
-        row.is_to_mail = is_mailed && !row.is_greeting && !needs_screening;
-        row.is_unscreened = needs_screening;
+        row.is_mail_due = is_mailed && !row.is_greeting && !needs_silence_check;
+        row.awaits_silence_check = needs_silence_check;
         let row = row.clone();
         self.state.batch.recordings.push(row.recording());
         if !row.is_greeting {
-            self.message_came(&row);
+            self.deliver_voicemail(&row);
         }
         true
     }
@@ -137,13 +137,13 @@ impl Engine {
     /// Stores a message recorded in a flow. Returns false if the mailbox is missing or full.
     pub(crate) fn store_voicemail(&mut self, row: VoicemailRow) -> bool {
         let mailbox = (row.tenant.clone(), row.mailbox.clone());
-        if self.mailbox_spec(&mailbox).is_none() || !self.takes_messages(&mailbox, &row.from) {
+        if self.mailbox_spec(&mailbox).is_none() || !self.has_mailbox_capacity(&mailbox, &row.from) {
             return false;
         }
-        let row = VoicemailRow { is_to_mail: self.email_of(&mailbox).is_some() && !row.is_unscreened, ..row };
+        let row = VoicemailRow { is_mail_due: self.email_of(&mailbox).is_some() && !row.awaits_silence_check, ..row };
         self.state.batch.recordings.push(row.recording());
         self.state.messages.insert(row.clone());
-        self.message_came(&row);
+        self.deliver_voicemail(&row);
         // The call may continue, and the caller must not be called back before it ends.
         if self.state.callbacks.contains_key(&row.call) {
             self.back_off_callback(row.call);
@@ -152,9 +152,9 @@ impl Engine {
     }
 
     /// Emits the event for a new message and offers it to its queue's agents, unless its silence check is pending.
-    pub(super) fn message_came(&mut self, row: &VoicemailRow) {
-        if row.is_unscreened {
-            let due = self.state.meta.now.plus(limits::MESSAGE_SAVED_MS);
+    pub(super) fn deliver_voicemail(&mut self, row: &VoicemailRow) {
+        if row.awaits_silence_check {
+            let due = self.state.meta.now.plus(limits::MESSAGE_SAVE_TIMEOUT_MS);
             return self.state.set_deadline(due, Deadline::Voicemail(row.id));
         }
         let fields = [
@@ -171,7 +171,7 @@ impl Engine {
         let mailbox = (greeting.0.clone(), greeting.1.clone());
         let kind = self.state.messages.get(greeting).map(|row| row.greeting);
         let is_old = |row: &&VoicemailRow| row.is_greeting && Some(row.greeting) == kind && row.id != greeting.2;
-        let old = self.rows_in(&mailbox).filter(is_old);
+        let old = self.mailbox_rows(&mailbox).filter(is_old);
         let old: Vec<VoicemailKey> = old.map(VoicemailRow::key).collect();
         old.iter().for_each(|key| self.delete_voicemail(key));
     }
@@ -179,8 +179,8 @@ impl Engine {
     /// Deletes a message or greeting. Without its row, the audio can no longer be played.
     pub(crate) fn delete_voicemail(&mut self, key: &VoicemailKey) {
         if let Some(row) = self.state.messages.remove(key) {
-            self.state.batch.unrecorded.push(row.id);
-            self.forget_message(&row);
+            self.state.batch.discarded_recordings.push(row.id);
+            self.withdraw_message(&row);
         }
     }
 
@@ -195,17 +195,17 @@ impl Engine {
         let spec = self.queue_spec(&(tenant.clone(), queue.clone()));
         let rule = spec.and_then(|spec| spec.treatment.callback.as_ref());
         // A callback for this message may already be in progress if it was forwarded from another queue.
-        let is_known = self.state.callbacks.contains_key(&message.call);
+        let has_callback = self.state.callbacks.contains_key(&message.call);
         // Guests may use only half of the capacity, so that they cannot crowd out other callers.
-        let most = if message.from.is_authenticated() { limits::CALLBACKS } else { limits::CALLBACKS / 2 };
-        if rule.is_none() || is_known || self.state.callbacks.len() >= most {
+        let max = if message.from.is_authenticated() { limits::CALLBACKS } else { limits::CALLBACKS / 2 };
+        if rule.is_none() || has_callback || self.state.callbacks.len() >= max {
             return;
         }
-        if let Some(stands) = self.callback_of_caller(tenant, &queue, &message.from) {
+        if let Some(existing) = self.callback_of_caller(tenant, &queue, &message.from) {
             // One callback per caller is enough.
-            if let Some(row) = self.state.callbacks.get_mut(&stands) {
+            if let Some(row) = self.state.callbacks.get_mut(&existing) {
                 row.message.get_or_insert(message.id);
-                row.has_talked = false;
+                row.reached_agent = false;
             }
             return;
         }
@@ -233,7 +233,7 @@ impl Engine {
     }
 
     /// Cancels the callback for a removed message, unless it is in progress.
-    fn forget_message(&mut self, message: &VoicemailRow) {
+    fn withdraw_message(&mut self, message: &VoicemailRow) {
         let queue = QueueName::from(message.mailbox.as_str());
         let callback = self.callback_of_caller(&message.tenant, &queue, &message.from);
         // A caller with a withheld or unverified number has one callback per message.
@@ -243,7 +243,7 @@ impl Engine {
         let Some(row) = callback.filter(|row| row.state.call().is_none()) else {
             return;
         };
-        let (id, next) = (row.id, self.unheard_voicemail(row));
+        let (id, next) = (row.id, self.unplayed_voicemail(row));
         if id == message.call {
             self.drop_callback(id);
             // The caller may have left another message.
@@ -260,11 +260,11 @@ impl Engine {
     /// Marks a message as heard. A message whose audio is lost stays new.
     pub(crate) fn mark_voicemail_heard(&mut self, key: &VoicemailKey) {
         let now = self.state.meta.now;
-        let is_new = |row: &VoicemailRow| row.heard_at.is_none() && !row.is_lost;
+        let is_new = |row: &VoicemailRow| row.played_at.is_none() && !row.is_lost;
         if self.state.messages.get(key).is_some_and(is_new)
             && let Some(row) = self.state.messages.get_mut(key)
         {
-            row.heard_at = Some(now);
+            row.played_at = Some(now);
         }
     }
 
@@ -287,7 +287,7 @@ impl Engine {
     pub(crate) fn mark_voicemail_unheard(&mut self, id: RecordingId, since: TimeMs) {
         let key = self.voicemail(id).map(VoicemailRow::key);
         if let Some(row) = key.and_then(|key| self.state.messages.get_mut(&key)) {
-            row.heard_at = row.heard_at.filter(|at| *at < since);
+            row.played_at = row.played_at.filter(|at| *at < since);
         }
     }
 
@@ -299,17 +299,17 @@ impl Engine {
         change: VoicemailChange,
     ) -> Reply {
         let row = self.voicemail_or_greeting(id);
-        let Some(row) = row.filter(|row| row.tenant == *tenant && !row.is_unscreened) else {
+        let Some(row) = row.filter(|row| row.tenant == *tenant && !row.awaits_silence_check) else {
             return Reply::Refused(Rejection::NotFound(format!("message {id}")));
         };
         if row.is_greeting && change != VoicemailChange::Remove {
-            let what = format!("{id} is the greeting of {}, and no message", row.mailbox);
-            return Reply::Refused(Rejection::Conflict(what));
+            let reason = format!("{id} is the greeting of {}, and no message", row.mailbox);
+            return Reply::Refused(Rejection::Conflict(reason));
         }
         let key = row.key();
         match self.change_voicemail(&key, change) {
             Ok(()) => Reply::Done,
-            Err(refusal) => Reply::Refused(refusal),
+            Err(rejection) => Reply::Refused(rejection),
         }
     }
 
@@ -325,25 +325,25 @@ impl Engine {
             VoicemailChange::Mailed(from) => {
                 let row = self.state.messages.get_mut_quietly(key);
                 if let Some(row) = row.filter(|row| row.mailbox == from) {
-                    row.is_to_mail = false;
+                    row.is_mail_due = false;
                 }
             }
-            VoicemailChange::PassOn(to) => {
+            VoicemailChange::Forward(to) => {
                 let mailbox = (key.0.clone(), to);
                 if self.mailbox_spec(&mailbox).is_none() {
                     return Err(Rejection::NotFound(format!("mailbox {}", mailbox.1)));
                 }
                 let row = self.state.messages.get(key);
-                let has_room = row.is_none_or(|row| self.takes_messages(&mailbox, &row.from));
+                let has_capacity = row.is_none_or(|row| self.has_mailbox_capacity(&mailbox, &row.from));
                 let would_be_hidden = self.first_own_voicemail(&mailbox).is_some_and(|first| key.2.0 < first);
-                if mailbox.1 == key.1 || !has_room || would_be_hidden {
-                    let what = format!("the mailbox {} does not take it", mailbox.1);
-                    return Err(Rejection::Conflict(what));
+                if mailbox.1 == key.1 || !has_capacity || would_be_hidden {
+                    let reason = format!("the mailbox {} does not take it", mailbox.1);
+                    return Err(Rejection::Conflict(reason));
                 }
-                let is_to_mail = self.email_of(&mailbox).is_some();
+                let is_mail_due = self.email_of(&mailbox).is_some();
                 if let Some(row) = self.state.messages.remove(key) {
-                    self.forget_message(&row);
-                    let row = VoicemailRow { mailbox: mailbox.1, heard_at: None, is_to_mail, ..row };
+                    self.withdraw_message(&row);
+                    let row = VoicemailRow { mailbox: mailbox.1, played_at: None, is_mail_due, ..row };
                     self.offer_message(&row);
                     self.state.messages.insert(row);
                 }
@@ -366,16 +366,16 @@ impl Engine {
 
     /// Restores the voicemail of mailboxes that a rollback to `version` brings back.
     pub(crate) fn restore_voicemails(&mut self, site: &Site, version: u64) {
-        let tenures = self.tenures(&site.tenant);
-        let returns = |row: &VoicemailRow| {
-            let was_there = row.removal.is_some_and(|removal| {
+        let ownership_history = self.ownership_history(&site.tenant);
+        let is_restorable = |row: &VoicemailRow| {
+            let existed = row.removal.is_some_and(|removal| {
                 let resumes =
-                    |kind| tenures.resumes(kind, row.mailbox.as_str(), removal.version - 1, |term| term.custody);
+                    |kind| ownership_history.resumes(kind, row.mailbox.as_str(), removal.version - 1, |period| period.custody);
                 version < removal.version && resumes(NameKind::Extension) && resumes(NameKind::Queue)
             });
-            was_there && row.tenant == site.tenant && has_owner(site, row)
+            existed && row.tenant == site.tenant && has_owner(site, row)
         };
-        for row in self.state.messages.iter_mut_if(returns) {
+        for row in self.state.messages.iter_mut_if(is_restorable) {
             row.removal = None;
         }
     }

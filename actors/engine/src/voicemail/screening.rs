@@ -13,25 +13,25 @@ use strowger_model::voicemail::mailbox::VoicemailRow;
 use crate::Engine;
 
 /// Maximum interactions scanned among those of a customer that began in the same millisecond.
-const CONTACTS_MAX: usize = 64;
+const INTERACTION_SCAN_LIMIT: usize = 64;
 
 impl Engine {
-    fn unscreened_voicemail(&self, id: RecordingId) -> Option<&VoicemailRow> {
-        self.state.messages.values().find(|row| row.id == id && row.is_unscreened)
+    fn unchecked_voicemail(&self, id: RecordingId) -> Option<&VoicemailRow> {
+        self.state.messages.values().find(|row| row.id == id && row.awaits_silence_check)
     }
 
     /// Applies a silence check result that arrives after the caller has left voicemail.
-    pub(crate) fn voicemail_screened(&mut self, rows: &mut dyn Rows, id: RecordingId, is_silent: bool) -> Reply {
-        if is_silent && let Some(call) = self.unscreened_voicemail(id).map(|row| row.call) {
+    pub(crate) fn voicemail_silence_checked(&mut self, rows: &mut dyn Rows, id: RecordingId, is_silent: bool) -> Reply {
+        if is_silent && let Some(call) = self.unchecked_voicemail(id).map(|row| row.call) {
             self.unlink_voicemail(rows, call, id);
         }
-        self.finish_screening(id, is_silent);
+        self.finish_silence_check(id, is_silent);
         Reply::Done
     }
 
     /// Delivers or discards a message. Once it is delivered, later results are ignored.
-    pub(crate) fn finish_screening(&mut self, id: RecordingId, is_silent: bool) {
-        let Some(mut row) = self.unscreened_voicemail(id).cloned() else {
+    pub(crate) fn finish_silence_check(&mut self, id: RecordingId, is_silent: bool) {
+        let Some(mut row) = self.unchecked_voicemail(id).cloned() else {
             return;
         };
         if is_silent {
@@ -39,17 +39,17 @@ impl Engine {
             self.event("mailbox.silent", &row.mailbox, fields);
             return self.delete_voicemail(&row.key());
         }
-        row.is_unscreened = false;
-        row.is_to_mail = self.email_of(&(row.tenant.clone(), row.mailbox.clone())).is_some();
+        row.awaits_silence_check = false;
+        row.is_mail_due = self.email_of(&(row.tenant.clone(), row.mailbox.clone())).is_some();
         self.state.messages.insert(row.clone());
         if row.removal.is_none() {
-            self.message_came(&row);
+            self.deliver_voicemail(&row);
         }
         // A caller who zeroed out to the operator is not called back during that call.
         let call = self.state.calls.get(&row.call);
-        let goes_on = call.is_some_and(|call| !call.is_over() && call.mailbox().is_none());
+        let continues = call.is_some_and(|call| !call.is_over() && call.mailbox().is_none());
         let callback = self.state.callbacks.get(&row.call);
-        if goes_on && callback.is_some_and(|callback| callback.message == Some(id)) {
+        if continues && callback.is_some_and(|callback| callback.message == Some(id)) {
             self.back_off_callback(row.call);
         }
     }
@@ -61,15 +61,15 @@ impl Engine {
         let Some(prefix) = prefix else {
             return;
         };
-        for (key, value) in rows.scan(Table::Interaction, &prefix, None, CONTACTS_MAX) {
-            if let Some(mut contact) = decode_row::<Interaction>(&value)
-                && contact.message == Some(id)
+        for (key, value) in rows.scan(Table::Interaction, &prefix, None, INTERACTION_SCAN_LIMIT) {
+            if let Some(mut interaction) = decode_row::<Interaction>(&value)
+                && interaction.voicemail == Some(id)
             {
-                contact.message = None;
-                if contact.channel == Channel::Message {
-                    contact.channel = Channel::Call;
+                interaction.voicemail = None;
+                if interaction.channel == Channel::Voicemail {
+                    interaction.channel = Channel::Call;
                 }
-                self.writer(rows).put(Table::Interaction, &key, &contact);
+                self.writer(rows).put(Table::Interaction, &key, &interaction);
             }
         }
     }

@@ -9,7 +9,7 @@ use crate::ids::{CallId, ClientName, CustomerId, QueueName, TenantId};
 use crate::time::TimeMs;
 
 /// The minimum common suffix of two numbers that differ only by a prefix.
-const DIGITS_ALIKE_MIN: usize = 7;
+const SUFFIX_DIGITS_MIN: usize = 7;
 
 /// A caller with one or more abandoned calls. There is one row per customer and client.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -58,9 +58,9 @@ impl AbandonedCallerRow {
             return is_same_number(&self.from.number, number);
         }
         // Every ended call is compared with all rows, so check the last digits first: most differ there.
-        may_be_same(&self.from.number, number)
-            && (are_same(&self.from.number, number)
-                || self.from.e164.is_some_and(|own| are_same(&own.to_string(), number)))
+        suffixes_match(&self.from.number, number)
+            && (numbers_match(&self.from.number, number)
+                || self.from.e164.is_some_and(|e164| numbers_match(&e164.to_string(), number)))
     }
 
     pub fn not_found_message(id: impl Display) -> String {
@@ -69,49 +69,49 @@ impl AbandonedCallerRow {
 }
 
 /// True if two dial strings denote the same number, in any format.
-pub fn is_same_number(one: &str, other: &str) -> bool {
-    may_be_same(one, other) && are_same(one, other)
+pub fn is_same_number(number: &str, other: &str) -> bool {
+    suffixes_match(number, other) && numbers_match(number, other)
 }
 
 /// A cheap prefilter: false if the last digits differ.
-fn may_be_same(one: &str, other: &str) -> bool {
-    let [one, other] = [one, other].map(|number| {
+fn suffixes_match(number: &str, other: &str) -> bool {
+    let [suffix, other] = [number, other].map(|number| {
         let digits = number.bytes().rev().filter(u8::is_ascii_digit);
-        digits.take(DIGITS_ALIKE_MIN)
+        digits.take(SUFFIX_DIGITS_MIN)
     });
-    one.zip(other).all(|(one, other)| one == other)
+    suffix.zip(other).all(|(byte, other)| byte == other)
 }
 
 /// Compares two numbers without a national numbering plan: `+861062345678` matches `01062345678`, and `901062345678`
 /// with an outside line access code.
-fn are_same(one: &str, other: &str) -> bool {
-    if one == other {
-        return !one.is_empty();
+fn numbers_match(number: &str, other: &str) -> bool {
+    if number == other {
+        return !number.is_empty();
     }
-    match (one.strip_prefix('+'), other.strip_prefix('+')) {
+    match (number.strip_prefix('+'), other.strip_prefix('+')) {
         (Some(_), Some(_)) => false,
-        (Some(complete), None) => is_dialled(complete, other),
-        (None, Some(complete)) => is_dialled(complete, one),
-        (None, None) => ends_with(one, other) || ends_with(other, one),
+        (Some(e164), None) => dials_e164(e164, other),
+        (None, Some(e164)) => dials_e164(e164, number),
+        (None, None) => ends_with(number, other) || ends_with(other, number),
     }
 }
 
 /// True if `dialled` reaches `e164`, which is given without the `+`.
-fn is_dialled(complete: &str, dialled: &str) -> bool {
+fn dials_e164(e164: &str, dialled: &str) -> bool {
     // In national format, a 0 replaces the country code of one to three digits.
-    let national = (1..=3).filter_map(|country| complete.get(country..));
-    let mut national = national.filter(|digits| digits.len() >= DIGITS_ALIKE_MIN);
-    ends_with(complete, dialled)
-        || ends_with(dialled, complete)
+    let national = (1..=3).filter_map(|country| e164.get(country..));
+    let mut national = national.filter(|digits| digits.len() >= SUFFIX_DIGITS_MIN);
+    ends_with(e164, dialled)
+        || ends_with(dialled, e164)
         || national.any(|digits| {
-            let before = dialled.strip_suffix(digits);
-            before.is_some_and(|before| before.ends_with('0'))
+            let prefix = dialled.strip_suffix(digits);
+            prefix.is_some_and(|prefix| prefix.ends_with('0'))
         })
 }
 
 fn ends_with(long: &str, short: &str) -> bool {
     let short = short.trim_start_matches('0');
-    short.len() >= DIGITS_ALIKE_MIN && long.ends_with(short)
+    short.len() >= SUFFIX_DIGITS_MIN && long.ends_with(short)
 }
 
 #[cfg(test)]
@@ -119,8 +119,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn number_is_the_same_however_it_was_dialled() {
-        for (one, other, is_same) in [
+    fn numbers_match_across_dial_formats() {
+        for (number, other, is_same) in [
             ("+861062345678", "01062345678", true),
             ("+861062345678", "901062345678", true),
             ("+861062345678", "62345678", true),
@@ -133,9 +133,9 @@ mod tests {
             ("1005", "91005", false),
             ("", "", false),
         ] {
-            assert_eq!(are_same(one, other), is_same, "{one} {other}");
-            assert_eq!(are_same(other, one), is_same, "{other} {one}");
-            assert!(may_be_same(one, other) || !is_same, "{one} {other}");
+            assert_eq!(numbers_match(number, other), is_same, "{number} {other}");
+            assert_eq!(numbers_match(other, number), is_same, "{other} {number}");
+            assert!(suffixes_match(number, other) || !is_same, "{number} {other}");
         }
     }
 }

@@ -15,7 +15,7 @@ use crate::site::AgentSpec;
 use crate::time::TimeMs;
 
 /// The prefix of the pause reason after missed offers. A count follows.
-pub const MISSED: &str = "missed ";
+pub const MISSED_REASON_PREFIX: &str = "missed ";
 
 /// An agent's involvement in a queue call.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -57,7 +57,8 @@ pub struct AgentRow {
     pub since: TimeMs,
     /// The last reported state, for change detection.
     #[default(AgentState::SignedOut)]
-    pub shown: AgentState,
+    #[serde(rename = "shown")]
+    pub reported_state: AgentState,
     /// The agent's time is included in the statistics up to here.
     pub counted_to: TimeMs,
     /// The queue of the last offer, to which ring and wrap-up time are also attributed.
@@ -76,17 +77,19 @@ pub struct AgentRow {
     /// The current pause counts as productive time.
     pub productive: bool,
     /// The sign-in time; `None` while signed out. Signing out during a call takes effect when the call ends.
-    pub at_work_since: Option<TimeMs>,
+    #[serde(rename = "at_work_since")]
+    pub signed_in_since: Option<TimeMs>,
     /// The total signed-in time before that.
-    pub at_work_ms: u64,
+    #[serde(rename = "at_work_ms")]
+    pub signed_in_ms: u64,
     /// Accumulated ms per state, indexed by [`AgentState::slot`]. Excludes the current interval and signed-out time.
     pub times: [u64; AgentState::ALL.len()],
     /// Time paused for unproductive reasons.
     pub unproductive_ms: u64,
     /// A supervisor signed the agent in at an extension other than the configured one. Another person may be at that
     /// phone, so auto-answer is not requested.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub seated_by_other: bool,
+    #[serde(rename = "seated_by_other", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub signed_in_by_supervisor: bool,
     /// The phone answered the last predictive call immediately, so the agent can take surplus calls.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub answers_promptly: bool,
@@ -94,15 +97,15 @@ pub struct AgentRow {
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub hot_desk: Option<Extension>,
     /// The agent desktop's state: last call, messages and help request.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub workplace: DesktopSession,
+    #[serde(rename = "workplace", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub desktop: DesktopSession,
     /// The reason under which the current pause is counted. Unlike `paused`, it is retained until the time has been
     /// counted.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub counted_pause: Option<String>,
     /// The agent's temporary assignments, with the expiry of each.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub loans: BTreeMap<QueueName, TimeMs>,
+    #[serde(rename = "loans", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub temporary_assignments: BTreeMap<QueueName, TimeMs>,
     /// Per-queue state, until sign-out.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub memberships: BTreeMap<QueueName, QueueMembership>,
@@ -142,7 +145,7 @@ impl AgentState {
 
     /// The state's index in [`AgentRow::times`].
     pub fn slot(self) -> usize {
-        Self::ALL.iter().position(|one| *one == self).unwrap_or(0)
+        Self::ALL.iter().position(|state| *state == self).unwrap_or(0)
     }
 
     pub fn as_str(self) -> &'static str {
@@ -174,22 +177,22 @@ impl AgentRow {
 
     /// The agent's configured queues, then the temporarily assigned ones.
     pub fn queues<'a>(&'a self, spec: Option<&'a AgentSpec>) -> impl Iterator<Item = &'a QueueName> {
-        let lent = self.loans.keys().filter(move |queue| spec.is_some_and(|spec| !spec.queues.contains(*queue)));
-        spec.into_iter().flat_map(|spec| &spec.queues).chain(lent)
+        let assigned = self.temporary_assignments.keys().filter(move |queue| spec.is_some_and(|spec| !spec.queues.contains(*queue)));
+        spec.into_iter().flat_map(|spec| &spec.queues).chain(assigned)
     }
 
     /// Adds the time since the last change to the reported state's total, and starts a new interval.
     pub fn close_interval(&mut self, now: TimeMs) {
-        let length = now.since(self.since);
+        let elapsed_ms = now.since(self.since);
         self.since = now;
-        if self.shown == AgentState::SignedOut {
+        if self.reported_state == AgentState::SignedOut {
             return;
         }
-        if let Some(time) = self.times.get_mut(self.shown.slot()) {
-            *time += length;
+        if let Some(time) = self.times.get_mut(self.reported_state.slot()) {
+            *time += elapsed_ms;
         }
-        if self.shown == AgentState::Paused && !self.productive {
-            self.unproductive_ms += length;
+        if self.reported_state == AgentState::Paused && !self.productive {
+            self.unproductive_ms += elapsed_ms;
         }
     }
 
@@ -197,40 +200,40 @@ impl AgentRow {
     pub fn exclude_interval(&mut self, from: TimeMs, to: TimeMs) {
         self.close_interval(from);
         (self.since, self.counted_to) = (to, to);
-        if let Some(since) = &mut self.at_work_since {
-            self.at_work_ms += from.since(*since);
+        if let Some(since) = &mut self.signed_in_since {
+            self.signed_in_ms += from.since(*since);
             *since = to;
         }
     }
 
     /// Sets the reported state, and tracks the signed-in time.
     pub fn transition_to(&mut self, state: AgentState, now: TimeMs) {
-        self.shown = state;
-        match (state, self.at_work_since) {
+        self.reported_state = state;
+        match (state, self.signed_in_since) {
             (AgentState::SignedOut, Some(since)) => {
-                self.at_work_ms += now.since(since);
-                self.at_work_since = None;
+                self.signed_in_ms += now.since(since);
+                self.signed_in_since = None;
             }
             (AgentState::SignedOut, None) | (_, Some(_)) => {}
-            (_, None) => self.at_work_since = Some(now),
+            (_, None) => self.signed_in_since = Some(now),
         }
     }
 
     /// The reason of a pending pause, which starts after the current offer, call or wrap-up.
     pub fn next_pause(&self) -> Option<&str> {
         let reason = self.paused.as_deref();
-        reason.filter(|_| self.activity != AgentActivity::Idle || self.is_shown_busy())
+        reason.filter(|_| self.activity != AgentActivity::Idle || self.is_reported_busy())
     }
 
     /// True in wrap-up while a required outcome is missing.
     pub fn awaits_outcome(&self) -> bool {
-        let last = self.workplace.last.as_ref();
+        let last = self.desktop.last.as_ref();
         matches!(self.activity, AgentActivity::WrapUp(_)) && last.is_some_and(|last| last.awaits_outcome)
     }
 
     /// The required customer fields that keep the agent in wrap-up.
     pub fn missing_fields(&self) -> &[String] {
-        match (&self.activity, &self.workplace.last) {
+        match (&self.activity, &self.desktop.last) {
             (AgentActivity::WrapUp(_), Some(last)) => last.missing_fields.as_slice(),
             _ => &[],
         }
@@ -238,14 +241,14 @@ impl AgentRow {
 
     pub fn paused_by_misses(&self) -> bool {
         let reason = self.paused.as_deref();
-        reason.is_some_and(|reason| reason.starts_with(MISSED))
+        reason.is_some_and(|reason| reason.starts_with(MISSED_REASON_PREFIX))
     }
 
     /// The ms per state up to `now`, indexed by [`AgentState::slot`].
     pub fn times_at(&self, now: TimeMs) -> [u64; AgentState::ALL.len()] {
         let mut times = self.times;
-        if self.shown != AgentState::SignedOut
-            && let Some(time) = times.get_mut(self.shown.slot())
+        if self.reported_state != AgentState::SignedOut
+            && let Some(time) = times.get_mut(self.reported_state.slot())
         {
             *time += now.since(self.since);
         }
@@ -254,7 +257,7 @@ impl AgentRow {
 
     /// The signed-in time up to `now`: the sum of [`AgentRow::times_at`].
     pub fn work_ms_at(&self, now: TimeMs) -> u64 {
-        self.at_work_ms + self.at_work_since.map_or(0, |since| now.since(since))
+        self.signed_in_ms + self.signed_in_since.map_or(0, |since| now.since(since))
     }
 
     /// The state to report. A conversation that blocks calls counts as a call.
@@ -276,7 +279,7 @@ impl AgentRow {
             // A pause requested during a non-ACD call starts when that call ends. A call during a pause does not
             // interrupt it, and dialling the pause feature code does not delay it.
             AgentActivity::Idle if self.paused.is_some() => match phone {
-                PhoneState::Busy if self.is_shown_busy() => AgentState::Talking,
+                PhoneState::Busy if self.is_reported_busy() => AgentState::Talking,
                 PhoneState::Busy | PhoneState::Unreachable | PhoneState::Free | PhoneState::Held => AgentState::Paused,
             },
             AgentActivity::Idle if self.unreachable_until.is_some() => AgentState::NoPhone,
@@ -288,8 +291,8 @@ impl AgentRow {
         }
     }
 
-    fn is_shown_busy(&self) -> bool {
-        matches!(self.shown, AgentState::Talking | AgentState::Held | AgentState::WrapUp)
+    fn is_reported_busy(&self) -> bool {
+        matches!(self.reported_state, AgentState::Talking | AgentState::Held | AgentState::WrapUp)
     }
 }
 

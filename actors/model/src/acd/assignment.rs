@@ -30,7 +30,7 @@ pub struct Precedence {
     pub aged: bool,
     /// The score in thousandths; zero once aged.
     pub score: i64,
-    earlier: Reverse<u64>,
+    arrival: Reverse<u64>,
 }
 
 impl PriorityFactors {
@@ -46,15 +46,15 @@ impl PriorityFactors {
 
     pub fn precedence(&self, now: TimeMs) -> Precedence {
         let aged = self.is_aged(now);
-        Precedence { aged, score: if aged { 0 } else { self.score(now) }, earlier: Reverse(self.order) }
+        Precedence { aged, score: if aged { 0 } else { self.score(now) }, arrival: Reverse(self.order) }
     }
 
     /// A time-independent sort key for non-aged callers with equal slope. The lowest is served first.
     pub fn rank(&self) -> Reverse<i64> {
         // The score extrapolated back to time zero.
         let entered = i64::try_from(self.entered_at.0).unwrap_or(i64::MAX);
-        let begun = entered.saturating_mul(i64::from(self.slope));
-        Reverse(self.weight.saturating_mul(1_000).saturating_sub(begun))
+        let offset = entered.saturating_mul(i64::from(self.slope));
+        Reverse(self.weight.saturating_mul(1_000).saturating_sub(offset))
     }
 }
 
@@ -68,7 +68,7 @@ pub struct AgentRankFactors {
     /// Talk time since sign-in, ms.
     pub talk_ms: u64,
     /// The position in the site file.
-    pub place: u32,
+    pub position: u32,
 }
 
 /// An agent's rank in a queue, by penalty and then by strategy. The lowest gets the first offer; ties break by id.
@@ -89,22 +89,22 @@ pub fn agent_rank(strategy: Strategy, agent: &AgentId, factors: &AgentRankFactor
         Strategy::RoundRobin => AgentRank(0, factors.last_offer, idle),
         Strategy::FewestCalls => AgentRank(0, factors.calls, idle),
         Strategy::LeastTalk => AgentRank(0, factors.talk_ms, idle),
-        Strategy::Linear => AgentRank(0, u64::from(factors.place), 0),
-        Strategy::Random => AgentRank(0, draw(idle, agent.as_str().as_bytes()), 0),
+        Strategy::Linear => AgentRank(0, u64::from(factors.position), 0),
+        Strategy::Random => AgentRank(0, pseudorandom(idle, agent.as_str().as_bytes()), 0),
     }
 }
 
 /// The starting rank of the `random` strategy for a call: the first agent at or after it is chosen, wrapping around. An
 /// agent gets a new random rank on becoming idle.
 pub fn random_start(index: u64, call: u64) -> AgentRank {
-    AgentRank(0, draw(index, &call.to_be_bytes()), 0)
+    AgentRank(0, pseudorandom(index, &call.to_be_bytes()), 0)
 }
 
 /// A pseudorandom number derived from replicated data, so that it is equal on every node.
-fn draw(seed: u64, about: &[u8]) -> u64 {
+fn pseudorandom(seed: u64, salt: &[u8]) -> u64 {
     let mut hasher = blake3::Hasher::new();
     hasher.update(&seed.to_be_bytes());
-    hasher.update(about);
+    hasher.update(salt);
     let mut bytes = [0u8; 8];
     bytes.copy_from_slice(&hasher.finalize().as_bytes()[..8]);
     u64::from_be_bytes(bytes)
@@ -114,13 +114,13 @@ fn draw(seed: u64, about: &[u8]) -> u64 {
 mod tests {
     use super::*;
 
-    fn claim(order: u64, entered_at: u64, weight: i64) -> PriorityFactors {
+    fn caller(order: u64, entered_at: u64, weight: i64) -> PriorityFactors {
         PriorityFactors { order, entered_at: TimeMs(entered_at), weight, slope: 2, age_max_ms: 600_000 }
     }
 
     #[test]
-    fn the_higher_score_goes_first_until_somebody_is_aged() {
-        let (early, late) = (claim(1, 0, 0), claim(2, 100_000, 1_000));
+    fn higher_score_wins_until_a_caller_is_aged() {
+        let (early, late) = (caller(1, 0, 0), caller(2, 100_000, 1_000));
         let before = TimeMs(599_999);
         assert_eq!(early.score(before), 1_199_998);
         assert_eq!(late.score(before), 1_000_000 + 999_998);
@@ -132,8 +132,8 @@ mod tests {
     }
 
     #[test]
-    fn the_rank_within_a_queue_is_the_order_of_scores() {
-        let all = [claim(1, 0, 0), claim(2, 1, 0), claim(3, 5_000, 10), claim(4, 5_000, 11)];
+    fn rank_order_matches_score_order() {
+        let all = [caller(1, 0, 0), caller(2, 1, 0), caller(3, 5_000, 10), caller(4, 5_000, 11)];
         for a in &all {
             for b in &all {
                 let now = TimeMs(20_000);
@@ -145,12 +145,12 @@ mod tests {
 
     #[test]
     fn each_strategy_has_its_own_order() {
-        let factors = |idle_since, last_offer, calls, talk_ms, place| AgentRankFactors {
+        let factors = |idle_since, last_offer, calls, talk_ms, position| AgentRankFactors {
             idle_since: TimeMs(idle_since),
             last_offer,
             calls,
             talk_ms,
-            place,
+            position,
         };
         // Each agent is best by one factor: idle time, last offer, calls, talk time or position.
         let agents = [
@@ -168,25 +168,25 @@ mod tests {
             (Strategy::LeastTalk, "d"),
             (Strategy::Linear, "e"),
         ];
-        for (strategy, wanted) in table {
+        for (strategy, expected) in table {
             let first =
                 agents.iter().min_by_key(|(id, factors)| (agent_rank(strategy, &AgentId::from(*id), factors), *id));
-            assert_eq!(first.map(|(id, _)| *id), Some(wanted), "{strategy:?}");
+            assert_eq!(first.map(|(id, _)| *id), Some(expected), "{strategy:?}");
         }
     }
 
     #[test]
-    fn random_places_depend_only_on_the_log() {
+    fn random_ranks_are_deterministic() {
         let factors = |idle_since| AgentRankFactors {
             idle_since: TimeMs(idle_since),
             last_offer: 0,
             calls: 0,
             talk_ms: 0,
-            place: 0,
+            position: 0,
         };
-        let place = |idle_since| agent_rank(Strategy::Random, &AgentId::from("a"), &factors(idle_since));
-        assert_eq!(place(7), place(7));
-        assert_ne!(place(7), place(8));
+        let rank = |idle_since| agent_rank(Strategy::Random, &AgentId::from("a"), &factors(idle_since));
+        assert_eq!(rank(7), rank(7));
+        assert_ne!(rank(7), rank(8));
         assert_ne!(random_start(1, 2), random_start(2, 2));
     }
 }

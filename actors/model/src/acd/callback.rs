@@ -24,7 +24,8 @@ pub enum CallbackState {
     /// The customer is being dialled, while this agent is reserved.
     Dialling { call: CallId, agent: AgentId },
     /// The customer was not reached, and a retry is scheduled.
-    Resting {
+    #[serde(rename = "Resting")]
+    RetryWait {
         /// When it rejoins the queue.
         until: TimeMs,
     },
@@ -46,7 +47,7 @@ impl CallbackState {
         match self {
             Self::Waiting => "waiting",
             Self::Dialling { .. } => "dialling",
-            Self::Resting { .. } => "resting",
+            Self::RetryWait { .. } => "resting",
             Self::Suspended { .. } => "suspended",
             Self::Offered { .. } => "offered",
         }
@@ -56,7 +57,7 @@ impl CallbackState {
     pub fn call(&self) -> Option<CallId> {
         match self {
             Self::Dialling { call, .. } | Self::Offered { call, .. } => Some(*call),
-            Self::Waiting | Self::Resting { .. } | Self::Suspended { .. } => None,
+            Self::Waiting | Self::RetryWait { .. } | Self::Suspended { .. } => None,
         }
     }
 
@@ -64,7 +65,7 @@ impl CallbackState {
     pub fn agent(&self) -> Option<&AgentId> {
         match self {
             Self::Dialling { agent, .. } | Self::Offered { agent, .. } => Some(agent),
-            Self::Waiting | Self::Resting { .. } | Self::Suspended { .. } => None,
+            Self::Waiting | Self::RetryWait { .. } | Self::Suspended { .. } => None,
         }
     }
 }
@@ -89,11 +90,13 @@ pub struct CallbackRow {
     pub step: usize,
     pub customer: Option<CustomerId>,
     /// When the callback was requested.
-    pub taken_at: TimeMs,
+    #[serde(rename = "taken_at")]
+    pub requested_at: TimeMs,
     /// Attempts started.
     pub attempts: u32,
     /// Agents who missed the agent-first offer. Cleared with each attempt.
-    pub passed_over: Vec<SkippedAgent>,
+    #[serde(rename = "passed_over")]
+    pub skipped_agents: Vec<SkippedAgent>,
     #[default(CallbackState::Waiting)]
     pub state: CallbackState,
     /// The voicemail that the customer left in the queue's mailbox. It is played to the agent first.
@@ -101,12 +104,12 @@ pub struct CallbackRow {
     pub message: Option<RecordingId>,
     /// The customer's new call to the queue, made before an agent heard the voicemail. The callback is deferred until
     /// that call ends.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub came_in: Option<CallId>,
+    #[serde(rename = "came_in", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub repeat_call: Option<CallId>,
     /// The customer reached an agent in that call. The voicemail is then still played, but the customer is dialled only
     /// if the agent confirms by DTMF.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub has_talked: bool,
+    #[serde(rename = "has_talked", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub reached_agent: bool,
     /// The data of the original call.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub data: CallData,
@@ -123,21 +126,21 @@ pub type CallbackOwnerKey = (TenantId, QueueName, bool, String);
 /// The owner key of this caller. `None` if the caller has no number or is unauthenticated, since the caller ID could be
 /// spoofed.
 pub fn owner_key(tenant: &TenantId, queue: &QueueName, from: &Caller) -> Option<CallbackOwnerKey> {
-    let proved = from.extension.is_some();
-    let number = redial_number(from).filter(|_| proved || from.trunk.is_some())?;
-    Some((tenant.clone(), queue.clone(), proved, number))
+    let is_extension = from.extension.is_some();
+    let number = redial_number(from).filter(|_| is_extension || from.trunk.is_some())?;
+    Some((tenant.clone(), queue.clone(), is_extension, number))
 }
 
 impl CallbackRow {
     /// A callback that waits for its first attempt.
-    pub fn new(id: CallId, tenant: TenantId, queue: QueueName, from: Caller, to: String, taken_at: TimeMs) -> Self {
-        Self { id, tenant, queue, from, to, order: id.0, since: taken_at, taken_at, ..Self::default() }
+    pub fn new(id: CallId, tenant: TenantId, queue: QueueName, from: Caller, to: String, requested_at: TimeMs) -> Self {
+        Self { id, tenant, queue, from, to, order: id.0, since: requested_at, requested_at, ..Self::default() }
     }
 
     /// True while it is not queued for an agent. Its id may then refer to a caller who left a voicemail and is waiting
     /// in a queue on the same call.
     pub fn is_dormant(&self) -> bool {
-        matches!(self.state, CallbackState::Resting { .. } | CallbackState::Suspended { .. })
+        matches!(self.state, CallbackState::RetryWait { .. } | CallbackState::Suspended { .. })
     }
 
     fn owner(&self) -> Option<CallbackOwnerKey> {
@@ -149,7 +152,7 @@ impl CallbackRow {
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct CallbackIndex {
     /// Queued callbacks, in arrival order.
-    turns: BTreeMap<(TenantId, QueueName), BTreeSet<(u64, CallId)>>,
+    arrivals: BTreeMap<(TenantId, QueueName), BTreeSet<(u64, CallId)>>,
     /// Queued callbacks, in service order.
     lines: BTreeMap<(TenantId, QueueName), WaitingLine>,
     owners: BTreeMap<CallbackOwnerKey, CallId>,
@@ -167,25 +170,25 @@ impl CallbackIndex {
             self.owners.insert(owner, row.id);
         }
         if row.is_dormant() {
-            return self.drop_turn(row);
+            return self.dequeue(row);
         }
         let queue = (row.tenant.clone(), row.queue.clone());
         let line = self.lines.entry(queue.clone()).or_default();
         line.insert(row.priority, row.since, row.order);
-        let turns = self.turns.entry(queue).or_default();
-        turns.insert((row.order, row.id));
+        let arrivals = self.arrivals.entry(queue).or_default();
+        arrivals.insert((row.order, row.id));
     }
 
     pub fn remove(&mut self, row: &CallbackRow) {
         if let Some(owner) = row.owner() {
             self.owners.remove(&owner);
         }
-        self.drop_turn(row);
+        self.dequeue(row);
     }
 
-    fn drop_turn(&mut self, row: &CallbackRow) {
+    fn dequeue(&mut self, row: &CallbackRow) {
         let queue = (row.tenant.clone(), row.queue.clone());
-        remove_member(&mut self.turns, &queue, &(row.order, row.id));
+        remove_member(&mut self.arrivals, &queue, &(row.order, row.id));
         shrink(&mut self.lines, &queue, |line| {
             line.remove(row.priority, row.since, row.order);
             line.is_empty()
@@ -198,8 +201,8 @@ impl CallbackIndex {
 
     /// A queue's non-dormant callbacks, in arrival order.
     pub fn queued(&self, queue: &(TenantId, QueueName)) -> impl Iterator<Item = CallId> {
-        let turns = self.turns.get(queue).into_iter().flatten();
-        turns.map(|(_, id)| *id)
+        let arrivals = self.arrivals.get(queue).into_iter().flatten();
+        arrivals.map(|(_, id)| *id)
     }
 
     /// A queue's non-dormant callbacks, in service order.

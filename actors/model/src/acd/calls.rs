@@ -7,7 +7,7 @@ use crate::time::TimeMs;
 impl CallRow {
     /// The queue whose agent last transferred the caller.
     pub fn transferred_from_queue(&self) -> Option<&QueueName> {
-        self.transferred_talks().rev().find_map(|talk| talk.queue.as_ref())
+        self.transferred_periods().rev().find_map(|period| period.queue.as_ref())
     }
 }
 
@@ -31,7 +31,7 @@ impl CallRow {
 
 impl Cause {
     /// The extension has reached its limit of queued calls (Q.850: service or option not available).
-    pub const QUEUED: Self = Self::new(403, 63);
+    pub const QUEUED_CALL_LIMIT: Self = Self::new(403, 63);
 }
 
 impl CallRow {

@@ -16,21 +16,21 @@ use crate::limits;
 use crate::site::{AgentSpec, RelaxStep, Site, Strategy};
 use crate::time::TimeMs;
 
-pub type Of<K> = (TenantId, K);
+pub type TenantScoped<K> = (TenantId, K);
 
 pub type PoolId = usize;
 
 /// The callers of one queue at one relaxation step, and the agents eligible to serve them.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct AgentPool {
-    pub queue: Of<QueueName>,
+    pub queue: TenantScoped<QueueName>,
     /// The relaxation step.
     pub step: usize,
     pub strategy: Strategy,
     /// Eligible agents, in any state.
     pub members: BTreeSet<AgentId>,
     /// Agents of the relevant queues and teams who lack the required skills.
-    pub unfit: BTreeSet<AgentId>,
+    pub unskilled: BTreeSet<AgentId>,
     /// Members signed in and not paused.
     pub working: BTreeSet<AgentId>,
     /// Members who can take a call now, in offer order.
@@ -56,12 +56,12 @@ impl PoolPresence {
         self.overrides.penalties.get(&pool.queue.1).copied().unwrap_or(0)
     }
 
-    fn serves_pool(&self, pool: &AgentPool) -> bool {
+    fn is_active_in(&self, pool: &AgentPool) -> bool {
         !self.overrides.excluded.contains(&pool.queue.1)
     }
 
     fn rank_in(&self, pool: &AgentPool, agent: &AgentId) -> Option<AgentRank> {
-        let factors = self.ready.as_ref().filter(|_| self.serves_pool(pool))?;
+        let factors = self.ready.as_ref().filter(|_| self.is_active_in(pool))?;
         Some(agent_rank(pool.strategy, agent, factors).with_penalty(self.penalty_in(pool)))
     }
 }
@@ -70,13 +70,13 @@ impl PoolPresence {
 pub enum AgentSearch {
     Pool(PoolId),
     /// Temporarily reserved for one agent.
-    Agent(Of<AgentId>),
+    Agent(TenantScoped<AgentId>),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RoutingRequest {
     pub search: AgentSearch,
-    pub claim: PriorityFactors,
+    pub factors: PriorityFactors,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -107,19 +107,19 @@ pub struct PoolScan {
 pub struct Dispatch {
     pools: Vec<AgentPool>,
     /// The pool of each queue's first step. Later steps have consecutive ids.
-    of_queue: BTreeMap<Of<QueueName>, PoolId>,
+    by_queue: BTreeMap<TenantScoped<QueueName>, PoolId>,
     /// For each queue, the number of agents shared with each other queue. Queues are keyed by their first pool.
-    rivals: BTreeMap<PoolId, BTreeMap<PoolId, u64>>,
+    shared_agents: BTreeMap<PoolId, BTreeMap<PoolId, u64>>,
     /// The pools of each agent.
-    of_agent: BTreeMap<Of<AgentId>, Vec<PoolId>>,
-    agents: BTreeMap<Of<AgentId>, PoolPresence>,
+    by_agent: BTreeMap<TenantScoped<AgentId>, Vec<PoolId>>,
+    agents: BTreeMap<TenantScoped<AgentId>, PoolPresence>,
     calls: BTreeMap<CallId, RoutingRequest>,
     /// Callers reserved for one agent, in arrival order.
-    meant: BTreeMap<Of<AgentId>, BTreeMap<u64, CallId>>,
+    reserved: BTreeMap<TenantScoped<AgentId>, BTreeMap<u64, CallId>>,
     /// Pools in which a match may have become possible.
-    stirred: BTreeSet<PoolId>,
+    dirty_pools: BTreeSet<PoolId>,
     /// Agents for whose reserved callers a match may have become possible.
-    stirred_agents: BTreeSet<Of<AgentId>>,
+    dirty_agents: BTreeSet<TenantScoped<AgentId>>,
 }
 
 /// A site's agents by queue and team, so that building the pools does not test every agent against every queue.
@@ -130,20 +130,20 @@ struct Candidates<'s> {
 }
 
 impl<'s> Candidates<'s> {
-    fn new(site: &'s Site, loans: &BTreeSet<(&'s AgentId, &'s QueueName)>) -> Self {
-        let mut all = Self::default();
+    fn new(site: &'s Site, temporary_assignments: &BTreeSet<(&'s AgentId, &'s QueueName)>) -> Self {
+        let mut candidates = Self::default();
         for (id, agent) in &site.agents {
             for queue in &agent.queues {
-                all.by_queue.entry(queue).or_default().push((id, agent));
+                candidates.by_queue.entry(queue).or_default().push((id, agent));
             }
             if let Some(team) = &agent.team {
-                all.by_team.entry(team).or_default().push((id, agent));
+                candidates.by_team.entry(team).or_default().push((id, agent));
             }
         }
-        for &(id, queue) in loans {
-            all.by_queue.entry(queue).or_default().extend(site.agents.get_key_value(id));
+        for &(id, queue) in temporary_assignments {
+            candidates.by_queue.entry(queue).or_default().extend(site.agents.get_key_value(id));
         }
-        all
+        candidates
     }
 
     /// A superset of the agents whom any step of the queue admits.
@@ -170,52 +170,52 @@ pub fn has_same_pools(old: &Site, new: &Site) -> bool {
 
 impl Dispatch {
     /// Empty pools for these sites. `agents` supplies the temporary assignments.
-    pub fn new<'a>(sites: impl Iterator<Item = &'a Site>, agents: &BTreeMap<Of<AgentId>, AgentRow>) -> Self {
-        let mut all = Self::default();
+    pub fn new<'a>(sites: impl Iterator<Item = &'a Site>, agents: &BTreeMap<TenantScoped<AgentId>, AgentRow>) -> Self {
+        let mut dispatch = Self::default();
         for site in sites {
-            all.add_site(site, agents);
+            dispatch.add_site(site, agents);
         }
-        all.find_rivals();
-        all
+        dispatch.count_shared_agents();
+        dispatch
     }
 
-    fn add_site(&mut self, site: &Site, agents: &BTreeMap<Of<AgentId>, AgentRow>) {
+    fn add_site(&mut self, site: &Site, agents: &BTreeMap<TenantScoped<AgentId>, AgentRow>) {
         let rows = agents.values().filter(|row| row.tenant == site.tenant);
-        let loans: BTreeSet<_> = rows.flat_map(|row| row.loans.keys().map(move |queue| (&row.id, queue))).collect();
-        let candidates = Candidates::new(site, &loans);
+        let temporary_assignments: BTreeSet<_> = rows.flat_map(|row| row.temporary_assignments.keys().map(move |queue| (&row.id, queue))).collect();
+        let candidates = Candidates::new(site, &temporary_assignments);
         for (name, spec) in &site.queues {
             let candidates = candidates.for_queue(name, &spec.relax);
             let queue = (site.tenant.clone(), name.clone());
-            self.of_queue.insert(queue.clone(), self.pools.len());
+            self.by_queue.insert(queue.clone(), self.pools.len());
             for step in 0..=spec.relax.len() {
                 let rule = spec.skills_at(step);
                 let mut pool =
                     AgentPool { queue: queue.clone(), step, strategy: spec.strategy, ..AgentPool::default() };
                 for (&id, &agent) in &candidates {
-                    let is_lent = loans.contains(&(id, name));
-                    if !is_lent && !spec.admits_agent(name, agent, step) {
+                    let is_temporary = temporary_assignments.contains(&(id, name));
+                    if !is_temporary && !spec.admits_agent(name, agent, step) {
                         continue;
                     }
-                    if !is_lent && !rule.matches(&agent.skills) {
-                        pool.unfit.insert(id.clone());
+                    if !is_temporary && !rule.matches(&agent.skills) {
+                        pool.unskilled.insert(id.clone());
                         continue;
                     }
                     pool.members.insert(id.clone());
                     let key = (site.tenant.clone(), id.clone());
-                    self.of_agent.entry(key).or_default().push(self.pools.len());
+                    self.by_agent.entry(key).or_default().push(self.pools.len());
                 }
                 self.pools.push(pool);
             }
         }
     }
 
-    fn find_rivals(&mut self) {
-        for pools in self.of_agent.values() {
-            let first = |id: &&PoolId| self.pools.get(**id).is_some_and(|pool| pool.step == 0);
-            let own: Vec<PoolId> = pools.iter().filter(first).take(limits::RIVALS_PER_AGENT).copied().collect();
-            for one in &own {
-                for other in own.iter().filter(|other| *other != one) {
-                    let shared = self.rivals.entry(*one).or_default();
+    fn count_shared_agents(&mut self) {
+        for pools in self.by_agent.values() {
+            let is_first_step = |id: &&PoolId| self.pools.get(**id).is_some_and(|pool| pool.step == 0);
+            let queue_pools: Vec<PoolId> = pools.iter().filter(is_first_step).take(limits::COMPETING_QUEUES_PER_AGENT).copied().collect();
+            for pool in &queue_pools {
+                for other in queue_pools.iter().filter(|other| *other != pool) {
+                    let shared = self.shared_agents.entry(*pool).or_default();
                     *shared.entry(*other).or_default() += 1;
                 }
             }
@@ -224,8 +224,8 @@ impl Dispatch {
 
     /// The first pools of the queues that share agents with this one, each with the number of shared agents.
     pub fn competing_pools(&self, first: PoolId) -> impl Iterator<Item = (PoolId, u64)> {
-        let rivals = self.rivals.get(&first).into_iter().flatten();
-        rivals.map(|(other, shared)| (*other, *shared))
+        let competing = self.shared_agents.get(&first).into_iter().flatten();
+        competing.map(|(other, shared)| (*other, *shared))
     }
 
     pub fn pool(&self, id: PoolId) -> Option<&AgentPool> {
@@ -233,55 +233,55 @@ impl Dispatch {
     }
 
     /// A queue's pool at `step`, clamped to its last step.
-    pub fn pool_of(&self, queue: &Of<QueueName>, step: usize) -> Option<PoolId> {
-        let first = *self.of_queue.get(queue)?;
+    pub fn pool_of(&self, queue: &TenantScoped<QueueName>, step: usize) -> Option<PoolId> {
+        let first = *self.by_queue.get(queue)?;
         (first..=first.saturating_add(step))
             .rev()
             .find(|id| self.pools.get(*id).is_some_and(|pool| pool.queue == *queue))
     }
 
     pub fn routing_requests(&self) -> impl Iterator<Item = (CallId, &RoutingRequest)> {
-        self.calls.iter().map(|(call, seeker)| (*call, seeker))
+        self.calls.iter().map(|(call, request)| (*call, request))
     }
 
-    pub fn presence(&self, key: &Of<AgentId>) -> Option<&PoolPresence> {
+    pub fn presence(&self, key: &TenantScoped<AgentId>) -> Option<&PoolPresence> {
         self.agents.get(key)
     }
 
     /// The precedence of the first caller whom this agent could serve.
-    pub fn top_precedence_for(&self, key: &Of<AgentId>, scan: PoolScan) -> Option<Precedence> {
+    pub fn top_precedence_for(&self, key: &TenantScoped<AgentId>, scan: PoolScan) -> Option<Precedence> {
         let presence = self.agents.get(key)?;
         let pools = self
-            .of_agent
+            .by_agent
             .get(key)?
             .iter()
-            .filter(|id| self.pool(**id).is_some_and(|pool| presence.serves_pool(pool)))
+            .filter(|id| self.pool(**id).is_some_and(|pool| presence.is_active_in(pool)))
             .map(|id| AgentSearch::Pool(*id));
         pools.filter_map(|search| Some(self.next_caller(&search, PoolCursor::Start, scan)?.0)).max()
     }
 
-    pub fn reserved_for(&self, key: &Of<AgentId>) -> impl Iterator<Item = CallId> {
-        self.meant.get(key).into_iter().flat_map(|calls| calls.values().copied())
+    pub fn reserved_for(&self, key: &TenantScoped<AgentId>) -> impl Iterator<Item = CallId> {
+        self.reserved.get(key).into_iter().flat_map(|calls| calls.values().copied())
     }
 
     /// Updates an agent's presence; `None` if the agent is not working. Returns true if it changed.
-    pub fn update_agent(&mut self, key: &Of<AgentId>, presence: Option<PoolPresence>) -> bool {
+    pub fn update_agent(&mut self, key: &TenantScoped<AgentId>, presence: Option<PoolPresence>) -> bool {
         let presence = presence.filter(|presence| presence.working || presence.ready.is_some());
         if self.agents.get(key) == presence.as_ref() {
             return false;
         }
         let before = self.agents.remove(key);
-        for id in self.of_agent.get(key).into_iter().flatten() {
+        for id in self.by_agent.get(key).into_iter().flatten() {
             let Some(pool) = self.pools.get_mut(*id) else {
                 continue;
             };
-            if let Some(turn) = before.as_ref().and_then(|one| one.rank_in(pool, &key.1)) {
-                pool.ready.remove(&(turn, key.1.clone()));
+            if let Some(rank) = before.as_ref().and_then(|presence| presence.rank_in(pool, &key.1)) {
+                pool.ready.remove(&(rank, key.1.clone()));
             }
-            if let Some(turn) = presence.as_ref().and_then(|one| one.rank_in(pool, &key.1)) {
-                pool.ready.insert((turn, key.1.clone()));
+            if let Some(rank) = presence.as_ref().and_then(|presence| presence.rank_in(pool, &key.1)) {
+                pool.ready.insert((rank, key.1.clone()));
             }
-            let working = presence.as_ref().is_some_and(|one| one.working && one.serves_pool(pool));
+            let working = presence.as_ref().is_some_and(|presence| presence.working && presence.is_active_in(pool));
             if working {
                 pool.working.insert(key.1.clone());
             } else {
@@ -290,11 +290,11 @@ impl Dispatch {
                 pool.working.remove(&key.1);
             }
             if !pool.arrivals.is_empty() {
-                self.stirred.insert(*id);
+                self.dirty_pools.insert(*id);
             }
         }
-        if self.meant.contains_key(key) {
-            self.stirred_agents.insert(key.clone());
+        if self.reserved.contains_key(key) {
+            self.dirty_agents.insert(key.clone());
         }
         if let Some(presence) = presence {
             self.agents.insert(key.clone(), presence);
@@ -303,75 +303,75 @@ impl Dispatch {
     }
 
     /// Updates a call's routing request; `None` removes it.
-    pub fn update_request(&mut self, call: CallId, seeker: Option<RoutingRequest>) {
-        if self.calls.get(&call) != seeker.as_ref() {
+    pub fn update_request(&mut self, call: CallId, request: Option<RoutingRequest>) {
+        if self.calls.get(&call) != request.as_ref() {
             if let Some(before) = self.calls.remove(&call) {
                 self.remove(&before);
             }
-            if let Some(seeker) = &seeker {
-                self.insert(call, seeker);
+            if let Some(request) = &request {
+                self.insert(call, request);
             }
         }
-        match seeker.map(|seeker| seeker.search) {
-            Some(AgentSearch::Pool(pool)) => drop(self.stirred.insert(pool)),
-            Some(AgentSearch::Agent(agent)) => drop(self.stirred_agents.insert(agent)),
+        match request.map(|request| request.search) {
+            Some(AgentSearch::Pool(pool)) => drop(self.dirty_pools.insert(pool)),
+            Some(AgentSearch::Agent(agent)) => drop(self.dirty_agents.insert(agent)),
             None => {}
         }
     }
 
-    fn insert(&mut self, call: CallId, seeker: &RoutingRequest) {
-        let claim = &seeker.claim;
-        match &seeker.search {
+    fn insert(&mut self, call: CallId, request: &RoutingRequest) {
+        let factors = &request.factors;
+        match &request.search {
             AgentSearch::Pool(id) => {
                 if let Some(pool) = self.pools.get_mut(*id) {
-                    pool.arrivals.insert(claim.order, call);
-                    pool.ranked.insert((claim.rank(), claim.order));
+                    pool.arrivals.insert(factors.order, call);
+                    pool.ranked.insert((factors.rank(), factors.order));
                 }
             }
             AgentSearch::Agent(agent) => {
-                let calls = self.meant.entry(agent.clone()).or_default();
-                calls.insert(claim.order, call);
+                let calls = self.reserved.entry(agent.clone()).or_default();
+                calls.insert(factors.order, call);
             }
         }
-        self.calls.insert(call, seeker.clone());
+        self.calls.insert(call, request.clone());
     }
 
-    fn remove(&mut self, seeker: &RoutingRequest) {
-        let claim = &seeker.claim;
-        match &seeker.search {
+    fn remove(&mut self, request: &RoutingRequest) {
+        let factors = &request.factors;
+        match &request.search {
             AgentSearch::Pool(id) => {
                 if let Some(pool) = self.pools.get_mut(*id) {
-                    pool.arrivals.remove(&claim.order);
-                    pool.ranked.remove(&(claim.rank(), claim.order));
+                    pool.arrivals.remove(&factors.order);
+                    pool.ranked.remove(&(factors.rank(), factors.order));
                 }
             }
-            AgentSearch::Agent(agent) => shrink(&mut self.meant, agent, |calls| {
-                calls.remove(&claim.order);
+            AgentSearch::Agent(agent) => shrink(&mut self.reserved, agent, |calls| {
+                calls.remove(&factors.order);
                 calls.is_empty()
             }),
         }
     }
 
     pub fn mark_all_dirty(&mut self) {
-        self.stirred = (0..self.pools.len()).collect();
-        self.stirred_agents = self.meant.keys().cloned().collect();
+        self.dirty_pools = (0..self.pools.len()).collect();
+        self.dirty_agents = self.reserved.keys().cloned().collect();
     }
 
     /// Takes the dirty searches that have both a ready agent and a waiting caller.
     pub fn take_dirty(&mut self) -> Vec<AgentSearch> {
-        let pools = std::mem::take(&mut self.stirred).into_iter();
-        let both = |id: &PoolId| {
+        let pools = std::mem::take(&mut self.dirty_pools).into_iter();
+        let can_match = |id: &PoolId| {
             let pool = self.pools.get(*id);
             pool.is_some_and(|pool| !pool.ready.is_empty() && !pool.arrivals.is_empty())
         };
-        let mut found: Vec<AgentSearch> = pools.filter(both).map(AgentSearch::Pool).collect();
-        let agents = std::mem::take(&mut self.stirred_agents).into_iter();
-        let ready = |key: &Of<AgentId>| {
+        let mut searches: Vec<AgentSearch> = pools.filter(can_match).map(AgentSearch::Pool).collect();
+        let agents = std::mem::take(&mut self.dirty_agents).into_iter();
+        let is_ready = |key: &TenantScoped<AgentId>| {
             let presence = self.agents.get(key);
-            presence.is_some_and(|one| one.ready.is_some()) && self.meant.contains_key(key)
+            presence.is_some_and(|presence| presence.ready.is_some()) && self.reserved.contains_key(key)
         };
-        found.extend(agents.filter(ready).map(AgentSearch::Agent));
-        found
+        searches.extend(agents.filter(is_ready).map(AgentSearch::Agent));
+        searches
     }
 
     /// The next caller of a search after `cursor`, in service order.
@@ -384,10 +384,10 @@ impl Dispatch {
         match search {
             AgentSearch::Agent(agent) => {
                 // Few callers wait for a specific agent, so a linear scan is cheap.
-                let calls = self.meant.get(agent)?.values();
+                let calls = self.reserved.get(agent)?.values();
                 let all = calls.filter_map(|call| {
-                    let claim = &self.calls.get(call)?.claim;
-                    Some((claim.precedence(scan.now), *call, PoolCursor::Start))
+                    let factors = &self.calls.get(call)?.factors;
+                    Some((factors.precedence(scan.now), *call, PoolCursor::Start))
                 });
                 all.max_by_key(|(precedence, ..)| *precedence)
             }
@@ -402,9 +402,9 @@ impl Dispatch {
         scan: PoolScan,
     ) -> Option<(Precedence, CallId, PoolCursor)> {
         let now = scan.now;
-        let claim = |order: u64| {
+        let caller_at = |order: u64| {
             let call = pool.arrivals.get(&order)?;
-            Some((*call, &self.calls.get(call)?.claim))
+            Some((*call, &self.calls.get(call)?.factors))
         };
         let (aged_end, from) = if let PoolCursor::Ranked { aged_end, last } = cursor {
             (aged_end, Bound::Excluded(last))
@@ -416,17 +416,17 @@ impl Dispatch {
             // `order` increases with arrival, so aged callers normally come first.
             let next = pool.arrivals.range((from, Bound::Unbounded)).next();
             let order = next.map_or(u64::MAX, |(order, _)| *order);
-            if let Some((call, claim)) = claim(order).filter(|(_, claim)| claim.is_aged(now)) {
-                return Some((claim.precedence(now), call, PoolCursor::Aged(order)));
+            if let Some((call, factors)) = caller_at(order).filter(|(_, factors)| factors.is_aged(now)) {
+                return Some((factors.precedence(now), call, PoolCursor::Aged(order)));
             }
             (order, Bound::Unbounded)
         };
         let mut rest = pool.ranked.range((from, Bound::Unbounded));
         rest.find_map(|&last| {
-            let (call, claim) = claim(last.1)?;
-            let is_due = !claim.is_aged(now) || scan.ranks_late_aged && claim.order > aged_end;
+            let (call, factors) = caller_at(last.1)?;
+            let is_eligible = !factors.is_aged(now) || scan.ranks_late_aged && factors.order > aged_end;
             let next = PoolCursor::Ranked { aged_end, last };
-            is_due.then(|| (claim.precedence(now), call, next))
+            is_eligible.then(|| (factors.precedence(now), call, next))
         })
     }
 }

@@ -21,7 +21,8 @@ pub enum Exclusion {
     /// Not ready, but in this state.
     State(AgentState),
     /// The caller is temporarily reserved for another agent.
-    Meant,
+    #[serde(rename = "Meant")]
+    ReservedForOther,
     Capacity,
     /// Has let too many conversations time out.
     Away,
@@ -38,7 +39,7 @@ impl Exclusion {
             Self::Capacity => "at_capacity",
             Self::Away => "away",
             Self::NoInbox => "no_inbox",
-            Self::Meant => "caller_waits_for_another",
+            Self::ReservedForOther => "caller_waits_for_another",
         }
     }
 }
@@ -67,7 +68,8 @@ pub struct CandidateCounts {
     /// Members who are signed in, unpaused and reachable.
     pub working: u32,
     /// Queue members who lack the required skills.
-    pub unfit: u32,
+    #[serde(rename = "unfit")]
+    pub unskilled: u32,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -95,7 +97,8 @@ pub struct RoutingExplanation {
     /// Past the ageing ceiling, and so served before all non-aged callers.
     pub aged: bool,
     /// The caller was reserved for this agent.
-    pub meant: bool,
+    #[serde(rename = "meant")]
+    pub is_reserved: bool,
     /// The agents who got the offer; several with ring-all.
     pub winners: Vec<AgentId>,
     /// All eligible, ready agents in strategy order, winners first.
@@ -108,7 +111,7 @@ pub struct RoutingExplanation {
 /// The worst-case encoded size, excluding the lists and the tenant and queue names.
 const FIXED_BYTES: usize = 300;
 /// The encoded size of a candidate, excluding the agent id.
-const CONSIDERED_BYTES: usize = 80;
+const CANDIDATE_BYTES: usize = 80;
 /// The encoded size of an exclusion, excluding the agent id.
 const EXCLUDED_BYTES: usize = 24;
 /// The encoded size of a winner, excluding the agent id.
@@ -119,13 +122,13 @@ impl RoutingExplanation {
     /// remaining space, then exclusions.
     pub fn truncate(&mut self) {
         let fixed = FIXED_BYTES + self.tenant.as_str().len() + self.queue.as_str().len();
-        let mut left = limits::EXPLANATION_BYTES.saturating_sub(fixed);
-        keep(&mut self.winners, &mut left, |agent| agent.as_str().len() + WINNER_BYTES);
-        let mut half = left / 2;
-        let given = half;
-        keep(&mut self.candidates, &mut half, |one| one.agent.as_str().len() + CONSIDERED_BYTES);
-        left -= given - half;
-        keep(&mut self.excluded, &mut left, |(agent, _)| agent.as_str().len() + EXCLUDED_BYTES);
+        let mut budget = limits::EXPLANATION_BYTES.saturating_sub(fixed);
+        truncate_to_budget(&mut self.winners, &mut budget, |agent| agent.as_str().len() + WINNER_BYTES);
+        let mut candidate_budget = budget / 2;
+        let allotted = candidate_budget;
+        truncate_to_budget(&mut self.candidates, &mut candidate_budget, |agent| agent.agent.as_str().len() + CANDIDATE_BYTES);
+        budget -= allotted - candidate_budget;
+        truncate_to_budget(&mut self.excluded, &mut budget, |(agent, _)| agent.as_str().len() + EXCLUDED_BYTES);
     }
 
     /// The row key: call, then leg.
@@ -135,10 +138,10 @@ impl RoutingExplanation {
 }
 
 /// Truncates `list` to fit `budget`, and deducts the bytes used.
-fn keep<T>(list: &mut Vec<T>, left: &mut usize, bytes: impl Fn(&T) -> usize) {
-    let fits = list.iter().take_while(|one| match left.checked_sub(bytes(one)) {
+fn truncate_to_budget<T>(list: &mut Vec<T>, budget: &mut usize, bytes: impl Fn(&T) -> usize) {
+    let fits = list.iter().take_while(|item| match budget.checked_sub(bytes(item)) {
         Some(rest) => {
-            *left = rest;
+            *budget = rest;
             true
         }
         None => false,
@@ -153,12 +156,12 @@ mod tests {
     use crate::encoding::encode_row;
 
     #[test]
-    fn the_longest_names_still_fit_into_its_bound() {
+    fn worst_case_explanation_fits_size_limit() {
         let long = |n: usize| AgentId::from(format!("{n:0>256}"));
         let short = |n: usize| AgentId::from(format!("a{n}"));
         let names: [&dyn Fn(usize) -> AgentId; 2] = [&long, &short];
         for name in names {
-            let mut one = RoutingExplanation {
+            let mut explanation = RoutingExplanation {
                 index: u64::MAX,
                 at: TimeMs(u64::MAX),
                 call: CallId(u64::MAX),
@@ -172,7 +175,7 @@ mod tests {
                 priority: i64::MIN,
                 waited_ms: u64::MAX,
                 aged: true,
-                meant: true,
+                is_reserved: true,
                 winners: (0..64).map(name).collect(),
                 candidates: (0..64)
                     .map(|n| CandidateAgent {
@@ -184,11 +187,11 @@ mod tests {
                     })
                     .collect(),
                 excluded: (0..64).map(|n| (name(n), Exclusion::State(AgentState::NoPhone))).collect(),
-                counts: CandidateCounts { candidates: u32::MAX, members: u32::MAX, working: u32::MAX, unfit: u32::MAX },
+                counts: CandidateCounts { candidates: u32::MAX, members: u32::MAX, working: u32::MAX, unskilled: u32::MAX },
             };
-            one.truncate();
-            assert!(!one.winners.is_empty());
-            let bytes = encode_row(&one).len();
+            explanation.truncate();
+            assert!(!explanation.winners.is_empty());
+            let bytes = encode_row(&explanation).len();
             assert!(bytes <= limits::EXPLANATION_BYTES, "{bytes}");
         }
     }

@@ -19,7 +19,7 @@ pub struct LastContactRow {
 /// The key prefix of the period that contains `at`. A period lasts [`limits::FCR_WINDOW_MS`], so a relevant contact is
 /// in the current or previous one.
 pub fn contact_period(at: TimeMs) -> [u8; 4] {
-    let period = at.0 / limits::RESOLVED_MS;
+    let period = at.0 / limits::FCR_WINDOW_MS;
     u32::try_from(period).unwrap_or(u32::MAX).to_be_bytes()
 }
 
@@ -40,12 +40,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn older_answers_come_first() {
+    fn keys_sort_by_period() {
         let key = |at, caller: &str| {
             let queue = QueueName::from("main");
             contact_key(TimeMs(at), &TenantId::from("t"), &queue, caller)
         };
-        let week = limits::RESOLVED_MS;
+        let week = limits::FCR_WINDOW_MS;
         assert_eq!(key(week, "+49301"), key(2 * week - 1, "+49301"));
         assert!(key(2 * week, "a") > key(week, "b") && key(2 * week, "b") > key(week, "a"));
         assert_ne!(key(week, "a"), key(week, "b"));

@@ -55,8 +55,8 @@ pub struct QueueLogin {
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub labels: MemberLabels,
     /// The author may temporarily assign the agent to a queue that the agent does not serve.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub may_lend: bool,
+    #[serde(rename = "may_lend", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub may_assign: bool,
 }
 
 /// A change of an agent's memberships. Without a queue, it applies to all that the agent has joined.
@@ -135,7 +135,7 @@ impl AgentRow {
                 if !queue.relax.is_empty()
                     && queue.admits_agent(name, spec, usize::MAX)
                     && !queue.admits_agent(name, &active, usize::MAX)
-                    && !self.loans.contains_key(name)
+                    && !self.temporary_assignments.contains_key(name)
                 {
                     overrides.excluded.insert(name.clone());
                 }

@@ -18,13 +18,17 @@ named_enum! {
     pub enum MonitorMode {
         /// Silent monitoring.
         #[default]
-        Hears = "listen",
+        #[serde(rename = "Hears")]
+        Listen = "listen",
         /// Audible only to the agent.
-        Whispers = "whisper",
+        #[serde(rename = "Whispers")]
+        Whisper = "whisper",
         /// Audible to all parties.
-        Joins = "join",
+        #[serde(rename = "Joins")]
+        BargeIn = "join",
         /// Replaces the agent, whose leg is released.
-        TakesOver = "take_over",
+        #[serde(rename = "TakesOver")]
+        TakeOver = "take_over",
     }
 }
 
@@ -32,14 +36,15 @@ named_enum! {
 #[serde(rename = "Listener")]
 pub struct CallMonitor {
     /// The supervisor's extension.
-    pub at: Extension,
+    #[serde(rename = "at")]
+    pub extension: Extension,
     pub mode: MonitorMode,
     /// The only leg that hears a whisper; `None` follows the agent.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub whisper_to: Option<LegId>,
     /// The agent's phone and call lists may indicate the monitoring.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub is_shown: bool,
+    #[serde(rename = "is_shown", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub is_visible: bool,
     /// Requests auto-answer. Only an administrator may open the microphone of a phone that another person may be using.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub auto_answer: bool,
@@ -56,46 +61,46 @@ pub struct CallMonitor {
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub since: Option<TimeMs>,
     /// The internal parties monitored so far: agents by id, others by extension.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub heard: BTreeSet<String>,
+    #[serde(rename = "heard", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub monitored: BTreeSet<String>,
 }
 
 impl MonitorMode {
     /// True if the supervisor is audible to all parties.
     pub fn is_party(self) -> bool {
-        matches!(self, Self::Joins | Self::TakesOver)
+        matches!(self, Self::BargeIn | Self::TakeOver)
     }
 }
 
 impl LegRow {
     /// True for an established supervisor leg.
-    pub fn listens(&self) -> bool {
+    pub fn is_monitoring(&self) -> bool {
         self.is_monitor() && self.is_established()
     }
 }
 
 impl CallRow {
-    pub fn listener(&self, at: &Extension) -> Option<&CallMonitor> {
-        self.listeners.iter().find(|one| one.at == *at)
+    pub fn monitor(&self, extension: &Extension) -> Option<&CallMonitor> {
+        self.monitors.iter().find(|monitor| monitor.extension == *extension)
     }
 
     /// The monitor state of a supervisor leg; `None` for any other leg.
     pub fn monitor_at(&self, leg: &LegRow) -> Option<&CallMonitor> {
         match &leg.role {
-            LegRole::Supervisor(at) => self.listener(at),
+            LegRole::Supervisor(extension) => self.monitor(extension),
             LegRole::Caller | LegRole::Extension(_) | LegRole::Agent(_) | LegRole::Trunk(..) => None,
         }
     }
 
     /// Why a token scoped to `queues` (empty means unrestricted) may not monitor this call. Conference rooms have their
     /// own access control, and a scoped token requires the call to be in one of its queues.
-    pub fn closed_to(&self, queues: &BTreeSet<QueueName>, fallback: Option<&QueueName>) -> Option<String> {
-        let own = self.visit.as_ref().map(|visit| &visit.queue).or(fallback);
-        let is_seen = queues.is_empty() || own.is_some_and(|own| queues.contains(own));
+    pub fn monitoring_refusal(&self, queues: &BTreeSet<QueueName>, fallback: Option<&QueueName>) -> Option<String> {
+        let queue = self.queue_entry.as_ref().map(|entry| &entry.queue).or(fallback);
+        let is_in_scope = queues.is_empty() || queue.is_some_and(|queue| queues.contains(queue));
         let id = self.id;
         match self.dial_in_instructions() {
             Some(room) => Some(format!("{id} is in {room}")),
-            None if is_seen => None,
+            None if is_in_scope => None,
             None => Some(format!("{id} is in none of the queues of this token now")),
         }
     }
@@ -103,7 +108,7 @@ impl CallRow {
     /// The desired audio for a leg, from the call's stage and its monitors.
     pub fn audio(&self, leg: &LegRow, observed: &CallObserved) -> Audio {
         match leg.role {
-            LegRole::Supervisor(_) if leg.listens() => return self.overheard(observed),
+            LegRole::Supervisor(_) if leg.is_monitoring() => return self.monitor_audio(observed),
             // The supervisor's leg is ringing or being released.
             LegRole::Supervisor(_) => return Audio::Silence,
             LegRole::Caller | LegRole::Extension(_) | LegRole::Agent(_) | LegRole::Trunk(..) => {}
@@ -113,31 +118,31 @@ impl CallRow {
         {
             return Audio::Say(language, Announcement::ConfirmCall);
         }
-        let own = self.stage.view().audio(self, leg, observed);
-        if let Some(notice) = self.recording_notice_for(leg, &own, observed) {
-            return Audio::Informs(notice);
+        let stage_audio = self.stage.view().audio(self, leg, observed);
+        if let Some(notice) = self.recording_notice_for(leg, &stage_audio, observed) {
+            return Audio::RecordingNotice(notice);
         }
-        if self.plays_last_minute_tone(&own) {
-            return Audio::Tone(ConfirmationTone::Refused);
+        if self.plays_last_minute_tone(&stage_audio) {
+            return Audio::Tone(ConfirmationTone::Error);
         }
-        let whispers = |leg: &&LegRow| {
-            let listener = self.monitor_at(leg).filter(|_| leg.listens());
-            listener.is_some_and(|one| one.mode == MonitorMode::Whispers)
+        let is_whispering = |leg: &&LegRow| {
+            let monitor = self.monitor_at(leg).filter(|_| leg.is_monitoring());
+            monitor.is_some_and(|monitor| monitor.mode == MonitorMode::Whisper)
         };
-        let whispering: Vec<&LegRow> = self.legs.iter().filter(whispers).collect();
+        let whispering: Vec<&LegRow> = self.legs.iter().filter(is_whispering).collect();
         if whispering.is_empty() {
-            return own;
+            return stage_audio;
         }
         // A bridge is bidirectional, so once one leg needs a mix, every leg must use one.
-        let mut others = match own {
+        let mut others = match stage_audio {
             Audio::Bridge(other) => BTreeSet::from([other]),
             Audio::Mix(others) => others,
             other => return other,
         };
         for supervisor in whispering {
-            let is_target = match self.monitor_at(supervisor).and_then(|one| one.whisper_to) {
+            let is_target = match self.monitor_at(supervisor).and_then(|monitor| monitor.whisper_to) {
                 Some(target) => target == leg.id && self.is_staff(leg),
-                None => self.coached(observed) == Some(leg.id),
+                None => self.default_whisper_target(observed) == Some(leg.id),
             };
             if is_target {
                 others.insert(supervisor.id);
@@ -147,23 +152,23 @@ impl CallRow {
     }
 
     /// The legs that currently receive another party's audio, excluding monitors.
-    pub fn in_talk(&self, observed: &CallObserved) -> Vec<&LegRow> {
-        let talks = |leg: &&LegRow| {
-            let is_up = leg.is_live() && leg.seen == ObservedLegState::Answered && !leg.is_monitor();
-            let hears = || self.stage.view().audio(self, leg, observed);
-            is_up && matches!(hears(), Audio::Bridge(_) | Audio::Mix(_) | Audio::Notice(..))
+    pub fn talking_legs(&self, observed: &CallObserved) -> Vec<&LegRow> {
+        let is_talking = |leg: &&LegRow| {
+            let is_up = leg.is_live() && leg.observed == ObservedLegState::Answered && !leg.is_monitor();
+            let audio = || self.stage.view().audio(self, leg, observed);
+            is_up && matches!(audio(), Audio::Bridge(_) | Audio::Mix(_) | Audio::ConferenceTone(..))
         };
-        self.legs.iter().filter(talks).collect()
+        self.legs.iter().filter(is_talking).collect()
     }
 
     /// The audio for a monitor: a mix of all talking parties, or else the waiting caller's music or ringback.
-    fn overheard(&self, observed: &CallObserved) -> Audio {
-        let talk: BTreeSet<LegId> = self.in_talk(observed).iter().map(|leg| leg.id).collect();
-        if !talk.is_empty() {
-            return Audio::Mix(talk);
+    fn monitor_audio(&self, observed: &CallObserved) -> Audio {
+        let talking: BTreeSet<LegId> = self.talking_legs(observed).iter().map(|leg| leg.id).collect();
+        if !talking.is_empty() {
+            return Audio::Mix(talking);
         }
-        let first = self.caller();
-        match first.map(|first| self.stage.view().audio(self, first, observed)) {
+        let caller = self.caller();
+        match caller.map(|caller| self.stage.view().audio(self, caller, observed)) {
             Some(audio @ (Audio::Music(_) | Audio::Ringing)) => audio,
             _ => Audio::Silence,
         }
@@ -171,9 +176,9 @@ impl CallRow {
 
     /// True for a party that called a queue, in this call or an earlier call of the same leg.
     pub fn is_queue_caller(&self, leg: &LegRow) -> bool {
-        let mut talks = self.transferred_talks();
-        let has_queued = self.visit.is_some() || !self.exits.is_empty() || talks.any(|talk| talk.queue.is_some());
-        leg.was_served || leg.role == LegRole::Caller && has_queued
+        let mut periods = self.transferred_periods();
+        let has_queued = self.queue_entry.is_some() || !self.exits.is_empty() || periods.any(|period| period.queue.is_some());
+        leg.was_queue_caller || leg.role == LegRole::Caller && has_queued
     }
 
     /// True for a party that a supervisor may coach: the agent or, in a call without one, any internal extension. A
@@ -194,25 +199,25 @@ impl CallRow {
 
     /// The default whisper target. In order of preference: the agent, the consulting party, the called extension, the
     /// caller.
-    fn coached(&self, observed: &CallObserved) -> Option<LegId> {
+    fn default_whisper_target(&self, observed: &CallObserved) -> Option<LegId> {
         let rank = |leg: &LegRow| match leg.role {
             LegRole::Agent(_) => 0,
             _ if self.consulting_leg() == Some(leg.id) => 1,
             LegRole::Extension(_) => 2,
             LegRole::Caller | LegRole::Trunk(..) | LegRole::Supervisor(_) => 3,
         };
-        let talk = self.in_talk(observed).into_iter().rev();
-        let own = talk.filter(|leg| self.may_be_coached(leg));
-        own.min_by_key(|leg| rank(leg)).map(|leg| leg.id)
+        let talking = self.talking_legs(observed).into_iter().rev();
+        let coachable = talking.filter(|leg| self.may_be_coached(leg));
+        coachable.min_by_key(|leg| rank(leg)).map(|leg| leg.id)
     }
 
     /// True if this leg's phone should indicate monitoring: the agent's or, without an agent, any internal phone.
     pub fn shows_monitoring(&self, leg: &LegRow) -> bool {
-        let listens = |leg: &LegRow| {
-            let listener = self.monitor_at(leg).filter(|_| leg.listens());
-            listener.is_some_and(|one| one.is_shown)
+        let is_visible_monitor = |leg: &LegRow| {
+            let monitor = self.monitor_at(leg).filter(|_| leg.is_monitoring());
+            monitor.is_some_and(|monitor| monitor.is_visible)
         };
-        let is_listened_to = !self.listeners.is_empty() && self.legs.iter().any(listens);
-        is_listened_to && self.may_be_coached(leg)
+        let is_monitored = !self.monitors.is_empty() && self.legs.iter().any(is_visible_monitor);
+        is_monitored && self.may_be_coached(leg)
     }
 }

@@ -65,11 +65,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn places_ahead_are_counted_from_either_end() {
-        let places: BTreeSet<u32> = (0..40).map(|n| n * 2).collect();
+    fn count_ahead_works_from_either_end() {
+        let positions: BTreeSet<u32> = (0..40).map(|n| n * 2).collect();
         for at in 0..81 {
-            let counted = count_ahead(places.len(), places.range(..at), places.range(at..));
-            assert_eq!(counted, places.range(..at).count(), "before {at}");
+            let counted = count_ahead(positions.len(), positions.range(..at), positions.range(at..));
+            assert_eq!(counted, positions.range(..at).count(), "before {at}");
         }
     }
 }

@@ -15,11 +15,13 @@ pub const LEVEL_MAX: u8 = 10;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum SkillRule {
     #[default]
-    Anyone,
+    #[serde(rename = "Anyone")]
+    Always,
     /// The skill at this level or higher.
     AtLeast(SkillName, u8),
     All(Vec<SkillRule>),
-    Either(Vec<SkillRule>),
+    #[serde(rename = "Either")]
+    Any(Vec<SkillRule>),
 }
 
 impl SkillRule {
@@ -27,61 +29,61 @@ impl SkillRule {
         if text.len() > limits::SKILL_RULE_BYTES {
             return Err(format!("longer than {} bytes", limits::SKILL_RULE_BYTES));
         }
-        let words = words(text)?;
-        if words.is_empty() {
-            return Ok(Self::Anyone);
+        let tokens = tokenize(text)?;
+        if tokens.is_empty() {
+            return Ok(Self::Always);
         }
-        let mut reader = Reader { words: &words, depth: 0 };
-        let rule = reader.either()?;
-        match reader.words.first() {
+        let mut parser = Parser { tokens: &tokens, depth: 0 };
+        let rule = parser.parse_or()?;
+        match parser.tokens.first() {
             None => Ok(rule),
-            Some(word) => Err(format!("unexpected {word}")),
+            Some(token) => Err(format!("unexpected {token}")),
         }
     }
 
     pub fn matches(&self, levels: &BTreeMap<SkillName, u8>) -> bool {
         match self {
-            Self::Anyone => true,
-            Self::AtLeast(skill, level) => levels.get(skill).is_some_and(|has| has >= level),
+            Self::Always => true,
+            Self::AtLeast(skill, level) => levels.get(skill).is_some_and(|actual| actual >= level),
             Self::All(rules) => rules.iter().all(|rule| rule.matches(levels)),
-            Self::Either(rules) => rules.iter().any(|rule| rule.matches(levels)),
+            Self::Any(rules) => rules.iter().any(|rule| rule.matches(levels)),
         }
     }
 
     pub fn names(&self) -> BTreeSet<&SkillName> {
         match self {
-            Self::Anyone => BTreeSet::new(),
+            Self::Always => BTreeSet::new(),
             Self::AtLeast(skill, _) => BTreeSet::from([skill]),
-            Self::All(rules) | Self::Either(rules) => rules.iter().flat_map(Self::names).collect(),
+            Self::All(rules) | Self::Any(rules) => rules.iter().flat_map(Self::names).collect(),
         }
     }
 }
 
 impl fmt::Display for SkillRule {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let list = |out: &mut fmt::Formatter<'_>, rules: &[Self], sign: &str| {
+        let write_list = |out: &mut fmt::Formatter<'_>, rules: &[Self], separator: &str| {
             for (n, rule) in rules.iter().enumerate() {
                 if n > 0 {
-                    out.write_str(sign)?;
+                    out.write_str(separator)?;
                 }
                 match rule {
-                    Self::Either(_) => write!(out, "({rule})")?,
+                    Self::Any(_) => write!(out, "({rule})")?,
                     _ => write!(out, "{rule}")?,
                 }
             }
             Ok(())
         };
         match self {
-            Self::Anyone => out.write_str("none"),
+            Self::Always => out.write_str("none"),
             Self::AtLeast(skill, level) => write!(out, "{skill}>={level}"),
-            Self::All(rules) => list(out, rules, " & "),
-            Self::Either(rules) => list(out, rules, " | "),
+            Self::All(rules) => write_list(out, rules, " & "),
+            Self::Any(rules) => write_list(out, rules, " | "),
         }
     }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-enum Word {
+enum Token {
     Name(String),
     AtLeast,
     And,
@@ -90,9 +92,9 @@ enum Word {
     Close,
 }
 
-impl fmt::Display for Word {
+impl fmt::Display for Token {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let sign = match self {
+        let symbol = match self {
             Self::Name(name) => return write!(out, "\"{name}\""),
             Self::AtLeast => "\">=\"",
             Self::And => "\"&\"",
@@ -100,48 +102,48 @@ impl fmt::Display for Word {
             Self::Open => "\"(\"",
             Self::Close => "\")\"",
         };
-        out.write_str(sign)
+        out.write_str(symbol)
     }
 }
 
-fn is_name(letter: char) -> bool {
-    letter.is_alphanumeric() || ".-_+*#".contains(letter)
+fn is_name_char(c: char) -> bool {
+    c.is_alphanumeric() || ".-_+*#".contains(c)
 }
 
-fn words(text: &str) -> Result<Vec<Word>, String> {
-    let mut words = Vec::new();
+fn tokenize(text: &str) -> Result<Vec<Token>, String> {
+    let mut tokens = Vec::new();
     let mut rest = text.trim_start();
     while let Some(first) = rest.chars().next() {
-        let (word, length) = match first {
-            '&' => (Word::And, 1),
-            '|' => (Word::Or, 1),
-            '(' => (Word::Open, 1),
-            ')' => (Word::Close, 1),
-            '≥' => (Word::AtLeast, first.len_utf8()),
-            '>' if rest.starts_with(">=") => (Word::AtLeast, 2),
-            _ if is_name(first) => {
-                let name: String = rest.chars().take_while(|one| is_name(*one)).collect();
+        let (token, length) = match first {
+            '&' => (Token::And, 1),
+            '|' => (Token::Or, 1),
+            '(' => (Token::Open, 1),
+            ')' => (Token::Close, 1),
+            '≥' => (Token::AtLeast, first.len_utf8()),
+            '>' if rest.starts_with(">=") => (Token::AtLeast, 2),
+            _ if is_name_char(first) => {
+                let name: String = rest.chars().take_while(|c| is_name_char(*c)).collect();
                 let length = name.len();
-                (Word::Name(name), length)
+                (Token::Name(name), length)
             }
             _ => return Err(format!("unexpected character \"{first}\"")),
         };
-        words.push(word);
+        tokens.push(token);
         rest = rest.get(length..).unwrap_or_default().trim_start();
     }
-    Ok(words)
+    Ok(tokens)
 }
 
-struct Reader<'w> {
-    words: &'w [Word],
+struct Parser<'w> {
+    tokens: &'w [Token],
     depth: usize,
 }
 
-impl Reader<'_> {
-    fn take(&mut self, wanted: &Word) -> bool {
-        match self.words.split_first() {
-            Some((word, rest)) if word == wanted => {
-                self.words = rest;
+impl Parser<'_> {
+    fn eat(&mut self, expected: &Token) -> bool {
+        match self.tokens.split_first() {
+            Some((token, rest)) if token == expected => {
+                self.tokens = rest;
                 true
             }
             _ => false,
@@ -149,48 +151,48 @@ impl Reader<'_> {
     }
 
     fn name(&mut self) -> Option<String> {
-        match self.words.split_first() {
-            Some((Word::Name(name), rest)) => {
-                self.words = rest;
+        match self.tokens.split_first() {
+            Some((Token::Name(name), rest)) => {
+                self.tokens = rest;
                 Some(name.clone())
             }
             _ => None,
         }
     }
 
-    fn either(&mut self) -> Result<SkillRule, String> {
-        let mut rules = vec![self.all()?];
-        while self.take(&Word::Or) {
-            rules.push(self.all()?);
+    fn parse_or(&mut self) -> Result<SkillRule, String> {
+        let mut rules = vec![self.parse_and()?];
+        while self.eat(&Token::Or) {
+            rules.push(self.parse_and()?);
         }
-        Ok(one_or(rules, SkillRule::Either))
+        Ok(collapse(rules, SkillRule::Any))
     }
 
-    fn all(&mut self) -> Result<SkillRule, String> {
-        let mut rules = vec![self.single()?];
-        while self.take(&Word::And) {
-            rules.push(self.single()?);
+    fn parse_and(&mut self) -> Result<SkillRule, String> {
+        let mut rules = vec![self.parse_term()?];
+        while self.eat(&Token::And) {
+            rules.push(self.parse_term()?);
         }
-        Ok(one_or(rules, SkillRule::All))
+        Ok(collapse(rules, SkillRule::All))
     }
 
-    fn single(&mut self) -> Result<SkillRule, String> {
-        if self.take(&Word::Open) {
+    fn parse_term(&mut self) -> Result<SkillRule, String> {
+        if self.eat(&Token::Open) {
             self.depth += 1;
             if self.depth > limits::SKILL_RULE_DEPTH {
                 return Err(String::from("parentheses are nested too deeply"));
             }
-            let rule = self.either()?;
+            let rule = self.parse_or()?;
             self.depth -= 1;
-            return if self.take(&Word::Close) { Ok(rule) } else { Err(String::from("missing \")\"")) };
+            return if self.eat(&Token::Close) { Ok(rule) } else { Err(String::from("missing \")\"")) };
         }
         let Some(skill) = self.name() else {
-            return Err(match self.words.first() {
-                Some(word) => format!("expected a skill, found {word}"),
+            return Err(match self.tokens.first() {
+                Some(token) => format!("expected a skill, found {token}"),
                 None => String::from("expected a skill at the end"),
             });
         };
-        let level = if self.take(&Word::AtLeast) {
+        let level = if self.eat(&Token::AtLeast) {
             let level = self.name().and_then(|level| level.parse().ok());
             level
                 .filter(|level| (1..=LEVEL_MAX).contains(level))
@@ -202,10 +204,10 @@ impl Reader<'_> {
     }
 }
 
-fn one_or(mut rules: Vec<SkillRule>, many: fn(Vec<SkillRule>) -> SkillRule) -> SkillRule {
+fn collapse(mut rules: Vec<SkillRule>, combine: fn(Vec<SkillRule>) -> SkillRule) -> SkillRule {
     match rules.len() {
         1 => rules.pop().unwrap_or_default(),
-        _ => many(rules),
+        _ => combine(rules),
     }
 }
 
@@ -219,7 +221,7 @@ mod tests {
     }
 
     #[test]
-    fn a_rule_asks_for_levels() {
+    fn rules_match_by_skill_level() {
         let agent = levels(&[("lang", 2), ("tv", 1)]);
         let table = [
             ("", true),
@@ -234,9 +236,9 @@ mod tests {
             ("(radio | lang) & tv", true),
             ("((tv))", true),
         ];
-        for (text, fits) in table {
-            let rule = SkillRule::parse(text).unwrap_or_else(|why| panic!("{text}: {why}"));
-            assert_eq!(rule.matches(&agent), fits, "{text}");
+        for (text, expected) in table {
+            let rule = SkillRule::parse(text).unwrap_or_else(|reason| panic!("{text}: {reason}"));
+            assert_eq!(rule.matches(&agent), expected, "{text}");
         }
     }
 
@@ -244,7 +246,7 @@ mod tests {
     fn invalid_rules_are_refused() {
         let deep = "(".repeat(100);
         let long = "a".repeat(limits::SKILL_RULE_BYTES + 1);
-        let wrong = [
+        let invalid = [
             "lang>=",
             "lang>=0",
             "lang>=11",
@@ -259,13 +261,13 @@ mod tests {
             deep.as_str(),
             long.as_str(),
         ];
-        for text in wrong {
+        for text in invalid {
             assert!(SkillRule::parse(text).is_err(), "{text}");
         }
     }
 
     #[test]
-    fn a_rule_shown_reads_the_same() {
+    fn display_round_trips_through_parse() {
         for text in ["a>=1 & (b>=2 | c>=3)", "a>=1 | b>=2 & c>=3", "a>=10"] {
             let rule = SkillRule::parse(text).expect("valid rule");
             assert_eq!(rule.to_string(), text);

@@ -8,7 +8,7 @@ use crate::ids::{AgentId, QueueName};
 
 /// The name of the answer that statistics count.
 pub const SCORE: &str = "score";
-const BEST: u8 = 5;
+const SCORE_MAX: u8 = 5;
 /// The lowest score of a satisfied caller.
 pub const SATISFIED: u8 = 4;
 
@@ -28,7 +28,7 @@ impl Survey {
     /// The `score` answer, if it is from 1 to 5.
     pub fn score(&self) -> Option<u8> {
         let score = self.answers.get(SCORE)?.parse().ok()?;
-        (1..=BEST).contains(&score).then_some(score)
+        (1..=SCORE_MAX).contains(&score).then_some(score)
     }
 
     /// Removes all answers except the score, which statistics count.
@@ -48,14 +48,14 @@ mod tests {
 
     #[test]
     fn only_a_score_from_one_to_five_counts() {
-        let said = |score: &str| Survey {
+        let survey = |score: &str| Survey {
             queue: QueueName::from("main"),
             agent: AgentId::from("a1"),
             answers: [("score".to_owned(), score.to_owned())].into(),
             is_over: true,
         };
         let scores = ["0", "1", "3", "4", "5", "6", "300", "", "*"];
-        let wanted = [None, Some(false), Some(false), Some(true), Some(true), None, None, None, None];
-        assert_eq!(scores.map(|score| said(score).is_satisfied()), wanted);
+        let expected = [None, Some(false), Some(false), Some(true), Some(true), None, None, None, None];
+        assert_eq!(scores.map(|score| survey(score).is_satisfied()), expected);
     }
 }

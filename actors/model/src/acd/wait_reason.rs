@@ -8,11 +8,13 @@ use crate::ids::{AgentId, SkillName};
 #[serde(rename = "Hindrance")]
 pub enum WaitReason {
     /// No eligible agent was working.
-    NobodyAtWork,
+    #[serde(rename = "NobodyAtWork")]
+    Unstaffed,
     /// All eligible agents were busy, or other callers were ahead.
     AllBusy,
     /// Agents of the queue were ready, but lacked these skills.
     Skills(Vec<SkillName>),
     /// The caller was temporarily reserved for this agent.
-    Kept(AgentId),
+    #[serde(rename = "Kept")]
+    Reserved(AgentId),
 }

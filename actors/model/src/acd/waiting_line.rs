@@ -15,10 +15,10 @@ use crate::collections::remove_member;
 use crate::time::TimeMs;
 
 /// A waiting caller's sort key: the start of the wait, and the arrival order.
-type Stand = (TimeMs, u64);
+type ArrivalKey = (TimeMs, u64);
 
 #[derive(Debug, Default, PartialEq, Eq)]
-pub struct WaitingLine(BTreeMap<i64, BTreeSet<Stand>>);
+pub struct WaitingLine(BTreeMap<i64, BTreeSet<ArrivalKey>>);
 
 impl WaitingLine {
     pub fn insert(&mut self, priority: i64, since: TimeMs, order: u64) {
@@ -38,20 +38,20 @@ impl WaitingLine {
     }
 
     /// The number of callers served before this one, assuming no arrivals and no priority changes.
-    pub fn count_ahead(&self, priority: i64, claim: &PriorityFactors, now: TimeMs) -> usize {
-        let own = (claim.entered_at, claim.order);
-        let groups = self.0.iter().map(|(other, stands)| {
+    pub fn count_ahead(&self, priority: i64, factors: &PriorityFactors, now: TimeMs) -> usize {
+        let key = (factors.entered_at, factors.order);
+        let groups = self.0.iter().map(|(other, arrivals)| {
             // Callers of the other priority are ahead if their key is below this bound.
-            let bound = if claim.is_aged(now) {
-                own
+            let bound = if factors.is_aged(now) {
+                key
             } else {
                 // Callers past the ageing ceiling go first, whatever their priority.
-                let aged = now.0.checked_sub(claim.age_max_ms);
+                let aged = now.0.checked_sub(factors.age_max_ms);
                 let aged = aged.map_or((TimeMs(0), 0), |last| (TimeMs(last + 1), 0));
-                let higher = other.saturating_sub(priority);
-                first_behind(higher, claim.slope, own).max(aged)
+                let priority_diff = other.saturating_sub(priority);
+                first_behind(priority_diff, factors.slope, key).max(aged)
             };
-            count_ahead(stands.len(), stands.range(..bound), stands.range(bound..))
+            count_ahead(arrivals.len(), arrivals.range(..bound), arrivals.range(bound..))
         });
         groups.sum()
     }
@@ -59,21 +59,21 @@ impl WaitingLine {
 
 /// The lowest key of another priority that is not served before the given key. `priority_diff` is the other priority
 /// minus ours. A higher priority offsets a later arrival by `priority_diff` × 1,000 / `slope` ms.
-fn first_behind(higher: i64, slope: u32, (since, order): Stand) -> Stand {
-    let worth = i128::from(higher) * 1_000;
+fn first_behind(priority_diff: i64, slope: u32, (since, order): ArrivalKey) -> ArrivalKey {
+    let score_diff = i128::from(priority_diff) * 1_000;
     let Some(slope) = Some(i128::from(slope)).filter(|slope| *slope > 0) else {
-        return match higher.signum() {
+        return match priority_diff.signum() {
             // Without a slope, only priority counts, then arrival.
             0 => (since, order),
             1 => (TimeMs(u64::MAX), u64::MAX),
             _ => (TimeMs(0), 0),
         };
     };
-    let equal = i128::from(since.0) * slope + worth;
-    let at = u64::try_from(equal.div_euclid(slope).max(0)).unwrap_or(u64::MAX);
-    if equal < 0 {
+    let break_even = i128::from(since.0) * slope + score_diff;
+    let at = u64::try_from(break_even.div_euclid(slope).max(0)).unwrap_or(u64::MAX);
+    if break_even < 0 {
         (TimeMs(0), 0)
-    } else if equal % slope == 0 {
+    } else if break_even % slope == 0 {
         (TimeMs(at), order)
     } else {
         (TimeMs(at.saturating_add(1)), 0)
@@ -85,29 +85,29 @@ mod tests {
     use super::*;
 
     #[test]
-    fn places_are_those_of_the_order_of_service() {
+    fn positions_match_service_order() {
         for slope in [0, 1, 3, 10] {
             let mut line = WaitingLine::default();
-            let mut claims = Vec::new();
+            let mut callers = Vec::new();
             for order in 0..120_u64 {
                 // A few distinct priorities, and many equal timestamps.
                 let priority = [0, 0, 0, 7, -2, 50][(order * 7 % 6) as usize];
                 let since = TimeMs(10_000 + order / 3 * 1_000);
                 line.insert(priority, since, order);
-                let claim =
+                let factors =
                     PriorityFactors { order, entered_at: since, weight: 5 + priority, slope, age_max_ms: 60_000 };
-                claims.push((priority, claim));
+                callers.push((priority, factors));
             }
             for now in [TimeMs(50_000), TimeMs(95_000), TimeMs(500_000)] {
-                for (priority, claim) in &claims {
-                    let own = claim.precedence(now);
-                    let before = claims.iter().filter(|(_, other)| other.precedence(now) > own);
-                    let found = line.count_ahead(*priority, claim, now);
-                    assert_eq!(found, before.count(), "slope {slope} at {now:?}: {claim:?}");
+                for (priority, factors) in &callers {
+                    let precedence = factors.precedence(now);
+                    let before = callers.iter().filter(|(_, other)| other.precedence(now) > precedence);
+                    let found = line.count_ahead(*priority, factors, now);
+                    assert_eq!(found, before.count(), "slope {slope} at {now:?}: {factors:?}");
                 }
             }
-            for (priority, claim) in &claims {
-                line.remove(*priority, claim.entered_at, claim.order);
+            for (priority, factors) in &callers {
+                line.remove(*priority, factors.entered_at, factors.order);
             }
             assert!(line.is_empty());
         }

@@ -10,7 +10,7 @@ impl CallRow {
             self.is_ringing() && self.from.extension.is_some() || self.auto_dialling().is_some() && !self.is_over();
         is_dialling
             && self.caller().is_some_and(LegRow::is_live)
-            && !self.legs.iter().skip(1).any(|leg| leg.is_live() && leg.want == DesiredLegState::Alert)
+            && !self.legs.iter().skip(1).any(|leg| leg.is_live() && leg.desired == DesiredLegState::Alert)
             && self.emergency.is_none()
             && self.transfers.is_empty()
             && !self.legs.iter().any(|leg| matches!(leg.role, LegRole::Trunk(..)))

@@ -32,7 +32,7 @@ pub fn classify(cause: Cause, phase: SetupPhase, has_retry_after: bool) -> SipSc
     // Without a Reason header, the Q.850 cause only repeats the status.
     let reason = Some(cause.q850).filter(|q850| *q850 != Cause::from_status(cause.status).q850);
     match (cause.status, reason) {
-        _ if cause == Cause::SILENCE => SipScope::Account,
+        _ if cause == Cause::NO_RESPONSE => SipScope::Account,
         (401 | 402 | 407, _) => SipScope::Account,
         // Unallocated, busy, no answer, absent, changed, out of order, invalid format.
         (_, Some(1 | 17..=20 | 22 | 27 | 28)) => SipScope::Callee,

@@ -144,8 +144,8 @@ impl Refunds {
 }
 
 impl AutoDial {
-    pub fn refund_for(&self, how: Disposition) -> Option<Refund> {
-        if how == Disposition::NodeLost && !self.progress.is_answered {
+    pub fn refund_for(&self, disposition: Disposition) -> Option<Refund> {
+        if disposition == Disposition::NodeLost && !self.progress.is_answered {
             let refund = self.refunds.rung_refund("the call was lost with its node".to_owned())?;
             return Some(Refund { delay_ms: Some(limits::LOST_REDIAL_MS), ..refund });
         }

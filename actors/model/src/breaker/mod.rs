@@ -100,8 +100,8 @@ impl OpenBreaker {
     /// Schedules a trunk's next probe after a failed one.
     pub fn back_off(&mut self, now: TimeMs) {
         self.probes = self.probes.saturating_add(1);
-        let stretched = (now.since(self.since) / 10).min(limits::PROBE_DELAY_MAX_MS);
-        self.probe_at = now.plus(limits::PROBE_BACKOFF.delay_ms(self.probes).max(stretched));
+        let outage_scaled_ms = (now.since(self.since) / 10).min(limits::PROBE_DELAY_MAX_MS);
+        self.probe_at = now.plus(limits::PROBE_BACKOFF.delay_ms(self.probes).max(outage_scaled_ms));
     }
 }
 
@@ -122,19 +122,19 @@ impl BreakerRow {
     }
 
     pub fn add_failure(&mut self, mut failed: FailedItem) {
-        if let Some(place) = self.streak.iter().position(|one| one.item == failed.item) {
-            failed.certain += self.streak.remove(place).certain;
+        if let Some(index) = self.streak.iter().position(|item| item.item == failed.item) {
+            failed.certain += self.streak.remove(index).certain;
         }
         if self.streak.len() >= limits::BREAKER_STREAK {
             self.streak.remove(0);
         }
-        let place = self.streak.partition_point(|one| one.leg < failed.leg);
-        self.streak.insert(place, failed);
+        let index = self.streak.partition_point(|item| item.leg < failed.leg);
+        self.streak.insert(index, failed);
     }
 
     /// True if a 180, or a bot's first response, is more progress than any of the failed calls made.
     pub fn is_cleared_by_progress(&self) -> bool {
-        !self.streak.is_empty() && self.streak.iter().all(|one| !one.is_late) && self.run_status().is_none()
+        !self.streak.is_empty() && self.streak.iter().all(|item| !item.is_late) && self.run_status().is_none()
     }
 
     pub fn run_status(&self) -> Option<u16> {
@@ -144,8 +144,8 @@ impl BreakerRow {
     /// The first and last leg of the newest failures, if they suffice to open the breaker.
     pub fn tripping_legs(&self) -> Option<(LegId, LegId)> {
         let mut failures = 0;
-        let first = self.streak.iter().rfind(|one| {
-            failures += one.certain.max(1);
+        let first = self.streak.iter().rfind(|item| {
+            failures += item.certain.max(1);
             failures >= limits::BREAKER_FAILURES
         })?;
         Some((first.leg, self.streak.last()?.leg))
@@ -166,6 +166,6 @@ pub fn next_slot(window: &[TimeMs], rate: Option<u32>, now: TimeMs) -> Option<Ti
 }
 
 pub fn take_slot(window: &mut Vec<TimeMs>, at: TimeMs, now: TimeMs) {
-    window.retain(|one| now.since(*one) < limits::CPS_OUT_WINDOW_MS);
-    window.insert(window.partition_point(|one| *one <= at), at);
+    window.retain(|slot| now.since(*slot) < limits::CPS_OUT_WINDOW_MS);
+    window.insert(window.partition_point(|slot| *slot <= at), at);
 }

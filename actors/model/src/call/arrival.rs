@@ -24,7 +24,7 @@ impl CallRow {
             started_at: now,
             stage,
             data: CallData { variables: arrived.data, ..CallData::default() },
-            stranger: arrived.is_stranger.then_some(GuestState::Silent),
+            guest: arrived.is_guest.then_some(GuestState::Silent),
             source: arrived.source.map(source_of),
             ack: arrived.ack,
             ..Self::default()

@@ -16,14 +16,14 @@ use crate::crm::Direction;
 use crate::desktop::notes::{ChosenOutcome, NONE_GIVEN, WrapUpSummary};
 use crate::encoding::decode_row;
 use crate::ids::{AgentId, CallId, CdrId, ClientName, CustomerId, NodeId, QueueName, RecordingId, TenantId, TrunkName};
-use crate::ivr::flow::MenuVisit;
+use crate::ivr::flow::IvrSession;
 use crate::outbound::recipient::is_machine;
 use crate::outbound::task::CallTask;
-use crate::pbx::transfer::{Talk, Transfer};
+use crate::pbx::transfer::{HandlingPeriod, Transfer};
 use crate::ports::{RowsRead, Table};
 use crate::site::Script;
 use crate::statistics::campaign_call::CampaignCall;
-use crate::statistics::counted::{CountedFact, CountedOutcome};
+use crate::statistics::counted::{CountedEvent, CountedOutcome};
 use crate::targets::canary::CanaryMark;
 use crate::time::TimeMs;
 
@@ -50,7 +50,7 @@ named_enum! {
         /// Voicemail.
         Mailbox = "mailbox",
         /// The PBX itself: an IVR menu, announcement or feature code.
-        Exchange = "exchange",
+        System = "exchange",
     }
 }
 
@@ -74,8 +74,8 @@ pub struct CdrRow {
     pub to: String,
     /// The length of the outside line access code in `to`, for a rejected call. It cannot be derived from the legs if
     /// no trunk was tried.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub line: usize,
+    #[serde(rename = "line", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub access_code_len: usize,
     /// Outbound if an extension or the switch placed the call.
     pub direction: Direction,
     /// The callback that the call attempted, if any.
@@ -105,8 +105,8 @@ pub struct CdrRow {
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub segments: Vec<Segment>,
     /// Failed forwards, oldest first.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub not_forwarded: Vec<ForwardInfo>,
+    #[serde(rename = "not_forwarded", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub failed_forwards: Vec<ForwardInfo>,
     /// All legs except monitors, without their checkpoints.
     pub legs: Vec<LegRow>,
     /// The call to which one of its parties was moved.
@@ -119,7 +119,7 @@ pub struct CdrRow {
     pub recording_refused: bool,
     /// The IVR menus and flows traversed, oldest first.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub menus: Vec<MenuVisit>,
+    pub menus: Vec<IvrSession>,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub survey: Option<Survey>,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
@@ -132,10 +132,10 @@ pub struct CdrRow {
     pub client: Option<ClientName>,
     /// The events counted in statistics, oldest first.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub counted: Vec<CountedFact>,
+    pub counted: Vec<CountedEvent>,
     /// Why the caller had to wait in the last queue.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub hindrance: Option<WaitReason>,
+    #[serde(rename = "hindrance", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub wait_reason: Option<WaitReason>,
     /// What the caller was hearing at a hangup in a queue or IVR.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub hangup_prompt: Option<HangupPrompt>,
@@ -184,14 +184,14 @@ impl CdrRow {
     /// Builds the CDR of a call that ends at `now`. Its queue fields describe the last queue, or else the first
     /// connection.
     pub fn from_call(id: CdrId, call: &CallRow, now: TimeMs, ending: (Disposition, Cause)) -> Self {
-        let before = || call.transferred_talks();
-        let last = Talk::for_call(call, now);
-        let talk_ms = before().map(|talk| talk.talk_ms).sum::<u64>() + last.talk_ms;
-        let mut queued = before().rev().filter(|talk| talk.queue.is_some());
-        let earlier = queued.next().or_else(|| before().next());
-        let is_rescue = call.visit.as_ref().is_some_and(|visit| visit.is_rescue);
-        let talk = match earlier {
-            Some(talk) if last.queue.is_none() || is_rescue && last.answered_at.is_none() => talk.clone(),
+        let transferred = || call.transferred_periods();
+        let last = HandlingPeriod::for_call(call, now);
+        let talk_ms = transferred().map(|period| period.talk_ms).sum::<u64>() + last.talk_ms;
+        let mut queued = transferred().rev().filter(|period| period.queue.is_some());
+        let earlier = queued.next().or_else(|| transferred().next());
+        let is_rescue = call.queue_entry.as_ref().is_some_and(|entry| entry.is_rescue);
+        let period = match earlier {
+            Some(period) if last.queue.is_none() || is_rescue && last.answered_at.is_none() => period.clone(),
             _ => last,
         };
         // A callback's customer becomes the caller on answering.
@@ -200,7 +200,7 @@ impl CdrRow {
             // A customer who was never reached has not abandoned.
             Disposition::Abandoned if call.callback.is_some() && !is_reached => (Disposition::NoAnswer, ending.1),
             // The callee of an IVR campaign was not waiting for an agent.
-            Disposition::Abandoned if call.is_unattended() && !call.menus.is_empty() && talk.queue.is_none() => {
+            Disposition::Abandoned if call.is_unattended() && !call.menus.is_empty() && period.queue.is_none() => {
                 match is_machine(&call.data.variables) {
                     true => (Disposition::NoAnswer, Cause::NORMAL),
                     false => (Disposition::Answered, Cause::NORMAL),
@@ -212,18 +212,18 @@ impl CdrRow {
             | Disposition::NoAnswer
             | Disposition::Rejected
             | Disposition::Failed
-                if talk.answered_at.is_some() && !call.transfers.is_empty() =>
+                if period.answered_at.is_some() && !call.transfers.is_empty() =>
             {
                 (Disposition::Answered, Cause::NORMAL)
             }
             _ => ending,
         };
         // In a campaign call the agent is the caller, so no queue offer names them.
-        let own = call.task.as_ref().filter(|task| task.has_agent() && talk.answered_at.is_some());
-        let caller = own.map(|task| task.agent.clone());
-        let menus = call.menus.iter().cloned().map(|mut visit| {
-            visit.to.get_or_insert(now);
-            visit
+        let agent_task = call.task.as_ref().filter(|task| task.has_agent() && period.answered_at.is_some());
+        let caller = agent_task.map(|task| task.agent.clone());
+        let menus = call.menus.iter().cloned().map(|mut menu| {
+            menu.to.get_or_insert(now);
+            menu
         });
         let parties = call.legs.iter().filter(|leg| !leg.is_monitor());
         let legs = parties.cloned().map(|mut leg| {
@@ -237,7 +237,7 @@ impl CdrRow {
             tenant: call.tenant.clone(),
             from: call.from.number.clone(),
             to: call.to.clone(),
-            line: 0,
+            access_code_len: 0,
             direction: match call.from.extension {
                 _ if call.callback.is_some() || call.is_unattended() || call.sends_fax => Direction::Out,
                 Some(_) => Direction::Out,
@@ -246,19 +246,19 @@ impl CdrRow {
             callback: call.callback,
             customer: call.customer.clone(),
             started_at: call.started_at,
-            queued_at: talk.queued_at,
-            answered_at: talk.answered_at,
+            queued_at: period.queued_at,
+            answered_at: period.answered_at,
             ended_at: now,
             talk_ms,
-            queue: talk.queue,
-            agent: talk.agent.or(caller),
+            queue: period.queue,
+            agent: period.agent.or(caller),
             node: call.owner,
             exits: call.exits.clone(),
             disposition: ending.0,
             cause: ending.1,
             transfers: call.transfers.clone(),
             segments: call.final_segments(now),
-            not_forwarded: call.not_forwarded.clone(),
+            failed_forwards: call.failed_forwards.clone(),
             legs: legs.collect(),
             joined: call.joined,
             recording: call.recording.first_id(),
@@ -269,7 +269,7 @@ impl CdrRow {
             summary: call.summary.clone(),
             client: call.client.clone(),
             counted: call.counted.clone(),
-            hindrance: call.hindrance.clone(),
+            wait_reason: call.wait_reason.clone(),
             hangup_prompt: call.hangup_prompt.clone(),
             outage: call.outage.clone(),
             canaries: call.canaries.clone(),
@@ -290,15 +290,15 @@ impl CdrRow {
     /// True if a click-to-dial extension did not answer, or an agent skipped a preview. The other party was never
     /// dialled.
     pub fn is_unanswered_originate(&self) -> bool {
-        let is_own = |leg: &LegRow| matches!(&leg.role, LegRole::Extension(own) if own.as_str() == self.from);
+        let is_originator = |leg: &LegRow| matches!(&leg.role, LegRole::Extension(extension) if extension.as_str() == self.from);
         let is_skipped = self.task.as_ref().is_some_and(|task| task.is_preview);
-        is_skipped || self.answered_at.is_none() && !self.legs.is_empty() && self.legs.iter().all(is_own)
+        is_skipped || self.answered_at.is_none() && !self.legs.is_empty() && self.legs.iter().all(is_originator)
     }
 
     /// True if an extension called, or was to call, an external party. Otherwise the customer is the caller.
     pub fn is_outbound(&self) -> bool {
         let is_out = self.direction == Direction::Out && self.callback.is_none();
-        is_out && (self.is_unanswered_originate() || self.legs.iter().any(LegRow::is_outside_party))
+        is_out && (self.is_unanswered_originate() || self.legs.iter().any(LegRow::is_external_party))
     }
 
     /// The calling and called numbers. A callback presents the number that the customer originally dialled.
@@ -306,7 +306,7 @@ impl CdrRow {
         match self.callback {
             Some(_) => (&self.to, &self.from),
             None => {
-                let to = self.to.get(self.line..).unwrap_or(&self.to);
+                let to = self.to.get(self.access_code_len..).unwrap_or(&self.to);
                 (&self.from, strip_access_code(to, &self.legs))
             }
         }
@@ -315,23 +315,23 @@ impl CdrRow {
     /// The outbound trunk that answered, or else the last one tried. `None` if an internal party answered while
     /// external phones only rang.
     pub fn outbound_trunk(&self) -> Option<&TrunkName> {
-        let legs = self.legs.iter().filter(|leg| leg.external.is_none() || leg.answered_at.is_some() && !leg.late);
+        let legs = self.legs.iter().filter(|leg| leg.external.is_none() || leg.answered_at.is_some() && !leg.answered_late);
         let legs = legs.filter_map(|leg| Some((leg.answered_at, leg.role.trunk()?.0)));
         let last = legs.max_by_key(|(answered_at, _)| *answered_at);
         let is_answered = self.disposition == Disposition::Answered;
-        let went = last.filter(|(answered_at, _)| answered_at.is_some() || !is_answered);
-        went.map(|(_, name)| name)
+        let used = last.filter(|(answered_at, _)| answered_at.is_some() || !is_answered);
+        used.map(|(_, name)| name)
     }
 
     pub fn direction(&self) -> CdrDirection {
-        let goes_out = self.outbound_trunk().is_some() || self.is_undialled_outbound;
+        let is_outbound = self.outbound_trunk().is_some() || self.is_undialled_outbound;
         match (self.callback, self.direction) {
             // The customer's original call came over a trunk.
-            (Some(_), _) if self.trunk.is_some() || goes_out => CdrDirection::Out,
+            (Some(_), _) if self.trunk.is_some() || is_outbound => CdrDirection::Out,
             (Some(_), _) => CdrDirection::Internal,
-            (None, Direction::Out) if goes_out => CdrDirection::Out,
+            (None, Direction::Out) if is_outbound => CdrDirection::Out,
             (None, Direction::Out) => CdrDirection::Internal,
-            (None, Direction::In) if goes_out => CdrDirection::Through,
+            (None, Direction::In) if is_outbound => CdrDirection::Through,
             (None, Direction::In) => CdrDirection::In,
         }
     }
@@ -342,10 +342,10 @@ impl CdrRow {
             return Some(AnsweredBy::Person);
         }
         let is_answered = matches!(self.disposition, Disposition::Answered | Disposition::SelfService);
-        let left = |visit: &MenuVisit| matches!(visit.script, Script::Mailbox(_)) && !visit.collects;
+        let is_deposit = |menu: &IvrSession| matches!(menu.script, Script::Mailbox(_)) && !menu.is_retrieval;
         is_answered.then(|| match self.menus.last() {
-            Some(last) if left(last) => AnsweredBy::Mailbox,
-            _ => AnsweredBy::Exchange,
+            Some(last) if is_deposit(last) => AnsweredBy::Mailbox,
+            _ => AnsweredBy::System,
         })
     }
 
@@ -356,13 +356,13 @@ impl CdrRow {
     }
 
     pub fn uses_trunk(&self, name: &str) -> bool {
-        let is_legs = |leg: &LegRow| matches!(leg.transport_role(), LegRole::Trunk(own, _) if own.as_str() == name);
-        self.legs.iter().any(is_legs) || self.trunk.as_ref().is_some_and(|own| own.as_str() == name)
+        let is_on_trunk = |leg: &LegRow| matches!(leg.transport_role(), LegRole::Trunk(trunk, _) if trunk.as_str() == name);
+        self.legs.iter().any(is_on_trunk) || self.trunk.as_ref().is_some_and(|trunk| trunk.as_str() == name)
     }
 
     /// The connections that ended in a transfer.
-    pub fn transferred_talks(&self) -> impl Iterator<Item = &Talk> {
-        self.transfers.iter().filter_map(|one| one.talk.as_ref())
+    pub fn transferred_talks(&self) -> impl Iterator<Item = &HandlingPeriod> {
+        self.transfers.iter().filter_map(|transfer| transfer.period.as_ref())
     }
 
     /// The outcomes that count and are billed, oldest first: each agent's last one. One that a supervisor
@@ -379,9 +379,9 @@ impl CdrRow {
             outcomes.push(new);
         }
         // An agent who repeats the whole call's outcome only confirms it, unless the agent joined later.
-        if let Some(whole) = outcomes.iter().copied().find(|one| one.credited_to.is_some()) {
-            let is_covered = |agent: &AgentId| self.attribution().joined_before(agent, whole.at);
-            outcomes.retain(|one| one.name != whole.name || !one.agent.as_ref().is_some_and(is_covered));
+        if let Some(call_outcome) = outcomes.iter().copied().find(|outcome| outcome.credited_to.is_some()) {
+            let is_covered = |agent: &AgentId| self.attribution().joined_before(agent, call_outcome.at);
+            outcomes.retain(|outcome| outcome.name != call_outcome.name || !outcome.agent.as_ref().is_some_and(is_covered));
         }
         outcomes
     }
@@ -393,15 +393,15 @@ impl CdrRow {
     }
 
     pub(crate) fn counted_outcome(&self, chosen: &ChosenOutcome) -> Option<CountedOutcome> {
-        let talks = || self.transferred_talks().filter(|talk| talk.answered_at.is_some());
+        let periods = || self.transferred_talks().filter(|period| period.answered_at.is_some());
         let is_answered = self.answered_at.is_some();
         let agent = self.agent.as_ref().filter(|_| is_answered);
-        let agent = agent.or_else(|| talks().filter_map(|talk| talk.agent.as_ref()).last());
+        let agent = agent.or_else(|| periods().filter_map(|period| period.agent.as_ref()).last());
         let queue = self.queue.as_ref().filter(|_| is_answered);
-        let queue = queue.or_else(|| talks().filter_map(|talk| talk.queue.as_ref()).last());
-        let own = chosen.owner().filter(|_| self.has_outcome_per_agent);
+        let queue = queue.or_else(|| periods().filter_map(|period| period.queue.as_ref()).last());
+        let owner = chosen.owner().filter(|_| self.has_outcome_per_agent);
         let attribution = self.attribution();
-        let queue = own.map_or(queue.or(attribution.campaign_queue), |agent| attribution.queue_of(agent));
+        let queue = owner.map_or(queue.or(attribution.campaign_queue), |agent| attribution.queue_of(agent));
         // Statements bill only the outcomes of connected calls.
         let is_connected = self.first_answered_at().is_some();
         let queue = queue.filter(|_| is_connected || self.campaign_queue.is_none());
@@ -419,17 +419,17 @@ impl CdrRow {
 
     /// When the call was first answered, before any transfer.
     pub fn first_answered_at(&self) -> Option<TimeMs> {
-        self.transferred_talks().find_map(|talk| talk.answered_at).or(self.answered_at)
+        self.transferred_talks().find_map(|period| period.answered_at).or(self.answered_at)
     }
 
     /// The caller's wait before the first answer in a queue, or before the end.
     pub fn first_wait(&self) -> Option<QueueWait<'_>> {
-        let before_transfer = self.transferred_talks().find_map(|talk| {
+        let before_transfer = self.transferred_talks().find_map(|period| {
             Some(QueueWait {
-                queue: talk.queue.as_ref()?,
-                since: talk.queued_at?,
-                ms: talk.answered_at?.since(talk.queued_at?),
-                agent: talk.agent.as_ref(),
+                queue: period.queue.as_ref()?,
+                since: period.queued_at?,
+                ms: period.answered_at?.since(period.queued_at?),
+                agent: period.agent.as_ref(),
             })
         });
         before_transfer.or_else(|| {
@@ -444,8 +444,8 @@ impl CdrRow {
 
     /// The wait in all queues together, including those left by overflow, ms.
     pub fn total_wait_ms(&self) -> u64 {
-        let earlier = self.transferred_talks().filter(|talk| talk.queued_at != self.queued_at);
-        let earlier = earlier.filter_map(|talk| Some(talk.answered_at?.since(talk.queued_at?)));
+        let earlier = self.transferred_talks().filter(|period| period.queued_at != self.queued_at);
+        let earlier = earlier.filter_map(|period| Some(period.answered_at?.since(period.queued_at?)));
         // The last queue may be among the exits too.
         let exits = self.exits.iter().filter(|exit| Some(exit.at.before(exit.waited_ms)) != self.queued_at);
         earlier.chain(exits.map(|exit| exit.waited_ms)).chain(self.wait_ms()).sum()

@@ -122,7 +122,7 @@ impl CallRow {
     /// True for an attempt to reach the customer of such a call.
     pub fn is_customer_leg(&self, leg: &LegRow) -> bool {
         self.customer_first.as_ref().is_some_and(|first| {
-            leg.is_outside_party() && leg.epochs == 0 && first.answered.is_none_or(|answered| leg.id <= answered)
+            leg.is_external_party() && leg.epoch_offset == 0 && first.answered.is_none_or(|answered| leg.id <= answered)
         })
     }
 

@@ -56,7 +56,7 @@ pub const NAME_BYTES: usize = 64;
 
 pub fn is_valid_name(name: &str) -> bool {
     (1..=NAME_BYTES).contains(&name.len())
-        && name.chars().all(|letter| letter.is_alphanumeric() || "_-.()".contains(letter))
+        && name.chars().all(|c| c.is_alphanumeric() || "_-.()".contains(c))
 }
 
 /// Whether only the carrier or the IVR may set a variable.
@@ -66,7 +66,7 @@ pub fn is_reserved(name: &str) -> bool {
 
 /// Whether a value in a command is one line of permitted length.
 pub fn is_valid_value(value: &str) -> bool {
-    value.len() <= crate::limits::LOOK_UP_VALUE_BYTES && !value.contains(char::is_control)
+    value.len() <= crate::limits::LOOKUP_VALUE_BYTES && !value.contains(char::is_control)
 }
 
 impl CallRow {

@@ -45,7 +45,7 @@ impl LegRow {
 
     /// True while its user is asked to accept the call.
     pub fn is_confirming(&self) -> bool {
-        self.is_unconfirmed() && self.seen == ObservedLegState::Answered && self.want == DesiredLegState::Alert
+        self.is_unconfirmed() && self.observed == ObservedLegState::Answered && self.desired == DesiredLegState::Alert
     }
 
     pub fn is_confirmation_digit(&self, digit: DtmfDigit) -> bool {
@@ -58,7 +58,7 @@ impl LegRow {
     }
 
     /// True for a trunk leg to a third party, rather than to a user's external phone.
-    pub fn is_outside_party(&self) -> bool {
+    pub fn is_external_party(&self) -> bool {
         matches!(self.role, LegRole::Trunk(..)) && self.external.is_none()
     }
 }

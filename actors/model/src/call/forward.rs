@@ -12,7 +12,8 @@ pub enum ForwardReason {
     #[default]
     Phone,
     /// The extension's forwarding setting applied.
-    Set(ForwardWhen),
+    #[serde(rename = "Set")]
+    Setting(ForwardWhen),
     /// A party transferred the caller.
     Transfer,
     FollowMe,
@@ -22,7 +23,7 @@ impl ForwardReason {
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Phone => "phone",
-            Self::Set(when) => when.as_str(),
+            Self::Setting(when) => when.as_str(),
             Self::Transfer => "transfer",
             Self::FollowMe => "follow_me",
         }
@@ -37,8 +38,8 @@ pub struct ForwardInfo {
     pub by: Extension,
     /// The forwarding target.
     pub to: String,
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub why: ForwardReason,
+    #[serde(rename = "why", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub reason: ForwardReason,
     /// Previous forwarders, oldest first.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub earlier: Vec<Forwarder>,
@@ -47,20 +48,21 @@ pub struct ForwardInfo {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Forwarder {
     pub by: Extension,
-    pub why: ForwardReason,
+    #[serde(rename = "why")]
+    pub reason: ForwardReason,
 }
 
 impl ForwardInfo {
     /// A forward from `by` to `to`. `via` is the forward that led to `by`, if any.
-    pub fn new(by: &Extension, to: &str, why: ForwardReason, via: Option<&Self>) -> Self {
-        Self { by: by.clone(), to: to.to_owned(), why, earlier: via.map(Self::forwarders).unwrap_or_default() }
+    pub fn new(by: &Extension, to: &str, reason: ForwardReason, via: Option<&Self>) -> Self {
+        Self { by: by.clone(), to: to.to_owned(), reason, earlier: via.map(Self::forwarders).unwrap_or_default() }
     }
 
     /// All forwarders, oldest first, excluding transferors.
     pub fn forwarders(&self) -> Vec<Forwarder> {
-        let last = Forwarder { by: self.by.clone(), why: self.why };
+        let last = Forwarder { by: self.by.clone(), reason: self.reason };
         let all = self.earlier.iter().cloned().chain([last]);
-        all.filter(|one| one.why != ForwardReason::Transfer).collect()
+        all.filter(|forwarder| forwarder.reason != ForwardReason::Transfer).collect()
     }
 }
 
@@ -70,8 +72,8 @@ impl ForwardInfo {
 pub struct ForwardTargets {
     pub by: Extension,
     pub to: Vec<String>,
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub why: ForwardReason,
+    #[serde(rename = "why", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub reason: ForwardReason,
     /// Forwarders before this extension, oldest first.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub earlier: Vec<Forwarder>,
@@ -82,7 +84,7 @@ impl ForwardTargets {
         (!self.to.is_empty()).then(|| ForwardInfo {
             by: self.by.clone(),
             to: self.to.remove(0),
-            why: self.why,
+            reason: self.reason,
             earlier: self.earlier.clone(),
         })
     }

@@ -16,7 +16,8 @@ pub enum GuestState {
     /// No RTP, DTMF or RTCP report has been received.
     Silent,
     /// RTP, DTMF or an RTCP report has been received.
-    Heard,
+    #[serde(rename = "Heard")]
+    Active,
 }
 
 /// Whether a caller must be verified by the ACK of our answer. Trunks and static devices are identified by source
@@ -25,45 +26,48 @@ pub enum GuestState {
 pub enum AckProof {
     /// The caller has stronger authentication, or none at all.
     #[default]
-    Unneeded,
+    #[serde(rename = "Unneeded")]
+    NotRequired,
     /// The ACK is required.
-    Awaited,
+    #[serde(rename = "Awaited")]
+    Required,
     /// The ACK is required, and recent answers on this trunk went unacknowledged.
-    Doubted,
+    #[serde(rename = "Doubted")]
+    Suspect,
 }
 
 impl Cause {
     /// A guest stayed silent, and no agent was spare (Q.850: recovery on timer expiry).
-    pub const UNHEARD: Self = Self::new(480, 102);
+    pub const GUEST_TIMEOUT: Self = Self::new(480, 102);
     /// A guest's source address has reached its limit of concurrent calls (Q.850: resource unavailable).
-    pub const STRANGERS: Self = Self::new(503, 47);
+    pub const GUEST_CALL_LIMIT: Self = Self::new(503, 47);
 }
 
 impl CallRow {
     /// The leg of a queued guest from whom nothing has been received. A transferred party never qualifies, having been
     /// connected before.
     pub fn silent_guest_leg(&self) -> Option<LegId> {
-        let is_silent = self.stranger == Some(GuestState::Silent) && self.transfers.is_empty();
-        let is_served = self.visit.is_some() && !self.is_over();
-        let first = self.caller().filter(|_| is_silent && is_served);
-        first.map(|first| first.id)
+        let is_silent = self.guest == Some(GuestState::Silent) && self.transfers.is_empty();
+        let is_queued = self.queue_entry.is_some() && !self.is_over();
+        let caller = self.caller().filter(|_| is_silent && is_queued);
+        caller.map(|caller| caller.id)
     }
 
     /// True while the caller's address may still be spoofed. The owner ends a leg that gets no ACK, so an answer that
     /// is old enough was acknowledged.
     pub fn lacks_ack(&self, now: TimeMs) -> bool {
-        let is_known = self.ack == AckProof::Unneeded || !self.transfers.is_empty();
-        let first = self.caller().filter(|first| !is_known && first.is_live());
-        first.is_some_and(|first| {
-            let answered_at = first.answered_at;
-            answered_at.is_none_or(|at| now.since(at) < limits::ACK_MS)
+        let is_verified = self.ack == AckProof::NotRequired || !self.transfers.is_empty();
+        let caller = self.caller().filter(|caller| !is_verified && caller.is_live());
+        caller.is_some_and(|caller| {
+            let answered_at = caller.answered_at;
+            answered_at.is_none_or(|at| now.since(at) < limits::ACK_ASSUMED_MS)
         })
     }
 
     /// True while the call waits only for an overdue ACK.
     pub fn is_ack_late(&self, now: TimeMs) -> bool {
-        let first = self.caller().filter(|_| self.leg_awaiting_ack().is_some());
-        let answered_at = first.and_then(|first| first.answered_at);
+        let caller = self.caller().filter(|_| self.leg_awaiting_ack().is_some());
+        let answered_at = caller.and_then(|caller| caller.answered_at);
         answered_at.is_some_and(|at| now.since(at) >= limits::ACK_LATE_MS)
     }
 

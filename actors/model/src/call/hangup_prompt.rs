@@ -32,7 +32,7 @@ impl CallRow {
             return None;
         }
         Some(match (audio, self.ivr()) {
-            (Audio::Informs(_), _) => HangupPrompt::RecordingNotice,
+            (Audio::RecordingNotice(_), _) => HangupPrompt::RecordingNotice,
             (_, Some(ivr)) => HangupPrompt::Ivr(ivr.run.script.clone(), ivr.run.step),
             (Audio::Prompt(_), None) => HangupPrompt::Greeting,
             (Audio::Say(..), None) => HangupPrompt::Announcement,
@@ -45,7 +45,7 @@ impl CallRow {
 
     /// True for the caller in a queue or IVR.
     pub fn records_hangup_prompt(&self, leg: LegId) -> bool {
-        self.is_first(leg) && (self.is_waiting() || self.ivr().is_some())
+        self.is_first_leg(leg) && (self.is_waiting() || self.ivr().is_some())
     }
 }
 

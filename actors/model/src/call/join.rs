@@ -18,9 +18,9 @@ impl OtherLeg {
 
 /// How readily a leg moves to another call. Of two legs, the one with the lower value moves.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Moves {
+pub enum MovePreference {
     /// A called party.
-    Gladly,
+    Preferred,
     /// A caller. The call is about this party, so it stays if the other leg can move.
     IfNeeded,
     /// The customer of a queue or campaign call, whose attribution would stay behind.
@@ -30,11 +30,11 @@ pub enum Moves {
 }
 
 impl CallRow {
-    pub fn moves(&self, leg: &LegRow) -> Moves {
+    pub fn move_preference(&self, leg: &LegRow) -> MovePreference {
         match &leg.role {
-            LegRole::Extension(_) | LegRole::Trunk(..) => Moves::Gladly,
-            LegRole::Caller if self.from.is_authenticated() => Moves::IfNeeded,
-            LegRole::Caller | LegRole::Agent(_) | LegRole::Supervisor(_) => Moves::Never,
+            LegRole::Extension(_) | LegRole::Trunk(..) => MovePreference::Preferred,
+            LegRole::Caller if self.from.is_authenticated() => MovePreference::IfNeeded,
+            LegRole::Caller | LegRole::Agent(_) | LegRole::Supervisor(_) => MovePreference::Never,
         }
     }
 

@@ -12,12 +12,12 @@
 use serde::{Deserialize, Serialize};
 
 /// The R-factor without delay or loss, in thousandths.
-const RATING_BEST: i64 = 93_200;
-const SCORE_WORST: u16 = 100;
+const R_FACTOR_MAX: i64 = 93_200;
+const MOS_MIN: u16 = 100;
 /// The packetization delay.
 const PACKET_US: i64 = 20_000;
 /// Beyond this one-way delay, the impairment grows much faster.
-const DELAY_EASY_US: i64 = 177_300;
+const DELAY_KNEE_US: i64 = 177_300;
 
 /// The measurements of one direction over a few seconds.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -39,15 +39,15 @@ impl QualityInterval {
         // The jitter buffer adds about twice the jitter.
         let one_way_us = i64::from(self.round_trip_us.unwrap_or(0)) / 2;
         let delay_us = one_way_us + PACKET_US + 2 * i64::from(self.jitter_us);
-        let late_us = (delay_us - DELAY_EASY_US).max(0);
-        let by_delay = (24 * delay_us + 110 * late_us) / 1_000;
+        let excess_us = (delay_us - DELAY_KNEE_US).max(0);
+        let delay_impairment = (24 * delay_us + 110 * excess_us) / 1_000;
         // 95 × loss / (loss + 25.1), with the loss in per cent.
-        let by_loss = 95_000 * 1_000 * lost / (1_000 * lost + 251 * packets).max(1);
-        let rating = (RATING_BEST - by_delay - by_loss).clamp(0, 100_000);
+        let loss_impairment = 95_000 * 1_000 * lost / (1_000 * lost + 251 * packets).max(1);
+        let rating = (R_FACTOR_MAX - delay_impairment - loss_impairment).clamp(0, 100_000);
         let curve = 7 * rating * (rating - 60_000) * (100_000 - rating) / 1_000_000_000_000;
         let thousandths = 1_000 + 35 * rating / 1_000 + curve;
-        let score = u16::try_from((thousandths + 5) / 10).unwrap_or(SCORE_WORST);
-        score.max(SCORE_WORST)
+        let score = u16::try_from((thousandths + 5) / 10).unwrap_or(MOS_MIN);
+        score.max(MOS_MIN)
     }
 }
 
@@ -75,11 +75,11 @@ impl StreamQuality {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LegQuality {
     /// The stream that we receive.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub from: StreamQuality,
+    #[serde(rename = "from", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub received: StreamQuality,
     /// The stream that we send, according to the far end's RTCP reports.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub to: StreamQuality,
+    #[serde(rename = "to", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub sent: StreamQuality,
     /// The round-trip time; 0 without RTCP reports.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub round_trip_ms: MeanAndWorst,
@@ -87,14 +87,15 @@ pub struct LegQuality {
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub silent_ms: u64,
     /// No RTP ever arrived, although another party was connected to it.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub no_sound: bool,
+    #[serde(rename = "no_sound", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub no_audio: bool,
 }
 
 /// A leg's current quality, as the call's owner reports it to other nodes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LiveQuality {
-    pub so_far: LegQuality,
+    #[serde(rename = "so_far")]
+    pub cumulative: LegQuality,
     /// The MOS of the worse direction over the last few seconds; 0 if unknown.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub mos: u16,
@@ -102,8 +103,8 @@ pub struct LiveQuality {
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub is_silent: bool,
     /// The far end reports that it receives no RTP.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub hears_nothing: bool,
+    #[serde(rename = "hears_nothing", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub receives_nothing: bool,
     /// Our latest report on the far end's audio.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub rtcp_sent: Option<RtcpReport>,
@@ -153,7 +154,7 @@ pub struct QualityAccumulator {
     lost: u64,
     loss_worst: u16,
     /// 5 minus each MOS, so that the highest value is the worst.
-    lack: Mean,
+    mos_deficit: Mean,
     jitter_us: Mean,
     round_trip_us: Mean,
 }
@@ -179,50 +180,50 @@ impl Mean {
     }
 
     /// Converts from microseconds to milliseconds.
-    fn spread_ms(&self) -> MeanAndWorst {
-        let ms = |us: u64| narrow(us.saturating_add(500) / 1_000);
+    fn in_ms(&self) -> MeanAndWorst {
+        let ms = |us: u64| saturate_u16(us.saturating_add(500) / 1_000);
         MeanAndWorst(ms(self.average()), ms(self.worst))
     }
 }
 
-fn narrow(value: u64) -> u16 {
+fn saturate_u16(value: u64) -> u16 {
     u16::try_from(value).unwrap_or(u16::MAX)
 }
 
-fn permille(part: u64, whole: u64) -> u16 {
-    narrow((part.saturating_mul(1_000) + whole / 2) / whole.max(1))
+fn permille(part: u64, total: u64) -> u16 {
+    saturate_u16((part.saturating_mul(1_000) + total / 2) / total.max(1))
 }
 
 /// The top of the MOS scale, in hundredths.
-const SCORE_MAX: u16 = 500;
+const MOS_MAX: u16 = 500;
 
 impl QualityAccumulator {
-    pub fn add(&mut self, stretch: &QualityInterval) {
-        let (packets, lost) = (u64::from(stretch.packets), u64::from(stretch.lost));
+    pub fn add(&mut self, interval: &QualityInterval) {
+        let (packets, lost) = (u64::from(interval.packets), u64::from(interval.lost));
         self.packets += packets;
         self.lost += lost;
         self.loss_worst = self.loss_worst.max(permille(lost, packets));
-        self.lack.add(SCORE_MAX.saturating_sub(stretch.mos()));
-        self.jitter_us.add(stretch.jitter_us);
-        if let Some(round_trip_us) = stretch.round_trip_us {
+        self.mos_deficit.add(MOS_MAX.saturating_sub(interval.mos()));
+        self.jitter_us.add(interval.jitter_us);
+        if let Some(round_trip_us) = interval.round_trip_us {
             self.round_trip_us.add(round_trip_us);
         }
     }
 
     pub fn quality(&self) -> StreamQuality {
-        if self.lack.count == 0 {
+        if self.mos_deficit.count == 0 {
             return StreamQuality::default();
         }
-        let score = |lack: u64| SCORE_MAX.saturating_sub(narrow(lack));
+        let score = |deficit: u64| MOS_MAX.saturating_sub(saturate_u16(deficit));
         StreamQuality {
-            mos: MeanAndWorst(score(self.lack.average()), score(self.lack.worst)),
+            mos: MeanAndWorst(score(self.mos_deficit.average()), score(self.mos_deficit.worst)),
             loss: MeanAndWorst(permille(self.lost, self.packets), self.loss_worst),
-            jitter_ms: self.jitter_us.spread_ms(),
+            jitter_ms: self.jitter_us.in_ms(),
         }
     }
 
     pub fn round_trip_ms(&self) -> MeanAndWorst {
-        self.round_trip_us.spread_ms()
+        self.round_trip_us.in_ms()
     }
 }
 
@@ -230,13 +231,13 @@ impl QualityAccumulator {
 mod tests {
     use super::*;
 
-    fn stretch(packets: u32, lost: u32) -> QualityInterval {
+    fn interval(packets: u32, lost: u32) -> QualityInterval {
         QualityInterval { packets, lost, ..QualityInterval::default() }
     }
 
     #[test]
     fn scores_follow_the_e_model() {
-        for (packets, lost, wanted) in [
+        for (packets, lost, expected) in [
             (250, 0, 440),
             (1_000, 1, 439),
             (100, 1, 432),
@@ -248,28 +249,28 @@ mod tests {
             (0, 0, 440),
             (u32::MAX, u32::MAX, 117),
         ] {
-            assert_eq!(stretch(packets, lost).mos(), wanted, "{lost}/{packets}");
+            assert_eq!(interval(packets, lost).mos(), expected, "{lost}/{packets}");
         }
-        for (jitter_us, round_trip_us, wanted) in
+        for (jitter_us, round_trip_us, expected) in
             [(5_000, Some(40_000), 438), (60_000, None, 433), (0, Some(600_000), 359)]
         {
-            let late = QualityInterval { jitter_us, round_trip_us, ..stretch(250, 0) };
-            assert_eq!(late.mos(), wanted, "{late:?}");
+            let delayed = QualityInterval { jitter_us, round_trip_us, ..interval(250, 0) };
+            assert_eq!(delayed.mos(), expected, "{delayed:?}");
         }
     }
 
     #[test]
-    fn a_call_is_summed_up_by_average_and_worst() {
-        let mut all = QualityAccumulator::default();
-        assert!(!all.quality().is_known());
+    fn accumulator_reports_mean_and_worst() {
+        let mut accumulator = QualityAccumulator::default();
+        assert!(!accumulator.quality().is_known());
         for (lost, jitter_us, round_trip_us) in [(0, 1_000, None), (10, 9_000, Some(30_000)), (2, 2_000, Some(50_000))]
         {
-            all.add(&QualityInterval { jitter_us, round_trip_us, ..stretch(100, lost) });
+            accumulator.add(&QualityInterval { jitter_us, round_trip_us, ..interval(100, lost) });
         }
-        let quality = all.quality();
+        let quality = accumulator.quality();
         assert_eq!(quality.loss, MeanAndWorst(40, 100));
         assert_eq!(quality.jitter_ms, MeanAndWorst(4, 9));
-        assert_eq!(all.round_trip_ms(), MeanAndWorst(40, 50));
+        assert_eq!(accumulator.round_trip_ms(), MeanAndWorst(40, 50));
         let MeanAndWorst(average, worst) = quality.mos;
         assert!(worst < 340 && (395..=405).contains(&average), "{quality:?}");
     }

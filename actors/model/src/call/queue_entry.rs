@@ -42,12 +42,14 @@ pub struct QueueEntry {
     /// The preferred agent: the last one to serve the caller, or the customer's account owner.
     pub preferred: Option<AgentId>,
     /// The caller is reserved for the preferred agent until then; `None` allows any eligible agent.
-    pub meant_until: Option<TimeMs>,
+    #[serde(rename = "meant_until")]
+    pub reserved_until: Option<TimeMs>,
     /// The pending offers: one, or several with ring-all.
     pub offers: Vec<Offer>,
     /// Agents who missed this caller. They get another offer only after every other eligible working agent has missed
     /// the caller too.
-    pub passed_over: Vec<SkippedAgent>,
+    #[serde(rename = "passed_over")]
+    pub skipped_agents: Vec<SkippedAgent>,
     pub music: Option<BlobId>,
     pub advert: Option<BlobId>,
     /// How often the caller requested the advert.
@@ -58,8 +60,8 @@ pub struct QueueEntry {
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub forwarded_by: Vec<Extension>,
     /// The amount deducted from `priority`, so that guests queue behind other callers of equal priority.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub put_back: i64,
+    #[serde(rename = "put_back", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub guest_penalty: i64,
     /// The caller lost an agent in a failover. The queue's statistics do not count this entry.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub is_rescue: bool,
@@ -75,8 +77,8 @@ impl QueueEntry {
     }
 
     /// The priority without the guest penalty, for display.
-    pub fn own_priority(&self) -> i64 {
-        self.priority.saturating_add(self.put_back)
+    pub fn base_priority(&self) -> i64 {
+        self.priority.saturating_add(self.guest_penalty)
     }
 
     pub fn offer_to(&self, agent: &AgentId) -> Option<&Offer> {
@@ -85,7 +87,7 @@ impl QueueEntry {
 
     /// The agent's entry among those who missed this caller, if any.
     pub fn missed_by(&self, agent: &AgentId) -> Option<&SkippedAgent> {
-        self.passed_over.iter().find(|passed| passed.agent == *agent)
+        self.skipped_agents.iter().find(|skipped| skipped.agent == *agent)
     }
 }
 
@@ -100,7 +102,8 @@ named_enum! {
         /// No eligible agent was working.
         Unstaffed = "no_agents",
         /// The caller pressed the exit digit.
-        Key = "key",
+        #[serde(rename = "Key")]
+        ExitDigit = "key",
         /// A command redirected the caller.
         Redirect = "redirect",
     }

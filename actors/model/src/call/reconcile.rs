@@ -50,7 +50,7 @@ pub enum Audio {
     /// A whisper announcement to the agent before bridging, once.
     Whisper(BlobId),
     /// The recording notice, once.
-    Informs(BlobId),
+    RecordingNotice(BlobId),
     /// A recording from an offset in ms, once. The last field increases with each restart.
     Replay(RecordingId, u64, u32),
     /// An IVR prompt, once. The number distinguishes it from earlier prompts; 0 for an outage notice.
@@ -72,28 +72,28 @@ pub enum Audio {
     /// A two-way stream to a voice bot, with the prompt number.
     Bot(u32),
     /// A conference entry ([`ConfirmationTone::Success`]) or exit tone, once. The number counts entries and exits.
-    Notice(ConfirmationTone, u32),
+    ConferenceTone(ConfirmationTone, u32),
     /// Ringback, until the audio changes.
     Ringing,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct LegObserved {
-    pub known: bool,
+    pub is_resumed: bool,
     pub phase: LegPhase,
     pub audio: Audio,
     /// The caller was sent a provisional response for early media.
-    pub told_early: bool,
+    pub sent_early_media: bool,
     /// The last transfer progress report sent on it.
-    pub told: Option<TransferReport>,
+    pub last_transfer_report: Option<TransferReport>,
     /// Its whisper announcement has been played or skipped by DTMF, or may have been before the leg was resumed.
     pub announced: bool,
     /// The number of the last conference entry or exit tone played to it.
-    pub noticed: u32,
+    pub last_conference_tone: u32,
     /// It has been notified of monitoring.
-    pub overheard: bool,
+    pub shows_monitoring: bool,
     /// The recording notice has been played to it.
-    pub informed: bool,
+    pub played_recording_notice: bool,
 }
 
 /// The owner's node-local view of a call.
@@ -105,13 +105,13 @@ pub struct CallObserved {
     /// The outgoing leg that sends early media, if any.
     pub early: Option<LegId>,
     /// The current queue announcement. It is node-local, because a new owner restarts the announcements.
-    pub say: Option<(Language, Announcement)>,
+    pub announcement: Option<(Language, Announcement)>,
     /// The number of requested adverts played.
     pub adverts: u32,
     /// The legs being recorded.
-    pub tape: Option<RecordedLegs>,
+    pub recorded_legs: Option<RecordedLegs>,
     /// The IVR or voicemail prompt that the caller is answering or has answered, which stops its playback.
-    pub answering: Option<u32>,
+    pub interrupted_prompt: Option<u32>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -131,11 +131,11 @@ pub enum Effect {
     /// End a leg by rejection, CANCEL or BYE, depending on its phase.
     End(LegId, Cause),
     /// Change a leg's audio.
-    Hear(LegId, Audio),
+    SetAudio(LegId, Audio),
     /// Notify the transferor of the transfer's progress.
-    Report(LegId, TransferReport),
+    ReportTransfer(LegId, TransferReport),
     /// Notify the far end that monitoring has started or stopped.
-    Overheard(LegId, bool),
+    ShowMonitoring(LegId, bool),
     /// Record exactly these legs from now on; `None` stops recording.
     Record(Option<RecordedLegs>),
     /// Discard an ended leg.
@@ -146,9 +146,9 @@ pub enum Effect {
 /// ended.
 pub fn reconcile_plan(row: Option<&CallRow>, observed: &CallObserved) -> Vec<Effect> {
     let mut effects = Vec::new();
-    let tape = row.and_then(|row| row.recorded_legs(observed));
-    if tape != observed.tape {
-        effects.push(Effect::Record(tape));
+    let recorded_legs = row.and_then(|row| row.recorded_legs(observed));
+    if recorded_legs != observed.recorded_legs {
+        effects.push(Effect::Record(recorded_legs));
     }
     let Some(row) = row else {
         for (id, leg) in &observed.legs {
@@ -160,44 +160,44 @@ pub fn reconcile_plan(row: Option<&CallRow>, observed: &CallObserved) -> Vec<Eff
         }
         return effects;
     };
-    let rings = observed.early.is_some()
+    let is_ringing = observed.early.is_some()
         || row.legs.iter().any(|leg| {
             leg.role != LegRole::Caller
                 && observed
                     .legs
                     .get(&leg.id)
-                    .is_some_and(|seen| seen.phase == LegPhase::Alerting || leg.is_confirming())
+                    .is_some_and(|local| local.phase == LegPhase::Alerting || leg.is_confirming())
         });
     // A node can send from the call's address once it has resumed the caller's leg, or called the
     // caller itself.
-    let taken_up = !row.moved
+    let can_send = !row.moved
         || row.is_ringing_first_party()
         || row.caller().is_none_or(|caller| {
-            let seen = observed.legs.get(&caller.id);
-            seen.is_some_and(|seen| seen.known || seen.phase > LegPhase::Fresh)
+            let local = observed.legs.get(&caller.id);
+            local.is_some_and(|local| local.is_resumed || local.phase > LegPhase::Fresh)
         });
     // Once the caller has hung up, ring no more phones while that is being committed.
     let caller = row.caller().filter(|leg| row.is_served_leg(leg));
-    let left = caller.and_then(|caller| observed.legs.get(&caller.id)).is_some_and(|seen| seen.phase == LegPhase::Gone);
+    let has_caller_left = caller.and_then(|caller| observed.legs.get(&caller.id)).is_some_and(|local| local.phase == LegPhase::Gone);
     for leg in &row.legs {
-        let seen = observed.legs.get(&leg.id).cloned().unwrap_or_default();
-        let step = leg_step(row, leg, &seen, (rings, observed.early.is_some()));
+        let local = observed.legs.get(&leg.id).cloned().unwrap_or_default();
+        let step = leg_step(row, leg, &local, (is_ringing, observed.early.is_some()));
         // A transferor that is being released must first get the transfer's final report.
         let ends = matches!(step, Some(Effect::End(..)));
         let report =
-            row.transfer_report_for(leg.id).filter(|report| seen.phase == LegPhase::Up && seen.told != Some(*report));
-        let report = report.map(|report| Effect::Report(leg.id, report));
+            row.transfer_report_for(leg.id).filter(|report| local.phase == LegPhase::Up && local.last_transfer_report != Some(*report));
+        let report = report.map(|report| Effect::ReportTransfer(leg.id, report));
         effects.extend(report.clone().filter(|_| ends));
-        let early = matches!(step, Some(Effect::Invite(_))) && (left || !taken_up);
-        effects.extend(step.filter(|_| !early));
+        let defers_invite = matches!(step, Some(Effect::Invite(_))) && (has_caller_left || !can_send);
+        effects.extend(step.filter(|_| !defers_invite));
         let audio = row.audio(leg, observed);
-        if seen.phase < LegPhase::Ending && audio != seen.audio && hears(&seen, &audio) {
-            effects.push(Effect::Hear(leg.id, audio));
+        if local.phase < LegPhase::Ending && audio != local.audio && can_play(&local, &audio) {
+            effects.push(Effect::SetAudio(leg.id, audio));
         }
-        effects.extend(report.filter(|_| !ends && leg.want == DesiredLegState::Answer));
-        let overheard = row.shows_monitoring(leg);
-        if seen.phase == LegPhase::Up && seen.overheard != overheard {
-            effects.push(Effect::Overheard(leg.id, overheard));
+        effects.extend(report.filter(|_| !ends && leg.desired == DesiredLegState::Answer));
+        let shows_monitoring = row.shows_monitoring(leg);
+        if local.phase == LegPhase::Up && local.shows_monitoring != shows_monitoring {
+            effects.push(Effect::ShowMonitoring(leg.id, shows_monitoring));
         }
     }
     effects
@@ -205,18 +205,18 @@ pub fn reconcile_plan(row: Option<&CallRow>, observed: &CallObserved) -> Vec<Eff
 
 /// The next signalling effect for a leg. `is_ringing` is true if any far end rings, and `has_early_media` if one sends
 /// early media.
-fn leg_step(row: &CallRow, leg: &LegRow, seen: &LegObserved, (rings, early): (bool, bool)) -> Option<Effect> {
+fn leg_step(row: &CallRow, leg: &LegRow, local: &LegObserved, (is_ringing, has_early_media): (bool, bool)) -> Option<Effect> {
     // The role does not give the direction: we dial a callback's caller, and a party that picks up a call dials us.
     let incoming = leg.target.is_none();
     // It came from another node or another call.
-    let moved = row.moved || leg.epochs > 0;
-    match (leg.want, seen.phase) {
+    let moved = row.moved || leg.epoch_offset > 0;
+    match (leg.desired, local.phase) {
         (_, LegPhase::Gone | LegPhase::Ending) => None,
         (_, LegPhase::Fresh)
             if moved
-                && !seen.known
+                && !local.is_resumed
                 && leg.is_live()
-                && (incoming || leg.seen == ObservedLegState::Answered || leg.has_inherited_invite()) =>
+                && (incoming || leg.observed == ObservedLegState::Answered || leg.has_inherited_invite()) =>
         {
             Some(Effect::Resume(leg.id))
         }
@@ -230,28 +230,28 @@ fn leg_step(row: &CallRow, leg: &LegRow, seen: &LegObserved, (rings, early): (bo
         (DesiredLegState::End(cause), _) if leg.is_live() => Some(Effect::End(leg.id, cause)),
         (DesiredLegState::Alert | DesiredLegState::Answer, LegPhase::Fresh)
             if !incoming
-                && leg.seen == ObservedLegState::Fresh
+                && leg.observed == ObservedLegState::Fresh
                 && !row.has_live_predecessor(leg)
                 && !leg.rings_from_other_call() =>
         {
             Some(Effect::Invite(leg.id))
         }
-        (DesiredLegState::Alert, LegPhase::Fresh) if incoming && rings && row.is_ringing() => {
+        (DesiredLegState::Alert, LegPhase::Fresh) if incoming && is_ringing && row.is_ringing() => {
             Some(Effect::Alert(leg.id))
         }
         // Early media has started after we sent 180.
-        (DesiredLegState::Alert, LegPhase::Alerting) if incoming && early && !seen.told_early && row.is_ringing() => {
+        (DesiredLegState::Alert, LegPhase::Alerting) if incoming && has_early_media && !local.sent_early_media && row.is_ringing() => {
             Some(Effect::Alert(leg.id))
         }
         (DesiredLegState::Answer, LegPhase::Fresh | LegPhase::Alerting)
-            if incoming && leg.seen == ObservedLegState::Fresh =>
+            if incoming && leg.observed == ObservedLegState::Fresh =>
         {
             Some(Effect::BuildAnswer(leg.id))
         }
         (DesiredLegState::Alert, LegPhase::Proposed) if leg.is_confirming() => Some(Effect::Confirm(leg.id)),
         // The new dialog is not committed yet.
         (_, LegPhase::Proposed) if leg.is_recovering() => None,
-        (DesiredLegState::Answer, LegPhase::Proposed) if leg.seen == ObservedLegState::Answered => {
+        (DesiredLegState::Answer, LegPhase::Proposed) if leg.observed == ObservedLegState::Answered => {
             Some(if incoming { Effect::Answer(leg.id) } else { Effect::Confirm(leg.id) })
         }
         _ => None,
@@ -261,19 +261,19 @@ fn leg_step(row: &CallRow, leg: &LegRow, seen: &LegObserved, (rings, early): (bo
 /// The whisper announcement for an agent, before bridging or while the customer is dialled; `None` once played.
 pub fn whisper_to_play(row: &CallRow, observed: &CallObserved) -> Option<BlobId> {
     let (agent, announcement) = row.pending_whisper()?;
-    let seen = observed.legs.get(&agent);
-    (!seen.is_some_and(|leg| leg.announced)).then_some(announcement)
+    let local = observed.legs.get(&agent);
+    (!local.is_some_and(|leg| leg.announced)).then_some(announcement)
 }
 
 /// True if the leg's phase allows this audio.
-fn hears(seen: &LegObserved, audio: &Audio) -> bool {
+fn can_play(local: &LegObserved, audio: &Audio) -> bool {
     match audio {
         // Prompts and tones wait for the answer, so that their start is not clipped.
         Audio::Prompt(_)
         | Audio::Say(..)
         | Audio::Advert(_)
         | Audio::Whisper(_)
-        | Audio::Informs(_)
+        | Audio::RecordingNotice(_)
         | Audio::Amd(_)
         | Audio::Replay(..)
         | Audio::MenuPrompt(..)
@@ -284,9 +284,9 @@ fn hears(seen: &LegObserved, audio: &Audio) -> bool {
         | Audio::Report(_)
         | Audio::Fax
         | Audio::Bot(_)
-        | Audio::Notice(..)
-        | Audio::Mix(_) => seen.phase == LegPhase::Up,
-        Audio::Ringing => seen.phase == LegPhase::Up || seen.told_early,
-        Audio::Silence | Audio::Bridge(_) => seen.phase >= LegPhase::Alerting,
+        | Audio::ConferenceTone(..)
+        | Audio::Mix(_) => local.phase == LegPhase::Up,
+        Audio::Ringing => local.phase == LegPhase::Up || local.sent_early_media,
+        Audio::Silence | Audio::Bridge(_) => local.phase >= LegPhase::Alerting,
     }
 }

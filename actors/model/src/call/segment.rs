@@ -49,7 +49,7 @@ pub struct Segment {
     pub forwarded_by: Vec<Extension>,
 }
 
-struct Current<'a> {
+struct ActiveSegment<'a> {
     kind: SegmentKind,
     party: &'a LegRole,
     with: Option<&'a LegRole>,
@@ -57,12 +57,12 @@ struct Current<'a> {
     forwarded_by: Vec<Extension>,
 }
 
-impl<'a> Current<'a> {
+impl<'a> ActiveSegment<'a> {
     fn new(kind: SegmentKind, party: &'a LegRole, with: Option<&'a LegRole>) -> Self {
         Self { kind, party, with, queue: None, forwarded_by: Vec::new() }
     }
 
-    fn is(&self, segment: &Segment) -> bool {
+    fn matches(&self, segment: &Segment) -> bool {
         segment.to.is_none()
             && self.kind == segment.kind
             && *self.party == segment.party
@@ -73,7 +73,7 @@ impl<'a> Current<'a> {
 
 impl Segment {
     /// True while two parties are connected, even if one holds the other.
-    pub fn is_talk(&self) -> bool {
+    pub fn is_connected(&self) -> bool {
         matches!(self.kind, SegmentKind::Talk | SegmentKind::Hold)
     }
 }
@@ -81,71 +81,71 @@ impl Segment {
 impl CallRow {
     /// The segments brought up to date; `None` if unchanged.
     pub fn updated_segments(&self, now: TimeMs) -> Option<Vec<Segment>> {
-        let current = self.current();
-        let is_over = |one: &Segment| one.to.is_none() && !current.iter().any(|now| now.is(one));
-        let has_begun = |one: &&Current<'_>| !self.segments.iter().any(|old| one.is(old));
-        let begun: Vec<&Current<'_>> = current.iter().filter(has_begun).collect();
-        if begun.is_empty() && !self.segments.iter().any(is_over) {
+        let current = self.active_segments();
+        let is_over = |segment: &Segment| segment.to.is_none() && !current.iter().any(|active| active.matches(segment));
+        let is_new = |active: &&ActiveSegment<'_>| !self.segments.iter().any(|old| active.matches(old));
+        let started: Vec<&ActiveSegment<'_>> = current.iter().filter(is_new).collect();
+        if started.is_empty() && !self.segments.iter().any(is_over) {
             return None;
         }
-        let mut segments = self.closed(is_over, now);
-        for one in begun {
-            make_room(&mut segments);
+        let mut segments = self.close_segments(is_over, now);
+        for current in started {
+            evict_if_full(&mut segments);
             segments.push(Segment {
-                kind: one.kind,
-                party: one.party.clone(),
-                with: one.with.cloned(),
-                queue: one.queue.cloned(),
-                from: self.began(one.kind, now),
+                kind: current.kind,
+                party: current.party.clone(),
+                with: current.with.cloned(),
+                queue: current.queue.cloned(),
+                from: self.segment_start(current.kind, now),
                 to: None,
                 ended_by: None,
-                forwarded_by: one.forwarded_by.clone(),
+                forwarded_by: current.forwarded_by.clone(),
             });
         }
         Some(segments)
     }
 
     pub(crate) fn final_segments(&self, now: TimeMs) -> Vec<Segment> {
-        self.closed(|one| one.to.is_none(), now)
+        self.close_segments(|segment| segment.to.is_none(), now)
     }
 
     /// The segments, with those that are over closed. Talk segments are dropped if the caller never received our
     /// answer.
-    fn closed(&self, is_over: impl Fn(&Segment) -> bool, now: TimeMs) -> Vec<Segment> {
-        let was_passed_on = self.transfers.last().is_some_and(|last| last.talk.is_some());
-        let was_no_talk = self.answered_at.is_none() && !was_passed_on;
+    fn close_segments(&self, is_over: impl Fn(&Segment) -> bool, now: TimeMs) -> Vec<Segment> {
+        let was_transferred = self.transfers.last().is_some_and(|last| last.period.is_some());
+        let was_unanswered = self.answered_at.is_none() && !was_transferred;
         let mut segments = self.segments.clone();
-        segments.retain(|one| !(one.is_talk() && was_no_talk));
-        for one in segments.iter_mut().filter(|one| is_over(one)) {
-            let talked_until = self.talk_ended_at.filter(|_| one.is_talk());
-            one.to = Some(talked_until.unwrap_or(now).max(one.from));
-            one.ended_by = self.ended_by(one).cloned();
+        segments.retain(|segment| !(segment.is_connected() && was_unanswered));
+        for segment in segments.iter_mut().filter(|segment| is_over(segment)) {
+            let talk_end = self.talk_ended_at.filter(|_| segment.is_connected());
+            segment.to = Some(talk_end.unwrap_or(now).max(segment.from));
+            segment.ended_by = self.ended_by(segment).cloned();
         }
         segments
     }
 
-    fn current(&self) -> Vec<Current<'_>> {
+    fn active_segments(&self) -> Vec<ActiveSegment<'_>> {
         let caller = self.caller().map(|leg| &leg.role);
         let mut current = Vec::new();
-        let queue = self.visit.as_ref().map(|visit| &visit.queue);
+        let queue = self.queue_entry.as_ref().map(|entry| &entry.queue);
         if let Some(party) = caller.filter(|_| self.has_queue_position()) {
-            current.push(Current {
+            current.push(ActiveSegment {
                 kind: SegmentKind::Queue,
                 party,
                 with: None,
                 queue,
-                forwarded_by: self.visit.as_ref().map(|visit| visit.forwarded_by.clone()).unwrap_or_default(),
+                forwarded_by: self.queue_entry.as_ref().map(|entry| entry.forwarded_by.clone()).unwrap_or_default(),
             });
         }
         if let Some(party) = caller.filter(|_| self.parked_slot().is_some()) {
-            current.push(Current::new(SegmentKind::Park, party, None));
+            current.push(ActiveSegment::new(SegmentKind::Park, party, None));
         }
-        if let Some((party, with)) = self.both_talking() {
+        if let Some((party, with)) = self.connected_pair() {
             let holder = if with.held && !party.held { with } else { party };
             let other = if holder.id == party.id { with } else { party };
             let is_held = party.held || with.held;
             let kind = if is_held { SegmentKind::Hold } else { SegmentKind::Talk };
-            current.push(Current::new(kind, &holder.role, Some(&other.role)));
+            current.push(ActiveSegment::new(kind, &holder.role, Some(&other.role)));
         }
         if self.is_multiparty() {
             // Two phones of one extension are one party here.
@@ -155,25 +155,25 @@ impl CallRow {
                     roles.push(&leg.role);
                 }
             }
-            current.extend(roles.into_iter().map(|party| Current::new(SegmentKind::Conference, party, None)));
+            current.extend(roles.into_iter().map(|party| ActiveSegment::new(SegmentKind::Conference, party, None)));
         }
-        let asks = self.consulting_leg().and_then(|leg| self.leg(leg));
-        if let Some(asks) = asks {
-            let asked = self.consult_peer(asks.id).map(|leg| &leg.role);
-            let parts = [(SegmentKind::Hold, caller), (SegmentKind::Consult, asked)];
+        let consulting = self.consulting_leg().and_then(|leg| self.leg(leg));
+        if let Some(consulting) = consulting {
+            let consulted = self.consult_peer(consulting.id).map(|leg| &leg.role);
+            let parts = [(SegmentKind::Hold, caller), (SegmentKind::Consult, consulted)];
             let parts = parts.into_iter().filter(|(_, with)| with.is_some());
-            current.extend(parts.map(|(kind, with)| Current::new(kind, &asks.role, with)));
+            current.extend(parts.map(|(kind, with)| ActiveSegment::new(kind, &consulting.role, with)));
         }
         // During a consultation, phones ring on behalf of the consulting party.
-        let rung_for = asks.map(|leg| &leg.role).or(caller);
-        let rings = |leg: &&LegRow| {
+        let rung_for = consulting.map(|leg| &leg.role).or(caller);
+        let is_ringing = |leg: &&LegRow| {
             let is_rung = leg.target.is_some() && !leg.is_monitor();
-            is_rung && leg.seen == ObservedLegState::Fresh && leg.want == DesiredLegState::Alert || leg.is_confirming()
+            is_rung && leg.observed == ObservedLegState::Fresh && leg.desired == DesiredLegState::Alert || leg.is_confirming()
         };
-        for leg in self.legs.iter().filter(rings) {
-            let is_noted = current.iter().any(|one| one.kind == SegmentKind::Ring && *one.party == leg.role);
-            if !is_noted {
-                current.push(Current {
+        for leg in self.legs.iter().filter(is_ringing) {
+            let is_listed = current.iter().any(|current| current.kind == SegmentKind::Ring && *current.party == leg.role);
+            if !is_listed {
+                current.push(ActiveSegment {
                     kind: SegmentKind::Ring,
                     party: &leg.role,
                     with: rung_for.filter(|other| **other != leg.role),
@@ -186,7 +186,7 @@ impl CallRow {
     }
 
     /// The two connected legs, whether or not on hold. Secure DTMF capture does not interrupt the segment.
-    fn both_talking(&self) -> Option<(&LegRow, &LegRow)> {
+    fn connected_pair(&self) -> Option<(&LegRow, &LegRow)> {
         if self.whisper_leg().is_some() || self.is_multiparty() {
             return None;
         }
@@ -197,12 +197,12 @@ impl CallRow {
 
     /// The start time of a new segment. The first talk segment starts at the answer, even if a whisper announcement
     /// followed it.
-    fn began(&self, kind: SegmentKind, now: TimeMs) -> TimeMs {
-        let is_talk = matches!(kind, SegmentKind::Talk | SegmentKind::Hold);
-        let answered_at = self.answered_at.filter(|_| is_talk);
+    fn segment_start(&self, kind: SegmentKind, now: TimeMs) -> TimeMs {
+        let is_connected = matches!(kind, SegmentKind::Talk | SegmentKind::Hold);
+        let answered_at = self.answered_at.filter(|_| is_connected);
         let is_later = |at: &TimeMs| {
-            let mut talks = self.segments.iter().filter(|one| one.is_talk());
-            talks.any(|one| one.from >= *at)
+            let mut talk_segments = self.segments.iter().filter(|segment| segment.is_connected());
+            talk_segments.any(|segment| segment.from >= *at)
         };
         answered_at.filter(|at| !is_later(at)).unwrap_or(now)
     }
@@ -210,22 +210,22 @@ impl CallRow {
     /// The party whose own action ended a segment.
     fn ended_by<'a>(&'a self, segment: &'a Segment) -> Option<&'a LegRole> {
         let has_left = |role: &&LegRole| {
-            let mut own = self.legs.iter().filter(|leg| leg.role == **role).peekable();
-            own.peek().is_some()
-                && own.clone().all(|leg| !leg.is_live())
-                && own.any(|leg| !matches!(leg.want, DesiredLegState::End(_)))
+            let mut legs = self.legs.iter().filter(|leg| leg.role == **role).peekable();
+            legs.peek().is_some()
+                && legs.clone().all(|leg| !leg.is_live())
+                && legs.any(|leg| !matches!(leg.desired, DesiredLegState::End(_)))
         };
         let parties = [Some(&segment.party), segment.with.as_ref()];
         let mut left = parties.into_iter().flatten().filter(has_left);
         match (left.next(), left.next()) {
-            (Some(one), None) => Some(one),
+            (Some(role), None) => Some(role),
             (Some(_), Some(_)) => None,
-            (None, _) if segment.is_talk() => {
+            (None, _) if segment.is_connected() => {
                 let last = self.transfers.last()?;
                 // A call that was merged into another is over, although no party hung up.
-                let goes_on = !self.is_over() || self.joined.is_some();
-                let passed = last.at >= segment.from && goes_on;
-                let leg = self.leg(last.leg).filter(|_| passed)?;
+                let continues = !self.is_over() || self.joined.is_some();
+                let was_transferred = last.at >= segment.from && continues;
+                let leg = self.leg(last.leg).filter(|_| was_transferred)?;
                 Some(&leg.role)
             }
             (None, _) => None,
@@ -236,15 +236,15 @@ impl CallRow {
 fn forwarders(leg: &LegRow) -> Vec<Extension> {
     let forwarders = leg.forwarded.as_ref().map(ForwardInfo::forwarders);
     let forwarders = forwarders.into_iter().flatten();
-    forwarders.map(|one| one.by).collect()
+    forwarders.map(|forwarder| forwarder.by).collect()
 }
 
 /// At the segment limit, evicts the oldest finished ring or hold, or else the oldest segment.
-fn make_room(segments: &mut Vec<Segment>) {
+fn evict_if_full(segments: &mut Vec<Segment>) {
     if segments.len() < limits::SEGMENTS_PER_CALL {
         return;
     }
-    let is_detail = |one: &Segment| one.to.is_some() && matches!(one.kind, SegmentKind::Ring | SegmentKind::Hold);
-    let oldest = segments.iter().position(is_detail).unwrap_or(0);
+    let is_evictable = |segment: &Segment| segment.to.is_some() && matches!(segment.kind, SegmentKind::Ring | SegmentKind::Hold);
+    let oldest = segments.iter().position(is_evictable).unwrap_or(0);
     segments.remove(oldest);
 }

@@ -27,11 +27,13 @@ pub enum Stage {
     Waiting,
     Bridged(Bridged),
     /// An error tone plays, because there is no call to pick up.
-    Confirming(ConfirmationTone),
+    #[serde(rename = "Confirming")]
+    ErrorTone(ConfirmationTone),
     /// The call has ended, and its legs are being released.
     Clearing,
     /// An announcement plays once, then the call ends.
-    Telling(FinalAnnouncement),
+    #[serde(rename = "Telling")]
+    Announcement(FinalAnnouncement),
     /// A callback's customer is being dialled; there is no caller's leg yet.
     Dialling(CallbackDial),
     /// A callback is offered to an agent; the customer is dialled once the agent answers.
@@ -73,14 +75,16 @@ pub enum Stage {
     #[serde(rename = "Hearing")]
     VoicemailPreview(VoicemailPreview),
     /// The result of a feature code is announced.
-    Reporting(FeatureCodeReport),
+    #[serde(rename = "Reporting")]
+    FeatureCodeResult(FeatureCodeReport),
     /// An agent enters a PIN to sign in on this phone.
     HotDesk(HotDesk),
     /// Secure DTMF capture from one party of a two-party call.
     #[serde(rename = "Confiding")]
     SecureDtmf(SecureDtmf),
     /// The caller has been answered, and enters a queue when the ACK arrives.
-    Arriving(AwaitingAck),
+    #[serde(rename = "Arriving")]
+    AwaitingAck(AwaitingAck),
     Paging(Paging),
     /// A trainee talks with a scripted caller.
     Training(TrainingTurn),
@@ -175,12 +179,15 @@ pub struct VoicemailRetrieval {
     /// The messages in playback order.
     pub messages: Vec<RecordingId>,
     /// The index of the current message.
-    pub place: usize,
+    #[serde(rename = "place")]
+    pub position: usize,
     pub step: RetrievalStep,
     /// The audio of the current step.
-    pub hears: Option<MailboxAudio>,
+    #[serde(rename = "hears")]
+    pub audio: Option<MailboxAudio>,
     /// Consecutive failed or missing inputs.
-    pub failed: u32,
+    #[serde(rename = "failed")]
+    pub failures: u32,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub greeting: GreetingKind,
     /// A new PIN that awaits confirmation.
@@ -200,21 +207,29 @@ pub enum RetrievalStep {
     /// Prompting for the PIN.
     Pin,
     /// Announcing the number of messages.
-    Counted,
+    #[serde(rename = "Counted")]
+    MessageCount,
     /// Announcing the sender of the current message.
-    Announced,
+    #[serde(rename = "Announced")]
+    Envelope,
     /// Playing the message.
-    Played,
+    #[serde(rename = "Played")]
+    Playback,
     /// Playing the menu of message actions.
-    Choices,
+    #[serde(rename = "Choices")]
+    MessageMenu,
     /// Collecting the extension to forward the message to.
-    Dials,
+    #[serde(rename = "Dials")]
+    ForwardTarget,
     /// All messages have been played.
-    NoMore,
+    #[serde(rename = "NoMore")]
+    NoMoreMessages,
     /// Prompting to record a greeting.
-    Asked,
+    #[serde(rename = "Asked")]
+    GreetingPrompt,
     /// Recording or saving the greeting.
-    Speaks(VoiceCapture),
+    #[serde(rename = "Speaks")]
+    Recording(VoiceCapture),
     Options,
     /// Collecting or confirming a new PIN.
     NewPin,
@@ -228,11 +243,11 @@ pub struct Conference {
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub room: Option<String>,
     /// The number of entry and exit tones since the room was last empty.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub notices: u32,
+    #[serde(rename = "notices", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub tone_count: u32,
     /// The latest tone is an exit tone.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub last_has_gone: bool,
+    #[serde(rename = "last_has_gone", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub is_exit_tone: bool,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub rings_since: TimeMs,
     /// Set in a room with a moderator PIN.
@@ -247,14 +262,17 @@ pub struct SecureDtmf {
     /// The leg that is bridged to the first leg before and after the capture.
     pub far: LegId,
     /// The leg that enters the digits.
-    pub types: LegId,
+    #[serde(rename = "types")]
+    pub input_leg: LegId,
     /// The name of the capture in the site.
     pub secret: String,
     /// The audio that prompts for the digits.
-    pub sound: BlobId,
+    #[serde(rename = "sound")]
+    pub prompt: BlobId,
     /// The first-digit timeout after the prompt.
     pub wait_ms: u64,
-    pub failed: u32,
+    #[serde(rename = "failed")]
+    pub failures: u32,
     /// The result, which a tone signals to the requesting party.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub outcome: Option<SecureDtmfOutcome>,
@@ -267,9 +285,11 @@ pub struct SecureDtmf {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Consulting {
     /// The consulting party's leg.
-    pub asks: LegId,
+    #[serde(rename = "asks")]
+    pub initiator: LegId,
     /// The consulted party's leg; `None` while its number is being dialled.
-    pub asked: Option<LegId>,
+    #[serde(rename = "asked")]
+    pub consulted: Option<LegId>,
     /// The dialling timeout.
     pub until: TimeMs,
 }
@@ -301,7 +321,8 @@ pub struct CallbackDial {
     /// The ring timeout of the attempt.
     pub until: TimeMs,
     /// The leg of an agent who was rung first, and waits for the customer to answer.
-    pub near: Option<LegId>,
+    #[serde(rename = "near")]
+    pub agent_leg: Option<LegId>,
 }
 
 /// The PIN prompt of a conference room.
@@ -311,9 +332,11 @@ pub struct ConferencePin {
     /// The room's name: its number, or that of an extension's personal room.
     pub room: String,
     /// Wrong PINs entered so far.
-    pub wrong: u32,
+    #[serde(rename = "wrong")]
+    pub failures: u32,
     /// The last PIN was wrong, which is announced before prompting again.
-    pub is_told: bool,
+    #[serde(rename = "is_told")]
+    pub announces_failure: bool,
     /// The input timeout.
     pub until: TimeMs,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
@@ -338,21 +361,22 @@ pub struct Pickup {
 pub struct Ivr {
     pub run: ScriptRun,
     /// The current prompt.
-    pub sound: BlobId,
+    #[serde(rename = "sound")]
+    pub prompt: BlobId,
     /// The DTMF timeout after the prompt; 0 if no input is expected.
     pub wait_ms: u64,
     /// The prompt, if it is text with substituted values.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub text: Option<SpokenText>,
     /// A lookup in progress, during which the caller hears silence.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub asks: Option<LookupRequest>,
+    #[serde(rename = "asks", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub lookup: Option<LookupRequest>,
     /// The digits collected so far, except for secure DTMF.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub typed: String,
+    #[serde(rename = "typed", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub digits: String,
     /// The caller's recording at a record step.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub spoken: Option<SpokenAnswer>,
+    #[serde(rename = "spoken", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub recording: Option<RecordedAnswer>,
     /// The voice bot that the caller talks to, instead of a prompt.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub bot: Option<String>,
@@ -379,23 +403,28 @@ pub struct VoicemailDeposit {
     pub language: Language,
     pub step: DepositStep,
     /// The audio of the current step.
-    pub hears: Option<MailboxAudio>,
+    #[serde(rename = "hears")]
+    pub audio: Option<MailboxAudio>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "LeavingStep")]
 pub enum DepositStep {
-    Greeted,
-    Speaks(VoiceCapture),
+    #[serde(rename = "Greeted")]
+    Greeting,
+    #[serde(rename = "Speaks")]
+    Recording(VoiceCapture),
     /// The result is announced, then the call ends.
-    Told,
+    #[serde(rename = "Told")]
+    Confirmation,
 }
 
 /// A caller is recording, or has finished and waits for the audio to be stored on two nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Speaking")]
 pub struct VoiceCapture {
-    pub spoken: CallerRecording,
+    #[serde(rename = "spoken")]
+    pub recording: CallerRecording,
     pub is_done: bool,
     /// The recording deadline, or afterwards the timeout for the second replica.
     pub until: TimeMs,
@@ -429,7 +458,8 @@ pub struct SlotReservation {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Parked {
     /// The number of the parking slot.
-    pub place: String,
+    #[serde(rename = "place")]
+    pub slot: String,
     /// The park timeout, at which the call is recalled.
     pub until: TimeMs,
     /// Set until the parker has heard the slot.
@@ -447,11 +477,11 @@ pub struct Originating {
     /// The destination, if it is external.
     pub called: Option<E164>,
     /// A recording to play to the extension, instead of dialling.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub plays: Option<RecordingId>,
+    #[serde(rename = "plays", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub recording: Option<RecordingId>,
     /// Text to speak to it instead.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub says: Option<SpokenText>,
+    #[serde(rename = "says", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub text: Option<SpokenText>,
     /// A feature code result to play to it instead.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub report: Option<FeatureCodeReport>,
@@ -512,7 +542,8 @@ pub struct RecordingPlayback {
     /// When playback started from that offset.
     pub since: TimeMs,
     /// The number of seeks, which distinguishes restarts from the same offset.
-    pub skips: u32,
+    #[serde(rename = "skips")]
+    pub seeks: u32,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Default, Serialize, Deserialize)]
@@ -539,23 +570,27 @@ pub struct TtsPreview {
 
 /// The caller's recording at an IVR record step.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct SpokenAnswer {
+#[serde(rename = "SpokenAnswer")]
+pub struct RecordedAnswer {
     /// The variable that receives the recording's id.
     pub into: String,
     /// The mailbox or queue that also receives the recording.
     pub owner: Option<RecordingOwner>,
-    pub speaking: VoiceCapture,
+    #[serde(rename = "speaking")]
+    pub capture: VoiceCapture,
     /// The silence timeout.
     pub silence_ms: u64,
     /// The recording quota that it uses: its maximum length while it is in progress.
-    pub room_ms: u64,
+    #[serde(rename = "room_ms")]
+    pub quota_ms: u64,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Telling")]
 pub struct FinalAnnouncement {
     pub language: Language,
-    pub what: Announcement,
+    #[serde(rename = "what")]
+    pub announcement: Announcement,
     /// The disposition and cause with which the call then ends.
     pub ending: (Disposition, Cause),
     /// The timeout of the announcement.

@@ -47,7 +47,7 @@ pub fn read_storage(rows: &(impl RowsRead + ?Sized), tenant: &TenantId, client: 
 impl RecordingRow {
     /// Its size for the quota. This depends only on its duration, not on its replicas or archiving.
     pub fn quota_bytes(&self) -> u64 {
-        let ms = self.ended_at.map_or(0, |end| end.since(self.began_at));
+        let ms = self.ended_at.map_or(0, |end| end.since(self.started_at));
         ms.saturating_mul(AUDIO_BYTES_PER_MS)
     }
 }

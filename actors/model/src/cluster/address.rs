@@ -34,7 +34,8 @@ pub struct NodeRow {
     /// The log index at which its state was found to have diverged. It stays set until the node is removed.
     pub diverged: Option<u64>,
     /// Its alarms: those of this incarnation, or of the last one if the node is down.
-    pub conditions: Vec<NodeAlarm>,
+    #[serde(rename = "conditions")]
+    pub alarms: Vec<NodeAlarm>,
     /// Its last host report.
     pub host: HostReport,
     /// It votes, but holds no service address and stores no recordings.
@@ -60,7 +61,7 @@ impl NodeRow {
 
     /// True while it can store new replicas of recordings: its disk has more free space than calls need.
     pub fn accepts_replicas(&self) -> bool {
-        self.is_serving() && !self.draining && self.host.disk == DiskStatus::Fine
+        self.is_serving() && !self.draining && self.host.disk == DiskStatus::Normal
     }
 }
 
@@ -83,12 +84,14 @@ pub struct AddressRow {
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub lost_at: TimeMs,
     /// Its position in the site file, which spreads addresses evenly at startup.
-    pub place: u32,
+    #[serde(rename = "place")]
+    pub position: u32,
     /// Nodes that cannot hold it, with the reason. A node becomes eligible again when it restarts or reports that the
     /// cause is gone.
     pub barred: BTreeMap<NodeId, AddressBarReason>,
     /// Why its holder cannot serve it now. The holder keeps it because no other node is eligible.
-    pub trouble: Option<AddressBarReason>,
+    #[serde(rename = "trouble")]
+    pub holder_error: Option<AddressBarReason>,
     /// The address that this one moves with: the lead of its group, or the IPv4 address of a dual-stack pair.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub follows: Option<IpAddr>,
@@ -116,7 +119,7 @@ impl AddressRow {
 
 /// Pairs each IPv6 service address with the IPv4 address at the same position, which it follows.
 pub fn dual_stack_pairs(addresses: &[IpAddr]) -> impl Iterator<Item = (IpAddr, IpAddr)> {
-    let leads = addresses.iter().filter(|one| one.is_ipv4());
-    let others = addresses.iter().filter(|one| one.is_ipv6());
-    others.copied().zip(leads.copied())
+    let leads = addresses.iter().filter(|address| address.is_ipv4());
+    let followers = addresses.iter().filter(|address| address.is_ipv6());
+    followers.copied().zip(leads.copied())
 }

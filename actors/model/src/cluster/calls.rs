@@ -8,7 +8,7 @@ use crate::ids::NodeId;
 impl LegRow {
     /// The epoch in the Call-ID, tag and branch of an unanswered INVITE that a former owner may have sent.
     pub fn continued_epoch(&self) -> Option<u32> {
-        self.invite_epoch.filter(|_| self.seen == ObservedLegState::Fresh)
+        self.invite_epoch.filter(|_| self.observed == ObservedLegState::Fresh)
     }
 
     /// True for an unanswered outgoing leg that began in another call or under another owner.

@@ -95,22 +95,22 @@ impl ClockRow {
 
     /// Accounts for a forward step from `from`. Returns the part that restores earlier reversals.
     pub fn step_forward(&mut self, from: TimeMs, by_ms: u64, cause: StepCause) -> u64 {
-        let mut left = by_ms;
+        let mut remaining = by_ms;
         for step in self.reversals.iter_mut().rev() {
-            let part = left.min(step.lost_ms - step.regained_ms);
+            let part = remaining.min(step.lost_ms - step.regained_ms);
             if part > 0 {
                 step.regained_ms += part;
-                step.until = step.until.max(from.plus(by_ms - left));
-                left -= part;
+                step.until = step.until.max(from.plus(by_ms - remaining));
+                remaining -= part;
             }
         }
-        let is_unexplained = cause == StepCause::Jump && left > JUMP_MS_MAX;
+        let is_unexplained = cause == StepCause::Jump && remaining > JUMP_MS_MAX;
         if is_unexplained || self.lag_ms.saturating_add(by_ms) > OUTAGE_MS_MAX {
             self.unconfirmed_ms = self.unconfirmed_ms.saturating_add(by_ms);
         } else {
             self.lag_ms += by_ms;
         }
-        by_ms - left
+        by_ms - remaining
     }
 
     /// Accounts for a backward step to `to`. Returns the part that undoes unconfirmed forward steps.
@@ -136,8 +136,8 @@ impl ClockRow {
 }
 
 /// Subtracts the smaller amount from both.
-fn cancel(one: &mut u64, other: &mut u64) {
-    let common = (*one).min(*other);
-    *one -= common;
+fn cancel(value: &mut u64, other: &mut u64) {
+    let common = (*value).min(*other);
+    *value -= common;
     *other -= common;
 }

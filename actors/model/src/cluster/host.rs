@@ -44,8 +44,8 @@ pub struct BackupStatus {
     /// The last attempt, if it failed.
     pub failed: Option<FailedBackup>,
     /// The backups that presumably still exist, oldest first.
-    #[serde(skip_serializing_if = "crate::encoding::is_default")]
-    pub kept: Vec<RetainedBackup>,
+    #[serde(rename = "kept", skip_serializing_if = "crate::encoding::is_default")]
+    pub retained: Vec<RetainedBackup>,
     /// An operator has saved the cluster's backup key through this node.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub key_saved: bool,
@@ -58,7 +58,8 @@ pub struct RetainedBackup {
     /// When it started, by that host's clock. It contains no later changes.
     pub at: TimeMs,
     /// Its directory on that host.
-    pub place: String,
+    #[serde(rename = "place")]
+    pub dir: String,
     /// The number of backups that its directory retains; 0 for a manual backup, which is never pruned.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub keep: u16,
@@ -68,24 +69,25 @@ pub struct RetainedBackup {
 pub struct FailedBackup {
     /// By its host's clock.
     pub at: TimeMs,
-    pub why: String,
+    #[serde(rename = "why")]
+    pub reason: String,
 }
 
 impl BackupStatus {
     /// Truncates the strings and the backup list to the row limits. Manual backups are kept first, then the newest.
     #[must_use]
     pub fn truncated(mut self) -> Self {
-        let more = self.kept.len().saturating_sub(limits::BACKUPS_TOLD);
-        self.kept.sort_by_key(|one| (one.keep == 0, one.at));
-        self.kept.drain(..more);
-        self.kept.sort_by_key(|one| one.at);
-        for one in &mut self.kept {
-            let end = one.place.floor_char_boundary(limits::CONDITION_TEXT_BYTES);
-            one.place.truncate(end);
+        let excess = self.retained.len().saturating_sub(limits::BACKUPS_REPORTED);
+        self.retained.sort_by_key(|backup| (backup.keep == 0, backup.at));
+        self.retained.drain(..excess);
+        self.retained.sort_by_key(|backup| backup.at);
+        for backup in &mut self.retained {
+            let end = backup.dir.floor_char_boundary(limits::ALARM_TEXT_BYTES);
+            backup.dir.truncate(end);
         }
         if let Some(failed) = &mut self.failed {
-            let end = failed.why.floor_char_boundary(limits::CONDITION_TEXT_BYTES);
-            failed.why.truncate(end);
+            let end = failed.reason.floor_char_boundary(limits::ALARM_TEXT_BYTES);
+            failed.reason.truncate(end);
         }
         self
     }
@@ -95,7 +97,8 @@ impl BackupStatus {
 #[serde(rename = "Disk")]
 pub enum DiskStatus {
     #[default]
-    Fine,
+    #[serde(rename = "Fine")]
+    Normal,
     /// Low enough for a warning; nothing is restricted.
     Low,
     /// Only work in progress may continue.
@@ -106,17 +109,21 @@ pub enum DiskStatus {
 #[serde(rename = "Bar")]
 pub enum AddressBarReason {
     /// The address is not configured on the host, and addresses do not move (`takeover = "reinvite"`).
-    NotHere,
+    #[serde(rename = "NotHere")]
+    NotLocal,
     /// The host has no interface in the address's subnet.
     NoNetwork,
     /// The interface of that network is down or unplugged.
     LinkDown,
     /// The daemon lacks permission to configure interfaces.
-    NoRights,
+    #[serde(rename = "NoRights")]
+    PermissionDenied,
     /// Another process on the host uses the SIP port.
-    PortTaken,
+    #[serde(rename = "PortTaken")]
+    PortInUse,
     /// Another host, with this MAC address, answers for the address.
-    Answers([u8; 6]),
+    #[serde(rename = "Answers")]
+    Conflict([u8; 6]),
     /// The OS rejects it for another reason.
     Refused,
     /// The address is routed, and the host has no BGP session to announce it.
@@ -133,14 +140,14 @@ impl AddressBarReason {
 
     pub fn remedy(&self) -> &'static str {
         match self {
-            Self::NotHere => "assign this address to a host, or remove it from the site file",
+            Self::NotLocal => "assign this address to a host, or remove it from the site file",
             Self::NoNetwork => "correct the address in the site file, or give the node an address in that subnet",
             Self::LinkDown => "check the cable, or bring the interface up",
-            Self::NoRights => {
+            Self::PermissionDenied => {
                 "run the daemon as root, or with AmbientCapabilities=CAP_NET_ADMIN CAP_NET_RAW in its unit"
             }
-            Self::PortTaken => "stop the other process, or move it to another port",
-            Self::Answers(_) => "choose an unused address, or remove it from the other host",
+            Self::PortInUse => "stop the other process, or move it to another port",
+            Self::Conflict(_) => "choose an unused address, or remove it from the other host",
             Self::Refused => "see SW0107 in that node's log",
             Self::NoBgpSession => "start the routing daemon on that node, and check `birdc show protocols`",
             Self::HookFailed => "see SW1234 in that node's log, and fix the hook",
@@ -151,15 +158,15 @@ impl AddressBarReason {
 impl fmt::Display for AddressBarReason {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         out.write_str(match self {
-            Self::NotHere => "its machine does not have the address",
+            Self::NotLocal => "its machine does not have the address",
             Self::NoNetwork => "no interface of its machine is in the network of the address",
             Self::LinkDown => "its interface in that network is down",
-            Self::NoRights => "its daemon lacks the capabilities CAP_NET_ADMIN and CAP_NET_RAW",
-            Self::PortTaken => "another program on its machine uses the SIP port",
+            Self::PermissionDenied => "its daemon lacks the capabilities CAP_NET_ADMIN and CAP_NET_RAW",
+            Self::PortInUse => "another program on its machine uses the SIP port",
             Self::Refused => "its system refuses the address",
             Self::NoBgpSession => "it has no BGP session",
             Self::HookFailed => "its address hook failed",
-            Self::Answers(mac) => {
+            Self::Conflict(mac) => {
                 let [a, b, c, d, e, f] = mac;
                 return write!(out, "another machine answers there ({a:02x}:{b:02x}:{c:02x}:{d:02x}:{e:02x}:{f:02x})");
             }

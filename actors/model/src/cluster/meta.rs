@@ -35,8 +35,8 @@ pub struct MetaRow {
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub admin_renewals: u64,
     /// The total length of retained IVR recordings, excluding voicemail.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub spoken_ms: u64,
+    #[serde(rename = "spoken_ms", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub ivr_recording_ms: u64,
     /// The end of the newest call whose CDR has expired; 0 if none has. Totals over earlier CDRs are incomplete.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub records_deleted_to: TimeMs,

@@ -49,14 +49,14 @@ impl<'a> HostSubnets<'a> {
     pub fn plan(&self, site: &Site) -> BTreeMap<IpAddr, GroupMembership> {
         let inferred = site.networks.is_empty().then(|| self.infer_networks(site));
         let networks = inferred.flatten().unwrap_or_else(|| site.addresses_by_network());
-        let families = networks.iter().map(|all| all.iter().copied().partition(IpAddr::is_ipv4));
+        let families = networks.iter().map(|addresses| addresses.iter().copied().partition(IpAddr::is_ipv4));
         let families: Vec<(Vec<IpAddr>, Vec<IpAddr>)> = families.collect();
         let sizes = families.iter().map(|(v4, v6)| v4.len().max(v6.len()));
         let groups = sizes.min().unwrap_or(1).max(1);
         let (mut leads, mut plan) = (BTreeMap::new(), BTreeMap::new());
         for (network, (v4, v6)) in (0u32..).zip(families) {
             for (position, address) in v4.into_iter().enumerate().chain(v6.into_iter().enumerate()) {
-                let key = match site.takeover {
+                let key = match site.failover {
                     FailoverMode::Address => GroupKey::Position(position % groups),
                     FailoverMode::Reinvite => self.owner(address).map_or(GroupKey::Position(position), GroupKey::Host),
                 };
@@ -75,8 +75,8 @@ impl<'a> HostSubnets<'a> {
         let mut hosts: BTreeMap<IpNet, BTreeSet<usize>> = BTreeMap::new();
         for address in &site.service_addresses {
             let serving = hosts.entry(self.subnet(*address)?).or_default();
-            match site.takeover {
-                FailoverMode::Address => serving.extend(self.hosts_with(|own| own.contains(address))),
+            match site.failover {
+                FailoverMode::Address => serving.extend(self.hosts_with(|net| net.contains(address))),
                 FailoverMode::Reinvite => serving.extend(self.owner(*address)),
             }
         }
@@ -85,11 +85,11 @@ impl<'a> HostSubnets<'a> {
             let subnet = self.subnet(*address)?;
             let serving = hosts.get(&subnet)?;
             let is_separate = |other: &IpAddr| {
-                let theirs = self.subnet(*other).filter(|theirs| *theirs != subnet);
-                let theirs = theirs.and_then(|theirs| hosts.get(&theirs));
-                other.is_ipv4() == address.is_ipv4() && theirs.is_some_and(|theirs| !theirs.is_disjoint(serving))
+                let other_hosts = self.subnet(*other).filter(|other_hosts| *other_hosts != subnet);
+                let other_hosts = other_hosts.and_then(|other_hosts| hosts.get(&other_hosts));
+                other.is_ipv4() == address.is_ipv4() && other_hosts.is_some_and(|other_hosts| !other_hosts.is_disjoint(serving))
             };
-            match networks.iter_mut().find(|all| !all.iter().any(is_separate)) {
+            match networks.iter_mut().find(|addresses| !addresses.iter().any(is_separate)) {
                 Some(network) => network.push(*address),
                 None => networks.push(vec![*address]),
             }
@@ -99,17 +99,17 @@ impl<'a> HostSubnets<'a> {
 
     fn subnet(&self, address: IpAddr) -> Option<IpNet> {
         let all = self.0.iter().copied().flatten();
-        all.filter(|own| own.contains(&address)).map(IpNet::trunc).max_by_key(IpNet::prefix_len)
+        all.filter(|net| net.contains(&address)).map(IpNet::trunc).max_by_key(IpNet::prefix_len)
     }
 
     /// The only host with this address on an interface. Nodes that share a machine report the same ones.
     fn owner(&self, address: IpAddr) -> Option<usize> {
-        let owners = self.hosts_with(|own| own.addr() == address);
+        let owners = self.hosts_with(|net| net.addr() == address);
         owners.first().copied().filter(|_| owners.len() == 1)
     }
 
     fn hosts_with(&self, matches: impl Fn(&IpNet) -> bool) -> Vec<usize> {
         let hosts = self.0.iter().enumerate();
-        hosts.filter(|(_, own)| own.iter().any(&matches)).map(|(host, _)| host).collect()
+        hosts.filter(|(_, nets)| nets.iter().any(&matches)).map(|(host, _)| host).collect()
     }
 }

@@ -27,8 +27,8 @@ impl<'a> Placement<'a> {
     /// The preferred zone of an address's group: that of its primary address, or else of a follower.
     pub fn preferred_zone(self, row: &AddressRow) -> Option<&'a str> {
         let (zones, primary) = (self.preferred_zones?, row.follows.unwrap_or(row.address));
-        let of_follower = || self.followers(primary).find_map(|one| zones.get(&one.address));
-        zones.get(&primary).or_else(of_follower).map(String::as_str)
+        let follower_zone = || self.followers(primary).find_map(|follower| zones.get(&follower.address));
+        zones.get(&primary).or_else(follower_zone).map(String::as_str)
     }
 
     /// True if `node` is up, with no known obstacle to serving the address.
@@ -42,18 +42,18 @@ impl<'a> Placement<'a> {
         if let Some(lead) = row.follows.and_then(|lead| self.addresses.get(&lead)) {
             return lead.holder.filter(|node| !row.barred.contains_key(node));
         }
-        let may = |node: &&NodeRow| node.is_serving() && !row.barred.contains_key(&node.id);
-        let mut eligible: Vec<&NodeRow> = self.nodes.values().filter(may).collect();
+        let is_eligible = |node: &&NodeRow| node.is_serving() && !row.barred.contains_key(&node.id);
+        let mut eligible: Vec<&NodeRow> = self.nodes.values().filter(is_eligible).collect();
         if row.membership.is_some() || eligible.iter().any(|node| self.is_off_link(row, node)) {
             // A draining node that reaches every network beats one that does not.
-            let least = eligible.iter().map(|node| self.handicap(row, node)).min();
-            eligible.retain(|node| Some(self.handicap(row, node)) == least);
+            let min_handicap = eligible.iter().map(|node| self.handicap(row, node)).min();
+            eligible.retain(|node| Some(self.handicap(row, node)) == min_handicap);
         }
         // With every node draining, those that are up still serve.
         if eligible.iter().any(|node| !node.is_leaving()) {
             eligible.retain(|node| !node.is_leaving());
         }
-        let start = usize::try_from(row.place).unwrap_or(0).checked_rem(eligible.len())?;
+        let start = usize::try_from(row.position).unwrap_or(0).checked_rem(eligible.len())?;
         eligible.rotate_left(start);
         let best = eligible.into_iter().min_by_key(|node| {
             (self.handicap(row, node), self.suspect_since(node), !self.is_preferred(row, node.id), self.load(node.id))
@@ -65,22 +65,22 @@ impl<'a> Placement<'a> {
     /// loaded. `None` if the load is balanced or no address can move.
     pub fn imbalance(self) -> Option<(NodeId, NodeId)> {
         let count = |node: NodeId| self.load(node);
-        let takes = |from: NodeId, to: NodeId| self.held(from).any(|row| self.may_rebalance(row, to));
+        let can_move = |from: NodeId, to: NodeId| self.held(from).any(|row| self.may_rebalance(row, to));
         let serving = || self.nodes.values().filter(|node| node.is_serving());
-        let open = || serving().filter(|node| !node.is_leaving()).map(|node| node.id);
+        let available = || serving().filter(|node| !node.is_leaving()).map(|node| node.id);
         for from in serving().filter(|node| node.is_leaving()) {
-            let takers = open().filter(|to| takes(from.id, *to));
-            if let Some(to) = takers.min_by_key(|to| count(*to)) {
+            let targets = available().filter(|to| can_move(from.id, *to));
+            if let Some(to) = targets.min_by_key(|to| count(*to)) {
                 return Some((from.id, to));
             }
         }
         // Fast path: this runs for every command, and the load is nearly always balanced.
-        let least = open().map(count).min()?;
-        if open().all(|node| count(node) <= least + 1) {
+        let min_load = available().map(count).min()?;
+        if available().all(|node| count(node) <= min_load + 1) {
             return None;
         }
-        let pairs = open().flat_map(|to| open().map(move |from| (from, to)));
-        let uneven = pairs.filter(|(from, to)| count(*from) > count(*to) + 1 && takes(*from, *to));
+        let pairs = available().flat_map(|to| available().map(move |from| (from, to)));
+        let uneven = pairs.filter(|(from, to)| count(*from) > count(*to) + 1 && can_move(*from, *to));
         // Ties prefer the highest-numbered source and the lowest-numbered target.
         uneven.max_by_key(|(from, to)| (count(*from), Reverse(count(*to)), *from, Reverse(*to)))
     }
@@ -138,9 +138,9 @@ impl<'a> Placement<'a> {
 
     /// Whether the node lacks the address's subnet, and how many followers it cannot serve.
     fn handicap(self, row: &AddressRow, node: &NodeRow) -> (bool, usize) {
-        let is_barred = |one: &&AddressRow| {
+        let is_barred = |follower: &&AddressRow| {
             self.weighs_groups
-                && (one.barred.contains_key(&node.id) || (one.membership.is_some() && self.is_off_link(one, node)))
+                && (follower.barred.contains_key(&node.id) || (follower.membership.is_some() && self.is_off_link(follower, node)))
         };
         (self.is_off_link(row, node), self.followers(row.address).filter(is_barred).count())
     }

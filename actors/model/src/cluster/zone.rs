@@ -23,7 +23,7 @@ pub const OVERDUE_MS: u64 = 600_000;
 const DOUBLINGS_MAX: u32 = 6;
 
 /// The refusal count expires after this long without another.
-const REFUSALS_KEPT_MS: u64 = 6 * 3_600_000;
+const REFUSAL_TTL_MS: u64 = 6 * 3_600_000;
 
 /// The remedy for an invalid zone name.
 pub const NAME_RULE: &str = "use 1 to 63 lowercase letters, digits, hyphens, underscores or dots";
@@ -47,14 +47,14 @@ pub struct Failbacks {
 impl Failbacks {
     /// Counts a refusal. Otherwise a node whose fault shows only once it holds the address would make it flap.
     pub fn record_refusal(&mut self, address: IpAddr, now: TimeMs) {
-        self.refusals.retain(|_, (_, at)| now.since(*at) < REFUSALS_KEPT_MS);
+        self.refusals.retain(|_, (_, at)| now.since(*at) < REFUSAL_TTL_MS);
         let (count, at) = self.refusals.entry(address).or_default();
         (*count, *at) = (count.saturating_add(1), now);
     }
 
     /// The multiplier of an address's hold-down.
     pub fn backoff(&self, address: IpAddr, now: TimeMs) -> u64 {
-        let recent = self.refusals.get(&address).filter(|(_, at)| now.since(*at) < REFUSALS_KEPT_MS);
+        let recent = self.refusals.get(&address).filter(|(_, at)| now.since(*at) < REFUSAL_TTL_MS);
         1 << recent.map_or(0, |(count, _)| count.saturating_sub(1).min(DOUBLINGS_MAX))
     }
 

@@ -59,7 +59,8 @@ pub enum Action {
         on: bool,
     },
     /// Removes a down node that has left the Raft group.
-    Forget {
+    #[serde(rename = "Forget")]
+    ForgetNode {
         node: NodeId,
     },
     /// Sets a waiting caller's priority, which adds to the queue weight and wait time.
@@ -91,14 +92,16 @@ pub enum Action {
         by_ms: u64,
     },
     /// Temporarily overrides an opening hours schedule.
-    Override {
+    #[serde(rename = "Override")]
+    OverrideHours {
         hours: HoursName,
         /// Open or closed; `None` removes the override.
         open: Option<bool>,
         /// When the override expires.
         until: TimeMs,
     },
-    Withdraw {
+    #[serde(rename = "Withdraw")]
+    CancelCallback {
         /// The id of the call that requested the callback.
         callback: CallId,
     },
@@ -106,14 +109,16 @@ pub enum Action {
         /// The id of the caller's first abandoned call.
         caller: CallId,
     },
-    UseTrunk {
+    #[serde(rename = "UseTrunk")]
+    EnableTrunk {
         trunk: TrunkName,
         /// False disables the trunk.
         on: bool,
     },
     Forward {
         extension: Extension,
-        wish: ForwardRequest,
+        #[serde(rename = "wish")]
+        request: ForwardRequest,
     },
     DoNotDisturb {
         extension: Extension,
@@ -129,7 +134,8 @@ pub enum Action {
     Park {
         call: CallId,
         /// The parking slot; `None` = the first free one.
-        place: Option<String>,
+        #[serde(rename = "place")]
+        slot: Option<String>,
         /// As in [`Action::Transfer`].
         by: Option<Extension>,
     },
@@ -141,7 +147,8 @@ pub enum Action {
         by: Option<Extension>,
     },
     /// Completes an attended transfer, even if the target is still ringing.
-    Complete {
+    #[serde(rename = "Complete")]
+    CompleteTransfer {
         call: CallId,
     },
     /// Ends the consultation, and reconnects the held party.
@@ -149,16 +156,19 @@ pub enum Action {
         call: CallId,
     },
     /// Starts monitoring a call, or changes the mode.
-    Listen {
+    #[serde(rename = "Listen")]
+    Monitor {
         call: CallId,
         /// The supervisor's extension.
-        at: Extension,
+        #[serde(rename = "at")]
+        extension: Extension,
         mode: MonitorMode,
         /// The only leg that hears a whisper; `None` follows the agent.
         #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
         whisper_to: Option<LegId>,
     },
-    Join {
+    #[serde(rename = "Join")]
+    Conference {
         call: CallId,
         /// The number to call and add; `None` = the party being consulted.
         to: Option<String>,
@@ -189,7 +199,8 @@ pub enum Action {
         agent: Option<AgentId>,
     },
     /// Starts secure DTMF capture from the remote party.
-    AskForSecret {
+    #[serde(rename = "AskForSecret")]
+    CaptureSecureDtmf {
         call: CallId,
         /// The capture's name in the site; `None` if there is only one.
         secret: Option<String>,
@@ -244,12 +255,14 @@ pub enum Action {
         agent: Option<AgentId>,
         result: OfferResult,
     },
-    Guide {
+    #[serde(rename = "Guide")]
+    AgentScript {
         /// The call, which may have ended.
         call: CallId,
         /// The handling agent; `None` for any other author.
         agent: Option<AgentId>,
-        guide: String,
+        #[serde(rename = "guide")]
+        script: String,
         /// The remote party's answers, from the script's first step.
         answers: Vec<String>,
     },
@@ -264,7 +277,8 @@ pub enum Action {
         text: String,
     },
     /// Acknowledges an agent's help request.
-    HelpSeen {
+    #[serde(rename = "HelpSeen")]
+    AcknowledgeHelp {
         agent: AgentId,
     },
     Message {
@@ -300,11 +314,11 @@ pub struct Dial {
     pub called: Option<E164>,
     pub auto_answer: bool,
     /// A recording to play to the extension, instead of dialling.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub plays: Option<RecordingId>,
+    #[serde(rename = "plays", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub recording: Option<RecordingId>,
     /// Text to speak to the extension, instead of dialling.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub says: Option<SpokenText>,
+    #[serde(rename = "says", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub text: Option<SpokenText>,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub data: Variables,
     /// Caller ID, order and timeout.
@@ -324,7 +338,8 @@ pub enum RecordingChange {
     /// Sets or replaces its rating and comment.
     Review {
         /// From 1 (worst) to 5.
-        mark: u8,
+        #[serde(rename = "mark")]
+        rating: u8,
         /// The comment; may be empty.
         text: String,
     },
@@ -340,7 +355,8 @@ pub enum VoicemailChange {
     Remove,
     Heard,
     /// Forwards it to another mailbox, as a new message.
-    PassOn(MailboxName),
+    #[serde(rename = "PassOn")]
+    Forward(MailboxName),
     /// It was e-mailed from this mailbox. If it has since been forwarded, it is still to be e-mailed from the new one.
     Mailed(MailboxName),
     /// Exempts it from expiry, or ends the exemption.

@@ -19,7 +19,7 @@ enum Frequent<'a> {
 pub fn encode_command(command: &Command) -> Vec<u8> {
     match command {
         Command::Register(register)
-            if register.contacts.iter().all(|one| one.token.is_none() && one.user_agent.is_none()) =>
+            if register.contacts.iter().all(|request| request.token.is_none() && request.user_agent.is_none()) =>
         {
             encode_positional(&Frequent::Register(register))
         }
@@ -27,7 +27,7 @@ pub fn encode_command(command: &Command) -> Vec<u8> {
     }
 }
 
-pub fn encode_step(step: ClockStep) -> Vec<u8> {
+pub fn encode_clock_step(step: ClockStep) -> Vec<u8> {
     encode_command(&Command::ClockStep(step))
 }
 
@@ -37,7 +37,7 @@ pub fn decode_command(bytes: &[u8]) -> Option<Command> {
 }
 
 /// The encoded tags of the commands by which a node reports on its own phones, calls and recordings.
-const OWN_AFFAIRS: [&[u8]; 5] = [
+const PROPOSER_LOCAL_TAGS: [&[u8]; 5] = [
     b"\x81\xabCallArrived",
     b"\x81\xacCallObserved",
     b"\x81\xa8Register",
@@ -48,18 +48,18 @@ const OWN_AFFAIRS: [&[u8]; 5] = [
 /// True for a command that usually only its proposer acts on. If it frees an agent for another node's caller, that node
 /// learns of it a few milliseconds later.
 pub fn is_proposer_local(command: &[u8]) -> bool {
-    OWN_AFFAIRS.iter().any(|name| command.starts_with(name))
+    PROPOSER_LOCAL_TAGS.iter().any(|tag| command.starts_with(tag))
 }
 
 /// The encoded tag of [`Command::RaiseLevel`]. Checking it avoids decoding every other command twice.
-const RAISE: &[u8] = b"\x81\xa5Raise";
+const RAISE_LEVEL_TAG: &[u8] = b"\x81\xa5Raise";
 
 /// The feature level that a command would activate.
-pub fn raised_to(command: &[u8]) -> Option<u32> {
-    if !command.starts_with(RAISE) {
+pub fn requested_level(command: &[u8]) -> Option<u32> {
+    if !command.starts_with(RAISE_LEVEL_TAG) {
         return None;
     }
-    let Some(Command::Raise { level }) = decode_command(command) else {
+    let Some(Command::RaiseLevel { level }) = decode_command(command) else {
         return None;
     };
     Some(level)
@@ -68,7 +68,7 @@ pub fn raised_to(command: &[u8]) -> Option<u32> {
 pub fn encode_reply(reply: &Reply) -> Vec<u8> {
     match reply {
         &Reply::Registered { now, ref bindings }
-            if bindings.iter().all(|one| one.token.is_none() && one.user_agent.is_none()) =>
+            if bindings.iter().all(|binding| binding.token.is_none() && binding.user_agent.is_none()) =>
         {
             encode_positional(&Frequent::Registered { now, bindings })
         }
@@ -93,7 +93,7 @@ pub fn created_id(reply: &Reply) -> String {
         Reply::Erasure { id } => id.to_string(),
         Reply::Review(id) => id.to_string(),
         Reply::Phones { added, changed } => format!("{added} added, {changed} changed"),
-        Reply::Task(TaskReply::Made { task, .. } | TaskReply::Begun { task, .. }) => task.to_string(),
+        Reply::Task(TaskReply::Created { task, .. } | TaskReply::Started { task, .. }) => task.to_string(),
         _ => String::new(),
     }
 }

@@ -4,13 +4,14 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
-use crate::crm::{PastContact, Profile, RecordContent, RejectedRow};
+use crate::crm::{HistoricalContact, Profile, RecordContent, RejectedRow};
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "CopyNote")]
 pub enum SyncUpdate {
     /// An immediate sync was requested.
-    Wanted,
+    #[serde(rename = "Wanted")]
+    Requested,
     Failed(String),
 }
 
@@ -37,8 +38,8 @@ pub struct ImportBatch {
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub columns: BTreeSet<String>,
     /// The source's watermark, set on the last batch of a sync.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub mark: String,
+    #[serde(rename = "mark", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub watermark: String,
     /// The records to create or update, for a file of records. Identical ones are skipped.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub records: Vec<RecordContent>,
@@ -47,5 +48,5 @@ pub struct ImportBatch {
     pub overwrites: bool,
     /// The contacts to create or replace, for a file of contacts. Identical ones are skipped.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub contacts: Vec<PastContact>,
+    pub contacts: Vec<HistoricalContact>,
 }

@@ -88,7 +88,8 @@ pub enum ListChange {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LeadsImported {
     /// New open leads.
-    pub made: u64,
+    #[serde(rename = "made")]
+    pub created: u64,
     /// Rows whose person has an open lead.
     pub known: u64,
     /// The subset whose lead is also on another list, or on none.

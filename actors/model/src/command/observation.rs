@@ -47,8 +47,8 @@ pub enum Observation {
         /// The forwarding targets of a phone that did not answer, in order of preference.
         forward: Vec<String>,
         /// The address that rejected the call, if its host resolves to others that this call has not tried.
-        #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-        other_than: Option<SocketAddr>,
+        #[serde(rename = "other_than", default, skip_serializing_if = "crate::encoding::is_default")]
+        failed_address: Option<SocketAddr>,
         /// Its media quality; `None` if not measured.
         #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
         quality: Option<LegQuality>,
@@ -69,23 +69,27 @@ pub enum Observation {
         leg: LegId,
     },
     /// The far end sent a DTMF digit that is meaningful in the current stage.
-    KeyPressed {
+    #[serde(rename = "KeyPressed")]
+    Dtmf {
         leg: LegId,
-        key: DtmfDigit,
+        #[serde(rename = "key")]
+        digit: DtmfDigit,
     },
     /// An outbound leg got no response within its trunk's timeout.
-    LegSilent {
+    #[serde(rename = "LegSilent")]
+    LegTimedOut {
         leg: LegId,
         /// The address that failed, if its host resolves to others that this call has not tried.
-        #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-        other_than: Option<SocketAddr>,
+        #[serde(rename = "other_than", default, skip_serializing_if = "crate::encoding::is_default")]
+        failed_address: Option<SocketAddr>,
     },
     Amd {
         leg: LegId,
         result: crate::amd::AmdResult,
     },
     /// The whisper announcement has ended, so agent and caller are bridged.
-    Introduced {
+    #[serde(rename = "Introduced")]
+    WhisperEnded {
         /// The agent's leg.
         leg: LegId,
     },
@@ -97,8 +101,8 @@ pub enum Observation {
         /// The transfer target; empty if there is none.
         to: String,
         /// For an attended transfer, the transferor's leg in the consultation call.
-        #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-        joins: Option<OtherLeg>,
+        #[serde(rename = "joins", default, skip_serializing_if = "crate::encoding::is_default")]
+        replaces: Option<OtherLeg>,
     },
     /// The far end dialled a feature code, or a number to consult, during the call.
     Dialled {
@@ -107,9 +111,11 @@ pub enum Observation {
         digits: String,
     },
     /// The far end entered a conference room PIN. The digits are not committed.
-    PinTyped {
+    #[serde(rename = "PinTyped")]
+    PinEntered {
         leg: LegId,
-        is_right: bool,
+        #[serde(rename = "is_right")]
+        is_correct: bool,
     },
     /// The caller responded to an IVR prompt, or it timed out.
     MenuAnswered {
@@ -119,18 +125,21 @@ pub enum Observation {
         answer: MenuAnswer,
     },
     /// Partial input for a flow's digit collection. Secure digits are not committed.
-    DigitsTyped {
+    #[serde(rename = "DigitsTyped")]
+    DigitsEntered {
         leg: LegId,
         prompt: u32,
         /// The digits so far.
         digits: String,
     },
     /// The caller's recording is stored on two nodes, or replication failed.
-    SoundKept {
+    #[serde(rename = "SoundKept")]
+    AudioStored {
         leg: LegId,
         recording: RecordingId,
         /// Two nodes have it, or all nodes if there are fewer.
-        is_safe: bool,
+        #[serde(rename = "is_safe")]
+        is_replicated: bool,
         #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
         is_silent: bool,
     },
@@ -139,13 +148,16 @@ pub enum Observation {
         media: MediaKind,
     },
     /// A guest sent RTP, DTMF or an RTCP report; or a caller authenticated only by address acknowledged our answer.
-    LegHeard {
+    #[serde(rename = "LegHeard")]
+    LegVerified {
         leg: LegId,
     },
     /// A message, greeting or recording could not be played, because no live node has its audio.
-    SoundMissing {
+    #[serde(rename = "SoundMissing")]
+    AudioMissing {
         leg: LegId,
-        sound: RecordingId,
+        #[serde(rename = "sound")]
+        recording: RecordingId,
         /// No node has it any more. Otherwise its nodes are only down.
         is_lost: bool,
     },
@@ -173,7 +185,8 @@ pub enum Observation {
         prompt: u32,
         hash: crate::security::user::PinHash,
     },
-    ModeratorPinTyped {
+    #[serde(rename = "ModeratorPinTyped")]
+    ModeratorPinEntered {
         leg: LegId,
     },
     /// The caller has hung up in a queue or IVR. It precedes `LegEnded`.
@@ -197,7 +210,7 @@ pub enum Observation {
 impl Observation {
     /// A leg end for which only the cause is known.
     pub fn leg_ended(leg: LegId, cause: Cause) -> Self {
-        Self::LegEnded { leg, sip_call_id: String::new(), cause, forward: Vec::new(), other_than: None, quality: None }
+        Self::LegEnded { leg, sip_call_id: String::new(), cause, forward: Vec::new(), failed_address: None, quality: None }
     }
 
     pub fn leg(&self) -> LegId {
@@ -206,27 +219,27 @@ impl Observation {
             | Self::LegEnded { leg, .. }
             | Self::LegHeld { leg, .. }
             | Self::Confirmed { leg }
-            | Self::KeyPressed { leg, .. }
-            | Self::LegSilent { leg, .. }
-            | Self::Introduced { leg }
+            | Self::Dtmf { leg, .. }
+            | Self::LegTimedOut { leg, .. }
+            | Self::WhisperEnded { leg }
             | Self::Amd { leg, .. }
             | Self::Referred { leg, .. }
             | Self::Dialled { leg, .. }
-            | Self::PinTyped { leg, .. }
-            | Self::ModeratorPinTyped { leg }
+            | Self::PinEntered { leg, .. }
+            | Self::ModeratorPinEntered { leg }
             | Self::MenuAnswered { leg, .. }
             | Self::Bot { leg, .. }
-            | Self::DigitsTyped { leg, .. }
+            | Self::DigitsEntered { leg, .. }
             | Self::NewPin { leg, .. }
             | Self::HungUpDuring { leg, .. }
-            | Self::SoundKept { leg, .. }
+            | Self::AudioStored { leg, .. }
             | Self::LegMedia { leg, .. }
             | Self::Admitted { leg }
             | Self::DialogLost { leg }
             | Self::AbandonMessageStarted { leg, .. }
             | Self::Carrier { leg, .. }
-            | Self::LegHeard { leg }
-            | Self::SoundMissing { leg, .. } => *leg,
+            | Self::LegVerified { leg }
+            | Self::AudioMissing { leg, .. } => *leg,
         }
     }
 
@@ -235,35 +248,35 @@ impl Observation {
     /// another node has resumed.
     pub fn outlives_owner(&self) -> bool {
         match self {
-            Self::LegEnded { cause, .. } => ![Cause::SILENCE, Cause::FAILURE].contains(cause),
-            Self::KeyPressed { .. }
-            | Self::Introduced { .. }
+            Self::LegEnded { cause, .. } => ![Cause::NO_RESPONSE, Cause::FAILURE].contains(cause),
+            Self::Dtmf { .. }
+            | Self::WhisperEnded { .. }
             | Self::Amd { .. }
             | Self::Dialled { .. }
             | Self::NewPin { .. }
             | Self::HungUpDuring { .. }
-            | Self::PinTyped { .. }
-            | Self::ModeratorPinTyped { .. }
+            | Self::PinEntered { .. }
+            | Self::ModeratorPinEntered { .. }
             | Self::Admitted { .. }
-            | Self::LegHeard { .. } => true,
+            | Self::LegVerified { .. } => true,
             // The bot may have closed the old connection because the new owner connected.
             Self::Bot { report, .. } => {
                 matches!(report.status, BotStatus::Active | BotStatus::Handover(_))
             }
             // The new owner replays the prompt, and runs its own input timeout.
-            Self::MenuAnswered { answer, .. } => *answer != MenuAnswer::Silence,
+            Self::MenuAnswered { answer, .. } => *answer != MenuAnswer::NoInput,
             Self::LegAnswered { .. }
             | Self::LegHeld { .. }
             | Self::Confirmed { .. }
-            | Self::LegSilent { .. }
+            | Self::LegTimedOut { .. }
             | Self::Carrier { .. }
             | Self::DialogLost { .. }
             | Self::AbandonMessageStarted { .. }
             | Self::Referred { .. }
-            | Self::DigitsTyped { .. }
-            | Self::SoundKept { .. }
+            | Self::DigitsEntered { .. }
+            | Self::AudioStored { .. }
             | Self::LegMedia { .. }
-            | Self::SoundMissing { .. } => false,
+            | Self::AudioMissing { .. } => false,
         }
     }
 }

@@ -13,7 +13,7 @@ impl Command {
             Self::Register(_) | Self::RecordingKeys { .. } | Self::RecordingCopies { .. } => true,
             Self::CallObserved { observations, .. } => observations
                 .iter()
-                .all(|one| matches!(one, Observation::LegEnded { .. } | Observation::DigitsTyped { .. })),
+                .all(|observation| matches!(observation, Observation::LegEnded { .. } | Observation::DigitsEntered { .. })),
             _ => false,
         }
     }
@@ -41,7 +41,7 @@ impl Command {
     fn sealed_level(&self) -> u32 {
         match self {
             Self::SiteRollback { .. }
-            | Self::AgentLoan { .. }
+            | Self::AgentTemporaryAssignment { .. }
             | Self::Conversation { .. }
             | Self::RecordingArchived { .. }
             | Self::Transcript(..)
@@ -70,7 +70,7 @@ impl Command {
                 change:
                     super::CrmChange::Task(
                         super::TaskChange::Preview { .. }
-                        | super::TaskChange::Pace(_)
+                        | super::TaskChange::Pacing(_)
                         | super::TaskChange::Agentless(_)
                         | super::TaskChange::Convert { .. }
                         | super::TaskChange::Blend { .. }
@@ -79,17 +79,17 @@ impl Command {
                     ),
                 ..
             } => 2,
-            Self::Crm { change: super::CrmChange::Erase(wish), .. } if wish.email.is_some() => 2,
+            Self::Crm { change: super::CrmChange::Erase(request), .. } if request.email.is_some() => 2,
             Self::CallArrived(arrived) if !arrived.data.is_empty() => 2,
-            Self::Dial { wish, .. } if !wish.data.is_empty() => 2,
+            Self::Dial { request, .. } if !request.data.is_empty() => 2,
             Self::TokenCreate { spec, .. } if spec.is_client_admin || spec.is_client_agent() => 2,
             Self::Act {
                 action: super::Action::SetData { .. } | super::Action::Leg { .. } | super::Action::Connect { .. },
                 ..
             } => 2,
-            Self::HostTold { host, .. } if !host.pinned.is_empty() => 2,
+            Self::HostStatus { host, .. } if !host.pinned.is_empty() => 2,
             Self::Statement(row) if row.statement.inbound.is_some() => 2,
-            Self::Given(given) => given.command.sealed_level(),
+            Self::Authored(authored) => authored.command.sealed_level(),
             _ => 1,
         }
     }
@@ -145,7 +145,7 @@ impl Site {
             .records
             .campaigns
             .values()
-            .any(|spec| spec.pace == DiallingMode::Predictive || spec.dialer != DialerSpec::default())
+            .any(|spec| spec.dialling_mode == DiallingMode::Predictive || spec.dialer != DialerSpec::default())
         {
             return Some("predictive pacing, `preview_s`, `local_hours` or blending of a campaign");
         }

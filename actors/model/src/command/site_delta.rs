@@ -56,8 +56,8 @@ impl SiteDelta {
         let mut apply = self.changed;
         let base = active.get(&apply.site.tenant);
         let base = base.filter(|row| row.version == apply.base).ok_or(Rejection::Stale)?;
-        let kept = base.text.get(..self.text_start).zip(base.text.get(self.text_end..));
-        let (prefix, suffix) = kept.ok_or(Rejection::Unreadable)?;
+        let unchanged = base.text.get(..self.text_start).zip(base.text.get(self.text_end..));
+        let (prefix, suffix) = unchanged.ok_or(Rejection::Unreadable)?;
         apply.text = [prefix, apply.text.as_str(), suffix].concat();
         let (site, old) = (Arc::make_mut(&mut apply.site), &base.site);
         inherit(&mut site.agents, &old.agents, &self.removed_agents);

@@ -18,10 +18,12 @@ pub enum TaskChange {
         /// Only from this campaign.
         campaign: Option<CampaignName>,
         /// The dialer assigned the task; the agent did not request it.
-        is_paced: bool,
+        #[serde(rename = "is_paced")]
+        is_auto_dialled: bool,
     },
     /// Starts the next calls of a predictive campaign.
-    Pace(PacingPlan),
+    #[serde(rename = "Pace")]
+    Pacing(PacingPlan),
     /// Reports the service level of a campaign's queue, for blending.
     Blend {
         campaign: CampaignName,
@@ -36,10 +38,12 @@ pub enum TaskChange {
     Drop {
         task: TaskId,
         /// May be empty.
-        why: String,
+        #[serde(rename = "why")]
+        reason: String,
     },
     /// Schedules the next call at the time that the customer requested.
-    Again {
+    #[serde(rename = "Again")]
+    Reschedule {
         task: TaskId,
         at: TimeMs,
         /// The agent who must make that call, if any.
@@ -106,8 +110,8 @@ pub struct TaskBatch {
     /// The tasks, at most [`crate::limits::TASKS_PER_COMMAND`].
     pub tasks: Vec<NewTask>,
     /// The progress of the campaign's selection rule; `None` for tasks from a file.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub round: Option<ListScan>,
+    #[serde(rename = "round", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub scan: Option<ListScan>,
     /// Skips people whom the campaign has already reached.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub skip_reached: bool,
@@ -117,8 +121,8 @@ pub struct TaskBatch {
 pub struct NewOptOut {
     pub number: E164,
     /// May be empty.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub why: String,
+    #[serde(rename = "why", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub reason: String,
     /// The call in which the customer opted out.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub call: Option<CallId>,
@@ -126,19 +130,22 @@ pub struct NewOptOut {
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum TaskReply {
-    Made {
+    #[serde(rename = "Made")]
+    Created {
         task: TaskId,
         is_new: bool,
     },
     /// The agent's phone is ringing; the customer is dialled next.
-    Begun {
+    #[serde(rename = "Begun")]
+    Started {
         task: TaskId,
         call: CallId,
     },
     /// Customers were added to a list.
     Listed {
         /// New tasks.
-        made: u64,
+        #[serde(rename = "made")]
+        created: u64,
         /// Customers who were already on the list.
         known: u64,
         /// Customers who cannot be called: the 0-based index in the batch, and the reason.

@@ -270,14 +270,14 @@ impl ConversationChange {
     /// Checks the size limits.
     pub fn check(&self) -> Result<(), String> {
         match self {
-            Self::Receive(new) => {
-                check_envelope(&new.from, &new.subject, &new.content)?;
-                let keys = new.thread.iter().chain(&new.dedup).chain(&new.cursor);
-                check_keys(new.thread.len(), keys)
+            Self::Receive(message) => {
+                check_envelope(&message.from, &message.subject, &message.content)?;
+                let keys = message.thread.iter().chain(&message.dedup).chain(&message.cursor);
+                check_keys(message.thread.len(), keys)
             }
-            Self::Start(new) => {
-                check_envelope(&new.to, &new.subject, &new.content)?;
-                check_keys(0, new.dedup.iter())
+            Self::Start(message) => {
+                check_envelope(&message.to, &message.subject, &message.content)?;
+                check_keys(0, message.dedup.iter())
             }
             Self::Act { action: ConversationAction::Send { content, dedup, .. }, .. } => {
                 content.check().and(check_keys(0, dedup.iter()))
@@ -293,7 +293,7 @@ impl ConversationChange {
             Self::MailImport(_, import) => check_keys(0, std::iter::once(&import.folder)),
             Self::Presence(changes) => check_sizes(&[("presence changes", changes.len(), limits::CONVERSATION_BATCH)]),
             Self::Rejected(_, _, _, failed) | Self::Bounced(_, _, failed) => {
-                check_keys(failed.len(), failed.iter().flat_map(|one| [&one.address, &one.error]))
+                check_keys(failed.len(), failed.iter().flat_map(|recipient| [&recipient.address, &recipient.error]))
             }
             Self::Act { action: ConversationAction::Readdress { to, .. }, .. } => {
                 check_sizes(&[("bytes of address", to.len(), limits::LABEL_BYTES)])

@@ -43,7 +43,7 @@ impl MailEnvelope {
 
     /// True if the address is in `To` or `Cc`.
     pub fn is_addressed_to(&self, address: &str) -> bool {
-        self.recipients().any(|one| is_same_address(one, address))
+        self.recipients().any(|recipient| is_same_address(recipient, address))
     }
 
     /// True for the sender and the recipients.
@@ -71,13 +71,13 @@ pub struct FailedRecipient {
 impl FailedRecipient {
     /// The message's error text, listing each failed recipient.
     pub fn summary(failed: &[Self]) -> String {
-        let each: Vec<String> = failed.iter().map(|one| format!("{} ({})", one.address, one.error)).collect();
-        format!("not delivered to {}", each.join(", "))
+        let entries: Vec<String> = failed.iter().map(|recipient| format!("{} ({})", recipient.address, recipient.error)).collect();
+        format!("not delivered to {}", entries.join(", "))
     }
 }
 
 /// Compares e-mail addresses, ignoring case.
-pub fn is_same_address(one: &str, other: &str) -> bool {
-    let lower = one.chars().flat_map(char::to_lowercase);
+pub fn is_same_address(address: &str, other: &str) -> bool {
+    let lower = address.chars().flat_map(char::to_lowercase);
     lower.eq(other.chars().flat_map(char::to_lowercase))
 }

@@ -12,7 +12,7 @@ use crate::time::TimeMs;
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct ConversationIndex {
     /// The ACD pools of each channel in use.
-    pub lanes: BTreeMap<Medium, Dispatch>,
+    pub pools: BTreeMap<Medium, Dispatch>,
     pub lines: BTreeMap<((TenantId, QueueName), Medium), WaitingLine>,
     /// Waiting chats by queue entry time. `lines` orders them by seniority instead, which survives a requeue.
     pub chat_entries: BTreeMap<(TenantId, QueueName), BTreeSet<(TimeMs, InteractionId)>>,
@@ -31,14 +31,14 @@ impl ConversationIndex {
             self.owned.entry(key).or_default().insert(row.id);
         }
         *self.counts_for(row).entry((row.tenant.clone(), row.account.clone())).or_default() += 1;
-        if let Some(visit) = row.queue_entry().filter(|_| row.is_in_line()) {
+        if let Some(entry) = row.queue_entry().filter(|_| row.counts_as_queued()) {
             let line = self.lines.entry(((row.tenant.clone(), row.queue.clone()), row.medium())).or_default();
-            line.insert(visit.priority, visit.since, visit.order);
+            line.insert(entry.priority, entry.since, entry.order);
             if row.medium() == Medium::Chat {
                 self.chat_entries
                     .entry((row.tenant.clone(), row.queue.clone()))
                     .or_default()
-                    .insert((visit.entered_at, row.id));
+                    .insert((entry.entered_at, row.id));
             }
         }
         if row.phase == ConversationPhase::Deferred {
@@ -57,11 +57,11 @@ impl ConversationIndex {
             *count -= 1;
             *count == 0
         });
-        if let Some(visit) = row.queue_entry().filter(|_| row.is_in_line()) {
+        if let Some(entry) = row.queue_entry().filter(|_| row.counts_as_queued()) {
             let queue = (row.tenant.clone(), row.queue.clone());
-            remove_member(&mut self.chat_entries, &queue, &(visit.entered_at, row.id));
+            remove_member(&mut self.chat_entries, &queue, &(entry.entered_at, row.id));
             shrink(&mut self.lines, &(queue, row.medium()), |line| {
-                line.remove(visit.priority, visit.since, visit.order);
+                line.remove(entry.priority, entry.since, entry.order);
                 line.is_empty()
             });
         }

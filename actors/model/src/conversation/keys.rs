@@ -36,32 +36,32 @@ fn digest(parts: &[&str]) -> Vec<u8> {
     hasher.finalize().as_bytes()[..16].to_vec()
 }
 
-pub fn alias(kind: AliasKind, (tenant, account, address): (&TenantId, &AccountId, &str), id: &str) -> Vec<u8> {
+pub fn alias_key(kind: AliasKind, (tenant, account, address): (&TenantId, &AccountId, &str), id: &str) -> Vec<u8> {
     // The user ids of messengers are case-sensitive.
     let address = if account.medium() == super::Medium::Email { address.to_lowercase() } else { address.to_owned() };
     [vec![b'a', kind as u8], digest(&[tenant.as_str(), account.as_str(), &address, id])].concat()
 }
 
 /// The prefix of a conversation's aliases, used to delete them with the conversation.
-pub fn aliases_of(id: InteractionId) -> Vec<u8> {
+pub fn aliases_prefix(id: InteractionId) -> Vec<u8> {
     [b"b".as_slice(), &id.0.to_be_bytes()].concat()
 }
 
 /// The prefix of a conversation's attachments.
-pub fn attachments_of(id: InteractionId) -> Vec<u8> {
+pub fn attachments_prefix(id: InteractionId) -> Vec<u8> {
     [b"f".as_slice(), &id.0.to_be_bytes()].concat()
 }
 
-pub fn attachment_entry(conversation: Option<InteractionId>, id: AttachmentId) -> Vec<u8> {
-    [conversation.map_or_else(|| UPLOADS.to_vec(), attachments_of), id.0.to_be_bytes().to_vec()].concat()
+pub fn attachment_key(conversation: Option<InteractionId>, id: AttachmentId) -> Vec<u8> {
+    [conversation.map_or_else(|| UPLOADS.to_vec(), attachments_prefix), id.0.to_be_bytes().to_vec()].concat()
 }
 
-pub fn chunk(id: AttachmentId, offset: u64) -> Vec<u8> {
+pub fn chunk_key(id: AttachmentId, offset: u64) -> Vec<u8> {
     [id.0.to_be_bytes(), offset.to_be_bytes()].concat()
 }
 
 /// Sorts the newest first.
-pub fn closed(id: InteractionId) -> [u8; 8] {
+pub fn closed_key(id: InteractionId) -> [u8; 8] {
     (!id.0).to_be_bytes()
 }
 
@@ -69,21 +69,21 @@ pub fn message_key(id: MessageId) -> Vec<u8> {
     [id.conversation.0.to_be_bytes().as_slice(), &id.seq.to_be_bytes()].concat()
 }
 
-pub fn problem(id: MessageId) -> Vec<u8> {
-    [PROBLEMS, &closed(id.conversation), &id.seq.to_be_bytes()].concat()
+pub fn problem_index_key(id: MessageId) -> Vec<u8> {
+    [PROBLEMS, &closed_key(id.conversation), &id.seq.to_be_bytes()].concat()
 }
 
-pub(crate) fn outbox(tenant: &TenantId, account: &AccountId) -> Vec<u8> {
+pub(crate) fn outbox_prefix(tenant: &TenantId, account: &AccountId) -> Vec<u8> {
     [vec![b'o'], digest(&[tenant.as_str(), account.as_str()])].concat()
 }
 
 /// Like [`outbox_prefix`], without campaign messages.
-pub fn priority_outbox(tenant: &TenantId, account: &AccountId) -> Vec<u8> {
+pub fn priority_outbox_prefix(tenant: &TenantId, account: &AccountId) -> Vec<u8> {
     [vec![b'n'], digest(&[tenant.as_str(), account.as_str()])].concat()
 }
 
 /// The prefix of the unsent messages that must keep their order. A handset shows all texts as one thread.
-pub fn sequence(row: &ConversationRow) -> Vec<u8> {
+pub fn ordering_prefix(row: &ConversationRow) -> Vec<u8> {
     let thread = match row.medium().threads_by_address() {
         true => row.party.address.clone(),
         false => row.id.to_string(),
@@ -92,11 +92,11 @@ pub fn sequence(row: &ConversationRow) -> Vec<u8> {
     [vec![b'q'], digest(&parts)].concat()
 }
 
-pub fn outbox_entry(row: &ConversationRow, due: TimeMs, id: MessageId) -> Vec<u8> {
-    [outbox(&row.tenant, &row.account), due.0.to_be_bytes().to_vec(), message_key(id)].concat()
+pub fn outbox_key(row: &ConversationRow, due: TimeMs, id: MessageId) -> Vec<u8> {
+    [outbox_prefix(&row.tenant, &row.account), due.0.to_be_bytes().to_vec(), message_key(id)].concat()
 }
 
-pub fn expiry(row: &ConversationRow, closed_at: TimeMs) -> Vec<u8> {
+pub fn expiry_key(row: &ConversationRow, closed_at: TimeMs) -> Vec<u8> {
     let client = digest(&[row.tenant.as_str(), row.client.as_ref().map_or("", |client| client.as_str())]);
     [EXPIRY, &client, &closed_at.0.to_be_bytes(), &row.id.0.to_be_bytes()].concat()
 }
@@ -107,11 +107,11 @@ pub fn trailing_id(key: &[u8]) -> u64 {
 }
 
 /// The prefix of the customers with this e-mail address; the customer id follows.
-pub fn email(tenant: &TenantId, address: &str) -> Vec<u8> {
+pub fn email_prefix(tenant: &TenantId, address: &str) -> Vec<u8> {
     [vec![b'e'], digest(&[tenant.as_str(), &address.to_lowercase()])].concat()
 }
 
 /// The position of the scan that indexes existing customers.
-pub fn email_backfill(tenant: &TenantId) -> Vec<u8> {
+pub fn email_backfill_key(tenant: &TenantId) -> Vec<u8> {
     [b"c".as_slice(), tenant.as_str().as_bytes()].concat()
 }

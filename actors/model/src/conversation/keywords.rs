@@ -19,7 +19,7 @@ const UNSUBSCRIBE_NOTICES: [&str; 2] = [
 pub struct SurveyAnswer {
     pub score: u8,
     /// The message has further content that an agent should read.
-    pub says_more: bool,
+    pub has_comment: bool,
 }
 
 impl SurveyAnswer {
@@ -27,34 +27,34 @@ impl SurveyAnswer {
     pub fn parse(content: &MessageContent) -> Option<Self> {
         let text = split(&content.text).new_text.to_lowercase();
         let mut lines = text.lines().map(str::trim).filter(|line| !line.is_empty() && !is_one_of(line, GREETINGS));
-        let mut letters = lines.next()?.chars();
-        let digit = letters.next()?;
+        let mut chars = lines.next()?.chars();
+        let digit = chars.next()?;
         let mut scores = "12345１２３４５".chars().zip((1..=5_u8).cycle());
-        let score = scores.find_map(|(one, score)| (one == digit).then_some(score))?;
+        let score = scores.find_map(|(c, score)| (c == digit).then_some(score))?;
         let rest = SCORE_UNITS
             .iter()
-            .fold(letters.as_str().trim_start(), |rest, unit| rest.strip_prefix(*unit).unwrap_or(rest).trim_start());
-        let comment = rest.trim_start_matches(|sign: char| !sign.is_alphanumeric());
+            .fold(chars.as_str().trim_start(), |rest, unit| rest.strip_prefix(*unit).unwrap_or(rest).trim_start());
+        let comment = rest.trim_start_matches(|mark: char| !mark.is_alphanumeric());
         let is_bare = comment.is_empty() && !rest.contains(['?', '？', '€', '$']) || is_closing(comment);
-        let is_set_off = [",", "!", "- ", "–", "，", "。", "！"].iter().any(|sign| rest.starts_with(*sign))
+        let is_delimited = [",", "!", "- ", "–", "，", "。", "！"].iter().any(|mark| rest.starts_with(*mark))
             && !comment.starts_with(char::is_numeric);
-        let says_more = !is_bare || lines.next().is_some() || !content.attachments.is_empty();
-        (is_bare || is_set_off).then_some(Self { score, says_more })
+        let has_comment = !is_bare || lines.next().is_some() || !content.attachments.is_empty();
+        (is_bare || is_delimited).then_some(Self { score, has_comment })
     }
 
     /// Accepts only a bare digit, as in chats and at feature level 2.
     pub fn parse_digit(content: &MessageContent) -> Option<Self> {
-        let is_own = |line: &&str| !line.is_empty() && !line.starts_with('>') && !line.ends_with([':', '：']);
-        let mut lines = content.text.lines().map(str::trim).take_while(|line| *line != "--").filter(is_own);
+        let is_new_text = |line: &&str| !line.is_empty() && !line.starts_with('>') && !line.ends_with([':', '：']);
+        let mut lines = content.text.lines().map(str::trim).take_while(|line| *line != "--").filter(is_new_text);
         let score: u8 = lines.next()?.parse().ok()?;
         ((1..=5).contains(&score) && lines.next().is_none() && content.attachments.is_empty())
-            .then_some(Self { score, says_more: false })
+            .then_some(Self { score, has_comment: false })
     }
 }
 
 /// True if a line or subject is an e-mail opt-out keyword.
 pub fn is_unsubscribe(line: &str) -> bool {
-    let word = line.trim_matches(|letter: char| !letter.is_alphanumeric());
+    let word = line.trim_matches(|c: char| !c.is_alphanumeric());
     ["stop", "unsubscribe", "退订"].iter().any(|keyword| word.eq_ignore_ascii_case(keyword))
 }
 
@@ -72,9 +72,9 @@ pub fn is_ambiguous_stop(text: &str) -> bool {
 
 /// True if our latest message is an agent's, and either asks a question or is part of an open conversation.
 pub fn awaits_answer(rows: &dyn RowsRead, row: &ConversationRow) -> bool {
-    let ours = participants::recent(rows, row).skip_while(|message| message.sender == MessageSender::Customer);
+    let outbound = participants::recent(rows, row).skip_while(|message| message.sender == MessageSender::Customer);
     // The survey follows the agent's last text.
-    ours.skip(usize::from(row.survey_pending))
+    outbound.skip(usize::from(row.survey_pending))
         .take_while(|message| matches!(message.sender, MessageSender::Agent(_)))
         .any(|message| row.closed().is_none() || has_question(&message.content.text))
 }
@@ -89,7 +89,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_score_is_set_off_from_other_text() {
+    fn score_must_be_delimited_from_other_text() {
         for (text, expected) in [
             ("5", Some((5, false))),
             ("Hello,\n\n4/5, thanks!\nSent from my iPad", Some((4, false))),
@@ -105,7 +105,7 @@ mod tests {
             ("6", None),
         ] {
             let answer = SurveyAnswer::parse(&MessageContent::text(text));
-            assert_eq!(answer.map(|one| (one.score, one.says_more)), expected, "{text}");
+            assert_eq!(answer.map(|answer| (answer.score, answer.has_comment)), expected, "{text}");
         }
     }
 }

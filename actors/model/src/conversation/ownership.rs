@@ -7,7 +7,7 @@ use strowger_types::named_enum;
 
 use super::{ConversationPhase, ConversationRow, Medium};
 use crate::ids::{AgentId, HoursName, QueueName};
-use crate::statistics::tally::{Fact, Subject};
+use crate::statistics::tally::{StatsEvent, Subject};
 use crate::time::TimeMs;
 
 /// The agent who is responsible for a conversation, whether signed in or not.
@@ -49,8 +49,8 @@ pub struct ConversationCounts {
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub handled: Option<(u64, Vec<Subject>)>,
     /// The interval and subject of each queue entry and exit, so that spam and duplicates can be retracted.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub facts: Vec<(u64, Subject, Fact)>,
+    #[serde(rename = "facts", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub counted_events: Vec<(u64, Subject, StatsEvent)>,
     /// The account's business hours, and their total closed time when the first response became due.
     pub closed_baseline: Option<(HoursName, u64)>,
 }
@@ -85,11 +85,11 @@ impl ConversationRow {
     /// True while it is reserved for an owner who may be busy or signed out.
     pub fn is_assigned(&self) -> bool {
         self.reopened == Some(ReopenCause::Assigned)
-            && self.queue_entry().is_some_and(|visit| visit.meant_until.is_some())
+            && self.queue_entry().is_some_and(|entry| entry.reserved_until.is_some())
     }
 
     /// True if it adds to its queue's length. A handover between agents does not.
-    pub fn is_in_line(&self) -> bool {
+    pub fn counts_as_queued(&self) -> bool {
         self.queue_entry().is_some() && !(self.counts.is_revisit && self.is_assigned())
     }
 
@@ -102,6 +102,6 @@ impl ConversationRow {
     pub fn has_merged_address(&self, address: &str) -> bool {
         self.medium() == Medium::Email
             && address.contains('@')
-            && self.merged.values().any(|own| own.eq_ignore_ascii_case(address))
+            && self.merged.values().any(|merged| merged.eq_ignore_ascii_case(address))
     }
 }

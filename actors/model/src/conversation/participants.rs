@@ -23,7 +23,7 @@ impl ConversationRow {
     }
 
     pub fn is_customer_in(&self, envelope: &MailEnvelope) -> bool {
-        envelope.recipients().any(|one| self.is_customer_address(one))
+        envelope.recipients().any(|address| self.is_customer_address(address))
     }
 }
 
@@ -46,7 +46,7 @@ pub fn recent<'r>(rows: &'r dyn RowsRead, row: &'r ConversationRow) -> impl Iter
 /// An e-mail's envelope, completed for automatic messages and those from before feature level 3.
 pub fn envelope_of(row: &ConversationRow, message: &Message) -> MailEnvelope {
     let mut envelope = (*message.content.envelope).clone();
-    let listed = |name: &str| -> Vec<String> {
+    let header_addresses = |name: &str| -> Vec<String> {
         let values = message.content.headers.get(name).into_iter();
         let addresses = values.flat_map(|value| value.split(", ")).map(str::to_lowercase);
         addresses.filter(|address| is_email(address)).collect()
@@ -54,7 +54,7 @@ pub fn envelope_of(row: &ConversationRow, message: &Message) -> MailEnvelope {
     let is_inbound = message.sender == MessageSender::Customer;
     if is_inbound && envelope.from.is_empty() {
         envelope.from.clone_from(&row.party.address);
-        (envelope.to, envelope.cc) = (listed("to"), listed("cc"));
+        (envelope.to, envelope.cc) = (header_addresses("to"), header_addresses("cc"));
     } else if !is_inbound && envelope.to.is_empty() {
         envelope.to.push(row.party.address.clone());
     }
@@ -63,8 +63,8 @@ pub fn envelope_of(row: &ConversationRow, message: &Message) -> MailEnvelope {
 
 /// The customer, and the senders and recipients of recent messages.
 pub fn addresses(rows: &dyn RowsRead, row: &ConversationRow) -> Vec<String> {
-    let named = recent(rows, row).flat_map(|message| named_in(envelope_of(row, &message)));
-    let mut all: Vec<String> = named.chain([row.party.address.clone()]).map(|one| one.to_lowercase()).collect();
+    let participants = recent(rows, row).flat_map(|message| envelope_addresses(envelope_of(row, &message)));
+    let mut all: Vec<String> = participants.chain([row.party.address.clone()]).map(|address| address.to_lowercase()).collect();
     all.sort();
     all.dedup();
     all
@@ -85,22 +85,22 @@ pub fn reply_recipients(
     row: &ConversationRow,
     parent: Option<&Message>,
 ) -> (Vec<String>, Vec<String>) {
-    let mut others: Vec<String> = parent.iter().flat_map(|message| outsiders(site, row, message)).collect();
+    let mut others: Vec<String> = parent.iter().flat_map(|message| external_addresses(site, row, message)).collect();
     if parent.is_none() {
         // Use the latest inbound message, plus any recipients that agents have added since.
         let mut undelivered = Vec::new();
         for message in recent(rows, row).filter(|message| !message.content.envelope.is_side) {
-            others.extend(outsiders(site, row, &message));
-            let is_last = message.sender == MessageSender::Customer && !message.content.envelope.is_automatic;
+            others.extend(external_addresses(site, row, &message));
+            let is_latest_inbound = message.sender == MessageSender::Customer && !message.content.envelope.is_automatic;
             undelivered.extend(message.undelivered.into_iter().filter(|_| message.due.is_none()));
-            if is_last {
+            if is_latest_inbound {
                 break;
             }
         }
-        others.retain(|one| !undelivered.iter().any(|failed| is_same_address(&failed.address, one)));
+        others.retain(|address| !undelivered.iter().any(|failed| is_same_address(&failed.address, address)));
     }
     // `claimed` is a contact form's address, or the customer's address before a correction.
-    others.retain(|one| !is_same_address(one, &row.party.claimed));
+    others.retain(|address| !is_same_address(address, &row.party.claimed));
     let mut envelope = MailEnvelope {
         to: match parent.is_some_and(|message| message.content.envelope.is_side) {
             true => others.iter().take(1).cloned().collect(),
@@ -116,7 +116,7 @@ pub fn reply_recipients(
 /// The parent of a reply unless the author chooses one. Always a message that the recipient already has.
 pub fn default_parent(rows: &dyn RowsRead, row: &ConversationRow, reply: &MailEnvelope) -> Option<Message> {
     let other = reply.to.first().filter(|_| !row.is_customer_in(reply));
-    let mut ours = None;
+    let mut latest_outbound = None;
     for message in recent(rows, row) {
         let envelope = envelope_of(row, &message);
         let is_known = other.map_or(!envelope.is_side, |other| envelope.involves(other));
@@ -126,9 +126,9 @@ pub fn default_parent(rows: &dyn RowsRead, row: &ConversationRow, reply: &MailEn
         if message.sender == MessageSender::Customer {
             return Some(message);
         }
-        ours = ours.or(Some(message));
+        latest_outbound = latest_outbound.or(Some(message));
     }
-    ours
+    latest_outbound
 }
 
 /// `None` for a non-participant. Only `From` is checked, so a participant's address in `Reply-To` grants no access.
@@ -159,7 +159,7 @@ pub(crate) fn author(from: &ConversationParty) -> &str {
 }
 
 /// The sender and recipients of a message, without our own addresses and erased ones.
-fn outsiders(site: &Site, row: &ConversationRow, message: &Message) -> Vec<String> {
+fn external_addresses(site: &Site, row: &ConversationRow, message: &Message) -> Vec<String> {
     let is_own = |address: &String| site.accounts.values().any(|spec| spec.email.receives(address));
     let mut envelope = envelope_of(row, message);
     if message.sender != MessageSender::Customer {
@@ -168,14 +168,14 @@ fn outsiders(site: &Site, row: &ConversationRow, message: &Message) -> Vec<Strin
         && let Some((_, domain)) = site.accounts.get(&row.account).and_then(|spec| spec.email.address.rsplit_once('@'))
     {
         // It arrived through an alias that the site does not list.
-        let is_foreign = |one: &String| one.rsplit_once('@').is_none_or(|(_, other)| !is_same_address(domain, other));
+        let is_foreign = |address: &String| address.rsplit_once('@').is_none_or(|(_, other)| !is_same_address(domain, other));
         envelope.to.retain(is_foreign);
         envelope.cc.retain(is_foreign);
     }
-    named_in(envelope).filter(|one| !is_own(one)).collect()
+    envelope_addresses(envelope).filter(|address| !is_own(address)).collect()
 }
 
-fn named_in(envelope: MailEnvelope) -> impl Iterator<Item = String> {
+fn envelope_addresses(envelope: MailEnvelope) -> impl Iterator<Item = String> {
     let all = [envelope.from].into_iter().chain(envelope.to).chain(envelope.cc);
     all.filter(|address| address.contains('@'))
 }

@@ -25,7 +25,7 @@ pub fn conversation(rows: &(impl RowsRead + ?Sized), id: InteractionId) -> Optio
 }
 
 pub fn closed_conversation(rows: &(impl RowsRead + ?Sized), id: InteractionId) -> Option<ConversationRow> {
-    decode_closed(rows, &rows.get(Table::ClosedConversation, &keys::closed(id))?)
+    decode_closed(rows, &rows.get(Table::ClosedConversation, &keys::closed_key(id))?)
 }
 
 /// A customer merge does not rewrite closed conversations.
@@ -44,7 +44,7 @@ pub fn latest(
 ) -> Option<ConversationRow> {
     conversation(
         rows,
-        resolve_alias(rows, &keys::alias(AliasKind::Address, (tenant, account, address), ""))?.conversation,
+        resolve_alias(rows, &keys::alias_key(AliasKind::Address, (tenant, account, address), ""))?.conversation,
     )
 }
 
@@ -54,12 +54,12 @@ pub fn resolve_alias(rows: &(impl RowsRead + ?Sized), alias: &[u8]) -> Option<Me
 
 /// True if the inbound message with this deduplication id is stored.
 pub fn is_received(rows: &(impl RowsRead + ?Sized), party: (&TenantId, &AccountId, &str), id: &str) -> bool {
-    resolve_alias(rows, &keys::alias(AliasKind::Inbound, party, id)).is_some()
+    resolve_alias(rows, &keys::alias_key(AliasKind::Inbound, party, id)).is_some()
 }
 
 /// True while existing customers are being indexed by e-mail address.
 pub fn is_indexing_emails(rows: &(impl RowsRead + ?Sized), tenant: &TenantId) -> bool {
-    rows.get(Table::ConversationIndex, &keys::email_backfill(tenant)).is_some()
+    rows.get(Table::ConversationIndex, &keys::email_backfill_key(tenant)).is_some()
 }
 
 pub fn message(rows: &(impl RowsRead + ?Sized), id: MessageId) -> Option<Message> {
@@ -74,7 +74,7 @@ pub fn messages(rows: &(impl RowsRead + ?Sized), id: InteractionId, after: u32, 
 
 /// Set-aside, failed and unknown messages, newest conversation first.
 pub fn problems(rows: &(impl RowsRead + ?Sized), after: Option<MessageId>, limit: usize) -> Vec<MessageId> {
-    let page = rows.scan(Table::ConversationIndex, keys::PROBLEMS, after.map(keys::problem).as_deref(), limit);
+    let page = rows.scan(Table::ConversationIndex, keys::PROBLEMS, after.map(keys::problem_index_key).as_deref(), limit);
     page.iter().filter_map(|(_, value)| decode_row(value)).collect()
 }
 
@@ -84,7 +84,7 @@ pub fn sent_message(
     (tenant, account): (&TenantId, &AccountId),
     provider_id: &str,
 ) -> Option<MessageId> {
-    let alias = keys::alias(AliasKind::Part, (tenant, account, ""), provider_id);
+    let alias = keys::alias_key(AliasKind::Part, (tenant, account, ""), provider_id);
     resolve_alias(rows, &alias)
 }
 
@@ -95,7 +95,7 @@ pub fn outbox(
     from: TimeMs,
     limit: usize,
 ) -> Vec<(TimeMs, MessageId)> {
-    due_page(rows, &keys::outbox(tenant, account), from, limit)
+    due_page(rows, &keys::outbox_prefix(tenant, account), from, limit)
 }
 
 /// A page of an index that is ordered by due time.
@@ -125,7 +125,7 @@ pub fn inline_attachment(rows: &(impl RowsRead + ?Sized), id: AttachmentId) -> O
     let size = attachment(rows, id)?.file.bytes;
     let mut bytes = Vec::with_capacity(usize::try_from(size).ok()?);
     for offset in (0..size).step_by(limits::CHUNK_BYTES) {
-        bytes.extend(rows.get(Table::AttachmentChunk, &keys::chunk(id, offset))?);
+        bytes.extend(rows.get(Table::AttachmentChunk, &keys::chunk_key(id, offset))?);
     }
     Some(bytes)
 }
@@ -146,7 +146,7 @@ pub fn customers_at(rows: &(impl RowsRead + ?Sized), tenant: &TenantId, address:
     if let Some(number) = phone_number(address) {
         return customers_by_number(rows, tenant, number);
     }
-    let prefix = keys::email(tenant, address);
+    let prefix = keys::email_prefix(tenant, address);
     let page = rows.scan(Table::ConversationIndex, &prefix, None, limits::CUSTOMERS_PER_NUMBER);
     page.iter().filter_map(|(key, _)| read_customer(rows, tenant, &id_after(key, prefix.len())?)).collect()
 }

@@ -58,14 +58,14 @@ impl ReplyText {
 /// Splits a text, in linear time.
 pub fn split(text: &str) -> ReplyText {
     let lines: Vec<&str> = text.lines().collect();
-    let (mut own, mut quoted) = (Vec::<&str>::new(), Vec::<&str>::new());
+    let (mut unquoted, mut quoted) = (Vec::<&str>::new(), Vec::<&str>::new());
     let (mut rest, mut is_forwarded) = (lines.as_slice(), false);
     while let Some((line, following)) = rest.split_first() {
         // Forwarded content is new to the recipient, so it is not a quotation.
         is_forwarded |= is_forward_mark(line);
         let count = if is_forwarded { 0 } else { quoted_lines(rest) };
         if count == 0 {
-            own.push(line);
+            unquoted.push(line);
             rest = following;
         } else {
             let (quotation, after) = rest.split_at(count);
@@ -74,10 +74,10 @@ pub fn split(text: &str) -> ReplyText {
         }
     }
     // Outlook draws a rule above its header block.
-    while own.last().is_some_and(|line| is_rule(line)) {
-        own.pop();
+    while unquoted.last().is_some_and(|line| is_rule(line)) {
+        unquoted.pop();
     }
-    let (new_text, signature) = own.split_at(signature_start(&own));
+    let (new_text, signature) = unquoted.split_at(signature_start(&unquoted));
     let join = |lines: &[&str]| lines.join("\n").trim().to_owned();
     ReplyText { new_text: join(new_text), signature: join(signature), quotation: join(&quoted) }
 }
@@ -89,7 +89,7 @@ pub(crate) fn is_closing(line: &str) -> bool {
 
 /// True if the text is one of the `|`-separated phrases, apart from case and surrounding punctuation.
 pub fn is_one_of(text: &str, phrases: &str) -> bool {
-    let text = text.trim_matches(|letter: char| !letter.is_alphanumeric()).to_lowercase();
+    let text = text.trim_matches(|c: char| !c.is_alphanumeric()).to_lowercase();
     !text.is_empty() && phrases.split('|').any(|phrase| phrase == text)
 }
 
@@ -108,7 +108,7 @@ fn is_quoted(line: &str) -> bool {
 }
 
 fn is_rule(line: &str) -> bool {
-    line.trim().chars().all(|sign| matches!(sign, '_' | '-'))
+    line.trim().chars().all(|c| matches!(c, '_' | '-'))
 }
 
 fn is_forward_mark(line: &str) -> bool {
@@ -165,25 +165,25 @@ fn attribution_lines(lines: &[&str]) -> Option<usize> {
     let (first, wrapped) = lines.get(..count)?.split_first()?;
     let starts = |line: &str| starts_with_any(line, ATTRIBUTION_STARTS) && line.contains(char::is_numeric);
     // The sender's last line may directly precede an attribution.
-    let is_whole =
+    let is_complete =
         wrapped.is_empty() || (starts(first) || first.contains('<')) && !wrapped.iter().any(|line| starts(line));
     let text = lines.get(..count)?.join(" ");
     let is_attribution = contains_any(&text, ATTRIBUTION_VERBS)
         || text.contains('@') && text.contains('<') && text.contains(char::is_numeric) && next_is_quoted(lines, count);
-    (is_whole && is_attribution).then_some(count)
+    (is_complete && is_attribution).then_some(count)
 }
 
 /// The first line of the signature; the number of lines if there is none.
 fn signature_start(lines: &[&str]) -> usize {
-    let filled = lines.iter().map(|line| line.trim()).enumerate().filter(|(_, line)| !line.is_empty());
-    let first = filled.clone().next().map(|(at, _)| at);
+    let non_empty = lines.iter().map(|line| line.trim()).enumerate().filter(|(_, line)| !line.is_empty());
+    let first = non_empty.clone().next().map(|(at, _)| at);
     let (mut start, mut is_contact_block) = (lines.len(), true);
-    for (at, line) in filled.rev().take(SIGNATURE_LINES) {
+    for (at, line) in non_empty.rev().take(SIGNATURE_LINES) {
         if line.len() > SIGNATURE_LINE_BYTES {
             break;
         }
-        let opens = is_app_signature(line) || is_closing(line) && Some(at) != first;
-        if line == "--" || opens && is_contact_block {
+        let starts_signature = is_app_signature(line) || is_closing(line) && Some(at) != first;
+        if line == "--" || starts_signature && is_contact_block {
             (start, is_contact_block) = (at, true);
         } else if is_request(line) {
             break;
@@ -195,7 +195,7 @@ fn signature_start(lines: &[&str]) -> usize {
 }
 
 fn words(line: &str) -> impl Iterator<Item = &str> {
-    line.split(|letter: char| !letter.is_alphanumeric()).filter(|word| !word.is_empty())
+    line.split(|c: char| !c.is_alphanumeric()).filter(|word| !word.is_empty())
 }
 
 fn is_app_signature(line: &str) -> bool {
@@ -226,7 +226,7 @@ fn is_contact_line(line: &str) -> bool {
         true => !word.contains(['@', ':']) && !word.starts_with("www.") && !is_one_of(word, PARTICLES),
         // Chinese has no capitals, so only length distinguishes a name from a sentence.
         false => {
-            word.chars().filter(|letter| ('一'..='鿿').contains(letter)).count() > 3
+            word.chars().filter(|c| ('一'..='鿿').contains(c)).count() > 3
                 && !contains_any(word, "公司|经理|：")
         }
     };
@@ -260,7 +260,7 @@ mod tests {
     }
 
     #[test]
-    fn a_request_is_new_text_wherever_it_stands() {
+    fn request_is_new_text_in_any_position() {
         for text in [
             "5\nThanks\nAnna\nthe refund is missing",
             "5\n-- \nAnna\nPS: refund",

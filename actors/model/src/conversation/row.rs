@@ -121,8 +121,8 @@ pub struct ConversationRow {
     /// The customer has ended it; the agent is wrapping up.
     pub customer_left: bool,
     /// When the chat visitor disconnected.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub gone_at: Option<TimeMs>,
+    #[serde(rename = "gone_at", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub disconnected_at: Option<TimeMs>,
     pub started_at: TimeMs,
     /// The time of the last message or acceptance.
     pub updated_at: TimeMs,
@@ -162,10 +162,10 @@ impl ConversationRow {
     }
 
     pub fn queue_entry(&self) -> Option<&QueueEntry> {
-        let ConversationPhase::Waiting(visit) = &self.phase else {
+        let ConversationPhase::Waiting(entry) = &self.phase else {
             return None;
         };
-        Some(visit)
+        Some(entry)
     }
 
     pub fn closed(&self) -> Option<(TimeMs, CloseReason)> {
@@ -177,7 +177,7 @@ impl ConversationRow {
 
     /// True if it currently blocks call offers to its agent.
     pub fn is_blocking(&self) -> bool {
-        self.blocks_calls && self.gone_at.is_none()
+        self.blocks_calls && self.disconnected_at.is_none()
     }
 
     pub fn is_active(&self) -> bool {
@@ -186,7 +186,7 @@ impl ConversationRow {
 
     /// The agent who handles it or is offered it.
     pub fn assignee(&self) -> Option<&AgentId> {
-        let offered = self.queue_entry().and_then(|visit| visit.offers.first());
+        let offered = self.queue_entry().and_then(|entry| entry.offers.first());
         offered.map(|offer| &offer.agent).or(self.agent.as_ref().filter(|_| self.is_active()))
     }
 
@@ -197,7 +197,7 @@ impl ConversationRow {
     pub fn state(&self) -> &'static str {
         match &self.phase {
             ConversationPhase::Deferred => "deferred",
-            ConversationPhase::Waiting(visit) if !visit.offers.is_empty() => "offered",
+            ConversationPhase::Waiting(entry) if !entry.offers.is_empty() => "offered",
             ConversationPhase::Waiting(_) if self.is_assigned() => "assigned",
             ConversationPhase::Waiting(_) => "waiting",
             ConversationPhase::Pending(_) => "pending",

@@ -19,7 +19,7 @@ use strowger_types::named_enum;
 pub use self::action::{ActionResult, ActionRun, CaseAction, CaseEffect, CaseTrigger};
 pub use self::count::{CaseCount, CountBy, DayCount, count_cases};
 pub use self::index::{
-    CaseList, CaseMatches, CaseSearch, PLACE_BYTES, case_key, cases_of_call, due_cases, find_cases, first_due,
+    CaseList, CaseMatches, CaseSearch, SORT_KEY_BYTES, case_key, cases_of_call, due_cases, find_cases, first_due,
     index_rows, next_timer, read_case,
 };
 pub use self::term::{SlaDuration, SlaUnit};
@@ -34,7 +34,7 @@ use crate::number::E164;
 use crate::time::TimeMs;
 
 /// The built-in fields of every case. A case type may not declare a field with one of these names.
-pub const OWN_FIELDS: [&str; 13] = [
+pub const BUILT_IN_FIELDS: [&str; 13] = [
     "id",
     "kind",
     "subject",
@@ -50,7 +50,7 @@ pub const OWN_FIELDS: [&str; 13] = [
     "reopened",
 ];
 
-pub const NOBODY: &str = "nobody";
+pub const UNASSIGNED: &str = "nobody";
 
 named_enum! {
     #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -147,8 +147,8 @@ impl CaseSpec {
 
     /// The step after `title`, or the first step if the case has none yet.
     pub fn next_step(&self, title: &str) -> Option<&CaseStep> {
-        let place = self.steps.iter().position(|step| step.title == title);
-        self.steps.get(place.map_or(0, |place| place + 1))
+        let index = self.steps.iter().position(|step| step.title == title);
+        self.steps.get(index.map_or(0, |index| index + 1))
     }
 }
 
@@ -239,8 +239,8 @@ pub struct Case {
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub queue: Option<QueueName>,
     /// The number is known to be the customer's: the first call authenticated it, or a user entered it.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub is_proven: bool,
+    #[serde(rename = "is_proven", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub is_number_verified: bool,
     /// Its notes, oldest first.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub notes: Vec<CaseNote>,
@@ -253,8 +253,8 @@ pub struct Case {
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub step_due: Option<TimeMs>,
     /// The owner has been notified of all dates up to this time.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub told_to: TimeMs,
+    #[serde(rename = "told_to", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub notified_until: TimeMs,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub written_by: WrittenBy,
     /// The latest runs of its actions, oldest first.
@@ -273,14 +273,14 @@ impl Case {
     /// True if it is open past its due date and the owner has been notified.
     pub fn is_overdue(&self) -> bool {
         let due = self.content.due;
-        self.is_open() && due.is_some_and(|due| due <= self.told_to)
+        self.is_open() && due.is_some_and(|due| due <= self.notified_until)
     }
 
     /// Its reminders and deadlines; none once it is closed.
     fn dates(&self) -> impl Iterator<Item = TimeMs> {
         let (due, call_back) = (self.content.due, self.content.call_back);
         let dates = [self.remind_at, self.step_due, call_back, due];
-        let booking = self.booking().map(|one| [one.remind_at, one.no_show_at]);
+        let booking = self.booking().map(|appointment| [appointment.remind_at, appointment.no_show_at]);
         let dates = dates.into_iter().chain(booking.unwrap_or_default()).flatten();
         dates.filter(move |_| self.is_open())
     }
@@ -292,7 +292,7 @@ impl Case {
 
     /// The next date that is due a notification.
     pub fn next_date(&self) -> Option<TimeMs> {
-        self.dates().filter(|date| *date > self.told_to).min()
+        self.dates().filter(|date| *date > self.notified_until).min()
     }
 
     /// Links a call to the case. Returns false if it was already linked.
@@ -310,7 +310,7 @@ impl Case {
 
     /// The value of its first field that links to a product.
     pub fn product(&self, spec: &CaseSpec) -> Option<&str> {
-        let is_product = |field: &&FieldSpec| match &field.form {
+        let is_product = |field: &&FieldSpec| match &field.field_type {
             FieldType::Link(kind) => kind.as_str() == "product",
             _ => false,
         };
@@ -438,11 +438,11 @@ pub enum CaseStepTarget {
 
 /// The built-in case types. A site overrides one by declaring a type of the same name.
 pub fn built_in_kinds() -> &'static BTreeMap<KindName, CaseSpec> {
-    static KINDS: LazyLock<BTreeMap<KindName, CaseSpec>> = LazyLock::new(make_built_in);
+    static KINDS: LazyLock<BTreeMap<KindName, CaseSpec>> = LazyLock::new(default_kinds);
     &KINDS
 }
 
-fn make_built_in() -> BTreeMap<KindName, CaseSpec> {
+fn default_kinds() -> BTreeMap<KindName, CaseSpec> {
     use FieldType::{Date, Link, Text};
     let product = || FieldSpec::new("product", "Product", Link(KindName::from("product")));
     let text = |name: &str, title: &str| FieldSpec::new(name, title, Text);
@@ -451,12 +451,12 @@ fn make_built_in() -> BTreeMap<KindName, CaseSpec> {
         (KindName::from(name), spec)
     };
     let (days, hours) = (|count| Some(SlaDuration::days(count)), |count| Some(SlaDuration::hours(count)));
-    let (serial, place) = (text("serial", "Serial number"), text("place", "Place"));
+    let (serial, location) = (text("serial", "Serial number"), text("place", "Place"));
     let day = FieldSpec::new("day", "Day", Date);
     BTreeMap::from([
         kind("complaint", "Complaint", (days(2), hours(4)), vec![product()]),
         kind("repair", "Repair", (days(5), days(1)), vec![product(), serial, text("fault", "Fault")]),
-        kind("appointment", "Appointment", (None, hours(1)), vec![day, place]),
+        kind("appointment", "Appointment", (None, hours(1)), vec![day, location]),
         kind("enquiry", "Enquiry", (days(1), hours(2)), vec![product()]),
     ])
 }
@@ -466,7 +466,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn owners_are_written_as_they_are_read() {
+    fn owner_round_trips_through_text() {
         for text in ["agent:anna", "team:service", "queue:main"] {
             let owner = CaseOwner::parse(text).unwrap_or_else(|| panic!("{text} should parse"));
             assert_eq!(owner.to_string(), text);
@@ -477,7 +477,7 @@ mod tests {
     }
 
     #[test]
-    fn steps_follow_in_the_order_of_the_site() {
+    fn next_step_follows_configured_order() {
         let steps = ["check", "repair", "send"].map(|title| CaseStep { title: title.to_owned(), due: None });
         let spec = CaseSpec { steps: steps.into(), ..CaseSpec::default() };
         let next = |title: &str| spec.next_step(title).map(|step| step.title.as_str());

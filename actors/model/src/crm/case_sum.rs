@@ -7,7 +7,8 @@ use crate::time::TimeMs;
 
 /// A summary of the open cases of a type. A type without open cases has no row.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct CaseSumRow {
+#[serde(rename = "CaseSumRow")]
+pub struct CaseSummaryRow {
     pub tenant: TenantId,
     pub kind: KindName,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
@@ -18,11 +19,11 @@ pub struct CaseSumRow {
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub first_due: Option<TimeMs>,
     /// When the next owner notification is due.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub look_at: Option<TimeMs>,
+    #[serde(rename = "look_at", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub next_check_at: Option<TimeMs>,
 }
 
-impl CaseSumRow {
+impl CaseSummaryRow {
     pub fn new(tenant: TenantId, kind: KindName) -> Self {
         Self { tenant, kind, ..Self::default() }
     }

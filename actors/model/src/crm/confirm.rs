@@ -26,9 +26,9 @@ pub type FieldConfirmations = BTreeMap<String, FieldConfirmation>;
 impl Profile {
     /// The value of a custom field, or of a built-in one such as `name`. Empty if unset.
     pub fn field_text(&self, name: &str) -> String {
-        let mut own = self.built_in_fields().into_iter();
-        let own = own.find(|(own, _)| *own == name).map(|(_, text)| text);
-        let text = own.or_else(|| self.fields.get(name).cloned());
+        let mut built_in = self.built_in_fields().into_iter();
+        let field_value = built_in.find(|(field_value, _)| *field_value == name).map(|(_, text)| text);
+        let text = field_value.or_else(|| self.fields.get(name).cloned());
         text.unwrap_or_default()
     }
 }
@@ -36,16 +36,16 @@ impl Profile {
 /// A customer's confirmations after a profile update. `existing` is the customer before the update, and `by` the user
 /// who entered the new values; it is `None` for imports and API clients, whose values are unconfirmed.
 pub fn updated_confirmations(
-    known: Option<&Customer>,
+    existing: Option<&Customer>,
     profile: &Profile,
     (fields, by): (&[FieldSpec], Option<&FieldConfirmation>),
 ) -> FieldConfirmations {
-    let mut confirmed = known.map_or_else(FieldConfirmations::new, |known| known.confirmed.clone());
+    let mut confirmed = existing.map_or_else(FieldConfirmations::new, |existing| existing.confirmations.clone());
     if confirmed.is_empty() && by.is_none() {
         return confirmed;
     }
     let is_same = |name: &str, text: &str| {
-        let before = known.map(|known| known.profile.field_text(name));
+        let before = existing.map(|existing| existing.profile.field_text(name));
         before.unwrap_or_default() == text
     };
     // Keep the confirmations of former key fields too, since they may become key fields again.
@@ -63,15 +63,15 @@ pub fn updated_confirmations(
 impl Customer {
     /// The populated key fields that still need confirmation, in configuration order.
     pub fn unconfirmed_fields<'f>(&self, fields: &'f [FieldSpec], now: TimeMs) -> Vec<&'f FieldSpec> {
-        let is_open = |field: &&FieldSpec| {
+        let needs_confirmation = |field: &&FieldSpec| {
             let Some(days) = field.confirm_days.filter(|_| field.key) else {
                 return false;
             };
-            let last = self.confirmed.get(&field.name);
-            let holds =
+            let last = self.confirmations.get(&field.name);
+            let is_valid =
                 last.is_some_and(|last| days == 0 || now.since(last.at) < u64::from(days).saturating_mul(DAY_MS));
-            !holds && self.profile.has_field(field)
+            !is_valid && self.profile.has_field(field)
         };
-        fields.iter().filter(is_open).collect()
+        fields.iter().filter(needs_confirmation).collect()
     }
 }

@@ -19,7 +19,7 @@ use crate::ports::{RowsRead, Table};
 use crate::time::TimeMs;
 
 /// The built-in fields of every customer. A site may declare them to set a title or to make them key fields.
-pub const OWN_FIELDS: [&str; 7] = ["id", "name", "tier", "tags", "number", "owner", "client"];
+pub const BUILT_IN_FIELDS: [&str; 7] = ["id", "name", "tier", "tags", "number", "owner", "client"];
 
 /// The user-editable part of a customer.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -56,26 +56,26 @@ pub struct Customer {
     pub last_agent: Option<AgentId>,
     /// Hashes of the source row that each CRM sync last imported, by import id, and of values imported from a file, by
     /// column. While a source is unchanged, later edits by users and other sources are preserved.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub copied: BTreeMap<String, u64>,
+    #[serde(rename = "copied", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub source_hashes: BTreeMap<String, u64>,
     /// The external CRM that the profile was last fetched from, and when.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub fetched: Option<FetchOrigin>,
+    #[serde(rename = "fetched", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub fetch_origin: Option<FetchOrigin>,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub written_by: WrittenBy,
     /// Derived segmentation data.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub standing: DerivedProfile,
+    #[serde(rename = "standing", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub derived: DerivedProfile,
     /// The last offer that the customer responded to.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub offered: Option<LastOffer>,
+    #[serde(rename = "offered", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub last_offer: Option<LastOffer>,
     /// The log index of the last entry that affected the customer. 0 in a row written by an older version; such a
     /// customer is left out of the segmentation counts until re-segmented.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub touched: u64,
+    #[serde(rename = "touched", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub modified_index: u64,
     /// Field confirmations, by field name.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub confirmed: FieldConfirmations,
+    #[serde(rename = "confirmed", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub confirmations: FieldConfirmations,
 }
 
 impl Customer {
@@ -87,8 +87,8 @@ impl Customer {
     /// False if the customer belongs to a client other than the one called: one client's data is not shown to agents
     /// answering for another.
     pub fn is_visible_to(&self, called: Option<&ClientName>) -> bool {
-        let own = self.profile.client.as_ref();
-        own.is_none() || called.is_none() || own == called
+        let client = self.profile.client.as_ref();
+        client.is_none() || called.is_none() || client == called
     }
 }
 
@@ -108,7 +108,7 @@ pub(super) fn text_of(value: Option<&impl ToString>) -> String {
     value.map(ToString::to_string).unwrap_or_default()
 }
 
-fn count(what: &str, length: usize, max: usize) -> Result<(), String> {
+fn check_count(what: &str, length: usize, max: usize) -> Result<(), String> {
     if length > max {
         return Err(format!("{length} {what}, at most {max} are kept"));
     }
@@ -117,7 +117,7 @@ fn count(what: &str, length: usize, max: usize) -> Result<(), String> {
 
 /// Checks the number and size of fields. Returns the total size of their names and values.
 pub(super) fn check_fields(fields: &BTreeMap<String, String>) -> Result<usize, String> {
-    count("fields", fields.len(), limits::CUSTOMER_FIELDS)?;
+    check_count("fields", fields.len(), limits::CUSTOMER_FIELDS)?;
     for (name, text) in fields {
         check_single_line("the name of a field", name, limits::CUSTOMER_NAME_BYTES)?;
         // A field may hold notes of several lines.
@@ -141,11 +141,11 @@ pub(super) fn check_total_bytes(bytes: usize) -> Result<(), String> {
 /// `fields`, plus the `existing` values of all fields not in `columns`.
 pub(super) fn overlay_fields(
     mut fields: BTreeMap<String, String>,
-    known: &BTreeMap<String, String>,
+    existing: &BTreeMap<String, String>,
     columns: &BTreeSet<String>,
 ) -> BTreeMap<String, String> {
-    let kept = known.iter().filter(|(name, _)| !columns.contains(*name));
-    fields.extend(kept.map(|(name, text)| (name.clone(), text.clone())));
+    let retained = existing.iter().filter(|(name, _)| !columns.contains(*name));
+    fields.extend(retained.map(|(name, text)| (name.clone(), text.clone())));
     fields
 }
 
@@ -157,19 +157,19 @@ impl Profile {
 
     /// Takes `columns` from this profile and everything else from `existing`.
     #[must_use]
-    pub fn overlay(self, known: &Self, columns: &BTreeSet<String>) -> Self {
+    pub fn overlay(self, existing: &Self, columns: &BTreeSet<String>) -> Self {
         let has = |name: &str| columns.contains(name);
-        let fields = overlay_fields(self.fields, &known.fields, columns);
-        let known = known.clone();
+        let fields = overlay_fields(self.fields, &existing.fields, columns);
+        let existing = existing.clone();
         Self {
             id: self.id,
-            name: if has("name") { self.name } else { known.name },
-            tier: if has("tier") { self.tier } else { known.tier },
-            tags: if has("tags") { self.tags } else { known.tags },
+            name: if has("name") { self.name } else { existing.name },
+            tier: if has("tier") { self.tier } else { existing.tier },
+            tags: if has("tags") { self.tags } else { existing.tags },
             fields,
-            numbers: if has("number") { self.numbers } else { known.numbers },
-            owner: if has("owner") { self.owner } else { known.owner },
-            client: if has("client") { self.client } else { known.client },
+            numbers: if has("number") { self.numbers } else { existing.numbers },
+            owner: if has("owner") { self.owner } else { existing.owner },
+            client: if has("client") { self.client } else { existing.client },
         }
     }
 
@@ -200,7 +200,7 @@ impl Profile {
             "client" => self.client.is_some(),
             name => {
                 let text = self.fields.get(name);
-                text.is_some_and(|text| field.form.parse(text).is_some())
+                text.is_some_and(|text| field.field_type.parse(text).is_some())
             }
         }
     }
@@ -221,16 +221,16 @@ impl Profile {
         check_single_line("the owner", owner, limits::CUSTOMER_ID_BYTES)?;
         let client = self.client.as_ref().map_or("", ClientName::as_str);
         check_single_line("the client", client, name_max)?;
-        count("numbers", self.numbers.len(), limits::CUSTOMER_NUMBERS)?;
-        count("tags", self.tags.len(), limits::CUSTOMER_TAGS)?;
+        check_count("numbers", self.numbers.len(), limits::CUSTOMER_NUMBERS)?;
+        check_count("tags", self.tags.len(), limits::CUSTOMER_TAGS)?;
         self.tags.iter().try_for_each(|tag| check_single_line("a tag", tag, name_max))?;
-        let of_fields = check_fields(&self.fields)?;
+        let field_bytes = check_fields(&self.fields)?;
         let distinct: BTreeSet<E164> = self.numbers.iter().copied().collect();
         if distinct.len() < self.numbers.len() {
             return Err("a number stands twice".to_owned());
         }
-        let of_tags = self.tags.iter().map(String::len).sum::<usize>();
-        check_total_bytes(self.name.len() + of_tags + of_fields)
+        let tag_bytes = self.tags.iter().map(String::len).sum::<usize>();
+        check_total_bytes(self.name.len() + tag_bytes + field_bytes)
     }
 }
 

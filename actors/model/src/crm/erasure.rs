@@ -33,8 +33,9 @@ pub struct EraseRequest {
     /// The e-mail address of a subject who is not a customer.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub email: Option<String>,
-    /// The tombstones of the id and all numbers, at most [`crate::limits::ERASURE_MARKS`].
-    pub marks: Vec<Tombstone>,
+    /// The tombstones of the id and all numbers, at most [`crate::limits::ERASURE_TOMBSTONES`].
+    #[serde(rename = "marks")]
+    pub tombstones: Vec<Tombstone>,
     /// The encrypted hash key of the tombstones, if the cluster had none yet.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default", with = "crate::encoding::bytes")]
     pub key: Vec<u8>,
@@ -80,7 +81,8 @@ pub struct OriginalErasure {
     /// Its ID in the former cluster.
     pub id: ErasureId,
     /// When it was originally requested.
-    pub asked_at: TimeMs,
+    #[serde(rename = "asked_at")]
+    pub requested_at: TimeMs,
     /// The requester.
     pub by: String,
     /// The client that it was confined to.
@@ -117,8 +119,9 @@ impl ErasureMatch {
 #[serde(rename = "ErasePortion")]
 pub struct EraseBatch {
     pub erasure: ErasureId,
-    /// The rows, at most [`crate::limits::ERASED_AT_ONCE`].
-    pub found: Vec<ErasureMatch>,
+    /// The rows, at most [`crate::limits::ERASURE_BATCH`].
+    #[serde(rename = "found")]
+    pub matches: Vec<ErasureMatch>,
     /// The scan cursor; `None` once the scan is complete.
     pub next: Option<ErasureMatch>,
 }
@@ -143,28 +146,30 @@ pub struct ErasedCounts {
 pub struct ErasureRow {
     pub id: ErasureId,
     pub tenant: TenantId,
-    pub asked_at: TimeMs,
+    #[serde(rename = "asked_at")]
+    pub requested_at: TimeMs,
     /// The name of the requesting token.
     pub by: String,
     /// Identify the subject in an older backup.
-    pub marks: Vec<Tombstone>,
+    #[serde(rename = "marks")]
+    pub tombstones: Vec<Tombstone>,
     /// The subject's plaintext identifiers, kept until all matching rows are erased.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub person: Option<DataSubject>,
+    #[serde(rename = "person", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub subject: Option<DataSubject>,
     /// The customer record and its dependent rows have been deleted.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub is_card_gone: bool,
+    #[serde(rename = "is_card_gone", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub is_customer_deleted: bool,
     /// The scan cursor; `None` before the scan starts and after it ends.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub searched: Option<ErasureMatch>,
+    #[serde(rename = "searched", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub cursor: Option<ErasureMatch>,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub counts: ErasedCounts,
     /// The subject's recordings that are under legal hold.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub held: Vec<RecordingId>,
     /// When the last row was erased.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub gone_at: Option<TimeMs>,
+    #[serde(rename = "gone_at", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub erased_at: Option<TimeMs>,
     /// The log index at which the last row was erased, or 0 until then. No later entry contains the subject's data.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub index: u64,

@@ -1,8 +1,8 @@
 //! A customer's data, loaded for rules and formulas: the profile, records, linked records, cases, campaign tasks and
 //! contacts. Formulas are evaluated against [`CustomerFacts`]; the `source` module defines the names available to them.
 //!
-//! Reads are bounded: only the newest [`limits::FACTS`] records of each kind, contacts, cases and tasks are loaded.
-//! Open cases take precedence over closed ones.
+//! Reads are bounded: only the newest [`limits::FACTS_PER_KIND`] records of each kind, contacts, cases and tasks are
+//! loaded. Open cases take precedence over closed ones.
 
 mod source;
 
@@ -32,7 +32,7 @@ pub const CASE: &str = "case";
 pub const TASK: &str = "task";
 
 /// The prefix of the derived fields that hold the date of a kind's newest record.
-const NEWEST: &str = "last_";
+const LAST_PREFIX: &str = "last_";
 
 /// Selects which facts to load.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -58,30 +58,30 @@ impl RequiredFacts {
     }
 
     pub fn for_formulas<'f>(site: &Site, formulas: impl IntoIterator<Item = &'f Formula>) -> Self {
-        let mut needs = Self::default();
+        let mut required = Self::default();
         for formula in formulas {
-            let uses = formula.references();
-            for field in uses.fields {
-                needs.links |= field.contains('.');
-                match newest_of(site, field) {
+            let references = formula.references();
+            for field in references.fields {
+                required.links |= field.contains('.');
+                match last_field_kind(site, field) {
                     // The time of the last contact is in the customer row.
                     Some(kind) if kind.as_str() == CONTACT => {}
-                    Some(kind) if kind.as_str() == CASE => needs.cases = true,
-                    Some(kind) if kind.as_str() == TASK => needs.tasks = true,
-                    newest => needs.kinds.extend(newest),
+                    Some(kind) if kind.as_str() == CASE => required.cases = true,
+                    Some(kind) if kind.as_str() == TASK => required.tasks = true,
+                    kind => required.kinds.extend(kind),
                 }
             }
-            for (kind, field) in uses.records {
-                needs.links |= field.contains('.');
+            for (kind, field) in references.records {
+                required.links |= field.contains('.');
                 match kind {
-                    CONTACT => needs.contacts = true,
-                    CASE => needs.cases = true,
-                    TASK => needs.tasks = true,
-                    kind => needs.kinds.extend([KindName::from(kind)]),
+                    CONTACT => required.contacts = true,
+                    CASE => required.cases = true,
+                    TASK => required.tasks = true,
+                    kind => required.kinds.extend([KindName::from(kind)]),
                 }
             }
         }
-        needs
+        required
     }
 }
 
@@ -104,7 +104,7 @@ pub struct CustomerFacts<'s> {
 }
 
 impl<'s> CustomerFacts<'s> {
-    pub fn load(rows: &(impl RowsRead + ?Sized), site: &'s Site, customer: Customer, needs: &RequiredFacts) -> Self {
+    pub fn load(rows: &(impl RowsRead + ?Sized), site: &'s Site, customer: Customer, required: &RequiredFacts) -> Self {
         let mut facts = Self {
             site,
             contacts: Vec::new(),
@@ -117,58 +117,58 @@ impl<'s> CustomerFacts<'s> {
         };
         let (tenant, id) = (&site.tenant, &facts.customer.profile.id);
         // Most customers in a large list have no records, which a single scan establishes for all kinds.
-        let has_some = needs.kinds.len() < 2 || {
-            let all = keys::customer_records(tenant, id);
-            let first = rows.scan(Table::RecordByCustomer, &all, None, 1);
+        let may_have_records = required.kinds.len() < 2 || {
+            let prefix = keys::customer_records(tenant, id);
+            let first = rows.scan(Table::RecordByCustomer, &prefix, None, 1);
             !first.is_empty()
         };
-        for kind in needs.kinds.iter().filter(|_| has_some) {
-            let mut all = records_of(rows, tenant, id, kind, None, limits::FACTS);
-            all.sort_by_cached_key(|one| place(site, one));
-            facts.records.insert(kind.clone(), all);
+        for kind in required.kinds.iter().filter(|_| may_have_records) {
+            let mut records = records_of(rows, tenant, id, kind, None, limits::FACTS_PER_KIND);
+            records.sort_by_cached_key(|record| sort_key(site, record));
+            facts.records.insert(kind.clone(), records);
         }
-        if needs.contacts {
+        if required.contacts {
             let timeline = keys::timeline(tenant, id);
-            let page = rows.scan(Table::Interaction, &timeline, None, limits::FACTS);
+            let page = rows.scan(Table::Interaction, &timeline, None, limits::FACTS_PER_KIND);
             let contacts = page.iter().filter_map(|(_, row)| decode_row(row));
             facts.contacts = contacts.collect();
         }
-        if needs.cases {
+        if required.cases {
             let search = CaseSearch {
                 lists: vec![CaseList::Customer(id.clone())],
-                most: limits::FACTS,
-                look_at: limits::FACTS,
+                limit: limits::FACTS_PER_KIND,
+                scan_limit: limits::FACTS_PER_KIND,
                 ..CaseSearch::default()
             };
             let mut cases = find_cases(rows, tenant, &search, |_| true).cases;
             cases.sort_by_key(|case| std::cmp::Reverse((case.opened_at, case.id)));
             facts.cases = cases;
         }
-        if needs.tasks {
-            let all = task_keys::by_customer(tenant, id);
-            facts.tasks = tasks_by_index(rows, tenant, (&all, None), limits::FACTS);
+        if required.tasks {
+            let prefix = task_keys::by_customer(tenant, id);
+            facts.tasks = tasks_by_index(rows, tenant, (&prefix, None), limits::FACTS_PER_KIND);
         }
-        if needs.links {
+        if required.links {
             facts.follow_links(rows);
         }
         facts
     }
 
     fn follow_links(&mut self, rows: &(impl RowsRead + ?Sized)) {
-        let own = links(&self.site.records.customer_fields, &self.customer.profile.fields);
+        let customer_links = links(&self.site.records.customer_fields, &self.customer.profile.fields);
         let records = self.records.iter().flat_map(|(kind, records)| {
             let fields = fields_of(self.site, kind);
-            let texts = records.iter().map(|record| &record.content.fields);
-            texts.flat_map(move |texts| links(fields, texts))
+            let values = records.iter().map(|record| &record.content.fields);
+            values.flat_map(move |values| links(fields, values))
         });
         let cases = self.cases.iter().flat_map(|case| {
             let spec = self.site.case_kind(&case.content.kind);
             let fields: &[FieldSpec] = spec.map_or(&[], |spec| spec.fields.as_slice());
             links(fields, &case.content.fields)
         });
-        let named: BTreeSet<(KindName, RecordId)> = own.chain(records).chain(cases).collect();
+        let targets: BTreeSet<(KindName, RecordId)> = customer_links.chain(records).chain(cases).collect();
         let tenant = &self.site.tenant;
-        for (kind, id) in named {
+        for (kind, id) in targets {
             if let Some(record) = read_record(rows, tenant, &kind, &id) {
                 self.linked.insert((kind, id), record);
             }
@@ -211,7 +211,7 @@ impl<'s> CustomerFacts<'s> {
     }
 
     /// The record that a case's field links to, such as the product of a complaint.
-    pub fn linked_of_case(&self, case: &Case, name: &str) -> Option<&Record> {
+    pub fn linked_from_case(&self, case: &Case, name: &str) -> Option<&Record> {
         let spec = self.site.case_kind(&case.content.kind)?;
         let field = field::find_spec(&spec.fields, name)?;
         let mut keys = links(std::slice::from_ref(field), &case.content.fields);
@@ -219,7 +219,7 @@ impl<'s> CustomerFacts<'s> {
     }
 
     /// The record that a customer's field links to.
-    pub fn linked_of_customer(&self, name: &str) -> Option<&Record> {
+    pub fn linked_from_customer(&self, name: &str) -> Option<&Record> {
         let fields = field::find_spec(&self.site.records.customer_fields, name);
         let key = links(fields.map_or(&[], std::slice::from_ref), &self.customer.profile.fields);
         self.linked.get(&key.last()?)
@@ -227,8 +227,8 @@ impl<'s> CustomerFacts<'s> {
 }
 
 /// The kind that a derived `last_<kind>` field refers to. A declared field of the same name takes precedence.
-fn newest_of(site: &Site, field: &str) -> Option<KindName> {
-    let kind = KindName::from(field.strip_prefix(NEWEST)?);
+fn last_field_kind(site: &Site, field: &str) -> Option<KindName> {
+    let kind = KindName::from(field.strip_prefix(LAST_PREFIX)?);
     let is_kind = matches!(kind.as_str(), CONTACT | CASE | TASK) || site.kind(&kind).is_some();
     let is_declared = field::find_spec(&site.records.customer_fields, field).is_some();
     (is_kind && !is_declared).then_some(kind)
@@ -241,19 +241,19 @@ fn fields_of<'s>(site: &'s Site, kind: &KindName) -> &'s [FieldSpec] {
 /// The records that these field values link to.
 fn links<'t>(
     fields: &'t [FieldSpec],
-    texts: &'t BTreeMap<String, String>,
+    values: &'t BTreeMap<String, String>,
 ) -> impl Iterator<Item = (KindName, RecordId)> + 't {
     fields.iter().filter_map(move |field| {
-        let FieldType::Link(kind) = &field.form else {
+        let FieldType::Link(kind) = &field.field_type else {
             return None;
         };
-        let id = texts.get(&field.name)?;
+        let id = values.get(&field.name)?;
         Some((kind.clone(), RecordId::from(id.as_str())))
     })
 }
 
 /// A record's event date: the first date field of its kind, or else its creation time.
-fn happened(fields: &[FieldSpec], record: &Record) -> Date {
+fn event_date(fields: &[FieldSpec], record: &Record) -> Date {
     let kind = &record.content.kind;
     let date = fields.iter().find(|field| is_event_date(kind, field));
     let date = date.and_then(|date| record.content.fields.get(&date.name));
@@ -262,9 +262,9 @@ fn happened(fields: &[FieldSpec], record: &Record) -> Date {
 }
 
 /// A record's chronological sort key.
-fn place(site: &Site, record: &Record) -> (i32, TimeMs, RecordId) {
+fn sort_key(site: &Site, record: &Record) -> (i32, TimeMs, RecordId) {
     let content = &record.content;
-    let happened = happened(fields_of(site, &content.kind), record);
-    let day = site.clock(record.created_at).day(happened);
+    let date = event_date(fields_of(site, &content.kind), record);
+    let day = site.clock(record.created_at).day(date);
     (day, record.created_at, content.id.clone())
 }

@@ -28,8 +28,8 @@ pub struct ScreenPop {
     /// The external party's number.
     pub number: E164,
     /// A response is awaited. False if the cached customer is fresh enough, or a user has identified the caller.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub is_wanted: bool,
+    #[serde(rename = "is_wanted", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub is_pending: bool,
     /// Offers to agents are held until this time, so that the tier and owner apply from the first ring.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub until: Option<TimeMs>,
@@ -51,7 +51,8 @@ pub struct ScreenPopResponse {
     pub number: E164,
     pub call: CallId,
     /// `None` if the CRM has no match or did not respond.
-    pub card: Option<ExternalContact>,
+    #[serde(rename = "card")]
+    pub contact: Option<ExternalContact>,
 }
 
 /// A call awaiting write-back to an external CRM. The details come from its CDR.

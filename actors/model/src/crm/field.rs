@@ -24,7 +24,8 @@ pub enum FieldType {
     /// A date such as `2026-11-22`.
     Date,
     /// `yes` or `no`.
-    Yes,
+    #[serde(rename = "Yes")]
+    Bool,
     /// One of these values.
     Choice(Vec<String>),
     /// A telephone number with its country code.
@@ -42,7 +43,7 @@ impl FieldType {
             Self::Number => "number",
             Self::Money => "money",
             Self::Date => "date",
-            Self::Yes => "yes",
+            Self::Bool => "yes",
             Self::Choice(_) => "choice",
             Self::Phone => "phone",
             Self::Email => "email",
@@ -52,23 +53,23 @@ impl FieldType {
 
     /// Describes the accepted values, for use after "is not" in an error message.
     pub fn expected_format(&self) -> String {
-        let words = match self {
+        let description = match self {
             Self::Text => "a text",
             Self::Number => "a number such as 12.5",
             Self::Money => "an amount such as 1299.90",
             Self::Date => "a date such as 2026-11-22",
-            Self::Yes => "yes or no",
+            Self::Bool => "yes or no",
             Self::Phone => "a telephone number such as +861062345678",
             Self::Email => "an e-mail address",
-            Self::Choice(words) => return format!("one of {}", words.join(", ")),
+            Self::Choice(choices) => return format!("one of {}", choices.join(", ")),
             Self::Link(kind) => return format!("the id of a {kind}"),
         };
-        words.to_owned()
+        description.to_owned()
     }
 
     /// Parses a stored value. `None` if it is empty or malformed, for example after the field's type has changed.
     pub fn parse<'t>(&self, text: &'t str) -> Option<FieldValue<'t>> {
-        let is_word = match self {
+        let is_valid = match self {
             _ if text.is_empty() => false,
             Self::Number | Self::Money => return Decimal::parse(text).map(FieldValue::Number),
             Self::Date => {
@@ -77,29 +78,29 @@ impl FieldType {
                 let date = date.filter(|date| date.to_string() == text);
                 return date.map(FieldValue::Date);
             }
-            Self::Yes => {
-                let known = matches!(text, "yes" | "no");
-                return known.then_some(FieldValue::Yes(text == "yes"));
+            Self::Bool => {
+                let is_bool = matches!(text, "yes" | "no");
+                return is_bool.then_some(FieldValue::Bool(text == "yes"));
             }
             Self::Text | Self::Link(_) => true,
-            Self::Choice(words) => words.iter().any(|word| word == text),
+            Self::Choice(choices) => choices.iter().any(|choice| choice == text),
             Self::Phone => text.parse::<E164>().is_ok(),
             Self::Email => is_email(text),
         };
-        is_word.then_some(FieldValue::Text(text))
+        is_valid.then_some(FieldValue::Text(text))
     }
 }
 
 /// True for an e-mail address in canonical form: no display name, and a lower-case domain.
 pub fn is_email(text: &str) -> bool {
-    let is_strange = |letter: char| letter.is_whitespace() || letter.is_control();
+    let is_forbidden = |c: char| c.is_whitespace() || c.is_control();
     text.split_once('@').is_some_and(|(user, domain)| {
         let is_domain = !domain.is_empty()
             && !domain.starts_with('.')
             && !domain.ends_with('.')
             && !domain.contains(['@', '<', '>', ','])
             && !domain.bytes().any(|byte| byte.is_ascii_uppercase());
-        is_domain && !user.is_empty() && !user.contains(['<', '>', ',']) && !text.contains(is_strange)
+        is_domain && !user.is_empty() && !user.contains(['<', '>', ',']) && !text.contains(is_forbidden)
     })
 }
 
@@ -110,7 +111,7 @@ pub enum FieldValue<'t> {
     /// A number, or an amount of money.
     Number(Decimal),
     Date(Date),
-    Yes(bool),
+    Bool(bool),
 }
 
 /// A fixed-point number with up to twelve integer and six fractional digits. It is stored in millionths, so that
@@ -123,8 +124,8 @@ impl Decimal {
     const ONE: u64 = 1_000_000;
     /// The exclusive upper bound, in millionths.
     const LIMIT: i64 = 1_000_000_000_000_000_000;
-    const WHOLE_DIGITS: usize = 12;
-    const REST_DIGITS: usize = 6;
+    const INTEGER_DIGITS: usize = 12;
+    const FRACTION_DIGITS: usize = 6;
 
     pub fn from_millionths(millionths: i64) -> Self {
         Self(millionths)
@@ -140,20 +141,20 @@ impl Decimal {
             Some(digits) => (true, digits),
             None => (false, text),
         };
-        let (whole, rest) = digits.split_once('.').unwrap_or((digits, ""));
-        Self::from_digits(is_negative, whole, rest).filter(|number| number.to_string() == text)
+        let (integer, fraction) = digits.split_once('.').unwrap_or((digits, ""));
+        Self::from_digits(is_negative, integer, fraction).filter(|number| number.to_string() == text)
     }
 
     /// Builds a number from its integer and fractional digits, rounded to six decimal places.
-    pub fn from_digits(is_negative: bool, whole: &str, rest: &str) -> Option<Self> {
+    pub fn from_digits(is_negative: bool, integer: &str, fraction: &str) -> Option<Self> {
         let are_digits = |text: &str| text.bytes().all(|byte| byte.is_ascii_digit());
-        let whole = whole.trim_start_matches('0');
-        if whole.len() > Self::WHOLE_DIGITS || !are_digits(whole) || !are_digits(rest) {
+        let integer = integer.trim_start_matches('0');
+        if integer.len() > Self::INTEGER_DIGITS || !are_digits(integer) || !are_digits(fraction) {
             return None;
         }
-        let (kept, cut) = rest.split_at(rest.len().min(Self::REST_DIGITS));
-        let rounds_up = cut.bytes().next().is_some_and(|digit| digit >= b'5');
-        let digits = format!("{whole}{kept:0<6}");
+        let (decimals, excess) = fraction.split_at(fraction.len().min(Self::FRACTION_DIGITS));
+        let rounds_up = excess.bytes().next().is_some_and(|digit| digit >= b'5');
+        let digits = format!("{integer}{decimals:0<6}");
         let millionths = digits.parse::<i64>().ok()? + i64::from(rounds_up);
         // Rounding may have carried into a thirteenth integer digit.
         let fits = millionths < Self::LIMIT;
@@ -163,17 +164,17 @@ impl Decimal {
 
 impl fmt::Display for Decimal {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let all = self.0.unsigned_abs();
-        let (whole, rest) = (all / Self::ONE, all % Self::ONE);
+        let magnitude = self.0.unsigned_abs();
+        let (integer, fraction) = (magnitude / Self::ONE, magnitude % Self::ONE);
         if self.0 < 0 {
             out.write_str("-")?;
         }
-        write!(out, "{whole}")?;
-        let digits = format!("{rest:06}");
+        write!(out, "{integer}")?;
+        let digits = format!("{fraction:06}");
         match digits.trim_end_matches('0') {
             "" => Ok(()),
             // Locales with a decimal comma would read `1.234` as 1234.
-            digits if digits.len() == 3 && (1..1_000).contains(&whole) => write!(out, ".{digits}0"),
+            digits if digits.len() == 3 && (1..1_000).contains(&integer) => write!(out, ".{digits}0"),
             digits => write!(out, ".{digits}"),
         }
     }
@@ -185,8 +186,8 @@ pub struct FieldSpec {
     /// Its name in rows, files and formulas.
     pub name: String,
     pub title: String,
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub form: FieldType,
+    #[serde(rename = "form", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub field_type: FieldType,
     /// A key field: the customer's profile is incomplete without it.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub key: bool,
@@ -199,8 +200,8 @@ pub struct FieldSpec {
 }
 
 impl FieldSpec {
-    pub fn new(name: &str, title: &str, form: FieldType) -> Self {
-        Self { name: name.to_owned(), title: title.to_owned(), form, ..Self::default() }
+    pub fn new(name: &str, title: &str, field_type: FieldType) -> Self {
+        Self { name: name.to_owned(), title: title.to_owned(), field_type, ..Self::default() }
     }
 }
 
@@ -211,12 +212,12 @@ pub fn find_spec<'f>(fields: &'f [FieldSpec], name: &str) -> Option<&'f FieldSpe
 /// Parses the named field of `values`. An undeclared field is treated as text.
 pub fn parse_value<'t>(
     fields: &[FieldSpec],
-    texts: &'t BTreeMap<String, String>,
+    values: &'t BTreeMap<String, String>,
     name: &str,
 ) -> Option<FieldValue<'t>> {
-    let text = texts.get(name)?;
+    let text = values.get(name)?;
     match find_spec(fields, name) {
-        Some(field) => field.form.parse(text),
+        Some(field) => field.field_type.parse(text),
         None => FieldType::Text.parse(text),
     }
 }
@@ -226,16 +227,16 @@ pub fn parse_value<'t>(
 pub fn check_values(
     fields: &[FieldSpec],
     before: Option<&BTreeMap<String, String>>,
-    texts: &BTreeMap<String, String>,
+    values: &BTreeMap<String, String>,
 ) -> Result<(), String> {
     for field in fields {
-        let text = texts.get(&field.name);
+        let text = values.get(&field.name);
         let is_same = text == before.and_then(|before| before.get(&field.name));
         if let Some(text) = text.filter(|_| !is_same)
-            && field.form.parse(text).is_none()
+            && field.field_type.parse(text).is_none()
         {
-            let (name, wanted) = (&field.name, field.form.expected_format());
-            return Err(format!("the field {name} is not {wanted}"));
+            let (name, expected) = (&field.name, field.field_type.expected_format());
+            return Err(format!("the field {name} is not {expected}"));
         }
     }
     Ok(())
@@ -246,7 +247,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn numbers_are_kept_in_one_way_only() {
+    fn decimal_accepts_only_canonical_form() {
         for text in ["0", "7", "-7", "1299.9", "0.125", "1.2340", "1234.567", "-0.000001"] {
             let number = Decimal::parse(text).unwrap_or_else(|| panic!("{text} is canonical"));
             assert_eq!(number.to_string(), text);
@@ -254,8 +255,8 @@ mod tests {
         for text in ["", "-", "-0", "007", "1.50", "1.", ".5", "1,5", "1.234", "1e3", "٣"] {
             assert_eq!(Decimal::parse(text), None, "{text}");
         }
-        let most = "999999999999.999999";
-        assert_eq!(Decimal::parse(most).expect("within range").to_string(), most);
+        let max = "999999999999.999999";
+        assert_eq!(Decimal::parse(max).expect("within range").to_string(), max);
         assert_eq!(Decimal::parse("1000000000000"), None);
         let rounded = Decimal::from_digits(false, "999999999999", "9999995");
         assert_eq!(rounded, None, "rounding overflows the integer digits");
@@ -264,18 +265,18 @@ mod tests {
     }
 
     #[test]
-    fn each_form_reads_its_own_texts_and_no_others() {
-        let words = FieldType::Choice(vec!["north".to_owned(), "south".to_owned()]);
+    fn field_types_parse_only_canonical_values() {
+        let choice = FieldType::Choice(vec!["north".to_owned(), "south".to_owned()]);
         let day = Date::new(2026, 11, 22).expect("valid date");
-        for (form, text, wanted) in [
+        for (field_type, text, expected) in [
             (FieldType::Date, "2026-11-22", Some(FieldValue::Date(day))),
             (FieldType::Date, "2026-02-30", None),
             (FieldType::Date, "20261122", None),
             (FieldType::Date, "2026-11-22T10:00", None),
-            (FieldType::Yes, "no", Some(FieldValue::Yes(false))),
-            (FieldType::Yes, "No", None),
-            (words.clone(), "north", Some(FieldValue::Text("north"))),
-            (words, "east", None),
+            (FieldType::Bool, "no", Some(FieldValue::Bool(false))),
+            (FieldType::Bool, "No", None),
+            (choice.clone(), "north", Some(FieldValue::Text("north"))),
+            (choice, "east", None),
             (FieldType::Phone, "+861062345678", Some(FieldValue::Text("+861062345678"))),
             (FieldType::Phone, "62345678", None),
             (FieldType::Email, "Li@example.com", Some(FieldValue::Text("Li@example.com"))),
@@ -283,18 +284,18 @@ mod tests {
             (FieldType::Email, "Li <li@example.com>", None),
             (FieldType::Text, "", None),
         ] {
-            assert_eq!(form.parse(text), wanted, "{form:?}: {text}");
+            assert_eq!(field_type.parse(text), expected, "{field_type:?}: {text}");
         }
     }
 
     #[test]
-    fn only_values_that_change_are_checked() {
-        let texts = |age: &str| BTreeMap::from([("age".to_owned(), age.to_owned())]);
+    fn only_changed_values_are_validated() {
+        let values = |age: &str| BTreeMap::from([("age".to_owned(), age.to_owned())]);
         let fields = [FieldSpec::new("age", "Age", FieldType::Number)];
-        assert_eq!(check_values(&fields, None, &texts("7")), Ok(()));
-        assert_eq!(check_values(&fields, Some(&texts("old")), &texts("old")), Ok(()));
-        let why = check_values(&fields, Some(&texts("7")), &texts("old")).expect_err("not a number");
-        assert!(why.contains("age is not a number"), "{why}");
-        assert_eq!(check_values(&fields, Some(&texts("7")), &BTreeMap::new()), Ok(()));
+        assert_eq!(check_values(&fields, None, &values("7")), Ok(()));
+        assert_eq!(check_values(&fields, Some(&values("old")), &values("old")), Ok(()));
+        let error = check_values(&fields, Some(&values("7")), &values("old")).expect_err("not a number");
+        assert!(error.contains("age is not a number"), "{error}");
+        assert_eq!(check_values(&fields, Some(&values("7")), &BTreeMap::new()), Ok(()));
     }
 }

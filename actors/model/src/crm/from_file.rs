@@ -9,9 +9,9 @@ use super::{Customer, Profile, Record, RecordContent};
 use crate::keys::hash_u64;
 
 /// Distinguishes column hashes from a customer's CRM sync hashes, which share the same map.
-const COLUMN: &str = "=";
+const COLUMN_PREFIX: &str = "=";
 
-type Texts = BTreeMap<String, String>;
+type ColumnValues = BTreeMap<String, String>;
 
 /// Hashes of the values last imported from a file, by column name.
 pub type ColumnHashes = BTreeMap<String, u64>;
@@ -27,67 +27,67 @@ pub struct FileColumns<'c> {
 
 impl FileColumns<'_> {
     /// Returns the merged profile, and the hashes to store for the next import.
-    pub fn merge_customer(self, known: Option<&Customer>, mut row: Profile) -> (Profile, ColumnHashes) {
-        let said = texts(row.built_in_fields(), &row.fields);
-        let Some(known) = known else {
+    pub fn merge_customer(self, existing: Option<&Customer>, mut row: Profile) -> (Profile, ColumnHashes) {
+        let incoming = column_values(row.built_in_fields(), &row.fields);
+        let Some(existing) = existing else {
             let mut hashes = ColumnHashes::new();
-            self.counting(&said, &Texts::new(), &mut hashes);
+            self.overriding_columns(&incoming, &ColumnValues::new(), &mut hashes);
             return (row, hashes);
         };
-        let mut hashes = known.copied.clone();
-        let now = texts(known.profile.built_in_fields(), &known.profile.fields);
-        let counting = self.counting(&said, &now, &mut hashes);
-        row.fields.retain(|name, _| counting.contains(name));
-        (row.overlay(&known.profile, &counting), hashes)
+        let mut hashes = existing.source_hashes.clone();
+        let current = column_values(existing.profile.built_in_fields(), &existing.profile.fields);
+        let columns = self.overriding_columns(&incoming, &current, &mut hashes);
+        row.fields.retain(|name, _| columns.contains(name));
+        (row.overlay(&existing.profile, &columns), hashes)
     }
 
     /// Like [`Self::merge_customer`], for a record.
-    pub fn merge_record(self, known: Option<&Record>, mut row: RecordContent) -> (RecordContent, ColumnHashes) {
-        let said = texts(row.built_in_fields(), &row.fields);
-        let Some(known) = known else {
+    pub fn merge_record(self, existing: Option<&Record>, mut row: RecordContent) -> (RecordContent, ColumnHashes) {
+        let incoming = column_values(row.built_in_fields(), &row.fields);
+        let Some(existing) = existing else {
             let mut hashes = ColumnHashes::new();
-            self.counting(&said, &Texts::new(), &mut hashes);
+            self.overriding_columns(&incoming, &ColumnValues::new(), &mut hashes);
             return (row, hashes);
         };
-        let mut hashes = known.copied.clone();
-        let now = texts(known.content.built_in_fields(), &known.content.fields);
-        let counting = self.counting(&said, &now, &mut hashes);
-        row.fields.retain(|name, _| counting.contains(name));
-        (row.overlay(&known.content, &counting), hashes)
+        let mut hashes = existing.source_hashes.clone();
+        let current = column_values(existing.content.built_in_fields(), &existing.content.fields);
+        let columns = self.overriding_columns(&incoming, &current, &mut hashes);
+        row.fields.retain(|name, _| columns.contains(name));
+        (row.overlay(&existing.content, &columns), hashes)
     }
 
     /// The columns in which `incoming` overrides `current`. Updates `hashes` to the incoming values.
-    fn counting(self, said: &Texts, now: &Texts, hashes: &mut ColumnHashes) -> BTreeSet<String> {
-        let mut counting = BTreeSet::new();
+    fn overriding_columns(self, incoming: &ColumnValues, current: &ColumnValues, hashes: &mut ColumnHashes) -> BTreeSet<String> {
+        let mut columns = BTreeSet::new();
         for name in self.names.iter().filter(|name| name.as_str() != "id") {
-            let (text, key) = (text_of(said, name), format!("{COLUMN}{name}"));
+            let (text, key) = (value_of(incoming, name), format!("{COLUMN_PREFIX}{name}"));
             let last = hashes.get(&key).copied();
             let new = (!text.is_empty()).then(|| hash(text));
-            let counts = match new {
+            let overrides = match new {
                 Some(new) => last != Some(new),
                 // An imported value is cleared when the file drops it; a value entered by a user is kept.
-                None => last.is_some_and(|last| last == hash(text_of(now, name))),
+                None => last.is_some_and(|last| last == hash(value_of(current, name))),
             };
-            if counts || self.overwrites {
-                counting.insert(name.clone());
+            if overrides || self.overwrites {
+                columns.insert(name.clone());
             }
             match new {
                 Some(new) => hashes.insert(key, new),
                 None => hashes.remove(&key),
             };
         }
-        counting
+        columns
     }
 }
 
-fn text_of<'t>(texts: &'t Texts, name: &str) -> &'t str {
-    texts.get(name).map_or("", String::as_str)
+fn value_of<'t>(values: &'t ColumnValues, name: &str) -> &'t str {
+    values.get(name).map_or("", String::as_str)
 }
 
-pub(super) fn texts(own: Vec<(&'static str, String)>, fields: &Texts) -> Texts {
-    let mut all = fields.clone();
-    all.extend(own.into_iter().map(|(name, text)| (name.to_owned(), text)));
-    all
+pub(super) fn column_values(built_in: Vec<(&'static str, String)>, fields: &ColumnValues) -> ColumnValues {
+    let mut values = fields.clone();
+    values.extend(built_in.into_iter().map(|(name, text)| (name.to_owned(), text)));
+    values
 }
 
 /// A short hash: there may be ten million customers with many columns.

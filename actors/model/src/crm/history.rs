@@ -1,7 +1,7 @@
 //! Version history of customers, records and cases. Each change stores the previous version with its author and time.
 //!
 //! The current version lives in the entity's own row, so creating an entity writes no history row. History is bounded
-//! by count ([`limits::VERSIONS_KEPT`]) and, like CDRs, by age.
+//! by count ([`limits::VERSIONS_RETAINED`]) and, like CDRs, by age.
 
 use std::collections::BTreeMap;
 
@@ -20,7 +20,8 @@ use crate::time::TimeMs;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum WrittenBy {
     #[default]
-    Exchange,
+    #[serde(rename = "Exchange")]
+    System,
     /// A user or API client, by access token name.
     Token(String),
     /// An import or CRM sync, by id.
@@ -35,7 +36,7 @@ impl WrittenBy {
     /// A label for the author; `None` for the system.
     pub fn label(&self) -> Option<String> {
         match self {
-            Self::Exchange => None,
+            Self::System => None,
             Self::Token(name) => Some(name.clone()),
             Self::Import(id) => Some(format!("import {id}")),
             Self::Crm(name) => Some(format!("crm {name}")),
@@ -61,15 +62,15 @@ pub enum VersionContent {
 
 impl VersionContent {
     /// All non-empty field values, by name.
-    pub fn field_texts(&self) -> BTreeMap<String, String> {
-        let (own, fields) = match self {
+    pub fn field_values(&self) -> BTreeMap<String, String> {
+        let (built_in, fields) = match self {
             Self::Customer(profile) => (profile.built_in_fields(), &profile.fields),
             Self::Record(content) => (content.built_in_fields(), &content.fields),
             Self::Case(content) => (content.built_in_fields(), &content.fields),
         };
-        let mut texts = super::from_file::texts(own, fields);
-        texts.retain(|_, text| !text.is_empty());
-        texts
+        let mut values = super::from_file::column_values(built_in, fields);
+        values.retain(|_, text| !text.is_empty());
+        values
     }
 }
 
@@ -124,8 +125,8 @@ impl From<&Case> for Version {
 }
 
 /// An entity's current and retained previous versions, newest first. Empty if the entity does not exist.
-pub fn versions(rows: &(impl RowsRead + ?Sized), tenant: &TenantId, of: &HistorySubject) -> Vec<Version> {
-    let present = match of {
+pub fn versions(rows: &(impl RowsRead + ?Sized), tenant: &TenantId, subject: &HistorySubject) -> Vec<Version> {
+    let current = match subject {
         HistorySubject::Customer(id) => {
             let row = read_customer(rows, tenant, id);
             row.as_ref().map(Version::from)
@@ -139,17 +140,17 @@ pub fn versions(rows: &(impl RowsRead + ?Sized), tenant: &TenantId, of: &History
             row.as_ref().map(Version::from)
         }
     };
-    let Some(present) = present else {
+    let Some(current) = current else {
         return Vec::new();
     };
-    let former = former_versions(rows, tenant, of);
-    std::iter::once(present).chain(former).collect()
+    let previous = previous_versions(rows, tenant, subject);
+    std::iter::once(current).chain(previous).collect()
 }
 
 /// The retained previous versions, newest first. They also exist for a customer who was merged into another.
-pub fn former_versions(rows: &(impl RowsRead + ?Sized), tenant: &TenantId, of: &HistorySubject) -> Vec<Version> {
-    let most = usize::try_from(limits::VERSIONS_KEPT).unwrap_or(usize::MAX);
-    let page = rows.scan(Table::History, &keys::history(tenant, of), None, most);
+pub fn previous_versions(rows: &(impl RowsRead + ?Sized), tenant: &TenantId, subject: &HistorySubject) -> Vec<Version> {
+    let max = usize::try_from(limits::VERSIONS_RETAINED).unwrap_or(usize::MAX);
+    let page = rows.scan(Table::History, &keys::history(tenant, subject), None, max);
     page.iter().filter_map(|(_, row)| decode_row(row)).collect()
 }
 
@@ -164,12 +165,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_time_leads_to_the_version_that_held_then() {
+    fn as_of_returns_the_version_in_effect() {
         let version = |number: u64, from: u64, until: Option<u64>| Version {
             number,
             from: TimeMs(from),
             until: until.map(TimeMs),
-            by: WrittenBy::Exchange,
+            by: WrittenBy::System,
             content: VersionContent::Record(RecordContent {
                 kind: "product".into(),
                 id: "1".into(),
@@ -179,9 +180,9 @@ mod tests {
             }),
         };
         let versions = [version(3, 30, None), version(2, 20, Some(30))];
-        for (at, wanted) in [(99, Some(3)), (30, Some(3)), (29, Some(2)), (20, Some(2)), (19, None)] {
+        for (at, expected) in [(99, Some(3)), (30, Some(3)), (29, Some(2)), (20, Some(2)), (19, None)] {
             let found = as_of(&versions, TimeMs(at)).map(|version| version.number);
-            assert_eq!(found, wanted, "at {at}");
+            assert_eq!(found, expected, "at {at}");
         }
     }
 }

@@ -20,7 +20,8 @@ use crate::time::TimeMs;
 pub enum Channel {
     Call,
     /// The customer left a voicemail without reaching an agent.
-    Message,
+    #[serde(rename = "Message")]
+    Voicemail,
     /// A callback that the customer requested.
     Callback,
     /// An outbound campaign call.
@@ -32,12 +33,12 @@ pub enum Channel {
 
 impl Channel {
     /// The non-digital channels, in documentation order.
-    pub const ALL: [Self; 5] = [Self::Call, Self::Message, Self::Callback, Self::Campaign, Self::Visit];
+    pub const ALL: [Self; 5] = [Self::Call, Self::Voicemail, Self::Callback, Self::Campaign, Self::Visit];
 
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Call => "call",
-            Self::Message => "message",
+            Self::Voicemail => "message",
             Self::Callback => "callback",
             Self::Campaign => "campaign",
             Self::Visit => "visit",
@@ -86,11 +87,11 @@ pub struct Interaction {
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub offer: Option<OfferResult>,
     /// The paths taken through agent scripts, joined into one string; may be empty.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub guides: String,
+    #[serde(rename = "guides", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub script_paths: String,
     /// The voicemail left during the call. It may have been deleted since.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub message: Option<RecordingId>,
+    #[serde(rename = "message", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub voicemail: Option<RecordingId>,
     /// The campaign for which the customer was called.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub campaign: Option<CampaignName>,
@@ -123,8 +124,8 @@ impl Interaction {
             outcome: None,
             note: String::new(),
             offer: None,
-            guides: String::new(),
-            message: None,
+            script_paths: String::new(),
+            voicemail: None,
             campaign: cdr.task.as_ref().map(|task| task.campaign.clone()),
         };
         contact.apply_summary(&cdr.summary);
@@ -132,10 +133,10 @@ impl Interaction {
     }
 
     /// Attaches the voicemail that the customer left during the call.
-    pub fn set_voicemail(&mut self, message: RecordingId) {
-        self.message = Some(message);
+    pub fn set_voicemail(&mut self, recording: RecordingId) {
+        self.voicemail = Some(recording);
         if self.agent.is_none() && self.channel == Channel::Call {
-            self.channel = Channel::Message;
+            self.channel = Channel::Voicemail;
         }
     }
 
@@ -144,7 +145,7 @@ impl Interaction {
         self.outcome = summary.outcome().map(str::to_owned);
         self.note = summary.joined_notes();
         self.offer = summary.answer.as_ref().map(|answer| answer.result);
-        self.guides = summary.joined_script_paths();
+        self.script_paths = summary.joined_script_paths();
     }
 }
 
@@ -170,27 +171,28 @@ pub struct OnSiteVisit {
 
 /// A contact imported from another system. It has no CDR, so it is not counted in the statistics.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct PastContact {
+#[serde(rename = "PastContact")]
+pub struct HistoricalContact {
     /// The contact, with its id from [`Self::id`].
     pub contact: Interaction,
     /// The contact's time in an earlier import, if it has changed.
     pub moved_from: Option<TimeMs>,
 }
 
-impl PastContact {
+impl HistoricalContact {
     /// Set in the ids of on-site visits and imported contacts. The log never grows long enough for a minted id to have
     /// it.
-    pub const FROM_FILE: u64 = 1 << 63;
+    pub const IMPORTED_BIT: u64 = 1 << 63;
 
     /// Derives the id from the contact's external id, so that a re-import updates the same contact.
-    pub fn id(own: &str) -> InteractionId {
-        InteractionId(hash_u64(own.as_bytes()) | Self::FROM_FILE)
+    pub fn id(external_id: &str) -> InteractionId {
+        InteractionId(hash_u64(external_id.as_bytes()) | Self::IMPORTED_BIT)
     }
 
     /// Checks the size limits, and that it cannot overwrite a call's timeline entry.
     pub fn check(&self) -> Result<(), String> {
         let contact = &self.contact;
-        if contact.call.is_some() || contact.id.0 & Self::FROM_FILE == 0 {
+        if contact.call.is_some() || contact.id.0 & Self::IMPORTED_BIT == 0 {
             return Err("the contact belongs to a call".to_owned());
         }
         let agent = contact.agent.as_ref().map_or("", AgentId::as_str);

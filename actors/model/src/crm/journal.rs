@@ -24,7 +24,8 @@ pub struct ImportRun {
     /// The name of the importing token.
     pub by: String,
     /// The time of its first change.
-    pub began_at: TimeMs,
+    #[serde(rename = "began_at")]
+    pub started_at: TimeMs,
     /// The number of journal entries, which are numbered from 0.
     pub entries: u64,
     pub changed: ImportCounts,
@@ -50,15 +51,16 @@ pub struct UndoProgress {
     pub remaining: u64,
     /// The changes that were reverted. Their entries are deleted.
     pub reverted: ImportCounts,
-    pub spared: u64,
+    #[serde(rename = "spared")]
+    pub skipped: u64,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct JournalEntry {
     pub change: ImportedChange,
     /// Why the undo skipped it.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub spared: Option<UndoSkipReason>,
+    #[serde(rename = "spared", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub skip_reason: Option<UndoSkipReason>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -86,7 +88,8 @@ pub struct ReplacedVersion {
     /// Its number in the history.
     pub number: u64,
     /// The hashes by which a reimport recognises unchanged cells.
-    pub copied: ColumnHashes,
+    #[serde(rename = "copied")]
+    pub source_hashes: ColumnHashes,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub confirmed: FieldConfirmations,
 }
@@ -159,8 +162,8 @@ impl ImportedChange {
             digest: digest(&new.profile, new.created_at),
             replaced: old.map(|old| ReplacedVersion {
                 number: old.version,
-                copied: old.copied.clone(),
-                confirmed: old.confirmed.clone(),
+                source_hashes: old.source_hashes.clone(),
+                confirmed: old.confirmations.clone(),
             }),
         };
         Self::Customer(new.profile.id.clone(), version)
@@ -172,7 +175,7 @@ impl ImportedChange {
             digest: digest(content, new.created_at),
             replaced: old.map(|old| ReplacedVersion {
                 number: old.version,
-                copied: old.copied.clone(),
+                source_hashes: old.source_hashes.clone(),
                 confirmed: FieldConfirmations::new(),
             }),
         };
@@ -190,12 +193,12 @@ impl ImportedChange {
 
     /// The overwritten customer or record, if the history still has it.
     pub fn replaced_content(&self, rows: &(impl RowsRead + ?Sized), tenant: &TenantId) -> Option<VersionContent> {
-        let (of, version) = match self {
+        let (subject, version) = match self {
             Self::Customer(id, version) => (HistorySubject::Customer(id.clone()), version),
             Self::Record(kind, id, _, version) => (HistorySubject::Record(kind.clone(), id.clone()), version),
             Self::Contact(_) | Self::Dnc(..) => return None,
         };
-        let key = keys::version(tenant, &of, version.replaced.as_ref()?.number);
+        let key = keys::version(tenant, &subject, version.replaced.as_ref()?.number);
         Some(decode_row::<Version>(&rows.get(Table::History, &key)?)?.content)
     }
 }

@@ -27,59 +27,59 @@ pub fn by_number(tenant: &TenantId, e164: E164, id: &CustomerId) -> Vec<u8> {
 }
 
 /// Prefix of the index rows of all names that start with `prefix`.
-pub fn name(tenant: &TenantId, beginning: &str) -> Vec<u8> {
+pub fn name(tenant: &TenantId, prefix: &str) -> Vec<u8> {
     let mut key = terminated(&[tenant.as_str()]);
     // Only ASCII is lower-cased: other case mappings differ between Unicode versions, and all nodes must write the same
     // key.
-    key.extend(beginning.bytes().map(|byte| byte.to_ascii_lowercase()));
+    key.extend(prefix.bytes().map(|byte| byte.to_ascii_lowercase()));
     key
 }
 
-pub fn by_name(tenant: &TenantId, of: &str, id: &CustomerId) -> Vec<u8> {
-    let mut key = name(tenant, of);
+pub fn by_name(tenant: &TenantId, text: &str, id: &CustomerId) -> Vec<u8> {
+    let mut key = name(tenant, text);
     key.push(0);
     key.extend_from_slice(id.as_str().as_bytes());
     key
 }
 
 /// The index keys of a customer's name: the full name and each searchable suffix, at most
-/// [`limits::CUSTOMER_NAME_STARTS`].
-pub fn by_names(tenant: &TenantId, of: &str, id: &CustomerId) -> Vec<Vec<u8>> {
-    let starts = starts(of).take(limits::CUSTOMER_NAME_STARTS);
-    starts.map(|rest| by_name(tenant, rest, id)).collect()
+/// [`limits::CUSTOMER_NAME_SUFFIXES`].
+pub fn by_names(tenant: &TenantId, text: &str, id: &CustomerId) -> Vec<Vec<u8>> {
+    let suffixes = search_suffixes(text).take(limits::CUSTOMER_NAME_SUFFIXES);
+    suffixes.map(|suffix| by_name(tenant, suffix, id)).collect()
 }
 
 /// The full name, and its suffixes from each later word and from each Chinese or Japanese character, since those
 /// scripts use no spaces. The character ranges are hard-coded, so that all nodes agree.
-fn starts(name: &str) -> impl Iterator<Item = &str> {
-    let is_gap = |letter: char| {
-        let is_sign = letter.is_ascii() && !letter.is_ascii_alphanumeric();
-        is_sign || matches!(letter, '\u{a0}' | '\u{b7}' | '\u{3000}')
+fn search_suffixes(name: &str) -> impl Iterator<Item = &str> {
+    let is_separator = |c: char| {
+        let is_ascii_separator = c.is_ascii() && !c.is_ascii_alphanumeric();
+        is_ascii_separator || matches!(c, '\u{a0}' | '\u{b7}' | '\u{3000}')
     };
-    let is_word = |letter: char| {
-        matches!(letter, '\u{3040}'..='\u{30ff}' | '\u{3400}'..='\u{9fff}'
+    let is_cjk = |c: char| {
+        matches!(c, '\u{3040}'..='\u{30ff}' | '\u{3400}'..='\u{9fff}'
             | '\u{f900}'..='\u{faff}' | '\u{20000}'..='\u{3ffff}')
     };
-    let mut before = ' ';
-    let places = name.char_indices().filter_map(move |(at, letter)| {
-        let follows_gap = is_gap(std::mem::replace(&mut before, letter));
-        let begins = is_word(letter) || (follows_gap && !is_gap(letter));
-        (at > 0 && begins).then_some(at)
+    let mut previous = ' ';
+    let offsets = name.char_indices().filter_map(move |(at, c)| {
+        let follows_separator = is_separator(std::mem::replace(&mut previous, c));
+        let starts_word = is_cjk(c) || (follows_separator && !is_separator(c));
+        (at > 0 && starts_word).then_some(at)
     });
-    let rest = places.filter_map(move |at| name.get(at..));
-    std::iter::once(name).chain(rest)
+    let suffixes = offsets.filter_map(move |at| name.get(at..));
+    std::iter::once(name).chain(suffixes)
 }
 
 /// The customer id that follows the first `prefix_len` bytes of an index key.
-pub fn id_after(key: &[u8], before: usize) -> Option<CustomerId> {
-    let id = key.get(before..)?;
+pub fn id_after(key: &[u8], prefix_len: usize) -> Option<CustomerId> {
+    let id = key.get(prefix_len..)?;
     std::str::from_utf8(id).ok().map(CustomerId::from)
 }
 
 /// The customer id at the end of a name index key.
-pub fn id_of_name(key: &[u8]) -> Option<CustomerId> {
-    let zero = key.iter().rposition(|byte| *byte == 0)?;
-    id_after(key, zero + 1)
+pub fn id_from_name_key(key: &[u8]) -> Option<CustomerId> {
+    let terminator = key.iter().rposition(|byte| *byte == 0)?;
+    id_after(key, terminator + 1)
 }
 
 pub fn timeline(tenant: &TenantId, customer: &CustomerId) -> Vec<u8> {
@@ -138,16 +138,16 @@ pub fn write_backs(tenant: &TenantId, crm: &CrmName) -> Vec<u8> {
 }
 
 /// Key of a write-back outbox entry. The sequence number increases with the log, so the oldest sorts first.
-pub fn write_back(tenant: &TenantId, crm: &CrmName, number: u64) -> Vec<u8> {
-    append(write_backs(tenant, crm), number.to_be_bytes())
+pub fn write_back(tenant: &TenantId, crm: &CrmName, seq: u64) -> Vec<u8> {
+    append(write_backs(tenant, crm), seq.to_be_bytes())
 }
 
 pub fn parse_write_back(key: &[u8]) -> Option<(TenantId, CrmName, u64)> {
-    let (names, number) = key.split_at_checked(key.len().checked_sub(8)?)?;
+    let (names, seq) = key.split_at_checked(key.len().checked_sub(8)?)?;
     let names = std::str::from_utf8(names).ok()?;
     let (tenant, crm) = names.strip_suffix('\0')?.split_once('\0')?;
-    let number = u64::from_be_bytes(number.try_into().ok()?);
-    Some((TenantId::from(tenant), CrmName::from(crm), number))
+    let seq = u64::from_be_bytes(seq.try_into().ok()?);
+    Some((TenantId::from(tenant), CrmName::from(crm), seq))
 }
 
 /// Prefix of a tenant's erasures that all nodes have confirmed.
@@ -184,11 +184,11 @@ pub fn customer_record(
     tenant: &TenantId,
     customer: &CustomerId,
     kind: &KindName,
-    made_at: TimeMs,
+    created_at: TimeMs,
     id: &RecordId,
 ) -> Vec<u8> {
     let mut key = customer_records_of_kind(tenant, customer, kind);
-    key.extend_from_slice(&(!made_at.0).to_be_bytes());
+    key.extend_from_slice(&(!created_at.0).to_be_bytes());
     key.extend_from_slice(id.as_str().as_bytes());
     key
 }
@@ -204,8 +204,8 @@ pub fn parse_customer_record(key: &[u8]) -> Option<(KindName, RecordId)> {
 }
 
 /// Prefix of an entity's previous versions.
-pub fn history(tenant: &TenantId, of: &HistorySubject) -> Vec<u8> {
-    match of {
+pub fn history(tenant: &TenantId, subject: &HistorySubject) -> Vec<u8> {
+    match subject {
         HistorySubject::Customer(id) => terminated(&[tenant.as_str(), "customer", id.as_str()]),
         HistorySubject::Record(kind, id) => terminated(&[tenant.as_str(), "record", kind.as_str(), id.as_str()]),
         HistorySubject::Case(id) => terminated(&[tenant.as_str(), "case", &id.to_string()]),
@@ -213,8 +213,8 @@ pub fn history(tenant: &TenantId, of: &HistorySubject) -> Vec<u8> {
 }
 
 /// Key of a previous version. The number is inverted, so that the newest sorts first.
-pub fn version(tenant: &TenantId, of: &HistorySubject, number: u64) -> Vec<u8> {
-    append(history(tenant, of), (!number).to_be_bytes())
+pub fn version(tenant: &TenantId, subject: &HistorySubject, number: u64) -> Vec<u8> {
+    append(history(tenant, subject), (!number).to_be_bytes())
 }
 
 /// Key in the age index for the version with key `version`, which was superseded at `until`.
@@ -236,7 +236,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_newest_contact_comes_first() {
+    fn timeline_keys_sort_newest_first() {
         let (tenant, customer) = (TenantId::from("t"), CustomerId::from("c"));
         let key = |at, id| interaction(&tenant, &customer, TimeMs(at), InteractionId(id));
         assert!(key(2, 1) < key(1, 9) && key(1, 9) < key(1, 8));
@@ -245,13 +245,13 @@ mod tests {
     }
 
     #[test]
-    fn calls_that_wait_are_sorted_and_name_their_system() {
+    fn write_back_keys_sort_and_round_trip() {
         let (tenant, crm) = (TenantId::from("t"), CrmName::from("own"));
         // Sequence numbers contain NUL bytes, which also terminate names.
-        for number in [0, 1, 256, u64::MAX] {
-            let key = write_back(&tenant, &crm, number);
+        for seq in [0, 1, 256, u64::MAX] {
+            let key = write_back(&tenant, &crm, seq);
             assert!(key.starts_with(&write_backs(&tenant, &crm)));
-            let parts = Some((tenant.clone(), crm.clone(), number));
+            let parts = Some((tenant.clone(), crm.clone(), seq));
             assert_eq!(parse_write_back(&key), parts);
         }
         assert!(write_back(&tenant, &crm, 255) < write_back(&tenant, &crm, 256));
@@ -259,44 +259,44 @@ mod tests {
     }
 
     #[test]
-    fn an_index_row_ends_with_its_customer() {
+    fn index_keys_end_with_customer_id() {
         let (tenant, id) = (TenantId::from("t"), CustomerId::from("7"));
-        assert_eq!(id_of_name(&by_name(&tenant, "Amy Lee", &id)), Some(id.clone()));
+        assert_eq!(id_from_name_key(&by_name(&tenant, "Amy Lee", &id)), Some(id.clone()));
         let number = E164::from_digits("861062345678").expect("valid number");
-        let before = super::number(&tenant, number).len();
+        let prefix_len = super::number(&tenant, number).len();
         let key = by_number(&tenant, number, &id);
-        assert_eq!(id_after(&key, before), Some(id));
+        assert_eq!(id_after(&key, prefix_len), Some(id));
         assert!(by_name(&tenant, "Amy", &CustomerId::from("1")).starts_with(&name(&tenant, "aM")));
     }
 
     #[test]
-    fn a_name_is_found_from_each_word_and_chinese_character() {
-        for (name, wanted) in [
+    fn names_are_indexed_by_word_and_cjk_character() {
+        for (name, expected) in [
             ("Anna Meyer", &["Anna Meyer", "Meyer"][..]),
             ("李娜娜", &["李娜娜", "娜娜", "娜"]),
             ("Meyer-Lüdenscheidt (Köln)", &["Meyer-Lüdenscheidt (Köln)", "Lüdenscheidt (Köln)", "Köln)"]),
             ("", &[""]),
         ] {
-            assert_eq!(starts(name).collect::<Vec<_>>(), wanted);
+            assert_eq!(search_suffixes(name).collect::<Vec<_>>(), expected);
         }
         let (tenant, id) = (TenantId::from("t"), CustomerId::from("7"));
         let long = by_names(&tenant, &"客".repeat(80), &id);
-        assert_eq!(long.len(), limits::CUSTOMER_NAME_STARTS);
+        assert_eq!(long.len(), limits::CUSTOMER_NAME_SUFFIXES);
     }
 
     #[test]
-    fn index_rows_lead_to_their_records_and_versions() {
+    fn record_and_version_index_keys_round_trip() {
         let (tenant, customer) = (TenantId::from("t"), CustomerId::from("c"));
         let (kind, id) = (KindName::from("purchase"), RecordId::from("P1"));
         // Cover times with and without NUL bytes.
         for at in [0, 256, u64::MAX, u64::MAX - 255] {
             let key = customer_record(&tenant, &customer, &kind, TimeMs(at), &id);
-            let found = parse_customer_record(&key);
-            assert_eq!(found, Some((kind.clone(), id.clone())), "{at}");
+            let parsed = parse_customer_record(&key);
+            assert_eq!(parsed, Some((kind.clone(), id.clone())), "{at}");
         }
-        let of = HistorySubject::Record(kind, id);
-        let version = super::version(&tenant, &of, 3);
-        assert!(version < super::version(&tenant, &of, 2), "newest first");
+        let subject = HistorySubject::Record(kind, id);
+        let version = super::version(&tenant, &subject, 3);
+        assert!(version < super::version(&tenant, &subject, 2), "newest first");
         let key = by_age(TimeMs(7), &version);
         assert_eq!(parse_by_age(&key), Some((tenant, TimeMs(7), version.as_slice())));
     }

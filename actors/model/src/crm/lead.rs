@@ -15,7 +15,7 @@ use super::formula::Date;
 use super::keys;
 use super::record::{Record, read_record, records_of};
 use crate::ids::{AgentId, CallId, ClientName, CustomerId, KindName, RecordId};
-use crate::limits::{DAY_MS, LEADS_LOOKED};
+use crate::limits::{DAY_MS, LEADS_SCANNED};
 use crate::ports::{RowsRead, Table};
 use crate::site::Site;
 use crate::time::TimeMs;
@@ -29,13 +29,13 @@ pub const OWNER: &str = "owner";
 pub const NEXT: &str = "next";
 
 /// The fields that agents fill in during a call. If all are empty, there is no lead.
-pub const ASKED: [&str; 4] = ["interest", "product", "note", NEXT];
+pub const INPUT_FIELDS: [&str; 4] = ["interest", "product", "note", NEXT];
 
 /// The pipeline stage field, and the values that close a lead.
 const STAGE: (&str, [&str; 2]) = ("stage", ["won", "lost"]);
 
 /// The prefix of the pseudo customer ids of agents' lists. Real ids cannot contain control characters.
-const LIST: char = '\u{1}';
+const LIST_PREFIX: char = '\u{1}';
 
 pub fn kind() -> KindName {
     KindName::from(KIND)
@@ -43,8 +43,8 @@ pub fn kind() -> KindName {
 
 /// True for a field that can be a record's event date: any date except a lead's follow-up date.
 pub fn is_event_date(kind: &KindName, field: &FieldSpec) -> bool {
-    let is_ahead = kind.as_str() == KIND && field.name == NEXT;
-    field.form == FieldType::Date && !is_ahead
+    let is_follow_up = kind.as_str() == KIND && field.name == NEXT;
+    field.field_type == FieldType::Date && !is_follow_up
 }
 
 pub fn id_for_call(call: CallId) -> RecordId {
@@ -66,32 +66,32 @@ pub struct LeadInput {
 }
 
 /// A lead's follow-up day, in days since 1970-01-01; `None` if it has none or is closed.
-fn next_day(lead: &Record) -> Option<i32> {
+fn follow_up_day(lead: &Record) -> Option<i32> {
     let fields = &lead.content.fields;
-    let (stage, over) = STAGE;
-    let is_over = fields.get(stage).is_some_and(|word| over.contains(&word.as_str()));
+    let (stage, closed_stages) = STAGE;
+    let is_closed = fields.get(stage).is_some_and(|value| closed_stages.contains(&value.as_str()));
     match Date::parse(fields.get(NEXT)?)? {
-        Date::Day(day) if lead.content.kind.as_str() == KIND && !is_over => Some(day),
+        Date::Day(day) if lead.content.kind.as_str() == KIND && !is_closed => Some(day),
         Date::Day(_) | Date::Time(_) => None,
     }
 }
 
 /// The pseudo customer id under which an agent's leads are indexed.
-fn list_of(agent: &str) -> CustomerId {
-    CustomerId::from(format!("{LIST}{agent}"))
+fn list_id(agent: &str) -> CustomerId {
+    CustomerId::from(format!("{LIST_PREFIX}{agent}"))
 }
 
 /// The key of a lead in its owner's list; `None` if it is on no list.
 pub fn owner_index_key(lead: &Record) -> Option<Vec<u8>> {
     let content = &lead.content;
     let owner = content.fields.get(OWNER)?;
-    let day = u64::try_from(next_day(lead)?).ok()?;
+    let day = u64::try_from(follow_up_day(lead)?).ok()?;
     if owner.is_empty() || owner.chars().any(char::is_control) {
         return None;
     }
     // This index inverts times, so invert once more to sort the earliest day first.
     let at = TimeMs(!day.saturating_mul(DAY_MS));
-    let list = list_of(owner);
+    let list = list_id(owner);
     Some(keys::customer_record(&lead.tenant, &list, &content.kind, at, &content.id))
 }
 
@@ -100,15 +100,15 @@ pub fn leads_due(
     rows: &(impl RowsRead + ?Sized),
     site: &Site,
     agent: &AgentId,
-    (now, most): (TimeMs, usize),
+    (now, max): (TimeMs, usize),
 ) -> Vec<Record> {
     let (tenant, kind) = (&site.tenant, kind());
     let today = site.clock(now).day(Date::Time(now));
-    let prefix = keys::customer_records_of_kind(tenant, &list_of(agent.as_str()), &kind);
-    let page = rows.scan(Table::RecordByCustomer, &prefix, None, most);
+    let prefix = keys::customer_records_of_kind(tenant, &list_id(agent.as_str()), &kind);
+    let page = rows.scan(Table::RecordByCustomer, &prefix, None, max);
     let ids = page.iter().filter_map(|(key, _)| keys::parse_customer_record(key));
     let leads = ids.filter_map(|(_, id)| read_record(rows, tenant, &kind, &id));
-    leads.take_while(|lead| next_day(lead).is_some_and(|day| day <= today)).collect()
+    leads.take_while(|lead| follow_up_day(lead).is_some_and(|day| day <= today)).collect()
 }
 
 /// The lead that a call is about: the one captured in it, or else a lead of the customer that is due for follow-up or
@@ -117,19 +117,19 @@ pub fn lead_for_call(
     rows: &(impl RowsRead + ?Sized),
     site: &Site,
     (call, customer, client): (CallId, Option<&CustomerId>, Option<&ClientName>),
-    (began, now): (TimeMs, TimeMs),
+    (started, now): (TimeMs, TimeMs),
 ) -> Option<Record> {
     let (tenant, kind) = (&site.tenant, kind());
-    if let Some(own) = read_record(rows, tenant, &kind, &id_for_call(call)) {
-        return Some(own);
+    if let Some(captured) = read_record(rows, tenant, &kind, &id_for_call(call)) {
+        return Some(captured);
     }
     let today = site.clock(now).day(Date::Time(now));
-    let is_meant = |lead: &Record| {
-        let is_due = next_day(lead).is_some_and(|day| day <= today);
-        let own = lead.content.client.as_ref();
-        let is_known = own.is_none() || client.is_none() || own == client;
-        is_known && (is_due || lead.updated_at >= began)
+    let is_relevant = |lead: &Record| {
+        let is_due = follow_up_day(lead).is_some_and(|day| day <= today);
+        let lead_client = lead.content.client.as_ref();
+        let is_visible = lead_client.is_none() || client.is_none() || lead_client == client;
+        is_visible && (is_due || lead.updated_at >= started)
     };
-    let of_customer = records_of(rows, tenant, customer?, &kind, None, LEADS_LOOKED);
-    of_customer.into_iter().find(is_meant)
+    let leads = records_of(rows, tenant, customer?, &kind, None, LEADS_SCANNED);
+    leads.into_iter().find(is_relevant)
 }

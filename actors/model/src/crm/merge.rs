@@ -25,7 +25,8 @@ pub struct MergedRow {
     /// The source's last version.
     pub version: u64,
     /// The target's version that the merge produced.
-    pub taken_with: u64,
+    #[serde(rename = "taken_with")]
+    pub target_version: u64,
     /// The source's numbers. See [`restore_merged_numbers`].
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub numbers: Vec<E164>,
@@ -40,9 +41,9 @@ pub struct MergedRow {
 impl MergedRow {
     /// Its primary key, and its key in the reverse index from the target.
     pub fn keys(&self) -> [Vec<u8>; 2] {
-        let mut leading = all_into(&self.tenant, &self.into);
-        leading.extend_from_slice(self.from.as_str().as_bytes());
-        [merged_key(&self.tenant, &self.from), leading]
+        let mut reverse = reverse_prefix(&self.tenant, &self.into);
+        reverse.extend_from_slice(self.from.as_str().as_bytes());
+        [merged_key(&self.tenant, &self.from), reverse]
     }
 }
 
@@ -57,7 +58,7 @@ pub fn merged_id_of(key: &[u8]) -> Option<CustomerId> {
 }
 
 /// Prefix of a target's reverse index. Each key ends with a source id.
-fn all_into(tenant: &TenantId, into: &CustomerId) -> Vec<u8> {
+fn reverse_prefix(tenant: &TenantId, into: &CustomerId) -> Vec<u8> {
     index_prefix(tenant, b'i', into.as_str())
 }
 
@@ -71,10 +72,10 @@ pub fn canonical_id(rows: &(impl RowsRead + ?Sized), tenant: &TenantId, id: Cust
     read_merged(rows, tenant, &id).map_or(id, |merged| merged.into)
 }
 
-/// The customers merged into `into`, ordered by former id; at most [`limits::MERGED_INTO_ONE`].
+/// The customers merged into `into`, ordered by former id; at most [`limits::MERGES_PER_CUSTOMER`].
 pub fn merged_into(rows: &(impl RowsRead + ?Sized), tenant: &TenantId, into: &CustomerId) -> Vec<MergedRow> {
-    let prefix = all_into(tenant, into);
-    let page = rows.scan(Table::Merged, &prefix, None, limits::MERGED_INTO_ONE);
+    let prefix = reverse_prefix(tenant, into);
+    let page = rows.scan(Table::Merged, &prefix, None, limits::MERGES_PER_CUSTOMER);
     let ids = page.iter().filter_map(|(key, _)| keys::id_after(key, prefix.len()));
     ids.filter_map(|id| read_merged(rows, tenant, &id)).collect()
 }
@@ -82,25 +83,25 @@ pub fn merged_into(rows: &(impl RowsRead + ?Sized), tenant: &TenantId, into: &Cu
 /// Re-adds to an imported profile the numbers that `existing` gained through merges. A data source that still has both
 /// customers omits them from this row, and its row for the other customer is ignored, so they would otherwise identify
 /// no customer.
-pub fn restore_merged_numbers(rows: &(impl RowsRead + ?Sized), known: &Customer, profile: &mut Profile) {
-    let numbers = known.profile.numbers.iter().copied();
-    let lost: Vec<E164> = numbers.filter(|number| !profile.numbers.contains(number)).collect();
-    if lost.is_empty() {
+pub fn restore_merged_numbers(rows: &(impl RowsRead + ?Sized), existing: &Customer, profile: &mut Profile) {
+    let numbers = existing.profile.numbers.iter().copied();
+    let dropped: Vec<E164> = numbers.filter(|number| !profile.numbers.contains(number)).collect();
+    if dropped.is_empty() {
         return;
     }
-    let former = merged_into(rows, &known.tenant, &known.profile.id);
-    let is_theirs = |number: &E164| former.iter().any(|row| row.numbers.contains(number));
-    let room = limits::CUSTOMER_NUMBERS.saturating_sub(profile.numbers.len());
-    let kept = lost.into_iter().filter(is_theirs).take(room);
-    profile.numbers.extend(kept);
+    let sources = merged_into(rows, &existing.tenant, &existing.profile.id);
+    let is_from_merge = |number: &E164| sources.iter().any(|row| row.numbers.contains(number));
+    let capacity = limits::CUSTOMER_NUMBERS.saturating_sub(profile.numbers.len());
+    let restored = dropped.into_iter().filter(is_from_merge).take(capacity);
+    profile.numbers.extend(restored);
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MergeFieldConflict {
     pub name: String,
-    pub stays: String,
+    pub kept: String,
     /// The source's value, which survives only in the history.
-    pub goes: String,
+    pub discarded: String,
 }
 
 /// The result of merging two customers.
@@ -108,64 +109,64 @@ pub struct MergeFieldConflict {
 pub struct MergePlan {
     pub profile: Profile,
     /// The source values that the merged profile discards.
-    pub left_out: Vec<MergeFieldConflict>,
+    pub conflicts: Vec<MergeFieldConflict>,
 }
 
 /// Merges two profiles. Values of `into` win, and `from` fills in the gaps. Numbers and tags are combined, and the
 /// primary number is unchanged.
 pub fn plan(from: &Customer, into: &Customer) -> Result<MergePlan, String> {
-    let (old, new) = (&from.profile, &into.profile);
-    if old.id == new.id {
-        return Err(format!("{} is one customer already", old.id));
+    let (source, target) = (&from.profile, &into.profile);
+    if source.id == target.id {
+        return Err(format!("{} is one customer already", source.id));
     }
-    if old.client != new.client {
-        let of = |profile: &Profile| match &profile.client {
+    if source.client != target.client {
+        let describe = |profile: &Profile| match &profile.client {
             Some(client) => format!("{} is a customer of the company {client}", profile.id),
             None => format!("{} is a customer of no client company", profile.id),
         };
-        let why = "customers of different companies stay apart";
-        return Err(format!("{}, and {}: {why}", of(old), of(new)));
+        let reason = "customers of different companies stay apart";
+        return Err(format!("{}, and {}: {reason}", describe(source), describe(target)));
     }
-    if let Some(copy) = &from.fetched {
-        let (id, crm) = (&old.id, &copy.from);
-        let why = format!("{id} comes from your own system {crm}, and would come again");
-        return Err(format!("{why}: merge the two there first"));
+    if let Some(origin) = &from.fetch_origin {
+        let (id, crm) = (&source.id, &origin.from);
+        let reason = format!("{id} comes from your own system {crm}, and would come again");
+        return Err(format!("{reason}: merge the two there first"));
     }
-    let mut profile = new.clone();
-    let mut left_out = Vec::new();
-    let mut leave = |name: &str, stays: &str, goes: &str| {
-        if !stays.is_empty() && !goes.is_empty() && stays != goes {
-            left_out.push(MergeFieldConflict { name: name.to_owned(), stays: stays.to_owned(), goes: goes.to_owned() });
+    let mut profile = target.clone();
+    let mut conflicts = Vec::new();
+    let mut record_conflict = |name: &str, kept: &str, discarded: &str| {
+        if !kept.is_empty() && !discarded.is_empty() && kept != discarded {
+            conflicts.push(MergeFieldConflict { name: name.to_owned(), kept: kept.to_owned(), discarded: discarded.to_owned() });
         }
     };
-    let texts = new.built_in_fields().into_iter().zip(old.built_in_fields());
-    for ((name, stays), (_, goes)) in texts {
+    let built_in = target.built_in_fields().into_iter().zip(source.built_in_fields());
+    for ((name, kept), (_, discarded)) in built_in {
         if ["name", "tier", "owner"].contains(&name) {
-            leave(name, &stays, &goes);
+            record_conflict(name, &kept, &discarded);
         }
     }
-    let written = old.fields.iter().filter(|(_, text)| !text.is_empty());
-    for (name, goes) in written {
-        let stays = profile.fields.entry(name.clone()).or_default();
-        if stays.is_empty() {
-            stays.clone_from(goes);
+    let populated = source.fields.iter().filter(|(_, text)| !text.is_empty());
+    for (name, discarded) in populated {
+        let kept = profile.fields.entry(name.clone()).or_default();
+        if kept.is_empty() {
+            kept.clone_from(discarded);
         }
-        leave(name, stays, goes);
+        record_conflict(name, kept, discarded);
     }
     if profile.name.is_empty() {
-        profile.name.clone_from(&old.name);
+        profile.name.clone_from(&source.name);
     }
-    profile.tier = profile.tier.or_else(|| old.tier.clone());
-    profile.owner = profile.owner.or_else(|| old.owner.clone());
-    profile.tags.extend(old.tags.iter().cloned());
-    for number in &old.numbers {
+    profile.tier = profile.tier.or_else(|| source.tier.clone());
+    profile.owner = profile.owner.or_else(|| source.owner.clone());
+    profile.tags.extend(source.tags.iter().cloned());
+    for number in &source.numbers {
         if !profile.numbers.contains(number) {
             profile.numbers.push(*number);
         }
     }
-    let fits = profile.check();
-    fits.map_err(|why| format!("the two do not fit on one card: {why}"))?;
-    Ok(MergePlan { profile, left_out })
+    let validation = profile.check();
+    validation.map_err(|reason| format!("the two do not fit on one card: {reason}"))?;
+    Ok(MergePlan { profile, conflicts })
 }
 
 #[cfg(test)]
@@ -177,7 +178,7 @@ mod tests {
 
     fn customer(id: &str, numbers: &[&str], fields: &[(&str, &str)]) -> Customer {
         let text = |(name, text): &(&str, &str)| ((*name).to_owned(), (*text).to_owned());
-        let numbers = numbers.iter().map(|one| one.parse().expect("valid number"));
+        let numbers = numbers.iter().map(|number| number.parse().expect("valid number"));
         Customer {
             tenant: TenantId::from("t"),
             profile: Profile {
@@ -195,18 +196,18 @@ mod tests {
             updated_at: TimeMs(1),
             last_contact_at: None,
             last_agent: None,
-            copied: BTreeMap::new(),
-            fetched: None,
-            written_by: WrittenBy::Exchange,
-            standing: DerivedProfile::default(),
-            offered: None,
-            touched: 1,
-            confirmed: BTreeMap::new(),
+            source_hashes: BTreeMap::new(),
+            fetch_origin: None,
+            written_by: WrittenBy::System,
+            derived: DerivedProfile::default(),
+            last_offer: None,
+            modified_index: 1,
+            confirmations: BTreeMap::new(),
         }
     }
 
     #[test]
-    fn the_card_that_stays_counts_and_the_other_adds_to_it() {
+    fn target_wins_and_source_fills_gaps() {
         let shared = "+493012345678";
         let mut from = customer("A", &["+4915111111111", shared], &[("city", "Bonn"), ("size", "M"), ("note", "")]);
         from.profile.tier = Some("gold".to_owned());
@@ -221,18 +222,18 @@ mod tests {
         assert!(!merged.profile.fields.contains_key("note"), "empty fields are not copied");
         let tags = merged.profile.tags.iter().map(String::as_str);
         assert_eq!(tags.collect::<Vec<_>>(), ["A", "B"]);
-        let left = merged.left_out.iter();
-        let left = left.map(|one| (one.name.as_str(), one.stays.as_str(), one.goes.as_str()));
-        let wanted = [("name", "Name B", "Name A"), ("city", "Berlin", "Bonn")];
-        assert_eq!(left.collect::<Vec<_>>(), wanted);
+        let conflicts = merged.conflicts.iter();
+        let conflicts = conflicts.map(|conflict| (conflict.name.as_str(), conflict.kept.as_str(), conflict.discarded.as_str()));
+        let expected = [("name", "Name B", "Name A"), ("city", "Berlin", "Bonn")];
+        assert_eq!(conflicts.collect::<Vec<_>>(), expected);
     }
 
     #[test]
-    fn customers_of_different_companies_stay_apart() {
+    fn customers_of_different_clients_cannot_be_merged() {
         let (from, mut into) = (customer("A", &[], &[]), customer("B", &[], &[]));
         into.profile.client = Some("acme".into());
-        let why = plan(&from, &into).expect_err("clients differ");
-        assert!(why.contains("acme") && why.contains("stay apart"), "{why}");
+        let error = plan(&from, &into).expect_err("clients differ");
+        assert!(error.contains("acme") && error.contains("stay apart"), "{error}");
         assert!(plan(&into, &from).is_err());
         assert!(plan(&from, &from).is_err(), "self-merge is rejected");
     }

@@ -39,7 +39,7 @@ pub use self::fetched::{ExternalContact, FetchOrigin, ScreenPop, ScreenPopRespon
 pub use self::field::{FieldSpec, FieldType, FieldValue};
 pub use self::history::{HistorySubject, Version, VersionContent, WrittenBy};
 pub use self::import::{ImportRow, RejectedRow, is_importing, last_import};
-pub use self::interaction::{Channel, Direction, Interaction, PastContact};
+pub use self::interaction::{Channel, Direction, Interaction, HistoricalContact};
 pub use self::merge::MergedRow;
 pub use self::person::DataSubject;
 pub use self::record::{KindSpec, Record, RecordContent};

@@ -9,7 +9,7 @@ use super::sharing::SharedAddresses;
 use super::{Customer, DataSubject, Profile};
 use crate::call::Caller;
 use crate::conversation::read::emails;
-use crate::desktop::session::LastTalk;
+use crate::desktop::session::LastCall;
 use crate::ids::{ClientName, CustomerId, TenantId};
 use crate::ports::RowsRead;
 use crate::site::Site;
@@ -21,7 +21,8 @@ const OWN_EMAIL_WORDS: &str = "alternative alternate secondary business customer
 
 /// Restrictions on matching a data subject, from feature level 3.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct PersonScope {
+#[serde(rename = "PersonScope")]
+pub struct SubjectScope {
     /// The customer's client. Rows of other clients match only by customer ID.
     pub client: Option<ClientName>,
     /// Numbers and addresses that another customer has too. Where ambiguous, their rows match only by customer ID.
@@ -38,13 +39,13 @@ pub struct PersonScope {
 pub fn own_emails(profile: &Profile) -> BTreeSet<String> {
     let is_own = |name: &str| {
         let letters =
-            name.to_ascii_lowercase().replace(|sign: char| sign.is_ascii() && !sign.is_ascii_alphabetic(), "");
+            name.to_ascii_lowercase().replace(|c: char| c.is_ascii() && !c.is_ascii_alphabetic(), "");
         ["mail", "courriel", "correo", "邮"].iter().any(|word| letters.contains(word))
             && OWN_EMAIL_WORDS.split(' ').fold(letters, |rest, word| rest.replace(word, "")).is_empty()
     };
-    let mut own = profile.clone();
-    own.fields.retain(|name, _| is_own(name));
-    emails(&own)
+    let mut filtered = profile.clone();
+    filtered.fields.retain(|name, _| is_own(name));
+    emails(&filtered)
 }
 
 pub fn third_parties(profile: &Profile) -> Vec<String> {
@@ -60,7 +61,7 @@ impl DataSubject {
             numbers,
             shared: shared_numbers,
             emails: own_emails(profile).into_iter().filter(|address| !shared.contains_key(address)).collect(),
-            scope: Some(PersonScope {
+            scope: Some(SubjectScope {
                 client: profile.client.clone(),
                 shared,
                 third_parties: third_parties(profile),
@@ -76,16 +77,16 @@ impl DataSubject {
     }
 
     /// True if an agent's last call was with the subject.
-    pub fn matches_last_talk(&self, site: &Site, last: &LastTalk) -> bool {
+    pub fn matches_last_call(&self, site: &Site, last: &LastCall) -> bool {
         let client = || last.client.as_ref().or_else(|| site.client_of_queue(last.queue.as_ref()?)).cloned();
         self.is_customer(last.customer.as_ref())
-            || self.claims(&last.number, last.customer.as_ref(), client().as_ref())
+            || self.matches_shared_number(&last.number, last.customer.as_ref(), client().as_ref())
             || self.owns_number(&last.number) && self.covers_client(client)
     }
 
     /// False for the data of another client.
     pub fn covers_client(&self, client: impl FnOnce() -> Option<ClientName>) -> bool {
-        self.client().is_none_or(|own| client().is_none_or(|client| client == *own))
+        self.client().is_none_or(|scope| client().is_none_or(|client| client == *scope))
     }
 }
 

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Customer;
 use super::merge::merged_into;
-use super::ownership::PersonScope;
+use super::ownership::SubjectScope;
 use crate::acd::abandoned::is_same_number;
 use crate::call::{CallRow, Caller, LegRole};
 use crate::conversation::read::emails;
@@ -15,16 +15,16 @@ use crate::number::{DIGITS_MIN, E164};
 use crate::ports::RowsRead;
 
 /// The placeholder for redacted text.
-pub const TAKEN_OUT: &str = "[erased]";
+pub const REDACTED: &str = "[erased]";
 
 /// Separators that may appear within a phone number.
-const SIGNS: &[u8] = b" -/().";
+const SEPARATORS: &[u8] = b" -/().";
 /// The longest run of separators, as in `+49 (0) 30`.
-const SIGNS_TOGETHER: usize = 3;
+const MAX_SEPARATOR_RUN: usize = 3;
 /// The most digit groups in one number, as in `+49 30 12 34 56 78`.
-const GROUPS: usize = 8;
+const MAX_GROUPS: usize = 8;
 /// The most letters that may directly precede a number, as in `tel13800138000`.
-const LETTERS: usize = 5;
+const MAX_PREFIX_LETTERS: usize = 5;
 /// Digits of the longest country code.
 const COUNTRY_DIGITS: usize = 3;
 
@@ -35,8 +35,8 @@ pub struct DataSubject {
     /// `None` for a subject who is not a customer.
     pub customer: Option<CustomerId>,
     /// The ids of customers merged into this one, which old rows still refer to.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub former: Vec<CustomerId>,
+    #[serde(rename = "former", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub former_ids: Vec<CustomerId>,
     /// The name of the customer; may be empty.
     pub name: String,
     /// The numbers that no other customer has.
@@ -50,7 +50,7 @@ pub struct DataSubject {
     pub emails: Vec<String>,
     /// `None` selects the matching rules of feature levels 1 and 2.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub scope: Option<PersonScope>,
+    pub scope: Option<SubjectScope>,
 }
 
 impl DataSubject {
@@ -65,7 +65,7 @@ impl DataSubject {
         let former = merged_into(rows, tenant, &profile.id);
         Self {
             customer: Some(profile.id.clone()),
-            former: former.into_iter().map(|row| row.from).collect(),
+            former_ids: former.into_iter().map(|row| row.from).collect(),
             name: profile.name.clone(),
             numbers,
             shared,
@@ -84,52 +84,52 @@ impl DataSubject {
 
     /// The subject's current and former customer ids.
     pub fn ids(&self) -> impl Iterator<Item = &CustomerId> {
-        self.customer.iter().chain(&self.former)
+        self.customer.iter().chain(&self.former_ids)
     }
 
     /// True if the customer has this id, or had it before.
     pub fn is_customer(&self, id: Option<&CustomerId>) -> bool {
-        id.is_some_and(|id| self.ids().any(|own| own == id))
+        id.is_some_and(|id| self.ids().any(|candidate| candidate == id))
     }
 
     /// True if the number belongs exclusively to the subject.
     pub fn owns_number(&self, number: &str) -> bool {
-        let mut own = self.numbers.iter();
-        own.any(|own| is_same_number(&own.to_string(), number))
+        let mut numbers = self.numbers.iter();
+        numbers.any(|candidate| is_same_number(&candidate.to_string(), number))
     }
 
     /// True if the row is linked to the subject, or the caller has one of the subject's exclusive numbers.
     pub fn matches_caller(&self, customer: Option<&CustomerId>, from: &Caller) -> bool {
         let e164 = from.e164.as_ref();
         let is_customer = self.is_customer(customer);
-        is_customer || e164.is_some_and(|one| self.numbers.contains(one)) || self.owns_number(&from.number)
+        is_customer || e164.is_some_and(|number| self.numbers.contains(number)) || self.owns_number(&from.number)
     }
 
     /// True if the subject is a party to a live call. The dialled number counts only for calls from an extension, since
     /// an inbound caller dials one of our own numbers.
     pub fn is_in_call(&self, call: &CallRow) -> bool {
-        let is_out = call.from.extension.is_some();
-        let has = |number: &str| {
-            self.owns_number(number) || self.claims(number, call.customer.as_ref(), call.client.as_ref())
+        let is_outbound = call.from.extension.is_some();
+        let is_subject_number = |number: &str| {
+            self.owns_number(number) || self.matches_shared_number(number, call.customer.as_ref(), call.client.as_ref())
         };
-        let is_called = |role: &LegRole| role.trunk().is_some_and(|(_, number)| has(number));
+        let is_called = |role: &LegRole| role.trunk().is_some_and(|(_, number)| is_subject_number(number));
         self.matches_caller(call.customer.as_ref(), &call.from)
-            || has(&call.from.number)
-            || (is_out && has(&call.to))
+            || is_subject_number(&call.from.number)
+            || (is_outbound && is_subject_number(&call.to))
             || call.legs.iter().any(|leg| is_called(&leg.role))
     }
 
     /// Redacts the subject's numbers; `None` if the text has none.
     pub fn redact(&self, text: &str) -> Option<String> {
         let is_own = |number: &str| {
-            let mut own = self.numbers.iter();
-            own.any(|own| matches_number(&own.to_string(), number))
+            let mut numbers = self.numbers.iter();
+            numbers.any(|candidate| matches_number(&candidate.to_string(), number))
         };
         redact_numbers(text, is_own)
     }
 
     /// True if a text contains one of the subject's ids or numbers.
-    pub fn is_named_in(&self, text: &str) -> bool {
+    pub fn is_mentioned_in(&self, text: &str) -> bool {
         let has_id = self.ids().any(|id| redact_word(text, id.as_str()).is_some());
         has_id || self.redact(text).is_some()
     }
@@ -137,27 +137,27 @@ impl DataSubject {
 
 /// True if the digits `candidate` from a text match the E.164 number `number`. Only the country code may be missing,
 /// since many order and serial numbers happen to be a suffix of a phone number.
-pub fn matches_number(own: &str, found: &str) -> bool {
-    let digits = found.trim_start_matches(['+', '0']).len();
-    let complete = own.trim_start_matches('+').len();
-    digits + COUNTRY_DIGITS >= complete && is_same_number(own, found)
+pub fn matches_number(number: &str, candidate: &str) -> bool {
+    let digits = candidate.trim_start_matches(['+', '0']).len();
+    let full_length = number.trim_start_matches('+').len();
+    digits + COUNTRY_DIGITS >= full_length && is_same_number(number, candidate)
 }
 
 /// Redacts the numbers that satisfy `predicate`; `None` if there are none. `predicate` receives the digits with any
 /// leading `+`. A text that consists only of such a number becomes empty.
-pub fn redact_numbers(text: &str, is_meant: impl Fn(&str) -> bool) -> Option<String> {
+pub fn redact_numbers(text: &str, predicate: impl Fn(&str) -> bool) -> Option<String> {
     if text.len() < DIGITS_MIN {
         return None;
     }
     let bytes = text.as_bytes();
-    let (mut out, mut done, mut at) = (String::new(), 0, 0);
+    let (mut out, mut copied, mut at) = (String::new(), 0, 0);
     while at < bytes.len() {
-        if !begins_number(bytes, at) {
+        if !is_number_start(bytes, at) {
             at += 1;
             continue;
         }
-        let ends = ends_of_groups(bytes, at);
-        let is_it = |end: &&usize| {
+        let ends = group_ends(bytes, at);
+        let is_match = |end: &&usize| {
             // Most candidates are parts of IP addresses, so reject short ones without allocating.
             let candidate = &text[at..**end];
             let significant = candidate.bytes().filter(|byte| matches!(byte, b'0'..=b'9' | b'+'));
@@ -165,62 +165,62 @@ pub fn redact_numbers(text: &str, is_meant: impl Fn(&str) -> bool) -> Option<Str
                 return false;
             }
             let number = digits(candidate);
-            number.len() >= DIGITS_MIN && is_meant(&number)
+            number.len() >= DIGITS_MIN && predicate(&number)
         };
         // Try the longest first: a shorter match may be the prefix of another number.
-        if let Some(end) = ends.iter().rev().find(is_it) {
-            out.push_str(&text[done..at]);
-            out.push_str(TAKEN_OUT);
-            (done, at) = (*end, *end);
+        if let Some(end) = ends.iter().rev().find(is_match) {
+            out.push_str(&text[copied..at]);
+            out.push_str(REDACTED);
+            (copied, at) = (*end, *end);
         } else {
             at = ends.first().copied().unwrap_or(at + 1);
         }
     }
-    if done == 0 {
+    if copied == 0 {
         return None;
     }
-    out.push_str(&text[done..]);
-    Some(if out.trim() == TAKEN_OUT { String::new() } else { out })
+    out.push_str(&text[copied..]);
+    Some(if out.trim() == REDACTED { String::new() } else { out })
 }
 
 /// Redacts whole-word occurrences of `word`, such as an id; `None` if there are none.
 pub fn redact_word(text: &str, word: &str) -> Option<String> {
-    without_matches(text, text, word)
+    redact_matches(text, text, word)
 }
 
 /// Like [`redact_word`], ignoring ASCII case. Unicode case mapping may differ between two nodes' builds.
 pub fn redact_word_ignore_case(text: &str, word: &str) -> Option<String> {
-    without_matches(text, &text.to_ascii_lowercase(), &word.to_ascii_lowercase())
+    redact_matches(text, &text.to_ascii_lowercase(), &word.to_ascii_lowercase())
 }
 
-fn without_matches(text: &str, searched: &str, word: &str) -> Option<String> {
-    let is_part = |byte: Option<&u8>| byte.is_some_and(|byte| is_word(*byte) || *byte == b'-');
+fn redact_matches(text: &str, haystack: &str, word: &str) -> Option<String> {
+    let continues_word = |byte: Option<&u8>| byte.is_some_and(|byte| is_word_byte(*byte) || *byte == b'-');
     let bytes = text.as_bytes();
-    let is_whole = |at: &usize| {
+    let is_whole_word = |at: &usize| {
         let before = at.checked_sub(1).and_then(|at| bytes.get(at));
-        !is_part(before) && !is_part(bytes.get(at + word.len()))
+        !continues_word(before) && !continues_word(bytes.get(at + word.len()))
     };
     if word.is_empty() {
         return None;
     }
-    let found = searched.match_indices(word).map(|(at, _)| at);
-    let found: Vec<usize> = found.filter(is_whole).collect();
-    let (mut out, mut done) = (String::new(), 0);
-    for at in &found {
-        out.push_str(&text[done..*at]);
-        out.push_str(TAKEN_OUT);
-        done = at + word.len();
+    let offsets = haystack.match_indices(word).map(|(at, _)| at);
+    let offsets: Vec<usize> = offsets.filter(is_whole_word).collect();
+    let (mut out, mut copied) = (String::new(), 0);
+    for at in &offsets {
+        out.push_str(&text[copied..*at]);
+        out.push_str(REDACTED);
+        copied = at + word.len();
     }
-    out.push_str(&text[done..]);
-    (!found.is_empty()).then_some(out)
+    out.push_str(&text[copied..]);
+    (!offsets.is_empty()).then_some(out)
 }
 
-fn is_word(byte: u8) -> bool {
+fn is_word_byte(byte: u8) -> bool {
     byte.is_ascii_alphanumeric() || byte == b'_'
 }
 
 /// True if a phone number may start here. Digits inside an id, hash or name do not count.
-fn begins_number(bytes: &[u8], at: usize) -> bool {
+fn is_number_start(bytes: &[u8], at: usize) -> bool {
     let is_digit = |at: usize| bytes.get(at).is_some_and(u8::is_ascii_digit);
     if bytes.get(at) == Some(&b'+') {
         // The `+` may follow an outside-line prefix, as in `0+493012345678`.
@@ -230,30 +230,30 @@ fn begins_number(bytes: &[u8], at: usize) -> bool {
         return false;
     }
     let before = bytes.get(..at).unwrap_or_default().iter().rev();
-    let mut before = before.take_while(|byte| is_word(**byte)).enumerate();
-    before.all(|(count, byte)| byte.is_ascii_alphabetic() && count < LETTERS)
+    let mut before = before.take_while(|byte| is_word_byte(**byte)).enumerate();
+    before.all(|(count, byte)| byte.is_ascii_alphabetic() && count < MAX_PREFIX_LETTERS)
 }
 
 /// The end offset of each digit group that may belong to the number starting at `at`.
-fn ends_of_groups(bytes: &[u8], at: usize) -> Vec<usize> {
-    let count = |from: usize, is_meant: &dyn Fn(u8) -> bool| {
+fn group_ends(bytes: &[u8], at: usize) -> Vec<usize> {
+    let count = |from: usize, predicate: &dyn Fn(u8) -> bool| {
         let rest = bytes.get(from..).unwrap_or_default().iter();
-        rest.take_while(|byte| is_meant(**byte)).count()
+        rest.take_while(|byte| predicate(**byte)).count()
     };
     let mut end = at + usize::from(bytes.get(at) == Some(&b'+'));
     let mut ends = Vec::new();
-    while ends.len() < GROUPS {
+    while ends.len() < MAX_GROUPS {
         let digits = count(end, &|byte| byte.is_ascii_digit());
         end += digits;
-        if digits == 0 || bytes.get(end).is_some_and(|byte| is_word(*byte)) {
+        if digits == 0 || bytes.get(end).is_some_and(|byte| is_word_byte(*byte)) {
             break;
         }
         ends.push(end);
-        let signs = count(end, &|byte| SIGNS.contains(&byte));
-        if !(1..=SIGNS_TOGETHER).contains(&signs) {
+        let separators = count(end, &|byte| SEPARATORS.contains(&byte));
+        if !(1..=MAX_SEPARATOR_RUN).contains(&separators) {
             break;
         }
-        end += signs;
+        end += separators;
     }
     ends
 }
@@ -263,7 +263,7 @@ fn digits(number: &str) -> String {
     // In `+49 (0)30 …`, the bracketed trunk prefix is dialled only domestically.
     let mut number = if number.contains('(') { number.replace("(0)", "") } else { number.to_owned() };
     let mut has_plus = number.starts_with('+');
-    number.retain(|letter| std::mem::take(&mut has_plus) || letter.is_ascii_digit());
+    number.retain(|c| std::mem::take(&mut has_plus) || c.is_ascii_digit());
     number
 }
 
@@ -280,8 +280,8 @@ mod tests {
     }
 
     #[test]
-    fn numbers_are_taken_out_however_they_are_written() {
-        for (text, wanted) in [
+    fn numbers_are_redacted_in_any_format() {
+        for (text, expected) in [
             ("+493012345678", ""),
             ("03012345678", ""),
             ("9003012345678", ""),
@@ -293,9 +293,9 @@ mod tests {
             ("0+493012345678", "0[erased]"),
             ("030 12345678 and 030 12345678", "[erased] and [erased]"),
         ] {
-            assert_eq!(anna().redact(text).as_deref(), Some(wanted), "{text}");
+            assert_eq!(anna().redact(text).as_deref(), Some(expected), "{text}");
         }
-        for stays in [
+        for unrelated in [
             "",
             "+493012345679",
             "+433012345678",
@@ -305,21 +305,21 @@ mod tests {
             "12345678901234567890",
             "order 12345678",
         ] {
-            assert_eq!(anna().redact(stays), None, "{stays}");
+            assert_eq!(anna().redact(unrelated), None, "{unrelated}");
         }
     }
 
     #[test]
-    fn an_id_is_found_as_a_whole_word() {
-        let without = |text: &str| redact_word(text, "C-7");
-        assert_eq!(without("customer C-7").as_deref(), Some("customer [erased]"));
-        assert_eq!(without("C-7,C-8").as_deref(), Some("[erased],C-8"));
+    fn ids_match_only_as_whole_words() {
+        let redact = |text: &str| redact_word(text, "C-7");
+        assert_eq!(redact("customer C-7").as_deref(), Some("customer [erased]"));
+        assert_eq!(redact("C-7,C-8").as_deref(), Some("[erased],C-8"));
         for other in ["C-77", "AC-7", "C-7-1", "", "c-7"] {
-            assert_eq!(without(other), None, "{other}");
+            assert_eq!(redact(other), None, "{other}");
         }
         assert_eq!(redact_word("anything", ""), None);
-        assert!(anna().is_named_in("no such customer C-7"));
-        assert!(anna().is_named_in("030 12345678 is no option"));
-        assert!(!anna().is_named_in("no such customer C-8"));
+        assert!(anna().is_mentioned_in("no such customer C-7"));
+        assert!(anna().is_mentioned_in("030 12345678 is no option"));
+        assert!(!anna().is_mentioned_in("no such customer C-8"));
     }
 }

@@ -33,7 +33,7 @@ impl KindSpec {
 }
 
 /// The built-in fields of every record. A site may declare them to set a title.
-pub const OWN_FIELDS: [&str; 3] = ["id", "customer", "client"];
+pub const BUILT_IN_FIELDS: [&str; 3] = ["id", "customer", "client"];
 
 /// The user-editable part of a record.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -65,14 +65,14 @@ impl RecordContent {
 
     /// Takes `columns` from this content and everything else from `existing`.
     #[must_use]
-    pub fn overlay(self, known: &Self, columns: &BTreeSet<String>) -> Self {
+    pub fn overlay(self, existing: &Self, columns: &BTreeSet<String>) -> Self {
         let has = |name: &str| columns.contains(name);
-        let fields = overlay_fields(self.fields, &known.fields, columns);
+        let fields = overlay_fields(self.fields, &existing.fields, columns);
         Self {
             kind: self.kind,
             id: self.id,
-            customer: if has("customer") { self.customer } else { known.customer.clone() },
-            client: if has("client") { self.client } else { known.client.clone() },
+            customer: if has("customer") { self.customer } else { existing.customer.clone() },
+            client: if has("client") { self.client } else { existing.client.clone() },
             fields,
         }
     }
@@ -100,8 +100,8 @@ pub struct Record {
     pub written_by: WrittenBy,
     /// Hashes of the values last imported from a file, by column. While the file is unchanged, later user edits are
     /// preserved.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub copied: BTreeMap<String, u64>,
+    #[serde(rename = "copied", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub source_hashes: BTreeMap<String, u64>,
 }
 
 impl Record {
@@ -119,13 +119,13 @@ impl Record {
                 let client = content.client.as_ref().map(ClientName::as_str);
                 client.map(FieldValue::Text)
             }
-            name => kind.field(name)?.form.parse(content.fields.get(name)?),
+            name => kind.field(name)?.field_type.parse(content.fields.get(name)?),
         }
     }
 
     /// The kind and id of the record that a field links to, such as the product of a purchase.
     pub fn link(&self, kind: &KindSpec, name: &str) -> Option<(KindName, RecordId)> {
-        let FieldType::Link(to) = &kind.field(name)?.form else {
+        let FieldType::Link(to) = &kind.field(name)?.field_type else {
             return None;
         };
         let id = self.content.fields.get(name)?;
@@ -135,13 +135,13 @@ impl Record {
 
 /// The built-in kinds, which a site may extend with further fields.
 pub fn built_in_kinds() -> &'static BTreeMap<KindName, KindSpec> {
-    static KINDS: LazyLock<BTreeMap<KindName, KindSpec>> = LazyLock::new(make_built_in);
+    static KINDS: LazyLock<BTreeMap<KindName, KindSpec>> = LazyLock::new(default_kinds);
     &KINDS
 }
 
-fn make_built_in() -> BTreeMap<KindName, KindSpec> {
+fn default_kinds() -> BTreeMap<KindName, KindSpec> {
     use FieldType::{Choice, Date, Link, Money, Number, Text};
-    let choice = |words: &[&str]| Choice(words.iter().map(|word| (*word).to_owned()).collect());
+    let choice = |choices: &[&str]| Choice(choices.iter().map(|choice| (*choice).to_owned()).collect());
     let product = || Link(KindName::from("product"));
     let (interest, stage) = (choice(&["cold", "warm", "hot"]), choice(&["new", "contacted", "offered", "won", "lost"]));
     let kinds = [
@@ -201,15 +201,15 @@ pub fn records_of(
     customer: &CustomerId,
     kind: &KindName,
     after: Option<&Record>,
-    most: usize,
+    max: usize,
 ) -> Vec<Record> {
     let prefix = keys::customer_records_of_kind(tenant, customer, kind);
-    let place = |one: &Record| {
-        let id = &one.content.id;
-        keys::customer_record(tenant, customer, kind, one.created_at, id)
+    let index_key = |record: &Record| {
+        let id = &record.content.id;
+        keys::customer_record(tenant, customer, kind, record.created_at, id)
     };
-    let after = after.map(place);
-    let page = rows.scan(Table::RecordByCustomer, &prefix, after.as_deref(), most);
+    let after = after.map(index_key);
+    let page = rows.scan(Table::RecordByCustomer, &prefix, after.as_deref(), max);
     let ids = page.iter().filter_map(|(key, _)| keys::parse_customer_record(key).map(|(_, id)| id));
     ids.filter_map(|id| read_record(rows, tenant, kind, &id)).collect()
 }
@@ -220,11 +220,11 @@ pub fn records_of_kind(
     tenant: &TenantId,
     kind: &KindName,
     after: Option<&RecordId>,
-    most: usize,
+    max: usize,
 ) -> Vec<Record> {
     let prefix = keys::records(tenant, kind);
     let after = after.map(|id| keys::record(tenant, kind, id));
-    let page = rows.scan(Table::Record, &prefix, after.as_deref(), most);
+    let page = rows.scan(Table::Record, &prefix, after.as_deref(), max);
     page.iter().filter_map(|(_, row)| decode_row(row)).collect()
 }
 
@@ -234,7 +234,7 @@ mod tests {
     use crate::site::Site;
 
     #[test]
-    fn purchase_names_its_product_by_id() {
+    fn purchase_links_to_its_product_by_id() {
         let site = Site::default();
         let kind = site.kind(&"purchase".into()).expect("built-in kind");
         let fields = [("product", "WM-7"), ("price", "499.5")];
@@ -252,7 +252,7 @@ mod tests {
             created_at: TimeMs(1),
             updated_at: TimeMs(1),
             written_by: WrittenBy::default(),
-            copied: BTreeMap::new(),
+            source_hashes: BTreeMap::new(),
         };
         let product = ("product".into(), "WM-7".into());
         assert_eq!(purchase.link(kind, "product"), Some(product));

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::customer::customers_by_number;
-use super::ownership::{PersonScope, own_emails};
+use super::ownership::{SubjectScope, own_emails};
 use super::{Customer, DataSubject, Profile};
 use crate::acd::abandoned::is_same_number;
 use crate::conversation::read::customers_at;
@@ -32,7 +32,7 @@ pub fn unambiguous_clients(
     let others: Vec<&Customer> = candidates
         .iter()
         .filter(|other| {
-            other.profile.id != customer.profile.id && own_addresses(&other.profile).iter().any(|own| own == address)
+            other.profile.id != customer.profile.id && own_addresses(&other.profile).iter().any(|owned| owned == address)
         })
         .collect();
     // An index lookup stops at this limit, so there may be more owners.
@@ -67,7 +67,7 @@ impl DataSubject {
     pub fn unlinked(address: &str, client: Option<ClientName>) -> Self {
         Self {
             shared: address.parse().ok().into_iter().collect(),
-            scope: Some(PersonScope {
+            scope: Some(SubjectScope {
                 client,
                 shared: [(address.to_lowercase(), BTreeSet::new())].into(),
                 third_parties: Vec::new(),
@@ -83,7 +83,7 @@ impl DataSubject {
     }
 
     /// The shared addresses that identify the person in some unlinked rows.
-    pub fn claimed(&self) -> impl Iterator<Item = &String> {
+    pub fn attributable_addresses(&self) -> impl Iterator<Item = &String> {
         let shared = self.scope.iter().flat_map(|scope| &scope.shared);
         shared.filter(|(_, clients)| self.is_unlinked() || !clients.is_empty()).map(|(address, _)| address)
     }
@@ -92,16 +92,16 @@ impl DataSubject {
     pub fn is_ambiguous(&self, address: &str, client: Option<&ClientName>) -> bool {
         match self.scope.as_ref().and_then(|scope| scope.shared.get(address)) {
             None => false,
-            Some(_) if self.is_unlinked() => self.client().is_some_and(|own| Some(own) != client),
+            Some(_) if self.is_unlinked() => self.client().is_some_and(|scope_client| Some(scope_client) != client),
             Some(clients) => client.is_none_or(|client| !clients.contains(client)),
         }
     }
 
     /// True for a shared number that identifies the subject in a call with this customer and client.
-    pub(crate) fn claims(&self, number: &str, customer: Option<&CustomerId>, client: Option<&ClientName>) -> bool {
+    pub(crate) fn matches_shared_number(&self, number: &str, customer: Option<&CustomerId>, client: Option<&ClientName>) -> bool {
         (customer.is_none() || !self.is_unlinked())
             && self
-                .claimed()
-                .any(|own| !own.contains('@') && is_same_number(own, number) && !self.is_ambiguous(own, client))
+                .attributable_addresses()
+                .any(|address| !address.contains('@') && is_same_number(address, number) && !self.is_ambiguous(address, client))
     }
 }

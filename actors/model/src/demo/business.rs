@@ -9,16 +9,16 @@ use crate::demo::{SyntheticCall, SyntheticDetails};
 use crate::desktop::notes::ChosenOutcome;
 use crate::ids::{LegId, QueueName};
 use crate::outbound::task::CallTask;
-use crate::statistics::counted::CountedFact;
-use crate::statistics::tally::Fact;
+use crate::statistics::counted::CountedEvent;
+use crate::statistics::tally::StatsEvent;
 use crate::time::TimeMs;
 
 fn whole_call_leg(cdr: &CdrRow, role: LegRole, answered_at: Option<TimeMs>) -> LegRow {
     // Like call ids, they are from log index 0. A call's second leg takes the upper half.
     let id = LegId(cdr.call.0 | (u64::from(!cdr.legs.is_empty()) << 15));
     LegRow {
-        want: DesiredLegState::End(cdr.cause),
-        seen: ObservedLegState::Ended,
+        desired: DesiredLegState::End(cdr.cause),
+        observed: ObservedLegState::Ended,
         answered_at,
         ended_at: Some(cdr.ended_at),
         ..LegRow::new(id, role, cdr.started_at)
@@ -37,11 +37,11 @@ impl SyntheticCall {
         cdr.answered_at = connected.then(|| self.left_at());
         cdr.campaign_queue = Some(queue.clone());
         cdr.task = Some(CallTask { queue: Some(queue.clone()), ..task });
-        cdr.counted.push(CountedFact {
+        cdr.counted.push(CountedEvent {
             at: cdr.ended_at,
             queue: None,
             agent: self.agent.clone(),
-            fact: Fact::Outbound { connected, talk_ms },
+            event: StatsEvent::Outbound { connected, talk_ms },
         });
         cdr.legs.push(whole_call_leg(cdr, LegRole::Caller, Some(self.at)));
         if let Some(trunk) = cdr.trunk.take() {
@@ -57,11 +57,11 @@ impl SyntheticDetails {
     pub fn add_to(self, cdr: &mut CdrRow) {
         cdr.customer = self.customer;
         cdr.data.extend(self.data);
-        if let Some(visit) = self.ivr {
+        if let Some(session) = self.ivr {
             let contained = cdr.disposition == Disposition::SelfService;
-            cdr.counted.push(CountedFact { at: cdr.ended_at, queue: None, agent: None, fact: Fact::Ivr { contained } });
-            cdr.started_at = visit.from.min(cdr.started_at);
-            cdr.menus.push(visit);
+            cdr.counted.push(CountedEvent { at: cdr.ended_at, queue: None, agent: None, event: StatsEvent::Ivr { contained } });
+            cdr.started_at = session.from.min(cdr.started_at);
+            cdr.menus.push(session);
         }
         if cdr.direction == Direction::In {
             cdr.legs.push(whole_call_leg(cdr, LegRole::Caller, Some(cdr.started_at)));
@@ -89,7 +89,7 @@ impl SyntheticDetails {
             ended_by: None,
             forwarded_by: Vec::new(),
         };
-        (cdr.hindrance, cdr.hangup_prompt) = (self.wait_reason, self.hangup_prompt);
+        (cdr.wait_reason, cdr.hangup_prompt) = (self.wait_reason, self.hangup_prompt);
         cdr.segments.push(wait.clone());
         let Some(agent) = cdr.agent.clone() else {
             return;
@@ -105,11 +105,11 @@ impl SyntheticDetails {
             ..wait
         });
         if self.was_missed {
-            cdr.counted.extend([Fact::Offered, Fact::Missed].map(|fact| CountedFact {
+            cdr.counted.extend([StatsEvent::Offered, StatsEvent::Missed].map(|event| CountedEvent {
                 at: queued_at,
                 queue: Some(queue.clone()),
                 agent: Some(agent.clone()),
-                fact,
+                event,
             }));
             cdr.counted.sort_by_key(|counted| counted.at);
         }

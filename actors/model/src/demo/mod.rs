@@ -16,7 +16,7 @@ use crate::call::data::Variables;
 use crate::call::hangup_prompt::HangupPrompt;
 use crate::crm::CaseContent;
 use crate::ids::{AgentId, CallId, CampaignName, CustomerId, QueueName, RecordingId};
-use crate::ivr::flow::MenuVisit;
+use crate::ivr::flow::IvrSession;
 use crate::number::E164;
 use crate::quality::{ReviewAction, ReviewRequest};
 use crate::statistics::tally::{StatsCounters, Subject};
@@ -52,8 +52,8 @@ pub struct SyntheticDay {
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub states: Vec<AgentSpanRow>,
     /// Statistics without CDRs: chats and pause reasons.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub tallies: Vec<(Subject, TimeMs, StatsCounters)>,
+    #[serde(rename = "tallies", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub interval_counters: Vec<(Subject, TimeMs, StatsCounters)>,
 }
 
 /// A generated call.
@@ -101,7 +101,7 @@ pub struct SyntheticDetails {
     pub hangup_prompt: Option<HangupPrompt>,
     /// The IVR session before the queue. If it lasts to the end of the call, the call is self-service.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub ivr: Option<MenuVisit>,
+    pub ivr: Option<IvrSession>,
 }
 
 /// A finished lead. An attempt's CDR is that of the day's call with its number and time.

@@ -38,7 +38,8 @@ impl ChosenOutcome {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct TalkNote {
+#[serde(rename = "TalkNote")]
+pub struct CallNote {
     /// The agent that it belongs to; `None` for another user's note on the whole call.
     pub agent: Option<AgentId>,
     /// The name of the author's token.
@@ -48,7 +49,7 @@ pub struct TalkNote {
     pub text: String,
 }
 
-impl TalkNote {
+impl CallNote {
     /// True if this note replaces `other`: each author has one note per call.
     fn replaces(&self, other: &Self) -> bool {
         self.agent == other.agent && (self.agent.is_some() || self.by == other.by)
@@ -71,7 +72,8 @@ pub struct OfferAnswer {
 #[serde(rename = "GuideWay")]
 pub struct AgentScriptPath {
     /// The name of the script in the site.
-    pub guide: String,
+    #[serde(rename = "guide")]
+    pub script: String,
     /// The answers in the order given, as worded in the script.
     pub answers: Vec<String>,
     /// The agent on the call; `None` if another user chose the answers.
@@ -85,7 +87,7 @@ pub struct AgentScriptPath {
 impl AgentScriptPath {
     /// The path as text, such as `order: new customer → by post`.
     pub fn text(&self) -> String {
-        format!("{}: {}", self.guide, self.answers.join(" → "))
+        format!("{}: {}", self.script, self.answers.join(" → "))
     }
 }
 
@@ -157,19 +159,19 @@ pub struct WrapUpSummary {
     pub note: String,
     /// The notes, in creation order.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
-    pub notes: Vec<TalkNote>,
+    pub notes: Vec<CallNote>,
     /// The segment whose offer was in the screen pop when the caller was identified; `None` if there was no offer.
-    #[serde(skip_serializing_if = "crate::encoding::is_default")]
-    pub strategy: Option<String>,
+    #[serde(rename = "strategy", skip_serializing_if = "crate::encoding::is_default")]
+    pub offer_segment: Option<String>,
     /// The response to that offer.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub answer: Option<OfferAnswer>,
     /// Agent script paths in creation order, one per agent and script.
-    #[serde(skip_serializing_if = "crate::encoding::is_default")]
-    pub guides: Vec<AgentScriptPath>,
+    #[serde(rename = "guides", skip_serializing_if = "crate::encoding::is_default")]
+    pub script_paths: Vec<AgentScriptPath>,
     /// Secure DTMF captures, oldest first.
-    #[serde(skip_serializing_if = "crate::encoding::is_default")]
-    pub secrets: Vec<SecureDtmfCapture>,
+    #[serde(rename = "secrets", skip_serializing_if = "crate::encoding::is_default")]
+    pub secure_captures: Vec<SecureDtmfCapture>,
     /// Skipped required fields, with one entry per agent.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub skipped_fields: Vec<SkippedFields>,
@@ -183,11 +185,11 @@ pub enum SummaryEntry {
     /// [`NONE_GIVEN`]. It is listed first, so that it never replaces a chosen outcome.
     MissingOutcome(ChosenOutcome),
     /// Replaces the same author's note. An empty note removes it.
-    Note(TalkNote),
+    Note(CallNote),
     /// Replaces the response to the offer.
     Answer(OfferAnswer),
     /// Replaces the same agent's path through this script. A path without answers removes it.
-    Guide(AgentScriptPath),
+    ScriptPath(AgentScriptPath),
     /// Replaces the same agent's skipped required fields.
     Skipped(SkippedFields),
 }
@@ -210,37 +212,37 @@ impl WrapUpSummary {
             }
             SummaryEntry::MissingOutcome(outcome) => self.outcomes.insert(0, outcome),
             SummaryEntry::Note(note) => return self.write_note(note),
-            SummaryEntry::Guide(way) => return self.write_guide(way),
+            SummaryEntry::ScriptPath(path) => return self.write_script_path(path),
             SummaryEntry::Skipped(skipped) => {
-                self.skipped_fields.retain(|one| one.agent != skipped.agent);
+                self.skipped_fields.retain(|fields| fields.agent != skipped.agent);
                 push_bounded(&mut self.skipped_fields, limits::NOTES_PER_CALL, skipped);
             }
             SummaryEntry::Answer(answer) => {
                 let before = self.answer.replace(answer);
-                let same = |one: &OfferAnswer| one.result;
-                return before.as_ref().map(same) != self.answer.as_ref().map(same);
+                let result_of = |answer: &OfferAnswer| answer.result;
+                return before.as_ref().map(result_of) != self.answer.as_ref().map(result_of);
             }
         }
         true
     }
 
     /// Records the start of a secure DTMF capture. Its result later replaces that entry.
-    pub fn record_secure_dtmf(&mut self, given: SecureDtmfCapture) {
-        let is_open = |one: &SecureDtmfCapture| one.outcome == SecureDtmfOutcome::Unfinished;
-        if !is_open(&given) && self.secrets.last().is_some_and(is_open) {
-            self.secrets.pop();
+    pub fn record_secure_dtmf(&mut self, new: SecureDtmfCapture) {
+        let is_unfinished = |capture: &SecureDtmfCapture| capture.outcome == SecureDtmfOutcome::Unfinished;
+        if !is_unfinished(&new) && self.secure_captures.last().is_some_and(is_unfinished) {
+            self.secure_captures.pop();
         }
-        push_bounded(&mut self.secrets, limits::SECRETS_PER_CALL, given);
+        push_bounded(&mut self.secure_captures, limits::SECURE_DTMF_PER_CALL, new);
     }
 
-    fn write_note(&mut self, note: TalkNote) -> bool {
-        let known = self.notes.iter().position(|one| note.replaces(one));
-        match known {
-            Some(place) if note.text.is_empty() => {
-                self.notes.remove(place);
+    fn write_note(&mut self, note: CallNote) -> bool {
+        let existing = self.notes.iter().position(|other| note.replaces(other));
+        match existing {
+            Some(index) if note.text.is_empty() => {
+                self.notes.remove(index);
             }
-            Some(place) if self.notes[place].text == note.text => return false,
-            Some(place) => self.notes[place].text = note.text,
+            Some(index) if self.notes[index].text == note.text => return false,
+            Some(index) => self.notes[index].text = note.text,
             None if note.text.is_empty() => return false,
             None => {
                 push_bounded(&mut self.notes, limits::NOTES_PER_CALL, note);
@@ -249,45 +251,45 @@ impl WrapUpSummary {
         true
     }
 
-    fn write_guide(&mut self, way: AgentScriptPath) -> bool {
-        let known = self.way_of(way.agent.as_ref(), &way.guide);
-        match known {
-            Some(place) if way.answers.is_empty() => {
-                self.guides.remove(place);
+    fn write_script_path(&mut self, path: AgentScriptPath) -> bool {
+        let existing = self.script_path_index(path.agent.as_ref(), &path.script);
+        match existing {
+            Some(index) if path.answers.is_empty() => {
+                self.script_paths.remove(index);
             }
-            Some(place) if self.guides[place].answers == way.answers => return false,
-            Some(place) => self.guides[place] = way,
-            None if way.answers.is_empty() => return false,
+            Some(index) if self.script_paths[index].answers == path.answers => return false,
+            Some(index) => self.script_paths[index] = path,
+            None if path.answers.is_empty() => return false,
             None => {
-                push_bounded(&mut self.guides, limits::GUIDES_PER_CALL, way);
+                push_bounded(&mut self.script_paths, limits::AGENT_SCRIPTS_PER_CALL, path);
             }
         }
         true
     }
 
     /// The index of an agent's path through a script.
-    fn way_of(&self, agent: Option<&AgentId>, guide: &str) -> Option<usize> {
-        let mut ways = self.guides.iter();
-        ways.position(|one| one.agent.as_ref() == agent && one.guide == guide)
+    fn script_path_index(&self, agent: Option<&AgentId>, script: &str) -> Option<usize> {
+        let mut paths = self.script_paths.iter();
+        paths.position(|path| path.agent.as_ref() == agent && path.script == script)
     }
 
-    pub fn has_script_path(&self, agent: Option<&AgentId>, guide: &str) -> bool {
-        self.way_of(agent, guide).is_some()
+    pub fn has_script_path(&self, agent: Option<&AgentId>, script: &str) -> bool {
+        self.script_path_index(agent, script).is_some()
     }
 
     /// All script paths joined into one string, such as `order: new customer → by post`; empty if there are none.
     pub fn joined_script_paths(&self) -> String {
-        let ways = self.guides.iter();
-        let ways = ways.map(AgentScriptPath::text);
-        ways.collect::<Vec<_>>().join("; ")
+        let paths = self.script_paths.iter();
+        let paths = paths.map(AgentScriptPath::text);
+        paths.collect::<Vec<_>>().join("; ")
     }
 
     /// All notes joined in creation order; empty if there are none.
     pub fn joined_notes(&self) -> String {
-        let all = self.notes.iter().map(|note| note.text.as_str());
-        let all = std::iter::once(self.note.as_str()).chain(all);
-        let written: Vec<&str> = all.filter(|text| !text.is_empty()).collect();
-        written.join("\n\n")
+        let texts = self.notes.iter().map(|note| note.text.as_str());
+        let texts = std::iter::once(self.note.as_str()).chain(texts);
+        let non_empty: Vec<&str> = texts.filter(|text| !text.is_empty()).collect();
+        non_empty.join("\n\n")
     }
 
     pub fn note_of(&self, agent: &AgentId) -> Option<&str> {
@@ -297,8 +299,8 @@ impl WrapUpSummary {
     /// An agent's note or, without an agent, the whole-call note written by the token named `by`.
     pub fn note_by(&self, agent: Option<&AgentId>, by: &str) -> Option<&str> {
         let mut notes = self.notes.iter();
-        let own = notes.find(|note| note.agent.as_ref() == agent && (agent.is_some() || note.by == by));
-        own.map(|note| note.text.as_str())
+        let found = notes.find(|note| note.agent.as_ref() == agent && (agent.is_some() || note.by == by));
+        found.map(|note| note.text.as_str())
     }
 
     /// The effective outcome, which is the latest.
@@ -310,7 +312,7 @@ impl WrapUpSummary {
     /// had joined when it was set; a later transfer target must still choose one.
     pub fn outcome_for(&self, agent: &AgentId, attribution: Attribution<'_>) -> Option<&str> {
         let covers = |outcome: &&ChosenOutcome| match (&outcome.agent, &outcome.credited_to) {
-            (Some(own), _) => own == agent,
+            (Some(owner), _) => owner == agent,
             (None, Some(credited)) => credited == agent || attribution.joined_before(agent, outcome.at),
             (None, None) => true,
         };
@@ -320,8 +322,8 @@ impl WrapUpSummary {
     /// The latest outcome that an agent chose for their own part of the call.
     pub fn outcome_of(&self, agent: &AgentId) -> Option<&str> {
         let mut newest = self.outcomes.iter().rev();
-        let own = newest.find(|one| one.agent.as_ref() == Some(agent));
-        own.map(|one| one.name.as_str())
+        let found = newest.find(|outcome| outcome.agent.as_ref() == Some(agent));
+        found.map(|outcome| outcome.name.as_str())
     }
 }
 
@@ -340,7 +342,7 @@ mod tests {
     }
 
     #[test]
-    fn last_outcome_holds_and_earlier_ones_stay() {
+    fn latest_outcome_wins_and_history_is_kept() {
         let mut summary = WrapUpSummary::default();
         assert!(summary.write(chosen("order", "a1", 1)));
         assert!(!summary.write(chosen("order", "a1", 2)), "duplicate outcome");
@@ -355,9 +357,9 @@ mod tests {
     }
 
     #[test]
-    fn each_agent_has_one_note_in_a_call() {
+    fn each_agent_has_one_note_per_call() {
         let note = |agent: Option<&str>, by: &str, text: &str| {
-            SummaryEntry::Note(TalkNote {
+            SummaryEntry::Note(CallNote {
                 agent: agent.map(AgentId::from),
                 by: by.to_owned(),
                 at: TimeMs(1),
@@ -384,28 +386,28 @@ mod tests {
     }
 
     #[test]
-    fn each_agent_has_one_way_through_a_script() {
-        let way = |guide: &str, agent: &str, answers: &[&str]| {
-            SummaryEntry::Guide(AgentScriptPath {
-                guide: guide.to_owned(),
-                answers: answers.iter().map(|one| (*one).to_owned()).collect(),
+    fn each_agent_has_one_path_per_script() {
+        let path = |script: &str, agent: &str, answers: &[&str]| {
+            SummaryEntry::ScriptPath(AgentScriptPath {
+                script: script.to_owned(),
+                answers: answers.iter().map(|answer| (*answer).to_owned()).collect(),
                 agent: Some(AgentId::from(agent)),
                 by: agent.to_owned(),
                 at: TimeMs(1),
             })
         };
         let mut summary = WrapUpSummary::default();
-        assert!(!summary.write(way("order", "a1", &[])), "an empty path is not stored");
-        assert!(summary.write(way("order", "a1", &["new"])));
-        assert!(summary.write(way("order", "a1", &["new", "by post"])));
-        assert!(!summary.write(way("order", "a1", &["new", "by post"])));
-        assert!(summary.write(way("repair", "b1", &["leaks"])));
+        assert!(!summary.write(path("order", "a1", &[])), "an empty path is not stored");
+        assert!(summary.write(path("order", "a1", &["new"])));
+        assert!(summary.write(path("order", "a1", &["new", "by post"])));
+        assert!(!summary.write(path("order", "a1", &["new", "by post"])));
+        assert!(summary.write(path("repair", "b1", &["leaks"])));
         assert_eq!(summary.joined_script_paths(), "order: new → by post; repair: leaks");
-        assert!(summary.write(way("order", "a1", &[])), "an empty path resets the script");
+        assert!(summary.write(path("order", "a1", &[])), "an empty path resets the script");
         assert_eq!(summary.joined_script_paths(), "repair: leaks");
         for agent in 0..100 {
-            summary.write(way("order", &format!("c{agent}"), &["new"]));
+            summary.write(path("order", &format!("c{agent}"), &["new"]));
         }
-        assert_eq!(summary.guides.len(), limits::GUIDES_PER_CALL);
+        assert_eq!(summary.script_paths.len(), limits::AGENT_SCRIPTS_PER_CALL);
     }
 }

@@ -17,13 +17,13 @@ use crate::time::TimeMs;
 pub struct DesktopSession {
     /// The agent's most recently ended call.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
-    pub last: Option<LastTalk>,
+    pub last: Option<LastCall>,
     /// A help request that no supervisor has responded to yet.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub help: Option<HelpRequest>,
     /// Supervisor messages since sign-in, oldest first.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
-    pub messages: Vec<Memo>,
+    pub messages: Vec<SupervisorMessage>,
     /// Unsaved wrap-up input.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub draft: Option<Box<WrapUpDraft>>,
@@ -67,7 +67,8 @@ impl WrapUpDraft {
 
 /// An agent's most recently ended call, which can still be given an outcome and a note.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct LastTalk {
+#[serde(rename = "LastTalk")]
+pub struct LastCall {
     pub call: CallId,
     /// The remote party's number, with its country code if it has one.
     pub number: String,
@@ -79,7 +80,8 @@ pub struct LastTalk {
     /// The outcome that the agent has chosen, or [`crate::desktop::notes::NONE_GIVEN`].
     pub outcome: Option<String>,
     /// When wrap-up ends, provided that nothing required is missing.
-    pub wraps_until: TimeMs,
+    #[serde(rename = "wraps_until")]
+    pub wrap_up_until: TimeMs,
     /// The queue requires an outcome and none is chosen yet, which extends wrap-up.
     pub awaits_outcome: bool,
     /// Required customer fields that are neither set nor skipped, which extend wrap-up.
@@ -91,14 +93,14 @@ pub struct LastTalk {
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub task: Option<CallTask>,
     /// The remote number was authenticated, or we dialled it.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub is_proven: bool,
+    #[serde(rename = "is_proven", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub is_number_verified: bool,
     /// The client served, if it has its own outcomes, scripts or FAQ.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub client: Option<ClientName>,
 }
 
-impl LastTalk {
+impl LastCall {
     pub fn is_incomplete(&self) -> bool {
         self.awaits_outcome || !self.missing_fields.is_empty()
     }
@@ -106,7 +108,7 @@ impl LastTalk {
     /// When wrap-up ends if the agent does nothing.
     pub fn wrap_up_ends_at(&self) -> TimeMs {
         let extra = if self.is_incomplete() { limits::OUTCOME_WAIT_MS } else { 0 };
-        self.wraps_until.plus(extra)
+        self.wrap_up_until.plus(extra)
     }
 }
 
@@ -123,7 +125,8 @@ pub struct HelpRequest {
 
 /// A message from a supervisor to an agent.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Memo {
+#[serde(rename = "Memo")]
+pub struct SupervisorMessage {
     pub at: TimeMs,
     /// The name of the supervisor's token.
     pub from: String,

@@ -15,7 +15,7 @@ pub enum TrunkRank {
     /// It belongs to the route that was dialled.
     Dialled,
     /// It carries the caller's external calls, with the positions of the route and of the trunk in it.
-    Own(usize, usize),
+    Outbound(usize, usize),
     /// It has no route, or only those of other extensions.
     Other,
     /// Its routes lead only to the extensions of another PBX.
@@ -24,16 +24,16 @@ pub enum TrunkRank {
 
 impl Site {
     /// The rank of a trunk for a call to the emergency number `number`.
-    pub fn emergency_rank(&self, trunk: &TrunkName, by: Option<&Extension>, dialled: &str, number: &str) -> TrunkRank {
-        let position = |route: &RouteSpec| route.trunks.iter().position(|one| one.what == *trunk);
+    pub fn emergency_rank(&self, trunk: &TrunkName, caller: Option<&Extension>, dialled: &str, number: &str) -> TrunkRank {
+        let position = |route: &RouteSpec| route.trunks.iter().position(|entry| entry.value == *trunk);
         let uses = |route: &&RouteSpec| position(route).is_some();
         let is_internal = |route: &RouteSpec| self.is_extension_range(route, number);
         let mut routes = self.routes.iter().filter(uses).peekable();
         let is_tie = routes.peek().is_some() && routes.all(is_internal);
-        if let Some(route) = self.emergency_route(by, dialled, number).filter(uses) {
+        if let Some(route) = self.emergency_route(caller, dialled, number).filter(uses) {
             // The prefix 1 may be meant for 112, unless the far end relies on us for external calls.
-            let is_behind_us = self.trunks.get(trunk).is_some_and(|spec| spec.may_dial_out);
-            if !is_tie || (route.is_plain() && !is_behind_us) {
+            let is_downstream = self.trunks.get(trunk).is_some_and(|spec| spec.may_dial_out);
+            if !is_tie || (route.is_plain() && !is_downstream) {
                 return TrunkRank::Dialled;
             }
         }
@@ -43,15 +43,15 @@ impl Site {
         self.routes
             .iter()
             .enumerate()
-            .filter(|(_, route)| route.permits(by) && !is_internal(route))
-            .find_map(|(index, route)| Some(TrunkRank::Own(index, position(route)?)))
+            .filter(|(_, route)| route.permits(caller) && !is_internal(route))
+            .find_map(|(index, route)| Some(TrunkRank::Outbound(index, position(route)?)))
             .unwrap_or(TrunkRank::Other)
     }
 
     /// True for a route such as `2XXX`, or the prefix 2 without `strip`.
     fn is_extension_range(&self, route: &RouteSpec, emergency: &str) -> bool {
-        let kept = route.prefix.chars().skip(route.strip);
-        let start: String = route.prepend.chars().chain(kept).collect();
+        let unstripped = route.prefix.chars().skip(route.strip);
+        let start: String = route.prepend.chars().chain(unstripped).collect();
         if let Some(pattern) = &route.pattern {
             let digits = pattern.range_digits();
             return digits.is_some_and(|digits| start.len() + digits <= EXTENSION_DIGITS_MAX);
@@ -61,7 +61,7 @@ impl Site {
             ["+", "0", plan.trunk_prefix.as_str(), plan.international_prefix.as_str(), plan.country.as_str()]
                 .into_iter()
                 .any(|prefix| !prefix.is_empty() && start.starts_with(prefix));
-        let is_for_emergencies = start.len() > 1 && emergency.starts_with(&start);
-        route.is_plain() && !start.is_empty() && !is_public && !is_for_emergencies
+        let is_emergency_prefix = start.len() > 1 && emergency.starts_with(&start);
+        route.is_plain() && !start.is_empty() && !is_public && !is_emergency_prefix
     }
 }

@@ -25,8 +25,8 @@ pub(super) struct Name {
 impl Name {
     pub(super) fn new(text: &str) -> Self {
         let mut head = [0; HEAD_BYTES];
-        for (place, byte) in head.iter_mut().zip(text.bytes()) {
-            *place = byte;
+        for (slot, byte) in head.iter_mut().zip(text.bytes()) {
+            *slot = byte;
         }
         Self { head: u64::from_be_bytes(head), text: text.into() }
     }
@@ -41,10 +41,10 @@ impl Ord for Name {
     #[inline]
     fn cmp(&self, other: &Self) -> Ordering {
         self.head.cmp(&other.head).then_with(|| {
-            let (own, others) = (self.text.len(), other.text.len());
-            if own.min(others) <= HEAD_BYTES {
+            let (len, other_len) = (self.text.len(), other.text.len());
+            if len.min(other_len) <= HEAD_BYTES {
                 // The heads are equal, so the shorter text is a prefix of the other.
-                own.cmp(&others)
+                len.cmp(&other_len)
             } else {
                 self.text.cmp(&other.text)
             }
@@ -84,14 +84,14 @@ impl Serialize for Name {
 
 impl<'de> Deserialize<'de> for Name {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        deserializer.deserialize_str(Text)
+        deserializer.deserialize_str(NameVisitor)
     }
 }
 
 /// Deserialises a name without an intermediate `String`.
-struct Text;
+struct NameVisitor;
 
-impl Visitor<'_> for Text {
+impl Visitor<'_> for NameVisitor {
     type Value = Name;
 
     fn expecting(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -108,15 +108,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_are_ordered_as_their_texts() {
-        let beginnings = ["", "1", "100100", "1001001", "10010010", "100100100"];
-        let ends = ["", "\0", "\0\0", "\0a", "0", "00", "a", "ä", "\u{7f}"];
-        let texts = beginnings.map(|beginning| ends.map(|end| [beginning, end].concat()));
-        for one in texts.as_flattened() {
+    fn names_order_like_strings() {
+        let prefixes = ["", "1", "100100", "1001001", "10010010", "100100100"];
+        let suffixes = ["", "\0", "\0\0", "\0a", "0", "00", "a", "ä", "\u{7f}"];
+        let texts = prefixes.map(|prefix| suffixes.map(|suffix| [prefix, suffix].concat()));
+        for text in texts.as_flattened() {
             for other in texts.as_flattened() {
-                let names = (Name::new(one), Name::new(other));
-                assert_eq!(names.0.cmp(&names.1), one.cmp(other), "{one:?} {other:?}");
-                assert_eq!(names.0 == names.1, one == other, "{one:?} {other:?}");
+                let names = (Name::new(text), Name::new(other));
+                assert_eq!(names.0.cmp(&names.1), text.cmp(other), "{text:?} {other:?}");
+                assert_eq!(names.0 == names.1, text == other, "{text:?} {other:?}");
             }
         }
     }

@@ -18,15 +18,16 @@ pub struct FeatureCodeReport {
     /// The tone that comes first.
     pub result: ConfirmationTone,
     /// The phrases that follow the tone, in order.
-    pub said: Vec<ReportPhrase>,
+    #[serde(rename = "said")]
+    pub phrases: Vec<ReportPhrase>,
 }
 
 impl FeatureCodeReport {
     pub fn parking_slot(language: Language, slot: &str) -> Self {
         Self {
             language,
-            result: ConfirmationTone::Done,
-            said: vec![ReportPhrase::ParkingSlot, ReportPhrase::Digits(slot.to_owned())],
+            result: ConfirmationTone::Success,
+            phrases: vec![ReportPhrase::ParkingSlot, ReportPhrase::Digits(slot.to_owned())],
         }
     }
 }
@@ -50,7 +51,8 @@ pub enum ReportPhrase {
     Afterwards,
     /// The name of an outcome follows.
     Outcome,
-    HelpCalled,
+    #[serde(rename = "HelpCalled")]
+    HelpRequested,
     /// There is no last caller to call back.
     NoLastCaller,
     /// The number of callers waiting for the agent.
@@ -60,14 +62,17 @@ pub enum ReportPhrase {
     ForwardEnded,
     ForwardsEnded,
     /// Do not disturb is on.
-    Silent,
+    #[serde(rename = "Silent")]
+    DndOn,
     /// Do not disturb is off.
-    Rings,
+    #[serde(rename = "Rings")]
+    DndOff,
     /// A name from the site. It is spoken by TTS if available, or else announced by its position.
     Name {
         text: String,
         /// Its 1-based position in the site's list.
-        place: u16,
+        #[serde(rename = "place")]
+        position: u16,
     },
     /// A number, digit by digit.
     Digits(String),
@@ -81,8 +86,8 @@ pub enum ReportPhrase {
 }
 
 /// The names of the prompts that make up a phrase.
-pub fn report_prompts<'t>(language: impl Numerals<'t>, said: &ReportPhrase) -> Vec<&'t str> {
-    let one = match said {
+pub fn report_prompts<'t>(language: impl Numerals<'t>, phrase: &ReportPhrase) -> Vec<&'t str> {
+    let prompt = match phrase {
         ReportPhrase::Refused => "mail-refused",
         ReportPhrase::NoAgent => "agent-none",
         ReportPhrase::SignedOut => "agent-signed-out",
@@ -94,7 +99,7 @@ pub fn report_prompts<'t>(language: impl Numerals<'t>, said: &ReportPhrase) -> V
         ReportPhrase::InCall => "agent-in-call",
         ReportPhrase::Afterwards => "agent-afterwards",
         ReportPhrase::Outcome => "agent-outcome",
-        ReportPhrase::HelpCalled => "agent-help-called",
+        ReportPhrase::HelpRequested => "agent-help-called",
         ReportPhrase::NoLastCaller => "agent-no-last-caller",
         ReportPhrase::Waiting(count) => {
             return quantity(language, *count, ["agent-caller-waits", "agent-callers-wait"]);
@@ -104,19 +109,19 @@ pub fn report_prompts<'t>(language: impl Numerals<'t>, said: &ReportPhrase) -> V
         ReportPhrase::ForwardsEnded => "forwards-ended",
         ReportPhrase::FollowMe(true) => "follow-me-on",
         ReportPhrase::FollowMe(false) => "follow-me-off",
-        ReportPhrase::Silent => "phone-silent",
-        ReportPhrase::Rings => "phone-rings",
+        ReportPhrase::DndOn => "phone-silent",
+        ReportPhrase::DndOff => "phone-rings",
         ReportPhrase::NightModeOn => "night-on",
         ReportPhrase::NightModeOff => "night-off",
         ReportPhrase::ParkingSlot => "park-slot",
-        ReportPhrase::Name { place, .. } => return number(language, (*place).into()),
+        ReportPhrase::Name { position, .. } => return number(language, (*position).into()),
         ReportPhrase::Digits(digits) => {
-            let digits = digits.chars().filter_map(|one| one.to_digit(10));
+            let digits = digits.chars().filter_map(|c| c.to_digit(10));
             let digits = digits.take(DIGITS_MAX);
             return digits.flat_map(|digit| number(language, digit.into())).collect();
         }
     };
-    vec![one]
+    vec![prompt]
 }
 
 #[cfg(test)]
@@ -124,12 +129,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_without_a_voice_are_said_by_their_place() {
-        let words = |language, said| report_prompts(language, &said).join(" ");
-        let lunch = ReportPhrase::Name { text: "lunch".to_owned(), place: 2 };
-        assert_eq!(words(Language::En, lunch), "2");
-        assert_eq!(words(Language::Zh, ReportPhrase::Waiting(2)), "two agent-callers-wait");
-        assert_eq!(words(Language::En, ReportPhrase::Waiting(1)), "1 agent-caller-waits");
-        assert_eq!(words(Language::En, ReportPhrase::Digits("+49 30".to_owned())), "4 9 3 0");
+    fn phrases_map_to_prompts_without_tts() {
+        let prompts = |language, phrase| report_prompts(language, &phrase).join(" ");
+        let lunch = ReportPhrase::Name { text: "lunch".to_owned(), position: 2 };
+        assert_eq!(prompts(Language::En, lunch), "2");
+        assert_eq!(prompts(Language::Zh, ReportPhrase::Waiting(2)), "two agent-callers-wait");
+        assert_eq!(prompts(Language::En, ReportPhrase::Waiting(1)), "1 agent-caller-waits");
+        assert_eq!(prompts(Language::En, ReportPhrase::Digits("+49 30".to_owned())), "4 9 3 0");
     }
 }

@@ -42,14 +42,16 @@ pub struct ScriptRun {
     /// The sequence number of the current prompt, from 1 in each call. Answers refer to it.
     pub prompt: u32,
     /// Failed input attempts at this step.
-    pub failed: u32,
+    #[serde(rename = "failed")]
+    pub failed_attempts: u32,
     /// Flow variables: digits that the caller has entered, and values set by steps.
     pub values: BTreeMap<String, String>,
     /// The stack of menus and flows that the caller can go back to.
-    pub before: Vec<Script>,
+    #[serde(rename = "before")]
+    pub back_stack: Vec<Script>,
     /// The caller's progress in a `record` step.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub take: RecordPhase,
+    #[serde(rename = "take", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub record_phase: RecordPhase,
     /// Attributes that steps have set, until they are moved to the call.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub assigned: Vec<Attribute>,
@@ -76,26 +78,30 @@ pub struct ScriptRun {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum MenuAnswer {
     /// No input: the prompt ended, and the DTMF or lookup timeout expired.
-    Silence,
-    Key(DtmfDigit),
+    #[serde(rename = "Silence")]
+    NoInput,
+    #[serde(rename = "Key")]
+    Digit(DtmfDigit),
     Digits(String),
     /// The verdict on a secret code, without its digits.
     Code {
-        is_right: bool,
+        #[serde(rename = "is_right")]
+        is_valid: bool,
     },
     /// The values returned by a lookup, by name.
     Found(BTreeMap<String, String>),
     /// The lookup found no match.
-    Unknown,
+    #[serde(rename = "Unknown")]
+    NotFound,
     /// Secure digits that could not be verified.
     Unchecked,
 }
 
 impl MenuAnswer {
-    pub fn key(&self) -> Option<DtmfDigit> {
+    pub fn digit(&self) -> Option<DtmfDigit> {
         match self {
-            Self::Key(key) => Some(*key),
-            Self::Silence | Self::Digits(_) | Self::Code { .. } | Self::Found(_) | Self::Unknown | Self::Unchecked => {
+            Self::Digit(digit) => Some(*digit),
+            Self::NoInput | Self::Digits(_) | Self::Code { .. } | Self::Found(_) | Self::NotFound | Self::Unchecked => {
                 None
             }
         }
@@ -107,7 +113,7 @@ pub enum ExpectedInput {
     /// No input; the prompt is only played.
     Nothing,
     /// A single digit.
-    Key,
+    Digit,
     /// Only this digit, or none. Others are discarded rather than buffered as type-ahead.
     Only(Option<DtmfDigit>),
     /// One of these digits; others are ignored.
@@ -119,30 +125,30 @@ pub enum ExpectedInput {
     /// This secret code.
     Code(String),
     /// Digits that are verified before anything is committed.
-    Secret(SecureDtmfPrompt),
+    SecureDtmf(SecureDtmfPrompt),
     /// The site has changed and no longer has this prompt. Any digits are treated as secure DTMF.
     Outdated,
     /// An option or an extension.
     DirectDial(direct_dial::DirectDial),
     /// A lookup is in progress. Digits are buffered for the next prompt.
-    LookUp,
+    Lookup,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum IvrAction {
     /// Play [`ScriptRun::current_prompt`].
-    Hears,
+    Play,
     /// Perform [`ScriptRun::pending_lookup`].
-    LooksUp,
+    Lookup,
     /// Connect the voice bot of [`ScriptRun::bot_step`].
     Bot,
     /// Record the caller; [`ScriptRun::record_phase`] has the progress.
-    Speaks,
+    Record,
     /// Leave the IVR for this destination.
-    Leaves(Target),
-    Ends,
+    Exit(Target),
+    HangUp,
     /// The site has changed and no longer has this menu, flow or step.
-    Gone,
+    Removed,
 }
 
 /// The effect of an answer.
@@ -155,17 +161,19 @@ pub struct IvrTransition {
 
 /// A caller's session in a menu or flow, for the CDR.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct MenuVisit {
+#[serde(rename = "MenuVisit")]
+pub struct IvrSession {
     pub script: Script,
     pub party: LegRole,
     pub from: TimeMs,
     /// When the party left; `None` while still in it.
     pub to: Option<TimeMs>,
     /// The party's inputs in order, excluding secret ones.
-    pub keys: Vec<String>,
+    #[serde(rename = "keys")]
+    pub inputs: Vec<String>,
     /// The party retrieved voicemail rather than leaving a message.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub collects: bool,
+    #[serde(rename = "collects", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub is_retrieval: bool,
     /// The party's voice bot sessions, in order.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub bots: Vec<bot::BotSession>,
@@ -175,18 +183,18 @@ pub struct MenuVisit {
 pub type IsOpen<'a> = &'a dyn Fn(&HoursName) -> bool;
 
 /// The menu or flow step that a caller is at.
-enum Present<'s> {
+enum Position<'s> {
     Menu(&'s MenuSpec),
     Step(&'s FlowStep),
 }
 
 /// What triggered a jump.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum By {
+enum Trigger {
     /// The caller's DTMF input.
-    Key,
+    Dtmf,
     /// The menu's or flow's own logic.
-    Rule,
+    Automatic,
 }
 
 impl ScriptRun {
@@ -194,7 +202,7 @@ impl ScriptRun {
     /// number if it is authenticated, and `data` the call's existing variables.
     pub fn begin(
         script: Script,
-        (heard, caller, client): (u32, Option<String>, Option<ClientName>),
+        (prompts_played, caller, client): (u32, Option<String>, Option<ClientName>),
         data: Variables,
         mut canaries: Vec<CanaryChoice>,
         site: &Site,
@@ -205,38 +213,38 @@ impl ScriptRun {
             script: version_of(&mut canaries, None, script),
             canaries,
             step: 0,
-            prompt: heard,
-            failed: 0,
+            prompt: prompts_played,
+            failed_attempts: 0,
             values: data.into_iter().chain(caller).collect(),
             assigned: Vec::new(),
-            before: Vec::new(),
+            back_stack: Vec::new(),
             client,
             notice: None,
             failure: None,
             offered: None,
             invalid_targets: 0,
-            take: RecordPhase::default(),
+            record_phase: RecordPhase::default(),
         };
-        let next = run.follow(site, is_open);
+        let next = run.run_until_input(site, is_open);
         (run, next)
     }
 
     /// Restarts the menu or flow after a site change has affected the current prompt.
     pub fn restart(&mut self, site: &Site, is_open: IsOpen<'_>) -> IvrTransition {
         self.notice = None;
-        self.begins_at(0);
-        let next = self.follow(site, is_open);
+        self.enter_step(0);
+        let next = self.run_until_input(site, is_open);
         IvrTransition { chosen: None, next }
     }
 
     /// The current prompt, and the DTMF timeout after it, ms.
     pub fn current_prompt<'s>(&self, site: &'s Site) -> Option<(&'s Prompt, u64)> {
-        match self.present(site)? {
-            Present::Menu(menu) => Some((&menu.prompt, menu.wait_ms)),
-            Present::Step(FlowStep::Play(prompt)) => Some((prompt, self.direct_dial_wait_ms(site))),
-            Present::Step(FlowStep::Ask(ask)) => Some((&ask.prompt, ask.wait_ms)),
-            Present::Step(FlowStep::Record(step)) => self.take.current_prompt(step),
-            Present::Step(
+        match self.position(site)? {
+            Position::Menu(menu) => Some((&menu.prompt, menu.wait_ms)),
+            Position::Step(FlowStep::Play(prompt)) => Some((prompt, self.direct_dial_wait_ms(site))),
+            Position::Step(FlowStep::Collect(collect)) => Some((&collect.prompt, collect.wait_ms)),
+            Position::Step(FlowStep::Record(step)) => self.record_phase.current_prompt(step),
+            Position::Step(
                 FlowStep::When { .. }
                 | FlowStep::During { .. }
                 | FlowStep::Set { .. }
@@ -245,7 +253,7 @@ impl ScriptRun {
                 | FlowStep::Directory(_)
                 | FlowStep::GoVariable(_)
                 | FlowStep::Bot(_)
-                | FlowStep::LookUp(_),
+                | FlowStep::Lookup(_),
             ) => None,
         }
     }
@@ -257,14 +265,14 @@ impl ScriptRun {
         let compose = |parts| SpokenText {
             voice: site.voice.clone(),
             language: Some(if is_pack { Language::En } else { language }),
-            own_words: is_pack.then(|| language.code()),
+            prompt_set: is_pack.then(|| language.code()),
             parts,
         };
         let mut text = if let Some(step) = self.directory_step(site) {
             compose(self.directory_prompt(site, step))
         } else {
             let (prompt, _) = self.current_prompt(site)?;
-            let file = self.notice.map(|_| compose(vec![SpokenPart::Sound(prompt.sound)]));
+            let file = self.notice.map(|_| compose(vec![SpokenPart::Audio(prompt.audio)]));
             prompt.tts_text(&self.values).or(file)?
         };
         if let Some(notice) = self.notice {
@@ -275,7 +283,7 @@ impl ScriptRun {
 
     /// The menus and flows that led to the caller's last menu, including it.
     pub fn menu_path(&self) -> Vec<Script> {
-        let mut path = self.before.clone();
+        let mut path = self.back_stack.clone();
         path.push(self.script.clone());
         let menu = path.iter().rposition(|script| matches!(script, Script::Menu(_)));
         path.truncate(menu.map_or(0, |index| index + 1));
@@ -286,22 +294,22 @@ impl ScriptRun {
         if let Some(dial) = self.direct_dial(site) {
             return ExpectedInput::DirectDial(dial);
         }
-        match self.present(site) {
-            Some(Present::Menu(_)) => ExpectedInput::Key,
-            Some(Present::Step(FlowStep::Ask(ask))) => match &ask.digits {
-                DigitRule::Any { most, .. } => ExpectedInput::Digits(*most),
+        match self.position(site) {
+            Some(Position::Menu(_)) => ExpectedInput::Digit,
+            Some(Position::Step(FlowStep::Collect(collect))) => match &collect.digits {
+                DigitRule::Any { max, .. } => ExpectedInput::Digits(*max),
                 DigitRule::Code(code) => ExpectedInput::Code(code.clone()),
-                DigitRule::Checked(check) => ExpectedInput::Secret(SecureDtmfPrompt {
+                DigitRule::Checked(check) => ExpectedInput::SecureDtmf(SecureDtmfPrompt {
                     check: check.clone(),
                     values: self.values.clone(),
-                    wants_values: true,
+                    needs_values: true,
                 }),
             },
-            Some(Present::Step(FlowStep::LookUp(_))) => ExpectedInput::LookUp,
-            Some(Present::Step(FlowStep::Directory(_))) => self.directory_input(),
-            Some(Present::Step(FlowStep::Bot(_))) => ExpectedInput::Only(None),
-            Some(Present::Step(FlowStep::Record(_))) => self.take.expected_input(),
-            Some(Present::Step(
+            Some(Position::Step(FlowStep::Lookup(_))) => ExpectedInput::Lookup,
+            Some(Position::Step(FlowStep::Directory(_))) => self.directory_input(),
+            Some(Position::Step(FlowStep::Bot(_))) => ExpectedInput::Only(None),
+            Some(Position::Step(FlowStep::Record(_))) => self.record_phase.expected_input(),
+            Some(Position::Step(
                 FlowStep::Play(_)
                 | FlowStep::When { .. }
                 | FlowStep::During { .. }
@@ -327,50 +335,50 @@ impl ScriptRun {
 
     fn answer_step(&mut self, site: &Site, is_open: IsOpen<'_>, answer: &MenuAnswer) -> IvrTransition {
         let mut chosen = None;
-        let next = match self.present(site) {
-            None => IvrAction::Gone,
-            Some(Present::Menu(menu)) => {
-                let choice = answer.key().and_then(|key| menu.keys.get_key_value(&key));
+        let next = match self.position(site) {
+            None => IvrAction::Removed,
+            Some(Position::Menu(menu)) => {
+                let choice = answer.digit().and_then(|digit| menu.keys.get_key_value(&digit));
                 match choice {
-                    Some((key, way)) => {
-                        chosen = Some(key.as_char().to_string());
-                        self.lead(way, By::Key, site, is_open)
+                    Some((digit, target)) => {
+                        chosen = Some(digit.as_char().to_string());
+                        self.go_to(target, Trigger::Dtmf, site, is_open)
                     }
-                    None => self.fail(menu.tries, &menu.otherwise, site, is_open),
+                    None => self.retry_or_fall_back(menu.tries, &menu.otherwise, site, is_open),
                 }
             }
             // Do not retry: the check would keep failing for a while.
-            Some(Present::Step(FlowStep::Ask(ask))) if *answer == MenuAnswer::Unchecked => {
-                self.lead(&ask.otherwise, By::Rule, site, is_open)
+            Some(Position::Step(FlowStep::Collect(collect))) if *answer == MenuAnswer::Unchecked => {
+                self.go_to(&collect.otherwise, Trigger::Automatic, site, is_open)
             }
-            Some(Present::Step(FlowStep::Ask(ask))) => {
-                let is_taken = match (&ask.digits, answer) {
+            Some(Position::Step(FlowStep::Collect(collect))) => {
+                let is_accepted = match (&collect.digits, answer) {
                     (DigitRule::Any { into, .. }, MenuAnswer::Digits(digits)) => {
-                        chosen = ask.accepted_value(digits);
+                        chosen = collect.accepted_value(digits);
                         if let Some(value) = &chosen {
                             self.values.insert(into.clone(), value.clone());
                         }
                         chosen.is_some()
                     }
-                    (DigitRule::Code(_) | DigitRule::Checked(_), MenuAnswer::Code { is_right }) => *is_right,
+                    (DigitRule::Code(_) | DigitRule::Checked(_), MenuAnswer::Code { is_valid }) => *is_valid,
                     (DigitRule::Checked(check), MenuAnswer::Found(found)) => {
-                        self.apply_secret_check(site, check, found);
+                        self.apply_secure_dtmf_lookup(site, check, found);
                         true
                     }
                     _ => false,
                 };
-                if is_taken { self.pass(site, is_open) } else { self.fail(ask.tries, &ask.otherwise, site, is_open) }
+                if is_accepted { self.advance(site, is_open) } else { self.retry_or_fall_back(collect.tries, &collect.otherwise, site, is_open) }
             }
-            Some(Present::Step(FlowStep::LookUp(step))) => match self.apply_lookup_result(site, step, answer) {
-                Some(way) => self.lead(way, By::Rule, site, is_open),
-                None => self.pass(site, is_open),
+            Some(Position::Step(FlowStep::Lookup(step))) => match self.apply_lookup_result(site, step, answer) {
+                Some(target) => self.go_to(target, Trigger::Automatic, site, is_open),
+                None => self.advance(site, is_open),
             },
-            Some(Present::Step(FlowStep::Record(_))) => self.handle_record_input(site, is_open, answer),
-            Some(Present::Step(FlowStep::Directory(step))) => {
+            Some(Position::Step(FlowStep::Record(_))) => self.handle_record_input(site, is_open, answer),
+            Some(Position::Step(FlowStep::Directory(step))) => {
                 return self.handle_directory_input(step, answer, (site, is_open));
             }
             // Playback has finished, or the site has changed meanwhile.
-            Some(Present::Step(_)) => self.pass(site, is_open),
+            Some(Position::Step(_)) => self.advance(site, is_open),
         };
         IvrTransition { chosen, next }
     }
@@ -379,7 +387,7 @@ impl ScriptRun {
     pub fn collected_values(&self, site: &Site) -> BTreeMap<String, String> {
         let steps = site.flows.values().flat_map(|flow| &flow.steps);
         let names = steps.filter_map(|step| match step {
-            FlowStep::Ask(ask) => match &ask.digits {
+            FlowStep::Collect(collect) => match &collect.digits {
                 DigitRule::Any { into, .. } => Some(into),
                 DigitRule::Code(_) | DigitRule::Checked(_) => None,
             },
@@ -393,21 +401,21 @@ impl ScriptRun {
             | FlowStep::Directory(_)
             | FlowStep::GoVariable(_)
             | FlowStep::Bot(_)
-            | FlowStep::LookUp(_) => None,
+            | FlowStep::Lookup(_) => None,
         });
-        let typed = names.filter_map(|name| {
+        let collected = names.filter_map(|name| {
             let value = self.values.get(name)?;
             Some((name.clone(), value.clone()))
         });
-        typed.collect()
+        collected.collect()
     }
 
-    fn present<'s>(&self, site: &'s Site) -> Option<Present<'s>> {
+    fn position<'s>(&self, site: &'s Site) -> Option<Position<'s>> {
         match &self.script {
-            Script::Menu(name) => site.menus.get(name).map(Present::Menu),
+            Script::Menu(name) => site.menus.get(name).map(Position::Menu),
             Script::Flow(name) => {
                 let flow = site.flows.get(name)?;
-                flow.steps.get(self.step).map(Present::Step)
+                flow.steps.get(self.step).map(Position::Step)
             }
             // These run outside the IVR.
             Script::Mailbox(_) | Script::Fax(_) => None,
@@ -422,79 +430,79 @@ impl ScriptRun {
     }
 
     /// Resets the per-step state, at a flow step or a menu.
-    fn begins_at(&mut self, step: usize) {
-        (self.step, self.failed, self.take) = (step, 0, RecordPhase::default());
+    fn enter_step(&mut self, step: usize) {
+        (self.step, self.failed_attempts, self.record_phase) = (step, 0, RecordPhase::default());
         self.offered = None;
     }
 
     /// Continues with the flow's next step.
-    fn pass(&mut self, site: &Site, is_open: IsOpen<'_>) -> IvrAction {
-        self.begins_at(self.step + 1);
-        self.follow(site, is_open)
+    fn advance(&mut self, site: &Site, is_open: IsOpen<'_>) -> IvrAction {
+        self.enter_step(self.step + 1);
+        self.run_until_input(site, is_open)
     }
 
     /// Handles invalid or missing input: repeats the prompt, or goes to `otherwise` after `tries` attempts.
-    fn fail(&mut self, tries: u32, otherwise: &IvrTarget, site: &Site, is_open: IsOpen<'_>) -> IvrAction {
-        self.failed += 1;
-        self.take = RecordPhase::default();
-        if self.failed >= tries {
-            return self.lead(otherwise, By::Rule, site, is_open);
+    fn retry_or_fall_back(&mut self, tries: u32, otherwise: &IvrTarget, site: &Site, is_open: IsOpen<'_>) -> IvrAction {
+        self.failed_attempts += 1;
+        self.record_phase = RecordPhase::default();
+        if self.failed_attempts >= tries {
+            return self.go_to(otherwise, Trigger::Automatic, site, is_open);
         }
-        self.follow(site, is_open)
+        self.run_until_input(site, is_open)
     }
 
-    fn lead(&mut self, way: &IvrTarget, by: By, site: &Site, is_open: IsOpen<'_>) -> IvrAction {
-        match self.leaves(way, by) {
+    fn go_to(&mut self, target: &IvrTarget, trigger: Trigger, site: &Site, is_open: IsOpen<'_>) -> IvrAction {
+        match self.jump(target, trigger) {
             Some(next) => next,
-            None => self.follow(site, is_open),
+            None => self.run_until_input(site, is_open),
         }
     }
 
     /// Moves to `target`. Returns the resulting action if that leaves the IVR.
-    fn leaves(&mut self, way: &IvrTarget, by: By) -> Option<IvrAction> {
-        let script = match way {
+    fn jump(&mut self, target: &IvrTarget, trigger: Trigger) -> Option<IvrAction> {
+        let script = match target {
             IvrTarget::To(Target::Script(script)) if script.is_ivr() => {
                 let script = version_of(&mut self.canaries, Some(&self.script), script.clone());
                 let from = std::mem::replace(&mut self.script, script);
-                push_bounded(&mut self.before, limits::SCRIPTS_BACK, from);
+                push_bounded(&mut self.back_stack, limits::SCRIPT_STACK_DEPTH, from);
                 None
             }
-            IvrTarget::To(target) => return Some(IvrAction::Leaves(target.clone())),
-            IvrTarget::HangUp => return Some(IvrAction::Ends),
+            IvrTarget::To(target) => return Some(IvrAction::Exit(target.clone())),
+            IvrTarget::HangUp => return Some(IvrAction::HangUp),
             IvrTarget::Repeat => None,
-            IvrTarget::Back => match self.before.pop() {
+            IvrTarget::Back => match self.back_stack.pop() {
                 // With nowhere to go back to, an automatic jump would loop forever.
-                None if by == By::Rule => return Some(IvrAction::Ends),
-                before => before,
+                None if trigger == Trigger::Automatic => return Some(IvrAction::HangUp),
+                previous => previous,
             },
         };
         if let Some(script) = script {
             self.script = script;
         }
         self.invalid_targets = 0;
-        self.begins_at(0);
+        self.enter_step(0);
         None
     }
 
     /// Runs instantaneous steps up to the next one that waits for input.
-    fn follow(&mut self, site: &Site, is_open: IsOpen<'_>) -> IvrAction {
+    fn run_until_input(&mut self, site: &Site, is_open: IsOpen<'_>) -> IvrAction {
         for _ in 0..limits::SCRIPT_STEPS {
-            let step = match self.present(site) {
-                None => return IvrAction::Gone,
-                Some(Present::Menu(_)) => return self.stop(IvrAction::Hears),
-                Some(Present::Step(step)) => step,
+            let step = match self.position(site) {
+                None => return IvrAction::Removed,
+                Some(Position::Menu(_)) => return self.await_input(IvrAction::Play),
+                Some(Position::Step(step)) => step,
             };
-            let way = match step {
-                FlowStep::Play(_) | FlowStep::Ask(_) | FlowStep::Record(_) | FlowStep::Directory(_) => {
-                    return self.stop(IvrAction::Hears);
+            let target = match step {
+                FlowStep::Play(_) | FlowStep::Collect(_) | FlowStep::Record(_) | FlowStep::Directory(_) => {
+                    return self.await_input(IvrAction::Play);
                 }
-                FlowStep::Bot(_) => return self.stop(IvrAction::Bot),
-                FlowStep::LookUp(step) if self.lookup_request(step).is_some() => {
-                    return self.stop(IvrAction::LooksUp);
+                FlowStep::Bot(_) => return self.await_input(IvrAction::Bot),
+                FlowStep::Lookup(step) if self.lookup_request(step).is_some() => {
+                    return self.await_input(IvrAction::Lookup);
                 }
                 // A variable in the key is unset, such as the number of an anonymous caller.
-                FlowStep::LookUp(step) => {
-                    self.clear_lookup_values(site, &step.look_up);
+                FlowStep::Lookup(step) => {
+                    self.clear_lookup_values(site, &step.lookup);
                     Some(step.not_found_target())
                 }
                 FlowStep::Assign(Attribute::Customer(id)) => {
@@ -514,9 +522,9 @@ impl ScriptRun {
                     self.values.insert(name.clone(), to.clone());
                     None
                 }
-                FlowStep::When { name, is, go } => {
-                    let is_so = self.values.get(name) == Some(is);
-                    is_so.then_some(go)
+                FlowStep::When { name, is: value, go } => {
+                    let matches = self.values.get(name) == Some(value);
+                    matches.then_some(go)
                 }
                 FlowStep::During { hours, go } => is_open(hours).then_some(go),
                 FlowStep::Go(go) => Some(go),
@@ -525,10 +533,10 @@ impl ScriptRun {
                     None => continue,
                 },
             };
-            match way {
+            match target {
                 None => self.step += 1,
-                Some(way) => {
-                    if let Some(next) = self.leaves(way, By::Rule) {
+                Some(target) => {
+                    if let Some(next) = self.jump(target, Trigger::Automatic) {
                         return next;
                     }
                 }
@@ -539,16 +547,16 @@ impl ScriptRun {
 
     fn end_at_limit(&mut self) -> IvrAction {
         self.notice = Some(Announcement::CallFailed(CallFailure::Other));
-        IvrAction::Ends
+        IvrAction::HangUp
     }
 
     /// Waits at this step for an answer.
-    fn stop(&mut self, next: IvrAction) -> IvrAction {
+    fn await_input(&mut self, next: IvrAction) -> IvrAction {
         self.prompt = self.prompt.saturating_add(1);
         if self.prompt > limits::PROMPTS_PER_CALL {
             return self.end_at_limit();
         }
-        if next != IvrAction::Hears {
+        if next != IvrAction::Play {
             self.notice = None;
         }
         next

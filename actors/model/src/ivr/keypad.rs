@@ -11,9 +11,9 @@ const KEYPAD: [&str; 8] = ["abc", "def", "ghi", "jkl", "mno", "pqrs", "tuv", "wx
 /// The letters of a name as `a` to `z`, without accents. Other scripts are dropped.
 pub fn spelling(name: &str) -> String {
     let mut letters = String::new();
-    for letter in name.nfkd().flat_map(char::to_lowercase) {
-        match letter {
-            'a'..='z' => letters.push(letter),
+    for c in name.nfkd().flat_map(char::to_lowercase) {
+        match c {
+            'a'..='z' => letters.push(c),
             // These have no Unicode decomposition.
             'ß' => letters.push_str("ss"),
             'æ' => letters.push_str("ae"),
@@ -34,7 +34,7 @@ pub fn spelling(name: &str) -> String {
 pub fn name_matches(name: &str, part: NamePart, digits: &str) -> bool {
     let name: String = name.nfc().flat_map(char::to_lowercase).collect();
     let digraphs = [('ä', "ae"), ('ö', "oe"), ('ü', "ue"), ('ø', "oe"), ('å', "aa")];
-    let transcribed = digraphs.iter().fold(name.clone(), |name, (letter, digraph)| name.replace(*letter, digraph));
+    let transcribed = digraphs.iter().fold(name.clone(), |name, (c, digraph)| name.replace(*c, digraph));
     variant_matches(&name, part, digits) || transcribed != name && variant_matches(&transcribed, part, digits)
 }
 
@@ -42,12 +42,12 @@ fn variant_matches(name: &str, part: NamePart, digits: &str) -> bool {
     // A remark such as "(Sales)" is not part of the name.
     let name = name.split_once(" (").map_or(name, |(name, _)| name);
     let (first, last) = match name.split_once(',') {
-        Some((last, first)) => (keyed_words(first), keyed_words(last)),
+        Some((last, first)) => (keypad_words(first), keypad_words(last)),
         None => {
             let is_title = |word: &&str| word.ends_with('.') || spelling(word).is_empty();
             let mut words = name.split_whitespace().skip_while(is_title);
-            let first = keyed_words(words.next().unwrap_or(name));
-            (first, words.flat_map(keyed_words).collect())
+            let first = keypad_words(words.next().unwrap_or(name));
+            (first, words.flat_map(keypad_words).collect())
         }
     };
     let words = match part {
@@ -62,9 +62,9 @@ fn variant_matches(name: &str, part: NamePart, digits: &str) -> bool {
 }
 
 /// Converts each word to keypad digits.
-fn keyed_words(text: &str) -> Vec<String> {
+fn keypad_words(text: &str) -> Vec<String> {
     let digit =
-        |letter: char| ('2'..='9').zip(KEYPAD).find_map(|(digit, letters)| letters.contains(letter).then_some(digit));
+        |c: char| ('2'..='9').zip(KEYPAD).find_map(|(digit, letters)| letters.contains(c).then_some(digit));
     text.split([' ', '-', '.', '_'])
         .map(|word| spelling(word).chars().filter_map(digit).collect::<String>())
         .filter(|word| !word.is_empty())
@@ -76,9 +76,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_match_as_callers_spell_them() {
+    fn names_match_keypad_spellings() {
         use NamePart::{Both, First, Last};
-        assert_eq!(keyed_words("Quiz Smith"), ["7849", "76484"]);
+        assert_eq!(keypad_words("Quiz Smith"), ["7849", "76484"]);
         for (name, part, typed, expected) in [
             ("Jörg Müller", Last, "mul", true),
             ("Jörg Müller", Last, "mueller", true),
@@ -100,7 +100,7 @@ mod tests {
             ("Reception", Last, "rec", true),
             ("张伟", Both, "", false),
         ] {
-            let digits = keyed_words(typed).concat();
+            let digits = keypad_words(typed).concat();
             assert_eq!(name_matches(name, part, &digits), expected, "{name}: {typed}");
         }
     }

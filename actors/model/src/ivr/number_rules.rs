@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::limits;
 
 /// Token that joins two words into a compound, as in "einundzwanzig". It has no audio.
-pub const JOINT: &str = "+";
+pub const JOINER: &str = "+";
 
 /// The rule set for integers. Its `-x` and `x.x` rules supply the sign and decimals for all value kinds.
 pub const NUMBER: &str = "number";
@@ -26,17 +26,17 @@ pub struct NumberRuleError {
 /// Named rule sets that borrow their words from the source text.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NumberRules<'t> {
-    sets: BTreeMap<&'t str, Set<'t>>,
+    sets: BTreeMap<&'t str, RuleSet<'t>>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-struct Set<'t> {
+struct RuleSet<'t> {
     /// Sorted by ascending base.
     rules: Vec<Rule<'t>>,
     /// The `-x` rule.
-    below_zero: Option<Vec<Part<'t>>>,
+    negative: Option<Vec<Part<'t>>>,
     /// The `x.x` rule.
-    with_decimals: Option<Vec<Part<'t>>>,
+    decimal: Option<Vec<Part<'t>>>,
 }
 
 /// Covers the numbers from `base` up to the next rule's base.
@@ -53,14 +53,14 @@ struct Rule<'t> {
 enum Part<'t> {
     Word(&'t str),
     /// A substitution, spelled out by the named rule set.
-    Number(Of, &'t str),
+    Substitution(Operand, &'t str),
     /// Omitted if the remainder is zero.
-    Rest(Vec<Part<'t>>),
+    Optional(Vec<Part<'t>>),
 }
 
 /// The value that a substitution spells out.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Of {
+enum Operand {
     Quotient,
     Remainder,
     Whole,
@@ -68,10 +68,10 @@ enum Of {
 
 impl<'t> NumberRules<'t> {
     pub fn parse(text: &'t str) -> Result<Self, NumberRuleError> {
-        let mut sets: BTreeMap<&'t str, Set<'t>> = BTreeMap::new();
-        let mut present = None;
+        let mut sets: BTreeMap<&'t str, RuleSet<'t>> = BTreeMap::new();
+        let mut current_set = None;
         for (number, line) in (1..).zip(text.lines()) {
-            let mistake = |what: String| NumberRuleError { line: number, what };
+            let error = |what: String| NumberRuleError { line: number, what };
             let mut rules = line.trim();
             if rules.starts_with('#') {
                 continue;
@@ -79,24 +79,24 @@ impl<'t> NumberRules<'t> {
             if rules.starts_with('%') {
                 let Some((name, rest)) = rules.split_once(':') else {
                     let what = "expected a colon after the rule set name";
-                    return Err(mistake(what.to_owned()));
+                    return Err(error(what.to_owned()));
                 };
                 let name = name.trim_start_matches('%').trim_end();
-                if sets.insert(name, Set::default()).is_some() {
-                    return Err(mistake(format!("duplicate rule set `%{name}`")));
+                if sets.insert(name, RuleSet::default()).is_some() {
+                    return Err(error(format!("duplicate rule set `%{name}`")));
                 }
-                (present, rules) = (Some(name), rest);
+                (current_set, rules) = (Some(name), rest);
             }
             for rule in rules.split(';').map(str::trim) {
                 if rule.is_empty() {
                     continue;
                 }
-                let Some(name) = present else {
+                let Some(name) = current_set else {
                     let what = "expected a rule set name such as `%number:` before the first rule";
-                    return Err(mistake(what.to_owned()));
+                    return Err(error(what.to_owned()));
                 };
                 let set = sets.entry(name).or_default();
-                set.add(rule, (name, number)).map_err(mistake)?;
+                set.add(rule, (name, number)).map_err(error)?;
             }
         }
         let mut all = sets.values().flat_map(|set| &set.rules);
@@ -121,44 +121,44 @@ impl<'t> NumberRules<'t> {
     /// Spells out a number with the named rule set; `None` if the rules do not cover it. The result may contain
     /// [`JOINER`] tokens.
     pub fn spell_out(&self, set: &str, number: u64) -> Option<Vec<&'t str>> {
-        let mut saying = Saying { rules: self, words: Vec::new(), steps: 0 };
-        saying.add(set, number, 0)?;
-        Some(saying.words)
+        let mut speller = Speller { rules: self, words: Vec::new(), steps: 0 };
+        speller.add(set, number, 0)?;
+        Some(speller.words)
     }
 
     /// Applies the `-x` rule to a spelled-out magnitude; `None` if there is no such rule.
-    pub fn spell_negative(&self, size: &[&'t str]) -> Option<Vec<&'t str>> {
-        let rule = self.sets.get(NUMBER)?.below_zero.as_ref()?;
-        filled(rule, &[], size)
+    pub fn spell_negative(&self, magnitude: &[&'t str]) -> Option<Vec<&'t str>> {
+        let rule = self.sets.get(NUMBER)?.negative.as_ref()?;
+        substitute(rule, &[], magnitude)
     }
 
     /// Applies the `x.x` rule; `None` if there is no such rule.
     pub fn spell_decimal(&self, whole: &[&'t str], decimals: &[&'t str]) -> Option<Vec<&'t str>> {
-        let rule = self.sets.get(NUMBER)?.with_decimals.as_ref()?;
-        filled(rule, whole, decimals)
+        let rule = self.sets.get(NUMBER)?.decimal.as_ref()?;
+        substitute(rule, whole, decimals)
     }
 
     /// All words reachable from the named rule set.
     pub fn vocabulary(&self, set: &str) -> BTreeSet<&'t str> {
-        let (mut words, mut seen, mut open) = (BTreeSet::new(), BTreeSet::new(), vec![set]);
-        while let Some(name) = open.pop() {
+        let (mut words, mut seen, mut pending) = (BTreeSet::new(), BTreeSet::new(), vec![set]);
+        while let Some(name) = pending.pop() {
             let Some(set) = self.sets.get(name).filter(|_| seen.insert(name)) else {
                 continue;
             };
-            let signs = [&set.below_zero, &set.with_decimals].into_iter().flatten();
-            for parts in set.rules.iter().map(|rule| &rule.parts).chain(signs) {
-                open.extend(sets_in(parts));
+            let special = [&set.negative, &set.decimal].into_iter().flatten();
+            for parts in set.rules.iter().map(|rule| &rule.parts).chain(special) {
+                pending.extend(sets_in(parts));
                 words.extend(words_in(parts));
             }
         }
-        words.remove(JOINT);
+        words.remove(JOINER);
         words
     }
 }
 
-impl<'t> Set<'t> {
+impl<'t> RuleSet<'t> {
     /// Parses a rule and adds it to this set.
-    fn add(&mut self, rule: &'t str, (own, line): (&'t str, usize)) -> Result<(), String> {
+    fn add(&mut self, rule: &'t str, (current_set, line): (&'t str, usize)) -> Result<(), String> {
         let (head, text) = match rule.split_once(':') {
             Some((head, text)) => (head.trim(), text),
             None => ("", rule),
@@ -167,17 +167,17 @@ impl<'t> Set<'t> {
         if text.contains('#') {
             return Ok(());
         }
-        let parts = parts(text, own)?;
+        let parts = parse_parts(text, current_set)?;
         match head {
-            "-x" => self.below_zero = Some(parts),
-            "x.x" => self.with_decimals = Some(parts),
+            "-x" => self.negative = Some(parts),
+            "x.x" => self.decimal = Some(parts),
             // ICU special rules that no supported value needs.
             "x,x" | "x.0" | "0.x" | "Inf" | "NaN" => {}
             _ => {
                 let last = self.rules.last().map(|rule| rule.base);
                 let (base, radix) = match head {
                     "" => (last.map_or(0, |last| last.saturating_add(1)), 10),
-                    head => base(head).ok_or_else(|| format!("`{head}` is not a number such as 100 or 1300/100"))?,
+                    head => parse_base(head).ok_or_else(|| format!("`{head}` is not a number such as 100 or 1300/100"))?,
                 };
                 if let Some(last) = last.filter(|last| base <= *last) {
                     return Err(format!("the rule for {base} must come before the rule for {last}"));
@@ -189,13 +189,13 @@ impl<'t> Set<'t> {
     }
 
     fn rule(&self, number: u64) -> Option<&Rule<'t>> {
-        let behind = self.rules.partition_point(|rule| rule.base <= number);
-        self.rules.get(behind.checked_sub(1)?)
+        let end = self.rules.partition_point(|rule| rule.base <= number);
+        self.rules.get(end.checked_sub(1)?)
     }
 }
 
 /// Parses a rule descriptor into its base and radix.
-fn base(head: &str) -> Option<(u64, u64)> {
+fn parse_base(head: &str) -> Option<(u64, u64)> {
     let (base, radix) = head.split_once('/').unwrap_or((head, "10"));
     let radix: u64 = radix.trim().replace(',', "").parse().ok()?;
     let base = base.trim().replace(',', "").parse().ok()?;
@@ -212,29 +212,29 @@ fn divisor(base: u64, radix: u64) -> u64 {
 }
 
 /// Parses a rule body. `<<` and `>>` refer to `current_set`.
-fn parts<'t>(text: &'t str, own: &'t str) -> Result<Vec<Part<'t>>, String> {
+fn parse_parts<'t>(text: &'t str, current_set: &'t str) -> Result<Vec<Part<'t>>, String> {
     let mut parts = Vec::new();
     let mut rest = text;
-    while let Some(sign) = rest.find(['<', '>', '=', '[', ']']) {
-        let (words, from) = rest.split_at(sign);
+    while let Some(delimiter) = rest.find(['<', '>', '=', '[', ']']) {
+        let (words, tail) = rest.split_at(delimiter);
         add_words(words, &mut parts);
-        if let Some((inner, after)) = from.strip_prefix('[').and_then(|it| it.split_once(']')) {
-            parts.push(Part::Rest(self::parts(inner, own)?));
+        if let Some((inner, after)) = tail.strip_prefix('[').and_then(|it| it.split_once(']')) {
+            parts.push(Part::Optional(self::parse_parts(inner, current_set)?));
             rest = after;
             continue;
         }
-        let known = [('<', Of::Quotient), ('>', Of::Remainder), ('=', Of::Whole)];
-        let number = known.into_iter().find_map(|(sign, of)| {
-            let (name, after) = from.strip_prefix(sign)?.split_once(sign)?;
-            Some((of, name.trim().trim_start_matches('%'), after))
+        let delimiters = [('<', Operand::Quotient), ('>', Operand::Remainder), ('=', Operand::Whole)];
+        let substitution = delimiters.into_iter().find_map(|(delimiter, operand)| {
+            let (name, after) = tail.strip_prefix(delimiter)?.split_once(delimiter)?;
+            Some((operand, name.trim().trim_start_matches('%'), after))
         });
-        let Some((of, name, after)) = number else {
-            return Err(format!("unclosed `{}`", from.trim()));
+        let Some((operand, name, after)) = substitution else {
+            return Err(format!("unclosed `{}`", tail.trim()));
         };
-        if of == Of::Whole && name.is_empty() {
+        if operand == Operand::Whole && name.is_empty() {
             return Err("`==` causes infinite recursion; name another rule set in it".to_owned());
         }
-        parts.push(Part::Number(of, if name.is_empty() { own } else { name }));
+        parts.push(Part::Substitution(operand, if name.is_empty() { current_set } else { name }));
         rest = after;
     }
     add_words(rest, &mut parts);
@@ -244,9 +244,9 @@ fn parts<'t>(text: &'t str, own: &'t str) -> Result<Vec<Part<'t>>, String> {
 /// Adds the literal words between two substitutions. ICU joins words with a soft hyphen, and preserves a leading space
 /// with an apostrophe.
 fn add_words<'t>(text: &'t str, parts: &mut Vec<Part<'t>>) {
-    for (place, run) in text.split(['+', '\u{ad}']).enumerate() {
-        if place > 0 {
-            parts.push(Part::Word(JOINT));
+    for (index, run) in text.split(['+', '\u{ad}']).enumerate() {
+        if index > 0 {
+            parts.push(Part::Word(JOINER));
         }
         let words = run.split_whitespace();
         let words = words.map(|word| word.trim_matches(['-', '\'']));
@@ -258,8 +258,8 @@ fn add_words<'t>(text: &'t str, parts: &mut Vec<Part<'t>>) {
 fn sets_in<'t>(parts: &[Part<'t>]) -> Vec<&'t str> {
     let names = parts.iter().flat_map(|part| match part {
         Part::Word(_) => Vec::new(),
-        Part::Number(_, set) => vec![*set],
-        Part::Rest(parts) => sets_in(parts),
+        Part::Substitution(_, set) => vec![*set],
+        Part::Optional(parts) => sets_in(parts),
     });
     names.collect()
 }
@@ -267,21 +267,21 @@ fn sets_in<'t>(parts: &[Part<'t>]) -> Vec<&'t str> {
 fn words_in<'t>(parts: &[Part<'t>]) -> Vec<&'t str> {
     let words = parts.iter().flat_map(|part| match part {
         Part::Word(word) => vec![*word],
-        Part::Number(..) => Vec::new(),
-        Part::Rest(parts) => words_in(parts),
+        Part::Substitution(..) => Vec::new(),
+        Part::Optional(parts) => words_in(parts),
     });
     words.collect()
 }
 
 /// Expands a rule, replacing `<<` with `left` and `>>` with `right`. `None` if the result has too many words.
-fn filled<'t>(parts: &[Part<'t>], before: &[&'t str], behind: &[&'t str]) -> Option<Vec<&'t str>> {
+fn substitute<'t>(parts: &[Part<'t>], left: &[&'t str], right: &[&'t str]) -> Option<Vec<&'t str>> {
     let mut words = Vec::new();
     for part in parts {
         match part {
             Part::Word(word) => words.push(*word),
-            Part::Number(Of::Quotient, _) => words.extend(before),
-            Part::Number(Of::Remainder | Of::Whole, _) => words.extend(behind),
-            Part::Rest(parts) => words.extend(filled(parts, before, behind)?),
+            Part::Substitution(Operand::Quotient, _) => words.extend(left),
+            Part::Substitution(Operand::Remainder | Operand::Whole, _) => words.extend(right),
+            Part::Optional(parts) => words.extend(substitute(parts, left, right)?),
         }
         if words.len() > limits::VALUE_WORDS_MAX {
             return None;
@@ -291,14 +291,14 @@ fn filled<'t>(parts: &[Part<'t>], before: &[&'t str], behind: &[&'t str]) -> Opt
 }
 
 /// State of one spell-out.
-struct Saying<'r, 't> {
+struct Speller<'r, 't> {
     rules: &'r NumberRules<'t>,
     words: Vec<&'t str>,
     /// Rules and parts evaluated so far, to bound the work.
     steps: usize,
 }
 
-impl<'r, 't> Saying<'r, 't> {
+impl<'r, 't> Speller<'r, 't> {
     /// Appends a number's words; `None` if it cannot be spelled out.
     fn add(&mut self, set: &str, number: u64, depth: usize) -> Option<()> {
         let rule = self.rules.sets.get(set)?.rule(number)?;
@@ -317,13 +317,13 @@ impl<'r, 't> Saying<'r, 't> {
         for part in parts {
             match part {
                 Part::Word(word) => self.words.push(*word),
-                Part::Number(Of::Quotient, set) => self.add(set, quotient, depth + 1)?,
-                Part::Number(Of::Remainder, set) => self.add(set, remainder, depth + 1)?,
-                Part::Number(Of::Whole, set) => self.add(set, number, depth + 1)?,
-                Part::Rest(parts) if remainder > 0 => {
+                Part::Substitution(Operand::Quotient, set) => self.add(set, quotient, depth + 1)?,
+                Part::Substitution(Operand::Remainder, set) => self.add(set, remainder, depth + 1)?,
+                Part::Substitution(Operand::Whole, set) => self.add(set, number, depth + 1)?,
+                Part::Optional(parts) if remainder > 0 => {
                     self.add_parts(parts, (number, divisor), depth)?;
                 }
-                Part::Rest(_) => {}
+                Part::Optional(_) => {}
             }
         }
         Some(())
@@ -334,14 +334,14 @@ impl<'r, 't> Saying<'r, 't> {
 mod tests {
     use super::*;
 
-    fn said(rules: &str, number: u64) -> Option<String> {
+    fn spelled(rules: &str, number: u64) -> Option<String> {
         let rules = NumberRules::parse(rules).expect(rules);
         let words = rules.spell_out(NUMBER, number);
         words.map(|words| words.join(" "))
     }
 
     #[test]
-    fn numbers_are_parted_as_rules_say() {
+    fn rules_split_numbers_into_quotient_and_remainder() {
         // French as ICU has it: seventy is sixty-ten, and eighty is four twenties.
         let french = "# Up to 999\n%number:\n0: zéro; un; deux; trois; quatre; cinq; six; sept; huit; neuf; dix; onze;\n\
             douze; treize; quatorze; quinze; seize; dix-sept; dix-huit; dix-neuf;\n\
@@ -349,7 +349,7 @@ mod tests {
             60/20: soixante[->%%et>];\n\
             80/20: quatre-vingts; 81/20: quatre-vingt->>; 100: cent[ >>]; 200: << cent[ >>]; 1000: =#,##0=;\n\
             %%et: 1: et-un; 2: =%number=; 11: et-onze; 12: =%number=;\n";
-        for (number, wanted) in [
+        for (number, expected) in [
             (0, "zéro"),
             (19, "dix-neuf"),
             (21, "vingt et-un"),
@@ -363,38 +363,38 @@ mod tests {
             (100, "cent"),
             (971, "neuf cent soixante et-onze"),
         ] {
-            assert_eq!(said(french, number).as_deref(), Some(wanted), "{number}");
+            assert_eq!(spelled(french, number).as_deref(), Some(expected), "{number}");
         }
     }
 
     #[test]
-    fn words_that_are_written_as_one_have_a_joint() {
+    fn compound_words_contain_joiners() {
         let rules = "%number: 0; ein; zwei; 20: [>>+und+]zwanzig; 100/100: <<\u{ad}hundert[\u{ad}>>];";
-        assert_eq!(said(rules, 21).as_deref(), Some("ein + und + zwanzig"));
-        assert_eq!(said(rules, 20).as_deref(), Some("zwanzig"));
-        assert_eq!(said(rules, 102).as_deref(), Some("ein + hundert + zwei"));
+        assert_eq!(spelled(rules, 21).as_deref(), Some("ein + und + zwanzig"));
+        assert_eq!(spelled(rules, 20).as_deref(), Some("zwanzig"));
+        assert_eq!(spelled(rules, 102).as_deref(), Some("ein + hundert + zwei"));
         let rules = NumberRules::parse(rules).expect("valid");
         let words: Vec<&str> = rules.vocabulary(NUMBER).into_iter().collect();
         assert_eq!(words, ["0", "ein", "hundert", "und", "zwanzig", "zwei"]);
     }
 
     #[test]
-    fn rules_that_never_end_say_nothing() {
-        assert_eq!(said("%number: 0: a =%b=;\n%b: 0: b =%number=;", 5), None);
-        assert_eq!(said("%number: 5: five;", 4), None);
+    fn unbounded_recursion_yields_none() {
+        assert_eq!(spelled("%number: 0: a =%b=;\n%b: 0: b =%number=;", 5), None);
+        assert_eq!(spelled("%number: 5: five;", 4), None);
         // Exponential expansion: each of thirty sets invokes the next one twice.
         let twice = (1..31).map(|next| format!("%s{}: 0: =%s{next}= =%s{next}=;\n", next - 1));
         let rules = format!("{}%s30: 0: x;\n%number: 0: =%s0=;", twice.collect::<String>());
-        assert_eq!(said(&rules, 7), None);
+        assert_eq!(spelled(&rules, 7), None);
     }
 
     #[test]
-    fn rules_with_very_many_words_say_nothing() {
+    fn oversized_expansion_yields_none() {
         // Twenty calls to a rule with hundreds of words in its optional part.
         let (calls, words) = ("=%many= ".repeat(20), "x ".repeat(300));
         let rules = format!("%number: 0: {calls};\n%many: 10: 10[{words}];");
-        assert!(said(&rules, 10).is_some());
-        assert_eq!(said(&rules, 11), None);
+        assert!(spelled(&rules, 10).is_some());
+        assert_eq!(spelled(&rules, 11), None);
         let (minus, point) = (">> ".repeat(5_000), "<< ".repeat(5_000));
         let rules = format!("%number: -x: {minus}; x.x: {point}; 0: x;");
         let rules = NumberRules::parse(&rules).expect("valid");
@@ -403,8 +403,8 @@ mod tests {
     }
 
     #[test]
-    fn mistakes_are_told_with_their_line() {
-        for (rules, line, words) in [
+    fn parse_errors_report_their_line() {
+        for (rules, line, expected) in [
             ("0: zero;", 1, "before the first rule"),
             ("%number", 1, "expected a colon"),
             ("%number: 0;\n%number: 1;", 2, "duplicate rule set"),
@@ -415,9 +415,9 @@ mod tests {
             ("%number: 0: ==;", 1, "infinite recursion"),
             ("%number:\n\n0: =%ones=;", 3, "unknown rule set `%ones`"),
         ] {
-            let mistake = NumberRules::parse(rules).expect_err(rules);
-            assert_eq!(mistake.line, line, "{mistake}");
-            assert!(mistake.what.contains(words), "{mistake}");
+            let error = NumberRules::parse(rules).expect_err(rules);
+            assert_eq!(error.line, line, "{error}");
+            assert!(error.what.contains(expected), "{error}");
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use std::sync::LazyLock;
 
-use super::number_rules::{JOINT, NUMBER, NumberRules};
+use super::number_rules::{JOINER, NUMBER, NumberRules};
 use super::speech::{Language, PromptToken};
 
 /// The largest speakable number; larger ones are clamped to it.
@@ -13,11 +13,11 @@ pub const NUMBER_MAX: u64 = 999_999_999_999;
 pub const COUNT: &str = "count";
 
 static ENGLISH: LazyLock<NumberRules<'static>> =
-    LazyLock::new(|| read(include_str!("../../../../node/sounds/en/rules")));
+    LazyLock::new(|| parse_built_in(include_str!("../../../../node/sounds/en/rules")));
 static MANDARIN: LazyLock<NumberRules<'static>> =
-    LazyLock::new(|| read(include_str!("../../../../node/sounds/zh/rules")));
+    LazyLock::new(|| parse_built_in(include_str!("../../../../node/sounds/zh/rules")));
 
-fn read(rules: &'static str) -> NumberRules<'static> {
+fn parse_built_in(rules: &'static str) -> NumberRules<'static> {
     NumberRules::parse(rules).expect("built-in rules are valid")
 }
 
@@ -55,7 +55,7 @@ pub fn quantity_rules(plural: &str) -> String {
 pub fn quantity<'t>(language: impl Numerals<'t>, n: u16, [singular, plural]: [PromptToken; 2]) -> Vec<&'t str> {
     let set = quantity_rules(plural);
     if language.rules().has_set(&set) {
-        return by_rules(language, &set, n.into());
+        return spell_with(language, &set, n.into());
     }
     let mut words = attributive(language, n.into());
     words.push(if n == 1 { singular } else { plural });
@@ -63,19 +63,19 @@ pub fn quantity<'t>(language: impl Numerals<'t>, n: u16, [singular, plural]: [Pr
 }
 
 pub fn number<'t>(language: impl Numerals<'t>, n: u64) -> Vec<&'t str> {
-    by_rules(language, NUMBER, n)
+    spell_with(language, NUMBER, n)
 }
 
 /// Spells out a number that precedes a noun.
 pub fn attributive<'t>(language: impl Numerals<'t>, n: u64) -> Vec<&'t str> {
-    let has_others = language.rules().has_set(COUNT);
-    by_rules(language, if has_others { COUNT } else { NUMBER }, n)
+    let has_count_rules = language.rules().has_set(COUNT);
+    spell_with(language, if has_count_rules { COUNT } else { NUMBER }, n)
 }
 
-fn by_rules<'t>(language: impl Numerals<'t>, set: &str, n: u64) -> Vec<&'t str> {
-    let said = language.rules().spell_out(set, n.min(NUMBER_MAX));
-    let mut words = said.unwrap_or_default();
-    words.retain(|word| *word != JOINT);
+fn spell_with<'t>(language: impl Numerals<'t>, set: &str, n: u64) -> Vec<&'t str> {
+    let spelled = language.rules().spell_out(set, n.min(NUMBER_MAX));
+    let mut words = spelled.unwrap_or_default();
+    words.retain(|word| *word != JOINER);
     words
 }
 
@@ -84,7 +84,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn numbers_are_said_as_people_say_them() {
+    fn spells_out_english_and_mandarin_numbers() {
         let table = [
             (0, "0", "0"),
             (2, "2", "2"),
@@ -114,7 +114,7 @@ mod tests {
             assert_eq!(number(Language::En, n).join(" "), en, "{n}");
             assert_eq!(number(Language::Zh, n).join(" "), zh, "{n}");
         }
-        let most = number(Language::Zh, NUMBER_MAX);
-        assert_eq!(number(Language::Zh, u64::MAX), most);
+        let max = number(Language::Zh, NUMBER_MAX);
+        assert_eq!(number(Language::Zh, u64::MAX), max);
     }
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::number_rules::{JOINT, NumberRules};
+use super::number_rules::{JOINER, NumberRules};
 use super::value::{ValueKind, spell_out};
 use crate::ids::BlobId;
 
@@ -22,29 +22,30 @@ pub struct CustomPromptSet {
 pub struct CustomPrompt {
     /// The written form.
     pub text: String,
-    pub sound: BlobId,
+    #[serde(rename = "sound")]
+    pub audio: BlobId,
 }
 
 impl CustomPromptSet {
     /// The prompt names for a value, including joiners. `None` if a prompt is missing or the rules do not cover the
     /// value, which then needs TTS.
-    fn say(&self, kind: ValueKind, value: &str) -> Option<Vec<&str>> {
+    fn tokens(&self, kind: ValueKind, value: &str) -> Option<Vec<&str>> {
         let rules = NumberRules::parse(&self.rules).ok()?;
         let words = spell_out(&rules, kind, value)?;
-        let is_known = |word: &&str| *word == JOINT || self.words.contains_key(*word);
+        let is_known = |word: &&str| *word == JOINER || self.words.contains_key(*word);
         words.iter().all(is_known).then_some(words)
     }
 
     /// The audio for a value, in playback order. `None` if it needs TTS.
     pub fn audio_for(&self, kind: ValueKind, value: &str) -> Option<Vec<BlobId>> {
-        let words = self.say(kind, value)?.into_iter();
+        let words = self.tokens(kind, value)?.into_iter();
         let words = words.filter_map(|word| self.words.get(word));
-        Some(words.map(|word| word.sound).collect())
+        Some(words.map(|word| word.audio).collect())
     }
 
     /// The written form of a value. `None` if it needs TTS.
     pub fn spell_out(&self, kind: ValueKind, value: &str) -> Option<String> {
-        let words = self.say(kind, value)?.into_iter();
+        let words = self.tokens(kind, value)?.into_iter();
         let texts = words.map(|name| match self.words.get(name) {
             Some(word) => word.text.as_str(),
             None => name,
@@ -57,13 +58,13 @@ impl CustomPromptSet {
 pub fn join_words<'w>(words: impl IntoIterator<Item = &'w str>) -> String {
     let (mut text, mut is_joined) = (String::new(), true);
     for word in words {
-        if word == JOINT {
+        if word == JOINER {
             is_joined = true;
             continue;
         }
         let last = text.chars().next_back();
-        let mut around = last.into_iter().chain(word.chars().next());
-        if !is_joined && !around.any(is_chinese) {
+        let mut adjacent = last.into_iter().chain(word.chars().next());
+        if !is_joined && !adjacent.any(is_chinese) {
             text.push(' ');
         }
         text.push_str(word);
@@ -72,8 +73,8 @@ pub fn join_words<'w>(words: impl IntoIterator<Item = &'w str>) -> String {
     text
 }
 
-fn is_chinese(letter: char) -> bool {
-    ('\u{3000}'..='\u{9fff}').contains(&letter)
+fn is_chinese(c: char) -> bool {
+    ('\u{3000}'..='\u{9fff}').contains(&c)
 }
 
 #[cfg(test)]
@@ -81,13 +82,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn values_are_said_in_the_words_that_are_there() {
+    fn values_are_spelled_with_available_prompts() {
         let word = |name: &str, text: &str, byte: u8| {
-            let sound = BlobId([byte; 32]);
+            let audio = BlobId([byte; 32]);
             let text = text.to_owned();
-            (name.to_owned(), CustomPrompt { text, sound })
+            (name.to_owned(), CustomPrompt { text, audio })
         };
-        let own = CustomPromptSet {
+        let prompts = CustomPromptSet {
             rules: "%number: null; ein; zwei; 20: [>>+und+]zwanzig; 30: dreißig;".to_owned(),
             words: BTreeMap::from([
                 word("ein", "ein", 1),
@@ -96,20 +97,20 @@ mod tests {
                 word("zwanzig", "zwanzig", 4),
             ]),
         };
-        let number = |value: &str| own.spell_out(ValueKind::Number, value);
+        let number = |value: &str| prompts.spell_out(ValueKind::Number, value);
         assert_eq!(number("22").as_deref(), Some("zweiundzwanzig"));
         assert_eq!(number("30"), None, "missing prompt");
         assert_eq!(number("two"), None, "not a number");
-        assert_eq!(own.spell_out(ValueKind::Date, "2026-12-24"), None);
-        let sounds = own.audio_for(ValueKind::Number, "21").expect("all prompts exist");
-        let sounds: Vec<u8> = sounds.iter().map(|sound| sound.0[0]).collect();
-        assert_eq!(sounds, [1, 3, 4]);
-        let digits = own.spell_out(ValueKind::Text, "12");
+        assert_eq!(prompts.spell_out(ValueKind::Date, "2026-12-24"), None);
+        let blobs = prompts.audio_for(ValueKind::Number, "21").expect("all prompts exist");
+        let blobs: Vec<u8> = blobs.iter().map(|audio| audio.0[0]).collect();
+        assert_eq!(blobs, [1, 3, 4]);
+        let digits = prompts.spell_out(ValueKind::Text, "12");
         assert_eq!(digits.as_deref(), Some("ein zwei"));
     }
 
     #[test]
-    fn chinese_words_have_no_blanks_between_them() {
+    fn chinese_words_are_joined_without_spaces() {
         assert_eq!(join_words(["twelve", "yuan"]), "twelve yuan");
         assert_eq!(join_words(["十", "二", "元"]), "十二元");
         assert_eq!(join_words(["八", "K"]), "八K");

@@ -47,8 +47,8 @@ impl Language {
     }
 
     /// The built-in language with this code.
-    pub fn parse(word: &str) -> Option<Self> {
-        Self::ALL.into_iter().find(|language| language.as_str() == word)
+    pub fn parse(code: &str) -> Option<Self> {
+        Self::ALL.into_iter().find(|language| language.as_str() == code)
     }
 }
 
@@ -68,8 +68,8 @@ impl DtmfDigit {
     /// Parses a digit, ignoring case.
     pub fn parse(c: char) -> Option<Self> {
         let c = c.to_ascii_uppercase();
-        let known = c.is_ascii_digit() || matches!(c, '*' | '#' | 'A'..='D');
-        u8::try_from(c).ok().filter(|_| known).map(Self)
+        let is_valid = c.is_ascii_digit() || matches!(c, '*' | '#' | 'A'..='D');
+        u8::try_from(c).ok().filter(|_| is_valid).map(Self)
     }
 
     pub fn as_char(self) -> char {
@@ -86,7 +86,8 @@ pub enum Announcement {
     /// The caller's queue position and the available DTMF options.
     Waiting(QueueAnnouncement),
     /// Confirms a callback request; the caller keeps their queue position.
-    CallbackKept,
+    #[serde(rename = "CallbackKept")]
+    CallbackConfirmed,
     /// To an agent: the caller hung up while the agent was answering.
     CallerLeft,
     /// Outside opening hours.
@@ -104,15 +105,19 @@ pub enum Announcement {
     /// The caller skipped the last match.
     DirectoryNoMore,
     /// Prompts for a conference PIN.
-    PinAsked,
+    #[serde(rename = "PinAsked")]
+    PinPrompt,
     /// Wrong PIN; prompts again. The failure count distinguishes it from the previous prompt.
     PinWrong(u32),
     PinRefused,
-    RoomFull,
+    #[serde(rename = "RoomFull")]
+    ConferenceFull,
     /// No live node has the requested audio.
-    SoundMissing,
+    #[serde(rename = "SoundMissing")]
+    AudioMissing,
     /// To an agent after a voicemail preview: its caller will not be called back.
-    NotCalled,
+    #[serde(rename = "NotCalled")]
+    CallbackSkipped,
     /// To the callee of an abandoned call.
     NoAgent,
     /// Which digit adds the callee to the do-not-call list.
@@ -123,9 +128,11 @@ pub enum Announcement {
     ConfirmCall,
     EchoIntro,
     /// The PIN prompt of a conference where only moderators have one.
-    ModeratorPinAsked,
+    #[serde(rename = "ModeratorPinAsked")]
+    ModeratorPinPrompt,
     /// The conference waits for a moderator.
-    RoomWaiting,
+    #[serde(rename = "RoomWaiting")]
+    WaitingForModerator,
     RoomLocked,
     RoomUnlocked,
     Muted,
@@ -143,7 +150,7 @@ pub enum Announcement {
 impl Announcement {
     /// True for PIN prompts, where the call waits for the PIN and not for the end of playback.
     pub fn is_pin_prompt(&self) -> bool {
-        matches!(self, Self::PinAsked | Self::ModeratorPinAsked | Self::PinWrong(_))
+        matches!(self, Self::PinPrompt | Self::ModeratorPinPrompt | Self::PinWrong(_))
     }
 }
 
@@ -203,8 +210,8 @@ pub type PromptToken = &'static str;
 
 pub fn announcement_prompts<'t>(language: impl Numerals<'t>, announcement: &Announcement) -> Vec<&'t str> {
     match announcement {
-        Announcement::Waiting(content) => waiting_words(language, content),
-        Announcement::CallbackKept => vec!["callback-kept"],
+        Announcement::Waiting(content) => queue_prompts(language, content),
+        Announcement::CallbackConfirmed => vec!["callback-kept"],
         Announcement::CallerLeft => vec!["caller-left"],
         // Repeated, because the first words are often lost while the user lifts the phone.
         Announcement::ConfirmCall => vec!["confirm-call"; 3],
@@ -218,12 +225,12 @@ pub fn announcement_prompts<'t>(language: impl Numerals<'t>, announcement: &Anno
         Announcement::DirectoryChoice => vec!["directory-choice"],
         Announcement::DirectoryNoMatch => vec!["directory-no-match"],
         Announcement::DirectoryNoMore => vec!["directory-no-more"],
-        Announcement::PinAsked => vec!["mail-pin"],
+        Announcement::PinPrompt => vec!["mail-pin"],
         Announcement::PinWrong(_) => vec!["pin-wrong", "mail-pin"],
         Announcement::PinRefused => vec!["pin-refused"],
-        Announcement::RoomFull => vec!["room-full"],
-        Announcement::ModeratorPinAsked => vec!["room-moderator-pin"],
-        Announcement::RoomWaiting => vec!["room-waiting"],
+        Announcement::ConferenceFull => vec!["room-full"],
+        Announcement::ModeratorPinPrompt => vec!["room-moderator-pin"],
+        Announcement::WaitingForModerator => vec!["room-waiting"],
         Announcement::RoomLocked => vec!["room-locked"],
         Announcement::RoomUnlocked => vec!["room-unlocked"],
         Announcement::Muted => vec!["room-muted"],
@@ -233,15 +240,15 @@ pub fn announcement_prompts<'t>(language: impl Numerals<'t>, announcement: &Anno
         Announcement::RemovedFromRoom => vec!["room-removed"],
         Announcement::RoomEnded => vec!["room-ended"],
         Announcement::EchoIntro => vec!["echo-test"],
-        Announcement::SoundMissing => vec!["sound-missing"],
-        Announcement::NotCalled => vec!["not-called"],
+        Announcement::AudioMissing => vec!["sound-missing"],
+        Announcement::CallbackSkipped => vec!["not-called"],
         Announcement::NoAgent => vec!["no-agent"],
         Announcement::OptOutOffer => vec!["opt-out-offer"],
         Announcement::OptedOut => vec!["opted-out"],
     }
 }
 
-fn waiting_words<'t>(language: impl Numerals<'t>, content: &QueueAnnouncement) -> Vec<&'t str> {
+fn queue_prompts<'t>(language: impl Numerals<'t>, content: &QueueAnnouncement) -> Vec<&'t str> {
     let mut words = Vec::new();
     if let Some(position) = content.position {
         words.push("position");
@@ -257,12 +264,12 @@ fn waiting_words<'t>(language: impl Numerals<'t>, content: &QueueAnnouncement) -
         }
     }
     let choices = [(content.callback, "for-callback"), (content.advert, "for-adverts"), (content.exit, "to-leave")];
-    for (key, what) in choices {
+    for (dtmf, prompt) in choices {
         // `*`, `#` and `A` to `D` have no recording, so the greeting has to announce such an option.
-        if let Some(digit) = key.and_then(DtmfDigit::digit) {
+        if let Some(digit) = dtmf.and_then(DtmfDigit::digit) {
             words.push("press");
             words.extend(number(language, digit));
-            words.push(what);
+            words.push(prompt);
         }
     }
     words
@@ -273,7 +280,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_waiting_caller_hears_place_wait_and_choices() {
+    fn queue_announcement_has_position_wait_and_options() {
         let content = QueueAnnouncement {
             position: Some(3),
             wait_min: Some(2),
@@ -281,18 +288,18 @@ mod tests {
             advert: None,
             exit: DtmfDigit::parse('*'),
         };
-        let said = |language| announcement_prompts(language, &Announcement::Waiting(content)).join(" ");
-        assert_eq!(said(Language::En), "position 3 in-line wait 2 minutes press 1 for-callback");
-        assert_eq!(said(Language::Zh), "position 3 in-line wait two minutes press 1 for-callback");
-        let nothing = Announcement::Waiting(QueueAnnouncement::default());
-        assert!(announcement_prompts(Language::En, &nothing).is_empty());
+        let prompts = |language| announcement_prompts(language, &Announcement::Waiting(content)).join(" ");
+        assert_eq!(prompts(Language::En), "position 3 in-line wait 2 minutes press 1 for-callback");
+        assert_eq!(prompts(Language::Zh), "position 3 in-line wait two minutes press 1 for-callback");
+        let empty = Announcement::Waiting(QueueAnnouncement::default());
+        assert!(announcement_prompts(Language::En, &empty).is_empty());
     }
 
     #[test]
-    fn keys_are_those_of_a_telephone() {
+    fn parses_only_valid_dtmf_digits() {
         for c in "0123456789*#ABCDabcd".chars() {
-            let key = DtmfDigit::parse(c).expect("valid DTMF digit");
-            assert_eq!(key.as_char(), c.to_ascii_uppercase());
+            let digit = DtmfDigit::parse(c).expect("valid DTMF digit");
+            assert_eq!(digit.as_char(), c.to_ascii_uppercase());
         }
         assert_eq!(DtmfDigit::parse('x'), None);
         assert_eq!(DtmfDigit::parse('五'), None);

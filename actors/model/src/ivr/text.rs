@@ -18,8 +18,8 @@ pub struct TextSpec {
     pub language: Option<Language>,
     /// The language of the site's custom prompt set for values, such as `de`. Without it, values use the built-in
     /// prompts of `language`, or TTS.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub own_words: Option<String>,
+    #[serde(rename = "own_words", default, skip_serializing_if = "Option::is_none")]
+    pub prompt_set: Option<String>,
     pub parts: Vec<TextPart>,
 }
 
@@ -28,9 +28,11 @@ pub enum TextPart {
     /// Static text.
     Fixed {
         /// As written in the site file.
-        words: String,
+        #[serde(rename = "words")]
+        text: String,
         /// The synthesised audio; `None` if the text is only whitespace and punctuation.
-        sound: Option<BlobId>,
+        #[serde(rename = "sound")]
+        audio: Option<BlobId>,
     },
     /// A call variable.
     Value {
@@ -47,14 +49,15 @@ pub struct SpokenText {
     pub language: Option<Language>,
     /// The language of the site's custom prompt set for values, such as `de`. Without it, values use the built-in
     /// prompts of `language`, or TTS.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub own_words: Option<String>,
+    #[serde(rename = "own_words", default, skip_serializing_if = "Option::is_none")]
+    pub prompt_set: Option<String>,
     pub parts: Vec<SpokenPart>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum SpokenPart {
-    Sound(BlobId),
+    #[serde(rename = "Sound")]
+    Audio(BlobId),
     Value(ValueKind, String),
     /// A system prompt.
     Announcement(Language, Announcement),
@@ -77,20 +80,20 @@ impl TextSpec {
     /// Renders the template with these variables. Unset variables are omitted.
     pub fn render(&self, values: &BTreeMap<String, String>) -> SpokenText {
         let parts = self.parts.iter().filter_map(|part| match part {
-            TextPart::Fixed { sound, .. } => sound.map(SpokenPart::Sound),
+            TextPart::Fixed { audio, .. } => audio.map(SpokenPart::Audio),
             TextPart::Value { name, kind } => {
                 let value = values.get(name)?;
-                let given = match (self.language, &self.own_words) {
+                let formatted = match (self.language, &self.prompt_set) {
                     (None, None) => format_for_tts(*kind, value),
                     _ => value.clone(),
                 };
-                Some(SpokenPart::Value(*kind, given))
+                Some(SpokenPart::Value(*kind, formatted))
             }
         });
         SpokenText {
             voice: self.voice.clone(),
             language: self.language,
-            own_words: self.own_words.clone(),
+            prompt_set: self.prompt_set.clone(),
             parts: parts.collect(),
         }
     }
@@ -101,22 +104,22 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_voice_without_recorded_words_gets_digits_apart() {
-        let said = |language: Option<Language>, value: &str| {
+    fn digits_are_spaced_for_tts_without_prompts() {
+        let rendered = |language: Option<Language>, value: &str| {
             let text = TextSpec {
                 voice: None,
                 language,
-                own_words: None,
+                prompt_set: None,
                 parts: vec![TextPart::Value { name: "order".to_owned(), kind: ValueKind::Text }],
             };
             let values = BTreeMap::from([("order".to_owned(), value.to_owned())]);
             match text.render(&values).parts.pop() {
-                Some(SpokenPart::Value(_, said)) => said,
+                Some(SpokenPart::Value(_, rendered)) => rendered,
                 other => panic!("{other:?}"),
             }
         };
-        assert_eq!(said(None, "0815"), "0 8 1 5");
-        assert_eq!(said(None, "Anna 12"), "Anna 12");
-        assert_eq!(said(Some(Language::En), "0815"), "0815");
+        assert_eq!(rendered(None, "0815"), "0 8 1 5");
+        assert_eq!(rendered(None, "Anna 12"), "Anna 12");
+        assert_eq!(rendered(Some(Language::En), "0815"), "0815");
     }
 }

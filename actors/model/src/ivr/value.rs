@@ -30,7 +30,7 @@ pub enum ValueKind {
 
 impl ValueKind {
     /// The keywords in the site file.
-    pub const WORDS: [(&'static str, Self); 9] = [
+    pub const KEYWORDS: [(&'static str, Self); 9] = [
         ("text", Self::Text),
         ("digits", Self::Digits),
         ("number", Self::Number),
@@ -42,8 +42,8 @@ impl ValueKind {
         ("time", Self::Time),
     ];
 
-    pub fn parse(word: &str) -> Option<Self> {
-        let found = Self::WORDS.into_iter().find(|(known, _)| *known == word);
+    pub fn parse(keyword: &str) -> Option<Self> {
+        let found = Self::KEYWORDS.into_iter().find(|(known, _)| *known == keyword);
         found.map(|(_, kind)| kind)
     }
 }
@@ -59,7 +59,7 @@ named_enum! {
 }
 
 /// Currency symbols and codes recognised in amounts.
-const SIGNS: [(&str, Currency); 10] = [
+const CURRENCY_SYMBOLS: [(&str, Currency); 10] = [
     ("US$", Currency::Usd),
     ("$", Currency::Usd),
     ("USD", Currency::Usd),
@@ -112,8 +112,8 @@ impl ValueKind {
 /// The prompts for a value. `None` for free text, which needs TTS.
 pub fn value_prompts(language: Language, kind: ValueKind, value: &str) -> Option<Vec<PromptToken>> {
     let rules = built_in_rules(language);
-    let said = spell_out(rules, kind, value);
-    said.or_else(|| (kind != ValueKind::Text).then(|| letters(rules, value)))
+    let spelled = spell_out(rules, kind, value);
+    spelled.or_else(|| (kind != ValueKind::Text).then(|| spell_chars(rules, value)))
 }
 
 /// Spells out a value with possibly untrusted rules; the result may contain joiners. `None` for free text, a malformed
@@ -121,12 +121,12 @@ pub fn value_prompts(language: Language, kind: ValueKind, value: &str) -> Option
 pub fn spell_out<'t>(rules: &NumberRules<'t>, kind: ValueKind, value: &str) -> Option<Vec<&'t str>> {
     let value = value.trim();
     match kind {
-        ValueKind::Text if !value.bytes().all(|one| one.is_ascii_digit()) => None,
-        ValueKind::Text | ValueKind::Digits => Some(letters(rules, value)),
-        ValueKind::Number => number_words(rules, value),
-        ValueKind::Money(usual) => money(rules, value, usual),
-        ValueKind::Date => date(rules, value),
-        ValueKind::Time => time(rules, value),
+        ValueKind::Text if !value.bytes().all(|byte| byte.is_ascii_digit()) => None,
+        ValueKind::Text | ValueKind::Digits => Some(spell_chars(rules, value)),
+        ValueKind::Number => spell_number(rules, value),
+        ValueKind::Money(default_currency) => spell_money(rules, value, default_currency),
+        ValueKind::Date => spell_date(rules, value),
+        ValueKind::Time => spell_time(rules, value),
     }
 }
 
@@ -134,20 +134,20 @@ pub fn spell_out<'t>(rules: &NumberRules<'t>, kind: ValueKind, value: &str) -> O
 /// Nearly all such languages use a decimal comma.
 pub fn format_for_tts(kind: ValueKind, value: &str) -> String {
     let value = value.trim();
-    let said = match kind {
-        ValueKind::Text if !value.bytes().all(|one| one.is_ascii_digit()) => Some(value.to_owned()),
-        ValueKind::Number => number_in_figures(value),
-        ValueKind::Money(usual) => money_in_figures(value, usual),
+    let formatted = match kind {
+        ValueKind::Text if !value.bytes().all(|byte| byte.is_ascii_digit()) => Some(value.to_owned()),
+        ValueKind::Number => format_number(value),
+        ValueKind::Money(default_currency) => format_money(value, default_currency),
         ValueKind::Text | ValueKind::Digits | ValueKind::Date | ValueKind::Time => None,
     };
     // TTS would read `4711` as one large number.
-    said.unwrap_or_else(|| {
-        let signs = value.chars().filter(|one| one.is_alphanumeric());
-        signs.map(String::from).collect::<Vec<_>>().join(" ")
+    formatted.unwrap_or_else(|| {
+        let chars = value.chars().filter(|c| c.is_alphanumeric());
+        chars.map(String::from).collect::<Vec<_>>().join(" ")
     })
 }
 
-fn number_in_figures(text: &str) -> Option<String> {
+fn format_number(text: &str) -> Option<String> {
     let (is_negative, text) = split_sign(text);
     let (whole, decimals) = parse_decimal(text)?;
     let minus = if is_negative { "minus " } else { "" };
@@ -155,14 +155,14 @@ fn number_in_figures(text: &str) -> Option<String> {
     Some(format!("{minus}{whole}{comma}{decimals}"))
 }
 
-fn money_in_figures(text: &str, usual: Option<Currency>) -> Option<String> {
-    let (before, text) = split_sign(text);
-    let (amount, named) = split_currency(text);
-    let (behind, amount) = split_sign(amount);
-    let minus = if before || behind { "minus " } else { "" };
+fn format_money(text: &str, default_currency: Option<Currency>) -> Option<String> {
+    let (minus_before, text) = split_sign(text);
+    let (amount, explicit) = split_currency(text);
+    let (minus_after, amount) = split_sign(amount);
+    let minus = if minus_before || minus_after { "minus " } else { "" };
     let (whole, decimals) = parse_decimal(amount)?;
     let cents: u64 = format!("{decimals:0<2.2}").parse().ok()?;
-    let currency = match named.or(usual) {
+    let currency = match explicit.or(default_currency) {
         Some(Currency::Usd) => " $",
         Some(Currency::Eur) => " €",
         Some(Currency::Cny) => " yuan",
@@ -176,21 +176,21 @@ fn money_in_figures(text: &str, usual: Option<Currency>) -> Option<String> {
 }
 
 /// Spells out digits and letters one by one. Other characters are skipped, and a very long value is truncated.
-fn letters<'t>(rules: &NumberRules<'t>, value: &str) -> Vec<&'t str> {
+fn spell_chars<'t>(rules: &NumberRules<'t>, value: &str) -> Vec<&'t str> {
     let mut words: Vec<&'t str> = Vec::new();
     let mut digits: BTreeMap<u32, Vec<&'t str>> = BTreeMap::new();
-    for one in value.chars() {
+    for c in value.chars() {
         if words.len() >= limits::VALUE_WORDS_MAX {
             break;
         }
-        if let Some(digit) = one.to_digit(10) {
+        if let Some(digit) = c.to_digit(10) {
             // The rules are untrusted and may be expensive, so evaluate them once per distinct digit.
-            let say = || rules.spell_out(NUMBER, digit.into()).unwrap_or_default();
-            words.extend(digits.entry(digit).or_insert_with(say).iter().copied());
+            let spell = || rules.spell_out(NUMBER, digit.into()).unwrap_or_default();
+            words.extend(digits.entry(digit).or_insert_with(spell).iter().copied());
         } else {
-            let small_letter = one.to_ascii_lowercase();
+            let lowercase = c.to_ascii_lowercase();
             let mut known = LETTERS.into_iter();
-            words.extend(known.find(|letter| letter.starts_with(small_letter)));
+            words.extend(known.find(|letter| letter.starts_with(lowercase)));
         }
     }
     words
@@ -214,18 +214,18 @@ pub(crate) fn parse_decimal(text: &str) -> Option<(u64, &str)> {
     };
     let mut groups = whole.split(',').skip(1);
     let is_grouped = groups.all(|group| group.len() == 3);
-    let is_number = decimals.bytes().all(|one| one.is_ascii_digit());
+    let is_number = decimals.bytes().all(|byte| byte.is_ascii_digit());
     let whole: u64 = whole.replace(',', "").parse().ok()?;
     let fits = is_grouped && is_number && whole <= NUMBER_MAX;
     fits.then_some((whole, decimals))
 }
 
-fn number_words<'t>(rules: &NumberRules<'t>, text: &str) -> Option<Vec<&'t str>> {
+fn spell_number<'t>(rules: &NumberRules<'t>, text: &str) -> Option<Vec<&'t str>> {
     let (is_negative, text) = split_sign(text);
     let (whole, decimals) = parse_decimal(text)?;
     let mut words = rules.spell_out(NUMBER, whole)?;
     if !decimals.is_empty() {
-        words = rules.spell_decimal(&words, &letters(rules, decimals))?;
+        words = rules.spell_decimal(&words, &spell_chars(rules, decimals))?;
     }
     if is_negative {
         words = rules.spell_negative(&words)?;
@@ -235,23 +235,23 @@ fn number_words<'t>(rules: &NumberRules<'t>, text: &str) -> Option<Vec<&'t str>>
 
 /// Splits an amount into its number and its currency, if any.
 pub(crate) fn split_currency(text: &str) -> (&str, Option<Currency>) {
-    let named = SIGNS.into_iter().find_map(|(sign, currency)| {
-        let rest = text.strip_prefix(sign).or(text.strip_suffix(sign))?;
+    let found = CURRENCY_SYMBOLS.into_iter().find_map(|(symbol, currency)| {
+        let rest = text.strip_prefix(symbol).or(text.strip_suffix(symbol))?;
         Some((rest.trim(), Some(currency)))
     });
-    named.unwrap_or((text, None))
+    found.unwrap_or((text, None))
 }
 
-fn money<'t>(rules: &NumberRules<'t>, text: &str, usual: Option<Currency>) -> Option<Vec<&'t str>> {
-    let (before, text) = split_sign(text);
-    let (amount, named) = split_currency(text);
+fn spell_money<'t>(rules: &NumberRules<'t>, text: &str, default_currency: Option<Currency>) -> Option<Vec<&'t str>> {
+    let (minus_before, text) = split_sign(text);
+    let (amount, explicit) = split_currency(text);
     // Accept both "$-5" and "-$5".
-    let (behind, amount) = split_sign(amount);
+    let (minus_after, amount) = split_sign(amount);
     let (whole, decimals) = parse_decimal(amount)?;
     let cents: u64 = format!("{decimals:0<2.2}").parse().ok()?;
-    let set = named.or(usual).map_or(MONEY, Currency::as_str);
+    let set = explicit.or(default_currency).map_or(MONEY, Currency::as_str);
     let words = rules.spell_out(set, whole * 100 + cents)?;
-    if before || behind {
+    if minus_before || minus_after {
         return rules.spell_negative(&words);
     }
     Some(words)
@@ -267,14 +267,14 @@ pub(crate) fn parse_date(text: &str) -> Option<Date> {
     date.ok().filter(|_| is_year_first)
 }
 
-fn date<'t>(rules: &NumberRules<'t>, text: &str) -> Option<Vec<&'t str>> {
+fn spell_date<'t>(rules: &NumberRules<'t>, text: &str) -> Option<Vec<&'t str>> {
     let date = parse_date(text)?;
     let month = u64::try_from(date.month()).ok()?;
     let day = u64::try_from(date.day()).ok()?;
     rules.spell_out(DATE, month * 100 + day)
 }
 
-fn time<'t>(rules: &NumberRules<'t>, text: &str) -> Option<Vec<&'t str>> {
+fn spell_time<'t>(rules: &NumberRules<'t>, text: &str) -> Option<Vec<&'t str>> {
     let mut parts = text.rsplit(['T', ' ']).next()?.split(':');
     let hour: u64 = parts.next()?.parse().ok()?;
     let minute: u64 = parts.next()?.get(..2)?.parse().ok()?;
@@ -288,26 +288,26 @@ fn time<'t>(rules: &NumberRules<'t>, text: &str) -> Option<Vec<&'t str>> {
 mod tests {
     use super::*;
 
-    fn said(language: Language, kind: &str, value: &str) -> String {
+    fn spelled(language: Language, kind: &str, value: &str) -> String {
         let kind = ValueKind::parse(kind).expect(kind);
         let words = value_prompts(language, kind, value);
         words.map_or("spoken".to_owned(), |words| words.join(" "))
     }
 
     #[test]
-    fn a_text_is_spoken_unless_it_has_digits_only() {
-        assert_eq!(said(Language::En, "text", "Anna"), "spoken");
-        assert_eq!(said(Language::Zh, "text", "陈晓明"), "spoken");
-        assert_eq!(said(Language::En, "text", "4711"), "4 7 1 1");
-        assert_eq!(said(Language::En, "text", ""), "");
+    fn text_needs_tts_unless_purely_numeric() {
+        assert_eq!(spelled(Language::En, "text", "Anna"), "spoken");
+        assert_eq!(spelled(Language::Zh, "text", "陈晓明"), "spoken");
+        assert_eq!(spelled(Language::En, "text", "4711"), "4 7 1 1");
+        assert_eq!(spelled(Language::En, "text", ""), "");
         let long = value_prompts(Language::En, ValueKind::Text, &"7".repeat(9_000));
         let length = long.map(|words| words.len());
         assert_eq!(length, Some(limits::VALUE_WORDS_MAX));
     }
 
     #[test]
-    fn voices_of_other_languages_get_values_in_figures() {
-        for (kind, value, wanted) in [
+    fn values_are_formatted_as_numerals_for_tts() {
+        for (kind, value, expected) in [
             ("text", "4711", "4 7 1 1"),
             ("text", "Anna 12", "Anna 12"),
             ("digits", "AB-12", "A B 1 2"),
@@ -321,13 +321,13 @@ mod tests {
             ("money", "soon", "s o o n"),
         ] {
             let parsed = ValueKind::parse(kind).expect(kind);
-            assert_eq!(format_for_tts(parsed, value), wanted, "{kind} {value}");
+            assert_eq!(format_for_tts(parsed, value), expected, "{kind} {value}");
         }
     }
 
     #[test]
-    fn a_value_of_another_form_is_read_letter_by_letter() {
-        for (kind, value, wanted) in [
+    fn malformed_values_are_read_character_by_character() {
+        for (kind, value, expected) in [
             ("digits", "AB-12", "a b 1 2"),
             ("number", "12a", "1 2 a"),
             ("number", "1,23,4", "1 2 3 4"),
@@ -338,7 +338,7 @@ mod tests {
             ("time", "25:00", "2 5 0 0"),
             ("time", "noon", "n o o n"),
         ] {
-            assert_eq!(said(Language::En, kind, value), wanted, "{kind} {value}");
+            assert_eq!(spelled(Language::En, kind, value), expected, "{kind} {value}");
         }
     }
 }

@@ -251,18 +251,18 @@ variants! {
         1: SignedOut Ready Offered Talking Held WrapUp Paused NoPhone;
     }
     crate::acd::callback::CallbackState as CallbackState {
-        1: Waiting Dialling Resting Offered;
+        1: Waiting Dialling RetryWait=Resting Offered;
         2: Suspended;
     }
     crate::acd::explanation::Exclusion as Exclusion {
-        1: Skills Missed State Meant;
+        1: Skills Missed State ReservedForOther=Meant;
         2: Capacity Away;
         3: NoInbox;
     }
     crate::acd::membership::MembershipChange as MembershipChange { 3: Join Leave Pause Unpause Penalty SetPauses; }
-    crate::acd::monitoring::MonitorMode as Listens { 1: Hears Whispers Joins TakesOver; }
-    crate::acd::skill::SkillRule as SkillRule { 1: Anyone AtLeast All Either; }
-    crate::acd::wait_reason::WaitReason as Hindrance { 1: NobodyAtWork AllBusy Skills Kept; }
+    crate::acd::monitoring::MonitorMode as Listens { 1: Listen=Hears Whisper=Whispers BargeIn=Joins TakeOver=TakesOver; }
+    crate::acd::skill::SkillRule as SkillRule { 1: Always=Anyone AtLeast All Any=Either; }
+    crate::acd::wait_reason::WaitReason as Hindrance { 1: Unstaffed=NobodyAtWork AllBusy Skills Reserved=Kept; }
     crate::breaker::CallProvider as CallProvider { 3: Trunk Bot; }
     crate::breaker::dial::CarrierResponse as CarrierResponse { 3: Ringing Progress Final; }
     crate::breaker::dial::HoldCause as HoldCause { 3: Open Paced Full Disabled; }
@@ -273,42 +273,42 @@ variants! {
         3: NotExternal DoNotCall Barred Limited NoTrunk NotInternal Unavailable AlreadyThere
            NotRedirectable NoDtmfLeg DtmfBacklog;
     }
-    crate::call::AckProof as AckProof { 1: Unneeded Awaited Doubted; }
-    crate::call::ConfirmationTone as Confirmation { 1: Done Refused; }
+    crate::call::AckProof as AckProof { 1: NotRequired=Unneeded Required=Awaited Suspect=Doubted; }
+    crate::call::ConfirmationTone as Confirmation { 1: Success=Done Error=Refused; }
     crate::call::DesiredLegState as Desired { 1: Alert Answer End; }
     crate::call::Disposition as Disposition {
         1: Answered Abandoned Busy NoAnswer Rejected Failed Overflowed CallbackTaken NodeLost;
         2: SelfService;
     }
-    crate::call::ExitCause as ExitCause { 1: MaxWait Full Unstaffed Key; 3: Redirect; }
+    crate::call::ExitCause as ExitCause { 1: MaxWait Full Unstaffed ExitDigit=Key; 3: Redirect; }
     crate::call::LegRole as LegRole { 1: Caller Extension Agent Trunk Supervisor; }
     crate::call::ObservedLegState as Observed { 1: Fresh Answered Ended; }
-    crate::call::GuestState as Stranger { 1: Silent Heard; }
+    crate::call::GuestState as Stranger { 1: Silent Active=Heard; }
     crate::call::Transport as Transport { 1: Udp Tcp Tls Ws Wss; }
-    crate::call::ForwardReason as Why { 1: Phone Set Transfer; 3: FollowMe; }
+    crate::call::ForwardReason as Why { 1: Phone Setting=Set Transfer; 3: FollowMe; }
     crate::call::segment::SegmentKind as SegmentKind {
         1: Ring Queue Talk Hold Park Consult Conference;
     }
     crate::call::stage::AbandonStep as AbandonStep { 2: Message Offer Input; }
-    crate::call::stage::DepositStep as LeavingStep { 1: Greeted Speaks Told; }
+    crate::call::stage::DepositStep as LeavingStep { 1: Greeting=Greeted Recording=Speaks Confirmation=Told; }
     crate::call::stage::RetrievalStep as CollectingStep {
-        1: Pin Counted Announced Played Choices Dials NoMore Asked Speaks;
+        1: Pin MessageCount=Counted Envelope=Announced Playback=Played MessageMenu=Choices ForwardTarget=Dials NoMoreMessages=NoMore GreetingPrompt=Asked Recording=Speaks;
         3: Options NewPin;
     }
     crate::call::stage::Stage as Stage {
-        1: Ringing Waiting Bridged Confirming Clearing Telling Dialling Offering
+        1: Ringing Waiting Bridged ErrorTone=Confirming Clearing Announcement=Telling Dialling Offering
            Originating=Prompting Pickup=Fetching Parked Consulting Conference ConferencePin=Entering
            Replaying Ivr=Guided TtsPreview=Saying VoicemailDeposit=Leaving
-           VoicemailRetrieval=Collecting VoicemailPreview=Hearing Reporting SecureDtmf=Confiding
-           Arriving;
+           VoicemailRetrieval=Collecting VoicemailPreview=Hearing FeatureCodeResult=Reporting SecureDtmf=Confiding
+           AwaitingAck=Arriving;
         2: Preview Outdial Detecting Connecting AbandonMessage HotDesk Paging Training Fax Outage;
         3: EchoTest SlotReserved;
     }
     crate::cluster::host::AddressBarReason as Bar {
-        1: NotHere NoNetwork LinkDown NoRights PortTaken Answers Refused;
+        1: NotLocal=NotHere NoNetwork LinkDown PermissionDenied=NoRights PortInUse=PortTaken Conflict=Answers Refused;
         3: NoBgpSession HookFailed;
     }
-    crate::cluster::host::DiskStatus as Disk { 1: Fine Low Full; }
+    crate::cluster::host::DiskStatus as Disk { 1: Normal=Fine Low Full; }
     crate::conversation::CloseReason as CloseReason {
         2: Resolved Abandoned Idle Automatic SetAside;
         3: Imported Spam Merged;
@@ -357,11 +357,11 @@ variants! {
         3: Booked Completed NoShow Cancelled;
     }
     crate::crm::field::FieldType as FieldForm {
-        1: Text Number Money Date Yes Choice Phone Email Link;
+        1: Text Number Money Date Bool=Yes Choice Phone Email Link;
     }
     crate::crm::history::VersionContent as Versioned { 1: Customer Record Case; }
-    crate::crm::history::WrittenBy as WrittenBy { 1: Exchange Token Import Crm; 3: Action; }
-    crate::crm::interaction::Channel as Channel { 1: Call Message Callback Campaign; 2: Digital; 3: Visit; }
+    crate::crm::history::WrittenBy as WrittenBy { 1: System=Exchange Token Import Crm; 3: Action; }
+    crate::crm::interaction::Channel as Channel { 1: Call Voicemail=Message Callback Campaign; 2: Digital; 3: Visit; }
     crate::crm::interaction::Direction as Direction { 1: In Out; }
     crate::crm::journal::ImportedChange as ImportedChange { 3: Customer Record Contact Dnc; }
     crate::crm::erasure::ManualAction as ManualAction {
@@ -370,9 +370,9 @@ variants! {
     crate::crm::journal::UndoSkipReason as SpareReason {
         3: Edited InUse Merged Deleted HistoryExpired Erased Confirmed;
     }
-    crate::crm::segmentation::OfferResult as OfferResult { 1: Taken Declined; }
-    crate::crm::segmentation::SegmentationStep as SortStep { 1: Begin Portion; }
-    crate::crm::segmentation::DerivedValue as Worth { 1: Number Text Day Yes; }
+    crate::crm::segmentation::OfferResult as OfferResult { 1: Accepted=Taken Declined; }
+    crate::crm::segmentation::SegmentationStep as SortStep { 1: Begin Batch=Portion; }
+    crate::crm::segmentation::DerivedValue as Worth { 1: Number Text Day Bool=Yes; }
     crate::desktop::notes::FieldSkipReason as FieldSkipReason {
         3: Refused Unknown Disconnected NotApplicable NoneGiven;
     }
@@ -382,12 +382,12 @@ variants! {
     crate::fax::FaxChange as FaxChange { 2: Received Transmitted Mailed; }
     crate::ivr::feature_code_result::ReportPhrase as Said {
         1: Refused NoAgent SignedOut Ready Paused WrapUp ChooseOutcome NoPhone InCall Afterwards
-           Outcome HelpCalled NoLastCaller Waiting ForwardsTo ForwardEnded ForwardsEnded Silent
-           Rings Name Digits;
+           Outcome HelpRequested=HelpCalled NoLastCaller Waiting ForwardsTo ForwardEnded ForwardsEnded DndOn=Silent
+           DndOff=Rings Name Digits;
         3: FollowMe NightModeOn NightModeOff ParkingSlot;
     }
     crate::ivr::flow::MenuAnswer as MenuAnswer {
-        1: Silence Key Digits Code Found Unknown Unchecked;
+        1: NoInput=Silence Digit=Key Digits Code Found NotFound=Unknown Unchecked;
     }
     crate::ivr::flow::bot::BotFailure as BotFailure {
         2: Unreachable Disconnected Timeout Idle MaxDuration InvalidMessage InvalidHandover;
@@ -395,18 +395,18 @@ variants! {
     crate::ivr::flow::bot::BotStatus as BotStatus {
         2: Connecting Active Completed Handover Failed;
     }
-    crate::ivr::flow::record::RecordPhase as Take { 1: Asked Speaks Saves Chooses Hears; }
+    crate::ivr::flow::record::RecordPhase as Take { 1: Prompting=Asked Recording=Speaks Saving=Saves ReviewMenu=Chooses Playback=Hears; }
     crate::ivr::speech::Announcement as Announcement {
-        1: Waiting CallbackKept CallerLeft Closed PinAsked PinWrong PinRefused RoomFull SoundMissing
-           NotCalled;
+        1: Waiting CallbackConfirmed=CallbackKept CallerLeft Closed PinPrompt=PinAsked PinWrong PinRefused ConferenceFull=RoomFull AudioMissing=SoundMissing
+           CallbackSkipped=NotCalled;
         2: NoAgent OptOutOffer OptedOut;
         3: ConfirmCall TargetFailed CallFailed InvalidExtension DirectorySearch DirectoryChoice
-           DirectoryNoMatch DirectoryNoMore EchoIntro ModeratorPinAsked RoomWaiting RoomLocked
+           DirectoryNoMatch DirectoryNoMore EchoIntro ModeratorPinPrompt=ModeratorPinAsked WaitingForModerator=RoomWaiting RoomLocked
            RoomUnlocked Muted Unmuted AllMuted AllUnmuted RemovedFromRoom RoomEnded;
     }
     crate::ivr::speech::CallFailure as CallFailure { 3: Busy Unavailable Other; }
     crate::ivr::speech::Language as Language { 1: En Zh; 2: Pack; }
-    crate::ivr::text::SpokenPart as SpokenPart { 1: Sound Value; 3: Announcement Name; }
+    crate::ivr::text::SpokenPart as SpokenPart { 1: Audio=Sound Value; 3: Announcement Name; }
     crate::ivr::text::TextPart as TextPart { 1: Fixed Value; }
     crate::ivr::value::Currency as Currency { 1: Usd Eur Cny; }
     crate::ivr::value::ValueKind as ValueKind { 1: Text Digits Number Money Date Time; }
@@ -441,14 +441,14 @@ variants! {
         2: Reserved Ringing Machine Waiting Connected Abandoned;
     }
     crate::outbound::response::SurveyStatus as SurveyStatus { 2: Partial Complete OverQuota; }
-    crate::outbound::task::TaskState as TaskState { 1: Due Dialling Again Done Never; 3: Sending; }
+    crate::outbound::task::TaskState as TaskState { 1: Due Dialling Retry=Again Done DoNotCall=Never; 3: Sending; }
     crate::pbx::follow_me::FollowMeError as FollowMeError {
         3: NoNumbers TooManyNumbers Duplicate Number Delay RingTime;
     }
     crate::pbx::forwarding::ForwardWhen as ForwardWhen { 1: Always Busy NoAnswer Unreachable; }
     crate::pbx::phone::PhoneName as PhoneName { 1: Extension Agent; }
     crate::pbx::transfer::FailedTransfer as FailedTransfer { 3: Recall Voicemail; }
-    crate::pbx::transfer::TransferProgress as Progress { 1: Rings Returns Over; }
+    crate::pbx::transfer::TransferProgress as Progress { 1: Ringing=Rings Recalling=Returns Finished=Over; }
     crate::quality::review::Contact as ReviewContact { 2: Call Conversation Training; }
     crate::quality::review::Origin as ReviewOrigin {
         2: Manual Sampling Keyword Training Calibration;
@@ -462,8 +462,8 @@ variants! {
     }
     crate::security::access::Author as Author { 1: Admin Token; }
     crate::security::access::Role as Role { 1: Admin Supervisor Agent Reader; 3: User Auditor; }
-    crate::security::ban::BanLevel as Hold { 1: Account Slowed Logins Banned; }
-    crate::security::ban::BanReason as Offence { 1: Guesses Scan ByHand ManyAccounts; }
+    crate::security::ban::BanLevel as Hold { 1: Account Throttled=Slowed Logins Banned; }
+    crate::security::ban::BanReason as Offence { 1: BruteForce=Guesses Scan Manual=ByHand ManyAccounts; }
     crate::security::extension_route::RouteSource as RouteSource { 3: Number Queue Menu; }
     crate::security::spending::Limit as Limit {
         1: Calls CallsPerHour MinutesPerDay MinutesPerMonth CostPerDay CostPerMonth Numbers Hours
@@ -474,7 +474,7 @@ variants! {
         3: Client Team Queue Campaign Agent Extension;
     }
     crate::security::usage::UsageAnomaly as Unusual {
-        1: AtBound ManyCalls NewCountries Crowded Emergencies Queued;
+        1: TrunkCallLimit=AtBound ManyCalls NewCountries LiveCallLimit=Crowded Emergencies QueuedCallLimit=Queued;
     }
     crate::security::user::Credential as Credential { 2: Password Oidc; }
     crate::security::user::UserChange as UserChange {
@@ -484,25 +484,25 @@ variants! {
     crate::site::LookupSource as AnswersFrom { 1: Customers Url Line; }
     crate::site::DigitRule as AskedDigits { 1: Any Code Checked; }
     crate::site::Attribute as Attribute { 2: Customer Skill Priority Sms; }
-    crate::site::CallerId as CallerId { 1: Fixed Own; }
+    crate::site::CallerId as CallerId { 1: Fixed Passthrough=Own; }
     crate::site::CallLogTarget as CallsTo { 1: Url Line; }
-    crate::site::AfterHoursAction as Closed { 1: To Told; }
+    crate::site::AfterHoursAction as Closed { 1: To Announce=Told; }
     crate::site::SyncSource as CopyFrom { 1: Url File Line; }
     crate::site::DialFormat as DialAs { 1: AsDialled E164 National; 2: E164NoPlus; }
     crate::site::DiallingMode as DiallingMode { 1: Preview Progressive; 2: Predictive Agentless; }
     crate::site::DigestAlgorithm as DigestAlgorithm { 1: Md5 Sha256; }
     crate::site::FlowStep as FlowStep {
-        1: Play Ask When During Set Go LookUp Record;
+        1: Play Collect=Ask When During Set Go Lookup=LookUp Record;
         2: Assign Bot;
         3: Directory GoVariable;
     }
     crate::site::FromUserMode as FromAs { 1: Caller Account; }
-    crate::site::TrunkDtmfMode as KeysAs { 1: Events Info Sound; }
+    crate::site::TrunkDtmfMode as KeysAs { 1: Events Info Inband=Sound; }
     crate::site::MonitoringVisibility as Listening { 1: Shown Hidden; }
     crate::site::MailboxOwner as MailboxOwner { 1: Extension Queue; }
     crate::site::NamePart as NamePart { 3: Both First Last; }
     crate::site::IvrTarget as Onward { 1: To Repeat Back HangUp; }
-    crate::site::OutcomeRule as OutcomeRule { 1: Asked Forced; }
+    crate::site::OutcomeRule as OutcomeRule { 1: Optional=Asked Required=Forced; }
     crate::site::PricedUnit as PricedUnit {
         1: Call Minute Outcome Month AgentMinute TrunkMinute;
         2: InboundMinute TrunkRental Conversation SmsPart;
@@ -511,69 +511,69 @@ variants! {
     crate::site::ReceiptIds as ReceiptIds { 2: Decimal Hex Same; }
     crate::site::RecordRule as RecordRule { 1: OnDemand Always Never; }
     crate::site::RecordingOwner as RecordingOwner { 1: Mailbox Queue; }
-    crate::site::ReportBy as ReportBy { 1: Day Hour Quarter Whole; }
+    crate::site::ReportInterval as ReportBy { 1: Day Hour QuarterHour=Quarter Whole; }
     crate::site::ReportChart as ReportChart { 3: Table Bar Stacked Line; }
-    crate::site::ReportEvery as ReportEvery { 1: Day Month; 2: Week; }
+    crate::site::ReportSchedule as ReportEvery { 1: Day Month; 2: Week; }
     crate::site::ReportFormat as ReportFormat { 1: Csv Xlsx; 2: Html; }
-    crate::site::ReportOf as ReportOf {
+    crate::site::ReportSubject as ReportOf {
         1: Agent Calls Client Queue Statement Team Tenant;
         2: Channel;
     }
-    crate::site::Retry as Retry { 1: Done Again Never; }
-    crate::site::RingOrder as RingOrder { 1: All InTurn; }
+    crate::site::Retry as Retry { 1: Done After=Again Never; }
+    crate::site::RingOrder as RingOrder { 1: All Sequential=InTurn; }
     crate::site::CallbackOrder as RungFirst { 1: Customer Agent; }
     crate::site::Script as Script { 1: Menu Flow Mailbox; 2: Fax; }
-    crate::site::EncryptionPolicy as Secure { 1: Off Wanted Required; }
-    crate::site::PrivacyLevel as Shows { 1: Full LastFour Nothing; }
+    crate::site::EncryptionPolicy as Secure { 1: Off Preferred=Wanted Required; }
+    crate::site::PrivacyLevel as Shows { 1: Full LastFour Hidden=Nothing; }
     crate::site::SmsAlphabet as SmsAlphabet { 2: Gsm Latin1; }
     crate::site::SmsProtocol as SmsProtocol { 2: Http Kannel Smpp Twilio; }
     crate::site::Strategy as Strategy {
         1: LongestIdle RoundRobin FewestCalls LeastTalk Linear RingAll Random;
     }
     crate::site::FailoverMode as TakeoverMode { 1: Address Reinvite; }
-    crate::site::Target as Target { 1: Queue Extension Outside Group Script; }
+    crate::site::Target as Target { 1: Queue Extension External=Outside Group Script; }
     crate::site::TrunkAuth as TrunkAuth { 1: Ip Register Both; }
-    crate::site::ValueForm as ValueForm { 1: Number Text Date Yes; }
+    crate::site::ValueType as ValueForm { 1: Number Text Date YesNo=Yes; }
     crate::command::Action as Action {
-        1: SignIn SignOut Pause Ready Hangup Drain Forget Prioritize Prefer ExtendWrapUp Override
-           Withdraw CallBack UseTrunk Forward DoNotDisturb Transfer Park Consult Complete Reconnect
-           Listen Join Record Answer Decline Hold AskForSecret Leave Outcome Note Offer Guide
-           EndWrapUp Help HelpSeen Message;
+        1: SignIn SignOut Pause Ready Hangup Drain ForgetNode=Forget Prioritize Prefer ExtendWrapUp OverrideHours=Override
+           CancelCallback=Withdraw CallBack EnableTrunk=UseTrunk Forward DoNotDisturb Transfer Park Consult CompleteTransfer=Complete Reconnect
+           Monitor=Listen Conference=Join Record Answer Decline Hold CaptureSecureDtmf=AskForSecret Leave Outcome Note Offer AgentScript=Guide
+           EndWrapUp Help AcknowledgeHelp=HelpSeen Message;
         2: SetData Leg Connect;
         3: Redirect SendDtmf StartWrapUp Distribute FollowMe
            Membership ResetQueue UserEvent;
     }
     crate::command::Command as Command {
-        1: Tick NodeUp NodeDown SiteApply Register CallArrived CallObserved Act Crm Released Compare
-           HashTold PhoneSeen HoursSet Refounded AddressBarred Raise CallObservedLate Conditions
-           DestinationSeen AddressFree HostTold SiteReturned LoginsFailed RegistrarSeen Given
+        1: Tick NodeUp NodeDown SiteApply Register CallArrived CallObserved Act Crm Released CompareHashes=Compare
+           HashReport=HashTold PhoneStatus=PhoneSeen HoursSet Restored=Refounded AddressBarred RaiseLevel=Raise CallObservedLate NodeAlarms=Conditions
+           DestinationStatus=DestinationSeen AddressUnbarred=AddressFree HostStatus=HostTold SiteRevert=SiteReturned LoginsFailed RegistrarStatus=RegistrarSeen Authored=Given
            TokenCreate TokenRevoke AdminRenew PhonesAdd PhoneRemove PhoneRenew PhoneFetch Subscribe
-           SubscriptionLost Dial Recording RecordingKeys RecordingCopies Message Progress Suspects
+           SubscriptionLost Dial Recording RecordingKeys RecordingCopies Voicemail=Message JobProgress=Progress Suspects
            BanLift Statement BanAdd;
         2: UserAdd UserChange Review SiteRollback LocalCallEnded Block Unblock Shifts OutageStart
            OutageEnd Target SyntheticDay Fax Conversation WebCallback SecretSet DeadLetters Alarms
-           AgentLoan Acknowledge RecordingArchived Transcript TrainingCall ArchivePurged;
+           AgentTemporaryAssignment=AgentLoan Acknowledge RecordingArchived Transcript TrainingCall ArchivePurged;
         3: BotRecovered ClockStep ConfirmDate Jobs NodeRepair RestoreHold SipPasswordReset
-           VoicemailPinReset VoicemailScreened CompleteRequest SiteDelta;
+           VoicemailPinReset VoicemailSilenceChecked=VoicemailScreened CompleteRequest SiteDelta;
     }
-    crate::command::SyncUpdate as CopyNote { 1: Wanted Failed; }
+    crate::command::SyncUpdate as CopyNote { 1: Requested=Wanted Failed; }
     crate::command::CrmChange as CrmChange {
-        1: Put Delete Import Attach Copy Card Written PutRecord DeleteRecord Case DeleteCase EndTalk
-           Sort Task Erase EraseOn Draft CallFor Meet Merge Lead FaqOpened Confirm;
+        1: Put Delete Import Attach Sync=Copy ScreenPop=Card AckWriteBacks=Written PutRecord DeleteRecord Case DeleteCase SubmitWrapUp=EndTalk
+           Resegment=Sort Task Erase ContinueErasure=EraseOn Draft CallForCase=CallFor CreateForCall=Meet Merge Lead FaqOpened Confirm;
         3: ImportWithDnc UndoImport Appointment Visit SkipFields CaseJob;
     }
     crate::command::LegAction as LegAction { 2: Answer Hold Resume Hangup; }
-    crate::command::VoicemailChange as MessageChange { 1: Remove Heard PassOn Mailed; 3: Keep; }
+    crate::command::VoicemailChange as MessageChange { 1: Remove Heard Forward=PassOn Mailed; 3: Keep; }
     crate::command::Observation as Observation {
-        1: LegAnswered LegEnded LegHeld Confirmed KeyPressed LegSilent Introduced Referred Dialled
-           PinTyped MenuAnswered DigitsTyped SoundKept LegMedia LegHeard SoundMissing;
+        1: LegAnswered LegEnded LegHeld Confirmed Dtmf=KeyPressed LegTimedOut=LegSilent WhisperEnded=Introduced Referred Dialled
+           PinEntered=PinTyped MenuAnswered DigitsEntered=DigitsTyped AudioStored=SoundKept LegMedia LegVerified=LegHeard AudioMissing=SoundMissing;
         2: Amd Bot;
-        3: Admitted Carrier NewPin HungUpDuring ModeratorPinTyped AbandonMessageStarted DialogLost;
+        3: Admitted Carrier NewPin HungUpDuring ModeratorPinEntered=ModeratorPinTyped AbandonMessageStarted DialogLost;
     }
     crate::command::RecordingChange as RecordingChange { 1: Review Hold Remove; }
     crate::command::Rejection as Refusal {
-        1: Unreadable Stale Forgotten NotFound OutOfOrder TooManyContacts Conflict Unauthorized
-           NobodyDue CallersWait;
+        1: Unreadable Stale ReplyExpired=Forgotten NotFound OutOfOrder TooManyContacts Conflict Unauthorized
+           NoTaskDue=NobodyDue CallersWaiting=CallersWait;
         3: FollowMe DialHeld List NoBotDestination CallControl Appointment FieldsMissing Quarantined;
     }
     crate::command::Reply as Reply {
@@ -583,8 +583,8 @@ variants! {
         3: Jobs KeyTaken UndoStarted;
     }
     crate::command::TaskChange as TaskChange {
-        1: Next Add List Drop Again Pause OptOut OptIn;
-        2: Pace Blend ClientOptOut ClientOptIn Preview Agentless Convert;
+        1: Next Add List Drop Reschedule=Again Pause OptOut OptIn;
+        2: Pacing=Pace Blend ClientOptOut ClientOptIn Preview Agentless Convert;
         3: Import ChangeList;
     }
     crate::command::LeadAction as LeadAction { 3: Dial Finish DoNotCall Suppress; }
@@ -593,24 +593,24 @@ variants! {
     crate::outbound::lead::LeadClosure as LeadClosure { 3: FileStatus ListEnded; }
     crate::outbound::list::ListError as ListError { 3: Expired Busy TooManyLists TooManyColumns; }
     crate::outbound::list::SweepAction as SweepAction { 3: Recycle Expire Delete Reassign; }
-    crate::command::TaskReply as TaskReply { 1: Made Begun Listed; 3: Imported; }
+    crate::command::TaskReply as TaskReply { 1: Created=Made Started=Begun Listed; 3: Imported; }
     crate::deadline::Deadline as Deadline {
-        1: Call Agent Registration Clearing Events Wait Leftover Place Callback Usage Hours Token
-           Subscription Minute Ban Case CasesOf Merge;
-        2: DurationWarning Duration Outage Fax Loans Conversation ConversationRouting
+        1: Call Agent Registration Clearing Events Wait OrphanedLeg=Leftover SavedPosition=Place Callback Usage Hours Token
+           Subscription BilledMinute=Minute Ban Case OrphanedCases=CasesOf Merge;
+        2: DurationWarning Duration Outage Fax TemporaryAssignments=Loans Conversation ConversationRouting
            ConversationRetention EmailIndex SmsParts;
         3: LeadLists RedateSweep Failback ImportUndo Voicemail;
     }
-    crate::statistics::tally::Fact as Fact {
+    crate::statistics::tally::StatsEvent as Fact {
         1: Entered Answered Abandoned Overflowed CallbackTaken NodeLost Offered Missed Transferred
-           Talked Advert Expected Surveyed CalledAgain Closed Rang Wrapped Staffed;
-        2: Outbound OutboundWrapped Ivr;
+           TalkTime=Talked AdvertRequested=Advert WaitEstimate=Expected Surveyed RepeatCall=CalledAgain AfterHours=Closed RingTime=Rang WrapUpTime=Wrapped StaffedTime=Staffed;
+        2: Outbound OutboundWrapUpTime=OutboundWrapped Ivr;
     }
     crate::statistics::tally::Formula as Formula { 1: A B C D; }
     crate::statistics::tally::Subject as Subject {
         1: Queue Agent Tier;
         2: Ivr Client ChannelQueue ChannelAgent;
-        3: QueueShare;
+        3: PerClient=QueueShare;
     }
     crate::targets::TargetChange as TargetChange {
         2: Checked BreachMailed RollBack RollbackMailed Restart;
@@ -621,10 +621,10 @@ variants! {
     crate::transcript::TranscriptChange as TranscriptChange { 2: Request Done Failed; }
     crate::trunk::TrunkReachability as Reach { 1: Down Unknown Up; }
     crate::voicemail::mailbox::GreetingKind as GreetingKind { 3: Unavailable Busy Temporary; }
-    crate::voicemail::mailbox::MailboxAudio as MailSound { 1: Words Site Spoken Tone; }
+    crate::voicemail::mailbox::MailboxAudio as MailSound { 1: Prompts=Words Site Recorded=Spoken Tone; }
     crate::voicemail::prompts::VoicemailPrompt as MailWords {
-        1: Greeting Saved Unsaved Full Pin Count From Choices Deleted Dial PassedOn Refused NoMore
-           Speak GreetingSaved Missing;
+        1: Greeting Saved Unsaved Full Pin Count From Choices Deleted Dial Forwarded=PassedOn Refused NoMore
+           RecordGreeting=Speak GreetingSaved Missing;
         3: Operator Silent KeepChoice Kept OptionsChoice Options TemporaryActive TemporaryChoice
            NewPin RepeatPin PinChanged PinUnchanged Shared;
     }

@@ -17,7 +17,7 @@ pub const IDENTICAL_NO_ANSWERS: usize = 100;
 pub const BREAKER_RESULTS: usize = 128;
 
 /// A bot session has succeeded once it has lasted this long after the first response, ms.
-pub const BOT_PROOF_MS: u64 = 20_000;
+pub const BOT_HEALTHY_MS: u64 = 20_000;
 
 /// The delay before a bot is probed, by the number of failed trial calls. Each of them rings a callee.
 pub const TRIAL_BACKOFF: Backoff = Backoff::from_secs(2, 300);
@@ -51,7 +51,7 @@ pub const DIAL_RECHECK_MS: u64 = 2_000;
 
 /// Ringing counts as proof of a healthy trunk only after this time, since some carriers send 180 before they route a
 /// call, ms.
-pub const RINGING_PROOF_MS: u64 = 1_000;
+pub const RINGING_HEALTHY_MS: u64 = 1_000;
 
 /// A call that is rejected within this time and without an 18x has not rung, ms.
 pub const INSTANT_REJECTION_MS: u64 = 2_000;

@@ -4,7 +4,7 @@ use super::DAY_MS;
 
 /// Tasks scanned when an agent requests the next one. Those not callable now are deferred, so that the next request
 /// makes progress.
-pub const TASKS_LOOKED_AT: usize = 100;
+pub const TASKS_SCANNED: usize = 100;
 
 /// Tasks per command of an import or rule; the rest follow in the next one.
 pub const TASKS_PER_COMMAND: usize = 100;
@@ -52,25 +52,25 @@ pub const TASKS_PER_CAMPAIGN: u64 = 1_000_000;
 pub const TASK_ATTEMPTS: usize = 20;
 
 /// A number's or customer's newest tasks that are scanned to count daily attempts and to find duplicates.
-pub const TASKS_OF_ONE: usize = 30;
+pub const TASKS_SCANNED_PER_CONTACT: usize = 30;
 
 /// How long a task stays reserved for the agent who promised to call, ms.
-pub const TASK_KEPT_MS: u64 = 3_600_000;
+pub const TASK_RESERVATION_MS: u64 = 3_600_000;
 
 /// Retry delay of a task that could not be dialled for lack of a free channel or a route, ms.
-pub const TASK_REST_MS: u64 = 600_000;
+pub const TASK_RETRY_MS: u64 = 600_000;
 
 /// How far ahead a task can be scheduled, ms: two years.
-pub const TASK_AHEAD_MS: u64 = 2 * 366 * DAY_MS;
+pub const TASK_HORIZON_MS: u64 = 2 * 366 * DAY_MS;
 
 /// Maximum length of the reason for a task or opt-out, and of the consent text.
 pub const TASK_TEXT_BYTES: usize = 500;
 
 /// Minimum retention of finished tasks, even if CDR retention is shorter: complaints can arrive weeks after a call.
-pub const TASKS_DAYS: u32 = 90;
+pub const TASK_RETENTION_DAYS: u32 = 90;
 
 /// Consecutive dialler calls that an agent may miss before being paused.
-pub const PACED_CALLS_MISSED: u32 = 3;
+pub const MISSED_DIALLER_CALLS_MAX: u32 = 3;
 
 /// The window of `attempts_per_week`, ms.
 pub const ATTEMPT_WINDOW_MS: u64 = 7 * DAY_MS;
@@ -92,7 +92,7 @@ pub const ABANDON_MS: u64 = 2_000;
 pub const CONNECT_MS: u64 = 1_700;
 
 /// An agent is not rung with less of that time left, ms.
-pub const CONNECT_LEFT_MS: u64 = 200;
+pub const CONNECT_REMAINING_MIN_MS: u64 = 200;
 
 /// A callee is treated as a person if AMD has no result in this time, as after a failover, ms.
 pub const AMD_TIMEOUT_MS: u64 = 5_000;
@@ -122,7 +122,7 @@ pub const TASK_VALUE_BYTES: usize = 500;
 pub const CHOICE_DIGITS: usize = 2;
 
 /// Only agents whose phone answers within this time get surplus calls, ms.
-pub const PROMPT_ANSWER_MS: u64 = 1_000;
+pub const FAST_ANSWER_MS: u64 = 1_000;
 
 /// The DTMF timeout after the opt-out offer, ms.
 pub const OPT_OUT_WAIT_MS: u64 = 5_000;
@@ -131,7 +131,7 @@ pub const OPT_OUT_WAIT_MS: u64 = 5_000;
 pub const RESERVED_REDIAL_MS: u64 = 3 * DAY_MS;
 
 /// Surplus calls, and calls with a reserved agent, in one pacing command; more follow with the next one.
-pub const CALLS_PER_PACE: usize = 50;
+pub const CALLS_PER_PACING_PLAN: usize = 50;
 
 /// A preview is skipped after this time, unless the campaign sets another, ms.
 pub const PREVIEW_MS: u64 = 300_000;

@@ -9,10 +9,10 @@ pub const CUSTOMER_ID_BYTES: usize = 64;
 pub const CUSTOMER_NAME_BYTES: usize = 256;
 
 /// External numbers used to look up the customer at an extension; further ones are ignored.
-pub const KNOWN_AS: usize = 4;
+pub const EXTERNAL_ALIASES: usize = 4;
 
 /// Indexed offsets in a customer's name, one per word or Chinese character. The rest of the name is not searchable.
-pub const CUSTOMER_NAME_STARTS: usize = 16;
+pub const CUSTOMER_NAME_SUFFIXES: usize = 16;
 
 /// Maximum length of a field value.
 pub const CUSTOMER_FIELD_BYTES: usize = 1_024;
@@ -30,17 +30,17 @@ pub const CUSTOMER_FIELDS: usize = 64;
 pub const CUSTOMER_BYTES: usize = 8_192;
 
 /// Previous versions retained per customer and record; the oldest is evicted.
-pub const VERSIONS_KEPT: u64 = 50;
+pub const VERSIONS_RETAINED: u64 = 50;
 
 /// Records, with their versions, removed per command when their customer is deleted; the rest follow in later commands.
-pub const RECORDS_REMOVED: usize = 10;
+pub const RECORD_DELETE_BATCH: usize = 10;
 
 /// A customer's newest contacts, and newest records of each kind, that rules and formulas can see. Older ones are
 /// ignored.
-pub const FACTS: usize = 1_000;
+pub const FACTS_PER_KIND: usize = 1_000;
 
 /// Maximum SLA of a case type, ms.
-pub const CASE_TERM_MS: u64 = 400 * DAY_MS;
+pub const CASE_SLA_MAX_MS: u64 = 400 * DAY_MS;
 
 /// Maximum steps of a case type.
 pub const CASE_STEPS: usize = 32;
@@ -61,16 +61,16 @@ pub const CASE_NOTES_BYTES: usize = 32_768;
 pub const CASE_CALLS: usize = 50;
 
 /// Cases processed per command because they are due or their owner was removed; the rest follow with the next tick.
-pub const CASES_AT_ONCE: usize = 64;
+pub const CASE_BATCH: usize = 64;
 
 /// Open cases checked when a customer calls, earliest due date first.
-pub const CASES_OF_CALLER: usize = 16;
+pub const CASES_PER_CALLER: usize = 16;
 
 /// Characters of text stored as a customer's derived value; the rest is truncated.
-pub const WORTH_LETTERS: usize = 100;
+pub const DERIVED_VALUE_CHARS: usize = 100;
 
 /// Maximum customers updated per re-segmentation command, which then takes less than 5 ms.
-pub const SORTED_AT_ONCE: usize = 200;
+pub const SEGMENTATION_BATCH: usize = 200;
 
 /// Candidate customers for a caller's number. If more share it, those with the lowest ids are used.
 pub const CUSTOMERS_PER_NUMBER: usize = 16;
@@ -88,26 +88,26 @@ pub const IMPORT_COLUMNS: usize = CUSTOMER_FIELDS + 8;
 pub const IMPORT_TEXT_BYTES: usize = 256;
 
 /// Imports retained per tenant; the least recently updated is evicted.
-pub const IMPORTS_KEPT: usize = 32;
+pub const IMPORTS_RETAINED: usize = 32;
 
 /// Maximum customers that can be merged into one over time.
-pub const MERGED_INTO_ONE: usize = 30;
+pub const MERGES_PER_CUSTOMER: usize = 30;
 
 /// Contacts, records, cases and tasks moved from a merged customer per command, which takes less than 5 ms. The rest
 /// follow with the next tick.
-pub const MERGED_AT_ONCE: usize = 50;
+pub const MERGE_BATCH: usize = 50;
 
 /// A customer's newest leads that are scanned for the one that a call is about.
-pub const LEADS_LOOKED: usize = 20;
+pub const LEADS_SCANNED: usize = 20;
 
 /// An FAQ's view counter may be pruned after this long without a view, since the site may no longer have the FAQ.
-pub const FAQ_KEPT_MS: u64 = 400 * super::DAY_MS;
+pub const FAQ_RETENTION_MS: u64 = 400 * super::DAY_MS;
 
 /// Counters checked for pruning when an FAQ is first opened. This keeps the table to about a year's worth.
-pub const FAQS_LOOKED: usize = 8;
+pub const FAQS_SCANNED: usize = 8;
 
 /// Contacts removed per command when a customer is deleted; the rest follow in later commands.
-pub const INTERACTIONS_REMOVED: usize = 1_000;
+pub const INTERACTION_DELETE_BATCH: usize = 1_000;
 
 /// How long an import can be undone, ms. Then its journal is deleted.
 pub const IMPORT_UNDO_MS: u64 = 30 * DAY_MS;

@@ -68,4 +68,4 @@ pub const DTMF_PAUSE_MS: u64 = 500;
 pub const DTMF_BACKLOG_MS: u64 = 60_000;
 
 /// A DTMF sequence stays in its call row for this long after it ends, in case the owner lags, ms.
-pub const DTMF_KEPT_MS: u64 = 5_000;
+pub const DTMF_RETENTION_MS: u64 = 5_000;

@@ -53,7 +53,7 @@ impl NodeAlarm {
     #[must_use]
     pub fn truncated(mut self) -> Self {
         for text in [&mut self.code, &mut self.key, &mut self.what, &mut self.next] {
-            text.truncate(text.floor_char_boundary(limits::CONDITION_TEXT_BYTES));
+            text.truncate(text.floor_char_boundary(limits::ALARM_TEXT_BYTES));
         }
         self
     }

@@ -241,7 +241,7 @@ pub fn fields(list: &str) -> impl Iterator<Item = (&str, bool)> {
 }
 
 /// True if the catalogue has the event's type and all its fields.
-pub fn describes(event: &EventRow) -> bool {
+pub fn is_catalogued(event: &EventRow) -> bool {
     let Ok(index) = EVENT_TYPES.binary_search_by_key(&event.kind.as_str(), |entry| entry.0) else {
         return false;
     };

@@ -91,10 +91,10 @@ impl QueueId {
     pub fn is_configured(&self, site: &Site) -> bool {
         let name = self.target.as_str();
         match self.kind {
-            JobKind::Webhook => site.webhooks.keys().any(|own| own.as_str() == name),
-            JobKind::Crm => site.crms.iter().any(|(own, spec)| own.as_str() == name && spec.calls.is_some()),
+            JobKind::Webhook => site.webhooks.keys().any(|candidate| candidate.as_str() == name),
+            JobKind::Crm => site.crms.iter().any(|(candidate, spec)| candidate.as_str() == name && spec.calls.is_some()),
             JobKind::Case => site.case_actions().any(|action| action.effect.queue() == *self),
-            JobKind::Report => site.reports.keys().any(|own| own.as_str() == name),
+            JobKind::Report => site.reports.keys().any(|candidate| candidate.as_str() == name),
             JobKind::Transcription => site.transcription.contains_key(name),
             JobKind::Voicemail | JobKind::Fax | JobKind::Archive | JobKind::Message => true,
         }
@@ -134,25 +134,26 @@ pub struct Job {
     /// The id of the call or other object that it is about; empty for an event.
     pub entity: String,
     /// The jobs of a partition run one at a time, in the order of their items.
-    pub lane: Option<u64>,
+    #[serde(rename = "lane")]
+    pub partition: Option<u64>,
     pub attempts: u32,
 }
 
 impl Job {
     /// A job without ordering constraints.
     pub fn new(item: impl ToString, entity: impl ToString) -> Self {
-        Self { item: item.to_string(), entity: entity.to_string(), lane: None, attempts: 0 }
+        Self { item: item.to_string(), entity: entity.to_string(), partition: None, attempts: 0 }
     }
 
     #[must_use]
-    pub fn in_lane(self, lane: u64) -> Self {
-        Self { lane: Some(lane), ..self }
+    pub fn in_partition(self, partition: u64) -> Self {
+        Self { partition: Some(partition), ..self }
     }
 
     /// The delivery of an event. Its partition has few bits, because the entity may identify a person.
     pub fn for_event((index, part): (u64, u32), event: &EventRow) -> Self {
         let [high, low, ..] = *blake3::hash(event.entity.as_bytes()).as_bytes();
-        Self::new(format!("{index:012x}.{part:05x}"), "").in_lane(u16::from_be_bytes([high, low]).into())
+        Self::new(format!("{index:012x}.{part:05x}"), "").in_partition(u16::from_be_bytes([high, low]).into())
     }
 
     /// The event position of a [`Self::for_event`] job.
@@ -163,7 +164,7 @@ impl Job {
 
     /// A CRM write-back, in the partition of its customer.
     pub fn for_write_back(number: u64, row: &WriteBack) -> Self {
-        Self::new(format!("{number:016x}"), row.call).in_lane(row.party & 0xffff)
+        Self::new(format!("{number:016x}"), row.call).in_partition(row.party & 0xffff)
     }
 
     /// The outbox number of a [`Self::for_write_back`] job.

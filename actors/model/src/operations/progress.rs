@@ -31,7 +31,8 @@ impl fmt::Display for ClusterJob {
 #[serde(rename = "ProgressRow")]
 pub struct JobCursor {
     pub tenant: TenantId,
-    pub duty: ClusterJob,
+    #[serde(rename = "duty")]
+    pub job: ClusterJob,
     /// For a report, the end of the last completed period, in Unix ms. For a webhook, the log index of the last
     /// processed event.
     pub done: u64,
@@ -45,7 +46,7 @@ pub struct JobCursor {
 
 impl JobCursor {
     pub fn key(&self) -> (TenantId, ClusterJob) {
-        (self.tenant.clone(), self.duty.clone())
+        (self.tenant.clone(), self.job.clone())
     }
 }
 

@@ -44,7 +44,7 @@ impl QuarantineRow {
         self.subjects.retain(|_, panics| at.since(panics.at) < limits::QUARANTINE_RESET_MS);
         let panics = next(self.subjects.remove(&subject).unwrap_or_default());
         if self.subjects.len() >= limits::QUARANTINE_SUBJECTS_MAX
-            && let Some((&oldest, _)) = self.subjects.iter().min_by_key(|(_, one)| one.index)
+            && let Some((&oldest, _)) = self.subjects.iter().min_by_key(|(_, panics)| panics.index)
         {
             self.subjects.remove(&oldest);
         }

@@ -10,7 +10,7 @@ use crate::pbx::business_hours::HoursRow;
 use crate::pbx::forwarding::ForwardingRow;
 use crate::pbx::provisioning::PhoneRow;
 use crate::security::access::{TokenRow, TokenSpec};
-use crate::security::tenure::{NameKind, Tenures};
+use crate::security::tenure::{NameKind, OwnershipHistory};
 use crate::security::usage::UsageRow;
 use crate::security::user::UserRow;
 use crate::site::Site;
@@ -68,7 +68,7 @@ impl RemovedContent {
             Self::Phone(row, _) => row.spec.extensions.iter().all(has),
             Self::Token(row) => row.spec.has_owner_in(site),
             Self::User(row) => row.access.has_owner_in(site),
-            Self::Progress(row) => site_jobs(site).any(|duty| duty == row.duty),
+            Self::Progress(row) => site_jobs(site).any(|job| job == row.job),
             Self::Hours(row) => site.hours.contains_key(&row.times.name),
             Self::VoicemailPin(row) => {
                 has(&row.extension) && site.mailboxes.all.contains_key(&row.extension.as_str().into())
@@ -77,20 +77,20 @@ impl RemovedContent {
     }
 
     /// True if the owners' names still refer to the same objects as in site `version`.
-    pub fn has_holder_in(&self, tenures: &Tenures, version: u64) -> bool {
-        let resumes = |kind: NameKind, name: &str| tenures.resumes(kind, name, version, |term| term.holder);
+    pub fn has_entity_in(&self, ownership_history: &OwnershipHistory, version: u64) -> bool {
+        let resumes = |kind: NameKind, name: &str| ownership_history.resumes(kind, name, version, |period| period.entity_id);
         let has = |extension: &Extension| resumes(NameKind::Extension, extension.as_str());
         let grants = |spec: &TokenSpec| {
             spec.extension
                 .iter()
-                .all(|number| tenures.resumes(NameKind::Extension, number.as_str(), version, |term| term.custody))
+                .all(|number| ownership_history.resumes(NameKind::Extension, number.as_str(), version, |period| period.custody))
                 && spec.agent.iter().all(|id| resumes(NameKind::Agent, id.as_str()))
                 && spec.client.iter().all(|name| resumes(NameKind::Client, name.as_str()))
         };
         match self {
             Self::Forwarding(ForwardingRow { extension, .. })
             | Self::VoicemailPin(VoicemailPinRow { extension, .. }) => {
-                tenures.resumes(NameKind::Extension, extension.as_str(), version, |term| term.custody)
+                ownership_history.resumes(NameKind::Extension, extension.as_str(), version, |period| period.custody)
             }
             Self::Usage(row) => has(&row.extension),
             Self::Phone(row, _) => row.spec.extensions.iter().all(has),

@@ -12,7 +12,7 @@ use crate::time::TimeMs;
 
 const MINUTE_MS: u64 = 60_000;
 /// The search for an opening takes a step per closed day or span. A task is checked again where it ends.
-const STEPS: usize = 8;
+const SEARCH_STEPS_MAX: usize = 8;
 
 /// POSIX TZ rules, each with its E.164 prefixes, separated by spaces. A prefix that spans zones occurs in each of them.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -36,8 +36,8 @@ impl CalleeZones {
         let number = number.to_string();
         let digits = number.trim_start_matches('+');
         let matches = self.0.iter().filter_map(|(rule, prefixes)| {
-            let own = prefixes.split_ascii_whitespace().filter(|prefix| digits.starts_with(prefix));
-            Some((own.map(str::len).max()?, rule))
+            let matching = prefixes.split_ascii_whitespace().filter(|prefix| digits.starts_with(prefix));
+            Some((matching.map(str::len).max()?, rule))
         });
         let matches: Vec<(usize, &String)> = matches.collect();
         let longest = matches.iter().map(|(length, _)| *length).max();
@@ -50,7 +50,7 @@ impl CalleeZones {
 pub fn next_opening_in(hours: &HoursSpec, rules: &[impl AsRef<str>], now: TimeMs) -> Option<TimeMs> {
     let zones = parse_zones(rules);
     let mut at = now;
-    for _ in 0..STEPS {
+    for _ in 0..SEARCH_STEPS_MAX {
         let openings = zones.iter().map(|zone| local_opening(hours, zone.to_offset(timestamp(at)), at));
         let next = openings.max()?;
         if next == at {
@@ -78,7 +78,7 @@ fn parse_zones(rules: &[impl AsRef<str>]) -> Vec<TimeZone> {
 
 /// True if `hours` are open at some UTC offset.
 pub fn is_open_anywhere(hours: &HoursSpec, now: TimeMs) -> bool {
-    let mut offsets = (-44..=56).filter_map(|quarters| Offset::from_seconds(quarters * 900).ok());
+    let mut offsets = (-44..=56).filter_map(|quarter_hours| Offset::from_seconds(quarter_hours * 900).ok());
     offsets.any(|offset| local_opening(hours, offset, now) == now)
 }
 

@@ -6,8 +6,8 @@ use crate::outbound::compliance::PredictiveCallStatus;
 
 impl CallRow {
     /// The call's status for the abandon limit.
-    pub fn pacing_result(&self) -> Option<PredictiveCallStatus> {
-        self.task.as_ref()?.fate
+    pub fn predictive_status(&self) -> Option<PredictiveCallStatus> {
+        self.task.as_ref()?.predictive_status
     }
 
     pub fn campaign_key(&self) -> Option<TenantKey<CampaignName>> {
@@ -27,6 +27,6 @@ impl CallRow {
     /// The callee of an unattended call, once answered; also a customer waiting for the originating extension.
     pub fn callee(&self) -> Option<&LegRow> {
         self.caller()
-            .filter(|leg| (self.is_unattended() || self.is_customer_leg(leg)) && leg.answered_at.is_some() && !leg.late)
+            .filter(|leg| (self.is_unattended() || self.is_customer_leg(leg)) && leg.answered_at.is_some() && !leg.answered_late)
     }
 }

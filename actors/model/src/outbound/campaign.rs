@@ -18,44 +18,46 @@ pub struct TaskCounts {
     /// Call in progress.
     pub dialling: u64,
     /// Waiting for a retry.
-    pub again: u64,
+    #[serde(rename = "again")]
+    pub retry: u64,
     /// Finished.
     pub done: u64,
     /// Closed as do-not-call.
-    pub never: u64,
+    #[serde(rename = "never")]
+    pub do_not_call: u64,
     /// Tasks in any state whose customer has spoken to an agent.
     pub reached: u64,
 }
 
 impl TaskCounts {
-    fn of_state(&mut self, state: &TaskState) -> &mut u64 {
+    fn counter_mut(&mut self, state: &TaskState) -> &mut u64 {
         match state {
             TaskState::Due | TaskState::Sending => &mut self.due,
             TaskState::Dialling { .. } => &mut self.dialling,
-            TaskState::Again => &mut self.again,
+            TaskState::Retry => &mut self.retry,
             TaskState::Done => &mut self.done,
-            TaskState::Never => &mut self.never,
+            TaskState::DoNotCall => &mut self.do_not_call,
         }
     }
 
     pub fn add(&mut self, task: &Task) {
-        *self.of_state(&task.state) += 1;
+        *self.counter_mut(&task.state) += 1;
         self.reached += u64::from(task.is_reached);
     }
 
     pub fn remove(&mut self, task: &Task) {
-        let state = self.of_state(&task.state);
-        *state = state.saturating_sub(1);
+        let counter = self.counter_mut(&task.state);
+        *counter = counter.saturating_sub(1);
         self.reached = self.reached.saturating_sub(u64::from(task.is_reached));
     }
 
     /// The number of open tasks.
     pub fn remaining(&self) -> u64 {
-        self.due + self.dialling + self.again
+        self.due + self.dialling + self.retry
     }
 
     pub fn total(&self) -> u64 {
-        self.remaining() + self.done + self.never
+        self.remaining() + self.done + self.do_not_call
     }
 }
 
@@ -65,12 +67,15 @@ impl TaskCounts {
 #[serde(default)]
 #[serde(rename = "Round")]
 pub struct ListScan {
-    pub begun_at: TimeMs,
+    #[serde(rename = "begun_at")]
+    pub started_at: TimeMs,
     pub ended_at: Option<TimeMs>,
     /// The last customer scanned.
     pub after: Option<CustomerId>,
-    pub looked_at: u64,
-    pub made: u64,
+    #[serde(rename = "looked_at")]
+    pub scanned: u64,
+    #[serde(rename = "made")]
+    pub created: u64,
     /// The rule's source text.
     pub rule: String,
 }
@@ -99,8 +104,8 @@ pub struct CampaignRow {
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub calls: u32,
     /// The latest customer scan, if any.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub round: Option<ListScan>,
+    #[serde(rename = "round", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub scan: Option<ListScan>,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub responses: ResponseCounts,
     /// Its pacing, if it is agentless.

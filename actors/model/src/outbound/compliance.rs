@@ -57,8 +57,8 @@ impl DialerState {
             0 => day,
             // Periods follow each other without gaps from the first call. Both days are reduced modulo the period,
             // since a clock step may put `day` before `start`.
-            known => day
-                .saturating_sub((day % COMPLIANCE_DAYS + COMPLIANCE_DAYS - known % COMPLIANCE_DAYS) % COMPLIANCE_DAYS),
+            start => day
+                .saturating_sub((day % COMPLIANCE_DAYS + COMPLIANCE_DAYS - start % COMPLIANCE_DAYS) % COMPLIANCE_DAYS),
         }
     }
 
@@ -79,9 +79,9 @@ impl DialerState {
         // Capped at 99, since the bound divides by `100 - limit`.
         let limit = u64::from(limit_percent.min(99));
         // The largest n with (abandoned + n) / (answered + n) <= limit / 100.
-        let most = (limit * answered).saturating_sub(100 * abandoned) / (100 - limit);
+        let max = (limit * answered).saturating_sub(100 * abandoned) / (100 - limit);
         // Each live surplus call may yet be abandoned, so it has already spent its share.
-        most.saturating_sub(u64::try_from(self.surplus.len()).unwrap_or(u64::MAX))
+        max.saturating_sub(u64::try_from(self.surplus.len()).unwrap_or(u64::MAX))
     }
 }
 

@@ -43,7 +43,7 @@ impl DialResult {
     /// Classifies a carrier's final response. The Q.850 cause takes precedence, unless it is a generic one.
     fn from_response(cause: Cause) -> Self {
         match (cause.status, cause.q850) {
-            _ if cause == Cause::SILENCE => Self::Failed,
+            _ if cause == Cause::NO_RESPONSE => Self::Failed,
             // These reject our carrier account, and say nothing about the callee.
             (401 | 402 | 407, _) => Self::Failed,
             (_, 1 | 22 | 28) | (404 | 410 | 484 | 604, 16 | 31 | 127) => Self::InvalidNumber,
@@ -63,7 +63,7 @@ impl CdrRow {
         // After a trunk failover, the last trunk's response is the result.
         let last = callees.clone().max_by_key(|leg| leg.id)?;
         let has_answered = callees.clone().any(|leg| leg.answered_at.is_some());
-        let is_abandoned = match task.fate {
+        let is_abandoned = match task.predictive_status {
             Some(PredictiveCallStatus::Waiting | PredictiveCallStatus::Abandoned) => true,
             Some(PredictiveCallStatus::Ringing) => has_answered,
             _ => false,
@@ -79,7 +79,7 @@ impl CdrRow {
             Disposition::Answered if has_answered => DialResult::Answered,
             Disposition::Abandoned if self.queue.is_some() => DialResult::Abandoned,
             Disposition::NodeLost => DialResult::Failed,
-            _ if last.want == DesiredLegState::Alert => DialResult::from_response(last.cause.unwrap_or(self.cause)),
+            _ if last.desired == DesiredLegState::Alert => DialResult::from_response(last.cause.unwrap_or(self.cause)),
             Disposition::NoAnswer => DialResult::NoAnswer,
             Disposition::Failed => DialResult::Failed,
             _ => DialResult::Cancelled,

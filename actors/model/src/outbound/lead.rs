@@ -109,8 +109,8 @@ pub fn recyclable_results() -> Vec<&'static str> {
 /// True if a variable names the column with this heading. Case, spaces and punctuation are ignored.
 pub fn is_heading(heading: &str, variable: &str) -> bool {
     let fold = |text: &str| {
-        let kept = text.chars().filter(|letter| *letter != ' ' && !letter.is_ascii_punctuation());
-        kept.collect::<String>().to_ascii_lowercase()
+        let chars = text.chars().filter(|c| *c != ' ' && !c.is_ascii_punctuation());
+        chars.collect::<String>().to_ascii_lowercase()
     };
     fold(heading) == fold(variable)
 }
@@ -131,8 +131,8 @@ impl Lead {
 
     pub fn text_bytes(&self) -> usize {
         let cells = self.columns.iter().flat_map(|(name, value)| [name, value]);
-        let own = [&self.external_id, &self.name, &self.status];
-        cells.chain(own).chain(&self.emails).map(String::len).sum()
+        let fields = [&self.external_id, &self.name, &self.status];
+        cells.chain(fields).chain(&self.emails).map(String::len).sum()
     }
 
     /// Strips everything except what identifies the person in a later import or erasure.
@@ -159,7 +159,7 @@ impl Task {
     /// All numbers under which it is indexed.
     pub fn known_numbers(&self) -> Vec<E164> {
         let mut numbers = self.numbers();
-        let shared = self.lead.memberships.iter().flat_map(|one| &one.numbers);
+        let shared = self.lead.memberships.iter().flat_map(|membership| &membership.numbers);
         for number in self.lead.other_numbers.iter().chain(shared) {
             if !numbers.contains(number) {
                 numbers.push(*number);
@@ -182,11 +182,11 @@ impl Task {
             changed_at,
             is_last: true,
             agent: None,
-            agreed: None,
+            agreed_callback: None,
             disputed: None,
             tries: 0,
             attempts: Vec::new(),
-            why: String::new(),
+            reason: String::new(),
             note: "kept to suppress reimports".to_owned(),
             response: Default::default(),
             refunds: Default::default(),
@@ -206,14 +206,14 @@ impl Task {
 
     /// True while it waits for its next attempt.
     pub fn is_waiting(&self) -> bool {
-        matches!(self.state, TaskState::Due | TaskState::Again)
+        matches!(self.state, TaskState::Due | TaskState::Retry)
     }
 
     /// The lead's result: `new`, [`DNC`] or one of [`recyclable_results`].
     pub fn lead_result(&self) -> &'static str {
         let message = self.response.message.as_ref().map(|message| message.status);
         match (self.dial_result(), self.lead.closed, message) {
-            _ if self.state == TaskState::Never => DNC,
+            _ if self.state == TaskState::DoNotCall => DNC,
             (Some(DialResult::Answered), ..) => DialResult::Answered.as_str(),
             (_, Some(closure @ LeadClosure::FileStatus), _) | (None, Some(closure), _) => closure.as_str(),
             (_, None, _) if self.is_last && self.lead.list.is_some() => DROPPED,
@@ -233,7 +233,7 @@ impl Task {
     /// True if only a recycle can reopen the lead.
     pub fn is_finished(&self) -> bool {
         let was_cut_short =
-            self.lead.closed == Some(LeadClosure::ListEnded) && self.state != TaskState::Never && !self.is_reached;
+            self.lead.closed == Some(LeadClosure::ListEnded) && self.state != TaskState::DoNotCall && !self.is_reached;
         !self.state.is_open() && !was_cut_short
     }
 
@@ -243,11 +243,11 @@ impl Task {
         if self.has_same_id(other) {
             return self.data.appointment == other.data.appointment;
         }
-        let (own, others) = (self.known_numbers(), other.known_numbers());
+        let (numbers, other_numbers) = (self.known_numbers(), other.known_numbers());
         let shares_number = if self.lead.id_hash.and(other.lead.id_hash).is_some() {
-            own.contains(&other.number) || others.contains(&self.number)
+            numbers.contains(&other.number) || other_numbers.contains(&self.number)
         } else {
-            own.iter().any(|number| others.contains(number))
+            numbers.iter().any(|number| other_numbers.contains(number))
         };
         (shares_number || self.customer.is_some() && self.customer == other.customer)
             && self.data.has_same_purpose(&other.data)
@@ -263,7 +263,7 @@ impl Task {
             .chain(self.customer.as_ref().map(|id| keys::by_customer(tenant, id)))
             .map(|prefix| (prefix, limits::LEAD_HISTORY));
         let by_id =
-            self.lead.id_hash.map(|hash| (keys::by_external_id(tenant, &self.campaign, hash), limits::TASKS_OF_ONE));
+            self.lead.id_hash.map(|hash| (keys::by_external_id(tenant, &self.campaign, hash), limits::TASKS_SCANNED_PER_CONTACT));
         let ids: BTreeSet<TaskId> = by_person
             .chain(by_id)
             .flat_map(|(prefix, limit)| rows.scan(Table::TaskIndex, &prefix, None, limit))

@@ -15,7 +15,7 @@ pub enum IdMatch {
 }
 
 fn words(name: &str) -> BTreeSet<String> {
-    name.split(|letter: char| !letter.is_alphanumeric())
+    name.split(|c: char| !c.is_alphanumeric())
         .filter(|word| !word.is_empty())
         .map(str::to_lowercase)
         .collect()
@@ -24,7 +24,7 @@ fn words(name: &str) -> BTreeSet<String> {
 /// Hashes a full name, ignoring case and word order. A single word is a full name only in CJK scripts.
 pub(super) fn full_name_hash(name: &str) -> Option<u64> {
     let parts = Vec::from_iter(words(name));
-    (parts.len() > 1 || name.chars().any(|letter| letter >= '\u{2e80}')).then(|| stable_hash(&parts.join(" ")))
+    (parts.len() > 1 || name.chars().any(|c| c >= '\u{2e80}')).then(|| stable_hash(&parts.join(" ")))
 }
 
 /// True if each word of `short` is a prefix of a word of `long`.
@@ -35,7 +35,7 @@ fn abbreviates(short: &BTreeSet<String>, long: &BTreeSet<String>) -> bool {
 impl Lead {
     /// The best match of this row with a stored lead's row on any list, disregarding numbers.
     pub fn id_match(&self, stored: &Self) -> IdMatch {
-        let shared = stored.memberships.iter().map(|one| (one.id_hash, Some(one.list), &one.name, None));
+        let shared = stored.memberships.iter().map(|membership| (membership.id_hash, Some(membership.list), &membership.name, None));
         shared
             .chain([(stored.id_hash, stored.list, &stored.name, stored.name_hash)])
             .filter(|(id, ..)| id.is_some() && *id == self.id_hash)
@@ -46,13 +46,13 @@ impl Lead {
 
     fn name_match(&self, name: &str, hash: Option<u64>, is_same_list: bool) -> IdMatch {
         let hashes = full_name_hash(&self.name).zip(full_name_hash(name).or(hash));
-        let (own, other) = (words(&self.name), words(name));
+        let (ours, theirs) = (words(&self.name), words(name));
         // For a deleted name, only the hash can be compared.
         let is_compatible =
-            if other.is_empty() { hashes.is_none() } else { abbreviates(&own, &other) || abbreviates(&other, &own) };
+            if theirs.is_empty() { hashes.is_none() } else { abbreviates(&ours, &theirs) || abbreviates(&theirs, &ours) };
         if hashes.is_some_and(|(left, right)| left == right) || is_same_list && is_compatible {
             IdMatch::Same
-        } else if is_compatible || is_same_list && !own.is_disjoint(&other) {
+        } else if is_compatible || is_same_list && !ours.is_disjoint(&theirs) {
             IdMatch::Ambiguous
         } else {
             IdMatch::Different
@@ -61,7 +61,7 @@ impl Lead {
 
     /// Its IDs on all its lists.
     pub(super) fn id_hashes(&self) -> BTreeSet<u64> {
-        self.memberships.iter().filter_map(|one| one.id_hash).chain(self.id_hash).collect()
+        self.memberships.iter().filter_map(|membership| membership.id_hash).chain(self.id_hash).collect()
     }
 }
 

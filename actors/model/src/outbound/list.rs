@@ -44,7 +44,8 @@ pub struct LeadList {
     /// The counters of the leads that it dials.
     pub counts: ListCounts,
     /// The partitions that have waiting leads.
-    pub lanes: Vec<Lane>,
+    #[serde(rename = "lanes")]
+    pub partitions: Vec<LeadPartition>,
     /// The running bulk operation.
     pub sweep: Option<ListSweep>,
     /// Leads that the latest recycle has reopened.
@@ -73,7 +74,8 @@ pub struct ListCounts {
 
 /// The waiting leads of a list that share their calling hours and priority.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Lane {
+#[serde(rename = "Lane")]
+pub struct LeadPartition {
     /// See [`Lead::zone`](crate::outbound::lead::Lead::zone).
     pub zone: u32,
     /// It holds priority leads.
@@ -157,19 +159,19 @@ impl LeadList {
     }
 
     /// The prefix of a partition's index rows.
-    pub fn lane_prefix(&self, lane: &Lane) -> Vec<u8> {
-        keys::lane(&self.tenant, self.id, lane.zone, lane.is_priority)
+    pub fn partition_prefix(&self, partition: &LeadPartition) -> Vec<u8> {
+        keys::lead_partition(&self.tenant, self.id, partition.zone, partition.is_priority)
     }
 
     /// Appends the missing headings, all or nothing.
     pub fn add_columns<'h>(&mut self, headings: impl IntoIterator<Item = &'h String>) -> Result<(), ListError> {
-        let known = self.columns.len();
+        let previous_len = self.columns.len();
         for heading in headings {
             if !self.columns.contains(heading) {
                 self.columns.push(heading.clone());
             }
             if self.columns.len() > limits::LIST_COLUMNS {
-                self.columns.truncate(known);
+                self.columns.truncate(previous_len);
                 return Err(ListError::TooManyColumns);
             }
         }
@@ -182,12 +184,12 @@ impl LeadList {
         if !task.is_waiting() {
             return;
         }
-        let (due, head) = (task.open_to_all_at(), task.id);
+        let (due, head) = (task.claimable_at(), task.id);
         let (zone, is_priority) = (task.lead.zone, task.lead.is_priority);
-        let mut lanes = self.lanes.iter_mut();
-        match lanes.find(|lane| (lane.zone, lane.is_priority) == (zone, is_priority)) {
-            Some(lane) => (lane.due, lane.head) = (lane.due, lane.head).min((due, head)),
-            None => self.lanes.push(Lane { zone, is_priority, due, head, closed_until: TimeMs(0) }),
+        let mut partitions = self.partitions.iter_mut();
+        match partitions.find(|partition| (partition.zone, partition.is_priority) == (zone, is_priority)) {
+            Some(partition) => (partition.due, partition.head) = (partition.due, partition.head).min((due, head)),
+            None => self.partitions.push(LeadPartition { zone, is_priority, due, head, closed_until: TimeMs(0) }),
         }
     }
 
@@ -199,23 +201,23 @@ impl LeadList {
 
     /// If this lead is the head of a partition, advances the partition to the next lead.
     pub fn advance_past(&mut self, rows: &(impl RowsRead + ?Sized), id: TaskId) {
-        let Some(index) = self.lanes.iter().position(|lane| lane.head == id) else {
+        let Some(index) = self.partitions.iter().position(|partition| partition.head == id) else {
             return;
         };
-        let lane = self.lanes[index];
-        let prefix = self.lane_prefix(&lane);
+        let partition = self.partitions[index];
+        let prefix = self.partition_prefix(&partition);
         // Starting after the old head avoids the tombstones of the leads already dialled.
-        let after = keys::by_time(prefix.clone(), lane.due, id);
+        let after = keys::by_time(prefix.clone(), partition.due, id);
         let next = rows.scan(Table::TaskIndex, &prefix, Some(&after), 1).pop();
         if let Some((due, head)) = next.and_then(|(key, _)| keys::time_of(&key).zip(keys::id_of(&key))) {
-            self.lanes[index] = Lane { due, head, ..lane };
+            self.partitions[index] = LeadPartition { due, head, ..partition };
         } else {
-            self.lanes.remove(index);
+            self.partitions.remove(index);
         }
     }
 }
 
-impl Lane {
+impl LeadPartition {
     /// When the dialler next polls this partition.
     pub fn ready_at(&self) -> TimeMs {
         self.due.max(self.closed_until)
@@ -235,12 +237,12 @@ impl ListCounts {
 
     fn adjust(&mut self, task: &Task, sign: i64) {
         let result = self.results.entry(task.lead_result().to_owned()).or_default();
-        for (sum, counts) in
+        for (counter, applies) in
             [(result, true), (&mut self.attempted, task.is_attempted()), (&mut self.converted, task.is_converted())]
         {
-            *sum = sum.saturating_add_signed(sign * i64::from(counts));
+            *counter = counter.saturating_add_signed(sign * i64::from(applies));
         }
-        self.results.retain(|_, sum| *sum > 0);
+        self.results.retain(|_, counter| *counter > 0);
     }
 }
 

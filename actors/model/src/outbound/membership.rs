@@ -26,7 +26,8 @@ pub struct Membership {
     /// The campaign's variables.
     pub values: Variables,
     /// The reason for the call.
-    pub why: String,
+    #[serde(rename = "why")]
+    pub reason: String,
     /// POSIX TZ rules of its time zones.
     pub time_zones: Vec<String>,
 }
@@ -43,7 +44,7 @@ impl Task {
             numbers: self.numbers(),
             columns: self.lead.columns.clone(),
             values: self.data.values.clone(),
-            why: self.why.clone(),
+            reason: self.reason.clone(),
             time_zones: self.lead.time_zones.clone(),
         })
     }
@@ -51,7 +52,7 @@ impl Task {
     /// The lead with its row on `list` as the current one. It is unchanged without such a membership.
     #[must_use]
     pub fn on_list(mut self, list: Option<ListId>) -> Self {
-        let Some(index) = self.lead.memberships.iter().position(|one| Some(one.list) == list) else {
+        let Some(index) = self.lead.memberships.iter().position(|membership| Some(membership.list) == list) else {
             return self;
         };
         let row = self.lead.memberships.remove(index);
@@ -63,7 +64,7 @@ impl Task {
             (self.number, self.lead.alternates) = (*primary, alternates.to_vec());
         }
         if self.case.is_none() {
-            self.why = row.why;
+            self.reason = row.reason;
         }
         self.data.values = row.values;
         let lead = &mut self.lead;

@@ -14,9 +14,9 @@ const BUCKET_MS: u64 = 3_000;
 /// The histograms are halved at this many calls, so that they follow a changing answer rate.
 const SAMPLES: u32 = 600;
 /// The number of calls over which the talk time is averaged.
-const TALKS: u64 = 50;
+const TALK_TIME_WINDOW: u64 = 50;
 /// The risk threshold rises by the abandon limit for every this many calls of unused budget.
-const ALLOWANCE_STEP: f64 = 25.0;
+const BUDGET_STEP: f64 = 25.0;
 /// The highest threshold, as a multiple of the limit, so that saved budget is not spent in one burst.
 const THRESHOLD_MAX: f64 = 4.0;
 /// Ringing calls per agent. Bounds the dial rate on a list with no answers.
@@ -55,9 +55,9 @@ impl CallProfile {
         (1_000 * answered).checked_div(all).unwrap_or(1_000).max(1)
     }
 
-    pub fn add_talk(&mut self, talk_ms: u64) {
+    pub fn add_talk_time(&mut self, talk_ms: u64) {
         let mean = if self.talk_ms == 0 { talk_ms } else { self.talk_ms };
-        self.talk_ms = (mean * (TALKS - 1) + talk_ms) / TALKS;
+        self.talk_ms = (mean * (TALK_TIME_WINDOW - 1) + talk_ms) / TALK_TIME_WINDOW;
     }
 }
 
@@ -144,7 +144,7 @@ impl Forecast {
 pub fn calls_to_add(
     profile: &CallProfile,
     (agents, loads): (usize, &[PacingLoad]),
-    (limit_percent, allowance): (u32, u64),
+    (limit_percent, budget): (u32, u64),
 ) -> usize {
     let model = Model::new(profile);
     let answers = longer_than(&model.answered, 0);
@@ -167,13 +167,13 @@ pub fn calls_to_add(
     if forecasts.is_empty() {
         return 0;
     }
-    let factor = (float(allowance) / ALLOWANCE_STEP).min(THRESHOLD_MAX);
+    let factor = (float(budget) / BUDGET_STEP).min(THRESHOLD_MAX);
     let threshold = (f64::from(limit_percent) / 100.0 * factor).min(0.5);
     let ringing = loads.iter().filter(|load| matches!(load, PacingLoad::Ringing { .. }));
-    let most = (agents * CALLS_PER_AGENT).saturating_sub(ringing.count());
-    let most = most.min(usize::try_from(allowance).unwrap_or(usize::MAX));
-    for added in 0..most {
-        if forecasts.iter().map(|one| one.risk(float(agents))).sum::<f64>() > threshold {
+    let max = (agents * CALLS_PER_AGENT).saturating_sub(ringing.count());
+    let max = max.min(usize::try_from(budget).unwrap_or(usize::MAX));
+    for added in 0..max {
+        if forecasts.iter().map(|forecast| forecast.risk(float(agents))).sum::<f64>() > threshold {
             return added;
         }
         // The added call competes for an agent with the next one, if it is answered first.
@@ -181,7 +181,7 @@ pub fn calls_to_add(
             forecast.add(forecast.earlier);
         }
     }
-    most
+    max
 }
 
 /// The calls of a cumulative histogram that rang longer than `ms`.

@@ -52,7 +52,7 @@ impl TaskData {
 pub fn address_key(address: &str) -> Option<E164> {
     let address = address.trim().to_lowercase();
     let (user, domain) = address.split_once('@')?;
-    let is_special = |letter: char| letter.is_whitespace() || letter.is_control() || "@<>,;:()[]\"\\".contains(letter);
+    let is_special = |c: char| c.is_whitespace() || c.is_control() || "@<>,;:()[]\"\\".contains(c);
     let is_plain = |part: &str| !part.contains(is_special) && !part.split('.').any(str::is_empty);
     let digits = format!("999{:012}", stable_hash(&address) % 1_000_000_000_000);
     E164::from_digits(&digits).filter(|_| is_plain(user) && is_plain(domain))
@@ -60,8 +60,8 @@ pub fn address_key(address: &str) -> Option<E164> {
 
 /// The customer's e-mail address for campaigns. From feature level 3, `email` wins over `dealer_email`.
 pub fn campaign_email(profile: &Profile, level: u32) -> Option<String> {
-    let own = own_emails(profile).pop_first().filter(|_| level >= 3);
-    own.or_else(|| emails(profile).pop_first())
+    let personal = own_emails(profile).pop_first().filter(|_| level >= 3);
+    personal.or_else(|| emails(profile).pop_first())
 }
 
 pub fn is_address_key(number: E164) -> bool {
@@ -124,8 +124,8 @@ impl ContentSpec {
     /// the first attempt on.
     pub fn variant_of(&self, task: &Task) -> Option<&VariantSpec> {
         let mut variants = self.variants.iter();
-        if let Some(kept) = variants.clone().find(|variant| Some(&variant.name) == task.response.variant.as_ref()) {
-            return Some(kept);
+        if let Some(assigned) = variants.clone().find(|variant| Some(&variant.name) == task.response.variant.as_ref()) {
+            return Some(assigned);
         }
         let total: u64 = variants.clone().map(|variant| u64::from(variant.weight)).sum();
         let ticket = stable_hash(&format!("{}{}", task.campaign, task.number)).checked_rem(total)?;
@@ -145,13 +145,13 @@ impl ContentSpec {
         level: u32,
     ) -> Variables {
         let profile = customer.and_then(|id| read_customer(rows, tenant, id)).map(|customer| customer.profile);
-        let of_customer = |name: &str| match (name, profile.as_ref()?) {
+        let from_customer = |name: &str| match (name, profile.as_ref()?) {
             (NAME, profile) => Some(profile.name.clone()),
             (EMAIL, profile) => campaign_email(profile, level),
             (_, profile) => profile.fields.get(name).cloned(),
         };
         let values = self.list_columns().into_iter().filter_map(|name| {
-            let value = data.values.get(name).cloned().or_else(|| of_customer(name))?;
+            let value = data.values.get(name).cloned().or_else(|| from_customer(name))?;
             (!value.is_empty()).then(|| (name.to_owned(), value))
         });
         values.collect()

@@ -14,9 +14,9 @@ impl CampaignSpec {
     pub fn redial_after(&self, result: DialResult) -> Retry {
         self.redial.get(&result).copied().unwrap_or(match result {
             DialResult::InvalidNumber => Retry::Done,
-            DialResult::Busy if self.has_default_delays => Retry::Again(BUSY_DELAY_MS),
-            DialResult::Machine | DialResult::Rejected if self.has_default_delays => Retry::Again(DAY_MS),
-            _ => Retry::Again(self.pause_ms),
+            DialResult::Busy if self.has_default_delays => Retry::After(BUSY_DELAY_MS),
+            DialResult::Machine | DialResult::Rejected if self.has_default_delays => Retry::After(DAY_MS),
+            _ => Retry::After(self.pause_ms),
         })
     }
 }
@@ -28,7 +28,7 @@ impl Task {
             return Some(spec.pause_ms);
         };
         match spec.redial_after(result) {
-            Retry::Again(delay_ms) => Some(delay_ms),
+            Retry::After(delay_ms) => Some(delay_ms),
             // No phone has rung, so the next number need not wait.
             _ if result == DialResult::InvalidNumber && self.has_valid_number() => Some(0),
             Retry::Done | Retry::Never => None,

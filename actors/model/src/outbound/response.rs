@@ -103,8 +103,8 @@ impl ResponseCounts {
     /// Replaces a task's contribution.
     pub fn recount(&mut self, before: Option<&Task>, after: &Task) {
         for (task, sign) in before.map(|task| (task, -1)).into_iter().chain([(after, 1)]) {
-            let add = |sum: &mut u64, counts: bool| *sum = sum.saturating_add_signed(sign * i64::from(counts));
-            let tally = |sums: &mut BTreeMap<String, u64>, key: &str| {
+            let add = |sum: &mut u64, applies: bool| *sum = sum.saturating_add_signed(sign * i64::from(applies));
+            let increment = |sums: &mut BTreeMap<String, u64>, key: &str| {
                 add(sums.entry(key.to_owned()).or_default(), true);
                 sums.retain(|_, sum| *sum > 0);
             };
@@ -117,14 +117,14 @@ impl ResponseCounts {
                 add(&mut funnel.converted, task.is_converted());
             }
             if let Some(status) = response.survey {
-                tally(&mut self.surveys, status.as_str());
+                increment(&mut self.surveys, status.as_str());
             }
             if let Some(message) = &response.message {
-                tally(&mut self.messages, message.status.as_str());
+                increment(&mut self.messages, message.status.as_str());
                 add(&mut self.deferred, message.is_deferred && message.status == MessageStatus::Queued);
             }
             for cell in &response.cells {
-                tally(&mut self.cells, cell);
+                increment(&mut self.cells, cell);
             }
         }
     }
@@ -139,17 +139,17 @@ impl ResponseCounts {
     }
 
     /// True if a respondent with these variables would exceed a quota. A respondent keeps the quota slots already held.
-    pub fn is_over_quota(&self, content: &ContentSpec, values: &Variables, own: &TaskResponse) -> bool {
+    pub fn is_over_quota(&self, content: &ContentSpec, values: &Variables, response: &TaskResponse) -> bool {
         let is_full = |(cell, quota): (&String, &u64)| {
-            is_in_cell(values, cell) && !own.cells.contains(cell) && self.cells.get(cell).unwrap_or(&0) >= quota
+            is_in_cell(values, cell) && !response.cells.contains(cell) && self.cells.get(cell).unwrap_or(&0) >= quota
         };
-        (own.survey != Some(SurveyStatus::Complete) && self.is_quota_met(content)) || content.quotas.iter().any(is_full)
+        (response.survey != Some(SurveyStatus::Complete) && self.is_quota_met(content)) || content.quotas.iter().any(is_full)
     }
 }
 
 /// True if the variables satisfy `variable=value`.
 pub fn is_in_cell(values: &Variables, cell: &str) -> bool {
-    cell.split_once('=').is_some_and(|(name, wanted)| values.get(name).is_some_and(|value| value == wanted))
+    cell.split_once('=').is_some_and(|(name, expected)| values.get(name).is_some_and(|value| value == expected))
 }
 
 impl ContentSpec {
@@ -168,8 +168,8 @@ impl ContentSpec {
     /// True if one of the outcomes or answers is a `conversion`.
     pub fn meets_goal<'o>(&self, outcomes: impl Iterator<Item = &'o str> + Clone, answers: &Variables) -> bool {
         self.conversion.iter().any(|goal| {
-            let mut rests = outcomes.clone().filter_map(|outcome| outcome.strip_prefix(goal.as_str()));
-            rests.any(|rest| rest.is_empty() || rest.starts_with('/')) || is_in_cell(answers, goal)
+            let mut suffixes = outcomes.clone().filter_map(|outcome| outcome.strip_prefix(goal.as_str()));
+            suffixes.any(|rest| rest.is_empty() || rest.starts_with('/')) || is_in_cell(answers, goal)
         })
     }
 }

@@ -33,34 +33,36 @@ pub enum TaskState {
     /// Call in progress.
     Dialling { call: CallId, agent: AgentId },
     /// Attempted, and waiting for a retry.
-    Again,
+    #[serde(rename = "Again")]
+    Retry,
     /// Finished; no further attempts.
     Done,
     /// The customer has opted out.
-    Never,
+    #[serde(rename = "Never")]
+    DoNotCall,
     /// Its SMS or e-mail is in the outbox. It counts as due, but is off the call list.
     Sending,
 }
 
 impl TaskState {
     /// All state names, in lifecycle order.
-    pub const WORDS: [&str; 5] = ["due", "dialling", "again", "done", "never"];
+    pub const NAMES: [&str; 5] = ["due", "dialling", "again", "done", "never"];
 
     pub fn as_str(&self) -> &'static str {
         match self {
             Self::Due | Self::Sending => "due",
             Self::Dialling { .. } => "dialling",
-            Self::Again => "again",
+            Self::Retry => "again",
             Self::Done => "done",
-            Self::Never => "never",
+            Self::DoNotCall => "never",
         }
     }
 
     /// True while an attempt is pending or in progress.
     pub fn is_open(&self) -> bool {
         match self {
-            Self::Due | Self::Dialling { .. } | Self::Again | Self::Sending => true,
-            Self::Done | Self::Never => false,
+            Self::Due | Self::Dialling { .. } | Self::Retry | Self::Sending => true,
+            Self::Done | Self::DoNotCall => false,
         }
     }
 }
@@ -108,14 +110,15 @@ pub struct Task {
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub case: Option<CaseId>,
     /// The reason for the call, shown to the agent; may be empty.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub why: String,
+    #[serde(rename = "why", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub reason: String,
     /// The consent that the campaign relied on when the task was created; may be empty.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub consent: String,
-    pub made_at: TimeMs,
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub made_by: WrittenBy,
+    #[serde(rename = "made_at")]
+    pub created_at: TimeMs,
+    #[serde(rename = "made_by", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub created_by: WrittenBy,
     pub changed_at: TimeMs,
     /// Attempts since the last agreed callback time, capped by the campaign.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
@@ -124,8 +127,8 @@ pub struct Task {
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub attempts: Vec<Attempt>,
     /// The callback time agreed in the current or last call.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub agreed: Option<TimeMs>,
+    #[serde(rename = "agreed", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub agreed_callback: Option<TimeMs>,
     /// The current call is the final attempt, whatever its result.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub is_last: bool,
@@ -156,7 +159,7 @@ impl Task {
     pub fn call(&self) -> Option<CallId> {
         match &self.state {
             TaskState::Dialling { call, .. } => Some(*call),
-            TaskState::Due | TaskState::Again | TaskState::Done | TaskState::Never | TaskState::Sending => None,
+            TaskState::Due | TaskState::Retry | TaskState::Done | TaskState::DoNotCall | TaskState::Sending => None,
         }
     }
 
@@ -170,7 +173,7 @@ impl Task {
         let message = self.response.message.as_ref();
         self.is_reached
             || message.is_some_and(|message| message.status == MessageStatus::Unknown)
-            || self.attempts.iter().any(|one| one.disposition == Some(Disposition::Answered))
+            || self.attempts.iter().any(|attempt| attempt.disposition == Some(Disposition::Answered))
     }
 
     /// True if another task for the same person and purpose was added at or after `since`.
@@ -178,7 +181,7 @@ impl Task {
         let tasks = tasks_of_person(rows, &self.tenant, self.number, self.customer.as_ref());
         tasks.iter().any(|other| {
             other.id > self.id
-                && other.made_at >= since
+                && other.created_at >= since
                 && other.campaign == self.campaign
                 && other.case == self.case
                 && other.data.has_same_purpose(&self.data)
@@ -186,16 +189,16 @@ impl Task {
     }
 
     /// When any agent may take the task: its due time, plus the reservation period if it is reserved.
-    pub fn open_to_all_at(&self) -> TimeMs {
+    pub fn claimable_at(&self) -> TimeMs {
         match &self.agent {
-            Some(_) => self.due.plus(limits::TASK_KEPT_MS),
+            Some(_) => self.due.plus(limits::TASK_RESERVATION_MS),
             None => self.due,
         }
     }
 
     /// Schedules the next attempt for a time agreed with the customer.
     pub fn reschedule(&mut self, at: TimeMs) {
-        self.state = if self.attempts.is_empty() { TaskState::Due } else { TaskState::Again };
+        self.state = if self.attempts.is_empty() { TaskState::Due } else { TaskState::Retry };
         (self.due, self.tries) = (at, 0);
         self.note.clear();
     }
@@ -206,7 +209,7 @@ impl Task {
     }
 
     pub fn attempt_mut(&mut self, call: CallId) -> Option<&mut Attempt> {
-        self.attempts.iter_mut().find(|one| one.call == call)
+        self.attempts.iter_mut().find(|attempt| attempt.call == call)
     }
 }
 
@@ -227,8 +230,8 @@ pub struct NewTask {
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub agent: Option<AgentId>,
     /// The reason for the call, shown to the agent; may be empty.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub why: String,
+    #[serde(rename = "why", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub reason: String,
     /// Its appointment and variables.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub data: TaskData,
@@ -245,8 +248,8 @@ pub struct OptOut {
     pub at: TimeMs,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub by: WrittenBy,
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub why: String,
+    #[serde(rename = "why", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub reason: String,
     /// The call in which the customer opted out.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub call: Option<CallId>,
@@ -276,14 +279,14 @@ pub struct CallTask {
     /// The calling agent; empty while there is none.
     pub agent: AgentId,
     /// The dialler assigned the task; the agent did not request it.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub is_paced: bool,
+    #[serde(rename = "is_paced", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub is_auto_dialled: bool,
     /// The agent is previewing the task, and has not chosen to dial.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub is_preview: bool,
     /// How the call counts for the abandon limit; `None` unless the campaign is predictive.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub fate: Option<PredictiveCallStatus>,
+    #[serde(rename = "fate", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub predictive_status: Option<PredictiveCallStatus>,
     /// The compliance day that the call counts towards.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub day: u32,
@@ -344,7 +347,7 @@ pub fn tasks_of_person(
 ) -> Vec<Task> {
     std::iter::once(keys::by_number(tenant, number))
         .chain(customer.map(|customer| keys::by_customer(tenant, customer)))
-        .flat_map(|prefix| tasks_by_index(rows, tenant, (&prefix, None), limits::TASKS_OF_ONE))
+        .flat_map(|prefix| tasks_by_index(rows, tenant, (&prefix, None), limits::TASKS_SCANNED_PER_CONTACT))
         .collect()
 }
 
@@ -353,9 +356,9 @@ pub fn tasks_by_index(
     rows: &(impl RowsRead + ?Sized),
     tenant: &TenantId,
     (prefix, after): (&[u8], Option<&[u8]>),
-    most: usize,
+    max: usize,
 ) -> Vec<Task> {
-    let page = rows.scan(Table::TaskIndex, prefix, after, most);
+    let page = rows.scan(Table::TaskIndex, prefix, after, max);
     let ids = page.iter().filter_map(|(key, _)| keys::id_of(key));
     ids.filter_map(|id| read_task(rows, tenant, id)).collect()
 }
@@ -373,10 +376,10 @@ impl Task {
     /// True if the previous call to this call's number got an `invalid_number` that was attributed to an outage. A
     /// second one is final, or a list of dead numbers would be retried indefinitely.
     pub fn rechecks_invalid_number(&self, rows: &dyn Rows, call: CallId) -> bool {
-        let mut attempts = self.attempts.iter().rev().skip_while(|one| one.call != call);
-        let number = attempts.next().map(|one| one.number);
+        let mut attempts = self.attempts.iter().rev().skip_while(|attempt| attempt.call != call);
+        let number = attempts.next().map(|attempt| attempt.number);
         attempts
-            .find(|one| Some(one.number) == number)
+            .find(|attempt| Some(attempt.number) == number)
             .filter(|previous| previous.result == Some(DialResult::Failed))
             .and_then(|previous| read_cdr(rows, previous.call))
             .is_some_and(|cdr| cdr.dial_result() == Some(DialResult::InvalidNumber))

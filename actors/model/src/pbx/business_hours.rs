@@ -80,10 +80,13 @@ pub struct HoursRow {
     pub tenant: TenantId,
     pub times: OpenTimes,
     /// The latest override; ignored once it has expired.
-    pub spoken: Option<Override>,
+    #[serde(rename = "spoken")]
+    pub manual_override: Option<Override>,
     /// Whether the hours were open at the last check. Callbacks follow this flag.
-    pub noted: bool,
-    pub look_at: TimeMs,
+    #[serde(rename = "noted")]
+    pub was_open: bool,
+    #[serde(rename = "look_at")]
+    pub check_at: TimeMs,
     /// Cumulative closed time.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub closed: ClosedTime,
@@ -107,12 +110,12 @@ impl ClosedTime {
 
 impl HoursRow {
     pub fn active_override(&self, now: TimeMs) -> Option<Override> {
-        self.spoken.filter(|spoken| now < spoken.until)
+        self.manual_override.filter(|manual_override| now < manual_override.until)
     }
 
     pub fn is_open(&self, now: TimeMs) -> bool {
         match self.active_override(now) {
-            Some(spoken) => spoken.open,
+            Some(manual_override) => manual_override.open,
             None => self.times.is_open(now),
         }
     }
@@ -122,7 +125,7 @@ impl HoursRow {
         if self.is_open(at) {
             return Some(at);
         }
-        let at = self.active_override(at).map_or(at, |spoken| spoken.until);
+        let at = self.active_override(at).map_or(at, |manual_override| manual_override.until);
         let (opens, _) = self.times.spans(at, 2).next()?;
         Some(opens.max(at))
     }
@@ -130,19 +133,19 @@ impl HoursRow {
     /// The next transition between open and closed, if known.
     pub fn next_change(&self, now: TimeMs) -> Option<TimeMs> {
         let open = self.is_open(now);
-        let spoken = self.active_override(now).map(|spoken| spoken.until);
-        let ends = self.times.open.iter().flat_map(|(from, to)| [*from, *to]);
-        let known = ends.filter(|at| *at < self.times.until);
-        let mut times: Vec<TimeMs> = known.chain(spoken).filter(|at| *at > now).collect();
+        let override_end = self.active_override(now).map(|override_end| override_end.until);
+        let boundaries = self.times.open.iter().flat_map(|(from, to)| [*from, *to]);
+        let known = boundaries.filter(|at| *at < self.times.until);
+        let mut times: Vec<TimeMs> = known.chain(override_end).filter(|at| *at > now).collect();
         times.sort_unstable();
         times.into_iter().find(|at| self.is_open(*at) != open)
     }
 
     /// When to re-evaluate: at the next known transition, or else at the horizon.
     pub fn next_check_at(&self, now: TimeMs) -> TimeMs {
-        let known = Some(self.times.until).filter(|until| *until > now);
-        let next = self.next_change(now).or(known);
-        next.unwrap_or_else(|| now.plus(limits::HOURS_LOOK_MS))
+        let horizon = Some(self.times.until).filter(|until| *until > now);
+        let next = self.next_change(now).or(horizon);
+        next.unwrap_or_else(|| now.plus(limits::HOURS_POLL_MS))
     }
 }
 
@@ -150,17 +153,17 @@ impl OpenTimes {
     /// The open intervals from `from` on, in order. Beyond the horizon, the last week repeats `weeks` times.
     pub fn spans(&self, from: TimeMs, weeks: u64) -> impl Iterator<Item = (TimeMs, TimeMs)> + '_ {
         let until = self.until;
-        let begun = self.open.iter().filter(move |(opens, _)| *opens < until);
-        let known = begun.map(move |(opens, closes)| (*opens, (*closes).min(until)));
+        let started = self.open.iter().filter(move |(opens, _)| *opens < until);
+        let known = started.map(move |(opens, closes)| (*opens, (*closes).min(until)));
         let last_week = until.before(WEEK_MS);
-        let repeated = known.clone().filter(move |(_, closes)| *closes > last_week);
+        let last_week_spans = known.clone().filter(move |(_, closes)| *closes > last_week);
         let first = from.since(until) / WEEK_MS;
-        let later = (first..first.saturating_add(weeks)).flat_map(move |week| {
+        let projected = (first..first.saturating_add(weeks)).flat_map(move |week| {
             let shift = week.saturating_add(1).saturating_mul(WEEK_MS);
-            let moved = repeated.clone();
+            let moved = last_week_spans.clone();
             moved.map(move |(opens, closes)| (opens.max(last_week).plus(shift), closes.plus(shift)))
         });
-        known.chain(later).filter(move |(_, closes)| *closes > from)
+        known.chain(projected).filter(move |(_, closes)| *closes > from)
     }
 
     /// True if open at `now`. Beyond the horizon, the last week repeats.
@@ -169,8 +172,8 @@ impl OpenTimes {
         let weeks = if now < self.until { 0 } else { beyond / WEEK_MS + 1 };
         let at = TimeMs(now.0.saturating_sub(weeks.saturating_mul(WEEK_MS)));
         // Index just past the last interval that has started.
-        let begun = self.open.partition_point(|(from, _)| *from <= at);
-        let last = begun.checked_sub(1).and_then(|last| self.open.get(last));
+        let started = self.open.partition_point(|(from, _)| *from <= at);
+        let last = started.checked_sub(1).and_then(|last| self.open.get(last));
         last.is_some_and(|(_, to)| at < *to)
     }
 }
@@ -188,17 +191,17 @@ mod tests {
     }
 
     #[test]
-    fn next_opening_follows_the_times_and_what_somebody_has_said() {
-        let row = |spoken| HoursRow {
+    fn next_opening_follows_schedule_and_override() {
+        let row = |manual_override| HoursRow {
             tenant: TenantId::from("t"),
             times: times(&[(100, 200), (300, 400)], 2 * WEEK_MS),
-            spoken,
-            noted: false,
-            look_at: TimeMs(0),
+            manual_override,
+            was_open: false,
+            check_at: TimeMs(0),
             closed: ClosedTime::default(),
         };
-        for (at, wanted) in [(50, 100), (150, 150), (200, 300)] {
-            assert_eq!(row(None).next_open_at(TimeMs(at)), Some(TimeMs(wanted)));
+        for (at, expected) in [(50, 100), (150, 150), (200, 300)] {
+            assert_eq!(row(None).next_open_at(TimeMs(at)), Some(TimeMs(expected)));
         }
         let closed = Override { open: false, until: TimeMs(350) };
         let opens = row(Some(closed)).next_open_at(TimeMs(120));
@@ -206,7 +209,7 @@ mod tests {
     }
 
     #[test]
-    fn an_interval_includes_its_beginning_and_not_its_end() {
+    fn intervals_are_half_open() {
         let times = times(&[(100, 200), (300, 400)], 2 * WEEK_MS);
         let table = [
             (0, false),
@@ -225,7 +228,7 @@ mod tests {
     }
 
     #[test]
-    fn hours_beyond_the_known_times_repeat_the_week_before() {
+    fn last_week_repeats_beyond_the_horizon() {
         let until = 2 * WEEK_MS;
         let times = times(&[(WEEK_MS + 100, WEEK_MS + 200)], until);
         for weeks in 0..4 {
@@ -238,29 +241,29 @@ mod tests {
     }
 
     #[test]
-    fn the_next_change_takes_account_of_an_override() {
+    fn next_change_accounts_for_overrides() {
         let mut row = HoursRow {
             tenant: TenantId::from("acme"),
             times: times(&[(100, 200), (300, 400)], WEEK_MS),
-            spoken: None,
-            noted: false,
-            look_at: TimeMs(0),
+            manual_override: None,
+            was_open: false,
+            check_at: TimeMs(0),
             closed: ClosedTime::default(),
         };
         assert_eq!(row.next_check_at(TimeMs(0)), TimeMs(100));
         assert_eq!(row.next_check_at(TimeMs(400)), TimeMs(WEEK_MS));
         let late = TimeMs(WEEK_MS);
-        assert_eq!(row.next_check_at(late), late.plus(limits::HOURS_LOOK_MS));
+        assert_eq!(row.next_check_at(late), late.plus(limits::HOURS_POLL_MS));
         assert_eq!(row.next_change(TimeMs(0)), Some(TimeMs(100)));
         assert_eq!(row.next_change(TimeMs(100)), Some(TimeMs(200)));
         assert_eq!(row.next_change(TimeMs(400)), None);
-        let said = |open, until| Some(Override { open, until: TimeMs(until) });
-        row.spoken = said(false, 150);
+        let force = |open, until| Some(Override { open, until: TimeMs(until) });
+        row.manual_override = force(false, 150);
         assert!(!row.is_open(TimeMs(120)));
         assert_eq!(row.next_change(TimeMs(0)), Some(TimeMs(150)));
-        row.spoken = said(false, 250);
+        row.manual_override = force(false, 250);
         assert_eq!(row.next_change(TimeMs(0)), Some(TimeMs(300)));
-        row.spoken = said(true, 350);
+        row.manual_override = force(true, 350);
         assert_eq!(row.next_change(TimeMs(0)), Some(TimeMs(400)));
         assert!(row.is_open(TimeMs(250)) && row.is_open(TimeMs(350)));
         assert_eq!(row.next_change(TimeMs(350)), Some(TimeMs(400)));

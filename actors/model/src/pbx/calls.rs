@@ -6,7 +6,7 @@ use crate::pbx::transfer::Transfer;
 
 /// True for a phone that rings, or is about to.
 pub fn is_ringing_leg(leg: &LegRow) -> bool {
-    leg.target.is_some() && leg.is_live() && leg.want == DesiredLegState::Alert
+    leg.target.is_some() && leg.is_live() && leg.desired == DesiredLegState::Alert
 }
 
 impl Cause {
@@ -14,11 +14,11 @@ impl Cause {
     pub const NOT_FORWARDED: Self = Self::new(480, 1);
 
     /// No call is ringing or parked at the target (Q.850: no call suspended).
-    pub const NOTHING_THERE: Self = Self::new(480, 85);
+    pub const NO_CALL_TO_PICK_UP: Self = Self::new(480, 85);
     /// The parking slot is occupied (Q.850: call identity in use).
-    pub const PLACE_TAKEN: Self = Self::new(486, 84);
+    pub const SLOT_OCCUPIED: Self = Self::new(486, 84);
     /// The parker has reached the limit of parked calls (Q.850: resource unavailable).
-    pub const MANY_PARKED: Self = Self::new(486, 47);
+    pub const TOO_MANY_PARKED: Self = Self::new(486, 47);
 }
 
 impl CallRow {
@@ -26,7 +26,7 @@ impl CallRow {
     /// entry without talk time is evicted.
     pub fn record_room_refer(&mut self, transfer: Transfer) {
         if self.transfers.len() + 1 >= limits::TRANSFERS_PER_CALL
-            && let Some(oldest) = self.transfers.iter().position(|one| one.talk.is_none())
+            && let Some(oldest) = self.transfers.iter().position(|transfer| transfer.period.is_none())
         {
             self.transfers.remove(oldest);
         }

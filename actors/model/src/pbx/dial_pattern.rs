@@ -49,7 +49,7 @@ impl DialPattern {
             let Some(digit) = digits.next() else {
                 return false;
             };
-            let fits = match symbol {
+            let is_match = match symbol {
                 'X' => digit.is_ascii_digit(),
                 'Z' => ('1'..='9').contains(&digit),
                 'N' => ('2'..='9').contains(&digit),
@@ -60,7 +60,7 @@ impl DialPattern {
                 }
                 literal => literal == digit,
             };
-            if !fits {
+            if !is_match {
                 return false;
             }
         }

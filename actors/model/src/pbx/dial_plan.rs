@@ -32,7 +32,7 @@ pub enum FeatureCode {
     /// `*16` plus a number: sets the call's outcome by its position in the site's list.
     Outcome(usize),
     /// `*17`: redials the agent's last caller. The node substitutes that number, if there is one.
-    CallAgain,
+    Redial,
     /// `*18`: requests a supervisor's help.
     Help,
     /// `*19`: announces the agent's state.
@@ -40,7 +40,7 @@ pub enum FeatureCode {
     /// `*71` to `*74` plus a number: sets that type of forwarding. Without a number, cancels it.
     Forward(ForwardWhen, Option<String>),
     /// `*70`: cancels all forwarding.
-    ForwardNone,
+    CancelForwarding,
     /// `*78` and `*79`: turn DND on and off.
     DoNotDisturb(bool),
     /// `*21`: toggles Follow Me, or turns it on for the number that follows.
@@ -51,7 +51,7 @@ pub enum FeatureCode {
         number: Option<String>,
     },
     /// `*8`: group pickup, or directed pickup if an extension follows.
-    PickUp(Option<Extension>),
+    Pickup(Option<Extension>),
     /// Calls this extension with auto-answer.
     Intercom(Extension),
     /// The number of a paging group. Like a code, it cannot be reached by transfer or forwarding, or from a trunk.
@@ -61,7 +61,7 @@ pub enum FeatureCode {
     /// `*43`; see `State::or_echo_test`.
     EchoTest,
     /// `*97`: voicemail retrieval for the caller's extension, or for the one that follows.
-    Messages(Option<Extension>),
+    Voicemail(Option<Extension>),
     /// `*10`: the agent takes the next task of a campaign.
     NextTask,
 }
@@ -74,24 +74,24 @@ impl FeatureCode {
             return Some(Self::Page(digits.to_owned()));
         }
         // An empty code is disabled.
-        let after = |code: &str| digits.strip_prefix(code).filter(|_| !code.is_empty());
-        let extension = |of: &str| (!of.is_empty()).then(|| Extension::from(of));
-        if let Some(to) = after(&codes.intercom) {
+        let suffix_after = |code: &str| digits.strip_prefix(code).filter(|_| !code.is_empty());
+        let extension = |suffix: &str| (!suffix.is_empty()).then(|| Extension::from(suffix));
+        if let Some(to) = suffix_after(&codes.intercom) {
             return Some(Self::Intercom(to.into()));
         }
         if let Some((when, _, to)) = codes.parse_forward(digits) {
             let to = Some(to).filter(|to| !to.is_empty());
             return Some(Self::Forward(when, to.map(str::to_owned)));
         }
-        if let Some(of) = after(&codes.pickup) {
-            return Some(Self::PickUp(extension(of)));
+        if let Some(suffix) = suffix_after(&codes.pickup) {
+            return Some(Self::Pickup(extension(suffix)));
         }
-        if let Some(of) = after(&codes.messages) {
-            return Some(Self::Messages(extension(of)));
+        if let Some(suffix) = suffix_after(&codes.messages) {
+            return Some(Self::Voicemail(extension(suffix)));
         }
         match digits {
             "" => None,
-            _ if digits == codes.forward_none => Some(Self::ForwardNone),
+            _ if digits == codes.forward_none => Some(Self::CancelForwarding),
             _ if digits == codes.dnd_on => Some(Self::DoNotDisturb(true)),
             _ if digits == codes.dnd_off => Some(Self::DoNotDisturb(false)),
             _ if digits == codes.next_task => Some(Self::NextTask),
@@ -107,17 +107,17 @@ impl FeatureCode {
             "*13" => Some(Self::Pause(0)),
             "*14" => Some(Self::Ready),
             "*15" => Some(Self::ExtendWrapUp),
-            "*17" => Some(Self::CallAgain),
+            "*17" => Some(Self::Redial),
             "*18" => Some(Self::Help),
             "*19" => Some(Self::State),
             _ => {
-                if let Some(place) = digits.strip_prefix("*16") {
-                    let is_place = (1..=OUTCOME_DIGITS).contains(&place.len())
-                        && place.bytes().all(|digit| digit.is_ascii_digit());
-                    return Some(Self::Outcome(place.parse().ok().filter(|_| is_place)?));
+                if let Some(index) = digits.strip_prefix("*16") {
+                    let is_valid = (1..=OUTCOME_DIGITS).contains(&index.len())
+                        && index.bytes().all(|digit| digit.is_ascii_digit());
+                    return Some(Self::Outcome(index.parse().ok().filter(|_| is_valid)?));
                 }
-                let place = digits.strip_prefix("*13")?;
-                ["1", "2", "3", "4", "5", "6", "7", "8", "9"].iter().position(|digit| *digit == place).map(Self::Pause)
+                let index = digits.strip_prefix("*13")?;
+                ["1", "2", "3", "4", "5", "6", "7", "8", "9"].iter().position(|digit| *digit == index).map(Self::Pause)
             }
         }
     }
@@ -187,8 +187,8 @@ pub fn route(site: &Site, is_open: impl Fn(&HoursName) -> bool, from: &Caller, t
         return to_number(site, is_open, from, (to, number));
     }
     let refused = Destination::Refused(if trusted { Cause::UNKNOWN_NUMBER } else { Cause::FORBIDDEN });
-    let way = can_dial_out(site, from).then(|| to_trunk(site, from, (to, to)));
-    way.flatten().unwrap_or(refused)
+    let outbound = can_dial_out(site, from).then(|| to_trunk(site, from, (to, to)));
+    outbound.flatten().unwrap_or(refused)
 }
 
 /// True if the caller may use outbound routes and reach emergency services: an extension, or a caller on a trunk that
@@ -219,32 +219,32 @@ fn emergency(site: &Site, is_open: impl Fn(&HoursName) -> bool, from: &Caller, t
     }
     let service = emergency_service(site, to)?;
     let mut trunks = site.trunks.iter();
-    let leads_out = trunks.any(|(name, trunk)| {
+    let has_trunk = trunks.any(|(name, trunk)| {
         let is_other = from.trunk.as_ref() != Some(name);
         is_other && !trunk.destinations.is_empty()
     });
-    let own = site.numbers.get(to);
-    let own = own.filter(|_| site.emergency_here.contains(to));
-    let own = own.is_some_and(|own| own.hours.as_ref().is_none_or(|(hours, _)| is_open(hours)));
-    (leads_out && !own).then(|| service.to_owned())
+    let local = site.numbers.get(to);
+    let local = local.filter(|_| site.local_emergency.contains(to));
+    let local = local.is_some_and(|local| local.hours.as_ref().is_none_or(|(hours, _)| is_open(hours)));
+    (has_trunk && !local).then(|| service.to_owned())
 }
 
 /// The emergency number in `to`, after any dialling prefix. The national trunk prefix counts only if it starts with 0,
 /// which is also a common outside-line digit. In North America it is 1, and 1911 is an ordinary extension.
 pub fn emergency_service<'s>(site: &'s Site, to: &str) -> Option<&'s str> {
     let numbering = &site.numbering;
-    let (trunk, abroad) = (&numbering.trunk_prefix, &numbering.international_prefix);
+    let (trunk, international) = (&numbering.trunk_prefix, &numbering.international_prefix);
     site.emergency.iter().map(String::as_str).find(|service| {
         let Some(prefix) = to.strip_suffix(service) else {
             return false;
         };
-        let mut removed = site.routes.iter().filter(|route| route.strip > 0);
+        let mut stripping_routes = site.routes.iter().filter(|route| route.strip > 0);
         let country = &numbering.country;
         prefix.is_empty()
-            || removed.any(|route| route.prefix.get(..route.strip) == Some(prefix))
+            || stripping_routes.any(|route| route.prefix.get(..route.strip) == Some(prefix))
             || prefix == trunk.as_str() && prefix.starts_with('0')
             || !country.is_empty()
-                && [format!("+{country}"), format!("{abroad}{country}")].iter().any(|national| national == prefix)
+                && [format!("+{country}"), format!("{international}{country}")].iter().any(|national| national == prefix)
     })
 }
 
@@ -266,13 +266,13 @@ fn to_number(
         },
         Target::Group(group) => Destination::Group(group.clone()),
         Target::Script(script) => Destination::Script(script.clone()),
-        Target::Outside(to) => to_trunk(site, from, (dialled, to)).unwrap_or(Destination::Refused(Cause::NOT_HERE)),
+        Target::External(to) => to_trunk(site, from, (dialled, to)).unwrap_or(Destination::Refused(Cause::NO_ROUTE)),
     };
     match &number.hours {
         Some((hours, closed)) if !is_open(hours) => match closed {
             // The greeting applies only to the open-hours target.
             AfterHoursAction::To(target) => to_target(target, None),
-            AfterHoursAction::Told(language) => Destination::Closed(*language),
+            AfterHoursAction::Announce(language) => Destination::Closed(*language),
         },
         _ => to_target(&number.target, number.greeting),
     }
@@ -292,13 +292,13 @@ pub fn outbound_route_for<'s>(site: &'s Site, by: Option<&Extension>, to: &str) 
 /// Routes `to` outbound, unless the only trunk would hairpin the call.
 fn to_trunk(site: &Site, from: &Caller, (dialled, to): (&str, &str)) -> Option<Destination> {
     let (rule, number) = outbound_route_for(site, from.extension.as_ref(), to)?;
-    let back = hairpin_trunk(from, dialled, to);
+    let hairpin = hairpin_trunk(from, dialled, to);
     let mut trunks = rule.trunks.iter();
-    let leads_out = trunks.any(|trunk| Some(&trunk.what) != back);
+    let has_trunk = trunks.any(|trunk| Some(&trunk.value) != hairpin);
     // A number that the route rewrites to an emergency number is an emergency call, exempt from limits.
-    if leads_out && !rule.is_plain() && site.emergency.contains(&number) {
+    if has_trunk && !rule.is_plain() && site.emergency.contains(&number) {
         return (dialled == to && can_dial_out(site, from)).then_some(Destination::Emergency { number });
     }
     let to = to.to_owned();
-    leads_out.then_some(Destination::Trunk { to, number })
+    has_trunk.then_some(Destination::Trunk { to, number })
 }

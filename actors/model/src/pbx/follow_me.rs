@@ -107,7 +107,7 @@ impl FollowMeRing {
     /// The forwarding rule that applies when all legs have ended before the timeout.
     pub fn failure(&self, call: &CallRow) -> ForwardWhen {
         let legs = call.legs.iter().filter(|leg| leg.target.is_some() && leg.started_at >= self.since);
-        let mut causes = legs.filter_map(|leg| match leg.want {
+        let mut causes = legs.filter_map(|leg| match leg.desired {
             DesiredLegState::End(cause) => Some(cause),
             DesiredLegState::Alert | DesiredLegState::Answer => leg.cause,
         });

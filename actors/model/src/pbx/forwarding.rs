@@ -48,7 +48,8 @@ pub struct ForwardingRow {
 #[serde(rename = "ForwardWish")]
 pub struct ForwardRequest {
     /// Clears all rules that `changes` does not set.
-    pub anew: bool,
+    #[serde(rename = "anew")]
+    pub replace_all: bool,
     pub changes: Vec<ForwardChange>,
     /// Ring time before forwarding on no answer, ms; `None` leaves it unchanged.
     pub no_answer_ms: Option<u64>,
@@ -95,13 +96,13 @@ impl ForwardingRow {
             && self.follow_me == FollowMe::default()
     }
 
-    pub fn apply(&mut self, wish: ForwardRequest) {
-        if wish.anew {
-            let kept = (self.do_not_disturb, std::mem::take(&mut self.follow_me));
+    pub fn apply(&mut self, request: ForwardRequest) {
+        if request.replace_all {
+            let preserved = (self.do_not_disturb, std::mem::take(&mut self.follow_me));
             *self = Self::new(self.tenant.clone(), self.extension.clone());
-            (self.do_not_disturb, self.follow_me) = kept;
+            (self.do_not_disturb, self.follow_me) = preserved;
         }
-        for ForwardChange { when, to } in wish.changes {
+        for ForwardChange { when, to } in request.changes {
             match when {
                 ForwardWhen::Always => self.always = to,
                 ForwardWhen::Busy => self.busy = to,
@@ -109,6 +110,6 @@ impl ForwardingRow {
                 ForwardWhen::Unreachable => self.unreachable = to,
             }
         }
-        self.no_answer_ms = wish.no_answer_ms.unwrap_or(self.no_answer_ms);
+        self.no_answer_ms = request.no_answer_ms.unwrap_or(self.no_answer_ms);
     }
 }

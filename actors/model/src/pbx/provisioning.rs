@@ -24,7 +24,8 @@ pub struct PhoneSpec {
     /// The user's name or the location; may be empty.
     pub label: String,
     /// BLF key targets; if empty, the site's defaults apply.
-    pub lamps: Vec<Target>,
+    #[serde(rename = "lamps")]
+    pub blf_keys: Vec<Target>,
     pub auto_answer: bool,
 }
 
@@ -32,31 +33,31 @@ impl PhoneSpec {
     /// Runs the checks that do not need the site.
     pub fn validate(&self) -> Result<(), String> {
         let mac = self.mac;
-        let (lines, most) = (self.extensions.len(), limits::PHONE_LINES);
-        if lines == 0 || lines > most {
-            return Err(format!("phone {mac} needs 1 to {most} extensions"));
+        let (lines, max) = (self.extensions.len(), limits::PHONE_LINES);
+        if lines == 0 || lines > max {
+            return Err(format!("phone {mac} needs 1 to {max} extensions"));
         }
         let mut extensions = self.extensions.iter().enumerate();
-        let is_double = |(place, one): &(usize, &Extension)| {
-            let mut before = self.extensions.iter().take(*place);
-            before.any(|other| other == *one)
+        let is_duplicate = |(index, extension): &(usize, &Extension)| {
+            let mut earlier = self.extensions.iter().take(*index);
+            earlier.any(|other| other == *extension)
         };
-        if let Some((_, double)) = extensions.find(is_double) {
-            return Err(format!("phone {mac} has extension {double} twice"));
+        if let Some((_, duplicate)) = extensions.find(is_duplicate) {
+            return Err(format!("phone {mac} has extension {duplicate} twice"));
         }
-        if self.lamps.len() > limits::PHONE_LAMPS {
-            let most = limits::PHONE_LAMPS;
-            return Err(format!("phone {mac} has more than {most} lamps"));
+        if self.blf_keys.len() > limits::PHONE_BLF_KEYS {
+            let max = limits::PHONE_BLF_KEYS;
+            return Err(format!("phone {mac} has more than {max} lamps"));
         }
         let texts = [("label", &self.label), ("model", &self.model)];
-        for (what, text) in texts {
-            let most = limits::PHONE_TEXT_BYTES;
-            if text.len() > most {
-                return Err(format!("the {what} of phone {mac} has more than {most} bytes"));
+        for (field, text) in texts {
+            let max = limits::PHONE_TEXT_BYTES;
+            if text.len() > max {
+                return Err(format!("the {field} of phone {mac} has more than {max} bytes"));
             }
             if text.chars().any(char::is_control) || text.trim() != text {
-                let why = "has control characters or blanks around it";
-                return Err(format!("the {what} of phone {mac} {why}"));
+                let reason = "has control characters or blanks around it";
+                return Err(format!("the {field} of phone {mac} {reason}"));
             }
         }
         Ok(())
@@ -64,24 +65,24 @@ impl PhoneSpec {
 
     /// Describes the first extension or BLF target that the site lacks, for an error message.
     pub fn unknown_reference(&self, site: &Site) -> Option<String> {
-        let is_known = |one: &Extension| site.extensions.contains_key(one);
-        let lamps = self.lamps.iter().filter_map(|lamp| match lamp {
+        let is_known = |extension: &Extension| site.extensions.contains_key(extension);
+        let unknown_targets = self.blf_keys.iter().filter_map(|target| match target {
             Target::Extension(extension) => (!is_known(extension)).then(|| format!("extension {extension}")),
             Target::Queue(queue) => (!site.queues.contains_key(queue)).then(|| format!("queue {queue}")),
             Target::Group(group) => (!site.ring_groups.contains_key(group)).then(|| format!("ring group {group}")),
             Target::Script(script) => {
-                let is_there = match script.mailbox() {
+                let exists = match script.mailbox() {
                     Some(mailbox) => site.mailboxes.all.contains_key(mailbox),
-                    None => site.scripts().any(|one| one == *script),
+                    None => site.scripts().any(|other| other == *script),
                 };
-                (!is_there).then(|| script.to_string())
+                (!exists).then(|| script.to_string())
             }
-            Target::Outside(_) => None,
+            Target::External(_) => None,
         });
         let mut extensions = self.extensions.iter();
         let extension = extensions.find(|extension| !is_known(extension));
         let extension = extension.map(|extension| format!("extension {extension}"));
-        extension.or_else(|| lamps.into_iter().next())
+        extension.or_else(|| unknown_targets.into_iter().next())
     }
 }
 
@@ -93,7 +94,8 @@ pub struct PhoneRow {
     /// The name of the token that added it.
     pub added_by: String,
     /// The next configuration fetch generates a new password.
-    pub is_due: bool,
+    #[serde(rename = "is_due")]
+    pub is_password_due: bool,
     /// The last password fetch.
     pub fetched: Option<PasswordFetch>,
 }
@@ -109,8 +111,8 @@ impl PhoneRow {
     /// True if `from` may fetch the password: a new one is due, or this address has just fetched it and the response
     /// may have been lost.
     pub fn can_fetch_password(&self, from: IpAddr, now: TimeMs) -> bool {
-        let got = self.fetched.filter(|fetch| fetch.from == from);
-        let got_just_now = got.is_some_and(|fetch| now < fetch.at.plus(limits::PHONE_REFETCH_MS));
-        self.is_due || got_just_now
+        let last_fetch = self.fetched.filter(|fetch| fetch.from == from);
+        let is_retry = last_fetch.is_some_and(|fetch| now < fetch.at.plus(limits::PHONE_REFETCH_MS));
+        self.is_password_due || is_retry
     }
 }

@@ -28,7 +28,8 @@ pub struct Binding {
     /// Time of the last REGISTER.
     pub seen_at: TimeMs,
     /// A call since the last REGISTER got no response at all.
-    pub is_silent: bool,
+    #[serde(rename = "is_silent")]
+    pub is_unresponsive: bool,
     /// See [`ContactRequest::server`].
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub server: Option<String>,
@@ -53,20 +54,20 @@ impl Binding {
     /// True if the request only probes a secondary server. Some phones do that by removing a contact that they never
     /// registered there. A real de-registration goes to the original server, or reuses the registration's Call-ID (RFC
     /// 3261 §10.2).
-    fn is_checked_by(&self, wish: &Register) -> bool {
-        self.call_id != wish.call_id && self.flow.local.ip() != wish.flow.local.ip()
+    fn is_probed_by(&self, request: &Register) -> bool {
+        self.call_id != request.call_id && self.flow.local.ip() != request.flow.local.ip()
     }
 
     /// True if `request` refers to this binding: the same instance and `reg-id`, or the same contact. Phones behind
     /// different NATs may share a contact, so two instances with one contact match only if the source address and path
     /// do too; the phone has then changed its instance id. One instance with two `reg-id`s has two bindings (RFC 5626).
-    fn is_same(&self, wish: &ContactRequest, flow: &FlowRef) -> bool {
-        let same_contact = self.contact == wish.contact;
-        match (&self.instance, &wish.instance) {
+    fn matches(&self, request: &ContactRequest, flow: &FlowRef) -> bool {
+        let same_contact = self.contact == request.contact;
+        match (&self.instance, &request.instance) {
             (Some(ours), Some(theirs)) => {
-                let remote = wish.listens_at.unwrap_or(flow.remote);
-                let is_there = self.flow.remote == remote && self.flow.path == flow.path;
-                ours == theirs || (ours.0 != theirs.0 && same_contact && is_there)
+                let remote = request.listens_at.unwrap_or(flow.remote);
+                let same_source = self.flow.remote == remote && self.flow.path == flow.path;
+                ours == theirs || (ours.0 != theirs.0 && same_contact && same_source)
             }
             _ => same_contact,
         }
@@ -87,7 +88,8 @@ pub struct ContactRequest {
     /// The address at which the phone receives calls, if it differs from the REGISTER's source.
     pub listens_at: Option<SocketAddr>,
     /// The phone is only probing this server; no binding changes.
-    pub is_check: bool,
+    #[serde(rename = "is_check")]
+    pub is_probe: bool,
     /// The host name that the phone uses for this PBX, if it is neither an IP address nor a site domain. The phone puts
     /// it in the URIs to which it transfers or forwards calls.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
@@ -130,7 +132,8 @@ pub struct RegistrationRow {
     /// Its bindings, oldest first.
     pub bindings: Vec<Binding>,
     /// Set when a binding is evicted, and cleared once the extension is below the limit again.
-    pub is_crowded: bool,
+    #[serde(rename = "is_crowded")]
+    pub is_overflowing: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -152,7 +155,7 @@ pub enum RegisterRejection {
 impl RegistrationRow {
     /// True if one of the extension's phones uses this host name for the PBX.
     pub fn uses_server_name(&self, name: &str) -> bool {
-        let mut servers = self.bindings.iter().filter_map(|one| one.server.as_ref());
+        let mut servers = self.bindings.iter().filter_map(|binding| binding.server.as_ref());
         servers.any(|server| server.eq_ignore_ascii_case(name))
     }
 
@@ -161,64 +164,64 @@ impl RegistrationRow {
     /// Above the limit, older bindings are evicted: unresponsive ones first, then the least recently refreshed one of
     /// the host with the most bindings. A softphone that uses a new port at each start therefore never locks itself
     /// out, and a host that fills all slots evicts only its own bindings.
-    pub fn with_register(&self, wish: &Register, now: TimeMs) -> Result<RegisterResult, RegisterRejection> {
+    pub fn with_register(&self, request: &Register, now: TimeMs) -> Result<RegisterResult, RegisterRejection> {
         let mut bindings = self.bindings.clone();
         bindings.retain(|binding| binding.expires_at > now);
-        let is_crowded = self.is_crowded && bindings.len() >= limits::BINDINGS_PER_EXTENSION;
-        let stale = |binding: &Binding| binding.call_id == wish.call_id && binding.cseq > wish.cseq;
-        if wish.remove_all {
+        let is_overflowing = self.is_overflowing && bindings.len() >= limits::BINDINGS_PER_EXTENSION;
+        let stale = |binding: &Binding| binding.call_id == request.call_id && binding.cseq > request.cseq;
+        if request.remove_all {
             if bindings.iter().any(stale) {
                 return Err(RegisterRejection::OutOfOrder);
             }
             bindings.clear();
         }
-        for contact in wish.contacts.iter().filter(|contact| !contact.is_check) {
-            let place = bindings.iter().position(|binding| binding.is_same(contact, &wish.flow));
-            if place.and_then(|place| bindings.get(place)).is_some_and(stale) {
+        for contact in request.contacts.iter().filter(|contact| !contact.is_probe) {
+            let index = bindings.iter().position(|binding| binding.matches(contact, &request.flow));
+            if index.and_then(|index| bindings.get(index)).is_some_and(stale) {
                 return Err(RegisterRejection::OutOfOrder);
             }
-            let place = place.unwrap_or(bindings.len());
+            let index = index.unwrap_or(bindings.len());
             if contact.expires_s == 0 {
-                if bindings.get(place).is_some_and(|binding| !binding.is_checked_by(wish)) {
-                    bindings.remove(place);
+                if bindings.get(index).is_some_and(|binding| !binding.is_probed_by(request)) {
+                    bindings.remove(index);
                 }
                 continue;
             }
             let lifetime = u64::from(contact.expires_s.min(limits::REGISTRATION_S_MAX)) * 1_000;
-            let remote = contact.listens_at.unwrap_or(wish.flow.remote);
+            let remote = contact.listens_at.unwrap_or(request.flow.remote);
             let binding = Binding {
                 contact: contact.contact.clone(),
-                flow: FlowRef { remote, ..wish.flow.clone() },
-                call_id: wish.call_id.clone(),
-                cseq: wish.cseq,
+                flow: FlowRef { remote, ..request.flow.clone() },
+                call_id: request.call_id.clone(),
+                cseq: request.cseq,
                 expires_at: now.plus(lifetime),
                 q: contact.q,
                 instance: contact.instance.clone(),
                 seen_at: now,
-                is_silent: false,
+                is_unresponsive: false,
                 server: contact.server.clone(),
                 token: contact.token,
-                user_agent: contact.user_agent_after(bindings.get(place), &wish.call_id),
+                user_agent: contact.user_agent_after(bindings.get(index), &request.call_id),
             };
-            match bindings.get_mut(place) {
-                Some(known) => *known = binding,
+            match bindings.get_mut(index) {
+                Some(existing) => *existing = binding,
                 None => bindings.push(binding),
             }
         }
         let mut displaced = None;
         while bindings.len() > limits::BINDINGS_PER_EXTENSION {
-            let place = first_to_leave(&bindings, wish).ok_or(RegisterRejection::TooMany)?;
-            let gone = bindings.remove(place);
-            displaced.get_or_insert(gone.contact);
+            let index = eviction_candidate(&bindings, request).ok_or(RegisterRejection::TooMany)?;
+            let evicted = bindings.remove(index);
+            displaced.get_or_insert(evicted.contact);
         }
         Ok(RegisterResult {
             row: Self {
                 tenant: self.tenant.clone(),
                 extension: self.extension.clone(),
                 bindings,
-                is_crowded: is_crowded || displaced.is_some(),
+                is_overflowing: is_overflowing || displaced.is_some(),
             },
-            displaced: displaced.filter(|_| !is_crowded),
+            displaced: displaced.filter(|_| !is_overflowing),
         })
     }
 
@@ -237,15 +240,15 @@ impl RegistrationRow {
 }
 
 /// The index of the binding to evict for this REGISTER; `None` if all of them came from it.
-fn first_to_leave(bindings: &[Binding], wish: &Register) -> Option<usize> {
+fn eviction_candidate(bindings: &[Binding], request: &Register) -> Option<usize> {
     let host = |binding: &Binding| binding.flow.remote.ip();
     let others =
-        bindings.iter().enumerate().filter(|(_, binding)| binding.call_id != wish.call_id || binding.cseq != wish.cseq);
-    let first = others.min_by_key(|(_, binding)| {
-        let neighbours = bindings.iter().filter(|other| host(other) == host(binding));
-        (!binding.is_silent, std::cmp::Reverse(neighbours.count()), binding.seen_at)
+        bindings.iter().enumerate().filter(|(_, binding)| binding.call_id != request.call_id || binding.cseq != request.cseq);
+    let candidate = others.min_by_key(|(_, binding)| {
+        let same_host = bindings.iter().filter(|other| host(other) == host(binding));
+        (!binding.is_unresponsive, std::cmp::Reverse(same_host.count()), binding.seen_at)
     });
-    first.map(|(place, _)| place)
+    candidate.map(|(index, _)| index)
 }
 
 #[cfg(test)]
@@ -254,7 +257,7 @@ mod tests {
     use crate::call::Transport;
     use crate::ids::NodeId;
 
-    fn wish(cseq: u32, contacts: &[(&str, u32)]) -> Register {
+    fn register_request(cseq: u32, contacts: &[(&str, u32)]) -> Register {
         Register {
             tenant: TenantId::from("t"),
             extension: Extension::from("1001"),
@@ -286,48 +289,48 @@ mod tests {
             tenant: TenantId::from("t"),
             extension: Extension::from("1001"),
             bindings: Vec::new(),
-            is_crowded: false,
+            is_overflowing: false,
         }
     }
 
     /// Applies a REGISTER, and returns the contact reported as displaced.
-    fn register(row: &mut RegistrationRow, wish: &Register, now: TimeMs) -> Result<Option<String>, RegisterRejection> {
-        let done = row.with_register(wish, now)?;
-        *row = done.row;
-        Ok(done.displaced)
+    fn register(row: &mut RegistrationRow, request: &Register, now: TimeMs) -> Result<Option<String>, RegisterRejection> {
+        let result = row.with_register(request, now)?;
+        *row = result.row;
+        Ok(result.displaced)
     }
 
     #[test]
-    fn several_contacts_refresh_and_leave_on_their_own() {
+    fn contacts_expire_and_unregister_independently() {
         let mut row = empty();
-        assert_eq!(register(&mut row, &wish(1, &[("sip:a@h", 60), ("sip:b@h", 120)]), TimeMs(0)), Ok(None));
+        assert_eq!(register(&mut row, &register_request(1, &[("sip:a@h", 60), ("sip:b@h", 120)]), TimeMs(0)), Ok(None));
         assert_eq!(row.bindings.len(), 2);
         assert_eq!(row.next_expiry(), Some(TimeMs(60_000)));
-        assert_eq!(register(&mut row, &wish(2, &[("sip:a@h", 0)]), TimeMs(10)), Ok(None));
+        assert_eq!(register(&mut row, &register_request(2, &[("sip:a@h", 0)]), TimeMs(10)), Ok(None));
         assert_eq!(row.bindings.len(), 1);
-        assert_eq!(register(&mut row, &wish(3, &[]), TimeMs(200_000)), Ok(None));
+        assert_eq!(register(&mut row, &register_request(3, &[]), TimeMs(200_000)), Ok(None));
         assert!(row.bindings.is_empty(), "expired bindings are dropped");
     }
 
     #[test]
-    fn a_check_of_a_second_server_removes_no_contact() {
+    fn secondary_server_probe_keeps_the_binding() {
         let mut row = empty();
-        let registered = wish(1, &[("sip:a@h", 60)]);
+        let registered = register_request(1, &[("sip:a@h", 60)]);
         assert_eq!(register(&mut row, &registered, TimeMs(0)), Ok(None));
-        let mut look = wish(1, &[("sip:a@h", 0)]);
-        look.call_id = String::from("c2");
-        look.flow.local = ([127, 0, 0, 2], 5060).into();
-        assert_eq!(register(&mut row, &look, TimeMs(1)), Ok(None));
+        let mut probe = register_request(1, &[("sip:a@h", 0)]);
+        probe.call_id = String::from("c2");
+        probe.flow.local = ([127, 0, 0, 2], 5060).into();
+        assert_eq!(register(&mut row, &probe, TimeMs(1)), Ok(None));
         assert_eq!(row.bindings.len(), 1, "another server, another Call-ID");
-        look.flow.local = registered.flow.local;
-        look.contacts[0].is_check = true;
-        assert_eq!(register(&mut row, &look, TimeMs(1)), Ok(None));
+        probe.flow.local = registered.flow.local;
+        probe.contacts[0].is_probe = true;
+        assert_eq!(register(&mut row, &probe, TimeMs(1)), Ok(None));
         assert_eq!(row.bindings.len(), 1, "an explicit probe changes nothing");
-        look.contacts[0].is_check = false;
-        assert_eq!(register(&mut row, &look, TimeMs(1)), Ok(None));
+        probe.contacts[0].is_probe = false;
+        assert_eq!(register(&mut row, &probe, TimeMs(1)), Ok(None));
         assert!(row.bindings.is_empty(), "unregistered at the original server");
         assert_eq!(register(&mut row, &registered, TimeMs(2)), Ok(None));
-        let mut moved = wish(2, &[("sip:a@h", 0)]);
+        let mut moved = register_request(2, &[("sip:a@h", 0)]);
         moved.flow.local = ([127, 0, 0, 2], 5060).into();
         assert_eq!(register(&mut row, &moved, TimeMs(3)), Ok(None));
         assert!(row.bindings.is_empty(), "unregistered with the original Call-ID");
@@ -342,7 +345,7 @@ mod tests {
             ("c1", Some("v2"), Some("v2")),
             ("c2", None, None),
         ] {
-            let mut request = wish(1, &[("sip:a@h", 60)]);
+            let mut request = register_request(1, &[("sip:a@h", 60)]);
             request.call_id = String::from(call_id);
             request.contacts[0].user_agent = sent.map(String::from);
             assert_eq!(register(&mut row, &request, TimeMs(0)), Ok(None));
@@ -351,63 +354,63 @@ mod tests {
     }
 
     #[test]
-    fn an_older_request_changes_nothing() {
+    fn out_of_order_register_is_rejected() {
         let mut row = empty();
-        assert_eq!(register(&mut row, &wish(5, &[("sip:a@h", 60)]), TimeMs(0)), Ok(None));
-        let late = register(&mut row, &wish(4, &[("sip:b@h", 60), ("sip:a@h", 0)]), TimeMs(1));
+        assert_eq!(register(&mut row, &register_request(5, &[("sip:a@h", 60)]), TimeMs(0)), Ok(None));
+        let late = register(&mut row, &register_request(4, &[("sip:b@h", 60), ("sip:a@h", 0)]), TimeMs(1));
         assert_eq!(late, Err(RegisterRejection::OutOfOrder));
         assert_eq!(row.bindings.len(), 1);
     }
 
     #[test]
-    fn a_register_with_one_contact_too_many_changes_nothing() {
+    fn register_with_too_many_contacts_is_rejected() {
         let mut row = empty();
         let contacts: Vec<String> = (0..11).map(|n| format!("sip:{n}@h")).collect();
         let list: Vec<(&str, u32)> = contacts.iter().map(|text| (text.as_str(), 60)).collect();
-        assert_eq!(register(&mut row, &wish(1, &list), TimeMs(0)), Err(RegisterRejection::TooMany));
+        assert_eq!(register(&mut row, &register_request(1, &list), TimeMs(0)), Err(RegisterRejection::TooMany));
         assert!(row.bindings.is_empty());
     }
 
     /// A REGISTER with one contact, sent from 127.0.0.`host`.
-    fn from(host: u8, port: u16) -> Register {
+    fn register_from(host: u8, port: u16) -> Register {
         let contact = format!("sip:1001@127.0.0.{host}:{port}");
-        let mut wish = wish(1, &[(&contact, 3_600)]);
-        wish.call_id = contact;
-        wish.flow.remote = ([127, 0, 0, host], port).into();
-        wish
+        let mut request = register_request(1, &[(&contact, 3_600)]);
+        request.call_id = contact;
+        request.flow.remote = ([127, 0, 0, host], port).into();
+        request
     }
 
-    fn has(row: &RegistrationRow, wish: &Register) -> bool {
+    fn has_binding(row: &RegistrationRow, request: &Register) -> bool {
         let mut bindings = row.bindings.iter();
-        bindings.any(|binding| binding.call_id == wish.call_id)
+        bindings.any(|binding| binding.call_id == request.call_id)
     }
 
     #[test]
-    fn program_that_restarts_at_other_ports_displaces_only_itself() {
+    fn restarting_softphone_evicts_only_its_own_bindings() {
         let mut row = empty();
-        let desk = from(9, 5060);
+        let desk = register_from(9, 5060);
         assert_eq!(register(&mut row, &desk, TimeMs(0)), Ok(None));
-        let mut told = 0;
+        let mut reported = 0;
         for start in 1..=40 {
-            let soft = from(8, 20_000 + start);
-            let done = register(&mut row, &soft, TimeMs(u64::from(start)));
-            told += usize::from(done.expect("never locked out").is_some());
-            assert!(has(&row, &soft) && has(&row, &desk), "start {start}");
+            let softphone = register_from(8, 20_000 + start);
+            let result = register(&mut row, &softphone, TimeMs(u64::from(start)));
+            reported += usize::from(result.expect("never locked out").is_some());
+            assert!(has_binding(&row, &softphone) && has_binding(&row, &desk), "start {start}");
         }
         assert_eq!(row.bindings.len(), limits::BINDINGS_PER_EXTENSION);
-        assert_eq!(told, 1, "one event for all restarts");
+        assert_eq!(reported, 1, "one event for all restarts");
     }
 
     #[test]
-    fn contact_that_does_not_answer_leaves_first() {
+    fn unresponsive_binding_is_evicted_first() {
         let mut row = empty();
         for host in 1..=10 {
-            register(&mut row, &from(host, 5060), TimeMs(u64::from(host))).expect("below the limit");
+            register(&mut row, &register_from(host, 5060), TimeMs(u64::from(host))).expect("below the limit");
         }
-        row.bindings[6].is_silent = true;
-        register(&mut row, &from(11, 5060), TimeMs(20)).expect("accepted");
-        assert!(!has(&row, &from(7, 5060)), "the unresponsive binding is evicted first");
-        register(&mut row, &from(12, 5060), TimeMs(21)).expect("accepted");
-        assert!(!has(&row, &from(1, 5060)), "then the oldest");
+        row.bindings[6].is_unresponsive = true;
+        register(&mut row, &register_from(11, 5060), TimeMs(20)).expect("accepted");
+        assert!(!has_binding(&row, &register_from(7, 5060)), "the unresponsive binding is evicted first");
+        register(&mut row, &register_from(12, 5060), TimeMs(21)).expect("accepted");
+        assert!(!has_binding(&row, &register_from(1, 5060)), "then the oldest");
     }
 }

@@ -18,7 +18,8 @@ pub type SubscriptionKey = (TenantId, Extension, String);
 pub struct SubscriptionRow {
     /// The tenant of both extensions.
     pub tenant: TenantId,
-    pub by: Extension,
+    #[serde(rename = "by")]
+    pub subscriber: Extension,
     /// Our dialog tag.
     pub tag: String,
     pub watched: Extension,
@@ -29,9 +30,11 @@ pub struct SubscriptionRow {
     /// CSeq of the phone's last SUBSCRIBE.
     pub cseq: u32,
     /// Log index of the initial SUBSCRIBE.
-    pub begun: u64,
+    #[serde(rename = "begun")]
+    pub created_index: u64,
     /// Log index of the last refresh. Each refresh triggers a NOTIFY.
-    pub renewed: u64,
+    #[serde(rename = "renewed")]
+    pub refreshed_index: u64,
     /// Expiry time, unless refreshed.
     pub until: TimeMs,
     /// The serialised SIP dialog, for failover.
@@ -40,30 +43,30 @@ pub struct SubscriptionRow {
 
 impl SubscriptionRow {
     /// Creates the row for a subscription committed at log index `index`.
-    pub fn new(wish: Subscribe, index: u64, until: TimeMs) -> Self {
+    pub fn new(request: Subscribe, index: u64, until: TimeMs) -> Self {
         Self {
-            tenant: wish.tenant,
-            by: wish.by,
-            tag: wish.tag,
-            watched: wish.watched,
-            event: wish.event,
-            address: wish.address,
-            cseq: wish.cseq,
-            begun: index,
-            renewed: index,
+            tenant: request.tenant,
+            subscriber: request.subscriber,
+            tag: request.tag,
+            watched: request.watched,
+            event: request.event,
+            address: request.address,
+            cseq: request.cseq,
+            created_index: index,
+            refreshed_index: index,
             until,
-            dialog: wish.dialog,
+            dialog: request.dialog,
         }
     }
 
     pub fn key(&self) -> SubscriptionKey {
-        (self.tenant.clone(), self.by.clone(), self.tag.clone())
+        (self.tenant.clone(), self.subscriber.clone(), self.tag.clone())
     }
 
     /// The CSeq of a NOTIFY for the state at this log index: 1 at the entry that created the subscription, plus one per
     /// later entry. `None` beyond SIP's maximum (RFC 3261 §8.1.1.5), which a busy cluster reaches after a hundred days.
     pub fn cseq_at(&self, index: u64) -> Option<u32> {
-        let entries = index.checked_sub(self.begun)?;
+        let entries = index.checked_sub(self.created_index)?;
         let number = u32::try_from(entries).ok()?.checked_add(1)?;
         (number < 1 << 31).then_some(number)
     }
@@ -73,7 +76,8 @@ impl SubscriptionRow {
 pub struct Subscribe {
     /// The tenant of both extensions.
     pub tenant: TenantId,
-    pub by: Extension,
+    #[serde(rename = "by")]
+    pub subscriber: Extension,
     /// Our dialog tag.
     pub tag: String,
     pub watched: Extension,

@@ -25,13 +25,14 @@ pub struct Transfer {
     /// When `progress` last changed.
     pub since: TimeMs,
     /// The handling period that the transfer ended.
-    pub talk: Option<Talk>,
+    #[serde(rename = "talk")]
+    pub period: Option<HandlingPeriod>,
     /// The separate consultation call, if any.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub consult: Option<CallId>,
     /// The target is consulted within this call before the transfer completes.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub asks_first: bool,
+    #[serde(rename = "asks_first", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub is_attended: bool,
 }
 
 impl Transfer {
@@ -43,11 +44,11 @@ impl Transfer {
             by,
             to,
             at,
-            progress: TransferProgress::Rings,
+            progress: TransferProgress::Ringing,
             since: at,
-            talk: None,
+            period: None,
             consult: None,
-            asks_first: false,
+            is_attended: false,
         }
     }
 }
@@ -68,16 +69,20 @@ named_enum! {
 #[serde(rename = "Progress")]
 pub enum TransferProgress {
     /// The target is ringing.
-    Rings,
+    #[serde(rename = "Rings")]
+    Ringing,
     /// The target failed with this cause, and the transferor is being recalled.
-    Returns(Cause),
+    #[serde(rename = "Returns")]
+    Recalling(Cause),
     /// Succeeded ([`Cause::NORMAL`]), or failed with this cause.
-    Over(Cause),
+    #[serde(rename = "Over")]
+    Finished(Cause),
 }
 
 /// The part of a call between transfers, with the queue wait that preceded it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Talk {
+#[serde(rename = "Talk")]
+pub struct HandlingPeriod {
     pub queue: Option<QueueName>,
     pub queued_at: Option<TimeMs>,
     pub agent: Option<AgentId>,
@@ -107,37 +112,37 @@ pub struct TransferReport {
 
 impl Transfer {
     pub fn had_no_effect(&self) -> bool {
-        let has_failed = matches!(self.progress, TransferProgress::Over(cause) if cause != Cause::NORMAL);
-        has_failed && self.talk.is_none()
+        let has_failed = matches!(self.progress, TransferProgress::Finished(cause) if cause != Cause::NORMAL);
+        has_failed && self.period.is_none()
     }
 
     /// When the transferor's leg is released.
-    pub fn left_by(&self) -> TimeMs {
-        let patience = if self.request == 0 { 0 } else { limits::TRANSFER_LEFT_MS };
-        self.since.plus(patience)
+    pub fn release_at(&self) -> TimeMs {
+        let grace_ms = if self.request == 0 { 0 } else { limits::TRANSFER_GRACE_MS };
+        self.since.plus(grace_ms)
     }
 
     pub fn report(&self) -> TransferReport {
         let status = match self.progress {
-            TransferProgress::Rings => 100,
-            TransferProgress::Returns(cause) | TransferProgress::Over(cause) => cause.status,
+            TransferProgress::Ringing => 100,
+            TransferProgress::Recalling(cause) | TransferProgress::Finished(cause) => cause.status,
         };
         TransferReport { request: self.request, status }
     }
 }
 
-impl Talk {
+impl HandlingPeriod {
     /// A snapshot of the call's latest conversation.
     pub fn for_call(call: &CallRow, now: TimeMs) -> Self {
         let until = call.talk_ended_at.unwrap_or(now);
-        let lasts = |answered_at| until.since(answered_at).saturating_sub(call.alone_ms);
-        let visit = call.visit.as_ref();
+        let talk_ms = |answered_at| until.since(answered_at).saturating_sub(call.alone_ms);
+        let entry = call.queue_entry.as_ref();
         Self {
-            queue: visit.map(|visit| visit.queue.clone()),
-            queued_at: visit.map(|visit| visit.entered_at),
+            queue: entry.map(|entry| entry.queue.clone()),
+            queued_at: entry.map(|entry| entry.entered_at),
             agent: call.agent.clone(),
             answered_at: call.answered_at,
-            talk_ms: call.answered_at.map_or(0, lasts),
+            talk_ms: call.answered_at.map_or(0, talk_ms),
         }
     }
 }
@@ -145,8 +150,8 @@ impl Talk {
 impl CallRow {
     /// Moves a leg to the front, making it the caller for subsequent ringing.
     pub fn move_leg_first(&mut self, leg: LegId) {
-        if let Some(place) = self.legs.iter().position(|one| one.id == leg) {
-            let leg = self.legs.remove(place);
+        if let Some(index) = self.legs.iter().position(|row| row.id == leg) {
+            let leg = self.legs.remove(index);
             self.legs.insert(0, leg);
         }
     }
@@ -154,13 +159,13 @@ impl CallRow {
     /// True while a transfer is ringing or recalling.
     pub fn is_transferring(&self) -> bool {
         let last = self.transfers.last();
-        last.is_some_and(|last| !matches!(last.progress, TransferProgress::Over(_)))
+        last.is_some_and(|last| !matches!(last.progress, TransferProgress::Finished(_)))
     }
 
     /// True while the transferor is being recalled after a failed transfer.
     pub fn is_recalling(&self) -> bool {
         let last = self.transfers.last();
-        last.is_some_and(|last| matches!(last.progress, TransferProgress::Returns(_)))
+        last.is_some_and(|last| matches!(last.progress, TransferProgress::Recalling(_)))
     }
 
     /// True for the party that is being routed or queued: the caller, or the latest transferee.
@@ -176,61 +181,61 @@ impl CallRow {
     pub fn acknowledge_failed_transfer(&mut self, leg: LegId) {
         let last = self.transfers.last_mut().filter(|last| last.leg == leg);
         if let Some(last) = last.filter(|last| last.had_no_effect()) {
-            last.since = TimeMs(last.since.0.saturating_sub(limits::TRANSFER_LEFT_MS));
+            last.since = TimeMs(last.since.0.saturating_sub(limits::TRANSFER_GRACE_MS));
         }
     }
 
     /// Start of the current ring attempt. Earlier legs do not belong to it.
     pub fn ringing_since(&self) -> TimeMs {
         let last = self.transfers.last();
-        let passed_on = last.map_or(TimeMs::default(), |last| last.since);
-        let added = self.conference().map(|one| one.rings_since);
-        passed_on.max(added.unwrap_or_default()).max(self.returned_at)
+        let transferred_at = last.map_or(TimeMs::default(), |last| last.since);
+        let party_added_at = self.conference().map(|conference| conference.rings_since);
+        transferred_at.max(party_added_at.unwrap_or_default()).max(self.returned_at)
     }
 
-    pub(crate) fn transferred_talks(&self) -> impl DoubleEndedIterator<Item = &Talk> {
-        self.transfers.iter().filter_map(|one| one.talk.as_ref())
+    pub(crate) fn transferred_periods(&self) -> impl DoubleEndedIterator<Item = &HandlingPeriod> {
+        self.transfers.iter().filter_map(|transfer| transfer.period.as_ref())
     }
 
     /// The latest handling period of an agent who is in this call or has transferred it.
-    pub fn talk_of(&self, agent: &AgentId, now: TimeMs) -> Talk {
-        let ended = self.transferred_talks().rev();
-        let mut own = ended.filter(|talk| talk.agent.as_ref() == Some(agent));
-        match own.next() {
-            Some(talk) if self.agent.as_ref() != Some(agent) => talk.clone(),
-            _ => Talk::for_call(self, now),
+    pub fn period_of(&self, agent: &AgentId, now: TimeMs) -> HandlingPeriod {
+        let ended = self.transferred_periods().rev();
+        let mut agent_periods = ended.filter(|period| period.agent.as_ref() == Some(agent));
+        match agent_periods.next() {
+            Some(period) if self.agent.as_ref() != Some(agent) => period.clone(),
+            _ => HandlingPeriod::for_call(self, now),
         }
     }
 
     /// True if this agent handled the call and transferred it.
     pub fn was_transferred_by(&self, agent: &AgentId) -> bool {
-        self.transferred_talks().any(|talk| talk.agent.as_ref() == Some(agent))
+        self.transferred_periods().any(|period| period.agent.as_ref() == Some(agent))
     }
 
     /// The queue to requeue the caller in if this leg ends with `cause`, which applies when the agent's phone has
     /// stopped responding. `None` if the call ends with the leg.
     pub fn requeue_target(&self, leg: LegId, cause: Cause) -> Option<&QueueName> {
         let queue = self.origin_queue(leg);
-        queue.filter(|_| cause == Cause::SILENCE)
+        queue.filter(|_| cause == Cause::NO_RESPONSE)
     }
 
     /// The queue that the caller can return to from the agent on this leg.
     pub fn origin_queue(&self, leg: LegId) -> Option<&QueueName> {
-        let is_agents = |leg: &LegRow| matches!(leg.role, LegRole::Agent(_));
-        let is_served = self.leg(leg).is_some_and(is_agents);
+        let is_agent_leg = |leg: &LegRow| matches!(leg.role, LegRole::Agent(_));
+        let has_agent = self.leg(leg).is_some_and(is_agent_leg);
         let first = self.caller();
-        let waits = first.is_some_and(|first| first.is_live() && !is_agents(first));
-        let has_room = self.transfers.len() < limits::TRANSFERS_PER_CALL;
-        let visit = self.visit.as_ref();
-        let visit = visit.filter(|_| is_served && waits && has_room);
-        visit.map(|visit| &visit.queue)
+        let is_caller_live = first.is_some_and(|first| first.is_live() && !is_agent_leg(first));
+        let can_transfer = self.transfers.len() < limits::TRANSFERS_PER_CALL;
+        let entry = self.queue_entry.as_ref();
+        let entry = entry.filter(|_| has_agent && is_caller_live && can_transfer);
+        entry.map(|entry| &entry.queue)
     }
 
     /// The progress of the last transfer that this leg requested.
     pub fn transfer_report_for(&self, leg: LegId) -> Option<TransferReport> {
-        let asked = |one: &&Transfer| one.leg == leg && one.request != 0;
-        let mut own = self.transfers.iter().rev().filter(asked);
-        let mut report = own.next()?.report();
+        let is_from_leg = |transfer: &&Transfer| transfer.leg == leg && transfer.request != 0;
+        let mut transfers = self.transfers.iter().rev().filter(is_from_leg);
+        let mut report = transfers.next()?.report();
         // A phone hangs up when it gets the final status.
         if self.is_announcing_slot_to(leg) {
             report.status = 100;

@@ -76,7 +76,7 @@ impl Scorecard {
     /// # Errors
     /// An answer is unknown, missing or out of range, or no weighted criterion applies.
     pub fn grade(&self, answers: &CriterionRatings) -> Result<Grade, String> {
-        let mut names: Vec<&str> = self.criteria.iter().map(|one| one.name.as_str()).collect();
+        let mut names: Vec<&str> = self.criteria.iter().map(|criterion| criterion.name.as_str()).collect();
         if let Some(unknown) = answers.keys().find(|name| !names.contains(&name.as_str())) {
             return Err(format!("unknown criterion `{unknown:.64}`: the scorecard has {}", names.join(", ")));
         }

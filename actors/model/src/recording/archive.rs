@@ -23,7 +23,8 @@ pub struct ArchiveObject {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ArchivedGap {
     /// Its position in the object.
-    pub begins: u64,
+    #[serde(rename = "begins")]
+    pub offset: u64,
     /// Its original length.
     pub samples: u64,
     /// True for a failover, false for a pause.

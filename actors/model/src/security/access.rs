@@ -137,9 +137,9 @@ impl TokenSpec {
     pub fn has_owner_in(&self, site: &Site) -> bool {
         self.agent.as_ref().is_none_or(|agent| site.agents.contains_key(agent))
             && self.client.as_ref().is_none_or(|client| site.clients.contains_key(client))
-            && self.extension.as_ref().is_none_or(|own| {
-                site.extensions.contains_key(own)
-                    && site.agents.values().all(|agent| agent.extension.as_ref() != Some(own))
+            && self.extension.as_ref().is_none_or(|extension| {
+                site.extensions.contains_key(extension)
+                    && site.agents.values().all(|agent| agent.extension.as_ref() != Some(extension))
             })
     }
 
@@ -160,8 +160,8 @@ impl TokenSpec {
     /// Runs the checks that do not need the site.
     pub fn validate(&self) -> Result<(), String> {
         if self.name.len() > limits::TOKEN_NAME_BYTES {
-            let most = limits::TOKEN_NAME_BYTES;
-            return Err(format!("the name of the token has more than {most} bytes"));
+            let max = limits::TOKEN_NAME_BYTES;
+            return Err(format!("the name of the token has more than {max} bytes"));
         }
         if self.name.chars().any(char::is_control) || self.name.trim() != self.name {
             return Err("the name of the token has control characters or blanks around it".into());
@@ -172,21 +172,21 @@ impl TokenSpec {
             return Err(format!("\"{name}\" is the name of another token"));
         }
         if self.queues.len() > limits::TOKEN_QUEUES {
-            let most = limits::TOKEN_QUEUES;
-            return Err(format!("a token is limited to at most {most} queues"));
+            let max = limits::TOKEN_QUEUES;
+            return Err(format!("a token is limited to at most {max} queues"));
         }
         let (role, with_agent) = (self.role, self.agent.is_some());
         if (role == Role::Agent) != with_agent {
-            let what = match role {
+            let reason = match role {
                 Role::Agent => "the token of an agent needs the agent",
                 _ => "only the token of an agent names an agent",
             };
-            return Err(what.into());
+            return Err(reason.into());
         }
         let is_limited = !self.queues.is_empty() || self.client.is_some() && !with_agent;
         if is_limited && !matches!(role, Role::Supervisor | Role::Reader) {
-            let what = "only tokens of supervisors and readers can be limited to queues or a client";
-            return Err(what.into());
+            let reason = "only tokens of supervisors and readers can be limited to queues or a client";
+            return Err(reason.into());
         }
         if !self.teams.is_empty() && (is_limited || role != Role::Supervisor) {
             return Err("a team lead is limited to teams, not to queues or a client".into());
@@ -222,9 +222,11 @@ pub struct AuditRow {
     /// Its id; `None` for the admin token.
     pub token: Option<TokenId>,
     /// The operation, such as `agent pause`.
-    pub what: String,
+    #[serde(rename = "what")]
+    pub operation: String,
     /// The object of the operation; may be empty.
-    pub on: String,
+    #[serde(rename = "on")]
+    pub target: String,
     /// The rejection reason; `None` on success.
     pub refused: Option<String>,
     /// The author's reason for the change.

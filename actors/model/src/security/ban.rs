@@ -23,12 +23,12 @@ pub fn banned_network(network: IpNet) -> IpNet {
     let network = network.trunc();
     let (address, prefix) = (network.addr(), network.prefix_len());
     let is_mapped = address.is_ipv6() && address.to_canonical().is_ipv4() && prefix >= 96;
-    let whole = match address {
+    let normalised = match address {
         _ if is_mapped => IpNet::new(address.to_canonical(), prefix - 96),
         IpAddr::V4(_) => return network,
         IpAddr::V6(_) => IpNet::new(address, prefix.min(64)),
     };
-    whole.map_or(network, |whole| whole.trunc())
+    normalised.map_or(network, |normalised| normalised.trunc())
 }
 
 named_enum! {
@@ -37,11 +37,13 @@ named_enum! {
     #[serde(rename = "Offence")]
     pub enum BanReason {
         /// Password guessing.
-        Guesses = "wrong passwords",
+        #[serde(rename = "Guesses")]
+        BruteForce = "wrong passwords",
         /// Many requests whose authentication challenge was never answered.
         Scan = "scan",
         /// Added by an operator.
-        ByHand = "by hand",
+        #[serde(rename = "ByHand")]
+        Manual = "by hand",
         /// Wrong passwords for many accounts, as in password spraying.
         ManyAccounts = "many accounts",
     }
@@ -55,7 +57,8 @@ named_enum! {
         /// The source cannot authenticate as one account. Other accounts are unaffected.
         Account = "account",
         /// Unknown senders are rate-limited. Known phones are unaffected.
-        Slowed = "slowed",
+        #[serde(rename = "Slowed")]
+        Throttled = "slowed",
         /// Throttled, and only extensions that already have a phone at the source may authenticate.
         Logins = "logins",
         /// All traffic from unknown senders is dropped.
@@ -70,7 +73,8 @@ pub struct Suspect {
     pub source: IpAddr,
     /// The account, if only one was tried.
     pub account: Option<String>,
-    pub why: BanReason,
+    #[serde(rename = "why")]
+    pub cause: BanReason,
     /// Wrong passwords, or unanswered challenges.
     pub count: u64,
 }
@@ -80,7 +84,8 @@ pub struct Suspect {
 pub struct NewBan {
     pub network: IpNet,
     /// Duration, ms; at most [`MANUAL_BAN_MAX_MS`](crate::limits::MANUAL_BAN_MAX_MS).
-    pub lasts_ms: u64,
+    #[serde(rename = "lasts_ms")]
+    pub duration_ms: u64,
     /// Shown in the ban list; may be empty.
     pub reason: String,
     /// The node that received the command.
@@ -97,8 +102,10 @@ pub struct BanRow {
     pub source: IpAddr,
     /// The affected account; empty if the ban covers the whole source.
     pub account: String,
-    pub hold: BanLevel,
-    pub why: BanReason,
+    #[serde(rename = "hold")]
+    pub level: BanLevel,
+    #[serde(rename = "why")]
+    pub cause: BanReason,
     /// Wrong passwords, or unanswered challenges, counted by the node.
     pub count: u64,
     /// The node that detected it.

@@ -8,5 +8,5 @@ impl Cause {
     pub const UNENCRYPTED: Self = Self::new(488, 57);
     /// A phone rejected plain RTP, and SRTP cannot be offered: the site disables it, or the signalling path is
     /// unencrypted (Q.850: bearer capability not presently available).
-    pub const CLEAR_REFUSED: Self = Self::new(488, 58);
+    pub const PLAIN_RTP_REFUSED: Self = Self::new(488, 58);
 }

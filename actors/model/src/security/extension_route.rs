@@ -51,8 +51,8 @@ impl Site {
             }
         }
         for name in self.menus.keys() {
-            for way in self.targets_from(&Script::Menu(name.clone())) {
-                if let IvrTarget::To(target) = way {
+            for ivr_target in self.targets_from(&Script::Menu(name.clone())) {
+                if let IvrTarget::To(target) = ivr_target {
                     add(RouteSource::Menu(name.clone()), target);
                 }
             }

@@ -21,7 +21,7 @@ use crate::time::TimeMs;
 pub const MINUTE_MS: u64 = 60_000;
 
 /// Minutes per hour. Calls are bucketed by the minute in which they started.
-const HOUR_MIN: u64 = 60;
+const MINUTES_PER_HOUR: u64 = 60;
 
 /// An extension, client or trunk whose limits apply to an outbound call.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -116,8 +116,8 @@ impl Limit {
     /// The cause with which the call is refused.
     pub fn cause(self) -> Cause {
         match self {
-            Self::Numbers => Cause::NUMBER_CLOSED,
-            Self::Hours => Cause::HOURS_CLOSED,
+            Self::Numbers => Cause::NUMBER_BARRED,
+            Self::Hours => Cause::HOURS_BARRED,
             Self::Calls
             | Self::CallsPerHour
             | Self::MinutesPerDay
@@ -133,16 +133,17 @@ impl Cause {
     /// The extension, client or trunk has exhausted a spending limit (Q.850: requested facility not subscribed).
     pub const LIMIT: Self = Self::new(403, 50);
     /// The destination is barred for the caller (Q.850: outgoing calls barred).
-    pub const NUMBER_CLOSED: Self = Self::new(403, 52);
+    pub const NUMBER_BARRED: Self = Self::new(403, 52);
     /// Outbound calls are barred at this time (Q.850: bearer capability not presently available).
-    pub const HOURS_CLOSED: Self = Self::new(403, 58);
+    pub const HOURS_BARRED: Self = Self::new(403, 58);
     /// A connected call ends because its next minute cannot be reserved.
-    pub const SPENT: Self = Self::new(200, 50);
+    pub const BUDGET_EXHAUSTED: Self = Self::new(200, 50);
 }
 
 /// Minutes and cost in one day or month.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Spent {
+#[serde(rename = "Spent")]
+pub struct PeriodSpend {
     /// The day or month, numbered as in [`Periods`].
     pub period: u32,
     /// Minutes, including reserved ones.
@@ -151,7 +152,7 @@ pub struct Spent {
     pub cost: u64,
 }
 
-impl Spent {
+impl PeriodSpend {
     /// The spend in `period`; zero if this value is for another period.
     pub fn in_period(self, period: u32) -> Self {
         if self.period == period { self } else { Self { period, ..Self::default() } }
@@ -164,7 +165,7 @@ impl Spent {
     }
 
     /// Reverts an addition to `period`, unless a new period has started since.
-    fn take_back(&mut self, period: u32, minutes: u64, price: u64) {
+    fn refund(&mut self, period: u32, minutes: u64, price: u64) {
         if self.period == period {
             self.minutes = self.minutes.saturating_sub(minutes);
             self.cost = self.cost.saturating_sub(price.saturating_mul(minutes));
@@ -181,7 +182,8 @@ pub struct LimitHit {
     pub to: String,
     pub limit: Limit,
     /// True if the call was cut off after it had been answered.
-    pub has_ended: bool,
+    #[serde(rename = "has_ended")]
+    pub was_cut_off: bool,
 }
 
 /// The outbound calls, minutes and cost of an extension, client or trunk.
@@ -192,11 +194,12 @@ pub struct SpendingRow {
     /// Active calls.
     pub calls: u32,
     /// Recent call starts as `(minute since 1970, count)`, oldest first.
-    pub begun: Vec<(u64, u32)>,
+    #[serde(rename = "begun")]
+    pub recent_starts: Vec<(u64, u32)>,
     /// The last day with a call.
-    pub day: Spent,
+    pub day: PeriodSpend,
     /// The last month with a call.
-    pub month: Spent,
+    pub month: PeriodSpend,
     /// The latest limit hits, oldest first; at most [`limits::LIMIT_HITS`].
     pub hits: Vec<LimitHit>,
 }
@@ -207,9 +210,9 @@ impl SpendingRow {
             tenant,
             payer,
             calls: 0,
-            begun: Vec::new(),
-            day: Spent::default(),
-            month: Spent::default(),
+            recent_starts: Vec::new(),
+            day: PeriodSpend::default(),
+            month: PeriodSpend::default(),
             hits: Vec::new(),
         }
     }
@@ -218,26 +221,26 @@ impl SpendingRow {
     /// limit.
     pub fn calls_last_hour(&self, now: TimeMs) -> u32 {
         let minute = now.0 / MINUTE_MS;
-        let recent = self.begun.iter();
-        let recent = recent.filter(|(at, _)| at.saturating_add(HOUR_MIN) >= minute);
+        let recent = self.recent_starts.iter();
+        let recent = recent.filter(|(at, _)| at.saturating_add(MINUTES_PER_HOUR) >= minute);
         recent.map(|(_, count)| *count).sum()
     }
 
     pub fn count_call(&mut self, now: TimeMs) {
         let minute = now.0 / MINUTE_MS;
         self.calls = self.calls.saturating_add(1);
-        self.begun.retain(|(at, _)| at.saturating_add(HOUR_MIN) >= minute);
-        match self.begun.last_mut() {
+        self.recent_starts.retain(|(at, _)| at.saturating_add(MINUTES_PER_HOUR) >= minute);
+        match self.recent_starts.last_mut() {
             Some((at, count)) if *at == minute => *count = count.saturating_add(1),
-            _ => self.begun.push((minute, 1)),
+            _ => self.recent_starts.push((minute, 1)),
         }
     }
 
     /// Reverts the count of a call started at `at` that was rerouted, and is counted on its new route.
     pub fn uncount_call(&mut self, at: TimeMs) {
         let minute = at.0 / MINUTE_MS;
-        let own = self.begun.iter_mut().find(|(begun, _)| *begun == minute);
-        if let Some((_, count)) = own {
+        let bucket = self.recent_starts.iter_mut().find(|(started, _)| *started == minute);
+        if let Some((_, count)) = bucket {
             *count = count.saturating_sub(1);
         }
     }
@@ -250,8 +253,8 @@ impl SpendingRow {
 
     /// Refunds unused minutes that were reserved in the periods `at`.
     pub fn refund(&mut self, at: Periods, minutes: u64, price: u64) {
-        self.day.take_back(at.day, minutes, price);
-        self.month.take_back(at.month, minutes, price);
+        self.day.refund(at.day, minutes, price);
+        self.month.refund(at.month, minutes, price);
     }
 
     pub fn record_hit(&mut self, hit: LimitHit) {
@@ -263,8 +266,8 @@ impl SpendingRow {
         let recent = self.hits.iter();
         let recent = recent.filter(|hit| now.since(hit.at) < limits::USAGE_WINDOW_MS);
         let recent: Vec<&LimitHit> = recent.collect();
-        let few = u32::try_from(recent.len()).unwrap_or(u32::MAX) < limits::UNUSUAL_REFUSED;
-        if few && recent.iter().all(|hit| hit.limit.is_likely_misdial()) {
+        let is_below_threshold = u32::try_from(recent.len()).unwrap_or(u32::MAX) < limits::ANOMALY_REJECTIONS;
+        if is_below_threshold && recent.iter().all(|hit| hit.limit.is_likely_misdial()) {
             return Vec::new();
         }
         recent
@@ -283,9 +286,11 @@ pub struct BillRow {
     pub to: String,
     /// The price of a minute, in millionths of the tenant's currency.
     pub price: u64,
-    pub begun_at: TimeMs,
+    #[serde(rename = "begun_at")]
+    pub started_at: TimeMs,
     /// The answer time, from which minutes are billed.
-    pub since: Option<TimeMs>,
+    #[serde(rename = "since")]
+    pub answered_at: Option<TimeMs>,
     /// Minutes reserved so far.
     pub minutes: u64,
     /// Time of the latest reservation.
@@ -303,22 +308,22 @@ impl BillRow {
     /// When the reserved minutes run out; `None` before the answer.
     pub fn paid_until(&self) -> Option<TimeMs> {
         let minutes = self.minutes.saturating_mul(MINUTE_MS);
-        self.since.map(|since| since.plus(minutes))
+        self.answered_at.map(|answered_at| answered_at.plus(minutes))
     }
 
     /// The billable minutes started by `at`.
     pub fn minutes_by(&self, at: TimeMs) -> u64 {
-        let talked = self.since.map(|since| at.since(since));
-        talked.map_or(0, |ms| ms.div_ceil(MINUTE_MS).max(1))
+        let talk_ms = self.answered_at.map(|answered_at| at.since(answered_at));
+        talk_ms.map_or(0, |ms| ms.div_ceil(MINUTE_MS).max(1))
     }
 }
 
 impl CallRow {
     /// True while a warning tone replaces `audio`, because the call was denied another minute.
-    pub(crate) fn plays_last_minute_tone(&self, own: &Audio) -> bool {
-        let talks = matches!(own, Audio::Bridge(_) | Audio::Mix(_));
-        let last = self.last_minute.and_then(|last| self.leg(last));
-        talks && last.is_some_and(LegRow::is_live)
+    pub(crate) fn plays_last_minute_tone(&self, audio: &Audio) -> bool {
+        let is_connected = matches!(audio, Audio::Bridge(_) | Audio::Mix(_));
+        let last = self.warned_leg.and_then(|last| self.leg(last));
+        is_connected && last.is_some_and(LegRow::is_live)
     }
 }
 
@@ -327,7 +332,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_are_read_as_they_are_printed() {
+    fn payer_display_and_parse_round_trip() {
         for text in ["extension:1001", "client:acme", "trunk:telco"] {
             let payer: Payer = text.parse().expect(text);
             assert_eq!(payer.to_string(), text);
@@ -337,14 +342,14 @@ mod tests {
     }
 
     #[test]
-    fn phones_are_told_each_reason_for_a_403_apart() {
+    fn each_403_reason_has_a_distinct_q850_cause() {
         let mut causes = vec![
             Cause::LIMIT,
-            Cause::NUMBER_CLOSED,
-            Cause::HOURS_CLOSED,
-            Cause::CALLS_OUT,
-            Cause::CROWDED,
-            Cause::QUEUED,
+            Cause::NUMBER_BARRED,
+            Cause::HOURS_BARRED,
+            Cause::OUTBOUND_CALL_LIMIT,
+            Cause::CALL_LIMIT,
+            Cause::QUEUED_CALL_LIMIT,
             Cause::NOT_SECURE,
             Cause::FORBIDDEN,
         ];
@@ -355,25 +360,25 @@ mod tests {
     }
 
     #[test]
-    fn no_hour_has_more_calls_than_its_limit() {
+    fn hourly_limit_holds_in_every_sliding_window() {
         let mut row = SpendingRow::new("t".into(), Payer::Trunk("telco".into()));
-        let mut begun = Vec::new();
+        let mut started = Vec::new();
         for s in 0..20_000_u64 {
             let now = TimeMs(1_790_000_000_000 + s * 1_000);
             if row.calls_last_hour(now) < 7 {
                 row.count_call(now);
-                begun.push(now);
+                started.push(now);
             }
         }
-        for window in begun.windows(8) {
+        for window in started.windows(8) {
             assert!(window[7].since(window[0]) >= 3_600_000, "{window:?}");
         }
-        assert!(begun.len() >= 35, "{}", begun.len());
-        assert!(row.begun.len() <= 61);
+        assert!(started.len() >= 35, "{}", started.len());
+        assert!(row.recent_starts.len() <= 61);
     }
 
     #[test]
-    fn a_reserved_minute_goes_back_to_its_own_day() {
+    fn refund_applies_only_to_its_own_period() {
         let mut row = SpendingRow::new("t".into(), Payer::Trunk("telco".into()));
         let at = |day| Periods { day, month: 1 };
         row.spend(at(1), 1, 30);
@@ -384,10 +389,10 @@ mod tests {
     }
 
     #[test]
-    fn wrong_numbers_are_no_alarm_until_there_are_many() {
+    fn misdials_raise_an_alarm_only_when_repeated() {
         let mut row = SpendingRow::new("t".into(), Payer::Extension("1001".into()));
-        let hit = |limit| LimitHit { at: TimeMs(1_000), call: CallId(1), to: String::new(), limit, has_ended: false };
-        for _ in 1..limits::UNUSUAL_REFUSED {
+        let hit = |limit| LimitHit { at: TimeMs(1_000), call: CallId(1), to: String::new(), limit, was_cut_off: false };
+        for _ in 1..limits::ANOMALY_REJECTIONS {
             row.record_hit(hit(Limit::Numbers));
             assert!(row.alarming_hits(TimeMs(2_000)).is_empty());
         }

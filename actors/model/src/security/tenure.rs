@@ -18,7 +18,7 @@ use crate::statistics::tally::{StatsCounters, Subject};
 use crate::time::TimeMs;
 
 /// Maximum ownership periods per name, since every site version stores them. Beyond it, the two oldest are merged.
-const TERMS_MAX: usize = 16;
+const PERIODS_MAX: usize = 16;
 
 /// Sentinel entity id or custody of a merged period whose parts differed. It never matches a current one.
 pub const MIXED: u64 = u64::MAX;
@@ -44,14 +44,15 @@ impl NameKind {
             Subject::Queue(_) | Subject::ChannelQueue(..) => Some(Self::Queue),
             Subject::Agent(_) | Subject::ChannelAgent(..) => Some(Self::Agent),
             Subject::Client(_) => Some(Self::Client),
-            Subject::Tier(_) | Subject::Ivr(_) | Subject::QueueShare(_) => None,
+            Subject::Tier(_) | Subject::Ivr(_) | Subject::PerClient(_) => None,
         }
     }
 }
 
 /// The site change that starts or ends an ownership period.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct TermBound {
+#[serde(rename = "TermBound")]
+pub struct PeriodBound {
     /// The new site version.
     pub version: u64,
     /// Ids from this one on were minted after the change.
@@ -92,16 +93,17 @@ impl Ownership {
 
 /// A period in which a name denoted one entity with the same owners.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct NameTerm {
+#[serde(rename = "NameTerm")]
+pub struct OwnershipPeriod {
     /// Its start; zero for the first period.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub from: TermBound,
+    pub from: PeriodBound,
     /// Its end, unless it is current.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub until: Option<TermBound>,
+    pub until: Option<PeriodBound>,
     /// Identifies the object: the site version that reused the name, or 0. Credentials belong to it.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub holder: u64,
+    #[serde(rename = "holder", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub entity_id: u64,
     /// Like `entity_id`, but it also changes when the object passes to other clients or agents. Voicemail, forwarding
     /// and callbacks belong to it.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
@@ -113,7 +115,7 @@ pub struct NameTerm {
     pub baselines: Vec<(Subject, StatsCounters)>,
 }
 
-impl NameTerm {
+impl OwnershipPeriod {
     /// True unless the period had ended when `id` was minted.
     pub fn outlasts(&self, id: u64) -> bool {
         self.until.is_none_or(|until| id < until.first_id)
@@ -121,8 +123,8 @@ impl NameTerm {
 
     /// The cumulative statistics of a subject at the start.
     pub fn baseline_of(&self, subject: &Subject) -> StatsCounters {
-        let found = self.baselines.iter().find(|(own, _)| own == subject);
-        found.map(|(_, tally)| tally.clone()).unwrap_or_default()
+        let found = self.baselines.iter().find(|(candidate, _)| candidate == subject);
+        found.map(|(_, counters)| counters.clone()).unwrap_or_default()
     }
 
     /// The timestamps that the period's rows may carry, for rows without an id. Includes ranges that recurred after a
@@ -151,21 +153,22 @@ impl NameTerm {
 pub struct NameHandover<'t> {
     pub kind: NameKind,
     pub name: &'t str,
-    pub old: &'t NameTerm,
-    pub new: &'t NameTerm,
+    pub old: &'t OwnershipPeriod,
+    pub new: &'t OwnershipPeriod,
 }
 
 impl NameHandover<'_> {
     /// True if the name now denotes another object; false if the object has moved.
     pub fn is_reuse(&self) -> bool {
-        self.old.holder != self.new.holder
+        self.old.entity_id != self.new.entity_id
     }
 }
 
 /// The ownership periods of every name that was removed or has changed owners.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Tenures {
-    names: BTreeMap<NameKind, BTreeMap<String, Vec<NameTerm>>>,
+#[serde(rename = "Tenures")]
+pub struct OwnershipHistory {
+    names: BTreeMap<NameKind, BTreeMap<String, Vec<OwnershipPeriod>>>,
     /// The queues that were moved or removed. Unlike those in `names`, their periods are never merged: billing depends
     /// on them.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
@@ -175,16 +178,16 @@ pub struct Tenures {
     pub vacated: BTreeMap<Extension, u64>,
 }
 
-impl Tenures {
+impl OwnershipHistory {
     /// The lowest row id of an extension that a login issued at `issued` may see, if the login has a predecessor in the
     /// same custody: a removed user, or an agent. `None` for the first owner, who also sees rows older than the login.
     pub fn succession(&self, extension: &Extension, issued: u64) -> Option<u64> {
         let (kind, name) = (NameKind::Extension, extension.as_str());
-        let agents = self.terms(kind, name).iter().filter(|term| term.ownership.has_kind(NameKind::Agent));
-        let starts = agents.map(|term| term.from.first_id).filter(|start| *start < issued);
+        let agents = self.periods(kind, name).iter().filter(|period| period.ownership.has_kind(NameKind::Agent));
+        let starts = agents.map(|period| period.from.first_id).filter(|start| *start < issued);
         starts
             .chain(self.vacated.get(extension).copied())
-            .filter(|id| self.has_custody_of(kind, name, *id))
+            .filter(|id| self.has_same_custody(kind, name, *id))
             .map(|id| id.max(issued))
             .max()
     }
@@ -200,56 +203,56 @@ impl Tenures {
     }
 
     /// The ownership periods of a name, oldest first.
-    pub fn terms(&self, kind: NameKind, name: &str) -> &[NameTerm] {
-        let terms = self.names.get(&kind).and_then(|names| names.get(name));
-        terms.map_or(&[], Vec::as_slice)
+    pub fn periods(&self, kind: NameKind, name: &str) -> &[OwnershipPeriod] {
+        let periods = self.names.get(&kind).and_then(|names| names.get(name));
+        periods.map_or(&[], Vec::as_slice)
     }
 
     /// The ownership period of a row with this id. A row that began while the name was vacant belongs to the next
     /// owner.
-    pub fn term_at(&self, kind: NameKind, name: &str, id: u64) -> Option<&NameTerm> {
-        let terms = self.terms(kind, name);
-        terms.iter().find(|term| term.outlasts(id)).or(terms.last())
+    pub fn period_at(&self, kind: NameKind, name: &str, id: u64) -> Option<&OwnershipPeriod> {
+        let periods = self.periods(kind, name);
+        periods.iter().find(|period| period.outlasts(id)).or(periods.last())
     }
 
     /// The ownership period that includes a site version.
-    pub fn term_of_version(&self, kind: NameKind, name: &str, version: u64) -> Option<&NameTerm> {
-        self.terms(kind, name)
+    pub fn period_of_version(&self, kind: NameKind, name: &str, version: u64) -> Option<&OwnershipPeriod> {
+        self.periods(kind, name)
             .iter()
-            .find(|term| term.from.version <= version && term.until.is_none_or(|until| version < until.version))
+            .find(|period| period.from.version <= version && period.until.is_none_or(|until| version < until.version))
     }
 
     /// The id of the latest entity with this name.
-    pub fn holder_of(&self, kind: NameKind, name: &str) -> u64 {
-        self.terms(kind, name).last().map_or(0, |term| term.holder)
+    pub fn entity_id_of(&self, kind: NameKind, name: &str) -> u64 {
+        self.periods(kind, name).last().map_or(0, |period| period.entity_id)
     }
 
     /// The latest custody of a name.
     pub fn custody_of(&self, kind: NameKind, name: &str) -> u64 {
-        self.terms(kind, name).last().map_or(0, |term| term.custody)
+        self.periods(kind, name).last().map_or(0, |period| period.custody)
     }
 
     /// True if the name denotes the same object as when `id` was minted.
-    pub fn has_holder_of(&self, kind: NameKind, name: &str, id: u64) -> bool {
-        self.term_at(kind, name, id).is_none_or(|term| term.holder == self.holder_of(kind, name))
+    pub fn is_same_entity(&self, kind: NameKind, name: &str, id: u64) -> bool {
+        self.period_at(kind, name, id).is_none_or(|period| period.entity_id == self.entity_id_of(kind, name))
     }
 
     /// True if the name is in the same custody as when `id` was minted.
-    pub fn has_custody_of(&self, kind: NameKind, name: &str, id: u64) -> bool {
-        self.term_at(kind, name, id).is_none_or(|term| term.custody == self.custody_of(kind, name))
+    pub fn has_same_custody(&self, kind: NameKind, name: &str, id: u64) -> bool {
+        self.period_at(kind, name, id).is_none_or(|period| period.custody == self.custody_of(kind, name))
     }
 
     /// True if the current period has the `identity` that the name had in a site version.
-    pub fn resumes(&self, kind: NameKind, name: &str, version: u64, identity: fn(&NameTerm) -> u64) -> bool {
-        let current = self.terms(kind, name).last().filter(|term| term.until.is_none());
-        self.term_of_version(kind, name, version).is_none_or(|term| current.map(identity) == Some(identity(term)))
+    pub fn resumes(&self, kind: NameKind, name: &str, version: u64, identity: fn(&OwnershipPeriod) -> u64) -> bool {
+        let current = self.periods(kind, name).last().filter(|period| period.until.is_none());
+        self.period_of_version(kind, name, version).is_none_or(|period| current.map(identity) == Some(identity(period)))
     }
 
     /// The handovers made by the latest site version.
     pub fn name_handovers(&self, version: u64) -> impl Iterator<Item = NameHandover<'_>> {
         self.names.iter().flat_map(move |(kind, names)| {
-            names.iter().filter_map(move |(name, terms)| {
-                let [old, new] = terms.last_chunk::<2>()?;
+            names.iter().filter_map(move |(name, periods)| {
+                let [old, new] = periods.last_chunk::<2>()?;
                 let is_handover = new.from.version == version && new.custody != old.custody;
                 is_handover.then_some(NameHandover { kind: *kind, name, old, new })
             })
@@ -257,25 +260,25 @@ impl Tenures {
     }
 
     /// Ends a name's current ownership period. If the name has no periods yet, its first is created with `ownership`.
-    pub fn end_term(&mut self, kind: NameKind, name: &str, ownership: Ownership, bound: TermBound) {
-        let terms = self.terms_mut(kind, name);
-        if terms.is_empty() {
-            terms.push(NameTerm { ownership, ..NameTerm::default() });
+    pub fn end_period(&mut self, kind: NameKind, name: &str, ownership: Ownership, bound: PeriodBound) {
+        let periods = self.periods_mut(kind, name);
+        if periods.is_empty() {
+            periods.push(OwnershipPeriod { ownership, ..OwnershipPeriod::default() });
         }
-        if let Some(last) = terms.last_mut() {
+        if let Some(last) = periods.last_mut() {
             last.until.get_or_insert(bound);
         }
     }
 
-    pub fn start_term(&mut self, kind: NameKind, name: &str, term: NameTerm) {
-        let terms = self.terms_mut(kind, name);
-        terms.push(term);
-        if terms.len() > TERMS_MAX {
-            let second = terms.remove(1);
-            let common = |one: u64, other: u64| if one == other { one } else { MIXED };
-            if let Some(first) = terms.first_mut() {
+    pub fn start_period(&mut self, kind: NameKind, name: &str, period: OwnershipPeriod) {
+        let periods = self.periods_mut(kind, name);
+        periods.push(period);
+        if periods.len() > PERIODS_MAX {
+            let second = periods.remove(1);
+            let common = |value: u64, other: u64| if value == other { value } else { MIXED };
+            if let Some(first) = periods.first_mut() {
                 first.until = second.until;
-                first.holder = common(first.holder, second.holder);
+                first.entity_id = common(first.entity_id, second.entity_id);
                 first.custody = common(first.custody, second.custody);
                 first.ownership.is_shared |= first.ownership != second.ownership;
                 first.ownership.owners.retain(|owner| second.ownership.owners.contains(owner));
@@ -283,7 +286,7 @@ impl Tenures {
         }
     }
 
-    fn terms_mut(&mut self, kind: NameKind, name: &str) -> &mut Vec<NameTerm> {
+    fn periods_mut(&mut self, kind: NameKind, name: &str) -> &mut Vec<OwnershipPeriod> {
         self.names.entry(kind).or_default().entry(name.to_owned()).or_default()
     }
 }

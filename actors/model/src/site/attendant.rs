@@ -68,12 +68,12 @@ impl FlowSpec {
     /// True if callers can dial an extension at this step. Longer input, and type-ahead for it, may be an account
     /// number or a PIN.
     pub fn has_direct_dial_at(&self, step: usize) -> bool {
-        let collects = |step: &FlowStep| matches!(step, FlowStep::Ask(_) | FlowStep::Directory(_));
+        let collects = |step: &FlowStep| matches!(step, FlowStep::Collect(_) | FlowStep::Directory(_));
         self.attendant.direct_dial
             && match self.steps.get(step..) {
                 Some([FlowStep::Play(_), rest @ ..]) => !rest.iter().any(collects),
-                Some([FlowStep::Ask(ask), ..]) => {
-                    matches!(ask.digits, DigitRule::Any { most: 1, .. })
+                Some([FlowStep::Collect(collect), ..]) => {
+                    matches!(collect.digits, DigitRule::Any { max: 1, .. })
                 }
                 _ => false,
             }
@@ -83,7 +83,7 @@ impl FlowSpec {
 impl ExtensionSpec {
     /// True if IVR callers of this client, or of none, may select the extension.
     pub fn is_dialable_for(&self, client: Option<&ClientName>) -> bool {
-        !self.no_direct_dial && self.client.as_ref().is_none_or(|own| Some(own) == client)
+        !self.no_direct_dial && self.client.as_ref().is_none_or(|owner| Some(owner) == client)
     }
 }
 
@@ -97,7 +97,7 @@ impl Site {
 
     /// The language of system prompts in a menu, flow or mailbox. It defaults to that of the first queue or mailbox.
     pub fn ivr_language(&self, script: Option<&Script>) -> Language {
-        let own = script.and_then(|script| match script {
+        let configured = script.and_then(|script| match script {
             Script::Menu(name) => self.menus.get(name)?.attendant.language,
             Script::Flow(name) => self.flows.get(name)?.attendant.language,
             Script::Mailbox(name) => Some(self.mailboxes.all.get(name)?.language),
@@ -105,6 +105,6 @@ impl Site {
         });
         let queues = self.queues.values().map(|queue| queue.treatment.language);
         let mailboxes = self.mailboxes.all.values().map(|mailbox| mailbox.language);
-        own.or(queues.chain(mailboxes).next()).unwrap_or_default()
+        configured.or(queues.chain(mailboxes).next()).unwrap_or_default()
     }
 }

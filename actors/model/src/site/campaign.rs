@@ -46,7 +46,8 @@ pub enum Retry {
     /// The customer is not called again for this task.
     Done,
     /// Retries after this many ms.
-    Again(u64),
+    #[serde(rename = "Again")]
+    After(u64),
     /// Adds the number to the DNC list, so that no campaign calls it again.
     Never,
 }
@@ -56,7 +57,8 @@ pub enum Retry {
 pub struct CampaignSpec {
     pub title: String,
     /// 0-based position in the site file. Breaks ties between campaigns that share agents.
-    pub place: u32,
+    #[serde(rename = "place")]
+    pub position: u32,
     pub client: Option<ClientName>,
     /// The queue whose agents work the campaign. They return to its inbound calls when callers are waiting.
     pub queue: Option<QueueName>,
@@ -103,18 +105,20 @@ pub struct CampaignSpec {
     pub trunk: Option<TrunkName>,
     pub caller_id: Option<String>,
     /// The name of the agent script.
-    pub guide: Option<String>,
+    #[serde(rename = "guide")]
+    pub agent_script: Option<String>,
     /// Its screen pop URL; `None` = that of its queue or client.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub pop: Option<String>,
-    pub pace: DiallingMode,
+    #[serde(rename = "pace")]
+    pub dialling_mode: DiallingMode,
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub dialer: DialerSpec,
     /// Its flow or text, AMD, quotas and variants.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub content: ContentSpec,
     /// Whether agents must choose an outcome, if the site defines any.
-    #[default(OutcomeRule::Forced)]
+    #[default(OutcomeRule::Required)]
     pub outcome: OutcomeRule,
     /// Customer key fields that must be set, or skipped with a reason, before wrap-up ends.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
@@ -137,9 +141,9 @@ impl CampaignSpec {
     /// True if the agent is eligible for this campaign.
     pub fn admits_agent(&self, id: &AgentId, agent: &AgentSpec) -> bool {
         let serves = |queue: &QueueName| agent.queues.contains(queue);
-        let is_meant = self.agents.contains(id) || self.queue.as_ref().is_some_and(serves);
-        let is_open = self.agents.is_empty() && self.queue.is_none();
-        (is_meant || is_open) && self.skills.matches(&agent.skills) && self.pace != DiallingMode::Agentless
+        let is_member = self.agents.contains(id) || self.queue.as_ref().is_some_and(serves);
+        let is_unrestricted = self.agents.is_empty() && self.queue.is_none();
+        (is_member || is_unrestricted) && self.skills.matches(&agent.skills) && self.dialling_mode != DiallingMode::Agentless
     }
 
     /// The calling hours for a number.
@@ -150,9 +154,9 @@ impl CampaignSpec {
     /// The hours that `abroad` sets for a number.
     pub fn international_hours(&self, number: E164) -> Option<&HoursName> {
         let number = number.to_string();
-        let fits = self.abroad.iter();
-        let fits = fits.filter(|(beginning, _)| number.starts_with(beginning.as_str()));
-        let best = fits.max_by_key(|(beginning, _)| beginning.len());
+        let matching = self.abroad.iter();
+        let matching = matching.filter(|(prefix, _)| number.starts_with(prefix.as_str()));
+        let best = matching.max_by_key(|(prefix, _)| prefix.len());
         best.map(|(_, hours)| hours)
     }
 
@@ -189,8 +193,8 @@ impl Site {
             .iter()
             .filter(|(number, _)| self.client_of_number(number).is_none_or(|owner| Some(owner) == client));
         let best = numbers.min_by_key(|(_, number)| {
-            let is_own = matches!(&number.target, super::Target::Queue(queue) if Some(queue) == spec.queue.as_ref());
-            (!is_own, !number.public)
+            let is_campaign_queue = matches!(&number.target, super::Target::Queue(queue) if Some(queue) == spec.queue.as_ref());
+            (!is_campaign_queue, !number.public)
         });
         best.map(|(number, _)| number)
     }
@@ -201,9 +205,9 @@ impl Site {
             return Vec::new();
         };
         let all = self.records.campaigns.iter();
-        let mut own: Vec<_> = all.filter(|(_, one)| one.admits_agent(agent, spec)).collect();
-        own.sort_by_key(|(_, one)| one.place);
-        own
+        let mut eligible: Vec<_> = all.filter(|(_, campaign)| campaign.admits_agent(agent, spec)).collect();
+        eligible.sort_by_key(|(_, campaign)| campaign.position);
+        eligible
     }
 
     /// The queue to which a campaign's calls belong. Another client's queue only supplies agents.
@@ -217,8 +221,8 @@ impl Site {
     /// The campaign's client, or else its queue's.
     pub fn client_of_campaign<'s>(&'s self, campaign: &'s CampaignSpec) -> Option<&'s ClientName> {
         let queue = campaign.queue.as_ref();
-        let of_queue = || self.client_of_queue(queue?);
-        campaign.client.as_ref().or_else(of_queue)
+        let queue_client = || self.client_of_queue(queue?);
+        campaign.client.as_ref().or_else(queue_client)
     }
 }
 
@@ -227,35 +231,35 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_outcome_follows_its_own_rule_or_that_of_its_group() {
+    fn retry_rule_falls_back_to_the_outcome_group() {
         let mut campaign = CampaignSpec::default();
-        let rules = [("no interest", Retry::Never), ("later", Retry::Again(5)), ("later/sold", Retry::Done)];
+        let rules = [("no interest", Retry::Never), ("later", Retry::After(5)), ("later/sold", Retry::Done)];
         campaign.retry = rules.map(|(name, retry)| (name.to_owned(), retry)).into();
-        for (outcome, wanted) in [
-            ("later", Some(Retry::Again(5))),
-            ("later/in spring/may", Some(Retry::Again(5))),
+        for (outcome, expected) in [
+            ("later", Some(Retry::After(5))),
+            ("later/in spring/may", Some(Retry::After(5))),
             ("later/sold", Some(Retry::Done)),
             ("laterally", None),
             ("", None),
         ] {
-            assert_eq!(campaign.retry_after(outcome), wanted, "{outcome}");
+            assert_eq!(campaign.retry_after(outcome), expected, "{outcome}");
         }
     }
 
     #[test]
-    fn numbers_abroad_have_hours_of_their_own() {
+    fn calling_hours_use_the_longest_matching_prefix() {
         let mut campaign = CampaignSpec { hours: "office".into(), ..CampaignSpec::default() };
-        let abroad = [("+1", "east"), ("+1604", "west")];
-        let abroad = abroad.map(|(beginning, hours)| (beginning.to_owned(), HoursName::from(hours)));
-        campaign.abroad = abroad.into();
-        for (number, wanted) in [("+4930123456", "office"), ("+12125550100", "east"), ("+16045550100", "west")] {
+        let overrides = [("+1", "east"), ("+1604", "west")];
+        let overrides = overrides.map(|(prefix, hours)| (prefix.to_owned(), HoursName::from(hours)));
+        campaign.abroad = overrides.into();
+        for (number, expected) in [("+4930123456", "office"), ("+12125550100", "east"), ("+16045550100", "west")] {
             let number: E164 = number.parse().expect("valid number");
-            assert_eq!(campaign.hours_of(number).as_str(), wanted);
+            assert_eq!(campaign.hours_of(number).as_str(), expected);
         }
     }
 
     #[test]
-    fn agents_of_the_queue_may_call_if_they_have_the_skills() {
+    fn eligibility_requires_membership_and_skills() {
         let mut campaign = CampaignSpec::default();
         let (amy, bob) = (AgentId::from("amy"), AgentId::from("bob"));
         let agent = AgentSpec { queues: BTreeSet::from(["service".into()]), ..AgentSpec::default() };

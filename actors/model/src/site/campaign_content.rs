@@ -85,9 +85,9 @@ impl ContentSpec {
     }
 
     pub fn creative_for(&self, variant: Option<&VariantSpec>) -> Creative {
-        let own = variant.map(|variant| variant.creative.clone()).unwrap_or_default();
+        let overrides = variant.map(|variant| variant.creative.clone()).unwrap_or_default();
         let base = self.creative.clone();
-        Creative { flow: own.flow.or(base.flow), text: own.text.or(base.text), subject: own.subject.or(base.subject) }
+        Creative { flow: overrides.flow.or(base.flow), text: overrides.text.or(base.text), subject: overrides.subject.or(base.subject) }
     }
 
     /// The campaign's flow or text, and those of its variants.

@@ -9,8 +9,8 @@ use crate::ids::{AgentId, KindName, TeamName};
 impl Site {
     /// The site's case type with this name, or else the built-in one.
     pub fn case_kind(&self, name: &KindName) -> Option<&CaseSpec> {
-        let own = self.records.cases.get(name);
-        own.or_else(|| built_in_kinds().get(name))
+        let custom = self.records.cases.get(name);
+        custom.or_else(|| built_in_kinds().get(name))
     }
 
     pub fn case_kinds(&self) -> BTreeMap<&KindName, &CaseSpec> {
@@ -57,10 +57,10 @@ impl Site {
         let spec = self.agents.get(agent);
         let team = spec.and_then(|spec| spec.team.clone());
         let queues = spec.into_iter().flat_map(|spec| &spec.queues).cloned();
-        let own = CaseOwner::Agent(agent.clone());
+        let agent_owner = CaseOwner::Agent(agent.clone());
         let team = team.map(CaseOwner::Team);
         let queues = queues.map(CaseOwner::Queue);
-        std::iter::once(own).chain(team).chain(queues).collect()
+        std::iter::once(agent_owner).chain(team).chain(queues).collect()
     }
 }
 
@@ -71,7 +71,7 @@ mod tests {
     use crate::site::AgentSpec;
 
     #[test]
-    fn agents_work_for_their_team_and_queues() {
+    fn agent_acts_for_own_team_and_queues() {
         let mut site = Site::default();
         let spec = AgentSpec {
             team: Some("service".into()),
@@ -80,23 +80,23 @@ mod tests {
         };
         site.agents.insert("anna".into(), spec);
         let owners = site.owners_of(&"anna".into());
-        let shown: Vec<String> = owners.iter().map(ToString::to_string).collect();
-        assert_eq!(shown, ["agent:anna", "team:service", "queue:main"]);
-        for (owner, is_there) in [
+        let names: Vec<String> = owners.iter().map(ToString::to_string).collect();
+        assert_eq!(names, ["agent:anna", "team:service", "queue:main"]);
+        for (owner, exists) in [
             (CaseOwner::Agent("anna".into()), true),
             (CaseOwner::Team("service".into()), true),
             (CaseOwner::Team("sales".into()), false),
             (CaseOwner::Queue("main".into()), false),
         ] {
-            assert_eq!(site.has_owner(&owner), is_there, "{owner}");
+            assert_eq!(site.has_owner(&owner), exists, "{owner}");
         }
     }
 
     #[test]
-    fn kind_of_case_of_the_site_replaces_the_one_built_in() {
+    fn site_case_type_overrides_the_built_in_one() {
         let mut site = Site::default();
-        let own = CaseSpec { title: "Grievance".to_owned(), ..CaseSpec::default() };
-        site.records.cases.insert("complaint".into(), own);
+        let custom = CaseSpec { title: "Grievance".to_owned(), ..CaseSpec::default() };
+        site.records.cases.insert("complaint".into(), custom);
         let names: Vec<&str> = site.case_kinds().into_keys().map(KindName::as_str).collect();
         assert_eq!(names, ["appointment", "complaint", "enquiry", "repair"]);
         assert_eq!(site.case_title(&"complaint".into()), "Grievance");

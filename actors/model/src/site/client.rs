@@ -20,8 +20,8 @@ pub struct ClientSpec {
     /// The recording rule, unless the queue or number sets one.
     pub record: Option<RecordRule>,
     /// The agent script for its queues, unless a queue sets one.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub guide: Option<String>,
+    #[serde(rename = "guide", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub agent_script: Option<String>,
     /// The screen-pop URL for its queues, unless a queue sets one.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub pop: Option<String>,
@@ -31,8 +31,8 @@ pub struct ClientSpec {
     /// Limits on outbound calls made on its behalf.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub limits: LimitSpec,
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub agreed: SlaSpec,
+    #[serde(rename = "agreed", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub sla: SlaSpec,
     /// The prices it is billed, in configuration order.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub prices: Vec<PriceSpec>,
@@ -202,20 +202,20 @@ impl Site {
         &'s self,
         client: Option<&ClientName>,
     ) -> impl Iterator<Item = &'s String> + Clone + use<'s> {
-        let own = self.client_spec(client).map(|spec| spec.outcomes.as_slice());
-        self.workplace.outcomes.iter().chain(own.unwrap_or_default())
+        let client_outcomes = self.client_spec(client).map(|spec| spec.outcomes.as_slice());
+        self.desktop.outcomes.iter().chain(client_outcomes.unwrap_or_default())
     }
 
     /// The shared outcomes and those of every client.
     pub fn all_outcomes(&self) -> impl Iterator<Item = &String> + Clone {
-        let owned = self.clients.values().flat_map(|spec| &spec.outcomes);
-        self.workplace.outcomes.iter().chain(owned)
+        let client_outcomes = self.clients.values().flat_map(|spec| &spec.outcomes);
+        self.desktop.outcomes.iter().chain(client_outcomes)
     }
 
     /// The case type that an outcome opens.
     pub fn outcome_case(&self, client: Option<&ClientName>, outcome: &str) -> Option<&KindName> {
-        let own = self.client_spec(client).and_then(|spec| spec.outcome_cases.get(outcome));
-        own.or_else(|| self.workplace.cases.get(outcome))
+        let client_case = self.client_spec(client).and_then(|spec| spec.outcome_cases.get(outcome));
+        client_case.or_else(|| self.desktop.cases.get(outcome))
     }
 
     /// False if the agent script belongs to another client.
@@ -230,8 +230,8 @@ impl Site {
 
     /// The CDR retention period of a client.
     pub fn records_days_of(&self, client: Option<&ClientName>) -> u32 {
-        let own = self.client_spec(client).and_then(|spec| spec.records_days);
-        own.unwrap_or(self.records_days)
+        let client_days = self.client_spec(client).and_then(|spec| spec.records_days);
+        client_days.unwrap_or(self.records_days)
     }
 
     pub(crate) fn level_2_client_key(&self) -> Option<&'static str> {

@@ -28,7 +28,8 @@ pub struct RoomSpec {
     #[default(true)]
     pub tones: bool,
     #[default(limits::CONFERENCE_PARTIES)]
-    pub people: usize,
+    #[serde(rename = "people")]
+    pub max_participants: usize,
     /// Gives each extension that dials the number a personal room, into which it can transfer other parties.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub personal: bool,
@@ -46,19 +47,19 @@ pub struct RoomSpec {
 }
 
 /// Separates the room number from the owner's extension in a personal room's name. Numbers contain no spaces.
-const OF: &str = " of ";
+const OWNER_SEPARATOR: &str = " of ";
 
 /// Splits a personal room's name into number and extension; `None` for a shared room.
 pub fn parse_personal_room(name: &str) -> Option<(&str, &str)> {
-    name.split_once(OF)
+    name.split_once(OWNER_SEPARATOR)
 }
 
 impl RoomSpec {
     /// The name of the room that a party joins, or transfers a call to, by dialling this number. Only extensions get
     /// personal rooms.
-    pub fn name_for(&self, number: String, by: Option<&Extension>) -> String {
-        match by.filter(|_| self.personal) {
-            Some(own) => format!("{number}{OF}{own}"),
+    pub fn name_for(&self, number: String, extension: Option<&Extension>) -> String {
+        match extension.filter(|_| self.personal) {
+            Some(owner) => format!("{number}{OWNER_SEPARATOR}{owner}"),
             None => number,
         }
     }
@@ -67,9 +68,9 @@ impl RoomSpec {
 impl Site {
     /// The primary number of the conference room that a dialled number routes to.
     pub fn room_at(&self, dialled: &str) -> Option<&String> {
-        let leads_there = |(number, room): &(&String, &RoomSpec)| *number == dialled || room.numbers.contains(dialled);
+        let is_match = |(number, room): &(&String, &RoomSpec)| *number == dialled || room.numbers.contains(dialled);
         let mut rooms = self.rooms.iter();
-        rooms.find(leads_there).map(|(number, _)| number)
+        rooms.find(is_match).map(|(number, _)| number)
     }
 
     /// Looks up a room by its number or by a personal room name.

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::ids::{AccountId, LookUpName, QueueName};
+use crate::ids::{AccountId, LookupName, QueueName};
 
 /// A mailbox.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -21,7 +21,8 @@ pub struct EmailSpec {
     /// The acknowledgement of a new conversation.
     pub auto_reply: Option<String>,
     /// CA certificates (PEM) of both servers.
-    pub authorities: Option<String>,
+    #[serde(rename = "authorities")]
+    pub ca_certs: Option<String>,
     /// The local date, as YYYY-MM-DD, before which mail is not queued.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub start_date: Option<String>,
@@ -73,8 +74,8 @@ impl EmailSpec {
             return false;
         };
         let untagged = format!("{}@{domain}", local.split('+').next().unwrap_or(local));
-        let mut own = self.aliases.iter().chain([&self.address]);
-        own.any(|own| own.eq_ignore_ascii_case(address) || own.eq_ignore_ascii_case(&untagged))
+        let mut addresses = self.aliases.iter().chain([&self.address]);
+        addresses.any(|known| known.eq_ignore_ascii_case(address) || known.eq_ignore_ascii_case(&untagged))
     }
 
     /// The IMAP login.
@@ -113,18 +114,20 @@ pub struct EmailRule {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ConnectorSpec {
     /// Allows an unencrypted URL or a private address.
-    pub inside: bool,
+    #[serde(rename = "inside")]
+    pub allow_private: bool,
     /// CA certificates (PEM).
-    pub authorities: Option<String>,
+    #[serde(rename = "authorities")]
+    pub ca_certs: Option<String>,
 }
 
 impl AccountId {
-    pub fn secret(&self) -> LookUpName {
-        LookUpName::from(format!("account {self}"))
+    pub fn secret(&self) -> LookupName {
+        LookupName::from(format!("account {self}"))
     }
 
     /// The secret name of a mailbox's separate SMTP password.
-    pub fn smtp_secret(&self) -> LookUpName {
-        LookUpName::from(format!("smtp {self}"))
+    pub fn smtp_secret(&self) -> LookupName {
+        LookupName::from(format!("smtp {self}"))
     }
 }

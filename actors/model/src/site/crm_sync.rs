@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use smart_default::SmartDefault;
 
 use super::{CallLogTarget, LookupSource, Site};
-use crate::ids::{CopyName, LookUpName};
+use crate::ids::{CrmSyncName, LookupName};
 
 /// An external customer table to sync.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, SmartDefault)]
@@ -17,7 +17,8 @@ pub struct SyncSpec {
     /// Whether a secret is set. It is stored separately, encrypted.
     pub has_secret: bool,
     /// CA certificates (PEM); `None` uses the default roots.
-    pub authorities: Option<String>,
+    #[serde(rename = "authorities")]
+    pub ca_certs: Option<String>,
     /// The delay between the end of one sync and the start of the next, in ms.
     #[default(900_000)]
     pub every_ms: u64,
@@ -48,50 +49,50 @@ impl SyncSource {
     }
 }
 
-impl CopyName {
-    const IMPORT: &'static str = "copy:";
+impl CrmSyncName {
+    const IMPORT_PREFIX: &'static str = "copy:";
 
     /// The id of its customer import.
     pub fn import_id(&self) -> String {
-        format!("{}{self}", Self::IMPORT)
+        format!("{}{self}", Self::IMPORT_PREFIX)
     }
 
     /// True if the import id belongs to a CRM sync.
     pub fn is_import_id(id: &str) -> bool {
-        id.starts_with(Self::IMPORT)
+        id.starts_with(Self::IMPORT_PREFIX)
     }
 
     /// The name of its secret in the lookup secret store. It cannot collide, since lookup names contain no spaces.
-    pub fn secret(&self) -> LookUpName {
-        LookUpName::from(format!("copy {self}"))
+    pub fn secret(&self) -> LookupName {
+        LookupName::from(format!("copy {self}"))
     }
 }
 
 impl Site {
     /// The host that this secret is sent to; `None` if no lookup, sync, CRM or other integration uses it.
-    pub fn host_of(&self, secret: &LookUpName) -> Option<LookupSource> {
-        let mut copies = self.copies.iter();
+    pub fn host_of(&self, secret: &LookupName) -> Option<LookupSource> {
+        let mut syncs = self.syncs.iter();
         let mut crms = self.crms.iter();
-        match self.look_ups.get(secret) {
-            Some(look_up) => Some(look_up.from.clone()),
+        match self.lookups.get(secret) {
+            Some(lookup) => Some(lookup.from.clone()),
             None => {
-                let copy = copies.find(|(name, _)| name.secret() == *secret);
+                let sync = syncs.find(|(name, _)| name.secret() == *secret);
                 let crm = crms.find(|(name, _)| name.secret() == *secret);
                 let calls = crm.and_then(|(_, spec)| spec.calls.as_ref());
-                let copy = copy.map(|(_, spec)| spec.from.host());
-                copy.or_else(|| calls.map(CallLogTarget::host)).or_else(|| self.network_secrets().remove(secret))
+                let sync = sync.map(|(_, spec)| spec.from.host());
+                sync.or_else(|| calls.map(CallLogTarget::host)).or_else(|| self.network_secrets().remove(secret))
             }
         }
     }
 
     /// The hosts of all lookups, syncs, CRMs and other integrations that use a secret, by secret name.
-    pub fn hosts_with_secret(&self) -> BTreeMap<LookUpName, LookupSource> {
-        let look_ups = self.look_ups.iter().filter(|(_, spec)| spec.has_secret);
-        let look_ups = look_ups.map(|(name, spec)| (name.clone(), spec.from.clone()));
-        let copies = self.copies.iter().filter(|(_, spec)| spec.has_secret);
-        let copies = copies.map(|(name, spec)| (name.secret(), spec.from.host()));
+    pub fn hosts_with_secret(&self) -> BTreeMap<LookupName, LookupSource> {
+        let lookups = self.lookups.iter().filter(|(_, spec)| spec.has_secret);
+        let lookups = lookups.map(|(name, spec)| (name.clone(), spec.from.clone()));
+        let syncs = self.syncs.iter().filter(|(_, spec)| spec.has_secret);
+        let syncs = syncs.map(|(name, spec)| (name.secret(), spec.from.host()));
         let crms = self.crms.iter().filter(|(_, spec)| spec.has_secret);
         let crms = crms.filter_map(|(name, spec)| Some((name.secret(), spec.calls.as_ref()?.host())));
-        look_ups.chain(copies).chain(crms).chain(self.network_secrets()).collect()
+        lookups.chain(syncs).chain(crms).chain(self.network_secrets()).collect()
     }
 }

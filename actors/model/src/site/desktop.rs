@@ -19,14 +19,14 @@ pub struct DesktopSpec {
     /// The case type that each outcome opens.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub cases: BTreeMap<String, KindName>,
-    #[serde(skip_serializing_if = "crate::encoding::is_default")]
-    pub guides: BTreeMap<String, AgentScriptSpec>,
+    #[serde(rename = "guides", skip_serializing_if = "crate::encoding::is_default")]
+    pub agent_scripts: BTreeMap<String, AgentScriptSpec>,
     /// Legacy inline FAQ entries, from sites stored without a FAQ file.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub faq: Vec<FaqEntry>,
     /// The FAQ file, replicated to every node.
-    #[serde(skip_serializing_if = "crate::encoding::is_default")]
-    pub questions: Option<FaqFile>,
+    #[serde(rename = "questions", skip_serializing_if = "crate::encoding::is_default")]
+    pub faq_file: Option<FaqFile>,
     /// City names by number prefix, with the country code and without `+`. They override the built-in table.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub cities: BTreeMap<String, String>,
@@ -39,9 +39,11 @@ named_enum! {
     #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
     pub enum OutcomeRule {
         #[default]
-        Asked = "asked",
+        #[serde(rename = "Asked")]
+        Optional = "asked",
         /// Wrap-up does not end until an outcome is selected.
-        Forced = "forced",
+        #[serde(rename = "Forced")]
+        Required = "forced",
     }
 }
 
@@ -59,7 +61,7 @@ impl AgentScriptSpec {
         answers.iter().all(|answer| {
             let mut choices = step.into_iter().flat_map(|step| &step.choices);
             let choice = choices.find(|choice| choice.label == *answer);
-            step = choice.and_then(|choice| self.steps.iter().find(|one| one.id == choice.go));
+            step = choice.and_then(|choice| self.steps.iter().find(|step| step.id == choice.go));
             choice.is_some()
         })
     }

@@ -19,7 +19,8 @@ named_enum! {
         #[default]
         Off = "off",
         /// Encrypts if the far end supports it.
-        Wanted = "wanted",
+        #[serde(rename = "Wanted")]
+        Preferred = "wanted",
         /// Refuses unencrypted signalling and media.
         Required = "required",
     }
@@ -28,19 +29,19 @@ named_enum! {
 impl Site {
     /// The policy of the party's trunk, or else of its extension.
     pub fn encryption_for(&self, party: &Caller) -> EncryptionPolicy {
-        let said = match (&party.trunk, &party.extension) {
+        let policy = match (&party.trunk, &party.extension) {
             (Some(trunk), _) => self.trunks.get(trunk).map(|spec| spec.secure),
             (None, Some(extension)) => self.extensions.get(extension).map(|spec| spec.secure),
             (None, None) => None,
         };
-        said.unwrap_or_default()
+        policy.unwrap_or_default()
     }
 
     /// True if any extension or trunk enables encryption, or the site has WebRTC phones, which always encrypt.
     pub fn uses_encryption(&self) -> bool {
         let extensions = self.extensions.values().map(|spec| spec.secure);
-        let mut all = self.trunks.values().map(|spec| spec.secure).chain(extensions);
-        !self.origins.is_empty() || all.any(|secure| secure != EncryptionPolicy::Off)
+        let mut policies = self.trunks.values().map(|spec| spec.secure).chain(extensions);
+        !self.origins.is_empty() || policies.any(|policy| policy != EncryptionPolicy::Off)
     }
 
     pub fn allows_transport(&self, extension: &Extension, transport: Transport) -> bool {

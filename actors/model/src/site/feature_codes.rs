@@ -37,23 +37,23 @@ pub struct FeatureCodes {
     #[serde(skip_serializing_if = "String::is_empty")]
     pub intercom: String,
     /// The echo test. Every other code and number takes precedence.
-    #[serde(skip_serializing_if = "is_usual_echo_test")]
+    #[serde(skip_serializing_if = "is_default_echo_test")]
     #[default(ECHO_TEST.to_owned())]
     pub echo_test: String,
     /// In-call attended transfer, followed by the target number.
-    #[serde(skip_serializing_if = "is_usual_transfer")]
+    #[serde(skip_serializing_if = "is_default_transfer")]
     #[default(TRANSFER.to_owned())]
     pub transfer: String,
     /// Turns a consultation into a three-way call.
-    #[serde(skip_serializing_if = "is_usual_join")]
+    #[serde(skip_serializing_if = "is_default_join")]
     #[default(JOIN.to_owned())]
     pub join: String,
     /// Toggles recording during a call.
-    #[serde(skip_serializing_if = "is_usual_record")]
+    #[serde(skip_serializing_if = "is_default_record")]
     #[default(RECORD.to_owned())]
     pub record: String,
     /// Voicemail retrieval; another extension may follow.
-    #[serde(skip_serializing_if = "is_usual_messages")]
+    #[serde(skip_serializing_if = "is_default_messages")]
     #[default(MESSAGES.to_owned())]
     pub messages: String,
     /// The prefix that dials an extension's voicemail box; `None` is `*`. Every other code takes precedence, so
@@ -61,7 +61,7 @@ pub struct FeatureCodes {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub voicemail: Option<String>,
     /// Requests the agent's next campaign task.
-    #[serde(skip_serializing_if = "is_usual_next_task")]
+    #[serde(skip_serializing_if = "is_default_next_task")]
     #[default(NEXT_TASK.to_owned())]
     pub next_task: String,
 }
@@ -74,37 +74,37 @@ fn is_default_follow_me(code: &str) -> bool {
 
 const TRANSFER: &str = "*2";
 
-fn is_usual_transfer(code: &str) -> bool {
+fn is_default_transfer(code: &str) -> bool {
     code == TRANSFER
 }
 
 const ECHO_TEST: &str = "*43";
 
-fn is_usual_echo_test(code: &str) -> bool {
+fn is_default_echo_test(code: &str) -> bool {
     code == ECHO_TEST
 }
 
 const JOIN: &str = "*3";
 
-fn is_usual_join(code: &str) -> bool {
+fn is_default_join(code: &str) -> bool {
     code == JOIN
 }
 
 const RECORD: &str = "*4";
 
-fn is_usual_record(code: &str) -> bool {
+fn is_default_record(code: &str) -> bool {
     code == RECORD
 }
 
 const MESSAGES: &str = "*97";
 
-fn is_usual_messages(code: &str) -> bool {
+fn is_default_messages(code: &str) -> bool {
     code == MESSAGES
 }
 
 const NEXT_TASK: &str = "*10";
 
-fn is_usual_next_task(code: &str) -> bool {
+fn is_default_next_task(code: &str) -> bool {
     code == NEXT_TASK
 }
 

@@ -10,7 +10,7 @@ use smart_default::SmartDefault;
 
 use super::{AttendantSpec, BotStep, DirectoryStep, SecureDtmfCheck, Site, Target, VariableTarget};
 use crate::acd::skill::SkillRule;
-use crate::ids::{AccountId, BlobId, FlowName, HoursName, LookUpName, MailboxName, MenuName, QueueName};
+use crate::ids::{AccountId, BlobId, FlowName, HoursName, LookupName, MailboxName, MenuName, QueueName};
 use crate::ivr::speech::DtmfDigit;
 use crate::ivr::text::{SpokenText, TextSpec};
 use crate::limits;
@@ -52,7 +52,8 @@ impl fmt::Display for Script {
 pub struct Prompt {
     /// The audio blob. A text with variables has no audio, so this is only a unique hash.
     #[default(BlobId([0; 32]))]
-    pub sound: BlobId,
+    #[serde(rename = "sound")]
+    pub audio: BlobId,
     /// The file name or text, as configured.
     pub file: String,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
@@ -72,16 +73,16 @@ impl Prompt {
     /// The TTS text rendered with these variables; `None` if the stored audio is played.
     pub fn tts_text(&self, values: &BTreeMap<String, String>) -> Option<SpokenText> {
         let text = self.text.as_ref()?;
-        let has_values = text.variable_names().next().is_some();
-        has_values.then(|| text.render(values))
+        let has_variables = text.variable_names().next().is_some();
+        has_variables.then(|| text.render(values))
     }
 }
 
 fn prompts_of(step: &FlowStep) -> impl Iterator<Item = &Prompt> {
-    let (one, other) = match step {
+    let (first, second) = match step {
         FlowStep::Play(prompt) => (Some(prompt), None),
-        FlowStep::Ask(ask) => (Some(&ask.prompt), None),
-        FlowStep::Record(step) => (Some(&step.prompt), step.again.as_ref()),
+        FlowStep::Collect(collect) => (Some(&collect.prompt), None),
+        FlowStep::Record(step) => (Some(&step.prompt), step.review_prompt.as_ref()),
         FlowStep::When { .. }
         | FlowStep::During { .. }
         | FlowStep::Set { .. }
@@ -90,9 +91,9 @@ fn prompts_of(step: &FlowStep) -> impl Iterator<Item = &Prompt> {
         | FlowStep::Directory(_)
         | FlowStep::GoVariable(_)
         | FlowStep::Bot(_)
-        | FlowStep::LookUp(_) => (None, None),
+        | FlowStep::Lookup(_) => (None, None),
     };
-    one.into_iter().chain(other)
+    first.into_iter().chain(second)
 }
 
 /// The destination of a menu option or flow step.
@@ -125,10 +126,10 @@ pub struct MenuSpec {
     pub prompt: Prompt,
     pub keys: BTreeMap<DtmfDigit, IvrTarget>,
     /// The DTMF timeout after the prompt, in ms.
-    #[default(limits::ANSWER_WAIT_MS)]
+    #[default(limits::INPUT_TIMEOUT_MS)]
     pub wait_ms: u64,
     /// The number of attempts without a valid digit.
-    #[default(limits::ANSWER_TRIES)]
+    #[default(limits::INPUT_ATTEMPTS)]
     pub tries: u32,
     /// The target once all attempts have failed.
     pub otherwise: IvrTarget,
@@ -149,7 +150,8 @@ pub struct FlowSpec {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum FlowStep {
     Play(Prompt),
-    Ask(CollectSpec),
+    #[serde(rename = "Ask")]
+    Collect(CollectSpec),
     /// Branches if the variable equals `is`, otherwise falls through.
     When {
         name: String,
@@ -167,7 +169,8 @@ pub enum FlowStep {
         to: String,
     },
     Go(IvrTarget),
-    LookUp(LookupStep),
+    #[serde(rename = "LookUp")]
+    Lookup(LookupStep),
     /// Records the caller. The flow continues once the recording is durable.
     Record(RecordStep),
     /// Sets a routing attribute of the call.
@@ -224,10 +227,10 @@ pub struct CollectSpec {
 impl CollectSpec {
     /// The value to store for this input; `None` if it is invalid or secret.
     pub fn accepted_value(&self, input: &str) -> Option<String> {
-        let DigitRule::Any { least, most, .. } = self.digits else {
+        let DigitRule::Any { min, max, .. } = self.digits else {
             return None;
         };
-        if !(least..=most).contains(&input.len()) {
+        if !(min..=max).contains(&input.len()) {
             return None;
         }
         if self.accept.is_empty() {
@@ -236,7 +239,7 @@ impl CollectSpec {
         let number: u32 = input.parse().ok()?;
         let is_offered = self.accept.iter().any(|(low, high)| (*low..=*high).contains(&number));
         // `05` and `5` must count in the same quota cell.
-        is_offered.then(|| format!("{number:0least$}"))
+        is_offered.then(|| format!("{number:0min$}"))
     }
 }
 
@@ -246,8 +249,10 @@ impl CollectSpec {
 pub enum DigitRule {
     /// Any digits, within these length bounds.
     Any {
-        least: usize,
-        most: usize,
+        #[serde(rename = "least")]
+        min: usize,
+        #[serde(rename = "most")]
+        max: usize,
         /// The variable that stores the digits.
         into: String,
     },
@@ -261,7 +266,8 @@ pub enum DigitRule {
 #[serde(rename = "LookUpStep")]
 pub struct LookupStep {
     /// The name of the lookup in the site.
-    pub look_up: LookUpName,
+    #[serde(rename = "look_up")]
+    pub lookup: LookupName,
     /// The lookup key; `{order}` expands to the variable `order`.
     pub key: String,
     pub timeout_ms: u64,
@@ -287,8 +293,10 @@ pub struct RecordStep {
     /// The mailbox or queue that owns the recording, in addition to the call.
     pub owner: Option<RecordingOwner>,
     /// Played after recording, to offer playback (1) or re-recording (2); `None` skips the review.
-    pub again: Option<Prompt>,
-    pub longest_ms: u64,
+    #[serde(rename = "again")]
+    pub review_prompt: Option<Prompt>,
+    #[serde(rename = "longest_ms")]
+    pub max_duration_ms: u64,
     /// The silence timeout of the recording, and the DTMF timeout after `review_prompt`, in ms.
     pub wait_ms: u64,
     /// The number of attempts if the caller stays silent.
@@ -321,11 +329,11 @@ impl FlowStep {
     }
 
     /// The targets it may branch to instead of continuing with the next step.
-    fn ways(&self) -> impl Iterator<Item = &IvrTarget> {
-        let (way, other) = match self {
-            Self::Ask(ask) => (Some(&ask.otherwise), None),
+    fn branches(&self) -> impl Iterator<Item = &IvrTarget> {
+        let (first, second) = match self {
+            Self::Collect(collect) => (Some(&collect.otherwise), None),
             Self::When { go, .. } | Self::During { go, .. } | Self::Go(go) => (Some(go), None),
-            Self::LookUp(step) => (Some(&step.otherwise), step.unknown.as_ref()),
+            Self::Lookup(step) => (Some(&step.otherwise), step.unknown.as_ref()),
             Self::Bot(step) => (Some(&step.otherwise), None),
             Self::Directory(step) => (Some(&step.otherwise), None),
             Self::GoVariable(step) => (step.otherwise.as_ref(), None),
@@ -333,7 +341,7 @@ impl FlowStep {
             Self::Play(_) | Self::Set { .. } | Self::Assign(_) => (None, None),
         };
         let candidates = if let Self::GoVariable(step) = self { step.candidates.as_slice() } else { &[] };
-        way.into_iter().chain(other).chain(candidates)
+        first.into_iter().chain(second).chain(candidates)
     }
 
     /// Where a bot may send the caller. Like a menu choice, that needs the caller's input.
@@ -363,44 +371,44 @@ impl Site {
         match script {
             Script::Menu(name) => {
                 let menu = self.menus.get(name).into_iter();
-                let ways = menu.flat_map(|menu| menu.keys.values().chain([&menu.otherwise]));
-                ways.collect()
+                let targets = menu.flat_map(|menu| menu.keys.values().chain([&menu.otherwise]));
+                targets.collect()
             }
             Script::Flow(name) => {
                 let steps = self.flows.get(name).into_iter();
                 let steps = steps.flat_map(|flow| &flow.steps);
-                steps.flat_map(|step| step.ways().chain(step.handovers())).collect()
+                steps.flat_map(|step| step.branches().chain(step.handovers())).collect()
             }
             Script::Mailbox(_) | Script::Fax(_) => Vec::new(),
         }
     }
 
     /// The targets that a menu or flow can reach without caller input.
-    fn ways_without_key(&self, script: &Script) -> Vec<&IvrTarget> {
+    fn no_input_branches(&self, script: &Script) -> Vec<&IvrTarget> {
         match script {
             Script::Menu(name) => {
                 let menu = self.menus.get(name).into_iter();
                 menu.map(|menu| &menu.otherwise).collect()
             }
             Script::Flow(name) => {
-                let mut ways = Vec::new();
+                let mut targets = Vec::new();
                 let steps = self.flows.get(name).into_iter();
                 for step in steps.flat_map(|flow| &flow.steps) {
-                    ways.extend(step.ways());
-                    if matches!(step, FlowStep::Ask(_) | FlowStep::Record(_) | FlowStep::Bot(_) | FlowStep::Go(_)) {
+                    targets.extend(step.branches());
+                    if matches!(step, FlowStep::Collect(_) | FlowStep::Record(_) | FlowStep::Bot(_) | FlowStep::Go(_)) {
                         // Later steps need input or are unreachable.
                         break;
                     }
                 }
-                ways
+                targets
             }
             Script::Mailbox(_) | Script::Fax(_) => Vec::new(),
         }
     }
 
     /// The destinations that a caller can reach from this one without input.
-    fn next_without_key(&self, from: &Target) -> Vec<Target> {
-        let mut next = self.named_without_key(from);
+    fn no_input_successors(&self, from: &Target) -> Vec<Target> {
+        let mut next = self.configured_no_input_successors(from);
         for spec in self.canaries.values() {
             let candidate = Target::Script(spec.candidate.clone());
             if *from != candidate && next.contains(&Target::Script(spec.baseline.clone())) {
@@ -411,42 +419,42 @@ impl Site {
     }
 
     /// Like `no_input_successors`, but ignoring canaries.
-    fn named_without_key(&self, from: &Target) -> Vec<Target> {
+    fn configured_no_input_successors(&self, from: &Target) -> Vec<Target> {
         let script = match from {
             Target::Script(script) => script,
             Target::Queue(queue) => {
                 let treatment = self.queues.get(queue).map(|queue| &queue.treatment);
-                let ways = treatment.into_iter().flat_map(|treatment| {
-                    let waited = treatment.max_wait.as_ref().map(|(_, target)| target);
-                    let full = treatment.max_length.as_ref().map(|(_, target)| target);
-                    [waited, full, treatment.unstaffed.as_ref()]
+                let overflows = treatment.into_iter().flat_map(|treatment| {
+                    let on_max_wait = treatment.max_wait.as_ref().map(|(_, target)| target);
+                    let on_full = treatment.max_length.as_ref().map(|(_, target)| target);
+                    [on_max_wait, on_full, treatment.unstaffed.as_ref()]
                 });
-                return ways.flatten().cloned().collect();
+                return overflows.flatten().cloned().collect();
             }
             Target::Group(group) => {
                 let group = self.ring_groups.get(group);
                 let otherwise = group.and_then(|group| group.otherwise.clone());
                 return otherwise.into_iter().collect();
             }
-            Target::Extension(_) | Target::Outside(_) => return Vec::new(),
+            Target::Extension(_) | Target::External(_) => return Vec::new(),
         };
-        let (mut next, mut leads_back) = (Vec::new(), false);
-        for way in self.ways_without_key(script) {
-            match way {
+        let (mut next, mut has_back) = (Vec::new(), false);
+        for branch in self.no_input_branches(script) {
+            match branch {
                 IvrTarget::To(target) => next.push(target.clone()),
-                IvrTarget::Back => leads_back = true,
+                IvrTarget::Back => has_back = true,
                 IvrTarget::Repeat | IvrTarget::HangUp => {}
             }
         }
-        if leads_back {
+        if has_back {
             // `Back` may return to any script that routes here.
-            let here = IvrTarget::To(from.clone());
-            let is_here = |way: &&IvrTarget| {
-                **way == here
-                    || matches!(way, IvrTarget::To(Target::Script(to)) if self.candidate_for(to) == Some(script))
+            let current = IvrTarget::To(from.clone());
+            let is_current = |branch: &&IvrTarget| {
+                **branch == current
+                    || matches!(branch, IvrTarget::To(Target::Script(to)) if self.candidate_for(to) == Some(script))
             };
-            let leads_here = |other: &Script| self.targets_from(other).iter().any(is_here);
-            next.extend(self.scripts().filter(leads_here).map(Target::Script));
+            let is_predecessor = |other: &Script| self.targets_from(other).iter().any(is_current);
+            next.extend(self.scripts().filter(is_predecessor).map(Target::Script));
         }
         next
     }
@@ -456,29 +464,29 @@ impl Site {
 /// destinations, with the first repeated at the end. Cycles of only queues or ring groups are found by
 /// `find_overflow_loop` and [`find_group_loop`](crate::site::find_group_loop).
 pub fn find_routing_loop(site: &Site) -> Option<Vec<Target>> {
-    let mut done = BTreeSet::new();
+    let mut visited = BTreeSet::new();
     for start in site.scripts().map(Target::Script) {
         // Depth-first search: the stack holds the current path, each node with its unvisited successors.
-        let behind = site.next_without_key(&start);
-        let mut way = vec![(start, behind)];
-        while let Some((here, behind)) = way.last_mut() {
-            let Some(next) = behind.pop() else {
-                done.insert(here.to_string());
-                way.pop();
+        let successors = site.no_input_successors(&start);
+        let mut path = vec![(start, successors)];
+        while let Some((current, successors)) = path.last_mut() {
+            let Some(next) = successors.pop() else {
+                visited.insert(current.to_string());
+                path.pop();
                 continue;
             };
-            if done.contains(&next.to_string()) {
+            if visited.contains(&next.to_string()) {
                 continue;
             }
-            let Some(first) = way.iter().position(|(place, _)| *place == next) else {
-                let behind = site.next_without_key(&next);
-                way.push((next, behind));
+            let Some(first) = path.iter().position(|(target, _)| *target == next) else {
+                let successors = site.no_input_successors(&next);
+                path.push((next, successors));
                 continue;
             };
-            let round = way.iter().skip(first).map(|(place, _)| place.clone());
-            let round: Vec<Target> = round.chain([next]).collect();
-            if round.iter().any(|place| matches!(place, Target::Script(_))) {
-                return Some(round);
+            let cycle = path.iter().skip(first).map(|(target, _)| target.clone());
+            let cycle: Vec<Target> = cycle.chain([next]).collect();
+            if cycle.iter().any(|target| matches!(target, Target::Script(_))) {
+                return Some(cycle);
             }
         }
     }

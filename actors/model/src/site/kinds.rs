@@ -41,8 +41,8 @@ pub struct RecordsSpec {
 impl Site {
     /// Looks up a record kind; the site's definition overrides a built-in one.
     pub fn kind(&self, name: &KindName) -> Option<&KindSpec> {
-        let own = self.records.kinds.get(name);
-        own.or_else(|| built_in_kinds().get(name))
+        let custom = self.records.kinds.get(name);
+        custom.or_else(|| built_in_kinds().get(name))
     }
 
     pub fn kinds(&self) -> BTreeMap<&KindName, &KindSpec> {
@@ -55,10 +55,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn kind_of_the_site_replaces_the_one_built_in() {
+    fn site_kind_overrides_built_in_kind() {
         let mut site = Site::default();
-        let own = KindSpec { title: "Ware".to_owned(), fields: Vec::new() };
-        site.records.kinds.insert("product".into(), own);
+        let custom = KindSpec { title: "Ware".to_owned(), fields: Vec::new() };
+        site.records.kinds.insert("product".into(), custom);
         let station = KindSpec::default();
         site.records.kinds.insert("station".into(), station);
         let names: Vec<&str> = site.kinds().into_keys().map(KindName::as_str).collect();

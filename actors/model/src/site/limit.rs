@@ -39,8 +39,8 @@ pub struct LimitSpec {
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub numbers: Vec<NumberRule>,
     /// Exempts an extension, such as a fixed device, from the site-wide number rules.
-    #[serde(skip_serializing_if = "crate::encoding::is_default")]
-    pub is_free: bool,
+    #[serde(rename = "is_free", skip_serializing_if = "crate::encoding::is_default")]
+    pub is_exempt: bool,
     /// The opening hours during which calls may start.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub hours: Option<HoursName>,
@@ -64,10 +64,10 @@ impl LimitSpec {
 
     /// True if calls to this number are allowed. The site-wide rules apply if `inherits` is set, or if this limit has
     /// an allow rule.
-    pub fn allows_number(&self, house: &[NumberRule], number: &str, is_house: bool) -> bool {
-        let holds = is_house && !self.is_free || self.numbers.iter().any(|rule| rule.is_open);
-        let house = house.iter().filter(|_| holds);
-        is_allowed(house.chain(&self.numbers), number)
+    pub fn allows_number(&self, site_rules: &[NumberRule], number: &str, inherits: bool) -> bool {
+        let applies = inherits && !self.is_exempt || self.numbers.iter().any(|rule| rule.is_allowed);
+        let site_rules = site_rules.iter().filter(|_| applies);
+        is_allowed(site_rules.chain(&self.numbers), number)
     }
 }
 
@@ -76,34 +76,35 @@ impl LimitSpec {
 pub struct NumberRule {
     /// For example `+49900` or `118`; an empty prefix matches all numbers.
     pub prefix: String,
-    pub is_open: bool,
+    #[serde(rename = "is_open")]
+    pub is_allowed: bool,
     /// Matches only numbers of at most this many digits; 0 is unlimited. Some full numbers share a prefix with service
     /// short codes.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub longest: u8,
+    #[serde(rename = "longest", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub max_digits: u8,
 }
 
 impl NumberRule {
     pub fn allow(prefix: impl Into<String>) -> Self {
-        Self { prefix: prefix.into(), is_open: true, longest: 0 }
+        Self { prefix: prefix.into(), is_allowed: true, max_digits: 0 }
     }
 
     pub fn deny(prefix: impl Into<String>) -> Self {
-        Self { prefix: prefix.into(), is_open: false, longest: 0 }
+        Self { prefix: prefix.into(), is_allowed: false, max_digits: 0 }
     }
 
     pub fn matches(&self, number: &str) -> bool {
         let digits = number.trim_start_matches('+').len();
-        let is_short = self.longest == 0 || digits <= usize::from(self.longest);
+        let is_short = self.max_digits == 0 || digits <= usize::from(self.max_digits);
         is_short && number.starts_with(&self.prefix)
     }
 }
 
 /// True if the rules allow a number. The longest prefix wins, and the last rule breaks a tie.
 pub fn is_allowed<'r>(rules: impl Iterator<Item = &'r NumberRule>, number: &str) -> bool {
-    let fits = rules.filter(|rule| rule.matches(number));
-    let best = fits.max_by_key(|rule| rule.prefix.len());
-    best.is_none_or(|rule| rule.is_open)
+    let matching = rules.filter(|rule| rule.matches(number));
+    let best = matching.max_by_key(|rule| rule.prefix.len());
+    best.is_none_or(|rule| rule.is_allowed)
 }
 
 /// The call rate for a number prefix.
@@ -157,8 +158,8 @@ pub struct Periods {
 
 /// Converts a time to local ms since 1970, given UTC offsets in seconds and the times they take effect.
 pub fn local_ms(offsets: &[(TimeMs, i32)], at: TimeMs) -> i64 {
-    let begun = offsets.iter().rev().find(|(from, _)| *from <= at);
-    let offset_s = begun.map_or(0, |(_, offset_s)| i64::from(*offset_s));
+    let started = offsets.iter().rev().find(|(from, _)| *from <= at);
+    let offset_s = started.map_or(0, |(_, offset_s)| i64::from(*offset_s));
     let utc = i64::try_from(at.0).unwrap_or(i64::MAX);
     utc.saturating_add(offset_s * 1_000)
 }
@@ -166,8 +167,8 @@ pub fn local_ms(offsets: &[(TimeMs, i32)], at: TimeMs) -> i64 {
 impl Tariff {
     /// The per-minute price for this number; `None` if no rate matches.
     pub fn price(&self, number: &str) -> Option<u64> {
-        let fits = self.rates.iter().filter(|rate| number.starts_with(&rate.prefix));
-        let best = fits.max_by_key(|rate| rate.prefix.len());
+        let matching = self.rates.iter().filter(|rate| number.starts_with(&rate.prefix));
+        let best = matching.max_by_key(|rate| rate.prefix.len());
         best.map(|rate| rate.per_minute)
     }
 
@@ -187,30 +188,30 @@ impl Site {
     /// hide the destination.
     pub fn normalize_number(&self, dialled: &str) -> String {
         // In `+49 (0)30 …` the bracketed trunk prefix is only dialled nationally.
-        let whole = dialled_digits(&dialled.replace("(0)", ""));
-        let number = if whole.starts_with('+') || whole.starts_with("00") { whole } else { dialled_digits(dialled) };
+        let cleaned = dialled_digits(&dialled.replace("(0)", ""));
+        let number = if cleaned.starts_with('+') || cleaned.starts_with("00") { cleaned } else { dialled_digits(dialled) };
         let Numbering { country, trunk_prefix, international_prefix, .. } = &self.numbering;
-        let behind = |prefix: &str| {
+        let strip = |prefix: &str| {
             let rest = number.strip_prefix(prefix);
             rest.filter(|_| !prefix.is_empty())
         };
         // No national number starts with 00, whatever the country's international prefix.
-        let abroad = behind(international_prefix).or_else(|| behind("00"));
-        if let Some(abroad) = abroad.or_else(|| behind("+")) {
+        let international = strip(international_prefix).or_else(|| strip("00"));
+        if let Some(international) = international.or_else(|| strip("+")) {
             // Carriers ignore a trunk prefix 0 after the country code.
-            let own = abroad.strip_prefix(country.as_str());
-            let own = own.filter(|_| !country.is_empty() && trunk_prefix.starts_with('0'));
-            let national = own.map(|own| own.trim_start_matches(trunk_prefix.as_str()));
-            return national.map_or_else(|| format!("+{abroad}"), |national| format!("+{country}{national}"));
+            let domestic = international.strip_prefix(country.as_str());
+            let domestic = domestic.filter(|_| !country.is_empty() && trunk_prefix.starts_with('0'));
+            let national = domestic.map(|domestic| domestic.trim_start_matches(trunk_prefix.as_str()));
+            return national.map_or_else(|| format!("+{international}"), |national| format!("+{country}{national}"));
         }
         if country.is_empty() {
             return number;
         }
-        if let Some(national) = behind(trunk_prefix) {
+        if let Some(national) = strip(trunk_prefix) {
             return format!("+{country}{national}");
         }
         let digits = number.len();
-        let is_longer = |than: u8| than > 0 && digits > usize::from(than);
+        let is_longer = |max_digits: u8| max_digits > 0 && digits > usize::from(max_digits);
         if is_longer(self.tariff.national_digits) && !number.starts_with('0') {
             format!("+{number}")
         } else if is_longer(self.tariff.local_digits) {
@@ -224,44 +225,44 @@ impl Site {
 /// The digits that a carrier would dial: those after service codes such as `*31#` and before the next `*` or `#`.
 /// Carriers ignore all other characters.
 fn dialled_digits(text: &str) -> String {
-    let rest = behind_codes(text);
+    let rest = strip_service_codes(text);
     let digits = rest.split(['*', '#']).next().unwrap_or_default();
-    let begin = digits.rfind('+').unwrap_or(0);
-    digits.get(begin..).unwrap_or_default().to_owned()
+    let start = digits.rfind('+').unwrap_or(0);
+    digits.get(start..).unwrap_or_default().to_owned()
 }
 
 /// False if a carrier might parse the number differently from [`Site::normalize_number`]. Such a number could reach a
 /// barred destination at another one's rate: `0088213456789;x=+49800`, `0%30442071234567`, `09*00123456`.
 pub(crate) fn is_unambiguous(number: &str) -> bool {
-    let is_of_uri = number.chars().filter_map(narrow).any(|sign| "%;".contains(sign));
-    let rest = behind_codes(number);
+    let has_uri_syntax = number.chars().filter_map(to_half_width).any(|c| "%;".contains(c));
+    let rest = strip_service_codes(number);
     let digits = rest.strip_prefix('+').unwrap_or(&rest);
     let digits = digits.trim_end_matches(['*', '#']);
-    !is_of_uri && !digits.contains(['+', '*', '#'])
+    !has_uri_syntax && !digits.contains(['+', '*', '#'])
 }
 
 /// Converts the full-width digits and symbols of Chinese input methods to ASCII.
-fn narrow(sign: char) -> Option<char> {
-    match sign {
-        '\u{ff01}'..='\u{ff5e}' => char::from_u32(u32::from(sign) - 0xfee0),
-        _ => Some(sign),
+fn to_half_width(ch: char) -> Option<char> {
+    match ch {
+        '\u{ff01}'..='\u{ff5e}' => char::from_u32(u32::from(ch) - 0xfee0),
+        _ => Some(ch),
     }
 }
 
 /// The digits, `+`, `*` and `#` that follow any leading service codes.
-fn behind_codes(text: &str) -> String {
-    let signs = text.chars().filter_map(narrow);
-    let signs = signs.filter(|sign| sign.is_ascii_digit() || "+*#".contains(*sign));
-    let signs: String = signs.collect();
-    let mut rest = signs.as_str();
+fn strip_service_codes(text: &str) -> String {
+    let chars = text.chars().filter_map(to_half_width);
+    let chars = chars.filter(|ch| ch.is_ascii_digit() || "+*#".contains(*ch));
+    let chars: String = chars.collect();
+    let mut rest = chars.as_str();
     while let Some(code) = rest.strip_prefix(['*', '#']) {
-        let behind = match code.find(['*', '#']) {
+        let tail = match code.find(['*', '#']) {
             Some(0) => Some(code),
             Some(end @ 1..=4) => code.get(end + 1..),
             // A two-digit code such as `*67` has no terminator.
             _ => code.get(2..),
         };
-        rest = behind.unwrap_or_default();
+        rest = tail.unwrap_or_default();
     }
     rest.to_owned()
 }
@@ -270,20 +271,20 @@ fn behind_codes(text: &str) -> String {
 mod tests {
     use super::*;
 
-    fn site(country: &str, trunk: &str, abroad: &str, (local, national): (u8, u8)) -> Site {
+    fn site(country: &str, trunk: &str, international: &str, (local, national): (u8, u8)) -> Site {
         let mut site = Site::default();
         site.numbering.country = country.to_owned();
         site.numbering.trunk_prefix = trunk.to_owned();
-        site.numbering.international_prefix = abroad.to_owned();
+        site.numbering.international_prefix = international.to_owned();
         site.tariff.local_digits = local;
         site.tariff.national_digits = national;
         site
     }
 
     #[test]
-    fn every_way_to_dial_abroad_is_seen_through() {
+    fn normalizes_every_dialling_format() {
         let berlin = site("49", "0", "00", (8, 8));
-        for (dialled, whole) in [
+        for (dialled, expected) in [
             ("030123450", "+4930123450"),
             ("+4930123450", "+4930123450"),
             ("004930123450", "+4930123450"),
@@ -308,37 +309,37 @@ mod tests {
             ("+49 00 11880", "+4911880"),
             ("*", ""),
         ] {
-            assert_eq!(berlin.normalize_number(dialled), whole, "{dialled}");
+            assert_eq!(berlin.normalize_number(dialled), expected, "{dialled}");
         }
         let boston = site("1", "1", "011", (7, 10));
-        for (dialled, whole) in [
+        for (dialled, expected) in [
             ("5550100", "5550100"),
             ("9005550100", "+19005550100"),
             ("19005550100", "+19005550100"),
             ("011442071234567", "+442071234567"),
             ("00442071234567", "+442071234567"),
         ] {
-            assert_eq!(boston.normalize_number(dialled), whole, "{dialled}");
+            assert_eq!(boston.normalize_number(dialled), expected, "{dialled}");
         }
         let madrid = site("34", "", "00", (6, 9));
         assert_eq!(madrid.normalize_number("803123456"), "+34803123456");
         assert_eq!(madrid.normalize_number("34803123456"), "+34803123456");
-        let nowhere = site("", "", "", (0, 0));
-        assert_eq!(nowhere.normalize_number("0044207123"), "+44207123");
-        assert_eq!(nowhere.normalize_number("5550"), "5550");
+        let no_country = site("", "", "", (0, 0));
+        assert_eq!(no_country.normalize_number("0044207123"), "+44207123");
+        assert_eq!(no_country.normalize_number("5550"), "5550");
     }
 
     #[test]
-    fn the_longest_beginning_decides() {
-        let house =
+    fn longest_prefix_rule_wins() {
+        let site_rules =
             [NumberRule::deny("+"), NumberRule::allow("+49"), NumberRule::deny("+49900"), NumberRule::deny("118")];
         let plain = LimitSpec::default();
-        let opened = LimitSpec {
+        let with_allow_rules = LimitSpec {
             numbers: vec![NumberRule::allow("+43"), NumberRule::allow("+49900123")],
             ..LimitSpec::default()
         };
-        let device = LimitSpec { is_free: true, ..LimitSpec::default() };
-        for (number, own) in [
+        let device = LimitSpec { is_exempt: true, ..LimitSpec::default() };
+        for (number, expected) in [
             ("+4930123450", [true, true, true]),
             ("+43123456", [false, true, true]),
             ("+44123456", [false, false, true]),
@@ -347,16 +348,16 @@ mod tests {
             ("11833", [false, false, true]),
             ("5550", [true, true, true]),
         ] {
-            let found = [&plain, &opened, &device].map(|one| one.allows_number(&house, number, true));
-            assert_eq!(found, own, "{number}");
+            let found = [&plain, &with_allow_rules, &device].map(|limit| limit.allows_number(&site_rules, number, true));
+            assert_eq!(found, expected, "{number}");
         }
         // A trunk or client inherits the site-wide rules only if it has an allow rule.
-        assert!(plain.allows_number(&house, "+44123456", false));
-        assert!(!opened.allows_number(&house, "+44123456", false));
+        assert!(plain.allows_number(&site_rules, "+44123456", false));
+        assert!(!with_allow_rules.allows_number(&site_rules, "+44123456", false));
     }
 
     #[test]
-    fn days_and_months_follow_the_clock_of_the_tenant() {
+    fn periods_use_the_tenant_time_zone() {
         let mut tariff = Tariff::default();
         // 2026-12-31T23:30:00Z
         let late = TimeMs(1_798_759_800_000);
@@ -369,7 +370,7 @@ mod tests {
     }
 
     #[test]
-    fn the_longest_rate_is_the_price() {
+    fn longest_prefix_rate_sets_the_price() {
         let rate = |prefix: &str, per_minute| RateSpec { prefix: prefix.to_owned(), per_minute };
         let mut tariff = Tariff { rates: vec![rate("+", 90), rate("+49", 10), rate("+4917", 20)], ..Tariff::default() };
         let prices = ["+4930", "+49170", "+44", "5550"].map(|to| tariff.price(to));

@@ -16,13 +16,16 @@ pub struct LookupSpec {
     /// Whether a secret is set. It is stored separately, encrypted.
     pub has_secret: bool,
     /// CA certificates (PEM); `None` uses the default roots.
-    pub authorities: Option<String>,
+    #[serde(rename = "authorities")]
+    pub ca_certs: Option<String>,
     /// The maximum number of concurrent requests per node.
     #[default(8)]
-    pub at_once: u32,
+    #[serde(rename = "at_once")]
+    pub concurrency: u32,
     /// The cache TTL of a response, in ms; 0 disables caching.
     #[default(60_000)]
-    pub keep_ms: u64,
+    #[serde(rename = "keep_ms")]
+    pub cache_ms: u64,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -50,10 +53,10 @@ impl LookupSource {
 impl LookupSpec {
     /// The configured fields of a response, truncated to the size limit.
     pub fn values(&self, found: &BTreeMap<String, String>) -> BTreeMap<String, String> {
-        let wanted = self.fields.iter().take(limits::LOOK_UP_FIELDS);
-        let values = wanted.filter_map(|name| {
+        let fields = self.fields.iter().take(limits::LOOKUP_FIELDS);
+        let values = fields.filter_map(|name| {
             let mut value = found.get(name)?.clone();
-            value.truncate(value.floor_char_boundary(limits::LOOK_UP_VALUE_BYTES));
+            value.truncate(value.floor_char_boundary(limits::LOOKUP_VALUE_BYTES));
             Some((name.clone(), value))
         });
         values.collect()
@@ -65,16 +68,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_wanted_fields_are_kept_and_long_ones_are_cut() {
+    fn keeps_configured_fields_and_truncates_long_values() {
         let spec = LookupSpec {
             fields: vec!["state".to_owned(), "note".to_owned(), "total".to_owned()],
             ..LookupSpec::default()
         };
-        let note = "ü".repeat(limits::LOOK_UP_VALUE_BYTES);
+        let note = "ü".repeat(limits::LOOKUP_VALUE_BYTES);
         let found = [("state", "sent"), ("note", note.as_str()), ("password", "x")];
         let found = found.map(|(name, value)| (name.to_owned(), value.to_owned()));
         let values = spec.values(&BTreeMap::from(found));
         assert_eq!(values.keys().collect::<Vec<_>>(), ["note", "state"]);
-        assert_eq!(values["note"].len(), limits::LOOK_UP_VALUE_BYTES);
+        assert_eq!(values["note"].len(), limits::LOOKUP_VALUE_BYTES);
     }
 }

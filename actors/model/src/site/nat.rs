@@ -12,7 +12,7 @@ const FIRST_PORT: u16 = 5_060;
 const FIRST_WSS_PORT: u16 = 5_443;
 
 /// Private, loopback and link-local networks (RFC 1918, RFC 3927, RFC 4193, RFC 4291).
-const USUAL_INSIDE: [&str; 8] = [
+const DEFAULT_LOCAL_NETWORKS: [&str; 8] = [
     "10.0.0.0/8",
     "172.16.0.0/12",
     "192.168.0.0/16",
@@ -29,15 +29,16 @@ const USUAL_INSIDE: [&str; 8] = [
 pub struct NatSpec {
     pub address: IpAddr,
     /// Networks that reach the service addresses directly, without NAT.
-    pub inside: Vec<ipnet::IpNet>,
+    #[serde(rename = "inside")]
+    pub local_networks: Vec<ipnet::IpNet>,
 }
 
 impl Default for NatSpec {
     fn default() -> Self {
-        let inside = USUAL_INSIDE.iter();
+        let networks = DEFAULT_LOCAL_NETWORKS.iter();
         Self {
             address: IpAddr::V4(Ipv4Addr::UNSPECIFIED),
-            inside: inside.filter_map(|network| network.parse().ok()).collect(),
+            local_networks: networks.filter_map(|network| network.parse().ok()).collect(),
         }
     }
 }
@@ -46,8 +47,8 @@ impl Site {
     /// The service addresses behind NAT, each with its public SIP port. Ports follow the order in the site, so they are
     /// stable across failover. IPv6 addresses do not use NAT.
     pub fn public_ports(&self) -> impl Iterator<Item = (IpAddr, u16)> {
-        let behind = self.service_addresses.iter().filter(|one| one.is_ipv4());
-        behind.copied().zip(FIRST_PORT..)
+        let addresses = self.service_addresses.iter().filter(|address| address.is_ipv4());
+        addresses.copied().zip(FIRST_PORT..)
     }
 
     /// The public secure WebSocket ports, in the order of [`Site::public_ports`].

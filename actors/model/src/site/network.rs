@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use smart_default::SmartDefault;
 
 use super::{LookupSource, Site};
-use crate::ids::{AccountId, CopyName, CrmName, LookUpName, WebhookName};
+use crate::ids::{AccountId, CrmSyncName, CrmName, LookupName, WebhookName};
 
 const HTTPS_PORT: u16 = 443;
 
@@ -39,8 +39,8 @@ pub struct TurnSpec {
 }
 
 impl TurnSpec {
-    pub fn secret(name: &str) -> LookUpName {
-        LookUpName::from(format!("turn {name}"))
+    pub fn secret(name: &str) -> LookupName {
+        LookupName::from(format!("turn {name}"))
     }
 }
 
@@ -60,17 +60,18 @@ pub struct CredentialSpec {
     /// Uses the refresh token grant instead of client credentials.
     pub has_refresh_token: bool,
     /// CA certificates (PEM) of the token endpoint.
-    pub authorities: Option<String>,
+    #[serde(rename = "authorities")]
+    pub ca_certs: Option<String>,
 }
 
 impl CredentialSpec {
-    pub fn secret(name: &str) -> LookUpName {
-        LookUpName::from(format!("credential {name}"))
+    pub fn secret(name: &str) -> LookupName {
+        LookupName::from(format!("credential {name}"))
     }
 
     /// The name under which its initial refresh token is stored.
-    pub fn refresh_token(name: &str) -> LookUpName {
-        LookUpName::from(format!("credential {name} (refresh token)"))
+    pub fn refresh_token(name: &str) -> LookupName {
+        LookupName::from(format!("credential {name} (refresh token)"))
     }
 }
 
@@ -92,8 +93,8 @@ impl Site {
     pub fn integration_url(&self, integration: &str) -> Option<String> {
         let host = match integration.split_once(':')? {
             ("transcription", name) => return Some(self.transcription.get(name)?.url.clone()),
-            ("look_up", name) => self.look_ups.get(&LookUpName::from(name))?.from.clone(),
-            ("copy", name) => self.copies.get(&CopyName::from(name))?.from.host(),
+            ("look_up", name) => self.lookups.get(&LookupName::from(name))?.from.clone(),
+            ("copy", name) => self.syncs.get(&CrmSyncName::from(name))?.from.host(),
             ("crm", name) => self.crms.get(&CrmName::from(name))?.calls.as_ref()?.host(),
             ("bot", name) => return Some(self.bots.get(name)?.url.clone()),
             ("stream", name) => return Some(self.streams.get(name)?.url.clone()),
@@ -113,18 +114,18 @@ impl Site {
 
     /// The credential of an integration, with its name.
     pub fn credential_of(&self, integration: &str) -> Option<(&String, &CredentialSpec)> {
-        self.credentials.iter().find(|(_, spec)| spec.applies_to.iter().any(|one| one == integration))
+        self.credentials.iter().find(|(_, spec)| spec.applies_to.iter().any(|name| name == integration))
     }
 
     /// The secrets of credentials, accounts and TURN servers, each bound to all its recipients, so that no edit
     /// can redirect a stored secret.
-    pub(super) fn network_secrets(&self) -> BTreeMap<LookUpName, LookupSource> {
+    pub(super) fn network_secrets(&self) -> BTreeMap<LookupName, LookupSource> {
         let mut secrets = BTreeMap::new();
         for (name, spec) in self.transcription.iter().filter(|(_, spec)| spec.has_secret) {
             secrets.insert(super::TranscriptionSpec::secret(name), LookupSource::Url(spec.url.clone()));
         }
         for (name, spec) in &self.credentials {
-            let urls = spec.applies_to.iter().filter_map(|one| self.integration_url(one));
+            let urls = spec.applies_to.iter().filter_map(|integration| self.integration_url(integration));
             let urls = Vec::from_iter(urls.collect::<BTreeSet<_>>()).join(" ");
             let token_url = spec.token_url.as_deref().unwrap_or_default();
             let recipients = LookupSource::Url(format!("{token_url} {urls}"));
@@ -159,7 +160,7 @@ impl Site {
             (self.web.is_some(), "[web]"),
             (!self.turn.is_empty(), "[[turn]]"),
             (!self.credentials.is_empty(), "[[credential]]"),
-            (self.copies.values().any(|spec| spec.json.items.is_some()), "`items` of a CRM sync"),
+            (self.syncs.values().any(|spec| spec.json.items.is_some()), "`items` of a CRM sync"),
         ];
         keys.into_iter().find_map(|(is_set, key)| is_set.then_some(key))
     }

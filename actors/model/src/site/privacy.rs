@@ -19,7 +19,8 @@ named_enum! {
         /// The last four digits of numbers, and names.
         LastFour = "last 4",
         /// No numbers or names.
-        Nothing = "none",
+        #[serde(rename = "Nothing")]
+        Hidden = "none",
     }
 }
 

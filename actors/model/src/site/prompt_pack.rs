@@ -9,7 +9,7 @@ impl Site {
         let mailboxes = self.mailboxes.all.values().map(|mailbox| mailbox.language);
         let rooms = self.rooms.values().map(|room| room.language);
         let closed = self.numbers.values().filter_map(|number| match number.hours.as_ref()?.1 {
-            AfterHoursAction::Told(language) => Some(language),
+            AfterHoursAction::Announce(language) => Some(language),
             AfterHoursAction::To(_) => None,
         });
         let mut languages = queues.chain(mailboxes).chain(rooms).chain(closed);

@@ -12,8 +12,8 @@ impl Site {
     }
 
     /// Carries over the realm of the previous site, so that stored password hashes stay valid.
-    pub fn inherit_realm(&mut self, before: &Self) {
-        let realm = before.realm();
+    pub fn inherit_realm(&mut self, previous: &Self) {
+        let realm = previous.realm();
         self.first_domain = (realm != self.domain).then(|| realm.to_owned());
     }
 }

@@ -35,12 +35,12 @@ impl RecordRule {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, SmartDefault)]
 #[serde(default)]
 pub struct Recordings {
-    #[default(limits::RECORDINGS_DAYS)]
+    #[default(limits::RECORDING_RETENTION_DAYS)]
     pub days: u32,
     /// The announcement played to the parties before recording starts.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub notice: Option<BlobId>,
     /// The DTMF digit with which an external caller opts out.
-    #[serde(skip_serializing_if = "crate::encoding::is_default")]
-    pub refuse_key: Option<DtmfDigit>,
+    #[serde(rename = "refuse_key", skip_serializing_if = "crate::encoding::is_default")]
+    pub opt_out_digit: Option<DtmfDigit>,
 }

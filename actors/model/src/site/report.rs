@@ -9,21 +9,25 @@ use crate::site::{PrivacyLevel, Site};
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReportSpec {
     /// The subject type; each subject gets its own rows.
-    pub of: ReportOf,
+    #[serde(rename = "of")]
+    pub subject: ReportSubject,
     /// The interval length; each interval is one row.
-    pub by: ReportBy,
+    #[serde(rename = "by")]
+    pub interval: ReportInterval,
     /// The schedule, which also sets the period covered.
-    pub every: ReportEvery,
+    #[serde(rename = "every")]
+    pub schedule: ReportSchedule,
     pub format: ReportFormat,
     /// Restricts the report to this client.
     pub client: Option<ClientName>,
     /// The subdirectory of `reports` in the generating node's data directory; `None` stores no file.
-    pub folder: Option<String>,
+    #[serde(rename = "folder")]
+    pub dir: Option<String>,
     /// The recipients.
     pub email: Vec<String>,
     /// The privacy level of exported CDRs.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub shows: PrivacyLevel,
+    #[serde(rename = "shows", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub privacy: PrivacyLevel,
     /// The saved report to run, instead of `subject` and `interval`.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub saved: Option<ReportName>,
@@ -73,8 +77,8 @@ impl Site {
         let reports = || self.reports.values();
         let keys = [
             (reports().any(|spec| spec.format == ReportFormat::Html), "an HTML report"),
-            (reports().any(|spec| spec.every == ReportEvery::Week), "a weekly report"),
-            (reports().any(|spec| spec.of == ReportOf::Channel), "a channel report"),
+            (reports().any(|spec| spec.schedule == ReportSchedule::Week), "a weekly report"),
+            (reports().any(|spec| spec.subject == ReportSubject::Channel), "a channel report"),
             (
                 self.clients.values().flat_map(|spec| &spec.prices).any(|price| price.per.is_digital()),
                 "a price for a digital channel",
@@ -90,7 +94,8 @@ impl Site {
 named_enum! {
     /// The subject type of a report.
     #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-    pub enum ReportOf {
+    #[serde(rename = "ReportOf")]
+    pub enum ReportSubject {
         #[default]
         Queue = "queue",
         Agent = "agent",
@@ -110,9 +115,11 @@ named_enum! {
 named_enum! {
     /// The interval length of a report.
     #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-    pub enum ReportBy {
+    #[serde(rename = "ReportBy")]
+    pub enum ReportInterval {
         /// 15 minutes.
-        Quarter = "quarter",
+        #[serde(rename = "Quarter")]
+        QuarterHour = "quarter",
         Hour = "hour",
         #[default]
         Day = "day",
@@ -124,7 +131,8 @@ named_enum! {
 named_enum! {
     /// How often a report is generated.
     #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-    pub enum ReportEvery {
+    #[serde(rename = "ReportEvery")]
+    pub enum ReportSchedule {
         /// After each day.
         #[default]
         Day = "day",

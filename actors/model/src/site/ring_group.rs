@@ -18,7 +18,8 @@ named_enum! {
         #[default]
         All = "all",
         /// Hunt in configuration order.
-        InTurn = "in_turn",
+        #[serde(rename = "InTurn")]
+        Sequential = "in_turn",
     }
 }
 
@@ -35,8 +36,8 @@ pub struct RingGroupSpec {
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub record: Option<RecordRule>,
     /// External members, each with its position among all members, in ascending order.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub outside: Vec<(usize, String)>,
+    #[serde(rename = "outside", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub external: Vec<(usize, String)>,
     /// External members must confirm their answer.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub confirm: bool,
@@ -48,14 +49,14 @@ pub struct RingGroupSpec {
 pub enum GroupMember<'a> {
     Extension(&'a Extension),
     /// An external number, with the route's prefix.
-    Outside(&'a str),
+    External(&'a str),
 }
 
 impl std::fmt::Display for GroupMember<'_> {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
             Self::Extension(extension) => write!(f, "{extension}"),
-            Self::Outside(number) => write!(f, "outside:{number}"),
+            Self::External(number) => write!(f, "outside:{number}"),
         }
     }
 }
@@ -64,8 +65,8 @@ impl RingGroupSpec {
     /// All members, in configuration order.
     pub fn ring_order(&self) -> Vec<GroupMember<'_>> {
         let mut members: Vec<_> = self.members.iter().map(GroupMember::Extension).collect();
-        for (position, number) in &self.outside {
-            members.insert(members.len().min(*position), GroupMember::Outside(number));
+        for (position, number) in &self.external {
+            members.insert(members.len().min(*position), GroupMember::External(number));
         }
         members
     }
@@ -76,10 +77,10 @@ pub fn find_group_loop(groups: &BTreeMap<GroupName, RingGroupSpec>) -> Option<Ve
     groups.keys().find_map(|first| {
         let next = |name: &GroupName| match &groups.get(name)?.otherwise {
             Some(Target::Group(next)) => Some(next.clone()),
-            Some(Target::Queue(_) | Target::Extension(_) | Target::Outside(_) | Target::Script(_)) | None => None,
+            Some(Target::Queue(_) | Target::Extension(_) | Target::External(_) | Target::Script(_)) | None => None,
         };
-        let way = std::iter::successors(Some(first.clone()), next);
-        let way: Vec<GroupName> = way.take(limits::RING_GROUPS_PER_CALL + 1).collect();
-        (way.len() > limits::RING_GROUPS_PER_CALL).then_some(way)
+        let chain = std::iter::successors(Some(first.clone()), next);
+        let chain: Vec<GroupName> = chain.take(limits::RING_GROUPS_PER_CALL + 1).collect();
+        (chain.len() > limits::RING_GROUPS_PER_CALL).then_some(chain)
     })
 }

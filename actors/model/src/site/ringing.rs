@@ -13,7 +13,8 @@ pub struct Alerting {
 
 /// An agent's external phone, reached over a trunk.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, SmartDefault)]
-pub struct OutsidePhone {
+#[serde(rename = "OutsidePhone")]
+pub struct ExternalPhone {
     /// Its number, with the route's prefix; `None` if the agent has none.
     pub number: Option<String>,
     /// It needs answer confirmation.

@@ -55,8 +55,8 @@ impl RouteSpec {
     }
 
     /// True if this extension may use the route; `None` stands for calls from the system or a trunk.
-    pub fn permits(&self, by: Option<&Extension>) -> bool {
-        self.extensions.is_empty() || by.is_some_and(|by| self.extensions.contains(by))
+    pub fn permits(&self, extension: Option<&Extension>) -> bool {
+        self.extensions.is_empty() || extension.is_some_and(|extension| self.extensions.contains(extension))
     }
 
     /// The number sent to the trunk; `None` if it is empty, or a carrier might read it as another one.
@@ -77,8 +77,8 @@ impl RouteSpec {
     /// The complete number after the prepended digits. These may be an access code that the far end strips, so call
     /// barring has to check it too.
     pub fn embedded_number<'n>(&self, site: &Site, sent: &'n str) -> Option<&'n str> {
-        let abroad = &site.numbering.international_prefix;
-        let is_international = self.prepend.starts_with('+') || !abroad.is_empty() && self.prepend.starts_with(abroad);
+        let international = &site.numbering.international_prefix;
+        let is_international = self.prepend.starts_with('+') || !international.is_empty() && self.prepend.starts_with(international);
         let rest = sent.strip_prefix(&self.prepend)?;
         (!self.prepend.is_empty() && !is_international && rest.len() >= COMPLETE_DIGITS_MIN).then_some(rest)
     }
@@ -86,8 +86,8 @@ impl RouteSpec {
 
 impl Site {
     /// The first route that matches a number and permits the extension.
-    pub fn route_for(&self, by: Option<&Extension>, dialled: &str) -> Option<&RouteSpec> {
-        self.routes.iter().find(|route| route.permits(by) && route.matches(dialled))
+    pub fn route_for(&self, extension: Option<&Extension>, dialled: &str) -> Option<&RouteSpec> {
+        self.routes.iter().find(|route| route.permits(extension) && route.matches(dialled))
     }
 
     /// True if any route matches the number, ignoring extension restrictions.
@@ -96,8 +96,8 @@ impl Site {
     }
 
     /// The route whose trunks an emergency call tries first: one that matches, else that of the dialled prefix.
-    pub fn emergency_route(&self, by: Option<&Extension>, dialled: &str, number: &str) -> Option<&RouteSpec> {
-        let routes = || self.routes.iter().filter(|route| route.permits(by));
+    pub fn emergency_route(&self, extension: Option<&Extension>, dialled: &str, number: &str) -> Option<&RouteSpec> {
+        let routes = || self.routes.iter().filter(|route| route.permits(extension));
         let matching = routes().find(|route| route.matches(dialled) || route.matches(number));
         matching.or_else(|| routes().find(|route| !route.prefix.is_empty() && dialled.starts_with(&route.prefix)))
     }

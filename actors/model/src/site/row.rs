@@ -6,7 +6,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use crate::security::extension_route::ExtensionRoute;
-use crate::security::tenure::Tenures;
+use crate::security::tenure::OwnershipHistory;
 use crate::site::Site;
 use crate::time::TimeMs;
 
@@ -19,8 +19,8 @@ pub struct SiteRow {
     pub site: Arc<Site>,
     pub text: String,
     /// The ownership history of its names.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub tenures: Arc<Tenures>,
+    #[serde(rename = "tenures", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub ownership_history: Arc<OwnershipHistory>,
     /// The routes to extensions that supervisors have configured.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub delegated_routes: BTreeSet<ExtensionRoute>,

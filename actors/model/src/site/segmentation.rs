@@ -13,7 +13,7 @@ use crate::ids::BlobId;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 #[serde(rename = "StandingSpec")]
-pub struct ProfileSpec {
+pub struct SegmentationSpec {
     /// In configuration order.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub segments: Vec<SegmentSpec>,
@@ -48,8 +48,8 @@ pub struct SegmentSpec {
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub offer: String,
     /// The agent script shown with the offer, overriding the queue's.
-    #[serde(skip_serializing_if = "crate::encoding::is_default")]
-    pub guide: Option<String>,
+    #[serde(rename = "guide", skip_serializing_if = "crate::encoding::is_default")]
+    pub agent_script: Option<String>,
 }
 
 /// A value computed for each customer.
@@ -60,31 +60,33 @@ pub struct ValueSpec {
     pub title: String,
     pub formula: Formula,
     /// The formula's result type.
-    pub form: ValueForm,
+    pub form: ValueType,
     /// An illustrative example.
     pub example: String,
 }
 
 /// The type of a computed value.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub enum ValueForm {
+#[serde(rename = "ValueForm")]
+pub enum ValueType {
     /// A number, or an amount of money.
     #[default]
     Number,
     Text,
     Date,
-    Yes,
+    #[serde(rename = "Yes")]
+    YesNo,
 }
 
-impl ValueForm {
+impl ValueType {
     /// The value type for a formula's result type. `None` for text lists, and for durations, which change every day.
-    pub fn from_type(is: &Type) -> Option<Self> {
-        match is {
+    pub fn from_type(ty: &Type) -> Option<Self> {
+        match ty {
             Type::Number => Some(Self::Number),
             Type::Text | Type::Choice(_) => Some(Self::Text),
             Type::Date => Some(Self::Date),
-            Type::YesNo => Some(Self::Yes),
-            Type::Texts | Type::Span => None,
+            Type::Bool => Some(Self::YesNo),
+            Type::List | Type::Span => None,
         }
     }
 
@@ -93,7 +95,7 @@ impl ValueForm {
             Self::Number => Type::Number,
             Self::Text => Type::Text,
             Self::Date => Type::Date,
-            Self::Yes => Type::YesNo,
+            Self::YesNo => Type::Bool,
         }
     }
 }
@@ -125,12 +127,12 @@ fn built_in() -> &'static [ValueSpec] {
             example: example.to_owned(),
         };
         [
-            value("recency", "Last purchase", ValueForm::Date, ("last_purchase", "the date of the latest purchase")),
-            value("frequency", "Purchases", ValueForm::Number, ("count(purchase)", "3 after three purchases")),
+            value("recency", "Last purchase", ValueType::Date, ("last_purchase", "the date of the latest purchase")),
+            value("frequency", "Purchases", ValueType::Number, ("count(purchase)", "3 after three purchases")),
             value(
                 "money",
                 "Money spent",
-                ValueForm::Number,
+                ValueType::Number,
                 ("sum(purchase.price)", "519 after purchases of 499 and 20"),
             ),
         ]
@@ -141,24 +143,24 @@ fn built_in() -> &'static [ValueSpec] {
 impl Site {
     /// All computed values: the built-in ones, then the site's.
     pub fn computed_values(&self) -> Vec<&ValueSpec> {
-        let own = &self.standing.values;
-        let is_own = |name: &str| own.iter().any(|one| one.name == name);
-        let others = built_in().iter().filter(|one| !is_own(&one.name));
-        others.chain(own).collect()
+        let custom = &self.segmentation.values;
+        let is_overridden = |name: &str| custom.iter().any(|value| value.name == name);
+        let defaults = built_in().iter().filter(|value| !is_overridden(&value.name));
+        defaults.chain(custom).collect()
     }
 
     pub fn has_computed_value(&self, name: &str) -> bool {
-        let mut all = self.standing.values.iter().chain(built_in());
-        all.any(|one| one.name == name)
+        let mut values = self.segmentation.values.iter().chain(built_in());
+        values.any(|value| value.name == name)
     }
 
     pub fn segment(&self, name: &str) -> Option<&SegmentSpec> {
-        self.standing.segments.iter().find(|one| one.name == name)
+        self.segmentation.segments.iter().find(|segment| segment.name == name)
     }
 
     /// A tier's service settings; `None` if it only has a weight.
     pub fn tier_spec(&self, tier: Option<&str>) -> Option<&TierSpec> {
-        self.standing.tiers.get(tier?)
+        self.segmentation.tiers.get(tier?)
     }
 }
 
@@ -168,23 +170,23 @@ mod tests {
     use crate::crm::segmentation::BaseSchema;
 
     #[test]
-    fn values_built_in_are_right_and_can_be_replaced() {
+    fn built_in_values_are_valid_and_overridable() {
         let mut site = Site::default();
-        let names: Vec<&str> = site.computed_values().iter().map(|one| one.name.as_str()).collect();
+        let names: Vec<&str> = site.computed_values().iter().map(|value| value.name.as_str()).collect();
         assert_eq!(names, ["recency", "frequency", "money"]);
         for value in site.computed_values() {
             let formula = &value.formula;
             assert!(!formula.text().is_empty(), "{} must parse", value.name);
             assert_eq!(formula.check(&BaseSchema(&site)), [], "{}", value.name);
-            let form = formula.result_type(&BaseSchema(&site)).and_then(|is| ValueForm::from_type(&is));
+            let form = formula.result_type(&BaseSchema(&site)).and_then(|ty| ValueType::from_type(&ty));
             assert_eq!(form, Some(value.form), "{}", value.name);
         }
-        site.standing.values.push(ValueSpec {
+        site.segmentation.values.push(ValueSpec {
             name: "money".to_owned(),
             title: "Turnover".to_owned(),
             ..ValueSpec::default()
         });
-        let titles: Vec<&str> = site.computed_values().iter().map(|one| one.title.as_str()).collect();
+        let titles: Vec<&str> = site.computed_values().iter().map(|value| value.title.as_str()).collect();
         assert_eq!(titles, ["Last purchase", "Purchases", "Turnover"]);
     }
 }

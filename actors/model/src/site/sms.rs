@@ -79,9 +79,11 @@ pub struct SmsSpec {
     /// The gateway's names for callback and response fields.
     pub fields: BTreeMap<String, String>,
     /// CA certificates in PEM, instead of the system's.
-    pub authorities: Option<String>,
+    #[serde(rename = "authorities")]
+    pub ca_certs: Option<String>,
     /// The gateway may have a private address, and use plain HTTP.
-    pub inside: bool,
+    #[serde(rename = "inside")]
+    pub allow_private: bool,
 }
 
 impl SmsSpec {
@@ -91,9 +93,9 @@ impl SmsSpec {
 
     /// True if the whole text is an opt-out keyword, ignoring case, spaces and punctuation.
     pub fn is_stop(&self, text: &str) -> bool {
-        let letters = |text: &str| text.replace(|letter: char| !letter.is_alphanumeric(), "").to_uppercase();
-        let text = letters(text);
-        !text.is_empty() && self.stop_words.iter().any(|word| letters(word) == text)
+        let normalize = |text: &str| text.replace(|c: char| !c.is_alphanumeric(), "").to_uppercase();
+        let text = normalize(text);
+        !text.is_empty() && self.stop_words.iter().any(|word| normalize(word) == text)
     }
 
     /// Expands the placeholders that `value` knows, in one pass. Other braces stay, as JSON needs them.

@@ -15,7 +15,8 @@ pub struct StreamSpec {
     /// A `ws` or `wss` URL.
     pub url: String,
     /// CA certificates in PEM; `None` = the default trust store.
-    pub authorities: Option<String>,
+    #[serde(rename = "authorities")]
+    pub ca_certs: Option<String>,
     /// Fixed custom parameters.
     pub parameters: BTreeMap<String, String>,
     /// The timeout of the handshake. Writes and pings get a multiple of it.

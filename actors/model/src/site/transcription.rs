@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 use smart_default::SmartDefault;
 
-use crate::ids::{BlobId, LookUpName, QueueName};
+use crate::ids::{BlobId, LookupName, QueueName};
 use crate::recording::RecordingRow;
 use crate::site::Site;
 use crate::transcript::Speaker;
@@ -34,15 +34,17 @@ pub struct TranscriptionSpec {
     /// It has a bearer token.
     pub has_secret: bool,
     /// The URL may be unencrypted, or have a private address.
-    pub inside: bool,
+    #[serde(rename = "inside")]
+    pub allow_private: bool,
     /// CA certificates (PEM).
-    pub authorities: Option<String>,
+    #[serde(rename = "authorities")]
+    pub ca_certs: Option<String>,
 }
 
 impl TranscriptionSpec {
     /// The name under which an endpoint's bearer token is stored.
-    pub fn secret(name: &str) -> LookUpName {
-        LookUpName::from(format!("transcription {name}"))
+    pub fn secret(name: &str) -> LookupName {
+        LookupName::from(format!("transcription {name}"))
     }
 }
 
@@ -82,12 +84,12 @@ impl Site {
             Some(training) => !spec.queues.is_disjoint(&training.queues),
             None => attribution.handling_queues().any(|queue| spec.queues.contains(queue)),
         });
-        let of_client = || {
+        let client_endpoint = || {
             let applies = by_client && attribution.inbound_queues().next().is_none();
             let client = self.clients.get(attribution.client.filter(|_| applies)?)?;
             all().find(|(_, spec)| !spec.queues.is_disjoint(&client.queues))
         };
         let default = || all().find(|(_, spec)| spec.queues.is_empty());
-        listed.or_else(of_client).or_else(default).map(|(name, _)| name)
+        listed.or_else(client_endpoint).or_else(default).map(|(name, _)| name)
     }
 }

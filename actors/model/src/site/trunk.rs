@@ -12,14 +12,15 @@ use crate::codec::Codec;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Choice")]
 pub struct WeightedEntry<T> {
-    pub what: T,
+    #[serde(rename = "what")]
+    pub value: T,
     /// Its weight within its group; 0 if it is not part of a group.
     pub weight: u32,
 }
 
 impl<T> WeightedEntry<T> {
-    pub fn unweighted(what: T) -> Self {
-        Self { what, weight: 0 }
+    pub fn unweighted(value: T) -> Self {
+        Self { value, weight: 0 }
     }
 }
 
@@ -30,7 +31,8 @@ pub enum CallerId {
     Fixed(String),
     /// The caller's own number, with its prefix rewritten. The default passes it through unchanged.
     #[default]
-    Own {
+    #[serde(rename = "Own")]
+    Passthrough {
         /// Leading characters removed.
         strip: usize,
         /// Prepended after stripping.
@@ -91,7 +93,8 @@ named_enum! {
         Events = "events",
         Info = "info",
         /// In-band tones (ITU-T Q.23).
-        Sound = "sound",
+        #[serde(rename = "Sound")]
+        Inband = "sound",
     }
 }
 
@@ -175,8 +178,8 @@ pub struct TrunkSpec {
     /// The codecs offered and accepted, in order of preference. If empty, all but Opus, in the other party's order.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub codecs: Vec<Codec>,
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub keys: TrunkDtmfMode,
+    #[serde(rename = "keys", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub dtmf_mode: TrunkDtmfMode,
     /// Prepended to every dialled number except emergency numbers.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub dial_prefix: String,
@@ -184,12 +187,12 @@ pub struct TrunkSpec {
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub secure: EncryptionPolicy,
     /// The trusted certificates (PEM), either the far end's own or its CAs'; `None` trusts the public web roots.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub authorities: Option<String>,
+    #[serde(rename = "authorities", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub ca_certs: Option<String>,
     /// The far end must also present a client certificate when it connects to us. Without one, a match in `sources`
     /// does not authenticate it.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub shows_certificate: bool,
+    #[serde(rename = "shows_certificate", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub requires_client_cert: bool,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub limits: LimitSpec,
     /// The From user of outbound calls; for `None`, see [`TrunkSpec::effective_from_user`].
@@ -200,12 +203,12 @@ pub struct TrunkSpec {
 impl TrunkSpec {
     /// The From user of outbound calls.
     pub fn effective_from_user(&self) -> FromUserMode {
-        let usual = match self.auth {
+        let default = match self.auth {
             // Asterisk and many carriers identify the account by the From user.
             TrunkAuth::Register => FromUserMode::Account,
             TrunkAuth::Ip | TrunkAuth::Both => FromUserMode::Caller,
         };
-        self.from.unwrap_or(usual)
+        self.from.unwrap_or(default)
     }
 
     /// The account name, if it replaces the caller's number in the From header of outbound calls.

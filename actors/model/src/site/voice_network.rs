@@ -23,14 +23,14 @@ impl Site {
     /// lists, or else the network of the first service address.
     pub fn addresses_by_network(&self) -> Vec<Vec<IpAddr>> {
         let declared = self.networks.values();
-        let mut all: Vec<Vec<IpAddr>> = declared.map(|one| one.addresses.clone()).collect();
-        all.sort_by_key(|own| self.service_addresses.iter().position(|one| own.contains(one)));
+        let mut groups: Vec<Vec<IpAddr>> = declared.map(|network| network.addresses.clone()).collect();
+        groups.sort_by_key(|group| self.service_addresses.iter().position(|address| group.contains(address)));
         let mut rest = self.service_addresses.clone();
-        rest.retain(|one| !all.iter().any(|own| own.contains(one)));
+        rest.retain(|address| !groups.iter().any(|group| group.contains(address)));
         if !rest.is_empty() {
-            all.insert(0, rest);
+            groups.insert(0, rest);
         }
-        all
+        groups
     }
 
     pub fn trunk_network(&self, trunk: &TrunkSpec) -> Option<&NetworkSpec> {

@@ -14,7 +14,7 @@ use crate::site::{Site, Target};
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, SmartDefault)]
 #[serde(default)]
 pub struct Mailboxes {
-    #[default(limits::MAILBOX_DAYS)]
+    #[default(limits::VOICEMAIL_RETENTION_DAYS)]
     pub days: u32,
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub all: BTreeMap<MailboxName, MailboxSpec>,

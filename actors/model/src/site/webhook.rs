@@ -13,12 +13,14 @@ pub struct WebhookSpec {
     /// Restricts delivery to this client's events.
     pub client: Option<ClientName>,
     /// Allows a loopback or private address.
-    pub inside: bool,
+    #[serde(rename = "inside")]
+    pub allow_private: bool,
     /// CA certificates (PEM); `None` uses the default roots.
-    pub authorities: Option<String>,
+    #[serde(rename = "authorities")]
+    pub ca_certs: Option<String>,
     /// The privacy level of event payloads.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub shows: PrivacyLevel,
+    #[serde(rename = "shows", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub privacy: PrivacyLevel,
     /// Simultaneous requests. Unless it exceeds 1, events keep their total order.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub concurrency: Option<u32>,
@@ -26,9 +28,9 @@ pub struct WebhookSpec {
 
 impl WebhookSpec {
     pub fn subscribes_to(&self, kind: &str) -> bool {
-        self.events.iter().any(|wanted| match wanted.strip_suffix('*') {
-            Some(family) => kind.starts_with(family),
-            None => kind == wanted,
+        self.events.iter().any(|pattern| match pattern.strip_suffix('*') {
+            Some(prefix) => kind.starts_with(prefix),
+            None => kind == pattern,
         })
     }
 }
@@ -38,13 +40,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_star_stands_for_a_family() {
+    fn wildcard_matches_an_event_prefix() {
         let spec =
             WebhookSpec { events: vec!["call.ended".to_owned(), "agent.*".to_owned()], ..WebhookSpec::default() };
-        for (kind, is_wanted) in
+        for (kind, expected) in
             [("call.ended", true), ("call.queued", false), ("agent.state", true), ("agents", false)]
         {
-            assert_eq!(spec.subscribes_to(kind), is_wanted, "{kind}");
+            assert_eq!(spec.subscribes_to(kind), expected, "{kind}");
         }
     }
 }

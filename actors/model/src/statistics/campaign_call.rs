@@ -6,7 +6,7 @@ use crate::call::LegRow;
 use crate::call::cdr::CdrRow;
 use crate::ids::{AgentId, QueueName};
 use crate::outbound::dial_result::DialResult;
-use crate::statistics::tally::Fact;
+use crate::statistics::tally::StatsEvent;
 
 /// The reporting and billing data of a campaign call. It holds no personal data, and survives erasure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -62,11 +62,11 @@ impl CdrRow {
         self.counted.iter().filter_map(move |counted| {
             let agent = counted.agent.as_ref()?;
             let is_assigned =
-                self.agent == counted.agent || self.transferred_talks().any(|talk| talk.agent == counted.agent);
-            let ms = match counted.fact {
-                Fact::Talked { talk_ms, hold_ms } if is_assigned => talk_ms.saturating_add(hold_ms),
-                Fact::Wrapped(ms) | Fact::OutboundWrapped(ms) => ms,
-                Fact::Outbound { talk_ms, .. } if self.dials() > 0 => talk_ms.saturating_add(self.reserved_ms()),
+                self.agent == counted.agent || self.transferred_talks().any(|period| period.agent == counted.agent);
+            let ms = match counted.event {
+                StatsEvent::TalkTime { talk_ms, hold_ms } if is_assigned => talk_ms.saturating_add(hold_ms),
+                StatsEvent::WrapUpTime(ms) | StatsEvent::OutboundWrapUpTime(ms) => ms,
+                StatsEvent::Outbound { talk_ms, .. } if self.dials() > 0 => talk_ms.saturating_add(self.reserved_ms()),
                 _ => return None,
             };
             Some(AgentTime { agent, queue: counted.queue.as_ref(), ms })
@@ -75,17 +75,17 @@ impl CdrRow {
 
     /// How long the agent was on the line before the callee answered.
     fn reserved_ms(&self) -> u64 {
-        let own = self.legs.iter().filter(|leg| !leg.is_outside_party() && !leg.late);
-        let first = own.filter_map(|leg| Some((leg.answered_at?, leg.ended_at))).min();
+        let internal_legs = self.legs.iter().filter(|leg| !leg.is_external_party() && !leg.answered_late);
+        let first = internal_legs.filter_map(|leg| Some((leg.answered_at?, leg.ended_at))).min();
         first.map_or(0, |(from, to)| self.first_answered_at().or(to).unwrap_or(self.ended_at).since(from))
     }
 
     fn answered_callee(&self) -> Option<&LegRow> {
-        self.campaign_trunk_legs().filter(|leg| leg.answered_at.is_some() && !leg.late).min_by_key(|leg| leg.id)
+        self.campaign_trunk_legs().filter(|leg| leg.answered_at.is_some() && !leg.answered_late).min_by_key(|leg| leg.id)
     }
 
     fn campaign_trunk_legs(&self) -> impl Iterator<Item = &LegRow> {
         let is_campaign = self.task.is_some() || self.campaign_call.is_some();
-        self.legs.iter().filter(move |leg| is_campaign && leg.is_outside_party() && !leg.is_unsent)
+        self.legs.iter().filter(move |leg| is_campaign && leg.is_external_party() && !leg.is_unsent)
     }
 }

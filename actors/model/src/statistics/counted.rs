@@ -6,23 +6,24 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use strowger_types::named_enum;
 
-use super::tally::{Fact, Subject};
+use super::tally::{StatsEvent, Subject};
 use crate::ids::{AgentId, ClientName, QueueName};
 use crate::time::TimeMs;
 
 /// A statistics event of a call, and the subjects it was counted for.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Counted")]
-pub struct CountedFact {
+pub struct CountedEvent {
     pub at: TimeMs,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub queue: Option<QueueName>,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub agent: Option<AgentId>,
-    pub fact: Fact,
+    #[serde(rename = "fact")]
+    pub event: StatsEvent,
 }
 
-impl CountedFact {
+impl CountedEvent {
     pub fn has_subject(&self, subject: &Subject) -> bool {
         match subject {
             Subject::Queue(queue) => self.queue.as_ref() == Some(queue),
@@ -30,7 +31,7 @@ impl CountedFact {
             // These are derived from the call, not from the event.
             Subject::Tier(_)
             | Subject::Ivr(_)
-            | Subject::QueueShare(_)
+            | Subject::PerClient(_)
             | Subject::Client(_)
             | Subject::ChannelQueue(..)
             | Subject::ChannelAgent(..) => false,
@@ -123,24 +124,24 @@ named_enum! {
 }
 
 impl DrillDownStat {
-    pub fn counts(self, fact: Fact) -> bool {
-        match (self, fact) {
-            (Self::Offered, Fact::Entered)
-            | (Self::Answered, Fact::Answered { .. })
-            | (Self::Abandoned, Fact::Abandoned { .. })
-            | (Self::Overflowed, Fact::Overflowed)
-            | (Self::CallbackTaken, Fact::CallbackTaken)
-            | (Self::NodeLost, Fact::NodeLost)
-            | (Self::Missed, Fact::Missed)
-            | (Self::Transfers, Fact::Transferred)
-            | (Self::Surveys, Fact::Surveyed { .. })
-            | (Self::CalledAgain, Fact::CalledAgain)
-            | (Self::Outbound, Fact::Outbound { .. })
-            | (Self::SelfService, Fact::Ivr { contained: true })
-            | (Self::Closed, Fact::Closed) => true,
-            (Self::AnsweredInTarget, Fact::Answered { in_target, .. }) => in_target,
-            (Self::AnsweredLate, Fact::Answered { in_target, .. }) => !in_target,
-            (Self::ShortAbandoned, Fact::Abandoned { short, .. }) => short,
+    pub fn counts(self, event: StatsEvent) -> bool {
+        match (self, event) {
+            (Self::Offered, StatsEvent::Entered)
+            | (Self::Answered, StatsEvent::Answered { .. })
+            | (Self::Abandoned, StatsEvent::Abandoned { .. })
+            | (Self::Overflowed, StatsEvent::Overflowed)
+            | (Self::CallbackTaken, StatsEvent::CallbackTaken)
+            | (Self::NodeLost, StatsEvent::NodeLost)
+            | (Self::Missed, StatsEvent::Missed)
+            | (Self::Transfers, StatsEvent::Transferred)
+            | (Self::Surveys, StatsEvent::Surveyed { .. })
+            | (Self::CalledAgain, StatsEvent::RepeatCall)
+            | (Self::Outbound, StatsEvent::Outbound { .. })
+            | (Self::SelfService, StatsEvent::Ivr { contained: true })
+            | (Self::Closed, StatsEvent::AfterHours) => true,
+            (Self::AnsweredInTarget, StatsEvent::Answered { in_target, .. }) => in_target,
+            (Self::AnsweredLate, StatsEvent::Answered { in_target, .. }) => !in_target,
+            (Self::ShortAbandoned, StatsEvent::Abandoned { short, .. }) => short,
             _ => false,
         }
     }
@@ -151,25 +152,25 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_figure_is_found_by_its_name_and_knows_its_facts() {
-        for one in DrillDownStat::ALL {
-            assert_eq!(DrillDownStat::from_name(one.as_str()), Some(one));
+    fn stat_parses_by_name_and_matches_its_events() {
+        for stat in DrillDownStat::ALL {
+            assert_eq!(DrillDownStat::from_name(stat.as_str()), Some(stat));
         }
-        let late = Fact::Answered { wait_ms: 30_000, in_target: false };
-        let counting = DrillDownStat::ALL.into_iter().filter(|one| one.counts(late));
-        let names: Vec<&str> = counting.map(DrillDownStat::as_str).collect();
+        let late = StatsEvent::Answered { wait_ms: 30_000, in_target: false };
+        let matching = DrillDownStat::ALL.into_iter().filter(|stat| stat.counts(late));
+        let names: Vec<&str> = matching.map(DrillDownStat::as_str).collect();
         assert_eq!(names, ["answered", "answered_late"]);
         assert_eq!(DrillDownStat::from_name("talk_ms"), None);
     }
 
     #[test]
-    fn outcome_that_is_taken_back_leaves_nothing() {
-        let mut tally = OutcomeCounters::default();
+    fn retracted_outcome_leaves_no_counter() {
+        let mut counters = OutcomeCounters::default();
         for (name, change) in [("order", 1), ("order", -1), ("question", 1)] {
-            tally.adjust(name, change);
+            counters.adjust(name, change);
         }
         // The call ended before outcomes were counted.
-        tally.adjust("complaint", -1);
-        assert_eq!(tally.calls, [("question".to_owned(), 1)].into());
+        counters.adjust("complaint", -1);
+        assert_eq!(counters.calls, [("question".to_owned(), 1)].into());
     }
 }

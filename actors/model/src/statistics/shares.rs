@@ -35,44 +35,44 @@ impl QueueOwners {
     }
 
     /// The index of an owner's counters; `None` if it never owned the queue.
-    pub fn share_of(&self, owner: &QueueOwner) -> Option<usize> {
+    pub fn owner_index(&self, owner: &QueueOwner) -> Option<usize> {
         self.periods.iter().position(|period| period.1 == *owner)
     }
 
     /// The index of the owner when `id` was minted.
-    pub fn share_at(&self, id: u64) -> usize {
-        self.share_during(id..=id, None)
+    pub fn owner_index_at(&self, id: u64) -> usize {
+        self.owner_index_during(id..=id, None)
     }
 
-    pub fn current_share(&self) -> usize {
-        self.share_at(u64::MAX)
+    pub fn current_owner_index(&self) -> usize {
+        self.owner_index_at(u64::MAX)
     }
 
     /// The owner index for a call that spans `ids`: its client's if that owned the queue meanwhile, else the last
     /// owner's.
-    pub fn share_during(&self, ids: RangeInclusive<u64>, client: Option<&ClientName>) -> usize {
-        let begun = |id: u64| self.periods.partition_point(|period| period.0 <= id);
-        let span = begun(*ids.start()).saturating_sub(1)..begun(*ids.end());
+    pub fn owner_index_during(&self, ids: RangeInclusive<u64>, client: Option<&ClientName>) -> usize {
+        let started = |id: u64| self.periods.partition_point(|period| period.0 <= id);
+        let span = started(*ids.start()).saturating_sub(1)..started(*ids.end());
         let periods = self.periods.get(span).unwrap_or_default();
-        let own = periods.iter().find(|period| period.1.as_ref().map(|owner| &owner.0) == client);
-        own.or(periods.last()).and_then(|period| self.share_of(&period.1)).unwrap_or(0)
+        let client_period = periods.iter().find(|period| period.1.as_ref().map(|owner| &owner.0) == client);
+        client_period.or(periods.last()).and_then(|period| self.owner_index(&period.1)).unwrap_or(0)
     }
 
-    pub fn client_of_share(&self, share: usize) -> Option<&ClientName> {
-        self.periods.get(share)?.1.as_ref().map(|owner| &owner.0)
+    pub fn client_at_index(&self, owner_index: usize) -> Option<&ClientName> {
+        self.periods.get(owner_index)?.1.as_ref().map(|owner| &owner.0)
     }
 
     /// The owner indexes that have rows: all but the first.
-    pub fn stored_shares(&self) -> impl Iterator<Item = usize> {
+    pub fn stored_owner_indexes(&self) -> impl Iterator<Item = usize> {
         let later = self.periods.iter().enumerate().skip(1);
-        later.filter_map(|(at, period)| self.share_of(&period.1).filter(|share| *share == at))
+        later.filter_map(|(at, period)| self.owner_index(&period.1).filter(|owner_index| *owner_index == at))
     }
 }
 
 impl Subject {
     /// The subject that stores one owner's counters for this subject.
     #[must_use]
-    pub fn share_subject(&self, share: usize) -> Self {
-        Self::QueueShare(format!("{share}:{}:{}", self.kind(), self.name()))
+    pub fn per_client_subject(&self, owner_index: usize) -> Self {
+        Self::PerClient(format!("{owner_index}:{}:{}", self.kind(), self.name()))
     }
 }

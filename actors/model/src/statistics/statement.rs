@@ -21,8 +21,8 @@ use crate::keys::{append, terminated};
 use crate::outbound::dial_result::MACHINE_OUTCOME;
 use crate::quality::score::ScoreSum;
 use crate::site::{ClientSpec, Numbering, PricedUnit, Site, SlaSpec, Tariff};
-use crate::statistics::counted::CountedFact;
-use crate::statistics::tally::{Fact, StatsCounters};
+use crate::statistics::counted::CountedEvent;
+use crate::statistics::tally::{StatsEvent, StatsCounters};
 use crate::time::TimeMs;
 
 const MINUTE_MS: u64 = 60_000;
@@ -32,7 +32,7 @@ const MILLIHOUR_MS: u64 = 3_600;
 named_enum! {
     /// A statement statistic that supports drill-down to its calls.
     #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-    pub enum StatementFigure {
+    pub enum StatementStat {
         /// All of the client's inbound and outbound calls.
         Calls = "calls",
         /// An internal party was connected to the caller or callee.
@@ -84,7 +84,7 @@ pub struct BillingTerms {
     /// The client's configuration at that time.
     pub client: ClientSpec,
     /// The parts of the site that rating needs.
-    house: Site,
+    site: Site,
     /// The queues of other clients.
     foreign_queues: BTreeSet<QueueName>,
     /// The outcomes that only other clients have.
@@ -93,8 +93,8 @@ pub struct BillingTerms {
 
 impl BillingTerms {
     pub fn new(from: TimeMs, client: ClientSpec, (numbering, tariff): (Numbering, Tariff)) -> Self {
-        let house = Site { numbering, tariff, ..Site::default() };
-        Self { from, version: 0, client, house, foreign_queues: BTreeSet::new(), foreign_outcomes: BTreeSet::new() }
+        let site = Site { numbering, tariff, ..Site::default() };
+        Self { from, version: 0, client, site, foreign_queues: BTreeSet::new(), foreign_outcomes: BTreeSet::new() }
     }
 
     /// Excludes the outcomes of the site's other clients.
@@ -112,7 +112,7 @@ impl BillingTerms {
     pub fn outcomes<'r>(&self, row: &'r CdrRow) -> Vec<&'r ChosenOutcome> {
         let mut outcomes = row.final_outcomes();
         outcomes.retain(|chosen| {
-            let queue = row.counted_outcome(chosen).and_then(|one| one.queue);
+            let queue = row.counted_outcome(chosen).and_then(|outcome| outcome.queue);
             !self.foreign_outcomes.contains(&chosen.name)
                 && queue.is_none_or(|queue| self.is_billable_queue(row, &queue))
         });
@@ -128,26 +128,26 @@ impl BillingTerms {
     }
 
     /// The terms for a call that ended at this time: the latest in effect, or else the earliest.
-    pub fn effective_at(all: &[Self], ended_at: TimeMs) -> Option<&Self> {
-        let come = all.iter().rev().find(|one| one.from <= ended_at);
-        come.or(all.first())
+    pub fn effective_at(history: &[Self], ended_at: TimeMs) -> Option<&Self> {
+        let in_effect = history.iter().rev().find(|terms| terms.from <= ended_at);
+        in_effect.or(history.first())
     }
 
     /// True if nothing that a statement shows differs.
     pub fn is_equivalent(&self, other: &Self) -> bool {
         self.client == other.client
-            && self.house == other.house
+            && self.site == other.site
             && self.foreign_queues == other.foreign_queues
             && self.foreign_outcomes == other.foreign_outcomes
     }
 
     /// The currency of the prices; empty if the site names none.
     pub fn currency(&self) -> &str {
-        &self.house.tariff.currency
+        &self.site.tariff.currency
     }
 
     pub fn rentals(&self) -> &BTreeMap<TrunkName, u64> {
-        &self.house.tariff.rentals
+        &self.site.tariff.rentals
     }
 
     /// The billable minutes of a leg, if it is an answered trunk leg: outbound, or to a toll-free number.
@@ -171,16 +171,16 @@ impl BillingTerms {
     /// The carrier's charge for a connection of `ms` with a [rated number](Self::rated_number).
     pub fn minute_charge(&self, number: &str, is_outbound: bool, ms: u64) -> Option<Charge> {
         let (per, price) = match is_outbound {
-            true => (PricedUnit::TrunkMinute, self.outside(number)),
-            false => (PricedUnit::InboundMinute, *self.house.tariff.inbound.get(number)?),
+            true => (PricedUnit::TrunkMinute, self.outbound_rate(number)),
+            false => (PricedUnit::InboundMinute, *self.site.tariff.inbound.get(number)?),
         };
-        Some(Charge { per, price, units: begun_minutes(ms) })
+        Some(Charge { per, price, units: billable_minutes(ms) })
     }
 
     /// The per-minute rate for a number as sent to a trunk; 0 if no rate matches.
-    fn outside(&self, number: &str) -> u64 {
-        let number = self.house.normalize_number(number);
-        self.house.tariff.price(&number).unwrap_or(0)
+    fn outbound_rate(&self, number: &str) -> u64 {
+        let number = self.site.normalize_number(number);
+        self.site.tariff.price(&number).unwrap_or(0)
     }
 }
 
@@ -190,13 +190,13 @@ fn is_campaign_machine(row: &CdrRow) -> bool {
 }
 
 /// Rounds a duration up to whole minutes; an answered call counts at least one.
-fn begun_minutes(ms: u64) -> u64 {
+fn billable_minutes(ms: u64) -> u64 {
     ms.div_ceil(MINUTE_MS).max(1)
 }
 
 /// How a caller left the queues. The first answer is final.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Left {
+enum QueueExit {
     Answered,
     Abandoned { short: bool },
     Overflowed,
@@ -208,15 +208,15 @@ enum Left {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct StatementEntry {
     /// `None` for a call that was in no queue.
-    left: Option<Left>,
+    exit: Option<QueueExit>,
     /// The total queue wait until the caller was answered or left, in ms.
     waited_ms: u64,
     in_target: bool,
-    has_talked: bool,
+    is_contact: bool,
     has_outcome: bool,
     is_closed: bool,
     is_shared: bool,
-    came_again: bool,
+    is_repeat: bool,
     satisfied: Option<bool>,
     dials: u64,
     agentless_minutes: u64,
@@ -228,101 +228,101 @@ pub struct StatementEntry {
 impl StatementEntry {
     /// Classifies a CDR under the terms in effect for it.
     pub fn from_cdr(row: &CdrRow, terms: &BillingTerms) -> Self {
-        let mut talks = row.transferred_talks();
+        let mut segments = row.transferred_talks();
         let mut entry = Self {
-            has_talked: !is_campaign_machine(row)
-                && (row.answered_at.is_some() || talks.any(|talk| talk.answered_at.is_some())),
+            is_contact: !is_campaign_machine(row)
+                && (row.answered_at.is_some() || segments.any(|segment| segment.answered_at.is_some())),
             has_outcome: !terms.outcomes(row).is_empty(),
             is_shared: row.attribution().routed_queues().any(|queue| !terms.owns_queue(row, queue)),
             talk_ms: row.talk_ms,
             dials: row.dials(),
-            agentless_minutes: row.agentless_ms().map_or(0, begun_minutes),
+            agentless_minutes: row.agentless_ms().map_or(0, billable_minutes),
             completes_survey: row.completes_survey(),
             ..Self::default()
         };
-        let mut entered = None;
-        for one in &row.counted {
-            entry.note(one, &mut entered);
+        let mut wait_start = None;
+        for event in &row.counted {
+            entry.apply_event(event, &mut wait_start);
         }
-        entry.in_target = entry.waited_ms <= terms.client.agreed.sl_ms;
+        entry.in_target = entry.waited_ms <= terms.client.sla.sl_ms;
         entry
     }
 
     /// Applies one event of the call. `wait_start` tracks when the current wait began.
-    fn note(&mut self, one: &CountedFact, entered: &mut Option<TimeMs>) {
-        let since_ms = entered.map_or(0, |entered| one.at.since(entered));
-        let (left, waited_ms) = match one.fact {
-            Fact::Entered => {
-                *entered = Some(one.at);
-                self.left.get_or_insert(Left::Overflowed);
+    fn apply_event(&mut self, counted: &CountedEvent, wait_start: &mut Option<TimeMs>) {
+        let elapsed_ms = wait_start.map_or(0, |wait_start| counted.at.since(wait_start));
+        let (exit, waited_ms) = match counted.event {
+            StatsEvent::Entered => {
+                *wait_start = Some(counted.at);
+                self.exit.get_or_insert(QueueExit::Overflowed);
                 return;
             }
             // A transfer from another agent, whose answer has already been counted.
-            Fact::Answered { .. } if one.queue.is_none() => return,
-            Fact::Answered { wait_ms, .. } => (Left::Answered, wait_ms),
-            Fact::Abandoned { short, .. } => (Left::Abandoned { short }, since_ms),
-            Fact::Overflowed => (Left::Overflowed, since_ms),
-            Fact::CallbackTaken => (Left::CallbackTaken, since_ms),
-            Fact::NodeLost => (Left::NodeLost, since_ms),
-            Fact::Surveyed { satisfied } => {
+            StatsEvent::Answered { .. } if counted.queue.is_none() => return,
+            StatsEvent::Answered { wait_ms, .. } => (QueueExit::Answered, wait_ms),
+            StatsEvent::Abandoned { short, .. } => (QueueExit::Abandoned { short }, elapsed_ms),
+            StatsEvent::Overflowed => (QueueExit::Overflowed, elapsed_ms),
+            StatsEvent::CallbackTaken => (QueueExit::CallbackTaken, elapsed_ms),
+            StatsEvent::NodeLost => (QueueExit::NodeLost, elapsed_ms),
+            StatsEvent::Surveyed { satisfied } => {
                 self.satisfied = Some(satisfied);
                 return;
             }
-            Fact::Wrapped(ms) | Fact::OutboundWrapped(ms) => {
+            StatsEvent::WrapUpTime(ms) | StatsEvent::OutboundWrapUpTime(ms) => {
                 self.wrap_ms = self.wrap_ms.saturating_add(ms);
                 return;
             }
-            Fact::CalledAgain => {
-                self.came_again = true;
+            StatsEvent::RepeatCall => {
+                self.is_repeat = true;
                 return;
             }
-            Fact::Closed => {
+            StatsEvent::AfterHours => {
                 self.is_closed = true;
                 return;
             }
-            Fact::Offered
-            | Fact::Missed
-            | Fact::Transferred
-            | Fact::Talked { .. }
-            | Fact::Advert
-            | Fact::Outbound { .. }
-            | Fact::Ivr { .. }
-            | Fact::Expected { .. }
-            | Fact::Rang(_)
-            | Fact::Staffed { .. } => return,
+            StatsEvent::Offered
+            | StatsEvent::Missed
+            | StatsEvent::Transferred
+            | StatsEvent::TalkTime { .. }
+            | StatsEvent::AdvertRequested
+            | StatsEvent::Outbound { .. }
+            | StatsEvent::Ivr { .. }
+            | StatsEvent::WaitEstimate { .. }
+            | StatsEvent::RingTime(_)
+            | StatsEvent::StaffedTime { .. } => return,
         };
-        if self.left != Some(Left::Answered) {
-            self.left = Some(left);
+        if self.exit != Some(QueueExit::Answered) {
+            self.exit = Some(exit);
             self.waited_ms = self.waited_ms.saturating_add(waited_ms);
         }
-        *entered = None;
+        *wait_start = None;
     }
 
-    pub fn counts_toward(&self, figure: StatementFigure) -> bool {
-        let is_answered = self.left == Some(Left::Answered);
-        let is_abandoned = matches!(self.left, Some(Left::Abandoned { .. }));
-        match figure {
-            StatementFigure::Calls => true,
-            StatementFigure::Contacts => self.has_talked,
-            StatementFigure::Closed => self.is_closed,
-            StatementFigure::Offered => self.left.is_some(),
-            StatementFigure::Answered => is_answered,
-            StatementFigure::AnsweredInTarget => is_answered && self.in_target,
-            StatementFigure::AnsweredLate => is_answered && !self.in_target,
-            StatementFigure::Abandoned => is_abandoned,
-            StatementFigure::AbandonedInTarget => is_abandoned && self.in_target,
-            StatementFigure::ShortAbandoned => self.left == Some(Left::Abandoned { short: true }),
-            StatementFigure::Overflowed => self.left == Some(Left::Overflowed),
-            StatementFigure::CallbackTaken => self.left == Some(Left::CallbackTaken),
-            StatementFigure::NodeLost => self.left == Some(Left::NodeLost),
-            StatementFigure::CalledAgain => self.came_again,
-            StatementFigure::Surveys => self.satisfied.is_some(),
-            StatementFigure::Satisfied => self.satisfied == Some(true),
-            StatementFigure::WithoutOutcome => self.has_talked && !self.has_outcome,
-            StatementFigure::Shared => self.is_shared,
-            StatementFigure::Dialled => self.dials > 0,
-            StatementFigure::Agentless => self.agentless_minutes > 0,
-            StatementFigure::CompletedSurveys => self.completes_survey,
+    pub fn counts_toward(&self, stat: StatementStat) -> bool {
+        let is_answered = self.exit == Some(QueueExit::Answered);
+        let is_abandoned = matches!(self.exit, Some(QueueExit::Abandoned { .. }));
+        match stat {
+            StatementStat::Calls => true,
+            StatementStat::Contacts => self.is_contact,
+            StatementStat::Closed => self.is_closed,
+            StatementStat::Offered => self.exit.is_some(),
+            StatementStat::Answered => is_answered,
+            StatementStat::AnsweredInTarget => is_answered && self.in_target,
+            StatementStat::AnsweredLate => is_answered && !self.in_target,
+            StatementStat::Abandoned => is_abandoned,
+            StatementStat::AbandonedInTarget => is_abandoned && self.in_target,
+            StatementStat::ShortAbandoned => self.exit == Some(QueueExit::Abandoned { short: true }),
+            StatementStat::Overflowed => self.exit == Some(QueueExit::Overflowed),
+            StatementStat::CallbackTaken => self.exit == Some(QueueExit::CallbackTaken),
+            StatementStat::NodeLost => self.exit == Some(QueueExit::NodeLost),
+            StatementStat::CalledAgain => self.is_repeat,
+            StatementStat::Surveys => self.satisfied.is_some(),
+            StatementStat::Satisfied => self.satisfied == Some(true),
+            StatementStat::WithoutOutcome => self.is_contact && !self.has_outcome,
+            StatementStat::Shared => self.is_shared,
+            StatementStat::Dialled => self.dials > 0,
+            StatementStat::Agentless => self.agentless_minutes > 0,
+            StatementStat::CompletedSurveys => self.completes_survey,
         }
     }
 }
@@ -338,7 +338,7 @@ pub struct Charge {
 
 impl Charge {
     /// The amount, in millionths.
-    pub fn sum(&self) -> u64 {
+    pub fn amount(&self) -> u64 {
         let scale = if self.per == PricedUnit::AgentHour { 1_000 } else { 1 };
         u64::try_from(u128::from(self.price) * u128::from(self.units) / scale).unwrap_or(u64::MAX)
     }
@@ -370,7 +370,8 @@ pub struct Statement {
     /// The line items, by unit and price.
     pub charges: Vec<Charge>,
     /// The most recent SLA.
-    pub agreed: SlaSpec,
+    #[serde(rename = "agreed")]
+    pub sla: SlaSpec,
     pub currency: String,
     /// The work in the client's queues; `None` in a statement of feature level 1.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
@@ -384,22 +385,22 @@ pub struct Statement {
 }
 
 impl Statement {
-    pub fn count(&self, figure: StatementFigure) -> u64 {
-        self.calls.get(figure.as_str()).copied().unwrap_or(0)
+    pub fn count(&self, stat: StatementStat) -> u64 {
+        self.calls.get(stat.as_str()).copied().unwrap_or(0)
     }
 
     /// The counts as queue statistics, to derive the service level and other ratios.
     pub fn counters(&self) -> StatsCounters {
         StatsCounters {
-            entered: self.count(StatementFigure::Offered),
-            answered: self.count(StatementFigure::Answered),
-            answered_in_target: self.count(StatementFigure::AnsweredInTarget),
-            abandoned: self.count(StatementFigure::Abandoned),
-            abandoned_in_target: self.count(StatementFigure::AbandonedInTarget),
-            short_abandoned: self.count(StatementFigure::ShortAbandoned),
-            surveys: self.count(StatementFigure::Surveys),
-            satisfied: self.count(StatementFigure::Satisfied),
-            called_again: self.count(StatementFigure::CalledAgain),
+            entered: self.count(StatementStat::Offered),
+            answered: self.count(StatementStat::Answered),
+            answered_in_target: self.count(StatementStat::AnsweredInTarget),
+            abandoned: self.count(StatementStat::Abandoned),
+            abandoned_in_target: self.count(StatementStat::AbandonedInTarget),
+            short_abandoned: self.count(StatementStat::ShortAbandoned),
+            surveys: self.count(StatementStat::Surveys),
+            satisfied: self.count(StatementStat::Satisfied),
+            called_again: self.count(StatementStat::CalledAgain),
             answered_wait_ms: self.waited_ms,
             ..StatsCounters::default()
         }
@@ -407,8 +408,8 @@ impl Statement {
 
     /// The service level by the SLA's formula, in permille; `None` without callers.
     pub fn service_level(&self) -> Option<u64> {
-        let tally = self.counters();
-        tally.service_level(self.agreed.sl_formula, tally.entered)
+        let counters = self.counters();
+        counters.service_level(self.sla.sl_formula, counters.entered)
     }
 
     /// The average handling time (AHT), ms.
@@ -416,21 +417,21 @@ impl Statement {
         if let Some(inbound) = self.inbound {
             return inbound.handling_ms.checked_div(inbound.answered);
         }
-        let all = self.talk_ms.saturating_add(self.wrap_ms);
-        all.checked_div(self.count(StatementFigure::Contacts))
+        let total_ms = self.talk_ms.saturating_add(self.wrap_ms);
+        total_ms.checked_div(self.count(StatementStat::Contacts))
     }
 
     /// The total billed to the client or, with `is_cost`, the tenant's cost, in millionths.
     pub fn total(&self, is_cost: bool) -> u64 {
         let charges = self.charges.iter();
-        let meant = charges.filter(|charge| charge.per.is_cost() == is_cost);
-        meant.fold(0, |sum, charge| sum.saturating_add(charge.sum()))
+        let selected = charges.filter(|charge| charge.per.is_cost() == is_cost);
+        selected.fold(0, |sum, charge| sum.saturating_add(charge.amount()))
     }
 }
 
 #[derive(Clone, Debug, Default)]
 pub struct StatementBuilder {
-    counts: [u64; StatementFigure::ALL.len()],
+    counts: [u64; StatementStat::ALL.len()],
     outcomes: BTreeMap<String, u64>,
     /// The total wait of answered callers, in ms.
     waited_ms: u64,
@@ -451,10 +452,10 @@ impl StatementBuilder {
     /// Adds one of the client's CDRs, under the terms in effect for it.
     pub fn add(&mut self, row: &CdrRow, terms: &BillingTerms) {
         let entry = StatementEntry::from_cdr(row, terms);
-        for (figure, count) in StatementFigure::ALL.into_iter().zip(&mut self.counts) {
-            *count += u64::from(entry.counts_toward(figure));
+        for (stat, count) in StatementStat::ALL.into_iter().zip(&mut self.counts) {
+            *count += u64::from(entry.counts_toward(stat));
         }
-        if entry.left == Some(Left::Answered) {
+        if entry.exit == Some(QueueExit::Answered) {
             self.waited_ms = self.waited_ms.saturating_add(entry.waited_ms);
         }
         self.talk_ms = self.talk_ms.saturating_add(entry.talk_ms);
@@ -463,11 +464,11 @@ impl StatementBuilder {
             let spent = self.agents_ms.entry(price).or_default();
             *spent = spent.saturating_add(entry.talk_ms.saturating_add(entry.wrap_ms));
         }
-        let is_clients = |one: &&CountedFact| one.queue.as_ref().is_some_and(|queue| terms.owns_queue(row, queue));
-        for one in row.counted.iter().filter(is_clients) {
-            self.inbound.record(one.fact);
+        let is_client_queue = |event: &&CountedEvent| event.queue.as_ref().is_some_and(|queue| terms.owns_queue(row, queue));
+        for event in row.counted.iter().filter(is_client_queue) {
+            self.inbound.record(event.event);
         }
-        if entry.has_talked {
+        if entry.is_contact {
             self.add_contact(row, terms);
         } else if is_campaign_machine(row) {
             self.charge_if_priced(&PricedUnit::Outcome(MACHINE_OUTCOME.to_owned()), 1, terms);
@@ -476,15 +477,15 @@ impl StatementBuilder {
         self.charge_if_priced(&PricedUnit::AgentlessMinute, entry.agentless_minutes, terms);
         self.charge_if_priced(&PricedUnit::Survey, entry.completes_survey.into(), terms);
         self.add_agent_hours(row, terms);
-        self.add_outside(row, terms);
+        self.add_trunk_charges(row, terms);
     }
 
     /// Adds an interval of a digital channel.
-    pub fn add_channel(&mut self, medium: Medium, tally: &StatsCounters, terms: &BillingTerms) {
-        self.channels.entry(medium).or_default().add(tally);
-        self.charge_if_priced(&PricedUnit::Conversation(medium), tally.handled, terms);
+    pub fn add_channel(&mut self, medium: Medium, counters: &StatsCounters, terms: &BillingTerms) {
+        self.channels.entry(medium).or_default().add(counters);
+        self.charge_if_priced(&PricedUnit::Conversation(medium), counters.handled, terms);
         if medium == Medium::Sms {
-            self.charge_if_priced(&PricedUnit::SmsPart, tally.message_parts, terms);
+            self.charge_if_priced(&PricedUnit::SmsPart, counters.message_parts, terms);
         }
     }
 
@@ -522,8 +523,8 @@ impl StatementBuilder {
         for price in &terms.client.prices {
             let units = match &price.per {
                 PricedUnit::Call => 1,
-                PricedUnit::Minute => begun_minutes(row.talk_ms),
-                PricedUnit::Outcome(name) => outcomes.iter().map(|one| u64::from(one.name == *name)).sum(),
+                PricedUnit::Minute => billable_minutes(row.talk_ms),
+                PricedUnit::Outcome(name) => outcomes.iter().map(|outcome| u64::from(outcome.name == *name)).sum(),
                 // Charged once, in `finish`.
                 PricedUnit::Month => 0,
                 PricedUnit::Conversation(_) | PricedUnit::SmsPart => 0,
@@ -543,7 +544,7 @@ impl StatementBuilder {
     }
 
     /// The carrier's per-minute charges.
-    fn add_outside(&mut self, row: &CdrRow, terms: &BillingTerms) {
+    fn add_trunk_charges(&mut self, row: &CdrRow, terms: &BillingTerms) {
         // A party that continued in another call is charged there.
         let legs = row.legs.iter().filter(|_| row.joined.is_none());
         for charge in legs.filter_map(|leg| terms.trunk_charge(row, leg)) {
@@ -563,8 +564,8 @@ impl StatementBuilder {
             let months = u64::from(price.per == PricedUnit::Month);
             self.charge(&price.per, price.amount, months);
         }
-        for (trunk, share) in &last.client.trunk_rental {
-            self.charge(&PricedUnit::TrunkRental(trunk.clone()), *share, 1);
+        for (trunk, rental) in &last.client.trunk_rental {
+            self.charge(&PricedUnit::TrunkRental(trunk.clone()), *rental, 1);
         }
         for (price, ms) in std::mem::take(&mut self.agents_ms) {
             self.charge(&PricedUnit::AgentMinute, price, ms.div_ceil(MINUTE_MS));
@@ -573,7 +574,7 @@ impl StatementBuilder {
         for (price, ms) in std::mem::take(&mut self.billable_ms) {
             self.charge(&PricedUnit::AgentHour, price, ms / MILLIHOUR_MS);
         }
-        let names = StatementFigure::ALL.map(|figure| figure.as_str().to_owned());
+        let names = StatementStat::ALL.map(|stat| stat.as_str().to_owned());
         let charges = self.charges.into_iter();
         let charges = charges.map(|((per, price), units)| Charge { per, price, units });
         Statement {
@@ -585,7 +586,7 @@ impl StatementBuilder {
             talk_ms: self.talk_ms,
             wrap_ms: self.wrap_ms,
             charges: charges.collect(),
-            agreed: last.client.agreed.clone(),
+            sla: last.client.sla.clone(),
             currency: last.currency().to_owned(),
             inbound: Some(InboundWork { answered: self.inbound.answered, handling_ms: self.inbound.handling_ms() }),
         }
@@ -599,7 +600,8 @@ pub struct StatementRow {
     pub client: ClientName,
     /// The start of the month.
     pub from: TimeMs,
-    pub made_at: TimeMs,
+    #[serde(rename = "made_at")]
+    pub created_at: TimeMs,
     pub node: NodeId,
     pub statement: Statement,
 }

@@ -18,31 +18,31 @@ use crate::time::TimeMs;
 
 /// The interval length, in ms. Every time zone in use is offset from UTC by a multiple of 15 minutes, so local hours,
 /// days and months are sums of intervals.
-pub const QUARTER_MS: u64 = 900_000;
+pub const STATS_INTERVAL_MS: u64 = 900_000;
 
 /// The upper bound of the first wait bucket, in ms; see [`wait_bucket_bound_ms`].
 const FIRST_BOUND_MS: u64 = 100;
 /// The bucket bounds within one doubling, in permille.
 const STEPS: [u64; 4] = [1_000, 1_189, 1_414, 1_682];
 /// The number of wait histogram buckets; the last holds everything above 93 minutes.
-pub const WAIT_CLASSES: u8 = 64;
+pub const WAIT_BUCKETS: u8 = 64;
 
 /// The start of the 15-minute interval that contains `at`.
-pub fn quarter_of(at: TimeMs) -> TimeMs {
-    TimeMs(at.0 - at.0 % QUARTER_MS)
+pub fn interval_start(at: TimeMs) -> TimeMs {
+    TimeMs(at.0 - at.0 % STATS_INTERVAL_MS)
 }
 
 /// The upper bound of a bucket in ms, with four buckets per doubling. The last bucket is unbounded.
-pub fn wait_bucket_bound_ms(class: u8) -> Option<u64> {
-    let step = STEPS.get(usize::from(class % 4)).copied().unwrap_or(1_000);
-    (class < WAIT_CLASSES - 1).then(|| ((FIRST_BOUND_MS * step) << (class / 4)) / 1_000)
+pub fn wait_bucket_bound_ms(bucket: u8) -> Option<u64> {
+    let step = STEPS.get(usize::from(bucket % 4)).copied().unwrap_or(1_000);
+    (bucket < WAIT_BUCKETS - 1).then(|| ((FIRST_BOUND_MS * step) << (bucket / 4)) / 1_000)
 }
 
 /// The histogram bucket of a wait.
 pub fn wait_bucket(wait_ms: u64) -> u8 {
-    (0..WAIT_CLASSES - 1)
-        .find(|class| wait_bucket_bound_ms(*class).is_some_and(|bound| wait_ms <= bound))
-        .unwrap_or(WAIT_CLASSES - 1)
+    (0..WAIT_BUCKETS - 1)
+        .find(|bucket| wait_bucket_bound_ms(*bucket).is_some_and(|bound| wait_ms <= bound))
+        .unwrap_or(WAIT_BUCKETS - 1)
 }
 
 named_enum! {
@@ -75,7 +75,8 @@ pub enum Subject {
     ChannelQueue(Medium, QueueName),
     ChannelAgent(Medium, AgentId),
     /// The [per-client counters](super::per_client) of a queue or of its channel.
-    QueueShare(String),
+    #[serde(rename = "QueueShare")]
+    PerClient(String),
 }
 
 impl Subject {
@@ -87,7 +88,7 @@ impl Subject {
             Self::Tier(_) => "tier",
             Self::Ivr(_) => "ivr",
             Self::Client(_) => "client",
-            Self::QueueShare(_) => "queue_share",
+            Self::PerClient(_) => "queue_share",
             Self::ChannelQueue(medium, _) => medium.subject_kinds().0,
             Self::ChannelAgent(medium, _) => medium.subject_kinds().1,
         }
@@ -106,7 +107,7 @@ impl Subject {
         match self {
             Self::Queue(queue) | Self::ChannelQueue(_, queue) => queue.as_str(),
             Self::Agent(agent) | Self::ChannelAgent(_, agent) => agent.as_str(),
-            Self::Tier(name) | Self::Ivr(name) | Self::QueueShare(name) => name,
+            Self::Tier(name) | Self::Ivr(name) | Self::PerClient(name) => name,
             Self::Client(client) => client.as_str(),
         }
     }
@@ -126,7 +127,8 @@ impl fmt::Debug for Subject {
 
 /// An event that is counted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Fact {
+#[serde(rename = "Fact")]
+pub enum StatsEvent {
     Entered,
     /// The agent's answer is committed.
     Answered {
@@ -154,34 +156,44 @@ pub enum Fact {
     /// An agent's transfer was answered or accepted by a queue.
     Transferred,
     /// An answered call has ended.
-    Talked {
+    #[serde(rename = "Talked")]
+    TalkTime {
         /// Talk time, excluding hold.
         talk_ms: u64,
         hold_ms: u64,
     },
     /// A waiting caller asked for the advert.
-    Advert,
+    #[serde(rename = "Advert")]
+    AdvertRequested,
     /// An agent answered a caller whose wait had been estimated.
-    Expected {
+    #[serde(rename = "Expected")]
+    WaitEstimate {
         /// The actual wait.
         waited_ms: u64,
         /// The error of the estimate.
-        off_ms: u64,
+        #[serde(rename = "off_ms")]
+        error_ms: u64,
     },
     /// The caller completed a post-call survey.
     Surveyed {
         satisfied: bool,
     },
-    /// A previously answered caller re-entered the queue within [`limits::RESOLVED_MS`](crate::limits::RESOLVED_MS).
-    CalledAgain,
+    /// A previously answered caller re-entered the queue within
+    /// [`limits::FCR_WINDOW_MS`](crate::limits::FCR_WINDOW_MS).
+    #[serde(rename = "CalledAgain")]
+    RepeatCall,
     /// A call arrived after hours. It belongs to no queue or agent.
-    Closed,
+    #[serde(rename = "Closed")]
+    AfterHours,
     /// An agent's ring time, in ms.
-    Rang(u64),
+    #[serde(rename = "Rang")]
+    RingTime(u64),
     /// An agent's wrap-up time, in ms.
-    Wrapped(u64),
+    #[serde(rename = "Wrapped")]
+    WrapUpTime(u64),
     /// A period during which an agent was logged in.
-    Staffed {
+    #[serde(rename = "Staffed")]
+    StaffedTime {
         ms: u64,
         /// In an unproductive pause throughout.
         paused: bool,
@@ -194,7 +206,8 @@ pub enum Fact {
         /// The agent's talk time, including hold.
         talk_ms: u64,
     },
-    OutboundWrapped(u64),
+    #[serde(rename = "OutboundWrapped")]
+    OutboundWrapUpTime(u64),
     /// A call that started in the IVR has ended.
     Ivr {
         /// It ended as self-service.
@@ -244,11 +257,14 @@ pub struct StatsCounters {
     /// Adverts played on request.
     pub adverts: u64,
     /// Answered callers whose wait had been estimated.
-    pub foretold: u64,
+    #[serde(rename = "foretold")]
+    pub estimated: u64,
     /// The sum of their actual waits, in ms.
-    pub foretold_wait_ms: u64,
+    #[serde(rename = "foretold_wait_ms")]
+    pub estimated_wait_ms: u64,
     /// The sum of the estimation errors, in ms.
-    pub foretold_off_ms: u64,
+    #[serde(rename = "foretold_off_ms")]
+    pub estimate_error_ms: u64,
     /// Logged-in time, in ms.
     pub staffed_ms: u64,
     /// Of this, paused unproductively, ms.
@@ -304,59 +320,59 @@ pub struct StatsCounters {
 }
 
 impl StatsCounters {
-    pub fn record(&mut self, fact: Fact) {
-        match fact {
-            Fact::Entered => self.entered += 1,
-            Fact::Answered { wait_ms, in_target } => {
+    pub fn record(&mut self, event: StatsEvent) {
+        match event {
+            StatsEvent::Entered => self.entered += 1,
+            StatsEvent::Answered { wait_ms, in_target } => {
                 self.answered += 1;
                 self.answered_in_target += u64::from(in_target);
                 self.answered_wait_ms = self.answered_wait_ms.saturating_add(wait_ms);
                 self.wait_max_ms = self.wait_max_ms.max(wait_ms);
                 *self.waits.entry(wait_bucket(wait_ms)).or_default() += 1;
             }
-            Fact::Abandoned { in_target, short } => {
+            StatsEvent::Abandoned { in_target, short } => {
                 self.abandoned += 1;
                 self.abandoned_in_target += u64::from(in_target);
                 self.short_abandoned += u64::from(short);
             }
-            Fact::Overflowed => self.overflowed += 1,
-            Fact::CallbackTaken => self.callback_taken += 1,
-            Fact::NodeLost => self.node_lost += 1,
-            Fact::Offered => self.offers += 1,
-            Fact::Missed => self.missed += 1,
-            Fact::Transferred => self.transfers += 1,
-            Fact::Talked { talk_ms, hold_ms } => {
+            StatsEvent::Overflowed => self.overflowed += 1,
+            StatsEvent::CallbackTaken => self.callback_taken += 1,
+            StatsEvent::NodeLost => self.node_lost += 1,
+            StatsEvent::Offered => self.offers += 1,
+            StatsEvent::Missed => self.missed += 1,
+            StatsEvent::Transferred => self.transfers += 1,
+            StatsEvent::TalkTime { talk_ms, hold_ms } => {
                 self.talk_ms = self.talk_ms.saturating_add(talk_ms);
                 self.hold_ms = self.hold_ms.saturating_add(hold_ms);
             }
-            Fact::Outbound { connected, talk_ms } => {
+            StatsEvent::Outbound { connected, talk_ms } => {
                 self.outbound += 1;
                 self.outbound_connected += u64::from(connected);
                 self.outbound_talk_ms = self.outbound_talk_ms.saturating_add(talk_ms);
             }
-            Fact::OutboundWrapped(ms) => {
+            StatsEvent::OutboundWrapUpTime(ms) => {
                 self.outbound_wrap_ms = self.outbound_wrap_ms.saturating_add(ms);
             }
-            Fact::Ivr { contained } => {
+            StatsEvent::Ivr { contained } => {
                 self.ivr_calls += 1;
                 self.self_service += u64::from(contained);
             }
-            Fact::Advert => self.adverts += 1,
-            Fact::Expected { waited_ms, off_ms } => {
-                self.foretold += 1;
-                self.foretold_wait_ms = self.foretold_wait_ms.saturating_add(waited_ms);
-                self.foretold_off_ms = self.foretold_off_ms.saturating_add(off_ms);
+            StatsEvent::AdvertRequested => self.adverts += 1,
+            StatsEvent::WaitEstimate { waited_ms, error_ms } => {
+                self.estimated += 1;
+                self.estimated_wait_ms = self.estimated_wait_ms.saturating_add(waited_ms);
+                self.estimate_error_ms = self.estimate_error_ms.saturating_add(error_ms);
             }
-            Fact::Surveyed { satisfied } => {
+            StatsEvent::Surveyed { satisfied } => {
                 self.surveys += 1;
                 self.satisfied += u64::from(satisfied);
             }
-            Fact::CalledAgain => self.called_again += 1,
+            StatsEvent::RepeatCall => self.called_again += 1,
             // Not a queue or agent statistic.
-            Fact::Closed => {}
-            Fact::Rang(ms) => self.ring_ms = self.ring_ms.saturating_add(ms),
-            Fact::Wrapped(ms) => self.wrap_ms = self.wrap_ms.saturating_add(ms),
-            Fact::Staffed { ms, paused, busy } => {
+            StatsEvent::AfterHours => {}
+            StatsEvent::RingTime(ms) => self.ring_ms = self.ring_ms.saturating_add(ms),
+            StatsEvent::WrapUpTime(ms) => self.wrap_ms = self.wrap_ms.saturating_add(ms),
+            StatsEvent::StaffedTime { ms, paused, busy } => {
                 self.staffed_ms = self.staffed_ms.saturating_add(ms);
                 self.paused_ms = self.paused_ms.saturating_add(if paused { ms } else { 0 });
                 self.busy_ms = self.busy_ms.saturating_add(if busy { ms } else { 0 });
@@ -370,8 +386,8 @@ impl StatsCounters {
             self.record_pause(reason, *ms);
         }
         self.wait_max_ms = self.wait_max_ms.max(other.wait_max_ms);
-        for (class, count) in &other.waits {
-            let sum = self.waits.entry(*class).or_default();
+        for (bucket, count) in &other.waits {
+            let sum = self.waits.entry(*bucket).or_default();
             *sum = sum.saturating_add(*count);
         }
     }
@@ -379,14 +395,14 @@ impl StatsCounters {
     /// Subtracts counts that it includes. If the longest wait was among them, the new maximum comes from the histogram.
     pub fn subtract(&mut self, other: &Self) {
         self.combine_counters(other, u64::saturating_sub);
-        let reduce = |own: &mut u64, by: Option<&u64>| {
-            *own = own.saturating_sub(by.copied().unwrap_or(0));
-            *own > 0
+        let reduce = |value: &mut u64, by: Option<&u64>| {
+            *value = value.saturating_sub(by.copied().unwrap_or(0));
+            *value > 0
         };
         self.pauses.retain(|reason, ms| reduce(ms, other.pauses.get(reason)));
-        self.waits.retain(|class, count| reduce(count, other.waits.get(class)));
+        self.waits.retain(|bucket, count| reduce(count, other.waits.get(bucket)));
         if self.wait_max_ms <= other.wait_max_ms {
-            let bound = self.waits.keys().next_back().map_or(Some(0), |class| wait_bucket_bound_ms(*class));
+            let bound = self.waits.keys().next_back().map_or(Some(0), |bucket| wait_bucket_bound_ms(*bucket));
             self.wait_max_ms = self.wait_max_ms.min(bound.unwrap_or(u64::MAX));
         }
     }
@@ -402,7 +418,7 @@ impl StatsCounters {
         combine! {
             entered answered answered_in_target abandoned abandoned_in_target short_abandoned
             overflowed callback_taken node_lost offers missed transfers answered_wait_ms talk_ms
-            hold_ms wrap_ms ring_ms adverts foretold foretold_wait_ms foretold_off_ms staffed_ms
+            hold_ms wrap_ms ring_ms adverts estimated estimated_wait_ms estimate_error_ms staffed_ms
             messages_in messages_out message_parts handled first_responses first_response_ms
             paused_ms busy_ms surveys satisfied called_again outbound outbound_connected
             outbound_talk_ms outbound_wrap_ms ivr_calls self_service
@@ -459,13 +475,13 @@ impl StatsCounters {
 
     /// The 90th percentile wait of answered calls, in ms: its bucket's bound, capped at the longest wait.
     pub fn wait_p90_ms(&self) -> Option<u64> {
-        let all: u64 = self.waits.values().sum();
-        let wanted = all.saturating_mul(9).div_ceil(10);
-        let mut so_far = 0;
-        for (class, count) in &self.waits {
-            so_far += count;
-            if so_far >= wanted {
-                let bound = wait_bucket_bound_ms(*class).unwrap_or(u64::MAX);
+        let total: u64 = self.waits.values().sum();
+        let rank = total.saturating_mul(9).div_ceil(10);
+        let mut cumulative = 0;
+        for (bucket, count) in &self.waits {
+            cumulative += count;
+            if cumulative >= rank {
+                let bound = wait_bucket_bound_ms(*bucket).unwrap_or(u64::MAX);
                 return Some(bound.min(self.wait_max_ms));
             }
         }
@@ -473,7 +489,7 @@ impl StatsCounters {
     }
 
     /// The average handling time (AHT) of answered calls: talk, hold and wrap-up.
-    pub fn mean_handling_ms(&self) -> Option<u64> {
+    pub fn aht_ms(&self) -> Option<u64> {
         self.handling_ms().checked_div(self.answered)
     }
 
@@ -489,17 +505,17 @@ impl StatsCounters {
 
     /// First-call resolution in permille: answered callers who did not call the same queue again. An interval may count
     /// a repeat of a call answered in an earlier one.
-    pub fn resolved_share(&self) -> Option<u64> {
+    pub fn resolution_rate(&self) -> Option<u64> {
         permille(self.answered.saturating_sub(self.called_again), self.answered)
     }
 
     /// Satisfied callers as a proportion of those surveyed (CSAT), in permille.
-    pub fn satisfied_share(&self) -> Option<u64> {
+    pub fn satisfaction_rate(&self) -> Option<u64> {
         permille(self.satisfied, self.surveys)
     }
 
     /// Missed offers as a proportion of all offers, in permille.
-    pub fn missed_share(&self) -> Option<u64> {
+    pub fn missed_rate(&self) -> Option<u64> {
         permille(self.missed, self.offers)
     }
 }
@@ -507,8 +523,8 @@ impl StatsCounters {
 /// `part / whole` in permille, rounded to nearest and capped at 1,000; `None` if `whole` is zero.
 pub fn permille(part: u64, whole: u64) -> Option<u64> {
     let doubled = part.saturating_mul(2_000).saturating_add(whole);
-    let share = doubled.checked_div(whole.saturating_mul(2))?;
-    Some(share.min(1_000))
+    let ratio = doubled.checked_div(whole.saturating_mul(2))?;
+    Some(ratio.min(1_000))
 }
 
 /// The stored live statistics of a subject.
@@ -518,9 +534,11 @@ pub struct StatsRow {
     pub tenant: TenantId,
     pub subject: Subject,
     /// Everything counted since the cluster was created.
-    pub tally: StatsCounters,
+    #[serde(rename = "tally")]
+    pub counters: StatsCounters,
     /// The queue's wait estimator; `None` for agents.
-    pub pace: Option<WaitEstimator>,
+    #[serde(rename = "pace")]
+    pub wait_estimator: Option<WaitEstimator>,
     /// Counts subtracted from `counters` as spam or duplicates. Metrics add them back, since a counter must be
     /// monotonic.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
@@ -568,7 +586,7 @@ impl QueueTotals {
 
 impl StatsRow {
     pub fn new(tenant: TenantId, subject: Subject) -> Self {
-        Self { tenant, subject, tally: StatsCounters::default(), pace: None, retracted: None, at_reset: None }
+        Self { tenant, subject, counters: StatsCounters::default(), wait_estimator: None, retracted: None, at_reset: None }
     }
 }
 
@@ -577,11 +595,11 @@ pub fn stats_key(tenant: &TenantId, subject: &Subject) -> Vec<u8> {
 }
 
 /// The key of a subject's counters for one 15-minute interval, identified by its start time.
-pub fn interval_key(tenant: &TenantId, subject: &Subject, quarter: TimeMs) -> Vec<u8> {
-    append(stats_key(tenant, subject), quarter.0.to_be_bytes())
+pub fn interval_key(tenant: &TenantId, subject: &Subject, interval: TimeMs) -> Vec<u8> {
+    append(stats_key(tenant, subject), interval.0.to_be_bytes())
 }
 
-pub fn interval_quarter(key: &[u8]) -> Option<TimeMs> {
+pub fn interval_start_from_key(key: &[u8]) -> Option<TimeMs> {
     trailing_u64(key).map(TimeMs)
 }
 
@@ -589,24 +607,24 @@ pub fn interval_quarter(key: &[u8]) -> Option<TimeMs> {
 mod tests {
     use super::*;
 
-    fn tally(facts: &[Fact]) -> StatsCounters {
-        let mut tally = StatsCounters::default();
-        facts.iter().for_each(|fact| tally.record(*fact));
-        tally
+    fn counters_of(events: &[StatsEvent]) -> StatsCounters {
+        let mut counters = StatsCounters::default();
+        events.iter().for_each(|event| counters.record(*event));
+        counters
     }
 
-    fn answered(wait_ms: u64) -> [Fact; 2] {
+    fn answered(wait_ms: u64) -> [StatsEvent; 2] {
         let in_target = wait_ms <= 20_000;
-        [Fact::Entered, Fact::Answered { wait_ms, in_target }]
+        [StatsEvent::Entered, StatsEvent::Answered { wait_ms, in_target }]
     }
 
-    fn abandoned(wait_ms: u64) -> [Fact; 2] {
+    fn abandoned(wait_ms: u64) -> [StatsEvent; 2] {
         let (in_target, short) = (wait_ms <= 20_000, wait_ms < 5_000);
-        [Fact::Entered, Fact::Abandoned { in_target, short }]
+        [StatsEvent::Entered, StatsEvent::Abandoned { in_target, short }]
     }
 
     #[test]
-    fn each_formula_by_hand() {
+    fn service_level_formulas_match_worked_examples() {
         // Waits of answered calls, waits of abandoned ones, still waiting; A, B, C, D.
         type Row = (&'static [u64], &'static [u64], u64, [Option<u64>; 4]);
         let table: [Row; 7] = [
@@ -620,88 +638,88 @@ mod tests {
             // Callers who still wait count in C and D only.
             (&[1_000], &[25_000], 2, [Some(1_000), Some(500), Some(250), Some(250)]),
         ];
-        for (served, gone, waiting, expected) in table {
-            let facts = served.iter().flat_map(|wait| answered(*wait));
-            let gone_facts = gone.iter().flat_map(|wait| abandoned(*wait));
-            let facts: Vec<Fact> = facts.chain(gone_facts).collect();
-            let tally = tally(&facts);
-            let offered = tally.departures() + waiting;
-            let levels = Formula::ALL.map(|formula| tally.service_level(formula, offered));
-            assert_eq!(levels, expected, "{served:?} {gone:?} {waiting}");
+        for (answered_waits, abandoned_waits, waiting, expected) in table {
+            let events = answered_waits.iter().flat_map(|wait| answered(*wait));
+            let abandoned_events = abandoned_waits.iter().flat_map(|wait| abandoned(*wait));
+            let events: Vec<StatsEvent> = events.chain(abandoned_events).collect();
+            let counters = counters_of(&events);
+            let offered = counters.departures() + waiting;
+            let levels = Formula::ALL.map(|formula| counters.service_level(formula, offered));
+            assert_eq!(levels, expected, "{answered_waits:?} {abandoned_waits:?} {waiting}");
         }
     }
 
     #[test]
-    fn means_and_shares_by_hand() {
-        let mut facts: Vec<Fact> = [2_000, 4_000, 9_000].iter().flat_map(|w| answered(*w)).collect();
-        facts.extend([
-            Fact::Offered,
-            Fact::Offered,
-            Fact::Offered,
-            Fact::Offered,
-            Fact::Missed,
-            Fact::Talked { talk_ms: 100_000, hold_ms: 20_000 },
-            Fact::Wrapped(30_000),
-            Fact::Rang(7_000),
-            Fact::Staffed { ms: 300_000, paused: false, busy: true },
-            Fact::Staffed { ms: 300_000, paused: false, busy: false },
-            Fact::Staffed { ms: 400_000, paused: true, busy: false },
+    fn means_and_ratios_match_worked_examples() {
+        let mut events: Vec<StatsEvent> = [2_000, 4_000, 9_000].iter().flat_map(|w| answered(*w)).collect();
+        events.extend([
+            StatsEvent::Offered,
+            StatsEvent::Offered,
+            StatsEvent::Offered,
+            StatsEvent::Offered,
+            StatsEvent::Missed,
+            StatsEvent::TalkTime { talk_ms: 100_000, hold_ms: 20_000 },
+            StatsEvent::WrapUpTime(30_000),
+            StatsEvent::RingTime(7_000),
+            StatsEvent::StaffedTime { ms: 300_000, paused: false, busy: true },
+            StatsEvent::StaffedTime { ms: 300_000, paused: false, busy: false },
+            StatsEvent::StaffedTime { ms: 400_000, paused: true, busy: false },
         ]);
-        let tally = tally(&facts);
-        assert_eq!(tally.mean_wait_ms(), Some(5_000));
-        assert_eq!(tally.mean_handling_ms(), Some(50_000));
-        assert_eq!(tally.occupancy(), Some(500));
-        assert_eq!(tally.missed_share(), Some(250));
-        assert_eq!(tally.wait_p90_ms(), Some(9_000));
+        let counters = counters_of(&events);
+        assert_eq!(counters.mean_wait_ms(), Some(5_000));
+        assert_eq!(counters.aht_ms(), Some(50_000));
+        assert_eq!(counters.occupancy(), Some(500));
+        assert_eq!(counters.missed_rate(), Some(250));
+        assert_eq!(counters.wait_p90_ms(), Some(9_000));
         let empty = StatsCounters::default();
         assert_eq!(
             [
                 empty.mean_wait_ms(),
-                empty.mean_handling_ms(),
+                empty.aht_ms(),
                 empty.occupancy(),
-                empty.missed_share(),
+                empty.missed_rate(),
                 empty.wait_p90_ms(),
-                empty.resolved_share(),
+                empty.resolution_rate(),
             ],
             [None; 6]
         );
     }
 
     #[test]
-    fn classes_of_waits_rise_and_hold_waits_up_to_their_bound() {
-        let bounds: Vec<u64> = (0..WAIT_CLASSES).filter_map(wait_bucket_bound_ms).collect();
-        assert_eq!(bounds.len(), usize::from(WAIT_CLASSES) - 1);
+    fn wait_buckets_ascend_and_include_their_bound() {
+        let bounds: Vec<u64> = (0..WAIT_BUCKETS).filter_map(wait_bucket_bound_ms).collect();
+        assert_eq!(bounds.len(), usize::from(WAIT_BUCKETS) - 1);
         assert!(bounds.windows(2).all(|pair| pair[0] < pair[1]), "{bounds:?}");
-        for (class, bound) in (0u8..).zip(&bounds) {
-            assert_eq!(wait_bucket(*bound), class);
-            assert_eq!(wait_bucket(bound + 1), class + 1);
+        for (bucket, bound) in (0u8..).zip(&bounds) {
+            assert_eq!(wait_bucket(*bound), bucket);
+            assert_eq!(wait_bucket(bound + 1), bucket + 1);
         }
         assert_eq!(wait_bucket(0), 0);
-        assert_eq!(wait_bucket(u64::MAX), WAIT_CLASSES - 1);
+        assert_eq!(wait_bucket(u64::MAX), WAIT_BUCKETS - 1);
     }
 
     #[test]
-    fn nine_of_ten_waits_do_not_exceed_the_90th_percentile() {
+    fn wait_p90_is_within_one_bucket_of_exact() {
         let waits: Vec<u64> = (1..=1_000).map(|n| n * 37).collect();
-        let facts: Vec<Fact> = waits.iter().flat_map(|wait| answered(*wait)).collect();
-        let (first, second) = facts.split_at(777);
-        let mut sum = tally(first);
-        sum.add(&tally(second));
-        assert_eq!(sum, tally(&facts), "tallies are additive");
+        let events: Vec<StatsEvent> = waits.iter().flat_map(|wait| answered(*wait)).collect();
+        let (first, second) = events.split_at(777);
+        let mut sum = counters_of(first);
+        sum.add(&counters_of(second));
+        assert_eq!(sum, counters_of(&events), "tallies are additive");
         let p90 = sum.wait_p90_ms().unwrap_or(0);
         let exact = 900 * 37;
         assert!(p90 >= exact && p90 <= exact * 12 / 10, "{p90} for {exact}");
     }
 
     #[test]
-    fn interval_key_begins_with_subject_and_ends_with_quarter() {
+    fn interval_key_is_subject_prefix_plus_start_time() {
         let tenant = TenantId::from("t");
         let queue = Subject::Queue(QueueName::from("main"));
-        let quarter = quarter_of(TimeMs(1_790_000_123_456));
-        assert_eq!(quarter.0 % QUARTER_MS, 0);
-        let key = interval_key(&tenant, &queue, quarter);
+        let interval = interval_start(TimeMs(1_790_000_123_456));
+        assert_eq!(interval.0 % STATS_INTERVAL_MS, 0);
+        let key = interval_key(&tenant, &queue, interval);
         assert!(key.starts_with(&stats_key(&tenant, &queue)));
-        assert_eq!(interval_quarter(&key), Some(quarter));
+        assert_eq!(interval_start_from_key(&key), Some(interval));
         let longer = Subject::Queue(QueueName::from("mainly"));
         assert!(!stats_key(&tenant, &longer).starts_with(&stats_key(&tenant, &queue)));
     }

@@ -58,8 +58,8 @@ impl CanaryRow {
     }
 
     /// The tag of a call that was assigned to one version. After a rollback, every call gets the baseline.
-    pub fn mark(&self, spec: &CanarySpec, is_drawn: bool) -> CanaryMark {
-        let is_candidate = is_drawn && self.rollback.is_none();
+    pub fn mark(&self, spec: &CanarySpec, is_selected: bool) -> CanaryMark {
+        let is_candidate = is_selected && self.rollback.is_none();
         let script = if is_candidate { &spec.candidate } else { &spec.baseline };
         CanaryMark {
             name: self.name.clone(),
@@ -140,7 +140,7 @@ pub struct CanaryChoice {
 /// The version of `script` that a caller gets. A candidate can fall back to its own baseline.
 pub(crate) fn version_of(choices: &mut [CanaryChoice], from: Option<&Script>, script: Script) -> Script {
     let mut choices = choices.iter_mut();
-    let Some(choice) = choices.find(|one| one.baseline == script && from != Some(&one.candidate)) else {
+    let Some(choice) = choices.find(|choice| choice.baseline == script && from != Some(&choice.candidate)) else {
         return script;
     };
     choice.is_reached = true;

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use strowger_types::named_enum;
 
-use crate::statistics::tally::{Fact, Formula, StatsCounters, permille};
+use crate::statistics::tally::{StatsEvent, Formula, StatsCounters, permille};
 
 named_enum! {
     /// The metric that a target measures.
@@ -30,25 +30,25 @@ impl Metric {
     }
 
     /// The sample from a queue's counters, with `offered` calls. Quality reviews are counted elsewhere.
-    pub fn sample(self, tally: &StatsCounters, formula: Formula, offered: u64) -> Sample {
+    pub fn sample(self, counters: &StatsCounters, formula: Formula, offered: u64) -> Sample {
         let (misses, size) = match self {
             Self::ServiceLevel => {
-                let (part, whole) = tally.service_level_fraction(formula, offered);
+                let (part, whole) = counters.service_level_fraction(formula, offered);
                 (whole.saturating_sub(part), whole)
             }
-            Self::Abandonment => (tally.abandoned, offered),
-            Self::Fcr => (tally.called_again, tally.answered),
-            Self::Csat => (tally.surveys.saturating_sub(tally.satisfied), tally.surveys),
+            Self::Abandonment => (counters.abandoned, offered),
+            Self::Fcr => (counters.called_again, counters.answered),
+            Self::Csat => (counters.surveys.saturating_sub(counters.satisfied), counters.surveys),
             Self::Quality => (0, 0),
         };
         Sample { misses, size }
     }
 
     /// One event's contribution to a sample. A caller is counted on leaving the queue.
-    pub fn sample_of_fact(self, fact: Fact, formula: Formula) -> Sample {
-        let mut tally = StatsCounters::default();
-        tally.record(fact);
-        self.sample(&tally, formula, tally.departures())
+    pub fn sample_of_event(self, event: StatsEvent, formula: Formula) -> Sample {
+        let mut counters = StatsCounters::default();
+        counters.record(event);
+        self.sample(&counters, formula, counters.departures())
     }
 
     pub fn measure(self, Sample { misses, size }: Sample) -> Measurement {
@@ -116,14 +116,14 @@ impl Driver {
     }
 
     /// Its value; `None` for a mean without calls.
-    pub fn value(self, tally: &StatsCounters) -> Option<u64> {
+    pub fn value(self, counters: &StatsCounters) -> Option<u64> {
         match self {
-            Self::Offered => Some(tally.entered),
-            Self::Asa => tally.mean_wait_ms(),
-            Self::Aht => tally.mean_handling_ms(),
-            Self::Missed => Some(tally.missed),
-            Self::Transfers => Some(tally.transfers),
-            Self::Overflowed => Some(tally.overflowed),
+            Self::Offered => Some(counters.entered),
+            Self::Asa => counters.mean_wait_ms(),
+            Self::Aht => counters.aht_ms(),
+            Self::Missed => Some(counters.missed),
+            Self::Transfers => Some(counters.transfers),
+            Self::Overflowed => Some(counters.overflowed),
         }
     }
 }

@@ -14,7 +14,7 @@ use smart_default::SmartDefault;
 use self::metric::{Driver, Measurement, Metric, Sample};
 use crate::ids::{QueueName, TenantId};
 use crate::site::Site;
-use crate::statistics::counted::CountedFact;
+use crate::statistics::counted::CountedEvent;
 use crate::statistics::tally::Formula;
 use crate::time::TimeMs;
 
@@ -60,9 +60,9 @@ impl Goal {
     }
 
     /// An event's contribution to the sample.
-    pub fn sample_of(&self, site: &Site, counted: &CountedFact) -> Sample {
+    pub fn sample_of(&self, site: &Site, counted: &CountedEvent) -> Sample {
         match counted.queue.as_ref().filter(|queue| self.covers(Some(queue))) {
-            Some(queue) => self.metric.sample_of_fact(counted.fact, site.sl_formula(queue)),
+            Some(queue) => self.metric.sample_of_event(counted.event, site.sl_formula(queue)),
             None => Sample::default(),
         }
     }

@@ -52,7 +52,7 @@ impl TrainingRow {
         let reviews = self.recording.into_iter().flat_map(|id| reviews_of(rows, Contact::Training(id)));
         let first = reviews.filter(|review| !review.state.is_calibration()).min_by_key(|review| review.id);
         first.map_or((None, self.final_score), |review| {
-            (Some(review.id), review.current().map(|one| one.grade.permille))
+            (Some(review.id), review.current().map(|evaluation| evaluation.grade.permille))
         })
     }
 

@@ -99,9 +99,9 @@ struct Dialogue {
 impl Dialogue {
     fn new(utterances: &[Utterance]) -> Self {
         let mut words: Vec<Word> = Vec::new();
-        for (utterance, one) in utterances.iter().enumerate() {
-            for bytes in tokens(&one.text) {
-                let text: String = fold(&one.text[bytes.clone()]).collect();
+        for (utterance, turn) in utterances.iter().enumerate() {
+            for bytes in tokens(&turn.text) {
+                let text: String = fold(&turn.text[bytes.clone()]).collect();
                 let digits = match text.as_str() {
                     "cvv2" | "cvc2" | "cvn2" | "cv2" => 0,
                     month if is_listed(MONTHS, month) => 2,
@@ -114,7 +114,7 @@ impl Dialogue {
                 {
                     last.digits = 2;
                 }
-                words.push(Word { utterance, bytes, speaker: one.speaker, text, digits });
+                words.push(Word { utterance, bytes, speaker: turn.speaker, text, digits });
             }
         }
         let mut numbers: Vec<_> =
@@ -211,14 +211,14 @@ impl Dialogue {
 fn spoken_numbers(words: &[Word], speaker: Speaker) -> Vec<SpokenNumber> {
     let (mut numbers, mut open, mut interjected) = (Vec::new(), None, 0);
     for (at, word) in words.iter().enumerate() {
-        let is_own = word.speaker == speaker;
-        interjected = if is_own { 0 } else { interjected + 1 };
-        if is_own && word.digits > 0 {
+        let is_speaker = word.speaker == speaker;
+        interjected = if is_speaker { 0 } else { interjected + 1 };
+        if is_speaker && word.digits > 0 {
             let number = open.get_or_insert_with(|| SpokenNumber { last: at, first: at, digits: 0, words: Vec::new() });
             number.last = at;
             number.digits += word.digits;
             number.words.push(at);
-        } else if interjected >= NEAR_WORDS || (is_own && !word.is_filler()) {
+        } else if interjected >= NEAR_WORDS || (is_speaker && !word.is_filler()) {
             numbers.extend(open.take());
         }
     }

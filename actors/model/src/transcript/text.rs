@@ -68,7 +68,7 @@ impl Phrase {
     pub fn terms(query: &str) -> Vec<Self> {
         let parts = query.split(['"', '“', '”']).zip([false, true].into_iter().cycle());
         parts
-            .flat_map(|(part, is_quoted)| part.split(move |letter: char| !is_quoted && letter.is_whitespace()))
+            .flat_map(|(part, is_quoted)| part.split(move |c: char| !is_quoted && c.is_whitespace()))
             .filter_map(Self::new)
             .collect()
     }
@@ -87,11 +87,11 @@ impl<'u> TranscriptTokens<'u> {
     /// The tokens of one speaker, or of both.
     pub fn from_utterances(utterances: &'u [Utterance], only: Option<Speaker>) -> Self {
         let (mut text, mut ends) = (String::new(), Vec::new());
-        for speaker in Speaker::ALL.into_iter().filter(|one| only.is_none_or(|only| only == *one)) {
+        for speaker in Speaker::ALL.into_iter().filter(|speaker| only.is_none_or(|only| only == *speaker)) {
             text.push(' ');
-            for one in utterances.iter().filter(|one| one.speaker == speaker) {
-                text.push_str(&normalise(&one.text));
-                ends.push((text.len(), one));
+            for utterance in utterances.iter().filter(|utterance| utterance.speaker == speaker) {
+                text.push_str(&normalise(&utterance.text));
+                ends.push((text.len(), utterance));
             }
         }
         Self { text, ends }
@@ -100,7 +100,7 @@ impl<'u> TranscriptTokens<'u> {
     /// The first utterance in which the phrase begins; the customer's before the agent's.
     pub fn find(&self, phrase: &Phrase) -> Option<&'u Utterance> {
         let start = self.text.find(&phrase.pattern)? + 1;
-        self.ends.iter().find(|(end, _)| *end > start).map(|(_, one)| *one)
+        self.ends.iter().find(|(end, _)| *end > start).map(|(_, utterance)| *utterance)
     }
 }
 
@@ -128,9 +128,9 @@ pub(super) fn digit_runs(utterances: &[Utterance], digits_min: usize) -> Masks {
     let mut masked = Vec::new();
     for speaker in Speaker::ALL {
         let (mut run, mut length) = (Vec::new(), 0);
-        for (index, one) in utterances.iter().enumerate().filter(|(_, one)| one.speaker == speaker) {
-            for token in tokens(&one.text) {
-                let word: String = fold(&one.text[token.clone()]).collect();
+        for (index, utterance) in utterances.iter().enumerate().filter(|(_, utterance)| utterance.speaker == speaker) {
+            for token in tokens(&utterance.text) {
+                let word: String = fold(&utterance.text[token.clone()]).collect();
                 match digits_in(&word) {
                     0 if is_listed(FILLERS, &word) => {}
                     0 => (run, length) = (Vec::new(), 0),
@@ -160,23 +160,23 @@ pub(super) fn digits_in(word: &str) -> usize {
     } else if is_listed(TWO_DIGITS, word) {
         2
     } else {
-        word.chars().filter(|letter| letter.is_numeric()).count()
+        word.chars().filter(|c| c.is_numeric()).count()
     }
 }
 
 pub(super) fn is_listed(list: &str, word: &str) -> bool {
-    list.split(' ').any(|one| one == word)
+    list.split(' ').any(|item| item == word)
 }
 
 /// Byte ranges of the words. In scripts without spaces (Thai, kana, Han), each character is one.
 pub(super) fn tokens(text: &str) -> Vec<Range<usize>> {
     let (mut tokens, mut is_in_word) = (Vec::<Range<usize>>::new(), false);
-    for (at, letter) in text.char_indices() {
-        let is_unspaced = matches!(letter, '\u{e00}'..='\u{eff}' | '\u{3000}'..='\u{9fff}' | '\u{20000}'..='\u{3ffff}');
-        let (joins, end) = (letter.is_alphanumeric() && !is_unspaced, at + letter.len_utf8());
+    for (at, c) in text.char_indices() {
+        let is_unspaced = matches!(c, '\u{e00}'..='\u{eff}' | '\u{3000}'..='\u{9fff}' | '\u{20000}'..='\u{3ffff}');
+        let (joins, end) = (c.is_alphanumeric() && !is_unspaced, at + c.len_utf8());
         if let Some(last) = tokens.last_mut().filter(|_| joins && is_in_word) {
             last.end = end;
-        } else if letter.is_alphanumeric() {
+        } else if c.is_alphanumeric() {
             tokens.push(at..end);
         }
         is_in_word = joins;
@@ -186,13 +186,13 @@ pub(super) fn tokens(text: &str) -> Vec<Range<usize>> {
 
 /// Lower case, with full-width forms as ASCII and `ß` as `ss`.
 pub(super) fn fold(word: &str) -> impl Iterator<Item = char> {
-    let narrow = word.chars().map(|letter| match letter {
-        '！'..='～' => char::from_u32(u32::from(letter) - 0xfee0).unwrap_or(letter),
-        _ => letter,
+    let narrow = word.chars().map(|c| match c {
+        '！'..='～' => char::from_u32(u32::from(c) - 0xfee0).unwrap_or(c),
+        _ => c,
     });
-    narrow.flat_map(char::to_lowercase).flat_map(|letter| match letter {
+    narrow.flat_map(char::to_lowercase).flat_map(|c| match c {
         'ß' => std::iter::repeat_n('s', 2),
-        _ => std::iter::repeat_n(letter, 1),
+        _ => std::iter::repeat_n(c, 1),
     })
 }
 

@@ -31,28 +31,30 @@ pub struct TrunkRow {
     pub peak_at: Option<TimeMs>,
     /// Call starts in the last second, counted per instant, oldest first. Tracked only under a CPS limit, which also
     /// bounds its length.
-    pub begun: Vec<(TimeMs, u32)>,
+    #[serde(rename = "begun")]
+    pub recent_starts: Vec<(TimeMs, u32)>,
     /// Channels seized so far.
     pub seized: u64,
     /// Calls rejected by the channel limit, the CPS limit or the carrier.
     pub refused: u64,
     /// Channels released without a final response from the far end.
-    pub doubtful: u64,
+    #[serde(rename = "doubtful")]
+    pub unconfirmed_releases: u64,
     /// Destinations with a known state, by configured URI.
     pub destinations: BTreeMap<String, Destination>,
     /// Our registration with the carrier, once it has been attempted.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub registration: Option<TrunkRegistration>,
     /// Administratively disabled for outbound calls.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub is_off: bool,
+    #[serde(rename = "is_off", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub is_disabled: bool,
     /// The times in the last hour at which emergency calls from this trunk pre-empted other calls, oldest first; at
     /// most [`limits::EMERGENCY_PREEMPTIONS`].
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub cleared: Vec<TimeMs>,
+    #[serde(rename = "cleared", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub preemptions: Vec<TimeMs>,
     /// Until then its calls may be spoofed: some of our responses got no ACK.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub doubted_until: TimeMs,
+    #[serde(rename = "doubted_until", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub suspect_until: TimeMs,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -143,32 +145,32 @@ impl TrunkRow {
     /// The number of emergency pre-emptions by this trunk's callers in the last hour.
     pub fn recent_preemptions(&self, now: TimeMs) -> u32 {
         let is_recent = |at: &&TimeMs| now.since(**at) < limits::USAGE_WINDOW_MS;
-        let recent = self.cleared.iter().filter(is_recent);
+        let recent = self.preemptions.iter().filter(is_recent);
         u32::try_from(recent.count()).unwrap_or(u32::MAX)
     }
 
     pub fn record_preemption(&mut self, now: TimeMs) {
-        self.cleared.retain(|at| now.since(*at) < limits::USAGE_WINDOW_MS);
-        self.cleared.push(now);
+        self.preemptions.retain(|at| now.since(*at) < limits::USAGE_WINDOW_MS);
+        self.preemptions.push(now);
     }
 
     /// True if fewer than `cps` calls started in the last second. It uses a sliding window rather than a token bucket,
     /// so that no one-second span ever holds `cps` + 1 calls.
     pub fn is_within_cps(&self, cps: u32, now: TimeMs) -> bool {
-        let recent = self.begun.iter().filter(|(at, _)| now.since(*at) < 1_000);
+        let recent = self.recent_starts.iter().filter(|(at, _)| now.since(*at) < 1_000);
         cps == 0 || recent.map(|(_, count)| *count).sum::<u32>() < cps
     }
 
     pub fn record_call_start(&mut self, cps: u32, now: TimeMs) {
         self.seized += 1;
-        self.begun.retain(|(at, _)| now.since(*at) < 1_000);
+        self.recent_starts.retain(|(at, _)| now.since(*at) < 1_000);
         if cps == 0 {
-            self.begun.clear();
+            self.recent_starts.clear();
             return;
         }
-        match self.begun.last_mut() {
+        match self.recent_starts.last_mut() {
             Some((at, count)) if *at == now => *count += 1,
-            _ => self.begun.push((now, 1)),
+            _ => self.recent_starts.push((now, 1)),
         }
     }
 }
@@ -179,8 +181,8 @@ impl TrunkRow {
 /// 408 is not a rejection in either sense: a carrier sends it when the callee does not answer in time, and we record it
 /// when the destination does not respond at all (see [`Destination::status`]).
 pub fn is_carrier_rejection(status: u16) -> bool {
-    let tells_of_party = matches!(status, 404 | 408 | 410 | 480 | 484 | 486 | 487 | 600 | 603 | 604 | 607);
-    status >= 400 && !tells_of_party
+    let is_callee_status = matches!(status, 404 | 408 | 410 | 480 | 484 | 486 | 487 | 600 | 603 | 604 | 607);
+    status >= 400 && !is_callee_status
 }
 
 /// True if the call should fail over to another destination or carrier: this one timed out, failed, or rejected us
@@ -196,18 +198,18 @@ pub fn weighted_order<T>(choices: &[WeightedEntry<T>], seed: u64) -> Vec<&T> {
     let mut ordered = Vec::with_capacity(choices.len());
     let mut draw = seed;
     for group in choices.chunk_by(|a, b| a.weight > 0 && b.weight > 0) {
-        let mut left: Vec<&WeightedEntry<T>> = group.iter().collect();
-        while !left.is_empty() {
-            let total: u64 = left.iter().map(|choice| u64::from(choice.weight)).sum();
+        let mut remaining: Vec<&WeightedEntry<T>> = group.iter().collect();
+        while !remaining.is_empty() {
+            let total: u64 = remaining.iter().map(|choice| u64::from(choice.weight)).sum();
             draw = splitmix64(draw);
             let mut ticket = if total == 0 { 0 } else { draw % total };
-            let drawn = left.iter().position(|choice| {
+            let drawn = remaining.iter().position(|choice| {
                 let weight = u64::from(choice.weight);
                 let hit = ticket < weight || total == 0;
                 ticket = ticket.saturating_sub(weight);
                 hit
             });
-            ordered.push(&left.remove(drawn.unwrap_or(0)).what);
+            ordered.push(&remaining.remove(drawn.unwrap_or(0)).value);
         }
     }
     ordered
@@ -224,15 +226,15 @@ pub fn splitmix64(seed: u64) -> u64 {
 impl CallerId {
     /// True if the rule strips or prepends digits.
     pub fn rewrites_numbers(&self) -> bool {
-        matches!(self, Self::Own { .. }) && *self != Self::default()
+        matches!(self, Self::Passthrough { .. }) && *self != Self::default()
     }
 
     pub fn presented_number(&self, number: &str) -> String {
         match self {
             Self::Fixed(fixed) => fixed.clone(),
             // An E.164 number needs no prefix.
-            Self::Own { strip: 0, .. } if number.starts_with('+') => number.to_owned(),
-            Self::Own { strip, prepend } => {
+            Self::Passthrough { strip: 0, .. } if number.starts_with('+') => number.to_owned(),
+            Self::Passthrough { strip, prepend } => {
                 let rest = number.chars().skip(*strip);
                 prepend.chars().chain(rest).collect()
             }
@@ -245,12 +247,12 @@ mod tests {
     use super::*;
 
     fn choices(list: &[(&'static str, u32)]) -> Vec<WeightedEntry<&'static str>> {
-        let choice = |(what, weight): &(&'static str, u32)| WeightedEntry { what: *what, weight: *weight };
+        let choice = |(value, weight): &(&'static str, u32)| WeightedEntry { value: *value, weight: *weight };
         list.iter().map(choice).collect()
     }
 
     #[test]
-    fn entries_without_weight_are_tried_as_written() {
+    fn unweighted_entries_keep_their_order() {
         let list = choices(&[("a", 0), ("b", 0), ("c", 0)]);
         for seed in 0..100 {
             assert_eq!(weighted_order(&list, seed), [&"a", &"b", &"c"]);
@@ -258,19 +260,19 @@ mod tests {
     }
 
     #[test]
-    fn weighted_neighbours_share_by_weight_and_stay_in_their_turn() {
+    fn weighted_entries_are_shuffled_within_their_group() {
         let list = choices(&[("first", 0), ("a", 3), ("b", 1), ("last", 0)]);
-        let mut led = 0;
+        let mut a_first = 0;
         for seed in 0..4_000u64 {
             let order = weighted_order(&list, seed << 16);
             assert_eq!((order[0], order[3]), (&"first", &"last"));
-            led += u32::from(*order[1] == "a");
+            a_first += u32::from(*order[1] == "a");
         }
-        assert!((2_850..3_150).contains(&led), "`a` came first in {led} of 4000 draws");
+        assert!((2_850..3_150).contains(&a_first), "`a` came first in {a_first} of 4000 draws");
     }
 
     #[test]
-    fn refusals_of_carriers_lead_elsewhere() {
+    fn carrier_rejections_trigger_failover() {
         for status in [401, 402, 403, 407, 408, 488, 500, 503, 504] {
             assert!(is_failover_status(status), "{status}");
         }
@@ -280,35 +282,35 @@ mod tests {
     }
 
     #[test]
-    fn no_second_holds_more_beginnings_than_allowed() {
+    fn cps_limit_holds_in_every_window() {
         let mut row = TrunkRow::new("t".into(), "x".into());
-        let mut begun = Vec::new();
+        let mut started = Vec::new();
         for ms in (0..10_000u64).step_by(7) {
             let now = TimeMs(1_000_000 + ms);
             if row.is_within_cps(5, now) {
                 row.record_call_start(5, now);
-                begun.push(now);
+                started.push(now);
             }
         }
-        for pair in begun.windows(6) {
+        for pair in started.windows(6) {
             assert!(pair[5].since(pair[0]) >= 1_000, "{pair:?}");
         }
-        assert_eq!(begun.len(), 50, "the limit is fully used");
-        assert!(row.begun.len() <= 5);
+        assert_eq!(started.len(), 50, "the limit is fully used");
+        assert!(row.recent_starts.len() <= 5);
     }
 
     #[test]
-    fn the_number_shown_follows_the_rule() {
-        let own = |strip, prepend: &str| CallerId::Own { strip, prepend: prepend.into() };
+    fn presented_number_follows_caller_id_rule() {
+        let rewrite = |strip, prepend: &str| CallerId::Passthrough { strip, prepend: prepend.into() };
         let table = [
             (CallerId::default(), "1001", "1001"),
             (CallerId::Fixed("4008".into()), "1001", "4008"),
-            (own(1, ""), "1001", "001"),
-            (own(0, "+49"), "1001", "+491001"),
-            (own(9, "7"), "1001", "7"),
+            (rewrite(1, ""), "1001", "001"),
+            (rewrite(0, "+49"), "1001", "+491001"),
+            (rewrite(9, "7"), "1001", "7"),
         ];
-        for (rule, number, shown) in table {
-            assert_eq!(rule.presented_number(number), shown, "{rule:?}");
+        for (rule, number, expected) in table {
+            assert_eq!(rule.presented_number(number), expected, "{rule:?}");
         }
     }
 }

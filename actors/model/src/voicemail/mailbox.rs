@@ -35,12 +35,13 @@ pub struct VoicemailRow {
     /// When recording ended; `None` while it is in progress.
     pub ended_at: Option<TimeMs>,
     /// When it was first played.
-    pub heard_at: Option<TimeMs>,
+    #[serde(rename = "heard_at")]
+    pub played_at: Option<TimeMs>,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub is_greeting: bool,
     /// True until it has been e-mailed.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub is_to_mail: bool,
+    #[serde(rename = "is_to_mail", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub is_mail_due: bool,
     /// Its audio was missing on every node at playback or after a restore.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub is_lost: bool,
@@ -54,8 +55,8 @@ pub struct VoicemailRow {
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub is_kept: bool,
     /// Recorded, but hidden until its audio has been checked for speech.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub is_unscreened: bool,
+    #[serde(rename = "is_unscreened", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub awaits_silence_check: bool,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -76,7 +77,7 @@ impl VoicemailRow {
 
     /// True for a message that is complete and delivered.
     pub fn is_message(&self) -> bool {
-        self.is_recorded_message() && !self.is_unscreened
+        self.is_recorded_message() && !self.awaits_silence_check
     }
 
     /// True for a complete message, even before its silence check.
@@ -108,7 +109,7 @@ impl VoicemailRow {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct VoicemailCounts {
     pub new: usize,
-    pub heard: usize,
+    pub old: usize,
 }
 
 /// A recording of the caller, for a mailbox or an IVR flow.
@@ -124,11 +125,13 @@ pub struct CallerRecording {
 #[serde(rename = "MailSound")]
 pub enum MailboxAudio {
     /// A sequence of system prompts.
-    Words(Language, Vec<VoicemailPrompt>),
+    #[serde(rename = "Words")]
+    Prompts(Language, Vec<VoicemailPrompt>),
     /// A greeting configured in the site.
     Site(BlobId),
     /// A message, or a greeting recorded by the owner.
-    Spoken(RecordingId),
+    #[serde(rename = "Spoken")]
+    Recorded(RecordingId),
     /// The beep before recording.
     Tone,
 }

@@ -34,7 +34,7 @@ impl PinEntry {
     /// The observation that is committed in place of the digits.
     pub fn observation(&self, leg: LegId, prompt: u32, digits: &SecretDigits) -> Observation {
         let digits = digits.reveal();
-        let is_right = match self {
+        let is_correct = match self {
             Self::New(salt) if PIN_LENGTH.contains(&digits.len()) => {
                 let hash = PinHash::new(digits, *salt);
                 return Observation::NewPin { leg, prompt, hash };
@@ -42,7 +42,7 @@ impl PinEntry {
             Self::New(_) => false,
             Self::Verify(hash) => hash.matches(digits),
         };
-        let answer = MenuAnswer::Code { is_right };
+        let answer = MenuAnswer::Code { is_valid: is_correct };
         Observation::MenuAnswered { leg, prompt, answer }
     }
 }

@@ -21,7 +21,7 @@ pub enum VoicemailPrompt {
     /// To the owner: enter the PIN.
     Pin,
     /// To the owner: the message counts.
-    Count { new: u16, heard: u16 },
+    Count { new: u16, #[serde(rename = "heard")] old: u16 },
     /// To the owner: the next message is from this number; empty if it is not known.
     From(String),
     /// To the owner: the message options.
@@ -31,13 +31,15 @@ pub enum VoicemailPrompt {
     /// To the owner: enter the extension to forward the message to.
     Dial,
     /// To the owner: the message was forwarded.
-    PassedOn,
+    #[serde(rename = "PassedOn")]
+    Forwarded,
     /// To the owner: that is not possible.
     Refused,
     /// To the owner: there are no more messages; a greeting can be recorded.
     NoMore,
     /// To the owner: record the greeting after the tone.
-    Speak,
+    #[serde(rename = "Speak")]
+    RecordGreeting,
     /// To the owner: the new greeting is active.
     GreetingSaved,
     /// To the owner: no live node has the message's audio.
@@ -71,23 +73,23 @@ pub enum VoicemailPrompt {
 }
 
 /// The audio clips that make up a prompt.
-pub fn voicemail_prompt_names<'t>(language: impl Numerals<'t>, what: &VoicemailPrompt) -> Vec<&'t str> {
-    let one = match what {
+pub fn voicemail_prompt_names<'t>(language: impl Numerals<'t>, prompt: &VoicemailPrompt) -> Vec<&'t str> {
+    let name = match prompt {
         VoicemailPrompt::Greeting => "mail-greeting",
         VoicemailPrompt::Saved => "mail-saved",
         VoicemailPrompt::Unsaved => "mail-unsaved",
         VoicemailPrompt::Full => "mail-full",
         VoicemailPrompt::Pin => "mail-pin",
-        VoicemailPrompt::Count { new: 0, heard: 0 } => "mail-nothing",
-        VoicemailPrompt::Count { new, heard } => return count_words(language, *new, *heard),
-        VoicemailPrompt::From(number) => return from_words(language, number),
+        VoicemailPrompt::Count { new: 0, old: 0 } => "mail-nothing",
+        VoicemailPrompt::Count { new, old } => return count_prompts(language, *new, *old),
+        VoicemailPrompt::From(number) => return caller_id_prompts(language, number),
         VoicemailPrompt::Choices => "mail-choices",
         VoicemailPrompt::Deleted => "mail-deleted",
         VoicemailPrompt::Dial => "mail-dial",
-        VoicemailPrompt::PassedOn => "mail-passed-on",
+        VoicemailPrompt::Forwarded => "mail-passed-on",
         VoicemailPrompt::Refused => "mail-refused",
         VoicemailPrompt::NoMore => "mail-no-more",
-        VoicemailPrompt::Speak => "mail-speak",
+        VoicemailPrompt::RecordGreeting => "mail-speak",
         VoicemailPrompt::GreetingSaved => "mail-greeting-saved",
         VoicemailPrompt::Missing => "sound-missing",
         VoicemailPrompt::Operator => "mail-operator",
@@ -104,20 +106,20 @@ pub fn voicemail_prompt_names<'t>(language: impl Numerals<'t>, what: &VoicemailP
         VoicemailPrompt::PinUnchanged => "mail-pin-unchanged",
         VoicemailPrompt::Shared => "mail-shared",
     };
-    vec![one]
+    vec![name]
 }
 
-fn count_words<'t>(language: impl Numerals<'t>, new: u16, heard: u16) -> Vec<&'t str> {
-    let mut words = vec!["mail-you-have"];
-    words.extend(quantity(language, new, ["mail-new-message", "mail-new-messages"]));
-    if heard > 0 {
-        words.extend(quantity(language, heard, ["mail-old-message", "mail-old-messages"]));
+fn count_prompts<'t>(language: impl Numerals<'t>, new: u16, old: u16) -> Vec<&'t str> {
+    let mut names = vec!["mail-you-have"];
+    names.extend(quantity(language, new, ["mail-new-message", "mail-new-messages"]));
+    if old > 0 {
+        names.extend(quantity(language, old, ["mail-old-message", "mail-old-messages"]));
     }
-    words
+    names
 }
 
 /// A number is read out digit by digit.
-fn from_words<'t>(language: impl Numerals<'t>, from: &str) -> Vec<&'t str> {
+fn caller_id_prompts<'t>(language: impl Numerals<'t>, from: &str) -> Vec<&'t str> {
     let digits = from.chars().filter_map(|c| c.to_digit(10));
     let digits = digits.take(DIGITS_MAX);
     let digits = digits.flat_map(|digit| number(language, digit.into()));
@@ -133,36 +135,36 @@ mod tests {
     use super::*;
     use crate::ivr::speech::Language;
 
-    fn said(language: Language, what: &VoicemailPrompt) -> String {
-        voicemail_prompt_names(language, what).join(" ")
+    fn render(language: Language, prompt: &VoicemailPrompt) -> String {
+        voicemail_prompt_names(language, prompt).join(" ")
     }
 
     #[test]
-    fn the_owner_hears_how_many_messages_there_are() {
-        for (new, heard, wanted) in [
+    fn announces_new_and_old_message_counts() {
+        for (new, old, expected) in [
             (0, 0, "mail-nothing"),
             (1, 0, "mail-you-have 1 mail-new-message"),
             (0, 3, "mail-you-have 0 mail-new-messages 3 mail-old-messages"),
             (12, 1, "mail-you-have 12 mail-new-messages 1 mail-old-message"),
         ] {
-            let count = VoicemailPrompt::Count { new, heard };
-            assert_eq!(said(Language::En, &count), wanted);
+            let count = VoicemailPrompt::Count { new, old };
+            assert_eq!(render(Language::En, &count), expected);
         }
-        let two = VoicemailPrompt::Count { new: 2, heard: 0 };
-        let wanted = "mail-you-have two mail-new-messages";
-        assert_eq!(said(Language::Zh, &two), wanted);
+        let two = VoicemailPrompt::Count { new: 2, old: 0 };
+        let expected = "mail-you-have two mail-new-messages";
+        assert_eq!(render(Language::Zh, &two), expected);
     }
 
     #[test]
-    fn the_number_of_the_caller_is_read_digit_by_digit() {
-        for (number, wanted) in [
+    fn caller_id_is_read_digit_by_digit() {
+        for (number, expected) in [
             ("+49 30", "mail-from 4 9 3 0"),
             ("1002", "mail-from 1 0 0 2"),
             ("anonymous", "mail-from-unknown"),
             ("", "mail-from-unknown"),
         ] {
             let from = VoicemailPrompt::From(number.to_owned());
-            assert_eq!(said(Language::Zh, &from), wanted, "{number}");
+            assert_eq!(render(Language::Zh, &from), expected, "{number}");
         }
     }
 }

@@ -29,19 +29,19 @@ impl State {
         }
         let to = format!("{}{}", rule.prefix, from.number);
         let site = self.site(tenant);
-        let way = site.and_then(|site| Some((site, outbound_route(site, &to)?)));
-        way.is_some_and(|(site, (route, number))| Self::can_call_back_via(site, route, &number))
+        let routed = site.and_then(|site| Some((site, outbound_route(site, &to)?)));
+        routed.is_some_and(|(site, (route, number))| Self::can_call_back_via(site, route, &number))
     }
 
     fn can_call_back_via(site: &Site, route: &RouteSpec, number: &str) -> bool {
-        let mut readings = route.embedded_number(site, number).into_iter().chain([number]);
-        readings.all(|number| Self::can_call_back(site, number))
+        let mut candidates = route.embedded_number(site, number).into_iter().chain([number]);
+        candidates.all(|number| Self::can_call_back(site, number))
     }
 
     /// The callback rule of the queue in which a caller waits, if the caller is eligible.
     pub fn callback_rule(&self, call: &CallRow) -> Option<&Callback> {
-        let visit = call.visit.as_ref().filter(|_| call.is_waiting())?;
-        let spec = self.site(&call.tenant)?.queues.get(&visit.queue)?;
+        let queue_entry = call.queue_entry.as_ref().filter(|_| call.is_waiting())?;
+        let spec = self.site(&call.tenant)?.queues.get(&queue_entry.queue)?;
         let rule = spec.treatment.callback.as_ref();
         let rule = rule.filter(|rule| !rule.messages_only)?;
         self.is_caller_dialable(&call.tenant, &self.served_party(call), rule).then_some(rule)
@@ -56,19 +56,19 @@ impl State {
     pub fn callbacks_resume_at(&self, queue: &TenantKey<QueueName>) -> Option<TimeMs> {
         let rule = self.queue_spec(queue)?.treatment.callback.as_ref()?;
         let key = (queue.0.clone(), rule.hours.clone()?);
-        let row = self.hours.get(&key).filter(|row| !row.noted)?;
+        let row = self.hours.get(&key).filter(|row| !row.was_open)?;
         row.next_change(self.meta.now)
     }
 
     /// The routing request of a waiting callback, if it can be dialled now.
     pub fn callback_routing_request(&self, row: &CallbackRow, dispatch: &Dispatch) -> Option<RoutingRequest> {
         let queue = (row.tenant.clone(), row.queue.clone());
-        let waits = row.state == CallbackState::Waiting;
-        let spec = self.queue_spec(&queue).filter(|_| waits)?;
+        let is_waiting = row.state == CallbackState::Waiting;
+        let spec = self.queue_spec(&queue).filter(|_| is_waiting)?;
         self.is_callback_window_open(&queue).then_some(())?;
         Some(RoutingRequest {
             search: AgentSearch::Pool(dispatch.pool_of(&queue, row.step)?),
-            claim: callback_priority_factors(row, spec),
+            factors: callback_priority_factors(row, spec),
         })
     }
 
@@ -83,10 +83,10 @@ impl State {
         let held = self.outbound_anchors().into_iter();
         let held = held.filter_map(|row| Some((row.address, row.epoch, row.holder?)));
         let mut held: Vec<Anchor> = held.collect();
-        let drains = |(.., node): &Anchor| self.nodes.get(node).is_some_and(|node| node.is_leaving());
-        if !held.iter().all(drains) {
+        let is_draining = |(.., node): &Anchor| self.nodes.get(node).is_some_and(|node| node.is_leaving());
+        if !held.iter().all(is_draining) {
             // A draining node originates no calls, unless there is no other.
-            held.retain(|anchor| !drains(anchor));
+            held.retain(|anchor| !is_draining(anchor));
         }
         held.retain(|(.., node)| admits(*node));
         // Dial attempts cannot move, so a stream of them would delay a failback for ever.
@@ -96,8 +96,8 @@ impl State {
         } else {
             held.retain(|anchor| !is_due(anchor));
         }
-        let turn = usize::try_from(splitmix64(self.meta.index)).unwrap_or(0);
-        held.get(turn.checked_rem(held.len())?).copied()
+        let draw = usize::try_from(splitmix64(self.meta.index)).unwrap_or(0);
+        held.get(draw.checked_rem(held.len())?).copied()
     }
 
     /// The routable number that an internal phone dials to reach this external caller: as received, in national format,
@@ -106,26 +106,26 @@ impl State {
         let site = self.site(tenant)?;
         let number = &from.number;
         let is_number = number.bytes().any(|byte| byte.is_ascii_digit());
-        let takes_whole = |way: &String| {
-            let route = outbound_route(site, way).map(|(route, _)| route);
+        let has_plain_route = |dial_string: &String| {
+            let route = outbound_route(site, dial_string).map(|(route, _)| route);
             route.is_some_and(|route| route.is_plain() && !route.strips_access_code())
         };
         let unrestricted = || site.routes.iter().filter(|route| route.permits(None));
-        let as_it_came = is_routed_as_it_came(site, from).then(|| number.clone());
-        let way = as_it_came
-            .or_else(|| ways_to_dial(&site.numbering, from).into_iter().find(takes_whole))
+        let as_received = is_routable_as_received(site, from).then(|| number.clone());
+        let dial_string = as_received
+            .or_else(|| dial_formats(&site.numbering, from).into_iter().find(has_plain_route))
             .or_else(|| {
                 let mut rewriting = unrestricted().filter(|route| !route.is_plain());
                 rewriting.find_map(|route| site.dial_string_via(route, from.e164?))
             })
             .or_else(|| {
-                let line = unrestricted().find(|route| route.strips_access_code())?;
-                Some(format!("{}{number}", line.prefix))
+                let access_route = unrestricted().find(|route| route.strips_access_code())?;
+                Some(format!("{}{number}", access_route.prefix))
             });
-        way.filter(|way| {
-            let beyond = outbound_route(site, way);
-            let is_open = beyond.is_none_or(|(route, number)| Self::can_call_back_via(site, route, &number));
-            is_number && is_open && emergency_service(site, way).is_none()
+        dial_string.filter(|dial_string| {
+            let routed = outbound_route(site, dial_string);
+            let is_allowed = routed.is_none_or(|(route, number)| Self::can_call_back_via(site, route, &number));
+            is_number && is_allowed && emergency_service(site, dial_string).is_none()
         })
     }
 }
@@ -142,26 +142,26 @@ pub fn callback_priority_factors(row: &CallbackRow, spec: &QueueSpec) -> Priorit
 
 /// True if the caller's number can be routed as received. A number may happen to start with the outside-line access
 /// code, as 917 555 0123 does; stripping that digit would dial a different subscriber.
-fn is_routed_as_it_came(site: &Site, from: &Caller) -> bool {
+fn is_routable_as_received(site: &Site, from: &Caller) -> bool {
     let Some((route, rest)) = outbound_route(site, &from.number) else {
         return false;
     };
-    let is_abroad = ["+", site.numbering.international_prefix.as_str()].contains(&&*route.prefix);
-    let loses_digit = route.strips_access_code() && route.strip > 0 && !is_abroad;
-    let is_another = from.e164.is_some_and(|own| own.to_string() != site.normalize_number(&rest));
-    !is_another || route.is_plain() && !loses_digit
+    let is_international = ["+", site.numbering.international_prefix.as_str()].contains(&&*route.prefix);
+    let loses_digit = route.strips_access_code() && route.strip > 0 && !is_international;
+    let is_different = from.e164.is_some_and(|e164| e164.to_string() != site.normalize_number(&rest));
+    !is_different || route.is_plain() && !loses_digit
 }
 
 /// The caller's number in national and international dialling format.
-fn ways_to_dial(numbering: &Numbering, from: &Caller) -> Vec<String> {
+fn dial_formats(numbering: &Numbering, from: &Caller) -> Vec<String> {
     let complete = from.e164.map(|number| number.to_string());
-    let digits = complete.as_deref().and_then(|all| all.strip_prefix('+'));
+    let digits = complete.as_deref().and_then(|number| number.strip_prefix('+'));
     let country = Some(&numbering.country).filter(|country| !country.is_empty());
-    let abroad = Some(&numbering.international_prefix).filter(|prefix| !prefix.is_empty());
+    let international = Some(&numbering.international_prefix).filter(|prefix| !prefix.is_empty());
     let national = digits.zip(country);
     let national = national.and_then(|(digits, country)| digits.strip_prefix(country.as_str()));
     let national = national.map(|national| format!("{}{national}", numbering.trunk_prefix));
-    let abroad = digits.zip(abroad);
-    let abroad = abroad.map(|(digits, prefix)| format!("{prefix}{digits}"));
-    national.into_iter().chain(abroad).collect()
+    let international = digits.zip(international);
+    let international = international.map(|(digits, prefix)| format!("{prefix}{digits}"));
+    national.into_iter().chain(international).collect()
 }

@@ -16,17 +16,17 @@ impl State {
         for key in self.agents.keys() {
             dispatch.update_agent(key, self.presence_of(key));
         }
-        for (queue, places) in &self.waiting {
-            for call in places.values() {
+        for (queue, positions) in &self.waiting {
+            for call in positions.values() {
                 let row = self.calls.get(call);
-                let seeker = row.and_then(|row| self.seeker_in(row, queue, &dispatch));
-                dispatch.update_request(*call, seeker);
+                let request = row.and_then(|row| self.call_routing_request(row, queue, &dispatch));
+                dispatch.update_request(*call, request);
             }
         }
         for row in self.callbacks.values() {
-            let seeker = self.callback_routing_request(row, &dispatch);
-            if seeker.is_some() {
-                dispatch.update_request(row.id, seeker);
+            let request = self.callback_routing_request(row, &dispatch);
+            if request.is_some() {
+                dispatch.update_request(row.id, request);
             }
         }
         dispatch.take_dirty();
@@ -38,47 +38,47 @@ impl State {
         let agent = self.agents.get(key)?;
         let spec = self.agent_spec(key)?;
         let state = agent.voice_state(self.stored_phone_state(agent));
-        let at_work = agent.signed_in && agent.paused.is_none();
+        let is_working = agent.signed_in && agent.paused.is_none();
         Some(PoolPresence {
-            working: at_work && state != AgentState::NoPhone,
-            ready: (state == AgentState::Ready && !agent.inbox.blocks_calls()).then(|| turn_factors(agent, spec.place)),
+            working: is_working && state != AgentState::NoPhone,
+            ready: (state == AgentState::Ready && !agent.inbox.blocks_calls()).then(|| rank_factors(agent, spec.position)),
             overrides: agent.queue_overrides(self.site(&key.0)?, spec),
         })
     }
 
     /// The routing request of a call that currently needs an agent.
-    pub fn seeker_in(
+    pub fn call_routing_request(
         &self,
         row: &CallRow,
         queue: &TenantKey<QueueName>,
         dispatch: &Dispatch,
     ) -> Option<RoutingRequest> {
-        let visit = row.visit.as_ref()?;
-        let seeks = row.is_waiting()
-            && visit.route_until.is_none()
+        let queue_entry = row.queue_entry.as_ref()?;
+        let needs_agent = row.is_waiting()
+            && queue_entry.route_until.is_none()
             && !row.awaits_screen_pop()
             && row.silent_guest_leg().is_none()
-            && visit.offers.is_empty()
+            && queue_entry.offers.is_empty()
             && row.caller().is_some_and(|leg| leg.is_live());
-        seeks.then(|| self.routing_request_for(visit, queue, dispatch)).flatten()
+        needs_agent.then(|| self.routing_request_for(queue_entry, queue, dispatch)).flatten()
     }
 
     /// The number of agents who could take a call from this queue now, at the furthest routing step that any waiting
     /// caller has reached.
     pub fn free_agents(&self, queue: &TenantKey<QueueName>) -> usize {
-        let steps = self.waiting_calls(queue).filter_map(|call| call.visit.as_ref());
-        let steps = steps.map(|visit| visit.step).max();
+        let steps = self.waiting_calls(queue).filter_map(|call| call.queue_entry.as_ref());
+        let steps = steps.map(|queue_entry| queue_entry.step).max();
         let pool = self.dispatch.pool_of(queue, steps.unwrap_or(0));
         pool.and_then(|id| self.dispatch.pool(id)).map_or(0, |pool| pool.ready.len())
     }
 }
 
-fn turn_factors(agent: &AgentRow, place: u32) -> AgentRankFactors {
+fn rank_factors(agent: &AgentRow, position: u32) -> AgentRankFactors {
     AgentRankFactors {
         idle_since: agent.idle_since,
         last_offer: agent.last_offer,
         calls: agent.calls,
         talk_ms: agent.talk_ms,
-        place,
+        position,
     }
 }

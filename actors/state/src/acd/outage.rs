@@ -32,7 +32,7 @@ impl State {
         let (queue, is_service) = match &site.numbers.get(to)?.target {
             Target::Queue(queue) => (Some(queue), true),
             Target::Script(_) | Target::Group(_) => (None, from.extension.is_none()),
-            Target::Extension(_) | Target::Outside(_) => (None, false),
+            Target::Extension(_) | Target::External(_) => (None, false),
         };
         let row = self.matching_outage(site, (from, to), (queue, is_service), at)?;
         Some((row, queue.cloned()))
@@ -55,7 +55,7 @@ impl State {
                 && at < row.until
                 && (row.queues.is_empty() || queue.is_some_and(|queue| row.queues.contains(queue)))
                 && (row.numbers.is_empty() && is_service || row.numbers.contains(to))
-                && (row.callers.is_empty() || patterns.iter().any(|one| row.callers.contains(one)))
+                && (row.callers.is_empty() || patterns.iter().any(|pattern| row.callers.contains(pattern)))
         });
         matching.max_by_key(|row| {
             let sizes = [row.queues.len(), row.numbers.len(), row.callers.len()];

@@ -14,13 +14,13 @@ use crate::acd::queues::priority_factors;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LiveWaitReason<'s> {
-    Rings(&'s AgentId),
+    Ringing(&'s AgentId),
     /// The caller is reserved for this agent, who is in this state.
-    Kept(&'s AgentId, AgentState),
+    Reserved(&'s AgentId, AgentState),
     /// No eligible agent is logged in and unpaused.
-    NobodyAtWork,
+    Unstaffed,
     /// All eligible agents are busy.
-    NobodyFree,
+    AllBusy,
     /// Agents are free, but none has the required skills.
     Skills,
     /// Every free agent has missed this caller before.
@@ -28,21 +28,21 @@ pub enum LiveWaitReason<'s> {
     /// An agent is free, and will take this caller or one ahead of it.
     Turn,
     /// The caller is unauthenticated, and no media has been received yet.
-    Unheard,
+    SilentGuest,
 }
 
 impl LiveWaitReason<'_> {
     /// The value in the API.
     pub fn as_str(&self) -> &'static str {
         match self {
-            Self::Rings(_) => "rings",
-            Self::Kept(..) => "kept",
-            Self::NobodyAtWork => "nobody_at_work",
-            Self::NobodyFree => "nobody_free",
+            Self::Ringing(_) => "rings",
+            Self::Reserved(..) => "kept",
+            Self::Unstaffed => "nobody_at_work",
+            Self::AllBusy => "nobody_free",
             Self::Skills => "skills",
             Self::Missed => "missed",
             Self::Turn => "turn",
-            Self::Unheard => "unheard",
+            Self::SilentGuest => "unheard",
         }
     }
 }
@@ -53,7 +53,7 @@ impl State {
         let call = self.calls.get(&id)?;
         let key = (call.tenant.clone(), queue.clone());
         let (mut since, mut priority) = (call.started_at, call.priority);
-        for entry in self.waiting_calls(&key).filter_map(|other| other.visit.as_ref()) {
+        for entry in self.waiting_calls(&key).filter_map(|other| other.queue_entry.as_ref()) {
             since = since.min(entry.since);
             // A tie goes to the earlier call.
             let lead = i64::from(!entry.is_rescue && entry.order < id.0);
@@ -68,33 +68,33 @@ impl State {
             return Vec::new();
         };
         let waiting = self.waiting_calls(queue).filter_map(|call| {
-            let claim = priority_factors(call.visit.as_ref()?, spec);
-            Some((claim.precedence(self.meta.now), call))
+            let factors = priority_factors(call.queue_entry.as_ref()?, spec);
+            Some((factors.precedence(self.meta.now), call))
         });
         let mut waiting: Vec<_> = waiting.collect();
         // The greatest precedence is served first.
-        waiting.sort_by(|(one, _), (other, _)| other.cmp(one));
+        waiting.sort_by(|(precedence, _), (other, _)| other.cmp(precedence));
         waiting.into_iter().map(|(_, call)| call).collect()
     }
 
     pub fn live_wait_reason<'s>(&'s self, call: &'s CallRow) -> Option<LiveWaitReason<'s>> {
-        let visit = call.visit.as_ref().filter(|_| call.is_waiting())?;
-        if let Some(offer) = visit.offers.first() {
-            return Some(LiveWaitReason::Rings(&offer.agent));
+        let queue_entry = call.queue_entry.as_ref().filter(|_| call.is_waiting())?;
+        if let Some(offer) = queue_entry.offers.first() {
+            return Some(LiveWaitReason::Ringing(&offer.agent));
         }
         if call.silent_guest_leg().is_some() {
-            return Some(LiveWaitReason::Unheard);
+            return Some(LiveWaitReason::SilentGuest);
         }
-        if let (Some(agent), Some(_)) = (&visit.preferred, visit.meant_until) {
+        if let (Some(agent), Some(_)) = (&queue_entry.preferred, queue_entry.reserved_until) {
             let row = self.agents.get(&(call.tenant.clone(), agent.clone()));
             let state = row.map_or(AgentState::SignedOut, |row| self.agent_state(row));
-            return Some(LiveWaitReason::Kept(agent, state));
+            return Some(LiveWaitReason::Reserved(agent, state));
         }
-        let queue = (call.tenant.clone(), visit.queue.clone());
-        let pool = self.dispatch.pool_of(&queue, visit.step);
+        let queue = (call.tenant.clone(), queue_entry.queue.clone());
+        let pool = self.dispatch.pool_of(&queue, queue_entry.step);
         let pool = pool.and_then(|id: PoolId| self.dispatch.pool(id));
         let Some(pool) = pool else {
-            return Some(LiveWaitReason::NobodyAtWork);
+            return Some(LiveWaitReason::Unstaffed);
         };
         if self.eligible_agents(pool, call.id).next().is_some() {
             return Some(LiveWaitReason::Turn);
@@ -104,22 +104,22 @@ impl State {
             let has_skilled = pool.ready.iter().any(|(_, agent)| is_skilled(agent));
             return Some(if has_skilled { LiveWaitReason::Missed } else { LiveWaitReason::Skills });
         }
-        Some(if self.has_free_unfit(pool) {
+        Some(if self.has_free_unqualified_agent(pool) {
             LiveWaitReason::Skills
         } else if pool.working.is_empty() {
-            LiveWaitReason::NobodyAtWork
+            LiveWaitReason::Unstaffed
         } else {
-            LiveWaitReason::NobodyFree
+            LiveWaitReason::AllBusy
         })
     }
 
     /// True if a free agent of the queue lacks the required skills.
-    fn has_free_unfit(&self, pool: &AgentPool) -> bool {
-        let mut unfit = pool.unfit.iter().take(limits::EXPLAINED_AGENTS);
-        unfit.any(|agent| {
+    fn has_free_unqualified_agent(&self, pool: &AgentPool) -> bool {
+        let mut unqualified = pool.unskilled.iter().take(limits::EXPLAINED_AGENTS);
+        unqualified.any(|agent| {
             let key = (pool.queue.0.clone(), agent.clone());
             let presence = self.dispatch.presence(&key);
-            presence.is_some_and(|one| one.ready.is_some())
+            presence.is_some_and(|presence| presence.ready.is_some())
         })
     }
 }

@@ -15,15 +15,15 @@ use crate::State;
 impl State {
     /// The 1-based queue position of a waiting call, counting the callers and callbacks currently ahead of it.
     pub fn queue_position(&self, call: &CallRow) -> Option<u64> {
-        let visit = call.visit.as_ref().filter(|_| call.is_waiting())?;
-        let queue = (call.tenant.clone(), visit.queue.clone());
-        let claim = priority_factors(visit, self.queue_spec(&queue)?);
-        let ahead = |line: &WaitingLine| line.count_ahead(visit.priority, &claim, self.meta.now);
+        let queue_entry = call.queue_entry.as_ref().filter(|_| call.is_waiting())?;
+        let queue = (call.tenant.clone(), queue_entry.queue.clone());
+        let factors = priority_factors(queue_entry, self.queue_spec(&queue)?);
+        let ahead = |line: &WaitingLine| line.count_ahead(queue_entry.priority, &factors, self.meta.now);
         let callers = ahead(self.lines.get(&queue)?);
         // Callbacks do not count outside their hours.
         let line = self.callback_index.waiting_line(&queue);
         let callbacks = line.filter(|_| self.is_callback_window_open(&queue)).map_or(0, ahead);
-        u64::try_from(callers + callbacks).ok().map(|before| before + 1)
+        u64::try_from(callers + callbacks).ok().map(|count| count + 1)
     }
 
     pub fn queue_spec(&self, queue: &TenantKey<QueueName>) -> Option<&QueueSpec> {
@@ -33,75 +33,75 @@ impl State {
     /// The routing request of a queued call or conversation.
     pub(crate) fn routing_request_for(
         &self,
-        visit: &QueueEntry,
+        queue_entry: &QueueEntry,
         queue: &TenantKey<QueueName>,
         dispatch: &Dispatch,
     ) -> Option<RoutingRequest> {
         let spec = self.queue_spec(queue)?;
-        let search = match (&visit.preferred, visit.meant_until) {
+        let search = match (&queue_entry.preferred, queue_entry.reserved_until) {
             (Some(agent), Some(_)) => AgentSearch::Agent((queue.0.clone(), agent.clone())),
-            _ => AgentSearch::Pool(dispatch.pool_of(queue, visit.step)?),
+            _ => AgentSearch::Pool(dispatch.pool_of(queue, queue_entry.step)?),
         };
-        Some(RoutingRequest { search, claim: priority_factors(visit, spec) })
+        Some(RoutingRequest { search, factors: priority_factors(queue_entry, spec) })
     }
 
     /// The queued callback with this id; `None` if the id is a caller's.
-    pub fn queued_callback(&self, seeker: CallId) -> Option<&CallbackRow> {
-        self.callbacks.get(&seeker).filter(|row| !row.is_dormant())
+    pub fn queued_callback(&self, work_item: CallId) -> Option<&CallbackRow> {
+        self.callbacks.get(&work_item).filter(|row| !row.is_dormant())
     }
 
     /// The agents who missed this caller or callback.
-    pub fn skipped_agents(&self, seeker: CallId) -> &[SkippedAgent] {
-        if let Some(row) = self.queued_callback(seeker) {
-            return &row.passed_over;
+    pub fn skipped_agents(&self, work_item: CallId) -> &[SkippedAgent] {
+        if let Some(row) = self.queued_callback(work_item) {
+            return &row.skipped_agents;
         }
-        let visit = self.calls.get(&seeker).and_then(|row| row.visit.as_ref());
-        let visit = visit.or_else(|| self.conversations.get(&InteractionId(seeker.0))?.queue_entry());
-        visit.map_or(&[], |visit| &visit.passed_over)
+        let queue_entry = self.calls.get(&work_item).and_then(|row| row.queue_entry.as_ref());
+        let queue_entry = queue_entry.or_else(|| self.conversations.get(&InteractionId(work_item.0))?.queue_entry());
+        queue_entry.map_or(&[], |queue_entry| &queue_entry.skipped_agents)
     }
 
     /// Tests an agent for the skill that a flow set on this call or callback. The skill is waived once the queue's rule
     /// relaxes, and while no working agent has it, so that it never strands a caller.
-    pub fn skill_filter<'s>(&'s self, pool: &'s AgentPool, seeker: CallId) -> impl Fn(&AgentId) -> bool + 's {
-        let callback = self.queued_callback(seeker).map(|row| &row.data);
-        let data = callback.or_else(|| Some(&self.calls.get(&seeker)?.data));
-        let fits = move |rule: &SkillRule, agent: &AgentId| {
+    pub fn skill_filter<'s>(&'s self, pool: &'s AgentPool, work_item: CallId) -> impl Fn(&AgentId) -> bool + 's {
+        let callback = self.queued_callback(work_item).map(|row| &row.data);
+        let data = callback.or_else(|| Some(&self.calls.get(&work_item)?.data));
+        let has_skill = move |rule: &SkillRule, agent: &AgentId| {
             let spec = self.site(&pool.queue.0).and_then(|site| site.agents.get(agent));
             spec.is_some_and(|spec| rule.matches(&spec.skills))
         };
         let rule = data.map(|data| &data.skill).filter(|rule| {
-            **rule != SkillRule::Anyone && pool.step == 0 && pool.working.iter().any(|agent| fits(rule, agent))
+            **rule != SkillRule::Always && pool.step == 0 && pool.working.iter().any(|agent| has_skill(rule, agent))
         });
-        move |agent: &AgentId| rule.is_none_or(|rule| fits(rule, agent))
+        move |agent: &AgentId| rule.is_none_or(|rule| has_skill(rule, agent))
     }
 
     /// The ready members of a pool who may be offered this caller or callback, in offer order.
-    pub fn eligible_agents<'s>(&'s self, pool: &'s AgentPool, seeker: CallId) -> impl Iterator<Item = &'s AgentId> {
-        let begin = match pool.strategy {
-            Strategy::Random => random_start(self.meta.index, seeker.0),
+    pub fn eligible_agents<'s>(&'s self, pool: &'s AgentPool, work_item: CallId) -> impl Iterator<Item = &'s AgentId> {
+        let start = match pool.strategy {
+            Strategy::Random => random_start(self.meta.index, work_item.0),
             _ => AgentRank(0, 0, 0),
         };
-        let passed_over = self.skipped_agents(seeker);
-        let missed_by = move |agent: &AgentId| passed_over.iter().find(|one| one.agent == *agent);
-        let is_skilled = self.skill_filter(pool, seeker);
+        let skipped = self.skipped_agents(work_item);
+        let missed_by = move |agent: &AgentId| skipped.iter().find(|skipped_agent| skipped_agent.agent == *agent);
+        let is_skilled = self.skill_filter(pool, work_item);
         // Agents who missed the caller get another offer only once every working agent has missed it.
-        let again = !passed_over.is_empty()
+        let may_reoffer = !skipped.is_empty()
             && pool.working.iter().all(|agent| !is_skilled(agent) || missed_by(agent).is_some());
         // A conversation does not depend on a registration that may just have expired.
-        let is_conversation = self.conversations.contains_key(&InteractionId(seeker.0));
+        let is_conversation = self.conversations.contains_key(&InteractionId(work_item.0));
         let bound = |rank: AgentRank| (rank, AgentId::from(""));
-        let next_penalty = move |least: u32| {
-            let mut rest = pool.ready.range(bound(AgentRank(least, 0, 0))..);
+        let next_penalty = move |min: u32| {
+            let mut rest = pool.ready.range(bound(AgentRank(min, 0, 0))..);
             rest.next().map(|(rank, _)| rank.0)
         };
         let penalties = std::iter::successors(next_penalty(0), move |last| next_penalty(last.checked_add(1)?));
-        let turns = penalties.flat_map(move |penalty| {
-            let from = bound(begin.with_penalty(penalty));
+        let ranked = penalties.flat_map(move |penalty| {
+            let from = bound(start.with_penalty(penalty));
             let wrapped = pool.ready.range(bound(AgentRank(penalty, 0, 0))..from.clone());
             pool.ready.range(from..).take_while(move |(rank, _)| rank.0 == penalty).chain(wrapped)
         });
-        turns.map(|(_, agent)| agent).filter(move |agent| {
-            missed_by(agent).is_none_or(|passed| again && passed.until.is_none())
+        ranked.map(|(_, agent)| agent).filter(move |agent| {
+            missed_by(agent).is_none_or(|skip| may_reoffer && skip.until.is_none())
                 && is_skilled(agent)
                 && (is_conversation || self.is_ready_now(&(pool.queue.0.clone(), (*agent).clone())))
         })
@@ -124,17 +124,17 @@ impl State {
             None => true,
             Some(hours) => {
                 let row = self.hours.get(&(queue.0.clone(), hours.clone()));
-                row.is_some_and(|row| row.noted)
+                row.is_some_and(|row| row.was_open)
             }
         })
     }
 }
 
-pub fn priority_factors(visit: &QueueEntry, spec: &QueueSpec) -> PriorityFactors {
+pub fn priority_factors(queue_entry: &QueueEntry, spec: &QueueSpec) -> PriorityFactors {
     PriorityFactors {
-        order: visit.order,
-        entered_at: visit.since,
-        weight: spec.weight.saturating_add(visit.priority),
+        order: queue_entry.order,
+        entered_at: queue_entry.since,
+        weight: spec.weight.saturating_add(queue_entry.priority),
         slope: spec.slope,
         age_max_ms: spec.age_max_ms,
     }

@@ -7,12 +7,12 @@ use crate::State;
 
 impl State {
     pub fn alert_info(&self, call: &CallRow, role: &LegRole) -> Option<&str> {
-        self.alerting(call, role, |one| one.alert_info.as_deref())
+        self.alerting(call, role, |alerting| alerting.alert_info.as_deref())
     }
 
     /// The text before the caller's name while a phone rings.
     pub fn name_prefix(&self, call: &CallRow, role: &LegRole) -> &str {
-        self.alerting(call, role, |one| one.name_prefix.as_deref()).unwrap_or_default()
+        self.alerting(call, role, |alerting| alerting.name_prefix.as_deref()).unwrap_or_default()
     }
 
     /// A setting of the ring group, else of the number that the call was transferred to, else of the dialled number.

@@ -16,22 +16,22 @@ use crate::State;
 /// A party as presented to an internal phone.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PresentedParty {
-    pub shown: PresentedCallerId,
+    pub caller_id: PresentedCallerId,
     /// The matching customer, whose stored name takes precedence.
     pub customer: Option<CustomerId>,
     /// Text before the name, such as the client being called; may be empty.
-    pub before: String,
+    pub prefix: String,
 }
 
 /// Name prefix for an unanswered transfer or parked call that recalls to its originator.
-const BACK: &str = "Back: ";
+const RECALL_PREFIX: &str = "Back: ";
 /// Used for country code 86.
-const BACK_IN_CHINA: &str = "退回：";
+const RECALL_PREFIX_ZH: &str = "退回：";
 
 /// Name prefix while a supervisor is monitoring.
-const OVERHEARD: &str = "Monitored: ";
+const MONITORED_PREFIX: &str = "Monitored: ";
 /// Used for country code 86.
-const OVERHEARD_IN_CHINA: &str = "监听中：";
+const MONITORED_PREFIX_ZH: &str = "监听中：";
 
 impl State {
     /// A party's display name: its extension's configured name, else the one received with the call.
@@ -54,26 +54,26 @@ impl State {
             LegRole::Trunk(..) => None,
             // The originating extension sees the customer it is about to call.
             _ if call.is_originating() => call.customer.clone(),
-            _ => customer_as(call, &self.presented_served_party(call)),
+            _ => customer_of_party(call, &self.presented_served_party(call)),
         };
         let is_in_china = self.is_in_china(call);
-        let is_back = call.is_recalling() && matches!(role, LegRole::Extension(_));
-        let back = match (is_back, is_in_china) {
+        let is_recall = call.is_recalling() && matches!(role, LegRole::Extension(_));
+        let recall_prefix = match (is_recall, is_in_china) {
             (false, _) => "",
-            (true, false) => BACK,
-            (true, true) => BACK_IN_CHINA,
+            (true, false) => RECALL_PREFIX,
+            (true, true) => RECALL_PREFIX_ZH,
         };
         PresentedParty {
-            shown: self.presented_caller_id(call, role),
+            caller_id: self.presented_caller_id(call, role),
             customer,
-            before: format!("{back}{}{}", self.client_called(call, role), self.name_prefix(call, role)),
+            prefix: format!("{recall_prefix}{}{}", self.client_prefix(call, role), self.name_prefix(call, role)),
         }
     }
 
     /// The client's name as a prefix for an answering phone; empty if the call has no client.
-    fn client_called(&self, call: &CallRow, role: &LegRole) -> String {
-        let answers = matches!(role, LegRole::Agent(_) | LegRole::Extension(_));
-        let client = call.client.as_ref().filter(|_| answers);
+    fn client_prefix(&self, call: &CallRow, role: &LegRole) -> String {
+        let is_answering_phone = matches!(role, LegRole::Agent(_) | LegRole::Extension(_));
+        let client = call.client.as_ref().filter(|_| is_answering_phone);
         let site = self.site(&call.tenant);
         let client = client.and_then(|client| site?.clients.get(client));
         match client {
@@ -98,57 +98,57 @@ impl State {
     /// update, so that it cannot go stale.
     pub fn connected_party_update(
         &self,
-        told: Option<&PresentedParty>,
+        current: Option<&PresentedParty>,
         call: &CallRow,
         leg: &LegRow,
     ) -> Option<PresentedParty> {
-        let overheard = match (call.shows_monitoring(leg), self.is_in_china(call)) {
+        let monitored_prefix = match (call.shows_monitoring(leg), self.is_in_china(call)) {
             (false, _) => "",
-            (true, false) => OVERHEARD,
-            (true, true) => OVERHEARD_IN_CHINA,
+            (true, false) => MONITORED_PREFIX,
+            (true, true) => MONITORED_PREFIX_ZH,
         };
-        let client = self.client_called(call, &leg.role);
-        let has_words = told.is_some_and(|told| told.before != client);
-        let is_needed = has_words || !overheard.is_empty();
-        let is_of_house = match leg.transport_role() {
+        let client = self.client_prefix(call, &leg.role);
+        let has_prefix = current.is_some_and(|current| current.prefix != client);
+        let is_needed = has_prefix || !monitored_prefix.is_empty();
+        let is_internal = match leg.transport_role() {
             LegRole::Caller => call.from.extension.is_some(),
             LegRole::Extension(_) | LegRole::Agent(_) | LegRole::Supervisor(_) => true,
             LegRole::Trunk(..) => false,
         };
-        let is_clear = is_needed || !call.is_multiparty();
-        let other = call.peers(leg.id).next().filter(|_| is_clear);
+        let is_unambiguous = is_needed || !call.is_multiparty();
+        let other = call.peers(leg.id).next().filter(|_| is_unambiguous);
         let other = other.or_else(|| call.consult_peer(leg.id));
-        let other = other.or_else(|| rung_for(call, leg));
-        let is_there = |one: &&LegRow| one.is_live() && !one.is_monitor() && one.id != leg.id;
-        let other = other.or_else(|| call.legs.iter().find(is_there).filter(|_| is_needed));
-        let other = other.filter(|_| is_of_house)?;
-        let party = self.party_shown(call, other);
-        let customer = customer_as(call, &party);
+        let other = other.or_else(|| ringing_callee(call, leg));
+        let is_other_party = |candidate: &&LegRow| candidate.is_live() && !candidate.is_monitor() && candidate.id != leg.id;
+        let other = other.or_else(|| call.legs.iter().find(is_other_party).filter(|_| is_needed));
+        let other = other.filter(|_| is_internal)?;
+        let party = self.presented_party_at(call, other);
+        let customer = customer_of_party(call, &party);
         // Keep an external number as dialled, because phones store it for redial.
-        let is_outside = matches!(other.role, LegRole::Trunk(..));
-        let is_dialled = is_outside && call.transfers.is_empty() && call.is_served_leg(leg);
+        let is_external = matches!(other.role, LegRole::Trunk(..));
+        let is_dialled = is_external && call.transfers.is_empty() && call.is_served_leg(leg);
         if is_dialled && customer.is_none() && !is_needed {
             return None;
         }
         let number = if is_dialled { &call.to } else { &party.number };
         Some(PresentedParty {
-            shown: PresentedCallerId {
+            caller_id: PresentedCallerId {
                 number: number.clone(),
                 display: self.display_name(call, &party),
                 hidden: party.hidden,
             },
             customer,
-            before: format!("{overheard}{client}"),
+            prefix: format!("{monitored_prefix}{client}"),
         })
     }
 
     /// The connected party that the previous owner sent to a leg's phone before this node resumed the leg. `None` if
     /// the phone may not have it: it is not connected, or has only just been.
     pub fn connected_party_before_resume(&self, call: &CallRow, leg: &LegRow) -> Option<PresentedParty> {
-        let is_old = |at: TimeMs| self.meta.now.since(at) >= limits::PARTY_KNOWN_MS;
-        let talks = |one: &Segment| one.to.is_none() && one.is_talk() && is_old(one.from);
+        let is_settled = |at: TimeMs| self.meta.now.since(at) >= limits::CONNECTED_ID_SETTLE_MS;
+        let is_connected = |segment: &Segment| segment.to.is_none() && segment.is_connected() && is_settled(segment.from);
         // If the call has moved to another phone, that phone has only just answered.
-        let is_known = leg.answered_at.is_some_and(is_old) && call.segments.iter().any(talks);
+        let is_known = leg.answered_at.is_some_and(is_settled) && call.segments.iter().any(is_connected);
         let is_known = is_known && call.peers(leg.id).next().is_some();
         is_known.then(|| self.connected_party(call, leg)).flatten()
     }
@@ -156,15 +156,15 @@ impl State {
     /// The served party, as presented to phones.
     pub(crate) fn presented_served_party(&self, call: &CallRow) -> Caller {
         // A consulted party sees the one who is consulting.
-        let asks = call.consulting_leg().and_then(|leg| call.leg(leg));
-        let first = asks.or_else(|| call.caller().filter(|leg| call.is_served_leg(leg)));
-        first.map_or_else(|| call.from.clone(), |leg| self.party_shown(call, leg))
+        let consulting = call.consulting_leg().and_then(|leg| call.leg(leg));
+        let first = consulting.or_else(|| call.caller().filter(|leg| call.is_served_leg(leg)));
+        first.map_or_else(|| call.from.clone(), |leg| self.presented_party_at(call, leg))
     }
 
     /// The party at the far end of a leg, as presented to phones.
-    fn party_shown(&self, call: &CallRow, leg: &LegRow) -> Caller {
-        let is_outside = matches!(leg.role, LegRole::Trunk(..));
-        let forwarded = leg.forwarded.as_ref().filter(|_| is_outside);
+    fn presented_party_at(&self, call: &CallRow, leg: &LegRow) -> Caller {
+        let is_external = matches!(leg.role, LegRole::Trunk(..));
+        let forwarded = leg.forwarded.as_ref().filter(|_| is_external);
         let last = forwarded.and_then(|forwarded| forwarded.forwarders().pop());
         match last {
             Some(last) => Caller { hidden: leg.hidden, ..Caller::from_extension(last.by) },
@@ -180,7 +180,7 @@ impl State {
         };
         let trunk = self.site(&call.tenant)?.trunks.get(name)?;
         let leg = call.legs.iter().rev().find(|leg| leg.transport_role() == role)?;
-        let is_forwarded = leg.forwarded.is_some() || leg.external.is_some() || call.outside.is_some();
+        let is_forwarded = leg.forwarded.is_some() || leg.external.is_some() || call.external_target.is_some();
         let is_inbound = call.from.trunk.is_some() && call.callback.is_none() && call.emergency.is_none();
         if !trunk.forwards_original_caller || !is_forwarded || !is_inbound || failed_verification(&call.data.variables)
         {
@@ -191,23 +191,23 @@ impl State {
     }
 
     pub fn presented_caller_id(&self, call: &CallRow, role: &LegRole) -> PresentedCallerId {
-        let dials = call.state() == CallState::Dialling && !matches!(role, LegRole::Agent(_));
-        let beyond = matches!(role, LegRole::Trunk(..));
-        let from = if beyond { self.served_party(call) } else { self.presented_served_party(call) };
+        let is_dialling = call.state() == CallState::Dialling && !matches!(role, LegRole::Agent(_));
+        let is_trunk = matches!(role, LegRole::Trunk(..));
+        let from = if is_trunk { self.served_party(call) } else { self.presented_served_party(call) };
         // The customer of a callback sees the number that was dialled in the first call.
-        let own = if dials { &call.to } else { &from.number };
+        let number = if is_dialling { &call.to } else { &from.number };
         // On a trunk, a forwarded call presents the forwarding extension, because carriers reject numbers that we do
         // not own.
         let leg = call.legs.iter().rev().find(|leg| leg.transport_role() == role);
         let forwarder = leg.and_then(|leg| leg.forwarded.as_ref());
         let forwarder = forwarder.map(|forwarded| forwarded.by.to_string());
-        let own = forwarder.as_ref().filter(|_| beyond).unwrap_or(own);
+        let caller_number = forwarder.as_ref().filter(|_| is_trunk).unwrap_or(number);
         // Emergency calls present the caller ID even if it is withheld.
-        let shown = dials || call.emergency.is_some() || forwarder.is_some() && beyond;
-        let hidden = from.hidden && !shown;
+        let must_present = is_dialling || call.emergency.is_some() || forwarder.is_some() && is_trunk;
+        let hidden = from.hidden && !must_present;
         let LegRole::Trunk(name, _) = role else {
-            let display = if dials { self.dialled_display_name(call) } else { self.display_name(call, &from) };
-            return PresentedCallerId { number: own.clone(), display, hidden };
+            let display = if is_dialling { self.dialled_display_name(call) } else { self.display_name(call, &from) };
+            return PresentedCallerId { number: caller_number.clone(), display, hidden };
         };
         let site = self.site(&call.tenant);
         if call.emergency.is_some()
@@ -221,26 +221,26 @@ impl State {
         }
         // Rewrite rules are meant for internal numbers, so an external caller who is routed back out is presented as
         // the number they dialled.
-        let is_changed = trunk.is_some_and(|(_, spec)| spec.caller_id.rewrites_numbers());
-        let is_routed = call.outside.is_some() || leg.is_some_and(|leg| leg.external.is_some());
-        let is_foreign = is_routed && from.e164.is_some() && forwarder.is_none();
-        let own = if is_changed && is_foreign { &call.to } else { own };
+        let is_rewritten = trunk.is_some_and(|(_, spec)| spec.caller_id.rewrites_numbers());
+        let is_routed = call.external_target.is_some() || leg.is_some_and(|leg| leg.external.is_some());
+        let is_external_caller = is_routed && from.e164.is_some() && forwarder.is_none();
+        let number = if is_rewritten && is_external_caller { &call.to } else { caller_number };
         let task = call.task.as_ref().filter(|_| call.transfers.is_empty() && forwarder.is_none());
         let campaign = task.and_then(|task| site?.campaign(&task.campaign));
-        let of_campaign = campaign.and_then(|spec| spec.caller_id.clone());
-        let of_campaign = of_campaign.or_else(|| site?.fax_caller_id(&call.fax()?.line).cloned());
-        let normal = match trunk {
-            Some((site, spec)) => site.outbound_caller_id(spec, own),
-            None => own.clone(),
+        let configured = campaign.and_then(|spec| spec.caller_id.clone());
+        let configured = configured.or_else(|| site?.fax_caller_id(&call.fax()?.line).cloned());
+        let default_number = match trunk {
+            Some((site, spec)) => site.outbound_caller_id(spec, number),
+            None => number.clone(),
         };
         // A campaign's callee cannot call a bare extension back.
-        let is_bare = call.from.extension.is_some() && normal == call.from.number;
+        let is_bare = call.from.extension.is_some() && default_number == call.from.number;
         let callback = campaign
             .filter(|_| is_bare && self.has_level(3))
             .and_then(|spec| site?.campaign_callback_number(spec).cloned());
         let chosen = call.caller_id.filter(|_| forwarder.is_none()).map(|number| number.to_string());
         PresentedCallerId {
-            number: chosen.or(of_campaign).or(callback).unwrap_or(normal),
+            number: chosen.or(configured).or(callback).unwrap_or(default_number),
             // Names are never sent to a trunk.
             display: String::new(),
             hidden,
@@ -249,23 +249,23 @@ impl State {
 }
 
 /// The customer of a call, if this party is the customer.
-fn customer_as(call: &CallRow, party: &Caller) -> Option<CustomerId> {
+fn customer_of_party(call: &CallRow, party: &Caller) -> Option<CustomerId> {
     let trunk = party.trunk.as_ref();
     // An agent's device without an extension has an empty trunk name.
-    let is_outside = trunk.is_some_and(|trunk| !trunk.as_str().is_empty());
-    let is_customer = is_outside && party.extension.is_none() && !party.hidden;
+    let is_external = trunk.is_some_and(|trunk| !trunk.as_str().is_empty());
+    let is_customer = is_external && party.extension.is_none() && !party.hidden;
     call.customer.clone().filter(|_| is_customer)
 }
 
 /// The party that this leg is calling; `None` if several are ringing.
-fn rung_for<'a>(call: &'a CallRow, leg: &LegRow) -> Option<&'a LegRow> {
-    let rings = |one: &&LegRow| one.is_live() && one.want == DesiredLegState::Alert && one.id != leg.id;
-    let waits = match call.consulting_leg() {
-        Some(asks) => asks == leg.id,
+fn ringing_callee<'a>(call: &'a CallRow, leg: &LegRow) -> Option<&'a LegRow> {
+    let is_ringing = |other: &&LegRow| other.is_live() && other.desired == DesiredLegState::Alert && other.id != leg.id;
+    let is_calling = match call.consulting_leg() {
+        Some(consulting) => consulting == leg.id,
         None => call.is_served_leg(leg),
     };
-    let waits = waits && call.is_ringing();
-    let mut rung = call.legs.iter().filter(rings);
-    let first = rung.next().filter(|_| waits)?;
-    rung.all(|one| one.role == first.role).then_some(first)
+    let is_calling = is_calling && call.is_ringing();
+    let mut ringing = call.legs.iter().filter(is_ringing);
+    let first = ringing.next().filter(|_| is_calling)?;
+    ringing.all(|leg| leg.role == first.role).then_some(first)
 }

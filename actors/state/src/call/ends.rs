@@ -16,7 +16,7 @@ pub struct CallEndpoint {
     pub name: String,
     /// True if this party is the call's customer, if it has one.
     pub is_customer: bool,
-    pub talks: bool,
+    pub is_answered: bool,
 }
 
 /// The ends of a call whose party has changed since the call began.
@@ -42,45 +42,45 @@ impl State {
         }
         let is_agent = matches!(first.role, LegRole::Agent(_));
         let was_called = !call.is_origin(first) && (is_agent || call.is_dialled(first));
-        let is_turned = was_called || other.is_some_and(|other| call.is_origin(other));
-        let (from, to) = if is_turned { (other, Some(first)) } else { (Some(first), other) };
+        let is_reversed = was_called || other.is_some_and(|other| call.is_origin(other));
+        let (from, to) = if is_reversed { (other, Some(first)) } else { (Some(first), other) };
         let changed = |leg: Option<&LegRow>, is_same: fn(&CallRow, &LegRow) -> bool| match leg {
             Some(leg) => (!is_same(call, leg)).then(|| self.endpoint_at(call, leg)),
-            None => self.awaited_end(call),
+            None => self.pending_endpoint(call),
         };
         ChangedEndpoints { from: changed(from, CallRow::is_origin), to: changed(to, CallRow::is_dialled) }
     }
 
     pub fn endpoint_at(&self, call: &CallRow, leg: &LegRow) -> CallEndpoint {
-        let is_outside = |leg: &&LegRow| match leg.role {
+        let is_external = |leg: &&LegRow| match leg.role {
             LegRole::Caller => call.from.extension.is_none() || call.callback.is_some(),
             LegRole::Trunk(..) => leg.answered_at.is_some() && leg.external.is_none(),
             LegRole::Extension(_) | LegRole::Agent(_) | LegRole::Supervisor(_) => false,
         };
-        let outside = call.legs.iter().filter(is_outside);
+        let external = call.legs.iter().filter(is_external);
         let party = self.party_at(call, leg);
         CallEndpoint {
             name: self.display_name(call, &party),
             number: party.number,
-            is_customer: outside.map(|one| one.id).min() == Some(leg.id),
-            talks: leg.answered_at.is_some(),
+            is_customer: external.map(|leg| leg.id).min() == Some(leg.id),
+            is_answered: leg.answered_at.is_some(),
         }
     }
 
     /// The queue in which a transferred party is waiting, or the number that is ringing for it.
-    fn awaited_end(&self, call: &CallRow) -> Option<CallEndpoint> {
+    fn pending_endpoint(&self, call: &CallRow) -> Option<CallEndpoint> {
         let last = call.last_effective_transfer()?;
-        let visit = call.visit.as_ref().filter(|_| call.is_waiting());
-        let number = match (visit, last.progress) {
-            (Some(visit), _) => visit.queue.as_str(),
-            (None, TransferProgress::Returns(_)) => last.by.as_str(),
-            (None, TransferProgress::Rings | TransferProgress::Over(_)) => last.to.as_str(),
+        let queue_entry = call.queue_entry.as_ref().filter(|_| call.is_waiting());
+        let number = match (queue_entry, last.progress) {
+            (Some(queue_entry), _) => queue_entry.queue.as_str(),
+            (None, TransferProgress::Recalling(_)) => last.by.as_str(),
+            (None, TransferProgress::Ringing | TransferProgress::Finished(_)) => last.to.as_str(),
         };
         Some(CallEndpoint {
             number: number.to_owned(),
             name: self.display_name(call, &Caller::from_extension(Extension::from(number))),
             is_customer: false,
-            talks: false,
+            is_answered: false,
         })
     }
 }

@@ -24,11 +24,11 @@ impl State {
     pub fn rings_in_consult(&self, call: &CallRow, target: &LegTarget) -> bool {
         let consult = call.transfers.last().and_then(|last| last.consult);
         let consult = consult.and_then(|consult| self.calls.get(&consult));
-        let rung = consult.into_iter().flat_map(|consult| &consult.legs);
-        let mut rung = rung
-            .filter(|leg| leg.is_live() && leg.want != DesiredLegState::Answer)
+        let ringing = consult.into_iter().flat_map(|consult| &consult.legs);
+        let mut ringing = ringing
+            .filter(|leg| leg.is_live() && leg.desired != DesiredLegState::Answer)
             .filter_map(|leg| leg.target.as_ref());
-        rung.any(|own| own.uri == target.uri)
+        ringing.any(|ringing_target| ringing_target.uri == target.uri)
     }
 
     /// True if the leg can be redialled after a failover: an established extension or agent leg with another party
@@ -36,7 +36,7 @@ impl State {
     pub fn can_recover_leg(&self, call: &CallRow, leg: &LegRow) -> bool {
         let is_phone = call.is_extension_or_agent(&leg.role);
         let is_other_party = |other: &LegRow| other.id != leg.id && other.is_established() && !other.is_monitor();
-        let mode = self.site(&call.tenant).map(|site| site.takeover);
+        let mode = self.site(&call.tenant).map(|site| site.failover);
         self.has_level(3)
             && mode == Some(FailoverMode::Reinvite)
             && is_phone
@@ -69,8 +69,8 @@ impl RowTable<CallRow> {
         call.ok_or_else(|| Rejection::NotFound(id.to_string()))
     }
 
-    pub fn visit(&self, id: CallId) -> Option<&QueueEntry> {
-        self.get(&id)?.visit.as_ref()
+    pub fn queue_entry(&self, id: CallId) -> Option<&QueueEntry> {
+        self.get(&id)?.queue_entry.as_ref()
     }
 
     /// A call's legs; empty if the call is gone.

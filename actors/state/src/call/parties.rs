@@ -8,7 +8,7 @@ use crate::State;
 impl State {
     /// The party at the far end of a leg, which determines its dialling permissions.
     pub fn party_at(&self, call: &CallRow, leg: &LegRow) -> Caller {
-        let over = |number: &str, trunk: TrunkName| Caller {
+        let via_trunk = |number: &str, trunk: TrunkName| Caller {
             number: number.to_owned(),
             display: String::new(),
             extension: None,
@@ -25,7 +25,7 @@ impl State {
                 // A campaign dials national numbers without their country code.
                 let is_callee = call.from.extension.is_none() && call.is_caller_leg(leg);
                 let listed = call.task.as_ref().filter(|_| is_callee).map(|task| task.number);
-                let party = over(number, trunk.clone());
+                let party = via_trunk(number, trunk.clone());
                 Caller {
                     e164: party
                         .e164
@@ -39,7 +39,7 @@ impl State {
                 match row.and_then(|row| row.extension.clone()) {
                     Some(extension) => Caller::from_extension(extension),
                     // A device without an extension has a trunk's permissions: internal destinations only.
-                    None => over(agent.as_str(), TrunkName::from("")),
+                    None => via_trunk(agent.as_str(), TrunkName::from("")),
                 }
             }
         }

@@ -5,7 +5,7 @@ use strowger_model::acd::agent::AgentActivity;
 use strowger_model::attribution::Attribution;
 use strowger_model::call::CallRow;
 use strowger_model::call::cdr::{CdrRow, read_cdr};
-use strowger_model::desktop::session::LastTalk;
+use strowger_model::desktop::session::LastCall;
 use strowger_model::ids::{AgentId, CallId, ClientName, QueueName, TenantId};
 use strowger_model::ports::RowsRead;
 use strowger_model::recording::RecordingRow;
@@ -36,7 +36,7 @@ impl State {
                 from: row.from,
                 to: room.name.clone(),
                 ended_at,
-                ..RecordingRow::empty(row.id, row.call, row.tenant, row.began_at)
+                ..RecordingRow::empty(row.id, row.call, row.tenant, row.started_at)
             });
         }
         if self.has_level(3) {
@@ -47,7 +47,7 @@ impl State {
     }
 
     /// The client of an agent's part of a call, or of the whole call, which may have ended.
-    pub fn talk_client(
+    pub fn client_of_call(
         &self,
         rows: &(impl RowsRead + ?Sized),
         tenant: &TenantId,
@@ -55,14 +55,14 @@ impl State {
     ) -> Option<ClientName> {
         let row = agent.and_then(|agent| self.agents.get(&(tenant.clone(), agent.clone())));
         let row = row.filter(|agent| agent.activity != AgentActivity::Talking(id));
-        let last = row.and_then(|agent| agent.workplace.last.as_ref());
+        let last = row.and_then(|agent| agent.desktop.last.as_ref());
         if let Some(last) = last.filter(|last| last.call == id) {
             return self.last_client(tenant, last);
         }
         if let Some(call) = self.calls.get(&id) {
             // An agent's leg outlasts a transfer to another queue.
-            let own = agent.and_then(|agent| call.talk_of(agent, self.meta.now).queue);
-            return match own {
+            let agent_queue = agent.and_then(|agent| call.period_of(agent, self.meta.now).queue);
+            return match agent_queue {
                 Some(queue) => self.client_in_queue(call, Some(&queue)),
                 None => self.served_client(call),
             };
@@ -85,7 +85,7 @@ impl State {
             None => self.ended_call_cdr(rows, call).and_then(|cdr| cdr.task.and(cdr.client)),
         };
         let client = self.has_level(3).then(campaign_client).flatten();
-        let client = client.or_else(|| self.talk_client(rows, tenant, (call, None)));
+        let client = client.or_else(|| self.client_of_call(rows, tenant, (call, None)));
         let list = self.site(tenant)?.dnc_list(client.as_ref())?;
         let billed = match self.calls.get(&call) {
             Some(live) => live.client.clone(),
@@ -107,7 +107,7 @@ impl State {
         self.queue_client(&call.tenant, queue).or_else(|| call.client.clone()).or_else(|| self.outbound_client(call))
     }
 
-    pub fn last_client(&self, tenant: &TenantId, last: &LastTalk) -> Option<ClientName> {
+    pub fn last_client(&self, tenant: &TenantId, last: &LastCall) -> Option<ClientName> {
         last.client.clone().or_else(|| self.queue_client(tenant, last.queue.as_ref()))
     }
 

@@ -15,9 +15,9 @@ use strowger_model::site::FailoverMode;
 use crate::State;
 
 /// The addresses without a holder, in assignment order.
-pub fn unheld(addresses: &BTreeMap<IpAddr, AddressRow>) -> Vec<IpAddr> {
+pub fn unassigned_addresses(addresses: &BTreeMap<IpAddr, AddressRow>) -> Vec<IpAddr> {
     let rows = addresses.values().filter(|row| row.holder.is_none());
-    let mut rows: Vec<(u32, IpAddr)> = rows.map(|row| (row.place, row.address)).collect();
+    let mut rows: Vec<(u32, IpAddr)> = rows.map(|row| (row.position, row.address)).collect();
     rows.sort_unstable();
     rows.into_iter().map(|(_, address)| address).collect()
 }
@@ -25,18 +25,18 @@ pub fn unheld(addresses: &BTreeMap<IpAddr, AddressRow>) -> Vec<IpAddr> {
 impl State {
     /// The calls that `successor` would take over if `node` were declared down now, each with its new anchor. It
     /// changes nothing: it lets a node pre-warm while the failure is still being detected.
-    pub fn failover_plan(&self, node: NodeId, heir: NodeId) -> Vec<(CallId, Anchor)> {
+    pub fn failover_plan(&self, node: NodeId, successor: NodeId) -> Vec<(CallId, Anchor)> {
         let addresses = self.addresses_without(node);
         let anchor = |call: &CallRow| {
-            if self.leaves_address(call) {
+            if self.changes_address_on_failover(call) {
                 return self.anchor_elsewhere(call.id, node);
             }
             let row = addresses.get(&call.address)?;
             Some((row.address, row.epoch, row.holder?))
         };
-        let calls = self.calls_of(node).filter(|call| self.can_go_on(call));
+        let calls = self.calls_of(node).filter(|call| self.can_resume(call));
         let calls = calls.filter_map(|call| Some((call.id, anchor(call)?)));
-        calls.filter(|(_, (.., holder))| *holder == heir).collect()
+        calls.filter(|(_, (.., holder))| *holder == successor).collect()
     }
 
     /// The addresses as `State::assign_addresses` would leave them after a node failure.
@@ -48,7 +48,7 @@ impl State {
         for row in addresses.values_mut() {
             row.holder.take_if(|holder| *holder == node);
         }
-        for address in unheld(&addresses) {
+        for address in unassigned_addresses(&addresses) {
             let row = addresses.get(&address);
             let placement = Placement { nodes: &nodes, addresses: &addresses, ..self.placement() };
             let holder = row.and_then(|row| placement.next_holder(row));
@@ -61,44 +61,44 @@ impl State {
 
     /// True if a call moves to another address when its node fails or drains, because nodes cannot take over each
     /// other's addresses.
-    pub fn leaves_address(&self, call: &CallRow) -> bool {
+    pub fn changes_address_on_failover(&self, call: &CallRow) -> bool {
         let site = self.site(&call.tenant);
-        site.is_some_and(|site| site.takeover == FailoverMode::Reinvite)
+        site.is_some_and(|site| site.failover == FailoverMode::Reinvite)
     }
 
     /// True if a site declares that nodes may be unable to take over this address.
-    pub fn may_be_barred(&self, address: IpAddr) -> bool {
+    pub fn is_fixed_address(&self, address: IpAddr) -> bool {
         let mut sites = self.sites.values().map(|row| &row.site);
-        sites.any(|site| site.takeover == FailoverMode::Reinvite && site.service_addresses.contains(&address))
+        sites.any(|site| site.failover == FailoverMode::Reinvite && site.service_addresses.contains(&address))
     }
 
     /// True if far ends are known to reach a node at this address. Where addresses cannot move, the next holder of a
     /// dead node's address reports within seconds that it cannot take it over.
     pub fn is_address_reachable(&self, address: IpAddr) -> bool {
         let row = self.addresses.get(&address);
-        let row = row.filter(|row| row.holder.is_some() && row.trouble.is_none());
+        let row = row.filter(|row| row.holder.is_some() && row.holder_error.is_none());
         row.is_some_and(|row| {
-            !self.may_be_barred(address) || self.meta.now.since(row.lost_at) >= limits::ADDRESS_SETTLED_MS
+            !self.is_fixed_address(address) || self.meta.now.since(row.lost_at) >= limits::ADDRESS_SETTLED_MS
         })
     }
 
     /// An address held by another node that is up and not draining. The choice is stable for each call, and spreads
     /// calls evenly.
-    pub fn anchor_elsewhere(&self, id: CallId, than: NodeId) -> Option<Anchor> {
-        let other = |holder: &NodeId| self.nodes.get(holder).filter(|_| *holder != than);
+    pub fn anchor_elsewhere(&self, id: CallId, owner: NodeId) -> Option<Anchor> {
+        let other = |holder: &NodeId| self.nodes.get(holder).filter(|_| *holder != owner);
         let held = self.addresses.values().filter(|row| row.follows.is_none());
         let held = held.filter_map(|row| Some((row.address, row.epoch, row.holder?)));
         let up = |(.., holder): &Anchor| other(holder).is_some_and(|node| node.up);
         let mut held: Vec<Anchor> = held.filter(up).collect();
-        let stays = |(.., holder): &Anchor| other(holder).is_some_and(|node| !node.is_leaving());
+        let is_staying = |(.., holder): &Anchor| other(holder).is_some_and(|node| !node.is_leaving());
         // If the owner is dead, a draining node is better than none.
-        let dead = !self.nodes.get(&than).is_some_and(|node| node.up);
-        if !dead || held.iter().any(stays) {
-            held.retain(stays);
+        let is_owner_down = !self.nodes.get(&owner).is_some_and(|node| node.up);
+        if !is_owner_down || held.iter().any(is_staying) {
+            held.retain(is_staying);
         }
         // The rest of a failed node's zone may be dead too.
-        let is_draining = !dead && self.nodes.get(&than).is_some_and(|node| node.is_leaving());
-        let is_remote = |(.., holder): &Anchor| self.in_different_zones(*holder, than);
+        let is_draining = !is_owner_down && self.nodes.get(&owner).is_some_and(|node| node.is_leaving());
+        let is_remote = |(.., holder): &Anchor| self.in_different_zones(*holder, owner);
         if !is_draining && held.iter().any(is_remote) {
             held.retain(is_remote);
         }
@@ -109,8 +109,8 @@ impl State {
                 held.retain(is_complete);
             }
         }
-        let turn = usize::try_from(id.index() + u64::from(id.n())).unwrap_or(0);
-        held.get(turn.checked_rem(held.len())?).copied()
+        let slot = usize::try_from(id.index() + u64::from(id.n())).unwrap_or(0);
+        held.get(slot.checked_rem(held.len())?).copied()
     }
 
     /// The node that hangs up an orphaned leg, and the address it sends from.
@@ -127,7 +127,7 @@ impl State {
         })
     }
 
-    pub fn can_go_on(&self, call: &CallRow) -> bool {
+    pub fn can_resume(&self, call: &CallRow) -> bool {
         let caller = call.caller().is_some_and(LegRow::is_resumable) || call.is_originating();
         caller && call.stage.view().survives_failover(call)
     }

@@ -18,14 +18,14 @@ impl State {
     }
 
     pub fn site_address_error(&self, site: &Site) -> Option<String> {
-        let mut named = site.service_addresses.iter();
-        named.find_map(|address| self.address_error_in(site, *address))
+        let mut addresses = site.service_addresses.iter();
+        addresses.find_map(|address| self.address_error_in(site, *address))
     }
 
     /// Why this service address, routed or not, is invalid for the site.
     pub fn address_error_in(&self, site: &Site, address: IpAddr) -> Option<String> {
         if !site.is_routed(address) {
-            return self.service_address_error(address, site.takeover);
+            return self.service_address_error(address, site.failover);
         }
         self.nodes.values().find_map(|node| {
             if node.address == address {
@@ -40,15 +40,15 @@ impl State {
         })
     }
 
-    pub fn service_address_error(&self, address: IpAddr, takeover: FailoverMode) -> Option<String> {
-        if self.is_everybodys(address) {
+    pub fn service_address_error(&self, address: IpAddr, mode: FailoverMode) -> Option<String> {
+        if self.is_host_local(address) {
             return None;
         }
-        if let Some(why) = self.of_no_machine(address) {
-            return Some(why);
+        if let Some(reason) = self.reserved_address_error(address) {
+            return Some(reason);
         }
         let owner = self.nodes.values().find(|node| node.address == address);
-        if let (Some(owner), FailoverMode::Address) = (owner, takeover) {
+        if let (Some(owner), FailoverMode::Address) = (owner, mode) {
             return Some(format!(
                 "{address} is the own address of {}; a service address moves between the nodes, \
                  so it must be one that no machine has",
@@ -58,11 +58,11 @@ impl State {
         let networks = || self.nodes.values().flat_map(|node| &node.host.networks);
         // This can only be judged once every node that is up has reported its networks.
         let mut up = self.nodes.values().filter(|node| node.up);
-        let told = up.all(|node| !node.host.networks.is_empty());
-        if !told || networks().count() == 0 || networks().any(|network| network.contains(&address)) {
+        let all_reported = up.all(|node| !node.host.networks.is_empty());
+        if !all_reported || networks().count() == 0 || networks().any(|network| network.contains(&address)) {
             return None;
         }
-        let mut known: Vec<String> = networks().map(|one| one.trunc().to_string()).collect();
+        let mut known: Vec<String> = networks().map(|network| network.trunc().to_string()).collect();
         known.sort_unstable();
         known.dedup();
         known.truncate(limits::NETWORKS_PER_NODE);
@@ -70,12 +70,12 @@ impl State {
     }
 
     /// An error if the address is the network or broadcast address of one of the nodes' subnets.
-    fn of_no_machine(&self, address: IpAddr) -> Option<String> {
+    fn reserved_address_error(&self, address: IpAddr) -> Option<String> {
         let mut networks = self.nodes.values().flat_map(|node| &node.host.networks);
         networks.find_map(|network| {
             // Both addresses of a /31 are host addresses (RFC 3021).
-            let has_both = network.prefix_len() + 1 < network.max_prefix_len();
-            let what = if !has_both || address.is_ipv6() {
+            let has_reserved = network.prefix_len() + 1 < network.max_prefix_len();
+            let kind = if !has_reserved || address.is_ipv6() {
                 return None;
             } else if address == network.network() {
                 "the address of the network"
@@ -85,20 +85,20 @@ impl State {
                 return None;
             };
             let network = network.trunc();
-            Some(format!("{address} is {what} {network}, which no machine can have"))
+            Some(format!("{address} is {kind} {network}, which no machine can have"))
         })
     }
 
     /// True for 127.0.0.0/8, which every host has locally, unless a node uses it on a real network.
-    fn is_everybodys(&self, address: IpAddr) -> bool {
+    fn is_host_local(&self, address: IpAddr) -> bool {
         let mut networks = self.nodes.values().flat_map(|node| &node.host.networks);
         address.is_loopback() && !networks.any(|network| network.contains(&address))
     }
 
     /// An error if a node's address is also a service address, which can move to another host.
     pub fn node_address_conflict(&self, address: IpAddr) -> Option<String> {
-        let moves = |site: &Site| site.takeover == FailoverMode::Address && site.service_addresses.contains(&address);
-        let taken = !self.is_everybodys(address) && self.sites.values().any(|row| moves(&row.site));
+        let is_floating = |site: &Site| site.failover == FailoverMode::Address && site.service_addresses.contains(&address);
+        let taken = !self.is_host_local(address) && self.sites.values().any(|row| is_floating(&row.site));
         taken.then(|| {
             format!(
                 "{address} is a service address of the exchange and cannot be a node's own; \

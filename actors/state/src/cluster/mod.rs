@@ -30,9 +30,9 @@ impl State {
         self.nodes.get(&node)?.zone()
     }
 
-    pub fn in_different_zones(&self, one: NodeId, other: NodeId) -> bool {
-        let zones = self.node_zone(one).zip(self.node_zone(other));
-        zones.is_some_and(|(one, other)| one != other)
+    pub fn in_different_zones(&self, id: NodeId, other: NodeId) -> bool {
+        let zones = self.node_zone(id).zip(self.node_zone(other));
+        zones.is_some_and(|(zone, other)| zone != other)
     }
 
     /// The zones with a node that is not a witness, whether up or down.
@@ -46,7 +46,7 @@ impl State {
         self.live_calls_at(address).filter(|call| {
             // A call with legs at two addresses needs both on one node; re-INVITEs would not reach every phone.
             let is_split = call.legs.iter().any(|leg| leg.is_live() && leg.address.is_some());
-            !self.can_go_on(call) || call.emergency.is_some() || is_split
+            !self.can_resume(call) || call.emergency.is_some() || is_split
         })
     }
 

@@ -39,12 +39,12 @@ impl State {
     }
 
     /// True if two addresses are on one node and fail over together.
-    pub fn moves_with(&self, one: IpAddr, other: IpAddr) -> bool {
+    pub fn moves_with(&self, ip: IpAddr, other: IpAddr) -> bool {
         let placement = |address: IpAddr| {
             let row = self.addresses.get(&address);
             row.map_or((address, None), |row| (row.follows.unwrap_or(address), row.holder))
         };
-        placement(one) == placement(other)
+        placement(ip) == placement(other)
     }
 
     /// The addresses that new legs of a call at `anchor` can use.
@@ -62,18 +62,18 @@ impl State {
         let network = self.addresses.get(&via)?.network();
         self.group_members(anchor)
             .filter(|row| row.network() == network && row.address.is_ipv4() == peer.is_ipv4())
-            .min_by_key(|row| (row.address != via, row.place))
+            .min_by_key(|row| (row.address != via, row.position))
             .map(|row| row.address)
     }
 
     /// The member of `anchor`'s group in the family of `peer`, preferably on the default network.
     pub fn local_address_for(&self, anchor: IpAddr, peer: IpAddr) -> Option<IpAddr> {
-        let fits = |address: &IpAddr| address.is_ipv4() == peer.is_ipv4();
+        let is_same_family = |address: &IpAddr| address.is_ipv4() == peer.is_ipv4();
         self.group_members(anchor)
-            .filter(|row| fits(&row.address))
-            .min_by_key(|row| (row.network(), row.place))
+            .filter(|row| is_same_family(&row.address))
+            .min_by_key(|row| (row.network(), row.position))
             .map(|row| row.address)
-            .or(Some(anchor).filter(fits))
+            .or(Some(anchor).filter(is_same_family))
     }
 
     /// The held addresses for outbound calls and registrations: the leads of the groups with the most networks.

@@ -38,7 +38,7 @@ impl State {
     /// True if a working agent is eligible for the account's conversations.
     pub fn account_is_staffed(&self, tenant: &TenantId, account: &AccountId) -> bool {
         let spec = self.account_spec(tenant, account);
-        spec.is_some_and(|spec| self.lane_is_staffed(&(tenant.clone(), spec.queue.clone()), account.medium()))
+        spec.is_some_and(|spec| self.channel_is_staffed(&(tenant.clone(), spec.queue.clone()), account.medium()))
     }
 
     pub fn open_conversations(&self, tenant: &TenantId, account: &AccountId) -> usize {
@@ -57,10 +57,10 @@ impl State {
 
     /// A conversation's 1-based position in its queue and channel.
     pub fn conversation_position(&self, row: &ConversationRow) -> Option<u64> {
-        let (visit, queue) = (row.queue_entry()?, (row.tenant.clone(), row.queue.clone()));
-        let claim = priority_factors(visit, self.queue_spec(&queue)?);
+        let (queue_entry, queue) = (row.queue_entry()?, (row.tenant.clone(), row.queue.clone()));
+        let factors = priority_factors(queue_entry, self.queue_spec(&queue)?);
         let line = self.conversation_index.lines.get(&(queue, row.medium()))?;
-        u64::try_from(line.count_ahead(visit.priority, &claim, self.meta.now) + 1).ok()
+        u64::try_from(line.count_ahead(queue_entry.priority, &factors, self.meta.now) + 1).ok()
     }
 
     /// A conversation's wait reason, as the API names it.
@@ -68,34 +68,34 @@ impl State {
         if row.phase == ConversationPhase::Deferred {
             return Some(if self.account_is_open(&row.tenant, &row.account) { "no_queue" } else { "closed_hours" });
         }
-        let visit = row.queue_entry().filter(|visit| visit.offers.is_empty())?;
+        let queue_entry = row.queue_entry().filter(|queue_entry| queue_entry.offers.is_empty())?;
         let pool = self.conversation_pool(row)?;
         let is_ready = |agent: &AgentId| {
-            self.lane_presence(&(row.tenant.clone(), agent.clone()), row.medium())
-                .is_some_and(|one| one.ready.is_some())
+            self.channel_presence(&(row.tenant.clone(), agent.clone()), row.medium())
+                .is_some_and(|presence| presence.ready.is_some())
         };
         Some(match () {
-            () if visit.meant_until.is_some() => "kept",
-            () if pool.ready.iter().any(|(_, agent)| visit.missed_by(agent).is_some()) => "missed",
-            () if pool.unfit.iter().take(strowger_model::limits::EXPLAINED_AGENTS).any(is_ready) => "skills",
+            () if queue_entry.reserved_until.is_some() => "kept",
+            () if pool.ready.iter().any(|(_, agent)| queue_entry.missed_by(agent).is_some()) => "missed",
+            () if pool.unskilled.iter().take(strowger_model::limits::EXPLAINED_AGENTS).any(is_ready) => "skills",
             () if pool.working.is_empty() => "nobody_at_work",
             () => "nobody_free",
         })
     }
 
     pub fn conversation_pool(&self, row: &ConversationRow) -> Option<&AgentPool> {
-        let step = row.queue_entry().map_or(0, |visit| visit.step);
-        self.lane_pool(&(row.tenant.clone(), row.queue.clone()), row.medium(), step)
+        let step = row.queue_entry().map_or(0, |queue_entry| queue_entry.step);
+        self.channel_pool(&(row.tenant.clone(), row.queue.clone()), row.medium(), step)
     }
 
-    fn lane_pool(&self, queue: &TenantKey<QueueName>, medium: Medium, step: usize) -> Option<&AgentPool> {
-        let lane = self.conversation_index.lanes.get(&medium)?;
-        lane.pool(lane.pool_of(queue, step)?)
+    fn channel_pool(&self, queue: &TenantKey<QueueName>, medium: Medium, step: usize) -> Option<&AgentPool> {
+        let dispatch = self.conversation_index.pools.get(&medium)?;
+        dispatch.pool(dispatch.pool_of(queue, step)?)
     }
 
-    pub fn lane_is_staffed(&self, queue: &TenantKey<QueueName>, medium: Medium) -> bool {
+    pub fn channel_is_staffed(&self, queue: &TenantKey<QueueName>, medium: Medium) -> bool {
         let steps = self.queue_spec(queue).map_or(0, |spec| spec.relax.len());
-        (0..=steps).filter_map(|step| self.lane_pool(queue, medium, step)).any(|pool| !pool.working.is_empty())
+        (0..=steps).filter_map(|step| self.channel_pool(queue, medium, step)).any(|pool| !pool.working.is_empty())
     }
 
     /// True if only capacity limits an agent's offers. Conversations need no phone.
@@ -105,7 +105,7 @@ impl State {
     }
 
     /// An agent's presence in a channel's pools; `None` unless working on that channel.
-    pub fn lane_presence(&self, key: &TenantKey<AgentId>, medium: Medium) -> Option<PoolPresence> {
+    pub fn channel_presence(&self, key: &TenantKey<AgentId>, medium: Medium) -> Option<PoolPresence> {
         let (agent, spec) = (self.agents.get(key)?, self.agent_spec(key)?);
         let (inbox, capacity) = (&agent.inbox, spec.capacity_for(medium));
         let working = agent.signed_in
@@ -119,7 +119,7 @@ impl State {
             last_offer: inbox.last_offer,
             calls: inbox.accepted,
             talk_ms: inbox.handle_ms,
-            place: spec.place,
+            position: spec.position,
         };
         working.then_some(PoolPresence {
             working,
@@ -128,9 +128,9 @@ impl State {
         })
     }
 
-    pub fn lane_routing_request(&self, row: &ConversationRow, lane: &Dispatch) -> Option<RoutingRequest> {
-        let visit = row.queue_entry().filter(|visit| visit.offers.is_empty())?;
-        self.routing_request_for(visit, &(row.tenant.clone(), row.queue.clone()), lane)
+    pub fn conversation_routing_request(&self, row: &ConversationRow, dispatch: &Dispatch) -> Option<RoutingRequest> {
+        let queue_entry = row.queue_entry().filter(|queue_entry| queue_entry.offers.is_empty())?;
+        self.routing_request_for(queue_entry, &(row.tenant.clone(), row.queue.clone()), dispatch)
     }
 
     pub fn derived_conversation_index(&self) -> ConversationIndex {
@@ -138,16 +138,16 @@ impl State {
         let sites = || self.sites.values().map(|row| &*row.site);
         let accounts = sites().flat_map(|site| site.accounts.keys()).chain(self.accounts.keys().map(|key| &key.1));
         for medium in accounts.map(AccountId::medium).collect::<BTreeSet<_>>() {
-            let mut lane = Dispatch::new(sites(), &self.agents);
+            let mut dispatch = Dispatch::new(sites(), &self.agents);
             for key in self.agents.keys() {
-                lane.update_agent(key, self.lane_presence(key, medium));
+                dispatch.update_agent(key, self.channel_presence(key, medium));
             }
             for row in self.conversations.values().filter(|row| row.medium() == medium) {
-                let seeker = self.lane_routing_request(row, &lane);
-                lane.update_request(row.routing_id(), seeker);
+                let request = self.conversation_routing_request(row, &dispatch);
+                dispatch.update_request(row.routing_id(), request);
             }
-            lane.take_dirty();
-            index.lanes.insert(medium, lane);
+            dispatch.take_dirty();
+            index.pools.insert(medium, dispatch);
         }
         self.conversations.values().for_each(|row| index.insert(row));
         index
@@ -155,14 +155,14 @@ impl State {
 
     /// Checks that conversations and their agents refer to each other, and that a restart would derive the same
     /// indexes.
-    pub(crate) fn check_conversations(&self, broken: &mut Vec<String>) {
+    pub(crate) fn check_conversations(&self, violations: &mut Vec<String>) {
         let held: BTreeSet<_> = self.conversations.values().filter_map(|row| Some((row.assignee()?, row.id))).collect();
         let slots = self.agents.values().flat_map(|agent| agent.inbox.slots.keys().map(move |id| (&agent.id, *id)));
         if held != slots.collect::<BTreeSet<_>>() {
-            broken.push("the inboxes of agents differ from the conversations".to_owned());
+            violations.push("the inboxes of agents differ from the conversations".to_owned());
         }
         if self.conversation_index != self.derived_conversation_index() {
-            broken.push("the indexes of conversations differ from the rows".to_owned());
+            violations.push("the indexes of conversations differ from the rows".to_owned());
         }
     }
 }

@@ -24,19 +24,19 @@ impl State {
 
     /// True if web chat is configured, or has been used.
     pub fn uses_chat(&self) -> bool {
-        self.conversation_index.lanes.contains_key(&Medium::Chat)
+        self.conversation_index.pools.contains_key(&Medium::Chat)
     }
 
     /// Every agent and every visitor of an open chat, and whether they are recorded as connected.
     pub fn chat_participants(&self) -> impl Iterator<Item = (Participant, bool)> {
         let agents = self.agents.values().map(|agent| (Participant::Agent(agent.id.clone()), agent.inbox.is_connected));
         let chats = self.conversations.values().filter(|row| row.medium() == Medium::Chat);
-        agents.chain(chats.map(|row| (Participant::Visitor(row.id), row.gone_at.is_none())))
+        agents.chain(chats.map(|row| (Participant::Visitor(row.id), row.disconnected_at.is_none())))
     }
 
     /// Why an account's history import must wait, so that it does not take the space of new mail and recordings.
     pub fn history_import_pause(&self, tenant: &TenantId, account: &AccountId) -> Option<&'static str> {
-        if self.nodes.values().any(|node| node.is_serving() && node.host.disk != DiskStatus::Fine) {
+        if self.nodes.values().any(|node| node.is_serving() && node.host.disk != DiskStatus::Normal) {
             return Some("disk");
         }
         let site = self.site(tenant)?;

@@ -24,21 +24,21 @@ impl SubjectScanner<'_> {
     pub fn disclosed_event(&self, rows: &dyn RowsRead, key: &[u8], value: &[u8]) -> Option<EventRow> {
         let mut event: EventRow = decode_row(value)?;
         event.fields.retain(|(name, _)| name != OTHER_CUSTOMERS);
-        let is_mention = self.action_for(rows, Table::Event, key, &encode_row(&event)) != ErasureAction::Stays;
-        (is_mention && !self.is_others_event(rows, &event)).then_some(event)
+        let is_mention = self.action_for(rows, Table::Event, key, &encode_row(&event)) != ErasureAction::Keep;
+        (is_mention && !self.is_other_customers_event(rows, &event)).then_some(event)
     }
 
     /// True for a row that logs a contact that is not linked to another customer.
     pub(super) fn logs_unlinked_contact(&self, rows: &dyn RowsRead, table: Table, value: &[u8]) -> bool {
         match table {
             Table::Spending => true,
-            Table::Event => decode_row::<EventRow>(value).is_some_and(|event| !self.is_others_event(rows, &event)),
+            Table::Event => decode_row::<EventRow>(value).is_some_and(|event| !self.is_other_customers_event(rows, &event)),
             Table::DeadLetter => decode_row::<DeadLetterRow>(value).is_some_and(|row| match &row.delivery {
-                Delivery::Event { event, .. } => !self.is_others_event(rows, event),
+                Delivery::Event { event, .. } => !self.is_other_customers_event(rows, event),
                 Delivery::Call { call, .. } => self.other_customer(rows, self.call_link(rows, *call)).is_none(),
             }),
             Table::Job => decode_row::<JobRow>(value).is_some_and(|row| match &row.event {
-                Some(event) => !self.is_others_event(rows, event),
+                Some(event) => !self.is_other_customers_event(rows, event),
                 None => {
                     let call = row.status.job.entity.parse().ok();
                     self.other_customer(rows, call.and_then(|call| self.call_link(rows, call))).is_none()
@@ -54,7 +54,7 @@ impl SubjectScanner<'_> {
         read_customer(rows, self.tenant, &canonical_id(rows, self.tenant, id))
     }
 
-    fn is_others_event(&self, rows: &dyn RowsRead, event: &EventRow) -> bool {
+    fn is_other_customers_event(&self, rows: &dyn RowsRead, event: &EventRow) -> bool {
         let entity = event.entity.as_str();
         let call: Option<CallId> = entity.parse().ok().or_else(|| event.text("call")?.parse().ok());
         let links = [

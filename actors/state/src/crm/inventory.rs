@@ -34,7 +34,7 @@ impl SubjectScanner<'_> {
         };
         let found = scan_all(rows, table, Vec::new(), None).filter(|(key, value)| match is_mention {
             true => {
-                self.action_for(rows, table, key, value) != ErasureAction::Stays
+                self.action_for(rows, table, key, value) != ErasureAction::Keep
                     && (table != Table::Event || self.disclosed_event(rows, key, value).is_some())
             }
             false => declared.belongs_to(self, &self.context(rows, key), value),
@@ -62,20 +62,20 @@ impl SubjectScanner<'_> {
                     continue;
                 }
                 // CDRs are anonymised. The person's other rows are deleted, most of them with their parent.
-                let trace = match is_owned && table != Table::Cdr {
-                    true => ErasureAction::Goes,
+                let action = match is_owned && table != Table::Cdr {
+                    true => ErasureAction::Delete,
                     false => self.action_for(rows, table, &key, &value),
                 };
                 if table == Table::ConversationMessage
-                    && matches!(trace, ErasureAction::Becomes(_))
+                    && matches!(action, ErasureAction::Redact(_))
                     && decode_row::<Message>(&value).is_some_and(|row| row.content.original.is_some())
                 {
                     preview.erased.entry(Table::Attachment.name().to_owned()).or_default().deleted += 1;
                 }
-                if trace != ErasureAction::Stays {
+                if action != ErasureAction::Keep {
                     let counts = preview.erased.entry(table.name().to_owned()).or_default();
-                    counts.deleted += u64::from(trace == ErasureAction::Goes);
-                    counts.redacted += u64::from(trace != ErasureAction::Goes);
+                    counts.deleted += u64::from(action == ErasureAction::Delete);
+                    counts.redacted += u64::from(action != ErasureAction::Delete);
                 }
             }
         }

@@ -24,17 +24,17 @@ pub struct PendingCaseWork {
     /// Case kinds with a case that has fallen due.
     pub due: BTreeSet<TenantKey<KindName>>,
     /// Owners that were removed from the site.
-    pub left: BTreeSet<TenantKey<CaseOwner>>,
+    pub removed_owners: BTreeSet<TenantKey<CaseOwner>>,
     /// Outcomes that open a case: the call, the agent, and the kind.
-    pub wanted: Vec<(TenantId, CallId, Option<AgentId>, KindName)>,
+    pub to_open: Vec<(TenantId, CallId, Option<AgentId>, KindName)>,
     /// Calls whose customer has just been identified.
-    pub introduced: Vec<(TenantId, CallId, CustomerId)>,
+    pub identified: Vec<(TenantId, CallId, CustomerId)>,
     /// Cases whose customer has spoken to an agent, with the start of that call.
     pub called: Vec<(TenantId, CaseId, TimeMs)>,
     /// Agents with a wrap-up draft who may have left its call.
     pub drafts: BTreeSet<TenantKey<AgentId>>,
     /// The drafts of agents who were removed from the site.
-    pub left_behind: Vec<(TenantKey<AgentId>, Box<WrapUpDraft>)>,
+    pub orphaned_drafts: Vec<(TenantKey<AgentId>, Box<WrapUpDraft>)>,
 }
 
 /// The actions that run at the end of the current command.
@@ -67,19 +67,19 @@ impl State {
     /// From level 3, later calls count too until the customer is deleted. They are linked to the customer, and would
     /// write their CDRs after the scan.
     pub fn is_erasure_blocked(&self, row: &ErasureRow) -> bool {
-        let Some(person) = &row.person else {
+        let Some(person) = &row.subject else {
             return false;
         };
-        let covers_all = self.has_level(3) && !row.is_card_gone;
+        let covers_all = self.has_level(3) && !row.is_customer_deleted;
         let is_covered = |call: CallId| covers_all || call.index() <= row.id.index();
         let mut calls = self.calls.values().filter(|call| {
-            let is_theirs = call.tenant == row.tenant && is_covered(call.id);
-            is_theirs && person.is_in_call(call)
+            let is_in_scope = call.tenant == row.tenant && is_covered(call.id);
+            is_in_scope && person.is_in_call(call)
         });
         let mut legs = self.orphaned_legs.values().filter(|leg| {
-            let is_theirs = leg.tenant == row.tenant && is_covered(leg.call);
+            let is_in_scope = leg.tenant == row.tenant && is_covered(leg.call);
             let uri = leg.target.as_ref().map_or("", |target| target.uri.as_str());
-            is_theirs && (person.owns_number(&leg.from.number) || person.redact(uri).is_some())
+            is_in_scope && (person.owns_number(&leg.from.number) || person.redact(uri).is_some())
         });
         calls.next().is_some() || legs.next().is_some()
     }
@@ -90,17 +90,17 @@ pub const FLAGGED: &str = "customer is marked do-not-call";
 
 /// A response to an offer, to be recorded on the customer.
 #[derive(Debug)]
-pub struct Answered {
+pub struct OfferResponse {
     pub offered: LastOffer,
     /// The earlier response for the same call, which this one replaces.
-    pub before: Option<OfferResult>,
+    pub previous: Option<OfferResult>,
 }
 
 /// The customers that an entry has touched.
 #[derive(Debug, Default)]
 pub struct DirtyCustomers {
     /// Customers to re-segment, with their offer responses.
-    pub customers: BTreeMap<TenantKey<CustomerId>, Vec<Answered>>,
+    pub customers: BTreeMap<TenantKey<CustomerId>, Vec<OfferResponse>>,
     /// The changes to each client's counts.
     pub counts: BTreeMap<(TenantId, Option<ClientName>), ProfileCounts>,
     /// They were changed by an import, which emits one event rather than one per customer.
@@ -108,5 +108,5 @@ pub struct DirtyCustomers {
     /// Callback calls that have started.
     pub called_back: Vec<CallId>,
     /// Tenants whose segmentation rules have changed.
-    pub other_rules: Vec<TenantId>,
+    pub rules_changed: Vec<TenantId>,
 }

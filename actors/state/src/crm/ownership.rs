@@ -22,7 +22,7 @@ impl SubjectScanner<'_> {
     ) -> bool {
         let (tenant, person) = (self.tenant, self.person);
         let Some(scope) = &person.scope else {
-            return self.is_subject_when_sealed(rows, table, row);
+            return self.is_subject_legacy(rows, table, row);
         };
         let is_from =
             |addresses: &[String]| row.emails.iter().any(|address| addresses.contains(&address.to_ascii_lowercase()));
@@ -33,8 +33,8 @@ impl SubjectScanner<'_> {
         if person.is_customer(row.customer.as_ref()) {
             return !is_from(&scope.third_parties);
         }
-        let numbers = self.own.iter().filter(|own| row.numbers.iter().any(|number| is_same_number(own, number)));
-        let emails = self.emails.iter().filter(|own| is_from(std::slice::from_ref(*own)));
+        let numbers = self.numbers.iter().filter(|known| row.numbers.iter().any(|number| is_same_number(known, number)));
+        let emails = self.emails.iter().filter(|known| is_from(std::slice::from_ref(*known)));
         let matches: Vec<&String> = numbers.chain(emails).collect();
         if matches.is_empty() {
             return false;
@@ -44,13 +44,13 @@ impl SubjectScanner<'_> {
             is_from(&third_parties(&other.profile))
                 || person.customer.is_some() && !other.is_visible_to(client.as_ref())
         };
-        matches.iter().any(|own| !person.is_ambiguous(own, client.as_ref()))
+        matches.iter().any(|known| !person.is_ambiguous(known, client.as_ref()))
             && self.other_customer(rows, row.customer.clone()).is_none_or(is_mislinked)
             && person.covers_client(|| client.clone())
     }
 
     /// The ownership rule of feature levels 1 and 2.
-    fn is_subject_when_sealed(&self, rows: &dyn RowsRead, table: Table, row: &SubjectIdentity) -> bool {
+    fn is_subject_legacy(&self, rows: &dyn RowsRead, table: Table, row: &SubjectIdentity) -> bool {
         let (tenant, person) = (self.tenant, self.person);
         let has_number = |number: &String| match table {
             Table::Cdr | Table::Recording | Table::Case | Table::Task => self.matches_number(number),

@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use strowger_model::conversation::{Message, MessageContent, is_same_address, read};
-use strowger_model::crm::person::TAKEN_OUT;
+use strowger_model::crm::person::REDACTED;
 use strowger_model::encoding::{decode_row, encode_row, rewrite_strings};
 use strowger_model::ports::{RowsRead, Table};
 use strowger_model::scan::scan_all;
@@ -25,10 +25,10 @@ impl SubjectScanner<'_> {
         let found = scan_all(rows, table, Vec::new(), None).filter_map(|(key, value)| {
             let message: Message = decode_row(&value)?;
             let narrowed = self.narrowed(table, &self.context(rows, &key), &value);
-            let own = narrowed.as_ref().unwrap_or(self).participant_addresses(rows, &message);
+            let addresses = narrowed.as_ref().unwrap_or(self).participant_addresses(rows, &message);
             let envelope = &message.content.envelope;
-            let author = own.iter().find(|one| is_same_address(one, &envelope.from));
-            let address = author.or_else(|| own.iter().find(|one| envelope.is_addressed_to(one)))?.clone();
+            let author = addresses.iter().find(|address| is_same_address(address, &envelope.from));
+            let address = author.or_else(|| addresses.iter().find(|address| envelope.is_addressed_to(address)))?.clone();
             let is_author = author.is_some() && envelope.is_third_party;
             Some(Participation { message, address, is_author })
         });
@@ -36,8 +36,8 @@ impl SubjectScanner<'_> {
     }
 
     /// Erases the content of the participant's own messages, and their address from all others.
-    pub(crate) fn scan_message(&self, at: &Context<'_>, value: &[u8]) -> ErasureAction {
-        self.redact_texts(value, self.without_participant(at.rows, value))
+    pub(crate) fn scan_message(&self, ctx: &Context<'_>, value: &[u8]) -> ErasureAction {
+        self.redact_texts(value, self.without_participant(ctx.rows, value))
     }
 
     pub(crate) fn scan_draft(&self, value: &[u8]) -> ErasureAction {
@@ -48,13 +48,13 @@ impl SubjectScanner<'_> {
     fn without_participant(&self, rows: &dyn RowsRead, value: &[u8]) -> Option<Vec<u8>> {
         self.person.scope.as_ref().filter(|_| !self.emails.is_empty())?;
         let stored: Message = decode_row(value)?;
-        let own = self.participant_addresses(rows, &stored);
-        let mut message: Message = decode_row(&without_addresses(value, &own)?)?;
+        let addresses = self.participant_addresses(rows, &stored);
+        let mut message: Message = decode_row(&without_addresses(value, &addresses)?)?;
         let content = &mut message.content;
         content.original = None;
-        if content.envelope.is_third_party && content.envelope.from == TAKEN_OUT {
+        if content.envelope.is_third_party && content.envelope.from == REDACTED {
             content.envelope.from_name.clear();
-            *content = MessageContent { envelope: content.envelope.clone(), ..MessageContent::text(TAKEN_OUT) };
+            *content = MessageContent { envelope: content.envelope.clone(), ..MessageContent::text(REDACTED) };
         }
         Some(encode_row(&message))
     }
@@ -63,7 +63,7 @@ impl SubjectScanner<'_> {
     /// decides.
     fn participant_addresses(&self, rows: &dyn RowsRead, message: &Message) -> Vec<String> {
         let row = read::conversation(rows, message.id.conversation).filter(|row| row.tenant == *self.tenant);
-        let is_other = |own: &&String| row.as_ref().is_some_and(|row| !row.is_customer_address(own));
+        let is_other = |address: &&String| row.as_ref().is_some_and(|row| !row.is_customer_address(address));
         self.emails.iter().filter(is_other).cloned().collect()
     }
 }
@@ -77,16 +77,16 @@ pub fn mentioned_addresses(text: &str) -> impl Iterator<Item = &str> {
 pub fn address_spans(text: &str) -> impl Iterator<Item = Range<usize>> {
     // Chinese text has no spaces around an address, so split at CJK characters, unless the address itself contains
     // them.
-    let is_cjk = |sign: char| sign >= '\u{2e80}';
+    let is_cjk = |ch: char| ch >= '\u{2e80}';
     let splits_at_cjk =
         !text.split_once('@').is_some_and(|(local, domain)| local.ends_with(is_cjk) || domain.starts_with(is_cjk));
     let is_separator =
-        move |sign: char| splits_at_cjk && is_cjk(sign) || !sign.is_alphanumeric() && !"@._%+-'".contains(sign);
+        move |ch: char| splits_at_cjk && is_cjk(ch) || !ch.is_alphanumeric() && !"@._%+-'".contains(ch);
     let mut end = 0;
     text.split_inclusive(is_separator).filter_map(move |piece| {
         end += piece.len();
         let word = piece.trim_start_matches(['\'', '.']);
-        let (start, word) = (end - word.len(), word.trim_end_matches(|sign: char| !sign.is_alphanumeric()));
+        let (start, word) = (end - word.len(), word.trim_end_matches(|ch: char| !ch.is_alphanumeric()));
         word.contains('@').then_some(start..start + word.len())
     })
 }
@@ -100,8 +100,8 @@ fn without_addresses(value: &[u8], addresses: &[String]) -> Option<Vec<u8>> {
         let (mut redacted, mut done) = (String::new(), 0);
         for span in address_spans(text) {
             let found = text.get(span.clone())?;
-            if addresses.iter().any(|own| is_same_address(own, found)) {
-                redacted.extend([text.get(done..span.start)?, TAKEN_OUT]);
+            if addresses.iter().any(|address| is_same_address(address, found)) {
+                redacted.extend([text.get(done..span.start)?, REDACTED]);
                 done = span.end;
             }
         }

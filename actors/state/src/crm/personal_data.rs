@@ -34,12 +34,12 @@ use crate::tables::crm::CASE;
 use crate::tables::{self, AnyTable, Context};
 
 /// The number of trailing digits used to prefilter rows by phone number.
-const LAST_DIGITS: usize = 7;
+const SUFFIX_DIGITS: usize = 7;
 /// A number's rate prefix is retained only if it omits at least this many digits.
-const DIGITS_GONE: usize = 4;
+const MIN_ERASED_DIGITS: usize = 4;
 /// Identifier fields. They are preserved even if they look like the person's number, since changing one would change
 /// what the row refers to.
-const NAMES: [&str; 8] = ["tenant", "id", "kind", "customer", "client", "owner", "agent", "queue"];
+const ID_FIELDS: [&str; 8] = ["tenant", "id", "kind", "customer", "client", "owner", "agent", "queue"];
 
 /// The event fields that can contain user-supplied text.
 const FREE_TEXT: [&str; 5] = ["text", "what", "error", "why", "reason"];
@@ -60,22 +60,22 @@ pub fn searched_tables() -> Vec<Table> {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ErasureAction {
     /// The row has no data of the person, or must be retained.
-    Stays,
+    Keep,
     /// The row is only about the person.
-    Goes,
+    Delete,
     /// The row is replaced with this redacted value.
-    Becomes(Vec<u8>),
+    Redact(Vec<u8>),
 }
 
 impl From<Option<Vec<u8>>> for ErasureAction {
     fn from(value: Option<Vec<u8>>) -> Self {
-        value.map_or(Self::Stays, Self::Becomes)
+        value.map_or(Self::Keep, Self::Redact)
     }
 }
 
 /// Applies `change` to a row's strings, except identifiers; `None` if nothing changes.
-fn in_words(value: &[u8], change: impl Fn(&str) -> Option<String>) -> Option<Vec<u8>> {
-    rewrite_strings(value, |field, text| match NAMES.contains(&field) {
+fn rewrite_text_fields(value: &[u8], change: impl Fn(&str) -> Option<String>) -> Option<Vec<u8>> {
+    rewrite_strings(value, |field, text| match ID_FIELDS.contains(&field) {
         true => None,
         false => change(text),
     })
@@ -87,13 +87,13 @@ pub struct SubjectScanner<'a> {
     site: &'a Site,
     pub person: &'a DataSubject,
     /// The numbers that identify the person in some rows. [`Self::narrowed`] selects those for one row.
-    pub own: Vec<String>,
+    pub numbers: Vec<String>,
     /// Likewise, the e-mail addresses.
     pub emails: Vec<String>,
     /// All of the person's numbers, including shared ones.
-    all: Vec<String>,
+    all_numbers: Vec<String>,
     /// Byte patterns, at least one of which occurs in any CDR that refers to the person.
-    parts: Vec<Vec<u8>>,
+    needles: Vec<Vec<u8>>,
     /// The row is outside the request's scope, so only the customer ID is matched.
     is_foreign: bool,
 }
@@ -101,20 +101,20 @@ pub struct SubjectScanner<'a> {
 impl<'a> SubjectScanner<'a> {
     pub fn new(tenant: &'a TenantId, site: &'a Site, person: &'a DataSubject) -> Self {
         // A customer record may contain one of our own numbers, which must not match anyone.
-        let is_outside = |number: &String| {
+        let is_external = |number: &String| {
             let numbers = site.numbers.keys().map(String::as_str);
-            let mut house = numbers.chain(site.extensions.keys().map(Extension::as_str));
-            !house.any(|own| is_same_number(own, number))
+            let mut internal = numbers.chain(site.extensions.keys().map(Extension::as_str));
+            !internal.any(|known| is_same_number(known, number))
         };
         let texts = |numbers: &[E164]| -> Vec<String> {
             let texts = numbers.iter().map(ToString::to_string);
-            texts.filter(is_outside).collect()
+            texts.filter(is_external).collect()
         };
-        let (mut own, shared) = (texts(&person.numbers), texts(&person.shared));
-        own.extend(person.claimed().filter(|address| shared.contains(*address)).cloned());
-        let claimed_emails = person.claimed().filter(|address| address.contains('@'));
-        let end = |number: &String| {
-            let from = number.len().saturating_sub(LAST_DIGITS);
+        let (mut identifying, shared) = (texts(&person.numbers), texts(&person.shared));
+        identifying.extend(person.attributable_addresses().filter(|address| shared.contains(*address)).cloned());
+        let claimed_emails = person.attributable_addresses().filter(|address| address.contains('@'));
+        let suffix = |number: &String| {
+            let from = number.len().saturating_sub(SUFFIX_DIGITS);
             number.as_bytes().get(from..).unwrap_or_default().to_vec()
         };
         let ids = person.ids().map(|id| id.as_str().as_bytes().to_vec());
@@ -123,32 +123,32 @@ impl<'a> SubjectScanner<'a> {
             tenant,
             site,
             person,
-            parts: own.iter().map(end).chain(ids).collect(),
-            all: own.iter().cloned().chain(shared).collect(),
-            own,
+            needles: identifying.iter().map(suffix).chain(ids).collect(),
+            all_numbers: identifying.iter().cloned().chain(shared).collect(),
+            numbers: identifying,
             emails: person.emails.iter().chain(claimed_emails).cloned().collect(),
             is_foreign: false,
         }
     }
 
     pub fn action_for(&self, rows: &dyn RowsRead, table: Table, key: &[u8], value: &[u8]) -> ErasureAction {
-        let (declared, at) = (tables::declaration(table), self.context(rows, key));
-        let mut trace = declared.trace(self, &at, value);
-        if trace != ErasureAction::Stays
-            && let Some(narrowed) = self.narrowed(table, &at, value)
-            && !declared.belongs_to(self, &at, value)
+        let (declared, ctx) = (tables::declaration(table), self.context(rows, key));
+        let mut action = declared.erasure_action(self, &ctx, value);
+        if action != ErasureAction::Keep
+            && let Some(narrowed) = self.narrowed(table, &ctx, value)
+            && !declared.belongs_to(self, &ctx, value)
         {
-            trace = declared.trace(&narrowed, &at, value);
+            action = declared.erasure_action(&narrowed, &ctx, value);
         }
-        let rest = match &trace {
-            ErasureAction::Goes => return trace,
-            ErasureAction::Stays => value,
-            ErasureAction::Becomes(rest) => rest.as_slice(),
+        let rest = match &action {
+            ErasureAction::Delete => return action,
+            ErasureAction::Keep => value,
+            ErasureAction::Redact(rest) => rest.as_slice(),
         };
         let is_conversation = matches!(table, Table::Conversation | Table::ClosedConversation);
         match is_conversation.then(|| self.unlinked(&decode_row(rest)?)).flatten() {
-            Some(row) => ErasureAction::Becomes(encode_row(&row)),
-            None => trace,
+            Some(row) => ErasureAction::Redact(encode_row(&row)),
+            None => action,
         }
     }
 
@@ -170,22 +170,22 @@ impl<'a> SubjectScanner<'a> {
 
     /// A scanner narrowed to the mentions that apply in a row that the person does not own; `None` if no narrowing is
     /// needed.
-    pub(crate) fn narrowed(&self, table: Table, at: &Context<'_>, value: &[u8]) -> Option<Self> {
+    pub(crate) fn narrowed(&self, table: Table, ctx: &Context<'_>, value: &[u8]) -> Option<Self> {
         let person = self.person;
-        if person.client().is_none() && person.claimed().next().is_none() {
+        if person.client().is_none() && person.attributable_addresses().next().is_none() {
             return None;
         }
-        let client = tables::declaration(table).client(at, value);
+        let client = tables::declaration(table).client(ctx, value);
         let is_foreign = !person.covers_client(|| client.clone())
-            || person.is_unlinked() && !self.logs_unlinked_contact(at.rows, table, value);
+            || person.is_unlinked() && !self.logs_unlinked_contact(ctx.rows, table, value);
         let unambiguous = |addresses: &[String]| -> Vec<String> {
-            addresses.iter().filter(|own| !is_foreign && !person.is_ambiguous(own, client.as_ref())).cloned().collect()
+            addresses.iter().filter(|address| !is_foreign && !person.is_ambiguous(address, client.as_ref())).cloned().collect()
         };
         Some(Self {
-            own: unambiguous(&self.own),
+            numbers: unambiguous(&self.numbers),
             emails: unambiguous(&self.emails),
-            all: if is_foreign { Vec::new() } else { self.all.clone() },
-            parts: self.parts.clone(),
+            all_numbers: if is_foreign { Vec::new() } else { self.all_numbers.clone() },
+            needles: self.needles.clone(),
             is_foreign,
             ..*self
         })
@@ -201,14 +201,14 @@ impl<'a> SubjectScanner<'a> {
             if is_ambiguous { format!("customer {id}") } else { id.to_owned() }
         });
         let names = self.emails.iter().chain([&self.person.name]).filter(|word| !self.is_foreign && word.len() > 1);
-        names.cloned().chain(ids).fold(self.without(text), |changed, word| {
+        names.cloned().chain(ids).fold(self.without_numbers(text), |changed, word| {
             redact_word_ignore_case(changed.as_deref().unwrap_or(text), &word).or(changed)
         })
     }
 
     /// Redacts a rejection reason, which may quote its input.
-    fn without_quote(&self, text: &str) -> Option<String> {
-        self.redact_mentions(text).or_else(|| self.without_name(text, self.without(text)))
+    fn redact_error_text(&self, text: &str) -> Option<String> {
+        self.redact_mentions(text).or_else(|| self.without_name(text, self.without_numbers(text)))
     }
 
     pub fn context<'c>(&'c self, rows: &'c dyn RowsRead, key: &'c [u8]) -> Context<'c> {
@@ -217,62 +217,62 @@ impl<'a> SubjectScanner<'a> {
 
     /// False for a row that is certainly not the person's, which saves decoding millions.
     pub(crate) fn may_own(&self, table: Table, value: &[u8]) -> bool {
-        let occurs = |part: &Vec<u8>| value.windows(part.len()).any(|place| place == part.as_slice());
+        let occurs = |needle: &Vec<u8>| value.windows(needle.len()).any(|window| window == needle.as_slice());
         let is_by_id = table == Table::ClosedConversation
             && self.person.numbers.is_empty()
-            && self.own.is_empty()
+            && self.numbers.is_empty()
             && self.emails.is_empty();
-        !(table == Table::Cdr || is_by_id) || self.parts.iter().any(occurs)
+        !(table == Table::Cdr || is_by_id) || self.needles.iter().any(occurs)
     }
 
-    pub(crate) fn scan_write_back(&self, at: &Context<'_>, value: &[u8]) -> ErasureAction {
-        match decode_row::<WriteBack>(value).and_then(|row| read_cdr(at.rows, row.call)) {
-            Some(record) if record.is_erased => ErasureAction::Goes,
-            _ => ErasureAction::Stays,
+    pub(crate) fn scan_write_back(&self, ctx: &Context<'_>, value: &[u8]) -> ErasureAction {
+        match decode_row::<WriteBack>(value).and_then(|row| read_cdr(ctx.rows, row.call)) {
+            Some(record) if record.is_erased => ErasureAction::Delete,
+            _ => ErasureAction::Keep,
         }
     }
 
     /// A segmentation run resumes after its last customer, so erasing that customer restarts it.
     pub(crate) fn scan_segmentation(&self, value: &[u8]) -> ErasureAction {
-        in_words(value, |text| self.is_customer(text).then(String::new)).into()
+        rewrite_text_fields(value, |text| self.is_customer(text).then(String::new)).into()
     }
 
     /// A campaign's customer scan restarts likewise; it never lists a customer twice.
     pub(crate) fn redact_campaign(&self, row: &CampaignRow) -> Option<CampaignRow> {
         let mut row = row.clone();
-        let is_changed = self.take_out_customer(&mut row.round.as_mut()?.after);
+        let is_changed = self.unlink_customer(&mut row.scan.as_mut()?.after);
         (is_changed && row.tenant == *self.tenant).then_some(row)
     }
 
-    pub(crate) fn scan_import(&self, at: &Context<'_>, value: &[u8]) -> ErasureAction {
+    pub(crate) fn scan_import(&self, ctx: &Context<'_>, value: &[u8]) -> ErasureAction {
         match strowger_model::encoding::decode(value).ok() {
-            Some(entry) => self.in_journal(at.rows, entry),
+            Some(entry) => self.scan_journal_entry(ctx.rows, entry),
             // A line's rejection reason may quote it.
-            None => in_words(value, |text| self.without_quote(text)).into(),
+            None => rewrite_text_fields(value, |text| self.redact_error_text(text)).into(),
         }
     }
 
     pub(crate) fn redact_agent(&self, row: &AgentRow) -> Option<AgentRow> {
-        let (person, mut work) = (self.person, row.workplace.clone());
+        let (person, mut desktop) = (self.person, row.desktop.clone());
         let is_named = |text: &str| match person.scope {
             Some(_) => self.redact_mentions(text).is_some(),
-            None => person.is_named_in(text),
+            None => person.is_mentioned_in(text),
         };
         // The agent may still choose an outcome for the call.
-        if let Some(last) = &mut work.last
-            && person.matches_last_talk(self.site, last)
+        if let Some(last) = &mut desktop.last
+            && person.matches_last_call(self.site, last)
         {
-            work.draft.take_if(|draft| draft.call == last.call);
+            desktop.draft.take_if(|draft| draft.call == last.call);
             (last.number, last.name) = (String::new(), String::new());
             (last.customer, last.task) = (None, None);
         }
-        if let Some(help) = work.help.as_mut().filter(|help| {
+        if let Some(help) = desktop.help.as_mut().filter(|help| {
             is_named(&help.text) && person.covers_client(|| self.site.client_of_queue(help.queue.as_ref()?).cloned())
         }) {
             help.text.clear();
         }
-        work.messages.retain(|memo| !is_named(&memo.text));
-        (row.tenant == *self.tenant && work != row.workplace).then(|| AgentRow { workplace: work, ..row.clone() })
+        desktop.messages.retain(|memo| !is_named(&memo.text));
+        (row.tenant == *self.tenant && desktop != row.desktop).then(|| AgentRow { desktop, ..row.clone() })
     }
 
     pub(crate) fn redact_spending(&self, row: &SpendingRow) -> Option<SpendingRow> {
@@ -285,70 +285,70 @@ impl<'a> SubjectScanner<'a> {
 
     /// True for a number that identifies the person in some rows.
     pub fn matches_number(&self, number: &str) -> bool {
-        self.own.iter().any(|own| is_same_number(own, number))
+        self.numbers.iter().any(|known| is_same_number(known, number))
     }
 
     /// Also matches shared numbers, for a row that is known to be the person's.
-    fn has_ever(&self, number: &str) -> bool {
-        self.all.iter().any(|own| is_same_number(own, number))
+    fn matches_any_number(&self, number: &str) -> bool {
+        self.all_numbers.iter().any(|known| is_same_number(known, number))
     }
 
-    fn without(&self, text: &str) -> Option<String> {
-        let is_own = |number: &str| self.own.iter().any(|own| matches_number(own, number));
-        redact_numbers(text, is_own)
+    fn without_numbers(&self, text: &str) -> Option<String> {
+        let is_match = |number: &str| self.numbers.iter().any(|known| matches_number(known, number));
+        redact_numbers(text, is_match)
     }
 
     /// Also redacts the person's name; `changed` is the text as redacted so far.
     fn without_name(&self, text: &str, changed: Option<String>) -> Option<String> {
-        let present = changed.as_deref().unwrap_or(text);
-        redact_word(present, &self.person.name).filter(|_| !self.is_foreign).or(changed)
+        let current = changed.as_deref().unwrap_or(text);
+        redact_word(current, &self.person.name).filter(|_| !self.is_foreign).or(changed)
     }
 
     fn is_customer(&self, id: &str) -> bool {
-        self.person.ids().any(|own| own.as_str() == id)
+        self.person.ids().any(|known| known.as_str() == id)
     }
 
     /// Anonymises a CDR, which is retained for statistics and billing.
-    pub(crate) fn scan_cdr(&self, at: &Context<'_>, value: &[u8]) -> ErasureAction {
-        let row = CDR.belongs_to(self, at, value).then(|| decode_row::<CdrRow>(value)).flatten();
+    pub(crate) fn scan_cdr(&self, ctx: &Context<'_>, value: &[u8]) -> ErasureAction {
+        let row = CDR.belongs_to(self, ctx, value).then(|| decode_row::<CdrRow>(value)).flatten();
         let Some(mut row) = row else {
             // The number may appear in a note on another call.
-            return in_words(value, |text| self.without(text)).into();
+            return rewrite_text_fields(value, |text| self.without_numbers(text)).into();
         };
-        self.take_out(&mut row);
+        self.anonymise_cdr(&mut row);
         let erased = encode_row(&row);
-        let rest = rewrite_strings(&erased, |_, text| self.without(text));
-        ErasureAction::Becomes(rest.unwrap_or(erased))
+        let rest = rewrite_strings(&erased, |_, text| self.without_numbers(text));
+        ErasureAction::Redact(rest.unwrap_or(erased))
     }
 
-    fn take_out(&self, row: &mut CdrRow) {
+    fn anonymise_cdr(&self, row: &mut CdrRow) {
         // Any number that the person called from counts as theirs.
-        let outside = row.external_number().to_owned();
-        let extension = Extension::from(outside.as_str());
-        let is_outside = !row.is_erased && !self.site.extensions.contains_key(&extension);
+        let external_number = row.external_number().to_owned();
+        let extension = Extension::from(external_number.as_str());
+        let is_external = !row.is_erased && !self.site.extensions.contains_key(&extension);
         let is_theirs = |number: &str| {
-            let is_same = is_outside && !number.is_empty() && outside == number;
-            is_same || self.has_ever(number)
+            let is_same = is_external && !number.is_empty() && external_number == number;
+            is_same || self.matches_any_number(number)
         };
         // Billing depends on the rate, and the rate on the dialled number's prefix.
-        let without_end = |role: &mut LegRole| {
+        let truncate_number = |role: &mut LegRole| {
             if let LegRole::Trunk(_, number) = role
                 && is_theirs(number)
             {
-                *number = self.priced(number);
+                *number = self.rate_prefix(number);
             }
         };
         for leg in &mut row.legs {
-            let is_ours = match &leg.role {
+            let is_other_party = match &leg.role {
                 LegRole::Trunk(_, number) => !is_theirs(number),
                 LegRole::Caller => !is_theirs(&row.from),
                 LegRole::Extension(_) | LegRole::Agent(_) | LegRole::Supervisor(_) => true,
             };
-            without_end(&mut leg.role);
-            if let Some(forwarded) = leg.forwarded.as_mut().filter(|one| is_theirs(&one.to)) {
+            truncate_number(&mut leg.role);
+            if let Some(forwarded) = leg.forwarded.as_mut().filter(|forward| is_theirs(&forward.to)) {
                 forwarded.to.clear();
             }
-            if is_ours {
+            if is_other_party {
                 continue;
             }
             if let Some(external) = &mut leg.external {
@@ -363,20 +363,20 @@ impl<'a> SubjectScanner<'a> {
         }
         for segment in &mut row.segments {
             let others = segment.with.iter_mut().chain(&mut segment.ended_by);
-            others.chain([&mut segment.party]).for_each(without_end);
+            others.chain([&mut segment.party]).for_each(truncate_number);
         }
-        for visit in &mut row.menus {
-            without_end(&mut visit.party);
-            visit.keys.clear();
+        for menu in &mut row.menus {
+            truncate_number(&mut menu.party);
+            menu.inputs.clear();
         }
-        for transfer in row.transfers.iter_mut().filter(|one| is_theirs(&one.to)) {
+        for transfer in row.transfers.iter_mut().filter(|transfer| is_theirs(&transfer.to)) {
             transfer.to.clear();
         }
-        let numbers = row.not_forwarded.iter_mut().map(|one| &mut one.to);
+        let numbers = row.failed_forwards.iter_mut().map(|forward| &mut forward.to);
         numbers.filter(|to| is_theirs(to)).for_each(String::clear);
         if is_theirs(&row.from) {
             row.from = match row.callback {
-                Some(_) => self.priced(&row.from),
+                Some(_) => self.rate_prefix(&row.from),
                 None => String::new(),
             };
         }
@@ -389,36 +389,36 @@ impl<'a> SubjectScanner<'a> {
         row.data.clear();
         row.summary.note.clear();
         row.summary.notes.clear();
-        row.summary.guides.clear();
-        row.summary.secrets.clear();
+        row.summary.script_paths.clear();
+        row.summary.secure_captures.clear();
         (row.customer, row.task) = (None, None);
         row.is_erased = true;
     }
 
     /// Deletes the person's own cases. Others may hold the number as their callback number.
-    pub(crate) fn scan_case(&self, at: &Context<'_>, value: &[u8]) -> ErasureAction {
+    pub(crate) fn scan_case(&self, ctx: &Context<'_>, value: &[u8]) -> ErasureAction {
         let Some(mut row) = decode_row::<Case>(value) else {
-            return ErasureAction::Stays;
+            return ErasureAction::Keep;
         };
-        if CASE.is_owned_by(self, at, &row) {
-            return ErasureAction::Goes;
+        if CASE.is_owned_by(self, ctx, &row) {
+            return ErasureAction::Delete;
         }
-        let is_changed = self.take_out_of_case(&mut row.content);
+        let is_changed = self.redact_case(&mut row.content);
         self.redact_texts(value, is_changed.then(|| encode_row(&row)))
     }
 
     /// Deletes tasks that call the person. Others may have past attempts to the same number.
-    pub(crate) fn scan_task(&self, at: &Context<'_>, value: &[u8]) -> ErasureAction {
+    pub(crate) fn scan_task(&self, ctx: &Context<'_>, value: &[u8]) -> ErasureAction {
         let Some(mut row) = decode_row::<Task>(value) else {
-            return ErasureAction::Stays;
+            return ErasureAction::Keep;
         };
-        if TASK.is_owned_by(self, at, &row) {
-            return ErasureAction::Goes;
+        if TASK.is_owned_by(self, ctx, &row) {
+            return ErasureAction::Delete;
         }
         let size = |row: &Task| row.attempts.len() + row.known_numbers().len();
         let before = size(&row);
-        row.attempts.retain(|one| !self.has_number(one.number));
-        let shared = row.lead.memberships.iter_mut().map(|one| &mut one.numbers);
+        row.attempts.retain(|attempt| !self.has_number(attempt.number));
+        let shared = row.lead.memberships.iter_mut().map(|membership| &mut membership.numbers);
         for numbers in shared.chain([&mut row.lead.alternates, &mut row.lead.other_numbers]) {
             numbers.retain(|number| !self.has_number(*number));
         }
@@ -428,11 +428,11 @@ impl<'a> SubjectScanner<'a> {
 
     /// Deletes an import's journal entry for the person. An entry that overwrote the person with another customer can
     /// no longer be undone; that is read from the history, which is scanned later.
-    fn in_journal(&self, rows: &(impl RowsRead + ?Sized), mut entry: JournalEntry) -> ErasureAction {
+    fn scan_journal_entry(&self, rows: &(impl RowsRead + ?Sized), mut entry: JournalEntry) -> ErasureAction {
         let is_their_dnc =
-            matches!(&entry.change, ImportedChange::Dnc(number, _) if self.has_ever(&number.to_string()));
+            matches!(&entry.change, ImportedChange::Dnc(number, _) if self.matches_any_number(&number.to_string()));
         if is_their_dnc || self.person.is_customer(entry.change.customer()) {
-            return ErasureAction::Goes;
+            return ErasureAction::Delete;
         }
         let is_theirs = match entry.change.replaced_content(rows, self.tenant) {
             Some(VersionContent::Customer(old)) => {
@@ -444,22 +444,22 @@ impl<'a> SubjectScanner<'a> {
         };
         match &mut entry.change {
             ImportedChange::Customer(_, version) | ImportedChange::Record(.., version) if is_theirs => {
-                (version.replaced, entry.spared) = (None, Some(UndoSkipReason::Erased));
-                ErasureAction::Becomes(encode_row(&entry))
+                (version.replaced, entry.skip_reason) = (None, Some(UndoSkipReason::Erased));
+                ErasureAction::Redact(encode_row(&entry))
             }
             ImportedChange::Contact(_) => self.redact_texts(&encode_row(&entry), None),
-            ImportedChange::Customer(..) | ImportedChange::Record(..) | ImportedChange::Dnc(..) => ErasureAction::Stays,
+            ImportedChange::Customer(..) | ImportedChange::Record(..) | ImportedChange::Dnc(..) => ErasureAction::Keep,
         }
     }
 
     /// Redacts old versions of objects that now belong to other customers.
     pub(crate) fn scan_version(&self, value: &[u8]) -> ErasureAction {
         let Some(mut row) = decode_row::<Version>(value) else {
-            return ErasureAction::Stays;
+            return ErasureAction::Keep;
         };
         let is_changed = match &mut row.content {
-            VersionContent::Case(content) => self.take_out_of_case(content),
-            VersionContent::Record(content) => self.take_out_customer(&mut content.customer),
+            VersionContent::Case(content) => self.redact_case(content),
+            VersionContent::Record(content) => self.unlink_customer(&mut content.customer),
             VersionContent::Customer(_) => false,
         };
         self.redact_texts(value, is_changed.then(|| encode_row(&row)))
@@ -470,72 +470,72 @@ impl<'a> SubjectScanner<'a> {
     }
 
     /// Removes the person from a case's structured fields. True if anything changed.
-    fn take_out_of_case(&self, content: &mut CaseContent) -> bool {
+    fn redact_case(&self, content: &mut CaseContent) -> bool {
         let number = content.number.take_if(|number| self.has_number(*number));
-        let is_customers = self.take_out_customer(&mut content.customer);
-        is_customers || number.is_some()
+        let had_customer = self.unlink_customer(&mut content.customer);
+        had_customer || number.is_some()
     }
 
-    fn take_out_customer(&self, customer: &mut Option<CustomerId>) -> bool {
+    fn unlink_customer(&self, customer: &mut Option<CustomerId>) -> bool {
         let taken = customer.take_if(|id| self.is_customer(id.as_str()));
         taken.is_some()
     }
 
     /// Redacts the person's numbers from a row's texts. `changed` is the row as redacted so far, if at all.
     pub(crate) fn redact_texts(&self, value: &[u8], changed: Option<Vec<u8>>) -> ErasureAction {
-        let present = changed.as_deref().unwrap_or(value);
-        in_words(present, |text| self.without(text)).or(changed).into()
+        let current = changed.as_deref().unwrap_or(value);
+        rewrite_text_fields(current, |text| self.without_numbers(text)).or(changed).into()
     }
 
     /// Truncates a number to the prefix that selects its rate.
-    fn priced(&self, number: &str) -> String {
-        let whole = self.site.normalize_number(number);
+    fn rate_prefix(&self, number: &str) -> String {
+        let normalized = self.site.normalize_number(number);
         let rates = self.site.tariff.rates.iter();
-        let fits =
-            rates.filter(|rate| whole.starts_with(&rate.prefix) && rate.prefix.len() + DIGITS_GONE <= whole.len());
-        let best = fits.max_by_key(|rate| rate.prefix.len());
+        let matching =
+            rates.filter(|rate| normalized.starts_with(&rate.prefix) && rate.prefix.len() + MIN_ERASED_DIGITS <= normalized.len());
+        let best = matching.max_by_key(|rate| rate.prefix.len());
         best.map(|rate| rate.prefix.clone()).unwrap_or_default()
     }
 
     /// A recording, including one made by an IVR flow, is erased with its call unless it is on legal hold.
-    pub(crate) fn scan_recording(&self, at: &Context<'_>, value: &[u8]) -> ErasureAction {
+    pub(crate) fn scan_recording(&self, ctx: &Context<'_>, value: &[u8]) -> ErasureAction {
         let Some(row) = decode_row::<RecordingRow>(value) else {
-            return ErasureAction::Stays;
+            return ErasureAction::Keep;
         };
         if row.is_held || row.ended_at.is_none() {
-            return ErasureAction::Stays;
+            return ErasureAction::Keep;
         }
-        let is_theirs = match read_cdr(at.rows, row.call) {
+        let is_theirs = match read_cdr(ctx.rows, row.call) {
             Some(record) => record.is_erased,
             // Its voicemail row holds the customer link, and determines ownership.
             None if row.is_message && self.person.is_unlinked() => false,
             // The CDR has expired.
-            None => RECORDING.is_owned_by(self, at, &row),
+            None => RECORDING.is_owned_by(self, ctx, &row),
         };
         if is_theirs && row.tenant == *self.tenant {
-            return ErasureAction::Goes;
+            return ErasureAction::Delete;
         }
-        in_words(value, |text| self.without(text)).into()
+        rewrite_text_fields(value, |text| self.without_numbers(text)).into()
     }
 
     /// The person's own transcripts are deleted with their recordings. Others have the number redacted, unless they are
     /// on legal hold.
-    pub(crate) fn scan_transcript(&self, at: &Context<'_>, value: &[u8]) -> ErasureAction {
+    pub(crate) fn scan_transcript(&self, ctx: &Context<'_>, value: &[u8]) -> ErasureAction {
         let recording = || {
             let id = decode_row::<strowger_model::transcript::TranscriptRow>(value)?.recording;
-            decode_row::<RecordingRow>(&at.rows.get(Table::Recording, &id.0.to_be_bytes())?)
+            decode_row::<RecordingRow>(&ctx.rows.get(Table::Recording, &id.0.to_be_bytes())?)
         };
-        in_words(value, |text| self.without(text)).filter(|_| recording().is_none_or(|row| !row.is_held)).into()
+        rewrite_text_fields(value, |text| self.without_numbers(text)).filter(|_| recording().is_none_or(|row| !row.is_held)).into()
     }
 
     /// A dead letter without the person; `None` if it has no trace of them.
     pub(crate) fn redact_dead_letter(&self, row: &DeadLetterRow) -> Option<DeadLetterRow> {
         let mut erased = row.clone();
-        if let Some(reason) = self.without_quote(&row.reason) {
+        if let Some(reason) = self.redact_error_text(&row.reason) {
             erased.reason = reason;
         }
         if let Delivery::Event { event, .. } = &mut erased.delivery
-            && let ErasureAction::Becomes(value) = self.scan_event(&encode_row(event))
+            && let ErasureAction::Redact(value) = self.scan_event(&encode_row(event))
         {
             *event = decode_row(&value)?;
         }
@@ -544,11 +544,11 @@ impl<'a> SubjectScanner<'a> {
 
     pub(crate) fn redact_job(&self, row: &JobRow) -> Option<JobRow> {
         let mut erased = row.clone();
-        if let Some(error) = self.without_quote(&row.status.error) {
+        if let Some(error) = self.redact_error_text(&row.status.error) {
             erased.status.error = error;
         }
         if let Some(event) = &row.event
-            && let ErasureAction::Becomes(value) = self.scan_event(&encode_row(event))
+            && let ErasureAction::Redact(value) = self.scan_event(&encode_row(event))
         {
             erased.event = decode_row(&value);
         }
@@ -557,25 +557,25 @@ impl<'a> SubjectScanner<'a> {
 
     pub(crate) fn scan_event(&self, value: &[u8]) -> ErasureAction {
         let Some(mut row) = decode_row::<EventRow>(value) else {
-            return ErasureAction::Stays;
+            return ErasureAction::Keep;
         };
-        let is_customers = row.kind.starts_with("customer.") && self.is_customer(&row.entity);
+        let is_customer_event = row.kind.starts_with("customer.") && self.is_customer(&row.entity);
         let names_customer = |(name, value): &(String, Value)| match value {
             Value::Text(text) => match name.as_str() {
                 "customer" => self.is_customer(text),
                 "others" => text.split(',').any(|id| self.is_customer(id)),
                 name if FREE_TEXT.contains(&name) && self.redact_mentions(text).is_some() => true,
-                _ => self.without(text).is_some(),
+                _ => self.without_numbers(text).is_some(),
             },
             Value::Number(_) | Value::Absent => false,
         };
-        let is_about = is_customers || row.fields.iter().any(names_customer);
-        if !is_about && self.without(&row.entity).is_none() {
-            return ErasureAction::Stays;
+        let is_mention = is_customer_event || row.fields.iter().any(names_customer);
+        if !is_mention && self.without_numbers(&row.entity).is_none() {
+            return ErasureAction::Keep;
         }
-        if is_customers {
+        if is_customer_event {
             row.entity.clear();
-        } else if let Some(entity) = self.without(&row.entity) {
+        } else if let Some(entity) = self.without_numbers(&row.entity) {
             row.entity = entity;
         }
         for (name, value) in &mut row.fields {
@@ -584,8 +584,8 @@ impl<'a> SubjectScanner<'a> {
             let changed = match name.as_str() {
                 "customer" if self.is_customer(text) => Some(String::new()),
                 "others" => Some(others.collect::<Vec<_>>().join(",")),
-                name if FREE_TEXT.contains(&name) => self.without_quote(text),
-                _ => self.without_name(text, self.without(text)),
+                name if FREE_TEXT.contains(&name) => self.redact_error_text(text),
+                _ => self.without_name(text, self.without_numbers(text)),
             };
             match changed {
                 Some(changed) if changed.is_empty() => *value = Value::Absent,
@@ -600,21 +600,21 @@ impl<'a> SubjectScanner<'a> {
     /// Redacts an audit entry, preserving the action, time and actor.
     pub(crate) fn scan_audit(&self, value: &[u8]) -> ErasureAction {
         let Some(mut row) = decode_row::<AuditRow>(value) else {
-            return ErasureAction::Stays;
+            return ErasureAction::Keep;
         };
         let redact = |text: String| self.redact_mentions(&text).unwrap_or(text);
         row.refused = row.refused.map(redact);
         row.reason = row.reason.map(redact);
         // Other objects, such as queues and agents, may have the same id or name.
-        let is_of_customers = row.what.contains("customer");
-        let texts = [Some(&mut row.on), row.refused.as_mut(), row.reason.as_mut()];
+        let is_customer_action = row.operation.contains("customer");
+        let texts = [Some(&mut row.target), row.refused.as_mut(), row.reason.as_mut()];
         for text in texts.into_iter().flatten() {
-            let mut changed = self.without(text);
-            if is_of_customers {
+            let mut changed = self.without_numbers(text);
+            if is_customer_action {
                 changed = self.without_name(text, changed);
                 for id in self.person.ids() {
-                    let present = changed.as_deref().unwrap_or(text);
-                    changed = redact_word(present, id.as_str()).or(changed);
+                    let current = changed.as_deref().unwrap_or(text);
+                    changed = redact_word(current, id.as_str()).or(changed);
                 }
             }
             if let Some(changed) = changed {
@@ -636,60 +636,60 @@ mod tests {
     use strowger_model::time::TimeMs;
 
     #[test]
-    fn other_things_keep_their_ids_and_names() {
+    fn unrelated_ids_and_names_are_preserved() {
         let mut site = Site::default();
-        let house = Extension::from("4930500500");
-        site.extensions.insert(house, ExtensionSpec::default());
+        let internal = Extension::from("4930500500");
+        site.extensions.insert(internal, ExtensionSpec::default());
         let numbers = ["+493012345678", "+4930500500"];
-        let numbers: [E164; 2] = numbers.map(|one| one.parse().expect("a number"));
+        let numbers: [E164; 2] = numbers.map(|number| number.parse().expect("a number"));
         let person = DataSubject { name: "Anna".to_owned(), numbers: numbers.into(), ..DataSubject::default() };
         let tenant = TenantId::from("t");
-        let traces = SubjectScanner::new(&tenant, &site, &person);
+        let scanner = SubjectScanner::new(&tenant, &site, &person);
         let record = |serial| {
             let texts = [("id", "03012345678"), ("serial", serial), ("hotline", "030500500")];
             encode_row(&BTreeMap::from(texts))
         };
         assert_eq!(
-            traces.action_for(&NoRows, Table::Record, &[], &record("03012345678")),
-            ErasureAction::Becomes(record(""))
+            scanner.action_for(&NoRows, Table::Record, &[], &record("03012345678")),
+            ErasureAction::Redact(record(""))
         );
-        let deed = |what: &str, on: &str| AuditRow {
+        let audit = |operation: &str, target: &str| AuditRow {
             at: TimeMs(1),
             by: "sue".to_owned(),
             token: None,
-            what: what.to_owned(),
-            on: on.to_owned(),
+            operation: operation.to_owned(),
+            target: target.to_owned(),
             refused: None,
             reason: None,
         };
-        let fate = |row: &AuditRow| traces.action_for(&NoRows, Table::Audit, &[], &encode_row(row));
-        assert_eq!(fate(&deed("queue edit", "Anna")), ErasureAction::Stays);
-        let explained = |reason: &str| AuditRow { reason: Some(reason.to_owned()), ..deed("customer edit", "") };
-        assert_eq!(fate(&explained("Anna asked")), ErasureAction::Becomes(encode_row(&explained("[erased] asked"))));
-        let wanted = encode_row(&deed("customer list", "[erased]"));
-        assert_eq!(fate(&deed("customer list", "Anna")), ErasureAction::Becomes(wanted));
+        let action_for = |row: &AuditRow| scanner.action_for(&NoRows, Table::Audit, &[], &encode_row(row));
+        assert_eq!(action_for(&audit("queue edit", "Anna")), ErasureAction::Keep);
+        let with_reason = |reason: &str| AuditRow { reason: Some(reason.to_owned()), ..audit("customer edit", "") };
+        assert_eq!(action_for(&with_reason("Anna asked")), ErasureAction::Redact(encode_row(&with_reason("[erased] asked"))));
+        let expected = encode_row(&audit("customer list", "[erased]"));
+        assert_eq!(action_for(&audit("customer list", "Anna")), ErasureAction::Redact(expected));
     }
 
     #[test]
-    fn records_are_searched_first_and_events_last() {
+    fn cdrs_are_scanned_first_and_events_last() {
         let tables = searched_tables();
         assert_eq!(tables.first(), Some(&Table::Cdr));
         assert_eq!(tables.last(), Some(&Table::Event));
     }
 
     #[test]
-    fn beginning_of_a_number_stays_for_its_price() {
+    fn erased_number_keeps_its_rate_prefix() {
         let mut site = Site::default();
         let rates = [("", 1), ("+49", 2), ("+4930", 3), ("+493012345678", 4)];
         site.tariff.rates = rates
             .map(|(prefix, per_minute)| strowger_model::site::RateSpec { prefix: prefix.to_owned(), per_minute })
             .to_vec();
         let (tenant, person) = (TenantId::from("t"), DataSubject::default());
-        let traces = SubjectScanner::new(&tenant, &site, &person);
-        for (number, wanted) in
+        let scanner = SubjectScanner::new(&tenant, &site, &person);
+        for (number, expected) in
             [("+493012345678", "+4930"), ("+4930123", "+49"), ("+498912345678", "+49"), ("+8613800138000", "")]
         {
-            assert_eq!(traces.priced(number), wanted, "{number}");
+            assert_eq!(scanner.rate_prefix(number), expected, "{number}");
         }
     }
 }

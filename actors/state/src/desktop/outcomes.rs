@@ -23,11 +23,11 @@ impl State {
     }
 
     pub fn check_can_end_wrap_up(&self, key: &TenantKey<AgentId>) -> Result<(), Rejection> {
-        let awaits = self.agents.get(key).is_some_and(|agent| agent.awaits_outcome());
-        let leads = matches!(self.batch.role, Some(Role::Supervisor | Role::Admin));
-        if awaits && !leads {
-            let what = "the last call has no outcome yet: choose one first";
-            return Err(Rejection::Conflict(what.to_owned()));
+        let needs_outcome = self.agents.get(key).is_some_and(|agent| agent.awaits_outcome());
+        let is_supervisor = matches!(self.batch.role, Some(Role::Supervisor | Role::Admin));
+        if needs_outcome && !is_supervisor {
+            let message = "the last call has no outcome yet: choose one first";
+            return Err(Rejection::Conflict(message.to_owned()));
         }
         self.check_required_fields(key)
     }
@@ -45,11 +45,11 @@ impl State {
         let Some(agent) = self.agents.get(key) else {
             return false;
         };
-        let last = agent.workplace.last.as_ref();
-        let vain = agent.workplace.unanswered.as_ref();
+        let last = agent.desktop.last.as_ref();
+        let unanswered = agent.desktop.unanswered.as_ref();
         let call = self.calls.get(&id).filter(|call| call.tenant == key.0);
         last.is_some_and(|last| last.call == id)
-            || vain.is_some_and(|vain| vain.call == id)
+            || unanswered.is_some_and(|unanswered| unanswered.call == id)
             || call.is_some_and(|call| {
                 let mut legs = call.legs.iter().filter(|leg| leg.is_live());
                 legs.any(|leg| self.is_agent_leg(call, leg, agent))

@@ -80,7 +80,7 @@ fn local_site(row: &SiteRow) -> Arc<SiteRow> {
     site.clients.clear();
     site.crms.clear();
     Arc::new(SiteRow {
-        tenures: Arc::default(),
+        ownership_history: Arc::default(),
         delegated_routes: [].into(),
         site: Arc::new(site),
         text: String::new(),

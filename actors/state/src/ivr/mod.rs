@@ -11,22 +11,22 @@ use crate::State;
 impl State {
     /// The DTMF input currently expected by a menu, flow, mailbox or secure capture.
     pub fn expected_input(&self, call: &CallRow) -> Option<ExpectedInput> {
-        let Some(guided) = call.ivr() else {
-            let secret = self.expected_secure_dtmf(call);
-            return secret.or_else(|| self.mailbox_expects(call));
+        let Some(ivr) = call.ivr() else {
+            let secure_dtmf = self.expected_secure_dtmf(call);
+            return secure_dtmf.or_else(|| self.voicemail_expected_input(call));
         };
         // DTMF is sent to the bot, even if the flow has changed.
-        if guided.bot.is_some() {
+        if ivr.bot.is_some() {
             return Some(ExpectedInput::Only(None));
         }
         let site = self.site(&call.tenant)?;
-        Some(if guided.is_present(site) { guided.run.expected_input(site) } else { ExpectedInput::Outdated })
+        Some(if ivr.matches_site(site) { ivr.run.expected_input(site) } else { ExpectedInput::Outdated })
     }
 
-    fn mailbox_expects(&self, call: &CallRow) -> Option<ExpectedInput> {
+    fn voicemail_expected_input(&self, call: &CallRow) -> Option<ExpectedInput> {
         match &call.stage {
-            Stage::VoicemailDeposit(leaving) => Some(self.deposit_expected_digits(call, leaving)),
-            Stage::VoicemailRetrieval(collecting) => Some(self.retrieval_expected_digits(call, collecting)),
+            Stage::VoicemailDeposit(deposit) => Some(self.deposit_expected_digits(call, deposit)),
+            Stage::VoicemailRetrieval(retrieval) => Some(self.retrieval_expected_digits(call, retrieval)),
             _ => None,
         }
     }

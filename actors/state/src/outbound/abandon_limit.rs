@@ -13,7 +13,7 @@ impl State {
         self.site(tenant)?.campaign(name)
     }
 
-    pub fn surplus_allowance(&self, key: &TenantKey<CampaignName>) -> u64 {
+    pub fn surplus_budget(&self, key: &TenantKey<CampaignName>) -> u64 {
         let (Some(site), Some(spec), Some(row)) = (self.site(&key.0), self.campaign_spec(key), self.campaigns.get(key))
         else {
             return 0;
@@ -28,18 +28,18 @@ impl State {
 
     /// The surplus calls, of any campaign, that may still need one of these agents.
     pub fn surplus_calls_for<'a>(&'a self, agents: &'a [TenantKey<AgentId>]) -> impl Iterator<Item = &'a CallRow> {
-        let invites = move |key: &TenantKey<CampaignName>, agent: &TenantKey<AgentId>| {
-            let own = self.agent_spec(agent);
-            let both = self.campaign_spec(key).zip(own).filter(|_| key.0 == agent.0);
-            both.is_some_and(|(spec, own)| spec.admits_agent(&agent.1, own))
+        let admits = move |key: &TenantKey<CampaignName>, agent: &TenantKey<AgentId>| {
+            let agent_spec = self.agent_spec(agent);
+            let specs = self.campaign_spec(key).zip(agent_spec).filter(|_| key.0 == agent.0);
+            specs.is_some_and(|(spec, agent_spec)| spec.admits_agent(&agent.1, agent_spec))
         };
         self.campaigns
             .iter()
-            .filter(move |(key, row)| !row.dialer.surplus.is_empty() && agents.iter().any(|agent| invites(key, agent)))
+            .filter(move |(key, row)| !row.dialer.surplus.is_empty() && agents.iter().any(|agent| admits(key, agent)))
             .flat_map(|(_, row)| &row.dialer.surplus)
             .filter_map(|id| self.calls.get(id))
             .filter(|call| {
-                !call.is_over() && (call.pacing_result() == Some(PredictiveCallStatus::Ringing) || call.needs_agent())
+                !call.is_over() && (call.predictive_status() == Some(PredictiveCallStatus::Ringing) || call.needs_agent())
             })
     }
 }

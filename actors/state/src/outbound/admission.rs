@@ -25,8 +25,8 @@ impl State {
     }
 
     fn is_media_overloaded(&self, node: NodeId) -> bool {
-        let mut conditions = self.nodes.get(&node).into_iter().flat_map(|row| &row.conditions);
-        self.has_level(2) && conditions.any(|condition| condition.code == MEDIA_CPU && condition.key == MEDIA_CPU_KEY)
+        let mut alarms = self.nodes.get(&node).into_iter().flat_map(|row| &row.alarms);
+        self.has_level(2) && alarms.any(|alarm| alarm.code == MEDIA_CPU && alarm.key == MEDIA_CPU_KEY)
     }
 
     /// True while only media load keeps campaign calls from starting.
@@ -46,11 +46,11 @@ impl State {
 
     /// Refuses a campaign call while the dialer is paused.
     pub fn admit_campaign_call(&self) -> Result<(), Rejection> {
-        self.dialer_pause().map_or(Ok(()), |why| Err(Rejection::Conflict(why.to_owned())))
+        self.dialer_pause().map_or(Ok(()), |reason| Err(Rejection::Conflict(reason.to_owned())))
     }
 
     /// True if this is an agentless campaign that may start a task at `now`.
-    pub fn has_agentless_room(&self, site: &Site, name: &CampaignName, now: TimeMs) -> bool {
+    pub fn has_agentless_capacity(&self, site: &Site, name: &CampaignName, now: TimeMs) -> bool {
         let spec = site.campaign(name).filter(|spec| spec.content.is_agentless());
         let row = self.campaigns.get(&(site.tenant.clone(), name.clone()));
         spec.zip(row).is_some_and(|(spec, row)| {
@@ -76,11 +76,11 @@ impl State {
         let spec = site.campaign(&row.name).filter(|spec| spec.content.account.is_none())?;
         let mut routed = site.routes.iter().flat_map(|route| &route.trunks);
         let outage = routed.find_map(|choice| {
-            let open = self.trunk_outage(&(site.tenant.clone(), choice.what.clone()))?;
+            let open = self.trunk_outage(&(site.tenant.clone(), choice.value.clone()))?;
             let is_needed =
-                spec.trunk.as_ref().map_or_else(|| !self.has_healthy_route(site), |only| *only == choice.what);
+                spec.trunk.as_ref().map_or_else(|| !self.has_healthy_route(site), |only| *only == choice.value);
             is_needed.then(|| DialHold {
-                provider: CallProvider::Trunk(choice.what.clone()),
+                provider: CallProvider::Trunk(choice.value.clone()),
                 cause: HoldCause::Open(open.reason.clone()),
                 until: open.probe_at,
             })
@@ -106,7 +106,7 @@ impl State {
     /// The alarm of an account that cannot send. Its key is the account and the protocol.
     fn outbox_alarm(&self, account: &AccountId) -> Option<&NodeAlarm> {
         let nodes = self.nodes.values().filter(|node| node.up);
-        nodes.flat_map(|node| &node.conditions).find(|alarm| {
+        nodes.flat_map(|node| &node.alarms).find(|alarm| {
             let protocol = alarm.key.strip_prefix(account.as_str()).unwrap_or_default();
             alarm.code == CONNECTOR_DOWN && protocol.starts_with(' ') && protocol != " IMAP"
         })
@@ -119,14 +119,14 @@ impl State {
         let Some(account) = &content.account else {
             return self.dialer_pause();
         };
-        let own = row.responses.messages.get(MessageStatus::Queued.as_str()).unwrap_or(&0);
+        let queued = row.responses.messages.get(MessageStatus::Queued.as_str()).unwrap_or(&0);
         // An erased message leaves the outbox without a final status.
         let outbox = self.accounts.get(&(row.tenant.clone(), account.clone()))?.outbox;
         let deferred = row.responses.deferred;
         if outbox.min(deferred) >= limits::CAMPAIGN_DEFERRED {
             return Some("too many messages are deferred; see `strowger job list`");
         }
-        (outbox.min(own.saturating_sub(deferred)) >= limits::CAMPAIGN_BACKLOG || outbox >= limits::OUTBOX_MESSAGES)
+        (outbox.min(queued.saturating_sub(deferred)) >= limits::CAMPAIGN_BACKLOG || outbox >= limits::OUTBOX_MESSAGES)
             .then_some("the account has not sent the previous messages yet")
     }
 }

@@ -12,14 +12,14 @@ use strowger_model::time::TimeMs;
 use crate::State;
 
 /// An agent who is about to be assigned a task.
-pub struct Taker {
+pub struct TaskAssignee {
     pub key: TenantKey<AgentId>,
     pub station: TenantKey<Extension>,
 }
 
 impl State {
     /// Checks that an agent can take a task now. `call` is the call through which the agent requested it, if any.
-    pub fn task_taker(&self, key: &TenantKey<AgentId>, call: Option<CallId>) -> Result<Taker, Rejection> {
+    pub fn task_assignee(&self, key: &TenantKey<AgentId>, call: Option<CallId>) -> Result<TaskAssignee, Rejection> {
         self.check_signed_in(key)?;
         let agent = self.known_agent(key)?;
         let (tenant, id) = key;
@@ -28,7 +28,7 @@ impl State {
         }
         let waiting = self.waiting_callers_for(key);
         if waiting > 0 {
-            return Err(Rejection::CallersWait(waiting));
+            return Err(Rejection::CallersWaiting(waiting));
         }
         self.check_can_end_wrap_up(key)?;
         let station = agent.extension.clone();
@@ -40,7 +40,7 @@ impl State {
             return Err(Rejection::Conflict(format!("agent {id} has a call")));
         }
         let key = key.clone();
-        Ok(Taker { key, station })
+        Ok(TaskAssignee { key, station })
     }
 
     /// The number of unoffered callers in an agent's queues whom this agent could serve.
@@ -50,23 +50,23 @@ impl State {
         let queues = self.agents.get(key).into_iter().flat_map(|agent| agent.staffed_queues(spec));
         let waiting = queues.map(|queue| {
             let queue = (key.0.clone(), queue.clone());
-            let heard = self.waiting_calls(&queue).filter(|call| call.silent_guest_leg().is_none());
-            let own = heard.filter(|call| {
-                let pool = call.visit.as_ref().and_then(|visit| {
-                    let is_open = visit.offers.is_empty() && visit.missed_by(&key.1).is_none();
-                    let is_for = visit.meant_until.is_none() || visit.preferred.as_ref() == Some(&key.1);
-                    let pool = self.dispatch.pool_of(&queue, visit.step)?;
-                    self.dispatch.pool(pool).filter(|_| is_open && is_for)
+            let active = self.waiting_calls(&queue).filter(|call| call.silent_guest_leg().is_none());
+            let servable = active.filter(|call| {
+                let pool = call.queue_entry.as_ref().and_then(|queue_entry| {
+                    let is_offerable = queue_entry.offers.is_empty() && queue_entry.missed_by(&key.1).is_none();
+                    let is_unreserved = queue_entry.reserved_until.is_none() || queue_entry.preferred.as_ref() == Some(&key.1);
+                    let pool = self.dispatch.pool_of(&queue, queue_entry.step)?;
+                    self.dispatch.pool(pool).filter(|_| is_offerable && is_unreserved)
                 });
                 pool.is_some_and(|pool| pool.members.contains(&key.1))
             });
-            own.count()
+            servable.count()
         });
         u64::try_from(waiting.sum::<usize>()).unwrap_or(u64::MAX)
     }
 
     pub(crate) fn can_take_task(&self, agent: &TenantKey<AgentId>) -> bool {
-        self.is_ready_now(agent) && self.task_taker(agent, None).is_ok()
+        self.is_ready_now(agent) && self.task_assignee(agent, None).is_ok()
     }
 
     /// The agents who could take a call of a campaign now, longest idle first.
@@ -86,7 +86,7 @@ impl State {
     ) -> impl Iterator<Item = (&CampaignName, &CampaignSpec)> {
         self.site(tenant).into_iter().flat_map(move |site| {
             site.records.campaigns.iter().filter(move |(_, spec)| {
-                spec.pace == DiallingMode::Progressive
+                spec.dialling_mode == DiallingMode::Progressive
                     && site.agents.get(id).is_some_and(|agent| spec.admits_agent(id, agent))
             })
         })
@@ -111,12 +111,12 @@ pub fn next_task_due(
     (tenant, agent): &TenantKey<AgentId>,
     campaigns: &[CampaignName],
 ) -> Option<TimeMs> {
-    let promised = keys::promised(tenant, agent);
-    let promised = tasks_by_index(rows, tenant, (&promised, None), limits::TASKS_OF_ONE);
-    let promised = promised.iter().filter(|task| campaigns.contains(&task.campaign));
+    let reserved = keys::reserved_for(tenant, agent);
+    let reserved = tasks_by_index(rows, tenant, (&reserved, None), limits::TASKS_SCANNED_PER_CONTACT);
+    let reserved = reserved.iter().filter(|task| campaigns.contains(&task.campaign));
     let listed = campaigns.iter().filter_map(|name| {
         let first = rows.scan(Table::TaskIndex, &keys::waiting(tenant, name), None, 1);
         keys::time_of(&first.first()?.0)
     });
-    promised.map(|task| task.due).chain(listed).min()
+    reserved.map(|task| task.due).chain(listed).min()
 }

@@ -21,7 +21,7 @@ impl State {
         spec.is_valid_at(now)
             && !self.meta.clock.is_unconfirmed()
             && !row.is_some_and(|row| row.is_paused || row.responses.is_quota_met(&spec.content))
-            && spec.calls_per_day.is_none_or(|most| calls < most)
+            && spec.calls_per_day.is_none_or(|max| calls < max)
             && (hours.any(|hours| self.is_open(&site.tenant, hours))
                 || self.local_hours(site, spec).is_some_and(|hours| is_open_anywhere(hours, now)))
     }
@@ -35,8 +35,8 @@ impl State {
         zones: &[String],
     ) -> Option<TimeMs> {
         let now = self.meta.now;
-        let own = local_schedule(site, spec).and_then(|hours| next_opening_in(hours, zones, now));
-        self.number_opens_at(site, spec, number).max(own.filter(|opens| *opens > now))
+        let zone_opens_at = local_schedule(site, spec).and_then(|hours| next_opening_in(hours, zones, now));
+        self.number_opens_at(site, spec, number).max(zone_opens_at.filter(|opens| *opens > now))
     }
 
     fn number_opens_at(&self, site: &Site, spec: &CampaignSpec, number: E164) -> Option<TimeMs> {
@@ -53,7 +53,7 @@ impl State {
         }
         let row = self.hours.get(&(site.tenant.clone(), hours.clone()));
         let opens = row.and_then(|row| row.next_change(now));
-        Some(opens.unwrap_or(now.plus(limits::TASK_REST_MS)))
+        Some(opens.unwrap_or(now.plus(limits::TASK_RETRY_MS)))
     }
 
     /// When a lead's calling hours close or the campaign ends, or `limit` if that is sooner.
@@ -84,7 +84,7 @@ impl State {
     fn local_hours<'s>(&self, site: &'s Site, spec: &CampaignSpec) -> Option<&'s HoursSpec> {
         let hours = local_schedule(site, spec)?;
         let row = self.hours.get(&(site.tenant.clone(), spec.hours.clone()))?;
-        row.active_override(self.meta.now).is_none_or(|set| set.open).then_some(hours)
+        row.active_override(self.meta.now).is_none_or(|manual_override| manual_override.open).then_some(hours)
     }
 }
 

@@ -1,7 +1,7 @@
 //! Queries about lead lists, and when their next lead is due.
 
 use strowger_model::ids::{CampaignName, ListId, TenantId};
-use strowger_model::outbound::list::{Lane, LeadList};
+use strowger_model::outbound::list::{LeadPartition, LeadList};
 use strowger_model::outbound::task::Task;
 use strowger_model::security::tenure::NameKind;
 use strowger_model::time::TimeMs;
@@ -28,9 +28,9 @@ impl State {
 
     /// False for a list or task created while its campaign's name belonged to another client or queue.
     pub fn is_current_custody(&self, tenant: &TenantId, campaign: &CampaignName, id: u64) -> bool {
-        let term = |id| self.sites.get(tenant)?.tenures.term_at(NameKind::Campaign, campaign.as_str(), id);
-        term(id)
-            .zip(term(u64::MAX))
+        let period_at = |id| self.sites.get(tenant)?.ownership_history.period_at(NameKind::Campaign, campaign.as_str(), id);
+        period_at(id)
+            .zip(period_at(u64::MAX))
             .is_none_or(|(then, now)| then.custody == now.custody || then.ownership == now.ownership)
     }
 
@@ -38,27 +38,27 @@ impl State {
         self.lead_lists.get(&task.list_key()?)
     }
 
-    pub fn active_lanes<'s>(
+    pub fn active_partitions<'s>(
         &'s self,
         tenant: &TenantId,
         campaign: &CampaignName,
-    ) -> impl Iterator<Item = (&'s LeadList, &'s Lane)> + use<'s> {
+    ) -> impl Iterator<Item = (&'s LeadList, &'s LeadPartition)> + use<'s> {
         let now = self.meta.now;
         self.lists_of(tenant, campaign)
             .filter(move |list| list.is_active(now))
-            .flat_map(|list| list.lanes.iter().map(move |lane| (list, lane)))
+            .flat_map(|list| list.partitions.iter().map(move |partition| (list, partition)))
     }
 
     pub fn next_lead_due(&self, tenant: &TenantId, campaign: &CampaignName) -> Option<TimeMs> {
-        self.active_lanes(tenant, campaign).map(|(_, lane)| lane.ready_at()).min()
+        self.active_partitions(tenant, campaign).map(|(_, partition)| partition.ready_at()).min()
     }
 
     /// True if leads are due, and the dialer has found all of them outside their calling hours.
     pub fn awaits_calling_hours(&self, tenant: &TenantId, campaign: &CampaignName) -> bool {
         let now = self.meta.now;
-        self.active_lanes(tenant, campaign)
-            .filter(|(_, lane)| lane.due <= now)
-            .map(|(_, lane)| lane.closed_until)
+        self.active_partitions(tenant, campaign)
+            .filter(|(_, partition)| partition.due <= now)
+            .map(|(_, partition)| partition.closed_until)
             .min()
             .is_some_and(|until| until > now)
     }

@@ -32,8 +32,8 @@ impl State {
             return false;
         }
         let row = self.campaigns.get(&(agent.0.clone(), name.clone()));
-        let own = self.agent_spec(agent);
-        let mut queues = self.agents.get(agent).into_iter().flat_map(|row| row.staffed_queues(own));
+        let agent_spec = self.agent_spec(agent);
+        let mut queues = self.agents.get(agent).into_iter().flat_map(|row| row.staffed_queues(agent_spec));
         row.is_some_and(|row| row.is_blended) && queues.any(|queue| Some(queue) == spec.queue.as_ref())
     }
 }
@@ -42,7 +42,7 @@ impl State {
 #[derive(Debug, Default)]
 pub struct PendingTaskCalls {
     /// Extensions that dialled the next-task code, each with the call that is waiting for the task.
-    pub asks: Vec<(CallId, TenantKey<Extension>)>,
+    pub task_requests: Vec<(CallId, TenantKey<Extension>)>,
     /// Callers who opted out of further calls in a flow.
     pub opt_outs: Vec<(TenantId, E164, CallId)>,
     /// Surplus calls that have reached an agent.
@@ -68,7 +68,7 @@ impl State {
         let markable = self.agents.values().filter(|agent| {
             matches!(agent.activity, AgentActivity::WrapUp(_))
                 && agent.tenant == *tenant
-                && agent.workplace.last.as_ref().is_some_and(|last| {
+                && agent.desktop.last.as_ref().is_some_and(|last| {
                     last.task.as_ref().is_some_and(|task| task.campaign == *campaign)
                         && last.outcome.as_deref() != Some(MACHINE_OUTCOME)
                 })
@@ -111,12 +111,12 @@ impl State {
         &'a self,
         key: &'a TenantKey<CampaignName>,
     ) -> impl Iterator<Item = (&'a TenantKey<AgentId>, &'a AgentRow)> {
-        let both = self.site(&key.0).zip(self.campaign_spec(key));
+        let specs = self.site(&key.0).zip(self.campaign_spec(key));
         self.agents.iter().filter(move |((tenant, id), row)| {
             row.signed_in
                 && row.paused.is_none()
                 && *tenant == key.0
-                && both.is_some_and(|(site, spec)| site.agents.get(id).is_some_and(|own| spec.admits_agent(id, own)))
+                && specs.is_some_and(|(site, spec)| site.agents.get(id).is_some_and(|agent_spec| spec.admits_agent(id, agent_spec)))
         })
     }
 }

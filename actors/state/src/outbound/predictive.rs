@@ -11,7 +11,7 @@ use crate::State;
 
 impl State {
     /// The calls that a predictive campaign should start at `now`, if any. Not for use in `apply`.
-    pub fn plan_pace(&self, key: &TenantKey<CampaignName>, now: TimeMs) -> Option<PacingPlan> {
+    pub fn plan_pacing(&self, key: &TenantKey<CampaignName>, now: TimeMs) -> Option<PacingPlan> {
         let (spec, dialer) = (self.predictive_spec(key)?, &self.campaigns.get(key)?.dialer);
         let (mut pool, mut loads, mut idle, mut reserved) = (Vec::new(), Vec::new(), Vec::new(), Vec::new());
         for (agent, row) in self.campaign_agents(key) {
@@ -38,7 +38,7 @@ impl State {
             Some(_) => PacingLoad::Talking { wrap_ms: spec.wrap_ms },
             None => PacingLoad::Ringing { age_ms: now.since(call.started_at) },
         }));
-        let limit = (spec.dialer.abandon_max_percent, self.surplus_allowance(key));
+        let limit = (spec.dialer.abandon_max_percent, self.surplus_budget(key));
         // At most one call per agent and round, in case calls fail immediately.
         let surplus = calls_to_add(&dialer.profile, (pool.len(), &loads), limit).min(pool.len());
         let uncovered = idle.len().saturating_sub(loads.len() - busy + surplus);
@@ -55,7 +55,7 @@ impl State {
     /// The configuration of an active predictive campaign.
     pub fn predictive_spec(&self, key: &TenantKey<CampaignName>) -> Option<&CampaignSpec> {
         let (site, spec) = (self.site(&key.0)?, self.campaign_spec(key)?);
-        (spec.pace == DiallingMode::Predictive && self.is_campaign_active(site, &key.1, spec)).then_some(spec)
+        (spec.dialling_mode == DiallingMode::Predictive && self.is_campaign_active(site, &key.1, spec)).then_some(spec)
     }
 
     /// A busy agent's activity, if its end can be predicted.
@@ -64,7 +64,7 @@ impl State {
             return Some(PacingLoad::WrapUp { left_ms: until.since(now) });
         }
         self.current_call_of(agent).filter(|call| call.task.is_some() && call.answered_at.is_some())?;
-        let own = self.site(&agent.tenant)?.agents.get(&agent.id)?.wrap_ms;
-        Some(PacingLoad::Talking { wrap_ms: own.unwrap_or(spec.wrap_ms) })
+        let agent_wrap_ms = self.site(&agent.tenant)?.agents.get(&agent.id)?.wrap_ms;
+        Some(PacingLoad::Talking { wrap_ms: agent_wrap_ms.unwrap_or(spec.wrap_ms) })
     }
 }

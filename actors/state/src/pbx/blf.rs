@@ -63,18 +63,18 @@ impl State {
         let holder = self.holder(row.address);
         let holder = holder.map(|holder| (holder, row.address));
         holder.or_else(|| {
-            let turn = CallId(row.begun);
-            let (address, _, holder) = self.anchor_elsewhere(turn, NodeId::default())?;
+            let seed = CallId(row.created_index);
+            let (address, _, holder) = self.anchor_elsewhere(seed, NodeId::default())?;
             Some((holder, address))
         })
     }
 
     pub fn watched_extensions(&self) -> impl Iterator<Item = &TenantKey<Extension>> {
-        self.watched.keys()
+        self.watchers.keys()
     }
 
     pub fn watchers(&self, extension: &TenantKey<Extension>) -> impl Iterator<Item = &SubscriptionRow> {
-        let keys = self.watched.get(extension).into_iter().flatten();
+        let keys = self.watchers.get(extension).into_iter().flatten();
         keys.filter_map(|key| self.subscriptions.get(key))
     }
 

@@ -9,10 +9,10 @@ use crate::State;
 impl State {
     /// True if this phone can start a consultation by DTMF. A fixed device cannot, since anyone can reach the keypad of
     /// a door phone.
-    pub fn may_ask(&self, call: &CallRow, leg: LegId) -> bool {
+    pub fn can_consult(&self, call: &CallRow, leg: LegId) -> bool {
         let party = call.leg(leg).map(|leg| self.party_at(call, leg));
         let extension = party.and_then(|party| party.extension);
-        let is_device = |own| self.is_fixed_device(&(call.tenant.clone(), own));
+        let is_device = |number| self.is_fixed_device(&(call.tenant.clone(), number));
         // An external phone is unauthenticated, and must not get dial tone.
         let is_external = call.leg(leg).is_some_and(|leg| leg.external.is_some());
         !is_external && self.can_transfer(call, leg) && !extension.is_some_and(is_device)
@@ -30,19 +30,19 @@ impl State {
             return Some(mode);
         }
         let codes = &self.site(&call.tenant)?.codes;
-        let asks = call.consulting_leg() == Some(leg);
-        let takes_back = asks || call.transferor_leg() == Some(leg);
-        let own = [
-            (&codes.transfer, takes_back || self.may_ask(call, leg)),
-            (&codes.join, asks),
+        let is_consulting = call.consulting_leg() == Some(leg);
+        let can_cancel = is_consulting || call.transferor_leg() == Some(leg);
+        let enabled = [
+            (&codes.transfer, can_cancel || self.can_consult(call, leg)),
+            (&codes.join, is_consulting),
             (&codes.record, self.can_toggle_recording(call, leg)),
         ];
-        let own = own.into_iter().filter(|(code, may)| *may && !code.is_empty());
-        let own = own.map(|(code, _)| code.clone());
+        let enabled = enabled.into_iter().filter(|(code, is_allowed)| *is_allowed && !code.is_empty());
+        let enabled = enabled.map(|(code, _)| code.clone());
         let controls = call.moderation().into_iter().flat_map(|room| room.controls(leg));
-        let own = own.chain(controls.map(|code| (*code).to_owned()));
-        let own = own.chain(self.room_opt_out_digit(call, leg));
-        let own: Vec<String> = own.chain(self.secure_dtmf_codes(call, leg)).collect();
-        (!own.is_empty()).then_some(InCallDtmfMode::Codes(own))
+        let enabled = enabled.chain(controls.map(|code| (*code).to_owned()));
+        let enabled = enabled.chain(self.room_opt_out_digit(call, leg));
+        let enabled: Vec<String> = enabled.chain(self.secure_dtmf_codes(call, leg)).collect();
+        (!enabled.is_empty()).then_some(InCallDtmfMode::Codes(enabled))
     }
 }

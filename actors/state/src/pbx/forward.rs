@@ -8,10 +8,10 @@ use crate::State;
 
 /// True while a target to which this extension forwarded the call is ringing.
 pub fn is_forwarded_by(call: &CallRow, by: &Extension) -> bool {
-    let mut rung = call.legs.iter().filter(|leg| is_ringing_leg(leg));
-    rung.any(|leg| {
+    let mut ringing = call.legs.iter().filter(|leg| is_ringing_leg(leg));
+    ringing.any(|leg| {
         let forwarders = leg.forwarded.as_ref().map(ForwardInfo::forwarders);
-        forwarders.into_iter().flatten().any(|one| one.by == *by)
+        forwarders.into_iter().flatten().any(|forwarder| forwarder.by == *by)
     })
 }
 
@@ -19,7 +19,7 @@ pub fn is_forwarded_by(call: &CallRow, by: &Extension) -> bool {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DiversionEntry {
     pub number: String,
-    pub why: ForwardReason,
+    pub reason: ForwardReason,
 }
 
 impl State {
@@ -34,19 +34,19 @@ impl State {
             }
             LegRole::Caller | LegRole::Extension(_) | LegRole::Agent(_) | LegRole::Supervisor(_) => None,
         };
-        let shown = |number: &str| match trunk {
+        let present = |number: &str| match trunk {
             Some((site, trunk)) => site.outbound_caller_id(trunk, number),
             None => number.to_owned(),
         };
         let forwarders = forwarders.into_iter().flatten();
-        let diverted = forwarders.map(|one| DiversionEntry { number: shown(one.by.as_str()), why: one.why });
+        let diverted = forwarders.map(|forwarder| DiversionEntry { number: present(forwarder.by.as_str()), reason: forwarder.reason });
         let mut diverted: Vec<DiversionEntry> = diverted.collect();
         // Carriers accept a third-party caller ID only together with one of our numbers.
         if diverted.is_empty() && self.original_caller(call, leg.transport_role()).is_some() {
             let by = leg.forwarded.as_ref().map(|forwarded| forwarded.by.as_str());
             let number = by.unwrap_or(&call.to);
-            let number = if number.starts_with('+') { number.to_owned() } else { shown(number) };
-            diverted.push(DiversionEntry { number, why: ForwardReason::Transfer });
+            let number = if number.starts_with('+') { number.to_owned() } else { present(number) };
+            diverted.push(DiversionEntry { number, reason: ForwardReason::Transfer });
         }
         diverted
     }

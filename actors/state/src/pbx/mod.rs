@@ -78,8 +78,8 @@ impl State {
         };
         let agents = self.stations.get(key).into_iter().flatten();
         let mut agents = agents.filter_map(|agent| self.agents.get(&(key.0.clone(), agent.clone())));
-        let mut own = self.occupied.get(key).into_iter().flatten();
-        own.any(is_other)
+        let mut calls = self.extension_calls.get(key).into_iter().flatten();
+        calls.any(is_other)
             || agents.any(|agent| match &agent.activity {
                 AgentActivity::Offered(call) | AgentActivity::Talking(call) => is_other(call),
                 AgentActivity::Idle | AgentActivity::WrapUp(_) => false,
@@ -90,15 +90,15 @@ impl State {
     /// can be diverted.
     pub fn extension_rejection(&self, key: &TenantKey<Extension>) -> Option<Cause> {
         let row = self.forwarding.get(key);
-        let goes_on = |when| row.is_some_and(|row| row.target_for(when).is_some());
-        if goes_on(ForwardWhen::Always) || self.has_mailbox(key) {
+        let is_forwarded = |when| row.is_some_and(|row| row.target_for(when).is_some());
+        if is_forwarded(ForwardWhen::Always) || self.has_mailbox(key) {
             return None;
         }
         if self.is_busy_or_dnd(key, None) && !self.awaits_emergency_callback(key) {
-            return (!goes_on(ForwardWhen::Busy)).then_some(Cause::BUSY);
+            return (!is_forwarded(ForwardWhen::Busy)).then_some(Cause::BUSY);
         }
-        let is_gone = self.extension_targets(key).is_empty() && self.follow_me_of(key).is_none();
-        (is_gone && !goes_on(ForwardWhen::Unreachable)).then_some(Cause::NOT_REGISTERED)
+        let is_unreachable = self.extension_targets(key).is_empty() && self.follow_me_of(key).is_none();
+        (is_unreachable && !is_forwarded(ForwardWhen::Unreachable)).then_some(Cause::NOT_REGISTERED)
     }
 
     /// True if a call falls back to forwarding or voicemail when this extension is unreachable. Otherwise the caller
@@ -108,14 +108,14 @@ impl State {
         let row = self.forwarding.get(&key);
         let forwards = row.is_some_and(|row| row.target_for(ForwardWhen::Unreachable).is_some());
         // A transferred party recalls instead, and agents are never sent to voicemail.
-        let takes_message =
+        let has_voicemail =
             self.has_mailbox(&key) && !self.recalls_before_voicemail(call) && self.can_enter_ivr(call.id);
-        call.may_forward() && !is_forwarded_by(call, extension) && (forwards || takes_message)
+        call.may_forward() && !is_forwarded_by(call, extension) && (forwards || has_voicemail)
     }
 
     /// The timeout of a parking slot; `None` if the number is not a slot.
-    pub fn park_timeout_ms(&self, tenant: &TenantId, place: &str) -> Option<u64> {
-        let spec = self.site(tenant)?.parking.get(place)?;
+    pub fn park_timeout_ms(&self, tenant: &TenantId, slot: &str) -> Option<u64> {
+        let spec = self.site(tenant)?.parking.get(slot)?;
         Some(spec.return_ms)
     }
 
@@ -123,9 +123,9 @@ impl State {
     /// different cause.
     pub fn recalled_from_slot<'a>(&self, call: &'a CallRow) -> Option<&'a str> {
         let last = call.transfers.last()?;
-        let returns = last.progress == TransferProgress::Returns(Cause::NO_ANSWER)
+        let is_recall = last.progress == TransferProgress::Recalling(Cause::NO_ANSWER)
             && self.park_timeout_ms(&call.tenant, &last.to).is_some();
-        returns.then_some(last.to.as_str())
+        is_recall.then_some(last.to.as_str())
     }
 
     /// The parking slot that a call occupies, until it is retrieved or its recall is answered.
@@ -134,9 +134,9 @@ impl State {
     }
 
     /// The call that is parked in a slot, or recalling from it.
-    pub fn parked_call(&self, tenant: &TenantId, place: &str) -> Option<CallId> {
-        let is_there = |call: &&CallRow| call.tenant == *tenant && self.parking_slot(call) == Some(place);
-        self.calls.values().find(is_there).map(|call| call.id)
+    pub fn parked_call(&self, tenant: &TenantId, slot: &str) -> Option<CallId> {
+        let is_in_slot = |call: &&CallRow| call.tenant == *tenant && self.parking_slot(call) == Some(slot);
+        self.calls.values().find(is_in_slot).map(|call| call.id)
     }
 
     /// True if a leg's target is a binding that is marked as unresponsive.
@@ -146,7 +146,7 @@ impl State {
         };
         let row = self.registrations.get(&(tenant.clone(), extension.clone()));
         let mut bindings = row.into_iter().flat_map(|row| &row.bindings);
-        bindings.any(|binding| binding.is_silent && binding.matches_target(target))
+        bindings.any(|binding| binding.is_unresponsive && binding.matches_target(target))
     }
 
     /// True if a ring group member can take this call, or a new one, now.
@@ -162,8 +162,8 @@ impl State {
         let spec = spec.and_then(|site| site.ring_groups.get(name));
         spec.is_none_or(|spec| {
             let mut members = spec.members.iter();
-            let is_there = |member: &Extension| self.is_member_available(&(tenant.clone(), member.clone()), None);
-            spec.otherwise.is_none() && spec.outside.is_empty() && !members.any(is_there)
+            let is_available = |member: &Extension| self.is_member_available(&(tenant.clone(), member.clone()), None);
+            spec.otherwise.is_none() && spec.external.is_empty() && !members.any(is_available)
         })
     }
 
@@ -173,13 +173,13 @@ impl State {
 
     /// The conference PIN that a leg must enter now.
     pub fn pin_for(&self, call: &CallRow, leg: LegId) -> Option<InCallDtmfMode> {
-        let Stage::ConferencePin(entering) = &call.stage else {
+        let Stage::ConferencePin(pin_entry) = &call.stage else {
             return None;
         };
-        let is_there = call.caller().is_some_and(|first| first.id == leg);
-        let may_type = is_there && entering.wrong < limits::PINS_TRIED;
-        let room = self.room_spec(&call.tenant, &entering.room);
-        let room = room.filter(|_| may_type)?;
+        let is_caller = call.caller().is_some_and(|first| first.id == leg);
+        let may_enter = is_caller && pin_entry.failures < limits::PIN_ATTEMPTS;
+        let room = self.room_spec(&call.tenant, &pin_entry.room);
+        let room = room.filter(|_| may_enter)?;
         match room.moderator_pin.clone() {
             Some(moderator) => {
                 Some(InCallDtmfMode::RoomPins { participant: room.pin.clone().unwrap_or_default(), moderator })
@@ -192,8 +192,8 @@ impl State {
     /// phone transfers other parties to this number.
     pub fn personal_room(&self, call: &CallRow, leg: &LegRow) -> Option<String> {
         let room = match &call.stage {
-            Stage::ConferencePin(entering) if call.is_caller_leg(leg) => Some(&entering.room),
-            Stage::Conference(talk) if talk.parties.contains(&leg.id) => talk.room.as_ref(),
+            Stage::ConferencePin(pin_entry) if call.is_caller_leg(leg) => Some(&pin_entry.room),
+            Stage::Conference(conference) if conference.parties.contains(&leg.id) => conference.room.as_ref(),
             _ => None,
         };
         let (number, owner) = parse_personal_room(room?)?;
@@ -203,7 +203,7 @@ impl State {
 
     pub fn last_caller(&self, station: &TenantKey<Extension>) -> Option<&str> {
         let agent = self.agents.get(&self.agent_at(station)?)?;
-        let last = agent.workplace.last.as_ref()?;
+        let last = agent.desktop.last.as_ref()?;
         Some(last.number.as_str()).filter(|number| !number.is_empty())
     }
 }

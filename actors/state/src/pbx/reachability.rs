@@ -14,7 +14,7 @@ impl State {
     }
 
     pub fn is_phone_unreachable(&self, phone: &TenantKey<PhoneName>) -> bool {
-        self.failing.contains_key(phone)
+        self.unreachable_phones.contains_key(phone)
     }
 
     pub fn is_station_unreachable(&self, station: &TenantKey<Extension>) -> bool {
@@ -23,8 +23,8 @@ impl State {
     }
 
     pub fn no_phone_reason(&self, agent: &AgentRow) -> String {
-        let own = self.phones_of(agent);
-        let failing = own.iter().find_map(|phone| self.failing.get(phone));
+        let phones = self.phones_of(agent);
+        let failing = phones.iter().find_map(|phone| self.unreachable_phones.get(phone));
         match failing {
             Some(row) => row.reason(),
             None if agent.unreachable_until.is_some() => String::from("phone failed"),
@@ -35,8 +35,8 @@ impl State {
     /// An agent's phones, in order of preference.
     pub fn phones_of(&self, agent: &AgentRow) -> Vec<TenantKey<PhoneName>> {
         let station = agent.extension.clone().map(PhoneName::Extension);
-        let own = PhoneName::Agent(agent.id.clone());
-        let phones = station.into_iter().chain([own]);
+        let agent_phone = PhoneName::Agent(agent.id.clone());
+        let phones = station.into_iter().chain([agent_phone]);
         phones.map(|phone| (agent.tenant.clone(), phone)).collect()
     }
 
@@ -55,24 +55,24 @@ impl State {
         let spec = self.site(&agent.tenant).and_then(|site| site.agents.get(&agent.id));
         let fixed = spec.is_some_and(|spec| spec.contact.is_some() || !spec.devices.is_empty());
         let key = agent.extension.clone().map(|number| (agent.tenant.clone(), number));
-        let own_call = match &agent.activity {
+        let current_call = match &agent.activity {
             strowger_model::acd::agent::AgentActivity::Talking(call)
             | strowger_model::acd::agent::AgentActivity::Offered(call) => Some(*call),
             _ => None,
         };
-        if let Some(call) = own_call.and_then(|call| self.calls.get(&call)) {
+        if let Some(call) = current_call.and_then(|call| self.calls.get(&call)) {
             // In a multiparty call a hold affects only the party that holds, as does a monitoring supervisor's.
             let role = LegRole::Agent(agent.id.clone());
             let holds = |leg: &LegRow| leg.role == role || !(call.is_multiparty() || leg.is_monitor());
             let mut held = call.legs.iter().filter(|leg| leg.is_live() && leg.held);
             return if held.any(holds) { PhoneState::Held } else { PhoneState::Free };
         }
-        let own = (agent.tenant.clone(), PhoneName::Agent(agent.id.clone()));
+        let agent_phone = (agent.tenant.clone(), PhoneName::Agent(agent.id.clone()));
         match key {
-            Some(key) if self.occupied.contains_key(&key) => PhoneState::Busy,
+            Some(key) if self.extension_calls.contains_key(&key) => PhoneState::Busy,
             Some(key) if is_reachable(&key) && !self.is_station_unreachable(&key) => PhoneState::Free,
-            _ if spec.is_some_and(|spec| spec.outside.number.is_some()) => PhoneState::Free,
-            _ if fixed && !self.is_phone_unreachable(&own) => PhoneState::Free,
+            _ if spec.is_some_and(|spec| spec.external.number.is_some()) => PhoneState::Free,
+            _ if fixed && !self.is_phone_unreachable(&agent_phone) => PhoneState::Free,
             _ => PhoneState::Unreachable,
         }
     }
@@ -90,7 +90,7 @@ impl State {
     pub fn is_in_training(&self, agent: &AgentRow) -> bool {
         let is_idle = agent.activity == strowger_model::acd::agent::AgentActivity::Idle && !agent.inbox.blocks_calls();
         let station = agent.extension.as_ref().filter(|_| is_idle);
-        let calls = station.and_then(|at| self.occupied.get(&(agent.tenant.clone(), at.clone())));
+        let calls = station.and_then(|at| self.extension_calls.get(&(agent.tenant.clone(), at.clone())));
         calls.is_some_and(|calls| calls.iter().all(|id| self.calls.get(id).is_some_and(|call| call.is_training())))
     }
 

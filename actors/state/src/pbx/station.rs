@@ -69,11 +69,11 @@ impl State {
     pub fn agent_at(&self, station: &TenantKey<Extension>) -> Option<TenantKey<AgentId>> {
         let site = self.site(&station.0)?;
         let agents = self.stations.get(station)?;
-        let mut all = agents.iter().filter(|agent| site.agents.contains_key(agent));
+        let mut configured = agents.iter().filter(|agent| site.agents.contains_key(agent));
         let signed_in = agents
             .iter()
             .find(|agent| self.agents.get(&(station.0.clone(), (*agent).clone())).is_some_and(|row| row.signed_in));
-        signed_in.or_else(|| all.next()).map(|agent| (station.0.clone(), agent.clone()))
+        signed_in.or_else(|| configured.next()).map(|agent| (station.0.clone(), agent.clone()))
     }
 
     /// True if a leg belongs to this agent: at their home extension, or wherever a queue called them. Calls at another
@@ -101,8 +101,8 @@ impl State {
     /// An agent's live leg in a call, preferring an answered one.
     pub fn live_agent_leg<'c>(&self, call: &'c CallRow, agent: &AgentRow) -> Option<&'c LegRow> {
         let live = call.legs.iter().filter(|leg| leg.is_live());
-        let own = live.filter(|leg| self.is_agent_leg(call, leg, agent));
-        own.max_by_key(|leg| leg.answered_at.is_some())
+        let agent_legs = live.filter(|leg| self.is_agent_leg(call, leg, agent));
+        agent_legs.max_by_key(|leg| leg.answered_at.is_some())
     }
 }
 

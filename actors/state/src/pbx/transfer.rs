@@ -20,7 +20,7 @@ impl State {
         self.transfer_room(call).is_some()
             && call
                 .connected_legs()
-                .any(|one| one.id == leg && matches!(call.role_after_move(one), LegRole::Extension(_)))
+                .any(|party| party.id == leg && matches!(call.role_after_move(party), LegRole::Extension(_)))
     }
 
     /// True if a failure of the ringing target recalls the transferor instead of reaching voicemail.
@@ -46,14 +46,14 @@ impl State {
         if call.moderation().is_some() || call.recording.room.is_some() {
             return false;
         }
-        let mut talking = call.connected_legs();
-        let talks = talking.all(|one| one.answered_at.is_some()) && call.peers(leg).count() == 1;
-        let is_ours = call.leg(leg).is_some_and(|leg| call.is_extension_or_agent(&leg.role));
-        let has_room = call.transfers.len() < limits::TRANSFERS_PER_CALL;
-        let is_free = call.whisper_leg().is_none() && call.emergency.is_none();
+        let mut connected = call.connected_legs();
+        let is_two_party = connected.all(|leg| leg.answered_at.is_some()) && call.peers(leg).count() == 1;
+        let is_internal = call.leg(leg).is_some_and(|leg| call.is_extension_or_agent(&leg.role));
+        let is_below_limit = call.transfers.len() < limits::TRANSFERS_PER_CALL;
+        let is_transferable = call.whisper_leg().is_none() && call.emergency.is_none();
         // In a personal room, the owner's REFER invites a participant (RFC 4579) and is not a transfer.
-        let is_at_home = |one: &LegRow| self.personal_room(call, one).is_some();
-        talks && is_ours && has_room && is_free && !call.connected_legs().any(is_at_home)
+        let owns_room = |leg: &LegRow| self.personal_room(call, leg).is_some();
+        is_two_party && is_internal && is_below_limit && is_transferable && !call.connected_legs().any(owns_room)
     }
 
     /// True if `to`, dialled by the party at `leg`, would take the held party immediately instead of ringing.

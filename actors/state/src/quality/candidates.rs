@@ -35,7 +35,7 @@ impl Candidate {
         let work = &self.work;
         let team = site.agents.get(&work.agent).and_then(|agent| agent.team.as_ref());
         let group = self.outcome.as_ref().and_then(|name| Some(name.split_once('/')?.0.to_owned()));
-        self.direction.is_some_and(|own| rule.direction.is_none_or(|only| only == own))
+        self.direction.is_some_and(|direction| rule.direction.is_none_or(|only| only == direction))
             && allows(&rule.queues, work.queue.as_ref())
             && allows(&rule.agents, Some(&work.agent))
             && allows(&rule.teams, team)
@@ -73,7 +73,7 @@ fn call_candidates(site: &Site, cdr: &CdrRow) -> Vec<Candidate> {
                 duration_ms: cdr.talk_ms,
             },
             direction: (!is_internal).then_some(cdr.direction),
-            outcome: outcomes.iter().find(|one| one.agent == *agent).map(|one| one.name.clone()),
+            outcome: outcomes.iter().find(|outcome| outcome.agent == *agent).map(|outcome| outcome.name.clone()),
             survey: survey.and_then(|survey| survey.score()),
         }
     };
@@ -135,8 +135,8 @@ impl State {
             agent: row.agents.first()?.clone(),
             is_shared: false,
             recording: Some(id),
-            started_at: row.began_at,
-            duration_ms: row.ended_at?.since(row.began_at),
+            started_at: row.started_at,
+            duration_ms: row.ended_at?.since(row.started_at),
             tenant: row.tenant,
             queue: None,
             trainee_queues: row.training?.queues,
@@ -158,10 +158,10 @@ impl State {
         let all = self
             .review_candidates(rows, contact)
             .ok_or_else(|| Rejection::Conflict(format!("{contact} has not ended")))?;
-        let found = all.into_iter().rfind(|one| agent.is_none_or(|agent| *agent == one.work.agent));
-        let who = agent.map_or("an agent", |agent| agent.as_str());
+        let found = all.into_iter().rfind(|candidate| agent.is_none_or(|agent| *agent == candidate.work.agent));
+        let agent_name = agent.map_or("an agent", |agent| agent.as_str());
         found
-            .map(|one| one.work)
-            .ok_or_else(|| Rejection::Conflict(format!("{contact} was not handled by {who:.64}, or was erased")))
+            .map(|candidate| candidate.work)
+            .ok_or_else(|| Rejection::Conflict(format!("{contact} was not handled by {agent_name:.64}, or was erased")))
     }
 }

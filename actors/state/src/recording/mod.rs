@@ -14,10 +14,10 @@ impl State {
     /// The digit with which an external participant can opt out now.
     pub fn room_opt_out_digit(&self, call: &CallRow, leg: LegId) -> Option<String> {
         let since = *call.recording.room.as_ref()?.notified.get(&leg)?;
-        let digit = self.site(&call.tenant)?.recordings.refuse_key?;
-        let may = call.recording.id.is_some()
-            && call.is_from_outside(call.leg(leg)?)
-            && self.meta.now.since(since) <= limits::RECORDING_REFUSED_MS;
-        may.then(|| digit.as_char().to_string())
+        let digit = self.site(&call.tenant)?.recordings.opt_out_digit?;
+        let is_allowed = call.recording.id.is_some()
+            && call.is_external_leg(call.leg(leg)?)
+            && self.meta.now.since(since) <= limits::RECORDING_OPT_OUT_MS;
+        is_allowed.then(|| digit.as_char().to_string())
     }
 }

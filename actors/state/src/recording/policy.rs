@@ -26,7 +26,7 @@ impl State {
     /// The strictest rule of a leg's extension, of those that forwarded the call to it, and of its route or ring group.
     fn leg_rule(&self, site: &Site, call: &CallRow, leg: &LegRow) -> Option<RecordRule> {
         let forwarders = leg.forwarded.iter().flat_map(ForwardInfo::forwarders);
-        let extensions = forwarders.map(|one| one.by).chain(self.party_at(call, leg).extension);
+        let extensions = forwarders.map(|forwarder| forwarder.by).chain(self.party_at(call, leg).extension);
         extensions.filter_map(|extension| site.extensions.get(&extension)?.record).chain(leg.record).max()
     }
 
@@ -42,12 +42,12 @@ impl State {
             return numbers.max(queues.next().flatten());
         }
         // A queue without a rule keeps that of the queue before it.
-        let own = numbers.max(queues.flatten().next()).max(campaign_rule(site, call));
-        let of_client = || {
+        let specific = numbers.max(queues.flatten().next()).max(campaign_rule(site, call));
+        let client_rule = || {
             let client = self.client_in_queue(call, None)?;
             site.clients.get(&client)?.record
         };
-        own.or_else(of_client).max(call.recording.inherited)
+        specific.or_else(client_rule).max(call.recording.inherited)
     }
 
     /// True if no agent is signed in at a leg's extension, but it is the home extension of a never-recorded agent, who
@@ -65,9 +65,9 @@ impl State {
 
 /// The strictest rule of the dialled number and of the numbers to which the call was transferred.
 fn number_rule(site: &Site, call: &CallRow) -> Option<RecordRule> {
-    let completed = [Cause::NORMAL, Cause::JOINED].map(TransferProgress::Over);
-    let transfers = call.transfers.iter().filter(|one| completed.contains(&one.progress));
-    let dialled = transfers.map(|one| &one.to).chain([&call.to]);
+    let completed = [Cause::NORMAL, Cause::JOINED].map(TransferProgress::Finished);
+    let transfers = call.transfers.iter().filter(|transfer| completed.contains(&transfer.progress));
+    let dialled = transfers.map(|transfer| &transfer.to).chain([&call.to]);
     dialled.filter_map(|to| site.numbers.get(to)?.record).max()
 }
 

@@ -13,24 +13,24 @@ impl State {
     /// The nodes that hold a recording's complete audio, including nodes that are down but not those removed from the
     /// cluster.
     pub fn replica_nodes(&self, recording: &RecordingRow) -> BTreeSet<NodeId> {
-        let noted = recording.copies.iter();
-        let known = noted.filter(|node| self.nodes.contains_key(*node));
-        known.copied().collect()
+        let copies = recording.replicas.iter();
+        let members = copies.filter(|node| self.nodes.contains_key(*node));
+        members.copied().collect()
     }
 
     /// True if a recording once had audio that no node holds any more: its holders were removed, or the cluster was
     /// restored without it.
     pub fn has_lost_audio(&self, recording: &RecordingRow) -> bool {
-        let had_sound = recording.ended_at.is_some() && recording.samples > 0;
-        had_sound && recording.archived().is_none() && self.replica_nodes(recording).is_empty()
+        let had_audio = recording.ended_at.is_some() && recording.samples > 0;
+        had_audio && recording.archived().is_none() && self.replica_nodes(recording).is_empty()
     }
 
     /// True if a recording needs another replica.
     pub fn is_under_replicated(&self, recording: &RecordingRow) -> bool {
         let storing = self.nodes.values().filter(|node| !node.witness);
-        let wanted = limits::RECORDING_COPIES.min(storing.count());
+        let required = limits::RECORDING_REPLICAS.min(storing.count());
         let holders = self.replica_nodes(recording);
-        recording.archived().is_none() && (holders.len() < wanted || self.lacks_second_zone(&holders))
+        recording.archived().is_none() && (holders.len() < required || self.lacks_second_zone(&holders))
     }
 
     /// True if recordings can be stored in two zones, and these nodes do not span two.
@@ -49,17 +49,17 @@ impl State {
         if holders.is_empty() || !self.is_under_replicated(recording) {
             return None;
         }
-        let is_fit = |node: &&NodeRow| node.accepts_replicas() && !holders.contains(&node.id);
-        let mut fit: Vec<NodeId> = self.nodes.values().filter(is_fit).map(|one| one.id).collect();
+        let is_eligible = |node: &&NodeRow| node.accepts_replicas() && !holders.contains(&node.id);
+        let mut eligible: Vec<NodeId> = self.nodes.values().filter(is_eligible).map(|node| node.id).collect();
         // While no other zone is available, a second copy in the same zone is better than none.
         let covered = self.zones_of(&holders);
         let adds_zone = |node: &NodeId| self.node_zone(*node).is_some_and(|zone| !covered.contains(zone));
-        if holders.len() >= limits::RECORDING_COPIES || fit.iter().any(adds_zone) {
-            fit.retain(adds_zone);
+        if holders.len() >= limits::RECORDING_REPLICAS || eligible.iter().any(adds_zone) {
+            eligible.retain(adds_zone);
         }
         // Spreads the load, deterministically on every node.
-        let count = u64::try_from(fit.len()).ok().filter(|count| *count > 0)?;
-        let turn = usize::try_from(recording.id.index() % count).ok()?;
-        fit.get(turn).copied()
+        let count = u64::try_from(eligible.len()).ok().filter(|count| *count > 0)?;
+        let slot = usize::try_from(recording.id.index() % count).ok()?;
+        eligible.get(slot).copied()
     }
 }

@@ -63,8 +63,8 @@ impl State {
         };
         let author = self.batch.token.and_then(|id| self.tokens.get(&id));
         let is_delegate = author.is_some_and(|token| token.spec.role != Role::Admin);
-        let (known, mut routes) = (active.site.extension_routes(), site.extension_routes());
-        routes.retain(|one| active.delegated_routes.contains(one) || is_delegate && !known.contains(one));
+        let (existing, mut routes) = (active.site.extension_routes(), site.extension_routes());
+        routes.retain(|route| active.delegated_routes.contains(route) || is_delegate && !existing.contains(route));
         routes
     }
 
@@ -74,13 +74,13 @@ impl State {
         let Some((call, active)) = call.and_then(|call| Some((call, self.sites.get(&call.tenant)?))) else {
             return false;
         };
-        let is_taken = |one: &ExtensionRoute| {
-            let is_from_source = match &one.source {
+        let was_used = |route: &ExtensionRoute| {
+            let is_from_source = match &route.source {
                 RouteSource::Number(number) => call.to == *number,
                 RouteSource::Queue(queue) => call.exits.iter().any(|exit| exit.queue == *queue),
-                RouteSource::Menu(menu) => call.menus.iter().any(|visit| visit.script == Script::Menu(menu.clone())),
+                RouteSource::Menu(menu) => call.menus.iter().any(|entry| entry.script == Script::Menu(menu.clone())),
             };
-            is_from_source && forwarded.forwarders().iter().any(|step| step.by == one.extension)
+            is_from_source && forwarded.forwarders().iter().any(|step| step.by == route.extension)
         };
         let is_foreign_queue = || {
             let Destination::Queue { queue, .. } = to else {
@@ -91,6 +91,6 @@ impl State {
             call.client.as_ref() != active.site.client_of_queue(queue)
                 && !members.any(|spec| spec.extension.as_ref() == Some(&forwarded.by))
         };
-        active.delegated_routes.iter().any(is_taken) && (matches!(to, Destination::Trunk { .. }) || is_foreign_queue())
+        active.delegated_routes.iter().any(was_used) && (matches!(to, Destination::Trunk { .. }) || is_foreign_queue())
     }
 }

@@ -10,8 +10,8 @@ use crate::State;
 /// place them.
 pub fn media_security(site: &Site, party: &Caller, is_emergency: bool) -> EncryptionPolicy {
     match site.encryption_for(party) {
-        EncryptionPolicy::Required if is_emergency => EncryptionPolicy::Wanted,
-        secure => secure,
+        EncryptionPolicy::Required if is_emergency => EncryptionPolicy::Preferred,
+        policy => policy,
     }
 }
 
@@ -43,27 +43,27 @@ mod tests {
     use strowger_model::site::{ExtensionSpec, TrunkSpec};
 
     #[test]
-    fn each_party_has_the_wish_of_its_line() {
+    fn policy_follows_extension_or_trunk() {
         let mut site = Site::default();
         let spec = ExtensionSpec { secure: EncryptionPolicy::Required, ..ExtensionSpec::default() };
         site.extensions.insert("1001".into(), spec);
         site.extensions.insert("1002".into(), ExtensionSpec::default());
-        let spec = TrunkSpec { secure: EncryptionPolicy::Wanted, ..TrunkSpec::default() };
+        let spec = TrunkSpec { secure: EncryptionPolicy::Preferred, ..TrunkSpec::default() };
         site.trunks.insert("telco".into(), spec);
-        let at = |extension: &str| Caller::from_extension(extension.into());
-        let over = |trunk: &str| Caller { trunk: Some(trunk.into()), ..at("1001") };
-        let stranger = Caller { extension: None, ..at("1001") };
-        for (party, usual, in_need) in [
-            (at("1001"), EncryptionPolicy::Required, EncryptionPolicy::Wanted),
-            (at("1002"), EncryptionPolicy::Off, EncryptionPolicy::Off),
-            (at("1003"), EncryptionPolicy::Off, EncryptionPolicy::Off),
-            (over("telco"), EncryptionPolicy::Wanted, EncryptionPolicy::Wanted),
+        let extension_caller = |extension: &str| Caller::from_extension(extension.into());
+        let trunk_caller = |trunk: &str| Caller { trunk: Some(trunk.into()), ..extension_caller("1001") };
+        let guest = Caller { extension: None, ..extension_caller("1001") };
+        for (party, normal, emergency) in [
+            (extension_caller("1001"), EncryptionPolicy::Required, EncryptionPolicy::Preferred),
+            (extension_caller("1002"), EncryptionPolicy::Off, EncryptionPolicy::Off),
+            (extension_caller("1003"), EncryptionPolicy::Off, EncryptionPolicy::Off),
+            (trunk_caller("telco"), EncryptionPolicy::Preferred, EncryptionPolicy::Preferred),
             // The device of an agent without an extension.
-            (over(""), EncryptionPolicy::Off, EncryptionPolicy::Off),
-            (stranger, EncryptionPolicy::Off, EncryptionPolicy::Off),
+            (trunk_caller(""), EncryptionPolicy::Off, EncryptionPolicy::Off),
+            (guest, EncryptionPolicy::Off, EncryptionPolicy::Off),
         ] {
-            let found = [false, true].map(|need| media_security(&site, &party, need));
-            assert_eq!(found, [usual, in_need], "{party:?}");
+            let found = [false, true].map(|is_emergency| media_security(&site, &party, is_emergency));
+            assert_eq!(found, [normal, emergency], "{party:?}");
         }
     }
 }

@@ -17,15 +17,15 @@ impl State {
         if from.extension.is_some() {
             return None;
         }
-        let foreseen = self.predict_rejection(tenant, from, to);
-        foreseen.filter(|cause| !from.is_authenticated() || *cause == Cause::NOT_HERE)
+        let predicted = self.predict_rejection(tenant, from, to);
+        predicted.filter(|cause| !from.is_authenticated() || *cause == Cause::NO_ROUTE)
     }
 
     pub fn is_at_guest_limit(&self, source: IpAddr) -> bool {
         let source = source_of(source);
-        let own = self.calls.values();
-        let own = own.filter(|call| call.has_guest_from(source));
-        own.count() >= limits::STRANGER_CALLS_PER_SOURCE
+        let calls = self.calls.values();
+        let calls = calls.filter(|call| call.has_guest_from(source));
+        calls.count() >= limits::GUEST_CALLS_PER_SOURCE
     }
 
     /// The cause with which this call would be rejected immediately, as far as can be determined without admitting it.
@@ -47,14 +47,14 @@ impl State {
             Destination::Trunk { to, number } => {
                 let payer = (tenant.clone(), from.extension.clone()?);
                 if !self.is_below_outbound_limit(&payer) {
-                    return Some(Cause::CALLS_OUT);
+                    return Some(Cause::OUTBOUND_CALL_LIMIT);
                 }
                 if let Some((_, limit)) = self.predict_limit(tenant, from, &number) {
                     return Some(limit.cause());
                 }
                 let rule = site.route_for(from.extension.as_ref(), &to)?;
                 let is_full = |choice: &WeightedEntry<TrunkName>| {
-                    let trunk = (tenant.clone(), choice.what.clone());
+                    let trunk = (tenant.clone(), choice.value.clone());
                     !self.has_trunk_capacity(site, &trunk) || self.trunk_limit(&trunk, &number).is_some()
                 };
                 rule.trunks.iter().all(is_full).then_some(Cause::CONGESTION)

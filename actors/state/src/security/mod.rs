@@ -40,12 +40,12 @@ impl State {
 
     /// True if this node must reject logins to this account from this source. The node that detected the guessing
     /// counts attempts itself, so that a user who corrects a typo gets another try.
-    pub fn is_account_banned(&self, at: NodeId, source: IpAddr, account: &str) -> bool {
+    pub fn is_account_banned(&self, node: NodeId, source: IpAddr, account: &str) -> bool {
         if self.bans.is_empty() {
             return false;
         }
         let row = self.bans.get(&(source_of(source), account.to_owned()));
-        row.is_some_and(|row| row.until > self.meta.now && row.node != at)
+        row.is_some_and(|row| row.until > self.meta.now && row.node != node)
     }
 
     /// True if logins from this source are blocked for an account with these extensions: the source has failed on many
@@ -53,7 +53,7 @@ impl State {
     pub fn is_login_blocked(&self, source: IpAddr, (tenant, extensions): (&TenantId, &[Extension])) -> bool {
         let source = source_of(source);
         let row = self.bans.get(&(source, String::new()));
-        if row.is_none_or(|row| row.hold != BanLevel::Logins || row.until <= self.meta.now) {
+        if row.is_none_or(|row| row.level != BanLevel::Logins || row.until <= self.meta.now) {
             return false;
         }
         let has_phone = |extension: &Extension| {
@@ -74,12 +74,12 @@ impl State {
     pub(crate) fn exempt_channels(&self, trunk: &TenantKey<TrunkName>, channels: usize) -> usize {
         let now = self.meta.now;
         let row = self.trunks.get(trunk);
-        let is_doubted = row.is_some_and(|row| row.doubted_until > now);
+        let is_suspect = row.is_some_and(|row| row.suspect_until > now);
         let lacks_ack = |call: &&CallRow| {
-            let is_over = call.from.trunk.as_ref() == Some(&trunk.1) && call.tenant == trunk.0;
-            is_over && (call.is_ack_late(now) || is_doubted && call.lacks_ack(now))
+            let is_on_trunk = call.from.trunk.as_ref() == Some(&trunk.1) && call.tenant == trunk.0;
+            is_on_trunk && (call.is_ack_late(now) || is_suspect && call.lacks_ack(now))
         };
-        let lacking = self.calls.values().filter(lacks_ack).count();
-        lacking.saturating_sub(channels.div_ceil(limits::DOUBTED_PART))
+        let unacked = self.calls.values().filter(lacks_ack).count();
+        unacked.saturating_sub(channels.div_ceil(limits::SUSPECT_CHANNEL_DIVISOR))
     }
 }

@@ -2,7 +2,7 @@
 
 use strowger_model::call::{CallRow, Caller, LegRole, LegRow};
 use strowger_model::ids::{CallId, ClientName, Extension, TenantId, TenantKey, TrunkName};
-use strowger_model::security::spending::{BillRow, Limit, Payer, Spent};
+use strowger_model::security::spending::{BillRow, Limit, Payer, PeriodSpend};
 use strowger_model::site::{LimitSpec, Site};
 
 use crate::State;
@@ -20,7 +20,7 @@ pub struct BillableCall {
     /// A callback, to which the site's number restrictions apply instead of those of the agent's extension.
     pub is_callback: bool,
     /// An emergency call, exempt from all limits.
-    pub is_free: bool,
+    pub is_exempt: bool,
     /// The bill of the attempt that this one replaces. It covers both.
     pub replaces: Option<BillRow>,
 }
@@ -40,7 +40,7 @@ impl BillableCall {
             to,
             payers,
             is_callback: false,
-            is_free: false,
+            is_exempt: false,
             replaces: None,
         }
     }
@@ -72,7 +72,7 @@ impl State {
     ) -> Option<(Payer, Limit)> {
         let site = self.site(tenant)?;
         let payers = payers(site, extension, client);
-        self.limit_of_payers(&BillableCall::new(site, CallId::default(), number, payers))
+        self.payer_limit_hit(&BillableCall::new(site, CallId::default(), number, payers))
     }
 
     /// The limit that currently blocks calls to this number on this trunk, from any extension.
@@ -91,35 +91,35 @@ impl State {
         self.limit_reached(&Payer::Trunk(trunk.clone()), outgoing)
     }
 
-    pub fn limit_of_payers(&self, outgoing: &BillableCall) -> Option<(Payer, Limit)> {
+    pub fn payer_limit_hit(&self, outgoing: &BillableCall) -> Option<(Payer, Limit)> {
         let payers = outgoing.payers.iter();
         let mut limits = payers.map(|payer| (payer, self.limit_reached(payer, outgoing)));
         limits.find_map(|(payer, limit)| Some((payer.clone(), limit?)))
     }
 
     pub fn limit_reached(&self, payer: &Payer, outgoing: &BillableCall) -> Option<Limit> {
-        let before = outgoing.replaces.as_ref();
-        if outgoing.is_free || before.is_some_and(|bill| bill.payers.contains(payer)) {
+        let replaced = outgoing.replaces.as_ref();
+        if outgoing.is_exempt || replaced.is_some_and(|bill| bill.payers.contains(payer)) {
             return None;
         }
         let key = (outgoing.tenant.clone(), payer.clone());
         let spec = self.limits_of(&key)?;
         let row = self.spending.get(&key);
         let calls = row.map_or(0, |row| row.calls);
-        let begun = row.map_or(0, |row| row.calls_last_hour(self.meta.now));
-        if let Some(closed) = self.way_closed(&key, spec, outgoing) {
-            Some(closed)
-        } else if spec.calls.is_some_and(|most| calls >= most) {
+        let started = row.map_or(0, |row| row.calls_last_hour(self.meta.now));
+        if let Some(restriction) = self.dialling_restriction(&key, spec, outgoing) {
+            Some(restriction)
+        } else if spec.calls.is_some_and(|max| calls >= max) {
             Some(Limit::Calls)
-        } else if spec.calls_per_hour.is_some_and(|most| begun >= most) {
+        } else if spec.calls_per_hour.is_some_and(|max| started >= max) {
             Some(Limit::CallsPerHour)
         } else {
-            self.minute_refused(&key, outgoing.price)
+            self.next_minute_limit(&key, outgoing.price)
         }
     }
 
     /// Checks a payer's number and time-of-day restrictions.
-    fn way_closed(
+    fn dialling_restriction(
         &self,
         (tenant, payer): &TenantKey<Payer>,
         spec: &LimitSpec,
@@ -130,8 +130,8 @@ impl State {
             // The number was checked when the customer requested the callback.
             return None;
         }
-        let house = &self.site(tenant)?.tariff.numbers;
-        if !spec.allows_number(house, &outgoing.to, is_extension) {
+        let site_rules = &self.site(tenant)?.tariff.numbers;
+        if !spec.allows_number(site_rules, &outgoing.to, is_extension) {
             return Some(Limit::Numbers);
         }
         let hours = spec.hours.as_ref();
@@ -140,42 +140,42 @@ impl State {
     }
 
     /// The limit that one more minute at this price would exceed.
-    pub fn minute_refused(&self, key: &TenantKey<Payer>, price: Option<u64>) -> Option<Limit> {
+    pub fn next_minute_limit(&self, key: &TenantKey<Payer>, price: Option<u64>) -> Option<Limit> {
         let (site, spec) = (self.site(&key.0)?, self.limits_of(key)?);
         if spec.limits_cost() && price.is_none() {
             return Some(Limit::Price);
         }
         let now = site.tariff.periods(self.meta.now);
         let row = self.spending.get(key);
-        let day = row.map_or(Spent::default(), |row| row.day.in_period(now.day));
-        let month = row.map_or(Spent::default(), |row| row.month.in_period(now.month));
+        let day = row.map_or(PeriodSpend::default(), |row| row.day.in_period(now.day));
+        let month = row.map_or(PeriodSpend::default(), |row| row.month.in_period(now.month));
         let price = price.unwrap_or(0);
-        let all = [
+        let budgets = [
             (Limit::MinutesPerDay, spec.minutes_per_day, day.minutes, 1),
             (Limit::MinutesPerMonth, spec.minutes_per_month, month.minutes, 1),
             (Limit::CostPerDay, spec.cost_per_day, day.cost, price),
             (Limit::CostPerMonth, spec.cost_per_month, month.cost, price),
         ];
-        let mut refused = all
+        let mut exceeded = budgets
             .into_iter()
-            .filter(|(_, most, spent, more)| most.is_some_and(|most| spent.saturating_add(*more) > most));
-        refused.next().map(|(limit, ..)| limit)
+            .filter(|(_, cap, spent, increment)| cap.is_some_and(|max| spent.saturating_add(*increment) > max));
+        exceeded.next().map(|(limit, ..)| limit)
     }
 
     /// The call that the billed leg currently belongs to.
-    pub fn call_billed(&self, bill: &BillRow) -> Option<CallId> {
+    pub fn billed_call(&self, bill: &BillRow) -> Option<CallId> {
         let id = self.joined_call(bill.leg).unwrap_or(bill.call);
         self.calls.get(&id).map(|call| call.id)
     }
 
     /// Checks that every bill belongs to a live leg, and that each payer's call count matches its bills.
-    pub(crate) fn check_bills(&self, broken: &mut Vec<String>) {
+    pub(crate) fn check_bills(&self, violations: &mut Vec<String>) {
         let mut calls = std::collections::BTreeMap::<TenantKey<Payer>, u32>::new();
         for bill in self.bills.values() {
-            let call = self.call_billed(bill).and_then(|id| self.calls.get(&id));
+            let call = self.billed_call(bill).and_then(|id| self.calls.get(&id));
             let leg = call.and_then(|call| call.leg(bill.leg));
             if !leg.is_some_and(LegRow::is_live) {
-                broken.push(format!("{} has a bill but is not live", bill.leg));
+                violations.push(format!("{} has a bill but is not live", bill.leg));
             }
             for key in bill.payer_keys() {
                 *calls.entry(key).or_default() += 1;
@@ -183,21 +183,21 @@ impl State {
         }
         for (key, row) in &self.spending {
             if row.calls != calls.get(key).copied().unwrap_or_default() {
-                broken.push(format!("the calls of {} differ from its bills", key.1));
+                violations.push(format!("the calls of {} differ from its bills", key.1));
             }
         }
     }
 
     /// The extension that this trunk leg is billed to, if any.
     pub fn payer(call: &CallRow, leg: &LegRow) -> Option<TenantKey<Extension>> {
-        let ours = matches!(leg.transport_role(), LegRole::Trunk(..)) && leg.is_live();
+        let is_live_trunk_leg = matches!(leg.transport_role(), LegRole::Trunk(..)) && leg.is_live();
         let forwarder = leg.forwarded.as_ref().map(|forwarded| &forwarded.by);
         let is_callback = call.callback.is_some() && forwarder.is_none();
-        if !ours || call.emergency.is_some() || is_callback {
+        if !is_live_trunk_leg || call.emergency.is_some() || is_callback {
             return None;
         }
         // A leg that was moved from another call was not dialled by this caller.
-        let caller = call.from.extension.as_ref().filter(|_| leg.epochs == 0 && !matches!(leg.role, LegRole::Agent(_)));
+        let caller = call.from.extension.as_ref().filter(|_| leg.epoch_offset == 0 && !matches!(leg.role, LegRole::Agent(_)));
         let payer = forwarder.or(caller)?;
         Some((call.tenant.clone(), payer.clone()))
     }

@@ -10,8 +10,8 @@ use crate::State;
 impl State {
     /// The sessions of a user, oldest first.
     pub fn sessions_of(&self, name: &str) -> Vec<TokenId> {
-        let own = self.tokens.values().filter(|row| row.is_session && row.spec.name == name);
-        own.map(|row| row.id).collect()
+        let sessions = self.tokens.values().filter(|row| row.is_session && row.spec.name == name);
+        sessions.map(|row| row.id).collect()
     }
 
     /// The portal user of an extension.
@@ -24,10 +24,10 @@ impl State {
     /// A queue in the user's scope that was removed, or whose name was reused, after it was granted.
     pub fn lapsed_queue<'u>(&self, user: &'u UserRow) -> Option<&'u QueueName> {
         let tenant = &user.access.tenant;
-        let (site, tenures) = (self.site(tenant)?, self.tenures(tenant));
+        let (site, ownership_history) = (self.site(tenant)?, self.ownership_history(tenant));
         user.access.queues.iter().find(|queue| {
             !site.queues.contains_key(*queue)
-                || !tenures.has_holder_of(NameKind::Queue, queue.as_str(), user.grant_id())
+                || !ownership_history.is_same_entity(NameKind::Queue, queue.as_str(), user.grant_id())
         })
     }
 
@@ -37,7 +37,7 @@ impl State {
         let is_peer = |access: &TokenSpec| access.is_administrator() && access.client == user.access.client;
         let resigns = matches!(change, UserChange::Remove | UserChange::Disable)
             || matches!(change, UserChange::Access(new) if !is_peer(&new.access));
-        let is_own = author
+        let is_self = author
             .and_then(|id| self.tokens.get(&id))
             .is_some_and(|row| row.is_session && row.spec.name == user.name());
         let is_successor = |other: &UserRow| {
@@ -45,7 +45,7 @@ impl State {
         };
         self.has_level(3)
             && resigns
-            && is_own
+            && is_self
             && user.access.is_administrator()
             && !self.users.values().any(is_successor)
     }

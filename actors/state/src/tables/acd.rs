@@ -34,9 +34,9 @@ register! {
     SHIFT,
     QUEUE,
     CALLBACK<CallbackRow, CallId> in callbacks,
-    UNREACHED<AbandonedCallerRow, CallId> in unreached,
-    PLACE<SavedPositionRow, SavedPositionKey> in places,
-    CONTACT,
+    ABANDONED_CALLER<AbandonedCallerRow, CallId> in abandoned_callers,
+    SAVED_POSITION<SavedPositionRow, SavedPositionKey> in saved_positions,
+    LAST_CONTACT,
     OUTAGE<OutageRow, String> in outages,
     TARGET<TargetRow, TenantKey<String>> in targets,
     CANARY<CanaryRow, TenantKey<String>> in canaries,
@@ -48,7 +48,7 @@ register! {
     OPT_OUT,
     COMPLIANCE,
     ATTEMPT_LOG,
-    FIGURE<StatsRow, TenantKey<tally::Subject>> in figures,
+    STATS<StatsRow, TenantKey<tally::Subject>> in stats,
     INTERVAL,
     INTERVAL_OUTCOME,
     STATEMENT,
@@ -96,7 +96,7 @@ pub const CALLBACK: Declaration<CallbackRow, CallId> = Declaration {
     level: 1,
     contents: "Callbacks",
     key: Key::memory(|row: &CallbackRow| row.id),
-    client: Client::Own(|at, row| at.queue_client(&row.queue)),
+    client: Client::Own(|ctx, row| ctx.queue_client(&row.queue)),
     subject: Subject::Own(
         |_, row| SubjectIdentity::new(&row.tenant, row.customer.as_ref()).with_caller(&row.from),
         Erasure::Delete,
@@ -105,8 +105,8 @@ pub const CALLBACK: Declaration<CallbackRow, CallId> = Declaration {
     retention: Retention::Until("reached, given up or cancelled"),
 };
 
-pub const UNREACHED: Declaration<AbandonedCallerRow, CallId> = Declaration {
-    table: Table::Unreached,
+pub const ABANDONED_CALLER: Declaration<AbandonedCallerRow, CallId> = Declaration {
+    table: Table::AbandonedCaller,
     level: 1,
     contents: "Abandoned callers who have not been reached: number, name, queue and waits",
     key: Key::memory(|row: &AbandonedCallerRow| row.id),
@@ -116,17 +116,17 @@ pub const UNREACHED: Declaration<AbandonedCallerRow, CallId> = Declaration {
         Erasure::Delete,
     ),
     parent: None,
-    retention: Retention::Swept(Period::Fixed(limits::UNREACHED_KEPT_MS), |age, row| {
+    retention: Retention::Swept(Period::Fixed(limits::ABANDONED_RETENTION_MS), |age, row| {
         age.since(None, None, row.last_at).unordered()
     }),
 };
 
-pub const PLACE: Declaration<SavedPositionRow, SavedPositionKey> = Declaration {
-    table: Table::Place,
+pub const SAVED_POSITION: Declaration<SavedPositionRow, SavedPositionKey> = Declaration {
+    table: Table::SavedPosition,
     level: 1,
     contents: "Saved queue positions",
     key: Key::memory(SavedPositionRow::key),
-    client: Client::Own(|at, row| at.queue_client(&row.queue)),
+    client: Client::Own(|ctx, row| ctx.queue_client(&row.queue)),
     subject: Subject::Own(
         |_, row| SubjectIdentity::new(&row.tenant, None).with_numbers([&row.number]),
         Erasure::Delete,
@@ -135,15 +135,15 @@ pub const PLACE: Declaration<SavedPositionRow, SavedPositionKey> = Declaration {
     retention: Retention::Until("`redial_s` has passed"),
 };
 
-pub const CONTACT: Declaration<LastContactRow> = Declaration {
-    table: Table::Contact,
+pub const LAST_CONTACT: Declaration<LastContactRow> = Declaration {
+    table: Table::LastContact,
     level: 1,
     contents: "Hashed numbers for repeat-call detection, from the end of their week",
     key: Key::External,
     client: Client::Inherited,
     subject: Subject::Derived,
-    parent: Some(|at, row| Some(at.call(row.call))),
-    retention: Retention::AppendOnly(Period::Fixed(limits::RESOLVED_MS), |age, _| {
+    parent: Some(|ctx, row| Some(ctx.call(row.call))),
+    retention: Retention::AppendOnly(Period::Fixed(limits::FCR_WINDOW_MS), |age, _| {
         Age::expired_if(age.key < contact_period(age.cutoff()).as_slice())
     }),
 };
@@ -165,7 +165,7 @@ pub const FAQ: Declaration<FaqRow> = Declaration {
     client: Client::None,
     subject: Subject::None,
     parent: None,
-    retention: Retention::Rule(Period::Fixed(limits::FAQ_KEPT_MS)),
+    retention: Retention::Rule(Period::Fixed(limits::FAQ_RETENTION_MS)),
 };
 
 pub const CAMPAIGN: Declaration<CampaignRow, TenantKey<CampaignName>> = Declaration {
@@ -173,7 +173,7 @@ pub const CAMPAIGN: Declaration<CampaignRow, TenantKey<CampaignName>> = Declarat
     level: 1,
     contents: "Campaign counters, and the position of the list rule",
     key: Key::memory(|row: &CampaignRow| (row.tenant.clone(), row.name.clone())),
-    client: Client::Own(|at, row| at.campaign_client(&row.name)),
+    client: Client::Own(|ctx, row| ctx.campaign_client(&row.name)),
     subject: Subject::Mentioned(Erasure::Edit(|person, row| person.redact_campaign(row))),
     parent: None,
     retention: Retention::Until("replaced"),
@@ -184,7 +184,7 @@ pub const LEAD_LIST: Declaration<LeadList, ListKey> = Declaration {
     level: 3,
     contents: "Lead lists: settings, headings and counters",
     key: Key::memory(LeadList::list_key),
-    client: Client::Own(|at, row| at.campaign_client(&row.campaign)),
+    client: Client::Own(|ctx, row| ctx.campaign_client(&row.campaign)),
     subject: Subject::None,
     parent: None,
     retention: Retention::Until("deleted, or past the retention of their last lead"),
@@ -195,9 +195,9 @@ pub const TASK: Declaration<Task> = Declaration {
     level: 1,
     contents: "Campaign tasks and leads, from their completion: numbers, columns, customer, consent and calls",
     key: Key::Disk(|row| keys::task(&row.tenant, row.id)),
-    client: Client::Own(|at, row| at.campaign_client(&row.campaign)),
-    subject: Subject::Own(task_identity, Erasure::Custom(|person, at, value| person.scan_task(at, value))),
-    parent: Some(|at, row| Some(at.customer(row.customer.as_ref()?))),
+    client: Client::Own(|ctx, row| ctx.campaign_client(&row.campaign)),
+    subject: Subject::Own(task_identity, Erasure::Custom(|person, ctx, value| person.scan_task(ctx, value))),
+    parent: Some(|ctx, row| Some(ctx.customer(row.customer.as_ref()?))),
     retention: Retention::Rule(Period::Tasks),
 };
 
@@ -208,10 +208,10 @@ pub const TASK_INDEX: Declaration<bool> = Declaration {
     key: Key::Raw(|_, value| matches!(value.len(), 0 | 8).then_some(value.is_empty())),
     client: Client::Inherited,
     subject: Subject::Derived,
-    parent: Some(|at, is_task| {
+    parent: Some(|ctx, is_task| {
         // An entry with a timestamp records when a rule listed a customer.
-        let id = keys::id_of(at.key).filter(|_| *is_task)?;
-        Some((Table::Task, keys::task(&at.site.tenant, id)))
+        let id = keys::id_of(ctx.key).filter(|_| *is_task)?;
+        Some((Table::Task, keys::task(&ctx.site.tenant, id)))
     }),
     retention: Retention::Cascade(&[(Table::Task, |rows, key| {
         TASK.read(rows, key).map_or_else(Vec::new, |task| keys::index_rows(&task))
@@ -234,7 +234,7 @@ pub const COMPLIANCE: Declaration<ComplianceRow> = Declaration {
     level: 2,
     contents: "Daily call counts of predictive campaigns",
     key: Key::External,
-    client: Client::Own(|at, _| at.campaign_client(&at.name(1)?.into())),
+    client: Client::Own(|ctx, _| ctx.campaign_client(&ctx.name(1)?.into())),
     subject: Subject::None,
     parent: None,
     retention: Retention::Forever,
@@ -253,12 +253,12 @@ pub const ATTEMPT_LOG: Declaration<AttemptLogRow> = Declaration {
     }),
 };
 
-pub const FIGURE: Declaration<StatsRow, TenantKey<tally::Subject>> = Declaration {
-    table: Table::Figure,
+pub const STATS: Declaration<StatsRow, TenantKey<tally::Subject>> = Declaration {
+    table: Table::Stats,
     level: 1,
     contents: "Queue and agent statistics, which reveal working times",
     key: Key::memory(|row: &StatsRow| (row.tenant.clone(), row.subject.clone())),
-    client: Client::Own(|at, _| statistics_client(at)),
+    client: Client::Own(|ctx, _| statistics_client(ctx)),
     subject: Subject::None,
     parent: None,
     retention: Retention::Forever,
@@ -269,7 +269,7 @@ pub const INTERVAL: Declaration<StatsCounters> = Declaration {
     level: 1,
     contents: "Queue and agent statistics, which reveal working times",
     key: Key::External,
-    client: Client::Own(|at, _| statistics_client(at)),
+    client: Client::Own(|ctx, _| statistics_client(ctx)),
     subject: Subject::None,
     parent: None,
     retention: Retention::Forever,
@@ -280,7 +280,7 @@ pub const INTERVAL_OUTCOME: Declaration<OutcomeCounters> = Declaration {
     level: 1,
     contents: "Queue and agent statistics, which reveal working times",
     key: Key::External,
-    client: Client::Own(|at, _| statistics_client(at)),
+    client: Client::Own(|ctx, _| statistics_client(ctx)),
     subject: Subject::None,
     parent: None,
     retention: Retention::Forever,
@@ -307,11 +307,11 @@ fn task_identity(_: &Context<'_>, row: &Task) -> SubjectIdentity {
 }
 
 /// The key consists of the tenant, the subject kind and the subject name.
-fn statistics_client(at: &Context<'_>) -> Option<ClientName> {
-    let (kind, name) = (at.name(1)?, at.name(2)?);
+fn statistics_client(ctx: &Context<'_>) -> Option<ClientName> {
+    let (kind, name) = (ctx.name(1)?, ctx.name(2)?);
     let is_queue = kind == "queue" || Medium::ALL.iter().any(|medium| medium.subject_kinds().0 == kind);
     match is_queue {
-        true => at.queue_client(&name.into()),
+        true => ctx.queue_client(&name.into()),
         false => (kind == "client").then(|| name.into()),
     }
 }

@@ -33,14 +33,14 @@ pub trait AnyTable: Sync {
     /// `None` unless rows are deleted by their own age.
     fn period(&self) -> Option<Period>;
     fn is_readable(&self, key: &[u8], value: &[u8]) -> bool;
-    fn client(&self, at: &Context<'_>, value: &[u8]) -> Option<ClientName>;
-    fn belongs_to(&self, person: &SubjectScanner<'_>, at: &Context<'_>, value: &[u8]) -> bool;
+    fn client(&self, ctx: &Context<'_>, value: &[u8]) -> Option<ClientName>;
+    fn belongs_to(&self, person: &SubjectScanner<'_>, ctx: &Context<'_>, value: &[u8]) -> bool;
     /// True if an erasure searches it on disk.
     fn is_searched(&self) -> bool;
     /// How an erasure treats a row.
-    fn trace(&self, person: &SubjectScanner<'_>, at: &Context<'_>, value: &[u8]) -> ErasureAction;
+    fn erasure_action(&self, person: &SubjectScanner<'_>, ctx: &Context<'_>, value: &[u8]) -> ErasureAction;
     /// The rows in memory that an erasure changes, each with its replacement.
-    fn traces_in_memory(
+    fn erasures_in_memory(
         &self,
         person: &SubjectScanner<'_>,
         state: &State,
@@ -71,40 +71,40 @@ impl<R: Serialize + DeserializeOwned, K: RowKey> Declaration<R, K> {
     }
 
     /// A row's parent, which need not exist.
-    pub fn parent_of(&self, at: &Context<'_>, row: &R) -> Option<RowRef> {
-        self.parent?(at, row)
+    pub fn parent_of(&self, ctx: &Context<'_>, row: &R) -> Option<RowRef> {
+        self.parent?(ctx, row)
     }
 
     /// A row's client; `None` for the operator's own rows.
-    pub fn client_of(&self, at: &Context<'_>, row: &R) -> Option<ClientName> {
+    pub fn client_of(&self, ctx: &Context<'_>, row: &R) -> Option<ClientName> {
         match self.client {
             Client::None => None,
-            Client::Own(client) => client(at, row),
-            Client::Inherited => self.inherit(at, row, |parent, at, value| parent.client(at, value))?,
+            Client::Own(client) => client(ctx, row),
+            Client::Inherited => self.inherit(ctx, row, |parent, ctx, value| parent.client(ctx, value))?,
         }
     }
 
-    pub fn is_owned_by(&self, person: &SubjectScanner<'_>, at: &Context<'_>, row: &R) -> bool {
+    pub fn is_owned_by(&self, person: &SubjectScanner<'_>, ctx: &Context<'_>, row: &R) -> bool {
         match self.subject {
             Subject::None | Subject::Derived | Subject::Mentioned(_) | Subject::Cached(_) => false,
             Subject::Own(identity, _) => {
-                person.is_subject(at.rows, self.table, &identity(at, row), &|| self.client_of(at, row))
+                person.is_subject(ctx.rows, self.table, &identity(ctx, row), &|| self.client_of(ctx, row))
             }
             Subject::Inherited(_) => {
-                self.inherit(at, row, |parent, at, value| parent.belongs_to(person, at, value)) == Some(true)
+                self.inherit(ctx, row, |parent, ctx, value| parent.belongs_to(person, ctx, value)) == Some(true)
             }
         }
     }
 
     fn inherit<T>(
         &self,
-        at: &Context<'_>,
+        ctx: &Context<'_>,
         row: &R,
-        ask: impl FnOnce(&dyn AnyTable, &Context<'_>, &[u8]) -> T,
+        query: impl FnOnce(&dyn AnyTable, &Context<'_>, &[u8]) -> T,
     ) -> Option<T> {
-        let (table, key) = self.parent_of(at, row)?;
-        let value = at.rows.get(table, &key)?;
-        Some(ask(super::declaration(table), &Context { site: at.site, rows: at.rows, key: &key }, &value))
+        let (table, key) = self.parent_of(ctx, row)?;
+        let value = ctx.rows.get(table, &key)?;
+        Some(query(super::declaration(table), &Context { site: ctx.site, rows: ctx.rows, key: &key }, &value))
     }
 
     fn age_of(&self, state: &State, key: &[u8], row: &R) -> Option<Age> {
@@ -149,36 +149,36 @@ impl<R: Serialize + DeserializeOwned, K: RowKey> AnyTable for Declaration<R, K> 
         }
     }
 
-    fn client(&self, at: &Context<'_>, value: &[u8]) -> Option<ClientName> {
-        self.client_of(at, &self.decode(at.key, value)?)
+    fn client(&self, ctx: &Context<'_>, value: &[u8]) -> Option<ClientName> {
+        self.client_of(ctx, &self.decode(ctx.key, value)?)
     }
 
-    fn belongs_to(&self, person: &SubjectScanner<'_>, at: &Context<'_>, value: &[u8]) -> bool {
+    fn belongs_to(&self, person: &SubjectScanner<'_>, ctx: &Context<'_>, value: &[u8]) -> bool {
         matches!(self.subject, Subject::Own(..) | Subject::Inherited(_))
             && person.may_own(self.table, value)
-            && self.decode(at.key, value).is_some_and(|row| self.is_owned_by(person, at, &row))
+            && self.decode(ctx.key, value).is_some_and(|row| self.is_owned_by(person, ctx, &row))
     }
 
     fn is_searched(&self) -> bool {
         self.is_on_disk() && !matches!(self.erasure(), None | Some(Erasure::WithParent | Erasure::Keep))
     }
 
-    fn trace(&self, person: &SubjectScanner<'_>, at: &Context<'_>, value: &[u8]) -> ErasureAction {
+    fn erasure_action(&self, person: &SubjectScanner<'_>, ctx: &Context<'_>, value: &[u8]) -> ErasureAction {
         match self.erasure() {
-            Some(Erasure::Delete) if self.belongs_to(person, at, value) => ErasureAction::Goes,
+            Some(Erasure::Delete) if self.belongs_to(person, ctx, value) => ErasureAction::Delete,
             Some(Erasure::Delete | Erasure::Redact) if self.is_on_disk() => person.redact_texts(value, None),
             Some(Erasure::Edit(edit)) => {
-                let edited = self.decode(at.key, value).and_then(|row| edit(person, &row));
+                let edited = self.decode(ctx.key, value).and_then(|row| edit(person, &row));
                 edited.as_ref().map(encode_row).into()
             }
-            Some(Erasure::Custom(trace)) => trace(person, at, value),
+            Some(Erasure::Custom(action)) => action(person, ctx, value),
             Some(Erasure::Delete | Erasure::Redact | Erasure::WithParent | Erasure::Keep) | None => {
-                ErasureAction::Stays
+                ErasureAction::Keep
             }
         }
     }
 
-    fn traces_in_memory(
+    fn erasures_in_memory(
         &self,
         person: &SubjectScanner<'_>,
         state: &State,
@@ -189,12 +189,12 @@ impl<R: Serialize + DeserializeOwned, K: RowKey> AnyTable for Declaration<R, K> 
         };
         let changed = (resident.rows)(state).iter().filter_map(|(key, row)| {
             let key = key.bytes();
-            let at = person.context(rows, &key);
+            let ctx = person.context(rows, &key);
             let new = match erasure {
-                Erasure::Delete if self.is_owned_by(person, &at, row) => None,
+                Erasure::Delete if self.is_owned_by(person, &ctx, row) => None,
                 Erasure::Edit(edit) => {
                     let edited = edit(person, row)?;
-                    Some(encode_row(&match person.narrowed(self.table, &at, &encode_row(row)) {
+                    Some(encode_row(&match person.narrowed(self.table, &ctx, &encode_row(row)) {
                         Some(narrowed) => edit(&narrowed, row)?,
                         None => edited,
                     }))

@@ -21,7 +21,7 @@ use super::{Client, Context, Declaration, Erasure, Key, Period, Retention, Subje
 
 register! {
     CALL<CallRow, CallId> in calls,
-    LEFTOVER<OrphanedLegRow, LegId> in orphaned_legs,
+    ORPHANED_LEG<OrphanedLegRow, LegId> in orphaned_legs,
     BILL<BillRow, LegId> in bills,
     CDR,
     CDR_BY_CALL,
@@ -42,23 +42,23 @@ pub const CALL: Declaration<CallRow, CallId> = Declaration {
     level: 1,
     contents: "Live calls",
     key: Key::memory(|row: &CallRow| row.id),
-    client: Client::Own(|at, row| {
+    client: Client::Own(|ctx, row| {
         let dialler = row.from.extension.as_ref().filter(|_| row.was_dialled_out());
-        row.client.clone().or_else(|| at.extension_client(dialler?))
+        row.client.clone().or_else(|| ctx.extension_client(dialler?))
     }),
     subject: Subject::Derived,
     parent: None,
     retention: Retention::Until("the call ends"),
 };
 
-pub const LEFTOVER: Declaration<OrphanedLegRow, LegId> = Declaration {
-    table: Table::Leftover,
+pub const ORPHANED_LEG: Declaration<OrphanedLegRow, LegId> = Declaration {
+    table: Table::OrphanedLeg,
     level: 1,
     contents: "Live calls",
     key: Key::memory(|row: &OrphanedLegRow| row.leg),
     client: Client::Inherited,
     subject: Subject::Derived,
-    parent: Some(|at, row| Some(at.call(row.call))),
+    parent: Some(|ctx, row| Some(ctx.call(row.call))),
     retention: Retention::Until("the call ends"),
 };
 
@@ -69,7 +69,7 @@ pub const BILL: Declaration<BillRow, LegId> = Declaration {
     key: Key::memory(|row: &BillRow| row.leg),
     client: Client::Inherited,
     subject: Subject::Derived,
-    parent: Some(|at, row| Some(at.call(row.call))),
+    parent: Some(|ctx, row| Some(ctx.call(row.call))),
     retention: Retention::Until("the call ends"),
 };
 
@@ -79,7 +79,7 @@ pub const CDR: Declaration<CdrRow> = Declaration {
     contents: "CDRs: numbers, times, agents, phone addresses, answers, outcomes and notes",
     key: Key::Disk(|row| row.id.0.to_be_bytes().to_vec()),
     client: Client::Own(|_, row| row.client.clone()),
-    subject: Subject::Own(|_, row| cdr_identity(row), Erasure::Custom(|person, at, value| person.scan_cdr(at, value))),
+    subject: Subject::Own(|_, row| cdr_identity(row), Erasure::Custom(|person, ctx, value| person.scan_cdr(ctx, value))),
     parent: None,
     retention: Retention::AppendOnly(Period::Records, |age, row| {
         age.since(Some(&row.tenant), Some(row.id.0), row.ended_at)
@@ -102,12 +102,12 @@ pub const EXPLANATION: Declaration<RoutingExplanation> = Declaration {
     level: 1,
     contents: "Routing explanations of CDRs and conversations",
     key: Key::Disk(RoutingExplanation::key),
-    client: Client::Own(|at, row| at.queue_client(&row.queue)),
+    client: Client::Own(|ctx, row| ctx.queue_client(&row.queue)),
     subject: Subject::None,
-    parent: Some(|at, row| {
-        [at.call(row.call), at.conversation(InteractionId(row.call.0))]
+    parent: Some(|ctx, row| {
+        [ctx.call(row.call), ctx.conversation(InteractionId(row.call.0))]
             .into_iter()
-            .find(|(table, key)| at.rows.get(*table, key).is_some())
+            .find(|(table, key)| ctx.rows.get(*table, key).is_some())
     }),
     retention: Retention::Cascade(&[
         (Table::Cdr, |rows, key| call_key(rows, key).map_or_else(Vec::new, |call| explanations(rows, &call))),
@@ -121,11 +121,11 @@ pub const RECORDING: Declaration<RecordingRow> = Declaration {
     contents: "Call and IVR recordings, with marks and comments, unless on legal hold",
     key: Key::Disk(|row| row.id.0.to_be_bytes().to_vec()),
     client: Client::Own(|_, row| row.client.clone()),
-    subject: Subject::Own(recording_identity, Erasure::Custom(|person, at, value| person.scan_recording(at, value))),
+    subject: Subject::Own(recording_identity, Erasure::Custom(|person, ctx, value| person.scan_recording(ctx, value))),
     parent: None,
     retention: Retention::AppendOnly(Period::Recordings, |age, row| {
         // Voicemail expires with its mailbox row.
-        age.since(Some(&row.tenant), Some(row.id.0), row.began_at).unless(row.is_held || row.is_message)
+        age.since(Some(&row.tenant), Some(row.id.0), row.started_at).unless(row.is_held || row.is_message)
     }),
 };
 
@@ -135,8 +135,8 @@ pub const TRANSCRIPT: Declaration<TranscriptRow> = Declaration {
     contents: "Transcripts of recordings",
     key: Key::Disk(|row| row.recording.0.to_be_bytes().to_vec()),
     client: Client::Inherited,
-    subject: Subject::Inherited(Erasure::Custom(|person, at, value| person.scan_transcript(at, value))),
-    parent: Some(|at, _| Some((Table::Recording, at.key.to_vec()))),
+    subject: Subject::Inherited(Erasure::Custom(|person, ctx, value| person.scan_transcript(ctx, value))),
+    parent: Some(|ctx, _| Some((Table::Recording, ctx.key.to_vec()))),
     retention: Retention::Cascade(&[(Table::Recording, |rows, key| {
         Vec::from_iter(rows.get(Table::Transcript, key).map(|_| key.to_vec()))
     })]),
@@ -148,7 +148,7 @@ pub const TRANSCRIPT_QUEUE: Declaration<()> = Declaration::index(
     Retention::Cascade(&[(Table::Transcript, |rows, key| {
         Vec::from_iter(TRANSCRIPT.read(rows, key).and_then(|row| row.queue_key()))
     })]),
-    |at, _| Some((Table::Transcript, at.key.last_chunk::<8>()?.to_vec())),
+    |ctx, _| Some((Table::Transcript, ctx.key.last_chunk::<8>()?.to_vec())),
 );
 
 pub const TOMBSTONE: Declaration<TombstoneRow> =
@@ -161,10 +161,10 @@ pub const REVIEW: Declaration<ReviewRow> = Declaration {
     key: Key::Disk(|row| review_key(row.id).to_vec()),
     client: Client::Own(|_, row| row.work.client.clone()),
     subject: Subject::Inherited(Erasure::Redact),
-    parent: Some(|at, row| {
+    parent: Some(|ctx, row| {
         Some(match row.work.contact {
-            Contact::Call(id) => at.call(id),
-            Contact::Conversation(id) => at.conversation(id),
+            Contact::Call(id) => ctx.call(id),
+            Contact::Conversation(id) => ctx.conversation(id),
             Contact::Training(id) => (Table::Recording, id.0.to_be_bytes().to_vec()),
         })
     }),
@@ -181,7 +181,7 @@ pub const REVIEW_INDEX: Declaration<()> = Declaration::index(
     Retention::Cascade(&[(Table::Review, |rows, key| {
         REVIEW.read(rows, key).map_or_else(Vec::new, |row| row.index_keys().into())
     })]),
-    |at, _| Some((Table::Review, at.key.last_chunk::<8>()?.to_vec())),
+    |ctx, _| Some((Table::Review, ctx.key.last_chunk::<8>()?.to_vec())),
 );
 
 pub const QUALITY_SCORE: Declaration<ScoreRow> = Declaration {
@@ -217,9 +217,9 @@ fn cdr_identity(row: &CdrRow) -> SubjectIdentity {
 }
 
 /// A recording can outlive its CDR.
-fn recording_identity(at: &Context<'_>, row: &RecordingRow) -> SubjectIdentity {
-    let is_external = |number: &&String| !at.site.extensions.contains_key(&Extension::from(number.as_str()));
-    match read_cdr(at.rows, row.call) {
+fn recording_identity(ctx: &Context<'_>, row: &RecordingRow) -> SubjectIdentity {
+    let is_external = |number: &&String| !ctx.site.extensions.contains_key(&Extension::from(number.as_str()));
+    match read_cdr(ctx.rows, row.call) {
         Some(cdr) => cdr_identity(&cdr),
         None => {
             SubjectIdentity::new(&row.tenant, None).with_numbers([&row.from, &row.to].into_iter().filter(is_external))

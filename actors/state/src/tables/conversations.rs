@@ -43,7 +43,7 @@ pub const CLOSED_CONVERSATION: Declaration<ConversationRow> = Declaration {
     table: Table::ClosedConversation,
     level: 2,
     contents: "Closed conversations, from their closing",
-    key: Key::Disk(|row| keys::closed(row.id).to_vec()),
+    key: Key::Disk(|row| keys::closed_key(row.id).to_vec()),
     client: Client::Own(|_, row| row.client.clone()),
     subject: Subject::Own(identity, Erasure::Delete),
     parent: None,
@@ -56,8 +56,8 @@ pub const CONVERSATION_MESSAGE: Declaration<Message> = Declaration {
     contents: "Messages and drafts of conversations",
     key: Key::Disk(|row| keys::message_key(row.id)),
     client: Client::Inherited,
-    subject: Subject::Inherited(Erasure::Custom(|person, at, value| person.scan_message(at, value))),
-    parent: Some(|at, row| Some(at.conversation(row.id.conversation))),
+    subject: Subject::Inherited(Erasure::Custom(|person, ctx, value| person.scan_message(ctx, value))),
+    parent: Some(|ctx, row| Some(ctx.conversation(row.id.conversation))),
     retention: Retention::WithParent,
 };
 
@@ -68,7 +68,7 @@ pub const CONVERSATION_DRAFT: Declaration<MessageContent> = Declaration {
     key: Key::External,
     client: Client::Inherited,
     subject: Subject::Inherited(Erasure::Custom(|person, _, value| person.scan_draft(value))),
-    parent: Some(|at, _| Some(at.conversation(InteractionId(at.trailing_id()?)))),
+    parent: Some(|ctx, _| Some(ctx.conversation(InteractionId(ctx.trailing_id()?)))),
     retention: Retention::Cascade(&[(Table::Conversation, |_, key| vec![key.to_vec()])]),
 };
 
@@ -79,7 +79,7 @@ pub const CONVERSATION_INDEX: Declaration<Option<MessageId>> = Declaration {
     key: Key::Raw(|_, value| Some(decode(value).ok())),
     client: Client::Inherited,
     subject: Subject::Derived,
-    parent: Some(|at, message| Some(at.conversation(message.as_ref()?.conversation))),
+    parent: Some(|ctx, message| Some(ctx.conversation(message.as_ref()?.conversation))),
     retention: Retention::WithParent,
 };
 
@@ -90,7 +90,7 @@ pub const ATTACHMENT: Declaration<AttachmentRow> = Declaration {
     key: Key::Disk(|row| row.file.id.0.to_be_bytes().to_vec()),
     client: Client::Inherited,
     subject: Subject::Inherited(Erasure::WithParent),
-    parent: Some(|at, row| Some(at.conversation(row.conversation?))),
+    parent: Some(|ctx, row| Some(ctx.conversation(row.conversation?))),
     retention: Retention::WithParent,
 };
 
@@ -101,7 +101,7 @@ pub const ATTACHMENT_CHUNK: Declaration<()> = Declaration {
     key: Key::Raw(|_, _| Some(())),
     client: Client::Inherited,
     subject: Subject::Derived,
-    parent: Some(|at, _| Some((Table::Attachment, at.key.get(..8)?.to_vec()))),
+    parent: Some(|ctx, _| Some((Table::Attachment, ctx.key.get(..8)?.to_vec()))),
     retention: Retention::WithParent,
 };
 
@@ -110,7 +110,7 @@ pub const SMS_PARTS: Declaration<SmsPartsRow, u64> = Declaration {
     level: 2,
     contents: "Parts of inbound SMS",
     key: Key::memory(|row: &SmsPartsRow| row.id),
-    client: Client::Own(|at, row| at.account_client(&row.envelope.account)),
+    client: Client::Own(|ctx, row| ctx.account_client(&row.envelope.account)),
     subject: Subject::Own(
         |_, row| SubjectIdentity::new(&row.tenant, None).with_numbers([&row.envelope.from]),
         Erasure::Delete,
@@ -124,7 +124,7 @@ pub const ACCOUNT: Declaration<AccountRow, TenantKey<AccountId>> = Declaration {
     level: 2,
     contents: "Cursors and counters of channel accounts",
     key: Key::memory(|row: &AccountRow| (row.tenant.clone(), row.id.clone())),
-    client: Client::Own(|at, row| at.account_client(&row.id)),
+    client: Client::Own(|ctx, row| ctx.account_client(&row.id)),
     subject: Subject::None,
     parent: None,
     retention: Retention::Forever,
@@ -137,7 +137,7 @@ pub const FAX_MAIL: Declaration<FaxMailRow, u64> = Declaration {
     key: Key::memory(|row: &FaxMailRow| row.id.0),
     client: Client::Inherited,
     subject: Subject::None,
-    parent: Some(|at, row| Some(at.conversation(row.id))),
+    parent: Some(|ctx, row| Some(ctx.conversation(row.id))),
     retention: Retention::Until("sent"),
 };
 
@@ -146,7 +146,7 @@ pub const WEB_CALLBACK: Declaration<WebCallbackLog> = Declaration {
     level: 2,
     contents: "Web callback rate limits, with 16-bit hashes of numbers",
     key: Key::External,
-    client: Client::Own(|at, _| at.account_client(&at.name(1)?.into())),
+    client: Client::Own(|ctx, _| ctx.account_client(&ctx.name(1)?.into())),
     subject: Subject::None,
     parent: None,
     retention: Retention::Swept(Period::Fixed(DAY_MS), |age, log| {

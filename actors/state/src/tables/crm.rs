@@ -1,7 +1,7 @@
 //! The tables of customers, records and cases.
 
 use strowger_model::crm::case::case_key;
-use strowger_model::crm::case_sum::CaseSumRow;
+use strowger_model::crm::case_sum::CaseSummaryRow;
 use strowger_model::crm::journal::{ImportRun, JournalEntry};
 use strowger_model::crm::merge::canonical_id;
 use strowger_model::crm::ownership::SubjectIdentity;
@@ -28,14 +28,14 @@ register! {
     RECORD_BY_CUSTOMER,
     CASE,
     CASE_INDEX,
-    CASE_SUM<CaseSumRow, TenantKey<KindName>> in case_sums,
+    CASE_SUM<CaseSummaryRow, TenantKey<KindName>> in case_sums,
     HISTORY,
     HISTORY_BY_AGE,
     CUSTOMER_IMPORT,
-    STANDING,
-    OWED,
+    SEGMENTATION,
+    WRITE_BACK,
     ERASURE<ErasureRow, ErasureId> in erasures,
-    ERASED,
+    ERASURE_RECEIPT,
 }
 
 pub const CUSTOMER: Declaration<Customer> = Declaration {
@@ -50,16 +50,16 @@ pub const CUSTOMER: Declaration<Customer> = Declaration {
 };
 
 pub const CUSTOMER_BY_NUMBER: Declaration<()> =
-    Declaration::index(Table::CustomerByNumber, 1, Retention::WithParent, |at, _| {
-        let number_end = keys::customers(&at.site.tenant).len() + size_of::<u64>();
-        Some(at.customer(&keys::id_after(at.key, number_end)?))
+    Declaration::index(Table::CustomerByNumber, 1, Retention::WithParent, |ctx, _| {
+        let number_end = keys::customers(&ctx.site.tenant).len() + size_of::<u64>();
+        Some(ctx.customer(&keys::id_after(ctx.key, number_end)?))
     });
 
 pub const CUSTOMER_BY_NAME: Declaration<()> =
-    Declaration::index(Table::CustomerByName, 1, Retention::WithParent, named_customer);
+    Declaration::index(Table::CustomerByName, 1, Retention::WithParent, customer_of_name_key);
 
 pub const CUSTOMER_BY_SEGMENT: Declaration<()> =
-    Declaration::index(Table::CustomerBySegment, 1, Retention::WithParent, named_customer);
+    Declaration::index(Table::CustomerBySegment, 1, Retention::WithParent, customer_of_name_key);
 
 pub const MERGED: Declaration<Option<MergedRow>> = Declaration {
     table: Table::Merged,
@@ -71,7 +71,7 @@ pub const MERGED: Declaration<Option<MergedRow>> = Declaration {
     }),
     client: Client::Inherited,
     subject: Subject::Derived,
-    parent: Some(|at, row| Some(at.customer(&row.as_ref()?.into))),
+    parent: Some(|ctx, row| Some(ctx.customer(&row.as_ref()?.into))),
     retention: Retention::WithParent,
 };
 
@@ -82,7 +82,7 @@ pub const INTERACTION: Declaration<Interaction> = Declaration {
     key: Key::Disk(|row| keys::interaction(&row.tenant, &row.customer, row.at, row.id)),
     client: Client::Inherited,
     subject: Subject::Own(|_, row| SubjectIdentity::new(&row.tenant, Some(&row.customer)), Erasure::Redact),
-    parent: Some(|at, row| Some(at.customer(&row.customer))),
+    parent: Some(|ctx, row| Some(ctx.customer(&row.customer))),
     retention: Retention::WithParent,
 };
 
@@ -93,14 +93,14 @@ pub const RECORD: Declaration<Record> = Declaration {
     key: Key::Disk(|row| keys::record(&row.tenant, &row.content.kind, &row.content.id)),
     client: Client::Own(|_, row| row.content.client.clone()),
     subject: Subject::Own(|_, row| SubjectIdentity::new(&row.tenant, row.content.customer.as_ref()), Erasure::Redact),
-    parent: Some(|at, row| Some(at.customer(row.content.customer.as_ref()?))),
+    parent: Some(|ctx, row| Some(ctx.customer(row.content.customer.as_ref()?))),
     retention: Retention::Until("deleted, or the customer is removed"),
 };
 
 pub const RECORD_BY_CUSTOMER: Declaration<()> =
-    Declaration::index(Table::RecordByCustomer, 1, Retention::WithParent, |at, _| {
-        let (kind, id) = keys::parse_customer_record(at.key)?;
-        Some((Table::Record, keys::record(&at.site.tenant, &kind, &id)))
+    Declaration::index(Table::RecordByCustomer, 1, Retention::WithParent, |ctx, _| {
+        let (kind, id) = keys::parse_customer_record(ctx.key)?;
+        Some((Table::Record, keys::record(&ctx.site.tenant, &kind, &id)))
     });
 
 pub const CASE: Declaration<Case> = Declaration {
@@ -111,18 +111,18 @@ pub const CASE: Declaration<Case> = Declaration {
     client: Client::Own(|_, row| row.content.client.clone()),
     subject: Subject::Own(
         |_, row| SubjectIdentity::new(&row.tenant, row.content.customer.as_ref()).with_numbers(row.content.number),
-        Erasure::Custom(|person, at, value| person.scan_case(at, value)),
+        Erasure::Custom(|person, ctx, value| person.scan_case(ctx, value)),
     ),
-    parent: Some(|at, row| Some(at.customer(row.content.customer.as_ref()?))),
+    parent: Some(|ctx, row| Some(ctx.customer(row.content.customer.as_ref()?))),
     retention: Retention::Until("deleted, or the customer is removed"),
 };
 
-pub const CASE_INDEX: Declaration<()> = Declaration::index(Table::CaseIndex, 1, Retention::WithParent, |at, _| {
-    Some((Table::Case, case_key(&at.site.tenant, CaseId(at.trailing_id()?))))
+pub const CASE_INDEX: Declaration<()> = Declaration::index(Table::CaseIndex, 1, Retention::WithParent, |ctx, _| {
+    Some((Table::Case, case_key(&ctx.site.tenant, CaseId(ctx.trailing_id()?))))
 });
 
-pub const CASE_SUM: Declaration<CaseSumRow, TenantKey<KindName>> =
-    Declaration::system(Table::CaseSum, 1, Key::memory(|row: &CaseSumRow| (row.tenant.clone(), row.kind.clone())));
+pub const CASE_SUM: Declaration<CaseSummaryRow, TenantKey<KindName>> =
+    Declaration::system(Table::CaseSum, 1, Key::memory(|row: &CaseSummaryRow| (row.tenant.clone(), row.kind.clone())));
 
 pub const HISTORY: Declaration<Version> = Declaration {
     table: Table::History,
@@ -131,7 +131,7 @@ pub const HISTORY: Declaration<Version> = Declaration {
     key: Key::External,
     client: Client::Inherited,
     subject: Subject::Inherited(Erasure::Custom(|person, _, value| person.scan_version(value))),
-    parent: Some(versioned),
+    parent: Some(version_parent),
     retention: Retention::Rule(VERSIONS),
 };
 
@@ -141,7 +141,7 @@ pub const HISTORY_BY_AGE: Declaration<()> = Declaration::index(
     Retention::AppendOnly(VERSIONS, |age, _| {
         keys::parse_by_age(age.key).map_or(Age::Young, |(tenant, until, _)| age.since(Some(&tenant), None, until))
     }),
-    |at, _| Some((Table::History, keys::parse_by_age(at.key)?.2.to_vec())),
+    |ctx, _| Some((Table::History, keys::parse_by_age(ctx.key)?.2.to_vec())),
 );
 
 pub const CUSTOMER_IMPORT: Declaration<()> = Declaration {
@@ -157,34 +157,34 @@ pub const CUSTOMER_IMPORT: Declaration<()> = Declaration {
             .ok()
     }),
     client: Client::None,
-    subject: Subject::Mentioned(Erasure::Custom(|person, at, value| person.scan_import(at, value))),
+    subject: Subject::Mentioned(Erasure::Custom(|person, ctx, value| person.scan_import(ctx, value))),
     parent: None,
     retention: Retention::Rule(Period::Fixed(limits::IMPORT_UNDO_MS)),
 };
 
-pub const STANDING: Declaration<()> = Declaration {
-    table: Table::Standing,
+pub const SEGMENTATION: Declaration<()> = Declaration {
+    table: Table::Segmentation,
     level: 1,
     contents: "Segment counts, and the position of the segmentation run",
     key: Key::Raw(|_, value| {
         (decode::<SegmentationRow>(value).is_ok() || decode::<ProfileCounts>(value).is_ok()).then_some(())
     }),
-    client: Client::Own(|at, _| {
-        at.site.clients.keys().find(|name| counts_key(&at.site.tenant, Some(name)) == at.key).cloned()
+    client: Client::Own(|ctx, _| {
+        ctx.site.clients.keys().find(|name| counts_key(&ctx.site.tenant, Some(name)) == ctx.key).cloned()
     }),
     subject: Subject::Mentioned(Erasure::Custom(|person, _, value| person.scan_segmentation(value))),
     parent: None,
     retention: Retention::Until("replaced"),
 };
 
-pub const OWED: Declaration<WriteBack> = Declaration {
-    table: Table::Owed,
+pub const WRITE_BACK: Declaration<WriteBack> = Declaration {
+    table: Table::WriteBack,
     level: 1,
     contents: "Pending CRM write-backs",
     key: Key::External,
     client: Client::Inherited,
-    subject: Subject::Inherited(Erasure::Custom(|person, at, value| person.scan_write_back(at, value))),
-    parent: Some(|at, row| Some(at.call(row.call))),
+    subject: Subject::Inherited(Erasure::Custom(|person, ctx, value| person.scan_write_back(ctx, value))),
+    parent: Some(|ctx, row| Some(ctx.call(row.call))),
     retention: Retention::Until("delivered, or the CDR is deleted"),
 };
 
@@ -199,7 +199,7 @@ pub const ERASURE: Declaration<ErasureRow, ErasureId> = Declaration {
     retention: Retention::Until("every node has purged its disk"),
 };
 
-pub const ERASED: Declaration<ErasureRow> = Declaration {
+pub const ERASURE_RECEIPT: Declaration<ErasureRow> = Declaration {
     table: Table::Erased,
     level: 1,
     contents: "Erasure receipts, with keyed hashes of the person's identifiers",
@@ -213,15 +213,15 @@ pub const ERASED: Declaration<ErasureRow> = Declaration {
 /// Versions expire through their index.
 const VERSIONS: Period = Period::Records;
 
-fn named_customer(at: &Context<'_>, _: &()) -> Option<RowRef> {
-    Some(at.customer(&keys::id_of_name(at.key)?))
+fn customer_of_name_key(ctx: &Context<'_>, _: &()) -> Option<RowRef> {
+    Some(ctx.customer(&keys::id_from_name_key(ctx.key)?))
 }
 
-fn versioned(at: &Context<'_>, row: &Version) -> Option<RowRef> {
-    let tenant = &at.site.tenant;
+fn version_parent(ctx: &Context<'_>, row: &Version) -> Option<RowRef> {
+    let tenant = &ctx.site.tenant;
     Some(match &row.content {
-        VersionContent::Customer(profile) => at.customer(&canonical_id(at.rows, tenant, profile.id.clone())),
+        VersionContent::Customer(profile) => ctx.customer(&canonical_id(ctx.rows, tenant, profile.id.clone())),
         VersionContent::Record(record) => (Table::Record, keys::record(tenant, &record.kind, &record.id)),
-        VersionContent::Case(_) => (Table::Case, case_key(tenant, at.name(2)?.parse().ok()?)),
+        VersionContent::Case(_) => (Table::Case, case_key(tenant, ctx.name(2)?.parse().ok()?)),
     })
 }

@@ -230,7 +230,7 @@ impl Context<'_> {
         let key = id.0.to_be_bytes().to_vec();
         match self.rows.get(Table::Conversation, &key) {
             Some(_) => (Table::Conversation, key),
-            None => (Table::ClosedConversation, strowger_model::conversation::keys::closed(id).to_vec()),
+            None => (Table::ClosedConversation, strowger_model::conversation::keys::closed_key(id).to_vec()),
         }
     }
 }

@@ -29,7 +29,7 @@ use strowger_model::site::row::SiteRow;
 
 use super::{Client, Context, Declaration, Erasure, Key, Period, Retention, Subject};
 use crate::compare::CompareRow;
-use crate::store::timer_of;
+use crate::store::decode_deadline_key;
 
 register! {
     META,
@@ -75,7 +75,7 @@ pub const ADDRESS: Declaration<AddressRow, IpAddr> =
 pub const BLOB: Declaration<()> = Declaration::system(Table::Blob, 1, Key::Raw(|_, _| Some(())));
 
 pub const PROGRESS: Declaration<JobCursor, TenantKey<ClusterJob>> =
-    Declaration::system(Table::Progress, 1, Key::memory(JobCursor::key));
+    Declaration::system(Table::JobCursor, 1, Key::memory(JobCursor::key));
 
 pub const ALARM: Declaration<NodeAlarm, (String, String)> = Declaration {
     table: Table::Alarm,
@@ -115,7 +115,7 @@ pub const REMOVED: Declaration<RemovedRow, u64> = Declaration {
     client: Client::None,
     subject: Subject::None,
     parent: None,
-    retention: Retention::Swept(Period::Fixed(limits::REMOVED_KEPT_MS), |age, row| {
+    retention: Retention::Swept(Period::Fixed(limits::REMOVED_RETENTION_MS), |age, row| {
         age.since(None, None, row.removal.at)
     }),
 };
@@ -124,7 +124,7 @@ pub const TIMER: Declaration<Deadline> = Declaration {
     table: Table::Timer,
     level: 1,
     contents: "Deadlines",
-    key: Key::Raw(|key, value| Some(timer_of(key).filter(|_| value.is_empty())?.1)),
+    key: Key::Raw(|key, value| Some(decode_deadline_key(key).filter(|_| value.is_empty())?.1)),
     client: Client::None,
     subject: Subject::Derived,
     parent: None,
@@ -174,7 +174,7 @@ pub const EVENT: Declaration<EventRow> = Declaration {
     client: Client::Own(event_client),
     subject: Subject::Mentioned(Erasure::Custom(|person, _, value| person.scan_event(value))),
     parent: None,
-    retention: Retention::Swept(Period::Fixed(limits::EVENTS_KEPT_MS), |age, row| {
+    retention: Retention::Swept(Period::Fixed(limits::EVENTS_RETENTION_MS), |age, row| {
         let id = event_position(age.key).map(|(index, _)| mint(index, u16::MAX));
         age.since(None, id, row.at)
     }),
@@ -198,9 +198,9 @@ pub const DEAD_LETTER: Declaration<DeadLetterRow, u64> = Declaration {
     level: 2,
     contents: "Dead letters of webhooks and CRM write-backs",
     key: Key::memory(|row: &DeadLetterRow| row.id),
-    client: Client::Own(|at, row| match &row.delivery {
-        Delivery::Event { client, event, .. } => client.clone().or_else(|| event_client(at, event)),
-        Delivery::Call { call, .. } => read_cdr(at.rows, *call)?.client,
+    client: Client::Own(|ctx, row| match &row.delivery {
+        Delivery::Event { client, event, .. } => client.clone().or_else(|| event_client(ctx, event)),
+        Delivery::Call { call, .. } => read_cdr(ctx.rows, *call)?.client,
     }),
     subject: Subject::Mentioned(Erasure::Edit(|person, row| person.redact_dead_letter(row))),
     parent: None,
@@ -226,7 +226,7 @@ pub const CLIENT_STORAGE: Declaration<ClientStorageRow> = Declaration {
     level: 2,
     contents: "Clients' storage use",
     key: Key::External,
-    client: Client::Own(|at, _| at.name(1).map(ClientName::from)),
+    client: Client::Own(|ctx, _| ctx.name(1).map(ClientName::from)),
     subject: Subject::None,
     parent: None,
     retention: Retention::Until("replaced"),
@@ -276,38 +276,38 @@ pub const BAN: Declaration<BanRow, BanKey> = Declaration {
     retention: Retention::Until("the ban ends"),
 };
 
-fn job_client(at: &Context<'_>, row: &JobRow) -> Option<ClientName> {
+fn job_client(ctx: &Context<'_>, row: &JobRow) -> Option<ClientName> {
     if let Some(event) = &row.event {
-        return event_client(at, event).or_else(|| row.client.clone());
+        return event_client(ctx, event).or_else(|| row.client.clone());
     }
     let entity = &row.status.job.entity;
     let recording = |id: RecordingId| (Table::Recording, id.0.to_be_bytes().to_vec());
     let (table, key) = entity
         .parse()
-        .map(|id| at.call(id))
-        .or_else(|_| entity.parse().map(|id| at.conversation(id)))
+        .map(|id| ctx.call(id))
+        .or_else(|_| entity.parse().map(|id| ctx.conversation(id)))
         .or_else(|_| entity.parse().map(recording))
-        .or_else(|_| entity.parse().map(|id| (Table::Case, case_key(&at.site.tenant, id))))
+        .or_else(|_| entity.parse().map(|id| (Table::Case, case_key(&ctx.site.tenant, id))))
         .ok()?;
-    super::declaration(table).client(at, &at.rows.get(table, &key)?)
+    super::declaration(table).client(ctx, &ctx.rows.get(table, &key)?)
 }
 
-fn event_client(at: &Context<'_>, row: &EventRow) -> Option<ClientName> {
-    let of_call = || {
+fn event_client(ctx: &Context<'_>, row: &EventRow) -> Option<ClientName> {
+    let call_client = || {
         let call = row.entity.parse().ok().or_else(|| row.text("call")?.parse().ok());
-        let (table, key) = at.call(call?);
-        super::declaration(table).client(at, &at.rows.get(table, &key)?)
+        let (table, key) = ctx.call(call?);
+        super::declaration(table).client(ctx, &ctx.rows.get(table, &key)?)
     };
-    let of_entity = || match row.kind.split_once('.')?.0 {
-        "mailbox" => at.mailbox_client(&row.entity.as_str().into()),
-        "extension" => at.extension_client(&row.entity.as_str().into()),
-        "limit" => at.payer_client(&row.entity.parse().ok()?),
+    let entity_client = || match row.kind.split_once('.')?.0 {
+        "mailbox" => ctx.mailbox_client(&row.entity.as_str().into()),
+        "extension" => ctx.extension_client(&row.entity.as_str().into()),
+        "limit" => ctx.payer_client(&row.entity.parse().ok()?),
         _ => None,
     };
     row.text("client")
         .map(ClientName::from)
-        .or_else(of_call)
-        .or_else(of_entity)
-        .or_else(|| at.queue_client(&row.text("queue")?.into()))
-        .or_else(|| at.campaign_client(&row.text("campaign")?.into()))
+        .or_else(call_client)
+        .or_else(entity_client)
+        .or_else(|| ctx.queue_client(&row.text("queue")?.into()))
+        .or_else(|| ctx.campaign_client(&row.text("campaign")?.into()))
 }

@@ -25,13 +25,13 @@ register! {
     FORWARDING<ForwardingRow, TenantKey<Extension>> in forwarding,
     USAGE<UsageRow, TenantKey<Extension>> in usage,
     PHONE<PhoneRow, Mac> in phones,
-    MESSAGE<VoicemailRow, VoicemailKey> in messages,
+    VOICEMAIL<VoicemailRow, VoicemailKey> in messages,
     VOICEMAIL_PIN<VoicemailPinRow, TenantKey<Extension>> in voicemail_pins,
     BLOCKLIST<BlockRow, (String, String)> in blocklist,
     SPENDING<SpendingRow, TenantKey<Payer>> in spending,
     TRUNK<TrunkRow, TenantKey<TrunkName>> in trunks,
     BREAKER<BreakerRow, TenantKey<CallProvider>> in breakers,
-    FAILING<UnreachablePhoneRow, TenantKey<PhoneName>> in failing,
+    UNREACHABLE_PHONE<UnreachablePhoneRow, TenantKey<PhoneName>> in unreachable_phones,
     HOURS<HoursRow, TenantKey<HoursName>> in hours,
 }
 
@@ -40,7 +40,7 @@ pub const REGISTRATION: Declaration<RegistrationRow, TenantKey<Extension>> = Dec
     level: 1,
     contents: "Registrations and BLF subscriptions, with IP addresses",
     key: Key::memory(|row: &RegistrationRow| (row.tenant.clone(), row.extension.clone())),
-    client: Client::Own(|at, row| at.extension_client(&row.extension)),
+    client: Client::Own(|ctx, row| ctx.extension_client(&row.extension)),
     subject: Subject::None,
     parent: None,
     retention: Retention::Until("they expire"),
@@ -51,7 +51,7 @@ pub const SUBSCRIPTION: Declaration<SubscriptionRow, SubscriptionKey> = Declarat
     level: 1,
     contents: "Registrations and BLF subscriptions, with IP addresses",
     key: Key::memory(SubscriptionRow::key),
-    client: Client::Own(|at, row| at.extension_client(&row.by)),
+    client: Client::Own(|ctx, row| ctx.extension_client(&row.subscriber)),
     subject: Subject::None,
     parent: None,
     retention: Retention::Until("they expire"),
@@ -62,7 +62,7 @@ pub const FORWARDING: Declaration<ForwardingRow, TenantKey<Extension>> = Declara
     level: 1,
     contents: "Call forwarding, and the countries that an extension has called",
     key: Key::memory(|row: &ForwardingRow| (row.tenant.clone(), row.extension.clone())),
-    client: Client::Own(|at, row| at.extension_client(&row.extension)),
+    client: Client::Own(|ctx, row| ctx.extension_client(&row.extension)),
     subject: Subject::None,
     parent: None,
     retention: Retention::Until("the extension is removed"),
@@ -73,7 +73,7 @@ pub const USAGE: Declaration<UsageRow, TenantKey<Extension>> = Declaration {
     level: 1,
     contents: "Call forwarding, and the countries that an extension has called",
     key: Key::memory(|row: &UsageRow| (row.tenant.clone(), row.extension.clone())),
-    client: Client::Own(|at, row| at.extension_client(&row.extension)),
+    client: Client::Own(|ctx, row| ctx.extension_client(&row.extension)),
     subject: Subject::None,
     parent: None,
     retention: Retention::Until("the extension is removed"),
@@ -90,12 +90,12 @@ pub const PHONE: Declaration<PhoneRow, Mac> = Declaration {
     retention: Retention::Until("removed"),
 };
 
-pub const MESSAGE: Declaration<VoicemailRow, VoicemailKey> = Declaration {
-    table: Table::Message,
+pub const VOICEMAIL: Declaration<VoicemailRow, VoicemailKey> = Declaration {
+    table: Table::Voicemail,
     level: 1,
     contents: "Voicemail, with the caller's number and name; kept messages do not expire",
     key: Key::memory(VoicemailRow::key),
-    client: Client::Own(|at, row| at.mailbox_client(&row.mailbox)),
+    client: Client::Own(|ctx, row| ctx.mailbox_client(&row.mailbox)),
     subject: Subject::Own(
         |_, row| match row.is_recorded_message() {
             true => SubjectIdentity::new(&row.tenant, row.customer.as_ref()).with_caller(&row.from),
@@ -119,7 +119,7 @@ pub const VOICEMAIL_PIN: Declaration<VoicemailPinRow, TenantKey<Extension>> = De
     level: 3,
     contents: "Hashes of voicemail PINs that were set by phone",
     key: Key::memory(|row: &VoicemailPinRow| (row.tenant.clone(), row.extension.clone())),
-    client: Client::Own(|at, row| at.extension_client(&row.extension)),
+    client: Client::Own(|ctx, row| ctx.extension_client(&row.extension)),
     subject: Subject::None,
     parent: None,
     retention: Retention::Until("the PIN is reset or the box is removed"),
@@ -141,7 +141,7 @@ pub const SPENDING: Declaration<SpendingRow, TenantKey<Payer>> = Declaration {
     level: 1,
     contents: "Spending, with the latest calls that a limit has blocked",
     key: Key::memory(|row: &SpendingRow| (row.tenant.clone(), row.payer.clone())),
-    client: Client::Own(|at, row| at.payer_client(&row.payer)),
+    client: Client::Own(|ctx, row| ctx.payer_client(&row.payer)),
     subject: Subject::Mentioned(Erasure::Edit(|person, row| person.redact_spending(row))),
     parent: None,
     retention: Retention::Until("replaced"),
@@ -153,8 +153,8 @@ pub const TRUNK: Declaration<TrunkRow, TenantKey<TrunkName>> =
 pub const BREAKER: Declaration<BreakerRow, TenantKey<CallProvider>> =
     Declaration::system(Table::Breaker, 3, Key::memory(|row: &BreakerRow| (row.tenant.clone(), row.provider.clone())));
 
-pub const FAILING: Declaration<UnreachablePhoneRow, TenantKey<PhoneName>> = Declaration::system(
-    Table::Failing,
+pub const UNREACHABLE_PHONE: Declaration<UnreachablePhoneRow, TenantKey<PhoneName>> = Declaration::system(
+    Table::UnreachablePhone,
     1,
     Key::memory(|row: &UnreachablePhoneRow| (row.tenant.clone(), row.phone.clone())),
 );

@@ -64,15 +64,15 @@ pub struct Expiry<'a> {
 impl Period {
     /// Its length for a client's rows, or for the tenant's.
     pub fn ms(self, site: Option<&Site>, client: Option<&ClientName>) -> u64 {
-        let records = site.map_or(limits::RECORDS_DAYS, |site| site.records_days_of(client));
+        let records = site.map_or(limits::CDR_RETENTION_DAYS, |site| site.records_days_of(client));
         let days = match self {
             Self::Fixed(ms) => return ms,
             Self::Records => records,
-            Self::Tasks => records.max(limits::TASKS_DAYS),
-            Self::Mailbox => site.map_or(limits::MAILBOX_DAYS, |site| site.mailboxes.days),
-            Self::Recordings => site.map_or(limits::RECORDINGS_DAYS, |site| {
-                let own = client.and_then(|name| site.clients.get(name)?.recordings_days);
-                own.unwrap_or(site.recordings.days)
+            Self::Tasks => records.max(limits::TASK_RETENTION_DAYS),
+            Self::Mailbox => site.map_or(limits::VOICEMAIL_RETENTION_DAYS, |site| site.mailboxes.days),
+            Self::Recordings => site.map_or(limits::RECORDING_RETENTION_DAYS, |site| {
+                let client_days = client.and_then(|name| site.clients.get(name)?.recordings_days);
+                client_days.unwrap_or(site.recordings.days)
             }),
         };
         u64::from(days) * DAY_MS
@@ -80,7 +80,7 @@ impl Period {
 
     /// Rows without a tenant get the longest period of any.
     fn of_tenant(self, state: &State, tenant: Option<&TenantId>, client: Option<&ClientName>) -> u64 {
-        let sites = state.sites.iter().filter(|(own, _)| tenant.is_none_or(|tenant| tenant == *own));
+        let sites = state.sites.iter().filter(|(id, _)| tenant.is_none_or(|tenant| tenant == *id));
         let longest = sites.map(|(_, row)| self.ms(Some(&row.site), client)).max();
         longest.unwrap_or_else(|| self.ms(None, None))
     }
@@ -141,7 +141,7 @@ impl<R> fmt::Display for Retention<R> {
             Self::Swept(period, _) | Self::AppendOnly(period, _) | Self::Rule(period) => match period {
                 Period::Records => write!(out, "`records_days`"),
                 Period::Tasks => {
-                    write!(out, "`records_days`, at least {} days", limits::TASKS_DAYS)
+                    write!(out, "`records_days`, at least {} days", limits::TASK_RETENTION_DAYS)
                 }
                 Period::Recordings => write!(out, "`recordings_days`"),
                 Period::Mailbox => write!(out, "`mailbox_days`"),

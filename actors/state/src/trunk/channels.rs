@@ -15,7 +15,7 @@ use crate::State;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TrunkTimeout {
     /// Delay before failover to the next destination, if there is one.
-    pub next_ms: u64,
+    pub failover_ms: u64,
     /// Delay before the leg ends; `None` to wait as long as the INVITE is retransmitted.
     pub end_ms: Option<u64>,
 }
@@ -41,17 +41,17 @@ impl State {
         let trunk = (call.tenant.clone(), name.clone());
         let target = leg.target.as_ref();
         let destination = target.and_then(|target| self.destination_of(&trunk, &target.uri));
-        let reach = destination.map(|destination| self.destination_reachability(&trunk, &destination));
-        let (next_ms, end_ms) = if reach == Some(TrunkReachability::Down) {
-            let next_ms = spec.failover_ms.min(limits::TRUNK_DOWN_MS);
-            (next_ms, limits::TRUNK_DOWN_MS)
+        let reachability = destination.map(|destination| self.destination_reachability(&trunk, &destination));
+        let (failover_ms, end_ms) = if reachability == Some(TrunkReachability::Down) {
+            let failover_ms = spec.failover_ms.min(limits::TRUNK_DOWN_TIMEOUT_MS);
+            (failover_ms, limits::TRUNK_DOWN_TIMEOUT_MS)
         } else {
-            (spec.failover_ms, limits::TRUNK_SILENT_MS)
+            (spec.failover_ms, limits::TRUNK_TIMEOUT_MS)
         };
-        let least = leg.continued_epoch().map_or(0, |_| limits::CONTINUED_INVITE_MS);
-        let (next_ms, end_ms) = (next_ms.max(least), end_ms.max(least));
+        let min_ms = leg.continued_epoch().map_or(0, |_| limits::CONTINUED_INVITE_MS);
+        let (failover_ms, end_ms) = (failover_ms.max(min_ms), end_ms.max(min_ms));
         Some(TrunkTimeout {
-            next_ms,
+            failover_ms,
             // An emergency call keeps trying even if there is no other route.
             end_ms: call.emergency.is_none().then_some(end_ms),
         })
@@ -71,9 +71,9 @@ impl State {
         let Some(spec) = site.trunks.get(&trunk.1) else {
             return false;
         };
-        let free = self.has_free_channel(trunk, spec.channels);
+        let has_channel = self.has_free_channel(trunk, spec.channels);
         let row = self.trunks.get(trunk);
-        free && row.is_none_or(|row| row.is_within_cps(spec.cps, self.meta.now))
+        has_channel && row.is_none_or(|row| row.is_within_cps(spec.cps, self.meta.now))
     }
 
     /// True if a trunk with this many channels has one free. Most channels held by suspected spoofed calls count as
@@ -81,8 +81,8 @@ impl State {
     pub fn has_free_channel(&self, trunk: &TenantKey<TrunkName>, channels: u32) -> bool {
         let channels = usize::try_from(channels).unwrap_or(usize::MAX);
         let in_use = self.channels_in_use(trunk);
-        let real = || in_use.saturating_sub(self.exempt_channels(trunk, channels));
-        in_use < channels || real() < channels
+        let counted = || in_use.saturating_sub(self.exempt_channels(trunk, channels));
+        in_use < channels || counted() < channels
     }
 
     /// The data needed to tear down a leg without its owner.
@@ -90,9 +90,9 @@ impl State {
         let until = self.meta.now.plus(limits::ORPHANED_LEG_MS);
         // A CANCEL has to match the INVITE, which another call may have sent.
         let (address, epoch) = if leg.rings_from_other_call() {
-            (leg.address.unwrap_or(call.address), leg.epochs)
+            (leg.address.unwrap_or(call.address), leg.epoch_offset)
         } else {
-            (call.address, call.epoch.saturating_add(leg.epochs))
+            (call.address, call.epoch.saturating_add(leg.epoch_offset))
         };
         OrphanedLegRow {
             leg: leg.id,
@@ -104,7 +104,7 @@ impl State {
             from: self.presented_caller_id(call, leg.transport_role()),
             target: leg.target.clone(),
             checkpoint: leg.checkpoint.clone(),
-            cause: match leg.want {
+            cause: match leg.desired {
                 DesiredLegState::End(cause) => cause,
                 DesiredLegState::Alert | DesiredLegState::Answer => cause,
             },
@@ -113,7 +113,7 @@ impl State {
     }
 
     /// Checks that the channels in use are exactly those of live and orphaned legs.
-    pub(crate) fn check_channels(&self, broken: &mut Vec<String>) {
+    pub(crate) fn check_channels(&self, violations: &mut Vec<String>) {
         let mut held: std::collections::BTreeMap<TenantKey<TrunkName>, BTreeSet<LegId>> =
             std::collections::BTreeMap::new();
         for call in self.calls.values() {
@@ -130,12 +130,12 @@ impl State {
             }
         }
         if held != self.channels {
-            broken.push(String::from("channels held differ from live legs"));
+            violations.push(String::from("channels held differ from live legs"));
         }
         for (trunk, legs) in &self.channels {
             let peak = self.trunks.get(trunk).map_or(0, |row| row.peak);
             if usize::try_from(peak).unwrap_or(0) < legs.len() {
-                broken.push(format!("trunk {}: more channels than its peak", trunk.1));
+                violations.push(format!("trunk {}: more channels than its peak", trunk.1));
             }
         }
     }

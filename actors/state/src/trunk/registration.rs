@@ -26,29 +26,29 @@ impl State {
             *blake3::hash(text.as_bytes()).as_bytes()
         };
         let rows = self.outbound_anchors().into_iter();
-        let served = rows.filter(|row| row.trouble.is_none());
+        let served = rows.filter(|row| row.holder_error.is_none());
         served.max_by_key(rank).map(|row| row.address)
     }
 
     /// Whether calls can use a trunk, by its registration and its destinations.
     pub fn trunk_state(&self, trunk: &TenantKey<TrunkName>) -> TrunkState {
-        let reach = self.trunk_reachability(trunk);
+        let reachability = self.trunk_reachability(trunk);
         let spec = self.trunk_spec(trunk);
         let Some(spec) = spec.filter(|spec| spec.registrar().is_some()) else {
-            return reach.into();
+            return reachability.into();
         };
         let row = self.trunks.get(trunk);
         let registration = row.and_then(|row| row.registration.as_ref());
-        let own = match registration {
-            Some(known) if known.is_up => TrunkState::Up,
+        let registration_state = match registration {
+            Some(status) if status.is_up => TrunkState::Up,
             Some(_) => TrunkState::Down,
             None if self.registration_address(trunk).is_some() => TrunkState::Registering,
             None => TrunkState::Unknown,
         };
-        match (own, reach) {
+        match (registration_state, reachability) {
             (_, TrunkReachability::Up) if spec.auth == TrunkAuth::Both => TrunkState::Up,
             (TrunkState::Up, TrunkReachability::Down) => TrunkState::Down,
-            _ => own,
+            _ => registration_state,
         }
     }
 }

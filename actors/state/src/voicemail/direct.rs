@@ -13,9 +13,9 @@ impl State {
         let named = to.strip_prefix("mailbox:");
         // The default prefix must not take a carrier's star codes away from an outbound route.
         let is_explicit = named.is_some() || site.codes.voicemail.is_some();
-        let is_free = routed == Destination::Refused(Cause::UNKNOWN_NUMBER)
+        let is_unclaimed = routed == Destination::Refused(Cause::UNKNOWN_NUMBER)
             || is_explicit && matches!(&routed, Destination::Trunk { to: dialled, .. } if dialled == to);
-        if !is_free || from.extension.is_none() || !self.has_level(3) {
+        if !is_unclaimed || from.extension.is_none() || !self.has_level(3) {
             return routed;
         }
         let prefix = site.codes.voicemail_prefix();

@@ -23,27 +23,27 @@ impl State {
     }
 
     /// All rows of a mailbox, oldest first: messages, greetings and recordings in progress.
-    pub fn rows_in(&self, key: &TenantKey<MailboxName>) -> impl Iterator<Item = &VoicemailRow> {
-        let at = |id| (key.0.clone(), key.1.clone(), RecordingId(id));
-        let rows = self.messages.range(at(0)..=at(u64::MAX));
+    pub fn mailbox_rows(&self, key: &TenantKey<MailboxName>) -> impl Iterator<Item = &VoicemailRow> {
+        let row_key = |id| (key.0.clone(), key.1.clone(), RecordingId(id));
+        let rows = self.messages.range(row_key(0)..=row_key(u64::MAX));
         rows.map(|(_, row)| row).filter(|row| row.removal.is_none())
     }
 
     /// The messages in a mailbox, oldest first.
     pub fn voicemails_in(&self, key: &TenantKey<MailboxName>) -> impl Iterator<Item = &VoicemailRow> {
-        self.rows_in(key).filter(|row| row.is_message())
+        self.mailbox_rows(key).filter(|row| row.is_message())
     }
 
     /// The lowest message id that the mailbox's portal user may play, if that user has a predecessor (level 3).
     pub fn first_own_voicemail(&self, key: &TenantKey<MailboxName>) -> Option<u64> {
-        let (tenures, extension) = (self.tenures(&key.0), Extension::from(key.1.as_str()));
+        let (ownership_history, extension) = (self.ownership_history(&key.0), Extension::from(key.1.as_str()));
         // Avoids scanning all users for most mailboxes.
-        tenures.succession(&extension, u64::MAX)?;
+        ownership_history.succession(&extension, u64::MAX)?;
         let user = self
             .users
             .values()
             .find(|user| user.access.tenant == key.0 && user.access.extension.as_ref() == Some(&extension))?;
-        tenures.succession(&extension, user.grant_id())
+        ownership_history.succession(&extension, user.grant_id())
     }
 
     pub fn voicemail_counts(&self, key: &TenantKey<MailboxName>) -> VoicemailCounts {
@@ -52,14 +52,14 @@ impl State {
 
     /// Counts only messages with an id of at least `first`.
     pub(crate) fn voicemail_counts_from(&self, key: &TenantKey<MailboxName>, first: u64) -> VoicemailCounts {
-        let (mut new, mut heard) = (0, 0);
+        let (mut new, mut old) = (0, 0);
         for row in self.voicemails_in(key).filter(|row| row.id.0 >= first) {
-            match row.heard_at {
+            match row.played_at {
                 None => new += 1,
-                Some(_) => heard += 1,
+                Some(_) => old += 1,
             }
         }
-        VoicemailCounts { new, heard }
+        VoicemailCounts { new, old }
     }
 
     pub fn voicemail(&self, id: RecordingId) -> Option<&VoicemailRow> {
@@ -78,7 +78,7 @@ impl State {
 
     /// Messages awaiting e-mail delivery, each with its recipient.
     pub fn voicemails_to_email(&self) -> impl Iterator<Item = (&VoicemailRow, &str)> {
-        let is_due = |row: &&VoicemailRow| row.is_to_mail && !row.is_lost && row.removal.is_none();
+        let is_due = |row: &&VoicemailRow| row.is_mail_due && !row.is_lost && row.removal.is_none();
         let rows = self.messages.values().filter(is_due);
         let hold = &self.meta.restore_hold;
         let rows = rows.filter(move |row| !hold.covers(&HeldWork::Notifications, row.id.index()));
@@ -89,8 +89,8 @@ impl State {
     }
 
     pub fn personal_greeting(&self, key: &TenantKey<MailboxName>, kind: GreetingKind) -> Option<&VoicemailRow> {
-        let is_own = |row: &&VoicemailRow| row.is_greeting && row.greeting == kind && row.ended_at.is_some();
-        self.rows_in(key).find(is_own)
+        let is_match = |row: &&VoicemailRow| row.is_greeting && row.greeting == kind && row.ended_at.is_some();
+        self.mailbox_rows(key).find(is_match)
     }
 
     /// The voicemail and greetings that applying `site` would orphan. Messages stay accessible while their extension or
@@ -108,7 +108,7 @@ impl State {
     ) -> impl Iterator<Item = &VoicemailRow> {
         let has_mailbox = matches!(handover.kind, NameKind::Extension | NameKind::Queue);
         let key = (tenant.clone(), MailboxName::from(handover.name));
-        let rows: Vec<&VoicemailRow> = self.rows_in(&key).filter(|_| has_mailbox).collect();
+        let rows: Vec<&VoicemailRow> = self.mailbox_rows(&key).filter(|_| has_mailbox).collect();
         rows.into_iter()
     }
 }

@@ -24,20 +24,20 @@ impl State {
 
     /// The messages in an extension's own box and in those that it shares.
     pub fn mwi_counts(&self, (tenant, extension): &TenantKey<Extension>) -> VoicemailCounts {
-        let own = (tenant.clone(), MailboxName::from(extension.as_str()));
-        let mut total = self.voicemail_counts_from(&own, self.first_own_voicemail(&own).unwrap_or(0));
+        let own_mailbox = (tenant.clone(), MailboxName::from(extension.as_str()));
+        let mut total = self.voicemail_counts_from(&own_mailbox, self.first_own_voicemail(&own_mailbox).unwrap_or(0));
         let shared = self.site(tenant).map(|site| site.mailboxes.shared_with(extension));
         for mailbox in shared.unwrap_or_default() {
             let counts = self.voicemail_counts(&(tenant.clone(), mailbox));
             total.new += counts.new;
-            total.heard += counts.heard;
+            total.old += counts.old;
         }
         total
     }
 
     /// The operator target, which is available during the greeting and the recording.
     pub fn deposit_operator(&self, call: &CallRow, deposit: &VoicemailDeposit) -> Option<&Target> {
-        let is_offered = deposit.step == DepositStep::Greeted || call.caller_recording().is_some();
+        let is_offered = deposit.step == DepositStep::Greeting || call.caller_recording().is_some();
         self.site(&call.tenant)?.voicemail_operator(&deposit.mailbox).filter(|_| is_offered)
     }
 
@@ -49,23 +49,23 @@ impl State {
     }
 
     /// The DTMF input that the current prompt expects.
-    pub(crate) fn retrieval_expected_digits(&self, call: &CallRow, collecting: &VoicemailRetrieval) -> ExpectedInput {
-        match collecting.step {
+    pub(crate) fn retrieval_expected_digits(&self, call: &CallRow, retrieval: &VoicemailRetrieval) -> ExpectedInput {
+        match retrieval.step {
             RetrievalStep::Pin => {
-                let key = (call.tenant.clone(), collecting.mailbox.clone());
+                let key = (call.tenant.clone(), retrieval.mailbox.clone());
                 if let Some(hash) = self.changed_voicemail_pin(&key) {
                     return ExpectedInput::Pin(PinEntry::Verify(hash.clone()));
                 }
                 let pin = self.mailbox_spec(&key).and_then(|spec| spec.pin.clone());
                 pin.map_or(ExpectedInput::Outdated, ExpectedInput::Code)
             }
-            RetrievalStep::NewPin => ExpectedInput::Pin(match collecting.new_pin.as_deref() {
+            RetrievalStep::NewPin => ExpectedInput::Pin(match retrieval.new_pin.as_deref() {
                 Some(first) => PinEntry::Verify(first.clone()),
                 None => PinEntry::New(pin_salt(call)),
             }),
-            RetrievalStep::Dials => ExpectedInput::Digits(limits::MAILBOX_DIGITS),
-            RetrievalStep::Speaks(speaking) => speaking.expected_digits(),
-            _ => ExpectedInput::Key,
+            RetrievalStep::ForwardTarget => ExpectedInput::Digits(limits::MAILBOX_DIGITS),
+            RetrievalStep::Recording(capture) => capture.expected_digits(),
+            _ => ExpectedInput::Digit,
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use std::sync::atomic::Ordering;
 
-use strowger_actors::limits::{CODE_AWAITED, DIALLING_PAUSE, RETRY, SECRET_REST};
+use strowger_actors::limits::{FEATURE_DIGIT_TIMEOUT, INTER_DIGIT_TIMEOUT, RETRY_DELAY, SECURE_DTMF_GUARD};
 use strowger_actors::ports::LegEvent;
 use strowger_model::call::reconcile::Audio;
 use strowger_model::command::{Action, Command};
@@ -12,103 +12,103 @@ use strowger_model::site::{RoomSpec, SecureDtmfCheck, SecureDtmfSpec};
 use strowger_state::Wake;
 use tokio::time::{Instant, sleep};
 
-use super::{Bench, answer, site};
+use super::{Fixture, answer, site};
 
-fn press(bench: &Bench, (call, leg): (CallId, LegId), keys: &str) {
-    for key in keys.chars() {
-        let key = DtmfDigit::parse(key).expect("valid DTMF digit");
-        bench.event(call, leg, LegEvent::Key(key));
+fn press(fixture: &Fixture, (call, leg): (CallId, LegId), digits: &str) {
+    for digit in digits.chars() {
+        let digit = DtmfDigit::parse(digit).expect("valid DTMF digit");
+        fixture.event(call, leg, LegEvent::Dtmf(digit));
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn keys_go_to_the_other_party_unless_they_are_a_code() {
-    let mut bench = Bench::new().await;
-    let (call, caller, _) = bench.bridged().await;
-    let (place, c) = ((call, caller), caller.n());
+async fn dtmf_is_relayed_unless_it_is_a_feature_code() {
+    let mut fixture = Fixture::new().await;
+    let (call, caller, _) = fixture.bridged().await;
+    let (source, c) = ((call, caller), caller.n());
     // A feature code is not recognised right after another digit.
-    press(&bench, place, "5*2");
-    let each = ["5", "*", "2"].map(|key| format!("keys {c} {key} OtherParty"));
-    bench.expect(&each.each_ref().map(String::as_str)).await;
-    sleep(DIALLING_PAUSE).await;
-    press(&bench, place, "*9");
-    let both = format!("keys {c} *9 OtherParty");
-    bench.expect(&[&both]).await;
+    press(&fixture, source, "5*2");
+    let per_digit = ["5", "*", "2"].map(|digit| format!("keys {c} {digit} OtherParty"));
+    fixture.expect(&per_digit.each_ref().map(String::as_str)).await;
+    sleep(INTER_DIGIT_TIMEOUT).await;
+    press(&fixture, source, "*9");
+    let together = format!("keys {c} *9 OtherParty");
+    fixture.expect(&[&together]).await;
     // A digit that may start a feature code is buffered briefly.
-    sleep(DIALLING_PAUSE).await;
+    sleep(INTER_DIGIT_TIMEOUT).await;
     let pressed_at = Instant::now();
-    press(&bench, place, "*");
-    bench.expect(&[&format!("keys {c} * OtherParty")]).await;
+    press(&fixture, source, "*");
+    fixture.expect(&[&format!("keys {c} * OtherParty")]).await;
     let waited = pressed_at.elapsed();
-    assert!((CODE_AWAITED..CODE_AWAITED * 2).contains(&waited));
+    assert!((FEATURE_DIGIT_TIMEOUT..FEATURE_DIGIT_TIMEOUT * 2).contains(&waited));
     // The feature code is still recognised.
-    press(&bench, place, "2");
-    bench.expect(&[&format!("keys {c} 2 Pbx")]).await;
+    press(&fixture, source, "2");
+    fixture.expect(&[&format!("keys {c} 2 Pbx")]).await;
 }
 
 /// Commits an API action and wakes the actor.
-fn act(bench: &Bench, call: CallId, action: Action) {
-    bench.commit(&Command::Act { id: String::new(), tenant: site::tenant(), action });
-    bench.call_registry.wake(&Wake::Call(call));
+fn act(fixture: &Fixture, call: CallId, action: Action) {
+    fixture.commit(&Command::Act { id: String::new(), tenant: site::tenant(), action });
+    fixture.call_registry.wake(&Wake::Call(call));
 }
 
 #[tokio::test(start_paused = true)]
-async fn nobody_hears_the_rest_of_secret_digits() {
+async fn trailing_secure_digits_are_suppressed_after_cancel() {
     let mut site = site::site();
     let card = SecureDtmfSpec {
-        check: SecureDtmfCheck { least: 12, most: 19, has_check_digit: true, look_up: None },
+        check: SecureDtmfCheck { min: 12, max: 19, has_check_digit: true, lookup: None },
         ..SecureDtmfSpec::default()
     };
-    site.workplace.secrets.insert(String::from("card"), card);
-    let mut bench = Bench::with(site).await;
-    let (call, caller, far) = bench.bridged().await;
-    let (place, c, f) = ((call, caller), caller.n(), far.n());
-    let asks = Action::AskForSecret { call, secret: None, agent: None };
-    act(&bench, call, asks);
-    let asked = [format!("hear {c} menu"), format!("hear {f} music")];
-    bench.expect(&asked.each_ref().map(String::as_str)).await;
-    press(&bench, place, "411");
-    bench.expect(&[&format!("hear {c} silence")]).await;
+    site.desktop.secrets.insert(String::from("card"), card);
+    let mut fixture = Fixture::with(site).await;
+    let (call, caller, far) = fixture.bridged().await;
+    let (source, c, f) = ((call, caller), caller.n(), far.n());
+    let capture = Action::CaptureSecureDtmf { call, secret: None, agent: None };
+    act(&fixture, call, capture);
+    let capturing = [format!("hear {c} menu"), format!("hear {f} music")];
+    fixture.expect(&capturing.each_ref().map(String::as_str)).await;
+    press(&fixture, source, "411");
+    fixture.expect(&[&format!("hear {c} silence")]).await;
     // The capture is cancelled, but the caller keeps typing.
-    act(&bench, call, Action::Reconnect { call });
-    for key in ["7", "8"] {
-        sleep(SECRET_REST / 2).await;
-        press(&bench, place, key);
-        bench.expect(&[&format!("keys {c} {key} Pbx")]).await;
+    act(&fixture, call, Action::Reconnect { call });
+    for digit in ["7", "8"] {
+        sleep(SECURE_DTMF_GUARD / 2).await;
+        press(&fixture, source, digit);
+        fixture.expect(&[&format!("keys {c} {digit} Pbx")]).await;
     }
     let pressed_at = Instant::now();
-    let talk = [format!("hear {c} bridge"), format!("hear {f} bridge")];
-    bench.expect(&talk.each_ref().map(String::as_str)).await;
-    assert!(pressed_at.elapsed() >= SECRET_REST);
-    press(&bench, place, "5");
-    bench.expect(&[&format!("keys {c} 5 OtherParty")]).await;
+    let bridged = [format!("hear {c} bridge"), format!("hear {f} bridge")];
+    fixture.expect(&bridged.each_ref().map(String::as_str)).await;
+    assert!(pressed_at.elapsed() >= SECURE_DTMF_GUARD);
+    press(&fixture, source, "5");
+    fixture.expect(&[&format!("keys {c} 5 OtherParty")]).await;
 }
 
 #[tokio::test(start_paused = true)]
-async fn caller_is_told_why_a_room_stays_closed() {
+async fn wrong_conference_pins_play_the_rejection_before_hangup() {
     let mut site = site::site();
     let room = RoomSpec { pin: Some(String::from("12")), ..RoomSpec::default() };
     site.rooms.insert(String::from("7000"), room);
-    let mut bench = Bench::with(site).await;
-    let (call, caller) = bench.call("7000").await;
-    let (place, c) = ((call, caller), caller.n());
-    bench.expect(&[&format!("build_answer {c}")]).await;
-    bench.event(call, caller, answer());
-    let told = format!("hear {c} words");
-    bench.expect(&[&format!("answer {c}"), &told]).await;
-    for wrong in ["91", "92"] {
-        press(&bench, place, wrong);
-        bench.expect(&[&told]).await;
+    let mut fixture = Fixture::with(site).await;
+    let (call, caller) = fixture.call("7000").await;
+    let (source, c) = ((call, caller), caller.n());
+    fixture.expect(&[&format!("build_answer {c}")]).await;
+    fixture.event(call, caller, answer());
+    let announcement = format!("hear {c} words");
+    fixture.expect(&[&format!("answer {c}"), &announcement]).await;
+    for pin in ["91", "92"] {
+        press(&fixture, source, pin);
+        fixture.expect(&[&announcement]).await;
     }
     // The prompt ends before the last PIN is committed. That must not cut off the next announcement.
-    bench.exchange.cut_off.store(true, Ordering::Release);
-    press(&bench, place, "93");
-    let question = Audio::Say(Language::En, Announcement::PinWrong(2));
-    bench.event(call, caller, LegEvent::Played(question));
-    sleep(RETRY * 3).await;
-    bench.exchange.cut_off.store(false, Ordering::Release);
-    bench.expect(&[&told]).await;
+    fixture.cluster.no_quorum.store(true, Ordering::Release);
+    press(&fixture, source, "93");
+    let pin_prompt = Audio::Say(Language::En, Announcement::PinWrong(2));
+    fixture.event(call, caller, LegEvent::Played(pin_prompt));
+    sleep(RETRY_DELAY * 3).await;
+    fixture.cluster.no_quorum.store(false, Ordering::Release);
+    fixture.expect(&[&announcement]).await;
     let refused = Audio::Say(Language::En, Announcement::PinRefused);
-    bench.event(call, caller, LegEvent::Played(refused));
-    bench.expect(&[&format!("end {c} 403")]).await;
+    fixture.event(call, caller, LegEvent::Played(refused));
+    fixture.expect(&[&format!("end {c} 403")]).await;
 }

@@ -13,32 +13,32 @@ use strowger_model::site::{
     SecureDtmfCheck, SecureDtmfLookup, Site, Target,
 };
 
-use super::told::{HANGS, PIN};
-use super::{Bench, answer, site};
+use super::told::{HANGING_KEY, PIN};
+use super::{Fixture, answer, site};
 
 const MENU: BlobId = BlobId([21; 32]);
 
-fn prompt(sound: BlobId) -> Prompt {
-    Prompt { sound, file: String::new(), text: None }
+fn prompt(audio: BlobId) -> Prompt {
+    Prompt { audio, file: String::new(), text: None }
 }
 
 /// A flow at 5001 that collects up to four digits, then routes to a menu.
-pub fn flow() -> Site {
+pub fn flow_site() -> Site {
     let mut site = site::site();
-    let ask = CollectSpec {
+    let collect = CollectSpec {
         accept: Vec::new(),
         prompt: prompt(BlobId([20; 32])),
-        digits: DigitRule::Any { least: 1, most: 4, into: String::from("order") },
+        digits: DigitRule::Any { min: 1, max: 4, into: String::from("order") },
         wait_ms: 5_000,
         tries: 2,
         otherwise: IvrTarget::HangUp,
     };
     let menu = Target::Script(Script::Menu("main".into()));
-    let steps = vec![FlowStep::Ask(ask), FlowStep::Go(IvrTarget::To(menu))];
+    let steps = vec![FlowStep::Collect(collect), FlowStep::Go(IvrTarget::To(menu))];
     site.flows.insert("order".into(), FlowSpec::new(steps));
     let device = Target::Extension(Extension::from("1090"));
-    let key = DtmfDigit::parse('1').expect("valid DTMF digit");
-    let menu = MenuSpec { prompt: prompt(MENU), keys: [(key, IvrTarget::To(device))].into(), ..MenuSpec::default() };
+    let digit = DtmfDigit::parse('1').expect("valid DTMF digit");
+    let menu = MenuSpec { prompt: prompt(MENU), keys: [(digit, IvrTarget::To(device))].into(), ..MenuSpec::default() };
     site.menus.insert("main".into(), menu);
     let number = NumberSpec {
         target: Target::Script(Script::Flow("order".into())),
@@ -52,29 +52,29 @@ pub fn flow() -> Site {
     site
 }
 
-fn pressed(key: char) -> LegEvent {
-    LegEvent::Key(DtmfDigit::parse(key).expect("valid DTMF digit"))
+fn dtmf(digit: char) -> LegEvent {
+    LegEvent::Dtmf(DtmfDigit::parse(digit).expect("valid DTMF digit"))
 }
 
-fn chosen(bench: &Bench, call: CallId) -> Vec<String> {
-    let state = bench.exchange.state();
+fn committed_inputs(fixture: &Fixture, call: CallId) -> Vec<String> {
+    let state = fixture.cluster.state();
     let state = state.read();
-    let visits = state.calls[&call].menus.iter();
-    visits.flat_map(|visit| visit.keys.clone()).collect()
+    let sessions = state.calls[&call].menus.iter();
+    sessions.flat_map(|session| session.inputs.clone()).collect()
 }
 
 /// The current prompt number, and the digits committed for it.
-fn asked(bench: &Bench, call: CallId) -> (u32, String) {
-    let state = bench.exchange.state();
+fn prompt_state(fixture: &Fixture, call: CallId) -> (u32, String) {
+    let state = fixture.cluster.state();
     let state = state.read();
-    let guided = state.calls[&call].ivr();
-    let guided = guided.expect("the caller is in a menu or flow");
-    (guided.run.prompt, guided.typed.clone())
+    let ivr = state.calls[&call].ivr();
+    let ivr = ivr.expect("the caller is in a menu or flow");
+    (ivr.run.prompt, ivr.digits.clone())
 }
 
-async fn soon(is_so: impl Fn() -> bool) {
+async fn wait_until(condition: impl Fn() -> bool) {
     let waiting = async {
-        while !is_so() {
+        while !condition() {
             tokio::time::sleep(Duration::from_millis(1)).await;
         }
     };
@@ -83,99 +83,99 @@ async fn soon(is_so: impl Fn() -> bool) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn answers_are_complete_by_keys_and_pauses() {
-    let mut bench = Bench::with(flow()).await;
-    let (call, caller) = bench.call("5001").await;
+async fn input_completes_on_a_digit_or_a_timeout() {
+    let mut fixture = Fixture::with(flow_site()).await;
+    let (call, caller) = fixture.call("5001").await;
     let c = caller.n();
-    let (plays, stops) = (format!("hear {c} menu"), format!("hear {c} silence"));
-    bench.expect(&[&format!("build_answer {c}")]).await;
-    bench.event(call, caller, answer());
-    bench.expect(&[&format!("answer {c}"), &plays]).await;
+    let (play_menu, stop_menu) = (format!("hear {c} menu"), format!("hear {c} silence"));
+    fixture.expect(&[&format!("build_answer {c}")]).await;
+    fixture.event(call, caller, answer());
+    fixture.expect(&[&format!("answer {c}"), &play_menu]).await;
     // The first digit interrupts the prompt, and the inter-digit timeout completes the input.
-    bench.event(call, caller, pressed('4'));
-    bench.event(call, caller, pressed('2'));
-    bench.expect(&[&stops]).await;
-    assert!(chosen(&bench, call).is_empty(), "more digits may follow");
-    soon(|| asked(&bench, call) == (1, String::from("42"))).await;
+    fixture.event(call, caller, dtmf('4'));
+    fixture.event(call, caller, dtmf('2'));
+    fixture.expect(&[&stop_menu]).await;
+    assert!(committed_inputs(&fixture, call).is_empty(), "more digits may follow");
+    wait_until(|| prompt_state(&fixture, call) == (1, String::from("42"))).await;
     // `*` does not restart the inter-digit timeout.
     let typed_at = tokio::time::Instant::now();
     tokio::time::sleep(Duration::from_secs(2)).await;
-    bench.event(call, caller, pressed('*'));
-    bench.expect(&[&plays]).await;
+    fixture.event(call, caller, dtmf('*'));
+    fixture.expect(&[&play_menu]).await;
     assert!(typed_at.elapsed() < Duration::from_secs(4));
-    assert_eq!(chosen(&bench, call), ["42"]);
+    assert_eq!(committed_inputs(&fixture, call), ["42"]);
     // The menu prompt repeats when there is no input.
     let menu = Audio::MenuPrompt(MENU, 2);
-    bench.event(call, caller, LegEvent::Played(menu));
-    bench.expect(&[&stops, &plays]).await;
-    bench.event(call, caller, pressed('1'));
-    while bench.exchange.state().read().calls[&call].ivr().is_some() {
+    fixture.event(call, caller, LegEvent::Played(menu));
+    fixture.expect(&[&stop_menu, &play_menu]).await;
+    fixture.event(call, caller, dtmf('1'));
+    while fixture.cluster.state().read().calls[&call].ivr().is_some() {
         tokio::time::sleep(Duration::from_millis(1)).await;
     }
-    assert_eq!(chosen(&bench, call), ["42", "1"]);
+    assert_eq!(committed_inputs(&fixture, call), ["42", "1"]);
 }
 
 #[tokio::test(start_paused = true)]
-async fn machine_that_types_without_end_does_not_fill_the_log() {
-    let mut site = flow();
+async fn endless_dtmf_does_not_flood_the_log() {
+    let mut site = flow_site();
     let order = FlowName::from("order");
-    let again = Target::Script(Script::Flow(order.clone()));
-    let steps = vec![site.flows[&order].steps[0].clone(), FlowStep::Go(IvrTarget::To(again))];
+    let loop_target = Target::Script(Script::Flow(order.clone()));
+    let steps = vec![site.flows[&order].steps[0].clone(), FlowStep::Go(IvrTarget::To(loop_target))];
     site.flows.insert(order, FlowSpec::new(steps));
-    let mut bench = Bench::with(site).await;
-    let (call, caller) = bench.call("5001").await;
+    let mut fixture = Fixture::with(site).await;
+    let (call, caller) = fixture.call("5001").await;
     let c = caller.n();
-    bench.expect(&[&format!("build_answer {c}")]).await;
-    bench.event(call, caller, answer());
-    let plays = format!("hear {c} menu");
-    bench.expect(&[&format!("answer {c}"), &plays]).await;
+    fixture.expect(&[&format!("build_answer {c}")]).await;
+    fixture.event(call, caller, answer());
+    let play_menu = format!("hear {c} menu");
+    fixture.expect(&[&format!("answer {c}"), &play_menu]).await;
     for prompt in 1..=60 {
         for _ in 0..4 {
-            bench.event(call, caller, pressed('1'));
+            fixture.event(call, caller, dtmf('1'));
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
-        soon(|| asked(&bench, call) == (prompt + 1, String::new())).await;
+        wait_until(|| prompt_state(&fixture, call) == (prompt + 1, String::new())).await;
     }
-    bench.event(call, caller, pressed('1'));
+    fixture.event(call, caller, dtmf('1'));
     tokio::time::sleep(Duration::from_secs(1)).await;
-    assert_eq!(asked(&bench, call), (61, String::new()));
+    assert_eq!(prompt_state(&fixture, call), (61, String::new()));
 }
 
 #[tokio::test(start_paused = true)]
-async fn secret_digits_are_checked_and_never_committed() {
-    let mut site = flow();
+async fn secure_digits_are_checked_and_never_committed() {
+    let mut site = flow_site();
     let order = site.flows.get_mut(&FlowName::from("order"));
     let step = order.and_then(|order| order.steps.first_mut());
-    let Some(FlowStep::Ask(ask)) = step else {
+    let Some(FlowStep::Collect(collect)) = step else {
         panic!("the first step collects digits");
     };
-    ask.digits = DigitRule::Checked(SecureDtmfCheck {
-        least: 4,
-        most: 4,
+    collect.digits = DigitRule::Checked(SecureDtmfCheck {
+        min: 4,
+        max: 4,
         has_check_digit: false,
-        look_up: Some(SecureDtmfLookup { look_up: "pins".into(), key: String::from("{digits}"), timeout_ms: 800 }),
+        lookup: Some(SecureDtmfLookup { lookup: "pins".into(), key: String::from("{digits}"), timeout_ms: 800 }),
     });
-    let mut bench = Bench::with(site).await;
-    let (call, caller) = bench.call("5001").await;
+    let mut fixture = Fixture::with(site).await;
+    let (call, caller) = fixture.call("5001").await;
     let c = caller.n();
-    let (plays, stops) = (format!("hear {c} menu"), format!("hear {c} silence"));
-    bench.expect(&[&format!("build_answer {c}")]).await;
-    bench.event(call, caller, answer());
-    bench.expect(&[&format!("answer {c}"), &plays]).await;
+    let (play_menu, stop_menu) = (format!("hear {c} menu"), format!("hear {c} silence"));
+    fixture.expect(&[&format!("build_answer {c}")]).await;
+    fixture.event(call, caller, answer());
+    fixture.expect(&[&format!("answer {c}"), &play_menu]).await;
     // The first PIN is wrong, so the prompt repeats. The second one reaches the menu.
     for pin in ["4712", PIN] {
-        for key in pin.chars() {
-            bench.event(call, caller, pressed(key));
+        for digit in pin.chars() {
+            fixture.event(call, caller, dtmf(digit));
         }
-        bench.expect(&[&stops, "check pins"]).await;
-        bench.expect(&[&plays]).await;
+        fixture.expect(&[&stop_menu, "check pins"]).await;
+        fixture.expect(&[&play_menu]).await;
     }
-    assert_eq!(asked(&bench, call), (3, String::new()));
-    assert!(chosen(&bench, call).is_empty());
-    let copy = bench.exchange.copy.lock();
-    let copy = copy.expect("lock not poisoned");
+    assert_eq!(prompt_state(&fixture, call), (3, String::new()));
+    assert!(committed_inputs(&fixture, call).is_empty());
+    let replica = fixture.cluster.replica.lock();
+    let replica = replica.expect("lock not poisoned");
     for table in Table::ALL {
-        for (_, row) in copy.0.rows.scan(table, &[], None, 1_000) {
+        for (_, row) in replica.0.rows.scan(table, &[], None, 1_000) {
             let has_pin = row.windows(PIN.len()).any(|part| part == PIN.as_bytes());
             assert!(!has_pin, "a row of {}", table.name());
         }
@@ -183,59 +183,59 @@ async fn secret_digits_are_checked_and_never_committed() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn look_up_that_hangs_delays_the_call_no_longer_than_allowed() {
-    let mut site = flow();
-    let look_up = |key: &str| {
-        FlowStep::LookUp(LookupStep {
-            look_up: "orders".into(),
+async fn hung_lookup_times_out() {
+    let mut site = flow_site();
+    let lookup_step = |key: &str| {
+        FlowStep::Lookup(LookupStep {
+            lookup: "orders".into(),
             key: key.to_owned(),
             timeout_ms: 800,
             otherwise: IvrTarget::To(Target::Script(Script::Menu("main".into()))),
             unknown: None,
         })
     };
-    let steps = vec![look_up("{caller}"), look_up(HANGS), FlowStep::Go(IvrTarget::HangUp)];
+    let steps = vec![lookup_step("{caller}"), lookup_step(HANGING_KEY), FlowStep::Go(IvrTarget::HangUp)];
     site.flows.insert("order".into(), FlowSpec::new(steps));
-    let mut bench = Bench::with(site).await;
-    let (_, caller) = bench.call("5001").await;
+    let mut fixture = Fixture::with(site).await;
+    let (_, caller) = fixture.call("5001").await;
     // The first lookup returns immediately.
-    bench.expect(&["look up 1001"]).await;
-    bench.expect(&["look up hangs"]).await;
-    let asked_at = tokio::time::Instant::now();
-    let prepares = format!("build_answer {}", caller.n());
-    bench.expect(&[&prepares]).await;
-    let waited = asked_at.elapsed();
+    fixture.expect(&["look up 1001"]).await;
+    fixture.expect(&["look up hangs"]).await;
+    let requested_at = tokio::time::Instant::now();
+    let build_answer = format!("build_answer {}", caller.n());
+    fixture.expect(&[&build_answer]).await;
+    let waited = requested_at.elapsed();
     let allowed = Duration::from_millis(790)..Duration::from_millis(900);
     assert!(allowed.contains(&waited), "{waited:?}");
 }
 
 #[tokio::test(start_paused = true)]
 async fn direct_dial_waits_only_while_the_input_is_ambiguous() {
-    for (keys, waits) in [("1", true), ("1#", false), ("1090", false)] {
-        let mut site = flow();
+    for (digits, waits) in [("1", true), ("1#", false), ("1090", false)] {
+        let mut site = flow_site();
         let attendant = &mut site.menus.entry("main".into()).or_default().attendant;
         (attendant.direct_dial, attendant.digit_timeout_ms) = (true, 5_000);
-        let mut bench = Bench::new().await;
-        bench.commit(&Command::Raise { level: 3 });
-        bench.commit(&Command::SiteApply(SiteApply {
+        let mut fixture = Fixture::new().await;
+        fixture.commit(&Command::RaiseLevel { level: 3 });
+        fixture.commit(&Command::SiteApply(SiteApply {
             site: site.into(),
             text: String::new(),
             base: 1,
             times: Vec::new(),
             secrets: Vec::new(),
         }));
-        let (call, caller) = bench.call("5001").await;
+        let (call, caller) = fixture.call("5001").await;
         let c = caller.n();
-        bench.expect(&[&format!("build_answer {c}")]).await;
-        bench.event(call, caller, answer());
-        bench.expect(&[&format!("answer {c}"), &format!("hear {c} menu")]).await;
-        for key in "4711".chars().chain(keys.chars()) {
-            bench.event(call, caller, pressed(key));
+        fixture.expect(&[&format!("build_answer {c}")]).await;
+        fixture.event(call, caller, answer());
+        fixture.expect(&[&format!("answer {c}"), &format!("hear {c} menu")]).await;
+        for digit in "4711".chars().chain(digits.chars()) {
+            fixture.event(call, caller, dtmf(digit));
         }
         if waits {
             tokio::time::sleep(Duration::from_millis(4_500)).await;
-            assert_eq!(asked(&bench, call), (2, String::from("1")));
+            assert_eq!(prompt_state(&fixture, call), (2, String::from("1")));
         }
-        soon(|| chosen(&bench, call) == ["4711", keys.trim_end_matches('#')]).await;
+        wait_until(|| committed_inputs(&fixture, call) == ["4711", digits.trim_end_matches('#')]).await;
     }
 }

@@ -5,25 +5,25 @@ use std::time::Duration;
 use strowger_model::call::Caller;
 use strowger_model::ids::Extension;
 
-use super::{Bench, answer};
+use super::{Fixture, answer};
 
 #[tokio::test]
-async fn agent_is_rung_as_soon_as_a_stranger_is_heard() {
-    let bench = Bench::new().await;
-    bench.sign_in("eve");
-    let somebody = Caller { extension: None, ..Caller::from_extension(Extension::from("somebody")) };
-    let (call, caller) = bench.arrive_from(somebody, "4008");
-    let legs = || bench.exchange.state().read().calls[&call].legs.len();
+async fn guest_is_offered_once_media_arrives() {
+    let fixture = Fixture::new().await;
+    fixture.sign_in("eve");
+    let guest = Caller { extension: None, ..Caller::from_extension(Extension::from("somebody")) };
+    let (call, caller) = fixture.arrive_from(guest, "4008");
+    let legs = || fixture.cluster.state().read().calls[&call].legs.len();
     assert_eq!(legs(), 1, "a silent guest is not offered");
-    let permit = bench.limiter.try_acquire().expect("a free permit");
-    bench.call_registry.admit(call, caller, permit).await;
-    bench.event(call, caller, answer());
+    let permit = fixture.limiter.try_acquire().expect("a free permit");
+    fixture.call_registry.admit(call, caller, permit).await;
+    fixture.event(call, caller, answer());
     // The fake legs report media from every far end.
-    let rung = async {
+    let offered = async {
         while legs() < 2 {
             tokio::time::sleep(Duration::from_millis(1)).await;
         }
     };
-    let rung = tokio::time::timeout(Duration::from_secs(10), rung).await;
-    rung.expect("an agent is rung");
+    let offered = tokio::time::timeout(Duration::from_secs(10), offered).await;
+    offered.expect("an agent is rung");
 }

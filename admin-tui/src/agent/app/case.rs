@@ -8,24 +8,24 @@ use super::{App, Mode};
 impl App {
     /// The field of the new case that is being filled in.
     pub fn case_field(&self) -> Option<&KindField> {
-        let wanted = self.talk.case.as_ref()?.kind.as_ref()?;
+        let kind_name = self.editor.case.as_ref()?.kind.as_ref()?;
         let mut kinds = self.desk.case_kinds.iter();
-        let kind = kinds.find(|kind| kind.name == *wanted)?;
-        kind.fields.get(self.talk.place)
+        let kind = kinds.find(|kind| kind.name == *kind_name)?;
+        kind.fields.get(self.editor.field_index)
     }
 
     /// Moves to the field at `index`. After the last field, returns to normal mode.
-    pub(super) fn begin_case_field(&mut self, place: usize) {
-        self.talk.place = place;
+    pub(super) fn begin_case_field(&mut self, index: usize) {
+        self.editor.field_index = index;
         let name = self.case_field().map(|field| field.name.clone());
         let Some(name) = name else {
-            self.mode = Mode::Keys;
+            self.mode = Mode::Normal;
             return;
         };
-        let case = self.talk.case.as_ref();
-        let written = case.and_then(|case| case.fields.get(&name)?.clone());
+        let case = self.editor.case.as_ref();
+        let value = case.and_then(|case| case.fields.get(&name)?.clone());
         self.mode = match self.case_choices().is_empty() {
-            true => Mode::Typing(AgentKeyAction::CaseField, written.unwrap_or_default()),
+            true => Mode::Typing(AgentKeyAction::CaseField, value.unwrap_or_default()),
             false => Mode::Choice(AgentKeyAction::CaseField),
         };
     }
@@ -37,25 +37,25 @@ impl App {
             return Vec::new();
         };
         if field.link.is_none() {
-            let words = field.choices.iter();
-            return words.map(|word| (word.clone(), word.clone())).collect();
+            let options = field.choices.iter();
+            return options.map(|option| (option.clone(), option.clone())).collect();
         }
-        let records = self.desk.card.iter().flat_map(|card| &card.records);
-        let mut found: Vec<(String, String)> = Vec::new();
-        for one in records.flat_map(|record| &record.fields) {
-            let known = |id: &String| found.iter().any(|(_, other)| other == id);
-            if let Some(id) = one.link.as_ref().filter(|id| !known(id)) {
-                found.push((one.value.clone(), id.clone()));
+        let records = self.desk.screen_pop.iter().flat_map(|screen_pop| &screen_pop.records);
+        let mut choices: Vec<(String, String)> = Vec::new();
+        for field in records.flat_map(|record| &record.fields) {
+            let is_listed = |id: &String| choices.iter().any(|(_, other)| other == id);
+            if let Some(id) = field.link.as_ref().filter(|id| !is_listed(id)) {
+                choices.push((field.value.clone(), id.clone()));
             }
         }
-        found
+        choices
     }
 
     /// Sets the field and moves to the next one. Empty text omits it.
     pub(super) fn write_case_field(&mut self, text: String, now: i64) {
         if let Some(name) = self.case_field().map(|field| field.name.clone()) {
-            self.talk.set_case_field(name, text, now);
+            self.editor.set_case_field(name, text, now);
         }
-        self.begin_case_field(self.talk.place + 1);
+        self.begin_case_field(self.editor.field_index + 1);
     }
 }

@@ -7,32 +7,32 @@ use super::super::talk::{self, FieldPrompt};
 use super::super::words::Text;
 use super::lead::lead_summary;
 use super::required::SKIP_REASONS;
-use super::{App, Effect, Mode, give};
+use super::{App, Effect, Mode, send_command};
 use crate::error::Failure;
 
 impl App {
-    pub(super) fn act_for_customer(&mut self, act: AgentKeyAction, now: i64) -> Vec<Effect> {
+    pub(super) fn run_customer_action(&mut self, key_action: AgentKeyAction, now: i64) -> Vec<Effect> {
         let call = self.call_id();
-        let answered = |result: &str| Action::Offer { call: call.clone(), result: result.to_owned() };
-        match act {
-            AgentKeyAction::Taken => return give(answered("taken")),
-            AgentKeyAction::Declined => return give(answered("declined")),
+        let offer_result = |result: &str| Action::Offer { call: call.clone(), result: result.to_owned() };
+        match key_action {
+            AgentKeyAction::OfferAccepted => return send_command(offer_result("taken")),
+            AgentKeyAction::OfferDeclined => return send_command(offer_result("declined")),
             // Most sites have only one capture, so there is nothing to select.
-            AgentKeyAction::Secret if self.desk.secrets.len() < 2 => {
-                return give(Action::CallSecret { call, secret: None });
+            AgentKeyAction::SecureDtmf if self.desk.secure_captures.len() < 2 => {
+                return send_command(Action::CallSecureDtmf { call, secret: None });
             }
-            AgentKeyAction::Next => {
-                return give(Action::TaskNext { preview: false, agent: self.desk.agent.clone(), campaign: None });
+            AgentKeyAction::NextTask => {
+                return send_command(Action::TaskNext { preview: false, agent: self.desk.agent.clone(), campaign: None });
             }
             AgentKeyAction::CallBack => {
                 let case = self.cases.selected(&self.desk);
                 let case = case.map(|case| case.id.to_string());
-                return case.map_or_else(Vec::new, |case| give(Action::CaseCall { case }));
+                return case.map_or_else(Vec::new, |case| send_command(Action::CaseCall { case }));
             }
-            AgentKeyAction::Step => {
+            AgentKeyAction::NextStep => {
                 self.cases.begin_edit(&self.desk);
                 let case = self.cases.selected(&self.desk);
-                return self.change_case(CaseRequest {
+                return self.edit_case(CaseRequest {
                     step: Some(String::new()),
                     // The version check stops a second press before the response from skipping a step.
                     version: case.map(|case| case.version),
@@ -41,67 +41,67 @@ impl App {
             }
             AgentKeyAction::AllCases => {
                 if self.cases.all.take().is_none() {
-                    return vec![Effect::AllCases];
+                    return vec![Effect::FetchAllCases];
                 }
-                self.is_due = true;
+                self.needs_refresh = true;
             }
-            AgentKeyAction::Records => self.is_whole = !self.is_whole,
+            AgentKeyAction::Records => self.records_expanded = !self.records_expanded,
             AgentKeyAction::Lead => self.begin_lead(),
-            AgentKeyAction::CloseToo => self.talk.toggle_close_case(&self.desk, now),
-            AgentKeyAction::NewCase if self.talk.case.is_some() => self.mode = Mode::Case,
-            AgentKeyAction::Fill => self.begin_answer(),
+            AgentKeyAction::ToggleCloseCase => self.editor.toggle_close_case(&self.desk, now),
+            AgentKeyAction::NewCase if self.editor.case.is_some() => self.mode = Mode::Case,
+            AgentKeyAction::FillField => self.begin_answer(),
             AgentKeyAction::Confirm => {
-                let card = self.desk.card.as_ref();
-                let known = card.and_then(|card| card.standing.unconfirmed.first());
-                let field = known.map(|field| field.name.clone());
-                return field.map_or_else(Vec::new, |field| give(Action::Confirm { call, field }));
+                let screen_pop = self.desk.screen_pop.as_ref();
+                let unconfirmed = screen_pop.and_then(|screen_pop| screen_pop.segmentation.unconfirmed.first());
+                let field = unconfirmed.map(|field| field.name.clone());
+                return field.map_or_else(Vec::new, |field| send_command(Action::Confirm { call, field }));
             }
             AgentKeyAction::CaseNote => {
                 self.cases.begin_edit(&self.desk);
-                self.mode = Mode::Typing(act, self.cases.note.clone());
+                self.mode = Mode::Typing(key_action, self.cases.note.clone());
             }
             AgentKeyAction::CloseCase => {
                 self.cases.begin_edit(&self.desk);
-                self.mode = Mode::Choice(act);
+                self.mode = Mode::Choice(key_action);
             }
-            _ => self.mode = Mode::Choice(act),
+            _ => self.mode = Mode::Choice(key_action),
         }
         Vec::new()
     }
 
     /// Prompts for the first missing field, or else the first unconfirmed one. An unsaved answer is kept.
     fn begin_answer(&mut self) {
-        let standing = self.desk.card.as_ref().map(|card| &card.standing);
-        let wanted = standing.and_then(|one| one.missing.first().or(one.unconfirmed.first()));
-        let Some(wanted) = wanted.cloned() else {
+        let segmentation = self.desk.screen_pop.as_ref().map(|screen_pop| &screen_pop.segmentation);
+        let field = segmentation.and_then(|segmentation| segmentation.missing.first().or(segmentation.unconfirmed.first()));
+        let Some(field) = field.cloned() else {
             return;
         };
-        let is_chosen = !wanted.choices.is_empty();
-        let asked = self.talk.asked.as_ref();
-        if asked.is_none_or(|asked| asked.field.name != wanted.name) {
-            self.talk.asked = Some(FieldPrompt::for_field(wanted));
+        let has_choices = !field.choices.is_empty();
+        let prompt = self.editor.prompt.as_ref();
+        if prompt.is_none_or(|prompt| prompt.field.name != field.name) {
+            self.editor.prompt = Some(FieldPrompt::for_field(field));
         }
-        self.mode = match is_chosen {
-            true => Mode::Choice(AgentKeyAction::Fill),
-            false => Mode::Missing,
+        self.mode = match has_choices {
+            true => Mode::Choice(AgentKeyAction::FillField),
+            false => Mode::FieldAnswer,
         };
     }
 
     /// The option labels for a customer action.
-    pub(super) fn choices_for_customer(&self, act: AgentKeyAction) -> Vec<String> {
-        let word = |text: Text| text.say(self.language).to_owned();
-        match act {
+    pub(super) fn customer_choices(&self, key_action: AgentKeyAction) -> Vec<String> {
+        let localise = |text: Text| text.localise(self.language).to_owned();
+        match key_action {
             AgentKeyAction::NewCase => {
-                let offered = talk::case_choices(&self.desk, self.language).into_iter();
-                offered.map(|(name, _)| name).collect()
+                let choices = talk::case_choices(&self.desk, self.language).into_iter();
+                choices.map(|(name, _)| name).collect()
             }
-            AgentKeyAction::CallAgain => {
+            AgentKeyAction::ScheduleCallback => {
                 let times = talk::follow_up_times(&self.desk, &self.zone).into_iter();
-                times.map(|(text, _)| word(text)).collect()
+                times.map(|(text, _)| localise(text)).collect()
             }
-            AgentKeyAction::Fill => {
-                let asked = self.talk.asked.as_ref();
-                asked.map_or_else(Vec::new, |asked| asked.field.choices.clone())
+            AgentKeyAction::FillField => {
+                let prompt = self.editor.prompt.as_ref();
+                prompt.map_or_else(Vec::new, |prompt| prompt.field.choices.clone())
             }
             AgentKeyAction::CaseField => {
                 let choices = self.case_choices().into_iter();
@@ -110,68 +110,68 @@ impl App {
             AgentKeyAction::Lead => self.interest_levels(),
             AgentKeyAction::CallLead => self.desk.leads.iter().map(lead_summary).collect(),
             AgentKeyAction::LeadProduct => {
-                let products = self.talk.products.iter();
-                products.map(|one| one.name.clone()).collect()
+                let products = self.editor.products.iter();
+                products.map(|product| product.name.clone()).collect()
             }
-            AgentKeyAction::Secret => {
-                let secrets = self.desk.secrets.iter();
-                secrets.map(|one| one.title.clone()).collect()
+            AgentKeyAction::SecureDtmf => {
+                let captures = self.desk.secure_captures.iter();
+                captures.map(|capture| capture.title.clone()).collect()
             }
-            AgentKeyAction::SkipFields => SKIP_REASONS.map(|(_, label)| word(label)).into(),
-            AgentKeyAction::Never => vec![word(Text::NeverSure)],
-            AgentKeyAction::CloseCase => vec![word(Text::CloseSure)],
+            AgentKeyAction::SkipFields => SKIP_REASONS.map(|(_, label)| localise(label)).into(),
+            AgentKeyAction::AddToDnc => vec![localise(Text::ConfirmDnc)],
+            AgentKeyAction::CloseCase => vec![localise(Text::ConfirmClose)],
             _ => Vec::new(),
         }
     }
 
     /// Applies the option at `index`; `None` if there is none.
-    pub(super) fn pick_for_customer(&mut self, act: AgentKeyAction, place: usize, now: i64) -> Option<Vec<Effect>> {
-        let name = self.choices_for_customer(act).into_iter().nth(place)?;
-        match act {
+    pub(super) fn select_customer_option(&mut self, key_action: AgentKeyAction, index: usize, now: i64) -> Option<Vec<Effect>> {
+        let name = self.customer_choices(key_action).into_iter().nth(index)?;
+        match key_action {
             AgentKeyAction::NewCase => {
-                let offered = talk::case_choices(&self.desk, self.language);
-                let (_, case) = offered.into_iter().nth(place)?;
-                self.talk.begin_case(case, now);
+                let choices = talk::case_choices(&self.desk, self.language);
+                let (_, case) = choices.into_iter().nth(index)?;
+                self.editor.begin_case(case, now);
                 self.mode = Mode::Case;
             }
-            AgentKeyAction::CallAgain => {
+            AgentKeyAction::ScheduleCallback => {
                 let times = talk::follow_up_times(&self.desk, &self.zone);
                 let tomorrow = times[2].1.clone().unwrap_or_default();
-                match times.into_iter().nth(place)?.1 {
-                    Some(at) => self.talk.schedule_follow_up(&self.desk, at, now),
-                    None => self.mode = Mode::Typing(act, tomorrow),
+                match times.into_iter().nth(index)?.1 {
+                    Some(at) => self.editor.schedule_follow_up(&self.desk, at, now),
+                    None => self.mode = Mode::Typing(key_action, tomorrow),
                 }
             }
-            AgentKeyAction::Fill => {
-                let field = self.talk.asked.take()?.field;
-                self.talk.asked = Some(FieldPrompt::new(field, name, now));
+            AgentKeyAction::FillField => {
+                let field = self.editor.prompt.take()?.field;
+                self.editor.prompt = Some(FieldPrompt::new(field, name, now));
             }
-            AgentKeyAction::Lead => return Some(self.write_lead(act, name)),
+            AgentKeyAction::Lead => return Some(self.save_lead_field(key_action, name)),
             AgentKeyAction::LeadProduct => {
-                let product = self.talk.products.get(place)?.id.to_string();
-                return Some(self.write_lead(act, product));
+                let product = self.editor.products.get(index)?.id.to_string();
+                return Some(self.save_lead_field(key_action, product));
             }
             AgentKeyAction::CaseField => {
-                let (_, text) = self.case_choices().into_iter().nth(place)?;
+                let (_, text) = self.case_choices().into_iter().nth(index)?;
                 self.write_case_field(text, now);
             }
             AgentKeyAction::CallLead => {
-                let lead = self.desk.leads.get(place)?.id.clone();
-                return Some(give(Action::LeadCall { lead }));
+                let lead = self.desk.leads.get(index)?.id.clone();
+                return Some(send_command(Action::LeadCall { lead }));
             }
-            AgentKeyAction::Secret => {
+            AgentKeyAction::SecureDtmf => {
                 let call = self.desk.call.as_ref()?.id.to_string();
-                let secret = Some(self.desk.secrets.get(place)?.name.clone());
-                return Some(give(Action::CallSecret { call, secret }));
+                let capture = Some(self.desk.secure_captures.get(index)?.name.clone());
+                return Some(send_command(Action::CallSecureDtmf { call, secret: capture }));
             }
-            AgentKeyAction::SkipFields => return Some(vec![self.skip_fields(place)?]),
-            AgentKeyAction::Never => {
+            AgentKeyAction::SkipFields => return Some(vec![self.skip_fields(index)?]),
+            AgentKeyAction::AddToDnc => {
                 let call = self.desk.call.as_ref()?.id.to_string();
-                return Some(give(Action::OptOut { call }));
+                return Some(send_command(Action::OptOut { call }));
             }
             AgentKeyAction::CloseCase => {
                 return Some(
-                    self.change_case(CaseRequest { state: Some("closed".to_owned()), ..CaseRequest::default() }),
+                    self.edit_case(CaseRequest { state: Some("closed".to_owned()), ..CaseRequest::default() }),
                 );
             }
             _ => return None,
@@ -180,10 +180,10 @@ impl App {
     }
 
     /// Submits the text entered for a customer action.
-    pub(super) fn typed_for_customer(&mut self, act: AgentKeyAction, text: String, now: i64) -> Vec<Effect> {
-        match act {
-            AgentKeyAction::CallAgain => {
-                self.talk.schedule_follow_up(&self.desk, text, now);
+    pub(super) fn submit_customer_input(&mut self, key_action: AgentKeyAction, text: String, now: i64) -> Vec<Effect> {
+        match key_action {
+            AgentKeyAction::ScheduleCallback => {
+                self.editor.schedule_follow_up(&self.desk, text, now);
                 return Vec::new();
             }
             AgentKeyAction::CaseField => {
@@ -191,20 +191,20 @@ impl App {
                 return Vec::new();
             }
             AgentKeyAction::LeadProduct => {
-                return vec![Effect::Products(self.note.call.clone(), text)];
+                return vec![Effect::SearchProducts(self.note.call.clone(), text)];
             }
             AgentKeyAction::LeadNote | AgentKeyAction::LeadNext => {
-                return self.write_lead(act, text);
+                return self.save_lead_field(key_action, text);
             }
             _ => {}
         }
         // Kept until the server has stored it.
         self.cases.note.clone_from(&text);
-        self.change_case(CaseRequest { note: Some(text), ..CaseRequest::default() })
+        self.edit_case(CaseRequest { note: Some(text), ..CaseRequest::default() })
     }
 
-    pub(super) fn case_loaded(&mut self, read: Result<Case, Failure>, now: i64) {
-        let case = match read {
+    pub(super) fn case_loaded(&mut self, result: Result<Case, Failure>, now: i64) {
+        let case = match result {
             Ok(case) => case,
             Err(failure) => {
                 return self.show_failure(&failure, now);
@@ -218,29 +218,29 @@ impl App {
     }
 
     pub(super) fn save_customer_input(&mut self) -> Vec<Effect> {
-        let rest = self.talk.flush().into_iter();
-        rest.map(|action| Effect::Give(vec![action])).collect()
+        let unsaved = self.editor.flush().into_iter();
+        unsaved.map(|action| Effect::SendCommands(vec![action])).collect()
     }
 
     /// Flushes unsaved input and quits.
     pub(super) fn quit(&mut self) -> Vec<Effect> {
-        let mut last = match self.send_note() {
-            Some(Effect::Give(note)) => note,
+        let mut unsaved = match self.send_note() {
+            Some(Effect::SendCommands(note)) => note,
             _ => Vec::new(),
         };
-        last.extend(self.talk.flush());
-        if last.is_empty() { vec![Effect::Quit] } else { vec![Effect::Give(last), Effect::Quit] }
+        unsaved.extend(self.editor.flush());
+        if unsaved.is_empty() { vec![Effect::Quit] } else { vec![Effect::SendCommands(unsaved), Effect::Quit] }
     }
 
-    pub(super) fn pick_case(&mut self, place: usize) -> Vec<Effect> {
-        let id = self.cases.select(&self.desk, place);
-        id.map(Effect::Open).into_iter().collect()
+    pub(super) fn select_case(&mut self, index: usize) -> Vec<Effect> {
+        let id = self.cases.select(&self.desk, index);
+        id.map(Effect::FetchCase).into_iter().collect()
     }
 
     /// Edits the case that was selected when editing began.
-    fn change_case(&self, wish: CaseRequest) -> Vec<Effect> {
-        let case = self.cases.meant.clone();
-        let change = case.map(|case| Effect::Change(case.into(), Box::new(wish)));
-        change.into_iter().collect()
+    fn edit_case(&self, request: CaseRequest) -> Vec<Effect> {
+        let case = self.cases.editing.clone();
+        let effect = case.map(|case| Effect::EditCase(case.into(), Box::new(request)));
+        effect.into_iter().collect()
     }
 }

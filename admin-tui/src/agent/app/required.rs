@@ -17,13 +17,13 @@ pub(super) const SKIP_REASONS: [(&str, Text); 4] = [
 impl App {
     /// Moves the first required field to the front of the screen pop's questions.
     pub(super) fn prompt_for_required_field(&mut self) {
-        let required = required_fields(&self.desk).iter().find(|one| one.editable).cloned();
+        let required = required_fields(&self.desk).iter().find(|field| field.editable).cloned();
         if DeskStage::from_desk(&self.desk) == DeskStage::WrapUp
             && let Some(required) = required
-            && let Some(card) = &mut self.desk.card
+            && let Some(screen_pop) = &mut self.desk.screen_pop
         {
-            let missing = &mut card.standing.missing;
-            let field = match missing.iter().position(|one| one.name == required.name) {
+            let missing = &mut screen_pop.segmentation.missing;
+            let field = match missing.iter().position(|field| field.name == required.name) {
                 Some(index) => missing.remove(index),
                 None => MissingField {
                     name: required.name,
@@ -33,24 +33,24 @@ impl App {
                 },
             };
             missing.insert(0, field);
-            self.desk.can.push("key_field".to_owned());
+            self.desk.available_commands.push("key_field".to_owned());
         }
     }
 
     /// Autosaving a partial value would end wrap-up while the agent is still typing.
     pub(super) fn defer_required_answer(&mut self, now: i64) {
-        if self.mode == Mode::Missing && !required_fields(&self.desk).is_empty() {
-            self.talk.defer_answer(now);
+        if self.mode == Mode::FieldAnswer && !required_fields(&self.desk).is_empty() {
+            self.editor.defer_answer(now);
         }
     }
 
     /// Submits an outcome. With required fields missing, a request that also ends wrap-up would be rejected entirely.
     pub(super) fn submit_outcome(&mut self, outcome: String, note: Option<String>) -> Effect {
-        let mut actions = self.talk.submit(Some(outcome), note);
-        if let Some(Action::EndTalk { done, .. }) = actions.last_mut() {
+        let mut actions = self.editor.submit(Some(outcome), note);
+        if let Some(Action::SubmitWrapUp { done, .. }) = actions.last_mut() {
             *done = Some(required_fields(&self.desk).is_empty());
         }
-        Effect::Give(actions)
+        Effect::SendCommands(actions)
     }
 
     pub(super) fn skip_fields(&self, index: usize) -> Option<Effect> {

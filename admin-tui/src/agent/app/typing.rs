@@ -6,13 +6,13 @@ use super::super::keys::{self, AgentKeyAction};
 use super::super::talk;
 use super::super::words::Text;
 use super::{
-    App, Effect, Mode, NOTE_LETTERS, NOTE_PAUSE_MS, NUMBER_LETTERS, Note, QUESTION_LETTERS, TWICE_MS, TYPING_MS, place,
+    App, Effect, Mode, NOTE_CHARS_MAX, NOTE_DEBOUNCE_MS, NUMBER_CHARS_MAX, Note, QUERY_CHARS_MAX, DOUBLE_PRESS_MIN_MS, TYPING_MS, digit_index,
 };
 
 impl App {
     /// The agent has confirmed or cancelled the input, so the next key is a shortcut.
     pub(super) fn end_input(&mut self, now: i64) {
-        self.mode = Mode::Keys;
+        self.mode = Mode::Normal;
         self.typed_at = now - TYPING_MS;
     }
 
@@ -20,13 +20,13 @@ impl App {
     /// shortcuts.
     pub(super) fn expire_input(&mut self) {
         match self.mode {
-            Mode::Case | Mode::Missing => self.mode = Mode::Over,
+            Mode::Case | Mode::FieldAnswer => self.mode = Mode::Interrupted,
             Mode::Typing(
                 AgentKeyAction::CaseField
-                | AgentKeyAction::CallAgain
+                | AgentKeyAction::ScheduleCallback
                 | AgentKeyAction::Transfer
                 | AgentKeyAction::Consult
-                | AgentKeyAction::Add,
+                | AgentKeyAction::AddParty,
                 _,
             ) => self.cancel_input(),
             _ => {}
@@ -36,9 +36,9 @@ impl App {
     /// Cancels a selection or text input. If typing had begun, the rest of it does not trigger shortcuts.
     pub(super) fn cancel_input(&mut self) {
         self.mode = match &self.mode {
-            Mode::Keys | Mode::Choice(_) => Mode::Keys,
-            Mode::Typing(_, typed) if typed.is_empty() => Mode::Keys,
-            Mode::Typing(..) | Mode::Note | Mode::Case | Mode::Missing | Mode::Over => Mode::Over,
+            Mode::Normal | Mode::Choice(_) => Mode::Normal,
+            Mode::Typing(_, typed) if typed.is_empty() => Mode::Normal,
+            Mode::Typing(..) | Mode::Note | Mode::Case | Mode::FieldAnswer | Mode::Interrupted => Mode::Interrupted,
         };
     }
 
@@ -69,108 +69,108 @@ impl App {
             return None;
         }
         self.expire_input();
-        let last = self.send_note();
+        let unsaved = self.send_note();
         self.note = Note { call: call.id.into(), text: call.note.unwrap_or_default(), due: None };
-        last
+        unsaved
     }
 
     /// Closes and sends the note. The next note is for the current call.
     pub(super) fn end_note(&mut self, now: i64) -> Vec<Effect> {
         self.end_input(now);
-        let last = self.send_note();
-        last.into_iter().chain(self.begin_note()).collect()
+        let unsaved = self.send_note();
+        unsaved.into_iter().chain(self.begin_note()).collect()
     }
 
     /// Runs a shortcut, unless the key may be part of typed text.
-    pub(super) fn press_shortcut(&mut self, letter: char, now: i64) -> Vec<Effect> {
-        if letter == '?' {
-            self.tell(self.say(Text::KeysAbove).to_owned(), false, now);
+    pub(super) fn press_shortcut(&mut self, c: char, now: i64) -> Vec<Effect> {
+        if c == '?' {
+            self.show_notice(self.localise(Text::HintKeys).to_owned(), false, now);
         }
-        if self.is_typed(letter, now) {
+        if self.is_probably_text(c, now) {
             return Vec::new();
         }
-        self.press(letter, now)
+        self.press(c, now)
     }
 
     /// True for a shortcut that may be text, because it follows a non-shortcut character within a second. It takes
     /// effect only when pressed again, after a short delay and with no other key in between.
-    fn is_typed(&mut self, letter: char, now: i64) -> bool {
-        let is_calm = now - self.typed_at >= TYPING_MS;
-        if !self.is_key(letter, now) {
+    fn is_probably_text(&mut self, c: char, now: i64) -> bool {
+        let is_idle = now - self.typed_at >= TYPING_MS;
+        if !self.is_shortcut(c, now) {
             // Text never starts with a space.
-            if letter != ' ' || !is_calm {
+            if c != ' ' || !is_idle {
                 self.typed_at = now;
             }
-            self.doubted = None;
+            self.suppressed_key = None;
             return false;
         }
         // These open a text input themselves, which absorbs the characters that follow.
-        let begins_text = matches!(letter, 'n' | 'f');
+        let begins_text = matches!(c, 'n' | 'f');
         // With rapid repeated presses, the delay is measured from the first.
-        let first = self.doubted.filter(|(before, _)| *before == letter);
-        let is_sure = first.is_some_and(|(_, at)| now - at >= TWICE_MS);
-        if is_calm || is_sure || begins_text {
-            self.doubted = None;
+        let first = self.suppressed_key.filter(|(previous, _)| *previous == c);
+        let is_confirmed = first.is_some_and(|(_, at)| now - at >= DOUBLE_PRESS_MIN_MS);
+        if is_idle || is_confirmed || begins_text {
+            self.suppressed_key = None;
             return false;
         }
-        (self.doubted, self.typed_at) = (first.or(Some((letter, now))), now);
-        let question = match (letter, DeskStage::from_desk(&self.desk)) {
-            (' ', DeskStage::Rings) => Text::TypedAnswer,
-            ('d', DeskStage::Rings) => Text::TypedNotNow,
-            ('q', _) => Text::TypedQuit,
-            _ => Text::TypedKey,
+        (self.suppressed_key, self.typed_at) = (first.or(Some((c, now))), now);
+        let prompt = match (c, DeskStage::from_desk(&self.desk)) {
+            (' ', DeskStage::Ringing) => Text::RepeatToAnswer,
+            ('d', DeskStage::Ringing) => Text::RepeatToDecline,
+            ('q', _) => Text::RepeatToQuit,
+            _ => Text::RepeatToConfirm,
         };
-        self.tell(self.say(question).to_owned(), false, now);
+        self.show_notice(self.localise(prompt).to_owned(), false, now);
         true
     }
 
     /// True if `c` is currently a shortcut.
-    fn is_key(&self, letter: char, now: i64) -> bool {
-        let is_there = |wanted: char| keys::available_keys(&self.desk).any(|key| key.letter == wanted);
-        match (letter, place(letter)) {
-            (_, Some(place)) => self.has_choice(place),
+    fn is_shortcut(&self, c: char, now: i64) -> bool {
+        let is_bound = |shortcut: char| keys::available_keys(&self.desk).any(|key| key.shortcut == shortcut);
+        match (c, digit_index(c)) {
+            (_, Some(index)) => self.has_choice(index),
             ('m', _) if self.message(now).is_some() => true,
-            _ => is_there(letter),
+            _ => is_bound(c),
         }
     }
 
     /// True if a digit selects something: an outcome, a case or a script answer.
-    fn has_choice(&self, place: usize) -> bool {
+    fn has_choice(&self, index: usize) -> bool {
         let desk = &self.desk;
         if DeskStage::from_desk(desk) == DeskStage::WrapUp {
-            return child_outcomes(desk, &self.chosen).get(place).is_some();
+            return child_outcomes(desk, &self.outcome_path).get(index).is_some();
         }
         if desk.call.is_none() {
-            return desk.cases.get(place).is_some();
+            return desk.cases.get(index).is_some();
         }
-        let step = current_step(desk, &self.followed);
-        step.is_some_and(|step| step.choices.get(place).is_some())
+        let step = current_step(desk, &self.script_progress);
+        step.is_some_and(|step| step.choices.get(index).is_some())
     }
 
-    pub(super) fn type_char(&mut self, letter: char, now: i64) {
-        (self.typed_at, self.doubted) = (now, None);
+    pub(super) fn type_char(&mut self, c: char, now: i64) {
+        (self.typed_at, self.suppressed_key) = (now, None);
         match &mut self.mode {
-            Mode::Note if !letter.is_control() => {
-                if self.note.text.chars().count() < NOTE_LETTERS {
-                    self.note.text.push(letter);
-                    self.note.due = Some(now + NOTE_PAUSE_MS);
+            Mode::Note if !c.is_control() => {
+                if self.note.text.chars().count() < NOTE_CHARS_MAX {
+                    self.note.text.push(c);
+                    self.note.due = Some(now + NOTE_DEBOUNCE_MS);
                 }
             }
-            Mode::Case => self.talk.edit_case_text(|text| talk::push_char(text, letter), now),
-            Mode::Missing => self.talk.edit_answer(|text| talk::push_char(text, letter), now),
-            Mode::Typing(act, typed) if act.takes_text() => talk::push_char(typed, letter),
+            Mode::Case => self.editor.edit_case_text(|text| talk::push_char(text, c), now),
+            Mode::FieldAnswer => self.editor.edit_answer(|text| talk::push_char(text, c), now),
+            Mode::Typing(key_action, typed) if key_action.takes_text() => talk::push_char(typed, c),
             Mode::Typing(AgentKeyAction::Search, typed) => {
-                if !letter.is_control() && typed.chars().count() < QUESTION_LETTERS {
-                    typed.push(letter);
+                if !c.is_control() && typed.chars().count() < QUERY_CHARS_MAX {
+                    typed.push(c);
                 }
             }
             Mode::Typing(_, typed) => {
-                let fits = letter.is_ascii_alphanumeric() || "+*#".contains(letter);
-                if fits && typed.len() < NUMBER_LETTERS {
-                    typed.push(letter);
+                let is_dialable = c.is_ascii_alphanumeric() || "+*#".contains(c);
+                if is_dialable && typed.len() < NUMBER_CHARS_MAX {
+                    typed.push(c);
                 }
             }
-            Mode::Note | Mode::Keys | Mode::Over | Mode::Choice(_) => {}
+            Mode::Note | Mode::Normal | Mode::Interrupted | Mode::Choice(_) => {}
         }
     }
 }

@@ -92,64 +92,64 @@ pub enum AgentVerb {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum NameMatchMode {
     /// A unique prefix, for read-only commands.
-    Beginning,
+    Prefix,
     /// The full name.
-    Name,
+    Exact,
 }
 
 pub fn run(session: &Session, verb: AgentVerb) -> Result<Exit, Failure> {
-    let act = |id: String, action: &dyn Fn(String) -> Action| {
-        let run = |agent: &str| session.act(action(agent.to_owned()));
-        run_for_agent(session, &id, NameMatchMode::Name, run)
+    let run_action = |id: String, action: &dyn Fn(String) -> Action| {
+        let run = |agent: &str| session.run_action(action(agent.to_owned()));
+        run_for_agent(session, &id, NameMatchMode::Exact, run)
     };
     match verb {
-        AgentVerb::List(asked) => listing::agents(session, &asked),
-        AgentVerb::Edit(verb) => crate::cli::site::edit::run_in(session, "agent", verb),
-        AgentVerb::Show { id } => run_for_agent(session, &id, NameMatchMode::Beginning, |agent| {
+        AgentVerb::List(args) => listing::agents(session, &args),
+        AgentVerb::Edit(verb) => crate::cli::site::edit::run_for_section(session, "agent", verb),
+        AgentVerb::Show { id } => run_for_agent(session, &id, NameMatchMode::Prefix, |agent| {
             session.show(ops::agent_show(agent), &shape::AGENT)
         }),
         AgentVerb::SignIn { id, extension } => {
-            act(id, &|agent| Action::AgentSignIn { agent, extension: extension.clone() })
+            run_action(id, &|agent| Action::AgentSignIn { agent, extension: extension.clone() })
         }
-        AgentVerb::SignOut { id } => act(id, &|agent| Action::AgentSignOut { agent }),
+        AgentVerb::SignOut { id } => run_action(id, &|agent| Action::AgentSignOut { agent }),
         AgentVerb::Pause { id, reason } => {
-            act(id, &|agent| Action::AgentPause { agent, reason: reason.clone().unwrap_or_default() })
+            run_action(id, &|agent| Action::AgentPause { agent, reason: reason.clone().unwrap_or_default() })
         }
-        AgentVerb::Ready { id } => act(id, &|agent| Action::AgentReady { agent }),
-        AgentVerb::WrapUp { id } => act(id, &|agent| Action::AgentWrapUp { agent }),
-        AgentVerb::Extend { id, by_s } => act(id, &|agent| Action::AgentExtendWrapUp { agent, by_s }),
+        AgentVerb::Ready { id } => run_action(id, &|agent| Action::AgentReady { agent }),
+        AgentVerb::WrapUp { id } => run_action(id, &|agent| Action::AgentWrapUp { agent }),
+        AgentVerb::Extend { id, by_s } => run_action(id, &|agent| Action::AgentExtendWrapUp { agent, by_s }),
         AgentVerb::SkipFields { id, reason } => {
             let request = strowger_api::FieldSkipRequest { reason, call: None };
-            run_for_agent(session, &id, NameMatchMode::Name, |agent| {
+            run_for_agent(session, &id, NameMatchMode::Exact, |agent| {
                 session.submit(ops::agent_skip_fields(agent), &request)
             })
         }
-        AgentVerb::Message { id, text } => act(id, &|agent| Action::Message { agent, text: text.join(" ") }),
-        AgentVerb::HelpSeen { id } => act(id, &|agent| Action::HelpSeen { agent }),
+        AgentVerb::Message { id, text } => run_action(id, &|agent| Action::Message { agent, text: text.join(" ") }),
+        AgentVerb::HelpSeen { id } => run_action(id, &|agent| Action::HelpAcknowledge { agent }),
     }
 }
 
 /// Runs a command for the agent with this id. If there is none, `query` is resolved as a name.
 pub(crate) fn run_for_agent(
     session: &Session,
-    wanted: &str,
-    fits: NameMatchMode,
+    query: &str,
+    mode: NameMatchMode,
     run: impl Fn(&str) -> Result<Exit, Failure>,
 ) -> Result<Exit, Failure> {
-    match run(wanted) {
+    match run(query) {
         // A user who cannot see all agents gets a refusal instead of "not found".
         Err(failure) if matches!(failure.exit(), Exit::NotFound | Exit::Refused) => {
             let agents = session.client.call(ops::agent_list().json_items()).unwrap_or_default();
-            match named(&agents, wanted, fits)? {
+            match resolve_name(&agents, query, mode)? {
                 Some(id) => run(&id),
-                None => Err(with_fitting(failure, &agents, wanted)),
+                None => Err(with_suggestions(failure, &agents, query)),
             }
         }
         other => other,
     }
 }
 
-fn known(agents: &[Value]) -> impl Iterator<Item = NameCandidate<'_>> {
+fn name_candidates(agents: &[Value]) -> impl Iterator<Item = NameCandidate<'_>> {
     agents.iter().map(|agent| NameCandidate {
         id: agent["id"].as_str().unwrap_or_default(),
         name: agent["name"].as_str().filter(|name| !name.is_empty()),
@@ -157,14 +157,14 @@ fn known(agents: &[Value]) -> impl Iterator<Item = NameCandidate<'_>> {
 }
 
 /// Adds the agents that match a partial name to a "not found" error, as suggestions.
-fn with_fitting(mut failure: Failure, agents: &[Value], wanted: &str) -> Failure {
-    let fitting = match NameMatch::resolve(wanted, known(agents)) {
-        NameMatch::One(id) if id != wanted => known(agents).filter(|one| one.id == id).collect(),
-        NameMatch::Several(fitting) => fitting,
-        NameMatch::One(_) | NameMatch::Nothing => return failure,
+fn with_suggestions(mut failure: Failure, agents: &[Value], query: &str) -> Failure {
+    let matches = match NameMatch::resolve(query, name_candidates(agents)) {
+        NameMatch::Unique(id) if id != query => name_candidates(agents).filter(|candidate| candidate.id == id).collect(),
+        NameMatch::Ambiguous(matches) => matches,
+        NameMatch::Unique(_) | NameMatch::NotFound => return failure,
     };
-    if let Failure::Answered { exit: Exit::NotFound, problem, .. } = &mut failure {
-        problem.next = Some(format!("use the full name or the ID: {}", sanitise(&format_candidates(&fitting))));
+    if let Failure::Api { exit: Exit::NotFound, problem, .. } = &mut failure {
+        problem.next = Some(format!("use the full name or the ID: {}", sanitise(&format_candidates(&matches))));
     }
     failure
 }
@@ -173,18 +173,18 @@ fn with_fitting(mut failure: Failure, agents: &[Value], wanted: &str) -> Failure
 ///
 /// # Errors
 /// Fails if several agents match.
-fn named(agents: &[Value], wanted: &str, fits: NameMatchMode) -> Result<Option<String>, Failure> {
-    let known = known(agents);
-    let found = match fits {
-        NameMatchMode::Beginning => NameMatch::resolve(wanted, known),
-        NameMatchMode::Name => NameMatch::resolve_exact(wanted, known),
+fn resolve_name(agents: &[Value], query: &str, mode: NameMatchMode) -> Result<Option<String>, Failure> {
+    let candidates = name_candidates(agents);
+    let found = match mode {
+        NameMatchMode::Prefix => NameMatch::resolve(query, candidates),
+        NameMatchMode::Exact => NameMatch::resolve_exact(query, candidates),
     };
     match found {
-        NameMatch::One(id) => Ok(Some(id.to_owned()).filter(|id| id != wanted)),
-        NameMatch::Nothing => Ok(None),
-        NameMatch::Several(fitting) => Err(Failure::usage(
-            format!("{} agents match \"{}\"", fitting.len(), sanitise(wanted)),
-            format!("specify an ID: {}", sanitise(&format_candidates(&fitting))),
+        NameMatch::Unique(id) => Ok(Some(id.to_owned()).filter(|id| id != query)),
+        NameMatch::NotFound => Ok(None),
+        NameMatch::Ambiguous(matches) => Err(Failure::usage(
+            format!("{} agents match \"{}\"", matches.len(), sanitise(query)),
+            format!("specify an ID: {}", sanitise(&format_candidates(&matches))),
         )),
     }
 }
@@ -196,7 +196,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_agent_is_named_by_id_or_by_a_name_of_its_own() {
+    fn agent_is_resolved_by_id_or_unique_name() {
         let agents = [
             json!({"id": "a1", "name": "刘洋", "extension": "1001"}),
             json!({"id": "a2", "name": "Anna", "extension": "1002"}),
@@ -204,13 +204,13 @@ mod tests {
             json!({"id": "Eva", "name": "a9", "extension": "1004"}),
             json!({"id": "a5", "name": "Eva", "extension": null}),
         ];
-        for (wanted, id) in [("刘洋", Some("a1")), ("a1", None), ("Eva", None), ("Bob", None), ("刘", None)] {
-            let found = named(&agents, wanted, NameMatchMode::Name).expect("unambiguous");
-            assert_eq!(found.as_deref(), id, "{wanted}");
+        for (query, id) in [("刘洋", Some("a1")), ("a1", None), ("Eva", None), ("Bob", None), ("刘", None)] {
+            let found = resolve_name(&agents, query, NameMatchMode::Exact).expect("unambiguous");
+            assert_eq!(found.as_deref(), id, "{query}");
         }
-        let found = named(&agents, "刘", NameMatchMode::Beginning).expect("unambiguous");
+        let found = resolve_name(&agents, "刘", NameMatchMode::Prefix).expect("unambiguous");
         assert_eq!(found.as_deref(), Some("a1"));
-        let Err(Failure::Usage { next, .. }) = named(&agents, "Anna", NameMatchMode::Name) else {
+        let Err(Failure::Usage { next, .. }) = resolve_name(&agents, "Anna", NameMatchMode::Exact) else {
             panic!("the name is ambiguous");
         };
         assert!(next.ends_with("Anna (a2), anna (a3)"), "{next}");

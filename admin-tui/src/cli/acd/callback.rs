@@ -25,7 +25,7 @@ pub enum CallbackVerb {
 
 pub fn callback(session: &Session, verb: CallbackVerb) -> Result<Exit, Failure> {
     match verb {
-        CallbackVerb::Cancel { id } => session.act(Action::CallbackCancel { callback: id }),
-        CallbackVerb::Take { caller } => session.act(Action::CallbackTake { caller }),
+        CallbackVerb::Cancel { id } => session.run_action(Action::CallbackCancel { callback: id }),
+        CallbackVerb::Take { caller } => session.run_action(Action::CallbackSchedule { caller }),
     }
 }

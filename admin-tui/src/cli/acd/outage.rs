@@ -61,42 +61,42 @@ pub struct StartArgs {
 
 pub fn run(session: &Session, verb: OutageVerb) -> Result<Exit, Failure> {
     let outage = match verb {
-        OutageVerb::List(asked) => {
-            return listing::list_generic(session, (ops::outage_list().target(), &shape::OUTAGE), &asked);
+        OutageVerb::List(args) => {
+            return listing::list_generic(session, (ops::outage_list().target(), &shape::OUTAGE), &args);
         }
         OutageVerb::Start(args) => {
-            let new = NewOutage {
+            let request = NewOutage {
                 text: args.text,
                 voice: args.voice,
-                file: args.file.as_deref().map(read).transpose()?,
+                file: args.file.as_deref().map(read_audio_file).transpose()?,
                 queues: args.queues,
                 numbers: args.numbers,
                 callers: args.callers,
                 callback: Some(!args.no_callback),
                 for_s: args.for_s,
             };
-            session.client.send(ops::outage_start().json(), &new)?
+            session.client.send(ops::outage_start().json(), &request)?
         }
         OutageVerb::End { id } => {
-            let id = id.map_or_else(|| only_outage(session), Ok)?;
+            let id = id.map_or_else(|| sole_outage_id(session), Ok)?;
             session.client.call(ops::outage_end(&id).json())?
         }
     };
-    session.one(&shape::OUTAGE, &outage)
+    session.print_item(&shape::OUTAGE, &outage)
 }
 
-fn only_outage(session: &Session) -> Result<String, Failure> {
+fn sole_outage_id(session: &Session) -> Result<String, Failure> {
     match session.client.call(ops::outage_list())?.as_slice() {
         [only] => Ok(only.id.clone()),
         [] => Err(Failure::usage("no outage is active", "it may have expired; see `strowger outage list`")),
-        all => {
-            Err(Failure::usage(format!("{} outages are active", all.len()), "give an ID from `strowger outage list`"))
+        outages => {
+            Err(Failure::usage(format!("{} outages are active", outages.len()), "give an ID from `strowger outage list`"))
         }
     }
 }
 
 /// Reads one byte beyond the limit, so that the node rejects an oversized file.
-fn read(path: &Path) -> Result<OutageFile, Failure> {
+fn read_audio_file(path: &Path) -> Result<OutageFile, Failure> {
     let limit = u64::try_from(OUTAGE_FILE_BYTES_MAX + 1).unwrap_or(u64::MAX);
     let mut bytes = Vec::new();
     File::open(path).and_then(|file| file.take(limit).read_to_end(&mut bytes)).map_err(|error| {

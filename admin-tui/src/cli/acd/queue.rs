@@ -76,14 +76,14 @@ pub struct MemberArgs {
 }
 
 impl MemberArgs {
-    fn act(&self, session: &Session, action: impl Fn(String, String) -> Action) -> Result<Exit, Failure> {
-        run_for_agent(session, &self.agent, NameMatchMode::Name, |agent| {
-            session.act(action(agent.to_owned(), self.queue.clone()))
+    fn run_action(&self, session: &Session, action: impl Fn(String, String) -> Action) -> Result<Exit, Failure> {
+        run_for_agent(session, &self.agent, NameMatchMode::Exact, |agent| {
+            session.run_action(action(agent.to_owned(), self.queue.clone()))
         })
     }
 
     fn pause(&self, session: &Session, paused: bool, reason: Option<&str>) -> Result<Exit, Failure> {
-        self.act(session, |agent, queue| Action::QueuePause {
+        self.run_action(session, |agent, queue| Action::QueuePause {
             agent,
             queue: Some(queue),
             paused,
@@ -95,16 +95,16 @@ impl MemberArgs {
 pub fn queue(session: &Session, verb: QueueVerb) -> Result<Exit, Failure> {
     match verb {
         QueueVerb::List { waiting, order } => {
-            let is_meant = |one: &Value| !waiting || one["waiting"].as_u64().is_some_and(|count| count > 0);
-            list(session, (ops::queue_list().target(), &shape::QUEUE), &order, is_meant)
+            let predicate = |queue: &Value| !waiting || queue["waiting"].as_u64().is_some_and(|count| count > 0);
+            list(session, (ops::queue_list().target(), &shape::QUEUE), &order, predicate)
         }
         QueueVerb::AddAgent { queue, agent, for_s } => {
-            run_for_agent(session, &agent, NameMatchMode::Name, |agent| edit::add_agent(session, &queue, agent, for_s))
+            run_for_agent(session, &agent, NameMatchMode::Exact, |agent| edit::add_agent(session, &queue, agent, for_s))
         }
         QueueVerb::RemoveAgent { queue, agent } => {
-            run_for_agent(session, &agent, NameMatchMode::Name, |agent| edit::remove_agent(session, &queue, agent))
+            run_for_agent(session, &agent, NameMatchMode::Exact, |agent| edit::remove_agent(session, &queue, agent))
         }
-        QueueVerb::Join(member) => member.act(session, |agent, queue| Action::QueueJoin {
+        QueueVerb::Join(member) => member.run_action(session, |agent, queue| Action::QueueJoin {
             agent,
             queue,
             penalty: 0,
@@ -114,13 +114,13 @@ pub fn queue(session: &Session, verb: QueueVerb) -> Result<Exit, Failure> {
             state_interface: None,
             member_name: None,
         }),
-        QueueVerb::Leave(member) => member.act(session, |agent, queue| Action::QueueLeave { agent, queue }),
+        QueueVerb::Leave(member) => member.run_action(session, |agent, queue| Action::QueueLeave { agent, queue }),
         QueueVerb::Pause { member, reason } => member.pause(session, true, reason.as_deref()),
         QueueVerb::Unpause(member) => member.pause(session, false, None),
         QueueVerb::Penalty { member, penalty } => {
-            member.act(session, |agent, queue| Action::QueuePenalty { agent, queue: Some(queue), penalty })
+            member.run_action(session, |agent, queue| Action::QueuePenalty { agent, queue: Some(queue), penalty })
         }
         QueueVerb::Log(args) => queue_log::run(session, args),
-        QueueVerb::Edit(verb) => edit::run_in(session, "queue", verb),
+        QueueVerb::Edit(verb) => edit::run_for_section(session, "queue", verb),
     }
 }

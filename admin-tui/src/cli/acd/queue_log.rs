@@ -74,7 +74,7 @@ fn print(log: &[u8]) -> Result<bool, Failure> {
     match out.write_all(log).and_then(|()| out.flush()) {
         Ok(()) => Ok(true),
         Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(false),
-        Err(error) => Err(Failure::Unwritten {
+        Err(error) => Err(Failure::Write {
             what: "standard output".to_owned(),
             why: error.to_string(),
             next: "check the destination".to_owned(),

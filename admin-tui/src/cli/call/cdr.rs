@@ -133,9 +133,9 @@ pub struct ExportArgs {
 
 pub fn run(session: &Session, verb: &CdrVerb) -> Result<Exit, Failure> {
     match verb {
-        CdrVerb::List(asked) => list(session, asked),
+        CdrVerb::List(args) => list(session, args),
         CdrVerb::Show { id } => show(session, id),
-        CdrVerb::Export(asked) => export(session, asked),
+        CdrVerb::Export(args) => export(session, args),
     }
 }
 
@@ -150,7 +150,7 @@ struct Page {
 /// Reads the selected records page by page.
 struct Pages<'c> {
     client: &'c Client,
-    conditions: Vec<(&'static str, Option<String>)>,
+    filters: Vec<(&'static str, Option<String>)>,
     newest_first: bool,
     /// The cursor of the next page; `None` at the end.
     next: Option<String>,
@@ -162,7 +162,7 @@ impl<'c> Pages<'c> {
     fn new(client: &'c Client, selection: &CdrFilterArgs, newest_first: bool, from: &str) -> Self {
         let now = jiff::Timestamp::now();
         let time = |time: &Option<String>| time.as_deref().map(|time| resolve_time(time, now));
-        let conditions = vec![
+        let filters = vec![
             ("from", time(&selection.from)),
             ("to", time(&selection.to)),
             ("number", selection.number.clone()),
@@ -183,23 +183,23 @@ impl<'c> Pages<'c> {
             ("statement", selection.statement.clone()),
             ("numbers", selection.hide_numbers.then(|| "last4".to_owned())),
         ];
-        Self { client, conditions, newest_first, next: Some(from.to_owned()), zone: TimeZone::UTC }
+        Self { client, filters, newest_first, next: Some(from.to_owned()), zone: TimeZone::UTC }
     }
 
     /// Fetches up to `limit` more records; `None` at the end. An empty page may be followed by others.
-    fn next(&mut self, most: usize) -> Result<Option<Vec<Value>>, Failure> {
-        let Some(at) = &self.next else {
+    fn next(&mut self, limit: usize) -> Result<Option<Vec<Value>>, Failure> {
+        let Some(position) = &self.next else {
             return Ok(None);
         };
         let (count, cursor) = if self.newest_first { ("last", "before") } else { ("limit", "after") };
-        let most = most.min(limits::RECORDS_PAGE);
-        let mut request = ops::cdr_page().param(count, most).params(&self.conditions);
-        if !at.is_empty() {
-            request = request.param(cursor, at);
+        let limit = limit.min(limits::RECORDS_PAGE);
+        let mut request = ops::cdr_page().param(count, limit).params(&self.filters);
+        if !position.is_empty() {
+            request = request.param(cursor, position);
         }
         let mut page: Page = self.client.call(request.cast())?;
         // An older node ignores `disposition`.
-        if let Some((name, Some(value))) = self.conditions.iter().find(|one| one.0 == "disposition") {
+        if let Some((name, Some(value))) = self.filters.iter().find(|filter| filter.0 == "disposition") {
             page.records.retain(|cdr| cdr[*name] == value.as_str());
         }
         self.next = page.next;
@@ -208,46 +208,46 @@ impl<'c> Pages<'c> {
     }
 }
 
-pub fn list(session: &Session, asked: &ListArgs) -> Result<Exit, Failure> {
-    asked.order.check(&shape::CDR)?;
-    let mut more = None;
-    let exit = print_or_watch(&asked.order, || {
-        let (text, next) = text_of(session, asked)?;
-        more = next;
+pub fn list(session: &Session, args: &ListArgs) -> Result<Exit, Failure> {
+    args.order.check(&shape::CDR)?;
+    let mut next_cursor = None;
+    let exit = print_or_watch(&args.order, || {
+        let (text, next) = render_list(session, args)?;
+        next_cursor = next;
         Ok(text)
     })?;
-    if let Some(next) = &more {
-        let is_cut = asked.selection.last.or(asked.limit).is_none();
-        tell_of_more(session.output, asked.after.is_none(), is_cut, next);
+    if let Some(next) = &next_cursor {
+        let is_default_limit = args.selection.last.or(args.limit).is_none();
+        print_pagination_hint(session.output, args.after.is_none(), is_default_limit, next);
     }
     Ok(exit)
 }
 
 /// Renders the list, and returns it with the next page's cursor.
-fn text_of(session: &Session, asked: &ListArgs) -> Result<(String, Option<String>), Failure> {
-    let number = asked.selection.last.or(asked.limit);
-    let wanted = number.unwrap_or(limits::RECORDS_USUAL);
-    let from = asked.after.as_ref().or(asked.before.as_ref());
+fn render_list(session: &Session, args: &ListArgs) -> Result<(String, Option<String>), Failure> {
+    let requested = args.selection.last.or(args.limit);
+    let limit = requested.unwrap_or(limits::RECORDS_DEFAULT);
+    let from = args.after.as_ref().or(args.before.as_ref());
     let from = from.map_or("", String::as_str);
-    let newest_first = asked.after.is_none();
-    let mut pages = Pages::new(&session.client, &asked.selection, newest_first, from);
+    let newest_first = args.after.is_none();
+    let mut pages = Pages::new(&session.client, &args.selection, newest_first, from);
     let mut records: Vec<Value> = Vec::new();
-    while records.len() < wanted {
-        match pages.next(wanted - records.len())? {
-            Some(found) => records.extend(found),
+    while records.len() < limit {
+        match pages.next(limit - records.len())? {
+            Some(page) => records.extend(page),
             None => break,
         }
     }
     if session.output == Output::Table {
         mark_encrypted(&mut records);
     }
-    asked.order.apply(&shape::CDR, &mut records);
+    args.order.apply(&shape::CDR, &mut records);
     if session.output == Output::Table {
         let zone = &pages.zone;
         for record in &mut records {
             render::localise(record, zone);
-            explain(record);
-            leave_out_failed(record);
+            describe_status(record);
+            drop_failed_transfers(record);
         }
     }
     let text = render::list(session.output, &shape::CDR, &records);
@@ -257,57 +257,57 @@ fn text_of(session: &Session, asked: &ListArgs) -> Result<(String, Option<String
 fn show(session: &Session, id: &str) -> Result<Exit, Failure> {
     let record = session.client.call(ops::cdr_show(id).json())?;
     if session.output != Output::Table {
-        return session.one(&shape::CDR, &record);
+        return session.print_item(&shape::CDR, &record);
     }
-    session.print(&in_full(record, &session.zone()))
+    session.print(&render_detail(record, &session.zone()))
 }
 
 /// The lists in a CDR that get their own table, in display order.
-static PARTS: [(&str, &Shape); 7] = [
+static SUBTABLES: [(&str, &Shape); 7] = [
     ("segments", &shape::SEGMENT),
     ("transfers", &shape::TRANSFER),
     ("not_forwarded", &shape::NOT_FORWARDED),
     ("exits", &shape::EXIT),
-    ("legs", &shape::RECORD_LEG),
+    ("legs", &shape::CDR_LEG),
     ("quality", &shape::QUALITY),
     ("counted", &shape::COUNTED),
 ];
 
 /// Renders a whole CDR in the time zone `zone`: a line per field, and a table per list.
-fn in_full(mut record: Value, zone: &TimeZone) -> String {
+fn render_detail(mut record: Value, zone: &TimeZone) -> String {
     render::localise(&mut record, zone);
-    explain(&mut record);
-    for one in part(&mut record, "segments") {
+    describe_status(&mut record);
+    for segment in items_mut(&mut record, "segments") {
         for end in ["from", "to"] {
-            let time = one[end].as_str().map(|time| text::local(time, zone));
-            one[end] = time.into();
+            let time = segment[end].as_str().map(|time| text::local(time, zone));
+            segment[end] = time.into();
         }
     }
-    for one in part(&mut record, "transfers") {
-        let status = one["status"].as_u64().unwrap_or_default();
-        let words = match status {
+    for transfer in items_mut(&mut record, "transfers") {
+        let status = transfer["status"].as_u64().unwrap_or_default();
+        let description = match status {
             200 => "done",
             482 => "target already in the call",
             487 => "cancelled",
             _ => reason(status, 0),
         };
-        one["status"] = format!("{status} {words}").trim_end().into();
+        transfer["status"] = format!("{status} {description}").trim_end().into();
     }
     let mut tables = String::new();
-    for (field, shape) in PARTS {
+    for (field, shape) in SUBTABLES {
         // An empty list needs no table: it stays a line like the other fields.
-        let is_there = part(&mut record, field).next().is_some();
-        let fields = record.as_object_mut().filter(|_| is_there);
+        let has_items = items_mut(&mut record, field).next().is_some();
+        let fields = record.as_object_mut().filter(|_| has_items);
         if let Some(Value::Array(items)) = fields.and_then(|fields| fields.remove(field)) {
             let table = render::list(Output::Table, shape, &items);
             tables.push_str(&format!("\n{field}\n{table}"));
         }
     }
-    render::one(Output::Table, &shape::CDR, &record) + &tables
+    render::item(Output::Table, &shape::CDR, &record) + &tables
 }
 
 /// The items of a list in a record.
-fn part<'r>(record: &'r mut Value, field: &str) -> impl Iterator<Item = &'r mut Value> {
+fn items_mut<'r>(record: &'r mut Value, field: &str) -> impl Iterator<Item = &'r mut Value> {
     let items = record.get_mut(field).and_then(Value::as_array_mut);
     items.into_iter().flatten()
 }
@@ -323,42 +323,42 @@ fn mark_encrypted(records: &mut [Value]) {
         return;
     }
     for record in records {
-        let all = legs(record).reduce(|all, one| all && one);
+        let all_encrypted = legs(record).reduce(|all_encrypted, is_encrypted| all_encrypted && is_encrypted);
         if let Some(fields) = record.as_object_mut() {
-            fields.insert("encrypted".to_owned(), all.into());
+            fields.insert("encrypted".to_owned(), all_encrypted.into());
         }
     }
 }
 
 /// Drops failed transfers, since the list shows only completed ones.
-fn leave_out_failed(record: &mut Value) {
+fn drop_failed_transfers(record: &mut Value) {
     let transfers = record.get_mut("transfers").and_then(Value::as_array_mut);
     if let Some(transfers) = transfers {
-        transfers.retain(|one| one["status"] == 200);
+        transfers.retain(|transfer| transfer["status"] == 200);
     }
 }
 
 /// Adds a description to a record's SIP status.
-fn explain(record: &mut Value) {
+fn describe_status(record: &mut Value) {
     let Some(status) = record["sip_status"].as_u64() else {
         return;
     };
     let is_callback = record.get("callback").is_some_and(Value::is_string);
-    let is_unreached = is_callback && record["disposition"] == "no_answer";
-    let words = match status {
+    let is_unanswered_callback = is_callback && record["disposition"] == "no_answer";
+    let description = match status {
         // The agent hung up, or the customer called in meanwhile.
-        487 if is_unreached => "487 cancelled by the PBX".to_owned(),
+        487 if is_unanswered_callback => "487 cancelled by the PBX".to_owned(),
         _ => status_text(record),
     };
-    record["sip_status"] = words.into();
+    record["sip_status"] = description.into();
 }
 
 /// The SIP status of a record, with the trunk that caused it or its reason.
 pub(crate) fn status_text(record: &Value) -> String {
     let [status, q850] = ["sip_status", "q850"].map(|field| record[field].as_u64().unwrap_or(0));
     let failure = record["trunk_failure"].as_str().filter(|_| status >= 300);
-    let told = format!("{status} {}", failure.unwrap_or(reason(status, q850)));
-    told.trim_end().to_owned()
+    let text = format!("{status} {}", failure.unwrap_or(reason(status, q850)));
+    text.trim_end().to_owned()
 }
 
 /// Describes why a call failed, from the caller's SIP status and the Q.850 cause; empty if unknown.
@@ -396,58 +396,58 @@ fn reason(status: u64, q850: u64) -> &'static str {
 
 /// Prints a pagination hint on stderr. For machine-readable output with an explicit limit it is omitted, since the last
 /// record has the cursor.
-fn tell_of_more(output: Output, newest_first: bool, is_cut: bool, next: &str) {
-    let (which, option) = if newest_first { ("older", "--before") } else { ("newer", "--after") };
+fn print_pagination_hint(output: Output, newest_first: bool, is_default_limit: bool, next: &str) {
+    let (direction, option) = if newest_first { ("older", "--before") } else { ("newer", "--after") };
     match output {
-        Output::Json if is_cut => {
-            let more = json!({ "more": { "records": which, "next": format!("{option} {next}") } });
+        Output::Json if is_default_limit => {
+            let more = json!({ "more": { "records": direction, "next": format!("{option} {next}") } });
             eprint!("{}", render::json_line(&more));
         }
-        Output::Table => eprintln!("{which} records: {option} {next}; use --limit N for more"),
-        Output::Csv if is_cut => eprintln!("{which} records: {option} {next}"),
+        Output::Table => eprintln!("{direction} records: {option} {next}; use --limit N for more"),
+        Output::Csv if is_default_limit => eprintln!("{direction} records: {option} {next}"),
         Output::Json | Output::Csv => {}
     }
 }
 
-fn export(session: &Session, asked: &ExportArgs) -> Result<Exit, Failure> {
-    let wanted = asked.selection.last.unwrap_or(usize::MAX);
-    let newest_first = asked.selection.last.is_some();
-    let mut pages = Pages::new(&session.client, &asked.selection, newest_first, "");
+fn export(session: &Session, args: &ExportArgs) -> Result<Exit, Failure> {
+    let limit = args.selection.last.unwrap_or(usize::MAX);
+    let newest_first = args.selection.last.is_some();
+    let mut pages = Pages::new(&session.client, &args.selection, newest_first, "");
     // The first page provides the time zone.
-    let mut page = pages.next(wanted)?;
-    let mut sheet = if asked.selection.month.is_some() {
-        Sheet::with_layout(&asked.file, asked.separator, &pages.zone, Layout::for_statement())?
+    let mut page = pages.next(limit)?;
+    let mut sheet = if args.selection.month.is_some() {
+        Sheet::with_layout(&args.file, args.separator, &pages.zone, Layout::for_statement())?
     } else {
-        Sheet::create(&asked.file, asked.separator, &pages.zone)?
+        Sheet::create(&args.file, args.separator, &pages.zone)?
     };
-    let (mut count, mut told) = (0, 0);
+    let (mut count, mut reported) = (0, 0);
     while let Some(records) = page {
         for record in &records {
             sheet.add(record)?;
         }
         count += records.len();
-        if count - told >= limits::EXPORT_TOLD_EVERY && std::io::stderr().is_terminal() {
-            told = count;
+        if count - reported >= limits::EXPORT_PROGRESS_EVERY && std::io::stderr().is_terminal() {
+            reported = count;
             eprintln!("{count} calls …");
         }
-        page = if count < wanted { pages.next(wanted - count)? } else { None };
+        page = if count < limit { pages.next(limit - count)? } else { None };
     }
     sheet.finish()?;
-    let file = asked.file.display().to_string();
+    let file = args.file.display().to_string();
     let zone = pages.zone.iana_name().unwrap_or("UTC");
     if session.output == Output::Table {
         let file = text::sanitise(&file);
         return session.print(&format!("exported {count} calls to {file} (time zone {zone})\n"));
     }
-    let done = json!({ "file": file, "records": count, "timezone": zone });
-    session.one(&shape::EXPORTED, &done)
+    let summary = json!({ "file": file, "records": count, "timezone": zone });
+    session.print_item(&shape::EXPORTED, &summary)
 }
 
 /// Resolves a relative time for the API: `10m` means ten minutes ago.
 pub fn resolve_time(text: &str, now: jiff::Timestamp) -> String {
-    let back = text::duration_s(text).ok();
-    let back = back.and_then(|seconds| i64::try_from(seconds).ok());
-    let then = back.and_then(|back| now.checked_sub(jiff::SignedDuration::from_secs(back)).ok());
+    let ago = text::duration_s(text).ok();
+    let ago = ago.and_then(|seconds| i64::try_from(seconds).ok());
+    let then = ago.and_then(|ago| now.checked_sub(jiff::SignedDuration::from_secs(ago)).ok());
     then.map_or_else(|| text.to_owned(), |then| then.to_string())
 }
 
@@ -456,8 +456,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn failures_are_told_in_words() {
-        for (status, q850, wanted) in [
+    fn failure_statuses_get_a_description() {
+        for (status, q850, expected) in [
             (200, 16, "200"),
             (404, 1, "404 unknown number"),
             (403, 21, "403 not allowed"),
@@ -471,16 +471,16 @@ mod tests {
             (503, 34, "503 all channels busy"),
         ] {
             let mut record = json!({ "sip_status": status, "q850": q850 });
-            explain(&mut record);
-            assert_eq!(record["sip_status"], wanted);
+            describe_status(&mut record);
+            assert_eq!(record["sip_status"], expected);
         }
         let mut older = json!({ "sip_status": null });
-        explain(&mut older);
+        describe_status(&mut older);
         assert_eq!(older["sip_status"], Value::Null);
     }
 
     /// The CDR of a call with one failed and one successful transfer.
-    fn passed_on() -> Value {
+    fn transferred_cdr() -> Value {
         let transfer = |to: &str, status: u64| {
             json!({"by": "1002", "to": to, "at": "2026-11-22T01:00:30.000Z", "status": status,
                 "talk_ms": 0, "queue": null, "agent": null, "consult": null})
@@ -497,58 +497,58 @@ mod tests {
     }
 
     #[test]
-    fn one_record_tells_the_whole_story_of_its_call() {
+    fn detail_view_shows_fields_segments_and_transfers() {
         let zone = TimeZone::get("Asia/Shanghai").expect("a zone");
-        let text = in_full(passed_on(), &zone);
-        let has = |wanted: &[&str]| {
+        let text = render_detail(transferred_cdr(), &zone);
+        let has = |expected: &[&str]| {
             text.lines().any(|line| {
                 let cells = line.split("  ").map(str::trim);
                 let cells: Vec<&str> = cells.filter(|cell| !cell.is_empty()).collect();
-                cells.starts_with(wanted)
+                cells.starts_with(expected)
             })
         };
-        let (began, answered) = ("2026-11-22 09:00:00+08", "2026-11-22 09:00:05+08");
-        for wanted in [
-            &["started at", began][..],
+        let (started, answered) = ("2026-11-22 09:00:00+08", "2026-11-22 09:00:05+08");
+        for expected in [
+            &["started at", started][..],
             &["sip status", "200"],
             &["exits", "-"],
-            &["ring", "1002", "1001", began, answered],
+            &["ring", "1002", "1001", started, answered],
             &["talk", "1001", "1002", answered],
             &["2026-11-22 09:00:30+08", "1002", "1003", "486 busy"],
         ] {
-            assert!(has(wanted), "{wanted:?}: {text}");
+            assert!(has(expected), "{expected:?}: {text}");
         }
         let [ring, talk] = ["\nring     1002", "\ntalk     1001"].map(|part| text.find(part));
         assert!(ring < talk, "{text}");
     }
 
     #[test]
-    fn lists_name_only_transfers_that_succeeded() {
-        let mut record = passed_on();
-        leave_out_failed(&mut record);
+    fn list_shows_only_successful_transfers() {
+        let mut record = transferred_cdr();
+        drop_failed_transfers(&mut record);
         let text = render::list(Output::Table, &shape::CDR, &[record]);
         assert!(text.contains("1002 to 1004"), "{text}");
         assert!(!text.contains("1003"), "{text}");
     }
 
     #[test]
-    fn lists_tell_of_encryption_only_where_there_is_some() {
+    fn encrypted_column_appears_only_with_srtp_legs() {
         let leg = |media| json!({"media": media, "answered_at": "2026-11-22T01:00:05.000Z"});
-        let record = |one, two| json!({"legs": [leg(one), leg(two), {"media": null}]});
+        let record = |first, second| json!({"legs": [leg(first), leg(second), {"media": null}]});
         let mut records = [record("rtp", "rtp"), record("srtp", "rtp"), record("srtp", "srtp")];
-        for (count, is_told) in [(1, false), (3, true)] {
+        for (count, is_shown) in [(1, false), (3, true)] {
             mark_encrypted(&mut records[..count]);
             let text = render::list(Output::Table, &shape::CDR, &records[..count]);
-            assert_eq!(text.contains("ENCRYPTED"), is_told, "{text}");
+            assert_eq!(text.contains("ENCRYPTED"), is_shown, "{text}");
         }
         let marks = records.map(|record| record["encrypted"].as_bool());
         assert_eq!(marks, [false, false, true].map(Some));
     }
 
     #[test]
-    fn times_may_be_told_from_now() {
+    fn relative_times_are_resolved() {
         let now: jiff::Timestamp = "2026-11-22T09:00:00Z".parse().expect("a time");
-        for (text, wanted) in [
+        for (text, expected) in [
             ("10m", "2026-11-22T08:50:00Z"),
             ("2h", "2026-11-22T07:00:00Z"),
             ("1d", "2026-11-21T09:00:00Z"),
@@ -556,7 +556,7 @@ mod tests {
             ("m", "m"),
             ("", ""),
         ] {
-            assert_eq!(resolve_time(text, now), wanted, "{text}");
+            assert_eq!(resolve_time(text, now), expected, "{text}");
         }
     }
 }

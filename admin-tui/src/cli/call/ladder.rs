@@ -39,21 +39,21 @@ pub struct TraceArgs {
 }
 
 /// Prints a call's SIP ladder, or writes it as pcap.
-pub fn run(session: &Session, asked: &LadderArgs) -> Result<Exit, Failure> {
-    show(session, ops::call_ladder(&asked.id).cast(), &asked.form)
+pub fn run(session: &Session, args: &LadderArgs) -> Result<Exit, Failure> {
+    show(session, ops::call_ladder(&args.id).cast(), &args.form)
 }
 
 /// Shows a SIP trace, or writes it as pcap.
-pub fn show(session: &Session, mut request: Request<SipTrace>, asked: &TraceArgs) -> Result<Exit, Failure> {
-    if asked.hide_numbers {
+pub fn show(session: &Session, mut request: Request<SipTrace>, args: &TraceArgs) -> Result<Exit, Failure> {
+    if args.hide_numbers {
         request = request.param("numbers", "last4");
     }
-    if session.output == Output::Json && asked.pcap.is_none() {
+    if session.output == Output::Json && args.pcap.is_none() {
         let ladder = session.client.call(request.json())?;
         return session.print(&render::json(&ladder));
     }
     let ladder = session.client.call(request)?;
-    for node in &ladder.silent_nodes {
+    for node in &ladder.unresponsive_nodes {
         let node = text::sanitise(node);
         eprintln!("{node} is not responding; its SIP messages are missing");
     }
@@ -63,24 +63,24 @@ pub fn show(session: &Session, mut request: Request<SipTrace>, asked: &TraceArgs
              false in the node file"
         );
     }
-    if let Some(file) = &asked.pcap {
-        return write(session, &ladder, file);
+    if let Some(file) = &args.pcap {
+        return write_pcap(session, &ladder, file);
     }
     if session.output == Output::Csv {
         let steps = ladder.steps.iter().map(|step| json!(step));
         let steps: Vec<Value> = steps.collect();
         return session.print(&render::list(Output::Csv, &shape::LADDER, &steps));
     }
-    session.print(&drawn(&ladder.steps, &session.zone(), asked.full))
+    session.print(&render_ladder(&ladder.steps, &session.zone(), args.full))
 }
 
-fn drawn(steps: &[LadderStep], zone: &TimeZone, full: bool) -> String {
+fn render_ladder(steps: &[LadderStep], zone: &TimeZone, full: bool) -> String {
     let rows = steps.iter().map(|step| {
         let time = step.at.parse::<Timestamp>().map(|at| {
             let at = at.to_zoned(zone.clone());
             at.strftime("%H:%M:%S%.3f").to_string()
         });
-        let (peer, way) = match (&step.text, step.is_sent) {
+        let (peer, direction) = match (&step.text, step.is_sent) {
             (None, _) => (None, "*"),
             (Some(_), true) => (step.to.as_deref(), "<--"),
             (Some(_), false) => (step.from.as_deref(), "-->"),
@@ -92,7 +92,7 @@ fn drawn(steps: &[LadderStep], zone: &TimeZone, full: bool) -> String {
         json!({
             "time": time.unwrap_or_else(|_| step.at.to_string()),
             "peer": peer.unwrap_or_default(),
-            "way": way,
+            "way": direction,
             "node": step.node.as_deref().unwrap_or_default(),
             "what": what.trim_end(),
         })
@@ -115,15 +115,15 @@ fn drawn(steps: &[LadderStep], zone: &TimeZone, full: bool) -> String {
     out
 }
 
-fn write(session: &Session, ladder: &SipTrace, file: &Path) -> Result<Exit, Failure> {
+fn write_pcap(session: &Session, ladder: &SipTrace, file: &Path) -> Result<Exit, Failure> {
     let name = file.display().to_string();
-    std::fs::write(file, captured(&ladder.steps)).map_err(|why| Failure::unwritten(file, why))?;
+    std::fs::write(file, encode_pcap(&ladder.steps)).map_err(|error| Failure::write(file, error))?;
     session.print(&format!("{}\n", text::sanitise(&name)))
 }
 
 /// Encodes the messages as pcap: <https://www.ietf.org/archive/id/draft-ietf-opsawg-pcap-05.html>. TCP messages are
 /// also written as UDP datagrams, so that each is one packet.
-fn captured(steps: &[LadderStep]) -> Vec<u8> {
+fn encode_pcap(steps: &[LadderStep]) -> Vec<u8> {
     /// Link type for packets that start with the IP header.
     const RAW_IP: u32 = 101;
     let mut out = Vec::new();
@@ -139,7 +139,7 @@ fn captured(steps: &[LadderStep]) -> Vec<u8> {
         else {
             continue;
         };
-        let packet = packet(from, to, text.as_bytes());
+        let packet = udp_packet(from, to, text.as_bytes());
         let micros = u32::try_from(at.subsec_microsecond()).unwrap_or(0);
         let seconds = u32::try_from(at.as_second()).unwrap_or(0);
         let length = u32::try_from(packet.len()).unwrap_or(0);
@@ -152,11 +152,11 @@ fn captured(steps: &[LadderStep]) -> Vec<u8> {
 }
 
 /// Builds a UDP datagram (RFC 768) in an IP packet (RFC 791, RFC 8200).
-fn packet(from: SocketAddr, to: SocketAddr, body: &[u8]) -> Vec<u8> {
+fn udp_packet(from: SocketAddr, to: SocketAddr, body: &[u8]) -> Vec<u8> {
     /// Maximum UDP payload size.
-    const LONGEST: usize = 65_507;
+    const MAX_PAYLOAD: usize = 65_507;
     const UDP: u8 = 17;
-    let body = body.get(..LONGEST).unwrap_or(body);
+    let body = body.get(..MAX_PAYLOAD).unwrap_or(body);
     let length = u16::try_from(body.len() + 8).unwrap_or(u16::MAX);
     let mut datagram = Vec::with_capacity(body.len() + 8);
     for number in [from.port(), to.port(), length, 0] {
@@ -176,17 +176,17 @@ fn packet(from: SocketAddr, to: SocketAddr, body: &[u8]) -> Vec<u8> {
     let sum = if sum == 0 { u16::MAX } else { sum };
     datagram[6..8].copy_from_slice(&sum.to_be_bytes());
     let mut packet = if from.is_ipv4() {
-        let all = length.saturating_add(20).to_be_bytes();
-        let mut head = vec![0x45, 0, all[0], all[1], 0, 0, 0, 0, 64, UDP, 0, 0];
-        head.extend(&addresses);
-        let sum = checksum(&[&head]);
-        head[10..12].copy_from_slice(&sum.to_be_bytes());
-        head
+        let total_length = length.saturating_add(20).to_be_bytes();
+        let mut header = vec![0x45, 0, total_length[0], total_length[1], 0, 0, 0, 0, 64, UDP, 0, 0];
+        header.extend(&addresses);
+        let sum = checksum(&[&header]);
+        header[10..12].copy_from_slice(&sum.to_be_bytes());
+        header
     } else {
         let length = length.to_be_bytes();
-        let mut head = vec![0x60, 0, 0, 0, length[0], length[1], UDP, 64];
-        head.extend(&addresses);
-        head
+        let mut header = vec![0x60, 0, 0, 0, length[0], length[1], UDP, 64];
+        header.extend(&addresses);
+        header
     };
     packet.extend(datagram);
     packet
@@ -239,22 +239,22 @@ mod tests {
     }
 
     #[test]
-    fn messages_and_decisions_stand_below_each_other() {
+    fn ladder_interleaves_messages_and_events() {
         let zone = TimeZone::get("Asia/Shanghai").expect("valid time zone");
-        let text = drawn(&steps(), &zone, false);
+        let text = render_ladder(&steps(), &zone, false);
         let lines: Vec<&str> = text.lines().skip(1).collect();
         assert!(lines[0].starts_with("09:38:35.123  192.0.2.20:5060  -->"), "{text}");
         assert!(lines[1].ends_with("call.queued  queue main"), "{text}");
-        let full = drawn(&steps(), &zone, true);
+        let full = render_ladder(&steps(), &zone, true);
         assert!(full.contains("\n    Call-ID: x\n"), "{full}");
     }
 
     #[test]
-    fn a_capture_has_whole_packets_with_right_sums() {
-        let bytes = captured(&steps());
-        let (head, packet) = bytes.split_at(24 + 16);
-        assert!(head.starts_with(&[0xd4, 0xc3, 0xb2, 0xa1, 2, 0, 4, 0]));
-        let length = u32::from_le_bytes([head[32], head[33], head[34], head[35]]);
+    fn pcap_has_valid_lengths_and_checksums() {
+        let bytes = encode_pcap(&steps());
+        let (headers, packet) = bytes.split_at(24 + 16);
+        assert!(headers.starts_with(&[0xd4, 0xc3, 0xb2, 0xa1, 2, 0, 4, 0]));
+        let length = u32::from_le_bytes([headers[32], headers[33], headers[34], headers[35]]);
         assert_eq!(usize::try_from(length), Ok(packet.len()));
         let (ip, datagram) = packet.split_at(20);
         assert_eq!(checksum(&[ip]), 0, "a valid IP header checksums to 0");

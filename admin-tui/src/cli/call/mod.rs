@@ -225,8 +225,8 @@ pub struct MonitorArgs {
 
 pub fn run(session: &Session, verb: CallVerb) -> Result<Exit, Failure> {
     match verb {
-        CallVerb::List(asked) => listing::calls(session, &asked),
-        CallVerb::Ladder(asked) => ladder::run(session, &asked),
+        CallVerb::List(args) => listing::calls(session, &args),
+        CallVerb::Ladder(args) => ladder::run(session, &args),
         CallVerb::Dial { from, to, auto_answer, caller_id, customer_first } => {
             if customer_first || caller_id.is_some() {
                 session.client.require_level_3("--caller-id and --customer-first")?;
@@ -242,43 +242,43 @@ pub fn run(session: &Session, verb: CallVerb) -> Result<Exit, Failure> {
             })?;
             match outcome.get("call").and_then(Value::as_str) {
                 Some(call) if session.output == Output::Table => session.print(&format!("{call}\n")),
-                _ => session.outcome(&outcome),
+                _ => session.print_outcome(&outcome),
             }
         }
-        CallVerb::Redirect { id, to } => session.act(Action::CallRedirect { call: id, to }),
+        CallVerb::Redirect { id, to } => session.run_action(Action::CallRedirect { call: id, to }),
         CallVerb::Dtmf { id, digits, leg, receive } => {
-            session.act(Action::CallDtmf { call: id, digits, leg, duration_ms: None, receive })
+            session.run_action(Action::CallDtmf { call: id, digits, leg, duration_ms: None, receive })
         }
-        CallVerb::Hangup { id } => session.act(Action::CallHangup { call: id }),
+        CallVerb::Hangup { id } => session.run_action(Action::CallHangup { call: id }),
         CallVerb::Transfer { id, to, by, consult, wait } => {
             transfer::run(session, Action::CallTransfer { call: id, to, by, consult }, wait)
         }
         CallVerb::Complete { id, wait } => transfer::run(session, Action::CallComplete { call: id }, wait),
-        CallVerb::Reconnect { id } => session.act(Action::CallReconnect { call: id }),
-        CallVerb::Secret { id, secret } => session.act(Action::CallSecret { call: id, secret }),
-        CallVerb::Join { id, to, by } => session.act(Action::CallJoin { call: id, to, by }),
+        CallVerb::Reconnect { id } => session.run_action(Action::CallReconnect { call: id }),
+        CallVerb::Secret { id, secret } => session.run_action(Action::CallSecureDtmf { call: id, secret }),
+        CallVerb::Join { id, to, by } => session.run_action(Action::CallJoin { call: id, to, by }),
         CallVerb::Listen(args) => {
-            let mode = mode(&args);
-            listen(session, args.to, mode)
+            let mode = monitor_mode(&args);
+            monitor(session, args.to, mode)
         }
-        CallVerb::Whisper(to) => listen(session, to, Some("whisper")),
-        CallVerb::Barge(to) => listen(session, to, Some("join")),
-        CallVerb::TakeOver(to) => listen(session, to, Some("take_over")),
+        CallVerb::Whisper(to) => monitor(session, to, Some("whisper")),
+        CallVerb::Barge(to) => monitor(session, to, Some("join")),
+        CallVerb::TakeOver(to) => monitor(session, to, Some("take_over")),
         CallVerb::Park { id, at, by } => park(session, id, at, by),
-        CallVerb::Record { id } | CallVerb::Resume { id } => session.act(Action::CallRecord { call: id, on: true }),
-        CallVerb::Pause { id } => session.act(Action::CallRecord { call: id, on: false }),
-        CallVerb::Prioritize { id, weight } => session.act(Action::CallPrioritize { call: id, weight }),
-        CallVerb::Offer { id, result } => session.act(Action::Offer { call: id, result }),
+        CallVerb::Record { id } | CallVerb::Resume { id } => session.run_action(Action::CallRecord { call: id, on: true }),
+        CallVerb::Pause { id } => session.run_action(Action::CallRecord { call: id, on: false }),
+        CallVerb::Prioritize { id, weight } => session.run_action(Action::CallPrioritize { call: id, weight }),
+        CallVerb::Offer { id, result } => session.run_action(Action::Offer { call: id, result }),
         CallVerb::Lead { id, interest, product, note, next, owner } => {
-            session.act(Action::Lead { call: id, interest, product, note, next, owner })
+            session.run_action(Action::Lead { call: id, interest, product, note, next, owner })
         }
-        CallVerb::Distribute { id } => session.act(Action::CallDistribute { call: id }),
-        CallVerb::Prefer { id, agent } => session.act(Action::CallPrefer { call: id, agent }),
+        CallVerb::Distribute { id } => session.run_action(Action::CallDistribute { call: id }),
+        CallVerb::Prefer { id, agent } => session.run_action(Action::CallPrefer { call: id, agent }),
     }
 }
 
 /// The monitoring mode; `None` for silent monitoring.
-fn mode(args: &MonitorArgs) -> Option<&'static str> {
+fn monitor_mode(args: &MonitorArgs) -> Option<&'static str> {
     match (args.whisper, args.join, args.take_over) {
         (true, _, _) => Some("whisper"),
         (_, true, _) => Some("join"),
@@ -287,21 +287,21 @@ fn mode(args: &MonitorArgs) -> Option<&'static str> {
     }
 }
 
-fn listen(session: &Session, to: MonitorTargetArgs, mode: Option<&str>) -> Result<Exit, Failure> {
-    session.act(Action::CallListen { call: to.id, at: to.at, mode: mode.map(str::to_owned), whisper_to: None })
+fn monitor(session: &Session, to: MonitorTargetArgs, mode: Option<&str>) -> Result<Exit, Failure> {
+    session.run_action(Action::CallMonitor { call: to.id, at: to.at, mode: mode.map(str::to_owned), whisper_to: None })
 }
 
 /// Parks a call and prints the slot, since the PBX may have chosen it.
-fn park(session: &Session, call: String, place: Option<String>, by: Option<String>) -> Result<Exit, Failure> {
+fn park(session: &Session, call: String, slot: Option<String>, by: Option<String>) -> Result<Exit, Failure> {
     let request = ops::call_show(&call);
-    let outcome = session.send(Action::CallPark { call, place, by })?;
+    let outcome = session.send(Action::CallPark { call, slot, by })?;
     if session.output != Output::Table {
-        return session.outcome(&outcome);
+        return session.print_outcome(&outcome);
     }
     // The party may have hung up meanwhile.
     let parked = session.client.call(request).ok();
     match parked.as_ref().and_then(|call| call.parked_at.as_deref()) {
-        Some(place) => session.print(&format!("parked at {}\n", crate::text::sanitise(place))),
-        None => session.outcome(&outcome),
+        Some(parked_at) => session.print(&format!("parked at {}\n", crate::text::sanitise(parked_at))),
+        None => session.print_outcome(&outcome),
     }
 }

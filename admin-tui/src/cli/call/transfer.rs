@@ -12,17 +12,17 @@ use crate::stream::{EventStream, StreamItem};
 use crate::transfer::{Transfer, TransferResult};
 
 /// The state of a transfer when the command ends.
-enum Known {
+enum TransferStatus {
     Ended(TransferResult),
-    Rings,
+    Ringing,
     /// The event stream was unavailable or closed.
-    Nothing,
+    Unknown,
 }
 
 /// Sends the command and waits for the transfer result, only briefly unless `wait` is set.
 pub fn run(session: &Session, action: Action, wait: bool) -> Result<Exit, Failure> {
     let Some(transfer) = Transfer::from_action(&action) else {
-        return session.act(action);
+        return session.run_action(action);
     };
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
@@ -33,45 +33,45 @@ pub fn run(session: &Session, action: Action, wait: bool) -> Result<Exit, Failur
     // Subscribe before sending the command, because a busy phone rejects the call immediately.
     let stream = runtime.block_on(EventStream::open(client.access(), &node, "now"));
     let mut outcome = session.send(action)?;
-    let patience = if wait { limits::TRANSFER_AWAITED } else { limits::TRANSFER_GLANCE };
-    let known = match stream {
-        Ok(stream) => runtime.block_on(follow(stream, &transfer, patience)),
-        Err(_) => Known::Nothing,
+    let timeout = if wait { limits::TRANSFER_WAIT_TIMEOUT } else { limits::TRANSFER_TIMEOUT };
+    let status = match stream {
+        Ok(stream) => runtime.block_on(await_result(stream, &transfer, timeout)),
+        Err(_) => TransferStatus::Unknown,
     };
-    let (word, text) = match known {
-        Known::Ended(TransferResult::Failed(why)) => return Err(failed(why)),
-        Known::Ended(TransferResult::Taken) => ("taken", "done\n"),
-        Known::Rings => ("rings", "transfer started: no answer yet\n"),
-        Known::Nothing => ("unknown", "transfer started: result unknown; see `strowger call list`\n"),
+    let (label, text) = match status {
+        TransferStatus::Ended(TransferResult::Failed(reason)) => return Err(failed(reason)),
+        TransferStatus::Ended(TransferResult::Completed) => ("taken", "done\n"),
+        TransferStatus::Ringing => ("rings", "transfer started: no answer yet\n"),
+        TransferStatus::Unknown => ("unknown", "transfer started: result unknown; see `strowger call list`\n"),
     };
     if session.output == Output::Table {
         session.print(text)?;
     } else {
         if let Some(fields) = outcome.as_object_mut() {
-            fields.insert("transfer".to_owned(), word.into());
+            fields.insert("transfer".to_owned(), label.into());
         }
-        session.outcome(&outcome)?;
+        session.print_outcome(&outcome)?;
     }
-    Ok(if wait && word != "taken" { Exit::Unreachable } else { Exit::Done })
+    Ok(if wait && label != "taken" { Exit::Unreachable } else { Exit::Done })
 }
 
-async fn follow(mut stream: EventStream, transfer: &Transfer, patience: Duration) -> Known {
-    let until = tokio::time::Instant::now() + patience;
+async fn await_result(mut stream: EventStream, transfer: &Transfer, timeout: Duration) -> TransferStatus {
+    let deadline = tokio::time::Instant::now() + timeout;
     loop {
-        match tokio::time::timeout_at(until, stream.next()).await {
+        match tokio::time::timeout_at(deadline, stream.next()).await {
             Ok(StreamItem::Event(event, _)) => {
-                if let Some(ending) = transfer.result(&event) {
-                    return Known::Ended(ending);
+                if let Some(result) = transfer.result(&event) {
+                    return TransferStatus::Ended(result);
                 }
             }
-            Ok(StreamItem::Ended(_) | StreamItem::Refused(_)) => return Known::Nothing,
-            Err(_) => return Known::Rings,
+            Ok(StreamItem::Ended(_) | StreamItem::Refused(_)) => return TransferStatus::Unknown,
+            Err(_) => return TransferStatus::Ringing,
         }
     }
 }
 
 /// Uses the same error code as the PBX does for a transfer that fails immediately.
-fn failed(why: &str) -> Failure {
+fn failed(reason: &str) -> Failure {
     let next = "check the call's current parties with `strowger call list`";
-    Failure::refused("SW0604", &format!("transfer failed: {why}"), next)
+    Failure::refused("SW0604", &format!("transfer failed: {reason}"), next)
 }

@@ -12,44 +12,44 @@ use crate::text;
 /// Prints each routing decision in detail, because a list has no room for the agents.
 pub fn run(session: &Session, call: &str) -> Result<Exit, Failure> {
     if session.output != Output::Table {
-        return session.list(ops::call_why(call), &shape::EXPLANATION);
+        return session.list(ops::call_routing_decisions(call), &shape::EXPLANATION);
     }
     // Older nodes do not provide a summary.
-    let first = found(session.client.call(ops::call_summary(call)))?;
+    let summary = optional(session.client.call(ops::call_summary(call)))?;
     let mut parts: Vec<String> = Vec::new();
-    parts.extend(first.map(|one| format!("{}\n", text::sanitise(&one.sentence))));
-    let mut items = session.client.call(ops::call_why(call).json_items())?;
+    parts.extend(summary.map(|explanation| format!("{}\n", text::sanitise(&explanation.summary))));
+    let mut items = session.client.call(ops::call_routing_decisions(call).json_items())?;
     if items.is_empty() && !call.starts_with("int_") {
-        let words = without_offer(session, call)?;
-        parts.push(format!("{}\n", text::sanitise(&words)));
+        let explanation = explain_without_offer(session, call)?;
+        parts.push(format!("{}\n", text::sanitise(&explanation)));
         return session.print(&parts.concat());
     }
     session.localise(&shape::EXPLANATION, &mut items);
-    let each = items.iter();
-    parts.extend(each.map(|item| render::one(Output::Table, &shape::EXPLANATION, item)));
+    let decisions = items.iter();
+    parts.extend(decisions.map(|item| render::item(Output::Table, &shape::EXPLANATION, item)));
     session.print(&parts.join("\n"))
 }
 
 /// Describes the outcome of a call that has no routing decisions.
-fn without_offer(session: &Session, call: &str) -> Result<String, Failure> {
-    if let Some(live) = found(session.client.call(ops::call_show(call).json()))? {
-        return Ok(of_live(&live));
+fn explain_without_offer(session: &Session, call: &str) -> Result<String, Failure> {
+    if let Some(live) = optional(session.client.call(ops::call_show(call).json()))? {
+        return Ok(explain_active(&live));
     }
-    let record = found(session.client.call(ops::cdr_show(call).json()))?;
+    let record = optional(session.client.call(ops::cdr_show(call).json()))?;
     let hidden = "the call was not offered to any agent within your token's scope";
-    Ok(record.map_or_else(|| hidden.to_owned(), |record| of_ended(&record)))
+    Ok(record.map_or_else(|| hidden.to_owned(), |record| explain_ended(&record)))
 }
 
 /// Maps 403 and 404 responses to `None`.
-fn found<T>(answer: Result<T, Failure>) -> Result<Option<T>, Failure> {
-    match answer {
+fn optional<T>(result: Result<T, Failure>) -> Result<Option<T>, Failure> {
+    match result {
         Ok(value) => Ok(Some(value)),
         Err(failure) if matches!(failure.status(), Some(403 | 404)) => Ok(None),
         Err(failure) => Err(failure),
     }
 }
 
-fn of_live(call: &Value) -> String {
+fn explain_active(call: &Value) -> String {
     match (call["state"].as_str(), call["queue"].as_str()) {
         (Some("queued"), Some(queue)) => {
             format!("the call is waiting in queue {queue} and has not been offered to an agent yet")
@@ -58,7 +58,7 @@ fn of_live(call: &Value) -> String {
     }
 }
 
-fn of_ended(record: &Value) -> String {
+fn explain_ended(record: &Value) -> String {
     if record["call_data"]["synthetic"] == "true" {
         return "synthetic calls have no routing decisions".to_owned();
     }
@@ -66,14 +66,14 @@ fn of_ended(record: &Value) -> String {
     if record["agent"].is_string() || rang_in_queue(segments) {
         return "agents were offered the call, but the routing decision is outside your token's scope".to_owned();
     }
-    let end = end(record, segments);
+    let end = describe_end(record, segments);
     let exits = record["exits"].as_array();
     let last = exits.and_then(|exits| exits.last());
     if let Some(queue) = record["queue"].as_str() {
         format!("no agent in queue {queue} was offered the call: {end}")
     } else if let Some(exit) = last {
         let queue = exit["queue"].as_str().unwrap_or_default();
-        let why = match exit["cause"].as_str() {
+        let reason = match exit["cause"].as_str() {
             Some("max_wait") => "after the maximum wait time",
             Some("full") => "because it was full",
             Some("no_agents") => "because it was unstaffed",
@@ -81,7 +81,7 @@ fn of_ended(record: &Value) -> String {
             Some("redirect") => "on a redirect",
             _ => "under an overflow rule",
         };
-        format!("no agent in queue {queue} was offered the call: the caller left the queue {why}; {end}")
+        format!("no agent in queue {queue} was offered the call: the caller left the queue {reason}; {end}")
     } else if record["callback"].is_string() {
         format!("this was a callback with no agent assigned yet: {end}")
     } else {
@@ -91,33 +91,33 @@ fn of_ended(record: &Value) -> String {
 
 /// Whether a phone rang while the caller was queued, which implies an offer to an agent.
 fn rang_in_queue(segments: &[Value]) -> bool {
-    let is = |one: &Value, kind: &str| one["kind"] == kind;
+    let has_kind = |segment: &Value, kind: &str| segment["kind"] == kind;
     // All timestamps have the same format, so string order is time order.
-    let began = |one: &Value| one["from"].as_str().map(str::to_owned);
-    let ended = |one: &Value| one["to"].as_str().map(str::to_owned);
-    let mut rings = segments.iter().filter(|one| is(one, "ring"));
+    let started = |segment: &Value| segment["from"].as_str().map(str::to_owned);
+    let ended = |segment: &Value| segment["to"].as_str().map(str::to_owned);
+    let mut rings = segments.iter().filter(|segment| has_kind(segment, "ring"));
     rings.any(|ring| {
-        let mut waits = segments.iter().filter(|one| is(one, "queue"));
-        waits.any(|wait| began(wait) <= began(ring) && began(ring) < ended(wait))
+        let mut waits = segments.iter().filter(|segment| has_kind(segment, "queue"));
+        waits.any(|wait| started(wait) <= started(ring) && started(ring) < ended(wait))
     })
 }
 
 /// Describes how a call ended.
-fn end(record: &Value, segments: &[Value]) -> String {
+fn describe_end(record: &Value, segments: &[Value]) -> String {
     if let Some(other) = record["joined"].as_str() {
         return format!("it continued as {other}");
     }
     let number = |field: &str| record[field].as_u64().unwrap_or_default();
     let status = cdr::status_text(record);
     let mut rung: Vec<&str> = Vec::new();
-    for one in segments.iter().filter(|one| one["kind"] == "ring") {
-        let party = one["party"].as_str().unwrap_or_default();
+    for segment in segments.iter().filter(|segment| segment["kind"] == "ring") {
+        let party = segment["party"].as_str().unwrap_or_default();
         if !rung.contains(&party) {
             rung.push(party);
         }
     }
-    let went = (!rung.is_empty()).then(|| format!("it rang {}", rung.join(", ")));
-    match (record["disposition"].as_str().unwrap_or_default(), went) {
+    let ringing = (!rung.is_empty()).then(|| format!("it rang {}", rung.join(", ")));
+    match (record["disposition"].as_str().unwrap_or_default(), ringing) {
         ("answered", _) => match answered_by(record, segments) {
             Some(party) => format!("{party} answered it"),
             None => "the PBX answered it".to_owned(),
@@ -129,18 +129,18 @@ fn end(record: &Value, segments: &[Value]) -> String {
             "it was cancelled before the customer answered".to_owned()
         }
         ("abandoned", None) if number("sip_status") == 487 => "the caller hung up".to_owned(),
-        ("abandoned", Some(went)) if number("sip_status") == 487 => {
-            format!("{went}, and the caller hung up before it was answered")
+        ("abandoned", Some(ringing)) if number("sip_status") == 487 => {
+            format!("{ringing}, and the caller hung up before it was answered")
         }
-        (_, Some(went)) => format!("{went}, and ended with {status}"),
+        (_, Some(ringing)) => format!("{ringing}, and ended with {status}"),
         (_, None) => format!("it was not connected ({status})"),
     }
 }
 
 /// The first party that the caller was connected to.
 fn answered_by<'r>(record: &'r Value, segments: &'r [Value]) -> Option<&'r str> {
-    let mut talks = segments.iter().filter(|one| one["kind"] == "talk" || one["kind"] == "hold");
-    let first = talks.next()?;
+    let mut connected = segments.iter().filter(|segment| segment["kind"] == "talk" || segment["kind"] == "hold");
+    let first = connected.next()?;
     let mut parties = [&first["party"], &first["with"]].into_iter();
     let other = parties.find(|party| party.is_string() && **party != record["from"]);
     other.unwrap_or(&first["with"]).as_str()
@@ -164,7 +164,7 @@ mod tests {
     }
 
     #[test]
-    fn calls_in_no_queue_needed_no_agent() {
+    fn explains_unqueued_calls() {
         let talk = |with: &str| json!({"kind": "talk", "party": "1001", "with": with});
         for (record, end) in [
             (record("answered", 200, json!([ring("1002"), talk("1002")])), "1002 answered it"),
@@ -178,46 +178,46 @@ mod tests {
             (record("busy", 486, json!([ring("1002")])), "it rang 1002, and ended with 486 busy"),
             (record("rejected", 404, json!([])), "it was not connected (404 unknown number)"),
         ] {
-            let words = format!("the call was not queued, so no agent was selected: {end}");
-            assert_eq!(of_ended(&record), words);
+            let expected = format!("the call was not queued, so no agent was selected: {end}");
+            assert_eq!(explain_ended(&record), expected);
         }
     }
 
     #[test]
-    fn calls_back_are_not_given_up_by_the_customer() {
-        let mut back = record("no_answer", 487, json!([]));
-        back["callback"] = "7".into();
-        let words = "this was a callback with no agent assigned yet: it was cancelled before \
+    fn cancelled_callback_is_not_reported_as_abandoned() {
+        let mut callback = record("no_answer", 487, json!([]));
+        callback["callback"] = "7".into();
+        let expected = "this was a callback with no agent assigned yet: it was cancelled before \
                      the customer answered";
-        assert_eq!(of_ended(&back), words);
+        assert_eq!(explain_ended(&callback), expected);
     }
 
     #[test]
-    fn callers_may_leave_a_queue_before_any_offer() {
-        let waited = json!([{"kind": "queue", "party": "1001", "with": "main", "from": "09:59",
+    fn explains_queue_exit_before_any_offer() {
+        let segments = json!([{"kind": "queue", "party": "1001", "with": "main", "from": "09:59",
             "to": "10:00"}, ring("1005"), {"kind": "talk", "party": "1001", "with": "1005"}]);
-        let mut gave_up = record("abandoned", 487, json!([waited[0]]));
-        gave_up["queue"] = "main".into();
-        let words = "no agent in queue main was offered the call: the caller hung up";
-        assert_eq!(of_ended(&gave_up), words);
+        let mut abandoned = record("abandoned", 487, json!([segments[0]]));
+        abandoned["queue"] = "main".into();
+        let expected = "no agent in queue main was offered the call: the caller hung up";
+        assert_eq!(explain_ended(&abandoned), expected);
 
-        let mut went_on = record("answered", 200, waited);
-        went_on["exits"] = json!([{"queue": "main", "cause": "no_agents"}]);
-        let words = "no agent in queue main was offered the call: the caller left the queue because \
+        let mut overflowed = record("answered", 200, segments);
+        overflowed["exits"] = json!([{"queue": "main", "cause": "no_agents"}]);
+        let expected = "no agent in queue main was offered the call: the caller left the queue because \
                      it was unstaffed; 1005 answered it";
-        assert_eq!(of_ended(&went_on), words);
+        assert_eq!(explain_ended(&overflowed), expected);
 
         // A token scoped to another queue cannot see the routing decision.
-        went_on["segments"][0]["to"] = "10:01".into();
-        assert!(of_ended(&went_on).starts_with("agents were offered"));
+        overflowed["segments"][0]["to"] = "10:01".into();
+        assert!(explain_ended(&overflowed).starts_with("agents were offered"));
     }
 
     #[test]
-    fn live_calls_may_still_be_offered() {
-        let waits = json!({"state": "queued", "queue": "main"});
-        let words = "the call is waiting in queue main and has not been offered to an agent yet";
-        assert_eq!(of_live(&waits), words);
-        let talks = json!({"state": "bridged", "queue": null});
-        assert!(of_live(&talks).starts_with("the call is active"));
+    fn explains_active_calls_without_offers() {
+        let queued = json!({"state": "queued", "queue": "main"});
+        let expected = "the call is waiting in queue main and has not been offered to an agent yet";
+        assert_eq!(explain_active(&queued), expected);
+        let bridged = json!({"state": "bridged", "queue": null});
+        assert!(explain_active(&bridged).starts_with("the call is active"));
     }
 }

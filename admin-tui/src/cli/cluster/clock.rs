@@ -20,5 +20,5 @@ pub enum ClockVerb {
 pub fn run(session: &Session, verb: ClockVerb) -> Result<Exit, Failure> {
     let ClockVerb::Confirm { date } = verb;
     let clock = session.client.send(ops::clock_confirm().json(), &DateConfirmation { date })?;
-    session.one(&shape::CLOCK, &clock)
+    session.print_item(&shape::CLOCK, &clock)
 }

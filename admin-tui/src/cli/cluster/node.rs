@@ -57,30 +57,30 @@ pub fn run(session: &Session, verb: NodeVerb) -> Result<Exit, Failure> {
             session.field(&shape::INVITATION, &invitation, "token")
         }
         NodeVerb::Drain { id, within_s } => drain(session, &node_id(&id), Duration::from_secs(within_s)),
-        NodeVerb::Undrain { id } => session.act(Action::NodeUndrain { node: node_id(&id) }),
+        NodeVerb::Undrain { id } => session.run_action(Action::NodeUndrain { node: node_id(&id) }),
         NodeVerb::Remove { id, force } => remove(session, &node_id(&id), force),
     }
 }
 
 /// Drains a node and prints its call count until it reaches zero. The drain continues after a timeout.
-fn drain(session: &Session, id: &str, within: Duration) -> Result<Exit, Failure> {
-    let until = Instant::now() + within;
+fn drain(session: &Session, id: &str, timeout: Duration) -> Result<Exit, Failure> {
+    let deadline = Instant::now() + timeout;
     let outcome = session.send(Action::NodeDrain { node: id.to_owned() })?;
-    let mut shown = None;
+    let mut last_count = None;
     loop {
         let node = session.client.call(ops::node_show(id))?;
         // Scripts that ask for JSON expect one object or nothing on standard error.
-        let changed = shown.replace(node.calls) != Some(node.calls);
+        let changed = last_count.replace(node.calls) != Some(node.calls);
         if changed && session.output == Output::Table {
             eprintln!("{} has {} calls", crate::text::sanitise(&node.id), node.calls);
         }
         if node.calls == 0 {
-            return session.outcome(&outcome);
+            return session.print_outcome(&outcome);
         }
-        if Instant::now() >= until {
+        if Instant::now() >= deadline {
             return Err(Failure::Draining { node: node.id.into(), calls: node.calls });
         }
-        std::thread::sleep(limits::DRAIN_LOOK);
+        std::thread::sleep(limits::DRAIN_POLL_INTERVAL);
     }
 }
 
@@ -93,7 +93,7 @@ fn remove(session: &Session, id: &str, force: bool) -> Result<Exit, Failure> {
             "drain it first, or add --force",
         ));
     }
-    session.act(Action::NodeRemove { node: id.to_owned(), force })
+    session.run_action(Action::NodeRemove { node: id.to_owned(), force })
 }
 
 /// Accepts `2` and `node_2` for the same node.

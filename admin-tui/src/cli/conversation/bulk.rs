@@ -74,7 +74,7 @@ impl Selection {
     pub(super) fn apply(self, session: &Session, command: &ConversationCommand) -> Result<Exit, Failure> {
         let ids = match self.ids.as_slice() {
             [id] => return send_command(session, id, command),
-            [] => confirmed(self.filter.matching_ids(session)?, "conversations", self.yes)?,
+            [] => confirm_selection(self.filter.matching_ids(session)?, "conversations", self.yes)?,
             ids => ids.to_vec(),
         };
         let items = ids.into_iter().map(|id| ConversationBulkItem { id, command: command.clone(), seen: None });
@@ -104,11 +104,11 @@ impl SelectionFilter {
         let mut ids = Vec::new();
         loop {
             let page = session.client.call(ops::interaction_list().params(&query))?;
-            let selected = page.iter().filter(|one| {
-                one.subject.to_lowercase().contains(&subject)
-                    && self.queue.as_ref().is_none_or(|queue| *queue == one.queue)
+            let selected = page.iter().filter(|conversation| {
+                conversation.subject.to_lowercase().contains(&subject)
+                    && self.queue.as_ref().is_none_or(|queue| *queue == conversation.queue)
             });
-            ids.extend(selected.map(|one| one.id.to_string()));
+            ids.extend(selected.map(|conversation| conversation.id.to_string()));
             match page.get(PAGE - 1) {
                 Some(last) => query[0].1 = Some(last.id.to_string()),
                 None => return Ok(ids),
@@ -128,16 +128,16 @@ impl ProblemSelection {
         if let [(id, Some(seq))] = named.as_slice() {
             return send_command(session, id, &command(*seq));
         }
-        let mut listed = problems(session)?;
-        listed.retain(|one| {
-            self.account.as_ref().is_none_or(|own| *own == one.account)
-                && self.status.as_ref().is_none_or(|own| *own == one.status)
+        let mut listed = fetch_problems(session)?;
+        listed.retain(|problem| {
+            self.account.as_ref().is_none_or(|account| *account == problem.account)
+                && self.status.as_ref().is_none_or(|status| *status == problem.status)
         });
         let item = |id: &str, seq: u32| ConversationBulkItem { id: id.to_owned(), command: command(seq), seen: None };
         let mut items = Vec::new();
         for (id, seq) in &named {
-            let own = listed.iter().filter(|one| one.interaction.eq_ignore_ascii_case(id));
-            let seqs: Vec<u32> = seq.map_or_else(|| own.map(|one| one.seq).collect(), |seq| vec![seq]);
+            let matching = listed.iter().filter(|problem| problem.interaction.eq_ignore_ascii_case(id));
+            let seqs: Vec<u32> = seq.map_or_else(|| matching.map(|problem| problem.seq).collect(), |seq| vec![seq]);
             if seqs.is_empty() {
                 let what = format!("{id} has no problem message");
                 return Err(Failure::usage(what, "list them with `strowger interaction problems`"));
@@ -145,45 +145,45 @@ impl ProblemSelection {
             items.extend(seqs.into_iter().map(|seq| item(id, seq)));
         }
         if named.is_empty() {
-            let all = confirmed(listed, "messages", self.yes)?;
-            items.extend(all.iter().map(|one| item(&one.interaction, one.seq)));
+            let selected = confirm_selection(listed, "messages", self.yes)?;
+            items.extend(selected.iter().map(|problem| item(&problem.interaction, problem.seq)));
         }
         send_items(session, &items)
     }
 }
 
 /// Pairs each message number with the ID before it.
-fn parse_messages(words: &[String]) -> Vec<(&str, Option<u32>)> {
+fn parse_messages(args: &[String]) -> Vec<(&str, Option<u32>)> {
     let mut messages: Vec<(&str, Option<u32>)> = Vec::new();
-    for word in words.iter().flat_map(|word| word.split('.')) {
-        match (word.parse::<u32>(), messages.last().copied()) {
+    for arg in args.iter().flat_map(|arg| arg.split('.')) {
+        match (arg.parse::<u32>(), messages.last().copied()) {
             (Ok(seq), Some((id, previous))) => {
                 if previous.is_none() {
                     messages.pop();
                 }
                 messages.push((id, Some(seq)));
             }
-            _ => messages.push((word, None)),
+            _ => messages.push((arg, None)),
         }
     }
     messages
 }
 
-fn problems(session: &Session) -> Result<Vec<MessageProblem>, Failure> {
-    let mut all: Vec<MessageProblem> = Vec::new();
+fn fetch_problems(session: &Session) -> Result<Vec<MessageProblem>, Failure> {
+    let mut problems: Vec<MessageProblem> = Vec::new();
     loop {
-        let after = all.last().map(|one| format!("{}.{}", one.interaction, one.seq));
+        let after = problems.last().map(|problem| format!("{}.{}", problem.interaction, problem.seq));
         let query = [("after", after), ("limit", Some(PAGE.to_string()))];
         let page = session.client.call(ops::interaction_problems().params(&query))?;
         // An older node ignores `after`.
-        if page.is_empty() || page.first() == all.first() {
-            return Ok(all);
+        if page.is_empty() || page.first() == problems.first() {
+            return Ok(problems);
         }
-        all.extend(page);
+        problems.extend(page);
     }
 }
 
-fn confirmed<T>(selected: Vec<T>, noun: &str, yes: bool) -> Result<Vec<T>, Failure> {
+fn confirm_selection<T>(selected: Vec<T>, noun: &str, yes: bool) -> Result<Vec<T>, Failure> {
     let what = format!("matching {noun}: {}", selected.len());
     if yes || selected.is_empty() || confirm::is_interactive() && confirm::prompt_yes_no(&format!("{what}. Continue?"))?
     {
@@ -201,7 +201,7 @@ fn send_items(session: &Session, items: &[ConversationBulkItem]) -> Result<Exit,
         let done = results.len();
         results.extend(response.inspect_err(|_| eprintln!("stopped after at least {done} of {}", items.len()))?);
     }
-    let failed: Vec<Value> = results.iter().filter(|one| !one["error"].is_null()).cloned().collect();
+    let failed: Vec<Value> = results.iter().filter(|result| !result["error"].is_null()).cloned().collect();
     let summary = format!("{} done, {} failed\n", results.len() - failed.len(), failed.len());
     session.print(&match session.output {
         Output::Table if failed.is_empty() => summary,
@@ -217,8 +217,8 @@ mod tests {
 
     #[test]
     fn message_numbers_follow_their_interaction() {
-        let words = ["int_1", "3", "4", "int_2", "int_3.7"].map(str::to_owned);
+        let args = ["int_1", "3", "4", "int_2", "int_3.7"].map(str::to_owned);
         let expected = [("int_1", Some(3)), ("int_1", Some(4)), ("int_2", None), ("int_3", Some(7))];
-        assert_eq!(parse_messages(&words), expected);
+        assert_eq!(parse_messages(&args), expected);
     }
 }

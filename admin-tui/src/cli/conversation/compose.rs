@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use strowger_api::{MessageAttachment, NewConversation, NewConversationMessage, ops};
 
-use super::stored;
+use super::print_message;
 use crate::cli::{Session, command_id};
 use crate::error::{Exit, Failure};
 
@@ -98,7 +98,7 @@ pub(super) fn send(session: &Session, outbound: Outbound) -> Result<Exit, Failur
         customer: outbound.customer,
         case: outbound.case,
     };
-    stored(session, session.client.send(ops::interaction_send().json(), &request)?)
+    print_message(session, session.client.send(ops::interaction_send().json(), &request)?)
 }
 
 pub(super) fn reply(session: &Session, reply: Reply) -> Result<Exit, Failure> {
@@ -131,7 +131,7 @@ fn post(session: &Session, id: &str, message: NewConversationMessage, extras: Ex
         cc: extras.cc,
         ..message
     };
-    stored(session, session.client.send(ops::interaction_reply(id).json(), &message)?)
+    print_message(session, session.client.send(ops::interaction_reply(id).json(), &message)?)
 }
 
 impl Extras {

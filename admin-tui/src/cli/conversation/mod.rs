@@ -205,7 +205,7 @@ pub fn run(session: &Session, verb: InteractionVerb) -> Result<Exit, Failure> {
             send_command(session, &id, &Command::Retry { seq, to: Some(to), replaces })
         }
         InteractionVerb::Download { id, attachment, file } => {
-            recording::download_audio(session, ops::interaction_attachment(&id, &attachment).target(), &file)
+            recording::download_to_file(session, ops::interaction_attachment(&id, &attachment).target(), &file)
         }
         InteractionVerb::Problems(options) => listing::list_generic(
             session,
@@ -243,18 +243,18 @@ fn snooze(until: String) -> ConversationCommand {
 
 fn send_command(session: &Session, id: &str, command: &ConversationCommand) -> Result<Exit, Failure> {
     let request = ops::interaction_command(id).json();
-    changed(session, &session.client.send(request, command)?)
+    print_conversation(session, &session.client.send(request, command)?)
 }
 
-fn changed(session: &Session, conversation: &Value) -> Result<Exit, Failure> {
+fn print_conversation(session: &Session, conversation: &Value) -> Result<Exit, Failure> {
     session.summary(&shape::CONVERSATION, conversation, "done\n")
 }
 
-fn stored(session: &Session, message: Value) -> Result<Exit, Failure> {
+fn print_message(session: &Session, message: Value) -> Result<Exit, Failure> {
     if session.output == Output::Table {
         return session.print(&render::list(Output::Table, &shape::CONVERSATION_MESSAGE, &[message]));
     }
-    session.one(&shape::CONVERSATION_MESSAGE, &message)
+    session.print_item(&shape::CONVERSATION_MESSAGE, &message)
 }
 
 fn list(session: &Session, filter: &Filter) -> Result<String, Failure> {
@@ -306,12 +306,12 @@ fn show(session: &Session, id: &str) -> Result<Exit, Failure> {
         messages.extend(page);
     }
     if fields.get("merges").is_some_and(|count| *count != 0) {
-        messages.sort_by(|one, other| one.at.cmp(&other.at));
+        messages.sort_by(|message, other| message.at.cmp(&other.at));
     }
     match session.output {
         Output::Json => {
             fields.insert("transcript".to_owned(), json!(messages));
-            session.one(&shape::CONVERSATION, &fields.into())
+            session.print_item(&shape::CONVERSATION, &fields.into())
         }
         Output::Csv => {
             let rows: Vec<Value> = messages.iter().map(|message| json!(message)).collect();
@@ -322,7 +322,7 @@ fn show(session: &Session, id: &str) -> Result<Exit, Failure> {
             if let Some(claimed) = fields.remove("claimed") {
                 fields.insert("unverified_contact".to_owned(), claimed);
             }
-            session.one(&shape::CONVERSATION, &fields.into())?;
+            session.print_item(&shape::CONVERSATION, &fields.into())?;
             let zone = session.zone();
             session.print(&messages.iter().map(|message| transcript_entry(message, &zone)).collect::<String>())
         }
@@ -357,6 +357,6 @@ fn transcript_entry(message: &ConversationMessage, zone: &jiff::tz::TimeZone) ->
 }
 
 fn delete(session: &Session, id: &str, yes: bool) -> Result<Exit, Failure> {
-    confirm::deletion(yes, &format!("Permanently delete {}?", text::sanitise(id)))?;
-    changed(session, &session.client.call(ops::interaction_delete(id).json())?)
+    confirm::require_deletion_confirmed(yes, &format!("Permanently delete {}?", text::sanitise(id)))?;
+    print_conversation(session, &session.client.call(ops::interaction_delete(id).json())?)
 }

@@ -88,7 +88,7 @@ pub fn run(session: &Session, verb: AppointmentVerb) -> Result<Exit, Failure> {
         AppointmentVerb::Slots { station, from, days } => {
             let request = ops::station_slots(&station).param("days", days).params(&[("from", from)]);
             let slots: Vec<Value> = client.call(request.json_items())?;
-            return session.rows(&shape::SLOT, &slots);
+            return session.print_rows(&shape::SLOT, &slots);
         }
         AppointmentVerb::Book { case, station, start } => {
             client.send(ops::appointment_book(&case).json(), &NewAppointment { station, start })?
@@ -101,17 +101,17 @@ pub fn run(session: &Session, verb: AppointmentVerb) -> Result<Exit, Failure> {
         AppointmentVerb::Complete { case } => set_state(&case, "completed")?,
         AppointmentVerb::NoShow { case } => set_state(&case, "no_show")?,
     };
-    session.one(&shape::APPOINTMENT, appointments_in(&case).last().unwrap_or(&Value::Null))
+    session.print_item(&shape::APPOINTMENT, appointments_in(&case).last().unwrap_or(&Value::Null))
 }
 
 fn list(session: &Session, filter: &AppointmentFilter) -> Result<Exit, Failure> {
-    let most = filter.limit.unwrap_or(limits::RECORDS_USUAL);
+    let limit = filter.limit.unwrap_or(limits::RECORDS_DEFAULT);
     let (mut rows, mut after) = (Vec::new(), None);
-    while rows.len() < most {
+    while rows.len() < limit {
         let request = ops::appointment_list()
             .params(&filter.period.query())
             .params(&[("station", filter.station.clone()), ("state", filter.state.clone()), ("after", after)])
-            .param("limit", (most - rows.len()).min(limits::RECORDS_PAGE));
+            .param("limit", (limit - rows.len()).min(limits::RECORDS_PAGE));
         let page: Value = session.client.call(request.json())?;
         rows.extend_from_slice(appointments_in(&page));
         after = page.get("next").and_then(Value::as_str).map(str::to_owned);
@@ -122,7 +122,7 @@ fn list(session: &Session, filter: &AppointmentFilter) -> Result<Exit, Failure> 
     if after.is_some() {
         warn_truncated(session.output, filter.limit, "use --limit N for more");
     }
-    session.rows(&shape::APPOINTMENT, &rows)
+    session.print_rows(&shape::APPOINTMENT, &rows)
 }
 
 fn appointments_in(response: &Value) -> &[Value] {

@@ -5,35 +5,35 @@ use strowger_api::{CaseKind, CaseRequest, ops};
 
 use super::case_import::{self, CaseImportArgs};
 use super::export::{self, ExportArgs};
-use super::record::{assignment, history};
+use super::record::{parse_assignment, history};
 use crate::cli::call::cdr::resolve_time;
 use crate::cli::listing::{ListDisplayArgs, TimeRange, print_or_watch, warn_truncated};
 use crate::cli::{Session, command_id};
 use crate::error::{Exit, Failure};
 use crate::limits;
 use crate::render::{self, Output, shape};
-use crate::sheet::{Column, Kind as Form, Layout, Sheet};
+use crate::sheet::{Column, Kind as ColumnKind, Layout, Sheet};
 
 /// Default row limit of `case list`.
-const LISTED: usize = 100;
+const DEFAULT_LIMIT: usize = 100;
 
 /// Export columns common to all cases: heading, width, field and format.
-const COLUMNS: [(&str, u8, &str, Form); 15] = [
-    ("Case", 22, "id", Form::Text),
-    ("Kind", 14, "title", Form::Text),
-    ("Subject", 40, "subject", Form::Text),
-    ("State", 10, "state", Form::Text),
-    ("Owner", 16, "owner", Form::Text),
-    ("Step", 16, "step", Form::Text),
-    ("Opened", 19, "opened_at", Form::Time),
-    ("Due", 19, "due_at", Form::Time),
-    ("Call back", 19, "call_back_at", Form::Time),
-    ("Closed", 19, "closed_at", Form::Time),
-    ("Opened again", 12, "reopened", Form::Number),
-    ("Customer", 14, "customer", Form::Text),
-    ("Name", 20, "name", Form::Text),
-    ("Number", 18, "call_back_to", Form::Text),
-    ("Client", 14, "client", Form::Text),
+const COLUMNS: [(&str, u8, &str, ColumnKind); 15] = [
+    ("Case", 22, "id", ColumnKind::Text),
+    ("Kind", 14, "title", ColumnKind::Text),
+    ("Subject", 40, "subject", ColumnKind::Text),
+    ("State", 10, "state", ColumnKind::Text),
+    ("Owner", 16, "owner", ColumnKind::Text),
+    ("Step", 16, "step", ColumnKind::Text),
+    ("Opened", 19, "opened_at", ColumnKind::Time),
+    ("Due", 19, "due_at", ColumnKind::Time),
+    ("Call back", 19, "call_back_at", ColumnKind::Time),
+    ("Closed", 19, "closed_at", ColumnKind::Time),
+    ("Opened again", 12, "reopened", ColumnKind::Number),
+    ("Customer", 14, "customer", ColumnKind::Text),
+    ("Name", 20, "name", ColumnKind::Text),
+    ("Number", 18, "call_back_to", ColumnKind::Text),
+    ("Client", 14, "client", ColumnKind::Text),
 ];
 
 /// Case subcommands.
@@ -42,7 +42,7 @@ pub enum CaseVerb {
     /// List unresolved cases, earliest due first
     List {
         #[command(flatten)]
-        wanted: ListArgs,
+        filter: ListArgs,
         #[command(flatten)]
         order: ListDisplayArgs,
     },
@@ -117,9 +117,9 @@ pub enum CaseVerb {
     /// Export all matching cases to .xlsx or .csv; takes the same filters as `case list`
     Export {
         #[command(flatten)]
-        asked: ExportArgs,
+        args: ExportArgs,
         #[command(flatten)]
-        wanted: ListArgs,
+        filter: ListArgs,
     },
     /// List case types with their deadlines, steps and fields
     #[command(visible_alias = "types")]
@@ -210,95 +210,95 @@ pub struct CountArgs {
 }
 
 pub fn run(session: &Session, verb: CaseVerb) -> Result<Exit, Failure> {
-    let wish = || CaseRequest { command: Some(command_id()), ..CaseRequest::default() };
-    let change = |id: &str, wish: &CaseRequest| {
-        let case = session.client.send(ops::case_edit(id).json(), wish)?;
-        one(session, case)
+    let request = || CaseRequest { command: Some(command_id()), ..CaseRequest::default() };
+    let edit = |id: &str, request: &CaseRequest| {
+        let case = session.client.send(ops::case_edit(id).json(), request)?;
+        print_case(session, case)
     };
     let set_state = |id: &str, state: &str, note| {
         let state = Some(state.to_owned());
-        let wish = CaseRequest { state, note, ..wish() };
-        change(id, &wish)
+        let request = CaseRequest { state, note, ..request() };
+        edit(id, &request)
     };
     match verb {
-        CaseVerb::List { wanted, order } => list(session, &wanted, &order),
-        CaseVerb::Open(asked) => open(session, *asked, wish()),
+        CaseVerb::List { filter, order } => list(session, &filter, &order),
+        CaseVerb::Open(args) => open(session, *args, request()),
         CaseVerb::Assign { id, owner } => {
             let owner = Some(owner);
-            change(&id, &CaseRequest { owner, ..wish() })
+            edit(&id, &CaseRequest { owner, ..request() })
         }
         CaseVerb::Step { id, title } => {
             // An empty title selects the next step.
             let step = Some(title.unwrap_or_default());
-            change(&id, &CaseRequest { step, ..wish() })
+            edit(&id, &CaseRequest { step, ..request() })
         }
         CaseVerb::Close { id, note } => set_state(&id, "closed", note),
         CaseVerb::Reopen { id, note } => set_state(&id, "open", note),
         CaseVerb::Note { id, text } => {
             let note = Some(text.join(" "));
-            change(&id, &CaseRequest { note, ..wish() })
+            edit(&id, &CaseRequest { note, ..request() })
         }
         CaseVerb::Edit { id, version, changes } => {
-            let wish = CaseRequest { version, ..wish() };
-            change(&id, &edited(wish, &changes)?)
+            let request = CaseRequest { version, ..request() };
+            edit(&id, &apply_changes(request, &changes)?)
         }
         CaseVerb::History { id, at, period } => history(session, ops::case_history(&id).params(&period.query()), at),
-        CaseVerb::Count(asked) => count(session, asked),
-        CaseVerb::Import(asked) => case_import::run(session, &asked),
-        CaseVerb::Export { asked, wanted } => export(session, &asked, &wanted),
+        CaseVerb::Count(args) => count(session, args),
+        CaseVerb::Import(args) => case_import::run(session, &args),
+        CaseVerb::Export { args, filter } => export(session, &args, &filter),
         CaseVerb::Kinds => kinds(session),
     }
 }
 
-fn edited(mut wish: CaseRequest, changes: &[String]) -> Result<CaseRequest, Failure> {
+fn apply_changes(mut request: CaseRequest, changes: &[String]) -> Result<CaseRequest, Failure> {
     for change in changes {
-        let (key, text) = assignment(change, "product=WM-7")?;
-        let own = match key {
-            "subject" => &mut wish.subject,
-            "state" => &mut wish.state,
-            "due" => &mut wish.due,
-            "call_back" => &mut wish.call_back,
-            "customer" => &mut wish.customer,
-            "owner" => &mut wish.owner,
+        let (key, text) = parse_assignment(change, "product=WM-7")?;
+        let target = match key {
+            "subject" => &mut request.subject,
+            "state" => &mut request.state,
+            "due" => &mut request.due,
+            "call_back" => &mut request.call_back,
+            "customer" => &mut request.customer,
+            "owner" => &mut request.owner,
             field => {
-                let filled = Some(text.to_owned()).filter(|text| !text.is_empty());
-                wish.fields.insert(field.to_owned(), filled);
+                let value = Some(text.to_owned()).filter(|text| !text.is_empty());
+                request.fields.insert(field.to_owned(), value);
                 continue;
             }
         };
-        *own = Some(text.to_owned());
+        *target = Some(text.to_owned());
     }
-    Ok(wish)
+    Ok(request)
 }
 
-fn open(session: &Session, asked: OpenArgs, wish: CaseRequest) -> Result<Exit, Failure> {
-    let mut wish = CaseRequest {
-        kind: Some(asked.kind),
-        subject: Some(asked.subject.join(" ")),
-        customer: asked.customer,
-        call: asked.call,
-        number: asked.number,
-        client: asked.client,
-        owner: asked.owner,
-        due: asked.due,
-        call_back: asked.call_back,
-        note: asked.note,
-        ..wish
+fn open(session: &Session, args: OpenArgs, request: CaseRequest) -> Result<Exit, Failure> {
+    let mut request = CaseRequest {
+        kind: Some(args.kind),
+        subject: Some(args.subject.join(" ")),
+        customer: args.customer,
+        call: args.call,
+        number: args.number,
+        client: args.client,
+        owner: args.owner,
+        due: args.due,
+        call_back: args.call_back,
+        note: args.note,
+        ..request
     };
-    for field in &asked.fields {
-        let (key, text) = assignment(field, "product=WM-7")?;
-        wish.fields.insert(key.to_owned(), Some(text.to_owned()));
+    for field in &args.fields {
+        let (key, text) = parse_assignment(field, "product=WM-7")?;
+        request.fields.insert(key.to_owned(), Some(text.to_owned()));
     }
-    one(session, session.client.send(ops::case_open().json(), &wish)?)
+    print_case(session, session.client.send(ops::case_open().json(), &request)?)
 }
 
 /// Prints a case. In table output, its notes and actions follow as tables.
-pub fn one(session: &Session, mut case: Value) -> Result<Exit, Failure> {
+pub fn print_case(session: &Session, mut case: Value) -> Result<Exit, Failure> {
     let mut tables = Vec::new();
     if let Some(fields) = case.as_object_mut()
         && session.output == Output::Table
     {
-        fields.retain(|_, value| value.as_array().is_none_or(|all| !all.is_empty()));
+        fields.retain(|_, value| value.as_array().is_none_or(|items| !items.is_empty()));
         for (name, shape) in
             [("notes", &shape::CASE_NOTE), ("appointments", &shape::APPOINTMENT), ("actions", &shape::CASE_ACTION)]
         {
@@ -308,7 +308,7 @@ pub fn one(session: &Session, mut case: Value) -> Result<Exit, Failure> {
             }
         }
     }
-    session.one(&shape::CASE, &case)?;
+    session.print_item(&shape::CASE, &case)?;
     for table in tables {
         session.print(&table)?;
     }
@@ -316,32 +316,32 @@ pub fn one(session: &Session, mut case: Value) -> Result<Exit, Failure> {
 }
 
 /// Calls `visit` for up to `limit` matching cases. Returns the next cursor if more remain.
-fn each(
+fn for_each_case(
     session: &Session,
-    asked: &ListArgs,
-    most: usize,
-    mut take: impl FnMut(Value) -> Result<(), Failure>,
+    args: &ListArgs,
+    limit: usize,
+    mut visit: impl FnMut(Value) -> Result<(), Failure>,
 ) -> Result<Option<String>, Failure> {
-    let yes = |flag: bool| flag.then(|| "true".to_owned());
+    let flag_param = |flag: bool| flag.then(|| "true".to_owned());
     let (mut count, mut after) = (0, None);
     // A short page need not be the last, because the server caps the cases scanned per request.
-    while count < most {
-        let part = (most - count).min(limits::RECORDS_PAGE);
+    while count < limit {
+        let page_size = (limit - count).min(limits::RECORDS_PAGE);
         let query = [
-            ("mine", yes(asked.mine)),
-            ("owner", asked.owner.clone()),
-            ("kind", asked.kind.clone()),
-            ("state", asked.state.clone()),
-            ("customer", asked.customer.clone()),
-            ("overdue", yes(asked.overdue)),
-            ("client", asked.client.clone()),
-            ("limit", Some(part.to_string())),
+            ("mine", flag_param(args.mine)),
+            ("owner", args.owner.clone()),
+            ("kind", args.kind.clone()),
+            ("state", args.state.clone()),
+            ("customer", args.customer.clone()),
+            ("overdue", flag_param(args.overdue)),
+            ("client", args.client.clone()),
+            ("limit", Some(page_size.to_string())),
             ("after", after),
         ];
         let page = session.client.call(ops::case_list().params(&query))?;
         count += page.cases.len();
         for case in &page.cases {
-            take(serde_json::to_value(case).unwrap_or(Value::Null))?;
+            visit(serde_json::to_value(case).unwrap_or(Value::Null))?;
         }
         after = page.next;
         if after.is_none() {
@@ -351,11 +351,11 @@ fn each(
     Ok(after)
 }
 
-fn list(session: &Session, asked: &ListArgs, order: &ListDisplayArgs) -> Result<Exit, Failure> {
+fn list(session: &Session, args: &ListArgs, order: &ListDisplayArgs) -> Result<Exit, Failure> {
     order.check(&shape::CASE)?;
     print_or_watch(order, || {
         let mut cases: Vec<Value> = Vec::new();
-        let after = each(session, asked, asked.limit.unwrap_or(LISTED), |case| {
+        let after = for_each_case(session, args, args.limit.unwrap_or(DEFAULT_LIMIT), |case| {
             cases.push(case);
             Ok(())
         })?;
@@ -365,37 +365,37 @@ fn list(session: &Session, asked: &ListArgs, order: &ListDisplayArgs) -> Result<
         if after.is_some() && session.output == Output::Table {
             text.push_str("more results available: use --limit\n");
         } else if after.is_some() {
-            warn_truncated(session.output, asked.limit, "use --limit N for more");
+            warn_truncated(session.output, args.limit, "use --limit N for more");
         }
         Ok(text)
     })
 }
 
 /// Exports cases with the fields of all case types.
-fn export(session: &Session, asked: &ExportArgs, wanted: &ListArgs) -> Result<Exit, Failure> {
+fn export(session: &Session, args: &ExportArgs, filter: &ListArgs) -> Result<Exit, Failure> {
     let kinds = session.client.call(ops::case_kinds())?;
     let zone = session.zone();
-    let mut sheet = Sheet::with_layout(&asked.file, asked.separator, &zone, layout(&kinds))?;
+    let mut sheet = Sheet::with_layout(&args.file, args.separator, &zone, layout(&kinds))?;
     let mut count: u64 = 0;
-    let most = wanted.limit.unwrap_or(usize::MAX);
-    each(session, wanted, most, |case| {
+    let limit = filter.limit.unwrap_or(usize::MAX);
+    for_each_case(session, filter, limit, |case| {
         count += 1;
-        sheet.add(&flat(case))
+        sheet.add(&flatten(case))
     })?;
     sheet.finish()?;
-    export::print_summary(session, &asked.file, count, &zone)
+    export::print_summary(session, &args.file, count, &zone)
 }
 
 /// Export columns: the common ones, then the case type fields. Several types may share a field.
 fn layout(kinds: &[CaseKind]) -> Layout {
     let mut columns = Vec::from(COLUMNS.map(Column::new));
     for field in kinds.iter().flat_map(|kind| &kind.fields) {
-        let name = place_of(&field.name);
-        let form = match field.form.as_str() {
-            "number" | "money" => Form::Decimal,
-            _ => Form::Lines,
+        let name = field_key(&field.name);
+        let form = match field.value_type.as_str() {
+            "number" | "money" => ColumnKind::Decimal,
+            _ => ColumnKind::Lines,
         };
-        if columns.iter().all(|one| one.field != name) {
+        if columns.iter().all(|column| column.field != name) {
             columns.push(Column::new((&field.title, 18, &name, form)));
         }
     }
@@ -403,30 +403,30 @@ fn layout(kinds: &[CaseKind]) -> Layout {
 }
 
 /// Row key for a case type field, prefixed so that it cannot collide with a built-in field.
-fn place_of(field: &str) -> String {
+fn field_key(field: &str) -> String {
     format!("fields.{field}")
 }
 
 /// Flattens a case into an export row.
-fn flat(mut case: Value) -> Value {
+fn flatten(mut case: Value) -> Value {
     let fields = case.as_object_mut().and_then(|case| case.remove("fields"));
     if let Some(Value::Object(fields)) = fields {
         for (name, text) in fields {
-            case[place_of(&name)] = text;
+            case[field_key(&name)] = text;
         }
     }
     case
 }
 
-fn count(session: &Session, asked: CountArgs) -> Result<Exit, Failure> {
+fn count(session: &Session, args: CountArgs) -> Result<Exit, Failure> {
     let time = |text: Option<String>| text.map(|text| resolve_time(&text, jiff::Timestamp::now()));
-    let query = [("by", Some(asked.by)), ("from", time(asked.from)), ("to", time(asked.to))];
+    let query = [("by", Some(args.by)), ("from", time(args.from)), ("to", time(args.to))];
     let counts = session.client.call(ops::case_count().params(&query))?;
     if session.output == Output::Json {
         return session.print(&render::json(&json!(counts)));
     }
     let name = |title: &str| crate::text::non_empty(title).unwrap_or("-").to_owned();
-    if asked.days {
+    if args.days {
         let rows = counts.rows.iter().flat_map(|row| {
             let days = row.days.iter();
             days.map(move |day| {
@@ -444,7 +444,7 @@ fn count(session: &Session, asked: CountArgs) -> Result<Exit, Failure> {
             "overdue": row.overdue, "opened": row.opened, "closed": row.closed})
     });
     let rows: Vec<Value> = rows.collect();
-    session.rows(&shape::CASE_COUNT, &rows)
+    session.print_rows(&shape::CASE_COUNT, &rows)
 }
 
 fn kinds(session: &Session) -> Result<Exit, Failure> {
@@ -459,7 +459,7 @@ fn kinds(session: &Session) -> Result<Exit, Failure> {
             "steps": steps.join(", "), "fields": fields.join(", ")})
     });
     let rows: Vec<Value> = rows.collect();
-    session.rows(&shape::CASE_KIND, &rows)
+    session.print_rows(&shape::CASE_KIND, &rows)
 }
 
 #[cfg(test)]
@@ -467,14 +467,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn changes_are_parts_of_a_case_or_fields_of_its_kind() {
+    fn changes_set_built_in_and_custom_fields() {
         let changes = ["due=3 days", "product=WM-7", "serial=", "call_back="];
         let changes = changes.map(str::to_owned);
-        let wish = edited(CaseRequest::default(), &changes).expect("valid changes");
-        assert_eq!(wish.due.as_deref(), Some("3 days"));
-        assert_eq!(wish.call_back.as_deref(), Some(""));
-        assert_eq!(wish.fields["product"].as_deref(), Some("WM-7"));
-        assert_eq!(wish.fields["serial"], None, "an empty value removes the field");
-        assert!(edited(CaseRequest::default(), &["due".to_owned()]).is_err());
+        let request = apply_changes(CaseRequest::default(), &changes).expect("valid changes");
+        assert_eq!(request.due.as_deref(), Some("3 days"));
+        assert_eq!(request.call_back.as_deref(), Some(""));
+        assert_eq!(request.fields["product"].as_deref(), Some("WM-7"));
+        assert_eq!(request.fields["serial"], None, "an empty value removes the field");
+        assert!(apply_changes(CaseRequest::default(), &["due".to_owned()]).is_err());
     }
 }

@@ -41,22 +41,22 @@ pub fn run(session: &Session, args: &CaseImportArgs) -> Result<Exit, Failure> {
         return undo(session, args, &table, &kinds);
     }
     let (mut rejects, mut is_unreachable) = (Rejects::new(file, &table), false);
-    file.each_batch(&table, |rows| {
+    file.for_each_batch(&table, |rows| {
         for row in rows {
-            let mut wish = wish(&table, row, &kinds, args);
-            wish.skip_actions = (!args.run_actions).then_some(true);
+            let mut request = case_request(&table, row, &kinds, args);
+            request.skip_actions = (!args.run_actions).then_some(true);
             let reason = if row.error.is_some() {
                 row.error.clone()
             } else if file.dry_run {
-                let mut invalid = table::check(session, &ImportCheck { cases: vec![wish], ..ImportCheck::default() })?;
+                let mut invalid = table::validate_rows(session, &ImportCheck { cases: vec![request], ..ImportCheck::default() })?;
                 invalid.pop().map(|reject| reject.reason)
             } else if is_unreachable {
                 Some("not sent".to_owned())
             } else {
-                send(session, &wish).err().map(|failure| {
+                send(session, &request).err().map(|failure| {
                     is_unreachable = failure.exit() == Exit::Unreachable;
                     match failure {
-                        Failure::NoAnswer { .. } => "no response: check whether the case was created".to_owned(),
+                        Failure::NoResponse { .. } => "no response: check whether the case was created".to_owned(),
                         failure => failure.to_string(),
                     }
                 })
@@ -72,7 +72,7 @@ pub fn run(session: &Session, args: &CaseImportArgs) -> Result<Exit, Failure> {
     }
     let path = rejects.file().map(|path| path.display().to_string());
     let result = json!({"opened": table.row_count - rejects.count(), "refused": rejects.count(), "file": path});
-    table::print_result(session, &table, &shape::CASES_TAKEN, result)?;
+    table::print_result(session, &table, &shape::CASES_IMPORTED, result)?;
     let exit = rejects.finish()?;
     Ok(if is_unreachable { Exit::Unreachable } else { exit })
 }
@@ -80,13 +80,13 @@ pub fn run(session: &Session, args: &CaseImportArgs) -> Result<Exit, Failure> {
 /// Deletes the imported cases that are unchanged since the import.
 fn undo(session: &Session, args: &CaseImportArgs, table: &Table, kinds: &[CaseKind]) -> Result<Exit, Failure> {
     let (mut deleted, mut kept) = (0_u64, 0_u64);
-    args.table.each_batch(table, |rows| {
+    args.table.for_each_batch(table, |rows| {
         for row in rows {
-            let wish = wish(table, row, kinds, args);
-            let Some(case) = imported_case(session, &wish)? else {
+            let request = case_request(table, row, kinds, args);
+            let Some(case) = imported_case(session, &request)? else {
                 continue;
             };
-            if case.version > 1 || !case.calls.is_empty() || case.notes.len() > usize::from(wish.note.is_some()) {
+            if case.version > 1 || !case.calls.is_empty() || case.notes.len() > usize::from(request.note.is_some()) {
                 kept += 1;
                 continue;
             }
@@ -103,15 +103,15 @@ fn undo(session: &Session, args: &CaseImportArgs, table: &Table, kinds: &[CaseKi
 }
 
 /// Finds the case imported from a row. `None` if there is none, or if several clients share its external ID.
-fn imported_case(session: &Session, wish: &CaseRequest) -> Result<Option<Case>, Failure> {
-    let id = wish.external_id.as_deref().unwrap_or_default();
+fn imported_case(session: &Session, params: &CaseRequest) -> Result<Option<Case>, Failure> {
+    let id = params.external_id.as_deref().unwrap_or_default();
     let request = ops::case_list().param("state", "all").param("external_id", id);
     let mut cases = session.client.call(request)?.cases;
     // An older node ignores the filter.
     cases.retain(|case| {
-        case.external_id == wish.external_id
-            && Some(&case.kind) == wish.kind.as_ref()
-            && (wish.client.is_none() || case.client == wish.client)
+        case.external_id == params.external_id
+            && Some(&case.kind) == params.kind.as_ref()
+            && (params.client.is_none() || case.client == params.client)
     });
     match cases.as_slice() {
         [case] => session.client.call(ops::case_show(&case.id)).map(Some),
@@ -140,61 +140,61 @@ fn schema(kinds: &[CaseKind]) -> Schema {
 }
 
 /// Builds the case request for a row.
-fn wish(table: &Table, row: &Row, kinds: &[CaseKind], args: &CaseImportArgs) -> CaseRequest {
-    let mut wish = CaseRequest { command: Some(command_id()), kind: args.kind.clone(), ..CaseRequest::default() };
-    let filled = table
+fn case_request(table: &Table, row: &Row, kinds: &[CaseKind], args: &CaseImportArgs) -> CaseRequest {
+    let mut request = CaseRequest { command: Some(command_id()), kind: args.kind.clone(), ..CaseRequest::default() };
+    let non_empty = table
         .columns
         .iter()
         .zip(&row.cells)
         .filter_map(|(column, text)| Some((column.field.as_ref()?, text)))
         .filter(|(_, text)| !text.is_empty());
     let mut cells = std::collections::BTreeMap::new();
-    for (column, text) in filled {
+    for (column, text) in non_empty {
         cells.insert(column, text);
         // A case type may have its own field with one of these names.
         let is_built_in = !kinds.iter().flat_map(|kind| &kind.fields).any(|field| field.name == *column);
-        let own = match column.as_str() {
-            "external_id" if is_built_in => &mut wish.external_id,
-            "kind" => &mut wish.kind,
-            "subject" => &mut wish.subject,
-            "customer" => &mut wish.customer,
-            "number" => &mut wish.number,
-            "client" => &mut wish.client,
-            "owner" => &mut wish.owner,
-            "due" => &mut wish.due,
-            "call_back" => &mut wish.call_back,
-            "state" => &mut wish.state,
-            "step" => &mut wish.step,
-            "opened" if is_built_in => &mut wish.opened,
-            "closed" if is_built_in => &mut wish.closed,
-            "note" => &mut wish.note,
+        let target = match column.as_str() {
+            "external_id" if is_built_in => &mut request.external_id,
+            "kind" => &mut request.kind,
+            "subject" => &mut request.subject,
+            "customer" => &mut request.customer,
+            "number" => &mut request.number,
+            "client" => &mut request.client,
+            "owner" => &mut request.owner,
+            "due" => &mut request.due,
+            "call_back" => &mut request.call_back,
+            "state" => &mut request.state,
+            "step" => &mut request.step,
+            "opened" if is_built_in => &mut request.opened,
+            "closed" if is_built_in => &mut request.closed,
+            "note" => &mut request.note,
             field => {
-                wish.fields.insert(field.to_owned(), Some(text.clone()));
+                request.fields.insert(field.to_owned(), Some(text.clone()));
                 continue;
             }
         };
-        *own = Some(text.clone());
+        *target = Some(text.clone());
     }
     let hash = blake3::hash(json!(cells).to_string().as_bytes()).to_hex();
-    wish.external_id.get_or_insert_with(|| format!("row_{:.20}", hash.as_str()));
+    request.external_id.get_or_insert_with(|| format!("row_{:.20}", hash.as_str()));
     // Accept the case type's title as well as its name.
-    if let Some(kind) = &mut wish.kind {
+    if let Some(kind) = &mut request.kind {
         let lower = kind.to_lowercase();
-        let known = kinds.iter().find(|known| known.title.to_lowercase() == lower);
-        if let Some(known) = known {
-            kind.clone_from(&known.name);
+        let case_kind = kinds.iter().find(|case_kind| case_kind.title.to_lowercase() == lower);
+        if let Some(case_kind) = case_kind {
+            kind.clone_from(&case_kind.name);
         }
     }
-    wish
+    request
 }
 
 /// Opens a case. Retries only failures after which it definitely was not created.
-fn send(session: &Session, wish: &CaseRequest) -> Result<(), Failure> {
+fn send(session: &Session, request: &CaseRequest) -> Result<(), Failure> {
     let mut retry = crate::cli::table::Retry::default();
     loop {
-        match session.client.send(ops::case_open().json(), wish) {
+        match session.client.send(ops::case_open().json(), request) {
             Ok(_) => return Ok(()),
-            Err(failure @ Failure::NoAnswer { .. }) => return Err(failure),
+            Err(failure @ Failure::NoResponse { .. }) => return Err(failure),
             Err(failure) if retry.wait_if_retryable(&failure) => {}
             Err(failure) => return Err(failure),
         }

@@ -11,7 +11,7 @@ use super::export::{self, ExportArgs};
 use super::gdpr;
 use super::import::{self, ImportArgs};
 use super::merge::{self, MergeArgs};
-use super::record::{assignment, fetch_kind, history};
+use super::record::{parse_assignment, fetch_kind, history};
 use super::segments::{format_profile, print_funnel};
 use crate::cli::listing::{PagedList, TimeRange, print_paged};
 use crate::cli::{Session, command_id};
@@ -169,16 +169,16 @@ pub fn run(session: &Session, verb: CustomerVerb) -> Result<Exit, Failure> {
         }
         CustomerVerb::Steps { client } => print_funnel(session, client),
         CustomerVerb::Fetch { number, crm } => fetch(session, number, crm),
-        CustomerVerb::Show { id } => by_name(session, &id, |id| show(session, id)),
+        CustomerVerb::Show { id } => with_customer(session, &id, |id| show(session, id)),
         CustomerVerb::Add { id, changes } => edit(session, &id, true, None, &changes),
         CustomerVerb::Edit { id, new, version, changes } => edit(session, &id, new, version, &changes),
         CustomerVerb::Remove { id, yes } => super::customer_remove::run(session, &id, yes),
         CustomerVerb::Visit(args) => super::visit::run(session, args),
-        CustomerVerb::Merge(asked) => merge::run(session, &asked),
-        CustomerVerb::Import(asked) => import::run(session, &fetch_kind(session, CUSTOMER)?, &asked),
-        CustomerVerb::Export(asked) => export::run(session, &fetch_kind(session, CUSTOMER)?, &asked),
+        CustomerVerb::Merge(args) => merge::run(session, &args),
+        CustomerVerb::Import(args) => import::run(session, &fetch_kind(session, CUSTOMER)?, &args),
+        CustomerVerb::Export(args) => export::run(session, &fetch_kind(session, CUSTOMER)?, &args),
         CustomerVerb::History { id, at, period } => {
-            by_name(session, &id, |id| history(session, ops::customer_history(id).params(&period.query()), at.clone()))
+            with_customer(session, &id, |id| history(session, ops::customer_history(id).params(&period.query()), at.clone()))
         }
         CustomerVerb::Data { person, file } => gdpr::export_data(session, person, &file),
         CustomerVerb::Erase { person, dry_run: true, .. } => gdpr::preview(session, person),
@@ -192,7 +192,7 @@ pub fn run(session: &Session, verb: CustomerVerb) -> Result<Exit, Failure> {
                 after: after.map(|row| row.to_string()),
                 limit: Some(usize::MAX),
             };
-            print_paged(session, list, &shape::REFUSED)
+            print_paged(session, list, &shape::REJECTED_ROW)
         }
     }
 }
@@ -207,8 +207,8 @@ fn list_request(
     };
     let request = ops::customer_list().param("email", &email);
     let is_match = |value: &String| value.trim().to_lowercase() == email;
-    let found = session.client.call(request.clone())?;
-    match found.iter().all(|one| one.fields.values().any(is_match)) {
+    let customers = session.client.call(request.clone())?;
+    match customers.iter().all(|customer| customer.fields.values().any(is_match)) {
         true => Ok(request),
         false => Err(Failure::usage("the node does not support --email", "upgrade all nodes first")),
     }
@@ -217,13 +217,13 @@ fn list_request(
 /// Looks up a number in an external CRM. The exit code reports the outcome, for scripts.
 fn fetch(session: &Session, number: String, crm: Option<String>) -> Result<Exit, Failure> {
     let request = ops::customer_fetch().params(&[("number", Some(number)), ("crm", crm)]);
-    let (test, mut tested) = session.client.call_with_json(request)?;
-    let doubts = tested.as_object_mut().filter(|_| session.output == Output::Table);
-    let doubts = doubts.and_then(|tested| tested.remove("doubts"));
-    session.one(&shape::CARD_TEST, &tested)?;
-    if let Some(Value::Array(doubts)) = doubts {
-        for doubt in &doubts {
-            session.print(&format!("warning: {}\n", render::cell("", doubt)))?;
+    let (test, mut json) = session.client.call_with_json(request)?;
+    let warnings = json.as_object_mut().filter(|_| session.output == Output::Table);
+    let warnings = warnings.and_then(|json| json.remove("doubts"));
+    session.print_item(&shape::CRM_LOOKUP_TEST, &json)?;
+    if let Some(Value::Array(warnings)) = warnings {
+        for warning in &warnings {
+            session.print(&format!("warning: {}\n", render::cell("", warning)))?;
         }
     }
     Ok(match test.outcome.as_str() {
@@ -235,14 +235,14 @@ fn fetch(session: &Session, number: String, crm: Option<String>) -> Result<Exit,
 }
 
 /// Runs a command with a customer ID. If the ID is unknown, retries it as a name or unique name prefix.
-fn by_name(session: &Session, wanted: &str, run: impl Fn(&str) -> Result<Exit, Failure>) -> Result<Exit, Failure> {
-    let failure = match run(wanted) {
+fn with_customer(session: &Session, id_or_name: &str, run: impl Fn(&str) -> Result<Exit, Failure>) -> Result<Exit, Failure> {
+    let failure = match run(id_or_name) {
         Err(failure) if failure.exit() == Exit::NotFound => failure,
         other => return other,
     };
-    let request = ops::customer_list().params(&[("name", Some(wanted.to_owned()))]);
-    let found = session.client.call(request.json_items()).unwrap_or_default();
-    match named(&found, wanted)? {
+    let request = ops::customer_list().params(&[("name", Some(id_or_name.to_owned()))]);
+    let customers = session.client.call(request.json_items()).unwrap_or_default();
+    match resolve_name(&customers, id_or_name)? {
         Some(id) => run(&id),
         None => Err(failure),
     }
@@ -252,41 +252,41 @@ fn by_name(session: &Session, wanted: &str, run: impl Fn(&str) -> Result<Exit, F
 ///
 /// # Errors
 /// The name is ambiguous.
-fn named(customers: &[Value], wanted: &str) -> Result<Option<String>, Failure> {
-    let known = customers.iter().map(|customer| NameCandidate {
+fn resolve_name(customers: &[Value], query: &str) -> Result<Option<String>, Failure> {
+    let candidates = customers.iter().map(|customer| NameCandidate {
         id: customer["id"].as_str().unwrap_or_default(),
         name: customer["name"].as_str().filter(|name| !name.is_empty()),
     });
-    match NameMatch::resolve(wanted, known) {
-        NameMatch::One(id) => Ok(Some(id.to_owned())),
-        NameMatch::Nothing => Ok(None),
-        NameMatch::Several(fitting) => Err(Failure::usage(
-            format!("{} customers match \"{}\"", fitting.len(), sanitise(wanted)),
+    match NameMatch::resolve(query, candidates) {
+        NameMatch::Unique(id) => Ok(Some(id.to_owned())),
+        NameMatch::NotFound => Ok(None),
+        NameMatch::Ambiguous(matches) => Err(Failure::usage(
+            format!("{} customers match \"{}\"", matches.len(), sanitise(query)),
             format!(
                 "specify an ID: {}; `strowger customer list --name` lists all matches",
-                sanitise(&format_candidates(&fitting))
+                sanitise(&format_candidates(&matches))
             ),
         )),
     }
 }
 
 fn show(session: &Session, id: &str) -> Result<Exit, Failure> {
-    let mut card = session.client.call(ops::customer_show(id).param("limit", 20).json())?;
+    let mut customer = session.client.call(ops::customer_show(id).param("limit", 20).json())?;
     if session.output != Output::Table {
-        return session.one(&shape::CUSTOMER, &card);
+        return session.print_item(&shape::CUSTOMER, &customer);
     }
-    session.localise(&shape::CUSTOMER, std::slice::from_mut(&mut card));
+    session.localise(&shape::CUSTOMER, std::slice::from_mut(&mut customer));
     // These are rendered as separate sections.
-    let [contacts, worked_out, records] =
-        ["interactions", "standing", "records"].map(|field| card.as_object_mut()?.remove(field));
-    let mut text = render::one(Output::Table, &shape::CUSTOMER, &card);
-    if let Some(Ok(worked_out)) = worked_out.map(serde_json::from_value) {
-        text.push_str(&format!("\n{}", format_profile(&worked_out)));
+    let [contacts, profile, records] =
+        ["interactions", "standing", "records"].map(|field| customer.as_object_mut()?.remove(field));
+    let mut text = render::item(Output::Table, &shape::CUSTOMER, &customer);
+    if let Some(Ok(profile)) = profile.map(serde_json::from_value) {
+        text.push_str(&format!("\n{}", format_profile(&profile)));
     }
     if let Some(Ok(records)) = records.map(serde_json::from_value::<Vec<DeskRecord>>) {
-        text.push_str(&things(&records));
+        text.push_str(&format_records(&records));
     }
-    if let Some(Value::Array(contacts)) = contacts.filter(|one| *one != Value::Array(Vec::new())) {
+    if let Some(Value::Array(contacts)) = contacts.filter(|value| *value != Value::Array(Vec::new())) {
         text.push_str("\nlatest contacts\n");
         text.push_str(&render::list(Output::Table, &shape::INTERACTION, &contacts));
     }
@@ -294,39 +294,39 @@ fn show(session: &Session, id: &str) -> Result<Exit, Failure> {
 }
 
 /// Formats a customer's latest purchases, leads and other records, one per line.
-fn things(records: &[DeskRecord]) -> String {
-    let mut told = String::new();
+fn format_records(records: &[DeskRecord]) -> String {
+    let mut text = String::new();
     for record in records {
-        if told.is_empty() {
-            told.push_str("\nlatest purchases, leads and other records\n");
+        if text.is_empty() {
+            text.push_str("\nlatest purchases, leads and other records\n");
         }
         let fields = record.fields.iter();
         let fields: Vec<String> = fields.map(|field| format!("{}: {}", field.title, field.value)).collect();
         let DeskRecord { day, title, id, .. } = record;
         let line = format!("{day}  {title} {id}  {}", fields.join("; "));
-        told.push_str(&render::cell("", &line.into()));
-        told.push('\n');
+        text.push_str(&render::cell("", &line.into()));
+        text.push('\n');
     }
-    told
+    text
 }
 
 fn edit(session: &Session, id: &str, new: bool, version: Option<u64>, changes: &[String]) -> Result<Exit, Failure> {
     let mut patch = CustomerPatch { command: Some(command_id()), version, ..CustomerPatch::default() };
     for change in changes {
-        let (key, text) = assignment(change, "tier=vip")?;
+        let (key, text) = parse_assignment(change, "tier=vip")?;
         patch.set(key, text);
     }
     let customer = if new {
-        let body = made(patch);
+        let body = new_customer(patch);
         session.client.send(ops::customer_replace(id).json(), &body)?
     } else {
         session.client.send(ops::customer_edit(id).json(), &patch)?
     };
-    session.one(&shape::CUSTOMER, &customer)
+    session.print_item(&shape::CUSTOMER, &customer)
 }
 
 /// Builds a new customer from the patch alone.
-fn made(patch: CustomerPatch) -> CustomerProfile {
+fn new_customer(patch: CustomerPatch) -> CustomerProfile {
     let fields = patch.fields.into_iter();
     let fields: BTreeMap<String, String> = fields.filter_map(|(name, text)| Some((name, text?))).collect();
     CustomerProfile {

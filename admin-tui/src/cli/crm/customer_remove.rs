@@ -12,14 +12,15 @@ pub fn run(session: &Session, id: &str, yes: bool) -> Result<Exit, Failure> {
     let mut warning = None;
     if !yes {
         // Look up the customer first, because the case filter would treat an unknown ID as a name.
-        let person = describe_customers(session, Some(id), None)?;
+        let description = describe_customers(session, Some(id), None)?;
         let cases = open_cases(session, id)?;
         let question = match &cases {
             Some(cases) => format!(
-                "{person}\nOpen cases:\n{cases}\nDelete this customer, these open cases and all their records and conversations?"
+                "{description}\nOpen cases:\n{cases}\nDelete this customer, these open cases and all \
+                 their records and conversations?"
             ),
             None => {
-                format!("{person}\nDelete this customer and all their records and conversations?")
+                format!("{description}\nDelete this customer and all their records and conversations?")
             }
         };
         if !is_interactive() {

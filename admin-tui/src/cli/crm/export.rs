@@ -11,15 +11,15 @@ use super::customer::CUSTOMER;
 use crate::cli::Session;
 use crate::error::{Exit, Failure};
 use crate::render::{Output, shape};
-use crate::sheet::{Column, Kind as Form, Layout, Separator, Sheet};
+use crate::sheet::{Column, Kind as ColumnKind, Layout, Separator, Sheet};
 use crate::{limits, text};
 
 /// Built-in customer columns.
-const OF_CUSTOMERS: [&str; 7] = ["id", "name", "number", "tier", "tags", "owner", "client"];
+const CUSTOMER_COLUMNS: [&str; 7] = ["id", "name", "number", "tier", "tags", "owner", "client"];
 /// Built-in record columns.
-const OF_RECORDS: [&str; 3] = ["id", "customer", "client"];
+const RECORD_COLUMNS: [&str; 3] = ["id", "customer", "client"];
 /// Maximum sheet name length. Excel allows 31 characters, and a number may be appended.
-const SHEET_LETTERS: usize = 24;
+const SHEET_NAME_CHARS_MAX: usize = 24;
 
 /// Export options.
 #[derive(Debug, clap::Args)]
@@ -32,17 +32,17 @@ pub struct ExportArgs {
 }
 
 /// Writes all customers, or all records of a kind.
-pub fn run(session: &Session, kind: &Kind, asked: &ExportArgs) -> Result<Exit, Failure> {
+pub fn run(session: &Session, kind: &Kind, args: &ExportArgs) -> Result<Exit, Failure> {
     let zone = session.zone();
-    let layout = layout(kind, &further(session, kind)?);
-    let mut sheet = Sheet::with_layout(&asked.file, asked.separator, &zone, layout)?;
+    let layout = layout(kind, &undeclared_fields(session, kind)?);
+    let mut sheet = Sheet::with_layout(&args.file, args.separator, &zone, layout)?;
     let mut count: u64 = 0;
-    each(session, kind, |item| {
+    for_each_item(session, kind, |item| {
         count += 1;
-        sheet.add(&flat(item))
+        sheet.add(&flatten(item))
     })?;
     sheet.finish()?;
-    print_summary(session, &asked.file, count, &zone)
+    print_summary(session, &args.file, count, &zone)
 }
 
 pub fn print_summary(session: &Session, file: &Path, count: u64, zone: &TimeZone) -> Result<Exit, Failure> {
@@ -51,12 +51,12 @@ pub fn print_summary(session: &Session, file: &Path, count: u64, zone: &TimeZone
         return session.print(&format!("exported {count} rows to {}\n", text::sanitise(&file)));
     }
     let zone = zone.iana_name().unwrap_or("UTC");
-    let done = json!({ "file": file, "records": count, "timezone": zone });
-    session.one(&shape::EXPORTED, &done)
+    let summary = json!({ "file": file, "records": count, "timezone": zone });
+    session.print_item(&shape::EXPORTED, &summary)
 }
 
 /// Calls `visit` for every item of a kind, fetching page by page.
-fn each(session: &Session, kind: &Kind, mut take: impl FnMut(&Value) -> Result<(), Failure>) -> Result<(), Failure> {
+fn for_each_item(session: &Session, kind: &Kind, mut visit: impl FnMut(&Value) -> Result<(), Failure>) -> Result<(), Failure> {
     let request = match kind.name.as_str() {
         CUSTOMER => ops::customer_list().json_items(),
         kind => ops::record_list(kind).json_items(),
@@ -66,7 +66,7 @@ fn each(session: &Session, kind: &Kind, mut take: impl FnMut(&Value) -> Result<(
         let limit = Some(limits::RECORDS_PAGE.to_string());
         let query = [("after", after.clone()), ("limit", limit)];
         let page: Vec<Value> = session.client.call(request.clone().params(&query))?;
-        page.iter().try_for_each(&mut take)?;
+        page.iter().try_for_each(&mut visit)?;
         let last = page.last().and_then(|item| item["id"].as_str());
         match last {
             Some(last) => after = Some(last.to_owned()),
@@ -76,54 +76,54 @@ fn each(session: &Session, kind: &Kind, mut take: impl FnMut(&Value) -> Result<(
 }
 
 /// Customer fields that the site does not declare. Finding them takes a full scan.
-fn further(session: &Session, kind: &Kind) -> Result<Vec<String>, Failure> {
-    let mut further = BTreeSet::new();
+fn undeclared_fields(session: &Session, kind: &Kind) -> Result<Vec<String>, Failure> {
+    let mut undeclared = BTreeSet::new();
     if kind.name == CUSTOMER {
-        each(session, kind, |item| {
+        for_each_item(session, kind, |item| {
             let fields = item["fields"].as_object().into_iter().flatten();
             let names = fields.map(|(name, _)| name);
-            let is_new = |name: &&String| !kind.fields.iter().any(|field| field.name == **name);
-            further.extend(names.filter(is_new).cloned());
+            let is_undeclared = |name: &&String| !kind.fields.iter().any(|field| field.name == **name);
+            undeclared.extend(names.filter(is_undeclared).cloned());
             Ok(())
         })?;
     }
-    Ok(further.into_iter().collect())
+    Ok(undeclared.into_iter().collect())
 }
 
 /// Column order: built-in, declared fields, undeclared fields.
-fn layout(kind: &Kind, further: &[String]) -> Layout {
-    let own: &[&str] = match kind.name.as_str() {
-        CUSTOMER => &OF_CUSTOMERS,
-        _ => &OF_RECORDS,
+fn layout(kind: &Kind, undeclared: &[String]) -> Layout {
+    let built_in: &[&str] = match kind.name.as_str() {
+        CUSTOMER => &CUSTOMER_COLUMNS,
+        _ => &RECORD_COLUMNS,
     };
     let headings = kind.headings();
     let heading = |field: &KindField| {
         // A title shared by several fields would not map back to this one on import.
-        let leads_back = headings.get(&field.title.to_lowercase()) == Some(&field.name);
-        let heading = if leads_back { &field.title } else { &field.name };
+        let round_trips = headings.get(&field.title.to_lowercase()) == Some(&field.name);
+        let heading = if round_trips { &field.title } else { &field.name };
         heading.clone()
     };
     let column = |name: &str| {
         let declared = kind.fields.iter().find(|field| field.name == name);
-        let is_number = declared.is_some_and(|field| ["number", "money"].contains(&field.form.as_str()));
+        let is_number = declared.is_some_and(|field| ["number", "money"].contains(&field.value_type.as_str()));
         Column {
             heading: declared.map_or_else(|| name.to_owned(), heading),
             width: 18,
             field: name.to_owned(),
-            kind: if is_number && !own.contains(&name) { Form::Decimal } else { Form::Lines },
+            kind: if is_number && !built_in.contains(&name) { ColumnKind::Decimal } else { ColumnKind::Lines },
         }
     };
     let declared = kind.fields.iter().map(|field| field.name.as_str());
-    let declared = declared.filter(|name| !own.contains(name));
-    let names = own.iter().copied().chain(declared);
-    let names = names.chain(further.iter().map(String::as_str));
-    Layout { name: kind.name.chars().take(SHEET_LETTERS).collect(), columns: names.map(column).collect() }
+    let declared = declared.filter(|name| !built_in.contains(name));
+    let names = built_in.iter().copied().chain(declared);
+    let names = names.chain(undeclared.iter().map(String::as_str));
+    Layout { name: kind.name.chars().take(SHEET_NAME_CHARS_MAX).collect(), columns: names.map(column).collect() }
 }
 
 /// Flattens a customer or record into a row of built-in and custom fields.
-fn flat(item: &Value) -> Value {
+fn flatten(item: &Value) -> Value {
     let mut row: Map<String, Value> = item["fields"].as_object().cloned().unwrap_or_default();
-    for name in OF_CUSTOMERS.iter().chain(&OF_RECORDS) {
+    for name in CUSTOMER_COLUMNS.iter().chain(&RECORD_COLUMNS) {
         if let Some(value) = item.get(*name) {
             row.insert((*name).to_owned(), value.clone());
         }
@@ -142,11 +142,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn columns_lead_back_to_their_fields() {
-        let field = |name: &str, title: &str, form: &str| KindField {
+    fn headings_map_back_to_their_fields() {
+        let field = |name: &str, title: &str, value_type: &str| KindField {
             name: name.to_owned(),
             title: title.to_owned(),
-            form: form.to_owned(),
+            value_type: value_type.to_owned(),
             ..KindField::default()
         };
         let kind = Kind {
@@ -160,22 +160,22 @@ mod tests {
             ],
         };
         let layout = layout(&kind, &["note".to_owned()]);
-        let headings: Vec<&str> = layout.columns.iter().map(|one| one.heading.as_str()).collect();
-        let all = kind.headings();
+        let headings: Vec<&str> = layout.columns.iter().map(|column| column.heading.as_str()).collect();
+        let fields_by_heading = kind.headings();
         for column in &layout.columns {
-            let back = all.get(&column.heading.to_lowercase());
-            assert_eq!(back.unwrap_or(&column.heading), &column.field, "{headings:?}");
+            let mapped = fields_by_heading.get(&column.heading.to_lowercase());
+            assert_eq!(mapped.unwrap_or(&column.heading), &column.field, "{headings:?}");
         }
         assert!(headings.contains(&"Telefon") && headings.contains(&"Schulden"));
         let debt = layout.columns.iter().find(|column| column.field == "debt");
-        assert_eq!(debt.expect("debt column").kind, Form::Decimal);
+        assert_eq!(debt.expect("debt column").kind, ColumnKind::Decimal);
     }
 
     #[test]
-    fn a_row_has_fields_beside_the_rest() {
+    fn flatten_merges_built_in_and_custom_fields() {
         let item = json!({"id": "C1", "name": "Li", "numbers": ["+491", "+492"], "tags": ["a"],
             "tier": null, "fields": {"city": "Köln"}, "version": 3});
-        let row = flat(&item);
+        let row = flatten(&item);
         assert_eq!(row["number"], "+491;+492");
         assert_eq!((&row["city"], &row["tags"]), (&json!("Köln"), &json!("a")));
         assert_eq!(row.get("version"), None);

@@ -44,12 +44,12 @@ impl PersonArgs {
 /// Exports all of a person's data to a file.
 pub fn export_data(session: &Session, person: PersonArgs, file: &Path) -> Result<Exit, Failure> {
     let query = person.query();
-    recording::download_audio(session, ops::customer_data().params(&query).target(), file)
+    recording::download_to_file(session, ops::customer_data().params(&query).target(), file)
 }
 
 /// Erases a person and prints the erasure status. Unless forced, it first shows the person and asks for confirmation.
-pub fn erase(session: &Session, person: PersonArgs, sure: bool) -> Result<Exit, Failure> {
-    if !sure {
+pub fn erase(session: &Session, person: PersonArgs, force: bool) -> Result<Exit, Failure> {
+    if !force {
         if !is_interactive() {
             return Err(Failure::usage(
                 "erasure is irreversible and cannot be confirmed without a terminal",
@@ -76,15 +76,15 @@ pub fn erase(session: &Session, person: PersonArgs, sure: bool) -> Result<Exit, 
         let client = session.client.clone().with_read_timeout(limits::FULL_SCAN_TIMEOUT);
         client.call(ops::customer_erasure_preview().params(&person.clone().query()))?;
     }
-    let wish = ErasureRequest {
+    let request = ErasureRequest {
         customer: person.id,
         number: person.number,
         unlinked: person.unlinked.then_some(true),
         client: person.client,
-        sure,
+        force,
     };
-    let begun = session.client.send(ops::customer_erase().json(), &wish)?;
-    show(session, vec![begun])
+    let started = session.client.send(ops::customer_erase().json(), &request)?;
+    show(session, vec![started])
 }
 
 pub fn preview(session: &Session, person: PersonArgs) -> Result<Exit, Failure> {
@@ -97,7 +97,7 @@ pub fn preview(session: &Session, person: PersonArgs) -> Result<Exit, Failure> {
             Some(tables) if session.output == Output::Csv => {
                 session.print(&render::list(Output::Csv, &shape::ERASED_TABLE, tables))
             }
-            _ => session.one(&shape::ERASED_TABLE, &preview),
+            _ => session.print_item(&shape::ERASED_TABLE, &preview),
         };
     }
     let preview = client.call(request)?;
@@ -108,8 +108,8 @@ pub fn preview(session: &Session, person: PersonArgs) -> Result<Exit, Failure> {
         lines.push("  no data found".to_owned());
     }
     lines.extend(preview.open.iter().map(|what| format!("  open item: {what}")));
-    lines.extend(preview.elsewhere.iter().map(|what| format!("  manual action required: {what}")));
-    session.print(&clean_lines(&lines.join("\n")))
+    lines.extend(preview.manual_locations.iter().map(|what| format!("  manual action required: {what}")));
+    session.print(&sanitise_lines(&lines.join("\n")))
 }
 
 fn row_counts(table: &ErasedTable, tense: &str) -> String {
@@ -120,84 +120,84 @@ fn row_counts(table: &ErasedTable, tense: &str) -> String {
 
 pub fn erasures(session: &Session) -> Result<Exit, Failure> {
     let rows = session.client.call(ops::customer_erasures().json_items())?;
-    if rows.len() >= limits::RECORDS_USUAL {
+    if rows.len() >= limits::RECORDS_DEFAULT {
         let next = "older, fully confirmed erasures are not listed";
         warn_truncated(session.output, None, next);
     }
     if session.output == Output::Table {
         return show(session, rows);
     }
-    session.rows(&shape::ERASURE, &rows)
+    session.print_rows(&shape::ERASURE, &rows)
 }
 
-fn show(session: &Session, mut all: Vec<Value>) -> Result<Exit, Failure> {
+fn show(session: &Session, mut erasures: Vec<Value>) -> Result<Exit, Failure> {
     if session.output != Output::Table {
-        return match all.first() {
-            Some(one) => session.one(&shape::ERASURE, one),
+        return match erasures.first() {
+            Some(erasure) => session.print_item(&shape::ERASURE, erasure),
             None => Ok(Exit::Done),
         };
     }
-    session.localise(&shape::ERASURE, &mut all);
-    let all = all.into_iter().map(serde_json::from_value::<Erasure>);
-    let told: Vec<String> = all.filter_map(|one| Some(words(&one.ok()?))).collect();
-    match told.is_empty() {
+    session.localise(&shape::ERASURE, &mut erasures);
+    let erasures = erasures.into_iter().map(serde_json::from_value::<Erasure>);
+    let descriptions: Vec<String> = erasures.filter_map(|result| Some(describe_erasure(&result.ok()?))).collect();
+    match descriptions.is_empty() {
         true => session.print("no erasures\n"),
-        false => session.print(&clean_lines(&told.join("\n"))),
+        false => session.print(&sanitise_lines(&descriptions.join("\n"))),
     }
 }
 
 /// Sanitises terminal control characters, because backup directory names are arbitrary.
-fn clean_lines(text: &str) -> String {
+fn sanitise_lines(text: &str) -> String {
     text.lines().map(|line| format!("{}\n", sanitise(line))).collect()
 }
 
 /// Describes an erasure, with one line per status item or required action.
-fn words(one: &Erasure) -> String {
-    let mut lines = vec![format!("{}, requested {} by {}", one.id, one.asked_at, one.by)];
-    let gone = one.gone_at.as_deref().unwrap_or_default();
-    lines.push(match one.state.as_str() {
+fn describe_erasure(erasure: &Erasure) -> String {
+    let mut lines = vec![format!("{}, requested {} by {}", erasure.id, erasure.requested_at, erasure.by)];
+    let removed_at = erasure.removed_at.as_deref().unwrap_or_default();
+    lines.push(match erasure.state.as_str() {
         "waits" => "  database: pending until the person's call ends".to_owned(),
         "goes_on" => "  database: in progress; see `strowger customer erasures`".to_owned(),
         _ => format!(
-            "  database: erased {gone}; {} recordings and {} voicemail messages deleted, {} CDRs anonymised",
-            one.recordings, one.messages, one.calls
+            "  database: erased {removed_at}; {} recordings and {} voicemail messages deleted, {} CDRs anonymised",
+            erasure.recordings, erasure.messages, erasure.calls
         ),
     });
-    lines.extend(one.tables.iter().map(|table| row_counts(table, "")));
-    lines.extend(one.original_id.iter().map(|id| format!("  reapplied after a restore; originally {id}")));
-    match &one.confirmed_at {
+    lines.extend(erasure.tables.iter().map(|table| row_counts(table, "")));
+    lines.extend(erasure.original_id.iter().map(|id| format!("  reapplied after a restore; originally {id}")));
+    match &erasure.confirmed_at {
         Some(at) => lines.push(format!("  logs and disks: purged on all nodes {at}")),
-        None => lines.push(format!("  logs and disks: {}", disks(one))),
+        None => lines.push(format!("  logs and disks: {}", purge_progress(erasure))),
     }
-    for name in &one.archive_objects {
+    for name in &erasure.archive_objects {
         lines.push(format!("  archive: {name} is not deleted yet"));
     }
-    if !one.held.is_empty() {
-        let held = one.held.join(", ");
+    if !erasure.held.is_empty() {
+        let held = erasure.held.join(", ");
         lines.push(format!("  retained under legal hold: {held}"));
     }
-    for backup in &one.backups {
-        let end = match &backup.gone_at {
+    for backup in &erasure.backups {
+        let expiry = match &backup.expires_at {
             Some(at) => format!("expires around {at}"),
             None => "manual backup, delete it yourself".to_owned(),
         };
-        let (node, place, taken) = (&backup.node, &backup.place, &backup.taken_at);
-        lines.push(format!("  backup of {taken} on {node}, {place}: {end}"));
+        let (node, directory, taken) = (&backup.node, &backup.directory, &backup.taken_at);
+        lines.push(format!("  backup of {taken} on {node}, {directory}: {expiry}"));
     }
-    let elsewhere = one.elsewhere.iter().map(|what| format!("  manual action required: {what}"));
-    lines.extend(elsewhere);
+    let manual_actions = erasure.manual_locations.iter().map(|what| format!("  manual action required: {what}"));
+    lines.extend(manual_actions);
     lines.join("\n") + "\n"
 }
 
 /// Describes the purge progress across nodes.
-fn disks(one: &Erasure) -> String {
-    let clean = one.nodes.iter().filter(|node| node.clean).count();
-    let mut text = format!("{clean} of {} nodes", one.nodes.len());
-    let left = || one.nodes.iter().filter(|node| !node.clean);
-    if left().any(|node| node.down_since_at.is_none()) {
+fn purge_progress(erasure: &Erasure) -> String {
+    let clean = erasure.nodes.iter().filter(|node| node.clean).count();
+    let mut text = format!("{clean} of {} nodes", erasure.nodes.len());
+    let pending = || erasure.nodes.iter().filter(|node| !node.clean);
+    if pending().any(|node| node.down_since_at.is_none()) {
         text.push_str("; remaining nodes within a day");
     }
-    for node in left() {
+    for node in pending() {
         if let Some(since) = &node.down_since_at {
             let node = &node.node;
             text.push_str(&format!("; {node} has been down since {since} and will purge when it rejoins"));
@@ -213,30 +213,30 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_erasure_says_what_is_left_and_until_when() {
+    fn erasure_lists_remaining_copies_and_their_expiry() {
         let node = |name: &str, clean, down: Option<&str>| ErasureNode {
             node: name.into(),
             clean,
             down_since_at: down.map(Into::into),
         };
-        let backup = |place: &str, gone_at: Option<&str>| ErasureBackup {
+        let backup = |directory: &str, expires_at: Option<&str>| ErasureBackup {
             node: "node_1".into(),
-            place: place.to_owned(),
+            directory: directory.to_owned(),
             taken_at: "monday".into(),
-            gone_at: gone_at.map(Into::into),
+            expires_at: expires_at.map(Into::into),
         };
-        let one = Erasure {
+        let erasure = Erasure {
             id: "erasure_1".into(),
             state: "gone".to_owned(),
-            gone_at: Some("noon".into()),
+            removed_at: Some("noon".into()),
             calls: 3,
             held: vec!["rec_1".to_owned()],
             nodes: vec![node("node_1", true, None), node("node_3", false, Some("sunday"))],
             backups: vec![backup("/a", Some("friday")), backup("/b", None)],
             ..Erasure::default()
         };
-        let text = words(&one);
-        for wanted in [
+        let text = describe_erasure(&erasure);
+        for expected in [
             "erased noon",
             "3 CDRs anonymised",
             "1 of 2 nodes; node_3 has been down since sunday",
@@ -244,7 +244,7 @@ mod tests {
             "/a: expires around friday",
             "/b: manual backup",
         ] {
-            assert!(text.contains(wanted), "{wanted}: {text}");
+            assert!(text.contains(expected), "{expected}: {text}");
         }
     }
 }

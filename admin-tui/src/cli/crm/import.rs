@@ -45,15 +45,15 @@ pub fn run(session: &Session, kind: &Kind, args: &ImportArgs) -> Result<Exit, Fa
     let failed = |error| file.failure(error);
     let (source, options) = (file.source()?, file.options(session, &args.notation)?);
     let table = Table::open(&source, &schema(kind), &options).map_err(failed)?;
-    let needed: &[&str] = if is_customer { &["id", "name", "number"] } else { &["id", "customer"] };
-    table.require(needed).map_err(failed)?;
+    let required: &[&str] = if is_customer { &["id", "name", "number"] } else { &["id", "customer"] };
+    table.require(required).map_err(failed)?;
     table::report(&table);
     if !table.has("id") {
         note!("no id column: IDs are derived from each row; choose a column with --map COLUMN=id");
     }
     let columns = CustomerColumns::from_table(&table, &options.locale);
     let subject = format!("{}{}", kind.name, file.sheet.as_deref().unwrap_or_default());
-    let id = identity(&source, &file.file, &subject).map_err(failed)?;
+    let id = import_id(&source, &file.file, &subject).map_err(failed)?;
     let import = Import {
         session,
         table: &table,
@@ -74,7 +74,7 @@ fn schema(kind: &Kind) -> Schema {
     let mut schema = crm::record_schema(kind);
     if kind.name == Kind::for_contacts().name {
         let dates = schema.fields.iter_mut().filter(|field| field.name == "date");
-        dates.for_each(|field| field.form = CellFormat::Date);
+        dates.for_each(|field| field.format = CellFormat::Date);
     }
     schema
 }
@@ -96,7 +96,7 @@ struct Import<'i> {
 impl Import<'_> {
     fn dry_run(mut self, file: &TableArgs, kind: &Kind) -> Result<Exit, Failure> {
         let list = if self.customers.is_some() { "customers" } else { "records" };
-        file.each_batch(self.table, |rows| {
+        file.for_each_batch(self.table, |rows| {
             let (upload, mut rejects) = self.batch(rows);
             let check = json!({"target": kind.name, list: upload});
             let request = ops::import_check().cast::<Vec<CustomerReject>, _>();
@@ -104,7 +104,7 @@ impl Import<'_> {
             self.rejects.add_listed(rows, &rejects);
             Ok(())
         })?;
-        self.count_warnings();
+        self.report_suppressed_warnings();
         table::end_dry_run(self.session, self.table, self.rejects)
     }
 
@@ -114,21 +114,21 @@ impl Import<'_> {
             CUSTOMER => ops::customer_import().cast(),
             kind => ops::record_import(kind).cast(),
         };
-        let mut progress = match known(session, id)? {
-            Some(known) if args.resume => known,
+        let mut progress = match fetch_progress(session, id)? {
+            Some(saved) if args.resume => saved,
             _ => table::send(session, &request, &json!({"import": id, "offset": 0, "rows": [], "restart": true}))?,
         };
         if progress.rows > 0 {
             note!("resuming after {} rows", progress.rows);
         }
-        let earlier = if progress.rejected > 0 { refused(session, id)? } else { Vec::new() };
+        let earlier_rejects = if progress.rejected > 0 { fetch_rejects(session, id)? } else { Vec::new() };
         let mut offset = 0;
-        args.table.each_batch(self.table, |rows| {
+        args.table.for_each_batch(self.table, |rows| {
             let stored = usize::try_from(progress.rows.saturating_sub(offset)).unwrap_or(usize::MAX);
             let (stored, new) = rows.split_at(stored.min(rows.len()));
             // Rows that are already stored still count for duplicate IDs.
             self.batch(stored);
-            self.rejects.add_listed(stored, &earlier);
+            self.rejects.add_listed(stored, &earlier_rejects);
             offset += rows.len() as u64;
             let is_last = offset == self.table.row_count;
             if new.is_empty() && (!is_last || progress.state == "ended") {
@@ -136,20 +136,20 @@ impl Import<'_> {
             }
             let (mut upload, mut rejects) = self.batch(new);
             (upload["offset"], upload["last"]) = (json!(progress.rows), json!(is_last));
-            let before = progress.rejected;
+            let rejected_before = progress.rejected;
             progress = table::send(session, &request, &upload)?;
             rejects.append(&mut progress.rejects);
-            if before + (rejects.len() as u64) < progress.rejected {
+            if rejected_before + (rejects.len() as u64) < progress.rejected {
                 // Some were rejected only when they were applied.
-                rejects.extend(refused(session, id)?);
+                rejects.extend(fetch_rejects(session, id)?);
             }
             self.rejects.add_listed(new, &rejects);
-            for doubt in std::mem::take(&mut progress.doubts) {
-                self.warn(doubt.line, &doubt.reason);
+            for warning in std::mem::take(&mut progress.warnings) {
+                self.warn(warning.line, &warning.reason);
             }
             Ok(())
         })?;
-        self.count_warnings();
+        self.report_suppressed_warnings();
         if let missing @ 1.. = progress.rejected.saturating_sub(self.rejects.count()) {
             note!("{missing} further rejected rows are not listed; import the file again without --resume");
         }
@@ -178,7 +178,7 @@ impl Import<'_> {
     fn line(&mut self, row: &Row) -> Result<Value, String> {
         let has_id = self.table.has("id");
         if let Some(columns) = &self.customers {
-            let mut customer = columns.line(row)?;
+            let mut customer = columns.parse_row(row)?;
             if !has_id {
                 customer.id = customer_id(&customer);
             }
@@ -214,14 +214,14 @@ impl Import<'_> {
 
     fn warn(&mut self, line: u64, warning: &str) {
         self.warnings += 1;
-        if self.warnings <= limits::DOUBTS_TOLD {
+        if self.warnings <= limits::WARNINGS_SHOWN {
             note!("warning, line {line}: {}", sanitise(warning));
         }
     }
 
-    fn count_warnings(&self) {
-        if self.warnings > limits::DOUBTS_TOLD {
-            note!("{} more warnings", self.warnings - limits::DOUBTS_TOLD);
+    fn report_suppressed_warnings(&self) {
+        if self.warnings > limits::WARNINGS_SHOWN {
+            note!("{} more warnings", self.warnings - limits::WARNINGS_SHOWN);
         }
     }
 }
@@ -241,29 +241,29 @@ fn derived_id(content: &str) -> String {
 }
 
 /// The stored progress of an import; `None` if the server does not know it.
-fn known(session: &Session, id: &str) -> Result<Option<CustomerImport>, Failure> {
+fn fetch_progress(session: &Session, id: &str) -> Result<Option<CustomerImport>, Failure> {
     match session.client.call(ops::import_batch_show(id)) {
-        Ok(known) => Ok(Some(known)),
+        Ok(progress) => Ok(Some(progress)),
         Err(failure) if failure.exit() == Exit::NotFound => Ok(None),
         Err(failure) => Err(failure),
     }
 }
 
 /// Fetches the rejected rows that the server has retained for an import.
-fn refused(session: &Session, id: &str) -> Result<Vec<CustomerReject>, Failure> {
-    let mut all: Vec<CustomerReject> = Vec::new();
+fn fetch_rejects(session: &Session, id: &str) -> Result<Vec<CustomerReject>, Failure> {
+    let mut rejects: Vec<CustomerReject> = Vec::new();
     loop {
-        let query = [("after", all.last().map(|last| last.line.to_string())), ("limit", Some("1000".to_owned()))];
+        let query = [("after", rejects.last().map(|last| last.line.to_string())), ("limit", Some("1000".to_owned()))];
         let page = session.client.call(ops::import_rejects(id).params(&query))?;
         if page.is_empty() {
-            return Ok(all);
+            return Ok(rejects);
         }
-        all.extend(page);
+        rejects.extend(page);
     }
 }
 
 /// The import ID: the file name plus an FNV-1a hash of `subject` and the file content.
-fn identity(source: &Source, path: &Path, subject: &str) -> Result<String, Error> {
+fn import_id(source: &Source, path: &Path, subject: &str) -> Result<String, Error> {
     let add = |hash: u64, byte: &u8| (hash ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01b3);
     let mut hash = subject.as_bytes().iter().fold(0xcbf2_9ce4_8422_2325, add);
     let mut reader = source.reader();
@@ -282,9 +282,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn another_content_is_another_import() {
+    fn import_id_depends_on_content_and_kind() {
         let id = |text: &str, kind| {
-            identity(&text.as_bytes().into(), Path::new("my customers.csv"), kind).expect("readable")
+            import_id(&text.as_bytes().into(), Path::new("my customers.csv"), kind).expect("readable")
         };
         let first = id("id\n1\n", CUSTOMER);
         assert!(first.starts_with("mycustomers-"), "{first}");

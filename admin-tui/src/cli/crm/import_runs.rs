@@ -39,13 +39,13 @@ pub enum ImportVerb {
 
 pub fn run(session: &Session, verb: ImportVerb) -> Result<Exit, Failure> {
     let list = |request, cursor, shape| {
-        let all = PagedList { request, cursor, after: None, limit: Some(usize::MAX) };
-        print_paged(session, all, shape)
+        let paged = PagedList { request, cursor, after: None, limit: Some(usize::MAX) };
+        print_paged(session, paged, shape)
     };
     match verb {
         ImportVerb::List => list(ops::import_list().json_items(), "id", &shape::IMPORT_RUN),
         ImportVerb::Undo { id, yes } => undo(session, &id, yes),
-        ImportVerb::Spared { id } => list(ops::import_spared(&id).json_items(), "cursor", &shape::SPARED_ROW),
+        ImportVerb::Spared { id } => list(ops::import_skipped(&id).json_items(), "cursor", &shape::SPARED_ROW),
     }
 }
 
@@ -59,30 +59,30 @@ fn undo(session: &Session, id: &str, yes: bool) -> Result<Exit, Failure> {
         session.print("nothing was undone\n")?;
         return Ok(Exit::Refused);
     }
-    let run = await_end(session, table::send(session, &ops::import_undo(&run.id), &())?)?;
-    let spared = session.client.call(ops::import_spared(&run.id).json_items())?;
+    let run = await_undo(session, table::send(session, &ops::import_undo(&run.id), &())?)?;
+    let skipped = session.client.call(ops::import_skipped(&run.id).json_items())?;
     if session.output == Output::Table {
         session.print(&format!(
             "{} rows removed, {} restored, {} DNC entries removed, {} spared\n",
-            run.removed, run.restored, run.dnc_removed, run.spared
+            run.removed, run.restored, run.dnc_removed, run.skipped
         ))?;
-        if !spared.is_empty() {
-            session.rows(&shape::SPARED_ROW, &spared)?;
+        if !skipped.is_empty() {
+            session.print_rows(&shape::SPARED_ROW, &skipped)?;
         }
     } else {
         let mut result = json!(run);
-        result["spared_rows"] = json!(spared);
-        session.one(&shape::IMPORT_RUN, &result)?;
+        result["spared_rows"] = json!(skipped);
+        session.print_item(&shape::IMPORT_RUN, &result)?;
     }
-    let shown = if session.output == Output::Csv { 0 } else { spared.len() as u64 };
-    if run.spared > shown {
+    let listed = if session.output == Output::Csv { 0 } else { skipped.len() as u64 };
+    if run.skipped > listed {
         eprintln!("to list all spared rows: strowger import spared {}", sanitise(&run.id));
     }
     Ok(Exit::Done)
 }
 
 /// Polls until the undo completes, retrying across a failover. The undo continues if the CLI exits.
-fn await_end(session: &Session, mut run: ImportRun) -> Result<ImportRun, Failure> {
+fn await_undo(session: &Session, mut run: ImportRun) -> Result<ImportRun, Failure> {
     let (mut retry, mut reported) = (Retry::default(), (Instant::now(), run.remaining));
     while run.state != "undone" {
         std::thread::sleep(POLL_INTERVAL);

@@ -25,46 +25,46 @@ pub struct MergeArgs {
 }
 
 /// Merges two customers. At a terminal it first shows a preview and asks for confirmation.
-pub fn run(session: &Session, asked: &MergeArgs) -> Result<Exit, Failure> {
-    if asked.dry_run {
-        let preview = merge(session, asked, true)?;
-        return session.one(&shape::MERGE, &row(&preview));
+pub fn run(session: &Session, args: &MergeArgs) -> Result<Exit, Failure> {
+    if args.dry_run {
+        let preview = merge(session, args, true)?;
+        return session.print_item(&shape::MERGE, &row(&preview));
     }
-    if !asked.yes && is_interactive() {
-        let preview = merge(session, asked, true)?;
+    if !args.yes && is_interactive() {
+        let preview = merge(session, args, true)?;
         let from = describe_customers(session, Some(&preview.customer), None)?;
         let into = describe_customers(session, Some(&preview.into), None)?;
-        let all = render::one(Output::Table, &shape::MERGE, &row(&preview));
-        let question = format!("{from}\n{into}\n\n{all}\nMerge these customers?");
+        let details = render::item(Output::Table, &shape::MERGE, &row(&preview));
+        let question = format!("{from}\n{into}\n\n{details}\nMerge these customers?");
         if !prompt_yes_no(&question)? {
             session.print("nothing was merged\n")?;
             return Ok(Exit::Refused);
         }
     }
-    let done = merge(session, asked, false)?;
+    let merged = merge(session, args, false)?;
     if session.output == Output::Table {
-        let [from, into] = [&*done.customer, &done.into].map(text::sanitise);
+        let [from, into] = [&*merged.customer, &merged.into].map(text::sanitise);
         return session.print(&format!("merged {from} into {into}\n"));
     }
-    session.one(&shape::MERGE, &row(&done))
+    session.print_item(&shape::MERGE, &row(&merged))
 }
 
-fn merge(session: &Session, asked: &MergeArgs, dry_run: bool) -> Result<CustomerMerge, Failure> {
-    let wish = MergeRequest { command: (!dry_run).then(command_id), into: asked.into.clone(), dry_run };
-    session.client.send(ops::customer_merge(&asked.from), &wish)
+fn merge(session: &Session, args: &MergeArgs, dry_run: bool) -> Result<CustomerMerge, Failure> {
+    let request = MergeRequest { command: (!dry_run).then(command_id), into: args.into.clone(), dry_run };
+    session.client.send(ops::customer_merge(&args.from), &request)
 }
 
 /// The merge result as a table row, with conflicts spelled out.
 fn row(merge: &CustomerMerge) -> Value {
     let mut row = json!(merge);
-    let left = merge.left_out.iter();
-    let told = |one: &MergeConflict| {
-        let MergeConflict { name, stays, goes } = one;
-        format!("{name}: discard {goes}, keep {stays}")
+    let conflicts = merge.conflicts.iter();
+    let describe = |conflict: &MergeConflict| {
+        let MergeConflict { name, retained, discarded } = conflict;
+        format!("{name}: discard {discarded}, keep {retained}")
     };
-    let left: Vec<String> = left.map(told).collect();
-    if !left.is_empty() {
-        row["left_out"] = json!(left.join("; "));
+    let conflicts: Vec<String> = conflicts.map(describe).collect();
+    if !conflicts.is_empty() {
+        row["left_out"] = json!(conflicts.join("; "));
     }
     row
 }
@@ -74,16 +74,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn texts_that_go_are_told_beside_those_that_stay() {
+    fn conflicts_show_discarded_and_retained_values() {
         let merge = CustomerMerge {
-            left_out: vec![MergeConflict {
+            conflicts: vec![MergeConflict {
                 name: "city".to_owned(),
-                stays: "Berlin".to_owned(),
-                goes: "Bonn".to_owned(),
+                retained: "Berlin".to_owned(),
+                discarded: "Bonn".to_owned(),
             }],
             ..CustomerMerge::default()
         };
-        let text = render::one(Output::Table, &shape::MERGE, &row(&merge));
+        let text = render::item(Output::Table, &shape::MERGE, &row(&merge));
         assert!(text.contains("city: discard Bonn, keep Berlin"), "{text}");
     }
 }

@@ -3,7 +3,7 @@
 use jiff::tz::TimeZone;
 use serde_json::{Value, json};
 use strowger_api::ops::{self, Request};
-use strowger_api::{Kind, PastChange, PastVersion, Record, RecordPatch, RecordRequest, record_warning};
+use strowger_api::{Kind, HistoricalChange, HistoricalVersion, Record, RecordPatch, RecordRequest, record_warning};
 
 use super::customer::CUSTOMER;
 use super::export::{self, ExportArgs};
@@ -67,14 +67,14 @@ pub enum RecordVerb {
         /// disposition, seconds, agent, outcome, note
         kind: String,
         #[command(flatten)]
-        asked: ImportArgs,
+        args: ImportArgs,
     },
     /// Export all records of one type to a re-importable .xlsx or .csv file
     Export {
         /// Record type, or `contact` for all customers' contact history
         kind: String,
         #[command(flatten)]
-        asked: ExportArgs,
+        args: ExportArgs,
     },
 }
 
@@ -94,13 +94,13 @@ pub fn run(session: &Session, verb: RecordVerb) -> Result<Exit, Failure> {
         RecordVerb::History { kind, id, at, period } => {
             history(session, ops::record_history(&kind, &id).params(&period.query()), at)
         }
-        RecordVerb::Import { kind, asked } => import::run(session, &kind_of_file(session, &kind)?, &asked),
-        RecordVerb::Export { kind, asked } => export::run(session, &kind_of_file(session, &kind)?, &asked),
+        RecordVerb::Import { kind, args } => import::run(session, &resolve_kind(session, &kind)?, &args),
+        RecordVerb::Export { kind, args } => export::run(session, &resolve_kind(session, &kind)?, &args),
     }
 }
 
 /// Resolves a record kind, or the `contact` pseudo-kind, which is imported and exported the same way.
-fn kind_of_file(session: &Session, name: &str) -> Result<Kind, Failure> {
+fn resolve_kind(session: &Session, name: &str) -> Result<Kind, Failure> {
     match Kind::for_contacts() {
         contacts if contacts.name == name => Ok(contacts),
         _ => fetch_kind(session, name),
@@ -125,19 +125,19 @@ fn kinds(session: &Session) -> Result<Exit, Failure> {
     }
     let rows = kinds.iter().filter(|kind| kind.name != CUSTOMER);
     let rows = rows.map(|kind| {
-        let fields = kind.fields.iter().map(|field| match field.form.as_str() {
+        let fields = kind.fields.iter().map(|field| match field.value_type.as_str() {
             "text" => field.name.clone(),
-            form => format!("{} ({form})", field.name),
+            value_type => format!("{} ({value_type})", field.name),
         });
         let fields: Vec<String> = fields.collect();
         json!({"name": kind.name, "title": kind.title, "fields": fields.join(", ")})
     });
     let rows: Vec<Value> = rows.collect();
-    session.rows(&shape::KIND, &rows)
+    session.print_rows(&shape::KIND, &rows)
 }
 
 /// Splits `KEY=VALUE`; the usage error shows `example`.
-pub fn assignment<'a>(change: &'a str, example: &str) -> Result<(&'a str, &'a str), Failure> {
+pub fn parse_assignment<'a>(change: &'a str, example: &str) -> Result<(&'a str, &'a str), Failure> {
     let pair = change.split_once('=').filter(|(key, _)| !key.is_empty());
     pair.ok_or_else(|| {
         Failure::usage(
@@ -151,46 +151,46 @@ pub fn assignment<'a>(change: &'a str, example: &str) -> Result<(&'a str, &'a st
 fn set(session: &Session, (kind, id): (&str, &str), version: Option<u64>, changes: &[String]) -> Result<Exit, Failure> {
     let mut patch = RecordPatch { command: Some(command_id()), version, ..RecordPatch::default() };
     for change in changes {
-        let (key, text) = assignment(change, "price=499")?;
-        let filled = Some(text.to_owned()).filter(|text| !text.is_empty());
+        let (key, text) = parse_assignment(change, "price=499")?;
+        let value = Some(text.to_owned()).filter(|text| !text.is_empty());
         match key {
             "customer" => patch.customer = Some(text.to_owned()),
             "client" => patch.client = Some(text.to_owned()),
-            field => drop(patch.fields.insert(field.to_owned(), filled)),
+            field => drop(patch.fields.insert(field.to_owned(), value)),
         }
     }
-    let changed = match version {
+    let updated = match version {
         Some(0) => None,
         _ => match session.client.send(ops::record_set(kind, id).json(), &patch) {
             Err(failure) if failure.exit() == Exit::NotFound && version.is_none() => None,
-            changed => Some(changed?),
+            updated => Some(updated?),
         },
     };
-    let record = match changed {
+    let record = match updated {
         Some(record) => record,
-        None => session.client.send(ops::record_replace(kind, id).json(), &made(patch))?,
+        None => session.client.send(ops::record_replace(kind, id).json(), &new_record(patch))?,
     };
     if let Ok(written) = serde_json::from_value::<Record>(record.clone()) {
-        tell_doubt(session, &written);
+        warn_if_suspicious(session, &written);
     }
-    session.one(&shape::RECORD, &record)
+    session.print_item(&shape::RECORD, &record)
 }
 
 /// Warns if a saved record looks like a data entry error.
-fn tell_doubt(session: &Session, record: &Record) {
+fn warn_if_suspicious(session: &Session, record: &Record) {
     let Record { kind, customer, fields, .. } = record;
     let zone = match fields.contains_key("date") {
         true => session.zone(),
         false => TimeZone::UTC,
     };
     let today = jiff::Timestamp::now().to_zoned(zone).date().to_string();
-    if let Some(doubt) = record_warning(kind, customer.as_deref(), fields, &today) {
-        eprintln!("saved with a warning: {}", sanitise(&doubt));
+    if let Some(warning) = record_warning(kind, customer.as_deref(), fields, &today) {
+        eprintln!("saved with a warning: {}", sanitise(&warning));
     }
 }
 
 /// Builds a new record from the patch alone.
-fn made(patch: RecordPatch) -> RecordRequest {
+fn new_record(patch: RecordPatch) -> RecordRequest {
     let fields = patch.fields.into_iter();
     RecordRequest {
         command: patch.command,
@@ -202,9 +202,9 @@ fn made(patch: RecordPatch) -> RecordRequest {
 }
 
 /// Prints a change history, or the version that was current at `at`.
-pub fn history(session: &Session, request: Request<Vec<PastVersion>>, at: Option<String>) -> Result<Exit, Failure> {
+pub fn history(session: &Session, request: Request<Vec<HistoricalVersion>>, at: Option<String>) -> Result<Exit, Failure> {
     let at = at.map(|at| resolve_time(&at, jiff::Timestamp::now()));
-    let is_one = at.is_some();
+    let is_single_version = at.is_some();
     let versions = session.client.call(request.params(&[("at", at)]))?;
     if session.output == Output::Json {
         return session.print(&crate::render::json(&json!(versions)));
@@ -212,9 +212,9 @@ pub fn history(session: &Session, request: Request<Vec<PastVersion>>, at: Option
     let rows = versions.iter().map(|version| {
         let merged = version.merged.iter();
         let merged = merged.map(|id| format!("{id} was merged into this customer"));
-        let changes = merged.chain(version.changes.iter().map(difference));
+        let changes = merged.chain(version.changes.iter().map(format_change));
         let changes: Vec<String> = changes.collect();
-        let number = match &version.of {
+        let number = match &version.merged_customer {
             Some(other) => json!(format!("{other} {}", version.version)),
             None => json!(version.version),
         };
@@ -225,12 +225,12 @@ pub fn history(session: &Session, request: Request<Vec<PastVersion>>, at: Option
             "by": version.by,
             "changes": changes.join("; "),
         });
-        if !is_one || session.output != Output::Table {
-            row["texts"] = json!(version.texts);
+        if !is_single_version || session.output != Output::Table {
+            row["texts"] = json!(version.values);
             return row;
         }
         // Show each value on its own line.
-        for (name, text) in &version.texts {
+        for (name, text) in &version.values {
             if row.get(name).is_none() {
                 row[name.as_str()] = json!(text);
             }
@@ -239,15 +239,15 @@ pub fn history(session: &Session, request: Request<Vec<PastVersion>>, at: Option
     });
     let mut rows: Vec<Value> = rows.collect();
     match rows.first() {
-        Some(version) if is_one => session.one(&shape::VERSION, version),
+        Some(version) if is_single_version => session.print_item(&shape::VERSION, version),
         _ => {
             session.localise(&shape::VERSION, &mut rows);
-            session.rows(&shape::VERSION, &rows)
+            session.print_rows(&shape::VERSION, &rows)
         }
     }
 }
 
-fn difference(change: &PastChange) -> String {
-    let [before, since] = [&change.before, &change.since].map(|text| text.as_deref().unwrap_or("-"));
-    format!("{} {before} → {since}", change.name)
+fn format_change(change: &HistoricalChange) -> String {
+    let [before, after] = [&change.before, &change.after].map(|text| text.as_deref().unwrap_or("-"));
+    format!("{} {before} → {after}", change.name)
 }

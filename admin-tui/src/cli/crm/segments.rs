@@ -43,53 +43,53 @@ pub fn run(session: &Session, verb: SegmentVerb) -> Result<Exit, Failure> {
     match verb {
         SegmentVerb::List => list(session),
         SegmentVerb::Show { name } => {
-            let all = session.client.call(ops::segment_list().json())?;
-            let segments = all["segments"].as_array();
+            let overview = session.client.call(ops::segment_list().json())?;
+            let segments = overview["segments"].as_array();
             let mut segments = segments.into_iter().flatten();
-            match segments.find(|one| one["name"] == name) {
-                Some(one) => session.one(&shape::CUSTOMER_SEGMENT, one),
+            match segments.find(|segment| segment["name"] == name) {
+                Some(segment) => session.print_item(&shape::CUSTOMER_SEGMENT, segment),
                 None => Err(Failure::usage(format!("unknown segment {name}"), "see `strowger segment list`")),
             }
         }
         SegmentVerb::Values => {
-            let all = session.client.call(ops::segment_list().json())?;
-            let values = all["values"].as_array();
+            let overview = session.client.call(ops::segment_list().json())?;
+            let values = overview["values"].as_array();
             let values = values.map_or(&[][..], Vec::as_slice);
-            session.rows(&shape::CUSTOMER_VALUE, values)
+            session.print_rows(&shape::CUSTOMER_VALUE, values)
         }
-        SegmentVerb::Try { what, client, show } => try_out(session, &what, client, show),
+        SegmentVerb::Try { what, client, show } => preview(session, &what, client, show),
     }
 }
 
 fn list(session: &Session) -> Result<Exit, Failure> {
-    let (known, all) = session.client.call_with_json(ops::segment_list())?;
-    let segments = all["segments"].as_array();
+    let (overview, json) = session.client.call_with_json(ops::segment_list())?;
+    let segments = json["segments"].as_array();
     let segments = segments.map_or(&[][..], Vec::as_slice);
     let mut text = render::list(session.output, &shape::CUSTOMER_SEGMENT, segments);
     if session.output == Output::Table
-        && let Some(sorting) = known.sorting
+        && let Some(segmentation) = overview.last_run
     {
-        text.push_str(&format!("\n{}\n", progress(&sorting, known.customers)));
+        text.push_str(&format!("\n{}\n", progress(&segmentation, overview.customers)));
     }
     session.print(&text)
 }
 
 /// Progress of the latest segmentation run, such as `segmented 3,400,000 of 10,000,000`.
-fn progress(sorting: &SegmentationRun, customers: u64) -> String {
-    let (looked, changed) = (grouped(sorting.looked), grouped(sorting.changed));
-    match sorting.state.as_str() {
-        "running" => format!("segmented {looked} of {}", grouped(customers)),
+fn progress(segmentation: &SegmentationRun, customers: u64) -> String {
+    let (scanned, changed) = (group_digits(segmentation.scanned), group_digits(segmentation.changed));
+    match segmentation.state.as_str() {
+        "running" => format!("segmented {scanned} of {}", group_digits(customers)),
         "waiting" => "segmentation with these rules starts in a few seconds; check again shortly".to_owned(),
-        _ => format!("segmented all {looked} customers, {changed} changed"),
+        _ => format!("segmented all {scanned} customers, {changed} changed"),
     }
 }
 
 /// Formats a number with thousands separators.
-fn grouped(number: u64) -> String {
+fn group_digits(number: u64) -> String {
     let digits = number.to_string();
     let mut out = String::new();
-    for (place, digit) in digits.chars().enumerate() {
-        if place > 0 && (digits.len() - place).is_multiple_of(3) {
+    for (index, digit) in digits.chars().enumerate() {
+        if index > 0 && (digits.len() - index).is_multiple_of(3) {
             out.push(',');
         }
         out.push(digit);
@@ -97,111 +97,111 @@ fn grouped(number: u64) -> String {
     out
 }
 
-fn try_out(session: &Session, what: &str, client: Option<String>, show: usize) -> Result<Exit, Failure> {
-    let known = session.client.call(ops::segment_list())?;
-    let is_name = known.segments.iter().any(|one| one.name == what);
+fn preview(session: &Session, formula: &str, client: Option<String>, show: usize) -> Result<Exit, Failure> {
+    let overview = session.client.call(ops::segment_list())?;
+    let is_name = overview.segments.iter().any(|segment| segment.name == formula);
     let key = if is_name { "name" } else { "when" };
-    let mut sum = SegmentPreview::default();
+    let mut total = SegmentPreview::default();
     loop {
-        let left = show.saturating_sub(sum.customers.len());
+        let remaining = show.saturating_sub(total.customers.len());
         let query = [
-            (key, Some(what.to_owned())),
+            (key, Some(formula.to_owned())),
             ("client", client.clone()),
-            ("after", sum.cursor.take()),
-            ("show", Some(left.to_string())),
+            ("after", total.cursor.take()),
+            ("show", Some(remaining.to_string())),
         ];
-        let part = session.client.call(ops::segment_try().params(&query))?;
-        sum.looked += part.looked;
-        sum.found += part.found;
-        sum.customers.extend(part.customers);
-        sum.cursor = part.cursor;
-        if sum.cursor.is_none() {
+        let page = session.client.call(ops::segment_preview().params(&query))?;
+        total.scanned += page.scanned;
+        total.found += page.found;
+        total.customers.extend(page.customers);
+        total.cursor = page.cursor;
+        if total.cursor.is_none() {
             break;
         }
         if io::stderr().is_terminal() {
-            let (looked, found) = (grouped(sum.looked), grouped(sum.found));
-            eprintln!("{found} of {looked} so far …");
+            let (scanned, found) = (group_digits(total.scanned), group_digits(total.found));
+            eprintln!("{found} of {scanned} so far …");
         }
     }
     if session.output != Output::Table {
-        return session.one(&shape::SEGMENT_TRY, &json!(sum));
+        return session.print_item(&shape::SEGMENT_PREVIEW, &json!(total));
     }
-    session.print(&tried(&sum))
+    session.print(&format_preview(&total))
 }
 
 /// Formats a preview: the match count, then the first matches with explanations.
-fn tried(sum: &SegmentPreview) -> String {
-    let (found, looked) = (grouped(sum.found), grouped(sum.looked));
-    let mut out = format!("{found} of {looked} customers\n");
-    for one in &sum.customers {
-        out.push_str(&format!("\n{}  {}\n", text::sanitise(&one.id), text::sanitise(&one.name)));
-        for line in &one.why {
+fn format_preview(total: &SegmentPreview) -> String {
+    let (found, scanned) = (group_digits(total.found), group_digits(total.scanned));
+    let mut out = format!("{found} of {scanned} customers\n");
+    for segment_match in &total.customers {
+        out.push_str(&format!("\n{}  {}\n", text::sanitise(&segment_match.id), text::sanitise(&segment_match.name)));
+        for line in &segment_match.explanation {
             out.push_str(&format!("  {}\n", text::sanitise(line)));
         }
     }
-    let shown = u64::try_from(sum.customers.len()).unwrap_or(u64::MAX);
-    let more = sum.found.saturating_sub(shown);
+    let listed = u64::try_from(total.customers.len()).unwrap_or(u64::MAX);
+    let more = total.found.saturating_sub(listed);
     if more > 0 {
-        out.push_str(&format!("\n{} more: use --show\n", grouped(more)));
+        out.push_str(&format!("\n{} more: use --show\n", group_digits(more)));
     }
     out
 }
 
 /// Prints the sales funnel.
 pub fn print_funnel(session: &Session, client: Option<String>) -> Result<Exit, Failure> {
-    let request = ops::customer_steps().params(&[("client", client)]);
-    let steps = session.client.call(request)?;
+    let request = ops::sales_funnel().params(&[("client", client)]);
+    let funnel = session.client.call(request)?;
     if session.output != Output::Table {
-        return session.one(&shape::CUSTOMER_STEPS, &json!(steps));
+        return session.print_item(&shape::FUNNEL, &json!(funnel));
     }
-    let missing = steps.missing.iter().take(3);
-    let missing = missing.map(|one| format!("{} is missing for {}", one.title, grouped(one.customers)));
-    let known = steps.unconfirmed.iter().take(3);
-    let known = known.map(|one| format!("{} is stale for {}", one.title, grouped(one.customers)));
-    let missing: Vec<String> = missing.chain(known).collect();
-    let answers = format!("accepted {} times, declined {} times", grouped(steps.taken), grouped(steps.declined));
+    let missing = funnel.missing.iter().take(3);
+    let missing = missing.map(|count| format!("{} is missing for {}", count.title, group_digits(count.customers)));
+    let stale = funnel.unconfirmed.iter().take(3);
+    let stale = stale.map(|count| format!("{} is stale for {}", count.title, group_digits(count.customers)));
+    let missing: Vec<String> = missing.chain(stale).collect();
+    let offer_results = format!("accepted {} times, declined {} times", group_digits(funnel.accepted), group_digits(funnel.declined));
     let lines = [
-        ("all customers", steps.customers, String::new()),
-        ("1 key fields complete", steps.effective, missing.join(", ")),
-        ("2 in a segment", steps.in_segments, String::new()),
-        ("3 with a value", steps.valued, String::new()),
-        ("4 with an offer", steps.with_offer, answers),
+        ("all customers", funnel.customers, String::new()),
+        ("1 key fields complete", funnel.complete, missing.join(", ")),
+        ("2 in a segment", funnel.in_segments, String::new()),
+        ("3 with a value", funnel.valued, String::new()),
+        ("4 with an offer", funnel.with_offer, offer_results),
     ];
     let lines = lines.map(|(step, customers, remark)| {
-        let share = customers.saturating_mul(1_000).checked_div(steps.customers);
-        json!({ "step": step, "customers": customers, "share_permille": share, "remark": remark })
+        let rate = customers.saturating_mul(1_000).checked_div(funnel.customers);
+        json!({ "step": step, "customers": customers, "share_permille": rate, "remark": remark })
     });
-    session.print(&render::list(Output::Table, &shape::CUSTOMER_STEP, &lines))
+    session.print(&render::list(Output::Table, &shape::FUNNEL_STAGE, &lines))
 }
 
-pub fn format_profile(standing: &ComputedProfile) -> String {
-    let titles = standing.segments.iter().map(|one| one.title.clone());
+pub fn format_profile(profile: &ComputedProfile) -> String {
+    let titles = profile.segments.iter().map(|segment| segment.title.clone());
     let titles: Vec<String> = titles.collect();
-    let values = standing.values.iter();
-    let values = values.map(|one| format!("{} {}", one.title, one.value));
+    let values = profile.values.iter();
+    let values = values.map(|value| format!("{} {}", value.title, value.value));
     let values: Vec<String> = values.collect();
-    let missing = standing.missing.iter().map(|one| match one.ask.as_str() {
-        "" => one.title.clone(),
-        ask => format!("{} (ask: {ask})", one.title),
+    let missing = profile.missing.iter().map(|field| match field.question.as_str() {
+        "" => field.title.clone(),
+        question => format!("{} (ask: {question})", field.title),
     });
     let missing: Vec<String> = missing.collect();
-    let known = standing.unconfirmed.iter();
-    let known = known.map(|one| one.title.clone());
-    let known: Vec<String> = known.collect();
-    let offer = standing.offer.as_ref().map(|offer| offer.text.as_str());
-    let words = |texts: &[String]| Some(texts.join(", ")).filter(|text| !text.is_empty());
-    let answered = standing.answered.as_ref();
-    let answered = answered.map(|one| format!("{}: {}", one.segment, one.result));
-    let shown = json!({
-        "missing": words(&missing),
-        "unconfirmed": words(&known),
-        "served_as": standing.tier,
-        "segments": words(&titles),
-        "values": words(&values),
+    let unconfirmed = profile.unconfirmed.iter();
+    let unconfirmed = unconfirmed.map(|field| field.title.clone());
+    let unconfirmed: Vec<String> = unconfirmed.collect();
+    let offer = profile.offer.as_ref().map(|offer| offer.text.as_str());
+    let join = |texts: &[String]| Some(texts.join(", ")).filter(|text| !text.is_empty());
+    let answered = profile.answered.as_ref();
+    let answered = answered.map(|offer| format!("{}: {}", offer.segment, offer.result));
+    let row = json!({
+        "missing": join(&missing),
+        "unconfirmed": join(&unconfirmed),
+        "served_as": profile.tier,
+        "segments": join(&titles),
+        "values": join(&values),
         "offer": offer,
         "last_answer": answered,
     });
-    render::one(Output::Table, &shape::STANDING, &shown)
+    render::item(Output::Table, &shape::COMPUTED_PROFILE, &row)
 }
 
 #[cfg(test)]
@@ -211,38 +211,38 @@ mod tests {
     use super::*;
 
     #[test]
-    fn progress_is_told_in_numbers_that_people_read() {
-        for (state, wanted) in [
+    fn progress_uses_thousands_separators() {
+        for (state, expected) in [
             ("running", "segmented 3,400,000 of 10,000,000"),
             ("ended", "segmented all 3,400,000 customers, 12 changed"),
         ] {
-            let sorting = SegmentationRun {
+            let segmentation = SegmentationRun {
                 state: state.to_owned(),
-                looked: 3_400_000,
+                scanned: 3_400_000,
                 changed: 12,
                 ..SegmentationRun::default()
             };
-            assert_eq!(progress(&sorting, 10_000_000), wanted);
+            assert_eq!(progress(&segmentation, 10_000_000), expected);
         }
-        let numbers = [0, 999, 1_000, 12_345_678].map(grouped);
+        let numbers = [0, 999, 1_000, 12_345_678].map(group_digits);
         assert_eq!(numbers, ["0", "999", "1,000", "12,345,678"]);
     }
 
     #[test]
-    fn a_trial_says_how_many_and_why() {
-        let sum = SegmentPreview {
-            looked: 2_000,
+    fn preview_shows_count_and_explanations() {
+        let total = SegmentPreview {
+            scanned: 2_000,
             found: 1,
             customers: vec![SegmentMatch {
                 id: "C1".into(),
                 name: "Ann".to_owned(),
-                why: vec!["money 998 > 500: yes".to_owned()],
+                explanation: vec!["money 998 > 500: yes".to_owned()],
             }],
             cursor: None,
         };
         let text = "1 of 2,000 customers\n\nC1  Ann\n  money 998 > 500: yes\n";
-        assert_eq!(tried(&sum), text);
-        let many = SegmentPreview { found: 28, ..sum };
-        assert!(tried(&many).ends_with("\n27 more: use --show\n"));
+        assert_eq!(format_preview(&total), text);
+        let many = SegmentPreview { found: 28, ..total };
+        assert!(format_preview(&many).ends_with("\n27 more: use --show\n"));
     }
 }

@@ -46,5 +46,5 @@ pub fn run(session: &Session, args: VisitArgs) -> Result<Exit, Failure> {
         note: args.note,
     };
     let contact = session.client.send(ops::customer_visit(&args.id).json(), &visit)?;
-    session.one(&shape::INTERACTION, &contact)
+    session.print_item(&shape::INTERACTION, &contact)
 }

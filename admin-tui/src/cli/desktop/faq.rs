@@ -39,72 +39,72 @@ pub enum FaqVerb {
 pub fn run(session: &Session, verb: FaqVerb, client: Option<String>) -> Result<Exit, Failure> {
     match verb {
         FaqVerb::List { words } => {
-            let found = match words.is_empty() {
-                true => all(session, client.as_ref())?,
+            let entries = match words.is_empty() {
+                true => fetch_all(session, client.as_ref())?,
                 false => {
                     let query = [("q", Some(words.join(" "))), ("client", client)];
                     session.client.call(ops::faq_list().params(&query))?
                 }
             };
-            let rows: Vec<Value> = found.iter().map(|one| json!(one)).collect();
-            session.rows(&shape::FAQ, &rows)
+            let rows: Vec<Value> = entries.iter().map(|faq| json!(faq)).collect();
+            session.print_rows(&shape::FAQ, &rows)
         }
         FaqVerb::Export { file } => export(session, file, client.as_ref()),
     }
 }
 
 /// Fetches all FAQ entries in site order.
-fn all(session: &Session, client: Option<&String>) -> Result<Vec<Faq>, Failure> {
-    let mut all: Vec<Faq> = Vec::new();
+fn fetch_all(session: &Session, client: Option<&String>) -> Result<Vec<Faq>, Failure> {
+    let mut entries: Vec<Faq> = Vec::new();
     loop {
         let query = [
             ("client", client.cloned()),
-            ("skip", Some(all.len().to_string())),
+            ("skip", Some(entries.len().to_string())),
             ("limit", Some(limits::RECORDS_PAGE.to_string())),
         ];
         let page = session.client.call(ops::faq_list().params(&query))?;
         // An older node ignores `skip` and would return the same page forever.
-        let is_again = !all.is_empty() && page.first() == all.first();
-        if page.is_empty() || is_again {
-            return Ok(all);
+        let is_repeat = !entries.is_empty() && page.first() == entries.first();
+        if page.is_empty() || is_repeat {
+            return Ok(entries);
         }
-        all.extend(page);
+        entries.extend(page);
     }
 }
 
-fn row(one: &Faq) -> Value {
+fn row(faq: &Faq) -> Value {
     json!({
-        "question": one.question,
-        "answer": one.answer,
-        "keywords": one.keywords.join(", "),
-        "opened": one.opened,
+        "question": faq.question,
+        "answer": faq.answer,
+        "keywords": faq.keywords.join(", "),
+        "opened": faq.opened,
     })
 }
 
 fn export(session: &Session, file: PathBuf, client: Option<&String>) -> Result<Exit, Failure> {
-    check(&file)?;
-    let mut all = all(session, client)?;
+    require_csv(&file)?;
+    let mut entries = fetch_all(session, client)?;
     // A file has one owner: loading a mixed one would share every client's entries.
-    if all.windows(2).any(|pair| pair[0].client != pair[1].client) {
-        all.retain(|entry| entry.client.is_none());
+    if entries.windows(2).any(|pair| pair[0].client != pair[1].client) {
+        entries.retain(|entry| entry.client.is_none());
         eprintln!("exporting only the shared entries; use --client for a client's");
     }
     let zone = session.zone();
     let columns = COLUMNS.map(|(name, width, kind)| Column::new((name, width, name, kind)));
     let layout = Layout { name: "Questions".to_owned(), columns: columns.into() };
     let mut sheet = Sheet::with_layout(&file, None, &zone, layout)?;
-    for one in &all {
-        sheet.add(&row(one))?;
+    for faq in &entries {
+        sheet.add(&row(faq))?;
     }
     sheet.finish()?;
-    let count = u64::try_from(all.len()).unwrap_or(u64::MAX);
+    let count = u64::try_from(entries.len()).unwrap_or(u64::MAX);
     print_summary(session, &file, count, &zone)
 }
 
 /// Accepts only CSV, because the site cannot load a workbook.
-fn check(file: &Path) -> Result<(), Failure> {
-    let ending = file.extension().and_then(|ending| ending.to_str());
-    if ending.is_some_and(|ending| ending.eq_ignore_ascii_case("csv")) {
+fn require_csv(file: &Path) -> Result<(), Failure> {
+    let extension = file.extension().and_then(|extension| extension.to_str());
+    if extension.is_some_and(|extension| extension.eq_ignore_ascii_case("csv")) {
         return Ok(());
     }
     Err(Failure::usage(
@@ -118,10 +118,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_workbook_is_refused_since_the_site_reads_none() {
-        assert!(check(Path::new("faq.CSV")).is_ok());
-        for wrong in ["faq.xlsx", "faq", "csv"] {
-            assert!(check(Path::new(wrong)).is_err(), "{wrong}");
+    fn export_requires_csv_extension() {
+        assert!(require_csv(Path::new("faq.CSV")).is_ok());
+        for invalid in ["faq.xlsx", "faq", "csv"] {
+            assert!(require_csv(Path::new(invalid)).is_err(), "{invalid}");
         }
     }
 }

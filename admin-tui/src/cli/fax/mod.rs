@@ -64,7 +64,7 @@ pub fn run(session: &Session, verb: FaxVerb) -> Result<Exit, Failure> {
                 std::thread::sleep(POLL_INTERVAL);
                 (fax, json) = session.client.call_with_json(ops::fax_show(&fax.id))?;
             }
-            session.one(&shape::FAX, &json)?;
+            session.print_item(&shape::FAX, &json)?;
             Ok(Exit::refused_if(fax.state == "failed" || fax.state == "unknown"))
         }
         FaxVerb::List { range, after, limit } => listing::print_paged(
@@ -74,7 +74,7 @@ pub fn run(session: &Session, verb: FaxVerb) -> Result<Exit, Failure> {
         ),
         FaxVerb::Save { id, file } => {
             let fax = session.client.call(ops::fax_show(&id))?;
-            recording::download_audio(session, &fax.pdf, &file)
+            recording::download_to_file(session, &fax.pdf, &file)
         }
     }
 }

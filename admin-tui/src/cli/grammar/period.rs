@@ -95,21 +95,21 @@ pub fn translate(
 
 /// Replaces the period options with `declared`.
 fn replace(line: &[OsString], mut declared: Vec<String>) -> Vec<OsString> {
-    let (mut result, mut words) = (Vec::new(), line.iter());
-    while let Some(word) = words.next() {
-        let text = word.to_string_lossy();
+    let (mut result, mut args) = (Vec::new(), line.iter());
+    while let Some(arg) = args.next() {
+        let text = arg.to_string_lossy();
         if matches!(text.split('=').next(), Some("--period" | "--from" | "--to")) {
             result.extend(declared.drain(..).map(OsString::from));
             if !text.contains('=') {
-                words.next();
+                args.next();
             }
             continue;
         }
-        result.push(word.clone());
+        result.push(arg.clone());
         if text == "--" {
             break;
         }
     }
-    result.extend(words.cloned());
+    result.extend(args.cloned());
     result
 }

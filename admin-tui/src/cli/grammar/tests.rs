@@ -45,7 +45,7 @@ fn every_command_follows_the_grammar() {
         }
         if historical.contains(&path) || shows("period") || shows("from") && shows("to") {
             assert_eq!(["period", "from", "to"].map(shows), [true; 3], "{path}");
-            historical.retain(|one| *one != path);
+            historical.retain(|remaining| *remaining != path);
         }
         let has = |verb: &str| command.find_subcommand(verb).is_some();
         if has("add") || has("set") {
@@ -88,8 +88,8 @@ fn invalid_periods_are_explained() {
         ("report html f --to today", "--from"),
         ("statement show a --period 7d", "not a calendar month"),
     ] {
-        let found = parse(line).expect_err(line);
-        assert!(found.contains(error), "{line}: {found}");
+        let message = parse(line).expect_err(line);
+        assert!(message.contains(error), "{line}: {message}");
     }
 }
 
@@ -105,6 +105,6 @@ fn changes_take_an_audit_reason() {
     ] {
         let line = format!("strowger {line} --reason x");
         let matches = help::command().try_get_matches_from(line.split(' ')).ok();
-        assert_eq!(matches.map(|one| reason::value(&one) == Some("x")), expected, "{line}");
+        assert_eq!(matches.map(|matches| reason::value(&matches) == Some("x")), expected, "{line}");
     }
 }

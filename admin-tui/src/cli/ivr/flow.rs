@@ -73,8 +73,8 @@ pub fn flow(session: &Session, verb: FlowVerb) -> Result<Exit, Failure> {
 pub fn run_lookup(session: &Session, verb: &LookupVerb) -> Result<Exit, Failure> {
     let LookupVerb::Test { name, key } = verb;
     let request = ops::lookup_test().param("name", name).param("key", key);
-    let (test, tested) = session.client.call_with_json(request)?;
-    session.one(&shape::LOOK_UP_TEST, &tested)?;
+    let (test, json) = session.client.call_with_json(request)?;
+    session.print_item(&shape::LOOKUP_TEST, &json)?;
     Ok(match test.outcome.as_str() {
         "no_answer" => Exit::Unreachable,
         "unknown" => Exit::NotFound,

@@ -8,7 +8,7 @@ use crate::cli::Session;
 use crate::error::{Exit, Failure};
 
 /// Default output file.
-const FILE: &str = "say.wav";
+const DEFAULT_FILE: &str = "say.wav";
 
 /// Arguments of `say`.
 #[derive(Debug, clap::Args)]
@@ -27,10 +27,10 @@ pub struct SayArgs {
 }
 
 /// Synthesises the text to a file, or plays it to an extension.
-pub fn run(session: &Session, wanted: SayArgs) -> Result<Exit, Failure> {
-    let SayArgs { text, voice, out, at } = wanted;
+pub fn run(session: &Session, args: SayArgs) -> Result<Exit, Failure> {
+    let SayArgs { text, voice, out, at } = args;
     let file = match (out, &at) {
-        (None, None) => Some(PathBuf::from(FILE)),
+        (None, None) => Some(PathBuf::from(DEFAULT_FILE)),
         (out, _) => out,
     };
     if let Some(file) = file {
@@ -45,8 +45,8 @@ pub fn run(session: &Session, wanted: SayArgs) -> Result<Exit, Failure> {
 
 /// Downloads the audio before writing it, so that a failure leaves an existing file intact.
 fn save(session: &Session, path: &str, file: &Path) -> Result<Exit, Failure> {
-    let mut sound = Vec::new();
-    session.client.download(path, &mut sound)?;
-    std::fs::write(file, &sound).map_err(|error| Failure::unwritten(file, error))?;
+    let mut audio = Vec::new();
+    session.client.download(path, &mut audio)?;
+    std::fs::write(file, &audio).map_err(|error| Failure::write(file, error))?;
     session.print(&format!("{}\n", file.display()))
 }

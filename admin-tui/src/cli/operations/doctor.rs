@@ -26,14 +26,14 @@ use crate::{limits, text};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Outcome {
-    Fine,
+    Passed,
     /// Informational; no immediate action is needed.
     Note,
     /// The check could not be evaluated.
     Unknown,
     /// Needs attention, but nothing has failed.
     Warning,
-    Wrong,
+    Failed,
 }
 
 struct Check {
@@ -45,7 +45,7 @@ struct Check {
 impl Check {
     /// For checks of replicated state: without quorum it may be stale, so a pass becomes `Unknown`.
     fn needs_quorum(mut self, alarms: &[Alarm]) -> Self {
-        if self.outcome == Outcome::Fine && alarms.iter().any(|alarm| alarm.code == "SW0605") {
+        if self.outcome == Outcome::Passed && alarms.iter().any(|alarm| alarm.code == "SW0605") {
             self.outcome = Outcome::Unknown;
             "no quorum: this node's state may be out of date".clone_into(&mut self.detail);
         }
@@ -54,7 +54,7 @@ impl Check {
 
     /// For findings about other nodes. Without a leader, this node cannot tell their failure from a partition.
     fn needs_leader(mut self, nodes: &[Node]) -> Self {
-        let has_findings = matches!(self.outcome, Outcome::Wrong | Outcome::Warning);
+        let has_findings = matches!(self.outcome, Outcome::Failed | Outcome::Warning);
         if has_findings && nodes.iter().all(|node| node.role != "leader") {
             self.detail += " (as seen from this node, which may be partitioned)";
             if reaches_majority(nodes) {
@@ -65,19 +65,19 @@ impl Check {
     }
 
     /// For checks of per-node status: a pass becomes `Unknown` if any node did not respond.
-    fn needs_all(mut self, nodes: &[Node]) -> Self {
-        let silent = nodes.iter().filter(|node| node.applied.is_none());
-        let silent: Vec<&str> = silent.map(|node| node.id.as_str()).collect();
-        if self.outcome == Outcome::Fine && !silent.is_empty() {
+    fn needs_all_nodes(mut self, nodes: &[Node]) -> Self {
+        let unresponsive = nodes.iter().filter(|node| node.applied.is_none());
+        let unresponsive: Vec<&str> = unresponsive.map(|node| node.id.as_str()).collect();
+        if self.outcome == Outcome::Passed && !unresponsive.is_empty() {
             self.outcome = Outcome::Unknown;
-            self.detail = format!("no response from {}; other nodes: {}", silent.join(", "), self.detail);
+            self.detail = format!("no response from {}; other nodes: {}", unresponsive.join(", "), self.detail);
         }
         self
     }
 
     /// Sets the outcome of a check that did not pass.
-    fn counts_as(mut self, outcome: Outcome) -> Self {
-        if self.outcome != Outcome::Fine {
+    fn with_severity(mut self, outcome: Outcome) -> Self {
+        if self.outcome != Outcome::Passed {
             self.outcome = outcome;
         }
         self
@@ -89,36 +89,36 @@ pub fn run(session: &Session) -> Result<Exit, Failure> {
     let cluster = session.client.call(ops::cluster_show())?;
     let zone = TimeZone::get(&cluster.timezone).unwrap_or(TimeZone::UTC);
     let mut nodes = session.client.call(ops::node_list())?;
-    let figures = session.client.call(ops::statistics_live())?;
+    let stats = session.client.call(ops::statistics_live())?;
     let overview = session.client.call(ops::overview())?;
-    let calls = visible::<CallAudioQuality>(session, ops::call_list().cast())?.unwrap_or_default();
+    let calls = list_if_permitted::<CallAudioQuality>(session, ops::call_list().cast())?.unwrap_or_default();
     let mut checks = vec![
-        urls_answer(session),
-        nodes_answer(&nodes).needs_leader(&nodes),
-        one_leader(&nodes),
-        lag_is_small(&nodes).needs_all(&nodes),
-        one_version(&nodes).needs_all(&nodes),
-        clocks_agree(&overview.alarms).needs_quorum(&overview.alarms).needs_all(&nodes),
-        certificates_last(&nodes, jiff::Timestamp::now(), &zone).needs_all(&nodes),
-        addresses_are_held(&cluster, &nodes).needs_leader(&nodes).needs_quorum(&overview.alarms),
-        figures_add_up(&figures),
-        invariants_hold(&overview),
+        check_endpoints(session),
+        check_nodes(&nodes).needs_leader(&nodes),
+        check_leader(&nodes),
+        check_replication_lag(&nodes).needs_all_nodes(&nodes),
+        check_versions(&nodes).needs_all_nodes(&nodes),
+        check_clocks(&overview.alarms).needs_quorum(&overview.alarms).needs_all_nodes(&nodes),
+        check_certificate_expiry(&nodes, jiff::Timestamp::now(), &zone).needs_all_nodes(&nodes),
+        check_service_addresses(&cluster, &nodes).needs_leader(&nodes).needs_quorum(&overview.alarms),
+        check_queue_stats(&stats),
+        check_invariants(&overview),
         reachability::check_registrations(&overview.alarms).needs_quorum(&overview.alarms),
         reachability::check_call_audio(&overview.alarms, &calls).needs_quorum(&overview.alarms),
         reachability::check_inbound_calls(&overview.alarms),
-        recordings_are_doubled(cluster.nodes, &overview.alarms).needs_quorum(&overview.alarms).needs_all(&nodes),
-        audio::check_recording_audio(&cluster).needs_quorum(&overview.alarms).needs_all(&nodes),
-        scrub::last_completed(&nodes, &overview.alarms, jiff::Timestamp::now(), &zone),
-        backup_is_new(&cluster, &overview.alarms, &zone),
+        check_recording_replication(cluster.nodes, &overview.alarms).needs_quorum(&overview.alarms).needs_all_nodes(&nodes),
+        audio::check_recording_audio(&cluster).needs_quorum(&overview.alarms).needs_all_nodes(&nodes),
+        scrub::check_scrub(&nodes, &overview.alarms, jiff::Timestamp::now(), &zone),
+        check_backup(&cluster, &overview.alarms, &zone),
     ];
     checks.extend(zones::run(session, &nodes, &overview.alarms));
     checks.extend(continuous_backup::run(&cluster, &overview.alarms, &zone));
-    if let Some(trunks) = visible(session, ops::trunk_list())? {
-        checks.push(trunks_work(&trunks, &overview.alarms).needs_quorum(&overview.alarms));
+    if let Some(trunks) = list_if_permitted(session, ops::trunk_list())? {
+        checks.push(check_trunks(&trunks, &overview.alarms).needs_quorum(&overview.alarms));
         checks.extend(networks::run(session));
     }
-    if let Some(extensions) = visible(session, ops::extension_list())? {
-        checks.push(phones_log_in(&extensions, &overview.alarms).needs_quorum(&overview.alarms));
+    if let Some(extensions) = list_if_permitted(session, ops::extension_list())? {
+        checks.push(check_phone_auth(&extensions, &overview.alarms).needs_quorum(&overview.alarms));
     }
     checks.extend(ca::run(session, &overview.alarms, &zone));
     checks.extend(routing::run(&cluster, &nodes, &overview.alarms));
@@ -126,7 +126,7 @@ pub fn run(session: &Session) -> Result<Exit, Failure> {
     checks.extend(connectors::run(session, &overview.alarms)?);
     // Older nodes lack this route.
     if session.client.call(ops::fax_lines().json_items()).is_ok_and(|lines| !lines.is_empty()) {
-        checks.push(fax_works(&overview.alarms).needs_quorum(&overview.alarms).needs_all(&nodes));
+        checks.push(check_fax(&overview.alarms).needs_quorum(&overview.alarms).needs_all_nodes(&nodes));
     }
     // State hashes are comparable only at the same applied index, so let the nodes converge.
     for _ in 1..limits::HASH_ROUNDS {
@@ -135,13 +135,13 @@ pub fn run(session: &Session) -> Result<Exit, Failure> {
             nodes = session.client.call(ops::node_list())?;
         }
     }
-    checks.push(states_are_equal(&nodes).needs_all(&nodes));
-    checks.push(no_alarms(&overview));
+    checks.push(check_state_hashes(&nodes).needs_all_nodes(&nodes));
+    checks.push(check_alarms(&overview));
     report(session, &checks)
 }
 
 /// Fetches a list; `None` if the token's scope forbids it.
-fn visible<T: DeserializeOwned>(session: &Session, request: Request<Vec<T>>) -> Result<Option<Vec<T>>, Failure> {
+fn list_if_permitted<T: DeserializeOwned>(session: &Session, request: Request<Vec<T>>) -> Result<Option<Vec<T>>, Failure> {
     match session.client.call(request) {
         Ok(list) => Ok(Some(list)),
         Err(failure) if failure.status() == Some(403) => Ok(None),
@@ -154,11 +154,11 @@ fn report(session: &Session, checks: &[Check]) -> Result<Exit, Failure> {
         .iter()
         .map(|check| {
             let result = match check.outcome {
-                Outcome::Fine => "fine",
+                Outcome::Passed => "fine",
                 Outcome::Note => "note",
                 Outcome::Unknown => "unknown",
                 Outcome::Warning => "warning",
-                Outcome::Wrong => "wrong",
+                Outcome::Failed => "wrong",
             };
             let [name, result] = [check.name, result].map(|value| label(session.output, value));
             json!({ "check": name, "result": result, "detail": check.detail })
@@ -169,62 +169,62 @@ fn report(session: &Session, checks: &[Check]) -> Result<Exit, Failure> {
         output @ (Output::Table | Output::Csv) => render::list(output, &shape::CHECK, &rows),
     };
     session.print(&text)?;
-    let wrong = checks.iter().filter(|check| check.outcome == Outcome::Wrong);
-    match wrong.count() {
+    let failed = checks.iter().filter(|check| check.outcome == Outcome::Failed);
+    match failed.count() {
         0 => Ok(Exit::Done),
-        wrong => Err(Failure::Unwell { wrong, checks: checks.len() }),
+        failed => Err(Failure::ChecksFailed { failed, checks: checks.len() }),
     }
 }
 
 /// Builds a check that fails if there are any `problems`.
-fn check(name: &'static str, wrong: &[String], fine: String) -> Check {
-    let detail = if wrong.is_empty() { fine } else { wrong.join(", ") };
+fn check(name: &'static str, problems: &[String], ok_detail: String) -> Check {
+    let detail = if problems.is_empty() { ok_detail } else { problems.join(", ") };
     Check {
         name,
-        outcome: if wrong.is_empty() { Outcome::Fine } else { Outcome::Wrong },
+        outcome: if problems.is_empty() { Outcome::Passed } else { Outcome::Failed },
         detail: text::sanitise(&detail).into_owned(),
     }
 }
 
-fn urls_answer(session: &Session) -> Check {
+fn check_endpoints(session: &Session) -> Check {
     let endpoints = &session.client.access().endpoints;
-    let silent: Vec<Failure> = endpoints
+    let failures: Vec<Failure> = endpoints
         .iter()
         .enumerate()
         .filter_map(|(index, _)| session.client.get_from::<Cluster>(index, ops::cluster_show().target()).err())
         .collect();
-    some_urls_answer(endpoints.len(), &silent)
+    assess_endpoints(endpoints.len(), &failures)
 }
 
 /// Reports how many endpoints respond, and why the others do not.
-fn some_urls_answer(all: usize, silent: &[Failure]) -> Check {
-    let whys = silent.iter().map(|failure| match failure {
+fn assess_endpoints(total: usize, failures: &[Failure]) -> Check {
+    let reasons = failures.iter().map(|failure| match failure {
         Failure::NoNode { tried } => tried.clone(),
         other => other.to_string(),
     });
-    let whys: Vec<String> = whys.collect();
-    let count = format!("{} of {all}", all.saturating_sub(silent.len()));
-    let wrong = (!whys.is_empty()).then(|| format!("{count}; {}", whys.join(", ")));
-    check("URLs given answer", wrong.as_slice(), count)
+    let reasons: Vec<String> = reasons.collect();
+    let count = format!("{} of {total}", total.saturating_sub(failures.len()));
+    let problems = (!reasons.is_empty()).then(|| format!("{count}; {}", reasons.join(", ")));
+    check("URLs given answer", problems.as_slice(), count)
 }
 
-fn nodes_answer(nodes: &[Node]) -> Check {
-    let wrong: Vec<String> = nodes
+fn check_nodes(nodes: &[Node]) -> Check {
+    let problems: Vec<String> = nodes
         .iter()
         .filter(|node| !matches!(node.state.as_str(), "up" | "draining") || node.applied.is_none())
         .map(|node| format!("{} is {}", node.id, node.detail.as_ref().unwrap_or(&node.state)))
         .collect();
     let name = "nodes are up and answer";
-    if wrong.is_empty() && nodes.len() == 2 {
-        let both = "2 of 2; one node failure loses quorum and blocks new calls: failover needs three nodes";
-        return check(name, &[both.to_owned()], String::new()).counts_as(Outcome::Note);
+    if problems.is_empty() && nodes.len() == 2 {
+        let note = "2 of 2; one node failure loses quorum and blocks new calls: failover needs three nodes";
+        return check(name, &[note.to_owned()], String::new()).with_severity(Outcome::Note);
     }
-    check(name, &wrong, format!("{} of {0}", nodes.len()))
+    check(name, &problems, format!("{} of {0}", nodes.len()))
 }
 
-fn clocks_agree(alarms: &[Alarm]) -> Check {
-    let faults = ["SW0450", "SW0611"].map(|code| with_remedy(alarms, code)).concat();
-    check("clocks", &faults, "all within 500 ms of cluster time".to_owned())
+fn check_clocks(alarms: &[Alarm]) -> Check {
+    let problems = ["SW0450", "SW0611"].map(|code| alarms_with_remedy(alarms, code)).concat();
+    check("clocks", &problems, "all within 500 ms of cluster time".to_owned())
 }
 
 const PARTITIONED: &str = "this node reaches a majority but no leader: it is partitioned from the leader, or an \
@@ -235,220 +235,220 @@ fn reaches_majority(nodes: &[Node]) -> bool {
     voters().filter(|node| node.applied.is_some()).count() * 2 > voters().count()
 }
 
-fn one_leader(nodes: &[Node]) -> Check {
+fn check_leader(nodes: &[Node]) -> Check {
     let leaders: Vec<&str> = nodes.iter().filter(|node| node.role == "leader").map(|node| node.id.as_str()).collect();
-    let wrong = match leaders.len() {
+    let problems = match leaders.len() {
         1 => Vec::new(),
         0 if reaches_majority(nodes) => vec![PARTITIONED.to_owned()],
         0 => vec!["no leader: quorum is lost or this node is partitioned, so it rejects new calls".to_owned()],
         _ => vec![leaders.join(" and ")],
     };
-    check("one leader", &wrong, leaders.join(""))
+    check("one leader", &problems, leaders.join(""))
 }
 
-fn lag_is_small(nodes: &[Node]) -> Check {
-    let wrong: Vec<String> = nodes
+fn check_replication_lag(nodes: &[Node]) -> Check {
+    let problems: Vec<String> = nodes
         .iter()
         .filter_map(|node| node.lag.filter(|lag| *lag > limits::LAG_MAX).map(|lag| (node, lag)))
         .map(|(node, lag)| format!("{} is {lag} entries behind", node.id))
         .collect();
-    let most = nodes.iter().filter_map(|node| node.lag).max().unwrap_or(0);
-    check("nodes keep up", &wrong, format!("at most {most} entries behind"))
+    let max_lag = nodes.iter().filter_map(|node| node.lag).max().unwrap_or(0);
+    check("nodes keep up", &problems, format!("at most {max_lag} entries behind"))
 }
 
-fn one_version(nodes: &[Node]) -> Check {
+fn check_versions(nodes: &[Node]) -> Check {
     let mut versions: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
     for node in nodes {
         if let Some(version) = &node.version {
             versions.entry(version).or_default().push(&node.id);
         }
     }
-    let each: Vec<String> = versions.iter().map(|(version, ids)| format!("{version} on {}", ids.join(" "))).collect();
-    let wrong = if each.len() > 1 { each.clone() } else { Vec::new() };
-    check("one program version", &wrong, each.join(""))
+    let groups: Vec<String> = versions.iter().map(|(version, ids)| format!("{version} on {}", ids.join(" "))).collect();
+    let problems = if groups.len() > 1 { groups.clone() } else { Vec::new() };
+    check("one program version", &problems, groups.join(""))
 }
 
 /// Nodes renew their certificates well before the margin, so a closer expiry indicates failed renewal or a wrong clock.
-fn certificates_last(nodes: &[Node], now: jiff::Timestamp, zone: &TimeZone) -> Check {
-    let shown = |end: &jiff::Timestamp| text::local(&end.to_string(), zone);
-    let (mut wrong, mut ends) = (Vec::new(), Vec::new());
+fn check_certificate_expiry(nodes: &[Node], now: jiff::Timestamp, zone: &TimeZone) -> Check {
+    let local_time = |expiry: &jiff::Timestamp| text::local(&expiry.to_string(), zone);
+    let (mut problems, mut expiries) = (Vec::new(), Vec::new());
     for node in nodes {
-        for (name, end, margin) in [
-            ("the certificate", &node.certificate_ends_at, limits::CERTIFICATE_LEFT_MIN),
-            ("the SIP certificate", &node.sip_certificate_ends_at, limits::SIP_CERTIFICATE_LEFT_MIN),
+        for (name, expiry, margin) in [
+            ("the certificate", &node.certificate_expires_at, limits::CERTIFICATE_VALIDITY_MIN),
+            ("the SIP certificate", &node.sip_certificate_expires_at, limits::SIP_CERTIFICATE_VALIDITY_MIN),
         ] {
-            let Some(end) = end.as_ref().and_then(|end| end.parse::<jiff::Timestamp>().ok()) else {
+            let Some(expiry) = expiry.as_ref().and_then(|expiry| expiry.parse::<jiff::Timestamp>().ok()) else {
                 continue;
             };
-            if end < now + margin {
-                wrong.push(format!("{name} of {} expires {}", node.id, shown(&end)));
+            if expiry < now + margin {
+                problems.push(format!("{name} of {} expires {}", node.id, local_time(&expiry)));
             }
-            ends.push(end);
+            expiries.push(expiry);
         }
     }
-    let first = ends.into_iter().min();
-    let fine = match first {
-        Some(end) => format!("earliest expiry {}", shown(&end)),
+    let earliest = expiries.into_iter().min();
+    let ok_detail = match earliest {
+        Some(expiry) => format!("earliest expiry {}", local_time(&expiry)),
         None => "none in use".to_owned(),
     };
-    check("certificates last", &wrong, fine)
+    check("certificates last", &problems, ok_detail)
 }
 
-const HELD: &str = "service addresses are held";
+const SERVICE_ADDRESSES: &str = "service addresses are held";
 
-fn addresses_are_held(cluster: &Cluster, nodes: &[Node]) -> Check {
+fn check_service_addresses(cluster: &Cluster, nodes: &[Node]) -> Check {
     if cluster.service_addresses.is_empty() {
-        let none = "no site configuration yet: create one and run `strowger site apply FILE`";
-        return check(HELD, &[none.to_owned()], String::new());
+        let problem = "no site configuration yet: create one and run `strowger site apply FILE`";
+        return check(SERVICE_ADDRESSES, &[problem.to_owned()], String::new());
     }
     let up = |id: &str| nodes.iter().any(|node| node.id == id && node.state != "down");
-    let wrong: Vec<String> = cluster
+    let problems: Vec<String> = cluster
         .service_addresses
         .iter()
         .filter_map(|address| match &address.node {
             None if address.refused_by.is_empty() => Some(format!("{} is unassigned", address.address)),
             None => {
-                let why = address.refused_by.join("; ");
-                Some(format!("{} is unassigned ({why})", address.address))
+                let reason = address.refused_by.join("; ");
+                Some(format!("{} is unassigned ({reason})", address.address))
             }
             Some(node) if !up(node) => Some(format!("{} is assigned to {node}, which is down", address.address)),
             Some(_) => None,
         })
         .collect();
-    check(HELD, &wrong, format!("{} of {0}", cluster.service_addresses.len()))
+    check(SERVICE_ADDRESSES, &problems, format!("{} of {0}", cluster.service_addresses.len()))
 }
 
 /// Finds unusable trunks, including those known only from the rejected-calls alarm. Registration is checked directly,
 /// because its alarm is delayed by a minute.
-fn trunks_work(trunks: &[Trunk], alarms: &[Alarm]) -> Check {
+fn check_trunks(trunks: &[Trunk], alarms: &[Alarm]) -> Check {
     // A registration stays valid until it expires, even after the registrar rejects a refresh.
     let is_refused = |trunk: &Trunk| {
-        let answer = trunk.answer.as_ref();
-        answer.is_some_and(|answer| trunk.registered.is_none() || !answer.starts_with('2'))
+        let response = trunk.registrar_response.as_ref();
+        response.is_some_and(|response| trunk.registered.is_none() || !response.starts_with('2'))
     };
-    let words = |trunk: &Trunk| {
-        let answer = trunk.answer.iter().filter(|_| is_refused(trunk));
-        let answer = answer.map(|answer| match &trunk.registered {
-            Some(_) => format!("until its registration expires; registrar: {answer}"),
-            None => format!("registrar: {answer}"),
+    let describe = |trunk: &Trunk| {
+        let response = trunk.registrar_response.iter().filter(|_| is_refused(trunk));
+        let response = response.map(|response| match &trunk.registered {
+            Some(_) => format!("until its registration expires; registrar: {response}"),
+            None => format!("registrar: {response}"),
         });
-        let down = trunk.destinations.iter().filter(|to| to.state == "down");
-        let down = down.map(|to| format!("{} is down", to.uri));
-        let why: Vec<String> = answer.chain(down).collect();
+        let down = trunk.destinations.iter().filter(|destination| destination.state == "down");
+        let down = down.map(|destination| format!("{} is down", destination.uri));
+        let reason: Vec<String> = response.chain(down).collect();
         let (name, state) = (&trunk.name, &trunk.state);
-        if why.is_empty() { format!("{name} is {state}") } else { format!("{name} is {state} ({})", why.join("; ")) }
+        if reason.is_empty() { format!("{name} is {state}") } else { format!("{name} is {state} ({})", reason.join("; ")) }
     };
     let is_down = |trunk: &&Trunk| trunk.state == "down";
-    let refusing = alarms.iter().filter(|alarm| alarm.code == "SW0634");
-    let refusing = refusing.map(|alarm| alarm.what.clone());
-    let down = trunks.iter().filter(is_down).map(words).chain(refusing);
+    let rejections = alarms.iter().filter(|alarm| alarm.code == "SW0634");
+    let rejections = rejections.map(|alarm| alarm.what.clone());
+    let down = trunks.iter().filter(is_down).map(describe).chain(rejections);
     let down: Vec<String> = down.collect();
     if !down.is_empty() {
         return check(TRUNKS, &down, String::new());
     }
-    let doubtful = |trunk: &&Trunk| trunk.state == "registering" || is_refused(trunk);
-    let doubtful: Vec<String> = trunks.iter().filter(doubtful).map(words).collect();
-    if !doubtful.is_empty() {
-        return check(TRUNKS, &doubtful, String::new()).counts_as(Outcome::Warning);
+    let degraded = |trunk: &&Trunk| trunk.state == "registering" || is_refused(trunk);
+    let degraded: Vec<String> = trunks.iter().filter(degraded).map(describe).collect();
+    if !degraded.is_empty() {
+        return check(TRUNKS, &degraded, String::new()).with_severity(Outcome::Warning);
     }
     let unknown = trunks.iter().filter(|trunk| trunk.state == "unknown");
     let unknown = unknown.map(|trunk| format!("{} has no status yet", trunk.name));
     let unknown: Vec<String> = unknown.collect();
-    check(TRUNKS, &unknown, "no trunks down".to_owned()).counts_as(Outcome::Unknown)
+    check(TRUNKS, &unknown, "no trunks down".to_owned()).with_severity(Outcome::Unknown)
 }
 
 const TRUNKS: &str = "trunks can be used";
 
 /// Finds unregistered extensions with a recent authentication failure, and phones that use an unknown extension, which
 /// an alarm reports.
-fn phones_log_in(extensions: &[ExtensionInfo], alarms: &[Alarm]) -> Check {
-    let refused = extensions.iter().filter(|one| one.registrations == 0);
-    let refused = refused.filter_map(|one| Some((&one.extension, one.refused.as_ref()?)));
-    let mut refused: Vec<String> = refused.map(|(own, why)| format!("{own}: {why}")).collect();
-    let more = refused.len().saturating_sub(limits::REFUSED_NAMED);
-    if more > 0 {
-        refused.truncate(limits::REFUSED_NAMED);
-        refused.push(format!("and {more} more"));
+fn check_phone_auth(extensions: &[ExtensionInfo], alarms: &[Alarm]) -> Check {
+    let rejected = extensions.iter().filter(|extension| extension.registrations == 0);
+    let rejected = rejected.filter_map(|extension| Some((&extension.extension, extension.last_rejection.as_ref()?)));
+    let mut rejected: Vec<String> = rejected.map(|(extension, reason)| format!("{extension}: {reason}")).collect();
+    let omitted = rejected.len().saturating_sub(limits::AUTH_FAILURES_SHOWN);
+    if omitted > 0 {
+        rejected.truncate(limits::AUTH_FAILURES_SHOWN);
+        rejected.push(format!("and {omitted} more"));
     }
-    refused.extend(with_remedy(alarms, "SW0312"));
-    let fine = "no recent authentication failures".to_owned();
-    check("phones log in", &refused, fine).counts_as(Outcome::Warning)
+    rejected.extend(alarms_with_remedy(alarms, "SW0312"));
+    let ok_detail = "no recent authentication failures".to_owned();
+    check("phones log in", &rejected, ok_detail).with_severity(Outcome::Warning)
 }
 
-fn figures_add_up(figures: &[CallStats]) -> Check {
-    let wrong: Vec<String> = figures
+fn check_queue_stats(stats: &[CallStats]) -> Check {
+    let problems: Vec<String> = stats
         .iter()
-        .filter_map(|f| {
-            let sum = [f.answered, f.abandoned, f.overflowed, f.callback_taken, f.node_lost, f.waiting]
+        .filter_map(|queue| {
+            let sum = [queue.answered, queue.abandoned, queue.overflowed, queue.callback_taken, queue.node_lost, queue.waiting]
                 .iter()
                 .fold(0_u64, |sum, part| sum.saturating_add(*part));
-            (f.offered != sum).then(|| format!("{} {}: offered {}, sum {sum}", f.tenant, f.name, f.offered))
+            (queue.offered != sum).then(|| format!("{} {}: offered {}, sum {sum}", queue.tenant, queue.name, queue.offered))
         })
         .collect();
-    check("offered is the sum of its parts", &wrong, format!("{} queues", figures.len()))
+    check("offered is the sum of its parts", &problems, format!("{} queues", stats.len()))
 }
 
 /// Each node checks its invariants every second; the responding node reports a violation as an alarm.
-fn invariants_hold(overview: &Overview) -> Check {
+fn check_invariants(overview: &Overview) -> Check {
     let alarms = overview.alarms.iter();
-    let wrong: Vec<String> = alarms.filter(|alarm| alarm.code == "SW0406").map(|alarm| alarm.what.clone()).collect();
-    check("invariants hold", &wrong, "checked every second".to_owned())
+    let problems: Vec<String> = alarms.filter(|alarm| alarm.code == "SW0406").map(|alarm| alarm.what.clone()).collect();
+    check("invariants hold", &problems, "checked every second".to_owned())
 }
 
 /// The leader counts recordings with only one copy, and each node reports whether its active recordings are being
 /// replicated.
-fn recordings_are_doubled(nodes: u64, alarms: &[Alarm]) -> Check {
+fn check_recording_replication(nodes: u64, alarms: &[Alarm]) -> Check {
     let name = "recordings are on two nodes";
     if nodes < 2 {
-        let single = "single node: recordings are not replicated".to_owned();
-        return check(name, &[single], String::new()).counts_as(Outcome::Note);
+        let note = "single node: recordings are not replicated".to_owned();
+        return check(name, &[note], String::new()).with_severity(Outcome::Note);
     }
-    let is_single = |alarm: &&Alarm| ["SW0642", "SW0643"].contains(&alarm.code.as_str());
-    let single = alarms.iter().filter(is_single);
-    let single: Vec<String> = single.map(|alarm| alarm.what.clone()).collect();
-    let fine = "all recordings replicated".to_owned();
-    check(name, &single, fine).counts_as(Outcome::Warning)
+    let is_replication_alarm = |alarm: &&Alarm| ["SW0642", "SW0643"].contains(&alarm.code.as_str());
+    let unreplicated = alarms.iter().filter(is_replication_alarm);
+    let unreplicated: Vec<String> = unreplicated.map(|alarm| alarm.what.clone()).collect();
+    let ok_detail = "all recordings replicated".to_owned();
+    check(name, &unreplicated, ok_detail).with_severity(Outcome::Warning)
 }
 
 /// Each node probes its modem, and raises an alarm if that fails.
-fn fax_works(alarms: &[Alarm]) -> Check {
+fn check_fax(alarms: &[Alarm]) -> Check {
     let lacks_modem = alarms.iter().any(|alarm| alarm.code == "SW0840" && alarm.severity != "warning");
-    let problems = ["SW0840", "SW0842", "SW0843"].map(|code| with_remedy(alarms, code)).concat();
-    check("fax", &problems, "libspandsp and Ghostscript are installed".to_owned()).counts_as(if lacks_modem {
-        Outcome::Wrong
+    let problems = ["SW0840", "SW0842", "SW0843"].map(|code| alarms_with_remedy(alarms, code)).concat();
+    check("fax", &problems, "libspandsp and Ghostscript are installed".to_owned()).with_severity(if lacks_modem {
+        Outcome::Failed
     } else {
         Outcome::Warning
     })
 }
 
 /// Nodes take a daily backup, and raise an alarm if it fails or the latest one is stale.
-fn backup_is_new(cluster: &Cluster, alarms: &[Alarm], zone: &TimeZone) -> Check {
+fn check_backup(cluster: &Cluster, alarms: &[Alarm], zone: &TimeZone) -> Check {
     let name = "a backup is there";
-    let late = with_remedy(alarms, "SW0128");
-    if !late.is_empty() {
-        return check(name, &late, String::new()).counts_as(Outcome::Warning);
+    let problems = alarms_with_remedy(alarms, "SW0128");
+    if !problems.is_empty() {
+        return check(name, &problems, String::new()).with_severity(Outcome::Warning);
     }
     let Some(newest) = &cluster.backup_at else {
-        let none =
+        let note =
             "no backup yet: run `strowgerd backup --to DIR` on a node; the package also schedules a nightly backup";
-        return check(name, &[none.to_owned()], String::new()).counts_as(Outcome::Note);
+        return check(name, &[note.to_owned()], String::new()).with_severity(Outcome::Note);
     };
     let newest = text::local(newest, zone);
     if !cluster.key_saved {
-        let told = format!(
+        let warning = format!(
             "latest backup {newest}, but its password encryption key has not been exported: run \
              `strowgerd backup --to DIR --key-to FILE` and store FILE separately"
         );
-        return check(name, &[told], String::new()).counts_as(Outcome::Warning);
+        return check(name, &[warning], String::new()).with_severity(Outcome::Warning);
     }
     check(name, &[], format!("latest backup {newest}"))
 }
 
 /// The alarms with this code, each followed by its remedy.
-fn with_remedy(alarms: &[Alarm], code: &str) -> Vec<String> {
+fn alarms_with_remedy(alarms: &[Alarm], code: &str) -> Vec<String> {
     let alarms = alarms.iter().filter(|alarm| alarm.code == code);
-    let told = alarms.map(|alarm| format!("{}; {}", alarm.what, alarm.next));
-    told.collect()
+    let messages = alarms.map(|alarm| format!("{}; {}", alarm.what, alarm.next));
+    messages.collect()
 }
 
 fn applied_differs(nodes: &[Node]) -> bool {
@@ -458,42 +458,42 @@ fn applied_differs(nodes: &[Node]) -> bool {
 }
 
 /// Compares state hashes. That is possible only between nodes that have applied the same entries.
-fn states_are_equal(nodes: &[Node]) -> Check {
+fn check_state_hashes(nodes: &[Node]) -> Check {
     let mut hashes: BTreeMap<u64, BTreeMap<&str, Vec<&str>>> = BTreeMap::new();
     for node in nodes {
         if let (Some(applied), Some(hash)) = (node.applied, &node.state_hash) {
             hashes.entry(applied).or_default().entry(hash).or_default().push(&node.id);
         }
     }
-    let wrong: Vec<String> = hashes
+    let problems: Vec<String> = hashes
         .iter()
-        .filter(|(_, at)| at.len() > 1)
-        .map(|(applied, at)| {
-            let sides: Vec<String> = at.values().map(|ids| ids.join(" ")).collect();
+        .filter(|(_, by_hash)| by_hash.len() > 1)
+        .map(|(applied, by_hash)| {
+            let sides: Vec<String> = by_hash.values().map(|ids| ids.join(" ")).collect();
             format!("at entry {applied}: {}", sides.join(" differs from "))
         })
         .collect();
-    let most = hashes.values().flat_map(BTreeMap::values).map(Vec::len).max().unwrap_or(0);
-    if wrong.is_empty() && most < nodes.len().min(2) {
-        let why = "no two nodes were at the same log entry".to_owned();
-        return check("states are equal", &[why], String::new()).counts_as(Outcome::Unknown);
+    let compared = hashes.values().flat_map(BTreeMap::values).map(Vec::len).max().unwrap_or(0);
+    if problems.is_empty() && compared < nodes.len().min(2) {
+        let reason = "no two nodes were at the same log entry".to_owned();
+        return check("states are equal", &[reason], String::new()).with_severity(Outcome::Unknown);
     }
-    check("states are equal", &wrong, format!("{most} nodes compared"))
+    check("states are equal", &problems, format!("{compared} nodes compared"))
 }
 
-fn no_alarms(overview: &Overview) -> Check {
+fn check_alarms(overview: &Overview) -> Check {
     let describe = |alarm: &Alarm| match &alarm.acknowledged_by {
         Some(by) => format!("{} {} (acknowledged by {by})", alarm.code, alarm.what),
         None => format!("{} {}", alarm.code, alarm.what),
     };
     let alarms: Vec<String> = overview.alarms.iter().map(describe).collect();
-    let open = overview.alarms.iter().filter(|alarm| alarm.acknowledged_by.is_none());
-    let outcome = match open.map(|alarm| alarm.severity != "warning").max() {
-        Some(true) => Outcome::Wrong,
+    let unacknowledged = overview.alarms.iter().filter(|alarm| alarm.acknowledged_by.is_none());
+    let outcome = match unacknowledged.map(|alarm| alarm.severity != "warning").max() {
+        Some(true) => Outcome::Failed,
         Some(false) => Outcome::Warning,
         None => Outcome::Note,
     };
-    check("no alarms", &alarms, "none".to_owned()).counts_as(outcome)
+    check("no alarms", &alarms, "none".to_owned()).with_severity(outcome)
 }
 
 /// The display form of a check name or result. Scripts match on the JSON and CSV values, so only tables differ.
@@ -508,7 +508,7 @@ fn label(output: Output, value: &str) -> &str {
         "nodes keep up" => "replication lag",
         "one program version" => "software version",
         "certificates last" => "certificate expiry",
-        HELD => "service addresses",
+        SERVICE_ADDRESSES => "service addresses",
         "offered is the sum of its parts" => "queue statistics",
         "invariants hold" => "invariants",
         "phones stay registered" => "registrations",

@@ -12,13 +12,13 @@ const PAGES: &str = include_str!(concat!(env!("OUT_DIR"), "/errors.txt"));
 
 /// Prints the page of `code`, which may lack its prefix and leading zeros.
 pub fn run(output: Output, code: &str) -> Result<Exit, Failure> {
-    let (code, title, text) = page(code).ok_or_else(|| Failure::Answered {
+    let (code, title, text) = page(code).ok_or_else(|| Failure::Api {
         exit: Exit::NotFound,
         status: None,
         problem: Problem {
             code: "SW0602".to_owned(),
             what: format!("unknown error code {code}"),
-            place: None,
+            location: None,
             next: Some("use a code such as SW0605; for site file keys, use `strowger site explain`".to_owned()),
         },
     })?;

@@ -27,28 +27,28 @@ pub fn run(session: &Session, from: &str, limit: Option<u64>) -> Result<Exit, Fa
 
 async fn follow(session: &Session, from: &str, limit: Option<u64>, zone: &TimeZone) -> Result<Exit, Failure> {
     let mut cursor = from.to_owned();
-    let mut left = limit.unwrap_or(u64::MAX);
+    let mut remaining = limit.unwrap_or(u64::MAX);
     let mut first = 0;
     if session.output == Output::Csv {
         session.print("cursor,at,type,entity,fields\n")?;
     }
-    while left > 0 {
+    while remaining > 0 {
         let (node, mut stream) = open_any(session, first, &cursor).await?;
         // Try the next node: the one whose stream ended may lag behind or be about to stop.
         first = node + 1;
-        let before = left;
-        while left > 0 {
+        let before = remaining;
+        while remaining > 0 {
             match stream.next().await {
                 StreamItem::Event(event, value) => {
                     cursor.clone_from(&event.cursor);
-                    session.print(&line(session.output, zone, &event, &value))?;
-                    left -= 1;
+                    session.print(&format_event(session.output, zone, &event, &value))?;
+                    remaining -= 1;
                 }
                 StreamItem::Refused(failure) => return Err(failure),
                 StreamItem::Ended(_) => break,
             }
         }
-        if left == before {
+        if remaining == before {
             tokio::time::sleep(limits::STREAM_RETRY).await;
         }
     }
@@ -70,7 +70,7 @@ async fn open_any(session: &Session, first: usize, cursor: &str) -> Result<(usiz
             let node = (first + step) % nodes.len();
             match EventStream::open(access, &nodes[node], cursor).await {
                 Ok(stream) => return Ok((node, stream)),
-                Err(Failure::NoNode { tried: why }) => tried.push(why),
+                Err(Failure::NoNode { tried: reason }) => tried.push(reason),
                 Err(failure) if failure.exit() == Exit::Unreachable => {
                     tried.push(failure.to_string());
                 }
@@ -81,22 +81,22 @@ async fn open_any(session: &Session, first: usize, cursor: &str) -> Result<(usiz
     Err(Failure::NoNode { tried: tried.join(", ") })
 }
 
-fn line(output: Output, zone: &TimeZone, event: &Event, value: &Value) -> String {
-    let mut further = Value::Object(event.fields.clone());
+fn format_event(output: Output, zone: &TimeZone, event: &Event, value: &Value) -> String {
+    let mut extra = Value::Object(event.fields.clone());
     match output {
         Output::Json => render::json_line(value),
         Output::Table => {
             let time = text::local(&event.at, zone);
-            render::localise(&mut further, zone);
+            render::localise(&mut extra, zone);
             let kind = text::fit(&text::sanitise(&event.kind), 20);
             let entity = text::sanitise(&event.entity);
-            let fields = fields(&further);
+            let fields = format_fields(&extra);
             format!("{time}  {kind}  {entity}  {fields}").trim_end().to_owned() + "\n"
         }
         Output::Csv => {
             let mut row = value.clone();
             if let Some(object) = row.as_object_mut() {
-                object.insert("fields".to_owned(), Value::String(fields(&further)));
+                object.insert("fields".to_owned(), Value::String(format_fields(&extra)));
             }
             let csv = render::list(Output::Csv, &shape::EVENT, &[row]);
             csv.lines().skip(1).map(|line| format!("{line}\n")).collect()
@@ -105,13 +105,13 @@ fn line(output: Output, zone: &TimeZone, event: &Event, value: &Value) -> String
 }
 
 /// The remaining fields as `name=value`.
-fn fields(further: &Value) -> String {
-    let word = |value: &Value| match value {
-        Value::String(word) => word.clone(),
+fn format_fields(extra: &Value) -> String {
+    let format_value = |value: &Value| match value {
+        Value::String(string) => string.clone(),
         other => other.to_string(),
     };
-    let fields = further.as_object().into_iter().flatten();
-    let pairs = fields.map(|(name, value)| format!("{name}={}", word(value)));
+    let fields = extra.as_object().into_iter().flatten();
+    let pairs = fields.map(|(name, value)| format!("{name}={}", format_value(value)));
     text::sanitise(&pairs.collect::<Vec<_>>().join(" ")).into_owned()
 }
 
@@ -120,13 +120,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_event_is_one_line_in_each_form() {
+    fn event_is_one_line_in_every_format() {
         let value = serde_json::json!({"cursor": "9.1", "at": "2026-11-22T01:00:00.250Z",
             "type": "agent.state", "entity": "a1", "state": "ready", "note": "x\ny"});
         let event: Event = serde_json::from_value(value.clone()).expect("valid event");
         let line = |output, zone| {
             let zone = TimeZone::get(zone).expect("valid time zone");
-            line(output, &zone, &event, &value)
+            format_event(output, &zone, &event, &value)
         };
         let rest = "  agent.state           a1  note=x\\u{a}y state=ready\n";
         for (zone, time) in [("UTC", "2026-11-22 01:00:00Z"), ("Asia/Shanghai", "2026-11-22 09:00:00+08")] {

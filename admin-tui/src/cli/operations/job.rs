@@ -87,7 +87,7 @@ impl JobFilterArgs {
 }
 
 pub fn run(session: &Session, verb: JobVerb) -> Result<Exit, Failure> {
-    let (request, args, done) = match verb {
+    let (request, args, label) = match verb {
         JobVerb::List(args) => return list(session, args.into_filter(false)),
         JobVerb::Retry(args) => (ops::job_retry(), args, "queued"),
         JobVerb::Discard(args) => (ops::job_discard(), args, "discarded"),
@@ -95,9 +95,9 @@ pub fn run(session: &Session, verb: JobVerb) -> Result<Exit, Failure> {
     let changed = session.client.fork(CHANGE_TIMEOUT)?.send(request, &args.filter.into_filter(args.all))?;
     session.print(&match changed.skipped {
         _ if session.output == Output::Json => render::json(&json!(changed)),
-        0 => format!("{} {done}\n", changed.count),
+        0 => format!("{} {label}\n", changed.count),
         skipped => {
-            format!("{} {done}; {skipped} skipped: being sent, expired, target removed or outbox full\n", changed.count)
+            format!("{} {label}; {skipped} skipped: being sent, expired, target removed or outbox full\n", changed.count)
         }
     })?;
     Ok(Exit::refused_if(changed.skipped > 0))
@@ -115,13 +115,13 @@ fn list(session: &Session, filter: JobFilter) -> Result<Exit, Failure> {
         ("error", filter.error),
     ]);
     // Request one extra row to detect truncation.
-    let request = request.param("limit", filter.limit.unwrap_or(limits::RECORDS_USUAL + 1));
+    let request = request.param("limit", filter.limit.unwrap_or(limits::RECORDS_DEFAULT + 1));
     let mut jobs: Vec<Value> = session.client.call(request.cast())?;
-    let is_cut = filter.limit.is_none() && jobs.len() > limits::RECORDS_USUAL;
-    jobs.truncate(jobs.len() - usize::from(is_cut));
+    let is_truncated = filter.limit.is_none() && jobs.len() > limits::RECORDS_DEFAULT;
+    jobs.truncate(jobs.len() - usize::from(is_truncated));
     session.localise(&shape::JOB, &mut jobs);
-    let exit = session.rows(&shape::JOB, &jobs);
-    if is_cut {
+    let exit = session.print_rows(&shape::JOB, &jobs);
+    if is_truncated {
         listing::warn_truncated(session.output, None, "use --limit N for more, or `strowger job status` for totals");
     }
     exit

@@ -29,5 +29,5 @@ pub fn run(session: &Session, verb: ReportingVerb) -> Result<Exit, Failure> {
     let ReportingVerb::Rebuild { node, postgres, take_over } = verb;
     let body = ReportingRebuild { node, postgres, take_over };
     let copies: Vec<Value> = session.client.send(ops::reporting_rebuild().json_items(), &body)?;
-    session.rows(&shape::REPORTING_COPY, &copies)
+    session.print_rows(&shape::REPORTING_REPLICA, &copies)
 }

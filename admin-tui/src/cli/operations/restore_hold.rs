@@ -23,7 +23,7 @@ pub enum RestoreVerb {
 }
 
 pub fn run(session: &Session, verb: RestoreVerb) -> Result<Exit, Failure> {
-    let (request, done) = match verb {
+    let (request, label) = match verb {
         RestoreVerb::Resume { item } => (ops::restore_resume(&item), "resumed"),
         RestoreVerb::Discard { item } => (ops::restore_discard(&item), "discarded"),
     };
@@ -31,7 +31,7 @@ pub fn run(session: &Session, verb: RestoreVerb) -> Result<Exit, Failure> {
     let names: Vec<String> = items.iter().map(|item| render::cell("", &item["id"])).collect();
     session.print(&match session.output {
         Output::Table if names.is_empty() => "nothing is held\n".to_owned(),
-        Output::Table => format!("{done} {}\n", names.join(", ")),
+        Output::Table => format!("{label} {}\n", names.join(", ")),
         Output::Json | Output::Csv => render::list(session.output, &shape::RESTORE_HOLD, items),
     })
 }

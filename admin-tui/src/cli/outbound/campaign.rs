@@ -2,7 +2,7 @@
 
 use clap::Subcommand;
 use serde_json::{Value, json};
-use strowger_api::{CampaignDryRun, CampaignPerson, ops};
+use strowger_api::{CampaignDryRun, CampaignMatch, ops};
 
 use crate::cli::Session;
 use crate::cli::site::edit::{self, ObjectVerb};
@@ -10,7 +10,7 @@ use crate::error::{Exit, Failure};
 use crate::render::{self, Output, shape};
 
 /// Default number of matches that a preview lists.
-const NAMED: usize = 20;
+const PREVIEW_LIMIT: usize = 20;
 
 /// Campaign subcommands.
 #[derive(Debug, Subcommand)]
@@ -43,8 +43,8 @@ pub enum CampaignVerb {
 
 pub fn run(session: &Session, verb: CampaignVerb) -> Result<Exit, Failure> {
     match verb {
-        CampaignVerb::Edit(verb) => edit::run_in(session, "campaign", verb),
-        CampaignVerb::Try { name, limit } => trial(session, &name, limit.unwrap_or(NAMED)),
+        CampaignVerb::Edit(verb) => edit::run_for_section(session, "campaign", verb),
+        CampaignVerb::Try { name, limit } => preview(session, &name, limit.unwrap_or(PREVIEW_LIMIT)),
         CampaignVerb::Compliance { name, daily } => {
             session.list(ops::campaign_compliance(&name).param("daily", daily), &shape::COMPLIANCE)
         }
@@ -68,52 +68,52 @@ pub fn show(session: &Session, mut campaign: Value) -> Result<Exit, Failure> {
             fields.extend(nested.into_iter().map(|(name, value)| (format!("{prefix}{name}"), value)));
         }
     }
-    session.one(&shape::CAMPAIGN, &campaign)
+    session.print_item(&shape::CAMPAIGN, &campaign)
 }
 
 /// Scans all customers page by page, and lists the first `limit` matches.
-fn trial(session: &Session, name: &str, limit: usize) -> Result<Exit, Failure> {
-    let mut all = CampaignDryRun::default();
+fn preview(session: &Session, name: &str, limit: usize) -> Result<Exit, Failure> {
+    let mut total = CampaignDryRun::default();
     loop {
-        let wanted = limit.saturating_sub(all.people.len()).to_string();
-        let query = [("after", all.next.take()), ("limit", Some(wanted))];
-        let part = session.client.call(ops::campaign_try(name).params(&query))?;
-        all.customers += part.customers;
-        all.found += part.found;
-        all.callable += part.callable;
-        all.people.extend(part.people);
-        all.next = part.next;
-        if all.next.is_none() {
+        let remaining = limit.saturating_sub(total.matches.len()).to_string();
+        let query = [("after", total.next.take()), ("limit", Some(remaining))];
+        let page = session.client.call(ops::campaign_preview(name).params(&query))?;
+        total.customers += page.customers;
+        total.found += page.found;
+        total.callable += page.callable;
+        total.matches.extend(page.matches);
+        total.next = page.next;
+        if total.next.is_none() {
             break;
         }
         if session.output == Output::Table {
-            eprintln!("{} customers scanned", all.customers);
+            eprintln!("{} customers scanned", total.customers);
         }
     }
     if session.output != Output::Table {
-        let all = serde_json::to_value(all).unwrap_or(Value::Null);
-        return session.one(&shape::CAMPAIGN_TRIAL, &all);
+        let total = serde_json::to_value(total).unwrap_or(Value::Null);
+        return session.print_item(&shape::CAMPAIGN_DRY_RUN, &total);
     }
-    let (customers, found, callable) = (all.customers, all.found, all.callable);
+    let (customers, found, callable) = (total.customers, total.found, total.callable);
     session.print(&format!("{found} of {customers} customers match, {callable} would be called\n\n"))?;
-    let people: Vec<Value> = all.people.iter().map(person).collect();
-    let mut text = render::list(session.output, &shape::CAMPAIGN_PERSON, &people);
-    let more = found.saturating_sub(u64::try_from(people.len()).unwrap_or(u64::MAX));
+    let rows: Vec<Value> = total.matches.iter().map(campaign_match).collect();
+    let mut text = render::list(session.output, &shape::CAMPAIGN_MATCH, &rows);
+    let more = found.saturating_sub(u64::try_from(rows.len()).unwrap_or(u64::MAX));
     if more > 0 {
         text.push_str(&format!("{more} more: use --limit\n"));
     }
     session.print(&text)
 }
 
-fn person(person: &CampaignPerson) -> Value {
+fn campaign_match(person: &CampaignMatch) -> Value {
     // Indentation is meaningless once the lines are joined.
-    let why = person.why.iter().map(|line| line.trim_start());
-    let why: Vec<&str> = why.collect();
+    let reason = person.explanation.iter().map(|line| line.trim_start());
+    let reason: Vec<&str> = reason.collect();
     json!({
         "customer": person.customer,
         "name": person.name,
         "number": person.number,
-        "hindrance": person.hindrance,
-        "why": why.join("; "),
+        "hindrance": person.skip_reason,
+        "why": reason.join("; "),
     })
 }

@@ -13,9 +13,9 @@ use crate::render::{self, Output, shape};
 pub(crate) fn print(session: &Session, campaign: &Campaign) -> Result<Exit, Failure> {
     let (output, results) = (session.output, &campaign.results);
     let variants: Vec<Value> = results.variants.iter().map(variant_row).collect();
-    let answers = results.answers.iter().map(|one| {
-        let mut row = json!(one);
-        row["answer"] = one.answer.as_deref().unwrap_or("(free answer)").into();
+    let answers = results.answers.iter().map(|count| {
+        let mut row = json!(count);
+        row["answer"] = count.answer.as_deref().unwrap_or("(free answer)").into();
         row
     });
     let tables = [(&shape::CAMPAIGN_ANSWER, answers.collect()), (&shape::CAMPAIGN_VARIANT, variants)];
@@ -30,15 +30,15 @@ pub(crate) fn print(session: &Session, campaign: &Campaign) -> Result<Exit, Fail
     if let Some(rate) = results.conversion {
         text += &format!("converted  {}, {rate}\n", results.converted);
     }
-    text += &counts("AMD", &results.amd);
-    text += &counts("messages", &results.messages);
-    text += &counts("responses", &results.responses);
+    text += &format_counts("AMD", &results.amd);
+    text += &format_counts("messages", &results.messages);
+    text += &format_counts("responses", &results.responses);
     text.extend(results.quota.map(|quota| format!("quota      {quota}\n")));
     text.extend(tables.map(|table| format!("\n{table}")));
     session.print(&text)
 }
 
-fn counts(title: &str, counts: &BTreeMap<String, u64>) -> String {
+fn format_counts(title: &str, counts: &BTreeMap<String, u64>) -> String {
     if counts.is_empty() {
         return String::new();
     }

@@ -30,7 +30,7 @@ pub fn run(
     session: &Session,
     args: &TableArgs,
     request: &Request<Value, OptOutRequest>,
-    why: Option<&str>,
+    reason: Option<&str>,
 ) -> Result<Exit, Failure> {
     let options = args.options(session, &NotationArgs::default())?;
     let number = Field { synonyms: vec!["fax".to_owned()], ..crm::phone_field() };
@@ -38,7 +38,7 @@ pub fn run(
     let tables = Table::open_all(&args.source()?, &schema, &options).map_err(|error| args.failure(error))?;
     let (mut stored, mut rows, mut rejected) = (0, 0, 0);
     for (sheet, mut table) in (1..).zip(tables) {
-        find_numbers(&mut table);
+        infer_number_columns(&mut table);
         table::report(&table);
         let mut rejects = Rejects::numbered(args, &table, sheet);
         for title in
@@ -46,15 +46,15 @@ pub fn run(
         {
             rejects.add(title, "this title or header row may contain a phone number");
         }
-        args.each_batch(&table, |batch| {
+        args.for_each_batch(&table, |batch| {
             let (mut found, mut failed) = (Vec::new(), Vec::new());
             for row in batch {
-                let (numbers, problem) = numbers(&table, row, &options.locale);
+                let (numbers, problem) = extract_numbers(&table, row, &options.locale);
                 found.extend(numbers.into_iter().map(|number| (row.line, number)));
                 failed.extend(problem.map(|reason| CustomerReject { line: row.line, reason }));
             }
-            for part in found.chunks(limits::IMPORT_ROWS) {
-                stored += store(session, part, request, why, args.dry_run, &mut failed)?;
+            for chunk in found.chunks(limits::IMPORT_ROWS) {
+                stored += store(session, chunk, request, reason, args.dry_run, &mut failed)?;
             }
             rejects.add_listed(batch, &failed);
             Ok(())
@@ -66,7 +66,7 @@ pub fn run(
     eprintln!("{rows} rows, {rejected} rejected");
     match session.output {
         Output::Table => session.print(&format!("{dry_run}{stored} numbers\n")),
-        Output::Json | Output::Csv => session.one(
+        Output::Json | Output::Csv => session.print_item(
             &shape::DNC_IMPORTED,
             &json!({"numbers": stored, "rows": rows, "rejected": rejected, "dry_run": args.dry_run}),
         ),
@@ -79,13 +79,13 @@ fn store(
     session: &Session,
     found: &[(u64, String)],
     request: &Request<Value, OptOutRequest>,
-    why: Option<&str>,
+    reason: Option<&str>,
     is_dry_run: bool,
     failed: &mut Vec<CustomerReject>,
 ) -> Result<usize, Failure> {
     let numbers = found.iter().map(|(_, number)| number.clone()).collect();
-    let invalid = table::check(session, &ImportCheck { numbers, ..ImportCheck::default() })?;
-    let mut invalid: BTreeMap<u64, String> = invalid.into_iter().map(|one| (one.line, one.reason)).collect();
+    let invalid = table::validate_rows(session, &ImportCheck { numbers, ..ImportCheck::default() })?;
+    let mut invalid: BTreeMap<u64, String> = invalid.into_iter().map(|reject| (reject.line, reject.reason)).collect();
     let mut numbers = Vec::new();
     for (index, (line, number)) in (0..).zip(found) {
         if let Some(reason) = invalid.remove(&index) {
@@ -96,12 +96,12 @@ fn store(
     }
     let count = numbers.len();
     if !is_dry_run && count > 0 {
-        table::send(session, request, &OptOutRequest { numbers, why: why.map(str::to_owned) })?;
+        table::send(session, request, &OptOutRequest { numbers, reason: reason.map(str::to_owned) })?;
     }
     Ok(count)
 }
 
-fn is_other_number(heading: &str) -> bool {
+fn is_non_phone_heading(heading: &str) -> bool {
     let heading = fold(heading);
     let has_any = |words: &[&str]| words.iter().any(|word| heading.contains(word));
     (heading.ends_with("id") && heading != "callerid") || (has_any(&NOT_PHONES) && !has_any(&PHONE_HINTS))
@@ -113,11 +113,11 @@ fn is_formatted(text: &str) -> bool {
 }
 
 /// Infers the fields of unrecognised columns from the first rows.
-fn find_numbers(table: &mut Table) {
+fn infer_number_columns(table: &mut Table) {
     let sample: Vec<Row> = table.rows().map_while(Result::ok).take(limits::IMPORT_ROWS).collect();
-    let mostly = |index: usize, fits: &dyn Fn(&str) -> bool| {
+    let mostly = |index: usize, predicate: &dyn Fn(&str) -> bool| {
         let cells = sample.iter().filter_map(|row| row.cells.get(index)).filter(|text| !cell::is_placeholder(text));
-        let matching = cells.clone().filter(|text| fits(text)).count();
+        let matching = cells.clone().filter(|text| predicate(text)).count();
         matching > 0 && 2 * matching >= cells.count()
     };
     let is_bare = |length| move |text: &str| text.len() == length && cell::count_digits(text) == length;
@@ -126,30 +126,30 @@ fn find_numbers(table: &mut Table) {
     if is_unknown && mostly(0, &is_bare(3)) && mostly(1, &is_bare(7)) && !table.columns[0].is_mapped {
         table.columns[0].field = Some("area_code".to_owned());
     }
-    let takes_bare = is_unknown && !(0..table.columns.len()).any(|index| mostly(index, &is_formatted));
-    let is_only = table.columns.len() == 1;
+    let accepts_bare = is_unknown && !(0..table.columns.len()).any(|index| mostly(index, &is_formatted));
+    let is_single_column = table.columns.len() == 1;
     for (index, column) in table.columns.iter_mut().enumerate() {
-        let is_free = column.field.is_none() && !column.is_mapped && !is_other_number(&column.heading);
-        if is_free && (is_only || mostly(index, &is_formatted) || (takes_bare && mostly(index, &cell::is_phone))) {
+        let is_unassigned = column.field.is_none() && !column.is_mapped && !is_non_phone_heading(&column.heading);
+        if is_unassigned && (is_single_column || mostly(index, &is_formatted) || (accepts_bare && mostly(index, &cell::is_phone))) {
             column.field = Some("number".to_owned());
         }
     }
 }
 
 /// Extracts a row's numbers, along with any reason to reject the row.
-fn numbers(table: &Table, row: &Row, locale: &Locale) -> (Vec<String>, Option<String>) {
+fn extract_numbers(table: &Table, row: &Row, locale: &Locale) -> (Vec<String>, Option<String>) {
     let (country, area) = (table.value(row, "country_code"), table.value(row, "area_code"));
     // Every cell is searched, so other defects of the row cannot hide a number.
     let is_too_wide = row.cells.len() > table.columns.len();
     let (mut numbers, mut problem) = (Vec::new(), row.error.clone().filter(|_| is_too_wide));
     for (column, text) in table.columns.iter().zip(&row.cells) {
-        let is_excused = column.is_mapped || (is_other_number(&column.heading) && !is_formatted(text));
+        let is_exempt = column.is_mapped || (is_non_phone_heading(&column.heading) && !is_formatted(text));
         // In a row that is too wide, cells may have shifted.
         if column.field.as_deref() == Some("number") && !is_too_wide {
             numbers.extend(
                 cell::split_phones(text).iter().map(|number| crm::with_prefixes(number, country, area, locale)),
             );
-        } else if !is_excused && cell::contains_phone(text) {
+        } else if !is_exempt && cell::contains_phone(text) {
             problem.get_or_insert_with(|| {
                 let heading = &column.heading;
                 format!("column \"{heading}\" may contain a phone number: use --map \"{heading}=number\" or --map \"{heading}=-\"")

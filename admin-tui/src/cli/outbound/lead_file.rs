@@ -59,7 +59,7 @@ impl LeadFile {
     ) -> Result<Self, Error> {
         let mut table = Table::open(source, &schema(&variables), options)?;
         if !(table.has("email") && variables.iter().any(|name| name == "email")) {
-            find_numbers(&mut table)?;
+            infer_number_column(&mut table)?;
         }
         if own_customer_ids && table.has("number") {
             for column in &mut table.columns {
@@ -83,8 +83,8 @@ impl LeadFile {
         let mut tables = Table::open_all(source, &Schema::new(lenient), &options)?;
         tables.retain(|table| table.sheet != self.table.sheet);
         for column in tables.iter_mut().flat_map(|table| &mut table.columns) {
-            let mut own = self.table.columns.iter();
-            if let Some(mapped) = own.find(|own| own.is_mapped && own.heading == column.heading) {
+            let mut primary = self.table.columns.iter();
+            if let Some(mapped) = primary.find(|primary| primary.is_mapped && primary.heading == column.heading) {
                 (column.field, column.is_mapped) = (mapped.field.clone(), true);
             }
         }
@@ -92,13 +92,13 @@ impl LeadFile {
     }
 
     fn new(mut table: Table, locale: &Locale, variables: Vec<String>) -> Self {
-        find_status(&mut table);
+        infer_status_columns(&mut table);
         let (base, mut columns) = (schema(&[]), Vec::<LeadColumn>::new());
         for (index, column) in table.columns.iter_mut().enumerate() {
             let dnc = match column.field.as_deref() {
                 None if column.is_mapped => continue,
                 Some("do_not_call") => DncColumn::Flag,
-                _ => DncColumn::of(&column.heading),
+                _ => DncColumn::from_heading(&column.heading),
             };
             if column.field.is_none() && matches!(dnc, DncColumn::Flag | DncColumn::Permission) {
                 column.field = Some("do_not_call".to_owned());
@@ -169,7 +169,7 @@ impl LeadFile {
             let folded = fold(status);
             let rule = rules.get(&folded).copied().filter(|_| !folded.is_empty());
             match rule.or_else(|| treatment_of(status)).or_else(|| rules.get("").copied()) {
-                Some(found) if found > strictest.0 || strictest.1.is_empty() => strictest = (found, status),
+                Some(treatment) if treatment > strictest.0 || strictest.1.is_empty() => strictest = (treatment, status),
                 Some(_) => {}
                 None => unknown = unknown.or(Some(status)),
             }
@@ -186,12 +186,12 @@ impl LeadFile {
     }
 
     /// Why a row without a DNC mark needs the user's decision.
-    pub(super) fn doubt(&self, row: &Row, rules: &StatusRules) -> Option<String> {
+    pub(super) fn review_reason(&self, row: &Row, rules: &StatusRules) -> Option<String> {
         self.columns.iter().find_map(|column| {
             let text = cell_at(row, column.index);
-            let doubt = column.dnc.doubt(&column.heading, text)?;
-            let is_settled = column.role == "status" && rules.contains_key(&fold(text));
-            (!is_settled).then_some(doubt)
+            let reason = column.dnc.review_reason(&column.heading, text)?;
+            let has_rule = column.role == "status" && rules.contains_key(&fold(text));
+            (!has_rule).then_some(reason)
         })
     }
 
@@ -207,11 +207,11 @@ impl LeadFile {
         let mut numbers = self.numbers(row, treatment).into_iter();
         let name = Some(self.name(row).replace(char::is_control, " ")).filter(|name| !name.is_empty());
         let variable = |field: &String| {
-            let own = self.table.value(row, field).map(str::to_owned);
-            Some((field.clone(), name.clone().filter(|_| field == "name").or(own)?))
+            let value = self.table.value(row, field).map(str::to_owned);
+            Some((field.clone(), name.clone().filter(|_| field == "name").or(value)?))
         };
         let has_address =
-            self.table.has("number") || self.table.has("email") && self.variables.iter().any(|one| one == "email");
+            self.table.has("number") || self.table.has("email") && self.variables.iter().any(|variable| variable == "email");
         TaskLine {
             line: row.line,
             // If there is a phone column, `id` may be a row number, so it must never select the customer to call.
@@ -224,7 +224,7 @@ impl LeadFile {
             number: numbers.next(),
             due: self.table.value(row, "due").map(str::to_owned),
             agent: owned("agent"),
-            why: owned("why").map(|why| why[..why.floor_char_boundary(REASON_BYTES)].to_owned()),
+            reason: owned("why").map(|reason| reason[..reason.floor_char_boundary(REASON_BYTES)].to_owned()),
             data: self.variables.iter().filter_map(variable).collect(),
             priority: false,
             lead: Some(LeadRequest {
@@ -268,8 +268,8 @@ impl LeadFile {
     fn name(&self, row: &Row) -> String {
         let part = |role| self.values(row, role).next();
         // In VICIdial's call export, `full_name` is the agent's.
-        let is_agents = self.columns.iter().any(|column| column.heading == "user_group");
-        let last = part("last_name").or_else(|| part("name").filter(|_| !is_agents));
+        let is_agent_name = self.columns.iter().any(|column| column.heading == "user_group");
+        let last = part("last_name").or_else(|| part("name").filter(|_| !is_agent_name));
         crm::full_name(part("first_name").unwrap_or_default(), "", last.unwrap_or_default())
     }
 
@@ -348,13 +348,13 @@ fn schema(variables: &[String]) -> Schema {
 }
 
 /// If there is no status heading, infers status columns: those with mostly known statuses, including `NEW` or `SALE`.
-fn find_status(table: &mut Table) {
+fn infer_status_columns(table: &mut Table) {
     if table.has("status") {
         return;
     }
     let sample: Vec<Row> = table.rows().map_while(Result::ok).take(limits::IMPORT_ROWS).collect();
-    let is_free = |(_, column): &(usize, &mut Column)| column.field.is_none() && !column.is_mapped;
-    for (index, column) in table.columns.iter_mut().enumerate().filter(is_free) {
+    let is_unassigned = |(_, column): &(usize, &mut Column)| column.field.is_none() && !column.is_mapped;
+    for (index, column) in table.columns.iter_mut().enumerate().filter(is_unassigned) {
         let cells: Vec<&str> = sample.iter().map(|row| cell_at(row, index)).filter(|text| !text.is_empty()).collect();
         if cells.iter().any(|text| ["NEW", "SALE"].contains(text))
             && cells.iter().any(|text| treatment_of(text) == Some(LeadTreatment::Finished))
@@ -366,7 +366,7 @@ fn find_status(table: &mut Table) {
 }
 
 /// In a file without headings, uses the only column that contains phone numbers.
-fn find_numbers(table: &mut Table) -> Result<(), Error> {
+fn infer_number_column(table: &mut Table) -> Result<(), Error> {
     if !table.has("number") {
         // One of VICIdial's call exports has no other number.
         let mut columns = table.columns.iter_mut();

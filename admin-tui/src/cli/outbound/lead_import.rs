@@ -40,7 +40,7 @@ pub struct ImportArgs {
     #[arg(long)]
     pub recycle: bool,
     /// Treat a status as dial, finished or dnc; `*` stands for all unknown ones. Repeatable
-    #[arg(long, value_name = "STATUS=TREATMENT", value_delimiter = ',', value_parser = status_rule)]
+    #[arg(long, value_name = "STATUS=TREATMENT", value_delimiter = ',', value_parser = parse_status_rule)]
     pub status: Vec<(String, LeadTreatment)>,
     /// Treat rows without consent or with an ambiguous do-not-call mark as dial, finished or dnc, instead of rejecting
     /// them
@@ -57,7 +57,7 @@ fn parse_treatment(text: &str) -> Result<LeadTreatment, &'static str> {
     }
 }
 
-fn status_rule(text: &str) -> Result<(String, LeadTreatment), &'static str> {
+fn parse_status_rule(text: &str) -> Result<(String, LeadTreatment), &'static str> {
     let (status, treatment) = text.rsplit_once('=').ok_or("expected STATUS=dial, STATUS=finished or STATUS=dnc")?;
     let treatment = parse_treatment(treatment)?;
     if treatment_of(status) == Some(LeadTreatment::Dnc) && treatment != LeadTreatment::Dnc {
@@ -94,7 +94,7 @@ struct Import<'a> {
     unknown: BTreeMap<String, u64>,
     warnings: usize,
     /// DNC rows on other sheets whose numbers are invalid.
-    lost_marks: usize,
+    invalid_dnc_rows: usize,
     /// Set for a dry run from feature level 3.
     preview: Option<Preview>,
 }
@@ -105,7 +105,7 @@ pub(super) fn run(session: &Session, args: &ImportArgs, list: Option<(&str, Lead
     let Campaign { fields, .. } = session.client.call(ops::campaign_show(&args.campaign))?;
     let has_lists = match session.client.call(ops::list_list().params(&[("campaign", Some(args.campaign.clone()))])) {
         Err(failure) if list.is_none() && matches!(failure.status(), Some(403 | 404 | 409)) => false,
-        answer => answer.map(|_| true)?,
+        result => result.map(|_| true)?,
     };
     let (source, unreadable) = (args.table.source()?, |error| args.table.failure(error));
     let file = LeadFile::open(&source, &options, fields, list.is_some()).map_err(unreadable)?;
@@ -128,7 +128,7 @@ pub(super) fn run(session: &Session, args: &ImportArgs, list: Option<(&str, Lead
         rejects: Rejects::new(&args.table, &file.table),
         unknown: BTreeMap::new(),
         warnings: 0,
-        lost_marks: 0,
+        invalid_dnc_rows: 0,
         preview: (args.table.dry_run && has_lists).then(Preview::default),
     };
     if !has_lists {
@@ -142,19 +142,19 @@ pub(super) fn run(session: &Session, args: &ImportArgs, list: Option<(&str, Lead
         import.send(Vec::new(), settings)?;
     }
     for sheet in &other_sheets {
-        import.send_marks_of(sheet)?;
+        import.send_dnc_marks(sheet)?;
     }
-    args.table.each_batch(&file.table, |rows| import.send_rows(rows, true))?;
-    args.table.each_batch(&file.table, |rows| import.send_rows(rows, false))?;
+    args.table.for_each_batch(&file.table, |rows| import.send_rows(rows, true))?;
+    args.table.for_each_batch(&file.table, |rows| import.send_rows(rows, false))?;
     import.flush_preview()?;
     import.finish()
 }
 
 impl Import<'_> {
-    fn send_marks_of(&mut self, sheet: &LeadFile) -> Result<(), Failure> {
+    fn send_dnc_marks(&mut self, sheet: &LeadFile) -> Result<(), Failure> {
         let name = sanitise(sheet.table.sheet.as_deref().unwrap_or_default());
         let (args, is_dnc_sheet, mut count) = (self.args, sheet.is_dnc_sheet(), 0);
-        args.table.each_batch(&sheet.table, |rows| {
+        args.table.for_each_batch(&sheet.table, |rows| {
             let lines: Vec<TaskLine> = rows
                 .iter()
                 .filter(|row| is_dnc_sheet || matches!(sheet.treatment(row, &self.rules), Ok((LeadTreatment::Dnc, _))))
@@ -166,7 +166,7 @@ impl Import<'_> {
                 note!("sheet \"{name}\", line {}: cannot block the number: {}", reject.line, sanitise(&reject.reason));
             }
             count += lines.len().saturating_sub(invalid.len());
-            self.lost_marks += invalid.len();
+            self.invalid_dnc_rows += invalid.len();
             if self.preview.is_some() {
                 return self.queue_preview(lines, None);
             }
@@ -185,24 +185,24 @@ impl Import<'_> {
             let mut treatment = self.file.treatment(row, &self.rules);
             if let Ok((LeadTreatment::Dial, status)) = treatment
                 && row.error.is_none()
-                && let Some(doubt) = self.file.doubt(row, &self.rules)
+                && let Some(review_reason) = self.file.review_reason(row, &self.rules)
             {
                 let Some(chosen) = self.args.doubtful else {
                     if !is_first_pass {
-                        let reason = format!("{doubt}; settle it with --doubtful dial, finished or dnc");
+                        let reason = format!("{review_reason}; settle it with --doubtful dial, finished or dnc");
                         failed.push(CustomerReject { line: row.line, reason });
                     }
                     continue;
                 };
                 treatment = Ok((chosen, status));
             }
-            let forbids = treatment.is_ok_and(|(found, _)| found != LeadTreatment::Dial);
-            if forbids != is_first_pass {
+            let forbids_call = treatment.is_ok_and(|(treatment, _)| treatment != LeadTreatment::Dial);
+            if forbids_call != is_first_pass {
                 continue;
             }
             let reason = match treatment {
-                Ok(found) if forbids || row.error.is_none() => {
-                    lines.push(self.line(row, found));
+                Ok(treatment) if forbids_call || row.error.is_none() => {
+                    lines.push(self.line(row, treatment));
                     None
                 }
                 Err(status) if row.error.is_none() => Some(self.count_unknown(status)),
@@ -218,8 +218,8 @@ impl Import<'_> {
             let sources = rows.iter().filter(is_sent).cloned().collect();
             return self.queue_preview(lines, Some(sources));
         }
-        let done = self.send(lines, None)?;
-        self.tally(rows, done, failed);
+        let result = self.send(lines, None)?;
+        self.record_result(rows, result, failed);
         Ok(())
     }
 
@@ -261,31 +261,31 @@ impl Import<'_> {
         let sources = std::mem::take(&mut preview.sources);
         let body = TaskPreview { list: self.list.map(str::to_owned), uploads: std::mem::take(&mut preview.uploads) };
         let results = table::send(self.session, &ops::task_preview(&self.args.campaign), &body)?;
-        for (rows, done) in sources.into_iter().zip(results) {
+        for (rows, result) in sources.into_iter().zip(results) {
             if let Some(rows) = rows {
-                self.tally(&rows, done, Vec::new());
+                self.record_result(&rows, result, Vec::new());
             }
         }
         Ok(())
     }
 
-    fn tally(&mut self, rows: &[Row], done: TasksImported, mut failed: Vec<CustomerReject>) {
+    fn record_result(&mut self, rows: &[Row], result: TasksImported, mut failed: Vec<CustomerReject>) {
         let total = &mut self.total;
-        total.made += done.made;
-        total.known += done.known;
-        total.elsewhere += done.elsewhere;
-        total.updated += done.updated;
-        total.reached += done.reached;
-        total.finished += done.finished;
-        total.dnc += done.dnc;
-        for warning in done.warnings {
+        total.created += result.created;
+        total.existing += result.existing;
+        total.on_other_lists += result.on_other_lists;
+        total.updated += result.updated;
+        total.reached += result.reached;
+        total.finished += result.finished;
+        total.dnc += result.dnc;
+        for warning in result.warnings {
             self.warnings += 1;
-            if self.warnings <= limits::DOUBTS_TOLD {
+            if self.warnings <= limits::WARNINGS_SHOWN {
                 note!("warning: line {}: {}", warning.line, sanitise(&warning.reason));
                 total.warnings.push(warning);
             }
         }
-        failed.extend(done.rejects);
+        failed.extend(result.rejects);
         self.rejects.add_listed(rows, &failed);
         if self.session.output != Output::Table {
             total.rejects.extend(failed);
@@ -293,11 +293,11 @@ impl Import<'_> {
     }
 
     /// A rejected do-not-call row creates no lead, unless its ID must be stored.
-    fn line(&self, row: &Row, found: (LeadTreatment, &str)) -> TaskLine {
-        let line = self.file.line(row, found);
+    fn line(&self, row: &Row, treatment: (LeadTreatment, &str)) -> TaskLine {
+        let line = self.file.line(row, treatment);
         let has_id = line.lead.as_ref().is_some_and(|lead| lead.external_id.is_some());
-        if found.0 == LeadTreatment::Dnc && !has_id && (self.list.is_none() || row.error.is_some()) {
-            return self.file.line(row, (LeadTreatment::Suppress, found.1));
+        if treatment.0 == LeadTreatment::Dnc && !has_id && (self.list.is_none() || row.error.is_some()) {
+            return self.file.line(row, (LeadTreatment::Suppress, treatment.1));
         }
         line
     }
@@ -313,7 +313,7 @@ impl Import<'_> {
 
     fn check(&self, tasks: Vec<TaskLine>) -> Result<Vec<CustomerReject>, Failure> {
         let target = self.args.campaign.clone();
-        table::check(self.session, &ImportCheck { target, tasks, ..ImportCheck::default() })
+        table::validate_rows(self.session, &ImportCheck { target, tasks, ..ImportCheck::default() })
     }
 
     fn send(&self, mut rows: Vec<TaskLine>, settings: Option<LeadListEdit>) -> Result<TasksImported, Failure> {
@@ -322,13 +322,13 @@ impl Import<'_> {
         }
         if self.args.table.dry_run {
             let count =
-                |wanted: &[LeadTreatment]| rows.iter().filter(|row| wanted.contains(&treatment_in(row))).count() as u64;
+                |treatments: &[LeadTreatment]| rows.iter().filter(|row| treatments.contains(&line_treatment(row))).count() as u64;
             let (finished, dnc) =
                 (count(&[LeadTreatment::Finished]), count(&[LeadTreatment::Dnc, LeadTreatment::Suppress]));
             return Ok(TasksImported { finished, dnc, rejects: self.check(rows)?, ..TasksImported::default() });
         }
         if !self.has_lists {
-            if rows.iter().any(|row| treatment_in(row) != LeadTreatment::Dial) {
+            if rows.iter().any(|row| line_treatment(row) != LeadTreatment::Dial) {
                 return self.send_marks_without_lists(rows);
             }
             rows.iter_mut().for_each(|row| row.lead = None);
@@ -344,32 +344,32 @@ impl Import<'_> {
     /// Below feature level 3, a node would dial these rows, so marked numbers go to the DNC list and finished rows are
     /// dropped.
     fn send_marks_without_lists(&self, rows: Vec<TaskLine>) -> Result<TasksImported, Failure> {
-        let (mut done, mut numbers) = (TasksImported::default(), Vec::new());
+        let (mut result, mut numbers) = (TasksImported::default(), Vec::new());
         for row in rows {
-            if treatment_in(&row) == LeadTreatment::Finished {
-                done.finished += 1;
+            if line_treatment(&row) == LeadTreatment::Finished {
+                result.finished += 1;
                 continue;
             }
-            done.dnc += 1;
-            done.rejects.push(CustomerReject { line: row.line, reason: "the row is marked do-not-call".to_owned() });
+            result.dnc += 1;
+            result.rejects.push(CustomerReject { line: row.line, reason: "the row is marked do-not-call".to_owned() });
             numbers.extend(row.number.into_iter().chain(row.lead.unwrap_or_default().alternates));
         }
-        for part in numbers.chunks(limits::IMPORT_ROWS) {
+        for chunk in numbers.chunks(limits::IMPORT_ROWS) {
             let invalid =
-                table::check(self.session, &ImportCheck { numbers: part.to_vec(), ..ImportCheck::default() })?;
-            let valid = (0u64..).zip(part).filter(|(index, _)| invalid.iter().all(|reject| reject.line != *index));
+                table::validate_rows(self.session, &ImportCheck { numbers: chunk.to_vec(), ..ImportCheck::default() })?;
+            let valid = (0u64..).zip(chunk).filter(|(index, _)| invalid.iter().all(|reject| reject.line != *index));
             let request = OptOutRequest {
                 numbers: valid.map(|(_, number)| number.clone()).collect(),
-                why: Some("marked do-not-call in a lead file".to_owned()),
+                reason: Some("marked do-not-call in a lead file".to_owned()),
             };
             table::send(self.session, &ops::dnc_add(), &request)?;
         }
-        Ok(done)
+        Ok(result)
     }
 
     fn warn(&self) {
-        let TasksImported { reached, elsewhere, .. } = self.total;
-        if self.warnings > limits::DOUBTS_TOLD {
+        let TasksImported { reached, on_other_lists, .. } = self.total;
+        if self.warnings > limits::WARNINGS_SHOWN {
             note!("warning: {} rows have such warnings", self.warnings);
         }
         if reached > 0 {
@@ -377,9 +377,10 @@ impl Import<'_> {
                 "warning: skipped people whose lead is finished (rows: {reached}); use --recycle or `strowger list recycle` to contact them again"
             );
         }
-        if elsewhere > 0 {
+        if on_other_lists > 0 {
             note!(
-                "warning: people who already have an open lead outside this list are dialled from one list at a time (rows: {elsewhere})"
+                "warning: people who already have an open lead outside this list are dialled from one \
+                 list at a time (rows: {on_other_lists})"
             );
         }
         if !self.unknown.is_empty() {
@@ -393,39 +394,40 @@ impl Import<'_> {
 
     fn finish(mut self) -> Result<Exit, Failure> {
         self.warn();
-        let TasksImported { made, known, updated, reached, finished, dnc, .. } = self.total;
+        let TasksImported { created, existing, updated, reached, finished, dnc, .. } = self.total;
         let closed = format!("{finished} finished by status, {dnc} do-not-call");
         if self.args.table.dry_run {
             let mut counts = json!({});
             if self.preview.is_none() {
                 note!("{closed}");
             } else if self.session.output == Output::Json {
-                counts = json!({"made": made, "known": known, "reached": reached, "finished": finished, "dnc": dnc, "updated": updated});
+                counts = json!({"made": created, "known": existing, "reached": reached, "finished": finished, "dnc": dnc, "updated": updated});
             } else {
-                note!("{made} new leads, {known} duplicates, {reached} already finished, {closed}, {updated} updated");
+                note!("{created} new leads, {existing} duplicates, {reached} already finished, {closed}, {updated} updated");
             }
             return table::end_dry_run_with(self.session, &self.file.table, self.rejects, counts);
         }
         if self.session.output == Output::Table {
             let added = match self.list {
-                Some(list) => format!("list {}: {made} new leads", sanitise(list)),
-                None => format!("{made} new tasks"),
+                Some(list) => format!("list {}: {created} new leads", sanitise(list)),
+                None => format!("{created} new tasks"),
             };
             let rejected = self.rejects.count();
-            self.session.print(&format!("{added}, {known} duplicates, {rejected} rejected, {reached} already finished, {closed}, {updated} updated\n"))?;
+            self.session.print(&format!("{added}, {existing} duplicates, {rejected} rejected, {reached} already finished, {closed}, \
+             {updated} updated\n"))?;
         } else {
             self.total.rejects.sort_by_key(|reject| reject.line);
             self.total.rejects.dedup_by_key(|reject| reject.line);
             let mut result = json!(self.total);
             result["list"] = json!(self.list.or(self.has_lists.then_some("default")));
             result["unknown_statuses"] = json!(self.unknown);
-            table::print_result(self.session, &self.file.table, &shape::TASKS_TAKEN, result)?;
+            table::print_result(self.session, &self.file.table, &shape::TASKS_IMPORTED, result)?;
         }
         let exit = self.rejects.finish()?;
-        Ok(if self.lost_marks > 0 { Exit::Refused } else { exit })
+        Ok(if self.invalid_dnc_rows > 0 { Exit::Refused } else { exit })
     }
 }
 
-fn treatment_in(row: &TaskLine) -> LeadTreatment {
+fn line_treatment(row: &TaskLine) -> LeadTreatment {
     row.lead.as_ref().and_then(|lead| lead.treatment).unwrap_or(LeadTreatment::Dial)
 }

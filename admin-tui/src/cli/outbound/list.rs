@@ -16,7 +16,7 @@ use crate::sheet::Separator;
 use crate::text::sanitise;
 
 /// How often a running recycle is polled.
-const POLL: Duration = Duration::from_millis(250);
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Lead list subcommands.
 #[derive(Debug, Subcommand)]
@@ -115,14 +115,14 @@ impl ListSettingsArgs {
 pub fn run(session: &Session, verb: LeadListVerb) -> Result<Exit, Failure> {
     let set = |target: ListRef, edit: LeadListEdit| {
         let request = ops::list_set(&target.campaign, &target.list).json();
-        session.one(&shape::LEAD_LIST, &session.client.send(request, &edit)?)
+        session.print_item(&shape::LEAD_LIST, &session.client.send(request, &edit)?)
     };
     match verb {
         LeadListVerb::List { campaign } => {
             session.list(ops::list_list().params(&[("campaign", campaign)]), &shape::LEAD_LIST)
         }
         LeadListVerb::Import { file, name, paused, settings } => {
-            let name = name.unwrap_or_else(|| name_of(&file.table.file));
+            let name = name.unwrap_or_else(|| default_list_name(&file.table.file));
             lead_import::run(session, &file, Some((name.as_str(), settings.edit(paused.then_some(true)))))
         }
         LeadListVerb::Pause(target) => set(target, ListSettingsArgs::default().edit(Some(true))),
@@ -137,7 +137,7 @@ pub fn run(session: &Session, verb: LeadListVerb) -> Result<Exit, Failure> {
 }
 
 /// Derives a list name from a file name. A reject file maps to the same list as its original.
-fn name_of(file: &Path) -> String {
+fn default_list_name(file: &Path) -> String {
     let name = file.file_name().unwrap_or_default().to_string_lossy();
     let original = name.trim_end_matches(".rejected.csv");
     let stem = original.rsplit_once('.').map_or(original, |(stem, _)| stem);
@@ -147,24 +147,24 @@ fn name_of(file: &Path) -> String {
 
 fn recycle(session: &Session, target: &ListRef, selection: &RecycleRequest) -> Result<Exit, Failure> {
     let ListRef { campaign, list } = target;
-    let mut shown = session.client.send(ops::list_recycle(campaign, list).json(), selection)?;
-    while shown["operation"] == "recycle" {
-        std::thread::sleep(POLL);
-        shown = table::send(session, &ops::list_show(campaign, list).cast::<Value, Value>(), &json!({}))?;
+    let mut status = session.client.send(ops::list_recycle(campaign, list).json(), selection)?;
+    while status["operation"] == "recycle" {
+        std::thread::sleep(POLL_INTERVAL);
+        status = table::send(session, &ops::list_show(campaign, list).cast::<Value, Value>(), &json!({}))?;
     }
-    if shown["not_recycled"] != 0 {
+    if status["not_recycled"] != 0 {
         eprintln!(
             "warning: {} selected leads stay closed: on the DNC list, superseded by a newer lead, or at the limit of 20 calls",
-            shown["not_recycled"]
+            status["not_recycled"]
         );
     }
-    session.summary(&shape::LEAD_LIST, &shown, &format!("{} leads recycled\n", shown["recycled"]))
+    session.summary(&shape::LEAD_LIST, &status, &format!("{} leads recycled\n", status["recycled"]))
 }
 
 fn delete(session: &Session, ListRef { campaign, list }: &ListRef, yes: bool) -> Result<Exit, Failure> {
     let leads = session.client.call(ops::list_show(campaign, list))?.leads;
     let question = format!("Delete list {} with its {leads} leads?", sanitise(list));
-    confirm::deletion(yes, &question)?;
+    confirm::require_deletion_confirmed(yes, &question)?;
     let deleted = session.client.call(ops::list_delete(campaign, list).json())?;
     eprintln!(
         "note: finished statuses and DNC marks from this list stay in force. If they were wrong, import those rows again with \
@@ -173,6 +173,6 @@ fn delete(session: &Session, ListRef { campaign, list }: &ListRef, yes: bool) ->
     match session.output {
         Output::Table if deleted["operation"].is_null() => session.print("done\n"),
         Output::Table => session.print("dialling has stopped; the leads are being deleted\n"),
-        Output::Json | Output::Csv => session.one(&shape::LEAD_LIST, &deleted),
+        Output::Json | Output::Csv => session.print_item(&shape::LEAD_LIST, &deleted),
     }
 }

@@ -38,7 +38,7 @@ pub(super) fn run(
     let questions = match session.client.call(ops::campaign_show(campaign)) {
         // A list outlives its campaign.
         Err(failure) if failure.status() == Some(404) => Vec::new(),
-        found => found?.results.questions,
+        result => result?.results.questions,
     };
     let zone = session.zone();
     let mut sheet = Sheet::with_layout(file, separator, &zone, layout(&headings, &questions))?;
@@ -62,15 +62,15 @@ pub(super) fn run(
         return session.print(&format!("exported {count} leads to {}\n", sanitise(&name)));
     }
     let zone = zone.iana_name().unwrap_or("UTC");
-    session.one(&shape::EXPORTED, &json!({ "file": name, "records": count, "timezone": zone }))
+    session.print_item(&shape::EXPORTED, &json!({ "file": name, "records": count, "timezone": zone }))
 }
 
 fn layout(headings: &[String], questions: &[String]) -> Layout {
-    let own = headings.iter().map(|name| (name.as_str(), format!("column {name}"), Kind::Imported));
+    let imported = headings.iter().map(|name| (name.as_str(), format!("column {name}"), Kind::Imported));
     let results = RESULT_COLUMNS.map(|(name, kind)| (name, name.to_owned(), kind));
     let answers = questions.iter().map(|name| (name.as_str(), format!("answer {name}"), Kind::Text));
     let mut columns: Vec<Column> = Vec::new();
-    for (name, field, kind) in own.chain(results).chain(answers) {
+    for (name, field, kind) in imported.chain(results).chain(answers) {
         let heading = unique_heading(name, |name| columns.iter().any(|other| other.heading.eq_ignore_ascii_case(name)));
         columns.push(Column { heading, width: 19, field, kind });
     }

@@ -16,7 +16,7 @@ use crate::cli::table::TableArgs;
 use crate::error::{Exit, Failure};
 use crate::limits;
 use crate::render::{Output, shape};
-use crate::sheet::{Column, Kind as Form, Layout, Sheet};
+use crate::sheet::{Column, Kind as ColumnKind, Layout, Sheet};
 
 /// Task subcommands.
 #[derive(Debug, Subcommand)]
@@ -69,7 +69,7 @@ pub enum TaskVerb {
         /// Output file; overwritten if it exists
         file: PathBuf,
         #[command(flatten)]
-        wanted: TaskFilterArgs,
+        filter: TaskFilterArgs,
     },
 }
 
@@ -117,7 +117,7 @@ pub struct AddArgs {
     #[arg(long, value_name = "TEXT")]
     pub why: Option<String>,
     /// Variable of an agentless campaign, such as `appointment` or `email`; repeatable
-    #[arg(long, value_name = "NAME=VALUE", value_parser = variable)]
+    #[arg(long, value_name = "NAME=VALUE", value_parser = parse_name_value)]
     pub set: Vec<(String, String)>,
     /// Dial it next
     #[arg(long)]
@@ -132,14 +132,14 @@ pub struct AddArgs {
     #[arg(long, value_name = "NUMBER")]
     pub alternate: Vec<String>,
     /// Column of the lead, such as name=Ann; repeatable
-    #[arg(long, value_name = "HEADING=VALUE", value_parser = variable)]
+    #[arg(long, value_name = "HEADING=VALUE", value_parser = parse_name_value)]
     pub column: Vec<(String, String)>,
     /// Add it to a list even if the person's lead is finished
     #[arg(long)]
     pub recycle: bool,
 }
 
-fn variable(text: &str) -> Result<(String, String), &'static str> {
+fn parse_name_value(text: &str) -> Result<(String, String), &'static str> {
     let (name, value) = text.split_once('=').ok_or("expected NAME=VALUE")?;
     Ok((name.to_owned(), value.to_owned()))
 }
@@ -185,10 +185,10 @@ pub enum OptOutVerb {
 
 pub fn run(session: &Session, verb: TaskVerb) -> Result<Exit, Failure> {
     match verb {
-        TaskVerb::List(wanted) => {
-            let most = wanted.limit.unwrap_or(limits::RECORDS_USUAL);
+        TaskVerb::List(filter) => {
+            let limit = filter.limit.unwrap_or(limits::RECORDS_DEFAULT);
             let mut tasks: Vec<Value> = Vec::new();
-            let has_more = each(session, &wanted, most, |task| {
+            let has_more = for_each_task(session, &filter, limit, |task| {
                 let calls = task.attempts.len();
                 let mut task = serde_json::to_value(task).unwrap_or(Value::Null);
                 if session.output == Output::Table {
@@ -201,17 +201,17 @@ pub fn run(session: &Session, verb: TaskVerb) -> Result<Exit, Failure> {
                 Ok(())
             })?;
             session.localise(&shape::TASK, &mut tasks);
-            let exit = session.rows(&shape::TASK, &tasks);
+            let exit = session.print_rows(&shape::TASK, &tasks);
             if has_more {
-                warn_truncated(session.output, wanted.limit, "use --limit N for more");
+                warn_truncated(session.output, filter.limit, "use --limit N for more");
             }
             exit
         }
-        TaskVerb::Next { agent, campaign, preview } => session.act(Action::TaskNext { preview, agent, campaign }),
+        TaskVerb::Next { agent, campaign, preview } => session.run_action(Action::TaskNext { preview, agent, campaign }),
         TaskVerb::Add(args) => add(session, *args),
         TaskVerb::Set { id, due } => {
-            let answer = session.client.send(ops::task_edit(&id), &strowger_api::TaskEdit { due })?;
-            crate::cli::security::user::print_done(session, answer)
+            let response = session.client.send(ops::task_edit(&id), &strowger_api::TaskEdit { due })?;
+            crate::cli::security::user::print_done(session, response)
         }
         TaskVerb::Convert { id, undo } => session.submit(ops::task_convert(&id), &TaskConversion { converted: !undo }),
         TaskVerb::Drop { id, why } => {
@@ -219,7 +219,7 @@ pub fn run(session: &Session, verb: TaskVerb) -> Result<Exit, Failure> {
             session.print("done\n")
         }
         TaskVerb::Import(args) => lead_import::run(session, &args, None),
-        TaskVerb::Export { file, wanted } => export(session, &file, &wanted),
+        TaskVerb::Export { file, filter } => export(session, &file, &filter),
     }
 }
 
@@ -236,7 +236,7 @@ fn add(session: &Session, args: AddArgs) -> Result<Exit, Failure> {
         number: args.number,
         due: args.due,
         agent: args.agent,
-        why: args.why,
+        reason: args.why,
         data: args.set.into_iter().collect(),
         priority: args.priority,
         list: args.list,
@@ -261,7 +261,7 @@ pub fn print_task(session: &Session, mut task: Value) -> Result<Exit, Failure> {
         }
         fields.retain(|_, value| value.as_object().is_none_or(|entries| !entries.is_empty()));
     }
-    session.one(&shape::TASK, &task)
+    session.print_item(&shape::TASK, &task)
 }
 
 pub fn opt_out(session: &Session, verb: OptOutVerb, client: Option<String>) -> Result<Exit, Failure> {
@@ -277,7 +277,7 @@ pub fn opt_out(session: &Session, verb: OptOutVerb, client: Option<String>) -> R
             };
             print_paged(session, list, &shape::OPT_OUT)
         }
-        OptOutVerb::Add { numbers, why } => session.submit(add, &OptOutRequest { numbers, why }),
+        OptOutVerb::Add { numbers, why: reason } => session.submit(add, &OptOutRequest { numbers, reason }),
         OptOutVerb::Remove { number } => {
             session.client.call(ops::dnc_remove(&number).params(&selection))?;
             session.print("done\n")
@@ -287,25 +287,25 @@ pub fn opt_out(session: &Session, verb: OptOutVerb, client: Option<String>) -> R
 }
 
 /// Calls `visit` for up to `limit` matching tasks. Returns true if there may be more.
-fn each(
+fn for_each_task(
     session: &Session,
-    wanted: &TaskFilterArgs,
-    most: usize,
-    mut take: impl FnMut(Task) -> Result<(), Failure>,
+    filter: &TaskFilterArgs,
+    limit: usize,
+    mut visit: impl FnMut(Task) -> Result<(), Failure>,
 ) -> Result<bool, Failure> {
-    let (mut after, mut left, period) = (None, most, wanted.period.query());
-    while left > 0 {
+    let (mut after, mut remaining, period) = (None, limit, filter.period.query());
+    while remaining > 0 {
         let query = [
-            ("campaign", wanted.campaign.clone()),
-            ("state", wanted.state.clone()),
-            ("customer", wanted.customer.clone()),
-            ("number", wanted.number.clone()),
+            ("campaign", filter.campaign.clone()),
+            ("state", filter.state.clone()),
+            ("customer", filter.customer.clone()),
+            ("number", filter.number.clone()),
             ("after", after),
-            ("limit", Some(left.min(limits::RECORDS_PAGE).to_string())),
+            ("limit", Some(remaining.min(limits::RECORDS_PAGE).to_string())),
         ];
         let page = session.client.call(ops::task_list().params(&query).params(&period))?;
-        left = left.saturating_sub(page.tasks.len());
-        page.tasks.into_iter().try_for_each(&mut take)?;
+        remaining = remaining.saturating_sub(page.tasks.len());
+        page.tasks.into_iter().try_for_each(&mut visit)?;
         after = page.next;
         if after.is_none() {
             break;
@@ -315,37 +315,37 @@ fn each(
 }
 
 /// Export columns: heading, width, field and format.
-const COLUMNS: [(&str, u8, &str, Form); 16] = [
-    ("Called", 19, "at", Form::Time),
-    ("Number", 18, "number", Form::Text),
-    ("Result", 14, "result", Form::Text),
-    ("Outcome", 20, "outcome", Form::Text),
-    ("Agent", 14, "agent", Form::Text),
-    ("Campaign", 18, "campaign", Form::Text),
-    ("Customer", 14, "customer", Form::Text),
-    ("Consent", 30, "consent", Form::Text),
-    ("Reason", 30, "why", Form::Text),
-    ("On the list since", 19, "made_at", Form::Time),
-    ("By", 14, "made_by", Form::Text),
-    ("State", 10, "state", Form::Text),
-    ("Call", 20, "call", Form::Text),
-    ("Recording", 20, "recording", Form::Text),
-    ("Task", 20, "task", Form::Text),
-    ("Disposition", 14, "disposition", Form::Text),
+const COLUMNS: [(&str, u8, &str, ColumnKind); 16] = [
+    ("Called", 19, "at", ColumnKind::Time),
+    ("Number", 18, "number", ColumnKind::Text),
+    ("Result", 14, "result", ColumnKind::Text),
+    ("Outcome", 20, "outcome", ColumnKind::Text),
+    ("Agent", 14, "agent", ColumnKind::Text),
+    ("Campaign", 18, "campaign", ColumnKind::Text),
+    ("Customer", 14, "customer", ColumnKind::Text),
+    ("Consent", 30, "consent", ColumnKind::Text),
+    ("Reason", 30, "why", ColumnKind::Text),
+    ("On the list since", 19, "made_at", ColumnKind::Time),
+    ("By", 14, "made_by", ColumnKind::Text),
+    ("State", 10, "state", ColumnKind::Text),
+    ("Call", 20, "call", ColumnKind::Text),
+    ("Recording", 20, "recording", ColumnKind::Text),
+    ("Task", 20, "task", ColumnKind::Text),
+    ("Disposition", 14, "disposition", ColumnKind::Text),
 ];
 
 /// Writes a row for each call, and one for each task without a call.
-fn export(session: &Session, file: &Path, wanted: &TaskFilterArgs) -> Result<Exit, Failure> {
+fn export(session: &Session, file: &Path, filter: &TaskFilterArgs) -> Result<Exit, Failure> {
     let zone: TimeZone = session.zone();
     let columns = COLUMNS.into_iter().map(Column::new);
     let layout =
-        Layout { name: "Calls".to_owned(), columns: columns.chain(response_columns(session, wanted)?).collect() };
+        Layout { name: "Calls".to_owned(), columns: columns.chain(response_columns(session, filter)?).collect() };
     let mut sheet = Sheet::with_layout(file, None, &zone, layout)?;
-    let is_proof = wanted.number.is_some() || wanted.customer.is_some();
+    let is_evidence = filter.number.is_some() || filter.customer.is_some();
     let mut count = 0u64;
-    each(session, wanted, wanted.limit.unwrap_or(usize::MAX), |task| {
-        let task: Task = if is_proof { session.client.call(ops::task_show(&task.id))? } else { task };
-        for row in calls(&task) {
+    for_each_task(session, filter, filter.limit.unwrap_or(usize::MAX), |task| {
+        let task: Task = if is_evidence { session.client.call(ops::task_show(&task.id))? } else { task };
+        for row in attempt_rows(&task) {
             count += 1;
             sheet.add(&row)?;
         }
@@ -356,8 +356,8 @@ fn export(session: &Session, file: &Path, wanted: &TaskFilterArgs) -> Result<Exi
 }
 
 /// The columns that the selected campaign adds: variant, conversion, variables and survey answers.
-fn response_columns(session: &Session, wanted: &TaskFilterArgs) -> Result<Vec<Column>, Failure> {
-    let Some(name) = &wanted.campaign else {
+fn response_columns(session: &Session, filter: &TaskFilterArgs) -> Result<Vec<Column>, Failure> {
+    let Some(name) = &filter.campaign else {
         return Ok(Vec::new());
     };
     let Campaign { fields, results, .. } = session.client.call(ops::campaign_show(name))?;
@@ -367,20 +367,20 @@ fn response_columns(session: &Session, wanted: &TaskFilterArgs) -> Result<Vec<Co
         (!results.questions.is_empty()).then_some("Survey"),
     ];
     let fixed = fixed.into_iter().flatten().map(|heading| (heading.to_lowercase(), heading.to_owned()));
-    let own = fields.into_iter().chain(results.questions).map(|name| (format!("data_{name}"), name));
-    Ok(fixed.chain(own).map(|(field, heading)| Column { heading, width: 16, field, kind: Form::Text }).collect())
+    let custom = fields.into_iter().chain(results.questions).map(|name| (format!("data_{name}"), name));
+    Ok(fixed.chain(custom).map(|(field, heading)| Column { heading, width: 16, field, kind: ColumnKind::Text }).collect())
 }
 
 /// Export rows for a task: one per attempt, or a single row if there are none.
-fn calls(task: &Task) -> Vec<Value> {
-    let own = json!({
+fn attempt_rows(task: &Task) -> Vec<Value> {
+    let base = json!({
         "task": task.id, "campaign": task.campaign, "customer": task.customer, "state": task.state,
-        "number": task.number, "consent": task.consent, "why": task.why, "made_at": task.made_at,
-        "made_by": task.made_by,
+        "number": task.number, "consent": task.consent, "why": task.reason, "made_at": task.created_at,
+        "made_by": task.created_by,
         "variant": task.response.variant, "at": task.response.sent_at, "result": task.response.delivery,
     });
     let attempts = task.attempts.iter().map(|attempt| {
-        let mut row = own.clone();
+        let mut row = base.clone();
         let attempt = serde_json::to_value(attempt).unwrap_or(Value::Null);
         for (name, value) in attempt.as_object().into_iter().flatten() {
             row[name.as_str()] = value.clone();
@@ -393,7 +393,7 @@ fn calls(task: &Task) -> Vec<Value> {
     });
     let mut rows: Vec<Value> = attempts.collect();
     // Only the last row has the results, so that a spreadsheet counts each response once.
-    let mut last = rows.pop().unwrap_or(own);
+    let mut last = rows.pop().unwrap_or(base);
     last["converted"] = if task.response.converted { "yes" } else { "no" }.into();
     last["survey"] = json!(task.response.survey);
     for (name, value) in task.data.iter().chain(&task.response.answers) {
@@ -408,19 +408,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_call_of_a_task_is_a_row() {
+    fn export_has_one_row_per_attempt() {
         let mut task = Task {
             id: "task_1".into(),
             number: "+4930123456".to_owned(),
             consent: "box 3".to_owned(),
             ..Task::default()
         };
-        assert_eq!(calls(&task).len(), 1, "a task without attempts has one row");
+        assert_eq!(attempt_rows(&task).len(), 1, "a task without attempts has one row");
         let attempt = |call: &str| strowger_api::TaskAttempt { call: call.into(), ..Default::default() };
         task.attempts = vec![attempt("call_1"), attempt("call_2")];
-        let rows = calls(&task);
-        let told = rows.iter().map(|row| (row["call"].as_str(), row["consent"].as_str()));
-        let wanted = [(Some("call_1"), Some("box 3")), (Some("call_2"), Some("box 3"))];
-        assert_eq!(told.collect::<Vec<_>>(), wanted);
+        let rows = attempt_rows(&task);
+        let actual = rows.iter().map(|row| (row["call"].as_str(), row["consent"].as_str()));
+        let expected = [(Some("call_1"), Some("box 3")), (Some("call_2"), Some("box 3"))];
+        assert_eq!(actual.collect::<Vec<_>>(), expected);
     }
 }

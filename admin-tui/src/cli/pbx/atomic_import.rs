@@ -8,7 +8,7 @@ use strowger_formats::table::{Error, Row, Schema, Source, Table};
 
 use crate::cli::Session;
 use crate::cli::reject_file::Rejects;
-use crate::cli::site::{invalid, read_limited};
+use crate::cli::site::{as_invalid_file, read_limited};
 use crate::cli::table::{self, NotationArgs, TableArgs};
 use crate::error::Failure;
 use crate::limits;
@@ -38,8 +38,8 @@ impl AtomicImport {
         };
         let mut reasons: BTreeMap<u64, String> = rows.iter().filter_map(unreadable).collect();
         let readable: Vec<&Row> = rows.iter().filter(|row| !reasons.contains_key(&row.line)).collect();
-        let mut text = record(table.columns.iter().filter_map(|column| column.field.as_deref()));
-        text.extend(readable.iter().map(|row| record(cells(&table, row))));
+        let mut text = csv_line(table.columns.iter().filter_map(|column| column.field.as_deref()));
+        text.extend(readable.iter().map(|row| csv_line(cells(&table, row))));
         let lines: Vec<u64> = readable.iter().map(|row| row.line).collect();
         let mut request = json!({
             "file": args.file.display().to_string(),
@@ -51,8 +51,8 @@ impl AtomicImport {
         if self.replace && reasons.is_empty() {
             request["replace"] = Value::Bool(true);
         }
-        let answer = session.client.send(self.request.clone(), &request).map_err(invalid)?;
-        for row in answer["rejected"].as_array().into_iter().flatten() {
+        let response = session.client.send(self.request.clone(), &request).map_err(as_invalid_file)?;
+        for row in response["rejected"].as_array().into_iter().flatten() {
             reasons.insert(
                 row["line"].as_u64().unwrap_or_default(),
                 row["reason"].as_str().unwrap_or_default().to_owned(),
@@ -63,14 +63,14 @@ impl AtomicImport {
             let next = self.reject(&mut rejects, &rows, &reasons);
             return Err(failure(Error::new(reason, next).at(*line)));
         }
-        for warning in answer["warnings"].as_array().into_iter().flatten().filter_map(Value::as_str) {
+        for warning in response["warnings"].as_array().into_iter().flatten().filter_map(Value::as_str) {
             eprintln!("warning: {}", sanitise(warning));
         }
         // The import is committed, and generated passwords must still be printed.
         if let Err(failure) = rejects.finish() {
             eprintln!("warning: {}", crate::error::format_problem(&failure.problem()));
         }
-        Ok(answer)
+        Ok(response)
     }
 
     /// Writes the reject file and returns a hint for the user. The file includes the valid rows: they were not stored,
@@ -93,9 +93,9 @@ impl AtomicImport {
 
 /// The content of an extension or phone table.
 pub(crate) fn source(path: &std::path::Path) -> Result<Source, Failure> {
-    let bytes = read_limited(path, limits::EXTENSIONS_BYTES_MAX).map_err(|why| Failure::Site {
-        what: format!("cannot read the file: {why}"),
-        place: path.display().to_string(),
+    let bytes = read_limited(path, limits::EXTENSIONS_BYTES_MAX).map_err(|reason| Failure::Site {
+        what: format!("cannot read the file: {reason}"),
+        location: path.display().to_string(),
     })?;
     Ok(Source::Bytes(bytes.into()))
 }
@@ -118,7 +118,7 @@ fn cells<'r>(table: &Table, row: &'r Row) -> impl Iterator<Item = &'r str> {
 }
 
 /// Exactly one CSV line. A line break becomes a tab, which likewise separates list items and is invalid in a password.
-fn record<'c>(cells: impl Iterator<Item = &'c str>) -> String {
+fn csv_line<'c>(cells: impl Iterator<Item = &'c str>) -> String {
     let cells = cells.map(|text| format!("\"{}\"", text.replace('"', "\"\"").replace(['\r', '\n'], "\t")));
     cells.collect::<Vec<_>>().join(",") + "\n"
 }

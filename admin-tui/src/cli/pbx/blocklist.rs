@@ -26,5 +26,5 @@ pub fn run(session: &Session, verb: BlocklistVerb) -> Result<Exit, Failure> {
     let added = session.client.send(ops::blocklist_add().json(), &NewBlock { callers, reason })?;
     let mut entries = added.as_array().cloned().unwrap_or_default();
     session.localise(&shape::BLOCKED_CALLER, &mut entries);
-    session.rows(&shape::BLOCKED_CALLER, &entries)
+    session.print_rows(&shape::BLOCKED_CALLER, &entries)
 }

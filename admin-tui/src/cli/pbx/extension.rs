@@ -29,7 +29,7 @@ pub enum ExtensionVerb {
         /// Extension number
         name: String,
         #[command(flatten)]
-        form: crate::cli::call::ladder::TraceArgs,
+        trace: crate::cli::call::ladder::TraceArgs,
     },
     /// Set call forwarding; an empty number clears a rule
     Forward(ForwardArgs),
@@ -82,34 +82,34 @@ pub enum OnOff {
 
 pub fn run(session: &Session, verb: ExtensionVerb) -> Result<Exit, Failure> {
     match verb {
-        ExtensionVerb::Edit(verb) => crate::cli::site::edit::run_in(session, "extension", verb),
+        ExtensionVerb::Edit(verb) => crate::cli::site::edit::run_for_section(session, "extension", verb),
         ExtensionVerb::Import { table, replace } => import(session, &table, replace),
-        ExtensionVerb::Trace { name, form } => {
-            crate::cli::call::ladder::show(session, ops::extension_trace(&name), &form)
+        ExtensionVerb::Trace { name, trace } => {
+            crate::cli::call::ladder::show(session, ops::extension_trace(&name), &trace)
         }
-        ExtensionVerb::Forward(wish) => forward(session, wish),
+        ExtensionVerb::Forward(request) => forward(session, request),
         ExtensionVerb::FollowMe(args) => super::follow_me::run(session, args),
         ExtensionVerb::Dnd { name, state } => {
-            session.act(Action::ExtensionDnd { extension: name, on: state == OnOff::On })
+            session.run_action(Action::ExtensionDnd { extension: name, on: state == OnOff::On })
         }
     }
 }
 
-fn forward(session: &Session, wish: ForwardArgs) -> Result<Exit, Failure> {
-    let numbers = [&wish.always, &wish.busy, &wish.no_answer, &wish.unreachable];
-    let says_something = wish.none || wish.after_s.is_some();
-    if !says_something && numbers.iter().all(|number| number.is_none()) {
+fn forward(session: &Session, request: ForwardArgs) -> Result<Exit, Failure> {
+    let numbers = [&request.always, &request.busy, &request.no_answer, &request.unreachable];
+    let has_other_option = request.none || request.after_s.is_some();
+    if !has_other_option && numbers.iter().all(|number| number.is_none()) {
         let next = "add --always, --busy, --no-answer or --unreachable with a number, or --none";
         return Err(Failure::usage("no forwarding rule specified", next));
     }
-    session.act(Action::ExtensionForward {
-        extension: wish.name,
-        anew: wish.none,
-        always: wish.always,
-        busy: wish.busy,
-        no_answer: wish.no_answer,
-        unreachable: wish.unreachable,
-        no_answer_s: wish.after_s,
+    session.run_action(Action::ExtensionForward {
+        extension: request.name,
+        replace: request.none,
+        always: request.always,
+        busy: request.busy,
+        no_answer: request.no_answer,
+        unreachable: request.unreachable,
+        no_answer_s: request.after_s,
     })
 }
 
@@ -120,29 +120,29 @@ fn import(session: &Session, args: &TableArgs, replace: bool) -> Result<Exit, Fa
         require: pbx::require_extensions,
         replace,
     };
-    let answer = import.run(session, args)?;
-    let result: ExtensionsImported = session.client.decode(&answer)?;
+    let response = import.run(session, args)?;
+    let result: ExtensionsImported = session.client.decode(&response)?;
     let passwords = result
         .generated
         .iter()
-        .map(|one| format!("generated password for {}: {}\n", sanitise(&one.extension), sanitise(&one.password)));
+        .map(|secret| format!("generated password for {}: {}\n", sanitise(&secret.extension), sanitise(&secret.password)));
     let passwords: String = passwords.collect();
     match session.output {
-        Output::Table => return session.print(&(text(&result) + &passwords)),
+        Output::Table => return session.print(&(format_summary(&result) + &passwords)),
         Output::Csv => eprint!("{passwords}"),
         Output::Json => {}
     }
-    session.one(&shape::EXTENSIONS_IMPORTED, &answer)
+    session.print_item(&shape::EXTENSIONS_IMPORTED, &response)
 }
 
-fn text(result: &ExtensionsImported) -> String {
-    let what = if result.dry_run { "dry run, nothing changed; active:" } else { "active:" };
+fn format_summary(result: &ExtensionsImported) -> String {
+    let prefix = if result.dry_run { "dry run, nothing changed; active:" } else { "active:" };
     let disabled = match result.disabled {
         0 => String::new(),
         count => format!(", {count} disabled and skipped"),
     };
     format!(
-        "{what} version {}; {} added, {} updated, {} unchanged, {} removed{disabled}\n",
+        "{prefix} version {}; {} added, {} updated, {} unchanged, {} removed{disabled}\n",
         result.version, result.added, result.updated, result.unchanged, result.removed
     )
 }

@@ -36,10 +36,10 @@ pub fn run(session: &Session, args: FollowMeArgs) -> Result<Exit, Failure> {
             serde_json::Value::Null if matches!(session.output, Output::Table) => {
                 session.print("Follow Me is not set\n")
             }
-            settings => session.one(&shape::FOLLOW_ME, settings),
+            settings => session.print_item(&shape::FOLLOW_ME, settings),
         };
     }
-    session.act(Action::ExtensionFollowMe {
+    session.run_action(Action::ExtensionFollowMe {
         extension: args.name,
         enabled: args.state.map(|state| state == OnOff::On),
         numbers: args.to.map(|to| to.into_iter().filter(|number| !number.is_empty()).collect()),

@@ -47,15 +47,15 @@ pub enum HoursVerb {
 }
 
 pub fn run(session: &Session, verb: HoursVerb) -> Result<Exit, Failure> {
-    let by_hand = |hours: String, open: Option<bool>, for_s: Option<u64>| {
-        session.act(Action::HoursOverride { hours, open, for_s })
+    let set_override = |hours: String, open: Option<bool>, for_s: Option<u64>| {
+        session.run_action(Action::HoursOverride { hours, open, for_s })
     };
     match verb {
-        HoursVerb::Edit(verb) => crate::cli::site::edit::run_in(session, "hours", verb),
+        HoursVerb::Edit(verb) => crate::cli::site::edit::run_for_section(session, "hours", verb),
         HoursVerb::Show { name, date: None } => session.show(ops::hours_show(&name), &shape::HOURS),
         HoursVerb::Show { name, date: Some(date) } => session.show(ops::hours_day(&name, &date), &shape::HOURS_DAY),
-        HoursVerb::Open { name, for_s } => by_hand(name, Some(true), Some(for_s)),
-        HoursVerb::Close { name, for_s } => by_hand(name, Some(false), Some(for_s)),
-        HoursVerb::Follow { name } => by_hand(name, None, None),
+        HoursVerb::Open { name, for_s } => set_override(name, Some(true), Some(for_s)),
+        HoursVerb::Close { name, for_s } => set_override(name, Some(false), Some(for_s)),
+        HoursVerb::Follow { name } => set_override(name, None, None),
     }
 }

@@ -42,10 +42,10 @@ pub enum PhoneVerb {
 
 pub fn run(session: &Session, verb: PhoneVerb) -> Result<Exit, Failure> {
     match verb {
-        PhoneVerb::Add { mac, extensions, model, label, lamps, auto_answer } => {
-            let wish = PhoneRequest { mac, extensions, model, label: label.unwrap_or_default(), lamps, auto_answer };
-            let phone = session.client.send(ops::phone_add().json(), &wish)?;
-            session.summary(&shape::PHONE, &phone, &to_enter("the phone", &phone))
+        PhoneVerb::Add { mac, extensions, model, label, lamps: blf_keys, auto_answer } => {
+            let request = PhoneRequest { mac, extensions, model, label: label.unwrap_or_default(), blf_keys, auto_answer };
+            let phone = session.client.send(ops::phone_add().json(), &request)?;
+            session.summary(&shape::PHONE, &phone, &provisioning_hint("the phone", &phone))
         }
         PhoneVerb::Import(args) => import(session, &args),
     }
@@ -58,23 +58,23 @@ fn import(session: &Session, args: &TableArgs) -> Result<Exit, Failure> {
         require: pbx::require_phones,
         replace: false,
     };
-    let answer = import.run(session, args)?;
+    let response = import.run(session, args)?;
     if session.output != Output::Table {
-        return session.one(&shape::PHONES_IMPORTED, &answer);
+        return session.print_item(&shape::PHONES_IMPORTED, &response);
     }
-    let count = |field: &str| answer.get(field).and_then(Value::as_u64).unwrap_or(0);
+    let count = |field: &str| response.get(field).and_then(Value::as_u64).unwrap_or(0);
     let counts = format!("{} added, {} changed, {} unchanged\n", count("added"), count("changed"), count("unchanged"));
     if args.dry_run {
         return session.print(&format!("dry run, nothing changed; {counts}"));
     }
-    let where_to = "the phones or DHCP option 66";
-    session.print(&format!("{counts}{}", to_enter(where_to, &answer)))
+    let target = "the phones or DHCP option 66";
+    session.print(&format!("{counts}{}", provisioning_hint(target, &response)))
 }
 
 /// Shows the provisioning URL, or why there is none yet.
-fn to_enter(where_to: &str, answer: &Value) -> String {
-    match answer.get("url").and_then(Value::as_str) {
-        Some(url) => format!("provisioning URL for {where_to}: {}\n", sanitise(url)),
+fn provisioning_hint(target: &str, response: &Value) -> String {
+    match response.get("url").and_then(Value::as_str) {
+        Some(url) => format!("provisioning URL for {target}: {}\n", sanitise(url)),
         None => "provisioning is disabled: add the phones' networks under [provisioning] in the site file\n".to_owned(),
     }
 }

@@ -34,7 +34,7 @@ pub enum ReviewVerb {
         /// The comment
         text: String,
         /// Position in the recording, such as 1:05 or 65
-        #[arg(long, value_name = "TIME", value_parser = position_ms, conflicts_with = "message")]
+        #[arg(long, value_name = "TIME", value_parser = parse_position_ms, conflicts_with = "message")]
         at: Option<u64>,
         /// Message number in the conversation
         #[arg(long, value_name = "N")]
@@ -166,7 +166,7 @@ pub(super) fn run(session: &Session, verb: ReviewVerb) -> Result<Exit, Failure> 
                 Some(comment) => ops::review_remove_comment(&id, &comment.to_string()).json(),
                 None => ops::review_remove(&id),
             };
-            return session.outcome(&client.call(request)?);
+            return session.print_outcome(&client.call(request)?);
         }
         ReviewVerb::Add(args) => open(args, false)?,
         ReviewVerb::Calibrate(args) => open(args, true)?,
@@ -205,28 +205,28 @@ fn list(session: &Session, args: ListArgs) -> Result<Exit, Failure> {
 }
 
 fn evaluation(review: &ReviewDetail, args: &ScoreArgs) -> Result<NewEvaluation, Failure> {
-    let mut given = BTreeMap::new();
-    for word in &args.ratings {
+    let mut answers = BTreeMap::new();
+    for arg in &args.ratings {
         let invalid = |problem: &str| {
             Failure::usage(
-                format!("{problem} rating \"{word}\""),
+                format!("{problem} rating \"{arg}\""),
                 "give each criterion once, such as greeting=yes solution=4 hold=na",
             )
         };
-        let (name, value) = word.split_once('=').ok_or_else(|| invalid("invalid"))?;
-        let criterion = review.form.criteria.iter().find(|one| one.name == name);
+        let (name, value) = arg.split_once('=').ok_or_else(|| invalid("invalid"))?;
+        let criterion = review.form.criteria.iter().find(|criterion| criterion.name == name);
         let rating = match value.to_lowercase().as_str() {
-            "yes" => criterion.and_then(|one| u8::try_from(one.scale).ok()),
+            "yes" => criterion.and_then(|criterion| u8::try_from(criterion.scale).ok()),
             "no" => Some(0),
             "na" | "n/a" => None,
             number => Some(number.parse().map_err(|_| invalid("invalid"))?),
         };
-        if given.insert(name.to_owned(), rating).is_some() {
+        if answers.insert(name.to_owned(), rating).is_some() {
             return Err(invalid("duplicate"));
         }
     }
     let mut base = review.evaluations.last().filter(|_| args.revise).cloned().unwrap_or_default();
-    base.answers.extend(given);
+    base.answers.extend(answers);
     Ok(NewEvaluation {
         answers: base.answers,
         feedback: args.feedback.clone().unwrap_or(base.feedback),
@@ -234,7 +234,7 @@ fn evaluation(review: &ReviewDetail, args: &ScoreArgs) -> Result<NewEvaluation, 
     })
 }
 
-fn position_ms(text: &str) -> Result<u64, String> {
+fn parse_position_ms(text: &str) -> Result<u64, String> {
     let mut parts = text.trim_end_matches('s').splitn(3, ':');
     let seconds = parts.try_fold(0, |sum: u64, part| part.parse::<u32>().map(|n| sum * 60 + u64::from(n)));
     seconds.map(|seconds| seconds * 1_000).map_err(|_| "use a time such as 1:05, or whole seconds".to_owned())
@@ -243,23 +243,23 @@ fn position_ms(text: &str) -> Result<u64, String> {
 pub fn show(session: &Session, value: Value) -> Result<Exit, Failure> {
     let parsed = serde_json::from_value::<ReviewDetail>(value.clone()).ok();
     let Some(review) = parsed.filter(|_| session.output == Output::Table) else {
-        return session.one(&shape::REVIEW, &value);
+        return session.print_item(&shape::REVIEW, &value);
     };
-    session.one(&shape::REVIEW, &json!(review.summary))?;
+    session.print_item(&shape::REVIEW, &json!(review.summary))?;
     let criteria = review.form.criteria.iter().map(|criterion| {
         let mut row = json!(criterion);
         row["ratings"] = ratings(&review, criterion).into();
         row
     });
     let mut out = format!("\n{}\n", render::list(Output::Table, &shape::CRITERION, &criteria.collect::<Vec<_>>()));
-    let mut line = |words: String| {
-        let _ = writeln!(out, "{}", render::cell("", &words.trim_end().into()));
+    let mut line = |text: String| {
+        let _ = writeln!(out, "{}", render::cell("", &text.trim_end().into()));
     };
-    for one in &review.evaluations {
-        let deviation = review.calibration.as_ref().and_then(|result| result.deviations_permille.get(&one.by));
+    for evaluation in &review.evaluations {
+        let deviation = review.calibration.as_ref().and_then(|result| result.deviations_permille.get(&evaluation.by));
         let deviation =
             deviation.map(|permille| format!(" ({:+.1} points)", *permille as f64 / 10.0)).unwrap_or_default();
-        line(format!("{} scored {}{deviation}  {}", one.by, text::format_percent(one.score_permille), one.feedback));
+        line(format!("{} scored {}{deviation}  {}", evaluation.by, text::format_percent(evaluation.score_permille), evaluation.feedback));
     }
     if let Some(result) = &review.calibration {
         let [median, spread] = [result.median_permille, result.spread_permille].map(text::format_percent);
@@ -268,22 +268,22 @@ pub fn show(session: &Session, value: Value) -> Result<Exit, Failure> {
             render::cell("", &json!(result.disagreements))
         ));
     }
-    for one in &review.comments {
-        line(format!("comment {}: {}", one.id, comment_line(one)));
+    for comment in &review.comments {
+        line(format!("comment {}: {}", comment.id, comment_line(comment)));
     }
-    for one in &review.replies {
-        line(format!("{} {}  {}", one.by, one.kind, one.text));
+    for reply in &review.replies {
+        line(format!("{} {}  {}", reply.by, reply.kind, reply.text));
     }
     session.print(&out)
 }
 
 /// A criterion's rating in each evaluation, oldest first.
 pub fn ratings(review: &ReviewDetail, criterion: &ScorecardCriterion) -> String {
-    let all = review.evaluations.iter().map(|one| match one.answers.get(&criterion.name) {
+    let ratings = review.evaluations.iter().map(|evaluation| match evaluation.answers.get(&criterion.name) {
         Some(Some(rating)) => format!("{rating}/{}", criterion.scale),
         Some(None) | None => "N/A".to_owned(),
     });
-    all.collect::<Vec<_>>().join(if review.calibration.is_some() { ", " } else { " → " })
+    ratings.collect::<Vec<_>>().join(if review.calibration.is_some() { ", " } else { " → " })
 }
 
 /// A comment with its position and author.

@@ -107,11 +107,11 @@ pub fn run(session: &Session, verb: RecordingVerb) -> Result<Exit, Failure> {
             order.check(&shape::RECORDING)?;
             listing::print_or_watch(&order, || {
                 let mut rows = client.call(ops::recording_list().params(&query).json_items())?;
-                let most = last.unwrap_or(limits::RECORDS_USUAL).min(limits::RECORDS_PAGE);
-                let oldest = rows.last().filter(|_| rows.len() >= most && !order.watch);
+                let limit = last.unwrap_or(limits::RECORDS_DEFAULT).min(limits::RECORDS_PAGE);
+                let oldest = rows.last().filter(|_| rows.len() >= limit && !order.watch);
                 if let Some(cursor) = oldest.and_then(|row| row["cursor"].as_str()) {
                     let next = format!("for older recordings, use --before {}", sanitise(cursor));
-                    listing::warn_truncated(session.output, last.map(|_| most), &next);
+                    listing::warn_truncated(session.output, last.map(|_| limit), &next);
                 }
                 order.apply(&shape::RECORDING, &mut rows);
                 session.localise(&shape::RECORDING, &mut rows);
@@ -124,9 +124,9 @@ pub fn run(session: &Session, verb: RecordingVerb) -> Result<Exit, Failure> {
         }
         RecordingVerb::Play { id, at } => session.submit(ops::recording_play(&id), &ops::PlaybackTarget { at }),
         RecordingVerb::Link { id } => link(session, &id),
-        RecordingVerb::Mark { id, mark, text } => {
-            let wish = RecordingReviewRequest { mark, text };
-            session.submit(ops::recording_mark(&id), &wish)
+        RecordingVerb::Mark { id, mark: score, text } => {
+            let request = RecordingReviewRequest { score, text };
+            session.submit(ops::recording_mark(&id), &request)
         }
         RecordingVerb::Hold { id } => hold(session, &id, true),
         RecordingVerb::Release { id } => hold(session, &id, false),
@@ -139,28 +139,28 @@ fn hold(session: &Session, id: &str, on: bool) -> Result<Exit, Failure> {
 
 /// The export request, with the audio format chosen by the file extension.
 fn audio_request(id: &str, file: &Path) -> Request<ops::FileBody> {
-    let ending = file.extension().unwrap_or_default();
-    let is_opus = ["opus", "ogg"].iter().any(|one| ending.eq_ignore_ascii_case(one));
+    let extension = file.extension().unwrap_or_default();
+    let is_opus = ["opus", "ogg"].iter().any(|suffix| extension.eq_ignore_ascii_case(suffix));
     ops::recording_export(id).params(&[("format", is_opus.then(|| "opus".to_owned()))])
 }
 
 fn export(session: &Session, id: &str, file: &Path) -> Result<Exit, Failure> {
-    download_audio(session, audio_request(id, file).target(), file)
+    download_to_file(session, audio_request(id, file).target(), file)
 }
 
 /// Downloads an API path to a file. It writes to a `.part` file and renames that on success, so that a failure leaves
 /// an existing file intact.
-pub(super) fn download_audio(session: &Session, wanted: &str, file: &Path) -> Result<Exit, Failure> {
-    let unwritten = |error: std::io::Error| Failure::unwritten(file, error);
+pub(super) fn download_to_file(session: &Session, path: &str, file: &Path) -> Result<Exit, Failure> {
+    let write_error = |error: std::io::Error| Failure::write(file, error);
     let mut part = file.as_os_str().to_owned();
     part.push(".part");
-    let mut sound = std::fs::File::create(&part).map_err(unwritten)?;
-    let copied = session.client.download(wanted, &mut sound);
-    let named = copied.and_then(|damaged_ms| std::fs::rename(&part, file).map(|()| damaged_ms).map_err(unwritten));
-    if named.is_err() {
+    let mut out = std::fs::File::create(&part).map_err(write_error)?;
+    let copied = session.client.download(path, &mut out);
+    let renamed = copied.and_then(|damaged_ms| std::fs::rename(&part, file).map(|()| damaged_ms).map_err(write_error));
+    if renamed.is_err() {
         let _ = std::fs::remove_file(&part);
     }
-    let damaged_ms = named?;
+    let damaged_ms = renamed?;
     if damaged_ms > 0 {
         eprintln!(
             "SW0466: {} is incomplete: {damaged_ms} ms of damaged audio were replaced by silence; see `strowger explain SW0466`",
@@ -173,8 +173,8 @@ pub(super) fn download_audio(session: &Session, wanted: &str, file: &Path) -> Re
 
 /// Creates an externally reachable link for a recording or call ID. Returns the URL and its expiry.
 pub fn create_recording_link(client: &Client, id: &str) -> Result<(String, String), Failure> {
-    let made = client.call(ops::recording_link(id))?;
-    Ok((external_endpoint(client).url(&made.path), made.expires_at.into()))
+    let link = client.call(ops::recording_link(id))?;
+    Ok((external_endpoint(client).url(&link.path), link.expires_at.into()))
 }
 
 fn link(session: &Session, id: &str) -> Result<Exit, Failure> {
@@ -187,9 +187,9 @@ fn link(session: &Session, id: &str) -> Result<Exit, Failure> {
 /// An endpoint that other hosts can reach. On a cluster host the CLI connects to 127.0.0.1, so this substitutes a
 /// node's address; links are valid on every node.
 pub fn external_endpoint(client: &Client) -> Endpoint {
-    let own = client.endpoint(client.attached());
-    if !own.is_loopback() {
-        return own;
+    let current = client.endpoint(client.attached());
+    if !current.is_loopback() {
+        return current;
     }
     let nodes = client.call(ops::node_list().json_items()).unwrap_or_default();
     let mut up = nodes.iter().filter(|node| node["state"] == "up");
@@ -198,8 +198,8 @@ pub fn external_endpoint(client: &Client) -> Endpoint {
         (!address.is_loopback()).then_some(address)
     });
     match address {
-        Some(address) => Endpoint { tls: true, host: address.to_string(), ..own },
-        None => own,
+        Some(address) => Endpoint { tls: true, host: address.to_string(), ..current },
+        None => current,
     }
 }
 
@@ -208,15 +208,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn name_of_the_file_says_its_form() {
-        for (name, wanted) in [
+    fn file_extension_selects_audio_format() {
+        for (name, expected) in [
             ("call.opus", "/sound?format=opus"),
             ("calls/one.OGG", "/sound?format=opus"),
             ("call.wav", "/sound"),
             ("opus", "/sound"),
         ] {
             let request = audio_request("r", Path::new(name));
-            assert!(request.target().ends_with(wanted), "{name}");
+            assert!(request.target().ends_with(expected), "{name}");
         }
     }
 }

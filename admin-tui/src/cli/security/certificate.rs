@@ -6,7 +6,7 @@ use clap::Subcommand;
 use strowger_api::{CertificateUpload, ops};
 
 use crate::cli::Session;
-use crate::endpoint::read_small;
+use crate::endpoint::read_small_file;
 use crate::error::{Exit, Failure};
 use crate::render::shape;
 
@@ -24,7 +24,7 @@ pub enum CertificateVerb {
 
 pub fn run(session: &Session, verb: CertificateVerb) -> Result<Exit, Failure> {
     let CertificateVerb::Install { certificate, key } = verb;
-    let upload = CertificateUpload { certificate: read_small(&certificate)?, key: read_small(&key)? };
+    let upload = CertificateUpload { certificate: read_small_file(&certificate)?, key: read_small_file(&key)? };
     session.client.send(ops::certificate_install().json(), &upload)?;
     session.show(ops::certificate_show(), &shape::CERTIFICATE)
 }

@@ -27,15 +27,15 @@ pub enum BanVerb {
 
 pub fn print_report(session: &Session, mut report: Value) -> Result<Exit, Failure> {
     // Only the nested calls have timestamps.
-    let parts = &shape::LIMITED_CALL;
-    session.localise(parts, std::slice::from_mut(&mut report));
-    session.one(&shape::LIMIT_REPORT, &report)
+    let call_shape = &shape::LIMITED_CALL;
+    session.localise(call_shape, std::slice::from_mut(&mut report));
+    session.print_item(&shape::LIMIT_REPORT, &report)
 }
 
 pub fn ban(session: &Session, verb: BanVerb) -> Result<Exit, Failure> {
     let BanVerb::Add { source, for_s, reason } = verb;
-    let wish = NewBan { source, for_s: Some(for_s), reason };
-    match session.client.send(ops::ban_add(), &wish)?.phones {
+    let request = NewBan { source, for_s: Some(for_s), reason };
+    match session.client.send(ops::ban_add(), &request)?.phones {
         0 => session.print("done\n"),
         phones => session.print(&format!("done; phones already registered from this source are exempt: {phones}\n")),
     }

@@ -39,51 +39,51 @@ const TOTP_REQUIRED: &str = "SW0751";
 
 /// Prompts for missing credentials, verifies them and stores them. `credential_files` are those given on the command
 /// line.
-pub fn run(output: Output, given: &CredentialFiles, login: &LoginArgs) -> Result<Exit, Failure> {
+pub fn run(output: Output, credential_files: &CredentialFiles, login: &LoginArgs) -> Result<Exit, Failure> {
     let endpoint = Endpoint::parse(&login.url)?;
-    let roots = match &given.ca {
+    let roots = match &credential_files.ca {
         _ if !endpoint.tls => Vec::new(),
         Some(file) => endpoint::read_roots(file)?,
-        None => vec![trusted(&endpoint, login.fingerprint.as_deref())?],
+        None => vec![fetch_verified_ca(&endpoint, login.fingerprint.as_deref())?],
     };
     let connect = |token| {
         let access = Access { endpoints: vec![endpoint.clone()], token, token_file: None, roots: roots.clone() };
-        Client::new(access, limits::ANSWER_TIMEOUT)
+        Client::new(access, limits::RESPONSE_TIMEOUT)
     };
     let mut user = login.user.clone();
-    if user.is_none() && given.token.is_none() && io::stdin().is_terminal() {
+    if user.is_none() && credential_files.token.is_none() && io::stdin().is_terminal() {
         eprint!("User name (empty to enter a token): ");
         user = Some(read_line()?).filter(|name| !name.is_empty());
     }
-    let token = match (&user, &given.token) {
+    let token = match (&user, &credential_files.token) {
         (Some(user), _) => start_session(&connect(None)?, user)?,
         (None, Some(file)) => endpoint::read_token(file)?,
-        (None, None) => ask_token()?,
+        (None, None) => prompt_token()?,
     };
     let client = connect(Some(token.clone()))?;
     // The given node comes first; the others are for failover.
-    let nodes = nodes::find_reachable(&client, limits::ANSWER_TIMEOUT)?;
+    let nodes = nodes::find_reachable(&client, limits::RESPONSE_TIMEOUT)?;
     let urls: Vec<String> = nodes.iter().map(ToString::to_string).collect();
-    let folder = files::save_login(&urls, &token, user.as_deref(), &roots)?;
+    let dir = files::save_login(&urls, &token, user.as_deref(), &roots)?;
     nodes::update_login_ca(&client);
-    if user.is_some() && given.token.is_some() {
+    if user.is_some() && credential_files.token.is_some() {
         eprintln!("note: --token-file and STROWGER_TOKEN_FILE take precedence over this login");
     }
-    let folder = folder.display();
-    let answer = match output {
+    let dir = dir.display();
+    let text = match output {
         Output::Table => {
-            let line = format!("logged in to {}; credentials saved in {folder}", urls.join(", "));
+            let line = format!("logged in to {}; credentials saved in {dir}", urls.join(", "));
             format!("{}\n", text::sanitise(&line))
         }
-        Output::Json | Output::Csv => render::json(&json!({ "api": urls, "folder": folder.to_string() })),
+        Output::Json | Output::Csv => render::json(&json!({ "api": urls, "folder": dir.to_string() })),
     };
-    crate::cli::print(&answer)
+    crate::cli::print(&text)
 }
 
 /// Ends the session in use, and deletes it if `strowger login` saved it.
 pub fn logout(session: &Session) -> Result<Exit, Failure> {
     match session.client.call(ops::logout()) {
-        Ok(_) | Err(Failure::Answered { status: Some(401), .. }) => {}
+        Ok(_) | Err(Failure::Api { status: Some(401), .. }) => {}
         Err(failure) => return Err(failure),
     }
     files::delete_login(session.client.access().token_file.as_deref())?;
@@ -91,53 +91,53 @@ pub fn logout(session: &Session) -> Result<Exit, Failure> {
 }
 
 fn start_session(client: &Client, user: &str) -> Result<Token, Failure> {
-    let mut request = LoginRequest { user: user.to_owned(), password: ask_secret("Password")?, code: None };
-    let answer = match client.send(ops::login(), &request) {
-        Err(Failure::Answered { problem, .. }) if problem.code == TOTP_REQUIRED => {
-            request.code = Some(ask_secret("TOTP code")?).filter(|code| !code.is_empty());
+    let mut request = LoginRequest { user: user.to_owned(), password: prompt_secret("Password")?, code: None };
+    let response = match client.send(ops::login(), &request) {
+        Err(Failure::Api { problem, .. }) if problem.code == TOTP_REQUIRED => {
+            request.code = Some(prompt_secret("TOTP code")?).filter(|code| !code.is_empty());
             client.send(ops::login(), &request)?
         }
         other => other?,
     };
-    Token::parse(&answer.token.unwrap_or_default())
-        .map_err(|why| Failure::Garbled { url: client.endpoint(0).to_string(), why: format!("invalid token: {why}") })
+    Token::parse(&response.token.unwrap_or_default())
+        .map_err(|reason| Failure::InvalidResponse { url: client.endpoint(0).to_string(), why: format!("invalid token: {reason}") })
 }
 
 /// Prompts without echo, or reads a line from a pipe.
-fn ask_secret(prompt: &str) -> Result<String, Failure> {
+fn prompt_secret(prompt: &str) -> Result<String, Failure> {
     if !io::stdin().is_terminal() {
         return read_line();
     }
-    typed(prompt).map_err(|error| unanswered(&error))
+    read_without_echo(prompt).map_err(|error| input_error(&error))
 }
 
 fn read_line() -> Result<String, Failure> {
     let mut line = String::new();
     let read = io::stdin().lock().take(limits::SECRET_BYTES_MAX).read_line(&mut line);
-    read.map_err(|error| unanswered(&error))?;
+    read.map_err(|error| input_error(&error))?;
     Ok(line.trim_end_matches(['\r', '\n']).to_owned())
 }
 
 /// Fetches a node's CA certificate and verifies its fingerprint.
-fn trusted(endpoint: &Endpoint, known: Option<&str>) -> Result<CertificateDer<'static>, Failure> {
-    let authority = tls::fetch_ca(endpoint)?;
-    let found = fingerprint(&authority);
-    let is_right = match known {
-        Some(known) => digits(known) == digits(&found),
-        None if files::is_saved_ca(&authority) => true,
-        None if io::stdin().is_terminal() => agreed(endpoint, &found)?,
+fn fetch_verified_ca(endpoint: &Endpoint, expected: Option<&str>) -> Result<CertificateDer<'static>, Failure> {
+    let ca = tls::fetch_ca(endpoint)?;
+    let actual = fingerprint(&ca);
+    let is_trusted = match expected {
+        Some(expected) => normalise_fingerprint(expected) == normalise_fingerprint(&actual),
+        None if files::is_saved_ca(&ca) => true,
+        None if io::stdin().is_terminal() => confirm_fingerprint(endpoint, &actual)?,
         None => {
             return Err(Failure::usage(
-                format!("cannot confirm the CA fingerprint of {endpoint} without a terminal: {found}"),
+                format!("cannot confirm the CA fingerprint of {endpoint} without a terminal: {actual}"),
                 "pass the expected value with --fingerprint, or ca.pem with --ca-file",
             ));
         }
     };
-    if is_right {
-        return Ok(authority);
+    if is_trusted {
+        return Ok(ca);
     }
     let url = endpoint.to_string();
-    Err(Failure::Untrusted { url, found })
+    Err(Failure::Untrusted { url, fingerprint: actual })
 }
 
 /// The SHA-256 fingerprint of a certificate, as nodes write it into `ca.pem`.
@@ -148,54 +148,54 @@ fn fingerprint(certificate: &[u8]) -> String {
 }
 
 /// Normalises a fingerprint to lower case without colons, dropping any leading label.
-fn digits(fingerprint: &str) -> String {
+fn normalise_fingerprint(fingerprint: &str) -> String {
     let last = fingerprint.trim().rsplit([' ', '=']).next();
     let digits = last.unwrap_or_default().chars().filter(|c| *c != ':');
     digits.map(|c| c.to_ascii_lowercase()).collect()
 }
 
-fn agreed(endpoint: &Endpoint, found: &str) -> Result<bool, Failure> {
+fn confirm_fingerprint(endpoint: &Endpoint, actual: &str) -> Result<bool, Failure> {
     eprintln!(
         "The CA of {endpoint} has the fingerprint\n  \
-         {found}\n\
+         {actual}\n\
          Compare it with the first line of ca.pem in any node's data directory."
     );
     crate::cli::confirm::prompt_yes_no("Does it match?")
 }
 
-fn unanswered(error: &io::Error) -> Failure {
+fn input_error(error: &io::Error) -> Failure {
     Failure::terminal(format!("cannot read input: {error}"))
 }
 
 /// Reads the token from a pipe, or prompts for it without echo.
-fn ask_token() -> Result<Token, Failure> {
+fn prompt_token() -> Result<Token, Failure> {
     let mut text = String::new();
     let stdin = io::stdin();
     let read = if stdin.is_terminal() {
-        typed("Token").map(|typed| text = typed)
+        read_without_echo("Token").map(|input| text = input)
     } else {
         let mut piped = stdin.lock().take(limits::SECRET_BYTES_MAX);
         piped.read_to_string(&mut text).map(|_| ())
     };
-    read.map_err(|error| unanswered(&error))?;
-    Token::parse(&text).map_err(|why| {
+    read.map_err(|error| input_error(&error))?;
+    Token::parse(&text).map_err(|reason| {
         Failure::usage(
-            format!("invalid token: {why}"),
+            format!("invalid token: {reason}"),
             "enter the contents of admin.token, or use --token-file or --user",
         )
     })
 }
 
-fn typed(prompt: &str) -> io::Result<String> {
+fn read_without_echo(prompt: &str) -> io::Result<String> {
     enable_raw_mode()?;
     eprint!("{prompt}: ");
-    let typed = keys();
+    let input = read_raw_line();
     disable_raw_mode()?;
     eprintln!();
-    typed
+    input
 }
 
-fn keys() -> io::Result<String> {
+fn read_raw_line() -> io::Result<String> {
     let mut text = String::new();
     loop {
         let Event::Key(key) = read()? else { continue };
@@ -204,8 +204,8 @@ fn keys() -> io::Result<String> {
             KeyCode::Char('c' | 'd') if key.modifiers.contains(KeyModifiers::CONTROL) => {
                 return Err(io::ErrorKind::Interrupted.into());
             }
-            KeyCode::Char(letter) if (text.len() as u64) < limits::SECRET_BYTES_MAX => {
-                text.push(letter);
+            KeyCode::Char(c) if (text.len() as u64) < limits::SECRET_BYTES_MAX => {
+                text.push(c);
             }
             KeyCode::Backspace => {
                 text.pop();
@@ -220,17 +220,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn fingerprints_are_compared_by_their_digits() {
-        let found = fingerprint(b"abc");
-        assert!(found.starts_with("BA:78:16:BF:"), "{found}");
+    fn fingerprint_comparison_ignores_formatting() {
+        let digest = fingerprint(b"abc");
+        assert!(digest.starts_with("BA:78:16:BF:"), "{digest}");
         for same in [
-            found.clone(),
-            found.replace(':', "").to_lowercase(),
-            format!("sha256 Fingerprint={found}\n"),
-            format!("SHA-256 fingerprint: {found}"),
+            digest.clone(),
+            digest.replace(':', "").to_lowercase(),
+            format!("sha256 Fingerprint={digest}\n"),
+            format!("SHA-256 fingerprint: {digest}"),
         ] {
-            assert_eq!(digits(&same), digits(&found));
+            assert_eq!(normalise_fingerprint(&same), normalise_fingerprint(&digest));
         }
-        assert_ne!(digits(""), digits(&found));
+        assert_ne!(normalise_fingerprint(""), normalise_fingerprint(&digest));
     }
 }

@@ -85,7 +85,7 @@ pub fn run(session: &Session, verb: TokenVerb) -> Result<Exit, Failure> {
             if ami || auto_answer || extension.is_some() || !teams.is_empty() {
                 session.client.require_level_3("--ami, --auto-answer, --extension and --team")?;
             }
-            let wish = TokenRequest {
+            let request = TokenRequest {
                 role,
                 name: name.unwrap_or_default(),
                 agent,
@@ -97,9 +97,9 @@ pub fn run(session: &Session, verb: TokenVerb) -> Result<Exit, Failure> {
                 ami,
                 auto_answer,
             };
-            let made = session.client.send(ops::token_create().json(), &wish)?;
+            let created = session.client.send(ops::token_create().json(), &request)?;
             // Print only the token, so that it can be redirected to a file.
-            session.field(&shape::NEW_TOKEN, &made, "token")
+            session.field(&shape::NEW_TOKEN, &created, "token")
         }
         TokenVerb::RenewAdmin => renew(session),
     }
@@ -107,80 +107,80 @@ pub fn run(session: &Session, verb: TokenVerb) -> Result<Exit, Failure> {
 
 /// A text field, made safe for the terminal.
 pub(crate) fn text_field(item: &Value, field: &str) -> String {
-    let word = item.get(field).and_then(Value::as_str).unwrap_or_default();
-    crate::text::sanitise(word).into_owned()
+    let text = item.get(field).and_then(Value::as_str).unwrap_or_default();
+    crate::text::sanitise(text).into_owned()
 }
 
 /// Rotates the admin token, and updates the file that the old one was read from.
 fn renew(session: &Session) -> Result<Exit, Failure> {
     let file = session.client.access().token_file.as_deref();
-    let (new, answer) = session.client.call_with_json(ops::token_renew_admin())?;
-    let written = match file.filter(|_| new.was_used) {
-        Some(file) => replace(file, &new.token).map_err(|error| (file, error)),
+    let (renewed, json) = session.client.call_with_json(ops::token_renew_admin())?;
+    let written = match file.filter(|_| renewed.was_used) {
+        Some(file) => overwrite_token(file, &renewed.token).map_err(|error| (file, error)),
         None => Ok(()),
     };
     if session.output != Output::Table {
-        return session.one(&shape::ADMIN_TOKEN, &answer);
+        return session.print_item(&shape::ADMIN_TOKEN, &json);
     }
     match written {
         Ok(()) => session.print("done\n"),
         Err((file, error)) => {
             let file = file.display().to_string();
             eprintln!("cannot write {} ({error}); save this token there manually:", crate::text::sanitise(&file));
-            session.print(&format!("{}\n", crate::text::sanitise(&new.token)))
+            session.print(&format!("{}\n", crate::text::sanitise(&renewed.token)))
         }
     }
 }
 
 /// Overwrites the token in place, preserving the file's owner and permissions, since it may belong to the daemon's
 /// user.
-fn replace(file: &Path, token: &str) -> io::Result<()> {
+fn overwrite_token(file: &Path, token: &str) -> io::Result<()> {
     let line = format!("{token}\n");
     if std::fs::read_to_string(file)? == line {
         // The local node has already updated the file.
         return Ok(());
     }
-    let mut open = OpenOptions::new().write(true).open(file)?;
-    open.write_all(line.as_bytes())?;
-    open.set_len(line.len() as u64)
+    let mut handle = OpenOptions::new().write(true).open(file)?;
+    handle.write_all(line.as_bytes())?;
+    handle.set_len(line.len() as u64)
 }
 
 /// Lists audit log entries, newest first, fetching page by page.
-pub fn audit(session: &Session, asked: &AuditArgs) -> Result<Exit, Failure> {
-    if asked.findings {
+pub fn audit(session: &Session, args: &AuditArgs) -> Result<Exit, Failure> {
+    if args.findings {
         return session.list(ops::audit_findings(), &shape::AUDIT_FINDING);
     }
     let now = jiff::Timestamp::now();
     let time = |text: &Option<String>| text.as_deref().map(|text| resolve_time(text, now));
-    let wanted = asked.last.unwrap_or(limits::RECORDS_USUAL);
+    let limit = args.last.unwrap_or(limits::RECORDS_DEFAULT);
     let mut entries: Vec<Value> = Vec::new();
     let mut before = None;
-    let mut more = true;
-    while more && entries.len() < wanted {
-        let page = (wanted - entries.len()).min(limits::RECORDS_PAGE);
+    let mut has_more = true;
+    while has_more && entries.len() < limit {
+        let page_size = (limit - entries.len()).min(limits::RECORDS_PAGE);
         let query = [
-            ("last", Some(page.to_string())),
+            ("last", Some(page_size.to_string())),
             ("before", before),
-            ("from", time(&asked.from)),
-            ("to", time(&asked.to)),
-            ("by", asked.by.clone()),
+            ("from", time(&args.from)),
+            ("to", time(&args.to)),
+            ("by", args.by.clone()),
         ];
-        let found = session.client.call(ops::audit().params(&query).json_items())?;
-        more = found.len() == page;
-        before = found.last().map(|last| text_field(last, "cursor"));
-        entries.extend(found);
+        let batch = session.client.call(ops::audit().params(&query).json_items())?;
+        has_more = batch.len() == page_size;
+        before = batch.last().map(|last| text_field(last, "cursor"));
+        entries.extend(batch);
     }
     session.localise(&shape::AUDIT, &mut entries);
     // No truncation warning if the limit was explicit.
-    if more && asked.last.is_none() {
+    if has_more && args.last.is_none() {
         match session.output {
             Output::Json => crate::cli::listing::warn_truncated(Output::Json, None, "use --limit N for more"),
             Output::Table | Output::Csv => {
-                eprintln!("showing the latest {wanted}; use --limit N for more")
+                eprintln!("showing the latest {limit}; use --limit N for more")
             }
         }
     }
-    session.rows(&shape::AUDIT, &entries)
+    session.print_rows(&shape::AUDIT, &entries)
 }
 
 #[cfg(test)]
@@ -188,14 +188,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_new_token_replaces_the_old_one_in_its_file() {
-        let folder = tempfile::tempdir().expect("temp dir");
-        let file = folder.path().join("admin.token");
+    fn overwrite_token_replaces_file_contents() {
+        let dir = tempfile::tempdir().expect("temp dir");
+        let file = dir.path().join("admin.token");
         std::fs::write(&file, "a longer old token\n\n").expect("written");
         for _ in 0..2 {
-            replace(&file, "new").expect("replaced");
+            overwrite_token(&file, "new").expect("replaced");
             assert_eq!(std::fs::read_to_string(&file).expect("readable"), "new\n");
         }
-        assert!(replace(&folder.path().join("missing"), "new").is_err());
+        assert!(overwrite_token(&dir.path().join("missing"), "new").is_err());
     }
 }

@@ -99,23 +99,23 @@ pub fn run(session: &Session, verb: UserVerb) -> Result<Exit, Failure> {
                 client: changes.no_client.then(String::new).or(changes.client),
                 agent_number: changes.number,
             };
-            session.one(&shape::USER, &client.send(ops::user_set(&name).json(), &edit)?)
+            session.print_item(&shape::USER, &client.send(ops::user_set(&name).json(), &edit)?)
         }
-        UserVerb::Add { name, role, agent, extension, number, queues, teams, client: company } => {
-            let user = NewUser { name, role, agent, extension, queues, teams, client: company, agent_number: number };
+        UserVerb::Add { name, role, agent, extension, number, queues, teams, client: client_name } => {
+            let user = NewUser { name, role, agent, extension, queues, teams, client: client_name, agent_number: number };
             print_invitation(session, client.send(ops::user_add().json(), &user)?)
         }
         UserVerb::Pin { name } => {
-            let answer = client.send(ops::user_pin(&name).json(), &AgentPin { pin: None })?;
-            session.field(&shape::AGENT_PIN, &answer, "pin")
+            let response = client.send(ops::user_pin(&name).json(), &AgentPin { pin: None })?;
+            session.field(&shape::AGENT_PIN, &response, "pin")
         }
     }
 }
 
 /// Confirms a change that has no result.
-pub(crate) fn print_done(session: &Session, answer: Value) -> Result<Exit, Failure> {
+pub(crate) fn print_done(session: &Session, response: Value) -> Result<Exit, Failure> {
     match session.output {
-        Output::Json => session.print(&crate::render::json(&answer)),
+        Output::Json => session.print(&crate::render::json(&response)),
         Output::Table | Output::Csv => session.print("done\n"),
     }
 }
@@ -123,7 +123,7 @@ pub(crate) fn print_done(session: &Session, answer: Value) -> Result<Exit, Failu
 /// Prints only the link to stdout, so that it can be piped.
 pub fn print_invitation(session: &Session, invitation: Value) -> Result<Exit, Failure> {
     if session.output != Output::Table {
-        return session.one(&shape::USER_INVITATION, &invitation);
+        return session.print_item(&shape::USER_INVITATION, &invitation);
     }
     let [user, expiry, number] = ["user", "expires_at", "agent_number"].map(|field| text_field(&invitation, field));
     if !number.is_empty() {

@@ -6,7 +6,7 @@ use std::path::Path;
 use base64::Engine;
 use serde_json::{Value, json};
 use strowger_api::ops::{self, Request};
-use strowger_api::{EditOp, NewLoan, SITE_FILE_KEYS, SiteEdit, SiteEdits, SiteObjects};
+use strowger_api::{EditOp, NewTemporaryAssignment, SITE_FILE_KEYS, SiteEdit, SiteEdits, SiteObjects};
 
 use crate::cli::Session;
 use crate::error::{Exit, Failure};
@@ -42,7 +42,7 @@ pub struct ObjectArgs {
     /// Name, ID or number; HOURS:DATE for a holiday
     name: String,
     /// Site file keys, such as queues=sales,support; an empty value restores the default
-    #[arg(value_name = "KEY=VALUE", value_parser = assignment)]
+    #[arg(value_name = "KEY=VALUE", value_parser = parse_assignment)]
     values: Vec<(String, String)>,
     #[command(flatten)]
     options: ChangeOptions,
@@ -77,7 +77,7 @@ pub enum EditVerb {
     /// Change settings, all in one new version
     Set {
         /// For example queue.main.ring_s=20; an empty value restores the default
-        #[arg(value_name = "SECTION.NAME.KEY=VALUE", required = true, value_parser = setting)]
+        #[arg(value_name = "SECTION.NAME.KEY=VALUE", required = true, value_parser = parse_setting)]
         settings: Vec<SiteEdit>,
         #[command(flatten)]
         options: ChangeOptions,
@@ -100,14 +100,14 @@ pub enum EditVerb {
     },
 }
 
-fn assignment(text: &str) -> Result<(String, String), String> {
+fn parse_assignment(text: &str) -> Result<(String, String), String> {
     let (key, value) = text.split_once('=').ok_or("expected KEY=VALUE")?;
     Ok((key.trim().to_owned(), value.to_owned()))
 }
 
 /// Parses `SECTION.NAME.KEY=VALUE`. A name may contain dots.
-fn setting(text: &str) -> Result<SiteEdit, String> {
-    let (path, value) = assignment(text)?;
+fn parse_setting(text: &str) -> Result<SiteEdit, String> {
+    let (path, value) = parse_assignment(text)?;
     let parts: Vec<&str> = path.split('.').collect();
     let (section, name, key) = match parts.as_slice() {
         [section, name @ .., table, entry] if !name.is_empty() && TABLE_KEYS.contains(table) => {
@@ -134,12 +134,12 @@ pub(crate) fn run(session: &Session, verb: EditVerb) -> Result<Exit, Failure> {
     match verb {
         EditVerb::Get { section, name } => get(session, &section, name.as_deref()),
         EditVerb::Set { settings, options } => send(session, settings, options),
-        EditVerb::Add { section, object } => run_in(session, &section, ObjectVerb::Add(object)),
-        EditVerb::Remove { section, name, options } => run_in(session, &section, ObjectVerb::Remove { name, options }),
+        EditVerb::Add { section, object } => run_for_section(session, &section, ObjectVerb::Add(object)),
+        EditVerb::Remove { section, name, options } => run_for_section(session, &section, ObjectVerb::Remove { name, options }),
     }
 }
 
-pub(crate) fn run_in(session: &Session, section: &str, verb: ObjectVerb) -> Result<Exit, Failure> {
+pub(crate) fn run_for_section(session: &Session, section: &str, verb: ObjectVerb) -> Result<Exit, Failure> {
     let (op, object) = match verb {
         ObjectVerb::Add(object) => (EditOp::Create, object),
         ObjectVerb::Set(object) if object.values.is_empty() => {
@@ -158,26 +158,26 @@ pub(crate) fn add_agent(session: &Session, queue: &str, agent: &str, for_s: Opti
     let Some(for_s) = for_s else {
         return change_membership(session, EditOp::AddItems, queue, agent);
     };
-    let loan = NewLoan { queue: queue.to_owned(), agent: agent.to_owned(), for_s };
-    print_loan(session, &session.client.send(ops::queue_add_agent().json(), &loan)?)
+    let assignment = NewTemporaryAssignment { queue: queue.to_owned(), agent: agent.to_owned(), for_s };
+    print_temporary_assignment(session, &session.client.send(ops::queue_add_agent().json(), &assignment)?)
 }
 
 /// Ends a temporary assignment, a permanent membership, or both.
 pub(crate) fn remove_agent(session: &Session, queue: &str, agent: &str) -> Result<Exit, Failure> {
     let fetch = || session.client.call(ops::agent_show(agent));
-    if fetch()?.loans.contains_key(queue) {
-        let answer = session.client.call(ops::queue_remove_agent(queue, agent).json())?;
+    if fetch()?.temporary_assignments.contains_key(queue) {
+        let response = session.client.call(ops::queue_remove_agent(queue, agent).json())?;
         match fetch() {
-            Ok(agent) if agent.queues.iter().any(|own| own == queue) => {}
+            Ok(agent) if agent.queues.iter().any(|name| name == queue) => {}
             // A temporarily assigned agent leaves the token's scope when the assignment ends.
-            Ok(_) | Err(Failure::Answered { status: Some(403), .. }) => return print_loan(session, &answer),
+            Ok(_) | Err(Failure::Api { status: Some(403), .. }) => return print_temporary_assignment(session, &response),
             Err(failure) => return Err(failure),
         }
     }
     change_membership(session, EditOp::RemoveItems, queue, agent)
 }
 
-fn print_loan(session: &Session, queue: &Value) -> Result<Exit, Failure> {
+fn print_temporary_assignment(session: &Session, queue: &Value) -> Result<Exit, Failure> {
     session.summary(&shape::QUEUE, queue, "done\n")
 }
 
@@ -190,7 +190,7 @@ fn send(session: &Session, edits: Vec<SiteEdit>, mut options: ChangeOptions) -> 
     options.yes |= edits.iter().all(|edit| edit.op != EditOp::Delete);
     let client = session.client.fork(limits::APPLY_TIMEOUT)?;
     let mut request = edit_request(edits)?;
-    super::change(session, options, |dry_run, base| {
+    super::apply_change(session, options, |dry_run, base| {
         (request.dry_run, request.base) = (dry_run, base);
         client.send(ops::site_edit().json(), &request)
     })
@@ -208,9 +208,9 @@ pub fn edit_request(edits: Vec<SiteEdit>) -> Result<SiteEdits, Failure> {
         };
         for path in &paths {
             let bytes = super::read_limited(Path::new(path), limits::ATTACHMENTS_BYTES_MAX);
-            let bytes = bytes.map_err(|why| Failure::Attachment {
-                what: format!("cannot read {path}: {why}"),
-                place: key.clone(),
+            let bytes = bytes.map_err(|reason| Failure::Attachment {
+                what: format!("cannot read {path}: {reason}"),
+                location: key.clone(),
             })?;
             attachments.insert(path.to_owned(), base64::engine::general_purpose::STANDARD.encode(bytes));
         }
@@ -240,12 +240,12 @@ pub fn setting_text(value: &Value) -> String {
 }
 
 pub(super) fn get(session: &Session, section: &str, name: Option<&str>) -> Result<Exit, Failure> {
-    let found: SiteObjects = session.client.call(objects_request(section, name))?;
+    let response: SiteObjects = session.client.call(objects_request(section, name))?;
     if session.output == Output::Json {
-        return session.print(&render::json(&json!(found)));
+        return session.print(&render::json(&json!(response)));
     }
     let mut rows = Vec::new();
-    for object in &found.objects {
+    for object in &response.objects {
         if object.values.is_empty() {
             rows.push(json!({ "name": object.name }));
         }
@@ -253,7 +253,7 @@ pub(super) fn get(session: &Session, section: &str, name: Option<&str>) -> Resul
             rows.push(json!({ "name": object.name, "key": key, "value": setting_text(value) }));
         }
     }
-    session.rows(&SETTING, &rows)
+    session.print_rows(&SETTING, &rows)
 }
 
 #[cfg(test)]
@@ -268,9 +268,9 @@ mod tests {
             ("queue.keys.ring_s=", "keys", "ring_s", ""),
             ("tenant.timezone=UTC", "", "timezone", "UTC"),
         ] {
-            let edit = setting(text).expect("valid");
+            let edit = parse_setting(text).expect("valid");
             assert_eq!((edit.name.as_str(), &edit.values[key]), (name, &json!(value)));
         }
-        assert!(setting("ring_s=20").is_err());
+        assert!(parse_setting("ring_s=20").is_err());
     }
 }

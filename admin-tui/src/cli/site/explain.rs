@@ -24,44 +24,44 @@ struct Key<'p> {
 }
 
 /// Prints the keys that match `query`: a section, a key, or `section.key`.
-pub fn run(output: Output, wanted: &str) -> Result<Exit, Failure> {
-    let wanted = wanted.trim_matches(['[', ']', ' ']);
+pub fn run(output: Output, query: &str) -> Result<Exit, Failure> {
+    let query = query.trim_matches(['[', ']', ' ']);
     let keys = keys();
-    let is_section = keys.iter().any(|key| key.section == wanted);
-    let named = meant(&keys, wanted).into_iter();
-    let named: Vec<Value> = match output {
-        Output::Table if is_section => named.map(Key::line).collect(),
-        _ => named.map(Key::item).collect(),
+    let is_section = keys.iter().any(|key| key.section == query);
+    let matches = matching_keys(&keys, query).into_iter();
+    let matches: Vec<Value> = match output {
+        Output::Table if is_section => matches.map(Key::to_row).collect(),
+        _ => matches.map(Key::to_json).collect(),
     };
-    if named.is_empty() {
-        return Err(unknown(wanted, &keys));
+    if matches.is_empty() {
+        return Err(unknown_key(query, &keys));
     }
     if is_section || output != Output::Table {
-        return print(&render::list(output, &shape::SITE_KEY, &named));
+        return print(&render::list(output, &shape::SITE_KEY, &matches));
     }
-    let parts = named.iter().map(|item| render::one(output, &shape::SITE_KEY, item));
+    let parts = matches.iter().map(|item| render::item(output, &shape::SITE_KEY, item));
     print(&parts.collect::<Vec<_>>().join("\n"))
 }
 
 /// The keys of the section with this name, or else the keys with this name. Sections take precedence, since `queue` is
 /// both.
-fn meant<'k, 'p>(keys: &'k [Key<'p>], wanted: &str) -> Vec<&'k Key<'p>> {
-    let section: Vec<&Key<'p>> = keys.iter().filter(|key| key.section == wanted).collect();
+fn matching_keys<'k, 'p>(keys: &'k [Key<'p>], query: &str) -> Vec<&'k Key<'p>> {
+    let section: Vec<&Key<'p>> = keys.iter().filter(|key| key.section == query).collect();
     if !section.is_empty() {
         return section;
     }
-    let is_wanted = |key: &&Key<'_>| match wanted.split_once('.') {
+    let is_match = |key: &&Key<'_>| match query.split_once('.') {
         Some((section, name)) => key.section == section && key.name == name,
-        None => key.name == wanted,
+        None => key.name == query,
     };
-    keys.iter().filter(is_wanted).collect()
+    keys.iter().filter(is_match).collect()
 }
 
 impl Key<'_> {
-    fn item(&self) -> Value {
+    fn to_json(&self) -> Value {
         let is_range = |range: &str| {
-            let ends = range.split_once(" to ");
-            ends.is_some_and(|(from, to)| from.parse::<u64>().is_ok() && to.parse::<u64>().is_ok())
+            let bounds = range.split_once(" to ");
+            bounds.is_some_and(|(from, to)| from.parse::<u64>().is_ok() && to.parse::<u64>().is_ok())
         };
         let range = self.value.rsplit_once(", ");
         let range = range.filter(|(_, range)| is_range(range));
@@ -79,12 +79,12 @@ impl Key<'_> {
 
     /// The key as a row of a section's table. Allowed values can be too many for a column, so they are appended to the
     /// description unless it already lists them all.
-    fn line(&self) -> Value {
-        let mut item = self.item();
-        let mut words = self.value.split('`').skip(1).step_by(2);
-        if !words.all(|word| self.meaning.contains(&format!("`{word}`"))) {
-            let (meaning, words) = (self.meaning.replace('`', ""), self.value.replace('`', ""));
-            item["meaning"] = Value::from(format!("{meaning} ({words})"));
+    fn to_row(&self) -> Value {
+        let mut item = self.to_json();
+        let mut values = self.value.split('`').skip(1).step_by(2);
+        if !values.all(|allowed| self.meaning.contains(&format!("`{allowed}`"))) {
+            let (meaning, values) = (self.meaning.replace('`', ""), self.value.replace('`', ""));
+            item["meaning"] = Value::from(format!("{meaning} ({values})"));
         }
         item
     }
@@ -99,7 +99,7 @@ fn keys() -> Vec<Key<'static>> {
         if let Some(heading) = line.strip_prefix("## `") {
             section = heading.trim_matches(['[', ']', '`']);
             examples.clear();
-        } else if let Some(rest) = part(line) {
+        } else if let Some(rest) = nested_table_intro(line) {
             // These keys are nested in the value of another key.
             section = rest.split('`').next().unwrap_or_default();
             examples.clear();
@@ -112,21 +112,21 @@ fn keys() -> Vec<Key<'static>> {
             // The first cell is the key name.
             let cells: Vec<String> = cells.skip(1).collect();
             let cell = |heading: &str| {
-                let place = columns.iter().position(|column| *column == heading)?;
-                cells.get(place).cloned()
+                let index = columns.iter().position(|column| *column == heading)?;
+                cells.get(index).cloned()
             };
             let name = line.split('`').nth(1).unwrap_or_default();
-            let is_own = |(key, _): &&(&str, &str)| *key == name;
-            let above = examples.iter().find(is_own);
+            let is_this_key = |(key, _): &&(&str, &str)| *key == name;
+            let above = examples.iter().find(is_this_key);
             let above = above.map(|(_, line)| (*line).to_owned());
-            let beside = cell("Example").map(|example| example.replace('`', ""));
+            let inline = cell("Example").map(|example| example.replace('`', ""));
             keys.push(Key {
                 section,
                 name,
                 value: cell("Type").unwrap_or_default(),
                 default: cell("Default").unwrap_or_default(),
                 meaning: cell("Description").unwrap_or_default(),
-                example: beside.or(above).unwrap_or_default(),
+                example: inline.or(above).unwrap_or_default(),
             });
         } else if let Some((key, _)) = line.split_once(" = ") {
             let example = line.trim_start_matches("# or ");
@@ -137,28 +137,28 @@ fn keys() -> Vec<Key<'static>> {
 }
 
 /// If the line introduces a table of nested keys, returns the rest of it, starting at the parent key.
-fn part(line: &str) -> Option<&str> {
+fn nested_table_intro(line: &str) -> Option<&str> {
     line.strip_prefix("Each entry in `")
 }
 
-fn unknown(wanted: &str, keys: &[Key<'_>]) -> Failure {
-    let name = wanted.rsplit('.').next().unwrap_or(wanted);
+fn unknown_key(query: &str, keys: &[Key<'_>]) -> Failure {
+    let name = query.rsplit('.').next().unwrap_or(query);
     let stem = name.trim_end_matches("_s").trim_end_matches('s');
-    let is_near = |key: &&Key<'_>| !stem.is_empty() && key.name.contains(stem);
-    let near = keys.iter().filter(is_near).take(5);
-    let near: Vec<String> = near.map(|key| format!("{}.{}", key.section, key.name)).collect();
-    let next = if near.is_empty() {
+    let is_similar = |key: &&Key<'_>| !stem.is_empty() && key.name.contains(stem);
+    let similar = keys.iter().filter(is_similar).take(5);
+    let similar: Vec<String> = similar.map(|key| format!("{}.{}", key.section, key.name)).collect();
+    let next = if similar.is_empty() {
         "specify a section, such as queue, to list its keys".to_owned()
     } else {
-        format!("did you mean {}?", near.join(", "))
+        format!("did you mean {}?", similar.join(", "))
     };
-    Failure::Answered {
+    Failure::Api {
         exit: Exit::NotFound,
         status: None,
         problem: Problem {
             code: "SW0202".to_owned(),
-            what: format!("unknown site file key {wanted}"),
-            place: None,
+            what: format!("unknown site file key {query}"),
+            location: None,
             next: Some(next),
         },
     }
@@ -168,73 +168,73 @@ fn unknown(wanted: &str, keys: &[Key<'_>]) -> Failure {
 mod tests {
     use super::*;
 
-    fn item(section: &str, name: &str) -> Value {
+    fn key_json(section: &str, name: &str) -> Value {
         let keys = keys();
         let mut found = keys.iter().filter(|key| (key.section, key.name) == (section, name));
-        found.next().expect(name).item()
+        found.next().expect(name).to_json()
     }
 
     #[test]
-    fn every_key_of_the_page_is_explained() {
+    fn every_documented_key_is_parsed() {
         let rows = PAGE.lines().filter(|line| line.starts_with("| `"));
         let keys = keys();
         assert_eq!(keys.len(), rows.count());
         for key in &keys {
-            let told = [&key.value, &key.default, &key.meaning, &key.example];
-            assert!(told.iter().all(|text| !text.is_empty()), "{key:?}");
+            let fields = [&key.value, &key.default, &key.meaning, &key.example];
+            assert!(fields.iter().all(|text| !text.is_empty()), "{key:?}");
             assert!(!key.section.is_empty() && !key.name.is_empty(), "{key:?}");
         }
     }
 
     #[test]
-    fn a_key_has_meaning_value_default_and_example() {
-        let ring = item("queue", "ring_s");
+    fn key_has_description_type_default_and_example() {
+        let ring = key_json("queue", "ring_s");
         assert_eq!(ring["value"], "seconds");
         assert_eq!(ring["range"], "1 to 600");
         assert_eq!(ring["default"], "15");
         assert_eq!(ring["example"], "ring_s = 15");
         let meaning = "ring timeout before the call is offered to the next agent";
         assert_eq!(ring["meaning"], meaning);
-        assert_eq!(item("queue", "name")["range"], Value::Null);
-        assert_eq!(item("extension", "file")["example"], "file = \"users.csv\"");
-        assert_eq!(item("relax", "after_s")["example"], "after_s = 20");
-        let first = item("queue", "callback_first");
+        assert_eq!(key_json("queue", "name")["range"], Value::Null);
+        assert_eq!(key_json("extension", "file")["example"], "file = \"users.csv\"");
+        assert_eq!(key_json("relax", "after_s")["example"], "after_s = 20");
+        let first = key_json("queue", "callback_first");
         assert_eq!(first["value"], "customer or agent");
         assert_eq!(first["range"], Value::Null);
-        let skills = item("queue", "skills")["meaning"].to_string();
+        let skills = key_json("queue", "skills")["meaning"].to_string();
         assert!(skills.contains("(tv | radio)"), "{skills}");
     }
 
     #[test]
-    fn list_of_a_section_has_the_words_that_may_be_written() {
+    fn section_rows_list_allowed_values() {
         let keys = keys();
-        let told = |wanted: &str| -> String {
-            let lines: Vec<Value> = meant(&keys, wanted).into_iter().map(Key::line).collect();
+        let meaning = |query: &str| -> String {
+            let lines: Vec<Value> = matching_keys(&keys, query).into_iter().map(Key::to_row).collect();
             lines[0]["meaning"].to_string()
         };
-        let record = told("queue.record");
+        let record = meaning("queue.record");
         assert!(record.contains("(always, on-demand or never)"), "{record}");
-        let pace = told("campaign.pace");
-        assert_eq!(pace.matches("progressive").count(), 1, "{pace}");
-        let ring = item("queue", "ring_s");
-        assert_eq!(told("queue.ring_s"), ring["meaning"].to_string());
+        let dialling_mode = meaning("campaign.pace");
+        assert_eq!(dialling_mode.matches("progressive").count(), 1, "{dialling_mode}");
+        let ring = key_json("queue", "ring_s");
+        assert_eq!(meaning("queue.ring_s"), ring["meaning"].to_string());
     }
 
     #[test]
-    fn name_of_a_section_explains_the_section() {
+    fn section_name_matches_all_its_keys() {
         let keys = keys();
         for section in ["queue", "trunk", "extension"] {
-            let own = meant(&keys, section);
-            assert!(own.len() > 5, "{section}");
-            assert!(own.iter().all(|key| key.section == section), "{section}");
+            let matches = matching_keys(&keys, section);
+            assert!(matches.len() > 5, "{section}");
+            assert!(matches.iter().all(|key| key.section == section), "{section}");
         }
-        assert_eq!(meant(&keys, "ring_s").len(), 3, "queue, ring group and campaign");
-        assert_eq!(meant(&keys, "queue.ring_s").len(), 1);
+        assert_eq!(matching_keys(&keys, "ring_s").len(), 3, "queue, ring group and campaign");
+        assert_eq!(matching_keys(&keys, "queue.ring_s").len(), 1);
     }
 
     #[test]
-    fn an_unknown_key_suggests_others() {
-        let failure = unknown("queue.rings", &keys());
+    fn unknown_key_suggests_similar_keys() {
+        let failure = unknown_key("queue.rings", &keys());
         assert_eq!(failure.exit(), Exit::NotFound);
         let next = failure.problem().next.expect("a hint");
         assert!(next.contains("queue.ring_s"), "{next}");

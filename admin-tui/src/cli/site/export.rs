@@ -16,78 +16,78 @@ use crate::error::{Exit, Failure};
 use crate::text;
 
 /// Subdirectory for files referenced from outside the site's directory.
-const ELSEWHERE: &str = "elsewhere";
+const RELOCATED_DIR: &str = "elsewhere";
 
 /// Exports the active site to a new directory.
-pub(crate) fn write(session: &Session, folder: &Path) -> Result<Exit, Failure> {
-    let shown = session.client.call(ops::site_show())?;
-    let site = shown.text.unwrap_or_default();
-    let mut named = referenced_files(&site);
-    named.retain(|one| shown.files.contains(&one.path) || !strowger_api::is_sentence(&one.path));
-    let mut places = places(&named);
-    let words = prompt_sets::stored_files(&site, &shown.files).into_iter();
-    places.extend(words.filter(|file| is_inside(file)).map(|file| (file.clone(), file.clone())));
-    let unwritten = |error: std::io::Error| Failure::Unwritten {
-        what: folder.display().to_string(),
+pub(crate) fn write(session: &Session, dir: &Path) -> Result<Exit, Failure> {
+    let active = session.client.call(ops::site_show())?;
+    let site = active.text.unwrap_or_default();
+    let mut references = referenced_files(&site);
+    references.retain(|file| active.files.contains(&file.path) || !strowger_api::is_sentence(&file.path));
+    let mut export_paths = assign_export_paths(&references);
+    let prompts = prompt_sets::stored_files(&site, &active.files).into_iter();
+    export_paths.extend(prompts.filter(|file| is_inside(file)).map(|file| (file.clone(), file.clone())));
+    let write_error = |error: std::io::Error| Failure::Write {
+        what: dir.display().to_string(),
         why: error.to_string(),
         next: "choose a directory that does not exist yet".to_owned(),
     };
-    std::fs::create_dir(folder).map_err(unwritten)?;
-    let known: BTreeSet<&String> = shown.files.iter().collect();
+    std::fs::create_dir(dir).map_err(write_error)?;
+    let stored: BTreeSet<&String> = active.files.iter().collect();
     let mut missing = Vec::new();
-    for (path, place) in &places {
-        if !known.contains(path) {
+    for (path, target) in &export_paths {
+        if !stored.contains(path) {
             missing.push(path);
             continue;
         }
-        let part = session.client.call(ops::site_show().param("file", path))?;
-        let content = part.content.unwrap_or_default();
+        let response = session.client.call(ops::site_show().param("file", path))?;
+        let content = response.content.unwrap_or_default();
         let bytes = base64::engine::general_purpose::STANDARD.decode(content);
-        let bytes = bytes.map_err(|error| Failure::Garbled {
+        let bytes = bytes.map_err(|error| Failure::InvalidResponse {
             url: session.client.endpoint(session.client.attached()).to_string(),
             why: error.to_string(),
         })?;
-        put(&folder.join(place), &bytes).map_err(unwritten)?;
+        create_file(&dir.join(target), &bytes).map_err(write_error)?;
     }
-    let file = folder.join("site.toml");
-    put(&file, moved(&site, &named, &places).as_bytes()).map_err(unwritten)?;
+    let file = dir.join("site.toml");
+    create_file(&file, rewrite_paths(&site, &references, &export_paths).as_bytes()).map_err(write_error)?;
     for path in &missing {
         let path = text::sanitise(path);
         eprintln!("{path} is not stored in the cluster: copy it into the directory manually");
     }
     if crate::cli::confirm::is_interactive() {
-        eprintln!("apply it with --base {} to protect changes made in the meantime", shown.version);
+        eprintln!("apply it with --base {} to protect changes made in the meantime", active.version);
     }
     session.print(&format!("{}\n", file.display()))
 }
 
 /// Creates a file and its parent directories. Fails if the file exists.
-fn put(path: &Path, bytes: &[u8]) -> std::io::Result<()> {
-    if let Some(folder) = path.parent() {
-        std::fs::create_dir_all(folder)?;
+fn create_file(path: &Path, bytes: &[u8]) -> std::io::Result<()> {
+    if let Some(dir) = path.parent() {
+        std::fs::create_dir_all(dir)?;
     }
     std::fs::File::create_new(path)?.write_all(bytes)
 }
 
 /// Maps the path of each non-secret file in the site to its path in the export directory.
-fn places(named: &[ReferencedFile]) -> BTreeMap<String, String> {
-    let mut places = BTreeMap::new();
+fn assign_export_paths(references: &[ReferencedFile]) -> BTreeMap<String, String> {
+    let mut export_paths = BTreeMap::new();
     let mut taken: BTreeSet<String> = BTreeSet::from(["site.toml".to_owned()]);
-    let files: BTreeSet<&String> = named.iter().filter(|one| !one.is_secret).map(|one| &one.path).collect();
+    let files: BTreeSet<&String> = references.iter().filter(|file| !file.is_secret).map(|file| &file.path).collect();
     let (inside, outside): (Vec<&String>, Vec<&String>) = files.into_iter().partition(|path| is_inside(path));
     for path in inside.into_iter().chain(outside) {
-        let mut place = path.clone();
+        let mut target = path.clone();
         if !is_inside(path) {
             let name = Path::new(path).file_name().and_then(|name| name.to_str());
-            place = format!("{ELSEWHERE}/{}", name.unwrap_or("file"));
+            target = format!("{RELOCATED_DIR}/{}", name.unwrap_or("file"));
         }
         // Files from different directories may have the same name.
-        while !taken.insert(place.clone()) {
-            place = format!("{ELSEWHERE}/{place}");
+        while !taken.insert(target.clone()) {
+            target = format!("{RELOCATED_DIR}/{target}");
         }
-        places.insert(path.clone(), place);
+        export_paths.insert(path.clone(), target);
     }
-    places
+    export_paths
 }
 
 /// Whether the path stays within the site file's directory.
@@ -97,19 +97,19 @@ fn is_inside(path: &str) -> bool {
 }
 
 /// Rewrites the paths of relocated files in the site text.
-fn moved(site: &str, named: &[ReferencedFile], places: &BTreeMap<String, String>) -> String {
+fn rewrite_paths(site: &str, references: &[ReferencedFile], export_paths: &BTreeMap<String, String>) -> String {
     let mut text = site.to_owned();
-    let mut others: Vec<(&ReferencedFile, &String)> = named
+    let mut relocated: Vec<(&ReferencedFile, &String)> = references
         .iter()
-        .filter_map(|one| Some((one, places.get(&one.path)?)))
-        .filter(|(one, place)| !one.is_secret && one.path != **place)
+        .filter_map(|file| Some((file, export_paths.get(&file.path)?)))
+        .filter(|(file, target)| !file.is_secret && file.path != **target)
         .collect();
     // Replace back to front, so that earlier spans stay valid.
-    others.sort_by_key(|(one, _)| std::cmp::Reverse(one.span.start));
-    for (one, place) in others {
+    relocated.sort_by_key(|(file, _)| std::cmp::Reverse(file.span.start));
+    for (file, target) in relocated {
         // A JSON string is also a valid TOML string.
-        let quoted = serde_json::Value::from(place.as_str()).to_string();
-        text.replace_range(one.span.clone(), &quoted);
+        let quoted = serde_json::Value::from(target.as_str()).to_string();
+        text.replace_range(file.span.clone(), &quoted);
     }
     text
 }
@@ -119,21 +119,21 @@ mod tests {
     use super::*;
 
     #[test]
-    fn files_from_elsewhere_get_a_place_in_the_folder() {
+    fn external_files_are_relocated_into_the_export() {
         let site = "[tenant]\nmusic = \"/srv/hold.wav\"\n[[extension]]\nfile = 'lists/people.csv'\n\
             [[queue]]\nmusic = \"../hold.wav\"\n[[trunk]]\npassword_file = \"/etc/telco.secret\"\n";
-        let named = referenced_files(site);
-        let places = places(&named);
-        let told: Vec<(&str, &str)> = places.iter().map(|(path, place)| (path.as_str(), place.as_str())).collect();
-        let wanted = [
+        let references = referenced_files(site);
+        let export_paths = assign_export_paths(&references);
+        let actual: Vec<(&str, &str)> = export_paths.iter().map(|(path, target)| (path.as_str(), target.as_str())).collect();
+        let expected = [
             ("../hold.wav", "elsewhere/hold.wav"),
             ("/srv/hold.wav", "elsewhere/elsewhere/hold.wav"),
             ("lists/people.csv", "lists/people.csv"),
         ];
-        assert_eq!(told, wanted);
-        let text = moved(site, &named, &places);
-        let wanted =
+        assert_eq!(actual, expected);
+        let text = rewrite_paths(site, &references, &export_paths);
+        let expected =
             site.replace("/srv/hold.wav", "elsewhere/elsewhere/hold.wav").replace("../hold.wav", "elsewhere/hold.wav");
-        assert_eq!(text, wanted);
+        assert_eq!(text, expected);
     }
 }

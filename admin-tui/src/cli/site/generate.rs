@@ -101,26 +101,26 @@ struct Plan {
     country: Option<Country>,
     /// The country's time zone, or else the active site's.
     timezone: Option<String>,
-    people: ExtensionRoster,
+    roster: ExtensionRoster,
     number: String,
     queue: String,
     service_level: ServiceLevel,
     template: Option<Template>,
     /// Carriers in failover order.
     trunks: Vec<Carrier>,
-    place: Place,
+    addressing: Addressing,
 }
 
 /// Service addresses and their failover mode.
 #[derive(Clone, Debug, PartialEq, Eq)]
-struct Place {
+struct Addressing {
     addresses: Vec<String>,
     takeover: String,
 }
 
 /// Settings from the cluster, if one is reachable.
 #[derive(Debug, Default)]
-struct Known {
+struct ClusterInfo {
     /// The active site configuration.
     site: toml::Table,
     /// The nodes' own addresses.
@@ -128,46 +128,46 @@ struct Known {
 }
 
 /// Generates the site file.
-pub fn run(output: Output, wanted: &NewSite, session: Option<&Session>) -> Result<Exit, Failure> {
-    let known = session.map(Known::of).unwrap_or_default();
-    let mut wanted = wanted.clone();
-    let terminals = std::io::stdin().is_terminal() && std::io::stderr().is_terminal();
-    if wanted.is_bare() && terminals && output == Output::Table {
+pub fn run(output: Output, args: &NewSite, session: Option<&Session>) -> Result<Exit, Failure> {
+    let cluster_info = session.map(ClusterInfo::fetch).unwrap_or_default();
+    let mut args = args.clone();
+    let is_interactive = std::io::stdin().is_terminal() && std::io::stderr().is_terminal();
+    if args.has_no_settings() && is_interactive && output == Output::Table {
         // Fail before prompting if the file cannot be written anyway.
-        if !wanted.force && wanted.file.exists() {
-            return Err(exists(&wanted.file));
+        if !args.force && args.file.exists() {
+            return Err(already_exists(&args.file));
         }
-        wanted.ask(&known, &mut std::io::stdin().lock())?;
+        args.prompt(&cluster_info, &mut std::io::stdin().lock())?;
     }
-    let plan = Plan::of(&wanted, &known)?;
+    let plan = Plan::new(&args, &cluster_info)?;
     if plan.name != plan.company {
         let name = &plan.name;
         eprintln!("using the name {name}: only letters, digits and . - _ + * # are allowed");
     }
-    for line in plan.people.report() {
+    for line in plan.roster.report() {
         eprintln!("{}", sanitise(&line));
     }
-    let table = plan.people.table()?;
-    let table = table.map(|text| (beside(&wanted.file, &plan.people_file()), text));
-    let files = [Some(&wanted.file), table.as_ref().map(|(path, _)| path)];
-    if !wanted.force
+    let table = plan.roster.table()?;
+    let table = table.map(|text| (sibling_path(&args.file, &plan.extensions_file()), text));
+    let files = [Some(&args.file), table.as_ref().map(|(path, _)| path)];
+    if !args.force
         && let Some(file) = files.into_iter().flatten().find(|file| file.exists())
     {
-        return Err(exists(file));
+        return Err(already_exists(file));
     }
     if let Some((path, text)) = &table {
-        write(path, text, wanted.force, 0o600)?;
+        write(path, text, args.force, 0o600)?;
     }
-    write(&wanted.file, &text::render_site(&plan), wanted.force, 0o644)?;
-    let file = wanted.file.display().to_string();
+    write(&args.file, &text::render_site(&plan), args.force, 0o644)?;
+    let file = args.file.display().to_string();
     if output != Output::Table {
         let table = table.map(|(path, _)| path.display().to_string());
-        let done = json!({ "file": file, "extensions_file": table });
-        return print(&render::one(output, &shape::SITE_FILE, &done));
+        let summary = json!({ "file": file, "extensions_file": table });
+        return print(&render::item(output, &shape::SITE_FILE, &summary));
     }
-    if let Some(serving) = known.tenant("name").filter(|name| *name != plan.name) {
-        let serving = sanitise(serving);
-        eprintln!("this cluster serves {serving} and rejects a site file with another tenant name");
+    if let Some(active_tenant) = cluster_info.tenant_setting("name").filter(|name| *name != plan.name) {
+        let active_tenant = sanitise(active_tenant);
+        eprintln!("this cluster serves {active_tenant} and rejects a site file with another tenant name");
     }
     let file = sanitise(&file);
     for (name, carrier) in carrier::with_trunk_names(&plan.trunks) {
@@ -183,8 +183,8 @@ pub fn run(output: Output, wanted: &NewSite, session: Option<&Session>) -> Resul
     ))
 }
 
-impl Known {
-    fn of(session: &Session) -> Self {
+impl ClusterInfo {
+    fn fetch(session: &Session) -> Self {
         let client = &session.client;
         let site = client.call(ops::site_show()).ok();
         let text = site.as_ref().and_then(|site| site.text.as_deref());
@@ -195,36 +195,36 @@ impl Known {
         }
     }
 
-    fn tenant(&self, key: &str) -> Option<&str> {
+    fn tenant_setting(&self, key: &str) -> Option<&str> {
         self.site.get("tenant")?.get(key)?.as_str()
     }
 
     /// The default SIP domain for a tenant name.
     fn domain(&self, name: &str) -> String {
-        let known = self.tenant("domain").map(str::to_owned);
-        known.unwrap_or_else(|| usual_domain(name))
+        let active = self.tenant_setting("domain").map(str::to_owned);
+        active.unwrap_or_else(|| default_domain(name))
     }
 
     /// Default addressing: the active site's, or else the nodes' own addresses, or else this host's.
-    fn place(&self) -> Place {
-        let of_site = || {
+    fn addressing(&self) -> Addressing {
+        let from_site = || {
             let cluster = self.site.get("cluster")?;
             let addresses = cluster.get("service_addresses")?.as_array()?;
             let takeover = cluster.get("takeover").and_then(toml::Value::as_str);
-            Some(Place {
+            Some(Addressing {
                 addresses: addresses.iter().filter_map(|address| address.as_str().map(str::to_owned)).collect(),
                 takeover: takeover.unwrap_or("address").to_owned(),
             })
         };
-        let own = || {
-            if self.nodes.is_empty() { vec![own_address()] } else { self.nodes.clone() }
+        let node_addresses = || {
+            if self.nodes.is_empty() { vec![local_address()] } else { self.nodes.clone() }
         };
-        of_site().unwrap_or_else(|| Place { addresses: own(), takeover: "reinvite".to_owned() })
+        from_site().unwrap_or_else(|| Addressing { addresses: node_addresses(), takeover: "reinvite".to_owned() })
     }
 }
 
 /// This host's source address on the default route. No packet is sent.
-fn own_address() -> String {
+fn local_address() -> String {
     let address = || {
         let socket = UdpSocket::bind("0.0.0.0:0").ok()?;
         socket.connect("192.0.2.1:9").ok()?;
@@ -234,9 +234,9 @@ fn own_address() -> String {
 }
 
 impl NewSite {
-    fn is_bare(&self) -> bool {
-        let said = [&self.name, &self.country, &self.domain, &self.number, &self.queue];
-        said.into_iter().all(Option::is_none)
+    fn has_no_settings(&self) -> bool {
+        let flags = [&self.name, &self.country, &self.domain, &self.number, &self.queue];
+        flags.into_iter().all(Option::is_none)
             && self.extensions.is_empty()
             && self.extensions_file.is_none()
             && self.service_level.is_none()
@@ -256,68 +256,68 @@ impl NewSite {
         })
     }
 
-    fn ask(&mut self, known: &Known, input: &mut dyn BufRead) -> Result<(), Failure> {
-        let mut terminal = Questions { input };
+    fn prompt(&mut self, cluster_info: &ClusterInfo, input: &mut dyn BufRead) -> Result<(), Failure> {
+        let mut prompter = Prompter { input };
         eprintln!("Press Enter to accept the default in brackets.");
         let question = "Company name (cannot be changed later)";
-        let name = terminal.ask(question, &usual_name(known), site_name)?;
-        let domain = known.domain(&site_name(&name)?);
+        let name = prompter.ask(question, &default_name(cluster_info), tenant_name)?;
+        let domain = cluster_info.domain(&tenant_name(&name)?);
         self.name = Some(name);
-        self.domain = Some(terminal.ask("SIP domain", &domain, checked_domain)?);
+        self.domain = Some(prompter.ask("SIP domain", &domain, validate_domain)?);
         let question = "Country, such as DE, CN or 49";
-        self.country = terminal.ask_for_one(question, Country::parse)?;
+        self.country = prompter.ask_optional(question, Country::parse)?;
         let question = "Extensions, or a CSV file with the columns extension, name, secret";
         let options = self.table_options()?;
-        let extensions = terminal.ask(question, USUAL_EXTENSIONS, |answer| ExtensionRoster::parse(answer, &options))?;
-        let people = ExtensionRoster::parse(&extensions, &options)?;
-        self.extensions = parts(&extensions);
+        let extensions = prompter.ask(question, DEFAULT_EXTENSIONS, |answer| ExtensionRoster::parse(answer, &options))?;
+        let roster = ExtensionRoster::parse(&extensions, &options)?;
+        self.extensions = split_list(&extensions);
         let question = "Main DID, in the format the carrier sends";
-        self.number = terminal.ask_for_one(question, |answer| number(Some(answer), &people))?;
-        let queue = |answer: &str| named("queue", answer);
-        self.queue = Some(terminal.ask("Queue for inbound calls", USUAL_QUEUE, queue)?);
+        self.number = prompter.ask_optional(question, |answer| main_number(Some(answer), &roster))?;
+        let queue = |answer: &str| validate_name("queue", answer);
+        self.queue = Some(prompter.ask("Queue for inbound calls", DEFAULT_QUEUE, queue)?);
         eprintln!(
             "Service level is calls answered within target, divided by all calls (offered), \
              answered calls (answered), or all calls except short abandons (patient)."
         );
         let question = "Service level formula";
-        let usual = ServiceLevel::default().as_str();
-        let level = terminal.ask(question, usual, ServiceLevel::parse)?;
+        let default = ServiceLevel::default().as_str();
+        let level = prompter.ask(question, default, ServiceLevel::parse)?;
         self.service_level = Some(ServiceLevel::parse(&level)?);
         let question = "Carrier's SIP server (USER@SERVER if it requires registration)";
-        let trunks = terminal.ask_for_one(question, |answer| Carrier::parse_all(&parts(answer)))?;
-        self.trunk = trunks.map_or_else(Vec::new, |hosts| parts(&hosts));
-        let usual = known.place().addresses.join(",");
+        let trunks = prompter.ask_optional(question, |answer| Carrier::parse_all(&split_list(answer)))?;
+        self.trunk = trunks.map_or_else(Vec::new, |hosts| split_list(&hosts));
+        let default = cluster_info.addressing().addresses.join(",");
         let question = "Service addresses (floating IPs)";
-        let addresses = terminal.ask(question, &usual, |answer| place(&parts(answer), known))?;
-        if addresses != usual {
-            self.address = parts(&addresses);
+        let addresses = prompter.ask(question, &default, |answer| parse_addressing(&split_list(answer), cluster_info))?;
+        if addresses != default {
+            self.address = split_list(&addresses);
         }
         Ok(())
     }
 }
 
 /// Interactive prompts.
-struct Questions<'i> {
+struct Prompter<'i> {
     input: &'i mut dyn BufRead,
 }
 
-impl Questions<'_> {
+impl Prompter<'_> {
     /// Prompts until `check` accepts the answer. An empty answer selects the default.
     fn ask<T>(
         &mut self,
         question: &str,
-        usual: &str,
+        default: &str,
         check: impl Fn(&str) -> Result<T, Failure>,
     ) -> Result<String, Failure> {
         loop {
-            eprint!("{question} [{}]: ", sanitise(usual));
+            eprint!("{question} [{}]: ", sanitise(default));
             let mut answer = String::new();
             let read = self.input.read_line(&mut answer);
             if !matches!(read, Ok(length) if length > 0) {
                 return Err(Failure::usage("input ended before setup was complete", "pass the values as flags"));
             }
             let answer = answer.trim();
-            let answer = if answer.is_empty() { usual } else { answer };
+            let answer = if answer.is_empty() { default } else { answer };
             match check(answer) {
                 Ok(_) => return Ok(answer.to_owned()),
                 Err(failure) => eprintln!("{}", error::format_problem(&failure.problem())),
@@ -326,7 +326,7 @@ impl Questions<'_> {
     }
 
     /// Like `ask`, for an optional value.
-    fn ask_for_one<T>(
+    fn ask_optional<T>(
         &mut self,
         question: &str,
         check: impl Fn(&str) -> Result<T, Failure>,
@@ -341,69 +341,69 @@ impl Questions<'_> {
 }
 
 /// Splits a comma-separated list.
-fn parts(answer: &str) -> Vec<String> {
+fn split_list(answer: &str) -> Vec<String> {
     let parts = answer.split(',').map(str::trim);
     parts.map(str::to_owned).collect()
 }
 
-const USUAL_EXTENSIONS: &str = "1001-1020";
-const USUAL_QUEUE: &str = "main";
+const DEFAULT_EXTENSIONS: &str = "1001-1020";
+const DEFAULT_QUEUE: &str = "main";
 /// Internal numbers for a queue without a DID. The first that is not an extension is used.
-const USUAL_NUMBERS: [&str; 4] = ["4008", "4000", "8000", "100"];
+const DEFAULT_NUMBERS: [&str; 4] = ["4008", "4000", "8000", "100"];
 
-fn usual_name(known: &Known) -> String {
-    known.tenant("name").unwrap_or("company").to_owned()
+fn default_name(cluster_info: &ClusterInfo) -> String {
+    cluster_info.tenant_setting("name").unwrap_or("company").to_owned()
 }
 
 impl Plan {
-    fn of(wanted: &NewSite, known: &Known) -> Result<Self, Failure> {
-        let company = wanted.name.clone().unwrap_or_else(|| usual_name(known));
-        let name = site_name(&company)?;
-        let domain = wanted.domain.clone();
-        let domain = domain.unwrap_or_else(|| known.domain(&name));
-        checked_domain(&domain)?;
-        let options = wanted.table_options()?;
-        let mut people = match &wanted.extensions_file {
+    fn new(args: &NewSite, cluster_info: &ClusterInfo) -> Result<Self, Failure> {
+        let company = args.name.clone().unwrap_or_else(|| default_name(cluster_info));
+        let name = tenant_name(&company)?;
+        let domain = args.domain.clone();
+        let domain = domain.unwrap_or_else(|| cluster_info.domain(&name));
+        validate_domain(&domain)?;
+        let options = args.table_options()?;
+        let mut roster = match &args.extensions_file {
             Some(table) => ExtensionRoster::read(table, &options)?,
-            None if wanted.extensions.is_empty() => ExtensionRoster::parse(USUAL_EXTENSIONS, &options)?,
-            None => ExtensionRoster::parse(&wanted.extensions.join(","), &options)?,
+            None if args.extensions.is_empty() => ExtensionRoster::parse(DEFAULT_EXTENSIONS, &options)?,
+            None => ExtensionRoster::parse(&args.extensions.join(","), &options)?,
         };
-        let number = number(wanted.number.as_deref(), &people)?;
-        people.assign_dids(&number);
-        let country = wanted.country.as_deref().map(Country::parse).transpose()?;
+        let number = main_number(args.number.as_deref(), &roster)?;
+        roster.assign_dids(&number);
+        let country = args.country.as_deref().map(Country::parse).transpose()?;
         let zone = country.as_ref().and_then(|country| country.zone);
-        let zone = zone.or_else(|| known.tenant("timezone"));
+        let zone = zone.or_else(|| cluster_info.tenant_setting("timezone"));
         Ok(Self {
-            file: file_name(&wanted.file),
+            file: file_name(&args.file),
             company: sanitise(company.trim()).into_owned(),
             name,
             domain,
             timezone: zone.map(str::to_owned),
             country,
             number,
-            queue: named("queue", wanted.queue.as_deref().unwrap_or(USUAL_QUEUE))?,
-            service_level: wanted.service_level.unwrap_or_default(),
-            template: wanted.template,
-            trunks: Carrier::parse_all(&wanted.trunk)?,
-            place: place(&wanted.address, known)?,
-            people,
+            queue: validate_name("queue", args.queue.as_deref().unwrap_or(DEFAULT_QUEUE))?,
+            service_level: args.service_level.unwrap_or_default(),
+            template: args.template,
+            trunks: Carrier::parse_all(&args.trunk)?,
+            addressing: parse_addressing(&args.address, cluster_info)?,
+            roster,
         })
     }
 
     /// File name of the extension table, which holds the SIP passwords.
-    fn people_file(&self) -> String {
+    fn extensions_file(&self) -> String {
         let stem = self.file.strip_suffix(".toml").unwrap_or(&self.file);
         format!("{stem}-extensions.csv")
     }
 }
 
-fn is_of_names(one: char) -> bool {
-    one.is_alphanumeric() || ".-_+*#".contains(one)
+fn is_name_char(c: char) -> bool {
+    c.is_alphanumeric() || ".-_+*#".contains(c)
 }
 
 /// Validates a site file name: letters of any script, digits and some punctuation.
-fn named(what: &str, name: &str) -> Result<String, Failure> {
-    if !name.is_empty() && name.chars().count() <= 64 && name.chars().all(is_of_names) {
+fn validate_name(what: &str, name: &str) -> Result<String, Failure> {
+    if !name.is_empty() && name.chars().count() <= 64 && name.chars().all(is_name_char) {
         return Ok(name.to_owned());
     }
     let what = format!("invalid {what} \"{name}\"");
@@ -411,26 +411,26 @@ fn named(what: &str, name: &str) -> Result<String, Failure> {
 }
 
 /// Derives a tenant name from a company name, replacing invalid characters with hyphens.
-fn site_name(company: &str) -> Result<String, Failure> {
-    let words = company.split(|one: char| !is_of_names(one));
+fn tenant_name(company: &str) -> Result<String, Failure> {
+    let words = company.split(|c: char| !is_name_char(c));
     // Drop empty and punctuation-only words, such as `&`.
     let words = words.filter(|word| word.chars().any(char::is_alphanumeric));
     let name = words.collect::<Vec<_>>().join("-");
-    named("name", if name.is_empty() { company } else { &name })
+    validate_name("name", if name.is_empty() { company } else { &name })
 }
 
-fn checked_domain(domain: &str) -> Result<(), Failure> {
-    let letters = |byte: u8| byte.is_ascii_alphanumeric() || b".-".contains(&byte);
-    if domain.is_empty() || !domain.bytes().all(letters) {
+fn validate_domain(domain: &str) -> Result<(), Failure> {
+    let is_valid = |byte: u8| byte.is_ascii_alphanumeric() || b".-".contains(&byte);
+    if domain.is_empty() || !domain.bytes().all(is_valid) {
         let what = format!("invalid domain \"{domain}\"");
         return Err(Failure::usage(what, "use a domain such as example.com"));
     }
     Ok(())
 }
 
-fn usual_domain(name: &str) -> String {
-    let letters = name.chars().filter(|one| one.is_ascii_alphanumeric() || *one == '-');
-    let name: String = letters.collect::<String>().to_ascii_lowercase();
+fn default_domain(name: &str) -> String {
+    let chars = name.chars().filter(|c| c.is_ascii_alphanumeric() || *c == '-');
+    let name: String = chars.collect::<String>().to_ascii_lowercase();
     let name = name.trim_matches('-');
     let name = if name.is_empty() { "company" } else { name };
     format!("{name}.invalid")
@@ -441,39 +441,39 @@ fn file_name(path: &Path) -> String {
     name.map_or_else(|| "site.toml".to_owned(), |name| sanitise(&name).into_owned())
 }
 
-fn beside(path: &Path, name: &str) -> PathBuf {
+fn sibling_path(path: &Path, name: &str) -> PathBuf {
     path.with_file_name(name)
 }
 
 /// Validates the main number and strips its separators, or picks a free default.
-fn number(wanted: Option<&str>, people: &ExtensionRoster) -> Result<String, Failure> {
-    let Some(wanted) = wanted else {
-        let mut free = USUAL_NUMBERS.iter().filter(|number| !people.contains(number));
+fn main_number(input: Option<&str>, roster: &ExtensionRoster) -> Result<String, Failure> {
+    let Some(input) = input else {
+        let mut free = DEFAULT_NUMBERS.iter().filter(|number| !roster.contains(number));
         let free = free.next().copied();
         return free.map(str::to_owned).ok_or_else(|| {
             Failure::usage("all default main numbers are in use as extensions", "choose one with --number")
         });
     };
-    let number: String = wanted.chars().filter(|one| !" -/().".contains(*one)).collect();
+    let number: String = input.chars().filter(|c| !" -/().".contains(*c)).collect();
     let digits = number.strip_prefix('+').unwrap_or(&number);
     let is_number = digits.bytes().all(|byte| byte.is_ascii_digit());
     if digits.is_empty() || digits.len() > 32 || !is_number {
-        let what = format!("invalid number \"{wanted}\"");
+        let what = format!("invalid number \"{input}\"");
         return Err(Failure::usage(what, "use a number such as +4930123450"));
     }
-    if people.contains(&number) {
+    if roster.contains(&number) {
         let what = format!("{number} is already an extension");
         return Err(Failure::usage(what, "choose another number or other extensions"));
     }
     Ok(number)
 }
 
-fn place(wanted: &[String], known: &Known) -> Result<Place, Failure> {
-    if wanted.is_empty() {
-        return Ok(known.place());
+fn parse_addressing(inputs: &[String], cluster_info: &ClusterInfo) -> Result<Addressing, Failure> {
+    if inputs.is_empty() {
+        return Ok(cluster_info.addressing());
     }
     let mut addresses = Vec::new();
-    for address in wanted {
+    for address in inputs {
         let Ok(parsed) = address.trim().parse::<std::net::Ipv4Addr>() else {
             let what = format!("invalid IPv4 address \"{address}\"");
             return Err(Failure::usage(what, "use the form --address 192.0.2.10,192.0.2.20"));
@@ -481,13 +481,13 @@ fn place(wanted: &[String], known: &Known) -> Result<Place, Failure> {
         addresses.push(parsed);
     }
     // A node's own address cannot float to another node.
-    let is_own = |address: &std::net::Ipv4Addr| !address.is_loopback() && known.nodes.contains(&address.to_string());
-    let takeover = if addresses.iter().any(is_own) { "reinvite" } else { "address" };
-    Ok(Place { addresses: addresses.iter().map(ToString::to_string).collect(), takeover: takeover.to_owned() })
+    let is_node_address = |address: &std::net::Ipv4Addr| !address.is_loopback() && cluster_info.nodes.contains(&address.to_string());
+    let takeover = if addresses.iter().any(is_node_address) { "reinvite" } else { "address" };
+    Ok(Addressing { addresses: addresses.iter().map(ToString::to_string).collect(), takeover: takeover.to_owned() })
 }
 
-fn exists(file: &Path) -> Failure {
-    Failure::Unwritten {
+fn already_exists(file: &Path) -> Failure {
+    Failure::Write {
         what: format!("{} already exists", file.display()),
         why: "nothing was written".to_owned(),
         next: "choose another file, or add --force to overwrite it".to_owned(),
@@ -504,8 +504,8 @@ fn write(path: &Path, text: &str, force: bool, mode: u32) -> Result<(), Failure>
     }
     let written = options.open(path).and_then(|mut file| file.write_all(text.as_bytes()));
     written.map_err(|error| match error.kind() {
-        ErrorKind::AlreadyExists => exists(path),
-        _ => Failure::Unwritten {
+        ErrorKind::AlreadyExists => already_exists(path),
+        _ => Failure::Write {
             what: format!("cannot write {}", path.display()),
             why: error.to_string(),
             next: "choose a writable directory".to_owned(),

@@ -48,7 +48,7 @@ pub(super) fn run(session: &Session, args: &HistoryArgs) -> Result<Exit, Failure
         };
     }
     session.localise(&shape::SITE_VERSION, &mut versions);
-    session.rows(&shape::SITE_VERSION_CHANGE, &versions)?;
+    session.print_rows(&shape::SITE_VERSION_CHANGE, &versions)?;
     if let Some(oldest @ 2..) = versions.last().and_then(|version| version["version"].as_u64()) {
         eprintln!("older versions: strowger site history --before {oldest}");
     }
@@ -66,7 +66,7 @@ fn show(session: &Session, number: u64, base: Option<u64>) -> Result<Exit, Failu
         return Err(Failure::usage(format!("no such site version {number}"), "list them with `strowger site history`"));
     };
     if session.output != Output::Table {
-        return session.one(&shape::SITE_VERSION, &serde_json::json!(version));
+        return session.print_item(&shape::SITE_VERSION, &serde_json::json!(version));
     }
     let mut heading = vec![format!("version {number}"), text::local(&version.applied_at, &session.zone())];
     heading.extend(version.author.into_iter().chain(version.operation));

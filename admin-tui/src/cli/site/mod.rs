@@ -20,7 +20,7 @@ use std::path::{Path, PathBuf};
 use base64::Engine;
 use clap::Subcommand;
 use serde_json::Value;
-use strowger_api::{SITE_FILE_KEYS, SITE_SECRET_KEYS, SITE_SPOKEN, SiteChange, SiteReport, SiteUpload, ops};
+use strowger_api::{SITE_FILE_KEYS, SITE_SECRET_KEYS, SITE_TTS_PREFIX, SiteChange, SiteReport, SiteUpload, ops};
 use strowger_types::misread;
 use toml::de::{DeTable, DeValue};
 
@@ -74,7 +74,7 @@ pub enum SiteVerb {
 }
 
 /// Error code with which the server reports how many TTS prompts are still to be synthesised.
-const TEXTS_LEFT: &str = "SW0231";
+const TTS_PENDING: &str = "SW0231";
 
 /// Runs a site subcommand. `session` is lazy, because some subcommands work without a cluster.
 pub fn run(
@@ -84,13 +84,13 @@ pub fn run(
 ) -> Result<Exit, Failure> {
     match verb {
         SiteVerb::Explain { key } => explain::run(output, &key),
-        SiteVerb::New(wanted) => generate::run(output, &wanted, session().ok().as_ref()),
+        SiteVerb::New(args) => generate::run(output, &args, session().ok().as_ref()),
         SiteVerb::Check { file } => check(&session()?, &file),
         SiteVerb::Edit(verb) => edit::run(&session()?, verb),
         SiteVerb::Apply { file, options } => {
             let session = session()?;
-            let mut upload = read(&file, options.dry_run, Missing::Refused)?;
-            change(&session, options, |dry_run, base| {
+            let mut upload = read(&file, options.dry_run, OnMissing::Fail)?;
+            apply_change(&session, options, |dry_run, base| {
                 (upload.dry_run, upload.base) = (dry_run, base);
                 session.client.send(ops::site_apply().json(), &upload)
             })
@@ -103,26 +103,26 @@ pub fn run(
         }
         SiteVerb::History(args) => history::run(&session()?, &args),
         SiteVerb::Show { to: None } => show(&session()?),
-        SiteVerb::Show { to: Some(folder) } => export::write(&session()?, &folder),
+        SiteVerb::Show { to: Some(dir) } => export::write(&session()?, &dir),
     }
 }
 
 /// Makes a change with `post(dry_run, base)`. In a terminal, removals are confirmed first, and the change is then
 /// tied to the version that was previewed.
-pub(super) fn change(
+pub(super) fn apply_change(
     session: &Session,
     mut options: ChangeOptions,
     mut post: impl FnMut(bool, Option<u64>) -> Result<Value, Failure>,
 ) -> Result<Exit, Failure> {
     let mut send = |dry_run: bool, base: Option<u64>| {
-        until_spoken(|| post(dry_run, base), |left| eprintln!("{}", text::sanitise(left))).map_err(invalid)
+        retry_while_tts_pending(|| post(dry_run, base), |progress| eprintln!("{}", text::sanitise(progress))).map_err(as_invalid_file)
     };
     if !options.dry_run && !options.yes && confirm::is_interactive() {
         let preview: SiteChange = session.client.decode(&send(true, options.base)?)?;
         options.base = Some(preview.version);
         if preview.diff.iter().any(|line| is_removal(line)) {
             let warnings = preview.warnings.iter().map(|warning| format!("warning: {warning}"));
-            for line in fold(&preview.diff).into_iter().chain(warnings) {
+            for line in fold_diff(&preview.diff).into_iter().chain(warnings) {
                 eprintln!("{}", text::sanitise(&line));
             }
             let question = format!(
@@ -148,18 +148,18 @@ fn is_removal(line: &str) -> bool {
 
 /// Resends a site while TTS prompts are pending, because one request has time to synthesise only some. Each progress
 /// message goes to `on_progress`. A repeated message means no progress, and is returned as the error.
-fn until_spoken(
+fn retry_while_tts_pending(
     mut send: impl FnMut() -> Result<Value, Failure>,
-    mut tell: impl FnMut(&str),
+    mut on_progress: impl FnMut(&str),
 ) -> Result<Value, Failure> {
-    let mut told: Vec<String> = Vec::new();
+    let mut seen: Vec<String> = Vec::new();
     loop {
         match send() {
-            Err(Failure::Answered { problem, .. }) if problem.code == TEXTS_LEFT && !told.contains(&problem.what) => {
-                tell(&problem.what);
-                told.push(problem.what);
+            Err(Failure::Api { problem, .. }) if problem.code == TTS_PENDING && !seen.contains(&problem.what) => {
+                on_progress(&problem.what);
+                seen.push(problem.what);
             }
-            answer => return answer,
+            result => return result,
         }
     }
 }
@@ -168,7 +168,7 @@ fn until_spoken(
 fn show(session: &Session) -> Result<Exit, Failure> {
     let version = session.client.call(ops::site_show().json())?;
     if session.output != Output::Table {
-        return session.one(&shape::SITE_VERSION, &version);
+        return session.print_item(&shape::SITE_VERSION, &version);
     }
     let site = version.get("text").and_then(Value::as_str).unwrap_or_default();
     let lines = site.lines().map(|line| format!("{}\n", clean_line(line)));
@@ -176,10 +176,10 @@ fn show(session: &Session) -> Result<Exit, Failure> {
 }
 
 /// Maps the server's rejection of a site to the exit code for an invalid file.
-pub(super) fn invalid(failure: Failure) -> Failure {
+pub(super) fn as_invalid_file(failure: Failure) -> Failure {
     match failure {
-        Failure::Answered { status: status @ Some(400 | 413 | 422), problem, .. } => {
-            Failure::Answered { exit: Exit::InvalidFile, status, problem }
+        Failure::Api { status: status @ Some(400 | 413 | 422), problem, .. } => {
+            Failure::Api { exit: Exit::InvalidFile, status, problem }
         }
         other => other,
     }
@@ -192,17 +192,17 @@ fn clean_line(line: &str) -> String {
 /// Validates and summarises a site file. Errors go to stderr, one per line.
 fn check(session: &Session, file: &Path) -> Result<Exit, Failure> {
     // The server reports missing files along with the other errors.
-    let upload = read(file, true, Missing::LeftOut)?;
-    let answer = session.client.send(ops::site_check().json(), &upload)?;
-    let report: SiteReport = session.client.decode(&answer)?;
-    let is_valid = report.mistakes.is_empty();
+    let upload = read(file, true, OnMissing::Skip)?;
+    let response = session.client.send(ops::site_check().json(), &upload)?;
+    let report: SiteReport = session.client.decode(&response)?;
+    let is_valid = report.errors.is_empty();
     if session.output != Output::Table {
-        session.print(&render::json(&answer))?;
+        session.print(&render::json(&response))?;
     } else if is_valid {
         session.print(&report_text(&report))?;
     } else {
-        for mistake in &report.mistakes {
-            eprintln!("{}", error::format_problem(mistake));
+        for problem in &report.errors {
+            eprintln!("{}", error::format_problem(problem));
         }
     }
     Ok(if is_valid { Exit::Done } else { Exit::InvalidFile })
@@ -210,17 +210,17 @@ fn check(session: &Session, file: &Path) -> Result<Exit, Failure> {
 
 fn report_text(report: &SiteReport) -> String {
     let topics = report.topics.iter();
-    let mut parts: Vec<(&str, &[String])> =
+    let mut sections: Vec<(&str, &[String])> =
         topics.map(|topic| (topic.title.as_str(), topic.lines.as_slice())).collect();
     if !report.missing.is_empty() {
-        parts.push(("Not configured (optional)", &report.missing));
+        sections.push(("Not configured (optional)", &report.missing));
     }
     // Print warnings last, so that they stay visible after long output.
     if !report.warnings.is_empty() {
-        parts.push(("Warnings", &report.warnings));
+        sections.push(("Warnings", &report.warnings));
     }
     let mut text = String::new();
-    for (title, lines) in parts {
+    for (title, lines) in sections {
         text.push_str(&format!("{}\n", text::sanitise(title)));
         for line in lines {
             text.push_str(&format!("  {}\n", text::sanitise(line)));
@@ -230,42 +230,42 @@ fn report_text(report: &SiteReport) -> String {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Missing {
+enum OnMissing {
     /// Fail without uploading.
-    Refused,
+    Fail,
     /// Upload the site without the missing files.
-    LeftOut,
+    Skip,
 }
 
 /// Reads a site file and the files it references.
-fn read(path: &Path, dry_run: bool, missing: Missing) -> Result<SiteUpload, Failure> {
+fn read(path: &Path, dry_run: bool, missing: OnMissing) -> Result<SiteUpload, Failure> {
     let file = path.display().to_string();
     let text = read_limited(path, limits::SITE_BYTES_MAX)
         .and_then(|bytes| String::from_utf8(bytes).map_err(|_| "invalid UTF-8".to_owned()))
-        .map_err(|why| Failure::Site { what: format!("cannot read the site file: {why}"), place: file.clone() })?;
-    let mut named = named_files(&file, &text)?;
-    let folder = path.parent().unwrap_or(Path::new(""));
-    for (words, line) in prompt_sets::prompt_dirs(&text) {
-        let files = prompt_sets::files(folder, &words).into_iter();
+        .map_err(|reason| Failure::Site { what: format!("cannot read the site file: {reason}"), location: file.clone() })?;
+    let mut references = file_references(&file, &text)?;
+    let dir = path.parent().unwrap_or(Path::new(""));
+    for (prompt_dir, line) in prompt_sets::prompt_dirs(&text) {
+        let files = prompt_sets::files(dir, &prompt_dir).into_iter();
         let is_secret = false;
-        named.extend(files.map(|name| (name, Written { line, is_secret })));
+        references.extend(files.map(|name| (name, FileReference { line, is_secret })));
     }
-    check_sizes(&file, folder, &named)?;
+    check_sizes(&file, dir, &references)?;
     let mut attachments = BTreeMap::new();
     let mut total = 0_u64;
-    for (name, Written { line, is_secret }) in named {
-        let refuse = |why: String| Failure::Attachment {
-            what: format!("cannot read {name}: {why}"),
-            place: format!("{file}:{line}"),
+    for (name, FileReference { line, is_secret }) in references {
+        let read_error = |reason: String| Failure::Attachment {
+            what: format!("cannot read {name}: {reason}"),
+            location: format!("{file}:{line}"),
         };
-        let left = limits::ATTACHMENTS_BYTES_MAX.saturating_sub(total);
-        let path = folder.join(&name);
+        let remaining = limits::ATTACHMENTS_BYTES_MAX.saturating_sub(total);
+        let path = dir.join(&name);
         // For a missing secret, the cluster uses the stored one or reports the file.
-        let is_optional = is_secret || strowger_api::is_sentence(&name) || missing == Missing::LeftOut;
-        let bytes = match read_limited(&path, left) {
+        let is_optional = is_secret || strowger_api::is_sentence(&name) || missing == OnMissing::Skip;
+        let bytes = match read_limited(&path, remaining) {
             Ok(bytes) => bytes,
             Err(_) if is_optional && !path.exists() => continue,
-            Err(why) => return Err(refuse(why)),
+            Err(reason) => return Err(read_error(reason)),
         };
         total += bytes.len() as u64;
         let encoded = base64::engine::general_purpose::STANDARD.encode(bytes);
@@ -275,12 +275,12 @@ fn read(path: &Path, dry_run: bool, missing: Missing) -> Result<SiteUpload, Fail
 }
 
 /// Rejects an oversized upload before reading it, and names its largest file.
-fn check_sizes(file: &str, folder: &Path, named: &BTreeMap<String, Written>) -> Result<(), Failure> {
-    let sizes = named.iter().map(|(name, written)| {
-        let size = folder.join(name).metadata().map_or(0, |found| found.len());
-        (size, name, written.line)
+fn check_sizes(file: &str, dir: &Path, references: &BTreeMap<String, FileReference>) -> Result<(), Failure> {
+    let sizes = references.iter().map(|(name, reference)| {
+        let size = dir.join(name).metadata().map_or(0, |metadata| metadata.len());
+        (size, name, reference.line)
     });
-    let total = sizes.clone().map(|one| one.0).fold(0, u64::saturating_add);
+    let total = sizes.clone().map(|entry| entry.0).fold(0, u64::saturating_add);
     match sizes.max() {
         Some((size, name, line)) if total > limits::ATTACHMENTS_BYTES_MAX => {
             let [size, total, max] = [size, total, limits::ATTACHMENTS_BYTES_MAX].map(|bytes| bytes.div_ceil(1 << 20));
@@ -289,8 +289,8 @@ fn check_sizes(file: &str, folder: &Path, named: &BTreeMap<String, Written>) -> 
                 "{name} is too large ({size} MiB): the site's files total {total} MiB, over the \
                  limit of {max} MiB; shrink audio with `{command}`"
             );
-            let place = format!("{file}:{line}");
-            Err(Failure::Attachment { what, place })
+            let location = format!("{file}:{line}");
+            Err(Failure::Attachment { what, location })
         }
         _ => Ok(()),
     }
@@ -306,56 +306,56 @@ pub(super) struct ReferencedFile {
 
 /// Location of a file reference in a site file.
 #[derive(Debug)]
-struct Written {
+struct FileReference {
     line: usize,
     is_secret: bool,
 }
 
 /// The files referenced by a site file that the server has already accepted.
 pub(super) fn referenced_files(text: &str) -> Vec<ReferencedFile> {
-    let mut found = Vec::new();
+    let mut references = Vec::new();
     if let Ok(table) = DeTable::parse(text) {
-        collect(table.get_ref(), &mut found);
+        collect_references(table.get_ref(), &mut references);
     }
-    found
+    references
 }
 
 /// Parses a site file and returns its file references by path.
-fn named_files(file: &str, text: &str) -> Result<BTreeMap<String, Written>, Failure> {
+fn file_references(file: &str, text: &str) -> Result<BTreeMap<String, FileReference>, Failure> {
     let line_at = |offset: usize| text.bytes().take(offset).filter(|byte| *byte == b'\n').count() + 1;
     let table = DeTable::parse(text).map_err(|error| Failure::Site {
         what: misread::explain_toml_error(text, error.span().map(|span| span.start), error.message()),
-        place: match error.span() {
+        location: match error.span() {
             Some(span) => format!("{file}:{}", line_at(span.start)),
             None => file.to_owned(),
         },
     })?;
     let mut spans = Vec::new();
-    collect(table.get_ref(), &mut spans);
-    let place = |one: ReferencedFile| {
-        let line = line_at(one.span.start);
-        let is_secret = one.is_secret;
-        (one.path, Written { line, is_secret })
+    collect_references(table.get_ref(), &mut spans);
+    let to_entry = |file: ReferencedFile| {
+        let line = line_at(file.span.start);
+        let is_secret = file.is_secret;
+        (file.path, FileReference { line, is_secret })
     };
-    Ok(spans.into_iter().map(place).collect())
+    Ok(spans.into_iter().map(to_entry).collect())
 }
 
-fn collect(table: &DeTable<'_>, found: &mut Vec<ReferencedFile>) {
+fn collect_references(table: &DeTable<'_>, references: &mut Vec<ReferencedFile>) {
     for (key, value) in table {
         let key: &str = key.get_ref().as_ref();
         match value.get_ref() {
-            DeValue::String(name) if SITE_FILE_KEYS.contains(&key) && !name.starts_with(SITE_SPOKEN) => {
-                found.push(ReferencedFile {
+            DeValue::String(name) if SITE_FILE_KEYS.contains(&key) && !name.starts_with(SITE_TTS_PREFIX) => {
+                references.push(ReferencedFile {
                     path: name.to_string(),
                     span: value.span(),
                     is_secret: SITE_SECRET_KEYS.contains(&key),
                 });
             }
-            DeValue::Table(inner) => collect(inner, found),
+            DeValue::Table(inner) => collect_references(inner, references),
             DeValue::Array(items) => {
                 for item in items.iter() {
                     if let DeValue::Table(inner) = item.get_ref() {
-                        collect(inner, found);
+                        collect_references(inner, references);
                     }
                 }
             }
@@ -392,15 +392,15 @@ fn print_change(session: &Session, change: &Value) -> Result<Exit, Failure> {
 }
 
 fn change_text(change: &SiteChange) -> String {
-    let mut out: String = fold(&change.diff).iter().map(|line| format!("{}\n", text::sanitise(line))).collect();
-    let what = match (change.dry_run, change.diff.is_empty()) {
+    let mut out: String = fold_diff(&change.diff).iter().map(|line| format!("{}\n", text::sanitise(line))).collect();
+    let prefix = match (change.dry_run, change.diff.is_empty()) {
         (true, true) => "no changes; active:",
         (true, false) => "dry run, nothing changed; active:",
         (false, true) => "text changes only; active:",
         (false, false) => "active:",
     };
     out.push_str(&format!(
-        "{what} version {}; {} calls, {} agents affected\n",
+        "{prefix} version {}; {} calls, {} agents affected\n",
         change.version, change.calls_affected, change.agents_affected
     ));
     if !change.generated.is_empty() {
@@ -415,7 +415,7 @@ fn change_text(change: &SiteChange) -> String {
 }
 
 /// Collapses lines with consecutive numbers: `+ extension 1001-1020 (20)`.
-fn fold(lines: &[String]) -> Vec<String> {
+fn fold_diff(lines: &[String]) -> Vec<String> {
     let mut out: Vec<String> = Vec::new();
     let mut rest = lines;
     while let [first, after @ ..] = rest {
@@ -455,7 +455,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn lines_that_count_up_are_one_line() {
+    fn consecutive_diff_lines_are_folded() {
         let lines = |lines: &[&str]| lines.iter().map(ToString::to_string).collect::<Vec<_>>();
         let diff = lines(&[
             "+ service address 127.0.0.1",
@@ -476,24 +476,24 @@ mod tests {
             "- extension b098-b100 (3)",
             "+ queue main",
         ];
-        assert_eq!(fold(&diff), lines(&folded));
-        assert!(fold(&[]).is_empty());
+        assert_eq!(fold_diff(&diff), lines(&folded));
+        assert!(fold_diff(&[]).is_empty());
     }
 
     #[test]
-    fn site_is_sent_again_while_more_of_its_texts_are_spoken() {
-        let left = |left: &str| {
-            let problem = Problem { code: TEXTS_LEFT.to_owned(), what: left.to_owned(), place: None, next: None };
-            Err(Failure::Answered { exit: Exit::Refused, status: Some(422), problem })
+    fn site_is_resent_while_tts_progresses() {
+        let pending = |pending: &str| {
+            let problem = Problem { code: TTS_PENDING.to_owned(), what: pending.to_owned(), location: None, next: None };
+            Err(Failure::Api { exit: Exit::Refused, status: Some(422), problem })
         };
         // The count may rise again if the prompts do not fit in a node's memory.
-        for (last, is_applied) in [(Ok(Value::Null), true), (left("30 of 90"), false), (left("62 of 90"), false)] {
-            let mut answers = [left("62 of 90"), left("30 of 90"), last].into_iter();
-            let mut told = Vec::new();
-            let answer =
-                until_spoken(|| answers.next().expect("no further retry"), |left| told.push(left.to_owned()));
-            assert_eq!(answer.is_ok(), is_applied);
-            assert_eq!(told, ["62 of 90", "30 of 90"]);
+        for (last, is_applied) in [(Ok(Value::Null), true), (pending("30 of 90"), false), (pending("62 of 90"), false)] {
+            let mut responses = [pending("62 of 90"), pending("30 of 90"), last].into_iter();
+            let mut reported = Vec::new();
+            let result =
+                retry_while_tts_pending(|| responses.next().expect("no further retry"), |progress| reported.push(progress.to_owned()));
+            assert_eq!(result.is_ok(), is_applied);
+            assert_eq!(reported, ["62 of 90", "30 of 90"]);
         }
     }
 
@@ -502,14 +502,14 @@ mod tests {
         advert = \"say:No news\"\n[[extension]]\nfile = \"users.csv\"\n";
 
     #[test]
-    fn files_travel_along_under_the_path_written() {
-        let folder = tempfile::tempdir().expect("temp dir");
-        let site = folder.path().join("site.toml");
+    fn referenced_files_are_uploaded_under_their_paths() {
+        let dir = tempfile::tempdir().expect("temp dir");
+        let site = dir.path().join("site.toml");
         std::fs::write(&site, SITE).expect("written");
         for name in ["hello.wav", "hold.wav", "users.csv"] {
-            std::fs::write(folder.path().join(name), name).expect("written");
+            std::fs::write(dir.path().join(name), name).expect("written");
         }
-        let upload = read(&site, true, Missing::Refused).expect("readable");
+        let upload = read(&site, true, OnMissing::Fail).expect("readable");
         assert_eq!(upload.text, SITE);
         assert!(upload.dry_run);
         let names: Vec<_> = upload.attachments.keys().collect();
@@ -518,45 +518,45 @@ mod tests {
     }
 
     #[test]
-    fn a_missing_file_is_named_with_the_line_that_names_it() {
-        let folder = tempfile::tempdir().expect("temp dir");
-        let site = folder.path().join("site.toml");
+    fn missing_file_is_reported_with_its_line() {
+        let dir = tempfile::tempdir().expect("temp dir");
+        let site = dir.path().join("site.toml");
         std::fs::write(&site, SITE).expect("written");
-        std::fs::write(folder.path().join("users.csv"), "").expect("written");
-        std::fs::write(folder.path().join("hello.wav"), "").expect("written");
-        let left_out = read(&site, false, Missing::LeftOut).expect("readable");
-        assert_eq!(left_out.attachments.len(), 2);
-        match read(&site, false, Missing::Refused) {
-            Err(Failure::Attachment { what, place }) => {
+        std::fs::write(dir.path().join("users.csv"), "").expect("written");
+        std::fs::write(dir.path().join("hello.wav"), "").expect("written");
+        let partial = read(&site, false, OnMissing::Skip).expect("readable");
+        assert_eq!(partial.attachments.len(), 2);
+        match read(&site, false, OnMissing::Fail) {
+            Err(Failure::Attachment { what, location }) => {
                 assert!(what.starts_with("cannot read hold.wav"), "{what}");
-                assert!(place.ends_with("site.toml:10"), "{place}");
+                assert!(location.ends_with("site.toml:10"), "{location}");
             }
             other => panic!("expected an error: {other:?}"),
         }
     }
 
     #[test]
-    fn a_song_is_uploaded_and_an_oversized_file_is_reported() {
-        let folder = tempfile::tempdir().expect("temp dir");
-        let site = folder.path().join("site.toml");
+    fn large_file_is_uploaded_and_oversized_file_rejected() {
+        let dir = tempfile::tempdir().expect("temp dir");
+        let site = dir.path().join("site.toml");
         std::fs::write(&site, SITE).expect("written");
-        let song = File::create(folder.path().join("hold.wav")).expect("created");
+        let song = File::create(dir.path().join("hold.wav")).expect("created");
         song.set_len(42_000_000).expect("resized");
-        let upload = read(&site, true, Missing::LeftOut).expect("readable");
+        let upload = read(&site, true, OnMissing::Skip).expect("readable");
         assert_eq!(upload.attachments["hold.wav"].len(), 56_000_000);
         song.set_len(200 << 20).expect("resized");
-        for missing in [Missing::LeftOut, Missing::Refused] {
+        for missing in [OnMissing::Skip, OnMissing::Fail] {
             let problem = read(&site, true, missing).expect_err("too large").problem();
             assert!(problem.what.starts_with("hold.wav is too large (200 MiB)"));
         }
     }
 
     #[test]
-    fn no_toml_is_an_invalid_file_with_its_line() {
-        match named_files("site.toml", "[tenant]\nname = demo\n") {
+    fn invalid_toml_is_reported_with_its_line() {
+        match file_references("site.toml", "[tenant]\nname = demo\n") {
             Err(failure @ Failure::Site { .. }) => {
                 assert_eq!(failure.exit(), Exit::InvalidFile);
-                assert_eq!(failure.problem().place.as_deref(), Some("site.toml:2"));
+                assert_eq!(failure.problem().location.as_deref(), Some("site.toml:2"));
             }
             other => panic!("expected an error: {other:?}"),
         }

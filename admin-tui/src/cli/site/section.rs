@@ -30,7 +30,7 @@ pub enum SectionVerb {
 /// Runs a verb on `section`. Reads also cover `related`, if the token may read it.
 pub(crate) fn run(session: &Session, section: &str, related: Option<&str>, verb: SectionVerb) -> Result<Exit, Failure> {
     match verb {
-        SectionVerb::Edit(verb) => edit::run_in(session, section, verb),
+        SectionVerb::Edit(verb) => edit::run_for_section(session, section, verb),
         SectionVerb::Show { name } => edit::get(session, section, Some(&name)).or_else(|failure| match related {
             Some(related) if failure.exit() == Exit::NotFound => {
                 edit::get(session, related, Some(&name)).or(Err(failure))
@@ -41,7 +41,7 @@ pub(crate) fn run(session: &Session, section: &str, related: Option<&str>, verb:
             let mut rows = Vec::new();
             for listed in [section].into_iter().chain(related) {
                 let found = match session.client.call(objects_request(listed, None)) {
-                    Err(Failure::Answered { status: Some(403), .. }) if listed != section => continue,
+                    Err(Failure::Api { status: Some(403), .. }) if listed != section => continue,
                     found => found?,
                 };
                 for object in found.objects {
@@ -55,7 +55,7 @@ pub(crate) fn run(session: &Session, section: &str, related: Option<&str>, verb:
                 }
             }
             crate::cli::listing::sort_names(session.output, &OBJECT, &mut rows);
-            session.rows(&OBJECT, &rows)
+            session.print_rows(&OBJECT, &rows)
         }
     }
 }

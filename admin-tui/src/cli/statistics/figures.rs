@@ -4,7 +4,7 @@
 use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
-use strowger_api::{MEANINGS, OutcomeCount, ops};
+use strowger_api::{STAT_DEFINITIONS, OutcomeCount, ops};
 
 use crate::cli::call::cdr::{self, CdrFilterArgs, ListArgs, resolve_time};
 use crate::cli::{Session, recording};
@@ -92,14 +92,14 @@ pub enum IntervalArg {
 /// What the statistics cover: a kind, and optionally a single name.
 #[derive(Clone, Copy)]
 struct Subject<'a> {
-    of: &'static str,
+    kind: &'static str,
     name: Option<&'a str>,
 }
 
 impl Subject<'_> {
     /// Whether the statistics describe waiting callers rather than agent work.
     fn has_callers(self) -> bool {
-        !matches!(self.of, "agent" | "team")
+        !matches!(self.kind, "agent" | "team")
     }
 }
 
@@ -114,14 +114,14 @@ impl StatsArgs {
             ("tenant", &self.tenant),
             ("queue", &self.queue),
         ];
-        let mut given = all.into_iter().filter_map(|(of, given)| given.as_ref().map(|name| (of, name.as_deref())));
+        let mut given = all.into_iter().filter_map(|(kind, given)| given.as_ref().map(|name| (kind, name.as_deref())));
         let default = if self.pauses { "agent" } else { "queue" };
-        let (of, name) = given.next().unwrap_or((default, None));
-        Subject { of, name }
+        let (kind, name) = given.next().unwrap_or((default, None));
+        Subject { kind, name }
     }
 
     /// Query parameters for the period; `None` for totals since the cluster was created.
-    fn times(&self, now: jiff::Timestamp) -> Option<[(&'static str, Option<String>); 3]> {
+    fn period_query(&self, now: jiff::Timestamp) -> Option<[(&'static str, Option<String>); 3]> {
         let by = match self.by {
             None => "whole",
             Some(IntervalArg::Quarter) => "quarter",
@@ -132,14 +132,14 @@ impl StatsArgs {
         let last = self.last.map(|seconds| resolve_time(&format!("{seconds}s"), now));
         let from = last.or_else(|| self.from.as_deref().map(|from| resolve_time(from, now)));
         let from = from.or_else(|| self.yesterday.then(|| "yesterday".to_owned()));
-        let is_past = self.by.is_some() || from.is_some() || self.to.is_some();
+        let is_historical = self.by.is_some() || from.is_some() || self.to.is_some();
         let has_outcomes = self.outcomes || self.outcome.is_some();
-        let needs_one = self.today || self.calls.is_some() || has_outcomes || self.file.is_some();
-        if !is_past && !needs_one {
+        let needs_period = self.today || self.calls.is_some() || has_outcomes || self.file.is_some();
+        if !is_historical && !needs_period {
             return None;
         }
         let from = match from {
-            None if self.today || !is_past => Some("today".to_owned()),
+            None if self.today || !is_historical => Some("today".to_owned()),
             from => from,
         };
         let to = self.to.as_deref().map(|to| resolve_time(to, now));
@@ -149,128 +149,128 @@ impl StatsArgs {
 }
 
 /// Prints statistics, lists the calls behind one of them, or exports them.
-pub fn run(session: &Session, asked: &StatsArgs) -> Result<Exit, Failure> {
-    if let Some(channel) = &asked.channel {
-        return channels(session, asked, channel.as_deref());
+pub fn run(session: &Session, args: &StatsArgs) -> Result<Exit, Failure> {
+    if let Some(channel) = &args.channel {
+        return channels(session, args, channel.as_deref());
     }
-    let subject = asked.subject();
+    let subject = args.subject();
     let name = subject.name.map(ToString::to_string);
-    let mut query = vec![("of", Some(subject.of.to_owned())), ("name", name)];
-    let times = asked.times(jiff::Timestamp::now());
-    let is_past = times.is_some();
-    query.extend(times.into_iter().flatten());
-    if let Some(file) = &asked.file {
-        return write(session, &query, file);
+    let mut query = vec![("of", Some(subject.kind.to_owned())), ("name", name)];
+    let period = args.period_query(jiff::Timestamp::now());
+    let is_historical = period.is_some();
+    query.extend(period.into_iter().flatten());
+    if let Some(file) = &args.file {
+        return export(session, &query, file);
     }
-    let request = if is_past { ops::statistics_intervals() } else { ops::statistics_live() };
+    let request = if is_historical { ops::statistics_intervals() } else { ops::statistics_live() };
     let mut items = session.client.call(request.params(&query).json_items())?;
-    let figure = asked.outcome.as_ref().map(|_| "outcomes");
-    if let Some(figure) = asked.calls.as_deref().or(figure) {
-        return calls(session, subject, (figure, asked.outcome.as_ref()), &items);
+    let metric = args.outcome.as_ref().map(|_| "outcomes");
+    if let Some(metric) = args.calls.as_deref().or(metric) {
+        return calls(session, subject, (metric, args.outcome.as_ref()), &items);
     }
-    let shape = match (subject.has_callers(), is_past) {
-        _ if asked.outcomes => &shape::OUTCOME_CALLS,
-        _ if asked.pauses => &shape::PAUSES,
-        _ if asked.ivr.is_some() => &shape::IVR,
-        (true, false) => &shape::FIGURES,
-        (true, true) => &shape::FIGURES_INTERVAL,
-        (false, false) => &shape::WORK,
-        (false, true) => &shape::WORK_INTERVAL,
+    let shape = match (subject.has_callers(), is_historical) {
+        _ if args.outcomes => &shape::OUTCOME_CALLS,
+        _ if args.pauses => &shape::PAUSES,
+        _ if args.ivr.is_some() => &shape::IVR,
+        (true, false) => &shape::STATS,
+        (true, true) => &shape::STATS_INTERVAL,
+        (false, false) => &shape::AGENT_STATS,
+        (false, true) => &shape::AGENT_STATS_INTERVAL,
     };
     session.localise(shape, &mut items);
     // JSON output already includes the outcomes.
-    if asked.outcomes && session.output != Output::Json {
+    if args.outcomes && session.output != Output::Json {
         items = by_outcome(&items, session.output == Output::Table);
-        return session.rows(shape, &items);
+        return session.print_rows(shape, &items);
     }
-    if asked.pauses && session.output != Output::Json {
+    if args.pauses && session.output != Output::Json {
         items = items.iter().flat_map(pauses).collect();
     }
-    if session.output != Output::Table || asked.pauses || asked.ivr.is_some() {
-        return session.rows(shape, &items);
+    if session.output != Output::Table || args.pauses || args.ivr.is_some() {
+        return session.print_rows(shape, &items);
     }
     match items.as_slice() {
-        [one] if subject.name.is_some() && asked.by.is_none() => session.print(&in_words(one, subject.has_callers())),
+        [stats] if subject.name.is_some() && args.by.is_none() => session.print(&format_details(stats, subject.has_callers())),
         _ => session.print(&with_legend(shape, &items, subject.has_callers())),
     }
 }
 
 /// Statistics of digital channels.
-fn channels(session: &Session, asked: &StatsArgs, channel: Option<&str>) -> Result<Exit, Failure> {
-    let subject = asked.subject();
-    let (of, shape) =
+fn channels(session: &Session, args: &StatsArgs, channel: Option<&str>) -> Result<Exit, Failure> {
+    let subject = args.subject();
+    let (kind, shape) =
         if subject.has_callers() { ("channel", &shape::CHANNEL) } else { ("agent_channel", &shape::AGENT_CHANNEL) };
-    let times = asked.times(jiff::Timestamp::now());
-    let request = if times.is_some() { ops::statistics_intervals() } else { ops::statistics_live() };
-    let mut query = vec![("of", Some(of.to_owned()))];
-    query.extend(times.into_iter().flatten());
-    if let Some(file) = &asked.file {
+    let period = args.period_query(jiff::Timestamp::now());
+    let request = if period.is_some() { ops::statistics_intervals() } else { ops::statistics_live() };
+    let mut query = vec![("of", Some(kind.to_owned()))];
+    query.extend(period.into_iter().flatten());
+    if let Some(file) = &args.file {
         if let Some(name) = channel.or(subject.name) {
             return Err(Failure::usage("--file exports all channels", format!("omit {name}, or use --output csv")));
         }
-        return write(session, &query, file);
+        return export(session, &query, file);
     }
     let mut items = session.client.call(request.params(&query).json_items())?;
     // The node resolves prefixes and agents' names.
     let resolve = |name| {
-        let request = ops::statistics_live().param("of", subject.of);
+        let request = ops::statistics_live().param("of", subject.kind);
         session.client.call(request.param("name", name))
     };
     let resolved = subject.name.map(resolve).transpose()?;
-    items.retain(|one| {
-        let (own, owner) = one["name"].as_str().and_then(|name| name.split_once(':')).unwrap_or_default();
-        channel.is_none_or(|channel| channel == own)
-            && resolved.as_ref().is_none_or(|found| found.first().is_some_and(|one| one.name == owner))
+    items.retain(|stats| {
+        let (item_channel, owner) = stats["name"].as_str().and_then(|name| name.split_once(':')).unwrap_or_default();
+        channel.is_none_or(|channel| channel == item_channel)
+            && resolved.as_ref().is_none_or(|matches| matches.first().is_some_and(|stats| stats.name == owner))
     });
     session.localise(shape, &mut items);
-    if asked.outcomes && session.output != Output::Json {
-        let lines = by_outcome(&items, session.output == Output::Table);
-        return session.rows(&shape::OUTCOME_CALLS, &lines);
+    if args.outcomes && session.output != Output::Json {
+        let rows = by_outcome(&items, session.output == Output::Table);
+        return session.print_rows(&shape::OUTCOME_CALLS, &rows);
     }
-    session.rows(shape, &items)
+    session.print_rows(shape, &items)
 }
 
 /// One line for each pause reason.
-fn pauses(one: &Value) -> impl Iterator<Item = Value> {
-    one["pauses"].as_array().into_iter().flatten().map(|pause| {
-        let mut line = one.clone();
+fn pauses(stats: &Value) -> impl Iterator<Item = Value> {
+    stats["pauses"].as_array().into_iter().flatten().map(|pause| {
+        let mut row = stats.clone();
         for field in ["reason", "paused_ms"] {
-            line[field] = pause[field].clone();
+            row[field] = pause[field].clone();
         }
-        line
+        row
     })
 }
 
 /// One row per outcome, each group followed by its children.
 fn by_outcome(items: &[Value], is_table: bool) -> Vec<Value> {
-    let mut lines = Vec::new();
-    for one in items {
-        for (outcome, is_below) in outcomes(one) {
-            let indent = if is_below && is_table { "  " } else { "" };
-            lines.push(json!({
-                "tenant": one["tenant"], "of": one["of"], "name": one["name"],
-                "from_at": one["from_at"], "to_at": one["to_at"],
+    let mut rows = Vec::new();
+    for stats in items {
+        for (outcome, is_child) in outcomes(stats) {
+            let indent = if is_child && is_table { "  " } else { "" };
+            rows.push(json!({
+                "tenant": stats["tenant"], "of": stats["of"], "name": stats["name"],
+                "from_at": stats["from_at"], "to_at": stats["to_at"],
                 "outcome": format!("{indent}{}", outcome.outcome), "calls": outcome.calls,
             }));
         }
     }
-    lines
+    rows
 }
 
 /// Flattens a row's outcomes, each with a flag that marks it as a child of the preceding group.
-fn outcomes(one: &Value) -> Vec<(OutcomeCount, bool)> {
-    let groups = serde_json::from_value::<Vec<OutcomeCount>>(one["outcomes"].clone());
+fn outcomes(stats: &Value) -> Vec<(OutcomeCount, bool)> {
+    let groups = serde_json::from_value::<Vec<OutcomeCount>>(stats["outcomes"].clone());
     // An older node sends no outcomes.
     let groups = groups.unwrap_or_default().into_iter();
-    let all = groups.flat_map(|mut group| {
-        let below = std::mem::take(&mut group.below).into_iter();
-        std::iter::once((group, false)).chain(below.map(|one| (one, true)))
+    let flattened = groups.flat_map(|mut group| {
+        let children = std::mem::take(&mut group.children).into_iter();
+        std::iter::once((group, false)).chain(children.map(|count| (count, true)))
     });
-    all.collect()
+    flattened.collect()
 }
 
 /// Metrics that apply to queues but not to agents.
-const OF_CALLERS: [&str; 9] = [
+const CALLER_METRICS: [&str; 9] = [
     "offered",
     "abandoned",
     "overflowed",
@@ -283,37 +283,37 @@ const OF_CALLERS: [&str; 9] = [
 ];
 
 /// Agent time metrics. Queues have none, because an agent may serve several at once.
-const OF_STAFF: [&str; 3] = ["staffed_ms", "paused_ms", "occupancy_permille"];
+const STAFF_METRICS: [&str; 3] = ["staffed_ms", "paused_ms", "occupancy_permille"];
 
-const OF_IVR: [&str; 3] = ["ivr_calls", "self_service", "containment_permille"];
+const IVR_METRICS: [&str; 3] = ["ivr_calls", "self_service", "containment_permille"];
 
 /// Formats one subject's metrics, one per line, with their definitions.
-fn in_words(one: &Value, has_callers: bool) -> String {
-    let has = |field: &str| one[field].as_u64().is_some_and(|count| count > 0);
+fn format_details(stats: &Value, has_callers: bool) -> String {
+    let has = |field: &str| stats[field].as_u64().is_some_and(|count| count > 0);
     let has_staff = !has_callers || has("staffed_ms");
-    let meant = MEANINGS
+    let applicable = STAT_DEFINITIONS
         .iter()
-        .filter(|meaning| has_callers || !OF_CALLERS.contains(&meaning.field))
-        .filter(|meaning| has_staff || !OF_STAFF.contains(&meaning.field))
-        .filter(|meaning| has("outbound") || !meaning.field.starts_with("outbound"))
-        .filter(|meaning| has("ivr_calls") || !OF_IVR.contains(&meaning.field));
-    let lines = meant.map(|meaning| {
-        let words = match meaning.field {
-            "sl_permille" => one["sl_words"].as_str().unwrap_or_default(),
-            _ => meaning.words,
+        .filter(|definition| has_callers || !CALLER_METRICS.contains(&definition.field))
+        .filter(|definition| has_staff || !STAFF_METRICS.contains(&definition.field))
+        .filter(|definition| has("outbound") || !definition.field.starts_with("outbound"))
+        .filter(|definition| has("ivr_calls") || !IVR_METRICS.contains(&definition.field));
+    let lines = applicable.map(|definition| {
+        let description = match definition.field {
+            "sl_permille" => stats["sl_words"].as_str().unwrap_or_default(),
+            _ => definition.description,
         };
-        let value = render::cell(meaning.field, &one[meaning.field]);
-        json!({ "figure": meaning.label(), "value": value, "words": words })
+        let value = render::cell(definition.field, &stats[definition.field]);
+        json!({ "figure": definition.label(), "value": value, "words": description })
     });
-    let outcomes = outcomes(one).into_iter().map(|(outcome, is_below)| {
-        let indent = if is_below { "  " } else { "" };
+    let outcomes = outcomes(stats).into_iter().map(|(outcome, is_child)| {
+        let indent = if is_child { "  " } else { "" };
         json!({
             "figure": format!("{indent}outcome {}", outcome.outcome),
             "value": outcome.calls.to_string(),
             "words": "calls with this outcome; list them with --outcome NAME",
         })
     });
-    let pauses = pauses(one).map(|pause| {
+    let pauses = pauses(stats).map(|pause| {
         json!({
             "figure": format!("not ready: {}", render::cell("reason", &pause["reason"])),
             "value": render::cell("paused_ms", &pause["paused_ms"]),
@@ -321,34 +321,34 @@ fn in_words(one: &Value, has_callers: bool) -> String {
         })
     });
     let lines: Vec<Value> = lines.chain(pauses).chain(outcomes).collect();
-    let name = render::cell("name", &one["name"]);
-    let time = match (&one["from_at"], &one["to_at"]) {
+    let name = render::cell("name", &stats["name"]);
+    let time = match (&stats["from_at"], &stats["to_at"]) {
         (Value::String(from), Value::String(to)) => {
             let [from, to] = [from, to].map(|time| text::format_timestamp(time));
             format!("{from} to {to}")
         }
         _ => "since cluster creation".to_owned(),
     };
-    let table = render::list(Output::Table, &shape::FIGURE, &lines);
+    let table = render::list(Output::Table, &shape::STATISTIC, &lines);
     format!("{name}, {time}\n\n{table}")
 }
 
 /// Formats a statistics table, followed by the service level formulas it uses.
 fn with_legend(shape: &Shape, items: &[Value], has_callers: bool) -> String {
     let mut text = render::list(Output::Table, shape, items);
-    let mut known: Vec<String> = Vec::new();
-    for one in items.iter().filter(|_| has_callers) {
-        let [formula, words] = ["sl_formula", "sl_words"].map(|field| one[field].as_str());
-        let (Some(formula), Some(words)) = (formula, words) else {
+    let mut legend: Vec<String> = Vec::new();
+    for stats in items.iter().filter(|_| has_callers) {
+        let [formula, description] = ["sl_formula", "sl_words"].map(|field| stats[field].as_str());
+        let (Some(formula), Some(description)) = (formula, description) else {
             continue;
         };
-        let line = format!("{}: {}\n", text::sanitise(formula), text::sanitise(words));
-        if !words.is_empty() && !known.contains(&line) {
-            known.push(line);
+        let line = format!("{}: {}\n", text::sanitise(formula), text::sanitise(description));
+        if !description.is_empty() && !legend.contains(&line) {
+            legend.push(line);
         }
     }
-    if !known.is_empty() {
-        text.push_str(&format!("\n{}", known.concat()));
+    if !legend.is_empty() {
+        text.push_str(&format!("\n{}", legend.concat()));
     }
     text
 }
@@ -357,13 +357,13 @@ fn with_legend(shape: &Shape, items: &[Value], has_callers: bool) -> String {
 fn calls(
     session: &Session,
     subject: Subject<'_>,
-    (figure, outcome): (&str, Option<&String>),
+    (metric, outcome): (&str, Option<&String>),
     items: &[Value],
 ) -> Result<Exit, Failure> {
     let mut selection =
-        CdrFilterArgs { counted: Some(figure.to_owned()), outcome: outcome.cloned(), ..CdrFilterArgs::default() };
+        CdrFilterArgs { counted: Some(metric.to_owned()), outcome: outcome.cloned(), ..CdrFilterArgs::default() };
     let name = subject.name.map(str::to_owned);
-    match subject.of {
+    match subject.kind {
         "agent" => selection.agent = name,
         "team" => selection.team = name,
         "client" => selection.client = name,
@@ -371,29 +371,29 @@ fn calls(
         "tenant" => {}
         _ => {
             return Err(Failure::usage(
-                format!("cannot list calls for {} statistics", subject.of),
+                format!("cannot list calls for {} statistics", subject.kind),
                 "use --agent ID or --queue NAME",
             ));
         }
     }
     // All rows share one interval here, so any of them gives the period.
-    let time = |field: &str| items.iter().find_map(|one| one[field].as_str());
+    let time = |field: &str| items.iter().find_map(|stats| stats[field].as_str());
     let (Some(from), Some(to)) = (time("from_at"), time("to_at")) else {
-        return session.rows(&shape::CDR, &[]);
+        return session.print_rows(&shape::CDR, &[]);
     };
     (selection.from, selection.to) = (Some(from.to_owned()), Some(to.to_owned()));
-    let wanted = ListArgs { selection, limit: Some(limits::FIGURE_CALLS_MAX), ..ListArgs::default() };
-    cdr::list(session, &wanted)
+    let args = ListArgs { selection, limit: Some(limits::DRILL_DOWN_CALLS_MAX), ..ListArgs::default() };
+    cdr::list(session, &args)
 }
 
-fn write(session: &Session, query: &[(&str, Option<String>)], file: &Path) -> Result<Exit, Failure> {
-    let ending = file.extension().unwrap_or_default();
+fn export(session: &Session, query: &[(&str, Option<String>)], file: &Path) -> Result<Exit, Failure> {
+    let extension = file.extension().unwrap_or_default();
     let mut formats = ["xlsx", "csv"].into_iter();
-    let format = formats.find(|format| ending.eq_ignore_ascii_case(format));
+    let format = formats.find(|format| extension.eq_ignore_ascii_case(format));
     let format = format
         .ok_or_else(|| Failure::usage(format!("unsupported file type {}", file.display()), "use .xlsx or .csv"))?;
     let request = ops::statistics_export().params(query).param("format", format);
-    recording::download_audio(session, request.target(), file)
+    recording::download_to_file(session, request.target(), file)
 }
 
 #[cfg(test)]
@@ -403,15 +403,15 @@ mod tests {
     use super::*;
 
     #[derive(Parser)]
-    struct Line {
+    struct TestCli {
         #[command(flatten)]
-        figures: StatsArgs,
+        stats: StatsArgs,
     }
 
     #[test]
-    fn times_are_those_that_people_mean() {
+    fn period_options_map_to_query_parameters() {
         let now: jiff::Timestamp = "2026-11-22T09:00:00Z".parse().expect("valid timestamp");
-        for (line, wanted) in [
+        for (line, expected) in [
             ("", None),
             ("--queue main", None),
             ("--today", Some("&by=whole&from=today")),
@@ -425,43 +425,43 @@ mod tests {
             ("--outcomes", Some("&by=whole&from=today")),
             ("--outcomes --by day", Some("&by=day")),
         ] {
-            let words = std::iter::once("figures").chain(line.split_whitespace());
-            let parsed = Line::try_parse_from(words);
-            let asked = parsed.map_err(|why| why.to_string()).expect(line).figures;
+            let argv = std::iter::once("figures").chain(line.split_whitespace());
+            let parsed = TestCli::try_parse_from(argv);
+            let args = parsed.map_err(|error| error.to_string()).expect(line).stats;
             let base = ops::statistics_intervals().param("of", "queue");
-            let query = asked.times(now).map(|times| base.clone().params(&times).target().replace(base.target(), ""));
-            assert_eq!(query.as_deref(), wanted, "{line}");
+            let query = args.period_query(now).map(|period| base.clone().params(&period).target().replace(base.target(), ""));
+            assert_eq!(query.as_deref(), expected, "{line}");
         }
     }
 
     #[test]
-    fn one_subject_has_its_formulas_beside_it() {
-        let one = json!({"name": "main", "offered": 12, "sl_permille": 800, "asa_ms": 9_000,
+    fn single_subject_shows_metric_definitions() {
+        let value = json!({"name": "main", "offered": 12, "sl_permille": 800, "asa_ms": 9_000,
             "sl_words": "answered within 0:20, divided by all offered"});
-        let text = in_words(&one, true);
-        for wanted in ["main, since cluster creation", "80.0%", "divided by all offered", "0:09"] {
-            assert!(text.contains(wanted), "{wanted}: {text}");
+        let text = format_details(&value, true);
+        for expected in ["main, since cluster creation", "80.0%", "divided by all offered", "0:09"] {
+            assert!(text.contains(expected), "{expected}: {text}");
         }
-        assert!(!in_words(&one, false).contains("service level"));
+        assert!(!format_details(&value, false).contains("service level"));
         assert!(!text.contains("signed in"), "a queue has no agent time metrics");
-        assert!(in_words(&one, false).contains("occupancy"));
+        assert!(format_details(&value, false).contains("occupancy"));
     }
 
     #[test]
-    fn outcomes_stand_below_their_group() {
+    fn outcomes_are_indented_under_their_group() {
         let late = json!({"outcome": "complaint/late", "calls": 2});
         let complaint = json!({"outcome": "complaint", "calls": 3, "below": [late]});
-        let one = json!({"name": "main", "outcomes": [complaint, {"outcome": "order", "calls": 1}]});
-        let lines = by_outcome(std::slice::from_ref(&one), true);
-        let told = render::list(Output::Table, &shape::OUTCOME_CALLS, &lines);
-        let told: Vec<&str> = told.lines().collect();
-        let wanted = [
+        let value = json!({"name": "main", "outcomes": [complaint, {"outcome": "order", "calls": 1}]});
+        let lines = by_outcome(std::slice::from_ref(&value), true);
+        let actual = render::list(Output::Table, &shape::OUTCOME_CALLS, &lines);
+        let actual: Vec<&str> = actual.lines().collect();
+        let expected = [
             "FROM  TO  NAME  OUTCOME           CALLS",
             "-     -   main  complaint             3",
             "-     -   main    complaint/late      2",
             "-     -   main  order                 1",
         ];
-        assert_eq!(told, wanted);
-        assert!(in_words(&one, false).contains("outcome complaint/late"));
+        assert_eq!(actual, expected);
+        assert!(format_details(&value, false).contains("outcome complaint/late"));
     }
 }

@@ -62,15 +62,15 @@ fn print_schema(session: &Session, table: Option<String>) -> Result<Exit, Failur
     }
     let tables: Value = session.client.call(ops::sql_schema().params(&[("table", table)]).json())?;
     let columns: Vec<Value> = session.client.decode(&tables[0]["columns"])?;
-    session.rows(&shape::SQL_COLUMN, &columns)
+    session.print_rows(&shape::SQL_COLUMN, &columns)
 }
 
 /// Reads a file, or else stdin.
 fn read_sql(path: Option<&Path>) -> Result<String, Failure> {
     let name = path.unwrap_or(Path::new("stdin")).display();
-    let failure = |why: &str| {
+    let failure = |reason: &str| {
         Failure::usage(
-            format!("cannot read SQL from {name}: {why}"),
+            format!("cannot read SQL from {name}: {reason}"),
             format!("pass UTF-8 text of at most {SQL_BYTES_MAX} bytes"),
         )
     };

@@ -54,8 +54,8 @@ fn rows(replay: &Replay) -> Vec<Value> {
         let id = format!("{}{}", agent.id, if agent.former { " (former)" } else { "" });
         json!({
             "agent": id, "name": agent.name, "state": agent.state, "state_ms": agent.state_ms,
-            "total_ms": agent.total_ms, "detail": agent.reason, "queue": contact.map(|one| &one.queue),
-            "party": contact.and_then(customer), "contact": contact.map(|one| &one.id),
+            "total_ms": agent.total_ms, "detail": agent.reason, "queue": contact.map(|contact| &contact.queue),
+            "party": contact.and_then(customer), "contact": contact.map(|contact| &contact.id),
         })
     });
     waiting.chain(agents).collect()

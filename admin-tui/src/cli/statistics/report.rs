@@ -66,7 +66,7 @@ pub fn run(session: &Session, verb: ReportVerb) -> Result<Exit, Failure> {
                 ("client", args.client),
                 ("language", args.language),
             ];
-            recording::download_audio(session, ops::report_html().params(&query).target(), &args.file)
+            recording::download_to_file(session, ops::report_html().params(&query).target(), &args.file)
         }
     }
 }

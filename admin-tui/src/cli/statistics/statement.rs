@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use clap::Subcommand;
 use serde_json::{Value, json};
-use strowger_api::{Statement, StatementCharge, StatementFigure, ops};
+use strowger_api::{Statement, StatementCharge, StatementMetric, ops};
 
 use crate::cli::call::cdr::{self, CdrFilterArgs, ListArgs};
 use crate::cli::{Session, recording};
@@ -57,84 +57,84 @@ pub struct ExportArgs {
 
 pub fn run(session: &Session, verb: &StatementVerb) -> Result<Exit, Failure> {
     match verb {
-        StatementVerb::Show(asked) if asked.calls.is_some() || asked.outcome.is_some() => calls(session, asked),
-        StatementVerb::Show(asked) => show(session, asked),
-        StatementVerb::Export(asked) => export(session, asked),
+        StatementVerb::Show(args) if args.calls.is_some() || args.outcome.is_some() => calls(session, args),
+        StatementVerb::Show(args) => show(session, args),
+        StatementVerb::Export(args) => export(session, args),
     }
 }
 
-fn show(session: &Session, asked: &ShowArgs) -> Result<Exit, Failure> {
-    let request = ops::statement_show(&asked.client, &asked.month);
+fn show(session: &Session, args: &ShowArgs) -> Result<Exit, Failure> {
+    let request = ops::statement_show(&args.client, &args.month);
     if session.output == Output::Json {
         let statement = session.client.call(request.json())?;
         return session.print(&render::json(&statement));
     }
     let statement = session.client.call(request)?;
     if session.output == Output::Csv {
-        let lines = lines(&statement);
+        let lines = csv_rows(&statement);
         return session.print(&render::list(Output::Csv, &shape::STATEMENT, &lines));
     }
     let zone = session.zone();
-    session.print(&in_words(&statement, |time| text::local(time, &zone)))
+    session.print(&format_statement(&statement, |time| text::local(time, &zone)))
 }
 
 /// Lists the calls counted in a metric, or those with an outcome.
-fn calls(session: &Session, asked: &ShowArgs) -> Result<Exit, Failure> {
-    let figure = asked.calls.clone();
+fn calls(session: &Session, args: &ShowArgs) -> Result<Exit, Failure> {
+    let metric = args.calls.clone();
     let selection = CdrFilterArgs {
-        client: Some(asked.client.clone()),
-        month: Some(asked.month.clone()),
-        statement: Some(figure.unwrap_or_else(|| "contacts".to_owned())),
-        outcome: asked.outcome.clone(),
+        client: Some(args.client.clone()),
+        month: Some(args.month.clone()),
+        statement: Some(metric.unwrap_or_else(|| "contacts".to_owned())),
+        outcome: args.outcome.clone(),
         ..CdrFilterArgs::default()
     };
-    let wanted = ListArgs { selection, limit: Some(limits::FIGURE_CALLS_MAX), ..ListArgs::default() };
-    cdr::list(session, &wanted)
+    let list_args = ListArgs { selection, limit: Some(limits::DRILL_DOWN_CALLS_MAX), ..ListArgs::default() };
+    cdr::list(session, &list_args)
 }
 
-fn export(session: &Session, asked: &ExportArgs) -> Result<Exit, Failure> {
-    let format = format_of(&asked.file)?;
-    let request = ops::statement_export(&asked.client, &asked.month)
+fn export(session: &Session, args: &ExportArgs) -> Result<Exit, Failure> {
+    let format = export_format(&args.file)?;
+    let request = ops::statement_export(&args.client, &args.month)
         .param("format", format)
-        .param("costs", asked.costs)
-        .params(&[("language", asked.language.clone())]);
-    recording::download_audio(session, request.target(), &asked.file)
+        .param("costs", args.costs)
+        .params(&[("language", args.language.clone())]);
+    recording::download_to_file(session, request.target(), &args.file)
 }
 
-fn format_of(file: &Path) -> Result<&'static str, Failure> {
-    let ending = file.extension().unwrap_or_default();
+fn export_format(file: &Path) -> Result<&'static str, Failure> {
+    let extension = file.extension().unwrap_or_default();
     let mut formats = ["html", "xlsx"].into_iter();
-    let format = formats.find(|format| ending.eq_ignore_ascii_case(format));
+    let format = formats.find(|format| extension.eq_ignore_ascii_case(format));
     format.ok_or_else(|| Failure::usage(format!("unsupported file type {}", file.display()), "use .html or .xlsx"))
 }
 
 /// Formats a metric's value according to its unit.
-fn told(figure: &StatementFigure) -> String {
-    match (figure.value, figure.unit.as_str()) {
+fn format_metric(metric: &StatementMetric) -> String {
+    match (metric.value, metric.unit.as_str()) {
         (None, _) => "-".to_owned(),
         (Some(ms), "ms") => text::duration(ms),
-        (Some(share), "permille") => text::format_percent(share),
+        (Some(ratio), "permille") => text::format_percent(ratio),
         (Some(count), _) => count.to_string(),
     }
 }
 
 /// All values as rows of a single table, for CSV output.
-fn lines(statement: &Statement) -> Vec<Value> {
-    let figures = statement.figures.iter().chain(&statement.outcomes);
-    let figures = figures.map(|line| {
-        json!({ "part": line.part, "name": line.name, "title": line.title, "value": line.value,
+fn csv_rows(statement: &Statement) -> Vec<Value> {
+    let stats = statement.metrics.iter().chain(&statement.outcomes);
+    let stats = stats.map(|line| {
+        json!({ "part": line.section, "name": line.name, "title": line.title, "value": line.value,
             "unit": line.unit })
     });
-    let charges = |part: &'static str, lines: &[StatementCharge]| -> Vec<Value> {
+    let charges = |section: &'static str, lines: &[StatementCharge]| -> Vec<Value> {
         let lines = lines.iter().map(|line| {
-            json!({ "part": part, "name": line.per, "title": line.title, "value": quantity(line),
+            json!({ "part": section, "name": line.per, "title": line.title, "value": quantity(line),
                 "unit": "units", "price": line.price, "sum": line.sum })
         });
         lines.collect()
     };
     let prices = charges("prices", &statement.prices);
     let costs = charges("costs", &statement.costs);
-    figures.chain(prices).chain(costs).collect()
+    stats.chain(prices).chain(costs).collect()
 }
 
 fn quantity(line: &StatementCharge) -> Value {
@@ -142,29 +142,29 @@ fn quantity(line: &StatementCharge) -> Value {
 }
 
 /// Formats the statement for the terminal.
-fn in_words(statement: &Statement, clock: impl Fn(&str) -> String) -> String {
-    let mut text = heading(statement, clock);
-    let figures = statement.figures.iter().chain(&statement.outcomes);
-    let figures = figures.map(|line| {
-        let name = (line.calls.is_some() && line.part != "outcomes").then_some(&line.name);
-        json!({ "part": line.part, "title": line.title, "told": told(line), "words": line.words,
+fn format_statement(statement: &Statement, format_time: impl Fn(&str) -> String) -> String {
+    let mut text = heading(statement, format_time);
+    let stats = statement.metrics.iter().chain(&statement.outcomes);
+    let stats = stats.map(|line| {
+        let name = (line.calls.is_some() && line.section != "outcomes").then_some(&line.name);
+        json!({ "part": line.section, "title": line.title, "told": format_metric(line), "words": line.description,
             "calls": name })
     });
-    let figures: Vec<Value> = figures.collect();
-    if !figures.is_empty() {
-        let table = render::list(Output::Table, &shape::STATEMENT, &figures);
+    let stats: Vec<Value> = stats.collect();
+    if !stats.is_empty() {
+        let table = render::list(Output::Table, &shape::STATEMENT, &stats);
         text.push_str(&format!("\n{table}"));
     }
-    let (paid, spent) = (&statement.total, &statement.cost);
-    let each = [&statement.total_per_contact, &statement.cost_per_contact];
-    text.push_str(&money(statement, "price", &statement.prices, [paid, each[0]]));
-    let house = "internal cost";
-    text.push_str(&money(statement, house, &statement.costs, [spent, each[1]]));
+    let (total, cost) = (&statement.total, &statement.cost);
+    let per_contact = [&statement.total_per_contact, &statement.cost_per_contact];
+    text.push_str(&format_charges(statement, "price", &statement.prices, [total, per_contact[0]]));
+    let cost_title = "internal cost";
+    text.push_str(&format_charges(statement, cost_title, &statement.costs, [cost, per_contact[1]]));
     if !statement.prices.is_empty() || !statement.costs.is_empty() {
         text.push_str(&format!("{}\n", text::sanitise(&statement.rounding)));
     }
     if !statement.changes.is_empty() {
-        let changes: Vec<Value> = statement.changes.iter().map(|one| json!(one)).collect();
+        let changes: Vec<Value> = statement.changes.iter().map(|change| json!(change)).collect();
         let table = render::list(Output::Table, &shape::STATEMENT_CHANGE, &changes);
         text.push_str(&format!("\nchanged since it was sent\n{table}"));
     }
@@ -173,19 +173,19 @@ fn in_words(statement: &Statement, clock: impl Fn(&str) -> String) -> String {
 }
 
 /// The client, the month, and when the statement was generated.
-fn heading(statement: &Statement, clock: impl Fn(&str) -> String) -> String {
+fn heading(statement: &Statement, format_time: impl Fn(&str) -> String) -> String {
     let mut text = format!("{}, {}", text::sanitise(&statement.title), statement.month);
-    if !statement.is_over {
+    if !statement.is_complete {
         text.push_str(", month to date");
     }
-    if !statement.made_at.is_empty() {
-        text.push_str(&format!("\ngenerated {}", clock(&statement.made_at)));
+    if !statement.generated_at.is_empty() {
+        text.push_str(&format!("\ngenerated {}", format_time(&statement.generated_at)));
     }
     if let Some(sent_at) = &statement.sent_at {
-        text.push_str(&format!("\nsent with data as of {}", clock(sent_at)));
+        text.push_str(&format!("\nsent with data as of {}", format_time(sent_at)));
     }
     if let Some(deleted_to) = &statement.deleted_to_at {
-        let until = clock(deleted_to);
+        let until = format_time(deleted_to);
         text.push_str(&format!("\nCDRs up to {until} have expired, so the statement cannot be recalculated"));
     }
     text.push('\n');
@@ -193,11 +193,11 @@ fn heading(statement: &Statement, clock: impl Fn(&str) -> String) -> String {
 }
 
 /// Formats charges with their total and per-contact amount; empty if there are none.
-fn money(
+fn format_charges(
     statement: &Statement,
     title: &str,
     charges: &[StatementCharge],
-    [total, each]: [&Option<String>; 2],
+    [total, per_contact]: [&Option<String>; 2],
 ) -> String {
     let Some(total) = total.as_ref().filter(|_| !charges.is_empty()) else {
         return String::new();
@@ -210,8 +210,8 @@ fn money(
     let lines: Vec<Value> = charges.iter().map(row).collect();
     let table = render::list(Output::Table, &shape::STATEMENT_CHARGE, &lines);
     let total = format!("{total} {}", text::sanitise(&statement.currency));
-    let each = each.as_deref().unwrap_or("-");
-    format!("\n{title}\n{table}total {}, per contact {each}\n", total.trim_end())
+    let per_contact = per_contact.as_deref().unwrap_or("-");
+    format!("\n{title}\n{table}total {}, per contact {per_contact}\n", total.trim_end())
 }
 
 #[cfg(test)]
@@ -240,25 +240,25 @@ mod tests {
     }
 
     #[test]
-    fn people_read_the_month_with_the_names_that_lead_on() {
-        let told = in_words(&statement(), str::to_owned);
-        for wanted in [
+    fn table_shows_metrics_and_drill_down_names() {
+        let text = format_statement(&statement(), str::to_owned);
+        for expected in [
             "Acme, 2026-11, month to date",
             "79.3%",
             "1:01",
             "total 9.60 CNY, per contact 0.80",
             "changed since it was sent",
         ] {
-            assert!(told.contains(wanted), "{wanted}: {told}");
+            assert!(text.contains(expected), "{expected}: {text}");
         }
-        let answered = told.lines().find(|line| line.contains("answered by"));
-        assert!(answered.is_some_and(|line| line.ends_with("answered")), "{told}");
-        assert!(!told.contains("internal cost"), "{told}");
+        let answered = text.lines().find(|line| line.contains("answered by"));
+        assert!(answered.is_some_and(|line| line.ends_with("answered")), "{text}");
+        assert!(!text.contains("internal cost"), "{text}");
     }
 
     #[test]
-    fn programs_get_one_table_of_all_numbers() {
-        let table = render::list(Output::Csv, &shape::STATEMENT, &lines(&statement()));
+    fn csv_has_all_values_in_one_table() {
+        let table = render::list(Output::Csv, &shape::STATEMENT, &csv_rows(&statement()));
         let lines: Vec<&str> = table.lines().collect();
         assert_eq!(lines[0], "part,name,title,value,unit,price,sum");
         assert_eq!(lines[1], "volume,answered,answered,12,calls,,");

@@ -59,22 +59,22 @@ pub struct CallsArgs {
 pub fn run(session: &Session, verb: TargetVerb) -> Result<Exit, Failure> {
     match verb {
         TargetVerb::History { name, period } => history(session, &name, &period),
-        TargetVerb::Calls(asked) => calls(session, asked, |selection| &mut selection.target),
-        TargetVerb::Edit(verb) => edit::run_in(session, "target", verb),
+        TargetVerb::Calls(args) => calls(session, args, |selection| &mut selection.target),
+        TargetVerb::Edit(verb) => edit::run_for_section(session, "target", verb),
     }
 }
 
 pub fn canary(session: &Session, verb: CanaryVerb) -> Result<Exit, Failure> {
     match verb {
-        CanaryVerb::Calls(asked) => calls(session, asked, |selection| &mut selection.canary),
-        CanaryVerb::Edit(verb) => edit::run_in(session, "canary", verb),
+        CanaryVerb::Calls(args) => calls(session, args, |selection| &mut selection.canary),
+        CanaryVerb::Edit(verb) => edit::run_for_section(session, "canary", verb),
     }
 }
 
 pub fn print_canary(session: &Session, mut canary: Value) -> Result<Exit, Failure> {
     let fields = canary.as_object_mut().filter(|_| session.output == Output::Table);
     let results = fields.and_then(|fields| fields.remove("targets"));
-    let exit = session.one(&shape::CANARY, &canary)?;
+    let exit = session.print_item(&shape::CANARY, &canary)?;
     let Some(Value::Array(results)) = results else {
         return Ok(exit);
     };
@@ -92,15 +92,15 @@ fn history(session: &Session, name: &str, period: &str) -> Result<Exit, Failure>
         let drivers = drivers.collect::<Vec<_>>().join(", ");
         day["drivers"] = drivers.into();
     }
-    session.rows(&shape::TARGET_DAY, &days)
+    session.print_rows(&shape::TARGET_DAY, &days)
 }
 
 fn calls(
     session: &Session,
-    asked: CallsArgs,
+    args: CallsArgs,
     field: fn(&mut CdrFilterArgs) -> &mut Option<String>,
 ) -> Result<Exit, Failure> {
-    let mut selection = CdrFilterArgs { from: asked.from, to: asked.to, last: asked.last, ..CdrFilterArgs::default() };
-    *field(&mut selection) = Some(asked.name);
-    cdr::list(session, &ListArgs { selection, before: asked.before, ..ListArgs::default() })
+    let mut selection = CdrFilterArgs { from: args.from, to: args.to, last: args.last, ..CdrFilterArgs::default() };
+    *field(&mut selection) = Some(args.name);
+    cdr::list(session, &ListArgs { selection, before: args.before, ..ListArgs::default() })
 }

@@ -43,7 +43,7 @@ pub fn run(session: &Session, verb: TrainingVerb) -> Result<Exit, Failure> {
     let (request, shape, filter) = match verb {
         TrainingVerb::Call { agent, scenario } => {
             let call = session.client.send(ops::training_call(), &NewTrainingCall { agent, scenario })?;
-            return session.one(&shape::TRAINING_STARTED, &call);
+            return session.print_item(&shape::TRAINING_STARTED, &call);
         }
         TrainingVerb::List(filter) => (ops::training_list().json_items(), &shape::TRAINING_CALL, filter),
         TrainingVerb::Report(filter) => (ops::training_report().json_items(), &shape::TRAINING_TOTALS, filter),

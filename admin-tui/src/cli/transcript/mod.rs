@@ -51,21 +51,21 @@ pub struct Search {
 pub fn run(session: &Session, verb: TranscriptVerb) -> Result<Exit, Failure> {
     match verb {
         TranscriptVerb::Show { id } => show(session, &session.client.call(ops::transcript_show(&id))?),
-        TranscriptVerb::Search(wanted) => search(session, *wanted),
+        TranscriptVerb::Search(args) => search(session, *args),
     }
 }
 
-fn line(segment: &TranscriptSegment) -> String {
+fn format_segment(segment: &TranscriptSegment) -> String {
     let seconds = segment.start_ms / 1_000;
     format!("{}:{:02} {}: {}", seconds / 60, seconds % 60, segment.speaker, segment.text)
 }
 
 fn show(session: &Session, transcript: &Transcript) -> Result<Exit, Failure> {
     match session.output {
-        Output::Json => session.one(&shape::TRANSCRIPT, &json!(transcript)),
+        Output::Json => session.print_item(&shape::TRANSCRIPT, &json!(transcript)),
         Output::Csv => {
-            let rows: Vec<Value> = transcript.segments.iter().map(|one| json!(one)).collect();
-            session.rows(&shape::TRANSCRIPT_SEGMENT, &rows)
+            let rows: Vec<Value> = transcript.segments.iter().map(|segment| json!(segment)).collect();
+            session.print_rows(&shape::TRANSCRIPT_SEGMENT, &rows)
         }
         Output::Table => {
             let status = match (transcript.state.as_str(), &transcript.error) {
@@ -73,7 +73,7 @@ fn show(session: &Session, transcript: &Transcript) -> Result<Exit, Failure> {
                 ("done", None) => transcript.segments.is_empty().then(|| "no speech".to_owned()),
                 (state, None) => Some(state.to_owned()),
             };
-            let lines = status.into_iter().chain(transcript.segments.iter().map(line));
+            let lines = status.into_iter().chain(transcript.segments.iter().map(format_segment));
             let lines: Vec<String> = lines.map(|line| format!("{}\n", sanitise(&line))).collect();
             session.print(&lines.concat())
         }
@@ -90,14 +90,14 @@ fn search(session: &Session, search: Search) -> Result<Exit, Failure> {
         ("state", search.state),
         ("queue", search.queue),
     ]);
-    let (wanted, mut rows, mut before) = (search.last.unwrap_or(limits::RECORDS_USUAL), Vec::<Value>::new(), None);
-    while rows.len() < wanted {
+    let (limit, mut rows, mut before) = (search.last.unwrap_or(limits::RECORDS_DEFAULT), Vec::<Value>::new(), None);
+    while rows.len() < limit {
         let mut query = filters.clone();
-        query.extend([("last", Some((wanted - rows.len()).to_string())), ("before", before)]);
+        query.extend([("last", Some((limit - rows.len()).to_string())), ("before", before)]);
         let page = session.client.call(ops::transcript_search().params(&query))?;
         for transcript in page.transcripts {
             let mut row = json!(transcript);
-            row["text"] = json!(transcript.segments.first().map(line).or(transcript.error));
+            row["text"] = json!(transcript.segments.first().map(format_segment).or(transcript.error));
             rows.push(row);
         }
         before = page.cursor;
@@ -109,5 +109,5 @@ fn search(session: &Session, search: Search) -> Result<Exit, Failure> {
         listing::warn_truncated(session.output, search.last, "for older transcripts, raise --limit or use --to");
     }
     session.localise(&shape::TRANSCRIPT, &mut rows);
-    session.rows(&shape::TRANSCRIPT, &rows)
+    session.print_rows(&shape::TRANSCRIPT, &rows)
 }

@@ -15,7 +15,7 @@ pub enum TrunkVerb {
         /// Name in the site configuration
         name: String,
         #[command(flatten)]
-        form: super::call::ladder::TraceArgs,
+        trace: super::call::ladder::TraceArgs,
     },
     /// Disable outbound calls on a trunk; inbound calls are still accepted
     #[command(visible_alias = "disable")]
@@ -35,9 +35,9 @@ pub enum TrunkVerb {
 
 pub fn trunk(session: &Session, verb: TrunkVerb) -> Result<Exit, Failure> {
     match verb {
-        TrunkVerb::Edit(verb) => edit::run_in(session, "trunk", verb),
-        TrunkVerb::Trace { name, form } => super::call::ladder::show(session, ops::trunk_trace(&name), &form),
-        TrunkVerb::Off { name } => session.act(Action::TrunkUse { trunk: name, on: false }),
-        TrunkVerb::On { name } => session.act(Action::TrunkUse { trunk: name, on: true }),
+        TrunkVerb::Edit(verb) => edit::run_for_section(session, "trunk", verb),
+        TrunkVerb::Trace { name, trace } => super::call::ladder::show(session, ops::trunk_trace(&name), &trace),
+        TrunkVerb::Off { name } => session.run_action(Action::TrunkEnable { trunk: name, on: false }),
+        TrunkVerb::On { name } => session.run_action(Action::TrunkEnable { trunk: name, on: true }),
     }
 }

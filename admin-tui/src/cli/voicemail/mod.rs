@@ -6,7 +6,7 @@ use clap::Subcommand;
 use strowger_api::{ForwardVoicemail, ops};
 
 use super::Session;
-use super::recording::download_audio;
+use super::recording::download_to_file;
 use crate::error::{Exit, Failure};
 
 /// Voicemail subcommands.
@@ -41,7 +41,7 @@ pub fn run(session: &Session, verb: MailboxVerb) -> Result<Exit, Failure> {
         MailboxVerb::Play { id, at } => session.submit(ops::mailbox_play(&id), &ops::PlaybackTarget { at }),
         MailboxVerb::Export { id, file } => {
             let file = file.unwrap_or_else(|| PathBuf::from(format!("{id}.wav")));
-            download_audio(session, ops::mailbox_export(&id).target(), &file)
+            download_to_file(session, ops::mailbox_export(&id).target(), &file)
         }
         MailboxVerb::Forward { id, to } => session.submit(ops::mailbox_forward(&id), &ForwardVoicemail { to }),
     }

@@ -2,7 +2,7 @@
 
 use strowger_api::Action;
 
-use super::{Plan, UserAction, deed, item};
+use super::{Plan, UserAction, command_action, prompt_choice};
 use crate::console::app::App;
 use crate::console::ask::{InputPrompt, PromptChoice, PromptPurpose};
 use crate::console::keys::Verb;
@@ -12,75 +12,75 @@ use crate::console::words::english;
 
 impl App {
     pub(super) fn plan_for_agent(&self, verb: Verb, target: &Target) -> Plan {
-        let (agent, with) = (target.id.clone(), self.formatter("who", target));
-        let known = self.model.agent(&agent);
-        let reason = known.and_then(|one| {
-            let is_paused = one.state == "paused";
-            one.next_pause.clone().or_else(|| one.reason.clone().filter(|_| is_paused))
+        let (agent, format) = (target.id.clone(), self.formatter("who", target));
+        let current = self.model.agent(&agent);
+        let reason = current.and_then(|agent| {
+            let is_paused = agent.state == "paused";
+            agent.next_pause.clone().or_else(|| agent.reason.clone().filter(|_| is_paused))
         });
         match verb {
             Verb::Pause => {
-                let reasons = self.model.board.pause_reasons.iter();
-                let items: Vec<PromptChoice> = reasons.map(|reason| item(reason, reason)).collect();
+                let reasons = self.model.dashboard.pause_reasons.iter();
+                let items: Vec<PromptChoice> = reasons.map(|reason| prompt_choice(reason, reason)).collect();
                 if items.is_empty() {
-                    return Plan::Sure(self.pause(&agent, "supervisor"));
+                    return Plan::Confirm(self.pause(&agent, "supervisor"));
                 }
-                let text = with("Not ready reason for {who}");
-                Plan::Ask(InputPrompt::choice(text, PromptPurpose::Pause(agent), items))
+                let text = format("Not ready reason for {who}");
+                Plan::Prompt(InputPrompt::choice(text, PromptPurpose::Pause(agent), items))
             }
             Verb::Ready => {
-                let back = reason.map(|reason| Action::AgentPause { agent: agent.clone(), reason });
-                let what = with("set {who} to Ready");
-                Plan::Now(deed(what, Action::AgentReady { agent }, back))
+                let undo = reason.map(|reason| Action::AgentPause { agent: agent.clone(), reason });
+                let description = format("set {who} to Ready");
+                Plan::Run(command_action(description, Action::AgentReady { agent }, undo))
             }
             Verb::SignIn => {
-                let what = with("sign {who} in");
-                let back = Action::AgentSignOut { agent: agent.clone() };
+                let description = format("sign {who} in");
+                let undo = Action::AgentSignOut { agent: agent.clone() };
                 let action = Action::AgentSignIn { agent, extension: None };
-                Plan::Now(deed(what, action, Some(back)))
+                Plan::Run(command_action(description, action, Some(undo)))
             }
             Verb::SignOut => {
-                let what = with("sign {who} out");
-                let back = Action::AgentSignIn {
+                let description = format("sign {who} out");
+                let undo = Action::AgentSignIn {
                     agent: agent.clone(),
-                    extension: known.and_then(|one| one.extension.clone()),
+                    extension: current.and_then(|agent| agent.extension.clone()),
                 };
-                Plan::Sure(deed(what, Action::AgentSignOut { agent }, Some(back)))
+                Plan::Confirm(command_action(description, Action::AgentSignOut { agent }, Some(undo)))
             }
             Verb::Message => {
-                let text = with("message to {who}");
-                let then = PromptPurpose::Message(agent);
-                Plan::Ask(InputPrompt::free_text(text, then))
+                let text = format("message to {who}");
+                let purpose = PromptPurpose::Message(agent);
+                Plan::Prompt(InputPrompt::free_text(text, purpose))
             }
-            Verb::HelpSeen => {
-                let what = with("acknowledge help request from {who}");
-                Plan::Now(deed(what, Action::HelpSeen { agent }, None))
+            Verb::AcknowledgeHelp => {
+                let description = format("acknowledge help request from {who}");
+                Plan::Run(command_action(description, Action::HelpAcknowledge { agent }, None))
             }
             _ => {
-                let noticed = self.model.board.notices.iter().find(|one| one.id == agent);
-                let call = known.and_then(|one| one.call.clone());
-                match call.or_else(|| noticed.and_then(|one| one.call.clone())) {
+                let flagged = self.model.dashboard.notices.iter().find(|dashboard_agent| dashboard_agent.id == agent);
+                let call = current.and_then(|agent| agent.call.clone());
+                match call.or_else(|| flagged.and_then(|agent| agent.call.clone())) {
                     Some(call) => self.plan_for_call(verb, &Target::new(TargetKind::Call, &call)),
-                    None => Plan::No(with("{who} is not on a call")),
+                    None => Plan::Refuse(format("{who} is not on a call")),
                 }
             }
         }
     }
 
     pub(super) fn pause(&self, agent: &str, reason: &str) -> UserAction {
-        let words = self.translations();
+        let translations = self.translations();
         let target = Target::new(TargetKind::Agent, agent);
-        let who = target_name(&self.model, &target);
-        let known = self.model.agent(agent);
-        let is_busy = known.is_some_and(|one| matches!(&*one.state, "offered" | "talking" | "held" | "wrap_up"));
+        let name = target_name(&self.model, &target);
+        let current = self.model.agent(agent);
+        let is_busy = current.is_some_and(|agent| matches!(&*agent.state, "offered" | "talking" | "held" | "wrap_up"));
         let text = if is_busy {
             english("set {who} to Not ready after the call ({reason})")
         } else {
             english("set {who} to Not ready ({reason})")
         };
-        let what = words.format(text, &[("who", who.as_str()), ("reason", reason)]);
+        let description = translations.format(text, &[("who", name.as_str()), ("reason", reason)]);
         let (agent, reason) = (agent.to_owned(), reason.to_owned());
-        let back = Action::AgentReady { agent: agent.clone() };
-        deed(what, Action::AgentPause { agent, reason }, Some(back))
+        let undo = Action::AgentReady { agent: agent.clone() };
+        command_action(description, Action::AgentPause { agent, reason }, Some(undo))
     }
 }

@@ -10,13 +10,13 @@ use crate::console::words::english;
 
 impl App {
     /// Asks first, because an acknowledgement cannot be undone.
-    pub(super) fn plan_to_acknowledge(&self, target: &Target) -> Plan {
+    pub(super) fn plan_acknowledge(&self, target: &Target) -> Plan {
         let Some(alarm) = unacknowledged(&self.model, target) else {
             return self.refuse(english("no alarm to acknowledge here"));
         };
         let code = ops::percent_encode(&alarm.code);
-        let what = self.translations().format("acknowledge alarm {code}", &[("code", code)]);
-        let order = WriteRequest::call(ops::alarm_acknowledge(&alarm.code));
-        Plan::Sure(UserAction::new(&what, order, None))
+        let description = self.translations().format("acknowledge alarm {code}", &[("code", code)]);
+        let request = WriteRequest::call(ops::alarm_acknowledge(&alarm.code));
+        Plan::Confirm(UserAction::new(&description, request, None))
     }
 }

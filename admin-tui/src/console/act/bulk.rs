@@ -23,7 +23,7 @@ use crate::error::{Exit, Failure};
 use crate::text;
 
 /// The error code for a rate-limited command.
-const BUSY: &str = "SW0610";
+const RATE_LIMITED: &str = "SW0610";
 
 /// The marks of the current list.
 #[derive(Debug, Default)]
@@ -108,21 +108,21 @@ impl BulkRun {
 fn bulk_binding(verb: Verb, kind: TargetKind) -> Option<&'static Binding> {
     use Verb::*;
     let is_bulk = match verb {
-        PassOn | Park => kind == TargetKind::Conversation,
-        Pause | Ready | SignIn | SignOut | Message | HelpSeen | Acknowledge | First | HangUp | Review | CallBack
-        | Cancel | Retry | Dismiss | Forward | Silence | Ring | PutBack | Open | Close | Follow | List | Assign
-        | Note | Settle | Reopen | Halt | Resume => true,
+        Transfer | Park => kind == TargetKind::Conversation,
+        Pause | Ready | SignIn | SignOut | Message | AcknowledgeHelp | Acknowledge | Prioritize | HangUp | Review | CallBack
+        | Cancel | Retry | Dismiss | Forward | EnableDnd | DisableDnd | Enable | ForceOpen | ForceClosed | ClearOverride | AddToCampaign | Assign
+        | Note | Resolve | Reopen | PauseDialling | Resume => true,
         // Draining every node would stop the cluster.
-        TakeOut => kind == TargetKind::Trunk,
+        Disable => kind == TargetKind::Trunk,
         _ => false,
     };
-    BINDINGS.iter().find(|one| is_bulk && one.act == ConsoleKeyAction::Do(verb) && one.applies_to(Some(kind)))
+    BINDINGS.iter().find(|binding| is_bulk && binding.action == ConsoleKeyAction::Do(verb) && binding.applies_to(Some(kind)))
 }
 
 impl App {
     /// True while a list, whose rows can be marked, fills the screen.
     pub(in crate::console) fn shows_list(&self) -> bool {
-        self.view != View::Now && self.opened.is_empty()
+        self.view != View::Overview && self.page_stack.is_empty()
     }
 
     /// Toggles the selected row's mark and moves down.
@@ -161,28 +161,28 @@ impl App {
 
     /// Plans a verb for the marked rows. A prompt is shown once, and its `answer` applies to all of them.
     pub(super) fn plan_marked(&self, verb: Verb, answer: Option<&str>) -> Plan {
-        let (words, marked) = (self.translations(), self.marked());
+        let (translations, marked) = (self.translations(), self.marked());
         let Some(binding) = marked.iter().find_map(|target| bulk_binding(verb, target.kind)) else {
             return self.no_plan();
         };
-        let title = words.translate(binding.word);
+        let title = translations.translate(binding.label);
         let mut steps = Vec::new();
         for &target in &marked {
             let plan = bulk_binding(verb, target.kind).map_or_else(|| self.no_plan(), |_| self.plan(verb, target));
             let plan = match (plan, answer) {
                 _ if self.is_redundant(verb, target) => self.no_change(),
-                (Plan::Ask(prompt), Some(answer)) => self.answered(prompt.then, answer.to_owned()),
-                (Plan::Ask(mut prompt), None) => {
-                    prompt.text = words.format(
+                (Plan::Prompt(prompt), Some(answer)) => self.plan_answer(prompt.purpose, answer.to_owned()),
+                (Plan::Prompt(mut prompt), None) => {
+                    prompt.text = translations.format(
                         "{prompt} (for all {n} marked)",
                         &[("prompt", &prompt.text), ("n", &marked.len().to_string())],
                     );
-                    prompt.then = PromptPurpose::Bulk(verb);
-                    return Plan::Ask(prompt);
+                    prompt.purpose = PromptPurpose::Bulk(verb);
+                    return Plan::Prompt(prompt);
                 }
                 // No undo, because the list does not show which phones had DND on before.
-                (Plan::Now(action), _) if target.kind == TargetKind::Phone => {
-                    Plan::Now(UserAction { back: None, ..action })
+                (Plan::Run(action), _) if target.kind == TargetKind::Phone => {
+                    Plan::Run(UserAction { undo: None, ..action })
                 }
                 (plan, _) => plan,
             };
@@ -194,8 +194,8 @@ impl App {
     /// The step that carries out a plan for these rows.
     pub(super) fn bulk_step(&self, targets: &[&Target], plan: Plan) -> Step {
         let (action, state) = match plan {
-            Plan::Now(action) | Plan::Sure(action) => (Some(action), StepState::Pending),
-            Plan::No(why) => (None, StepState::Skipped(why)),
+            Plan::Run(action) | Plan::Confirm(action) => (Some(action), StepState::Pending),
+            Plan::Refuse(reason) => (None, StepState::Skipped(reason)),
             _ => return self.bulk_step(targets, self.no_plan()),
         };
         let rows = targets.iter().map(|&target| (target.clone(), target_name(&self.model, target)));
@@ -204,7 +204,7 @@ impl App {
 
     pub(super) fn preview_bulk(&mut self, run: Box<BulkRun>) -> Vec<Effect> {
         let needs_base = run.base.is_none() && run.steps.iter().flat_map(|step| &step.action).any(|action| {
-            matches!(&action.order, WriteRequest::Request(_, path, _) if path == ops::site_edit::OPERATION.path)
+            matches!(&action.request, WriteRequest::Request(_, path, _) if path == ops::site_edit::OPERATION.path)
         });
         self.mode = Mode::Bulk(run);
         Vec::from_iter(needs_base.then_some(Effect::Form(Job::BaseVersion)))
@@ -221,10 +221,10 @@ impl App {
                 let is_renamed = |(target, name): &(Target, String)| {
                     target.kind == TargetKind::Agent && *name != target_name(&self.model, target)
                 };
-                let why = self.languages.current().translate("an agent has changed since the preview");
+                let reason = self.languages.current().translate("an agent has changed since the preview");
                 for step in &mut run.steps {
                     if step.action.is_some() && step.rows.iter().any(is_renamed) {
-                        step.state = StepState::Failed(why.to_owned());
+                        step.state = StepState::Failed(reason.to_owned());
                     }
                 }
                 return self.advance_bulk();
@@ -237,8 +237,8 @@ impl App {
             (Phase::Running, KeyCode::Esc) => run.phase = Phase::Stopping,
             (Phase::Finished, KeyCode::Char('u')) => return self.undo(now),
             _ => {
-                if let Some(ConsoleKeyAction::Go(step)) = find_binding(code, None).map(|one| one.act) {
-                    let page = self.drawn.page;
+                if let Some(ConsoleKeyAction::Navigate(step)) = find_binding(code, None).map(|binding| binding.action) {
+                    let page = self.last_frame.page;
                     run.scroll = step.apply(run.scroll, run.count(|_| true), page);
                 }
             }
@@ -268,7 +268,7 @@ impl App {
         step.state = match outcome {
             Ok(()) => StepState::Done,
             // The next tick retries it.
-            Err(failure) if failure.problem().code == BUSY => {
+            Err(failure) if failure.problem().code == RATE_LIMITED => {
                 step.state = StepState::Pending;
                 return Some(Vec::new());
             }
@@ -296,13 +296,13 @@ impl App {
             && let Some(step) = run.steps.iter_mut().find(|step| step.state == StepState::Pending)
             && let Some(action) = &mut step.action
         {
-            if let (Some(base), WriteRequest::Request(_, path, body)) = (run.base, &mut action.order)
+            if let (Some(base), WriteRequest::Request(_, path, body)) = (run.base, &mut action.request)
                 && path.as_str() == ops::site_edit::OPERATION.path
             {
                 body["base"] = base.into();
             }
             step.state = StepState::Sent;
-            return vec![Effect::Do(Box::new(action.clone()))];
+            return vec![Effect::Execute(Box::new(action.clone()))];
         }
         self.finish_bulk();
         Vec::new()
@@ -314,26 +314,26 @@ impl App {
         };
         (run.phase, run.scroll) = (Phase::Finished, 0);
         run.steps.sort_by_key(|step| (!matches!(step.state, StepState::Failed(_)), step.state == StepState::Done));
-        let undoing = |what: &str| self.languages.current().format("undo: {deed}", &[("deed", what)]);
+        let undo_title = |description: &str| self.languages.current().format("undo: {deed}", &[("deed", description)]);
         let mut reversal = Vec::new();
         for step in run.steps.iter().filter(|step| matches!(step.state, StepState::Done | StepState::Skipped(_))) {
             for (target, _) in &step.rows {
                 self.marks.rows.remove(target);
             }
-            if let Some(UserAction { what, back: Some(back), .. }) = &step.action {
+            if let Some(UserAction { description, undo: Some(undo), .. }) = &step.action {
                 reversal.push(Step {
                     rows: step.rows.clone(),
-                    action: Some(UserAction::new(&undoing(what), back.clone(), None)),
+                    action: Some(UserAction::new(&undo_title(description), undo.clone(), None)),
                     state: StepState::Pending,
                 });
             }
         }
         self.marks.undo = (!reversal.is_empty()).then(|| {
-            let mut undo = BulkRun::new(&undoing(&run.title), reversal);
+            let mut undo = BulkRun::new(&undo_title(&run.title), reversal);
             undo.base = run.base;
             undo
         });
-        self.last = None;
+        self.last_action = None;
     }
 
     pub(super) fn no_change(&self) -> Plan {
@@ -342,7 +342,7 @@ impl App {
 
     /// Whether the row is already in the verb's target state. Undoing such a no-op would change that state.
     fn is_redundant(&self, verb: Verb, target: &Target) -> bool {
-        if matches!(verb, Verb::Halt | Verb::Resume | Verb::TakeOut | Verb::PutBack) {
+        if matches!(verb, Verb::PauseDialling | Verb::Resume | Verb::Disable | Verb::Enable) {
             return key_priority(&self.model, verb, target).is_none();
         }
         let agent = self.model.agent(&target.id).filter(|_| target.kind == TargetKind::Agent);

@@ -7,20 +7,20 @@ use crate::console::words::english;
 
 impl App {
     /// Returns a refusal if no callback can be scheduled for the caller.
-    pub(super) fn check_callback(&self, caller: &str, who: &str) -> Option<Plan> {
-        let known = self.model.unreached.iter().find(|one| one.id == caller)?;
-        let text = match (known.no_callback.as_deref()?, &known.dial) {
+    pub(super) fn check_callback(&self, caller: &str, name: &str) -> Option<Plan> {
+        let abandoned = self.model.abandoned.iter().find(|abandoned_caller| abandoned_caller.id == caller)?;
+        let text = match (abandoned.no_callback.as_deref()?, &abandoned.dial) {
             ("queue", Some(_)) => english("callbacks are disabled for queue {queue}; press c to call {who} now"),
             ("queue", None) => english("callbacks are disabled for queue {queue}"),
             _ => english("no outbound route for a callback to {who}"),
         };
-        let values = [("queue", known.queue.as_str()), ("who", who)];
-        Some(Plan::No(self.translations().format(text, &values)))
+        let values = [("queue", abandoned.queue.as_str()), ("who", name)];
+        Some(Plan::Refuse(self.translations().format(text, &values)))
     }
 
-    pub(super) fn plan_no_route(&self, who: &str, is_customer: bool) -> Plan {
+    pub(super) fn plan_no_route(&self, name: &str, is_customer: bool) -> Plan {
         // A supervisor scoped to some queues cannot list trunks.
-        let knows_trunks = self.model.books.is_loaded(Topic::Trunks) && !self.is_rejected(Topic::Trunks);
+        let knows_trunks = self.model.scheduler.is_loaded(Topic::Trunks) && !self.is_rejected(Topic::Trunks);
         let text = if is_customer {
             english("{who} has no phone number")
         } else if knows_trunks && self.model.trunks.is_empty() {
@@ -28,6 +28,6 @@ impl App {
         } else {
             english("cannot call {who}: no outbound route matches")
         };
-        Plan::No(self.translations().format(text, &[("who", who)]))
+        Plan::Refuse(self.translations().format(text, &[("who", name)]))
     }
 }

@@ -7,7 +7,7 @@ use crossterm::event::KeyCode;
 use serde_json::{Value, json};
 use strowger_api::{Agent, SiteObjects, SiteSection, ops};
 
-use super::{Plan, UserAction, WriteRequest, item};
+use super::{Plan, UserAction, WriteRequest, prompt_choice};
 use crate::cli::setting_text;
 use crate::console::app::{App, Effect, Mode};
 use crate::console::ask::{InputPrompt, PromptChoice, PromptPurpose};
@@ -24,7 +24,7 @@ use crate::console::words::english;
 use crate::error::Failure;
 use crate::text;
 
-const LOAN_S: u64 = 3_600;
+const TEMPORARY_ASSIGNMENT_S: u64 = 3_600;
 const HISTORY: &str = "@history";
 const LEADS: &str = "@leads";
 const CUSTOMERS: &str = "@customers";
@@ -39,7 +39,7 @@ pub enum Choice {
     /// An object of this section to edit; an empty answer creates one.
     Object(String),
     /// The agent to assign temporarily to this queue.
-    Loan(String),
+    TemporaryAssignment(String),
     /// Confirmation of this agent's invitation.
     Invite(String),
 }
@@ -74,16 +74,16 @@ impl App {
     }
 
     pub(super) fn plan_sections(&self, choice: Choice) -> Plan {
-        let words = self.translations();
+        let translations = self.translations();
         let sections = self.editable_sections();
         let offered = sections.iter().filter(|section| section.can_add || choice == Choice::Section);
         let mut items: Vec<PromptChoice> =
-            offered.map(|section| item(&section.name, &layout::title(&section.name, words))).collect();
+            offered.map(|section| prompt_choice(&section.name, &layout::title(&section.name, translations))).collect();
         if choice == Choice::Section {
-            items.push(item(HISTORY, words.translate("Configuration history")));
+            items.push(prompt_choice(HISTORY, translations.translate("Configuration history")));
         }
-        let text = if choice == Choice::NewIn { words.translate("create what?") } else { words.translate("settings") };
-        ask(text.to_owned(), choice, items)
+        let text = if choice == Choice::NewIn { translations.translate("create what?") } else { translations.translate("settings") };
+        choice_prompt(text.to_owned(), choice, items)
     }
 
     /// The most used sections first.
@@ -105,23 +105,23 @@ impl App {
 
     /// The palette's entries for the history, imports and each editable section.
     pub(in crate::console) fn config_commands(&self) -> Vec<PromptChoice> {
-        let (words, sections) = (self.translations(), self.editable_sections());
+        let (translations, sections) = (self.translations(), self.editable_sections());
         let pages = [
             (HISTORY, english("Configuration history")),
             (LEADS, english("Import leads")),
             (CUSTOMERS, english("Import customers")),
         ];
-        let pages = pages.map(|(name, title)| (name, title, words.translate(title).to_owned()));
+        let pages = pages.map(|(name, title)| (name, title, translations.translate(title).to_owned()));
         let forms = sections.iter().map(|section| {
-            let title = layout::title(&section.name, words);
-            (section.name.as_str(), "Settings", words.format("Settings: {section}", &[("section", &title)]))
+            let title = layout::title(&section.name, translations);
+            (section.name.as_str(), "Settings", translations.format("Settings: {section}", &[("section", &title)]))
         });
         pages
             .into_iter()
             .chain(forms)
             .filter(|(name, ..)| !sections.is_empty() && (!self.is_read_only || *name == HISTORY))
             .filter(|(name, ..)| *name != CUSTOMERS || self.model.permissions.allows(ops::customer_import::OPERATION))
-            .map(|(name, english, label)| item(&format!("site:{name}  {english}"), &label))
+            .map(|(name, english, label)| prompt_choice(&format!("site:{name}  {english}"), &label))
             .collect()
     }
 
@@ -136,19 +136,19 @@ impl App {
     }
 
     pub(super) fn plan_config(&self, verb: Verb, target: &Target) -> Plan {
-        let (words, id) = (self.translations(), target.id.clone());
+        let (translations, id) = (self.translations(), target.id.clone());
         match (verb, target.kind) {
-            (Verb::Lend, TargetKind::Queue) => Plan::Form(Job::Lend(id)),
-            (Verb::Lend, _) => {
-                let board = &self.model.board;
-                let shown = board.queue.clone().filter(|_| board.callers.iter().any(|caller| caller.call == id));
-                let queue = shown.or_else(|| self.model.call(&id)?.queue.clone());
-                queue.map_or_else(|| self.no_plan(), |queue| Plan::Form(Job::Lend(queue)))
+            (Verb::AssignTemporarily, TargetKind::Queue) => Plan::Form(Job::AssignTemporarily(id)),
+            (Verb::AssignTemporarily, _) => {
+                let dashboard = &self.model.dashboard;
+                let dashboard_queue = dashboard.queue.clone().filter(|_| dashboard.callers.iter().any(|caller| caller.call == id));
+                let queue = dashboard_queue.or_else(|| self.model.call(&id)?.queue.clone());
+                queue.map_or_else(|| self.no_plan(), |queue| Plan::Form(Job::AssignTemporarily(queue)))
             }
             (Verb::Invite, _) => {
-                let with = self.formatter("who", target);
-                let text = with("invite {who}? This resets an existing login");
-                ask(text, Choice::Invite(id), vec![item("yes", words.translate("yes"))])
+                let format = self.formatter("who", target);
+                let text = format("invite {who}? This resets an existing login");
+                choice_prompt(text, Choice::Invite(id), vec![prompt_choice("yes", translations.translate("yes"))])
             }
             (_, TargetKind::Phone) => self.plan_form("extension", Some(target_name(&self.model, target))),
             (_, kind) => section_of(kind).map_or_else(|| self.no_plan(), |section| self.plan_form(section, Some(id))),
@@ -165,31 +165,31 @@ impl App {
 
     /// Whether the user may edit a section or add to it, as far as is known.
     pub(in crate::console) fn may_configure(&self, section: &str, is_new: bool) -> bool {
-        let Some(all) = &self.site_sections else {
+        let Some(sections) = &self.site_sections else {
             // Until the node has listed the sections, the role decides.
             let needs_admin = matches!((section, is_new), ("trunk" | "route", _) | ("number", true));
             return !needs_admin || self.model.permissions.allows(ops::site_apply::OPERATION);
         };
-        all.iter().any(|one| one.name == section && (one.can_add || !is_new))
+        sections.iter().any(|site_section| site_section.name == section && (site_section.can_add || !is_new))
     }
 
     /// Offers other queues' agents, longest idle first, then Ready members, who may only lack a skill.
-    fn plan_loan(&self, queue: String, mut agents: Vec<Agent>) -> Plan {
+    fn plan_temporary_assignment(&self, queue: String, mut agents: Vec<Agent>) -> Plan {
         agents.retain(|agent| agent.state == "ready" || agent.state != "signed_out" && !agent.queues.contains(&queue));
         agents.sort_by_key(|agent| (agent.queues.contains(&queue), agent.state != "ready", agent.since_at.clone()));
         let items = agents.iter().map(|agent| {
-            let who = text::fit(&agent_label(agent.name.as_deref(), &agent.id), 24);
+            let name = text::fit(&agent_label(agent.name.as_deref(), &agent.id), 24);
             let state = if agent.state == "ready" { english("ready") } else { english("unavailable") };
             let state = self.translations().translate(state);
-            item(&agent.id, &format!("{who} {} {}", text::fit(state, 12), agent.queues.join(", ")))
+            prompt_choice(&agent.id, &format!("{name} {} {}", text::fit(state, 12), agent.queues.join(", ")))
         });
         let items: Vec<PromptChoice> = items.collect();
-        let with = |text: &str| self.translations().format(text, &[("queue", &queue)]);
+        let format = |text: &str| self.translations().format(text, &[("queue", &queue)]);
         if items.is_empty() {
-            return Plan::No(with("no signed-in agent to lend to {queue}"));
+            return Plan::Refuse(format("no signed-in agent to lend to {queue}"));
         }
-        let text = with("lend which agent to {queue} for one hour?");
-        ask(text, Choice::Loan(queue), items)
+        let text = format("lend which agent to {queue} for one hour?");
+        choice_prompt(text, Choice::TemporaryAssignment(queue), items)
     }
 
     pub(super) fn plan_choice(&self, choice: Choice, answer: String) -> Plan {
@@ -198,17 +198,17 @@ impl App {
             Choice::NewIn => self.plan_form(&answer, None),
             Choice::Object(section) => Plan::Form(Job::Open(section, Some(answer).filter(|name| !name.is_empty()))),
             Choice::Invite(agent) => Plan::Form(Job::Invite(agent)),
-            Choice::Loan(queue) => {
-                let who = target_name(&self.model, &Target::new(TargetKind::Agent, &answer));
-                Plan::Now(UserAction {
-                    what: self
+            Choice::TemporaryAssignment(queue) => {
+                let name = target_name(&self.model, &Target::new(TargetKind::Agent, &answer));
+                Plan::Run(UserAction {
+                    description: self
                         .translations()
-                        .format("lend {who} to {queue} for one hour", &[("who", &who), ("queue", &queue)]),
-                    order: WriteRequest::send(
+                        .format("lend {who} to {queue} for one hour", &[("who", &name), ("queue", &queue)]),
+                    request: WriteRequest::send(
                         ops::queue_add_agent(),
-                        json!({ "queue": queue, "agent": answer, "for_s": LOAN_S }),
+                        json!({ "queue": queue, "agent": answer, "for_s": TEMPORARY_ASSIGNMENT_S }),
                     ),
-                    back: Some(WriteRequest::call(ops::queue_remove_agent(&queue, &answer))),
+                    undo: Some(WriteRequest::call(ops::queue_remove_agent(&queue, &answer))),
                 })
             }
         }
@@ -227,7 +227,7 @@ impl App {
             (Mode::Form(form), _) if code == REMOVE => {
                 let form = form.clone();
                 if let Some(site) = form.site().filter(|site| site.is_removable()) {
-                    return self.follow(self.plan_removal(site, &form));
+                    return self.execute_plan(self.plan_removal(site, &form));
                 }
             }
             (Mode::Form(form), _) => form.handle_key(code),
@@ -255,54 +255,54 @@ impl App {
 
     fn plan_removal(&self, site: &SiteForm, form: &Form) -> Plan {
         let edit = json!({ "op": "delete", "section": site.section.name, "name": site.name(form) });
-        let what = self.translations().format("remove {object}", &[("object", &form.title)]);
-        let order = WriteRequest::send(ops::site_edit(), json!({ "edits": [edit], "base": site.version }));
-        Plan::Sure(UserAction::new(&what, order, Some(rollback(site.version + 1))))
+        let description = self.translations().format("remove {object}", &[("object", &form.title)]);
+        let request = WriteRequest::send(ops::site_edit(), json!({ "edits": [edit], "base": site.version }));
+        Plan::Confirm(UserAction::new(&description, request, Some(rollback(site.version + 1))))
     }
 
     pub(in crate::console) fn form_outcome(&mut self, outcome: Result<Outcome, Failure>, now: Instant) -> Vec<Effect> {
-        let words = self.languages.current();
+        let translations = self.languages.current();
         match (outcome, &mut self.mode) {
             (Ok(Outcome::Sections(sections)), _) => self.site_sections = sections.or(self.site_sections.take()),
             (Ok(Outcome::BaseVersion(version)), Mode::Bulk(run)) => run.pin(version),
             (Ok(Outcome::Listed(loaded)), Mode::Browse) => {
-                return self.follow(self.plan_objects(&loaded));
+                return self.execute_plan(self.plan_objects(&loaded));
             }
             (Ok(Outcome::Candidates(queue, agents)), Mode::Browse) => {
-                return self.follow(self.plan_loan(queue, agents));
+                return self.execute_plan(self.plan_temporary_assignment(queue, agents));
             }
             (Ok(Outcome::Campaigns(all, selected)), Mode::Browse) => {
-                return self.follow(self.plan_lead_import(all, selected));
+                return self.execute_plan(self.plan_lead_import(all, selected));
             }
-            (Ok(Outcome::Opened(loaded)), Mode::Browse) => self.mode = Mode::Form(Box::new(site::form(&loaded, words))),
+            (Ok(Outcome::Opened(loaded)), Mode::Browse) => self.mode = Mode::Form(Box::new(site::form(&loaded, translations))),
             (Ok(Outcome::History(versions)), Mode::Browse) if versions.first().is_some_and(|first| first.current) => {
                 let page = HistoryPage { versions, ..HistoryPage::default() };
                 (self.mode, self.help_scroll) = (Mode::Page(Page::History(Box::new(page))), 0);
             }
             (Ok(Outcome::Conflict(latest)), Mode::Form(form)) => {
-                site::rebase(form, &latest, words);
+                site::rebase(form, &latest, translations);
                 let text = english("not saved: someone else changed this. Review the values and save again");
-                form.error = Some(words.translate(text).to_owned());
+                form.error = Some(translations.translate(text).to_owned());
             }
             (Ok(Outcome::Saved(change, invitation)), Mode::Form(form)) => {
                 let object =
-                    form.site().map(|site| format!("{} {}", layout::title(&site.section.name, words), site.name(form)));
-                let what = words.format("save {object}", &[("object", &object.unwrap_or_default())]);
-                self.record_change(&what, &change, now);
+                    form.site().map(|site| format!("{} {}", layout::title(&site.section.name, translations), site.name(form)));
+                let description = translations.format("save {object}", &[("object", &object.unwrap_or_default())]);
+                self.record_change(&description, &change, now);
                 return self.show_credentials(&change, invitation);
             }
             (Ok(Outcome::RolledBack(version, change)), _) => {
-                let what = words.format("roll back to version {n}", &[("n", version)]);
-                self.record_change(&what, &change, now);
+                let description = translations.format("roll back to version {n}", &[("n", version)]);
+                self.record_change(&description, &change, now);
                 return self.show_credentials(&change, None);
             }
             (Ok(Outcome::Invited(link)), _) => {
                 return self.show_credentials(&Value::Null, Some(Ok(link)));
             }
             (outcome, Mode::Page(_)) => self.page_outcome(outcome),
-            (Err(failure), Mode::Form(form)) => form.fail(&failure, words),
+            (Err(failure), Mode::Form(form)) => form.fail(&failure, translations),
             (Err(failure), _) => {
-                return self.follow(Plan::No(failure.summary()));
+                return self.execute_plan(Plan::Refuse(failure.summary()));
             }
             // The user has moved on.
             (Ok(_), _) => {}
@@ -311,17 +311,17 @@ impl App {
     }
 
     /// Shows a committed site change on the status line, with its undo.
-    fn record_change(&mut self, what: &str, change: &Value, now: Instant) {
+    fn record_change(&mut self, description: &str, change: &Value, now: Instant) {
         let version = change["version"].as_u64().filter(|_| change["dry_run"] == false);
         // It is never sent again, and its body may hold secrets.
-        let order = WriteRequest::send(ops::site_edit(), Value::Null);
-        let action = UserAction::new(what.trim_end(), order, version.map(rollback));
+        let request = WriteRequest::send(ops::site_edit(), Value::Null);
+        let action = UserAction::new(description.trim_end(), request, version.map(rollback));
         self.show_result(action, Ok(()), now);
-        self.model.books.invalidate(&[]);
+        self.model.scheduler.invalidate(&[]);
     }
 
     fn plan_objects(&self, loaded: &SiteObjects) -> Plan {
-        let (words, section) = (self.translations(), &loaded.section);
+        let (translations, section) = (self.translations(), &loaded.section);
         let width = loaded.objects.iter().map(|object| text::width(&object.name)).max().unwrap_or(0);
         let keys = loaded.keys.iter().filter(|key| !site::is_secret(&key.name) && key.kind != "list of tables");
         let objects = loaded.objects.iter().map(|object| {
@@ -329,23 +329,23 @@ impl App {
                 .clone()
                 .filter_map(|key| Some(format!("{}={}", key.name, setting_text(object.values.get(&key.name)?))));
             let summary = values.take(3).collect::<Vec<_>>().join("  ");
-            item(&object.name, &format!("{}  {summary}", text::fit(&object.name, width)))
+            prompt_choice(&object.name, &format!("{}  {summary}", text::fit(&object.name, width)))
         });
-        let new = section.can_add.then(|| item("", words.translate("+ new")));
-        ask(layout::title(&section.name, words), Choice::Object(section.name.clone()), objects.chain(new).collect())
+        let new = section.can_add.then(|| prompt_choice("", translations.translate("+ new")));
+        choice_prompt(layout::title(&section.name, translations), Choice::Object(section.name.clone()), objects.chain(new).collect())
     }
 
     fn show_credentials(&mut self, change: &Value, invitation: Option<Result<String, Failure>>) -> Vec<Effect> {
-        let words = self.translations();
+        let translations = self.translations();
         let (mut lines, mut effects) = (Vec::new(), Vec::new());
         match invitation {
             Some(Ok(link)) => {
-                let send = words.translate("Send this invitation link to the agent:");
-                let copied = words.translate("Copied to the clipboard, if your terminal allows it.");
+                let send = translations.translate("Send this invitation link to the agent:");
+                let copied = translations.translate("Copied to the clipboard, if your terminal allows it.");
                 lines.extend([send, link.as_str(), copied].map(str::to_owned));
                 effects.push(Effect::Copy(link));
             }
-            Some(Err(failure)) => lines.push(words.format(
+            Some(Err(failure)) => lines.push(translations.format(
                 "Agent saved, but not invited: {why}. Press I on the agent to retry.",
                 &[("why", &failure.summary())],
             )),
@@ -353,7 +353,7 @@ impl App {
         }
         for secret in change["generated"].as_array().into_iter().flatten() {
             let values = ["extension", "password"].map(|key| (key, secret[key].as_str().unwrap_or_default()));
-            lines.push(words.format("SIP password of {extension}, shown only once: {password}", &values));
+            lines.push(translations.format("SIP password of {extension}, shown only once: {password}", &values));
         }
         lines.extend(change["warnings"].as_array().into_iter().flatten().map(setting_text));
         self.mode = if lines.is_empty() { Mode::Browse } else { Mode::Credentials(lines) };
@@ -361,8 +361,8 @@ impl App {
     }
 }
 
-fn ask(text: String, choice: Choice, items: Vec<PromptChoice>) -> Plan {
-    Plan::Ask(InputPrompt::choice(text, PromptPurpose::Config(choice), items))
+fn choice_prompt(text: String, choice: Choice, items: Vec<PromptChoice>) -> Plan {
+    Plan::Prompt(InputPrompt::choice(text, PromptPurpose::Config(choice), items))
 }
 
 /// Reverts `version`, unless a later change would be lost with it.

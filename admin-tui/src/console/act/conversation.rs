@@ -3,7 +3,7 @@
 use serde_json::json;
 use strowger_api::{ConversationCommand, ops};
 
-use super::{Plan, UserAction, WriteRequest, item};
+use super::{Plan, UserAction, WriteRequest, prompt_choice};
 use crate::console::app::App;
 use crate::console::ask::{InputPrompt, PromptPurpose};
 use crate::console::keys::Verb;
@@ -11,14 +11,14 @@ use crate::console::target::{Target, TargetKind};
 use crate::console::views::target_name;
 use crate::console::words::english;
 
-fn deed(what: &str, id: &str, command: &ConversationCommand) -> UserAction {
-    let order = WriteRequest::send(ops::interaction_command(id), json!(command));
-    UserAction::new(what, order, None)
+fn conversation_action(description: &str, id: &str, command: &ConversationCommand) -> UserAction {
+    let request = WriteRequest::send(ops::interaction_command(id), json!(command));
+    UserAction::new(description, request, None)
 }
 
 impl App {
     pub(super) fn plan_for_conversation(&self, verb: Verb, target: &Target) -> Plan {
-        let with = self.formatter("who", target);
+        let format = self.formatter("who", target);
         let (id, seq) = target.id.split_once('.').unwrap_or((&target.id, ""));
         let (text, command) = match (verb, seq.parse::<u32>()) {
             (Verb::Retry, Ok(seq)) => {
@@ -28,36 +28,36 @@ impl App {
             (Verb::Dismiss, _) => (english("close the conversation with {who} as spam"), ConversationCommand::Spam),
             (Verb::Park, _) => (english("mark the conversation with {who} as pending"), ConversationCommand::Pending),
             (Verb::Resume, _) => (english("resume the conversation with {who}"), ConversationCommand::Resume),
-            (Verb::Settle, _) => {
+            (Verb::Resolve, _) => {
                 (english("close the conversation with {who}"), ConversationCommand::Close { outcome: None, note: None })
             }
-            (Verb::PassOn, _) => {
-                let is_chat = self.model.conversations.iter().any(|one| one.id == id && one.channel == "chat");
-                let mut items = self.agents(|agent| !is_chat || agent.state != "signed_out", |agent| agent.id.clone());
+            (Verb::Transfer, _) => {
+                let is_chat = self.model.conversations.iter().any(|conversation| conversation.id == id && conversation.channel == "chat");
+                let mut items = self.agent_choices(|agent| !is_chat || agent.state != "signed_out", |agent| agent.id.clone());
                 for agent in &mut items {
                     agent.value.insert_str(0, "agent:");
                 }
                 let kind = self.translations().translate("queue");
                 items.extend(
                     self.model
-                        .board
+                        .dashboard
                         .queues
                         .iter()
-                        .map(|queue| item(&format!("queue:{}", queue.name), &format!("{kind} {}", queue.name))),
+                        .map(|queue| prompt_choice(&format!("queue:{}", queue.name), &format!("{kind} {}", queue.name))),
                 );
-                let text = with("transfer {who} to which agent or queue?");
-                return Plan::Ask(InputPrompt::choice(text, PromptPurpose::TransferConversation(id.to_owned()), items));
+                let text = format("transfer {who} to which agent or queue?");
+                return Plan::Prompt(InputPrompt::choice(text, PromptPurpose::TransferConversation(id.to_owned()), items));
             }
             _ => return self.no_plan(),
         };
-        Plan::Sure(deed(&with(text), id, &command))
+        Plan::Confirm(conversation_action(&format(text), id, &command))
     }
 
     pub(super) fn transfer_conversation(&self, id: &str, destination: &str) -> Plan {
-        let who = target_name(&self.model, &Target::new(TargetKind::Conversation, id));
+        let name = target_name(&self.model, &Target::new(TargetKind::Conversation, id));
         let (kind, to) = destination.split_once(':').unwrap_or_default();
-        let [queue, agent] = ["queue", "agent"].map(|wanted| (kind == wanted).then(|| to.to_owned()));
-        let what = self.translations().format("transfer {call} to {to}", &[("call", who.as_str()), ("to", to)]);
-        Plan::Now(deed(&what, id, &ConversationCommand::Transfer { queue, agent }))
+        let [queue, agent] = ["queue", "agent"].map(|prefix| (kind == prefix).then(|| to.to_owned()));
+        let description = self.translations().format("transfer {call} to {to}", &[("call", name.as_str()), ("to", to)]);
+        Plan::Run(conversation_action(&description, id, &ConversationCommand::Transfer { queue, agent }))
     }
 }

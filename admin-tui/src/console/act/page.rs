@@ -20,7 +20,7 @@ use crate::error::Failure;
 impl App {
     /// Imports leads where campaigns are shown, and customers elsewhere.
     pub(super) fn plan_import(&self, selected: Option<Target>) -> Plan {
-        let mut targets = selected.iter().chain(self.opened.iter().map(|page| &page.target));
+        let mut targets = selected.iter().chain(self.page_stack.iter().map(|page| &page.target));
         let campaign = targets.find(|target| target.kind == TargetKind::Campaign);
         if campaign.is_some() || self.shows_leads() {
             return Plan::Form(Job::Campaigns(campaign.map(|target| target.id.clone())));
@@ -34,13 +34,13 @@ impl App {
     }
 
     pub(super) fn plan_customer_import(&self) -> Plan {
-        Plan::Fill(Box::new(import::form(ImportKind::Customers, Vec::new(), "", self.translations())))
+        Plan::OpenForm(Box::new(import::form(ImportKind::Customers, Vec::new(), "", self.translations())))
     }
 
     pub(super) fn plan_lead_import(&self, campaigns: Vec<String>, selected: Option<String>) -> Plan {
-        let words = self.translations();
+        let translations = self.translations();
         match selected.or_else(|| campaigns.first().cloned()) {
-            Some(campaign) => Plan::Fill(Box::new(import::form(ImportKind::Leads, campaigns, &campaign, words))),
+            Some(campaign) => Plan::OpenForm(Box::new(import::form(ImportKind::Leads, campaigns, &campaign, translations))),
             None => self.refuse(english("add a campaign first: press M, then N")),
         }
     }
@@ -68,12 +68,12 @@ impl App {
             return Vec::new();
         };
         let is_offered = page.keys(self.is_read_only).iter().any(|((_, key), _)| *key == code);
-        match (find_binding(code, None).map(|binding| binding.act), page) {
-            (Some(ConsoleKeyAction::Go(step)), Page::History(history)) if history.phase == HistoryPhase::Versions => {
-                return history.step(step, self.drawn.page / 2).map(Effect::Form).into_iter().collect();
+        match (find_binding(code, None).map(|binding| binding.action), page) {
+            (Some(ConsoleKeyAction::Navigate(step)), Page::History(history)) if history.phase == HistoryPhase::Versions => {
+                return history.step(step, self.last_frame.page / 2).map(Effect::Form).into_iter().collect();
             }
-            (Some(ConsoleKeyAction::Go(step)), _) => {
-                self.help_scroll = step.apply(self.help_scroll, self.drawn.help_last + 1, self.drawn.page);
+            (Some(ConsoleKeyAction::Navigate(step)), _) => {
+                self.help_scroll = step.apply(self.help_scroll, self.last_frame.scroll_max + 1, self.last_frame.page);
             }
             (Some(ConsoleKeyAction::Language), _) => self.languages.cycle(),
             (Some(ConsoleKeyAction::Quit), Page::History(_)) => return vec![Effect::Quit],
@@ -102,7 +102,7 @@ impl App {
             }
             (_, Page::Import(import)) => {
                 let (run, form) = (import.run.clone(), import.form.clone());
-                match import.ended {
+                match import.outcome {
                     None => import.run.cancel.set(),
                     Some(_) if code == KeyCode::Char('y') => {
                         return self.start_import(run.kind, form, Some(run.digest));
@@ -123,7 +123,7 @@ impl App {
             (Ok(Outcome::History(older)), Page::History(history)) => history.extend(older),
             (Ok(Outcome::RollbackPreview(version, diff)), Page::History(history))
                 if history.phase == HistoryPhase::Previewing
-                    && history.rollback().is_some_and(|wanted| wanted.0 == version) =>
+                    && history.rollback().is_some_and(|rollback| rollback.0 == version) =>
             {
                 history.phase = HistoryPhase::Confirm(diff);
             }
@@ -134,15 +134,15 @@ impl App {
             }
             (Ok(Outcome::ImportProgress(event)), Page::Import(import)) => import.record(event),
             (Ok(Outcome::Imported(Ok(()))), Page::Import(import)) => {
-                import.ended = Some(Ok(()));
-                self.model.books.invalidate(&[]);
+                import.outcome = Some(Ok(()));
+                self.model.scheduler.invalidate(&[]);
             }
             (Ok(Outcome::Imported(Err(failure))), Page::Import(import)) => {
-                let why = (!import.run.cancel.is_set()).then(|| failure.summary());
+                let reason = (!import.run.cancel.is_set()).then(|| failure.summary());
                 if import.has_sent_rows() {
-                    import.ended = Some(Err(why.unwrap_or_default()));
+                    import.outcome = Some(Err(reason.unwrap_or_default()));
                 } else {
-                    self.mode = Mode::Form(Box::new(Form { error: why, ..import.form.clone() }));
+                    self.mode = Mode::Form(Box::new(Form { error: reason, ..import.form.clone() }));
                 }
             }
             // The outcome of an earlier job.

@@ -15,22 +15,22 @@ use crate::error::Failure;
 impl App {
     /// Prompts for a score for a finished call's recording.
     pub(super) fn plan_rating_prompt(&self, call: &Target) -> Plan {
-        let with = self.formatter("call", call);
-        let text = with("score {call}: 1 to 5, then a comment");
-        let then = PromptPurpose::Mark(call.id.clone());
-        Plan::Ask(InputPrompt::free_text(text, then))
+        let format = self.formatter("call", call);
+        let text = format("score {call}: 1 to 5, then a comment");
+        let purpose = PromptPurpose::Score(call.id.clone());
+        Plan::Prompt(InputPrompt::free_text(text, purpose))
     }
 
     /// Adds a finished call to the review list.
     pub(super) fn plan_review(&self, call: &Target) -> Plan {
-        let with = self.formatter("call", call);
-        let order = WriteRequest::send(ops::review_add(), json!({ "contact": call.id }));
-        Plan::Now(UserAction::new(&with("add {call} to the review list"), order, None))
+        let format = self.formatter("call", call);
+        let request = WriteRequest::send(ops::review_add(), json!({ "contact": call.id }));
+        Plan::Run(UserAction::new(&format("add {call} to the review list"), request, None))
     }
 
     /// Handles the result of creating a link. It is always copied to the clipboard, since the user may have moved on.
-    pub(in crate::console) fn on_link_created(&mut self, made: Result<String, Failure>) -> Vec<Effect> {
-        match made {
+    pub(in crate::console) fn on_link_created(&mut self, result: Result<String, Failure>) -> Vec<Effect> {
+        match result {
             Ok(link) => {
                 if self.mode == Mode::Browse {
                     self.mode = Mode::Link(link.clone());
@@ -61,19 +61,19 @@ impl App {
 
     /// Plans a rating from an answer that consists of a score and an optional comment.
     pub(super) fn plan_rating(&self, call: &str, answer: &str) -> Plan {
-        let words = self.translations();
-        let mut letters = answer.trim().chars();
-        let mark = letters.next().and_then(|letter| letter.to_digit(10));
-        let sentence = letters.as_str();
-        let is_longer = sentence.starts_with(|letter: char| letter.is_ascii_digit());
-        let mark = mark.filter(|mark| (1..=5).contains(mark) && !is_longer);
-        let Some(mark) = mark else {
+        let translations = self.translations();
+        let mut chars = answer.trim().chars();
+        let score = chars.next().and_then(|c| c.to_digit(10));
+        let comment = chars.as_str();
+        let is_multi_digit = comment.starts_with(|c: char| c.is_ascii_digit());
+        let score = score.filter(|score| (1..=5).contains(score) && !is_multi_digit);
+        let Some(score) = score else {
             return self.refuse(english("start with a score from 1 to 5"));
         };
-        let who = target_name(&self.model, &Target::new(TargetKind::Talk, call));
-        let what = words.format("score {call}: {mark}", &[("mark", mark.to_string()), ("call", who)]);
-        let review = json!({ "mark": mark, "text": sentence.trim() });
-        let order = WriteRequest::send(ops::recording_mark(call), review);
-        Plan::Now(UserAction::new(&what, order, None))
+        let name = target_name(&self.model, &Target::new(TargetKind::Cdr, call));
+        let description = translations.format("score {call}: {mark}", &[("mark", score.to_string()), ("call", name)]);
+        let review = json!({ "mark": score, "text": comment.trim() });
+        let request = WriteRequest::send(ops::recording_mark(call), review);
+        Plan::Run(UserAction::new(&description, request, None))
     }
 }

@@ -53,7 +53,7 @@ impl App {
         }
         let (pane, grid) = (self.focus(), self.grid(self.focus(), now));
         let index = self.selected_index(pane, &grid).unwrap_or(0);
-        let needs_more = self.sort(pane).is_some() || index + self.drawn.page >= grid.rows.len();
+        let needs_more = self.sort(pane).is_some() || index + self.last_frame.page >= grid.rows.len();
         if let Some(listing) = self.model.resources.stack.last_mut() {
             listing.follow(grid.rows.get(index).map(|row| row.target.id.as_str()), needs_more);
         }
@@ -95,18 +95,18 @@ impl App {
 
     pub(super) fn plan_for_resource(&self, verb: Verb, target: &Target) -> Plan {
         if target.kind == TargetKind::Customer && self.model.customer(&target.id).is_none() {
-            return self.plan_to_know(target);
+            return self.plan_load_details(target);
         }
         let invocation = rows::resolve(&self.model, target).and_then(|found| {
             let action = found.0.item_action(if verb == Verb::Edit { "PATCH" } else { "DELETE" })?;
             self.row_action(action, target, &found)
         });
-        invocation.map_or_else(|| self.no_plan(), |one| Plan::Invoke(Box::new(one)))
+        invocation.map_or_else(|| self.no_plan(), |invocation| Plan::Invoke(Box::new(invocation)))
     }
 
     /// Adds a row to the generic list.
     pub(super) fn plan_new_resource(&self) -> Plan {
-        let creator = self.current_list().and_then(Entry::creator);
+        let creator = self.current_list().and_then(Entry::create_action);
         creator.map_or_else(|| self.no_plan(), |action| Plan::Invoke(Box::new(self.list_action(action))))
     }
 
@@ -118,12 +118,12 @@ impl App {
     }
 
     /// Reopens the query of a list that the node rejects, such as tasks without a filter.
-    pub(in crate::console) fn on_query_rejected(&mut self, why: &str) {
-        let is_new = self.rejection().is_none() && self.listing().is_some_and(|one| !one.is_loaded());
+    pub(in crate::console) fn on_query_rejected(&mut self, reason: &str) {
+        let is_new = self.rejection().is_none() && self.listing().is_some_and(|listing| !listing.is_loaded());
         if is_new && self.mode == Mode::Browse && self.permits(ConsoleKeyAction::Query, None) {
             self.edit_query();
             if let Mode::Form(form) = &mut self.mode {
-                form.show_error(0, why.to_owned());
+                form.show_error(0, reason.to_owned());
             }
         }
     }
@@ -141,15 +141,15 @@ impl App {
 
     fn show_document(&mut self, title: &str, value: Value) {
         self.model.resources.document = value;
-        self.opened.retain(|page| page.target.kind != TargetKind::Document);
+        self.page_stack.retain(|page| page.target.kind != TargetKind::Document);
         self.open_page(Target::new(TargetKind::Document, title));
     }
 
     /// Starts an action. A read prompts only if an input is required.
     pub(in crate::console) fn invoke(&mut self, invocation: Invocation) -> Vec<Effect> {
         let entry = invocation.entry;
-        let asks_all = entry.is_mutating() || (entry.table.is_none() && invocation.subject.is_none());
-        if invocation.open_inputs().any(|input| asks_all || input.is_required) {
+        let always_prompts = entry.is_mutating() || (entry.table.is_none() && invocation.subject.is_none());
+        if invocation.unbound_inputs().any(|input| always_prompts || input.is_required) {
             self.open_operation_form(invocation);
             return Vec::new();
         }
@@ -157,15 +157,15 @@ impl App {
     }
 
     fn open_operation_form(&mut self, invocation: Invocation) {
-        let words = self.translations();
-        let (title, fields) = (invocation.label(words), invocation.fields(words));
+        let translations = self.translations();
+        let (title, fields) = (invocation.label(translations), invocation.fields(translations));
         self.mode = Mode::Form(Box::new(Form::new(title, fields, Purpose::Operation(Box::new(invocation)))));
     }
 
     /// Continues with a submitted form.
     pub(super) fn submit_operation(&mut self, invocation: &Invocation, mut form: Box<Form>) -> Vec<Effect> {
         self.mode = Mode::Browse;
-        match invocation.entered(&form) {
+        match invocation.entered_arguments(&form) {
             Ok(entered) if entered.is_empty() && invocation.entry.operation.method == "PATCH" => {}
             Ok(entered) => return self.execute(invocation, &entered, Some(form)),
             Err(index) => {
@@ -179,26 +179,26 @@ impl App {
 
     fn execute(&mut self, invocation: &Invocation, entered: &Arguments, form: Option<Box<Form>>) -> Vec<Effect> {
         let entry = invocation.entry;
-        let complete = |bound: &Arguments| -> Arguments { bound.clone().into_iter().chain(entered.clone()).collect() };
+        let merge_arguments = |bound: &Arguments| -> Arguments { bound.clone().into_iter().chain(entered.clone()).collect() };
         if entry.table.is_some() {
-            self.open_listing(entry, complete(&invocation.bound));
+            self.open_listing(entry, merge_arguments(&invocation.bound));
             return Vec::new();
         }
-        let what = self.with_values(&invocation.label(self.translations()), entry, entered);
+        let description = self.with_values(&invocation.label(self.translations()), entry, entered);
         let action = |bound: &Arguments, form: Option<Box<Form>>| UserAction {
-            what: what.clone(),
-            order: WriteRequest::Operation(Box::new(OperationRequest { entry, arguments: complete(bound), form })),
-            back: None,
+            description: description.clone(),
+            request: WriteRequest::Operation(Box::new(OperationRequest { entry, arguments: merge_arguments(bound), form })),
+            undo: None,
         };
         if invocation.is_bulk {
             let steps = self.marked().into_iter().map(|target| {
                 let bound = rows::resolve(&self.model, target).and_then(|(list, row)| list.bind(entry, &row));
                 self.bulk_step(
                     &[target],
-                    bound.map_or_else(|| self.no_plan(), |bound| Plan::Sure(action(&bound, None))),
+                    bound.map_or_else(|| self.no_plan(), |bound| Plan::Confirm(action(&bound, None))),
                 )
             });
-            self.mode = Mode::Bulk(BulkRun::new(&what, steps.collect()));
+            self.mode = Mode::Bulk(BulkRun::new(&description, steps.collect()));
             return Vec::new();
         }
         let action = Box::new(action(&invocation.bound, form));
@@ -207,13 +207,13 @@ impl App {
             return Vec::new();
         }
         self.return_to_form(&action, true);
-        vec![Effect::Do(action)]
+        vec![Effect::Execute(action)]
     }
 
     /// Shows the form that an action came from, if any, so that no input is lost.
     pub(in crate::console) fn return_to_form(&mut self, action: &UserAction, is_saving: bool) {
         self.mode = Mode::Browse;
-        if let WriteRequest::Operation(request) = &action.order
+        if let WriteRequest::Operation(request) = &action.request
             && let Some(mut form) = request.form.clone()
         {
             form.is_saving = is_saving;
@@ -222,8 +222,8 @@ impl App {
     }
 
     fn with_values(&self, title: &str, entry: &Entry, values: &Arguments) -> String {
-        let shown = entry.inputs.iter().filter(|input| input.kind != FieldKind::Secret);
-        let shown: Vec<String> = shown
+        let parts = entry.inputs.iter().filter(|input| input.kind != FieldKind::Secret);
+        let parts: Vec<String> = parts
             .filter_map(|input| {
                 let value = values.get(&input.name)?;
                 let value = match value.as_u64().filter(|_| is_duration(input)) {
@@ -234,7 +234,7 @@ impl App {
                 Some(format!("{}: {value}", labels::input(input, self.translations())))
             })
             .collect();
-        if shown.is_empty() { title.to_owned() } else { format!("{title} ({})", shown.join(", ")) }
+        if parts.is_empty() { title.to_owned() } else { format!("{title} ({})", parts.join(", ")) }
     }
 
     fn open_listing(&mut self, entry: &'static Entry, arguments: Arguments) {
@@ -256,11 +256,11 @@ impl App {
         result: Result<Value, Failure>,
         now: Instant,
     ) -> Vec<Effect> {
-        let WriteRequest::Operation(request) = &action.order else {
+        let WriteRequest::Operation(request) = &action.request else {
             return Vec::new();
         };
         let (entry, has_form) = (request.entry, request.form.is_some());
-        self.model.books.invalidate(&[]);
+        self.model.scheduler.invalidate(&[]);
 
         self.model.resources.stack.iter_mut().for_each(Listing::invalidate);
         let mut response = Value::Null;
@@ -268,7 +268,7 @@ impl App {
         if let Some(effects) = self.on_bulk_response(&action, &outcome) {
             return effects;
         }
-        self.model.books.force_refresh(Topic::Resource);
+        self.model.scheduler.force_refresh(Topic::Resource);
         if has_form && let Mode::Form(form) = &mut self.mode {
             if let Err(failure) = &outcome {
                 form.fail(failure, self.languages.current());
@@ -277,34 +277,34 @@ impl App {
             self.mode = Mode::Browse;
         }
         if outcome.is_ok() && !entry.is_mutating() {
-            self.show_document(&action.what, response);
+            self.show_document(&action.description, response);
             return Vec::new();
         }
-        let effects = self.present(entry, &mut action, &response);
+        let effects = self.show_write_response(entry, &mut action, &response);
         self.show_result(action, outcome, now);
         effects
     }
 
     /// Shows what a write has returned: credentials, counts, or anything but the changed object itself.
-    fn present(&mut self, entry: &Entry, action: &mut UserAction, response: &Value) -> Vec<Effect> {
+    fn show_write_response(&mut self, entry: &Entry, action: &mut UserAction, response: &Value) -> Vec<Effect> {
         let Some(fields) = response.as_object().filter(|fields| !fields.is_empty()) else {
             return Vec::new();
         };
-        let words = self.languages.current();
+        let translations = self.languages.current();
         let labelled = |(name, value): (&String, &Value)| {
             let value =
                 if labels::is_time(name) { self.model.local_time(&plain_text(value)) } else { plain_text(value) };
-            format!("{}: {value}", labels::field(name, words))
+            format!("{}: {value}", labels::field(name, translations))
         };
         if let Some((name, secret)) = entry.secret().and_then(|name| Some((name, response[name].as_str()?))) {
-            let others = fields.iter().filter(|(own, value)| *own != name && value.is_string());
+            let others = fields.iter().filter(|(key, value)| *key != name && value.is_string());
             let lines = vec![
-                words.format(
+                translations.format(
                     "Copy the {secret} now; it may not be shown again:",
-                    &[("secret", &labels::field(name, words).to_lowercase())],
+                    &[("secret", &labels::field(name, translations).to_lowercase())],
                 ),
                 secret.to_owned(),
-                words.translate("Copied to the clipboard, if your terminal allows it.").to_owned(),
+                translations.translate("Copied to the clipboard, if your terminal allows it.").to_owned(),
                 others.map(labelled).collect::<Vec<_>>().join(", "),
             ];
             self.model.resources.secrets.push_back(lines);
@@ -312,9 +312,9 @@ impl App {
         }
         if fields.values().all(Value::is_number) {
             let counts: Vec<String> = fields.iter().map(labelled).collect();
-            action.what = text::sanitise(&format!("{}; {}", action.what, counts.join(", "))).into_owned();
-        } else if entry.tag.is_none() && !entry.response.is_empty() && !entry.returns_its_object() {
-            self.show_document(&action.what, response.clone());
+            action.description = text::sanitise(&format!("{}; {}", action.description, counts.join(", "))).into_owned();
+        } else if entry.tag.is_none() && !entry.response.is_empty() && !entry.returns_resource() {
+            self.show_document(&action.description, response.clone());
         }
         Vec::new()
     }

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use strowger_api::{Agent, EditOp, SiteEdit, ops};
 
 use super::bulk::BulkRun;
-use super::{Plan, UserAction, WriteRequest, item};
+use super::{Plan, UserAction, WriteRequest, prompt_choice};
 use crate::console::app::App;
 use crate::console::ask::{InputPrompt, PromptPurpose};
 use crate::console::target::Target;
@@ -44,9 +44,9 @@ impl App {
         let mut teams: BTreeMap<&str, (usize, usize)> = BTreeMap::new();
         for agent in self.model.agents.iter() {
             if let Some(team) = &agent.team {
-                let (signed_in, all) = teams.entry(team).or_default();
+                let (signed_in, total) = teams.entry(team).or_default();
                 *signed_in += usize::from(agent.state != "signed_out");
-                *all += 1;
+                *total += 1;
             }
         }
         let mut teams: Vec<_> = teams.into_iter().collect();
@@ -55,45 +55,45 @@ impl App {
     }
 
     pub(super) fn plan_team_filter(&self) -> Plan {
-        let (words, teams) = (self.translations(), self.teams());
+        let (translations, teams) = (self.translations(), self.teams());
         if teams.is_empty() {
             return self.refuse(english("no teams yet: press v on an agent to set one"));
         }
-        let items = teams.into_iter().map(|(name, (signed_in, all))| {
-            let label = words.format(
+        let items = teams.into_iter().map(|(name, (signed_in, total))| {
+            let label = translations.format(
                 "{name}  {n} of {all} signed in",
-                &[("name", name), ("n", &signed_in.to_string()), ("all", &all.to_string())],
+                &[("name", name), ("n", &signed_in.to_string()), ("all", &total.to_string())],
             );
-            item(name, &label)
+            prompt_choice(name, &label)
         });
-        let text = words.translate("show which team?").to_owned();
-        Plan::Ask(InputPrompt::choice(text, PromptPurpose::Team, items.collect()))
+        let text = translations.translate("show which team?").to_owned();
+        Plan::Prompt(InputPrompt::choice(text, PromptPurpose::Team, items.collect()))
     }
 
     /// Asks where to move the marked agents, or else the selected one.
     pub(super) fn plan_move_prompt(&self, selected: &Target) -> Plan {
-        let words = self.translations();
+        let translations = self.translations();
         let mut agents: Vec<Target> =
-            self.marked().into_iter().filter(|one| one.kind == selected.kind).cloned().collect();
-        let who = if agents.is_empty() {
+            self.marked().into_iter().filter(|target| target.kind == selected.kind).cloned().collect();
+        let subject = if agents.is_empty() {
             agents.push(selected.clone());
             target_name(&self.model, selected)
         } else {
-            words.format("{n} marked", &[("n", agents.len())])
+            translations.format("{n} marked", &[("n", agents.len())])
         };
         let teams: Vec<&str> = self.teams().into_iter().map(|(name, _)| name).collect();
-        let mut queues: Vec<&str> = self.model.board.queues.iter().map(|queue| queue.name.as_str()).collect();
+        let mut queues: Vec<&str> = self.model.dashboard.queues.iter().map(|queue| queue.name.as_str()).collect();
         queues.sort_by_cached_key(|name| text::natural_key(name));
-        let mut items = vec![item("", words.translate("move to a new team"))];
+        let mut items = vec![prompt_choice("", translations.translate("move to a new team"))];
         for (kind, prefix, label) in MOVES {
             let names = if kind == Move::Team { &teams } else { &queues };
             items.extend(
-                names.iter().map(|&name| item(&format!("{prefix}{name}"), &words.format(label, &[("name", name)]))),
+                names.iter().map(|&name| prompt_choice(&format!("{prefix}{name}"), &translations.format(label, &[("name", name)]))),
             );
         }
-        items.push(item("@", words.translate("remove from team")));
-        let text = words.format("move {who} to which team or queue?", &[("who", &who)]);
-        Plan::Ask(InputPrompt::choice(text, PromptPurpose::Move(agents), items))
+        items.push(prompt_choice("@", translations.translate("remove from team")));
+        let text = translations.format("move {who} to which team or queue?", &[("who", &subject)]);
+        Plan::Prompt(InputPrompt::choice(text, PromptPurpose::Move(agents), items))
     }
 
     pub(super) fn plan_new_team(&self, agents: Vec<Target>, name: &str) -> Plan {
@@ -105,14 +105,14 @@ impl App {
 
     /// Plans the chosen move. Agents share requests, since each creates a configuration version.
     pub(super) fn plan_move(&self, agents: Vec<Target>, answer: &str) -> Plan {
-        let words = self.translations();
+        let translations = self.translations();
         let chosen =
             MOVES.into_iter().find_map(|(kind, prefix, label)| Some((kind, answer.strip_prefix(prefix)?, label)));
         let Some((kind, name, label)) = chosen else {
-            let text = words.translate("name of the new team").to_owned();
-            return Plan::Ask(InputPrompt::free_text(text, PromptPurpose::NewTeam(agents)));
+            let text = translations.translate("name of the new team").to_owned();
+            return Plan::Prompt(InputPrompt::free_text(text, PromptPurpose::NewTeam(agents)));
         };
-        let what = words.format(if name.is_empty() { "remove from team" } else { label }, &[("name", name)]);
+        let description = translations.format(if name.is_empty() { "remove from team" } else { label }, &[("name", name)]);
         let planned = agents.iter().map(|target| {
             (target, self.model.agent(&target.id).map(|agent| edits(agent, kind, name)).unwrap_or_default())
         });
@@ -121,15 +121,15 @@ impl App {
         let steps = changed.chunks(AGENTS_PER_REQUEST).map(|chunk| {
             let pairs = chunk.iter().flat_map(|(_, edits)| edits);
             let action = UserAction {
-                what: what.clone(),
-                order: request(pairs.clone().map(|(edit, _)| edit).collect()),
-                back: Some(request(pairs.rev().map(|(_, inverse)| inverse).collect())),
+                description: description.clone(),
+                request: request(pairs.clone().map(|(edit, _)| edit).collect()),
+                undo: Some(request(pairs.rev().map(|(_, inverse)| inverse).collect())),
             };
             let targets: Vec<&Target> = chunk.iter().map(|(target, _)| *target).collect();
-            self.bulk_step(&targets, Plan::Sure(action))
+            self.bulk_step(&targets, Plan::Confirm(action))
         });
         let skipped = unchanged.iter().map(|(target, _)| self.bulk_step(&[*target], self.no_change()));
-        Plan::Bulk(BulkRun::new(&what, steps.chain(skipped).collect()))
+        Plan::Bulk(BulkRun::new(&description, steps.chain(skipped).collect()))
     }
 }
 
@@ -141,9 +141,9 @@ fn edits(agent: &Agent, kind: Move, name: &str) -> Vec<(SiteEdit, SiteEdit)> {
         name: agent.id.clone(),
         values: [(key.to_owned(), value)].into(),
     };
-    let own = agent.queues.iter().filter(|queue| !agent.loans.contains_key(*queue));
-    let (named, others): (Vec<&str>, Vec<&str>) = own.map(String::as_str).partition(|queue| *queue == name);
-    let missing = if named.is_empty() { vec![name] } else { Vec::new() };
+    let permanent = agent.queues.iter().filter(|queue| !agent.temporary_assignments.contains_key(*queue));
+    let (matching, others): (Vec<&str>, Vec<&str>) = permanent.map(String::as_str).partition(|queue| *queue == name);
+    let missing = if matching.is_empty() { vec![name] } else { Vec::new() };
     let (added, removed) = match kind {
         Move::Team if agent.team.as_deref().unwrap_or_default() == name => return Vec::new(),
         Move::Team => {
@@ -151,7 +151,7 @@ fn edits(agent: &Agent, kind: Move, name: &str) -> Vec<(SiteEdit, SiteEdit)> {
         }
         Move::Queue => (missing, others),
         Move::Join => (missing, Vec::new()),
-        Move::Leave => (Vec::new(), named),
+        Move::Leave => (Vec::new(), matching),
     };
     [(added, EditOp::AddItems, EditOp::RemoveItems), (removed, EditOp::RemoveItems, EditOp::AddItems)]
         .into_iter()

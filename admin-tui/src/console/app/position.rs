@@ -12,7 +12,7 @@ const PANE: Pane = Pane::List(View::Resources);
 #[derive(Debug)]
 pub struct Position {
     view: View,
-    opened: Vec<DetailPage>,
+    page_stack: Vec<DetailPage>,
     filter: Option<String>,
     sort: Option<Sort>,
     selection: Option<Selection>,
@@ -22,11 +22,11 @@ impl App {
     /// Saves the position, and resets it for another generic list.
     pub(in crate::console) fn take_position(&mut self) -> Position {
         // Only the latest document is kept.
-        self.opened.retain(|page| page.target.kind != TargetKind::Document);
+        self.page_stack.retain(|page| page.target.kind != TargetKind::Document);
         self.grids.clear();
         Position {
             view: self.view,
-            opened: std::mem::take(&mut self.opened),
+            page_stack: std::mem::take(&mut self.page_stack),
             filter: self.filters.remove(&View::Resources),
             sort: self.sorts.remove(&PANE),
             selection: self.selections.remove(&PANE),
@@ -35,12 +35,12 @@ impl App {
 
     pub(super) fn restore_position(&mut self, position: Position) {
         self.take_position();
-        (self.view, self.opened) = (position.view, position.opened);
+        (self.view, self.page_stack) = (position.view, position.page_stack);
         self.filters.extend(position.filter.map(|filter| (View::Resources, filter)));
         self.sorts.extend(position.sort.map(|sort| (PANE, sort)));
         self.selections.extend(position.selection.map(|selection| (PANE, selection)));
         self.refetch(Topic::Resource);
-        self.ask_anew();
+        self.refetch_details();
     }
 
     pub(super) fn close_listings(&mut self) {

@@ -12,52 +12,52 @@ use crate::console::words::{Translations, english};
 use crate::text;
 
 /// Draws a summary and a line per row.
-pub fn draw(canvas: &mut Canvas<'_>, area: Rect, run: &BulkRun, words: &Translations) {
+pub fn draw(canvas: &mut Canvas<'_>, area: Rect, run: &BulkRun, translations: &Translations) {
     let theme = canvas.theme;
     canvas.clear(area);
-    let all = run.count(|_| true);
+    let total = run.count(|_| true);
     let summary = if run.phase == Phase::Preview {
         let pending = run.count(|state| *state == StepState::Pending);
-        words.format("apply to {n} of {all}?", &[("n", pending), ("all", all)])
+        translations.format("apply to {n} of {all}?", &[("n", pending), ("all", total)])
     } else {
         let done = run.count(|state| *state == StepState::Done);
         let failed = run.count(|state| matches!(state, StepState::Failed(_)));
-        words.format("{n} of {all} done, {failed} failed", &[("n", done), ("all", all), ("failed", failed)])
+        translations.format("{n} of {all} done, {failed} failed", &[("n", done), ("all", total), ("failed", failed)])
     };
     canvas.put(area, (1, 0), &format!("{}: {summary}", run.title), theme.heading());
     let rows = run.steps.iter().flat_map(|step| step.rows.iter().map(move |(_, name)| (name, step)));
     let longest = rows.clone().map(|(name, _)| text::width(name)).max();
     let width = longest.unwrap_or(0).min(usize::from(area.width / 3));
-    let (mut y, mut shown, mut previous) = (1, run.scroll, "");
+    let (mut y, mut next_row, mut previous) = (1, run.scroll, "");
     for (name, step) in rows.skip(run.scroll) {
         if y + 1 >= area.height {
             break;
         }
-        let what = step.action.as_ref().map_or("", |action| action.what.as_str());
+        let description = step.action.as_ref().map_or("", |action| action.description.as_str());
         let (sign, detail, tone) = match &step.state {
-            StepState::Pending if run.phase == Phase::Finished => ('-', words.translate("not sent"), Tone::Warn),
-            StepState::Pending => (' ', what, Tone::Plain),
-            StepState::Sent => ('…', what, Tone::Plain),
-            StepState::Done => ('✓', what, Tone::Good),
-            StepState::Failed(why) => ('✗', why.as_str(), Tone::Bad),
-            StepState::Skipped(why) => ('-', why.as_str(), Tone::Dim),
+            StepState::Pending if run.phase == Phase::Finished => ('-', translations.translate("not sent"), Tone::Warn),
+            StepState::Pending => (' ', description, Tone::Plain),
+            StepState::Sent => ('…', description, Tone::Plain),
+            StepState::Done => ('✓', description, Tone::Good),
+            StepState::Failed(reason) => ('✗', reason.as_str(), Tone::Bad),
+            StepState::Skipped(reason) => ('-', reason.as_str(), Tone::Dim),
         };
         let label = format!("{sign} {}", text::fit_middle(name, width, width / 2));
         let x = canvas.put(area, (1, y), &label, theme.tone(tone)) + 2;
         // An error is shown in full, unless it repeats the one above.
-        let room = if tone == Tone::Bad && detail != previous {
+        let wrap_width = if tone == Tone::Bad && detail != previous {
             usize::from(area.width.saturating_sub(x))
         } else {
             usize::MAX
         };
-        for line in text::wrap(&text::sanitise(detail), room).iter().take(usize::from(area.height - 1 - y)) {
+        for line in text::wrap(&text::sanitise(detail), wrap_width).iter().take(usize::from(area.height - 1 - y)) {
             canvas.put(area, (x, y), line, theme.tone(tone));
             y += 1;
         }
-        (shown, previous) = (shown + 1, detail);
+        (next_row, previous) = (next_row + 1, detail);
     }
-    if shown < all {
-        let more = words.format("{n} more below", &[("n", all - shown)]);
+    if next_row < total {
+        let more = translations.format("{n} more below", &[("n", total - next_row)]);
         canvas.put(area, (3, area.height - 1), &more, theme.key());
     }
 }

@@ -13,7 +13,7 @@ pub struct Canvas<'b> {
     buf: &'b mut Buffer,
     pub theme: Theme,
     /// Clickable areas, topmost last.
-    pub spots: Vec<HitArea>,
+    pub hit_areas: Vec<HitArea>,
 }
 
 /// Row `y` of an area.
@@ -34,7 +34,7 @@ pub fn strip(area: Rect, x: u16, width: u16) -> Rect {
 
 impl<'b> Canvas<'b> {
     pub fn new(buf: &'b mut Buffer, theme: Theme) -> Self {
-        Self { buf, theme, spots: Vec::new() }
+        Self { buf, theme, hit_areas: Vec::new() }
     }
 
     /// Whether the screen has at least this many columns.
@@ -49,8 +49,8 @@ impl<'b> Canvas<'b> {
         }
         let space = usize::from(area.width - x);
         let fitted = if text::width(text) > space { text::fit(text, space) } else { text.to_owned() };
-        let place = (area.x + x, area.y + y);
-        let (after, _) = self.buf.set_stringn(place.0, place.1, fitted, space, style);
+        let position = (area.x + x, area.y + y);
+        let (after, _) = self.buf.set_stringn(position.0, position.1, fitted, space, style);
         after - area.x
     }
 
@@ -69,7 +69,7 @@ impl<'b> Canvas<'b> {
 
     pub fn add_hit_area(&mut self, area: Rect, hit: ClickAction) {
         if !area.is_empty() {
-            self.spots.push(HitArea { area, hit });
+            self.hit_areas.push(HitArea { area, hit });
         }
     }
 

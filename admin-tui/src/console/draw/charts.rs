@@ -1,7 +1,7 @@
 //! Trend charts, scaled to the space they are given.
 
 use ratatui::layout::Rect;
-use strowger_api::BoardQueue;
+use strowger_api::DashboardQueue;
 
 use super::canvas::{Canvas, below, strip};
 use super::first::rule;
@@ -12,7 +12,7 @@ use crate::text;
 /// Samples of a trend, one per minute.
 const MINUTES: u16 = 30;
 /// Width of the vertical axis, which also separates charts.
-const AXIS: u16 = 6;
+const AXIS_WIDTH: u16 = 6;
 /// A cell filled by 0 to 8 eighths.
 const BLOCKS: [&str; 9] = [" ", "▁", "▂", "▃", "▄", "▅", "▆", "▇", "█"];
 
@@ -22,7 +22,7 @@ struct Trend {
     /// Oldest first.
     values: Vec<Option<u64>>,
     /// The value of a full bar.
-    top: u64,
+    y_max: u64,
     unit: &'static str,
     tone: Tone,
     /// Lower values are drawn as a warning.
@@ -30,18 +30,18 @@ struct Trend {
 }
 
 /// The last 30 minutes of the queue whose callers are shown.
-pub fn trend(canvas: &mut Canvas<'_>, area: Rect, look: &ViewContext<'_>) {
+pub fn trend(canvas: &mut Canvas<'_>, area: Rect, ctx: &ViewContext<'_>) {
     let theme = canvas.theme;
-    let Some(queue) = look.model.shown_queue() else {
+    let Some(queue) = ctx.model.selected_queue() else {
         return;
     };
-    let title = format!("{}: {}", look.translate("last 30 minutes"), text::sanitise(&queue.name));
+    let title = format!("{}: {}", ctx.translate("last 30 minutes"), text::sanitise(&queue.name));
     rule(canvas, area, &title, false);
     let area = below(area, 1);
     let (width, height) = (area.width / 3, area.height / 3);
-    for (index, trend) in (0_u16..).zip(trends(look, queue)) {
-        if width >= MINUTES + AXIS && area.height >= 5 {
-            panel(canvas, strip(area, index * width, width), &trend, look);
+    for (index, trend) in (0_u16..).zip(trends(ctx, queue)) {
+        if width >= MINUTES + AXIS_WIDTH && area.height >= 5 {
+            panel(canvas, strip(area, index * width, width), &trend, ctx);
             continue;
         }
         let row = Rect { y: area.y + index * height, height, ..area };
@@ -53,56 +53,56 @@ pub fn trend(canvas: &mut Canvas<'_>, area: Rect, look: &ViewContext<'_>) {
     }
 }
 
-fn trends(look: &ViewContext<'_>, queue: &BoardQueue) -> [Trend; 3] {
-    let (samples, words) = (&look.model.board.trend, look.words);
+fn trends(ctx: &ViewContext<'_>, queue: &DashboardQueue) -> [Trend; 3] {
+    let (samples, translations) = (&ctx.model.dashboard.trend, ctx.translations);
     let peak = |values: &[u64]| values.iter().max().copied().unwrap_or(0);
     let counts = |name: &str, summary, values: &[u64], tone| Trend {
         name: name.to_owned(),
         summary,
         values: values.iter().copied().map(Some).collect(),
-        top: peak(values).max(1),
+        y_max: peak(values).max(1),
         unit: "",
         tone,
         goal: 0,
     };
     // The samples may not include the current minute yet.
-    let most = peak(&samples.waiting).max(queue.waiting);
-    let waiting = words.format("now {now}, peak {peak}", &[("now", queue.waiting), ("peak", most)]);
-    let mut ready = words.format("now {now}", &[("now", queue.free)]);
+    let peak_waiting = peak(&samples.waiting).max(queue.waiting);
+    let waiting = translations.format("now {now}, peak {peak}", &[("now", queue.waiting), ("peak", peak_waiting)]);
+    let mut ready = translations.format("now {now}", &[("now", queue.free)]);
     if let Some(missing) = queue.missing_agents {
-        ready += &words.format("; {n} more needed", &[("n", missing)]);
+        ready += &translations.format("; {n} more needed", &[("n", missing)]);
     } else if let Some(needed) = queue.needed_next_hour {
-        ready += &words.format("; next hr needs {n}", &[("n", needed)]);
+        ready += &translations.format("; next hr needs {n}", &[("n", needed)]);
     }
-    let level = queue.half_hour.as_ref().and_then(|one| one.sl_permille);
-    let [level, goal] = [level, queue.sl_goal_permille].map(|share| share.map_or_else(|| "-".to_owned(), percent));
+    let level = queue.half_hour.as_ref().and_then(|service| service.sl_permille);
+    let [level, goal] = [level, queue.sl_goal_permille].map(|ratio| ratio.map_or_else(|| "-".to_owned(), percent));
     let service = Trend {
-        name: look.translate("SL").to_owned(),
-        summary: words.format("now {now}, goal {goal}", &[("now", level), ("goal", goal)]),
+        name: ctx.translate("SL").to_owned(),
+        summary: translations.format("now {now}, goal {goal}", &[("now", level), ("goal", goal)]),
         values: samples.sl_permille.iter().map(|level| level.map(|level| level / 10)).collect(),
-        top: 100,
+        y_max: 100,
         unit: "%",
         tone: Tone::Good,
         goal: queue.sl_goal_permille.unwrap_or(0) / 10,
     };
     [
-        counts(look.translate("waiting"), waiting, &samples.waiting, Tone::Warn),
+        counts(ctx.translate("waiting"), waiting, &samples.waiting, Tone::Warn),
         service,
-        counts(look.translate("ready"), ready, &samples.free, Tone::Plain),
+        counts(ctx.translate("ready"), ready, &samples.free, Tone::Plain),
     ]
 }
 
 /// A chart with a heading and axes.
-fn panel(canvas: &mut Canvas<'_>, area: Rect, trend: &Trend, look: &ViewContext<'_>) {
+fn panel(canvas: &mut Canvas<'_>, area: Rect, trend: &Trend, ctx: &ViewContext<'_>) {
     let (theme, dim) = (canvas.theme, canvas.theme.tone(Tone::Dim));
-    let x = canvas.put(area, (AXIS, 0), &trend.name, theme.strong());
+    let x = canvas.put(area, (AXIS_WIDTH, 0), &trend.name, theme.strong());
     canvas.put(area, (x + 2, 0), &trend.summary, theme.tone(Tone::Plain));
-    let plot = Rect::new(area.x + AXIS, area.y + 1, area.width - AXIS, area.height - 2);
-    y_axis(canvas, area, (AXIS, plot.height), &format!("{}{}", trend.top, trend.unit));
+    let plot = Rect::new(area.x + AXIS_WIDTH, area.y + 1, area.width - AXIS_WIDTH, area.height - 2);
+    y_axis(canvas, area, (AXIS_WIDTH, plot.height), &format!("{}{}", trend.y_max, trend.unit));
     bars(canvas, plot, trend);
     let last = area.height - 1;
-    canvas.put(area, (AXIS, last), &text::fit_right(look.translate("now"), usize::from(plot.width)), dim);
-    canvas.put(area, (AXIS, last), look.translate("30 min ago"), dim);
+    canvas.put(area, (AXIS_WIDTH, last), &text::fit_right(ctx.translate("now"), usize::from(plot.width)), dim);
+    canvas.put(area, (AXIS_WIDTH, last), ctx.translate("30 min ago"), dim);
 }
 
 /// A vertical axis below the title line, labelled from 0 to `top`.
@@ -127,7 +127,7 @@ fn bars(canvas: &mut Canvas<'_>, area: Rect, trend: &Trend) {
             continue;
         };
         let style = canvas.theme.tone(if value < trend.goal { Tone::Bad } else { trend.tone });
-        for (y, block) in (0..area.height).rev().zip(bar(value, trend.top, area.height)) {
+        for (y, block) in (0..area.height).rev().zip(bar(value, trend.y_max, area.height)) {
             canvas.put(area, (x, y), block, style);
         }
     }

@@ -18,35 +18,35 @@ const LABEL_WIDTH: u16 = 28;
 const FOOTER_LINES: usize = 3;
 
 pub fn form(canvas: &mut Canvas<'_>, area: Rect, app: &App, form: &Form) {
-    let (words, theme) = (app.translations(), canvas.theme);
+    let (translations, theme) = (app.translations(), canvas.theme);
     let width = usize::from(area.width.saturating_sub(6).min(WIDTH_MAX));
     let expanded =
         form.fields.get(form.focus).map(|field| expand(field, width, usize::from(area.height / 3))).unwrap_or_default();
-    let room = usize::from(area.height).saturating_sub(FOOTER_LINES + 4 + expanded.len()).max(1);
-    let shown = form.fields.len().min(room);
-    let first = form.focus.saturating_sub(shown / 2).min(form.fields.len() - shown);
+    let max_fields = usize::from(area.height).saturating_sub(FOOTER_LINES + 4 + expanded.len()).max(1);
+    let visible = form.fields.len().min(max_fields);
+    let first = form.focus.saturating_sub(visible / 2).min(form.fields.len() - visible);
     canvas.clear(area);
     let blank = " ".repeat(width);
-    let inner = frame(canvas, area, &vec![blank.as_str(); shown + expanded.len() + FOOTER_LINES + 2]);
+    let inner = frame(canvas, area, &vec![blank.as_str(); visible + expanded.len() + FOOTER_LINES + 2]);
     canvas.clear(inner);
     let mut title = form.title.clone();
-    if shown < form.fields.len() {
+    if visible < form.fields.len() {
         title = format!("{title}  ↕ {}/{}", form.focus + 1, form.fields.len());
     }
     canvas.put(inner, (0, 0), &text::sanitise(&title), theme.heading());
-    for (y, (index, one)) in (1..).zip(form.fields.iter().enumerate().skip(first).take(shown)) {
-        field(canvas, line(inner, y), words, one, index == form.focus);
-        canvas.add_hit_area(line(inner, y), ClickAction::Answer(index));
+    for (y, (index, form_field)) in (1..).zip(form.fields.iter().enumerate().skip(first).take(visible)) {
+        field(canvas, line(inner, y), translations, form_field, index == form.focus);
+        canvas.add_hit_area(line(inner, y), ClickAction::Choice(index));
     }
     let (footer, tone) = match (&form.error, form.fields.get(form.focus)) {
-        _ if form.is_saving => (words.translate("saving…").to_owned(), Tone::Warn),
+        _ if form.is_saving => (translations.translate("saving…").to_owned(), Tone::Warn),
         (Some(error), _) => (error.clone(), Tone::Bad),
-        (None, field) => (field.map(|field| hint(words, field)).unwrap_or_default(), Tone::Plain),
+        (None, field) => (field.map(|field| hint(translations, field)).unwrap_or_default(), Tone::Plain),
     };
-    for (y, text) in (u16::try_from(shown + 2).unwrap_or(0)..).zip(&expanded) {
+    for (y, text) in (u16::try_from(visible + 2).unwrap_or(0)..).zip(&expanded) {
         canvas.put(inner, (0, y), text, theme.key());
     }
-    let top = u16::try_from(shown + expanded.len() + 2).unwrap_or(0);
+    let top = u16::try_from(visible + expanded.len() + 2).unwrap_or(0);
     for (y, text) in (top..inner.height).zip(text::wrap(&text::sanitise(&footer), width)) {
         canvas.put(inner, (0, y), &text, theme.tone(tone));
     }
@@ -66,21 +66,21 @@ fn expand(field: &Field, width: usize, rows: usize) -> Vec<String> {
     lines.into_iter().skip((cursor + 1).saturating_sub(rows)).take(rows).collect()
 }
 
-fn hint(words: &Translations, field: &Field) -> String {
-    let hint = words.translate(&field.hint);
+fn hint(translations: &Translations, field: &Field) -> String {
+    let hint = translations.translate(&field.hint);
     if field.choices.is_empty() {
         return hint.to_owned();
     }
     format!("{hint} ←→ {}", field.choices.join(", ")).trim_start().to_owned()
 }
 
-fn field(canvas: &mut Canvas<'_>, row: Rect, words: &Translations, field: &Field, is_focused: bool) {
+fn field(canvas: &mut Canvas<'_>, row: Rect, translations: &Translations, field: &Field, is_focused: bool) {
     let theme = canvas.theme;
     let required = if field.is_required { " *" } else { "" };
     let marker = if is_focused { '>' } else { ' ' };
     let x = LABEL_WIDTH.min(row.width / 2);
     let label = text::fit(
-        &format!("{marker} {}{required}", text::sanitise(words.translate(&field.label))),
+        &format!("{marker} {}{required}", text::sanitise(translations.translate(&field.label))),
         usize::from(x.saturating_sub(1)),
     );
     canvas.put(row, (0, 0), &label, if is_focused { theme.key() } else { Style::new() });
@@ -91,9 +91,9 @@ fn field(canvas: &mut Canvas<'_>, row: Rect, words: &Translations, field: &Field
         None if field.kind == FieldKind::Secret && !field.text.is_empty() => ("•".repeat(8), style),
         Some(at) => {
             let (before, after) = field.text.split_at(at);
-            let room = usize::from(row.width.saturating_sub(x + 2));
+            let value_width = usize::from(row.width.saturating_sub(x + 2));
             let tails = before.char_indices().rev().map(|(start, _)| &before[start..]);
-            let visible = tails.take_while(|tail| text::width(tail) <= room).last().unwrap_or_default();
+            let visible = tails.take_while(|tail| text::width(tail) <= value_width).last().unwrap_or_default();
             (format!("{visible}▏{after}"), style)
         }
         None if is_focused => (field.text.clone(), theme.selected()),
@@ -104,7 +104,7 @@ fn field(canvas: &mut Canvas<'_>, row: Rect, words: &Translations, field: &Field
         canvas.put(
             row,
             (x, 0),
-            &format!("({})", text::sanitise(words.translate(&field.default_text))),
+            &format!("({})", text::sanitise(translations.translate(&field.default_text))),
             theme.tone(Tone::Dim),
         );
     }

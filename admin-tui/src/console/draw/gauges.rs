@@ -14,14 +14,14 @@ const READING_WIDTHS: [usize; 2] = [16, 10];
 const BAR_WIDTH_MIN: usize = 8;
 
 /// Draws as many gauges as fit for all nodes. A single column that omits some starts with the high readings.
-pub fn node_gauges(canvas: &mut Canvas<'_>, area: Rect, look: &ViewContext<'_>) {
-    let (theme, nodes) = (canvas.theme, &look.model.nodes);
+pub fn node_gauges(canvas: &mut Canvas<'_>, area: Rect, ctx: &ViewContext<'_>) {
+    let (theme, nodes) = (canvas.theme, &ctx.model.nodes);
     let lines = (usize::from(area.height) / nodes.len().max(1)).min(8);
     if lines == 0 {
         return;
     }
-    let texts = usize::from(NODE_WIDTH) + 2 * NAME_WIDTH + READING_WIDTHS.iter().sum::<usize>();
-    let (columns, width) = match usize::from(area.width).checked_sub(texts) {
+    let text_width = usize::from(NODE_WIDTH) + 2 * NAME_WIDTH + READING_WIDTHS.iter().sum::<usize>();
+    let (columns, width) = match usize::from(area.width).checked_sub(text_width) {
         Some(spare) if spare / 2 >= BAR_WIDTH_MIN => (2, spare / 2),
         // With too few lines for one column, drop the bars to show more readings.
         Some(_) if lines < 3 => (2, 0),
@@ -30,7 +30,7 @@ pub fn node_gauges(canvas: &mut Canvas<'_>, area: Rect, look: &ViewContext<'_>) 
     let lines = if columns == 2 { lines.min(5) } else { lines };
     for (top, node) in (0..area.height).step_by(lines).zip(nodes) {
         canvas.put(area, (1, top), &text::sanitise(&node.id), theme.strong());
-        let mut gauges = gauges(look, node);
+        let mut gauges = gauges(ctx, node);
         if columns == 1 && lines < gauges.len() {
             gauges.sort_by_key(|gauge| !matches!(gauge.tone(), Tone::Warn | Tone::Bad));
         }
@@ -38,13 +38,13 @@ pub fn node_gauges(canvas: &mut Canvas<'_>, area: Rect, look: &ViewContext<'_>) 
             let mut x = NODE_WIDTH;
             for (gauge, reading) in pair.iter().zip(READING_WIDTHS) {
                 let filled = (gauge.permille.unwrap_or(0).min(1_000) as usize * width).div_ceil(1_000);
-                for (part, tone) in [
+                for (segment, tone) in [
                     (text::fit(&gauge.name, NAME_WIDTH), Tone::Plain),
                     ("■".repeat(filled), gauge.tone()),
                     ("·".repeat(width - filled), Tone::Dim),
                     (text::fit(&format!(" {}", gauge.text), reading), Tone::Plain),
                 ] {
-                    x = canvas.put(area, (x, y), &part, theme.tone(tone));
+                    x = canvas.put(area, (x, y), &segment, theme.tone(tone));
                 }
             }
         }

@@ -13,14 +13,14 @@ use crate::console::past::day::{DayBar, DayChart};
 use crate::console::view::View;
 use crate::text;
 
-const AXIS: u16 = 7;
+const AXIS_WIDTH: u16 = 7;
 /// Minimum chart height, including title and time axis.
 const CHART_LINES_MIN: u16 = 5;
 const CHART_LINES_MAX: u16 = 20;
 
 pub fn view(canvas: &mut Canvas<'_>, mut area: Rect, app: &App, now: Instant) {
-    let look = app.view_context(now);
-    for (index, cell) in past::summary(&look, app.view).iter().enumerate() {
+    let ctx = app.view_context(now);
+    for (index, cell) in past::summary(&ctx, app.view).iter().enumerate() {
         let style = match (index, cell.tone) {
             (0, Tone::Plain) => canvas.theme.heading(),
             (_, tone) => canvas.theme.tone(tone),
@@ -30,7 +30,7 @@ pub fn view(canvas: &mut Canvas<'_>, mut area: Rect, app: &App, now: Instant) {
             area = below(area, 1);
         }
     }
-    if !app.model.past.has_list(app.view) || area.height < 2 {
+    if !app.model.historical.has_list(app.view) || area.height < 2 {
         return;
     }
     let grid = app.grid(app.focus(), now);
@@ -38,7 +38,7 @@ pub fn view(canvas: &mut Canvas<'_>, mut area: Rect, app: &App, now: Instant) {
     let lines = (area.height - rows.min(area.height * 3 / 5)).min(CHART_LINES_MAX);
     if lines >= CHART_LINES_MIN && !matches!(app.view, View::Replay | View::FullText) {
         let height = (area.height - lines).min(rows);
-        if let Some(pair) = past::day::charts(&look, app.view) {
+        if let Some(pair) = past::day::charts(&ctx, app.view) {
             chart_pair(canvas, Rect { height: lines, ..below(area, height) }, &pair);
         }
         area.height = height;
@@ -49,7 +49,7 @@ pub fn view(canvas: &mut Canvas<'_>, mut area: Rect, app: &App, now: Instant) {
 /// Side by side, stacked, or only the first, as space allows.
 fn chart_pair(canvas: &mut Canvas<'_>, area: Rect, [first, second]: &[DayChart; 2]) {
     let (width, height) = (area.width / 2, area.height * 3 / 5);
-    if usize::from(width.saturating_sub(AXIS)) >= first.bars.len() {
+    if usize::from(width.saturating_sub(AXIS_WIDTH)) >= first.bars.len() {
         day_chart(canvas, Rect { width, ..area }, first);
         day_chart(canvas, strip(area, width, width), second);
     } else if area.height - height >= CHART_LINES_MIN {
@@ -65,24 +65,24 @@ fn day_chart(canvas: &mut Canvas<'_>, area: Rect, chart: &DayChart) {
     let dim = theme.tone(Tone::Dim);
     let peak = chart.bars.iter().filter_map(|bar| bar.value.max(bar.needed)).max();
     let (top, unit) = if chart.is_percent { (100, "%") } else { (peak.unwrap_or(0).max(1), "") };
-    canvas.put(area, (AXIS, 0), &chart.title, theme.strong());
-    charts::y_axis(canvas, area, (AXIS, height), &format!("{top}{unit}"));
+    canvas.put(area, (AXIS_WIDTH, 0), &chart.title, theme.strong());
+    charts::y_axis(canvas, area, (AXIS_WIDTH, height), &format!("{top}{unit}"));
     // Bars of unequal width would misrepresent their intervals.
-    let room = area.width - AXIS;
-    let count = u16::try_from(chart.bars.len()).unwrap_or(room).clamp(1, room);
-    let (width, mut previous) = (room - room % count, None);
+    let plot_width = area.width - AXIS_WIDTH;
+    let count = u16::try_from(chart.bars.len()).unwrap_or(plot_width).clamp(1, plot_width);
+    let (width, mut previous) = (plot_width - plot_width % count, None);
     for x in 0..width {
         let index = usize::from(x) * chart.bars.len() / usize::from(width);
         let Some(bar) = chart.bars.get(index) else {
             break;
         };
         for (y, (symbol, tone)) in (1..=height).rev().zip(bar_cells(bar, top, height)) {
-            canvas.put(area, (AXIS + x, y), symbol, theme.tone(tone));
+            canvas.put(area, (AXIS_WIDTH + x, y), symbol, theme.tone(tone));
         }
         let hour =
             bar.start.strip_suffix(":00").filter(|hour| hour.parse().is_ok_and(|hour: u8| hour.is_multiple_of(3)));
         if previous.replace(index) != Some(index) {
-            canvas.put(area, (AXIS + x, height + 1), hour.unwrap_or_default(), dim);
+            canvas.put(area, (AXIS_WIDTH + x, height + 1), hour.unwrap_or_default(), dim);
         }
     }
 }
@@ -108,7 +108,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_smallest_shortfall_is_visible() {
+    fn smallest_shortfall_is_visible() {
         for (value, needed, expected) in
             [(99, 100, "███░"), (0, 50, "░░"), (100, 50, "██++"), (50, 50, "██"), (0, 0, "·")]
         {

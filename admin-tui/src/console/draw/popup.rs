@@ -11,59 +11,59 @@ use crate::console::words::Translations;
 use crate::text;
 
 /// Lines kept clear of a popup, so that the key metrics and the key bar stay visible.
-const LINES_FREE: u16 = 4;
+const RESERVED_LINES: u16 = 4;
 
 /// Asks for confirmation of a disruptive action.
-pub fn confirm(canvas: &mut Canvas<'_>, area: Rect, deed: &UserAction, words: &Translations) {
-    let (yes, no) = (words.translate("y  yes"), words.translate("n  no"));
+pub fn confirm(canvas: &mut Canvas<'_>, area: Rect, action: &UserAction, translations: &Translations) {
+    let (yes, no) = (translations.translate("y  yes"), translations.translate("n  no"));
     let answers = format!("{yes}     {no}");
-    let question = wrapped(&format!("{}?", deed.what), area);
-    let mut lines: Vec<&str> = question.iter().map(String::as_str).collect();
+    let question_lines = wrapped(&format!("{}?", action.description), area);
+    let mut lines: Vec<&str> = question_lines.iter().map(String::as_str).collect();
     lines.extend(["", answers.as_str()]);
     let inner = frame(canvas, area, &lines);
-    let last = u16::try_from(question.len() + 1).unwrap_or(u16::MAX);
-    let first = u16::try_from(text::width(yes)).unwrap_or(0);
-    for (x, width, key) in [(0, first, 'y'), (first + 5, inner.width.saturating_sub(first + 5), 'n')] {
-        let spot = strip(line(inner, last), x, width);
-        canvas.add_hit_area(spot, ClickAction::Key(KeyCode::Char(key)));
+    let answer_line = u16::try_from(question_lines.len() + 1).unwrap_or(u16::MAX);
+    let yes_width = u16::try_from(text::width(yes)).unwrap_or(0);
+    for (x, width, key) in [(0, yes_width, 'y'), (yes_width + 5, inner.width.saturating_sub(yes_width + 5), 'n')] {
+        let hit_area = strip(line(inner, answer_line), x, width);
+        canvas.add_hit_area(hit_area, ClickAction::Key(KeyCode::Char(key)));
     }
 }
 
-pub fn input_prompt(canvas: &mut Canvas<'_>, area: Rect, question: &InputPrompt, words: &Translations) {
-    let fitting = question.matching();
-    let place = question.selected_index();
-    let height = usize::from(area.height.saturating_sub(LINES_FREE));
-    let shown = height.saturating_sub(4).max(1);
-    let first = place.map_or(0, |place| (place + 1).saturating_sub(shown));
-    let text = wrapped(&text::sanitise(&question.text), area);
+pub fn input_prompt(canvas: &mut Canvas<'_>, area: Rect, prompt: &InputPrompt, translations: &Translations) {
+    let matches = prompt.matching();
+    let selected = prompt.selected_index();
+    let height = usize::from(area.height.saturating_sub(RESERVED_LINES));
+    let visible = height.saturating_sub(4).max(1);
+    let first = selected.map_or(0, |selected| (selected + 1).saturating_sub(visible));
+    let text = wrapped(&text::sanitise(&prompt.text), area);
     // Long input wraps; if it still does not fit, its end is shown.
-    let typed = wrapped(&text::sanitise(&format!("/{}▏", question.typed)), area);
-    let typed = typed.iter().skip(typed.len().saturating_sub(shown));
-    let mut lines: Vec<&str> = text.iter().chain(typed).map(String::as_str).collect();
-    if fitting.is_empty() && !question.typed.is_empty() {
-        lines.push(words.translate("no matches"));
+    let input = wrapped(&text::sanitise(&format!("/{}▏", prompt.input)), area);
+    let input = input.iter().skip(input.len().saturating_sub(visible));
+    let mut lines: Vec<&str> = text.iter().chain(input).map(String::as_str).collect();
+    if matches.is_empty() && !prompt.input.is_empty() {
+        lines.push(translations.translate("no matches"));
     }
-    let items = fitting.iter().enumerate().skip(first).take(shown);
+    let items = matches.iter().enumerate().skip(first).take(visible);
     let items: Vec<(usize, &str)> = items.map(|(at, (_, item))| (at, &*item.label)).collect();
-    let begin = lines.len();
+    let first_item_line = lines.len();
     lines.extend(items.iter().map(|(_, label)| *label));
     let inner = frame(canvas, area, &lines);
-    for (y, (at, _)) in (begin..).zip(items) {
+    for (y, (at, _)) in (first_item_line..).zip(items) {
         let row = line(inner, u16::try_from(y).unwrap_or(u16::MAX));
-        if place == Some(at) {
+        if selected == Some(at) {
             canvas.style(row, canvas.theme.selected());
         }
-        canvas.add_hit_area(row, ClickAction::Answer(at));
+        canvas.add_hit_area(row, ClickAction::Choice(at));
     }
 }
 
-pub fn link(canvas: &mut Canvas<'_>, area: Rect, link: &str, words: &Translations) {
+pub fn link(canvas: &mut Canvas<'_>, area: Rect, link: &str, translations: &Translations) {
     let about = if link.contains("/review/") {
-        words.translate("the review page needs a login")
+        translations.translate("the review page needs a login")
     } else {
-        words.translate("anyone with this link can play the recording for one hour")
+        translations.translate("anyone with this link can play the recording for one hour")
     };
-    let copied = words.translate("Copied to the clipboard, if your terminal allows it.");
+    let copied = translations.translate("Copied to the clipboard, if your terminal allows it.");
     let texts = [about, "", link, "", copied].map(|text| wrapped(&text::sanitise(text), area));
     let lines: Vec<&str> = texts.iter().flatten().map(String::as_str).collect();
     frame(canvas, area, &lines);

@@ -129,7 +129,7 @@ impl Field {
         }
     }
 
-    pub(super) fn key(&mut self, code: KeyCode) {
+    pub(super) fn handle_key(&mut self, code: KeyCode) {
         let is_list = self.kind == FieldKind::List;
         match (code, self.cursor) {
             (KeyCode::Left | KeyCode::Right, _) if !self.choices.is_empty() => {
@@ -149,10 +149,10 @@ impl Field {
         let before = at - self.text[..at].chars().next_back().map_or(0, char::len_utf8);
         let after = at + self.text[at..].chars().next().map_or(0, char::len_utf8);
         self.cursor = Some(match code {
-            KeyCode::Char(letter) if self.text.chars().count() < VALUE_CHARS_MAX => {
-                let letter = if letter.is_control() { ' ' } else { letter };
-                self.text.insert(at, letter);
-                at + letter.len_utf8()
+            KeyCode::Char(c) if self.text.chars().count() < VALUE_CHARS_MAX => {
+                let c = if c.is_control() { ' ' } else { c };
+                self.text.insert(at, c);
+                at + c.len_utf8()
             }
             KeyCode::Backspace => {
                 self.text.replace_range(before..at, "");

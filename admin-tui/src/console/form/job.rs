@@ -40,7 +40,7 @@ pub enum Job {
     /// Creates a login for an agent, or resets the existing one.
     Invite(String),
     /// Fetches the agents' current states for a temporary assignment to this queue; the overview rarely refreshes them.
-    Lend(String),
+    AssignTemporarily(String),
 }
 
 #[derive(Debug)]
@@ -75,16 +75,16 @@ pub enum Outcome {
 }
 
 /// Runs a job; its outcome becomes a message.
-pub fn spawn(client: &Client, job: Job, to: &Sender<Msg>) {
-    let (client, to) = (client.fork(limits::APPLY_TIMEOUT), to.clone());
+pub fn spawn(client: &Client, job: Job, tx: &Sender<Msg>) {
+    let (client, tx) = (client.fork(limits::APPLY_TIMEOUT), tx.clone());
     tokio::task::spawn_blocking(move || {
-        let outcome = client.and_then(|client| run(&client, job, &to));
+        let outcome = client.and_then(|client| run(&client, job, &tx));
         // The console may have exited.
-        let _ = to.blocking_send(Msg::Form(Box::new(outcome)));
+        let _ = tx.blocking_send(Msg::Form(Box::new(outcome)));
     });
 }
 
-fn run(client: &Client, job: Job, to: &Sender<Msg>) -> Result<Outcome, Failure> {
+fn run(client: &Client, job: Job, tx: &Sender<Msg>) -> Result<Outcome, Failure> {
     let history = || ops::site_history().param("diff", true);
     match job {
         Job::Sections => Ok(Outcome::Sections(match client.call(ops::site_sections()) {
@@ -112,8 +112,8 @@ fn run(client: &Client, job: Job, to: &Sender<Msg>) -> Result<Outcome, Failure> 
             Ok(Outcome::Campaigns(campaigns.map(|campaign| campaign.name).collect(), selected))
         }
         Job::Import(import) => {
-            let to = to.clone();
-            let observer = move |event| drop(to.blocking_send(Msg::Form(Box::new(Ok(Outcome::ImportProgress(event))))));
+            let tx = tx.clone();
+            let observer = move |event| drop(tx.blocking_send(Msg::Form(Box::new(Ok(Outcome::ImportProgress(event))))));
             Ok(Outcome::Imported(embedded_import::run(client, import, observer)))
         }
         Job::List(section) => {
@@ -135,7 +135,7 @@ fn run(client: &Client, job: Job, to: &Sender<Msg>) -> Result<Outcome, Failure> 
             }
             Ok(Outcome::Opened(loaded))
         }
-        Job::Lend(queue) => Ok(Outcome::Candidates(queue, client.call(ops::agent_list())?)),
+        Job::AssignTemporarily(queue) => Ok(Outcome::Candidates(queue, client.call(ops::agent_list())?)),
         Job::Save(site, form) => save(client, &site, &form),
         Job::Invite(agent) => {
             let users = client.call(ops::user_list())?;
@@ -171,8 +171,8 @@ fn save(client: &Client, site: &SiteForm, form: &Form) -> Result<Outcome, Failur
         request.base = Some(latest.version);
     }
     let change = client.send(ops::site_edit().json(), &request)?;
-    let is_hired = site.object.is_none() && site.section.name == "agent";
-    Ok(Outcome::Saved(change, is_hired.then(|| invite(client, &site.name(form), form.value(LOGIN)))))
+    let is_new_agent = site.object.is_none() && site.section.name == "agent";
+    Ok(Outcome::Saved(change, is_new_agent.then(|| invite(client, &site.name(form), form.value(LOGIN)))))
 }
 
 fn invite(client: &Client, agent: &str, login: &str) -> Result<String, Failure> {

@@ -10,7 +10,7 @@ pub const LOGIN: &str = "@login";
 pub const SCHEDULE: &str = "@schedule";
 
 const AUDIO: &str = english("Text to speak, or the path of an audio file to upload.");
-const SPANS: &str = english("For example 9:00-12:00 13:00-17:00. Empty means closed.");
+const TIME_RANGES: &str = english("For example 9:00-12:00 13:00-17:00. Empty means closed.");
 const ID: &str = english("Letters and digits, without spaces.");
 const LIMIT: &str = english("At most the administrator's limit.");
 const DATE: &str = english("For example 2027-01-01.");
@@ -31,12 +31,12 @@ pub fn for_section(section: &str) -> Option<&'static Layout> {
 }
 
 /// The translated title of a section.
-pub fn title(section: &str, words: &Translations) -> String {
+pub fn title(section: &str, translations: &Translations) -> String {
     if let Some(layout) = for_section(section) {
-        return words.translate(layout.title).to_owned();
+        return translations.translate(layout.title).to_owned();
     }
     let english = TITLES.iter().find(|(name, _)| *name == section).map(|(_, title)| *title);
-    let title = words.find(&format!("section.{section}")).or(english);
+    let title = translations.find(&format!("section.{section}")).or(english);
     title.map_or_else(|| super::label(section), str::to_owned)
 }
 
@@ -114,20 +114,20 @@ pub static ALL: &[Layout] = &[
     ] },
     Layout { section: "hours", title: english("Business hours"), fields: &[
         (NAME, english("Schedule name"), ID),
-        ("mon", english("Monday"), SPANS),
-        ("tue", english("Tuesday"), SPANS),
-        ("wed", english("Wednesday"), SPANS),
-        ("thu", english("Thursday"), SPANS),
-        ("fri", english("Friday"), SPANS),
-        ("sat", english("Saturday"), SPANS),
-        ("sun", english("Sunday"), SPANS),
+        ("mon", english("Monday"), TIME_RANGES),
+        ("tue", english("Tuesday"), TIME_RANGES),
+        ("wed", english("Wednesday"), TIME_RANGES),
+        ("thu", english("Thursday"), TIME_RANGES),
+        ("fri", english("Friday"), TIME_RANGES),
+        ("sat", english("Saturday"), TIME_RANGES),
+        ("sun", english("Sunday"), TIME_RANGES),
         ("timezone", english("Time zone"), ""),
     ] },
     Layout { section: "holiday", title: english("Holiday"), fields: &[
         (NAME, english("Date"), english("For example 2027-01-01, or 2027-12-24..2027-12-31.")),
         (SCHEDULE, english("Business hours"), ""),
         ("name", english("Holiday name"), ""),
-        ("open", english("Opening times"), SPANS),
+        ("open", english("Opening times"), TIME_RANGES),
     ] },
     Layout { section: "menu", title: english("IVR menu"), fields: &[
         (NAME, english("Menu name"), ID),

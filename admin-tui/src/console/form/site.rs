@@ -4,7 +4,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::Value;
 use strowger_api::{
-    EditOp, SITE_SECRET_KEYS, SITE_SPOKEN, SiteEdit, SiteEdits, SiteKeyInfo, SiteObject, SiteObjects, SiteSection,
+    EditOp, SITE_SECRET_KEYS, SITE_TTS_PREFIX, SiteEdit, SiteEdits, SiteKeyInfo, SiteObject, SiteObjects, SiteSection,
 };
 
 use super::layout::{self, LOGIN, NAME, SCHEDULE};
@@ -48,7 +48,7 @@ pub fn assumed_section(name: &str) -> SiteSection {
 }
 
 /// The form for the first loaded object, or for a new one if there is none.
-pub fn form(loaded: &SiteObjects, words: &Translations) -> Form {
+pub fn form(loaded: &SiteObjects, translations: &Translations) -> Form {
     let site =
         SiteForm { section: loaded.section.clone(), object: loaded.objects.first().cloned(), version: loaded.version };
     let section = loaded.section.name.as_str();
@@ -65,7 +65,7 @@ pub fn form(loaded: &SiteObjects, words: &Translations) -> Form {
     });
     let mut fields = Vec::new();
     for (key, info) in keys {
-        let mut field = site.field(key, info, words);
+        let mut field = site.field(key, info, translations);
         if let Some(&(_, label, hint)) = leading.iter().find(|field| field.0 == key) {
             label.clone_into(&mut field.label);
             if !hint.is_empty() {
@@ -74,7 +74,7 @@ pub fn form(loaded: &SiteObjects, words: &Translations) -> Form {
         }
         if (section, key) == ("menu", "keys") {
             fields.extend("1234567890*#".chars().map(|digit| {
-                let label = format!("{} {digit}", words.translate(&field.label));
+                let label = format!("{} {digit}", translations.translate(&field.label));
                 Field::new(&format!("keys.{digit}"), &label, FieldKind::Text)
                     .choices(info.choices.clone())
                     .value(&site.stored(key)[digit.to_string()])
@@ -83,17 +83,17 @@ pub fn form(loaded: &SiteObjects, words: &Translations) -> Form {
             fields.push(field);
         }
     }
-    let kind = layout::title(section, words);
+    let kind = layout::title(section, translations);
     let title = match &site.object {
         Some(object) => format!("{kind} {}", object.name).trim_end().to_owned(),
-        None => words.format("New: {kind}", &[("kind", &kind)]),
+        None => translations.format("New: {kind}", &[("kind", &kind)]),
     };
     Form::new(title, fields, Purpose::Site(Box::new(site)))
 }
 
 /// Loads a newer version of a form's object, and keeps the user's changes.
-pub fn rebase(stale: &mut Form, loaded: &SiteObjects, words: &Translations) {
-    let mut fresh = form(loaded, words);
+pub fn rebase(stale: &mut Form, loaded: &SiteObjects, translations: &Translations) {
+    let mut fresh = form(loaded, translations);
     for new in &mut fresh.fields {
         // If both sides changed a field, show the stored value, so that it is not overwritten unseen.
         if let Some(old) = stale.fields.iter().find(|old| old.key == new.key && old.original == new.original) {
@@ -151,17 +151,17 @@ impl SiteForm {
         self.object.as_ref().and_then(|object| object.values.get(key)).unwrap_or(&Value::Null)
     }
 
-    fn field(&self, key: &str, info: &SiteKeyInfo, words: &Translations) -> Field {
+    fn field(&self, key: &str, info: &SiteKeyInfo, translations: &Translations) -> Field {
         let (section, name) = (self.section.name.as_str(), info.name.as_str());
         let is_secret_file = SITE_SECRET_KEYS.contains(&key);
         let english = label(if is_secret_file { name.trim_end_matches("_file") } else { name });
-        let translated = words.find(&format!("key.{section}.{name}")).or_else(|| words.find(&format!("key.{name}")));
+        let translated = translations.find(&format!("key.{section}.{name}")).or_else(|| translations.find(&format!("key.{name}")));
         let mut text = input_text(self.stored(key));
         if info.kind == "audio" {
-            text = text.trim_start_matches(SITE_SPOKEN).trim().to_owned();
+            text = text.trim_start_matches(SITE_TTS_PREFIX).trim().to_owned();
         }
         let mut field = Field::new(key, translated.unwrap_or(&english), FieldKind::Text)
-            .hint(&if is_secret_file { SECRET_HINT.to_owned() } else { hint(info, words) })
+            .hint(&if is_secret_file { SECRET_HINT.to_owned() } else { hint(info, translations) })
             .choices(info.choices.clone())
             .default_text(info.default.as_deref().unwrap_or_default())
             .required(info.required)
@@ -180,7 +180,7 @@ impl SiteForm {
 }
 
 /// A key's description without Markdown, and its example as it is typed.
-fn hint(info: &SiteKeyInfo, words: &Translations) -> String {
+fn hint(info: &SiteKeyInfo, translations: &Translations) -> String {
     if info.description.is_empty() {
         return String::new();
     }
@@ -196,7 +196,7 @@ fn hint(info: &SiteKeyInfo, words: &Translations) -> String {
     }
     let example = toml::from_str::<Value>(&format!("value = {}", info.example));
     let example = example.map_or_else(|_| info.example.clone(), |table| input_text(&table["value"]));
-    format!("{text}. {}", words.format("Example: {value}", &[("value", &example)]))
+    format!("{text}. {}", translations.format("Example: {value}", &[("value", &example)]))
 }
 
 /// A value in the short notation, or in TOML if the cluster would read the short one differently.
@@ -223,7 +223,7 @@ fn inline_toml(value: &Value) -> String {
         Value::Array(items) => format!("[{}]", items.iter().map(inline_toml).collect::<Vec<_>>().join(", ")),
         Value::Object(table) => {
             let entries = table.iter().map(|(key, item)| {
-                let is_bare = key.chars().all(|letter| letter.is_ascii_alphanumeric() || letter == '_');
+                let is_bare = key.chars().all(|c| c.is_ascii_alphanumeric() || c == '_');
                 let key = if is_bare { key.clone() } else { inline_toml(&key.as_str().into()) };
                 format!("{key} = {}", inline_toml(item))
             });

@@ -27,7 +27,7 @@ fn press(form: &mut Form, keys: &str) {
             '←' => KeyCode::Left,
             '→' => KeyCode::Right,
             '\t' => KeyCode::Tab,
-            letter => KeyCode::Char(letter),
+            c => KeyCode::Char(c),
         });
     }
 }
@@ -37,19 +37,19 @@ fn request(form: &Form) -> Value {
 }
 
 #[test]
-fn only_own_changes_are_sent_after_a_conflict() {
-    let words = Translations::default();
+fn only_local_changes_are_sent_after_a_conflict() {
+    let translations = Translations::default();
     let agent = |name: &str| loaded("agent", &["name", "queues"], &json!({ "name": name, "queues": ["main"] }));
-    let mut form = site::form(&agent("Amy"), &words);
+    let mut form = site::form(&agent("Amy"), &translations);
     press(&mut form, "伟←王\t,→");
     assert_eq!(request(&form)["edits"][0]["values"], json!({ "name": "王伟", "queues": "main, 销售" }));
-    site::rebase(&mut form, &agent("Bob"), &words);
+    site::rebase(&mut form, &agent("Bob"), &translations);
     assert_eq!(form.value("name"), "Bob");
     assert_eq!(request(&form)["edits"][0]["values"], json!({ "queues": "main, 销售" }));
 }
 
 #[test]
-fn a_typed_secret_is_sent_only_as_a_file() {
+fn typed_secret_is_sent_only_as_a_file() {
     let trunk = loaded("trunk", &["password_file"], &json!({ "password_file": "shared.secret" }));
     let mut form = site::form(&trunk, &Translations::default());
     press(&mut form, "←,pw");
@@ -75,7 +75,7 @@ fn ambiguous_site_values_are_edited_as_toml() {
 }
 
 #[test]
-fn values_are_typed_and_an_invalid_one_gets_the_focus() {
+fn values_are_parsed_and_invalid_field_gets_focus() {
     let fields = vec![
         Field::new("tags", "", FieldKind::List).value(&json!(["a, b"])),
         Field::new("limit.calls", "", FieldKind::Integer).required(true),
@@ -94,7 +94,7 @@ fn values_are_typed_and_an_invalid_one_gets_the_focus() {
 fn every_section_has_a_translated_form_with_all_its_keys() {
     let reference = include_str!("../../../../docs/reference/site-file.md");
     let languages = Languages::load(Some("zh")).expect("built in");
-    let (words, mut untranslated) = (languages.current(), Vec::new());
+    let (translations, mut untranslated) = (languages.current(), Vec::new());
     let sections: Vec<&str> = reference.split("```toml\n").skip(1).collect();
     assert!(sections.len() > 50);
     for text in sections {
@@ -104,10 +104,10 @@ fn every_section_has_a_translated_form_with_all_its_keys() {
             .filter_map(|line| Some(line.trim_start_matches("# or ").split_once(" = ")?.0))
             .filter(|key| key.starts_with(char::is_alphabetic))
             .collect();
-        let form = site::form(&loaded(section, &keys, &json!({})), words);
+        let form = site::form(&loaded(section, &keys, &json!({})), translations);
         for key in keys {
             let field = form.fields.iter().find(|field| field.key.split('.').next() == Some(key));
-            if words.translate(&field.expect(key).label).is_ascii() {
+            if translations.translate(&field.expect(key).label).is_ascii() {
                 untranslated.push(format!("key.{key}"));
             }
         }

@@ -33,35 +33,35 @@ impl Grid {
     }
 
     fn measure(&self, space: usize) -> Layout {
-        let (mut widths, mut needs, mut names) = (Vec::new(), Vec::new(), Vec::new());
+        let (mut widths, mut content_widths, mut names) = (Vec::new(), Vec::new(), Vec::new());
         let mut used = 0;
-        for (index, (column, head)) in self.columns.iter().zip(&self.heads).enumerate() {
+        for (index, (column, heading)) in self.columns.iter().zip(&self.headings).enumerate() {
             let cells = self.rows.iter().filter_map(|row| row.cells.get(index));
             let texts = cells.map(|cell| cell.text.as_str());
-            let need = texts.clone().map(text::width).max().unwrap_or(0);
-            let mut least = column.min.max(text::width(head));
-            if index == 0 && column.head == "QUEUE" {
+            let content_width = texts.clone().map(text::width).max().unwrap_or(0);
+            let mut min = column.min.max(text::width(heading));
+            if index == 0 && column.heading == "QUEUE" {
                 // Queue names tend to share a client prefix.
-                least = least.max(need.min(space * 3 / 10));
+                min = min.max(content_width.min(space * 3 / 10));
             }
-            let is_name = NAME_COLUMNS.contains(&column.head) || NAME_COLUMNS.contains(&head.as_str());
-            let long: HashSet<&str> = texts.filter(|name| is_name && text::width(name) > least).collect();
+            let is_name = NAME_COLUMNS.contains(&column.heading) || NAME_COLUMNS.contains(&heading.as_str());
+            let long_names: HashSet<&str> = texts.filter(|name| is_name && text::width(name) > min).collect();
             let gap = if index == 0 { 0 } else { 2 };
-            least = (least..=space / 2).find(|width| distinct_tail(&long, *width).is_some()).unwrap_or(least);
-            if used + gap + least > space {
+            min = (min..=space / 2).find(|width| distinct_tail(&long_names, *width).is_some()).unwrap_or(min);
+            if used + gap + min > space {
                 break;
             }
-            used += gap + least;
-            widths.push(least);
-            needs.push(need);
-            names.push(long);
+            used += gap + min;
+            widths.push(min);
+            content_widths.push(content_width);
+            names.push(long_names);
         }
-        used -= self.reclaim_padding(&mut widths, &needs, space - used);
-        for is_first in [true, false] {
+        used -= self.reclaim_padding(&mut widths, &content_widths, space - used);
+        for is_priority_pass in [true, false] {
             loop {
                 let before = used;
-                for ((column, width), need) in self.columns.iter().zip(&mut widths).zip(&needs) {
-                    if *width < *need && used < space && (column.is_vital || !is_first) {
+                for ((column, width), content_width) in self.columns.iter().zip(&mut widths).zip(&content_widths) {
+                    if *width < *content_width && used < space && (column.is_priority || !is_priority_pass) {
                         *width += 1;
                         used += 1;
                     }
@@ -78,15 +78,15 @@ impl Grid {
 
     /// Narrows the columns of a generic list to their content if `spare` cannot prevent truncation, and returns the
     /// width gained. Other views keep their minimums, so that live values do not shift the columns.
-    fn reclaim_padding(&self, widths: &mut [usize], needs: &[usize], spare: usize) -> usize {
+    fn reclaim_padding(&self, widths: &mut [usize], content_widths: &[usize], spare: usize) -> usize {
         let is_generic = self.rows.first().is_some_and(|row| row.target.kind == TargetKind::Resource);
-        let lacking: usize = needs.iter().zip(widths.iter()).map(|(need, width)| need.saturating_sub(*width)).sum();
-        if !is_generic || lacking <= spare {
+        let shortfall: usize = content_widths.iter().zip(widths.iter()).map(|(content_width, width)| content_width.saturating_sub(*width)).sum();
+        if !is_generic || shortfall <= spare {
             return 0;
         }
         let mut gained = 0;
-        for ((width, need), head) in widths.iter_mut().zip(needs).zip(&self.heads) {
-            let padding = width.saturating_sub(text::width(head).max(*need));
+        for ((width, content_width), heading) in widths.iter_mut().zip(content_widths).zip(&self.headings) {
+            let padding = width.saturating_sub(text::width(heading).max(*content_width));
             *width -= padding;
             gained += padding;
         }

@@ -38,7 +38,7 @@ impl HistoryPage {
     /// Appends older versions.
     pub fn extend(&mut self, page: Vec<SiteVersion>) {
         let oldest = self.versions.last().map_or(u64::MAX, |last| last.version);
-        self.versions.extend(page.into_iter().filter(|one| one.version < oldest));
+        self.versions.extend(page.into_iter().filter(|version| version.version < oldest));
         self.is_loading = false;
     }
 
@@ -46,9 +46,9 @@ impl HistoryPage {
     pub fn step(&mut self, step: CursorMove, rows: usize) -> Option<Job> {
         let oldest = self.versions.last()?.version;
         self.selected = step.apply(self.selected, self.versions.len(), rows);
-        let is_due = self.selected + 1 == self.versions.len() && oldest > 1 && !self.is_loading;
-        self.is_loading |= is_due;
-        is_due.then_some(Job::History(Some(oldest)))
+        let should_load = self.selected + 1 == self.versions.len() && oldest > 1 && !self.is_loading;
+        self.is_loading |= should_load;
+        should_load.then_some(Job::History(Some(oldest)))
     }
 
     /// The version to restore and the active version. If the active version is selected, its predecessor is restored.
@@ -57,8 +57,8 @@ impl HistoryPage {
     }
 
     /// The diff that is shown.
-    pub fn lines(&self, words: &Translations) -> Vec<(String, Tone)> {
-        let note = |text: &str| vec![(words.translate(text).to_owned(), Tone::Dim)];
+    pub fn lines(&self, translations: &Translations) -> Vec<(String, Tone)> {
+        let note = |text: &str| vec![(translations.translate(text).to_owned(), Tone::Dim)];
         let diff = match (&self.phase, self.versions.get(self.selected)) {
             (HistoryPhase::RollingBack, _) => return note(english("saving…")),
             (HistoryPhase::Previewing, _) | (_, None) => return note(english("loading…")),

@@ -32,13 +32,13 @@ const COUNTS: [(&str, &str); 11] = [
 ];
 
 /// The form of an import. Apart from `file` and `campaign`, its keys are the importer's flags.
-pub fn form(kind: ImportKind, campaigns: Vec<String>, campaign: &str, words: &Translations) -> Form {
+pub fn form(kind: ImportKind, campaigns: Vec<String>, campaign: &str, translations: &Translations) -> Form {
     let text = |key: &str, label: &str| Field::new(key, label, FieldKind::Text);
     let one_of = |key: &str, label: &str, choices: &str| {
         text(key, label).choices(choices.split(' ').map(str::to_owned).collect())
     };
     let flag = |key: &str, label: &str| Field::new(key, label, FieldKind::Bool).default_text("false");
-    let automatic = english("auto-detected");
+    let auto_detected = english("auto-detected");
     let mut fields = vec![
         text("file", english("File to import"))
             .required(true)
@@ -66,14 +66,14 @@ pub fn form(kind: ImportKind, campaigns: Vec<String>, campaign: &str, words: &Tr
     };
     fields.extend([
         Field::new("map", english("Column mapping"), FieldKind::List)
-            .default_text(automatic)
+            .default_text(auto_detected)
             .hint(english("For example Mobile=number. Notes=- ignores a column.")),
-        text("sheet", english("Worksheet")).default_text(automatic),
-        text("encoding", english("Text encoding")).default_text(automatic),
-        one_of("date-order", english("Date order"), "dmy mdy ymd").default_text(automatic),
-        one_of("decimal", english("Decimal mark"), "point comma").default_text(automatic),
+        text("sheet", english("Worksheet")).default_text(auto_detected),
+        text("encoding", english("Text encoding")).default_text(auto_detected),
+        one_of("date-order", english("Date order"), "dmy mdy ymd").default_text(auto_detected),
+        one_of("decimal", english("Decimal mark"), "point comma").default_text(auto_detected),
     ]);
-    Form::new(words.translate(title).to_owned(), fields, Purpose::Import(kind))
+    Form::new(translations.translate(title).to_owned(), fields, Purpose::Import(kind))
 }
 
 /// The form's file. Terminals quote the path of a file that is dropped on them.
@@ -114,7 +114,7 @@ pub struct ImportPage {
     /// True for the preview.
     pub is_dry_run: bool,
     /// The outcome; `None` while running.
-    pub ended: Option<Result<(), String>>,
+    pub outcome: Option<Result<(), String>>,
     columns: Vec<ColumnPreview>,
     rows: u64,
     /// Completed passes over the table.
@@ -138,7 +138,7 @@ impl ImportPage {
             },
             form,
             is_dry_run,
-            ended: None,
+            outcome: None,
             columns: Vec::new(),
             rows: 0,
             passes: 0,
@@ -183,7 +183,7 @@ impl ImportPage {
 
     /// True once the preview is complete.
     pub fn is_confirmable(&self) -> bool {
-        self.is_dry_run && self.ended == Some(Ok(()))
+        self.is_dry_run && self.outcome == Some(Ok(()))
     }
 
     pub fn title(&self) -> String {
@@ -196,8 +196,8 @@ impl ImportPage {
     }
 
     /// Status, counts, column mapping and notes.
-    pub fn lines(&self, words: &Translations, width: usize) -> Vec<(String, Tone)> {
-        let (status, tone) = match (&self.ended, self.is_dry_run) {
+    pub fn lines(&self, translations: &Translations, width: usize) -> Vec<(String, Tone)> {
+        let (status, tone) = match (&self.outcome, self.is_dry_run) {
             (None, _) if self.run.cancel.is_set() => (english("Stopping…"), Tone::Warn),
             (None, true) => (english("Validating…"), Tone::Warn),
             (None, false) => (english("Importing…"), Tone::Warn),
@@ -210,25 +210,25 @@ impl ImportPage {
                 (english("Import incomplete. Rows already sent are kept; importing again adds the rest."), Tone::Bad)
             }
         };
-        let detail = match &self.ended {
+        let detail = match &self.outcome {
             None => self.progress_bar(),
-            Some(Err(why)) => why.clone(),
+            Some(Err(reason)) => reason.clone(),
             Some(Ok(())) => {
                 let counts = COUNTS.iter().filter_map(|(key, text)| {
                     let count = self.result[*key].as_u64().filter(|count| *count > 0 || *key == "rejected")?;
-                    Some(words.format(text, &[("n", count)]))
+                    Some(translations.format(text, &[("n", count)]))
                 });
                 counts.collect::<Vec<_>>().join(" · ")
             }
         };
         let mut lines =
-            vec![(words.translate(status).to_owned(), tone), (detail, Tone::Plain), (String::new(), Tone::Plain)];
+            vec![(translations.translate(status).to_owned(), tone), (detail, Tone::Plain), (String::new(), Tone::Plain)];
         if self.is_dry_run {
             let row = |cells: [&str; 3]| text::fit_row(cells, [20, 16, width.saturating_sub(38)]);
             let headings = [english("FILE COLUMN"), english("READ AS"), english("FIRST ROWS")];
-            lines.push((row(headings.map(|heading| words.translate(heading))), Tone::Dim));
+            lines.push((row(headings.map(|heading| translations.translate(heading))), Tone::Dim));
             for column in &self.columns {
-                let field = column.field.as_deref().unwrap_or(words.translate("(unmapped)"));
+                let field = column.field.as_deref().unwrap_or(translations.translate("(unmapped)"));
                 lines.push((row([&column.heading, field, &column.sample.join(" | ")]), Tone::Plain));
             }
             lines.push((String::new(), Tone::Plain));
@@ -258,7 +258,7 @@ impl ImportPage {
     }
 
     pub(super) fn keys(&self) -> Vec<PageKey> {
-        match self.ended {
+        match self.outcome {
             None => vec![CANCEL],
             Some(_) if self.is_confirmable() => {
                 vec![(YES, english("import")), BACK]

@@ -6,7 +6,7 @@ use std::collections::HashMap;
 use jiff::{SignedDuration, Timestamp};
 use strowger_api::{CallStats, CoverageInterval};
 
-use super::PastData;
+use super::HistoricalData;
 use crate::console::grid::{
     Cell, Column, Grid, Row, Tone, duration_cell, left, number_cell, optional_number_cell, optional_text_cell,
     percent_cell, priority_column, right, row, text_cell,
@@ -91,9 +91,9 @@ pub struct DayBar {
     pub tone: Tone,
 }
 
-pub(super) fn summary(look: &ViewContext<'_>, view: View) -> Vec<Cell> {
-    let past = &look.model.past;
-    let Some(day) = past.day(view) else {
+pub(super) fn summary(ctx: &ViewContext<'_>, view: View) -> Vec<Cell> {
+    let historical = &ctx.model.historical;
+    let Some(day) = historical.day(view) else {
         return Vec::new();
     };
     let weekdays = [
@@ -106,16 +106,16 @@ pub(super) fn summary(look: &ViewContext<'_>, view: View) -> Vec<Cell> {
         english("Sun"),
     ];
     let weekday = weekdays.get(usize::from(day.weekday().to_monday_zero_offset().unsigned_abs()));
-    let subject = past.subject.as_ref().map(|name| format!(" › {name}")).unwrap_or_default();
-    let title = format!("{} {day}{subject}", look.translate(weekday.unwrap_or(&"")));
+    let subject = historical.subject.as_ref().map(|name| format!(" › {name}")).unwrap_or_default();
+    let title = format!("{} {day}{subject}", ctx.translate(weekday.unwrap_or(&"")));
     let mut lines = vec![text_cell(text::fit(&text::sanitise(&title), 58).trim_end())];
-    if let Some(pool) = selected_pool(look).filter(|_| view == View::Staffing) {
-        if pool.iter().all(|one| one.needed.is_none()) {
-            lines.push(text_cell(look.translate("no forecast: too little call history")).tone(Tone::Warn));
+    if let Some(pool) = selected_pool(ctx).filter(|_| view == View::Staffing) {
+        if pool.iter().all(|interval| interval.needed.is_none()) {
+            lines.push(text_cell(ctx.translate("no forecast: too little call history")).tone(Tone::Warn));
         }
-        if pool.iter().all(|one| one.scheduled <= 0.0) {
+        if pool.iter().all(|interval| interval.scheduled <= 0.0) {
             lines.push(
-                text_cell(look.translate("no shifts on this day: load them with strowger shift import"))
+                text_cell(ctx.translate("no shifts on this day: load them with strowger shift import"))
                     .tone(Tone::Warn),
             );
         }
@@ -123,52 +123,52 @@ pub(super) fn summary(look: &ViewContext<'_>, view: View) -> Vec<Cell> {
     lines
 }
 
-pub(super) fn grid(look: &ViewContext<'_>, view: View) -> Grid {
-    let past = &look.model.past;
+pub(super) fn grid(ctx: &ViewContext<'_>, view: View) -> Grid {
+    let historical = &ctx.model.historical;
     let [subjects, hours] = if view == View::QueueStatistics { &QUEUES } else { &AGENTS };
-    match (view, past.shows_intervals) {
+    match (view, historical.shows_intervals) {
         (View::Staffing, false) => {
-            let mut rows: Vec<Row> = pools(look).map(pool_row).collect();
+            let mut rows: Vec<Row> = pools(ctx).map(pool_row).collect();
             rows.sort_by_key(|row| !row.is_urgent);
-            Grid::new(&POOLS, rows, look.words)
+            Grid::new(&POOLS, rows, ctx.translations)
         }
         (View::Staffing, true) => {
-            let open =
-                selected_pool(look).into_iter().flatten().filter(|one| one.scheduled > 0.0 || one.needed > Some(0));
-            Grid::new(&COVERAGE, open.map(coverage_row).collect(), look.words)
+            let staffed =
+                selected_pool(ctx).into_iter().flatten().filter(|interval| interval.scheduled > 0.0 || interval.needed > Some(0));
+            Grid::new(&COVERAGE, staffed.map(coverage_row).collect(), ctx.translations)
         }
         (_, false) => {
-            let agents = look.model.agents.iter().filter(|_| view == View::AgentStatistics);
+            let agents = ctx.model.agents.iter().filter(|_| view == View::AgentStatistics);
             let names: HashMap<&str, &str> =
-                agents.filter_map(|one| Some((one.id.as_str(), one.name.as_deref()?))).collect();
-            let mut all: Vec<&CallStats> = statistics(past.listed(view)).into_iter().flatten().collect();
-            all.sort_by_key(|one| Reverse((one.offered, one.answered, one.staffed_ms)));
-            let rows = all.into_iter().map(|one| {
-                let label = agent_label(names.get(one.name.as_str()).copied(), &one.name);
-                row(TargetKind::Past, &one.name, statistics_cells(look, view, &label, one))
+                agents.filter_map(|agent| Some((agent.id.as_str(), agent.name.as_deref()?))).collect();
+            let mut all: Vec<&CallStats> = statistics(historical.list_data(view)).into_iter().flatten().collect();
+            all.sort_by_key(|stats| Reverse((stats.offered, stats.answered, stats.staffed_ms)));
+            let rows = all.into_iter().map(|stats| {
+                let label = agent_label(names.get(stats.name.as_str()).copied(), &stats.name);
+                row(TargetKind::Historical, &stats.name, statistics_cells(ctx, view, &label, stats))
             });
-            Grid::new(subjects, rows.collect(), look.words)
+            Grid::new(subjects, rows.collect(), ctx.translations)
         }
         (_, true) => {
-            let rows = hourly(look, view).into_iter().flatten().filter_map(|one| {
-                let from = one.from_at.as_ref()?;
+            let rows = hourly(ctx, view).into_iter().flatten().filter_map(|stats| {
+                let from = stats.from_at.as_ref()?;
                 Some(row(
-                    TargetKind::Past,
+                    TargetKind::Historical,
                     from,
-                    statistics_cells(look, view, &hour_label(look, from.parse().ok()?), one),
+                    statistics_cells(ctx, view, &hour_label(ctx, from.parse().ok()?), stats),
                 ))
             });
-            Grid::new(hours, rows.collect(), look.words)
+            Grid::new(hours, rows.collect(), ctx.translations)
         }
     }
 }
 
 /// The charts of the selected row, once they are loaded.
-pub fn charts(look: &ViewContext<'_>, view: View) -> Option<[DayChart; 2]> {
+pub fn charts(ctx: &ViewContext<'_>, view: View) -> Option<[DayChart; 2]> {
     if view == View::Staffing {
-        return selected_pool(look).map(|pool| staffing_charts(look, pool));
+        return selected_pool(ctx).map(|pool| staffing_charts(ctx, pool));
     }
-    let (stored, day) = (hourly(look, view)?, look.model.past.day(view)?.to_zoned(look.model.zone()).ok()?);
+    let (stored, day) = (hourly(ctx, view)?, ctx.model.historical.day(view)?.to_zoned(ctx.model.zone()).ok()?);
     let end = day.tomorrow().ok()?.timestamp();
     let chart = |title: &str, is_percent: bool, value: fn(&CallStats) -> Option<u64>| {
         let hours =
@@ -177,147 +177,147 @@ pub fn charts(look: &ViewContext<'_>, view: View) -> Option<[DayChart; 2]> {
             let hour = at.as_millisecond()..at.as_millisecond() + 3_600_000;
             let found = stored
                 .iter()
-                .find(|one| one.from_at.as_deref().and_then(text::instant_ms).is_some_and(|from| hour.contains(&from)));
+                .find(|stats| stats.from_at.as_deref().and_then(text::instant_ms).is_some_and(|from| hour.contains(&from)));
             let tone = match found.filter(|_| is_percent && view == View::QueueStatistics) {
-                Some(one) if misses_goal(look, one) => Tone::Bad,
+                Some(stats) if misses_goal(ctx, stats) => Tone::Bad,
                 Some(_) => Tone::Good,
                 None => Tone::Plain,
             };
-            DayBar { start: hour_label(look, at), value: found.and_then(value), needed: None, tone }
+            DayBar { start: hour_label(ctx, at), value: found.and_then(value), needed: None, tone }
         });
-        DayChart { title: look.translate(title).to_owned(), is_percent, bars: bars.collect() }
+        DayChart { title: ctx.translate(title).to_owned(), is_percent, bars: bars.collect() }
     };
     Some(match view {
         View::QueueStatistics => [
-            chart(english("Offered calls"), false, |one| Some(one.offered)),
-            chart(english("Service level"), true, |one| Some(one.sl_permille? / 10)),
+            chart(english("Offered calls"), false, |stats| Some(stats.offered)),
+            chart(english("Service level"), true, |stats| Some(stats.sl_permille? / 10)),
         ],
         _ => [
-            chart(english("Answered calls"), false, |one| Some(one.answered)),
-            chart(english("Occupancy"), true, |one| Some(one.occupancy_permille? / 10)),
+            chart(english("Answered calls"), false, |stats| Some(stats.answered)),
+            chart(english("Occupancy"), true, |stats| Some(stats.occupancy_permille? / 10)),
         ],
     })
 }
 
-fn statistics(data: Option<&PastData>) -> Option<&[CallStats]> {
+fn statistics(data: Option<&HistoricalData>) -> Option<&[CallStats]> {
     match data? {
-        PastData::Statistics(list) => Some(list),
+        HistoricalData::Statistics(list) => Some(list),
         _ => None,
     }
 }
 
-fn hourly<'a>(look: &ViewContext<'a>, view: View) -> Option<&'a [CallStats]> {
-    statistics(look.model.past.detail_at(&look.model.past.chart_path(view)?))
+fn hourly<'a>(ctx: &ViewContext<'a>, view: View) -> Option<&'a [CallStats]> {
+    statistics(ctx.model.historical.detail_at(&ctx.model.historical.chart_path(view)?))
 }
 
-fn hour_label(look: &ViewContext<'_>, at: Timestamp) -> String {
-    at.to_zoned(look.model.zone()).strftime("%H:%M").to_string()
+fn hour_label(ctx: &ViewContext<'_>, at: Timestamp) -> String {
+    at.to_zoned(ctx.model.zone()).strftime("%H:%M").to_string()
 }
 
-fn misses_goal(look: &ViewContext<'_>, one: &CallStats) -> bool {
-    let queue = look.model.queue(&one.name);
-    one.sl_permille.zip(queue.and_then(|queue| queue.sl_goal_permille)).is_some_and(|(level, goal)| level < goal)
+fn misses_goal(ctx: &ViewContext<'_>, stats: &CallStats) -> bool {
+    let queue = ctx.model.queue(&stats.name);
+    stats.sl_permille.zip(queue.and_then(|queue| queue.sl_goal_permille)).is_some_and(|(level, goal)| level < goal)
 }
 
-fn statistics_cells(look: &ViewContext<'_>, view: View, label: &str, one: &CallStats) -> Vec<Cell> {
+fn statistics_cells(ctx: &ViewContext<'_>, view: View, label: &str, stats: &CallStats) -> Vec<Cell> {
     if view == View::AgentStatistics {
         return vec![
             text_cell(label),
-            number_cell(one.answered),
-            number_cell(one.missed),
-            duration_cell(one.aht_ms),
-            percent_cell(one.occupancy_permille),
-            duration_cell(Some(one.staffed_ms)),
-            duration_cell(Some(one.paused_ms)),
-            duration_cell(Some(one.talk_ms)),
-            number_cell(one.outbound),
-            number_cell(one.transfers),
+            number_cell(stats.answered),
+            number_cell(stats.missed),
+            duration_cell(stats.aht_ms),
+            percent_cell(stats.occupancy_permille),
+            duration_cell(Some(stats.staffed_ms)),
+            duration_cell(Some(stats.paused_ms)),
+            duration_cell(Some(stats.talk_ms)),
+            number_cell(stats.outbound),
+            number_cell(stats.transfers),
         ];
     }
-    let mut level = percent_cell(one.sl_permille);
-    if misses_goal(look, one) {
+    let mut level = percent_cell(stats.sl_permille);
+    if misses_goal(ctx, stats) {
         (level.text, level.tone) = (format!("▼ {}", level.text), Tone::Bad);
     }
     vec![
         text_cell(label),
-        number_cell(one.offered),
-        number_cell(one.answered),
-        number_cell(one.abandoned),
+        number_cell(stats.offered),
+        number_cell(stats.answered),
+        number_cell(stats.abandoned),
         level,
-        duration_cell(one.asa_ms),
-        duration_cell(one.aht_ms),
-        duration_cell(Some(one.wait_max_ms)),
-        number_cell(one.overflowed),
-        number_cell(one.transfers),
+        duration_cell(stats.asa_ms),
+        duration_cell(stats.aht_ms),
+        duration_cell(Some(stats.wait_max_ms)),
+        number_cell(stats.overflowed),
+        number_cell(stats.transfers),
     ]
 }
 
-fn pools<'a>(look: &ViewContext<'a>) -> impl Iterator<Item = &'a [CoverageInterval]> {
-    let intervals = match look.model.past.listed(View::Staffing) {
-        Some(PastData::Coverage(coverage)) => coverage.intervals.as_slice(),
+fn pools<'a>(ctx: &ViewContext<'a>) -> impl Iterator<Item = &'a [CoverageInterval]> {
+    let intervals = match ctx.model.historical.list_data(View::Staffing) {
+        Some(HistoricalData::Coverage(coverage)) => coverage.intervals.as_slice(),
         _ => &[],
     };
-    intervals.chunk_by(|one, other| one.queues == other.queues)
+    intervals.chunk_by(|interval, other| interval.queues == other.queues)
 }
 
-fn selected_pool<'a>(look: &ViewContext<'a>) -> Option<&'a [CoverageInterval]> {
-    pools(look).find(|pool| look.model.past.subject == Some(pool_name(pool)))
+fn selected_pool<'a>(ctx: &ViewContext<'a>) -> Option<&'a [CoverageInterval]> {
+    pools(ctx).find(|pool| ctx.model.historical.subject == Some(pool_name(pool)))
 }
 
 fn pool_name(pool: &[CoverageInterval]) -> String {
-    pool.first().map(|one| one.queues.join(", ")).unwrap_or_default()
+    pool.first().map(|interval| interval.queues.join(", ")).unwrap_or_default()
 }
 
-fn shortfall(one: &CoverageInterval) -> Option<f64> {
-    one.surplus.filter(|surplus| *surplus < 0.0).map(f64::abs)
+fn shortfall(interval: &CoverageInterval) -> Option<f64> {
+    interval.surplus.filter(|surplus| *surplus < 0.0).map(f64::abs)
 }
 
-fn start_time(one: &CoverageInterval) -> &str {
-    one.start.get(11..16).unwrap_or_default()
+fn start_time(interval: &CoverageInterval) -> &str {
+    interval.start.get(11..16).unwrap_or_default()
 }
 
 fn pool_row(pool: &[CoverageInterval]) -> Row {
-    let short = pool.iter().rev().filter_map(|one| Some((shortfall(one)?, start_time(one))));
-    let (worst, name) = (short.max_by(|one, other| one.0.total_cmp(&other.0)), pool_name(pool));
+    let shortfalls = pool.iter().rev().filter_map(|interval| Some((shortfall(interval)?, start_time(interval))));
+    let (worst, name) = (shortfalls.max_by(|a, b| a.0.total_cmp(&b.0)), pool_name(pool));
     let cells = vec![
         text_cell(&name),
-        optional_number_cell(pool.iter().map(|one| one.calls).sum::<Option<f64>>().map(rounded)),
-        decimal_cell(pool.iter().map(|one| one.needed.map(|agents| f64::from(agents) / 2.0)).sum()),
-        decimal_cell(Some(pool.iter().map(|one| one.scheduled / 2.0).sum())),
+        optional_number_cell(pool.iter().map(|interval| interval.calls).sum::<Option<f64>>().map(rounded)),
+        decimal_cell(pool.iter().map(|interval| interval.needed.map(|agents| f64::from(agents) / 2.0)).sum()),
+        decimal_cell(Some(pool.iter().map(|interval| interval.scheduled / 2.0).sum())),
         decimal_cell(worst.map(|(agents, _)| agents)),
         optional_text_cell(worst.map(|(_, start)| start)),
     ];
-    row(TargetKind::Past, &name, cells).urgent(worst.is_some())
+    row(TargetKind::Historical, &name, cells).urgent(worst.is_some())
 }
 
-fn coverage_row(one: &CoverageInterval) -> Row {
+fn coverage_row(interval: &CoverageInterval) -> Row {
     let cells = vec![
-        text_cell(start_time(one)),
-        decimal_cell(one.calls),
-        optional_number_cell(one.needed.map(u64::from)),
-        decimal_cell(Some(one.scheduled)),
-        decimal_cell(shortfall(one)),
-        percent_cell(one.sl_permille),
+        text_cell(start_time(interval)),
+        decimal_cell(interval.calls),
+        optional_number_cell(interval.needed.map(u64::from)),
+        decimal_cell(Some(interval.scheduled)),
+        decimal_cell(shortfall(interval)),
+        percent_cell(interval.sl_permille),
     ];
-    row(TargetKind::Past, &one.start, cells).urgent(shortfall(one).is_some())
+    row(TargetKind::Historical, &interval.start, cells).urgent(shortfall(interval).is_some())
 }
 
-fn staffing_charts(look: &ViewContext<'_>, pool: &[CoverageInterval]) -> [DayChart; 2] {
-    let calls = |one: &CoverageInterval| DayBar {
-        start: start_time(one).to_owned(),
-        value: one.calls.map(rounded),
+fn staffing_charts(ctx: &ViewContext<'_>, pool: &[CoverageInterval]) -> [DayChart; 2] {
+    let calls = |interval: &CoverageInterval| DayBar {
+        start: start_time(interval).to_owned(),
+        value: interval.calls.map(rounded),
         needed: None,
         tone: Tone::Plain,
     };
-    let agents = |one: &CoverageInterval| DayBar {
+    let agents = |interval: &CoverageInterval| DayBar {
         // Rounding up would hide a shortfall.
-        value: Some(rounded(one.scheduled.floor())),
-        needed: one.needed.map(u64::from),
+        value: Some(rounded(interval.scheduled.floor())),
+        needed: interval.needed.map(u64::from),
         tone: Tone::Good,
-        ..calls(one)
+        ..calls(interval)
     };
     let chart =
-        |title: &str, bars: Vec<DayBar>| DayChart { title: look.translate(title).to_owned(), is_percent: false, bars };
+        |title: &str, bars: Vec<DayBar>| DayChart { title: ctx.translate(title).to_owned(), is_percent: false, bars };
     [
         chart(english("Scheduled agents (░ shortfall, + surplus)"), pool.iter().map(agents).collect()),
         chart(english("Forecast calls per half hour"), pool.iter().map(calls).collect()),

@@ -3,7 +3,7 @@
 use jiff::Timestamp;
 use strowger_api::{Ladder, LadderStep, ops};
 
-use super::PastData;
+use super::HistoricalData;
 use crate::console::grid::{Tone, text_cell};
 use crate::console::target::TargetKind;
 use crate::console::views::{Line, ViewContext, styled};
@@ -20,38 +20,38 @@ pub(super) fn path(id: &str) -> String {
 }
 
 /// The ladder of `CALL`, or the message or event `CALL#STEP`.
-pub fn detail(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
-    match (look.model.past.detail_at(&path(id)), id.split_once('#')) {
-        (Some(PastData::Ladder(ladder)), None) => diagram(look, id, ladder),
-        (Some(PastData::Ladder(ladder)), Some((_, index))) => {
+pub fn detail(ctx: &ViewContext<'_>, id: &str) -> Vec<Line> {
+    match (ctx.model.historical.detail_at(&path(id)), id.split_once('#')) {
+        (Some(HistoricalData::Ladder(ladder)), None) => diagram(ctx, id, ladder),
+        (Some(HistoricalData::Ladder(ladder)), Some((_, index))) => {
             let step = index.parse().ok().and_then(|index: usize| ladder.steps.get(index));
             step.map(full_text).unwrap_or_default()
         }
-        (Some(PastData::Refused(why)), _) => wrapped(why, Tone::Warn),
+        (Some(HistoricalData::Rejected(reason)), _) => wrapped(reason, Tone::Warn),
         // The placeholder targets the first step; otherwise the input guard would mistake the response for a moved
         // selection.
-        (_, None) => vec![line(look.translate("loading…"), Tone::Dim).of(TargetKind::Ladder, &format!("{id}#0"))],
-        _ => wrapped(look.translate("loading…"), Tone::Dim),
+        (_, None) => vec![line(ctx.translate("loading…"), Tone::Dim).with_target(TargetKind::Ladder, &format!("{id}#0"))],
+        _ => wrapped(ctx.translate("loading…"), Tone::Dim),
     }
 }
 
-fn diagram(look: &ViewContext<'_>, call: &str, ladder: &Ladder) -> Vec<Line> {
+fn diagram(ctx: &ViewContext<'_>, call: &str, ladder: &Ladder) -> Vec<Line> {
     let mut lines = Vec::new();
-    for node in &ladder.silent_nodes {
+    for node in &ladder.unresponsive_nodes {
         lines.extend(wrapped(
-            &look.format("{node} is not responding; its SIP messages are missing", &[("node", node)]),
+            &ctx.format("{node} is not responding; its SIP messages are missing", &[("node", node)]),
             Tone::Warn,
         ));
     }
     if ladder.steps.iter().all(|step| step.text.is_none()) {
-        lines.extend(wrapped(look.translate("no SIP trace: nodes retain only recent messages"), Tone::Warn));
+        lines.extend(wrapped(ctx.translate("no SIP trace: nodes retain only recent messages"), Tone::Warn));
     }
     let width = ladder.steps.iter().map(|step| text::width(peer(step))).max().unwrap_or(0);
     for (index, step) in ladder.steps.iter().enumerate() {
-        let time = step.at.parse::<Timestamp>().map(|at| at.to_zoned(look.model.zone()).strftime("%T%.3f").to_string());
+        let time = step.at.parse::<Timestamp>().map(|at| at.to_zoned(ctx.model.zone()).strftime("%T%.3f").to_string());
         let (arrow, tone) = arrow(step);
         let drawn = format!("{} {} {arrow}", time.unwrap_or_default(), text::fit_right(peer(step), width));
-        lines.push(line(&drawn, tone).of(TargetKind::Ladder, &format!("{call}#{index}")));
+        lines.push(line(&drawn, tone).with_target(TargetKind::Ladder, &format!("{call}#{index}")));
     }
     lines
 }
@@ -85,12 +85,12 @@ fn full_text(step: &LadderStep) -> Vec<Line> {
     let fields = fields.map(|(name, value)| format!("{name}: {}", crate::render::cell(name, value)));
     let body = step.text.as_ref().unwrap_or(&step.what).lines().map(str::to_owned);
     body.chain(fields)
-        .flat_map(|one| if one.is_empty() { vec![line("", Tone::Plain)] } else { wrapped(&one, Tone::Plain) })
+        .flat_map(|body_line| if body_line.is_empty() { vec![line("", Tone::Plain)] } else { wrapped(&body_line, Tone::Plain) })
         .collect()
 }
 
-fn wrapped(long: &str, tone: Tone) -> Vec<Line> {
-    text::wrap(&text::sanitise(long), WIDTH).iter().map(|part| line(part, tone)).collect()
+fn wrapped(content: &str, tone: Tone) -> Vec<Line> {
+    text::wrap(&text::sanitise(content), WIDTH).iter().map(|part| line(part, tone)).collect()
 }
 
 fn line(text: &str, tone: Tone) -> Line {

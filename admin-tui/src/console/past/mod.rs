@@ -12,7 +12,7 @@ use jiff::Span;
 use jiff::civil::Date;
 use strowger_api::{self as api, ops};
 
-pub use self::input::PastKey;
+pub use self::input::HistoricalKey;
 use super::grid::{Cell, Grid, Selection, Tone, text_cell};
 use super::model::{Topic, TopicResponse};
 use super::view::View;
@@ -22,7 +22,7 @@ use crate::error::Failure;
 
 /// The body of a response.
 #[derive(Clone, Debug, PartialEq)]
-pub enum PastData {
+pub enum HistoricalData {
     /// Queue and agent states at a point in time.
     Replay(api::Replay),
     /// Statistics by subject or interval.
@@ -33,22 +33,22 @@ pub enum PastData {
     /// A SIP trace.
     Ladder(api::Ladder),
     /// The node's error.
-    Refused(String),
+    Rejected(String),
 }
 
 /// A response to [`Topic::Historical`] or [`Topic::HistoricalDetail`].
 #[derive(Clone, Debug, PartialEq)]
-pub struct PastResponse {
+pub struct HistoricalResponse {
     pub path: String,
-    pub data: PastData,
+    pub data: HistoricalData,
 }
 
 /// Query parameters and responses of these views.
 #[derive(Debug, Default)]
-pub struct PastModel {
-    list: Option<PastResponse>,
+pub struct HistoricalModel {
+    list: Option<HistoricalResponse>,
     /// The selected row's intervals, or the open ladder.
-    detail: Option<PastResponse>,
+    detail: Option<HistoricalResponse>,
     /// The replay's time: as typed, until the node has resolved it.
     instant: Option<String>,
     /// The call from which the replay was opened.
@@ -67,20 +67,20 @@ pub struct PastModel {
     cursors: Vec<String>,
 }
 
-impl PastModel {
+impl HistoricalModel {
     /// Stores a response. True if it differs from the last.
-    pub fn update(&mut self, topic: Topic, mut response: PastResponse) -> bool {
+    pub fn update(&mut self, topic: Topic, mut response: HistoricalResponse) -> bool {
         // Otherwise a relative time would move with each refresh.
-        if let PastData::Replay(replay) = &response.data
+        if let HistoricalData::Replay(replay) = &response.data
             && response.path == self.replay_path()
         {
             self.instant = Some(replay.at.to_string());
             response.path = self.replay_path();
         }
-        let slot = if topic == Topic::Past { &mut self.list } else { &mut self.detail };
-        let is_new = slot.as_ref() != Some(&response);
+        let slot = if topic == Topic::Historical { &mut self.list } else { &mut self.detail };
+        let changed = slot.as_ref() != Some(&response);
         *slot = Some(response);
-        is_new
+        changed
     }
 
     /// The request for a view's list.
@@ -120,27 +120,27 @@ impl PastModel {
         }
     }
 
-    fn listed(&self, view: View) -> Option<&PastData> {
+    fn list_data(&self, view: View) -> Option<&HistoricalData> {
         let path = self.list_path(view)?;
-        Some(&self.list.as_ref().filter(|one| one.path == path)?.data)
+        Some(&self.list.as_ref().filter(|response| response.path == path)?.data)
     }
 
-    fn detail_at(&self, path: &str) -> Option<&PastData> {
-        Some(&self.detail.as_ref().filter(|one| one.path == path)?.data)
+    fn detail_at(&self, path: &str) -> Option<&HistoricalData> {
+        Some(&self.detail.as_ref().filter(|response| response.path == path)?.data)
     }
 
     /// True if a view has a list to draw.
     pub fn has_list(&self, view: View) -> bool {
         match view {
-            View::Replay => self.floor().is_some(),
-            _ => self.listed(view).is_some_and(|data| !matches!(data, PastData::Refused(_))),
+            View::Replay => self.last_replay().is_some(),
+            _ => self.list_data(view).is_some_and(|data| !matches!(data, HistoricalData::Rejected(_))),
         }
     }
 
     /// The last replay, which stays on the screen while the next step loads.
-    fn floor(&self) -> Option<&api::Replay> {
+    fn last_replay(&self) -> Option<&api::Replay> {
         match &self.list.as_ref()?.data {
-            PastData::Replay(replay) => Some(replay),
+            HistoricalData::Replay(replay) => Some(replay),
             _ => None,
         }
     }
@@ -152,48 +152,48 @@ fn add_days(day: Date, days: i64) -> Option<Date> {
 
 /// Performs a request of these views.
 pub fn fetch(client: &Client, topic: Topic, path: &str) -> Result<TopicResponse, Failure> {
-    let is = |route: &str| path.split('?').next() == Some(route);
-    let result = if is(ops::floor_replay::OPERATION.path) {
-        client.get(path).map(PastData::Replay)
-    } else if is(ops::statistics_intervals::OPERATION.path) {
-        client.get(path).map(PastData::Statistics)
-    } else if is(ops::shift_coverage::OPERATION.path) {
-        client.get(path).map(PastData::Coverage)
-    } else if is(ops::history_search::OPERATION.path) {
-        search::fetch(client, path).map(PastData::Search)
+    let is_route = |route: &str| path.split('?').next() == Some(route);
+    let result = if is_route(ops::floor_replay::OPERATION.path) {
+        client.get(path).map(HistoricalData::Replay)
+    } else if is_route(ops::statistics_intervals::OPERATION.path) {
+        client.get(path).map(HistoricalData::Statistics)
+    } else if is_route(ops::shift_coverage::OPERATION.path) {
+        client.get(path).map(HistoricalData::Coverage)
+    } else if is_route(ops::history_search::OPERATION.path) {
+        search::fetch(client, path).map(HistoricalData::Search)
     } else {
-        client.get(path).map(PastData::Ladder)
+        client.get(path).map(HistoricalData::Ladder)
     };
     let data = match result {
-        Err(failure) if failure.status().is_some() => PastData::Refused(failure.summary()),
+        Err(failure) if failure.status().is_some() => HistoricalData::Rejected(failure.summary()),
         other => other?,
     };
-    Ok(TopicResponse::Past(topic, Box::new(PastResponse { path: path.to_owned(), data })))
+    Ok(TopicResponse::Historical(topic, Box::new(HistoricalResponse { path: path.to_owned(), data })))
 }
 
 /// A view's list.
-pub fn grid(look: &ViewContext<'_>, view: View, filter: &str) -> Grid {
+pub fn grid(ctx: &ViewContext<'_>, view: View, filter: &str) -> Grid {
     match view {
-        View::Replay => replay::grid(look).filtered(filter),
-        View::FullText => search::grid(look),
+        View::Replay => replay::grid(ctx).filtered(filter),
+        View::FullText => search::grid(ctx),
         // The filter has selected the subject.
-        _ if look.model.past.shows_intervals => day::grid(look, view),
-        _ => day::grid(look, view).filtered(filter),
+        _ if ctx.model.historical.shows_intervals => day::grid(ctx, view),
+        _ => day::grid(ctx, view).filtered(filter),
     }
 }
 
 /// The lines above a list: its time, a summary and any warnings.
-pub fn summary(look: &ViewContext<'_>, view: View) -> Vec<Cell> {
-    let past = &look.model.past;
+pub fn summary(ctx: &ViewContext<'_>, view: View) -> Vec<Cell> {
+    let historical = &ctx.model.historical;
     let mut lines = match view {
-        View::Replay => replay::summary(look),
-        View::FullText => search::summary(look),
-        _ => day::summary(look, view),
+        View::Replay => replay::summary(ctx),
+        View::FullText => search::summary(ctx),
+        _ => day::summary(ctx, view),
     };
-    if let Some(PastData::Refused(why)) = past.listed(view) {
-        lines.push(text_cell(why).tone(Tone::Warn));
-    } else if !past.has_list(view) && past.list_path(view).is_some() {
-        lines.push(text_cell(look.translate("loading…")).tone(Tone::Dim));
+    if let Some(HistoricalData::Rejected(reason)) = historical.list_data(view) {
+        lines.push(text_cell(reason).tone(Tone::Warn));
+    } else if !historical.has_list(view) && historical.list_path(view).is_some() {
+        lines.push(text_cell(ctx.translate("loading…")).tone(Tone::Dim));
     }
     lines
 }

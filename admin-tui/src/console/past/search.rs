@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use strowger_api::{SearchKind, SearchPage, ops};
 
-use super::PastData;
+use super::HistoricalData;
 use crate::client::Client;
 use crate::console::grid::{Cell, Column, Grid, Tone, left, optional_text_cell, priority_column, row, text_cell};
 use crate::console::target::TargetKind;
@@ -14,13 +14,13 @@ use crate::console::words::english;
 use crate::error::Failure;
 
 /// Results per page. Each transcript among them takes another request.
-const PAGE: usize = 50;
+const PAGE_SIZE: usize = 50;
 
 pub static COLUMNS: [Column; 5] =
     [left("WHEN", 16), left("TYPE", 12), priority_column("TEXT", 40), left("AGENT", 10), left("QUEUE", 8)];
 
 pub(super) fn path(terms: &str, cursor: Option<&String>) -> Option<String> {
-    let request = ops::history_search().param("q", terms).param("last", PAGE).params(&[("before", cursor.cloned())]);
+    let request = ops::history_search().param("q", terms).param("last", PAGE_SIZE).params(&[("before", cursor.cloned())]);
     (!terms.is_empty()).then(|| request.to_string())
 }
 
@@ -35,42 +35,42 @@ pub(super) fn fetch(client: &Client, path: &str) -> Result<SearchPage, Failure> 
     Ok(page)
 }
 
-fn results<'a>(look: &ViewContext<'a>) -> Option<&'a SearchPage> {
-    match look.model.past.listed(View::FullText)? {
-        PastData::Search(page) => Some(page),
+fn results<'a>(ctx: &ViewContext<'a>) -> Option<&'a SearchPage> {
+    match ctx.model.historical.list_data(View::FullText)? {
+        HistoricalData::Search(page) => Some(page),
         _ => None,
     }
 }
 
-pub(super) fn summary(look: &ViewContext<'_>) -> Vec<Cell> {
-    let Some(page) = results(look) else {
-        return vec![text_cell(look.translate("/ searches calls, notes, conversations, cases and transcripts"))];
+pub(super) fn summary(ctx: &ViewContext<'_>) -> Vec<Cell> {
+    let Some(page) = results(ctx) else {
+        return vec![text_cell(ctx.translate("/ searches calls, notes, conversations, cases and transcripts"))];
     };
     let title = match page.cursor {
         Some(_) => english("page {n}: press [ for older results"),
         None => english("page {n}: no older results"),
     };
-    let number = look.model.past.cursors.len() + 1;
+    let number = ctx.model.historical.cursors.len() + 1;
     let warning = page.warning.iter().map(|warning| text_cell(warning).tone(Tone::Warn));
-    std::iter::once(text_cell(&look.format(title, &[("n", number)]))).chain(warning).collect()
+    std::iter::once(text_cell(&ctx.format(title, &[("n", number)]))).chain(warning).collect()
 }
 
-pub(super) fn grid(look: &ViewContext<'_>) -> Grid {
-    let rows = results(look).into_iter().flat_map(|page| &page.hits).map(|hit| {
+pub(super) fn grid(ctx: &ViewContext<'_>) -> Grid {
+    let rows = results(ctx).into_iter().flat_map(|page| &page.hits).map(|hit| {
         let (label, kind, id) = match (hit.kind, &hit.customer) {
             (SearchKind::Note, Some(customer)) if !hit.id.starts_with("call_") => {
                 (english("note"), TargetKind::Customer, &customer.0)
             }
-            (SearchKind::Note, _) => (english("note"), TargetKind::Talk, &hit.id),
-            (SearchKind::Call, _) => (english("past call"), TargetKind::Talk, &hit.id),
-            (SearchKind::Transcript, _) => (english("transcript"), TargetKind::Talk, &hit.id),
+            (SearchKind::Note, _) => (english("note"), TargetKind::Cdr, &hit.id),
+            (SearchKind::Call, _) => (english("past call"), TargetKind::Cdr, &hit.id),
+            (SearchKind::Transcript, _) => (english("transcript"), TargetKind::Cdr, &hit.id),
             (SearchKind::Conversation, _) => (english("conversation"), TargetKind::Conversation, &hit.id),
             (SearchKind::Case, _) => (english("case"), TargetKind::Case, &hit.id),
         };
-        let time = look.model.local_time(&hit.at);
+        let time = ctx.model.local_time(&hit.at);
         let cells = vec![
             text_cell(time.get(..16).unwrap_or(&time)),
-            text_cell(look.translate(label)),
+            text_cell(ctx.translate(label)),
             text_cell(&hit.snippet),
             optional_text_cell(hit.agent.as_deref()),
             optional_text_cell(hit.queue.as_deref()),
@@ -79,5 +79,5 @@ pub(super) fn grid(look: &ViewContext<'_>) -> Grid {
     });
     // The selection identifies a row by its target.
     let mut seen = BTreeSet::new();
-    Grid::new(&COLUMNS, rows.filter(|row| seen.insert(row.target.id.clone())).collect(), look.words)
+    Grid::new(&COLUMNS, rows.filter(|row| seen.insert(row.target.id.clone())).collect(), ctx.translations)
 }

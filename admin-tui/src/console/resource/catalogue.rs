@@ -105,7 +105,7 @@ fn entries(operation: &'static Operation) -> Vec<Entry> {
     let (body, response) = (Schema::of(operation.body), Schema::of(operation.response));
     let entry = |operation: &'static Operation, tag: Option<String>, properties: Vec<Property>| {
         let table = table(operation, &response);
-        let leading = words(hints!(operation, Fields).find(|_| table.is_none()));
+        let leading = split_words(hints!(operation, Fields).find(|_| table.is_none()));
         let mut inputs = body.parameters(operation);
         inputs.extend(properties);
         inputs.sort_by_key(|input| {
@@ -118,7 +118,7 @@ fn entries(operation: &'static Operation) -> Vec<Entry> {
                 format!("{} {tag}", subject(operation))
             }
             _ if table.is_some() => {
-                let segment = operation.path.rsplit('/').find(|one| placeholder(one).is_none());
+                let segment = operation.path.rsplit('/').find(|segment| placeholder(segment).is_none());
                 form::label(&segment.unwrap_or_default().replace('-', "_"))
             }
             _ => operation.name.to_owned(),
@@ -147,7 +147,7 @@ fn table(operation: &Operation, response: &Schema) -> Option<Table> {
         (Content::List(_), _) => None,
         (_, Some(field)) => Some(field.to_owned()),
         _ if response.name().ends_with("Page") => {
-            let mut names = response.properties().into_iter().map(|one| one.name);
+            let mut names = response.properties().into_iter().map(|property| property.name);
             Some(names.find(|name| !response.item_properties(name).is_empty())?)
         }
         _ => return None,
@@ -156,24 +156,24 @@ fn table(operation: &Operation, response: &Schema) -> Option<Table> {
         Some(field) => response.item_properties(field),
         None => response.properties(),
     };
-    let kind = |name: &str| properties.iter().find(|one| one.name == name).map(|one| one.kind);
-    let mut fields = words(hints!(operation, Fields).next());
+    let kind = |name: &str| properties.iter().find(|property| property.name == name).map(|property| property.kind);
+    let mut fields = split_words(hints!(operation, Fields).next());
     if fields.is_empty() {
-        let flat = properties.iter().filter(|one| one.kind != FieldKind::Json && one.name != "cursor");
-        fields.extend(flat.take(DEFAULT_COLUMNS).map(|one| one.name.clone()));
+        let flat = properties.iter().filter(|property| property.kind != FieldKind::Json && property.name != "cursor");
+        fields.extend(flat.take(DEFAULT_COLUMNS).map(|property| property.name.clone()));
     }
-    let usual = ["id", "cursor", "name"].into_iter().find(|name| kind(name).is_some());
-    let key = words(hints!(operation, Key).next().or(usual).or(Some(fields.first()?.as_str())));
+    let default_key = ["id", "cursor", "name"].into_iter().find(|name| kind(name).is_some());
+    let key = split_words(hints!(operation, Key).next().or(default_key).or(Some(fields.first()?.as_str())));
     let columns = fields.iter().enumerate().map(|(index, field)| {
         // The catalogue is built once, so the leak is bounded.
-        let head: &'static str = labels::among(field, fields.iter(), &Translations::default()).to_uppercase().leak();
+        let heading: &'static str = labels::field_in_row(field, fields.iter(), &Translations::default()).to_uppercase().leak();
         match kind(field) {
-            Some(FieldKind::Integer | FieldKind::Number) => right(head, 4),
-            Some(FieldKind::Bool) => left(head, 3),
-            _ if labels::is_time(field) => left(head, 16),
-            _ if field == "numbers" => left(head, 14),
-            _ if index == 0 => priority_column(head, 12),
-            _ => left(head, 11),
+            Some(FieldKind::Integer | FieldKind::Number) => right(heading, 4),
+            Some(FieldKind::Bool) => left(heading, 3),
+            _ if labels::is_time(field) => left(heading, 16),
+            _ if field == "numbers" => left(heading, 14),
+            _ if index == 0 => priority_column(heading, 12),
+            _ => left(heading, 11),
         }
     });
     let columns = columns.collect();
@@ -192,9 +192,9 @@ impl Entry {
     }
 
     /// Whether the response is just the resource, as a `GET` would return it.
-    pub fn returns_its_object(&self) -> bool {
-        all().any(|one| {
-            !one.is_mutating() && one.response == self.response && subject(one.operation) == subject(self.operation)
+    pub fn returns_resource(&self) -> bool {
+        all().any(|entry| {
+            !entry.is_mutating() && entry.response == self.response && subject(entry.operation) == subject(self.operation)
         })
     }
 
@@ -229,17 +229,17 @@ impl Entry {
     }
 
     /// The operation that adds a row.
-    pub fn creator(&self) -> Option<&'static Self> {
-        all().find(|one| one.operation.method == "POST" && one.operation.path == self.operation.path)
+    pub fn create_action(&self) -> Option<&'static Self> {
+        all().find(|entry| entry.operation.method == "POST" && entry.operation.path == self.operation.path)
     }
 
     /// The operation with this method on a row's own path.
     pub fn item_action(&self, method: &str) -> Option<&'static Self> {
         let item = self.item_paths().into_iter().next()?;
-        all().find(|one| {
-            one.operation.method == method
-                && one.operation.path.split('/').count() == item.split('/').count()
-                && bind_path(&item, one.operation.path, &Value::Null).is_some()
+        all().find(|entry| {
+            entry.operation.method == method
+                && entry.operation.path.split('/').count() == item.split('/').count()
+                && bind_path(&item, entry.operation.path, &Value::Null).is_some()
         })
     }
 
@@ -255,7 +255,7 @@ impl Entry {
             if action.is_mutating() {
                 keys.extend(row.get("version").map(|version| ("version".to_owned(), version.clone())));
             }
-            keys.retain(|name, _| action.input(name).is_some_and(|one| one.location == Location::Query));
+            keys.retain(|name, _| action.input(name).is_some_and(|property| property.location == Location::Query));
             keys.extend(bound);
             return Some(keys);
         }
@@ -268,7 +268,7 @@ impl Entry {
         if action.tag.is_some() && action.inputs.first()?.name != input.name {
             return None;
         }
-        let applies = input.is_required || action.table.is_some() || (is_related && self.creator() != Some(action));
+        let applies = input.is_required || action.table.is_some() || (is_related && self.create_action() != Some(action));
         let id = &row[self.key().first()?];
         applies.then(|| Arguments::from_iter([(input.name.clone(), id.clone())]))
     }
@@ -326,6 +326,6 @@ fn subject(operation: &Operation) -> &'static str {
     operation.name.split(' ').next().unwrap_or_default()
 }
 
-fn words(text: Option<&str>) -> Vec<String> {
+fn split_words(text: Option<&str>) -> Vec<String> {
     text.unwrap_or_default().split_whitespace().map(str::to_owned).collect()
 }

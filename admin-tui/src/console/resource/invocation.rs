@@ -38,13 +38,13 @@ impl Invocation {
         Self { entry, bound: Arguments::new(), initial: Value::Null, subject: None, is_bulk: false }
     }
 
-    pub fn label(&self, words: &Translations) -> String {
-        let title = labels::title(self.entry, words);
+    pub fn label(&self, translations: &Translations) -> String {
+        let title = labels::title(self.entry, translations);
         self.subject.as_ref().map_or_else(|| title.to_owned(), |subject| format!("{title}: {subject}"))
     }
 
     /// The inputs that the user must still supply.
-    pub fn open_inputs(&self) -> impl Iterator<Item = &Property> {
+    pub fn unbound_inputs(&self) -> impl Iterator<Item = &Property> {
         let is_selected = self.subject.is_some() && self.entry.takes_filter();
         self.entry.inputs.iter().filter(move |input| {
             // Correlation ids and concurrency guards.
@@ -53,8 +53,8 @@ impl Invocation {
         })
     }
 
-    pub fn fields(&self, words: &Translations) -> Vec<Field> {
-        self.open_inputs()
+    pub fn fields(&self, translations: &Translations) -> Vec<Field> {
+        self.unbound_inputs()
             .map(|input| {
                 let kind = if is_duration(input) { FieldKind::Text } else { input.kind };
                 let hint = match input.location {
@@ -62,7 +62,7 @@ impl Invocation {
                     _ => input.description.as_str(),
                 };
                 let label =
-                    labels::path_subject(self.entry, input, words).unwrap_or_else(|| labels::input(input, words));
+                    labels::path_subject(self.entry, input, translations).unwrap_or_else(|| labels::input(input, translations));
                 let field = Field::new(&input.name, &label, kind)
                     .hint(hint)
                     .choices(input.choices.clone())
@@ -76,10 +76,10 @@ impl Invocation {
     }
 
     /// The form's values; for a `PATCH`, only the changes. Fails with the index of an invalid duration.
-    pub fn entered(&self, form: &Form) -> Result<Arguments, usize> {
+    pub fn entered_arguments(&self, form: &Form) -> Result<Arguments, usize> {
         let is_patch = self.entry.operation.method == "PATCH";
         let mut values = if is_patch { form.changes() } else { form.values() };
-        for (index, input) in self.open_inputs().enumerate() {
+        for (index, input) in self.unbound_inputs().enumerate() {
             let Some(value) = values.get_mut(&input.name) else {
                 continue;
             };
@@ -148,7 +148,7 @@ impl OperationRequest {
             let location = self.entry.input(&input.name).map(|first| first.location);
             match (location, self.arguments.get(&input.name)) {
                 (Some(Location::Body), Some(value)) => body[&input.name] = value.clone(),
-                (Some(Location::File), Some(path)) => body[&input.name] = upload(Path::new(&plain_text(path)))?,
+                (Some(Location::File), Some(path)) => body[&input.name] = encode_upload(Path::new(&plain_text(path)))?,
                 _ => {}
             }
         }
@@ -175,8 +175,8 @@ impl OperationRequest {
     }
 }
 
-fn upload(path: &Path) -> Result<Value, Failure> {
-    let failed = |why: &str| Failure::usage(format!("cannot read {}: {why}", path.display()), "check the path");
+fn encode_upload(path: &Path) -> Result<Value, Failure> {
+    let failed = |reason: &str| Failure::usage(format!("cannot read {}: {reason}", path.display()), "check the path");
     // Opening a FIFO would block.
     if path.exists() && !path.is_file() {
         return Err(failed("not a regular file"));

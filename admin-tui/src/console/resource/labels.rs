@@ -6,21 +6,21 @@ use super::schema::Property;
 use crate::console::form;
 use crate::console::words::Translations;
 
-pub fn title<'a>(entry: &'a Entry, words: &'a Translations) -> &'a str {
-    words.find(&format!("api {}", entry.title)).unwrap_or_else(|| words.translate(&entry.title))
+pub fn title<'a>(entry: &'a Entry, translations: &'a Translations) -> &'a str {
+    translations.find(&format!("api {}", entry.title)).unwrap_or_else(|| translations.translate(&entry.title))
 }
 
-pub fn field(name: &str, words: &Translations) -> String {
-    translated(&english(name), words)
+pub fn field(name: &str, translations: &Translations) -> String {
+    translated(&english(name), translations)
 }
 
 /// Like [`field`], but distinguishes `why` from `reason` when a row has both.
-pub fn among<'n>(name: &str, mut fields: impl Iterator<Item = &'n String>, words: &Translations) -> String {
+pub fn field_in_row<'n>(name: &str, mut fields: impl Iterator<Item = &'n String>, translations: &Translations) -> String {
     let is_cause = name == "why" && fields.any(|field| field == "reason");
-    field(if is_cause { "cause" } else { name }, words)
+    field(if is_cause { "cause" } else { name }, translations)
 }
 
-pub fn input(input: &Property, words: &Translations) -> String {
+pub fn input(input: &Property, translations: &Translations) -> String {
     let label = match input.name.as_str() {
         "on" => "Enabled".to_owned(),
         "at" if input.is_required => "Extension".to_owned(),
@@ -29,29 +29,29 @@ pub fn input(input: &Property, words: &Translations) -> String {
             english(name.strip_suffix("_s").filter(|stem| ["delay", "ring", "timeout"].contains(stem)).unwrap_or(name))
         }
     };
-    translated(&label, words)
+    translated(&label, translations)
 }
 
 /// A translated state. The plain word often has a narrower translation, such as that of a paused agent.
-pub fn state(name: &str, words: &Translations) -> String {
+pub fn state(name: &str, translations: &Translations) -> String {
     let name = name.replace('_', " ");
-    words.find(&format!("state {name}")).unwrap_or_else(|| words.translate(&name)).to_owned()
+    translations.find(&format!("state {name}")).unwrap_or_else(|| translations.translate(&name)).to_owned()
 }
 
 /// The translation of a field's enumerated value; any other text is unchanged.
-pub fn value<'a>(field: &str, value: &'a str, words: &'a Translations) -> &'a str {
-    words.find(&format!("value {field} {value}")).unwrap_or(value)
+pub fn value<'a>(field: &str, value: &'a str, translations: &'a Translations) -> &'a str {
+    translations.find(&format!("value {field} {value}")).unwrap_or(value)
 }
 
 /// The label of a path's `{name}` or `{id}`, such as Campaign for `/v1/campaigns/{name}`.
-pub fn path_subject(entry: &Entry, input: &Property, words: &Translations) -> Option<String> {
+pub fn path_subject(entry: &Entry, input: &Property, translations: &Translations) -> Option<String> {
     let (before, _) = entry.operation.path.split_once(&format!("/{{{}}}", input.name))?;
     let noun = before.rsplit('/').next()?.strip_suffix('s')?;
-    super::rows::linked_kind(noun).map(|_| field(noun, words)).filter(|_| entry.table.is_some())
+    super::rows::linked_kind(noun).map(|_| field(noun, translations)).filter(|_| entry.table.is_some())
 }
 
-fn translated(label: &str, words: &Translations) -> String {
-    words.find(&format!("field {label}")).unwrap_or_else(|| words.translate(label)).to_owned()
+fn translated(label: &str, translations: &Translations) -> String {
+    translations.find(&format!("field {label}")).unwrap_or_else(|| translations.translate(label)).to_owned()
 }
 
 /// A field's English label, without the unit that its formatted value shows.

@@ -43,7 +43,7 @@ pub struct Listing {
     /// Where Esc returns to.
     pub origin: Position,
     pages: Vec<Page>,
-    wanted: usize,
+    requested_page: usize,
 }
 
 #[derive(Debug, PartialEq)]
@@ -67,7 +67,7 @@ pub fn is_paging(entry: &Entry, name: &str) -> bool {
 
 impl Listing {
     pub fn new(entry: &'static Entry, arguments: Arguments, origin: Position) -> Self {
-        Self { entry, arguments, origin, pages: Vec::new(), wanted: 0 }
+        Self { entry, arguments, origin, pages: Vec::new(), requested_page: 0 }
     }
 
     /// The loaded rows with their unique ids.
@@ -76,7 +76,7 @@ impl Listing {
     }
 
     pub fn row(&self, id: &str) -> Option<&Value> {
-        self.rows().find(|(own, _)| own == id).map(|(_, row)| row)
+        self.rows().find(|(row_id, _)| row_id == id).map(|(_, row)| row)
     }
 
     /// True once the first page has arrived.
@@ -102,11 +102,11 @@ impl Listing {
     /// Paged lists are history or large tables, which are expensive to poll.
     pub fn freshness(&self) -> Freshness {
         if self.pages.len() > 1 {
-            Freshness::Seldom
+            Freshness::VerySlow
         } else if self.is_paged() {
-            Freshness::News
+            Freshness::OnEvent
         } else {
-            Freshness::Rare
+            Freshness::Slow
         }
     }
 
@@ -122,12 +122,12 @@ impl Listing {
         let is_selected = |page: &Page| page.rows.iter().any(|(id, _)| Some(id.as_str()) == selected);
         let stale = pages.iter().position(|page| page.is_stale);
         let next = (needs_more && can_grow).then_some(pages.len());
-        self.wanted = stale.or(next).or_else(|| pages.iter().position(is_selected)).unwrap_or(0);
+        self.requested_page = stale.or(next).or_else(|| pages.iter().position(is_selected)).unwrap_or(0);
     }
 
     /// The path to request.
     pub fn path(&self) -> String {
-        self.page_path(self.wanted)
+        self.page_path(self.requested_page)
     }
 
     fn cursor(&self, index: usize) -> Option<&str> {
@@ -146,8 +146,8 @@ impl Listing {
     }
 
     fn page_size(&self) -> usize {
-        let chosen = self.arguments.get("limit").and_then(|limit| plain_text(limit).parse().ok());
-        chosen.unwrap_or(if self.is_paged() { PAGE_ROWS } else { UNPAGED_ROWS })
+        let limit = self.arguments.get("limit").and_then(|limit| plain_text(limit).parse().ok());
+        limit.unwrap_or(if self.is_paged() { PAGE_ROWS } else { UNPAGED_ROWS })
     }
 
     /// Stores a response, unless it belongs to another list.

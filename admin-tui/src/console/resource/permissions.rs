@@ -25,7 +25,7 @@ impl Permissions {
 
     /// What a role may use with any scope.
     pub fn of_role(role: &str) -> Self {
-        let granted = ops::all().chain(ops::COMMANDS).filter(|one| match (role, one.access) {
+        let granted = ops::all().chain(ops::COMMANDS).filter(|operation| match (role, operation.access) {
             ("supervisor", Access::Roles([grant, _, _]))
             | ("reader", Access::Roles([_, grant, _]))
             | ("agent", Access::Roles([_, _, grant])) => grant != Grant::No,

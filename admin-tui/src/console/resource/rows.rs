@@ -17,26 +17,26 @@ pub fn resolve(model: &Model, target: &Target) -> Option<(&'static Entry, Value)
         TargetKind::Agent => ("Agents", json!(model.agent(id))),
         TargetKind::Queue => ("Queues", json!(model.queue(id))),
         TargetKind::Call => ("Calls", json!(model.call(id))),
-        TargetKind::Talk => ("Call history", json!(model.cdr(id))),
-        TargetKind::Unreached => ("Abandoned", json!(model.unreached.iter().find(|one| one.id == id))),
-        TargetKind::Callback => ("Callbacks", json!(model.callbacks.iter().find(|one| one.id == id))),
-        TargetKind::Mailbox => ("Voicemail", json!(model.mailboxes.iter().find(|one| one.name == id))),
-        TargetKind::Message => ("Voicemail messages", json!(model.messages.iter().find(|one| one.id == id))),
-        TargetKind::Conversation => ("Conversations", json!(model.conversations.iter().find(|one| one.id == id))),
+        TargetKind::Cdr => ("Call history", json!(model.cdr(id))),
+        TargetKind::Abandoned => ("Abandoned", json!(model.abandoned.iter().find(|caller| caller.id == id))),
+        TargetKind::Callback => ("Callbacks", json!(model.callbacks.iter().find(|callback| callback.id == id))),
+        TargetKind::Mailbox => ("Voicemail", json!(model.mailboxes.iter().find(|mailbox| mailbox.name == id))),
+        TargetKind::Message => ("Voicemail messages", json!(model.messages.iter().find(|message| message.id == id))),
+        TargetKind::Conversation => ("Conversations", json!(model.conversations.iter().find(|conversation| conversation.id == id))),
         TargetKind::Phone => {
-            let phone = model.phones.iter().find(|one| format!("{} {}", one.extension, one.contact) == id)?;
+            let phone = model.phones.iter().find(|registration| format!("{} {}", registration.extension, registration.contact) == id)?;
             ("Phones", json!(phone))
         }
-        TargetKind::Node => ("Nodes", json!(model.nodes.iter().find(|one| one.id == id))),
-        TargetKind::Trunk => ("Trunks", json!(model.trunks.iter().find(|one| one.name == id))),
-        TargetKind::Hours => ("Business hours", json!(model.hours.iter().find(|one| one.name == id))),
+        TargetKind::Node => ("Nodes", json!(model.nodes.iter().find(|node| node.id == id))),
+        TargetKind::Trunk => ("Trunks", json!(model.trunks.iter().find(|trunk| trunk.name == id))),
+        TargetKind::Hours => ("Business hours", json!(model.hours.iter().find(|hours| hours.name == id))),
         TargetKind::Customer => ("Customer list", json!(model.customer(id))),
-        TargetKind::Review => ("Reviews", json!(model.reviews.iter().find(|one| one.id == id))),
+        TargetKind::Review => ("Reviews", json!(model.reviews.iter().find(|summary| summary.id == id))),
         TargetKind::Case => ("Cases", json!(model.find_case(id))),
         TargetKind::Campaign => ("Campaigns", json!(model.campaign(id))),
         TargetKind::LeadList => ("Lead lists", json!(model.lead_list(id)?)),
         TargetKind::Task => ("Tasks", json!(model.find_task(id))),
-        TargetKind::Segment => ("Segment list", json!(model.steps.segments.segments.iter().find(|one| one.name == id))),
+        TargetKind::Segment => ("Segment list", json!(model.funnel.segments.segments.iter().find(|segment| segment.name == id))),
         _ => return None,
     };
     let list = catalogue::list(title)?;
@@ -49,7 +49,7 @@ pub fn linked_kind(field: &str) -> Option<TargetKind> {
     Some(match field {
         "agent" => TargetKind::Agent,
         "queue" => TargetKind::Queue,
-        "call" => TargetKind::Talk,
+        "call" => TargetKind::Cdr,
         "customer" => TargetKind::Customer,
         "case" => TargetKind::Case,
         "campaign" => TargetKind::Campaign,

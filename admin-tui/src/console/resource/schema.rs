@@ -47,7 +47,7 @@ impl Schema {
     }
 
     pub fn name(&self) -> &str {
-        referenced(&self.root).unwrap_or_default()
+        ref_name(&self.root).unwrap_or_default()
     }
 
     /// Required properties in declaration order, then the others by name.
@@ -68,7 +68,7 @@ impl Schema {
         variants
             .filter_map(|variant| {
                 let mut properties = self.properties_of(variant);
-                let tag = properties.iter().position(|one| one.name == "type")?;
+                let tag = properties.iter().position(|property| property.name == "type")?;
                 Some((properties.remove(tag).choices.pop()?, properties))
             })
             .collect()
@@ -90,10 +90,10 @@ impl Schema {
 
     /// Follows references, and unwraps `Option`.
     fn resolve<'a>(&'a self, schema: &'a Value) -> &'a Value {
-        if let Some(component) = referenced(schema).and_then(|name| self.components.get(name)) {
+        if let Some(component) = ref_name(schema).and_then(|name| self.components.get(name)) {
             return component;
         }
-        let mut options = items(&schema["oneOf"]).chain(items(&schema["anyOf"])).filter(|one| one["type"] != "null");
+        let mut options = items(&schema["oneOf"]).chain(items(&schema["anyOf"])).filter(|value| value["type"] != "null");
         match (options.next(), options.next()) {
             (Some(only), None) => self.resolve(only),
             _ => schema,
@@ -102,11 +102,11 @@ impl Schema {
 
     fn properties_of(&self, schema: &Value) -> Vec<Property> {
         let schema = self.resolve(schema);
-        let position = |name: &str| items(&schema["required"]).position(|one| one.as_str() == Some(name));
-        let own = schema["properties"].as_object().into_iter().flatten();
+        let position = |name: &str| items(&schema["required"]).position(|value| value.as_str() == Some(name));
+        let declared = schema["properties"].as_object().into_iter().flatten();
         let mut all: Vec<Property> =
-            own.map(|(name, one)| self.property(name, one, position(name).is_some())).collect();
-        all.sort_by_key(|one| position(&one.name).unwrap_or(usize::MAX));
+            declared.map(|(name, value)| self.property(name, value, position(name).is_some())).collect();
+        all.sort_by_key(|property| position(&property.name).unwrap_or(usize::MAX));
         all.extend(items(&schema["allOf"]).flat_map(|part| self.properties_of(part)));
         all
     }
@@ -157,7 +157,7 @@ fn items(array: &Value) -> impl Iterator<Item = &Value> {
     array.as_array().into_iter().flatten()
 }
 
-fn referenced(schema: &Value) -> Option<&str> {
+fn ref_name(schema: &Value) -> Option<&str> {
     schema["$ref"].as_str()?.rsplit('/').next()
 }
 

@@ -17,20 +17,20 @@ use crate::console::resource::labels;
 use crate::console::resource::permissions::Permissions;
 use crate::console::words::Languages;
 
-impl Desk {
+impl TestConsole {
     fn list_path(&self) -> String {
         self.app.listing().expect("a generic list").path()
     }
 
     pub(super) fn serve(&mut self, response: Value) {
-        self.answer(TopicResponse::Resource(PathResponse::new(&self.list_path(), response)));
+        self.respond(TopicResponse::Resource(PathResponse::new(&self.list_path(), response)));
     }
 
     fn with_list(name: &str, response: Value) -> Self {
-        let mut desk = Self::new();
-        desk.keys(&format!(":{name}\n"));
-        desk.serve(response);
-        desk
+        let mut console = Self::new();
+        console.keys(&format!(":{name}\n"));
+        console.serve(response);
+        console
     }
 
     fn assert_text(&mut self, text: &str) {
@@ -40,10 +40,10 @@ impl Desk {
 
     /// The generic actions of the open menu.
     fn generic_actions(&self) -> Vec<&'static Entry> {
-        let Mode::Ask(prompt) = &self.app.mode else {
+        let Mode::Prompt(prompt) = &self.app.mode else {
             return Vec::new();
         };
-        let PromptPurpose::Command(commands) = &prompt.then else {
+        let PromptPurpose::Command(commands) = &prompt.purpose else {
             return Vec::new();
         };
         commands
@@ -78,36 +78,36 @@ impl Desk {
 }
 
 /// The only action among the effects, with its request line and body.
-fn sent(effects: &[Effect]) -> (Box<UserAction>, String, Value) {
-    let [Effect::Do(action)] = effects else { panic!("{effects:?}") };
-    let WriteRequest::Operation(request) = &action.order else { panic!("{action:?}") };
+fn sent_request(effects: &[Effect]) -> (Box<UserAction>, String, Value) {
+    let [Effect::Execute(action)] = effects else { panic!("{effects:?}") };
+    let WriteRequest::Operation(request) = &action.request else { panic!("{action:?}") };
     let line = format!("{} {}", request.entry.operation.method, request_target(request.entry, &request.arguments));
     (action.clone(), line, request.body().expect("a body"))
 }
 
 /// Opens a list from the index, and gives it one row.
-fn open_sample(desk: &mut Desk, list: &'static Entry) {
-    desk.app.show_view(View::Resources);
-    desk.keys("g");
-    let index = desk.app.grid(desk.app.focus(), desk.now);
-    let place = index.rows.iter().position(|row| row.target.id == list.title);
-    desk.app.select(desk.app.focus(), place.expect("a row in the index"), desk.now);
-    desk.keys("\n");
-    desk.complete_dialogs();
+fn open_sample(console: &mut TestConsole, list: &'static Entry) {
+    console.app.show_view(View::Resources);
+    console.keys("g");
+    let index = console.app.grid(console.app.focus(), console.now);
+    let position = index.rows.iter().position(|row| row.target.id == list.title);
+    console.app.select(console.app.focus(), position.expect("a row in the index"), console.now);
+    console.keys("\n");
+    console.complete_dialogs();
     let table = list.table.as_ref().expect("a list");
     let row: Value = table
         .properties
         .iter()
-        .map(|one| {
-            let value = match one.kind {
+        .map(|property| {
+            let value = match property.kind {
                 FieldKind::Text => json!("x1"),
                 FieldKind::Integer => json!(1),
                 _ => Value::Null,
             };
-            (one.name.clone(), value)
+            (property.name.clone(), value)
         })
         .collect();
-    desk.serve(match &table.rows_field {
+    console.serve(match &table.rows_field {
         Some(field) => json!({ field: [row] }),
         None => json!([row]),
     });
@@ -115,23 +115,23 @@ fn open_sample(desk: &mut Desk, list: &'static Entry) {
 
 #[test]
 fn every_declared_list_and_action_is_in_the_palette() {
-    let mut desk = Desk::new();
-    desk.keys(":");
-    let offered = desk.generic_actions();
+    let mut console = TestConsole::new();
+    console.keys(":");
+    let offered = console.generic_actions();
     let mut titles = BTreeSet::new();
     for entry in catalogue::all() {
         let has_view = View::ALL.iter().any(|view| view.title() == entry.title);
         assert!(titles.insert(&entry.title), "two entries are called {entry:?}");
         assert!(has_view || offered.contains(&entry), "{entry:?}");
         if entry.table.is_some() && !has_view {
-            desk.app.show_view(View::Now);
-            desk.keys(&format!(":{}\n", entry.title.to_lowercase()));
-            desk.complete_dialogs();
-            assert_eq!(desk.app.current_list(), Some(entry));
+            console.app.show_view(View::Overview);
+            console.keys(&format!(":{}\n", entry.title.to_lowercase()));
+            console.complete_dialogs();
+            assert_eq!(console.app.current_list(), Some(entry));
         }
     }
-    let declared = ops::all().filter(|one| one.access != ops::Access::PerCommand).chain(ops::COMMANDS);
-    for operation in declared.filter(|one| catalogue::is_offered(one)) {
+    let declared = ops::all().filter(|operation| operation.access != ops::Access::PerCommand).chain(ops::COMMANDS);
+    for operation in declared.filter(|operation| catalogue::is_offered(operation)) {
         let is_synonym = |entry: &Entry| operation.command.is_some() && entry.title == operation.name;
         let id = operation.id();
         let entry = catalogue::all().find(|entry| is_synonym(entry) || entry.operation.id() == id);
@@ -150,28 +150,28 @@ fn every_declared_list_and_action_is_in_the_palette() {
 
 #[test]
 fn every_list_opens_and_each_of_its_actions_sends_a_request() {
-    let (mut desk, mut menus) = (Desk::new(), String::new());
+    let (mut console, mut menus) = (TestConsole::new(), String::new());
     for list in catalogue::lists() {
-        open_sample(&mut desk, list);
-        desk.assert_text("x1");
-        desk.keys(".");
-        let actions = desk.generic_actions();
+        open_sample(&mut console, list);
+        console.assert_text("x1");
+        console.keys(".");
+        let actions = console.generic_actions();
         menus += &format!("{list:?}: {actions:?}\n");
         for (index, action) in actions.into_iter().enumerate() {
-            open_sample(&mut desk, list);
-            let mut effects = desk.keys(&format!(".{}\n", "↓".repeat(index)));
+            open_sample(&mut console, list);
+            let mut effects = console.keys(&format!(".{}\n", "↓".repeat(index)));
             assert!(effects.is_empty() || !action.is_destructive(), "{action:?}");
-            effects.extend(desk.complete_dialogs());
+            effects.extend(console.complete_dialogs());
             let line = match action.table {
                 Some(_) => {
-                    assert_eq!(desk.app.current_list(), Some(action));
-                    desk.list_path()
+                    assert_eq!(console.app.current_list(), Some(action));
+                    console.list_path()
                 }
                 None => {
                     assert_eq!(effects.len(), 1, "{list:?}: {action:?}");
-                    let (_, line, body) = sent(&effects);
+                    let (_, line, body) = sent_request(&effects);
                     if action.operation.command.is_some() {
-                        made::<strowger_api::Command>(body);
+                        from_json::<strowger_api::Command>(body);
                     }
                     line
                 }
@@ -185,11 +185,11 @@ fn every_list_opens_and_each_of_its_actions_sends_a_request() {
 #[test]
 fn titles_columns_and_inputs_are_translated() {
     let languages = Languages::load(Some("zh")).expect("built in");
-    let (words, mut missing) = (languages.current(), BTreeSet::new());
+    let (translations, mut missing) = (languages.current(), BTreeSet::new());
     for entry in catalogue::all() {
-        missing.insert(format!("api {}", labels::title(entry, words)));
-        let columns = entry.table.iter().flat_map(|table| &table.fields).map(|name| labels::field(name, words));
-        let inputs = Invocation::new(entry).fields(words).into_iter().map(|field| field.label);
+        missing.insert(format!("api {}", labels::title(entry, translations)));
+        let columns = entry.table.iter().flat_map(|table| &table.fields).map(|name| labels::field(name, translations));
+        let inputs = Invocation::new(entry).fields(translations).into_iter().map(|field| field.label);
         missing.extend(columns.chain(inputs).map(|label| format!("field {label}")));
     }
     missing.retain(|text| text.is_ascii());
@@ -198,7 +198,7 @@ fn titles_columns_and_inputs_are_translated() {
 
 #[test]
 fn short_names_find_their_lists() {
-    let mut desk = Desk::new();
+    let mut console = TestConsole::new();
     for (typed, title) in [
         ("user", "Users"),
         ("audit", "Audit log"),
@@ -212,8 +212,8 @@ fn short_names_find_their_lists() {
         ("record", "Recordings"),
         ("night", "Business hours"),
     ] {
-        desk.keys(&format!("4:{typed}\n"));
-        assert_eq!(desk.app.view_title(), title);
+        console.keys(&format!("4:{typed}\n"));
+        assert_eq!(console.app.view_title(), title);
     }
 }
 
@@ -222,72 +222,72 @@ fn pages_follow_the_cursor_and_the_query() {
     let page = |from: u32, to: u32| -> Value {
         (from..to).map(|n| json!({ "cursor": format!("c{n}"), "at": AT, "by": format!("user{n}\u{1b}[2J") })).collect()
     };
-    let mut desk = Desk::with_list("audit", page(0, 100));
-    assert_eq!(desk.list_path(), "/v1/audit?last=100");
-    assert!(!desk.screen((80, 24)).contains('\u{1b}'));
-    desk.keys("G");
-    let second = desk.list_path();
+    let mut console = TestConsole::with_list("audit", page(0, 100));
+    assert_eq!(console.list_path(), "/v1/audit?last=100");
+    assert!(!console.screen((80, 24)).contains('\u{1b}'));
+    console.keys("G");
+    let second = console.list_path();
     assert_eq!(second, "/v1/audit?last=100&before=c99");
-    desk.serve(page(100, 120));
-    desk.keys("/user119\n");
-    desk.assert_text("1 of 120");
-    desk.keys("&\t\tann\n");
-    assert_eq!(desk.list_path(), "/v1/audit?last=100&by=ann");
-    desk.answer(TopicResponse::Resource(PathResponse::new(&second, page(0, 1))));
-    desk.assert_text("loading…");
-    desk.keys("\u{1b}");
-    assert_eq!(desk.app.view, View::Now);
+    console.serve(page(100, 120));
+    console.keys("/user119\n");
+    console.assert_text("1 of 120");
+    console.keys("&\t\tann\n");
+    assert_eq!(console.list_path(), "/v1/audit?last=100&by=ann");
+    console.respond(TopicResponse::Resource(PathResponse::new(&second, page(0, 1))));
+    console.assert_text("loading…");
+    console.keys("\u{1b}");
+    assert_eq!(console.app.view, View::Overview);
 }
 
 #[test]
-fn a_failed_form_keeps_its_input_and_a_secret_stays_until_dismissed() {
-    let mut desk = Desk::with_list("users", json!([]));
-    let (action, line, body) = sent(&desk.keys("Nann\tsupervisor\n"));
+fn failed_form_keeps_input_and_secret_stays_until_dismissed() {
+    let mut console = TestConsole::with_list("users", json!([]));
+    let (action, line, body) = sent_request(&console.keys("Nann\tsupervisor\n"));
     assert_eq!((line.as_str(), body), ("POST /v1/users", json!({ "name": "ann", "role": "supervisor" })));
-    desk.send(Msg::Invoked(action, Err(Failure::usage("name taken", "choose another"))));
-    desk.assert_text("name taken");
-    let (action, _, body) = sent(&desk.keys("\n"));
+    console.send(Msg::Invoked(action, Err(Failure::usage("name taken", "choose another"))));
+    console.assert_text("name taken");
+    let (action, _, body) = sent_request(&console.keys("\n"));
     assert_eq!(body["name"], "ann");
     let link = "https://pbx.example/login#secret";
-    desk.send(Msg::Invoked(action, Ok(json!({ "user": "ann", "link": link }))));
-    desk.now += Duration::from_secs(600);
-    desk.keys("3q\n");
-    desk.assert_text(link);
-    desk.keys("\u{1b}");
-    assert!(!desk.screen((80, 24)).contains(link));
+    console.send(Msg::Invoked(action, Ok(json!({ "user": "ann", "link": link }))));
+    console.now += Duration::from_secs(600);
+    console.keys("3q\n");
+    console.assert_text(link);
+    console.keys("\u{1b}");
+    assert!(!console.screen((80, 24)).contains(link));
 }
 
 #[test]
 fn a_row_supplies_the_path_query_or_filter() {
-    let mut desk = Desk::with_list("dnc", json!([{ "number": "+4930", "client": "acme" }]));
-    assert!(desk.keys("xnx").is_empty());
-    assert_eq!(sent(&desk.keys("y")).1, "DELETE /v1/optouts/%2B4930?client=acme");
+    let mut console = TestConsole::with_list("dnc", json!([{ "number": "+4930", "client": "acme" }]));
+    assert!(console.keys("xnx").is_empty());
+    assert_eq!(sent_request(&console.keys("y")).1, "DELETE /v1/optouts/%2B4930?client=acme");
 
-    let mut desk = Desk::with_list("jobs", json!([{ "id": "crm/a/1" }, { "id": "crm/a/2" }]));
-    assert_eq!(sent(&desk.keys("j.retry\n")).2, json!({ "id": "crm/a/2" }));
-    let (action, _, body) = sent(&desk.keys("*.discard\ny"));
+    let mut console = TestConsole::with_list("jobs", json!([{ "id": "crm/a/1" }, { "id": "crm/a/2" }]));
+    assert_eq!(sent_request(&console.keys("j.retry\n")).2, json!({ "id": "crm/a/2" }));
+    let (action, _, body) = sent_request(&console.keys("*.discard\ny"));
     assert_eq!(body, json!({ "id": "crm/a/1" }));
-    let mut next = desk.send(Msg::Invoked(action, Ok(json!({ "count": 1 }))));
-    next.retain(|effect| matches!(effect, Effect::Do(_)));
-    assert_eq!(sent(&next).2, json!({ "id": "crm/a/2" }));
+    let mut next = console.send(Msg::Invoked(action, Ok(json!({ "count": 1 }))));
+    next.retain(|effect| matches!(effect, Effect::Execute(_)));
+    assert_eq!(sent_request(&next).2, json!({ "id": "crm/a/2" }));
 }
 
 #[test]
 fn a_rejected_query_opens_its_form() {
-    let mut desk = Desk::new();
-    desk.keys(":tasks\n");
+    let mut console = TestConsole::new();
+    console.keys(":tasks\n");
     let failure = crate::client::failure_from_response(&endpoint("127.0.0.1"), 400, "");
-    desk.send(Msg::Missed(Topic::Resource, failure));
-    desk.keys("spring\n");
-    assert_eq!(desk.list_path(), "/v1/tasks?campaign=spring&limit=100");
+    console.send(Msg::FetchFailed(Topic::Resource, failure));
+    console.keys("spring\n");
+    assert_eq!(console.list_path(), "/v1/tasks?campaign=spring&limit=100");
 }
 
 #[test]
 fn a_sql_query_shows_its_result() {
-    let mut desk = Desk::new();
-    let (action, ..) = sent(&desk.keys(":sql query\nselect 1\n"));
-    desk.send(Msg::Invoked(action, Ok(json!({ "rows": [["sales", 42]] }))));
-    desk.assert_text("sales │ 42");
+    let mut console = TestConsole::new();
+    let (action, ..) = sent_request(&console.keys(":sql query\nselect 1\n"));
+    console.send(Msg::Invoked(action, Ok(json!({ "rows": [["sales", 42]] }))));
+    console.assert_text("sales │ 42");
 }
 
 #[test]
@@ -295,32 +295,32 @@ fn an_edit_sends_only_its_changes() {
     let fields = json!({ "city": "Bonn", "iban": "***", "plan": "a" });
     let row =
         json!({ "id": "c1", "name": "Ann", "numbers": ["+49***"], "tier": "VIP", "fields": fields, "version": 4 });
-    let mut desk = Desk::with_list("customer list", json!([row]));
-    desk.keys("E\t\t");
-    desk.key(KeyCode::Backspace);
-    let (_, line, body) = sent(&desk.keys("\t\tiban=***, plan=b\n"));
+    let mut console = TestConsole::with_list("customer list", json!([row]));
+    console.keys("E\t\t");
+    console.key(KeyCode::Backspace);
+    let (_, line, body) = sent_request(&console.keys("\t\tiban=***, plan=b\n"));
     assert_eq!(line, "PATCH /v1/customers/c1");
     assert_eq!(body, json!({ "tier": "", "fields": { "city": null, "plan": "b" }, "version": 4 }));
 }
 
 #[test]
 fn forbidden_actions_are_not_offered() {
-    let mut desk = Desk::new();
-    desk.keys("6");
-    desk.assert_text("d disable");
-    desk.answer(TopicResponse::Permissions(Permissions::of_role("supervisor")));
-    assert!(!desk.screen((160, 45)).contains("d disable"));
-    desk.keys("d");
-    desk.assert_text("not permitted");
-    desk.keys(":audit");
-    desk.assert_text("no matches");
+    let mut console = TestConsole::new();
+    console.keys("6");
+    console.assert_text("d disable");
+    console.respond(TopicResponse::Permissions(Permissions::of_role("supervisor")));
+    assert!(!console.screen((160, 45)).contains("d disable"));
+    console.keys("d");
+    console.assert_text("not permitted");
+    console.keys(":audit");
+    console.assert_text("no matches");
     for (role, keys) in [("reader", "3:"), ("reader", "3."), ("admin", "R3:"), ("admin", "R3.")] {
-        let mut desk = Desk::new();
-        desk.answer(TopicResponse::Permissions(Permissions::of_role(role)));
-        desk.keys(keys);
-        let actions = desk.generic_actions();
-        assert!(!actions.is_empty() && actions.iter().all(|one| !one.is_mutating()), "{actions:?}");
-        assert!(!desk.screen((160, 45)).contains("sign out"));
+        let mut console = TestConsole::new();
+        console.respond(TopicResponse::Permissions(Permissions::of_role(role)));
+        console.keys(keys);
+        let actions = console.generic_actions();
+        assert!(!actions.is_empty() && actions.iter().all(|entry| !entry.is_mutating()), "{actions:?}");
+        assert!(!console.screen((160, 45)).contains("sign out"));
     }
 }
 
@@ -329,76 +329,76 @@ fn night_mode_lasts_until_the_next_change_or_toggle() {
     for (state, is_toggled, keys, for_s) in
         [("open", false, "n", 3_600), ("open", true, "n", 365 * 86_400), ("closed", true, "ny", 3_600)]
     {
-        let mut desk = Desk::new();
-        let hours = &mut desk.app.model.hours[0];
+        let mut console = TestConsole::new();
+        let hours = &mut console.app.model.hours[0];
         hours.next_change_at = Some(ago(-3_600).as_str().into());
         (hours.state, hours.night_until_toggled) = (state.to_owned(), is_toggled);
         let (first, last) = keys.split_at(keys.len() - 1);
-        assert!(desk.keys(&format!(":night\n{first}")).is_empty());
+        assert!(console.keys(&format!(":night\n{first}")).is_empty());
         let expected = WriteRequest::Command(strowger_api::Action::HoursOverride {
             hours: "office".to_owned(),
             open: Some(state == "closed"),
             for_s: Some(for_s),
         });
-        assert!(matches!(&desk.keys(last)[..], [Effect::Do(action)] if action.order == expected));
+        assert!(matches!(&console.keys(last)[..], [Effect::Execute(action)] if action.request == expected));
     }
 }
 
 #[test]
-fn a_user_is_edited_or_removed_only_in_the_version_shown() {
+fn user_edit_and_delete_send_the_displayed_version() {
     let users =
         json!([{ "name": "bob", "role": "admin" }, { "name": "sue", "role": "reader", "queues": [], "version": 7 }]);
-    let mut desk = Desk::with_list("users", users);
-    desk.keys("/sue\n\u{1b}");
-    assert_eq!(sent(&desk.keys("xy")).1, "DELETE /v1/users/sue?version=7");
-    let effects = desk.keys("E\tmain\ny");
-    assert_eq!(sent(&effects).1, "PATCH /v1/users/sue?version=7");
-    assert_eq!(sent(&effects).2, json!({ "queues": ["main"] }));
+    let mut console = TestConsole::with_list("users", users);
+    console.keys("/sue\n\u{1b}");
+    assert_eq!(sent_request(&console.keys("xy")).1, "DELETE /v1/users/sue?version=7");
+    let effects = console.keys("E\tmain\ny");
+    assert_eq!(sent_request(&effects).1, "PATCH /v1/users/sue?version=7");
+    assert_eq!(sent_request(&effects).2, json!({ "queues": ["main"] }));
 }
 
 #[test]
-fn text_typed_on_the_configuration_history_rolls_nothing_back() {
+fn typing_on_config_history_does_not_roll_back() {
     use crate::console::form::job::Outcome;
-    for (keys, requests, view) in [(":call history\n", 0, View::History), ("/carry", 0, View::Now), ("r", 1, View::Now)]
+    for (keys, requests, view) in [(":call history\n", 0, View::History), ("/carry", 0, View::Overview), ("r", 1, View::Overview)]
     {
-        let mut desk = Desk::new();
+        let mut console = TestConsole::new();
         let versions = [2, 1]
-            .map(|version| made(json!({ "version": version, "current": version == 2, "applied_at": AT, "hash": "" })));
-        desk.send(Msg::Form(Box::new(Ok(Outcome::History(versions.into())))));
-        assert_eq!((desk.keys(keys).len(), desk.app.view), (requests, view), "{keys}");
+            .map(|version| from_json(json!({ "version": version, "current": version == 2, "applied_at": AT, "hash": "" })));
+        console.send(Msg::Form(Box::new(Ok(Outcome::History(versions.into())))));
+        assert_eq!((console.keys(keys).len(), console.app.view), (requests, view), "{keys}");
     }
 }
 
 #[test]
 fn no_list_repeats_a_heading() {
-    let (mut desk, mut repeated) = (Desk::new(), Vec::new());
+    let (mut console, mut repeated) = (TestConsole::new(), Vec::new());
     for list in catalogue::lists() {
-        open_sample(&mut desk, list);
+        open_sample(&mut console, list);
         for _ in ["en", "zh"] {
-            let heads = desk.app.grid(desk.app.focus(), desk.now).heads.clone();
-            if BTreeSet::from_iter(&heads).len() < heads.len() {
-                repeated.push((list, heads));
+            let headings = console.app.grid(console.app.focus(), console.now).headings.clone();
+            if BTreeSet::from_iter(&headings).len() < headings.len() {
+                repeated.push((list, headings));
             }
-            desk.keys("L");
+            console.keys("L");
         }
     }
     assert!(repeated.is_empty(), "{repeated:?}");
 }
 
 #[test]
-fn a_list_says_where_it_stops() {
+fn capped_list_shows_its_row_limit() {
     let page = |n: u32| json!({ "tasks": [{ "id": format!("t{n}") }], "next": format!("t{n}") });
-    let mut desk = Desk::with_list("tasks", page(0));
-    desk.keys("s");
+    let mut console = TestConsole::with_list("tasks", page(0));
+    console.keys("s");
     for n in 1..100 {
-        assert!(!desk.app.listing().expect("a list").is_capped());
-        desk.serve(page(n));
+        assert!(!console.app.listing().expect("a list").is_capped());
+        console.serve(page(n));
     }
-    desk.assert_text("only the first 100 rows are loaded");
+    console.assert_text("only the first 100 rows are loaded");
 }
 
 #[test]
-fn faulty_rows_come_first() {
+fn rows_with_failures_or_alarms_sort_first() {
     for (list, rows, first) in [
         (
             "actors",
@@ -407,47 +407,47 @@ fn faulty_rows_come_first() {
         ),
         ("reports", json!([{ "name": "daily" }, { "name": "weekly" }]), "weekly"),
     ] {
-        let mut desk = Desk::with_list(list, rows);
-        let mut board = board(0);
-        board.alarms = vec![made(alarm("SW0674", "weekly", "cannot write report weekly"))];
-        desk.answer(TopicResponse::Board(Box::new(board)));
-        assert_eq!(desk.app.selected(desk.now).expect("a row").id, first);
+        let mut console = TestConsole::with_list(list, rows);
+        let mut dashboard = dashboard(0);
+        dashboard.alarms = vec![from_json(alarm("SW0674", "weekly", "cannot write report weekly"))];
+        console.respond(TopicResponse::Dashboard(Box::new(dashboard)));
+        assert_eq!(console.app.selected(console.now).expect("a row").id, first);
     }
 }
 
 #[test]
 fn forbidden_views_have_no_tab() {
-    let mut desk = Desk::new();
-    desk.answer(TopicResponse::Permissions(Permissions::of_role("reader")));
-    desk.keys("90");
-    desk.assert_text("not permitted");
-    desk.keys("\t");
-    assert!(!desk.screen((160, 45)).contains("Voicemail"));
+    let mut console = TestConsole::new();
+    console.respond(TopicResponse::Permissions(Permissions::of_role("reader")));
+    console.keys("90");
+    console.assert_text("not permitted");
+    console.keys("\t");
+    assert!(!console.screen((160, 45)).contains("Voicemail"));
 }
 
 #[test]
 fn english_names_open_the_same_lists_in_chinese() {
-    let mut desk = Desk::new();
-    desk.keys("L");
+    let mut console = TestConsole::new();
+    console.keys("L");
     for title in ["Shifts", "Extensions", "Statistics", "Lead lists"] {
-        desk.keys(&format!(":{title}\n"));
-        assert_eq!(desk.app.current_list(), catalogue::list(title));
+        console.keys(&format!(":{title}\n"));
+        assert_eq!(console.app.current_list(), catalogue::list(title));
     }
-    desk.serve(json!([{ "name": "autumn", "state": "paused" }]));
-    desk.assert_text("已暂停");
+    console.serve(json!([{ "name": "autumn", "state": "paused" }]));
+    console.assert_text("已暂停");
 }
 
 #[test]
 fn enumerated_values_are_translated_but_names_are_not() {
-    let mut desk = Desk::with_list("users", json!([{ "name": "reader", "role": "reader" }]));
-    desk.keys("L");
-    desk.assert_text("只读");
-    desk.assert_text("reader");
+    let mut console = TestConsole::with_list("users", json!([{ "name": "reader", "role": "reader" }]));
+    console.keys("L");
+    console.assert_text("只读");
+    console.assert_text("reader");
 }
 
 #[test]
 fn empty_columns_yield_their_width_to_truncated_ones() {
     let name = "wallboard-in-the-second-floor-lobby";
     let rows = json!([{ "id": "tok_1", "name": name, "role": "reader" }]);
-    Desk::with_list("tokens", rows).assert_text(name);
+    TestConsole::with_list("tokens", rows).assert_text(name);
 }

@@ -18,28 +18,28 @@ pub static COLUMNS: [Column; 6] = [
 ];
 
 /// Agents who have a shift today or are signed in.
-pub fn grid(look: &ViewContext<'_>) -> Grid {
-    let mut agents: Vec<_> = look.model.adherence.iter().collect();
-    agents.sort_by_key(|one| (one.since_at.is_none(), one.status == "off"));
-    let rows = agents.into_iter().map(|one| {
-        let (status, tone) = match one.status.as_str() {
-            "adherent" => (look.translate("adherent"), Tone::Good),
-            "absent" => (look.translate("absent"), Tone::Bad),
-            "unavailable" => (look.translate("not taking calls"), Tone::Bad),
-            "unscheduled" => (look.translate("unscheduled"), Tone::Warn),
-            _ => (look.translate("off shift"), Tone::Plain),
+pub fn grid(ctx: &ViewContext<'_>) -> Grid {
+    let mut agents: Vec<_> = ctx.model.adherence.iter().collect();
+    agents.sort_by_key(|adherence| (adherence.since_at.is_none(), adherence.status == "off"));
+    let rows = agents.into_iter().map(|adherence| {
+        let (status, tone) = match adherence.status.as_str() {
+            "adherent" => (ctx.translate("adherent"), Tone::Good),
+            "absent" => (ctx.translate("absent"), Tone::Bad),
+            "unavailable" => (ctx.translate("not taking calls"), Tone::Bad),
+            "unscheduled" => (ctx.translate("unscheduled"), Tone::Warn),
+            _ => (ctx.translate("off shift"), Tone::Plain),
         };
         let activity =
-            one.activity.as_deref().map(|name| if name == WORK { look.translate("taking calls") } else { name });
+            adherence.activity.as_deref().map(|name| if name == WORK { ctx.translate("taking calls") } else { name });
         let cells = vec![
-            text_cell(&agent_label(one.name.as_deref(), &one.agent)),
+            text_cell(&agent_label(adherence.name.as_deref(), &adherence.agent)),
             optional_text_cell(activity),
-            look.state_cell(&one.state).tone(agent_tone(&one.state)),
+            ctx.state_cell(&adherence.state).tone(agent_tone(&adherence.state)),
             text_cell(status).tone(tone),
-            duration_cell(one.since_at.as_deref().and_then(|at| look.since(at))),
-            percent_cell(one.adherence_permille),
+            duration_cell(adherence.since_at.as_deref().and_then(|at| ctx.since(at))),
+            percent_cell(adherence.adherence_permille),
         ];
-        row(TargetKind::Agent, &one.agent, cells).urgent(one.since_at.is_some())
+        row(TargetKind::Agent, &adherence.agent, cells).urgent(adherence.since_at.is_some())
     });
-    Grid::new(&COLUMNS, rows.collect(), look.words)
+    Grid::new(&COLUMNS, rows.collect(), ctx.translations)
 }

@@ -1,8 +1,8 @@
 //! Agents: the overview's attention list, the full list, and the detail page with the current call.
 
-use strowger_api::{Agent, BoardAgent};
+use strowger_api::{Agent, DashboardAgent};
 
-use super::{Line, ViewContext, agent_label, agent_tone, alarms, call, calls, heading, outcomes, short_label, starred};
+use super::{Line, ViewContext, agent_label, agent_tone, alarms, call, calls, heading, outcomes, short_label, starred_label};
 use crate::console::grid::{
     Cell, Column, Grid, Tone, duration_cell, left, number_cell, optional_text_cell, priority_column, right, row,
     text_cell,
@@ -11,7 +11,7 @@ use crate::console::target::{Target, TargetKind};
 use crate::console::words::english;
 use crate::{limits, text};
 
-pub static NOTICES: [Column; 4] =
+pub static ATTENTION_COLUMNS: [Column; 4] =
     [left("AGENT", 8), left("STATE", 7), right("TIME", 5), priority_column("DETAILS", 10)];
 
 pub static COLUMNS: [Column; 7] = [
@@ -43,78 +43,78 @@ fn short_state(label: &str, state: &str) -> Cell {
 }
 
 /// Agents who need attention, worst first, then as many other signed-in agents as a screen could fit.
-pub fn attention_grid(look: &ViewContext<'_>) -> Grid {
-    let notices = &look.model.board.notices;
-    let first = notices.iter().map(|agent| {
+pub fn attention_grid(ctx: &ViewContext<'_>) -> Grid {
+    let notices = &ctx.model.dashboard.notices;
+    let flagged = notices.iter().map(|agent| {
         let cells = vec![
-            text_cell(&short_label(look.model, &agent.id, agent.name.as_deref())),
-            short_state(&notice_state(look, agent), &agent.state),
-            duration_cell(look.since(&agent.since_at)),
-            text_cell(&why(look, agent)),
+            text_cell(&short_label(ctx.model, &agent.id, agent.name.as_deref())),
+            short_state(&notice_state(ctx, agent), &agent.state),
+            duration_cell(ctx.since(&agent.since_at)),
+            text_cell(&issue_text(ctx, agent)),
         ];
         row(TargetKind::Agent, &agent.id, cells).urgent(agent.is_urgent)
     });
-    let is_other = |agent: &&Agent| agent.state != "signed_out" && notices.iter().all(|one| one.id != agent.id);
-    let others = look.model.agents.iter().filter(is_other);
-    let mut others: Vec<&Agent> = others.take(limits::FIRST_AGENTS_MAX).collect();
+    let is_unflagged = |agent: &&Agent| agent.state != "signed_out" && notices.iter().all(|dashboard_agent| dashboard_agent.id != agent.id);
+    let others = ctx.model.agents.iter().filter(is_unflagged);
+    let mut others: Vec<&Agent> = others.take(limits::OVERVIEW_AGENTS_MAX).collect();
     others.sort_by_cached_key(|agent| (agent.state == "ready", text::natural_key(&agent.id)));
     let others = others.into_iter().map(|agent| {
         let cells = vec![
-            text_cell(&short_label(look.model, &agent.id, agent.name.as_deref())),
-            short_state(&look.agent_state(agent), &agent.state),
-            duration_cell(look.since(&agent.since_at)),
-            remark(look, agent),
+            text_cell(&short_label(ctx.model, &agent.id, agent.name.as_deref())),
+            short_state(&ctx.agent_state(agent), &agent.state),
+            duration_cell(ctx.since(&agent.since_at)),
+            details_cell(ctx, agent),
         ];
         row(TargetKind::Agent, &agent.id, cells)
     });
-    Grid::new(&NOTICES, first.chain(others).collect(), look.words)
+    Grid::new(&ATTENTION_COLUMNS, flagged.chain(others).collect(), ctx.translations)
 }
 
-fn notice_state(look: &ViewContext<'_>, notice: &BoardAgent) -> String {
-    match look.model.agent(&notice.id) {
-        Some(agent) if agent.state == notice.state => look.agent_state(agent),
-        _ => look.display_state(&notice.state),
+fn notice_state(ctx: &ViewContext<'_>, notice: &DashboardAgent) -> String {
+    match ctx.model.agent(&notice.id) {
+        Some(agent) if agent.state == notice.state => ctx.agent_state(agent),
+        _ => ctx.display_state(&notice.state),
     }
 }
 
-fn why(look: &ViewContext<'_>, agent: &BoardAgent) -> String {
+fn issue_text(ctx: &ViewContext<'_>, agent: &DashboardAgent) -> String {
     let reason = agent.reason.as_deref().unwrap_or_default();
     let limit = agent.limit_ms.map(text::duration).unwrap_or_default();
     let values = [("reason", reason), ("limit", limit.as_str())];
-    match agent.why.as_str() {
-        "pause_over" => look.format("{reason} (max {limit})", &values),
-        "help" if reason.is_empty() => look.translate("needs help").to_owned(),
-        "help" => look.format("needs help: {reason}", &values),
-        "hold" => with_party(look, agent, look.translate("caller on hold")),
-        "long_talk" => with_party(look, agent, &look.format("typical: {limit}", &values)),
-        "pause_follows" => look.format("next: {reason}", &values),
-        "sign_out_follows" => look.translate("signing out").to_owned(),
+    match agent.issue.as_str() {
+        "pause_over" => ctx.format("{reason} (max {limit})", &values),
+        "help" if reason.is_empty() => ctx.translate("needs help").to_owned(),
+        "help" => ctx.format("needs help: {reason}", &values),
+        "hold" => with_party(ctx, agent, ctx.translate("caller on hold")),
+        "long_talk" => with_party(ctx, agent, &ctx.format("typical: {limit}", &values)),
+        "pause_follows" => ctx.format("next: {reason}", &values),
+        "sign_out_follows" => ctx.translate("signing out").to_owned(),
         "missed" => {
-            let times = reason.trim_start_matches(|letter: char| !letter.is_ascii_digit());
-            look.format("no answer {times}×", &[("times", times)])
+            let count = reason.trim_start_matches(|c: char| !c.is_ascii_digit());
+            ctx.format("no answer {times}×", &[("times", count)])
         }
-        _ => look.translate(reason).to_owned(),
+        _ => ctx.translate(reason).to_owned(),
     }
 }
 
 /// Prefixes `reason` with the agent's remote party.
-fn with_party(look: &ViewContext<'_>, agent: &BoardAgent, reason: &str) -> String {
-    let party = look.model.agent(&agent.id).and_then(|agent| remote_party(look, agent));
+fn with_party(ctx: &ViewContext<'_>, agent: &DashboardAgent, reason: &str) -> String {
+    let party = ctx.model.agent(&agent.id).and_then(|agent| remote_party(ctx, agent));
     party.map_or_else(|| reason.to_owned(), |party| format!("{party}, {reason}"))
 }
 
 /// All agents, signed-in ones first.
-pub fn grid(look: &ViewContext<'_>) -> Grid {
-    let mut agents: Vec<&Agent> = look.model.agents.iter().collect();
+pub fn grid(ctx: &ViewContext<'_>) -> Grid {
+    let mut agents: Vec<&Agent> = ctx.model.agents.iter().collect();
     agents.sort_by_cached_key(|agent| (agent.state == "signed_out", text::natural_key(&agent.id)));
     let has_teams = agents.iter().any(|agent| agent.team.is_some());
     let rows = agents.into_iter().map(|agent| {
         let queues = agent.queues.join(" ");
         let mut cells = vec![
             text_cell(&agent_label(agent.name.as_deref(), &agent.id)),
-            text_cell(&look.agent_state(agent)).tone(agent_tone(&agent.state)),
-            duration_cell(look.since(&agent.since_at)),
-            remark(look, agent),
+            text_cell(&ctx.agent_state(agent)).tone(agent_tone(&agent.state)),
+            duration_cell(ctx.since(&agent.since_at)),
+            details_cell(ctx, agent),
             optional_text_cell(agent.extension.as_deref()),
             number_cell(agent.calls),
             optional_text_cell(text::non_empty(&queues)),
@@ -126,20 +126,20 @@ pub fn grid(look: &ViewContext<'_>) -> Grid {
         row(TargetKind::Agent, &agent.id, cells)
     });
     let columns: &'static [Column] = if has_teams { &TEAM_COLUMNS } else { &COLUMNS };
-    Grid::new(columns, rows.collect(), look.words)
+    Grid::new(columns, rows.collect(), ctx.translations)
 }
 
 /// The DETAILS cell: the remote party, the Not ready reason, and any state change pending after the call.
-fn remark(look: &ViewContext<'_>, agent: &Agent) -> Cell {
-    let caller = remote_party(look, agent);
+fn details_cell(ctx: &ViewContext<'_>, agent: &Agent) -> Cell {
+    let caller = remote_party(ctx, agent);
     let next = match (&agent.next_pause, agent.next_sign_out) {
-        (_, true) => Some(look.translate("signing out").to_owned()),
-        (Some(reason), _) => Some(look.format("next: Not ready ({reason})", &[("reason", reason)])),
+        (_, true) => Some(ctx.translate("signing out").to_owned()),
+        (Some(reason), _) => Some(ctx.format("next: Not ready ({reason})", &[("reason", reason)])),
         (None, false) => agent.reason.clone(),
     };
-    let chats = (agent.chats > 0).then(|| look.format("chats: {n}", &[("n", agent.chats)]));
+    let chats = (agent.chats > 0).then(|| ctx.format("chats: {n}", &[("n", agent.chats)]));
     let is_offline = agent.inbox_connected == Some(false) && (agent.state == "ready" || agent.chats > 0);
-    let inbox = is_offline.then(|| look.translate("inbox offline").to_owned());
+    let inbox = is_offline.then(|| ctx.translate("inbox offline").to_owned());
     let parts: Vec<String> = [caller, chats, next, inbox].into_iter().flatten().collect();
     let is_pending = agent.next_sign_out || agent.next_pause.is_some();
     let tone = Tone::Warn.when(is_pending);
@@ -149,40 +149,40 @@ fn remark(look: &ViewContext<'_>, agent: &Agent) -> Cell {
     }
 }
 
-pub(super) fn remote_party(look: &ViewContext<'_>, agent: &Agent) -> Option<String> {
+pub(super) fn remote_party(ctx: &ViewContext<'_>, agent: &Agent) -> Option<String> {
     let Some(party) = &agent.with else {
         let call = agent.call.as_deref();
-        return call.and_then(|call| calls::caller(look.model, call));
+        return call.and_then(|call| calls::caller(ctx.model, call));
     };
-    let who = starred(party.tier.as_ref(), party.name.as_deref(), &party.number);
+    let who = starred_label(party.tier.as_ref(), party.name.as_deref(), &party.number);
     // The agent's leg is answered, but the far end is still ringing.
-    let calls = agent.state == "talking" && !party.talks;
-    Some(if calls { look.format("out: {who}", &[("who", &who)]) } else { who })
+    let is_dialling = agent.state == "talking" && !party.connected;
+    Some(if is_dialling { ctx.format("out: {who}", &[("who", &who)]) } else { who })
 }
 
-pub fn detail(look: &ViewContext<'_>, target: &Target) -> Vec<Line> {
+pub fn detail(ctx: &ViewContext<'_>, target: &Target) -> Vec<Line> {
     let id = target.id.as_str();
-    let Some(agent) = look.model.agent(id) else {
+    let Some(agent) = ctx.model.agent(id) else {
         return Vec::new();
     };
     let mut lines = vec![heading(&agent_label(agent.name.as_deref(), id))];
-    lines.extend(alarms::for_agent(look, id));
+    lines.extend(alarms::for_agent(ctx, id));
     lines.extend([
-        look.field("state", text_cell(&look.agent_state(agent)).tone(agent_tone(&agent.state))),
-        look.field("duration", duration_cell(look.since(&agent.since_at))),
-        look.field("since", look.time_cell(&agent.since_at)),
-        look.field("details", remark(look, agent)),
-        look.field("extension", optional_text_cell(agent.extension.as_deref())),
-        look.field("calls answered", number_cell(agent.calls)),
-        look.field("team", optional_text_cell(agent.team.as_deref())),
+        ctx.field("state", text_cell(&ctx.agent_state(agent)).tone(agent_tone(&agent.state))),
+        ctx.field("duration", duration_cell(ctx.since(&agent.since_at))),
+        ctx.field("since", ctx.time_cell(&agent.since_at)),
+        ctx.field("details", details_cell(ctx, agent)),
+        ctx.field("extension", optional_text_cell(agent.extension.as_deref())),
+        ctx.field("calls answered", number_cell(agent.calls)),
+        ctx.field("team", optional_text_cell(agent.team.as_deref())),
     ]);
     let queues = agent.queues.iter();
-    lines.extend(queues.map(|queue| look.field("queue", text_cell(queue)).of(TargetKind::Queue, queue)));
+    lines.extend(queues.map(|queue| ctx.field("queue", text_cell(queue)).with_target(TargetKind::Queue, queue)));
     if let Some(call) = &agent.call {
-        let mut parties = call::party_lines(look, call).into_iter();
-        lines.extend(parties.next().map(|first| first.of(TargetKind::Call, call)));
+        let mut parties = call::party_lines(ctx, call).into_iter();
+        lines.extend(parties.next().map(|first| first.with_target(TargetKind::Call, call)));
         lines.extend(parties);
     }
-    lines.extend(outcomes::today(look, target));
+    lines.extend(outcomes::today(ctx, target));
     lines
 }

@@ -1,10 +1,10 @@
 //! Alarms, worst first, and customers awaiting follow-up. In languages other than English, alarm texts are translated
 //! by code.
 
-use strowger_api::{Alarm, BoardQueue};
+use strowger_api::{Alarm, DashboardQueue};
 
 use super::campaigns::CAMPAIGN_IDLE;
-use super::talks::{CALLS_UNWRITTEN, REPORT_MISSING};
+use super::talks::{WRITE_BACK_FAILING, REPORT_MISSING};
 use super::targets::{CANARY_ROLLED_BACK, TARGET_BREACHED};
 use super::{Line, ViewContext, heading, percent, plain, short_label, short_name, target_name, wrapped};
 use crate::console::grid::{Column, Grid, Row, Tone, duration_cell, left, number_cell, right, row, text_cell};
@@ -17,93 +17,93 @@ use crate::text;
 /// Alarm code: an agent requests help.
 const HELP: &str = "SW0670";
 /// Maximum number of paused agents that an alarm lists.
-const PAUSES: usize = 3;
+const PAUSED_AGENTS_MAX: usize = 3;
 /// Alarm code: cases are overdue.
 const CASES_OVERDUE: &str = "SW0690";
 /// Alarm code: set-aside, failed and unknown messages.
 const MESSAGE_PROBLEMS: &str = "SW0801";
 /// With fewer calls in half an hour, a missed goal may be noise.
-const CALLERS_JUDGED_MIN: u64 = 10;
+const SAMPLE_SIZE_MIN: u64 = 10;
 
 /// The overview shows only the problem and the action.
 pub static COLUMNS: [Column; 5] =
     [left("PROBLEM", 30), left("ACTION", 12), right("TIME", 7), right("COUNT", 5), left("CODE", 6)];
 
 /// Alarms in server order, then missed goals and follow-ups.
-pub fn grid(look: &ViewContext<'_>) -> Grid {
-    let alarms = look.model.board.alarms.iter();
-    let mut rows: Vec<Row> = alarms.map(|alarm| alarm_row(look, alarm)).collect();
-    rows.extend(below_goal(look.model).map(|late| goal_row(look, &late)));
-    rows.extend(tasks(look));
-    Grid::new(&COLUMNS, rows, look.words)
+pub fn grid(ctx: &ViewContext<'_>) -> Grid {
+    let alarms = ctx.model.dashboard.alarms.iter();
+    let mut rows: Vec<Row> = alarms.map(|alarm| alarm_row(ctx, alarm)).collect();
+    rows.extend(below_goal(ctx.model).map(|breach| goal_row(ctx, &breach)));
+    rows.extend(follow_up_rows(ctx));
+    Grid::new(&COLUMNS, rows, ctx.translations)
 }
 
 pub fn problem_count(model: &Model) -> usize {
-    let is_unheard = model.mailboxes.iter().any(|one| one.new > 0);
-    let tasks = usize::from(is_unheard) + usize::from(model.board.unreached > 0);
-    model.board.alarms.len() + below_goal(model).count() + tasks + usize::from(conversations_waiting(model) > 0)
+    let has_new_voicemail = model.mailboxes.iter().any(|mailbox| mailbox.new > 0);
+    let follow_ups = usize::from(has_new_voicemail) + usize::from(model.dashboard.abandoned_callers > 0);
+    model.dashboard.alarms.len() + below_goal(model).count() + follow_ups + usize::from(conversations_waiting(model) > 0)
 }
 
 fn conversations_waiting(model: &Model) -> u64 {
-    model.board.channels.iter().map(|channel| channel.waiting).sum()
+    model.dashboard.channels.iter().map(|channel| channel.waiting).sum()
 }
 
 /// A queue that missed its service-level goal in the last half hour. Values are permille.
-struct BelowGoal<'m> {
-    queue: &'m BoardQueue,
+struct GoalBreach<'m> {
+    queue: &'m DashboardQueue,
     level: u64,
     goal: u64,
 }
 
 /// Queues below their goal, except those that already have an alarm.
-fn below_goal(model: &Model) -> impl Iterator<Item = BelowGoal<'_>> {
-    model.board.queues.iter().filter_map(|queue| {
+fn below_goal(model: &Model) -> impl Iterator<Item = GoalBreach<'_>> {
+    model.dashboard.queues.iter().filter_map(|queue| {
         let recent = queue.half_hour.as_ref()?;
         let (level, goal) = recent.sl_permille.zip(queue.sl_goal_permille)?;
-        let is_told = model
-            .board
+        let has_alarm = model
+            .dashboard
             .alarms
             .iter()
-            .any(|alarm| kind(&alarm.code) == Some(TargetKind::Queue) && alarm.about.contains(&queue.name));
-        let is_late = recent.offered >= CALLERS_JUDGED_MIN && level < goal;
-        (is_late && !is_told).then_some(BelowGoal { queue, level, goal })
+            .any(|alarm| entity_kind(&alarm.code) == Some(TargetKind::Queue) && alarm.entities.contains(&queue.name));
+        let is_below_goal = recent.offered >= SAMPLE_SIZE_MIN && level < goal;
+        (is_below_goal && !has_alarm).then_some(GoalBreach { queue, level, goal })
     })
 }
 
-fn goal_row(look: &ViewContext<'_>, late: &BelowGoal<'_>) -> Row {
-    let values = [("queue", late.queue.name.clone()), ("level", percent(late.level)), ("goal", percent(late.goal))];
-    let what = look.format("{queue}: service level {level} in the last 30 minutes, goal {goal}", &values);
+fn goal_row(ctx: &ViewContext<'_>, breach: &GoalBreach<'_>) -> Row {
+    let values = [("queue", breach.queue.name.clone()), ("level", percent(breach.level)), ("goal", percent(breach.goal))];
+    let description = ctx.format("{queue}: service level {level} in the last 30 minutes, goal {goal}", &values);
     let cells = vec![
-        text_cell(&what).tone(Tone::Warn),
-        text_cell(look.translate("Enter shows its agents")),
+        text_cell(&description).tone(Tone::Warn),
+        text_cell(ctx.translate("Enter shows its agents")),
         text_cell(""),
         text_cell(""),
         text_cell(""),
     ];
-    row(TargetKind::Queue, &late.queue.name, cells)
+    row(TargetKind::Queue, &breach.queue.name, cells)
 }
 
-fn alarm_row(look: &ViewContext<'_>, alarm: &Alarm) -> Row {
-    let (what, next) = sentences(look, alarm);
+fn alarm_row(ctx: &ViewContext<'_>, alarm: &Alarm) -> Row {
+    let (what, next) = localised_texts(ctx, alarm);
     let cells = vec![
         text_cell(&what).tone(tone(alarm)),
         text_cell(&next),
-        duration_cell(look.since(&alarm.since_at)),
+        duration_cell(ctx.since(&alarm.since_at)),
         number_cell(alarm.count),
         text_cell(&alarm.code),
     ];
-    let Target { kind, id } = meant(alarm);
+    let Target { kind, id } = alarm_target(alarm);
     row(kind, &id, cells).urgent(alarm.severity != "warning" && alarm.acknowledged_by.is_none())
 }
 
 pub fn unacknowledged<'m>(model: &'m Model, target: &Target) -> Option<&'m Alarm> {
-    let mut alarms = model.board.alarms.iter();
-    alarms.find(|alarm| alarm.acknowledged_by.is_none() && meant(alarm) == *target)
+    let mut alarms = model.dashboard.alarms.iter();
+    alarms.find(|alarm| alarm.acknowledged_by.is_none() && alarm_target(alarm) == *target)
 }
 
-fn meant(alarm: &Alarm) -> Target {
+fn alarm_target(alarm: &Alarm) -> Target {
     let list = |view: View| Target::new(TargetKind::List, view.title());
-    match (alarm.code.as_str(), alarm.about.as_slice()) {
+    match (alarm.code.as_str(), alarm.entities.as_slice()) {
         // Target the agent directly, so that open, listen and message work from this row.
         (HELP, [agent]) => Target::new(TargetKind::Agent, agent),
         // Link to the list where the problem can be handled.
@@ -113,70 +113,70 @@ fn meant(alarm: &Alarm) -> Target {
         (CAMPAIGN_IDLE, _) => list(View::Campaigns),
         (MESSAGE_PROBLEMS, _) => list(View::Conversations),
         (REPORT_MISSING, _) => Target::new(TargetKind::List, "Reports"),
-        (CALLS_UNWRITTEN, _) => list(View::Unwritten),
-        (TARGET_BREACHED, [name]) => Target::new(TargetKind::Talks, &format!("target\t{name}")),
-        (CANARY_ROLLED_BACK, [name]) => Target::new(TargetKind::Talks, &format!("canary\t{name}")),
+        (WRITE_BACK_FAILING, _) => list(View::WriteBacks),
+        (TARGET_BREACHED, [name]) => Target::new(TargetKind::OutcomeCalls, &format!("target\t{name}")),
+        (CANARY_ROLLED_BACK, [name]) => Target::new(TargetKind::OutcomeCalls, &format!("canary\t{name}")),
         (TARGET_BREACHED | CANARY_ROLLED_BACK, _) => list(View::Targets),
         // Likewise target a single no-audio call or waiting VIP directly.
-        (code, [call]) if kind(code) == Some(TargetKind::Call) => Target::new(TargetKind::Call, call),
+        (code, [call]) if entity_kind(code) == Some(TargetKind::Call) => Target::new(TargetKind::Call, call),
         _ => Target::new(TargetKind::Alarm, &id(alarm)),
     }
 }
 
 /// True if an alarm is about calls.
 pub fn has_call_alarms(model: &Model) -> bool {
-    let mut alarms = model.board.alarms.iter();
-    alarms.any(|alarm| kind(&alarm.code) == Some(TargetKind::Call))
+    let mut alarms = model.dashboard.alarms.iter();
+    alarms.any(|alarm| entity_kind(&alarm.code) == Some(TargetKind::Call))
 }
 
-pub fn for_agent(look: &ViewContext<'_>, agent: &str) -> Vec<Line> {
-    let alarms = look.model.board.alarms.iter();
-    let own = alarms
-        .filter(|alarm| kind(&alarm.code) == Some(TargetKind::Agent) && alarm.about.iter().any(|about| about == agent));
-    own.flat_map(|alarm| {
+pub fn for_agent(ctx: &ViewContext<'_>, agent: &str) -> Vec<Line> {
+    let alarms = ctx.model.dashboard.alarms.iter();
+    let matching = alarms
+        .filter(|alarm| entity_kind(&alarm.code) == Some(TargetKind::Agent) && alarm.entities.iter().any(|entity| entity == agent));
+    matching.flat_map(|alarm| {
         // The translation would omit the agent's own message.
-        let (what, next) = (wrapped(&alarm.what), sentences(look, alarm).1);
+        let (what, next) = (wrapped(&alarm.what), localised_texts(ctx, alarm).1);
         what.into_iter().chain(wrapped(&next))
     })
     .collect()
 }
 
 /// Rows for customers awaiting follow-up; these are not alarms.
-fn tasks(look: &ViewContext<'_>) -> Vec<Row> {
-    let unheard = look.model.mailboxes.iter().filter(|one| one.new > 0);
-    let names: Vec<&str> = unheard.clone().map(|one| one.name.as_str()).collect();
-    let tasks = [
+fn follow_up_rows(ctx: &ViewContext<'_>) -> Vec<Row> {
+    let unheard = ctx.model.mailboxes.iter().filter(|mailbox| mailbox.new > 0);
+    let names: Vec<&str> = unheard.clone().map(|mailbox| mailbox.name.as_str()).collect();
+    let follow_ups = [
         (
             View::Conversations,
-            conversations_waiting(look.model),
+            conversations_waiting(ctx.model),
             english("conversations waiting: {n}"),
             english("press X to view"),
         ),
         (
-            View::Unreached,
-            look.model.board.unreached,
+            View::Abandoned,
+            ctx.model.dashboard.abandoned_callers,
             english("abandoned callers not yet reached: {n}"),
             english("press 9 to view"),
         ),
         (
             View::Mailboxes,
-            unheard.map(|one| one.new).sum(),
+            unheard.map(|mailbox| mailbox.new).sum(),
             english("new voicemail: {n} ({names})"),
             english("press 0 to view"),
         ),
     ];
-    let tasks = tasks.into_iter().filter(|(_, count, ..)| *count > 0);
-    let rows = tasks.map(|(view, count, what, next)| {
-        let what = look.format(what, &[("n", count.to_string()), ("names", names.join(", "))]);
+    let follow_ups = follow_ups.into_iter().filter(|(_, count, ..)| *count > 0);
+    let rows = follow_ups.map(|(view, count, what, next)| {
+        let what = ctx.format(what, &[("n", count.to_string()), ("names", names.join(", "))]);
         let cells =
-            vec![text_cell(&what), text_cell(look.translate(next)), text_cell(""), number_cell(count), text_cell("")];
+            vec![text_cell(&what), text_cell(ctx.translate(next)), text_cell(""), number_cell(count), text_cell("")];
         row(TargetKind::List, view.title(), cells)
     });
     rows.collect()
 }
 
 /// Console equivalents of next steps that name a CLI command; the server cannot know where an alarm is displayed.
-static HERE: [(&str, &str); 8] = [
+static CONSOLE_NEXT_STEPS: [(&str, &str); 8] = [
     (MESSAGE_PROBLEMS, "press X, then r to retry or d to dismiss"),
     ("SW0612", "check with agent; r sets Ready"),
     ("SW0613", "check with agent; r sets Ready"),
@@ -190,9 +190,9 @@ static HERE: [(&str, &str); 8] = [
 /// The server's next step, with CLI commands replaced or removed.
 fn next_step(alarm: &Alarm) -> &str {
     let names_command = alarm.next.contains("`strowger ");
-    let mut here = HERE.iter().filter(|_| names_command);
-    let own = here.find(|(code, _)| *code == alarm.code);
-    let Some((_, text)) = own else {
+    let mut overrides = CONSOLE_NEXT_STEPS.iter().filter(|_| names_command);
+    let replacement = overrides.find(|(code, _)| *code == alarm.code);
+    let Some((_, text)) = replacement else {
         // Otherwise strip the command that follows the advice.
         let advice = alarm.next.split_once("; `strowger ");
         return advice.map_or(alarm.next.as_str(), |(advice, _)| advice);
@@ -201,14 +201,14 @@ fn next_step(alarm: &Alarm) -> &str {
 }
 
 /// Display names of an alarm's entities.
-fn names(look: &ViewContext<'_>, alarm: &Alarm) -> Vec<String> {
-    let kind = kind(&alarm.code).filter(|kind| matches!(kind, TargetKind::Agent | TargetKind::Call));
-    let names = alarm.about.iter().enumerate().map(|(at, id)| {
-        let told = alarm.names.get(at).filter(|name| !name.is_empty());
-        match (told, kind) {
+fn names(ctx: &ViewContext<'_>, alarm: &Alarm) -> Vec<String> {
+    let kind = entity_kind(&alarm.code).filter(|kind| matches!(kind, TargetKind::Agent | TargetKind::Call));
+    let names = alarm.entities.iter().enumerate().map(|(index, id)| {
+        let reported = alarm.names.get(index).filter(|name| !name.is_empty());
+        match (reported, kind) {
             (Some(name), _) if name != id => name.clone(),
-            (_, Some(TargetKind::Agent)) => short_name(look.model, id),
-            (_, Some(kind)) => target_name(look.model, &Target::new(kind, id)),
+            (_, Some(TargetKind::Agent)) => short_name(ctx.model, id),
+            (_, Some(kind)) => target_name(ctx.model, &Target::new(kind, id)),
             (_, None) => id.clone(),
         }
     });
@@ -216,42 +216,42 @@ fn names(look: &ViewContext<'_>, alarm: &Alarm) -> Vec<String> {
 }
 
 /// A queue's paused agents, each with the reason and duration.
-fn pauses(look: &ViewContext<'_>, queue: Option<&String>) -> String {
-    let agents = look.model.agents.iter();
+fn paused_agents(ctx: &ViewContext<'_>, queue: Option<&String>) -> String {
+    let agents = ctx.model.agents.iter();
     let paused = agents.filter(|agent| {
         let serves = queue.is_some_and(|queue| agent.queues.contains(queue));
         serves && agent.state == "paused"
     });
-    let paused = paused.take(PAUSES).map(|agent| {
-        let name = short_label(look.model, &agent.id, agent.name.as_deref());
+    let paused = paused.take(PAUSED_AGENTS_MAX).map(|agent| {
+        let name = short_label(ctx.model, &agent.id, agent.name.as_deref());
         let reason = agent.reason.as_deref().unwrap_or_default();
-        format!("{name} {reason} {}", look.ago(&agent.since_at))
+        format!("{name} {reason} {}", ctx.ago(&agent.since_at))
     });
     paused.collect::<Vec<_>>().join(", ")
 }
 
 /// The localised description and next step.
-fn sentences(look: &ViewContext<'_>, alarm: &Alarm) -> (String, String) {
-    let queue = alarm.about.first().and_then(|name| look.model.queue(name));
+fn localised_texts(ctx: &ViewContext<'_>, alarm: &Alarm) -> (String, String) {
+    let queue = alarm.entities.first().and_then(|name| ctx.model.queue(name));
     let values = [
-        ("about", names(look, alarm).join(", ")),
+        ("about", names(ctx, alarm).join(", ")),
         ("count", alarm.count.to_string()),
-        ("waiting", queue.map_or(0, BoardQueue::all_waiting).to_string()),
+        ("waiting", queue.map_or(0, DashboardQueue::all_waiting).to_string()),
         ("paused", queue.map_or(0, |queue| queue.paused).to_string()),
-        ("pauses", pauses(look, alarm.about.first())),
+        ("pauses", paused_agents(ctx, alarm.entities.first())),
     ];
-    let own = |key: &str, english: &str| match look.words.find(key) {
-        Some(_) => look.format(key, &values),
+    let localise = |key: &str, english: &str| match ctx.translations.find(key) {
+        Some(_) => ctx.format(key, &values),
         None => english.to_owned(),
     };
-    let next = own(&format!("{} next", alarm.code), next_step(alarm));
+    let next = localise(&format!("{} next", alarm.code), next_step(alarm));
     // Some alarms have a separate translation for critical severity.
     let key = format!("{} {}", alarm.code, alarm.severity);
-    let key = if look.words.find(&key).is_some() { key } else { alarm.code.clone() };
-    let what = own(&key, &alarm.what);
+    let key = if ctx.translations.find(&key).is_some() { key } else { alarm.code.clone() };
+    let what = localise(&key, &alarm.what);
     match &alarm.acknowledged_by {
         Some(by) => {
-            let by = look.format("acknowledged by {who}", &[("who", by)]);
+            let by = ctx.format("acknowledged by {who}", &[("who", by)]);
             (format!("✓ {what}"), format!("{by}; {next}"))
         }
         None => (what, next),
@@ -259,62 +259,62 @@ fn sentences(look: &ViewContext<'_>, alarm: &Alarm) -> (String, String) {
 }
 
 /// Finds an alarm by id. If alarms were merged or split, falls back to the one with the same code and entity.
-fn found<'a>(look: &ViewContext<'a>, wanted: &str) -> Option<&'a Alarm> {
-    let alarms = &look.model.board.alarms;
-    let (code, about) = wanted.split_once(' ').unwrap_or((wanted, ""));
+fn find_alarm<'a>(ctx: &ViewContext<'a>, alarm_id: &str) -> Option<&'a Alarm> {
+    let alarms = &ctx.model.dashboard.alarms;
+    let (code, entity) = alarm_id.split_once(' ').unwrap_or((alarm_id, ""));
     let is_same = |alarm: &&Alarm| {
-        let mut names = alarm.about.iter();
-        alarm.code == code && (about.is_empty() || names.any(|name| name == about))
+        let mut names = alarm.entities.iter();
+        alarm.code == code && (entity.is_empty() || names.any(|name| name == entity))
     };
-    let own = alarms.iter().find(|alarm| id(alarm) == wanted);
-    own.or_else(|| alarms.iter().find(is_same))
+    let exact = alarms.iter().find(|alarm| id(alarm) == alarm_id);
+    exact.or_else(|| alarms.iter().find(is_same))
 }
 
 /// The "alarm cleared" line, which links to the alarm's entity.
-fn over(look: &ViewContext<'_>, wanted: &str) -> Line {
-    let (code, about) = wanted.split_once(' ').unwrap_or((wanted, ""));
-    let Some(kind) = kind(code).filter(|_| !about.is_empty()) else {
-        return plain(look.translate("alarm cleared"));
+fn cleared_line(ctx: &ViewContext<'_>, alarm_id: &str) -> Line {
+    let (code, about) = alarm_id.split_once(' ').unwrap_or((alarm_id, ""));
+    let Some(kind) = entity_kind(code).filter(|_| !about.is_empty()) else {
+        return plain(ctx.translate("alarm cleared"));
     };
-    let name = target_name(look.model, &Target::new(kind, about));
-    plain(&look.format("alarm cleared: {about}", &[("about", name)])).of(kind, about)
+    let name = target_name(ctx.model, &Target::new(kind, about));
+    plain(&ctx.format("alarm cleared: {about}", &[("about", name)])).with_target(kind, about)
 }
 
 /// An alarm with its full text and everything it concerns.
-pub fn detail(look: &ViewContext<'_>, wanted: &str) -> Vec<Line> {
-    let Some(alarm) = found(look, wanted) else {
-        return vec![over(look, wanted)];
+pub fn detail(ctx: &ViewContext<'_>, alarm_id: &str) -> Vec<Line> {
+    let Some(alarm) = find_alarm(ctx, alarm_id) else {
+        return vec![cleared_line(ctx, alarm_id)];
     };
-    let (what, next) = sentences(look, alarm);
-    let mut lines = vec![heading(look.translate("Problem"))];
+    let (what, next) = localised_texts(ctx, alarm);
+    let mut lines = vec![heading(ctx.translate("Problem"))];
     lines.extend(wrapped(&what));
     if !what.ends_with(&*text::sanitise(&alarm.what)) {
         lines.extend(wrapped(&alarm.what));
     }
-    lines.push(heading(look.translate("Action")));
+    lines.push(heading(ctx.translate("Action")));
     lines.extend(wrapped(&next));
     // A translation is per code, so it lacks the specifics.
     if !next.ends_with(next_step(alarm)) {
         lines.extend(wrapped(next_step(alarm)));
     }
-    lines.push(heading(look.translate("Affected")));
-    for name in &alarm.about {
-        lines.push(match kind(&alarm.code) {
-            Some(kind) => plain(&target_name(look.model, &Target::new(kind, name))).of(kind, name),
+    lines.push(heading(ctx.translate("Affected")));
+    for name in &alarm.entities {
+        lines.push(match entity_kind(&alarm.code) {
+            Some(kind) => plain(&target_name(ctx.model, &Target::new(kind, name))).with_target(kind, name),
             None => plain(name),
         });
     }
-    let severity = text_cell(look.translate(&alarm.severity)).tone(tone(alarm));
+    let severity = text_cell(ctx.translate(&alarm.severity)).tone(tone(alarm));
     lines.extend([
         heading(&alarm.code),
-        look.field("severity", severity),
-        look.field("duration", duration_cell(look.since(&alarm.since_at))),
+        ctx.field("severity", severity),
+        ctx.field("duration", duration_cell(ctx.since(&alarm.since_at))),
     ]);
     lines
 }
 
 /// The kind of entity that an alarm code refers to, so that the alarm can link to it.
-fn kind(code: &str) -> Option<TargetKind> {
+fn entity_kind(code: &str) -> Option<TargetKind> {
     match code {
         "SW0619" | "SW0624" | "SW1223" => Some(TargetKind::Queue),
         "SW0612" | "SW0613" | "SW0620" | "SW0670" | "SW0671" => Some(TargetKind::Agent),
@@ -334,6 +334,6 @@ fn tone(alarm: &Alarm) -> Tone {
 
 /// Identifies an alarm even if its text changes.
 fn id(alarm: &Alarm) -> String {
-    let about = alarm.about.first().filter(|_| alarm.count == 1);
+    let about = alarm.entities.first().filter(|_| alarm.count == 1);
     format!("{} {}", alarm.code, about.map_or("", String::as_str))
 }

@@ -4,8 +4,8 @@
 use strowger_api::{Call, Leg, Quality};
 
 use super::calls::{name, position_cell, tone};
-use super::card::contact;
-use super::{Line, ViewContext, field, heading, starred};
+use super::card::interaction_lines;
+use super::{Line, ViewContext, field, heading, starred_label};
 use crate::console::grid::{Tone, duration_cell, optional_text_cell, text_cell};
 use crate::console::target::TargetKind;
 use crate::console::words::english;
@@ -14,120 +14,120 @@ use crate::text;
 /// Below this MOS, many users are dissatisfied (ITU-T G.109).
 const MOS_BAD: f64 = 3.6;
 /// Recent interactions shown; the customer page has the rest.
-const CONTACTS: usize = 5;
+const CONTACTS_SHOWN: usize = 5;
 
-pub fn detail(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
-    let Some(call) = look.model.call(id) else {
+pub fn detail(ctx: &ViewContext<'_>, id: &str) -> Vec<Line> {
+    let Some(call) = ctx.model.call(id) else {
         return Vec::new();
     };
-    let mut lines = party_lines(look, id);
-    let card = look.model.card.as_deref();
-    let card = card.filter(|card| Some(&card.customer.id) == call.customer.as_ref());
-    let contacts = card.map_or(&[][..], |card| card.interactions.as_slice());
+    let mut lines = party_lines(ctx, id);
+    let details = ctx.model.customer_details.as_deref();
+    let details = details.filter(|details| Some(&details.customer.id) == call.customer.as_ref());
+    let contacts = details.map_or(&[][..], |details| details.interactions.as_slice());
     if !contacts.is_empty() {
-        lines.push(heading(look.translate("Recent contacts")));
-        let contacts = contacts.iter().take(CONTACTS);
-        lines.extend(contacts.flat_map(|one| contact(look, one)));
+        lines.push(heading(ctx.translate("Recent contacts")));
+        let contacts = contacts.iter().take(CONTACTS_SHOWN);
+        lines.extend(contacts.flat_map(|interaction| interaction_lines(ctx, interaction)));
     }
-    lines.extend(technical(look, call));
+    lines.extend(technical_lines(ctx, call));
     lines
 }
 
 /// A call's parties, state and duration.
-pub fn party_lines(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
-    let Some(call) = look.model.call(id) else {
+pub fn party_lines(ctx: &ViewContext<'_>, id: &str) -> Vec<Line> {
+    let Some(call) = ctx.model.call(id) else {
         return Vec::new();
     };
-    let mut lines = vec![heading(&name(look.model, id).unwrap_or_default())];
-    let (outside, number) = if call.calls_out { (&call.to_name, &call.to) } else { (&call.from_name, &call.from) };
+    let mut lines = vec![heading(&name(ctx.model, id).unwrap_or_default())];
+    let (external_name, number) = if call.is_outbound { (&call.to_name, &call.to) } else { (&call.from_name, &call.from) };
     if let Some(customer) = &call.customer {
-        let who = starred(call.tier.as_ref(), outside.as_deref(), number);
+        let who = starred_label(call.tier.as_ref(), external_name.as_deref(), number);
         let tier = call.tier.iter().map(String::as_str);
         let who = std::iter::once(who.as_str()).chain(tier);
         let who = who.collect::<Vec<_>>().join("  ");
-        lines.push(look.field("customer", text_cell(&who)).of(TargetKind::Customer, customer));
+        lines.push(ctx.field("customer", text_cell(&who)).with_target(TargetKind::Customer, customer));
     }
-    lines.push(look.field("number", text_cell(super::calls::external_number(call))));
+    lines.push(ctx.field("number", text_cell(super::calls::external_number(call))));
     if let Some(agent) = &call.agent {
-        let who = super::cases::agent_display_name(look.model, agent);
-        lines.push(look.field("agent", text_cell(&who)).of(TargetKind::Agent, agent));
+        let who = super::cases::agent_display_name(ctx.model, agent);
+        lines.push(ctx.field("agent", text_cell(&who)).with_target(TargetKind::Agent, agent));
     }
-    lines.extend(look.link(english("queue"), TargetKind::Queue, call.queue.as_deref()));
+    lines.extend(ctx.link(english("queue"), TargetKind::Queue, call.queue.as_deref()));
     lines.extend([
-        look.field("state", look.state_cell(&call.state).tone(tone(call))),
-        look.field("duration", duration_cell(look.since(&call.started_at))),
+        ctx.field("state", ctx.state_cell(&call.state).tone(tone(call))),
+        ctx.field("duration", duration_cell(ctx.since(&call.started_at))),
     ]);
-    let waited = call.wait_ms;
-    lines.extend(waited.map(|waited| look.field("wait", duration_cell(Some(waited)))));
+    let wait_ms = call.wait_ms;
+    lines.extend(wait_ms.map(|ms| ctx.field("wait", duration_cell(Some(ms)))));
     if call.position.is_some() || call.parked_at.is_some() {
-        lines.push(look.field("position", position_cell(call)));
+        lines.push(ctx.field("position", position_cell(call)));
     }
     let menu = call.menu.as_deref();
-    lines.extend(menu.map(|menu| look.field("IVR", text_cell(menu))));
-    lines.extend(call.listeners.iter().map(|one| {
-        let how = format!("{} ({})", one.extension, look.display_state(&one.mode));
-        look.field("monitored by", text_cell(&how))
+    lines.extend(menu.map(|menu| ctx.field("IVR", text_cell(menu))));
+    lines.extend(call.monitors.iter().map(|monitor| {
+        let label = format!("{} ({})", monitor.extension, ctx.display_state(&monitor.mode));
+        ctx.field("monitored by", text_cell(&label))
     }));
     let recording = call.recording.as_deref();
     lines.extend(recording.map(|state| {
         let state = match state {
-            "on" => look.translate("in progress"),
-            "paused" => look.translate("recording paused"),
-            _ => look.translate("caller opted out"),
+            "on" => ctx.translate("in progress"),
+            "paused" => ctx.translate("recording paused"),
+            _ => ctx.translate("caller opted out"),
         };
-        look.field("recording", text_cell(state))
+        ctx.field("recording", text_cell(state))
     }));
     for (name, parties) in [
-        (look.translate("no audio from"), &call.sound.no_sound_from),
-        (look.translate("no audio to"), &call.sound.no_sound_to),
+        (ctx.translate("no audio from"), &call.audio_quality.no_audio_from),
+        (ctx.translate("no audio to"), &call.audio_quality.no_audio_to),
     ] {
         let parties = parties.iter();
-        let parties = parties.map(|one| super::cases::agent_display_name(look.model, one));
-        lines.extend(parties.map(|one| field(name, text_cell(&one).tone(Tone::Bad))));
+        let parties = parties.map(|party| super::cases::agent_display_name(ctx.model, party));
+        lines.extend(parties.map(|party| field(name, text_cell(&party).tone(Tone::Bad))));
     }
     lines
 }
 
 /// Ids, addresses, codecs and SIP dialogs.
-fn technical(look: &ViewContext<'_>, call: &Call) -> Vec<Line> {
-    let anchored = format!("{} epoch {}", call.address, call.epoch);
+fn technical_lines(ctx: &ViewContext<'_>, call: &Call) -> Vec<Line> {
+    let address = format!("{} epoch {}", call.address, call.epoch);
     let mut lines = vec![
-        heading(look.translate("Technical details")),
-        look.field("call", text_cell(&call.id)),
-        look.field("from", text_cell(&call.from)),
-        look.field("to", text_cell(&call.to)),
-        look.field("started", look.time_cell(&call.started_at)),
+        heading(ctx.translate("Technical details")),
+        ctx.field("call", text_cell(&call.id)),
+        ctx.field("from", text_cell(&call.from)),
+        ctx.field("to", text_cell(&call.to)),
+        ctx.field("started", ctx.time_cell(&call.started_at)),
     ];
-    lines.extend(look.link(english("node"), TargetKind::Node, call.node.as_deref()));
-    lines.push(look.field("address", text_cell(&anchored)));
+    lines.extend(ctx.link(english("node"), TargetKind::Node, call.node.as_deref()));
+    lines.push(ctx.field("address", text_cell(&address)));
     for leg in &call.legs {
         let mut parties = call.parties.iter();
         let is_transcoded = parties.any(|party| party.leg == leg.id && party.transcoded);
         let codec = leg.codec.as_deref().map(|codec| {
-            let mut shown = vec![codec];
-            shown.extend(is_transcoded.then(|| look.translate("transcoded")));
-            shown.extend(leg.media.as_deref().map(|media| match media {
-                "srtp" => look.translate("encrypted"),
-                _ => look.translate("unencrypted"),
+            let mut parts = vec![codec];
+            parts.extend(is_transcoded.then(|| ctx.translate("transcoded")));
+            parts.extend(leg.media.as_deref().map(|media| match media {
+                "srtp" => ctx.translate("encrypted"),
+                _ => ctx.translate("unencrypted"),
             }));
-            shown.join(", ")
+            parts.join(", ")
         });
-        lines.extend(leg_lines(look, leg, codec.as_deref()));
-        let own = call.sound.quality.iter().filter(|one| one.leg == leg.id);
-        lines.extend(own.map(|one| sound_line(look, one)));
+        lines.extend(leg_lines(ctx, leg, codec.as_deref()));
+        let leg_quality = call.audio_quality.quality.iter().filter(|quality| quality.leg == leg.id);
+        lines.extend(leg_quality.map(|quality| audio_line(ctx, quality)));
     }
     lines
 }
 
-fn sound_line(look: &ViewContext<'_>, quality: &Quality) -> Line {
-    let name = if quality.way == "to" { look.translate("audio sent") } else { look.translate("audio received") };
+fn audio_line(ctx: &ViewContext<'_>, quality: &Quality) -> Line {
+    let name = if quality.direction == "to" { ctx.translate("audio sent") } else { ctx.translate("audio received") };
     let mut parts = Vec::new();
     if let (Some(mos), Some(worst)) = (quality.mos, quality.mos_worst) {
         let values = [("mos", mos), ("worst", worst)];
-        parts.push(look.format("MOS {mos} (worst {worst})", &values));
+        parts.push(ctx.format("MOS {mos} (worst {worst})", &values));
     }
     let mut part = |text: &str, value: Option<String>| {
-        parts.extend(value.map(|value| look.format(text, &[("value", value)])));
+        parts.extend(value.map(|value| ctx.format(text, &[("value", value)])));
     };
     let ms = |ms: Option<u64>| ms.map(|ms| format!("{ms} ms"));
     part(english("loss {value}"), quality.loss_permille.map(text::format_percent));
@@ -139,14 +139,14 @@ fn sound_line(look: &ViewContext<'_>, quality: &Quality) -> Line {
     field(name, text_cell(&parts.join(", ")).tone(tone))
 }
 
-fn leg_lines(look: &ViewContext<'_>, leg: &Leg, codec: Option<&str>) -> [Line; 6] {
+fn leg_lines(ctx: &ViewContext<'_>, leg: &Leg, codec: Option<&str>) -> [Line; 6] {
     let title = format!("{} {} {}", leg.party, leg.direction, leg.id);
     [
         heading(&title),
-        look.field("state", look.state_cell(&leg.state)),
-        look.field("codec", optional_text_cell(codec)),
-        look.field("remote", optional_text_cell(leg.remote.as_deref())),
-        look.field("answered", look.optional_time_cell(leg.answered_at.as_deref())),
+        ctx.field("state", ctx.state_cell(&leg.state)),
+        ctx.field("codec", optional_text_cell(codec)),
+        ctx.field("remote", optional_text_cell(leg.remote.as_deref())),
+        ctx.field("answered", ctx.optional_time_cell(leg.answered_at.as_deref())),
         field("Call-ID", text_cell(&leg.sip_call_id)),
     ]
 }
@@ -161,18 +161,18 @@ mod tests {
     use crate::console::words::Translations;
 
     #[test]
-    fn sound_is_told_in_one_line_as_far_as_it_is_known() {
-        let (model, own) = (Model::default(), Translations::default());
-        let look = ViewContext { model: &model, words: &own, now: Instant::now() };
-        let told = |quality: &Quality| match sound_line(&look, quality).shape {
+    fn audio_line_lists_only_available_metrics() {
+        let (model, translations) = (Model::default(), Translations::default());
+        let ctx = ViewContext { model: &model, translations: &translations, now: Instant::now() };
+        let render = |quality: &Quality| match audio_line(&ctx, quality).style {
             LineStyle::Field(name, cell) => (name, cell.text, cell.tone),
             LineStyle::Heading(_) | LineStyle::Text(_) => panic!("not a field"),
         };
-        let quality = Quality { way: "from".to_owned(), silent_ms: Some(50_000), ..Quality::default() };
+        let quality = Quality { direction: "from".to_owned(), silent_ms: Some(50_000), ..Quality::default() };
         let silent = ("audio received".to_owned(), "silence 0:50".to_owned(), Tone::Plain);
-        assert_eq!(told(&quality), silent);
+        assert_eq!(render(&quality), silent);
         let quality = Quality {
-            way: "to".to_owned(),
+            direction: "to".to_owned(),
             mos: Some(3.21),
             mos_worst: Some(2.0),
             loss_permille: Some(120),
@@ -180,8 +180,8 @@ mod tests {
             round_trip_ms: Some(80),
             ..Quality::default()
         };
-        let words = "MOS 3.21 (worst 2), loss 12.0%, jitter 9 ms, RTT 80 ms";
-        let bad = ("audio sent".to_owned(), words.to_owned(), Tone::Warn);
-        assert_eq!(told(&quality), bad);
+        let text = "MOS 3.21 (worst 2), loss 12.0%, jitter 9 ms, RTT 80 ms";
+        let bad = ("audio sent".to_owned(), text.to_owned(), Tone::Warn);
+        assert_eq!(render(&quality), bad);
     }
 }

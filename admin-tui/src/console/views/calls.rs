@@ -2,7 +2,7 @@
 
 use strowger_api::{AgentParty, Call};
 
-use super::{ViewContext, outsider, short_labels, short_name};
+use super::{ViewContext, party_label, short_labels, short_name};
 use crate::console::grid::{
     Cell, Column, Grid, Tone, duration_cell, left, optional_number_cell, optional_text_cell, priority_column, right,
     row, text_cell,
@@ -25,45 +25,45 @@ pub static COLUMNS: [Column; 9] = [
 ];
 
 /// Calls with no audio, or on hold for too long.
-pub fn stuck(look: &ViewContext<'_>) -> Grid {
-    let rows = look.model.board.stuck.iter().map(|call| {
+pub fn stuck_grid(ctx: &ViewContext<'_>) -> Grid {
+    let rows = ctx.model.dashboard.stuck.iter().map(|call| {
         let party = call.party.as_deref().unwrap_or_default();
         let party = if party == call.from {
-            look.translate("caller").to_owned()
+            ctx.translate("caller").to_owned()
         } else {
-            super::cases::agent_display_name(look.model, party)
+            super::cases::agent_display_name(ctx.model, party)
         };
-        let ago = call.since_at.as_deref().map(|since| look.ago(since));
+        let ago = call.since_at.as_deref().map(|since| ctx.ago(since));
         let values = [("party", party), ("time", ago.unwrap_or_default())];
-        let odd = match call.why.as_str() {
-            "no_sound_from" => look.format("no audio from {party}, {time}", &values),
-            "no_sound_to" => look.format("no audio to {party}", &values),
-            _ => look.format("on hold for {time}", &values),
+        let issue = match call.issue.as_str() {
+            "no_sound_from" => ctx.format("no audio from {party}, {time}", &values),
+            "no_sound_to" => ctx.format("no audio to {party}", &values),
+            _ => ctx.format("on hold for {time}", &values),
         };
-        let who = outsider(call.name.as_deref(), &call.from);
-        let cells = vec![text_cell(&who), text_cell(&odd).tone(Tone::Warn)];
+        let who = party_label(call.name.as_deref(), &call.from);
+        let cells = vec![text_cell(&who), text_cell(&issue).tone(Tone::Warn)];
         row(TargetKind::Call, &call.call, cells)
     });
-    Grid::new(&STUCK, rows.collect(), look.words)
+    Grid::new(&STUCK, rows.collect(), ctx.translations)
 }
 
-pub fn grid(look: &ViewContext<'_>) -> Grid {
-    let labels = short_labels(look.model);
-    let rows = look.model.calls.iter().map(|call| {
-        let (from, to) = ends(call, |agent| {
+pub fn grid(ctx: &ViewContext<'_>) -> Grid {
+    let labels = short_labels(ctx.model);
+    let rows = ctx.model.calls.iter().map(|call| {
+        let (from, to) = party_names(call, |agent| {
             let label = labels.get(agent.as_str());
             label.unwrap_or(agent).clone()
         });
         let number = external_number(call);
-        let star = |now: Option<&AgentParty>, is_theirs: bool| {
-            let has_tier = now.map_or(is_theirs && call.tier.is_some(), |now| now.tier.is_some());
+        let star = |current: Option<&AgentParty>, is_customer: bool| {
+            let has_tier = current.map_or(is_customer && call.tier.is_some(), |current| current.tier.is_some());
             if has_tier { "★" } else { "" }
         };
         let cells = vec![
-            text_cell(&format!("{}{from}", star(call.now_from.as_ref(), !call.calls_out))),
-            text_cell(&format!("{}{to}", star(call.now_to.as_ref(), call.calls_out))),
-            state(look, call),
-            duration_cell(look.since(&call.started_at)),
+            text_cell(&format!("{}{from}", star(call.current_from.as_ref(), !call.is_outbound))),
+            text_cell(&format!("{}{to}", star(call.current_to.as_ref(), call.is_outbound))),
+            state(ctx, call),
+            duration_cell(ctx.since(&call.started_at)),
             optional_text_cell(call.queue.as_deref().or(call.menu.as_deref())),
             duration_cell(call.wait_ms),
             position_cell(call),
@@ -72,29 +72,29 @@ pub fn grid(look: &ViewContext<'_>) -> Grid {
         ];
         // Let the filter match numbers and ids as well as names.
         let agent = call.agent.as_deref().unwrap_or_default();
-        let now = call.now_from.iter().chain(&call.now_to);
-        let now: Vec<&str> = now.map(|now| now.number.as_str()).collect();
-        let others = format!("{} {} {agent} {}", call.from, call.to, now.join(" "));
-        row(TargetKind::Call, &call.id, cells).with_alias(Some(&others))
+        let current = call.current_from.iter().chain(&call.current_to);
+        let current: Vec<&str> = current.map(|current| current.number.as_str()).collect();
+        let alias = format!("{} {} {agent} {}", call.from, call.to, current.join(" "));
+        row(TargetKind::Call, &call.id, cells).with_alias(Some(&alias))
     });
-    Grid::new(&COLUMNS, rows.collect(), look.words)
+    Grid::new(&COLUMNS, rows.collect(), ctx.translations)
 }
 
 /// The external party's number: the callee on outbound calls, otherwise the caller.
 pub(super) fn external_number(call: &Call) -> &str {
-    let (now, first) = if call.calls_out { (&call.now_to, &call.to) } else { (&call.now_from, &call.from) };
-    now.as_ref().map_or(first.as_str(), |now| now.number.as_str())
+    let (current, original) = if call.is_outbound { (&call.current_to, &call.to) } else { (&call.current_from, &call.from) };
+    current.as_ref().map_or(original.as_str(), |current| current.number.as_str())
 }
 
 /// Display names of the caller and of the agent or callee. If a party has been replaced, the current one is named.
-fn ends(call: &Call, label: impl FnOnce(&String) -> String) -> (String, String) {
-    let from = outsider(call.from_name.as_deref(), &call.from);
+fn party_names(call: &Call, label: impl FnOnce(&String) -> String) -> (String, String) {
+    let from = party_label(call.from_name.as_deref(), &call.from);
     let to = match &call.agent {
-        Some(agent) if !call.calls_out => label(agent),
-        _ => outsider(call.to_name.as_deref(), &call.to),
+        Some(agent) if !call.is_outbound => label(agent),
+        _ => party_label(call.to_name.as_deref(), &call.to),
     };
-    let named = |now: &AgentParty| outsider(now.name.as_deref(), &now.number);
-    (call.now_from.as_ref().map_or(from, named), call.now_to.as_ref().map_or(to, named))
+    let current_label = |current: &AgentParty| party_label(current.name.as_deref(), &current.number);
+    (call.current_from.as_ref().map_or(from, current_label), call.current_to.as_ref().map_or(to, current_label))
 }
 
 /// The caller of a call, by name if it is known.
@@ -112,36 +112,36 @@ pub fn name(model: &Model, id: &str) -> Option<String> {
 }
 
 fn parties(model: &Model, id: &str) -> Option<(String, Option<String>)> {
-    let callers = model.board.callers.iter();
-    let callers = callers.map(|one| (&one.call, &one.name, &one.from, None));
-    let stuck = model.board.stuck.iter();
-    let stuck = stuck.map(|one| (&one.call, &one.name, &one.from, one.agent.as_ref()));
-    let mut known = callers.chain(stuck);
+    let callers = model.dashboard.callers.iter();
+    let callers = callers.map(|caller| (&caller.call, &caller.name, &caller.from, None));
+    let stuck = model.dashboard.stuck.iter();
+    let stuck = stuck.map(|call| (&call.call, &call.name, &call.from, call.agent.as_ref()));
+    let mut listed = callers.chain(stuck);
     let label = |agent: &String| short_name(model, agent);
     // The dashboard names the original caller, who may have left the call.
-    let has_left = model.call(id).is_some_and(|call| call.now_from.is_some());
-    if let Some((_, name, from, agent)) = known.find(|(call, ..)| *call == id && !has_left) {
-        return Some((outsider(name.as_deref(), from), agent.map(label)));
+    let has_left = model.call(id).is_some_and(|call| call.current_from.is_some());
+    if let Some((_, name, from, agent)) = listed.find(|(call, ..)| *call == id && !has_left) {
+        return Some((party_label(name.as_deref(), from), agent.map(label)));
     }
-    let (from, to) = ends(model.call(id)?, label);
+    let (from, to) = party_names(model.call(id)?, label);
     Some((from, Some(to)))
 }
 
 /// The queue position or parking slot.
 pub(super) fn position_cell(call: &Call) -> Cell {
     match &call.parked_at {
-        Some(place) => text_cell(place),
+        Some(slot) => text_cell(slot),
         None => optional_number_cell(call.position),
     }
 }
 
 /// The call's state; missing audio takes precedence.
-fn state(look: &ViewContext<'_>, call: &Call) -> Cell {
-    let (from, to) = (&call.sound.no_sound_from, &call.sound.no_sound_to);
+fn state(ctx: &ViewContext<'_>, call: &Call) -> Cell {
+    let (from, to) = (&call.audio_quality.no_audio_from, &call.audio_quality.no_audio_to);
     if from.is_empty() && to.is_empty() {
-        look.state_cell(&call.state).tone(tone(call))
+        ctx.state_cell(&call.state).tone(tone(call))
     } else {
-        text_cell(look.translate("no audio")).tone(Tone::Bad)
+        text_cell(ctx.translate("no audio")).tone(Tone::Bad)
     }
 }
 

@@ -9,62 +9,62 @@ use crate::console::grid::{Tone, text_cell as cell};
 
 const BAR_WIDTH: usize = 16;
 
-fn bar(part: f64, whole: f64) -> String {
-    let filled = ((part / whole * BAR_WIDTH as f64) as usize).min(BAR_WIDTH);
+fn bar(count: f64, total: f64) -> String {
+    let filled = ((count / total * BAR_WIDTH as f64) as usize).min(BAR_WIDTH);
     "█".repeat(filled) + &"░".repeat(BAR_WIDTH - filled)
 }
 
-pub(super) fn progress(part: u64, whole: u64) -> String {
-    format!("{} {part}/{whole}", bar(part as f64, whole as f64))
+pub(super) fn progress(count: u64, total: u64) -> String {
+    format!("{} {count}/{total}", bar(count as f64, total as f64))
 }
 
 /// The lines below the campaign's state.
-pub(super) fn lines(look: &ViewContext<'_>, campaign: &Campaign) -> Vec<Line> {
+pub(super) fn lines(ctx: &ViewContext<'_>, campaign: &Campaign) -> Vec<Line> {
     let results = &campaign.results;
     let mut lines = campaign.blocked_by.as_deref().map(wrapped).unwrap_or_default();
-    lines.push(look.field("progress", cell(&progress(campaign.done + campaign.never, campaign.all))));
-    if let Some(max) = campaign.lines {
-        lines.push(look.field("lines in use", cell(&progress(campaign.dialling, max))));
+    lines.push(ctx.field("progress", cell(&progress(campaign.done + campaign.dnc, campaign.all))));
+    if let Some(line_limit) = campaign.lines {
+        lines.push(ctx.field("lines in use", cell(&progress(campaign.dialling, line_limit))));
     }
-    lines.extend(pacing(look, campaign));
-    lines.extend(counts(look, look.translate("AMD"), &results.amd));
-    lines.extend(counts(look, look.translate("delivery"), &results.messages));
+    lines.extend(pacing(ctx, campaign));
+    lines.extend(counts(ctx, ctx.translate("AMD"), &results.amd));
+    lines.extend(counts(ctx, ctx.translate("delivery"), &results.messages));
     if let Some(rate) = results.conversion {
-        lines.push(look.field("conversion", cell(&format!("{rate}  {}/{}", results.converted, campaign.reached))));
+        lines.push(ctx.field("conversion", cell(&format!("{rate}  {}/{}", results.converted, campaign.reached))));
     }
-    let sections: Vec<Line> = super::lead_lists::section(look, &campaign.name)
+    let sections: Vec<Line> = super::lead_lists::section(ctx, &campaign.name)
         .into_iter()
-        .chain(variants(look, results))
-        .chain(survey(look, results))
+        .chain(variants(ctx, results))
+        .chain(survey(ctx, results))
         .collect();
     if !sections.is_empty() {
         lines.extend(sections);
-        lines.push(heading(look.translate("Call list")));
+        lines.push(heading(ctx.translate("Call list")));
     }
     lines
 }
 
-fn pacing(look: &ViewContext<'_>, campaign: &Campaign) -> Vec<Line> {
+fn pacing(ctx: &ViewContext<'_>, campaign: &Campaign) -> Vec<Line> {
     let Some(dialer) = &campaign.dialer else {
         return Vec::new();
     };
     let values = [("ringing", dialer.ringing), ("ready", dialer.ready_agents), ("surplus", dialer.surplus_allowed)];
-    let pace = look.format("{ringing} ringing, {ready} Ready, {surplus} surplus allowed", &values);
+    let pacing = ctx.format("{ringing} ringing, {ready} Ready, {surplus} surplus allowed", &values);
     let (rate, limit) = (dialer.abandon_percent.unwrap_or(0.0), dialer.abandon_max_percent);
     let abandoned = format!("{} {rate:.1}% / {limit}%  {}/{}", bar(rate, limit), dialer.abandoned, dialer.answered);
     let tone = Tone::Bad.when(rate > limit);
-    vec![look.field("pacing", cell(&pace)), look.field("abandon rate", cell(&abandoned).tone(tone))]
+    vec![ctx.field("pacing", cell(&pacing)), ctx.field("abandon rate", cell(&abandoned).tone(tone))]
 }
 
-fn counts(look: &ViewContext<'_>, title: &str, counts: &BTreeMap<String, u64>) -> Option<Line> {
+fn counts(ctx: &ViewContext<'_>, title: &str, counts: &BTreeMap<String, u64>) -> Option<Line> {
     let parts: Vec<String> =
-        counts.iter().map(|(name, count)| format!("{count} {}", look.scoped_state_label("result", name))).collect();
+        counts.iter().map(|(name, count)| format!("{count} {}", ctx.scoped_state_label("result", name))).collect();
     (!parts.is_empty()).then(|| field(title, cell(&parts.join(", "))))
 }
 
-fn variants(look: &ViewContext<'_>, results: &CampaignResults) -> Vec<Line> {
+fn variants(ctx: &ViewContext<'_>, results: &CampaignResults) -> Vec<Line> {
     let mut lines =
-        Vec::from_iter(results.variants.first().map(|_| heading(look.translate("A/B test, with 95% intervals"))));
+        Vec::from_iter(results.variants.first().map(|_| heading(ctx.translate("A/B test, with 95% intervals"))));
     for variant in &results.variants {
         let rate = variant.conversion.map_or_else(|| "-".to_owned(), |rate| rate.to_string());
         lines.push(field(&variant.variant, cell(&format!("{rate}  {}/{}", variant.converted, variant.reached))));
@@ -78,39 +78,39 @@ fn variants(look: &ViewContext<'_>, results: &CampaignResults) -> Vec<Line> {
         };
         lines.push(field(
             "",
-            cell(&format!("{points:+}  {}", look.scoped_state_label("result", &variant.verdict))).tone(tone),
+            cell(&format!("{points:+}  {}", ctx.scoped_state_label("result", &variant.verdict))).tone(tone),
         ));
     }
     lines
 }
 
-fn survey(look: &ViewContext<'_>, results: &CampaignResults) -> Vec<Line> {
-    let mut lines = Vec::from_iter(results.questions.first().map(|_| heading(look.translate("Survey results"))));
-    lines.extend(counts(look, look.translate("responses"), &results.responses));
+fn survey(ctx: &ViewContext<'_>, results: &CampaignResults) -> Vec<Line> {
+    let mut lines = Vec::from_iter(results.questions.first().map(|_| heading(ctx.translate("Survey results"))));
+    lines.extend(counts(ctx, ctx.translate("responses"), &results.responses));
     let complete = results.responses.get("complete").copied().unwrap_or(0);
-    lines.extend(results.quota.map(|quota| look.field("quota", cell(&progress(complete, quota)))));
-    for one in &results.answers {
-        let answer = one.answer.as_deref().unwrap_or_else(|| look.translate("free answer"));
-        let quota = one.quota.map(|quota| format!("/{quota}")).unwrap_or_default();
-        let shown = format!("{} {:3.0}%  {answer}: {}{quota}", bar(one.percent, 100.0), one.percent, one.count);
-        let is_full = one.quota.is_some_and(|quota| one.count >= quota);
-        lines.push(field(&one.question, cell(&shown).tone(Tone::Good.when(is_full))));
+    lines.extend(results.quota.map(|quota| ctx.field("quota", cell(&progress(complete, quota)))));
+    for count in &results.answers {
+        let answer = count.answer.as_deref().unwrap_or_else(|| ctx.translate("free answer"));
+        let quota = count.quota.map(|quota| format!("/{quota}")).unwrap_or_default();
+        let text = format!("{} {:3.0}%  {answer}: {}{quota}", bar(count.percent, 100.0), count.percent, count.count);
+        let is_full = count.quota.is_some_and(|quota| count.count >= quota);
+        lines.push(field(&count.question, cell(&text).tone(Tone::Good.when(is_full))));
     }
     lines
 }
 
 /// A task's variables, variant, delivery and answers.
-pub(super) fn response(look: &ViewContext<'_>, task: &Task) -> Vec<Line> {
+pub(super) fn response(ctx: &ViewContext<'_>, task: &Task) -> Vec<Line> {
     let response = &task.response;
-    let status = |word: &Option<String>| word.as_deref().map(|word| look.scoped_state_label("result", word));
-    let facts = [
-        (look.translate("variant"), response.variant.clone()),
-        (look.translate("conversion"), response.converted.then(|| look.translate("converted").to_owned())),
-        (look.translate("delivery"), status(&response.delivery)),
-        (look.translate("responses"), status(&response.survey)),
+    let status = |state: &Option<String>| state.as_deref().map(|state| ctx.scoped_state_label("result", state));
+    let details = [
+        (ctx.translate("variant"), response.variant.clone()),
+        (ctx.translate("conversion"), response.converted.then(|| ctx.translate("converted").to_owned())),
+        (ctx.translate("delivery"), status(&response.delivery)),
+        (ctx.translate("responses"), status(&response.survey)),
     ];
-    let facts = facts.into_iter().filter_map(|(title, value)| Some(field(title, cell(&value?))));
+    let details = details.into_iter().filter_map(|(title, value)| Some(field(title, cell(&value?))));
     let columns = task.lead.iter().flat_map(|lead| &lead.columns).filter(|(name, _)| !task.data.contains_key(*name));
     let values = response.answers.iter().chain(&task.data).chain(columns);
-    facts.chain(values.map(|(name, value)| field(name, cell(value)))).collect()
+    details.chain(values.map(|(name, value)| field(name, cell(value)))).collect()
 }

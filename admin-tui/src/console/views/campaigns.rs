@@ -4,7 +4,7 @@ use strowger_api::{Campaign, Task, TaskAttempt};
 
 use super::cases::{agent_display_name, indented};
 use super::talks::alarm_lines;
-use super::{Line, ViewContext, campaign_live, field, heading, outsider, plain, styled, wrapped};
+use super::{Line, ViewContext, campaign_live, field, heading, party_label, plain, styled, wrapped};
 use crate::console::grid::{Cell, Column, Grid, Tone, left, number_cell, right, row, text_cell as cell};
 use crate::console::model::Model;
 use crate::console::paths;
@@ -30,23 +30,23 @@ pub static COLUMNS: [Column; 10] = [
 ];
 
 /// Campaigns in configuration order.
-pub fn grid(look: &ViewContext<'_>) -> Grid {
-    let rows = look.model.campaigns.iter().map(|campaign| {
+pub fn grid(ctx: &ViewContext<'_>) -> Grid {
+    let rows = ctx.model.campaigns.iter().map(|campaign| {
         let cells = vec![
             cell(title(campaign)),
-            state(look, campaign),
-            number_cell(campaign.left),
+            state(ctx, campaign),
+            number_cell(campaign.open),
             number_cell(campaign.reached),
             number_cell(campaign.done),
-            number_cell(campaign.never),
+            number_cell(campaign.dnc),
             number_cell(campaign.due),
-            number_cell(campaign.again),
-            today(campaign),
+            number_cell(campaign.retrying),
+            calls_today_cell(campaign),
             cell(&campaign.hours),
         ];
-        row(TargetKind::Campaign, &campaign.name, cells).urgent(stands_still(campaign)).with_alias(Some(&campaign.name))
+        row(TargetKind::Campaign, &campaign.name, cells).urgent(is_stalled(campaign)).with_alias(Some(&campaign.name))
     });
-    Grid::new(&COLUMNS, rows.collect(), look.words)
+    Grid::new(&COLUMNS, rows.collect(), ctx.translations)
 }
 
 fn title(campaign: &Campaign) -> &str {
@@ -54,249 +54,249 @@ fn title(campaign: &Campaign) -> &str {
 }
 
 /// True if tasks are callable but no eligible agent is signed in.
-fn stands_still(campaign: &Campaign) -> bool {
-    campaign.left > campaign.later && campaign.held_up.as_deref() == Some("nobody_at_work")
+fn is_stalled(campaign: &Campaign) -> bool {
+    campaign.open > campaign.scheduled && campaign.wait_reason.as_deref() == Some("nobody_at_work")
 }
 
 /// Today's calls and the daily limit.
-fn today(campaign: &Campaign) -> Cell {
+fn calls_today_cell(campaign: &Campaign) -> Cell {
     match campaign.calls_per_day {
-        Some(most) => {
-            let shown = format!("{}/{most}", campaign.calls_today);
-            cell(&shown).with_sort_key(campaign.calls_today)
+        Some(max) => {
+            let label = format!("{}/{max}", campaign.calls_today);
+            cell(&label).with_sort_key(campaign.calls_today)
         }
         None => number_cell(campaign.calls_today),
     }
 }
 
 /// Whether the campaign is dialling, and if not, why.
-fn state(look: &ViewContext<'_>, campaign: &Campaign) -> Cell {
-    let has_calls = campaign.calls_per_day.is_none_or(|most| campaign.calls_today < most);
-    let word = |word: &str| cell(&look.scoped_state_label("campaign", word));
-    match (campaign.state.as_str(), campaign.held_up.as_deref()) {
-        ("calling", _) if campaign.left == 0 => cell(look.translate("list exhausted")).tone(Tone::Dim),
-        ("calling", _) if campaign.blocked_by.is_some() => cell(look.translate("held back")).tone(Tone::Warn),
-        ("calling", None) => word("calling").tone(Tone::Good),
-        ("calling", Some("nobody_at_work")) => cell(look.translate("unstaffed")).tone(Tone::Bad),
-        ("calling", Some("on_pause")) => cell(look.translate("agents not ready")).tone(Tone::Warn),
-        ("calling", Some("callers_wait")) => cell(look.translate("inbound priority")).tone(Tone::Warn),
-        ("calling", Some(_)) => cell(look.translate("agents busy")),
-        ("closed", _) if !has_calls => cell(look.translate("daily limit reached")),
-        ("closed", _) => cell(&opens(look, campaign)),
-        ("paused", _) => word("paused").tone(Tone::Warn),
-        (other, _) => word(other).tone(Tone::Dim),
+fn state(ctx: &ViewContext<'_>, campaign: &Campaign) -> Cell {
+    let is_below_limit = campaign.calls_per_day.is_none_or(|max| campaign.calls_today < max);
+    let state_cell = |state_cell: &str| cell(&ctx.scoped_state_label("campaign", state_cell));
+    match (campaign.state.as_str(), campaign.wait_reason.as_deref()) {
+        ("calling", _) if campaign.open == 0 => cell(ctx.translate("list exhausted")).tone(Tone::Dim),
+        ("calling", _) if campaign.blocked_by.is_some() => cell(ctx.translate("held back")).tone(Tone::Warn),
+        ("calling", None) => state_cell("calling").tone(Tone::Good),
+        ("calling", Some("nobody_at_work")) => cell(ctx.translate("unstaffed")).tone(Tone::Bad),
+        ("calling", Some("on_pause")) => cell(ctx.translate("agents not ready")).tone(Tone::Warn),
+        ("calling", Some("callers_wait")) => cell(ctx.translate("inbound priority")).tone(Tone::Warn),
+        ("calling", Some(_)) => cell(ctx.translate("agents busy")),
+        ("closed", _) if !is_below_limit => cell(ctx.translate("daily limit reached")),
+        ("closed", _) => cell(&opening_label(ctx, campaign)),
+        ("paused", _) => state_cell("paused").tone(Tone::Warn),
+        (other, _) => state_cell(other).tone(Tone::Dim),
     }
 }
 
 /// When the calling hours next open.
-fn opens(look: &ViewContext<'_>, campaign: &Campaign) -> String {
+fn opening_label(ctx: &ViewContext<'_>, campaign: &Campaign) -> String {
     let next = campaign.hours_change_at.as_deref();
-    match next.and_then(|time| look.until(time)) {
-        Some(left) => look.format("opens in {time}", &[("time", look.format_duration(left))]),
-        None => look.translate("outside hours").to_owned(),
+    match next.and_then(|time| ctx.until(time)) {
+        Some(remaining_ms) => ctx.format("opens in {time}", &[("time", ctx.format_duration(remaining_ms))]),
+        None => ctx.translate("outside hours").to_owned(),
     }
 }
 
 /// A campaign's task counts, each linking to its tasks, and the newest tasks.
-pub fn detail(look: &ViewContext<'_>, name: &str) -> Vec<Line> {
-    let Some(campaign) = look.model.campaign(name) else {
+pub fn detail(ctx: &ViewContext<'_>, name: &str) -> Vec<Line> {
+    let Some(campaign) = ctx.model.campaign(name) else {
         return Vec::new();
     };
-    let figure = |title: &str, state: &str, count: u64| {
+    let count_line = |title: &str, state: &str, count: u64| {
         let line = field(title, number_cell(count));
-        line.of(TargetKind::Tasks, &format!("{state} {name}"))
+        line.with_target(TargetKind::Tasks, &format!("{state} {name}"))
     };
     let mut lines = vec![heading(title(campaign))];
-    lines.extend(alarm_lines(look, CAMPAIGN_IDLE, name));
-    lines.push(look.field("state", self::state(look, campaign)));
-    lines.extend(campaign_live::lines(look, campaign));
-    lines.push(figure(look.translate("due"), "due", campaign.due));
-    if campaign.later > 0 {
-        lines.push(look.field("scheduled", number_cell(campaign.later)));
+    lines.extend(alarm_lines(ctx, CAMPAIGN_IDLE, name));
+    lines.push(ctx.field("state", self::state(ctx, campaign)));
+    lines.extend(campaign_live::lines(ctx, campaign));
+    lines.push(count_line(ctx.translate("due"), "due", campaign.due));
+    if campaign.scheduled > 0 {
+        lines.push(ctx.field("scheduled", number_cell(campaign.scheduled)));
     }
     lines.extend([
-        figure(look.translate("dialling"), "dialling", campaign.dialling),
-        figure(look.translate("awaiting retry"), "again", campaign.again),
-        look.field("remaining", number_cell(campaign.left)),
-        figure(look.translate("done"), "done", campaign.done),
-        figure(look.translate("do not call"), "never", campaign.never),
-        look.field("total", number_cell(campaign.all)),
-        look.field("reached", number_cell(campaign.reached)),
-        look.field("calls today", today(campaign)),
-        hours(look, campaign),
+        count_line(ctx.translate("dialling"), "dialling", campaign.dialling),
+        count_line(ctx.translate("awaiting retry"), "again", campaign.retrying),
+        ctx.field("remaining", number_cell(campaign.open)),
+        count_line(ctx.translate("done"), "done", campaign.done),
+        count_line(ctx.translate("do not call"), "never", campaign.dnc),
+        ctx.field("total", number_cell(campaign.all)),
+        ctx.field("reached", number_cell(campaign.reached)),
+        ctx.field("calls today", calls_today_cell(campaign)),
+        hours_line(ctx, campaign),
     ]);
-    lines.extend(look.link(english("queue"), TargetKind::Queue, campaign.queue.as_deref()));
+    lines.extend(ctx.link(english("queue"), TargetKind::Queue, campaign.queue.as_deref()));
     if let Some(rule) = &campaign.when {
-        lines.push(heading(look.translate("Selection rule")));
+        lines.push(heading(ctx.translate("Selection rule")));
         lines.extend(wrapped(rule));
-        lines.extend(round(look, campaign));
+        lines.extend(last_run_line(ctx, campaign));
     }
-    lines.push(heading(look.translate("Tasks, newest first")));
-    lines.extend(listed(look, &Target::new(TargetKind::Campaign, name)));
+    lines.push(heading(ctx.translate("Tasks, newest first")));
+    lines.extend(task_lines(ctx, &Target::new(TargetKind::Campaign, name)));
     lines
 }
 
-fn hours(look: &ViewContext<'_>, campaign: &Campaign) -> Line {
+fn hours_line(ctx: &ViewContext<'_>, campaign: &Campaign) -> Line {
     let next = campaign.hours_change_at.as_deref();
-    let next = next.map(|time| look.model.local_time(time));
+    let next = next.map(|time| ctx.model.local_time(time));
     let next = next.unwrap_or_else(|| "-".to_owned());
     let values = [("hours", campaign.hours.as_str()), ("time", next.as_str())];
-    let told = look.format("{hours}, next change {time}", &values);
-    look.field("hours", cell(&told)).of(TargetKind::List, View::Hours.title())
+    let content = ctx.format("{hours}, next change {time}", &values);
+    ctx.field("hours", cell(&content)).with_target(TargetKind::List, View::Hours.title())
 }
 
 /// Progress of the selection rule's latest run.
-fn round(look: &ViewContext<'_>, campaign: &Campaign) -> Option<Line> {
-    let round = campaign.round.as_ref()?;
+fn last_run_line(ctx: &ViewContext<'_>, campaign: &Campaign) -> Option<Line> {
+    let run = campaign.last_run.as_ref()?;
     let values = [
-        ("n", round.customers.to_string()),
-        ("made", round.made.to_string()),
-        ("time", look.model.local_time(&round.begun_at)),
+        ("n", run.customers.to_string()),
+        ("made", run.created.to_string()),
+        ("time", ctx.model.local_time(&run.started_at)),
     ];
-    let told = look.format("{time}: {n} evaluated, {made} new tasks", &values);
-    Some(plain(&told))
+    let content = ctx.format("{time}: {n} evaluated, {made} new tasks", &values);
+    Some(plain(&content))
 }
 
 /// The tasks fetched for `target`.
-fn listed(look: &ViewContext<'_>, target: &Target) -> Vec<Line> {
-    let Some(page) = look.model.tasks.for_path(&paths::tasks(target)) else {
-        return vec![plain(look.translate("loading…"))];
+fn task_lines(ctx: &ViewContext<'_>, target: &Target) -> Vec<Line> {
+    let Some(page) = ctx.model.tasks.for_path(&paths::tasks(target)) else {
+        return vec![plain(ctx.translate("loading…"))];
     };
-    let mut lines: Vec<Line> = page.tasks.iter().map(|task| line(look, task)).collect();
+    let mut lines: Vec<Line> = page.tasks.iter().map(|task| task_line(ctx, task)).collect();
     if lines.is_empty() {
-        lines.push(plain(look.translate("none")));
+        lines.push(plain(ctx.translate("none")));
     }
     if page.next.is_some() {
-        lines.push(plain(look.translate("older tasks not shown")));
+        lines.push(plain(ctx.translate("older tasks not shown")));
     }
     lines
 }
 
 /// One line per task: state, callee, agent and reason.
-fn line(look: &ViewContext<'_>, task: &Task) -> Line {
-    let state = text::fit(&look.scoped_state_label("task", &task.state), 10);
-    let who = text::fit(&text::sanitise(&person(task)), 20);
+fn task_line(ctx: &ViewContext<'_>, task: &Task) -> Line {
+    let state = text::fit(&ctx.scoped_state_label("task", &task.state), 10);
+    let who = text::fit(&text::sanitise(&callee_label(task)), 20);
     let agent = task.agent.as_ref();
     let agent = agent.or(task.attempts.last().map(|last| &last.agent));
-    let agent = agent.map(|id| agent_display_name(look.model, id));
-    let why = text::non_empty(&task.note).unwrap_or(&task.why);
-    let parts = [agent.as_deref().unwrap_or_default(), why];
+    let agent = agent.map(|id| agent_display_name(ctx.model, id));
+    let reason = text::non_empty(&task.note).unwrap_or(&task.reason);
+    let parts = [agent.as_deref().unwrap_or_default(), reason];
     let parts = parts.into_iter().filter(|part| !part.is_empty());
     let parts: Vec<&str> = parts.collect();
-    let told = format!("{state} {who} {}", parts.join(", "));
+    let content = format!("{state} {who} {}", parts.join(", "));
     let tone = match task.state.as_str() {
         "dialling" => Tone::Good,
         "done" | "never" => Tone::Dim,
         _ => Tone::Plain,
     };
-    styled(cell(told.trim_end()).tone(tone)).of(TargetKind::Task, &task.id)
+    styled(cell(content.trim_end()).tone(tone)).with_target(TargetKind::Task, &task.id)
 }
 
 /// The callee, by name if known.
-fn person(task: &Task) -> String {
+fn callee_label(task: &Task) -> String {
     let lead = task.lead.as_ref().map(|lead| &lead.name).filter(|name| !name.is_empty());
     let name = task.name.as_ref().or(lead).or(task.data.get("name"));
-    outsider(name.map(String::as_str), task.data.get("email").unwrap_or(&task.number))
+    party_label(name.map(String::as_str), task.data.get("email").unwrap_or(&task.number))
 }
 
 /// A task's display name.
 pub fn task_name(model: &Model, id: &str) -> Option<String> {
-    model.find_task(id).map(person)
+    model.find_task(id).map(callee_label)
 }
 
 /// A campaign's display name.
 pub fn name(model: &Model, name: &str) -> Option<String> {
-    model.campaign(name).map(|one| title(one).to_owned())
+    model.campaign(name).map(|campaign| title(campaign).to_owned())
 }
 
 /// The tasks of a campaign in one state.
-pub fn tasks(look: &ViewContext<'_>, target: &Target) -> Vec<Line> {
+pub fn tasks(ctx: &ViewContext<'_>, target: &Target) -> Vec<Line> {
     let (state, campaign) = target.id.split_once(' ').unwrap_or_default();
-    let campaign = name(look.model, campaign).unwrap_or_else(|| campaign.to_owned());
-    let state = look.scoped_state_label("task", state);
+    let campaign = name(ctx.model, campaign).unwrap_or_else(|| campaign.to_owned());
+    let state = ctx.scoped_state_label("task", state);
     let mut lines = vec![heading(&format!("{campaign}: {state}"))];
-    lines.extend(listed(look, target));
+    lines.extend(task_lines(ctx, target));
     lines
 }
 
 /// A task with its call attempts.
-pub fn task(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
-    let Some(task) = look.model.task.as_deref().filter(|task| task.id == id) else {
+pub fn task(ctx: &ViewContext<'_>, id: &str) -> Vec<Line> {
+    let Some(task) = ctx.model.task.as_deref().filter(|task| task.id == id) else {
         return Vec::new();
     };
-    let campaign = name(look.model, &task.campaign);
+    let campaign = name(ctx.model, &task.campaign);
     let campaign = campaign.unwrap_or_else(|| task.campaign.clone());
-    let who = look.field("customer", cell(&person(task)));
+    let who = ctx.field("customer", cell(&callee_label(task)));
     let mut lines = vec![
-        heading(&person(task)),
+        heading(&callee_label(task)),
         match &task.customer {
-            Some(customer) => who.of(TargetKind::Customer, customer),
+            Some(customer) => who.with_target(TargetKind::Customer, customer),
             None => who,
         },
-        look.field("number", cell(&task.number)),
-        look.field("campaign", cell(&campaign)).of(TargetKind::Campaign, &task.campaign),
-        look.field("state", cell(&look.scoped_state_label("task", &task.state))),
-        look.field("not before", look.time_cell(&task.due_at)),
-        look.field("scheduled by", look.agent_cell(task.agent.as_deref())),
+        ctx.field("number", cell(&task.number)),
+        ctx.field("campaign", cell(&campaign)).with_target(TargetKind::Campaign, &task.campaign),
+        ctx.field("state", cell(&ctx.scoped_state_label("task", &task.state))),
+        ctx.field("not before", ctx.time_cell(&task.due_at)),
+        ctx.field("scheduled by", ctx.agent_cell(task.agent.as_deref())),
     ];
-    lines.extend(campaign_live::response(look, task));
-    lines.extend(look.link(english("case"), TargetKind::Case, task.case.as_deref()));
-    for (title, told) in [
-        (look.translate("Reason"), &task.why),
-        (look.translate("Note"), &task.note),
-        (look.translate("Consent"), &task.consent),
+    lines.extend(campaign_live::response(ctx, task));
+    lines.extend(ctx.link(english("case"), TargetKind::Case, task.case.as_deref()));
+    for (title, content) in [
+        (ctx.translate("Reason"), &task.reason),
+        (ctx.translate("Note"), &task.note),
+        (ctx.translate("Consent"), &task.consent),
     ] {
-        if !told.is_empty() {
+        if !content.is_empty() {
             lines.push(heading(title));
-            lines.extend(wrapped(told));
+            lines.extend(wrapped(content));
         }
     }
-    lines.push(heading(look.translate("Added")));
-    let by = task.made_by.as_deref();
-    let by = by.unwrap_or_else(|| look.translate("campaign rule"));
-    lines.push(plain(&format!("{}  {by}", look.model.local_time(&task.made_at))));
-    lines.push(heading(look.translate("Attempts")));
-    lines.extend(task.attempts.iter().rev().map(|one| attempt(look, one)));
+    lines.push(heading(ctx.translate("Added")));
+    let by = task.created_by.as_deref();
+    let by = by.unwrap_or_else(|| ctx.translate("campaign rule"));
+    lines.push(plain(&format!("{}  {by}", ctx.model.local_time(&task.created_at))));
+    lines.push(heading(ctx.translate("Attempts")));
+    lines.extend(task.attempts.iter().rev().map(|task_attempt| attempt_line(ctx, task_attempt)));
     lines
 }
 
-fn attempt(look: &ViewContext<'_>, attempt: &TaskAttempt) -> Line {
+fn attempt_line(ctx: &ViewContext<'_>, attempt: &TaskAttempt) -> Line {
     let result = match attempt.result.as_ref().or(attempt.disposition.as_ref()) {
-        Some(how) => look.display_state(how),
-        None => look.translate("in progress").to_owned(),
+        Some(result) => ctx.display_state(result),
+        None => ctx.translate("in progress").to_owned(),
     };
-    let agent = agent_display_name(look.model, &attempt.agent);
+    let agent = agent_display_name(ctx.model, &attempt.agent);
     let outcome = attempt.outcome.as_deref().unwrap_or_default();
-    let at = look.model.local_time(&attempt.at);
-    let told = format!("{at}  {agent}  {result}  {outcome}");
-    plain(told.trim_end()).of(TargetKind::Talk, &attempt.call)
+    let at = ctx.model.local_time(&attempt.at);
+    let content = format!("{at}  {agent}  {result}  {outcome}");
+    plain(content.trim_end()).with_target(TargetKind::Cdr, &attempt.call)
 }
 
 /// The customers matched by a campaign's rule: who would be called, and why.
-pub fn dry_run(look: &ViewContext<'_>, campaign: &str) -> Vec<Line> {
-    let trial = &look.model.trial;
-    if trial.campaign != campaign {
+pub fn dry_run(ctx: &ViewContext<'_>, campaign: &str) -> Vec<Line> {
+    let progress = &ctx.model.dry_run;
+    if progress.campaign != campaign {
         return Vec::new();
     }
-    let sum = &trial.sum;
-    let title = name(look.model, campaign).unwrap_or_else(|| campaign.to_owned());
-    let values = [("n", sum.customers), ("found", sum.found), ("callable", sum.callable)];
-    let told = look.format("{found} of {n} customers match, {callable} would be called", &values);
-    let mut lines = vec![heading(&title), plain(&told)];
-    lines.push(plain(match trial.next_path() {
-        Some(_) => look.translate("evaluating remaining customers…"),
-        None => look.translate("dry run: no calls were placed"),
+    let totals = &progress.totals;
+    let title = name(ctx.model, campaign).unwrap_or_else(|| campaign.to_owned());
+    let values = [("n", totals.customers), ("found", totals.found), ("callable", totals.callable)];
+    let content = ctx.format("{found} of {n} customers match, {callable} would be called", &values);
+    let mut lines = vec![heading(&title), plain(&content)];
+    lines.push(plain(match progress.next_path() {
+        Some(_) => ctx.translate("evaluating remaining customers…"),
+        None => ctx.translate("dry run: no calls were placed"),
     }));
-    for person in &sum.people {
-        let told = outsider(Some(person.name.as_str()), &person.customer);
-        let told = text::fit(&text::sanitise(&told), 24);
-        let told = format!("{told} {}", person.number.as_deref().unwrap_or("-"));
-        lines.push(plain(&told).of(TargetKind::Customer, &person.customer));
-        if let Some(hindrance) = &person.hindrance {
-            let told = look.format("skipped: {why}", &[("why", hindrance)]);
-            lines.push(styled(cell(&format!("    {told}")).tone(Tone::Warn)));
+    for candidate in &totals.matches {
+        let content = party_label(Some(candidate.name.as_str()), &candidate.customer);
+        let content = text::fit(&text::sanitise(&content), 24);
+        let content = format!("{content} {}", candidate.number.as_deref().unwrap_or("-"));
+        lines.push(plain(&content).with_target(TargetKind::Customer, &candidate.customer));
+        if let Some(skip_reason) = &candidate.skip_reason {
+            let content = ctx.format("skipped: {why}", &[("why", skip_reason)]);
+            lines.push(styled(cell(&format!("    {content}")).tone(Tone::Warn)));
         }
-        lines.extend(person.why.iter().flat_map(|why| indented(why)));
+        lines.extend(candidate.explanation.iter().flat_map(|reason| indented(reason)));
     }
     lines
 }

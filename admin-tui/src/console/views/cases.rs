@@ -1,10 +1,10 @@
 //! Cases: the list with overdue ones first, the detail page, and call reasons.
 
-use strowger_api::{Case, CaseCount, PastVersion, Timestamp};
+use strowger_api::{Case, CaseCount, HistoricalVersion, Timestamp};
 
-use super::{LINE_WIDTH, Line, ViewContext, agent_label, field, heading, outsider, plain, short_name, styled, wrapped};
+use super::{LINE_WIDTH, Line, ViewContext, agent_label, field, heading, party_label, plain, short_name, styled, wrapped};
 use crate::console::grid::{
-    Cell, Column, Grid, Tone, left, number_cell, optional_text_cell, ranked_cell, right, row, text_cell as cell,
+    Cell, Column, Grid, Tone, left, number_cell, optional_text_cell, formatted_cell, right, row, text_cell as cell,
 };
 use crate::console::model::Model;
 use crate::console::paths;
@@ -25,7 +25,7 @@ pub static COLUMNS: [Column; 7] = [
     left("SUBJECT", 12),
 ];
 
-pub static CAUSES: [Column; 6] = [
+pub static CALL_REASON_COLUMNS: [Column; 6] = [
     left("REASON", 18),
     left("CATEGORY", 7),
     right("30 DAYS", 7),
@@ -35,84 +35,84 @@ pub static CAUSES: [Column; 6] = [
 ];
 
 /// Cases in server order: earliest deadline first.
-pub fn grid(look: &ViewContext<'_>, filter: &str) -> Grid {
-    let page = &look.model.cases;
+pub fn grid(ctx: &ViewContext<'_>, filter: &str) -> Grid {
+    let page = &ctx.model.cases;
     let rows = page.cases.iter().map(|case| {
         let cells = vec![
-            cell(&customer(case)),
+            cell(&customer_label(case)),
             cell(&case.title),
-            next_date(look, case),
-            owner(look, case),
+            deadline_cell(ctx, case),
+            owner(ctx, case),
             optional_text_cell(case.step.as_deref()),
-            ranked_cell(look.since(&case.opened_at), |ms| look.format_duration(ms)),
+            formatted_cell(ctx.since(&case.opened_at), |ms| ctx.format_duration(ms)),
             optional_text_cell(text::non_empty(&case.subject)),
         ];
         // The filter also matches the case's kind, fields, customer, owner and callback number.
         let people = [case.customer.as_deref(), case.owner.as_deref(), case.call_back_to.as_deref()];
         let people = people.into_iter().flatten();
         let fields = case.fields.values().map(String::as_str);
-        let also = [case.kind.as_str()].into_iter().chain(people).chain(fields);
-        let also: Vec<&str> = also.collect();
-        row(TargetKind::Case, &case.id, cells).urgent(is_late(look, case)).with_alias(Some(&also.join(" ")))
+        let alias = [case.kind.as_str()].into_iter().chain(people).chain(fields);
+        let alias: Vec<&str> = alias.collect();
+        row(TargetKind::Case, &case.id, cells).urgent(is_late(ctx, case)).with_alias(Some(&alias.join(" ")))
     });
-    let grid = Grid::new(&COLUMNS, rows.collect(), look.words);
+    let grid = Grid::new(&COLUMNS, rows.collect(), ctx.translations);
     grid.filtered(filter).truncated(page.next.is_some())
 }
 
 /// The case's customer, by name if known.
-fn customer(case: &Case) -> String {
+fn customer_label(case: &Case) -> String {
     let number = case.call_back_to.as_deref().or(case.customer.as_deref());
-    outsider(case.name.as_deref(), number.unwrap_or("-"))
+    party_label(case.name.as_deref(), number.unwrap_or("-"))
 }
 
 /// True if an open case is past its due date or callback time.
-fn is_late(look: &ViewContext<'_>, case: &Case) -> bool {
-    let has_passed = |time: &Timestamp| look.since(time).is_some_and(|late| late > 0);
+fn is_late(ctx: &ViewContext<'_>, case: &Case) -> bool {
+    let has_passed = |time: &Timestamp| ctx.since(time).is_some_and(|overdue_ms| overdue_ms > 0);
     let is_late = case.due_at.iter().chain(&case.call_back_at).any(has_passed);
     case.state != "closed" && (case.overdue || is_late)
 }
 
 /// The next deadline: the due date, or the callback time if that is earlier.
-fn next_date(look: &ViewContext<'_>, case: &Case) -> Cell {
+fn deadline_cell(ctx: &ViewContext<'_>, case: &Case) -> Cell {
     let (due, call) = (case.due_at.as_deref(), case.call_back_at.as_deref());
     // UTC timestamps sort lexicographically.
     let is_call = call.is_some_and(|call| due.is_none_or(|due| call < due));
     let Some(time) = (if is_call { call } else { due }) else {
         return optional_text_cell(None);
     };
-    let Some(late) = look.since(time) else {
+    let Some(overdue_ms) = ctx.since(time) else {
         return optional_text_cell(None);
     };
-    let left = look.until(time);
-    let values = [("time", look.format_duration(left.unwrap_or(late)))];
-    let said = match (left, is_call) {
-        (Some(_), true) => look.format("call in {time}", &values),
-        (Some(_), false) => look.format("in {time}", &values),
-        (None, true) => look.format("call {time} late", &values),
-        (None, false) => look.format("{time} late", &values),
+    let remaining_ms = ctx.until(time);
+    let values = [("time", ctx.format_duration(remaining_ms.unwrap_or(overdue_ms)))];
+    let label = match (remaining_ms, is_call) {
+        (Some(_), true) => ctx.format("call in {time}", &values),
+        (Some(_), false) => ctx.format("in {time}", &values),
+        (None, true) => ctx.format("call {time} late", &values),
+        (None, false) => ctx.format("{time} late", &values),
     };
-    let tone = match left {
+    let tone = match remaining_ms {
         None => Tone::Bad,
-        Some(left) if left < SOON_MS => Tone::Warn,
+        Some(remaining_ms) if remaining_ms < SOON_MS => Tone::Warn,
         Some(_) => Tone::Plain,
     };
-    let rank = text::instant_ms(time).and_then(|ms| u64::try_from(ms).ok());
-    cell(&said).tone(tone).with_sort_key(rank.unwrap_or(0))
+    let sort_key = text::instant_ms(time).and_then(|ms| u64::try_from(ms).ok());
+    cell(&label).tone(tone).with_sort_key(sort_key.unwrap_or(0))
 }
 
-fn owner(look: &ViewContext<'_>, case: &Case) -> Cell {
+fn owner(ctx: &ViewContext<'_>, case: &Case) -> Cell {
     match &case.owner {
-        Some(owner) => cell(&owner_label(look.model, look.words, owner)),
-        None => cell(look.translate("unassigned")).tone(Tone::Warn),
+        Some(owner) => cell(&owner_label(ctx.model, ctx.translations, owner)),
+        None => cell(ctx.translate("unassigned")).tone(Tone::Warn),
     }
 }
 
 /// A case owner's display name: an agent by name, `team:service` as "team service".
-pub fn owner_label(model: &Model, words: &Translations, owner: &str) -> String {
+pub fn owner_label(model: &Model, translations: &Translations, owner: &str) -> String {
     let label = match owner.split_once(':') {
         Some(("agent", id)) => short_name(model, id),
-        Some(("team", name)) => format!("{} {name}", words.translate("team")),
-        Some(("queue", name)) => format!("{} {name}", words.translate("queue")),
+        Some(("team", name)) => format!("{} {name}", translations.translate("team")),
+        Some(("queue", name)) => format!("{} {name}", translations.translate("queue")),
         _ => owner.to_owned(),
     };
     text::sanitise(&label).into_owned()
@@ -121,81 +121,81 @@ pub fn owner_label(model: &Model, words: &Translations, owner: &str) -> String {
 /// A case's display name.
 pub fn name(model: &Model, id: &str) -> Option<String> {
     let case = model.find_case(id)?;
-    Some(format!("{} ({})", customer(case), case.title))
+    Some(format!("{} ({})", customer_label(case), case.title))
 }
 
 /// Open, closed, or waiting on someone other than the owner.
-fn state(look: &ViewContext<'_>, case: &Case) -> Cell {
+fn state(ctx: &ViewContext<'_>, case: &Case) -> Cell {
     let tone = match case.state.as_str() {
         "closed" => Tone::Dim,
         "waiting" => Tone::Warn,
         _ => Tone::Plain,
     };
-    cell(&look.scoped_state_label("case", &case.state)).tone(tone)
+    cell(&ctx.scoped_state_label("case", &case.state)).tone(tone)
 }
 
 /// A one-line summary that links to the case.
-pub fn line(look: &ViewContext<'_>, case: &Case) -> Line {
-    let date = if case.state == "closed" { state(look, case) } else { next_date(look, case) };
-    let (kind, told) = (text::fit(&text::sanitise(&case.title), 12), &date.text);
-    let line = format!("{kind} {} {}", text::fit(told, 14), case.subject);
-    styled(cell(line.trim_end()).tone(date.tone)).of(TargetKind::Case, &case.id)
+pub fn line(ctx: &ViewContext<'_>, case: &Case) -> Line {
+    let date = if case.state == "closed" { state(ctx, case) } else { deadline_cell(ctx, case) };
+    let (kind, deadline) = (text::fit(&text::sanitise(&case.title), 12), &date.text);
+    let line = format!("{kind} {} {}", text::fit(deadline, 14), case.subject);
+    styled(cell(line.trim_end()).tone(date.tone)).with_target(TargetKind::Case, &case.id)
 }
 
 /// A case with notes, calls and changes.
-pub fn detail(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
-    let Some(case) = look.model.case.as_deref().filter(|case| case.id == id) else {
+pub fn detail(ctx: &ViewContext<'_>, id: &str) -> Vec<Line> {
+    let Some(case) = ctx.model.case.as_deref().filter(|case| case.id == id) else {
         return Vec::new();
     };
-    let moment = |time: &Option<Timestamp>| look.optional_time_cell(time.as_deref());
-    let mut lines = vec![heading(&format!("{}: {}", case.title, customer(case)))];
+    let time_cell = |time: &Option<Timestamp>| ctx.optional_time_cell(time.as_deref());
+    let mut lines = vec![heading(&format!("{}: {}", case.title, customer_label(case)))];
     if !case.subject.is_empty() {
         lines.extend(wrapped(&case.subject));
     }
-    let who = look.field("customer", cell(&customer(case)));
+    let who = ctx.field("customer", cell(&customer_label(case)));
     lines.push(match &case.customer {
-        Some(customer) => who.of(TargetKind::Customer, customer),
+        Some(customer) => who.with_target(TargetKind::Customer, customer),
         None => who,
     });
     lines.extend([
-        look.field("number", optional_text_cell(case.call_back_to.as_deref())),
-        look.field("state", state(look, case)),
-        look.field("next deadline", next_date(look, case)),
-        look.field("due date", moment(&case.due_at)),
-        look.field("callback due", moment(&case.call_back_at)),
-        look.field("assigned to", owner(look, case)),
-        look.field("step", optional_text_cell(case.step.as_deref())),
-        look.field("step due", moment(&case.step_due_at)),
-        look.field("opened", look.time_cell(&case.opened_at)),
+        ctx.field("number", optional_text_cell(case.call_back_to.as_deref())),
+        ctx.field("state", state(ctx, case)),
+        ctx.field("next deadline", deadline_cell(ctx, case)),
+        ctx.field("due date", time_cell(&case.due_at)),
+        ctx.field("callback due", time_cell(&case.call_back_at)),
+        ctx.field("assigned to", owner(ctx, case)),
+        ctx.field("step", optional_text_cell(case.step.as_deref())),
+        ctx.field("step due", time_cell(&case.step_due_at)),
+        ctx.field("opened", ctx.time_cell(&case.opened_at)),
     ]);
     if case.reopened > 0 {
-        lines.push(look.field("reopened", number_cell(case.reopened)));
+        lines.push(ctx.field("reopened", number_cell(case.reopened)));
     }
-    lines.extend(fields(look, case));
-    lines.push(heading(look.translate("Notes")));
+    lines.extend(fields(ctx, case));
+    lines.push(heading(ctx.translate("Notes")));
     for note in case.notes.iter().rev() {
         let by = note.by.as_deref().unwrap_or("-");
-        lines.push(plain(&format!("{}  {by}", look.model.local_time(&note.at))));
+        lines.push(plain(&format!("{}  {by}", ctx.model.local_time(&note.at))));
         lines.extend(indented(&note.text));
     }
-    lines.push(heading(look.translate("Related calls")));
-    lines.extend(case.calls.iter().zip(1..).map(|(call, place)| {
-        let call_of = if place == 1 { look.translate("first call") } else { look.translate("follow-up call") };
-        plain(&format!("{call_of}  {call}")).of(TargetKind::Talk, call)
+    lines.push(heading(ctx.translate("Related calls")));
+    lines.extend(case.calls.iter().zip(1..).map(|(call, ordinal)| {
+        let label = if ordinal == 1 { ctx.translate("first call") } else { ctx.translate("follow-up call") };
+        plain(&format!("{label}  {call}")).with_target(TargetKind::Cdr, call)
     }));
     let path = paths::versions(&Target::new(TargetKind::Case, id));
-    lines.extend(changes(look, look.model.versions.for_path(&path)));
+    lines.extend(change_history(ctx, ctx.model.versions.for_path(&path)));
     lines
 }
 
 /// A case's fields, with their configured titles.
-fn fields(look: &ViewContext<'_>, case: &Case) -> Vec<Line> {
-    let mut kinds = look.model.case_kinds.iter();
+fn fields(ctx: &ViewContext<'_>, case: &Case) -> Vec<Line> {
+    let mut kinds = ctx.model.case_kinds.iter();
     let kind = kinds.find(|kind| kind.name == case.kind);
     let title = |name: &String| {
         let mut fields = kind.into_iter().flat_map(|kind| &kind.fields);
-        let known = fields.find(|field| field.name == *name);
-        let title = known.map(|field| &field.title);
+        let definition = fields.find(|field| field.name == *name);
+        let title = definition.map(|field| &field.title);
         text::sanitise(title.filter(|title| !title.is_empty()).unwrap_or(name)).into_owned()
     };
     let fields = case.fields.iter();
@@ -203,53 +203,53 @@ fn fields(look: &ViewContext<'_>, case: &Case) -> Vec<Line> {
     fields.collect()
 }
 
-pub fn indented(long: &str) -> Vec<Line> {
-    let lines = long.lines().filter(|line| !line.trim().is_empty());
+pub fn indented(content: &str) -> Vec<Line> {
+    let lines = content.lines().filter(|line| !line.trim().is_empty());
     let lines = lines.flat_map(|line| text::wrap(&text::sanitise(line), LINE_WIDTH));
     lines.map(|line| plain(&format!("    {line}"))).collect()
 }
 
 /// Change history of a customer or case, newest first.
-pub fn changes(look: &ViewContext<'_>, versions: Option<&Vec<PastVersion>>) -> Vec<Line> {
+pub fn change_history(ctx: &ViewContext<'_>, versions: Option<&Vec<HistoricalVersion>>) -> Vec<Line> {
     let versions = versions.map_or(&[][..], Vec::as_slice);
     if versions.is_empty() {
         return Vec::new();
     }
-    let mut lines = vec![heading(look.translate("Change history"))];
+    let mut lines = vec![heading(ctx.translate("Change history"))];
     for version in versions.iter().take(limits::CHANGES_SHOWN) {
-        let at = look.model.local_time(&version.from_at);
+        let at = ctx.model.local_time(&version.from_at);
         lines.push(plain(&format!("{at}  {}", version.by.as_deref().unwrap_or("-"))));
         for change in &version.changes {
             let before = change.before.as_deref().unwrap_or("-");
-            let since = change.since.as_deref().unwrap_or("-");
-            lines.extend(indented(&format!("{}: {before} → {since}", change.name)));
+            let after = change.after.as_deref().unwrap_or("-");
+            lines.extend(indented(&format!("{}: {before} → {after}", change.name)));
         }
     }
     lines
 }
 
 /// Case counts for the last 30 days, by kind and by product.
-pub fn causes(look: &ViewContext<'_>) -> Grid {
-    let causes = &look.model.causes;
-    let count_row = |count: &CaseCount, what: &str, none: &str| {
-        let about = text::non_empty(&count.title).or(text::non_empty(&count.name)).unwrap_or(none);
-        let late = Tone::Bad.when(count.overdue > 0);
+pub fn call_reasons(ctx: &ViewContext<'_>) -> Grid {
+    let reasons = &ctx.model.call_reasons;
+    let count_row = |count: &CaseCount, category: &str, fallback_label: &str| {
+        let label = text::non_empty(&count.title).or(text::non_empty(&count.name)).unwrap_or(fallback_label);
+        let overdue_tone = Tone::Bad.when(count.overdue > 0);
         let cells = vec![
-            cell(about),
-            cell(what),
+            cell(label),
+            cell(category),
             number_cell(count.opened),
             number_cell(count.closed),
             number_cell(count.open),
-            number_cell(count.overdue).tone(late),
+            number_cell(count.overdue).tone(overdue_tone),
         ];
         row(TargetKind::Cases, &count.name, cells).with_alias(Some(&count.name))
     };
-    let none = look.translate("no product");
-    let kinds = causes.kinds.iter();
-    let kinds = kinds.map(|one| count_row(one, look.translate("type"), ""));
-    let products = causes.products.iter();
-    let products = products.map(|one| count_row(one, look.translate("product"), none));
-    Grid::new(&CAUSES, kinds.chain(products).collect(), look.words)
+    let no_product = ctx.translate("no product");
+    let kinds = reasons.kinds.iter();
+    let kinds = kinds.map(|count| count_row(count, ctx.translate("type"), ""));
+    let products = reasons.products.iter();
+    let products = products.map(|count| count_row(count, ctx.translate("product"), no_product));
+    Grid::new(&CALL_REASON_COLUMNS, kinds.chain(products).collect(), ctx.translations)
 }
 
 pub fn agent_display_name(model: &Model, id: &str) -> String {

@@ -2,7 +2,7 @@
 
 use strowger_api::{Cdr, CdrPage};
 
-use super::{ViewContext, outsider};
+use super::{ViewContext, party_label};
 use crate::console::grid::{
     Cell, Column, Grid, Row, Tone, duration_cell, left, optional_text_cell, right, row, text_cell,
 };
@@ -23,65 +23,65 @@ pub static COLUMNS: [Column; 10] = [
     left("OUTCOME", 10),
 ];
 
-fn page<'a>(look: &ViewContext<'a>, search: &str) -> Option<&'a CdrPage> {
-    look.model.history.for_path(&paths::history(search))?.as_ref()
+fn page<'a>(ctx: &ViewContext<'a>, search: &str) -> Option<&'a CdrPage> {
+    ctx.model.history.for_path(&paths::history(search))?.as_ref()
 }
 
 /// The calls that match a search, newest first.
-pub fn grid(look: &ViewContext<'_>, search: &str) -> Grid {
-    let page = page(look, search);
+pub fn grid(ctx: &ViewContext<'_>, search: &str) -> Grid {
+    let page = page(ctx, search);
     let rows = page.into_iter().flat_map(|page| &page.records).map(|call| {
         let name = |is_customer: bool| call.name.as_deref().filter(|_| is_customer);
         let is_outbound = call.direction == "out";
         let cells = vec![
-            started(look, &call.started_at),
-            text_cell(&outsider(name(!is_outbound), &call.from)),
-            text_cell(&outsider(name(is_outbound), &call.to)),
-            look.agent_cell(call.agent.as_deref()),
-            result(look, call),
+            started(ctx, &call.started_at),
+            text_cell(&party_label(name(!is_outbound), &call.from)),
+            text_cell(&party_label(name(is_outbound), &call.to)),
+            ctx.agent_cell(call.agent.as_deref()),
+            result(ctx, call),
             duration_cell(Some(call.talk_ms)),
             optional_text_cell(call.recordings.first().map(|_| "●")),
             duration_cell(call.wait_ms),
             optional_text_cell(call.queue.as_deref()),
             optional_text_cell(call.summary.outcome.as_deref()),
         ];
-        row(TargetKind::Talk, &call.call, cells)
+        row(TargetKind::Cdr, &call.call, cells)
     });
-    Grid::new(&COLUMNS, rows.collect(), look.words).truncated(has_more(look, search))
+    Grid::new(&COLUMNS, rows.collect(), ctx.translations).truncated(has_more(ctx, search))
 }
 
 /// True if the search stopped before the oldest call.
-pub fn has_more(look: &ViewContext<'_>, search: &str) -> bool {
-    page(look, search).is_some_and(|page| page.next.is_some())
+pub fn has_more(ctx: &ViewContext<'_>, search: &str) -> bool {
+    page(ctx, search).is_some_and(|page| page.next.is_some())
 }
 
 /// The same calls as rows of the global search.
-pub fn search_rows(look: &ViewContext<'_>, search: &str) -> Vec<Row> {
-    let calls = page(look, search).into_iter().flat_map(|page| &page.records);
+pub fn search_rows(ctx: &ViewContext<'_>, search: &str) -> Vec<Row> {
+    let calls = page(ctx, search).into_iter().flat_map(|page| &page.records);
     let rows = calls.map(|call| {
         let number = if call.direction == "out" { &call.to } else { &call.from };
         let cells = vec![
-            text_cell(&outsider(call.name.as_deref(), number)),
-            text_cell(look.translate("past call")),
+            text_cell(&party_label(call.name.as_deref(), number)),
+            text_cell(ctx.translate("past call")),
             text_cell(number),
-            started(look, &call.started_at),
+            started(ctx, &call.started_at),
         ];
-        row(TargetKind::Talk, &call.call, cells)
+        row(TargetKind::Cdr, &call.call, cells)
     });
     rows.collect()
 }
 
 /// A local time without year and seconds, which still sorts by the full time.
-pub fn started(look: &ViewContext<'_>, time: &str) -> Cell {
-    let local = look.model.local_time(time);
+pub fn started(ctx: &ViewContext<'_>, time: &str) -> Cell {
+    let local = ctx.model.local_time(time);
     text_cell(local.get(5..16).unwrap_or(&local)).with_sort_key(text::instant_ms(time).map_or(0, i64::unsigned_abs))
 }
 
-fn result(look: &ViewContext<'_>, call: &Cdr) -> Cell {
+fn result(ctx: &ViewContext<'_>, call: &Cdr) -> Cell {
     let tone = match call.disposition.as_str() {
         "abandoned" => Tone::Warn,
         "failed" | "node_lost" => Tone::Bad,
         _ => Tone::Plain,
     };
-    look.state_cell(&call.disposition).tone(tone)
+    ctx.state_cell(&call.disposition).tone(tone)
 }

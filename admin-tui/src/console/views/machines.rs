@@ -13,9 +13,9 @@ pub static PHONES: [Column; 5] =
 
 pub static HOURS: [Column; 4] = [left("HOURS", 12), left("STATE", 7), left("NEXT CHANGE", 17), left("NUMBERS", 10)];
 
-pub fn phones(look: &ViewContext<'_>) -> Grid {
-    let zone = look.model.zone();
-    let rows = look.model.phones.iter().map(|phone| {
+pub fn phones(ctx: &ViewContext<'_>) -> Grid {
+    let zone = ctx.model.zone();
+    let rows = ctx.model.phones.iter().map(|phone| {
         let cells = vec![
             text_cell(&phone.extension),
             optional_text_cell(phone.node.as_deref()),
@@ -23,31 +23,31 @@ pub fn phones(look: &ViewContext<'_>) -> Grid {
             text_cell(&text::time_of_day(&phone.expires_at, &zone)),
             text_cell(&phone.contact),
         ];
-        row(TargetKind::Phone, &key(phone), cells)
+        row(TargetKind::Phone, &row_id(phone), cells)
     });
-    Grid::new(&PHONES, rows.collect(), look.words)
+    Grid::new(&PHONES, rows.collect(), ctx.translations)
 }
 
-pub fn phone(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
-    let Some(phone) = look.model.phones.iter().find(|phone| key(phone) == id) else {
+pub fn phone(ctx: &ViewContext<'_>, id: &str) -> Vec<Line> {
+    let Some(phone) = ctx.model.phones.iter().find(|phone| row_id(phone) == id) else {
         return Vec::new();
     };
     vec![
         heading(&phone.extension),
-        look.field("contact", text_cell(&phone.contact)),
-        look.field("transport", text_cell(&phone.transport)),
-        look.field("node", optional_text_cell(phone.node.as_deref())),
-        look.field("expires", look.time_cell(&phone.expires_at)),
+        ctx.field("contact", text_cell(&phone.contact)),
+        ctx.field("transport", text_cell(&phone.transport)),
+        ctx.field("node", optional_text_cell(phone.node.as_deref())),
+        ctx.field("expires", ctx.time_cell(&phone.expires_at)),
     ]
 }
 
 /// A phone's row id. The extension comes first because commands parse it out.
-fn key(phone: &Registration) -> String {
+fn row_id(phone: &Registration) -> String {
     format!("{} {}", phone.extension, phone.contact)
 }
 
-pub fn hours(look: &ViewContext<'_>) -> Grid {
-    let rows = look.model.hours.iter().map(|hours| {
+pub fn hours(ctx: &ViewContext<'_>) -> Grid {
+    let rows = ctx.model.hours.iter().map(|hours| {
         let tone = match (&*hours.state, &hours.overridden_until_at) {
             (_, Some(_)) => Tone::Warn,
             ("open", None) => Tone::Good,
@@ -55,13 +55,13 @@ pub fn hours(look: &ViewContext<'_>) -> Grid {
         };
         let cells = vec![
             text_cell(&hours.name),
-            text_cell(look.translate(state(hours))).tone(tone),
-            look.optional_time_cell(hours.next_change_at.as_deref()),
+            text_cell(ctx.translate(state(hours))).tone(tone),
+            ctx.optional_time_cell(hours.next_change_at.as_deref()),
             text_cell(&hours.numbers.join(" ")),
         ];
         row(TargetKind::Hours, &hours.name, cells)
     });
-    Grid::new(&HOURS, rows.collect(), look.words)
+    Grid::new(&HOURS, rows.collect(), ctx.translations)
 }
 
 /// Uses distinct keys, because "open" as a state and as a verb translate differently.
@@ -69,17 +69,17 @@ fn state(hours: &Hours) -> &'static str {
     if hours.state == "open" { english("open now") } else { english("closed now") }
 }
 
-pub fn hours_detail(look: &ViewContext<'_>, name: &str) -> Vec<Line> {
-    let Some(hours) = look.model.hours.iter().find(|hours| hours.name == name) else {
+pub fn hours_detail(ctx: &ViewContext<'_>, name: &str) -> Vec<Line> {
+    let Some(hours) = ctx.model.hours.iter().find(|hours| hours.name == name) else {
         return Vec::new();
     };
-    let moment = |time: &Option<Timestamp>| look.optional_time_cell(time.as_deref());
+    let time_cell = |time: &Option<Timestamp>| ctx.optional_time_cell(time.as_deref());
     vec![
         heading(name),
-        look.field("state", text_cell(look.translate(state(hours)))),
-        look.field("next change", moment(&hours.next_change_at)),
-        look.field("override until", moment(&hours.overridden_until_at)),
-        look.field("time zone", text_cell(&hours.timezone)),
-        look.field("numbers", text_cell(&hours.numbers.join(" "))),
+        ctx.field("state", text_cell(ctx.translate(state(hours)))),
+        ctx.field("next change", time_cell(&hours.next_change_at)),
+        ctx.field("override until", time_cell(&hours.overridden_until_at)),
+        ctx.field("time zone", text_cell(&hours.timezone)),
+        ctx.field("numbers", text_cell(&hours.numbers.join(" "))),
     ]
 }

@@ -10,52 +10,52 @@ use crate::text;
 pub static COLUMNS: [Column; 4] = [left("MAILBOX", 12), left("TYPE", 9), right("NEW", 7), right("OLD", 5)];
 
 /// Mailboxes, those with new messages first.
-pub fn grid(look: &ViewContext<'_>) -> Grid {
-    let mut mailboxes: Vec<_> = look.model.mailboxes.iter().collect();
-    mailboxes.sort_by_key(|one| one.new == 0);
+pub fn grid(ctx: &ViewContext<'_>) -> Grid {
+    let mut mailboxes: Vec<_> = ctx.model.mailboxes.iter().collect();
+    mailboxes.sort_by_key(|mailbox| mailbox.new == 0);
     let rows = mailboxes.into_iter().map(|mailbox| {
         let tone = Tone::Warn.when(mailbox.new > 0);
         let cells = vec![
             text_cell(&mailbox.name),
-            text_cell(look.translate(&mailbox.of)),
+            text_cell(ctx.translate(&mailbox.owner_kind)),
             number_cell(mailbox.new).tone(tone),
-            number_cell(mailbox.heard),
+            number_cell(mailbox.played),
         ];
         row(TargetKind::Mailbox, &mailbox.name, cells)
     });
-    Grid::new(&COLUMNS, rows.collect(), look.words)
+    Grid::new(&COLUMNS, rows.collect(), ctx.translations)
 }
 
 /// A mailbox's messages, new ones first.
-pub fn detail(look: &ViewContext<'_>, name: &str) -> Vec<Line> {
+pub fn detail(ctx: &ViewContext<'_>, name: &str) -> Vec<Line> {
     let mut lines = vec![heading(name)];
-    let messages = look.model.messages.iter().filter(|one| one.mailbox == name);
+    let messages = ctx.model.messages.iter().filter(|message| message.mailbox == name);
     let mut messages: Vec<_> = messages.collect();
-    messages.sort_by_key(|one| one.heard_at.is_some());
+    messages.sort_by_key(|message| message.played_at.is_some());
     for message in messages {
-        let (mark, tone) = match message.heard_at {
+        let (mark, tone) = match message.played_at {
             None => ("●", Tone::Plain),
             Some(_) => (" ", Tone::Dim),
         };
         let from = text::fit(&text::sanitise(&message.from), 18);
-        let lasts = text::fit_right(&text::duration(message.length_ms), 6);
-        let left = look.model.local_time(&message.left_at);
-        let lost = if message.lost { format!("  {}", look.translate("no audio")) } else { String::new() };
-        let line = text_cell(&format!("{mark} {from} {lasts}  {left}{lost}")).tone(tone);
-        lines.push(styled(line).of(TargetKind::Message, &message.id));
+        let length = text::fit_right(&text::duration(message.length_ms), 6);
+        let received = ctx.model.local_time(&message.left_at);
+        let lost = if message.lost { format!("  {}", ctx.translate("no audio")) } else { String::new() };
+        let line = text_cell(&format!("{mark} {from} {length}  {received}{lost}")).tone(tone);
+        lines.push(styled(line).with_target(TargetKind::Message, &message.id));
     }
     if lines.len() == 1 {
-        lines.push(plain(look.translate("no messages")));
+        lines.push(plain(ctx.translate("no messages")));
     }
-    let mut mailboxes = look.model.mailboxes.iter();
-    let own = mailboxes.find(|one| one.name == name);
-    if let Some(own) = own {
+    let mut mailboxes = ctx.model.mailboxes.iter();
+    let mailbox = mailboxes.find(|mailbox| mailbox.name == name);
+    if let Some(mailbox) = mailbox {
         for (label, greeting) in [
-            (look.translate("personal greeting"), &own.greeting),
-            (look.translate("busy greeting"), &own.busy_greeting),
-            (look.translate("temporary greeting"), &own.temporary_greeting),
+            (ctx.translate("personal greeting"), &mailbox.greeting),
+            (ctx.translate("busy greeting"), &mailbox.busy_greeting),
+            (ctx.translate("temporary greeting"), &mailbox.temporary_greeting),
         ] {
-            lines.extend(greeting.as_deref().map(|id| plain(label).of(TargetKind::Message, id)));
+            lines.extend(greeting.as_deref().map(|id| plain(label).with_target(TargetKind::Message, id)));
         }
     }
     lines
@@ -64,28 +64,28 @@ pub fn detail(look: &ViewContext<'_>, name: &str) -> Vec<Line> {
 /// True if `id` is a mailbox's recorded greeting.
 pub fn is_greeting(model: &Model, id: &str) -> bool {
     let mut mailboxes = model.mailboxes.iter();
-    mailboxes.any(|one| {
-        [&one.greeting, &one.busy_greeting, &one.temporary_greeting]
+    mailboxes.any(|mailbox| {
+        [&mailbox.greeting, &mailbox.busy_greeting, &mailbox.temporary_greeting]
             .iter()
             .any(|greeting| greeting.as_deref() == Some(id))
     })
 }
 
 /// A message, or a greeting.
-pub fn voicemail_detail(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
-    if is_greeting(look.model, id) {
-        return vec![heading(look.translate("personal greeting"))];
+pub fn voicemail_detail(ctx: &ViewContext<'_>, id: &str) -> Vec<Line> {
+    if is_greeting(ctx.model, id) {
+        return vec![heading(ctx.translate("personal greeting"))];
     }
-    let Some(message) = look.model.messages.iter().find(|one| one.id == id) else {
+    let Some(message) = ctx.model.messages.iter().find(|message| message.id == id) else {
         return Vec::new();
     };
     let mut lines = vec![
         heading(&message.from),
-        look.field("dialled", text_cell(&message.to)),
-        look.field("received", look.time_cell(&message.left_at)),
-        look.field("length", text_cell(&text::duration(message.length_ms))),
-        look.field("played", look.optional_time_cell(message.heard_at.as_deref())),
+        ctx.field("dialled", text_cell(&message.to)),
+        ctx.field("received", ctx.time_cell(&message.left_at)),
+        ctx.field("length", text_cell(&text::duration(message.length_ms))),
+        ctx.field("played", ctx.optional_time_cell(message.played_at.as_deref())),
     ];
-    lines.extend(look.link(english("customer"), TargetKind::Customer, message.customer.as_deref()));
+    lines.extend(ctx.link(english("customer"), TargetKind::Customer, message.customer.as_deref()));
     lines
 }

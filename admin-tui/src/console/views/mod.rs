@@ -42,17 +42,17 @@ use crate::text;
 #[derive(Clone, Copy, Debug)]
 pub struct ViewContext<'a> {
     pub model: &'a Model,
-    pub words: &'a Translations,
+    pub translations: &'a Translations,
     pub now: Instant,
 }
 
 impl ViewContext<'_> {
     pub fn translate<'s>(&'s self, english: &'s str) -> &'s str {
-        self.words.translate(english)
+        self.translations.translate(english)
     }
 
     pub fn format(&self, english: &str, values: &[(&str, impl Display)]) -> String {
-        self.words.format(english, values)
+        self.translations.format(english, values)
     }
 
     /// A value with a translated label.
@@ -62,7 +62,7 @@ impl ViewContext<'_> {
 
     /// A field that shows an id and opens its target; none without an id.
     fn link(&self, label: &str, kind: TargetKind, id: Option<&str>) -> Option<Line> {
-        id.map(|id| self.field(label, cell(id)).of(kind, id))
+        id.map(|id| self.field(label, cell(id)).with_target(kind, id))
     }
 
     fn time_cell(&self, time: &str) -> Cell {
@@ -104,8 +104,8 @@ impl ViewContext<'_> {
 
     /// The label of a case, campaign or task state. Translation keys are scoped, such as `case open`, because the bare
     /// word translates differently elsewhere.
-    pub fn scoped_state_label(&self, of: &str, state: &str) -> String {
-        text::sanitise(state_label(self.words, of, state)).into_owned()
+    pub fn scoped_state_label(&self, scope: &str, state: &str) -> String {
+        text::sanitise(state_label(self.translations, scope, state)).into_owned()
     }
 
     pub fn ago(&self, time: &str) -> String {
@@ -147,13 +147,13 @@ impl ViewContext<'_> {
             "clearing" => "ending",
             _ => state.as_str(),
         };
-        let own = self.words.find(&state);
-        text::sanitise(own.unwrap_or_else(|| self.words.translate(english))).into_owned()
+        let translated = self.translations.find(&state);
+        text::sanitise(translated.unwrap_or_else(|| self.translations.translate(english))).into_owned()
     }
 }
 
-fn state_label<'a>(words: &'a Translations, of: &str, state: &'a str) -> &'a str {
-    let english = match (of, state) {
+fn state_label<'a>(translations: &'a Translations, scope: &str, state: &'a str) -> &'a str {
+    let english = match (scope, state) {
         ("campaign", "later") => "scheduled",
         ("campaign", "over") => "ended",
         ("task", "again") => "retry",
@@ -163,7 +163,7 @@ fn state_label<'a>(words: &'a Translations, of: &str, state: &'a str) -> &'a str
         ("result", "over_quota") => "over quota",
         _ => state,
     };
-    words.find(&format!("{of} {state}")).unwrap_or(english)
+    translations.find(&format!("{scope} {state}")).unwrap_or(english)
 }
 
 #[derive(Clone, Debug)]
@@ -175,7 +175,7 @@ pub enum LineStyle {
 
 #[derive(Clone, Debug)]
 pub struct Line {
-    pub shape: LineStyle,
+    pub style: LineStyle,
     /// The target that this line links to, if it is not the open one.
     pub target: Option<Target>,
 }
@@ -187,11 +187,11 @@ impl HasTarget for Line {
 }
 
 impl Line {
-    fn new(shape: LineStyle) -> Self {
-        Self { shape, target: None }
+    fn new(style: LineStyle) -> Self {
+        Self { style, target: None }
     }
 
-    pub fn of(self, kind: TargetKind, id: &str) -> Self {
+    pub fn with_target(self, kind: TargetKind, id: &str) -> Self {
         Self { target: Some(Target::new(kind, id)), ..self }
     }
 }
@@ -212,8 +212,8 @@ pub fn styled(text: Cell) -> Line {
     Line::new(LineStyle::Text(text))
 }
 
-fn wrapped(long: &str) -> Vec<Line> {
-    let lines = text::wrap(&text::sanitise(long), LINE_WIDTH);
+fn wrapped(content: &str) -> Vec<Line> {
+    let lines = text::wrap(&text::sanitise(content), LINE_WIDTH);
     lines.iter().map(|line| plain(line)).collect()
 }
 
@@ -226,44 +226,44 @@ fn wrapped_field(name: &str, value: &Cell, width: usize) -> Vec<Line> {
 const LINE_WIDTH: usize = 56;
 
 /// Builds a pane's grid. The overview ignores the filter.
-pub fn grid(part: Pane, look: &ViewContext<'_>, filter: &str) -> Grid {
-    let view = match part {
-        Pane::Alarms => return alarms::grid(look),
-        Pane::Queues | Pane::List(View::Now) => return queues::board(look),
-        Pane::Callers => return queues::callers(look),
-        Pane::Agents => return agents::attention_grid(look),
-        Pane::Stuck => return calls::stuck(look),
-        Pane::List(View::Anyone) => return customers::global_search(look, filter),
-        Pane::List(View::Cases) => return cases::grid(look, filter),
-        Pane::List(View::History) => return history::grid(look, filter),
+pub fn grid(pane: Pane, ctx: &ViewContext<'_>, filter: &str) -> Grid {
+    let view = match pane {
+        Pane::Alarms => return alarms::grid(ctx),
+        Pane::Queues | Pane::List(View::Overview) => return queues::dashboard(ctx),
+        Pane::Callers => return queues::callers(ctx),
+        Pane::Agents => return agents::attention_grid(ctx),
+        Pane::Stuck => return calls::stuck_grid(ctx),
+        Pane::List(View::Search) => return customers::global_search(ctx, filter),
+        Pane::List(View::Cases) => return cases::grid(ctx, filter),
+        Pane::List(View::History) => return history::grid(ctx, filter),
         Pane::List(view) => view,
     };
     let grid = match view {
         View::Replay | View::QueueStatistics | View::AgentStatistics | View::Staffing | View::FullText => {
-            return super::past::grid(look, view, filter);
+            return super::past::grid(ctx, view, filter);
         }
-        View::Queues => queues::grid(look),
-        View::Agents => agents::grid(look),
-        View::Calls => calls::grid(look),
-        View::Phones => machines::phones(look),
-        View::Nodes => nodes::grid(look),
-        View::Trunks => trunks::grid(look),
-        View::Unreached => customers::abandoned(look),
-        View::Mailboxes => mailboxes::grid(look),
-        View::Callbacks => customers::callbacks(look),
-        View::Conversations => conversations::grid(look),
-        View::Channels => conversations::channels(look),
-        View::Resources => resource::grid(look),
-        View::Adherence => adherence::grid(look),
-        View::Hours => machines::hours(look),
-        View::Causes => cases::causes(look),
-        View::Campaigns => campaigns::grid(look),
-        View::Steps => steps::grid(look),
-        View::Unwritten => talks::pending_write_backs(look),
-        View::Targets => targets::grid(look),
-        View::Recordings => talks::recordings(look),
-        View::Reviews => reviews::grid(look),
-        View::Now | View::Alarms | View::Anyone | View::Cases | View::History => alarms::grid(look),
+        View::Queues => queues::grid(ctx),
+        View::Agents => agents::grid(ctx),
+        View::Calls => calls::grid(ctx),
+        View::Phones => machines::phones(ctx),
+        View::Nodes => nodes::grid(ctx),
+        View::Trunks => trunks::grid(ctx),
+        View::Abandoned => customers::abandoned(ctx),
+        View::Mailboxes => mailboxes::grid(ctx),
+        View::Callbacks => customers::callbacks(ctx),
+        View::Conversations => conversations::grid(ctx),
+        View::Channels => conversations::channels(ctx),
+        View::Resources => resource::grid(ctx),
+        View::Adherence => adherence::grid(ctx),
+        View::Hours => machines::hours(ctx),
+        View::CallReasons => cases::call_reasons(ctx),
+        View::Campaigns => campaigns::grid(ctx),
+        View::Funnel => steps::grid(ctx),
+        View::WriteBacks => talks::pending_write_backs(ctx),
+        View::Targets => targets::grid(ctx),
+        View::Recordings => talks::recordings(ctx),
+        View::Reviews => reviews::grid(ctx),
+        View::Overview | View::Alarms | View::Search | View::Cases | View::History => alarms::grid(ctx),
     };
     grid.filtered(filter)
 }
@@ -275,10 +275,10 @@ pub fn all_headings() -> impl Iterator<Item = &'static str> {
         &conversations::COLUMNS,
         &conversations::CHANNELS,
         &alarms::COLUMNS,
-        &queues::BOARD,
+        &queues::DASHBOARD,
         &queues::CALLERS,
         &queues::COLUMNS,
-        &agents::NOTICES,
+        &agents::ATTENTION_COLUMNS,
         &agents::COLUMNS,
         &calls::STUCK,
         &calls::COLUMNS,
@@ -288,51 +288,51 @@ pub fn all_headings() -> impl Iterator<Item = &'static str> {
         &machines::HOURS,
         &nodes::COLUMNS,
         &trunks::COLUMNS,
-        &customers::UNREACHED,
+        &customers::ABANDONED,
         &customers::CALLBACKS,
-        &customers::ANYONE,
+        &customers::SEARCH,
         &mailboxes::COLUMNS,
         &targets::COLUMNS,
         &cases::COLUMNS,
-        &cases::CAUSES,
+        &cases::CALL_REASON_COLUMNS,
         &campaigns::COLUMNS,
         &steps::COLUMNS,
-        &talks::UNWRITTEN,
+        &talks::WRITE_BACKS,
         &talks::RECORDINGS,
         &reviews::COLUMNS,
         &history::COLUMNS,
     ];
-    let heads = all.into_iter().flatten().chain(super::past::columns()).map(|column| column.head);
-    heads.filter(|head| !head.is_empty())
+    let headings = all.into_iter().flatten().chain(super::past::columns()).map(|column| column.heading);
+    headings.filter(|heading| !heading.is_empty())
 }
 
 /// The topic that provides the details of this target kind.
 pub fn main_topic(kind: TargetKind) -> Option<Topic> {
     match kind {
         TargetKind::Call => Some(Topic::Calls),
-        TargetKind::Customer => Some(Topic::Card),
-        TargetKind::Talk => Some(Topic::Talk),
+        TargetKind::Customer => Some(Topic::CustomerDetails),
+        TargetKind::Cdr => Some(Topic::Cdr),
         TargetKind::Review => Some(Topic::Review),
-        TargetKind::Talks => Some(Topic::Talks),
+        TargetKind::OutcomeCalls => Some(Topic::OutcomeCalls),
         TargetKind::Conversation | TargetKind::MessageProblem => Some(Topic::Transcript),
         TargetKind::Case => Some(Topic::Case),
         TargetKind::Campaign => Some(Topic::Campaigns),
         TargetKind::LeadList => Some(Topic::LeadLists),
         TargetKind::Tasks => Some(Topic::Tasks),
         TargetKind::Task => Some(Topic::Task),
-        TargetKind::Trial => Some(Topic::Trial),
-        TargetKind::Step | TargetKind::Segment => Some(Topic::Steps),
+        TargetKind::DryRun => Some(Topic::DryRun),
+        TargetKind::FunnelStage | TargetKind::Segment => Some(Topic::Funnel),
         // These come from lists that are already loaded, or detect their removal in another way.
         TargetKind::Alarm
         | TargetKind::Queue
         | TargetKind::Agent
-        | TargetKind::Unreached
+        | TargetKind::Abandoned
         | TargetKind::Callback
         | TargetKind::Mailbox
         | TargetKind::Message
         | TargetKind::Phone
         | TargetKind::Node
-        | TargetKind::Past
+        | TargetKind::Historical
         | TargetKind::Ladder
         | TargetKind::Trunk
         | TargetKind::Resource
@@ -345,90 +345,90 @@ pub fn main_topic(kind: TargetKind) -> Option<Topic> {
 }
 
 /// The lines of a detail page; never empty.
-pub fn detail(target: &Target, look: &ViewContext<'_>) -> Vec<Line> {
-    let lines = known(target, look);
+pub fn detail(target: &Target, ctx: &ViewContext<'_>) -> Vec<Line> {
+    let lines = cached_detail(target, ctx);
     if !lines.is_empty() {
         return lines;
     }
-    let is_coming = main_topic(target.kind).is_some_and(|topic| {
+    let is_loading = main_topic(target.kind).is_some_and(|topic| {
         // For a single object that no longer exists, the server returns an error.
-        Topic::OF_ONE.contains(&topic) || look.model.books.age(topic, look.now).is_none()
+        Topic::TARGET_SCOPED.contains(&topic) || ctx.model.scheduler.age(topic, ctx.now).is_none()
     });
-    if is_coming {
-        return vec![plain(look.translate("loading…"))];
+    if is_loading {
+        return vec![plain(ctx.translate("loading…"))];
     }
     let values = [("thing", target.id.as_str())];
-    vec![plain(&look.format("{thing} no longer exists", &values))]
+    vec![plain(&ctx.format("{thing} no longer exists", &values))]
 }
 
 /// The detail page of a target whose request was rejected: any cached details, then `reason`.
-pub fn rejection_lines(target: &Target, look: &ViewContext<'_>, why: &str) -> Vec<Line> {
+pub fn rejection_lines(target: &Target, ctx: &ViewContext<'_>, reason: &str) -> Vec<Line> {
     // A call in progress has no CDR yet.
-    if target.kind == TargetKind::Talk && look.model.call(&target.id).is_some() {
-        return vec![plain(look.translate("call in progress")).of(TargetKind::Call, &target.id)];
+    if target.kind == TargetKind::Cdr && ctx.model.call(&target.id).is_some() {
+        return vec![plain(ctx.translate("call in progress")).with_target(TargetKind::Call, &target.id)];
     }
-    let mut lines = known(target, look);
-    lines.extend(wrapped(why));
+    let mut lines = cached_detail(target, ctx);
+    lines.extend(wrapped(reason));
     lines
 }
 
 /// The details available for a target; empty if there are none.
-fn known(target: &Target, look: &ViewContext<'_>) -> Vec<Line> {
+fn cached_detail(target: &Target, ctx: &ViewContext<'_>) -> Vec<Line> {
     let id = target.id.as_str();
     match target.kind {
-        TargetKind::Alarm => alarms::detail(look, id),
-        TargetKind::Queue => queues::detail(look, target),
-        TargetKind::Agent => agents::detail(look, target),
-        TargetKind::Call => call::detail(look, id),
-        TargetKind::Unreached => customers::abandoned_detail(look, id),
-        TargetKind::Callback => customers::callback_detail(look, id),
-        TargetKind::Customer => card::card(look, id),
-        TargetKind::Talk => talks::detail(look, id),
-        TargetKind::Review => reviews::detail(look, id),
-        TargetKind::Talks => outcomes::outcome_calls(look, target),
-        TargetKind::Case => cases::detail(look, id),
-        TargetKind::Campaign => campaigns::detail(look, id),
-        TargetKind::LeadList => lead_lists::detail(look, id),
-        TargetKind::Tasks => campaigns::tasks(look, target),
-        TargetKind::Task => campaigns::task(look, id),
-        TargetKind::Trial => campaigns::dry_run(look, id),
-        TargetKind::Step => steps::step(look, id),
-        TargetKind::Segment => steps::segment(look, id),
-        TargetKind::Document => resource::document(look),
-        TargetKind::Mailbox => mailboxes::detail(look, id),
-        TargetKind::Message => mailboxes::voicemail_detail(look, id),
-        TargetKind::Phone => machines::phone(look, id),
-        TargetKind::Conversation | TargetKind::MessageProblem => conversations::detail(look, id),
-        TargetKind::Channel => conversations::channel_detail(look, id),
-        TargetKind::Resource => resource::detail(look, id).unwrap_or_default(),
-        TargetKind::Hours => machines::hours_detail(look, id),
-        TargetKind::Node => nodes::detail(look, id),
-        TargetKind::Trunk => trunks::detail(look, id),
-        TargetKind::Ladder => super::past::ladder::detail(look, id),
-        TargetKind::Past | TargetKind::Cases | TargetKind::List => Vec::new(),
+        TargetKind::Alarm => alarms::detail(ctx, id),
+        TargetKind::Queue => queues::detail(ctx, target),
+        TargetKind::Agent => agents::detail(ctx, target),
+        TargetKind::Call => call::detail(ctx, id),
+        TargetKind::Abandoned => customers::abandoned_detail(ctx, id),
+        TargetKind::Callback => customers::callback_detail(ctx, id),
+        TargetKind::Customer => card::detail(ctx, id),
+        TargetKind::Cdr => talks::detail(ctx, id),
+        TargetKind::Review => reviews::detail(ctx, id),
+        TargetKind::OutcomeCalls => outcomes::outcome_calls(ctx, target),
+        TargetKind::Case => cases::detail(ctx, id),
+        TargetKind::Campaign => campaigns::detail(ctx, id),
+        TargetKind::LeadList => lead_lists::detail(ctx, id),
+        TargetKind::Tasks => campaigns::tasks(ctx, target),
+        TargetKind::Task => campaigns::task(ctx, id),
+        TargetKind::DryRun => campaigns::dry_run(ctx, id),
+        TargetKind::FunnelStage => steps::stage_detail(ctx, id),
+        TargetKind::Segment => steps::segment_detail(ctx, id),
+        TargetKind::Document => resource::document(ctx),
+        TargetKind::Mailbox => mailboxes::detail(ctx, id),
+        TargetKind::Message => mailboxes::voicemail_detail(ctx, id),
+        TargetKind::Phone => machines::phone(ctx, id),
+        TargetKind::Conversation | TargetKind::MessageProblem => conversations::detail(ctx, id),
+        TargetKind::Channel => conversations::channel_detail(ctx, id),
+        TargetKind::Resource => resource::detail(ctx, id).unwrap_or_default(),
+        TargetKind::Hours => machines::hours_detail(ctx, id),
+        TargetKind::Node => nodes::detail(ctx, id),
+        TargetKind::Trunk => trunks::detail(ctx, id),
+        TargetKind::Ladder => super::past::ladder::detail(ctx, id),
+        TargetKind::Historical | TargetKind::Cases | TargetKind::List => Vec::new(),
     }
 }
 
 /// The detail pane of a row, with values wrapped at `width`. It uses only data that the view keeps fresh, so moving
 /// the cursor sends no request.
-pub fn preview(look: &ViewContext<'_>, view: View, (grid, row): (&Grid, &Row), width: usize) -> Vec<Line> {
-    if matches!(view, View::Agents | View::Calls | View::Phones | View::Trunks | View::Unreached) {
-        let lines = known(&row.target, look).into_iter();
+pub fn preview(ctx: &ViewContext<'_>, view: View, (grid, row): (&Grid, &Row), width: usize) -> Vec<Line> {
+    if matches!(view, View::Agents | View::Calls | View::Phones | View::Trunks | View::Abandoned) {
+        let lines = cached_detail(&row.target, ctx).into_iter();
         return lines
-            .flat_map(|line| match &line.shape {
+            .flat_map(|line| match &line.style {
                 LineStyle::Field(name, value) => wrapped_field(name, value, width),
                 LineStyle::Heading(_) | LineStyle::Text(_) => vec![line],
             })
             .collect();
     }
     let mut lines = Vec::new();
-    for (head, value) in grid.heads.iter().zip(&row.cells) {
-        lines.extend(wrapped_field(head, value, width));
+    for (heading, value) in grid.headings.iter().zip(&row.cells) {
+        lines.extend(wrapped_field(heading, value, width));
     }
     if view == View::Queues
-        && let Some(queue) = look.model.queue(&row.target.id)
+        && let Some(queue) = ctx.model.queue(&row.target.id)
     {
-        lines.extend(queues::figures(look, queue));
+        lines.extend(queues::stats_lines(ctx, queue));
     }
     lines
 }
@@ -452,60 +452,60 @@ fn short_label(model: &Model, id: &str, name: Option<&str>) -> String {
         return id.to_owned();
     };
     let mut agents = model.agents.iter();
-    if !agents.any(|one| one.id != id && one.name.as_deref() == Some(name)) {
+    if !agents.any(|agent| agent.id != id && agent.name.as_deref() == Some(name)) {
         return name.to_owned();
     }
-    let own = model.agent(id).and_then(|one| one.extension.as_deref());
-    format!("{name} {}", own.unwrap_or(id))
+    let extension = model.agent(id).and_then(|agent| agent.extension.as_deref());
+    format!("{name} {}", extension.unwrap_or(id))
 }
 
 /// All agents' short labels by id. Calling [`short_label`] per row would be quadratic.
 fn short_labels(model: &Model) -> HashMap<&str, String> {
-    let mut numbers: HashMap<&str, u32> = HashMap::new();
-    for name in model.agents.iter().filter_map(|one| one.name.as_deref()) {
-        *numbers.entry(name).or_default() += 1;
+    let mut name_counts: HashMap<&str, u32> = HashMap::new();
+    for name in model.agents.iter().filter_map(|agent| agent.name.as_deref()) {
+        *name_counts.entry(name).or_default() += 1;
     }
-    let labels = model.agents.iter().map(|one| {
-        let name = one.name.as_deref().filter(|name| !name.is_empty());
+    let labels = model.agents.iter().map(|agent| {
+        let name = agent.name.as_deref().filter(|name| !name.is_empty());
         let label = match name {
-            Some(name) if numbers.get(name) == Some(&1) => name.to_owned(),
-            Some(name) => format!("{name} {}", one.extension.as_deref().unwrap_or(&one.id)),
-            None => one.id.clone(),
+            Some(name) if name_counts.get(name) == Some(&1) => name.to_owned(),
+            Some(name) => format!("{name} {}", agent.extension.as_deref().unwrap_or(&agent.id)),
+            None => agent.id.clone(),
         };
-        (one.id.as_str(), label)
+        (agent.id.as_str(), label)
     });
     labels.collect()
 }
 
 /// An external party's name, or else the number.
-fn outsider(name: Option<&str>, number: &str) -> String {
+fn party_label(name: Option<&str>, number: &str) -> String {
     name.and_then(text::non_empty).unwrap_or(number).to_owned()
 }
 
 /// Like [`party_label`], with a star if the customer has a tier.
-fn starred(tier: Option<&String>, name: Option<&str>, number: &str) -> String {
+fn starred_label(tier: Option<&String>, name: Option<&str>, number: &str) -> String {
     let star = if tier.is_some() { "★" } else { "" };
-    format!("{star}{}", outsider(name, number))
+    format!("{star}{}", party_label(name, number))
 }
 
 /// A target's display name for prompts, since users do not know call ids.
 pub fn target_name(model: &Model, target: &Target) -> String {
     let id = target.id.as_str();
-    let known = match target.kind {
-        TargetKind::Agent => model.agent(id).map(|one| agent_label(one.name.as_deref(), id)),
-        TargetKind::Call | TargetKind::Talk => calls::name(model, id).or_else(|| talks::name(model, id)),
+    let name = match target.kind {
+        TargetKind::Agent => model.agent(id).map(|agent| agent_label(agent.name.as_deref(), id)),
+        TargetKind::Call | TargetKind::Cdr => calls::name(model, id).or_else(|| talks::name(model, id)),
         TargetKind::Conversation | TargetKind::MessageProblem => conversations::name(model, id),
         TargetKind::Resource => resource::name(model, id),
         TargetKind::Case => cases::name(model, id),
-        TargetKind::Campaign | TargetKind::Trial => campaigns::name(model, id),
+        TargetKind::Campaign | TargetKind::DryRun => campaigns::name(model, id),
         TargetKind::LeadList => model.lead_list(id).map(|list| list.name.clone()),
         TargetKind::Task => campaigns::task_name(model, id),
-        TargetKind::Talks => Some(outcomes::name(id).to_owned()),
+        TargetKind::OutcomeCalls => Some(outcomes::name(id).to_owned()),
         TargetKind::Segment => steps::name(model, id),
-        TargetKind::Unreached | TargetKind::Callback | TargetKind::Customer => customers::name(model, target),
+        TargetKind::Abandoned | TargetKind::Callback | TargetKind::Customer => customers::name(model, target),
         TargetKind::Message => {
-            let message = model.messages.iter().find(|one| one.id == id);
-            message.map(|one| one.from.clone())
+            let message = model.messages.iter().find(|message| message.id == id);
+            message.map(|message| message.from.clone())
         }
         // A phone's id also contains its contact address.
         TargetKind::Phone => id.split(' ').next().map(str::to_owned),
@@ -514,33 +514,33 @@ pub fn target_name(model: &Model, target: &Target) -> String {
         | TargetKind::Mailbox
         | TargetKind::Node
         | TargetKind::Trunk
-        | TargetKind::Past
+        | TargetKind::Historical
         | TargetKind::Ladder
         | TargetKind::Review
         | TargetKind::Channel
         | TargetKind::Hours
         | TargetKind::Cases
         | TargetKind::Tasks
-        | TargetKind::Step
+        | TargetKind::FunnelStage
         | TargetKind::Document
         | TargetKind::List => None,
     };
-    text::sanitise(&known.unwrap_or_else(|| id.to_owned())).into_owned()
+    text::sanitise(&name.unwrap_or_else(|| id.to_owned())).into_owned()
 }
 
 /// A target's label in the breadcrumb trail.
-pub fn breadcrumb(model: &Model, words: &Translations, target: &Target) -> String {
+pub fn breadcrumb(model: &Model, translations: &Translations, target: &Target) -> String {
     match target.kind {
-        TargetKind::Ladder if target.id.contains('#') => words.translate("full text").to_owned(),
-        TargetKind::Ladder => words.translate("SIP ladder").to_owned(),
-        TargetKind::Trial => words.translate("dry run").to_owned(),
+        TargetKind::Ladder if target.id.contains('#') => translations.translate("full text").to_owned(),
+        TargetKind::Ladder => translations.translate("SIP ladder").to_owned(),
+        TargetKind::DryRun => translations.translate("dry run").to_owned(),
         TargetKind::Message if mailboxes::is_greeting(model, &target.id) => {
-            words.translate("personal greeting").to_owned()
+            translations.translate("personal greeting").to_owned()
         }
-        TargetKind::Step => words.translate(steps::step_title(&target.id).unwrap_or("")).to_owned(),
+        TargetKind::FunnelStage => translations.translate(steps::stage_title(&target.id).unwrap_or("")).to_owned(),
         TargetKind::Tasks => {
             let state = target.id.split(' ').next().unwrap_or_default();
-            state_label(words, "task", state).to_owned()
+            state_label(translations, "task", state).to_owned()
         }
         _ => target_name(model, target),
     }

@@ -31,14 +31,14 @@ pub static COLUMNS: [Column; 10] = [
     left("ZONE", 6),
 ];
 
-pub fn grid(look: &ViewContext<'_>) -> Grid {
-    let has_zones = look.model.nodes.iter().any(|node| node.zone.is_some());
+pub fn grid(ctx: &ViewContext<'_>) -> Grid {
+    let has_zones = ctx.model.nodes.iter().any(|node| node.zone.is_some());
     let columns = &COLUMNS[..COLUMNS.len() - usize::from(!has_zones)];
-    let rows = look.model.nodes.iter().map(|node| {
+    let rows = ctx.model.nodes.iter().map(|node| {
         let mut cells = vec![
             text_cell(&node.id),
-            look.state_cell(&node.state).tone(tone(&node.state)),
-            look.state_cell(&node.role),
+            ctx.state_cell(&node.state).tone(tone(&node.state)),
+            ctx.state_cell(&node.role),
             optional_number_cell(node.term),
             optional_number_cell(node.applied),
             lag(node.lag),
@@ -49,7 +49,7 @@ pub fn grid(look: &ViewContext<'_>) -> Grid {
         cells.extend(has_zones.then(|| optional_text_cell(node.zone.as_deref())));
         row(TargetKind::Node, &node.id, cells).urgent(node.state == "down")
     });
-    Grid::new(columns, rows.collect(), look.words)
+    Grid::new(columns, rows.collect(), ctx.translations)
 }
 
 /// A release's number, or a development build's fingerprint. The details have the full version.
@@ -80,38 +80,38 @@ impl Gauge {
 }
 
 /// A node's gauges. A small screen drops them from the end.
-pub fn gauges(look: &ViewContext<'_>, node: &Node) -> [Gauge; 7] {
+pub fn gauges(ctx: &ViewContext<'_>, node: &Node) -> [Gauge; 7] {
     let usage = &node.usage;
     let latency = |us: Option<u64>, full_ms: u64| us.map(|us| (us / full_ms, format!("{:.1} ms", us as f64 / 1_000.0)));
-    let host = usage.host_cpu_permille.zip(usage.load_milli).map(|(share, load)| {
+    let host = usage.host_cpu_permille.zip(usage.load_milli).map(|(ratio, load)| {
         let load = format!("{:.1}", load as f64 / 1_000.0);
-        let values = [("cpu", super::percent(share)), ("load", load)];
-        (share, look.format("{cpu} load {load}", &values))
+        let values = [("cpu", super::percent(ratio)), ("load", load)];
+        (ratio, ctx.format("{cpu} load {load}", &values))
     });
     let loss = usage
         .rtp_loss_permille
         .map(|loss| (loss.saturating_mul(1_000) / LOSS_FULL_PERMILLE, format!("{:.1}%", loss as f64 / 10.0)));
     let readings = [
-        (look.translate("host CPU"), host),
-        (look.translate("RTP loss"), loss),
-        (look.translate("memory"), space(usage.memory_bytes, usage.memory_total_bytes)),
-        (look.translate("commit"), latency(usage.commit_us, COMMIT_FULL_MS)),
-        (look.translate("disk"), space(usage.disk_bytes, usage.disk_total_bytes)),
-        (look.translate("peer RTT"), latency(usage.peer_rtt_us, RTT_FULL_MS)),
-        (look.translate("daemon CPU"), usage.cpu_permille.map(|share| (share, super::percent(share)))),
+        (ctx.translate("host CPU"), host),
+        (ctx.translate("RTP loss"), loss),
+        (ctx.translate("memory"), byte_usage(usage.memory_bytes, usage.memory_total_bytes)),
+        (ctx.translate("commit"), latency(usage.commit_us, COMMIT_FULL_MS)),
+        (ctx.translate("disk"), byte_usage(usage.disk_bytes, usage.disk_total_bytes)),
+        (ctx.translate("peer RTT"), latency(usage.peer_rtt_us, RTT_FULL_MS)),
+        (ctx.translate("daemon CPU"), usage.cpu_permille.map(|ratio| (ratio, super::percent(ratio)))),
     ];
     readings.map(|(name, reading)| {
         let (permille, text) = reading.unzip();
-        Gauge { name: name.to_owned(), permille, text: text.unwrap_or_else(|| look.translate("unknown").to_owned()) }
+        Gauge { name: name.to_owned(), permille, text: text.unwrap_or_else(|| ctx.translate("unknown").to_owned()) }
     })
 }
 
 /// The fraction in use, and its reading.
-fn space(used: Option<u64>, total: Option<u64>) -> Option<(u64, String)> {
-    let share = used?.saturating_mul(1_000).checked_div(total?)?;
+fn byte_usage(used: Option<u64>, total: Option<u64>) -> Option<(u64, String)> {
+    let ratio = used?.saturating_mul(1_000).checked_div(total?)?;
     let [used, total] = [used?, total?].map(|bytes| bytes as f64 / f64::from(1_u32 << 30));
     let decimals = usize::from(total < 100.0);
-    Some((share, format!("{used:.decimals$}/{total:.decimals$} GiB")))
+    Some((ratio, format!("{used:.decimals$}/{total:.decimals$} GiB")))
 }
 
 fn tone(state: &str) -> Tone {
@@ -124,32 +124,32 @@ fn tone(state: &str) -> Tone {
 }
 
 fn lag(entries: Option<u64>) -> Cell {
-    let far = entries.is_some_and(|entries| entries > limits::LAG_MAX);
-    optional_number_cell(entries).tone(Tone::Warn.when(far))
+    let is_lagging = entries.is_some_and(|entries| entries > limits::LAG_MAX);
+    optional_number_cell(entries).tone(Tone::Warn.when(is_lagging))
 }
 
 /// A node with the service addresses it holds.
-pub fn detail(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
-    let Some(node) = look.model.nodes.iter().find(|node| node.id == id) else {
+pub fn detail(ctx: &ViewContext<'_>, id: &str) -> Vec<Line> {
+    let Some(node) = ctx.model.nodes.iter().find(|node| node.id == id) else {
         return Vec::new();
     };
     let mut lines = vec![
         heading(id),
-        look.field("state", look.state_cell(&node.state).tone(tone(&node.state))),
-        look.field("role", look.state_cell(&node.role)),
-        look.field("address", text_cell(&node.address)),
-        look.field("term", optional_number_cell(node.term)),
-        look.field("applied", optional_number_cell(node.applied)),
-        look.field("lag", lag(node.lag)),
-        look.field("calls", number_cell(node.calls)),
-        look.field("version", optional_text_cell(node.version.as_deref())),
-        look.field("state hash", optional_text_cell(node.state_hash.as_deref())),
+        ctx.field("state", ctx.state_cell(&node.state).tone(tone(&node.state))),
+        ctx.field("role", ctx.state_cell(&node.role)),
+        ctx.field("address", text_cell(&node.address)),
+        ctx.field("term", optional_number_cell(node.term)),
+        ctx.field("applied", optional_number_cell(node.applied)),
+        ctx.field("lag", lag(node.lag)),
+        ctx.field("calls", number_cell(node.calls)),
+        ctx.field("version", optional_text_cell(node.version.as_deref())),
+        ctx.field("state hash", optional_text_cell(node.state_hash.as_deref())),
     ];
-    lines.extend(node.zone.as_deref().map(|zone| look.field("zone", text_cell(zone))));
-    lines.extend(gauges(look, node).map(|gauge| field(&gauge.name, text_cell(&gauge.text).tone(gauge.tone()))));
+    lines.extend(node.zone.as_deref().map(|zone| ctx.field("zone", text_cell(zone))));
+    lines.extend(gauges(ctx, node).map(|gauge| field(&gauge.name, text_cell(&gauge.text).tone(gauge.tone()))));
     lines.extend(node.detail.as_deref().map(plain));
-    lines.push(heading(look.translate("Service addresses")));
-    let cluster = look.model.cluster.iter();
+    lines.push(heading(ctx.translate("Service addresses")));
+    let cluster = ctx.model.cluster.iter();
     let held = cluster.flat_map(|cluster| &cluster.service_addresses);
     for address in held.filter(|address| address.node.as_deref() == Some(id)) {
         let values = [
@@ -159,8 +159,8 @@ pub fn detail(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
             ("zone", address.preferred_zone.clone().unwrap_or_default()),
         ];
         let line = match address.preferred_zone {
-            Some(_) => look.format("{address}  epoch {epoch}  {calls} calls  prefers {zone}", &values),
-            None => look.format("{address}  epoch {epoch}  {calls} calls", &values),
+            Some(_) => ctx.format("{address}  epoch {epoch}  {calls} calls  prefers {zone}", &values),
+            None => ctx.format("{address}  epoch {epoch}  {calls} calls", &values),
         };
         lines.push(plain(&line));
     }

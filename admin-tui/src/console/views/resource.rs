@@ -17,102 +17,102 @@ const NAME_WIDTH_MAX: usize = 30;
 pub static INDEX: [Column; 2] = [priority_column("RESOURCE", 16), left("API PATH", 20)];
 
 /// The open list, or else the index.
-pub fn grid(look: &ViewContext<'_>) -> Grid {
-    let open = look.model.resources.stack.last();
-    let Some((listing, table)) = open.and_then(|one| Some((one, one.entry.table.as_ref()?))) else {
-        return index(look);
+pub fn grid(ctx: &ViewContext<'_>) -> Grid {
+    let open = ctx.model.resources.stack.last();
+    let Some((listing, table)) = open.and_then(|listing| Some((listing, listing.entry.table.as_ref()?))) else {
+        return index(ctx);
     };
-    let rows = listing.rows().map(|(id, item)| {
-        let cells = table.fields.iter().map(|name| column_cell(look, name, &item[name]));
-        let has_alarm = listing.entry.alarm().is_some_and(|code| talks::alarm(look, code, id).is_some());
+    let rows = listing.rows().map(|(id, record)| {
+        let cells = table.fields.iter().map(|name| column_cell(ctx, name, &record[name]));
+        let has_alarm = listing.entry.alarm().is_some_and(|code| talks::alarm(ctx, code, id).is_some());
         let has_failed =
-            matches!(item["state"].as_str(), Some("failed" | "unknown")) || item["restarts"].as_u64() > Some(0);
+            matches!(record["state"].as_str(), Some("failed" | "unknown")) || record["restarts"].as_u64() > Some(0);
         row(TargetKind::Resource, id, cells.collect()).with_alias(Some(id)).urgent(has_alarm || has_failed)
     });
     let mut rows: Vec<_> = rows.collect();
     if !listing.is_paged() {
         rows.sort_by_key(|row| !row.is_urgent);
     }
-    let mut grid = Grid::new(&table.columns, rows, look.words);
-    grid.heads = table
+    let mut grid = Grid::new(&table.columns, rows, ctx.translations);
+    grid.headings = table
         .fields
         .iter()
-        .map(|name| labels::among(name, table.properties.iter().map(|one| &one.name), look.words).to_uppercase())
+        .map(|name| labels::field_in_row(name, table.properties.iter().map(|property| &property.name), ctx.translations).to_uppercase())
         .collect();
     grid.truncated(listing.has_more())
 }
 
-fn index(look: &ViewContext<'_>) -> Grid {
-    let mut lists: Vec<_> = catalogue::lists().filter(|list| look.model.permissions.allows(list.operation)).collect();
+fn index(ctx: &ViewContext<'_>) -> Grid {
+    let mut lists: Vec<_> = catalogue::lists().filter(|list| ctx.model.permissions.allows(list.operation)).collect();
     lists.sort_by_key(|list| list.title.to_lowercase());
     let rows = lists.into_iter().map(|list| {
-        let cells = vec![text_cell(labels::title(list, look.words)), text_cell(list.operation.path).tone(Tone::Dim)];
+        let cells = vec![text_cell(labels::title(list, ctx.translations)), text_cell(list.operation.path).tone(Tone::Dim)];
         row(TargetKind::List, &list.title, cells)
     });
-    Grid::new(&INDEX, rows.collect(), look.words)
+    Grid::new(&INDEX, rows.collect(), ctx.translations)
 }
 
-fn column_cell(look: &ViewContext<'_>, name: &str, value: &Value) -> Cell {
+fn column_cell(ctx: &ViewContext<'_>, name: &str, value: &Value) -> Cell {
     let time = value.as_str().filter(|_| labels::is_time(name));
     match time.and_then(|time| time.parse::<jiff::Timestamp>().ok()) {
-        Some(time) => text_cell(&time.to_zoned(look.model.zone()).strftime("%Y-%m-%d %H:%M").to_string())
+        Some(time) => text_cell(&time.to_zoned(ctx.model.zone()).strftime("%Y-%m-%d %H:%M").to_string())
             .with_sort_key(time.as_millisecond().unsigned_abs()),
         // Shifts are in local time already.
-        None => time.map_or_else(|| value_cell(look, name, value), |time| text_cell(&time.replacen('T', " ", 1))),
+        None => time.map_or_else(|| value_cell(ctx, name, value), |time| text_cell(&time.replacen('T', " ", 1))),
     }
 }
 
-fn value_cell(look: &ViewContext<'_>, name: &str, value: &Value) -> Cell {
-    let shown = render::cell(name, value);
+fn value_cell(ctx: &ViewContext<'_>, name: &str, value: &Value) -> Cell {
+    let rendered = render::cell(name, value);
     match value {
-        Value::String(time) if labels::is_time(name) => look.time_cell(time),
-        Value::String(_) if matches!(name, "state" | "status") => text_cell(&labels::state(&shown, look.words)),
-        Value::String(_) => text_cell(labels::value(name, &shown, look.words)),
-        Value::Bool(_) => text_cell(look.translate(&shown)),
+        Value::String(time) if labels::is_time(name) => ctx.time_cell(time),
+        Value::String(_) if matches!(name, "state" | "status") => text_cell(&labels::state(&rendered, ctx.translations)),
+        Value::String(_) => text_cell(labels::value(name, &rendered, ctx.translations)),
+        Value::Bool(_) => text_cell(ctx.translate(&rendered)),
         Value::Number(number) => {
             // Order-preserving mapping from `f64` to `u64`.
             let bits = number.as_f64().unwrap_or_default().to_bits();
-            text_cell(&shown).with_sort_key(if bits >> 63 == 0 { bits | (1 << 63) } else { !bits })
+            text_cell(&rendered).with_sort_key(if bits >> 63 == 0 { bits | (1 << 63) } else { !bits })
         }
-        _ if shown == "-" => text_cell(&shown).tone(Tone::Dim),
-        _ => text_cell(&shown),
+        _ if rendered == "-" => text_cell(&rendered).tone(Tone::Dim),
+        _ => text_cell(&rendered),
     }
 }
 
 /// A row's id, preceded by its name or first column if the id is opaque.
 pub fn name(model: &Model, id: &str) -> Option<String> {
     let listing = model.resources.stack.last()?;
-    let (item, first) = (listing.row(id)?, listing.entry.table.as_ref()?.fields.first()?);
-    let field = if item["name"].is_string() { "name" } else { first.as_str() };
-    let name = item[field].as_str().filter(|name| !name.is_empty() && !labels::is_time(field))?;
+    let (record, first) = (listing.row(id)?, listing.entry.table.as_ref()?.fields.first()?);
+    let field = if record["name"].is_string() { "name" } else { first.as_str() };
+    let name = record[field].as_str().filter(|name| !name.is_empty() && !labels::is_time(field))?;
     (!listing.entry.key().iter().any(|key| key == field))
         .then(|| format!("{} {id}", text::fit(name, NAME_WIDTH_MAX).trim_end()))
 }
 
 /// All fields of a row, its columns first.
-pub fn detail(look: &ViewContext<'_>, id: &str) -> Option<Vec<Line>> {
-    let listing = look.model.resources.stack.last()?;
-    let (item, table) = (listing.row(id)?, listing.entry.table.as_ref()?);
+pub fn detail(ctx: &ViewContext<'_>, id: &str) -> Option<Vec<Line>> {
+    let listing = ctx.model.resources.stack.last()?;
+    let (record, table) = (listing.row(id)?, listing.entry.table.as_ref()?);
     let mut lines = vec![heading(id)];
-    lines.extend(listing.entry.alarm().into_iter().flat_map(|code| talks::alarm_lines(look, code, id)));
+    lines.extend(listing.entry.alarm().into_iter().flat_map(|code| talks::alarm_lines(ctx, code, id)));
     let noun = listing.entry.operation.name.strip_suffix(" list");
     if let Some(kind) = noun.and_then(rows::linked_kind) {
-        lines.push(plain(look.translate("open its page")).of(kind, id));
+        lines.push(plain(ctx.translate("open its page")).with_target(kind, id));
     }
-    let declared = table.properties.iter().map(|one| &one.name);
+    let declared = table.properties.iter().map(|property| &property.name);
     let order: Vec<&String> = table.fields.iter().chain(declared).collect();
-    describe(look, item, &order, &mut lines);
+    describe(ctx, record, &order, &mut lines);
     Some(lines)
 }
 
 /// The inspected response or row.
-pub fn document(look: &ViewContext<'_>) -> Vec<Line> {
+pub fn document(ctx: &ViewContext<'_>) -> Vec<Line> {
     let mut lines = Vec::new();
-    describe(look, &look.model.resources.document, &[], &mut lines);
+    describe(ctx, &ctx.model.resources.document, &[], &mut lines);
     if lines.len() >= LINES_MAX {
-        lines.push(plain(look.translate("truncated: use the CLI for the full result")));
+        lines.push(plain(ctx.translate("truncated: use the CLI for the full result")));
     } else if lines.is_empty() {
-        lines.push(plain(look.translate("none")));
+        lines.push(plain(ctx.translate("none")));
     }
     lines
 }
@@ -125,22 +125,22 @@ fn is_nested(value: &Value) -> bool {
     }
 }
 
-fn describe(look: &ViewContext<'_>, value: &Value, order: &[&String], lines: &mut Vec<Line>) {
+fn describe(ctx: &ViewContext<'_>, value: &Value, order: &[&String], lines: &mut Vec<Line>) {
     match value {
         _ if lines.len() >= LINES_MAX => {}
         Value::Object(fields) => {
             let names = fields.keys().collect::<Vec<_>>();
             let mut fields: Vec<_> = fields.iter().filter(|(name, _)| *name != "cursor").collect();
             fields.sort_by_key(|(name, value)| {
-                (is_nested(value), order.iter().position(|one| one == name).unwrap_or(usize::MAX))
+                (is_nested(value), order.iter().position(|ordered_name| ordered_name == name).unwrap_or(usize::MAX))
             });
             for (name, value) in fields {
                 if is_nested(value) {
-                    lines.push(heading(&labels::field(name, look.words)));
-                    describe(look, value, &[], lines);
+                    lines.push(heading(&labels::field(name, ctx.translations)));
+                    describe(ctx, value, &[], lines);
                 } else {
-                    let label = labels::among(name, names.iter().copied(), look.words);
-                    lines.extend(field_lines(look, name, &label, value));
+                    let label = labels::field_in_row(name, names.iter().copied(), ctx.translations);
+                    lines.extend(field_lines(ctx, name, &label, value));
                 }
             }
         }
@@ -149,7 +149,7 @@ fn describe(look: &ViewContext<'_>, value: &Value, order: &[&String], lines: &mu
                 if index > 0 && item.is_object() && lines.len() < LINES_MAX {
                     lines.push(plain(""));
                 }
-                describe(look, item, &[], lines);
+                describe(ctx, item, &[], lines);
             }
         }
         Value::Array(items) => {
@@ -160,10 +160,10 @@ fn describe(look: &ViewContext<'_>, value: &Value, order: &[&String], lines: &mu
     }
 }
 
-fn field_lines(look: &ViewContext<'_>, name: &str, label: &str, value: &Value) -> Vec<Line> {
-    let (label, cell) = (text_cell(label).text, value_cell(look, name, value));
+fn field_lines(ctx: &ViewContext<'_>, name: &str, label: &str, value: &Value) -> Vec<Line> {
+    let (label, cell) = (text_cell(label).text, value_cell(ctx, name, value));
     if let Some((kind, id)) = rows::linked_kind(name).zip(value.as_str()) {
-        return vec![field(&label, cell).of(kind, id)];
+        return vec![field(&label, cell).with_target(kind, id)];
     }
     if text::width(&cell.text) <= LINE_WIDTH {
         return vec![field(&label, cell)];

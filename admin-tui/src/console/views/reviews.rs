@@ -19,24 +19,24 @@ pub static COLUMNS: [Column; 6] = [
 ];
 
 /// Disputes, then the latest reviews.
-pub fn grid(look: &ViewContext<'_>) -> Grid {
-    let rows = look.model.reviews.iter().map(|review| {
+pub fn grid(ctx: &ViewContext<'_>) -> Grid {
+    let rows = ctx.model.reviews.iter().map(|review| {
         let cells = vec![
-            text_cell(&format!("{:.16}", look.model.local_time(&review.started_at))),
+            text_cell(&format!("{:.16}", ctx.model.local_time(&review.started_at))),
             text_cell(&agent_label(review.agent_name.as_deref(), &review.agent)),
             optional_text_cell(review.queue.as_deref()),
-            state(look, review),
+            state(ctx, review),
             score(review),
             text_cell(&review.origins.join(" ")),
         ];
         row(TargetKind::Review, &review.id, cells)
     });
-    Grid::new(&COLUMNS, rows.collect(), look.words)
+    Grid::new(&COLUMNS, rows.collect(), ctx.translations)
 }
 
-fn state(look: &ViewContext<'_>, review: &ReviewSummary) -> Cell {
+fn state(ctx: &ViewContext<'_>, review: &ReviewSummary) -> Cell {
     let tone = Tone::Warn.when(review.state == "disputed");
-    text_cell(&look.scoped_state_label("review", &review.state)).tone(tone)
+    text_cell(&ctx.scoped_state_label("review", &review.state)).tone(tone)
 }
 
 fn score(review: &ReviewSummary) -> Cell {
@@ -48,34 +48,34 @@ fn score(review: &ReviewSummary) -> Cell {
 }
 
 /// A review with its ratings, comments and replies.
-pub fn detail(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
-    let Some(review) = look.model.review.as_ref().filter(|review| review.summary.id == id) else {
+pub fn detail(ctx: &ViewContext<'_>, id: &str) -> Vec<Line> {
+    let Some(review) = ctx.model.review.as_ref().filter(|review| review.summary.id == id) else {
         return Vec::new();
     };
     let summary = &review.summary;
-    let contact = look.field("interaction", text_cell(&summary.contact));
+    let contact = ctx.field("interaction", text_cell(&summary.contact));
     let mut lines = vec![
         heading(&agent_label(summary.agent_name.as_deref(), &summary.agent)),
-        look.field("state", state(look, summary)),
-        look.field("score", score(summary)),
+        ctx.field("state", state(ctx, summary)),
+        ctx.field("score", score(summary)),
         match summary.contact.split_once('_') {
-            Some(("call", _)) => contact.of(TargetKind::Talk, &summary.contact),
-            Some(("int", _)) => contact.of(TargetKind::Conversation, &summary.contact),
+            Some(("call", _)) => contact.with_target(TargetKind::Cdr, &summary.contact),
+            Some(("int", _)) => contact.with_target(TargetKind::Conversation, &summary.contact),
             _ => contact,
         },
         heading(&review.form.title),
     ];
-    let criteria = review.form.criteria.iter().map(|one| format!("{}  {}", ratings(review, one), one.title));
+    let criteria = review.form.criteria.iter().map(|criterion| format!("{}  {}", ratings(review, criterion), criterion.title));
     lines.extend(criteria.flat_map(|text| wrapped(text.trim())));
     let scores =
-        review.evaluations.iter().map(|one| format!("{}: {} {}", one.by, percent(one.score_permille), one.feedback));
+        review.evaluations.iter().map(|evaluation| format!("{}: {} {}", evaluation.by, percent(evaluation.score_permille), evaluation.feedback));
     let replies = review
         .replies
         .iter()
-        .map(|one| format!("{} ({}) {}", one.by, look.scoped_state_label("review", &one.kind), one.text));
+        .map(|reply| format!("{} ({}) {}", reply.by, ctx.scoped_state_label("review", &reply.kind), reply.text));
     let feedback: Vec<String> = scores.chain(review.comments.iter().map(comment_line)).chain(replies).collect();
     if !feedback.is_empty() {
-        lines.push(heading(look.translate("Feedback")));
+        lines.push(heading(ctx.translate("Feedback")));
     }
     lines.extend(feedback.iter().flat_map(|text| text.lines()).flat_map(wrapped));
     lines

@@ -3,9 +3,9 @@
 use strowger_api::Alarm;
 
 use super::cases::{agent_display_name, indented};
-use super::{Line, ViewContext, heading, outsider, plain, wrapped};
+use super::{Line, ViewContext, heading, party_label, plain, wrapped};
 use crate::console::grid::{
-    Column, Grid, duration_cell, left, optional_text_cell, ranked_cell, right, row, text_cell as cell,
+    Column, Grid, duration_cell, left, optional_text_cell, formatted_cell, right, row, text_cell as cell,
 };
 use crate::console::model::Model;
 use crate::console::target::TargetKind;
@@ -15,9 +15,9 @@ use crate::limits;
 /// Alarm code: a report is missing.
 pub const REPORT_MISSING: &str = "SW0674";
 /// Alarm code: write-backs to the external CRM are failing.
-pub const CALLS_UNWRITTEN: &str = "SW0665";
+pub const WRITE_BACK_FAILING: &str = "SW0665";
 
-pub static UNWRITTEN: [Column; 5] =
+pub static WRITE_BACKS: [Column; 5] =
     [left("SYSTEM", 10), left("CUSTOMER", 16), right("PENDING", 6), left("AGENT", 10), left("PROBLEM", 20)];
 
 pub static RECORDINGS: [Column; 7] = [
@@ -31,94 +31,94 @@ pub static RECORDINGS: [Column; 7] = [
 ];
 
 /// Calls awaiting write-back to the external CRM, oldest first.
-pub fn pending_write_backs(look: &ViewContext<'_>) -> Grid {
-    let rows = look.model.unwritten.iter().map(|call| {
+pub fn pending_write_backs(ctx: &ViewContext<'_>) -> Grid {
+    let rows = ctx.model.write_backs.iter().map(|call| {
         let cells = vec![
             cell(&call.crm),
-            cell(&outsider(call.name.as_deref(), &call.number)),
-            ranked_cell(look.since(&call.since_at), |ms| look.format_duration(ms)),
-            look.agent_cell(call.agent.as_deref()),
-            optional_text_cell(alarm(look, CALLS_UNWRITTEN, &call.crm).map(|one| one.what.as_str())),
+            cell(&party_label(call.name.as_deref(), &call.number)),
+            formatted_cell(ctx.since(&call.since_at), |ms| ctx.format_duration(ms)),
+            ctx.agent_cell(call.agent.as_deref()),
+            optional_text_cell(alarm(ctx, WRITE_BACK_FAILING, &call.crm).map(|alarm| alarm.what.as_str())),
         ];
-        row(TargetKind::Talk, &call.call, cells).with_alias(Some(&call.number))
+        row(TargetKind::Cdr, &call.call, cells).with_alias(Some(&call.number))
     });
-    Grid::new(&UNWRITTEN, rows.collect(), look.words)
+    Grid::new(&WRITE_BACKS, rows.collect(), ctx.translations)
 }
 
 /// Call recordings with their scores, newest first. Caller input recorded by an IVR flow is excluded.
-pub fn recordings(look: &ViewContext<'_>) -> Grid {
-    let all = &look.model.recordings;
-    let talks = all.iter().filter(|one| one.answers.is_none());
-    let rows = talks.map(|one| {
-        let agents = one.agents.iter().map(|id| agent_display_name(look.model, id));
+pub fn recordings(ctx: &ViewContext<'_>) -> Grid {
+    let all = &ctx.model.recordings;
+    let call_recordings = all.iter().filter(|recording| recording.variable.is_none());
+    let rows = call_recordings.map(|recording| {
+        let agents = recording.agents.iter().map(|id| agent_display_name(ctx.model, id));
         let agents: Vec<String> = agents.collect();
-        let mark = one.review.as_ref();
-        let mark = mark.map(|review| format!("{} {}", review.mark, review.text));
+        let score = recording.review.as_ref();
+        let score = score.map(|review| format!("{} {}", review.score, review.text));
         let cells = vec![
-            super::history::started(look, &one.began_at),
-            cell(&outsider(one.name.as_deref(), &one.from)),
-            duration_cell(one.length_ms),
+            super::history::started(ctx, &recording.began_at),
+            cell(&party_label(recording.name.as_deref(), &recording.from)),
+            duration_cell(recording.length_ms),
             cell(&agents.join(", ")),
-            optional_text_cell(one.outcome.as_deref()),
-            optional_text_cell(mark.as_deref()),
-            optional_text_cell(one.queue.as_deref()),
+            optional_text_cell(recording.outcome.as_deref()),
+            optional_text_cell(score.as_deref()),
+            optional_text_cell(recording.queue.as_deref()),
         ];
-        let unshown = format!("{} {} {}", one.from, one.to, look.model.local_time(&one.began_at));
-        row(TargetKind::Talk, &one.call, cells).with_alias(Some(&unshown))
+        let alias = format!("{} {} {}", recording.from, recording.to, ctx.model.local_time(&recording.began_at));
+        row(TargetKind::Cdr, &recording.call, cells).with_alias(Some(&alias))
     });
     let has_more = all.len() >= limits::RECORDINGS_SHOWN;
-    Grid::new(&RECORDINGS, rows.collect(), look.words).truncated(has_more)
+    Grid::new(&RECORDINGS, rows.collect(), ctx.translations).truncated(has_more)
 }
 
 /// A completed call, with the agents' notes.
-pub fn detail(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
-    let Some(talk) = look.model.talk.as_deref().filter(|talk| talk.call == id) else {
+pub fn detail(ctx: &ViewContext<'_>, id: &str) -> Vec<Line> {
+    let Some(cdr) = ctx.model.cdr.as_deref().filter(|cdr| cdr.call == id) else {
         return Vec::new();
     };
-    let mut lines = vec![heading(&name(look.model, id).unwrap_or_default())];
+    let mut lines = vec![heading(&name(ctx.model, id).unwrap_or_default())];
     // The write-back list has no room for the full reason.
-    let owed = look.model.unwritten.iter().find(|one| one.call == id);
-    let reason = owed.map(|one| alarm_lines(look, CALLS_UNWRITTEN, &one.crm));
+    let pending = ctx.model.write_backs.iter().find(|write_back| write_back.call == id);
+    let reason = pending.map(|write_back| alarm_lines(ctx, WRITE_BACK_FAILING, &write_back.crm));
     lines.extend(reason.into_iter().flatten());
     lines.extend([
-        look.field("from", cell(&talk.from)),
-        look.field("to", cell(&talk.to)),
-        look.field("started", look.time_cell(&talk.started_at)),
-        look.field("wait", duration_cell(talk.wait_ms)),
-        look.field("talk time", duration_cell(Some(talk.talk_ms))),
-        look.field("result", look.state_cell(&talk.disposition)),
+        ctx.field("from", cell(&cdr.from)),
+        ctx.field("to", cell(&cdr.to)),
+        ctx.field("started", ctx.time_cell(&cdr.started_at)),
+        ctx.field("wait", duration_cell(cdr.wait_ms)),
+        ctx.field("talk time", duration_cell(Some(cdr.talk_ms))),
+        ctx.field("result", ctx.state_cell(&cdr.disposition)),
     ]);
-    if let Some(customer) = &talk.customer {
-        let who = cell(&outsider(talk.name.as_deref(), customer));
-        lines.push(look.field("customer", who).of(TargetKind::Customer, customer));
+    if let Some(customer) = &cdr.customer {
+        let who = cell(&party_label(cdr.name.as_deref(), customer));
+        lines.push(ctx.field("customer", who).with_target(TargetKind::Customer, customer));
     }
-    lines.extend(look.link(english("queue"), TargetKind::Queue, talk.queue.as_deref()));
-    if let Some(agent) = &talk.agent {
-        lines.push(look.field("agent", look.agent_cell(Some(agent))).of(TargetKind::Agent, agent));
+    lines.extend(ctx.link(english("queue"), TargetKind::Queue, cdr.queue.as_deref()));
+    if let Some(agent) = &cdr.agent {
+        lines.push(ctx.field("agent", ctx.agent_cell(Some(agent))).with_target(TargetKind::Agent, agent));
     }
-    let summary = &talk.summary;
+    let summary = &cdr.summary;
     let outcome = summary.outcome.as_deref();
     let offer = summary.offer.as_ref().and_then(|offer| offer.result.as_deref());
-    lines.extend(outcome.map(|outcome| look.field("outcome", cell(outcome))));
-    lines.extend(offer.map(|result| look.field("offer", look.state_cell(result))));
+    lines.extend(outcome.map(|outcome| ctx.field("outcome", cell(outcome))));
+    lines.extend(offer.map(|result| ctx.field("offer", ctx.state_cell(result))));
     if let Some(script) = &summary.script {
-        lines.push(heading(look.translate("Script")));
+        lines.push(heading(ctx.translate("Script")));
         lines.extend(indented(script));
     }
-    let recording = if talk.recordings.is_empty() {
-        let is_refused = talk.recording_refused;
-        is_refused.then(|| look.translate("caller opted out"))
+    let recording = if cdr.recordings.is_empty() {
+        let is_refused = cdr.recording_refused;
+        is_refused.then(|| ctx.translate("caller opted out"))
     } else {
-        Some(look.translate("press h to play"))
+        Some(ctx.translate("press h to play"))
     };
-    lines.extend(recording.map(|words| look.field("recording", cell(words))));
+    lines.extend(recording.map(|status| ctx.field("recording", cell(status))));
     if !summary.notes.is_empty() {
-        lines.push(heading(look.translate("Notes")));
+        lines.push(heading(ctx.translate("Notes")));
     }
     for note in &summary.notes {
         let by = note.agent.as_deref().unwrap_or(&note.by);
-        let by = agent_display_name(look.model, by);
-        lines.push(plain(&format!("{}  {by}", look.model.local_time(&note.at))));
+        let by = agent_display_name(ctx.model, by);
+        lines.push(plain(&format!("{}  {by}", ctx.model.local_time(&note.at))));
         lines.extend(indented(&note.text));
     }
     lines
@@ -126,31 +126,31 @@ pub fn detail(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
 
 /// A completed call's display name, from its parties.
 pub fn name(model: &Model, id: &str) -> Option<String> {
-    let talk = model.cdr(id).map(|talk| {
+    let cdr = model.cdr(id).map(|cdr| {
         let mut agents = model.agents.iter();
-        let calls = agents.any(|agent| agent.extension.as_ref() == Some(&talk.from));
-        let name = talk.name.as_ref();
-        if calls {
-            return (&talk.from, None, name.unwrap_or(&talk.to));
+        let is_outbound = agents.any(|agent| agent.extension.as_ref() == Some(&cdr.from));
+        let name = cdr.name.as_ref();
+        if is_outbound {
+            return (&cdr.from, None, name.unwrap_or(&cdr.to));
         }
-        let from = name.unwrap_or(&talk.from);
-        (from, talk.agent.as_ref(), &talk.to)
+        let from = name.unwrap_or(&cdr.from);
+        (from, cdr.agent.as_ref(), &cdr.to)
     });
-    let recorded = model.recordings.iter().find(|one| one.call == id);
-    let recorded = recorded.map(|one| (&one.from, one.agents.last(), &one.to));
-    let (from, agent, to) = talk.or(recorded)?;
+    let recorded = model.recordings.iter().find(|recording| recording.call == id);
+    let recorded = recorded.map(|recording| (&recording.from, recording.agents.last(), &recording.to));
+    let (from, agent, to) = cdr.or(recorded)?;
     let other = agent.map_or_else(|| to.clone(), |agent| agent_display_name(model, agent));
     Some(format!("{from} – {other}"))
 }
 
-pub(super) fn alarm<'a>(look: &ViewContext<'a>, code: &str, about: &str) -> Option<&'a Alarm> {
-    let mut alarms = look.model.board.alarms.iter();
-    alarms.find(|alarm| alarm.code == code && alarm.about.iter().any(|name| name == about))
+pub(super) fn alarm<'a>(ctx: &ViewContext<'a>, code: &str, entity: &str) -> Option<&'a Alarm> {
+    let mut alarms = ctx.model.dashboard.alarms.iter();
+    alarms.find(|alarm| alarm.code == code && alarm.entities.iter().any(|name| name == entity))
 }
 
 /// The full text of the alarm with this code and entity, if there is one.
-pub fn alarm_lines(look: &ViewContext<'_>, code: &str, about: &str) -> Vec<Line> {
-    let texts = alarm(look, code, about).map(|one| [&one.what, &one.next]);
+pub fn alarm_lines(ctx: &ViewContext<'_>, code: &str, entity: &str) -> Vec<Line> {
+    let texts = alarm(ctx, code, entity).map(|alarm| [&alarm.what, &alarm.next]);
     let texts = texts.into_iter().flatten();
     texts.flat_map(|text| wrapped(text)).collect()
 }

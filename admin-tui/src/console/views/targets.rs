@@ -25,8 +25,8 @@ pub static COLUMNS: [Column; 7] = [
 ];
 
 /// Targets, breached ones first, each followed by the canaries that it guards.
-pub fn grid(look: &ViewContext<'_>) -> Grid {
-    let (targets, canaries) = &look.model.targets;
+pub fn grid(ctx: &ViewContext<'_>) -> Grid {
+    let (targets, canaries) = &ctx.model.targets;
     let mut targets: Vec<&KpiTarget> = targets.iter().collect();
     targets.sort_by_key(|target| target.state != "breached");
     let mut rows = Vec::new();
@@ -34,45 +34,45 @@ pub fn grid(look: &ViewContext<'_>) -> Grid {
         let bound = if target.metric == "abandonment" { '≤' } else { '≥' };
         let cells = vec![
             text_cell(&target.name),
-            state(look, &target.state),
+            state(ctx, &target.state),
             text_cell(&format!("{bound}{}", text::format_percent(target.goal_permille))),
-            share(target.value_permille),
-            share(target.today_permille),
+            percent_cell(target.value_permille),
+            percent_cell(target.today_permille),
             number_cell(target.sample),
             text_cell(&target.owner),
         ];
-        rows.push(row(TargetKind::Talks, &format!("target\t{}", target.name), cells));
+        rows.push(row(TargetKind::OutcomeCalls, &format!("target\t{}", target.name), cells));
         for canary in canaries {
             let result = canary.targets.iter().find(|result| result.target == target.name);
-            rows.extend(result.map(|result| canary_row(look, canary, result)));
+            rows.extend(result.map(|result| canary_row(ctx, canary, result)));
         }
     }
-    Grid::new(&COLUMNS, rows, look.words)
+    Grid::new(&COLUMNS, rows, ctx.translations)
 }
 
-fn canary_row(look: &ViewContext<'_>, canary: &Canary, result: &CanaryResult) -> Row {
+fn canary_row(ctx: &ViewContext<'_>, canary: &Canary, result: &CanaryResult) -> Row {
     let cells = vec![
-        text_cell(&format!("└ {}", look.format("canary {name}", &[("name", &canary.name)]))),
-        state(look, if canary.reason.is_some() { &canary.state } else { &result.state }),
+        text_cell(&format!("└ {}", ctx.format("canary {name}", &[("name", &canary.name)]))),
+        state(ctx, if canary.reason.is_some() { &canary.state } else { &result.state }),
         text_cell(""),
-        share(result.candidate_permille),
+        percent_cell(result.candidate_permille),
         text_cell(""),
         number_cell(result.candidate_sample),
         text_cell(""),
     ];
-    row(TargetKind::Talks, &format!("canary\t{}\t{}", canary.name, result.target), cells)
+    row(TargetKind::OutcomeCalls, &format!("canary\t{}\t{}", canary.name, result.target), cells)
 }
 
-fn share(permille: Option<u64>) -> Cell {
+fn percent_cell(permille: Option<u64>) -> Cell {
     optional_text_cell(permille.map(text::format_percent).as_deref())
 }
 
-fn state(look: &ViewContext<'_>, state: &str) -> Cell {
+fn state(ctx: &ViewContext<'_>, state: &str) -> Cell {
     match state {
-        "met" => text_cell(look.translate("met")),
-        "breached" => text_cell(look.translate("breached")).tone(Tone::Bad),
-        "rolled_back" => text_cell(look.translate("rolled back")).tone(Tone::Warn),
-        "low_sample" => text_cell(look.translate("low sample")).tone(Tone::Dim),
-        _ => text_cell(look.translate("not checked")).tone(Tone::Dim),
+        "met" => text_cell(ctx.translate("met")),
+        "breached" => text_cell(ctx.translate("breached")).tone(Tone::Bad),
+        "rolled_back" => text_cell(ctx.translate("rolled back")).tone(Tone::Warn),
+        "low_sample" => text_cell(ctx.translate("low sample")).tone(Tone::Dim),
+        _ => text_cell(ctx.translate("not checked")).tone(Tone::Dim),
     }
 }

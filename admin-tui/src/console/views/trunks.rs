@@ -17,44 +17,44 @@ pub static COLUMNS: [Column; 7] = [
     left("REGISTRAR", 10),
 ];
 
-pub fn grid(look: &ViewContext<'_>) -> Grid {
-    let mut trunks: Vec<&Trunk> = look.model.trunks.iter().collect();
-    trunks.sort_by_key(|trunk| (trunk.state != "down", !trunk.off));
+pub fn grid(ctx: &ViewContext<'_>) -> Grid {
+    let mut trunks: Vec<&Trunk> = ctx.model.trunks.iter().collect();
+    trunks.sort_by_key(|trunk| (trunk.state != "down", !trunk.disabled));
     let rows = trunks.into_iter().map(|trunk| {
         let cells = vec![
             text_cell(&trunk.name),
-            state(look, trunk),
+            state(ctx, trunk),
             calls(trunk),
             number_cell(trunk.channels),
             number_cell(trunk.peak),
             number_cell(trunk.refused),
-            optional_text_cell(trunk.answer.as_deref()),
+            optional_text_cell(trunk.registrar_response.as_deref()),
         ];
         row(TargetKind::Trunk, &trunk.name, cells).urgent(trunk.state == "down")
     });
-    Grid::new(&COLUMNS, rows.collect(), look.words)
+    Grid::new(&COLUMNS, rows.collect(), ctx.translations)
 }
 
-pub fn detail(look: &ViewContext<'_>, name: &str) -> Vec<Line> {
-    let Some(trunk) = look.model.trunks.iter().find(|trunk| trunk.name == name) else {
+pub fn detail(ctx: &ViewContext<'_>, name: &str) -> Vec<Line> {
+    let Some(trunk) = ctx.model.trunks.iter().find(|trunk| trunk.name == name) else {
         return Vec::new();
     };
     let mut lines = vec![
         heading(name),
-        look.field("state", state(look, trunk)),
-        look.field("calls", calls(trunk)),
-        look.field("channels", number_cell(trunk.channels)),
-        look.field("peak", number_cell(trunk.peak)),
-        look.field("peak at", look.optional_time_cell(trunk.peak_at.as_deref())),
-        look.field("total calls", number_cell(trunk.seized)),
-        look.field("rejected", number_cell(trunk.refused)),
-        look.field("no final reply", number_cell(trunk.doubtful)),
-        look.field("registrar", optional_text_cell(trunk.answer.as_deref())),
-        look.field("registered", optional_text_cell(trunk.registered.as_deref())),
-        heading(look.translate("Destinations")),
+        ctx.field("state", state(ctx, trunk)),
+        ctx.field("calls", calls(trunk)),
+        ctx.field("channels", number_cell(trunk.channels)),
+        ctx.field("peak", number_cell(trunk.peak)),
+        ctx.field("peak at", ctx.optional_time_cell(trunk.peak_at.as_deref())),
+        ctx.field("total calls", number_cell(trunk.seized)),
+        ctx.field("rejected", number_cell(trunk.refused)),
+        ctx.field("no final reply", number_cell(trunk.unconfirmed_releases)),
+        ctx.field("registrar", optional_text_cell(trunk.registrar_response.as_deref())),
+        ctx.field("registered", optional_text_cell(trunk.registered.as_deref())),
+        heading(ctx.translate("Destinations")),
     ];
     for destination in &trunk.destinations {
-        let state = text::fit(&look.display_state(&destination.state), 7);
+        let state = text::fit(&ctx.display_state(&destination.state), 7);
         let addresses = destination.addresses.join(" ");
         let line = format!("{state}  {}  {addresses}", destination.uri);
         lines.push(plain(line.trim_end()));
@@ -62,11 +62,11 @@ pub fn detail(look: &ViewContext<'_>, name: &str) -> Vec<Line> {
     lines
 }
 
-fn state(look: &ViewContext<'_>, trunk: &Trunk) -> Cell {
-    if trunk.off {
-        return text_cell(look.translate("disabled")).tone(Tone::Warn);
+fn state(ctx: &ViewContext<'_>, trunk: &Trunk) -> Cell {
+    if trunk.disabled {
+        return text_cell(ctx.translate("disabled")).tone(Tone::Warn);
     }
-    look.state_cell(&trunk.state).tone(match trunk.state.as_str() {
+    ctx.state_cell(&trunk.state).tone(match trunk.state.as_str() {
         "up" => Tone::Good,
         "registering" => Tone::Warn,
         "down" => Tone::Bad,
@@ -107,21 +107,21 @@ mod tests {
     }
 
     #[test]
-    fn trunk_that_is_down_comes_first_and_can_be_opened() {
+    fn down_trunk_sorts_first_and_has_details() {
         let (now, mut model) = (Instant::now(), Model::default());
         let trunks = vec![trunk("old", "up"), trunk("telco", "down")];
         model.update(TopicResponse::Trunks(trunks), now);
         let english = Translations::default();
-        let look = ViewContext { model: &model, words: &english, now };
-        let grid = grid(&look);
+        let ctx = ViewContext { model: &model, translations: &english, now };
+        let grid = grid(&ctx);
         let first = grid.rows.first().expect("a row");
         assert_eq!((&*first.target.id, first.cells[1].tone), ("telco", Tone::Bad));
         let calls = &first.cells[2];
         assert_eq!((&*calls.text, calls.tone), ("30", Tone::Warn));
-        let lines = detail(&look, "telco");
+        let lines = detail(&ctx, "telco");
         let last = lines.last().expect("a destination");
-        let wanted = "down     sip:telco.example  192.0.2.50:5060/udp";
-        let is_told = matches!(&last.shape, LineStyle::Text(text) if text.text == wanted);
-        assert!(is_told, "{last:?}");
+        let expected = "down     sip:telco.example  192.0.2.50:5060/udp";
+        let is_match = matches!(&last.style, LineStyle::Text(text) if text.text == expected);
+        assert!(is_match, "{last:?}");
     }
 }

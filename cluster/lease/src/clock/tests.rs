@@ -15,7 +15,7 @@ struct Leader {
 impl Leader {
     fn after_outage(outage: i64, can_step: bool) -> Self {
         let clock = ClusterClock::default();
-        let log = LogTime { stamp_ms: unsigned(START - outage), offset_ms: 0, can_step };
+        let log = LogTime { stamp_ms: clamp_to_u64(START - outage), offset_ms: 0, can_step };
         clock.on_applied(log, BootTime::default());
         Self { clock, elapsed: 0, steps: Vec::new() }
     }
@@ -26,12 +26,12 @@ impl Leader {
         let mut now = BootTime::default();
         for _ in 0..ms / 100 {
             self.elapsed += 100;
-            now = BootTime::from_uptime(Duration::from_millis(unsigned(self.elapsed)));
-            let shows = |error: i64| unsigned(START + self.elapsed + error);
+            now = BootTime::from_uptime(Duration::from_millis(clamp_to_u64(self.elapsed)));
+            let reading = |error: i64| clamp_to_u64(START + self.elapsed + error);
             for (node, error) in (1..).zip(errors) {
-                self.clock.record_reading(node, shows(*error), now);
+                self.clock.record_reading(node, reading(*error), now);
             }
-            if let Some(step) = self.clock.steer((1, shows(errors[0])), &[1, 2, 3], now) {
+            if let Some(step) = self.clock.steer((1, reading(errors[0])), &[1, 2, 3], now) {
                 let stamp_ms = self.clock.stamp_ms(now);
                 let offset_ms = step.date_ms.cast_signed() - stamp_ms.cast_signed();
                 self.clock.on_applied(LogTime { stamp_ms, offset_ms, can_step: true }, now);
@@ -44,7 +44,7 @@ impl Leader {
 }
 
 #[test]
-fn a_start_moves_the_date_as_far_as_a_majority_supports() {
+fn startup_steps_time_as_far_as_a_majority_supports() {
     let cases: [(&[i64], i64); 7] = [
         (&[YEAR, 0, 0], 0),
         (&[-YEAR, 0, 0], 0),
@@ -64,7 +64,7 @@ fn a_start_moves_the_date_as_far_as_a_majority_supports() {
 }
 
 #[test]
-fn a_running_cluster_follows_only_a_lasting_majority() {
+fn running_cluster_steps_only_on_a_sustained_majority() {
     for jump in [YEAR, -YEAR, 3_000] {
         let mut leader = Leader::after_outage(DAY, true);
         leader.run(1_000, &[0, 0, 0]);
@@ -86,7 +86,7 @@ fn small_errors_are_slewed() {
 }
 
 #[test]
-fn an_older_level_bridges_only_an_outage() {
+fn older_feature_level_only_compensates_for_downtime() {
     for (outage, error) in [(3 * DAY, 0), (YEAR, -YEAR), (-YEAR, YEAR)] {
         let mut leader = Leader::after_outage(outage, false);
         assert_eq!(leader.run(5_000, &[0, 0, 0]), error);
@@ -95,12 +95,12 @@ fn an_older_level_bridges_only_an_outage() {
 }
 
 #[test]
-fn a_follower_that_applies_a_step_late_counts_each_second_once() {
+fn late_step_on_a_follower_is_not_double_counted() {
     // (step, resulting change of this node's time). The first step is downtime that the node has already measured.
     for (offset_ms, moved) in [(40_000, 0), (YEAR, YEAR), (-YEAR, -YEAR)] {
         let clock = Leader::after_outage(0, true).clock;
         let now = BootTime::from_uptime(Duration::from_secs(60));
-        clock.on_applied(LogTime { stamp_ms: unsigned(START), offset_ms, can_step: true }, now);
-        assert_eq!(clock.date_ms(now), Some(unsigned(START + 60_000 + moved)));
+        clock.on_applied(LogTime { stamp_ms: clamp_to_u64(START), offset_ms, can_step: true }, now);
+        assert_eq!(clock.date_ms(now), Some(clamp_to_u64(START + 60_000 + moved)));
     }
 }

@@ -5,21 +5,21 @@ use std::fmt;
 use serde::de::{Error, SeqAccess, Visitor};
 use serde::{Deserializer, Serializer};
 
-pub fn serialize<W: Serializer>(field: &[u8], writer: W) -> Result<W::Ok, W::Error> {
+pub fn serialize<W: Serializer>(field: &[u8], serializer: W) -> Result<W::Ok, W::Error> {
     if field.is_empty() {
         // MessagePack has two encodings of an empty byte string. Existing data uses the empty array.
-        return writer.collect_seq(field);
+        return serializer.collect_seq(field);
     }
-    writer.serialize_bytes(field)
+    serializer.serialize_bytes(field)
 }
 
-pub fn deserialize<'de, R: Deserializer<'de>>(reader: R) -> Result<Vec<u8>, R::Error> {
-    reader.deserialize_bytes(Whole)
+pub fn deserialize<'de, R: Deserializer<'de>>(deserializer: R) -> Result<Vec<u8>, R::Error> {
+    deserializer.deserialize_bytes(BytesVisitor)
 }
 
-struct Whole;
+struct BytesVisitor;
 
-impl<'de> Visitor<'de> for Whole {
+impl<'de> Visitor<'de> for BytesVisitor {
     type Value = Vec<u8>;
 
     fn expecting(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {

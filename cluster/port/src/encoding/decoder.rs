@@ -84,19 +84,19 @@ impl<'de> Decoder<'de> {
         }
     }
 
-    fn enter(&mut self, left: usize, source: Source<'de>) -> Result<Container<'de>> {
+    fn enter(&mut self, remaining: usize, source: Source<'de>) -> Result<Container<'de>> {
         if self.depth == DEPTH_MAX {
             return Err(EncodingError::new(format_args!("the record is nested too deeply")));
         }
         self.depth += 1;
-        Ok(Container { left, source })
+        Ok(Container { remaining, source })
     }
 
     fn leave(&mut self, container: &Container<'de>) -> Result<()> {
         self.depth -= 1;
-        match container.left {
+        match container.remaining {
             0 => Ok(()),
-            left => Err(EncodingError::new(format_args!("{left} surplus elements"))),
+            remaining => Err(EncodingError::new(format_args!("{remaining} surplus elements"))),
         }
     }
 
@@ -264,7 +264,7 @@ impl<'de> Deserializer<'de> for &mut Decoder<'de> {
 
 /// The unread part of a sequence, map or variant.
 struct Container<'de> {
-    left: usize,
+    remaining: usize,
     source: Source<'de>,
 }
 
@@ -285,10 +285,10 @@ struct Access<'a, 'de> {
 impl Access<'_, '_> {
     /// Moves to the next element; false at the end.
     fn advance(&mut self) -> bool {
-        if self.container.left == 0 {
+        if self.container.remaining == 0 {
             return false;
         }
-        self.container.left -= 1;
+        self.container.remaining -= 1;
         self.decoder.pending = match &mut self.container.source {
             Source::Input => None,
             Source::Bytes(bytes) => bytes.split_off_first().map(|byte| Token::Unsigned((*byte).into())),
@@ -318,7 +318,7 @@ impl<'de> SeqAccess<'de> for Access<'_, 'de> {
 
     /// Serde caps what it allocates for a hint at 1 MiB.
     fn size_hint(&self) -> Option<usize> {
-        Some(self.container.left)
+        Some(self.container.remaining)
     }
 }
 

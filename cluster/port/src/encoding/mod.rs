@@ -29,11 +29,11 @@ use self::decoder::Decoder;
 pub use self::texts::rewrite_strings;
 
 /// A larger scratch buffer is not reused.
-const DRAFT_BYTES_MAX: usize = 128 << 10;
+const SCRATCH_BYTES_MAX: usize = 128 << 10;
 
 thread_local! {
     /// The reusable buffer for encoding a record of unknown length.
-    static DRAFT: Cell<Vec<u8>> = const { Cell::new(Vec::new()) };
+    static SCRATCH: Cell<Vec<u8>> = const { Cell::new(Vec::new()) };
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -49,9 +49,9 @@ impl EncodingError {
 }
 
 pub fn encode<T: Serialize + ?Sized>(value: &T) -> Vec<u8> {
-    let mut draft = DRAFT.try_with(Cell::take).unwrap_or_default();
-    encode_into(value, &mut draft);
-    finish(draft)
+    let mut scratch = SCRATCH.try_with(Cell::take).unwrap_or_default();
+    encode_into(value, &mut scratch);
+    finish(scratch)
 }
 
 /// Encodes `value` without field names, in declaration order. The result is smaller, and slightly faster to [`decode`].
@@ -60,23 +60,23 @@ pub fn encode<T: Serialize + ?Sized>(value: &T) -> Vec<u8> {
 /// feature level knows all fields, and only the last is optional. Do not use it for rows that the state hash covers:
 /// older binaries encode those with names.
 pub fn encode_positional<T: Serialize + ?Sized>(value: &T) -> Vec<u8> {
-    let mut draft = DRAFT.try_with(Cell::take).unwrap_or_default();
-    let mut writer = rmp_serde::Serializer::new(&mut draft).with_bytes(BytesMode::ForceAll);
+    let mut scratch = SCRATCH.try_with(Cell::take).unwrap_or_default();
+    let mut writer = rmp_serde::Serializer::new(&mut scratch).with_bytes(BytesMode::ForceAll);
     if value.serialize(&mut writer).is_err() {
-        draft.clear();
+        scratch.clear();
     }
-    finish(draft)
+    finish(scratch)
 }
 
 /// Copies the encoded bytes into an exact-size allocation, and recycles the buffer.
-fn finish(mut draft: Vec<u8>) -> Vec<u8> {
-    if draft.capacity() > DRAFT_BYTES_MAX {
-        return draft;
+fn finish(mut scratch: Vec<u8>) -> Vec<u8> {
+    if scratch.capacity() > SCRATCH_BYTES_MAX {
+        return scratch;
     }
-    let bytes = draft.clone();
-    draft.clear();
+    let bytes = scratch.clone();
+    scratch.clear();
     // This fails only during thread teardown, when the buffer is no longer needed.
-    let _ = DRAFT.try_with(|kept| kept.set(draft));
+    let _ = SCRATCH.try_with(|cell| cell.set(scratch));
     bytes
 }
 

@@ -56,14 +56,14 @@ fn tree() -> impl Strategy<Value = Tree> {
 prop_compose! {
     fn record()(
         integers in any::<(u8, u16, u32, u64, i8, i16, i32, i64, u128, i128)>(),
-        (single, double, flag, letter, text, added) in any::<(f32, f64, bool, char, String, Option<String>)>(),
+        (single, double, flag, c, text, added) in any::<(f32, f64, bool, char, String, Option<String>)>(),
         bytes in (vec(any::<u8>(), 0..20), any::<[u8; 4]>(), btree_set(any::<u8>(), 0..3)),
         blob in vec(any::<u8>(), 0..20),
         library_types in any::<(SocketAddr, Duration, Result<u8, String>)>(),
         map in btree_map((any::<u8>(), (0..70_000_u64).prop_map(Id)), prop::option::of(any::<u64>().prop_map(Id)), 0..20),
         tree in tree(),
     ) -> Record {
-        let scalars = (single, double, flag, letter, (), Unit);
+        let scalars = (single, double, flag, c, (), Unit);
         let bytes = (bytes.0, bytes.1, bytes.2, Pair(integers.0, 200));
         Record { integers, scalars, text, bytes, blob, library_types, map, tree, added }
     }
@@ -87,7 +87,7 @@ proptest! {
 
     /// The decoder is stricter about forms that the encoder never writes, such as numeric field names.
     #[test]
-    fn damaged_record_is_accepted_only_as_rmp_serde_reads_it(
+    fn corrupt_record_is_rejected_or_matches_rmp_serde(
         record in record(),
         is_positional: bool,
         edits in vec(any::<(prop::sample::Index, Option<u8>)>(), 16),

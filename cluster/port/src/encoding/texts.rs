@@ -9,18 +9,18 @@ use super::decoder::DEPTH_MAX;
 /// and the string, and returns a replacement, or `None` to keep it. Field names are never changed.
 ///
 /// Returns `None` if nothing changed or the record is malformed.
-pub fn rewrite_strings(bytes: &[u8], change: impl FnMut(&str, &str) -> Option<String>) -> Option<Vec<u8>> {
-    let mut reader = Reader { bytes, at: 0, copied: 0, out: Vec::new(), is_changed: false, change };
-    reader.value("", 0)?;
-    if !reader.is_changed || reader.at != bytes.len() {
+pub fn rewrite_strings(bytes: &[u8], rewrite: impl FnMut(&str, &str) -> Option<String>) -> Option<Vec<u8>> {
+    let mut rewriter = Rewriter { bytes, at: 0, copied: 0, out: Vec::new(), is_changed: false, rewrite };
+    rewriter.value("", 0)?;
+    if !rewriter.is_changed || rewriter.at != bytes.len() {
         return None;
     }
-    let Reader { copied, mut out, .. } = reader;
+    let Rewriter { copied, mut out, .. } = rewriter;
     out.extend_from_slice(bytes.get(copied..)?);
     Some(out)
 }
 
-struct Reader<'b, C> {
+struct Rewriter<'b, C> {
     bytes: &'b [u8],
     /// The read offset.
     at: usize,
@@ -28,10 +28,10 @@ struct Reader<'b, C> {
     copied: usize,
     out: Vec<u8>,
     is_changed: bool,
-    change: C,
+    rewrite: C,
 }
 
-impl<'b, C: FnMut(&str, &str) -> Option<String>> Reader<'b, C> {
+impl<'b, C: FnMut(&str, &str) -> Option<String>> Rewriter<'b, C> {
     fn take(&mut self, count: usize) -> Option<&'b [u8]> {
         let end = self.at.checked_add(count)?;
         let taken = self.bytes.get(self.at..end)?;
@@ -40,23 +40,23 @@ impl<'b, C: FnMut(&str, &str) -> Option<String>> Reader<'b, C> {
     }
 
     /// Reads a big-endian unsigned integer of this many bytes.
-    fn number(&mut self, bytes: usize) -> Option<usize> {
+    fn read_uint(&mut self, bytes: usize) -> Option<usize> {
         let taken = self.take(bytes)?.iter();
         taken.copied().try_fold(0_usize, |number, byte| number.checked_mul(256)?.checked_add(usize::from(byte)))
     }
 
     /// Reads the length of the string that `marker` starts; `None` for any other type.
-    fn length_of_text(&mut self, marker: u8) -> Option<usize> {
+    fn string_length(&mut self, marker: u8) -> Option<usize> {
         match marker {
             0xa0..=0xbf => Some(usize::from(marker & 0x1f)),
-            0xd9 => self.number(1),
-            0xda => self.number(2),
-            0xdb => self.number(4),
+            0xd9 => self.read_uint(1),
+            0xda => self.read_uint(2),
+            0xdb => self.read_uint(4),
             _ => None,
         }
     }
 
-    fn text(&mut self, length: usize) -> Option<&'b str> {
+    fn read_str(&mut self, length: usize) -> Option<&'b str> {
         std::str::from_utf8(self.take(length)?).ok()
     }
 
@@ -64,41 +64,41 @@ impl<'b, C: FnMut(&str, &str) -> Option<String>> Reader<'b, C> {
         if depth > DEPTH_MAX {
             return None;
         }
-        let begin = self.at;
+        let start = self.at;
         let marker = *self.take(1)?.first()?;
         if matches!(marker, 0xa0..=0xbf | 0xd9..=0xdb) {
-            let length = self.length_of_text(marker)?;
-            let text = self.text(length)?;
-            if let Some(other) = (self.change)(field, text) {
-                self.replace(begin, &other)?;
+            let length = self.string_length(marker)?;
+            let text = self.read_str(length)?;
+            if let Some(replacement) = (self.rewrite)(field, text) {
+                self.replace(start, &replacement)?;
             }
             return Some(());
         }
-        let rest = match marker {
+        let payload_len = match marker {
             // Fixints, nil and booleans.
             0x00..=0x7f | 0xe0..=0xff | 0xc0 | 0xc2 | 0xc3 => 0,
             0x80..=0x8f => return self.map(usize::from(marker & 0x0f), depth),
             0xde => {
-                let count = self.number(2)?;
+                let count = self.read_uint(2)?;
                 return self.map(count, depth);
             }
             0xdf => {
-                let count = self.number(4)?;
+                let count = self.read_uint(4)?;
                 return self.map(count, depth);
             }
-            0x90..=0x9f => return self.list(usize::from(marker & 0x0f), (field, depth)),
+            0x90..=0x9f => return self.array(usize::from(marker & 0x0f), (field, depth)),
             0xdc => {
-                let count = self.number(2)?;
-                return self.list(count, (field, depth));
+                let count = self.read_uint(2)?;
+                return self.array(count, (field, depth));
             }
             0xdd => {
-                let count = self.number(4)?;
-                return self.list(count, (field, depth));
+                let count = self.read_uint(4)?;
+                return self.array(count, (field, depth));
             }
             // Binary.
-            0xc4 => self.number(1)?,
-            0xc5 => self.number(2)?,
-            0xc6 => self.number(4)?,
+            0xc4 => self.read_uint(1)?,
+            0xc5 => self.read_uint(2)?,
+            0xc6 => self.read_uint(4)?,
             // Integers and floats of 1, 2, 4 and 8 bytes.
             0xcc | 0xd0 => 1,
             0xcd | 0xd1 => 2,
@@ -107,22 +107,22 @@ impl<'b, C: FnMut(&str, &str) -> Option<String>> Reader<'b, C> {
             // Our records have no other types.
             _ => return None,
         };
-        self.take(rest).map(drop)
+        self.take(payload_len).map(drop)
     }
 
-    fn list(&mut self, count: usize, (field, depth): (&str, usize)) -> Option<()> {
+    fn array(&mut self, count: usize, (field, depth): (&str, usize)) -> Option<()> {
         (0..count).try_for_each(|_| self.value(field, depth + 1))
     }
 
     fn map(&mut self, count: usize, depth: usize) -> Option<()> {
         for _ in 0..count {
-            let begin = self.at;
+            let start = self.at;
             let marker = *self.take(1)?.first()?;
-            let field = match self.length_of_text(marker) {
-                Some(length) => self.text(length)?,
+            let field = match self.string_length(marker) {
+                Some(length) => self.read_str(length)?,
                 None => {
                     // A non-string key, such as a number or hash, is skipped like a value.
-                    self.at = begin;
+                    self.at = start;
                     self.value("", depth + 1)?;
                     ""
                 }
@@ -133,8 +133,8 @@ impl<'b, C: FnMut(&str, &str) -> Option<String>> Reader<'b, C> {
     }
 
     /// Replaces the string just read, which started at `start`.
-    fn replace(&mut self, begin: usize, text: &str) -> Option<()> {
-        self.out.extend_from_slice(self.bytes.get(self.copied..begin)?);
+    fn replace(&mut self, start: usize, text: &str) -> Option<()> {
+        self.out.extend_from_slice(self.bytes.get(self.copied..start)?);
         super::encode_into(text, &mut self.out);
         self.copied = self.at;
         self.is_changed = true;
@@ -152,73 +152,77 @@ mod tests {
     use super::*;
 
     #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-    enum Part {
-        Nothing,
+    enum Variant {
+        #[serde(rename = "Nothing")]
+        Unit,
         Named(String, u64),
-        Kept { note: Option<String> },
+        #[serde(rename = "Kept")]
+        Noted { note: Option<String> },
     }
 
     #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-    struct Whole {
+    struct Sample {
         number: i64,
-        share: f64,
+        #[serde(rename = "share")]
+        fraction: f64,
         #[serde(with = "crate::encoding::bytes")]
         key: Vec<u8>,
-        parts: Vec<Part>,
+        parts: Vec<Variant>,
         texts: BTreeMap<String, String>,
         by_hash: BTreeMap<[u8; 3], String>,
         by_number: BTreeMap<u64, String>,
-        is_there: bool,
+        #[serde(rename = "is_there")]
+        flag: bool,
     }
 
-    fn whole(word: &str) -> Whole {
-        let long = format!("{} {word}", "x".repeat(300));
-        Whole {
+    fn sample(name: &str) -> Sample {
+        let long = format!("{} {name}", "x".repeat(300));
+        Sample {
             number: -70_000,
-            share: 0.5,
+            fraction: 0.5,
             key: vec![7; 300],
             parts: vec![
-                Part::Nothing,
-                Part::Named(word.to_owned(), u64::MAX),
-                Part::Kept { note: Some(long) },
-                Part::Kept { note: None },
+                Variant::Unit,
+                Variant::Named(name.to_owned(), u64::MAX),
+                Variant::Noted { note: Some(long) },
+                Variant::Noted { note: None },
             ],
-            texts: [("anna".to_owned(), word.to_owned())].into(),
-            by_hash: [([1, 200, 3], word.to_owned())].into(),
-            by_number: [(70_000, word.to_owned())].into(),
-            is_there: true,
+            texts: [("anna".to_owned(), name.to_owned())].into(),
+            by_hash: [([1, 200, 3], name.to_owned())].into(),
+            by_number: [(70_000, name.to_owned())].into(),
+            flag: true,
         }
     }
 
     #[test]
-    fn texts_change_and_everything_else_stays() {
-        let before = encode(&whole("anna"));
+    fn rewrites_strings_and_preserves_other_bytes() {
+        let before = encode(&sample("anna"));
         let mut fields = Vec::new();
         let after = rewrite_strings(&before, |field, text| {
-            let is_there = text.contains("anna");
-            if is_there {
+            let is_match = text.contains("anna");
+            if is_match {
                 fields.push(field.to_owned());
             }
-            is_there.then(|| text.replace("anna", "somebody"))
+            is_match.then(|| text.replace("anna", "somebody"))
         });
         // The result is identical to encoding the changed value.
-        assert_eq!(after, Some(encode(&whole("somebody"))));
+        assert_eq!(after, Some(encode(&sample("somebody"))));
         assert_eq!(fields, ["Named", "note", "anna", "", ""]);
         assert_eq!(rewrite_strings(&before, |_, _| None), None);
     }
 
     #[test]
-    fn damaged_records_are_left_alone() {
-        let bytes = encode(&whole("anna"));
-        let change = |_: &str, _: &str| Some(String::from("b"));
+    fn malformed_records_are_not_rewritten() {
+        let bytes = encode(&sample("anna"));
+        let rewrite = |_: &str, _: &str| Some(String::from("b"));
         for end in 0..bytes.len() {
-            assert_eq!(rewrite_strings(&bytes[..end], change), None, "{end}");
+            assert_eq!(rewrite_strings(&bytes[..end], rewrite), None, "{end}");
         }
-        assert_eq!(rewrite_strings(&[bytes.as_slice(), &[0]].concat(), change), None);
-        assert_eq!(rewrite_strings(&[0x91; 1_000], change), None, "too deep");
+        assert_eq!(rewrite_strings(&[bytes.as_slice(), &[0]].concat(), rewrite), None);
+        assert_eq!(rewrite_strings(&[0x91; 1_000], rewrite), None, "too deep");
         // A length prefix that exceeds the input.
-        assert_eq!(rewrite_strings(&[0xdd, 255, 255, 255, 255], change), None);
-        let read: Whole = decode(&bytes).expect("valid record");
-        assert_eq!(read, whole("anna"));
+        assert_eq!(rewrite_strings(&[0xdd, 255, 255, 255, 255], rewrite), None);
+        let decoded: Sample = decode(&bytes).expect("valid record");
+        assert_eq!(decoded, sample("anna"));
     }
 }

@@ -13,17 +13,17 @@ use strowger_model::call::{LegRole, LegRow};
 use strowger_model::crm::lead;
 use strowger_model::ids::{CallId, CustomerId, QueueName};
 use strowger_model::statistics::statement::BillingTerms;
-use strowger_model::statistics::tally::Fact;
+use strowger_model::statistics::tally::StatsEvent;
 use strowger_model::time::TimeMs;
 
 use crate::tables::format_time;
 
 /// Declares a struct that is serialised without field names.
 macro_rules! positional {
-    ($(#[$doc:meta])* $name:ident<$life:lifetime> { $($(#[$meta:meta])* $field:ident: $type:ty,)+ }) => {
+    ($(#[$doc:meta])* $name:ident<$lifetime:lifetime> { $($(#[$meta:meta])* $field:ident: $type:ty,)+ }) => {
         $(#[$doc])*
         #[derive(Deserialize)]
-        pub struct $name<$life> { $($(#[$meta])* pub $field: $type,)+ }
+        pub struct $name<$lifetime> { $($(#[$meta])* pub $field: $type,)+ }
 
         impl Serialize for $name<'_> {
             fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
@@ -54,7 +54,7 @@ positional! {
         /// Dial attempts of a campaign call.
         dials: u64,
         /// Outbound statistics events.
-        outbound: Vec<Fact>,
+        outbound: Vec<StatsEvent>,
         /// The outcomes that count in statistics.
         outcomes: Vec<OutcomeDigest<'a>>,
         /// The customer after merges; set only if the call has an outcome.
@@ -98,7 +98,7 @@ impl<'a> CallDigest<'a> {
     /// The digest of a CDR. `customer` resolves merges.
     pub fn new(cdr: &'a CdrRow, customer: impl FnOnce() -> Option<CustomerId>) -> Self {
         let (attribution, outcomes) = (cdr.attribution(), cdr.counted_outcomes());
-        let facts = cdr.counted.iter().map(|one| one.fact);
+        let events = cdr.counted.iter().map(|counted| counted.event);
         Self {
             call: cdr.call.0,
             started_at: cdr.started_at,
@@ -108,11 +108,11 @@ impl<'a> CallDigest<'a> {
             campaign: attribution.campaign.map(|name| name.as_str()),
             campaign_queue: attribution.campaign_queue.map(QueueName::as_str),
             dials: cdr.dials(),
-            outbound: facts.filter(|fact| matches!(fact, Fact::Outbound { .. } | Fact::OutboundWrapped(_))).collect(),
+            outbound: events.filter(|event| matches!(event, StatsEvent::Outbound { .. } | StatsEvent::OutboundWrapUpTime(_))).collect(),
             customer: outcomes.first().and_then(|_| customer()),
             outcomes: outcomes
                 .into_iter()
-                .map(|one| OutcomeDigest { name: one.name.into(), queue: one.queue, is_direct: one.client.is_some() })
+                .map(|outcome| OutcomeDigest { name: outcome.name.into(), queue: outcome.queue, is_direct: outcome.client.is_some() })
                 .collect(),
             legs: cdr.legs.iter().filter_map(|leg| TrunkLeg::new(cdr, leg)).collect(),
         }

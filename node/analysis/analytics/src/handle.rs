@@ -19,16 +19,16 @@ use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
 pub use self::peer::PeerRequest;
-use crate::feed::{CopyError, Progress, limits};
-use crate::postgres::PostgresCopy;
-use crate::sqlite::SqliteCopy;
+use crate::feed::{ReportingDbError, Progress, limits};
+use crate::postgres::PostgresReplica;
+use crate::sqlite::SqliteReplica;
 
 /// The reporting database of a node. Do not call its blocking methods while the state is locked.
 pub struct Analytics {
     cluster: Cluster,
     state: SharedState,
-    sqlite: SqliteCopy,
-    postgres: OnceLock<PostgresCopy>,
+    sqlite: SqliteReplica,
+    postgres: OnceLock<PostgresReplica>,
     /// Wakes the background job for work that no log entry triggers.
     wake: Notify,
 }
@@ -37,7 +37,7 @@ impl Analytics {
     /// The file is created or opened on first use.
     pub fn new(cluster: &Cluster, state: &SharedState) -> Arc<Self> {
         Arc::new(Self {
-            sqlite: SqliteCopy::new(cluster.clone(), state.clone()),
+            sqlite: SqliteReplica::new(cluster.clone(), state.clone()),
             cluster: cluster.clone(),
             state: state.clone(),
             postgres: OnceLock::new(),
@@ -47,7 +47,7 @@ impl Analytics {
 
     /// Adds the PostgreSQL replica, which [`Self::run_postgres`] feeds until `stop`.
     pub fn configure_postgres(&self, config: PostgresConfig, stop: CancellationToken) {
-        self.postgres.get_or_init(|| PostgresCopy::new(self.cluster.clone(), self.state.clone(), config, stop));
+        self.postgres.get_or_init(|| PostgresReplica::new(self.cluster.clone(), self.state.clone(), config, stop));
     }
 
     /// The SQLite file, for read-only use after [`Self::catch_up`].
@@ -59,7 +59,7 @@ impl Analytics {
     ///
     /// # Errors
     /// The feed failed. A timeout is reported in the progress instead.
-    pub fn catch_up(&self, timeout: Duration) -> Result<Progress, CopyError> {
+    pub fn catch_up(&self, timeout: Duration) -> Result<Progress, ReportingDbError> {
         let result = self.sqlite.catch_up(timeout);
         if !result.as_ref().is_ok_and(Progress::is_complete) {
             self.wake.notify_one();
@@ -73,12 +73,12 @@ impl Analytics {
     }
 
     /// Begins a read transaction on the file as it is. Blocks.
-    pub fn read(&self) -> Result<Connection, CopyError> {
+    pub fn read(&self) -> Result<Connection, ReportingDbError> {
         Ok(self.sqlite.read()?.0)
     }
 
     /// Catches up, and begins a read transaction on the whole history. Blocks.
-    pub fn read_complete(&self) -> Result<Connection, CopyError> {
+    pub fn read_complete(&self) -> Result<Connection, ReportingDbError> {
         let head = *self.cluster.journal_head().borrow();
         self.catch_up(limits::PURGE_WAIT)?;
         let (db, checkpoint) = self.sqlite.read()?;
@@ -90,12 +90,12 @@ impl Analytics {
     pub(crate) fn snapshot(&self, timeout: Duration) -> Option<Connection> {
         let head = *self.cluster.journal_head().borrow();
         self.catch_up(timeout).ok().filter(Progress::is_complete)?;
-        let (db, checkpoint) = self.sqlite.read().map_err(|error| self.report(&error)).ok()?;
+        let (db, checkpoint) = self.sqlite.read().map_err(|error| self.report_error(&error)).ok()?;
         checkpoint.progress(head).is_complete().then_some(db)
     }
 
     /// Logs a failed read, and rebuilds the file if it is corrupt. Blocks.
-    pub(crate) fn report(&self, error: &CopyError) {
+    pub(crate) fn report_error(&self, error: &ReportingDbError) {
         tracing::warn!(%error, "cannot read the reporting database");
         if error.is_corruption()
             && let Err(error) = self.rebuild()
@@ -105,7 +105,7 @@ impl Analytics {
     }
 
     /// Deletes the file, and starts its backfill. Blocks.
-    pub fn rebuild(&self) -> Result<(), CopyError> {
+    pub fn rebuild(&self) -> Result<(), ReportingDbError> {
         let result = self.sqlite.rebuild("requested by an operator or after a failed query");
         self.wake.notify_one();
         result
@@ -115,7 +115,7 @@ impl Analytics {
     pub async fn wait_for_postgres(&self) -> bool {
         let head = *self.cluster.journal_head().borrow();
         let deadline = Instant::now() + limits::PURGE_WAIT;
-        let is_behind = |postgres: &PostgresCopy| {
+        let is_behind = |postgres: &PostgresReplica| {
             let health = postgres.health.lock();
             health.progress.index < head || !health.progress.pending.is_empty()
         };
@@ -132,8 +132,8 @@ impl Analytics {
     ///
     /// # Errors
     /// The purge failed and must be retried.
-    pub async fn purge(self: &Arc<Self>, upto: u64) -> Result<(), CopyError> {
-        let result = self.blocking(move |own| own.sqlite.purge(upto)).await;
+    pub async fn purge(self: &Arc<Self>, upto: u64) -> Result<(), ReportingDbError> {
+        let result = self.blocking(move |this| this.sqlite.purge(upto)).await;
         self.wake.notify_one();
         result
     }
@@ -142,13 +142,13 @@ impl Analytics {
     pub fn status(&self) -> Vec<ReportingCopy> {
         let node = NodeId(self.cluster.node());
         let sqlite = self.sqlite.health.lock().view(node.to_string(), "sqlite");
-        let postgres = self.postgres.get().map(|copy| copy.health.lock().view(node.to_string(), "postgres"));
+        let postgres = self.postgres.get().map(|replica| replica.health.lock().view(node.to_string(), "postgres"));
         std::iter::once(sqlite).chain(postgres).collect()
     }
 
     async fn blocking<T: Send + 'static>(self: &Arc<Self>, work: impl FnOnce(&Self) -> T + Send + 'static) -> T {
-        let own = Arc::clone(self);
-        join(tokio::task::spawn_blocking(move || work(&own))).await
+        let this = Arc::clone(self);
+        join(tokio::task::spawn_blocking(move || work(&this))).await
     }
 }
 

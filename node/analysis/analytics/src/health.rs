@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use strowger_api::ReportingCopy;
 
-use crate::feed::{CopyError, Progress, limits};
+use crate::feed::{ReportingDbError, Progress, limits};
 
 #[derive(Default)]
 pub(crate) struct Health {
@@ -19,9 +19,9 @@ pub(crate) struct Health {
 
 impl Health {
     /// Records the outcome of a batch.
-    pub fn record(&mut self, began: Instant, result: &Result<Progress, CopyError>) {
+    pub fn record(&mut self, started: Instant, result: &Result<Progress, ReportingDbError>) {
         self.error = result.as_ref().err().map(ToString::to_string);
-        self.behind_since.get_or_insert(began);
+        self.behind_since.get_or_insert(started);
         if let Ok(progress) = result {
             self.progress.clone_from(progress);
             self.behind_since.take_if(|_| progress.is_current);
@@ -71,7 +71,7 @@ impl Health {
 
     fn failure(&self) -> Option<String> {
         let skipped = self.progress.skipped;
-        let unreadable = || (skipped > 0).then(|| CopyError::Unreadable(skipped).to_string());
+        let unreadable = || (skipped > 0).then(|| ReportingDbError::Unreadable(skipped).to_string());
         self.error.clone().or_else(unreadable)
     }
 }

@@ -11,7 +11,7 @@ use rusqlite::{Connection, OptionalExtension};
 use strowger_model::time::TimeMs;
 
 use crate::tables::format_time;
-use crate::{Analytics, CopyError};
+use crate::{Analytics, ReportingDbError};
 
 /// Bits of a millisecond timestamp, enough for dates beyond the year 9999.
 const TIME_BITS: u32 = 48;
@@ -34,13 +34,13 @@ pub struct RowsInProgress {
 
 impl Analytics {
     /// The rows that cover an instant, unscoped. Blocks.
-    pub fn in_progress_at(&self, at: TimeMs) -> Result<RowsInProgress, CopyError> {
+    pub fn in_progress_at(&self, at: TimeMs) -> Result<RowsInProgress, ReportingDbError> {
         let snapshot = self.snapshot(CATCH_UP);
         let is_complete = snapshot.is_some();
         let db = snapshot.map_or_else(|| self.read(), Ok)?;
-        let found = find_all(&db, at, is_complete).map_err(CopyError::from);
+        let found = find_all(&db, at, is_complete).map_err(ReportingDbError::from);
         drop(db);
-        found.inspect_err(|error| self.report(error))
+        found.inspect_err(|error| self.report_error(error))
     }
 }
 
@@ -87,7 +87,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_period_is_scanned_throughout_and_at_most_as_long_again() {
+    fn period_is_scanned_for_at_most_twice_its_duration() {
         let from = TimeMs(1_800_000_000_000);
         for ms in (1..36).flat_map(|bits| [(1_u64 << bits) - 1, 1 << bits, (1 << bits) + 1]) {
             let key = period_key(from, from.plus(ms));

@@ -20,7 +20,7 @@ use crate::series::Series;
 /// The interval length into which calls are bucketed for a forecast.
 const INTERVAL_MIN: u16 = 30;
 
-const QUEUES_SHOWN: usize = 20;
+const QUEUES_LISTED_MAX: usize = 20;
 const SKIPPED_TITLES: &str = "lines above the first record are skipped";
 
 /// How a call left its queue.
@@ -87,9 +87,9 @@ impl CallLog {
         if names.contains(queue) {
             return Ok(());
         }
-        let shown: Vec<String> = names.into_iter().take(QUEUES_SHOWN).map(excerpt).collect();
+        let listed: Vec<String> = names.into_iter().take(QUEUES_LISTED_MAX).map(excerpt).collect();
         let next =
-            if shown.is_empty() { "omit --queue".to_owned() } else { format!("use one of: {}", shown.join(", ")) };
+            if listed.is_empty() { "omit --queue".to_owned() } else { format!("use one of: {}", listed.join(", ")) };
         Err(Error::new(format!("the log has no calls to queue \"{}\"", excerpt(queue)), next))
     }
 

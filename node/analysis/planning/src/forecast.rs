@@ -22,11 +22,11 @@ use strowger_api::{CallVolume, Forecast};
 use strowger_formats::table::{Error, Schema, Table};
 
 use self::backtest::Validation;
-use self::history::{CLOSED_SHARE, History, YEAR_DAYS};
+use self::history::{CLOSED_RATIO, History, YEAR_DAYS};
 use self::volume::Volume;
 use crate::local_time::{self, add_days, at_minute, days_between};
 use crate::series::{Series, date_field};
-use crate::{each_row, limits, rounded};
+use crate::{for_each_row, limits, rounded};
 
 /// Past and future holidays, each with its opening hours in minutes if they are known.
 pub type Holidays = BTreeMap<Date, Option<Vec<Range<u16>>>>;
@@ -39,7 +39,7 @@ pub fn holiday_schema() -> Schema {
 pub fn read_holidays(table: &Table) -> Result<Holidays, Error> {
     table.require(&["date"])?;
     let mut holidays = Holidays::new();
-    each_row(table, |row| {
+    for_each_row(table, |row| {
         let date = local_time::parse(table.value(row, "date").unwrap_or_default(), None)?;
         holidays.insert(date.date(), None);
         Ok(())
@@ -89,7 +89,7 @@ pub fn forecast(series: &Series, holidays: &Holidays, request: &Request) -> Resu
         notes.push("the times are UTC; if your callers observe DST, give --timezone".to_owned());
     }
     for (date, hours) in holidays.range(from..add_days(from, days)) {
-        let percent = 100.0 * model.share_of_normal(*date);
+        let percent = 100.0 * model.ratio_to_normal(*date);
         let reason =
             if hours.is_none() && model.holiday_factor.is_none() { ", as no past holiday is listed" } else { "" };
         notes.push(format!("{date} is a holiday with {percent:.0} % of the normal volume{reason}"));
@@ -143,7 +143,7 @@ impl Model {
         };
         let past = model.history.days.iter().filter(|day| day.is_holiday && day.age < YEAR_DAYS);
         let factors = past.filter_map(|day| {
-            let normal = model.volume.total(day.date, false) * model.open_share(day.date);
+            let normal = model.volume.total(day.date, false) * model.open_fraction(day.date);
             (normal >= 1.0).then(|| day.total / normal)
         });
         model.holiday_factor = median(factors);
@@ -199,28 +199,28 @@ impl Model {
     /// The expected calls in each interval of a day.
     pub fn day(&self, date: Date) -> Vec<f64> {
         if let Some(means) = &self.fallback {
-            return self.on_calendar(date, &means[weekday(date)]);
+            return self.apply_calendar(date, &means[weekday(date)]);
         }
         let follows_closure = self.history.previous_regular(date).is_some_and(|previous| {
             self.history.was_closed(previous)
-                || previous > self.history.end.date() && self.share_of_normal(previous) < CLOSED_SHARE
+                || previous > self.history.end.date() && self.ratio_to_normal(previous) < CLOSED_RATIO
         });
         let total = self.volume.total(date, follows_closure);
-        self.on_calendar(date, &self.profiles[weekday(date)]).iter().map(|share| total * share).collect()
+        self.apply_calendar(date, &self.profiles[weekday(date)]).iter().map(|fraction| total * fraction).collect()
     }
 
     /// Applies holidays and annual events to the intervals of a normal day.
-    fn on_calendar(&self, date: Date, normal: &[f64]) -> Vec<f64> {
+    fn apply_calendar(&self, date: Date, normal: &[f64]) -> Vec<f64> {
         let factor = self.factor(date);
-        self.while_open(date, normal).iter().map(|calls| factor * calls).collect()
+        self.mask_closed_hours(date, normal).iter().map(|calls| factor * calls).collect()
     }
 
-    fn open_share(&self, date: Date) -> f64 {
-        self.while_open(date, &self.profiles[weekday(date)]).iter().sum()
+    fn open_fraction(&self, date: Date) -> f64 {
+        self.mask_closed_hours(date, &self.profiles[weekday(date)]).iter().sum()
     }
 
-    fn share_of_normal(&self, date: Date) -> f64 {
-        self.factor(date) * self.open_share(date)
+    fn ratio_to_normal(&self, date: Date) -> f64 {
+        self.factor(date) * self.open_fraction(date)
     }
 
     fn factor(&self, date: Date) -> f64 {
@@ -232,13 +232,13 @@ impl Model {
     }
 
     /// Removes the hours for which a holiday is closed.
-    fn while_open(&self, date: Date, normal: &[f64]) -> Vec<f64> {
+    fn mask_closed_hours(&self, date: Date, normal: &[f64]) -> Vec<f64> {
         let mut profile = normal.to_vec();
         if let Some(Some(hours)) = self.holidays.get(&date) {
-            for (share, start) in profile.iter_mut().zip(&self.minutes) {
+            for (fraction, start) in profile.iter_mut().zip(&self.minutes) {
                 let open =
                     (*start..start + self.interval_min).filter(|minute| hours.iter().any(|span| span.contains(minute)));
-                *share *= open.count() as f64 / f64::from(self.interval_min);
+                *fraction *= open.count() as f64 / f64::from(self.interval_min);
             }
         }
         profile
@@ -251,8 +251,8 @@ fn weekday(date: Date) -> usize {
 }
 
 /// `length` values around an index, moved inwards at the ends.
-fn window<T>(values: &[T], at: usize, length: usize) -> &[T] {
-    let end = (at.saturating_sub(length / 2) + length).min(values.len());
+fn window<T>(values: &[T], index: usize, length: usize) -> &[T] {
+    let end = (index.saturating_sub(length / 2) + length).min(values.len());
     &values[end.saturating_sub(length)..end]
 }
 

@@ -21,11 +21,11 @@ pub fn rounded(value: f64, decimals: i32) -> f64 {
 }
 
 /// Visits each row. A plan made from part of a file would mislead, so the first invalid row is an error.
-fn each_row(table: &Table, mut visit: impl FnMut(&Row) -> Result<(), Error>) -> Result<(), Error> {
+fn for_each_row(table: &Table, mut visit: impl FnMut(&Row) -> Result<(), Error>) -> Result<(), Error> {
     for row in table.rows() {
         let row = row?;
-        if let Some(why) = &row.error {
-            return Err(Error::new(why, "correct or remove the line").at(row.line));
+        if let Some(reason) = &row.error {
+            return Err(Error::new(reason, "correct or remove the line").at(row.line));
         }
         visit(&row).map_err(|error| error.at(row.line))?;
     }

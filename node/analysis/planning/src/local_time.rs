@@ -44,8 +44,8 @@ pub(crate) fn time_of_day(text: &str) -> Option<u16> {
     if matches!(text.as_str(), "24:00" | "24:00:00") {
         return Some(DAY_MIN);
     }
-    let mut forms = ["%H:%M", "%H:%M:%S", "%I:%M%p", "%I:%M:%S%p", "%I%p"].into_iter();
-    forms.find_map(|form| Time::strptime(form, &text).ok()).map(minute_of)
+    let mut patterns = ["%H:%M", "%H:%M:%S", "%I:%M%p", "%I:%M:%S%p", "%I%p"].into_iter();
+    patterns.find_map(|pattern| Time::strptime(pattern, &text).ok()).map(minute_of)
 }
 
 /// Minutes since midnight.

@@ -17,7 +17,7 @@ pub fn parse(text: &str, today: Date) -> Option<(Date, Date)> {
 
 /// The first and last day of a period.
 fn days(text: &str, today: Date) -> Option<(Date, Date)> {
-    let shift = |day: Date, by: i64| day.checked_add(Span::new().try_days(by).ok()?).ok();
+    let shift = |day: Date, offset: i64| day.checked_add(Span::new().try_days(offset).ok()?).ok();
     let week = |day: Date| {
         let monday = shift(day, -i64::from(day.weekday().to_monday_zero_offset()))?;
         Some((monday, shift(monday, 6)?))

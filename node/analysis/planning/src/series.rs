@@ -8,7 +8,7 @@ use strowger_formats::table::cell::{excerpt, is_placeholder};
 use strowger_formats::table::{CellFormat, Error, Field, Schema, Table};
 
 use crate::local_time::{self, DAY_MIN, at_minute, minute_of, time_of_day};
-use crate::{each_row, grid_cells, limits};
+use crate::{for_each_row, grid_cells, limits};
 
 /// The field of columns whose heading is a time of day.
 const GRID: &str = "calls_at";
@@ -69,31 +69,31 @@ impl Series {
         let (interval_min, offset_min) = interval(&samples)?;
         let mut series = Self { offset_min, is_utc, ..Self::new(interval_min, BTreeMap::new()) };
         let mut repeated: Option<DateTime> = None;
-        for same in samples.chunk_by(|one, other| one.0 == other.0) {
-            let (start, line, _) = same[0];
+        for group in samples.chunk_by(|left, right| left.0 == right.0) {
+            let (start, line, _) = group[0];
             if start.second() != 0 || minute_of(start.time()) % interval_min != offset_min {
                 let what = format!("{start} does not fit the file's {interval_min}-minute intervals");
                 return Err(Error::new(what, "use one interval length throughout").at(line));
             }
-            if let Some((_, again, _)) = same.get(1) {
+            if let Some((_, duplicate_line, _)) = group.get(1) {
                 // The end of DST repeats one hour, at night and once a year.
                 let since = repeated.map(|first| start.duration_since(first).as_hours());
                 let is_new = since.is_none_or(|hours| hours > 300 * 24);
-                if same.len() > 2
+                if group.len() > 2
                     || interval_min > 60
                     || (4..23).contains(&start.hour())
                     || !(is_new || since == Some(0))
                 {
                     let what = format!("{start} is already on line {line}");
-                    return Err(Error::new(what, "give one row per interval; add up queues first").at(*again));
+                    return Err(Error::new(what, "give one row per interval; add up queues first").at(*duplicate_line));
                 }
                 if is_new {
                     repeated = Some(start);
                     series.notes.push(format!("{start} occurs twice, as at the end of DST; using the mean"));
                 }
             }
-            let sum: f64 = same.iter().map(|(_, _, calls)| calls).sum();
-            series.calls.insert(start, sum / same.len() as f64);
+            let sum: f64 = group.iter().map(|(_, _, calls)| calls).sum();
+            series.calls.insert(start, sum / group.len() as f64);
         }
         Ok(series)
     }
@@ -142,7 +142,7 @@ fn samples(table: &Table, zone: Option<&TimeZone>) -> Result<(Vec<Sample>, bool)
         table.require(&["calls"])?;
     }
     let (mut samples, mut is_utc) = (Vec::new(), zone.is_none());
-    each_row(table, |row| {
+    for_each_row(table, |row| {
         let date = table.value(row, "date");
         let start = if table.has("start") { table.value(row, "start") } else { date };
         let start = start.unwrap_or_default();
@@ -185,8 +185,8 @@ fn interval(samples: &[Sample]) -> Result<(u16, u16), Error> {
         let minutes = pair[1].0.duration_since(pair[0].0).as_mins();
         steps.entry(minutes).or_insert((0, pair[0].0)).0 += 1;
     }
-    let most = steps.values().map(|(count, _)| *count).max().unwrap_or(0);
-    let Some((step, (_, start))) = steps.into_iter().find(|(_, (count, _))| count * 5 >= most) else {
+    let max = steps.values().map(|(count, _)| *count).max().unwrap_or(0);
+    let Some((step, (_, start))) = steps.into_iter().find(|(_, (count, _))| count * 5 >= max) else {
         return Err(Error::new(
             "the file has fewer than two intervals",
             "give a row with start and calls for each interval",

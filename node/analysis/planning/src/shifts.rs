@@ -9,7 +9,7 @@ use strowger_formats::table::{CellFormat, Error, Field, Row, Schema, Table, fold
 
 use crate::local_time::{self, time_of_day};
 use crate::series::date_field;
-use crate::{each_row, grid_cells, limits};
+use crate::{for_each_row, grid_cells, limits};
 
 /// The name of the activity of taking calls.
 pub const WORK: &str = "work";
@@ -95,7 +95,7 @@ pub fn read(table: &Table, zone: Option<&TimeZone>) -> Result<Vec<Shift>, Error>
         table.require(&["end"])?;
     }
     let mut shifts = Vec::new();
-    each_row(table, |row| {
+    for_each_row(table, |row| {
         read_row(table, row, zone, &mut shifts)?;
         check_count(shifts.len())
     })?;
@@ -175,10 +175,10 @@ pub fn arrange(mut shifts: Vec<Shift>) -> Result<Vec<Shift>, Error> {
         return Err(Error::new("there are no shifts", "add rows with agent, date, start and end"));
     }
     check_count(shifts.len())?;
-    shifts.sort_by(|one, other| (&one.agent, one.start).cmp(&(&other.agent, other.start)));
+    shifts.sort_by(|a, b| (&a.agent, a.start).cmp(&(&b.agent, b.start)));
     let mut arranged = Vec::new();
-    for own in shifts.chunk_by(|one, other| one.agent == other.agent) {
-        let timed = own.iter().filter(|shift| shift.start < shift.end);
+    for agent_shifts in shifts.chunk_by(|a, b| a.agent == b.agent) {
+        let timed = agent_shifts.iter().filter(|shift| shift.start < shift.end);
         let (work, breaks): (Vec<&Shift>, Vec<&Shift>) = timed.partition(|shift| shift.activity.is_none());
         for pair in work.windows(2).chain(breaks.windows(2)) {
             if pair[1].start < pair[0].end {
@@ -186,7 +186,7 @@ pub fn arrange(mut shifts: Vec<Shift>) -> Result<Vec<Shift>, Error> {
                 return Err(Error::new(what, "correct or remove one of them").at(pair[1].line));
             }
         }
-        let mut parts: Vec<Shift> = own.iter().filter(|shift| shift.activity.is_some()).cloned().collect();
+        let mut parts: Vec<Shift> = agent_shifts.iter().filter(|shift| shift.activity.is_some()).cloned().collect();
         for shift in &work {
             let mut rest = Shift::clone(shift);
             let later = &breaks[breaks.partition_point(|pause| pause.end <= shift.start)..];
@@ -261,10 +261,10 @@ mod tests {
             let mut options = Options { date_order, ..Options::default() };
             options.locale.country = "49".to_owned();
             let file = format!("{header}\n{}", ["a1", "09:00-17:00", ""].join(&header[5..6]));
-            let found = Table::open(&file.as_bytes().into(), &schema(), &options)
+            let result = Table::open(&file.as_bytes().into(), &schema(), &options)
                 .and_then(|table| read(&table, None))
                 .map_or_else(|error| error.what, |shifts| shifts[0].day.to_string());
-            assert!(found.contains(expected), "{header}: {found}");
+            assert!(result.contains(expected), "{header}: {result}");
         }
     }
 }

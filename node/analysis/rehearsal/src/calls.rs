@@ -17,8 +17,8 @@ const ABANDONED: &str = "noanswer unanswered missed hang 放弃 未接";
 const DIVERTED: &str = "overflowed callbacktaken nodelost selfservice busy failed congestion rejected";
 const ANSWERED: &str = "answered answer agent completed connected handled 接通 已接";
 
-fn is_among(words: &str, word: &str) -> bool {
-    words.split(' ').any(|one| one == word)
+fn contains_word(words: &str, word: &str) -> bool {
+    words.split(' ').any(|candidate| candidate == word)
 }
 
 /// A call's routing attributes, as written in the file. Absent values are empty.
@@ -76,9 +76,9 @@ impl CallList {
     }
 
     pub fn disposition_warning(&self) -> Option<String> {
-        let words = crate::input::list(self.unknown_dispositions.iter().map(String::as_str));
+        let names = crate::input::list(self.unknown_dispositions.iter().map(String::as_str));
         (!self.unknown_dispositions.is_empty())
-            .then(|| format!("unknown dispositions count as answered (write `abandoned` otherwise): {words}"))
+            .then(|| format!("unknown dispositions count as answered (write `abandoned` otherwise): {names}"))
     }
 }
 
@@ -122,8 +122,8 @@ pub fn read(table: &Table, clock: &Clock, day: Date) -> Result<CallList, Error> 
     if table.row_count > limits::CALLS as u64 {
         return Err(Error::new(format!("more than {} rows", limits::CALLS), "split the file"));
     }
-    refuse_serial_dates(table)?;
-    let (mut list, mut known) = (CallList::default(), BTreeMap::new());
+    reject_serial_dates(table)?;
+    let (mut list, mut profile_index) = (CallList::default(), BTreeMap::new());
     let mut seen = BTreeSet::new();
     for row in table.rows() {
         let row = row?;
@@ -140,7 +140,7 @@ pub fn read(table: &Table, clock: &Clock, day: Date) -> Result<CallList, Error> 
             list.unknown_dispositions.insert(excerpt(cells.text("disposition")));
         }
         list.transferred += usize::from(cells.lacks_transfer_target());
-        let profile = *known.entry(cells.profile()?).or_insert_with_key(|profile: &Profile| {
+        let profile = *profile_index.entry(cells.profile()?).or_insert_with_key(|profile: &Profile| {
             list.profiles.push(profile.clone());
             list.profiles.len() - 1
         });
@@ -151,7 +151,7 @@ pub fn read(table: &Table, clock: &Clock, day: Date) -> Result<CallList, Error> 
 }
 
 /// Spreadsheet serial dates would otherwise be misread as seconds, spanning only a few minutes.
-fn refuse_serial_dates(table: &Table) -> Result<(), Error> {
+fn reject_serial_dates(table: &Table) -> Result<(), Error> {
     let mut numbers = table.rows().map(|row| table.value(&row.ok()?, "start")?.parse::<f64>().ok());
     if let Some(Some(first)) = numbers.next()
         && (30_000.0..80_000.0).contains(&first)
@@ -204,11 +204,11 @@ impl<'t> Cells<'t> {
     }
 
     fn has_known_disposition(&self) -> bool {
-        let word = self.disposition();
-        word.is_empty()
-            || word.starts_with("abandon")
-            || parse_bool(&word).is_some()
-            || [ABANDONED, DIVERTED, ANSWERED].iter().any(|words| is_among(words, &word))
+        let disposition = self.disposition();
+        disposition.is_empty()
+            || disposition.starts_with("abandon")
+            || parse_bool(&disposition).is_some()
+            || [ABANDONED, DIVERTED, ANSWERED].iter().any(|words| contains_word(words, &disposition))
     }
 
     fn profile(&self) -> Result<Profile, Error> {
@@ -228,10 +228,10 @@ impl<'t> Cells<'t> {
         let at = self.arrival(clock, day)?;
         let disposition = self.disposition();
         let is_abandoned = disposition.starts_with("abandon")
-            || is_among(ABANDONED, &disposition)
+            || contains_word(ABANDONED, &disposition)
             || parse_bool(&disposition) == Some(false);
         let talk_ms = self.duration("talk_ms")?.or(self.duration("talk_s")?);
-        let has_talked =
+        let was_answered =
             |ms: &u64| *ms > 0 || parse_bool(&disposition) == Some(true) || self.text("answered_by") == "person";
         // Closed and blocked calls may have been bound for a queue, and voicemail may be a queue's overflow.
         let is_unqueued = self.table.has("queue")
@@ -242,11 +242,11 @@ impl<'t> Cells<'t> {
         Ok(Record {
             at,
             profile,
-            talk_ms: talk_ms.filter(has_talked),
+            talk_ms: talk_ms.filter(was_answered),
             wait_ms: self.duration("wait_ms")?.or(self.duration("wait_s")?),
             patience_ms: self.duration("patience_s")?,
             is_abandoned,
-            is_diverted: is_among(DIVERTED, &disposition),
+            is_diverted: contains_word(DIVERTED, &disposition),
             unqueued_ms: ended.map(|ended| ended.saturating_sub(at).min(limits::DURATION_MS)),
         })
     }
@@ -274,7 +274,7 @@ impl<'t> Cells<'t> {
         if text.is_empty() {
             return Ok(None);
         }
-        match time::duration(text, if field.ends_with("_ms") { 1.0 } else { 1_000.0 }) {
+        match time::parse_duration(text, if field.ends_with("_ms") { 1.0 } else { 1_000.0 }) {
             Ok(ms) => Ok(Some(ms)),
             Err(_) if is_placeholder(text) => Ok(None),
             Err(next) => Err(self.invalid(field, next)),

@@ -30,14 +30,14 @@ pub use self::totals::{Outcome, Run};
 use crate::failure::Component;
 use crate::scenario::{Centre, Rehearsal, Scenario};
 use crate::time::DAY;
-use crate::traffic::{Caller, Dice, exponential};
+use crate::traffic::{Caller, KeyedRng, exponential};
 
 /// Business hours are computed 15 days ahead.
 const HOURS_REFRESH_MS: u64 = 7 * DAY;
 /// A run ends this long after its last arrival, even if calls remain.
 const DRAIN_MS: u64 = 3 * DAY;
 /// The tick of the queue actor's pacer.
-const PACE_MS: u64 = 500;
+const PACING_INTERVAL_MS: u64 = 500;
 const REDIALS_MAX: u64 = 3;
 
 enum Event<'r> {
@@ -53,8 +53,8 @@ enum Event<'r> {
     RefreshHours,
     Redial((usize, u64), &'r Caller),
     /// The next round of campaigns and waiting chats.
-    Pace,
-    CalleeGivesUp(CallId, LegId),
+    Pacing,
+    CalleeTimeout(CallId, LegId),
     EndCall(CallId),
     Chat(Visitor),
     CloseChat(InteractionId),
@@ -62,15 +62,15 @@ enum Event<'r> {
 
 /// Pending events, ordered by time and then by insertion.
 #[derive(Default)]
-struct Agenda<'r> {
+struct EventQueue<'r> {
     events: BTreeMap<(u64, u64), Box<Event<'r>>>,
-    added: u64,
+    sequence: u64,
 }
 
-impl<'r> Agenda<'r> {
+impl<'r> EventQueue<'r> {
     fn add(&mut self, at: u64, event: Event<'r>) {
-        self.added += 1;
-        self.events.insert((at, self.added), Box::new(event));
+        self.sequence += 1;
+        self.events.insert((at, self.sequence), Box::new(event));
     }
 }
 
@@ -80,7 +80,7 @@ pub struct Engine<'r> {
     site: &'r Site,
     state: strowger_engine::Engine,
     now: u64,
-    agenda: Agenda<'r>,
+    events: EventQueue<'r>,
     breaks: breaks::Breaks<'r>,
     live: BTreeMap<CallId, LiveCall<'r>>,
     /// Callers waiting for a callback, keyed by their original call.
@@ -89,7 +89,7 @@ pub struct Engine<'r> {
     changed: Vec<CallId>,
     /// Has one entry per active failure, so a component may repeat.
     down: Vec<&'r Component>,
-    dice: Dice,
+    rng: KeyedRng,
     /// Present only with campaigns or chats.
     rows: Option<MemoryRows>,
     dialers: Vec<Dialer<'r>>,
@@ -103,7 +103,7 @@ pub struct Engine<'r> {
 }
 
 impl<'r> Engine<'r> {
-    pub fn play(
+    pub fn simulate(
         rehearsal: &'r Rehearsal<'r>,
         scenario: &'r Scenario,
         callers: &'r [Caller],
@@ -115,13 +115,13 @@ impl<'r> Engine<'r> {
             site: &scenario.centre.model.site,
             state: strowger_engine::Engine::default(),
             now: rehearsal.traffic.start,
-            agenda: Agenda::default(),
+            events: EventQueue::default(),
             breaks: breaks::Breaks::default(),
             live: BTreeMap::new(),
             callbacks: BTreeMap::new(),
             changed: Vec::new(),
             down: Vec::new(),
-            dice: Dice::of(&callers[0]),
+            rng: KeyedRng::for_caller(&callers[0]),
             rows: None,
             dialers: Vec::new(),
             leads: 0,
@@ -157,26 +157,26 @@ impl<'r> Engine<'r> {
         for node in 1..=self.rehearsal.options.nodes {
             self.start_node(node);
         }
-        self.apply(Command::Raise { level: FEATURE_LEVEL });
+        self.apply(Command::RaiseLevel { level: FEATURE_LEVEL });
         let times = business_hours::open_times(self.site, TimeMs(self.now));
         let site =
             SiteApply { site: Arc::new(self.site.clone()), text: String::new(), base: 0, secrets: Vec::new(), times };
-        if let Reply::Refused(why) = self.apply(Command::SiteApply(site)) {
+        if let Reply::Refused(reason) = self.apply(Command::SiteApply(site)) {
             return Err(OperatorError::new(
                 code::REHEARSAL_INPUT,
-                format!("cannot apply the site: {why}"),
+                format!("cannot apply the site: {reason}"),
                 "run `strowger site check`",
             )
             .at(self.centre.name.as_str()));
         }
-        self.agenda.add(self.now + HOURS_REFRESH_MS, Event::RefreshHours);
+        self.events.add(self.now + HOURS_REFRESH_MS, Event::RefreshHours);
         for (agent, from, to) in &scenario.centre.work {
-            self.agenda.add(*from, Event::Act(Action::SignIn { agent: agent.clone(), extension: None }));
-            self.agenda.add(*to, Event::Act(Action::SignOut { agent: agent.clone() }));
+            self.events.add(*from, Event::Act(Action::SignIn { agent: agent.clone(), extension: None }));
+            self.events.add(*to, Event::Act(Action::SignOut { agent: agent.clone() }));
         }
         for failure in &scenario.failures {
-            self.agenda.add(failure.from, Event::Fail(&failure.component));
-            self.agenda.add(failure.until.unwrap_or(u64::MAX), Event::Recover(&failure.component));
+            self.events.add(failure.from, Event::Fail(&failure.component));
+            self.events.add(failure.until.unwrap_or(u64::MAX), Event::Recover(&failure.component));
         }
         Ok(())
     }
@@ -187,7 +187,7 @@ impl<'r> Engine<'r> {
             self.rows = Some(MemoryRows::default());
             self.start_campaigns();
             self.schedule_chats(callers);
-            self.agenda.add(self.now, Event::Pace);
+            self.events.add(self.now, Event::Pacing);
         }
     }
 
@@ -212,14 +212,14 @@ impl<'r> Engine<'r> {
             return true;
         }
         let deadline = self.state.next_deadline().map_or(u64::MAX, |due| due.0);
-        let event = self.agenda.events.first_key_value().map_or(u64::MAX, |(key, _)| key.0);
+        let event = self.events.events.first_key_value().map_or(u64::MAX, |(key, _)| key.0);
         self.now = self.now.max(deadline.min(event).min(until));
         if deadline.min(event) > until {
             return false;
         }
         if deadline <= event {
             self.apply(Command::Tick);
-        } else if let Some((_, event)) = self.agenda.events.pop_first() {
+        } else if let Some((_, event)) = self.events.events.pop_first() {
             self.handle(*event);
         }
         true
@@ -237,14 +237,14 @@ impl<'r> Engine<'r> {
                 self.pending_redials -= 1;
                 self.arrive(attempt, caller);
             }
-            Event::Pace => {
-                self.review_visitors();
+            Event::Pacing => {
+                self.poll_visitors();
                 if self.now < self.rehearsal.traffic.end && self.has_quorum() {
                     self.pace_campaigns();
                 }
-                self.agenda.add(self.now + PACE_MS, Event::Pace);
+                self.events.add(self.now + PACING_INTERVAL_MS, Event::Pacing);
             }
-            Event::CalleeGivesUp(call, leg) => self.give_up(call, leg),
+            Event::CalleeTimeout(call, leg) => self.end_unconnected(call, leg),
             Event::EndCall(call) => self.hang_up(call),
             Event::Chat(visitor) => self.open_chat(visitor),
             Event::CloseChat(id) => self.close_chat(id),
@@ -256,7 +256,7 @@ impl<'r> Engine<'r> {
             Event::RefreshHours => {
                 let times = business_hours::open_times(self.site, TimeMs(self.now));
                 self.apply(Command::HoursSet { tenant: self.site.tenant.clone(), site_version: 1, times });
-                self.agenda.add(self.now + HOURS_REFRESH_MS, Event::RefreshHours);
+                self.events.add(self.now + HOURS_REFRESH_MS, Event::RefreshHours);
             }
         }
     }
@@ -300,11 +300,11 @@ impl<'r> Engine<'r> {
 
     fn plan_redial(&mut self, (index, redials): (usize, u64), caller: &'r Caller) {
         let workload = &self.rehearsal.options.workload;
-        let [draw, delay] = Dice::of(caller).roll("redial", redials);
+        let [draw, delay] = KeyedRng::for_caller(caller).sample("redial", redials);
         if redials < REDIALS_MAX && draw * 100.0 < f64::from(workload.redial_percent) {
             self.run.redials += 1;
             self.pending_redials += 1;
-            self.agenda
+            self.events
                 .add(self.now + exponential(workload.redial_after, delay), Event::Redial((index, redials + 1), caller));
         }
     }
@@ -331,16 +331,16 @@ impl<'r> Engine<'r> {
     }
 
     fn apply(&mut self, command: Command) -> Reply {
-        let done = match &mut self.rows {
+        let result = match &mut self.rows {
             Some(rows) => self.state.dry_run_on(rows, TimeMs(self.now), command),
             None => self.state.dry_run(TimeMs(self.now), command),
         };
-        self.changed.extend(done.calls);
-        for (((_, subject), quarter), tally) in &done.intervals {
-            self.run.count_interval(totals::interval(&self.rehearsal.intervals, quarter.0), subject, tally);
+        self.changed.extend(result.calls);
+        for (((_, subject), interval), counters) in &result.intervals {
+            self.run.count_interval(totals::interval(&self.rehearsal.intervals, interval.0), subject, counters);
         }
-        for cdr in &done.cdrs {
-            if Outcome::of(cdr) == Outcome::Abandoned
+        for cdr in &result.cdrs {
+            if Outcome::from_cdr(cdr) == Outcome::Abandoned
                 && let Some(party) = self.live.get(&cdr.call).map(|call| call.party)
             {
                 self.plan_redial(party.attempt, party.caller);
@@ -351,6 +351,6 @@ impl<'r> Engine<'r> {
             call.is_counted = true;
             self.run.count_cdr(cdr);
         }
-        done.reply
+        result.reply
     }
 }

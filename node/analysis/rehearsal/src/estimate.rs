@@ -3,7 +3,7 @@
 use serde::Serialize;
 
 /// The 97.5 % quantiles of Student's t distribution with 1 to 10 degrees of freedom.
-const STUDENT: [f64; 10] = [12.706, 4.303, 3.182, 2.776, 2.571, 2.447, 2.365, 2.306, 2.262, 2.228];
+const T_QUANTILES: [f64; 10] = [12.706, 4.303, 3.182, 2.776, 2.571, 2.447, 2.365, 2.306, 2.262, 2.228];
 
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
 pub struct Estimate {
@@ -14,21 +14,21 @@ pub struct Estimate {
 
 impl Estimate {
     /// The mean of independent runs.
-    pub fn of_runs(values: &[Option<f64>]) -> Option<Self> {
+    pub fn from_runs(values: &[Option<f64>]) -> Option<Self> {
         let values: Vec<f64> = values.iter().flatten().copied().collect();
         let margin = spread(&values).map(|spread| spread / (values.len() as f64).sqrt());
         (!values.is_empty()).then(|| Self::rounded(mean(&values), margin))
     }
 
     /// The first run, with the standard error of the bootstrap samples that follow it.
-    pub fn of_replay(values: &[Option<f64>]) -> Option<Self> {
+    pub fn from_replay(values: &[Option<f64>]) -> Option<Self> {
         let (replay, samples) = values.split_first()?;
         let samples: Vec<f64> = samples.iter().flatten().copied().collect();
         Some(Self::rounded((*replay)?, spread(&samples)))
     }
 
     /// The mean of replays with different breaks, and the range of a single one.
-    pub fn of_replays(values: &[Option<f64>]) -> Option<Self> {
+    pub fn from_replays(values: &[Option<f64>]) -> Option<Self> {
         let values: Vec<f64> = values.iter().flatten().copied().collect();
         (!values.is_empty()).then(|| Self::rounded(mean(&values), spread(&values)))
     }
@@ -49,12 +49,12 @@ fn mean(values: &[f64]) -> f64 {
 
 /// The sample standard deviation times the t quantile.
 fn spread(values: &[f64]) -> Option<f64> {
-    let tabulated = STUDENT.get(values.len().checked_sub(2)?).copied();
-    let (freedom, mean) = (values.len() as f64 - 1.0, mean(values));
+    let tabulated = T_QUANTILES.get(values.len().checked_sub(2)?).copied();
+    let (degrees_of_freedom, mean) = (values.len() as f64 - 1.0, mean(values));
     // The Cornish-Fisher expansion is within 0.1 % beyond the table.
-    let quantile = tabulated.unwrap_or(1.96 + (2.372 + 2.823 / freedom) / freedom);
+    let quantile = tabulated.unwrap_or(1.96 + (2.372 + 2.823 / degrees_of_freedom) / degrees_of_freedom);
     let squares: f64 = values.iter().map(|value| (value - mean) * (value - mean)).sum();
-    Some(quantile * (squares / freedom).sqrt())
+    Some(quantile * (squares / degrees_of_freedom).sqrt())
 }
 
 #[cfg(test)]
@@ -63,9 +63,9 @@ mod tests {
 
     #[test]
     fn intervals_follow_the_t_distribution() {
-        let mean = Estimate::of_runs(&[Some(1.0), None, Some(3.0)]);
+        let mean = Estimate::from_runs(&[Some(1.0), None, Some(3.0)]);
         assert_eq!(mean, Some(Estimate { value: 2.0, margin: Some(12.706) }));
-        let replay = Estimate::of_replay(&[7.0, 1.0, 2.0, 3.0].map(Some));
+        let replay = Estimate::from_replay(&[7.0, 1.0, 2.0, 3.0].map(Some));
         assert_eq!(replay, Some(Estimate { value: 7.0, margin: Some(4.303) }));
     }
 }

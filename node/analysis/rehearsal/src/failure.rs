@@ -44,12 +44,12 @@ impl Failure {
         let malformed = || invalid("use the site's local time, as in node:2@11:00 or trunk:NAME@2027-03-01T11:00+30m");
         let (name, when) = text.rsplit_once('@').ok_or_else(malformed)?;
         let names: Vec<String> = components.iter().map(Component::to_string).collect();
-        let index = names.iter().position(|known| known == name);
+        let index = names.iter().position(|candidate| candidate == name);
         let index = index.ok_or_else(|| invalid(&format!("use one of {}", list(names.iter().map(String::as_str)))))?;
         let (when, length) = match when.split_once('+') {
             // Without a unit it could be a UTC offset.
             Some((_, length)) if !length.ends_with(char::is_alphabetic) => return Err(malformed()),
-            Some((when, length)) => (when, Some(time::seconds(length).map_err(invalid)?)),
+            Some((when, length)) => (when, Some(time::parse_seconds(length).map_err(invalid)?)),
             None => (when, None),
         };
         let from = clock.parse(when, clock.local(traffic.start).date()).ok_or_else(malformed)?;
@@ -57,15 +57,15 @@ impl Failure {
         if from >= traffic.end || until.unwrap_or(from + time::DAY) <= traffic.start {
             return Err(invalid(&format!(
                 "the calls arrive from {} to {}",
-                clock.text(traffic.start),
-                clock.text(traffic.end)
+                clock.format(traffic.start),
+                clock.format(traffic.end)
             )));
         }
         Ok(Self { component: components[index].clone(), from, until })
     }
 
     pub fn describe(&self, clock: &Clock) -> String {
-        let until = self.until.map(|until| format!(" to {}", clock.text(until)));
-        format!("{} down from {}{}", self.component, clock.text(self.from), until.unwrap_or_default())
+        let until = self.until.map(|until| format!(" to {}", clock.format(until)));
+        format!("{} down from {}{}", self.component, clock.format(self.from), until.unwrap_or_default())
     }
 }

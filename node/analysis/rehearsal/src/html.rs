@@ -36,7 +36,7 @@ pub fn document(report: &Report) -> Document {
 fn comparison(report: &Report) -> Table {
     let subjects = report.scenarios.iter().map(|scenario| (scenario.name.clone(), headlines(&scenario.totals)));
     let mut table = Table { text_columns: 2, ..matrix("Comparison", "Scenario", subjects.collect()) };
-    table.heads.insert(0, "No.".to_owned());
+    table.headers.insert(0, "No.".to_owned());
     // Every scenario but the first has two rows.
     for (index, row) in table.rows.iter_mut().enumerate() {
         row.insert(0, Cell::new(index.div_ceil(2) + 1));
@@ -76,13 +76,13 @@ fn scenario(report: &Report, index: usize) -> Section {
 }
 
 fn tile(metric: &Metric) -> Tile {
-    let bare = |value: f64| text::bare(value, metric.unit);
+    let format_bare = |value: f64| text::format_value(value, metric.unit);
     let margin = metric.estimate.and_then(|estimate| estimate.margin);
     Tile {
         label: metric.label.to_owned(),
-        value: Cell::new(metric.estimate.map_or_else(|| "-".to_owned(), |estimate| bare(estimate.value))),
+        value: Cell::new(metric.estimate.map_or_else(|| "-".to_owned(), |estimate| format_bare(estimate.value))),
         detail: margin
-            .map(|margin| format!("± {}", bare(margin)))
+            .map(|margin| format!("± {}", format_bare(margin)))
             .into_iter()
             .chain(metric.recorded.map(|_| text::recorded(metric)))
             .collect::<Vec<_>>()
@@ -95,10 +95,10 @@ fn headlines(metrics: &Metrics) -> Vec<&Metric> {
 }
 
 /// One column per metric, with differences in a separate row.
-fn matrix(title: &str, head: &str, subjects: Vec<(String, Vec<&Metric>)>) -> Table {
-    let (mut heads, mut rows) = (vec![head], Vec::new());
+fn matrix(title: &str, heading: &str, subjects: Vec<(String, Vec<&Metric>)>) -> Table {
+    let (mut headings, mut rows) = (vec![heading], Vec::new());
     for metric in subjects.iter().take(1).flat_map(|(_, metrics)| metrics) {
-        heads.push(metric.label);
+        headings.push(metric.label);
     }
     for (name, metrics) in &subjects {
         let row = |name: &str, text: fn(&Metric) -> String| {
@@ -109,7 +109,7 @@ fn matrix(title: &str, head: &str, subjects: Vec<(String, Vec<&Metric>)>) -> Tab
             rows.push(row("↳ difference from scenario 1", text::difference));
         }
     }
-    Table::new(title, &heads, rows)
+    Table::new(title, &headings, rows)
 }
 
 fn charts(scenario: &ScenarioReport, baseline: Option<&ScenarioReport>) -> Vec<Chart> {

@@ -26,8 +26,8 @@ pub fn table_options(options: &RehearseOptions, site: &Site) -> Options {
 }
 
 pub fn input_error(file: &Path, error: Error) -> OperatorError {
-    let place = error.location(file.display());
-    OperatorError::new(code::REHEARSAL_INPUT, error.what, error.next).at(place)
+    let location = error.location(file.display());
+    OperatorError::new(code::REHEARSAL_INPUT, error.what, error.next).at(location)
 }
 
 /// Notes on assumptions and ignored columns in a shift plan or agent state table.
@@ -42,10 +42,10 @@ pub fn table_notes(table: &Table) -> Vec<String> {
 /// Lists the first few names, and counts the rest.
 pub fn list<'n>(names: impl IntoIterator<Item = &'n str>) -> String {
     let mut names = names.into_iter();
-    let shown: Vec<String> = names.by_ref().take(limits::NAMES_SHOWN).map(excerpt).collect();
+    let listed: Vec<String> = names.by_ref().take(limits::NAMES_LISTED).map(excerpt).collect();
     match names.count() {
-        _ if shown.is_empty() => "none".to_owned(),
-        0 => shown.join(", "),
-        more => format!("{} and {more} more", shown.join(", ")),
+        _ if listed.is_empty() => "none".to_owned(),
+        0 => listed.join(", "),
+        more => format!("{} and {more} more", listed.join(", ")),
     }
 }

@@ -41,8 +41,8 @@ pub fn run(options: &RehearseOptions) -> Result<(), OperatorError> {
     options.check_report_path()?;
     let mut rehearsal = Rehearsal::read(options)?;
     shrinkage::calibrate(&mut rehearsal)?;
-    rehearsal.ensure_interval();
-    let runs = play(&rehearsal)?;
+    rehearsal.ensure_min_runs();
+    let runs = simulate_all(&rehearsal)?;
     let report = Report::new(&rehearsal, &runs);
     let failed = |error: String| {
         OperatorError::new(
@@ -68,7 +68,7 @@ pub fn run(options: &RehearseOptions) -> Result<(), OperatorError> {
 }
 
 /// Simulates all runs. Results are ordered by scenario and run number, regardless of the thread count.
-fn play(rehearsal: &Rehearsal<'_>) -> Result<Vec<Run>, OperatorError> {
+fn simulate_all(rehearsal: &Rehearsal<'_>) -> Result<Vec<Run>, OperatorError> {
     let jobs = rehearsal
         .scenarios
         .iter()
@@ -81,7 +81,7 @@ fn play(rehearsal: &Rehearsal<'_>) -> Result<Vec<Run>, OperatorError> {
                 while let Some((scenario, run, result)) = jobs.get(next.fetch_add(1, Ordering::Relaxed)) {
                     let callers =
                         rehearsal.traffic.draw(rehearsal.options.seed, *run, *run == 0 || rehearsal.has_shrinkage());
-                    result.get_or_init(|| Engine::play(rehearsal, scenario, &callers, *run));
+                    result.get_or_init(|| Engine::simulate(rehearsal, scenario, &callers, *run));
                 }
             });
         }

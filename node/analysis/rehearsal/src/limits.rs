@@ -10,7 +10,7 @@ pub const RUNS: i64 = 200;
 /// Each thread holds the calls of one run.
 pub const THREADS: usize = 8;
 /// Names in one warning; the rest are counted.
-pub const NAMES_SHOWN: usize = 10;
+pub const NAMES_LISTED: usize = 10;
 /// Rows of recorded agent states, which are held in memory; a call causes about four.
 pub const AGENT_STATES: u64 = 8_000_000;
 /// Leads of one campaign, or chats of one account. Their rows are held in memory.

@@ -54,19 +54,19 @@ pub struct RehearseOptions {
     #[arg(long, value_name = "YYYY-MM-DD", help_heading = "Model")]
     pub(crate) date: Option<Date>,
     /// Queue or number for calls without a known destination. Repeat it with shares: sales=70
-    #[arg(long, value_name = "DESTINATION[=SHARE]", value_parser = share, help_heading = "Model")]
+    #[arg(long, value_name = "DESTINATION[=SHARE]", value_parser = parse_weighted_route, help_heading = "Model")]
     pub(crate) to: Vec<(String, u32)>,
     /// Send a call type, queue or number of the file to a queue or number of the site. Repeatable
-    #[arg(long, value_name = "VALUE=DESTINATION", value_parser = pair, help_heading = "Model")]
+    #[arg(long, value_name = "VALUE=DESTINATION", value_parser = parse_pair, help_heading = "Model")]
     pub(crate) route: Vec<(String, String)>,
     /// Mean talk time of calls that have none; by default sampled from the file, else 180s
-    #[arg(long, value_name = "DURATION", value_parser = time::seconds, help_heading = "Model")]
+    #[arg(long, value_name = "DURATION", value_parser = time::parse_seconds, help_heading = "Model")]
     pub(crate) talk: Option<u64>,
     /// Mean patience of callers; by default estimated from the file, else 180s
-    #[arg(long, value_name = "DURATION", value_parser = time::seconds, help_heading = "Model")]
+    #[arg(long, value_name = "DURATION", value_parser = time::parse_seconds, help_heading = "Model")]
     pub(crate) patience: Option<u64>,
     /// Time that a phone rings before it is answered
-    #[arg(long, value_name = "DURATION", default_value = "0s", value_parser = time::seconds, help_heading = "Model")]
+    #[arg(long, value_name = "DURATION", default_value = "0s", value_parser = time::parse_seconds, help_heading = "Model")]
     pub(crate) ring: u64,
     /// Percentage of callers who accept a callback offer
     #[arg(long, value_name = "N", default_value_t = 0, value_parser = clap::value_parser!(u8).range(0..=100), help_heading = "Model")]
@@ -77,7 +77,7 @@ pub struct RehearseOptions {
     #[command(flatten)]
     pub(crate) workload: crate::workload::Workload,
     /// Read a column of the calls, given by heading or number, as this field. Repeatable
-    #[arg(long, value_name = "COLUMN=FIELD", value_parser = pair, help_heading = "Tables")]
+    #[arg(long, value_name = "COLUMN=FIELD", value_parser = parse_pair, help_heading = "Tables")]
     pub(crate) map: Vec<(String, String)>,
     /// Sheet of the workbook with the calls
     #[arg(long, value_name = "NAME", help_heading = "Tables")]
@@ -110,13 +110,13 @@ impl RehearseOptions {
     }
 }
 
-fn pair(text: &str) -> Result<(String, String), &'static str> {
+fn parse_pair(text: &str) -> Result<(String, String), &'static str> {
     let (name, value) = text.rsplit_once('=').ok_or("expected two names joined by =")?;
     Ok((name.trim().to_owned(), value.trim().to_owned()))
 }
 
-fn share(text: &str) -> Result<(String, u32), &'static str> {
-    let (name, share) = text.rsplit_once('=').unwrap_or((text, "1"));
-    let share = share.trim_end_matches('%').parse::<u32>().ok().filter(|share| *share > 0);
-    Ok((name.to_owned(), share.ok_or("the share must be a whole number above 0")?))
+fn parse_weighted_route(text: &str) -> Result<(String, u32), &'static str> {
+    let (name, weight) = text.rsplit_once('=').unwrap_or((text, "1"));
+    let weight = weight.trim_end_matches('%').parse::<u32>().ok().filter(|weight| *weight > 0);
+    Ok((name.to_owned(), weight.ok_or("the share must be a whole number above 0")?))
 }

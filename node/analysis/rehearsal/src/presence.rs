@@ -15,11 +15,11 @@ use crate::{input, limits};
 pub type WorkPeriod = (String, u64, u64);
 
 /// Reads the work periods, adding any assumptions about the table to `notes`.
-pub fn read(file: &Path, reader: &Options, clock: &Clock, notes: &mut Vec<String>) -> Result<Vec<WorkPeriod>, Error> {
+pub fn read(file: &Path, table_options: &Options, clock: &Clock, notes: &mut Vec<String>) -> Result<Vec<WorkPeriod>, Error> {
     let source = Source::open(file)?;
-    match CallLog::read(&source, reader, &clock.0)? {
+    match CallLog::read(&source, table_options, &clock.0)? {
         Some(log) => from_log(&log),
-        None => from_table(&source, reader, clock, notes),
+        None => from_table(&source, table_options, clock, notes),
     }
 }
 
@@ -38,14 +38,14 @@ fn from_log(log: &CallLog) -> Result<Vec<WorkPeriod>, Error> {
 
 fn from_table(
     source: &Source,
-    reader: &Options,
+    table_options: &Options,
     local: &Clock,
     notes: &mut Vec<String>,
 ) -> Result<Vec<WorkPeriod>, Error> {
     let times =
         ["started_at", "ended_at", "start", "end"].map(|name| Field::new(name, "").with_format(CellFormat::Date));
     let schema = Schema::new([Field::new("agent", ""), Field::new("state", "")].into_iter().chain(times));
-    let table = Table::open(source, &schema, reader)?;
+    let table = Table::open(source, &schema, table_options)?;
     notes.extend(input::table_notes(&table));
     // The reporting database writes UTC without an offset.
     let utc = Clock(TimeZone::UTC);

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use strowger_model::ids::QueueName;
-use strowger_model::statistics::tally::{Fact, StatsCounters};
+use strowger_model::statistics::tally::{StatsEvent, StatsCounters};
 
 use crate::scenario::Rehearsal;
 
@@ -31,17 +31,17 @@ impl RecordedCalls {
                 continue;
             };
             let (in_target, short) = (wait_ms <= spec.sl_ms, wait_ms < spec.short_abandon_ms);
-            let count = |tally: &mut StatsCounters| {
-                tally.entered += 1;
-                tally.record(match (record.is_abandoned, record.is_diverted) {
-                    (true, _) => Fact::Abandoned { in_target, short },
-                    (false, true) => Fact::Overflowed,
-                    (false, false) => Fact::Answered { wait_ms, in_target },
+            let count = |counters: &mut StatsCounters| {
+                counters.entered += 1;
+                counters.record(match (record.is_abandoned, record.is_diverted) {
+                    (true, _) => StatsEvent::Abandoned { in_target, short },
+                    (false, true) => StatsEvent::Overflowed,
+                    (false, false) => StatsEvent::Answered { wait_ms, in_target },
                 });
             };
-            let later = rehearsal.intervals.partition_point(|start| *start <= record.at + wait_ms);
+            let next_interval = rehearsal.intervals.partition_point(|start| *start <= record.at + wait_ms);
             count(&mut recorded.total);
-            count(recorded.intervals.entry(later.saturating_sub(1)).or_default());
+            count(recorded.intervals.entry(next_interval.saturating_sub(1)).or_default());
             if let Some(queue) = queue.filter(|_| queue == other) {
                 count(recorded.queues.entry(queue.clone()).or_default());
             }

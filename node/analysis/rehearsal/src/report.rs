@@ -11,7 +11,7 @@ use crate::recorded::RecordedCalls;
 use crate::scenario::{Rehearsal, Scenario};
 use crate::time::HOUR;
 
-const REAL: &str = "Dial plan, business hours, IVR menus and flows, queues, skills, priorities, overflow, callbacks, \
+const PRODUCTION_CODE: &str = "Dial plan, business hours, IVR menus and flows, queues, skills, priorities, overflow, callbacks, \
     transfers, wrap-up, campaign pacing and blending, chat routing, trunk channel limits, call failover and statistics.";
 const MODELLED: [&str; 6] = [
     "Callers hear each IVR prompt to its end, take 0.5 s per digit and choose the shortest path to their \
@@ -31,7 +31,7 @@ const MODELLED: [&str; 6] = [
 pub enum Unit {
     Count,
     /// From 0 to 1.
-    Share,
+    Ratio,
     Seconds,
 }
 
@@ -132,12 +132,12 @@ impl Report {
         let reports = all
             .iter()
             .enumerate()
-            .map(|(index, own)| Analysis { rehearsal, own: *own, baseline: (index > 0).then(|| all[0]) }.report());
+            .map(|(index, sample)| Analysis { rehearsal, sample: *sample, baseline: (index > 0).then(|| all[0]) }.report());
         let mut scenarios: Vec<ScenarioReport> = reports.collect();
         add_recorded(rehearsal, &mut scenarios[0]);
-        let figures: Vec<_> =
-            scenarios.iter().map(|one| (&one.totals, &one.outcomes, &one.queues, &one.intervals)).collect();
-        let hash = blake3::hash(&serde_json::to_vec(&figures).unwrap_or_default()).to_hex()[..16].to_owned();
+        let stats: Vec<_> =
+            scenarios.iter().map(|report| (&report.totals, &report.outcomes, &report.queues, &report.intervals)).collect();
+        let hash = blake3::hash(&serde_json::to_vec(&stats).unwrap_or_default()).to_hex()[..16].to_owned();
         let (waited, abandoned, wait_ms) = traffic.recorded_waits();
         let mut assumptions = traffic.assumptions().to_vec();
         assumptions.push(format!(
@@ -154,8 +154,8 @@ impl Report {
             calls: traffic.calls,
             skipped: traffic.list.skipped.clone(),
             ignored_columns: traffic.ignored_columns.clone(),
-            from: rehearsal.clock.text(traffic.start),
-            to: rehearsal.clock.text(traffic.end),
+            from: rehearsal.clock.format(traffic.start),
+            to: rehearsal.clock.format(traffic.end),
             timezone: rehearsal.scenarios[0].centre.model.site.timezone.clone(),
             recorded_abandon_rate: ratio(abandoned, waited),
             recorded_mean_wait_s: ratio(wait_ms, waited * 1_000).filter(|_| !traffic.has_hidden_waits),
@@ -167,7 +167,7 @@ impl Report {
                 runs[0]
                     .idle_campaigns
                     .iter()
-                    .map(|(name, why)| format!("scenario {}: campaign {name} dialled nobody: {why}", index + 1)),
+                    .map(|(name, reason)| format!("scenario {}: campaign {name} dialled nobody: {reason}", index + 1)),
             );
             if runs[0].outcomes[Outcome::Blocked as usize] > 0 {
                 warnings.push(format!("scenario {} blocks calls, which its service level does not count", index + 1));
@@ -182,7 +182,7 @@ impl Report {
             warnings,
             scenarios,
             assumptions,
-            real: REAL,
+            real: PRODUCTION_CODE,
             modelled: MODELLED,
         }
     }
@@ -191,21 +191,21 @@ impl Report {
 /// Adds the values recorded in the call list to the baseline report.
 fn add_recorded(rehearsal: &Rehearsal<'_>, report: &mut ScenarioReport) {
     let (recorded, baseline) = (RecordedCalls::count(rehearsal), &rehearsal.scenarios[0]);
-    let fill = |metrics: &mut Metrics, tally: &StatsCounters, formula: Formula| {
+    let fill = |metrics: &mut Metrics, counters: &StatsCounters, formula: Formula| {
         for (metric, (_, value)) in metrics.0.iter_mut().zip(QUEUE_METRICS) {
             if ["service_level", "abandon_rate", "asa_s"].contains(&metric.key) {
-                metric.recorded = value(tally, formula);
+                metric.recorded = value(counters, formula);
             }
         }
     };
     fill(&mut report.totals, &recorded.total, formula(baseline));
     for (queue, spec) in &baseline.centre.model.site.queues {
-        if let Some((metrics, tally)) = report.queues.get_mut(queue.as_str()).zip(recorded.queues.get(queue)) {
-            fill(metrics, tally, spec.sl_formula);
+        if let Some((metrics, counters)) = report.queues.get_mut(queue.as_str()).zip(recorded.queues.get(queue)) {
+            fill(metrics, counters, spec.sl_formula);
         }
     }
-    for (index, tally) in &recorded.intervals {
-        report.intervals[*index].recorded_service_level = service_level(tally, formula(baseline));
+    for (index, counters) in &recorded.intervals {
+        report.intervals[*index].recorded_service_level = service_level(counters, formula(baseline));
     }
 }
 
@@ -224,27 +224,27 @@ fn rollback_warnings(scenario: usize, runs: &[Run]) -> Vec<String> {
 
 type Sample<'a> = (&'a Scenario, &'a [Run]);
 /// A metric's JSON key, label and unit.
-type Name = (&'static str, &'static str, Unit);
-type OfQueue = fn(&StatsCounters, Formula) -> Option<f64>;
-type OfRun = fn(&Run) -> Option<f64>;
-type CountOfRun = fn(&Run) -> u64;
+type MetricInfo = (&'static str, &'static str, Unit);
+type QueueMetricFn = fn(&StatsCounters, Formula) -> Option<f64>;
+type RunMetricFn = fn(&Run) -> Option<f64>;
+type RunCountFn = fn(&Run) -> u64;
 
-const QUEUE_METRICS: [(Name, OfQueue); 7] = [
-    (("offered", "Offered", Unit::Count), |tally, _| Some(tally.entered as f64)),
-    (("service_level", "Service level", Unit::Share), service_level),
-    (("abandon_rate", "Abandon rate", Unit::Share), |tally, _| ratio(tally.abandoned, tally.entered)),
-    (("asa_s", "ASA", Unit::Seconds), |tally, _| ratio(tally.answered_wait_ms, tally.answered * 1_000)),
-    (("wait_max_s", "Longest wait to answer", Unit::Seconds), |tally, _| {
-        ratio(tally.wait_max_ms, 1_000).filter(|_| tally.answered > 0)
+const QUEUE_METRICS: [(MetricInfo, QueueMetricFn); 7] = [
+    (("offered", "Offered", Unit::Count), |counters, _| Some(counters.entered as f64)),
+    (("service_level", "Service level", Unit::Ratio), service_level),
+    (("abandon_rate", "Abandon rate", Unit::Ratio), |counters, _| ratio(counters.abandoned, counters.entered)),
+    (("asa_s", "ASA", Unit::Seconds), |counters, _| ratio(counters.answered_wait_ms, counters.answered * 1_000)),
+    (("wait_max_s", "Longest wait to answer", Unit::Seconds), |counters, _| {
+        ratio(counters.wait_max_ms, 1_000).filter(|_| counters.answered > 0)
     }),
-    (("aht_s", "AHT", Unit::Seconds), |tally, _| ratio(tally.handling_ms(), tally.answered * 1_000)),
-    (("overflowed", "Overflowed", Unit::Count), |tally, _| Some(tally.overflowed as f64)),
+    (("aht_s", "AHT", Unit::Seconds), |counters, _| ratio(counters.handling_ms(), counters.answered * 1_000)),
+    (("overflowed", "Overflowed", Unit::Count), |counters, _| Some(counters.overflowed as f64)),
 ];
 
-const RUN_METRICS: [(Name, OfRun); 6] = [
-    (("wait_probability", "Callers who waited", Unit::Share), |run| ratio(run.delayed, run.queued)),
+const RUN_METRICS: [(MetricInfo, RunMetricFn); 6] = [
+    (("wait_probability", "Callers who waited", Unit::Ratio), |run| ratio(run.delayed, run.queued)),
     (("mean_wait_s", "Mean wait of all callers", Unit::Seconds), |run| ratio(run.wait_ms, run.queued * 1_000)),
-    (("occupancy", "Occupancy", Unit::Share), |run| ratio(run.agents.busy_ms, run.agents.staffed_ms)),
+    (("occupancy", "Occupancy", Unit::Ratio), |run| ratio(run.agents.busy_ms, run.agents.staffed_ms)),
     (("agent_hours", "Agent hours", Unit::Count), |run| ratio(run.agents.staffed_ms, HOUR)),
     (("lost", "Blocked or dropped", Unit::Count), |run| {
         Some((run.outcomes[Outcome::Blocked as usize] + run.outcomes[Outcome::Dropped as usize]) as f64)
@@ -252,7 +252,7 @@ const RUN_METRICS: [(Name, OfRun); 6] = [
     (("failed_over", "Calls kept by failover", Unit::Count), |run| Some(run.failed_over as f64)),
 ];
 
-const WORKLOAD_COUNTS: [(&str, &str, CountOfRun); 8] = [
+const WORKLOAD_COUNTS: [(&str, &str, RunCountFn); 8] = [
     ("transfers", "Transfers", |run| run.total.transfers),
     ("redials", "Redials", |run| run.redials),
     ("campaign_dials", "Campaign dials", |run| run.dials),
@@ -265,18 +265,18 @@ const WORKLOAD_COUNTS: [(&str, &str, CountOfRun); 8] = [
 
 struct Analysis<'a> {
     rehearsal: &'a Rehearsal<'a>,
-    own: Sample<'a>,
+    sample: Sample<'a>,
     baseline: Option<Sample<'a>>,
 }
 
 impl Analysis<'_> {
     fn report(&self) -> ScenarioReport {
-        let (scenario, runs) = self.own;
+        let (scenario, runs) = self.sample;
         let failures = scenario.failures.iter().map(|failure| failure.describe(&self.rehearsal.clock));
         let name: Vec<String> = std::iter::once(scenario.centre.name.clone()).chain(failures).collect();
-        let of_queues =
+        let queue_metrics =
             QUEUE_METRICS.map(|(name, value)| self.metric(name, |scenario, run| value(&run.total, formula(scenario))));
-        let of_run = RUN_METRICS.map(|(name, value)| self.metric(name, |_, run| value(run)));
+        let run_metrics = RUN_METRICS.map(|(name, value)| self.metric(name, |_, run| value(run)));
         let workload = WORKLOAD_COUNTS.map(|(key, label, count)| self.count(key, label, count));
         let outcomes =
             Outcome::ALL.map(|(outcome, key, label)| self.count(key, label, |run| run.outcomes[outcome as usize]));
@@ -297,7 +297,7 @@ impl Analysis<'_> {
         let intervals = self.rehearsal.intervals.iter().enumerate().map(|(index, start)| {
             let mean = |value: &dyn Fn(&Run) -> Option<f64>| Some(self.estimate(runs.iter().map(value))?.value);
             Interval {
-                start: self.rehearsal.clock.text(*start),
+                start: self.rehearsal.clock.format(*start),
                 answered: mean(&|run| Some(run.intervals[index].answered as f64)),
                 abandoned: mean(&|run| Some(run.intervals[index].abandoned as f64)),
                 diverted: mean(&|run| {
@@ -311,15 +311,15 @@ impl Analysis<'_> {
         ScenarioReport {
             name: name.join(", "),
             service_level_basis: format!("{} within {target}", formula(scenario).as_str()),
-            totals: Metrics(of_queues.into_iter().chain(of_run).chain(workload).collect()),
+            totals: Metrics(queue_metrics.into_iter().chain(run_metrics).chain(workload).collect()),
             outcomes: Metrics(outcomes.into()),
             queues,
             intervals: intervals.collect(),
         }
     }
 
-    fn metric(&self, (key, label, unit): Name, value: impl Fn(&Scenario, &Run) -> Option<f64>) -> Metric {
-        let (scenario, runs) = self.own;
+    fn metric(&self, (key, label, unit): MetricInfo, value: impl Fn(&Scenario, &Run) -> Option<f64>) -> Metric {
+        let (scenario, runs) = self.sample;
         let difference = self.baseline.and_then(|(baseline, paired)| {
             self.estimate(
                 runs.iter().zip(paired).map(|(run, other)| Some(value(scenario, run)? - value(baseline, other)?)),
@@ -342,11 +342,11 @@ impl Analysis<'_> {
     fn estimate(&self, values: impl Iterator<Item = Option<f64>>) -> Option<Estimate> {
         let values: Vec<Option<f64>> = values.collect();
         if self.rehearsal.traffic.is_forecast() {
-            Estimate::of_runs(&values)
+            Estimate::from_runs(&values)
         } else if self.rehearsal.has_shrinkage() {
-            Estimate::of_replays(&values)
+            Estimate::from_replays(&values)
         } else {
-            Estimate::of_replay(&values)
+            Estimate::from_replay(&values)
         }
     }
 }
@@ -357,8 +357,8 @@ pub fn formula(scenario: &Scenario) -> Formula {
     formulas.next().filter(|first| formulas.all(|other| other == *first)).unwrap_or_default()
 }
 
-pub fn service_level(tally: &StatsCounters, formula: Formula) -> Option<f64> {
-    ratio(tally.service_level(formula, tally.departures())?, 1_000)
+pub fn service_level(counters: &StatsCounters, formula: Formula) -> Option<f64> {
+    ratio(counters.service_level(formula, counters.departures())?, 1_000)
 }
 
 fn ratio(part: u64, whole: u64) -> Option<f64> {

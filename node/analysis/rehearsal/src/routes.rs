@@ -51,8 +51,8 @@ impl Routes {
             let route = route.or_else(|| resolver.route(profile, !options.to.is_empty()));
             routes.profiles.push((route, resolver.priority(&profile.priority)));
         }
-        for (destination, share) in &options.to {
-            routes.defaults.push((resolver.destination(destination)?, *share));
+        for (destination, weight) in &options.to {
+            routes.defaults.push((resolver.destination(destination)?, *weight));
         }
         let needs_default = routes.profiles.iter().any(|(route, _)| route.is_none());
         if needs_default && routes.defaults.is_empty() {
@@ -69,12 +69,12 @@ impl Routes {
 
     /// The route and priority of a caller.
     pub fn select(&self, profile: usize, draw: f64) -> (&Route, i64) {
-        let (own, priority) = &self.profiles[profile];
-        let route = own.as_ref().unwrap_or_else(|| {
-            let mut left = draw * self.defaults.iter().map(|(_, share)| f64::from(*share)).sum::<f64>();
-            let chosen = self.defaults.iter().position(|(_, share)| {
-                left -= f64::from(*share);
-                left < 0.0
+        let (explicit, priority) = &self.profiles[profile];
+        let route = explicit.as_ref().unwrap_or_else(|| {
+            let mut remaining = draw * self.defaults.iter().map(|(_, weight)| f64::from(*weight)).sum::<f64>();
+            let chosen = self.defaults.iter().position(|(_, weight)| {
+                remaining -= f64::from(*weight);
+                remaining < 0.0
             });
             &self.defaults[chosen.unwrap_or(0)].0
         });
@@ -106,11 +106,11 @@ impl Resolver<'_> {
             return Some(self.dial(number, queue));
         }
         if let Some(queue) = self.queue(&profile.number) {
-            return Some(self.reach(queue));
+            return Some(self.route_to_queue(queue));
         }
         self.note("dialled numbers that the site lacks (assign them with --route NUMBER=QUEUE)", &profile.number);
         match queue {
-            Some(queue) => Some(self.reach(queue)),
+            Some(queue) => Some(self.route_to_queue(queue)),
             None if profile.number.is_empty() || has_default => None,
             None => Some(self.dial(profile.number.clone(), None)),
         }
@@ -119,7 +119,7 @@ impl Resolver<'_> {
     fn destination(&mut self, name: &str) -> Result<Route, OperatorError> {
         match (self.number(name), self.queue(name)) {
             (Some(number), _) => Ok(self.dial(number, None)),
-            (None, Some(queue)) => Ok(self.reach(queue)),
+            (None, Some(queue)) => Ok(self.route_to_queue(queue)),
             (None, None) => Err(self.unknown(format!("no queue or number \"{name}\""))),
         }
     }
@@ -127,7 +127,7 @@ impl Resolver<'_> {
     fn default_route(&mut self) -> Result<Route, OperatorError> {
         let route = match (self.navigator(None).entry(self.site), self.site.queues.keys().next().cloned()) {
             (Some(number), _) => self.dial(number, None),
-            (None, Some(queue)) => self.reach(queue),
+            (None, Some(queue)) => self.route_to_queue(queue),
             (None, None) => {
                 return Err(self.unknown("no queue for calls without a destination".to_owned()));
             }
@@ -176,7 +176,7 @@ impl Resolver<'_> {
         Route { number, navigator: self.navigator(queue) }
     }
 
-    fn reach(&mut self, queue: QueueName) -> Route {
+    fn route_to_queue(&mut self, queue: QueueName) -> Route {
         let navigator = self.navigator(Some(queue.clone()));
         let number = navigator.entry(self.site).unwrap_or_else(|| {
             self.note("queues that no number leads to are entered directly", queue.as_str());

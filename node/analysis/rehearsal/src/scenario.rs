@@ -80,17 +80,17 @@ impl<'o> Rehearsal<'o> {
         }
         let model = ModelSite::read(&options.site, options.nodes)?;
         let clock = Clock(TimeZone::get(&model.site.timezone).unwrap_or(TimeZone::UTC));
-        let reader = input::table_options(options, &model.site);
+        let table_options = input::table_options(options, &model.site);
         let plan = match (&options.shifts, &options.agent_states) {
-            (Some(file), _) => Some(ShiftPlan::read(file, &reader, &clock, &model)?),
-            (None, Some(file)) => Some(ShiftPlan::recorded(file, &reader, &clock)?),
+            (Some(file), _) => Some(ShiftPlan::read(file, &table_options, &clock, &model)?),
+            (None, Some(file)) => Some(ShiftPlan::recorded(file, &table_options, &clock)?),
             (None, None) => None,
         };
-        let other_plan = other_plans.first().map(|file| ShiftPlan::read(file, &reader, &clock, &model)).transpose()?;
+        let other_plan = other_plans.first().map(|file| ShiftPlan::read(file, &table_options, &clock, &model)).transpose()?;
         let first_shift = plan.iter().chain(&other_plan).filter_map(|plan| plan.first_day).min();
         let day = options.date.or(first_shift).unwrap_or(DEFAULT_DAY);
         let traffic =
-            Traffic::read(options, reader, &clock, day).map_err(|error| input::input_error(&options.calls, error))?;
+            Traffic::read(options, table_options, &clock, day).map_err(|error| input::input_error(&options.calls, error))?;
         let mut rehearsal = Self {
             options,
             shrinkage: options.shrinkage.unwrap_or(0.0),
@@ -116,11 +116,11 @@ impl<'o> Rehearsal<'o> {
 
     /// True if breaks are drawn at random in some scenario.
     pub fn has_shrinkage(&self) -> bool {
-        self.shrinkage > 0.0 && self.scenarios.iter().any(|one| !one.centre.is_recorded)
+        self.shrinkage > 0.0 && self.scenarios.iter().any(|scenario| !scenario.centre.is_recorded)
     }
 
     /// Raises a `--runs` that is too low for a confidence interval. An exact replay is not a sample.
-    pub fn ensure_interval(&mut self) {
+    pub fn ensure_min_runs(&mut self) {
         let has_exact_replay = !self.traffic.is_forecast() && !self.has_shrinkage();
         let needed = SAMPLES_MIN + usize::from(has_exact_replay);
         if self.runs < needed {
@@ -145,7 +145,7 @@ impl<'o> Rehearsal<'o> {
     ) -> Result<(), OperatorError> {
         let name = file.display().to_string();
         let routes = Routes::new(&mut model.site, &self.traffic.list.profiles, self.options)
-            .map_err(|fault| fault.at(name.as_str()))?;
+            .map_err(|error| error.at(name.as_str()))?;
         let idle = self.options.workload.site_warnings(&model.site, &self.traffic);
         for warning in routes.warnings.iter().chain(&idle).chain(&model.unmodelled) {
             self.warn(file, warning);
@@ -157,7 +157,7 @@ impl<'o> Rehearsal<'o> {
         let is_recorded = plan.is_some_and(|plan| plan.is_recorded);
         let staffing = if is_recorded { "agent states" } else { "shifts" };
         let (name, work) = match plan {
-            Some(plan) => (format!("{name}, {staffing} from {}", plan.file.display()), self.work(plan, file, &model)?),
+            Some(plan) => (format!("{name}, {staffing} from {}", plan.file.display()), self.work_periods(plan, file, &model)?),
             None => (
                 format!("{name}, all agents ({}) working throughout", model.site.agents.len()),
                 model.site.agents.keys().map(|agent| (agent.clone(), 0, u64::MAX)).collect(),
@@ -170,7 +170,7 @@ impl<'o> Rehearsal<'o> {
         Ok(())
     }
 
-    fn work(
+    fn work_periods(
         &mut self,
         plan: &ShiftPlan<'_>,
         site_file: &Path,
@@ -195,7 +195,7 @@ impl<'o> Rehearsal<'o> {
             }
         }
         if !work.iter().any(|(_, from, _)| *from < self.traffic.end) {
-            let [from, to] = [self.traffic.start, self.traffic.end].map(|at| self.clock.text(at));
+            let [from, to] = [self.traffic.start, self.traffic.end].map(|at| self.clock.format(at));
             let what = format!("no agent of {} has a shift between {from} and {to}", site_file.display());
             return Err(input::input_error(
                 plan.file,
@@ -239,9 +239,9 @@ impl<'o> Rehearsal<'o> {
 }
 
 impl<'p> ShiftPlan<'p> {
-    fn read(file: &'p Path, reader: &Options, clock: &Clock, model: &ModelSite) -> Result<Self, OperatorError> {
+    fn read(file: &'p Path, table_options: &Options, clock: &Clock, model: &ModelSite) -> Result<Self, OperatorError> {
         let failed = |error: Error| input::input_error(file, error);
-        let table = Table::open(&Source::open(file).map_err(failed)?, &shifts::schema(), reader).map_err(failed)?;
+        let table = Table::open(&Source::open(file).map_err(failed)?, &shifts::schema(), table_options).map_err(failed)?;
         let shifts =
             shifts::read(&table, Some(&clock.0)).and_then(|entries| merge_aliases(entries, model)).map_err(failed)?;
         let periods = shifts.iter().filter(|shift| shift.activity.is_none()).map(|shift| {
@@ -257,10 +257,10 @@ impl<'p> ShiftPlan<'p> {
         })
     }
 
-    fn recorded(file: &'p Path, reader: &Options, clock: &Clock) -> Result<Self, OperatorError> {
+    fn recorded(file: &'p Path, table_options: &Options, clock: &Clock) -> Result<Self, OperatorError> {
         let mut notes = Vec::new();
         let periods =
-            presence::read(file, reader, clock, &mut notes).map_err(|error| input::input_error(file, error))?;
+            presence::read(file, table_options, clock, &mut notes).map_err(|error| input::input_error(file, error))?;
         Ok(Self {
             file,
             first_day: periods.iter().map(|(_, from, _)| clock.local(*from).date()).min(),

@@ -11,7 +11,7 @@ use crate::input::input_error;
 use crate::recorded::RecordedCalls;
 use crate::report::{formula, service_level};
 use crate::scenario::Rehearsal;
-use crate::{RehearseOptions, play};
+use crate::{RehearseOptions, simulate_all};
 
 const PERCENT_MAX: u32 = 90;
 /// A short history is replayed several times per step, up to about this many calls.
@@ -24,14 +24,14 @@ pub fn parse(text: &str) -> Result<f64, String> {
     let number = text.trim_end_matches('%').trim().parse::<f64>().ok();
     number
         .map(|number| if text.ends_with('%') || number >= 1.0 { number / 100.0 } else { number })
-        .filter(|share| (0.0..=f64::from(PERCENT_MAX) / 100.0).contains(share))
+        .filter(|fraction| (0.0..=f64::from(PERCENT_MAX) / 100.0).contains(fraction))
         .ok_or_else(|| format!("use a percentage up to {PERCENT_MAX}, such as 20%"))
 }
 
 /// With `--shrinkage-from`, finds the whole percentage at which those calls get their recorded service level.
 pub fn calibrate(rehearsal: &mut Rehearsal<'_>) -> Result<(), OperatorError> {
-    let given = rehearsal.options;
-    let Some(file) = &given.shrinkage_from else {
+    let base_options = rehearsal.options;
+    let Some(file) = &base_options.shrinkage_from else {
         return Ok(());
     };
     let options = RehearseOptions {
@@ -40,7 +40,7 @@ pub fn calibrate(rehearsal: &mut Rehearsal<'_>) -> Result<(), OperatorError> {
         compare: Vec::new(),
         fail: Vec::new(),
         chaos: false,
-        ..given.clone()
+        ..base_options.clone()
     };
     let mut past = Rehearsal::read(&options)?;
     let recorded = recorded_level(&past).map_err(|error| input_error(file, error))?;
@@ -52,7 +52,7 @@ pub fn calibrate(rehearsal: &mut Rehearsal<'_>) -> Result<(), OperatorError> {
         // Without shrinkage, only the first run is a replay.
         past.runs = if percent == 0 { 1 } else { runs };
         let levels: f64 =
-            play(&past)?.iter().filter_map(|run| service_level(&run.total, formula(&past.scenarios[0]))).sum();
+            simulate_all(&past)?.iter().filter_map(|run| service_level(&run.total, formula(&past.scenarios[0]))).sum();
         let excess = levels / past.runs as f64 - recorded;
         if (excess.abs(), past.shrinkage) < best {
             best = (excess.abs(), past.shrinkage);
@@ -95,7 +95,7 @@ fn recorded_level(past: &Rehearsal<'_>) -> Result<f64, Error> {
 pub fn assumption(rehearsal: &Rehearsal<'_>) -> String {
     let percent = (rehearsal.shrinkage * 1e3).round() / 10.0;
     match &rehearsal.options.shrinkage_from {
-        _ if rehearsal.scenarios.iter().all(|one| one.centre.is_recorded) => {
+        _ if rehearsal.scenarios.iter().all(|scenario| scenario.centre.is_recorded) => {
             "Shrinkage: none is applied to recorded agent states.".to_owned()
         }
         Some(file) => format!("Shrinkage: {percent} %, measured on {}.", file.display()),

@@ -41,12 +41,12 @@ impl ModelSite {
             .and_then(|opened| opened.take(SITE_TEXT_BYTES_MAX as u64 + 1).read_to_string(&mut text))
             .map_err(|error| input::input_error(file, error.into()))?;
         let attachments = files::read_referenced(file.parent().unwrap_or(Path::new("")), &text);
-        let read = strowger_site::read(&file.display().to_string(), &text, &attachments)?;
-        let audio_ms = audio_lengths(&read);
-        let mut site = read.site;
+        let parsed = strowger_site::read(&file.display().to_string(), &text, &attachments)?;
+        let audio_ms = audio_lengths(&parsed);
+        let mut site = parsed.site;
         let unmodelled = workload::unmodelled(&site);
         site.service_addresses = (1..=nodes).map(|node| IpAddr::from([127, 0, 1, node])).collect();
-        site.takeover = FailoverMode::Address;
+        site.failover = FailoverMode::Address;
         site.crms.clear();
         model_desktops(&mut site);
         let aliases = agent_aliases(&site);
@@ -91,11 +91,11 @@ fn agent_aliases(site: &Site) -> BTreeMap<String, BTreeSet<AgentId>> {
 /// in the site's time zone.
 fn model_desktops(site: &mut Site) {
     for queue in site.queues.values_mut() {
-        queue.outcome = OutcomeRule::Asked;
+        queue.outcome = OutcomeRule::Optional;
         queue.required_fields.clear();
     }
     for campaign in site.records.campaigns.values_mut() {
-        campaign.outcome = OutcomeRule::Asked;
+        campaign.outcome = OutcomeRule::Optional;
         campaign.required_fields.clear();
         (campaign.content.amd, campaign.dialer.local_hours, campaign.dialer.preview_ms) = (false, false, None);
     }
@@ -121,22 +121,22 @@ fn connect_phones(site: &mut Site) {
         agent.extension.take_if(|extension| !taken.insert(extension.clone()));
         agent.contact = agent.extension.is_none().then(|| format!("sip:{id}@agent.invalid"));
         agent.devices.clear();
-        agent.outside.number = None;
+        agent.external.number = None;
         agent.signed_in = false;
     }
 }
 
-fn audio_lengths(read: &ParsedSite) -> BTreeMap<BlobId, u64> {
+fn audio_lengths(parsed: &ParsedSite) -> BTreeMap<BlobId, u64> {
     let recorded = |id: BlobId| {
-        let bytes = read.blobs.get(&id).filter(|_| !read.site.spoken.values().any(|spoken| *spoken == id))?;
+        let bytes = parsed.blobs.get(&id).filter(|_| !parsed.site.tts_cache.values().any(|spoken| *spoken == id))?;
         Some((id, sound::decode("prompt.wav", bytes).ok()?.duration_ms()))
     };
-    let spoken =
-        |text: &str| text.chars().map(|letter| if letter < '\u{2e80}' { LETTER_MS } else { CJK_MS }).sum::<u64>();
-    let prompts = read.site.prompts().filter_map(|(_, prompt)| match prompt.text {
-        Some(_) => Some((prompt.sound, spoken(&prompt.file))),
-        None => recorded(prompt.sound),
+    let tts_duration_ms =
+        |text: &str| text.chars().map(|c| if c < '\u{2e80}' { LETTER_MS } else { CJK_MS }).sum::<u64>();
+    let prompts = parsed.site.prompts().filter_map(|(_, prompt)| match prompt.text {
+        Some(_) => Some((prompt.audio, tts_duration_ms(&prompt.file))),
+        None => recorded(prompt.audio),
     });
-    let announcements = read.site.queues.values().filter_map(|queue| recorded(queue.agent_announcement?));
+    let announcements = parsed.site.queues.values().filter_map(|queue| recorded(queue.agent_announcement?));
     prompts.chain(announcements).collect()
 }

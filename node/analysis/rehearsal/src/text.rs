@@ -75,11 +75,11 @@ pub fn method(report: &Report) -> String {
 }
 
 pub fn value(metric: &Metric) -> String {
-    metric.estimate.map_or_else(|| "-".to_owned(), |estimate| figure(estimate, metric.unit, " %"))
+    metric.estimate.map_or_else(|| "-".to_owned(), |estimate| format_estimate(estimate, metric.unit, " %"))
 }
 
 pub fn recorded(metric: &Metric) -> String {
-    metric.recorded.map(|value| format!("recorded {}", bare(value, metric.unit))).unwrap_or_default()
+    metric.recorded.map(|value| format!("recorded {}", format_value(value, metric.unit))).unwrap_or_default()
 }
 
 pub fn difference(metric: &Metric) -> String {
@@ -88,13 +88,13 @@ pub fn difference(metric: &Metric) -> String {
     };
     let sign = if estimate.value > 0.0 { "+" } else { "" };
     let mark = if estimate.excludes_zero() { " *" } else { "" };
-    format!("{sign}{}{mark}", figure(estimate, metric.unit, " points"))
+    format!("{sign}{}{mark}", format_estimate(estimate, metric.unit, " points"))
 }
 
-fn figure(estimate: Estimate, unit: Unit, percent: &str) -> String {
+fn format_estimate(estimate: Estimate, unit: Unit, percent: &str) -> String {
     let (scale, decimals, suffix) = match unit {
         Unit::Count => (1.0, usize::from(estimate.value.fract() != 0.0), ""),
-        Unit::Share => (100.0, 1, percent),
+        Unit::Ratio => (100.0, 1, percent),
         Unit::Seconds => (1.0, 1, " s"),
     };
     let margin =
@@ -103,7 +103,7 @@ fn figure(estimate: Estimate, unit: Unit, percent: &str) -> String {
 }
 
 /// Formats a value without a margin.
-pub fn bare(value: f64, unit: Unit) -> String {
+pub fn format_value(value: f64, unit: Unit) -> String {
     let margin = None;
-    figure(Estimate { value, margin }, unit, " %")
+    format_estimate(Estimate { value, margin }, unit, " %")
 }

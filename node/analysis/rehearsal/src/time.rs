@@ -11,12 +11,12 @@ pub const HOUR: u64 = 60 * MINUTE;
 pub const DAY: u64 = 24 * HOUR;
 
 /// Parses `90`, `90s`, `1m30s`, `1:30` or `0:01:30` into milliseconds.
-pub fn seconds(text: &str) -> Result<u64, &'static str> {
-    duration(text, 1_000.0)
+pub fn parse_seconds(text: &str) -> Result<u64, &'static str> {
+    parse_duration(text, 1_000.0)
 }
 
 /// Like [`parse_seconds`], with a bare number in units of `unit_ms`.
-pub fn duration(text: &str, unit_ms: f64) -> Result<u64, &'static str> {
+pub fn parse_duration(text: &str, unit_ms: f64) -> Result<u64, &'static str> {
     let with_unit = || {
         let hours = if text.matches(':').count() == 1 { "0:" } else { "" };
         let parsed = format!("{hours}{text}").parse::<SignedDuration>().ok()?;
@@ -50,21 +50,21 @@ impl Clock {
         if let Ok(at) = text.parse::<Timestamp>() {
             return self.instant(self.0.to_datetime(at)).and(u64::try_from(at.as_millisecond()).ok());
         }
-        let of_day = || {
-            let mut forms = ["%H:%M:%S%.f", "%H:%M", "%I:%M:%S %p", "%I:%M %p"].into_iter();
-            forms.find_map(|form| Time::strptime(form, text).ok()).map(|time| day.to_datetime(time))
+        let time_of_day = || {
+            let mut patterns = ["%H:%M:%S%.f", "%H:%M", "%I:%M:%S %p", "%I:%M %p"].into_iter();
+            patterns.find_map(|pattern| Time::strptime(pattern, text).ok()).map(|time| day.to_datetime(time))
         };
-        self.instant(text.parse::<DateTime>().ok().or_else(of_day)?)
+        self.instant(text.parse::<DateTime>().ok().or_else(time_of_day)?)
     }
 
-    pub fn text(&self, at: u64) -> String {
+    pub fn format(&self, at: u64) -> String {
         self.local(at).strftime("%Y-%m-%d %H:%M").to_string()
     }
 
     /// The starts of the report's intervals: quarter-hours, hours or days, by the length of the period.
     pub fn intervals(&self, start: u64, end: u64) -> Vec<u64> {
-        let quarters = (start - start % (15 * MINUTE)..end).step_by(15 * MINUTE as usize);
-        let mut starts: Vec<u64> = quarters.collect();
+        let quarter_hours = (start - start % (15 * MINUTE)..end).step_by(15 * MINUTE as usize);
+        let mut starts: Vec<u64> = quarter_hours.collect();
         if end - start > 7 * DAY {
             starts.dedup_by_key(|at| self.local(*at).date());
         } else if end - start > DAY + HOUR {

@@ -35,15 +35,15 @@ pub struct Caller {
 
 /// Additional random numbers for a run. Each depends only on its purpose and index, so scenarios stay paired.
 #[derive(Clone, Copy)]
-pub struct Dice(u64);
+pub struct KeyedRng(u64);
 
-impl Dice {
-    pub fn of(caller: &Caller) -> Self {
+impl KeyedRng {
+    pub fn for_caller(caller: &Caller) -> Self {
         Self(caller.callback_draw.to_bits())
     }
 
     /// Uniform in 0..1.
-    pub fn roll<const N: usize>(self, purpose: &str, index: u64) -> [f64; N] {
+    pub fn sample<const N: usize>(self, purpose: &str, index: u64) -> [f64; N] {
         let key = blake3::hash(format!("{} {purpose} {index}", self.0).as_bytes());
         let mut random = Xoshiro256PlusPlus::from_seed(*key.as_bytes());
         std::array::from_fn(|_| random.random())
@@ -66,26 +66,26 @@ pub struct Traffic {
     /// The waits of answered calls are part of their talk times.
     pub has_hidden_waits: bool,
     /// Recorded talk times by queue; the empty name holds all of them.
-    talks: BTreeMap<String, Vec<u64>>,
+    talk_times: BTreeMap<String, Vec<u64>>,
     talk_ms: u64,
     patience_ms: u64,
 }
 
 impl Traffic {
     /// Reads `--calls`. Times without a date count from `day`.
-    pub fn read(options: &RehearseOptions, reader: Options, clock: &Clock, day: Date) -> Result<Self, Error> {
-        let reader = Options { map: options.map.clone(), sheet: options.sheet.clone(), ..reader };
+    pub fn read(options: &RehearseOptions, table_options: Options, clock: &Clock, day: Date) -> Result<Self, Error> {
+        let table_options = Options { map: options.map.clone(), sheet: options.sheet.clone(), ..table_options };
         let source = Source::open(&options.calls)?;
-        let log = CallLog::read(&source, &reader, &clock.0)?;
-        let (source, reader) = match &log {
+        let log = CallLog::read(&source, &table_options, &clock.0)?;
+        let (source, table_options) = match &log {
             Some(log) => (log.to_table(), Options::default()),
-            None => (source, reader),
+            None => (source, table_options),
         };
-        let mut table = Table::open(&source, &calls::schema(), &reader)?;
+        let mut table = Table::open(&source, &calls::schema(), &table_options)?;
         let has_time_headings = table.columns.iter().any(|column| clock.parse(&column.heading, day).is_some());
         let mut traffic = if table.has("calls") || has_time_headings {
-            table = Table::open(&source, &series::schema(), &reader)?;
-            Self::of_forecast(&Series::read(&table, Some(&clock.0))?, clock)?
+            table = Table::open(&source, &series::schema(), &table_options)?;
+            Self::from_forecast(&Series::read(&table, Some(&clock.0))?, clock)?
         } else {
             let list = calls::read(&table, clock, day)?;
             Self { calls: list.records.len(), list, ..Self::default() }
@@ -106,7 +106,7 @@ impl Traffic {
         Ok(traffic)
     }
 
-    fn of_forecast(series: &Series, clock: &Clock) -> Result<Self, Error> {
+    fn from_forecast(series: &Series, clock: &Clock) -> Result<Self, Error> {
         let mut list = CallList { profiles: vec![Profile::default()], ..CallList::default() };
         let (mut totals, mut total) = (Vec::new(), 0.0_f64);
         for (start, calls) in series.points().filter(|(_, calls)| *calls > 0.0) {
@@ -140,8 +140,8 @@ impl Traffic {
             let what = format!(
                 "the calls span more than {} days, from {} to {}",
                 limits::DAYS,
-                clock.text(self.start),
-                clock.text(self.end)
+                clock.format(self.start),
+                clock.format(self.end)
             );
             return Err(Error::new(what, "check the dates, or split the file"));
         }
@@ -155,9 +155,9 @@ impl Traffic {
                 continue;
             };
             let queue = &self.list.profiles[record.profile].queue;
-            self.talks.entry(String::new()).or_default().push(talk_ms);
+            self.talk_times.entry(String::new()).or_default().push(talk_ms);
             if !queue.is_empty() {
-                self.talks.entry(queue.clone()).or_default().push(talk_ms);
+                self.talk_times.entry(queue.clone()).or_default().push(talk_ms);
             }
         }
         self.talk_ms = options.talk.unwrap_or(DEFAULT_MEAN_MS);
@@ -177,17 +177,17 @@ impl Traffic {
     }
 
     pub fn assumptions(&self) -> [String; 2] {
-        let count = |has: fn(&Record) -> bool| self.list.records.iter().filter(|record| has(record)).count();
+        let count = |predicate: fn(&Record) -> bool| self.list.records.iter().filter(|record| predicate(record)).count();
         let exponential = |ms: u64| format!("exponential with a mean of {:.0} s", ms as f64 / 1e3);
-        let talk = if self.talks.is_empty() { exponential(self.talk_ms) } else { "sampled from these".to_owned() };
+        let talk_time = if self.talk_times.is_empty() { exponential(self.talk_ms) } else { "sampled from these".to_owned() };
         let beyond = if self.recorded_waits().0 > 0 { " beyond the recorded wait" } else { "" };
-        let line = |name: &str, known: usize, drawn: String| match self.calls - known {
+        let line = |name: &str, known: usize, distribution: String| match self.calls - known {
             0 => format!("{name}: from the file."),
-            _ if known == 0 => format!("{name}: {drawn}."),
-            others => format!("{name}: from the file for {known} calls; for {others}, {drawn}."),
+            _ if known == 0 => format!("{name}: {distribution}."),
+            others => format!("{name}: from the file for {known} calls; for {others}, {distribution}."),
         };
         [
-            line("Talk time", count(|record| record.talk_ms.is_some()), talk),
+            line("Talk time", count(|record| record.talk_ms.is_some()), talk_time),
             line("Patience", count(|record| known_patience(record).is_some()), exponential(self.patience_ms) + beyond),
         ]
     }
@@ -201,8 +201,8 @@ impl Traffic {
             let (pick, within): (f64, f64) = (random.random(), random.random());
             let (record, from, to) = match &self.forecast {
                 Some((interval_ms, totals)) => {
-                    let wanted = pick * totals[totals.len() - 1];
-                    let record = &records[totals.partition_point(|total| *total < wanted)];
+                    let threshold = pick * totals[totals.len() - 1];
+                    let record = &records[totals.partition_point(|total| *total < threshold)];
                     (record, record.at, record.at + interval_ms)
                 }
                 None if is_replay => (&records[index], records[index].at, records[index].at),
@@ -212,19 +212,19 @@ impl Traffic {
                     (record, from.max(self.start), (from + RESAMPLING_MS).min(self.end))
                 }
             };
-            self.complete(record, from + (within * (to - from) as f64) as u64, random.random())
+            self.build_caller(record, from + (within * (to - from) as f64) as u64, random.random())
         };
         let mut callers: Vec<Caller> = (0..self.calls).map(caller).collect();
         callers.sort_by_key(|caller| caller.at);
         callers
     }
 
-    fn complete(&self, record: &Record, at: u64, [talk, patience, route_draw, callback_draw]: [f64; 4]) -> Caller {
+    fn build_caller(&self, record: &Record, at: u64, [talk_time_draw, patience, route_draw, callback_draw]: [f64; 4]) -> Caller {
         let talk_ms = record.talk_ms.unwrap_or_else(|| {
-            let own = self.talks.get(&self.list.profiles[record.profile].queue);
-            match own.or_else(|| self.talks.get("")) {
-                Some(talks) => talks[(talk * talks.len() as f64) as usize],
-                None => exponential(self.talk_ms, talk),
+            let queue_times = self.talk_times.get(&self.list.profiles[record.profile].queue);
+            match queue_times.or_else(|| self.talk_times.get("")) {
+                Some(times) => times[(talk_time_draw * times.len() as f64) as usize],
+                None => exponential(self.talk_ms, talk_time_draw),
             }
         });
         let drawn = || record.wait_ms.unwrap_or(0) + exponential(self.patience_ms, patience);

@@ -15,39 +15,39 @@ use crate::{limits, time};
 #[derive(Clone, Debug, clap::Args)]
 pub struct Workload {
     /// Percentage of a queue's answered calls that are transferred to another queue. Repeatable
-    #[arg(long, value_name = "FROM:TO=PERCENT", value_parser = transfer, help_heading = "Workload")]
+    #[arg(long, value_name = "FROM:TO=PERCENT", value_parser = parse_transfer, help_heading = "Workload")]
     pub transfer: Vec<(String, String, u8)>,
     /// Percentage of abandoned and blocked calls that are redialled, up to three times
     #[arg(long, value_name = "N", default_value_t = 0, value_parser = clap::value_parser!(u8).range(0..=100), help_heading = "Workload")]
     pub redial_percent: u8,
     /// Mean time until a redial
-    #[arg(long, value_name = "DURATION", default_value = "5m", value_parser = time::seconds, help_heading = "Workload")]
+    #[arg(long, value_name = "DURATION", default_value = "5m", value_parser = time::parse_seconds, help_heading = "Workload")]
     pub redial_after: u64,
     /// Dial this campaign, with a call list of this size. Repeatable
-    #[arg(long, value_name = "CAMPAIGN=N", value_parser = volume, help_heading = "Workload")]
+    #[arg(long, value_name = "CAMPAIGN=N", value_parser = parse_volume, help_heading = "Workload")]
     pub leads: Vec<(String, usize)>,
     /// Percentage of campaign calls that are answered
     #[arg(long, value_name = "N", default_value_t = 30, value_parser = clap::value_parser!(u8).range(0..=100), help_heading = "Workload")]
     pub answer_percent: u8,
     /// Mean talk time of campaign calls
-    #[arg(long, value_name = "DURATION", default_value = "2m", value_parser = time::seconds, help_heading = "Workload")]
+    #[arg(long, value_name = "DURATION", default_value = "2m", value_parser = time::parse_seconds, help_heading = "Workload")]
     pub outbound_talk: u64,
     /// Chats for this web chat, spread over the period like the calls. Repeatable
-    #[arg(long, value_name = "NAME=N", value_parser = volume, help_heading = "Workload")]
+    #[arg(long, value_name = "NAME=N", value_parser = parse_volume, help_heading = "Workload")]
     pub chats: Vec<(String, usize)>,
     /// Mean handle time of a chat
-    #[arg(long, value_name = "DURATION", default_value = "8m", value_parser = time::seconds, help_heading = "Workload")]
+    #[arg(long, value_name = "DURATION", default_value = "8m", value_parser = time::parse_seconds, help_heading = "Workload")]
     pub chat_handle: u64,
 }
 
 impl Workload {
     /// The queue to which a call in `queue` is transferred, for a draw in 0..1.
     pub fn transfer_target(&self, queue: &QueueName, draw: f64) -> Option<&str> {
-        let mut left = draw * 100.0;
-        let mut own = self.transfer.iter().filter(|(from, ..)| from == queue.as_str());
-        let (_, to, _) = own.find(|(_, _, percent)| {
-            left -= f64::from(*percent);
-            left < 0.0
+        let mut remaining = draw * 100.0;
+        let mut transfers = self.transfer.iter().filter(|(from, ..)| from == queue.as_str());
+        let (_, to, _) = transfers.find(|(_, _, percent)| {
+            remaining -= f64::from(*percent);
+            remaining < 0.0
         })?;
         Some(to.as_str())
     }
@@ -55,8 +55,8 @@ impl Workload {
     /// Rejects names that no site defines. A name that only the compared site defines is valid, since it may be what is
     /// being compared.
     pub fn check(&self, scenarios: &[Scenario]) -> Result<(), OperatorError> {
-        let require = |what: &str, name: &str, has: fn(&Site, &str) -> bool| {
-            if scenarios.iter().any(|one| has(&one.centre.model.site, name)) {
+        let require = |what: &str, name: &str, is_defined: fn(&Site, &str) -> bool| {
+            if scenarios.iter().any(|scenario| is_defined(&scenario.centre.model.site, name)) {
                 return Ok(());
             }
             Err(OperatorError::new(code::USAGE, format!("no {what} \"{name}\""), "use its name in the site file"))
@@ -64,8 +64,8 @@ impl Workload {
         for (from, to, _) in &self.transfer {
             require("queue", from, has_queue)?;
             require("queue", to, has_queue)?;
-            let shares = self.transfer.iter().filter(|other| other.0 == *from);
-            if shares.map(|other| u32::from(other.2)).sum::<u32>() > 100 {
+            let rates = self.transfer.iter().filter(|other| other.0 == *from);
+            if rates.map(|other| u32::from(other.2)).sum::<u32>() > 100 {
                 return Err(OperatorError::new(
                     code::USAGE,
                     format!("more than 100 % of {from} are transferred"),
@@ -121,7 +121,7 @@ impl Workload {
 
     /// Warnings about the site's work sources that these options leave idle.
     pub fn site_warnings(&self, site: &Site, traffic: &Traffic) -> Vec<String> {
-        let lacks = |given: &[(String, usize)], name: &str| given.iter().all(|(own, _)| own != name);
+        let lacks = |volumes: &[(String, usize)], name: &str| volumes.iter().all(|(listed, _)| listed != name);
         let campaigns = site.records.campaigns.keys().map(CampaignName::as_str);
         let chats = site.accounts.keys().filter(|id| id.medium() == Medium::Chat).map(AccountId::name);
         let recorded = traffic.list.profiles.iter().map(|profile| &profile.transfer_to);
@@ -162,12 +162,12 @@ pub fn unmodelled(site: &Site) -> Vec<String> {
         warning("external routing of queues", names(&site.queues, |spec| spec.route_wait_ms > 0)),
         warning("exit keys of queues", names(&site.queues, |spec| spec.treatment.exit.is_some())),
         warning("priorities of case types", names(&site.records.cases, |spec| spec.priority != 0)),
-        warning("tiers of segments", site.standing.segments.iter().filter_map(|spec| spec.tier.as_ref())),
+        warning("tiers of segments", site.segmentation.segments.iter().filter_map(|spec| spec.tier.as_ref())),
         warning("external CRMs", site.crms.keys()),
-        warning("the real responses of lookups", site.look_ups.keys()),
+        warning("the real responses of lookups", site.lookups.keys()),
         warning("self-service by voice bots", site.bots.keys()),
         warning("answer confirmation of ring groups", names(&site.ring_groups, |spec| spec.confirm)),
-        warning("trunk use of agents on outside phones", names(&site.agents, |spec| spec.outside.number.is_some())),
+        warning("trunk use of agents on outside phones", names(&site.agents, |spec| spec.external.number.is_some())),
     ]
     .into_iter()
     .flatten()
@@ -192,14 +192,14 @@ fn warning(what: &str, names: impl Iterator<Item = impl ToString>) -> Option<Str
     (!names.is_empty()).then(|| format!("{what}: {}", list(names.iter().map(String::as_str))))
 }
 
-fn volume(text: &str) -> Result<(String, usize), String> {
+fn parse_volume(text: &str) -> Result<(String, usize), String> {
     let parsed = text.rsplit_once('=').and_then(|(name, count)| Some((name.to_owned(), count.parse::<usize>().ok()?)));
     parsed
         .filter(|(_, count)| *count <= limits::VOLUME)
         .ok_or_else(|| format!("expected a name and a number up to {}, such as sales=500", limits::VOLUME))
 }
 
-fn transfer(text: &str) -> Result<(String, String, u8), &'static str> {
+fn parse_transfer(text: &str) -> Result<(String, String, u8), &'static str> {
     let parsed = text.rsplit_once('=').and_then(|(queues, percent)| {
         let (from, to) = queues.split_once(':')?;
         Some((from.to_owned(), to.to_owned(), percent.trim_end_matches('%').parse::<u8>().ok()?))

@@ -56,7 +56,7 @@ pub struct Session {
 
 /// The alarm of one connector. Dropping it clears the alarm.
 struct Health {
-    conditions: NodeAlarms,
+    alarms: NodeAlarms,
     key: String,
     progress: Mutex<Progress>,
 }
@@ -79,14 +79,14 @@ impl Session {
             tenant: tenant.clone(),
             id: id.clone(),
             name: id.name().to_owned(),
-            health: Health::new(&context.conditions, id.to_string()),
+            health: Health::new(&context.alarms, id.to_string()),
             in_flight: watch::Sender::new(false),
         })
     }
 
     /// Runs a connector, restarting it after each failure. Never returns.
     pub async fn supervise<C: Connector>(&self, connector: C) {
-        let health = Health::new(&self.context.conditions, format!("{} {}", self.id, C::ACTIVITY));
+        let health = Health::new(&self.context.alarms, format!("{} {}", self.id, C::ACTIVITY));
         let session = Self { health: Arc::clone(&health), ..self.clone() };
         let version = || self.context.state.read().sites.get(&self.tenant).map(|row| row.version);
         loop {
@@ -115,8 +115,8 @@ impl Session {
 }
 
 impl Health {
-    fn new(conditions: &NodeAlarms, key: String) -> Arc<Self> {
-        Arc::new(Self { conditions: conditions.clone(), key, progress: Mutex::default() })
+    fn new(alarms: &NodeAlarms, key: String) -> Arc<Self> {
+        Arc::new(Self { alarms: alarms.clone(), key, progress: Mutex::default() })
     }
 
     /// Waits for an attempt to fail or stall, and returns the backoff.
@@ -143,7 +143,7 @@ impl Health {
             || progress.failures >= limits::FAILURES_BEFORE_ALARM
         {
             let what = format!("connector {} is failing: {error}", self.key);
-            self.conditions.critical(code::CONNECTOR_DOWN, &self.key, what, REMEDY);
+            self.alarms.critical(code::CONNECTOR_DOWN, &self.key, what, REMEDY);
         }
         let backoff = RECONNECT_BACKOFF.delay(progress.failures - 1);
         backoff.max(hint.unwrap_or_default())
@@ -164,13 +164,13 @@ impl Health {
         self.extend_deadline();
         let mut progress = self.progress.lock();
         (progress.has_succeeded, progress.failures) = (true, 0);
-        self.conditions.clear(code::CONNECTOR_DOWN, &self.key);
+        self.alarms.clear(code::CONNECTOR_DOWN, &self.key);
     }
 }
 
 impl Drop for Health {
     fn drop(&mut self) {
-        self.conditions.clear(code::CONNECTOR_DOWN, &self.key);
+        self.alarms.clear(code::CONNECTOR_DOWN, &self.key);
     }
 }
 
@@ -184,8 +184,8 @@ pub fn secret(context: &NodeContext, site: &Site, id: &AccountId) -> Result<Stri
 }
 
 /// Converts an API error to a connector error.
-pub(crate) fn reason(refused: ApiError) -> String {
-    refused.0.what
+pub(crate) fn error_text(error: ApiError) -> String {
+    error.0.what
 }
 
 /// Applies a timeout to a step of a connector.
@@ -211,20 +211,20 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn lasting_failures_and_stalls_raise_the_alarm() {
-        let conditions = NodeAlarms::default();
-        let health = Health::new(&conditions, "email:support IMAP".to_owned());
+    async fn persistent_failures_and_stalls_raise_the_alarm() {
+        let alarms = NodeAlarms::default();
+        let health = Health::new(&alarms, "email:support IMAP".to_owned());
         health.succeeded();
         for expected in [(1, 0), (2, 0), (4, 1)] {
             let backoff = health.watch(async { Err("[UNAVAILABLE]".to_owned()) }, |_| None).await;
-            assert_eq!((backoff.as_secs(), conditions.list().len()), expected);
+            assert_eq!((backoff.as_secs(), alarms.list().len()), expected);
         }
         health.succeeded();
-        assert!(conditions.list().is_empty());
+        assert!(alarms.list().is_empty());
         tokio::time::pause();
         health.watch(std::future::pending(), |_| None).await;
-        assert!(conditions.list()[0].what.ends_with("no success for 10 minutes"));
+        assert!(alarms.list()[0].what.ends_with("no success for 10 minutes"));
         drop(health);
-        assert!(conditions.list().is_empty());
+        assert!(alarms.list().is_empty());
     }
 }

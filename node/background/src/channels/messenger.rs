@@ -62,9 +62,9 @@ impl NewMessage {
         }
         let mut files = Vec::new();
         for (index, file) in self.attachments.unwrap_or_default().into_iter().enumerate() {
-            let bytes = STANDARD.decode(&file.data).map_err(|why| {
+            let bytes = STANDARD.decode(&file.data).map_err(|error| {
                 ApiError::bad_request(
-                    format!("invalid attachments[{index}].data: {why}"),
+                    format!("invalid attachments[{index}].data: {error}"),
                     "use padded base64 on one line",
                 )
             })?;
@@ -157,14 +157,14 @@ impl Webhook {
 
     fn client(&self, session: &Session) -> Result<Arc<WebhookClient>, String> {
         let (spec, secret) = (&session.spec, session.secret()?);
-        if let Some((known, client)) = &*self.client.lock()
-            && *known == secret
+        if let Some((cached_secret, client)) = &*self.client.lock()
+            && *cached_secret == secret
         {
             return Ok(Arc::clone(client));
         }
-        let roots = parse_ca_certificates(spec.connector.authorities.as_deref().unwrap_or_default())?;
+        let roots = parse_ca_certificates(spec.connector.ca_certs.as_deref().unwrap_or_default())?;
         let key = signing_key(&secret).ok_or("invalid secret")?;
-        let client = WebhookClient::new(&spec.endpoint, key, spec.connector.inside, &roots);
+        let client = WebhookClient::new(&spec.endpoint, key, spec.connector.allow_private, &roots);
         let client = Arc::new(client.with_credential(session.credential()));
         *self.client.lock() = Some((secret, Arc::clone(&client)));
         Ok(client)

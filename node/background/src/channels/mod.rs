@@ -25,7 +25,7 @@ pub use crate::channels::email::unsubscribe::Subscriber;
 
 /// Makes this node's connector actors run on the current runtime, where parsing a large message cannot delay calls.
 pub fn install(context: &Arc<NodeContext>) {
-    let Some(host) = context.gauges.actors() else {
+    let Some(host) = context.facade.actors() else {
         return;
     };
     // The context owns the host, so a strong reference would be a cycle.
@@ -35,7 +35,7 @@ pub fn install(context: &Arc<NodeContext>) {
             context.upgrade().map(|context| {
                 let work =
                     context.stop.clone().run_until_cancelled_owned(context.run_job("connector", move |context| {
-                        follow_site(context, TenantKey::<AccountId>::clone(&key))
+                        supervise_account(context, TenantKey::<AccountId>::clone(&key))
                     }));
                 AbortOnDropHandle::new(runtime.spawn(work))
             });
@@ -50,7 +50,7 @@ pub fn install(context: &Arc<NodeContext>) {
 }
 
 /// Runs an account, and restarts it when its settings change.
-async fn follow_site(context: Arc<NodeContext>, (tenant, id): TenantKey<AccountId>) {
+async fn supervise_account(context: Arc<NodeContext>, (tenant, id): TenantKey<AccountId>) {
     loop {
         let session = Session::new(&context, &tenant, &id);
         let spec = session.as_ref().map(|session| &session.spec);

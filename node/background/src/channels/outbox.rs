@@ -10,7 +10,7 @@ use strowger_platform::fault::code;
 use strowger_service::conversation;
 use tokio::time::{Instant, timeout};
 
-use crate::channels::connector::{REMEDY, Session, reason};
+use crate::channels::connector::{REMEDY, Session, error_text};
 use crate::channels::limits;
 use crate::channels::sms::receipt_monitor::ReceiptMonitor;
 use crate::jobs::{Attempt, Batch, Failure, Fetch, Job, JobKind, Outcome, Queue, Spec, Verdict};
@@ -56,7 +56,7 @@ impl Session {
     }
 
     /// Waits until the result of the message in flight, if any, is committed. Its receipt may arrive before that.
-    pub(crate) async fn until_settled(&self) {
+    pub(crate) async fn wait_settled(&self) {
         let mut in_flight = self.in_flight.subscribe();
         if *in_flight.borrow_and_update() {
             let _ = timeout(limits::RESPONSE_TIMEOUT, in_flight.changed()).await;
@@ -68,7 +68,7 @@ impl Session {
         let mut files = Vec::new();
         for file in &message.content.attachments {
             let bytes = conversation::download(&self.context, file.id).await;
-            files.push((file.clone(), bytes.map_err(reason).map_err(Failure::temporary)?));
+            files.push((file.clone(), bytes.map_err(error_text).map_err(Failure::temporary)?));
         }
         Ok(files)
     }
@@ -101,13 +101,13 @@ impl<T: Transport> Queue for Outbox<T> {
         let mut batch = Batch::default();
         let is_probe_due = *self.probe_at.lock() <= Instant::now();
         if self.due_in() == Some(Duration::ZERO) {
-            batch.jobs.extend(self.claim().await.inspect_err(|_| self.probe_in(Duration::ZERO))?);
+            batch.jobs.extend(self.claim().await.inspect_err(|_| self.schedule_probe(Duration::ZERO))?);
         } else if is_probe_due {
             self.transport.probe(&self.session).await?;
-            self.probe_in(limits::PROBE_INTERVAL);
+            self.schedule_probe(limits::PROBE_INTERVAL);
         }
         let probe_in = self.probe_at.lock().duration_since(Instant::now());
-        batch.again_in = Some(self.due_in().map_or(probe_in, |due_in| due_in.min(probe_in)));
+        batch.next_fetch_in = Some(self.due_in().map_or(probe_in, |due_in| due_in.min(probe_in)));
         Ok(batch)
     }
 
@@ -133,13 +133,13 @@ impl<T: Transport> Queue for Outbox<T> {
             return true;
         };
         let (session, result) = (&self.session, self.result(verdict.clone()));
-        if let Err(refused) = conversation::settle(&session.context, &session.id, id, result).await {
-            if [code::NO_QUORUM, code::OUTCOME_UNKNOWN, code::BUSY].contains(&&*refused.0.code) {
+        if let Err(error) = conversation::settle(&session.context, &session.id, id, result).await {
+            if [code::NO_QUORUM, code::OUTCOME_UNKNOWN, code::BUSY].contains(&&*error.0.code) {
                 return false;
             }
-            tracing::warn!(%id, error = refused.0.what, "cannot record a delivery result");
+            tracing::warn!(%id, error = error.0.what, "cannot record a delivery result");
         }
-        self.probe_in(limits::PROBE_INTERVAL);
+        self.schedule_probe(limits::PROBE_INTERVAL);
         session.in_flight.send_replace(false);
         true
     }
@@ -177,9 +177,9 @@ impl<T: Transport> Outbox<T> {
     fn result(&self, verdict: Verdict) -> SendResult {
         let result = match verdict {
             Verdict::Done => SendResult::Sent(self.provider_ids.lock().clone()),
-            Verdict::Retry { after, error, is_spent } => {
+            Verdict::Retry { after, error, counts_as_attempt } => {
                 let after_ms = u64::try_from(after.as_millis()).unwrap_or(u64::MAX);
-                match is_spent {
+                match counts_as_attempt {
                     true => SendResult::Retry { after_ms, error },
                     false => SendResult::Released { after_ms, error },
                 }
@@ -196,7 +196,7 @@ impl<T: Transport> Outbox<T> {
         Some(Duration::from_millis(due.since(context.now())))
     }
 
-    fn probe_in(&self, delay: Duration) {
+    fn schedule_probe(&self, delay: Duration) {
         *self.probe_at.lock() = Instant::now() + delay;
     }
 }

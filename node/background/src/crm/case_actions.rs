@@ -81,7 +81,7 @@ impl Queue for ActionQueue {
             .ok_or_else(|| Failure::permanent("the action was removed, or has another target now"))?;
         let response = match &action.effect {
             _ if site.is_foreign_action(action, &case) => None,
-            CaseEffect::Lookup(name) => Some(self.look_up((&site, &case), action, name.as_str()).await?),
+            CaseEffect::Lookup(name) => Some(self.lookup((&site, &case), action, name.as_str()).await?),
             CaseEffect::Webhook(_) => Some(self.post((&site, &case), action, (job, attempt)).await?),
             CaseEffect::Assign(_)
             | CaseEffect::Step(_)
@@ -124,7 +124,7 @@ impl ActionQueue {
         read_case(&*rows, &site.tenant, job.entity.parse::<CaseId>().ok()?)
     }
 
-    async fn look_up(
+    async fn lookup(
         &self,
         (site, case): (&Site, &Case),
         action: &CaseAction,
@@ -132,7 +132,7 @@ impl ActionQueue {
     ) -> Result<Variables, Failure> {
         let values = case_variables(&*self.context.cluster.rows(), site, case);
         let key = render_case_template(&action.key, &values).map_err(Failure::permanent)?;
-        let lookups = self.context.gauges.lookups().ok_or_else(|| Failure::temporary("the node is starting"))?;
+        let lookups = self.context.facade.lookups().ok_or_else(|| Failure::temporary("the node is starting"))?;
         match lookups.query_uncached(&site.tenant, name, &key).await {
             Ok(LookupResult::Found(fields)) => Ok(fields),
             Ok(LookupResult::Unknown) => {
@@ -156,18 +156,18 @@ impl ActionQueue {
             return Err(Failure::permanent(reason));
         }
         let (spec, client) = self.webhook.clone().map_err(Failure::provider)?;
-        let mask = Mask::new(spec.shows, self.context.site().ok());
-        let mut shown = view::crm::listed_case(&*self.context.cluster.rows(), site, case);
+        let mask = Mask::new(spec.privacy, self.context.site().ok());
+        let mut case_view = view::crm::listed_case(&*self.context.cluster.rows(), site, case);
         // As in the API, a client sees nothing from the customer's profile.
         if spec.client.is_some() {
-            shown.name = None;
-            shown.call_back_to.clone_from(&shown.number);
+            case_view.name = None;
+            case_view.call_back_to.clone_from(&case_view.number);
         }
         // Stable across retries, and a valid header value regardless of the action's name.
         let seed = format!("{} {} {}", case.id, case.opened_at.0, job.item);
         let id = format!("act_{:.32}", blake3::hash(seed.as_bytes()).to_hex().as_str());
         let body =
-            json!({"type": "case.action_request", "id": id, "action": action.name, "case": mask.redact_case(shown)});
+            json!({"type": "case.action_request", "id": id, "action": action.name, "case": mask.redact_case(case_view)});
         let message = WebhookMessage { id, body: mask.redact_json(body.to_string()) };
         if !action.is_idempotent {
             attempt.claim().await?;
@@ -175,9 +175,9 @@ impl ActionQueue {
         let response = strowger_supervisor::blocking(move || client.request(&message))
             .await
             .map_err(|failure| classify(action, failure))?;
-        let wanted = LookupSpec { fields: action.store.values().cloned().collect(), ..LookupSpec::default() };
+        let lookup_spec = LookupSpec { fields: action.store.values().cloned().collect(), ..LookupSpec::default() };
         let response: Value = serde_json::from_slice(&response).unwrap_or_default();
-        Ok(match LookupResult::from_json(&wanted, &response) {
+        Ok(match LookupResult::from_json(&lookup_spec, &response) {
             LookupResult::Found(fields) => fields,
             LookupResult::Unknown | LookupResult::Refused(_) => Variables::new(),
         })
@@ -212,17 +212,17 @@ fn stored_fields(
             continue;
         };
         let text = response.get(source).map_or("", String::as_str);
-        let value = match field.form {
+        let value = match field.field_type {
             _ if text.is_empty() => Some(String::new()),
             // JSON has a decimal point, whatever the site's locale is.
             FieldType::Number | FieldType::Money => {
                 let digits = text.strip_prefix('-').unwrap_or(text);
-                let (whole, rest) = digits.split_once('.').unwrap_or((digits, ""));
-                Decimal::from_digits(digits != text, whole, rest).map(|number| number.to_string())
+                let (integer, fraction) = digits.split_once('.').unwrap_or((digits, ""));
+                Decimal::from_digits(digits != text, integer, fraction).map(|number| number.to_string())
             }
-            _ => normalise_value(site, &field.form, text).ok(),
+            _ => normalise_value(site, &field.field_type, text).ok(),
         };
-        let invalid = || unusable(format!("`{source}` is not {}", field.form.expected_format()));
+        let invalid = || unusable(format!("`{source}` is not {}", field.field_type.expected_format()));
         fields.insert(field.name.clone(), value.ok_or_else(invalid)?);
     }
     Ok(fields)

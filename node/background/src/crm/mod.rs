@@ -14,10 +14,10 @@ use strowger_service::NodeContext;
 
 /// Proposes one batch of a bulk change, then pauses so that calls are committed between batches.
 async fn propose_paced(context: &NodeContext, command: &Command, deadline: Duration) -> Result<Reply, CommandError> {
-    let _turn = context.imports.acquire().await;
-    let begun = Instant::now();
+    let _permit = context.imports.acquire().await;
+    let started = Instant::now();
     let reply = context.commands.propose(command, deadline).await;
-    let rest = begun.elapsed() / limits::IMPORT_REST_SHARE;
-    tokio::time::sleep(rest.min(limits::IMPORT_REST_MAX)).await;
+    let pause = started.elapsed() / limits::IMPORT_PAUSE_DIVISOR;
+    tokio::time::sleep(pause.min(limits::IMPORT_PAUSE_MAX)).await;
     reply
 }

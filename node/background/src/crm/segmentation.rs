@@ -24,17 +24,17 @@ use tokio::runtime::Handle;
 use crate::crm::{limits, propose_paced};
 
 /// The run was interrupted; this node or the next leader resumes it.
-struct Left;
+struct Interrupted;
 
 /// Runs segmentation while this node leads.
 pub async fn run(context: Arc<NodeContext>) {
-    let mut every = crate::ticker(limits::SORT_LOOK);
+    let mut ticker = crate::ticker(limits::SEGMENTATION_POLL_INTERVAL);
     loop {
-        every.tick().await;
-        let (index, has_led) = (context.state.read().meta.index, is_active_leader(&context));
+        ticker.tick().await;
+        let (index, was_leader) = (context.state.read().meta.index, is_active_leader(&context));
         run_once(&context).await;
         // Rules, imports and progress all come through the log. A new leader may still lack its lease.
-        if has_led || context.cluster.leader() != Some(context.cluster.node()) {
+        if was_leader || context.cluster.leader() != Some(context.cluster.node()) {
             context.until(|state| state.meta.index != index).await;
         }
     }
@@ -51,21 +51,21 @@ pub async fn run_once(context: &Arc<NodeContext>) {
         sites.map(|row| (row.version, Arc::clone(&row.site))).collect()
     };
     for (version, site) in sites {
-        let own = Arc::clone(context);
-        let sorting = task::spawn_blocking(move || {
-            let sorter =
-                Sorter { rows: own.cluster.rows(), runtime: Handle::current(), context: &own, version, site: &site };
+        let context_handle = Arc::clone(context);
+        let job = task::spawn_blocking(move || {
+            let segmenter =
+                Segmenter { rows: context_handle.cluster.rows(), runtime: Handle::current(), context: &context_handle, version, site: &site };
             // An interrupted run resumes on the next tick.
-            let _ = sorter.sort();
+            let _ = segmenter.run();
         });
-        if let Err(error) = sorting.await {
+        if let Err(error) = job.await {
             tracing::error!(%error, "customer segmentation failed");
         }
     }
 }
 
 /// Segments a site's customers on a blocking thread.
-struct Sorter<'o> {
+struct Segmenter<'o> {
     context: &'o NodeContext,
     runtime: Handle,
     rows: Arc<dyn RowsRead + Send + Sync>,
@@ -73,97 +73,97 @@ struct Sorter<'o> {
     site: &'o Site,
 }
 
-impl Sorter<'_> {
-    fn sort(&self) -> Result<(), Left> {
+impl Segmenter<'_> {
+    fn run(&self) -> Result<(), Interrupted> {
         let imported_at = last_import(&*self.rows, &self.site.tenant);
-        let wanted = SegmentationRound::for_site(self.site, self.context.now(), imported_at);
+        let desired = SegmentationRound::for_site(self.site, self.context.now(), imported_at);
         match read_segmentation(&*self.rows, &self.site.tenant) {
             // A round in progress is finished first, even after midnight or an import. Otherwise frequent imports would
             // restart it forever.
-            Some(row) if row.ended_at.is_none() && row.round.rules == wanted.rules => self.go_on(&row),
-            Some(row) if row.round.covers(&wanted) => Ok(()),
-            Some(row) => self.begin(wanted, &row.thresholds),
-            None => self.begin(wanted, &Thresholds::new()),
+            Some(row) if row.ended_at.is_none() && row.round.rules == desired.rules => self.resume(&row),
+            Some(row) if row.round.covers(&desired) => Ok(()),
+            Some(row) => self.begin(desired, &row.thresholds),
+            None => self.begin(desired, &Thresholds::new()),
         }
     }
 
     /// True if the tenant has no customers.
     fn is_empty(&self) -> bool {
-        let all = keys::customers(&self.site.tenant);
-        let first = self.rows.scan(Table::Customer, &all, None, 1);
+        let prefix = keys::customers(&self.site.tenant);
+        let first = self.rows.scan(Table::Customer, &prefix, None, 1);
         first.is_empty()
     }
 
     /// Starts a round, after computing the thresholds of any percentile segments.
-    fn begin(&self, round: SegmentationRound, before: &Thresholds) -> Result<(), Left> {
+    fn begin(&self, round: SegmentationRound, previous: &Thresholds) -> Result<(), Interrupted> {
         if self.is_empty() {
             return Ok(());
         }
-        let rules = SegmentationRules::new(self.site, before);
+        let rules = SegmentationRules::new(self.site, previous);
         let mut thresholds = Thresholds::new();
         if rules.has_percentile_segments() {
-            let (mut weighing, now) = (ThresholdScan::default(), self.context.now());
-            while !self.work(|| weighing.advance(&*self.rows, &rules, now, limits::SORT_PAGE))? {}
-            thresholds = weighing.thresholds(&rules, before);
+            let (mut scan, now) = (ThresholdScan::default(), self.context.now());
+            while !self.throttled(|| scan.advance(&*self.rows, &rules, now, limits::SEGMENTATION_BATCH))? {}
+            thresholds = scan.thresholds(&rules, previous);
         }
         self.commit(SegmentationStep::Begin { round, thresholds })
     }
 
     /// Resumes after the last scanned customer, and runs the round to completion.
-    fn go_on(&self, row: &SegmentationRow) -> Result<(), Left> {
+    fn resume(&self, row: &SegmentationRow) -> Result<(), Interrupted> {
         let rules = SegmentationRules::new(self.site, &row.thresholds);
-        let mut portion = SegmentationBatch::resume_from(row, applied_index(&*self.rows));
+        let mut batch = SegmentationBatch::resume_from(row, applied_index(&*self.rows));
         loop {
             let now = self.context.now();
-            let look = |portion: &mut SegmentationBatch| {
-                let is_complete = portion.advance(&*self.rows, &rules, now, limits::SORT_PAGE);
-                is_complete || portion.looked >= limits::SORT_NOTED
+            let advance = |batch: &mut SegmentationBatch| {
+                let is_complete = batch.advance(&*self.rows, &rules, now, limits::SEGMENTATION_BATCH);
+                is_complete || batch.scanned >= limits::SEGMENTATION_CHECKPOINT_ROWS
             };
-            while !self.work(|| look(&mut portion))? {}
-            let next = portion.next(applied_index(&*self.rows));
-            let is_last = portion.is_last;
-            self.commit(SegmentationStep::Portion(portion))?;
+            while !self.throttled(|| advance(&mut batch))? {}
+            let next = batch.next(applied_index(&*self.rows));
+            let is_last = batch.is_last;
+            self.commit(SegmentationStep::Batch(batch))?;
             if is_last {
                 return Ok(());
             }
-            portion = next;
+            batch = next;
         }
     }
 
     /// Runs `work`, then pauses if calls or an import are active.
-    fn work<T>(&self, work: impl FnOnce() -> T) -> Result<T, Left> {
-        let is_in_force = || {
+    fn throttled<T>(&self, work: impl FnOnce() -> T) -> Result<T, Interrupted> {
+        let is_current_site = || {
             let state = self.context.state.read();
             let site = state.sites.get(&self.site.tenant);
             site.is_some_and(|site| site.version == self.version)
         };
-        if self.context.stop.is_cancelled() || !is_active_leader(self.context) || !is_in_force() {
-            return Err(Left);
+        if self.context.stop.is_cancelled() || !is_active_leader(self.context) || !is_current_site() {
+            return Err(Interrupted);
         }
-        let begun = Instant::now();
-        let done = work();
-        let took = begun.elapsed();
-        let recent = (self.context.now(), limits::SORT_IMPORT_MS);
-        let rest = if is_importing(&*self.rows, &self.site.tenant, recent) {
-            took * limits::SORT_IMPORT_REST
+        let started = Instant::now();
+        let result = work();
+        let elapsed = started.elapsed();
+        let recent = (self.context.now(), limits::IMPORT_ACTIVE_WINDOW_MS);
+        let pause = if is_importing(&*self.rows, &self.site.tenant, recent) {
+            elapsed * limits::SEGMENTATION_IMPORT_PAUSE_FACTOR
         } else if self.context.state.read().calls.is_empty() {
             Duration::ZERO
         } else {
-            took
+            elapsed
         };
-        std::thread::sleep(rest.min(limits::SORT_REST_MAX));
-        Ok(done)
+        std::thread::sleep(pause.min(limits::SEGMENTATION_PAUSE_MAX));
+        Ok(result)
     }
 
-    fn commit(&self, step: SegmentationStep) -> Result<(), Left> {
-        let command = Command::crm(self.site.tenant.clone(), CrmChange::Sort { site_version: self.version, step });
-        let committing = propose_paced(self.context, &command, limits::SORT_COMMIT_DEADLINE);
-        let committing = self.context.stop.run_until_cancelled(committing);
-        match self.runtime.block_on(committing) {
+    fn commit(&self, step: SegmentationStep) -> Result<(), Interrupted> {
+        let command = Command::crm(self.site.tenant.clone(), CrmChange::Resegment { site_version: self.version, step });
+        let proposal = propose_paced(self.context, &command, limits::SEGMENTATION_COMMIT_DEADLINE);
+        let proposal = self.context.stop.run_until_cancelled(proposal);
+        match self.runtime.block_on(proposal) {
             Some(Ok(Reply::Done)) => Ok(()),
             // Another node has advanced the round, or the site has changed. If the outcome is unknown, the next run
             // reads the committed checkpoint.
-            Some(Ok(_) | Err(_)) | None => Err(Left),
+            Some(Ok(_) | Err(_)) | None => Err(Interrupted),
         }
     }
 }

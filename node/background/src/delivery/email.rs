@@ -20,7 +20,7 @@ pub struct SmtpSender {
 pub struct EmailAttachment {
     pub name: String,
     /// The MIME type, such as `text/csv`.
-    pub kind: &'static str,
+    pub media_type: &'static str,
     pub bytes: Vec<u8>,
 }
 
@@ -57,7 +57,7 @@ impl SmtpSender {
     fn compose(&self, email: OutboundEmail<'_>, files: Vec<EmailAttachment>) -> Result<Message, String> {
         let mut body = MultiPart::mixed().singlepart(SinglePart::plain(email.text));
         for file in files {
-            let kind = ContentType::parse(file.kind).map_err(|_| "invalid attachment MIME type")?;
+            let kind = ContentType::parse(file.media_type).map_err(|_| "invalid attachment MIME type")?;
             body = body.singlepart(Attachment::new(file.name).body(file.bytes, kind));
         }
         let mut message = Message::builder()
@@ -68,7 +68,7 @@ impl SmtpSender {
             let recipient: Address = recipient.parse().map_err(|_| "invalid address in `email`")?;
             message = message.to(Mailbox::new(None, recipient));
         }
-        message.multipart(body).map_err(|why| why.to_string())
+        message.multipart(body).map_err(|reason| reason.to_string())
     }
 }
 
@@ -95,7 +95,7 @@ impl Account for MailConfig {
         };
         let request = move || oauth.access_token(rejected.as_deref(), None, |_| {});
         let token = tokio::task::spawn_blocking(request).await;
-        Ok(Some((user, Secret::Token(token.map_err(|why| why.to_string())??))))
+        Ok(Some((user, Secret::Token(token.map_err(|reason| reason.to_string())??))))
     }
 }
 
@@ -104,7 +104,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_recipient_is_on_the_email_with_the_files() {
+    fn email_has_all_recipients_and_attachments() {
         let mail = MailConfig {
             server: "smtp://127.0.0.1".to_owned(),
             from: "exchange@example.com".to_owned(),
@@ -120,7 +120,7 @@ mod tests {
         };
         let file = |name: &str| EmailAttachment {
             name: name.to_owned(),
-            kind: "text/csv; charset=utf-8",
+            media_type: "text/csv; charset=utf-8",
             bytes: b"a,b".to_vec(),
         };
         let files = vec![file("daily.csv"), file("more.csv")];

@@ -34,8 +34,8 @@ pub struct WebhookClient {
 impl WebhookClient {
     /// Loopback and private destinations are refused unless `allow_private` is set. Without `authorities`, the system's
     /// CA store applies.
-    pub fn new(url: &str, key: Vec<u8>, inside: bool, authorities: &[CertificateDer<'_>]) -> Self {
-        let destinations = if inside { Destinations::Any } else { Destinations::Public };
+    pub fn new(url: &str, key: Vec<u8>, allow_private: bool, authorities: &[CertificateDer<'_>]) -> Self {
+        let destinations = if allow_private { Destinations::Any } else { Destinations::Public };
         Self { client: Client::new(authorities, destinations), url: url.to_owned(), key }
     }
 
@@ -46,8 +46,8 @@ impl WebhookClient {
     pub fn from_spec(spec: &WebhookSpec, secret: Option<&str>) -> Result<Self, String> {
         let key = secret.and_then(signing_key);
         let key = key.ok_or("secret missing; reapply the site file with its secret files")?;
-        let authorities = parse_ca_certificates(spec.authorities.as_deref().unwrap_or_default())?;
-        Ok(Self::new(&spec.url, key, spec.inside, &authorities))
+        let authorities = parse_ca_certificates(spec.ca_certs.as_deref().unwrap_or_default())?;
+        Ok(Self::new(&spec.url, key, spec.allow_private, &authorities))
     }
 
     /// Authenticates with the site's `[[credential]]`, if any.
@@ -77,20 +77,20 @@ impl WebhookClient {
             ("webhook-timestamp", seconds.as_str()),
             ("webhook-signature", signature.as_str()),
         ];
-        let mut answer = self.client.send_as(
+        let mut response = self.client.send_as(
             &self.url,
             &headers,
             Some(("application/json", &message.body)),
-            limits::WEBHOOK_ANSWER,
+            limits::WEBHOOK_TIMEOUT,
         )?;
         // Reading the body also frees the connection for reuse. The status counts even if the body is cut short.
         let mut body = Vec::new();
-        let _ = answer.body_mut().as_reader().take(limits::WEBHOOK_ANSWER_BYTES).read_to_end(&mut body);
-        if answer.status().is_success() {
+        let _ = response.body_mut().as_reader().take(limits::WEBHOOK_RESPONSE_BYTES).read_to_end(&mut body);
+        if response.status().is_success() {
             return Ok(body);
         }
-        let mut failure = Failure::from_http(&answer, &String::from_utf8_lossy(&body));
-        match answer.status().as_u16() {
+        let mut failure = Failure::from_http(&response, &String::from_utf8_lossy(&body));
+        match response.status().as_u16() {
             // Many receivers report a wrong signature this way.
             400 => failure.is_generic = true,
             // A web application firewall rejects single payloads, which must not block the rest.
@@ -116,23 +116,23 @@ mod tests {
     use strowger_platform::egress::is_internal;
 
     #[test]
-    fn messages_are_signed_as_the_specification_says() {
+    fn signature_matches_standard_webhooks() {
         // The specification's test vector.
-        let made = signing_key("whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw").expect("base64");
+        let key = signing_key("whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw").expect("base64");
         let id = "msg_p5jXN8AQM9LWM0D4loKWxJek";
-        let own = signature(&made, id, "1614265330", "{\"test\": 2432232314}");
-        assert_eq!(own, "v1,g0hM9SsE+OTPJTGt/tmIKtSyZlE3uFJELVlNIOLJ1OE=");
+        let actual = signature(&key, id, "1614265330", "{\"test\": 2432232314}");
+        assert_eq!(actual, "v1,g0hM9SsE+OTPJTGt/tmIKtSyZlE3uFJELVlNIOLJ1OE=");
         assert_eq!(signing_key("geheim"), Some(b"geheim".to_vec()));
         assert_eq!(signing_key("whsec_?"), None);
         let page = include_str!("../../../../docs/integrators/webhooks.md");
         let body = "{\"type\":\"call.ended\"}";
-        let own = signature(b"geheim", "msg_1", "1614265330", body);
-        assert!(page.contains(body) && page.contains(&own), "{own}");
+        let actual = signature(b"geheim", "msg_1", "1614265330", body);
+        assert!(page.contains(body) && page.contains(&actual), "{actual}");
     }
 
     #[test]
-    fn addresses_of_the_machine_and_private_networks_are_known() {
-        for (text, inside) in [
+    fn loopback_and_private_addresses_are_internal() {
+        for (text, expected) in [
             ("127.0.0.2", true),
             ("169.254.169.254", true),
             ("0.0.0.0", true),
@@ -157,15 +157,15 @@ mod tests {
             ("2001:db8::1", false),
         ] {
             let address = text.parse().expect("an address");
-            assert_eq!(is_internal(address), inside, "{text}");
+            assert_eq!(is_internal(address), expected, "{text}");
         }
     }
 
     #[test]
-    fn a_name_of_this_machine_is_found_out() {
+    fn hostname_resolving_to_loopback_is_refused() {
         let message = WebhookMessage { id: "1".to_owned(), body: "{}".to_owned() };
-        let post = WebhookClient::new("http://localhost:9/", Vec::new(), false, &[]);
-        let why = post.send(&message).expect_err("refused");
-        assert!(why.message.contains("resolves to a loopback"), "{why}");
+        let client = WebhookClient::new("http://localhost:9/", Vec::new(), false, &[]);
+        let failure = client.send(&message).expect_err("refused");
+        assert!(failure.message.contains("resolves to a loopback"), "{failure}");
     }
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 pub use strowger_platform::limits::*;
 
 /// Bytes read of a webhook response; the rest is discarded.
-pub const WEBHOOK_ANSWER_BYTES: u64 = 16_384;
+pub const WEBHOOK_RESPONSE_BYTES: u64 = 16_384;
 
 pub const SMTP_REPLY_TIMEOUT: Duration = Duration::from_secs(60);
 /// Timeout for `NOOP` and `RSET`. Exceeding it only costs a reconnect.

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use serde_json::Value;
-use strowger_api::{CallStats, MEANINGS, OutcomeCount};
+use strowger_api::{CallStats, STAT_DEFINITIONS, OutcomeCount};
 
 use crate::delivery::spreadsheet::{Column, Kind};
 
@@ -12,27 +12,27 @@ fn column(title: impl Into<String>, field: impl Into<String>, kind: Kind) -> Col
 }
 
 /// All outcomes and outcome groups in `stats`.
-fn outcomes(figures: &CallStats) -> impl Iterator<Item = &OutcomeCount> {
-    let groups = figures.outcomes.iter();
-    groups.flat_map(|group| std::iter::once(group).chain(&group.below))
+fn outcomes(stats: &CallStats) -> impl Iterator<Item = &OutcomeCount> {
+    let groups = stats.outcomes.iter();
+    groups.flat_map(|group| std::iter::once(group).chain(&group.children))
 }
 
 /// The field for an outcome's call count. It contains a space, so it cannot collide with an API field.
-fn field_of(outcome: &str) -> String {
+fn outcome_field(outcome: &str) -> String {
     format!("outcome {outcome}")
 }
 
 /// A statistics row: the API fields, plus one field per outcome and pause reason.
-pub fn row(figures: &CallStats) -> Result<Value, serde_json::Error> {
-    let mut row = serde_json::to_value(figures)?;
+pub fn row(stats: &CallStats) -> Result<Value, serde_json::Error> {
+    let mut row = serde_json::to_value(stats)?;
     // Only queues have offered calls; for agents and teams, the column counts offers.
-    if matches!(figures.of.as_str(), "agent" | "agent_channel" | "team") {
-        row["offered"] = figures.offers.into();
+    if matches!(stats.subject.as_str(), "agent" | "agent_channel" | "team") {
+        row["offered"] = stats.offers.into();
     }
-    for one in outcomes(figures) {
-        row[field_of(&one.outcome)] = one.calls.into();
+    for count in outcomes(stats) {
+        row[outcome_field(&count.outcome)] = count.calls.into();
     }
-    for pause in &figures.pauses {
+    for pause in &stats.pauses {
         row[format!("pause {}", pause.reason)] = pause.paused_ms.into();
     }
     Ok(row)
@@ -45,17 +45,17 @@ pub fn stats_columns(list: &[CallStats]) -> Vec<Column> {
         column("To", "to_at", Kind::Time),
         column("Name", "name", Kind::Text),
     ];
-    for one in MEANINGS {
-        let mut title = one.title.to_owned();
+    for definition in STAT_DEFINITIONS {
+        let mut title = definition.title.to_owned();
         if let Some(first) = title.get_mut(..1) {
             first.make_ascii_uppercase();
         }
-        columns.push(match one.field {
+        columns.push(match definition.field {
             field if field.ends_with("_ms") => column(format!("{title} (s)"), field, Kind::Duration),
-            field if field.ends_with("_permille") => column(format!("{title} (%)"), field, Kind::Share),
+            field if field.ends_with("_permille") => column(format!("{title} (%)"), field, Kind::Percentage),
             field => column(title, field, Kind::Number),
         });
-        if one.field == "sl_permille" {
+        if definition.field == "sl_permille" {
             let title = "How the service level is counted";
             columns.push(column(title, "sl_words", Kind::Text));
         }
@@ -65,10 +65,10 @@ pub fn stats_columns(list: &[CallStats]) -> Vec<Column> {
         column("Hold (s)", "hold_ms", Kind::Duration),
         column("Wrap-up (s)", "wrap_ms", Kind::Duration),
     ]);
-    if list.iter().any(|one| one.of == "agent") {
+    if list.iter().any(|stats| stats.subject == "agent") {
         columns.push(column("Agent name", "agent_name", Kind::Text));
     }
-    if list.iter().any(|one| one.channel.is_some()) {
+    if list.iter().any(|stats| stats.channel.is_some()) {
         columns.extend([
             column("Handled", "handled", Kind::Number),
             column("First response (s)", "first_response_ms", Kind::Duration),
@@ -78,22 +78,22 @@ pub fn stats_columns(list: &[CallStats]) -> Vec<Column> {
         ]);
     }
     let names = list.iter().flat_map(outcomes);
-    let names: BTreeSet<&str> = names.map(|one| one.outcome.as_str()).collect();
+    let names: BTreeSet<&str> = names.map(|count| count.outcome.as_str()).collect();
     let outcomes = names.into_iter();
     columns.extend(outcomes.map(|name| {
         let title = format!("Outcome: {name}");
-        column(title, field_of(name), Kind::Number)
+        column(title, outcome_field(name), Kind::Number)
     }));
-    let pauses = list.iter().flat_map(|figures| &figures.pauses);
+    let pauses = list.iter().flat_map(|stats| &stats.pauses);
     let reasons: BTreeSet<&str> = pauses.map(|pause| pause.reason.as_str()).collect();
     columns.extend(
         reasons
             .into_iter()
             .map(|reason| column(format!("Pause: {reason} (s)"), format!("pause {reason}"), Kind::Duration)),
     );
-    if list.iter().any(|one| one.reviews.is_some()) {
+    if list.iter().any(|stats| stats.reviews.is_some()) {
         columns.push(column("Reviews", "reviews", Kind::Number));
-        columns.push(column("Quality score (%)", "quality_permille", Kind::Share));
+        columns.push(column("Quality score (%)", "quality_permille", Kind::Percentage));
     }
     columns
 }
@@ -120,14 +120,14 @@ pub fn cdr_columns() -> Vec<Column> {
 }
 
 pub fn stat_definitions() -> Vec<(String, String)> {
-    let known = MEANINGS.iter().filter(|one| !one.words.is_empty());
+    let definitions = STAT_DEFINITIONS.iter().filter(|definition| !definition.description.is_empty());
     let outcome = (
         "outcome",
         "outcomes (disposition codes) of completed calls, one per agent; a group is the sum of its outcomes",
     );
-    let known = known.map(|one| (one.title, one.words)).chain([outcome]);
-    let known = known.map(|(title, words)| (title.to_owned(), words.to_owned()));
-    known.collect()
+    let definitions = definitions.map(|definition| (definition.title, definition.description)).chain([outcome]);
+    let definitions = definitions.map(|(title, description)| (title.to_owned(), description.to_owned()));
+    definitions.collect()
 }
 
 #[cfg(test)]
@@ -136,11 +136,11 @@ mod tests {
 
     #[test]
     fn every_column_has_its_field() {
-        let outcome = |name: &str, below| OutcomeCount { outcome: name.to_owned(), calls: 3, below };
+        let outcome = |name: &str, children| OutcomeCount { outcome: name.to_owned(), calls: 3, children };
         let late = outcome("complaint/late", Vec::new());
-        let with_some = CallStats { outcomes: vec![outcome("complaint", vec![late])], ..CallStats::default() };
-        let object = row(&with_some).expect("JSON");
-        let columns = stats_columns(&[CallStats::default(), with_some]);
+        let with_outcomes = CallStats { outcomes: vec![outcome("complaint", vec![late])], ..CallStats::default() };
+        let object = row(&with_outcomes).expect("JSON");
+        let columns = stats_columns(&[CallStats::default(), with_outcomes]);
         for column in &columns {
             assert!(object.get(&column.field).is_some(), "{column:?}");
         }

@@ -5,10 +5,10 @@ use std::path::{Path, PathBuf};
 use strowger_service::NodeContext;
 
 /// File name prefix of reports that are still being written.
-pub const UNFINISHED: &str = ".unfinished-";
+pub const TEMP_PREFIX: &str = ".unfinished-";
 
 pub fn report_dir(context: &NodeContext) -> PathBuf {
-    let data = context.gauges.data_dir();
+    let data = context.facade.data_dir();
     let data = data.as_deref().unwrap_or(context.cluster.data_dir());
     data.join("reports")
 }

@@ -22,7 +22,7 @@ pub enum Kind {
     /// Milliseconds, shown in seconds.
     Duration,
     /// Per mille, shown as a percentage.
-    Share,
+    Percentage,
     /// An integer.
     Number,
     /// A text or any number, unconverted.
@@ -47,14 +47,14 @@ enum Cell {
 }
 
 impl Cell {
-    fn of(value: &Value, kind: Kind, zone: &TimeZone) -> Self {
+    fn from_json(value: &Value, kind: Kind, zone: &TimeZone) -> Self {
         let number = |number: u64| f64::from(u32::try_from(number).unwrap_or(u32::MAX));
         let cell = match kind {
             Kind::Any if value.is_number() => value.as_f64().map(Self::Number),
             Kind::Text | Kind::Any => value.as_str().map(|text| {
                 // Excel limits the cell length, and the text is untrusted.
-                let text = text.chars().take(TEXT_LETTERS);
-                Self::Text(text.map(|one| if one.is_control() { ' ' } else { one }).collect())
+                let text = text.chars().take(MAX_CELL_CHARS);
+                Self::Text(text.map(|c| if c.is_control() { ' ' } else { c }).collect())
             }),
             Kind::Time => value.as_str().and_then(|time| {
                 let time: Timestamp = time.parse().ok()?;
@@ -66,7 +66,7 @@ impl Cell {
                 // Truncated to whole seconds, as in list views.
                 ms.map(|ms| Self::Number(number(ms / 1_000)))
             }
-            Kind::Share => value.as_u64().map(|share| Self::Number(number(share) / 10.0)),
+            Kind::Percentage => value.as_u64().map(|permille| Self::Number(number(permille) / 10.0)),
             Kind::Number => value.as_u64().map(|count| Self::Number(number(count))),
         };
         cell.unwrap_or(Self::Empty)
@@ -74,16 +74,16 @@ impl Cell {
 }
 
 /// Excel's maximum cell length.
-const TEXT_LETTERS: usize = 32_767;
+const MAX_CELL_CHARS: usize = 32_767;
 
 /// A streaming spreadsheet writer.
 pub struct Sheet {
     columns: Vec<Column>,
     zone: TimeZone,
-    rows: Rows,
+    writer: Writer,
 }
 
-enum Rows {
+enum Writer {
     Excel(Box<Excel>),
     Csv(Box<csv::Writer<BufWriter<File>>>, Separator),
 }
@@ -96,19 +96,19 @@ impl Sheet {
         (name, columns): (&str, Vec<Column>),
         zone: &TimeZone,
     ) -> Result<Self, String> {
-        let rows = match format {
-            ReportFormat::Xlsx => Excel::begin(path, name, &columns)
-                .map(|excel| Rows::Excel(Box::new(excel)))
-                .map_err(|why| why.to_string()),
+        let writer = match format {
+            ReportFormat::Xlsx => Excel::create(path, name, &columns)
+                .map(|excel| Writer::Excel(Box::new(excel)))
+                .map_err(|error| error.to_string()),
             ReportFormat::Html => Err("html is not a spreadsheet format".to_owned()),
             ReportFormat::Csv => {
-                let separator = Separator::usual(zone);
-                begin_csv(path, separator, &columns)
-                    .map(|csv| Rows::Csv(Box::new(csv), separator))
-                    .map_err(|why| why.to_string())
+                let separator = Separator::for_zone(zone);
+                create_csv(path, separator, &columns)
+                    .map(|csv| Writer::Csv(Box::new(csv), separator))
+                    .map_err(|error| error.to_string())
             }
         };
-        Ok(Self { columns, zone: zone.clone(), rows: rows? })
+        Ok(Self { columns, zone: zone.clone(), writer: writer? })
     }
 
     /// Adds a row for an API object.
@@ -116,22 +116,22 @@ impl Sheet {
         let zone = &self.zone;
         let cells = self.columns.iter().map(|column| {
             let value = object.get(&column.field).unwrap_or(&Value::Null);
-            Cell::of(value, column.kind, zone)
+            Cell::from_json(value, column.kind, zone)
         });
-        match &mut self.rows {
-            Rows::Excel(excel) => excel.add(cells).map_err(|why| why.to_string()),
-            Rows::Csv(csv, separator) => {
+        match &mut self.writer {
+            Writer::Excel(excel) => excel.add(cells).map_err(|error| error.to_string()),
+            Writer::Csv(csv, separator) => {
                 let texts = cells.map(|cell| csv_text(cell, *separator));
-                csv.write_record(texts).map_err(|why| why.to_string())
+                csv.write_record(texts).map_err(|error| error.to_string())
             }
         }
     }
 
     /// Finishes the file at `path`. A workbook gets a second worksheet with the column definitions.
-    pub fn finish(self, path: &Path, words: &[(String, String)]) -> Result<(), String> {
-        match self.rows {
-            Rows::Excel(excel) => excel.save(path, words).map_err(|why| why.to_string()),
-            Rows::Csv(mut csv, _) => csv.flush().map_err(|why| why.to_string()),
+    pub fn finish(self, path: &Path, definitions: &[(String, String)]) -> Result<(), String> {
+        match self.writer {
+            Writer::Excel(excel) => excel.save(path, definitions).map_err(|error| error.to_string()),
+            Writer::Csv(mut csv, _) => csv.flush().map_err(|error| error.to_string()),
         }
     }
 }
@@ -144,17 +144,17 @@ enum Separator {
 }
 
 impl Separator {
-    fn usual(zone: &TimeZone) -> Self {
+    fn for_zone(zone: &TimeZone) -> Self {
         let name = zone.iana_name().unwrap_or_default();
-        let points = ["Europe/London", "Europe/Dublin", "Europe/Malta"];
-        match name.starts_with("Europe/") && !points.contains(&name) {
+        let decimal_point_zones = ["Europe/London", "Europe/Dublin", "Europe/Malta"];
+        match name.starts_with("Europe/") && !decimal_point_zones.contains(&name) {
             true => Self::Semicolon,
             false => Self::Comma,
         }
     }
 }
 
-fn begin_csv(
+fn create_csv(
     path: &Path,
     separator: Separator,
     columns: &[Column],
@@ -162,11 +162,11 @@ fn begin_csv(
     let mut file = BufWriter::new(File::create(path)?);
     // Excel needs the BOM to recognise UTF-8.
     file.write_all("\u{feff}".as_bytes())?;
-    let between = match separator {
+    let delimiter = match separator {
         Separator::Comma => b',',
         Separator::Semicolon => b';',
     };
-    let mut csv = csv::WriterBuilder::new().delimiter(between).terminator(csv::Terminator::CRLF).from_writer(file);
+    let mut csv = csv::WriterBuilder::new().delimiter(delimiter).terminator(csv::Terminator::CRLF).from_writer(file);
     csv.write_record(columns.iter().map(|column| &column.title))?;
     Ok(csv)
 }
@@ -199,30 +199,30 @@ struct Excel {
 }
 
 /// Converts Unix seconds to an Excel serial date, in which 1970-01-01 is day 25,569.
-fn days(seconds: i64) -> f64 {
+fn serial_date(seconds: i64) -> f64 {
     const DAY: i64 = 86_400;
-    let whole = i32::try_from(seconds.div_euclid(DAY)).unwrap_or(i32::MAX);
-    let rest = i32::try_from(seconds.rem_euclid(DAY)).unwrap_or(0);
-    25_569.0 + f64::from(whole) + f64::from(rest) / 86_400.0
+    let days = i32::try_from(seconds.div_euclid(DAY)).unwrap_or(i32::MAX);
+    let seconds_of_day = i32::try_from(seconds.rem_euclid(DAY)).unwrap_or(0);
+    25_569.0 + f64::from(days) + f64::from(seconds_of_day) / 86_400.0
 }
 
 impl Excel {
-    fn begin(path: &Path, name: &str, columns: &[Column]) -> Result<Self, XlsxError> {
+    fn create(path: &Path, name: &str, columns: &[Column]) -> Result<Self, XlsxError> {
         let mut book = Workbook::new();
-        if let Some(folder) = path.parent().filter(|one| !one.as_os_str().is_empty()) {
-            book.set_tempdir(folder)?;
+        if let Some(dir) = path.parent().filter(|path| !path.as_os_str().is_empty()) {
+            book.set_tempdir(dir)?;
         }
         let mut sheet = book.new_worksheet_with_constant_memory()?;
         sheet.set_name(name)?;
         let bold = Format::new().set_bold().set_text_wrap();
-        for (place, column) in (0..).zip(columns) {
+        for (index, column) in (0..).zip(columns) {
             let width = match column.kind {
                 Kind::Time => 19.0,
                 Kind::Text | Kind::Any => 18.0,
-                Kind::Duration | Kind::Share | Kind::Number => 12.0,
+                Kind::Duration | Kind::Percentage | Kind::Number => 12.0,
             };
-            sheet.set_column_width(place, width)?;
-            sheet.write_string_with_format(0, place, &column.title, &bold)?;
+            sheet.set_column_width(index, width)?;
+            sheet.write_string_with_format(0, index, &column.title, &bold)?;
         }
         sheet.set_freeze_panes(1, 0)?;
         Ok(Self { book, sheet, row: 1, time: Format::new().set_num_format("yyyy-mm-dd hh:mm:ss") })
@@ -235,23 +235,23 @@ impl Excel {
                 Cell::Empty => continue,
                 Cell::Text(text) => sheet.write_string(row, column, text)?,
                 Cell::Number(number) => sheet.write_number(row, column, number)?,
-                Cell::Time(seconds) => sheet.write_number_with_format(row, column, days(seconds), &self.time)?,
+                Cell::Time(seconds) => sheet.write_number_with_format(row, column, serial_date(seconds), &self.time)?,
             };
         }
         self.row += 1;
         Ok(())
     }
 
-    fn save(mut self, path: &Path, words: &[(String, String)]) -> Result<(), XlsxError> {
+    fn save(mut self, path: &Path, definitions: &[(String, String)]) -> Result<(), XlsxError> {
         self.book.push_worksheet(self.sheet);
-        if !words.is_empty() {
+        if !definitions.is_empty() {
             let sheet = self.book.add_worksheet();
             sheet.set_name("Definitions")?;
             sheet.set_column_width(0, 30.0)?;
             sheet.set_column_width(1, 100.0)?;
-            for (row, (name, meaning)) in (0..).zip(words) {
+            for (row, (name, definition)) in (0..).zip(definitions) {
                 sheet.write_string(row, 0, name)?;
-                sheet.write_string(row, 1, meaning)?;
+                sheet.write_string(row, 1, definition)?;
             }
         }
         self.book.save(path)
@@ -269,14 +269,14 @@ mod tests {
         vec![
             column("From", "from_at", Kind::Time),
             column("Name", "name", Kind::Text),
-            column("Service level (%)", "sl_permille", Kind::Share),
+            column("Service level (%)", "sl_permille", Kind::Percentage),
             column("Talk (s)", "talk_ms", Kind::Duration),
         ]
     }
 
     #[test]
-    fn a_table_opens_in_excel_where_the_company_is() {
-        let folder = tempfile::tempdir().expect("temporary directory");
+    fn writes_localised_csv_and_xlsx() {
+        let dir = tempfile::tempdir().expect("temporary directory");
         let row = json!({"from_at": "2026-11-22T23:00:00.000Z", "name": "=cmd", "sl_permille": 793,
             "talk_ms": 61_999, "further": 1});
         for (zone, line) in [
@@ -284,7 +284,7 @@ mod tests {
             ("Asia/Shanghai", "2026-11-23 07:00:00,'=cmd,79.3,61\r\n"),
         ] {
             let zone = TimeZone::get(zone).expect("valid time zone");
-            let path = folder.path().join("a.csv");
+            let path = dir.path().join("a.csv");
             let sheet = Sheet::create(&path, ReportFormat::Csv, ("Figures", columns()), &zone);
             let mut sheet = sheet.expect("created");
             sheet.add(&row).expect("written");
@@ -292,13 +292,13 @@ mod tests {
             let text = std::fs::read_to_string(&path).expect("readable file");
             assert!(text.starts_with('\u{feff}') && text.ends_with(line), "{text}");
         }
-        let path = folder.path().join("a.xlsx");
+        let path = dir.path().join("a.xlsx");
         let zone = TimeZone::UTC;
         let sheet = Sheet::create(&path, ReportFormat::Xlsx, ("Figures", columns()), &zone);
         let mut sheet = sheet.expect("created");
         sheet.add(&row).expect("written");
-        let words = [("Talk".to_owned(), "without hold".to_owned())];
-        sheet.finish(&path, &words).expect("written");
+        let definitions = [("Talk".to_owned(), "without hold".to_owned())];
+        sheet.finish(&path, &definitions).expect("written");
         let bytes = std::fs::read(&path).expect("readable file");
         assert!(bytes.starts_with(b"PK"), "a workbook is a ZIP archive");
     }

@@ -31,14 +31,14 @@ pub(crate) fn withheld_files(rows: &dyn RowsRead, row: &ConversationRow) -> BTre
 }
 
 /// A message in another party's conversation. The content is disclosed only to its author, without quoted text.
-pub(crate) fn describe_participation(one: &Participation) -> Value {
-    let (at, content) = (one.message.at.rfc3339(), &one.message.content);
-    if !one.is_author {
-        return json!({ "at": at, "channel": "email", "role": "recipient", "address": one.address });
+pub(crate) fn describe_participation(participation: &Participation) -> Value {
+    let (at, content) = (participation.message.at.rfc3339(), &participation.message.content);
+    if !participation.is_author {
+        return json!({ "at": at, "channel": "email", "role": "recipient", "address": participation.address });
     }
     let files: Vec<String> = content.attachments.iter().map(path).collect();
     json!({
-        "at": at, "channel": "email", "role": "sender", "address": one.address, "name": content.envelope.from_name,
+        "at": at, "channel": "email", "role": "sender", "address": participation.address, "name": content.envelope.from_name,
         "text": reply_text::split(&content.text).without_quotation(), "attachments": files,
     })
 }
@@ -54,7 +54,7 @@ fn all_messages<'r>(rows: &'r dyn RowsRead, row: &'r ConversationRow) -> impl It
 
 /// The path of an attachment in the archive. The file name comes from the sender, so it is sanitised.
 pub(crate) fn path(file: &Attachment) -> String {
-    let name = file.name.replace(|letter: char| !letter.is_alphanumeric() && letter != '.', "_");
+    let name = file.name.replace(|c: char| !c.is_alphanumeric() && c != '.', "_");
     format!("attachments/{}-{}", file.id, &name[name.floor_char_boundary(name.len().saturating_sub(100))..])
 }
 

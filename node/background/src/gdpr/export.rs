@@ -58,7 +58,7 @@ use crate::gdpr::subject::{Subject, conversations_of};
 use crate::gdpr::{conversations, limits};
 
 /// The sections of the export: JSON key, title and description.
-const PARTS: [(&str, &str, &str); 18] = [
+const SECTIONS: [(&str, &str, &str); 18] = [
     ("customer", "Customer record", "The details we hold about you."),
     ("versions", "Change history", "Previous versions, with the time of each change."),
     ("records", "Related records", "Purchases, products and other records, with previous versions."),
@@ -84,7 +84,7 @@ const PARTS: [(&str, &str, &str); 18] = [
 ];
 
 /// The section for a table's rows; `None` if they are read by key, with their customer, conversation or call.
-fn part_of(table: Table) -> Option<&'static str> {
+fn section_of(table: Table) -> Option<&'static str> {
     Some(match table {
         Table::Customer
         | Table::History
@@ -102,8 +102,8 @@ fn part_of(table: Table) -> Option<&'static str> {
         Table::Blocklist => "blocklist",
         Table::Cdr => "calls",
         Table::Recording => "recordings",
-        Table::Message => "messages",
-        Table::Callback | Table::Unreached | Table::Place => "open",
+        Table::Voicemail => "messages",
+        Table::Callback | Table::AbandonedCaller | Table::SavedPosition => "open",
         Table::Spending => "refused",
         Table::Audit => "audit",
         Table::Event => "events",
@@ -118,35 +118,35 @@ pub type ExportChunks = mpsc::Receiver<io::Result<Bytes>>;
 pub fn spawn_export(
     context: Arc<NodeContext>,
     subject: Subject,
-    place: OwnedSemaphorePermit,
+    permit: OwnedSemaphorePermit,
 ) -> (ExportChunks, task::BlockingTask<()>) {
-    let (give, pieces) = mpsc::channel(4);
+    let (sender, chunks) = mpsc::channel(4);
     let handle = Handle::current();
     let producer = task::spawn_blocking(move || {
-        let pipe = Pipe { give, handle: handle.clone() };
-        let written = at_low_priority(|| Dossier::new(&context, &subject, handle).write(pipe.clone()));
-        if let Err(why) = written {
-            tracing::warn!(%why, "GDPR export aborted");
+        let pipe = Pipe { sender, handle: handle.clone() };
+        let written = at_low_priority(|| Exporter::new(&context, &subject, handle).write(pipe.clone()));
+        if let Err(error) = written {
+            tracing::warn!(%error, "GDPR export aborted");
             // Otherwise the client would take the truncated archive for complete.
-            let _ = pipe.give(Err(why));
+            let _ = pipe.send(Err(error));
         }
-        drop(place);
+        drop(permit);
     });
-    (pieces, producer)
+    (chunks, producer)
 }
 
 /// A blocking writer into a channel, with backpressure from the client.
 #[derive(Clone)]
 struct Pipe {
-    give: mpsc::Sender<io::Result<Bytes>>,
+    sender: mpsc::Sender<io::Result<Bytes>>,
     handle: Handle,
 }
 
 impl Pipe {
-    fn give(&self, piece: io::Result<Bytes>) -> io::Result<()> {
-        let giving = self.give.send(piece);
-        let given = async { tokio::time::timeout(limits::BACKUP_STALL_MAX, giving).await };
-        match self.handle.block_on(given) {
+    fn send(&self, chunk: io::Result<Bytes>) -> io::Result<()> {
+        let send = self.sender.send(chunk);
+        let with_timeout = async { tokio::time::timeout(limits::BACKUP_STALL_MAX, send).await };
+        match self.handle.block_on(with_timeout) {
             Ok(Ok(())) => Ok(()),
             Ok(Err(_)) => Err(io::Error::other("the client disconnected")),
             Err(_) => Err(io::Error::other("the client stalled")),
@@ -156,7 +156,7 @@ impl Pipe {
 
 impl Write for Pipe {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        self.give(Ok(Bytes::copy_from_slice(bytes)))?;
+        self.send(Ok(Bytes::copy_from_slice(bytes)))?;
         Ok(bytes.len())
     }
 
@@ -165,20 +165,20 @@ impl Write for Pipe {
     }
 }
 
-type Archived = ZipWriter<StreamWriter<BufWriter<Pipe>>>;
+type ArchiveWriter = ZipWriter<StreamWriter<BufWriter<Pipe>>>;
 
 fn options() -> SimpleFileOptions {
     SimpleFileOptions::default().unix_permissions(0o600)
 }
 
-fn value(row: &impl Serialize) -> Value {
+fn to_json(row: &impl Serialize) -> Value {
     serde_json::to_value(row).unwrap_or_default()
 }
 
 /// Voicemail for an extension is private.
-fn may_hear(subject: &Subject, mailbox: &MailboxName) -> bool {
+fn may_export_audio(subject: &Subject, mailbox: &MailboxName) -> bool {
     let spec = subject.site.mailboxes.all.get(mailbox);
-    subject.hears_all || spec.is_some_and(|spec| matches!(spec.owner, MailboxOwner::Queue(_)))
+    subject.can_access_all_voicemail || spec.is_some_and(|spec| matches!(spec.owner, MailboxOwner::Queue(_)))
 }
 
 /// The strings in a stored row, with their field names.
@@ -192,12 +192,12 @@ fn texts(row: &[u8]) -> BTreeSet<(String, String)> {
 }
 
 /// Collects and writes a subject's data.
-struct Dossier<'a> {
+struct Exporter<'a> {
     context: &'a NodeContext,
     subject: &'a Subject,
     handle: Handle,
     rows: Arc<dyn RowsRead + Send + Sync>,
-    found: BTreeSet<RowRef>,
+    matches: BTreeSet<RowRef>,
     conversations: Vec<ConversationRow>,
     participations: Vec<Participation>,
     /// Filled as their audio is written.
@@ -205,29 +205,29 @@ struct Dossier<'a> {
     zone: TimeZone,
 }
 
-impl<'a> Dossier<'a> {
+impl<'a> Exporter<'a> {
     fn new(context: &'a NodeContext, subject: &'a Subject, handle: Handle) -> Self {
-        let (rows, traces) = (context.cluster.rows(), subject.traces());
+        let (rows, scanner) = (context.cluster.rows(), subject.scanner());
         let candidates = subject.rows(&*rows, &context.analytics);
-        let conversations = conversations_of(&candidates, &traces);
+        let conversations = conversations_of(&candidates, &scanner);
         let cases = conversations.iter().filter_map(|row| read::anonymous_case(&*rows, row));
-        let mut found: BTreeSet<RowRef> = cases.map(|case| (Table::Case, case_key(&case.tenant, case.id))).collect();
-        for table in Table::ALL.into_iter().filter(|table| part_of(*table).is_some()) {
-            let keys = traces.disclosed_rows(&candidates, table, limits::PERSON_ROWS_MAX);
-            found.extend(keys.into_iter().map(|key| (table, key)));
+        let mut matches: BTreeSet<RowRef> = cases.map(|case| (Table::Case, case_key(&case.tenant, case.id))).collect();
+        for table in Table::ALL.into_iter().filter(|table| section_of(*table).is_some()) {
+            let keys = scanner.disclosed_rows(&candidates, table, limits::EXPORT_MAX_ROWS);
+            matches.extend(keys.into_iter().map(|key| (table, key)));
         }
         for id in conversations.iter().flat_map(|row| conversations::withheld_files(&*rows, row)) {
-            found.remove(&(Table::Attachment, id.0.to_be_bytes().to_vec()));
+            matches.remove(&(Table::Attachment, id.0.to_be_bytes().to_vec()));
         }
-        let mut participations = traces.participations(&candidates, limits::PERSON_ROWS_MAX);
-        participations.retain(|one| conversations.iter().all(|row| row.id != one.message.id.conversation));
+        let mut participations = scanner.participations(&candidates, limits::EXPORT_MAX_ROWS);
+        participations.retain(|participation| conversations.iter().all(|row| row.id != participation.message.id.conversation));
         drop(candidates);
         Self {
             context,
             subject,
             handle,
             rows,
-            found,
+            matches,
             conversations,
             participations,
             recordings: Vec::new(),
@@ -235,93 +235,93 @@ impl<'a> Dossier<'a> {
         }
     }
 
-    fn found_in<R: DeserializeOwned>(&self, table: Table) -> impl Iterator<Item = R> {
-        let found = self.found.iter().filter(move |(own, _)| *own == table);
+    fn rows_in<R: DeserializeOwned>(&self, table: Table) -> impl Iterator<Item = R> {
+        let found = self.matches.iter().filter(move |(row_table, _)| *row_table == table);
         found.filter_map(move |(_, key)| decode_row(&self.rows.get(table, key)?))
     }
 
     fn write(mut self, pipe: Pipe) -> io::Result<()> {
-        let mut file = ZipWriter::new_stream(BufWriter::with_capacity(64 << 10, pipe));
-        self.recordings = self.write_sounds(&mut file)?;
-        self.write_attachments(&mut file)?;
-        let made_at = self.context.now().rfc3339();
-        file.start_file("data.json", options())?;
-        write!(file, "{{\"made_at\":{}", json!(made_at))?;
-        for (name, _, _) in PARTS {
-            write!(file, ",\n\"{name}\":[")?;
+        let mut archive = ZipWriter::new_stream(BufWriter::with_capacity(64 << 10, pipe));
+        self.recordings = self.write_recordings(&mut archive)?;
+        self.write_attachments(&mut archive)?;
+        let created_at = self.context.now().rfc3339();
+        archive.start_file("data.json", options())?;
+        write!(archive, "{{\"made_at\":{}", json!(created_at))?;
+        for (name, _, _) in SECTIONS {
+            write!(archive, ",\n\"{name}\":[")?;
             let mut is_first = true;
-            self.each(name, &mut |one| {
-                file.write_all(if is_first { b"\n" } else { b",\n" })?;
+            self.for_each_item(name, &mut |value| {
+                archive.write_all(if is_first { b"\n" } else { b",\n" })?;
                 is_first = false;
-                file.write_all(&serde_json::to_vec(&one)?)
+                archive.write_all(&serde_json::to_vec(&value)?)
             })?;
-            file.write_all(b"]")?;
+            archive.write_all(b"]")?;
         }
-        file.write_all(b"}\n")?;
-        file.start_file("index.html", options())?;
-        let mut page = Page::begin(&mut file, &self.zone, &made_at)?;
-        for (name, title, words) in PARTS {
-            page.begin_section(title, words)?;
+        archive.write_all(b"}\n")?;
+        archive.start_file("index.html", options())?;
+        let mut page = Page::begin(&mut archive, &self.zone, &created_at)?;
+        for (name, title, description) in SECTIONS {
+            page.begin_section(title, description)?;
             let mut is_empty = true;
-            self.each(name, &mut |one| {
+            self.for_each_item(name, &mut |value| {
                 is_empty = false;
-                page.add_item(&one)
+                page.add_item(&value)
             })?;
             if is_empty {
                 page.write_empty()?;
             }
         }
         page.finish()?;
-        file.finish()?.into_inner().flush()
+        archive.finish()?.into_inner().flush()
     }
 
     /// Writes the audio of all recordings and voicemail, and returns their metadata.
-    fn write_sounds(&self, file: &mut Archived) -> io::Result<Vec<Value>> {
-        let mut told = Vec::new();
-        let calls = self.found_in::<RecordingRow>(Table::Recording).filter(|row| !row.is_message);
+    fn write_recordings(&self, archive: &mut ArchiveWriter) -> io::Result<Vec<Value>> {
+        let mut entries = Vec::new();
+        let calls = self.rows_in::<RecordingRow>(Table::Recording).filter(|row| !row.is_message);
         let voicemail =
-            self.found_in::<VoicemailRow>(Table::Message).filter(|row| may_hear(self.subject, &row.mailbox));
+            self.rows_in::<VoicemailRow>(Table::Voicemail).filter(|row| may_export_audio(self.subject, &row.mailbox));
         for id in calls.map(|row| row.id).chain(voicemail.map(|row| row.id)) {
             let catalog = self.context.recordings();
             let Some(row) = catalog.row(id) else { continue };
-            let mut sound = self.handle.block_on(Wav::find(catalog, id)).ok().flatten();
-            let is_damaged = sound.as_mut().is_some_and(|sound| {
-                self.handle.block_on(sound.layout.mark_damage(&self.context.cluster, id));
-                sound.layout.damaged_ms() > 0
+            let mut wav = self.handle.block_on(Wav::find(catalog, id)).ok().flatten();
+            let is_damaged = wav.as_mut().is_some_and(|wav| {
+                self.handle.block_on(wav.layout.mark_damage(&self.context.cluster, id));
+                wav.layout.damaged_ms() > 0
             });
-            let name = sound.map(|sound| self.write_sound(file, id, sound));
+            let name = wav.map(|wav| self.write_wav(archive, id, wav));
             let name = name.transpose()?;
             let missing = name
                 .is_none()
                 .then_some("the audio is currently unavailable")
                 .or(is_damaged.then_some("parts of the audio are damaged, and replaced by silence"));
             let transcript = TranscriptRow::read(&*self.rows, id).map(|transcript| {
-                let lines = transcript.utterances.iter().map(|one| format!("{}: {}", one.speaker.as_str(), one.text));
+                let lines = transcript.utterances.iter().map(|utterance| format!("{}: {}", utterance.speaker.as_str(), utterance.text));
                 lines.collect::<Vec<_>>()
             });
-            told.push(json!({
-                "started_at": row.began_at.rfc3339(), "from": row.from, "to": row.to, "file": name,
+            entries.push(json!({
+                "started_at": row.started_at.rfc3339(), "from": row.from, "to": row.to, "file": name,
                 "id": id.to_string(), "call": row.call.to_string(), "missing": missing, "held": row.is_held,
-                "answers": row.answers, "transcript": transcript, "comment": row.review.as_ref().map(|mark| &mark.text),
+                "answers": row.variable, "transcript": transcript, "comment": row.review.as_ref().map(|mark| &mark.text),
             }));
         }
-        Ok(told)
+        Ok(entries)
     }
 
-    fn write_sound(&self, file: &mut Archived, id: RecordingId, sound: Wav) -> io::Result<String> {
+    fn write_wav(&self, archive: &mut ArchiveWriter, id: RecordingId, wav: Wav) -> io::Result<String> {
         let name = format!("sound/{id}.wav");
-        file.start_file(&name, options().compression_level(Some(1)))?;
-        let (reader, mut parts) = mpsc::channel(4);
-        let length = sound.file_size();
-        self.handle.spawn(sound.send((0, length), reader));
-        while let Some(Ok(bytes)) = parts.blocking_recv() {
-            file.write_all(&bytes)?;
+        archive.start_file(&name, options().compression_level(Some(1)))?;
+        let (sender, mut chunks) = mpsc::channel(4);
+        let length = wav.file_size();
+        self.handle.spawn(wav.send((0, length), sender));
+        while let Some(Ok(bytes)) = chunks.blocking_recv() {
+            archive.write_all(&bytes)?;
         }
         Ok(name)
     }
 
-    fn write_attachments(&self, archive: &mut Archived) -> io::Result<()> {
-        for row in self.found_in::<SmsPartsRow>(Table::SmsParts) {
+    fn write_attachments(&self, archive: &mut ArchiveWriter) -> io::Result<()> {
+        for row in self.rows_in::<SmsPartsRow>(Table::SmsParts) {
             for (number, part) in &row.parts {
                 let name = format!("attachments/sms-{}-part-{number}-coding-{}.bin", row.id, part.coding);
                 archive.start_file(name, options())?;
@@ -331,14 +331,14 @@ impl<'a> Dossier<'a> {
         let messages = self.conversations.iter().flat_map(|row| conversations::messages(&*self.rows, row));
         let mut written = BTreeSet::new();
         // Draft attachments and unsent uploads belong to no message.
-        let stored = self.found_in::<AttachmentRow>(Table::Attachment).map(|row| row.file);
+        let stored = self.rows_in::<AttachmentRow>(Table::Attachment).map(|row| row.file);
         for file in messages
             .flat_map(|message| message.content.attachments)
             .chain(
                 self.participations
                     .iter()
-                    .filter(|one| one.is_author)
-                    .flat_map(|one| one.message.content.attachments.clone()),
+                    .filter(|participation| participation.is_author)
+                    .flat_map(|participation| participation.message.content.attachments.clone()),
             )
             .chain(stored)
         {
@@ -349,7 +349,7 @@ impl<'a> Dossier<'a> {
             let (path, bytes) = match self.handle.block_on(self.context.attachments.read(file.id)) {
                 Ok(Some(bytes)) => (path, bytes),
                 Ok(None) => continue,
-                Err(fault) => (format!("{path}.MISSING.txt"), fault.to_string().into_bytes()),
+                Err(error) => (format!("{path}.MISSING.txt"), error.to_string().into_bytes()),
             };
             archive.start_file(path, options())?;
             archive.write_all(&bytes)?;
@@ -359,76 +359,76 @@ impl<'a> Dossier<'a> {
 
     /// Only the free text, which may be about the person. Ratings are the agent's personal data.
     fn reviews(&self) -> impl Iterator<Item = Value> {
-        let cdrs = self.found_in::<CdrRow>(Table::Cdr);
+        let cdrs = self.rows_in::<CdrRow>(Table::Cdr);
         let conversations = self.conversations.iter().map(|row| Contact::Conversation(row.id));
         let contacts = cdrs.map(|cdr| Contact::Call(cdr.call)).chain(conversations);
         contacts.flat_map(|contact| reviews_of(&*self.rows, contact)).map(|row| {
             let texts = row
                 .comments
                 .iter()
-                .map(|one| &one.text)
-                .chain(row.evaluations.iter().map(|one| &one.feedback))
-                .chain(row.replies.iter().map(|one| &one.text));
+                .map(|comment| &comment.text)
+                .chain(row.evaluations.iter().map(|evaluation| &evaluation.feedback))
+                .chain(row.replies.iter().map(|reply| &reply.text));
             let texts: Vec<&String> = texts.filter(|text| !text.is_empty()).collect();
             json!({ "at": row.opened_at.rfc3339(), "contact": row.work.contact.to_string(), "comments": texts })
         })
     }
 
     /// Calls `emit` for each item of a section.
-    fn each(&self, part: &str, give: &mut dyn FnMut(Value) -> io::Result<()>) -> io::Result<()> {
+    fn for_each_item(&self, section: &str, emit: &mut dyn FnMut(Value) -> io::Result<()>) -> io::Result<()> {
         let (rows, tenant) = (&*self.rows, &self.subject.tenant);
-        match (part, &self.subject.person.customer) {
-            ("recordings", _) => self.recordings.iter().cloned().try_for_each(give),
+        match (section, &self.subject.person.customer) {
+            ("recordings", _) => self.recordings.iter().cloned().try_for_each(emit),
             ("conversations", _) => self
                 .conversations
                 .iter()
                 .map(|row| conversations::describe(self.context, rows, row))
                 .chain(self.participations.iter().map(conversations::describe_participation))
-                .try_for_each(give),
-            ("reviews", _) => self.reviews().try_for_each(give),
+                .try_for_each(emit),
+            ("reviews", _) => self.reviews().try_for_each(emit),
             ("refused", _) => self
-                .found_in::<SpendingRow>(Table::Spending)
+                .rows_in::<SpendingRow>(Table::Spending)
                 .flat_map(|row| row.hits)
-                .filter(|hit| self.subject.traces().matches_number(&hit.to))
-                .try_for_each(|hit| give(json!({ "at": hit.at.rfc3339(), "to": hit.to }))),
+                .filter(|hit| self.subject.scanner().matches_number(&hit.to))
+                .try_for_each(|hit| emit(json!({ "at": hit.at.rfc3339(), "to": hit.to }))),
             ("customer", Some(id)) => {
-                read_customer(rows, tenant, id).map_or(Ok(()), |card| give(value(&view::crm::customer(&card))))
+                read_customer(rows, tenant, id).map_or(Ok(()), |customer| emit(to_json(&view::crm::customer(&customer))))
             }
             ("versions", Some(id)) => {
                 let versions = versions(rows, tenant, &HistorySubject::Customer(id.clone()));
-                let former = view::crm::history(&versions).into_iter().skip(1);
-                let all = former.chain(view::crm::merged_history(rows, tenant, id));
-                all.map(|one| value(&one)).try_for_each(give)
+                let previous = view::crm::history(&versions).into_iter().skip(1);
+                let all = previous.chain(view::crm::merged_history(rows, tenant, id));
+                all.map(|version| to_json(&version)).try_for_each(emit)
             }
-            ("records", Some(id)) => self.records(id, give),
-            ("contacts", Some(id)) => self.contacts(id, give),
+            ("records", Some(id)) => self.records(id, emit),
+            ("contacts", Some(id)) => self.contacts(id, emit),
             _ => self
-                .found
+                .matches
                 .iter()
-                .filter(|(table, _)| part_of(*table) == Some(part))
-                .filter_map(|(table, key)| self.told(*table, key))
-                .try_for_each(give),
+                .filter(|(table, _)| section_of(*table) == Some(section))
+                .filter_map(|(table, key)| self.describe_row(*table, key))
+                .try_for_each(emit),
         }
     }
 
     /// The JSON view of a matched row; `None` if it has since been deleted.
-    fn told(&self, table: Table, key: &[u8]) -> Option<Value> {
+    fn describe_row(&self, table: Table, key: &[u8]) -> Option<Value> {
         let (rows, tenant) = (&*self.rows, &self.subject.tenant);
         let stored = &rows.get(table, key)?;
         Some(match table {
-            Table::Cdr => value(&view::call::cdr(key, &decode_row(stored)?)),
-            Table::Task => value(&view::outbound::tasks::task(&decode_row(stored)?)),
-            Table::OptOut => value(&view::outbound::tasks::opt_out(&decode_row(stored)?)),
-            Table::Blocklist => value(&view::pbx::blocklist::blocked_caller(&decode_row(stored)?)),
+            Table::Cdr => to_json(&view::call::cdr(key, &decode_row(stored)?)),
+            Table::Task => to_json(&view::outbound::tasks::task(&decode_row(stored)?)),
+            Table::OptOut => to_json(&view::outbound::tasks::opt_out(&decode_row(stored)?)),
+            Table::Blocklist => to_json(&view::pbx::blocklist::blocked_caller(&decode_row(stored)?)),
             Table::Event => {
-                value(&view::operations::event(key, self.subject.traces().disclosed_event(rows, key, stored)?)?)
+                to_json(&view::operations::event(key, self.subject.scanner().disclosed_event(rows, key, stored)?)?)
             }
             Table::Case => {
                 let case: Case = decode_row(stored)?;
-                let mut told = value(&view::crm::case(rows, &self.subject.site, &case));
+                let mut entry = to_json(&view::crm::case(rows, &self.subject.site, &case));
                 let versions = versions(rows, tenant, &HistorySubject::Case(case.id));
-                told["versions"] = value(&view::crm::history(&versions));
-                told
+                entry["versions"] = to_json(&view::crm::history(&versions));
+                entry
             }
             Table::Attachment => {
                 let row: AttachmentRow = decode_row(stored)?;
@@ -439,33 +439,33 @@ impl<'a> Dossier<'a> {
             }
             Table::Audit => {
                 let row: AuditRow = decode_row(stored)?;
-                json!({ "at": row.at.rfc3339(), "what": row.what, "on": row.on, "refused": row.refused, "reason": row.reason })
+                json!({ "at": row.at.rfc3339(), "what": row.operation, "on": row.target, "refused": row.refused, "reason": row.reason })
             }
-            Table::Message => {
+            Table::Voicemail => {
                 let row: VoicemailRow = decode_row(stored)?;
                 let missing =
-                    (!may_hear(self.subject, &row.mailbox)).then_some("only an administrator can export the audio");
+                    (!may_export_audio(self.subject, &row.mailbox)).then_some("only an administrator can export the audio");
                 json!({
                     "left_at": row.left_at.rfc3339(), "mailbox": row.mailbox, "from": row.from.number, "to": row.to,
-                    "length_ms": row.length_ms(), "heard_at": row.heard_at.map(TimeMs::rfc3339), "id": row.id.to_string(),
+                    "length_ms": row.length_ms(), "heard_at": row.played_at.map(TimeMs::rfc3339), "id": row.id.to_string(),
                     "missing": missing, "display_name": row.from.display,
                 })
             }
             Table::Callback => {
                 let row: CallbackRow = decode_row(stored)?;
                 json!({
-                    "at": row.taken_at.rfc3339(), "kind": "call back", "queue": row.queue, "from": row.from.number,
+                    "at": row.requested_at.rfc3339(), "kind": "call back", "queue": row.queue, "from": row.from.number,
                     "call_data": row.data.variables, "display_name": row.from.display,
                 })
             }
-            Table::Unreached => {
+            Table::AbandonedCaller => {
                 let row: AbandonedCallerRow = decode_row(stored)?;
                 json!({
                     "at": row.last_at.rfc3339(), "kind": "reached nobody", "queue": row.queue, "from": row.from.number,
                     "times": row.times, "display_name": row.from.display,
                 })
             }
-            Table::Place => {
+            Table::SavedPosition => {
                 let row: SavedPositionRow = decode_row(stored)?;
                 json!({
                     "at": row.since.rfc3339(), "kind": "place in a queue", "queue": row.queue, "from": row.number,
@@ -493,27 +493,27 @@ impl<'a> Dossier<'a> {
     /// For a table without a view: only the strings that an erasure would remove, which excludes other people's data.
     fn erasable_texts(&self, table: Table, key: &[u8], stored: &[u8]) -> Value {
         let is_mention = tables::declaration(table).personal_data() == PersonalData::Mentioned;
-        let erased = match self.subject.traces().action_for(&*self.rows, table, key, stored) {
-            ErasureAction::Becomes(rest) if is_mention => &texts(stored) - &texts(&rest),
-            ErasureAction::Stays if is_mention => BTreeSet::new(),
-            ErasureAction::Stays | ErasureAction::Goes | ErasureAction::Becomes(_) => texts(stored),
+        let erased = match self.subject.scanner().action_for(&*self.rows, table, key, stored) {
+            ErasureAction::Redact(rest) if is_mention => &texts(stored) - &texts(&rest),
+            ErasureAction::Keep if is_mention => BTreeSet::new(),
+            ErasureAction::Keep | ErasureAction::Delete | ErasureAction::Redact(_) => texts(stored),
         };
         let data: Value = erased.into_iter().map(|(field, text)| json!({ field: text })).collect();
         json!({ "kind": table.name(), "data": data })
     }
 
-    fn records(&self, customer: &CustomerId, give: &mut dyn FnMut(Value) -> io::Result<()>) -> io::Result<()> {
+    fn records(&self, customer: &CustomerId, emit: &mut dyn FnMut(Value) -> io::Result<()>) -> io::Result<()> {
         let (rows, tenant) = (&*self.rows, &self.subject.tenant);
         for kind in self.subject.site.kinds().into_keys() {
             let mut last: Option<Record> = None;
             loop {
-                let most = limits::PAGE_DEFAULT;
-                let page = records_of(rows, tenant, customer, kind, last.as_ref(), most);
+                let page_size = limits::PAGE_DEFAULT;
+                let page = records_of(rows, tenant, customer, kind, last.as_ref(), page_size);
                 for record in &page {
-                    let of = HistorySubject::Record(kind.clone(), record.content.id.clone());
-                    let mut told = value(&view::crm::record(record));
-                    told["versions"] = value(&view::crm::history(&versions(rows, tenant, &of)));
-                    give(told)?;
+                    let history_subject = HistorySubject::Record(kind.clone(), record.content.id.clone());
+                    let mut entry = to_json(&view::crm::record(record));
+                    entry["versions"] = to_json(&view::crm::history(&versions(rows, tenant, &history_subject)));
+                    emit(entry)?;
                 }
                 match page.into_iter().next_back() {
                     Some(end) => last = Some(end),
@@ -524,15 +524,15 @@ impl<'a> Dossier<'a> {
         Ok(())
     }
 
-    fn contacts(&self, customer: &CustomerId, give: &mut dyn FnMut(Value) -> io::Result<()>) -> io::Result<()> {
+    fn contacts(&self, customer: &CustomerId, emit: &mut dyn FnMut(Value) -> io::Result<()>) -> io::Result<()> {
         let timeline = keys::timeline(&self.subject.tenant, customer);
-        let (rows, traces) = (&*self.rows, self.subject.traces());
+        let (rows, scanner) = (&*self.rows, self.subject.scanner());
         for (key, row) in scan_all(rows, Table::Interaction, timeline.clone(), None) {
             // The timeline also has third parties' conversations about the customer.
             if let Some(contact) = decode_row::<Interaction>(&row)
-                && read::conversation(rows, contact.id).is_none_or(|row| traces.owns(rows, &CONVERSATION, &row))
+                && read::conversation(rows, contact.id).is_none_or(|row| scanner.owns(rows, &CONVERSATION, &row))
             {
-                give(value(&view::crm::interaction(key.get(timeline.len()..).unwrap_or_default(), &contact)))?;
+                emit(to_json(&view::crm::interaction(key.get(timeline.len()..).unwrap_or_default(), &contact)))?;
             }
         }
         Ok(())
@@ -547,15 +547,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn messages_for_an_extension_are_private() {
+    fn extension_voicemail_is_private() {
         let owners = [MailboxOwner::Extension("1002".into()), MailboxOwner::Queue("main".into())];
         let mut site = Site::default();
         site.mailboxes.all.extend(owners.clone().map(|owner| (owner.mailbox(), MailboxSpec::for_owner(owner))));
         let site = Arc::new(site);
-        for hears_all in [true, false] {
+        for can_access_all_voicemail in [true, false] {
             let subject =
-                Subject { tenant: "t".into(), site: Arc::clone(&site), person: DataSubject::default(), hears_all };
-            assert_eq!(owners.each_ref().map(|owner| may_hear(&subject, &owner.mailbox())), [hears_all, true]);
+                Subject { tenant: "t".into(), site: Arc::clone(&site), person: DataSubject::default(), can_access_all_voicemail };
+            assert_eq!(owners.each_ref().map(|owner| may_export_audio(&subject, &owner.mailbox())), [can_access_all_voicemail, true]);
         }
     }
 }

@@ -11,7 +11,7 @@ use serde_json::{Map, Value};
 use crate::channels::email::html;
 
 /// Candidate fields for an item's summary line, in order.
-const LINE: [&str; 18] = [
+const SUMMARY_FIELDS: [&str; 18] = [
     "at",
     "started_at",
     "left_at",
@@ -31,7 +31,7 @@ const LINE: [&str; 18] = [
     "file",
     "id",
 ];
-const IN_LINE: usize = 4;
+const MAX_SUMMARY_FIELDS: usize = 4;
 
 const STYLE: &str = "body{font:16px/1.5 sans-serif;max-width:60em;margin:2em auto;padding:0 1em}\
                      table{border-collapse:collapse}th,td{text-align:left;vertical-align:top;\
@@ -45,7 +45,7 @@ pub(super) struct Page<'a, W: Write> {
 
 impl<'a, W: Write> Page<'a, W> {
     /// Writes the page header. Times are shown in `zone`.
-    pub(super) fn begin(out: W, zone: &'a TimeZone, made_at: &str) -> io::Result<Self> {
+    pub(super) fn begin(out: W, zone: &'a TimeZone, created_at: &str) -> io::Result<Self> {
         let mut out = BufWriter::new(out);
         let title = "Your personal data";
         write!(
@@ -55,27 +55,27 @@ impl<'a, W: Write> Page<'a, W> {
         )?;
         let mut page = Self { out, zone };
         page.out.write_all(b"<p>As of ")?;
-        page.text(made_at)?;
+        page.write_text(created_at)?;
         page.out.write_all(b". The same is in the file data.json.</p>")?;
         Ok(page)
     }
 
-    pub(super) fn begin_section(&mut self, title: &str, words: &str) -> io::Result<()> {
-        write!(self.out, "<h2>{title}</h2><p>{words}</p>")
+    pub(super) fn begin_section(&mut self, title: &str, description: &str) -> io::Result<()> {
+        write!(self.out, "<h2>{title}</h2><p>{description}</p>")
     }
 
-    pub(super) fn add_item(&mut self, thing: &Value) -> io::Result<()> {
-        let line = LINE.iter().filter_map(|name| thing.get(name)?.as_str());
-        let line: Vec<&str> = line.filter(|text| !text.is_empty()).take(IN_LINE).collect();
+    pub(super) fn add_item(&mut self, item: &Value) -> io::Result<()> {
+        let summary = SUMMARY_FIELDS.iter().filter_map(|name| item.get(name)?.as_str());
+        let summary: Vec<&str> = summary.filter(|text| !text.is_empty()).take(MAX_SUMMARY_FIELDS).collect();
         self.out.write_all(b"<details><summary>")?;
-        for (place, text) in line.iter().enumerate() {
-            if place > 0 {
+        for (index, text) in summary.iter().enumerate() {
+            if index > 0 {
                 self.out.write_all(" · ".as_bytes())?;
             }
-            self.text(text)?;
+            self.write_text(text)?;
         }
         self.out.write_all(b"</summary>")?;
-        self.value(thing)?;
+        self.write_value(item)?;
         self.out.write_all(b"</details>")
     }
 
@@ -88,33 +88,33 @@ impl<'a, W: Write> Page<'a, W> {
         self.out.flush()
     }
 
-    fn value(&mut self, value: &Value) -> io::Result<()> {
+    fn write_value(&mut self, value: &Value) -> io::Result<()> {
         match value {
             Value::Null => Ok(()),
             Value::Bool(true) => self.out.write_all(b"yes"),
             Value::Bool(false) => self.out.write_all(b"no"),
             Value::Number(number) => write!(self.out, "{number}"),
-            Value::String(text) => self.text(text),
-            Value::Array(all) => all.iter().try_for_each(|one| {
+            Value::String(text) => self.write_text(text),
+            Value::Array(items) => items.iter().try_for_each(|value| {
                 self.out.write_all(b"<div>")?;
-                self.value(one)?;
+                self.write_value(value)?;
                 self.out.write_all(b"</div>")
             }),
-            Value::Object(fields) => self.fields(fields),
+            Value::Object(fields) => self.write_fields(fields),
         }
     }
 
-    fn fields(&mut self, fields: &Map<String, Value>) -> io::Result<()> {
+    fn write_fields(&mut self, fields: &Map<String, Value>) -> io::Result<()> {
         self.out.write_all(b"<table>")?;
         for (name, value) in fields.iter().filter(|(_, value)| !is_empty(value)) {
             let seconds = name.strip_suffix("_ms").zip(value.as_u64());
             let name = seconds.map_or(name.as_str(), |(name, _)| name);
             self.out.write_all(b"<tr><th>")?;
-            self.text(&name.replace('_', " "))?;
+            self.write_text(&name.replace('_', " "))?;
             self.out.write_all(b"</th><td>")?;
             match seconds {
                 Some((_, ms)) => write!(self.out, "{} s", ms.div_ceil(1_000))?,
-                None => self.value(value)?,
+                None => self.write_value(value)?,
             }
             self.out.write_all(b"</td></tr>")?;
         }
@@ -122,10 +122,10 @@ impl<'a, W: Write> Page<'a, W> {
     }
 
     /// Writes a timestamp in local time, or else escaped text, since caller and agent input is untrusted.
-    fn text(&mut self, text: &str) -> io::Result<()> {
-        let moment = text.ends_with('Z').then(|| text.parse::<Timestamp>().ok());
-        if let Some(moment) = moment.flatten() {
-            let local = moment.to_zoned(self.zone.clone());
+    fn write_text(&mut self, text: &str) -> io::Result<()> {
+        let timestamp = text.ends_with('Z').then(|| text.parse::<Timestamp>().ok());
+        if let Some(timestamp) = timestamp.flatten() {
+            let local = timestamp.to_zoned(self.zone.clone());
             return write!(self.out, "{}", local.strftime("%Y-%m-%d %H:%M:%S"));
         }
         self.out.write_all(html::escape(text).as_bytes())
@@ -136,7 +136,7 @@ fn is_empty(value: &Value) -> bool {
     match value {
         Value::Null => true,
         Value::String(text) => text.is_empty(),
-        Value::Array(all) => all.is_empty(),
+        Value::Array(items) => items.is_empty(),
         Value::Object(fields) => fields.is_empty(),
         Value::Bool(_) | Value::Number(_) => false,
     }
@@ -149,7 +149,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn things_are_told_in_words_and_run_nothing() {
+    fn items_are_formatted_and_escaped() {
         let zone = TimeZone::get("Europe/Berlin").expect("valid time zone");
         let mut text = Vec::new();
         let mut page = Page::begin(&mut text, &zone, "2026-07-01T10:00:00.000Z").expect("in-memory write");
@@ -164,14 +164,14 @@ mod tests {
         page.add_item(&call).expect("in-memory write");
         page.finish().expect("in-memory write");
         let text = String::from_utf8(text).expect("UTF-8");
-        for wanted in [
+        for expected in [
             "As of 2026-07-01 12:00:00",
             "<summary>2026-07-01 10:00:00 · +8613912345678</summary>",
             "<th>wait</th><td>12 s</td>",
             "&lt;script&gt;",
             "<th>queue</th><td>support</td>",
         ] {
-            assert!(text.contains(wanted), "{wanted}: {text}");
+            assert!(text.contains(expected), "{expected}: {text}");
         }
         assert!(!text.contains("<script>") && !text.contains("agent"));
     }

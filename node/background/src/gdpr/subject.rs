@@ -23,7 +23,7 @@ pub struct Subject {
     pub site: Arc<Site>,
     pub person: DataSubject,
     /// False if the requester may not listen to extension voicemail.
-    pub hears_all: bool,
+    pub can_access_all_voicemail: bool,
 }
 
 impl Subject {
@@ -33,14 +33,14 @@ impl Subject {
     }
 
     /// A scanner that matches the subject's rows.
-    pub fn traces(&self) -> SubjectScanner<'_> {
+    pub fn scanner(&self) -> SubjectScanner<'_> {
         SubjectScanner::new(&self.tenant, &self.site, &self.person)
     }
 }
 
 /// A person's open and closed conversations, oldest first.
-pub fn conversations_of(rows: &dyn RowsRead, person: &SubjectScanner<'_>) -> Vec<ConversationRow> {
-    let keys = |table| person.disclosed_rows(rows, table, usize::MAX).into_iter();
+pub fn conversations_of(rows: &dyn RowsRead, scanner: &SubjectScanner<'_>) -> Vec<ConversationRow> {
+    let keys = |table| scanner.disclosed_rows(rows, table, usize::MAX).into_iter();
     let open: Vec<_> = keys(Table::Conversation).filter_map(|key| CONVERSATION.read(rows, &key)).collect();
     let closed =
         keys(Table::ClosedConversation).filter_map(|key| conversation(rows, CLOSED_CONVERSATION.read(rows, &key)?.id));
@@ -55,7 +55,7 @@ pub fn unindexed_shared_emails(rows: &dyn RowsRead, site: &Site, customer: &Cust
     let (tenant, id) = (&customer.tenant, &customer.profile.id);
     let sharing = |address: String| {
         let indexed = customers_at(rows, tenant, &address);
-        if indexed.len() < CUSTOMERS_PER_NUMBER && indexed.iter().any(|one| one.profile.id == *id) {
+        if indexed.len() < CUSTOMERS_PER_NUMBER && indexed.iter().any(|customer| customer.profile.id == *id) {
             return None;
         }
         let holders: Vec<Customer> = scan_all(rows, Table::Customer, keys::customers(tenant), None)

@@ -30,97 +30,97 @@ use crate::gdpr::report_files;
 
 /// Runs the wipe loop.
 pub async fn run(context: Arc<NodeContext>) {
-    let mut every = crate::ticker(limits::WIPE_EVERY);
-    let (mut cleaned, mut told) = (Instant::now(), "");
+    let mut ticker = crate::ticker(limits::WIPE_POLL_INTERVAL);
+    let (mut last_wipe, mut last_reason) = (Instant::now(), "");
     loop {
-        every.tick().await;
-        if let Err(why) = release_confirmation(&context).await {
-            tracing::warn!(%why, "cannot confirm erasures in PostgreSQL");
+        ticker.tick().await;
+        if let Err(reason) = release_confirmation(&context).await {
+            tracing::warn!(%reason, "cannot confirm erasures in PostgreSQL");
         }
         let now = context.now();
-        let own = (NodeId(context.cluster.node()), context.cluster.wiped_index());
-        let mut upto = due(&context.state.read(), own, now);
-        if upto.is_none() && cleaned.elapsed() >= limits::WIPE_LATE {
-            upto = late(&context).await;
+        let local = (NodeId(context.cluster.node()), context.cluster.wiped_index());
+        let mut upto = due_index(&context.state.read(), local, now);
+        if upto.is_none() && last_wipe.elapsed() >= limits::WIPE_LATE_CHECK_INTERVAL {
+            upto = late_erasure_index(&context).await;
             if upto.is_none() {
-                cleaned = Instant::now();
+                last_wipe = Instant::now();
             }
         }
         let Some(upto) = upto else { continue };
-        match clean(&context, upto).await {
+        match wipe(&context, upto).await {
             Ok(None) => {
-                (cleaned, told) = (Instant::now(), "");
+                (last_wipe, last_reason) = (Instant::now(), "");
                 tracing::info!(upto, "erased data purged from disk");
             }
             // Retried every minute, but logged only once.
-            Ok(Some(why)) if why == told => {}
-            Ok(Some(why)) => {
-                told = why;
-                tracing::info!(why, "erased data not yet purged from disk");
+            Ok(Some(reason)) if reason == last_reason => {}
+            Ok(Some(reason)) => {
+                last_reason = reason;
+                tracing::info!(reason, "erased data not yet purged from disk");
             }
-            Err(why) => tracing::warn!(why, "erased data not yet purged from disk"),
+            Err(reason) => tracing::warn!(reason, "erased data not yet purged from disk"),
         }
     }
 }
 
 /// The log index to wipe up to now; `None` if nothing is due, or this node is waiting for others.
-fn due(state: &State, (own, wiped): (NodeId, u64), now: TimeMs) -> Option<u64> {
-    let gone = state.erasures.values().filter(|row| row.index > wiped);
-    let gone: Vec<(TimeMs, u64)> = gone.filter_map(|row| Some((row.gone_at?, row.index))).collect();
-    let (first, index) = *gone.iter().min()?;
-    let waits = now.since(first);
+fn due_index(state: &State, (node_id, wiped): (NodeId, u64), now: TimeMs) -> Option<u64> {
+    let erased = state.erasures.values().filter(|row| row.index > wiped);
+    let erased: Vec<(TimeMs, u64)> = erased.filter_map(|row| Some((row.erased_at?, row.index))).collect();
+    let (first, index) = *erased.iter().min()?;
+    let waited = now.since(first);
     let is_down = state.nodes.values().any(|node| !node.up);
-    let mut before = state.nodes.values().filter(|node| node.up && node.id < own);
-    let is_others_turn = before.any(|node| node.host.wiped < index);
-    let least = match (is_down, is_others_turn) {
-        (true, true) => limits::WIPE_DOWN_MS + limits::WIPE_TURN_MS,
-        (true, false) => limits::WIPE_DOWN_MS,
-        (false, true) => limits::WIPE_TURN_MS,
-        (false, false) => limits::WIPE_AFTER_MS,
+    let mut predecessors = state.nodes.values().filter(|node| node.up && node.id < node_id);
+    let awaits_predecessor = predecessors.any(|node| node.host.wiped < index);
+    let delay = match (is_down, awaits_predecessor) {
+        (true, true) => limits::WIPE_DOWN_NODE_TIMEOUT_MS + limits::WIPE_STAGGER_TIMEOUT_MS,
+        (true, false) => limits::WIPE_DOWN_NODE_TIMEOUT_MS,
+        (false, true) => limits::WIPE_STAGGER_TIMEOUT_MS,
+        (false, false) => limits::WIPE_DELAY_MS,
     };
-    let last = gone.iter().map(|(_, index)| *index).max();
-    last.filter(|_| waits >= least)
+    let last = erased.iter().map(|(_, index)| *index).max();
+    last.filter(|_| waited >= delay)
 }
 
 /// The applied index, if rows were erased since the last wipe, such as a recording whose hold has ended.
-async fn late(context: &Arc<NodeContext>) -> Option<u64> {
+async fn late_erasure_index(context: &Arc<NodeContext>) -> Option<u64> {
     let cluster = context.cluster.clone();
     let wiped = cluster.wiped_index();
     // A pending erasure's wipe covers these rows too.
-    let is_next = |row: &ErasureRow| row.index == 0 || row.index > wiped;
-    if context.state.read().erasures.values().any(is_next) {
+    let is_pending = |row: &ErasureRow| row.index == 0 || row.index > wiped;
+    if context.state.read().erasures.values().any(is_pending) {
         return None;
     }
-    let looking = task::spawn_blocking(move || cluster.has_pending_wipe());
-    let has_remains = matches!(looking.await, Ok(Ok(true)));
-    has_remains.then(|| context.cluster.stats().applied)
+    let check = task::spawn_blocking(move || cluster.has_pending_wipe());
+    let has_pending = matches!(check.await, Ok(Ok(true)));
+    has_pending.then(|| context.cluster.stats().applied)
 }
 
 /// Wipes everything erased up to this log index. Returns the reason if that is not possible yet.
-async fn clean(context: &Arc<NodeContext>, upto: u64) -> Result<Option<&'static str>, String> {
-    let own = Arc::clone(context);
-    let cleaning = task::spawn_blocking(move || clean_files(&own));
-    if !cleaning.await.map_err(|why| why.to_string())?? {
+async fn wipe(context: &Arc<NodeContext>, upto: u64) -> Result<Option<&'static str>, String> {
+    let context_handle = Arc::clone(context);
+    let handle = task::spawn_blocking(move || redact_files(&context_handle));
+    if !handle.await.map_err(|reason| reason.to_string())?? {
         return Ok(Some("recording audio is pending deletion"));
     }
     // Must precede the wipe, which deletes the part of the change journal that the reporting databases need for the
     // purge.
-    context.analytics.purge(upto).await.map_err(|why| why.to_string())?;
+    context.analytics.purge(upto).await.map_err(|reason| reason.to_string())?;
     if !context.analytics.wait_for_postgres().await {
         if !context.has_level(3) {
             return Ok(Some("PostgreSQL has not applied the erasure"));
         }
-        hold_confirmation(context).await.map_err(|why| format!("{AWAITS_POSTGRES}: {why}"))?;
+        hold_confirmation(context).await.map_err(|reason| format!("{AWAITS_POSTGRES}: {reason}"))?;
     }
     // The wipe purges the log. Entries that are not archived yet would leave a gap in the recovery window.
     let mut backup = context.continuous_backup.subscribe();
-    let archived = backup.wait_for(|progress| progress.as_ref().is_none_or(|own| own.index >= upto));
-    drop(tokio::time::timeout(limits::WIPE_EVERY, archived).await);
+    let archived = backup.wait_for(|progress| progress.as_ref().is_none_or(|progress| progress.index >= upto));
+    drop(tokio::time::timeout(limits::WIPE_POLL_INTERVAL, archived).await);
     let collected =
-        context.attachments.on_disk(|files| files.orphans()?.into_iter().try_for_each(|id| files.collect(id)));
-    collected.await.map_err(|why| format!("attachments: {why}"))?;
+        context.attachments.on_disk(|files| files.orphans()?.into_iter().try_for_each(|id| files.delete_if_orphaned(id)));
+    collected.await.map_err(|reason| format!("attachments: {reason}"))?;
     let wiped = context.cluster.wipe(upto).await;
-    let is_clean = wiped.map_err(|why| why.to_string())?;
+    let is_clean = wiped.map_err(|reason| reason.to_string())?;
     Ok((!is_clean).then_some("still in use by a backup or a lagging node"))
 }
 
@@ -141,14 +141,14 @@ async fn release_confirmation(context: &NodeContext) -> io::Result<()> {
 
 /// Redacts erased subjects from this node's files outside the store. False while the audio of a deleted recording
 /// remains. Blocking.
-fn clean_files(context: &NodeContext) -> Result<bool, String> {
-    let Some(data) = context.gauges.data_dir() else {
+fn redact_files(context: &NodeContext) -> Result<bool, String> {
+    let Some(data_dir) = context.facade.data_dir() else {
         return Ok(false);
     };
     // From level 3, each erasure waits for its own archive objects, so a locked one does not delay the wipe.
     let awaits_archive =
         !context.state.read().has_level(3) && !context.cluster.rows().scan(Table::Tombstone, &[], None, 1).is_empty();
-    if awaits_archive || !is_silent(&context.cluster, &Store::new(&data)) {
+    if awaits_archive || !is_audio_purged(&context.cluster, &Store::new(&data_dir)) {
         return Ok(false);
     }
     let (erasures, sites) = {
@@ -159,25 +159,25 @@ fn clean_files(context: &NodeContext) -> Result<bool, String> {
     let rows = context.cluster.rows();
     let site = |tenant: &TenantId| sites.iter().find(|site| site.tenant == *tenant).cloned();
     let erased = ErasedSubjects::from_erasures(erasures.iter(), (&*rows, &context.vault), site);
-    let reports = report_files::erase(context, &erased).map_err(|why| format!("reports: {why}"))?;
+    let reports = report_files::erase(context, &erased).map_err(|reason| format!("reports: {reason}"))?;
     if reports > 0 {
         tracing::info!(reports, "erased personal data redacted from reports");
     }
-    let is_written = |text: &str| erased.appears_in(text);
-    context.gauges.purge_sip_traces(&is_written);
-    logging::redact_log_numbers(|number| erased.has_number(number)).map_err(|why| format!("log file: {why}"))?;
+    let contains_erased = |text: &str| erased.appears_in(text);
+    context.facade.purge_sip_traces(&contains_erased);
+    logging::redact_log_numbers(|number| erased.has_number(number)).map_err(|reason| format!("log file: {reason}"))?;
     Ok(true)
 }
 
 /// True if no audio of a deleted recording remains on disk. The recording maintenance job deletes it continuously, so
 /// the wipe only has to wait.
-fn is_silent(cluster: &Cluster, store: &Store) -> bool {
+fn is_audio_purged(cluster: &Cluster, store: &Store) -> bool {
     let (rows, applied) = (cluster.rows(), cluster.stats().applied);
-    let folders = store.dirs().into_iter();
-    let mut all = folders.flat_map(|folder| Store::list_dir(&folder));
+    let dirs = store.dirs().into_iter();
+    let mut ids = dirs.flat_map(|dir| Store::list_dir(&dir));
     // The replica of a new recording may arrive before its row.
-    let is_left = all.any(|id| id.index() <= applied && !catalog::row_exists(&*rows, id));
-    catalog::snapshot_generation(cluster).is_some() && !is_left
+    let has_orphans = ids.any(|id| id.index() <= applied && !catalog::row_exists(&*rows, id));
+    catalog::snapshot_generation(cluster).is_some() && !has_orphans
 }
 
 #[cfg(test)]
@@ -205,20 +205,20 @@ mod tests {
                 since: TimeMs(0),
                 diverged: None,
                 witness: false,
-                conditions: Vec::new(),
+                alarms: Vec::new(),
                 host: HostReport { wiped: wiped.unwrap_or(0), ..HostReport::default() },
             });
         }
-        for (id, gone_at) in [(10, 0), (20, 60_000)] {
+        for (id, erased_at) in [(10, 0), (20, 60_000)] {
             state.erasures.insert(ErasureRow {
                 id: ErasureId(id),
                 tenant: "t".into(),
-                asked_at: TimeMs(0),
+                requested_at: TimeMs(0),
                 by: String::new(),
-                marks: Vec::new(),
-                person: None,
-                is_card_gone: true,
-                searched: None,
+                tombstones: Vec::new(),
+                subject: None,
+                is_customer_deleted: true,
+                cursor: None,
                 counts: ErasedCounts::default(),
                 tables: Default::default(),
                 client: None,
@@ -226,7 +226,7 @@ mod tests {
                 manual_actions: Vec::new(),
                 archive_objects: Vec::new(),
                 held: Vec::new(),
-                gone_at: Some(TimeMs(gone_at)),
+                erased_at: Some(TimeMs(erased_at)),
                 index: id,
                 confirmed_at: None,
             });
@@ -235,22 +235,22 @@ mod tests {
     }
 
     #[test]
-    fn nodes_clean_up_one_after_the_other_within_a_day() {
-        let (soon, turn, day) = (limits::WIPE_AFTER_MS, limits::WIPE_TURN_MS, limits::WIPE_DOWN_MS);
-        assert!(soon < turn && turn < day && day * 2 <= strowger_model::limits::DAY_MS);
-        for (wiped, own, from) in [
-            ([Some(0), Some(0), Some(0)], 1, soon),
-            ([Some(0), Some(0), Some(0)], 2, turn),
-            ([Some(20), Some(0), Some(0)], 2, soon),
-            ([Some(20), Some(0), Some(0)], 3, turn),
-            ([Some(0), Some(0), None], 1, day),
-            ([Some(0), Some(0), None], 2, day + turn),
+    fn wipes_are_staggered_and_finish_within_a_day() {
+        let (delay, stagger, down_timeout) = (limits::WIPE_DELAY_MS, limits::WIPE_STAGGER_TIMEOUT_MS, limits::WIPE_DOWN_NODE_TIMEOUT_MS);
+        assert!(delay < stagger && stagger < down_timeout && down_timeout * 2 <= strowger_model::limits::DAY_MS);
+        for (wiped, node, due_at) in [
+            ([Some(0), Some(0), Some(0)], 1, delay),
+            ([Some(0), Some(0), Some(0)], 2, stagger),
+            ([Some(20), Some(0), Some(0)], 2, delay),
+            ([Some(20), Some(0), Some(0)], 3, stagger),
+            ([Some(0), Some(0), None], 1, down_timeout),
+            ([Some(0), Some(0), None], 2, down_timeout + stagger),
         ] {
             let state = state(wiped);
-            let due = |ms: u64| due(&state, (NodeId(own), 0), TimeMs(ms));
-            assert_eq!((due(from - 1), due(from)), (None, Some(20)), "{wiped:?}");
+            let due = |ms: u64| due_index(&state, (NodeId(node), 0), TimeMs(ms));
+            assert_eq!((due(due_at - 1), due(due_at)), (None, Some(20)), "{wiped:?}");
         }
-        let all = state([Some(20); 3]);
-        assert_eq!(due(&all, (NodeId(1), 20), TimeMs(u64::MAX)), None);
+        let all_wiped = state([Some(20); 3]);
+        assert_eq!(due_index(&all_wiped, (NodeId(1), 20), TimeMs(u64::MAX)), None);
     }
 }

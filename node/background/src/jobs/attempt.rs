@@ -92,7 +92,7 @@ impl Attempt {
         }
         let error = match result {
             Ok(Ok(result)) => return result,
-            Ok(Err(unreadable)) => unreadable.0.what,
+            Ok(Err(error)) => error.0.what,
             Err(_) => "internal error; see the node's log".to_owned(),
         };
         Err(if self.is_claimed() { Failure::unknown_outcome(error) } else { Failure::unclassified(error) })

@@ -6,15 +6,15 @@ use strowger_platform::failure::Backoff;
 pub use strowger_platform::limits::COMMIT_DEADLINE;
 
 /// Backoff between attempts after a job-specific error.
-pub const RETRY: Backoff = Backoff::from_secs(1, 900);
+pub const RETRY_BACKOFF: Backoff = Backoff::from_secs(1, 900);
 /// Attempts before a temporary error dead-letters the job: about three days, as mail servers allow.
 pub const ATTEMPTS: u32 = 320;
 /// Backoff between probes. Its cap bounds the delay after a provider has recovered.
-pub const PROBE: Backoff = Backoff::from_secs(1, 15);
+pub const PROBE_BACKOFF: Backoff = Backoff::from_secs(1, 15);
 /// Distinct consecutive jobs whose unclassified errors count as a provider fault.
 pub const STREAK: usize = 3;
 /// Backoff between probes after [`STREAK`] unknown outcomes, when each probe may lose a job.
-pub const LOSS_PROBE: Backoff = Backoff::from_secs(15, 900);
+pub const LOSS_PROBE_BACKOFF: Backoff = Backoff::from_secs(15, 900);
 /// How long an idle queue remembers unknown outcomes.
 pub const LOSS_MEMORY: Duration = Duration::from_secs(3_600);
 /// Consecutive deferrals of new jobs that count as a provider fault, such as a relay without DNS.

@@ -104,7 +104,7 @@ impl Policy {
     /// Opens the breaker, or keeps it open.
     pub fn trip(&mut self, started: Duration, now: Duration, failure: &Failure) {
         self.outage.probes += u32::from(self.is_probe(started));
-        let pause = requested_delay(failure).unwrap_or(limits::PROBE.delay(self.outage.probes));
+        let pause = requested_delay(failure).unwrap_or(limits::PROBE_BACKOFF.delay(self.outage.probes));
         let (since, due) = self.outage.open.unwrap_or((now, now));
         self.outage.open = Some((since, due.max(now + pause)));
         if self.outage.probes > 0 || pause >= limits::ALARM_PAUSE {
@@ -112,14 +112,14 @@ impl Policy {
         }
     }
 
-    pub fn judge(&mut self, report: &Report, now: Duration, random: u32) -> Verdict {
+    pub fn decide(&mut self, report: &Report, now: Duration, random: u32) -> Verdict {
         let verdict = match &report.result {
             Ok(Outcome::Delivered) => {
                 self.on_success(&report.job.item, report.started);
                 Verdict::Done
             }
             Ok(Outcome::Obsolete | Outcome::Unconfirmed) => Verdict::Done,
-            Ok(Outcome::Postponed(after)) => Verdict::Retry { after: *after, error: String::new(), is_spent: false },
+            Ok(Outcome::Postponed(after)) => Verdict::Retry { after: *after, error: String::new(), counts_as_attempt: false },
             Err(failure) if matches!(failure.scope, Scope::Permanent | Scope::Temporary) => {
                 // Before the claim, a temporary error is a local one.
                 let is_deferral = failure.scope == Scope::Temporary && report.is_claimed;
@@ -132,9 +132,9 @@ impl Policy {
                 } else if self.is_probe(report.started) {
                     self.try_close(now);
                 }
-                charge(&report.job, failure, random)
+                retry_or_fail(&report.job, failure, random)
             }
-            Err(failure) => self.judge_suspect(report, failure, now, random),
+            Err(failure) => self.decide_suspect(report, failure, now, random),
         };
         if !matches!(verdict, Verdict::Retry { .. }) {
             self.suspects.remove(&report.job.item);
@@ -143,28 +143,28 @@ impl Policy {
     }
 
     /// The job's error, if only trying another job in its partition can attribute it to the job or the provider.
-    pub fn unexplained_error(&self, report: &Report) -> Option<String> {
+    pub fn unattributed_error(&self, report: &Report) -> Option<String> {
         let (failure, suspect) = (report.result.as_ref().err()?, self.suspects.get(&report.job.item)?);
-        let is_unexplained = failure.scope == Scope::Unclassified && failure.retry_after.is_none();
+        let is_unclassified = failure.scope == Scope::Unclassified && failure.retry_after.is_none();
         // During an outage trials are rare, because a recovery just before one would fail a good job.
         let is_due = suspect.unproven >= limits::OVERTAKE_AFTER
             && (self.outage.open.is_none() || suspect.unproven.is_multiple_of(limits::OVERTAKE_AFTER));
-        (is_unexplained && is_due && self.last_success < Some(suspect.since)).then(|| failure.message.clone())
+        (is_unclassified && is_due && self.last_success < Some(suspect.since)).then(|| failure.message.clone())
     }
 
-    fn judge_suspect(&mut self, report: &Report, failure: &Failure, now: Duration, random: u32) -> Verdict {
+    fn decide_suspect(&mut self, report: &Report, failure: &Failure, now: Duration, random: u32) -> Verdict {
         let (item, was_open) = (&report.job.item, self.outage.open.is_some());
-        let before = self.suspects.remove(item).unwrap_or(Suspect { since: now, ..Suspect::default() });
-        let is_proven = !was_open && self.last_success >= Some(before.since);
-        let age = now.saturating_sub(before.since);
-        let is_providers = failure.scope == Scope::Provider;
+        let previous = self.suspects.remove(item).unwrap_or(Suspect { since: now, ..Suspect::default() });
+        let is_proven = !was_open && self.last_success >= Some(previous.since);
+        let age = now.saturating_sub(previous.since);
+        let is_provider_fault = failure.scope == Scope::Provider;
         if self.suspects.len() >= limits::WINDOW {
             self.suspects.pop_last();
         }
         let suspect = Suspect {
-            unproven: before.unproven + u32::from(!is_proven && !is_providers),
-            proven: before.proven + u32::from(is_proven),
-            ..before
+            unproven: previous.unproven + u32::from(!is_proven && !is_provider_fault),
+            proven: previous.proven + u32::from(is_proven),
+            ..previous
         };
         self.suspects.insert(item.clone(), suspect);
         if !is_proven && !was_open {
@@ -174,27 +174,27 @@ impl Policy {
                 self.raise_alarm(&failure.message);
             }
         }
-        if is_providers || was_open || self.outage.streak.len() >= limits::STREAK {
+        if is_provider_fault || was_open || self.outage.streak.len() >= limits::STREAK {
             self.trip(report.started, now, failure);
         }
         if failure.scope == Scope::UnknownOutcome && report.is_claimed {
             self.on_loss(now, failure);
             Verdict::Unknown(failure.message.clone())
         } else if is_proven && failure.scope == Scope::UnclassifiedTemporary {
-            charge(&report.job, failure, random)
-        } else if is_proven && !is_providers && suspect.proven >= limits::POISON_FAILURES
+            retry_or_fail(&report.job, failure, random)
+        } else if is_proven && !is_provider_fault && suspect.proven >= limits::POISON_FAILURES
             || matches!(failure.scope, Scope::Unclassified | Scope::UnclassifiedTemporary)
                 && self.outage.open.is_none()
                 && suspect.unproven >= limits::UNPROVEN_FAILURES
         {
             Verdict::Failed(failure.message.clone())
         } else if is_proven {
-            retry(failure, limits::RETRY.delay(before.proven), !is_providers)
+            retry(failure, limits::RETRY_BACKOFF.delay(previous.proven), !is_provider_fault)
         } else if self.outage.open.is_some() {
-            Verdict::Retry { after: Duration::ZERO, error: failure.message.clone(), is_spent: false }
+            Verdict::Retry { after: Duration::ZERO, error: failure.message.clone(), counts_as_attempt: false }
         } else {
-            let slowed = (age / 10).min(limits::UNPROVEN_DELAY_MAX);
-            retry(failure, limits::PROBE.delay(before.unproven).max(slowed), false)
+            let age_delay = (age / 10).min(limits::UNPROVEN_DELAY_MAX);
+            retry(failure, limits::PROBE_BACKOFF.delay(previous.unproven).max(age_delay), false)
         }
     }
 
@@ -202,7 +202,7 @@ impl Policy {
         self.streaks.losses += 1;
         self.streaks.last_loss = now;
         if let Some(probes) = self.streaks.losses.checked_sub(limits::STREAK) {
-            let pause = limits::LOSS_PROBE.delay(u32::try_from(probes).unwrap_or(u32::MAX));
+            let pause = limits::LOSS_PROBE_BACKOFF.delay(u32::try_from(probes).unwrap_or(u32::MAX));
             let (since, due) = self.outage.open.unwrap_or((now, now));
             self.outage.open = Some((since, due.max(now + pause)));
             self.raise_alarm(&failure.message);
@@ -220,14 +220,14 @@ fn requested_delay(failure: &Failure) -> Option<Duration> {
 }
 
 /// The verdict for a job-specific error.
-fn charge(job: &Job, failure: &Failure, random: u32) -> Verdict {
+fn retry_or_fail(job: &Job, failure: &Failure, random: u32) -> Verdict {
     if failure.scope == Scope::Permanent || job.attempts >= limits::ATTEMPTS - 1 {
         Verdict::Failed(failure.message.clone())
     } else {
-        retry(failure, limits::RETRY.jittered(job.attempts, random), true)
+        retry(failure, limits::RETRY_BACKOFF.jittered(job.attempts, random), true)
     }
 }
 
-fn retry(failure: &Failure, backoff: Duration, is_spent: bool) -> Verdict {
-    Verdict::Retry { after: requested_delay(failure).unwrap_or(backoff), error: failure.message.clone(), is_spent }
+fn retry(failure: &Failure, backoff: Duration, counts_as_attempt: bool) -> Verdict {
+    Verdict::Retry { after: requested_delay(failure).unwrap_or(backoff), error: failure.message.clone(), counts_as_attempt }
 }

@@ -71,14 +71,14 @@ pub struct Fetch<'a> {
 
 impl Fetch<'_> {
     /// True for a job that the runner already has. Skip it before applying the limit.
-    pub fn holds(&self, item: &str) -> bool {
-        self.window.holds(item)
+    pub fn contains(&self, item: &str) -> bool {
+        self.window.contains(item)
     }
 
     /// The first of `jobs` that are new to the runner, up to the limit.
     pub fn batch(&self, jobs: impl IntoIterator<Item = Job>) -> Batch {
-        let new = jobs.into_iter().filter(|job| !self.holds(&job.item));
-        Batch { jobs: new.take(self.limit).collect(), again_in: None }
+        let new = jobs.into_iter().filter(|job| !self.contains(&job.item));
+        Batch { jobs: new.take(self.limit).collect(), next_fetch_in: None }
     }
 }
 
@@ -87,7 +87,7 @@ pub struct Batch {
     /// The due jobs.
     pub jobs: Vec<Job>,
     /// When more will be due without a new log entry.
-    pub again_in: Option<Duration>,
+    pub next_fetch_in: Option<Duration>,
 }
 
 /// An attempt without an error.
@@ -114,7 +114,7 @@ pub enum Verdict {
         after: Duration,
         /// Empty if it was postponed.
         error: String,
-        is_spent: bool,
+        counts_as_attempt: bool,
     },
     /// A dead letter, or a job that an operator has discarded.
     Failed(String),

@@ -29,25 +29,25 @@ pub async fn run_on_leader<T: Clone + PartialEq + Send + Sync + 'static, Q: Queu
     targets: impl Fn(&NodeContext) -> Vec<T>,
     open: impl Fn(Arc<NodeContext>, T) -> Q + Clone + Send + Sync + 'static,
 ) {
-    let wanted = || {
+    let desired = || {
         if context.cluster.is_caught_up_leader() { targets(&context) } else { Vec::new() }
     };
     let mut running: Vec<(T, AbortOnDropHandle<()>)> = Vec::new();
     loop {
-        let current = wanted();
+        let current = desired();
         // The old runner must have cleared its alarm before its successor raises it.
         for (_, task) in running.extract_if(.., |(target, _)| !current.contains(target)).collect::<Vec<_>>() {
             task.abort();
             let _ = task.await;
         }
         for target in &current {
-            if running.iter().any(|(own, _)| own == target) {
+            if running.iter().any(|(running_target, _)| running_target == target) {
                 continue;
             }
-            let (context, open, own) = (Arc::clone(&context), open.clone(), target.clone());
-            let id = open(Arc::clone(&context), own.clone()).spec().id;
+            let (context, open, task_target) = (Arc::clone(&context), open.clone(), target.clone());
+            let id = open(Arc::clone(&context), task_target.clone()).spec().id;
             let start = move |context: Arc<NodeContext>| {
-                Runner::run(Arc::clone(&context), Arc::new(open(context, own.clone())), true)
+                Runner::run(Arc::clone(&context), Arc::new(open(context, task_target.clone())), true)
             };
             let kind = id.kind.as_str();
             let task = strowger_supervisor::run(format!("{kind}:{}", id.target), move || {
@@ -55,7 +55,7 @@ pub async fn run_on_leader<T: Clone + PartialEq + Send + Sync + 'static, Q: Queu
             });
             running.push((target.clone(), AbortOnDropHandle::new(task::spawn(task))));
         }
-        context.cluster.wait_until(|| wanted() != current).await;
+        context.cluster.wait_until(|| desired() != current).await;
     }
 }
 
@@ -108,7 +108,7 @@ impl<Q: Queue> Runner<Q> {
             };
             runner.publish();
             let debounced = Instant::now() + runner.spec.debounce;
-            let entry = async {
+            let log_advanced = async {
                 applied.changed().await.ok()?;
                 sleep_until(debounced).await;
                 Some(())
@@ -121,7 +121,7 @@ impl<Q: Queue> Runner<Q> {
                     Err(Ok(panic)) => std::panic::resume_unwind(panic),
                     Err(Err(_)) => return,
                 },
-                Some(()) = entry => {}
+                Some(()) = log_advanced => {}
                 () = sleep_until(epoch + deadline.unwrap_or_default()), if deadline.is_some() => {}
             }
         }
@@ -144,13 +144,13 @@ impl<Q: Queue> Runner<Q> {
         }
         wait_stored(&self.context).await;
         let before = self.epoch.elapsed();
-        let again_in = self.refill(before, queued_index).await;
+        let next_fetch_in = self.refill(before, queued_index).await;
         let (now, probe_at) = (self.epoch.elapsed(), self.policy.probe_at());
         for job in self.window.start(now, probe_at) {
             self.start(job);
         }
         [
-            again_in.and_then(|delay| now.checked_add(delay)),
+            next_fetch_in.and_then(|delay| now.checked_add(delay)),
             self.window.next_due(now),
             probe_at.filter(|due| *due > before),
         ]
@@ -162,14 +162,14 @@ impl<Q: Queue> Runner<Q> {
     /// Returns the delay until the next fetch that the source requests.
     async fn refill(&mut self, now: Duration, queued_index: u64) -> Option<Duration> {
         let (slots, is_outbox) = (self.window.free_slots(now, self.policy.probe_at()), self.spec.is_outbox());
-        if self.room() < limits::REFILL || slots == 0 && (is_outbox || self.has_fetch_failed) {
+        if self.spare_capacity() < limits::REFILL || slots == 0 && (is_outbox || self.has_fetch_failed) {
             return None;
         }
         if self.loaded != Some(queued_index) {
             self.load_rows(now)?;
             self.loaded = Some(queued_index);
         }
-        let fetch = Fetch { limit: if is_outbox { slots } else { self.room() }, window: &self.window };
+        let fetch = Fetch { limit: if is_outbox { slots } else { self.spare_capacity() }, window: &self.window };
         let result = timeout(self.spec.timeout, self.queue.fetch(fetch))
             .await
             .unwrap_or_else(|_| Err(Failure::provider("timed out")));
@@ -179,34 +179,34 @@ impl<Q: Queue> Runner<Q> {
             self.window.admit(job, Duration::ZERO);
         }
         // Without pending work, no probe could clear the alarm.
-        let is_idle = batch.again_in.is_none_or(|delay| delay > limits::PROBE.delay(u32::MAX));
+        let is_idle = batch.next_fetch_in.is_none_or(|delay| delay > limits::PROBE_BACKOFF.delay(u32::MAX));
         if self.window.len() == 0 && (!is_outbox || had_failed || is_idle) {
-            return self.policy.try_close(now).into_iter().chain(batch.again_in).min();
+            return self.policy.try_close(now).into_iter().chain(batch.next_fetch_in).min();
         }
-        batch.again_in
+        batch.next_fetch_in
     }
 
     /// Loads the open job rows; `None` if they fill the window.
     fn load_rows(&mut self, now: Duration) -> Option<()> {
-        let (rows, date) = (self.context.cluster.rows(), self.context.now());
+        let (rows, wall_time) = (self.context.cluster.rows(), self.context.now());
         for row in self.spec.id.rows(&*rows, true) {
-            let wait_ms = row.status.wait_ms.saturating_sub(date.since(row.updated_at));
+            let wait_ms = row.status.wait_ms.saturating_sub(wall_time.since(row.updated_at));
             self.window.admit(row.status.job, now + Duration::from_millis(wait_ms));
-            if self.room() == 0 {
+            if self.spare_capacity() == 0 {
                 return None;
             }
         }
         Some(())
     }
 
-    fn room(&self) -> usize {
+    fn spare_capacity(&self) -> usize {
         limits::WINDOW.saturating_sub(self.window.len())
     }
 
     fn start(&mut self, job: Job) {
         let attempt = Attempt::new(&self.context, &self.spec, job.clone());
         if let Some(verdict) = attempt.stored_verdict() {
-            self.window.overtaken(&job.item, false);
+            self.window.finish_trial(&job.item, false);
             return self.settle(attempt, verdict, None);
         }
         let (queue, progress, started) = (Arc::clone(&self.queue), self.progress.clone(), self.epoch.elapsed());
@@ -220,18 +220,18 @@ impl<Q: Queue> Runner<Q> {
     fn handle(&mut self, step: Step) {
         match step {
             Step::Attempted(attempt, report) => {
-                let verdict = self.policy.judge(&report, self.epoch.elapsed(), rand::random());
+                let verdict = self.policy.decide(&report, self.epoch.elapsed(), rand::random());
                 metrics::count(&self.spec.id, &report.result);
                 if let Err(failure) = &report.result {
                     tracing::debug!(queue = %self.spec.id, error = failure.redacted(), "job attempt failed");
                 }
-                for (head, verdict) in self.window.overtaken(&report.job.item, report.result == Ok(Outcome::Delivered))
+                for (head, verdict) in self.window.finish_trial(&report.job.item, report.result == Ok(Outcome::Delivered))
                 {
                     self.settle(Attempt::new(&self.context, &self.spec, head), verdict, None);
                 }
-                self.settle(attempt, verdict, self.policy.unexplained_error(&report));
+                self.settle(attempt, verdict, self.policy.unattributed_error(&report));
             }
-            Step::Settled(job, due, unexplained) => {
+            Step::Settled(job, due, unattributed_error) => {
                 let item = job.item.clone();
                 // An operator may have retried it while it was still held.
                 if due.is_none()
@@ -242,35 +242,35 @@ impl<Q: Queue> Runner<Q> {
                     self.loaded = None;
                 }
                 self.window.release(job, due);
-                if let Some(next) = unexplained.and_then(|error| self.window.overtake(&item, error)) {
+                if let Some(next) = unattributed_error.and_then(|error| self.window.overtake(&item, error)) {
                     self.start(next);
                 }
             }
         }
     }
 
-    fn settle(&mut self, mut attempt: Attempt, verdict: Verdict, unexplained: Option<String>) {
+    fn settle(&mut self, mut attempt: Attempt, verdict: Verdict, unattributed_error: Option<String>) {
         let has_dead_letters = self.context.state.read().has_level(3)
             || matches!(self.spec.id.kind, JobKind::Webhook | JobKind::Crm | JobKind::Transcription | JobKind::Message);
         let verdict = match verdict {
             Verdict::Failed(error) if !has_dead_letters => {
                 self.policy.raise_alarm(&error);
-                Verdict::Retry { after: limits::RETRY.delay(u32::MAX), error, is_spent: false }
+                Verdict::Retry { after: limits::RETRY_BACKOFF.delay(u32::MAX), error, counts_as_attempt: false }
             }
             verdict => verdict,
         };
-        let (due, is_spent) = match verdict {
-            Verdict::Retry { after, is_spent, .. } => {
-                ((!self.spec.is_outbox()).then(|| self.epoch.elapsed() + after), is_spent)
+        let (due, counts_as_attempt) = match verdict {
+            Verdict::Retry { after, counts_as_attempt, .. } => {
+                ((!self.spec.is_outbox()).then(|| self.epoch.elapsed() + after), counts_as_attempt)
             }
             Verdict::Done => (None, false),
             Verdict::Failed(_) | Verdict::Unknown(_) => (None, true),
         };
-        attempt.job.attempts += u32::from(is_spent);
+        attempt.job.attempts += u32::from(counts_as_attempt);
         let queue = Arc::clone(&self.queue);
         self.tasks.spawn(async move {
             attempt.settle(&*queue, &verdict).await;
-            Step::Settled(attempt.job, due, unexplained)
+            Step::Settled(attempt.job, due, unattributed_error)
         });
     }
 }
@@ -279,7 +279,7 @@ impl<Q> Runner<Q> {
     fn publish(&self) {
         let (spec, is_open) = (&self.spec, self.policy.probe_at().is_some());
         metrics::update(&spec.id, |queue| (queue.pending, queue.is_open) = (self.window.len() as u64, is_open));
-        let (alarms, code) = (&self.context.conditions, alarm_code(spec.id.kind));
+        let (alarms, code) = (&self.context.alarms, alarm_code(spec.id.kind));
         let Some(error) = self.policy.alarm() else {
             return alarms.clear(code, &spec.alarm_key);
         };

@@ -11,7 +11,7 @@ use crate::jobs::window::Window;
 use crate::jobs::{Failure, Job, Outcome, Scope, Verdict, limits};
 
 const JOBS: u64 = 40;
-const LANES: u64 = 8;
+const PARTITIONS: u64 = 8;
 
 #[derive(Default)]
 struct Run {
@@ -29,7 +29,7 @@ fn simulate(seed: u64, concurrency: usize, provider: impl Fn(u64, u64) -> Option
     let (mut random, mut run, mut now) = (StdRng::seed_from_u64(seed), Run::default(), Duration::ZERO);
     let (mut policy, mut window) = (Policy::default(), Window::new(concurrency, concurrency == 1));
     for number in 0..JOBS {
-        window.admit(Job::new(format!("{number:02}"), "").in_lane(number % LANES), now);
+        window.admit(Job::new(format!("{number:02}"), "").in_partition(number % PARTITIONS), now);
     }
     let number = |job: &Job| job.item.parse::<u64>().expect("a number");
     let (mut running, mut trial) = (BTreeMap::<(Duration, u64), Report>::new(), None);
@@ -53,27 +53,27 @@ fn simulate(seed: u64, concurrency: usize, provider: impl Fn(u64, u64) -> Option
         };
         let report = entry.remove();
         let (mut job, mut due) = (report.job.clone(), None);
-        match policy.judge(&report, now, random.random()) {
+        match policy.decide(&report, now, random.random()) {
             Verdict::Done => run.delivered.push(number(&job)),
             Verdict::Failed(_) | Verdict::Unknown(_) => run.failed.push(number(&job)),
-            Verdict::Retry { after, is_spent, .. } => {
+            Verdict::Retry { after, counts_as_attempt, .. } => {
                 due = Some(now + after);
-                job.attempts += u32::from(is_spent);
-                run.spent += u32::from(is_spent);
+                job.attempts += u32::from(counts_as_attempt);
+                run.spent += u32::from(counts_as_attempt);
             }
         }
-        for (head, _) in window.overtaken(&job.item, report.result.is_ok()) {
+        for (head, _) in window.finish_trial(&job.item, report.result.is_ok()) {
             run.failed.push(number(&head));
             window.release(head, None);
         }
         window.release(job, due);
-        trial = policy.unexplained_error(&report).and_then(|error| window.overtake(&report.job.item, error));
+        trial = policy.unattributed_error(&report).and_then(|error| window.overtake(&report.job.item, error));
         run.had_alarm |= policy.alarm().is_some();
     }
-    let lanes = if concurrency == 1 { 1 } else { LANES };
-    for lane in 0..lanes {
+    let partitions = if concurrency == 1 { 1 } else { PARTITIONS };
+    for partition in 0..partitions {
         assert!(
-            run.delivered.iter().filter(|number| *number % lanes == lane).is_sorted(),
+            run.delivered.iter().filter(|number| *number % partitions == partition).is_sorted(),
             "seed {seed}: {:?}",
             run.delivered
         );
@@ -95,8 +95,8 @@ fn outage_spends_no_attempts() {
                 (1..600).contains(&second).then(|| Failure::new(scope, "down"))
             });
             // A recovery between an error and the trial of the next job looks like a poison item.
-            let mistaken = if scope == Scope::Unclassified { limits::STREAK } else { 0 };
-            assert!(run.failed.len() <= mistaken, "seed {seed}, {scope:?}");
+            let false_positives = if scope == Scope::Unclassified { limits::STREAK } else { 0 };
+            assert!(run.failed.len() <= false_positives, "seed {seed}, {scope:?}");
             assert!(run.spent == 0 && run.had_alarm, "seed {seed}, {scope:?}");
             assert!(run.seconds < 690 && run.requests.len() < 200, "seed {seed}, {scope:?}");
         }
@@ -104,7 +104,7 @@ fn outage_spends_no_attempts() {
 }
 
 #[test]
-fn poison_items_fail_alone() {
+fn poison_jobs_do_not_fail_others() {
     for (seed, concurrency) in cases() {
         for scope in [Scope::Permanent, Scope::Unclassified] {
             let poison = [seed % 9, 10 + seed % 7, 20];
@@ -117,7 +117,7 @@ fn poison_items_fail_alone() {
 }
 
 #[test]
-fn probes_pass_an_item_that_looks_like_an_outage() {
+fn probes_bypass_a_job_that_mimics_an_outage() {
     let run = simulate(0, 3, |number, second| (number == 0 && second < 300).then(|| Failure::provider("forbidden")));
     assert_eq!(run.delivered[35..], [0, 8, 16, 24, 32]);
 }
@@ -147,7 +147,7 @@ fn lost_reply_after_a_claim_is_not_retried() {
         is_claimed: true,
         result: Err(Failure::unknown_outcome("reset")),
     };
-    assert_eq!(Policy::default().judge(&report, Duration::ZERO, 0), Verdict::Unknown("reset".to_owned()));
+    assert_eq!(Policy::default().decide(&report, Duration::ZERO, 0), Verdict::Unknown("reset".to_owned()));
 }
 
 #[test]
@@ -157,7 +157,7 @@ fn lone_unclassified_error_fails_after_a_day() {
 }
 
 /// The send times, in seconds over ten minutes, of a campaign whose queue is empty between messages.
-fn paced(policy: &mut Policy, failure: &Failure) -> Vec<u64> {
+fn paced_send_times(policy: &mut Policy, failure: &Failure) -> Vec<u64> {
     let mut sent = Vec::new();
     for second in 0..600 {
         let now = Duration::from_secs(second);
@@ -165,7 +165,7 @@ fn paced(policy: &mut Policy, failure: &Failure) -> Vec<u64> {
             policy.try_close(now);
             let report =
                 Report { job: Job::new(second, ""), started: now, is_claimed: true, result: Err(failure.clone()) };
-            policy.judge(&report, now, 0);
+            policy.decide(&report, now, 0);
             sent.push(second);
         }
     }
@@ -175,7 +175,7 @@ fn paced(policy: &mut Policy, failure: &Failure) -> Vec<u64> {
 #[test]
 fn unknown_outcomes_pause_a_paced_queue() {
     let mut policy = Policy::default();
-    let sent = paced(&mut policy, &Failure::unknown_outcome("HTTP 500"));
+    let sent = paced_send_times(&mut policy, &Failure::unknown_outcome("HTTP 500"));
     assert_eq!(sent, [0, 1, 2, 17, 47, 107, 227, 467]);
     assert_eq!(policy.alarm(), Some("HTTP 500"));
     policy.try_close(Duration::from_secs(467) + limits::LOSS_MEMORY);
@@ -185,12 +185,12 @@ fn unknown_outcomes_pause_a_paced_queue() {
 #[test]
 fn deferring_every_recipient_opens_the_breaker() {
     let mut policy = Policy::default();
-    paced(&mut policy, &Failure::temporary("450 4.1.2"));
+    paced_send_times(&mut policy, &Failure::temporary("450 4.1.2"));
     assert!(policy.probe_at().is_some());
 }
 
 #[test]
-fn one_jobs_unclassified_deferral_is_temporary() {
+fn unclassified_deferral_of_one_job_is_temporary() {
     let run = simulate(0, 3, |number, second| {
         (number == 0 && second < 3_600).then(|| Failure::new(Scope::UnclassifiedTemporary, "later"))
     });

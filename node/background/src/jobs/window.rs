@@ -18,7 +18,7 @@ pub(crate) struct Window {
 
 struct Entry {
     job: Job,
-    lane: Option<u64>,
+    partition: Option<u64>,
     due: Duration,
     starts: u32,
 }
@@ -26,7 +26,7 @@ struct Entry {
 /// A job that is tried ahead of the failing head of its partition.
 struct Overtaking {
     item: String,
-    passed: Vec<String>,
+    overtaken: Vec<String>,
     error: String,
 }
 
@@ -39,13 +39,13 @@ impl Window {
         self.entries.len()
     }
 
-    pub fn holds(&self, item: &str) -> bool {
+    pub fn contains(&self, item: &str) -> bool {
         self.entries.contains_key(item)
     }
 
     pub fn admit(&mut self, job: Job, due: Duration) {
-        let lane = if self.is_totally_ordered { Some(0) } else { job.lane };
-        self.entries.entry(job.item.clone()).or_insert(Entry { job, lane, due, starts: 0 });
+        let partition = if self.is_totally_ordered { Some(0) } else { job.partition };
+        self.entries.entry(job.item.clone()).or_insert(Entry { job, partition, due, starts: 0 });
     }
 
     pub fn clear_delays(&mut self) {
@@ -65,9 +65,9 @@ impl Window {
     /// Takes the jobs that may start now.
     pub fn start(&mut self, now: Duration, probe_at: Option<Duration>) -> Vec<Job> {
         let slots = self.free_slots(now, probe_at);
-        let mut lanes: BTreeSet<u64> = self.busy.values().flatten().copied().collect();
+        let mut partitions: BTreeSet<u64> = self.busy.values().flatten().copied().collect();
         let ready = self.entries.values().filter(|entry| {
-            entry.lane.is_none_or(|lane| lanes.insert(lane))
+            entry.partition.is_none_or(|partition| partitions.insert(partition))
                 && entry.due <= now
                 && !self.busy.contains_key(&entry.job.item)
         });
@@ -86,23 +86,23 @@ impl Window {
 
     /// Takes a job from behind `head`, which has just failed, for a trial.
     pub fn overtake(&mut self, head: &str, error: String) -> Option<Job> {
-        let lane = self.entries.get(head)?.lane.filter(|_| self.overtaking.is_none())?;
+        let partition = self.entries.get(head)?.partition.filter(|_| self.overtaking.is_none())?;
         let members: Vec<&Entry> =
-            self.entries.values().filter(|entry| entry.lane == Some(lane)).take(limits::STREAK + 1).collect();
+            self.entries.values().filter(|entry| entry.partition == Some(partition)).take(limits::STREAK + 1).collect();
         let (_, behind) = members.split_first().filter(|(first, _)| first.job.item == head)?;
         let item = behind.iter().min_by_key(|entry| entry.starts)?.job.item.clone();
-        let passed = members.iter().map(|entry| entry.job.item.clone()).take_while(|own| *own != item).collect();
+        let overtaken = members.iter().map(|entry| entry.job.item.clone()).take_while(|member| *member != item).collect();
         let job = self.occupy(&item);
-        self.overtaking = Some(Overtaking { item, passed, error });
+        self.overtaking = Some(Overtaking { item, overtaken, error });
         job
     }
 
     /// Ends the trial of `item`, if any. If it succeeded, the jobs that it overtook fail, to preserve ordering.
-    pub fn overtaken(&mut self, item: &str, is_delivered: bool) -> Vec<(Job, Verdict)> {
+    pub fn finish_trial(&mut self, item: &str, is_delivered: bool) -> Vec<(Job, Verdict)> {
         let Some(trial) = self.overtaking.take_if(|trial| trial.item == item).filter(|_| is_delivered) else {
             return Vec::new();
         };
-        let jobs = trial.passed.iter().filter_map(|item| self.occupy(item));
+        let jobs = trial.overtaken.iter().filter_map(|item| self.occupy(item));
         jobs.map(|job| (job, Verdict::Failed(trial.error.clone()))).collect()
     }
 
@@ -118,7 +118,7 @@ impl Window {
     fn occupy(&mut self, item: &str) -> Option<Job> {
         let entry = self.entries.get_mut(item)?;
         entry.starts += 1;
-        self.busy.insert(item.to_owned(), entry.lane);
+        self.busy.insert(item.to_owned(), entry.partition);
         Some(entry.job.clone())
     }
 }

@@ -18,7 +18,7 @@ use crate::delivery::smtp::is_partial;
 use crate::notifications::limits;
 
 /// The alarm key for a failure to send notifications.
-const FAILURE: &str = "alarm mail";
+const FAILURE_KEY: &str = "alarm mail";
 /// Alarm e-mail is not a job, because it must work without quorum.
 const BACKOFF: Backoff = Backoff::from_secs(30, 3_600);
 
@@ -28,13 +28,13 @@ type Alarms = BTreeMap<(String, String, Timestamp), Alarm>;
 /// Sends one message for all alarms that were raised or cleared since the last one.
 pub async fn run(context: Arc<NodeContext>, mail: Option<MailConfig>) {
     let mail = mail.filter(|mail| !mail.alarms_to.is_empty());
-    let Some((way, mail)) = mail.and_then(|mail| Some((SmtpSender::from_config(&mail)?, mail))) else {
+    let Some((sender, mail)) = mail.and_then(|mail| Some((SmtpSender::from_config(&mail)?, mail))) else {
         return;
     };
     let (mut reported, mut failures) = (Alarms::new(), 0);
     let mut was_partial = false;
     loop {
-        tokio::time::sleep(limits::ALARM_GONE).await;
+        tokio::time::sleep(limits::ALARM_CLEAR_DELAY).await;
         let key = |alarm: &Alarm| (alarm.code.clone(), alarm.severity.clone(), alarm.since_at.clone());
         let active = context.alarms(&AccessScope::Everything).into_iter();
         let mut active: Alarms = active.map(|alarm| (key(&alarm), alarm)).collect();
@@ -45,18 +45,18 @@ pub async fn run(context: Arc<NodeContext>, mail: Option<MailConfig>) {
         }
         if let Some((summary, text)) = describe_changes(&reported, &active) {
             let (name, node) = (context.cluster.name(), context.cluster.node());
-            let letter = OutboundEmail {
+            let email = OutboundEmail {
                 to: &mail.alarms_to,
                 id: format!("alarm.{node}.{}", context.now().0),
                 subject: format!("[{name}, node {node}] {summary}"),
                 text,
             };
-            let result = way.send(letter, Vec::new()).await;
+            let result = sender.send(email, Vec::new()).await;
             was_partial = result.as_ref().is_err_and(is_partial);
-            if let Err(why) = result {
-                let what = format!("cannot send alarm notifications: {}", why.redacted());
+            if let Err(failure) = result {
+                let what = format!("cannot send alarm notifications: {}", failure.redacted());
                 let next = "check [mail] in the node file, and the mail server";
-                context.conditions.warning(code::MAIL_REFUSED, FAILURE, what, next);
+                context.alarms.warning(code::MAIL_REFUSED, FAILURE_KEY, what, next);
                 if !was_partial {
                     tokio::time::sleep(BACKOFF.delay(failures)).await;
                     failures += 1;
@@ -65,7 +65,7 @@ pub async fn run(context: Arc<NodeContext>, mail: Option<MailConfig>) {
             }
         }
         if !was_partial {
-            context.conditions.clear(code::MAIL_REFUSED, FAILURE);
+            context.alarms.clear(code::MAIL_REFUSED, FAILURE_KEY);
         }
         (reported, failures) = (active, 0);
     }

@@ -64,7 +64,7 @@ impl Queue for FaxQueue {
             Err(error) => return Err(Failure::temporary(error.0.what)),
         };
         let bytes = self.context.attachments.read(pdf).await;
-        let Some(bytes) = bytes.map_err(|fault| Failure::temporary(fault.what))? else {
+        let Some(bytes) = bytes.map_err(|error| Failure::temporary(error.what))? else {
             return self.dead_letter(EXPIRED);
         };
         let line = row.account.name();
@@ -82,7 +82,7 @@ impl Queue for FaxQueue {
             subject: format!("{}, from {from}", row.subject),
             text: format!("New fax for {line} from {from}.\n{warning}\n"),
         };
-        let pdf = EmailAttachment { name: format!("{id}.pdf"), kind: "application/pdf", bytes };
+        let pdf = EmailAttachment { name: format!("{id}.pdf"), media_type: "application/pdf", bytes };
         let sender = connect(self.sender.as_ref()).await?;
         attempt.claim().await?;
         sender.send(email, vec![pdf]).await?;

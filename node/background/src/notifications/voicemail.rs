@@ -70,7 +70,7 @@ impl Queue for VoicemailQueue {
             .notification(row)
             .ok_or_else(|| Failure::permanent("the voicemail box was removed, or has no `email`"))?;
         let sender = connect(self.sender.as_ref()).await?;
-        let wav = EmailAttachment { name: format!("{id}.wav"), kind: "audio/wav", bytes: self.wav(id).await? };
+        let wav = EmailAttachment { name: format!("{id}.wav"), media_type: "audio/wav", bytes: self.wav(id).await? };
         let (subject, text) = compose(&notification);
         let email = OutboundEmail {
             to: std::slice::from_ref(&notification.to),
@@ -85,11 +85,11 @@ impl Queue for VoicemailQueue {
     }
 
     async fn settle(&self, job: &Job, _: &Verdict) -> bool {
-        let Some(row) = self.row(job).filter(|row| row.is_to_mail) else {
+        let Some(row) = self.row(job).filter(|row| row.is_mail_due) else {
             return true;
         };
         let mailed =
-            Command::Message { tenant: row.tenant, message: row.id, change: VoicemailChange::Mailed(row.mailbox) };
+            Command::Voicemail { tenant: row.tenant, message: row.id, change: VoicemailChange::Mailed(row.mailbox) };
         commit(&self.context, &mailed).await
     }
 }
@@ -129,15 +129,15 @@ impl VoicemailQueue {
     async fn wav(&self, id: RecordingId) -> Result<Vec<u8>, Failure> {
         let catalog = self.context.recordings();
         let layout = Layout::find(&catalog.cluster, id).await;
-        let available: u64 = layout.parts.iter().map(|part| part.samples).sum();
+        let available: u64 = layout.chunks.iter().map(|part| part.samples).sum();
         if catalog.row(id).is_none_or(|row| available < row.samples.max(1)) {
             return Err(match Layout::is_missing_everywhere(&catalog.cluster, id).await {
                 true => Failure::permanent("the audio is lost"),
                 false => Failure::temporary("no reachable node has the audio"),
             });
         }
-        let whole = 0..layout.samples;
-        let (pcm, is_complete) = layout.checked_mono_audio(&catalog, id, &whole).await;
+        let range = 0..layout.samples;
+        let (pcm, is_complete) = layout.checked_mono_audio(&catalog, id, &range).await;
         if !is_complete {
             return Err(Failure::temporary("part of the audio is unreadable"));
         }
@@ -197,14 +197,14 @@ mod tests {
             call: CallId(76),
             left_at: TimeMs(1_798_122_600_000),
             ended_at: Some(TimeMs(1_798_122_612_000)),
-            heard_at: None,
+            played_at: None,
             is_greeting: false,
-            is_to_mail: true,
+            is_mail_due: true,
             is_lost: false,
             removal: None,
             greeting: strowger_model::voicemail::mailbox::GreetingKind::default(),
             is_kept: false,
-            is_unscreened: false,
+            awaits_silence_check: false,
         };
         Notification {
             row,
@@ -215,12 +215,12 @@ mod tests {
     }
 
     #[test]
-    fn a_caller_id_cannot_inject_headers() {
+    fn caller_id_cannot_inject_headers() {
         assert!(!compose(&notification()).0.contains(['\r', '\n']));
     }
 
     #[test]
-    fn words_say_who_called_and_when_unless_the_number_is_hidden() {
+    fn email_shows_caller_and_duration_but_no_withheld_number() {
         let mut notification = notification();
         notification.row.from.number = "+4930555".to_owned();
         let (subject, text) = compose(&notification);

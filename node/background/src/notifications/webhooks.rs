@@ -106,9 +106,9 @@ impl Queue for WebhookQueue {
             return Ok(Batch::default());
         };
         let mut batch = self.read_events(cursor, fetch.limit);
-        let resent = self.resent_letters().into_iter().filter(|job| !fetch.holds(&job.item));
+        let resent = self.requeued_dead_letters().into_iter().filter(|job| !fetch.contains(&job.item));
         batch.jobs.extend(resent.take(fetch.limit - batch.jobs.len()));
-        batch.again_in = batch.again_in.or(self.commit_cursor().await);
+        batch.next_fetch_in = batch.next_fetch_in.or(self.commit_cursor().await);
         Ok(batch)
     }
 
@@ -116,7 +116,7 @@ impl Queue for WebhookQueue {
         let (position, mut event) = self.event(job).ok_or_else(|| Failure::permanent(EXPIRED))?;
         {
             let mut feed = self.feed.lock();
-            self.renew_scope(&mut feed.filter);
+            self.refresh_scope(&mut feed.filter);
             // The state machine copies events without knowing which of them the client may see.
             if !feed.unsettled.contains_key(&position) && !self.is_visible(&mut feed.filter, position, &event) {
                 return Ok(Outcome::Obsolete);
@@ -143,7 +143,7 @@ impl Queue for WebhookQueue {
                 event,
             };
             dead_letters::add(&self.context, &self.hook.tenant, delivery, reason).await
-        } else if let Some((id, _)) = self.resent_letter(job) {
+        } else if let Some((id, _)) = self.find_dead_letter(job) {
             commit(&self.context, &Command::DeadLetters(DeadLetterChange::Remove(vec![id]))).await
         } else {
             true
@@ -183,9 +183,9 @@ impl WebhookQueue {
         feed.read_to = feed.read_to.max(cursor);
         let after = event_key(feed.read_to.0, feed.read_to.1);
         let page = self.context.cluster.rows().scan(Table::Event, &[], Some(&after), limit);
-        let mut batch = Batch { jobs: Vec::new(), again_in: (page.len() == limit).then_some(Duration::ZERO) };
+        let mut batch = Batch { jobs: Vec::new(), next_fetch_in: (page.len() == limit).then_some(Duration::ZERO) };
         if !page.is_empty() {
-            self.renew_scope(&mut feed.filter);
+            self.refresh_scope(&mut feed.filter);
         }
         for (position, value) in page.iter().filter_map(|(key, value)| Some((event_position(key)?, value))) {
             let before = std::mem::replace(&mut feed.read_to, position);
@@ -215,26 +215,26 @@ impl WebhookQueue {
             let mut feed = self.feed.lock();
             let settled = feed.unsettled.values().next().copied().unwrap_or(feed.read_to);
             // Unsubscribed events are cheap to skip again, so they need no prompt checkpoint.
-            let urgent = (settled > cursor && feed.last_subscribed > cursor).then_some(limits::WEBHOOK_NOTE);
+            let urgent = (settled > cursor && feed.last_subscribed > cursor).then_some(limits::WEBHOOK_CHECKPOINT_INTERVAL);
             let elapsed = feed.committed_at.elapsed();
-            if settled <= cursor || elapsed < urgent.unwrap_or(limits::WEBHOOK_NOTE_IDLE) {
+            if settled <= cursor || elapsed < urgent.unwrap_or(limits::WEBHOOK_IDLE_CHECKPOINT_INTERVAL) {
                 return urgent.map(|interval| interval.saturating_sub(elapsed));
             }
             feed.committed_at = Instant::now();
             settled
         };
-        let command = Command::Progress(JobCursor {
+        let command = Command::JobProgress(JobCursor {
             tenant: self.hook.tenant.clone(),
-            duty: ClusterJob::Webhook(self.hook.name.clone()),
+            job: ClusterJob::Webhook(self.hook.name.clone()),
             done,
             part,
             node: NodeId(self.context.cluster.node()),
         });
         commit(&self.context, &command).await;
-        Some(limits::WEBHOOK_NOTE)
+        Some(limits::WEBHOOK_CHECKPOINT_INTERVAL)
     }
 
-    fn renew_scope(&self, filter: &mut EventScopeFilter) {
+    fn refresh_scope(&self, filter: &mut EventScopeFilter) {
         if let Some(client) = &self.hook.spec.client {
             filter.set_scope(AccessScope::for_client(&self.context.state.read(), client));
         }
@@ -246,28 +246,28 @@ impl WebhookQueue {
         }
         let call = ended_call(event).or_else(|| filter.call_needing_cdr(event));
         match call.and_then(|call| cdr_search::find_by_call(&*self.context.cluster.rows(), call)) {
-            Some((_, row)) => filter.sees_with_cdr(&row, event),
-            None => filter.sees(&self.context.state.read(), event_id(&event_key(index, part)), event),
+            Some((_, row)) => filter.can_view_with_cdr(&row, event),
+            None => filter.can_view(&self.context.state.read(), event_id(&event_key(index, part)), event),
         }
     }
 
     /// The dead letters of feature level 2 that an operator has queued.
-    fn resent_letters(&self) -> Vec<Job> {
+    fn requeued_dead_letters(&self) -> Vec<Job> {
         let state = self.context.state.read();
         let queued = state.dead_letters.values().filter(|row| row.is_resending && state.can_resend(row));
-        let own = queued.filter_map(|row| match &row.delivery {
+        let jobs = queued.filter_map(|row| match &row.delivery {
             Delivery::Event { webhook, position, event, .. } if *webhook == self.hook.name => {
                 Some(Job::for_event(*position, event))
             }
             Delivery::Event { .. } | Delivery::Call { .. } => None,
         });
-        own.take(limits::EVENTS_PER_READ).collect()
+        jobs.take(limits::EVENTS_PER_READ).collect()
     }
 
-    fn resent_letter(&self, job: &Job) -> Option<(u64, EventRow)> {
-        let (state, wanted) = (self.context.state.read(), job.event_position()?);
+    fn find_dead_letter(&self, job: &Job) -> Option<(u64, EventRow)> {
+        let (state, job_position) = (self.context.state.read(), job.event_position()?);
         state.dead_letters.values().find_map(|row| match &row.delivery {
-            Delivery::Event { webhook, position, event, .. } if *position == wanted && *webhook == self.hook.name => {
+            Delivery::Event { webhook, position, event, .. } if *position == job_position && *webhook == self.hook.name => {
                 Some((row.id, event.clone()))
             }
             Delivery::Event { .. } | Delivery::Call { .. } => None,
@@ -281,7 +281,7 @@ impl WebhookQueue {
             .get(Table::Event, &event_key(index, part))
             .and_then(|value| decode_row(&value))
             .or_else(|| self.id.row(&*rows, &job.item)?.event)
-            .or_else(|| Some(self.resent_letter(job)?.1))?;
+            .or_else(|| Some(self.find_dead_letter(job)?.1))?;
         Some(((index, part), event))
     }
 
@@ -294,13 +294,13 @@ impl WebhookQueue {
             let record = serde_json::to_value(view::call::cdr(&key, &row)).ok()?;
             event.fields.insert("record".to_owned(), record);
         }
-        let mask = Mask::new(self.hook.spec.shows, self.context.site().ok());
+        let mask = Mask::new(self.hook.spec.privacy, self.context.site().ok());
         let body = mask.redact_json(serde_json::to_string(&event).ok()?);
         Some(WebhookMessage { id, body })
     }
 
     fn report_lag(&self, is_late: bool) {
-        let (alarms, key) = (&self.context.conditions, format!("{} lag", self.hook.name));
+        let (alarms, key) = (&self.context.alarms, format!("{} lag", self.hook.name));
         if !is_late {
             return alarms.clear(code::WEBHOOK_DOWN, &key);
         }

@@ -56,7 +56,7 @@ async fn due_campaigns(context: &NodeContext, site: &Site) -> Vec<CampaignName> 
     let mut open: Vec<CampaignName> = site.records.campaigns.keys().cloned().collect();
     {
         let state = context.state.read();
-        open.retain(|name| state.has_agentless_room(site, name, now));
+        open.retain(|name| state.has_agentless_capacity(site, name, now));
         open.sort_by_key(|name| state.campaigns.get(&(tenant.clone(), name.clone())).map(|row| row.throttle.next_at));
     }
     if open.is_empty() {
@@ -68,7 +68,7 @@ async fn due_campaigns(context: &NodeContext, site: &Site) -> Vec<CampaignName> 
         due.is_some_and(|due| due <= now)
     });
     let rows = context.cluster.rows();
-    let reading = task::spawn_blocking(move || {
+    let handle = task::spawn_blocking(move || {
         open.retain(|name| {
             let first = rows.scan(Table::TaskIndex, &keys::waiting(&tenant, name), None, 1);
             with_leads.contains(name)
@@ -76,5 +76,5 @@ async fn due_campaigns(context: &NodeContext, site: &Site) -> Vec<CampaignName> 
         });
         open
     });
-    reading.await.unwrap_or_default()
+    handle.await.unwrap_or_default()
 }

@@ -5,19 +5,19 @@ use std::time::Duration;
 pub use strowger_platform::limits::*;
 
 /// How often the leader evaluates the next batch of a campaign rule.
-pub const CAMPAIGN_LOOK: Duration = Duration::from_secs(1);
+pub const CAMPAIGN_SCAN_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Maximum customers scanned per batch.
-pub const CUSTOMERS_LOOKED_AT: usize = 50_000;
+pub const SCAN_BATCH_CUSTOMERS: usize = 50_000;
 
 /// Time budget per batch. It leaves most of the CPU to calls, and still scans ten million customers in under an hour.
-pub const CUSTOMERS_LOOK_TIME: Duration = Duration::from_millis(200);
+pub const SCAN_BATCH_TIME: Duration = Duration::from_millis(200);
 
 /// A scan that started within this margin after an import is repeated, since it may have missed the last rows.
-pub const IMPORT_SEEN_MS: u64 = 1_000;
+pub const IMPORT_RESCAN_MARGIN_MS: u64 = 1_000;
 
 /// How often the leader checks for stalled campaigns.
-pub const CAMPAIGN_IDLE_LOOK: Duration = Duration::from_secs(30);
+pub const STALL_CHECK_INTERVAL: Duration = Duration::from_secs(30);
 
 /// A campaign with due tasks but no call for this long raises an alarm.
 pub const CAMPAIGN_IDLE_MS: u64 = 1_800_000;

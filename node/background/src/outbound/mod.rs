@@ -24,7 +24,7 @@ use strowger_supervisor::task;
 
 /// While this node leads, fills call lists, runs agentless campaigns and raises alarms about stalled campaigns.
 pub async fn run(context: Arc<NodeContext>) {
-    tokio::join!(following(&context), agentless::run(&context), stalled::watch(&context));
+    tokio::join!(run_list_scans(&context), agentless::run(&context), stalled::watch(&context));
 }
 
 fn sites(context: &NodeContext) -> Vec<Arc<Site>> {
@@ -37,71 +37,71 @@ async fn propose(context: &NodeContext, tenant: &TenantId, change: TaskChange) -
     reply.ok()
 }
 
-async fn following(context: &NodeContext) {
-    let mut every = crate::ticker(limits::CAMPAIGN_LOOK);
+async fn run_list_scans(context: &NodeContext) {
+    let mut ticker = crate::ticker(limits::CAMPAIGN_SCAN_INTERVAL);
     loop {
         context.until_configured(|site| site.records.campaigns.values().any(|spec| spec.when.is_some())).await;
-        every.tick().await;
+        ticker.tick().await;
         if is_active_leader(context) {
             for site in sites(context) {
-                follow(context, &site).await;
+                scan_next_batch(context, &site).await;
             }
         }
     }
 }
 
 /// Scans the next batch of customers for the site's campaign with the oldest due scan.
-async fn follow(context: &NodeContext, site: &Arc<Site>) {
+async fn scan_next_batch(context: &NodeContext, site: &Arc<Site>) {
     let mut campaigns = site.records.campaigns.values();
     if campaigns.all(|spec| spec.when.is_none()) {
         return;
     }
     let (rows, tenant) = (context.cluster.rows(), site.tenant.clone());
-    let reading = strowger_supervisor::blocking(move || last_import(&*rows, &tenant));
-    let imported_at = reading.await;
+    let query = strowger_supervisor::blocking(move || last_import(&*rows, &tenant));
+    let imported_at = query.await;
     let now = context.now();
-    let wanted = {
+    let due = {
         let state = context.state.read();
         // Rules compare dates, so a wrong one would list the wrong customers.
         let campaigns = site.records.campaigns.iter().filter(|_| !state.meta.clock.is_unconfirmed());
-        let wanted = campaigns.filter_map(|(name, spec)| {
+        let due = campaigns.filter_map(|(name, spec)| {
             let key = (site.tenant.clone(), name.clone());
             let row = state.campaigns.get(&key);
-            let round = round_due(site, (spec, row), now, imported_at)?;
+            let scan = due_scan(site, (spec, row), now, imported_at)?;
             let open = row.map_or(0, |row| row.counts.remaining());
-            let room = u64::from(spec.open_max).saturating_sub(open);
-            let room = usize::try_from(room).unwrap_or(usize::MAX);
-            (room > 0).then(|| (name.clone(), round, room.min(TASKS_PER_COMMAND)))
+            let capacity = u64::from(spec.open_max).saturating_sub(open);
+            let capacity = usize::try_from(capacity).unwrap_or(usize::MAX);
+            (capacity > 0).then(|| (name.clone(), scan, capacity.min(TASKS_PER_COMMAND)))
         });
-        wanted.min_by_key(|(_, round, _)| round.begun_at)
+        due.min_by_key(|(_, scan, _)| scan.started_at)
     };
-    let Some((name, round, room)) = wanted else {
+    let Some((name, scan, capacity)) = due else {
         return;
     };
-    let (rows, own, campaign) = (context.cluster.rows(), Arc::clone(site), name.clone());
-    let after = round.after.clone();
-    let looking = task::spawn_blocking(move || {
-        let look = CampaignScan::new(&own, &campaign, now)?;
-        let most = ScanLimits {
-            customers: limits::CUSTOMERS_LOOKED_AT,
-            tasks: room,
-            time: limits::CUSTOMERS_LOOK_TIME,
-            named: room,
-            is_trial: false,
+    let (rows, site_handle, campaign) = (context.cluster.rows(), Arc::clone(site), name.clone());
+    let after = scan.after.clone();
+    let handle = task::spawn_blocking(move || {
+        let scanner = CampaignScan::new(&site_handle, &campaign, now)?;
+        let scan_limits = ScanLimits {
+            customers: limits::SCAN_BATCH_CUSTOMERS,
+            tasks: capacity,
+            time: limits::SCAN_BATCH_TIME,
+            listed: capacity,
+            is_preview: false,
         };
-        Some(look.next_batch(&*rows, after.as_ref(), &most))
+        Some(scanner.next_batch(&*rows, after.as_ref(), &scan_limits))
     });
-    let Ok(Some(portion)) = looking.await else {
+    let Ok(Some(candidates)) = handle.await else {
         return;
     };
-    let batch = batch(name, round, portion, now);
+    let batch = task_batch(name, scan, candidates, now);
     // Without quorum, the same customers are scanned again.
     propose(context, &site.tenant, TaskChange::List(batch)).await;
 }
 
 /// The scan in progress, or a new one if due: daily, after a rule change, and after an import that ended at
 /// `imported_at`.
-fn round_due(
+fn due_scan(
     site: &Site,
     (spec, row): (&CampaignSpec, Option<&CampaignRow>),
     now: TimeMs,
@@ -112,37 +112,37 @@ fn round_due(
         return None;
     }
     let day = |at| site.tariff.periods(at).day;
-    let known = row.and_then(|row| row.round.as_ref());
+    let previous = row.and_then(|row| row.scan.as_ref());
     // A scan that started just as an import ended may have missed its last rows.
-    let has_seen = |known: &ListScan| imported_at.is_none_or(|at| at.plus(limits::IMPORT_SEEN_MS) < known.begun_at);
-    match known.filter(|known| known.rule == rule.text()) {
-        Some(known) if known.ended_at.is_none() => Some(known.clone()),
-        Some(known) if day(known.begun_at) == day(now) && has_seen(known) => None,
-        _ => Some(ListScan { begun_at: now, rule: rule.text().to_owned(), ..ListScan::default() }),
+    let covers_import = |previous: &ListScan| imported_at.is_none_or(|at| at.plus(limits::IMPORT_RESCAN_MARGIN_MS) < previous.started_at);
+    match previous.filter(|previous| previous.rule == rule.text()) {
+        Some(previous) if previous.ended_at.is_none() => Some(previous.clone()),
+        Some(previous) if day(previous.started_at) == day(now) && covers_import(previous) => None,
+        _ => Some(ListScan { started_at: now, rule: rule.text().to_owned(), ..ListScan::default() }),
     }
 }
 
 /// The command that adds a batch of candidates to the call list.
-fn batch(campaign: CampaignName, round: ListScan, portion: CandidateBatch, now: TimeMs) -> TaskBatch {
-    let looked_at = round.looked_at + portion.looked_at;
-    let tasks = portion.found.into_iter().map(|one| NewTask {
+fn task_batch(campaign: CampaignName, scan: ListScan, batch: CandidateBatch, now: TimeMs) -> TaskBatch {
+    let scanned = scan.scanned + batch.scanned;
+    let tasks = batch.candidates.into_iter().map(|candidate| NewTask {
         campaign: campaign.clone(),
-        customer: Some(one.customer.profile.id),
+        customer: Some(candidate.customer.profile.id),
         number: None,
         due: None,
         case: None,
         agent: None,
-        why: String::new(),
+        reason: String::new(),
         data: Default::default(),
     });
     TaskBatch {
         tasks: tasks.collect(),
         skip_reached: false,
-        round: Some(ListScan {
-            ended_at: portion.is_last.then_some(now),
-            after: portion.after.or(round.after),
-            looked_at,
-            ..round
+        scan: Some(ListScan {
+            ended_at: batch.is_last.then_some(now),
+            after: batch.after.or(scan.after),
+            scanned,
+            ..scan
         }),
         campaign,
     }
@@ -157,26 +157,26 @@ mod tests {
     const DAY: u64 = 24 * 3_600_000;
 
     #[test]
-    fn a_rule_looks_at_all_customers_once_a_day() {
+    fn rule_rescans_daily_and_after_imports_or_changes() {
         let site = Site::default();
         let mut spec = CampaignSpec { when: Formula::parse("tier == \"gold\"").ok(), ..CampaignSpec::default() };
         let now = TimeMs(100 * DAY);
-        let first = round_due(&site, (&spec, None), now, None).expect("the first scan is due");
-        assert_eq!((first.begun_at, first.after.clone()), (now, None));
+        let first = due_scan(&site, (&spec, None), now, None).expect("the first scan is due");
+        assert_eq!((first.started_at, first.after.clone()), (now, None));
         let mut row = CampaignRow::new("t".into(), "check".into());
-        row.round = Some(first.clone());
-        assert_eq!(round_due(&site, (&spec, Some(&row)), now.plus(9), None), Some(first.clone()));
-        row.round = Some(ListScan { ended_at: Some(now.plus(5)), ..first });
-        assert_eq!(round_due(&site, (&spec, Some(&row)), now.plus(9), None), None);
-        let imported = |at| round_due(&site, (&spec, Some(&row)), now.plus(9_000), Some(at));
+        row.scan = Some(first.clone());
+        assert_eq!(due_scan(&site, (&spec, Some(&row)), now.plus(9), None), Some(first.clone()));
+        row.scan = Some(ListScan { ended_at: Some(now.plus(5)), ..first });
+        assert_eq!(due_scan(&site, (&spec, Some(&row)), now.plus(9), None), None);
+        let imported = |at| due_scan(&site, (&spec, Some(&row)), now.plus(9_000), Some(at));
         assert_eq!(imported(now.before(9_000)), None);
-        let anew = imported(now.plus(7)).expect("a rescan is due after an import");
-        assert_eq!(anew.begun_at, now.plus(9_000));
-        let next = round_due(&site, (&spec, Some(&row)), now.plus(DAY), None);
-        assert_eq!(next.map(|next| next.begun_at), Some(now.plus(DAY)));
+        let rescan = imported(now.plus(7)).expect("a rescan is due after an import");
+        assert_eq!(rescan.started_at, now.plus(9_000));
+        let next = due_scan(&site, (&spec, Some(&row)), now.plus(DAY), None);
+        assert_eq!(next.map(|next| next.started_at), Some(now.plus(DAY)));
         spec.when = Formula::parse("tier == \"silver\"").ok();
-        assert!(round_due(&site, (&spec, Some(&row)), now.plus(9), None).is_some());
+        assert!(due_scan(&site, (&spec, Some(&row)), now.plus(9), None).is_some());
         row.is_paused = true;
-        assert_eq!(round_due(&site, (&spec, Some(&row)), now.plus(9), None), None);
+        assert_eq!(due_scan(&site, (&spec, Some(&row)), now.plus(9), None), None);
     }
 }

@@ -77,7 +77,7 @@ pub async fn run(context: Arc<NodeContext>) {
             sleep(limits::DNC_CHECK_RETRY).await;
         }
     }
-    if let Some(host) = context.gauges.actors() {
+    if let Some(host) = context.facade.actors() {
         host.context.dnc_checked.send_replace(true);
     }
     let mut events = context.cluster.events();
@@ -98,7 +98,7 @@ pub async fn run(context: Arc<NodeContext>) {
 async fn audit_if_leader(context: &NodeContext) -> Duration {
     let audit = match context.cluster.leader() == Some(context.cluster.node()) {
         false => Some(Audit::default()),
-        true if is_active_leader(context) => Audit::of(context).await.ok(),
+        true if is_active_leader(context) => Audit::run(context).await.ok(),
         true => None,
     };
     let Some(audit) = audit else {
@@ -112,7 +112,7 @@ async fn audit_if_leader(context: &NodeContext) -> Duration {
 }
 
 impl Audit {
-    async fn of(context: &NodeContext) -> Result<Self, ApiError> {
+    async fn run(context: &NodeContext) -> Result<Self, ApiError> {
         let mut audit = Self::default();
         for site in sites(context) {
             audit.check_dnc(context, &site).await?;
@@ -124,13 +124,13 @@ impl Audit {
     async fn check_dnc(&mut self, context: &NodeContext, site: &Arc<Site>) -> Result<(), ApiError> {
         let mut cursor = Some(keys::opt_outs(&site.tenant));
         while let Some(after) = cursor {
-            let own = Arc::clone(site);
+            let site_handle = Arc::clone(site);
             let (page, missing) = read_blocking(context, move |rows| {
-                let page = Page::read(rows, Table::OptOut, &keys::opt_outs(&own.tenant), &after);
+                let page = Page::read(rows, Table::OptOut, &keys::opt_outs(&site_handle.tenant), &after);
                 let missing: Vec<NewOptOut> = page
                     .impossible
                     .iter()
-                    .flat_map(|(number, _)| dnc_repair::missing_entries(rows, &own, *number))
+                    .flat_map(|(number, _)| dnc_repair::missing_entries(rows, &site_handle, *number))
                     .collect();
                 (page, missing)
             })
@@ -157,8 +157,8 @@ impl Audit {
             let page =
                 read_blocking(context, move |rows| Page::read(rows, Table::CustomerByNumber, &prefix, &after)).await?;
             for (number, key) in page.impossible {
-                let before = customer_keys::number(&site.tenant, number).len();
-                if let Some(id) = customer_keys::id_after(&key, before) {
+                let prefix_len = customer_keys::number(&site.tenant, number).len();
+                if let Some(id) = customer_keys::id_after(&key, prefix_len) {
                     self.customers.add(id.to_string());
                 }
             }
@@ -172,11 +172,11 @@ impl Audit {
         let all = [&self.customers, &self.corrected, &self.uncorrected];
         for (findings, (key, subject, next)) in all.into_iter().zip(ALARMS) {
             if findings.count == 0 {
-                context.conditions.clear(code::IMPOSSIBLE_NUMBERS, key);
+                context.alarms.clear(code::IMPOSSIBLE_NUMBERS, key);
                 continue;
             }
             let what = format!("{subject}: {}, including {}", findings.count, findings.examples.join(", "));
-            context.conditions.warning(code::IMPOSSIBLE_NUMBERS, key, what, next);
+            context.alarms.warning(code::IMPOSSIBLE_NUMBERS, key, what, next);
         }
     }
 }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use strowger_model::ids::{CampaignName, HoursName};
-use strowger_model::limits::TASKS_LOOKED_AT;
+use strowger_model::limits::TASKS_SCANNED;
 use strowger_model::outbound::calling_hours::next_opening_in;
 use strowger_model::outbound::list::read_lists;
 use strowger_model::outbound::task::{keys, read_task};
@@ -22,126 +22,126 @@ use crate::outbound::limits;
 
 /// A campaign with due tasks and no call in progress.
 #[derive(Clone, Debug)]
-struct Idle {
+struct IdleCampaign {
     name: CampaignName,
     /// Calls started today.
     calls: u32,
     /// `None` if an agent could call.
-    why: Option<StallReason>,
+    reason: Option<StallReason>,
     /// Its calling-hours schedules that are currently open.
-    hours: Vec<HoursName>,
+    open_hours: Vec<HoursName>,
 }
 
 /// Each idle campaign's call count, and when it became idle.
 #[derive(Default)]
-struct Quiet(BTreeMap<CampaignName, (u32, TimeMs)>);
+struct IdleTracker(BTreeMap<CampaignName, (u32, TimeMs)>);
 
-impl Quiet {
+impl IdleTracker {
     /// Records the currently idle campaigns, and returns those that have exceeded the idle limit without a call.
-    fn note<'i>(&mut self, idle: &'i [Idle], now: TimeMs) -> Vec<&'i Idle> {
+    fn update<'i>(&mut self, idle: &'i [IdleCampaign], now: TimeMs) -> Vec<&'i IdleCampaign> {
         let is_same = |name: &CampaignName, calls: u32| {
             let mut idle = idle.iter();
-            idle.any(|one| one.name == *name && one.calls == calls)
+            idle.any(|idle| idle.name == *name && idle.calls == calls)
         };
         self.0.retain(|name, (calls, _)| is_same(name, *calls));
-        let mut late = Vec::new();
-        for one in idle {
-            let known = self.0.entry(one.name.clone()).or_insert((one.calls, now));
-            if now.since(known.1) >= limits::CAMPAIGN_IDLE_MS {
-                late.push(one);
+        let mut stalled = Vec::new();
+        for idle in idle {
+            let entry = self.0.entry(idle.name.clone()).or_insert((idle.calls, now));
+            if now.since(entry.1) >= limits::CAMPAIGN_IDLE_MS {
+                stalled.push(idle);
             }
         }
-        late
+        stalled
     }
 }
 
 pub(super) async fn watch(context: &NodeContext) {
-    let (mut quiet, mut told) = (Quiet::default(), BTreeSet::<CampaignName>::new());
-    let mut every = crate::ticker(limits::CAMPAIGN_IDLE_LOOK);
+    let (mut tracker, mut alarmed) = (IdleTracker::default(), BTreeSet::<CampaignName>::new());
+    let mut ticker = crate::ticker(limits::STALL_CHECK_INTERVAL);
     loop {
-        if told.is_empty() {
+        if alarmed.is_empty() {
             context.until_configured(|site| !site.records.campaigns.is_empty()).await;
         }
-        every.tick().await;
+        ticker.tick().await;
         let mut idle = Vec::new();
         if is_active_leader(context) {
             for site in sites(context) {
-                idle.extend(idle_now(context, &site).await);
+                idle.extend(idle_campaigns(context, &site).await);
             }
         }
-        let late = quiet.note(&idle, context.now());
-        let names: BTreeSet<CampaignName> = late.iter().map(|one| one.name.clone()).collect();
-        for over in told.difference(&names) {
-            context.conditions.clear(code::CAMPAIGN_IDLE, over.as_str());
+        let stalled = tracker.update(&idle, context.now());
+        let names: BTreeSet<CampaignName> = stalled.iter().map(|idle| idle.name.clone()).collect();
+        for recovered in alarmed.difference(&names) {
+            context.alarms.clear(code::CAMPAIGN_IDLE, recovered.as_str());
         }
-        for one in late {
-            tell(context, one);
+        for idle in stalled {
+            raise_alarm(context, idle);
         }
-        told = names;
+        alarmed = names;
     }
 }
 
-fn tell(context: &NodeContext, idle: &Idle) {
+fn raise_alarm(context: &NodeContext, idle: &IdleCampaign) {
     let name = idle.name.as_str();
     let blocked = sites(context).iter().find_map(|site| context.state.read().campaign_blocked_by(site, &idle.name));
-    let why = match (blocked.as_deref(), idle.why) {
+    let reason = match (blocked.as_deref(), idle.reason) {
         (Some(limit), _) => limit,
-        (None, Some(why)) => why.description(),
+        (None, Some(reason)) => reason.description(),
         (None, None) => "agents are Ready but are not requesting tasks",
     };
-    let what = format!("campaign {name} is stalled: tasks are due, but none was dialled for 30 minutes: {why}");
+    let what = format!("campaign {name} is stalled: tasks are due, but none was dialled for 30 minutes: {reason}");
     let next = "run `strowger explain` with this code; `strowger campaign pause` pauses the campaign";
-    let conditions = &context.conditions;
-    conditions.warning(code::CAMPAIGN_IDLE, name, what, next);
+    let alarms = &context.alarms;
+    alarms.warning(code::CAMPAIGN_IDLE, name, what, next);
 }
 
 /// A site's currently idle campaigns.
-async fn idle_now(context: &NodeContext, site: &Arc<Site>) -> Vec<Idle> {
+async fn idle_campaigns(context: &NodeContext, site: &Arc<Site>) -> Vec<IdleCampaign> {
     let now = context.now();
-    let found: Vec<Idle> = {
+    let candidates: Vec<IdleCampaign> = {
         let state = context.state.read();
         let today = site.tariff.periods(now).day;
         let campaigns = site.records.campaigns.iter();
         let idle = campaigns.filter_map(|(name, spec)| {
             let row = state.campaigns.get(&(site.tenant.clone(), name.clone()))?;
-            let waits = row.counts.dialling == 0 && row.counts.remaining() > 0;
+            let is_waiting = row.counts.dialling == 0 && row.counts.remaining() > 0;
             let open = spec.all_hours();
             let open = open.filter(|hours| state.is_open(&site.tenant, hours));
-            (waits && state.is_campaign_active(site, name, spec)).then(|| Idle {
+            (is_waiting && state.is_campaign_active(site, name, spec)).then(|| IdleCampaign {
                 name: name.clone(),
                 calls: row.calls_on(today),
-                why: stall_reason(&state, site, (name, spec)),
-                hours: open.cloned().collect(),
+                reason: stall_reason(&state, site, (name, spec)),
+                open_hours: open.cloned().collect(),
             })
         });
         idle.collect()
     };
-    if found.is_empty() {
-        return found;
+    if candidates.is_empty() {
+        return candidates;
     }
     let (rows, site) = (context.cluster.rows(), Arc::clone(site));
-    let looking = strowger_supervisor::blocking(move || {
-        let is_due = |one: &Idle| has_due(&*rows, &site, one, now);
-        found.into_iter().filter(is_due).collect::<Vec<_>>()
+    let query = strowger_supervisor::blocking(move || {
+        let is_due = |idle: &IdleCampaign| has_dialable_task(&*rows, &site, idle, now);
+        candidates.into_iter().filter(is_due).collect::<Vec<_>>()
     });
-    looking.await
+    query.await
 }
 
 /// True if a due task may be dialled now. Tasks outside the callee's local calling hours stay at the head of the list
 /// until an agent requests a task, and must not raise an alarm.
-fn has_due(rows: &dyn RowsRead, site: &Site, idle: &Idle, now: TimeMs) -> bool {
+fn has_dialable_task(rows: &dyn RowsRead, site: &Site, idle: &IdleCampaign, now: TimeMs) -> bool {
     let Some(spec) = site.campaign(&idle.name) else {
         return false;
     };
     let list = keys::waiting(&site.tenant, &idle.name);
-    let waiting = rows.scan(Table::TaskIndex, &list, None, TASKS_LOOKED_AT);
+    let waiting = rows.scan(Table::TaskIndex, &list, None, TASKS_SCANNED);
     let is_due = |key: &[u8]| keys::time_of(key).is_some_and(|due| due <= now);
     let due = waiting.iter().take_while(|(key, _)| is_due(key));
     let lists = read_lists(rows, &site.tenant, &idle.name);
-    let lanes = lists.iter().filter(|list| list.is_active(now)).flat_map(|list| &list.lanes);
+    let partitions = lists.iter().filter(|list| list.is_active(now)).flat_map(|list| &list.partitions);
     let mut tasks = due
         .filter_map(|(key, _)| keys::id_of(key))
-        .chain(lanes.filter(|lane| lane.due <= now).map(|lane| lane.head))
+        .chain(partitions.filter(|partition| partition.due <= now).map(|partition| partition.head))
         .filter_map(|id| read_task(rows, &site.tenant, id));
     tasks.any(|task| {
         let schedule = site.hours.get(&spec.hours).filter(|_| spec.dialer.local_hours);
@@ -155,7 +155,7 @@ fn has_due(rows: &dyn RowsRead, site: &Site, idle: &Idle, now: TimeMs) -> bool {
         let hours = site.hours.get(&spec.hours).filter(|_| is_local);
         match hours.and_then(|hours| site.records.callee_zones.next_opening(hours, task.number, now)) {
             Some(opens) => opens == now,
-            None => idle.hours.contains(spec.hours_of(task.number)),
+            None => idle.open_hours.contains(spec.hours_of(task.number)),
         }
     })
 }
@@ -191,7 +191,7 @@ mod tests {
     }
 
     #[test]
-    fn customer_is_due_only_while_the_own_hours_are_open() {
+    fn task_is_dialable_only_within_its_calling_hours() {
         let spec = CampaignSpec {
             hours: "berlin".into(),
             abroad: [("+1".to_owned(), "new-york".into())].into(),
@@ -200,28 +200,28 @@ mod tests {
         let mut site = Site::default();
         site.records.campaigns.insert("check".into(), spec);
         for (open, due, is_due) in [("new-york", 5, true), ("new-york", 6, false), ("berlin", 5, false)] {
-            let idle = Idle { name: "check".into(), calls: 0, why: None, hours: vec![open.into()] };
-            let found = has_due(&OneTask(due), &site, &idle, TimeMs(5));
+            let idle = IdleCampaign { name: "check".into(), calls: 0, reason: None, open_hours: vec![open.into()] };
+            let found = has_dialable_task(&OneTask(due), &site, &idle, TimeMs(5));
             assert_eq!(found, is_due, "{open} {due}");
         }
     }
 
     #[test]
-    fn campaign_is_late_once_it_had_no_call_for_long() {
-        let mut quiet = Quiet::default();
-        let idle = |calls: u32| vec![Idle { name: "check".into(), calls, why: None, hours: Vec::new() }];
+    fn campaign_stalls_after_idle_limit_without_calls() {
+        let mut tracker = IdleTracker::default();
+        let idle = |calls: u32| vec![IdleCampaign { name: "check".into(), calls, reason: None, open_hours: Vec::new() }];
         let start = TimeMs(1_000);
-        let mut is_late = |idle: Vec<Idle>, after: u64| {
-            let late = quiet.note(&idle, start.plus(after));
-            !late.is_empty()
+        let mut is_stalled = |idle: Vec<IdleCampaign>, after: u64| {
+            let stalled = tracker.update(&idle, start.plus(after));
+            !stalled.is_empty()
         };
-        let long = limits::CAMPAIGN_IDLE_MS;
-        assert!(!is_late(idle(3), 0));
-        assert!(!is_late(idle(3), long - 1));
-        assert!(is_late(idle(3), long));
-        assert!(!is_late(idle(4), long + 1), "a new call resets the timer");
-        assert!(!is_late(Vec::new(), long + 2), "its calling hours have closed");
-        assert!(!is_late(idle(4), 2 * long + 1), "the timer restarts when it is idle again");
-        assert!(is_late(idle(4), 3 * long + 1));
+        let limit = limits::CAMPAIGN_IDLE_MS;
+        assert!(!is_stalled(idle(3), 0));
+        assert!(!is_stalled(idle(3), limit - 1));
+        assert!(is_stalled(idle(3), limit));
+        assert!(!is_stalled(idle(4), limit + 1), "a new call resets the timer");
+        assert!(!is_stalled(Vec::new(), limit + 2), "its calling hours have closed");
+        assert!(!is_stalled(idle(4), 2 * limit + 1), "the timer restarts when it is idle again");
+        assert!(is_stalled(idle(4), 3 * limit + 1));
     }
 }

@@ -35,7 +35,7 @@ pub fn duration(ms: impl Into<Option<u64>>) -> Cell {
 
 /// Formats a per-mille value as a percentage.
 pub fn percent(permille: Option<u64>) -> Cell {
-    permille.map_or_else(|| Cell::new(NONE), |share| Cell::new(format!("{}.{}%", share / 10, share % 10)))
+    permille.map_or_else(|| Cell::new(NONE), |rate| Cell::new(format!("{}.{}%", rate / 10, rate % 10)))
 }
 
 /// `path` with a query of the parameters that are not empty.
@@ -57,8 +57,8 @@ where
 {
     let mut table = Table::new(title, &[], []);
     for row in rows {
-        let (heads, cells) = row.into_iter().map(|(head, cell)| (head.to_owned(), cell)).unzip();
-        table.heads = heads;
+        let (headings, cells) = row.into_iter().map(|(heading, cell)| (heading.to_owned(), cell)).unzip();
+        table.headers = headings;
         table.rows.push(cells);
     }
     table

@@ -14,13 +14,13 @@ pub const REPORT_TIMEOUT: Duration = Duration::from_secs(3_600);
 pub const REPORT_RECHECK: Duration = Duration::from_secs(30);
 
 /// Delay between the end of a period and its report, by which time its last calls have mostly ended.
-pub const REPORT_AFTER_MS: u64 = 300_000;
+pub const REPORT_DELAY_MS: u64 = 300_000;
 
 /// Periods that ended longer ago become dead letters, so that a long shutdown does not flood the recipients.
 pub const REPORTS_LATE_MS: u64 = 35 * 86_400_000;
 
 /// Files retained per report, which covers more than a year of daily runs. Older ones are deleted.
-pub const REPORT_FILES_KEPT: usize = 400;
+pub const REPORT_FILES_MAX: usize = 400;
 
 /// Maximum rows per report, bounded by the size of an Excel worksheet. Further rows are omitted.
 pub const REPORT_ROWS_MAX: usize = 1_000_000;
@@ -29,13 +29,13 @@ pub const REPORT_ROWS_MAX: usize = 1_000_000;
 pub const REPORT_MAIL_BYTES: u64 = 20 << 20;
 
 /// Monthly statements generated concurrently; further requests wait. Each reads a month of CDRs.
-pub const STATEMENTS_AT_ONCE: usize = 2;
+pub const CONCURRENT_STATEMENTS: usize = 2;
 
 /// Maximum calls in a statement's drill-down list.
-pub const STATEMENT_CALLS_LISTED: usize = 1_000_000;
+pub const STATEMENT_CALLS_MAX: usize = 1_000_000;
 
 /// HTML reports built concurrently; further requests wait. Each reads all CDRs of its period.
-pub const OVERVIEWS_AT_ONCE: usize = 2;
+pub const CONCURRENT_OVERVIEWS: usize = 2;
 
 /// An HTML report's wait for the reporting database, after which it reads CDRs.
 pub const OVERVIEW_CATCH_UP: Duration = Duration::from_secs(1);

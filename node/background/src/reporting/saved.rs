@@ -53,26 +53,26 @@ pub async fn sections(
     let (t, started) = (translator(language), Instant::now());
     let (mut sections, mut outage) = (Vec::new(), None::<String>);
     for report in reports {
-        let result = if let Some(why) = &outage {
-            Err(why.clone())
+        let result = if let Some(reason) = &outage {
+            Err(reason.clone())
         } else if started.elapsed() > limits::SAVED_REPORTS_BUDGET {
             Err(t("the reports above used up the page's time limit", "前面的报表已用完本页的时限").to_owned())
         } else {
             let job = report.job(context, viewer.clone(), period);
-            context.run_sql(job, QueryKind::Saved, false).await.map_err(|ApiError(fault)| {
-                let why = format!("{} ({})", fault.what, fault.code);
+            context.run_sql(job, QueryKind::Saved, false).await.map_err(|ApiError(error)| {
+                let reason = format!("{} ({})", error.what, error.code);
                 // The other reports would only wait for the same error.
-                if ![code::QUERY_INVALID, code::QUERY_LIMIT].contains(&&*fault.code) {
-                    outage = Some(why.clone());
+                if ![code::QUERY_INVALID, code::QUERY_LIMIT].contains(&&*error.code) {
+                    outage = Some(reason.clone());
                 }
-                why
+                reason
             })
         };
         sections.push(match result {
             Ok(result) => report.section(&result, language, limits::SAVED_ROWS_SHOWN),
-            Err(why) => Section {
+            Err(reason) => Section {
                 title: report.title(language).to_owned(),
-                note: format!("{}{why}", t("This report failed: ", "报表生成失败：")),
+                note: format!("{}{reason}", t("This report failed: ", "报表生成失败：")),
                 ..Section::default()
             },
         });
@@ -114,12 +114,12 @@ impl SavedReport<'_> {
             notes.push(format!("{}{} / {count}", t("Rows charted: ", "图表行数："), limits::SAVED_ROWS_SHOWN));
         }
         let headings: Vec<String> = result.columns.iter().map(|name| heading(name)).collect();
-        let heads: Vec<&str> = headings.iter().map(String::as_str).collect();
+        let heading_refs: Vec<&str> = headings.iter().map(String::as_str).collect();
         let rows = cells(result, rows_max).into_iter().map(|row| row.into_iter().map(Cell::new).collect());
         let table = Table {
-            text_columns: numeric_columns(result).next().unwrap_or(heads.len()),
+            text_columns: numeric_columns(result).next().unwrap_or(heading_refs.len()),
             is_collapsed: chart.is_some() && count > EXPANDED_ROWS_MAX,
-            ..Table::new(title, &heads, rows)
+            ..Table::new(title, &heading_refs, rows)
         };
         Section {
             title: title.to_owned(),
@@ -155,7 +155,7 @@ impl SavedReport<'_> {
 
 /// Turns `average_wait_s` into `Average wait (s)`. A name that is not in snake case is unchanged.
 fn heading(column: &str) -> String {
-    if !column.chars().all(|letter| matches!(letter, 'a'..='z' | '0'..='9' | '_')) {
+    if !column.chars().all(|c| matches!(c, 'a'..='z' | '0'..='9' | '_')) {
         return column.to_owned();
     }
     let words = column.split('_').enumerate().map(|(index, word)| match word {

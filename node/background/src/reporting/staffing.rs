@@ -13,18 +13,18 @@ use strowger_service::security::access_scope::AccessScope;
 
 /// Reads the intervals of each subject that `predicate` selects, one subject at a time, so that the query limit does
 /// not cap the number of agents. Outcomes are not read.
-pub(crate) fn each_interval(
+pub(crate) fn for_each_interval(
     context: &NodeContext,
-    wanted: &IntervalSelection,
+    selection: &IntervalSelection,
     scope: &dyn Visibility,
-    is_wanted: impl Fn(&str) -> bool,
-    mut take: impl FnMut(CallStats),
+    predicate: impl Fn(&str) -> bool,
+    mut visit: impl FnMut(CallStats),
 ) -> Result<(), String> {
     let (rows, now) = (context.cluster.rows(), context.now());
-    let sources = statistics::sources(&context.state.read(), wanted, now, scope);
-    for source in sources.into_iter().filter(|source| is_wanted(source.name())) {
-        let list = statistics::intervals(&*rows, vec![source.without_outcomes()], wanted);
-        list.map_err(|why| why.to_string())?.into_iter().for_each(&mut take);
+    let sources = statistics::sources(&context.state.read(), selection, now, scope);
+    for source in sources.into_iter().filter(|source| predicate(source.name())) {
+        let list = statistics::intervals(&*rows, vec![source.without_outcomes()], selection);
+        list.map_err(|error| error.to_string())?.into_iter().for_each(&mut visit);
     }
     Ok(())
 }
@@ -45,17 +45,17 @@ pub(crate) fn add_agent_time(sum: &mut CallStats, agent: &CallStats) {
 /// Completes queue intervals with the time of their members.
 pub(crate) fn fill_queues(
     context: &NodeContext,
-    wanted: &IntervalSelection,
+    selection: &IntervalSelection,
     scope: &AccessScope,
     list: &mut [CallStats],
 ) -> Result<(), String> {
     let Ok(site) = context.site() else {
         return Ok(());
     };
-    let keyed = list.iter_mut().map(|one| ((one.name.clone(), one.from_at.clone()), one));
+    let keyed = list.iter_mut().map(|stats| ((stats.name.clone(), stats.from_at.clone()), stats));
     let mut queues: BTreeMap<_, _> = keyed.collect();
-    let agents = IntervalSelection { of: StatsGrouping::Agent, name: None, ..wanted.clone() };
-    each_interval(
+    let agents = IntervalSelection { of: StatsGrouping::Agent, name: None, ..selection.clone() };
+    for_each_interval(
         context,
         &agents,
         scope,

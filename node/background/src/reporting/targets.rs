@@ -40,32 +40,32 @@ struct Notice {
     subject: String,
     alarm: Finding,
     to: Vec<String>,
-    sent: TargetChange,
+    on_sent: TargetChange,
 }
 
 /// Runs until the node stops.
 pub async fn run(context: Arc<NodeContext>, mail: Option<MailConfig>) {
-    let (way, mut mail_at) = (mail.as_ref().and_then(SmtpSender::from_config), Instant::now());
+    let (sender, mut mail_at) = (mail.as_ref().and_then(SmtpSender::from_config), Instant::now());
     context.until_configured(|site| !site.targets.is_empty()).await;
     loop {
-        let (now, seen) = (context.confirmed_now(), revision(&context.state.read()));
+        let (now, last_revision) = (context.confirmed_now(), revision(&context.state.read()));
         let meter = TargetMeter::new(&context.state.read(), now);
         let mut failure = None;
         if let Some(meter) = meter.filter(|_| context.cluster.is_caught_up_leader()) {
             let site = Arc::clone(&meter.site);
-            check(&context, meter, now).await;
+            check_targets(&context, meter, now).await;
             if Instant::now() >= mail_at {
-                failure = notify(&context, &site, way.as_ref()).await.err();
+                failure = notify(&context, &site, sender.as_ref()).await.err();
             }
         }
         if let Some(what) = failure {
             mail_at = Instant::now() + MAIL_RETRY;
             let next = "check the mail server in the node file, and the target's `email`";
-            context.conditions.warning(code::OWNER_NOT_MAILED, "", what, next);
+            context.alarms.warning(code::OWNER_NOT_MAILED, "", what, next);
         } else if Instant::now() >= mail_at {
-            context.conditions.clear(code::OWNER_NOT_MAILED, "");
+            context.alarms.clear(code::OWNER_NOT_MAILED, "");
         }
-        let _ = tokio::time::timeout(TICK, context.until(|state| revision(state) != seen)).await;
+        let _ = tokio::time::timeout(TICK, context.until(|state| revision(state) != last_revision)).await;
     }
 }
 
@@ -75,7 +75,7 @@ fn revision(state: &State) -> (u64, usize) {
 }
 
 /// Commits the unchecked days in order. The next round resumes after a failure.
-async fn check(context: &NodeContext, mut meter: TargetMeter, now: TimeMs) -> Option<()> {
+async fn check_targets(context: &NodeContext, mut meter: TargetMeter, now: TimeMs) -> Option<()> {
     let (site, today) = (Arc::clone(&meter.site), day_start(now.before(SETTLE_MS), &meter.zone));
     for (name, spec) in &site.targets {
         let key = (site.tenant.clone(), name.clone());
@@ -104,28 +104,28 @@ async fn propose(context: &NodeContext, site: &Site, name: &str, change: TargetC
 }
 
 /// Tries every notice, so that one rejected address does not block the others.
-async fn notify(context: &NodeContext, site: &Site, way: Option<&SmtpSender>) -> Result<(), String> {
+async fn notify(context: &NodeContext, site: &Site, sender: Option<&SmtpSender>) -> Result<(), String> {
     let due = notices(&context.state.read(), site);
     let mut result = Ok(());
-    for Notice { subject, alarm, to, sent } in due {
+    for Notice { subject, alarm, to, on_sent } in due {
         let id = blake3::hash(format!("{} {subject} {:?}", site.tenant, alarm.since).as_bytes());
-        let letter = OutboundEmail {
+        let email = OutboundEmail {
             to: &to,
             id: format!("target.{}", id.to_hex()),
             subject,
             text: format!("{}: {}\n\nAction for {}\n", alarm.code, alarm.what, alarm.next),
         };
-        let delivery = match way {
+        let delivery = match sender {
             _ if to.is_empty() => Ok(()),
-            Some(way) => way.send(letter, Vec::new()).await,
+            Some(sender) => sender.send(email, Vec::new()).await,
             None => Err(Failure::provider("no mail server is configured")),
         };
-        if let Err(why) = &delivery {
-            let why = why.redacted();
-            result = Err(format!("cannot e-mail the owner about {}: {why}", alarm.about));
+        if let Err(reason) = &delivery {
+            let reason = reason.redacted();
+            result = Err(format!("cannot e-mail the owner about {}: {reason}", alarm.about));
         }
         if delivery.as_ref().err().is_none_or(is_partial) {
-            propose(context, site, &alarm.about, sent).await;
+            propose(context, site, &alarm.about, on_sent).await;
         }
     }
     result
@@ -140,16 +140,16 @@ fn notices(state: &State, site: &Site) -> Vec<Notice> {
             subject: format!("Target {} breached on {}", row.name, row.check.day),
             alarm: breach_finding(site, row)?,
             to: site.targets.get(&row.name)?.email.clone(),
-            sent: TargetChange::BreachMailed,
+            on_sent: TargetChange::BreachMailed,
         })
     });
     let rollbacks = state.canaries.values().filter_map(|row| {
-        let target = row.rollback.as_ref().filter(|one| one.is_mail_due)?.target.as_ref()?;
+        let target = row.rollback.as_ref().filter(|rollback| rollback.is_mail_due)?.target.as_ref()?;
         Some(Notice {
             subject: format!("Canary {} rolled back", row.name),
             alarm: rollback_finding(site, row)?,
             to: site.targets.get(target)?.email.clone(),
-            sent: TargetChange::RollbackMailed,
+            on_sent: TargetChange::RollbackMailed,
         })
     });
     breaches.chain(rollbacks).collect()

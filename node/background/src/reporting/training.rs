@@ -16,11 +16,11 @@ use strowger_service::view::quality::training_call;
 pub fn calls(
     rows: &dyn RowsRead,
     period: Range<TimeMs>,
-    is_wanted: impl Fn(CallId, &Training) -> bool,
+    predicate: impl Fn(CallId, &Training) -> bool,
 ) -> Vec<api::TrainingCall> {
     let mut calls: Vec<_> = scan_all(rows, Table::Training, Vec::new(), None)
         .filter_map(|(_, value)| decode_row::<TrainingRow>(&value))
-        .filter(|row| period.contains(&row.started_at) && is_wanted(row.call, &row.training))
+        .filter(|row| period.contains(&row.started_at) && predicate(row.call, &row.training))
         .map(|row| training_call(rows, row))
         .collect();
     calls.reverse();
@@ -31,17 +31,17 @@ pub fn calls(
 pub fn totals(calls: &[api::TrainingCall]) -> Vec<api::TrainingTotals> {
     let mut agents = BTreeMap::<&str, (api::TrainingTotals, u64)>::new();
     for call in calls {
-        let (line, scores) = agents.entry(call.agent.as_str()).or_default();
-        line.calls += u64::from(call.recording.is_some());
-        line.missed += u64::from(call.recording.is_none());
-        line.duration_ms += call.duration_ms;
-        line.scored += u64::from(call.score_permille.is_some());
-        *scores += call.score_permille.unwrap_or(0);
+        let (totals, score_sum) = agents.entry(call.agent.as_str()).or_default();
+        totals.calls += u64::from(call.recording.is_some());
+        totals.missed += u64::from(call.recording.is_none());
+        totals.duration_ms += call.duration_ms;
+        totals.scored += u64::from(call.score_permille.is_some());
+        *score_sum += call.score_permille.unwrap_or(0);
     }
-    let lines = agents.into_iter().map(|(agent, (line, scores))| api::TrainingTotals {
+    let lines = agents.into_iter().map(|(agent, (totals, score_sum))| api::TrainingTotals {
         agent: agent.to_owned(),
-        score_permille: (scores + line.scored / 2).checked_div(line.scored),
-        ..line
+        score_permille: (score_sum + totals.scored / 2).checked_div(totals.scored),
+        ..totals
     });
     lines.collect()
 }

@@ -23,8 +23,8 @@ impl Endpoint {
     /// Builds the HTTP client and decrypts the endpoint's API key.
     pub fn new(context: &NodeContext, site: &Site, name: &str) -> Result<Self, String> {
         let spec = site.transcription.get(name).ok_or("it is no longer configured")?;
-        let authorities = http_client::parse_ca_certificates(spec.authorities.as_deref().unwrap_or_default())?;
-        let destinations = if spec.inside { Destinations::Any } else { Destinations::Public };
+        let authorities = http_client::parse_ca_certificates(spec.ca_certs.as_deref().unwrap_or_default())?;
+        let destinations = if spec.allow_private { Destinations::Any } else { Destinations::Public };
         let mut client = Client::new(&authorities, destinations);
         client.authenticate(context.credential(&site.tenant, format!("transcription:{name}")));
         let token = context.vault.host_secret(&*context.cluster.rows(), site, &TranscriptionSpec::secret(name));
@@ -44,7 +44,7 @@ impl Endpoint {
         let mut response = self.client.send_bytes(&self.spec.url, header.as_slice(), body, limits::REQUEST_TIMEOUT)?;
         let status = response.status().as_u16();
         let body = response.body_mut().with_config().limit(limits::RESPONSE_BYTES).read_to_vec();
-        let body = body.map_err(|why| Failure::unknown_outcome(http_client::describe_error(&why)))?;
+        let body = body.map_err(|error| Failure::unknown_outcome(http_client::describe_error(&error)))?;
         let json = http_client::parse_json(&body).unwrap_or_default();
         if let (200, Some(text)) = (status, json["text"].as_str())
             && json["error"].is_null()
@@ -91,6 +91,6 @@ impl Endpoint {
 pub fn without_annotations(text: &str) -> String {
     let is_annotation = |line: &str| line.starts_with(['[', '(']) && line.find([']', ')']) == Some(line.len() - 1);
     let lines = text.lines().filter(|line| !is_annotation(line.trim()));
-    let words = lines.flat_map(|line| line.split(|letter: char| letter.is_whitespace() || letter.is_control()));
+    let words = lines.flat_map(|line| line.split(|c: char| c.is_whitespace() || c.is_control()));
     words.filter(|word| !word.is_empty()).collect::<Vec<_>>().join(" ")
 }

@@ -30,12 +30,12 @@ pub async fn transcribe(
     site: Arc<Site>,
     endpoint: &Endpoint,
     recording: &RecordingRow,
-    done: &mut Vec<Utterance>,
+    transcribed: &mut Vec<Utterance>,
     attempt: &Attempt,
 ) -> Result<TranscriptChange, Failure> {
     let (catalog, id) = (context.recordings(), recording.id);
-    let layout = catalog.open(id).await.map_err(|why| Failure::temporary(format!("cannot read the archive: {why}")))?;
-    let available: u64 = layout.parts.iter().map(|part| part.samples).sum();
+    let layout = catalog.open(id).await.map_err(|error| Failure::temporary(format!("cannot read the archive: {error}")))?;
+    let available: u64 = layout.chunks.iter().map(|chunk| chunk.samples).sum();
     if available < recording.samples.max(1) {
         let is_lost = recording.key.is_empty() || context.state.read().has_lost_audio(recording);
         return match is_lost || Layout::is_missing_everywhere(&context.cluster, id).await {
@@ -48,25 +48,25 @@ pub async fn transcribe(
     let ms = |frame: usize| (frame * FRAME) as u64 * 1_000 / RATE;
     for (index, (channel, frames)) in audio.utterances().await?.into_iter().enumerate() {
         let (speaker, start_ms, end_ms) = (Speaker::ALL[channel], ms(frames.start), ms(frames.end));
-        if done.get(index).is_some_and(|one| (one.speaker, one.start_ms, one.end_ms) == (speaker, start_ms, end_ms)) {
+        if transcribed.get(index).is_some_and(|utterance| (utterance.speaker, utterance.start_ms, utterance.end_ms) == (speaker, start_ms, end_ms)) {
             continue;
         }
-        done.truncate(index);
+        transcribed.truncate(index);
         let (pcm, endpoint) = (std::mem::take(&mut audio.read(frames).await?[channel]), endpoint.clone());
         let text = blocking(move || endpoint.transcribe(&Clip::from_pcm(pcm).to_wav())).await??;
         if !text.is_empty() {
             attempt.progress();
         }
-        done.push(Utterance { speaker, start_ms, end_ms, text });
-        if done.iter().map(|one| one.text.len()).sum::<usize>() > TRANSCRIPT_BYTES {
+        transcribed.push(Utterance { speaker, start_ms, end_ms, text });
+        if transcribed.iter().map(|utterance| utterance.text.len()).sum::<usize>() > TRANSCRIPT_BYTES {
             return Err(Failure::permanent(format!("the transcript exceeds {} KiB", TRANSCRIPT_BYTES >> 10)));
         }
     }
-    reject_empty(done)?;
-    let mut utterances = done.clone();
-    utterances.retain_mut(|one| {
-        one.text = without_annotations(&one.text);
-        !one.text.is_empty()
+    reject_empty(transcribed)?;
+    let mut utterances = transcribed.clone();
+    utterances.retain_mut(|utterance| {
+        utterance.text = without_annotations(&utterance.text);
+        !utterance.text.is_empty()
     });
     let (digits_min, queues) = (endpoint.spec.mask_digits as usize, recording.queues.clone());
     blocking(move || {
@@ -78,12 +78,12 @@ pub async fn transcribe(
 }
 
 /// A broken engine may answer every request with an empty text.
-fn reject_empty(done: &mut Vec<Utterance>) -> Result<(), Failure> {
-    let speech_ms: u64 = done.iter().map(|one| one.end_ms - one.start_ms).sum();
-    if speech_ms < limits::SPEECH_MIN_MS || done.iter().any(|one| !one.text.is_empty()) {
+fn reject_empty(transcribed: &mut Vec<Utterance>) -> Result<(), Failure> {
+    let speech_ms: u64 = transcribed.iter().map(|utterance| utterance.end_ms - utterance.start_ms).sum();
+    if speech_ms < limits::SPEECH_MIN_MS || transcribed.iter().any(|utterance| !utterance.text.is_empty()) {
         return Ok(());
     }
-    done.clear();
+    transcribed.clear();
     let speech = Duration::from_millis(speech_ms);
     let reason = format!("the engine returned no text for {} s of audio", speech.as_secs());
     // Every retry is billed, so long recordings wait longer.
@@ -91,7 +91,7 @@ fn reject_empty(done: &mut Vec<Utterance>) -> Result<(), Failure> {
 }
 
 async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T, Failure> {
-    tokio::task::spawn_blocking(work).await.map_err(|why| Failure::unclassified(why.to_string()))
+    tokio::task::spawn_blocking(work).await.map_err(|error| Failure::unclassified(error.to_string()))
 }
 
 fn unavailable() -> Failure {
@@ -124,18 +124,18 @@ impl Audio {
 
     /// Both channels. Fails once the recording is deleted, so no further audio leaves the cluster.
     async fn read(&self, frames: Range<usize>) -> Result<[Vec<i16>; 2], Failure> {
-        let wanted = frames.start * FRAME..frames.end * FRAME;
-        let mut channels = [vec![0; wanted.len()], vec![0; wanted.len()]];
-        for part in &self.layout.parts {
-            let first = offset(part.begins);
-            if first >= wanted.end || first + offset(part.samples) <= wanted.start {
+        let range = frames.start * FRAME..frames.end * FRAME;
+        let mut channels = [vec![0; range.len()], vec![0; range.len()]];
+        for chunk in &self.layout.chunks {
+            let first = offset(chunk.offset);
+            if first >= range.end || first + offset(chunk.samples) <= range.start {
                 continue;
             }
-            let interleaved = self.layout.audio(part, &self.catalog, self.id).await.ok_or_else(unavailable)?;
+            let interleaved = self.layout.audio(chunk, &self.catalog, self.id).await.ok_or_else(unavailable)?;
             for (index, byte) in interleaved.into_iter().enumerate() {
                 let at = first + index / 2;
-                if wanted.contains(&at) {
-                    channels[index % 2][at - wanted.start] = RecordingChunk::decode_sample(byte);
+                if range.contains(&at) {
+                    channels[index % 2][at - range.start] = RecordingChunk::decode_sample(byte);
                 }
             }
             tokio::task::yield_now().await;

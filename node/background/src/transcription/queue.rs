@@ -25,14 +25,14 @@ const REMEDY: &str = "check the engine and [[transcription]] in the site file";
 
 /// Transcribes queued recordings while this node leads.
 pub async fn run(context: Arc<NodeContext>) {
-    let open = |context, (name, spec): (String, TranscriptionSpec)| TranscriptionQueue {
+    let open_queue = |context, (name, spec): (String, TranscriptionSpec)| TranscriptionQueue {
         context,
         name,
         concurrency: spec.concurrency as usize,
         partial: Mutex::default(),
         busy_since: Mutex::default(),
     };
-    crate::jobs::run_on_leader(context, endpoints, open).await;
+    crate::jobs::run_on_leader(context, endpoints, open_queue).await;
 }
 
 fn endpoints(context: &NodeContext) -> Vec<(String, TranscriptionSpec)> {
@@ -86,8 +86,8 @@ impl Queue for TranscriptionQueue {
         let site = self.site(&recording)?;
         let endpoint = Endpoint::new(&self.context, &site, &self.name).map_err(Failure::provider)?;
         let partial = Arc::clone(self.partial.lock().entry(job.item.clone()).or_default());
-        let mut done = partial.lock().await;
-        let change = transcribe(&self.context, site, &endpoint, &recording, &mut done, attempt).await;
+        let mut transcribed = partial.lock().await;
+        let change = transcribe(&self.context, site, &endpoint, &recording, &mut transcribed, attempt).await;
         // The transcript of a subject who was erased meanwhile must not enter the log.
         if self.pending(job).is_none() {
             return Ok(Outcome::Obsolete);
@@ -97,7 +97,7 @@ impl Queue for TranscriptionQueue {
         }
         self.check_backlog();
         // Silence does not show that the engine works.
-        Ok(match done.iter().all(|one| one.text.is_empty()) {
+        Ok(match transcribed.iter().all(|utterance| utterance.text.is_empty()) {
             true => Outcome::Obsolete,
             false => Outcome::Delivered,
         })
@@ -136,13 +136,13 @@ impl TranscriptionQueue {
     fn check_backlog(&self) {
         if self.busy_since.lock().get_or_insert_with(Instant::now).elapsed() > limits::BACKLOG_ALARM {
             let what = format!("transcription {}: recordings arrive faster than they are transcribed", self.name);
-            self.context.conditions.warning(code::TRANSCRIPTION, self.backlog_key(), what, REMEDY);
+            self.context.alarms.warning(code::TRANSCRIPTION, self.backlog_key(), what, REMEDY);
         }
     }
 
     fn clear_backlog(&self) {
         if self.busy_since.lock().take().is_some() {
-            self.context.conditions.clear(code::TRANSCRIPTION, &self.backlog_key());
+            self.context.alarms.clear(code::TRANSCRIPTION, &self.backlog_key());
         }
     }
 

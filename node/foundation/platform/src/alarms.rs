@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 use strowger_actors::command_client::CommandClient;
 use strowger_model::command::Command;
 use strowger_model::ids::NodeId;
-use strowger_model::limits::CONDITIONS_MAX;
+use strowger_model::limits::NODE_ALARMS_MAX;
 use strowger_model::operations::condition::NodeAlarm;
 pub use strowger_model::operations::condition::Severity;
 use strowger_model::time::TimeMs;
@@ -22,16 +22,16 @@ pub use crate::clock::wall;
 use crate::fault::code;
 
 /// Minimum time between reports, so that a flapping alarm does not flood the log.
-const PAUSE: Duration = Duration::from_secs(2);
+const REPORT_INTERVAL: Duration = Duration::from_secs(2);
 /// Minimum time before reporting a text-only change, such as the free space on a disk.
-const REWORDED: Duration = Duration::from_secs(30);
+const TEXT_UPDATE_INTERVAL: Duration = Duration::from_secs(30);
 /// How often the alarms are reconciled with the replicated state, in case a report was lost.
-const LOOK: Duration = Duration::from_secs(5);
-const PROPOSE: Duration = Duration::from_secs(2);
+const RECONCILE_INTERVAL: Duration = Duration::from_secs(5);
+const PROPOSE_TIMEOUT: Duration = Duration::from_secs(2);
 /// Maximum number of active alarms; further ones are dropped.
-const HELD_MAX: usize = 1_024;
+const ACTIVE_MAX: usize = 1_024;
 
-type Held = BTreeMap<(&'static str, String), NodeAlarm>;
+type AlarmMap = BTreeMap<(&'static str, String), NodeAlarm>;
 
 /// The active alarms of this node. Cheap to clone; clones share their state.
 #[derive(Clone, Default)]
@@ -39,7 +39,7 @@ pub struct NodeAlarms(Arc<Inner>);
 
 #[derive(Default)]
 struct Inner {
-    held: Mutex<Held>,
+    active: Mutex<AlarmMap>,
     changed: Notify,
 }
 
@@ -55,7 +55,7 @@ impl NodeAlarms {
         next: impl Into<String>,
     ) {
         let key = key.into();
-        let mut condition = NodeAlarm {
+        let mut alarm = NodeAlarm {
             code: code.to_owned(),
             key: key.clone(),
             severity,
@@ -64,26 +64,26 @@ impl NodeAlarms {
             since: wall(),
         }
         .truncated();
-        let mut held = self.0.held.lock();
-        let place = (code, key);
-        match held.get(&place) {
-            Some(known) => {
-                condition.since = known.since;
-                if *known == condition {
+        let mut active = self.0.active.lock();
+        let id = (code, key);
+        match active.get(&id) {
+            Some(existing) => {
+                alarm.since = existing.since;
+                if *existing == alarm {
                     return;
                 }
             }
-            None if held.len() >= HELD_MAX => return,
+            None if active.len() >= ACTIVE_MAX => return,
             None => {
-                let (key, what) = (&condition.key, &condition.what);
+                let (key, what) = (&alarm.key, &alarm.what);
                 match severity {
                     Severity::Warning => tracing::warn!(code, key, what, "alarm"),
                     Severity::Critical => tracing::error!(code, key, what, "alarm"),
                 }
             }
         }
-        held.insert(place, condition);
-        drop(held);
+        active.insert(id, alarm);
+        drop(active);
         self.0.changed.notify_one();
     }
 
@@ -110,7 +110,7 @@ impl NodeAlarms {
     }
 
     pub fn clear(&self, code: &'static str, key: &str) {
-        if self.0.held.lock().remove(&(code, key.to_owned())).is_some() {
+        if self.0.active.lock().remove(&(code, key.to_owned())).is_some() {
             tracing::info!(code, key, "alarm cleared");
             self.0.changed.notify_one();
         }
@@ -118,29 +118,29 @@ impl NodeAlarms {
 
     /// The active alarms, most severe first, up to the number that a node may report.
     pub fn list(&self) -> Vec<NodeAlarm> {
-        let mut list: Vec<NodeAlarm> = self.0.held.lock().values().cloned().collect();
-        list.sort_by_key(|one| (std::cmp::Reverse(one.severity), one.since));
+        let mut list: Vec<NodeAlarm> = self.0.active.lock().values().cloned().collect();
+        list.sort_by_key(|alarm| (std::cmp::Reverse(alarm.severity), alarm.since));
         // Round-robin over codes, so that one cannot crowd out the others.
         let (mut counts, mut ranked) = (BTreeMap::<String, usize>::new(), Vec::new());
-        for (position, one) in list.into_iter().enumerate() {
-            let turn = counts.entry(one.code.clone()).or_default();
-            *turn += 1;
-            ranked.push((*turn, position, one));
+        for (position, alarm) in list.into_iter().enumerate() {
+            let rank = counts.entry(alarm.code.clone()).or_default();
+            *rank += 1;
+            ranked.push((*rank, position, alarm));
         }
-        ranked.sort_by_key(|(turn, ..)| *turn);
-        ranked.truncate(CONDITIONS_MAX);
+        ranked.sort_by_key(|(rank, ..)| *rank);
+        ranked.truncate(NODE_ALARMS_MAX);
         ranked.sort_by_key(|(_, position, _)| *position);
-        ranked.into_iter().map(|(.., one)| one).collect()
+        ranked.into_iter().map(|(.., alarm)| alarm).collect()
     }
 }
 
 /// Keeps an alarm raised for each task or actor that has crashed recently.
-pub async fn report_crashes(conditions: NodeAlarms) {
+pub async fn report_crashes(alarms: NodeAlarms) {
     loop {
         let mut recoveries = Vec::new();
         for (name, status) in strowger_supervisor::tasks() {
             let Some(at) = status.recovers_at() else {
-                conditions.clear(code::TASK_CRASHED, &name);
+                alarms.clear(code::TASK_CRASHED, &name);
                 continue;
             };
             recoveries.push(at);
@@ -149,7 +149,7 @@ pub async fn report_crashes(conditions: NodeAlarms) {
                 false => (Severity::Warning, format!("task {name} crashed and was restarted")),
             };
             let next = "report the panic in the node's log; if it recurs, drain and restart the node";
-            conditions.raise(code::TASK_CRASHED, name, severity, what, next);
+            alarms.raise(code::TASK_CRASHED, name, severity, what, next);
         }
         let crashed = strowger_supervisor::crashed();
         match recoveries.into_iter().min() {
@@ -163,56 +163,56 @@ pub async fn report_crashes(conditions: NodeAlarms) {
 enum Difference {
     None,
     /// Only texts differ.
-    Words,
+    TextOnly,
     /// An alarm was raised or cleared.
-    Things,
+    Alarms,
 }
 
 /// Compares two alarm lists, ignoring timestamps.
-fn difference(ours: &[NodeAlarm], told: &[NodeAlarm]) -> Difference {
-    let timeless = |one: &NodeAlarm| NodeAlarm { since: TimeMs(0), ..one.clone() };
-    let all = |is: &dyn Fn(&NodeAlarm, &NodeAlarm) -> bool| {
-        let mut ours = ours.iter();
-        ours.all(|one| told.iter().any(|it| is(one, it)))
+fn difference(local: &[NodeAlarm], reported: &[NodeAlarm]) -> Difference {
+    let without_time = |alarm: &NodeAlarm| NodeAlarm { since: TimeMs(0), ..alarm.clone() };
+    let all_match = |predicate: &dyn Fn(&NodeAlarm, &NodeAlarm) -> bool| {
+        let mut local = local.iter();
+        local.all(|alarm| reported.iter().any(|other| predicate(alarm, other)))
     };
-    if ours.len() != told.len() || !all(&NodeAlarm::has_same_key) {
-        Difference::Things
-    } else if all(&|one, it| timeless(one) == timeless(it)) {
+    if local.len() != reported.len() || !all_match(&NodeAlarm::has_same_key) {
+        Difference::Alarms
+    } else if all_match(&|alarm, other| without_time(alarm) == without_time(other)) {
         Difference::None
     } else {
-        Difference::Words
+        Difference::TextOnly
     }
 }
 
 /// Replicates this node's alarms to the other nodes. Never returns.
 pub async fn run(
-    conditions: NodeAlarms,
+    alarms: NodeAlarms,
     commands: CommandClient,
     state: SharedState,
     (node, incarnation): (NodeId, u64),
 ) {
-    let mut last = Instant::now();
+    let mut last_report = Instant::now();
     loop {
-        let _ = tokio::time::timeout(LOOK, conditions.0.changed.notified()).await;
-        let list = conditions.list();
-        let is_new = {
+        let _ = tokio::time::timeout(RECONCILE_INTERVAL, alarms.0.changed.notified()).await;
+        let list = alarms.list();
+        let should_report = {
             let state = state.read();
             let row = state.nodes.get(&node);
             let row = row.filter(|row| row.up && row.incarnation == incarnation);
-            row.is_some_and(|row| match difference(&list, &row.conditions) {
+            row.is_some_and(|row| match difference(&list, &row.alarms) {
                 Difference::None => false,
-                Difference::Words => last.elapsed() >= REWORDED,
-                Difference::Things => true,
+                Difference::TextOnly => last_report.elapsed() >= TEXT_UPDATE_INTERVAL,
+                Difference::Alarms => true,
             })
         };
-        if is_new {
-            last = Instant::now();
-            let command = Command::Conditions { node, incarnation, conditions: list };
+        if should_report {
+            last_report = Instant::now();
+            let command = Command::NodeAlarms { node, incarnation, alarms: list };
             // If it is not committed, the next iteration retries.
-            if let Err(why) = commands.propose(&command, PROPOSE).await {
-                tracing::debug!(%why, "cannot replicate this node's alarms yet");
+            if let Err(reason) = commands.propose(&command, PROPOSE_TIMEOUT).await {
+                tracing::debug!(%reason, "cannot replicate this node's alarms yet");
             }
-            tokio::time::sleep(PAUSE).await;
+            tokio::time::sleep(REPORT_INTERVAL).await;
         }
     }
 }
@@ -222,57 +222,57 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_condition_stands_once_with_its_latest_words_and_first_time() {
-        let conditions = NodeAlarms::default();
+    fn raising_again_updates_text_and_keeps_start_time() {
+        let alarms = NodeAlarms::default();
         let raise = |key: &str, severity, what: &str| {
-            conditions.raise("SW0107", key, severity, what, "look");
+            alarms.raise("SW0107", key, severity, what, "look");
         };
         raise("a", Severity::Warning, "first");
-        let began = conditions.list()[0].since;
+        let started = alarms.list()[0].since;
         raise("a", Severity::Warning, "second");
         raise("b", Severity::Critical, "worse");
-        let list = conditions.list();
-        let words: Vec<&str> = list.iter().map(|one| one.what.as_str()).collect();
-        assert_eq!(words, ["worse", "second"]);
-        assert_eq!(list[1].since, began);
-        conditions.clone().clear("SW0107", "b");
-        conditions.clear("SW0107", "never raised");
-        assert_eq!(conditions.list().len(), 1);
+        let list = alarms.list();
+        let texts: Vec<&str> = list.iter().map(|alarm| alarm.what.as_str()).collect();
+        assert_eq!(texts, ["worse", "second"]);
+        assert_eq!(list[1].since, started);
+        alarms.clone().clear("SW0107", "b");
+        alarms.clear("SW0107", "never raised");
+        assert_eq!(alarms.list().len(), 1);
     }
 
     #[test]
-    fn texts_and_number_are_bounded() {
-        let conditions = NodeAlarms::default();
-        for n in 0..2 * HELD_MAX {
+    fn text_length_and_alarm_count_are_bounded() {
+        let alarms = NodeAlarms::default();
+        for n in 0..2 * ACTIVE_MAX {
             let key = format!("{n}");
-            conditions.raise("SW0107", key, Severity::Warning, "ü".repeat(1_000), "look");
+            alarms.raise("SW0107", key, Severity::Warning, "ü".repeat(1_000), "look");
         }
-        let list = conditions.list();
-        assert_eq!(list.len(), CONDITIONS_MAX);
-        assert!(list.iter().all(|one| one.what.len() <= 256));
-        assert_eq!(conditions.0.held.lock().len(), HELD_MAX);
+        let list = alarms.list();
+        assert_eq!(list.len(), NODE_ALARMS_MAX);
+        assert!(list.iter().all(|alarm| alarm.what.len() <= 256));
+        assert_eq!(alarms.0.active.lock().len(), ACTIVE_MAX);
     }
 
     #[test]
     fn one_code_does_not_crowd_out_others() {
-        let conditions = NodeAlarms::default();
-        for n in 0..CONDITIONS_MAX {
-            conditions.critical("SW0810", n.to_string(), "down", "check");
+        let alarms = NodeAlarms::default();
+        for n in 0..NODE_ALARMS_MAX {
+            alarms.critical("SW0810", n.to_string(), "down", "check");
         }
-        conditions.warning("SW0672", "shop", "down", "check");
-        assert_eq!(conditions.list()[CONDITIONS_MAX - 1].code, "SW0672");
+        alarms.warning("SW0672", "shop", "down", "check");
+        assert_eq!(alarms.list()[NODE_ALARMS_MAX - 1].code, "SW0672");
     }
 
     #[test]
-    fn reported_conditions_are_not_reported_again() {
-        let conditions = NodeAlarms::default();
-        conditions.raise("SW0107", "a", Severity::Warning, "x", "y");
-        let told: Vec<NodeAlarm> =
-            conditions.list().into_iter().map(|one| NodeAlarm { since: TimeMs(5), ..one }).collect();
-        assert_eq!(difference(&conditions.list(), &told), Difference::None);
-        conditions.raise("SW0107", "a", Severity::Warning, "z", "y");
-        assert_eq!(difference(&conditions.list(), &told), Difference::Words);
-        conditions.clear("SW0107", "a");
-        assert_eq!(difference(&conditions.list(), &told), Difference::Things);
+    fn difference_ignores_timestamps_and_classifies_changes() {
+        let alarms = NodeAlarms::default();
+        alarms.raise("SW0107", "a", Severity::Warning, "x", "y");
+        let reported: Vec<NodeAlarm> =
+            alarms.list().into_iter().map(|alarm| NodeAlarm { since: TimeMs(5), ..alarm }).collect();
+        assert_eq!(difference(&alarms.list(), &reported), Difference::None);
+        alarms.raise("SW0107", "a", Severity::Warning, "z", "y");
+        assert_eq!(difference(&alarms.list(), &reported), Difference::TextOnly);
+        alarms.clear("SW0107", "a");
+        assert_eq!(difference(&alarms.list(), &reported), Difference::Alarms);
     }
 }

@@ -18,58 +18,58 @@ const BYTES_MAX: u64 = 256 << 10;
 
 /// Records the result of a backup attempt: the retained backups, including the new one, or the error. The directory of
 /// a node that has never run is left untouched.
-pub fn record_attempt(data: &Path, ended: Result<Vec<RetainedBackup>, &OperatorError>) {
+pub fn record_attempt(data: &Path, result: Result<Vec<RetainedBackup>, &OperatorError>) {
     if !data.join("identity/incarnations").exists() {
         return;
     }
-    let before = read(data);
-    let note = match ended {
-        Ok(kept) => {
-            BackupStatus { taken_at: Some(wall()), failed: None, kept: with_others(kept, before.kept), ..before }
+    let previous = read(data);
+    let status = match result {
+        Ok(retained) => {
+            BackupStatus { taken_at: Some(wall()), failed: None, retained: merge_backups(retained, previous.retained), ..previous }
         }
-        Err(fault) => BackupStatus { failed: Some(FailedBackup { at: wall(), why: fault.what.clone() }), ..before },
+        Err(error) => BackupStatus { failed: Some(FailedBackup { at: wall(), reason: error.what.clone() }), ..previous },
     };
-    replace(data, note);
+    save(data, status);
 }
 
 pub fn record_key_saved(data: &Path) {
     if !data.join("identity/incarnations").exists() {
         return;
     }
-    let note = BackupStatus { key_saved: true, ..read(data) };
-    replace(data, note);
+    let status = BackupStatus { key_saved: true, ..read(data) };
+    save(data, status);
 }
 
-fn replace(data: &Path, note: BackupStatus) {
+fn save(data: &Path, status: BackupStatus) {
     // Truncated, since a longer file could not be read back.
-    if let Err(why) = write(data, &note.truncated()) {
-        eprintln!("cannot record the backup status: {why}");
+    if let Err(reason) = write(data, &status.truncated()) {
+        eprintln!("cannot record the backup status: {reason}");
     }
 }
 
 /// Merges the new backups with earlier ones that still exist. A backup whose parent directory is unreachable is assumed
 /// to exist.
-fn with_others(new: Vec<RetainedBackup>, mut before: Vec<RetainedBackup>) -> Vec<RetainedBackup> {
-    before.retain(|one| {
-        let place = Path::new(&one.place);
-        let is_removed = !place.exists() && place.parent().is_some_and(Path::exists);
-        !is_removed && new.iter().all(|new| new.place != one.place)
+fn merge_backups(new: Vec<RetainedBackup>, mut previous: Vec<RetainedBackup>) -> Vec<RetainedBackup> {
+    previous.retain(|backup| {
+        let path = Path::new(&backup.dir);
+        let is_removed = !path.exists() && path.parent().is_some_and(Path::exists);
+        !is_removed && new.iter().all(|new| new.dir != backup.dir)
     });
-    before.extend(new);
-    before.sort_by_key(|one| one.at);
-    before
+    previous.extend(new);
+    previous.sort_by_key(|backup| backup.at);
+    previous
 }
 
 /// Atomically replaces the file. The daemon can read it even if root wrote it.
-fn write(data: &Path, note: &BackupStatus) -> std::io::Result<()> {
-    let draft = data.join(format!("{FILE}.new"));
+fn write(data: &Path, status: &BackupStatus) -> std::io::Result<()> {
+    let temp_path = data.join(format!("{FILE}.new"));
     // An interrupted attempt may have left it behind. Creating it afresh avoids following a symlink.
-    let _ = std::fs::remove_file(&draft);
-    let mut file = File::create_new(&draft)?;
+    let _ = std::fs::remove_file(&temp_path);
+    let mut file = File::create_new(&temp_path)?;
     // Root's umask might make it unreadable to other users.
     file.set_permissions(Permissions::from_mode(0o644))?;
-    file.write_all(&serde_json::to_vec(note)?)?;
-    std::fs::rename(&draft, data.join(FILE))
+    file.write_all(&serde_json::to_vec(status)?)?;
+    std::fs::rename(&temp_path, data.join(FILE))
 }
 
 /// Reads the status from a data directory. Returns the default if it is missing or unreadable.
@@ -92,9 +92,9 @@ mod tests {
     use crate::fault::code;
 
     #[test]
-    fn failed_attempt_leaves_the_time_of_the_last_backup() {
-        let folder = tempfile::tempdir().expect("temp dir");
-        let data = folder.path();
+    fn failed_attempt_keeps_last_backup_time() {
+        let dir = tempfile::tempdir().expect("temp dir");
+        let data = dir.path();
         record_attempt(data, Ok(Vec::new()));
         assert_eq!(read(data), BackupStatus::default(), "the node has never run");
         std::fs::create_dir_all(data.join("identity/incarnations")).expect("writable");
@@ -103,12 +103,12 @@ mod tests {
         assert!(taken.taken_at.is_some() && taken.failed.is_none());
         assert!(!taken.key_saved);
         record_key_saved(data);
-        let fault = OperatorError::new(code::BACKUP_FAILED, "no room", "make some");
-        record_attempt(data, Err(&fault));
+        let error = OperatorError::new(code::BACKUP_FAILED, "no room", "make some");
+        record_attempt(data, Err(&error));
         let failed = read(data);
         assert_eq!(failed.taken_at, taken.taken_at);
         assert!(failed.key_saved, "key_saved survives later attempts");
-        assert_eq!(failed.failed.expect("failure recorded").why, "no room");
+        assert_eq!(failed.failed.expect("failure recorded").reason, "no room");
         let long = OperatorError::new(code::BACKUP_FAILED, "no room ".repeat(1_000), "make some");
         record_attempt(data, Err(&long));
         assert_eq!(read(data).taken_at, taken.taken_at);
@@ -117,33 +117,33 @@ mod tests {
     }
 
     #[test]
-    fn backup_by_hand_is_told_however_many_follow() {
-        let backup = |at, keep| RetainedBackup { at: TimeMs(at), place: String::new(), keep };
-        let most = strowger_model::limits::BACKUPS_TOLD;
-        let nightly = (2..).take(most).map(|at| backup(at, 60));
+    fn manual_backup_survives_truncation() {
+        let backup = |at, keep| RetainedBackup { at: TimeMs(at), dir: String::new(), keep };
+        let max = strowger_model::limits::BACKUPS_REPORTED;
+        let nightly = (2..).take(max).map(|at| backup(at, 60));
         let all =
-            BackupStatus { kept: std::iter::once(backup(1, 0)).chain(nightly).collect(), ..BackupStatus::default() };
-        let told = all.truncated().kept;
-        assert_eq!(told.len(), most);
-        assert_eq!((told[0].at, told[1].at), (TimeMs(1), TimeMs(3)));
+            BackupStatus { retained: std::iter::once(backup(1, 0)).chain(nightly).collect(), ..BackupStatus::default() };
+        let reported = all.truncated().retained;
+        assert_eq!(reported.len(), max);
+        assert_eq!((reported[0].at, reported[1].at), (TimeMs(1), TimeMs(3)));
     }
 
     #[test]
-    fn removed_backup_is_not_told_any_more() {
-        let folder = tempfile::tempdir().expect("temp dir");
-        let data = folder.path();
+    fn deleted_backup_is_dropped_from_status() {
+        let dir = tempfile::tempdir().expect("temp dir");
+        let data = dir.path();
         std::fs::create_dir_all(data.join("identity/incarnations")).expect("writable");
-        let taken = |name: &str, at: u64| {
-            let place = data.join(name);
-            std::fs::create_dir(&place).expect("created");
-            RetainedBackup { at: TimeMs(at), place: place.display().to_string(), keep: 0 }
+        let create_backup = |name: &str, at: u64| {
+            let path = data.join(name);
+            std::fs::create_dir(&path).expect("created");
+            RetainedBackup { at: TimeMs(at), dir: path.display().to_string(), keep: 0 }
         };
-        let (first, second) = (taken("first", 1), taken("second", 2));
+        let (first, second) = (create_backup("first", 1), create_backup("second", 2));
         record_attempt(data, Ok(vec![second.clone()]));
         record_attempt(data, Ok(vec![first.clone()]));
-        assert_eq!(read(data).kept, [first.clone(), second]);
+        assert_eq!(read(data).retained, [first.clone(), second]);
         std::fs::remove_dir(data.join("second")).expect("removed");
         record_attempt(data, Ok(vec![first.clone()]));
-        assert_eq!(read(data).kept, [first]);
+        assert_eq!(read(data).retained, [first]);
     }
 }

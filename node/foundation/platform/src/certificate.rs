@@ -34,15 +34,15 @@ use crate::fault::code;
 use crate::limits;
 
 /// Issues a certificate for the current [`Source::inputs`], valid for the given range of Unix seconds.
-type Make = dyn Fn(&str, &Range<u64>) -> Result<CertifiedKey, String> + Send + Sync;
+type IssueFn = dyn Fn(&str, &Range<u64>) -> Result<CertifiedKey, String> + Send + Sync;
 
 struct Source {
     /// The protocol name used in alarms.
     protocol: &'static str,
     /// Returns the inputs of the next certificate: its names, or the file metadata. A change triggers immediate
     /// renewal.
-    now: Box<dyn Fn() -> String + Send + Sync>,
-    make: Box<Make>,
+    inputs: Box<dyn Fn() -> String + Send + Sync>,
+    issue: Box<IssueFn>,
     /// A new keyring generation also triggers renewal.
     keyring: Keyring,
     /// Issued by the cluster CA, which third parties rarely trust.
@@ -56,7 +56,7 @@ pub struct Certificate {
     source: Source,
     /// The cluster CA, used until the operator's files first load successfully.
     fallback: Option<Source>,
-    served: Mutex<Served>,
+    active: Mutex<ActiveCertificate>,
     /// The public DNS name and the certificate installed for it.
     public: Mutex<Option<(String, Arc<CertifiedKey>)>>,
 }
@@ -69,12 +69,12 @@ pub struct Certificates {
     pub sip: Option<Arc<Certificate>>,
 }
 
-struct Served {
+struct ActiveCertificate {
     key: Arc<CertifiedKey>,
-    made_of: String,
+    inputs: String,
     generation: u64,
-    made: TimeMs,
-    ends: TimeMs,
+    issued_at: TimeMs,
+    expires_at: TimeMs,
     is_private: bool,
 }
 
@@ -91,8 +91,8 @@ impl ResolvesServerCert for Certificate {
         {
             return Some(Arc::clone(key));
         }
-        self.follow_names();
-        Some(Arc::clone(&self.served.lock().key))
+        self.refresh_names();
+        Some(Arc::clone(&self.active.lock().key))
     }
 }
 
@@ -100,11 +100,11 @@ impl ResolvesServerCert for Certificate {
 /// that list that CA as acceptable, because others would abort the handshake.
 impl ResolvesClientCert for Certificate {
     fn resolve(&self, authorities: &[&[u8]], _schemes: &[SignatureScheme]) -> Option<Arc<CertifiedKey>> {
-        self.follow_names();
-        let served = self.served.lock();
-        let is_known = || authorities.iter().any(|name| is_issuer(&served.key, name));
-        let is_shown = !served.is_private || is_known();
-        is_shown.then(|| Arc::clone(&served.key))
+        self.refresh_names();
+        let active = self.active.lock();
+        let is_trusted = || authorities.iter().any(|name| is_issuer(&active.key, name));
+        let should_present = !active.is_private || is_trusted();
+        should_present.then(|| Arc::clone(&active.key))
     }
 
     fn has_certs(&self) -> bool {
@@ -120,8 +120,8 @@ impl Certificate {
         let keyring: Keyring = keyring.into();
         let source = Source {
             protocol: "HTTPS",
-            now: Box::new(move || names.clone()),
-            make: by_cluster(keyring.clone(), SanFormat::Usual),
+            inputs: Box::new(move || names.clone()),
+            issue: cluster_issuer(keyring.clone(), SanFormat::Standard),
             keyring,
             is_private: true,
             next: "restart this node when it has no calls",
@@ -139,39 +139,39 @@ impl Certificate {
     ) -> Result<Arc<Self>, String> {
         const PROTOCOL: &str = "SIP over TLS";
         let keyring: Keyring = keyring.into();
-        let ours = Source {
+        let ca_source = Source {
             protocol: PROTOCOL,
-            now: Box::new(names),
-            make: by_cluster(keyring.clone(), SanFormat::AlsoAsNames),
+            inputs: Box::new(names),
+            issue: cluster_issuer(keyring.clone(), SanFormat::AlsoAsDnsNames),
             keyring: keyring.clone(),
             is_private: true,
             next: "restart this node when it has no calls",
         };
         let Some(tls) = tls else {
-            return Self::new(ours, wall()).map(Arc::new);
+            return Self::new(ca_source, wall()).map(Arc::new);
         };
-        let changed = tls.clone();
-        let theirs = Source {
+        let files = tls.clone();
+        let file_source = Source {
             protocol: PROTOCOL,
-            now: Box::new(move || state_of(&changed)),
-            make: Box::new(move |_, _| read(&tls)),
+            inputs: Box::new(move || files_version(&files)),
+            issue: Box::new(move |_, _| load_files(&tls)),
             keyring,
             is_private: false,
             next: "check the files set under [tls] in the node file",
         };
         // The first check finds that the fallback's inputs differ, and reports why the files failed to load.
-        let served = serve(&theirs, wall()).or_else(|_| serve(&ours, wall()))?;
+        let active = obtain(&file_source, wall()).or_else(|_| obtain(&ca_source, wall()))?;
         Ok(Arc::new(Self {
-            source: theirs,
-            fallback: Some(ours),
-            served: Mutex::new(served),
+            source: file_source,
+            fallback: Some(ca_source),
+            active: Mutex::new(active),
             public: Mutex::default(),
         }))
     }
 
     fn new(source: Source, now: TimeMs) -> Result<Self, String> {
-        let served = Mutex::new(serve(&source, now)?);
-        Ok(Self { source, fallback: None, served, public: Mutex::default() })
+        let active = Mutex::new(obtain(&source, now)?);
+        Ok(Self { source, fallback: None, active, public: Mutex::default() })
     }
 
     /// Sets the certificate for clients that request the public DNS name by SNI. Others are unaffected.
@@ -180,36 +180,36 @@ impl Certificate {
     }
 
     pub fn expires_at(&self) -> TimeMs {
-        self.served.lock().ends
+        self.active.lock().expires_at
     }
 
     /// Runs the renewal loop. A failed renewal raises an alarm and is retried.
-    pub async fn run_renewal(self: Arc<Self>, conditions: NodeAlarms) {
+    pub async fn run_renewal(self: Arc<Self>, alarms: NodeAlarms) {
         let keyring = &self.source.keyring;
         let mut generation = keyring.generation();
         loop {
-            let _ = tokio::time::timeout(limits::CERTIFICATE_LOOK, keyring.changed_since(generation)).await;
+            let _ = tokio::time::timeout(limits::CERTIFICATE_CHECK_INTERVAL, keyring.changed_since(generation)).await;
             generation = keyring.generation();
-            self.look(wall(), &conditions);
+            self.check(wall(), &alarms);
         }
     }
 
-    fn look(&self, now: TimeMs, conditions: &NodeAlarms) {
+    fn check(&self, now: TimeMs, alarms: &NodeAlarms) {
         let protocol = self.source.protocol;
-        if let Err(why) = self.renew(now) {
+        if let Err(reason) = self.renew(now) {
             let action = if self.source.is_private { "renewed" } else { "loaded" };
-            return self.tell(now, conditions, &format!("cannot be {action}: {why}"));
+            return self.raise_alarm(now, alarms, &format!("cannot be {action}: {reason}"));
         }
-        if self.expires_at().since(now) < limits::CERTIFICATE_ENDS_MS {
-            self.tell(now, conditions, "has not been renewed yet");
+        if self.expires_at().since(now) < limits::CERTIFICATE_EXPIRY_WARNING_MS {
+            self.raise_alarm(now, alarms, "has not been renewed yet");
         } else {
-            conditions.clear(code::CERTIFICATE, protocol);
+            alarms.clear(code::CERTIFICATE, protocol);
         }
     }
 
     /// Renews the certificate if it is due.
     fn renew(&self, now: TimeMs) -> Result<(), String> {
-        let is_private = self.served.lock().is_private;
+        let is_private = self.active.lock().is_private;
         if let Some(fallback) = self.fallback.as_ref().filter(|_| is_private) {
             self.renew_from(fallback, now)?;
         }
@@ -217,10 +217,10 @@ impl Certificate {
     }
 
     fn renew_from(&self, source: &Source, now: TimeMs) -> Result<(), String> {
-        if self.is_to_be_replaced(source, now) {
-            let served = serve(source, now)?;
-            let until = served.ends;
-            *self.served.lock() = served;
+        if self.needs_renewal(source, now) {
+            let active = obtain(source, now)?;
+            let until = active.expires_at;
+            *self.active.lock() = active;
             let protocol = self.source.protocol;
             tracing::info!(%until, "loaded a new certificate for {protocol}");
         }
@@ -229,108 +229,108 @@ impl Certificate {
 
     /// Called for each connection, because a phone that connects by a newly added name would reject a certificate
     /// without it. Files are left to the periodic check, since reading them could block.
-    fn follow_names(&self) {
+    fn refresh_names(&self) {
         if self.source.is_private {
             // On failure the active certificate stays in use, and the next check reports the error.
             let _ = self.renew(wall());
         }
     }
 
-    fn is_to_be_replaced(&self, source: &Source, now: TimeMs) -> bool {
-        let made_of = (source.now)();
-        let served = self.served.lock();
-        let was_set_back = served.made.since(now) >= limits::CERTIFICATE_BEFORE_MS / 2;
-        let is_old = now.since(served.made) >= limits::CERTIFICATE_RENEWAL_MS;
-        is_old || was_set_back || served.made_of != made_of || served.generation != source.keyring.generation()
+    fn needs_renewal(&self, source: &Source, now: TimeMs) -> bool {
+        let inputs = (source.inputs)();
+        let active = self.active.lock();
+        let clock_went_back = active.issued_at.since(now) >= limits::CERTIFICATE_BACKDATE_MS / 2;
+        let is_old = now.since(active.issued_at) >= limits::CERTIFICATE_RENEWAL_MS;
+        is_old || clock_went_back || active.inputs != inputs || active.generation != source.keyring.generation()
     }
 
-    fn tell(&self, now: TimeMs, conditions: &NodeAlarms, why: &str) {
-        let (ends, protocol) = (self.expires_at(), self.source.protocol);
+    fn raise_alarm(&self, now: TimeMs, alarms: &NodeAlarms, reason: &str) {
+        let (expires_at, protocol) = (self.expires_at(), self.source.protocol);
         let severity =
-            if ends.since(now) < limits::CERTIFICATE_RENEWAL_MS { Severity::Critical } else { Severity::Warning };
-        let what = format!("the certificate for {protocol} {why}; the one in use expires {ends}");
+            if expires_at.since(now) < limits::CERTIFICATE_RENEWAL_MS { Severity::Critical } else { Severity::Warning };
+        let what = format!("the certificate for {protocol} {reason}; the one in use expires {expires_at}");
         let next = self.source.next;
-        conditions.raise(code::CERTIFICATE, protocol, severity, what, next);
+        alarms.raise(code::CERTIFICATE, protocol, severity, what, next);
     }
 }
 
-fn serve(source: &Source, now: TimeMs) -> Result<Served, String> {
+fn obtain(source: &Source, now: TimeMs) -> Result<ActiveCertificate, String> {
     // Backdated for clients whose clock is slow.
-    let from = now.before(limits::CERTIFICATE_BEFORE_MS);
-    let ends = now.plus(limits::CERTIFICATE_VALID_MS);
-    let made_of = (source.now)();
+    let from = now.before(limits::CERTIFICATE_BACKDATE_MS);
+    let expires_at = now.plus(limits::CERTIFICATE_VALID_MS);
+    let inputs = (source.inputs)();
     let generation = source.keyring.generation();
-    let key = (source.make)(&made_of, &(from.0 / 1_000..ends.0 / 1_000))?;
-    Ok(Served {
-        ends: end_of(&key)?,
+    let key = (source.issue)(&inputs, &(from.0 / 1_000..expires_at.0 / 1_000))?;
+    Ok(ActiveCertificate {
+        expires_at: expiry(&key)?,
         key: Arc::new(key),
-        made_of,
+        inputs,
         generation,
-        made: now,
+        issued_at: now,
         is_private: source.is_private,
     })
 }
 
 /// Whether `name` (DER) is the certificate's issuer.
 fn is_issuer(key: &CertifiedKey, name: &[u8]) -> bool {
-    let own = key.cert.first();
-    let own = own.map(|own| X509Certificate::from_der(own.as_ref()));
-    let own = own.and_then(Result::ok);
-    own.is_some_and(|(_, own)| own.issuer().as_raw() == name)
+    let leaf = key.cert.first();
+    let leaf = leaf.map(|leaf| X509Certificate::from_der(leaf.as_ref()));
+    let leaf = leaf.and_then(Result::ok);
+    leaf.is_some_and(|(_, leaf)| leaf.issuer().as_raw() == name)
 }
 
-fn end_of(key: &CertifiedKey) -> Result<TimeMs, String> {
-    let own = key.cert.first().ok_or("no certificate found")?;
-    let (_, own) = X509Certificate::from_der(own.as_ref()).map_err(|error| error.to_string())?;
-    let ends = u64::try_from(own.validity().not_after.timestamp()).unwrap_or_default();
-    Ok(TimeMs(ends.saturating_mul(1_000)))
+fn expiry(key: &CertifiedKey) -> Result<TimeMs, String> {
+    let leaf = key.cert.first().ok_or("no certificate found")?;
+    let (_, leaf) = X509Certificate::from_der(leaf.as_ref()).map_err(|error| error.to_string())?;
+    let expires_at = u64::try_from(leaf.validity().not_after.timestamp()).unwrap_or_default();
+    Ok(TimeMs(expires_at.saturating_mul(1_000)))
 }
 
 /// Returns an issuer that signs certificates for space-separated names with the cluster CA.
-fn by_cluster(keyring: Keyring, addresses: SanFormat) -> Box<Make> {
+fn cluster_issuer(keyring: Keyring, san_format: SanFormat) -> Box<IssueFn> {
     Box::new(move |names, valid| {
         let names: Vec<String> = names.split(' ').map(ToOwned::to_owned).collect();
         let names: Vec<String> = names.into_iter().filter(|name| !name.is_empty()).collect();
         let identity = keyring.identity();
-        let made = identity.issue_server_certificate(&names, addresses, valid);
-        let (certificate, key) = made.map_err(|error| error.to_string())?;
+        let issued = identity.issue_server_certificate(&names, san_format, valid);
+        let (certificate, key) = issued.map_err(|error| error.to_string())?;
         let chain = [certificate, identity.ca_certificate().to_vec()];
         let key = PrivatePkcs8KeyDer::from(key).into();
-        certified(chain.map(Into::into).to_vec(), key)
+        certified_key(chain.map(Into::into).to_vec(), key)
     })
 }
 
-fn read(files: &TlsFiles) -> Result<CertifiedKey, String> {
-    let named = |file: &std::path::Path, why: String| format!("{}: {why}", file.display());
-    let text = |file: &std::path::Path| {
-        let length = std::fs::metadata(file).map(|about| about.len());
+fn load_files(files: &TlsFiles) -> Result<CertifiedKey, String> {
+    let with_path = |file: &std::path::Path, reason: String| format!("{}: {reason}", file.display());
+    let read = |file: &std::path::Path| {
+        let length = std::fs::metadata(file).map(|metadata| metadata.len());
         match length {
-            Ok(length) if length > limits::CERTIFICATE_BYTES_MAX => Err(named(file, "file too large".to_owned())),
-            Ok(_) => std::fs::read(file).map_err(|error| named(file, error.to_string())),
-            Err(error) => Err(named(file, error.to_string())),
+            Ok(length) if length > limits::CERTIFICATE_BYTES_MAX => Err(with_path(file, "file too large".to_owned())),
+            Ok(_) => std::fs::read(file).map_err(|error| with_path(file, error.to_string())),
+            Err(error) => Err(with_path(file, error.to_string())),
         }
     };
-    let (chain, key) = (text(&files.certificate)?, text(&files.key)?);
+    let (chain, key) = (read(&files.certificate)?, read(&files.key)?);
     let chain: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&chain).collect();
-    let chain = chain.map_err(|error| named(&files.certificate, error.to_string()))?;
+    let chain = chain.map_err(|error| with_path(&files.certificate, error.to_string()))?;
     if chain.is_empty() {
-        return Err(named(&files.certificate, "no certificate found".to_owned()));
+        return Err(with_path(&files.certificate, "no certificate found".to_owned()));
     }
     let key = PrivateKeyDer::from_pem_slice(&key);
-    let key = key.map_err(|error| named(&files.key, error.to_string()))?;
-    certified(chain, key)
+    let key = key.map_err(|error| with_path(&files.key, error.to_string()))?;
+    certified_key(chain, key)
 }
 
 /// A string that changes whenever the files do.
-fn state_of(files: &TlsFiles) -> String {
+fn files_version(files: &TlsFiles) -> String {
     let times = [&files.certificate, &files.key].map(|file| {
-        let about = std::fs::metadata(file);
-        about.map(|about| (about.len(), about.modified().ok())).ok()
+        let metadata = std::fs::metadata(file);
+        metadata.map(|metadata| (metadata.len(), metadata.modified().ok())).ok()
     });
     format!("{times:?}")
 }
 
-fn certified(chain: Vec<CertificateDer<'static>>, key: PrivateKeyDer<'static>) -> Result<CertifiedKey, String> {
+fn certified_key(chain: Vec<CertificateDer<'static>>, key: PrivateKeyDer<'static>) -> Result<CertifiedKey, String> {
     let provider = rustls::crypto::ring::default_provider();
     CertifiedKey::from_der(chain, key, &provider).map_err(|error| error.to_string())
 }
@@ -353,67 +353,67 @@ mod tests {
     /// Returns a certificate issued on day 1,000, and a flag that makes renewals fail.
     fn certificate() -> (Certificate, Arc<AtomicBool>) {
         let keyring = Keyring::from(identity());
-        let made = by_cluster(keyring.clone(), SanFormat::Usual);
+        let issue = cluster_issuer(keyring.clone(), SanFormat::Standard);
         let fails = Arc::new(AtomicBool::new(false));
         let is_failing = Arc::clone(&fails);
-        let make = move |names: &str, valid: &Range<u64>| {
+        let fallible_issue = move |names: &str, valid: &Range<u64>| {
             if is_failing.load(Ordering::Relaxed) {
                 return Err("no randomness".to_owned());
             }
-            made(names, valid)
+            issue(names, valid)
         };
         let source = Source {
             protocol: "HTTPS",
-            now: Box::new(String::new),
-            make: Box::new(make),
+            inputs: Box::new(String::new),
+            issue: Box::new(fallible_issue),
             keyring,
             is_private: true,
             next: "wait",
         };
-        let made = Certificate::new(source, TimeMs(1_000 * DAY_MS));
-        (made.expect("certificate is issued"), fails)
+        let certificate = Certificate::new(source, TimeMs(1_000 * DAY_MS));
+        (certificate.expect("certificate is issued"), fails)
     }
 
     fn key(certificate: &Certificate) -> Arc<CertifiedKey> {
-        Arc::clone(&certificate.served.lock().key)
+        Arc::clone(&certificate.active.lock().key)
     }
 
     #[test]
-    fn replaced_monthly_and_when_the_clock_was_set_back() {
+    fn renews_monthly_and_after_backward_clock_step() {
         let (certificate, _) = certificate();
-        let conditions = NodeAlarms::default();
+        let alarms = NodeAlarms::default();
         let first = key(&certificate);
-        certificate.look(TimeMs(1_029 * DAY_MS), &conditions);
-        certificate.look(TimeMs(1_000 * DAY_MS - 3_600_000), &conditions);
+        certificate.check(TimeMs(1_029 * DAY_MS), &alarms);
+        certificate.check(TimeMs(1_000 * DAY_MS - 3_600_000), &alarms);
         assert!(Arc::ptr_eq(&first, &key(&certificate)), "too early");
-        certificate.look(TimeMs(1_030 * DAY_MS), &conditions);
+        certificate.check(TimeMs(1_030 * DAY_MS), &alarms);
         let second = key(&certificate);
         assert!(!Arc::ptr_eq(&first, &second));
         assert_eq!(certificate.expires_at(), TimeMs((1_030 + 365) * DAY_MS));
-        certificate.look(TimeMs(900 * DAY_MS), &conditions);
+        certificate.check(TimeMs(900 * DAY_MS), &alarms);
         assert_eq!(certificate.expires_at(), TimeMs((900 + 365) * DAY_MS));
-        assert!(conditions.list().is_empty());
+        assert!(alarms.list().is_empty());
     }
 
     #[test]
-    fn failed_renewal_is_an_alarm_long_before_the_end() {
+    fn failed_renewal_raises_alarm_before_expiry() {
         let (certificate, fails) = certificate();
-        let conditions = NodeAlarms::default();
-        let severity = || conditions.list().first().map(|one| one.severity);
+        let alarms = NodeAlarms::default();
+        let severity = || alarms.list().first().map(|alarm| alarm.severity);
         fails.store(true, Ordering::Relaxed);
-        certificate.look(TimeMs(1_030 * DAY_MS), &conditions);
+        certificate.check(TimeMs(1_030 * DAY_MS), &alarms);
         assert_eq!(severity(), Some(Severity::Warning));
-        certificate.look(TimeMs(1_340 * DAY_MS), &conditions);
+        certificate.check(TimeMs(1_340 * DAY_MS), &alarms);
         assert_eq!(severity(), Some(Severity::Critical));
         fails.store(false, Ordering::Relaxed);
-        certificate.look(TimeMs(1_340 * DAY_MS), &conditions);
+        certificate.check(TimeMs(1_340 * DAY_MS), &alarms);
         assert_eq!(severity(), None);
     }
 
     fn names(certificate: &Certificate) -> String {
         let key = key(certificate);
-        let (_, own) = X509Certificate::from_der(key.cert[0].as_ref()).expect("a certificate");
-        let names = own.subject_alternative_name().expect("valid SAN extension").expect("SAN extension is present");
+        let (_, leaf) = X509Certificate::from_der(key.cert[0].as_ref()).expect("a certificate");
+        let names = leaf.subject_alternative_name().expect("valid SAN extension").expect("SAN extension is present");
         format!("{:?}", names.value.general_names)
     }
 
@@ -422,41 +422,41 @@ mod tests {
     }
 
     #[test]
-    fn a_new_name_of_the_exchange_gets_into_its_certificate() {
-        let known = Arc::new(Mutex::new("192.0.2.10".to_owned()));
-        let read = Arc::clone(&known);
-        let certificate = Certificate::for_sip(identity(), move || read.lock().clone(), None);
+    fn new_host_name_is_added_to_certificate() {
+        let configured = Arc::new(Mutex::new("192.0.2.10".to_owned()));
+        let shared = Arc::clone(&configured);
+        let certificate = Certificate::for_sip(identity(), move || shared.lock().clone(), None);
         let certificate = certificate.expect("certificate is issued");
         assert!(!names(&certificate).contains("pbx.example"));
-        known.lock().push_str(" pbx.example");
-        certificate.look(wall(), &NodeAlarms::default());
+        configured.lock().push_str(" pbx.example");
+        certificate.check(wall(), &NodeAlarms::default());
         assert!(names(&certificate).contains("pbx.example"));
     }
 
     #[test]
-    fn phones_find_addresses_among_the_host_names_too() {
-        let ours = identity();
-        let host = ours.certificate_name();
-        let known = || "192.0.2.10 2001:db8::10 pbx.example".to_owned();
-        let phones = Certificate::for_sip(ours.clone(), known, None).expect("certificate is issued");
+    fn sip_certificate_lists_ipv4_addresses_as_dns_sans() {
+        let cluster = identity();
+        let host = cluster.certificate_name();
+        let names = || "192.0.2.10 2001:db8::10 pbx.example".to_owned();
+        let sip = Certificate::for_sip(cluster.clone(), names, None).expect("certificate is issued");
         assert_eq!(
-            host_names(&phones),
+            host_names(&sip),
             [&*host, "pbx.example", "192.0.2.10"],
             "addresses come last, because some clients ignore later names"
         );
         for server in ["192.0.2.10", "2001:db8::10", "pbx.example"] {
-            assert!(is_proved(&ours, &phones, server), "{server}");
+            assert!(verifies(&cluster, &sip, server), "{server}");
         }
-        assert!(!is_proved(&ours, &phones, "192.0.2.11"));
-        let programs = Certificate::for_https(ours, &[IpAddr::from([192, 0, 2, 10])]).expect("certificate is issued");
-        assert_eq!(host_names(&programs), [&*host]);
+        assert!(!verifies(&cluster, &sip, "192.0.2.11"));
+        let https = Certificate::for_https(cluster, &[IpAddr::from([192, 0, 2, 10])]).expect("certificate is issued");
+        assert_eq!(host_names(&https), [&*host]);
     }
 
     /// The DNS SANs of the active certificate, in order.
     fn host_names(certificate: &Certificate) -> Vec<String> {
         let key = key(certificate);
-        let (_, own) = X509Certificate::from_der(key.cert[0].as_ref()).expect("a certificate");
-        let names = own.subject_alternative_name().expect("valid SAN extension").expect("SAN extension is present");
+        let (_, leaf) = X509Certificate::from_der(key.cert[0].as_ref()).expect("a certificate");
+        let names = leaf.subject_alternative_name().expect("valid SAN extension").expect("SAN extension is present");
         let names = names.value.general_names.iter();
         let hosts = names.filter_map(|name| match name {
             GeneralName::DNSName(host) => Some((*host).to_owned()),
@@ -466,70 +466,70 @@ mod tests {
     }
 
     /// Whether a rustls client that trusts `authority` accepts the certificate for `server`.
-    fn is_proved(authority: &Identity, certificate: &Certificate, server: &str) -> bool {
+    fn verifies(authority: &Identity, certificate: &Certificate, server: &str) -> bool {
         let mut roots = RootCertStore::empty();
         let authority = authority.ca_certificate().to_vec();
         roots.add(authority.into()).expect("valid CA certificate");
         let provider = Arc::new(rustls::crypto::ring::default_provider());
-        let judge = WebPkiServerVerifier::builder_with_provider(roots.into(), provider);
-        let judge = judge.build().expect("non-empty root store");
+        let verifier = WebPkiServerVerifier::builder_with_provider(roots.into(), provider);
+        let verifier = verifier.build().expect("non-empty root store");
         let server = ServerName::try_from(server).expect("a name");
-        let shown = key(certificate);
-        judge.verify_server_cert(&shown.cert[0], &shown.cert[1..], &server, &[], UnixTime::now()).is_ok()
+        let presented = key(certificate);
+        verifier.verify_server_cert(&presented.cert[0], &presented.cert[1..], &server, &[], UnixTime::now()).is_ok()
     }
 
     #[test]
-    fn a_connection_need_not_wait_for_a_new_name() {
-        let ours = identity();
-        let authority = ours.ca_certificate().to_vec();
+    fn handshake_picks_up_new_name_immediately() {
+        let cluster = identity();
+        let authority = cluster.ca_certificate().to_vec();
         let (_, authority) = X509Certificate::from_der(&authority).expect("a certificate");
-        let known = Arc::new(Mutex::new(String::new()));
-        let read = Arc::clone(&known);
-        let certificate = Certificate::for_sip(ours, move || read.lock().clone(), None);
+        let configured = Arc::new(Mutex::new(String::new()));
+        let shared = Arc::clone(&configured);
+        let certificate = Certificate::for_sip(cluster, move || shared.lock().clone(), None);
         let certificate = certificate.expect("certificate is issued");
-        known.lock().push_str("pbx.example");
+        configured.lock().push_str("pbx.example");
         let trusted = [authority.subject().as_raw()];
-        let shown = ResolvesClientCert::resolve(&*certificate, &trusted, &[]);
-        assert!(shown.is_some_and(|shown| Arc::ptr_eq(&shown, &key(&certificate))));
+        let presented = ResolvesClientCert::resolve(&*certificate, &trusted, &[]);
+        assert!(presented.is_some_and(|presented| Arc::ptr_eq(&presented, &key(&certificate))));
         assert!(names(&certificate).contains("pbx.example"));
     }
 
     #[test]
-    fn own_authority_is_shown_only_to_those_who_know_it() {
-        let ours = identity();
-        let authority = ours.ca_certificate().to_vec();
+    fn client_certificate_is_presented_only_if_ca_is_accepted() {
+        let cluster = identity();
+        let authority = cluster.ca_certificate().to_vec();
         let (_, authority) = X509Certificate::from_der(&authority).expect("a certificate");
-        let certificate = Certificate::for_sip(ours, String::new, None).expect("certificate is issued");
-        let shown = |authorities: &[&[u8]]| ResolvesClientCert::resolve(&*certificate, authorities, &[]).is_some();
-        assert!(shown(&[b"another", authority.subject().as_raw()]));
-        assert!(!shown(&[b"another"]) && !shown(&[]));
+        let certificate = Certificate::for_sip(cluster, String::new, None).expect("certificate is issued");
+        let is_presented = |authorities: &[&[u8]]| ResolvesClientCert::resolve(&*certificate, authorities, &[]).is_some();
+        assert!(is_presented(&[b"another", authority.subject().as_raw()]));
+        assert!(!is_presented(&[b"another"]) && !is_presented(&[]));
     }
 
     #[test]
-    fn an_operators_certificate_is_served_once_its_files_are_right() {
-        let folder = tempfile::tempdir().expect("temp dir");
-        let tls = TlsFiles { certificate: folder.path().join("sip.pem"), key: folder.path().join("sip.key") };
+    fn operator_certificate_is_served_once_files_are_valid() {
+        let dir = tempfile::tempdir().expect("temp dir");
+        let tls = TlsFiles { certificate: dir.path().join("sip.pem"), key: dir.path().join("sip.key") };
         let write = |name: &str, cluster: &Identity| {
             let valid = 0..wall().0 / 1_000 + 90 * 86_400;
-            let (own, key) =
-                cluster.issue_server_certificate(&[name.to_owned()], SanFormat::Usual, &valid).expect("certificate is issued");
-            std::fs::write(&tls.certificate, crate::bootstrap::pem(&own)).expect("written");
+            let (leaf, key) =
+                cluster.issue_server_certificate(&[name.to_owned()], SanFormat::Standard, &valid).expect("certificate is issued");
+            std::fs::write(&tls.certificate, crate::bootstrap::pem(&leaf)).expect("written");
             let key = crate::bootstrap::pem(&key).replace("CERTIFICATE", "PRIVATE KEY");
             std::fs::write(&tls.key, key).expect("written");
         };
-        let ours = || "192.0.2.10".to_owned();
-        let certificate = Certificate::for_sip(identity(), ours, Some(tls.clone()));
+        let configured = || "192.0.2.10".to_owned();
+        let certificate = Certificate::for_sip(identity(), configured, Some(tls.clone()));
         let certificate = certificate.expect("falls back to the cluster CA");
-        let conditions = NodeAlarms::default();
-        certificate.look(wall(), &conditions);
-        let told = conditions.list();
-        assert!(told[0].what.contains("sip.pem"), "{told:?}");
+        let alarms = NodeAlarms::default();
+        certificate.check(wall(), &alarms);
+        let raised = alarms.list();
+        assert!(raised[0].what.contains("sip.pem"), "{raised:?}");
         write("pbx.example", &identity());
-        certificate.look(wall(), &conditions);
+        certificate.check(wall(), &alarms);
         assert!(names(&certificate).contains("pbx.example"));
-        assert!(conditions.list().is_empty());
-        certificate.look(wall().plus(80 * DAY_MS), &conditions);
-        let told = conditions.list();
-        assert!(told[0].what.contains("has not been renewed yet"), "{told:?}");
+        assert!(alarms.list().is_empty());
+        certificate.check(wall().plus(80 * DAY_MS), &alarms);
+        let raised = alarms.list();
+        assert!(raised[0].what.contains("has not been renewed yet"), "{raised:?}");
     }
 }

@@ -37,20 +37,20 @@ pub fn system() -> TimeMs {
 }
 
 /// Raises an alarm when the system clock differs from cluster time. Node alarms propagate to every node.
-pub async fn watch_skew(node: NodeId, conditions: NodeAlarms) {
-    let mut every = beat::aligned_interval(limits::CHECK_INTERVAL);
+pub async fn watch_skew(node: NodeId, alarms: NodeAlarms) {
+    let mut ticker = beat::aligned_interval(limits::CHECK_INTERVAL);
     let (key, mut checks) = (node.to_string(), 0_u32);
     loop {
-        every.tick().await;
+        ticker.tick().await;
         let offset_ms = system().0.cast_signed() - wall().0.cast_signed();
         checks = checks.saturating_add(1);
         if offset_ms.abs() <= CLOCK_OFFSET_MAX_MS {
             checks = 0;
-            conditions.clear(code::CLOCK_OFFSET, &key);
+            alarms.clear(code::CLOCK_OFFSET, &key);
         } else if checks >= SKEW_CHECKS {
             let what = format!("the system clock is {} cluster time", clock_offset::describe_offset(offset_ms));
             let next = "compare `strowger clock show` with the real time; correct the wrong clocks and enable NTP";
-            conditions.critical(code::CLOCK_OFFSET, &key, what, next);
+            alarms.critical(code::CLOCK_OFFSET, &key, what, next);
         }
     }
 }

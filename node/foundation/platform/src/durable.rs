@@ -13,16 +13,16 @@ pub fn write(path: &Path, bytes: &[u8]) -> io::Result<()> {
 }
 
 /// Like [`write()`], with a callback that writes the content.
-pub fn write_with(path: &Path, fill: impl FnOnce(&mut File) -> io::Result<()>) -> io::Result<()> {
+pub fn write_with(path: &Path, write_content: impl FnOnce(&mut File) -> io::Result<()>) -> io::Result<()> {
     let directory = path.parent().ok_or(io::ErrorKind::InvalidInput)?;
     fs::create_dir_all(directory)?;
-    let part = path.with_extension("part");
-    let written = File::create(&part).and_then(|mut file| {
-        fill(&mut file)?;
+    let temp_path = path.with_extension("part");
+    let written = File::create(&temp_path).and_then(|mut file| {
+        write_content(&mut file)?;
         file.sync_all()?;
-        fs::rename(&part, path)
+        fs::rename(&temp_path, path)
     });
     // The first error is the one to report.
-    written.inspect_err(|_| drop(fs::remove_file(&part)))?;
+    written.inspect_err(|_| drop(fs::remove_file(&temp_path)))?;
     File::open(directory)?.sync_all()
 }

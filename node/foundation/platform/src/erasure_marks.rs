@@ -25,48 +25,48 @@ pub const AWAITS_POSTGRES: &str = "erasure-awaits-postgres";
 pub struct TombstoneKey(pub [u8; 32]);
 
 impl TombstoneKey {
-    pub fn draw() -> Self {
+    pub fn generate() -> Self {
         Self(rand::random())
     }
 
-    fn mark(&self, kind: &str, text: &str) -> Tombstone {
+    fn tombstone(&self, kind: &str, text: &str) -> Tombstone {
         let hash = blake3::keyed_hash(&self.0, format!("{kind} {text}").as_bytes());
-        let mut mark = Tombstone::default();
-        for (to, from) in mark.iter_mut().zip(hash.as_bytes()) {
+        let mut tombstone = Tombstone::default();
+        for (to, from) in tombstone.iter_mut().zip(hash.as_bytes()) {
             *to = *from;
         }
-        mark
+        tombstone
     }
 
     pub fn hash_customer(&self, id: &CustomerId) -> Tombstone {
-        self.mark("customer", id.as_str())
+        self.tombstone("customer", id.as_str())
     }
 
     pub fn hash_email(&self, address: &str) -> Tombstone {
-        self.mark("email", &address.to_lowercase())
+        self.tombstone("email", &address.to_lowercase())
     }
 
     /// The tombstone of a number (E.164) or e-mail address whose unlinked rows were erased, in one client or in all. A
     /// customer still has the address, so logs and reports keep it.
     pub fn hash_unlinked(&self, address: &str, client: Option<&ClientName>) -> Tombstone {
         let client = client.map_or("", ClientName::as_str);
-        self.mark("unlinked", &format!("{client}\0{}", address.to_lowercase()))
+        self.tombstone("unlinked", &format!("{client}\0{}", address.to_lowercase()))
     }
 
     pub fn hash_number(&self, number: E164) -> Tombstone {
-        self.mark("number", &number.to_string())
+        self.tombstone("number", &number.to_string())
     }
 }
 
 /// The subjects of a set of erasures, identified by their tombstones.
 pub struct ErasedSubjects {
-    tenants: Vec<Known>,
+    tenants: Vec<TenantTombstones>,
 }
 
-struct Known {
+struct TenantTombstones {
     key: TombstoneKey,
     site: Arc<Site>,
-    marks: BTreeSet<Tombstone>,
+    tombstones: BTreeSet<Tombstone>,
 }
 
 impl ErasedSubjects {
@@ -76,23 +76,23 @@ impl ErasedSubjects {
         (rows, vault): (&dyn RowsRead, &Vault),
         site: impl Fn(&TenantId) -> Option<Arc<Site>>,
     ) -> Self {
-        let mut marks: BTreeMap<&TenantId, BTreeSet<Tombstone>> = BTreeMap::new();
+        let mut tombstones: BTreeMap<&TenantId, BTreeSet<Tombstone>> = BTreeMap::new();
         for row in erasures {
-            marks.entry(&row.tenant).or_default().extend(&row.marks);
+            tombstones.entry(&row.tenant).or_default().extend(&row.tombstones);
         }
-        let known = marks.into_iter().filter_map(|(tenant, marks)| {
-            Some(Known { key: vault.tombstone_key(rows, tenant)?, site: site(tenant)?, marks })
+        let tenants = tombstones.into_iter().filter_map(|(tenant, tombstones)| {
+            Some(TenantTombstones { key: vault.tombstone_key(rows, tenant)?, site: site(tenant)?, tombstones })
         });
-        Self { tenants: known.collect() }
+        Self { tenants: tenants.collect() }
     }
 
     /// Whether `number`, in written or dialled form, belongs to an erased subject.
     pub fn has_number(&self, number: &str) -> bool {
         let digits = number.trim_start_matches('+');
-        self.tenants.iter().any(|known| {
-            let written = numbering::e164(&known.site.numbering, number);
-            let mut meant = written.into_iter().chain(E164::from_digits(digits));
-            meant.any(|one| known.marks.contains(&known.key.hash_number(one)))
+        self.tenants.iter().any(|tenant| {
+            let normalized = numbering::e164(&tenant.site.numbering, number);
+            let mut candidates = normalized.into_iter().chain(E164::from_digits(digits));
+            candidates.any(|candidate| tenant.tombstones.contains(&tenant.key.hash_number(candidate)))
         })
     }
 
@@ -105,7 +105,7 @@ impl ErasedSubjects {
     pub fn has_customer(&self, id: &str) -> bool {
         let id = CustomerId::from(id);
         let mut tenants = self.tenants.iter();
-        tenants.any(|known| known.marks.contains(&known.key.hash_customer(&id)))
+        tenants.any(|tenant| tenant.tombstones.contains(&tenant.key.hash_customer(&id)))
     }
 }
 
@@ -117,9 +117,9 @@ impl ErasedSubjects {
         let number: E164 = number.parse().expect("a number");
         let mut site = Site::default();
         site.numbering.country = "86".to_owned();
-        let known =
-            Known { marks: [key.hash_customer(&id.into()), key.hash_number(number)].into(), key, site: Arc::new(site) };
-        Self { tenants: vec![known] }
+        let tenant =
+            TenantTombstones { tombstones: [key.hash_customer(&id.into()), key.hash_number(number)].into(), key, site: Arc::new(site) };
+        Self { tenants: vec![tenant] }
     }
 }
 
@@ -128,7 +128,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_person_is_known_by_marks_however_the_number_is_written() {
+    fn erased_number_matches_in_any_format() {
         let erased = ErasedSubjects::for_test("C-7", "+8613912345678");
         for number in ["+8613912345678", "8613912345678", "13912345678"] {
             assert!(erased.has_number(number), "{number}");

@@ -12,9 +12,9 @@ use crate::http_client::{Response, SendError};
 /// A longer `Retry-After` is more likely a mistake than a quota.
 const RETRY_AFTER_MAX: Duration = Duration::from_secs(86_400);
 /// Length of the response body excerpt in an error message.
-const QUOTE_MAX: usize = 200;
+const EXCERPT_CHARS_MAX: usize = 200;
 /// A token of this length that mixes letters and digits may be a credential.
-const TOKEN_MIN: usize = 20;
+const TOKEN_CHARS_MIN: usize = 20;
 
 /// What an error applies to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -94,11 +94,11 @@ impl Failure {
             _ => Scope::Unclassified,
         };
         let words: Vec<&str> = detail.split_whitespace().collect();
-        let quote: String = words.join(" ").chars().take(QUOTE_MAX).collect();
+        let excerpt: String = words.join(" ").chars().take(EXCERPT_CHARS_MAX).collect();
         let message = match status {
             300..=399 => format!("redirect not followed (HTTP {status})"),
-            _ if quote.is_empty() => format!("HTTP {status}"),
-            _ => format!("HTTP {status}: {quote}"),
+            _ if excerpt.is_empty() => format!("HTTP {status}"),
+            _ => format!("HTTP {status}: {excerpt}"),
         };
         Self::new(scope, message).with_retry_after(retry_after)
     }
@@ -125,18 +125,18 @@ impl fmt::Display for Failure {
 
 /// Masks e-mail addresses, phone numbers and anything that resembles a credential.
 pub fn redact(text: &str) -> String {
-    let is_separator = |letter: char| letter.is_whitespace() || "\"'<>(){},;:=&?".contains(letter);
+    let is_separator = |c: char| c.is_whitespace() || "\"'<>(){},;:=&?".contains(c);
     let (mut masked, mut is_secret) = (String::new(), false);
     for piece in text.split_inclusive(is_separator) {
         let (word, separator) = piece.split_at(piece.trim_end_matches(is_separator).len());
         let is_token =
-            word.len() >= TOKEN_MIN && word.is_ascii() && word.contains(char::is_numeric) && !word.starts_with('/');
+            word.len() >= TOKEN_CHARS_MIN && word.is_ascii() && word.contains(char::is_numeric) && !word.starts_with('/');
         if !word.is_empty() {
             masked.push_str(if is_secret || is_token || word.contains('@') { "***" } else { word });
             let name = word.to_lowercase();
             is_secret = name == "bearer"
                 || ["=", "\""].contains(&separator)
-                    && ["key", "token", "secret", "password"].iter().any(|end| name.ends_with(end));
+                    && ["key", "token", "secret", "password"].iter().any(|suffix| name.ends_with(suffix));
         }
         masked.push_str(separator);
     }

@@ -24,7 +24,7 @@ pub mod code {
     /// A node file value is missing, of the wrong type or out of range.
     pub const NODE_FILE_VALUE: &str = "SW0104";
     /// The data directory is unusable.
-    pub const DATA_FOLDER: &str = "SW0105";
+    pub const DATA_DIR: &str = "SW0105";
     /// A port or address cannot be bound.
     pub const BIND: &str = "SW0107";
     /// The log file cannot be written.
@@ -34,7 +34,7 @@ pub mod code {
     /// Invalid command line.
     pub const USAGE: &str = "SW0110";
     /// A data integrity check failed.
-    pub const DATA_UNWELL: &str = "SW0111";
+    pub const DATA_INTEGRITY: &str = "SW0111";
 
     /// A backup could not be taken.
     pub const BACKUP_FAILED: &str = "SW0112";
@@ -63,14 +63,14 @@ pub mod code {
     /// The archive of a continuous backup cannot be reached.
     pub const BACKUP_ARCHIVE_UNREACHABLE: &str = "SW0473";
     /// Recovery requires `--force`.
-    pub const RECOVER_UNFORCED: &str = "SW0118";
+    pub const RECOVER_NEEDS_FORCE: &str = "SW0118";
 
     /// The open file limit is too low.
     pub const DESCRIPTORS: &str = "SW0320";
     /// The site has a service address that is unsafe, or that no node can hold.
     pub const SITE_ADDRESS: &str = "SW0119";
     /// A node cannot hold a service address, so another node holds it.
-    pub const ADDRESS_BARRED: &str = "SW0120";
+    pub const ADDRESS_INELIGIBLE: &str = "SW0120";
     /// A node has no BGP session for a routed service address.
     pub const BGP_DOWN: &str = "SW1233";
     /// The address hook failed.
@@ -84,13 +84,13 @@ pub mod code {
     /// A node's startup is waiting for a writable disk.
     pub const DISK_WAIT: &str = "SW0124";
     /// The node's own address is a service address.
-    pub const OWN_ADDRESS: &str = "SW0125";
+    pub const NODE_ADDRESS_CONFLICT: &str = "SW0125";
     /// A node has stopped writing recordings.
     pub const RECORDING_STOPPED: &str = "SW0641";
     /// Live recordings are not replicated.
-    pub const RECORDING_SINGLE: &str = "SW0642";
+    pub const RECORDING_UNREPLICATED: &str = "SW0642";
     /// Stored recordings have only one replica.
-    pub const RECORDINGS_UNCOPIED: &str = "SW0643";
+    pub const RECORDINGS_UNDER_REPLICATED: &str = "SW0643";
     /// An upload did not reach the disks of a majority.
     pub const ATTACHMENT_NOT_STORED: &str = "SW1175";
     /// A node lacks attachments that others may have.
@@ -98,7 +98,7 @@ pub mod code {
     /// No node has an intact copy of an attachment.
     pub const ATTACHMENT_LOST: &str = "SW1177";
     /// There is no recent backup, or the last attempt failed.
-    pub const BACKUP_LATE: &str = "SW0128";
+    pub const BACKUP_OVERDUE: &str = "SW0128";
     /// An input of `strowgerd rehearse` is invalid.
     pub const REHEARSAL_INPUT: &str = "SW0930";
     /// The rehearsal report cannot be written.
@@ -151,15 +151,15 @@ pub mod code {
     /// A malformed range; ranges are written like `1001-1020`.
     pub const SITE_RANGE: &str = "SW0206";
     /// An unplayable audio file.
-    pub const SITE_SOUND: &str = "SW0207";
+    pub const SITE_AUDIO: &str = "SW0207";
     /// A file referenced by the site is missing or too large.
     pub const SITE_ATTACHMENT: &str = "SW0208";
     /// A CSV file has an invalid line.
     pub const SITE_CSV: &str = "SW0209";
     /// TTS rendering failed.
-    pub const SPEECH: &str = "SW0230";
+    pub const TTS_FAILED: &str = "SW0230";
     /// TTS rendering of the site's prompts ran out of time. The next request resumes it.
-    pub const TEXTS_LEFT: &str = "SW0231";
+    pub const TTS_INCOMPLETE: &str = "SW0231";
     /// A phone provisioning template is invalid.
     pub const PHONE_TEMPLATE: &str = "SW0220";
 
@@ -218,9 +218,9 @@ pub mod code {
     /// An agent's pause lasts longer than its reason allows.
     pub const PAUSE_OVERDUE: &str = "SW0613";
     /// An agent has kept a caller on hold for too long.
-    pub const HOLD_LONG: &str = "SW0620";
+    pub const HOLD_TOO_LONG: &str = "SW0620";
     /// A VIP caller has waited longer than the queue's target.
-    pub const VIP_WAITS: &str = "SW0621";
+    pub const VIP_WAITING: &str = "SW0621";
     /// An agent requests supervisor assistance.
     pub const AGENT_HELP: &str = "SW0670";
     /// An agent has not set an outcome for a call that requires one.
@@ -232,17 +232,17 @@ pub mod code {
     /// Phones on a local network try to register as unknown extensions.
     pub const ACCOUNT_UNKNOWN: &str = "SW0312";
     /// A phone's registration was removed from another address.
-    pub const PHONE_PUSHED_OUT: &str = "SW0316";
+    pub const REGISTRATION_DISPLACED: &str = "SW0316";
     /// An extension shows a suspicious calling pattern.
-    pub const UNUSUAL_USE: &str = "SW0304";
+    pub const SUSPICIOUS_CALLS: &str = "SW0304";
     /// An outbound call limit has refused or ended calls.
     pub const LIMIT_REACHED: &str = "SW0680";
     /// An extension has called an emergency service.
     pub const EMERGENCY_CALL: &str = "SW0681";
     /// No campaign task is due.
-    pub const NOBODY_DUE: &str = "SW0700";
+    pub const NO_TASK_DUE: &str = "SW0700";
     /// An agent requested a campaign call while inbound callers are waiting.
-    pub const CALLERS_WAIT: &str = "SW0701";
+    pub const CALLERS_WAITING: &str = "SW0701";
     /// A campaign has due tasks, but no agent is dialling them.
     pub const CAMPAIGN_IDLE: &str = "SW0702";
     /// Customers or DNC entries have phone numbers that cannot exist.
@@ -251,7 +251,7 @@ pub mod code {
     /// A node is down.
     pub const NODE_DOWN: &str = "SW0614";
     /// A node has joined but never started.
-    pub const NODE_AWAITED: &str = "SW0633";
+    pub const NODE_NEVER_STARTED: &str = "SW0633";
     /// A node is drained.
     pub const NODE_DRAINED: &str = "SW0615";
     /// All channels of a trunk are in use.
@@ -261,39 +261,39 @@ pub mod code {
     /// A trunk cannot register with its carrier.
     pub const TRUNK_UNREGISTERED: &str = "SW0631";
     /// A carrier's host name does not resolve.
-    pub const NAME_UNKNOWN: &str = "SW0632";
+    pub const TRUNK_UNRESOLVED: &str = "SW0632";
     /// A carrier rejects consecutive calls.
-    pub const TRUNK_REFUSES: &str = "SW0634";
+    pub const TRUNK_REJECTING: &str = "SW0634";
     /// A service address is unreachable although its node is up.
-    pub const ADDRESS_SILENT: &str = "SW0654";
+    pub const ADDRESS_UNREACHABLE: &str = "SW0654";
     /// A host has no route back to a carrier that sends calls.
     pub const NO_ROUTE: &str = "SW0655";
     /// Answered calls on a trunk receive no ACK.
     pub const TRUNK_UNACKNOWLEDGED: &str = "SW0653";
     /// Too many concurrent guest calls from one address.
-    pub const CALLER_UNNAMED: &str = "SW0635";
+    pub const GUEST_CALL_LIMIT: &str = "SW0635";
     /// One-way audio.
-    pub const ONE_WAY: &str = "SW0636";
+    pub const ONE_WAY_AUDIO: &str = "SW0636";
     /// Consecutive calls have no audio in either direction.
-    pub const NO_SOUND: &str = "SW0644";
+    pub const NO_AUDIO: &str = "SW0644";
     /// The media threads are near their CPU limit.
     pub const MEDIA_CPU: &str = "SW0725";
     /// Many phones have lost their registration at the same time.
-    pub const PHONES_GONE: &str = "SW0645";
+    pub const REGISTRATIONS_LOST: &str = "SW0645";
     /// Phones are registered at a service address that is no longer in any site.
     pub const PHONES_STRANDED: &str = "SW0647";
     /// Calls to DIDs arrive without credentials from an address that matches no trunk.
-    pub const CALLER_NO_ACCOUNT: &str = "SW0646";
+    pub const INBOUND_UNAUTHENTICATED: &str = "SW0646";
     /// Poor audio quality across a node's phones or a trunk's calls.
-    pub const SOUNDS_BAD: &str = "SW0637";
+    pub const POOR_AUDIO: &str = "SW0637";
     /// A trunk's TLS certificate failed verification.
     pub const TRUNK_CERTIFICATE: &str = "SW0638";
     /// A phone's SRTP uses a different key than was negotiated.
-    pub const WRONG_KEY: &str = "SW0639";
+    pub const SRTP_KEY_MISMATCH: &str = "SW0639";
     /// A phone requires SRTP, but is only offered plain RTP.
-    pub const CLEAR_REFUSED: &str = "SW0640";
+    pub const SRTP_REQUIRED: &str = "SW0640";
     /// A lookup host used by flows does not respond.
-    pub const LOOK_UP_DOWN: &str = "SW0660";
+    pub const LOOKUP_DOWN: &str = "SW0660";
     /// A voice bot or listen-only stream has failed.
     pub const STREAM_FAILED: &str = "SW0960";
     /// Voicemail cannot be sent by e-mail.
@@ -309,13 +309,13 @@ pub mod code {
     /// An inbound fax was not stored.
     pub const FAX_LOST: &str = "SW0843";
     /// An erasure is blocked by open work for its subject.
-    pub const ERASURE_OPEN: &str = "SW0710";
+    pub const ERASURE_BLOCKED: &str = "SW0710";
     /// A node still has erased data on disk.
-    pub const ERASURE_LATE: &str = "SW0711";
+    pub const ERASURE_OVERDUE: &str = "SW0711";
     /// A CRM sync failed.
-    pub const COPY_FAILS: &str = "SW0662";
+    pub const CRM_SYNC_FAILED: &str = "SW0662";
     /// A scheduled report cannot be written or sent.
-    pub const REPORT_UNWRITTEN: &str = "SW0674";
+    pub const REPORT_FAILED: &str = "SW0674";
     /// An SQL query is invalid or not permitted.
     pub const QUERY_INVALID: &str = "SW1155";
     /// An SQL query exceeded its time, memory or result limit.
@@ -323,7 +323,7 @@ pub mod code {
     /// The node cannot run an SQL query now.
     pub const QUERY_UNAVAILABLE: &str = "SW1157";
     /// Write-back of calls to an external CRM is delayed.
-    pub const CALLS_UNWRITTEN: &str = "SW0665";
+    pub const WRITE_BACK_DELAYED: &str = "SW0665";
     /// Case actions are waiting for a webhook or lookup.
     pub const CASE_ACTIONS_WAITING: &str = "SW1288";
     /// Case actions would trigger each other in an infinite loop.
@@ -389,11 +389,11 @@ pub mod code {
     /// A removed channel account has open conversations or unsent messages.
     pub const ACCOUNT_REMOVED: &str = "SW0802";
     /// Another host uses a service address that a node holds.
-    pub const ADDRESS_USED_TWICE: &str = "SW0622";
+    pub const ADDRESS_CONFLICT: &str = "SW0622";
     /// A carrier sends calls to an unknown DID.
-    pub const NUMBER_LACKING: &str = "SW0623";
+    pub const UNKNOWN_DID: &str = "SW0623";
     /// A queue's fallback extension has no registered phone.
-    pub const QUEUE_UNREACHED: &str = "SW0624";
+    pub const QUEUE_FALLBACK_UNREACHABLE: &str = "SW0624";
     /// No node holds a service address.
     pub const ADDRESS_UNHELD: &str = "SW0618";
     /// A preferred zone cannot take effect.
@@ -406,7 +406,7 @@ pub mod code {
     pub const QUEUE_THRESHOLD: &str = "SW1223";
 
     /// The demo directory is unusable.
-    pub const DEMO_FOLDER: &str = "SW0501";
+    pub const DEMO_DIR: &str = "SW0501";
     /// A demo node did not start.
     pub const DEMO_NODE: &str = "SW0502";
     /// The demo's site was refused.
@@ -431,7 +431,7 @@ pub struct OperatorError {
     /// The error and its cause.
     pub what: String,
     /// The file and line, key or field.
-    pub place: Option<String>,
+    pub location: Option<String>,
     /// The suggested remedy.
     pub next: String,
     pub exit: Exit,
@@ -440,46 +440,46 @@ pub struct OperatorError {
 impl OperatorError {
     /// Creates an error without a location. The exit code is derived from `code`.
     pub fn new(code: &'static str, what: impl Into<String>, next: impl Into<String>) -> Self {
-        let exit = exit_of(code);
-        Self { code: code.into(), what: what.into(), place: None, next: next.into(), exit }
+        let exit = exit_code(code);
+        Self { code: code.into(), what: what.into(), location: None, next: next.into(), exit }
     }
 
     /// Wraps an error from another crate: `SW0123: what` keeps its own code, anything else gets `code`.
     pub fn from_error(code: &'static str, error: &dyn fmt::Display, next: impl Into<String>) -> Self {
         let message = error.to_string();
-        let own = message.split_once(": ").filter(|(code, _)| {
+        let coded = message.split_once(": ").filter(|(code, _)| {
             code.len() == 6 && code.strip_prefix("SW").is_some_and(|n| n.bytes().all(|b| b.is_ascii_digit()))
         });
-        match own {
-            Some((own, what)) => Self {
-                code: own.to_owned().into(),
+        match coded {
+            Some((embedded_code, what)) => Self {
+                code: embedded_code.to_owned().into(),
                 what: what.to_owned(),
-                place: None,
-                next: remedy(own).map_or_else(|| next.into(), ToOwned::to_owned),
-                exit: exit_of(own),
+                location: None,
+                next: remedy(embedded_code).map_or_else(|| next.into(), ToOwned::to_owned),
+                exit: exit_code(embedded_code),
             },
             None => Self::new(code, message, next),
         }
     }
 
     #[must_use]
-    pub fn at(mut self, place: impl Into<String>) -> Self {
-        self.place = Some(place.into());
+    pub fn at(mut self, location: impl Into<String>) -> Self {
+        self.location = Some(location.into());
         self
     }
 
     /// Substitutes this node's paths into the remedy's commands, which assume the packaged service.
     #[must_use]
     pub fn with_node_paths(mut self, file: &Path, data: &Path) -> Self {
-        if [file, data] == [NodeConfig::OF_SERVICE, NodeConfig::SERVICE_DATA].map(Path::new) {
+        if [file, data] == [NodeConfig::SERVICE_FILE, NodeConfig::SERVICE_DATA].map(Path::new) {
             return self;
         }
-        let (file, data) = (in_shell(file), in_shell(data));
-        let files = format!("{} {}", NodeConfig::SERVICE_DATA, NodeConfig::OF_SERVICE);
+        let (file, data) = (shell_path(file), shell_path(data));
+        let files = format!("{} {}", NodeConfig::SERVICE_DATA, NodeConfig::SERVICE_FILE);
         self.next = self.next.replace(&files, &format!("{data} {file}"));
         let join = format!("strowgerd join --config {file} --data {data} --token");
         self.next = self.next.replace("strowgerd join --token", &join);
-        if file != NodeConfig::OF_SERVICE {
+        if file != NodeConfig::SERVICE_FILE {
             self.next = self.next.replace("`strowgerd repair`", &format!("`strowgerd repair --config {file}`"));
             self.next = self.next.replace(" (`systemctl stop strowgerd`)", "");
         }
@@ -491,7 +491,7 @@ impl OperatorError {
         Problem {
             code: self.code.clone().into_owned(),
             what: self.what.clone(),
-            place: self.place.clone(),
+            location: self.location.clone(),
             next: Some(self.next.clone()),
         }
     }
@@ -502,10 +502,10 @@ impl OperatorError {
 }
 
 /// The absolute path, quoted for a shell if necessary.
-fn in_shell(path: &Path) -> String {
+fn shell_path(path: &Path) -> String {
     let path = std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
     let path = path.display().to_string();
-    let is_plain = |letter: char| letter.is_alphanumeric() || "/._-+@".contains(letter);
+    let is_plain = |c: char| c.is_alphanumeric() || "/._-+@".contains(c);
     if path.chars().all(is_plain) {
         return path;
     }
@@ -547,7 +547,7 @@ pub fn remedy(code: &str) -> Option<&'static str> {
     }
 }
 
-fn exit_of(code: &str) -> Exit {
+fn exit_code(code: &str) -> Exit {
     match code {
         code::NODE_FILE_UNREADABLE
         | code::NODE_FILE_SYNTAX
@@ -577,8 +577,8 @@ fn exit_of(code: &str) -> Exit {
 impl fmt::Display for OperatorError {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(out, "{} ", self.code)?;
-        if let Some(place) = &self.place {
-            write!(out, "{}: ", printable(place))?;
+        if let Some(location) = &self.location {
+            write!(out, "{}: ", printable(location))?;
         }
         write!(out, "{}; {}", printable(&self.what), printable(&self.next))
     }
@@ -589,10 +589,10 @@ impl std::error::Error for OperatorError {}
 /// Escapes control characters, so that text from files or peers cannot control the terminal.
 pub fn printable(text: &str) -> String {
     text.chars()
-        .flat_map(|letter| {
-            let escape = letter.is_control() && letter != '\n';
-            let escaped = escape.then(|| letter.escape_unicode());
-            let plain = (!escape).then_some(letter);
+        .flat_map(|c| {
+            let escape = c.is_control() && c != '\n';
+            let escaped = escape.then(|| c.escape_unicode());
+            let plain = (!escape).then_some(c);
             escaped.into_iter().flatten().chain(plain)
         })
         .collect()
@@ -603,15 +603,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_fault_says_code_place_what_and_next() {
-        let fault = OperatorError::new(code::SITE_VALUE, "ring_s is -1", "use 1 to 600").at("site.toml:4");
-        assert_eq!(fault.to_string(), "SW0203 site.toml:4: ring_s is -1; use 1 to 600");
-        assert_eq!(fault.exit, Exit::InvalidFile);
-        assert_eq!(fault.to_body().error.place.as_deref(), Some("site.toml:4"));
+    fn error_displays_code_location_and_remedy() {
+        let error = OperatorError::new(code::SITE_VALUE, "ring_s is -1", "use 1 to 600").at("site.toml:4");
+        assert_eq!(error.to_string(), "SW0203 site.toml:4: ring_s is -1; use 1 to 600");
+        assert_eq!(error.exit, Exit::InvalidFile);
+        assert_eq!(error.to_body().error.location.as_deref(), Some("site.toml:4"));
     }
 
     #[test]
-    fn exit_codes_follow_the_code() {
+    fn exit_code_is_derived_from_error_code() {
         let table = [
             (code::NODE_FILE_UNKNOWN_KEY, Exit::InvalidFile),
             (code::USAGE, Exit::Usage),
@@ -625,30 +625,30 @@ mod tests {
     }
 
     #[test]
-    fn a_message_with_a_code_keeps_it() {
-        let fault = OperatorError::from_error(code::START, &"SW0436: nobody answers: x", "look");
-        assert_eq!((&*fault.code, fault.exit), ("SW0436", Exit::Unreachable));
-        assert_eq!(fault.what, "nobody answers: x");
+    fn wrapped_error_keeps_its_code() {
+        let error = OperatorError::from_error(code::START, &"SW0436: nobody answers: x", "look");
+        assert_eq!((&*error.code, error.exit), ("SW0436", Exit::Unreachable));
+        assert_eq!(error.what, "nobody answers: x");
         assert_eq!(OperatorError::from_error(code::START, &"odd: x", "look").code, code::START);
         let running = OperatorError::from_error(code::START, &"SW0420: another daemon", "look");
         assert!(running.next.starts_with("stop the other daemon"), "{running}");
-        let elsewhere = OperatorError::from_error(code::START, &"SW0423: the port cannot be bound", "look");
-        assert!(elsewhere.next.contains("strowgerd move"), "{elsewhere}");
+        let unbound = OperatorError::from_error(code::START, &"SW0423: the port cannot be bound", "look");
+        assert!(unbound.next.contains("strowgerd move"), "{unbound}");
     }
 
     #[test]
-    fn commands_name_the_folders_of_the_node() {
+    fn remedy_uses_node_paths() {
         let removed = OperatorError::from_error(code::START, &"SW0404: this node was removed", "look");
-        let [file, data] = [NodeConfig::OF_SERVICE, NodeConfig::SERVICE_DATA].map(Path::new);
+        let [file, data] = [NodeConfig::SERVICE_FILE, NodeConfig::SERVICE_DATA].map(Path::new);
         assert_eq!(removed.clone().with_node_paths(file, data), removed);
         assert!(removed.next.contains("rm -r /var/lib/strowger/data /etc/"));
         let moved = removed.clone().with_node_paths(file, Path::new("/srv/a node"));
         assert!(moved.next.contains("systemctl stop strowgerd"), "{moved}");
         assert!(moved.next.contains("rm -r '/srv/a node' /etc/strowger/node.toml`"), "{moved}");
-        let own = removed.with_node_paths(Path::new("/opt/sw/node.toml"), Path::new("/opt/sw/data"));
-        assert!(own.next.contains("`rm -r /opt/sw/data /opt/sw/node.toml`"), "{own}");
-        assert!(own.next.contains("join --config /opt/sw/node.toml --data /opt/sw/data --token"), "{own}");
-        assert!(!own.next.contains("systemctl") && !own.next.contains("/var/lib"), "{own}");
+        let custom = removed.with_node_paths(Path::new("/opt/sw/node.toml"), Path::new("/opt/sw/data"));
+        assert!(custom.next.contains("`rm -r /opt/sw/data /opt/sw/node.toml`"), "{custom}");
+        assert!(custom.next.contains("join --config /opt/sw/node.toml --data /opt/sw/data --token"), "{custom}");
+        assert!(!custom.next.contains("systemctl") && !custom.next.contains("/var/lib"), "{custom}");
     }
 
     #[test]

@@ -24,7 +24,7 @@ use crate::egress::is_internal;
 use crate::limits;
 
 /// The error text of a timeout.
-pub const LATE: &str = "timed out";
+pub const TIMED_OUT: &str = "timed out";
 
 /// One per concurrent webhook request.
 const IDLE_CONNECTIONS: usize = 128;
@@ -121,7 +121,7 @@ impl Client {
                 None => self.run(request.body(()), timeout),
             };
             maybe_sent.set(response.as_ref().is_err_and(may_have_arrived));
-            response.map_err(|why| describe_error(&why))
+            response.map_err(|reason| describe_error(&reason))
         };
         let response = match &self.credential {
             Some(credential) => credential.authorize(url, send),
@@ -139,8 +139,8 @@ impl Client {
             .agent
             .configure_request(request?)
             .timeout_global(Some(timeout))
-            .timeout_connect(Some(limits::HTTP_CONNECT))
-            .timeout_per_read(Some(limits::HTTP_READ));
+            .timeout_connect(Some(limits::HTTP_CONNECT_TIMEOUT))
+            .timeout_per_read(Some(limits::HTTP_READ_TIMEOUT));
         self.agent.run(request.build())
     }
 }
@@ -190,10 +190,10 @@ impl Middleware for ProxyRouting {
             refuse_private(addresses.map(|address| address.ip()))?;
         }
         let request = self.defaults.configure_request(request).proxy(Some(proxy));
-        next.handle(request.build()).map_err(|why| match why {
+        next.handle(request.build()).map_err(|reason| match reason {
             ureq::Error::Io(_) | ureq::Error::HostNotFound | ureq::Error::ConnectionFailed => {
-                let kind = if may_have_arrived(&why) { io::ErrorKind::ConnectionAborted } else { io::ErrorKind::Other };
-                io::Error::new(kind, format!("{} (via the proxy)", describe_error(&why))).into()
+                let kind = if may_have_arrived(&reason) { io::ErrorKind::ConnectionAborted } else { io::ErrorKind::Other };
+                io::Error::new(kind, format!("{} (via the proxy)", describe_error(&reason))).into()
             }
             other => other,
         })
@@ -251,7 +251,7 @@ pub fn tls_config(authorities: &[CertificateDer<'_>]) -> Result<rustls::ClientCo
     let provider = rustls::crypto::ring::default_provider();
     let builder = rustls::ClientConfig::builder_with_provider(provider.into())
         .with_safe_default_protocol_versions()
-        .map_err(|why| why.to_string())?;
+        .map_err(|reason| reason.to_string())?;
     Ok(builder.with_root_certificates(store).with_no_client_auth())
 }
 
@@ -265,13 +265,13 @@ fn tls(authorities: &[CertificateDer<'_>]) -> TlsConfig {
 /// Parses a JSON response, ignoring a byte order mark (RFC 8259 §8.1).
 pub fn parse_json(body: &[u8]) -> Result<serde_json::Value, String> {
     let body = body.strip_prefix("\u{feff}".as_bytes()).unwrap_or(body);
-    serde_json::from_slice(body).map_err(|why| format!("invalid JSON response: {why}"))
+    serde_json::from_slice(body).map_err(|reason| format!("invalid JSON response: {reason}"))
 }
 
 /// Describes an error without revealing the URL or secrets.
-pub fn describe_error(why: &ureq::Error) -> String {
-    match why {
-        ureq::Error::Timeout(_) => LATE.to_owned(),
+pub fn describe_error(reason: &ureq::Error) -> String {
+    match reason {
+        ureq::Error::Timeout(_) => TIMED_OUT.to_owned(),
         ureq::Error::HostNotFound => "cannot resolve the hostname".to_owned(),
         ureq::Error::BodyExceedsLimit(_) => "response too large".to_owned(),
         ureq::Error::BadUri(_) => "invalid URL".to_owned(),
@@ -284,5 +284,5 @@ pub fn describe_error(why: &ureq::Error) -> String {
 pub fn parse_ca_certificates(pem: &str) -> Result<Vec<CertificateDer<'static>>, String> {
     let certificates = CertificateDer::pem_slice_iter(pem.as_bytes());
     let certificates = certificates.collect::<Result<Vec<_>, _>>();
-    certificates.map_err(|why| why.to_string())
+    certificates.map_err(|reason| reason.to_string())
 }

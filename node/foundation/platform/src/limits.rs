@@ -6,33 +6,33 @@ use std::time::Duration;
 pub const REPORTS_MAX: usize = 100;
 
 /// Timeout for a webhook response, after which the event is retried.
-pub const WEBHOOK_ANSWER: Duration = Duration::from_secs(15);
+pub const WEBHOOK_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// How often the webhook delivery cursor is committed. Events sent since the last checkpoint are redelivered if the
 /// node fails.
-pub const WEBHOOK_NOTE: Duration = Duration::from_secs(1);
+pub const WEBHOOK_CHECKPOINT_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The checkpoint interval while no event matches the subscription.
-pub const WEBHOOK_NOTE_IDLE: Duration = Duration::from_secs(60);
+pub const WEBHOOK_IDLE_CHECKPOINT_INTERVAL: Duration = Duration::from_secs(60);
 
 /// Maximum characters of a TTS text: two minutes of speech. A longer site prompt is refused; a longer runtime value is
 /// truncated.
-pub const TEXT_LETTERS_MAX: usize = 2_000;
+pub const TTS_CHARS_MAX: usize = 2_000;
 
 /// Timeout for synthesising a value during a call, after which a recorded prompt plays instead.
-pub const VALUE_SPOKEN: Duration = Duration::from_secs(2);
+pub const TTS_VALUE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Customers segmented per batch.
-pub const SORT_PAGE: usize = 200;
+pub const SEGMENTATION_BATCH: usize = 200;
 
 /// Concurrent formula previews. More are queued, which leaves the other CPUs to calls.
-pub const TRIES_MAX: usize = 1;
+pub const FORMULA_PREVIEWS_MAX: usize = 1;
 
 /// Maximum matching customers that a preview lists with an explanation.
-pub const PICKED_MAX: usize = 100;
+pub const PREVIEW_MATCHES_MAX: usize = 100;
 
 /// Matching customers that a preview lists by default.
-pub const PICKED: usize = 20;
+pub const PREVIEW_MATCHES_DEFAULT: usize = 20;
 
 /// Maximum size of a node file; a larger one is refused without being read.
 pub const NODE_FILE_BYTES_MAX: u64 = 1 << 20;
@@ -47,25 +47,25 @@ pub const LOG_MB: u64 = 20;
 pub const LOG_MB_MAX: u64 = 10_000;
 
 /// Default number of rotated log files.
-pub const LOGS_KEPT: u32 = 4;
+pub const ROTATED_LOGS: u32 = 4;
 
 /// Maximum configurable number of rotated log files.
-pub const LOGS_KEPT_MAX: u64 = 100;
+pub const ROTATED_LOGS_MAX: u64 = 100;
 
 /// Connect timeout per address of a mail server, after which the next address is tried.
-pub const MAIL_REACHED: Duration = Duration::from_secs(20);
+pub const SMTP_CONNECT_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Timeout for the reply to QUIT after the server has accepted a message.
-pub const MAIL_GOODBYE: Duration = Duration::from_secs(1);
+pub const SMTP_QUIT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Timeout of `strowger lookup test`, equal to the longest lookup timeout that a flow may set.
-pub const LOOK_UP_TEST: Duration = Duration::from_secs(5);
+pub const LOOKUP_TEST_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Maximum files referenced by a site.
 pub const SITE_ATTACHMENTS_MAX: usize = 256;
 
 /// Concurrent phone provisioning connections; further ones wait.
-pub const PHONE_FILE_CONNECTIONS: usize = 64;
+pub const PROVISIONING_CONNECTIONS: usize = 64;
 
 /// Registration expiry of provisioned phones in seconds, both configured on the phone and enforced as the maximum.
 /// Within this time an idle phone detects an unresponsive server, and a removed phone stops ringing.
@@ -75,31 +75,31 @@ pub const PHONE_EXPIRES_S: u32 = 600;
 pub const SITE_ATTACHMENT_BYTES_MAX: usize = 128 << 20;
 
 /// Timeout for rendering one TTS prompt of a site, after which the site is refused.
-pub const TEXT_SPOKEN: Duration = Duration::from_secs(10);
+pub const TTS_PROMPT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Time budget for rendering a site's TTS prompts in one request: half the request timeout. The next request resumes.
-pub const SITE_SPOKEN: Duration = Duration::from_secs(15);
+pub const TTS_SITE_BUDGET: Duration = Duration::from_secs(15);
 
 /// Maximum extensions per site.
 pub const EXTENSIONS_MAX: usize = 100_000;
 
 /// Maximum entries in a failover list (a trunk's destinations, a route's trunks): as many as one call attempts.
-pub const CHOICES_MAX: usize = strowger_model::limits::TRUNK_ATTEMPTS;
+pub const FAILOVER_TARGETS_MAX: usize = strowger_model::limits::TRUNK_ATTEMPTS;
 
 /// Maximum characters of a name, number or password in a site file.
-pub const NAME_LETTERS_MAX: usize = 64;
+pub const NAME_CHARS_MAX: usize = 64;
 
 /// Length of a generated password: 20 characters from an alphabet of 32, or 100 bits.
-pub const PASSWORD_LETTERS: usize = 20;
+pub const PASSWORD_CHARS: usize = 20;
 
 pub const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Unanswered TCP keep-alive probes before an HTTP connection is dropped.
-pub const PROBES: u32 = 3;
+pub const KEEPALIVE_PROBES: u32 = 3;
 
 /// Disconnects a client that has not acknowledged data for this long. On Linux this also overrides the keep-alive probe
 /// count, so it equals the duration of all probes.
-pub const UNTAKEN_MAX: Duration = Duration::from_secs(60);
+pub const TCP_USER_TIMEOUT: Duration = Duration::from_secs(60);
 
 pub const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -107,13 +107,13 @@ pub const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 pub const CONNECTIONS_MAX: usize = 1_024;
 
 /// Extra connections reserved for local clients, so that health checks succeed when remote clients exhaust the others.
-pub const CONNECTIONS_KEPT: usize = 16;
+pub const CONNECTIONS_RESERVED: usize = 16;
 
 /// Minimum interval between log messages about an exhausted capacity limit.
-pub const FULL_NOTE_INTERVAL: Duration = Duration::from_secs(10);
+pub const OVERLOAD_LOG_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Length of an access token's secret, from an alphabet of 32 characters: 260 bits.
-pub const TOKEN_LETTERS: usize = 52;
+pub const TOKEN_CHARS: usize = 52;
 
 pub const EVENTS_PER_READ: usize = 256;
 
@@ -125,15 +125,15 @@ pub const PAGE_DEFAULT: usize = 100;
 
 /// An API write fails with `SW0605` after this long without a quorum: under a second, but longer than an election on an
 /// idle machine.
-pub const MAJORITY_WAIT: Duration = Duration::from_millis(900);
+pub const QUORUM_WAIT: Duration = Duration::from_millis(900);
 
 /// Commit timeout for an API write.
 pub const COMMIT_DEADLINE: Duration = Duration::from_secs(5);
 
 /// Chunk size of blob transfers between nodes.
-pub const BLOB_PIECE_BYTES: usize = 256 << 10;
+pub const BLOB_CHUNK_BYTES: usize = 256 << 10;
 
-pub const BLOB_PIECE_DEADLINE: Duration = Duration::from_secs(5);
+pub const BLOB_CHUNK_DEADLINE: Duration = Duration::from_secs(5);
 
 /// How often a node checks for missing blobs.
 pub const BLOB_REPAIR_INTERVAL: Duration = Duration::from_secs(2);
@@ -144,7 +144,7 @@ pub const RECORDING_SETTLED_MS: u64 = 5_000;
 
 /// A recording counts as under-replicated only this long after its end. By then every node has registered its replica,
 /// even with a million recordings.
-pub const RECORDING_SINGLE_MS: u64 = 3_600_000;
+pub const RECORDING_REPLICATION_GRACE_MS: u64 = 3_600_000;
 
 /// How often the node's status is polled for the service manager, which is notified only of changes.
 pub const STATUS_INTERVAL: Duration = Duration::from_secs(1);
@@ -156,27 +156,27 @@ pub const CERTIFICATE_VALID_MS: u64 = 365 * 86_400_000;
 pub const CERTIFICATE_RENEWAL_MS: u64 = 30 * 86_400_000;
 
 /// How far a certificate is backdated, for clients whose clock is slow.
-pub const CERTIFICATE_BEFORE_MS: u64 = 2 * 86_400_000;
+pub const CERTIFICATE_BACKDATE_MS: u64 = 2 * 86_400_000;
 
 /// How often a node checks whether renewal is due. The clock may be stepped at any time.
-pub const CERTIFICATE_LOOK: Duration = Duration::from_secs(5);
+pub const CERTIFICATE_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 
 /// An alarm is raised this long before an unrenewed certificate expires.
-pub const CERTIFICATE_ENDS_MS: u64 = 14 * 86_400_000;
+pub const CERTIFICATE_EXPIRY_WARNING_MS: u64 = 14 * 86_400_000;
 
 pub const CERTIFICATE_BYTES_MAX: u64 = 256 * 1_024;
 
 /// Timeout for an outbound HTTP connection, including the proxy tunnel and the TLS handshake.
-pub const HTTP_CONNECT: Duration = Duration::from_secs(10);
+pub const HTTP_CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Timeout for each read of a response. Exports can take minutes to start.
-pub const HTTP_READ: Duration = Duration::from_secs(300);
+pub const HTTP_READ_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// Timeout of an OAuth token request. It outlasts a lookup, since aborting could lose a rotated refresh token.
-pub const TOKEN_REQUEST: Duration = Duration::from_secs(10);
+pub const TOKEN_REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// How long a request waits for a rotated refresh token to be committed. It covers a leader election.
-pub const TOKEN_COMMIT: Duration = Duration::from_secs(3);
+pub const TOKEN_COMMIT_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Size of an OAuth token response; larger ones are an error.
 pub const TOKEN_RESPONSE_BYTES: u64 = 64 * 1_024;
@@ -188,26 +188,26 @@ pub const TURN_CREDENTIAL_S: u64 = 86_400;
 pub const DRAIN_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// How long to wait for the log entry that created a leg referenced by a phone. Nodes lag each other by milliseconds.
-pub const CATCH_UP: Duration = Duration::from_millis(500);
+pub const CATCH_UP_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// Maximum size of a number or user name copied from a SIP message into rows and records. A longer dialled number is
 /// rejected with 414, a longer caller number with 400. Names in a site have at most 64 characters.
 pub const USER_BYTES_MAX: usize = 128;
 
 /// Refill interval of the per-source rate limit for guest calls.
-pub const STRANGER_CALL_EVERY: Duration = Duration::from_secs(2);
+pub const GUEST_CALL_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Burst of guest calls from all sources on a node. Their records take at most 260 MB a day.
-pub const STRANGERS_CALLS_BURST: u32 = 200;
+pub const GUEST_CALLS_TOTAL_BURST: u32 = 200;
 
 /// Refill interval of the per-extension call rate limit.
-pub const EXTENSION_CALL_EVERY: Duration = Duration::from_millis(500);
+pub const EXTENSION_CALL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Burst of REGISTERs per extension; further ones get 503. An extension's ten phones register within a second after a
 /// power cut, and then at most a few times a minute each.
 pub const EXTENSION_REGISTERS_BURST: u32 = 30;
 /// Refill interval for [`EXTENSION_REGISTERS_BURST`].
-pub const EXTENSION_REGISTER_EVERY: Duration = Duration::from_millis(500);
+pub const EXTENSION_REGISTER_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Burst of SUBSCRIBEs per extension. A booting phone sends one per BLF key, up to 120.
 pub const EXTENSION_SUBSCRIBES_BURST: u32 = 400;
@@ -220,11 +220,11 @@ pub const UNCONFIRMED_PER_DEVICE: usize = 3;
 pub const UNCONFIRMED_PER_HOST: usize = 12;
 
 /// Failed logins per source and account, after which further attempts are temporarily not verified.
-pub const GUESSES_PER_ACCOUNT: u32 = 5;
+pub const LOGIN_FAILURES_PER_ACCOUNT: u32 = 5;
 
 /// The stricter limit once a source or account has had many failed logins. A phone with the correct password needs only
 /// one attempt.
-pub const GUESSES_WHEN_NOISY: u32 = 1;
+pub const LOGIN_FAILURES_UNDER_ATTACK: u32 = 1;
 
 /// Previous passwords per extension that a failed login is checked against. A phone with a stale password is not
 /// guessing.
@@ -232,16 +232,16 @@ pub const FORMER_PASSWORDS: usize = 16;
 
 /// Capacity of each failed-login table: by source, by account and by both. When one is full, idle entries are evicted,
 /// or all if none is idle. Forcing that costs an attacker more attempts than it gains.
-pub const GUESSERS_MAX: usize = 65_536;
+pub const LOGIN_FAILURE_ENTRIES_MAX: usize = 65_536;
 
 /// A backup is aborted if its reader or sender stalls for this long.
 pub const BACKUP_STALL_MAX: Duration = Duration::from_secs(60);
 
 /// How long an alarm must stay inactive before it counts as cleared, so that a flapping alarm is logged only once.
-pub const ALARM_GONE: Duration = Duration::from_secs(10);
+pub const ALARM_CLEAR_DELAY: Duration = Duration::from_secs(10);
 
 /// Queue capacity for one-way messages from other nodes; further ones are dropped, like datagrams.
-pub const MESSAGES_WAITING: usize = 4_096;
+pub const MESSAGE_QUEUE_CAPACITY: usize = 4_096;
 
 /// Maximum fields that a site defines for customers, or per record kind. A customer or record cannot hold more.
 pub const FIELDS_MAX: usize = strowger_model::limits::CUSTOMER_FIELDS;
@@ -250,13 +250,13 @@ pub const FIELDS_MAX: usize = strowger_model::limits::CUSTOMER_FIELDS;
 pub const IMPORT_COMMAND_ROWS: usize = 200;
 
 /// Rows per import command while there are no calls.
-pub const IMPORT_QUIET_ROWS: usize = 400;
+pub const IMPORT_IDLE_ROWS: usize = 400;
 
 /// While there are calls, an import pauses after each command for its commit time divided by this.
-pub const IMPORT_REST_SHARE: u32 = 2;
+pub const IMPORT_PAUSE_DIVISOR: u32 = 2;
 
 /// The maximum pause between import commands.
-pub const IMPORT_REST_MAX: Duration = Duration::from_millis(200);
+pub const IMPORT_PAUSE_MAX: Duration = Duration::from_millis(200);
 
 pub const IMPORT_COMMIT_DEADLINE: Duration = Duration::from_secs(10);
 

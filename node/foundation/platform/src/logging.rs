@@ -9,7 +9,7 @@ use std::os::unix::fs::{FileExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, OnceLock};
 
-use strowger_model::crm::person::{TAKEN_OUT, redact_numbers};
+use strowger_model::crm::person::{REDACTED, redact_numbers};
 use strowger_model::site::PrivacyLevel;
 use tracing_subscriber::filter::{LevelFilter, Targets};
 use tracing_subscriber::fmt::MakeWriter;
@@ -36,17 +36,17 @@ pub fn start(log: &LogConfig) -> Result<(), OperatorError> {
         // Tests call this repeatedly in one process; the first log wins.
         let _ = CURRENT.set(file.clone());
     }
-    let by_hand = std::io::stderr().is_terminal() || file.is_none();
-    let shows = match log.numbers {
+    let use_stderr = std::io::stderr().is_terminal() || file.is_none();
+    let privacy = match log.full_numbers {
         true => PrivacyLevel::Full,
         false => PrivacyLevel::LastFour,
     };
     let to_file = file.map(|file| {
-        let writer = Discreet::new(file, shows);
+        let writer = MaskingWriter::new(file, privacy);
         tracing_subscriber::fmt::layer().json().with_writer(writer)
     });
-    let to_stderr = by_hand.then(|| {
-        let writer = Discreet::new(std::io::stderr, shows);
+    let to_stderr = use_stderr.then(|| {
+        let writer = MaskingWriter::new(std::io::stderr, privacy);
         tracing_subscriber::fmt::layer().json().with_writer(writer)
     });
     let level = match log.level {
@@ -68,11 +68,11 @@ pub fn start(log: &LogConfig) -> Result<(), OperatorError> {
 fn targets(level: LevelFilter) -> Targets {
     // Dependencies warn about conditions that our crates handle, such as a dead peer, so only their errors are logged,
     // except at debug and trace.
-    let others = if level > LevelFilter::INFO { level } else { LevelFilter::ERROR };
+    let dependencies = if level > LevelFilter::INFO { level } else { LevelFilter::ERROR };
     Targets::new()
-        .with_default(others)
+        .with_default(dependencies)
         // At trace level it logs entire requests, including tokens and secure DTMF digits.
-        .with_target("ureq_proto", others.min(LevelFilter::DEBUG))
+        .with_target("ureq_proto", dependencies.min(LevelFilter::DEBUG))
         // It logs an error for each request that a graceful shutdown interrupts. A real Raft failure is SW0402.
         .with_target("openraft::raft::raft_inner", LevelFilter::OFF)
         // The prefix of all our crate names.
@@ -80,31 +80,31 @@ fn targets(level: LevelFilter) -> Targets {
 }
 
 fn log_panics() {
-    let before = std::panic::take_hook();
+    let previous_hook = std::panic::take_hook();
     std::panic::set_hook(Box::new(move |panic| {
         let message = panic.payload_as_str().unwrap_or("no panic message");
-        let place = panic.location().map(ToString::to_string).unwrap_or_default();
+        let location = panic.location().map(ToString::to_string).unwrap_or_default();
         let backtrace = Backtrace::force_capture().to_string();
-        tracing::error!(name: "panic", event = "panic", message, place, backtrace);
-        before(panic);
+        tracing::error!(name: "panic", event = "panic", message, location, backtrace);
+        previous_hook(panic);
     }));
 }
 
 /// Masks phone numbers in JSON lines.
-struct Discreet<W> {
+struct MaskingWriter<W> {
     inner: W,
     mask: Mask,
 }
 
-impl<W> Discreet<W> {
-    fn new(inner: W, shows: PrivacyLevel) -> Self {
+impl<W> MaskingWriter<W> {
+    fn new(inner: W, privacy: PrivacyLevel) -> Self {
         // Logging starts before the site is loaded, so internal numbers are masked too.
-        let mask = Mask::new(shows, None);
+        let mask = Mask::new(privacy, None);
         Self { inner, mask }
     }
 }
 
-impl<W: Write> Write for Discreet<W> {
+impl<W: Write> Write for MaskingWriter<W> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         // Each line arrives in one write and is forwarded in one, because threads may write concurrently.
         if self.mask.shows_numbers() {
@@ -121,20 +121,20 @@ impl<W: Write> Write for Discreet<W> {
     }
 }
 
-impl<'a, M: MakeWriter<'a>> MakeWriter<'a> for Discreet<M> {
-    type Writer = Discreet<M::Writer>;
+impl<'a, M: MakeWriter<'a>> MakeWriter<'a> for MaskingWriter<M> {
+    type Writer = MaskingWriter<M::Writer>;
 
     fn make_writer(&'a self) -> Self::Writer {
-        Discreet { inner: self.inner.make_writer(), mask: self.mask.clone() }
+        MaskingWriter { inner: self.inner.make_writer(), mask: self.mask.clone() }
     }
 }
 
 /// The log file: one writer at a time, and one write per line. At its maximum size it is rotated, and the oldest
 /// rotated file is deleted.
 #[derive(Clone)]
-struct LogFile(Arc<Mutex<Open>>);
+struct LogFile(Arc<Mutex<LogFileInner>>);
 
-struct Open {
+struct LogFileInner {
     path: PathBuf,
     file: File,
     bytes: u64,
@@ -148,8 +148,8 @@ static CURRENT: OnceLock<LogFile> = OnceLock::new();
 /// Reopens the log file after external rotation. On failure, the old file stays in use.
 pub fn reopen() {
     if let Some(log) = CURRENT.get() {
-        let done = log.lock().reopen();
-        match done {
+        let result = log.lock().reopen();
+        match result {
             Ok(()) => tracing::info!("log file reopened"),
             Err(error) => tracing::warn!(%error, "cannot reopen the log file"),
         }
@@ -158,20 +158,20 @@ pub fn reopen() {
 
 /// Redacts the phone numbers that match `predicate` from the existing log files, leaving the rest of each line. Older
 /// files may contain full numbers even if this process masks them.
-pub fn redact_log_numbers(is_meant: impl Fn(&str) -> bool) -> io::Result<()> {
+pub fn redact_log_numbers(predicate: impl Fn(&str) -> bool) -> io::Result<()> {
     let Some(log) = CURRENT.get() else {
         return Ok(());
     };
     log.files().iter().try_for_each(|file| {
-        let mut read = BufReader::new(file);
-        let (mut line, mut at) = (Vec::new(), 0);
+        let mut reader = BufReader::new(file);
+        let (mut line, mut offset) = (Vec::new(), 0);
         // The last line may be incomplete; a later pass covers it.
-        while read.read_until(b'\n', &mut line)? > 0 && line.ends_with(b"\n") {
-            if let Some(changed) = without(&line, &is_meant) {
+        while reader.read_until(b'\n', &mut line)? > 0 && line.ends_with(b"\n") {
+            if let Some(redacted) = redact_line(&line, &predicate) {
                 // Overwrite in place, because the file may be appended to or renamed concurrently.
-                file.write_all_at(&changed, at)?;
+                file.write_all_at(&redacted, offset)?;
             }
-            at += u64::try_from(line.len()).unwrap_or(u64::MAX);
+            offset += u64::try_from(line.len()).unwrap_or(u64::MAX);
             line.clear();
         }
         Ok(())
@@ -179,39 +179,39 @@ pub fn redact_log_numbers(is_meant: impl Fn(&str) -> bool) -> io::Result<()> {
 }
 
 /// Redacts the matching numbers from a log line, preserving its length. `None` if none match.
-fn without(line: &[u8], is_meant: impl Fn(&str) -> bool) -> Option<Vec<u8>> {
+fn redact_line(line: &[u8], predicate: impl Fn(&str) -> bool) -> Option<Vec<u8>> {
     let text = std::str::from_utf8(line).ok()?.trim_end();
-    let mut changed = redact_numbers(text, is_meant)?;
+    let mut redacted = redact_numbers(text, predicate)?;
     let length = line.len() - 1;
-    if changed.len() > length {
+    if redacted.len() > length {
         // The number was shorter than the placeholder.
-        changed = changed.replace(TAKEN_OUT, "-");
+        redacted = redacted.replace(REDACTED, "-");
     }
-    let mut changed = changed.into_bytes();
-    changed.resize(length, b' ');
-    changed.push(b'\n');
-    Some(changed)
+    let mut redacted = redacted.into_bytes();
+    redacted.resize(length, b' ');
+    redacted.push(b'\n');
+    Some(redacted)
 }
 
 fn open(path: &Path) -> io::Result<File> {
-    if let Some(folder) = path.parent() {
-        std::fs::create_dir_all(folder)?;
+    if let Some(dir) = path.parent() {
+        std::fs::create_dir_all(dir)?;
     }
     let mut options = OpenOptions::new();
     // The log contains personal data, so only the owner and group may read it.
     options.create(true).append(true).mode(0o640).open(path)
 }
 
-impl Open {
+impl LogFileInner {
     fn reopen(&mut self) -> io::Result<()> {
         let file = open(&self.path)?;
-        self.bytes = file.metadata().map_or(0, |about| about.len());
+        self.bytes = file.metadata().map_or(0, |metadata| metadata.len());
         self.file = file;
         Ok(())
     }
 
     /// The path of a rotated file; 0 is the current log.
-    fn name(&self, age: u32) -> PathBuf {
+    fn rotated_path(&self, age: u32) -> PathBuf {
         if age == 0 {
             return self.path.clone();
         }
@@ -225,7 +225,7 @@ impl Open {
             return self.file.set_len(0);
         }
         for age in (0..self.keep).rev() {
-            match std::fs::rename(self.name(age), self.name(age + 1)) {
+            match std::fs::rename(self.rotated_path(age), self.rotated_path(age + 1)) {
                 Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
                 _ => {}
             }
@@ -237,9 +237,9 @@ impl Open {
 impl LogFile {
     fn new(log: &LogConfig, path: &Path) -> io::Result<Self> {
         let file = open(path)?;
-        Ok(Self(Arc::new(Mutex::new(Open {
+        Ok(Self(Arc::new(Mutex::new(LogFileInner {
             path: path.to_owned(),
-            bytes: file.metadata().map_or(0, |about| about.len()),
+            bytes: file.metadata().map_or(0, |metadata| metadata.len()),
             file,
             bytes_max: log.size_mb << 20,
             keep: log.keep,
@@ -250,12 +250,12 @@ impl LogFile {
         let log = self.lock();
         let open = |age| {
             let mut options = OpenOptions::new();
-            options.read(true).write(true).open(log.name(age)).ok()
+            options.read(true).write(true).open(log.rotated_path(age)).ok()
         };
         (0..=log.keep).filter_map(open).collect()
     }
 
-    fn lock(&self) -> std::sync::MutexGuard<'_, Open> {
+    fn lock(&self) -> std::sync::MutexGuard<'_, LogFileInner> {
         // If a writer panicked, at worst half a line was written.
         self.0.lock().unwrap_or_else(std::sync::PoisonError::into_inner)
     }
@@ -303,13 +303,13 @@ mod tests {
             keep,
             ladder: true,
             hep: None,
-            numbers: false,
+            full_numbers: false,
         };
         LogFile::new(&log, path).expect("writable directory")
     }
 
-    fn sizes(folder: &Path) -> Vec<(String, u64)> {
-        let files = std::fs::read_dir(folder).expect("readable directory").flatten();
+    fn sizes(dir: &Path) -> Vec<(String, u64)> {
+        let files = std::fs::read_dir(dir).expect("readable directory").flatten();
         let mut sizes: Vec<_> = files
             .map(|file| {
                 let name = file.file_name().to_string_lossy().into_owned();
@@ -321,69 +321,69 @@ mod tests {
     }
 
     #[test]
-    fn the_log_is_bounded_in_size_and_number() {
-        let folder = tempfile::tempdir().expect("temp dir");
-        let mut file = log(&folder.path().join("node.log"), 2);
+    fn rotation_bounds_file_size_and_count() {
+        let dir = tempfile::tempdir().expect("temp dir");
+        let mut file = log(&dir.path().join("node.log"), 2);
         let line = vec![b'x'; 300 << 10];
         for _ in 0..20 {
             file.write_all(&line).expect("written");
         }
-        let sizes = sizes(folder.path());
+        let sizes = sizes(dir.path());
         let names: Vec<&str> = sizes.iter().map(|(name, _)| name.as_str()).collect();
         assert_eq!(names, ["node.log", "node.log.1", "node.log.2"]);
         assert!(sizes.iter().all(|(_, size)| *size <= 1 << 20), "{sizes:?}");
     }
 
     #[test]
-    fn a_number_leaves_a_line_that_stays_as_long() {
+    fn redaction_preserves_line_length() {
         let line = b"{\"what\":\"no sound came from +8613800138000\",\"index\":1}\n";
-        let is_meant = |number: &str| number.ends_with("13800138000");
-        let changed = without(line, is_meant).expect("the number matches");
-        let text = String::from_utf8(changed.clone()).expect("text");
+        let predicate = |number: &str| number.ends_with("13800138000");
+        let redacted = redact_line(line, predicate).expect("the number matches");
+        let text = String::from_utf8(redacted.clone()).expect("text");
         assert!(!text.contains("138001") && text.contains("no sound came from"));
-        assert_eq!((changed.len(), changed.last()), (line.len(), Some(&b'\n')));
+        assert_eq!((redacted.len(), redacted.last()), (line.len(), Some(&b'\n')));
         assert!(serde_json::from_str::<serde_json::Value>(&text).is_ok());
-        assert_eq!(without(line, |_| false), None);
-        let short = without(b"{\"from\":\"2345678\"}\n", |_| true);
+        assert_eq!(redact_line(line, |_| false), None);
+        let short = redact_line(b"{\"from\":\"2345678\"}\n", |_| true);
         assert_eq!(short.as_deref(), Some(&b"{\"from\":\"-\"}      \n"[..]));
     }
 
     #[test]
-    fn requests_to_other_systems_are_never_logged_whole() {
+    fn outbound_http_requests_are_never_dumped() {
         let (all, trace) = (targets(LevelFilter::TRACE), tracing::Level::TRACE);
         assert!(all.would_enable("ureq::run", &trace));
         assert!(!all.would_enable("ureq_proto::util", &trace));
     }
 
     #[test]
-    fn all_our_crates_are_logged_at_the_wanted_level() {
-        let (usual, info) = (targets(LevelFilter::INFO), tracing::Level::INFO);
+    fn own_crates_log_at_configured_level() {
+        let (filter, info) = (targets(LevelFilter::INFO), tracing::Level::INFO);
         for target in ["strowgerd", module_path!(), "strowger_telephony::legs"] {
-            assert!(usual.would_enable(target, &info), "{target}");
+            assert!(filter.would_enable(target, &info), "{target}");
         }
-        assert!(!usual.would_enable("ureq::run", &info));
+        assert!(!filter.would_enable("ureq::run", &info));
     }
 
     #[test]
-    fn numbers_are_logged_by_their_last_digits() {
+    fn numbers_are_masked_to_last_four_digits() {
         let line = "{\"timestamp\":\"2026-11-22T09:14:02.113456Z\",\"level\":\"INFO\",\"fields\":\
                     {\"what\":\"no sound came from +8613800138000\",\"index\":12345678}}\n";
-        for (shows, wanted) in [(PrivacyLevel::LastFour, "from ****8000"), (PrivacyLevel::Full, line)] {
-            let mut log = Discreet::new(Vec::<u8>::new(), shows);
+        for (privacy, expected) in [(PrivacyLevel::LastFour, "from ****8000"), (PrivacyLevel::Full, line)] {
+            let mut log = MaskingWriter::new(Vec::<u8>::new(), privacy);
             log.write_all(line.as_bytes()).expect("written");
             let written = String::from_utf8(log.inner).expect("text");
-            assert!(written.contains(wanted), "{written}");
+            assert!(written.contains(expected), "{written}");
             assert!(written.contains("02.113456Z") && written.contains("12345678"));
         }
     }
 
     #[test]
     fn moved_log_is_reopened_and_readable_by_group_only() {
-        let folder = tempfile::tempdir().expect("temp dir");
-        let path = folder.path().join("node.log");
+        let dir = tempfile::tempdir().expect("temp dir");
+        let path = dir.path().join("node.log");
         let mut file = log(&path, 2);
         file.write_all(b"one\n").expect("written");
-        std::fs::rename(&path, folder.path().join("moved")).expect("moved");
+        std::fs::rename(&path, dir.path().join("moved")).expect("moved");
         file.lock().reopen().expect("opened");
         file.write_all(b"two\n").expect("written");
         assert_eq!(std::fs::read_to_string(&path).expect("log file exists"), "two\n");

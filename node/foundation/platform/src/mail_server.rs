@@ -67,9 +67,9 @@ impl Endpoint {
             _ => return None,
         };
         let (host, port) = (url.host()?, url.port_u16());
-        let place = port.map_or_else(|| host.to_owned(), |port| format!("{host}:{port}"));
-        let is_plain = url.authority()?.as_str() == place && url.path() == "/";
-        is_plain.then(|| Self {
+        let authority = port.map_or_else(|| host.to_owned(), |port| format!("{host}:{port}"));
+        let is_bare = url.authority()?.as_str() == authority && url.path() == "/";
+        is_bare.then(|| Self {
             host: host.trim_matches(['[', ']']).to_owned(),
             port: port.unwrap_or(default_port),
             encryption,
@@ -82,8 +82,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn passwords_go_to_a_mail_server_only_in_secret() {
-        for (url, port, is_secret) in [
+    fn passwords_require_tls_or_loopback() {
+        for (url, port, is_confidential) in [
             ("smtps://mail.example", 465, true),
             ("smtps://mail.example:466/", 466, true),
             ("smtp://mail.example?tls=required", 587, true),
@@ -93,7 +93,7 @@ mod tests {
         ] {
             let server = Endpoint::smtp(url).expect(url);
             assert_eq!(server.port, port, "{url}");
-            assert_eq!(can_send_password(url), is_secret, "{url}");
+            assert_eq!(can_send_password(url), is_confidential, "{url}");
         }
         for url in [
             "mail.example",

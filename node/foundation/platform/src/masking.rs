@@ -34,9 +34,9 @@ const DIGITS_MAX: usize = 19;
 /// Minimum digits of a grouped number such as `138 0013 8000`, unless it begins with `+` or 0.
 const GROUPED_MIN: usize = 10;
 /// Maximum length of an alphabetic prefix directly before a number, as in `tel13800138000`.
-const LETTERS_MAX: usize = 5;
+const PREFIX_LEN_MAX: usize = 5;
 /// Fields that hold resource ids, or amounts as strings. None contains an external phone number.
-const HANDLES: [&str; 18] = [
+const ID_FIELDS: [&str; 18] = [
     "id",
     "cursor",
     "customer",
@@ -58,7 +58,7 @@ const HANDLES: [&str; 18] = [
 ];
 
 /// Fields with a customer id, an agent's note or IVR digits.
-const CONTENT: [&str; 3] = ["customer", "note", "keys"];
+const CONTENT_FIELDS: [&str; 3] = ["customer", "note", "keys"];
 
 /// Marks a response without personal data, whose monetary amounts would be mistaken for phone numbers.
 #[derive(Clone, Copy, Debug)]
@@ -67,84 +67,84 @@ pub struct MaskExempt;
 /// Determines what is masked for a viewer.
 #[derive(Clone, Default)]
 pub struct Mask {
-    shows: PrivacyLevel,
+    level: PrivacyLevel,
     /// The site's own numbers, extensions, agents and queues are never masked.
     site: Option<Arc<Site>>,
     /// Customer ids, agents' notes and IVR digits are hidden too.
-    hides_content: bool,
+    redacts_content: bool,
 }
 
 impl fmt::Debug for Mask {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(out, "Mask({})", self.shows.as_str())
+        write!(out, "Mask({})", self.level.as_str())
     }
 }
 
 /// The byte range of a number in a text.
-struct Found {
+struct NumberSpan {
     from: usize,
     to: usize,
 }
 
 impl Mask {
-    pub fn new(shows: PrivacyLevel, site: Option<Arc<Site>>) -> Self {
-        Self { shows, site, hides_content: false }
+    pub fn new(level: PrivacyLevel, site: Option<Arc<Site>>) -> Self {
+        Self { level, site, redacts_content: false }
     }
 
     pub fn for_role(state: &State, role: Role) -> Self {
         let site = state.first_site().map(|row| Arc::clone(&row.site));
-        let shows = match &site {
+        let level = match &site {
             Some(site) => site.privacy.for_role(role),
             None => PrivacyLevel::Full,
         };
-        Self::new(shows, site)
+        Self::new(level, site)
     }
 
     /// The mask for the phone on a leg. An agent's phone reveals no more about a customer than the desktop does: on
     /// queue calls, when calling back the last caller, and on campaign calls.
     pub fn for_phone(state: &State, call: &CallRow, role: &LegRole) -> Self {
         let mask = Self::for_role(state, Role::Agent);
-        let is_agents = match role {
+        let is_agent_leg = match role {
             _ if mask.shows_numbers() => false,
             LegRole::Agent(_) => true,
             LegRole::Caller | LegRole::Extension(_) => {
-                let is_shown = call.task.is_some() || call.case.is_some();
-                is_shown || is_called_again(state, call)
+                let is_from_desktop = call.task.is_some() || call.case.is_some();
+                is_from_desktop || is_last_caller_return(state, call)
             }
             LegRole::Trunk(..) | LegRole::Supervisor(_) => false,
         };
-        match is_agents {
+        match is_agent_leg {
             true => mask,
             false => Self::default(),
         }
     }
 
-    pub fn at_most(mut self, shows: PrivacyLevel) -> Self {
-        self.shows = self.shows.max(shows);
+    pub fn at_most(mut self, level: PrivacyLevel) -> Self {
+        self.level = self.level.max(level);
         self
     }
 
     /// Sets whether customer ids, agents' notes and IVR digits in JSON are also hidden.
-    pub fn hiding_content(mut self, hides: bool) -> Self {
-        self.hides_content = hides;
+    pub fn hiding_content(mut self, redacts: bool) -> Self {
+        self.redacts_content = redacts;
         self
     }
 
-    pub fn hides_content(&self) -> bool {
-        self.hides_content
+    pub fn redacts_content(&self) -> bool {
+        self.redacts_content
     }
 
     pub fn level(&self) -> PrivacyLevel {
-        self.shows
+        self.level
     }
 
     pub fn shows_numbers(&self) -> bool {
-        self.shows == PrivacyLevel::Full
+        self.level == PrivacyLevel::Full
     }
 
     /// Whether external parties' names are hidden too.
-    pub fn hides_names(&self) -> bool {
-        self.shows == PrivacyLevel::Nothing
+    pub fn redacts_names(&self) -> bool {
+        self.level == PrivacyLevel::Hidden
     }
 
     /// Masks the external numbers in `text`.
@@ -153,13 +153,13 @@ impl Mask {
             return text.into();
         }
         let mut out = String::with_capacity(text.len());
-        self.hide(text, &mut out);
+        self.mask_numbers_into(text, &mut out);
         out.into()
     }
 
     /// Masks the external numbers in a JSON document. Keys, ids and numeric literals are left unchanged.
     pub fn redact_json(&self, text: String) -> String {
-        if self.shows_numbers() && !self.hides_content {
+        if self.shows_numbers() && !self.redacts_content {
             return text;
         }
         let mut out = String::with_capacity(text.len());
@@ -170,18 +170,18 @@ impl Mask {
             // A note has no nested list, so the next bracket ends the notes.
             is_in_notes = (is_in_notes || field == "notes") && !before.contains(']');
             is_in_call_data = (is_in_call_data || field == "call_data") && !before.contains('}');
-            let is_content = CONTENT.contains(&field) || is_in_notes && field == "text";
+            let is_content = CONTENT_FIELDS.contains(&field) || is_in_notes && field == "text";
             out.push_str(before);
-            let (inside, after) = quoted.split_at(end_of_text(quoted));
+            let (inside, after) = quoted.split_at(end_of_string(quoted));
             if after.get(1..).is_some_and(|after| after.trim_start().starts_with(':')) {
                 field = inside;
                 out.push_str(inside);
-            } else if (is_content || is_in_call_data) && self.hides_content || is_in_call_data && self.hides_names() {
+            } else if (is_content || is_in_call_data) && self.redacts_content || is_in_call_data && self.redacts_names() {
                 out.push_str(HIDDEN);
-            } else if is_handle(field, inside) && !is_in_call_data {
+            } else if is_identifier(field, inside) && !is_in_call_data {
                 out.push_str(inside);
             } else {
-                self.hide(inside, &mut out);
+                self.mask_numbers_into(inside, &mut out);
             }
             let quote = after.len().min(1);
             out.push_str(&after[..quote]);
@@ -193,11 +193,11 @@ impl Mask {
 
     /// Hides a customer's value if names are hidden, or else its e-mail addresses if numbers are.
     fn redact_value(&self, text: &mut String) {
-        if self.hides_names() {
+        if self.redacts_names() {
             HIDDEN.clone_into(text);
         } else if !self.shows_numbers() {
-            for (span, shown) in masked_addresses(text).into_iter().rev() {
-                text.replace_range(span, &shown);
+            for (span, masked) in masked_addresses(text).into_iter().rev() {
+                text.replace_range(span, &masked);
             }
         }
     }
@@ -210,16 +210,16 @@ impl Mask {
     }
 
     /// Masks the computed values, which may repeat the customer's fields.
-    pub fn redact_profile(&self, standing: &mut api::ComputedProfile) {
-        let values = standing.values.iter_mut().map(|one| &mut one.value);
-        let known = standing.unconfirmed.iter_mut();
-        let known = known.filter_map(|one| one.value.as_mut());
-        values.chain(known).for_each(|text| self.redact_value(text));
+    pub fn redact_profile(&self, profile: &mut api::ComputedProfile) {
+        let values = profile.values.iter_mut().map(|value| &mut value.value);
+        let unconfirmed = profile.unconfirmed.iter_mut();
+        let unconfirmed = unconfirmed.filter_map(|field| field.value.as_mut());
+        values.chain(unconfirmed).for_each(|text| self.redact_value(text));
     }
 
     /// Masks a record's values if names are hidden and it belongs to a customer.
     pub fn redact_record(&self, mut record: api::Record) -> api::Record {
-        if self.hides_names() && record.customer.is_some() {
+        if self.redacts_names() && record.customer.is_some() {
             let values = record.fields.values_mut();
             values.for_each(|text| HIDDEN.clone_into(text));
         }
@@ -228,7 +228,7 @@ impl Mask {
 
     /// Masks a case's customer name and free text if names are hidden.
     pub fn redact_case(&self, mut case: api::Case) -> api::Case {
-        if self.hides_names() {
+        if self.redacts_names() {
             let notes = case.notes.iter_mut().map(|note| &mut note.text);
             let texts = case.fields.values_mut().chain(notes).chain(&mut case.name);
             let details = case.actions.iter_mut().filter_map(|run| run.detail.as_mut());
@@ -241,14 +241,14 @@ impl Mask {
 
     /// Masks a task's customer name and free text if names are hidden. That text may be the subject of a case.
     pub fn redact_task(&self, mut task: api::Task) -> api::Task {
-        if self.hides_names() {
-            let texts = [&mut task.why, &mut task.note].into_iter();
+        if self.redacts_names() {
+            let texts = [&mut task.reason, &mut task.note].into_iter();
             let texts = texts
                 .chain(&mut task.name)
                 .chain(task.data.values_mut())
                 .chain(task.lead.iter_mut().flat_map(|lead| {
-                    let own = [&mut lead.name, &mut lead.external_id];
-                    lead.columns.values_mut().chain(&mut lead.emails).chain(own)
+                    let identity = [&mut lead.name, &mut lead.external_id];
+                    lead.columns.values_mut().chain(&mut lead.emails).chain(identity)
                 }))
                 .chain(task.response.answers.values_mut());
             for text in texts.filter(|text| !text.is_empty()) {
@@ -259,41 +259,41 @@ impl Mask {
     }
 
     /// Masks the texts of a version of a customer, record or case.
-    pub fn redact_version(&self, mut version: api::PastVersion) -> api::PastVersion {
+    pub fn redact_version(&self, mut version: api::HistoricalVersion) -> api::HistoricalVersion {
         let changed = version.changes.iter_mut();
-        let changed = changed.flat_map(|one| [&mut one.before, &mut one.since]);
-        let texts = version.texts.values_mut().chain(changed.flatten());
+        let changed = changed.flat_map(|change| [&mut change.before, &mut change.after]);
+        let texts = version.values.values_mut().chain(changed.flatten());
         texts.for_each(|text| self.redact_value(text));
         version
     }
 
     /// Unmasks an edited text: each masked part of `edited` is replaced with its value from `original`.
-    pub fn restore_masked(&self, written: &str, before: &str) -> String {
-        if self.shows_numbers() || !written.contains(HIDDEN) {
-            return written.to_owned();
+    pub fn restore_masked(&self, edited: &str, original: &str) -> String {
+        if self.shows_numbers() || !edited.contains(HIDDEN) {
+            return edited.to_owned();
         }
-        let is_hidden_name = written == HIDDEN && self.hides_names();
-        if is_hidden_name || written == before || written == self.redact_text(before) {
-            return before.to_owned();
+        let is_hidden_name = edited == HIDDEN && self.redacts_names();
+        if is_hidden_name || edited == original || edited == self.redact_text(original) {
+            return original.to_owned();
         }
-        let mut addressed = written.to_owned();
-        if !self.hides_names() {
-            for (span, shown) in masked_addresses(before) {
-                let restored = addressed.replacen(&shown, before.get(span.clone()).unwrap_or_default(), 1);
+        let mut with_addresses = edited.to_owned();
+        if !self.redacts_names() {
+            for (span, masked) in masked_addresses(original) {
+                let restored = with_addresses.replacen(&masked, original.get(span.clone()).unwrap_or_default(), 1);
                 // The surrounding text must not turn the address into something that is no longer masked.
-                if address_spans(&restored).any(|found| restored.get(found) == before.get(span.clone())) {
-                    addressed = restored;
+                if address_spans(&restored).any(|found| restored.get(found) == original.get(span.clone())) {
+                    with_addresses = restored;
                 }
             }
         }
-        let (mut out, mut rest) = (String::with_capacity(before.len()), addressed.as_str());
-        let mut put_back = Vec::new();
-        for Found { from, to } in self.numbers_in(before) {
-            let number = &before[from..to];
-            let shown = self.shown(number);
-            if let Some((head, tail)) = rest.split_once(&*shown) {
+        let (mut out, mut rest) = (String::with_capacity(original.len()), with_addresses.as_str());
+        let mut restored_spans = Vec::new();
+        for NumberSpan { from, to } in self.find_numbers(original) {
+            let number = &original[from..to];
+            let masked = self.mask_number(number);
+            if let Some((head, tail)) = rest.split_once(&*masked) {
                 out.push_str(head);
-                put_back.push((out.len(), out.len() + number.len()));
+                restored_spans.push((out.len(), out.len() + number.len()));
                 out.push_str(number);
                 // A directly following letter would stop it from being recognised as a number.
                 if tail.bytes().next().is_some_and(is_word) {
@@ -304,22 +304,22 @@ impl Mask {
         }
         out.push_str(rest);
         // Guard against text crafted around a masked number so that it would be revealed from then on.
-        let hidden = self.numbers_in(&out);
+        let hidden = self.find_numbers(&out);
         let is_hidden = |(from, to): &(usize, usize)| {
             let mut hidden = hidden.iter();
-            hidden.any(|one| one.from <= *from && *to <= one.to)
+            hidden.any(|span| span.from <= *from && *to <= span.to)
         };
-        match put_back.iter().all(is_hidden) {
+        match restored_spans.iter().all(is_hidden) {
             true => out,
-            false => written.to_owned(),
+            false => edited.to_owned(),
         }
     }
 
     pub async fn mask_response(&self, response: Response) -> Response {
-        let kind = response.headers().get(header::CONTENT_TYPE);
-        let kind = kind.and_then(|kind| kind.to_str().ok()).unwrap_or_default();
-        let is_impersonal = response.extensions().get::<MaskExempt>().is_some();
-        if self.shows_numbers() && !self.hides_content || is_impersonal || !kind.starts_with("application/json") {
+        let content_type = response.headers().get(header::CONTENT_TYPE);
+        let content_type = content_type.and_then(|content_type| content_type.to_str().ok()).unwrap_or_default();
+        let is_exempt = response.extensions().get::<MaskExempt>().is_some();
+        if self.shows_numbers() && !self.redacts_content || is_exempt || !content_type.starts_with("application/json") {
             return response;
         }
         let (mut parts, body) = response.into_parts();
@@ -327,44 +327,44 @@ impl Mask {
         if body.size_hint().exact().is_some() {
             // The body is already in memory.
             return match to_bytes(body, usize::MAX).await {
-                Ok(whole) => Response::from_parts(parts, Body::from(self.bytes(&whole))),
+                Ok(bytes) => Response::from_parts(parts, Body::from(self.redact_json_bytes(&bytes))),
                 Err(_) => StatusCode::INTERNAL_SERVER_ERROR.into_response(),
             };
         }
         // Long lists are streamed in chunks of whole records.
         let mask = self.clone();
-        let hidden = body.into_data_stream().map(move |part| part.map(|part| mask.bytes(&part)));
-        Response::from_parts(parts, Body::from_stream(hidden))
+        let masked = body.into_data_stream().map(move |chunk| chunk.map(|chunk| mask.redact_json_bytes(&chunk)));
+        Response::from_parts(parts, Body::from_stream(masked))
     }
 
-    fn bytes(&self, json: &[u8]) -> Bytes {
+    fn redact_json_bytes(&self, json: &[u8]) -> Bytes {
         self.redact_json(String::from_utf8_lossy(json).into_owned()).into()
     }
 
-    fn shown(&self, number: &str) -> String {
+    fn mask_number(&self, number: &str) -> String {
         let digits = number.chars().filter(char::is_ascii_digit);
         let digits: Vec<char> = digits.collect();
-        let last = match self.shows {
+        let last = match self.level {
             PrivacyLevel::Full => return number.to_owned(),
             PrivacyLevel::LastFour => digits.len().saturating_sub(SHOWN_DIGITS),
-            PrivacyLevel::Nothing => digits.len(),
+            PrivacyLevel::Hidden => digits.len(),
         };
         let last = digits.iter().skip(last);
         HIDDEN.chars().chain(last.copied()).collect()
     }
 
-    fn hide(&self, text: &str, out: &mut String) {
-        let mut done = 0;
-        for Found { from, to } in self.numbers_in(text) {
-            out.push_str(&text[done..from]);
-            out.push_str(&self.shown(&text[from..to]));
-            done = to;
+    fn mask_numbers_into(&self, text: &str, out: &mut String) {
+        let mut copied = 0;
+        for NumberSpan { from, to } in self.find_numbers(text) {
+            out.push_str(&text[copied..from]);
+            out.push_str(&self.mask_number(&text[from..to]));
+            copied = to;
         }
-        out.push_str(&text[done..]);
+        out.push_str(&text[copied..]);
     }
 
     /// Finds the external numbers in `text`, in order. They are ASCII, so the spans are on character boundaries.
-    fn numbers_in(&self, text: &str) -> Vec<Found> {
+    fn find_numbers(&self, text: &str) -> Vec<NumberSpan> {
         let bytes = text.as_bytes();
         let (mut found, mut at) = (Vec::new(), 0);
         while let Some(byte) = bytes.get(at) {
@@ -396,44 +396,44 @@ impl Mask {
     }
 
     /// The external number that starts at this word, if any.
-    fn number_at(&self, text: &str, (from, end): (usize, usize)) -> Option<Found> {
+    fn number_at(&self, text: &str, (from, end): (usize, usize)) -> Option<NumberSpan> {
         let bytes = text.as_bytes();
         let word = &bytes[from..end];
-        let letters = word.iter().take_while(|one| one.is_ascii_alphabetic());
-        let letters = letters.count();
-        let is_plain = word[letters..].iter().all(u8::is_ascii_digit);
-        if letters > LETTERS_MAX || !is_plain || letters == word.len() {
+        let prefix = word.iter().take_while(|byte| byte.is_ascii_alphabetic());
+        let prefix = prefix.count();
+        let is_numeric = word[prefix..].iter().all(u8::is_ascii_digit);
+        if prefix > PREFIX_LEN_MAX || !is_numeric || prefix == word.len() {
             // An id, a hash or a name.
             return None;
         }
-        let from = from + letters;
+        let from = from + prefix;
         let has_plus = from > 0 && bytes[from - 1] == b'+';
         let begin = if has_plus { from - 1 } else { from };
-        let is_long = has_plus || bytes[from] == b'0';
-        if self.is_own(&text[begin..end]) || self.is_own(&text[from..end]) {
+        let has_dial_prefix = has_plus || bytes[from] == b'0';
+        if self.is_internal(&text[begin..end]) || self.is_internal(&text[from..end]) {
             return None;
         }
-        let (mut to, mut digits, mut last) = (end, end - from, end - from);
-        while last < DIGITS_MIN
-            && letters == 0
+        let (mut to, mut digits, mut group_len) = (end, end - from, end - from);
+        while group_len < DIGITS_MIN
+            && prefix == 0
             && let Some((next, next_end)) = next_group(bytes, to)
             && digits + next_end - next <= DIGITS_MAX
         {
-            last = next_end - next;
-            (to, digits) = (next_end, digits + last);
+            group_len = next_end - next;
+            (to, digits) = (next_end, digits + group_len);
         }
         let is_grouped = to > end;
-        let least = match is_grouped && !is_long {
+        let min_digits = match is_grouped && !has_dial_prefix {
             true => GROUPED_MIN,
             false => DIGITS_MIN,
         };
         // Anything longer than a phone or card number is a hash.
-        let is_number = (least..=DIGITS_MAX).contains(&digits);
-        is_number.then_some(Found { from: begin, to })
+        let is_number = (min_digits..=DIGITS_MAX).contains(&digits);
+        is_number.then_some(NumberSpan { from: begin, to })
     }
 
     /// True for a number, extension, agent or queue of the site.
-    fn is_own(&self, word: &str) -> bool {
+    fn is_internal(&self, word: &str) -> bool {
         self.site.as_ref().is_some_and(|site| {
             site.numbers.contains_key(word)
                 || site.queues.contains_key(&QueueName::from(word))
@@ -454,7 +454,7 @@ fn masked_addresses(text: &str) -> Vec<(Range<usize>, String)> {
 
 /// Whether an agent is calling back the last caller. The PBX may have substituted the number, so the agent may never
 /// have seen it.
-fn is_called_again(state: &State, call: &CallRow) -> bool {
+fn is_last_caller_return(state: &State, call: &CallRow) -> bool {
     let extension = call.from.extension.as_ref();
     let Some((site, extension)) = state.site(&call.tenant).zip(extension) else {
         return false;
@@ -467,12 +467,12 @@ fn is_called_again(state: &State, call: &CallRow) -> bool {
 }
 
 /// Whether the value is a resource id or a pagination cursor, which has only hex digits.
-fn is_handle(field: &str, value: &str) -> bool {
-    HANDLES.contains(&field) || field == "next" && value.bytes().all(|one| one.is_ascii_hexdigit())
+fn is_identifier(field: &str, value: &str) -> bool {
+    ID_FIELDS.contains(&field) || field == "next" && value.bytes().all(|byte| byte.is_ascii_hexdigit())
 }
 
 /// The offset of the quotation mark that ends a JSON string.
-fn end_of_text(quoted: &str) -> usize {
+fn end_of_string(quoted: &str) -> usize {
     let mut is_escaped = false;
     let end = quoted.bytes().position(|byte| {
         let ends = byte == b'"' && !is_escaped;
@@ -498,18 +498,18 @@ fn end_of_word(bytes: &[u8], from: usize) -> usize {
 /// The end of a date such as `2026-11-22` that begins here.
 fn end_of_date(bytes: &[u8], from: usize) -> Option<usize> {
     let date = bytes.get(from..from + 10)?;
-    let fits = date.iter().enumerate().all(|(place, byte)| match place {
+    let is_date = date.iter().enumerate().all(|(index, byte)| match index {
         4 | 7 => *byte == b'-',
         _ => byte.is_ascii_digit(),
     });
-    let goes_on = bytes.get(from + 10).is_some_and(u8::is_ascii_digit);
-    (fits && !goes_on).then_some(from + 10)
+    let continues = bytes.get(from + 10).is_some_and(u8::is_ascii_digit);
+    (is_date && !continues).then_some(from + 10)
 }
 
 /// The next group of digits, after one or two separators.
 fn next_group(bytes: &[u8], from: usize) -> Option<(usize, usize)> {
-    let signs = bytes[from..].iter().take_while(|one| b" -()".contains(one));
-    let begin = from + Some(signs.count()).filter(|signs| (1..=2).contains(signs))?;
+    let separators = bytes[from..].iter().take_while(|byte| b" -()".contains(byte));
+    let begin = from + Some(separators.count()).filter(|separators| (1..=2).contains(separators))?;
     let end = end_of_word(bytes, begin);
     let is_group = end > begin && bytes[begin..end].iter().all(u8::is_ascii_digit);
     (is_group && end_of_date(bytes, begin).is_none()).then_some((begin, end))
@@ -519,10 +519,10 @@ fn next_group(bytes: &[u8], from: usize) -> Option<(usize, usize)> {
 mod tests {
     use super::*;
 
-    fn mask(shows: PrivacyLevel) -> Mask {
+    fn mask(level: PrivacyLevel) -> Mask {
         let mut site = Site::default();
         site.agents.insert("10023456".into(), Default::default());
-        Mask::new(shows, Some(Arc::new(site)))
+        Mask::new(level, Some(Arc::new(site)))
     }
 
     #[test]
@@ -537,9 +537,9 @@ mod tests {
     }
 
     #[test]
-    fn numbers_are_hidden_however_people_write_them() {
+    fn numbers_are_masked_in_any_format() {
         let mask = mask(PrivacyLevel::LastFour);
-        for (text, wanted) in [
+        for (text, expected) in [
             ("+8613800138000", "****8000"),
             ("13800138000", "****8000"),
             ("sip:13800138000@10.0.0.1:5060", "sip:****8000@10.0.0.1:5060"),
@@ -551,12 +551,12 @@ mod tests {
             (r"wants\n13800138000", r"wants\n****8000"),
             ("4111 1111 1111 1111", "****1111"),
         ] {
-            assert_eq!(mask.redact_text(text), wanted, "{text}");
+            assert_eq!(mask.redact_text(text), expected, "{text}");
         }
     }
 
     #[test]
-    fn what_is_no_number_outside_stays() {
+    fn internal_numbers_dates_and_ids_are_not_masked() {
         let mask = mask(PrivacyLevel::LastFour);
         for text in [
             "4008",
@@ -575,58 +575,58 @@ mod tests {
     }
 
     #[test]
-    fn json_keeps_ids_and_the_names_of_fields() {
+    fn json_ids_and_keys_are_not_masked() {
         let text = r#"{"id":"1380013800","n":1380013800,"next":"00000000019a2000","numbers":
             ["+8613800138000"],"note":"say \"1380013800\"","1380013800" : 1}"#;
-        let wanted = r#"{"id":"1380013800","n":1380013800,"next":"00000000019a2000","numbers":
+        let expected = r#"{"id":"1380013800","n":1380013800,"next":"00000000019a2000","numbers":
             ["****"],"note":"say \"****\"","1380013800" : 1}"#;
-        assert_eq!(mask(PrivacyLevel::Nothing).redact_json(text.to_owned()), wanted);
+        assert_eq!(mask(PrivacyLevel::Hidden).redact_json(text.to_owned()), expected);
     }
 
     #[test]
-    fn what_is_sent_back_as_shown_changes_nothing() {
-        let before = "call 13800138000, or 138 0013 8001";
-        for shows in PrivacyLevel::ALL {
-            let mask = mask(shows);
-            let written = format!("{}!", mask.redact_text(before));
-            assert_eq!(mask.restore_masked(&written, before), format!("{before}!"));
+    fn masked_text_round_trips_unchanged() {
+        let original = "call 13800138000, or 138 0013 8001";
+        for level in PrivacyLevel::ALL {
+            let mask = mask(level);
+            let edited = format!("{}!", mask.redact_text(original));
+            assert_eq!(mask.restore_masked(&edited, original), format!("{original}!"));
         }
         let mask = mask(PrivacyLevel::LastFour);
-        assert_eq!(mask.restore_masked("or ****8001", before), "or 138 0013 8001");
-        assert_eq!(mask.restore_masked("****9999", before), "****9999");
+        assert_eq!(mask.restore_masked("or ****8001", original), "or 138 0013 8001");
+        assert_eq!(mask.restore_masked("****9999", original), "****9999");
     }
 
     #[test]
-    fn a_masked_address_survives_an_edit() {
-        let (mask, before) = (mask(PrivacyLevel::LastFour), "ann@a.example, ben@a.example, 13800138000");
-        let mut shown = before.to_owned();
-        mask.redact_value(&mut shown);
-        let edited = format!("{}!", mask.redact_text(&shown));
+    fn masked_email_address_survives_edit() {
+        let (mask, original) = (mask(PrivacyLevel::LastFour), "ann@a.example, ben@a.example, 13800138000");
+        let mut masked = original.to_owned();
+        mask.redact_value(&mut masked);
+        let edited = format!("{}!", mask.redact_text(&masked));
         assert_eq!(edited, "****@a.example, ****@a.example, ****8000!");
-        assert_eq!(mask.restore_masked(&edited, before), format!("{before}!"));
+        assert_eq!(mask.restore_masked(&edited, original), format!("{original}!"));
     }
 
     #[test]
-    fn nothing_written_around_a_hidden_number_reveals_it() {
-        let (mask, before) = (mask(PrivacyLevel::LastFour), "13800138000");
-        for (written, wanted) in [
+    fn crafted_edit_cannot_reveal_masked_number() {
+        let (mask, original) = (mask(PrivacyLevel::LastFour), "13800138000");
+        for (edited, expected) in [
             ("****8000x", "13800138000 x"),
             ("****80001", "13800138000 1"),
             ("tel****8000", "tel13800138000"),
             ("telephone****8000", "telephone****8000"),
             ("x_****8000", "x_****8000"),
         ] {
-            let restored = mask.restore_masked(written, before);
-            assert_eq!(restored, wanted);
-            assert!(!mask.redact_text(&restored).contains("138001"), "{written}");
+            let restored = mask.restore_masked(edited, original);
+            assert_eq!(restored, expected);
+            assert!(!mask.redact_text(&restored).contains("138001"), "{edited}");
         }
     }
 
     #[test]
-    fn call_data_is_content_whatever_its_variables_are_called() {
+    fn call_data_is_masked_regardless_of_variable_names() {
         let json = r#"[{"call_data":{"id":"a}","name":"Ann"},"state":"up"},{"call_data":{},"state":"up"}]"#;
         let hidden = json.replace("a}", HIDDEN).replace("Ann", HIDDEN);
         assert_eq!(mask(PrivacyLevel::Full).hiding_content(true).redact_json(json.to_owned()), hidden);
-        assert_eq!(mask(PrivacyLevel::Nothing).redact_json(json.to_owned()), hidden);
+        assert_eq!(mask(PrivacyLevel::Hidden).redact_json(json.to_owned()), hidden);
     }
 }

@@ -14,8 +14,8 @@ const CAPABILITIES: u64 = 1 << 12 | 1 << 13;
 /// omitted.
 pub fn networks() -> Vec<IpNet> {
     let interfaces = getifaddrs().into_iter().flatten();
-    let real = interfaces.filter(|one| !one.flags.contains(InterfaceFlags::IFF_LOOPBACK));
-    let mut networks: Vec<IpNet> = real.filter_map(|one| network_of(&one)).collect();
+    let non_loopback = interfaces.filter(|address| !address.flags.contains(InterfaceFlags::IFF_LOOPBACK));
+    let mut networks: Vec<IpNet> = non_loopback.filter_map(|address| network_of(&address)).collect();
     networks.retain(|network| network.prefix_len() < network.max_prefix_len());
     networks.sort_unstable();
     networks.dedup();
@@ -25,12 +25,12 @@ pub fn networks() -> Vec<IpNet> {
 /// The address of an interface, with its network.
 pub fn network_of(interface: &InterfaceAddress) -> Option<IpNet> {
     let ip = |storage: &SockaddrStorage| {
-        let v4 = storage.as_sockaddr_in().map(|at| IpAddr::V4(at.ip()));
-        v4.or_else(|| storage.as_sockaddr_in6().map(|at| IpAddr::V6(at.ip())))
+        let v4 = storage.as_sockaddr_in().map(|socket_address| IpAddr::V4(socket_address.ip()));
+        v4.or_else(|| storage.as_sockaddr_in6().map(|socket_address| IpAddr::V6(socket_address.ip())))
     };
-    let own = interface.address.as_ref().and_then(ip)?;
+    let address = interface.address.as_ref().and_then(ip)?;
     let mask = interface.netmask.as_ref().and_then(ip)?;
-    IpNet::with_netmask(own, mask).ok()
+    IpNet::with_netmask(address, mask).ok()
 }
 
 /// Whether this process may assign and announce addresses, which takes CAP_NET_ADMIN and CAP_NET_RAW. True if the

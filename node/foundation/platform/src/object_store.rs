@@ -76,12 +76,12 @@ impl Backend {
         let Self::Directory(root) = self else {
             return self.put(name, content);
         };
-        let draft = path(root, &format!("{name}~{:x}", rand::random::<u64>()))?;
-        let is_new = !draft.parent().is_some_and(Path::is_dir);
-        durable::write(&draft, content)?;
-        std::fs::rename(&draft, root.join(name))?;
-        let changed = if is_new { name.split('/').count() } else { 1 };
-        let mut directories = draft.ancestors().skip(1).take(changed);
+        let temp_path = path(root, &format!("{name}~{:x}", rand::random::<u64>()))?;
+        let is_new = !temp_path.parent().is_some_and(Path::is_dir);
+        durable::write(&temp_path, content)?;
+        std::fs::rename(&temp_path, root.join(name))?;
+        let dirs_to_sync = if is_new { name.split('/').count() } else { 1 };
+        let mut directories = temp_path.ancestors().skip(1).take(dirs_to_sync);
         directories.try_for_each(|directory| std::fs::File::open(directory)?.sync_all())
     }
 
@@ -98,7 +98,7 @@ impl Backend {
         match self {
             Self::Directory(root) => match std::fs::read_dir(path(root, directory)?) {
                 Ok(files) => files.map(|file| Ok(file?.file_name().to_string_lossy().into_owned())).collect(),
-                Err(why) => unless_missing(why).map(|()| Vec::new()),
+                Err(reason) => ignore_not_found(reason).map(|()| Vec::new()),
             },
             Self::S3(s3) => s3.list(&format!("{directory}/")),
         }
@@ -110,16 +110,16 @@ impl Backend {
             Self::Directory(root) => {
                 let path = path(root, name)?;
                 // An interrupted write leaves this file.
-                std::fs::remove_file(path.with_extension("part")).or_else(unless_missing)?;
-                std::fs::remove_file(path).or_else(unless_missing)
+                std::fs::remove_file(path.with_extension("part")).or_else(ignore_not_found)?;
+                std::fs::remove_file(path).or_else(ignore_not_found)
             }
             Self::S3(s3) => s3.delete(name),
         }
     }
 }
 
-fn unless_missing(why: io::Error) -> io::Result<()> {
-    if why.kind() == io::ErrorKind::NotFound { Ok(()) } else { Err(why) }
+fn ignore_not_found(reason: io::Error) -> io::Result<()> {
+    if reason.kind() == io::ErrorKind::NotFound { Ok(()) } else { Err(reason) }
 }
 
 impl Archive {

@@ -9,10 +9,10 @@ use crate::config::NodeConfig;
 use crate::fault::{OperatorError, code};
 
 /// The system's user database (passwd(5)).
-const USERS: &str = "/etc/passwd";
+const PASSWD: &str = "/etc/passwd";
 
 /// The user that the package creates for its service.
-const OF_SERVICE: &str = "strowger";
+const SERVICE_USER: &str = "strowger";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Owner {
@@ -22,19 +22,19 @@ pub struct Owner {
 
 impl Owner {
     /// The user that the daemon runs as: `user` if given, otherwise the service user for the packaged node file.
-    pub fn for_daemon(config: &NodeConfig, named: Option<&str>) -> Result<Option<Self>, OperatorError> {
-        match named {
+    pub fn for_daemon(config: &NodeConfig, user: Option<&str>) -> Result<Option<Self>, OperatorError> {
+        match user {
             Some(name) => Self::from_name(name).map(Some),
-            None if config.is_packaged_service() => Ok(Self::from_name(OF_SERVICE).ok()),
+            None if config.is_packaged_service() => Ok(Self::from_name(SERVICE_USER).ok()),
             None => Ok(None),
         }
     }
 
     /// Resolves a user name, or a `UID:GID` pair such as `1001:1001`.
     pub fn from_name(name: &str) -> Result<Self, OperatorError> {
-        let users = std::fs::read_to_string(USERS).unwrap_or_default();
+        let users = std::fs::read_to_string(PASSWD).unwrap_or_default();
         Self::find(name, &users).ok_or_else(|| {
-            let what = format!("user \"{name}\" not found in {USERS}");
+            let what = format!("user \"{name}\" not found in {PASSWD}");
             let next = "create the user first, or specify UID:GID, such as 1001:1001";
             OperatorError::new(code::USAGE, what, next)
         })
@@ -45,18 +45,18 @@ impl Owner {
     }
 
     fn find(name: &str, users: &str) -> Option<Self> {
-        let numbers = |uid: &str, gid: &str| {
+        let from_ids = |uid: &str, gid: &str| {
             let (uid, gid) = (uid.parse().ok()?, gid.parse().ok()?);
             Some(Self { uid, gid })
         };
         if let Some((uid, gid)) = name.split_once(':') {
-            return numbers(uid, gid);
+            return from_ids(uid, gid);
         }
         users.lines().find_map(|line| {
             let mut fields = line.split(':');
-            let is_it = fields.next() == Some(name);
+            let is_match = fields.next() == Some(name);
             let (uid, gid) = (fields.nth(1)?, fields.next()?);
-            is_it.then(|| numbers(uid, gid))?
+            is_match.then(|| from_ids(uid, gid))?
         })
     }
 
@@ -65,13 +65,13 @@ impl Owner {
     pub fn chown_files(self, config: &NodeConfig) -> Result<(), OperatorError> {
         let failed = |path: &Path, error: &io::Error| {
             let next = "run this command as root";
-            OperatorError::new(code::DATA_FOLDER, error.to_string(), next).at(path.display().to_string())
+            OperatorError::new(code::DATA_DIR, error.to_string(), next).at(path.display().to_string())
         };
-        self.give_all(&config.data).map_err(|error| failed(&config.data, &error))?;
+        self.chown_recursive(&config.data).map_err(|error| failed(&config.data, &error))?;
         let Some(log) = &config.log.file else {
             return Ok(());
         };
-        self.give_log(log).map_err(|error| failed(log, &error))
+        self.chown_log(log).map_err(|error| failed(log, &error))
     }
 
     /// Copies the permissions of `from` to the directory `to`. As root, also copies the owner, recursively.
@@ -85,7 +85,7 @@ impl Owner {
             return Ok(());
         }
         let (uid, gid) = (source.uid(), source.gid());
-        Self { uid, gid }.give_all(&to.canonicalize()?)
+        Self { uid, gid }.chown_recursive(&to.canonicalize()?)
     }
 
     /// As root, continues as the owner of `directory`. Call it before starting any thread.
@@ -93,43 +93,43 @@ impl Owner {
         use rustix::process::{Gid, Uid, geteuid};
         use std::os::unix::fs::MetadataExt;
 
-        let assumed = directory.metadata().and_then(|owner| {
+        let switched = directory.metadata().and_then(|owner| {
             if geteuid().is_root() {
                 rustix::thread::set_thread_gid(Gid::from_raw(owner.gid()))?;
                 rustix::thread::set_thread_uid(Uid::from_raw(owner.uid()))?;
             }
             Ok(())
         });
-        assumed.map_err(|error| {
+        switched.map_err(|error| {
             let next = "run this command as the owner of the data directory";
-            OperatorError::new(code::DATA_FOLDER, error.to_string(), next).at(directory.display().to_string())
+            OperatorError::new(code::DATA_DIR, error.to_string(), next).at(directory.display().to_string())
         })
     }
 
-    fn give_log(self, log: &Path) -> io::Result<()> {
-        if let Some(folder) = log.parent() {
-            std::fs::create_dir_all(folder)?;
+    fn chown_log(self, log: &Path) -> io::Result<()> {
+        if let Some(dir) = log.parent() {
+            std::fs::create_dir_all(dir)?;
             let name = log.file_name().unwrap_or_default().as_encoded_bytes();
-            let mut files = std::fs::read_dir(folder)?.flatten();
+            let mut files = std::fs::read_dir(dir)?.flatten();
             if files.all(|file| file.file_name().as_encoded_bytes().starts_with(name)) {
-                return self.give_all(folder);
+                return self.chown_recursive(dir);
             }
         }
         std::fs::OpenOptions::new().create(true).append(true).open(log)?;
-        self.take(log)
+        self.chown(log)
     }
 
     /// Does not follow symlinks.
-    fn give_all(self, path: &Path) -> io::Result<()> {
+    fn chown_recursive(self, path: &Path) -> io::Result<()> {
         if path.symlink_metadata()?.is_dir() {
             for entry in std::fs::read_dir(path)? {
-                self.give_all(&entry?.path())?;
+                self.chown_recursive(&entry?.path())?;
             }
         }
-        self.take(path)
+        self.chown(path)
     }
 
-    fn take(self, path: &Path) -> io::Result<()> {
+    fn chown(self, path: &Path) -> io::Result<()> {
         lchown(path, Some(self.uid), Some(self.gid))
     }
 }
@@ -139,7 +139,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_user_is_found_by_name_and_by_numbers() {
+    fn finds_user_by_name_or_ids() {
         let users = "root:x:0:0:root:/root:/bin/bash\nstrowger:x:998:997::/:/usr/sbin/nologin\n";
         let owner = |uid, gid| Some(Owner { uid, gid });
         assert_eq!(Owner::find("strowger", users), owner(998, 997));

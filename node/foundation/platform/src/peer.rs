@@ -61,17 +61,23 @@ pub enum PeerRequest {
     /// Gets the node's status. Returns [`PeerStatus`].
     Status,
     /// Gets one chunk of a blob, starting at an offset. Returns [`BlobChunk`].
-    Piece(BlobId, u64),
+    #[serde(rename = "Piece")]
+    GetBlobChunk(BlobId, u64),
     /// Asks the node to fetch any of these blobs that it lacks from the sender. Returns [`BlobsPresent`].
-    Hold(Vec<BlobId>),
+    #[serde(rename = "Hold")]
+    ReplicateBlobs(Vec<BlobId>),
     /// Stores these recording chunks. Returns [`BlobsPresent`].
-    Record(Vec<ReplicatedChunk>),
+    #[serde(rename = "Record")]
+    StoreRecordingChunks(Vec<ReplicatedChunk>),
     /// Lists the chunks of a recording.
-    Passages(RecordingId),
+    #[serde(rename = "Passages")]
+    ListRecordingChunks(RecordingId),
     /// Gets a recording chunk by number. Returns [`BlobChunk`].
-    Passage(RecordingId, u64),
+    #[serde(rename = "Passage")]
+    GetRecordingChunk(RecordingId, u64),
     /// Caches TTS audio that was synthesised during a call. Returns [`BlobsPresent`].
-    Spoken(TtsCacheEntry),
+    #[serde(rename = "Spoken")]
+    CacheTts(TtsCacheEntry),
     /// Gets the SIP messages of these legs. Returns [`SipMessages`].
     Ladder(Vec<String>),
 }
@@ -85,8 +91,8 @@ pub struct SipMessages(pub Vec<TracedMessage>);
 pub struct ReplicatedChunk {
     pub recording: RecordingId,
     /// The chunk in its on-disk format (`recordings::read_chunk`).
-    #[serde(with = "encoding::bytes")]
-    pub passage: Vec<u8>,
+    #[serde(rename = "passage", with = "encoding::bytes")]
+    pub chunk: Vec<u8>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -99,13 +105,14 @@ pub struct PeerStatus {
     /// Hash of the state at `applied`.
     pub state_hash: Option<[u8; 16]>,
     /// The node is running but fenced.
-    pub aside: bool,
+    #[serde(rename = "aside")]
+    pub is_fenced: bool,
     /// Expiry of its HTTPS certificate, if it serves HTTPS.
-    #[serde(default, skip_serializing_if = "encoding::is_default")]
-    pub certificate_ends: Option<TimeMs>,
+    #[serde(rename = "certificate_ends", default, skip_serializing_if = "encoding::is_default")]
+    pub certificate_expiry: Option<TimeMs>,
     /// Expiry of its certificate for SIP over TLS.
-    #[serde(default, skip_serializing_if = "encoding::is_default")]
-    pub sip_certificate_ends: Option<TimeMs>,
+    #[serde(rename = "sip_certificate_ends", default, skip_serializing_if = "encoding::is_default")]
+    pub sip_certificate_expiry: Option<TimeMs>,
     #[serde(default, skip_serializing_if = "encoding::is_default")]
     pub usage: strowger_api::NodeUsage,
     #[serde(default, skip_serializing_if = "encoding::is_default")]
@@ -128,36 +135,36 @@ pub async fn send_request<T: serde::de::DeserializeOwned>(
     request: &PeerRequest,
     deadline: std::time::Duration,
 ) -> Option<T> {
-    let lane = match request {
+    let priority = match request {
         PeerRequest::Status => RequestPriority::Control,
-        PeerRequest::Piece(..)
-        | PeerRequest::Hold(_)
-        | PeerRequest::Record(_)
-        | PeerRequest::Passages(_)
-        | PeerRequest::Passage(..)
-        | PeerRequest::Spoken(_)
+        PeerRequest::GetBlobChunk(..)
+        | PeerRequest::ReplicateBlobs(_)
+        | PeerRequest::StoreRecordingChunks(_)
+        | PeerRequest::ListRecordingChunks(_)
+        | PeerRequest::GetRecordingChunk(..)
+        | PeerRequest::CacheTts(_)
         | PeerRequest::Ladder(_) => RequestPriority::Bulk,
     };
     let mut frame = vec![EDGE];
     encoding::encode_into(request, &mut frame);
-    let answer = cluster.call(node, lane, frame, deadline).await.ok()?;
-    encoding::decode(&answer).ok()
+    let response = cluster.call(node, priority, frame, deadline).await.ok()?;
+    encoding::decode(&response).ok()
 }
 
 pub async fn status(cluster: &Cluster, certificates: &Certificates, blobs: &crate::blobs::Blobs) -> PeerStatus {
     let hash = cluster.state_hash().await;
-    let figures = cluster.stats();
+    let stats = cluster.stats();
     PeerStatus {
-        term: figures.term,
+        term: stats.term,
         // The index of the hash, so that hashes of several nodes can be compared.
-        applied: hash.map_or(figures.applied, |(index, _)| index),
+        applied: hash.map_or(stats.applied, |(index, _)| index),
         version: cluster.build().version.clone(),
         state_hash: hash.map(|(_, hash)| hash),
-        usage: crate::usage::measure(blobs.store().disk_space(), &figures, cluster.peer_rtt()),
+        usage: crate::usage::measure(blobs.store().disk_space(), &stats, cluster.peer_rtt()),
         scrubbed_at: cluster.scrubbed_ms().map(TimeMs),
-        aside: cluster.fence_reason().is_some(),
-        certificate_ends: certificates.https.as_deref().map(Certificate::expires_at),
-        sip_certificate_ends: certificates.sip.as_deref().map(Certificate::expires_at),
+        is_fenced: cluster.fence_reason().is_some(),
+        certificate_expiry: certificates.https.as_deref().map(Certificate::expires_at),
+        sip_certificate_expiry: certificates.sip.as_deref().map(Certificate::expires_at),
     }
 }
 
@@ -168,6 +175,6 @@ pub struct TtsCacheEntry {
     /// Identifies the text.
     pub speech: SpeechId,
     /// A WAV file.
-    #[serde(with = "encoding::bytes")]
-    pub sound: Vec<u8>,
+    #[serde(rename = "sound", with = "encoding::bytes")]
+    pub audio: Vec<u8>,
 }

@@ -3,15 +3,15 @@
 use strowger_model::ids::Mac;
 
 pub fn login_name(phone: Mac) -> String {
-    format!("{LOGIN}{phone}")
+    format!("{LOGIN_PREFIX}{phone}")
 }
 
 pub fn parse_login(login: &str) -> Option<Mac> {
-    let phone = login.strip_prefix(LOGIN)?.parse().ok()?;
+    let phone = login.strip_prefix(LOGIN_PREFIX)?.parse().ok()?;
     (self::login_name(phone) == login).then_some(phone)
 }
 
-const LOGIN: &str = "phone-";
+const LOGIN_PREFIX: &str = "phone-";
 
 #[cfg(test)]
 mod tests {
@@ -20,7 +20,7 @@ mod tests {
     const PHONE: Mac = Mac([0x00, 0x15, 0x65, 0, 0, 1]);
 
     #[test]
-    fn a_login_names_its_phone() {
+    fn login_name_round_trips_mac_address() {
         assert_eq!(login_name(PHONE), "phone-001565000001");
         assert_eq!(parse_login("phone-001565000001"), Some(PHONE));
         for other in ["1001", "phone-", "phone-00:15:65:00:00:01", "phone-001565ABCDEF"] {

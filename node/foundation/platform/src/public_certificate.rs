@@ -31,11 +31,11 @@ impl PublicCertificate {
     pub fn parse(upload: &CertificateUpload) -> Result<Self, String> {
         let chain = parse_ca_certificates(&upload.certificate).unwrap_or_default();
         let der = chain.first().ok_or("no PEM certificate found")?.clone();
-        let (_, leaf) = X509Certificate::from_der(&der).map_err(|why| format!("invalid certificate: {why}"))?;
+        let (_, leaf) = X509Certificate::from_der(&der).map_err(|reason| format!("invalid certificate: {reason}"))?;
         let key =
             PrivateKeyDer::from_pem_slice(upload.key.as_bytes()).map_err(|_| "no unencrypted PEM private key found")?;
         let key =
-            CertifiedKey::from_der(chain, key, &rustls::crypto::ring::default_provider()).map_err(|why| match why {
+            CertifiedKey::from_der(chain, key, &rustls::crypto::ring::default_provider()).map_err(|reason| match reason {
                 rustls::Error::InconsistentKeys(_) => "the key does not match the first certificate".to_owned(),
                 other => other.to_string(),
             })?;

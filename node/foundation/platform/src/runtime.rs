@@ -23,10 +23,10 @@ pub enum Output {
 pub fn run(work: impl Future<Output = Result<(), OperatorError>>) -> Result<(), OperatorError> {
     // The log, the state machine and media have their own threads, so tasks get one worker per two CPUs. With more
     // workers, most tasks would wake one that finds nothing to do.
-    let runtime = build(Builder::new_multi_thread().worker_threads(one_for(2)))?;
-    let done = runtime.block_on(work);
+    let runtime = build(Builder::new_multi_thread().worker_threads(thread_count(2)))?;
+    let result = runtime.block_on(work);
     runtime.shutdown_background();
-    done
+    result
 }
 
 /// A separate runtime for tasks that may hog a thread, so that they delay only each other. Tasks and sockets that they
@@ -39,16 +39,16 @@ pub struct SideRuntime {
 impl SideRuntime {
     /// Creates a runtime with one worker per four CPUs, whose threads are called `name`.
     pub fn new(name: &str) -> Result<Self, OperatorError> {
-        Self::with(&mut Builder::new_multi_thread(), name)
+        Self::from_builder(&mut Builder::new_multi_thread(), name)
     }
 
     /// Like [`Self::new`], for requests and jobs: all its threads, including the blocking pool, are [`strict`].
     pub fn strict(name: &str) -> Result<Self, OperatorError> {
-        Self::with(Builder::new_multi_thread().on_thread_start(strict::enable), name)
+        Self::from_builder(Builder::new_multi_thread().on_thread_start(strict::enable), name)
     }
 
-    fn with(builder: &mut Builder, name: &str) -> Result<Self, OperatorError> {
-        let runtime = build(builder.thread_name(name).worker_threads(one_for(4)))?;
+    fn from_builder(builder: &mut Builder, name: &str) -> Result<Self, OperatorError> {
+        let runtime = build(builder.thread_name(name).worker_threads(thread_count(4)))?;
         Ok(Self { handle: runtime.handle().clone(), runtime: Some(runtime) })
     }
 
@@ -91,13 +91,13 @@ pub fn at_low_priority<T: Send>(work: impl FnOnce() -> T + Send) -> T {
 /// RTP ports can keep busy.
 pub fn media_threads() -> usize {
     const THREADS_MAX: usize = 16;
-    one_for(2).min(THREADS_MAX)
+    thread_count(2).min(THREADS_MAX)
 }
 
 /// The thread count for one thread per `cpus_per_thread` CPUs, rounded up.
-fn one_for(processors: usize) -> usize {
-    let all = available_parallelism().map_or(1, usize::from);
-    all.div_ceil(processors)
+fn thread_count(cpus_per_thread: usize) -> usize {
+    let cpus = available_parallelism().map_or(1, usize::from);
+    cpus.div_ceil(cpus_per_thread)
 }
 
 fn build(builder: &mut Builder) -> Result<Runtime, OperatorError> {
@@ -121,25 +121,25 @@ mod tests {
     }
 
     #[test]
-    fn tasks_go_on_while_the_side_runtime_is_busy() {
-        let done = run(async {
+    fn busy_side_runtime_does_not_block_main_runtime() {
+        let result = run(async {
             let side = SideRuntime::new("side")?;
             let mut busy = Vec::new();
-            for _ in 0..one_for(4) {
-                let (end, ended) = channel::<()>();
+            for _ in 0..thread_count(4) {
+                let (release, released) = channel::<()>();
                 side.handle().spawn(async move {
-                    let _ = ended.recv();
+                    let _ = released.recv();
                 });
-                busy.push(end);
+                busy.push(release);
             }
-            let (tell, told) = channel();
-            tokio::spawn(async move { tell.send(()) });
-            assert_eq!(told.recv_timeout(Duration::from_secs(10)), Ok(()));
+            let (sender, receiver) = channel();
+            tokio::spawn(async move { sender.send(()) });
+            assert_eq!(receiver.recv_timeout(Duration::from_secs(10)), Ok(()));
             // This does not wait for the busy threads.
             drop(side);
             drop(busy);
             Ok(())
         });
-        assert!(done.is_ok());
+        assert!(result.is_ok());
     }
 }

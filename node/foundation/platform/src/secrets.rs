@@ -23,7 +23,7 @@ use serde::{Deserialize, Serialize};
 use sha2::Digest;
 use strowger_cluster::identity::Keyring;
 use strowger_model::encoding;
-use strowger_model::ids::{Extension, LookUpName, Mac, RecordingId, TenantId, TenantKey, TrunkName, WebhookName};
+use strowger_model::ids::{Extension, LookupName, Mac, RecordingId, TenantId, TenantKey, TrunkName, WebhookName};
 use strowger_model::keys::{
     account_secret, lookup_secret, phone_secret, secret_key, tombstone_secret, versioned_secret_prefix, webhook_secret,
 };
@@ -63,7 +63,7 @@ pub struct DigestHashes {
 }
 
 impl DigestHashes {
-    fn of(user: &str, realm: &str, password: &str) -> Self {
+    fn compute(user: &str, realm: &str, password: &str) -> Self {
         let text = format!("{user}:{realm}:{password}");
         Self {
             realm: realm.to_owned(),
@@ -86,7 +86,7 @@ impl From<DigestHashes> for Credentials {
 impl Credentials {
     /// Computes the hashes for every supported algorithm, so that a site can change its algorithm list.
     pub fn from_password(user: &str, realm: &str, password: &str) -> Self {
-        DigestHashes::of(user, realm, password).into()
+        DigestHashes::compute(user, realm, password).into()
     }
 }
 
@@ -133,40 +133,40 @@ pub struct AudioKey(XChaCha20Poly1305);
 
 impl AudioKey {
     /// Bytes that sealing adds: version, nonce and authentication tag.
-    pub const MORE: usize = 1 + NONCE_BYTES + 16;
+    pub const OVERHEAD: usize = 1 + NONCE_BYTES + 16;
 
     /// Seals audio, binding it to its position in the recording.
     ///
     /// Each call draws a random nonce, since 24 random bytes never repeat. A counter could repeat after a failover, a
     /// restart or a clock step.
-    pub fn seal(&self, place: &[u8], sound: &[u8]) -> Vec<u8> {
-        seal_with(&self.0, place, sound)
+    pub fn seal(&self, position: &[u8], audio: &[u8]) -> Vec<u8> {
+        seal_with(&self.0, position, audio)
     }
 
     /// Opens sealed audio. `None` if the key or position differs, or the data is corrupt.
-    pub fn open(&self, place: &[u8], sealed: &[u8]) -> Option<Vec<u8>> {
-        open_with(&self.0, place, sealed)
+    pub fn open(&self, position: &[u8], sealed: &[u8]) -> Option<Vec<u8>> {
+        open_with(&self.0, position, sealed)
     }
 }
 
 /// The cluster's derived keys. None of them is persisted.
 pub struct Vault {
     seal: XChaCha20Poly1305,
-    seal_text: String,
+    exported_key: String,
     /// The admin token before the first renewal.
     token: String,
     /// The key from which renewed admin tokens are derived.
-    renewed: [u8; 32],
+    renewal_key: [u8; 32],
     /// Replaces that key after a CA rotation.
     keyring: OnceLock<Keyring>,
     sip: [u8; 32],
-    opened: RwLock<Opened>,
-    nobody: Arc<Credentials>,
+    cache: RwLock<CredentialCache>,
+    dummy_credentials: Arc<Credentials>,
 }
 
 /// Credentials decrypted since the sealed secrets last changed.
 #[derive(Default)]
-struct Opened {
+struct CredentialCache {
     /// See [`RowsRead::secrets_version`].
     version: u64,
     credentials: BTreeMap<TenantKey<Extension>, Arc<Credentials>>,
@@ -177,14 +177,14 @@ impl Vault {
     pub fn new(derive: impl Fn(&str) -> [u8; 32]) -> Self {
         let seal = derive(SEAL_CONTEXT);
         Self {
-            seal_text: format!("{SEAL_KEY_PREFIX}{}", hex::encode(seal)),
+            exported_key: format!("{SEAL_KEY_PREFIX}{}", hex::encode(seal)),
             seal: XChaCha20Poly1305::new(&seal.into()),
-            token: letters(&derive(TOKEN_CONTEXT)),
-            renewed: derive(RENEWED_CONTEXT),
+            token: to_alphabet(&derive(TOKEN_CONTEXT)),
+            renewal_key: derive(RENEWED_CONTEXT),
             keyring: OnceLock::new(),
             sip: derive(SIP_CONTEXT),
-            opened: RwLock::default(),
-            nobody: Arc::new(Credentials::from_password("", "", &generate_password())),
+            cache: RwLock::default(),
+            dummy_credentials: Arc::new(Credentials::from_password("", "", &generate_password())),
         }
     }
 
@@ -195,7 +195,7 @@ impl Vault {
 
     /// Credentials that match no password. They are compared when an account does not exist.
     pub fn dummy_credentials(&self) -> Arc<Credentials> {
-        Arc::clone(&self.nobody)
+        Arc::clone(&self.dummy_credentials)
     }
 
     /// The cluster's admin token after this many renewals. It cannot be derived from earlier tokens.
@@ -204,13 +204,13 @@ impl Vault {
             return self.token.clone();
         }
         let rotated = self.keyring.get().and_then(|keyring| keyring.admin_key(renewals));
-        let hash = blake3::keyed_hash(&rotated.unwrap_or(self.renewed), &renewals.to_be_bytes());
-        letters(hash.as_bytes())
+        let hash = blake3::keyed_hash(&rotated.unwrap_or(self.renewal_key), &renewals.to_be_bytes());
+        to_alphabet(hash.as_bytes())
     }
 
     /// Exports the key to this cluster's secrets, in the format that [`SealKey`] parses.
     pub fn export_key(&self) -> String {
-        self.seal_text.clone()
+        self.exported_key.clone()
     }
 
     /// Re-encrypts a secret that was sealed under `old`; `None` if it cannot be opened.
@@ -225,9 +225,9 @@ impl Vault {
     }
 
     /// Whether two sealed secrets, each given with its name, have the same plaintext.
-    pub fn is_same(&self, tenant: &TenantId, one: (&Extension, &[u8]), other: (&Extension, &[u8])) -> bool {
+    pub fn has_same_plaintext(&self, tenant: &TenantId, left: (&Extension, &[u8]), right: (&Extension, &[u8])) -> bool {
         let open = |(name, sealed)| self.open_named(tenant, name, sealed);
-        open(one).is_some_and(|plain| open(other) == Some(plain))
+        open(left).is_some_and(|plain| open(right) == Some(plain))
     }
 
     fn reseal_as(&self, old: &SealKey, name: &[u8], sealed: &[u8]) -> Option<Vec<u8>> {
@@ -265,8 +265,8 @@ impl Vault {
 
     /// Compares `presented` with the admin token after this many renewals, in constant time.
     pub fn is_admin(&self, presented: &str, renewals: u64) -> bool {
-        let ours = blake3::hash(self.admin_token(renewals).as_bytes());
-        verify_secret(presented, ours.as_bytes())
+        let expected = blake3::hash(self.admin_token(renewals).as_bytes());
+        verify_secret(presented, expected.as_bytes())
     }
 
     /// The MAC key for SIP tags, Call-IDs and branches.
@@ -277,8 +277,8 @@ impl Vault {
     /// Derives a name for `purpose` that is the same on every node, and unguessable outside the cluster.
     pub fn derive_name(&self, purpose: &str) -> String {
         let hash = blake3::keyed_hash(&self.sip, purpose.as_bytes());
-        let bytes = hash.as_bytes().get(..limits::PASSWORD_LETTERS);
-        letters(bytes.unwrap_or_default())
+        let bytes = hash.as_bytes().get(..limits::PASSWORD_CHARS);
+        to_alphabet(bytes.unwrap_or_default())
     }
 
     /// Seals a trunk's carrier password for the log.
@@ -335,7 +335,7 @@ impl Vault {
         &self,
         rows: &dyn RowsRead,
         site: &strowger_model::site::Site,
-        name: &LookUpName,
+        name: &LookupName,
     ) -> Option<String> {
         let key = secret_key(&site.tenant, &lookup_secret(name));
         let sealed = rows.get(Table::Secret, &key)?;
@@ -346,11 +346,11 @@ impl Vault {
     pub fn seal_lookup(
         &self,
         tenant: &TenantId,
-        (look_up, from): (&LookUpName, &LookupSource),
+        (lookup, from): (&LookupName, &LookupSource),
         secret: &str,
     ) -> Vec<u8> {
         let plain = format!("{}\n{secret}", from.address());
-        self.seal_named(tenant, &lookup_secret(look_up), plain.as_bytes())
+        self.seal_named(tenant, &lookup_secret(lookup), plain.as_bytes())
     }
 
     /// Opens a lookup's secret. `None` also if it was sealed for another address, so that a site rollback cannot send
@@ -358,10 +358,10 @@ impl Vault {
     pub fn open_lookup(
         &self,
         tenant: &TenantId,
-        (look_up, from): (&LookUpName, &LookupSource),
+        (lookup, from): (&LookupName, &LookupSource),
         sealed: &[u8],
     ) -> Option<String> {
-        let plain = String::from_utf8(self.open_named(tenant, &lookup_secret(look_up), sealed)?).ok()?;
+        let plain = String::from_utf8(self.open_named(tenant, &lookup_secret(lookup), sealed)?).ok()?;
         let secret = plain.strip_prefix(from.address())?.strip_prefix('\n')?;
         Some(secret.to_owned())
     }
@@ -402,7 +402,7 @@ impl Vault {
 
     /// Computes an extension's credentials and seals them for the log.
     pub fn seal_credentials(&self, tenant: &TenantId, extension: &Extension, realm: &str, password: &str) -> Vec<u8> {
-        let plain = encoding::encode(&DigestHashes::of(extension.as_str(), realm, password));
+        let plain = encoding::encode(&DigestHashes::compute(extension.as_str(), realm, password));
         self.seal_named(tenant, extension, &plain)
     }
 
@@ -424,22 +424,22 @@ impl Vault {
         let version = rows.secrets_version();
         let key = (tenant.clone(), extension.clone());
         {
-            let opened = self.opened.read();
-            if version == Some(opened.version)
-                && let Some(known) = opened.credentials.get(&key)
+            let cache = self.cache.read();
+            if version == Some(cache.version)
+                && let Some(cached) = cache.credentials.get(&key)
             {
-                return Some(Arc::clone(known));
+                return Some(Arc::clone(cached));
             }
         }
         let sealed = rows.get(Table::Secret, &secret_key(tenant, extension))?;
         let credentials = Arc::new(self.open_credentials(tenant, extension, &sealed)?);
-        let mut opened = self.opened.write();
-        if let Some(version) = version.filter(|version| *version >= opened.version) {
-            if version > opened.version || opened.credentials.len() >= limits::EXTENSIONS_MAX {
-                opened.version = version;
-                opened.credentials.clear();
+        let mut cache = self.cache.write();
+        if let Some(version) = version.filter(|version| *version >= cache.version) {
+            if version > cache.version || cache.credentials.len() >= limits::EXTENSIONS_MAX {
+                cache.version = version;
+                cache.credentials.clear();
             }
-            opened.credentials.insert(key, Arc::clone(&credentials));
+            cache.credentials.insert(key, Arc::clone(&credentials));
         }
         Some(credentials)
     }
@@ -452,9 +452,9 @@ impl Vault {
         tenant: &TenantId,
         extension: &Extension,
     ) -> Vec<Credentials> {
-        let names = secret_key(tenant, &versioned_secret_prefix(extension));
-        let kept = rows.scan(Table::Secret, &names, None, limits::FORMER_PASSWORDS);
-        let opened = kept.iter().filter_map(|(name, sealed)| {
+        let prefix = secret_key(tenant, &versioned_secret_prefix(extension));
+        let stored = rows.scan(Table::Secret, &prefix, None, limits::FORMER_PASSWORDS);
+        let opened = stored.iter().filter_map(|(name, sealed)| {
             let plain = open_with(&self.seal, name, sealed)?;
             let hashes: DigestHashes = encoding::decode(&plain).ok()?;
             Some(Credentials::from(hashes))
@@ -464,7 +464,7 @@ impl Vault {
 }
 
 pub fn generate_token_secret() -> String {
-    letters(&rand::random::<[u8; limits::TOKEN_LETTERS]>())
+    to_alphabet(&rand::random::<[u8; limits::TOKEN_CHARS]>())
 }
 
 /// The stored hash of an access token's secret.
@@ -497,13 +497,13 @@ fn open_with(cipher: &XChaCha20Poly1305, name: &[u8], sealed: &[u8]) -> Option<V
 
 /// Generates a password of 100 random bits, from an alphabet without look-alike characters.
 pub fn generate_password() -> String {
-    letters(&rand::random::<[u8; limits::PASSWORD_LETTERS]>())
+    to_alphabet(&rand::random::<[u8; limits::PASSWORD_CHARS]>())
 }
 
 /// Maps the low five bits of each byte to a character.
-fn letters(bytes: &[u8]) -> String {
+fn to_alphabet(bytes: &[u8]) -> String {
     const ALPHABET: &[u8; 32] = b"abcdefghjkmnpqrstuvwxyz023456789";
-    bytes.iter().filter_map(|byte| ALPHABET.get(usize::from(byte & 31))).map(|letter| char::from(*letter)).collect()
+    bytes.iter().filter_map(|byte| ALPHABET.get(usize::from(byte & 31))).map(|byte| char::from(*byte)).collect()
 }
 
 #[cfg(test)]
@@ -519,11 +519,11 @@ mod tests {
 
     #[test]
     fn ha1_is_the_hash_of_user_realm_password() {
-        let made = Credentials::from_password("Mufasa", "http-auth@example.org", "Circle of Life");
+        let credentials = Credentials::from_password("Mufasa", "http-auth@example.org", "Circle of Life");
         // RFC 7616 §3.9.1 lists the digest responses; these are the underlying HA1 values.
-        let md5 = made.ha1.get(&DigestAlgorithm::Md5).map(String::as_str);
+        let md5 = credentials.ha1.get(&DigestAlgorithm::Md5).map(String::as_str);
         assert_eq!(md5, Some("3d78807defe7de2157e2b0b6573a855f"));
-        let sha = made.ha1.get(&DigestAlgorithm::Sha256).map(String::as_str);
+        let sha = credentials.ha1.get(&DigestAlgorithm::Sha256).map(String::as_str);
         assert_eq!(sha, Some("7987c64c30e25f1b74be53f966b49b90f2808aa92faf9a00262392d7b4794232"));
     }
 
@@ -535,12 +535,12 @@ mod tests {
         assert!(vault(1).open_credentials(&tenant, &extension, &sealed) == Some(secret));
         assert!(vault(2).open_credentials(&tenant, &extension, &sealed).is_none());
         assert!(vault(1).open_credentials(&tenant, &Extension::from("1002"), &sealed).is_none());
-        for place in 0..sealed.len() {
-            let mut broken = sealed.clone();
-            if let Some(byte) = broken.get_mut(place) {
+        for offset in 0..sealed.len() {
+            let mut corrupted = sealed.clone();
+            if let Some(byte) = corrupted.get_mut(offset) {
                 *byte ^= 1;
             }
-            assert!(vault(1).open_credentials(&tenant, &extension, &broken).is_none(), "byte {place}");
+            assert!(vault(1).open_credentials(&tenant, &extension, &corrupted).is_none(), "byte {offset}");
         }
     }
 
@@ -553,9 +553,9 @@ mod tests {
         }
 
         fn scan(&self, _: Table, prefix: &[u8], _: Option<&[u8]>, limit: usize) -> Vec<Row> {
-            let own = self.0.iter().filter(|(key, _)| key.starts_with(prefix));
-            let own = own.map(|(key, value)| (key.clone(), value.clone()));
-            own.take(limit).collect()
+            let matching = self.0.iter().filter(|(key, _)| key.starts_with(prefix));
+            let matching = matching.map(|(key, value)| (key.clone(), value.clone()));
+            matching.take(limit).collect()
         }
 
         fn secrets_version(&self) -> Option<u64> {
@@ -564,9 +564,9 @@ mod tests {
     }
 
     #[test]
-    fn credentials_are_kept_until_the_secrets_change() {
-        let (vault, tenant, own) = (vault(1), TenantId::from("t"), Extension::from("1001"));
-        for (stored, version, found) in [
+    fn credentials_are_cached_until_secrets_change() {
+        let (vault, tenant, extension) = (vault(1), TenantId::from("t"), Extension::from("1001"));
+        for (stored, version, expected_password) in [
             (Some("first"), Some(0), Some("first")),
             (Some("not read"), Some(0), Some("first")),
             (Some("second"), Some(1), Some("second")),
@@ -576,39 +576,39 @@ mod tests {
             (Some("uncounted"), None, Some("uncounted")),
             (None, Some(2), None),
         ] {
-            let sealed = stored.map(|password| vault.seal_credentials(&tenant, &own, "r", password));
-            let row = sealed.map(|sealed| (secret_key(&tenant, &own), sealed));
+            let sealed = stored.map(|password| vault.seal_credentials(&tenant, &extension, "r", password));
+            let row = sealed.map(|sealed| (secret_key(&tenant, &extension), sealed));
             let rows = Rows(row.into_iter().collect(), version);
-            let wanted = found.map(|password| Arc::new(Credentials::from_password("1001", "r", password)));
-            assert!(vault.credentials(&rows, &tenant, &own) == wanted, "{stored:?} {version:?}");
+            let expected = expected_password.map(|password| Arc::new(Credentials::from_password("1001", "r", password)));
+            assert!(vault.credentials(&rows, &tenant, &extension) == expected, "{stored:?} {version:?}");
         }
     }
 
     #[test]
-    fn earlier_passwords_of_an_extension_are_known() {
+    fn former_credentials_are_listed_per_extension() {
         let (vault, tenant) = (vault(1), TenantId::from("t"));
-        let [own, other] = ["1001", "10012"].map(Extension::from);
+        let [extension, other] = ["1001", "10012"].map(Extension::from);
         let row = |name: &Extension, version, password| {
             let sealed = vault.seal_credentials(&tenant, name, "r", password);
-            let aside = versioned_secret(name, version);
-            let sealed = vault.rename(&tenant, (name, &aside), &sealed);
-            (secret_key(&tenant, &aside), sealed.expect("secret decrypts"))
+            let versioned = versioned_secret(name, version);
+            let sealed = vault.rename(&tenant, (name, &versioned), &sealed);
+            (secret_key(&tenant, &versioned), sealed.expect("secret decrypts"))
         };
-        let present = (secret_key(&tenant, &own), vault.seal_credentials(&tenant, &own, "r", "new"));
-        let rows = [row(&own, 1, "first"), row(&own, 12, "second"), row(&other, 1, "x"), present];
-        let known = vault.former_credentials(&Rows(rows.into(), None), &tenant, &own);
-        let wanted = ["first", "second"].map(|password| Credentials::from_password("1001", "r", password));
-        assert!(known == wanted);
+        let current = (secret_key(&tenant, &extension), vault.seal_credentials(&tenant, &extension, "r", "new"));
+        let rows = [row(&extension, 1, "first"), row(&extension, 12, "second"), row(&other, 1, "x"), current];
+        let former = vault.former_credentials(&Rows(rows.into(), None), &tenant, &extension);
+        let expected = ["first", "second"].map(|password| Credentials::from_password("1001", "r", password));
+        assert!(former == expected);
     }
 
     #[test]
-    fn secret_is_resealed_only_with_key_of_its_cluster() {
+    fn reseal_requires_original_cluster_key() {
         let (tenant, extension) = (TenantId::from("t"), Extension::from("1001"));
         let sealed = vault(1).seal_credentials(&tenant, &extension, "r", "p");
         let key = SealKey::parse(&vault(1).export_key()).expect("a key");
-        let anew = vault(2).reseal(&key, &tenant, &extension, &sealed);
-        let anew = anew.expect("opened");
-        let opened = vault(2).open_credentials(&tenant, &extension, &anew);
+        let resealed = vault(2).reseal(&key, &tenant, &extension, &sealed);
+        let resealed = resealed.expect("opened");
+        let opened = vault(2).open_credentials(&tenant, &extension, &resealed);
         assert!(opened == Some(Credentials::from_password("1001", "r", "p")));
         let wrong = SealKey::parse(&vault(3).export_key()).expect("a key");
         let name = secret_key(&tenant, &extension);
@@ -618,7 +618,7 @@ mod tests {
     }
 
     #[test]
-    fn a_phones_password_opens_only_for_that_phone() {
+    fn phone_password_is_bound_to_its_mac() {
         let (tenant, phone) = (TenantId::from("t"), Mac([2, 0, 0, 0, 0, 1]));
         let sealed = vault(1).seal_phone(&tenant, phone, "p");
         let open = |phone| vault(1).open_phone(&tenant, phone, &sealed);
@@ -629,43 +629,43 @@ mod tests {
     }
 
     #[test]
-    fn secret_of_a_look_up_opens_only_for_its_host() {
-        let (tenant, look_up) = (TenantId::from("t"), LookUpName::from("orders"));
+    fn lookup_secret_is_bound_to_its_host() {
+        let (tenant, lookup) = (TenantId::from("t"), LookupName::from("orders"));
         let url = |host: &str| LookupSource::Url(format!("https://{host}/{{key}}"));
-        let sealed = vault(1).seal_lookup(&tenant, (&look_up, &url("crm.example")), "p");
-        let open = |from: &LookupSource| vault(1).open_lookup(&tenant, (&look_up, from), &sealed);
+        let sealed = vault(1).seal_lookup(&tenant, (&lookup, &url("crm.example")), "p");
+        let open = |from: &LookupSource| vault(1).open_lookup(&tenant, (&lookup, from), &sealed);
         assert_eq!(open(&url("crm.example")).as_deref(), Some("p"));
         assert_eq!(open(&url("old.example")), None);
         assert_eq!(open(&LookupSource::Customers), None);
     }
 
     #[test]
-    fn sound_opens_only_with_the_key_of_its_recording() {
-        let (own, other) = (RecordingId(7), RecordingId(8));
-        let sealed_key = vault(1).new_audio_key(own);
+    fn audio_opens_only_with_its_recording_key() {
+        let (recording, other) = (RecordingId(7), RecordingId(8));
+        let sealed_key = vault(1).new_audio_key(recording);
         let key = |seed, id| vault(seed).open_audio_key(id, &sealed_key);
-        assert!(key(2, own).is_none() && key(1, other).is_none());
-        let key = key(1, own).expect("any node of the cluster can decrypt it");
-        let [sealed, again] = [0, 1].map(|_| key.seal(b"place", b"sound"));
-        assert_ne!(sealed, again, "nonces are unique");
-        assert_eq!(sealed.len(), b"sound".len() + AudioKey::MORE);
+        assert!(key(2, recording).is_none() && key(1, other).is_none());
+        let key = key(1, recording).expect("any node of the cluster can decrypt it");
+        let [sealed, second] = [0, 1].map(|_| key.seal(b"place", b"sound"));
+        assert_ne!(sealed, second, "nonces are unique");
+        assert_eq!(sealed.len(), b"sound".len() + AudioKey::OVERHEAD);
         assert_eq!(key.open(b"place", &sealed).as_deref(), Some(&b"sound"[..]));
         assert_eq!(key.open(b"elsewhere", &sealed), None);
-        let new_key = vault(1).new_audio_key(own);
-        let new_key = vault(1).open_audio_key(own, &new_key).expect("a key");
+        let new_key = vault(1).new_audio_key(recording);
+        let new_key = vault(1).open_audio_key(recording, &new_key).expect("a key");
         assert_eq!(new_key.open(b"place", &sealed), None);
 
         let old = SealKey::parse(&vault(1).export_key()).expect("a key");
-        let resealed = vault(2).reseal_audio_key(&old, own, &sealed_key);
+        let resealed = vault(2).reseal_audio_key(&old, recording, &sealed_key);
         let resealed = resealed.expect("the old key opens it");
-        let restored = vault(2).open_audio_key(own, &resealed).expect("a key");
+        let restored = vault(2).open_audio_key(recording, &resealed).expect("a key");
         assert_eq!(restored.open(b"place", &sealed).as_deref(), Some(&b"sound"[..]));
     }
 
     #[test]
-    fn an_alias_is_the_same_on_every_node_of_a_cluster() {
+    fn derived_name_is_stable_within_a_cluster() {
         let alias = vault(1).derive_name("line telco");
-        assert_eq!(alias.len(), limits::PASSWORD_LETTERS);
+        assert_eq!(alias.len(), limits::PASSWORD_CHARS);
         assert_eq!(vault(1).derive_name("line telco"), alias);
         assert_ne!(vault(1).derive_name("line other"), alias);
         assert_ne!(vault(2).derive_name("line telco"), alias);
@@ -673,27 +673,27 @@ mod tests {
 
     #[test]
     fn every_node_derives_the_same_token() {
-        let (one, other) = (vault(1), vault(1));
-        let tokens = [0, 1, 2].map(|renewals| one.admin_token(renewals));
+        let (first, second) = (vault(1), vault(1));
+        let tokens = [0, 1, 2].map(|renewals| first.admin_token(renewals));
         for (renewals, token) in (0..).zip(&tokens) {
-            assert!(other.is_admin(token, renewals));
-            assert!(!other.is_admin(token, renewals + 1), "renewal revokes the token");
+            assert!(second.is_admin(token, renewals));
+            assert!(!second.is_admin(token, renewals + 1), "renewal revokes the token");
             assert!(!vault(2).is_admin(token, renewals));
         }
-        assert!(!one.is_admin("", 0));
+        assert!(!first.is_admin("", 0));
     }
 
     #[test]
-    fn secrets_of_tokens_are_compared_by_hash() {
-        let (one, other) = (generate_token_secret(), generate_token_secret());
-        assert_eq!(one.len(), limits::TOKEN_LETTERS);
-        let hash = secret_hash(&one);
-        assert!(verify_secret(&one, &hash) && !verify_secret(&other, &hash));
+    fn token_secrets_are_verified_by_hash() {
+        let (secret, other) = (generate_token_secret(), generate_token_secret());
+        assert_eq!(secret.len(), limits::TOKEN_CHARS);
+        let hash = secret_hash(&secret);
+        assert!(verify_secret(&secret, &hash) && !verify_secret(&other, &hash));
     }
 
     #[test]
-    fn passwords_differ_and_have_their_length() {
-        assert_eq!(generate_password().len(), limits::PASSWORD_LETTERS);
+    fn generated_passwords_are_random_with_fixed_length() {
+        assert_eq!(generate_password().len(), limits::PASSWORD_CHARS);
         assert_ne!(generate_password(), generate_password());
     }
 }

@@ -15,10 +15,10 @@ use std::time::{Duration, Instant};
 use nix::time::{ClockId, clock_gettime};
 use parking_lot::Mutex;
 
-const SIGNS: u32 = 3;
+const PINGS_PER_TIMEOUT: u32 = 3;
 
 /// The message is dropped if the service manager does not read it within this time.
-const PATIENCE: Duration = Duration::from_secs(1);
+const WRITE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A long-running loop that the watchdog monitors.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -31,14 +31,14 @@ pub enum WatchdogCheck {
     Lease,
 }
 
-const DUTIES: usize = 3;
+const CHECK_COUNT: usize = 3;
 
-static MANAGER: LazyLock<Option<Manager>> = LazyLock::new(|| Manager::named_by(std::env::var_os));
+static MANAGER: LazyLock<Option<Manager>> = LazyLock::new(|| Manager::from_env(std::env::var_os));
 
 /// Reports that a monitored loop has completed an iteration.
-pub fn report_alive(duty: WatchdogCheck) {
+pub fn report_alive(check: WatchdogCheck) {
     if let Some(manager) = &*MANAGER {
-        manager.turned(duty, Instant::now());
+        manager.report_alive(check, Instant::now());
     }
 }
 
@@ -51,7 +51,7 @@ pub fn notify_status(text: &str) {
 
 pub fn notify_ready() {
     if let Some(manager) = &*MANAGER {
-        manager.said.lock().is_ready = true;
+        manager.state.lock().is_ready = true;
         manager.send("READY=1");
     }
 }
@@ -73,57 +73,57 @@ pub fn notify_stopping() {
 /// The service manager of this process.
 struct Manager {
     socket: UnixDatagram,
-    to: SocketAddr,
+    address: SocketAddr,
     /// Minimum interval between watchdog pings; `None` if the watchdog is disabled.
-    pause: Option<Duration>,
-    said: Mutex<Said>,
+    ping_interval: Option<Duration>,
+    state: Mutex<NotifyState>,
 }
 
 #[derive(Default)]
-struct Said {
+struct NotifyState {
     /// The checks that have reported since the last ping.
-    turned: [bool; DUTIES],
-    lived: Option<Instant>,
+    reported: [bool; CHECK_COUNT],
+    last_ping: Option<Instant>,
     is_ready: bool,
     status: String,
 }
 
 impl Manager {
     /// Connects to the service manager given by `NOTIFY_SOCKET`.
-    fn named_by(variable: impl Fn(&'static str) -> Option<OsString>) -> Option<Self> {
+    fn from_env(variable: impl Fn(&'static str) -> Option<OsString>) -> Option<Self> {
         let name = variable("NOTIFY_SOCKET")?;
-        let to = match name.as_bytes() {
+        let address = match name.as_bytes() {
             [b'@', name @ ..] => SocketAddr::from_abstract_name(name),
             _ => SocketAddr::from_pathname(&name),
         };
         let socket = UnixDatagram::unbound().ok()?;
-        socket.set_write_timeout(Some(PATIENCE)).ok()?;
+        socket.set_write_timeout(Some(WRITE_TIMEOUT)).ok()?;
         let number = |name: &'static str| variable(name)?.to_str()?.parse::<u64>().ok();
         // The variables are inherited, so they may be intended for a parent process.
-        let is_meant = number("WATCHDOG_PID").is_none_or(|pid| pid == u64::from(std::process::id()));
-        let timeout = number("WATCHDOG_USEC").filter(|timeout| is_meant && *timeout > 0);
+        let is_for_this_process = number("WATCHDOG_PID").is_none_or(|pid| pid == u64::from(std::process::id()));
+        let timeout = number("WATCHDOG_USEC").filter(|timeout| is_for_this_process && *timeout > 0);
         Some(Self {
             socket,
-            to: to.ok()?,
-            pause: timeout.map(|timeout| Duration::from_micros(timeout) / SIGNS),
-            said: Mutex::default(),
+            address: address.ok()?,
+            ping_interval: timeout.map(|timeout| Duration::from_micros(timeout) / PINGS_PER_TIMEOUT),
+            state: Mutex::default(),
         })
     }
 
-    fn turned(&self, duty: WatchdogCheck, now: Instant) {
-        let Some(pause) = self.pause else { return };
-        let lives = {
-            let mut said = self.said.lock();
-            said.turned[duty as usize] = true;
-            let is_due = said.lived.is_none_or(|at| now.duration_since(at) >= pause);
-            let lives = is_due && said.turned == [true; DUTIES];
-            if lives {
-                said.turned = [false; DUTIES];
-                said.lived = Some(now);
+    fn report_alive(&self, check: WatchdogCheck, now: Instant) {
+        let Some(interval) = self.ping_interval else { return };
+        let should_ping = {
+            let mut state = self.state.lock();
+            state.reported[check as usize] = true;
+            let is_due = state.last_ping.is_none_or(|at| now.duration_since(at) >= interval);
+            let should_ping = is_due && state.reported == [true; CHECK_COUNT];
+            if should_ping {
+                state.reported = [false; CHECK_COUNT];
+                state.last_ping = Some(now);
             }
-            lives
+            should_ping
         };
-        if lives {
+        if should_ping {
             self.send("WATCHDOG=1");
         }
     }
@@ -131,14 +131,14 @@ impl Manager {
     fn status(&self, text: &str) {
         let text = text.replace('\n', " ");
         let message = format!("STATUS={text}");
-        if std::mem::replace(&mut self.said.lock().status, text.clone()) != text {
+        if std::mem::replace(&mut self.state.lock().status, text.clone()) != text {
             self.send(&message);
         }
     }
 
     fn reload(&self, work: impl FnOnce()) {
         // A reload ends with `READY=1`, which must not be sent before the node is first ready.
-        if !self.said.lock().is_ready {
+        if !self.state.lock().is_ready {
             return work();
         }
         let now = clock_gettime(ClockId::CLOCK_MONOTONIC).map(Duration::from);
@@ -149,7 +149,7 @@ impl Manager {
     }
 
     fn send(&self, message: &str) {
-        if let Err(error) = self.socket.send_to_addr(message.as_bytes(), &self.to) {
+        if let Err(error) = self.socket.send_to_addr(message.as_bytes(), &self.address) {
             tracing::warn!(%error, message, "cannot notify systemd");
         }
     }
@@ -161,60 +161,60 @@ mod tests {
 
     /// Returns a mock service manager socket called `name`, and a client for it.
     fn pair(name: &str, watchdog: &str) -> (UnixDatagram, Manager) {
-        let at = match name.strip_prefix('@') {
+        let address = match name.strip_prefix('@') {
             Some(name) => SocketAddr::from_abstract_name(name),
             None => SocketAddr::from_pathname(name),
         };
-        let heard = UnixDatagram::bind_addr(&at.expect("valid socket name")).expect("unused socket name");
-        heard.set_nonblocking(true).expect("non-blocking mode");
-        let manager = Manager::named_by(|variable| match variable {
+        let listener = UnixDatagram::bind_addr(&address.expect("valid socket name")).expect("unused socket name");
+        listener.set_nonblocking(true).expect("non-blocking mode");
+        let manager = Manager::from_env(|variable| match variable {
             "NOTIFY_SOCKET" => Some(name.into()),
             "WATCHDOG_USEC" => Some(watchdog.into()),
             _ => None,
         });
-        (heard, manager.expect("NOTIFY_SOCKET is set"))
+        (listener, manager.expect("NOTIFY_SOCKET is set"))
     }
 
-    fn next(heard: &UnixDatagram) -> Option<String> {
+    fn receive(listener: &UnixDatagram) -> Option<String> {
         let mut message = [0; 256];
-        let length = heard.recv(&mut message).ok()?;
+        let length = listener.recv(&mut message).ok()?;
         Some(String::from_utf8_lossy(&message[..length]).into_owned())
     }
 
     #[test]
-    fn node_lives_only_while_every_duty_turns() {
-        let folder = tempfile::tempdir().expect("temp dir");
-        let name = folder.path().join("notify");
-        let (heard, manager) = pair(name.to_str().expect("UTF-8 path"), "3000000");
-        let began = Instant::now();
+    fn watchdog_ping_requires_every_check() {
+        let dir = tempfile::tempdir().expect("temp dir");
+        let name = dir.path().join("notify");
+        let (listener, manager) = pair(name.to_str().expect("UTF-8 path"), "3000000");
+        let started = Instant::now();
         for second in 0..9 {
-            let now = began + Duration::from_secs(second);
-            manager.turned(WatchdogCheck::Cluster, now);
-            manager.turned(WatchdogCheck::Lease, now);
+            let now = started + Duration::from_secs(second);
+            manager.report_alive(WatchdogCheck::Cluster, now);
+            manager.report_alive(WatchdogCheck::Lease, now);
         }
-        assert_eq!(next(&heard), None, "the address loop has not reported");
-        manager.turned(WatchdogCheck::Addresses, began);
-        assert_eq!(next(&heard).as_deref(), Some("WATCHDOG=1"));
-        for duty in [WatchdogCheck::Cluster, WatchdogCheck::Lease, WatchdogCheck::Addresses] {
-            manager.turned(duty, began + Duration::from_millis(500));
+        assert_eq!(receive(&listener), None, "the address loop has not reported");
+        manager.report_alive(WatchdogCheck::Addresses, started);
+        assert_eq!(receive(&listener).as_deref(), Some("WATCHDOG=1"));
+        for check in [WatchdogCheck::Cluster, WatchdogCheck::Lease, WatchdogCheck::Addresses] {
+            manager.report_alive(check, started + Duration::from_millis(500));
         }
-        assert_eq!(next(&heard), None, "the last ping is too recent");
+        assert_eq!(receive(&listener), None, "the last ping is too recent");
     }
 
     #[test]
-    fn reload_is_reported_once_the_node_serves() {
+    fn reload_is_reported_only_after_ready() {
         let name = format!("@strowger-test-{}", std::process::id());
-        let (heard, manager) = pair(&name, "");
-        manager.turned(WatchdogCheck::Cluster, Instant::now());
+        let (listener, manager) = pair(&name, "");
+        manager.report_alive(WatchdogCheck::Cluster, Instant::now());
         manager.reload(|| {});
-        assert_eq!(next(&heard), None, "not ready yet");
-        manager.said.lock().is_ready = true;
+        assert_eq!(receive(&listener), None, "not ready yet");
+        manager.state.lock().is_ready = true;
         manager.reload(|| manager.status("one\ntwo"));
         manager.status("one two");
-        let reloading = next(&heard).expect("a message");
+        let reloading = receive(&listener).expect("a message");
         assert!(reloading.starts_with("RELOADING=1\nMONOTONIC_USEC="), "{reloading}");
-        assert_eq!(next(&heard).as_deref(), Some("STATUS=one two"));
-        assert_eq!(next(&heard).as_deref(), Some("READY=1"));
-        assert_eq!(next(&heard), None);
+        assert_eq!(receive(&listener).as_deref(), Some("STATUS=one two"));
+        assert_eq!(receive(&listener).as_deref(), Some("READY=1"));
+        assert_eq!(receive(&listener), None);
     }
 }

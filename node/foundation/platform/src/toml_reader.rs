@@ -22,7 +22,7 @@ pub struct TomlErrorCodes {
     /// Missing, wrong type, out of range.
     pub value: &'static str,
     /// Given a section and an unknown key that other products use, returns a hint about our equivalent.
-    pub foreign: fn(&str, &str) -> Option<&'static str>,
+    pub foreign_key_hint: fn(&str, &str) -> Option<&'static str>,
 }
 
 /// A TOML document, with its file name for messages and its overrides.
@@ -35,7 +35,7 @@ pub struct TomlSource<'t> {
     lines: Vec<usize>,
     overrides: &'t [Override<'t>],
     /// The overridable names that have been read so far.
-    asked: RefCell<BTreeSet<String>>,
+    known_names: RefCell<BTreeSet<String>>,
 }
 
 /// A value from an environment variable that overrides the text.
@@ -56,12 +56,12 @@ pub type NamedText = (Located<String>, Located<String>);
 pub struct Located<T> {
     pub value: T,
     /// `file:line`.
-    pub place: String,
+    pub location: String,
 }
 
 impl<T> Located<T> {
     pub fn with_value<U>(&self, value: U) -> Located<U> {
-        Located { value, place: self.place.clone() }
+        Located { value, location: self.location.clone() }
     }
 }
 
@@ -69,7 +69,7 @@ impl<'t> TomlSource<'t> {
     pub fn new(file: &'t str, text: &'t str, codes: TomlErrorCodes, overrides: &'t [Override<'t>]) -> Self {
         let breaks = text.bytes().enumerate().filter(|(_, byte)| *byte == b'\n');
         let lines = std::iter::once(0).chain(breaks.map(|(offset, _)| offset + 1)).collect();
-        Self { file, text, codes, lines, overrides, asked: RefCell::default() }
+        Self { file, text, codes, lines, overrides, known_names: RefCell::default() }
     }
 
     /// `file:line` of a byte offset.
@@ -83,26 +83,26 @@ impl<'t> TomlSource<'t> {
         DeTable::parse(self.text).map_err(|error| {
             let offset = error.span().map(|span: Range<usize>| span.start);
             let what = misread::explain_toml_error(self.text, offset, error.message());
-            let place = self.location(offset.unwrap_or(0));
-            OperatorError::new(self.codes.syntax, what, "correct the TOML syntax").at(place)
+            let location = self.location(offset.unwrap_or(0));
+            OperatorError::new(self.codes.syntax, what, "correct the TOML syntax").at(location)
         })
     }
 
     /// Refuses overrides whose key was never read.
     pub fn finish(&self) -> Result<(), OperatorError> {
-        let Some(unused) = self.overrides.iter().find(|one| !one.used.get()) else {
+        let Some(unused) = self.overrides.iter().find(|item| !item.used.get()) else {
             return Ok(());
         };
-        let asked = self.asked.borrow();
-        let known = asked.iter().map(String::as_str);
-        let fault = unknown_key(self.codes.unknown, &unused.name, "the environment", known);
-        Err(fault.at(unused.variable))
+        let known_names = self.known_names.borrow();
+        let known = known_names.iter().map(String::as_str);
+        let error = unknown_key(self.codes.unknown, &unused.name, "the environment", known);
+        Err(error.at(unused.variable))
     }
 }
 
 /// A value from the document or the environment.
 #[derive(Clone, Copy)]
-struct Found<'d, 't> {
+struct RawValue<'d, 't> {
     value: &'d Spanned<DeValue<'t>>,
     variable: Option<&'t str>,
 }
@@ -115,7 +115,7 @@ pub struct Section<'d, 't> {
     name: String,
     entries: Option<&'d DeTable<'t>>,
     offset: usize,
-    asked: BTreeSet<&'static str>,
+    known_keys: BTreeSet<&'static str>,
 }
 
 impl<'d, 't> Section<'d, 't> {
@@ -126,7 +126,7 @@ impl<'d, 't> Section<'d, 't> {
         entries: Option<&'d DeTable<'t>>,
         offset: usize,
     ) -> Self {
-        Self { source, name: name.into(), entries, offset, asked: BTreeSet::new() }
+        Self { source, name: name.into(), entries, offset, known_keys: BTreeSet::new() }
     }
 
     /// The section as it is written, such as `[[queue]]`.
@@ -158,38 +158,38 @@ impl<'d, 't> Section<'d, 't> {
         self.source.location(self.offset)
     }
 
-    fn entry(&mut self, key: &'static str) -> Option<Found<'d, 't>> {
-        self.asked.insert(key);
+    fn entry(&mut self, key: &'static str) -> Option<RawValue<'d, 't>> {
+        self.known_keys.insert(key);
         let source = self.source;
         // Variables name the keys of sections, not the sections themselves.
         if !source.overrides.is_empty() && self.name.starts_with('[') {
             let name = format!("{}.{key}", self.name.trim_matches(['[', ']']));
-            let over = source.overrides.iter().find(|one| one.name == name);
-            source.asked.borrow_mut().insert(name);
-            if let Some(over) = over {
-                over.used.set(true);
-                return Some(Found { value: &over.value, variable: Some(over.variable) });
+            let overriding = source.overrides.iter().find(|item| item.name == name);
+            source.known_names.borrow_mut().insert(name);
+            if let Some(overriding) = overriding {
+                overriding.used.set(true);
+                return Some(RawValue { value: &overriding.value, variable: Some(overriding.variable) });
             }
         }
         let value = self.entries.and_then(|entries| entries.get(key))?;
-        Some(Found { value, variable: None })
+        Some(RawValue { value, variable: None })
     }
 
-    fn place_of(&self, found: Found<'_, '_>) -> String {
+    fn locate(&self, found: RawValue<'_, '_>) -> String {
         match found.variable {
             Some(variable) => variable.to_owned(),
             None => self.source.location(found.value.span().start),
         }
     }
 
-    fn wrong(&self, found: Found<'_, '_>, what: String, next: String) -> OperatorError {
-        OperatorError::new(self.source.codes.value, what, next).at(self.place_of(found))
+    fn value_error(&self, found: RawValue<'_, '_>, what: String, next: String) -> OperatorError {
+        OperatorError::new(self.source.codes.value, what, next).at(self.locate(found))
     }
 
-    fn wrong_type(&self, key: &str, wanted: &str, found: Found<'_, '_>) -> OperatorError {
+    fn wrong_type(&self, key: &str, expected: &str, found: RawValue<'_, '_>) -> OperatorError {
         let kind = found.value.get_ref().type_str();
         let what = format!("`{key}` in {} has the wrong type ({kind})", self.name);
-        self.wrong(found, what, format!("use {wanted}"))
+        self.value_error(found, what, format!("use {expected}"))
     }
 
     /// A sub-table such as `[node]`.
@@ -209,18 +209,18 @@ impl<'d, 't> Section<'d, 't> {
         let Some(found) = self.entry(key) else {
             return Ok(Vec::new());
         };
-        let wanted = format!("[[{key}]]");
+        let expected = format!("[[{key}]]");
         let DeValue::Array(items) = found.value.get_ref() else {
-            return Err(self.wrong_type(key, &wanted, found));
+            return Err(self.wrong_type(key, &expected, found));
         };
         let mut sections = Vec::with_capacity(items.len());
         for item in items.iter() {
             let DeValue::Table(entries) = item.get_ref() else {
-                let item = Found { value: item, variable: found.variable };
-                return Err(self.wrong_type(key, &wanted, item));
+                let item = RawValue { value: item, variable: found.variable };
+                return Err(self.wrong_type(key, &expected, item));
             };
             let start = item.span().start;
-            sections.push(Section::new(self.source, wanted.clone(), Some(entries), start));
+            sections.push(Section::new(self.source, expected.clone(), Some(entries), start));
         }
         Ok(sections)
     }
@@ -230,7 +230,7 @@ impl<'d, 't> Section<'d, 't> {
             return Ok(None);
         };
         match found.value.get_ref() {
-            DeValue::String(text) => Ok(Some(self.at(found, text.to_string()))),
+            DeValue::String(text) => Ok(Some(self.located(found, text.to_string()))),
             _ => Err(self.wrong_type(key, &format!("{key} = \"…\""), found)),
         }
     }
@@ -261,8 +261,8 @@ impl<'d, 't> Section<'d, 't> {
         };
         let number = i128::from_str_radix(digits.as_str(), digits.radix()).ok();
         match number.and_then(|number| u64::try_from(number).ok()) {
-            Some(number) if range.contains(&number) => Ok(Some(self.at(found, number))),
-            _ => Err(self.wrong(
+            Some(number) if range.contains(&number) => Ok(Some(self.located(found, number))),
+            _ => Err(self.value_error(
                 found,
                 format!("`{key}` in {} is out of range: {}", self.name, digits.as_str()),
                 format!("use {} to {}", range.start(), range.end()),
@@ -284,7 +284,7 @@ impl<'d, 't> Section<'d, 't> {
         let tenths = decimals.trim_end_matches('0');
         match format!("{whole}{tenths:0<1}").parse::<u64>() {
             Ok(permille) if permille <= 1_000 && tenths.len() <= 1 => Ok(Some(permille)),
-            _ => Err(self.wrong(
+            _ => Err(self.value_error(
                 found,
                 format!("`{key}` in {} is out of range: {text}", self.name),
                 "use 0 to 100, with at most one decimal".to_owned(),
@@ -298,17 +298,17 @@ impl<'d, 't> Section<'d, 't> {
         key: &'static str,
         range: std::ops::RangeInclusive<u64>,
     ) -> Result<Vec<(Located<String>, u64)>, OperatorError> {
-        let wanted = format!("{key} = {{name = {}, …}}", range.end());
+        let expected = format!("{key} = {{name = {}, …}}", range.end());
         let mut levels = Vec::new();
-        for (name, found) in self.named_entries(key, &wanted)? {
+        for (name, found) in self.named_entries(key, &expected)? {
             let DeValue::Integer(digits) = found.value.get_ref() else {
-                return Err(self.wrong_type(key, &wanted, found));
+                return Err(self.wrong_type(key, &expected, found));
             };
             let level = u64::from_str_radix(digits.as_str(), digits.radix()).ok();
             let level = level.filter(|level| range.contains(level)).ok_or_else(|| {
                 let what = format!("`{}` in {key} has the invalid value {}", name.value, digits.as_str());
                 let next = format!("use {} to {}", range.start(), range.end());
-                self.wrong(found, what, next)
+                self.value_error(found, what, next)
             })?;
             levels.push((name, level));
         }
@@ -317,13 +317,13 @@ impl<'d, 't> Section<'d, 't> {
 
     /// A table of strings, such as `keys = {1 = "queue:main"}`.
     pub fn named_texts(&mut self, key: &'static str) -> Result<Vec<NamedText>, OperatorError> {
-        let wanted = format!("{key} = {{name = \"…\", …}}");
+        let expected = format!("{key} = {{name = \"…\", …}}");
         let mut texts = Vec::new();
-        for (name, found) in self.named_entries(key, &wanted)? {
+        for (name, found) in self.named_entries(key, &expected)? {
             let DeValue::String(text) = found.value.get_ref() else {
-                return Err(self.wrong_type(key, &wanted, found));
+                return Err(self.wrong_type(key, &expected, found));
             };
-            texts.push((name, self.at(found, text.to_string())));
+            texts.push((name, self.located(found, text.to_string())));
         }
         Ok(texts)
     }
@@ -342,16 +342,16 @@ impl<'d, 't> Section<'d, 't> {
         let Some(found) = self.entry(key) else {
             return Ok(None);
         };
-        let wanted = format!("{key} = [\"…\", \"…\"]");
+        let expected = format!("{key} = [\"…\", \"…\"]");
         let DeValue::Array(items) = found.value.get_ref() else {
-            return Err(self.wrong_type(key, &wanted, found));
+            return Err(self.wrong_type(key, &expected, found));
         };
         let mut texts = Vec::with_capacity(items.len());
         for item in items.iter() {
-            let item = Found { value: item, variable: found.variable };
+            let item = RawValue { value: item, variable: found.variable };
             match item.value.get_ref() {
-                DeValue::String(text) => texts.push(self.at(item, text.to_string())),
-                _ => return Err(self.wrong_type(key, &wanted, item)),
+                DeValue::String(text) => texts.push(self.located(item, text.to_string())),
+                _ => return Err(self.wrong_type(key, &expected, item)),
             }
         }
         Ok(Some(texts))
@@ -370,10 +370,10 @@ impl<'d, 't> Section<'d, 't> {
             _ => vec![found.value],
         };
         let dates = items.into_iter().map(|value| {
-            let item = Found { value, ..found };
+            let item = RawValue { value, ..found };
             match item.value.get_ref() {
-                DeValue::String(text) => Ok(self.at(item, text.to_string())),
-                DeValue::Datetime(date) if date.time.is_none() => Ok(self.at(item, date.to_string())),
+                DeValue::String(text) => Ok(self.located(item, text.to_string())),
+                DeValue::Datetime(date) if date.time.is_none() => Ok(self.located(item, date.to_string())),
                 _ => Err(self.wrong_type(key, "one or more dates, such as 2027-01-01", item)),
             }
         });
@@ -392,45 +392,45 @@ impl<'d, 't> Section<'d, 't> {
 
     /// An [`OperatorError`] for each key that has not been read and is not in `names`, in document order.
     pub fn unknown_keys(&mut self, names: impl IntoIterator<Item = &'static str>) -> Vec<OperatorError> {
-        self.asked.extend(names);
+        self.known_keys.extend(names);
         let entries = self.entries.into_iter().flat_map(|entries| entries.iter());
         let keys = entries.map(|(key, _)| key);
-        let mut unknown: Vec<_> = keys.filter(|key| !self.asked.contains(key.get_ref().as_ref())).collect();
+        let mut unknown: Vec<_> = keys.filter(|key| !self.known_keys.contains(key.get_ref().as_ref())).collect();
         unknown.sort_by_key(|key| key.span().start);
-        let fault = |key: &Spanned<std::borrow::Cow<'_, str>>| {
+        let to_error = |key: &Spanned<std::borrow::Cow<'_, str>>| {
             let (codes, name) = (self.source.codes, &**key.get_ref());
-            let known = self.asked.iter().copied();
-            let mut fault = unknown_key(codes.unknown, name, &self.name, known);
-            if let Some(ours) = (codes.foreign)(&self.name, name) {
-                ours.clone_into(&mut fault.next);
+            let known = self.known_keys.iter().copied();
+            let mut error = unknown_key(codes.unknown, name, &self.name, known);
+            if let Some(hint) = (codes.foreign_key_hint)(&self.name, name) {
+                hint.clone_into(&mut error.next);
             }
-            fault.at(self.source.location(key.span().start))
+            error.at(self.source.location(key.span().start))
         };
-        unknown.into_iter().map(fault).collect()
+        unknown.into_iter().map(to_error).collect()
     }
 
     /// The entries of the table at `key`; none if the key is absent.
     fn named_entries(
         &mut self,
         key: &'static str,
-        wanted: &str,
-    ) -> Result<Vec<(Located<String>, Found<'d, 't>)>, OperatorError> {
+        expected: &str,
+    ) -> Result<Vec<(Located<String>, RawValue<'d, 't>)>, OperatorError> {
         let Some(found) = self.entry(key) else {
             return Ok(Vec::new());
         };
         let DeValue::Table(entries) = found.value.get_ref() else {
-            return Err(self.wrong_type(key, wanted, found));
+            return Err(self.wrong_type(key, expected, found));
         };
         let named = entries.iter().map(|(name, value)| {
-            let name = Located { value: name.get_ref().to_string(), place: self.source.location(name.span().start) };
+            let name = Located { value: name.get_ref().to_string(), location: self.source.location(name.span().start) };
             let variable = None;
-            (name, Found { value, variable })
+            (name, RawValue { value, variable })
         });
         Ok(named.collect())
     }
 
-    fn at<T>(&self, found: Found<'_, '_>, value: T) -> Located<T> {
-        Located { value, place: self.place_of(found) }
+    fn located<T>(&self, found: RawValue<'_, '_>, value: T) -> Located<T> {
+        Located { value, location: self.locate(found) }
     }
 }
 
@@ -456,7 +456,7 @@ mod tests {
         syntax: "SW0201",
         unknown: "SW0202",
         value: "SW0203",
-        foreign: |_, key| (key == "colour").then_some("write `color`"),
+        foreign_key_hint: |_, key| (key == "colour").then_some("write `color`"),
     };
 
     fn source(text: &str) -> TomlSource<'_> {
@@ -464,14 +464,14 @@ mod tests {
     }
 
     #[test]
-    fn names_of_other_programs_are_translated() {
+    fn foreign_keys_get_a_hint() {
         let text = "[queue]\ncolour = 3\n";
         let parsed = source(text);
         let root = parsed.parse().expect("toml");
         let mut root = Section::new(&parsed, "the file", Some(root.get_ref()), 0);
         let queue = root.section("queue").expect("table").expect("present");
-        let fault = queue.finish().expect_err("unknown key").to_string();
-        assert!(fault.contains("`colour` in [queue]; write `color`"), "{fault}");
+        let error = queue.finish().expect_err("unknown key").to_string();
+        assert!(error.contains("`colour` in [queue]; write `color`"), "{error}");
     }
 
     #[test]
@@ -483,22 +483,22 @@ mod tests {
         let mut queue = root.section("queue").expect("table").expect("present");
         queue.required("name").expect("present");
         queue.number("ring_s", 1..=9).expect("absent");
-        let fault = queue.finish().expect_err("unknown key");
-        assert_eq!(fault.to_string(), "SW0202 f.toml:3: unknown key `ring` in [queue]; did you mean `ring_s`?");
+        let error = queue.finish().expect_err("unknown key");
+        assert_eq!(error.to_string(), "SW0202 f.toml:3: unknown key `ring` in [queue]; did you mean `ring_s`?");
         assert_eq!(source("a = = 1").parse().expect_err("syntax").code, "SW0201");
     }
 
     #[test]
-    fn a_wrong_type_or_range_says_what_is_wanted() {
+    fn type_and_range_errors_state_expected_value() {
         let text = "a = 5\nb = \"x\"\nc = [1]\nd = 0x_\n";
         assert!(source(text).parse().is_err(), "an empty hexadecimal number is invalid TOML");
         let text = "a = 5\nb = \"x\"\nc = [1]\nd = 0xff\n";
         let parsed = source(text);
         let root = parsed.parse().expect("toml");
         let mut root = Section::new(&parsed, "the file", Some(root.get_ref()), 0);
-        let fault = root.number("a", 6..=9).expect_err("range");
-        assert_eq!(fault.to_string(), "SW0203 f.toml:1: `a` in the file is out of range: 5; use 6 to 9");
-        assert_eq!(root.number("b", 0..=9).expect_err("type").place.as_deref(), Some("f.toml:2"));
+        let error = root.number("a", 6..=9).expect_err("range");
+        assert_eq!(error.to_string(), "SW0203 f.toml:1: `a` in the file is out of range: 5; use 6 to 9");
+        assert_eq!(root.number("b", 0..=9).expect_err("type").location.as_deref(), Some("f.toml:2"));
         assert!(root.texts("c").is_err());
         assert_eq!(root.number("d", 0..=300).expect("hex").map(|d| d.value), Some(255));
         root.finish().expect("all keys were read");

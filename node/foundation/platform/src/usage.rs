@@ -51,7 +51,7 @@ pub fn measure(disk: Option<DiskSpace>, cluster: &ClusterStats, peer_rtt: Option
             cpu_time: clock_gettime(ClockId::CLOCK_PROCESS_CPUTIME_ID).ok().map(Duration::from),
             host: std::fs::read_to_string("/proc/stat").ok().as_deref().and_then(host_ticks),
             rtp: *RTP.lock(),
-            commits: (cluster.commits.sum_us, cluster.commits.classes.iter().sum()),
+            commits: (cluster.commits.sum_us, cluster.commits.buckets.iter().sum()),
         };
         add_sample(&mut samples, sample);
     }
@@ -60,8 +60,8 @@ pub fn measure(disk: Option<DiskSpace>, cluster: &ClusterStats, peer_rtt: Option
         memory_bytes: resident_bytes(),
         memory_total_bytes: host.map(|host| host.ram_total()),
         load_milli: host.map(|host| (host.load_average().0 * 1_000.0) as u64),
-        disk_bytes: disk.map(|room| room.size.saturating_sub(room.free)),
-        disk_total_bytes: disk.map(|room| room.size),
+        disk_bytes: disk.map(|space| space.size.saturating_sub(space.free)),
+        disk_total_bytes: disk.map(|space| space.size),
         peer_rtt_us: peer_rtt.and_then(|rtt| u64::try_from(rtt.as_micros()).ok()),
         ..rates(&samples).unwrap_or_default()
     }

@@ -18,30 +18,30 @@ use crate::secrets::Vault;
 const PREFIX: &str = "page-";
 
 /// The softphone renews its login halfway through this lifetime.
-pub const LASTS_MS: u64 = 600_000;
+pub const LIFETIME_MS: u64 = 600_000;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SoftphoneLogin {
     token: TokenId,
-    ends_at: TimeMs,
+    expires_at: TimeMs,
 }
 
 impl fmt::Display for SoftphoneLogin {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{PREFIX}{}-{}", self.token, self.ends_at.0)
+        write!(f, "{PREFIX}{}-{}", self.token, self.expires_at.0)
     }
 }
 
 impl SoftphoneLogin {
     /// Creates a login for the holder of an access token, valid from `now`.
     pub fn new(token: TokenId, now: TimeMs) -> Self {
-        let ends_at = now.plus(LASTS_MS);
-        Self { token, ends_at }
+        let expires_at = now.plus(LIFETIME_MS);
+        Self { token, expires_at }
     }
 
     pub fn parse(name: &str) -> Option<Self> {
-        let (token, ends_at) = name.strip_prefix(PREFIX)?.rsplit_once('-')?;
-        let login = Self { token: token.parse().ok()?, ends_at: TimeMs(ends_at.parse().ok()?) };
+        let (token, expires_at) = name.strip_prefix(PREFIX)?.rsplit_once('-')?;
+        let login = Self { token: token.parse().ok()?, expires_at: TimeMs(expires_at.parse().ok()?) };
         (login.to_string() == name).then_some(login)
     }
 
@@ -50,7 +50,7 @@ impl SoftphoneLogin {
     }
 
     pub fn expires_at(&self) -> TimeMs {
-        self.ends_at
+        self.expires_at
     }
 
     pub fn password(&self, vault: &Vault) -> String {
@@ -61,11 +61,11 @@ impl SoftphoneLogin {
     /// token has expired, or if there is no extension that accepts registrations.
     pub fn extension(&self, state: &State, site: &Site) -> Option<Extension> {
         let row = state.tokens.get(&self.token)?;
-        self.line_of(row, site, state.meta.now.max(wall()))
+        self.extension_at(row, site, state.meta.now.max(wall()))
     }
 
-    fn line_of(&self, token: &TokenRow, site: &Site, now: TimeMs) -> Option<Extension> {
-        if !token.is_valid(now) || now >= self.ends_at || token.spec.tenant != site.tenant {
+    fn extension_at(&self, token: &TokenRow, site: &Site, now: TimeMs) -> Option<Extension> {
+        if !token.is_valid(now) || now >= self.expires_at || token.spec.tenant != site.tenant {
             return None;
         }
         let extension = token.spec.softphone_extension(site)?;
@@ -82,27 +82,27 @@ mod tests {
     use super::*;
 
     #[test]
-    fn name_of_a_login_reads_back_and_others_do_not() {
+    fn only_canonical_login_names_parse() {
         let login = SoftphoneLogin::new(TokenId(77), TimeMs(1_000));
         let name = login.to_string();
         assert_eq!(SoftphoneLogin::parse(&name), Some(login));
-        let longer = name.replace("601000", "0601000");
-        for other in ["1001", "page-", "page-x-1", "phone-001565abcdef", &longer] {
+        let zero_padded = name.replace("601000", "0601000");
+        for other in ["1001", "page-", "page-x-1", "phone-001565abcdef", &zero_padded] {
             assert_eq!(SoftphoneLogin::parse(other), None, "{other}");
         }
     }
 
     #[test]
-    fn password_is_the_same_on_all_nodes_and_of_one_login() {
+    fn password_is_derived_from_cluster_key_and_login() {
         let vault = |seed: u8| Vault::new(move |context| blake3::derive_key(context, &[seed; 32]));
-        let [one, later] = [1, 2].map(|now| SoftphoneLogin::new(TokenId(77), TimeMs(now)));
-        assert_eq!(one.password(&vault(1)), one.password(&vault(1)));
-        assert_ne!(one.password(&vault(1)), one.password(&vault(2)));
-        assert_ne!(one.password(&vault(1)), later.password(&vault(1)));
+        let [login, later] = [1, 2].map(|now| SoftphoneLogin::new(TokenId(77), TimeMs(now)));
+        assert_eq!(login.password(&vault(1)), login.password(&vault(1)));
+        assert_ne!(login.password(&vault(1)), login.password(&vault(2)));
+        assert_ne!(login.password(&vault(1)), later.password(&vault(1)));
     }
 
     #[test]
-    fn page_is_a_phone_of_its_agent_until_login_or_token_end() {
+    fn login_maps_to_agent_extension_until_expiry() {
         let spec = TokenSpec {
             tenant: "t".into(),
             name: String::new(),
@@ -119,7 +119,7 @@ mod tests {
         let agent = AgentSpec { extension: Some("1001".into()), ..AgentSpec::default() };
         site.agents.insert("a1".into(), agent);
         site.extensions.insert("1001".into(), ExtensionSpec::default());
-        let token = |ends_at: u64| TokenRow {
+        let token = |expires_at: u64| TokenRow {
             is_session: false,
             ami: false,
             auto_answer: false,
@@ -127,15 +127,15 @@ mod tests {
             spec: spec.clone(),
             created_at: TimeMs(0),
             created_by: String::new(),
-            ends_at: Some(TimeMs(ends_at)),
+            ends_at: Some(TimeMs(expires_at)),
         };
         let login = SoftphoneLogin::new(TokenId(77), TimeMs(1_000));
-        let at = |site: &Site, ends_at, now| login.line_of(&token(ends_at), site, TimeMs(now));
-        assert_eq!(at(&site, 500_000, 2_000), Some("1001".into()));
-        assert_eq!(at(&site, 500_000, 500_000), None, "the token has expired");
-        assert_eq!(at(&site, 900_000, 601_000), None, "the login has expired");
+        let extension_at = |site: &Site, expires_at, now| login.extension_at(&token(expires_at), site, TimeMs(now));
+        assert_eq!(extension_at(&site, 500_000, 2_000), Some("1001".into()));
+        assert_eq!(extension_at(&site, 500_000, 500_000), None, "the token has expired");
+        assert_eq!(extension_at(&site, 900_000, 601_000), None, "the login has expired");
         let fixed = ExtensionSpec { contact: Some("sip:1001@192.0.2.9".to_owned()), ..ExtensionSpec::default() };
         site.extensions.insert("1001".into(), fixed);
-        assert_eq!(at(&site, 500_000, 2_000), None, "an extension with a static contact does not register");
+        assert_eq!(extension_at(&site, 500_000, 2_000), None, "an extension with a static contact does not register");
     }
 }

@@ -6,7 +6,7 @@ use strowger_model::limits::{CAPACITY_MAX, LABEL_BYTES};
 use strowger_model::site::AccountSpec;
 use strowger_platform::fault::OperatorError;
 
-use super::keys::{AgentKey, SiteKey, fill};
+use super::keys::{AgentKey, SiteKey, read_into};
 use super::read::{Part, SiteReader, check_limit, duplicate, invalid_value, read_name, value_error};
 use super::{bind, words};
 
@@ -93,7 +93,7 @@ pub(super) const ACCOUNT: &[AccountKey] = &[
         |_, account, text| {
             if text.value.trim().is_empty() || text.value.len() > LABEL_BYTES {
                 let next = format!("use 1 to {LABEL_BYTES} bytes");
-                return Err(value_error("`survey` is empty or too long", next, text.place));
+                return Err(value_error("`survey` is empty or too long", next, text.location));
             }
             account.survey = Some(text.value);
             Ok(())
@@ -107,8 +107,8 @@ pub(super) const CAPACITY: AgentKey = AgentKey::custom(
     "capacity",
     "{chat = 2, email = 0}",
     "concurrent conversations by channel; by default 3 for `chat`, `sms` and `connector`, 1 for `email` and `fax`",
-    |_, agent, part| {
-        for (name, count) in part.levels("capacity", 0..=u64::from(CAPACITY_MAX))? {
+    |_, agent, section| {
+        for (name, count) in section.levels("capacity", 0..=u64::from(CAPACITY_MAX))? {
             let medium = Medium::from_name(&name.value)
                 .ok_or_else(|| invalid_value(&name, "a channel", "use chat, email, sms, connector or fax"))?;
             agent.capacity.insert(medium, u16::try_from(count).unwrap_or(CAPACITY_MAX));
@@ -138,17 +138,17 @@ impl SiteReader<'_> {
     pub(super) fn account(
         &mut self,
         medium: Medium,
-        own: &[AccountKey],
-        part: &mut Part<'_, '_>,
+        channel_keys: &[AccountKey],
+        section: &mut Part<'_, '_>,
     ) -> Result<(AccountId, AccountSpec), OperatorError> {
         let mut spec = AccountSpec::new(medium);
-        fill(&[ACCOUNT, own], self, part, &mut spec)?;
-        let name = read_name(part, "name")?;
-        let (id, accounts) = (AccountId::new(medium, &name.value), &self.read.site.accounts);
+        read_into(&[ACCOUNT, channel_keys], self, section, &mut spec)?;
+        let name = read_name(section, "name")?;
+        let (id, accounts) = (AccountId::new(medium, &name.value), &self.parsed.site.accounts);
         if accounts.contains_key(&id) {
             return Err(duplicate(medium.as_str(), &name));
         }
-        check_limit(accounts.len(), ACCOUNTS_MAX, "channel accounts", &name.place)?;
+        check_limit(accounts.len(), ACCOUNTS_MAX, "channel accounts", &name.location)?;
         Ok((id, spec))
     }
 }

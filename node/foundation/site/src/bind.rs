@@ -3,37 +3,37 @@
 use std::collections::BTreeSet;
 use std::fmt::Display;
 
-use strowger_model::ids::{ClientName, FlowName, HoursName, LookUpName, QueueName};
+use strowger_model::ids::{ClientName, FlowName, HoursName, LookupName, QueueName};
 use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::Located;
 
-use super::look_up::certificates;
+use super::look_up::parse_ca_bundle;
 use super::read::{Part, SiteReader};
 use super::words;
 
-type Read<'s> = Box<dyn FnOnce(&mut SiteReader<'_>, &mut Part<'_, '_>, &'static str) -> Result<(), OperatorError> + 's>;
+type ReadFn<'s> = Box<dyn FnOnce(&mut SiteReader<'_>, &mut Part<'_, '_>, &'static str) -> Result<(), OperatorError> + 's>;
 
 /// A field together with the parser of its key.
 pub(super) struct Binding<'s> {
     /// The field's value in diffs and in the reference.
-    pub(super) shown: String,
+    pub(super) display_value: String,
     /// Leaves the field unchanged if the key is absent or invalid.
-    pub(super) read: Read<'s>,
+    pub(super) read: ReadFn<'s>,
 }
 
 /// A field of type `T` or `Option<T>`.
 pub(super) trait Slot<T>: From<T> {
-    fn shown(&self) -> String;
+    fn display_value(&self) -> String;
 }
 
 impl<T: Display> Slot<T> for T {
-    fn shown(&self) -> String {
+    fn display_value(&self) -> String {
         self.to_string()
     }
 }
 
 impl<T: Display> Slot<T> for Option<T> {
-    fn shown(&self) -> String {
+    fn display_value(&self) -> String {
         words::optional(self.as_ref())
     }
 }
@@ -44,10 +44,10 @@ pub(super) fn resolved<'s, T: 's>(
     resolve: impl FnOnce(&mut SiteReader<'_>, Located<String>) -> Result<T, OperatorError> + 's,
 ) -> Binding<'s> {
     Binding {
-        shown: field.shown(),
-        read: Box::new(move |reading, part, key| {
+        display_value: field.display_value(),
+        read: Box::new(move |reader, part, key| {
             if let Some(text) = part.text(key)? {
-                *field = resolve(reading, text)?.into();
+                *field = resolve(reader, text)?.into();
             }
             Ok(())
         }),
@@ -84,10 +84,10 @@ where
     for<'c> &'c C: IntoIterator<Item = &'c T>,
 {
     Binding {
-        shown: words::list(&*field),
-        read: Box::new(move |reading, part, key| {
+        display_value: words::list(&*field),
+        read: Box::new(move |reader, part, key| {
             if let Some(texts) = part.texts(key)? {
-                let items = texts.into_iter().map(|text| resolve(reading, text));
+                let items = texts.into_iter().map(|text| resolve(reader, text));
                 *field = items.collect::<Result<_, _>>()?;
             }
             Ok(())
@@ -98,43 +98,43 @@ where
 /// The CA certificates in a PEM file. Diffs show their hash.
 pub(super) fn ca_file(field: &mut Option<String>) -> Binding<'_> {
     Binding {
-        shown: words::optional(field.as_deref().map(words::short_hash)),
-        ..resolved(field, |reading, path| certificates(&path, reading.attachment(&path)?))
+        display_value: words::optional(field.as_deref().map(words::short_hash)),
+        ..resolved(field, |reader, path| parse_ca_bundle(&path, reader.attachment(&path)?))
     }
 }
 
 pub(super) fn client(field: &mut Option<ClientName>) -> Binding<'_> {
-    resolved(field, |reading, name| reading.client_named(&name))
+    resolved(field, |reader, name| reader.client_named(&name))
 }
 
 pub(super) fn queue(field: &mut impl Slot<QueueName>) -> Binding<'_> {
-    resolved(field, |reading, name| reading.queue_named(&name.value, &name.place))
+    resolved(field, |reader, name| reader.queue_named(&name.value, &name.location))
 }
 
 pub(super) fn queues(field: &mut BTreeSet<QueueName>) -> Binding<'_> {
-    list::<QueueName, BTreeSet<_>>(field, |reading, name| reading.queue_named(&name.value, &name.place))
+    list::<QueueName, BTreeSet<_>>(field, |reader, name| reader.queue_named(&name.value, &name.location))
 }
 
 pub(super) fn hours(field: &mut impl Slot<HoursName>) -> Binding<'_> {
-    resolved(field, |reading, name| reading.hours_named(&name))
+    resolved(field, |reader, name| reader.hours_named(&name))
 }
 
 pub(super) fn flow(field: &mut Option<FlowName>) -> Binding<'_> {
-    resolved(field, |reading, name| reading.flow_named(&name))
+    resolved(field, |reader, name| reader.flow_named(&name))
 }
 
-pub(super) fn look_up(field: &mut Option<LookUpName>) -> Binding<'_> {
-    resolved(field, |reading, name| reading.look_up_named(&name))
+pub(super) fn lookup(field: &mut Option<LookupName>) -> Binding<'_> {
+    resolved(field, |reader, name| reader.lookup_named(&name))
 }
 
 pub(super) fn agent_script(field: &mut Option<String>) -> Binding<'_> {
-    resolved(field, |reading, name| reading.agent_script_named(name))
+    resolved(field, |reader, name| reader.agent_script_named(name))
 }
 
 pub(super) fn scorecard(field: &mut impl Slot<String>) -> Binding<'_> {
-    resolved(field, |reading, name| reading.scorecard_named(&name))
+    resolved(field, |reader, name| reader.scorecard_named(&name))
 }
 
 pub(super) fn caller_id(field: &mut Option<String>) -> Binding<'_> {
-    resolved(field, |reading, number| reading.external_caller_id(number))
+    resolved(field, |reader, number| reader.external_caller_id(number))
 }

@@ -31,7 +31,7 @@ pub(super) const CAMPAIGN: &[CampaignKey] = &[
         "title",
         "\"Check before winter\"",
         "title shown to agents; defaults to the name",
-        |campaign| bind::parsed(&mut campaign.title, |text| bounded_line(text, limits::NAME_LETTERS_MAX)),
+        |campaign| bind::parsed(&mut campaign.title, |text| bounded_line(text, limits::NAME_CHARS_MAX)),
     ).since(1),
     CampaignKey::bound(
         "client",
@@ -55,10 +55,10 @@ pub(super) const CAMPAIGN: &[CampaignKey] = &[
         "agents",
         "[\"a1\"]",
         "additional agents; without `queue` and `agents`, all agents are eligible",
-        |reading, campaign, texts| {
+        |reader, campaign, texts| {
             for text in texts {
-                let known = reading.read.site.agents.keys().map(AgentId::as_str);
-                check_reference("agent", &text.value, &text.place, known)?;
+                let known = reader.parsed.site.agents.keys().map(AgentId::as_str);
+                check_reference("agent", &text.value, &text.location, known)?;
                 campaign.agents.insert(AgentId::from(text.value));
             }
             Ok(())
@@ -69,16 +69,16 @@ pub(super) const CAMPAIGN: &[CampaignKey] = &[
         "skills",
         "\"lang>=2\"",
         "required skills, as in `[[queue]]`",
-        |campaign| bind::resolved(&mut campaign.skills, |reading, text| reading.skill_rule(&text)),
+        |campaign| bind::resolved(&mut campaign.skills, |reader, text| reader.skill_rule(&text)),
     ).since(1),
     CampaignKey::text(
         "when",
         "'last_purchase < today - 2 years'",
         "[formula](formulas.md) that selects customers, who are added to the call list daily. \
          Without it, tasks are added manually, from files or from cases",
-        |reading, campaign, text| {
+        |reader, campaign, text| {
             let check = |formula: &Formula, site: &Site| formula.check_condition(site);
-            campaign.when = Some(reading.formula("when", &text, check)?);
+            campaign.when = Some(reader.parse_formula("when", &text, check)?);
             Ok(())
         },
     ).since(1)
@@ -94,22 +94,22 @@ pub(super) const CAMPAIGN: &[CampaignKey] = &[
         "abroad",
         "{\"+1\" = \"office\"}",
         "calling hours by number prefix, for other time zones",
-        |reading, campaign, part| {
-            for (beginning, hours) in part.named_texts("abroad")? {
-                let digits = beginning.value.strip_prefix('+').unwrap_or_default();
-                if digits.is_empty() || !digits.bytes().all(|one| one.is_ascii_digit()) {
+        |reader, campaign, part| {
+            for (prefix, hours) in part.named_texts("abroad")? {
+                let digits = prefix.value.strip_prefix('+').unwrap_or_default();
+                if digits.is_empty() || !digits.bytes().all(|byte| byte.is_ascii_digit()) {
                     let next = "use + and the country code, such as \"+1\"";
-                    return Err(invalid_value(&beginning, "a valid number prefix", next));
+                    return Err(invalid_value(&prefix, "a valid number prefix", next));
                 }
-                let hours = reading.hours_named(&hours)?;
-                campaign.abroad.insert(beginning.value, hours);
+                let hours = reader.hours_named(&hours)?;
+                campaign.abroad.insert(prefix.value, hours);
             }
             Ok(())
         },
     ).since(1)
     .display_with(|campaign| {
         let abroad = campaign.abroad.iter();
-        words::list(abroad.map(|(beginning, hours)| format!("{beginning}={hours}")))
+        words::list(abroad.map(|(prefix, hours)| format!("{prefix}={hours}")))
     }),
     CampaignKey::number(
         "attempts",
@@ -131,17 +131,17 @@ pub(super) const CAMPAIGN: &[CampaignKey] = &[
         "action for each `[[outcome]]` or outcome group: `done`, `again in 2 days` (or minutes, \
          hours), or `never`, which also adds the number to the do-not-call (DNC) list. By \
          default, an outcome named like `do not call` or `DNC` means `never`, and any other completes the task",
-        |reading, campaign, part| {
+        |reader, campaign, part| {
             for (outcome, next) in part.named_texts("retry")? {
-                reading.check_outcome_or_group(campaign, &outcome)?;
-                campaign.retry.insert(outcome.value, retry(&next)?);
+                reader.check_outcome_or_group(campaign, &outcome)?;
+                campaign.retry.insert(outcome.value, parse_retry(&next)?);
             }
             Ok(())
         },
     ).since(1)
     .display_with(|campaign| {
         let rules = campaign.retry.iter();
-        words::list(rules.map(|(outcome, next)| format!("{outcome}={}", retry_words(*next))))
+        words::list(rules.map(|(outcome, next)| format!("{outcome}={}", format_retry(*next))))
     }),
     CampaignKey::custom(
         "redial",
@@ -150,14 +150,14 @@ pub(super) const CAMPAIGN: &[CampaignKey] = &[
          as in `retry`",
         |_, campaign, part| {
             for (result, action) in part.named_texts("redial")? {
-                campaign.redial.extend([redial_rule(&result, &action)?]);
+                campaign.redial.extend([parse_redial_rule(&result, &action)?]);
             }
             Ok(())
         },
     ).since(3)
     .display_with(|campaign| {
         let rules = campaign.redial.iter();
-        words::list(rules.map(|(result, next)| format!("{}={}", result.as_str(), retry_words(*next))))
+        words::list(rules.map(|(result, next)| format!("{}={}", result.as_str(), format_retry(*next))))
     }),
     CampaignKey::number(
         "attempts_per_week",
@@ -216,9 +216,9 @@ pub(super) const CAMPAIGN: &[CampaignKey] = &[
         "trunk",
         "\"carrier\"",
         "trunk for all campaign calls; defaults to the outbound route's trunks",
-        |reading, campaign, text| {
-            let known = reading.read.site.trunks.keys().map(TrunkName::as_str);
-            check_reference("trunk", &text.value, &text.place, known)?;
+        |reader, campaign, text| {
+            let known = reader.parsed.site.trunks.keys().map(TrunkName::as_str);
+            check_reference("trunk", &text.value, &text.location, known)?;
             campaign.trunk = Some(TrunkName::from(text.value));
             Ok(())
         },
@@ -236,13 +236,13 @@ pub(super) const CAMPAIGN: &[CampaignKey] = &[
         "script",
         "\"order\"",
         "agent script (`[[script]]`) shown during the call; `NAME@VERSION` pins a version",
-        |campaign| bind::agent_script(&mut campaign.guide),
+        |campaign| bind::agent_script(&mut campaign.agent_script),
     ).since(1),
     CampaignKey::bound(
         "pop",
         "\"https://crm.example/leads/{external_id}\"",
         "screen pop URL as in `[[queue]]`, which may also use any [lead column](../supervisors/lead-columns.md); defaults to the queue's, then the client's",
-        |campaign| bind::parsed(&mut campaign.pop, super::workplace::page_url),
+        |campaign| bind::parsed(&mut campaign.pop, super::workplace::parse_pop_url),
     ).since(3),
     CampaignKey::enumeration(
         "pace",
@@ -250,7 +250,7 @@ pub(super) const CAMPAIGN: &[CampaignKey] = &[
         "dialer mode. `preview`: the agent requests each call. `progressive`: one call is dialled \
          automatically for each Ready agent. `predictive`: more calls than Ready agents, within \
          `abandon_max_percent`",
-        |campaign| &mut campaign.pace,
+        |campaign| &mut campaign.dialling_mode,
     ).since(1),
     CampaignKey::enumeration(
         "outcome",
@@ -262,8 +262,8 @@ pub(super) const CAMPAIGN: &[CampaignKey] = &[
         "required_fields",
         "[\"region\"]",
         "customer key fields that must be set or skipped before wrap-up ends",
-        |reading, campaign, names| {
-            campaign.required_fields = reading.key_fields_named(names)?;
+        |reader, campaign, names| {
+            campaign.required_fields = reader.key_fields_named(names)?;
             Ok(())
         },
     ).since(3)
@@ -285,14 +285,14 @@ pub(super) const CAMPAIGN: &[CampaignKey] = &[
         "from",
         "\"2026-09-01\"",
         "start date (YYYY-MM-DD)",
-        |campaign| bind::resolved(&mut campaign.from, |reading, text| reading.day(&text)),
+        |campaign| bind::resolved(&mut campaign.from, |reader, text| reader.parse_date(&text)),
     ).since(1),
     CampaignKey::text(
         "until",
         "\"2036-10-31\"",
         "end date, inclusive (YYYY-MM-DD)",
-        |reading, campaign, text| {
-            campaign.until = Some(reading.day(&text)?.plus(DAY_MS));
+        |reader, campaign, text| {
+            campaign.until = Some(reader.parse_date(&text)?.plus(DAY_MS));
             Ok(())
         },
     ).since(1)
@@ -300,19 +300,19 @@ pub(super) const CAMPAIGN: &[CampaignKey] = &[
 ];
 
 /// Parses an outcome action: `done`, `never` or `again in N units`.
-fn retry(text: &Located<String>) -> Result<Retry, OperatorError> {
-    let again = || {
+fn parse_retry(text: &Located<String>) -> Result<Retry, OperatorError> {
+    let parse_delay = || {
         let (count, unit) = text.value.strip_prefix("again in ")?.split_once(' ')?;
         let unit = unit.strip_suffix('s').unwrap_or(unit);
         let (_, ms) = UNITS.iter().find(|(name, _)| *name == unit)?;
         let count = count.parse::<u64>().ok()?;
         let after_ms = count.checked_mul(*ms)?;
-        (60_000..=366 * DAY_MS).contains(&after_ms).then_some(Retry::Again(after_ms))
+        (60_000..=366 * DAY_MS).contains(&after_ms).then_some(Retry::After(after_ms))
     };
     match text.value.as_str() {
         "done" => Ok(Retry::Done),
         "never" => Ok(Retry::Never),
-        _ => again().ok_or_else(|| {
+        _ => parse_delay().ok_or_else(|| {
             let next = "use \"done\", \"never\" or a delay of up to a year, such as \"again in 2 days\"";
             invalid_value(text, "a valid outcome action", next)
         }),
@@ -320,24 +320,24 @@ fn retry(text: &Located<String>) -> Result<Retry, OperatorError> {
 }
 
 /// Parses one entry of `redial`. `never` is not allowed, since a network response is not an opt-out.
-fn redial_rule(result: &Located<String>, action: &Located<String>) -> Result<(DialResult, Retry), OperatorError> {
-    let is_unreached = |result: &DialResult| *result != DialResult::Answered;
-    let known = DialResult::from_name(&result.value).filter(is_unreached).ok_or_else(|| {
-        let names: Vec<&str> = DialResult::ALL.into_iter().filter(is_unreached).map(DialResult::as_str).collect();
+fn parse_redial_rule(result: &Located<String>, action: &Located<String>) -> Result<(DialResult, Retry), OperatorError> {
+    let is_unanswered = |result: &DialResult| *result != DialResult::Answered;
+    let dial_result = DialResult::from_name(&result.value).filter(is_unanswered).ok_or_else(|| {
+        let names: Vec<&str> = DialResult::ALL.into_iter().filter(is_unanswered).map(DialResult::as_str).collect();
         let next = format!("use {}; outcomes belong in `retry`", names.join(", "));
         invalid_value(result, "a dial result that can be redialled", &next)
     })?;
-    let rule = retry(action).ok().filter(|rule| *rule != Retry::Never).ok_or_else(|| {
+    let rule = parse_retry(action).ok().filter(|rule| *rule != Retry::Never).ok_or_else(|| {
         let next = "use \"done\" or a delay of up to a year, such as \"again in 15 minutes\"";
         invalid_value(action, "a valid redial action", next)
     })?;
-    Ok((known, rule))
+    Ok((dial_result, rule))
 }
 
-fn retry_words(retry: Retry) -> String {
-    let Retry::Again(after_ms) = retry else {
-        let word = if retry == Retry::Done { "done" } else { "never" };
-        return word.to_owned();
+fn format_retry(retry: Retry) -> String {
+    let Retry::After(after_ms) = retry else {
+        let keyword = if retry == Retry::Done { "done" } else { "never" };
+        return keyword.to_owned();
     };
     let mut units = UNITS.iter().rev();
     let unit = units.find(|(_, ms)| after_ms.is_multiple_of(*ms));
@@ -348,9 +348,9 @@ fn retry_words(retry: Retry) -> String {
 impl SiteReader<'_> {
     pub(super) fn campaign(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let mut spec = self.read_keys(tables::CAMPAIGN, &mut part)?;
-        super::campaign_limits::lower(&mut spec, &mut part)?;
+        super::campaign_limits::apply_supervisor_limits(&mut spec, &mut part)?;
         self.check_campaign_content(&mut spec, &part)?;
-        self.complete_dialer(&mut spec, &part)?;
+        self.finalise_dialer(&mut spec, &part)?;
         let name = read_name(&mut part, "name")?;
         if spec.title.is_empty() {
             spec.title.clone_from(&name.value);
@@ -359,13 +359,13 @@ impl SiteReader<'_> {
             && until <= from
         {
             let what = format!("campaign {} ends before it starts", name.value);
-            let place = part.location_of("until");
+            let location = part.location_of("until");
             let next = "set `until` to a later date";
-            return Err(value_error(what, next, place));
+            return Err(value_error(what, next, location));
         }
-        let campaigns = &mut self.read.site.records.campaigns;
-        check_limit(campaigns.len(), limits::CAMPAIGNS_MAX, "campaigns", &name.place)?;
-        spec.place = u32::try_from(campaigns.len()).unwrap_or(u32::MAX);
+        let campaigns = &mut self.parsed.site.records.campaigns;
+        check_limit(campaigns.len(), limits::CAMPAIGNS_MAX, "campaigns", &name.location)?;
+        spec.position = u32::try_from(campaigns.len()).unwrap_or(u32::MAX);
         insert_unique(campaigns, "campaign", &name, spec)
     }
 
@@ -375,7 +375,7 @@ impl SiteReader<'_> {
         campaign: &CampaignSpec,
         name: &Located<String>,
     ) -> Result<(), OperatorError> {
-        let site = &self.read.site;
+        let site = &self.parsed.site;
         let outcomes = site.outcomes_for(site.client_of_campaign(campaign));
         let known = outcomes.flat_map(|outcome| {
             let ends = outcome.match_indices('/').map(|(end, _)| end);
@@ -383,14 +383,14 @@ impl SiteReader<'_> {
             ends.filter_map(move |end| outcome.get(..end))
         });
         let known: Vec<&str> = known.collect();
-        check_reference("outcome", &name.value, &name.place, known.into_iter())
+        check_reference("outcome", &name.value, &name.location, known.into_iter())
     }
 
     /// Parses a date as midnight in the site's time zone.
-    fn day(&self, text: &Located<String>) -> Result<TimeMs, OperatorError> {
-        let zone = TimeZone::get(&self.read.site.timezone).unwrap_or(TimeZone::UTC);
-        let is_day = text.value.len() == "2026-09-01".len();
-        let day = strowger_analytics::statistics::parse_time(&text.value, &zone).filter(|_| is_day);
+    fn parse_date(&self, text: &Located<String>) -> Result<TimeMs, OperatorError> {
+        let zone = TimeZone::get(&self.parsed.site.timezone).unwrap_or(TimeZone::UTC);
+        let is_date = text.value.len() == "2026-09-01".len();
+        let day = strowger_analytics::statistics::parse_time(&text.value, &zone).filter(|_| is_date);
         day.ok_or_else(|| invalid_value(text, "a valid date", "use YYYY-MM-DD, such as \"2026-09-01\""))
     }
 }
@@ -399,21 +399,21 @@ impl SiteReader<'_> {
 pub(super) fn describe(site: &Site) -> Vec<String> {
     let campaigns = site.records.campaigns.iter();
     let lines = campaigns.map(|(name, spec)| {
-        let who = match (&spec.queue, spec.agents.is_empty()) {
+        let agents = match (&spec.queue, spec.agents.is_empty()) {
             (Some(queue), true) => format!("agents of {queue}"),
             (Some(queue), false) => format!("agents of {queue}, {}", words::list(&spec.agents)),
             (None, false) => words::list(&spec.agents),
             (None, true) => "all agents".to_owned(),
         };
-        let whom = match &spec.when {
+        let targets = match &spec.when {
             Some(rule) => format!("customers matching {rule}"),
             None => "its call list".to_owned(),
         };
         let flow = spec.content.creative.flow.as_ref().map(|flow| format!("flow:{flow}"));
         if let Some(source) = flow.or(spec.content.account.as_ref().map(ToString::to_string)) {
-            return format!("{name}: {source} contacts {whom} during business hours {}", spec.hours);
+            return format!("{name}: {source} contacts {targets} during business hours {}", spec.hours);
         }
-        format!("{name}: {who} dial {whom} during business hours {}", spec.hours)
+        format!("{name}: {agents} dial {targets} during business hours {}", spec.hours)
     });
     lines.collect()
 }
@@ -421,9 +421,9 @@ pub(super) fn describe(site: &Site) -> Vec<String> {
 /// Warnings about missing campaign settings, such as the consent basis.
 pub(super) fn missing_settings(site: &Site) -> Vec<String> {
     let campaigns = site.records.campaigns.iter();
-    let without = campaigns.filter(|(_, spec)| spec.consent.is_empty());
+    let without_consent = campaigns.filter(|(_, spec)| spec.consent.is_empty());
     let lines =
-        without.map(|(name, _)| format!("campaign {name} has no `consent`: its tasks carry no proof of consent"));
+        without_consent.map(|(name, _)| format!("campaign {name} has no `consent`: its tasks carry no proof of consent"));
     lines.chain(super::dialer::warnings(site)).collect()
 }
 
@@ -440,13 +440,13 @@ mod tests {
         [[outcome]]\nname = \"later/spring\"\n[[campaign]]\nname = \"check\"\nhours = \"office\"\n";
 
     fn campaign(keys: &str) -> Result<CampaignSpec, String> {
-        let read = read("site.toml", &format!("{SITE}{keys}"), &BTreeMap::new());
-        let site = read.map_err(|mistakes| mistakes.to_string())?.site;
+        let parsed = read("site.toml", &format!("{SITE}{keys}"), &BTreeMap::new());
+        let site = parsed.map_err(|errors| errors.to_string())?.site;
         Ok(site.campaign(&"check".into()).cloned().unwrap_or_default())
     }
 
     #[test]
-    fn a_variant_cannot_use_another_clients_script() {
+    fn variant_cannot_use_another_clients_script() {
         let keys = r#"variants = [{name = "a"}, {name = "b", script = "pitch"}]
 [[client]]
 name = "acme"
@@ -455,39 +455,39 @@ name = "pitch"
 client = "acme"
 steps = [{id = "start", say = "Hello"}]
 "#;
-        let fault = campaign(keys).expect_err("a foreign script");
-        assert!(fault.contains("campaign check uses it"), "{fault}");
+        let error = campaign(keys).expect_err("a foreign script");
+        assert!(error.contains("campaign check uses it"), "{error}");
     }
 
     #[test]
-    fn a_campaign_is_read_with_its_rules() {
+    fn parses_campaign_rules() {
         let keys = "when = 'last_purchase < today - 2 years'\nrepeat_days = 365\n\
             retry = {later = \"again in 2 days\", \"later/spring\" = \"never\"}\n\
             abroad = {\"+1\" = \"office\"}\nfrom = \"2026-09-01\"\nuntil = \"2026-09-01\"\n";
         let spec = campaign(keys).expect("valid");
         assert_eq!(spec.title, "check");
         assert_eq!(spec.retry_after("later/spring"), Some(Retry::Never));
-        assert_eq!(spec.retry_after("later/autumn"), Some(Retry::Again(2 * DAY_MS)));
+        assert_eq!(spec.retry_after("later/autumn"), Some(Retry::After(2 * DAY_MS)));
         assert_eq!(spec.until, spec.from.map(|from| from.plus(DAY_MS)));
         assert_eq!(spec.repeat_ms, Some(365 * DAY_MS));
         assert!(spec.when.is_some() && spec.abroad.contains_key("+1"));
-        assert_eq!(retry_words(Retry::Again(2 * DAY_MS)), "again in 2 days");
+        assert_eq!(format_retry(Retry::After(2 * DAY_MS)), "again in 2 days");
     }
 
     #[test]
-    fn an_explicit_pause_replaces_the_default_delays() {
+    fn explicit_pause_overrides_default_redial_delays() {
         for (keys, minutes) in
             [("", 15), ("pause_s = 14400", 240), ("pause_s = 60\nredial = {busy = \"again in 5 minutes\"}", 5)]
         {
             let spec = campaign(keys).expect("valid");
-            assert_eq!(spec.redial_after(DialResult::Busy), Retry::Again(minutes * 60_000));
+            assert_eq!(spec.redial_after(DialResult::Busy), Retry::After(minutes * 60_000));
             assert_eq!(spec.redial_after(DialResult::InvalidNumber), Retry::Done);
         }
     }
 
     #[test]
-    fn mistakes_in_a_campaign_name_line_and_remedy() {
-        for (keys, words) in [
+    fn campaign_errors_report_location_and_hint() {
+        for (keys, expected) in [
             ("when = 'last_purchas < today'", "last_purchas"),
             ("when = 'last_purchase <'", "character"),
             ("retry = {sooner = \"done\"}", "unknown outcome"),
@@ -500,8 +500,8 @@ steps = [{id = "start", say = "Hello"}]
             ("redial = {answered = \"done\"}", "busy, no_answer, machine"),
             ("redial = {busy = \"never\"}", "valid redial action"),
         ] {
-            let fault = campaign(keys).expect_err(keys);
-            assert!(fault.contains(words) && fault.contains("site.toml:"), "{fault}");
+            let error = campaign(keys).expect_err(keys);
+            assert!(error.contains(expected) && error.contains("site.toml:"), "{error}");
         }
     }
 }

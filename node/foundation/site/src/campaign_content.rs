@@ -10,7 +10,7 @@ use strowger_model::site::{CampaignSpec, VariantSpec};
 use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::Located;
 
-use super::keys::{SiteKey, fill};
+use super::keys::{SiteKey, read_into};
 use super::limit::{format_amount, parse_money};
 use super::naming::{validate_name, value_error};
 use super::read::{Part, SiteReader, bounded_line, check_reference, duplicate, invalid_value, read_name, too_many};
@@ -34,19 +34,19 @@ pub(super) const CONTENT: &[CampaignKey] = &[
     })
     .since(2),
     CampaignKey::bound("sms", "\"main\"", "`[[sms]]` account that sends `text`", |spec| {
-        bind::resolved(&mut spec.content.account, |reading, text| reading.sending_account(Medium::Sms, &text))
+        bind::resolved(&mut spec.content.account, |reader, text| reader.sending_account(Medium::Sms, &text))
     })
     .since(2)
     .requires("text")
     .display_with(|spec| account_name(spec, Medium::Sms)),
     CampaignKey::bound("email", "\"support\"", "`[[email]]` account that sends `subject` and `text`", |spec| {
-        bind::resolved(&mut spec.content.account, |reading, text| reading.sending_account(Medium::Email, &text))
+        bind::resolved(&mut spec.content.account, |reader, text| reader.sending_account(Medium::Email, &text))
     })
     .since(2)
     .requires("subject")
     .display_with(|spec| account_name(spec, Medium::Email)),
     CampaignKey::bound("text", "\"Hello {name}\"", "message template", |spec| {
-        bind::parsed(&mut spec.content.creative.text, template)
+        bind::parsed(&mut spec.content.creative.text, parse_template)
     })
     .since(2)
     .display_with(|spec| quoted(spec.content.creative.text.as_deref())),
@@ -85,7 +85,7 @@ pub(super) const CONTENT: &[CampaignKey] = &[
         "[\"doctor\"]",
         "lead columns or customer fields that become variables of flows and messages; agents see these columns first",
         |_, spec, texts| {
-            spec.content.fields = variables(texts)?;
+            spec.content.fields = parse_variables(texts)?;
             Ok(())
         },
     )
@@ -104,7 +104,7 @@ pub(super) const CONTENT: &[CampaignKey] = &[
         "[\"age\", \"score\"]",
         "flow variables stored as answers; the last one completes a response",
         |_, spec, texts| {
-            spec.content.questions = variables(texts)?;
+            spec.content.questions = parse_variables(texts)?;
             Ok(())
         },
     )
@@ -122,7 +122,7 @@ pub(super) const CONTENT: &[CampaignKey] = &[
         "maximum complete responses per answer or field value",
         |_, spec, part| {
             let cells = part.levels("quotas", 0..=1_000_000)?;
-            at_most(cells.iter().map(|(cell, _)| cell), QUOTAS_MAX)?;
+            check_entry_count(cells.iter().map(|(cell, _)| cell), QUOTAS_MAX)?;
             for (cell, quota) in cells {
                 check::check_variable_value(&cell, spec.content.questions.iter().chain(&spec.content.fields))?;
                 spec.content.quotas.insert(cell.value, quota);
@@ -155,8 +155,8 @@ pub(super) const CONTENT: &[CampaignKey] = &[
         "variants",
         "[{name = \"a\"}, {name = \"b\", offer = \"10% off\"}]",
         "two to four arms of an A/B test; the first is the control",
-        |reading, spec, part| {
-            spec.content.variants = reading.campaign_variants(part)?;
+        |reader, spec, part| {
+            spec.content.variants = reader.campaign_variants(part)?;
             Ok(())
         },
     )
@@ -166,13 +166,13 @@ pub(super) const CONTENT: &[CampaignKey] = &[
         "conversion",
         "[\"sale\"]",
         "outcomes, outcome groups or `question=answer` pairs that count as a conversion",
-        |reading, spec, texts| {
-            at_most(texts.iter(), LIST_MAX)?;
+        |reader, spec, texts| {
+            check_entry_count(texts.iter(), LIST_MAX)?;
             for goal in texts {
                 if goal.value.contains('=') {
                     check::check_variable_value(&goal, spec.content.questions.iter())?;
                 } else {
-                    reading.check_outcome_or_group(spec, &goal)?;
+                    reader.check_outcome_or_group(spec, &goal)?;
                 }
                 spec.content.conversion.push(goal.value);
             }
@@ -193,7 +193,7 @@ pub(super) const VARIANT: &[VariantKey] = &[
     .since(2),
     VariantKey::bound("flow", "\"notice\"", "IVR flow", |spec| bind::flow(&mut spec.creative.flow)).since(2),
     VariantKey::bound("text", "\"Hi {name}\"", "message template", |spec| {
-        bind::parsed(&mut spec.creative.text, template)
+        bind::parsed(&mut spec.creative.text, parse_template)
     })
     .since(2)
     .display_with(|spec| quoted(spec.creative.text.as_deref())),
@@ -209,8 +209,8 @@ pub(super) fn default_variant() -> VariantSpec {
 
 impl SiteReader<'_> {
     pub(super) fn sending_account(&self, medium: Medium, name: &Located<String>) -> Result<AccountId, OperatorError> {
-        let known = self.read.site.accounts.keys().filter(|id| id.medium() == medium);
-        check_reference(medium.as_str(), &name.value, &name.place, known.map(AccountId::name))?;
+        let known = self.parsed.site.accounts.keys().filter(|id| id.medium() == medium);
+        check_reference(medium.as_str(), &name.value, &name.location, known.map(AccountId::name))?;
         Ok(AccountId::new(medium, &name.value))
     }
 
@@ -218,7 +218,7 @@ impl SiteReader<'_> {
         let mut variants: Vec<VariantSpec> = Vec::new();
         for mut entry in part.sections("variants")? {
             let mut variant = default_variant();
-            fill(&[VARIANT], self, &mut entry, &mut variant)?;
+            read_into(&[VARIANT], self, &mut entry, &mut variant)?;
             let name = read_name(&mut entry, "name")?;
             if variants.iter().any(|other| other.name == name.value) {
                 return Err(duplicate("variant", &name));
@@ -229,14 +229,14 @@ impl SiteReader<'_> {
     }
 }
 
-fn at_most<'t>(mut entries: impl Iterator<Item = &'t Located<String>>, max: usize) -> Result<(), OperatorError> {
-    entries.nth(max).map_or(Ok(()), |surplus| Err(too_many("entries", max, &surplus.place)))
+fn check_entry_count<'t>(mut entries: impl Iterator<Item = &'t Located<String>>, max: usize) -> Result<(), OperatorError> {
+    entries.nth(max).map_or(Ok(()), |surplus| Err(too_many("entries", max, &surplus.location)))
 }
 
-fn variables(texts: Vec<Located<String>>) -> Result<Vec<String>, OperatorError> {
+fn parse_variables(texts: Vec<Located<String>>) -> Result<Vec<String>, OperatorError> {
     const LIST_COLUMNS: [&str; 10] =
         ["number", "customer", "id", "due", "agent", "why", "status", "do_not_call", "country_code", "area_code"];
-    at_most(texts.iter(), LIST_MAX)?;
+    check_entry_count(texts.iter(), LIST_MAX)?;
     let mut names = Vec::new();
     for text in texts {
         validate_name(&text)?;
@@ -256,13 +256,13 @@ fn variables(texts: Vec<Located<String>>) -> Result<Vec<String>, OperatorError> 
     Ok(names)
 }
 
-fn template(text: Located<String>) -> Result<String, OperatorError> {
+fn parse_template(text: Located<String>) -> Result<String, OperatorError> {
     let body = text.value.trim().replace("\r\n", "\n");
     if !(1..=TEXT_MAX).contains(&body.chars().count())
-        || body.contains(|letter: char| letter.is_control() && !"\n\t".contains(letter))
+        || body.contains(|c: char| c.is_control() && !"\n\t".contains(c))
     {
         let next = format!("use 1 to {TEXT_MAX} printable characters");
-        return Err(value_error("invalid message `text`", next, text.place));
+        return Err(value_error("invalid message `text`", next, text.location));
     }
     Ok(body)
 }
@@ -277,7 +277,7 @@ fn account_name(spec: &CampaignSpec, medium: Medium) -> String {
 
 fn variant_summary(variant: &VariantSpec) -> String {
     let keys = VARIANT.iter().filter_map(|key| {
-        Some(format!(" {}={}", key.name, key.format_value(variant).filter(|shown| shown != "none")?))
+        Some(format!(" {}={}", key.name, key.format_value(variant).filter(|value| value != "none")?))
     });
     variant.name.clone() + &keys.collect::<String>()
 }

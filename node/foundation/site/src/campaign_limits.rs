@@ -9,7 +9,7 @@ use strowger_platform::fault::OperatorError;
 
 use crate::read::{Part, invalid_value};
 
-pub(crate) const LOWERED: &str = "supervisor_limits";
+pub(crate) const SUPERVISOR_LIMITS_KEY: &str = "supervisor_limits";
 
 pub(crate) struct CampaignLimit {
     pub(crate) key: &'static str,
@@ -50,9 +50,9 @@ impl CampaignLimit {
 }
 
 /// Lowers a campaign's limits to its `supervisor_limits`.
-pub(crate) fn lower(spec: &mut CampaignSpec, part: &mut Part<'_, '_>) -> Result<(), OperatorError> {
+pub(crate) fn apply_supervisor_limits(spec: &mut CampaignSpec, part: &mut Part<'_, '_>) -> Result<(), OperatorError> {
     let (has_flow, is_text) = (spec.content.creative.flow.is_some(), spec.content.account.is_some());
-    for (key, value) in part.levels(LOWERED, 1..=1_000_000)? {
+    for (key, value) in part.levels(SUPERVISOR_LIMITS_KEY, 1..=1_000_000)? {
         let applicable = LIMITS.iter().filter(|limit| limit.applies(has_flow, is_text));
         let Some(limit) = applicable.clone().find(|limit| limit.key == key.value) else {
             let keys: Vec<&str> = applicable.map(|limit| limit.key).collect();
@@ -62,7 +62,7 @@ pub(crate) fn lower(spec: &mut CampaignSpec, part: &mut Part<'_, '_>) -> Result<
             return Err(invalid_value(&key, "within its range", &format!("use 1 to {ATTEMPTS_PER_WEEK_MAX}")));
         }
         let value = u32::try_from(value).unwrap_or(u32::MAX);
-        let lowest = (limit.get)(spec).map_or(value, |own| own.min(value));
+        let lowest = (limit.get)(spec).map_or(value, |current| current.min(value));
         (limit.set)(spec, lowest);
     }
     Ok(())

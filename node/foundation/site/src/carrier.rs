@@ -44,7 +44,7 @@ pub(super) const ACCOUNT: &[TrunkKey] = &[
         "\"co1\"",
         "SIP user name or account number to register",
         |_, trunk, text| {
-            trunk.account.get_or_insert_default().user = user_name(text)?;
+            trunk.account.get_or_insert_default().user = parse_user_name(text)?;
             Ok(())
         },
     ).since(1)
@@ -55,12 +55,12 @@ pub(super) const ACCOUNT: &[TrunkKey] = &[
         "\"acme-7\"",
         "authentication user name; defaults to `user`",
         |_, trunk, text| {
-            trunk.account.get_or_insert_default().login = Some(user_name(text)?);
+            trunk.account.get_or_insert_default().login = Some(parse_user_name(text)?);
             Ok(())
         },
     ).since(1)
     .requires("user")
-    .display_with(|trunk| words::optional(trunk.account.as_ref().and_then(|own| own.login.as_ref()))),
+    .display_with(|trunk| words::optional(trunk.account.as_ref().and_then(|account| account.login.as_ref()))),
     TrunkKey::manual(
         "password_file",
         "\"telco.secret\"",
@@ -72,8 +72,8 @@ pub(super) const ACCOUNT: &[TrunkKey] = &[
         "\"telco.example\"",
         "digest authentication realm; defaults to the registrar's host and the realm in its first challenge",
         |_, trunk, text| {
-            let length = (1..=limits::REALM_LETTERS_MAX).contains(&text.value.chars().count());
-            if !length || text.value.chars().any(char::is_control) {
+            let is_valid_length = (1..=limits::REALM_CHARS_MAX).contains(&text.value.chars().count());
+            if !is_valid_length || text.value.chars().any(char::is_control) {
                 return Err(invalid_value(&text, "a valid realm", "copy the realm from the carrier's challenge"));
             }
             trunk.account.get_or_insert_default().realm = Some(text.value);
@@ -81,7 +81,7 @@ pub(super) const ACCOUNT: &[TrunkKey] = &[
         },
     ).since(1)
     .requires("user")
-    .display_with(|trunk| words::optional(trunk.account.as_ref().and_then(|own| own.realm.as_ref()))),
+    .display_with(|trunk| words::optional(trunk.account.as_ref().and_then(|account| account.realm.as_ref()))),
     TrunkKey::number(
         "expires_s",
         "300",
@@ -94,14 +94,14 @@ pub(super) const ACCOUNT: &[TrunkKey] = &[
         "dial_as",
         "\"e164\"",
         "number format: `as-dialled`, `e164` (`+4930123450`), `e164-no-plus` or `national` (`030123450`, international `0033…`)",
-        |reading, trunk, text| {
+        |reader, trunk, text| {
             let all = &DialFormat::ALL;
             trunk.dial_as = one_of(&text, "a valid number format", all, DialFormat::as_str)?;
-            let country = &reading.read.site.numbering.country;
+            let country = &reader.parsed.site.numbering.country;
             if trunk.dial_as != DialFormat::AsDialled && country.is_empty() {
                 let what = "`dial_as` requires the tenant's country";
                 let next = "add country = \"49\" to [tenant]";
-                return Err(value_error(what, next, text.place));
+                return Err(value_error(what, next, text.location));
             }
             Ok(())
         },
@@ -113,9 +113,9 @@ pub(super) const ACCOUNT: &[TrunkKey] = &[
         "digits prepended to dialled numbers, such as a legacy PBX's outside-line prefix; not \
          applied to emergency numbers",
         |_, trunk, text| {
-            let fits = |one: char| one.is_ascii_digit() || "+*#".contains(one);
-            let length = (1..=limits::NAME_LETTERS_MAX).contains(&text.value.len());
-            if !length || !text.value.chars().all(fits) {
+            let is_valid = |c: char| c.is_ascii_digit() || "+*#".contains(c);
+            let is_valid_length = (1..=limits::NAME_CHARS_MAX).contains(&text.value.len());
+            if !is_valid_length || !text.value.chars().all(is_valid) {
                 return Err(invalid_value(&text, "a valid prefix", "use digits only"));
             }
             trunk.dial_prefix = text.value;
@@ -143,67 +143,67 @@ impl SiteReader<'_> {
         name: &Located<String>,
         spec: &mut TrunkSpec,
     ) -> Result<(), OperatorError> {
-        let fault = |what: &str, next: &str, place: String| Err(value_error(what, next, place));
+        let fail = |what: &str, next: &str, location: String| Err(value_error(what, next, location));
         let registers = spec.auth != TrunkAuth::Ip;
         match part.key_location("registrar") {
             None if registers => {
-                let place = part.location_of("auth");
+                let location = part.location_of("auth");
                 let next = "add registrar = \"sip:HOST\" with user and password_file";
-                return fault("a registering trunk requires `registrar`", next, place);
+                return fail("a registering trunk requires `registrar`", next, location);
             }
-            Some(place) if !registers => {
+            Some(location) if !registers => {
                 let what = "`registrar` has no effect with auth = \"ip\"";
-                return fault(what, "set auth = \"register\" or auth = \"both\"", place);
+                return fail(what, "set auth = \"register\" or auth = \"both\"", location);
             }
             _ => {}
         }
-        if let Some(place) = part.key_location("user")
+        if let Some(location) = part.key_location("user")
             && !registers
             && part.key_location("realm").is_none()
         {
             let what = "a trunk with a password and no registrar requires `realm`";
-            return fault(what, "add realm = \"…\" with the carrier's realm", place);
+            return fail(what, "add realm = \"…\" with the carrier's realm", location);
         }
         if let Some(path) = part.text("password_file")? {
             let password = parse_password(&path, self.attachment(&path)?)?;
             let trunk = TrunkName::from(name.value.as_str());
-            self.read.accounts.insert(trunk, password);
+            self.parsed.accounts.insert(trunk, password);
         }
         let registrar = spec.registrar().map(str::to_owned);
         if spec.destinations.is_empty() {
             spec.destinations.extend(registrar.map(WeightedEntry::unweighted));
         }
-        complete_proxy(part, spec)
+        resolve_outbound_proxy(part, spec)
     }
 }
 
 /// Defaults the outbound proxy's transport to that of the registrar or destinations, and rejects a TLS downgrade.
-fn complete_proxy(part: &Part<'_, '_>, spec: &mut TrunkSpec) -> Result<(), OperatorError> {
+fn resolve_outbound_proxy(part: &Part<'_, '_>, spec: &mut TrunkSpec) -> Result<(), OperatorError> {
     let protocol = |uri: &str| Protocol::from_uri(&Uri::parse(uri)?);
-    let destinations = spec.destinations.iter().map(|to| to.what.as_str());
-    let wanted = destinations.chain(spec.registrar()).filter_map(protocol).max();
+    let destinations = spec.destinations.iter().map(|to| to.value.as_str());
+    let transport = destinations.chain(spec.registrar()).filter_map(protocol).max();
     let Some(proxy) = &mut spec.outbound_proxy else {
         return Ok(());
     };
-    if let (None, Some(wanted)) = (protocol(proxy), wanted) {
-        proxy.extend([";transport=", wanted.parameter().unwrap_or("udp")]);
+    if let (None, Some(transport)) = (protocol(proxy), transport) {
+        proxy.extend([";transport=", transport.parameter().unwrap_or("udp")]);
     }
     let (what, next) = if spec.destinations.is_empty() {
         ("`outbound_proxy` has no effect without `registrar` or `destinations`", "add destinations = [\"sip:DOMAIN\"]")
-    } else if wanted == Some(Protocol::Tls) && protocol(proxy) != wanted {
+    } else if transport == Some(Protocol::Tls) && protocol(proxy) != transport {
         ("the trunk uses TLS, but its `outbound_proxy` does not", "use ;transport=tls in `outbound_proxy`")
     } else {
         return Ok(());
     };
-    let place = part.location_of("outbound_proxy");
-    Err(value_error(what, next, place))
+    let location = part.location_of("outbound_proxy");
+    Err(value_error(what, next, location))
 }
 
 /// Validates a carrier user name, which is embedded in SIP URIs and quoted strings.
-fn user_name(text: Located<String>) -> Result<String, OperatorError> {
-    let fits = |one: char| !one.is_control() && !"\"\\<> ".contains(one);
-    let length = (1..=limits::NAME_LETTERS_MAX).contains(&text.value.chars().count());
-    if length && text.value.chars().all(fits) {
+fn parse_user_name(text: Located<String>) -> Result<String, OperatorError> {
+    let is_valid = |c: char| !c.is_control() && !"\"\\<> ".contains(c);
+    let is_valid_length = (1..=limits::NAME_CHARS_MAX).contains(&text.value.chars().count());
+    if is_valid_length && text.value.chars().all(is_valid) {
         return Ok(text.value);
     }
     let next = "use the name given by the carrier, without spaces or quotes";
@@ -214,14 +214,14 @@ fn user_name(text: Located<String>) -> Result<String, OperatorError> {
 pub(super) fn parse_password(path: &Located<String>, bytes: &[u8]) -> Result<String, OperatorError> {
     let text = std::str::from_utf8(bytes).ok();
     let text = text.map(|text| text.trim_end_matches(['\r', '\n']));
-    let fits = |text: &&str| {
-        let length = (1..=limits::ACCOUNT_PASSWORD_LETTERS_MAX).contains(&text.chars().count());
-        length && !text.chars().any(char::is_control)
+    let is_valid = |text: &&str| {
+        let is_valid_length = (1..=limits::ACCOUNT_PASSWORD_CHARS_MAX).contains(&text.chars().count());
+        is_valid_length && !text.chars().any(char::is_control)
     };
-    text.filter(fits).map(str::to_owned).ok_or_else(|| {
+    text.filter(is_valid).map(str::to_owned).ok_or_else(|| {
         let what = format!("file \"{}\" does not contain a valid password", path.value);
         let next = "put only the password in the file, on one line";
-        OperatorError::new(code::SITE_ATTACHMENT, what, next).at(path.place.clone())
+        OperatorError::new(code::SITE_ATTACHMENT, what, next).at(path.location.clone())
     })
 }
 
@@ -238,7 +238,7 @@ pub(super) fn check_host(text: &Located<String>) -> Result<(), OperatorError> {
     });
     let protocols = ["udp", "tcp", "tls"];
     if let Some(other) = uri.as_ref().and_then(Uri::transport)
-        && !protocols.iter().any(|one| other.eq_ignore_ascii_case(one))
+        && !protocols.iter().any(|protocol| other.eq_ignore_ascii_case(protocol))
     {
         let next = "use ;transport=tls, ;transport=tcp or ;transport=udp, or omit it";
         return Err(invalid_value(text, "a SIP URI with a supported transport", next));

@@ -37,19 +37,19 @@ impl SiteReader<'_> {
         let Some(text) = part.text("rental_per_month")? else {
             return Ok(());
         };
-        let mut left = parse_money(&text)?;
+        let mut unallocated = parse_money(&text)?;
         let payers: BTreeSet<ClientName> = match part.texts("rental_clients")? {
             Some(names) => names.iter().map(|name| self.client_named(name)).collect::<Result<_, _>>()?,
-            None => self.read.site.clients.keys().cloned().collect(),
+            None => self.parsed.site.clients.keys().cloned().collect(),
         };
-        let site = &mut self.read.site;
-        site.tariff.rentals.insert(TrunkName::from(trunk), left);
+        let site = &mut self.parsed.site;
+        site.tariff.rentals.insert(TrunkName::from(trunk), unallocated);
         let specs = site.clients.iter_mut().filter(|(name, _)| payers.contains(*name));
         for ((_, spec), remaining) in specs.zip((1..=payers.len() as u64).rev()) {
             // Whole cents that add up to the rental.
-            let share = left.div_ceil(remaining).next_multiple_of(CENT).min(left);
+            let share = unallocated.div_ceil(remaining).next_multiple_of(CENT).min(unallocated);
             spec.trunk_rental.insert(TrunkName::from(trunk), share);
-            left -= share;
+            unallocated -= share;
         }
         Ok(())
     }

@@ -25,20 +25,20 @@ const ACCOUNT: &str = "registrar = \"sip:telco.example\"\nuser = \"co1\"\n\
     password_file = \"telco.secret\"\n";
 
 #[test]
-fn a_trunk_that_registers_needs_no_addresses() {
-    let read = site(&format!("auth = \"register\"\n{ACCOUNT}")).expect("valid");
+fn registering_trunk_needs_no_addresses() {
+    let parsed = site(&format!("auth = \"register\"\n{ACCOUNT}")).expect("valid");
     let telco = TrunkName::from("telco");
-    let trunk = &read.site.trunks[&telco];
+    let trunk = &parsed.site.trunks[&telco];
     let account =
         Account { user: "co1".to_owned(), registrar: Some("sip:telco.example".to_owned()), ..Account::default() };
     assert_eq!((trunk.auth, trunk.account.as_ref()), (TrunkAuth::Register, Some(&account)));
-    assert_eq!(trunk.destinations[0].what, "sip:telco.example");
-    assert_eq!(read.accounts[&telco], "geheim 1");
-    assert!(!format!("{:?}", read.site).contains("geheim"));
-    let more = "destinations = [\"sip:192.0.2.50\"]\ndial_as = \"e164\"\nlogin = \"acme-7\"\n\
+    assert_eq!(trunk.destinations[0].value, "sip:telco.example");
+    assert_eq!(parsed.accounts[&telco], "geheim 1");
+    assert!(!format!("{:?}", parsed.site).contains("geheim"));
+    let extra = "destinations = [\"sip:192.0.2.50\"]\ndial_as = \"e164\"\nlogin = \"acme-7\"\n\
                 dial_prefix = \"0\"\n";
-    let read = site(&format!("auth = \"both\"\n{ACCOUNT}{more}")).expect("valid");
-    let trunk = &read.site.trunks[&telco];
+    let parsed = site(&format!("auth = \"both\"\n{ACCOUNT}{extra}")).expect("valid");
+    let trunk = &parsed.site.trunks[&telco];
     assert_eq!(trunk.destinations.len(), 1);
     assert_eq!((trunk.dial_as, &*trunk.dial_prefix), (DialFormat::E164, "0"));
     let account = trunk.account.as_ref().expect("account");
@@ -46,22 +46,22 @@ fn a_trunk_that_registers_needs_no_addresses() {
 }
 
 #[test]
-fn account_stands_in_from_unless_the_site_says_otherwise() {
+fn from_user_defaults_to_account_with_register_auth() {
     for (lines, account) in [
         ("auth = \"register\"\n", Some("co1")),
         ("auth = \"register\"\nfrom = \"caller\"\n", None),
         ("auth = \"both\"\n", None),
         ("auth = \"both\"\nfrom = \"account\"\n", Some("co1")),
     ] {
-        let read = site(&format!("{lines}{ACCOUNT}")).expect(lines);
-        let trunk = &read.site.trunks[&TrunkName::from("telco")];
+        let parsed = site(&format!("{lines}{ACCOUNT}")).expect(lines);
+        let trunk = &parsed.site.trunks[&TrunkName::from("telco")];
         assert_eq!(trunk.account_in_from(), account, "{lines}");
     }
 }
 
 #[test]
-fn keys_of_an_account_must_fit_together() {
-    for (trunk, words) in [
+fn inconsistent_account_keys_are_rejected() {
+    for (trunk, expected) in [
         ("auth = \"register\"\n".to_owned(), "requires `registrar`"),
         (ACCOUNT.to_owned(), "auth = \"register\""),
         ("registrar = \"sip:a\"\n".to_owned(), "`user`"),
@@ -77,47 +77,47 @@ fn keys_of_an_account_must_fit_together() {
         (format!("auth = \"register\"\n{ACCOUNT}").replace("telco.secret", "no.secret"), "on one line"),
         ("auth = \"digest\"\n".to_owned(), "\"ip\", \"register\" or \"both\""),
     ] {
-        let fault = site(&trunk).map(|_| ()).expect_err(&trunk).to_string();
-        assert!(fault.contains(words), "expected {words} in {fault}");
+        let error = site(&trunk).map(|_| ()).expect_err(&trunk).to_string();
+        assert!(error.contains(expected), "expected {expected} in {error}");
     }
-    let known = "auth = \"ip\"\nuser = \"co1\"\npassword_file = \"telco.secret\"\nrealm = \"r\"\n";
-    site(known).expect("an account without a registration");
+    let ip_auth = "auth = \"ip\"\nuser = \"co1\"\npassword_file = \"telco.secret\"\nrealm = \"r\"\n";
+    site(ip_auth).expect("an account without a registration");
 }
 
 #[test]
-fn codecs_and_the_way_of_keys_are_read() {
+fn parses_codecs_and_dtmf_mode() {
     let trunk = |lines: &str| {
         let mut trunks = site(lines)?.site.trunks;
         let trunk = trunks.remove(&TrunkName::from("telco")).expect("trunk");
-        Ok::<_, OperatorError>((trunk.codecs, trunk.keys))
+        Ok::<_, OperatorError>((trunk.codecs, trunk.dtmf_mode))
     };
-    let own = "codecs = [\"alaw\", \"ulaw\"]\nkeys = \"sound\"\n";
-    for (lines, codecs, keys) in [
+    let g711_inband = "codecs = [\"alaw\", \"ulaw\"]\nkeys = \"sound\"\n";
+    for (lines, codecs, dtmf_mode) in [
         ("", &[][..], TrunkDtmfMode::Events),
-        (own, &[Codec::Pcma, Codec::Pcmu], TrunkDtmfMode::Sound),
+        (g711_inband, &[Codec::Pcma, Codec::Pcmu], TrunkDtmfMode::Inband),
         ("codecs = [\"g722\"]\n", &[Codec::G722], TrunkDtmfMode::Events),
         ("codecs = [\"opus\"]\n", &[Codec::Opus], TrunkDtmfMode::Events),
         ("keys = \"info\"\n", &[], TrunkDtmfMode::Info),
     ] {
-        assert_eq!(trunk(lines).expect(lines), (codecs.to_vec(), keys));
+        assert_eq!(trunk(lines).expect(lines), (codecs.to_vec(), dtmf_mode));
     }
-    for (lines, words) in [
+    for (lines, expected) in [
         ("codecs = [\"g729\"]\n", "use \"alaw\", \"ulaw\", \"g722\" or \"opus\""),
         ("codecs = [\"ulaw\", \"ulaw\"]\n", "already exists"),
         ("keys = \"tones\"\n", "\"events\", \"info\" or \"sound\""),
     ] {
-        let fault = trunk(lines).expect_err(lines).to_string();
-        assert!(fault.contains(words), "expected {words} in {fault}");
+        let error = trunk(lines).expect_err(lines).to_string();
+        assert!(error.contains(expected), "expected {expected} in {error}");
     }
 }
 
 #[test]
-fn the_example_in_the_documents_is_a_valid_site() {
+fn documented_trunk_example_is_valid() {
     let page = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../docs/operators/sip-trunks.md");
     let page = std::fs::read_to_string(page).expect("readable docs page");
     let example = page.split("```toml").nth(1).expect("TOML example");
     let example = example.split("```").next().unwrap_or_default();
     let files = BTreeMap::from([("telco.secret".to_owned(), b"geheim\n".to_vec())]);
-    let read = read("site.toml", example, &files).expect("valid");
-    assert_eq!(read.accounts.len(), 1);
+    let parsed = read("site.toml", example, &files).expect("valid");
+    assert_eq!(parsed.accounts.len(), 1);
 }

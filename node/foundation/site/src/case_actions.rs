@@ -54,7 +54,7 @@ pub(super) const ACTION: &[ActionKey] = &[
         "{step = \"Answer\"}",
         "required values of fields, `step`, `state`, `owner` or `client`",
         |_, action, part| {
-            action.when = pairs(part, "when")?;
+            action.when = read_pairs(part, "when")?;
             Ok(())
         },
     )
@@ -73,9 +73,9 @@ pub(super) const ACTION: &[ActionKey] = &[
         "assign",
         "\"queue:main\"",
         "reassigns the case to `agent:ID`, `team:NAME` or `queue:NAME`",
-        |reading, action, text| {
+        |reader, action, text| {
             let error = invalid_value(&text, "allowed here", "name an agent, team or queue");
-            action.effect = CaseEffect::Assign(reading.owner_of_case(text)?.ok_or(error)?);
+            action.effect = CaseEffect::Assign(reader.parse_case_owner(text)?.ok_or(error)?);
             Ok(())
         },
     )
@@ -135,15 +135,15 @@ pub(super) const ACTION: &[ActionKey] = &[
         "campaign",
         "\"survey\"",
         "adds a task for the customer to this campaign",
-        |reading, action, text| {
+        |reader, action, text| {
             action.effect = CaseEffect::Task(text.value.as_str().into());
-            reading.named.campaigns.push(text);
+            reader.refs.campaigns.push(text);
             Ok(())
         },
     )
     .since(3),
     ActionKey::text("delay", "\"1 day\"", "calendar time until that task is due", |_, action, text| {
-        action.delay = Some(super::cases::term(&text)?);
+        action.delay = Some(super::cases::parse_sla_duration(&text)?);
         Ok(())
     })
     .since(3)
@@ -177,7 +177,7 @@ pub(super) const ACTION: &[ActionKey] = &[
         "{order = \"order.id\"}",
         "case fields, each with the response field that fills it",
         |_, action, part| {
-            action.store = pairs(part, "store")?;
+            action.store = read_pairs(part, "store")?;
             Ok(())
         },
     )
@@ -186,7 +186,7 @@ pub(super) const ACTION: &[ActionKey] = &[
 
 impl SiteReader<'_> {
     /// Reads the `actions` of a `[[case]]`. Their references are checked once the whole site is read.
-    pub(super) fn actions_of_case(&mut self, case: &mut Part<'_, '_>) -> Result<Vec<CaseAction>, OperatorError> {
+    pub(super) fn case_actions(&mut self, case: &mut Part<'_, '_>) -> Result<Vec<CaseAction>, OperatorError> {
         let kind = KindName::from(case.peek("name").unwrap_or_default());
         let mut actions: Vec<CaseAction> = Vec::new();
         for mut part in case.sections("actions")? {
@@ -196,9 +196,9 @@ impl SiteReader<'_> {
             if actions.iter().any(|known| known.name == name.value) {
                 return Err(duplicate("action", &name));
             }
-            check_limit(actions.len(), CASE_ACTIONS, "actions", &name.place)?;
+            check_limit(actions.len(), CASE_ACTIONS, "actions", &name.location)?;
             action.name.clone_from(&name.value);
-            self.named.case_actions.push((kind.clone(), name));
+            self.refs.case_actions.push((kind.clone(), name));
             actions.push(action);
         }
         Ok(actions)
@@ -211,7 +211,7 @@ pub(super) fn summary(action: &CaseAction) -> String {
     format!("{} ({keys}) {hash}", action.name)
 }
 
-fn pairs(part: &mut Part<'_, '_>, key: &'static str) -> Result<BTreeMap<String, String>, OperatorError> {
+fn read_pairs(part: &mut Part<'_, '_>, key: &'static str) -> Result<BTreeMap<String, String>, OperatorError> {
     let pairs = part.named_texts(key)?.into_iter();
     Ok(pairs.map(|(name, text)| (name.value, text.value)).collect())
 }

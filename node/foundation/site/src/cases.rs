@@ -8,8 +8,8 @@ use strowger_model::site::Site;
 use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::Located;
 
-use super::keys::{SiteKey, fill};
-use super::kinds::{check_field_count, format_field, identifier, title};
+use super::keys::{SiteKey, read_into};
+use super::kinds::{check_field_count, format_field, read_identifier, parse_title};
 use super::read::{
     Part, SiteReader, check_limit, check_reference, duplicate, insert_unique, invalid_value, value_error,
 };
@@ -20,7 +20,7 @@ type CaseKey = SiteKey<CaseSpec>;
 type StepKey = SiteKey<CaseStep>;
 
 /// Owner keyword for the agent who opened the case.
-const TAKER: &str = "taker";
+const CREATOR_KEYWORD: &str = "taker";
 
 pub(super) const CASE: &[CaseKey] = &[
     CaseKey::manual(
@@ -33,21 +33,21 @@ pub(super) const CASE: &[CaseKey] = &[
     .since(1)
     .required(),
     CaseKey::bound("title", "\"Complaint\"", "display title; defaults to the name", |kind| {
-        bind::parsed(&mut kind.title, title)
+        bind::parsed(&mut kind.title, parse_title)
     })
     .since(1),
     CaseKey::bound(
         "due",
         "\"2 days\"",
         "resolution deadline in minutes, hours or days. Without it, each case's due date is set manually",
-        |kind| bind::parsed(&mut kind.due, |text| term(&text)),
+        |kind| bind::parsed(&mut kind.due, |text| parse_sla_duration(&text)),
     )
     .since(1),
     CaseKey::bound(
         "remind",
         "\"4 hours\"",
         "how long before the deadline to remind the owner, in the same format",
-        |kind| bind::parsed(&mut kind.remind, |text| term(&text)),
+        |kind| bind::parsed(&mut kind.remind, |text| parse_sla_duration(&text)),
     )
     .since(1),
     CaseKey::bound(
@@ -62,8 +62,8 @@ pub(super) const CASE: &[CaseKey] = &[
         "steps",
         "[{title = \"Look into it\", due = \"1 day\"}, {title = \"Answer\"}]",
         "ordered steps, each with a `title` and an optional deadline (`due`)",
-        |reading, kind, part| {
-            let steps = reading.steps_of_case(part)?;
+        |reader, kind, part| {
+            let steps = reader.case_steps(part)?;
             if !steps.is_empty() {
                 kind.steps = steps;
             }
@@ -71,12 +71,12 @@ pub(super) const CASE: &[CaseKey] = &[
         },
     )
     .since(1)
-    .display_with(|kind| words::list(kind.steps.iter().map(step_words))),
+    .display_with(|kind| words::list(kind.steps.iter().map(format_step))),
     CaseKey::custom(
         "fields",
         "[{name = \"reason\", title = \"Reason\", form = \"choice\", choices = [\"late\", \"broken\"]}]",
         "custom fields, each with the keys of `[[field]]`",
-        |reading, kind, part| reading.fields_of_case(part, kind),
+        |reader, kind, part| reader.merge_case_fields(part, kind),
     )
     .since(1)
     .display_with(|kind| words::list(kind.fields.iter().map(format_field))),
@@ -85,24 +85,24 @@ pub(super) const CASE: &[CaseKey] = &[
         "\"queue:main\"",
         "owner of new cases: `agent:ID`, `team:NAME`, `queue:NAME`, or `taker` for the agent who \
          opened the case. Also inherits the cases of owners removed from the site configuration",
-        |reading, kind, text| {
-            kind.owner = reading.owner_of_case(text)?;
+        |reader, kind, text| {
+            kind.owner = reader.parse_case_owner(text)?;
             Ok(())
         },
     )
     .since(1)
     .display_with(|kind| {
         let owner = kind.owner.as_ref().map(ToString::to_string);
-        owner.unwrap_or_else(|| TAKER.to_owned())
+        owner.unwrap_or_else(|| CREATOR_KEYWORD.to_owned())
     }),
     CaseKey::text(
         "campaign",
         "\"heat-pump-check\"",
         "[campaign](../supervisors/campaigns.md) that dials promised callbacks, preferring the \
          case owner; by default the owner is only reminded",
-        |reading, kind, text| {
+        |reader, kind, text| {
             kind.campaign = Some(CampaignName::from(text.value.as_str()));
-            reading.named.campaigns.push(text);
+            reader.refs.campaigns.push(text);
             Ok(())
         },
     )
@@ -120,8 +120,8 @@ pub(super) const CASE: &[CaseKey] = &[
         "actions",
         "[{name = \"escalate\", on = \"overdue\", assign = \"queue:main\"}]",
         "[actions](../supervisors/case-actions.md) on a state change or missed deadline; see below",
-        |reading, kind, part| {
-            kind.actions = reading.actions_of_case(part)?;
+        |reader, kind, part| {
+            kind.actions = reader.case_actions(part)?;
             Ok(())
         },
     )
@@ -130,36 +130,36 @@ pub(super) const CASE: &[CaseKey] = &[
 ];
 
 const STEP: &[StepKey] = &[
-    StepKey::bound("title", "\"Answer\"", "display title", |step| bind::parsed(&mut step.title, title))
+    StepKey::bound("title", "\"Answer\"", "display title", |step| bind::parsed(&mut step.title, parse_title))
         .since(1)
         .required(),
-    StepKey::bound("due", "\"1 day\"", "deadline for the step", |step| bind::parsed(&mut step.due, |text| term(&text)))
+    StepKey::bound("due", "\"1 day\"", "deadline for the step", |step| bind::parsed(&mut step.due, |text| parse_sla_duration(&text)))
         .since(1),
 ];
 
-fn step_words(step: &CaseStep) -> String {
+fn format_step(step: &CaseStep) -> String {
     match step.due {
         Some(due) => format!("{} ({due})", step.title),
         None => step.title.clone(),
     }
 }
 
-pub(super) fn term(text: &Located<String>) -> Result<SlaDuration, OperatorError> {
+pub(super) fn parse_sla_duration(text: &Located<String>) -> Result<SlaDuration, OperatorError> {
     SlaDuration::parse(&text.value).ok_or_else(|| {
-        let days = core_limits::CASE_TERM_MS / core_limits::DAY_MS;
-        let wanted = format!("a duration of up to {days} days");
+        let days = core_limits::CASE_SLA_MAX_MS / core_limits::DAY_MS;
+        let expected = format!("a duration of up to {days} days");
         let next = "use a value such as \"2 days\", \"4 hours\" or \"30 minutes\"";
-        invalid_value(text, &wanted, next)
+        invalid_value(text, &expected, next)
     })
 }
 
 impl SiteReader<'_> {
     pub(super) fn case(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        let known = part.peek("name").map(KindName::from);
-        let known = known.and_then(|name| built_in_kinds().get(&name));
-        let mut spec = known.cloned().unwrap_or_default();
-        fill(&[CASE], self, &mut part, &mut spec)?;
-        let name = identifier(&mut part)?;
+        let built_in = part.peek("name").map(KindName::from);
+        let built_in = built_in.and_then(|name| built_in_kinds().get(&name));
+        let mut spec = built_in.cloned().unwrap_or_default();
+        read_into(&[CASE], self, &mut part, &mut spec)?;
+        let name = read_identifier(&mut part)?;
         if name.value.len() > limits::KIND_BYTES_MAX {
             return Err(invalid_value(&name, "within the length limit", "use a shorter name"));
         }
@@ -168,61 +168,61 @@ impl SiteReader<'_> {
             spec.title.clone_from(&name.value);
         }
         let kind = KindName::from(name.value.as_str());
-        self.fields_agree(&kind, &spec, &name)?;
-        let cases = &mut self.read.site.records.cases;
-        check_limit(cases.len(), limits::KINDS_MAX, "case types", &name.place)?;
+        self.check_field_types(&kind, &spec, &name)?;
+        let cases = &mut self.parsed.site.records.cases;
+        check_limit(cases.len(), limits::KINDS_MAX, "case types", &name.location)?;
         insert_unique(cases, "case type", &name, spec)
     }
 
     /// Rejects a field whose type differs in another case type, since formulas see the cases of all types as one
     /// collection.
-    fn fields_agree(&self, kind: &KindName, spec: &CaseSpec, name: &Located<String>) -> Result<(), OperatorError> {
-        let kinds = self.read.site.case_kinds();
-        for (other, known) in kinds.into_iter().filter(|(other, _)| *other != kind) {
-            let differs = known.fields.iter().find(|known| {
-                let mut own = spec.fields.iter();
-                own.any(|field| field.name == known.name && field.form != known.form)
+    fn check_field_types(&self, kind: &KindName, spec: &CaseSpec, name: &Located<String>) -> Result<(), OperatorError> {
+        let kinds = self.parsed.site.case_kinds();
+        for (other, existing) in kinds.into_iter().filter(|(other, _)| *other != kind) {
+            let conflict = existing.fields.iter().find(|existing| {
+                let mut fields = spec.fields.iter();
+                fields.any(|field| field.name == existing.name && field.field_type != existing.field_type)
             });
-            if let Some(field) = differs {
+            if let Some(field) = conflict {
                 let what = format!("field {} has a different type in {other}", field.name);
                 let next = "use the same `form` and `choices`, or rename the field";
-                return Err(value_error(what, next, &name.place));
+                return Err(value_error(what, next, &name.location));
             }
         }
         Ok(())
     }
 
-    fn steps_of_case(&mut self, part: &mut Part<'_, '_>) -> Result<Vec<CaseStep>, OperatorError> {
+    fn case_steps(&mut self, part: &mut Part<'_, '_>) -> Result<Vec<CaseStep>, OperatorError> {
         let mut steps: Vec<CaseStep> = Vec::new();
         for mut part in part.sections("steps")? {
             let step = self.read_keys(&[STEP], &mut part)?;
-            let place = part.location();
-            if steps.iter().any(|known| known.title == step.title) {
+            let location = part.location();
+            if steps.iter().any(|existing| existing.title == step.title) {
                 let value = step.title;
-                return Err(duplicate("step", &Located { value, place }));
+                return Err(duplicate("step", &Located { value, location }));
             }
-            check_limit(steps.len(), core_limits::CASE_STEPS, "steps", &place)?;
+            check_limit(steps.len(), core_limits::CASE_STEPS, "steps", &location)?;
             steps.push(step);
         }
         Ok(steps)
     }
 
     /// Merges the section's fields into the case type, replacing those with the same name.
-    fn fields_of_case(&mut self, part: &mut Part<'_, '_>, kind: &mut CaseSpec) -> Result<(), OperatorError> {
-        let mut written: Vec<String> = Vec::new();
+    fn merge_case_fields(&mut self, part: &mut Part<'_, '_>, kind: &mut CaseSpec) -> Result<(), OperatorError> {
+        let mut declared: Vec<String> = Vec::new();
         for mut part in part.sections("fields")? {
             let (name, field) = self.field_spec(&mut part, &[])?;
-            if case::OWN_FIELDS.contains(&name.value.as_str()) {
+            if case::BUILT_IN_FIELDS.contains(&name.value.as_str()) {
                 let next = "use another name: this field is built in";
                 return Err(invalid_value(&name, "allowed as a case field name", next));
             }
-            if written.contains(&name.value) {
+            if declared.contains(&name.value) {
                 return Err(duplicate("field", &name));
             }
-            written.push(name.value);
-            let mut known = kind.fields.iter_mut();
-            match known.find(|known| known.name == field.name) {
-                Some(known) => *known = field,
+            declared.push(name.value);
+            let mut existing = kind.fields.iter_mut();
+            match existing.find(|existing| existing.name == field.name) {
+                Some(existing) => *existing = field,
                 None => kind.fields.push(field),
             }
         }
@@ -230,48 +230,48 @@ impl SiteReader<'_> {
     }
 
     /// Parses a case owner. The reference is checked once the whole site is read.
-    pub(super) fn owner_of_case(&mut self, text: Located<String>) -> Result<Option<CaseOwner>, OperatorError> {
-        if text.value == TAKER {
+    pub(super) fn parse_case_owner(&mut self, text: Located<String>) -> Result<Option<CaseOwner>, OperatorError> {
+        if text.value == CREATOR_KEYWORD {
             return Ok(None);
         }
         let owner = CaseOwner::parse(&text.value).ok_or_else(|| {
             let next = "use agent:ID, team:NAME, queue:NAME or taker";
             invalid_value(&text, "a valid case owner", next)
         })?;
-        self.named.owners.push((owner.clone(), text.place));
+        self.refs.owners.push((owner.clone(), text.location));
         Ok(Some(owner))
     }
 
     /// Checks the owner references of case types, once all sections are read.
     pub(super) fn check_case_owners(&self) -> Result<(), OperatorError> {
-        let site = &self.read.site;
-        let mut owners = self.named.owners.iter();
-        let Some((owner, place)) = owners.find(|(owner, _)| !site.has_owner(owner)) else {
+        let site = &self.parsed.site;
+        let mut owners = self.refs.owners.iter();
+        let Some((owner, location)) = owners.find(|(owner, _)| !site.has_owner(owner)) else {
             return Ok(());
         };
         match owner {
             CaseOwner::Agent(agent) => {
                 let known = site.agents.keys().map(AgentId::as_str);
-                check_reference("agent", agent.as_str(), place, known)
+                check_reference("agent", agent.as_str(), location, known)
             }
             CaseOwner::Queue(queue) => {
                 let known = site.queues.keys().map(QueueName::as_str);
-                check_reference("queue", queue.as_str(), place, known)
+                check_reference("queue", queue.as_str(), location, known)
             }
             CaseOwner::Team(team) => {
                 let teams = site.agents.values().filter_map(|spec| spec.team.as_ref());
                 let known = teams.map(TeamName::as_str);
-                check_reference("team", team.as_str(), place, known)
+                check_reference("team", team.as_str(), location, known)
             }
         }
     }
 
     /// Checks the campaign references of case types, once all sections are read.
     pub(super) fn check_case_campaigns(&self) -> Result<(), OperatorError> {
-        let known = self.read.site.records.campaigns.keys();
+        let known = self.parsed.site.records.campaigns.keys();
         let known = known.map(CampaignName::as_str);
-        let mut named = self.named.campaigns.iter();
-        named.try_for_each(|one| check_reference("campaign", &one.value, &one.place, known.clone()))
+        let mut references = self.refs.campaigns.iter();
+        references.try_for_each(|campaign| check_reference("campaign", &campaign.value, &campaign.location, known.clone()))
     }
 }
 
@@ -304,7 +304,7 @@ mod tests {
         [tenant]\nname = \"t\"\ndomain = \"t.example\"\n";
 
     #[test]
-    fn site_changes_kinds_of_case_and_adds_others() {
+    fn overrides_built_in_case_types_and_adds_custom_ones() {
         let text = format!(
             "{SITE}[[queue]]\nname = \"main\"\n[[hours]]\nname = \"office\"\nmon = \"09:00-17:00\"\n\
              [[case]]\nname = \"complaint\"\ndue = \"4 hours\"\nhours = \"office\"\nowner = \"queue:main\"\n\
@@ -322,14 +322,14 @@ mod tests {
         let recall = site.case_kind(&"recall".into()).expect("custom case type");
         assert_eq!(recall.steps[0].due, Some(SlaDuration::days(1)));
         assert_eq!(recall.owner, None);
-        assert_eq!(site.workplace.cases["complaint"].as_str(), "complaint");
+        assert_eq!(site.desktop.cases["complaint"].as_str(), "complaint");
         let lines = describe(&site);
         assert!(lines[0].contains("due in 4 hours (business hours office)"), "{lines:?}");
     }
 
     #[test]
-    fn mistakes_about_cases_are_told_with_their_line() {
-        for (lines, place, words) in [
+    fn case_type_errors_report_their_line() {
+        for (lines, location, expected) in [
             ("due = \"2\"", 8, "a duration"),
             ("due = \"9999 days\"", 8, "up to 400 days"),
             ("hours = \"office\"", 8, "unknown hours"),
@@ -348,10 +348,10 @@ mod tests {
             ("[[outcome]]\nname = \"a\"\ncase = \"complant\"", 10, "did you mean `complaint`"),
         ] {
             let text = format!("{SITE}[[case]]\nname = \"recall\"\n{lines}\n");
-            let fault = read("site.toml", &text, &BTreeMap::new()).map(drop);
-            let fault = fault.expect_err(lines).to_string();
-            let place = format!("site.toml:{place}:");
-            assert!(fault.contains(&place) && fault.contains(words), "{lines}: {fault}");
+            let error = read("site.toml", &text, &BTreeMap::new()).map(drop);
+            let error = error.expect_err(lines).to_string();
+            let location = format!("site.toml:{location}:");
+            assert!(error.contains(&location) && error.contains(expected), "{lines}: {error}");
         }
     }
 }

@@ -27,7 +27,7 @@ pub(super) struct NameRefs {
     /// Declared by `[[team]]`. If empty, the agents' teams are declared implicitly.
     pub(super) teams: BTreeSet<TeamName>,
     /// Skills referenced by skill expressions.
-    rules: Vec<Located<String>>,
+    rule_skills: Vec<Located<String>>,
     /// Queues and teams referenced by `relax` steps.
     step_queues: Vec<Located<String>>,
     step_teams: Vec<Located<String>>,
@@ -116,9 +116,9 @@ pub(super) const QUEUE: &[QueueKey] = &[
         "agent_announcement",
         "\"sales.wav\"",
         "whisper announcement played to the agent before the caller is connected; at most 10 s",
-        |reading, queue, text| {
-            let most_ms = limits::AGENT_ANNOUNCEMENT_MS_MAX;
-            queue.agent_announcement = Some(reading.short_audio(&text, most_ms)?);
+        |reader, queue, text| {
+            let max_ms = limits::AGENT_ANNOUNCEMENT_MS_MAX;
+            queue.agent_announcement = Some(reader.short_audio(&text, max_ms)?);
             Ok(())
         },
     )
@@ -197,20 +197,20 @@ pub(super) const QUEUE: &[QueueKey] = &[
     })
     .since(1),
     QueueKey::bound("skills", "\"lang>=2\"", "required skills, such as `lang>=2 & (tv | radio)`", |queue| {
-        bind::resolved(&mut queue.skills, |reading, text| reading.skill_rule(&text))
+        bind::resolved(&mut queue.skills, |reader, text| reader.skill_rule(&text))
     })
     .since(1),
     QueueKey::custom(
         "relax",
         "[{after_s = 20, skills = \"\"}]",
         "steps that widen the agent pool as the wait grows; see below",
-        |reading, queue, part| {
-            queue.relax = reading.steps(part)?;
+        |reader, queue, part| {
+            queue.relax = reader.relax_steps(part)?;
             Ok(())
         },
     )
     .since(1)
-    .display_with(|queue| words::list(queue.relax.iter().map(step_words))),
+    .display_with(|queue| words::list(queue.relax.iter().map(format_step))),
     QueueKey::seconds(
         "sticky_s",
         "0",
@@ -236,13 +236,13 @@ pub(super) const QUEUE: &[QueueKey] = &[
         |queue| bind::flow(&mut queue.survey),
     )
     .since(1),
-    workplace::RULE,
+    workplace::OUTCOME_RULE,
     QueueKey::texts(
         "required_fields",
         "[\"region\"]",
         "customer key fields that must be set or skipped before wrap-up ends",
-        |reading, queue, names| {
-            queue.required_fields = reading.key_fields_named(names)?;
+        |reader, queue, names| {
+            queue.required_fields = reader.key_fields_named(names)?;
             Ok(())
         },
     )
@@ -261,18 +261,18 @@ pub(super) const STEP: &[StepKey] = &[
     .since(1)
     .required(),
     StepKey::bound("skills", "\"lang\"", "replaces the required `skills`; an empty string requires none", |step| {
-        bind::resolved(&mut step.skills, |reading, text| reading.skill_rule(&text))
+        bind::resolved(&mut step.skills, |reader, text| reader.skill_rule(&text))
     })
     .since(1),
-    StepKey::texts("queues", "[\"main\"]", "queues whose agents also become eligible", |reading, step, texts| {
+    StepKey::texts("queues", "[\"main\"]", "queues whose agents also become eligible", |reader, step, texts| {
         step.queues = texts.iter().map(|text| QueueName::from(&*text.value)).collect();
-        reading.named.step_queues.extend(texts);
+        reader.refs.step_queues.extend(texts);
         Ok(())
     })
     .since(1),
-    StepKey::texts("teams", "[\"night\"]", "teams whose agents also become eligible", |reading, step, texts| {
+    StepKey::texts("teams", "[\"night\"]", "teams whose agents also become eligible", |reader, step, texts| {
         step.teams = texts.iter().map(|text| TeamName::from(&*text.value)).collect();
-        reading.named.step_teams.extend(texts);
+        reader.refs.step_teams.extend(texts);
         Ok(())
     })
     .since(1),
@@ -290,7 +290,7 @@ pub(super) const AGENT: &[AgentKey] = &[
     .since(2)
     .display_with(|agent| words::optional(agent.name.as_ref())),
     AgentKey::bound("extension", "\"1001\"", "default extension, used unless the agent signs in at another", |agent| {
-        bind::resolved(&mut agent.extension, |reading, text| reading.extension_named(&text.value, &text.place))
+        bind::resolved(&mut agent.extension, |reader, text| reader.extension_named(&text.value, &text.location))
     })
     .since(1),
     AgentKey::bound(
@@ -308,7 +308,7 @@ pub(super) const AGENT: &[AgentKey] = &[
             if let Some(text) = texts.get(core_limits::FORKS_PER_CALL - 1) {
                 let what = format!("an agent has {} devices", texts.len());
                 let next = format!("use fewer than {}", core_limits::FORKS_PER_CALL);
-                return Err(value_error(what, next, &text.place));
+                return Err(value_error(what, next, &text.location));
             }
             agent.devices = texts.into_iter().map(|text| text.value).collect();
             Ok(())
@@ -316,14 +316,14 @@ pub(super) const AGENT: &[AgentKey] = &[
     )
     .since(1)
     .display_with(|agent| words::list(&agent.devices)),
-    super::ringing::AGENT_OUTSIDE,
+    super::ringing::AGENT_EXTERNAL,
     super::ringing::AGENT_CONFIRM,
     AgentKey::bound("queues", "[\"main\"]", "queues that the agent is a member of", |agent| {
         bind::queues(&mut agent.queues)
     })
     .since(1),
-    AgentKey::custom("skills", "{lang = 3}", "skills and proficiency levels, 1 to 10", |reading, agent, part| {
-        agent.skills = reading.levels(part.levels("skills", 1..=u64::from(LEVEL_MAX))?)?;
+    AgentKey::custom("skills", "{lang = 3}", "skills and proficiency levels, 1 to 10", |reader, agent, part| {
+        agent.skills = reader.skill_levels(part.levels("skills", 1..=u64::from(LEVEL_MAX))?)?;
         Ok(())
     })
     .since(1)
@@ -332,7 +332,7 @@ pub(super) const AGENT: &[AgentKey] = &[
         words::list(skills.map(|(skill, level)| format!("{skill}={level}")))
     }),
     AgentKey::bound("team", "\"night\"", "the agent's team", |agent| {
-        bind::resolved(&mut agent.team, |reading, text| reading.team_of(&text))
+        bind::resolved(&mut agent.team, |reader, text| reader.resolve_team(&text))
     })
     .since(1),
     AgentKey::seconds("wrap_s", "20", 0..=3_600, "wrap-up time; overrides the queue's `wrap_s`", |agent| {
@@ -367,25 +367,25 @@ pub(super) const AGENT: &[AgentKey] = &[
 ];
 
 /// Formats a `relax` step, such as `20s lang>=1 +queue other`.
-fn step_words(step: &RelaxStep) -> String {
-    let mut words = format!("{}s", step.after_ms / 1_000);
+fn format_step(step: &RelaxStep) -> String {
+    let mut text = format!("{}s", step.after_ms / 1_000);
     if let Some(rule) = &step.skills {
-        words.push_str(&format!(" {rule}"));
+        text.push_str(&format!(" {rule}"));
     }
     for queue in &step.queues {
-        words.push_str(&format!(" +queue {queue}"));
+        text.push_str(&format!(" +queue {queue}"));
     }
     for team in &step.teams {
-        words.push_str(&format!(" +team {team}"));
+        text.push_str(&format!(" +team {team}"));
     }
-    words
+    text
 }
 
 impl SiteReader<'_> {
     pub(super) fn skill(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         check(&[SKILL], self, &mut part)?;
         let name = read_name(&mut part, "name")?;
-        if self.named.skills.insert(SkillName::from(&*name.value)) {
+        if self.refs.skills.insert(SkillName::from(&*name.value)) {
             return Ok(());
         }
         Err(duplicate("skill", &name))
@@ -394,7 +394,7 @@ impl SiteReader<'_> {
     pub(super) fn team(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         check(&[TEAM], self, &mut part)?;
         let name = read_name(&mut part, "name")?;
-        if self.named.teams.insert(TeamName::from(&*name.value)) {
+        if self.refs.teams.insert(TeamName::from(&*name.value)) {
             return Ok(());
         }
         Err(duplicate("team", &name))
@@ -403,7 +403,7 @@ impl SiteReader<'_> {
     pub(super) fn pause(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let mut spec = self.read_keys(&[PAUSE], &mut part)?;
         let reason = read_label(&mut part, "reason")?;
-        let pauses = &mut self.read.site.pauses;
+        let pauses = &mut self.parsed.site.pauses;
         if pauses.iter().any(|pause| pause.reason == reason.value) {
             return Err(duplicate("reason code", &reason));
         }
@@ -415,15 +415,15 @@ impl SiteReader<'_> {
     pub(super) fn queue(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let mut spec = self.read_keys(tables::QUEUE, &mut part)?;
         treatment::check(&spec, &part)?;
-        self.read.ineffective.extend(treatment::ineffective_key_warnings(&spec, &part));
-        recording::check(&self.read.site, &spec, &part)?;
+        self.parsed.ineffective.extend(treatment::ineffective_key_warnings(&spec, &part));
+        recording::check(&self.parsed.site, &spec, &part)?;
         let name = read_name(&mut part, "name")?;
         self.assign_queue_client(&mut part, &name.value, &mut spec)?;
-        insert_unique(&mut self.read.site.queues, "queue", &name, spec)
+        insert_unique(&mut self.parsed.site.queues, "queue", &name, spec)
     }
 
     /// Reads `relax`.
-    fn steps(&mut self, part: &mut Part<'_, '_>) -> Result<Vec<RelaxStep>, OperatorError> {
+    fn relax_steps(&mut self, part: &mut Part<'_, '_>) -> Result<Vec<RelaxStep>, OperatorError> {
         let steps = part.sections("relax")?;
         if steps.len() > core_limits::RELAX_STEPS {
             let what = format!("`relax` has {} steps", steps.len());
@@ -432,118 +432,118 @@ impl SiteReader<'_> {
         }
         let mut relax: Vec<RelaxStep> = Vec::with_capacity(steps.len());
         for step in steps {
-            let latest = relax.last().map_or(0, |step| step.after_ms);
-            relax.push(self.step(step, latest)?);
+            let previous_ms = relax.last().map_or(0, |step| step.after_ms);
+            relax.push(self.relax_step(step, previous_ms)?);
         }
         Ok(relax)
     }
 
     pub(super) fn skill_rule(&mut self, text: &Located<String>) -> Result<SkillRule, OperatorError> {
-        let rule = SkillRule::parse(&text.value).map_err(|why| {
-            let what = format!("invalid skill expression \"{}\": {why}", text.value);
+        let rule = SkillRule::parse(&text.value).map_err(|reason| {
+            let what = format!("invalid skill expression \"{}\": {reason}", text.value);
             let next = "use an expression such as lang>=2 & (tv | radio)";
-            value_error(what, next, &text.place)
+            value_error(what, next, &text.location)
         })?;
         for skill in rule.names() {
-            self.named.rules.push(text.with_value(skill.to_string()));
+            self.refs.rule_skills.push(text.with_value(skill.to_string()));
         }
         Ok(rule)
     }
 
     /// Reads one `relax` step, which must take effect after `previous_ms`.
-    fn step(&mut self, mut part: Part<'_, '_>, latest: u64) -> Result<RelaxStep, OperatorError> {
+    fn relax_step(&mut self, mut part: Part<'_, '_>, previous_ms: u64) -> Result<RelaxStep, OperatorError> {
         let step = self.read_keys(&[STEP], &mut part)?;
-        let fault = |what: String, next: &str| Err(value_error(what, next, part.location()));
-        if step.after_ms <= latest {
+        let fail = |what: String, next: &str| Err(value_error(what, next, part.location()));
+        if step.after_ms <= previous_ms {
             let seconds = step.after_ms / 1_000;
             let what = format!("the `relax` step at {seconds} s is out of order");
-            return fault(what, "list the steps in ascending order of `after_s`");
+            return fail(what, "list the steps in ascending order of `after_s`");
         }
         if step.skills.is_none() && step.queues.is_empty() && step.teams.is_empty() {
             let what = "a `relax` step has no effect".to_owned();
-            return fault(what, "add skills, queues or teams");
+            return fail(what, "add skills, queues or teams");
         }
         Ok(step)
     }
 
     pub(super) fn agent(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let spec = self.read_keys(&[AGENT], &mut part)?;
-        let named = match part.text("range")? {
-            Some(range) => (expand_names(&range)?, range.place),
+        let ids = match part.text("range")? {
+            Some(range) => (expand_names(&range)?, range.location),
             None => {
                 let id = part.required("id")?;
-                (vec![id.value], id.place)
+                (vec![id.value], id.location)
             }
         };
-        for name in named.0 {
-            let name = Located { value: name, place: named.1.clone() };
+        for name in ids.0 {
+            let name = Located { value: name, location: ids.1.clone() };
             validate_name(&name)?;
-            let own = |contact: &String, key| expand_contact(contact, &name.value, part.key_location(key).as_ref());
-            let contact = spec.contact.as_ref().map(|contact| own(contact, "contact"));
-            let devices = spec.devices.iter().map(|device| own(device, "devices"));
-            let agents = &mut self.read.site.agents;
+            let expand = |contact: &String, key| expand_contact(contact, &name.value, part.key_location(key).as_ref());
+            let contact = spec.contact.as_ref().map(|contact| expand(contact, "contact"));
+            let devices = spec.devices.iter().map(|device| expand(device, "devices"));
+            let agents = &mut self.parsed.site.agents;
             let spec = AgentSpec {
                 contact: contact.transpose()?,
                 devices: devices.collect::<Result<_, _>>()?,
-                place: u32::try_from(agents.len()).unwrap_or(u32::MAX),
+                position: u32::try_from(agents.len()).unwrap_or(u32::MAX),
                 ..spec.clone()
             };
-            let known = agents.insert(AgentId::from(name.value.as_str()), spec);
-            if known.is_some() {
+            let previous = agents.insert(AgentId::from(name.value.as_str()), spec);
+            if previous.is_some() {
                 return Err(duplicate("agent", &name));
             }
         }
         Ok(())
     }
 
-    fn levels(&self, levels: Vec<(Located<String>, u64)>) -> Result<BTreeMap<SkillName, u8>, OperatorError> {
+    fn skill_levels(&self, levels: Vec<(Located<String>, u64)>) -> Result<BTreeMap<SkillName, u8>, OperatorError> {
         if levels.len() > limits::SKILLS_PER_AGENT_MAX {
             let what = format!("an agent has {} skills", levels.len());
             let next = format!("use at most {}", limits::SKILLS_PER_AGENT_MAX);
-            let fault = OperatorError::new(code::SITE_VALUE, what, next);
+            let error = OperatorError::new(code::SITE_VALUE, what, next);
             return Err(match levels.first() {
-                Some((name, _)) => fault.at(name.place.clone()),
-                None => fault,
+                Some((name, _)) => error.at(name.location.clone()),
+                None => error,
             });
         }
-        let mut found = BTreeMap::new();
+        let mut skills = BTreeMap::new();
         for (name, level) in levels {
             validate_name(&name)?;
-            if !self.named.skills.is_empty() {
-                let known = self.named.skills.iter().map(SkillName::as_str);
-                check_reference("skill", &name.value, &name.place, known)?;
+            if !self.refs.skills.is_empty() {
+                let known = self.refs.skills.iter().map(SkillName::as_str);
+                check_reference("skill", &name.value, &name.location, known)?;
             }
             let level = u8::try_from(level).unwrap_or(LEVEL_MAX);
-            found.insert(SkillName::from(name.value), level);
+            skills.insert(SkillName::from(name.value), level);
         }
-        Ok(found)
+        Ok(skills)
     }
 
-    fn team_of(&self, team: &Located<String>) -> Result<TeamName, OperatorError> {
+    fn resolve_team(&self, team: &Located<String>) -> Result<TeamName, OperatorError> {
         validate_name(team)?;
-        if !self.named.teams.is_empty() {
-            let known = self.named.teams.iter().map(TeamName::as_str);
-            check_reference("team", &team.value, &team.place, known)?;
+        if !self.refs.teams.is_empty() {
+            let known = self.refs.teams.iter().map(TeamName::as_str);
+            check_reference("team", &team.value, &team.location, known)?;
         }
         Ok(TeamName::from(&*team.value))
     }
 
     /// Checks the skills, teams and queues referenced by queues, once all sections are read.
     pub(super) fn check_queue_references(&self) -> Result<(), OperatorError> {
-        let site = &self.read.site;
+        let site = &self.parsed.site;
         let agents = || site.agents.values();
         let skills: BTreeSet<&str> =
-            agents().flat_map(|agent| agent.skills.keys()).chain(&self.named.skills).map(SkillName::as_str).collect();
-        for skill in &self.named.rules {
-            check_reference("skill", &skill.value, &skill.place, skills.iter().copied())?;
+            agents().flat_map(|agent| agent.skills.keys()).chain(&self.refs.skills).map(SkillName::as_str).collect();
+        for skill in &self.refs.rule_skills {
+            check_reference("skill", &skill.value, &skill.location, skills.iter().copied())?;
         }
-        for queue in &self.named.step_queues {
-            self.queue_named(&queue.value, &queue.place)?;
+        for queue in &self.refs.step_queues {
+            self.queue_named(&queue.value, &queue.location)?;
         }
         let teams: BTreeSet<&str> =
-            agents().filter_map(|agent| agent.team.as_ref()).chain(&self.named.teams).map(TeamName::as_str).collect();
-        for team in &self.named.step_teams {
-            check_reference("team", &team.value, &team.place, teams.iter().copied())?;
+            agents().filter_map(|agent| agent.team.as_ref()).chain(&self.refs.teams).map(TeamName::as_str).collect();
+        for team in &self.refs.step_teams {
+            check_reference("team", &team.value, &team.location, teams.iter().copied())?;
         }
         Ok(())
     }

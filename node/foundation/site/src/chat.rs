@@ -15,11 +15,11 @@ pub(super) const CHAT: &[AccountKey] = &[
         "origins",
         "[\"https://www.example.com\", \"https://*.example.com\"]",
         "websites that may embed the widget; `\"*\"` allows all. The hosted page needs no entry",
-        |spec| bind::list(&mut spec.chat.origins, |_, text| origin(&text)),
+        |spec| bind::list(&mut spec.chat.origins, |_, text| parse_origin(&text)),
     )
     .since(2),
     AccountKey::bound("title", "\"Customer service\"", "heading of the widget", |spec| {
-        bind::parsed(&mut spec.chat.title, |text| limited(text, 60))
+        bind::parsed(&mut spec.chat.title, |text| bounded_text(text, 60))
     })
     .since(2)
     .display_with(|spec| words::non_empty(&spec.chat.title)),
@@ -27,7 +27,7 @@ pub(super) const CHAT: &[AccountKey] = &[
         "greeting",
         "\"How can we help?\"",
         "text above the first message, such as a privacy notice",
-        |spec| bind::parsed(&mut spec.chat.greeting, |text| limited(text, 1_000)),
+        |spec| bind::parsed(&mut spec.chat.greeting, |text| bounded_text(text, 1_000)),
     )
     .since(2)
     .display_with(|spec| words::non_empty(&spec.chat.greeting)),
@@ -35,7 +35,7 @@ pub(super) const CHAT: &[AccountKey] = &[
         "proxies",
         "[\"192.0.2.80\"]",
         "reverse proxies whose X-Forwarded-For names the visitor",
-        |spec| bind::list(&mut spec.chat.proxies, |_, text| sources::network(&text)),
+        |spec| bind::list(&mut spec.chat.proxies, |_, text| sources::parse_network(&text)),
     )
     .since(2),
     AccountKey::number("connections_per_address", "50", 1..=10_000, "open widgets per IP address and node", |spec| {
@@ -66,7 +66,7 @@ pub(super) const CHAT: &[AccountKey] = &[
         "callback_numbers",
         "[\"+4915\", \"+4930\"]",
         "enables \"call me back\" for numbers with these prefixes",
-        |spec| bind::list(&mut spec.chat.callback_numbers, |_, text| prefix(text)),
+        |spec| bind::list(&mut spec.chat.callback_numbers, |_, text| parse_e164_prefix(text)),
     )
     .since(2),
     AccountKey::text(
@@ -97,7 +97,7 @@ impl SiteReader<'_> {
     /// Reads `[[chat]]`, after the queues.
     pub(super) fn chat(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let (id, spec) = self.account(Medium::Chat, CHAT, &mut part)?;
-        let site = &mut self.read.site;
+        let site = &mut self.parsed.site;
         let queue = site.queues.get(&spec.queue);
         let requirements = [
             (spec.chat.callback_caller_id.is_empty(), "`callback_caller_id`"),
@@ -108,9 +108,9 @@ impl SiteReader<'_> {
         if !spec.chat.callback_numbers.is_empty()
             && let Some((_, key)) = requirements.into_iter().find(|(is_missing, _)| *is_missing)
         {
-            let place = part.location_of("callback_numbers");
+            let location = part.location_of("callback_numbers");
             let what = format!("`callback_numbers` requires {key}");
-            return Err(value_error(what, "set it, or remove `callback_numbers`", place));
+            return Err(value_error(what, "set it, or remove `callback_numbers`", location));
         }
         site.accounts.insert(id, spec);
         Ok(())
@@ -118,7 +118,7 @@ impl SiteReader<'_> {
 }
 
 /// Normalises an origin to the form that browsers send (RFC 6454 §6.2).
-pub(super) fn origin(text: &Located<String>) -> Result<String, OperatorError> {
+pub(super) fn parse_origin(text: &Located<String>) -> Result<String, OperatorError> {
     let invalid = || {
         let next = "use a scheme and host without a path, such as \"https://www.example.com\", and Punycode for non-ASCII names";
         invalid_value(text, "a web origin", next)
@@ -136,16 +136,16 @@ pub(super) fn origin(text: &Located<String>) -> Result<String, OperatorError> {
     Ok(lower.trim_end_matches(default_port).to_owned())
 }
 
-fn prefix(text: Located<String>) -> Result<String, OperatorError> {
+fn parse_e164_prefix(text: Located<String>) -> Result<String, OperatorError> {
     match text.value.as_bytes() {
         [b'+', b'1'..=b'9', rest @ ..] if rest.iter().all(u8::is_ascii_digit) => Ok(text.value),
         _ => Err(invalid_value(&text, "an E.164 prefix", "begin with a country code, such as \"+49\"")),
     }
 }
 
-pub(super) fn limited(text: Located<String>, max: usize) -> Result<String, OperatorError> {
+pub(super) fn bounded_text(text: Located<String>, max: usize) -> Result<String, OperatorError> {
     if text.value.chars().count() > max {
-        return Err(value_error("the text is too long", format!("use at most {max} characters"), text.place));
+        return Err(value_error("the text is too long", format!("use at most {max} characters"), text.location));
     }
     Ok(text.value)
 }

@@ -7,7 +7,7 @@ use strowger_platform::toml_reader::Located;
 
 use super::keys::{NumberKey, QueueKey, SiteKey};
 use super::read::{Part, SiteReader, check_limit, check_reference, insert_unique, read_name, value_error};
-use super::workplace::page_url;
+use super::workplace::parse_pop_url;
 use super::{bind, tables, words};
 use crate::limits;
 
@@ -39,16 +39,16 @@ pub(super) const CLIENT: &[ClientKey] = &[
     )
     .since(1),
     ClientKey::bound("script", "\"order\"", "default agent script (`[[script]]`) for the client's queues", |client| {
-        bind::agent_script(&mut client.guide)
+        bind::agent_script(&mut client.agent_script)
     })
     .since(1),
     ClientKey::text(
         "pop",
         "\"https://crm.example/?phone={number}\"",
         "default screen pop URL for the client's queues",
-        |reading, client, text| {
-            client.pop = Some(page_url(text.clone())?);
-            reading.pop_urls.push(text);
+        |reader, client, text| {
+            client.pop = Some(parse_pop_url(text.clone())?);
+            reader.pop_urls.push(text);
             Ok(())
         },
     )
@@ -114,33 +114,33 @@ impl SiteReader<'_> {
     pub(super) fn client(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let mut spec = self.read_keys(tables::CLIENT, &mut part)?;
         let name = read_name(&mut part, "name")?;
-        let site = &self.read.site;
-        for (key, own, limit) in [
+        let site = &self.parsed.site;
+        for (key, days, limit) in [
             ("records_days", spec.records_days, site.records_days),
             ("recordings_days", spec.recordings_days, site.recordings.days),
         ] {
-            if own > Some(limit) {
+            if days > Some(limit) {
                 let what = format!("the client's `{key}` exceeds the tenant's {limit} days");
                 let next = "set the longest period in [tenant], and shorter ones for the other clients";
-                return Err(value_error(what, next, part.key_location(key).unwrap_or(name.place)));
+                return Err(value_error(what, next, part.key_location(key).unwrap_or(name.location)));
             }
         }
         if spec.title.is_empty() {
             spec.title.clone_from(&name.value);
         }
-        let is_long = spec.title.chars().count() > limits::NAME_LETTERS_MAX;
+        let is_long = spec.title.chars().count() > limits::NAME_CHARS_MAX;
         if is_long || spec.title.chars().any(char::is_control) {
-            let next = format!("use at most {} characters on one line", limits::NAME_LETTERS_MAX);
-            return Err(value_error("the title cannot be displayed on phones", next, name.place));
+            let next = format!("use at most {} characters on one line", limits::NAME_CHARS_MAX);
+            return Err(value_error("the title cannot be displayed on phones", next, name.location));
         }
-        let clients = &mut self.read.site.clients;
-        check_limit(clients.len(), limits::CLIENTS_MAX, "clients", &name.place)?;
+        let clients = &mut self.parsed.site.clients;
+        check_limit(clients.len(), limits::CLIENTS_MAX, "clients", &name.location)?;
         insert_unique(clients, "client", &name, spec)
     }
 
     pub(super) fn client_named(&self, text: &Located<String>) -> Result<ClientName, OperatorError> {
-        let known = self.read.site.clients.keys().map(ClientName::as_str);
-        check_reference("client", &text.value, &text.place, known)?;
+        let known = self.parsed.site.clients.keys().map(ClientName::as_str);
+        check_reference("client", &text.value, &text.location, known)?;
         Ok(ClientName::from(text.value.as_str()))
     }
 
@@ -152,7 +152,7 @@ impl SiteReader<'_> {
         spec: &mut QueueSpec,
     ) -> Result<(), OperatorError> {
         let owner = self.owning_client(part)?;
-        if spec.outcome == OutcomeRule::Forced && self.read.site.outcomes_for(owner.as_ref()).next().is_none() {
+        if spec.outcome == OutcomeRule::Required && self.parsed.site.outcomes_for(owner.as_ref()).next().is_none() {
             let what = format!("queue {queue} requires an outcome, but all outcomes belong to other clients");
             let next = "add a shared [[outcome]], or one for the queue's client";
             return Err(value_error(what, next, part.location()));
@@ -160,10 +160,10 @@ impl SiteReader<'_> {
         let Some(name) = owner else {
             return Ok(());
         };
-        if let Some(client) = self.read.site.clients.get_mut(&name) {
+        if let Some(client) = self.parsed.site.clients.get_mut(&name) {
             client.queues.insert(QueueName::from(queue));
             spec.record = spec.record.or(client.record);
-            spec.guide = spec.guide.take().or_else(|| client.guide.clone());
+            spec.agent_script = spec.agent_script.take().or_else(|| client.agent_script.clone());
             spec.pop = spec.pop.take().or_else(|| client.pop.clone());
         }
         Ok(())
@@ -172,7 +172,7 @@ impl SiteReader<'_> {
     /// Assigns a number to its `client`. A number that targets a queue belongs to that queue's client.
     pub(super) fn assign_number_client(
         &mut self,
-        written: Option<&Located<String>>,
+        declared: Option<&Located<String>>,
         number: &str,
         spec: &mut NumberSpec,
     ) -> Result<(), OperatorError> {
@@ -180,20 +180,20 @@ impl SiteReader<'_> {
             Target::Queue(queue) => Some(queue),
             _ => None,
         };
-        let own = written.map(|text| self.client_named(text)).transpose()?;
-        let of_queue = queue.and_then(|queue| self.read.site.client_of_queue(queue));
-        let of_queue = of_queue.cloned();
-        if let (Some(text), Some(other)) = (written, &of_queue)
-            && own.as_ref() != Some(other)
+        let declared_client = declared.map(|text| self.client_named(text)).transpose()?;
+        let queue_client = queue.and_then(|queue| self.parsed.site.client_of_queue(queue));
+        let queue_client = queue_client.cloned();
+        if let (Some(text), Some(other)) = (declared, &queue_client)
+            && declared_client.as_ref() != Some(other)
         {
             let what = format!("this number's queue belongs to client {other}");
             let next = "use that client, or remove the key";
-            return Err(value_error(what, next, &text.place));
+            return Err(value_error(what, next, &text.location));
         }
-        let Some(name) = own.or(of_queue) else {
+        let Some(name) = declared_client.or(queue_client) else {
             return Ok(());
         };
-        let Some(client) = self.read.site.clients.get_mut(&name) else {
+        let Some(client) = self.parsed.site.clients.get_mut(&name) else {
             return Ok(());
         };
         client.numbers.insert(number.to_owned());
@@ -217,7 +217,7 @@ mod tests {
     use super::*;
 
     /// Parses a site with two clients and a queue owned by the first, followed by `extra`.
-    fn site(more: &str) -> Result<super::super::ParsedSite, OperatorError> {
+    fn site(extra: &str) -> Result<super::super::ParsedSite, OperatorError> {
         let text = format!(
             r#"[cluster]
 service_addresses = ["192.0.2.1"]
@@ -236,14 +236,14 @@ name = "zeta"
 [[queue]]
 name = "main"
 client = "acme"
-{more}"#
+{extra}"#
         );
         read("site.toml", &text, &BTreeMap::from([("acme.wav".to_owned(), wav())]))
     }
 
     #[test]
-    fn queues_and_numbers_take_the_rules_of_their_client() {
-        let more = r#"[[number]]
+    fn queues_and_numbers_inherit_client_defaults() {
+        let extra = r#"[[number]]
 number = "4008"
 target = "queue:main"
 [[number]]
@@ -251,7 +251,7 @@ number = "4009"
 target = "extension:1001"
 client = "acme"
 "#;
-        let site = site(more).expect("valid").site;
+        let site = site(extra).expect("valid").site;
         let acme = &site.clients[&ClientName::from("acme")];
         assert_eq!(acme.numbers, ["4008", "4009"].map(str::to_owned).into());
         assert_eq!(site.clients[&ClientName::from("zeta")].title, "zeta");
@@ -263,8 +263,8 @@ client = "acme"
     }
 
     #[test]
-    fn mistakes_about_clients_are_told() {
-        for (more, words) in [
+    fn invalid_client_settings_are_rejected() {
+        for (extra, expected) in [
             ("[[queue]]\nname = \"b\"\nclient = \"acne\"\n", "did you mean `acme`"),
             ("[[number]]\nnumber = \"1\"\ntarget = \"queue:main\"\nclient = \"zeta\"\n", "belongs to client acme"),
             ("[[client]]\nname = \"acme\"\n", "already exists"),
@@ -274,8 +274,8 @@ client = "acme"
                 "cannot be filtered by client",
             ),
         ] {
-            let told = site(more).map(|_| ()).expect_err(more).to_string();
-            assert!(told.contains(words), "{more}: {told}");
+            let error = site(extra).map(|_| ()).expect_err(extra).to_string();
+            assert!(error.contains(expected), "{extra}: {error}");
         }
     }
 }

@@ -17,28 +17,28 @@ impl SiteReader<'_> {
     pub(super) fn resolve_client_content(&mut self) -> Result<(), OperatorError> {
         for (script, owner) in std::mem::take(&mut self.script_owners) {
             let client = self.client_named(&owner)?;
-            if let Some(user) = foreign_user(&self.read.site, &script, &client) {
-                let what = format!("script {script} belongs to client {client}, but {user} uses it");
+            if let Some(referrer) = find_cross_client_use(&self.parsed.site, &script, &client) {
+                let what = format!("script {script} belongs to client {client}, but {referrer} uses it");
                 let next = "use another script there, or remove `client` to share this one";
-                return Err(value_error(what, next, owner.place));
+                return Err(value_error(what, next, owner.location));
             }
-            if let Some(spec) = self.read.site.clients.get_mut(&client) {
+            if let Some(spec) = self.parsed.site.clients.get_mut(&client) {
                 spec.scripts.insert(script);
             }
         }
-        self.priced.iter().try_for_each(|outcome| check_price(&self.read.site, outcome))
+        self.priced_outcomes.iter().try_for_each(|outcome| check_price(&self.parsed.site, outcome))
     }
 }
 
 /// A client, queue or campaign that uses a script without belonging to its owner.
-fn foreign_user(site: &Site, script: &str, owner: &ClientName) -> Option<String> {
-    let clients = site.clients.iter().map(|(name, spec)| ("client", name.as_str(), &spec.guide, Some(name)));
+fn find_cross_client_use(site: &Site, script: &str, owner: &ClientName) -> Option<String> {
+    let clients = site.clients.iter().map(|(name, spec)| ("client", name.as_str(), &spec.agent_script, Some(name)));
     let queues =
-        site.queues.iter().map(|(name, spec)| ("queue", name.as_str(), &spec.guide, site.client_of_queue(name)));
+        site.queues.iter().map(|(name, spec)| ("queue", name.as_str(), &spec.agent_script, site.client_of_queue(name)));
     let campaigns = site.records.campaigns.iter().flat_map(|(name, spec)| {
         let client = site.client_of_campaign(spec);
         let variants = spec.content.variants.iter().map(|variant| &variant.script);
-        variants.chain([&spec.guide]).map(move |used| ("campaign", name.as_str(), used, client))
+        variants.chain([&spec.agent_script]).map(move |used| ("campaign", name.as_str(), used, client))
     });
     clients
         .chain(queues)
@@ -51,11 +51,11 @@ fn foreign_user(site: &Site, script: &str, owner: &ClientName) -> Option<String>
 fn check_price(site: &Site, outcome: &Located<String>) -> Result<(), OperatorError> {
     let (name, unit) = (&outcome.value, PricedUnit::Outcome(outcome.value.clone()));
     for (client, spec) in &site.clients {
-        if spec.prices.iter().any(|price| price.per == unit) && !site.outcomes_for(Some(client)).any(|one| one == name)
+        if spec.prices.iter().any(|price| price.per == unit) && !site.outcomes_for(Some(client)).any(|outcome_name| outcome_name == name)
         {
             let what = format!("client {client} has a price for outcome \"{name}\", but no such outcome");
             let next = "add the outcome for this client, or remove the price";
-            return Err(OperatorError::new(code::SITE_REFERENCE, what, next).at(outcome.place.clone()));
+            return Err(OperatorError::new(code::SITE_REFERENCE, what, next).at(outcome.location.clone()));
         }
     }
     Ok(())

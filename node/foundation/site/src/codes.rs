@@ -13,7 +13,7 @@ use super::read::{Part, SiteReader, invalid_value, value_error};
 type CodeKey = SiteKey<FeatureCodes>;
 
 /// Agent feature codes, which are not configurable.
-const OF_AGENTS: [&str; 9] = ["*11", "*12", "*13", "*14", "*15", "*16", "*17", "*18", "*19"];
+const AGENT_CODES: [&str; 9] = ["*11", "*12", "*13", "*14", "*15", "*16", "*17", "*18", "*19"];
 
 const LENGTH_MAX: usize = 8;
 
@@ -76,8 +76,8 @@ pub(super) fn parse_code(text: Located<String>) -> Result<String, OperatorError>
         return Ok(text.value);
     }
     let digits = text.value.strip_prefix('*').unwrap_or_default();
-    let fits = (1..LENGTH_MAX).contains(&digits.len());
-    if fits && digits.bytes().all(|byte| byte.is_ascii_digit()) {
+    let is_valid_length = (1..LENGTH_MAX).contains(&digits.len());
+    if is_valid_length && digits.bytes().all(|byte| byte.is_ascii_digit()) {
         return Ok(text.value);
     }
     let next = "use * and up to 7 digits, such as \"*71\", or \"\" to disable the code";
@@ -88,11 +88,11 @@ pub(super) fn parse_code(text: Located<String>) -> Result<String, OperatorError>
 pub(super) fn check_unused(
     site: &Site,
     code: &Located<String>,
-    own: Option<&FeatureCode>,
+    feature: Option<&FeatureCode>,
 ) -> Result<(), OperatorError> {
     let digits = code.value.as_str();
-    let is_used = FeatureCode::for_site(site, digits).as_ref() != own
-        || OF_AGENTS.iter().any(|other| digits.starts_with(other))
+    let is_used = FeatureCode::for_site(site, digits).as_ref() != feature
+        || AGENT_CODES.iter().any(|other| digits.starts_with(other))
         || BlfToggle::parse(site, digits).is_some()
         || site.extensions.contains_key(&Extension::from(digits))
         || site.numbers.contains_key(digits)
@@ -100,7 +100,7 @@ pub(super) fn check_unused(
         || site.room_at(digits).is_some();
     if is_used {
         let what = format!("feature code {digits} conflicts with another code or number");
-        return Err(value_error(what, "choose another code", &code.place));
+        return Err(value_error(what, "choose another code", &code.location));
     }
     Ok(())
 }
@@ -110,35 +110,35 @@ impl SiteReader<'_> {
         let codes = self.read_keys(&[CODES], &mut part)?;
         // A code may be followed by a number, so no code may be a prefix of another. In-call codes are a separate
         // namespace.
-        let own = codes.all();
+        let configured = codes.all();
         // The default Follow Me code yields to the site's existing codes.
         let follow_me =
             (codes.follow_me != FeatureCodes::default().follow_me).then_some(("follow_me", codes.follow_me.as_str()));
-        let of_talks = in_call_codes(&codes).map(|(key, _)| key);
-        let in_talk = |key: &str| of_talks.contains(&key);
+        let in_call_keys = in_call_codes(&codes).map(|(key, _)| key);
+        let is_in_call = |key: &str| in_call_keys.contains(&key);
         let all = || {
-            own.iter()
+            configured.iter()
                 .copied()
                 .chain(Some(("voicemail", codes.voicemail_prefix())).filter(|(_, code)| *code != "*"))
                 .chain(follow_me)
-                .chain(OF_AGENTS.map(|code| ("agents", code)))
+                .chain(AGENT_CODES.map(|code| ("agents", code)))
                 .filter(|(_, code)| !code.is_empty())
         };
-        for (place, (key, short)) in all().enumerate() {
-            let others = all().enumerate().filter(|(other, _)| *other != place);
-            let others = others.filter(|(_, (other, _))| in_talk(other) == in_talk(key));
+        for (index, (key, short)) in all().enumerate() {
+            let others = all().enumerate().filter(|(other, _)| *other != index);
+            let others = others.filter(|(_, (other, _))| is_in_call(other) == is_in_call(key));
             let longer = others.map(|(_, other)| other).find(|(_, long)| long.starts_with(short));
             if let Some((other, long)) = longer {
                 let what = format!("feature code {long} ({other}) starts with {short} ({key})");
                 let next = "change one so that no code is a prefix of another";
-                let written = part.key_location(key).or_else(|| part.key_location(other));
-                let written = written.unwrap_or_else(|| part.location());
-                return Err(value_error(what, next, written));
+                let location = part.key_location(key).or_else(|| part.key_location(other));
+                let location = location.unwrap_or_else(|| part.location());
+                return Err(value_error(what, next, location));
             }
         }
-        self.read.site.codes = codes;
+        self.parsed.site.codes = codes;
         if let Some(code) = part.text("echo_test")? {
-            check_unused(&self.read.site, &code, None)?;
+            check_unused(&self.parsed.site, &code, None)?;
         }
         Ok(())
     }
@@ -154,18 +154,18 @@ mod tests {
         [tenant]\nname = \"t\"\ndomain = \"t.example\"\n[codes]\n";
 
     #[test]
-    fn codes_may_change_and_none_begins_with_another() {
-        let with = |code: &str| {
+    fn feature_codes_are_configurable_and_prefix_free() {
+        let parse = |code: &str| {
             let text = format!("{SITE}dnd_on = \"{code}\"\n");
             read("site.toml", &text, &BTreeMap::new())
         };
         // In German offices *21 forwards calls.
         for code in ["*60", "*21", ""] {
-            assert_eq!(with(code).expect("valid").site.codes.dnd_on, code);
+            assert_eq!(parse(code).expect("valid").site.codes.dnd_on, code);
         }
-        for wrong in ["*7", "*131", "60", "*", "*12345678", "*6a"] {
-            let fault = with(wrong).map(drop).expect_err(wrong).to_string();
-            assert!(fault.contains("site.toml:7"), "{fault}");
+        for invalid in ["*7", "*131", "60", "*", "*12345678", "*6a"] {
+            let error = parse(invalid).map(drop).expect_err(invalid).to_string();
+            assert!(error.contains("site.toml:7"), "{error}");
         }
     }
 }

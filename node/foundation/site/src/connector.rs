@@ -26,14 +26,14 @@ pub(super) const CONNECTOR: &[AccountKey] = &[
     .since(2)
     .required(),
     AccountKey::flag("inside", "false", "whether the URL may use `http:`, or a loopback or private address", |spec| {
-        &mut spec.connector.inside
+        &mut spec.connector.allow_private
     })
     .since(2),
     AccountKey::bound(
         "ca_file",
         "\"company-ca.pem\"",
         "CA certificates (PEM) that replace the default trust store",
-        |spec| bind::ca_file(&mut spec.connector.authorities),
+        |spec| bind::ca_file(&mut spec.connector.ca_certs),
     )
     .since(2),
 ];
@@ -41,9 +41,9 @@ pub(super) const CONNECTOR: &[AccountKey] = &[
 impl SiteReader<'_> {
     pub(super) fn connector_account(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let (id, mut spec) = self.account(Medium::Connector, CONNECTOR, &mut part)?;
-        if let Some((what, next)) = rejection_reason(&spec.endpoint, spec.connector.inside) {
-            let place = part.location_of("url");
-            return Err(value_error(what, next, place));
+        if let Some((what, next)) = rejection_reason(&spec.endpoint, spec.connector.allow_private) {
+            let location = part.location_of("url");
+            return Err(value_error(what, next, location));
         }
         let path = part.required("secret_file")?;
         self.account_secret(&id, &mut spec, &path)?;
@@ -52,12 +52,12 @@ impl SiteReader<'_> {
                 && secret.bytes().all(|byte| byte.is_ascii_graphic())
                 && signing_key(secret).is_some()
         };
-        if !self.read.look_ups.get(&id.secret()).is_some_and(is_valid) {
+        if !self.parsed.lookups.get(&id.secret()).is_some_and(is_valid) {
             let what = format!("the secret in \"{}\" is malformed or shorter than {SECRET_MIN} characters", path.value);
             let next = "generate one with `openssl rand -hex 24`";
-            return Err(OperatorError::new(code::SITE_ATTACHMENT, what, next).at(path.place));
+            return Err(OperatorError::new(code::SITE_ATTACHMENT, what, next).at(path.location));
         }
-        self.read.site.accounts.insert(id, spec);
+        self.parsed.site.accounts.insert(id, spec);
         Ok(())
     }
 }

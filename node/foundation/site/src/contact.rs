@@ -23,7 +23,7 @@ pub(super) const CONTACT: &[ContactKey] = &[
         "number in E.164, or as an extension dials it",
         |_, contact, text| {
             let digits = numbering::strip_separators(&text.value)
-                .filter(|digits| numbering::is_number(digits) && digits.len() <= limits::NAME_LETTERS_MAX);
+                .filter(|digits| numbering::is_number(digits) && digits.len() <= limits::NAME_CHARS_MAX);
             let next = "use a number such as +4930123499";
             contact.number = digits.ok_or_else(|| invalid_value(&text, "a valid phone number", next))?;
             Ok(())
@@ -56,8 +56,8 @@ impl SiteReader<'_> {
             Some(client) => format!("{client}:{}", name.value),
             None => name.value.clone(),
         };
-        let known = self.read.site.provisioning.contacts.insert(key, contact);
-        known.map_or(Ok(()), |_| Err(duplicate("contact", &name)))
+        let previous = self.parsed.site.provisioning.contacts.insert(key, contact);
+        previous.map_or(Ok(()), |_| Err(duplicate("contact", &name)))
     }
 }
 

@@ -1,7 +1,7 @@
 //! The `[[copy]]` section: periodic CRM sync of customer data.
 
 use axum::http::Uri;
-use strowger_model::ids::CopyName;
+use strowger_model::ids::CrmSyncName;
 use strowger_model::site::{SyncSource, SyncSpec};
 use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::Located;
@@ -13,11 +13,11 @@ use super::read::{Part, SiteReader, check_limit, insert_unique, invalid_value, r
 use super::{bind, words};
 use crate::limits;
 
-type CopyKey = SiteKey<SyncSpec>;
+type SyncKey = SiteKey<SyncSpec>;
 
-pub(super) const COPY: &[CopyKey] = &[
-    CopyKey::manual("name", "\"people\"", "name shown in lists and alarms").since(1).required(),
-    CopyKey::text(
+pub(super) const CRM_SYNC: &[SyncKey] = &[
+    SyncKey::manual("name", "\"people\"", "name shown in lists and alarms").since(1).required(),
+    SyncKey::text(
         "url",
         "\"https://erp.example/customers.csv\"",
         "URL of the [customer file](../supervisors/customer-import.md) to sync",
@@ -32,7 +32,7 @@ pub(super) const COPY: &[CopyKey] = &[
         SyncSource::Url(url) => url.clone(),
         SyncSource::File(_) | SyncSource::Line(_) => "none".to_owned(),
     }),
-    CopyKey::text(
+    SyncKey::text(
         "path",
         "\"customers.csv\"",
         "file in `copies` under the data directory; required on every node, since any node may run the sync",
@@ -48,7 +48,7 @@ pub(super) const COPY: &[CopyKey] = &[
         SyncSource::File(name) => name.clone(),
         SyncSource::Url(_) | SyncSource::Line(_) => "none".to_owned(),
     }),
-    CopyKey::text(
+    SyncKey::text(
         "line",
         "\"192.0.2.70:4780\"",
         "host and port of a [line protocol](../integrators/line-protocol.md) server, such as the SQL connector",
@@ -64,7 +64,7 @@ pub(super) const COPY: &[CopyKey] = &[
         SyncSource::Line(address) => address.clone(),
         SyncSource::Url(_) | SyncSource::File(_) => "none".to_owned(),
     }),
-    CopyKey::manual(
+    SyncKey::manual(
         "secret_file",
         "\"orders.secret\"",
         "file containing only the bearer token for `url` or the shared secret for `line`; stored \
@@ -72,21 +72,21 @@ pub(super) const COPY: &[CopyKey] = &[
     )
     .since(1)
     .display_with(|spec| words::secret(spec.has_secret)),
-    CopyKey::bound(
+    SyncKey::bound(
         "ca_file",
         "\"company-ca.pem\"",
         "CA certificates (PEM) that replace the default trust store; with `line`, also enables TLS",
-        |spec| bind::ca_file(&mut spec.authorities),
+        |spec| bind::ca_file(&mut spec.ca_certs),
     )
     .since(1),
-    CopyKey::bound(
+    SyncKey::bound(
         "items",
         "\"results\"",
         "reads `url` as JSON: path of the customer array, or `.` for the whole response",
         |spec| bind::parsed(&mut spec.json.items, single_line),
     )
     .since(2),
-    CopyKey::custom(
+    SyncKey::custom(
         "fields",
         "{id = \"id\", name = \"properties.lastname\"}",
         "path of each column within an item; by default, its fields are the columns",
@@ -100,7 +100,7 @@ pub(super) const COPY: &[CopyKey] = &[
     .since(2)
     .requires("items")
     .display_with(|spec| words::list(spec.json.fields.iter().map(|(column, path)| format!("{column}={path}")))),
-    CopyKey::bound(
+    SyncKey::bound(
         "next_page",
         "\"paging.next.after\"",
         "path of the next page's URL or cursor; see [pagination](../integrators/crm-sync.md#pagination)",
@@ -108,7 +108,7 @@ pub(super) const COPY: &[CopyKey] = &[
     )
     .since(2)
     .requires("items"),
-    CopyKey::bound(
+    SyncKey::bound(
         "page_parameter",
         "\"after\"",
         "query parameter for the cursor or, without `next_page`, the page number",
@@ -116,7 +116,7 @@ pub(super) const COPY: &[CopyKey] = &[
     )
     .since(2)
     .requires("items"),
-    CopyKey::seconds(
+    SyncKey::seconds(
         "every_s",
         "900",
         60..=604_800,
@@ -128,8 +128,8 @@ pub(super) const COPY: &[CopyKey] = &[
 
 fn check_url(text: &Located<String>) -> Result<(), OperatorError> {
     let uri = text.value.parse::<Uri>().unwrap_or_default();
-    let is_plain = uri.authority().is_some_and(|host| !host.as_str().contains('@'));
-    if is_plain && ["http", "https"].contains(&uri.scheme_str().unwrap_or_default()) {
+    let has_no_userinfo = uri.authority().is_some_and(|host| !host.as_str().contains('@'));
+    if has_no_userinfo && ["http", "https"].contains(&uri.scheme_str().unwrap_or_default()) {
         return Ok(());
     }
     let next = "use a URL such as https://erp.example/customers.csv";
@@ -139,8 +139,8 @@ fn check_url(text: &Located<String>) -> Result<(), OperatorError> {
 /// Rejects path traversal out of the sync directory, which could be used to read the node's own keys.
 fn check_path(text: &Located<String>) -> Result<(), OperatorError> {
     let name = text.value.as_str();
-    let leads = name.starts_with('.') || name.contains(['/', '\\']);
-    if (1..=255).contains(&name.len()) && !leads && !name.contains(char::is_control) {
+    let escapes_dir = name.starts_with('.') || name.contains(['/', '\\']);
+    if (1..=255).contains(&name.len()) && !escapes_dir && !name.contains(char::is_control) {
         return Ok(());
     }
     let next = "put the file in `copies` under the data directory and give only its name";
@@ -150,32 +150,32 @@ fn check_path(text: &Located<String>) -> Result<(), OperatorError> {
 impl SiteReader<'_> {
     /// Reads `[[copy]]`.
     pub(super) fn crm_sync(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        let mut spec = self.read_keys(&[COPY], &mut part)?;
+        let mut spec = self.read_keys(&[CRM_SYNC], &mut part)?;
         let name = read_name(&mut part, "name")?;
-        let own = CopyName::from(name.value.as_str());
-        let fault = |what: &str, next: &str, place: String| Err(value_error(what, next, place));
-        if let Some(place) = part.key_location("items")
+        let sync_name = CrmSyncName::from(name.value.as_str());
+        let fail = |what: &str, next: &str, location: String| Err(value_error(what, next, location));
+        if let Some(location) = part.key_location("items")
             && !matches!(spec.from, SyncSource::Url(_))
         {
-            return fault("`items` applies only to `url`", "remove it", place);
+            return fail("`items` applies only to `url`", "remove it", location);
         }
-        if let Some(place) = part.key_location("fields")
+        if let Some(location) = part.key_location("fields")
             && !spec.json.fields.contains_key("id")
         {
-            return fault("`fields` has no `id`", "add the path of the customer ID", place);
+            return fail("`fields` has no `id`", "add the path of the customer ID", location);
         }
-        let guarded = ["secret_file", "ca_file"].map(|key| part.key_location(key));
-        if let Some(place) = guarded.into_iter().flatten().next()
+        let remote_keys = ["secret_file", "ca_file"].map(|key| part.key_location(key));
+        if let Some(location) = remote_keys.into_iter().flatten().next()
             && matches!(spec.from, SyncSource::File(_))
         {
             let what = "`secret_file` and `ca_file` do not apply to a local file";
-            return fault(what, "remove it, or use `url` or `line`", place);
+            return fail(what, "remove it, or use `url` or `line`", location);
         }
         let is_exposed = matches!(&spec.from, SyncSource::Url(url) if is_cleartext(url));
-        spec.has_secret = self.source_secret(&mut part, own.secret(), is_exposed)?;
-        let copies = &mut self.read.site.copies;
-        check_limit(copies.len(), limits::COPIES_MAX, "CRM syncs", &name.place)?;
-        insert_unique(copies, "CRM sync", &name, spec)
+        spec.has_secret = self.read_source_secret(&mut part, sync_name.secret(), is_exposed)?;
+        let syncs = &mut self.parsed.site.syncs;
+        check_limit(syncs.len(), limits::CRM_SYNCS_MAX, "CRM syncs", &name.location)?;
+        insert_unique(syncs, "CRM sync", &name, spec)
     }
 }
 
@@ -196,7 +196,7 @@ mod tests {
     }
 
     #[test]
-    fn tables_are_copied_from_each_kind_of_place() {
+    fn parses_url_file_and_line_sources() {
         for (lines, from, has_secret) in [
             (
                 "url = \"https://erp.example/c.csv?a=1\"\nsecret_file = \"own.secret\"",
@@ -206,18 +206,18 @@ mod tests {
             ("path = \"c.csv\"", SyncSource::File("c.csv".to_owned()), false),
             ("line = \"[::1]:4780\"\nsecret_file = \"own.secret\"", SyncSource::Line("[::1]:4780".to_owned()), true),
         ] {
-            let read = site(lines).expect(lines);
-            let name = CopyName::from("people");
-            let spec = &read.site.copies[&name];
+            let parsed = site(lines).expect(lines);
+            let name = CrmSyncName::from("people");
+            let spec = &parsed.site.syncs[&name];
             assert_eq!((&spec.from, spec.has_secret), (&from, has_secret));
-            assert_eq!(read.look_ups.contains_key(&name.secret()), has_secret);
-            assert_eq!(read.site.hosts_with_secret().len(), read.look_ups.len());
+            assert_eq!(parsed.lookups.contains_key(&name.secret()), has_secret);
+            assert_eq!(parsed.site.hosts_with_secret().len(), parsed.lookups.len());
         }
     }
 
     #[test]
-    fn mistakes_in_copies_are_told() {
-        for (lines, words) in [
+    fn invalid_sync_settings_are_rejected() {
+        for (lines, expected) in [
             ("every_s = 900", "requires either `url` or `path` or `line`"),
             ("path = \"../cluster.key\"", "not a valid file name"),
             ("path = \"/etc/passwd\"", "not a valid file name"),
@@ -228,8 +228,8 @@ mod tests {
             ("line = \"h:4780\"", "requires a shared secret"),
             ("path = \"c.csv\"\nevery_s = 5", "every_s"),
         ] {
-            let told = site(lines).map(|_| ()).expect_err(lines).to_string();
-            assert!(told.contains(words), "{lines}: {told}");
+            let error = site(lines).map(|_| ()).expect_err(lines).to_string();
+            assert!(error.contains(expected), "{lines}: {error}");
         }
     }
 }

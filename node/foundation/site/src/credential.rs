@@ -1,7 +1,7 @@
 //! `[[credential]]`: API keys, Basic authentication and OAuth 2 for outbound HTTP requests.
 
 use axum::http::HeaderName;
-use strowger_model::ids::{AccountId, CopyName, LookUpName};
+use strowger_model::ids::{AccountId, CrmSyncName, LookupName};
 use strowger_model::site::{AccountSpec, CredentialSpec, Site};
 use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::toml_reader::Located;
@@ -21,9 +21,9 @@ pub(super) const CREDENTIAL: &[CredentialKey] = &[
         "applies_to",
         "[\"webhook:shop\"]",
         "integrations that send it: `look_up:NAME`, `copy:NAME`, `crm:NAME`, `webhook:NAME`, `bot:NAME`, `stream:NAME`, `email:NAME`, `sms:NAME`, `transcription:NAME` or `connector:NAME`",
-        |reading, spec, texts| {
+        |reader, spec, texts| {
             for text in texts {
-                check_integration(&reading.read.site, &text)?;
+                check_integration(&reader.parsed.site, &text)?;
                 spec.applies_to.push(text.value);
             }
             Ok(())
@@ -41,13 +41,13 @@ pub(super) const CREDENTIAL: &[CredentialKey] = &[
         "token_url",
         "\"https://login.example/oauth/token\"",
         "OAuth 2 token endpoint",
-        |spec| bind::parsed(&mut spec.token_url, token_url),
+        |spec| bind::parsed(&mut spec.token_url, parse_token_url),
     ).since(2),
     CredentialKey::bound(
         "header",
         "\"X-API-Key\"",
         "header that carries the secret as its whole value",
-        |spec| bind::parsed(&mut spec.header, header),
+        |spec| bind::parsed(&mut spec.header, parse_header_name),
     ).since(2)
     .alternative_to("token_url"),
     CredentialKey::bound(
@@ -79,7 +79,7 @@ pub(super) const CREDENTIAL: &[CredentialKey] = &[
         "ca_file",
         "\"company-ca.pem\"",
         "CA certificates (PEM) for `token_url`, replacing the default trust store",
-        |spec| bind::ca_file(&mut spec.authorities),
+        |spec| bind::ca_file(&mut spec.ca_certs),
     ).since(2),
 ];
 
@@ -102,7 +102,7 @@ pub(super) fn single_line(text: Located<String>) -> Result<String, OperatorError
 }
 
 /// The secret in a file, which may be as long as a JWT.
-pub(super) fn api_token(path: &Located<String>, bytes: &[u8]) -> Result<String, OperatorError> {
+pub(super) fn parse_api_token(path: &Located<String>, bytes: &[u8]) -> Result<String, OperatorError> {
     let text = std::str::from_utf8(bytes).unwrap_or_default();
     let text = text.trim_end_matches(['\r', '\n']);
     if is_single_line(text) {
@@ -110,10 +110,10 @@ pub(super) fn api_token(path: &Located<String>, bytes: &[u8]) -> Result<String, 
     }
     let what = format!("file \"{}\" does not contain a valid password or token", path.value);
     let next = format!("put only the secret in the file, on one line of at most {} bytes", limits::API_TOKEN_BYTES);
-    Err(OperatorError::new(code::SITE_ATTACHMENT, what, next).at(path.place.clone()))
+    Err(OperatorError::new(code::SITE_ATTACHMENT, what, next).at(path.location.clone()))
 }
 
-fn token_url(text: Located<String>) -> Result<String, OperatorError> {
+fn parse_token_url(text: Located<String>) -> Result<String, OperatorError> {
     check_url(&text)?;
     if is_cleartext(&text.value) {
         return Err(invalid_value(&text, "encrypted", "use an https URL"));
@@ -121,7 +121,7 @@ fn token_url(text: Located<String>) -> Result<String, OperatorError> {
     Ok(text.value)
 }
 
-fn header(text: Located<String>) -> Result<String, OperatorError> {
+fn parse_header_name(text: Located<String>) -> Result<String, OperatorError> {
     match text.value.parse::<HeaderName>() {
         Ok(name) if !RESERVED_HEADERS.contains(&name.as_str()) => Ok(text.value),
         _ => Err(invalid_value(&text, "a header name for an API key", "use a name such as X-API-Key")),
@@ -134,9 +134,9 @@ fn check_integration(site: &Site, text: &Located<String>) -> Result<(), Operator
         return Err(invalid_value(text, "an integration with an HTTP URL", next));
     };
     let has_bearer = match text.value.split_once(':') {
-        Some(("look_up", name)) => site.look_ups.get(&LookUpName::from(name)).is_some_and(|spec| spec.has_secret),
+        Some(("look_up", name)) => site.lookups.get(&LookupName::from(name)).is_some_and(|spec| spec.has_secret),
         Some(("transcription", name)) => site.transcription.get(name).is_some_and(|spec| spec.has_secret),
-        Some(("copy", name)) => site.copies.get(&CopyName::from(name)).is_some_and(|spec| spec.has_secret),
+        Some(("copy", name)) => site.syncs.get(&CrmSyncName::from(name)).is_some_and(|spec| spec.has_secret),
         _ => false,
     };
     let (what, next) = if is_cleartext(&url) {
@@ -148,7 +148,7 @@ fn check_integration(site: &Site, text: &Located<String>) -> Result<(), Operator
     } else {
         return Ok(());
     };
-    Err(value_error(format!("{} {what}", text.value), next, &text.place))
+    Err(value_error(format!("{} {what}", text.value), next, &text.location))
 }
 
 impl SiteReader<'_> {
@@ -161,16 +161,16 @@ impl SiteReader<'_> {
         }
         if spec.token_url.is_some() {
             part.required("client_id")?;
-        } else if let Some((key, place)) = OAUTH_KEYS.into_iter().find_map(|key| Some((key, part.key_location(key)?))) {
+        } else if let Some((key, location)) = OAUTH_KEYS.into_iter().find_map(|key| Some((key, part.key_location(key)?))) {
             let what = format!("`{key}` applies only to OAuth");
-            return Err(value_error(what, "remove it, or use `token_url`", place));
+            return Err(value_error(what, "remove it, or use `token_url`", location));
         }
         self.store_secret(CredentialSpec::secret(&name.value), &part.required("secret_file")?)?;
         if let Some(path) = part.text("refresh_token_file")? {
             self.store_secret(CredentialSpec::refresh_token(&name.value), &path)?;
             spec.has_refresh_token = true;
         }
-        insert_unique(&mut self.read.site.credentials, "credential", &name, spec)
+        insert_unique(&mut self.parsed.site.credentials, "credential", &name, spec)
     }
 
     /// Reads the secret of a channel account. It is bound to the account's `endpoint`.
@@ -185,10 +185,10 @@ impl SiteReader<'_> {
     }
 
     /// Reads a secret file, whose content is sealed under `name` when the site is applied.
-    pub(super) fn store_secret(&mut self, name: LookUpName, path: &Located<String>) -> Result<(), OperatorError> {
+    pub(super) fn store_secret(&mut self, name: LookupName, path: &Located<String>) -> Result<(), OperatorError> {
         let bytes = self.attachment(path)?;
-        let secret = api_token(path, bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(bytes))?;
-        self.read.look_ups.insert(name, secret);
+        let secret = parse_api_token(path, bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(bytes))?;
+        self.parsed.lookups.insert(name, secret);
         Ok(())
     }
 }

@@ -11,7 +11,7 @@ use super::{bind, emergency};
 
 const CODE_DIGITS_MAX: usize = 8;
 /// Placeholder for a country that failed to parse.
-const UNREAD: &str = "?";
+const INVALID_COUNTRY: &str = "?";
 
 pub(super) const COUNTRY: GlobalKey = GlobalKey::text(
     "country",
@@ -27,12 +27,12 @@ pub(super) const COUNTRY: GlobalKey = GlobalKey::text(
                 country: country.code.to_owned(),
                 area: String::new(),
                 trunk_prefix: country.trunk.to_owned(),
-                international_prefix: country.abroad.to_owned(),
+                international_prefix: country.international_prefix.to_owned(),
             },
             None => Numbering {
-                country: calling_code(&text).inspect_err(|_| {
+                country: parse_calling_code(&text).inspect_err(|_| {
                     // The site is rejected anyway; this suppresses follow-on errors from keys that require a country.
-                    UNREAD.clone_into(&mut site.numbering.country);
+                    INVALID_COUNTRY.clone_into(&mut site.numbering.country);
                 })?,
                 area: String::new(),
                 trunk_prefix: "0".to_owned(),
@@ -53,7 +53,7 @@ pub(super) const AREA: GlobalKey = GlobalKey::text(
     "\"10\"",
     "area code without the national prefix, prepended to local numbers",
     |_, site, text| {
-        site.numbering.area = digits(&text, "area = \"30\"")?;
+        site.numbering.area = parse_digits(&text, "area = \"30\"")?;
         if site.numbering.country.is_empty() && !text.value.is_empty() {
             let next = "add your country, such as country = \"86\"";
             return Err(invalid_value(&text, "allowed as an area code without `country`", next));
@@ -68,7 +68,7 @@ pub(super) const TRUNK_PREFIX: GlobalKey = GlobalKey::bound(
     "trunk_prefix",
     "\"0\"",
     "national dialling prefix, such as `0`; the default depends on `country`",
-    |site| bind::parsed(&mut site.numbering.trunk_prefix, |text| digits(&text, "trunk_prefix = \"0\"")),
+    |site| bind::parsed(&mut site.numbering.trunk_prefix, |text| parse_digits(&text, "trunk_prefix = \"0\"")),
 )
 .since(1);
 
@@ -77,13 +77,13 @@ pub(super) const INTERNATIONAL_PREFIX: GlobalKey = GlobalKey::bound(
     "\"00\"",
     "international dialling prefix, such as `00`; the default depends on `country`",
     |site| {
-        bind::parsed(&mut site.numbering.international_prefix, |text| digits(&text, "international_prefix = \"00\""))
+        bind::parsed(&mut site.numbering.international_prefix, |text| parse_digits(&text, "international_prefix = \"00\""))
     },
 )
 .since(1);
 
 /// Validates a calling code that is not in the built-in country table.
-fn calling_code(text: &Located<String>) -> Result<String, OperatorError> {
+fn parse_calling_code(text: &Located<String>) -> Result<String, OperatorError> {
     let is_code = text.value.bytes().all(|byte| byte.is_ascii_digit());
     if !is_code || text.value.len() > CODE_DIGITS_MAX {
         let next = "use a calling code or ISO code, such as country = \"49\" or \"DE\"";
@@ -97,9 +97,9 @@ fn calling_code(text: &Located<String>) -> Result<String, OperatorError> {
 }
 
 /// Validates a dialling code or prefix. `example` is shown in the error hint.
-fn digits(text: &Located<String>, example: &str) -> Result<String, OperatorError> {
-    let plain = text.value.bytes().all(|byte| byte.is_ascii_digit());
-    if !plain || text.value.len() > CODE_DIGITS_MAX {
+fn parse_digits(text: &Located<String>, example: &str) -> Result<String, OperatorError> {
+    let is_numeric = text.value.bytes().all(|byte| byte.is_ascii_digit());
+    if !is_numeric || text.value.len() > CODE_DIGITS_MAX {
         let next = format!("use up to {CODE_DIGITS_MAX} digits, such as {example}");
         return Err(invalid_value(text, "a valid dialling code or prefix", &next));
     }
@@ -115,39 +115,39 @@ mod tests {
     use super::super::{hours, read, read_collecting_errors};
     use super::*;
 
-    fn with(country: &str) -> Result<Site, OperatorError> {
+    fn site_with_country(country: &str) -> Result<Site, OperatorError> {
         let text = format!(
             "[cluster]\nservice_addresses = [\"192.0.2.1\"]\n[tenant]\nname = \"t\"\n\
              domain = \"t.example\"\ncountry = \"{country}\"\n"
         );
-        read("site.toml", &text, &BTreeMap::new()).map(|read| read.site)
+        read("site.toml", &text, &BTreeMap::new()).map(|parsed| parsed.site)
     }
 
     #[test]
-    fn country_is_written_by_letters_or_calling_code() {
-        for (ways, code, trunk, abroad, emergency) in [
+    fn country_accepts_iso_or_calling_code() {
+        for (spellings, code, trunk, international, emergency) in [
             (&["49", "DE", "de", "+49"][..], "49", "0", "00", "112"),
             (&["1", "US", "CA"], "1", "1", "011", "911"),
             (&["45", "DK"], "45", "", "00", "112"),
             (&["44", "GB", "UK"], "44", "0", "00", "999"),
         ] {
-            for way in ways {
-                let site = with(way).expect(way);
+            for spelling in spellings {
+                let site = site_with_country(spelling).expect(spelling);
                 let rules = &site.numbering;
                 let prefixes = (&*rules.trunk_prefix, &*rules.international_prefix);
-                assert_eq!((&*rules.country, prefixes), (code, (trunk, abroad)), "{way}");
-                assert!(site.emergency.contains(emergency), "{way}");
+                assert_eq!((&*rules.country, prefixes), (code, (trunk, international)), "{spelling}");
+                assert!(site.emergency.contains(emergency), "{spelling}");
             }
         }
-        let unknown = with("999").expect("a calling code").numbering;
+        let unknown = site_with_country("999").expect("a calling code").numbering;
         assert_eq!((&*unknown.country, &*unknown.trunk_prefix), ("999", "0"));
-        let fault = with("Germany").expect_err("country names are not accepted").to_string();
-        assert!(fault.contains("\"49\" or \"DE\""), "{fault}");
+        let error = site_with_country("Germany").expect_err("country names are not accepted").to_string();
+        assert!(error.contains("\"49\" or \"DE\""), "{error}");
     }
 
     #[test]
-    fn one_slip_in_the_country_or_area_is_one_mistake() {
-        for (lines, words) in [
+    fn country_or_area_typo_yields_single_error() {
+        for (lines, expected) in [
             ("country = \"Germany\"\narea = \"30\"", "or \"DE\""),
             ("country = \"DE\"\narea = \"3O\"", "area = \"30\""),
         ] {
@@ -155,18 +155,18 @@ mod tests {
                 "[cluster]\nservice_addresses = [\"192.0.2.1\"]\n[tenant]\nname = \"t\"\n\
                  domain = \"t.example\"\n{lines}\n"
             );
-            let read = read_collecting_errors("site.toml", &text, &BTreeMap::new(), &BTreeMap::new());
-            let mistakes = read.expect_err(lines);
-            assert!(mistakes.others.is_empty(), "{mistakes:?}");
-            assert!(mistakes.first.next.contains(words), "{mistakes:?}");
+            let result = read_collecting_errors("site.toml", &text, &BTreeMap::new(), &BTreeMap::new());
+            let errors = result.expect_err(lines);
+            assert!(errors.others.is_empty(), "{errors:?}");
+            assert!(errors.first.next.contains(expected), "{errors:?}");
         }
     }
 
     #[test]
-    fn time_zones_of_all_countries_are_known() {
+    fn every_country_has_a_valid_time_zone() {
         for country in countries::all() {
-            let zone = Located { value: country.zone.to_owned(), place: String::new() };
-            assert!(hours::zone_named(zone).is_ok(), "{country:?}");
+            let zone = Located { value: country.zone.to_owned(), location: String::new() };
+            assert!(hours::parse_time_zone(zone).is_ok(), "{country:?}");
         }
     }
 }

@@ -6,7 +6,7 @@ use strowger_api::{SiteReport, SiteTopic};
 use strowger_dialplan::numbering;
 use strowger_model::crm::case::CaseEffect;
 use strowger_model::ids::{
-    ClientName, Extension, FlowName, GroupName, HoursName, LookUpName, MenuName, QueueName, ReportName, TrunkName,
+    ClientName, Extension, FlowName, GroupName, HoursName, LookupName, MenuName, QueueName, ReportName, TrunkName,
     WebhookName,
 };
 use strowger_model::pbx::business_hours::HoursSpec;
@@ -20,7 +20,7 @@ use super::{campaign, hours, kinds, limit, own_crm, range, standing, words};
 use crate::warnings;
 
 /// Agents listed by name per queue; the rest are only counted.
-const AGENTS_NAMED: usize = 8;
+const AGENTS_LISTED_MAX: usize = 8;
 
 const DAYS: [&str; 7] = ["Mon", "Tue", "Wed", "Thu", "Fri", "Sat", "Sun"];
 
@@ -33,21 +33,21 @@ pub fn report(site: &Site) -> SiteReport {
         ("IVR flows", site.flows.iter().map(flow).collect()),
         ("Voicemail", mailboxes(site)),
         ("Phones", phones(site)),
-        ("Business hours", site.hours.iter().map(open).collect()),
-        ("External calls", outside(site)),
+        ("Business hours", site.hours.iter().map(business_hours).collect()),
+        ("External calls", external_calls(site)),
         ("Clients", site.clients.iter().map(client).collect()),
         ("Customers and records", kinds::describe(site)),
         ("Customer segments", standing::describe(site)),
         ("Campaigns", campaign::describe(site)),
-        ("Reports", site.reports.iter().map(sent_report).collect()),
+        ("Reports", site.reports.iter().map(scheduled_report).collect()),
         ("Webhooks", site.webhooks.iter().map(webhook).collect()),
         ("External CRMs", site.crms.iter().map(own_crm::describe).collect()),
     ];
     let topics = topics.into_iter().filter(|(_, lines)| !lines.is_empty());
     SiteReport {
-        mistakes: Vec::new(),
+        errors: Vec::new(),
         topics: topics.map(|(title, lines)| SiteTopic { title: title.to_owned(), lines }).collect(),
-        missing: missing(site),
+        missing: missing_settings(site),
         warnings: warnings::warnings(site),
     }
 }
@@ -55,21 +55,21 @@ pub fn report(site: &Site) -> SiteReport {
 fn client((name, spec): (&ClientName, &ClientSpec)) -> String {
     let queues: Vec<&str> = spec.queues.iter().map(QueueName::as_str).collect();
     let numbers: Vec<&str> = spec.numbers.iter().map(String::as_str).collect();
-    let all = [("queues", queues), ("numbers", numbers)];
-    let all = all.into_iter().filter(|(_, names)| !names.is_empty());
-    let all: Vec<String> = all.map(|(what, names)| format!("{what} {}", names.join(", "))).collect();
-    match all.as_slice() {
+    let parts = [("queues", queues), ("numbers", numbers)];
+    let parts = parts.into_iter().filter(|(_, names)| !names.is_empty());
+    let parts: Vec<String> = parts.map(|(label, names)| format!("{label} {}", names.join(", "))).collect();
+    match parts.as_slice() {
         [] => format!("{name}: no queues or numbers"),
-        all => format!("{name}: {}", all.join("; ")),
+        parts => format!("{name}: {}", parts.join("; ")),
     }
 }
 
-fn sent_report((name, spec): (&ReportName, &ReportSpec)) -> String {
-    let folder = spec.folder.as_ref();
-    let folder = folder.map(|folder| format!("directory {folder}"));
-    let readers: Vec<String> = spec.email.iter().cloned().chain(folder).collect();
-    let (of, every) = (spec.of.as_str(), spec.every.as_str());
-    format!("{name} ({of}): delivered to {} every {every}", readers.join(", "))
+fn scheduled_report((name, spec): (&ReportName, &ReportSpec)) -> String {
+    let dir = spec.dir.as_ref();
+    let dir = dir.map(|dir| format!("directory {dir}"));
+    let recipients: Vec<String> = spec.email.iter().cloned().chain(dir).collect();
+    let (subject, schedule) = (spec.subject.as_str(), spec.schedule.as_str());
+    format!("{name} ({subject}): delivered to {} every {schedule}", recipients.join(", "))
 }
 
 fn webhook((name, spec): (&WebhookName, &WebhookSpec)) -> String {
@@ -81,27 +81,27 @@ fn webhook((name, spec): (&WebhookName, &WebhookSpec)) -> String {
 }
 
 /// Formats a target for display, such as `queue main`.
-fn place(target: &Target) -> String {
+fn format_target(target: &Target) -> String {
     match target {
-        Target::Outside(number) => format!("external number {number}"),
+        Target::External(number) => format!("external number {number}"),
         Target::Group(group) => format!("ring group {group}"),
         _ => target.to_string().replacen(':', " ", 1),
     }
 }
 
 fn numbers(site: &Site) -> Vec<String> {
-    let is_elsewhere = |(number, spec): &(&String, &NumberSpec)| {
-        spec.hours.is_none() && spec.target == Target::Outside((*number).clone())
+    let is_remote = |(number, spec): &(&String, &NumberSpec)| {
+        spec.hours.is_none() && spec.target == Target::External((*number).clone())
     };
     let line = |(number, spec): (&String, &NumberSpec)| {
-        let mut line = format!("{number} routes to {}", place(&spec.target));
+        let mut line = format!("{number} routes to {}", format_target(&spec.target));
         if spec.greeting.is_some() {
             line.push_str(" after a greeting");
         }
         if let Some((hours, closed)) = &spec.hours {
             let otherwise = match closed {
-                AfterHoursAction::To(target) => format!("otherwise to {}", place(target)),
-                AfterHoursAction::Told(_) => "otherwise plays the closed announcement".to_owned(),
+                AfterHoursAction::To(target) => format!("otherwise to {}", format_target(target)),
+                AfterHoursAction::Announce(_) => "otherwise plays the closed announcement".to_owned(),
             };
             line.push_str(&format!(" during business hours {hours}, {otherwise}"));
         }
@@ -112,25 +112,25 @@ fn numbers(site: &Site) -> Vec<String> {
         });
         line
     };
-    let (elsewhere, here): (Vec<_>, Vec<_>) = site.numbers.iter().partition(is_elsewhere);
-    let elsewhere = range::collapse(elsewhere.into_iter().map(|(number, _)| number.as_str()));
-    let mut lines: Vec<String> = here.into_iter().map(line).collect();
+    let (remote, local): (Vec<_>, Vec<_>) = site.numbers.iter().partition(is_remote);
+    let remote = range::collapse(remote.into_iter().map(|(number, _)| number.as_str()));
+    let mut lines: Vec<String> = local.into_iter().map(line).collect();
     let parking = range::collapse(site.parking.keys().map(String::as_str));
     if !parking.is_empty() {
-        let places = parking.join(", ");
-        lines.push(format!("{places}: parking slots"));
+        let slots = parking.join(", ");
+        lines.push(format!("{slots}: parking slots"));
     }
     let lots: BTreeSet<&String> = site.parking.values().filter_map(|slot| slot.lot.as_ref()).collect();
     lines.extend(lots.iter().map(|lot| format!("{lot}: parks in the first free slot")));
     lines.extend(site.rooms.iter().map(|(number, room)| {
         let others = room.numbers.iter().map(|other| format!(", {other}"));
         let others: String = others.collect();
-        let with = if room.pin.is_some() { " with a PIN" } else { "" };
+        let pin = if room.pin.is_some() { " with a PIN" } else { "" };
         let moderated = room.moderator_pin.as_ref().map_or("", |_| "moderated ");
-        format!("{number}{others}: {moderated}conference room{with}")
+        format!("{number}{others}: {moderated}conference room{pin}")
     }));
-    if !elsewhere.is_empty() {
-        let numbers = elsewhere.join(", ");
+    if !remote.is_empty() {
+        let numbers = remote.join(", ");
         lines.push(format!("{numbers}: on another PBX, via outbound routes"));
     }
     lines
@@ -170,8 +170,8 @@ fn mailboxes(site: &Site) -> Vec<String> {
 
 /// The agents of a queue, each with their extension.
 fn agents(site: &Site, queue: &QueueName) -> Vec<String> {
-    let serves = |spec: &AgentSpec| spec.queues.contains(queue);
-    let agents = site.agents.iter().filter(|(_, spec)| serves(spec));
+    let is_member = |spec: &AgentSpec| spec.queues.contains(queue);
+    let agents = site.agents.iter().filter(|(_, spec)| is_member(spec));
     let agents = agents.map(|(id, spec)| match &spec.extension {
         Some(extension) => format!("{id} at {extension}"),
         None => id.to_string(),
@@ -182,25 +182,25 @@ fn agents(site: &Site, queue: &QueueName) -> Vec<String> {
 fn queues(site: &Site) -> Vec<String> {
     let line = |(name, spec): (&QueueName, &QueueSpec)| {
         let agents = agents(site, name);
-        let more = agents.len().saturating_sub(AGENTS_NAMED);
-        let named = &agents[..agents.len() - more];
-        let mut line = if named.is_empty() {
+        let omitted = agents.len().saturating_sub(AGENTS_LISTED_MAX);
+        let listed = &agents[..agents.len() - omitted];
+        let mut line = if listed.is_empty() {
             format!("{name}: no agents")
         } else {
-            format!("{name}: agents {}", named.join(", "))
+            format!("{name}: agents {}", listed.join(", "))
         };
-        if more > 0 {
-            line.push_str(&format!(" and {more} more"));
+        if omitted > 0 {
+            line.push_str(&format!(" and {omitted} more"));
         }
         let seconds = spec.ring_ms / 1_000;
         line.push_str(&format!("; ring timeout {seconds} s"));
         let treatment = &spec.treatment;
         if let Some(target) = &treatment.unstaffed {
-            let target = place(target);
+            let target = format_target(target);
             line.push_str(&format!("; routes to {target} when unstaffed"));
         }
         if let Some((ms, target)) = &treatment.max_wait {
-            let (seconds, target) = (ms / 1_000, place(target));
+            let (seconds, target) = (ms / 1_000, format_target(target));
             line.push_str(&format!("; overflows to {target} after {seconds} s"));
         }
         line
@@ -209,31 +209,31 @@ fn queues(site: &Site) -> Vec<String> {
 }
 
 fn ring_group(site: &Site, (name, spec): (&GroupName, &RingGroupSpec)) -> String {
-    let leads_here = |number: &&NumberSpec| number.target == Target::Group(name.clone());
+    let targets_group = |number: &&NumberSpec| number.target == Target::Group(name.clone());
     let numbers = site.numbers.iter();
-    let numbers = numbers.filter(|(_, number)| leads_here(number));
+    let numbers = numbers.filter(|(_, number)| targets_group(number));
     let numbers = range::collapse(numbers.map(|(number, _)| number.as_str())).join(", ");
     // A group name may look like a number, but cannot be dialled.
     let dialled = if numbers.is_empty() { "no number".to_owned() } else { format!("dial {numbers}") };
-    let members = if spec.outside.is_empty() {
+    let members = if spec.external.is_empty() {
         range::collapse(spec.members.iter().map(Extension::as_str)).join(", ")
     } else {
         let confirm = if spec.confirm { "with" } else { "without" };
         format!("{} ({confirm} answer confirmation)", words::list(spec.ring_order()))
     };
     let seconds = spec.ring_ms / 1_000;
-    let how = match spec.ring {
+    let strategy = match spec.ring {
         RingOrder::All => format!("ring simultaneously for {seconds} s"),
-        RingOrder::InTurn => format!("ring sequentially for {seconds} s each"),
+        RingOrder::Sequential => format!("ring sequentially for {seconds} s each"),
     };
-    let then = spec.otherwise.as_ref().map(place);
-    let then = then.map_or("hangs up".to_owned(), |place| format!("routes to {place}"));
-    format!("group {name} ({dialled}): {members} {how}; on no answer {then}")
+    let no_answer = spec.otherwise.as_ref().map(format_target);
+    let no_answer = no_answer.map_or("hangs up".to_owned(), |target| format!("routes to {target}"));
+    format!("group {name} ({dialled}): {members} {strategy}; on no answer {no_answer}")
 }
 
-fn leads(way: &IvrTarget) -> String {
-    match way {
-        IvrTarget::To(target) => format!("routes to {}", place(target)),
+fn format_ivr_target(target: &IvrTarget) -> String {
+    match target {
+        IvrTarget::To(target) => format!("routes to {}", format_target(target)),
         IvrTarget::Repeat => "repeats the prompt".to_owned(),
         IvrTarget::Back => "goes back".to_owned(),
         IvrTarget::HangUp => "hangs up".to_owned(),
@@ -242,9 +242,9 @@ fn leads(way: &IvrTarget) -> String {
 
 fn menu((name, spec): (&MenuName, &MenuSpec)) -> String {
     let keys = spec.keys.iter();
-    let keys = keys.map(|(key, way)| format!("{} {}", key.as_char(), leads(way)));
+    let keys = keys.map(|(key, target)| format!("{} {}", key.as_char(), format_ivr_target(target)));
     let keys: Vec<String> = keys.collect();
-    let (prompt, otherwise) = (&spec.prompt, leads(&spec.otherwise));
+    let (prompt, otherwise) = (&spec.prompt, format_ivr_target(&spec.otherwise));
     let keys = keys.join(", ");
     let direct_dial = direct_dial(&spec.attendant);
     format!("{name}: plays {prompt}; {keys}; on no input {otherwise}{direct_dial}")
@@ -258,64 +258,64 @@ fn flow((name, spec): (&FlowName, &FlowSpec)) -> String {
     let steps = spec.steps.iter().map(|step| match step {
         FlowStep::Play(prompt) if prompt.text.is_some() => format!("says {prompt}"),
         FlowStep::Play(prompt) => format!("plays {prompt}"),
-        FlowStep::Ask(ask) => {
-            let wanted = match &ask.digits {
+        FlowStep::Collect(collect) => {
+            let input = match &collect.digits {
                 DigitRule::Any { into, .. } => into.as_str(),
                 DigitRule::Code(_) => "a PIN",
                 DigitRule::Checked(_) => "secure DTMF digits",
             };
-            let (prompt, otherwise) = (&ask.prompt, leads(&ask.otherwise));
-            let accepted = super::script::accept::suffix(ask);
-            format!("collects {wanted}{accepted} with {prompt} (on no input {otherwise})")
+            let (prompt, otherwise) = (&collect.prompt, format_ivr_target(&collect.otherwise));
+            let accepted = super::script::accept::suffix(collect);
+            format!("collects {input}{accepted} with {prompt} (on no input {otherwise})")
         }
-        FlowStep::When { name, is, go } => format!("{} if {name} is {is}", leads(go)),
-        FlowStep::During { hours, go } => format!("{} during business hours {hours}", leads(go)),
+        FlowStep::When { name, is, go } => format!("{} if {name} is {is}", format_ivr_target(go)),
+        FlowStep::During { hours, go } => format!("{} during business hours {hours}", format_ivr_target(go)),
         FlowStep::Assign(attribute) => format!("sets {attribute}"),
         FlowStep::Set { name, to } => format!("sets {name} to {to}"),
-        FlowStep::LookUp(step) => {
-            let (look_up, otherwise) = (&step.look_up, leads(&step.otherwise));
-            let unknown = leads(step.not_found_target());
-            format!("looks up {} in {look_up} (if not found {unknown}, on failure {otherwise})", step.key)
+        FlowStep::Lookup(step) => {
+            let (lookup, otherwise) = (&step.lookup, format_ivr_target(&step.otherwise));
+            let not_found = format_ivr_target(step.not_found_target());
+            format!("looks up {} in {lookup} (if not found {not_found}, on failure {otherwise})", step.key)
         }
         FlowStep::Record(step) => {
             let (into, prompt) = (&step.into, &step.prompt);
             let owner = step.owner.as_ref().map(|owner| format!(" for {owner}"));
-            let (owner, otherwise) = (owner.unwrap_or_default(), leads(&step.otherwise));
+            let (owner, otherwise) = (owner.unwrap_or_default(), format_ivr_target(&step.otherwise));
             format!("records {into} with {prompt}{owner} (on silence {otherwise})")
         }
         FlowStep::Bot(step) => {
-            let handover = step.handover.iter().map(|way| format!("on request {}, ", leads(way)));
-            let (handover, otherwise) = (handover.collect::<String>(), leads(&step.otherwise));
+            let handover = step.handover.iter().map(|target| format!("on request {}, ", format_ivr_target(target)));
+            let (handover, otherwise) = (handover.collect::<String>(), format_ivr_target(&step.otherwise));
             format!("connects voice bot {} ({handover}on failure {otherwise})", step.bot)
         }
-        FlowStep::Go(go) => leads(go),
+        FlowStep::Go(go) => format_ivr_target(go),
         FlowStep::GoVariable(step) => match &step.otherwise {
-            Some(otherwise) => format!("routes to {} (if invalid {})", step.template, leads(otherwise)),
+            Some(otherwise) => format!("routes to {} (if invalid {})", step.template, format_ivr_target(otherwise)),
             None => format!("routes to {}", step.template),
         },
-        FlowStep::Directory(step) => format!("offers dial-by-name (without a match {})", leads(&step.otherwise)),
+        FlowStep::Directory(step) => format!("offers dial-by-name (without a match {})", format_ivr_target(&step.otherwise)),
     });
     format!("{name}: {}{}", steps.collect::<Vec<_>>().join(", then "), direct_dial(&spec.attendant))
 }
 
 fn phones(site: &Site) -> Vec<String> {
-    let of = |wanted: fn(&ExtensionSpec) -> bool| {
+    let matching = |predicate: fn(&ExtensionSpec) -> bool| {
         let extensions = site.extensions.iter();
-        let names = extensions.filter(|(_, spec)| wanted(spec));
+        let names = extensions.filter(|(_, spec)| predicate(spec));
         range::collapse(names.map(|(extension, _)| extension.as_str()))
     };
     let mut lines = Vec::new();
-    let registered = of(|spec| spec.contact.is_none());
+    let registered = matching(|spec| spec.contact.is_none());
     if !registered.is_empty() {
         let names = registered.join(", ");
         lines.push(format!("registering extensions: {names}"));
     }
-    let fixed = of(|spec| spec.contact.is_some());
-    if !fixed.is_empty() {
-        let names = fixed.join(", ");
+    let static_devices = matching(|spec| spec.contact.is_some());
+    if !static_devices.is_empty() {
+        let names = static_devices.join(", ");
         lines.push(format!("static devices: {names}"));
     }
-    let secure = of(|spec| spec.secure == EncryptionPolicy::Required);
+    let secure = matching(|spec| spec.secure == EncryptionPolicy::Required);
     if !secure.is_empty() {
         let names = secure.join(", ");
         lines.push(format!("TLS only: {names}"));
@@ -338,7 +338,7 @@ fn phones(site: &Site) -> Vec<String> {
     lines
 }
 
-fn open((name, spec): (&HoursName, &HoursSpec)) -> String {
+fn business_hours((name, spec): (&HoursName, &HoursSpec)) -> String {
     let mut days: Vec<(usize, usize)> = Vec::new();
     for (day, spans) in spec.week.iter().enumerate() {
         match days.last_mut() {
@@ -367,10 +367,10 @@ fn open((name, spec): (&HoursName, &HoursSpec)) -> String {
     line
 }
 
-fn outside(site: &Site) -> Vec<String> {
+fn external_calls(site: &Site) -> Vec<String> {
     let mut lines = Vec::new();
     for route in &site.routes {
-        let trunks = words::list(route.trunks.iter().map(words::choice)).replace(',', ", then ");
+        let trunks = words::list(route.trunks.iter().map(words::weighted)).replace(',', ", then ");
         let stripped = match route.strip {
             0 => String::new(),
             1 => " (strip 1 digit)".to_owned(),
@@ -400,16 +400,16 @@ fn outside(site: &Site) -> Vec<String> {
             _ => words::list(&trunk.sources).replace(',', ", "),
         };
         let channels = trunk.channels;
-        let dials = if trunk.may_dial_out { "; trunk-to-trunk calls allowed" } else { "" };
-        lines.push(format!("trunk {name}: channel limit {channels}; inbound calls from {sources}{dials}"));
+        let transit = if trunk.may_dial_out { "; trunk-to-trunk calls allowed" } else { "" };
+        lines.push(format!("trunk {name}: channel limit {channels}; inbound calls from {sources}{transit}"));
     }
-    let mut shown: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
+    let mut by_caller_id: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
     for (extension, spec) in &site.extensions {
         if let Some(number) = &spec.caller_id {
-            shown.entry(number).or_default().push(extension.as_str());
+            by_caller_id.entry(number).or_default().push(extension.as_str());
         }
     }
-    lines.extend(shown.into_iter().map(|(number, extensions)| {
+    lines.extend(by_caller_id.into_iter().map(|(number, extensions)| {
         let extensions = range::collapse(extensions.into_iter()).join(", ");
         format!("caller ID for {extensions}: {number}")
     }));
@@ -417,59 +417,59 @@ fn outside(site: &Site) -> Vec<String> {
 }
 
 /// Settings that most sites need and this one lacks.
-fn missing(site: &Site) -> Vec<String> {
+fn missing_settings(site: &Site) -> Vec<String> {
     let mut missing = Vec::new();
-    let mut lacks = |is_missing: bool, what: &str| {
+    let mut warn_if = |is_missing: bool, message: &str| {
         if is_missing {
-            missing.push(what.to_owned());
+            missing.push(message.to_owned());
         }
     };
     let (has_trunk, routes) = (!site.trunks.is_empty(), &site.routes);
-    lacks(site.extensions.is_empty(), "no [[extension]]: no phone can register");
-    lacks(!has_trunk, "no [[trunk]]: no inbound or outbound calls, including emergency calls");
-    lacks(has_trunk && routes.is_empty(), "no [[route]]: outbound calls are limited to emergency numbers");
-    lacks(has_trunk && site.numbers.is_empty(), "no [[number]]: inbound calls can only reach extensions");
-    lacks(
+    warn_if(site.extensions.is_empty(), "no [[extension]]: no phone can register");
+    warn_if(!has_trunk, "no [[trunk]]: no inbound or outbound calls, including emergency calls");
+    warn_if(has_trunk && routes.is_empty(), "no [[route]]: outbound calls are limited to emergency numbers");
+    warn_if(has_trunk && site.numbers.is_empty(), "no [[number]]: inbound calls can only reach extensions");
+    warn_if(
         site.numbering.country.is_empty(),
         "no country in [tenant]: emergency numbers are unknown and phone numbers are not normalised",
     );
-    let writes = |trunk: &TrunkSpec| trunk.dial_as != DialFormat::AsDialled;
-    lacks(
-        !numbering::is_area_known(&site.numbering) && site.trunks.values().any(writes),
+    let reformats_numbers = |trunk: &TrunkSpec| trunk.dial_as != DialFormat::AsDialled;
+    warn_if(
+        !numbering::is_area_known(&site.numbering) && site.trunks.values().any(reformats_numbers),
         "no area in [tenant]: local numbers are sent to carriers without an area code",
     );
-    lacks(site.timezone == "UTC", "no timezone in [tenant]: business hours, reports and displayed times use UTC");
+    warn_if(site.timezone == "UTC", "no timezone in [tenant]: business hours, reports and displayed times use UTC");
     missing.extend(limit::missing_prerequisites(site));
-    missing.extend(unfinished(site));
-    missing.extend(unused_look_ups(site));
+    missing.extend(incomplete_objects(site));
+    missing.extend(unused_lookups(site));
     missing.extend(super::stream::warnings(site));
-    missing.extend(filled_alone(site));
+    missing.extend(saturable_trunks(site));
     missing.extend(campaign::missing_settings(site));
     missing
 }
 
 /// Warns about queues, menus, business hours and trunks that are unused or incomplete.
-fn unfinished(site: &Site) -> Vec<String> {
-    let mut found = Vec::new();
-    let reached = reachable_targets(site);
+fn incomplete_objects(site: &Site) -> Vec<String> {
+    let mut lines = Vec::new();
+    let reachable = reachable_targets(site);
     for (name, queue) in &site.queues {
         if agents(site, name).is_empty() && queue.relax.is_empty() {
-            found.push(format!("queue {name} has no agents"));
+            lines.push(format!("queue {name} has no agents"));
         }
-        if !reached.contains(&format!("queue:{name}")) {
+        if !reachable.contains(&format!("queue:{name}")) {
             // A queue for digital channels alone needs neither a route nor music.
             if site.accounts.values().any(|spec| spec.queue == *name) {
                 continue;
             }
-            found.push(format!("nothing routes to queue {name}"));
+            lines.push(format!("nothing routes to queue {name}"));
         }
         if queue.music.is_none() {
-            found.push(format!("queue {name} has no music on hold: callers wait in silence"));
+            lines.push(format!("queue {name} has no music on hold: callers wait in silence"));
         }
     }
     for script in site.scripts().map(Target::Script) {
-        if !reached.contains(&script.to_string()) {
-            found.push(format!("nothing routes to {}", place(&script)));
+        if !reachable.contains(&script.to_string()) {
+            lines.push(format!("nothing routes to {}", format_target(&script)));
         }
     }
     let steps: Vec<&FlowStep> = site.flows.values().flat_map(|flow| &flow.steps).collect();
@@ -481,86 +481,86 @@ fn unfinished(site: &Site) -> Vec<String> {
         }
         let numbers = site.numbers.values();
         let mut used = numbers.filter_map(|number| number.hours.as_ref());
-        let of_callbacks = site.queues.values().any(|queue| {
+        let in_callbacks = site.queues.values().any(|queue| {
             let callback = queue.treatment.callback.as_ref();
             callback.and_then(|callback| callback.hours.as_ref()) == Some(name)
         });
-        let of_limits = limit::all_limits(site).any(|limits| limits.hours.as_ref() == Some(name));
+        let in_limits = limit::all_limits(site).any(|limits| limits.hours.as_ref() == Some(name));
         let mut campaigns = site.records.campaigns.values();
-        let of_campaigns = campaigns.any(|one| one.all_hours().any(|hours| hours == name));
+        let in_campaigns = campaigns.any(|campaign| campaign.all_hours().any(|hours| hours == name));
         let mut cases = site.records.cases.values();
-        let of_cases = cases.any(|kind| kind.hours.as_ref() == Some(name));
-        let is_used = of_callbacks || of_limits || of_campaigns || of_cases;
+        let in_cases = cases.any(|kind| kind.hours.as_ref() == Some(name));
+        let is_used = in_callbacks || in_limits || in_campaigns || in_cases;
         if !is_used && !used.any(|(hours, _)| hours == name) {
-            found.push(format!("business hours {name} are unused"));
+            lines.push(format!("business hours {name} are unused"));
         }
     }
     // Emergency calls can use any trunk.
-    let goes_out = |name: &TrunkName| {
+    let is_outbound = |name: &TrunkName| {
         let mut trunks = site.routes.iter().flat_map(|route| &route.trunks);
-        !site.emergency.is_empty() || trunks.any(|choice| choice.what == *name)
+        !site.emergency.is_empty() || trunks.any(|choice| choice.value == *name)
     };
     for (name, trunk) in &site.trunks {
         if trunk.sources.is_empty() && trunk.registrar().is_none() {
-            found.push(format!("trunk {name} has no sources: it accepts no inbound calls"));
+            lines.push(format!("trunk {name} has no sources: it accepts no inbound calls"));
         }
         if trunk.destinations.is_empty() {
-            found.push(format!("trunk {name} has no destinations: it cannot place outbound calls"));
-        } else if trunk.caller_id == CallerId::default() && goes_out(name) {
-            found.push(format!(
+            lines.push(format!("trunk {name} has no destinations: it cannot place outbound calls"));
+        } else if trunk.caller_id == CallerId::default() && is_outbound(name) {
+            lines.push(format!(
                 "trunk {name} has no caller_id: called parties, including emergency services, see \
                  an extension number and cannot call back"
             ));
         }
     }
-    found
+    lines
 }
 
-fn unused_look_ups(site: &Site) -> Vec<String> {
+fn unused_lookups(site: &Site) -> Vec<String> {
     let steps = site.flows.values().flat_map(|flow| &flow.steps);
     let used = steps.filter_map(|step| match step {
-        FlowStep::LookUp(step) => Some(&step.look_up),
-        FlowStep::Ask(ask) => match &ask.digits {
-            DigitRule::Checked(check) => Some(&check.look_up.as_ref()?.look_up),
+        FlowStep::Lookup(step) => Some(&step.lookup),
+        FlowStep::Collect(collect) => match &collect.digits {
+            DigitRule::Checked(check) => Some(&check.lookup.as_ref()?.lookup),
             DigitRule::Any { .. } | DigitRule::Code(_) => None,
         },
         _ => None,
     });
-    let cards = site.crms.values().filter_map(|crm| crm.card.as_ref());
-    let secrets = site.workplace.secrets.values();
-    let secrets = secrets.filter_map(|spec| Some(&spec.check.look_up.as_ref()?.look_up));
+    let screen_pops = site.crms.values().filter_map(|crm| crm.customer_lookup.as_ref());
+    let secrets = site.desktop.secrets.values();
+    let secrets = secrets.filter_map(|spec| Some(&spec.check.lookup.as_ref()?.lookup));
     let actions = site.case_actions().filter_map(|action| match &action.effect {
         CaseEffect::Lookup(name) => Some(name),
         _ => None,
     });
-    let used: BTreeSet<&LookUpName> = used.chain(cards).chain(secrets).chain(actions).collect();
-    let unused = site.look_ups.keys().filter(|name| !used.contains(name));
+    let used: BTreeSet<&LookupName> = used.chain(screen_pops).chain(secrets).chain(actions).collect();
+    let unused = site.lookups.keys().filter(|name| !used.contains(name));
     let unused = unused.map(|name| format!("lookup {name} is unused"));
     unused.collect()
 }
 
 /// Warns about trunks that a single extension can saturate. Single-channel trunks are skipped, since no limit would
 /// help.
-fn filled_alone(site: &Site) -> Vec<String> {
-    let mut found = Vec::new();
+fn saturable_trunks(site: &Site) -> Vec<String> {
+    let mut lines = Vec::new();
     for (name, trunk) in &site.trunks {
         let channels = trunk.channels;
-        let mut ways = site.routes.iter().flat_map(|route| &route.trunks);
-        if channels < 2 || !ways.any(|choice| choice.what == *name) {
+        let mut routed_trunks = site.routes.iter().flat_map(|route| &route.trunks);
+        if channels < 2 || !routed_trunks.any(|choice| choice.value == *name) {
             continue;
         }
-        let may_fill = |spec: &ExtensionSpec| spec.calls_out.is_some_and(|most| most >= channels);
-        let extensions = site.extensions.iter().filter(|(_, spec)| may_fill(spec));
+        let can_saturate = |spec: &ExtensionSpec| spec.calls_out.is_some_and(|max| max >= channels);
+        let extensions = site.extensions.iter().filter(|(_, spec)| can_saturate(spec));
         let names = range::collapse(extensions.map(|(extension, _)| extension.as_str()));
         if !names.is_empty() {
             let names = names.join(", ");
-            found.push(format!(
+            lines.push(format!(
                 "trunk {name} has {channels} channels, and one extension can use them all \
                  ({names}): reduce calls_out"
             ));
         }
     }
-    found
+    lines
 }
 
 /// Targets that a number or another target routes to.
@@ -583,10 +583,10 @@ pub(super) fn reachable_targets(site: &Site) -> BTreeSet<String> {
         targets.extend(treatment.unstaffed.as_ref());
     }
     for script in site.scripts() {
-        let here = Target::Script(script.clone());
-        let ways = site.targets_from(&script).into_iter();
-        targets.extend(ways.filter_map(|way| match way {
-            IvrTarget::To(target) if *target != here => Some(target),
+        let current = Target::Script(script.clone());
+        let ivr_targets = site.targets_from(&script).into_iter();
+        targets.extend(ivr_targets.filter_map(|ivr_target| match ivr_target {
+            IvrTarget::To(target) if *target != current => Some(target),
             IvrTarget::To(_) | IvrTarget::Repeat | IvrTarget::Back | IvrTarget::HangUp => None,
         }));
     }

@@ -9,8 +9,8 @@ use strowger_platform::toml_reader::Located;
 use super::read::invalid_value;
 
 /// Expands `{id}` in `contact` and validates the resulting URI. `location` is the key's source location.
-pub(super) fn expand_contact(contact: &str, id: &str, place: Option<&String>) -> Result<String, OperatorError> {
-    let text = Located { value: contact.replace("{id}", id), place: place.cloned().unwrap_or_default() };
+pub(super) fn expand_contact(contact: &str, id: &str, location: Option<&String>) -> Result<String, OperatorError> {
+    let text = Located { value: contact.replace("{id}", id), location: location.cloned().unwrap_or_default() };
     check_uri(&text)?;
     Ok(text.value)
 }
@@ -21,21 +21,21 @@ fn check_uri(text: &Located<String>) -> Result<(), OperatorError> {
     let rest = rest.map(|rest| rest.split_once(';').map_or(rest, |(head, _)| head));
     let host = rest.and_then(|rest| match rest.rsplit_once('@') {
         Some((user, host)) => {
-            let plain = user.chars().all(|one| one.is_alphanumeric() || ".-_+*#".contains(one));
-            (plain && !user.is_empty()).then_some(host)
+            let is_valid_user = user.chars().all(|c| c.is_alphanumeric() || ".-_+*#".contains(c));
+            (is_valid_user && !user.is_empty()).then_some(host)
         }
         None => Some(rest),
     });
-    let fits = host.is_some_and(|host| {
+    let is_ip_address = host.is_some_and(|host| {
         SocketAddr::from_str(host).is_ok() || IpAddr::from_str(host.trim_matches(['[', ']'])).is_ok()
     });
     let is_tls = text.value.to_ascii_lowercase().contains("transport=tls");
     if is_tls || text.value.starts_with("sips:") {
         let next = "remove `contact` and register the device over TLS";
-        let wanted = "allowed for a static device, which cannot be authenticated over TLS";
-        return Err(invalid_value(text, wanted, next));
+        let expected = "allowed for a static device, which cannot be authenticated over TLS";
+        return Err(invalid_value(text, expected, next));
     }
-    if fits && text.value.len() <= 255 && !text.value.contains(char::is_whitespace) {
+    if is_ip_address && text.value.len() <= 255 && !text.value.contains(char::is_whitespace) {
         return Ok(());
     }
     let next = "use sip:NAME@ADDRESS:PORT, such as sip:{id}@192.0.2.60:5060";

@@ -67,16 +67,16 @@ pub(super) const DIALER: &[CampaignKey] = &[
 
 impl SiteReader<'_> {
     /// Checks the dialer keys against each other, and adds their defaults.
-    pub(super) fn complete_dialer(
+    pub(super) fn finalise_dialer(
         &mut self,
         spec: &mut CampaignSpec,
         part: &Part<'_, '_>,
     ) -> Result<(), OperatorError> {
         let invalid = |key: &str, what: &str, next: &str| {
-            let place = part.location_of(key);
-            Err(value_error(what.to_owned(), next.to_owned(), place))
+            let location = part.location_of(key);
+            Err(value_error(what.to_owned(), next.to_owned(), location))
         };
-        if spec.pace == DiallingMode::Predictive && spec.queue.is_none() {
+        if spec.dialling_mode == DiallingMode::Predictive && spec.queue.is_none() {
             return invalid(
                 "pace",
                 "a predictive campaign needs a queue",
@@ -95,13 +95,13 @@ impl SiteReader<'_> {
         spec.has_default_delays = part.key_location("pause_s").is_none();
         if part.key_location("local_hours").is_none() {
             // 16 CFR 310.4(c) applies in the callee's local time, regardless of the dialer mode.
-            spec.dialer.local_hours = !rings_agent_first(spec) || self.read.site.numbering.country == "1";
+            spec.dialer.local_hours = !rings_agent_first(spec) || self.parsed.site.numbering.country == "1";
         }
-        let zones = &mut self.read.site.records.callee_zones.0;
+        let zones = &mut self.parsed.site.records.callee_zones.0;
         if spec.dialer.local_hours && zones.is_empty() {
             for (name, prefixes) in callee_zones() {
-                let all = zones.entry(Zone::from_name(name).rule).or_default();
-                all.extend([prefixes, " "]);
+                let zone_prefixes = zones.entry(Zone::from_name(name).rule).or_default();
+                zone_prefixes.extend([prefixes, " "]);
             }
         }
         Ok(())
@@ -113,7 +113,7 @@ pub(super) fn warnings(site: &Site) -> Vec<String> {
     let default = DialerSpec::default();
     let mut lines = Vec::new();
     for (name, spec) in &site.records.campaigns {
-        let (dialer, is_predictive) = (&spec.dialer, spec.pace == DiallingMode::Predictive);
+        let (dialer, is_predictive) = (&spec.dialer, spec.dialling_mode == DiallingMode::Predictive);
         if is_predictive && dialer.abandon_message.is_none() {
             lines.push(format!("campaign {name} has no `abandon_message`: abandoned calls do not say who called"));
         }
@@ -125,15 +125,15 @@ pub(super) fn warnings(site: &Site) -> Vec<String> {
             ("abandon_message", !is_predictive && dialer.abandon_message.is_some()),
             ("abandon_max_percent", !is_predictive && dialer.abandon_max_percent != default.abandon_max_percent),
         ] {
-            let pace = spec.pace.as_str();
-            lines.extend(is_unused.then(|| format!("campaign {name}: `{key}` has no effect with pace = \"{pace}\"")));
+            let mode = spec.dialling_mode.as_str();
+            lines.extend(is_unused.then(|| format!("campaign {name}: `{key}` has no effect with pace = \"{mode}\"")));
         }
     }
     lines
 }
 
 fn rings_agent_first(spec: &CampaignSpec) -> bool {
-    matches!(spec.pace, DiallingMode::Preview | DiallingMode::Progressive)
+    matches!(spec.dialling_mode, DiallingMode::Preview | DiallingMode::Progressive)
 }
 
 /// IANA zones with their prefixes.
@@ -161,7 +161,7 @@ mod tests {
     }
 
     #[test]
-    fn hours_open_at_nine_in_the_callees_zone() {
+    fn calling_hours_follow_callee_time_zone() {
         let text = "[cluster]\nservice_addresses = [\"192.0.2.1\"]\n[tenant]\nname = \"t\"\ndomain = \"t.example\"\n\
             [[hours]]\nname = \"day\"\nmon = \"09:00-17:00\"\n\
             [[campaign]]\nname = \"c\"\nhours = \"day\"\nlocal_hours = true\n";

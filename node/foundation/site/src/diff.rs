@@ -42,11 +42,11 @@ pub fn difference(old: Option<&Site>, new: &Site) -> Difference {
         diff.singleton(&format!("tenant {}", new.tenant), &keys, |site| site);
         // Call barring changes implicitly if the old site was applied by a version without limits, or if the country is
         // newly set.
-        let closes = |site: &Site| {
+        let barring_state = |site: &Site| {
             let has_rules = !site.tariff.numbers.is_empty();
             (has_rules, site.numbering.country.is_empty())
         };
-        if closes(before) != closes(new) && !new.routes.is_empty() {
+        if barring_state(before) != barring_state(new) && !new.routes.is_empty() {
             diff.lines.push(format!("~ now {}", limit::describe_allowed(new)));
         }
     }
@@ -55,7 +55,7 @@ pub fn difference(old: Option<&Site>, new: &Site) -> Difference {
     diff.list("public address", &[public::PUBLIC], |site| site.public.as_slice(), |spec| spec.address.to_string());
     diff.section("network", &[network::NETWORK], |site| &site.networks);
     let extensions = diff.section("extension", tables::EXTENSION, |site| &site.extensions);
-    join_extensions(&mut diff.lines);
+    merge_extension_lines(&mut diff.lines);
     diff.section("number", &[read::NUMBER], |site| &site.numbers);
     diff.section("fax line", &[fax::FAX], |site| &site.faxes);
     diff.section("bot", stream::BOT, |site| &site.bots);
@@ -79,20 +79,20 @@ pub fn difference(old: Option<&Site>, new: &Site) -> Difference {
     diff.section("ring group", &[ring_group::RING_GROUP], |site| &site.ring_groups);
     diff.section("menu", &[script::MENU], |site| &site.menus);
     diff.section("flow", &[script::FLOW], |site| &site.flows);
-    diff.section("lookup", &[look_up::LOOK_UP], |site| &site.look_ups);
-    diff.map("prompt language", &before.own_words, &new.own_words, |own| {
-        let hash = language::content_hash(own);
+    diff.section("lookup", &[look_up::LOOKUP], |site| &site.lookups);
+    diff.map("prompt language", &before.prompt_sets, &new.prompt_sets, |prompts| {
+        let hash = language::content_hash(prompts);
         vec![("content", words::audio_hash(Some(&hash)))]
     });
-    of_workplaces(&mut diff);
-    of_customers(&mut diff);
+    diff_desktop(&mut diff);
+    diff_crm(&mut diff);
     diff.map("client", &before.clients, &new.clients, client_fields);
     diff.section("saved report", &[saved_report::SAVED_REPORT], |site| &site.saved_reports);
     diff.section("report", &[report::REPORT], |site| &site.reports);
     diff.list("public name", &[web::WEB], |site| site.web.as_slice(), |spec| spec.name.clone());
     diff.section("TURN server", &[web::TURN], |site| &site.turn);
     diff.section("credential", &[credential::CREDENTIAL], |site| &site.credentials);
-    accounts(&mut diff);
+    diff_accounts(&mut diff);
     diff.section("webhook", &[webhook::WEBHOOK], |site| &site.webhooks);
     diff.section("mailbox", &[mailbox::MAILBOX], |site| &site.mailboxes.all);
     let agents = diff.section("agent", &[centre::AGENT], |site| &site.agents);
@@ -101,15 +101,15 @@ pub fn difference(old: Option<&Site>, new: &Site) -> Difference {
     diff.singleton("codes", &[codes::CODES], |site| &site.codes);
     diff.singleton("privacy", &[privacy::PRIVACY], |site| &site.privacy);
     diff.section("contact", &[contact::CONTACT], |site| &site.provisioning.contacts);
-    let (was, is) = (&before.provisioning.models, &new.provisioning.models);
-    diff.map("phone model", was, is, |own| {
-        vec![("like", own.like.clone()), ("template", words::audio_hash(Some(&own.template)))]
+    let (old_models, new_models) = (&before.provisioning.models, &new.provisioning.models);
+    diff.map("phone model", old_models, new_models, |model| {
+        vec![("like", model.like.clone()), ("template", words::audio_hash(Some(&model.template)))]
     });
-    if order_of_agents(before, new) != order_of_agents(new, before) {
+    if common_agent_order(before, new) != common_agent_order(new, before) {
         diff.lines.push("~ agents: reordered".to_owned());
     }
-    of_lists(&mut diff);
-    Difference { lines: shortened(diff.lines), extensions, agents, queues }
+    diff_lists(&mut diff);
+    Difference { lines: truncate_lines(diff.lines), extensions, agents, queues }
 }
 
 fn client_fields(spec: &ClientSpec) -> Fields {
@@ -126,7 +126,7 @@ fn client_fields(spec: &ClientSpec) -> Fields {
 }
 
 /// Diffs the sections that are stored as lists, matching entries by reason or prefix.
-fn of_lists(diff: &mut Diff<'_>) {
+fn diff_lists(diff: &mut Diff<'_>) {
     let (before, new) = (diff.before, diff.new);
     diff.list("pause", &[centre::PAUSE], |site| &site.pauses, |pause| pause.reason.clone());
     diff.list("route", &[route::ROUTE], |site| &site.routes, route::title);
@@ -136,45 +136,45 @@ fn of_lists(diff: &mut Diff<'_>) {
     }
     let [old_costs, new_costs] = [before, new].map(super::carrier_cost::prices_by_label);
     diff.map("cost", &old_costs, &new_costs, |price| vec![("amount", limit::format_amount(*price))]);
-    diff.list("rate", &[limit::RATE], |site| &site.tariff.rates, numbers_of);
+    diff.list("rate", &[limit::RATE], |site| &site.tariff.rates, rate_label);
 }
 
 /// Labels a rate by its prefix. The rate without a prefix is the default.
-fn numbers_of(rate: &RateSpec) -> String {
+fn rate_label(rate: &RateSpec) -> String {
     if rate.prefix.is_empty() {
         return "(default)".to_owned();
     }
     rate.prefix.clone()
 }
 
-fn of_workplaces(diff: &mut Diff<'_>) {
-    let (own, others) = (&diff.before.workplace, &diff.new.workplace);
-    diff.set("outcome", |site| &site.workplace.outcomes);
-    diff.map("case type for outcome", &own.cases, &others.cases, |kind| vec![("kind", kind.to_string())]);
-    diff.section("script", &[workplace::GUIDE], |site| &site.workplace.guides);
-    diff.section("secret", &[secret::SECRET], |site| &site.workplace.secrets);
-    diff.map("city", &own.cities, &others.cities, |city| vec![("name", city.clone())]);
-    diff.lines.extend(usual_questions(own, others));
+fn diff_desktop(diff: &mut Diff<'_>) {
+    let (old, new) = (&diff.before.desktop, &diff.new.desktop);
+    diff.set("outcome", |site| &site.desktop.outcomes);
+    diff.map("case type for outcome", &old.cases, &new.cases, |kind| vec![("kind", kind.to_string())]);
+    diff.section("script", &[workplace::AGENT_SCRIPT], |site| &site.desktop.agent_scripts);
+    diff.section("secret", &[secret::SECURE_DTMF], |site| &site.desktop.secrets);
+    diff.map("city", &old.cities, &new.cities, |city| vec![("name", city.clone())]);
+    diff.lines.extend(diff_faq(old, new));
 }
 
 /// Diffs the CRM sections: schema, segmentation, campaigns and data sources.
-fn of_customers(diff: &mut Diff<'_>) {
+fn diff_crm(diff: &mut Diff<'_>) {
     let (before, new) = (diff.before, diff.new);
-    let (own, others) = (standing::tiers(before), standing::tiers(new));
-    diff.map("tier", &own, &others, |tier| fields(&[standing::TIER], tier));
+    let (old_tiers, new_tiers) = (standing::tiers(before), standing::tiers(new));
+    diff.map("tier", &old_tiers, &new_tiers, |tier| fields(&[standing::TIER], tier));
     diff.list("field", &[kinds::FIELD], |site| &site.records.customer_fields, |field| field.name.clone());
     diff.section("record type", &[kinds::KIND], |site| &site.records.kinds);
     diff.section("case type", &[cases::CASE], |site| &site.records.cases);
     diff.section("station", &[station::STATION], |site| &site.records.stations);
-    diff.list("value", &[standing::VALUE], |site| &site.standing.values, |value| value.name.clone());
+    diff.list("value", &[standing::VALUE], |site| &site.segmentation.values, |value| value.name.clone());
     let name = |segment: &SegmentSpec| segment.name.clone();
-    diff.list("segment", &[standing::SEGMENT], |site| &site.standing.segments, name);
+    diff.list("segment", &[standing::SEGMENT], |site| &site.segmentation.segments, name);
     // Order matters: a customer's first segment determines the tier and offer.
-    if is_reordered(&before.standing.segments, &new.standing.segments, name) {
+    if is_reordered(&before.segmentation.segments, &new.segmentation.segments, name) {
         diff.lines.push("~ segments: reordered".to_owned());
     }
     diff.section("campaign", tables::CAMPAIGN, |site| &site.records.campaigns);
-    diff.section("copy", &[copy::COPY], |site| &site.copies);
+    diff.section("copy", &[copy::CRM_SYNC], |site| &site.syncs);
     diff.section("crm", &[own_crm::CRM], |site| &site.crms);
 }
 
@@ -191,43 +191,43 @@ fn is_reordered<V>(old: &[V], new: &[V], name: fn(&V) -> String) -> bool {
 pub fn phone_changes<'p>(phones: impl Iterator<Item = &'p PhoneSpec>, new: &Site) -> Vec<String> {
     let line = |phone: &PhoneSpec| {
         let extensions = phone.extensions.iter();
-        let left = extensions.filter(|one| new.extensions.contains_key(one));
-        let left: Vec<&Extension> = left.collect();
+        let remaining = extensions.filter(|extension| new.extensions.contains_key(extension));
+        let remaining: Vec<&Extension> = remaining.collect();
         let (mac, before) = (phone.mac, words::list(&phone.extensions));
-        match left.len() {
+        match remaining.len() {
             0 => Some(format!("- phone {mac}")),
             count if count == phone.extensions.len() => None,
-            _ => Some(format!("~ phone {mac}: extensions {before} → {}", words::list(left))),
+            _ => Some(format!("~ phone {mac}: extensions {before} → {}", words::list(remaining))),
         }
     };
     let phones = phones.filter(|phone| phone.tenant == new.tenant);
-    shortened(phones.filter_map(line).collect())
+    truncate_lines(phones.filter_map(line).collect())
 }
 
 /// Extra diff lines for existing trunks, integrations and extensions whose secret changes. `has_changed` takes the name
 /// under which a secret is stored. The secrets themselves are never shown.
-pub fn password_changes(old: &Site, new: &ParsedSite, is_other: impl Fn(&Extension) -> bool) -> Vec<String> {
+pub fn password_changes(old: &Site, new: &ParsedSite, has_changed: impl Fn(&Extension) -> bool) -> Vec<String> {
     let trunks = new.accounts.keys();
     let trunks = trunks.filter(|name| old.trunks.contains_key(*name));
-    let trunks = trunks.filter(|name| is_other(&account_secret(name)));
+    let trunks = trunks.filter(|name| has_changed(&account_secret(name)));
     let mut lines: Vec<String> = trunks.map(|name| format!("~ password of trunk {name} changed")).collect();
-    let look_ups = new.look_ups.keys();
+    let lookups = new.lookups.keys();
     // A host change re-seals the secret even if it is unchanged.
-    let look_ups = look_ups.filter(|name| old.host_of(name) == new.site.host_of(name));
-    let look_ups = look_ups.filter(|name| is_other(&lookup_secret(name)));
-    lines.extend(look_ups.map(|name| {
+    let lookups = lookups.filter(|name| old.host_of(name) == new.site.host_of(name));
+    let lookups = lookups.filter(|name| has_changed(&lookup_secret(name)));
+    lines.extend(lookups.map(|name| {
         // The secret names of CRM syncs and external CRMs already include their kind.
-        let kind = if new.site.look_ups.contains_key(name) { "lookup " } else { "" };
+        let kind = if new.site.lookups.contains_key(name) { "lookup " } else { "" };
         format!("~ secret of {kind}{name} changed")
     }));
     let webhooks = new.webhooks.keys();
     let url = |site: &Site, name: &WebhookName| Some(site.webhooks.get(name)?.url.clone());
     let webhooks = webhooks.filter(|name| url(old, name) == url(&new.site, name));
-    let webhooks = webhooks.filter(|name| is_other(&webhook_secret(name)));
+    let webhooks = webhooks.filter(|name| has_changed(&webhook_secret(name)));
     lines.extend(webhooks.map(|name| format!("~ secret of webhook {name} changed")));
     let extensions = new.passwords.keys();
-    let extensions = extensions.filter(|one| old.extensions.contains_key(*one));
-    let extensions = extensions.filter(|one| is_other(one));
+    let extensions = extensions.filter(|extension| old.extensions.contains_key(*extension));
+    let extensions = extensions.filter(|extension| has_changed(extension));
     let extensions = range::collapse(extensions.map(Extension::as_str)).join(", ");
     if !extensions.is_empty() {
         lines.push(format!("~ passwords of extensions {extensions} changed"));
@@ -235,11 +235,11 @@ pub fn password_changes(old: &Site, new: &ParsedSite, is_other: impl Fn(&Extensi
     lines
 }
 
-fn shortened(mut lines: Vec<String>) -> Vec<String> {
+fn truncate_lines(mut lines: Vec<String>) -> Vec<String> {
     if lines.len() > LINES_MAX {
-        let more = lines.len() - LINES_MAX;
+        let omitted = lines.len() - LINES_MAX;
         lines.truncate(LINES_MAX);
-        lines.push(format!("… and {more} more"));
+        lines.push(format!("… and {omitted} more"));
     }
     lines
 }
@@ -249,27 +249,27 @@ type Fields = Vec<(&'static str, String)>;
 /// The displayable keys of a section, with their formatted values.
 fn fields<S: Clone>(keys: &[&[SiteKey<S>]], spec: &S) -> Fields {
     let all = keys.iter().copied().flatten();
-    let mut copy = None;
-    all.filter_map(|key| Some((key.name, key.format_with(spec, &mut copy)?))).collect()
+    let mut scratch = None;
+    all.filter_map(|key| Some((key.name, key.format_with(spec, &mut scratch)?))).collect()
 }
 
 /// The agents that `site` shares with `other`, in file order.
-fn order_of_agents<'s>(site: &'s Site, other: &Site) -> Vec<&'s AgentId> {
+fn common_agent_order<'s>(site: &'s Site, other: &Site) -> Vec<&'s AgentId> {
     let agents = site.agents.iter();
     let mut common: Vec<_> =
-        agents.filter(|(id, _)| other.agents.contains_key(*id)).map(|(id, spec)| (spec.place, id)).collect();
+        agents.filter(|(id, _)| other.agents.contains_key(*id)).map(|(id, spec)| (spec.position, id)).collect();
     common.sort_unstable();
     common.into_iter().map(|(_, id)| id).collect()
 }
 
 /// Summarises FAQ changes in one line, since there can be thousands of entries in a separate file.
-fn usual_questions(old: &DesktopSpec, new: &DesktopSpec) -> Option<String> {
+fn diff_faq(old: &DesktopSpec, new: &DesktopSpec) -> Option<String> {
     let count = |spec: &DesktopSpec| {
-        let file = spec.questions.map(|file| file.count);
-        let own = u64::try_from(spec.faq.len()).unwrap_or(u64::MAX);
-        file.unwrap_or(own)
+        let file = spec.faq_file.map(|file| file.count);
+        let inline = u64::try_from(spec.faq.len()).unwrap_or(u64::MAX);
+        file.unwrap_or(inline)
     };
-    let is_same = old.questions == new.questions && old.faq == new.faq;
+    let is_same = old.faq_file == new.faq_file && old.faq == new.faq;
     match (count(old), count(new)) {
         _ if is_same => None,
         (0, new) => Some(format!("+ {new} FAQ entries")),
@@ -278,7 +278,7 @@ fn usual_questions(old: &DesktopSpec, new: &DesktopSpec) -> Option<String> {
     }
 }
 
-fn accounts(diff: &mut Diff<'_>) {
+fn diff_accounts(diff: &mut Diff<'_>) {
     for medium in strowger_model::conversation::Medium::ALL {
         let [old, new] = [diff.before, diff.new].map(|site| {
             let accounts = site.accounts.iter().filter(|(id, _)| id.medium() == medium);
@@ -300,84 +300,84 @@ impl Diff<'_> {
     /// Compares a `[section]`.
     fn singleton<V: Clone>(&mut self, name: &str, keys: &[&[SiteKey<V>]], spec: fn(&Site) -> &V) {
         let [old, new] = [self.before, self.new].map(|site| fields(keys, spec(site)));
-        change(&mut self.lines, name, &old, &new);
+        push_change(&mut self.lines, name, &old, &new);
     }
 
     /// Compares a `[[section]]` that is stored by name. Returns the names that were removed or changed.
     fn section<K: Ord + Clone + Display, V: Clone + PartialEq>(
         &mut self,
-        word: &str,
+        label: &str,
         keys: &[&[SiteKey<V>]],
         objects: fn(&Site) -> &BTreeMap<K, V>,
     ) -> BTreeSet<K> {
         let (old, new) = (objects(self.before), objects(self.new));
-        self.map(word, old, new, |spec| fields(keys, spec))
+        self.map(label, old, new, |spec| fields(keys, spec))
     }
 
     /// Compares a `[[section]]` that is stored as a list, matching its entries by `name`.
     fn list<V: Clone + PartialEq>(
         &mut self,
-        word: &str,
+        label: &str,
         keys: &[&[SiteKey<V>]],
         entries: fn(&Site) -> &[V],
         name: fn(&V) -> String,
     ) {
         let [old, new] = [self.before, self.new]
             .map(|site| BTreeMap::from_iter(entries(site).iter().map(|spec| (name(spec), spec))));
-        self.map(word, &old, &new, |spec| fields(keys, *spec));
+        self.map(label, &old, &new, |spec| fields(keys, *spec));
     }
 
-    fn set<T: PartialEq + Display>(&mut self, word: &str, items: fn(&Site) -> &Vec<T>) {
+    fn set<T: PartialEq + Display>(&mut self, label: &str, items: fn(&Site) -> &Vec<T>) {
         let (old, new) = (items(self.before), items(self.new));
-        let gone = old.iter().filter(|item| !new.contains(item));
-        self.lines.extend(gone.map(|item| format!("- {word} {item}")));
+        let removed = old.iter().filter(|item| !new.contains(item));
+        self.lines.extend(removed.map(|item| format!("- {label} {item}")));
         let added = new.iter().filter(|item| !old.contains(item));
-        self.lines.extend(added.map(|item| format!("+ {word} {item}")));
+        self.lines.extend(added.map(|item| format!("+ {label} {item}")));
     }
 
     /// Adds the lines for two maps. Returns the keys that were removed or changed.
     fn map<K: Ord + Clone + Display, V: PartialEq>(
         &mut self,
-        word: &str,
+        label: &str,
         old: &BTreeMap<K, V>,
         new: &BTreeMap<K, V>,
         fields: impl Fn(&V) -> Fields,
     ) -> BTreeSet<K> {
         let mut touched = BTreeSet::new();
-        for (key, was) in old {
+        for (key, old_value) in old {
             match new.get(key) {
-                None => self.lines.push(format!("- {word} {key}")),
-                Some(is) if is != was && fields(is) != fields(was) => {
-                    change(&mut self.lines, &format!("{word} {key}"), &fields(was), &fields(is));
+                None => self.lines.push(format!("- {label} {key}")),
+                Some(new_value) if new_value != old_value && fields(new_value) != fields(old_value) => {
+                    push_change(&mut self.lines, &format!("{label} {key}"), &fields(old_value), &fields(new_value));
                 }
                 Some(_) => continue,
             }
             touched.insert(key.clone());
         }
         let added = new.keys().filter(|key| !old.contains_key(key));
-        self.lines.extend(added.map(|key| format!("+ {word} {key}")));
+        self.lines.extend(added.map(|key| format!("+ {label} {key}")));
         touched
     }
 }
 
 /// Merges consecutive lines that report the same change for several extensions.
-fn join_extensions(lines: &mut Vec<String>) {
+fn merge_extension_lines(lines: &mut Vec<String>) {
     // Each change with its extensions; an entry without extensions is a verbatim line.
-    let mut joined: Vec<(String, Vec<String>)> = Vec::new();
+    let mut merged: Vec<(String, Vec<String>)> = Vec::new();
     for line in lines.drain(..) {
         let change = line.strip_prefix("~ extension ");
         let Some((name, change)) = change.and_then(|change| change.split_once(": ")) else {
-            joined.push((line, Vec::new()));
+            merged.push((line, Vec::new()));
             continue;
         };
-        match joined.last_mut() {
+        match merged.last_mut() {
             Some((last, names)) if !names.is_empty() && last.as_str() == change => {
                 names.push(name.to_owned());
             }
-            _ => joined.push((change.to_owned(), vec![name.to_owned()])),
+            _ => merged.push((change.to_owned(), vec![name.to_owned()])),
         }
     }
-    lines.extend(joined.into_iter().map(|(text, names)| match names.as_slice() {
+    lines.extend(merged.into_iter().map(|(text, names)| match names.as_slice() {
         [] => text,
         [name] => format!("~ extension {name}: {text}"),
         names => {
@@ -387,12 +387,12 @@ fn join_extensions(lines: &mut Vec<String>) {
     }));
 }
 
-fn change(lines: &mut Vec<String>, name: &str, old: &Fields, new: &Fields) {
+fn push_change(lines: &mut Vec<String>, name: &str, old: &Fields, new: &Fields) {
     let changes: Vec<String> = old
         .iter()
         .zip(new)
-        .filter(|(was, is)| was.1 != is.1)
-        .map(|((field, was), (_, is))| format!("{field} {was} → {is}"))
+        .filter(|(before, after)| before.1 != after.1)
+        .map(|((field, before), (_, after))| format!("{field} {before} → {after}"))
         .collect();
     if !changes.is_empty() {
         lines.push(format!("~ {name}: {}", changes.join(", ")));
@@ -404,14 +404,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn change_of_many_extensions_is_one_line() {
-        let site = |more: &str| {
+    fn identical_extension_changes_merge_into_one_line() {
+        let site = |extra: &str| {
             let text = format!(
                 "[cluster]\nservice_addresses = [\"192.0.2.10\"]\n[tenant]\nname = \"t\"\n\
-                 domain = \"t.invalid\"\ncountry = \"DE\"\n[[extension]]\nrange = \"1001-1020\"\n{more}"
+                 domain = \"t.invalid\"\ncountry = \"DE\"\n[[extension]]\nrange = \"1001-1020\"\n{extra}"
             );
-            let read = super::super::read("site.toml", &text, &BTreeMap::new());
-            read.expect("valid").site
+            let parsed = super::super::read("site.toml", &text, &BTreeMap::new());
+            parsed.expect("valid").site
         };
         let (old, new) = (site(""), site("countries = [\"AT\"]\n"));
         let lines = difference(Some(&old), &new).lines;
@@ -419,7 +419,7 @@ mod tests {
     }
 
     #[test]
-    fn changed_passwords_are_named_and_not_shown() {
+    fn password_changes_are_reported_without_values() {
         let text = r#"[cluster]
 service_addresses = ["192.0.2.10"]
 [tenant]

@@ -17,7 +17,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use serde_json::Value;
-use strowger_api::{EditOp, SITE_SPOKEN, SiteEdit, is_sentence};
+use strowger_api::{EditOp, SITE_TTS_PREFIX, SiteEdit, is_sentence};
 use strowger_model::site::Site;
 use strowger_platform::fault::{OperatorError, code};
 use toml_edit::{DocumentMut, Table};
@@ -96,7 +96,7 @@ impl Draft {
         }
         if edit.op == EditOp::Create && section.name == "agent" {
             let agent = document::values(self.table(section, index)?);
-            self.create_station(&agent)?;
+            self.ensure_agent_extension(&agent)?;
         }
         Ok(())
     }
@@ -111,7 +111,7 @@ impl Draft {
         if section.allows_unnamed() {
             let names = identity::unique_names(section, &entries);
             for values in &mut entries {
-                values.retain(|key, _| !section.is_fixed(key));
+                values.retain(|key, _| !section.is_identity_key(key));
             }
             return Ok(names.into_iter().zip(entries).collect());
         }
@@ -119,7 +119,7 @@ impl Draft {
         entries.sort_by_key(|values| !values.contains_key("range"));
         for mut values in entries {
             let names = identity::names(section, &values);
-            values.retain(|key, _| !section.is_fixed(key));
+            values.retain(|key, _| !section.is_identity_key(key));
             objects.extend(names.into_iter().map(|name| (name, values.clone())));
         }
         Ok(objects)
@@ -141,7 +141,7 @@ impl Draft {
     }
 
     /// Creates a new agent's extension unless it exists.
-    fn create_station(&mut self, agent: &Values) -> Result<(), OperatorError> {
+    fn ensure_agent_extension(&mut self, agent: &Values) -> Result<(), OperatorError> {
         let section = schema::section("extension")?;
         if let Some(number) = string(agent, "extension")
             && !self.objects(section)?.contains_key(number)
@@ -191,17 +191,17 @@ impl Draft {
         }
         let entries = document::entries(&self.document, section.name);
         if section.allows_unnamed() {
-            let index = identity::unique_names(section, &entries).iter().position(|one| one == name);
+            let index = identity::unique_names(section, &entries).iter().position(|candidate| candidate == name);
             return index.ok_or_else(|| not_found(section.name, name));
         }
-        let is_own =
+        let is_dedicated =
             |values: &Values| string(values, "range") == Some(name) || identity::names(section, values) == [name];
-        if let Some(index) = entries.iter().position(is_own) {
+        if let Some(index) = entries.iter().position(is_dedicated) {
             return Ok(index);
         }
         for (index, values) in entries.iter().enumerate() {
             let names = identity::names(section, values);
-            if let Some(member) = names.iter().position(|one| one == name) {
+            if let Some(member) = names.iter().position(|candidate| candidate == name) {
                 let tables = document::tables(&mut self.document, section.name)?;
                 return Ok(identity::split(section, tables, index, &names, member));
             }
@@ -227,14 +227,14 @@ impl Draft {
         match (key.kind.as_str(), uploads.get(text)) {
             ("audio", Some(bytes)) => {
                 let name = text.rsplit(['/', '\\']).next().unwrap_or_default().chars();
-                let name: String = name.filter(|one| one.is_alphanumeric() || ".-_".contains(*one)).take(60).collect();
+                let name: String = name.filter(|c| c.is_alphanumeric() || ".-_".contains(*c)).take(60).collect();
                 let path = format!("audio/{:.16}-{name}", blake3::hash(bytes).to_hex().as_str());
                 self.files.insert(path.clone(), bytes.clone());
                 self.audio.insert(path.clone());
                 return path.into();
             }
-            ("audio", None) if is_text && !text.starts_with(SITE_SPOKEN) => {
-                return format!("{SITE_SPOKEN} {text}").into();
+            ("audio", None) if is_text && !text.starts_with(SITE_TTS_PREFIX) => {
+                return format!("{SITE_TTS_PREFIX} {text}").into();
             }
             ("file", Some(bytes)) => {
                 self.files.insert(text.to_owned(), bytes.clone());
@@ -268,7 +268,7 @@ fn merge(
             match (edit.op == EditOp::AddItems, list.contains(&item)) {
                 (true, true) => {}
                 (true, false) => list.push(item),
-                (false, true) => list.retain(|one| *one != item),
+                (false, true) => list.retain(|value| *value != item),
                 (false, false) => {
                     let what = format!("{item} is not among the {} of {} {}", key.name, edit.section, edit.name);
                     return Err(OperatorError::new(code::NOT_FOUND, what, "check the name"));

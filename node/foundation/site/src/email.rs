@@ -17,7 +17,7 @@ const SIGNATURE_BYTES: usize = 4 << 10;
 
 pub(super) const EMAIL: &[AccountKey] = &[
     AccountKey::bound("address", "\"support@example.com\"", "sender address of outbound mail", |spec| {
-        bind::parsed(&mut spec.email.address, address)
+        bind::parsed(&mut spec.email.address, parse_address)
     })
     .since(2)
     .required(),
@@ -29,7 +29,7 @@ pub(super) const EMAIL: &[AccountKey] = &[
         "aliases",
         "[\"help@example.com\"]",
         "additional addresses of this mailbox, which are excluded from reply-all",
-        |spec| bind::list(&mut spec.email.aliases, |_, text| address(text)),
+        |spec| bind::list(&mut spec.email.aliases, |_, text| parse_address(text)),
     )
     .since(3),
     AccountKey::flag(
@@ -43,7 +43,7 @@ pub(super) const EMAIL: &[AccountKey] = &[
         "signature",
         "\"{agent}, Example Support\"",
         "text below agents' messages, up to 4 KiB; `{agent}` is the agent's name",
-        |spec| bind::parsed(&mut spec.email.signature, signature),
+        |spec| bind::parsed(&mut spec.email.signature, parse_signature),
     )
     .since(3)
     .display_with(|spec| words::optional(spec.email.signature.as_ref().map(|text| text.replace('\n', " / ")).as_ref())),
@@ -51,14 +51,14 @@ pub(super) const EMAIL: &[AccountKey] = &[
         "imap",
         "\"imaps://mail.example\"",
         "`imaps://HOST`, or `imap://HOST?tls=required` for STARTTLS; omit it to send only",
-        |spec| bind::parsed(&mut spec.email.imap, imap),
+        |spec| bind::parsed(&mut spec.email.imap, parse_imap_url),
     )
     .since(2),
     AccountKey::bound(
         "smtp",
         "\"smtps://mail.example\"",
         "`smtps://HOST`, or `smtp://HOST?tls=required` for STARTTLS",
-        |spec| bind::parsed(&mut spec.email.smtp, smtp),
+        |spec| bind::parsed(&mut spec.email.smtp, parse_smtp_url),
     )
     .since(2)
     .required(),
@@ -91,7 +91,7 @@ pub(super) const EMAIL: &[AccountKey] = &[
         "unsubscribe_url",
         "\"https://pbx.example\"",
         "public base URL of the one-click unsubscribe links in campaigns; defaults to the `[web]` name",
-        |spec| bind::parsed(&mut spec.email.unsubscribe_url, |text| unsubscribe_url(&text)),
+        |spec| bind::parsed(&mut spec.email.unsubscribe_url, |text| parse_unsubscribe_url(&text)),
     )
     .since(3),
     AccountKey::bound("folder", "\"INBOX\"", "IMAP folder to import from; by default, the inbox", |spec| {
@@ -106,7 +106,7 @@ pub(super) const EMAIL: &[AccountKey] = &[
         "auto_reply",
         "\"Thank you. We will reply within one day.\"",
         "acknowledgement of a new conversation; at most one per sender and day",
-        |spec| bind::parsed(&mut spec.email.auto_reply, auto_reply),
+        |spec| bind::parsed(&mut spec.email.auto_reply, parse_auto_reply),
     )
     .since(2)
     .requires("imap"),
@@ -114,19 +114,19 @@ pub(super) const EMAIL: &[AccountKey] = &[
         "ca_file",
         "\"company-ca.pem\"",
         "CA certificates (PEM) that replace the default trust store",
-        |spec| bind::ca_file(&mut spec.email.authorities),
+        |spec| bind::ca_file(&mut spec.email.ca_certs),
     )
     .since(2),
 ];
 
-fn address(text: Located<String>) -> Result<String, OperatorError> {
+fn parse_address(text: Located<String>) -> Result<String, OperatorError> {
     if is_address(&text.value) {
         return Ok(text.value);
     }
     Err(invalid_value(&text, "an e-mail address", "use a bare address such as support@example.com"))
 }
 
-fn imap(text: Located<String>) -> Result<String, OperatorError> {
+fn parse_imap_url(text: Located<String>) -> Result<String, OperatorError> {
     let next = "use imaps://HOST or imap://HOST?tls=required";
     match Endpoint::imap(&text.value) {
         Some(server) if server.is_confidential() => Ok(text.value),
@@ -135,14 +135,14 @@ fn imap(text: Located<String>) -> Result<String, OperatorError> {
     }
 }
 
-fn smtp(text: Located<String>) -> Result<String, OperatorError> {
+fn parse_smtp_url(text: Located<String>) -> Result<String, OperatorError> {
     if is_server_url(&text.value) {
         return Ok(text.value);
     }
     Err(invalid_value(&text, "an SMTP URL", "use smtps://HOST or smtp://HOST?tls=required"))
 }
 
-fn unsubscribe_url(text: &Located<String>) -> Result<String, OperatorError> {
+fn parse_unsubscribe_url(text: &Located<String>) -> Result<String, OperatorError> {
     let url = text.value.trim_end_matches('/');
     let is_base = url.starts_with("https://") && url.is_ascii() && !url.contains('?');
     if is_base && check_url(text).is_ok() {
@@ -151,7 +151,7 @@ fn unsubscribe_url(text: &Located<String>) -> Result<String, OperatorError> {
     Err(invalid_value(text, "an HTTPS base URL", "use a URL such as https://pbx.example, without a query"))
 }
 
-fn signature(text: Located<String>) -> Result<String, OperatorError> {
+fn parse_signature(text: Located<String>) -> Result<String, OperatorError> {
     let signature = text.value.trim();
     let (what, next) = if signature.is_empty() || signature.len() > SIGNATURE_BYTES {
         ("`signature` is empty or exceeds 4 KiB", "use a few lines, or remove the key")
@@ -160,15 +160,15 @@ fn signature(text: Located<String>) -> Result<String, OperatorError> {
     } else {
         return Ok(signature.to_owned());
     };
-    Err(value_error(what.to_owned(), next, text.place))
+    Err(value_error(what.to_owned(), next, text.location))
 }
 
-fn auto_reply(text: Located<String>) -> Result<String, OperatorError> {
+fn parse_auto_reply(text: Located<String>) -> Result<String, OperatorError> {
     let content = MessageContent::text(text.value);
     let checked = if content.is_empty() { Err("it is empty".to_owned()) } else { content.check() };
-    checked.map(|()| content.text).map_err(|why| {
-        let what = format!("invalid `auto_reply`: {why}");
-        value_error(what, "use a short text, or remove the key", text.place)
+    checked.map(|()| content.text).map_err(|reason| {
+        let what = format!("invalid `auto_reply`: {reason}");
+        value_error(what, "use a short text, or remove the key", text.location)
     })
 }
 
@@ -179,7 +179,7 @@ fn is_same_folder(a: &EmailSpec, b: &EmailSpec) -> bool {
 impl SiteReader<'_> {
     pub(super) fn email_account(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let (id, mut spec) = self.account(Medium::Email, EMAIL, &mut part)?;
-        let mut others = self.read.site.accounts.iter();
+        let mut others = self.parsed.site.accounts.iter();
         if let Some((other, _)) = others.find(|(_, other)| is_same_folder(&spec.email, &other.email)) {
             let what = format!("{other} already imports this folder");
             return Err(value_error(what, "use another `folder`, or omit `imap`", part.location()));
@@ -192,13 +192,13 @@ impl SiteReader<'_> {
             spec.email.has_smtp_password = true;
             self.store_secret(id.smtp_secret(), &path)?;
         }
-        self.read.site.accounts.insert(id, spec);
+        self.parsed.site.accounts.insert(id, spec);
         Ok(())
     }
 
     /// Checks each mailbox against `[[credential]]`, which is read later.
     pub(super) fn check_email_logins(&self) -> Result<(), OperatorError> {
-        let site = &self.read.site;
+        let site = &self.parsed.site;
         for (id, spec) in site.accounts.iter().filter(|(id, _)| id.medium() == Medium::Email) {
             let is_oauth = site.credential_of(id.as_str()).map(|(_, credential)| credential.token_url.is_some());
             let email = &spec.email;
@@ -207,7 +207,7 @@ impl SiteReader<'_> {
                 (true, Some(_)) => ("has both a password and a credential", "remove one of them"),
                 (false, Some(false)) => ("has a credential without `token_url`", "use OAuth 2, or `password_file`"),
                 // Its credential may have failed validation; avoid a follow-on error.
-                (false, None) if !self.noted.is_empty() => continue,
+                (false, None) if !self.errors.is_empty() => continue,
                 (false, None) if needs_login => {
                     ("has no login", "add `password_file`, or list it in `applies_to` of a [[credential]]")
                 }

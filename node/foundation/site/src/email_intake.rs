@@ -47,8 +47,8 @@ pub(super) const RULES: AccountKey = AccountKey::custom(
     "rules",
     "[{subject = [\"urgent\"], priority = 50}]",
     "[routing and spam rules](../operators/email-rules.md); see below",
-    |reading, spec, part| {
-        spec.email.rules = reading.email_rules(part)?;
+    |reader, spec, part| {
+        spec.email.rules = reader.email_rules(part)?;
         Ok(())
     },
 )
@@ -61,19 +61,19 @@ pub(super) const RULES: AccountKey = AccountKey::custom(
 /// An entry of `rules`.
 pub(super) const RULE: &[RuleKey] = &[
     RuleKey::custom("to", "[\"billing@example.com\"]", "recipient addresses; `*` matches any text", |_, rule, part| {
-        rule.to = patterns(part, "to", address)?;
+        rule.to = read_patterns(part, "to", parse_address_pattern)?;
         Ok(())
     })
     .since(3)
     .display_with(|rule| words::list(&rule.to)),
     RuleKey::custom("from", "[\"*@partner.example\"]", "sender addresses; `*` matches any text", |_, rule, part| {
-        rule.from = patterns(part, "from", address)?;
+        rule.from = read_patterns(part, "from", parse_address_pattern)?;
         Ok(())
     })
     .since(3)
     .display_with(|rule| words::list(&rule.from)),
     RuleKey::custom("subject", "[\"invoice\"]", "substrings of the subject", |_, rule, part| {
-        rule.subject = patterns(part, "subject", |text| Ok(text.value.clone()))?;
+        rule.subject = read_patterns(part, "subject", |text| Ok(text.value.clone()))?;
         Ok(())
     })
     .since(3)
@@ -83,7 +83,7 @@ pub(super) const RULE: &[RuleKey] = &[
         "[\"Importance: high\"]",
         "header names, each with an optional substring of its value",
         |_, rule, part| {
-            rule.headers = patterns(part, "header", header)?;
+            rule.headers = read_patterns(part, "header", parse_header_pattern)?;
             Ok(())
         },
     )
@@ -110,7 +110,7 @@ pub(super) const RULE: &[RuleKey] = &[
 ];
 
 /// Reads one pattern or a list of them, in lower case.
-fn patterns<T>(
+fn read_patterns<T>(
     part: &mut Part<'_, '_>,
     key: &'static str,
     parse: fn(&Located<String>) -> Result<T, OperatorError>,
@@ -130,9 +130,9 @@ fn patterns<T>(
     texts.iter().map(|text| parse(&text.with_value(text.value.trim().to_lowercase()))).collect()
 }
 
-fn address(text: &Located<String>) -> Result<String, OperatorError> {
+fn parse_address_pattern(text: &Located<String>) -> Result<String, OperatorError> {
     let pattern = text.value.as_str();
-    let is_separator = |sign: char| sign.is_whitespace() || "<>,;".contains(sign);
+    let is_separator = |c: char| c.is_whitespace() || "<>,;".contains(c);
     if !pattern.contains(['@', '*']) || pattern.contains(is_separator) {
         return Err(invalid_value(
             text,
@@ -144,7 +144,7 @@ fn address(text: &Located<String>) -> Result<String, OperatorError> {
     Ok([wildcard(pattern.starts_with('@')), pattern, wildcard(pattern.ends_with('@'))].concat())
 }
 
-fn header(text: &Located<String>) -> Result<(String, String), OperatorError> {
+fn parse_header_pattern(text: &Located<String>) -> Result<(String, String), OperatorError> {
     let (name, value) = text.value.split_once(':').unwrap_or((text.value.as_str(), ""));
     let name = name.trim();
     if name.is_empty() || !name.bytes().all(|byte| byte.is_ascii_graphic() && byte != b'=') {
@@ -160,15 +160,15 @@ impl SiteReader<'_> {
             let rule = self.read_keys(&[RULE], &mut entry)?;
             let count = rule.to.len() + rule.from.len() + rule.subject.len() + rule.headers.len();
             total += count;
-            let fault = |what: &str, next: &str| Err(value_error(what, next, entry.location()));
+            let fail = |what: &str, next: &str| Err(value_error(what, next, entry.location()));
             if count == 0 {
-                return fault("an e-mail rule has no condition", "add `to`, `from`, `subject` or `header`");
+                return fail("an e-mail rule has no condition", "add `to`, `from`, `subject` or `header`");
             }
             if rule.queue.is_none() && rule.priority.is_none() && rule.spam.is_none() {
-                return fault("an e-mail rule has no effect", "add `queue`, `priority` or `spam`");
+                return fail("an e-mail rule has no effect", "add `queue`, `priority` or `spam`");
             }
             if total > PATTERNS_MAX {
-                return fault(
+                return fail(
                     &format!("the e-mail rules have more than {PATTERNS_MAX} patterns"),
                     "use wildcards, or filter on the mail server",
                 );
@@ -181,7 +181,7 @@ impl SiteReader<'_> {
     /// Rejects rules that route across clients: an account's DNC list, erasures and storage quota belong to a single
     /// client.
     pub(super) fn check_email_rules(&self) -> Result<(), OperatorError> {
-        let site = &self.read.site;
+        let site = &self.parsed.site;
         for (id, spec) in &site.accounts {
             let mut queues = spec.email.rules.iter().filter_map(|rule| rule.queue.as_ref());
             if let Some(queue) = queues.find(|queue| site.client_of_queue(queue) != site.client_of_queue(&spec.queue)) {
@@ -203,7 +203,7 @@ mod tests {
     use crate::reference::tests::{example, files};
 
     #[test]
-    fn email_rules_are_normalised_or_refused() {
+    fn email_rules_are_normalised_or_rejected() {
         let (example, files) = (example(), files());
         let read = |rule: &str| {
             crate::read("site.toml", &example.replace("subject = [\"urgent\"], priority = 50", rule), &files)
@@ -219,8 +219,8 @@ mod tests {
             ("header = 'X-Spam YES', spam = true", "header pattern"),
             ("subject = 'x', queue = 'nowhere'", "nowhere"),
         ] {
-            let refusal = format!("{:?}", read(rule).map(drop));
-            assert!(refusal.contains(error), "{rule}: {refusal}");
+            let result = format!("{:?}", read(rule).map(drop));
+            assert!(result.contains(error), "{rule}: {result}");
         }
     }
 }

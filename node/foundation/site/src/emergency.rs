@@ -95,9 +95,9 @@ pub(super) const EMERGENCY: GlobalKey = GlobalKey::texts(
     "[\"116117\"]",
     "emergency numbers in addition to the country's",
     |_, site, texts| {
-        for text in texts.into_iter().map(unspaced) {
-            let digits = text.value.bytes().all(|byte| byte.is_ascii_digit());
-            if !digits || !(2..=DIGITS_MAX).contains(&text.value.len()) {
+        for text in texts.into_iter().map(without_separators) {
+            let is_numeric = text.value.bytes().all(|byte| byte.is_ascii_digit());
+            if !is_numeric || !(2..=DIGITS_MAX).contains(&text.value.len()) {
                 let next = "give the number as dialled, such as emergency = [\"112\"]";
                 return Err(invalid_value(&text, "a valid emergency number", next));
             }
@@ -110,43 +110,43 @@ pub(super) const EMERGENCY: GlobalKey = GlobalKey::texts(
 .display_with(|site| words::list(&site.emergency));
 
 /// Emergency numbers that are answered internally.
-pub(super) const HERE: GlobalKey = GlobalKey::texts(
+pub(super) const LOCAL_EMERGENCY: GlobalKey = GlobalKey::texts(
     "emergency_here",
     "[\"116117\"]",
     "emergency numbers answered internally during the number's business hours, for example by an \
      on-site fire brigade. All others reach emergency services",
     |_, site, texts| {
-        for text in texts.into_iter().map(unspaced) {
+        for text in texts.into_iter().map(without_separators) {
             if !site.emergency.contains(&text.value) {
                 let numbers = words::list(&site.emergency).replace(',', ", ");
                 let next = format!("use one of these, without a prefix: {numbers}");
                 return Err(invalid_value(&text, "a configured emergency number", &next));
             }
-            site.emergency_here.insert(text.value);
+            site.local_emergency.insert(text.value);
         }
         Ok(())
     },
 )
 .since(1)
-.display_with(|site| words::list(&site.emergency_here));
+.display_with(|site| words::list(&site.local_emergency));
 
 pub(super) const CALLER_ID: ExtensionKey = ExtensionKey::bound(
     "emergency_caller_id",
     "\"+4930123459\"",
     "[caller ID of emergency calls](../operators/emergency-calls.md#caller-id): the number registered for this location",
-    |extension| bind::parsed(&mut extension.emergency_caller_id, |text| caller_id(&text.value, &text.place)),
+    |extension| bind::parsed(&mut extension.emergency_caller_id, |text| parse_caller_id(&text.value, &text.location)),
 ).since(2);
 
-pub(super) fn caller_id(text: &str, place: &str) -> Result<String, OperatorError> {
+pub(super) fn parse_caller_id(text: &str, location: &str) -> Result<String, OperatorError> {
     numbering::strip_separators(text).filter(|digits| numbering::is_number(digits)).ok_or_else(|| {
-        let text = Located { value: text.to_owned(), place: place.to_owned() };
+        let text = Located { value: text.to_owned(), location: location.to_owned() };
         invalid_value(&text, "a valid emergency caller ID", "use a number such as +4930123459")
     })
 }
 
-fn unspaced(text: Located<String>) -> Located<String> {
+fn without_separators(text: Located<String>) -> Located<String> {
     let digits = numbering::strip_separators(&text.value);
-    Located { value: digits.unwrap_or(text.value), place: text.place }
+    Located { value: digits.unwrap_or(text.value), location: text.location }
 }
 
 /// Rejects a number that would be unreachable because it is an emergency number, with or without a dialling prefix.
@@ -154,15 +154,15 @@ pub(super) fn check_conflict(site: &Site, number: &Located<String>) -> Result<()
     let Some(service) = emergency_service(site, &number.value) else {
         return Ok(());
     };
-    let which = if service == number.value {
+    let conflict = if service == number.value {
         format!("{service} is an emergency number")
     } else {
         format!("{} is emergency number {service} with a dialling prefix", number.value)
     };
-    let what = format!("{which}: calls to it reach emergency services");
+    let what = format!("{conflict}: calls to it reach emergency services");
     let next = "choose another number. To answer it internally, for example at an on-site fire brigade, add \
      a [[number]] and list it in `emergency_here` in [tenant]";
-    Err(value_error(what, next, &number.place))
+    Err(value_error(what, next, &number.location))
 }
 
 #[cfg(test)]
@@ -179,13 +179,13 @@ mod tests {
         [[trunk]]\nname = \"telco\"\ndestinations = [\"sip:192.0.2.50\"]\n\
         [[route]]\nprefix = \"9\"\nstrip = 1\ntrunk = \"telco\"\n";
 
-    fn with(more: &str) -> Result<Site, OperatorError> {
-        read("site.toml", &format!("{SITE}{more}\n"), &BTreeMap::new()).map(|read| read.site)
+    fn site_with(extra: &str) -> Result<Site, OperatorError> {
+        read("site.toml", &format!("{SITE}{extra}\n"), &BTreeMap::new()).map(|parsed| parsed.site)
     }
 
     #[test]
-    fn nothing_of_the_site_takes_an_emergency_number() {
-        for taken in [
+    fn emergency_numbers_are_reserved() {
+        for section in [
             "[[number]]\nnumber = \"112\"\ntarget = \"queue:main\"",
             "[[number]]\nnumber = \"110\"\ntarget = \"menu:main\"",
             "[[number]]\nnumber = \"9112\"\ntarget = \"queue:main\"",
@@ -195,30 +195,30 @@ mod tests {
             "[[room]]\nnumber = \"7000\"\nnumbers = [\"9110\"]",
             "[[park]]\nrange = \"105-115\"",
         ] {
-            let fault = with(taken).expect_err(taken).to_string();
-            assert!(fault.contains("site.toml:2"), "{taken}: {fault}");
-            assert!(fault.contains("reach emergency services"), "{taken}: {fault}");
+            let error = site_with(section).expect_err(section).to_string();
+            assert!(error.contains("site.toml:2"), "{section}: {error}");
+            assert!(error.contains("reach emergency services"), "{section}: {error}");
         }
         let range = "[[number]]\nrange = \"9100-9119\"\ntarget = \"queue:main\"";
-        assert_eq!(with(range).expect("the range skips emergency numbers").numbers.len(), 18);
+        assert_eq!(site_with(range).expect("the range skips emergency numbers").numbers.len(), 18);
     }
 
     #[test]
-    fn house_may_answer_an_emergency_number_itself() {
+    fn emergency_number_can_be_answered_internally() {
         let number = "[[number]]\nnumber = \"112\"\ntarget = \"queue:main\"\n";
-        let here = |list: &str| {
+        let parse = |list: &str| {
             let line = format!("country = \"DE\"\nemergency_here = {list}");
             let text = format!("{SITE}{number}").replace("country = \"DE\"", &line);
-            read("site.toml", &text, &BTreeMap::new()).map(|read| read.site)
+            read("site.toml", &text, &BTreeMap::new()).map(|parsed| parsed.site)
         };
-        let site = here("[\"112\"]").expect("valid");
+        let site = parse("[\"112\"]").expect("valid");
         assert!(site.numbers.contains_key("112") && site.emergency.contains("112"));
-        let fault = here("[\"113\"]").expect_err("no such number").to_string();
-        assert!(fault.contains("110, 112"), "{fault}");
+        let error = parse("[\"113\"]").expect_err("no such number").to_string();
+        assert!(error.contains("110, 112"), "{error}");
     }
 
     #[test]
-    fn countries_have_their_numbers() {
+    fn emergency_number_table_is_consistent() {
         assert_eq!(numbers_for_country("86"), ["110", "119", "120", "122"]);
         assert_eq!(numbers_for_country("49"), ["110", "112"]);
         assert_eq!(numbers_for_country("1"), ["911"]);
@@ -228,8 +228,8 @@ mod tests {
         codes.dedup();
         assert_eq!(codes.len(), count, "duplicate country");
         for (code, numbers) in BY_COUNTRY {
-            let digits = |number: &&str| number.bytes().all(|byte| byte.is_ascii_digit());
-            assert!(!numbers.is_empty() && numbers.iter().all(digits), "{code}");
+            let is_numeric = |number: &&str| number.bytes().all(|byte| byte.is_ascii_digit());
+            assert!(!numbers.is_empty() && numbers.iter().all(is_numeric), "{code}");
         }
     }
 }

@@ -5,7 +5,7 @@ use strowger_platform::fault::OperatorError;
 
 use super::bind;
 use super::keys::SiteKey;
-use super::read::{Part, SiteReader, email_address, insert_unique, invalid_value, read_name};
+use super::read::{Part, SiteReader, parse_email_address, insert_unique, invalid_value, read_name};
 
 type FaxKey = SiteKey<FaxSpec>;
 
@@ -19,7 +19,7 @@ pub(super) const FAX: &[FaxKey] = &[
     })
     .since(2),
     FaxKey::bound("email", "[\"fax@example.com\"]", "e-mail addresses to which inbound faxes are sent as PDF", |fax| {
-        bind::list(&mut fax.email, |_, text| email_address(text, "fax@example.com"))
+        bind::list(&mut fax.email, |_, text| parse_email_address(text, "fax@example.com"))
     })
     .since(2),
     FaxKey::bound(
@@ -54,6 +54,6 @@ impl SiteReader<'_> {
     pub(super) fn fax(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let spec = self.read_keys(&[FAX], &mut part)?;
         let name = read_name(&mut part, "name")?;
-        insert_unique(&mut self.read.site.faxes, "fax line", &name, spec)
+        insert_unique(&mut self.parsed.site.faxes, "fax line", &name, spec)
     }
 }

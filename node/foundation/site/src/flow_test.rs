@@ -9,30 +9,30 @@ use strowger_model::site::{Script, Target};
 use strowger_platform::fault::{OperatorError, code};
 
 use super::bind;
-use super::keys::{SiteKey, fill};
+use super::keys::{SiteKey, read_into};
 use super::read::{Part, SiteReader, invalid_value};
-use crate::walk::{BOT_RESULTS, SimulatedCaller, SimulatedLookup, bot_result, is_dtmf_sequence, simulate};
+use crate::walk::{BOT_RESULTS_HINT, SimulatedCaller, SimulatedLookup, parse_bot_result, is_dtmf_sequence, simulate};
 
 type TestKey = SiteKey<FlowTest>;
 
 /// Maximum number of steps listed in a failure message.
-const STEPS_NAMED: usize = 12;
+const TRACE_STEPS_MAX: usize = 12;
 
 /// A parsed `[[flow_test]]`.
 #[derive(Clone, Debug, Default)]
 pub(super) struct FlowTest {
-    begins: Option<Script>,
-    ends: String,
+    start: Option<Script>,
+    expected: String,
     caller: SimulatedCaller,
     /// The business hours to treat as open.
-    open: BTreeSet<HoursName>,
+    open_hours: BTreeSet<HoursName>,
     /// The mock lookup result; `None` makes every lookup fail.
-    found: Option<BTreeMap<String, String>>,
+    lookup_result: Option<BTreeMap<String, String>>,
 }
 
 pub(super) const FLOW_TEST: &[TestKey] = &[
-    TestKey::text("begins", "\"flow:order\"", "IVR menu or flow where the test starts", |reading, test, text| {
-        test.begins = match reading.target(&text)? {
+    TestKey::text("begins", "\"flow:order\"", "IVR menu or flow where the test starts", |reader, test, text| {
+        test.start = match reader.target(&text)? {
             Target::Script(script) if script.is_ivr() => Some(script),
             _ => return Err(invalid_value(&text, "an IVR menu or flow", "use a value such as \"menu:main\"")),
         };
@@ -58,12 +58,12 @@ pub(super) const FLOW_TEST: &[TestKey] = &[
         "ends",
         "\"queue:main\"",
         "expected destination: a queue, an extension or another target outside the IVR, or `hang_up`",
-        |reading, test, text| {
+        |reader, test, text| {
             if text.value == "hang_up" {
-                test.ends = text.value;
+                test.expected = text.value;
                 return Ok(());
             }
-            test.ends = match reading.target(&text)? {
+            test.expected = match reader.target(&text)? {
                 Target::Script(script) if script.is_ivr() => {
                     let next = "use the target at which the call leaves the IVR";
                     return Err(invalid_value(&text, "a destination outside the IVR", next));
@@ -96,8 +96,8 @@ pub(super) const FLOW_TEST: &[TestKey] = &[
         "\"failed\"",
         "mock result of `bot` steps: `completed` (default), `failed` or a handover destination",
         |_, test, text| {
-            let status = bot_result(&text.value);
-            test.caller.bot.status = status.ok_or_else(|| invalid_value(&text, "a bot result", BOT_RESULTS))?;
+            let status = parse_bot_result(&text.value);
+            test.caller.bot.status = status.ok_or_else(|| invalid_value(&text, "a bot result", BOT_RESULTS_HINT))?;
             Ok(())
         },
     )
@@ -116,9 +116,9 @@ pub(super) const FLOW_TEST: &[TestKey] = &[
         "open",
         "[\"office\"]",
         "business hours to treat as open; all others are closed",
-        |reading, test, texts| {
+        |reader, test, texts| {
             for text in &texts {
-                test.open.insert(reading.hours_named(text)?);
+                test.open_hours.insert(reader.hours_named(text)?);
             }
             Ok(())
         },
@@ -129,10 +129,10 @@ pub(super) const FLOW_TEST: &[TestKey] = &[
         "{state = \"sent\"}",
         "mock lookup results; `{}` means not found. By default, every lookup fails",
         |_, test, part| {
-            let is_written = part.key_location("found").is_some();
+            let is_set = part.key_location("found").is_some();
             let found = part.named_texts("found")?.into_iter();
             let found = found.map(|(name, text)| (name.value, text.value));
-            test.found = is_written.then(|| found.collect());
+            test.lookup_result = is_set.then(|| found.collect());
             Ok(())
         },
     )
@@ -142,42 +142,42 @@ pub(super) const FLOW_TEST: &[TestKey] = &[
 impl SiteReader<'_> {
     /// Reads `[[flow_test]]`. The tests run only if the site has no errors so far, which could cause spurious failures.
     pub(super) fn flow_tests(&mut self, parts: Vec<Part<'_, '_>>) {
-        let is_sound = self.noted.is_empty();
+        let is_valid = self.errors.is_empty();
         for mut part in parts {
             let mut test = FlowTest::default();
-            let read = fill(&[FLOW_TEST], self, &mut part, &mut test);
-            let failed = read.ok().filter(|()| is_sound);
-            let failed = failed.and_then(|()| self.failed(test));
-            if let Some(what) = failed {
+            let result = read_into(&[FLOW_TEST], self, &mut part, &mut test);
+            let failure = result.ok().filter(|()| is_valid);
+            let failure = failure.and_then(|()| self.run_flow_test(test));
+            if let Some(what) = failure {
                 let next = "fix the IVR routing or the test's `ends`";
-                let fault = OperatorError::new(code::SITE_VALUE, what, next).at(part.location());
-                self.noted.add(fault);
+                let error = OperatorError::new(code::SITE_VALUE, what, next).at(part.location());
+                self.errors.add(error);
             }
         }
     }
 
     /// Runs a test, and returns the failure message if the caller reaches the wrong destination.
-    fn failed(&self, test: FlowTest) -> Option<String> {
-        let FlowTest { begins, ends, caller, open, found } = test;
-        let is_open = |hours: &HoursName| open.contains(hours);
-        let look_up = |_: &SimulatedLookup| match &found {
-            Some(found) if found.is_empty() => MenuAnswer::Unknown,
+    fn run_flow_test(&self, test: FlowTest) -> Option<String> {
+        let FlowTest { start, expected, caller, open_hours, lookup_result } = test;
+        let is_open = |hours: &HoursName| open_hours.contains(hours);
+        let lookup = |_: &SimulatedLookup| match &lookup_result {
+            Some(found) if found.is_empty() => MenuAnswer::NotFound,
             Some(found) => MenuAnswer::Found(found.clone()),
-            None => MenuAnswer::Silence,
+            None => MenuAnswer::NoInput,
         };
-        let walked = simulate(&self.read.site, begins?, caller, (&is_open, &look_up));
-        if walked.ends == ends {
+        let simulation = simulate(&self.parsed.site, start?, caller, (&is_open, &lookup));
+        if simulation.destination == expected {
             return None;
         }
-        let steps = walked.steps.iter().take(STEPS_NAMED);
-        let steps = steps.map(|step| match (&step.presses, &step.looked_up) {
-            (Some(keys), _) => format!("{} {keys}", step.place),
-            (None, Some(asked)) => asked.clone(),
-            (None, None) => step.place.clone(),
+        let steps = simulation.steps.iter().take(TRACE_STEPS_MAX);
+        let steps = steps.map(|step| match (&step.input, &step.lookup) {
+            (Some(digits), _) => format!("{} {digits}", step.ivr),
+            (None, Some(query)) => query.clone(),
+            (None, None) => step.ivr.clone(),
         });
-        let way: Vec<String> = steps.chain([walked.ends.clone()]).collect();
-        let way = way.join(" → ");
-        Some(format!("IVR test did not reach {ends}: {way}"))
+        let path: Vec<String> = steps.chain([simulation.destination.clone()]).collect();
+        let path = path.join(" → ");
+        Some(format!("IVR test did not reach {expected}: {path}"))
     }
 }
 
@@ -227,13 +227,13 @@ steps = [
 "#;
 
     /// The error message for a site with this test; empty if it is valid.
-    fn told(test: &str) -> String {
-        let read = read("site.toml", &format!("{SITE}{test}\n"), &BTreeMap::new());
-        read.err().map(|fault| fault.to_string()).unwrap_or_default()
+    fn error_message(test: &str) -> String {
+        let result = read("site.toml", &format!("{SITE}{test}\n"), &BTreeMap::new());
+        result.err().map(|error| error.to_string()).unwrap_or_default()
     }
 
     #[test]
-    fn tests_that_pass_change_nothing() {
+    fn site_with_passing_flow_tests_is_accepted() {
         for test in [
             "begins = 'menu:main'\nends = 'hang_up'",
             "begins = 'menu:main'\nkeys = '2'\nends = 'queue:main'",
@@ -245,30 +245,30 @@ steps = [
             "begins = 'flow:complaint'\nends = 'hang_up'",
             "begins = 'flow:complaint'\nsilent = true\nends = 'queue:main'",
         ] {
-            assert_eq!(told(test), "", "{test}");
+            assert_eq!(error_message(test), "", "{test}");
         }
     }
 
     #[test]
-    fn site_with_a_failing_test_is_refused_with_its_line() {
+    fn failing_flow_test_reports_line_and_path() {
         let test = "begins = 'menu:main'\nkeys = '1,4711'\nfound = {state = 'new'}\nends = 'queue:main'";
-        let told_of = told(test);
-        let way = "did not reach queue:main: menu:main 1 → flow:order 4711 → orders 4711: found → mailbox:main";
-        assert!(told_of.contains("site.toml:37:"), "{told_of}");
-        assert!(told_of.contains(way), "{told_of}");
+        let message = error_message(test);
+        let expected = "did not reach queue:main: menu:main 1 → flow:order 4711 → orders 4711: found → mailbox:main";
+        assert!(message.contains("site.toml:37:"), "{message}");
+        assert!(message.contains(expected), "{message}");
     }
 
     #[test]
-    fn mistakes_in_tests_are_told() {
-        for (test, words) in [
+    fn invalid_flow_tests_are_rejected() {
+        for (test, expected) in [
             ("begins = 'menu:main'", "is missing `ends`"),
             ("begins = 'menu:man'\nends = 'hang_up'", "did you mean `main`?"),
             ("begins = 'queue:main'\nends = 'hang_up'", "is not an IVR menu or flow"),
             ("begins = 'menu:main'\nends = 'flow:order'", "is not a destination outside"),
             ("begins = 'menu:main'\nends = 'hang_up'\nkeys = '1 then 2'", "is not a valid DTMF sequence"),
         ] {
-            let told = told(test);
-            assert!(told.contains(words), "{test}: {told}");
+            let message = error_message(test);
+            assert!(message.contains(expected), "{test}: {message}");
         }
     }
 }

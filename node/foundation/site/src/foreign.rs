@@ -216,7 +216,7 @@ pub(super) fn equivalent_key(section: &str, key: &str) -> Option<&'static str> {
     let key = key.to_ascii_lowercase();
     let (_, rows) = SECTIONS.iter().find(|(name, _)| *name == section)?;
     let found = rows.iter().find(|(names, _)| names.split(' ').any(|name| name == key));
-    found.map(|(_, ours)| *ours)
+    found.map(|(_, hint)| *hint)
 }
 
 #[cfg(test)]
@@ -227,7 +227,7 @@ mod tests {
     use super::*;
 
     /// The keys of each section, with the section names as the top-level keys.
-    fn known() -> BTreeMap<String, BTreeSet<String>> {
+    fn known_keys() -> BTreeMap<String, BTreeSet<String>> {
         let text = reference::reference();
         let mut known: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
         let mut section = String::new();
@@ -245,35 +245,35 @@ mod tests {
     }
 
     #[test]
-    fn advice_names_what_there_is() {
-        let known = known();
+    fn hints_refer_to_existing_keys_and_sections() {
+        let known = known_keys();
         let mut seen = BTreeSet::new();
         let rows =
-            SECTIONS.iter().flat_map(|(section, rows)| rows.iter().map(move |(names, ours)| (section, names, ours)));
-        for (section, names, ours) in rows {
-            let own = known.get(*section).expect(section);
+            SECTIONS.iter().flat_map(|(section, rows)| rows.iter().map(move |(names, hint)| (section, names, hint)));
+        for (section, names, hint) in rows {
+            let section_keys = known.get(*section).expect(section);
             for name in names.split(' ') {
-                assert!(!own.contains(name), "{section} has {name}");
+                assert!(!section_keys.contains(name), "{section} has {name}");
                 assert!(seen.insert((section, name)), "duplicate entry: {section} {name}");
             }
             // Text in backticks is a key of some section, with or without a value.
-            for quoted in ours.split('`').skip(1).step_by(2) {
+            for quoted in hint.split('`').skip(1).step_by(2) {
                 let key = quoted.split(" = ").next().unwrap_or_default();
                 let mut sections = known.values();
-                assert!(sections.any(|keys| keys.contains(key)), "{ours}: {key}");
+                assert!(sections.any(|keys| keys.contains(key)), "{hint}: {key}");
             }
-            for other in ours.split("[[").skip(1) {
+            for other in hint.split("[[").skip(1) {
                 let name = other.split("]]").next().unwrap_or_default();
-                assert!(known[FILE].contains(name), "{ours}: {name}");
+                assert!(known[FILE].contains(name), "{hint}: {name}");
             }
         }
     }
 
     #[test]
-    fn settings_of_other_exchanges_are_told_by_our_names() {
+    fn foreign_pbx_keys_get_a_hint() {
         let site = "[cluster]\nservice_addresses = [\"192.0.2.1\"]\n[tenant]\nname = \"t\"\n\
             domain = \"t.example\"\n";
-        for (section, line, words) in [
+        for (section, line, expected) in [
             ("[[trunk]]", "host = \"sip.telco.example\"", "`destinations = "),
             ("[[trunk]]", "username = \"co1\"", "use `user`"),
             ("[[trunk]]", "type = \"register\"", "`auth = \"register\"`"),
@@ -284,9 +284,9 @@ mod tests {
             ("[[ivr]]", "name = \"main\"", "use [[menu]]"),
         ] {
             let text = format!("{site}{section}\n{line}\n");
-            let read = read("site.toml", &text, &BTreeMap::new()).map(drop);
-            let fault = read.expect_err(line).to_string();
-            assert!(fault.contains(words), "{line}: {fault}");
+            let result = read("site.toml", &text, &BTreeMap::new()).map(drop);
+            let error = result.expect_err(line).to_string();
+            assert!(error.contains(expected), "{line}: {error}");
         }
     }
 }

@@ -45,44 +45,44 @@ impl SiteReader<'_> {
         let spans = part.text("open")?.as_ref().map(parse_spans).transpose()?.unwrap_or_default();
         let file = part.text("file")?;
         let ranges: Vec<Located<(Date, Date)>> = match &file {
-            Some(file) => self.calendar(file)?,
-            None => part.dates("date")?.iter().map(range).collect::<Result<_, _>>()?,
+            Some(file) => self.read_calendar(file)?,
+            None => part.dates("date")?.iter().map(parse_date_range).collect::<Result<_, _>>()?,
         };
-        let Some(spec) = self.read.site.hours.get_mut(&hours) else {
+        let Some(spec) = self.parsed.site.hours.get_mut(&hours) else {
             return Ok(());
         };
-        for Located { value: (first, last), place } in ranges {
+        for Located { value: (first, last), location } in ranges {
             for date in first.series(1.day()).take_while(|date| *date <= last) {
                 if file.is_none() && spec.holidays.contains_key(&day(date)) {
-                    return Err(duplicate("holiday", &Located { value: format!("{date}{label}"), place }));
+                    return Err(duplicate("holiday", &Located { value: format!("{date}{label}"), location }));
                 }
                 spec.holidays.entry(day(date)).or_insert_with(|| spans.clone());
                 if spec.holidays.len() > limits::HOLIDAYS_MAX {
                     let what = format!("business hours {} have too many holidays{label}", schedule.value);
                     let next = format!("use at most {}", limits::HOLIDAYS_MAX);
-                    return Err(value_error(what, next, place));
+                    return Err(value_error(what, next, location));
                 }
             }
         }
         Ok(())
     }
 
-    fn calendar(&mut self, file: &Located<String>) -> Result<Vec<Located<(Date, Date)>>, OperatorError> {
+    fn read_calendar(&mut self, file: &Located<String>) -> Result<Vec<Located<(Date, Date)>>, OperatorError> {
         let today = Timestamp::now().to_zoned(TimeZone::UTC).date();
         let horizon = today.year() + limits::HOLIDAY_YEARS_AHEAD;
         let dates = ics::dates(self.attachment(file)?, today.year() - 1, horizon).map_err(|error| {
-            let place = error.location(&file.value);
-            value_error(error.what, error.next, place)
+            let location = error.location(&file.value);
+            value_error(error.what, error.next, location)
         })?;
         if dates.last().is_none_or(|last| *last < today) {
-            self.read.ineffective.push(format!("{}: the calendar has no upcoming holidays", file.value));
+            self.parsed.ineffective.push(format!("{}: the calendar has no upcoming holidays", file.value));
         }
         Ok(dates.into_iter().map(|date| file.with_value((date, date))).collect())
     }
 }
 
 /// The first and last day of `DATE` or `DATE..DATE`.
-fn range(text: &Located<String>) -> Result<Located<(Date, Date)>, OperatorError> {
+fn parse_date_range(text: &Located<String>) -> Result<Located<(Date, Date)>, OperatorError> {
     let date = |part: &str| {
         // The parser would also accept, and drop, a time of day.
         let date = part.parse::<Date>().ok().filter(|date| date.to_string() == part);
@@ -90,8 +90,8 @@ fn range(text: &Located<String>) -> Result<Located<(Date, Date)>, OperatorError>
             invalid_value(text, "a valid date", "use YYYY-MM-DD, such as \"2027-01-01\" or \"2027-12-24..2027-12-31\"")
         })
     };
-    let written = text.value.as_str();
-    let (first, last) = written.split_once("..").unwrap_or((written, written));
+    let value = text.value.as_str();
+    let (first, last) = value.split_once("..").unwrap_or((value, value));
     let (first, last) = (date(first.trim())?, date(last.trim())?);
     if last < first {
         return Err(invalid_value(text, "a valid date range", "put the earlier date first"));

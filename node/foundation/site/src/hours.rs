@@ -10,7 +10,7 @@ use strowger_model::site::AfterHoursAction;
 use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::Located;
 
-use super::keys::{HoursKey, NumberKey, fill};
+use super::keys::{HoursKey, NumberKey, read_into};
 use super::night_mode::{self, NightModeKeys};
 use super::read::{Part, SiteReader, check_limit, check_reference, duplicate, invalid_value, read_name, value_error};
 use super::{bind, words};
@@ -19,7 +19,7 @@ use crate::limits;
 pub(super) const HOURS: &[HoursKey] = &[
     HoursKey::manual("name", "\"office\"", "schedule name").since(1).required(),
     HoursKey::bound("timezone", "\"Asia/Shanghai\"", "time zone; defaults to the tenant's", |hours| {
-        bind::parsed(&mut hours.timezone, zone_named)
+        bind::parsed(&mut hours.timezone, parse_time_zone)
     })
     .since(1),
     day_of_week::<0>("mon", "\"09:00-12:00 13:00-18:00\"", "Monday hours"),
@@ -34,8 +34,8 @@ pub(super) const HOURS: &[HoursKey] = &[
     night_mode::UNTIL,
 ];
 
-const fn day_of_week<const DAY: usize>(name: &'static str, example: &'static str, meaning: &'static str) -> HoursKey {
-    HoursKey::text(name, example, meaning, |_, hours, text| {
+const fn day_of_week<const DAY: usize>(name: &'static str, example: &'static str, description: &'static str) -> HoursKey {
+    HoursKey::text(name, example, description, |_, hours, text| {
         hours.week[DAY] = parse_spans(&text)?;
         Ok(())
     })
@@ -48,9 +48,9 @@ pub(super) const LANGUAGE: NumberKey = NumberKey::text(
     "language",
     "\"en\"",
     "language of the closed announcement: `en` (default), `zh`, `de` or a `[[language]]`",
-    |reading, number, text| {
-        let told = AfterHoursAction::Told(reading.prompt_language(&text)?);
-        number.hours = number.hours.take().map(|(hours, _)| (hours, told));
+    |reader, number, text| {
+        let announce = AfterHoursAction::Announce(reader.prompt_language(&text)?);
+        number.hours = number.hours.take().map(|(hours, _)| (hours, announce));
         Ok(())
     },
 )
@@ -62,9 +62,9 @@ pub(super) const CLOSED: NumberKey = NumberKey::text(
     "closed",
     "\"announcement\"",
     "after-hours destination: any number `target`, or `announcement` (default) to play the closed announcement",
-    |reading, number, text| {
+    |reader, number, text| {
         if text.value != "announcement" {
-            let to = AfterHoursAction::To(reading.target(&text)?);
+            let to = AfterHoursAction::To(reader.target(&text)?);
             number.hours = number.hours.take().map(|(hours, _)| (hours, to));
         }
         Ok(())
@@ -75,7 +75,7 @@ pub(super) const CLOSED: NumberKey = NumberKey::text(
 .display_with(|number| {
     let closed = number.hours.as_ref().map(|(_, closed)| match closed {
         AfterHoursAction::To(to) => to.to_string(),
-        AfterHoursAction::Told(language) => format!("announcement {}", language.code()),
+        AfterHoursAction::Announce(language) => format!("announcement {}", language.code()),
     });
     words::optional(closed)
 });
@@ -87,54 +87,54 @@ impl SiteReader<'_> {
         let mut names = Vec::with_capacity(hours.len());
         for part in hours {
             let name = part.peek("name");
-            match self.named_hours(part, &mut night_modes) {
+            match self.read_schedule(part, &mut night_modes) {
                 Ok(name) => names.push(name),
-                Err(fault) => self.noted.add_section_result("hours", name, Err(fault)),
+                Err(error) => self.errors.add_section_result("hours", name, Err(error)),
             }
         }
         self.holidays(holidays);
         for name in names {
-            let opens = self.opens(&name);
-            self.noted.add_section_result("hours", Some(&name.value), opens);
+            let result = self.check_ever_open(&name);
+            self.errors.add_section_result("hours", Some(&name.value), result);
         }
         night_modes
     }
 
-    fn named_hours(
+    fn read_schedule(
         &mut self,
         mut part: Part<'_, '_>,
         night_modes: &mut Vec<NightModeKeys>,
     ) -> Result<Located<String>, OperatorError> {
-        let mut spec = HoursSpec { timezone: self.read.site.timezone.clone(), ..HoursSpec::default() };
-        fill(&[HOURS], self, &mut part, &mut spec)?;
+        let mut spec = HoursSpec { timezone: self.parsed.site.timezone.clone(), ..HoursSpec::default() };
+        read_into(&[HOURS], self, &mut part, &mut spec)?;
         let name = read_name(&mut part, "name")?;
         night_modes.extend(NightModeKeys::read(&mut part, &name.value)?);
-        let hours = &mut self.read.site.hours;
-        let known = hours.insert(HoursName::from(name.value.as_str()), spec);
-        known.map_or(Ok(name.clone()), |_| Err(duplicate("hours", &name)))
+        let hours = &mut self.parsed.site.hours;
+        let previous = hours.insert(HoursName::from(name.value.as_str()), spec);
+        previous.map_or(Ok(name.clone()), |_| Err(duplicate("hours", &name)))
     }
 
     /// Rejects a schedule that is never open. Call it after the holidays are read.
-    fn opens(&self, name: &Located<String>) -> Result<(), OperatorError> {
-        let spec = self.read.site.hours.get(&HoursName::from(&*name.value));
+    fn check_ever_open(&self, name: &Located<String>) -> Result<(), OperatorError> {
+        let spec = self.parsed.site.hours.get(&HoursName::from(&*name.value));
         let mut days = spec.into_iter().flat_map(|spec| spec.week.iter().chain(spec.holidays.values()));
         if days.any(|day| !day.is_empty()) {
             return Ok(());
         }
         let what = format!("business hours {} are never open", name.value);
         let next = "add at least one day, such as mon = \"09:00-18:00\"";
-        Err(value_error(what, next, &name.place))
+        Err(value_error(what, next, &name.location))
     }
 
     pub(super) fn hours_named(&self, name: &Located<String>) -> Result<HoursName, OperatorError> {
-        let known = self.read.site.hours.keys().map(HoursName::as_str);
-        check_reference("hours", &name.value, &name.place, known)?;
+        let known = self.parsed.site.hours.keys().map(HoursName::as_str);
+        check_reference("hours", &name.value, &name.location, known)?;
         Ok(HoursName::from(name.value.as_str()))
     }
 }
 
 /// Validates an IANA time zone name.
-pub(super) fn zone_named(text: Located<String>) -> Result<String, OperatorError> {
+pub(super) fn parse_time_zone(text: Located<String>) -> Result<String, OperatorError> {
     match TimeZone::get(&text.value) {
         Ok(_) => Ok(text.value),
         Err(_) => {
@@ -147,39 +147,39 @@ pub(super) fn zone_named(text: Located<String>) -> Result<String, OperatorError>
 /// Reads spans such as `09:00-12:00 13:00-18:00`, which must be in order and not overlap.
 pub(super) fn parse_spans(text: &Located<String>) -> Result<Vec<Span>, OperatorError> {
     let mut spans: Vec<Span> = Vec::new();
-    let plain = text.value.replace(['–', '—', '~', '～'], "-").replace([',', '，'], " ").replace('：', ":");
-    let plain = plain.split('-').map(str::trim).collect::<Vec<_>>().join("-");
-    for word in plain.split_whitespace().filter(|_| plain != "closed") {
-        let times = word.split_once('-');
-        let times = times.and_then(|(from, to)| Some((minute(from)?, minute(to)?)));
+    let normalised = text.value.replace(['–', '—', '~', '～'], "-").replace([',', '，'], " ").replace('：', ":");
+    let normalised = normalised.split('-').map(str::trim).collect::<Vec<_>>().join("-");
+    for range in normalised.split_whitespace().filter(|_| normalised != "closed") {
+        let times = range.split_once('-');
+        let times = times.and_then(|(from, to)| Some((parse_minute_of_day(from)?, parse_minute_of_day(to)?)));
         let Some((from, to)) = times else {
             let next = "use a value such as \"09:00-12:00 13:00-18:00\", or \"\" for closed";
             return Err(invalid_value(text, "a valid list of time ranges", next));
         };
-        let fault = |what: String, next: &str| Err(value_error(what, next, &text.place));
+        let fail = |what: String, next: &str| Err(value_error(what, next, &text.location));
         if to <= from {
-            let what = format!("time range {word} ends before it starts");
+            let what = format!("time range {range} ends before it starts");
             let next = "split it at midnight: 22:00-24:00, then 00:00-06:00 on the next day";
-            return fault(what, next);
+            return fail(what, next);
         }
         if spans.last().is_some_and(|last| from < last.to) {
-            let what = format!("time range {word} starts before the previous one ends");
-            return fault(what, "list the ranges in order, without overlaps");
+            let what = format!("time range {range} starts before the previous one ends");
+            return fail(what, "list the ranges in order, without overlaps");
         }
-        check_limit(spans.len(), limits::SPANS_PER_DAY_MAX, "time ranges in one day", &text.place)?;
+        check_limit(spans.len(), limits::SPANS_PER_DAY_MAX, "time ranges in one day", &text.location)?;
         spans.push(Span { from, to });
     }
     Ok(spans)
 }
 
 /// Parses `09:30` or `9:30` as minutes since midnight; `24:00` is the end of the day.
-fn minute(text: &str) -> Option<u16> {
+fn parse_minute_of_day(text: &str) -> Option<u16> {
     let (hour, minute) = text.split_once(':')?;
-    let two = |text: &str| {
-        let plain = text.len() == 2 && text.bytes().all(|byte| byte.is_ascii_digit());
-        plain.then(|| text.parse::<u16>().ok()).flatten()
+    let two_digits = |text: &str| {
+        let is_valid = text.len() == 2 && text.bytes().all(|byte| byte.is_ascii_digit());
+        is_valid.then(|| text.parse::<u16>().ok()).flatten()
     };
-    let (hour, minute) = (two(&format!("{hour:0>2}")).filter(|_| !hour.is_empty())?, two(minute)?);
+    let (hour, minute) = (two_digits(&format!("{hour:0>2}")).filter(|_| !hour.is_empty())?, two_digits(minute)?);
     let at = hour * 60 + minute;
     (minute < 60 && at <= DAY_MIN).then_some(at)
 }
@@ -190,8 +190,8 @@ pub fn format_spans(spans: &[Span]) -> String {
         return "closed".to_owned();
     }
     let time = |at: u16| format!("{:02}:{:02}", at / 60, at % 60);
-    let words = spans.iter().map(|span| format!("{}-{}", time(span.from), time(span.to)));
-    words.collect::<Vec<_>>().join(" ")
+    let ranges = spans.iter().map(|span| format!("{}-{}", time(span.from), time(span.to)));
+    ranges.collect::<Vec<_>>().join(" ")
 }
 
 /// Formats a schedule's holidays for diffs.

@@ -18,7 +18,7 @@ const WEEK: &str = "[[hours]]\nname = \"office\"\nmon = \"09:00-12:00 13:00-18:0
     sun = \"01:00-05:00\"\n";
 
 fn site(text: &str) -> Result<Site, OperatorError> {
-    read("site.toml", &format!("{HEAD}{text}"), &BTreeMap::new()).map(|read| read.site)
+    read("site.toml", &format!("{HEAD}{text}"), &BTreeMap::new()).map(|parsed| parsed.site)
 }
 
 fn office(text: &str) -> HoursSpec {
@@ -28,7 +28,7 @@ fn office(text: &str) -> HoursSpec {
 }
 
 /// The open times of a day in UTC.
-fn of_day(spec: &HoursSpec, date: &str) -> String {
+fn utc_open_times(spec: &HoursSpec, date: &str) -> String {
     let date = date.parse::<Date>().expect("a date");
     let times = open_times_on(spec, date).into_iter();
     let times = times.map(|(from, to)| {
@@ -39,7 +39,7 @@ fn of_day(spec: &HoursSpec, date: &str) -> String {
 }
 
 #[test]
-fn a_day_is_worked_out_in_the_zone_of_the_hours() {
+fn open_times_use_the_schedule_time_zone() {
     let text = format!(
         "{WEEK}[[holiday]]\nhours = \"office\"\ndate = \"2027-01-04\"\nopen = \"\"\n\
          [[holiday]]\nhours = \"office\"\ndate = \"2027-01-05\"\nopen = \"10:00-24:00\"\n"
@@ -58,12 +58,12 @@ fn a_day_is_worked_out_in_the_zone_of_the_hours() {
         ("2027-10-31", "2027-10-30T23:00-04:00"),
     ];
     for (date, times) in table {
-        assert_eq!(of_day(&spec, date), times, "{date}");
+        assert_eq!(utc_open_times(&spec, date), times, "{date}");
     }
 }
 
 #[test]
-fn a_span_opens_whenever_the_clock_shows_it() {
+fn spans_follow_wall_clock_across_dst() {
     let sunday = |spans: &str| office(&format!("[[hours]]\nname = \"office\"\nsun = \"{spans}\"\n"));
     let table = [
         ("02:15-02:45", "2027-03-28", ""),
@@ -75,12 +75,12 @@ fn a_span_opens_whenever_the_clock_shows_it() {
         ("00:00-24:00", "2027-10-31", "2027-10-30T22:00-23:00"),
     ];
     for (spans, date, times) in table {
-        assert_eq!(of_day(&sunday(spans), date), times, "{spans} on {date}");
+        assert_eq!(utc_open_times(&sunday(spans), date), times, "{spans} on {date}");
     }
 }
 
 #[test]
-fn the_days_to_come_are_the_days_one_by_one() {
+fn precomputed_open_times_match_per_day_results() {
     // Covers both DST transitions, and a zone whose day starts with a skipped hour.
     let zones = ["Europe/Berlin", "America/Santiago", "Asia/Kathmandu", "UTC"];
     let spans = "00:00-00:30 01:45-02:30 02:30-03:15 22:00-24:00";
@@ -90,27 +90,27 @@ fn the_days_to_come_are_the_days_one_by_one() {
         let text = format!("[[hours]]\nname = \"office\"\ntimezone = \"{zone}\"\n{week}");
         let site = site(&text).expect("valid");
         let spec = site.hours.values().next().expect("office hours");
-        for begin in ["2027-03-20", "2027-10-25", "2027-04-01", "2026-09-01"] {
-            let first = begin.parse::<Date>().expect("a date");
+        for start in ["2027-03-20", "2027-10-25", "2027-04-01", "2026-09-01"] {
+            let first = start.parse::<Date>().expect("a date");
             let noon = first.at(12, 0, 0, 0).in_tz("UTC").expect("a time");
             let now = TimeMs(u64::try_from(noon.timestamp().as_millisecond()).expect("after the epoch"));
-            let found = open_times(&site, now);
-            let [found] = found.as_slice() else {
-                panic!("{found:?}");
+            let upcoming = open_times(&site, now);
+            let [upcoming] = upcoming.as_slice() else {
+                panic!("{upcoming:?}");
             };
-            assert!(found.until.since(now) >= 15 * 86_400_000);
+            assert!(upcoming.until.since(now) >= 15 * 86_400_000);
             let mut date = first;
             for _ in 0..14 {
-                let day = OpenTimes { name: found.name.clone(), until: found.until, open: open_times_on(spec, date) };
+                let day = OpenTimes { name: upcoming.name.clone(), until: upcoming.until, open: open_times_on(spec, date) };
                 assert!(!day.open.is_empty());
                 for (from, to) in &day.open {
                     for at in [from.0, to.0 - 1] {
-                        assert!(found.is_open(TimeMs(at)), "{zone} {date} {at}");
+                        assert!(upcoming.is_open(TimeMs(at)), "{zone} {date} {at}");
                     }
                     // After midnight the next day's hours apply.
                     if date_of(to.0, zone) == date {
-                        let (own, all) = (day.is_open(*to), found.is_open(*to));
-                        assert_eq!((own, all), (false, false), "{zone} {date} {to}");
+                        let (in_day, in_upcoming) = (day.is_open(*to), upcoming.is_open(*to));
+                        assert_eq!((in_day, in_upcoming), (false, false), "{zone} {date} {to}");
                     }
                 }
                 date = date.tomorrow().expect("a day");
@@ -125,26 +125,26 @@ fn date_of(ms: u64, zone: &str) -> Date {
 }
 
 #[test]
-fn numbers_follow_hours() {
+fn parses_after_hours_action_of_a_number() {
     let number = |rest: &str| {
         let text = format!("{WEEK}[[number]]\nnumber = \"4008\"\ntarget = \"queue:main\"\nhours = \"office\"\n{rest}");
         let site = site(&text).expect("valid");
         let number = site.numbers.get("4008").expect("number 4008");
         number.hours.clone().expect("business hours").1
     };
-    let told = |closed| match closed {
-        AfterHoursAction::Told(language) => Some(language.as_str()),
+    let announcement_language = |closed| match closed {
+        AfterHoursAction::Announce(language) => Some(language.as_str()),
         AfterHoursAction::To(_) => None,
     };
-    assert_eq!(told(number("")), Some("en"));
-    assert_eq!(told(number("closed = \"announcement\"\n")), Some("en"));
-    assert_eq!(told(number("closed = \"announcement\"\nlanguage = \"zh\"\n")), Some("zh"));
+    assert_eq!(announcement_language(number("")), Some("en"));
+    assert_eq!(announcement_language(number("closed = \"announcement\"\n")), Some("en"));
+    assert_eq!(announcement_language(number("closed = \"announcement\"\nlanguage = \"zh\"\n")), Some("zh"));
     let extension = AfterHoursAction::To(Target::Extension("1001".into()));
     assert_eq!(number("closed = \"extension:1001\"\n"), extension);
 }
 
 #[test]
-fn hours_that_make_no_sense_are_refused_with_their_line() {
+fn invalid_hours_are_rejected_with_line_number() {
     let number = "[[number]]\nnumber = \"4008\"\ntarget = \"queue:main\"\n";
     let holiday = "[[holiday]]\nhours = \"office\"\ndate = \"2027-01-01\"\nopen = \"\"\n";
     let table = [
@@ -161,11 +161,11 @@ fn hours_that_make_no_sense_are_refused_with_their_line() {
         ("monday = \"09:00-10:00\"", "site.toml:13", "SW0202", "`mon`"),
         ("mon = \"09:00-10:00\"\ntimezone = \"Mars\"", "site.toml:14", "SW0203", "IANA"),
     ];
-    for (line, place, code, next) in table {
+    for (line, location, code, next) in table {
         let text = format!("[[hours]]\nname = \"office\"\n{line}\n");
-        let fault = site(&text).expect_err(line).to_string();
-        let right = fault.contains(place) && fault.contains(code) && fault.contains(next);
-        assert!(right, "{line}: {fault}");
+        let error = site(&text).expect_err(line).to_string();
+        let is_expected = error.contains(location) && error.contains(code) && error.contains(next);
+        assert!(is_expected, "{line}: {error}");
     }
     let table = [
         (format!("{number}hours = \"ofice\"\n"), "SW0205", "`office`"),
@@ -180,14 +180,14 @@ fn hours_that_make_no_sense_are_refused_with_their_line() {
         (WEEK.to_owned(), "SW0204", "remove"),
     ];
     for (text, code, next) in table {
-        let fault = site(&format!("{WEEK}{text}")).expect_err(&text).to_string();
-        let right = fault.contains(code) && fault.contains(next) && fault.contains("site.toml:");
-        assert!(right, "{text}: {fault}");
+        let error = site(&format!("{WEEK}{text}")).expect_err(&text).to_string();
+        let is_expected = error.contains(code) && error.contains(next) && error.contains("site.toml:");
+        assert!(is_expected, "{text}: {error}");
     }
 }
 
 #[test]
-fn a_change_of_hours_is_shown() {
+fn diff_shows_business_hours_changes() {
     let old = site(WEEK).expect("valid");
     let text = WEEK.replace("13:00-18:00", "13:00-17:00");
     let text = format!(

@@ -47,7 +47,7 @@ pub struct Import {
 }
 
 struct Importer {
-    made: Import,
+    result: Import,
     directory: Directory,
     /// Voicemail boxes that the site file defines.
     defined: BTreeSet<String>,
@@ -62,7 +62,7 @@ struct Importer {
 /// The invalid rows; nothing is imported then.
 pub fn import(site: &Site, text: &str, sheet: Sheet<'_>, replace: bool) -> Result<Import, InvalidSheet> {
     let mut importer = Importer {
-        made: Import { site: site.clone(), ..Import::default() },
+        result: Import { site: site.clone(), ..Import::default() },
         directory: Directory::from_site(site),
         defined: defined_mailboxes(text),
         targets: describe::reachable_targets(site),
@@ -71,26 +71,26 @@ pub fn import(site: &Site, text: &str, sheet: Sheet<'_>, replace: bool) -> Resul
     let (mut users, mut warnings) =
         sheet.read(site, &pbx::extensions(), pbx::require_extensions, limit, |table, row| importer.add(table, row))?;
     if replace {
-        importer.remove_unlisted(sheet.file)?;
+        importer.remove_missing(sheet.file)?;
     }
-    let mut made = importer.made;
-    let directory = Directory::from_site(&made.site);
+    let mut result = importer.result;
+    let directory = Directory::from_site(&result.site);
     for user in &mut users {
         let extension = Extension::from(user.extension.as_str());
-        made.disabled += usize::from(user.is_disabled);
-        if user.is_disabled && made.site.extensions.contains_key(&extension) {
+        result.disabled += usize::from(user.is_disabled);
+        if user.is_disabled && result.site.extensions.contains_key(&extension) {
             user.notes.push(
                 "it already exists here and stays active: remove it from the site file, or import with --replace"
                     .to_owned(),
             );
         }
-        if let Some(change) = follow_me::change(&made.site, &directory, user) {
-            made.follow_me.insert(extension, change);
+        if let Some(change) = follow_me::to_change(&result.site, &directory, user) {
+            result.follow_me.insert(extension, change);
         }
         warnings.extend(user.warnings(sheet.file));
     }
-    warnings.extend(crate::phones::phonebook::overflow_warnings(&made.site));
-    Ok(Import { warnings, ..made })
+    warnings.extend(crate::phones::phonebook::overflow_warnings(&result.site));
+    Ok(Import { warnings, ..result })
 }
 
 impl Import {
@@ -110,16 +110,16 @@ impl Import {
         }
     }
 
-    fn lists(&self, extension: &Extension) -> bool {
+    fn is_in_file(&self, extension: &Extension) -> bool {
         self.passwords.contains_key(extension) || self.passwordless.contains(extension)
     }
 
     fn check(&self, user: &User, extension: &Extension) -> Result<(), Error> {
-        read::check_name(&user.extension).map_err(|why| Error::new(why, "use letters, digits and . - _ + * #"))?;
-        let name = Located { value: user.extension.clone(), place: String::new() };
-        slips::check_typo(&name).map_err(|fault| Error::new(fault.what, fault.next))?;
+        read::check_name(&user.extension).map_err(|reason| Error::new(reason, "use letters, digits and . - _ + * #"))?;
+        let name = Located { value: user.extension.clone(), location: String::new() };
+        slips::check_typo(&name).map_err(|error| Error::new(error.what, error.next))?;
         Err(match self.site.extensions.get(extension) {
-            _ if self.lists(extension) => {
+            _ if self.is_in_file(extension) => {
                 Error::new(format!("duplicate extension {extension}"), "remove one of the lines")
             }
             _ if user.password.is_none() && user.expects_password => Error::new(
@@ -153,26 +153,26 @@ impl Importer {
             return Ok(user);
         }
         let extension = Extension::from(user.extension.as_str());
-        let made = &mut self.made;
-        made.check(&user, &extension)?;
+        let result = &mut self.result;
+        result.check(&user, &extension)?;
         if let Some(number) = &mut user.emergency_caller_id {
-            *number = super::emergency::caller_id(number, "").map_err(|fault| Error::new(fault.what, fault.next))?;
+            *number = super::emergency::parse_caller_id(number, "").map_err(|error| Error::new(error.what, error.next))?;
         }
         if let Some(password) = user.password.take() {
-            made.passwords.insert(extension.clone(), password);
+            result.passwords.insert(extension.clone(), password);
         } else {
-            made.passwordless.insert(extension.clone());
+            result.passwordless.insert(extension.clone());
         }
-        if !made.site.extensions.contains_key(&extension) {
-            made.site.imported.insert(extension.clone());
-            made.added.insert(extension.clone());
+        if !result.site.extensions.contains_key(&extension) {
+            result.site.imported.insert(extension.clone());
+            result.added.insert(extension.clone());
         }
-        if made.site.imported.contains(&extension) {
-            let before = settings(&made.site, &extension);
+        if result.site.imported.contains(&extension) {
+            let before = settings(&result.site, &extension);
             self.configure(table, &mut user, before.0.clone());
             self.configure_voicemail(table, &mut user);
-            if settings(&self.made.site, &extension) != before {
-                self.made.changed.insert(extension);
+            if settings(&self.result.site, &extension) != before {
+                self.result.changed.insert(extension);
             }
         } else if user.voicemail
             || user.name.is_some()
@@ -189,7 +189,7 @@ impl Importer {
 
     /// An empty cell clears a setting; an absent column keeps it.
     fn configure(&mut self, table: &Table, user: &mut User, mut spec: ExtensionSpec) {
-        let site = &mut self.made.site;
+        let site = &mut self.result.site;
         if table.has("name") || table.has("first_name") || table.has("last_name") {
             spec.name.clone_from(&user.name);
         }
@@ -205,13 +205,13 @@ impl Importer {
         if table.has("emergency_caller_id") {
             spec.emergency_caller_id.clone_from(&user.emergency_caller_id);
         }
-        if let Some(written) = &user.caller_id {
-            match numbering::strip_separators(written)
+        if let Some(caller_id) = &user.caller_id {
+            match numbering::strip_separators(caller_id)
                 .filter(|number| users::is_own_number(site, &self.directory, number))
             {
                 Some(number) => spec.caller_id = Some(number),
                 None => user.notes.push(format!(
-                    "caller ID \"{written}\" ignored: it must match a [[number]] or a trunk's caller_id"
+                    "caller ID \"{caller_id}\" ignored: it must match a [[number]] or a trunk's caller_id"
                 )),
             }
         } else if table.has("caller_id") {
@@ -222,8 +222,8 @@ impl Importer {
 
     fn configure_voicemail(&mut self, table: &Table, user: &mut User) {
         let name = MailboxName::from(user.extension.as_str());
-        let boxes = &mut self.made.site.mailboxes.all;
-        let is_removed = !user.voicemail && table.has("voicemail") && boxes.contains_key(&name);
+        let mailboxes = &mut self.result.site.mailboxes.all;
+        let is_removed = !user.voicemail && table.has("voicemail") && mailboxes.contains_key(&name);
         let is_target = self.targets.contains(&format!("mailbox:{name}"));
         if self.defined.contains(&user.extension) || is_removed && is_target {
             if user.voicemail || is_removed {
@@ -232,10 +232,10 @@ impl Importer {
                 );
             }
         } else if is_removed {
-            boxes.remove(&name);
+            mailboxes.remove(&name);
             user.notes.push("voicemail is off, so its voicemail box is removed".to_owned());
-        } else if user.voicemail || boxes.contains_key(&name) {
-            let spec = boxes.entry(name).or_insert_with(|| users::mailbox(user));
+        } else if user.voicemail || mailboxes.contains_key(&name) {
+            let spec = mailboxes.entry(name).or_insert_with(|| users::mailbox_spec(user));
             if table.has("voicemail_pin") {
                 spec.pin.clone_from(&user.pin);
             }
@@ -245,22 +245,22 @@ impl Importer {
         }
     }
 
-    fn remove_unlisted(&mut self, file: &str) -> Result<(), OperatorError> {
-        let made = &mut self.made;
-        let rest: BTreeSet<Extension> = made.site.imported.iter().filter(|one| !made.lists(one)).cloned().collect();
-        for extension in &rest {
+    fn remove_missing(&mut self, file: &str) -> Result<(), OperatorError> {
+        let result = &mut self.result;
+        let missing: BTreeSet<Extension> = result.site.imported.iter().filter(|extension| !result.is_in_file(extension)).cloned().collect();
+        for extension in &missing {
             let mailbox = format!("mailbox:{extension}");
             let is_referenced = self.targets.contains(&mailbox) || self.defined.contains(extension.as_str());
-            if let Some(user) = user_of(&made.site, extension).or(is_referenced.then_some(mailbox)) {
-                let what = format!("extension {extension} is missing from the file, but {user} uses it");
+            if let Some(referrer) = find_referrer(&result.site, extension).or(is_referenced.then_some(mailbox)) {
+                let what = format!("extension {extension} is missing from the file, but {referrer} uses it");
                 let next = "keep it in the file, or first remove the reference from the site configuration";
                 return Err(OperatorError::new(code::SITE_REFERENCE, what, next).at(file.to_owned()));
             }
-            made.site.extensions.remove(extension);
-            made.site.imported.remove(extension);
-            made.site.mailboxes.all.remove(&MailboxName::from(extension.as_str()));
+            result.site.extensions.remove(extension);
+            result.site.imported.remove(extension);
+            result.site.mailboxes.all.remove(&MailboxName::from(extension.as_str()));
         }
-        made.removed = rest;
+        result.removed = missing;
         Ok(())
     }
 }
@@ -275,9 +275,9 @@ fn defined_mailboxes(text: &str) -> BTreeSet<String> {
     let table = text.parse::<toml::Table>().unwrap_or_default();
     let mut names = BTreeSet::new();
     for section in table.get("mailbox").and_then(toml::Value::as_array).into_iter().flatten() {
-        let written = |key: &str| section.get(key).and_then(toml::Value::as_str);
-        names.extend(written("extension").and_then(|text| range::expand(text).ok()).unwrap_or_default());
-        names.extend(written("queue").map(str::to_owned));
+        let get = |key: &str| section.get(key).and_then(toml::Value::as_str);
+        names.extend(get("extension").and_then(|text| range::expand(text).ok()).unwrap_or_default());
+        names.extend(get("queue").map(str::to_owned));
     }
     names
 }
@@ -298,7 +298,7 @@ pub fn imported_extensions(site: &Site, text: &str) -> ImportedExtensions {
 impl SiteReader<'_> {
     /// Adds the imported extensions, so that the remaining sections can refer to them.
     pub(super) fn carry_over(&mut self, imported: &ImportedExtensions) -> Result<(), OperatorError> {
-        let site = &mut self.read.site;
+        let site = &mut self.parsed.site;
         carry_over(site, imported)?;
         let defined: BTreeSet<String> = self.mailboxes.iter().cloned().collect();
         for (extension, (spec, mailbox)) in imported {
@@ -306,9 +306,9 @@ impl SiteReader<'_> {
                 continue;
             }
             // A password is generated only where it is missing.
-            self.read.generated.insert(extension.clone());
-            let place = format!("caller ID of imported extension {extension}");
-            self.shown.extend(spec.caller_id.clone().map(|value| Located { value, place }));
+            self.parsed.generated.insert(extension.clone());
+            let location = format!("caller ID of imported extension {extension}");
+            self.caller_ids.extend(spec.caller_id.clone().map(|value| Located { value, location }));
             if defined.contains(extension.as_str()) {
                 site.mailboxes.all.remove(&MailboxName::from(extension.as_str()));
             } else if mailbox.is_some() {
@@ -320,7 +320,7 @@ impl SiteReader<'_> {
 }
 
 /// Describes an object that references the extension, if there is one.
-fn user_of(site: &Site, extension: &Extension) -> Option<String> {
+fn find_referrer(site: &Site, extension: &Extension) -> Option<String> {
     let agent = site
         .agents
         .iter()
@@ -349,7 +349,7 @@ pub fn carry_over(site: &mut Site, imported: &ImportedExtensions) -> Result<(), 
             continue;
         }
         if site.numbers.contains_key(extension.as_str()) {
-            return Err(number_taken(extension.as_str()));
+            return Err(number_conflict(extension.as_str()));
         }
         if let Some(mailbox) = mailbox {
             site.mailboxes.all.entry(mailbox.owner.mailbox()).or_insert_with(|| mailbox.clone());
@@ -360,7 +360,7 @@ pub fn carry_over(site: &mut Site, imported: &ImportedExtensions) -> Result<(), 
     Ok(())
 }
 
-fn number_taken(number: &str) -> OperatorError {
+fn number_conflict(number: &str) -> OperatorError {
     let what = format!("number {number} is an imported extension");
     let next = "use another number, or remove the extension with `strowger extension import --replace`";
     OperatorError::new(code::SITE_DUPLICATE, what, next)
@@ -370,7 +370,7 @@ fn number_taken(number: &str) -> OperatorError {
 pub(super) fn check_number(number: &Located<String>, imported: &BTreeSet<Extension>) -> Option<OperatorError> {
     imported
         .contains(&Extension::from(number.value.as_str()))
-        .then(|| number_taken(&number.value).at(number.place.clone()))
+        .then(|| number_conflict(&number.value).at(number.location.clone()))
 }
 
 #[cfg(test)]
@@ -384,8 +384,8 @@ mod tests {
         [[queue]]\nname = \"main\"\n[[number]]\nnumber = \"4008\"\ntarget = \"queue:main\"\n";
 
     fn site() -> Site {
-        let read = super::super::read("site.toml", SITE, &BTreeMap::new());
-        read.expect("valid").site
+        let parsed = super::super::read("site.toml", SITE, &BTreeMap::new());
+        parsed.expect("valid").site
     }
 
     fn names(set: &BTreeSet<Extension>) -> Vec<&str> {
@@ -397,7 +397,7 @@ mod tests {
     }
 
     #[test]
-    fn every_invalid_row_has_its_original_line() {
+    fn invalid_rows_report_original_line_numbers() {
         let sheet = Sheet { file: "u.xlsx", bytes: b"extension,password\n4008,a\n51,b\n52,\n", lines: &[4, 5, 9] };
         let invalid = super::import(&site(), SITE, sheet, false).expect_err("two rows");
         assert_eq!(Vec::from_iter(invalid.rows.iter().map(|row| row.line)), [4, 9]);
@@ -406,22 +406,22 @@ mod tests {
     #[test]
     fn freepbx_emergency_cid_is_imported_or_rejected() {
         let csv = b"extension,secret,emergency_cid\n51,a,Depot <040 555099>\n";
-        let made = import(&site(), "u.csv", csv, false).expect("valid");
-        assert_eq!(made.site.emergency_caller_id(&"51".into()).expect("imported"), "040555099");
-        let fault =
+        let result = import(&site(), "u.csv", csv, false).expect("valid");
+        assert_eq!(result.site.emergency_caller_id(&"51".into()).expect("imported"), "040555099");
+        let error =
             import(&site(), "u.csv", b"extension,secret,emergency_cid\n51,a,depot\n", false).expect_err("not a number");
-        assert_eq!(fault.place.as_deref(), Some("u.csv:2"));
+        assert_eq!(error.location.as_deref(), Some("u.csv:2"));
     }
 
     #[test]
-    fn a_disabled_extension_is_not_activated() {
+    fn disabled_extension_is_not_imported() {
         let csv = b"Number,AuthPassword,Disabled,RecordCalls,HideInPhonebook\n51,a,0,1,1\n52,,1,0,0\n1001,b,1,0,0\n";
-        let made = import(&site(), "u.csv", csv, false).expect("valid");
-        assert_eq!(names(&made.added), ["51"]);
-        assert_eq!((made.disabled, made.passwords.len()), (2, 1));
-        let (spec, _) = settings(&made.site, &"51".into());
+        let result = import(&site(), "u.csv", csv, false).expect("valid");
+        assert_eq!(names(&result.added), ["51"]);
+        assert_eq!((result.disabled, result.passwords.len()), (2, 1));
+        let (spec, _) = settings(&result.site, &"51".into());
         assert!(spec.is_unlisted && spec.record.is_some());
-        let warnings = made.warnings.concat();
+        let warnings = result.warnings.concat();
         assert!(warnings.contains("u.csv:3: extension 52: not imported"));
         assert!(warnings.contains("extension 1001: it already exists"));
         let (users, warnings) = users::read_table(&site(), "u.csv", csv).expect("valid");
@@ -429,31 +429,31 @@ mod tests {
     }
 
     #[test]
-    fn follow_me_keeps_the_numbers_that_can_be_dialled() {
+    fn follow_me_keeps_only_routable_numbers() {
         let csv = b"extension,secret,findmefollow_grplist,findmefollow_enabled,findmefollow_pre_ring,findmefollow_needsconf\n\
             51,a,51-52-5550123#-52,yes,7,CHECKED\n52,b,52-1001,,0,\n";
-        let made = import(&site(), "u.csv", csv, false).expect("valid");
-        let wanted = [("52", true, 7_000), ("1001", false, 0)].map(|(to, on, delay_ms)| FollowMeChange {
+        let result = import(&site(), "u.csv", csv, false).expect("valid");
+        let expected = [("52", true, 7_000), ("1001", false, 0)].map(|(to, on, delay_ms)| FollowMeChange {
             enabled: Some(on),
             numbers: Some(vec![to.to_owned()]),
             delay_ms: Some(delay_ms),
             ring_ms: None,
             confirm: Some(on),
         });
-        assert_eq!(Vec::from_iter(made.follow_me.into_values()), wanted);
-        assert!(made.warnings.concat().contains("\"5550123\" ignored"));
+        assert_eq!(Vec::from_iter(result.follow_me.into_values()), expected);
+        assert!(result.warnings.concat().contains("\"5550123\" ignored"));
     }
 
     #[test]
     fn imported_settings_survive_apply_and_password_resets() {
         let csv = b"extension,secret,name,outboundcid,voicemail_vmpwd\n51,a,Ida,4008,0815\n52,b,,4009,\n";
-        let made = import(&site(), "u.csv", csv, false).expect("valid");
-        assert!(made.warnings.concat().contains("u.csv:3: extension 52: caller ID"));
-        let made = import(&made.site, "u.csv", b"extension,password\n51,c\n", false).expect("valid");
+        let result = import(&site(), "u.csv", csv, false).expect("valid");
+        assert!(result.warnings.concat().contains("u.csv:3: extension 52: caller ID"));
+        let result = import(&result.site, "u.csv", b"extension,password\n51,c\n", false).expect("valid");
         let apply = |text: &str, imported: ImportedExtensions| {
             crate::read_with_imports("site.toml", text, &BTreeMap::new(), &imported).expect("valid").site
         };
-        let applied = apply(SITE, imported_extensions(&made.site, SITE));
+        let applied = apply(SITE, imported_extensions(&result.site, SITE));
         let (spec, mailbox) = settings(&applied, &Extension::from("51"));
         assert_eq!((spec.name.as_deref(), spec.caller_id.as_deref()), (Some("Ida"), Some("4008")));
         assert_eq!(mailbox.expect("kept").pin.as_deref(), Some("0815"));
@@ -465,25 +465,25 @@ mod tests {
     }
 
     #[test]
-    fn new_ones_are_added_and_those_of_the_text_stay_its_own() {
+    fn import_adds_extensions_without_taking_over_defined_ones() {
         let csv = b"extension,password\n5001,a\n1002,b\n";
-        let made = import(&site(), "u.csv", csv, false).expect("valid");
-        assert_eq!(names(&made.added), ["5001"]);
-        assert_eq!(names(&made.site.imported), ["5001"]);
-        assert_eq!(made.passwords.len(), 2);
-        assert_eq!(made.site.extensions.len(), 5);
-        let more = import(&made.site, "u.csv", b"extension,password\n5002,c\n", false);
-        let more = more.expect("valid");
-        assert_eq!(names(&more.site.imported), ["5001", "5002"]);
-        let fewer = import(&more.site, "u.csv", b"extension,password\n5002,c\n", true);
-        let fewer = fewer.expect("valid");
-        assert_eq!(names(&fewer.removed), ["5001"]);
-        assert_eq!(names(&fewer.site.imported), ["5002"]);
-        assert_eq!(fewer.site.extensions.len(), 5, "extensions from the site file remain");
+        let result = import(&site(), "u.csv", csv, false).expect("valid");
+        assert_eq!(names(&result.added), ["5001"]);
+        assert_eq!(names(&result.site.imported), ["5001"]);
+        assert_eq!(result.passwords.len(), 2);
+        assert_eq!(result.site.extensions.len(), 5);
+        let extended = import(&result.site, "u.csv", b"extension,password\n5002,c\n", false);
+        let extended = extended.expect("valid");
+        assert_eq!(names(&extended.site.imported), ["5001", "5002"]);
+        let replaced = import(&extended.site, "u.csv", b"extension,password\n5002,c\n", true);
+        let replaced = replaced.expect("valid");
+        assert_eq!(names(&replaced.removed), ["5001"]);
+        assert_eq!(names(&replaced.site.imported), ["5002"]);
+        assert_eq!(replaced.site.extensions.len(), 5, "extensions from the site file remain");
     }
 
     #[test]
-    fn each_mistake_names_its_line_and_imports_nothing() {
+    fn invalid_row_fails_import_with_line_number() {
         let table = [
             ("5001,a\n5002\n", "u.csv:3", "password is missing"),
             ("5001,a\n5002,\n", "u.csv:3", "password is missing"),
@@ -494,39 +494,39 @@ mod tests {
             ("NaN,a\n", "u.csv:2", "whole number"),
             ("5 1,a\n", "u.csv:2", "not a valid name"),
         ];
-        for (rows, place, words) in table {
+        for (rows, location, expected) in table {
             let csv = format!("extension,password\n{rows}");
-            let fault = import(&site(), "u.csv", csv.as_bytes(), false).expect_err(words);
-            assert_eq!(fault.place.as_deref(), Some(place), "{fault}");
-            assert_eq!(&*fault.code, code::SITE_CSV);
-            assert!(fault.to_string().contains(words), "{fault}");
+            let error = import(&site(), "u.csv", csv.as_bytes(), false).expect_err(expected);
+            assert_eq!(error.location.as_deref(), Some(location), "{error}");
+            assert_eq!(&*error.code, code::SITE_CSV);
+            assert!(error.to_string().contains(expected), "{error}");
         }
-        let mut many = String::from("extension,password\n");
+        let mut oversized = String::from("extension,password\n");
         for n in 0..=limits::EXTENSION_IMPORT_ROWS_MAX {
-            many += &format!("x{n},a\n");
+            oversized += &format!("x{n},a\n");
         }
-        assert!(import(&site(), "u.csv", many.as_bytes(), false).is_err());
+        assert!(import(&site(), "u.csv", oversized.as_bytes(), false).is_err());
     }
 
     #[test]
     fn new_site_text_keeps_imported_extensions() {
         let csv = b"extension,password\n5001,a\n5002,b\n";
-        let made = import(&site(), "u.csv", csv, false).expect("valid");
-        let imported = &imported_extensions(&made.site, SITE);
+        let result = import(&site(), "u.csv", csv, false).expect("valid");
+        let imported = &imported_extensions(&result.site, SITE);
         let apply = |text: &str| super::super::read_with_imports("site.toml", text, &BTreeMap::new(), imported);
         let agent = "[[agent]]\nid = \"a1\"\nextension = \"5001\"\nqueues = [\"main\"]\n";
-        let named = apply(&format!("{SITE}{agent}")).expect("valid");
-        assert_eq!(names(&named.site.imported), ["5001", "5002"]);
-        assert!(named.generated.contains(&Extension::from("5001")));
-        let left_out = import(&named.site, "u.csv", b"extension,password\n5002,b\n", true);
-        let fault = left_out.expect_err("an agent uses the extension");
-        assert!(fault.to_string().contains("agent a1"), "{fault}");
-        let written = apply(&SITE.replace("1001-1003", "5001-5001")).expect("valid");
-        assert_eq!(names(&written.site.imported), ["5002"], "the site file now defines 5001");
-        let taken = apply(&SITE.replace("4008", "5002")).expect_err("number conflict");
-        assert_eq!(&*taken.code, code::SITE_DUPLICATE);
+        let with_agent = apply(&format!("{SITE}{agent}")).expect("valid");
+        assert_eq!(names(&with_agent.site.imported), ["5001", "5002"]);
+        assert!(with_agent.generated.contains(&Extension::from("5001")));
+        let replaced = import(&with_agent.site, "u.csv", b"extension,password\n5002,b\n", true);
+        let error = replaced.expect_err("an agent uses the extension");
+        assert!(error.to_string().contains("agent a1"), "{error}");
+        let redefined = apply(&SITE.replace("1001-1003", "5001-5001")).expect("valid");
+        assert_eq!(names(&redefined.site.imported), ["5002"], "the site file now defines 5001");
+        let conflict = apply(&SITE.replace("4008", "5002")).expect_err("number conflict");
+        assert_eq!(&*conflict.code, code::SITE_DUPLICATE);
         let line = SITE.lines().position(|line| line.starts_with("number"));
-        let place = line.map(|line| format!("site.toml:{}", line + 1));
-        assert_eq!(taken.place, place);
+        let location = line.map(|line| format!("site.toml:{}", line + 1));
+        assert_eq!(conflict.location, location);
     }
 }

@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use strowger_api::{SITE_LANGUAGES, SITE_SECRET_KEYS, is_prompt_set_file};
-use strowger_model::ids::{AccountId, BlobId, CopyName, CrmName, LookUpName, TrunkName, WebhookName};
+use strowger_model::ids::{AccountId, BlobId, CrmSyncName, CrmName, LookupName, TrunkName, WebhookName};
 use strowger_model::site::{Account, CredentialSpec, Site, TurnSpec};
 
 use super::files::collect_paths;
@@ -16,7 +16,7 @@ use super::{ParsedSite, language, users};
 pub struct SecretFile {
     /// The path as written in the site file.
     pub path: String,
-    pub of: SecretOwner,
+    pub owner: SecretOwner,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -24,7 +24,7 @@ pub enum SecretOwner {
     /// A carrier account.
     Trunk(TrunkName),
     /// A lookup, CRM sync, external CRM or other integration, by the name under which its secret is stored.
-    LookUp(LookUpName),
+    Lookup(LookupName),
     Webhook(WebhookName),
 }
 
@@ -33,17 +33,17 @@ impl SecretOwner {
     pub fn has_same_destination(&self, old: &Site, new: &Site) -> bool {
         match self {
             Self::Trunk(name) => {
-                let place = |site: &Site| {
+                let destination = |site: &Site| {
                     let account = site.trunks.get(name)?.account.clone()?;
                     // The registration expiry is irrelevant.
                     Some(Account { expires_s: 0, ..account })
                 };
-                place(old) == place(new)
+                destination(old) == destination(new)
             }
-            Self::LookUp(name) => old.host_of(name) == new.host_of(name),
+            Self::Lookup(name) => old.host_of(name) == new.host_of(name),
             Self::Webhook(name) => {
-                let place = |site: &Site| Some(site.webhooks.get(name)?.url.clone());
-                place(old) == place(new)
+                let destination = |site: &Site| Some(site.webhooks.get(name)?.url.clone());
+                destination(old) == destination(new)
             }
         }
     }
@@ -55,23 +55,23 @@ pub fn secret_files(text: &str) -> Vec<SecretFile> {
     let Ok(table) = text.parse::<toml::Table>() else {
         return Vec::new();
     };
-    let mut found = Vec::new();
+    let mut files = Vec::new();
     for (section, entries) in &table {
         let entries = entries.as_array().into_iter().flatten();
         for entry in entries.filter_map(toml::Value::as_table) {
-            let written = |key: &str| entry.get(key).and_then(toml::Value::as_str);
-            let path = SITE_SECRET_KEYS.into_iter().find_map(written);
-            let Some((name, path)) = written("name").zip(path) else {
+            let get = |key: &str| entry.get(key).and_then(toml::Value::as_str);
+            let path = SITE_SECRET_KEYS.into_iter().find_map(get);
+            let Some((name, path)) = get("name").zip(path) else {
                 continue;
             };
-            let of = match section.as_str() {
+            let owner = match section.as_str() {
                 "trunk" => SecretOwner::Trunk(TrunkName::from(name)),
-                "look_up" => SecretOwner::LookUp(LookUpName::from(name)),
-                "copy" => SecretOwner::LookUp(CopyName::from(name).secret()),
-                "transcription" => SecretOwner::LookUp(strowger_model::site::TranscriptionSpec::secret(name)),
-                "crm" => SecretOwner::LookUp(CrmName::from(name).secret()),
+                "look_up" => SecretOwner::Lookup(LookupName::from(name)),
+                "copy" => SecretOwner::Lookup(CrmSyncName::from(name).secret()),
+                "transcription" => SecretOwner::Lookup(strowger_model::site::TranscriptionSpec::secret(name)),
+                "crm" => SecretOwner::Lookup(CrmName::from(name).secret()),
                 "webhook" => SecretOwner::Webhook(WebhookName::from(name)),
-                "turn" => SecretOwner::LookUp(TurnSpec::secret(name)),
+                "turn" => SecretOwner::Lookup(TurnSpec::secret(name)),
                 "email" | "sms" | "connector" => {
                     let id = AccountId::from(format!("{section}:{name}"));
                     let secrets = [
@@ -79,73 +79,73 @@ pub fn secret_files(text: &str) -> Vec<SecretFile> {
                         ("secret_file", id.secret()),
                         ("smtp_password_file", id.smtp_secret()),
                     ];
-                    found.extend(secrets.into_iter().filter_map(|(key, secret)| {
-                        let (path, of) = (written(key)?.to_owned(), SecretOwner::LookUp(secret));
-                        Some(SecretFile { path, of })
+                    files.extend(secrets.into_iter().filter_map(|(key, secret)| {
+                        let (path, owner) = (get(key)?.to_owned(), SecretOwner::Lookup(secret));
+                        Some(SecretFile { path, owner })
                     }));
                     continue;
                 }
                 "credential" => {
-                    found.extend(written("refresh_token_file").map(|path| SecretFile {
+                    files.extend(get("refresh_token_file").map(|path| SecretFile {
                         path: path.to_owned(),
-                        of: SecretOwner::LookUp(CredentialSpec::refresh_token(name)),
+                        owner: SecretOwner::Lookup(CredentialSpec::refresh_token(name)),
                     }));
-                    SecretOwner::LookUp(CredentialSpec::secret(name))
+                    SecretOwner::Lookup(CredentialSpec::secret(name))
                 }
                 _ => continue,
             };
             let path = path.to_owned();
-            found.push(SecretFile { path, of });
+            files.push(SecretFile { path, owner });
         }
     }
-    let mut others = Vec::new();
-    table.values().for_each(|value| collect_paths(value, &SITE_SECRET_KEYS, &mut others));
-    let others: BTreeSet<&str> = others.into_iter().collect();
-    let folders = table.get(SITE_LANGUAGES).map(language::prompt_dirs);
-    let folders = folders.unwrap_or_default();
-    found.retain(|file| {
+    let mut other_paths = Vec::new();
+    table.values().for_each(|value| collect_paths(value, &SITE_SECRET_KEYS, &mut other_paths));
+    let other_paths: BTreeSet<&str> = other_paths.into_iter().collect();
+    let dirs = table.get(SITE_LANGUAGES).map(language::prompt_dirs);
+    let dirs = dirs.unwrap_or_default();
+    files.retain(|file| {
         let path = file.path.as_str();
-        !others.contains(path) && !is_word(path, &folders)
+        !other_paths.contains(path) && !is_prompt_file(path, &dirs)
     });
-    found
+    files
 }
 
 /// Stores the referenced files with the site. Audio files are already stored.
-pub(super) fn store_attachments(read: &mut ParsedSite, attachments: &BTreeMap<String, Vec<u8>>) {
-    let Ok(table) = read.text.parse::<toml::Table>() else {
+pub(super) fn store_attachments(parsed: &mut ParsedSite, attachments: &BTreeMap<String, Vec<u8>>) {
+    let Ok(table) = parsed.text.parse::<toml::Table>() else {
         return;
     };
     for (section, value) in &table {
         let mut paths = Vec::new();
         collect_paths(value, &SITE_SECRET_KEYS, &mut paths);
         if section == SITE_LANGUAGES {
-            let folders = language::prompt_dirs(value);
+            let dirs = language::prompt_dirs(value);
             let files = attachments.keys().map(String::as_str);
-            paths.extend(files.filter(|path| is_word(path, &folders)));
+            paths.extend(files.filter(|path| is_prompt_file(path, &dirs)));
         }
         for path in paths {
-            let known = read.site.files.contains_key(path);
-            let Some(bytes) = attachments.get(path).filter(|_| !known) else {
+            let is_stored = parsed.site.files.contains_key(path);
+            let Some(bytes) = attachments.get(path).filter(|_| !is_stored) else {
                 continue;
             };
             let bytes = match section.as_str() {
-                "extension" => users::without_passwords(&read.site, bytes),
+                "extension" => users::without_passwords(&parsed.site, bytes),
                 _ => Some(bytes.clone()),
             };
             let Some(bytes) = bytes else { continue };
             let id = BlobId(*blake3::hash(&bytes).as_bytes());
             let length = u64::try_from(bytes.len()).unwrap_or(u64::MAX);
-            read.site.files.insert(path.to_owned(), id);
-            read.site.blobs.insert(id, length);
-            read.blobs.insert(id, bytes);
+            parsed.site.files.insert(path.to_owned(), id);
+            parsed.site.blobs.insert(id, length);
+            parsed.blobs.insert(id, bytes);
         }
     }
 }
 
 /// True for a prompt set file in one of these directories. Other files there may be secret.
-fn is_word(path: &str, folders: &[&str]) -> bool {
-    folders.iter().any(|folder| {
-        let rest = path.strip_prefix(*folder);
+fn is_prompt_file(path: &str, dirs: &[&str]) -> bool {
+    dirs.iter().any(|dir| {
+        let rest = path.strip_prefix(*dir);
         let name = rest.and_then(|rest| rest.strip_prefix('/'));
         name.is_some_and(is_prompt_set_file)
     })
@@ -176,37 +176,37 @@ password_file = "telco.secret"
 "#;
 
     #[test]
-    fn site_is_read_again_from_the_files_it_keeps() {
+    fn site_can_be_reparsed_from_stored_files() {
         let people = "extension,password,name\n1001,geheim,Ann\n";
         let files =
             [("hold.wav", wav()), ("people.csv", people.as_bytes().to_vec()), ("telco.secret", b"s3cret\n".to_vec())];
         let files = files.map(|(path, bytes)| (path.to_owned(), bytes));
         let first = read("site.toml", SITE, &BTreeMap::from(files)).expect("valid");
-        let kept = first.site.files.iter();
-        let mut kept: BTreeMap<String, Vec<u8>> =
-            kept.map(|(path, id)| (path.clone(), first.blobs[id].clone())).collect();
-        assert_eq!(Vec::from_iter(kept.keys()), ["hold.wav", "people.csv"]);
+        let stored = first.site.files.iter();
+        let mut stored: BTreeMap<String, Vec<u8>> =
+            stored.map(|(path, id)| (path.clone(), first.blobs[id].clone())).collect();
+        assert_eq!(Vec::from_iter(stored.keys()), ["hold.wav", "people.csv"]);
         let has_secret = |bytes: &Vec<u8>| String::from_utf8_lossy(bytes).contains("geheim");
-        assert!(!kept.values().any(has_secret));
+        assert!(!stored.values().any(has_secret));
 
         let secrets = secret_files(SITE);
-        let of = SecretOwner::Trunk(TrunkName::from("telco"));
-        assert_eq!((secrets.len(), &secrets[0].of), (1, &of));
+        let owner = SecretOwner::Trunk(TrunkName::from("telco"));
+        assert_eq!((secrets.len(), &secrets[0].owner), (1, &owner));
         let template = format!("{SITE}[[phone_model]]\ntemplate = \"telco.secret\"\n");
         assert!(secret_files(&template).is_empty(), "the secret would leak as a template");
-        let words = SITE.replace("telco.secret", "french/rules");
-        let words = format!("{words}[[language]]\nname = \"fr\"\nwords = \"french\"\n");
-        assert!(secret_files(&words).is_empty(), "the secret would leak as language rules");
+        let with_language = SITE.replace("telco.secret", "french/rules");
+        let with_language = format!("{with_language}[[language]]\nname = \"fr\"\nwords = \"french\"\n");
+        assert!(secret_files(&with_language).is_empty(), "the secret would leak as language rules");
         // The cluster substitutes the stored secret.
-        kept.insert(secrets[0].path.clone(), b"s3cret".to_vec());
-        let again = read("site.toml", SITE, &kept).expect("valid");
-        assert!(again.site == first.site, "nothing has changed");
-        assert!(again.passwords.is_empty(), "passwords are unchanged");
-        assert!(again.generated.contains(&Extension::from("1001")));
+        stored.insert(secrets[0].path.clone(), b"s3cret".to_vec());
+        let reparsed = read("site.toml", SITE, &stored).expect("valid");
+        assert!(reparsed.site == first.site, "nothing has changed");
+        assert!(reparsed.passwords.is_empty(), "passwords are unchanged");
+        assert!(reparsed.generated.contains(&Extension::from("1001")));
 
-        let elsewhere = SITE.replace("sip:telco.example", "sip:other.example");
-        let other = read("site.toml", &elsewhere, &kept).expect("valid").site;
-        assert!(of.has_same_destination(&first.site, &again.site));
-        assert!(!of.has_same_destination(&first.site, &other));
+        let other_registrar = SITE.replace("sip:telco.example", "sip:other.example");
+        let other = read("site.toml", &other_registrar, &stored).expect("valid").site;
+        assert!(owner.has_same_destination(&first.site, &reparsed.site));
+        assert!(!owner.has_same_destination(&first.site, &other));
     }
 }

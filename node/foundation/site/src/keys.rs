@@ -4,7 +4,7 @@
 
 use std::ops::RangeInclusive;
 
-use strowger_api::{SITE_FILE_KEYS, SITE_SPOKEN};
+use strowger_api::{SITE_FILE_KEYS, SITE_TTS_PREFIX};
 use strowger_model::ids::BlobId;
 use strowger_model::pbx::business_hours::HoursSpec;
 use strowger_model::pbx::parking::ParkSpec;
@@ -12,7 +12,7 @@ use strowger_model::pbx::transfer::FailedTransfer;
 use strowger_model::site::{
     AgentSpec, CallbackOrder, DiallingMode, EncryptionPolicy, ExtensionSpec, FailoverMode, FromUserMode,
     MonitoringVisibility, NatSpec, NumberSpec, OutcomeRule, PauseSpec, PrivacyLevel, Provisioning, QueueSpec,
-    ReceiptIds, RecordRule, RelaxStep, ReportBy, ReportChart, ReportEvery, ReportFormat, ReportOf, RingOrder,
+    ReceiptIds, RecordRule, RelaxStep, ReportInterval, ReportChart, ReportSchedule, ReportFormat, ReportSubject, RingOrder,
     RouteSpec, Site, SmsAlphabet, SmsProtocol, Strategy, TrunkAuth, TrunkDtmfMode, TrunkSpec,
 };
 use strowger_model::statistics::tally::Formula;
@@ -31,14 +31,14 @@ pub(super) struct SiteKey<S: 'static> {
     pub(super) level: u32,
     /// An example value in TOML syntax.
     pub(super) example: &'static str,
-    pub(super) meaning: &'static str,
+    pub(super) description: &'static str,
     value: Value<S>,
-    shown: Option<fn(&S) -> String>,
-    pub(super) needed: bool,
+    display: Option<fn(&S) -> String>,
+    pub(super) is_required: bool,
     /// Another key that must be set if this one is.
-    needs: Option<&'static str>,
+    requires: Option<&'static str>,
     /// A mutually exclusive key: exactly one of the two must be set. Alternatives can be chained.
-    pub(super) instead_of: Option<&'static str>,
+    pub(super) alternative_to: Option<&'static str>,
 }
 
 /// A key that cannot go into a table until [`NeedsLevel::since`] has stated its feature level.
@@ -58,26 +58,26 @@ pub struct NewestKey {
     pub name: &'static str,
     pub level: u32,
     /// File and line.
-    pub place: String,
+    pub location: String,
 }
 
 /// Validates a value of type `V` and stores it in an `S`.
-type Read<S, V> = fn(&mut SiteReader<'_>, &mut S, V) -> Result<(), OperatorError>;
+type ReadFn<S, V> = fn(&mut SiteReader<'_>, &mut S, V) -> Result<(), OperatorError>;
 
 enum Value<S: 'static> {
     /// Skipped by [`read_into`]; the section's own reader handles it, as for `name`.
-    Apart,
+    Manual,
     /// An integer within the range, multiplied by the scale factor.
     Number(RangeInclusive<u64>, u64, fn(&mut S) -> &mut dyn NumberField),
     Flag(fn(&mut S) -> &mut bool),
-    Word(fn(&mut S) -> &mut dyn EnumField),
+    Enum(fn(&mut S) -> &mut dyn EnumField),
     /// An audio file or TTS text.
-    Sound(fn(&mut S) -> &mut Option<BlobId>),
+    Audio(fn(&mut S) -> &mut Option<BlobId>),
     Bound(fn(&mut S) -> Binding<'_>),
-    Text(Read<S, Located<String>>),
-    Texts(Read<S, Vec<Located<String>>>),
+    Text(ReadFn<S, Located<String>>),
+    Texts(ReadFn<S, Vec<Located<String>>>),
     /// Read together with other keys, or of a type not covered above.
-    Own(fn(&mut SiteReader<'_>, &mut S, &mut Part<'_, '_>) -> Result<(), OperatorError>),
+    Custom(fn(&mut SiteReader<'_>, &mut S, &mut Part<'_, '_>) -> Result<(), OperatorError>),
 }
 
 pub(super) type GlobalKey = SiteKey<Site>;
@@ -101,7 +101,7 @@ pub(super) trait NumberField {
     fn get(&self) -> Option<u64>;
 }
 
-macro_rules! numbers {
+macro_rules! impl_number_field {
     ($($kind:ty),*) => {$(
         impl NumberField for $kind {
             fn set(&mut self, number: u64) {
@@ -114,7 +114,7 @@ macro_rules! numbers {
     )*};
 }
 
-numbers!(u16, u32, u64, i64, usize);
+impl_number_field!(u16, u32, u64, i64, usize);
 
 impl<N: NumberField + Default> NumberField for Option<N> {
     fn set(&mut self, number: u64) {
@@ -128,18 +128,18 @@ impl<N: NumberField + Default> NumberField for Option<N> {
 pub(super) trait EnumField {
     /// The accepted values, in documentation order.
     fn all(&self) -> Vec<&'static str>;
-    fn set(&mut self, word: &str);
+    fn set(&mut self, value: &str);
     fn get(&self) -> Option<&'static str>;
 }
 
-macro_rules! words {
+macro_rules! impl_enum_field {
     ($($kind:ty),* $(,)?) => {$(
         impl EnumField for $kind {
             fn all(&self) -> Vec<&'static str> {
                 Self::ALL.map(Self::as_str).to_vec()
             }
             fn set(&mut self, word: &str) {
-                let known = Self::ALL.into_iter().find(|one| one.as_str() == word);
+                let known = Self::ALL.into_iter().find(|variant| variant.as_str() == word);
                 *self = known.unwrap_or(*self);
             }
             fn get(&self) -> Option<&'static str> {
@@ -152,7 +152,7 @@ macro_rules! words {
                 <$kind>::ALL.map(<$kind>::as_str).to_vec()
             }
             fn set(&mut self, word: &str) {
-                *self = <$kind>::ALL.into_iter().find(|one| one.as_str() == word);
+                *self = <$kind>::ALL.into_iter().find(|variant| variant.as_str() == word);
             }
             fn get(&self) -> Option<&'static str> {
                 self.map(<$kind>::as_str)
@@ -162,7 +162,7 @@ macro_rules! words {
 }
 
 // A new enum needs `ALL`, `as_str` and an entry here.
-words!(
+impl_enum_field!(
     DiallingMode,
     FailedTransfer,
     Formula,
@@ -173,11 +173,11 @@ words!(
     OutcomeRule,
     ReceiptIds,
     RecordRule,
-    ReportBy,
+    ReportInterval,
     ReportChart,
-    ReportEvery,
+    ReportSchedule,
     ReportFormat,
-    ReportOf,
+    ReportSubject,
     RingOrder,
     CallbackOrder,
     EncryptionPolicy,
@@ -193,35 +193,35 @@ impl<S> SiteKey<S> {
     const fn declare(
         name: &'static str,
         example: &'static str,
-        meaning: &'static str,
+        description: &'static str,
         value: Value<S>,
     ) -> NeedsLevel<S> {
         NeedsLevel(Self {
             level: 0,
             name,
             example,
-            meaning,
+            description,
             value,
-            shown: None,
-            needed: false,
-            needs: None,
-            instead_of: None,
+            display: None,
+            is_required: false,
+            requires: None,
+            alternative_to: None,
         })
     }
 
     /// A key that its section's own reader handles, such as `SiteReader::ring_group`, instead of [`read_into`].
-    pub(super) const fn manual(name: &'static str, example: &'static str, meaning: &'static str) -> NeedsLevel<S> {
-        Self::declare(name, example, meaning, Value::Apart)
+    pub(super) const fn manual(name: &'static str, example: &'static str, description: &'static str) -> NeedsLevel<S> {
+        Self::declare(name, example, description, Value::Manual)
     }
 
     pub(super) const fn number(
         name: &'static str,
         example: &'static str,
         range: RangeInclusive<u64>,
-        meaning: &'static str,
+        description: &'static str,
         field: fn(&mut S) -> &mut dyn NumberField,
     ) -> NeedsLevel<S> {
-        Self::declare(name, example, meaning, Value::Number(range, 1, field))
+        Self::declare(name, example, description, Value::Number(range, 1, field))
     }
 
     /// Whole seconds within `range`, for a field that holds milliseconds.
@@ -229,38 +229,38 @@ impl<S> SiteKey<S> {
         name: &'static str,
         example: &'static str,
         range: RangeInclusive<u64>,
-        meaning: &'static str,
+        description: &'static str,
         field: fn(&mut S) -> &mut dyn NumberField,
     ) -> NeedsLevel<S> {
-        Self::declare(name, example, meaning, Value::Number(range, 1_000, field))
+        Self::declare(name, example, description, Value::Number(range, 1_000, field))
     }
 
     pub(super) const fn flag(
         name: &'static str,
         example: &'static str,
-        meaning: &'static str,
+        description: &'static str,
         field: fn(&mut S) -> &mut bool,
     ) -> NeedsLevel<S> {
-        Self::declare(name, example, meaning, Value::Flag(field))
+        Self::declare(name, example, description, Value::Flag(field))
     }
 
     pub(super) const fn enumeration(
         name: &'static str,
         example: &'static str,
-        meaning: &'static str,
+        description: &'static str,
         field: fn(&mut S) -> &mut dyn EnumField,
     ) -> NeedsLevel<S> {
-        Self::declare(name, example, meaning, Value::Word(field))
+        Self::declare(name, example, description, Value::Enum(field))
     }
 
     /// An audio file or TTS text. The CLI uploads the file only if the key is listed in [`SITE_FILE_KEYS`].
     pub(super) const fn audio(
         name: &'static str,
         example: &'static str,
-        meaning: &'static str,
+        description: &'static str,
         field: fn(&mut S) -> &mut Option<BlobId>,
     ) -> NeedsLevel<S> {
-        Self::declare(name, example, meaning, Value::Sound(field))
+        Self::declare(name, example, description, Value::Audio(field))
     }
 
     /// A string or list of strings that sets one field; see [`super::bind`]. `field` is also called if the key is
@@ -268,66 +268,66 @@ impl<S> SiteKey<S> {
     pub(super) const fn bound(
         name: &'static str,
         example: &'static str,
-        meaning: &'static str,
+        description: &'static str,
         field: fn(&mut S) -> Binding<'_>,
     ) -> NeedsLevel<S> {
-        Self::declare(name, example, meaning, Value::Bound(field))
+        Self::declare(name, example, description, Value::Bound(field))
     }
 
     pub(super) const fn text(
         name: &'static str,
         example: &'static str,
-        meaning: &'static str,
-        read: Read<S, Located<String>>,
+        description: &'static str,
+        read: ReadFn<S, Located<String>>,
     ) -> NeedsLevel<S> {
-        Self::declare(name, example, meaning, Value::Text(read))
+        Self::declare(name, example, description, Value::Text(read))
     }
 
     pub(super) const fn texts(
         name: &'static str,
         example: &'static str,
-        meaning: &'static str,
-        read: Read<S, Vec<Located<String>>>,
+        description: &'static str,
+        read: ReadFn<S, Vec<Located<String>>>,
     ) -> NeedsLevel<S> {
-        Self::declare(name, example, meaning, Value::Texts(read))
+        Self::declare(name, example, description, Value::Texts(read))
     }
 
     /// A value that `read` extracts from the section itself.
     pub(super) const fn custom(
         name: &'static str,
         example: &'static str,
-        meaning: &'static str,
+        description: &'static str,
         read: fn(&mut SiteReader<'_>, &mut S, &mut Part<'_, '_>) -> Result<(), OperatorError>,
     ) -> NeedsLevel<S> {
-        Self::declare(name, example, meaning, Value::Own(read))
+        Self::declare(name, example, description, Value::Custom(read))
     }
 
     /// Sets how diffs format the value. Numbers, flags, enums, audio and bound fields have a default format; other
     /// values are omitted without one.
-    pub(super) const fn display_with(mut self, shown: fn(&S) -> String) -> Self {
-        self.shown = Some(shown);
+    pub(super) const fn display_with(mut self, format: fn(&S) -> String) -> Self {
+        self.display = Some(format);
         self
     }
 
     pub(super) const fn required(mut self) -> Self {
-        self.needed = true;
+        self.is_required = true;
         self
     }
 
     pub(super) const fn requires(mut self, other: &'static str) -> Self {
-        self.needs = Some(other);
+        self.requires = Some(other);
         self
     }
 
     /// Exactly one of this key and `other` must be set.
     pub(super) const fn alternative_to(mut self, other: &'static str) -> Self {
-        self.instead_of = Some(other);
+        self.alternative_to = Some(other);
         self
     }
 
-    fn read(&self, reading: &mut SiteReader<'_>, spec: &mut S, part: &mut Part<'_, '_>) -> Result<(), OperatorError> {
+    fn read(&self, reader: &mut SiteReader<'_>, spec: &mut S, part: &mut Part<'_, '_>) -> Result<(), OperatorError> {
         match &self.value {
-            Value::Apart => {}
+            Value::Manual => {}
             Value::Number(range, unit, field) => {
                 if let Some(number) = part.number(self.name, range.clone())? {
                     field(spec).set(number.value * unit);
@@ -338,31 +338,31 @@ impl<S> SiteKey<S> {
                     *field(spec) = flag;
                 }
             }
-            Value::Word(field) => {
+            Value::Enum(field) => {
                 if let Some(text) = part.text(self.name)? {
                     let field = field(spec);
-                    let wanted = format!("a valid value for `{}`", self.name);
-                    let word = one_of(&text, &wanted, &field.all(), |word| word)?;
-                    field.set(word);
+                    let expected = format!("a valid value for `{}`", self.name);
+                    let choice = one_of(&text, &expected, &field.all(), |choice| choice)?;
+                    field.set(choice);
                 }
             }
-            Value::Sound(field) => {
+            Value::Audio(field) => {
                 if let Some(text) = part.text(self.name)? {
-                    *field(spec) = Some(reading.audio(&text)?);
+                    *field(spec) = Some(reader.audio(&text)?);
                 }
             }
-            Value::Bound(field) => (field(spec).read)(reading, part, self.name)?,
+            Value::Bound(field) => (field(spec).read)(reader, part, self.name)?,
             Value::Text(read) => {
                 if let Some(text) = part.text(self.name)? {
-                    read(reading, spec, text)?;
+                    read(reader, spec, text)?;
                 }
             }
             Value::Texts(read) => {
                 if let Some(texts) = part.texts(self.name)? {
-                    read(reading, spec, texts)?;
+                    read(reader, spec, texts)?;
                 }
             }
-            Value::Own(read) => read(reading, spec, part)?,
+            Value::Custom(read) => read(reader, spec, part)?,
         }
         Ok(())
     }
@@ -375,21 +375,21 @@ impl<S: Clone> SiteKey<S> {
     }
 
     /// Like [`Self::format_value`]. The accessors need `&mut S`, so the keys of one `spec` share a `scratch` clone.
-    pub(super) fn format_with(&self, spec: &S, copy: &mut Option<S>) -> Option<String> {
-        if let Some(shown) = self.shown {
-            return Some(shown(spec));
+    pub(super) fn format_with(&self, spec: &S, scratch: &mut Option<S>) -> Option<String> {
+        if let Some(format) = self.display {
+            return Some(format(spec));
         }
-        let spec = copy.get_or_insert_with(|| spec.clone());
+        let spec = scratch.get_or_insert_with(|| spec.clone());
         match &self.value {
             Value::Number(_, unit, field) => Some(match field(spec).get() {
                 Some(number) => (number / unit).to_string(),
                 None => "none".to_owned(),
             }),
             Value::Flag(field) => Some(field(spec).to_string()),
-            Value::Word(field) => Some(words::optional(field(spec).get())),
-            Value::Sound(field) => Some(words::audio_hash(field(spec).as_ref())),
-            Value::Bound(field) => Some(field(spec).shown),
-            Value::Apart | Value::Text(_) | Value::Texts(_) | Value::Own(_) => None,
+            Value::Enum(field) => Some(words::optional(field(spec).get())),
+            Value::Audio(field) => Some(words::audio_hash(field(spec).as_ref())),
+            Value::Bound(field) => Some(field(spec).display_value),
+            Value::Manual | Value::Text(_) | Value::Texts(_) | Value::Custom(_) => None,
         }
     }
 
@@ -397,27 +397,27 @@ impl<S: Clone> SiteKey<S> {
     pub(super) fn describe_type(&self, spec: &S) -> String {
         match &self.value {
             Value::Number(range, ..) => {
-                let (least, most) = (range.start(), range.end());
-                return format!("{}, {least} to {most}", unit(self.name));
+                let (min, max) = (range.start(), range.end());
+                return format!("{}, {min} to {max}", unit(self.name));
             }
-            Value::Word(field) => {
+            Value::Enum(field) => {
                 let all = field(&mut spec.clone()).all().into_iter();
-                let all: Vec<String> = all.map(|word| format!("`{word}`")).collect();
+                let all: Vec<String> = all.map(|choice| format!("`{choice}`")).collect();
                 return words::join_or(&all);
             }
-            Value::Apart
+            Value::Manual
             | Value::Flag(_)
-            | Value::Sound(_)
+            | Value::Audio(_)
             | Value::Bound(_)
             | Value::Text(_)
             | Value::Texts(_)
-            | Value::Own(_) => {}
+            | Value::Custom(_) => {}
         }
         // Other types are inferred from the example. A test parses the examples, so one of the wrong type fails.
-        let is_sound = self.example.contains(".wav") || self.example.contains(SITE_SPOKEN);
-        let form = match self.example.as_bytes() {
+        let is_audio = self.example.contains(".wav") || self.example.contains(SITE_TTS_PREFIX);
+        let type_name = match self.example.as_bytes() {
             [b'"' | b'\'', ..] if !SITE_FILE_KEYS.contains(&self.name) => "string",
-            [b'"' | b'\'', ..] if is_sound => "audio",
+            [b'"' | b'\'', ..] if is_audio => "audio",
             [b'"' | b'\'', ..] => "file",
             [b'[', b'{', ..] => "list of tables",
             [b'[', ..] => "list of strings",
@@ -425,37 +425,37 @@ impl<S: Clone> SiteKey<S> {
             [b't' | b'f', ..] => "true or false",
             _ => unit(self.name),
         };
-        form.to_owned()
+        type_name.to_owned()
     }
 }
 
 /// The unit of a numeric key, derived from its suffix.
 fn unit(name: &str) -> &'static str {
     let units = [("_s", "seconds"), ("_ms", "milliseconds"), ("_days", "days"), ("_percent", "percent")];
-    let own = units.iter().find(|(end, _)| name.ends_with(end));
-    own.map_or("number", |(_, unit)| unit)
+    let matched = units.iter().find(|(suffix, _)| name.ends_with(suffix));
+    matched.map_or("number", |(_, unit)| unit)
 }
 
 /// The keys of a nested value, such as an entry of `fields`, that differ from their defaults, each formatted as `key
 /// value`.
-pub(super) fn non_default_values<S: Clone + Default>(keys: &[SiteKey<S>], part: &S) -> Vec<String> {
-    let usual = S::default();
-    let mut told = Vec::new();
+pub(super) fn non_default_values<S: Clone + Default>(keys: &[SiteKey<S>], spec: &S) -> Vec<String> {
+    let defaults = S::default();
+    let mut pairs = Vec::new();
     for key in keys {
-        let shown = key.format_value(part);
-        let shown = shown.filter(|shown| Some(shown) != key.format_value(&usual).as_ref());
-        told.extend(shown.map(|shown| format!("{} {shown}", key.name)));
+        let value = key.format_value(spec);
+        let value = value.filter(|value| Some(value) != key.format_value(&defaults).as_ref());
+        pairs.extend(value.map(|value| format!("{} {value}", key.name)));
     }
-    told
+    pairs
 }
 
 /// Checks a section for unknown keys, missing keys and unmet dependencies.
 pub(super) fn check<S>(
     keys: &[&[SiteKey<S>]],
-    reading: &mut SiteReader<'_>,
+    reader: &mut SiteReader<'_>,
     part: &mut Part<'_, '_>,
 ) -> Result<(), OperatorError> {
-    misused(keys, reading, part).into_iter().next().map_or(Ok(()), Err)
+    key_errors(keys, reader, part).into_iter().next().map_or(Ok(()), Err)
 }
 
 /// The presence constraints of a [`SiteKey`]. It is not generic, so the checks are compiled once rather than per
@@ -464,21 +464,21 @@ struct Rule {
     level: u32,
     name: &'static str,
     example: &'static str,
-    needed: bool,
-    needs: Option<&'static str>,
-    instead_of: Option<&'static str>,
+    is_required: bool,
+    requires: Option<&'static str>,
+    alternative_to: Option<&'static str>,
 }
 
 /// The whole chain of alternatives if `last` ends one; otherwise just `last`.
-fn choices(all: &[Rule], last: &Rule) -> Vec<&'static str> {
+fn alternative_chain(rules: &[Rule], last: &Rule) -> Vec<&'static str> {
     let mut choices = vec![last.name];
-    if last.instead_of.is_none() || all.iter().any(|key| key.instead_of == Some(last.name)) {
+    if last.alternative_to.is_none() || rules.iter().any(|key| key.alternative_to == Some(last.name)) {
         return choices;
     }
-    let mut before = last.instead_of;
-    while let Some(name) = before {
+    let mut previous = last.alternative_to;
+    while let Some(name) = previous {
         choices.insert(0, name);
-        before = all.iter().find(|key| key.name == name).and_then(|key| key.instead_of);
+        previous = rules.iter().find(|key| key.name == name).and_then(|key| key.alternative_to);
     }
     choices
 }
@@ -488,9 +488,9 @@ fn rules<S>(keys: &[&[SiteKey<S>]]) -> Vec<Rule> {
         level: key.level,
         name: key.name,
         example: key.example,
-        needed: key.needed,
-        needs: key.needs,
-        instead_of: key.instead_of,
+        is_required: key.is_required,
+        requires: key.requires,
+        alternative_to: key.alternative_to,
     });
     rules.collect()
 }
@@ -498,82 +498,82 @@ fn rules<S>(keys: &[&[SiteKey<S>]]) -> Vec<Rule> {
 /// The alternatives to the key `name`; empty if it has none.
 pub(super) fn alternatives<S>(keys: &[&[SiteKey<S>]], name: &'static str) -> Vec<&'static str> {
     let rules = rules(keys);
-    let mut all = rules.iter().map(|last| choices(&rules, last));
+    let mut all = rules.iter().map(|last| alternative_chain(&rules, last));
     let all = all.find(|choices| choices.len() > 1 && choices.contains(&name));
     let others = all.unwrap_or_default().into_iter();
     others.filter(|other| *other != name).collect()
 }
 
 /// All errors that [`check`] looks for. Also records the newest key.
-fn misused<S>(keys: &[&[SiteKey<S>]], reading: &mut SiteReader<'_>, part: &mut Part<'_, '_>) -> Vec<OperatorError> {
+fn key_errors<S>(keys: &[&[SiteKey<S>]], reader: &mut SiteReader<'_>, part: &mut Part<'_, '_>) -> Vec<OperatorError> {
     let rules = rules(keys);
-    note_newest(&rules, part, &mut reading.read.newest_key);
-    broken(&rules, part)
+    record_newest_key(&rules, part, &mut reader.parsed.newest_key);
+    rule_violations(&rules, part)
 }
 
-fn note_newest(rules: &[Rule], part: &Part<'_, '_>, newest: &mut Option<NewestKey>) {
+fn record_newest_key(rules: &[Rule], part: &Part<'_, '_>, newest: &mut Option<NewestKey>) {
     for &Rule { name, level, .. } in rules {
         if newest.as_ref().is_none_or(|newest| newest.level < level)
-            && let Some(place) = part.key_location(name)
+            && let Some(location) = part.key_location(name)
         {
-            *newest = Some(NewestKey { name, level, place });
+            *newest = Some(NewestKey { name, level, location });
         }
     }
 }
 
-fn broken(all: &[Rule], part: &mut Part<'_, '_>) -> Vec<OperatorError> {
-    let mut found = part.unknown_keys(all.iter().map(|key| key.name));
+fn rule_violations(rules: &[Rule], part: &mut Part<'_, '_>) -> Vec<OperatorError> {
+    let mut errors = part.unknown_keys(rules.iter().map(|key| key.name));
     let example = |name: &str| {
-        let known = all.iter().find(|key| key.name == name);
-        format!("{name} = {}", known.map_or("…", |key| key.example))
+        let rule = rules.iter().find(|key| key.name == name);
+        format!("{name} = {}", rule.map_or("…", |key| key.example))
     };
-    let mut fault = |what: String, next: String, place: String| {
-        found.push(value_error(what, next, place));
+    let mut report = |what: String, next: String, location: String| {
+        errors.push(value_error(what, next, location));
     };
-    for key in all {
+    for key in rules {
         let (name, section) = (key.name, part.name());
-        let written = part.key_location(name);
-        let choices = choices(all, key);
-        let chosen = choices.iter().filter(|one| part.key_location(one).is_some());
+        let key_location = part.key_location(name);
+        let choices = alternative_chain(rules, key);
+        let chosen = choices.iter().filter(|choice| part.key_location(choice).is_some());
         if choices.len() > 1 && chosen.count() != 1 {
-            let names: Vec<String> = choices.iter().map(|one| format!("`{one}`")).collect();
-            let examples: Vec<String> = choices.iter().map(|one| example(one)).collect();
+            let names: Vec<String> = choices.iter().map(|choice| format!("`{choice}`")).collect();
+            let examples: Vec<String> = choices.iter().map(|choice| example(choice)).collect();
             let what = format!("{section} requires either {}", names.join(" or "));
             let next = format!("set {}", examples.join(" or "));
-            fault(what, next, part.location());
+            report(what, next, part.location());
         }
-        match (written, key.needs) {
-            (None, _) if key.needed => {
+        match (key_location, key.requires) {
+            (None, _) if key.is_required => {
                 let what = format!("{section} is missing `{name}`");
-                fault(what, format!("add {}", example(name)), part.location());
+                report(what, format!("add {}", example(name)), part.location());
             }
-            (Some(place), Some(other)) if part.key_location(other).is_none() => {
+            (Some(location), Some(other)) if part.key_location(other).is_none() => {
                 let what = format!("`{name}` in {section} requires `{other}`");
-                fault(what, format!("add {}", example(other)), place);
+                report(what, format!("add {}", example(other)), location);
             }
             _ => {}
         }
     }
-    found
+    errors
 }
 
 /// Checks a section like [`check`], and reads its keys into `spec` in table order. Records all errors and returns the
 /// first.
-pub(super) fn fill<S>(
+pub(super) fn read_into<S>(
     keys: &[&[SiteKey<S>]],
-    reading: &mut SiteReader<'_>,
+    reader: &mut SiteReader<'_>,
     part: &mut Part<'_, '_>,
     spec: &mut S,
 ) -> Result<(), OperatorError> {
     let mut first = None;
-    for fault in misused(keys, reading, part) {
-        first.get_or_insert_with(|| fault.clone());
-        reading.noted.add(fault);
+    for error in key_errors(keys, reader, part) {
+        first.get_or_insert_with(|| error.clone());
+        reader.errors.add(error);
     }
     for key in keys.iter().copied().flatten() {
-        if let Err(fault) = key.read(reading, spec, part) {
-            first.get_or_insert_with(|| fault.clone());
-            reading.noted.add(fault);
+        if let Err(error) = key.read(reader, spec, part) {
+            first.get_or_insert_with(|| error.clone());
+            reader.errors.add(error);
         }
     }
     first.map_or(Ok(()), Err)
@@ -587,14 +587,14 @@ impl SiteReader<'_> {
         part: &mut Part<'_, '_>,
     ) -> Result<S, OperatorError> {
         let mut spec = S::default();
-        fill(keys, self, part, &mut spec)?;
+        read_into(keys, self, part, &mut spec)?;
         Ok(spec)
     }
 
     /// Records the feature level of a value that is newer than its key.
-    pub(super) fn require_level(&mut self, name: &'static str, level: u32, place: String) {
-        if self.read.newest_key.as_ref().is_none_or(|key| key.level < level) {
-            self.read.newest_key = Some(NewestKey { name, level, place });
+    pub(super) fn require_level(&mut self, name: &'static str, level: u32, location: String) {
+        if self.parsed.newest_key.as_ref().is_none_or(|key| key.level < level) {
+            self.parsed.newest_key = Some(NewestKey { name, level, location });
         }
     }
 }
@@ -602,13 +602,13 @@ impl SiteReader<'_> {
 /// Parses `text` as one of the variants in `all`.
 pub(super) fn one_of<T: Copy>(
     text: &Located<String>,
-    wanted: &str,
+    expected: &str,
     all: &[T],
-    word: fn(T) -> &'static str,
+    as_str: fn(T) -> &'static str,
 ) -> Result<T, OperatorError> {
-    let known = all.iter().find(|one| word(**one) == text.value);
-    known.copied().ok_or_else(|| {
-        let words: Vec<String> = all.iter().map(|one| format!("\"{}\"", word(*one))).collect();
-        invalid_value(text, wanted, &format!("use {}", words::join_or(&words)))
+    let matched = all.iter().find(|variant| as_str(**variant) == text.value);
+    matched.copied().ok_or_else(|| {
+        let names: Vec<String> = all.iter().map(|variant| format!("\"{}\"", as_str(*variant))).collect();
+        invalid_value(text, expected, &format!("use {}", words::join_or(&names)))
     })
 }

@@ -13,15 +13,15 @@ use super::reference::tests::{example, files};
 /// Removes each key and section of the example site in turn. If that changes the site, `site apply --dry-run` must
 /// report it.
 #[test]
-fn no_key_changes_the_site_without_a_word() {
+fn every_key_change_appears_in_the_diff() {
     let (text, files) = (example(), files());
     let site = |lines: &[&str]| {
-        let read = read("site.toml", &lines.join("\n"), &files);
-        read.map(|read| read.site)
+        let parsed = read("site.toml", &lines.join("\n"), &files);
+        parsed.map(|parsed| parsed.site)
     };
     let lines: Vec<&str> = text.lines().collect();
-    let whole = site(&lines).expect("valid");
-    let mut told = 0;
+    let full = site(&lines).expect("valid");
+    let mut checked = 0;
     for (first, line) in lines.iter().enumerate() {
         if line.is_empty() || line.starts_with("# or ") {
             continue;
@@ -32,18 +32,18 @@ fn no_key_changes_the_site_without_a_word() {
         } else {
             1
         };
-        let mut others = lines.clone();
-        others.drain(first..first + length);
+        let mut modified = lines.clone();
+        modified.drain(first..first + length);
         // Many cannot be removed, because they are required or referenced elsewhere.
-        let Ok(mut other) = site(&others) else {
+        let Ok(mut other) = site(&modified) else {
             continue;
         };
         if line.starts_with("[[language]]") {
             // Nothing uses that language, so only the stored files change.
-            (other.blobs, other.files) = (whole.blobs.clone(), whole.files.clone());
+            (other.blobs, other.files) = (full.blobs.clone(), full.files.clone());
         }
-        if other != whole {
-            let mut changes = difference(Some(&whole), &other).lines;
+        if other != full {
+            let mut changes = difference(Some(&full), &other).lines;
             // The example may equal the default. In that case, an adjacent number must show up in the diff.
             let number = line.split_once(" = ").and_then(|(key, number)| {
                 let number: u64 = number.parse().ok()?;
@@ -51,24 +51,24 @@ fn no_key_changes_the_site_without_a_word() {
             });
             let is_silent = changes.is_empty();
             for changed in number.iter().flatten().filter(|_| is_silent) {
-                let mut others = lines.clone();
-                others[first] = changed;
-                if let Ok(other) = site(&others) {
-                    changes = difference(Some(&whole), &other).lines;
+                let mut modified = lines.clone();
+                modified[first] = changed;
+                if let Ok(other) = site(&modified) {
+                    changes = difference(Some(&full), &other).lines;
                     break;
                 }
             }
             let next = "add `.display_with(…)` to the key, or its section to diff.rs";
             assert!(!changes.is_empty(), "the diff omits {line}: {next}");
-            told += 1;
+            checked += 1;
         }
     }
-    assert!(told > 50, "only {told} of the examples can be removed");
+    assert!(checked > 50, "only {checked} of the examples can be removed");
 }
 
 /// The voicemail and caller ID examples can be copied verbatim into a new site.
 #[test]
-fn examples_on_the_pages_fit_into_a_new_site() {
+fn documented_examples_are_valid_in_a_new_site() {
     let docs = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../docs");
     let page = |name: &str| std::fs::read_to_string(format!("{docs}/{name}")).expect(name);
     for (name, heading) in
@@ -85,13 +85,13 @@ fn examples_on_the_pages_fit_into_a_new_site() {
 
 /// `strowger site apply` finds the files to upload by their keys.
 #[test]
-fn commands_know_the_keys_that_name_files() {
+fn cli_knows_all_file_keys() {
     let (text, files) = (example(), files());
     let lines = text.lines().map(|line| line.trim_start_matches("# or "));
-    let written = lines.filter_map(|line| line.split_once(" = "));
-    let named = written.filter(|(_, value)| files.contains_key(value.trim_matches('"')));
-    let named: BTreeSet<&str> = named.map(|(key, _)| key).collect();
-    for key in &named {
+    let pairs = lines.filter_map(|line| line.split_once(" = "));
+    let file_keys = pairs.filter(|(_, value)| files.contains_key(value.trim_matches('"')));
+    let file_keys: BTreeSet<&str> = file_keys.map(|(key, _)| key).collect();
+    for key in &file_keys {
         let is_known = SITE_FILE_KEYS.contains(key);
         assert!(is_known, "add `{key}` to SITE_FILE_KEYS in node/interfaces/api/src/sites.rs");
     }

@@ -21,15 +21,15 @@ type FieldKey = SiteKey<FieldSpec>;
 type KindKey = SiteKey<KindSpec>;
 
 /// Built-in entity names, which a record kind cannot use.
-const THINGS: [&str; 4] = ["customer", "contact", "case", "task"];
+const RESERVED_KIND_NAMES: [&str; 4] = ["customer", "contact", "case", "task"];
 
 /// Field types that take no parameter.
-static PLAIN: [FieldType; 7] = [
+static SIMPLE_TYPES: [FieldType; 7] = [
     FieldType::Text,
     FieldType::Number,
     FieldType::Money,
     FieldType::Date,
-    FieldType::Yes,
+    FieldType::Bool,
     FieldType::Phone,
     FieldType::Email,
 ];
@@ -45,7 +45,7 @@ pub(super) const FIELD: &[FieldKey] = &[
     .since(1)
     .required(),
     FieldKey::bound("title", "\"Region\"", "display title; defaults to the name", |field| {
-        bind::parsed(&mut field.title, title)
+        bind::parsed(&mut field.title, parse_title)
     })
     .since(1),
     FieldKey::text(
@@ -53,28 +53,28 @@ pub(super) const FIELD: &[FieldKey] = &[
         "\"choice\"",
         "field type: `text`, `number`, `money`, `date`, `yes` (boolean), `choice`, `phone`, \
          `email`, or `link:KIND` for the ID of a record of that type",
-        |reading, field, text| {
-            // If the type is invalid, this suppresses a follow-on error for `choices`.
-            field.form = FieldType::Choice(Vec::new());
-            field.form = form(reading, &text)?;
+        |reader, field, text| {
+            // If the type is invalid, this suppresses a follow-on error for `parse_choices`.
+            field.field_type = FieldType::Choice(Vec::new());
+            field.field_type = parse_field_type(reader, &text)?;
             Ok(())
         },
     )
     .since(1)
-    .display_with(|field| form_words(&field.form)),
+    .display_with(|field| format_field_type(&field.field_type)),
     FieldKey::texts("choices", "[\"north\", \"south\"]", "allowed values of a `choice` field", |_, field, texts| {
         let Some(first) = texts.first() else {
             return Ok(());
         };
-        let FieldType::Choice(words) = &mut field.form else {
+        let FieldType::Choice(options) = &mut field.field_type else {
             let what = "`choices` requires field type `choice`";
-            return Err(value_error(what, "add form = \"choice\"", &first.place));
+            return Err(value_error(what, "add form = \"choice\"", &first.location));
         };
-        *words = choices(texts)?;
+        *options = parse_choices(texts)?;
         Ok(())
     })
     .since(1)
-    .display_with(|field| words::list(choices_of(&field.form))),
+    .display_with(|field| words::list(choices_of(&field.field_type))),
     FieldKey::flag("key", "true", "whether this is a key field, which agents are prompted to fill in", |field| {
         &mut field.key
     })
@@ -84,10 +84,10 @@ pub(super) const FIELD: &[FieldKey] = &[
         "\"In which region do you live?\"",
         "question shown to agents when the value is missing",
         |_, field, text| {
-            let most = limits::ASK_LETTERS_MAX;
-            if text.value.chars().count() > most || text.value.contains(char::is_control) {
-                let wanted = format!("a question of up to {most} characters");
-                return Err(invalid_value(&text, &wanted, "shorten it and use a single line"));
+            let max = limits::QUESTION_CHARS_MAX;
+            if text.value.chars().count() > max || text.value.contains(char::is_control) {
+                let expected = format!("a question of up to {max} characters");
+                return Err(invalid_value(&text, &expected, "shorten it and use a single line"));
             }
             field.ask = text.value;
             Ok(())
@@ -117,15 +117,15 @@ pub(super) const KIND: &[KindKey] = &[
     .since(1)
     .required(),
     KindKey::bound("title", "\"Service station\"", "display title; defaults to the name", |kind| {
-        bind::parsed(&mut kind.title, title)
+        bind::parsed(&mut kind.title, parse_title)
     })
     .since(1),
     KindKey::custom(
         "fields",
         "[{name = \"city\", title = \"City\"}, {name = \"phone\", form = \"phone\"}]",
         "custom fields, each with the keys of `[[field]]`. Every record also has `id`, `customer` and `client`",
-        |reading, kind, part| {
-            kind.fields = reading.fields_of_kind(part)?;
+        |reader, kind, part| {
+            kind.fields = reader.kind_fields(part)?;
             Ok(())
         },
     )
@@ -133,88 +133,88 @@ pub(super) const KIND: &[KindKey] = &[
     .display_with(|kind| words::list(kind.fields.iter().map(format_field))),
 ];
 
-pub(super) fn title(text: Located<String>) -> Result<String, OperatorError> {
-    display_text(text, "a title", limits::NAME_LETTERS_MAX)
+pub(super) fn parse_title(text: Located<String>) -> Result<String, OperatorError> {
+    parse_display_text(text, "a title", limits::NAME_CHARS_MAX)
 }
 
 /// Validates a single trimmed line of at most `max` characters.
-pub(super) fn display_text(text: Located<String>, wanted: &str, most: usize) -> Result<String, OperatorError> {
-    let fits = (1..=most).contains(&text.value.chars().count());
-    if fits && text.value.trim() == text.value && !text.value.contains(char::is_control) {
+pub(super) fn parse_display_text(text: Located<String>, expected: &str, max: usize) -> Result<String, OperatorError> {
+    let is_valid_length = (1..=max).contains(&text.value.chars().count());
+    if is_valid_length && text.value.trim() == text.value && !text.value.contains(char::is_control) {
         return Ok(text.value);
     }
-    let wanted = format!("{wanted} of 1 to {most} characters");
+    let expected = format!("{expected} of 1 to {max} characters");
     let next = "use a single line without leading or trailing spaces";
-    Err(invalid_value(&text, &wanted, next))
+    Err(invalid_value(&text, &expected, next))
 }
 
-fn form(reading: &mut SiteReader<'_>, text: &Located<String>) -> Result<FieldType, OperatorError> {
+fn parse_field_type(reader: &mut SiteReader<'_>, text: &Located<String>) -> Result<FieldType, OperatorError> {
     if let Some(kind) = text.value.strip_prefix("link:") {
-        reading.named.links.push(text.with_value(kind.to_owned()));
+        reader.refs.links.push(text.with_value(kind.to_owned()));
         return Ok(FieldType::Link(KindName::from(kind)));
     }
     if text.value == "choice" {
         return Ok(FieldType::Choice(Vec::new()));
     }
-    let plain = PLAIN.iter().find(|form| form.as_str() == text.value);
-    plain.cloned().ok_or_else(|| {
-        let words: Vec<&str> = PLAIN.iter().map(FieldType::as_str).collect();
-        let next = format!("use {}, choice or link:KIND", words.join(", "));
+    let simple = SIMPLE_TYPES.iter().find(|field_type| field_type.as_str() == text.value);
+    simple.cloned().ok_or_else(|| {
+        let names: Vec<&str> = SIMPLE_TYPES.iter().map(FieldType::as_str).collect();
+        let next = format!("use {}, choice or link:KIND", names.join(", "));
         invalid_value(text, "a valid field type", &next)
     })
 }
 
-fn choices(texts: Vec<Located<String>>) -> Result<Vec<String>, OperatorError> {
-    let mut words: Vec<String> = Vec::with_capacity(texts.len());
+fn parse_choices(texts: Vec<Located<String>>) -> Result<Vec<String>, OperatorError> {
+    let mut choices: Vec<String> = Vec::with_capacity(texts.len());
     for text in texts {
-        check_limit(words.len(), limits::FIELD_CHOICES_MAX, "choices", &text.place)?;
-        let place = text.place.clone();
-        let word = title(text)?;
-        if words.contains(&word) {
-            return Err(duplicate("choice", &Located { value: word, place }));
+        check_limit(choices.len(), limits::FIELD_CHOICES_MAX, "choices", &text.location)?;
+        let location = text.location.clone();
+        let choice = parse_title(text)?;
+        if choices.contains(&choice) {
+            return Err(duplicate("choice", &Located { value: choice, location }));
         }
-        words.push(word);
+        choices.push(choice);
     }
-    Ok(words)
+    Ok(choices)
 }
 
-fn choices_of(form: &FieldType) -> &[String] {
-    if let FieldType::Choice(words) = form { words } else { &[] }
+fn choices_of(field_type: &FieldType) -> &[String] {
+    if let FieldType::Choice(choices) = field_type { choices } else { &[] }
 }
 
 /// Formats a field type in site file syntax.
-fn form_words(form: &FieldType) -> String {
-    match form {
+fn format_field_type(field_type: &FieldType) -> String {
+    match field_type {
         FieldType::Link(kind) => format!("link:{kind}"),
-        form => form.as_str().to_owned(),
+        field_type => field_type.as_str().to_owned(),
     }
 }
 
 /// Formats a record or case field for diffs, with all its non-default keys.
 pub(super) fn format_field(field: &FieldSpec) -> String {
-    let mut own = field.clone();
-    if own.title == own.name {
-        own.title.clear();
+    let mut spec = field.clone();
+    if spec.title == spec.name {
+        spec.title.clear();
     }
-    match non_default_values(FIELD, &own).as_slice() {
-        [] => own.name,
-        told => format!("{} ({})", own.name, told.join(", ")),
+    match non_default_values(FIELD, &spec).as_slice() {
+        [] => spec.name,
+        settings => format!("{} ({})", spec.name, settings.join(", ")),
     }
 }
 
-fn field_words(field: &FieldSpec) -> String {
-    match &field.form {
+fn field_summary(field: &FieldSpec) -> String {
+    match &field.field_type {
         FieldType::Text => field.name.clone(),
-        form => format!("{} ({})", field.name, form_words(form)),
+        field_type => format!("{} ({})", field.name, format_field_type(field_type)),
     }
 }
 
 /// Reads `name`, which must be a valid formula identifier.
-pub(super) fn identifier(part: &mut Part<'_, '_>) -> Result<Located<String>, OperatorError> {
+pub(super) fn read_identifier(part: &mut Part<'_, '_>) -> Result<Located<String>, OperatorError> {
     let name = read_name(part, "name")?;
-    let is_letter = |one: char| one.is_alphanumeric() || one == '_';
-    let begins = name.value.starts_with(char::is_alphabetic);
-    if !begins || !name.value.chars().all(is_letter) {
+    let is_identifier_char = |c: char| c.is_alphanumeric() || c == '_';
+    let starts_with_letter = name.value.starts_with(char::is_alphabetic);
+    if !starts_with_letter || !name.value.chars().all(is_identifier_char) {
         let next = "use letters, digits and _, starting with a letter, such as warranty_months";
         return Err(invalid_value(&name, "a valid identifier", next));
     }
@@ -227,11 +227,11 @@ pub(super) fn identifier(part: &mut Part<'_, '_>) -> Result<Located<String>, Ope
 impl SiteReader<'_> {
     /// Resolves `required_fields`. Agents can write only key fields.
     pub(super) fn key_fields_named(&self, names: Vec<Located<String>>) -> Result<Vec<String>, OperatorError> {
-        let fields = &self.read.site.records.customer_fields;
+        let fields = &self.parsed.site.records.customer_fields;
         let mut resolved = Vec::new();
         for name in names {
             let known = fields.iter().map(|field| field.name.as_str());
-            check_reference("field", &name.value, &name.place, known)?;
+            check_reference("field", &name.value, &name.location, known)?;
             if !fields.iter().any(|field| field.key && field.name == name.value) {
                 return Err(invalid_value(&name, "a key field", "set `key = true` in its [[field]]"));
             }
@@ -252,26 +252,26 @@ impl SiteReader<'_> {
         self.read_sections("kind", kinds, SiteReader::kind);
         self.read_sections("field", fields, SiteReader::field);
         self.read_sections("case", cases, SiteReader::case);
-        let known: Vec<&str> = self.read.site.kinds().into_keys().map(KindName::as_str).collect();
-        for link in &self.named.links {
+        let known: Vec<&str> = self.parsed.site.kinds().into_keys().map(KindName::as_str).collect();
+        for link in &self.refs.links {
             let known = known.iter().copied();
-            if let Err(fault) = check_reference("kind", &link.value, &link.place, known) {
-                self.noted.add(fault);
+            if let Err(error) = check_reference("kind", &link.value, &link.location, known) {
+                self.errors.add(error);
             }
         }
     }
 
     fn field(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        let (name, field) = self.field_spec(&mut part, &customer::OWN_FIELDS)?;
-        let meant = customer_column(&name.value);
-        if meant != name.value {
+        let (name, field) = self.field_spec(&mut part, &customer::BUILT_IN_FIELDS)?;
+        let canonical = customer_column(&name.value);
+        if canonical != name.value {
             // An import would never populate it.
-            let wanted = format!("allowed as a field name: imports treat it as `{meant}`");
-            let next = format!("use name = \"{meant}\", or another name");
-            return Err(invalid_value(&name, &wanted, &next));
+            let expected = format!("allowed as a field name: imports treat it as `{canonical}`");
+            let next = format!("use name = \"{canonical}\", or another name");
+            return Err(invalid_value(&name, &expected, &next));
         }
-        let fields = &mut self.read.site.records.customer_fields;
-        if fields.iter().any(|known| known.name == name.value) {
+        let fields = &mut self.parsed.site.records.customer_fields;
+        if fields.iter().any(|existing| existing.name == name.value) {
             return Err(duplicate("field", &name));
         }
         fields.push(field);
@@ -279,36 +279,36 @@ impl SiteReader<'_> {
     }
 
     fn kind(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        let own = self.read_keys(&[KIND], &mut part)?;
-        let name = identifier(&mut part)?;
-        if THINGS.contains(&name.value.as_str()) || name.value.len() > limits::KIND_BYTES_MAX {
+        let declared = self.read_keys(&[KIND], &mut part)?;
+        let name = read_identifier(&mut part)?;
+        if RESERVED_KIND_NAMES.contains(&name.value.as_str()) || name.value.len() > limits::KIND_BYTES_MAX {
             let next = "use another name, such as repair";
             return Err(invalid_value(&name, "allowed as a record type name", next));
         }
         let kind = KindName::from(name.value.as_str());
         let mut spec = built_in_kinds().get(&kind).cloned().unwrap_or_default();
-        for field in own.fields {
-            match spec.fields.iter_mut().find(|known| known.name == field.name) {
-                Some(known) => *known = field,
+        for field in declared.fields {
+            match spec.fields.iter_mut().find(|existing| existing.name == field.name) {
+                Some(existing) => *existing = field,
                 None => spec.fields.push(field),
             }
         }
         check_field_count(&spec.fields, &name)?;
-        if !own.title.is_empty() {
-            spec.title = own.title;
+        if !declared.title.is_empty() {
+            spec.title = declared.title;
         } else if spec.title.is_empty() {
             spec.title.clone_from(&name.value);
         }
-        let kinds = &mut self.read.site.records.kinds;
-        check_limit(kinds.len(), limits::KINDS_MAX, "record types", &name.place)?;
+        let kinds = &mut self.parsed.site.records.kinds;
+        check_limit(kinds.len(), limits::KINDS_MAX, "record types", &name.location)?;
         insert_unique(kinds, "record type", &name, spec)
     }
 
-    fn fields_of_kind(&mut self, part: &mut Part<'_, '_>) -> Result<Vec<FieldSpec>, OperatorError> {
+    fn kind_fields(&mut self, part: &mut Part<'_, '_>) -> Result<Vec<FieldSpec>, OperatorError> {
         let mut fields: Vec<FieldSpec> = Vec::new();
         for mut part in part.sections("fields")? {
-            let (name, field) = self.field_spec(&mut part, &record::OWN_FIELDS)?;
-            if fields.iter().any(|known| known.name == name.value) {
+            let (name, field) = self.field_spec(&mut part, &record::BUILT_IN_FIELDS)?;
+            if fields.iter().any(|existing| existing.name == name.value) {
                 return Err(duplicate("field", &name));
             }
             fields.push(field);
@@ -320,21 +320,21 @@ impl SiteReader<'_> {
     pub(super) fn field_spec(
         &mut self,
         part: &mut Part<'_, '_>,
-        own: &[&str],
+        built_in: &[&str],
     ) -> Result<(Located<String>, FieldSpec), OperatorError> {
         let mut field = self.read_keys(&[FIELD], part)?;
-        let name = identifier(part)?;
-        let fault = |what: String, next: &str| {
-            let place = part.location_of("form");
-            Err(value_error(what, next, place))
+        let name = read_identifier(part)?;
+        let fail = |what: String, next: &str| {
+            let location = part.location_of("form");
+            Err(value_error(what, next, location))
         };
-        if own.contains(&name.value.as_str()) && field.form != FieldType::Text {
+        if built_in.contains(&name.value.as_str()) && field.field_type != FieldType::Text {
             let what = format!("`{}` is a built-in field with a fixed type", name.value);
-            return fault(what, "remove `form`, or rename the field");
+            return fail(what, "remove `form`, or rename the field");
         }
-        if field.form == FieldType::Choice(Vec::new()) {
+        if field.field_type == FieldType::Choice(Vec::new()) {
             let what = format!("field {} has no choices", name.value);
-            return fault(what, "add choices = [\"…\", \"…\"]");
+            return fail(what, "add choices = [\"…\", \"…\"]");
         }
         field.name.clone_from(&name.value);
         if field.title.is_empty() {
@@ -348,21 +348,21 @@ pub(super) fn check_field_count(fields: &[FieldSpec], name: &Located<String>) ->
     if fields.len() <= limits::FIELDS_MAX {
         return Ok(());
     }
-    Err(too_many("fields", limits::FIELDS_MAX, &name.place))
+    Err(too_many("fields", limits::FIELDS_MAX, &name.location))
 }
 
 /// Human-readable summary lines for the declared customer fields, record kinds and case types.
 pub(super) fn describe(site: &Site) -> Vec<String> {
-    let all = |fields: &[FieldSpec]| -> String {
-        let fields: Vec<String> = fields.iter().map(field_words).collect();
+    let join = |fields: &[FieldSpec]| -> String {
+        let fields: Vec<String> = fields.iter().map(field_summary).collect();
         fields.join(", ")
     };
-    let own = Some(&site.records.customer_fields).filter(|fields| !fields.is_empty());
-    let own = own.map(|fields| format!("customer fields: {}", all(fields)));
+    let customer = Some(&site.records.customer_fields).filter(|fields| !fields.is_empty());
+    let customer = customer.map(|fields| format!("customer fields: {}", join(fields)));
     let kinds = site.records.kinds.iter();
-    let kinds = kinds.map(|(name, kind)| format!("{name} fields: {}", all(&kind.fields)));
+    let kinds = kinds.map(|(name, kind)| format!("{name} fields: {}", join(&kind.fields)));
     let cases = super::cases::describe(site);
-    own.into_iter().chain(kinds).chain(cases).collect()
+    customer.into_iter().chain(kinds).chain(cases).collect()
 }
 
 #[cfg(test)]
@@ -376,7 +376,7 @@ mod tests {
         [tenant]\nname = \"t\"\ndomain = \"t.example\"\n";
 
     #[test]
-    fn site_adds_fields_and_kinds_to_those_built_in() {
+    fn site_extends_built_in_fields_and_kinds() {
         let regions: Vec<String> = (1..=limits::FIELD_CHOICES_MAX).map(|n| format!("region {n}")).collect();
         let text = format!(
             "{SITE}[[field]]\nname = \"name\"\ntitle = \"Full name\"\nkey = true\n\
@@ -386,11 +386,11 @@ mod tests {
             regions.join("\", \"")
         );
         let site = read("site.toml", &text, &BTreeMap::new()).expect("valid").site;
-        let titles: Vec<&str> = site.records.customer_fields.iter().map(|one| one.title.as_str()).collect();
+        let titles: Vec<&str> = site.records.customer_fields.iter().map(|field| field.title.as_str()).collect();
         assert_eq!(titles, ["Full name", "region"]);
         let purchase = site.kind(&"purchase".into()).expect("built-in kind");
         let dealer = purchase.field("dealer").expect("built-in field");
-        assert_eq!(dealer.form, FieldType::Link("dealer".into()));
+        assert_eq!(dealer.field_type, FieldType::Link("dealer".into()));
         assert!(purchase.field("colour").is_some() && purchase.field("price").is_some());
         assert_eq!(purchase.title, "Purchase");
         let lines = describe(&site);
@@ -398,8 +398,8 @@ mod tests {
     }
 
     #[test]
-    fn mistakes_about_fields_are_told_one_by_one() {
-        for (lines, place, words) in [
+    fn field_errors_do_not_cascade() {
+        for (lines, location, expected) in [
             ("[[field]]\nname = \"a b\"", 7, "not a valid name of"),
             ("[[field]]\nname = \"1a\"", 7, "starting with a letter"),
             ("[[field]]\nname = \"in\"", 7, "reserved word in formulas"),
@@ -414,17 +414,17 @@ mod tests {
             ("[[kind]]\nname = \"b\"\nfields = [\n{name = \"x\"},\n{nam = \"y\"}]", 10, "`name`"),
         ] {
             let text = format!("{SITE}{lines}\n");
-            let read = read_collecting_errors("site.toml", &text, &BTreeMap::new(), &BTreeMap::new());
-            let mistakes = read.map(drop).expect_err(lines);
-            let told = mistakes.first.to_string();
-            let place = format!("site.toml:{place}:");
-            assert!(told.contains(&place) && told.contains(words), "{lines}: {told}");
-            assert!(mistakes.others.len() <= 1, "{mistakes:?}");
+            let result = read_collecting_errors("site.toml", &text, &BTreeMap::new(), &BTreeMap::new());
+            let errors = result.map(drop).expect_err(lines);
+            let message = errors.first.to_string();
+            let location = format!("site.toml:{location}:");
+            assert!(message.contains(&location) && message.contains(expected), "{lines}: {message}");
+            assert!(errors.others.len() <= 1, "{errors:?}");
         }
     }
 
     #[test]
-    fn template_for_appliances_is_a_valid_part_of_a_site() {
+    fn appliance_template_is_valid() {
         let company = include_str!("../../../../docs/small-company.toml");
         let template = include_str!("../../../../docs/appliances.toml");
         let text = format!("{company}\n{template}");

@@ -10,7 +10,7 @@ use strowger_platform::toml_reader::Located;
 
 use super::keys::{SiteKey, one_of};
 use super::read::{
-    Part, SiteReader, check_limit, check_reference, email_address, insert_unique, invalid_value, read_name, too_many,
+    Part, SiteReader, check_limit, check_reference, parse_email_address, insert_unique, invalid_value, read_name, too_many,
     value_error,
 };
 use super::{bind, words};
@@ -41,7 +41,7 @@ pub(super) const TARGET: &[TargetKey] = &[
     .required()
     .display_with(|spec| percent_text(spec.goal.permille)),
     TargetKey::bound("owner", "\"Anna Meyer\"", "the accountable person or team", |spec| {
-        bind::parsed(&mut spec.owner, |text| label(&text))
+        bind::parsed(&mut spec.owner, |text| parse_label(&text))
     })
     .since(2)
     .required(),
@@ -50,7 +50,7 @@ pub(super) const TARGET: &[TargetKey] = &[
         "[\"anna@example.com\"]",
         "recipients of breach and rollback notices",
         |_, spec, texts| {
-            spec.email = list(&texts, |text| email_address(text.clone(), "anna@example.com"))?;
+            spec.email = parse_list(&texts, |text| parse_email_address(text.clone(), "anna@example.com"))?;
             Ok(())
         },
     )
@@ -70,7 +70,7 @@ pub(super) const TARGET: &[TargetKey] = &[
     )
     .since(2),
     TargetKey::texts("process", "[\"Shift planning\"]", "process steps that influence the metric", |_, spec, texts| {
-        spec.process = list(&texts, label)?;
+        spec.process = parse_list(&texts, parse_label)?;
         Ok(())
     })
     .since(2)
@@ -80,7 +80,7 @@ pub(super) const TARGET: &[TargetKey] = &[
         "[\"offered\", \"aht\"]",
         "statistics shown with each day: `offered`, `asa`, `aht`, `missed`, `transfers`, `overflowed`",
         |_, spec, texts| {
-            spec.drivers = list(&texts, |text| one_of(text, "a driver", &Driver::ALL, Driver::as_str))?;
+            spec.drivers = parse_list(&texts, |text| one_of(text, "a driver", &Driver::ALL, Driver::as_str))?;
             Ok(())
         },
     )
@@ -91,12 +91,12 @@ pub(super) const TARGET: &[TargetKey] = &[
 pub(super) const CANARY: &[CanaryKey] = &[
     CanaryKey::manual("name", "\"order-first\"", "unique name").since(2).required(),
     CanaryKey::bound("baseline", "\"menu:main\"", "the existing menu or flow", |spec| {
-        bind::resolved(&mut spec.baseline, |reading, text| reading.canary_version(&text))
+        bind::resolved(&mut spec.baseline, |reader, text| reader.parse_canary_script(&text))
     })
     .since(2)
     .required(),
     CanaryKey::bound("candidate", "\"flow:order\"", "the new menu or flow", |spec| {
-        bind::resolved(&mut spec.candidate, |reading, text| reading.canary_version(&text))
+        bind::resolved(&mut spec.candidate, |reader, text| reader.parse_canary_script(&text))
     })
     .since(2)
     .required(),
@@ -109,9 +109,9 @@ pub(super) const CANARY: &[CanaryKey] = &[
         "targets",
         "[\"abandons\"]",
         "targets whose breach by the candidate's calls rolls it back",
-        |reading, spec, texts| {
+        |reader, spec, texts| {
             for text in texts {
-                reading.check_guard(spec, &text)?;
+                reader.check_guardrail_target(spec, &text)?;
                 spec.targets.insert(text.value);
             }
             Ok(())
@@ -127,8 +127,8 @@ impl SiteReader<'_> {
     pub(super) fn kpi_target(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let spec = self.read_keys(&[TARGET], &mut part)?;
         let name = read_name(&mut part, "name")?;
-        let targets = &mut self.read.site.targets;
-        check_limit(targets.len(), TARGETS, "targets", &name.place)?;
+        let targets = &mut self.parsed.site.targets;
+        check_limit(targets.len(), TARGETS, "targets", &name.location)?;
         insert_unique(targets, "target", &name, spec)
     }
 
@@ -137,36 +137,36 @@ impl SiteReader<'_> {
         let spec = self.read_keys(&[CANARY], &mut part)?;
         let name = read_name(&mut part, "name")?;
         let invalid =
-            |what: &str, next: &str| Err(value_error(format!("canary {} {what}", name.value), next, &name.place));
+            |what: &str, next: &str| Err(value_error(format!("canary {} {what}", name.value), next, &name.location));
         if spec.baseline == spec.candidate {
             return invalid("has the same baseline and candidate", "define the new version under its own name");
         }
         if spec.targets.is_empty() {
             return invalid("has no target, so it could never roll back", "list a [[target]] in `targets`");
         }
-        let canaries = &mut self.read.site.canaries;
-        check_limit(canaries.len(), CANARIES, "canaries", &name.place)?;
+        let canaries = &mut self.parsed.site.canaries;
+        check_limit(canaries.len(), CANARIES, "canaries", &name.location)?;
         insert_unique(canaries, "canary", &name, spec)
     }
 
-    fn canary_version(&self, text: &Located<String>) -> Result<Script, OperatorError> {
+    fn parse_canary_script(&self, text: &Located<String>) -> Result<Script, OperatorError> {
         let is_ivr = matches!(text.value.split_once(':'), Some(("menu" | "flow", _)));
         let Some(Target::Script(script)) = is_ivr.then(|| self.target(text)).transpose()? else {
             return Err(invalid_value(text, "an IVR menu or flow", "use menu:NAME or flow:NAME"));
         };
-        let mut others = self.read.site.canaries.iter();
+        let mut others = self.parsed.site.canaries.iter();
         match others.find(|(_, other)| other.baseline == script || other.candidate == script) {
             Some((name, _)) => {
                 let what = format!("{script} is already part of canary {name}");
-                Err(value_error(what, "run one canary at a time for it", &text.place))
+                Err(value_error(what, "run one canary at a time for it", &text.location))
             }
             None => Ok(script),
         }
     }
 
-    fn check_guard(&self, canary: &CanarySpec, name: &Located<String>) -> Result<(), OperatorError> {
-        let targets = &self.read.site.targets;
-        check_reference("target", &name.value, &name.place, targets.keys().map(String::as_str))?;
+    fn check_guardrail_target(&self, canary: &CanarySpec, name: &Located<String>) -> Result<(), OperatorError> {
+        let targets = &self.parsed.site.targets;
+        check_reference("target", &name.value, &name.location, targets.keys().map(String::as_str))?;
         let next = match targets.get(&name.value).map(|spec| spec.goal.metric) {
             Some(Metric::Quality) => "reviews score agents, not the IVR; use another metric",
             Some(Metric::Fcr) if !canary.is_sticky => "add sticky = true, so that a repeat call gets the same version",
@@ -176,21 +176,21 @@ impl SiteReader<'_> {
     }
 }
 
-fn list<T>(
+fn parse_list<T>(
     texts: &[Located<String>],
     read: fn(&Located<String>) -> Result<T, OperatorError>,
 ) -> Result<Vec<T>, OperatorError> {
     match texts.get(LIST_MAX) {
-        Some(extra) => Err(too_many("entries", LIST_MAX, &extra.place)),
+        Some(extra) => Err(too_many("entries", LIST_MAX, &extra.location)),
         None => texts.iter().map(read).collect(),
     }
 }
 
-fn label(text: &Located<String>) -> Result<String, OperatorError> {
+fn parse_label(text: &Located<String>) -> Result<String, OperatorError> {
     let label = text.value.trim();
     if !(1..=LABEL_CHARS).contains(&label.chars().count()) || label.contains(char::is_control) {
         let next = format!("use one line of 1 to {LABEL_CHARS} characters");
-        return Err(value_error("invalid owner or process step", next, &text.place));
+        return Err(value_error("invalid owner or process step", next, &text.location));
     }
     Ok(label.to_owned())
 }

@@ -71,33 +71,33 @@ impl LeadZones {
         is_nanp: bool,
         now: Timestamp,
     ) -> (Vec<String>, Vec<String>) {
-        let (mut all, mut warnings) = (Vec::<BTreeSet<String>>::new(), Vec::new());
+        let (mut groups, mut warnings) = (Vec::<BTreeSet<String>>::new(), Vec::new());
         for (heading, text) in columns {
             let name = fold(heading);
-            let found = if name.ends_with("timezone") || is_in(ZONE_HEADINGS, &name) {
+            let zones = if name.ends_with("timezone") || list_contains(ZONE_HEADINGS, &name) {
                 // VICIdial's default offset is 0.00.
                 if text.chars().all(|char| "0.,+- ".contains(char)) {
                     continue;
                 }
                 self.zone(text.trim(), is_nanp, now)
-            } else if is_nanp && is_in(STATE_HEADINGS, &name) {
+            } else if is_nanp && list_contains(STATE_HEADINGS, &name) {
                 let state = fold(text.trim_start_matches("US-").trim_start_matches("CA-"));
-                self.regions(|_, _, states| is_in(states, &state))
+                self.regions(|_, _, states| list_contains(states, &state))
             } else {
                 continue;
             };
-            if found.is_empty() && !cell::is_placeholder(text) {
+            if zones.is_empty() && !cell::is_placeholder(text) {
                 warnings.push(format!(
                     "\"{text:.40}\" in column \"{heading:.40}\" gives no time zone, so calling hours ignore it"
                 ));
             }
             // Columns that agree narrow each other, as `TX` and `CST` do. Those that disagree all apply.
-            match all.iter_mut().find(|earlier| !earlier.is_disjoint(&found)) {
-                Some(earlier) => earlier.retain(|rule| found.contains(rule)),
-                None => all.push(found),
+            match groups.iter_mut().find(|earlier| !earlier.is_disjoint(&zones)) {
+                Some(earlier) => earlier.retain(|rule| zones.contains(rule)),
+                None => groups.push(zones),
             }
         }
-        let mut rules: Vec<String> = all.into_iter().flatten().collect();
+        let mut rules: Vec<String> = groups.into_iter().flatten().collect();
         rules.sort();
         (rules, warnings)
     }
@@ -120,8 +120,8 @@ impl LeadZones {
         let name = ["uscanada", "time", "standard", "daylight"]
             .into_iter()
             .fold(folded.as_str(), |name, end| name.trim_end_matches(end));
-        let is_ambiguous = !is_nanp && is_in("cst ast sst at pt", name);
-        let mut found = self.regions(|_, names, _| !is_ambiguous && is_in(names, name));
+        let is_ambiguous = !is_nanp && list_contains("cst ast sst at pt", name);
+        let mut found = self.regions(|_, names, _| !is_ambiguous && list_contains(names, name));
         if found.is_empty()
             && let Ok(zone) = TimeZone::get(&text.replace(' ', "_"))
             && let Some(name) = zone.iana_name()
@@ -131,10 +131,10 @@ impl LeadZones {
         found
     }
 
-    fn regions(&mut self, is_wanted: impl Fn(&str, &str, &str) -> bool) -> BTreeSet<String> {
+    fn regions(&mut self, predicate: impl Fn(&str, &str, &str) -> bool) -> BTreeSet<String> {
         REGIONS
             .iter()
-            .filter(|region| is_wanted(region.0, region.1, region.2))
+            .filter(|region| predicate(region.0, region.1, region.2))
             .map(|region| self.rule(region.0))
             .collect()
     }
@@ -144,8 +144,8 @@ impl LeadZones {
     }
 }
 
-fn is_in(words: &str, folded: &str) -> bool {
-    words.split_ascii_whitespace().any(|word| word == folded)
+fn list_contains(list: &str, folded: &str) -> bool {
+    list.split_ascii_whitespace().any(|item| item == folded)
 }
 
 /// Parses `-8`, `5.75`, `-0800` or `UTC+05:30`.
@@ -168,7 +168,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn columns_give_zones_or_warnings() {
+    fn lead_columns_resolve_to_zones_or_warnings() {
         let winter: Timestamp = "2026-01-15T12:00:00Z".parse().expect("a time");
         for (row, is_nanp, expected, unusable) in [
             ("state=CA;gmt_offset_now=-8.00", true, "PST8PDT", 0),

@@ -108,7 +108,7 @@ pub mod zones;
 use std::collections::{BTreeMap, BTreeSet};
 
 use strowger_audio::speech::tts::of_site::{StubSynthesizer, Synthesizer};
-use strowger_model::ids::{BlobId, Extension, LookUpName, TrunkName, WebhookName};
+use strowger_model::ids::{BlobId, Extension, LookupName, TrunkName, WebhookName};
 use strowger_model::site::Site;
 use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::toml_reader::{Section, TomlErrorCodes, TomlSource};
@@ -128,7 +128,7 @@ pub struct ParsedSite {
     /// Carrier account passwords, by trunk.
     pub accounts: BTreeMap<TrunkName, String>,
     /// Secrets for lookup and CRM sync hosts.
-    pub look_ups: BTreeMap<LookUpName, String>,
+    pub lookups: BTreeMap<LookupName, String>,
     /// Webhook signing secrets.
     pub webhooks: BTreeMap<WebhookName, String>,
     /// Extensions that need a generated password, unless they have a secret already.
@@ -144,7 +144,7 @@ const CODES: TomlErrorCodes = TomlErrorCodes {
     syntax: code::SITE_SYNTAX,
     unknown: code::SITE_UNKNOWN_KEY,
     value: code::SITE_VALUE,
-    foreign: foreign::equivalent_key,
+    foreign_key_hint: foreign::equivalent_key,
 };
 
 /// Reads a site. `file` is its name for messages. `attachments` are the files it refers to, by
@@ -160,7 +160,7 @@ pub fn read_with_imports(
     attachments: &BTreeMap<String, Vec<u8>>,
     imported: &import::ImportedExtensions,
 ) -> Result<ParsedSite, OperatorError> {
-    read_collecting_errors(file, text, attachments, imported).map_err(|mistakes| *mistakes.first)
+    read_collecting_errors(file, text, attachments, imported).map_err(|errors| *errors.first)
 }
 
 /// Like [`read_with_imports`], but returns all errors.
@@ -180,7 +180,7 @@ pub fn read_with_tts(
     text: &str,
     attachments: &BTreeMap<String, Vec<u8>>,
     imported: &import::ImportedExtensions,
-    speaks: &dyn Synthesizer,
+    synthesizer: &dyn Synthesizer,
 ) -> Result<ParsedSite, SiteErrors> {
     if text.len() > limits::SITE_TEXT_BYTES_MAX {
         let what = format!("the site file is too large ({} bytes)", text.len());
@@ -190,10 +190,10 @@ pub fn read_with_tts(
     let source = TomlSource::new(file, text, CODES, &[]);
     let parsed = source.parse()?;
     let root = Section::new(&source, "the site file", Some(parsed.get_ref()), 0);
-    let mut read = read::read_site(root, attachments, imported, speaks)?;
-    read.text = text.to_owned();
-    kept::store_attachments(&mut read, attachments);
-    Ok(read)
+    let mut site = read::read_site(root, attachments, imported, synthesizer)?;
+    site.text = text.to_owned();
+    kept::store_attachments(&mut site, attachments);
+    Ok(site)
 }
 
 #[cfg(test)]

@@ -8,7 +8,7 @@ use jiff::tz::TimeZone;
 use strowger_dialplan::numbering;
 use strowger_model::countries::{self, LocalNumberLength};
 use strowger_model::pbx::dial_plan::outbound_route;
-use strowger_model::security::usage::ISLANDS;
+use strowger_model::security::usage::NANP_ISLANDS;
 use strowger_model::site::{ClientSpec, ExtensionSpec, LimitSpec, NumberRule, RateSpec, Site, TrunkSpec};
 use strowger_model::time::TimeMs;
 use strowger_platform::fault::OperatorError;
@@ -19,19 +19,19 @@ use super::read::{Part, SiteReader, duplicate, invalid_value};
 use super::{bind, describe, premium, range, words};
 
 const COUNT_MAX: u64 = 1_000_000_000;
-const BEGINNING_DIGITS_MAX: usize = 20;
+const PREFIX_DIGITS_MAX: usize = 20;
 /// Maximum integer and fractional digits of an amount of money.
 const AMOUNT_DIGITS: (usize, usize) = (9, 6);
 /// UTC offset transitions are precomputed for 2020 to 2060, given in seconds since 1970.
-const CLOCK_S: (i64, i64) = (1_577_836_800, 2_840_140_800);
+const OFFSET_RANGE_S: (i64, i64) = (1_577_836_800, 2_840_140_800);
 /// The North American international prefix. A site without a country bars it, along with `+` and `00`.
-const ABROAD_IN_AMERICA: &str = "011";
+const NANP_INTERNATIONAL_PREFIX: &str = "011";
 
 /// Appends the shared limit keys to a section's own keys.
 macro_rules! limit_keys {
-    ($spec:ty: $($own:expr),*) => {
+    ($spec:ty: $($key:expr),*) => {
         &[
-            $($own,)*
+            $($key,)*
             SiteKey::<$spec>::number(
                 "calls_per_hour",
                 "60",
@@ -39,7 +39,7 @@ macro_rules! limit_keys {
                 "maximum outbound calls in any hour. See [toll fraud](../operators/toll-fraud.md)",
                 |spec| &mut spec.limits.calls_per_hour,
             ).since(1)
-            .display_with(|spec| most(spec.limits.calls_per_hour)),
+            .display_with(|spec| format_limit(spec.limits.calls_per_hour)),
             SiteKey::<$spec>::number(
                 "minutes_per_day",
                 "600",
@@ -48,7 +48,7 @@ macro_rules! limit_keys {
                  call; calls are disconnected at the limit",
                 |spec| &mut spec.limits.minutes_per_day,
             ).since(1)
-            .display_with(|spec| most(spec.limits.minutes_per_day)),
+            .display_with(|spec| format_limit(spec.limits.minutes_per_day)),
             SiteKey::<$spec>::number(
                 "minutes_per_month",
                 "6000",
@@ -56,56 +56,56 @@ macro_rules! limit_keys {
                 "like `minutes_per_day`, but per month",
                 |spec| &mut spec.limits.minutes_per_month,
             ).since(1)
-            .display_with(|spec| most(spec.limits.minutes_per_month)),
+            .display_with(|spec| format_limit(spec.limits.minutes_per_month)),
             SiteKey::<$spec>::bound(
                 "cost_per_day",
                 "\"20.00\"",
                 "daily outbound spending limit in the tenant's `currency`, priced by `[[rate]]`",
                 |spec| bind::parsed(&mut spec.limits.cost_per_day, |text| parse_money(&text)),
             ).since(1)
-            .display_with(|spec| most(spec.limits.cost_per_day.map(format_amount))),
+            .display_with(|spec| format_limit(spec.limits.cost_per_day.map(format_amount))),
             SiteKey::<$spec>::bound(
                 "cost_per_month",
                 "\"200.00\"",
                 "like `cost_per_day`, but per month",
                 |spec| bind::parsed(&mut spec.limits.cost_per_month, |text| parse_money(&text)),
             ).since(1)
-            .display_with(|spec| most(spec.limits.cost_per_month.map(format_amount))),
+            .display_with(|spec| format_limit(spec.limits.cost_per_month.map(format_amount))),
             SiteKey::<$spec>::texts(
                 "countries",
                 "[\"JP\", \"82\"]",
                 "allowed countries in addition to the home country and those in `[tenant]`: ISO \
                  code, calling code or `all`. Premium-rate numbers stay barred",
                 |_, spec, texts| {
-                    spec.limits.numbers.extend(countries_open(&texts)?);
-                    spec.limits.is_free = false;
+                    spec.limits.numbers.extend(country_rules(&texts)?);
+                    spec.limits.is_exempt = false;
                     Ok(())
                 },
             ).since(1)
-            .display_with(|spec| countries_of(&spec.limits.numbers)),
+            .display_with(|spec| format_countries(&spec.limits.numbers)),
             SiteKey::<$spec>::texts(
                 "numbers_open",
                 "[\"+8190\"]",
                 "allowed number prefixes; the longest match wins",
-                |reading, spec, texts| {
-                    let rules = rules(&reading.read.site, &texts, NumberRule::allow)?;
+                |reader, spec, texts| {
+                    let rules = prefix_rules(&reader.parsed.site, &texts, NumberRule::allow)?;
                     spec.limits.numbers.extend(rules);
-                    spec.limits.is_free = false;
+                    spec.limits.is_exempt = false;
                     Ok(())
                 },
             ).since(1)
-            .display_with(|spec| beginnings_of(&spec.limits.numbers, true)),
+            .display_with(|spec| format_prefixes(&spec.limits.numbers, true)),
             SiteKey::<$spec>::texts(
                 "numbers_closed",
                 "[\"+8610\"]",
                 "barred number prefixes",
-                |reading, spec, texts| {
-                    let rules = rules(&reading.read.site, &texts, NumberRule::deny)?;
+                |reader, spec, texts| {
+                    let rules = prefix_rules(&reader.parsed.site, &texts, NumberRule::deny)?;
                     spec.limits.numbers.extend(rules);
                     Ok(())
                 },
             ).since(1)
-            .display_with(|spec| beginnings_of(&spec.limits.numbers, false)),
+            .display_with(|spec| format_prefixes(&spec.limits.numbers, false)),
             SiteKey::<$spec>::bound(
                 "hours_out",
                 "\"office\"",
@@ -133,7 +133,7 @@ pub(super) const CLIENT: &[SiteKey<ClientSpec>] = limit_keys!(ClientSpec:
         "maximum concurrent outbound calls for the client",
         |client| &mut client.limits.calls,
     ).since(1)
-    .display_with(|client| most(client.limits.calls))
+    .display_with(|client| format_limit(client.limits.calls))
 );
 
 pub(super) const TRUNK: &[TrunkKey] = limit_keys!(TrunkSpec:
@@ -144,13 +144,13 @@ pub(super) const TRUNK: &[TrunkKey] = limit_keys!(TrunkSpec:
         "maximum concurrent outbound calls; `channels` also counts inbound calls",
         |trunk| &mut trunk.limits.calls,
     ).since(1)
-    .display_with(|trunk| most(trunk.limits.calls))
+    .display_with(|trunk| format_limit(trunk.limits.calls))
 );
 
 /// Keys of `[tenant]`, read after the numbering plan keys.
 pub(super) const TENANT: &[GlobalKey] = &[
     GlobalKey::text("currency", "\"CNY\"", "three-letter currency code for all prices and limits", |_, site, text| {
-        if text.value.len() != 3 || !text.value.bytes().all(|one| one.is_ascii_uppercase()) {
+        if text.value.len() != 3 || !text.value.bytes().all(|byte| byte.is_ascii_uppercase()) {
             let next = "use a three-letter code, such as \"EUR\"";
             return Err(invalid_value(&text, "a currency code", next));
         }
@@ -166,36 +166,36 @@ pub(super) const TENANT: &[GlobalKey] = &[
          calling code or `all`. Without `country`, all are barred unless listed here. See [call \
          barring](../operators/toll-fraud.md#call-barring)",
         |_, site, texts| {
-            site.tariff.numbers.extend(countries_open(&texts)?);
+            site.tariff.numbers.extend(country_rules(&texts)?);
             Ok(())
         },
     )
     .since(1)
-    .display_with(|site| countries_of(&custom_rules(site))),
+    .display_with(|site| format_countries(&custom_rules(site))),
     GlobalKey::texts(
         "numbers_open",
         "[\"+852900\"]",
         "otherwise barred prefixes that all extensions may call",
         |_, site, texts| {
-            let rules = rules(site, &texts, NumberRule::allow)?;
+            let rules = prefix_rules(site, &texts, NumberRule::allow)?;
             site.tariff.numbers.extend(rules);
             Ok(())
         },
     )
     .since(1)
-    .display_with(|site| beginnings_of(&custom_rules(site), true)),
+    .display_with(|site| format_prefixes(&custom_rules(site), true)),
     GlobalKey::texts(
         "numbers_closed",
         "[\"12580\"]",
         "additional prefixes barred for all extensions",
         |_, site, texts| {
-            let rules = rules(site, &texts, NumberRule::deny)?;
+            let rules = prefix_rules(site, &texts, NumberRule::deny)?;
             site.tariff.numbers.extend(rules);
             Ok(())
         },
     )
     .since(1)
-    .display_with(|site| beginnings_of(&custom_rules(site), false)),
+    .display_with(|site| format_prefixes(&custom_rules(site), false)),
 ];
 
 pub(super) const RATE: &[SiteKey<RateSpec>] = &[
@@ -217,75 +217,75 @@ pub(super) const RATE: &[SiteKey<RateSpec>] = &[
     .display_with(|rate| format_amount(rate.per_minute)),
 ];
 
-fn most(limit: Option<impl Display>) -> String {
+fn format_limit(limit: Option<impl Display>) -> String {
     limit.map_or_else(|| "no limit".to_owned(), |limit| limit.to_string())
 }
 
 /// Formats an amount in millionths as a decimal.
 pub fn format_amount(millionths: u64) -> String {
-    let rest = format!("{:06}", millionths % 1_000_000);
-    let rest = rest.trim_end_matches('0');
-    format!("{}.{rest:0<2}", millionths / 1_000_000)
+    let fraction = format!("{:06}", millionths % 1_000_000);
+    let fraction = fraction.trim_end_matches('0');
+    format!("{}.{fraction:0<2}", millionths / 1_000_000)
 }
 
 /// Parses an amount of money such as `0.035` into millionths.
 pub(super) fn parse_money(text: &Located<String>) -> Result<u64, OperatorError> {
     let amount = text.value.as_str();
-    let (whole, rest) = amount.split_once('.').unwrap_or((amount, ""));
-    let is_plain = |digits: &str| digits.bytes().all(|byte| byte.is_ascii_digit());
-    let (before, behind) = AMOUNT_DIGITS;
-    let fits = (1..=before).contains(&whole.len()) && rest.len() <= behind;
-    let millionths = format!("{whole}{rest:0<behind$}").parse::<u64>().ok();
-    let millionths = millionths.filter(|_| fits && is_plain(whole) && is_plain(rest));
+    let (whole, fraction) = amount.split_once('.').unwrap_or((amount, ""));
+    let is_numeric = |digits: &str| digits.bytes().all(|byte| byte.is_ascii_digit());
+    let (max_whole, scale) = AMOUNT_DIGITS;
+    let is_valid_length = (1..=max_whole).contains(&whole.len()) && fraction.len() <= scale;
+    let millionths = format!("{whole}{fraction:0<scale$}").parse::<u64>().ok();
+    let millionths = millionths.filter(|_| is_valid_length && is_numeric(whole) && is_numeric(fraction));
     millionths.ok_or_else(|| invalid_value(text, "a valid amount", "use a value such as \"20.00\""))
 }
 
 /// Normalises a configured prefix to the forms in which numbers are matched. Bare digits may start either a short code
 /// or a national number, so they yield both.
-fn beginnings(site: &Site, text: &Located<String>) -> Result<Vec<String>, OperatorError> {
-    let plain = numbering::strip_separators(&text.value);
-    let plain = plain.filter(|plain| plain.len() <= BEGINNING_DIGITS_MAX);
-    let Some(written) = plain.as_deref() else {
+fn normalize_prefix(site: &Site, text: &Located<String>) -> Result<Vec<String>, OperatorError> {
+    let stripped = numbering::strip_separators(&text.value);
+    let stripped = stripped.filter(|stripped| stripped.len() <= PREFIX_DIGITS_MAX);
+    let Some(digits) = stripped.as_deref() else {
         let next = "use digits, such as \"+8190\" or \"118\"";
         return Err(invalid_value(text, "a valid number prefix", next));
     };
-    let rules = &site.numbering;
-    let behind = |prefix: &str| {
-        let rest = written.strip_prefix(prefix);
+    let plan = &site.numbering;
+    let strip = |prefix: &str| {
+        let rest = digits.strip_prefix(prefix);
         rest.filter(|_| !prefix.is_empty())
     };
-    let abroad = behind("+").or_else(|| behind(&rules.international_prefix));
-    if let Some(abroad) = abroad.or_else(|| behind("00")) {
-        return Ok(vec![format!("+{abroad}")]);
+    let international = strip("+").or_else(|| strip(&plan.international_prefix));
+    if let Some(international) = international.or_else(|| strip("00")) {
+        return Ok(vec![format!("+{international}")]);
     }
-    if rules.country.is_empty() || written.is_empty() {
-        return Ok(vec![written.to_owned()]);
+    if plan.country.is_empty() || digits.is_empty() {
+        return Ok(vec![digits.to_owned()]);
     }
-    Ok(match behind(&rules.trunk_prefix) {
-        Some(national) => vec![format!("+{}{national}", rules.country)],
-        None => vec![written.to_owned(), format!("+{}{written}", rules.country)],
+    Ok(match strip(&plan.trunk_prefix) {
+        Some(national) => vec![format!("+{}{national}", plan.country)],
+        None => vec![digits.to_owned(), format!("+{}{digits}", plan.country)],
     })
 }
 
-fn rules(
+fn prefix_rules(
     site: &Site,
     texts: &[Located<String>],
     rule: fn(String) -> NumberRule,
 ) -> Result<Vec<NumberRule>, OperatorError> {
     let mut rules = Vec::new();
     for text in texts {
-        rules.extend(beginnings(site, text)?.into_iter().map(rule));
+        rules.extend(normalize_prefix(site, text)?.into_iter().map(rule));
     }
     Ok(rules)
 }
 
 /// Allow rules for these countries.
-fn countries_open(texts: &[Located<String>]) -> Result<Vec<NumberRule>, OperatorError> {
+fn country_rules(texts: &[Located<String>]) -> Result<Vec<NumberRule>, OperatorError> {
     let mut rules = Vec::new();
     for text in texts {
         if text.value == "all" {
             rules.push(NumberRule::allow("+"));
-            rules.extend(islands().map(NumberRule::allow));
+            rules.extend(nanp_islands().map(NumberRule::allow));
             continue;
         }
         let digits = text.value.strip_prefix('+').unwrap_or(&text.value);
@@ -306,44 +306,44 @@ fn countries_open(texts: &[Located<String>]) -> Result<Vec<NumberRule>, Operator
 }
 
 /// Prefixes of the NANP islands, which share country code 1 with the USA but cost more.
-fn islands() -> impl Iterator<Item = String> {
-    ISLANDS.iter().map(|area| format!("+1{area}"))
+fn nanp_islands() -> impl Iterator<Item = String> {
+    NANP_ISLANDS.iter().map(|area| format!("+1{area}"))
 }
 
 /// The default rules, which bar international and premium-rate numbers. Without a country, every number with a country
 /// code counts as international, and domestic premium-rate prefixes are unknown.
-fn usual_rules(site: &Site) -> Vec<NumberRule> {
+fn default_rules(site: &Site) -> Vec<NumberRule> {
     let home = &site.numbering.country;
     // A PBX behind a trunk may have extensions that start with the same digits.
-    let is_beyond = |digits: &str| {
-        let mut whole = site.routes.iter().filter(|route| route.strip == 0 && route.is_plain());
-        whole.any(|route| {
+    let is_routed_to_pbx = |digits: &str| {
+        let mut unstripped = site.routes.iter().filter(|route| route.strip == 0 && route.is_plain());
+        unstripped.any(|route| {
             let prefix = route.prefix.as_str();
             !prefix.is_empty() && (digits.starts_with(prefix) || prefix.starts_with(digits))
         })
     };
-    let services = premium::short_code_prefixes(home).iter();
-    let services = services.filter(|digits| !is_beyond(digits));
-    let services = services.map(|digits| (*digits).to_owned());
-    let closed = islands().chain(services);
+    let short_codes = premium::short_code_prefixes(home).iter();
+    let short_codes = short_codes.filter(|digits| !is_routed_to_pbx(digits));
+    let short_codes = short_codes.map(|digits| (*digits).to_owned());
+    let barred = nanp_islands().chain(short_codes);
     let mut rules = vec![NumberRule::deny("+")];
     rules.push(if home.is_empty() {
-        NumberRule::deny(ABROAD_IN_AMERICA)
+        NumberRule::deny(NANP_INTERNATIONAL_PREFIX)
     } else {
         NumberRule::allow(format!("+{home}"))
     });
-    rules.extend(closed.map(NumberRule::deny));
+    rules.extend(barred.map(NumberRule::deny));
     rules.extend(premium::rules());
     rules.extend(reachable_premium_rules(site));
     // Allow the external numbers that the site itself routes to.
-    let named = describe::reachable_targets(site).into_iter().filter_map(|target| {
+    let configured = describe::reachable_targets(site).into_iter().filter_map(|target| {
         let (_, number) = outbound_route(site, target.strip_prefix("outside:")?)?;
         Some(site.normalize_number(&number))
     });
-    let house = LimitSpec::default();
-    let named = named.filter(|number| !house.allows_number(&rules, number, true));
-    let named: Vec<NumberRule> = named.map(NumberRule::allow).collect();
-    rules.extend(named);
+    let default_limits = LimitSpec::default();
+    let configured = configured.filter(|number| !default_limits.allows_number(&rules, number, true));
+    let configured: Vec<NumberRule> = configured.map(NumberRule::allow).collect();
+    rules.extend(configured);
     rules
 }
 
@@ -353,18 +353,18 @@ fn reachable_premium_rules(site: &Site) -> Vec<NumberRule> {
     let country = &site.numbering.country;
     let home = (!country.is_empty()).then(|| format!("+{country}"));
     let rules = all_limits(site).flat_map(|limits| &limits.numbers);
-    let open = rules.chain(&site.tariff.numbers).filter(|rule| rule.is_open);
-    let open: BTreeSet<&String> = open.map(|rule| &rule.prefix).chain(&home).collect();
-    let is_reachable = |rule: &&NumberRule| open.iter().any(|prefix| rule.prefix.starts_with(prefix.as_str()));
+    let allowed = rules.chain(&site.tariff.numbers).filter(|rule| rule.is_allowed);
+    let allowed: BTreeSet<&String> = allowed.map(|rule| &rule.prefix).chain(&home).collect();
+    let is_reachable = |rule: &&NumberRule| allowed.iter().any(|prefix| rule.prefix.starts_with(prefix.as_str()));
     premium::plan_rules().iter().filter(is_reachable).cloned().collect()
 }
 
 /// The tenant-wide rules that the site file adds to the defaults.
 pub(super) fn custom_rules(site: &Site) -> Vec<NumberRule> {
-    let mut usual = usual_rules(site);
-    usual.extend(premium::RETIRED.iter().copied().map(NumberRule::deny));
+    let mut defaults = default_rules(site);
+    defaults.extend(premium::RETIRED.iter().copied().map(NumberRule::deny));
     let all = site.tariff.numbers.iter();
-    all.filter(|rule| !usual.contains(rule)).cloned().collect()
+    all.filter(|rule| !defaults.contains(rule)).cloned().collect()
 }
 
 pub(super) fn all_limits(site: &Site) -> impl Iterator<Item = &LimitSpec> {
@@ -380,22 +380,22 @@ pub(super) fn describe_allowed(site: &Site) -> String {
          configuration predates call barring"
             .to_owned();
     }
-    let own = custom_rules(site);
+    let custom = custom_rules(site);
     let has_country = !site.numbering.country.is_empty();
-    if own.contains(&NumberRule::allow("+")) {
+    if custom.contains(&NumberRule::allow("+")) {
         return if has_country {
             "premium-rate numbers are barred for extensions".to_owned()
         } else {
             "international premium-rate numbers and all numbers starting with 011 are barred for extensions".to_owned()
         };
     }
-    let unknown = "numbers starting with +, 00 or 011 are barred for extensions";
-    match opened(&own) {
+    let no_country = "numbers starting with +, 00 or 011 are barred for extensions";
+    match format_allowed(&custom) {
         None if has_country => "international and premium-rate numbers are barred for extensions".to_owned(),
-        None => format!("{unknown}: without country in [tenant] they count as international"),
-        Some(opened) if !has_country => format!("{unknown}, except {opened}"),
-        Some(opened) => format!(
-            "extensions may call domestic numbers and {opened}; other international and \
+        None => format!("{no_country}: without country in [tenant] they count as international"),
+        Some(allowed) if !has_country => format!("{no_country}, except {allowed}"),
+        Some(allowed) => format!(
+            "extensions may call domestic numbers and {allowed}; other international and \
              premium-rate numbers are barred"
         ),
     }
@@ -403,132 +403,132 @@ pub(super) fn describe_allowed(site: &Site) -> String {
 
 /// Describes the additional numbers that only some extensions may call.
 pub(super) fn describe_exceptions(site: &Site) -> Vec<String> {
-    let mut all: BTreeMap<String, Vec<&str>> = BTreeMap::new();
+    let mut by_allowed: BTreeMap<String, Vec<&str>> = BTreeMap::new();
     for (extension, spec) in &site.extensions {
-        if let Some(opened) = opened(&spec.limits.numbers) {
-            all.entry(opened).or_default().push(extension.as_str());
+        if let Some(allowed) = format_allowed(&spec.limits.numbers) {
+            by_allowed.entry(allowed).or_default().push(extension.as_str());
         }
     }
-    let line = |(opened, extensions): (String, Vec<&str>)| {
+    let line = |(allowed, extensions): (String, Vec<&str>)| {
         let extensions = range::collapse(extensions.into_iter()).join(", ");
-        format!("{extensions} may also call {opened}")
+        format!("{extensions} may also call {allowed}")
     };
-    all.into_iter().map(line).collect()
+    by_allowed.into_iter().map(line).collect()
 }
 
 /// Lists the countries and prefixes that these rules allow.
-fn opened(rules: &[NumberRule]) -> Option<String> {
-    let parts = [countries_of(rules), beginnings_of(rules, true)];
+fn format_allowed(rules: &[NumberRule]) -> Option<String> {
+    let parts = [format_countries(rules), format_prefixes(rules, true)];
     let parts: Vec<String> = parts.into_iter().filter(|part| part != "none").collect();
     (!parts.is_empty()).then(|| parts.join(",").replace(',', ", "))
 }
 
 pub fn barring_reason(site: &Site, number: &str) -> &'static str {
     let number = site.normalize_number(number);
-    let begins = |beginning: &str| number.starts_with(beginning);
-    let own = custom_rules(site);
-    let mut closed = own.iter().filter(|rule| !rule.is_open);
+    let starts_with = |prefix: &str| number.starts_with(prefix);
+    let custom = custom_rules(site);
+    let mut barred = custom.iter().filter(|rule| !rule.is_allowed);
     // If the tenant-wide rules allow it, a more specific rule must have barred it.
-    let is_open = LimitSpec::default().allows_number(&site.tariff.numbers, &number, true);
-    if is_open || closed.any(|rule| begins(&rule.prefix)) {
+    let is_allowed = LimitSpec::default().allows_number(&site.tariff.numbers, &number, true);
+    if is_allowed || barred.any(|rule| starts_with(&rule.prefix)) {
         return "it is barred by the site configuration";
     }
     let home = &site.numbering.country;
-    let is_service = premium::short_code_prefixes(home).iter().any(|one| begins(one));
+    let is_short_code = premium::short_code_prefixes(home).iter().any(|prefix| starts_with(prefix));
     let is_in_plan = premium::plan_rules().iter().any(|rule| rule.matches(&number));
-    if is_service || is_in_plan || premium::rules().any(|rule| rule.matches(&number)) {
+    if is_short_code || is_in_plan || premium::rules().any(|rule| rule.matches(&number)) {
         return "it is a premium-rate number";
     }
     if home.is_empty() {
         return "it may be international, since [tenant] has no country";
     }
-    if begins("+") && !begins(&format!("+{home}")) {
+    if starts_with("+") && !starts_with(&format!("+{home}")) {
         return "it is an international number";
     }
     "it is barred"
 }
 
 pub(super) fn missing_prerequisites(site: &Site) -> Option<String> {
-    let has_costs = all_limits(site).any(LimitSpec::limits_cost) && site.tariff.rates.is_empty();
-    has_costs.then(|| {
+    let lacks_rates = all_limits(site).any(LimitSpec::limits_cost) && site.tariff.rates.is_empty();
+    lacks_rates.then(|| {
         "no [[rate]]: calls cannot be priced, so outbound calls subject to a spending limit are blocked".to_owned()
     })
 }
 
 /// The ISO code of the country that a rule allows in full, or `all`.
-fn country_of(rule: &NumberRule) -> Option<&'static str> {
-    let code = rule.prefix.strip_prefix('+').filter(|_| rule.is_open)?;
+fn allowed_country(rule: &NumberRule) -> Option<&'static str> {
+    let code = rule.prefix.strip_prefix('+').filter(|_| rule.is_allowed)?;
     if code.is_empty() {
         return Some("all");
     }
-    countries::by_code(code).map(|country| country.letters)
+    countries::by_code(code).map(|country| country.iso_code)
 }
 
 /// Formats the countries that these rules allow, for diffs.
-fn countries_of(rules: &[NumberRule]) -> String {
-    words::list(rules.iter().filter_map(country_of))
+fn format_countries(rules: &[NumberRule]) -> String {
+    words::list(rules.iter().filter_map(allowed_country))
 }
 
 /// Formats the allowed or barred prefixes other than whole countries, for diffs.
-fn beginnings_of(rules: &[NumberRule], is_open: bool) -> String {
+fn format_prefixes(rules: &[NumberRule], is_allowed: bool) -> String {
     // `all` implies the NANP islands.
     let has_all = rules.contains(&NumberRule::allow("+"));
-    let is_island = |rule: &NumberRule| has_all && islands().any(|island| island == rule.prefix);
-    let meant = rules.iter().filter(|rule| {
-        let is_country = country_of(rule).is_some() || is_open && is_island(rule);
-        rule.is_open == is_open && !is_country
+    let is_island = |rule: &NumberRule| has_all && nanp_islands().any(|island| island == rule.prefix);
+    let matching = rules.iter().filter(|rule| {
+        let is_country = allowed_country(rule).is_some() || is_allowed && is_island(rule);
+        rule.is_allowed == is_allowed && !is_country
     });
-    words::list(meant.map(|rule| &rule.prefix))
+    words::list(matching.map(|rule| &rule.prefix))
 }
 
 /// Adds the settings derived from the site's country and time zone.
 pub(super) fn apply_defaults(site: &mut Site) {
-    (site.tariff.local_digits, site.tariff.national_digits) = digits(&site.numbering.country);
-    let mut rules = usual_rules(site);
+    (site.tariff.local_digits, site.tariff.national_digits) = max_number_lengths(&site.numbering.country);
+    let mut rules = default_rules(site);
     rules.append(&mut site.tariff.numbers);
     site.tariff.numbers = rules;
     let zone = TimeZone::get(&site.timezone).unwrap_or(TimeZone::UTC);
-    let (begin, end) =
-        (Timestamp::from_second(CLOCK_S.0).unwrap_or_default(), Timestamp::from_second(CLOCK_S.1).unwrap_or_default());
-    let first = (TimeMs(0), zone.to_offset(begin).seconds());
-    let changes = zone.following(begin);
-    let changes = changes.take_while(|change| change.timestamp() < end);
-    let changes = changes.map(|change| {
-        let at = u64::try_from(change.timestamp().as_millisecond()).unwrap_or(0);
-        (TimeMs(at), change.offset().seconds())
+    let (start, end) =
+        (Timestamp::from_second(OFFSET_RANGE_S.0).unwrap_or_default(), Timestamp::from_second(OFFSET_RANGE_S.1).unwrap_or_default());
+    let first = (TimeMs(0), zone.to_offset(start).seconds());
+    let transitions = zone.following(start);
+    let transitions = transitions.take_while(|transition| transition.timestamp() < end);
+    let transitions = transitions.map(|transition| {
+        let at = u64::try_from(transition.timestamp().as_millisecond()).unwrap_or(0);
+        (TimeMs(at), transition.offset().seconds())
     });
-    site.tariff.offsets = [first].into_iter().chain(changes).collect();
+    site.tariff.offsets = [first].into_iter().chain(transitions).collect();
     site.tariff.offsets.dedup_by_key(|(_, offset_s)| *offset_s);
 }
 
 /// The maximum lengths of a local number and of a national number dialled without a prefix. Anything longer must start
 /// with a country code.
-fn digits(country: &str) -> (u8, u8) {
-    let Some(known) = countries::by_code(country) else {
+fn max_number_lengths(country: &str) -> (u8, u8) {
+    let Some(info) = countries::by_code(country) else {
         return (0, 0);
     };
-    let (local, national) = match known.dialled {
-        LocalNumberLength::Whole { longest, .. } => (6, longest),
-        LocalNumberLength::Local { longest, .. } => {
+    let (local, national) = match info.local_length {
+        LocalNumberLength::National { max, .. } => (6, max),
+        LocalNumberLength::Local { max, .. } => {
             let national = match country {
                 "1" | "7" | "54" | "91" => 10,
                 // Mobile numbers are dialled without a prefix.
                 "55" | "86" => 11,
                 _ => 9,
             };
-            (longest, national)
+            (max, national)
         }
     };
-    let small = |digits: usize| u8::try_from(digits).unwrap_or(0);
-    (small(local), small(national))
+    let to_u8 = |digits: usize| u8::try_from(digits).unwrap_or(0);
+    (to_u8(local), to_u8(national))
 }
 
 impl SiteReader<'_> {
     pub(super) fn rate(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let spec = self.read_keys(&[RATE], &mut part)?;
         let text = part.required("prefix")?;
-        for prefix in beginnings(&self.read.site, &text)? {
-            let rates = &mut self.read.site.tariff.rates;
+        for prefix in normalize_prefix(&self.parsed.site, &text)? {
+            let rates = &mut self.parsed.site.tariff.rates;
             if rates.iter().any(|rate| rate.prefix == prefix) {
                 return Err(duplicate("rate", &text));
             }

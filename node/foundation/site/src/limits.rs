@@ -17,18 +17,18 @@ pub const KIND_BYTES_MAX: usize = 48;
 pub const FIELD_CHOICES_MAX: usize = 200;
 
 /// Length of the question for a missing field, which agents must read at a glance.
-pub const ASK_LETTERS_MAX: usize = 200;
+pub const QUESTION_CHARS_MAX: usize = 200;
 
 pub const SITE_TEXT_BYTES_MAX: usize = 4 << 20;
 
 /// Errors reported per validation run; the rest appear once these are fixed.
-pub const SITE_MISTAKES_MAX: usize = 100;
+pub const SITE_ERRORS_MAX: usize = 100;
 
 /// IVR menus and flows per site. Every path through them is checked when the site is applied.
 pub const SCRIPTS_MAX: usize = 500;
 
 /// Flow variables per site. They are stored in the call's row.
-pub const VALUES_MAX: usize = 100;
+pub const FLOW_VARIABLES_MAX: usize = 100;
 
 /// Voice bots per site, and listen-only streams per site.
 pub const STREAMS_MAX: usize = 100;
@@ -39,13 +39,13 @@ pub const STREAM_VARIABLES_MAX: usize = 16;
 pub const FLOW_STEPS_MAX: usize = 64;
 
 /// Lookups per site. Each may hold a connection and cache a few hundred responses.
-pub const LOOK_UPS_MAX: usize = 16;
+pub const LOOKUPS_MAX: usize = 16;
 
 /// Secure DTMF inputs that agents can request, per site. Agents select one with a single digit.
 pub const SECRETS_MAX: usize = 9;
 
 /// Size of a CA bundle, which is stored in the site.
-pub const AUTHORITY_BYTES_MAX: usize = 16 << 10;
+pub const CA_BUNDLE_BYTES_MAX: usize = 16 << 10;
 
 /// Size of a phone template and of its output. Typical phone configurations are a few kilobytes.
 pub const PHONE_FILE_BYTES: usize = 256 << 10;
@@ -69,13 +69,13 @@ pub const VERBATIM_WAV_BYTES_MAX: usize = 32 << 20;
 
 /// Total stored size of a site's audio: four and a half hours at 16 kB/s. A compressed file that would exceed it is
 /// rejected.
-pub const SITE_SOUNDS_BYTES_MAX: usize = 256 << 20;
+pub const SITE_AUDIO_BYTES_MAX: usize = 256 << 20;
 
 /// Extensions per import. Their secrets are replicated in a single log entry.
 pub const EXTENSION_IMPORT_ROWS_MAX: usize = 20_000;
 
 /// Parking slots per site. Each call to a slot scans the active calls.
-pub const PARKING_PLACES_MAX: usize = 1_000;
+pub const PARKING_SLOTS_MAX: usize = 1_000;
 
 /// Conference rooms per site. Each new call scans them.
 pub const ROOMS_MAX: usize = 100;
@@ -94,7 +94,7 @@ pub const TRUNK_CPS_MAX: u64 = 1_000;
 /// Maximum CDR retention: a century.
 pub const RECORDS_DAYS_MAX: u64 = 36_500;
 
-pub const ACCOUNT_PASSWORD_LETTERS_MAX: usize = 128;
+pub const ACCOUNT_PASSWORD_CHARS_MAX: usize = 128;
 
 /// Size of an API key or token, matching the header limit of web servers.
 pub const API_TOKEN_BYTES: usize = 8_192;
@@ -102,7 +102,7 @@ pub const API_TOKEN_BYTES: usize = 8_192;
 /// TURN URIs per site. Browsers allocate a relay on each for every call.
 pub const TURN_URLS_MAX: usize = 8;
 
-pub const REALM_LETTERS_MAX: usize = 128;
+pub const REALM_CHARS_MAX: usize = 128;
 
 /// Length of the agent whisper announcement, during which the caller keeps waiting.
 pub const AGENT_ANNOUNCEMENT_MS_MAX: u64 = 10_000;
@@ -110,7 +110,7 @@ pub const AGENT_ANNOUNCEMENT_MS_MAX: u64 = 10_000;
 /// Web origins that a site may allow for browser phones.
 pub const ORIGINS_MAX: usize = 64;
 
-pub const COPIES_MAX: usize = 16;
+pub const CRM_SYNCS_MAX: usize = 16;
 
 pub const SKILLS_PER_AGENT_MAX: usize = 64;
 
@@ -132,13 +132,13 @@ pub const OUTCOMES_MAX: usize = 200;
 /// Nesting depth of a `/`-separated outcome.
 pub const OUTCOME_LEVELS_MAX: usize = 3;
 
-pub const GUIDE_STEPS_MAX: usize = 100;
+pub const AGENT_SCRIPT_STEPS_MAX: usize = 100;
 
 /// Choices per agent script step.
-pub const GUIDE_CHOICES_MAX: usize = 10;
+pub const AGENT_SCRIPT_CHOICES_MAX: usize = 10;
 
 /// Length of the text of an agent script step.
-pub const GUIDE_TEXT_BYTES_MAX: usize = 2_000;
+pub const AGENT_SCRIPT_TEXT_BYTES_MAX: usize = 2_000;
 
 /// FAQ entries per site. Each node holds an ordered index of their words in memory.
 pub const FAQ_MAX: usize = 10_000;
@@ -152,14 +152,14 @@ pub const POP_BYTES_MAX: usize = 1_000;
 pub const CLIENTS_MAX: usize = 1_000;
 
 /// E-mail recipients per report.
-pub const REPORT_READERS_MAX: usize = 20;
+pub const REPORT_RECIPIENTS_MAX: usize = 20;
 
 pub const PRICES_MAX: usize = 100;
 
 /// Lines of an address or footer on a statement; more would crowd out the charges.
 pub const STATEMENT_LINES_MAX: usize = 10;
 
-pub const STATEMENT_LINE_LETTERS_MAX: usize = 200;
+pub const STATEMENT_LINE_CHARS_MAX: usize = 200;
 
 /// Minimum CDR retention if statements are sent: the longest month, plus time for another node to take over an
 /// unfinished run.
@@ -179,14 +179,14 @@ pub const WEBHOOK_URL_BYTES: usize = 1_024;
 pub const CRMS_MAX: usize = 100;
 
 /// Size of each text file in a language directory. The rules are stored in the site.
-pub const WORD_FILE_BYTES_MAX: usize = 64 << 10;
+pub const LANGUAGE_FILE_BYTES_MAX: usize = 64 << 10;
 
 pub const CUSTOMER_SEGMENTS_MAX: usize = 50;
 
 pub const CUSTOMER_VALUES_MAX: usize = 30;
 
 /// Length of an offer, which agents must read at a glance.
-pub const OFFER_LETTERS_MAX: usize = 200;
+pub const OFFER_CHARS_MAX: usize = 200;
 
 /// Length of a dial pattern, which is interpreted for every outbound call.
 pub const DIAL_PATTERN_BYTES_MAX: usize = 128;

@@ -3,15 +3,15 @@
 use std::net::IpAddr;
 
 use axum::http::Uri;
-use strowger_model::ids::LookUpName;
-use strowger_model::limits::LOOK_UP_FIELDS;
+use strowger_model::ids::LookupName;
+use strowger_model::limits::LOOKUP_FIELDS;
 use strowger_model::site::{LookupSource, LookupSpec};
 use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::http_client::parse_ca_certificates;
-use strowger_platform::lookup::http::KEY;
+use strowger_platform::lookup::http::KEY_PLACEHOLDER;
 use strowger_platform::toml_reader::Located;
 
-use super::credential::api_token;
+use super::credential::parse_api_token;
 use super::keys::SiteKey;
 use super::read::{
     Part, SiteReader, check_limit, check_reference, duplicate, insert_unique, invalid_value, read_name, validate_name,
@@ -20,11 +20,11 @@ use super::read::{
 use super::{bind, words};
 use crate::limits;
 
-type LookUpKey = SiteKey<LookupSpec>;
+type LookupKey = SiteKey<LookupSpec>;
 
-pub(super) const LOOK_UP: &[LookUpKey] = &[
-    LookUpKey::manual("name", "\"orders\"", "lookup name, referenced by `look_up` in a flow").since(1).required(),
-    LookUpKey::text(
+pub(super) const LOOKUP: &[LookupKey] = &[
+    LookupKey::manual("name", "\"orders\"", "lookup name, referenced by `look_up` in a flow").since(1).required(),
+    LookupKey::text(
         "url",
         "\"https://crm.example/orders/{key}\"",
         "URL that returns a JSON object; `{key}` expands to the lookup key",
@@ -39,7 +39,7 @@ pub(super) const LOOK_UP: &[LookUpKey] = &[
         LookupSource::Url(url) => url.clone(),
         LookupSource::Customers | LookupSource::Line(_) => "none".to_owned(),
     }),
-    LookUpKey::text(
+    LookupKey::text(
         "from",
         "\"customers\"",
         "searches the built-in CRM by ID or number; the only value is `customers`",
@@ -54,7 +54,7 @@ pub(super) const LOOK_UP: &[LookUpKey] = &[
     )
     .since(1)
     .alternative_to("url"),
-    LookUpKey::text(
+    LookupKey::text(
         "line",
         "\"192.0.2.70:4780\"",
         "host and port of a [line protocol](../integrators/line-protocol.md) server",
@@ -70,7 +70,7 @@ pub(super) const LOOK_UP: &[LookUpKey] = &[
         LookupSource::Line(address) => address.clone(),
         LookupSource::Customers | LookupSource::Url(_) => "none".to_owned(),
     }),
-    LookUpKey::texts(
+    LookupKey::texts(
         "fields",
         "[\"id\", \"state\", \"total\"]",
         "response fields that become flow variables; `customer.name` is the field `name` nested in `customer`",
@@ -80,7 +80,7 @@ pub(super) const LOOK_UP: &[LookUpKey] = &[
                 if spec.fields.contains(&text.value) {
                     return Err(duplicate("field", &text));
                 }
-                check_limit(spec.fields.len(), LOOK_UP_FIELDS, "fields", &text.place)?;
+                check_limit(spec.fields.len(), LOOKUP_FIELDS, "fields", &text.location)?;
                 spec.fields.push(text.value);
             }
             Ok(())
@@ -89,7 +89,7 @@ pub(super) const LOOK_UP: &[LookUpKey] = &[
     .since(1)
     .required()
     .display_with(|spec| words::list(&spec.fields)),
-    LookUpKey::manual(
+    LookupKey::manual(
         "secret_file",
         "\"orders.secret\"",
         "file containing only the bearer token for `url` or the shared secret for `line`; stored \
@@ -97,22 +97,22 @@ pub(super) const LOOK_UP: &[LookUpKey] = &[
     )
     .since(1)
     .display_with(|spec| words::secret(spec.has_secret)),
-    LookUpKey::bound(
+    LookupKey::bound(
         "ca_file",
         "\"company-ca.pem\"",
         "CA certificates (PEM) that replace the default trust store; with `line`, also enables TLS",
-        |spec| bind::ca_file(&mut spec.authorities),
+        |spec| bind::ca_file(&mut spec.ca_certs),
     )
     .since(1),
-    LookUpKey::number(
+    LookupKey::number(
         "at_once",
         "8",
         1..=32,
         "maximum concurrent requests per node; further requests are queued",
-        |spec| &mut spec.at_once,
+        |spec| &mut spec.concurrency,
     )
     .since(1),
-    LookUpKey::seconds("keep_s", "60", 0..=86_400, "cache TTL per key; 0 = no caching", |spec| &mut spec.keep_ms)
+    LookupKey::seconds("keep_s", "60", 0..=86_400, "cache TTL per key; 0 = no caching", |spec| &mut spec.cache_ms)
         .since(1),
 ];
 
@@ -120,11 +120,11 @@ pub(super) const LOOK_UP: &[LookUpKey] = &[
 fn check_url(text: &Located<String>) -> Result<(), OperatorError> {
     let (scheme, rest) = text.value.split_once("://").unwrap_or_default();
     let host = rest.split(['/', '?', '#']).next().unwrap_or_default();
-    let behind = rest.get(host.len()..).unwrap_or_default();
-    let asks = behind.contains(KEY) && !behind.replace(KEY, "").contains(['{', '}', '#']);
-    let is_plain = !host.is_empty() && !host.contains(['@', '{', '}']);
-    let is_uri = text.value.replace(KEY, "0").parse::<Uri>().is_ok();
-    if ["http", "https"].contains(&scheme) && is_plain && asks && is_uri {
+    let path = rest.get(host.len()..).unwrap_or_default();
+    let has_key = path.contains(KEY_PLACEHOLDER) && !path.replace(KEY_PLACEHOLDER, "").contains(['{', '}', '#']);
+    let is_fixed_host = !host.is_empty() && !host.contains(['@', '{', '}']);
+    let is_uri = text.value.replace(KEY_PLACEHOLDER, "0").parse::<Uri>().is_ok();
+    if ["http", "https"].contains(&scheme) && is_fixed_host && has_key && is_uri {
         return Ok(());
     }
     let next = "use a URL such as https://crm.example/orders/{key}";
@@ -141,41 +141,41 @@ pub(super) fn check_address(text: &Located<String>) -> Result<(), OperatorError>
             None => (1..=253).contains(&host.len()) && host.bytes().all(is_name),
         }
     };
-    let fits = |(host, port): (&str, &str)| is_host(host) && port.parse::<u16>().is_ok_and(|port| port > 0);
-    if text.value.rsplit_once(':').is_some_and(fits) {
+    let is_valid = |(host, port): (&str, &str)| is_host(host) && port.parse::<u16>().is_ok_and(|port| port > 0);
+    if text.value.rsplit_once(':').is_some_and(is_valid) {
         return Ok(());
     }
     Err(invalid_value(text, "a valid host:port", "use a value such as 192.0.2.70:4780"))
 }
 
 /// Validates a PEM CA bundle and returns its text.
-pub(super) fn certificates(path: &Located<String>, bytes: &[u8]) -> Result<String, OperatorError> {
-    let fault = |why: &str| {
-        let what = format!("invalid CA file \"{}\": {why}", path.value);
+pub(super) fn parse_ca_bundle(path: &Located<String>, bytes: &[u8]) -> Result<String, OperatorError> {
+    let invalid = |reason: &str| {
+        let what = format!("invalid CA file \"{}\": {reason}", path.value);
         let next = "provide the CA certificate in PEM format";
-        OperatorError::new(code::SITE_ATTACHMENT, what, next).at(path.place.clone())
+        OperatorError::new(code::SITE_ATTACHMENT, what, next).at(path.location.clone())
     };
-    if bytes.len() > limits::AUTHORITY_BYTES_MAX {
-        return Err(fault("it is too large"));
+    if bytes.len() > limits::CA_BUNDLE_BYTES_MAX {
+        return Err(invalid("it is too large"));
     }
-    let text = std::str::from_utf8(bytes).map_err(|_| fault("it is not a text file"))?;
-    let found = parse_ca_certificates(text).map_err(|why| fault(&why))?;
+    let text = std::str::from_utf8(bytes).map_err(|_| invalid("it is not a text file"))?;
+    let parsed = parse_ca_certificates(text).map_err(|reason| invalid(&reason))?;
     let mut roots = rustls::RootCertStore::empty();
-    for certificate in found {
-        roots.add(certificate).map_err(|why| fault(&why.to_string()))?;
+    for certificate in parsed {
+        roots.add(certificate).map_err(|reason| invalid(&reason.to_string()))?;
     }
     if roots.is_empty() {
-        return Err(fault("it contains no certificate"));
+        return Err(invalid("it contains no certificate"));
     }
     Ok(text.to_owned())
 }
 
 /// Whether a secret sent to this URL would cross the network unencrypted.
 pub(super) fn is_cleartext(url: &str) -> bool {
-    let uri = url.replace(KEY, "0").parse::<Uri>().unwrap_or_default();
+    let uri = url.replace(KEY_PLACEHOLDER, "0").parse::<Uri>().unwrap_or_default();
     let host = uri.host().unwrap_or_default().trim_matches(['[', ']']);
-    let is_here = host.parse::<IpAddr>().is_ok_and(|address| address.is_loopback());
-    matches!(uri.scheme_str(), Some("http" | "ws")) && !is_here
+    let is_local = host.parse::<IpAddr>().is_ok_and(|address| address.is_loopback());
+    matches!(uri.scheme_str(), Some("http" | "ws")) && !is_local
 }
 
 /// Whether `HOST:PORT` is a loopback address.
@@ -187,49 +187,49 @@ pub(super) fn is_loopback(address: &str) -> bool {
 }
 
 impl SiteReader<'_> {
-    pub(super) fn look_up_named(&self, name: &Located<String>) -> Result<LookUpName, OperatorError> {
-        let known = self.read.site.look_ups.keys().map(LookUpName::as_str);
-        check_reference("look_up", &name.value, &name.place, known)?;
-        Ok(LookUpName::from(name.value.as_str()))
+    pub(super) fn lookup_named(&self, name: &Located<String>) -> Result<LookupName, OperatorError> {
+        let known = self.parsed.site.lookups.keys().map(LookupName::as_str);
+        check_reference("look_up", &name.value, &name.location, known)?;
+        Ok(LookupName::from(name.value.as_str()))
     }
 
     /// Stores the `secret_file` of a lookup or CRM sync under `name`. Returns whether there is one.
-    pub(super) fn source_secret(
+    pub(super) fn read_source_secret(
         &mut self,
         part: &mut Part<'_, '_>,
-        name: LookUpName,
+        name: LookupName,
         is_cleartext: bool,
     ) -> Result<bool, OperatorError> {
         let Some(path) = part.text("secret_file")? else {
-            return part.key_location("line").map_or(Ok(false), |place| {
+            return part.key_location("line").map_or(Ok(false), |location| {
                 let next = "add secret_file and configure the same secret on the server";
-                Err(value_error("`line` requires a shared secret", next, place))
+                Err(value_error("`line` requires a shared secret", next, location))
             });
         };
         if is_cleartext {
             let what = "the secret would be sent unencrypted";
-            return Err(value_error(what, "use an https URL", path.place));
+            return Err(value_error(what, "use an https URL", path.location));
         }
-        let secret = api_token(&path, self.attachment(&path)?)?;
-        self.read.look_ups.insert(name, secret);
+        let secret = parse_api_token(&path, self.attachment(&path)?)?;
+        self.parsed.lookups.insert(name, secret);
         Ok(true)
     }
 
     pub(super) fn lookup(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        let mut spec = self.read_keys(&[LOOK_UP], &mut part)?;
+        let mut spec = self.read_keys(&[LOOKUP], &mut part)?;
         let name = read_name(&mut part, "name")?;
-        let own = ["secret_file", "ca_file"].map(|key| part.key_location(key));
-        if let Some(place) = own.into_iter().flatten().next()
+        let remote_keys = ["secret_file", "ca_file"].map(|key| part.key_location(key));
+        if let Some(location) = remote_keys.into_iter().flatten().next()
             && spec.from == LookupSource::Customers
         {
             let what = "`secret_file` and `ca_file` do not apply to the built-in CRM";
-            return Err(value_error(what, "remove it, or use `url` or `line`", place));
+            return Err(value_error(what, "remove it, or use `url` or `line`", location));
         }
         let is_exposed = matches!(&spec.from, LookupSource::Url(url) if is_cleartext(url));
-        spec.has_secret = self.source_secret(&mut part, name.value.as_str().into(), is_exposed)?;
-        let look_ups = &mut self.read.site.look_ups;
-        check_limit(look_ups.len(), limits::LOOK_UPS_MAX, "lookups", &name.place)?;
-        insert_unique(look_ups, "lookup", &name, spec)
+        spec.has_secret = self.read_source_secret(&mut part, name.value.as_str().into(), is_exposed)?;
+        let lookups = &mut self.parsed.site.lookups;
+        check_limit(lookups.len(), limits::LOOKUPS_MAX, "lookups", &name.location)?;
+        insert_unique(lookups, "lookup", &name, spec)
     }
 }
 
@@ -240,7 +240,7 @@ pub(super) mod tests {
     use super::super::{ParsedSite, read};
     use super::*;
 
-    pub(crate) const AUTHORITY: &str = "-----BEGIN CERTIFICATE-----
+    pub(crate) const CA_PEM: &str = "-----BEGIN CERTIFICATE-----
 MIIBjjCCATWgAwIBAgIUTs5pSM1oyYT7L8xVLBVRuMMJp5wwCgYIKoZIzj0EAwIw
 HDEaMBgGA1UEAwwRQ29tcGFueSBhdXRob3JpdHkwIBcNMjYxMjI0MDgwMTQ0WhgP
 MjEyNjExMzAwODAxNDRaMBwxGjAYBgNVBAMMEUNvbXBhbnkgYXV0aG9yaXR5MFkw
@@ -271,14 +271,14 @@ steps = [
 "#;
 
     fn site(lines: &str) -> Result<ParsedSite, OperatorError> {
-        let files = [("orders.secret", "geheim\n"), ("ca.pem", AUTHORITY), ("empty.pem", "none")];
+        let files = [("orders.secret", "geheim\n"), ("ca.pem", CA_PEM), ("empty.pem", "none")];
         let files = files.map(|(name, text)| (name.to_owned(), text.as_bytes().to_vec()));
         let text = format!("[[look_up]]\nname = \"orders\"\n{lines}\n{REST}");
         read("site.toml", &text, &BTreeMap::from(files))
     }
 
     #[test]
-    fn each_place_to_look_something_up_is_read() {
+    fn parses_each_lookup_source() {
         let fields = "fields = [\"state\"]";
         let url = "https://crm.example/orders/{key}?short=1";
         for (lines, from, has_secret) in [
@@ -290,15 +290,15 @@ steps = [
                 true,
             ),
         ] {
-            let read = site(&format!("{lines}\n{fields}")).expect(lines);
-            let spec = &read.site.look_ups[&LookUpName::from("orders")];
+            let parsed = site(&format!("{lines}\n{fields}")).expect(lines);
+            let spec = &parsed.site.lookups[&LookupName::from("orders")];
             assert_eq!((&spec.from, spec.has_secret), (&from, has_secret));
-            assert_eq!(read.look_ups.len(), usize::from(has_secret));
+            assert_eq!(parsed.lookups.len(), usize::from(has_secret));
         }
     }
 
     /// Lookup keys, and a substring of the expected error.
-    const MISTAKES: &[(&str, &str)] = &[
+    const INVALID_LOOKUPS: &[(&str, &str)] = &[
         ("fields = [\"state\"]", "requires either `url` or `from` or `line`"),
         ("from = \"customers\"\nline = \"h:1\"\nfields = [\"state\"]", "requires either `url` or `from` or `line`"),
         ("from = \"orders\"\nfields = [\"state\"]", "not a valid lookup source"),
@@ -315,15 +315,15 @@ steps = [
     ];
 
     #[test]
-    fn mistakes_in_look_ups_are_told() {
-        for (lines, words) in MISTAKES {
-            let told = site(lines).map(|_| ()).expect_err(lines).to_string();
-            assert!(told.contains(words), "{lines}: {told}");
+    fn invalid_lookups_are_rejected() {
+        for (lines, expected) in INVALID_LOOKUPS {
+            let error = site(lines).map(|_| ()).expect_err(lines).to_string();
+            assert!(error.contains(expected), "{lines}: {error}");
         }
     }
 
     #[test]
-    fn callers_cannot_choose_the_host_that_is_asked() {
+    fn caller_input_cannot_select_lookup_host() {
         for url in [
             "https://{key}/x?y=0",
             "https://crm{key}.example/",
@@ -335,9 +335,9 @@ steps = [
             "https:///{key}",
             "crm.example/{key}",
         ] {
-            let told = site(&format!("url = \"{url}\"\nfields = [\"state\"]"));
-            let told = told.map(|_| ()).expect_err(url).to_string();
-            assert!(told.contains("after the host"), "{told}");
+            let error = site(&format!("url = \"{url}\"\nfields = [\"state\"]"));
+            let error = error.map(|_| ()).expect_err(url).to_string();
+            assert!(error.contains("after the host"), "{error}");
         }
     }
 }

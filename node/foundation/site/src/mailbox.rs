@@ -6,8 +6,8 @@ use strowger_model::voicemail::pin::PIN_LENGTH;
 use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::Located;
 
-use super::keys::{GlobalKey, SiteKey, fill};
-use super::read::{Part, SiteReader, duplicate, email_address, expand_names, invalid_value, value_error};
+use super::keys::{GlobalKey, SiteKey, read_into};
+use super::read::{Part, SiteReader, duplicate, parse_email_address, expand_names, invalid_value, value_error};
 use super::{bind, range, words};
 use crate::limits;
 
@@ -21,8 +21,8 @@ pub(super) const OPERATOR: GlobalKey = GlobalKey::text(
     "\"extension:1001\"",
     "default `operator` for the [voicemail boxes](../operators/voicemail.md) of extensions that belong \
      to no client",
-    |reading, _, text| {
-        reading.voicemail_operator = Some(text);
+    |reader, _, text| {
+        reader.voicemail_operator = Some(text);
         Ok(())
     },
 )
@@ -67,8 +67,8 @@ pub(super) const MAILBOX: &[MailboxKey] = &[
         "PIN for retrieval from other phones, 4 to 12 digits; without it, only the extension's \
          own phones and members have access. A PIN set by phone overrides it",
         |_, mailbox, text| {
-            let fits = PIN_LENGTH.contains(&text.value.len());
-            if !fits || !text.value.bytes().all(|byte| byte.is_ascii_digit()) {
+            let is_valid_length = PIN_LENGTH.contains(&text.value.len());
+            if !is_valid_length || !text.value.bytes().all(|byte| byte.is_ascii_digit()) {
                 return Err(invalid_value(&text, "a valid PIN", "use 4 to 12 digits, such as \"4711\""));
             }
             mailbox.pin = Some(text.value);
@@ -77,8 +77,8 @@ pub(super) const MAILBOX: &[MailboxKey] = &[
     )
     .since(1)
     .display_with(|mailbox| words::optional(mailbox.pin.as_ref())),
-    MailboxKey::text("language", "\"en\"", super::language::MEANING, |reading, mailbox, text| {
-        mailbox.language = reading.prompt_language(&text)?;
+    MailboxKey::text("language", "\"en\"", super::language::DESCRIPTION, |reader, mailbox, text| {
+        mailbox.language = reader.prompt_language(&text)?;
         Ok(())
     })
     .since(1)
@@ -88,14 +88,14 @@ pub(super) const MAILBOX: &[MailboxKey] = &[
         "\"a@example.com\"",
         "address for [voicemail to e-mail](../operators/voicemail.md#voicemail-to-e-mail), with \
          the audio attached; `{id}` expands to the extension",
-        |mailbox| bind::parsed(&mut mailbox.email, |text| email_address(text, "a@example.com")),
+        |mailbox| bind::parsed(&mut mailbox.email, |text| parse_email_address(text, "a@example.com")),
     )
     .since(1),
     MailboxKey::bound(
         "operator",
         "\"queue:main\"",
         "destination for callers who press 0; defaults to the tenant's `voicemail_operator`",
-        |mailbox| bind::resolved(&mut mailbox.operator, |reading, text| reading.exit_target(&text)),
+        |mailbox| bind::resolved(&mut mailbox.operator, |reader, text| reader.exit_target(&text)),
     )
     .since(3),
     MailboxKey::texts(
@@ -103,17 +103,17 @@ pub(super) const MAILBOX: &[MailboxKey] = &[
         "[\"1001\"]",
         "extensions or ranges that share the box: they get its MWI and retrieve its messages \
          without a PIN",
-        |reading, mailbox, texts| {
+        |reader, mailbox, texts| {
             for text in &texts {
                 for name in expand_names(text)? {
-                    let member = reading.extension_named(&name, &text.place)?;
+                    let member = reader.extension_named(&name, &text.location)?;
                     if !mailbox.members.insert(member) {
                         return Err(duplicate("member", &text.with_value(name)));
                     }
                 }
                 if mailbox.members.len() > MEMBERS_MAX {
                     let what = format!("a voicemail box has more than {MEMBERS_MAX} members");
-                    return Err(value_error(what, "use a queue's voicemail box instead", &text.place));
+                    return Err(value_error(what, "use a queue's voicemail box instead", &text.location));
                 }
             }
             Ok(())
@@ -134,19 +134,19 @@ pub(super) fn names_of(part: &Part<'_, '_>) -> Vec<String> {
 impl SiteReader<'_> {
     pub(super) fn mailbox(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let mut spec = MailboxSpec::for_owner(MailboxOwner::Extension(Extension::from("")));
-        fill(&[MAILBOX], self, &mut part, &mut spec)?;
-        let place = part.location();
-        for owner in self.owners(&mut part)? {
+        read_into(&[MAILBOX], self, &mut part, &mut spec)?;
+        let location = part.location();
+        for owner in self.read_mailbox_owners(&mut part)? {
             let mailbox = owner.mailbox();
-            let name = Located { value: mailbox.to_string(), place: place.clone() };
+            let name = Located { value: mailbox.to_string(), location: location.clone() };
             let email = spec.email.as_ref();
-            let own = MailboxSpec {
+            let mailbox_spec = MailboxSpec {
                 owner,
                 email: email.map(|email| email.replace("{id}", mailbox.as_str())),
                 ..spec.clone()
             };
-            let known = self.read.site.mailboxes.all.insert(mailbox, own);
-            if known.is_some() {
+            let previous = self.parsed.site.mailboxes.all.insert(mailbox, mailbox_spec);
+            if previous.is_some() {
                 return Err(duplicate("voicemail box", &name));
             }
         }
@@ -156,22 +156,22 @@ impl SiteReader<'_> {
     /// Resolves `voicemail_operator`, which is read before the objects that it can name.
     pub(super) fn resolve_voicemail_operator(&mut self) -> Result<(), OperatorError> {
         if let Some(text) = self.voicemail_operator.take() {
-            self.read.site.mailboxes.operator = Some(self.exit_target(&text)?);
+            self.parsed.site.mailboxes.operator = Some(self.exit_target(&text)?);
         }
         Ok(())
     }
 
-    fn owners(&mut self, part: &mut Part<'_, '_>) -> Result<Vec<MailboxOwner>, OperatorError> {
+    fn read_mailbox_owners(&mut self, part: &mut Part<'_, '_>) -> Result<Vec<MailboxOwner>, OperatorError> {
         let mut owners = Vec::new();
         if let Some(text) = part.text("extension")? {
             for name in expand_names(&text)? {
-                let extension = self.extension_named(&name, &text.place)?;
+                let extension = self.extension_named(&name, &text.location)?;
                 owners.push(MailboxOwner::Extension(extension));
             }
         } else if let Some(text) = part.text("queue")? {
-            let queue = self.queue_named(&text.value, &text.place)?;
+            let queue = self.queue_named(&text.value, &text.location)?;
             // Agents return the mailbox's calls, even if the queue offers no callback to waiting callers.
-            if let Some(spec) = self.read.site.queues.get_mut(&queue) {
+            if let Some(spec) = self.parsed.site.queues.get_mut(&queue) {
                 let callback = &mut spec.treatment.callback;
                 callback.get_or_insert_with(Callback::for_voicemail);
             }
@@ -197,10 +197,10 @@ mod tests {
 
     #[test]
     fn extensions_and_queues_have_mailboxes() {
-        let boxes = "[[mailbox]]\nextension = \"1001-1002\"\npin = \"4711\"\n\
+        let mailboxes = "[[mailbox]]\nextension = \"1001-1002\"\npin = \"4711\"\n\
             email = \"{id}@example.com\"\n[[mailbox]]\nqueue = \"main\"\n\
             [[number]]\nnumber = \"4000\"\ntarget = \"mailbox:1002\"\n";
-        let text = format!("{SITE}{boxes}");
+        let text = format!("{SITE}{mailboxes}");
         let site = read("site.toml", &text, &BTreeMap::new()).expect("valid").site;
         let owners = site.mailboxes.all.values();
         let owners: Vec<String> = owners.map(|spec| spec.owner.to_string()).collect();
@@ -212,14 +212,14 @@ mod tests {
         let email = site.mailboxes.all[&MailboxName::from("1002")].email.as_deref();
         assert_eq!(email, Some("1002@example.com"));
         let target = &site.numbers["4000"].target;
-        let wanted = Target::Script(Script::Mailbox("1002".into()));
-        assert_eq!(*target, wanted);
+        let expected = Target::Script(Script::Mailbox("1002".into()));
+        assert_eq!(*target, expected);
     }
 
     #[test]
-    fn mistakes_in_mailboxes_are_told_with_their_line() {
+    fn mailbox_errors_report_their_line() {
         let main = "[[mailbox]]\nqueue = \"main\"\n";
-        for (rest, line, words) in [
+        for (rest, line, expected) in [
             ("", 11, "unknown mailbox `main`"),
             ("pin = \"12\"", 14, "is not a valid PIN"),
             ("members = [\"1009\"]", 14, "unknown extension"),
@@ -231,10 +231,10 @@ mod tests {
         ] {
             let main = if rest.is_empty() { "" } else { main };
             let text = format!("{SITE}{main}{rest}\n");
-            let fault = read("site.toml", &text, &BTreeMap::new()).map(drop);
-            let fault = fault.expect_err(rest).to_string();
-            assert!(fault.contains(&format!("site.toml:{line}")), "{fault}");
-            assert!(fault.contains(words), "{fault}");
+            let error = read("site.toml", &text, &BTreeMap::new()).map(drop);
+            let error = error.expect_err(rest).to_string();
+            assert!(error.contains(&format!("site.toml:{line}")), "{error}");
+            assert!(error.contains(expected), "{error}");
         }
     }
 }

@@ -22,8 +22,8 @@ impl SiteErrors {
     pub fn into_sorted(self) -> Vec<OperatorError> {
         let mut all = vec![*self.first];
         all.extend(self.others);
-        let line = |fault: &OperatorError| {
-            let (file, line) = fault.place.as_deref()?.rsplit_once(':')?;
+        let line = |error: &OperatorError| {
+            let (file, line) = error.location.as_deref()?.rsplit_once(':')?;
             Some((file.to_owned(), line.parse::<usize>().ok()?))
         };
         all.sort_by_cached_key(line);
@@ -33,21 +33,21 @@ impl SiteErrors {
 
 #[derive(Debug, Default)]
 pub(super) struct ErrorCollector {
-    faults: Vec<OperatorError>,
+    errors: Vec<OperatorError>,
     /// Message prefixes of follow-on errors: references to names whose own section failed to parse.
-    following: Vec<String>,
+    follow_on_prefixes: Vec<String>,
 }
 
 impl ErrorCollector {
     pub(super) fn is_empty(&self) -> bool {
-        self.faults.is_empty()
+        self.errors.is_empty()
     }
 
     /// Records an error, unless it is a duplicate or a follow-on error.
-    pub(super) fn add(&mut self, fault: OperatorError) {
-        let is_full = self.faults.len() >= limits::SITE_MISTAKES_MAX;
-        if !self.follows(&fault) && !is_full && !self.faults.contains(&fault) {
-            self.faults.push(fault);
+    pub(super) fn add(&mut self, error: OperatorError) {
+        let is_full = self.errors.len() >= limits::SITE_ERRORS_MAX;
+        if !self.is_follow_on(&error) && !is_full && !self.errors.contains(&error) {
+            self.errors.push(error);
         }
     }
 
@@ -57,11 +57,11 @@ impl ErrorCollector {
         &mut self,
         kind: &'static str,
         name: Option<&str>,
-        read: Result<(), OperatorError>,
+        result: Result<(), OperatorError>,
     ) {
-        if let Err(fault) = read {
-            self.add(fault);
-            self.following.push(match name {
+        if let Err(error) = result {
+            self.add(error);
+            self.follow_on_prefixes.push(match name {
                 Some(name) => format!("unknown {kind} `{name}`"),
                 None => format!("unknown {kind} `"),
             });
@@ -69,25 +69,25 @@ impl ErrorCollector {
     }
 
     pub(super) fn has_errors_in(&self, kinds: &[&str]) -> bool {
-        let mut following = self.following.iter();
-        following.any(|beginning| {
+        let mut prefixes = self.follow_on_prefixes.iter();
+        prefixes.any(|prefix| {
             let mut kinds = kinds.iter();
-            kinds.any(|kind| beginning.starts_with(&format!("unknown {kind} `")))
+            kinds.any(|kind| prefix.starts_with(&format!("unknown {kind} `")))
         })
     }
 
     /// Whether a name is unknown only because its own section has an error.
-    fn follows(&self, fault: &OperatorError) -> bool {
-        let mut following = self.following.iter();
-        fault.code == code::SITE_REFERENCE && following.any(|beginning| fault.what.starts_with(beginning))
+    fn is_follow_on(&self, error: &OperatorError) -> bool {
+        let mut prefixes = self.follow_on_prefixes.iter();
+        error.code == code::SITE_REFERENCE && prefixes.any(|prefix| error.what.starts_with(prefix))
     }
 
     /// Returns the errors, if any. Follow-on errors are filtered again, since a section may reference one that is read
     /// later.
     pub(super) fn finish(mut self) -> Option<SiteErrors> {
-        let all = std::mem::take(&mut self.faults);
-        let (follow, own): (Vec<_>, Vec<_>) = all.into_iter().partition(|fault| self.follows(fault));
-        let mut faults = if own.is_empty() { follow } else { own }.into_iter();
-        Some(SiteErrors { first: Box::new(faults.next()?), others: faults.collect() })
+        let all = std::mem::take(&mut self.errors);
+        let (follow_on, primary): (Vec<_>, Vec<_>) = all.into_iter().partition(|error| self.is_follow_on(error));
+        let mut errors = if primary.is_empty() { follow_on } else { primary }.into_iter();
+        Some(SiteErrors { first: Box::new(errors.next()?), others: errors.collect() })
     }
 }

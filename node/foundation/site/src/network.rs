@@ -19,9 +19,9 @@ pub(super) const NETWORK: &[NetworkKey] = &[
         "[\"192.0.2.20\"]",
         "the network's service addresses; the nth fails over together with the nth address of the \
          default network",
-        |reading, network, texts| {
+        |reader, network, texts| {
             for text in &texts {
-                let address = unclaimed_address(&reading.read.site, text)?;
+                let address = parse_unassigned_address(&reader.parsed.site, text)?;
                 if network.addresses.contains(&address) {
                     return Err(duplicate("address", text));
                 }
@@ -37,10 +37,10 @@ pub(super) const NETWORK: &[NetworkKey] = &[
         "peers",
         "[\"10.9.0.0/16\"]",
         "hosts that are contacted from these addresses, in addition to those routed through their subnet",
-        |reading, network, texts| {
+        |reader, network, texts| {
             for text in &texts {
-                let peers = sources::network(text)?.trunc();
-                let mut others = reading.read.site.networks.values();
+                let peers = sources::parse_network(text)?.trunc();
+                let mut others = reader.parsed.site.networks.values();
                 if others.any(|other| other.peers.contains(&peers)) {
                     return Err(duplicate("peer network", text));
                 }
@@ -57,9 +57,9 @@ pub(super) const TRUNK_NETWORK: TrunkKey = TrunkKey::text(
     "network",
     "\"circuit\"",
     "the [network](../operators/networks.md) whose service addresses it uses; by default, the route decides",
-    |reading, trunk, text| {
-        let known = reading.read.site.networks.keys().map(String::as_str);
-        check_reference("network", &text.value, &text.place, known)?;
+    |reader, trunk, text| {
+        let known = reader.parsed.site.networks.keys().map(String::as_str);
+        check_reference("network", &text.value, &text.location, known)?;
         trunk.network = Some(text.value);
         Ok(())
     },
@@ -67,18 +67,18 @@ pub(super) const TRUNK_NETWORK: TrunkKey = TrunkKey::text(
 .since(3)
 .display_with(|trunk| trunk.network.clone().unwrap_or_default());
 
-fn unclaimed_address(site: &Site, text: &Located<String>) -> Result<IpAddr, OperatorError> {
+fn parse_unassigned_address(site: &Site, text: &Located<String>) -> Result<IpAddr, OperatorError> {
     let address: IpAddr = parse_value(text, "an IP address")?;
     // The list is empty after an error in [cluster] or [tenant], which is reported there.
     if !site.service_addresses.is_empty() && !site.service_addresses.contains(&address) {
         let what = format!("{address} is not a service address");
-        return Err(value_error(what, "add it to service_addresses in [cluster]", &text.place));
+        return Err(value_error(what, "add it to service_addresses in [cluster]", &text.location));
     }
     let mut networks = site.networks.iter();
     match networks.find(|(_, other)| other.addresses.contains(&address)) {
         Some((name, _)) => {
             let what = format!("{address} is already in network {name}");
-            Err(value_error(what, "list each address in one network only", &text.place))
+            Err(value_error(what, "list each address in one network only", &text.location))
         }
         None => Ok(address),
     }
@@ -90,12 +90,12 @@ impl SiteReader<'_> {
         let name = read_name(&mut part, "name")?;
         if spec.addresses.is_empty() {
             let what = format!("network {} has no addresses", name.value);
-            return Err(value_error(what, "list its service addresses in `addresses`", &name.place));
+            return Err(value_error(what, "list its service addresses in `addresses`", &name.location));
         }
-        if self.read.site.networks.contains_key(&name.value) {
+        if self.parsed.site.networks.contains_key(&name.value) {
             return Err(duplicate("network", &name));
         }
-        self.read.site.networks.insert(name.value, spec);
+        self.parsed.site.networks.insert(name.value, spec);
         Ok(())
     }
 }
@@ -105,7 +105,7 @@ mod tests {
     use std::collections::BTreeMap;
 
     #[test]
-    fn invalid_networks_are_refused() {
+    fn invalid_networks_are_rejected() {
         let head = "[cluster]\nservice_addresses = ['192.0.2.1', '10.1.1.1']\n[tenant]\nname = 't'\ndomain = 't.example'\n\
             [[network]]\nname = 'carrier'\naddresses = ['10.1.1.1']\n";
         for (text, expected) in [
@@ -114,8 +114,8 @@ mod tests {
             ("[[network]]\nname = 'b'\naddresses = []", "addresses"),
             ("[[trunk]]\nname = 'a'\ndestinations = ['sip:10.1.1.9']\nnetwork = 'carier'", "did you mean `carrier`"),
         ] {
-            let refused = crate::read("site.toml", &format!("{head}{text}\n"), &BTreeMap::new()).err();
-            assert!(format!("{refused:?}").contains(expected), "{text}: {refused:?}");
+            let error = crate::read("site.toml", &format!("{head}{text}\n"), &BTreeMap::new()).err();
+            assert!(format!("{error:?}").contains(expected), "{text}: {error:?}");
         }
     }
 }

@@ -30,15 +30,15 @@ pub(super) const UNTIL: HoursKey = HoursKey::text(
     "\"schedule\"",
     "when night mode ends: at the next opening (`schedule`), or only when `toggled`",
     |_, hours, text| {
-        hours.night.is_sticky = one_of(&text, "a valid value for `night_until`", &[false, true], until)?;
+        hours.night.is_sticky = one_of(&text, "a valid value for `night_until`", &[false, true], until_as_str)?;
         Ok(())
     },
 )
 .since(3)
 .requires("night_code")
-.display_with(|hours| until(hours.night.is_sticky).to_owned());
+.display_with(|hours| until_as_str(hours.night.is_sticky).to_owned());
 
-fn until(is_sticky: bool) -> &'static str {
+fn until_as_str(is_sticky: bool) -> &'static str {
     if is_sticky { "toggled" } else { "schedule" }
 }
 
@@ -58,26 +58,26 @@ impl NightModeKeys {
 }
 
 impl SiteReader<'_> {
-    pub(super) fn resolve_night_modes(&mut self, all: &[NightModeKeys]) {
-        for keys in all {
+    pub(super) fn resolve_night_modes(&mut self, night_modes: &[NightModeKeys]) {
+        for keys in night_modes {
             if let Err(error) = self.resolve_night_mode(keys) {
-                self.noted.add(error);
+                self.errors.add(error);
             }
         }
     }
 
     fn resolve_night_mode(&mut self, keys: &NightModeKeys) -> Result<(), OperatorError> {
-        let own = FeatureCode::NightMode(keys.hours.clone());
-        codes::check_unused(&self.read.site, &keys.code, Some(&own))?;
-        let extensions = paging::extensions(self, &keys.extensions)?;
+        let feature = FeatureCode::NightMode(keys.hours.clone());
+        codes::check_unused(&self.parsed.site, &keys.code, Some(&feature))?;
+        let extensions = paging::resolve_extensions(self, &keys.extensions)?;
         if extensions.is_empty() {
             return Err(value_error(
                 "nobody may dial `night_code`",
                 "list an extension in `night_extensions`",
-                &keys.code.place,
+                &keys.code.location,
             ));
         }
-        if let Some(spec) = self.read.site.hours.get_mut(&keys.hours) {
+        if let Some(spec) = self.parsed.site.hours.get_mut(&keys.hours) {
             spec.night.extensions = extensions;
         }
         Ok(())

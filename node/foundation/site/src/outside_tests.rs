@@ -53,8 +53,8 @@ trunk = "old"
 }
 
 #[test]
-fn numbers_may_be_written_as_on_a_letter() {
-    let more = r#"[[number]]
+fn numbers_accept_common_separators() {
+    let extra = r#"[[number]]
 number = "+49 (0)30 555-010"
 target = "queue:sales"
 [[extension]]
@@ -67,17 +67,17 @@ numbers = ["030 / 555 011"]
 number = "7 000"
 numbers = ["(030) 555012"]
 "#;
-    let site = site(more).expect("valid").site;
-    let own: Vec<&str> = site.numbers.keys().map(String::as_str).collect();
-    assert_eq!(own, ["+4930555010", "030555011"]);
+    let site = site(extra).expect("valid").site;
+    let numbers: Vec<&str> = site.numbers.keys().map(String::as_str).collect();
+    assert_eq!(numbers, ["+4930555010", "030555011"]);
     assert_eq!(site.room_at("030555012").map(String::as_str), Some("7000"));
 }
 
 #[test]
-fn trunk_without_destinations_is_no_way_out() {
-    let more = "[[trunk]]\nname = \"in\"\n[[route]]\nprefix = \"7\"\ntrunk = \"in\"\n";
-    let fault = site(more).map(|_| ()).expect_err("no destinations").to_string();
-    assert!(fault.contains("site.toml:5") && fault.contains("`destinations`"), "{fault}");
+fn route_rejects_trunk_without_destinations() {
+    let extra = "[[trunk]]\nname = \"in\"\n[[route]]\nprefix = \"7\"\ntrunk = \"in\"\n";
+    let error = site(extra).map(|_| ()).expect_err("no destinations").to_string();
+    assert!(error.contains("site.toml:5") && error.contains("`destinations`"), "{error}");
 }
 
 fn target<'s>(site: &'s Site, number: &str) -> Option<&'s Target> {
@@ -85,22 +85,22 @@ fn target<'s>(site: &'s Site, number: &str) -> Option<&'s Target> {
 }
 
 #[test]
-fn target_outside_is_written_as_a_route_takes_it() {
+fn external_target_is_normalised_for_its_route() {
     let numbers = "[[number]]\nnumber = \"4100\"\ntarget = \"outside:0171 1234567\"\n\
                    hours = \"office\"\nclosed = \"outside:+33 1 23 45 67 89\"\n";
     let site = site(numbers).expect("valid").site;
-    let outside = |number: &str| Target::Outside(number.to_owned());
-    assert_eq!(target(&site, "4100"), Some(&outside("01711234567")));
+    let external = |number: &str| Target::External(number.to_owned());
+    assert_eq!(target(&site, "4100"), Some(&external("01711234567")));
     let closed = site.numbers["4100"].hours.as_ref().map(|(_, to)| to.clone());
-    assert_eq!(closed, Some(AfterHoursAction::To(outside("0033123456789"))));
+    assert_eq!(closed, Some(AfterHoursAction::To(external("0033123456789"))));
     let treatment = &site.queues[&"sales".into()].treatment;
     let exit = treatment.exit.as_ref().map(|(_, to)| to);
-    assert_eq!(exit, Some(&outside("01711234567")));
-    assert_eq!(treatment.max_wait, Some((60_000, outside("4001"))));
+    assert_eq!(exit, Some(&external("01711234567")));
+    assert_eq!(treatment.max_wait, Some((60_000, external("4001"))));
 }
 
 #[test]
-fn range_takes_what_other_sections_leave() {
+fn range_skips_numbers_defined_elsewhere() {
     let moved = "[[number]]\nrange = \"1001-1020\"\ntarget = \"outside:{id}\"\n\
                  [[number]]\nrange = \"4000-4009\"\ntarget = \"outside:{id}\"\n\
                  [[extension]]\nrange = \"1005\"\n\
@@ -109,8 +109,8 @@ fn range_takes_what_other_sections_leave() {
     assert_eq!(site.numbers.len(), 19 + 10);
     assert_eq!(target(&site, "1005"), None);
     assert!(site.extensions.contains_key(&Extension::from("1005")));
-    let outside = Target::Outside("1006".to_owned());
-    assert_eq!(target(&site, "1006"), Some(&outside));
+    let external = Target::External("1006".to_owned());
+    assert_eq!(target(&site, "1006"), Some(&external));
     assert_eq!(target(&site, "4000"), Some(&Target::Queue("sales".into())));
     let report = describe::report(&site);
     let numbers = &report.topics[0].lines;
@@ -123,7 +123,7 @@ fn range_takes_what_other_sections_leave() {
 }
 
 #[test]
-fn numbers_of_emergency_services_are_no_targets() {
+fn range_skips_emergency_numbers() {
     let old = "[[number]]\nrange = \"100-119\"\ntarget = \"outside:{id}\"\n";
     let site = site(old).expect("valid").site;
     assert_eq!(site.numbers.len(), 18);
@@ -131,8 +131,8 @@ fn numbers_of_emergency_services_are_no_targets() {
 }
 
 #[test]
-fn targets_that_lead_nowhere_are_refused_with_their_line() {
-    for (number, words) in [
+fn unroutable_targets_are_rejected_with_line_number() {
+    for (number, expected) in [
         ("number = \"9\"\ntarget = \"outside:112\"", "emergency number"),
         ("number = \"9\"\ntarget = \"outside:555\"", "unknown route `555`"),
         ("number = \"9\"\ntarget = \"outside:me\"", "unknown route `me`"),
@@ -143,14 +143,14 @@ fn targets_that_lead_nowhere_are_refused_with_their_line() {
         ("number = \"9\"\nrange = \"1-2\"\ntarget = \"queue:sales\"", "either"),
         ("target = \"queue:sales\"", "either `number` or `range`"),
     ] {
-        let fault = site(&format!("[[number]]\n{number}\n")).map(|_| ());
-        let fault = fault.expect_err(number).to_string();
-        assert!(fault.contains(words) && fault.contains("site.toml:"), "{fault}");
+        let error = site(&format!("[[number]]\n{number}\n")).map(|_| ());
+        let error = error.expect_err(number).to_string();
+        assert!(error.contains(expected) && error.contains("site.toml:"), "{error}");
     }
 }
 
 #[test]
-fn flow_test_takes_a_number_outside_however_it_is_written() {
+fn flow_test_normalises_external_numbers() {
     let menu = "[[menu]]\nname = \"night\"\nsay = \"Press 1.\"\notherwise = \"hang_up\"\n\
                 keys = {1 = \"outside:0171 1234567\"}\n\
                 [[flow_test]]\nbegins = \"menu:night\"\nkeys = \"1\"\n";

@@ -24,7 +24,7 @@ pub(super) const CRM: &[CrmKey] = &[
         "\"orders\"",
         "`[[look_up]]` that identifies the caller, keyed by caller ID such as +861062345678. Its \
          fields are named as in a [customer file](../supervisors/customer-import.md)",
-        |crm| bind::look_up(&mut crm.card),
+        |crm| bind::lookup(&mut crm.customer_lookup),
     )
     .since(1),
     CrmKey::custom(
@@ -33,7 +33,7 @@ pub(super) const CRM: &[CrmKey] = &[
         "field mapping; the example reads the customer's tier from the CRM field `state`",
         |_, crm, part| {
             let fields = part.named_texts("fields")?.into_iter();
-            crm.fields = fields.map(|(here, there)| (here.value, there.value)).collect();
+            crm.fields = fields.map(|(field, crm_field)| (field.value, crm_field.value)).collect();
             Ok(())
         },
     )
@@ -41,7 +41,7 @@ pub(super) const CRM: &[CrmKey] = &[
     .requires("card")
     .display_with(|crm| {
         let fields = crm.fields.iter();
-        words::list(fields.map(|(here, there)| format!("{here}={there}")))
+        words::list(fields.map(|(field, crm_field)| format!("{field}={crm_field}")))
     }),
     CrmKey::seconds("cache_s", "3600", 0..=2_592_000, "cache TTL for customer records from the CRM", |crm| {
         &mut crm.cache_ms
@@ -87,7 +87,7 @@ pub(super) const CRM: &[CrmKey] = &[
         "ca_file",
         "\"company-ca.pem\"",
         "CA certificates (PEM) for the host in `calls`, replacing the default trust store",
-        |crm| bind::ca_file(&mut crm.authorities),
+        |crm| bind::ca_file(&mut crm.ca_certs),
     )
     .since(1)
     .requires("calls"),
@@ -95,7 +95,7 @@ pub(super) const CRM: &[CrmKey] = &[
         "inside",
         "false",
         "whether the URL in `calls` may use a loopback or private address, and `http:`",
-        |crm| &mut crm.inside,
+        |crm| &mut crm.allow_private,
     )
     .since(1),
     CrmKey::text(
@@ -135,78 +135,78 @@ pub(super) const CRM: &[CrmKey] = &[
 ];
 
 pub(super) fn describe((name, spec): (&CrmName, &CrmSpec)) -> String {
-    let card = spec.card.as_ref();
-    let card = card.map(|card| format!("caller identification via lookup {card}"));
+    let lookup = spec.customer_lookup.as_ref();
+    let lookup = lookup.map(|lookup| format!("caller identification via lookup {lookup}"));
     let calls = spec.calls.as_ref().map(CallLogTarget::address);
-    let calls = calls.map(|place| format!("write-back to {place}"));
-    let both: Vec<String> = card.into_iter().chain(calls).collect();
+    let calls = calls.map(|address| format!("write-back to {address}"));
+    let features: Vec<String> = lookup.into_iter().chain(calls).collect();
     let client = spec.client.iter().map(|client| format!("client {client}"));
     let queues = spec.queues.iter().map(|queue| format!("queue {queue}"));
-    let some: Vec<String> = client.chain(queues).collect();
-    let of = if some.is_empty() { "all calls".to_owned() } else { some.join(", ") };
-    format!("{name} ({of}): {}", both.join("; "))
+    let scopes: Vec<String> = client.chain(queues).collect();
+    let scope = if scopes.is_empty() { "all calls".to_owned() } else { scopes.join(", ") };
+    format!("{name} ({scope}): {}", features.join("; "))
 }
 
 impl SiteReader<'_> {
     pub(super) fn crm(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let mut spec = self.read_keys(&[CRM], &mut part)?;
         let name = read_name(&mut part, "name")?;
-        if spec.card.is_none() && spec.calls.is_none() {
+        if spec.customer_lookup.is_none() && spec.calls.is_none() {
             let next = "add `card`, `calls` or both";
-            return Err(value_error("the external CRM has neither a lookup nor write-back", next, name.place));
+            return Err(value_error("the external CRM has neither a lookup nor write-back", next, name.location));
         }
-        self.check_card(&spec, &mut part)?;
-        let own = CrmName::from(name.value.as_str());
-        self.secret_of_crm(&own, &mut spec, &mut part)?;
-        let crms = &mut self.read.site.crms;
-        let is_same = |other: &CrmSpec| {
-            let is_clients = spec.client.is_some() && spec.client == other.client;
-            let is_queues = spec.queues.iter().any(|one| other.queues.contains(one));
-            is_clients || is_queues || (!spec.is_scoped() && !other.is_scoped())
+        self.check_customer_lookup(&spec, &mut part)?;
+        let crm_name = CrmName::from(name.value.as_str());
+        self.read_crm_secret(&crm_name, &mut spec, &mut part)?;
+        let crms = &mut self.parsed.site.crms;
+        let overlaps = |other: &CrmSpec| {
+            let same_client = spec.client.is_some() && spec.client == other.client;
+            let shares_queue = spec.queues.iter().any(|name| other.queues.contains(name));
+            same_client || shares_queue || (!spec.is_scoped() && !other.is_scoped())
         };
-        if let Some((other, _)) = crms.iter().find(|one| is_same(one.1) && *one.0 != own) {
+        if let Some((other, _)) = crms.iter().find(|entry| overlaps(entry.1) && *entry.0 != crm_name) {
             let what = format!("these calls are already assigned to CRM {other}");
             let next = "use different queues or a different client";
-            return Err(value_error(what, next, name.place));
+            return Err(value_error(what, next, name.location));
         }
-        check_limit(crms.len(), limits::CRMS_MAX, "external CRMs", &name.place)?;
+        check_limit(crms.len(), limits::CRMS_MAX, "external CRMs", &name.location)?;
         insert_unique(crms, "crm", &name, spec)
     }
 
     /// Rejects a `card` lookup whose fields do not map to a customer record.
-    fn check_card(&self, spec: &CrmSpec, part: &mut Part<'_, '_>) -> Result<(), OperatorError> {
-        let look_up = spec.card.as_ref();
-        let look_up = look_up.and_then(|name| self.read.site.look_ups.get(name));
-        let Some(look_up) = look_up else {
+    fn check_customer_lookup(&self, spec: &CrmSpec, part: &mut Part<'_, '_>) -> Result<(), OperatorError> {
+        let lookup = spec.customer_lookup.as_ref();
+        let lookup = lookup.and_then(|name| self.parsed.site.lookups.get(name));
+        let Some(lookup) = lookup else {
             return Ok(());
         };
-        let place = part.location_of("card");
-        if look_up.from == LookupSource::Customers {
+        let location = part.location_of("card");
+        if lookup.from == LookupSource::Customers {
             let what = "this lookup queries the built-in CRM";
-            return Err(value_error(what, "use a lookup with `url` or `line`", place));
+            return Err(value_error(what, "use a lookup with `url` or `line`", location));
         }
-        for (_, Located { value, place }) in part.named_texts("fields")? {
-            if !look_up.fields.contains(&value) {
+        for (_, Located { value, location }) in part.named_texts("fields")? {
+            if !lookup.fields.contains(&value) {
                 let what = format!("the lookup has no field `{value}`");
-                let known = look_up.fields.iter().map(String::as_str);
+                let known = lookup.fields.iter().map(String::as_str);
                 let next = match nearest(&value, known) {
-                    Some(near) => format!("did you mean `{near}`?"),
-                    None => format!("available fields: {}", look_up.fields.join(", ")),
+                    Some(suggestion) => format!("did you mean `{suggestion}`?"),
+                    None => format!("available fields: {}", lookup.fields.join(", ")),
                 };
-                return Err(value_error(what, next, place));
+                return Err(value_error(what, next, location));
             }
         }
-        let columns = spec.columns(&look_up.fields);
-        let columns = columns.iter().map(|(here, _)| here);
-        CustomerColumns::from_names(columns, &customer_kind(&self.read.site)).map(drop).map_err(|why| {
-            let what = format!("the lookup fields do not map to a customer: {why}");
+        let columns = spec.columns(&lookup.fields);
+        let columns = columns.iter().map(|(field, _)| field);
+        CustomerColumns::from_names(columns, &customer_kind(&self.parsed.site)).map(drop).map_err(|reason| {
+            let what = format!("the lookup fields do not map to a customer: {reason}");
             let next = "map them to customer fields, such as fields = {id = \"number\"}";
-            value_error(what, next, place)
+            value_error(what, next, location)
         })
     }
 
     /// Reads the shared secret that authenticates write-back.
-    fn secret_of_crm(
+    fn read_crm_secret(
         &mut self,
         name: &CrmName,
         spec: &mut CrmSpec,
@@ -215,21 +215,21 @@ impl SiteReader<'_> {
         let Some(calls) = &spec.calls else {
             return Ok(());
         };
-        let place = part.location_of("calls");
+        let location = part.location_of("calls");
         let is_url = matches!(calls, CallLogTarget::Url(_));
-        if let Some((what, next)) = rejection_reason(calls.address(), spec.inside).filter(|_| is_url) {
-            return Err(value_error(what, next, place));
+        if let Some((what, next)) = rejection_reason(calls.address(), spec.allow_private).filter(|_| is_url) {
+            return Err(value_error(what, next, location));
         }
         let Some(path) = part.text("secret_file")? else {
             let what = "`calls` requires a shared secret";
             let next = "add secret_file and configure the same secret in the CRM";
-            return Err(value_error(what, next, place));
+            return Err(value_error(what, next, location));
         };
         let secret = parse_password(&path, self.attachment(&path)?)?;
         if is_url {
             check_signing_secret(&path, &secret)?;
         }
-        self.read.look_ups.insert(name.secret(), secret);
+        self.parsed.lookups.insert(name.secret(), secret);
         spec.has_secret = true;
         Ok(())
     }
@@ -239,7 +239,7 @@ impl SiteReader<'_> {
 mod tests {
     use std::collections::BTreeMap;
 
-    use strowger_model::ids::LookUpName;
+    use strowger_model::ids::LookupName;
 
     use super::super::{ParsedSite, read};
     use super::*;
@@ -257,26 +257,26 @@ mod tests {
         read("site.toml", &text, &files)
     }
 
-    const CARD: &str = "card = \"people\"\nfields = {id = \"number\", name = \"person.name\"}\n";
+    const CUSTOMER_LOOKUP: &str = "card = \"people\"\nfields = {id = \"number\", name = \"person.name\"}\n";
 
     #[test]
-    fn a_system_is_asked_and_told() {
-        let lines = format!("{CARD}calls = \"192.0.2.70:4780\"\nsecret_file = \"s\"");
-        let read = site(&lines).expect("valid");
+    fn parses_crm_lookup_and_write_back() {
+        let lines = format!("{CUSTOMER_LOOKUP}calls = \"192.0.2.70:4780\"\nsecret_file = \"s\"");
+        let parsed = site(&lines).expect("valid");
         let name = CrmName::from("own");
-        let spec = &read.site.crms[&name];
+        let spec = &parsed.site.crms[&name];
         let calls = CallLogTarget::Line("192.0.2.70:4780".to_owned());
         assert_eq!(spec.calls, Some(calls));
-        assert_eq!(spec.card, Some(LookUpName::from("people")));
-        assert!(spec.has_secret && read.look_ups.contains_key(&name.secret()));
-        assert_eq!(read.site.hosts_with_secret().len(), 1);
-        let words = describe((&name, spec));
-        assert!(words.contains("all calls"), "{words}");
+        assert_eq!(spec.customer_lookup, Some(LookupName::from("people")));
+        assert!(spec.has_secret && parsed.lookups.contains_key(&name.secret()));
+        assert_eq!(parsed.site.hosts_with_secret().len(), 1);
+        let summary = describe((&name, spec));
+        assert!(summary.contains("all calls"), "{summary}");
     }
 
     #[test]
-    fn a_card_that_is_no_customer_is_refused_when_the_site_is() {
-        for (lines, words) in [
+    fn invalid_crm_settings_are_rejected() {
+        for (lines, expected) in [
             ("", "neither a lookup nor write-back"),
             ("card = \"poeple\"", "did you mean `people`"),
             ("card = \"here\"", "the built-in CRM"),
@@ -289,17 +289,17 @@ mod tests {
             ("calls = \"crm.example\"", "not a valid host:port"),
             ("card = \"people\"\nlinks = \"https://pbx\"", "requires `calls`"),
         ] {
-            let told = site(lines).map(|_| ()).expect_err(lines).to_string();
-            assert!(told.contains(words), "{lines}: {told}");
+            let error = site(lines).map(|_| ()).expect_err(lines).to_string();
+            assert!(error.contains(expected), "{lines}: {error}");
         }
     }
 
     #[test]
-    fn each_call_belongs_to_one_system() {
-        let other = |lines: &str| format!("{CARD}client = \"acme\"\n[[crm]]\nname = \"b\"\n{CARD}{lines}");
+    fn crm_scopes_must_not_overlap() {
+        let other = |lines: &str| format!("{CUSTOMER_LOOKUP}client = \"acme\"\n[[crm]]\nname = \"b\"\n{CUSTOMER_LOOKUP}{lines}");
         assert!(site(&other("queues = [\"main\"]")).is_ok());
-        let told = site(&other("client = \"acme\"")).map(|_| ());
-        let told = told.expect_err("overlapping scopes").to_string();
-        assert!(told.contains("already assigned to CRM own"), "{told}");
+        let error = site(&other("client = \"acme\"")).map(|_| ());
+        let error = error.expect_err("overlapping scopes").to_string();
+        assert!(error.contains("already assigned to CRM own"), "{error}");
     }
 }

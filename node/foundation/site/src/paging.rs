@@ -17,8 +17,8 @@ type PageKey = SiteKey<PageSpec>;
 
 pub(super) const PAGE: &[PageKey] = &[
     PageKey::manual("number", "\"650\"", "number that extensions dial to page").since(2).required(),
-    PageKey::texts("members", "[\"1001\"]", "extensions or ranges that are paged", |reading, page, texts| {
-        page.members = extensions(reading, &texts)?;
+    PageKey::texts("members", "[\"1001\"]", "extensions or ranges that are paged", |reader, page, texts| {
+        page.members = resolve_extensions(reader, &texts)?;
         Ok(())
     })
     .since(2)
@@ -28,8 +28,8 @@ pub(super) const PAGE: &[PageKey] = &[
         "callers",
         "[\"1001\"]",
         "extensions or ranges that may page; by default, all except static devices",
-        |reading, page, texts| {
-            page.callers = extensions(reading, &texts)?;
+        |reader, page, texts| {
+            page.callers = resolve_extensions(reader, &texts)?;
             Ok(())
         },
     )
@@ -49,17 +49,17 @@ pub(super) const INTERCOM: ExtensionKey = ExtensionKey::custom(
 .since(2)
 .display_with(|extension| (!extension.no_intercom).to_string());
 
-pub(super) fn extensions(
-    reading: &SiteReader<'_>,
+pub(super) fn resolve_extensions(
+    reader: &SiteReader<'_>,
     texts: &[Located<String>],
 ) -> Result<BTreeSet<Extension>, OperatorError> {
-    let mut all = BTreeSet::new();
+    let mut extensions = BTreeSet::new();
     for text in texts {
         for name in expand_names(text)? {
-            all.insert(reading.extension_named(&name, &text.place)?);
+            extensions.insert(reader.extension_named(&name, &text.location)?);
         }
     }
-    Ok(all)
+    Ok(extensions)
 }
 
 impl SiteReader<'_> {
@@ -68,7 +68,7 @@ impl SiteReader<'_> {
         let spec = self.read_keys(&[PAGE], &mut part)?;
         let number = normalize_number(part.required("number")?)?;
         validate_name(&number)?;
-        let (site, digits) = (&mut self.read.site, number.value.as_str());
+        let (site, digits) = (&mut self.parsed.site, number.value.as_str());
         emergency::check_conflict(site, &number)?;
         let uses = [
             ("paging group", site.pages.contains_key(digits)),
@@ -83,7 +83,7 @@ impl SiteReader<'_> {
         }
         if !(1..=PAGE_MEMBERS).contains(&spec.members.len()) {
             let what = format!("paging group {digits} has {} members", spec.members.len());
-            return Err(value_error(what, format!("list 1 to {PAGE_MEMBERS} extensions"), number.place));
+            return Err(value_error(what, format!("list 1 to {PAGE_MEMBERS} extensions"), number.location));
         }
         site.pages.insert(number.value, spec);
         Ok(())

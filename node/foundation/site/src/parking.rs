@@ -14,8 +14,8 @@ pub(super) const PARK: &[ParkKey] = &[
         "number",
         "\"700\"",
         "parking lot number: a transfer to it takes the first free slot, which is announced",
-        |reading, park, text| {
-            let site = &reading.read.site;
+        |reader, park, text| {
+            let site = &reader.parsed.site;
             validate_name(&text)?;
             if !text.value.bytes().all(|byte| byte.is_ascii_digit()) {
                 return Err(invalid_value(&text, "a valid parking lot number", "use digits only"));
@@ -56,19 +56,19 @@ impl SiteReader<'_> {
         let spec = self.read_keys(&[PARK], &mut part)?;
         let range = part.required("range")?;
         for value in expand_names(&range)? {
-            let place = range.with_value(value);
-            validate_name(&place)?;
-            let site = &mut self.read.site;
-            emergency::check_conflict(site, &place)?;
-            if site.extensions.contains_key(&Extension::from(&*place.value)) {
-                return Err(duplicate("extension", &place));
+            let slot = range.with_value(value);
+            validate_name(&slot)?;
+            let site = &mut self.parsed.site;
+            emergency::check_conflict(site, &slot)?;
+            if site.extensions.contains_key(&Extension::from(&*slot.value)) {
+                return Err(duplicate("extension", &slot));
             }
-            if spec.lot.as_ref() == Some(&place.value) || site.is_parking_lot(&place.value) {
-                return Err(duplicate("parking lot", &place));
+            if spec.lot.as_ref() == Some(&slot.value) || site.is_parking_lot(&slot.value) {
+                return Err(duplicate("parking lot", &slot));
             }
-            check_limit(site.parking.len(), limits::PARKING_PLACES_MAX, "parking slots", &place.place)?;
-            if site.parking.insert(place.value.clone(), spec.clone()).is_some() {
-                return Err(duplicate("parking slot", &place));
+            check_limit(site.parking.len(), limits::PARKING_SLOTS_MAX, "parking slots", &slot.location)?;
+            if site.parking.insert(slot.value.clone(), spec.clone()).is_some() {
+                return Err(duplicate("parking slot", &slot));
             }
         }
         Ok(())

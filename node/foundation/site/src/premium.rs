@@ -80,7 +80,7 @@ pub(super) const RETIRED: &[&str] = &["+35290"];
 
 /// Prefixes of domestic premium-rate short codes, mainly directory enquiries, which can connect the caller to any
 /// number.
-const SERVICES: &[(&str, &[&str])] = &[
+const SHORT_CODES: &[(&str, &[&str])] = &[
     ("33", &["118"]),
     ("34", &["118"]),
     ("353", &["118"]),
@@ -96,25 +96,25 @@ const SERVICES: &[(&str, &[&str])] = &[
 
 /// Countries where full numbers share a prefix with [`SHORT_CODES`], as Reading's do (+44 118), with the minimum length
 /// of such a number without the calling code.
-const SHARED: &[(&str, usize)] = &[("33", 9), ("44", 10), ("46", 7), ("86", 11)];
+const OVERLAPPING: &[(&str, usize)] = &[("33", 9), ("44", 10), ("46", 7), ("86", 11)];
 
 /// Rules that bar premium-rate numbers in international format, including short codes, since carriers accept them in
 /// that format.
 pub(super) fn rules() -> impl Iterator<Item = NumberRule> {
-    let whole = PREMIUM.iter().map(|(country, digits)| (*country, *digits, 0));
-    let short = SERVICES.iter().map(|(country, digits)| {
-        let shared = SHARED.iter().find(|(code, _)| code == country);
-        (*country, *digits, shared.map_or(0, |(_, least)| least - 1))
+    let full = PREMIUM.iter().map(|(country, digits)| (*country, *digits, 0));
+    let short = SHORT_CODES.iter().map(|(country, digits)| {
+        let overlap = OVERLAPPING.iter().find(|(code, _)| code == country);
+        (*country, *digits, overlap.map_or(0, |(_, min)| min - 1))
     });
-    whole.chain(short).flat_map(|(country, beginnings, longest)| {
-        let known = countries::by_code(country);
+    full.chain(short).flat_map(|(country, prefixes, max_len)| {
+        let info = countries::by_code(country);
         // Carriers ignore a trunk prefix 0 after the country code.
-        let has_zero = known.is_some_and(|known| known.trunk.starts_with('0'));
+        let has_zero = info.is_some_and(|info| info.trunk.starts_with('0'));
         let codes = [Some(country.to_owned()), has_zero.then(|| format!("{country}0"))];
         codes.into_iter().flatten().flat_map(move |code| {
-            let most = if longest == 0 { 0 } else { code.len() + longest };
-            beginnings.iter().map(move |digits| NumberRule {
-                longest: u8::try_from(most).unwrap_or(0),
+            let max = if max_len == 0 { 0 } else { code.len() + max_len };
+            prefixes.iter().map(move |digits| NumberRule {
+                max_digits: u8::try_from(max).unwrap_or(0),
                 ..NumberRule::deny(format!("+{code}{digits}"))
             })
         })
@@ -130,10 +130,10 @@ pub(super) fn plan_rules() -> &'static [NumberRule] {
             // Carriers ignore a trunk prefix 0 after the country code.
             let zero = (plan.trunk_prefix == "0").then(|| format!("{}0", plan.code));
             for code in std::iter::once(plan.code.to_string()).chain(zero) {
-                all.extend(plan.premium.iter().map(|&(prefix, longest)| NumberRule {
-                    longest: match longest {
+                all.extend(plan.premium.iter().map(|&(prefix, max_len)| NumberRule {
+                    max_digits: match max_len {
                         0 => 0,
-                        _ => u8::try_from(code.len() + longest).unwrap_or(0),
+                        _ => u8::try_from(code.len() + max_len).unwrap_or(0),
                     },
                     ..NumberRule::deny(format!("+{code}{prefix}"))
                 }));
@@ -142,7 +142,7 @@ pub(super) fn plan_rules() -> &'static [NumberRule] {
         for wider in rules() {
             all.retain(|rule| {
                 let is_within =
-                    rule.prefix == wider.prefix || wider.longest == 0 || (1..=wider.longest).contains(&rule.longest);
+                    rule.prefix == wider.prefix || wider.max_digits == 0 || (1..=wider.max_digits).contains(&rule.max_digits);
                 !(is_within && rule.prefix.starts_with(&wider.prefix))
             });
         }
@@ -152,8 +152,8 @@ pub(super) fn plan_rules() -> &'static [NumberRule] {
 }
 
 pub(super) fn short_code_prefixes(country: &str) -> &'static [&'static str] {
-    let own = SERVICES.iter().find(|(code, _)| *code == country);
-    own.map_or(&[], |(_, beginnings)| beginnings)
+    let entry = SHORT_CODES.iter().find(|(code, _)| *code == country);
+    entry.map_or(&[], |(_, prefixes)| prefixes)
 }
 
 #[cfg(test)]
@@ -162,21 +162,21 @@ mod tests {
     use super::*;
 
     #[test]
-    fn tables_hold_digits_of_known_countries() {
-        let digits = |text: &str| text.bytes().all(|byte| byte.is_ascii_digit());
-        for (country, beginnings) in PREMIUM.iter().chain(SERVICES) {
+    fn tables_contain_only_digits_and_known_countries() {
+        let is_numeric = |text: &str| text.bytes().all(|byte| byte.is_ascii_digit());
+        for (country, prefixes) in PREMIUM.iter().chain(SHORT_CODES) {
             let is_known = countries::by_code(country).is_some();
             assert!(is_known || ["87", "88", "97"].contains(country), "{country}");
-            assert!(beginnings.iter().all(|one| digits(one)), "{country}");
+            assert!(prefixes.iter().all(|prefix| is_numeric(prefix)), "{country}");
         }
     }
 
     #[test]
-    fn no_emergency_number_is_at_a_premium() {
-        for (country, beginnings) in SERVICES {
+    fn no_emergency_number_matches_a_premium_short_code() {
+        for (country, prefixes) in SHORT_CODES {
             for number in emergency::numbers_for_country(country) {
-                let fits = beginnings.iter().any(|one| number.starts_with(one));
-                assert!(!fits, "{country}: {number}");
+                let is_premium = prefixes.iter().any(|prefix| number.starts_with(prefix));
+                assert!(!is_premium, "{country}: {number}");
             }
         }
     }

@@ -28,7 +28,7 @@ pub(super) const TENANT: &[GlobalKey] = &[
         "[\"Example Ltd\", \"1 High Street\"]",
         "your company's name and address lines on statements; defaults to the tenant name",
         |_, site, texts| {
-            site.issuer = lines(texts)?;
+            site.issuer = statement_lines(texts)?;
             Ok(())
         },
     )
@@ -39,7 +39,7 @@ pub(super) const TENANT: &[GlobalKey] = &[
         "[\"Payable within 30 days.\"]",
         "closing lines of statements, such as payment terms and bank details",
         |_, site, texts| {
-            site.statement_footer = lines(texts)?;
+            site.statement_footer = statement_lines(texts)?;
             Ok(())
         },
     )
@@ -47,12 +47,12 @@ pub(super) const TENANT: &[GlobalKey] = &[
     .display_with(|site| words::list(&site.statement_footer)),
 ];
 
-fn lines(texts: Vec<Located<String>>) -> Result<Vec<String>, OperatorError> {
-    let (most, longest) = (limits::STATEMENT_LINES_MAX, limits::STATEMENT_LINE_LETTERS_MAX);
+fn statement_lines(texts: Vec<Located<String>>) -> Result<Vec<String>, OperatorError> {
+    let (max_lines, max_chars) = (limits::STATEMENT_LINES_MAX, limits::STATEMENT_LINE_CHARS_MAX);
     let line = |(index, text): (usize, Located<String>)| {
-        if index >= most || text.value.chars().count() > longest || text.value.contains(char::is_control) {
-            let next = format!("use at most {most} lines of {longest} characters, each a list item");
-            return Err(value_error("the text does not fit on a statement", next, text.place));
+        if index >= max_lines || text.value.chars().count() > max_chars || text.value.contains(char::is_control) {
+            let next = format!("use at most {max_lines} lines of {max_chars} characters, each a list item");
+            return Err(value_error("the text does not fit on a statement", next, text.location));
         }
         Ok(text.value)
     };
@@ -65,7 +65,7 @@ pub(super) const CLIENT: &[ClientKey] = &[
         "[\"Acme Ltd\", \"2 Market Street\"]",
         "the client's legal name and address lines on statements; defaults to `title`",
         |_, client, texts| {
-            client.address = lines(texts)?;
+            client.address = statement_lines(texts)?;
             Ok(())
         },
     )
@@ -77,28 +77,28 @@ pub(super) const CLIENT: &[ClientKey] = &[
         1..=3_600,
         "service level threshold for the client's [monthly \
          statement](../supervisors/statements.md); its queues have their own thresholds",
-        |client| &mut client.agreed.sl_ms,
+        |client| &mut client.sla.sl_ms,
     )
     .since(1),
     ClientKey::number("sl_percent", "80", 1..=100, "contracted service level goal", |client| {
-        &mut client.agreed.sl_percent
+        &mut client.sla.sl_percent
     })
     .since(1),
     ClientKey::enumeration("sl_formula", "\"SL-C\"", "service level formula; see a queue's `sl_formula`", |client| {
-        &mut client.agreed.sl_formula
+        &mut client.sla.sl_formula
     })
     .since(1),
     ClientKey::custom(
         "price",
         "[{per = \"call\", amount = \"0.80\"}, {per = \"month\", amount = \"500\"}]",
         "prices billed to the client; see below",
-        |reading, client, part| {
-            client.prices = reading.prices(part)?;
+        |reader, client, part| {
+            client.prices = reader.read_prices(part)?;
             Ok(())
         },
     )
     .since(1)
-    .display_with(|client| words::list(client.prices.iter().map(price_words))),
+    .display_with(|client| words::list(client.prices.iter().map(format_price))),
     ClientKey::bound(
         "agent_minute",
         "\"0.40\"",
@@ -150,7 +150,7 @@ pub(super) const PRICE: &[PriceKey] = &[
 ];
 
 /// Formats a price, such as `call 0.80`.
-fn price_words(price: &PriceSpec) -> String {
+fn format_price(price: &PriceSpec) -> String {
     let unit = match &price.per {
         PricedUnit::Outcome(name) => name.as_str(),
         other => other.as_str(),
@@ -159,43 +159,43 @@ fn price_words(price: &PriceSpec) -> String {
 }
 
 impl SiteReader<'_> {
-    fn prices(&mut self, part: &mut Part<'_, '_>) -> Result<Vec<PriceSpec>, OperatorError> {
-        let written = part.sections("price")?;
-        if written.len() > limits::PRICES_MAX {
-            let what = format!("a client has {} prices", written.len());
+    fn read_prices(&mut self, part: &mut Part<'_, '_>) -> Result<Vec<PriceSpec>, OperatorError> {
+        let sections = part.sections("price")?;
+        if sections.len() > limits::PRICES_MAX {
+            let what = format!("a client has {} prices", sections.len());
             let next = format!("use at most {}", limits::PRICES_MAX);
             return Err(value_error(what, next, part.location()));
         }
-        let mut prices: Vec<PriceSpec> = Vec::with_capacity(written.len());
-        for one in written {
-            let place = one.location();
-            let price = self.price(one)?;
+        let mut prices: Vec<PriceSpec> = Vec::with_capacity(sections.len());
+        for section in sections {
+            let location = section.location();
+            let price = self.read_price(section)?;
             if prices.iter().any(|other| other.per == price.per) {
-                let what = format!("duplicate price for {}", price_words(&price));
-                let fault = OperatorError::new(code::SITE_DUPLICATE, what, "remove one of them");
-                return Err(fault.at(place));
+                let what = format!("duplicate price for {}", format_price(&price));
+                let error = OperatorError::new(code::SITE_DUPLICATE, what, "remove one of them");
+                return Err(error.at(location));
             }
             prices.push(price);
         }
         Ok(prices)
     }
 
-    fn price(&mut self, mut part: Part<'_, '_>) -> Result<PriceSpec, OperatorError> {
+    fn read_price(&mut self, mut part: Part<'_, '_>) -> Result<PriceSpec, OperatorError> {
         let price = self.read_keys(&[PRICE], &mut part)?;
-        let fault = |what: &str, next: &str| Err(value_error(what, next, part.location()));
+        let fail = |what: &str, next: &str| Err(value_error(what, next, part.location()));
         let name = part.peek("name").map(str::to_owned);
         let per = match (price.unit.unwrap_or(PricedUnit::Call), name) {
             (PricedUnit::Outcome(_), None) => {
-                return fault("a per-outcome price requires `name`", "add name = \"order\"");
+                return fail("a per-outcome price requires `name`", "add name = \"order\"");
             }
             (PricedUnit::Outcome(_), Some(name)) => {
                 // Outcomes are read later.
-                self.priced.push(Located { value: name.clone(), place: part.location() });
+                self.priced_outcomes.push(Located { value: name.clone(), location: part.location() });
                 PricedUnit::Outcome(name)
             }
             (_, Some(_)) => {
                 let next = "set per = \"outcome\", or remove `name`";
-                return fault("`name` only applies to a per-outcome price", next);
+                return fail("`name` only applies to a per-outcome price", next);
             }
             (unit, None) => unit,
         };
@@ -204,11 +204,11 @@ impl SiteReader<'_> {
 
     /// Checks the outcomes referenced by prices, once all sections are read.
     pub(super) fn check_priced_outcomes(&self) -> Result<(), OperatorError> {
-        let known = self.read.site.all_outcomes();
+        let known = self.parsed.site.all_outcomes();
         let known = known.map(String::as_str);
-        self.priced
+        self.priced_outcomes
             .iter()
-            .try_for_each(|outcome| check_reference("outcome", &outcome.value, &outcome.place, known.clone()))
+            .try_for_each(|outcome| check_reference("outcome", &outcome.value, &outcome.location, known.clone()))
     }
 }
 
@@ -217,12 +217,12 @@ mod tests {
     use std::collections::BTreeMap;
 
     use strowger_model::ids::ClientName;
-    use strowger_model::site::{ReportBy, ReportEvery};
+    use strowger_model::site::{ReportInterval, ReportSchedule};
 
     use super::*;
 
     /// Parses a site with a client that has `keys`, followed by the `extra` sections.
-    fn site(keys: &str, more: &str) -> Result<strowger_model::site::Site, OperatorError> {
+    fn site(keys: &str, extra: &str) -> Result<strowger_model::site::Site, OperatorError> {
         let text = format!(
             r#"[cluster]
 service_addresses = ["192.0.2.1"]
@@ -234,13 +234,13 @@ name = "order"
 [[client]]
 name = "acme"
 {keys}
-{more}"#
+{extra}"#
         );
-        super::super::read("site.toml", &text, &BTreeMap::new()).map(|read| read.site)
+        super::super::read("site.toml", &text, &BTreeMap::new()).map(|parsed| parsed.site)
     }
 
     #[test]
-    fn an_agreement_is_read_with_its_prices() {
+    fn parses_client_sla_and_prices() {
         let keys = r#"sl_s = 15
 sl_percent = 90
 agent_minute = "0.4"
@@ -248,20 +248,20 @@ price = [{ per = "minute", amount = "0.35" }, { per = "outcome", name = "order",
         let report = "[[report]]\nname = \"bill\"\nof = \"statement\"\nclient = \"acme\"\nfolder = \"acme\"";
         let site = site(keys, report).expect("valid");
         let acme = &site.clients[&ClientName::from("acme")];
-        assert_eq!((acme.agreed.sl_ms, acme.agreed.sl_percent), (15_000, Some(90)));
+        assert_eq!((acme.sla.sl_ms, acme.sla.sl_percent), (15_000, Some(90)));
         assert_eq!(acme.agent_minute, Some(400_000));
-        let prices: Vec<String> = acme.prices.iter().map(price_words).collect();
+        let prices: Vec<String> = acme.prices.iter().map(format_price).collect();
         assert_eq!(prices, ["minute 0.35", "order 5.00"]);
         let report = site.reports.values().next().expect("one report");
-        assert_eq!((report.every, report.by), (ReportEvery::Month, ReportBy::Whole));
+        assert_eq!((report.schedule, report.interval), (ReportSchedule::Month, ReportInterval::Whole));
     }
 
     #[test]
-    fn mistakes_about_prices_are_told() {
+    fn invalid_prices_and_statements_are_rejected() {
         let statement = "[[report]]\nname = \"a\"\nof = \"statement\"\nfolder = \"a\"\n";
         let daily = format!("{statement}client = \"acme\"\nevery = \"day\"\n");
         let table = format!("{statement}client = \"acme\"\nformat = \"csv\"\n");
-        for (keys, more, words) in [
+        for (keys, extra, expected) in [
             ("price = [{ per = \"hour\", amount = \"1\" }]", "", "use \"call\""),
             ("price = [{ per = \"call\", amount = \"x\" }]", "", "valid amount"),
             ("price = [{ per = \"call\" }]", "", "is missing `amount`"),
@@ -278,8 +278,8 @@ price = [{ per = "minute", amount = "0.35" }, { per = "outcome", name = "order",
             ("", daily.as_str(), "always monthly"),
             ("", table.as_str(), "have a fixed format"),
         ] {
-            let told = site(keys, more).map(|_| ()).expect_err(words).to_string();
-            assert!(told.contains(words), "{keys}{more}: {told}");
+            let error = site(keys, extra).map(|_| ()).expect_err(expected).to_string();
+            assert!(error.contains(expected), "{keys}{extra}: {error}");
         }
     }
 }

@@ -35,7 +35,7 @@ pub(super) const PRIVACY: &[PrivacyKey] = &[
 
 impl SiteReader<'_> {
     pub(super) fn privacy(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        self.read.site.privacy = self.read_keys(&[PRIVACY], &mut part)?;
+        self.parsed.site.privacy = self.read_keys(&[PRIVACY], &mut part)?;
         Ok(())
     }
 }

@@ -1,14 +1,14 @@
 //! Auto-provisioning settings: allowed networks, default BLF keys and custom phone templates.
 
 use strowger_model::ids::BlobId;
-use strowger_model::limits::PHONE_LAMPS;
+use strowger_model::limits::PHONE_BLF_KEYS;
 use strowger_model::site::{PhoneModel, Target};
 use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::toml_reader::Located;
 
-use super::keys::{NameKey, ProvisioningKey, fill};
+use super::keys::{NameKey, ProvisioningKey, read_into};
 use super::read::{Part, SiteReader, insert_unique, invalid_value, read_name, value_error};
-use super::sources::network;
+use super::sources::parse_network;
 use super::words;
 use crate::limits;
 use crate::phones::models::{MODELS, Model, built_in};
@@ -21,7 +21,7 @@ pub(super) const PROVISIONING: &[ProvisioningKey] = &[
         "networks allowed to fetch phone configurations; the password is served only once. None by default",
         |_, phones, texts| {
             for text in &texts {
-                let network = network(text)?;
+                let network = parse_network(text)?;
                 if network.prefix_len() == 0 {
                     let next = "list only the networks that contain phones";
                     return Err(invalid_value(text, "allowed: it matches every address", next));
@@ -37,19 +37,19 @@ pub(super) const PROVISIONING: &[ProvisioningKey] = &[
         "lamps",
         "[\"extension:1001\", \"queue:main\"]",
         "default BLF keys, for phones without their own",
-        |reading, phones, texts| {
-            if let Some(text) = texts.get(PHONE_LAMPS) {
-                let what = format!("more than {PHONE_LAMPS} BLF keys");
-                return Err(value_error(what, "remove some: no phone has that many keys", &text.place));
+        |reader, phones, texts| {
+            if let Some(text) = texts.get(PHONE_BLF_KEYS) {
+                let what = format!("more than {PHONE_BLF_KEYS} BLF keys");
+                return Err(value_error(what, "remove some: no phone has that many keys", &text.location));
             }
             for text in &texts {
-                phones.lamps.push(reading.lamp(text)?);
+                phones.blf_keys.push(reader.parse_blf_key(text)?);
             }
             Ok(())
         },
     )
     .since(1)
-    .display_with(|phones| words::list(phones.lamps.iter().map(ToString::to_string))),
+    .display_with(|phones| words::list(phones.blf_keys.iter().map(ToString::to_string))),
     ProvisioningKey::flag(
         "phonebook",
         "true",
@@ -68,15 +68,15 @@ pub(super) const PHONE_MODEL: &[NameKey] = &[
 
 impl SiteReader<'_> {
     pub(super) fn provisioning(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        let phones = self.read_keys(&[PROVISIONING], &mut part)?;
-        let all = &mut self.read.site.provisioning;
-        (all.networks, all.lamps) = (phones.networks, phones.lamps);
-        all.has_phonebook = phones.has_phonebook;
+        let spec = self.read_keys(&[PROVISIONING], &mut part)?;
+        let provisioning = &mut self.parsed.site.provisioning;
+        (provisioning.networks, provisioning.blf_keys) = (spec.networks, spec.blf_keys);
+        provisioning.has_phonebook = spec.has_phonebook;
         Ok(())
     }
 
     pub(super) fn phone_model(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        fill(&[PHONE_MODEL], self, &mut part, &mut ())?;
+        read_into(&[PHONE_MODEL], self, &mut part, &mut ())?;
         let name = read_name(&mut part, "name")?;
         let like = part.required("like")?;
         let Some(model) = built_in(&like.value) else {
@@ -85,56 +85,56 @@ impl SiteReader<'_> {
             return Err(invalid_value(&like, "a built-in model", &next));
         };
         let template = part.required("template")?;
-        let own = PhoneModel { like: like.value, template: self.template(&template, model)? };
-        insert_unique(&mut self.read.site.provisioning.models, "phone model", &name, own)
+        let custom = PhoneModel { like: like.value, template: self.store_template(&template, model)? };
+        insert_unique(&mut self.parsed.site.provisioning.models, "phone model", &name, custom)
     }
 
     /// Parses a BLF key target, which must be dialable.
-    fn lamp(&self, text: &Located<String>) -> Result<Target, OperatorError> {
-        if let Some(key) = feature_keys::parse(&self.read.site, &text.value) {
+    fn parse_blf_key(&self, text: &Located<String>) -> Result<Target, OperatorError> {
+        if let Some(key) = feature_keys::parse(&self.parsed.site, &text.value) {
             return key.map_err(|what| {
-                OperatorError::new(code::SITE_REFERENCE, what, feature_keys::REMEDY).at(text.place.clone())
+                OperatorError::new(code::SITE_REFERENCE, what, feature_keys::HINT).at(text.location.clone())
             });
         }
         let target = self.target(text)?;
-        if blf_target(&self.read.site, &target).is_some() {
+        if blf_target(&self.parsed.site, &target).is_some() {
             return Ok(target);
         }
         let what = format!("no number routes to {}", text.value);
         let next = format!("add a [[number]] with target = \"{}\"", text.value);
-        Err(OperatorError::new(code::SITE_REFERENCE, what, next).at(text.place.clone()))
+        Err(OperatorError::new(code::SITE_REFERENCE, what, next).at(text.location.clone()))
     }
 
     /// Stores a template after test-rendering it for both the first fetch and later fetches, which have no password.
-    fn template(&mut self, path: &Located<String>, model: &Model) -> Result<BlobId, OperatorError> {
+    fn store_template(&mut self, path: &Located<String>, model: &Model) -> Result<BlobId, OperatorError> {
         let bytes = self.attachment(path)?;
-        let fault = |what: String, next: &str, place: String| {
-            Err(OperatorError::new(code::PHONE_TEMPLATE, what, next).at(place))
+        let fail = |what: String, next: &str, location: String| {
+            Err(OperatorError::new(code::PHONE_TEMPLATE, what, next).at(location))
         };
-        let most = limits::PHONE_FILE_BYTES;
-        if bytes.len() > most {
+        let max = limits::PHONE_FILE_BYTES;
+        if bytes.len() > max {
             let what = format!("template \"{}\" is too large ({} bytes)", path.value, bytes.len());
-            return fault(what, &format!("use at most {most}"), path.place.clone());
+            return fail(what, &format!("use at most {max}"), path.location.clone());
         }
         let Ok(text) = std::str::from_utf8(bytes) else {
             let what = format!("template \"{}\" is not valid UTF-8", path.value);
-            return fault(what, "save it as UTF-8", path.place.clone());
+            return fail(what, "save it as UTF-8", path.location.clone());
         };
         let mut first = Settings::sample();
-        first.phonebook.take_if(|_| !self.read.site.provisioning.has_phonebook);
+        first.phonebook.take_if(|_| !self.parsed.site.provisioning.has_phonebook);
         let later = Settings { password: None, ..first.clone() };
         for (settings, next) in [
             (first, "see docs/operators/provisioning.md for the template variables"),
             (later, "wrap the password in {% if password %}: it is served only once"),
         ] {
-            let tried = template::render(text, model.maker.escaping(), &settings);
-            if let Err((line, why)) = tried {
-                let place = format!("{}:{line}", path.value);
-                return fault(format!("invalid template: {why}"), next, place);
+            let rendered = template::render(text, model.vendor.escaping(), &settings);
+            if let Err((line, reason)) = rendered {
+                let location = format!("{}:{line}", path.value);
+                return fail(format!("invalid template: {reason}"), next, location);
             }
         }
         let id = BlobId(*blake3::hash(bytes).as_bytes());
-        self.read.blobs.insert(id, bytes.to_vec());
+        self.parsed.blobs.insert(id, bytes.to_vec());
         Ok(id)
     }
 }
@@ -156,36 +156,36 @@ mod tests {
         [[queue]]\nname = \"main\"\n[[queue]]\nname = \"lost\"\n\
         [[number]]\nnumber = \"4008\"\ntarget = \"queue:main\"\n";
 
-    fn with(more: &str, template: &str) -> Result<Site, OperatorError> {
+    fn site_with(extra: &str, template: &str) -> Result<Site, OperatorError> {
         let files = BTreeMap::from([("own.cfg".to_owned(), template.as_bytes().to_vec())]);
-        read("site.toml", &format!("{SITE}{more}"), &files).map(|read| read.site)
+        read("site.toml", &format!("{SITE}{extra}"), &files).map(|parsed| parsed.site)
     }
 
-    const OWN: &str = "[[phone_model]]\nname = \"own\"\nlike = \"yealink-t4x\"\n\
+    const CUSTOM_MODEL: &str = "[[phone_model]]\nname = \"own\"\nlike = \"yealink-t4x\"\n\
         template = \"own.cfg\"\n";
 
     #[test]
-    fn networks_lamps_and_models_are_read() {
+    fn parses_networks_blf_keys_and_models() {
         let phones = "[provisioning]\nnetworks = [\"192.0.2.0/24\"]\n\
             lamps = [\"extension:1002\", \"queue:main\"]\n";
-        let site = with(&format!("{phones}{OWN}"), "a = {{ login }}\n").expect("valid");
+        let site = site_with(&format!("{phones}{CUSTOM_MODEL}"), "a = {{ login }}\n").expect("valid");
         let phones = &site.provisioning;
-        assert_eq!((phones.networks.len(), phones.lamps.len()), (1, 2));
-        let own = phones.models.get("own").expect("custom model");
-        assert!(site.blobs.contains_key(&own.template), "the template is replicated");
-        assert_eq!(with("", "").expect("valid").provisioning, Provisioning::default());
+        assert_eq!((phones.networks.len(), phones.blf_keys.len()), (1, 2));
+        let custom = phones.models.get("own").expect("custom model");
+        assert!(site.blobs.contains_key(&custom.template), "the template is replicated");
+        assert_eq!(site_with("", "").expect("valid").provisioning, Provisioning::default());
     }
 
     #[test]
-    fn phones_that_lose_extensions_are_named() {
-        let site = with("", "").expect("valid");
+    fn diff_lists_phones_that_lose_extensions() {
+        let site = site_with("", "").expect("valid");
         let phone = |last, extensions: &[&str]| PhoneSpec {
             mac: Mac([0, 0x15, 0x65, 0, 0, last]),
             tenant: site.tenant.clone(),
-            extensions: extensions.iter().map(|one| Extension::from(*one)).collect(),
+            extensions: extensions.iter().map(|number| Extension::from(*number)).collect(),
             model: "yealink-t4x".to_owned(),
             label: String::new(),
-            lamps: Vec::new(),
+            blf_keys: Vec::new(),
             auto_answer: false,
         };
         let phones = [phone(1, &["1001"]), phone(2, &["1001", "9"]), phone(3, &["9"])];
@@ -194,22 +194,22 @@ mod tests {
     }
 
     #[test]
-    fn mistakes_are_named_with_their_place() {
+    fn provisioning_errors_report_their_location() {
         let phones = |line: &str| format!("[provisioning]\n{line}\n");
-        for (more, template, place, why) in [
+        for (extra, template, location, reason) in [
             (phones("networks = [\"here\"]"), "", "site.toml:16", "CIDR network"),
             (phones("networks = [\"0.0.0.0/0\"]"), "", "site.toml:16", "every address"),
             (phones("lamps = [\"1002\"]"), "", "site.toml:16", "queue:NAME"),
             (phones("lamps = [\"queue:lost\"]"), "", "site.toml:16", "no number routes"),
-            (OWN.to_owned(), "\n{{ nonsense }}", "own.cfg:2", "nonsense"),
-            (OWN.to_owned(), "\n{{ password }}", "own.cfg:2", "{% if password %}"),
-            (OWN.replace("yealink-t4x", "acme"), "", "site.toml:17", "snom-d7xx"),
-            (OWN.replace("own.cfg", "no.cfg"), "", "site.toml:18", "not found"),
-            (format!("{OWN}{OWN}"), "", "site.toml:20", "already exists"),
+            (CUSTOM_MODEL.to_owned(), "\n{{ nonsense }}", "own.cfg:2", "nonsense"),
+            (CUSTOM_MODEL.to_owned(), "\n{{ password }}", "own.cfg:2", "{% if password %}"),
+            (CUSTOM_MODEL.replace("yealink-t4x", "acme"), "", "site.toml:17", "snom-d7xx"),
+            (CUSTOM_MODEL.replace("own.cfg", "no.cfg"), "", "site.toml:18", "not found"),
+            (format!("{CUSTOM_MODEL}{CUSTOM_MODEL}"), "", "site.toml:20", "already exists"),
         ] {
-            let fault = with(&more, template).expect_err(why);
-            assert_eq!(fault.place.as_deref(), Some(place), "{fault}");
-            assert!(fault.to_string().contains(why), "{fault}");
+            let error = site_with(&extra, template).expect_err(reason);
+            assert_eq!(error.location.as_deref(), Some(location), "{error}");
+            assert!(error.to_string().contains(reason), "{error}");
         }
     }
 }

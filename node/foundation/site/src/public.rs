@@ -7,7 +7,7 @@ use strowger_platform::toml_reader::Located;
 
 use super::keys::PublicKey;
 use super::read::{Part, SiteReader, invalid_value, parse_value, value_error};
-use super::sources::network;
+use super::sources::parse_network;
 use super::whole::unusable_reason;
 use super::{bind, words};
 
@@ -17,7 +17,7 @@ pub(super) const PUBLIC: &[PublicKey] = &[
         "\"203.0.113.5\"",
         "public IP address of the NAT router, as seen by carriers and remote phones",
         |public| {
-            bind::resolved(&mut public.address, |reading, text| address(&text, &reading.read.site.service_addresses))
+            bind::resolved(&mut public.address, |reader, text| parse_public_address(&text, &reader.parsed.site.service_addresses))
         },
     )
     .since(1)
@@ -27,50 +27,50 @@ pub(super) const PUBLIC: &[PublicKey] = &[
         "[\"10.0.0.0/8\", \"192.168.0.0/16\"]",
         "local networks, whose phones and trunks reach the service addresses without NAT",
         |_, public, texts| {
-            public.inside.clear();
+            public.local_networks.clear();
             for text in &texts {
-                let network = network(text)?;
+                let network = parse_network(text)?;
                 if network.prefix_len() == 0 {
                     let next = "list only the networks behind the NAT router";
                     return Err(invalid_value(text, "allowed: it matches every address", next));
                 }
-                public.inside.push(network);
+                public.local_networks.push(network);
             }
             Ok(())
         },
     )
     .since(1)
-    .display_with(|public| words::list(&public.inside).replace(',', ", ")),
+    .display_with(|public| words::list(&public.local_networks).replace(',', ", ")),
 ];
 
-fn address(text: &Located<String>, service_addresses: &[IpAddr]) -> Result<IpAddr, OperatorError> {
+fn parse_public_address(text: &Located<String>, service_addresses: &[IpAddr]) -> Result<IpAddr, OperatorError> {
     let address = parse_value(text, "an IP address")?;
-    let why = if service_addresses.contains(&address) {
+    let reason = if service_addresses.contains(&address) {
         Some("it is a service address")
     } else if address.is_ipv6() {
         Some("NAT does not apply to IPv6")
     } else {
         unusable_reason(address)
     };
-    why.map_or(Ok(address), |why| {
-        let what = format!("invalid public address {address}: {why}");
+    reason.map_or(Ok(address), |reason| {
+        let what = format!("invalid public address {address}: {reason}");
         let next = "use the address that carriers see, or remove [public] if there is no NAT";
-        Err(value_error(what, next, &text.place))
+        Err(value_error(what, next, &text.location))
     })
 }
 
 impl SiteReader<'_> {
     pub(super) fn public(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let public = self.read_keys(&[PUBLIC], &mut part)?;
-        let own = public.address;
-        if let Some(network) = public.inside.iter().find(|inside| inside.contains(&own)) {
-            let what = format!("public address {own} is in the local network {network}");
+        let address = public.address;
+        if let Some(network) = public.local_networks.iter().find(|local| local.contains(&address)) {
+            let what = format!("public address {address} is in the local network {network}");
             let next = "use the address that carriers see, or change `inside`";
-            let place = part.key_location("inside").or_else(|| part.key_location("address"));
-            let place = place.unwrap_or_else(|| part.location());
-            return Err(value_error(what, next, place));
+            let location = part.key_location("inside").or_else(|| part.key_location("address"));
+            let location = location.unwrap_or_else(|| part.location());
+            return Err(value_error(what, next, location));
         }
-        self.read.site.public = Some(public);
+        self.parsed.site.public = Some(public);
         Ok(())
     }
 }
@@ -95,25 +95,25 @@ mod tests {
     }
 
     #[test]
-    fn networks_inside_are_the_private_ones_unless_written() {
-        let usual = site("[public]\naddress = \"203.0.113.5\"\n").expect("valid");
-        let usual = usual.site.public.expect("[public] is set");
+    fn local_networks_default_to_private_ranges() {
+        let defaulted = site("[public]\naddress = \"203.0.113.5\"\n").expect("valid");
+        let defaulted = defaulted.site.public.expect("[public] is set");
         let address = IpAddr::from([203, 0, 113, 5]);
         let expected = NatSpec { address, ..NatSpec::default() };
-        assert_eq!((&usual, usual.inside.len()), (&expected, 8));
-        let own = site("[public]\naddress = \"203.0.113.5\"\ninside = [\"10.1.0.0/16\"]\n");
-        let own = own.expect("valid").site;
-        let inside = own.public.as_ref().map(|own| words::list(&own.inside));
-        assert_eq!(inside.as_deref(), Some("10.1.0.0/16"));
+        assert_eq!((&defaulted, defaulted.local_networks.len()), (&expected, 8));
+        let custom = site("[public]\naddress = \"203.0.113.5\"\ninside = [\"10.1.0.0/16\"]\n");
+        let custom = custom.expect("valid").site;
+        let networks = custom.public.as_ref().map(|custom| words::list(&custom.local_networks));
+        assert_eq!(networks.as_deref(), Some("10.1.0.0/16"));
         let none = site("").expect("valid").site;
         assert_eq!(none.public, None);
-        let lines = difference(Some(&none), &own).lines;
+        let lines = difference(Some(&none), &custom).lines;
         assert_eq!(lines, ["+ public address 203.0.113.5"]);
     }
 
     #[test]
-    fn address_that_carriers_cannot_see_is_refused() {
-        for (public, line, words) in [
+    fn invalid_public_address_is_rejected() {
+        for (public, line, expected) in [
             ("inside = [\"10.0.0.0/8\"]", 6, "is missing `address`"),
             ("address = \"router\"", 7, "not an IP address"),
             ("address = \"192.168.1.10\"", 7, "is a service address"),
@@ -121,10 +121,10 @@ mod tests {
             ("address = \"192.168.1.1\"", 7, "192.168.0.0/16"),
             ("address = \"203.0.113.5\"\ninside = [\"0.0.0.0/0\"]", 8, "every address"),
         ] {
-            let fault = site(&format!("[public]\n{public}\n")).map(drop);
-            let fault = fault.expect_err(public).to_string();
-            let place = format!("site.toml:{line}");
-            assert!(fault.contains(&place) && fault.contains(words), "{fault}");
+            let error = site(&format!("[public]\n{public}\n")).map(drop);
+            let error = error.expect_err(public).to_string();
+            let location = format!("site.toml:{line}");
+            assert!(error.contains(&location) && error.contains(expected), "{error}");
         }
     }
 }

@@ -16,40 +16,40 @@ use super::naming::{check_reference, duplicate, value_error};
 use super::read::{Part, SiteReader, check_limit, insert_unique, read_name};
 use super::{bind, words};
 
-type CardKey = SiteKey<Scorecard>;
+type ScorecardKey = SiteKey<Scorecard>;
 type CriterionKey = SiteKey<Criterion>;
 type RuleKey = SiteKey<SamplingRule>;
 
 /// Maximum length of a title or help text. Each review stores a copy.
 const TEXT_CHARS_MAX: usize = 300;
 
-pub(super) const SCORECARD: &[CardKey] = &[
-    CardKey::manual("name", "\"service\"", "name of the scorecard").since(2).required(),
-    CardKey::bound("title", "\"Customer service\"", "display name", |card| bind::parsed(&mut card.title, short))
+pub(super) const SCORECARD: &[ScorecardKey] = &[
+    ScorecardKey::manual("name", "\"service\"", "name of the scorecard").since(2).required(),
+    ScorecardKey::bound("title", "\"Customer service\"", "display name", |scorecard| bind::parsed(&mut scorecard.title, short_text))
         .since(2),
-    CardKey::bound("client", "\"acme\"", "restricts the scorecard to this client's contacts; shared by default", |card| {
-        bind::client(&mut card.client)
+    ScorecardKey::bound("client", "\"acme\"", "restricts the scorecard to this client's contacts; shared by default", |scorecard| {
+        bind::client(&mut scorecard.client)
     })
     .since(2),
-    CardKey::number("pass_percent", "85", 0..=100, "minimum passing score", |card| &mut card.pass_percent).since(2),
-    CardKey::flag("agent_playback", "false", "whether agents may play their reviewed calls", |card| {
-        &mut card.agent_playback
+    ScorecardKey::number("pass_percent", "85", 0..=100, "minimum passing score", |scorecard| &mut scorecard.pass_percent).since(2),
+    ScorecardKey::flag("agent_playback", "false", "whether agents may play their reviewed calls", |scorecard| {
+        &mut scorecard.agent_playback
     })
     .since(2),
-    CardKey::custom(
+    ScorecardKey::custom(
         "criteria",
         "[{name = \"solution\", weight = 3, scale = 5}, {name = \"identity\", critical = true}]",
         "1 to 50 questions; see below",
-        |reading, card, part| {
-            card.criteria = reading.criteria(part)?;
+        |reader, scorecard, part| {
+            scorecard.criteria = reader.criteria(part)?;
             Ok(())
         },
     )
     .since(2)
     .required()
-    .display_with(|card| {
+    .display_with(|scorecard| {
         words::list(
-            card.criteria.iter().map(|one| format!("{} ({})", one.name, non_default_values(CRITERION, one).join(", "))),
+            scorecard.criteria.iter().map(|criterion| format!("{} ({})", criterion.name, non_default_values(CRITERION, criterion).join(", "))),
         )
     }),
 ];
@@ -57,11 +57,11 @@ pub(super) const SCORECARD: &[CardKey] = &[
 pub(super) const CRITERION: &[CriterionKey] = &[
     CriterionKey::manual("name", "\"solution\"", "unique within the scorecard").since(2).required(),
     CriterionKey::bound("title", "\"Solves the problem\"", "the question; defaults to the name", |criterion| {
-        bind::parsed(&mut criterion.title, short)
+        bind::parsed(&mut criterion.title, short_text)
     })
     .since(2),
     CriterionKey::bound("help", "\"5 = solved and confirmed\"", "guidance for reviewers", |criterion| {
-        bind::parsed(&mut criterion.help, short)
+        bind::parsed(&mut criterion.help, short_text)
     })
     .since(2),
     CriterionKey::number("weight", "3", 0..=1_000, "relative weight", |criterion| &mut criterion.weight).since(2),
@@ -95,15 +95,15 @@ pub(super) const SAMPLING: &[RuleKey] = &[
         .since(2)
         .requires("max_per_agent"),
     RuleKey::bound("queues", "[\"main\"]", "only these queues", |rule| bind::queues(&mut rule.queues)).since(2),
-    RuleKey::texts("agents", "[\"a1\"]", "only these agents", |reading, rule, texts| {
-        rule.agents = known("agent", texts, reading.read.site.agents.keys().map(AgentId::as_str))?;
+    RuleKey::texts("agents", "[\"a1\"]", "only these agents", |reader, rule, texts| {
+        rule.agents = resolve_names("agent", texts, reader.parsed.site.agents.keys().map(AgentId::as_str))?;
         Ok(())
     })
     .since(2)
     .display_with(|rule| words::list(&rule.agents)),
-    RuleKey::texts("teams", "[\"night\"]", "only these teams", |reading, rule, texts| {
-        let used = reading.read.site.agents.values().filter_map(|agent| agent.team.as_ref());
-        rule.teams = known("team", texts, used.chain(&reading.named.teams).map(TeamName::as_str))?;
+    RuleKey::texts("teams", "[\"night\"]", "only these teams", |reader, rule, texts| {
+        let used = reader.parsed.site.agents.values().filter_map(|agent| agent.team.as_ref());
+        rule.teams = resolve_names("team", texts, used.chain(&reader.refs.teams).map(TeamName::as_str))?;
         Ok(())
     })
     .since(2)
@@ -128,10 +128,10 @@ pub(super) const SAMPLING: &[RuleKey] = &[
     })
     .since(2)
     .display_with(|rule| words::optional(rule.direction.map(Direction::as_str))),
-    RuleKey::texts("outcomes", "[\"complaint\"]", "only these outcomes or outcome groups", |reading, rule, texts| {
-        let names = reading.read.site.all_outcomes().map(String::as_str);
+    RuleKey::texts("outcomes", "[\"complaint\"]", "only these outcomes or outcome groups", |reader, rule, texts| {
+        let names = reader.parsed.site.all_outcomes().map(String::as_str);
         let groups = names.clone().filter_map(|name| name.split_once('/').map(|(group, _)| group));
-        rule.outcomes = known("outcome", texts, names.chain(groups))?;
+        rule.outcomes = resolve_names("outcome", texts, names.chain(groups))?;
         Ok(())
     })
     .since(2)
@@ -147,37 +147,37 @@ pub(super) const SAMPLING: &[RuleKey] = &[
     RuleKey::flag("unrecorded", "true", "also samples calls without a recording", |rule| &mut rule.unrecorded).since(2),
 ];
 
-fn short(text: Located<String>) -> Result<String, OperatorError> {
+fn short_text(text: Located<String>) -> Result<String, OperatorError> {
     let length = text.value.chars().count();
     if length > TEXT_CHARS_MAX {
         let what = format!("the text has {length} characters");
-        return Err(value_error(what, format!("use at most {TEXT_CHARS_MAX}"), text.place));
+        return Err(value_error(what, format!("use at most {TEXT_CHARS_MAX}"), text.location));
     }
     Ok(text.value)
 }
 
 /// Checks that each name references an object of `section`.
-fn known<'k, T: Ord + From<String>>(
+fn resolve_names<'k, T: Ord + From<String>>(
     section: &str,
     texts: Vec<Located<String>>,
     names: impl Iterator<Item = &'k str> + Clone,
 ) -> Result<BTreeSet<T>, OperatorError> {
     for text in &texts {
-        check_reference(section, &text.value, &text.place, names.clone())?;
+        check_reference(section, &text.value, &text.location, names.clone())?;
     }
     Ok(texts.into_iter().map(|text| T::from(text.value)).collect())
 }
 
 impl SiteReader<'_> {
     pub(super) fn scorecard(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        let card = self.read_keys(&[SCORECARD], &mut part)?;
+        let scorecard = self.read_keys(&[SCORECARD], &mut part)?;
         let name = read_name(&mut part, "name")?;
-        insert_unique(&mut self.read.site.quality.scorecards, "scorecard", &name, card)
+        insert_unique(&mut self.parsed.site.quality.scorecards, "scorecard", &name, scorecard)
     }
 
-    fn criteria(&mut self, card: &mut Part<'_, '_>) -> Result<Vec<Criterion>, OperatorError> {
+    fn criteria(&mut self, scorecard: &mut Part<'_, '_>) -> Result<Vec<Criterion>, OperatorError> {
         let mut criteria: Vec<Criterion> = Vec::new();
-        for mut part in card.sections("criteria")? {
+        for mut part in scorecard.sections("criteria")? {
             check_limit(criteria.len(), SCORECARD_CRITERIA, "criteria", &part.location())?;
             let mut criterion = self.read_keys(&[CRITERION], &mut part)?;
             let name = read_name(&mut part, "name")?;
@@ -187,26 +187,26 @@ impl SiteReader<'_> {
             criterion.name = name.value;
             criteria.push(criterion);
         }
-        if criteria.iter().all(|one| one.weight == 0) {
+        if criteria.iter().all(|criterion| criterion.weight == 0) {
             let next = "add a criterion with a `weight` above 0";
-            return Err(value_error("the scorecard has no weighted criteria", next, card.location()));
+            return Err(value_error("the scorecard has no weighted criteria", next, scorecard.location()));
         }
         Ok(criteria)
     }
 
     /// The name of an existing scorecard.
     pub(super) fn scorecard_named(&self, text: &Located<String>) -> Result<String, OperatorError> {
-        let names = self.read.site.quality.scorecards.keys().map(String::as_str);
-        check_reference("scorecard", &text.value, &text.place, names)?;
+        let names = self.parsed.site.quality.scorecards.keys().map(String::as_str);
+        check_reference("scorecard", &text.value, &text.location, names)?;
         Ok(text.value.clone())
     }
 
     pub(super) fn sampling(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let rule = self.read_keys(&[SAMPLING], &mut part)?;
         let name = read_name(&mut part, "name")?;
-        let site = &mut self.read.site;
-        if let Some(card) = site.quality.scorecards.get(&rule.scorecard)
-            && let Some(queue) = rule.queues.iter().find(|queue| !card.applies_to(site.client_of_queue(queue)))
+        let site = &mut self.parsed.site;
+        if let Some(scorecard) = site.quality.scorecards.get(&rule.scorecard)
+            && let Some(queue) = rule.queues.iter().find(|queue| !scorecard.applies_to(site.client_of_queue(queue)))
         {
             let what = format!("queue {queue} does not belong to the client of scorecard {}", rule.scorecard);
             return Err(value_error(what, "remove the queue, or use a shared scorecard", part.location()));

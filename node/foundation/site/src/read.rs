@@ -14,13 +14,13 @@ use strowger_platform::toml_reader::{Located, Section};
 
 use super::centre::NameRefs;
 use super::device::expand_contact;
-use super::keys::{ExtensionKey, GlobalKey, NumberKey, check, fill};
+use super::keys::{ExtensionKey, GlobalKey, NumberKey, check, read_into};
 use super::mistakes::{ErrorCollector, SiteErrors};
 pub(super) use super::naming::{
-    bounded_line, check_limit, check_name, check_reference, duplicate, email_address, expand_names, insert_unique,
+    bounded_line, check_limit, check_name, check_reference, duplicate, parse_email_address, expand_names, insert_unique,
     invalid_value, normalize_number, parse_value, read_label, read_name, too_many, validate_name, value_error,
 };
-use super::whole::{LISTENING, digest_algorithms, domain, service_addresses};
+use super::whole::{MONITORING, parse_digest_algorithms, parse_domain, parse_service_addresses};
 use super::{
     ParsedSite, bind, client, crm, emergency, hours, import, language, limit, mailbox, recording, say, script, secure,
     slips, tables, users, words, workplace,
@@ -36,7 +36,7 @@ pub(super) const CLUSTER: &[GlobalKey] = &[
         "floating IPs that phones and trunks connect to: unused addresses in your network, which \
          move between nodes",
         |_, site, texts| {
-            site.service_addresses = service_addresses(&texts)?;
+            site.service_addresses = parse_service_addresses(&texts)?;
             Ok(())
         },
     )
@@ -78,7 +78,7 @@ pub(super) const TENANT: &[GlobalKey] = &[
         "domain",
         "\"example.invalid\"",
         "SIP domain, which phones can use as their server",
-        |site| bind::parsed(&mut site.domain, |text| domain(&text)),
+        |site| bind::parsed(&mut site.domain, |text| parse_domain(&text)),
     ).since(1)
     .required(),
     GlobalKey::texts(
@@ -87,16 +87,16 @@ pub(super) const TENANT: &[GlobalKey] = &[
         "digest authentication algorithms, in the order offered; many phones support only MD5 and \
          reject multiple challenges",
         |_, site, texts| {
-            site.digest = digest_algorithms(&texts)?;
+            site.digest = parse_digest_algorithms(&texts)?;
             Ok(())
         },
     ).since(1)
-    .display_with(|site| words::list(site.digest.iter().map(|one| one.as_str()))),
+    .display_with(|site| words::list(site.digest.iter().map(|algorithm| algorithm.as_str()))),
     GlobalKey::bound(
         "timezone",
         "\"Asia/Shanghai\"",
         "IANA time zone for business hours and reports",
-        |site| bind::parsed(&mut site.timezone, hours::zone_named),
+        |site| bind::parsed(&mut site.timezone, hours::parse_time_zone),
     ).since(1),
     GlobalKey::number(
         "records_days",
@@ -117,7 +117,7 @@ pub(super) const TENANT: &[GlobalKey] = &[
     crm::TRUNK_PREFIX,
     crm::INTERNATIONAL_PREFIX,
     emergency::EMERGENCY,
-    emergency::HERE,
+    emergency::LOCAL_EMERGENCY,
     GlobalKey::seconds(
         "max_call_s",
         "14400",
@@ -138,7 +138,7 @@ pub(super) const TENANT: &[GlobalKey] = &[
         "music on hold for non-queue calls; defaults to that of the first queue, by name, that has music",
         |site| &mut site.music,
     ).since(1),
-    LISTENING,
+    MONITORING,
     recording::DAYS,
     recording::NOTICE,
     recording::REFUSE_KEY,
@@ -175,7 +175,7 @@ super::paging::INTERCOM,
         |_, extension, text| {
             extension.contact = Some(text.value);
             extension.calls_out = None;
-            extension.limits.is_free = true;
+            extension.limits.is_exempt = true;
             Ok(())
         },
     ).since(1)
@@ -207,8 +207,8 @@ super::paging::INTERCOM,
         "true",
         "call waiting. When off, a second call gets busy or follows call forwarding on busy",
         |_, extension, part| {
-            if let Some(rings) = part.flag("call_waiting")? {
-                extension.one_call = !rings;
+            if let Some(is_enabled) = part.flag("call_waiting")? {
+                extension.one_call = !is_enabled;
             }
             Ok(())
         },
@@ -255,12 +255,12 @@ pub(super) const NUMBER: &[NumberKey] = &[
         "greeting",
         "\"hello.wav\"",
         "greeting played on entering the queue; stops when an agent answers",
-        |reading, number, text| {
+        |reader, number, text| {
             if !matches!(number.target, Target::Queue(_)) {
                 let next = "remove it, or route the number to a queue";
                 return Err(invalid_value(&text, "allowed: a greeting requires a queue target", next));
             }
-            number.greeting = Some(reading.audio(&text)?);
+            number.greeting = Some(reader.audio(&text)?);
             Ok(())
         },
     )
@@ -270,9 +270,9 @@ pub(super) const NUMBER: &[NumberKey] = &[
         "hours",
         "\"office\"",
         "business hours (`[[hours]]`); `closed` applies outside them",
-        |reading, number, text| {
-            let told = AfterHoursAction::Told(Default::default());
-            number.hours = Some((reading.hours_named(&text)?, told));
+        |reader, number, text| {
+            let announce = AfterHoursAction::Announce(Default::default());
+            number.hours = Some((reader.hours_named(&text)?, announce));
             Ok(())
         },
     )
@@ -292,19 +292,19 @@ pub(super) struct SiteReader<'a> {
     /// Prompt set sources, by language.
     pub(super) languages: BTreeMap<String, Rc<language::PromptSetSource>>,
     /// The languages and value kinds whose prompts are already prepared.
-    pub(super) worded: Vec<(String, ValueKind)>,
-    pub(super) speaks: &'a dyn Synthesizer,
+    pub(super) prepared_prompts: Vec<(String, ValueKind)>,
+    pub(super) synthesizer: &'a dyn Synthesizer,
     pub(super) voice: Option<String>,
     /// The audio of the texts synthesised so far.
-    pub(super) spoken: BTreeMap<SpeechId, BlobId>,
+    pub(super) tts_cache: BTreeMap<SpeechId, BlobId>,
     /// Audio already loaded, with its duration in ms, by path.
-    pub(super) sounds: BTreeMap<String, (BlobId, u64)>,
-    pub(super) read: ParsedSite,
-    pub(super) noted: ErrorCollector,
+    pub(super) audio_cache: BTreeMap<String, (BlobId, u64)>,
+    pub(super) parsed: ParsedSite,
+    pub(super) errors: ErrorCollector,
     /// References that can be checked only once the whole site is read.
-    pub(super) named: NameRefs,
+    pub(super) refs: NameRefs,
     /// Queues referenced by other queues' exit targets.
-    pub(super) ways: Vec<Located<String>>,
+    pub(super) exit_queues: Vec<Located<String>>,
     /// Forward declarations of ring groups, which other sections may reference before they are read.
     pub(super) groups: Vec<Located<String>>,
     /// Forward declarations of menus and flows.
@@ -316,11 +316,11 @@ pub(super) struct SiteReader<'a> {
     /// Forward declarations of fax lines.
     pub(super) faxes: Vec<Located<String>>,
     /// The extensions' outbound caller IDs.
-    pub(super) shown: Vec<Located<String>>,
+    pub(super) caller_ids: Vec<Located<String>>,
     /// Screen pop URLs, whose placeholders may name variables of flows.
     pub(super) pop_urls: Vec<Located<String>>,
     /// Outcomes referenced by client prices.
-    pub(super) priced: Vec<Located<String>>,
+    pub(super) priced_outcomes: Vec<Located<String>>,
     /// Agent scripts with their owning clients.
     pub(super) script_owners: Vec<(String, Located<String>)>,
 }
@@ -331,12 +331,12 @@ pub(super) fn read_site(
     mut root: Part<'_, '_>,
     attachments: &BTreeMap<String, Vec<u8>>,
     imported: &import::ImportedExtensions,
-    speaks: &dyn Synthesizer,
+    synthesizer: &dyn Synthesizer,
 ) -> Result<ParsedSite, SiteErrors> {
-    let place = root.location();
+    let location = root.location();
     let cluster = root.section("cluster")?;
     let tenant = root.section("tenant")?;
-    let mut parts = |key| several(&mut root, key);
+    let mut parts = |key| section_list(&mut root, key);
     let (extensions, numbers) = (parts("extension")?, parts("number")?);
     let (queues, agents) = (parts("queue")?, parts("agent")?);
     let (skills, teams, pauses) = (parts("skill")?, parts("team")?, parts("pause")?);
@@ -344,7 +344,7 @@ pub(super) fn read_site(
     let (hours, holidays) = (parts("hours")?, parts("holiday")?);
     let (phone_models, ring_groups) = (parts("phone_model")?, parts("ring_group")?);
     let (parks, rooms, pages) = (parts("park")?, parts("room")?, parts("page")?);
-    let (menus, flows, look_ups) = (parts("menu")?, parts("flow")?, parts("look_up")?);
+    let (menus, flows, lookups) = (parts("menu")?, parts("flow")?, parts("look_up")?);
     let (mailboxes, flow_tests) = (parts("mailbox")?, parts("flow_test")?);
     let (targets, canaries) = (parts("target")?, parts("canary")?);
     let languages = parts("language")?;
@@ -352,9 +352,9 @@ pub(super) fn read_site(
     let (chats, networks) = (parts("chat")?, parts("network")?);
     let faxes = parts("fax")?;
     let (bots, streams) = (parts("bot")?, parts("stream")?);
-    let (outcomes, guides) = (parts("outcome")?, parts("script")?);
+    let (outcomes, agent_scripts) = (parts("outcome")?, parts("script")?);
     let (faq, cities, secrets) = (parts("faq")?, parts("city")?, parts("secret")?);
-    let (copies, rates, crms) = (parts("copy")?, parts("rate")?, parts("crm")?);
+    let (crm_syncs, rates, crms) = (parts("copy")?, parts("rate")?, parts("crm")?);
     let sms = parts("sms")?;
     let (transcription, keywords) = (parts("transcription")?, parts("keyword")?);
     let (training, stations) = (parts("training")?, parts("station")?);
@@ -370,136 +370,136 @@ pub(super) fn read_site(
     let (public, web) = (root.section("public")?, root.section("web")?);
     root.finish()?;
 
-    let mut reading = SiteReader {
+    let mut reader = SiteReader {
         attachments,
         languages: language::built_in_prompt_sets(),
-        worded: Vec::new(),
-        speaks,
+        prepared_prompts: Vec::new(),
+        synthesizer,
         voice: None,
-        spoken: BTreeMap::new(),
-        sounds: BTreeMap::new(),
-        read: ParsedSite::default(),
-        noted: ErrorCollector::default(),
-        named: NameRefs::default(),
-        ways: Vec::new(),
+        tts_cache: BTreeMap::new(),
+        audio_cache: BTreeMap::new(),
+        parsed: ParsedSite::default(),
+        errors: ErrorCollector::default(),
+        refs: NameRefs::default(),
+        exit_queues: Vec::new(),
         groups: ring_groups.iter().filter_map(name_of).collect(),
         scripts: script::declared_scripts(&menus, &flows),
         mailboxes: mailboxes.iter().flat_map(mailbox::names_of).collect(),
         voicemail_operator: None,
         faxes: faxes.iter().filter_map(name_of).collect(),
-        shown: Vec::new(),
+        caller_ids: Vec::new(),
         pop_urls: Vec::new(),
-        priced: Vec::new(),
+        priced_outcomes: Vec::new(),
         script_owners: Vec::new(),
     };
-    let read = reading.whole(cluster, tenant, &place);
-    reading.noted.add_section_result("tenant", None, read);
-    reading.read_sections("public", public, SiteReader::public);
-    reading.read_sections("network", networks, SiteReader::network);
-    reading.read_sections("language", languages, SiteReader::language);
-    reading.read_sections("web", web, SiteReader::web);
-    reading.read_sections("turn", turn, SiteReader::turn);
-    reading.read_sections("tier", tiers, SiteReader::tier);
-    let night_modes = reading.hours(hours, holidays);
-    reading.fields_and_kinds(fields, kinds, cases);
-    reading.read_sections("script", guides, SiteReader::agent_script);
-    reading.read_sections("client", clients, SiteReader::client);
-    reading.read_sections("station", stations, SiteReader::service_station);
-    reading.read_sections("rate", rates, SiteReader::rate);
-    reading.read_sections("extension", extensions, SiteReader::extension);
-    let carried = reading.carry_over(imported);
-    reading.noted.add_section_result("extension", None, carried);
-    reading.read_sections("skill", skills, SiteReader::skill);
-    reading.read_sections("team", teams, SiteReader::team);
-    reading.read_sections("pause", pauses, SiteReader::pause);
-    reading.read_sections("trunk", trunks, SiteReader::trunk);
-    reading.read_sections("route", routes, SiteReader::route);
-    super::route::sort(&mut reading.read.site.routes);
+    let result = reader.read_global_sections(cluster, tenant, &location);
+    reader.errors.add_section_result("tenant", None, result);
+    reader.read_sections("public", public, SiteReader::public);
+    reader.read_sections("network", networks, SiteReader::network);
+    reader.read_sections("language", languages, SiteReader::language);
+    reader.read_sections("web", web, SiteReader::web);
+    reader.read_sections("turn", turn, SiteReader::turn);
+    reader.read_sections("tier", tiers, SiteReader::tier);
+    let night_modes = reader.hours(hours, holidays);
+    reader.fields_and_kinds(fields, kinds, cases);
+    reader.read_sections("script", agent_scripts, SiteReader::agent_script);
+    reader.read_sections("client", clients, SiteReader::client);
+    reader.read_sections("station", stations, SiteReader::service_station);
+    reader.read_sections("rate", rates, SiteReader::rate);
+    reader.read_sections("extension", extensions, SiteReader::extension);
+    let result = reader.carry_over(imported);
+    reader.errors.add_section_result("extension", None, result);
+    reader.read_sections("skill", skills, SiteReader::skill);
+    reader.read_sections("team", teams, SiteReader::team);
+    reader.read_sections("pause", pauses, SiteReader::pause);
+    reader.read_sections("trunk", trunks, SiteReader::trunk);
+    reader.read_sections("route", routes, SiteReader::route);
+    super::route::sort(&mut reader.parsed.site.routes);
     // After the routes, since an emergency number can be dialled with a route prefix and no parking slot may shadow it.
-    reading.read_sections("park", parks, SiteReader::park);
-    reading.read_sections("room", rooms, SiteReader::room);
-    reading.read_sections("outcome", outcomes, SiteReader::outcome);
-    reading.read_sections("faq", faq, SiteReader::faq);
-    reading.read_sections("city", cities, SiteReader::city);
-    reading.read_sections("queue", queues, SiteReader::queue);
-    reading.read_sections("mailbox", mailboxes, SiteReader::mailbox);
-    reading.read_sections("ring_group", ring_groups, SiteReader::ring_group);
-    reading.read_sections("fax", faxes, SiteReader::fax);
-    reading.read_sections("look_up", look_ups, SiteReader::lookup);
-    reading.read_sections("bot", bots, SiteReader::bot);
-    reading.read_sections("stream", streams, SiteReader::stream);
-    reading.read_sections("copy", copies, SiteReader::crm_sync);
-    reading.read_sections("crm", crms, SiteReader::crm);
-    reading.read_sections("sms", sms, SiteReader::sms);
-    reading.read_sections("menu", menus, SiteReader::menu);
-    reading.read_sections("flow", flows, SiteReader::flow);
-    reading.read_sections("target", targets, SiteReader::kpi_target);
-    reading.read_sections("canary", canaries, SiteReader::canary);
+    reader.read_sections("park", parks, SiteReader::park);
+    reader.read_sections("room", rooms, SiteReader::room);
+    reader.read_sections("outcome", outcomes, SiteReader::outcome);
+    reader.read_sections("faq", faq, SiteReader::faq);
+    reader.read_sections("city", cities, SiteReader::city);
+    reader.read_sections("queue", queues, SiteReader::queue);
+    reader.read_sections("mailbox", mailboxes, SiteReader::mailbox);
+    reader.read_sections("ring_group", ring_groups, SiteReader::ring_group);
+    reader.read_sections("fax", faxes, SiteReader::fax);
+    reader.read_sections("look_up", lookups, SiteReader::lookup);
+    reader.read_sections("bot", bots, SiteReader::bot);
+    reader.read_sections("stream", streams, SiteReader::stream);
+    reader.read_sections("copy", crm_syncs, SiteReader::crm_sync);
+    reader.read_sections("crm", crms, SiteReader::crm);
+    reader.read_sections("sms", sms, SiteReader::sms);
+    reader.read_sections("menu", menus, SiteReader::menu);
+    reader.read_sections("flow", flows, SiteReader::flow);
+    reader.read_sections("target", targets, SiteReader::kpi_target);
+    reader.read_sections("canary", canaries, SiteReader::canary);
     // Ranges come last, since they skip numbers that other sections define.
     let (ranges, numbers): (Vec<_>, Vec<_>) =
         numbers.into_iter().partition(|part| part.key_location("range").is_some());
-    reading.read_sections("number", numbers, SiteReader::number);
-    reading.read_sections("number", ranges, SiteReader::number);
-    reading.read_sections("agent", agents, SiteReader::agent);
-    reading.read_sections("scorecard", scorecards, SiteReader::scorecard);
-    reading.read_sections("sampling", sampling, SiteReader::sampling);
-    reading.read_sections("email", emails, SiteReader::email_account);
-    reading.read_sections("connector", connectors, SiteReader::connector_account);
-    reading.read_sections("saved report", saved_reports, SiteReader::saved_report);
-    reading.read_sections("report", reports, SiteReader::report);
-    reading.read_sections("webhook", webhooks, SiteReader::webhook);
-    reading.read_sections("transcription", transcription, SiteReader::transcription);
-    reading.read_sections("keyword", keywords, SiteReader::keyword_rule);
-    reading.read_sections("training", training, SiteReader::training_scenario);
-    reading.read_sections("credential", credentials, SiteReader::credential);
+    reader.read_sections("number", numbers, SiteReader::number);
+    reader.read_sections("number", ranges, SiteReader::number);
+    reader.read_sections("agent", agents, SiteReader::agent);
+    reader.read_sections("scorecard", scorecards, SiteReader::scorecard);
+    reader.read_sections("sampling", sampling, SiteReader::sampling);
+    reader.read_sections("email", emails, SiteReader::email_account);
+    reader.read_sections("connector", connectors, SiteReader::connector_account);
+    reader.read_sections("saved report", saved_reports, SiteReader::saved_report);
+    reader.read_sections("report", reports, SiteReader::report);
+    reader.read_sections("webhook", webhooks, SiteReader::webhook);
+    reader.read_sections("transcription", transcription, SiteReader::transcription);
+    reader.read_sections("keyword", keywords, SiteReader::keyword_rule);
+    reader.read_sections("training", training, SiteReader::training_scenario);
+    reader.read_sections("credential", credentials, SiteReader::credential);
     // Their formulas may reference anything defined by the preceding sections.
-    reading.read_sections("value", values, SiteReader::customer_value);
-    reading.read_sections("segment", segments, SiteReader::customer_segment);
-    reading.read_sections("campaign", campaigns, SiteReader::campaign);
-    super::script::accept::apply_survey_defaults(&mut reading.read.site);
-    let names = [reading.resolve_voicemail_operator(), reading.check_queue_references(), reading.check_exit_targets()];
-    let more = [
-        reading.check_group_cycles(),
-        reading.check_caller_ids(),
-        reading.check_email_logins(),
-        reading.check_email_rules(),
-        reading.check_case_owners(),
-        reading.check_case_campaigns(),
-        reading.check_case_actions(),
+    reader.read_sections("value", values, SiteReader::customer_value);
+    reader.read_sections("segment", segments, SiteReader::customer_segment);
+    reader.read_sections("campaign", campaigns, SiteReader::campaign);
+    super::script::accept::apply_survey_defaults(&mut reader.parsed.site);
+    let target_checks = [reader.resolve_voicemail_operator(), reader.check_queue_references(), reader.check_exit_targets()];
+    let cross_checks = [
+        reader.check_group_cycles(),
+        reader.check_caller_ids(),
+        reader.check_email_logins(),
+        reader.check_email_rules(),
+        reader.check_case_owners(),
+        reader.check_case_campaigns(),
+        reader.check_case_actions(),
     ];
-    let names = names.into_iter().chain(more).chain([
-        reading.check_scripts(),
-        reading.check_priced_outcomes().and_then(|()| reading.resolve_client_content()),
+    let checks = target_checks.into_iter().chain(cross_checks).chain([
+        reader.check_scripts(),
+        reader.check_priced_outcomes().and_then(|()| reader.resolve_client_content()),
     ]);
-    let unknown = names.filter_map(Result::err);
-    unknown.for_each(|fault| reading.noted.add(fault));
-    reading.read_sections("codes", codes, SiteReader::codes);
-    reading.read_sections("page", pages, SiteReader::paging_group);
-    reading.resolve_night_modes(&night_modes);
-    reading.read_sections("secret", secrets, SiteReader::secret);
-    reading.read_sections("chat", chats, SiteReader::chat);
-    reading.read_sections("privacy", privacy, SiteReader::privacy);
-    reading.read_sections("provisioning", provisioning, SiteReader::provisioning);
-    reading.read_sections("phone_model", phone_models, SiteReader::phone_model);
-    reading.read_sections("contact", contacts, SiteReader::shared_contact);
-    reading.flow_tests(flow_tests);
-    let (read, noted) = reading.finished();
-    noted.finish().map_or(Ok(read), Err)
+    let failures = checks.filter_map(Result::err);
+    failures.for_each(|error| reader.errors.add(error));
+    reader.read_sections("codes", codes, SiteReader::codes);
+    reader.read_sections("page", pages, SiteReader::paging_group);
+    reader.resolve_night_modes(&night_modes);
+    reader.read_sections("secret", secrets, SiteReader::secure_dtmf);
+    reader.read_sections("chat", chats, SiteReader::chat);
+    reader.read_sections("privacy", privacy, SiteReader::privacy);
+    reader.read_sections("provisioning", provisioning, SiteReader::provisioning);
+    reader.read_sections("phone_model", phone_models, SiteReader::phone_model);
+    reader.read_sections("contact", contacts, SiteReader::shared_contact);
+    reader.flow_tests(flow_tests);
+    let (parsed, errors) = reader.finish();
+    errors.finish().map_or(Ok(parsed), Err)
 }
 
 /// A section's `name`, with the location of the section.
 pub(super) fn name_of(part: &Part<'_, '_>) -> Option<Located<String>> {
-    Some(Located { value: part.peek("name")?.to_owned(), place: part.location() })
+    Some(Located { value: part.peek("name")?.to_owned(), location: part.location() })
 }
 
 /// The `[[key]]` sections, up to the entry limit.
-fn several<'d, 't>(root: &mut Part<'d, 't>, key: &'static str) -> Result<Vec<Part<'d, 't>>, OperatorError> {
-    let place = root.location();
+fn section_list<'d, 't>(root: &mut Part<'d, 't>, key: &'static str) -> Result<Vec<Part<'d, 't>>, OperatorError> {
+    let location = root.location();
     let parts = root.sections(key)?;
     if parts.len() > limits::ENTRIES_MAX {
         let what = format!("too many [[{key}]] sections ({})", parts.len());
         let next = format!("use at most {}", limits::ENTRIES_MAX);
-        return Err(value_error(what, next, place));
+        return Err(value_error(what, next, location));
     }
     Ok(parts)
 }
@@ -514,93 +514,93 @@ impl<'a> SiteReader<'a> {
     ) {
         for part in parts {
             let name = part.peek("name");
-            let read = read(self, part);
-            self.noted.add_section_result(kind, name, read);
+            let result = read(self, part);
+            self.errors.add_section_result(kind, name, result);
         }
     }
 
     /// Reads `[cluster]` and `[tenant]`.
-    fn whole(
+    fn read_global_sections(
         &mut self,
         cluster: Option<Part<'_, '_>>,
         tenant: Option<Part<'_, '_>>,
-        place: &str,
+        location: &str,
     ) -> Result<(), OperatorError> {
         let mut site = Site::default();
-        let missing = |place: String| {
+        let missing = |location: String| {
             let what = "`service_addresses` is missing";
             let next = "add [cluster] with service_addresses = [\"192.0.2.10\"]";
-            value_error(what, next, place)
+            value_error(what, next, location)
         };
         // The tenant is read regardless, so that the errors of both sections are reported.
-        let read = match cluster {
-            None => Err(missing(place.to_owned())),
+        let result = match cluster {
+            None => Err(missing(location.to_owned())),
             Some(mut cluster) => {
-                let read = fill(&[CLUSTER], self, &mut cluster, &mut site);
+                let result = read_into(&[CLUSTER], self, &mut cluster, &mut site);
                 let is_empty = site.service_addresses.is_empty();
-                read.and(if is_empty { Err(missing(cluster.location())) } else { Ok(()) })
+                result.and(if is_empty { Err(missing(cluster.location())) } else { Ok(()) })
             }
         };
-        self.noted.add_section_result("cluster", None, read);
+        self.errors.add_section_result("cluster", None, result);
         let mut tenant = tenant.ok_or_else(|| {
             let next = "add [tenant] with name and domain";
-            value_error("[tenant] is missing", next, place.to_owned())
+            value_error("[tenant] is missing", next, location.to_owned())
         })?;
-        let read = fill(tables::TENANT, self, &mut tenant, &mut site);
+        let result = read_into(tables::TENANT, self, &mut tenant, &mut site);
         // Trunks depend on the numbering plan, so set it even on error to avoid follow-on errors.
-        self.read.site.numbering = site.numbering.clone();
-        read?;
+        self.parsed.site.numbering = site.numbering.clone();
+        result?;
         site.tenant = TenantId::from(read_name(&mut tenant, "name")?.value);
-        self.read.site = site;
+        self.parsed.site = site;
         Ok(())
     }
 
     /// Adds the settings derived from the whole site.
-    fn finished(self) -> (ParsedSite, ErrorCollector) {
-        let mut read = self.read;
-        workplace::extract_faqs(&mut read);
+    fn finish(self) -> (ParsedSite, ErrorCollector) {
+        let mut parsed = self.parsed;
+        workplace::extract_faqs(&mut parsed);
         let size = |bytes: &Vec<u8>| u64::try_from(bytes.len()).unwrap_or(u64::MAX);
-        let site = &mut read.site;
-        site.blobs = read.blobs.iter().map(|(id, bytes)| (*id, size(bytes))).collect();
-        site.spoken = self.spoken;
+        let site = &mut parsed.site;
+        site.blobs = parsed.blobs.iter().map(|(id, bytes)| (*id, size(bytes))).collect();
+        site.tts_cache = self.tts_cache;
         // Keys that start with NUL are TTS audio, not files.
-        let files = self.sounds.into_iter();
+        let files = self.audio_cache.into_iter();
         let files = files.filter(|(path, _)| !path.starts_with('\0'));
         site.files = files.map(|(path, (id, _))| (path, id)).collect();
-        let of_a_queue = || site.queues.values().find_map(|queue| queue.music);
-        site.music = site.music.or_else(of_a_queue);
+        let queue_music = || site.queues.values().find_map(|queue| queue.music);
+        site.music = site.music.or_else(queue_music);
         limit::apply_defaults(site);
-        read.ineffective.extend(super::contact::warnings(site));
-        (read, self.noted)
+        parsed.ineffective.extend(super::contact::warnings(site));
+        (parsed, self.errors)
     }
 
     fn extension(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let spec = self.read_keys(tables::EXTENSION, &mut part)?;
-        let mut named: Vec<(Located<String>, Option<User>)> = Vec::new();
+        let mut entries: Vec<(Located<String>, Option<User>)> = Vec::new();
         if let Some(range) = part.text("range")? {
-            let place = || range.place.clone();
-            let name = |value| (Located { value, place: place() }, None);
-            named.extend(expand_names(&range)?.into_iter().map(name));
+            let location = || range.location.clone();
+            let name = |value| (Located { value, location: location() }, None);
+            entries.extend(expand_names(&range)?.into_iter().map(name));
         } else if let Some(file) = part.text("file")? {
-            let users = self.users(&file)?;
-            named.extend(users.into_iter().map(|user| {
-                let name = Located { value: user.extension.clone(), place: format!("{}:{}", file.value, user.line) };
+            let users = self.read_users(&file)?;
+            entries.extend(users.into_iter().map(|user| {
+                let name = Located { value: user.extension.clone(), location: format!("{}:{}", file.value, user.line) };
                 (name, Some(user))
             }));
         }
-        let place = part.key_location("contact");
-        for (name, user) in named {
+        let location = part.key_location("contact");
+        for (name, user) in entries {
             let contact = spec.contact.as_ref();
-            let contact = contact.map(|contact| expand_contact(contact, &name.value, place.as_ref()));
-            let mut own = ExtensionSpec { contact: contact.transpose()?, ..spec.clone() };
+            let contact = contact.map(|contact| expand_contact(contact, &name.value, location.as_ref()));
+            let mut extension_spec = ExtensionSpec { contact: contact.transpose()?, ..spec.clone() };
             if let Some(user) = &user {
-                self.apply_user_row(user, &name.place, &mut own)?;
+                self.apply_user_row(user, &name.location, &mut extension_spec)?;
             }
-            let extension = self.add_extension(&name, own)?;
+            let extension = self.add_extension(&name, extension_spec)?;
             if let Some(password) = user.and_then(|user| user.password) {
-                self.read.passwords.insert(extension, password);
+                self.parsed.passwords.insert(extension, password);
             } else if spec.contact.is_none() {
-                self.read.generated.insert(extension);
+                self.parsed.generated.insert(extension);
             }
         }
         Ok(())
@@ -608,16 +608,16 @@ impl<'a> SiteReader<'a> {
 
     fn add_extension(&mut self, name: &Located<String>, spec: ExtensionSpec) -> Result<Extension, OperatorError> {
         slips::check_typo(name)?;
-        if let Err(why) = check_name(&name.value) {
+        if let Err(reason) = check_name(&name.value) {
             // An invalid name in a CSV row is reported as a CSV error.
-            let in_table = !name.place.is_empty() && name.place.contains(".csv:");
+            let in_table = !name.location.is_empty() && name.location.contains(".csv:");
             let code = if in_table { code::SITE_CSV } else { code::SITE_VALUE };
             let next = "use letters, digits and . - _ + * #";
-            return Err(OperatorError::new(code, why, next).at(name.place.clone()));
+            return Err(OperatorError::new(code, reason, next).at(name.location.clone()));
         }
         let extension = Extension::from(name.value.as_str());
-        let extensions = &mut self.read.site.extensions;
-        check_limit(extensions.len(), limits::EXTENSIONS_MAX, "extensions", &name.place)?;
+        let extensions = &mut self.parsed.site.extensions;
+        check_limit(extensions.len(), limits::EXTENSIONS_MAX, "extensions", &name.location)?;
         if extensions.insert(extension.clone(), spec).is_some() {
             return Err(duplicate("extension", name));
         }
@@ -632,13 +632,13 @@ impl<'a> SiteReader<'a> {
             Some(range) => expand_names(range)?,
             None => vec![normalize_number(part.required("number")?)?.value],
         };
-        let site = &self.read.site;
+        let site = &self.parsed.site;
         let is_extension = |number: &str| site.extensions.contains_key(&Extension::from(number));
         if range.is_some() {
             numbers.retain(|number| {
-                let is_written = is_extension(number) || site.numbers.contains_key(number);
-                let is_other = emergency_service(site, number).is_some() || site.is_parking(number);
-                !is_written && !is_other && site.room_at(number).is_none()
+                let is_defined = is_extension(number) || site.numbers.contains_key(number);
+                let is_reserved = emergency_service(site, number).is_some() || site.is_parking(number);
+                !is_defined && !is_reserved && site.room_at(number).is_none()
             });
         }
         let targets =
@@ -646,19 +646,19 @@ impl<'a> SiteReader<'a> {
         let targets = targets.collect::<Result<Vec<_>, _>>()?;
         let first = targets.first().cloned();
         // The other keys are validated even if no number remains in the range.
-        let mut spec = NumberSpec::new(first.unwrap_or_else(|| Target::Outside(String::new())));
-        fill(&[NUMBER], self, &mut part, &mut spec)?;
+        let mut spec = NumberSpec::new(first.unwrap_or_else(|| Target::External(String::new())));
+        read_into(&[NUMBER], self, &mut part, &mut spec)?;
         let cost = part.text("cost_per_minute")?;
         let cost = cost.as_ref().map(limit::parse_money).transpose()?;
         let client = part.text("client")?;
-        let place = part.location_of("number");
+        let location = part.location_of("number");
         for (number, target) in numbers.into_iter().zip(targets) {
-            let mut own = NumberSpec { target, ..spec.clone() };
-            self.assign_number_client(client.as_ref(), &number, &mut own)?;
-            let inbound = &mut self.read.site.tariff.inbound;
+            let mut number_spec = NumberSpec { target, ..spec.clone() };
+            self.assign_number_client(client.as_ref(), &number, &mut number_spec)?;
+            let inbound = &mut self.parsed.site.tariff.inbound;
             inbound.extend(cost.map(|cost| (number.clone(), cost)));
-            let place = place.clone();
-            self.add_number(&Located { value: number, place }, own)?;
+            let location = location.clone();
+            self.add_number(&Located { value: number, location }, number_spec)?;
         }
         Ok(())
     }
@@ -666,14 +666,14 @@ impl<'a> SiteReader<'a> {
     pub(super) fn add_number(&mut self, number: &Located<String>, spec: NumberSpec) -> Result<(), OperatorError> {
         validate_name(number)?;
         slips::check_typo(number)?;
-        if let Some(fault) = import::check_number(number, &self.read.site.imported) {
-            return Err(fault);
+        if let Some(error) = import::check_number(number, &self.parsed.site.imported) {
+            return Err(error);
         }
-        let site = &mut self.read.site;
-        if !site.emergency_here.contains(&number.value) {
+        let site = &mut self.parsed.site;
+        if !site.local_emergency.contains(&number.value) {
             emergency::check_conflict(site, number)?;
         }
-        check_limit(site.numbers.len(), limits::EXTENSIONS_MAX, "numbers", &number.place)?;
+        check_limit(site.numbers.len(), limits::EXTENSIONS_MAX, "numbers", &number.location)?;
         let extension = Extension::from(&*number.value);
         if site.extensions.contains_key(&extension) {
             return Err(duplicate("extension", number));
@@ -684,22 +684,22 @@ impl<'a> SiteReader<'a> {
         if site.room_at(&number.value).is_some() {
             return Err(duplicate("conference room", number));
         }
-        let known = site.numbers.insert(number.value.clone(), spec);
-        known.map_or(Ok(()), |_| Err(duplicate("number", number)))
+        let previous = site.numbers.insert(number.value.clone(), spec);
+        previous.map_or(Ok(()), |_| Err(duplicate("number", number)))
     }
 
     pub(super) fn attachment(&self, path: &Located<String>) -> Result<&'a [u8], OperatorError> {
-        let fault =
-            |what: String, next: &str| OperatorError::new(code::SITE_ATTACHMENT, what, next).at(path.place.clone());
+        let attachment_error =
+            |what: String, next: &str| OperatorError::new(code::SITE_ATTACHMENT, what, next).at(path.location.clone());
         let bytes = self.attachments.get(&path.value).ok_or_else(|| {
             let next = "create the file or correct the path, which is relative to the site file";
-            fault(format!("file \"{}\" not found", path.value), next)
+            attachment_error(format!("file \"{}\" not found", path.value), next)
         })?;
         if bytes.len() > limits::SITE_ATTACHMENT_BYTES_MAX {
             let max = limits::SITE_ATTACHMENT_BYTES_MAX >> 20;
             let what = format!("file \"{}\" is too large (over {max} MiB)", path.value);
             let command = strowger_api::ffmpeg_command(&path.value);
-            return Err(fault(what, &format!("shrink it; for audio: {command}")));
+            return Err(attachment_error(what, &format!("shrink it; for audio: {command}")));
         }
         Ok(bytes)
     }

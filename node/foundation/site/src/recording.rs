@@ -86,13 +86,13 @@ pub(super) const REFUSE_KEY: GlobalKey = GlobalKey::text(
     "\"9\"",
     "DTMF digit with which an external caller opts out of recording; mention it in `recording_notice`",
     |_, site, text| {
-        site.recordings.refuse_key = Some(parse_dtmf(&text)?);
+        site.recordings.opt_out_digit = Some(parse_dtmf(&text)?);
         Ok(())
     },
 )
 .since(1)
 .requires("recording_notice")
-.display_with(|site| words::optional(site.recordings.refuse_key.map(DtmfDigit::as_char)));
+.display_with(|site| words::optional(site.recordings.opt_out_digit.map(DtmfDigit::as_char)));
 
 /// Checks that the recording opt-out digit does not conflict with a queue's DTMF digits.
 pub(super) fn check(site: &Site, queue: &QueueSpec, part: &Part<'_, '_>) -> Result<(), OperatorError> {
@@ -102,14 +102,14 @@ pub(super) fn check(site: &Site, queue: &QueueSpec, part: &Part<'_, '_>) -> Resu
         ("exit_key", treatment.exit.as_ref().map(|(key, _)| *key)),
         ("callback_key", treatment.callback.as_ref().map(|rule| rule.key)),
     ];
-    let refuses = site.recordings.refuse_key;
-    let same = keys.iter().find(|(_, key)| key.is_some() && *key == refuses);
-    let Some((name, _)) = same else {
+    let opt_out = site.recordings.opt_out_digit;
+    let conflict = keys.iter().find(|(_, key)| key.is_some() && *key == opt_out);
+    let Some((name, _)) = conflict else {
         return Ok(());
     };
     let what = format!("`{name}` conflicts with the tenant's `recording_refuse_key`");
-    let place = part.location_of(name);
-    Err(value_error(what, "use different digits", place))
+    let location = part.location_of(name);
+    Err(value_error(what, "use different digits", location))
 }
 
 #[cfg(test)]
@@ -125,24 +125,24 @@ mod tests {
         [tenant]\nname = \"t\"\ndomain = \"t.example\"\n";
 
     #[test]
-    fn a_site_says_which_calls_are_recorded_and_how() {
+    fn parses_and_validates_recording_settings() {
         let files: BTreeMap<_, _> = [("recorded.wav".to_owned(), wav())].into();
-        let with = |more: &str| read("site.toml", &format!("{SITE}{more}"), &files);
+        let parse = |extra: &str| read("site.toml", &format!("{SITE}{extra}"), &files);
         let notice = "recording_notice = \"recorded.wav\"\nrecording_refuse_key = \"9\"\n";
         let queue = "[[queue]]\nname = \"main\"\nrecord = \"always\"\n";
-        let site = with(&format!("{notice}{queue}")).expect("valid").site;
+        let site = parse(&format!("{notice}{queue}")).expect("valid").site;
         let main = site.queues.values().next().expect("a queue");
         assert_eq!(main.record, Some(RecordRule::Always));
-        assert_eq!(site.recordings.refuse_key, DtmfDigit::parse('9'));
+        assert_eq!(site.recordings.opt_out_digit, DtmfDigit::parse('9'));
         assert_eq!(site.recordings.days, 90);
-        let mistakes = [
+        let cases = [
             ("recording_refuse_key = \"9\"\n".to_owned(), "requires"),
             (queue.replace("always", "sometimes"), "\"on-demand\""),
             (format!("{notice}{queue}callback_key = \"9\"\n"), "`callback_key` conflicts with"),
         ];
-        for (wrong, words) in mistakes {
-            let fault = with(&wrong).map(drop).expect_err(&wrong).to_string();
-            assert!(fault.contains(words), "{fault}");
+        for (invalid, expected) in cases {
+            let error = parse(&invalid).map(drop).expect_err(&invalid).to_string();
+            assert!(error.contains(expected), "{error}");
         }
     }
 }

@@ -43,8 +43,8 @@ struct Reference {
 }
 
 impl Reference {
-    fn section<S: Clone + Default>(&mut self, name: &'static str, meaning: &str, keys: &[&[SiteKey<S>]]) {
-        self.section_with(name, meaning, keys, &S::default());
+    fn section<S: Clone + Default>(&mut self, name: &'static str, description: &str, keys: &[&[SiteKey<S>]]) {
+        self.section_with(name, description, keys, &S::default());
     }
 
     fn table<S: Clone + Default>(&mut self, keys: &[&[SiteKey<S>]]) {
@@ -52,27 +52,27 @@ impl Reference {
     }
 
     /// Adds a section with an example and its keys. `defaults` supplies the default values.
-    fn section_with<S: Clone>(&mut self, name: &'static str, meaning: &str, keys: &[&[SiteKey<S>]], usual: &S) {
-        self.sections.push(Section::new(name, keys, usual));
-        self.push_str(&format!("\n## `{name}`\n\n{meaning}\n\n```toml\n{name}\n"));
+    fn section_with<S: Clone>(&mut self, name: &'static str, description: &str, keys: &[&[SiteKey<S>]], defaults: &S) {
+        self.sections.push(Section::new(name, keys, defaults));
+        self.push_str(&format!("\n## `{name}`\n\n{description}\n\n```toml\n{name}\n"));
         for key in keys.iter().copied().flatten() {
-            let or = if key.instead_of.is_some() { "# or " } else { "" };
+            let or = if key.alternative_to.is_some() { "# or " } else { "" };
             self.push_str(&format!("{or}{} = {}\n", key.name, key.example));
         }
         self.push_str("```\n\n| Key | Type | Default | Description |\n|---|---|---|---|\n");
         for key in keys.iter().copied().flatten() {
-            let (form, without) = (key.describe_type(usual), unless_written(keys, key, usual));
-            self.row(key, &[&form, &without, key.meaning]);
+            let (type_name, default) = (key.describe_type(defaults), default_cell(keys, key, defaults));
+            self.row(key, &[&type_name, &default, key.description]);
         }
     }
 
     /// Adds a table for the keys of a nested value, such as a step, each with its example.
-    fn table_with<S: Clone>(&mut self, keys: &[&[SiteKey<S>]], usual: &S) {
+    fn table_with<S: Clone>(&mut self, keys: &[&[SiteKey<S>]], defaults: &S) {
         self.push_str("\n| Key | Type | Default | Example | Description |\n|---|---|---|---|---|\n");
         for key in keys.iter().copied().flatten() {
             let example = format!("`{} = {}`", key.name, key.example);
-            let (form, without) = (key.describe_type(usual), unless_written(keys, key, usual));
-            self.row(key, &[&form, &without, &example, key.meaning]);
+            let (type_name, default) = (key.describe_type(defaults), default_cell(keys, key, defaults));
+            self.row(key, &[&type_name, &default, &example, key.description]);
         }
     }
 
@@ -91,8 +91,8 @@ impl Reference {
 }
 
 fn build() -> Reference {
-    let mut text = Reference { page: HEAD.to_owned(), ..Reference::default() };
-    let doc = &mut text;
+    let mut reference = Reference { page: HEAD.to_owned(), ..Reference::default() };
+    let doc = &mut reference;
     doc.section(
         "[cluster]",
         "Service addresses and failover. See [high availability](../operators/high-availability.md).",
@@ -225,9 +225,9 @@ fn build() -> Reference {
     doc.section(
         "[[look_up]]",
         "Lookups (data dips) for IVR flows. See [lookups](../integrators/lookups.md).",
-        &[look_up::LOOK_UP],
+        &[look_up::LOOKUP],
     );
-    doc.section("[[copy]]", "Periodic customer imports. See [CRM sync](../integrators/crm-sync.md).", &[copy::COPY]);
+    doc.section("[[copy]]", "Periodic customer imports. See [CRM sync](../integrators/crm-sync.md).", &[copy::CRM_SYNC]);
     doc.section(
         "[[crm]]",
         "Caller identification from an external CRM, and call write-back. See [external \
@@ -240,7 +240,7 @@ fn build() -> Reference {
         &[mailbox::MAILBOX],
         &MailboxSpec::for_owner(MailboxOwner::Extension("1001".into())),
     );
-    workplace(doc);
+    add_desktop_sections(doc);
     doc.section(
         "[[target]]",
         "KPI goals that are checked daily. See [targets](../supervisors/targets.md).",
@@ -266,7 +266,7 @@ fn build() -> Reference {
         "Event delivery over HTTP. See [webhooks](../integrators/webhooks.md).",
         &[webhook::WEBHOOK],
     );
-    connectors(doc);
+    add_channel_sections(doc);
     doc.section(
         "[[credential]]",
         "API keys and OAuth 2. See [outbound authentication](../integrators/credentials.md).",
@@ -300,7 +300,7 @@ fn build() -> Reference {
         "Outbound call rates, used for [spending limits](../operators/toll-fraud.md#minute-and-spending-limits).",
         &[limit::RATE],
     );
-    customers(doc);
+    add_crm_sections(doc);
     doc.section(
         "[provisioning]",
         "Phone auto-provisioning. See [provisioning](../operators/provisioning.md).",
@@ -327,10 +327,10 @@ fn build() -> Reference {
          masking](../operators/gdpr.md#number-masking).",
         &[privacy::PRIVACY],
     );
-    text
+    reference
 }
 
-fn connectors(doc: &mut Reference) {
+fn add_channel_sections(doc: &mut Reference) {
     use strowger_model::conversation::Medium;
     use strowger_model::site::AccountSpec;
     doc.section_with(
@@ -358,7 +358,7 @@ fn connectors(doc: &mut Reference) {
 }
 
 /// The CRM and campaign sections.
-fn customers(doc: &mut Reference) {
+fn add_crm_sections(doc: &mut Reference) {
     doc.section(
         "[[tier]]",
         "Queue treatment by customer tier. See [VIP tiers](../supervisors/segments.md#vip-tiers).",
@@ -403,7 +403,7 @@ fn customers(doc: &mut Reference) {
     doc.table_with(&[campaign_content::VARIANT], &campaign_content::default_variant());
 }
 
-fn workplace(doc: &mut Reference) {
+fn add_desktop_sections(doc: &mut Reference) {
     doc.section(
         "[[outcome]]",
         "Call outcomes (disposition codes). See [outcomes](../supervisors/outcomes.md).",
@@ -412,10 +412,10 @@ fn workplace(doc: &mut Reference) {
     doc.section(
         "[[script]]",
         "Scripts that guide agents through a call. See [agent scripts](../supervisors/agent-scripts.md).",
-        &[workplace::GUIDE],
+        &[workplace::AGENT_SCRIPT],
     );
     doc.push_str("\nEach entry in `steps` (its `choices` each have a `label` and the next step in `go`):\n");
-    doc.table(&[workplace::GUIDE_STEP]);
+    doc.table(&[workplace::SCRIPT_STEP]);
     doc.section(
         "[[scorecard]]",
         "Evaluation forms for [quality reviews](../supervisors/quality.md).",
@@ -433,7 +433,7 @@ fn workplace(doc: &mut Reference) {
         "[[secret]]",
         "Sensitive input, such as a card number, that agents can request during a call. See \
          [secure DTMF capture](../supervisors/secure-dtmf.md).",
-        &[secret::SECRET],
+        &[secret::SECURE_DTMF],
     );
     doc.section(
         "[[city]]",
@@ -443,15 +443,15 @@ fn workplace(doc: &mut Reference) {
 }
 
 /// The Default column: the key's value in `defaults`, or its required alternatives.
-fn unless_written<S: Clone>(keys: &[&[SiteKey<S>]], key: &SiteKey<S>, usual: &S) -> String {
+fn default_cell<S: Clone>(keys: &[&[SiteKey<S>]], key: &SiteKey<S>, defaults: &S) -> String {
     let others = alternatives(keys, key.name);
     if !others.is_empty() {
         let others: Vec<String> = others.iter().map(|other| format!("`{other}`")).collect();
         return format!("required unless {} is set", words::join_or(&others));
     }
-    match key.format_value(usual) {
-        _ if key.needed => "required".to_owned(),
-        Some(shown) if !shown.is_empty() => shown,
+    match key.format_value(defaults) {
+        _ if key.is_required => "required".to_owned(),
+        Some(value) if !value.is_empty() => value,
         _ => "none".to_owned(),
     }
 }
@@ -472,17 +472,17 @@ pub(super) mod tests {
 
     /// The files that the examples reference.
     pub(crate) fn files() -> BTreeMap<String, Vec<u8>> {
-        let sound = super::super::tests::wav();
-        let sounds = ["hold.wav", "hello.wav", "news.wav", "sales.wav", "recorded.wav"];
-        let mut files: BTreeMap<_, _> = sounds.map(|name| (name.to_owned(), sound.clone())).into();
+        let audio = super::super::tests::wav();
+        let audio_names = ["hold.wav", "hello.wav", "news.wav", "sales.wav", "recorded.wav"];
+        let mut files: BTreeMap<_, _> = audio_names.map(|name| (name.to_owned(), audio.clone())).into();
         let users = b"extension,password\n1001,geheim\n".to_vec();
         files.insert("users.csv".to_owned(), users);
         for secret in ["telco.secret", "orders.secret", "shop.secret"] {
             files.insert(secret.to_owned(), b"geheim\n".to_vec());
         }
         files.insert("bridge.secret".to_owned(), b"0123456789abcdef".to_vec());
-        let authority = super::super::look_up::tests::AUTHORITY;
-        files.insert("company-ca.pem".to_owned(), authority.into());
+        let ca_pem = super::super::look_up::tests::CA_PEM;
+        files.insert("company-ca.pem".to_owned(), ca_pem.into());
         let faq = b"question,answer\nHow long?,Two years\n".to_vec();
         files.insert("faq.csv".to_owned(), faq);
         let calendar = "BEGIN:VCALENDAR\nBEGIN:VEVENT\nDTSTART:20990101\nEND:VEVENT\nEND:VCALENDAR";
@@ -494,7 +494,7 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn the_page_is_made_from_the_tables() {
+    fn reference_page_is_up_to_date() {
         let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../docs/reference/site-file.md");
         if std::env::var_os("STROWGER_RECORD").is_some() {
             std::fs::write(path, reference()).expect("the repository is writable");
@@ -511,13 +511,13 @@ pub(super) mod tests {
         let scope = format!("site {section}:");
         let lacks = |inventory: &&String| {
             let keys = inventory.lines().find_map(|line| line.strip_prefix(&scope));
-            !keys.is_some_and(|keys| keys.split(' ').any(|one| one == key))
+            !keys.is_some_and(|keys| keys.split(' ').any(|listed| listed == key))
         };
         1 + inventories.iter().take_while(lacks).count() as u32
     }
 
     #[test]
-    fn keys_state_the_level_of_their_first_release() {
+    fn key_levels_match_their_first_release() {
         let fixtures = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../tests/fixtures");
         let inventory = |level: u32| std::fs::read_to_string(format!("{fixtures}/level-{level}/interface.txt")).ok();
         let inventories: Vec<String> = (1..).map_while(inventory).collect();
@@ -537,32 +537,32 @@ pub(super) mod tests {
             }
         }
         assert!(keys.len() > 500, "only {} keys", keys.len());
-        let wrong = keys.iter().filter(|((.., stated), (released, _))| *stated != Some(*released));
-        let wrong: Vec<String> =
-            wrong.map(|((name, ..), (level, section))| format!("{section}.{name}: use .since({level})")).collect();
-        assert!(wrong.is_empty(), "{wrong:#?}");
+        let mismatched = keys.iter().filter(|((.., stated), (released, _))| *stated != Some(*released));
+        let mismatched: Vec<String> =
+            mismatched.map(|((name, ..), (level, section))| format!("{section}.{name}: use .since({level})")).collect();
+        assert!(mismatched.is_empty(), "{mismatched:#?}");
     }
 
     #[test]
-    fn the_newest_key_is_reported_with_its_place() {
+    fn newest_key_is_reported_with_its_location() {
         let site = "[cluster]\nservice_addresses = [\"127.0.0.1\"]\n[tenant]\nname = \"a\"\ndomain = \"a.invalid\"\n";
         let newest = |text: &str| read("site.toml", text, &files()).expect("valid").newest_key.expect("it has keys");
         assert_eq!(newest(site).level, 1);
         let key = newest(&format!("{site}max_call_s = 600\n"));
         assert_eq!((key.name, key.level), ("max_call_s", 2));
-        assert_eq!(key.place, "site.toml:6");
+        assert_eq!(key.location, "site.toml:6");
     }
 
     #[test]
-    fn examples_make_one_valid_site() {
+    fn examples_form_a_valid_site() {
         let first = example();
         read("site.toml", &first, &files()).expect("valid");
         let mut other: Vec<&str> = Vec::new();
         for line in first.lines() {
             match line.strip_prefix("# or ") {
-                Some(instead) => {
+                Some(alternative) => {
                     other.pop();
-                    other.push(instead);
+                    other.push(alternative);
                 }
                 None => other.push(line),
             }
@@ -580,25 +580,25 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn every_key_refuses_a_value_of_another_kind() {
+    fn every_key_rejects_a_value_of_the_wrong_type() {
         let text = example();
         let lines: Vec<&str> = text.lines().collect();
-        for (place, line) in lines.iter().enumerate() {
+        for (index, line) in lines.iter().enumerate() {
             let Some((key, _)) = line.trim_start_matches("# or ").split_once(" = ") else {
                 continue;
             };
             // No key accepts a time value. The key's alternatives are removed.
             let mut changed = lines.clone();
-            let wrong = format!("{key} = 07:32:00");
-            changed[place] = &wrong;
-            let is_other = |before: &usize| lines[before + 1].starts_with("# or ");
-            for before in (0..place).rev().take_while(is_other) {
+            let invalid = format!("{key} = 07:32:00");
+            changed[index] = &invalid;
+            let is_alternative = |before: &usize| lines[before + 1].starts_with("# or ");
+            for before in (0..index).rev().take_while(is_alternative) {
                 changed[before] = "";
             }
-            let read = read("site.toml", &changed.join("\n"), &files());
-            let fault = read.map(|_| ()).expect_err(key).to_string();
-            let wanted = [format!("site.toml:{}:", place + 1), format!("`{key}`")];
-            assert!(wanted.iter().all(|words| fault.contains(words)), "{fault}");
+            let result = read("site.toml", &changed.join("\n"), &files());
+            let error = result.map(|_| ()).expect_err(key).to_string();
+            let expected = [format!("site.toml:{}:", index + 1), format!("`{key}`")];
+            assert!(expected.iter().all(|fragment| error.contains(fragment)), "{error}");
         }
     }
 }

@@ -1,13 +1,13 @@
 //! The `[[report]]` section: scheduled reports.
 
 use strowger_model::ids::ReportName;
-use strowger_model::site::{ReportBy, ReportEvery, ReportFormat, ReportOf, ReportSpec};
+use strowger_model::site::{ReportInterval, ReportSchedule, ReportFormat, ReportSubject, ReportSpec};
 use strowger_platform::fault::OperatorError;
 
 use super::keys::SiteKey;
 use super::naming::check_reference;
 use super::read::{
-    Part, SiteReader, check_limit, email_address, insert_unique, invalid_value, read_name, validate_name, value_error,
+    Part, SiteReader, check_limit, parse_email_address, insert_unique, invalid_value, read_name, validate_name, value_error,
 };
 use super::{bind, words};
 use crate::limits;
@@ -22,21 +22,21 @@ pub(super) const REPORT: &[ReportKey] = &[
         "report type: statistics by `queue`, `channel`, `agent`, `team`, `client` or `tenant`; CDRs \
          (`calls`); or a client's [monthly statement](../supervisors/statements.md) \
          (`statement`), as a printable page and an Excel workbook",
-        |report| &mut report.of,
+        |report| &mut report.subject,
     )
     .since(1),
     ReportKey::enumeration(
         "by",
         "\"hour\"",
         "interval per row: `quarter` (15 minutes), `hour`, `day`, or `whole` for a single row",
-        |report| &mut report.by,
+        |report| &mut report.interval,
     )
     .since(1),
     ReportKey::enumeration(
         "every",
         "\"day\"",
         "reporting period; the report runs after each `day`, `week` (Monday to Sunday) or `month`",
-        |report| &mut report.every,
+        |report| &mut report.schedule,
     )
     .since(1),
     ReportKey::enumeration(
@@ -60,12 +60,12 @@ pub(super) const REPORT: &[ReportKey] = &[
                 let next = "use a name such as \"acme\"";
                 return Err(invalid_value(&text, "a valid report directory name", next));
             }
-            report.folder = Some(text.value);
+            report.dir = Some(text.value);
             Ok(())
         },
     )
     .since(1)
-    .display_with(|report| words::optional(report.folder.as_ref())),
+    .display_with(|report| words::optional(report.dir.as_ref())),
     ReportKey::texts(
         "email",
         "[\"boss@example.com\"]",
@@ -73,8 +73,8 @@ pub(super) const REPORT: &[ReportKey] = &[
          set in the node file",
         |_, report, texts| {
             for text in texts {
-                let address = email_address(text.clone(), "boss@example.com")?;
-                check_limit(report.email.len(), limits::REPORT_READERS_MAX, "recipients", &text.place)?;
+                let address = parse_email_address(text.clone(), "boss@example.com")?;
+                check_limit(report.email.len(), limits::REPORT_RECIPIENTS_MAX, "recipients", &text.location)?;
                 report.email.push(address);
             }
             Ok(())
@@ -86,17 +86,17 @@ pub(super) const REPORT: &[ReportKey] = &[
         "shows",
         "\"full\"",
         "external numbers in CDRs (`calls`) and saved reports: `full`, `last 4` (last four digits) or `none`",
-        |report| &mut report.shows,
+        |report| &mut report.privacy,
     )
     .since(1),
     ReportKey::text(
         "saved",
         "\"\"",
         "name of a [saved report](../supervisors/sql.md#scheduling) to run, instead of `of` and `by`",
-        |reading, report, text| {
+        |reader, report, text| {
             if !text.value.is_empty() {
-                let known = reading.read.site.saved_reports.keys().map(ReportName::as_str);
-                check_reference("saved report", &text.value, &text.place, known)?;
+                let known = reader.parsed.site.saved_reports.keys().map(ReportName::as_str);
+                check_reference("saved report", &text.value, &text.location, known)?;
                 report.saved = Some(text.value.as_str().into());
             }
             Ok(())
@@ -110,85 +110,85 @@ impl SiteReader<'_> {
     pub(super) fn report(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let mut spec = self.read_keys(&[REPORT], &mut part)?;
         let name = read_name(&mut part, "name")?;
-        if spec.folder.is_none() && spec.email.is_empty() {
+        if spec.dir.is_none() && spec.email.is_empty() {
             let what = format!("report {} has no destination", name.value);
             let next = "add folder = \"reports\" or email = [\"boss@example.com\"]";
-            return Err(value_error(what, next, name.place));
+            return Err(value_error(what, next, name.location));
         }
-        if spec.client.is_some() && matches!(spec.of, ReportOf::Team | ReportOf::Tenant) {
+        if spec.client.is_some() && matches!(spec.subject, ReportSubject::Team | ReportSubject::Tenant) {
             let what = "team and tenant statistics cannot be filtered by client";
             let next = "set of = \"client\", or remove `client`";
-            return Err(value_error(what, next, name.place));
+            return Err(value_error(what, next, name.location));
         }
         if spec.saved.is_some() {
-            self.saved_schedule(&part, &mut spec)?;
-        } else if spec.of == ReportOf::Statement {
-            self.statement(&part, &mut spec)?;
+            self.complete_saved_report(&part, &mut spec)?;
+        } else if spec.subject == ReportSubject::Statement {
+            self.complete_statement(&part, &mut spec)?;
         } else if spec.format == ReportFormat::Html {
-            html(&part, &mut spec)?;
+            complete_html_report(&part, &mut spec)?;
         }
-        let reports = &mut self.read.site.reports;
-        check_limit(reports.len(), limits::REPORTS_MAX, "reports", &name.place)?;
+        let reports = &mut self.parsed.site.reports;
+        check_limit(reports.len(), limits::REPORTS_MAX, "reports", &name.location)?;
         insert_unique(reports, "report", &name, spec)
     }
 
     /// Completes the schedule of a saved report.
-    fn saved_schedule(&self, part: &Part<'_, '_>, spec: &mut ReportSpec) -> Result<(), OperatorError> {
-        if let Some(place) = part.key_location("of").or_else(|| part.key_location("by")) {
-            return Err(value_error("the SQL of a saved report defines its rows", "remove `of` and `by`", place));
+    fn complete_saved_report(&self, part: &Part<'_, '_>, spec: &mut ReportSpec) -> Result<(), OperatorError> {
+        if let Some(location) = part.key_location("of").or_else(|| part.key_location("by")) {
+            return Err(value_error("the SQL of a saved report defines its rows", "remove `of` and `by`", location));
         }
-        let saved = spec.saved.as_ref().and_then(|name| self.read.site.saved_reports.get(name));
+        let saved = spec.saved.as_ref().and_then(|name| self.parsed.site.saved_reports.get(name));
         if let Some(owner) = saved.and_then(|saved| saved.client.as_ref())
             && *spec.client.get_or_insert_with(|| owner.clone()) != *owner
         {
             return Err(value_error("the saved report belongs to another client", "remove `client`", part.location()));
         }
-        spec.by = ReportBy::Whole;
+        spec.interval = ReportInterval::Whole;
         Ok(())
     }
 
     /// Validates and completes a statement report, which covers one month of one client.
-    fn statement(&self, part: &Part<'_, '_>, spec: &mut ReportSpec) -> Result<(), OperatorError> {
-        let fault = |what: &str, next: &str| Err(value_error(what, next, part.location()));
+    fn complete_statement(&self, part: &Part<'_, '_>, spec: &mut ReportSpec) -> Result<(), OperatorError> {
+        let fail = |what: &str, next: &str| Err(value_error(what, next, part.location()));
         if spec.client.is_none() {
             let what = "a statement report requires `client`";
-            return fault(what, "add client = \"acme\"");
+            return fail(what, "add client = \"acme\"");
         }
-        if part.key_location("every").is_some() && spec.every != ReportEvery::Month {
+        if part.key_location("every").is_some() && spec.schedule != ReportSchedule::Month {
             let next = "set every = \"month\", or remove `every`";
-            return fault("statements are always monthly", next);
+            return fail("statements are always monthly", next);
         }
         if ["by", "format"].iter().any(|key| part.key_location(key).is_some()) {
             let next = "remove `by` and `format`";
-            return fault("statements have a fixed format: a printable page and an Excel workbook", next);
+            return fail("statements have a fixed format: a printable page and an Excel workbook", next);
         }
-        if self.read.site.records_days_of(spec.client.as_ref()) < limits::STATEMENT_RECORDS_DAYS {
+        if self.parsed.site.records_days_of(spec.client.as_ref()) < limits::STATEMENT_RECORDS_DAYS {
             let next = format!(
                 "set records_days in [tenant] to {} or more, and no lower for the client",
                 limits::STATEMENT_RECORDS_DAYS
             );
-            return fault("CDR retention is too short for monthly statements", &next);
+            return fail("CDR retention is too short for monthly statements", &next);
         }
-        (spec.every, spec.by) = (ReportEvery::Month, ReportBy::Whole);
+        (spec.schedule, spec.interval) = (ReportSchedule::Month, ReportInterval::Whole);
         Ok(())
     }
 }
 
 /// Completes an HTML report. Without `by` it is stored as `whole`, and its period decides the interval.
-fn html(part: &Part<'_, '_>, spec: &mut ReportSpec) -> Result<(), OperatorError> {
-    let fault = |what: &str, next: &str| Err(value_error(what, next, part.location()));
+fn complete_html_report(part: &Part<'_, '_>, spec: &mut ReportSpec) -> Result<(), OperatorError> {
+    let fail = |what: &str, next: &str| Err(value_error(what, next, part.location()));
     if ["of", "shows"].iter().any(|key| part.key_location(key).is_some()) {
-        return fault("an HTML report covers all subjects and lists no callers", "remove `of` and `shows`");
+        return fail("an HTML report covers all subjects and lists no callers", "remove `of` and `shows`");
     }
-    if spec.by == ReportBy::Whole {
-        return fault("the charts of an HTML report need intervals", "remove `by`, or use quarter, hour or day");
+    if spec.interval == ReportInterval::Whole {
+        return fail("the charts of an HTML report need intervals", "remove `by`, or use quarter, hour or day");
     }
     if part.key_location("by").is_none() {
-        spec.by = ReportBy::Whole;
+        spec.interval = ReportInterval::Whole;
     }
-    spec.of = match spec.client {
-        Some(_) => ReportOf::Client,
-        None => ReportOf::Tenant,
+    spec.subject = match spec.client {
+        Some(_) => ReportSubject::Client,
+        None => ReportSubject::Tenant,
     };
     Ok(())
 }

@@ -21,13 +21,13 @@ pub(super) const RING_GROUP: &[GroupKey] = &[
         "members",
         "[\"1001\"]",
         "member extensions, ranges such as `1001-1005`, or `outside:NUMBER`",
-        |reading, group, texts| {
+        |reader, group, texts| {
             for text in &texts {
-                reading.add_members(group, text)?;
-                if group.members.len() + group.outside.len() > RING_GROUP_MEMBERS {
+                reader.add_members(group, text)?;
+                if group.members.len() + group.external.len() > RING_GROUP_MEMBERS {
                     let what = format!("a ring group has more than {RING_GROUP_MEMBERS} members");
                     let next = "use a queue instead";
-                    return Err(value_error(what, next, &text.place));
+                    return Err(value_error(what, next, &text.location));
                 }
             }
             Ok(())
@@ -52,7 +52,7 @@ pub(super) const RING_GROUP: &[GroupKey] = &[
         "otherwise",
         "\"queue:main\"",
         "no-answer destination: any number `target`. By default, the call ends",
-        |group| bind::resolved(&mut group.otherwise, |reading, text| reading.target(&text)),
+        |group| bind::resolved(&mut group.otherwise, |reader, text| reader.target(&text)),
     )
     .since(1),
     super::recording::RING_GROUP,
@@ -63,29 +63,29 @@ impl SiteReader<'_> {
         let spec = self.read_keys(&[RING_GROUP], &mut part)?;
         let name = read_name(&mut part, "name")?;
         let group = GroupName::from(name.value.as_str());
-        let groups = &mut self.read.site.ring_groups;
+        let groups = &mut self.parsed.site.ring_groups;
         if groups.insert(group.clone(), spec).is_some() {
             return Err(duplicate("ring group", &name));
         }
         for number in part.texts("numbers")?.unwrap_or_default() {
-            let own = NumberSpec::new(Target::Group(group.clone()));
-            self.add_number(&normalize_number(number)?, own)?;
+            let number_spec = NumberSpec::new(Target::Group(group.clone()));
+            self.add_number(&normalize_number(number)?, number_spec)?;
         }
         Ok(())
     }
 
     fn add_members(&mut self, group: &mut RingGroupSpec, text: &Located<String>) -> Result<(), OperatorError> {
         if text.value.starts_with("outside:") {
-            let number = self.outside_number(text)?;
-            self.require_level("outside:", 3, text.place.clone());
-            if group.outside.iter().any(|(_, known)| *known == number) {
+            let number = self.external_number(text)?;
+            self.require_level("outside:", 3, text.location.clone());
+            if group.external.iter().any(|(_, existing)| *existing == number) {
                 return Err(duplicate("member", text));
             }
-            group.outside.push((group.members.len() + group.outside.len(), number));
+            group.external.push((group.members.len() + group.external.len(), number));
             return Ok(());
         }
         for name in expand_names(text)? {
-            let member = self.extension_named(&name, &text.place)?;
+            let member = self.extension_named(&name, &text.location)?;
             if group.members.contains(&member) {
                 let name = text.with_value(name);
                 return Err(duplicate("member", &name));
@@ -96,24 +96,24 @@ impl SiteReader<'_> {
     }
 
     /// Resolves a ring group name, even if its section has not been read yet.
-    pub(super) fn group_named(&self, name: &str, place: &str) -> Result<GroupName, OperatorError> {
+    pub(super) fn group_named(&self, name: &str, location: &str) -> Result<GroupName, OperatorError> {
         let known = self.groups.iter().map(|group| group.value.as_str());
-        check_reference("ring_group", name, place, known)?;
+        check_reference("ring_group", name, location, known)?;
         Ok(GroupName::from(name))
     }
 
     /// Rejects routing loops between ring groups.
     pub(super) fn check_group_cycles(&self) -> Result<(), OperatorError> {
-        let Some(way) = find_group_loop(&self.read.site.ring_groups) else {
+        let Some(cycle) = find_group_loop(&self.parsed.site.ring_groups) else {
             return Ok(());
         };
-        let names: Vec<&str> = way.iter().map(GroupName::as_str).collect();
+        let names: Vec<&str> = cycle.iter().map(GroupName::as_str).collect();
         let what = format!("routing loop between ring groups: {}", names.join(" → "));
         let next = "change or remove `otherwise` in one of them";
         let mut groups = self.groups.iter();
-        let place = groups.find(|group| Some(&*group.value) == names.first().copied());
-        let place = place.map(|group| group.place.clone());
-        Err(value_error(what, next, place.unwrap_or_default()))
+        let location = groups.find(|group| Some(&*group.value) == names.first().copied());
+        let location = location.map(|group| group.location.clone());
+        Err(value_error(what, next, location.unwrap_or_default()))
     }
 }
 
@@ -135,7 +135,7 @@ mod tests {
     }
 
     #[test]
-    fn groups_are_read_with_their_numbers() {
+    fn parses_ring_groups_and_their_numbers() {
         let (a, b) =
             (group("a", "numbers = [\"600\"]\notherwise = \"ring_group:b\""), group("b", "ring = \"in_turn\""));
         let text = format!("{SITE}{a}{b}");
@@ -148,8 +148,8 @@ mod tests {
     }
 
     #[test]
-    fn mistakes_in_groups_are_told_with_their_line() {
-        for (rest, line, words) in [
+    fn ring_group_errors_report_their_line() {
+        for (rest, line, expected) in [
             ("otherwise = \"ring_group:b\"", 11, "loop between ring groups"),
             ("otherwise = \"ring_group:c\"", 14, "unknown ring_group"),
             ("numbers = [\"1001\"]", 14, "already exists"),
@@ -159,10 +159,10 @@ mod tests {
             ("ring = \"twice\"", 14, "\"in_turn\""),
         ] {
             let text = format!("{SITE}{}", group("b", rest));
-            let fault = read("site.toml", &text, &BTreeMap::new()).map(drop);
-            let fault = fault.expect_err(rest).to_string();
-            assert!(fault.contains(&format!("site.toml:{line}")), "{fault}");
-            assert!(fault.contains(words), "{fault}");
+            let error = read("site.toml", &text, &BTreeMap::new()).map(drop);
+            let error = error.expect_err(rest).to_string();
+            assert!(error.contains(&format!("site.toml:{line}")), "{error}");
+            assert!(error.contains(expected), "{error}");
         }
     }
 }

@@ -44,11 +44,11 @@ pub(super) const GROUP_CONFIRM: SiteKey<RingGroupSpec> = SiteKey::<RingGroupSpec
 )
 .since(3);
 
-pub(super) const AGENT_OUTSIDE: SiteKey<AgentSpec> = SiteKey::<AgentSpec>::bound(
+pub(super) const AGENT_EXTERNAL: SiteKey<AgentSpec> = SiteKey::<AgentSpec>::bound(
     "outside",
     "\"901715550123\"",
     "[external number](../operators/follow-me.md#agents), rung simultaneously with any other phones",
-    |agent| bind::resolved(&mut agent.outside.number, |reading, text| reading.outside_number(&text)),
+    |agent| bind::resolved(&mut agent.external.number, |reader, text| reader.external_number(&text)),
 )
 .since(3);
 
@@ -56,7 +56,7 @@ pub(super) const AGENT_CONFIRM: SiteKey<AgentSpec> = SiteKey::<AgentSpec>::flag(
     "confirm",
     "true",
     "the agent must press 1 to accept a call on the external number",
-    |agent| &mut agent.outside.confirm,
+    |agent| &mut agent.external.confirm,
 )
 .since(3)
 .requires("outside");

@@ -37,13 +37,13 @@ pub(super) const ROOM: &[RoomKey] = &[
         "\"975310\"",
         "PIN of the [moderators](../operators/conferences.md#moderators), 1 to 12 digits",
         |_, room, text| {
-            let place = text.place.clone();
+            let location = text.location.clone();
             let pin = parse_pin(text)?;
             if room.pin.as_ref().is_some_and(|other| pin.starts_with(other) || other.starts_with(&pin)) {
                 return Err(value_error(
                     "`moderator_pin` and `pin` cannot be told apart",
                     "change one so that neither begins with the other",
-                    place,
+                    location,
                 ));
             }
             room.moderator_pin = Some(pin);
@@ -68,8 +68,8 @@ pub(super) const ROOM: &[RoomKey] = &[
     RoomKey::audio("greeting", "\"hello.wav\"", "PIN prompt; defaults to the system prompt", |room| &mut room.greeting)
         .since(1)
         .requires("pin"),
-    RoomKey::text("language", "\"en\"", super::language::MEANING, |reading, room, text| {
-        room.language = reading.prompt_language(&text)?;
+    RoomKey::text("language", "\"en\"", super::language::DESCRIPTION, |reader, room, text| {
+        room.language = reader.prompt_language(&text)?;
         Ok(())
     })
     .since(1)
@@ -80,7 +80,7 @@ pub(super) const ROOM: &[RoomKey] = &[
         "20",
         2..=CONFERENCE_PARTIES as u64,
         "maximum participants; further callers hear that the room is full",
-        |room| &mut room.people,
+        |room| &mut room.max_participants,
     )
     .since(1),
     RoomKey::flag(
@@ -95,8 +95,8 @@ pub(super) const ROOM: &[RoomKey] = &[
 ];
 
 fn parse_pin(text: Located<String>) -> Result<String, OperatorError> {
-    let fits = (1..=PIN_LENGTH_MAX).contains(&text.value.len());
-    if !fits || !text.value.bytes().all(|byte| byte.is_ascii_digit()) {
+    let is_valid_length = (1..=PIN_LENGTH_MAX).contains(&text.value.len());
+    if !is_valid_length || !text.value.bytes().all(|byte| byte.is_ascii_digit()) {
         return Err(invalid_value(&text, "a valid PIN", "use 1 to 12 digits, such as \"1234\""));
     }
     Ok(text.value)
@@ -106,40 +106,40 @@ impl SiteReader<'_> {
     pub(super) fn room(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let spec = self.read_keys(&[ROOM], &mut part)?;
         let pin = part.key_location("pin").or_else(|| part.key_location("moderator_pin"));
-        if let Some(place) = pin.filter(|_| spec.personal) {
+        if let Some(location) = pin.filter(|_| spec.personal) {
             // A party added with the phone's conference key would not know the PIN.
             let what = "a `personal` room cannot have a `pin` or `moderator_pin`";
             let next = "remove one of the two; only the room's owner can add participants";
-            return Err(value_error(what, next, place));
+            return Err(value_error(what, next, location));
         }
         let number = normalize_number(part.required("number")?)?;
-        let place = part.location_of("numbers");
-        let others = spec.numbers.iter().map(|value| Located { value: value.clone(), place: place.clone() });
+        let location = part.location_of("numbers");
+        let others = spec.numbers.iter().map(|value| Located { value: value.clone(), location: location.clone() });
         for number in others.chain([number.clone()]) {
-            self.refuse_taken(&number)?;
+            self.check_room_number(&number)?;
         }
-        let site = &mut self.read.site;
-        check_limit(site.rooms.len(), limits::ROOMS_MAX, "conference rooms", &number.place)?;
+        let site = &mut self.parsed.site;
+        check_limit(site.rooms.len(), limits::ROOMS_MAX, "conference rooms", &number.location)?;
         site.rooms.insert(number.value, spec);
         Ok(())
     }
 
     /// Rejects a room number that is already in use.
-    fn refuse_taken(&self, number: &Located<String>) -> Result<(), OperatorError> {
-        let site = &self.read.site;
+    fn check_room_number(&self, number: &Located<String>) -> Result<(), OperatorError> {
+        let site = &self.parsed.site;
         slips::check_typo(number)?;
         emergency::check_conflict(site, number)?;
-        if let Some(fault) = import::check_number(number, &site.imported) {
-            return Err(fault);
+        if let Some(error) = import::check_number(number, &site.imported) {
+            return Err(error);
         }
         let is_extension = site.extensions.contains_key(&Extension::from(&*number.value));
-        let taken = [
+        let conflicts = [
             ("extension", is_extension),
             ("parking slot", site.is_parking(&number.value)),
             ("conference room", site.room_at(&number.value).is_some()),
         ];
-        match taken.into_iter().find(|(_, is_taken)| *is_taken) {
-            Some((word, _)) => Err(duplicate(word, number)),
+        match conflicts.into_iter().find(|(_, is_used)| *is_used) {
+            Some((kind, _)) => Err(duplicate(kind, number)),
             None => Ok(()),
         }
     }
@@ -159,23 +159,23 @@ mod tests {
         [[room]]\nnumber = \"7000\"\nnumbers = [\"4900\"]\n";
 
     #[test]
-    fn rooms_are_read_with_all_their_numbers() {
-        let own = "[[room]]\nnumber = \"7100\"\npersonal = true\n";
-        let text = format!("{SITE}pin = \"1234\"\npeople = 5\nlanguage = \"zh\"\n{own}");
+    fn parses_rooms_with_all_their_numbers() {
+        let personal = "[[room]]\nnumber = \"7100\"\npersonal = true\n";
+        let text = format!("{SITE}pin = \"1234\"\npeople = 5\nlanguage = \"zh\"\n{personal}");
         let site = read("site.toml", &text, &BTreeMap::new()).expect("valid").site;
         for number in ["7000", "4900"] {
             assert_eq!(site.room_at(number).map(String::as_str), Some("7000"));
         }
         let room = &site.rooms["7000"];
-        assert_eq!((room.pin.as_deref(), room.people), (Some("1234"), 5));
+        assert_eq!((room.pin.as_deref(), room.max_participants), (Some("1234"), 5));
         assert!(room.tones && !room.personal && room.greeting.is_none());
         assert_eq!(room.language, Language::Zh);
         assert!(site.rooms["7100"].personal);
     }
 
     #[test]
-    fn mistakes_in_rooms_are_told_with_their_line() {
-        for (rest, line, words) in [
+    fn room_errors_report_their_line() {
+        for (rest, line, expected) in [
             ("pin = \"12a4\"", 11, "is not a valid PIN"),
             ("pin = \"12\"\nmoderator_pin = \"123\"", 12, "told apart"),
             ("wait_for_moderator = true", 11, "requires `moderator_pin`"),
@@ -187,10 +187,10 @@ mod tests {
             ("[[room]]\nnumber = \"4900\"", 12, "conference room 4900"),
             ("[[number]]\nnumber = \"7000\"\ntarget = \"extension:1001\"", 12, "conference room 7000"),
         ] {
-            let fault = read("site.toml", &format!("{SITE}{rest}\n"), &BTreeMap::new()).map(drop);
-            let fault = fault.expect_err(rest).to_string();
-            assert!(fault.contains(&format!("site.toml:{line}")), "{fault}");
-            assert!(fault.contains(words), "{fault}");
+            let error = read("site.toml", &format!("{SITE}{rest}\n"), &BTreeMap::new()).map(drop);
+            let error = error.expect_err(rest).to_string();
+            assert!(error.contains(&format!("site.toml:{line}")), "{error}");
+            assert!(error.contains(expected), "{error}");
         }
     }
 }

@@ -9,11 +9,11 @@ use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::Located;
 
 use super::keys::RouteKey;
-use super::paging::extensions;
+use super::paging::resolve_extensions;
 use super::read::{Part, SiteReader, duplicate, invalid_value, validate_name, value_error};
 use super::{limits, range, words};
 
-const DIAL_STRING: &str = "use digits, * and #, with an optional leading +";
+const DIAL_STRING_HINT: &str = "use digits, * and #, with an optional leading +";
 
 pub(super) const ROUTE: &[RouteKey] = &[
     RouteKey::text(
@@ -32,9 +32,9 @@ pub(super) const ROUTE: &[RouteKey] = &[
         "\"9\"",
         "dialled prefix to match; the longest match wins. Optional with `patterns`, which match what follows it",
         |_, route, text| {
-            let digits = |byte: u8| byte.is_ascii_digit() || byte == b'+';
-            let fits = (1..=limits::NAME_LETTERS_MAX).contains(&text.value.len());
-            if !fits || !text.value.bytes().all(digits) {
+            let is_valid_byte = |byte: u8| byte.is_ascii_digit() || byte == b'+';
+            let is_valid_length = (1..=limits::NAME_CHARS_MAX).contains(&text.value.len());
+            if !is_valid_length || !text.value.bytes().all(is_valid_byte) {
                 return Err(invalid_value(&text, "a valid prefix", "use digits only"));
             }
             route.prefix = text.value;
@@ -58,7 +58,7 @@ pub(super) const ROUTE: &[RouteKey] = &[
     .since(1),
     RouteKey::text("prepend", "\"030\"", "digits to prepend after stripping", |_, route, text| {
         if !is_dial_string(&text.value) {
-            return Err(invalid_value(&text, "a valid value for `prepend`", DIAL_STRING));
+            return Err(invalid_value(&text, "a valid value for `prepend`", DIAL_STRING_HINT));
         }
         route.prepend = text.value;
         Ok(())
@@ -69,24 +69,24 @@ pub(super) const ROUTE: &[RouteKey] = &[
         "extensions",
         "[\"1001\"]",
         "restricts the route to these extensions or ranges, including their forwarded and transferred calls",
-        |reading, route, texts| {
-            route.extensions = extensions(reading, &texts)?;
+        |reader, route, texts| {
+            route.extensions = resolve_extensions(reader, &texts)?;
             Ok(())
         },
     )
     .since(3)
     .display_with(|route| words::list(range::collapse(route.extensions.iter().map(Extension::as_str)))),
-    RouteKey::text("trunk", "\"carrier\"", "trunk to use", |reading, route, text| reading.trunks_of(route, &[text]))
+    RouteKey::text("trunk", "\"carrier\"", "trunk to use", |reader, route, text| reader.set_route_trunks(route, &[text]))
         .since(1),
     RouteKey::texts(
         "trunks",
         "[\"carrier\"]",
         "trunks in failover order; adjacent entries ending in ` weight=N` share one position, chosen by weight",
-        |reading, route, texts| reading.trunks_of(route, &texts),
+        |reader, route, texts| reader.set_route_trunks(route, &texts),
     )
     .since(1)
     .alternative_to("trunk")
-    .display_with(|route| words::list(route.trunks.iter().map(words::choice))),
+    .display_with(|route| words::list(route.trunks.iter().map(words::weighted))),
     super::recording::ROUTE,
 ];
 
@@ -99,12 +99,12 @@ impl SiteReader<'_> {
         }
         let patterns = part.texts("patterns")?.unwrap_or_default();
         for (key, is_empty) in [("patterns", patterns.is_empty()), ("extensions", spec.extensions.is_empty())] {
-            if let Some(place) = part.key_location(key).filter(|_| is_empty) {
-                return Err(value_error(format!("`{key}` is empty"), "list at least one, or remove the key", place));
+            if let Some(location) = part.key_location(key).filter(|_| is_empty) {
+                return Err(value_error(format!("`{key}` is empty"), "list at least one, or remove the key", location));
             }
         }
         if let Some(name) = part.text("name")?
-            && self.read.site.routes.iter().any(|route| route.name == spec.name)
+            && self.parsed.site.routes.iter().any(|route| route.name == spec.name)
         {
             return Err(duplicate("route", &name));
         }
@@ -120,14 +120,14 @@ impl SiteReader<'_> {
     }
 
     fn add_route(&mut self, spec: RouteSpec, text: &Located<String>) -> Result<(), OperatorError> {
-        let routes = &mut self.read.site.routes;
+        let routes = &mut self.parsed.site.routes;
         for other in routes.iter().filter(|other| other.prefix == spec.prefix && other.pattern == spec.pattern) {
             if other.extensions == spec.extensions {
                 return Err(duplicate("route", text));
             }
             if other.name == spec.name {
                 let what = format!("two unnamed routes match {}", spec.label());
-                return Err(value_error(what, "give this one a `name`", &text.place));
+                return Err(value_error(what, "give this one a `name`", &text.location));
             }
         }
         routes.push(spec);
@@ -138,7 +138,7 @@ impl SiteReader<'_> {
                 limits::ENTRIES_MAX,
                 limits::ROUTE_MEMBERS_MAX
             );
-            return Err(value_error("too many route patterns", next, &text.place));
+            return Err(value_error("too many route patterns", next, &text.location));
         }
         Ok(())
     }
@@ -182,7 +182,7 @@ fn with_pattern(section: &RouteSpec, text: &Located<String>, has_strip: bool) ->
         ..section.clone()
     };
     if !is_dial_string(&route.prefix) || !is_dial_string(&route.prepend) {
-        return Err(invalid(&format!("before + and |, {DIAL_STRING}")));
+        return Err(invalid(&format!("before + and |, {DIAL_STRING_HINT}")));
     }
     if !has_strip {
         route.strip = route.prefix.len();
@@ -194,5 +194,5 @@ fn with_pattern(section: &RouteSpec, text: &Located<String>, has_strip: bool) ->
 
 fn is_dial_string(text: &str) -> bool {
     let digits = text.strip_prefix('+').unwrap_or(text);
-    text.len() <= limits::NAME_LETTERS_MAX && digits.chars().all(|digit| matches!(digit, '0'..='9' | '*' | '#'))
+    text.len() <= limits::NAME_CHARS_MAX && digits.chars().all(|digit| matches!(digit, '0'..='9' | '*' | '#'))
 }

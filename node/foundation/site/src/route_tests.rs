@@ -19,13 +19,13 @@ fn site(routes: &[&str]) -> Result<Site, String> {
     for keys in routes {
         text.extend(["[[route]]\ntrunk = 'out'\n", keys, "\n"]);
     }
-    let read = read("site.toml", &text, &BTreeMap::new());
-    read.map(|read| read.site).map_err(|errors| errors.to_string())
+    let parsed = read("site.toml", &text, &BTreeMap::new());
+    parsed.map(|parsed| parsed.site).map_err(|errors| errors.to_string())
 }
 
-fn sent(site: &Site, by: &str, dialled: &str) -> String {
+fn routed_number(site: &Site, caller: &str, dialled: &str) -> String {
     let to = Directory::from_site(site).resolve(site, &Subscriber::without_context(dialled.to_owned()));
-    match route(site, |_| true, &Caller::from_extension(by.into()), &to) {
+    match route(site, |_| true, &Caller::from_extension(caller.into()), &to) {
         Destination::Trunk { number, .. } => number,
         Destination::Emergency { number } => format!("emergency {number}"),
         _ => String::new(),
@@ -64,12 +64,12 @@ fn patterns_match_and_rewrite_as_in_freepbx() {
         ("911+555|!", "555", "emergency 911"),
     ] {
         let site = site(&[&format!("patterns = ['{pattern}']")]).expect(pattern);
-        assert_eq!(sent(&site, "1001", dialled), expected, "{dialled} on {pattern}");
+        assert_eq!(routed_number(&site, "1001", dialled), expected, "{dialled} on {pattern}");
     }
 }
 
 #[test]
-fn own_routes_precede_patterns_which_precede_prefixes() {
+fn restricted_routes_precede_patterns_which_precede_prefixes() {
     let mut routes = [
         "prefix = '95'",
         "prefix = '9'\npatterns = ['5XX']\nprepend = '2'",
@@ -77,14 +77,14 @@ fn own_routes_precede_patterns_which_precede_prefixes() {
         "prefix = '9'\nprepend = '4'\nextensions = ['1002']",
     ];
     let before = site(&routes).expect("valid");
-    for (by, dialled, expected) in
+    for (caller, dialled, expected) in
         [("1001", "9500", "2500"), ("1001", "950", "950"), ("1001", "960", ""), ("1002", "9500", "49500")]
     {
-        assert_eq!(sent(&before, by, dialled), expected);
+        assert_eq!(routed_number(&before, caller, dialled), expected);
     }
     routes.swap(1, 2);
     let after = site(&routes).expect("valid");
-    assert_eq!(sent(&after, "1001", "9500"), "3500");
+    assert_eq!(routed_number(&after, "1001", "9500"), "3500");
     assert_eq!(difference(Some(&before), &after).lines, ["~ route order: 9, 9|XXX, 9|5XX, 95"]);
 }
 

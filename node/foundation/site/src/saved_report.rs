@@ -18,22 +18,22 @@ type SavedKey = SiteKey<SavedReportSpec>;
 pub(super) const SAVED_REPORT: &[SavedKey] = &[
     SavedKey::manual("name", "\"by-queue\"", "report name; the report page is sorted by it").since(3).required(),
     SavedKey::bound("title", "\"Calls by queue\"", "heading; defaults to the name", |report| {
-        bind::parsed(&mut report.title, caption)
+        bind::parsed(&mut report.title, parse_caption)
     })
     .since(3)
     .display_with(|report| words::non_empty(&report.title)),
     SavedKey::bound("title_zh", "\"各技能组通话量\"", "heading in Chinese", |report| {
-        bind::parsed(&mut report.title_zh, caption)
+        bind::parsed(&mut report.title_zh, parse_caption)
     })
     .since(3)
     .display_with(|report| words::non_empty(&report.title_zh)),
     SavedKey::bound("description", "\"Finished calls.\"", "note below the table", |report| {
-        bind::parsed(&mut report.description, caption)
+        bind::parsed(&mut report.description, parse_caption)
     })
     .since(3)
     .display_with(|report| words::non_empty(&report.description)),
     SavedKey::bound("description_zh", "\"已结束的通话。\"", "note in Chinese", |report| {
-        bind::parsed(&mut report.description_zh, caption)
+        bind::parsed(&mut report.description_zh, parse_caption)
     })
     .since(3)
     .display_with(|report| words::non_empty(&report.description_zh)),
@@ -68,19 +68,19 @@ impl SiteReader<'_> {
     pub(super) fn saved_report(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let mut spec = self.read_keys(&[SAVED_REPORT], &mut part)?;
         let (name, sql) = (read_name(&mut part, "name")?, part.required("sql")?);
-        let reports = &mut self.read.site.saved_reports;
-        check_limit(reports.len(), limits::REPORTS_MAX, "saved reports", &name.place)?;
+        let reports = &mut self.parsed.site.saved_reports;
+        check_limit(reports.len(), limits::REPORTS_MAX, "saved reports", &name.location)?;
         let columns = query::validate(&sql.value).map_err(|error| {
-            let OperatorError { what, place, next, .. } = error.into();
-            let position = place.map(|place| format!(" (SQL {place})")).unwrap_or_default();
-            value_error(format!("saved report {}: {what}{position}", name.value), next, &sql.place)
+            let OperatorError { what, location, next, .. } = error.into();
+            let position = location.map(|location| format!(" (SQL {location})")).unwrap_or_default();
+            value_error(format!("saved report {}: {what}{position}", name.value), next, &sql.location)
         })?;
         let values = columns.get(1..).unwrap_or_default();
         if spec.chart != ReportChart::Table && values.is_empty() {
             return Err(value_error(
                 "a chart needs a label column and a value column",
                 "select a second column, or remove `chart`",
-                sql.place,
+                sql.location,
             ));
         }
         for series in part.texts("series")?.unwrap_or_default() {
@@ -94,18 +94,18 @@ impl SiteReader<'_> {
 
 fn check_series(spec: &SavedReportSpec, series: &Located<String>, columns: &[String]) -> Result<(), OperatorError> {
     if spec.chart == ReportChart::Table {
-        Err(value_error("`series` requires a chart", "add chart = \"bar\"", &series.place))
+        Err(value_error("`series` requires a chart", "add chart = \"bar\"", &series.location))
     } else if !columns.contains(&series.value) {
         Err(invalid_value(series, "a value column of the query", &format!("use {}", words::join_or(columns))))
     } else if spec.series.contains(&series.value) {
         Err(duplicate("series", series))
     } else {
-        check_limit(spec.series.len(), SERIES_MAX, "series", &series.place)
+        check_limit(spec.series.len(), SERIES_MAX, "series", &series.location)
     }
 }
 
-fn caption(text: Located<String>) -> Result<String, OperatorError> {
-    let text = super::chat::limited(text, CAPTION_MAX)?;
+fn parse_caption(text: Located<String>) -> Result<String, OperatorError> {
+    let text = super::chat::bounded_text(text, CAPTION_MAX)?;
     Ok(text.split_whitespace().collect::<Vec<_>>().join(" "))
 }
 
@@ -115,17 +115,17 @@ mod tests {
 
     #[test]
     fn saved_reports_are_validated_with_their_schedules() {
-        let read = |sql: &str, more: &str| {
+        let read = |sql: &str, extra: &str| {
             let text = format!(
                 "[cluster]\nservice_addresses = ['192.0.2.1']\n[tenant]\nname = 't'\ndomain = 't.example'\n\
-                 [[client]]\nname = 'a'\n[[client]]\nname = 'b'\n[[saved_report]]\nname = 'r'\nsql = '{sql}'\n{more}"
+                 [[client]]\nname = 'a'\n[[client]]\nname = 'b'\n[[saved_report]]\nname = 'r'\nsql = '{sql}'\n{extra}"
             );
             let text = text.replace("[[report]]", "[[report]]\nname = 's'\nfolder = 'f'");
             crate::read("site.toml", &text, &BTreeMap::new()).map(drop)
         };
         let valid = "SELECT queue, count(*) AS n FROM calls WHERE started_at >= :from";
         read(valid, "chart = 'bar'\nseries = ['n']\n[[report]]\nsaved = 'r'").expect("valid");
-        for (sql, more, expected) in [
+        for (sql, extra, expected) in [
             ("SELECT queu FROM calls", "", "SQL line 1, column 8"),
             ("DELETE FROM calls", "", "read-only"),
             ("SELECT :since", "", "unknown parameter"),
@@ -136,7 +136,7 @@ mod tests {
             (valid, "[[report]]\nsaved = 'r'\nby = 'day'", "remove `of`"),
             (valid, "client = 'a'\n[[report]]\nsaved = 'r'\nclient = 'b'", "another client"),
         ] {
-            let error = read(sql, more).expect_err(expected).to_string();
+            let error = read(sql, extra).expect_err(expected).to_string();
             assert!(error.contains(expected), "{error}");
         }
     }

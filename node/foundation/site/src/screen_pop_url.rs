@@ -23,23 +23,23 @@ pub const LEAD_NAMES: [&str; 2] = ["name", "external_id"];
 ///
 /// # Errors
 /// The reason, phrased to follow the URL in a message.
-pub fn check(address: &str) -> Result<(), String> {
+pub fn check(url: &str) -> Result<(), String> {
     let rest = ["https://", "http://"];
-    let rest = rest.iter().find_map(|scheme| address.strip_prefix(*scheme));
+    let rest = rest.iter().find_map(|scheme| url.strip_prefix(*scheme));
     let Some(rest) = rest else {
         return Err("must start with https:// or http://".to_owned());
     };
-    let is_plain = |letter: char| letter.is_ascii_graphic() && !"\"<>\\^`|".contains(letter);
-    if !address.chars().all(is_plain) {
+    let is_allowed = |c: char| c.is_ascii_graphic() && !"\"<>\\^`|".contains(c);
+    if !url.chars().all(is_allowed) {
         return Err("contains invalid characters".to_owned());
     }
     let host = rest.split(['/', '?', '#']).next().unwrap_or_default();
     if host.is_empty() || host.contains(['{', '}', '@']) {
         return Err("must have a literal host name".to_owned());
     }
-    let mut rest = address;
-    while let Some((_, behind)) = rest.split_once(['{', '}']) {
-        let Some((name, after)) = behind.split_once('}') else {
+    let mut rest = url;
+    while let Some((_, tail)) = rest.split_once(['{', '}']) {
+        let Some((name, after)) = tail.split_once('}') else {
             return Err("has an unmatched brace".to_owned());
         };
         if name.contains('{') {
@@ -58,19 +58,19 @@ pub(crate) fn check_placeholders(urls: &[Located<String>], variables: &BTreeSet<
         if let Some(name) = placeholders(&url.value).flatten().find(|name| !known.contains(name)) {
             let what = format!("screen pop URL \"{}\" has an unknown placeholder {{{name}}}", url.value);
             let next = format!("use one of {}, or list a lead column in its campaign's `fields`", known.join(", "));
-            return Err(value_error(what, next, &url.place));
+            return Err(value_error(what, next, &url.location));
         }
     }
     Ok(())
 }
 
 /// Expands the placeholders, percent-encoding each value (RFC 3986 §2.1). A missing value expands to an empty string.
-pub fn expand(address: &str, value: impl Fn(&str) -> Option<String>) -> String {
-    let mut text = String::with_capacity(address.len());
-    let mut rest = address;
-    while let Some((before, behind)) = rest.split_once('{') {
+pub fn expand(url: &str, value: impl Fn(&str) -> Option<String>) -> String {
+    let mut text = String::with_capacity(url.len());
+    let mut rest = url;
+    while let Some((before, tail)) = rest.split_once('{') {
         text.push_str(before);
-        let (name, after) = behind.split_once('}').unwrap_or((behind, ""));
+        let (name, after) = tail.split_once('}').unwrap_or((tail, ""));
         // Dot segments would change the path, even if percent-encoded.
         let value = value(name).filter(|value| !matches!(value.as_str(), "." | ".."));
         escape(&value.unwrap_or_default(), &mut text);
@@ -97,24 +97,24 @@ mod tests {
     use super::*;
 
     #[test]
-    fn values_cannot_leave_their_place() {
-        let address = "https://crm.example/card?phone={number}&name={customer}&call={call}#x";
-        assert_eq!(check(address), Ok(()));
+    fn placeholder_values_cannot_alter_url_structure() {
+        let url = "https://crm.example/card?phone={number}&name={customer}&call={call}#x";
+        assert_eq!(check(url), Ok(()));
         let value = |name: &str| match name {
             "number" => Some("+86 10&admin=1".to_owned()),
             "customer" => Some("王/../#".to_owned()),
             _ => None,
         };
-        let wanted = "https://crm.example/card?phone=%2B86%2010%26admin%3D1&\
+        let expected = "https://crm.example/card?phone=%2B86%2010%26admin%3D1&\
                       name=%E7%8E%8B%2F..%2F%23&call=#x";
-        assert_eq!(expand(address, value), wanted);
-        let up = |_: &str| Some("..".to_owned());
-        assert_eq!(expand("https://crm.example/a/{to}", up), "https://crm.example/a/");
+        assert_eq!(expand(url, value), expected);
+        let dot_segment = |_: &str| Some("..".to_owned());
+        assert_eq!(expand("https://crm.example/a/{to}", dot_segment), "https://crm.example/a/");
     }
 
     #[test]
-    fn only_pages_of_a_fixed_host_are_taken() {
-        for wrong in [
+    fn requires_http_url_with_literal_host() {
+        for invalid in [
             "javascript:alert(1)",
             "ftp://crm.example/",
             "https://{number}.example/",
@@ -124,10 +124,10 @@ mod tests {
             "https://crm.example/number}",
             "https://crm.example/ {number}",
         ] {
-            assert!(check(wrong).is_err(), "{wrong}");
+            assert!(check(invalid).is_err(), "{invalid}");
         }
-        for right in ["http://crm.example?n={number}", "https://crm.example:8443/a"] {
-            assert_eq!(check(right), Ok(()), "{right}");
+        for valid in ["http://crm.example?n={number}", "https://crm.example:8443/a"] {
+            assert_eq!(check(valid), Ok(()), "{valid}");
         }
     }
 }

@@ -13,10 +13,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use smart_default::SmartDefault;
 use strowger_model::call::data::FROM_CARRIER;
 use strowger_model::conversation::Medium;
-use strowger_model::ids::{AccountId, FlowName, HoursName, LookUpName, MenuName};
+use strowger_model::ids::{AccountId, FlowName, HoursName, LookupName, MenuName};
 use strowger_model::ivr::flow::lookup::{CALLER, placeholders};
 use strowger_model::ivr::speech::DtmfDigit;
-use strowger_model::limits::{ANSWER_DIGITS, ANSWER_TRIES, ANSWER_WAIT_MS, LOOK_UP_MS};
+use strowger_model::limits::{INPUT_DIGITS, INPUT_ATTEMPTS, INPUT_TIMEOUT_MS, LOOKUP_TIMEOUT_MS};
 use strowger_model::site::{
     Attribute, BotStep, CollectSpec, DigitRule, DirectoryStep, FlowSpec, FlowStep, IvrTarget, LookupStep, MenuSpec,
     NamePart, Prompt, RecordingOwner, Script, Target, find_routing_loop,
@@ -42,7 +42,7 @@ const OTHERWISE: &str = "\"queue:main\"";
 pub(super) const MENU: &[MenuKey] = &[
     MenuKey::manual("name", "\"main\"", "menu name, referenced as `menu:NAME`").since(1).required(),
     MenuKey::bound("play", "\"hello.wav\"", "menu prompt", |menu| {
-        bind::resolved(&mut menu.prompt, |reading, text| reading.prompt(&text))
+        bind::resolved(&mut menu.prompt, |reader, text| reader.prompt(&text))
     })
     .since(1)
     .display_with(|menu| say::format_play(&menu.prompt)),
@@ -50,7 +50,7 @@ pub(super) const MENU: &[MenuKey] = &[
         "say",
         "\"For orders press 1.\"",
         "[TTS](../operators/text-to-speech.md) prompt, instead of an audio file",
-        |menu| bind::resolved(&mut menu.prompt, |reading, text| reading.tts_prompt(&text)),
+        |menu| bind::resolved(&mut menu.prompt, |reader, text| reader.tts_prompt(&text)),
     )
     .since(1)
     .alternative_to("play")
@@ -60,8 +60,8 @@ pub(super) const MENU: &[MenuKey] = &[
         "{1 = \"queue:main\", 9 = \"repeat\"}",
         "destination for each DTMF digit: any number `target`, `repeat`, `back` (to the previous \
          menu or flow) or `hang_up`",
-        |reading, menu, part| {
-            menu.keys = reading.choices(part)?;
+        |reader, menu, part| {
+            menu.keys = reader.menu_options(part)?;
             Ok(())
         },
     )
@@ -69,7 +69,7 @@ pub(super) const MENU: &[MenuKey] = &[
     .required()
     .display_with(|menu| {
         let keys = menu.keys.iter();
-        words::list(keys.map(|(key, way)| format!("{}={way}", key.as_char())))
+        words::list(keys.map(|(key, target)| format!("{}={target}", key.as_char())))
     }),
     MenuKey::seconds("wait_s", "5", 1..=60, "input timeout after the prompt", |menu| &mut menu.wait_ms).since(1),
     MenuKey::number("tries", "3", 1..=10, "maximum attempts on timeout or invalid input", |menu| &mut menu.tries)
@@ -78,7 +78,7 @@ pub(super) const MENU: &[MenuKey] = &[
         "otherwise",
         OTHERWISE,
         "destination after the last attempt: as in `keys`, except `repeat`",
-        |menu| bind::resolved(&mut menu.otherwise, |reading, text| reading.onward(&text)),
+        |menu| bind::resolved(&mut menu.otherwise, |reader, text| reader.ivr_target(&text)),
     )
     .since(1)
     .required(),
@@ -94,14 +94,14 @@ pub(super) const FLOW: &[FlowKey] = &[
         "[{play = \"hello.wav\", digits = \"6-10\", into = \"order\", otherwise = \"queue:main\"}, \
          {play = \"hello.wav\"}, {go = \"menu:main\"}]",
         "steps, run in order; see below",
-        |reading, flow, part| {
-            flow.steps = reading.flow_steps(part)?;
+        |reader, flow, part| {
+            flow.steps = reader.flow_steps(part)?;
             Ok(())
         },
     )
     .since(1)
     .required()
-    .display_with(|flow| words::list(flow.steps.iter().map(step_words))),
+    .display_with(|flow| words::list(flow.steps.iter().map(format_step))),
     attendant::FLOW_DIRECT_DIAL,
     attendant::FLOW_TIMEOUT,
     attendant::FLOW_LANGUAGE,
@@ -116,9 +116,9 @@ pub(super) struct FlowStepDraft {
     secret: bool,
     is: Option<Located<String>>,
     check_digit: bool,
-    #[default(ANSWER_WAIT_MS)]
+    #[default(INPUT_TIMEOUT_MS)]
     wait_ms: u64,
-    #[default(ANSWER_TRIES)]
+    #[default(INPUT_ATTEMPTS)]
     tries: u32,
     otherwise: Option<IvrTarget>,
     when: Option<String>,
@@ -128,17 +128,17 @@ pub(super) struct FlowStepDraft {
     go: Option<IvrTarget>,
     go_variable: Option<Located<String>>,
     directory: Option<NamePart>,
-    look_up: Option<LookUpName>,
+    lookup: Option<LookupName>,
     key: Option<String>,
-    #[default(LOOK_UP_MS)]
+    #[default(LOOKUP_TIMEOUT_MS)]
     timeout_ms: u64,
-    unknown: Option<IvrTarget>,
+    not_found: Option<IvrTarget>,
     bot: Option<String>,
     handover: Vec<IvrTarget>,
     record: Option<String>,
     owner: Option<RecordingOwner>,
-    again: Option<Prompt>,
-    #[default(record::SPEAK_MS)]
+    review_prompt: Option<Prompt>,
+    #[default(record::DEFAULT_DURATION_MS)]
     speak_ms: u64,
     attribute: Option<Attribute>,
     priority: u32,
@@ -152,19 +152,19 @@ pub(super) const STEP: &[DraftKey] = &[
         "play",
         "\"hello.wav\"",
         "plays a prompt. With `digits` or `secret`, also collects DTMF input, terminated by `#`",
-        |step| bind::resolved(&mut step.prompt, |reading, text| reading.prompt(&text)),
+        |step| bind::resolved(&mut step.prompt, |reader, text| reader.prompt(&text)),
     ).since(1),
     DraftKey::bound(
         "say",
         "\"You ordered {order:digits}.\"",
         "plays a [TTS](../operators/text-to-speech.md) prompt",
-        |step| bind::resolved(&mut step.prompt, |reading, text| reading.tts_prompt(&text)),
+        |step| bind::resolved(&mut step.prompt, |reader, text| reader.tts_prompt(&text)),
     ).since(1),
     DraftKey::bound(
         "ask",
         "\"Please enter your order number.\"",
         "TTS prompt for a step that collects input",
-        |step| bind::resolved(&mut step.prompt, |reading, text| reading.tts_prompt(&text)),
+        |step| bind::resolved(&mut step.prompt, |reader, text| reader.tts_prompt(&text)),
     ).since(1),
     DraftKey::text(
         "digits",
@@ -228,7 +228,7 @@ pub(super) const STEP: &[DraftKey] = &[
         OTHERWISE,
         "destination after the last attempt, a lookup timeout or a bot failure; required for these steps. \
          With `go`, the fallback of a variable target",
-        |step| bind::resolved(&mut step.otherwise, |reading, text| reading.onward(&text)),
+        |step| bind::resolved(&mut step.otherwise, |reader, text| reader.ivr_target(&text)),
     ).since(1),
     DraftKey::bound(
         "when",
@@ -270,8 +270,8 @@ pub(super) const STEP: &[DraftKey] = &[
         "\"lang>=2\"",
         "skill expression for this call, in addition to the queue's; waived at the first `relax` step, \
          and while no agent on duty matches it",
-        |reading, step, text| {
-            step.attribute = Some(Attribute::Skill(reading.skill_rule(&text)?));
+        |reader, step, text| {
+            step.attribute = Some(Attribute::Skill(reader.skill_rule(&text)?));
             Ok(())
         },
     ).since(2),
@@ -286,20 +286,20 @@ pub(super) const STEP: &[DraftKey] = &[
         "sms",
         "\"support\"",
         "`[[sms]]` account that sends `text` to the caller",
-        |step| bind::resolved(&mut step.sms, |reading, text| reading.sending_account(Medium::Sms, &text)),
+        |step| bind::resolved(&mut step.sms, |reader, text| reader.sending_account(Medium::Sms, &text)),
     ).since(2),
     DraftKey::bound(
         "text",
         "\"Your order is {order}.\"",
         "text for `sms`, with variables",
-        |step| bind::parsed(&mut step.text, super::sms::flow_text),
+        |step| bind::parsed(&mut step.text, super::sms::parse_flow_text),
     ).since(2),
     DraftKey::bound(
         "look_up",
         "\"orders\"",
         "runs this `[[look_up]]` and stores the results as variables. Secure input is valid if \
          the lookup finds a match",
-        |step| bind::look_up(&mut step.look_up),
+        |step| bind::lookup(&mut step.lookup),
     ).since(1),
     DraftKey::text(
         "key",
@@ -325,15 +325,15 @@ pub(super) const STEP: &[DraftKey] = &[
         "unknown",
         "\"menu:main\"",
         "destination if the key is not found; defaults to `otherwise`",
-        |step| bind::resolved(&mut step.unknown, |reading, text| reading.onward(&text)),
+        |step| bind::resolved(&mut step.not_found, |reader, text| reader.ivr_target(&text)),
     ).since(1),
     DraftKey::text(
         "bot",
         "\"assistant\"",
         "connects the caller to this `[[bot]]`; the flow continues when the bot closes the stream",
-        |reading, step, text| {
-            let known = reading.read.site.bots.keys().map(String::as_str);
-            check_reference("bot", &text.value, &text.place, known)?;
+        |reader, step, text| {
+            let known = reader.parsed.site.bots.keys().map(String::as_str);
+            check_reference("bot", &text.value, &text.location, known)?;
             step.bot = Some(text.value);
             Ok(())
         },
@@ -342,9 +342,9 @@ pub(super) const STEP: &[DraftKey] = &[
         "handover",
         "[\"queue:main\", \"hang_up\"]",
         "destinations that the bot may choose, besides `otherwise`",
-        |reading, step, texts| {
+        |reader, step, texts| {
             for text in &texts {
-                step.handover.push(reading.onward(text)?);
+                step.handover.push(reader.ivr_target(text)?);
             }
             Ok(())
         },
@@ -362,88 +362,88 @@ pub(super) const STEP: &[DraftKey] = &[
         "go",
         "\"menu:main\"",
         "destination: any number `target`, `back` or `hang_up`. The last step may use variables: `extension:{n}`",
-        |reading, step, text| {
+        |reader, step, text| {
             if text.value.contains('{') {
                 step.go_variable = Some(text);
             } else {
-                step.go = Some(reading.onward(&text)?);
+                step.go = Some(reader.ivr_target(&text)?);
             }
             Ok(())
         },
     ).since(1),
 ];
 
-struct Kind {
+struct StepKind {
     /// The key that identifies this kind of step.
     name: &'static str,
-    needs: &'static [&'static str],
-    takes: &'static [&'static str],
+    required: &'static [&'static str],
+    optional: &'static [&'static str],
 }
 
-const fn kind(name: &'static str, needs: &'static [&'static str], takes: &'static [&'static str]) -> Kind {
-    Kind { name, needs, takes }
+const fn step_kind(name: &'static str, required: &'static [&'static str], optional: &'static [&'static str]) -> StepKind {
+    StepKind { name, required, optional }
 }
 
 /// A prompt that collects DTMF input.
-const QUESTION: Kind = kind(
+const COLLECT: StepKind = step_kind(
     "ask",
     &["otherwise"],
     &["digits", "accept", "into", "secret", "is", "check_digit", "look_up", "key", "timeout_ms", "wait_s", "tries"],
 );
 
-const KINDS: &[Kind] = &[
+const KINDS: &[StepKind] = &[
     record::KIND,
-    kind("play", &[], &[]),
-    kind("say", &[], &[]),
-    QUESTION,
-    kind("when", &["is", "go"], &[]),
-    kind("hours", &["go"], &[]),
-    kind("set", &["to"], &[]),
-    kind("customer", &[], &[]),
-    kind("skill", &[], &[]),
-    kind("priority", &[], &[]),
-    kind("sms", &["text"], &[]),
-    kind("look_up", &["key", "otherwise"], &["timeout_ms", "unknown"]),
-    kind("bot", &["otherwise"], &["handover"]),
-    kind("directory", &["otherwise"], &["wait_s", "tries"]),
-    kind("go", &[], &["otherwise"]),
+    step_kind("play", &[], &[]),
+    step_kind("say", &[], &[]),
+    COLLECT,
+    step_kind("when", &["is", "go"], &[]),
+    step_kind("hours", &["go"], &[]),
+    step_kind("set", &["to"], &[]),
+    step_kind("customer", &[], &[]),
+    step_kind("skill", &[], &[]),
+    step_kind("priority", &[], &[]),
+    step_kind("sms", &["text"], &[]),
+    step_kind("look_up", &["key", "otherwise"], &["timeout_ms", "unknown"]),
+    step_kind("bot", &["otherwise"], &["handover"]),
+    step_kind("directory", &["otherwise"], &["wait_s", "tries"]),
+    step_kind("go", &[], &["otherwise"]),
 ];
 
-fn is_question(part: &Part<'_, '_>) -> bool {
-    let is_written = |name: &str| part.key_location(name).is_some();
-    let mut own = QUESTION.takes.iter();
-    let is_heard = is_written("play") || is_written("say");
-    if is_written(record::KIND.name) {
+fn is_collect_step(part: &Part<'_, '_>) -> bool {
+    let has = |name: &str| part.key_location(name).is_some();
+    let mut collect_keys = COLLECT.optional.iter();
+    let has_prompt = has("play") || has("say");
+    if has(record::KIND.name) {
         return false;
     }
-    is_written(QUESTION.name) || (is_heard && own.any(|name| is_written(name)))
+    has(COLLECT.name) || (has_prompt && collect_keys.any(|name| has(name)))
 }
 
 /// Checks that a step has exactly one action, and the keys that it requires.
 fn check_kind(part: &Part<'_, '_>) -> Result<(), OperatorError> {
-    let fault = |what: String, next: String, place: String| Err(value_error(what, next, place));
+    let fail = |what: String, next: String, location: String| Err(value_error(what, next, location));
     let mut kinds = KINDS.iter();
     let kind = kinds.find(|kind| part.key_location(kind.name).is_some());
-    let Some(Kind { name: own, .. }) = kind else {
+    let Some(StepKind { name: action, .. }) = kind else {
         let next = "add `play`, `say`, `ask`, `record`, `when`, `hours`, `set`, `customer`, `skill`, \
                     `priority`, `sms`, `look_up`, `bot`, `directory` or `go`";
         let what = "a flow step has no action";
-        return fault(what.to_owned(), next.to_owned(), part.location());
+        return fail(what.to_owned(), next.to_owned(), part.location());
     };
-    let rules = kind.filter(|_| !is_question(part)).unwrap_or(&QUESTION);
+    let rules = kind.filter(|_| !is_collect_step(part)).unwrap_or(&COLLECT);
     for key in STEP.iter().chain(record::KEYS) {
         let name = key.name;
-        let is_needed = rules.needs.contains(&name);
-        let fits = is_needed || name == *own || rules.takes.contains(&name);
+        let is_required = rules.required.contains(&name);
+        let is_allowed = is_required || name == *action || rules.optional.contains(&name);
         match part.key_location(name) {
-            Some(place) if !fits => {
-                let what = format!("`{name}` cannot be combined with `{own}`");
+            Some(location) if !is_allowed => {
+                let what = format!("`{name}` cannot be combined with `{action}`");
                 let next = "remove it, or move it to a separate step";
-                return fault(what, next.to_owned(), place);
+                return fail(what, next.to_owned(), location);
             }
-            None if is_needed => {
-                let what = format!("a step with `{own}` is missing `{name}`");
-                return fault(what, format!("add {name} = {}", key.example), part.location());
+            None if is_required => {
+                let what = format!("a step with `{action}` is missing `{name}`");
+                return fail(what, format!("add {name} = {}", key.example), part.location());
             }
             _ => {}
         }
@@ -452,7 +452,7 @@ fn check_kind(part: &Part<'_, '_>) -> Result<(), OperatorError> {
 }
 
 /// Builds the step from a draft whose keys have been checked.
-fn step_of(draft: FlowStepDraft, part: &Part<'_, '_>) -> Result<FlowStep, OperatorError> {
+fn build_step(draft: FlowStepDraft, part: &Part<'_, '_>) -> Result<FlowStep, OperatorError> {
     if draft.record.is_some() {
         return record::build_step(draft, part);
     }
@@ -470,13 +470,13 @@ fn step_of(draft: FlowStepDraft, part: &Part<'_, '_>) -> Result<FlowStep, Operat
             otherwise: draft.otherwise.unwrap_or_default(),
         }));
     }
-    if let Some(place) = part.key_location("otherwise").filter(|_| draft.go.is_some()) {
+    if let Some(location) = part.key_location("otherwise").filter(|_| draft.go.is_some()) {
         let what = "`otherwise` cannot be combined with `go` to a fixed target";
-        return Err(value_error(what, "remove it", place));
+        return Err(value_error(what, "remove it", location));
     }
     let go = draft.go.unwrap_or_default();
     if let Some(prompt) = draft.prompt {
-        if !is_question(part) {
+        if !is_collect_step(part) {
             return Ok(FlowStep::Play(prompt));
         }
         let (digits, into, is) = (draft.digits, draft.into, draft.is);
@@ -485,7 +485,7 @@ fn step_of(draft: FlowStepDraft, part: &Part<'_, '_>) -> Result<FlowStep, Operat
             let check = secret::StepCheck {
                 digits,
                 has_check_digit: draft.check_digit,
-                look_up: draft.look_up,
+                lookup: draft.lookup,
                 key: draft.key,
                 timeout_ms: draft.timeout_ms,
             };
@@ -493,11 +493,11 @@ fn step_of(draft: FlowStepDraft, part: &Part<'_, '_>) -> Result<FlowStep, Operat
         } else {
             secret::reject_check_keys(part)?;
             match draft.secret {
-                true => secret::secret_code(is, digits.is_none() && into.is_none(), part)?,
-                false => any_digits(digits, into, is.is_none(), part)?,
+                true => secret::pin_rule(is, digits.is_none() && into.is_none(), part)?,
+                false => free_input_rule(digits, into, is.is_none(), part)?,
             }
         };
-        return Ok(FlowStep::Ask(CollectSpec {
+        return Ok(FlowStep::Collect(CollectSpec {
             prompt,
             accept: accept::parse(draft.accept.as_ref(), &digits)?,
             digits,
@@ -509,13 +509,13 @@ fn step_of(draft: FlowStepDraft, part: &Part<'_, '_>) -> Result<FlowStep, Operat
     if let Some(hours) = draft.hours {
         return Ok(FlowStep::During { hours, go });
     }
-    if let Some((look_up, key)) = draft.look_up.zip(draft.key) {
-        return Ok(FlowStep::LookUp(LookupStep {
-            look_up,
+    if let Some((lookup, key)) = draft.lookup.zip(draft.key) {
+        return Ok(FlowStep::Lookup(LookupStep {
+            lookup,
             key,
             timeout_ms: draft.timeout_ms,
             otherwise: draft.otherwise.unwrap_or_default(),
-            unknown: draft.unknown,
+            unknown: draft.not_found,
         }));
     }
     Ok(match (draft.when.zip(draft.is), draft.set.zip(draft.to)) {
@@ -526,14 +526,14 @@ fn step_of(draft: FlowStepDraft, part: &Part<'_, '_>) -> Result<FlowStep, Operat
 }
 
 /// The rule for free-form digit input. `is_unchecked` means that the step has no expected value.
-fn any_digits(
+fn free_input_rule(
     digits: Option<(usize, usize)>,
     into: Option<String>,
-    is_open: bool,
+    is_unchecked: bool,
     part: &Part<'_, '_>,
 ) -> Result<DigitRule, OperatorError> {
     match digits.zip(into) {
-        Some(((least, most), into)) if is_open => Ok(DigitRule::Any { least, most, into }),
+        Some(((min, max), into)) if is_unchecked => Ok(DigitRule::Any { min, max, into }),
         _ => {
             let what = "an input step requires `digits` and `into`, or `secret` and `is`";
             let next = "set digits = \"6-10\", into = \"order\"";
@@ -543,39 +543,39 @@ fn any_digits(
 }
 
 pub(super) fn parse_digit_range(text: &Located<String>) -> Result<(usize, usize), OperatorError> {
-    let (least, most) = text.value.split_once('-').unwrap_or((&text.value, &text.value));
-    let bounds: Option<(usize, usize)> = least.parse().ok().zip(most.parse().ok());
-    let bounds = bounds.filter(|(least, most)| 1 <= *least && least <= most);
-    bounds.filter(|(_, most)| *most <= ANSWER_DIGITS).ok_or_else(|| {
-        let next = format!("use a value such as \"6-10\" or \"4\", up to {ANSWER_DIGITS}");
+    let (min, max) = text.value.split_once('-').unwrap_or((&text.value, &text.value));
+    let bounds: Option<(usize, usize)> = min.parse().ok().zip(max.parse().ok());
+    let bounds = bounds.filter(|(min, max)| 1 <= *min && min <= max);
+    bounds.filter(|(_, max)| *max <= INPUT_DIGITS).ok_or_else(|| {
+        let next = format!("use a value such as \"6-10\" or \"4\", up to {INPUT_DIGITS}");
         invalid_value(text, "a valid digit count", &next)
     })
 }
 
 /// Formats a step for diffs.
-fn step_words(step: &FlowStep) -> String {
+fn format_step(step: &FlowStep) -> String {
     match step {
-        FlowStep::Play(prompt) => heard_words(prompt),
-        FlowStep::Ask(ask) => {
-            let wanted = match &ask.digits {
-                DigitRule::Any { least, most, into } => {
-                    format!("{least}-{most} into {into}{}", accept::suffix(ask))
+        FlowStep::Play(prompt) => format_prompt(prompt),
+        FlowStep::Collect(collect) => {
+            let input = match &collect.digits {
+                DigitRule::Any { min, max, into } => {
+                    format!("{min}-{max} into {into}{}", accept::suffix(collect))
                 }
                 DigitRule::Code(code) => format!("for {code}"),
                 DigitRule::Checked(check) => secret::format_check(check),
             };
-            let (heard, seconds) = (heard_words(&ask.prompt), ask.wait_ms / 1_000);
-            let (tries, otherwise) = (ask.tries, &ask.otherwise);
-            format!("{heard} {wanted} wait_s {seconds} tries {tries} otherwise {otherwise}")
+            let (prompt, seconds) = (format_prompt(&collect.prompt), collect.wait_ms / 1_000);
+            let (tries, otherwise) = (collect.tries, &collect.otherwise);
+            format!("{prompt} {input} wait_s {seconds} tries {tries} otherwise {otherwise}")
         }
         FlowStep::When { name, is, go } => format!("when {name} is {is} go {go}"),
         FlowStep::During { hours, go } => format!("hours {hours} go {go}"),
         FlowStep::Assign(attribute) => attribute.to_string(),
         FlowStep::Set { name, to } => format!("set {name} to {to}"),
-        FlowStep::LookUp(step) => {
-            let (look_up, key, ms) = (&step.look_up, &step.key, step.timeout_ms);
-            let (unknown, otherwise) = (step.not_found_target(), &step.otherwise);
-            format!("look_up {look_up} key {key} timeout_ms {ms} unknown {unknown} otherwise {otherwise}")
+        FlowStep::Lookup(step) => {
+            let (lookup, key, ms) = (&step.lookup, &step.key, step.timeout_ms);
+            let (not_found, otherwise) = (step.not_found_target(), &step.otherwise);
+            format!("look_up {lookup} key {key} timeout_ms {ms} unknown {not_found} otherwise {otherwise}")
         }
         FlowStep::Bot(step) => {
             let (bot, handover) = (&step.bot, words::list(&step.handover));
@@ -596,10 +596,10 @@ fn step_words(step: &FlowStep) -> String {
     }
 }
 
-fn heard_words(prompt: &Prompt) -> String {
+fn format_prompt(prompt: &Prompt) -> String {
     match &prompt.text {
         Some(_) => format!("say {prompt}"),
-        None => format!("play {}", words::audio_hash(Some(&prompt.sound))),
+        None => format!("play {}", words::audio_hash(Some(&prompt.audio))),
     }
 }
 
@@ -608,11 +608,11 @@ pub(super) fn declared_scripts(menus: &[Part<'_, '_>], flows: &[Part<'_, '_>]) -
     let menus = menus
         .iter()
         .filter_map(name_of)
-        .map(|name| Located { value: Script::Menu(MenuName::from(name.value)), place: name.place });
+        .map(|name| Located { value: Script::Menu(MenuName::from(name.value)), location: name.location });
     let flows = flows
         .iter()
         .filter_map(name_of)
-        .map(|name| Located { value: Script::Flow(FlowName::from(name.value)), place: name.place });
+        .map(|name| Located { value: Script::Flow(FlowName::from(name.value)), location: name.location });
     menus.chain(flows).collect()
 }
 
@@ -621,7 +621,7 @@ impl SiteReader<'_> {
         let name = read_name(&mut part, "name")?;
         let spec = self.read_keys(&[MENU], &mut part)?;
         self.check_script_limit(&name)?;
-        insert_unique(&mut self.read.site.menus, "menu", &name, spec)
+        insert_unique(&mut self.parsed.site.menus, "menu", &name, spec)
     }
 
     pub(super) fn flow(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
@@ -629,20 +629,20 @@ impl SiteReader<'_> {
         let spec = self.read_keys(&[FLOW], &mut part)?;
         attendant::check_direct_dial(&spec, &part)?;
         self.check_script_limit(&name)?;
-        insert_unique(&mut self.read.site.flows, "flow", &name, spec)
+        insert_unique(&mut self.parsed.site.flows, "flow", &name, spec)
     }
 
     fn check_script_limit(&self, name: &Located<String>) -> Result<(), OperatorError> {
-        let count = self.read.site.scripts().count();
-        check_limit(count, limits::SCRIPTS_MAX, "IVR menus and flows", &name.place)
+        let count = self.parsed.site.scripts().count();
+        check_limit(count, limits::SCRIPTS_MAX, "IVR menus and flows", &name.location)
     }
 
     fn prompt(&mut self, text: &Located<String>) -> Result<Prompt, OperatorError> {
-        Ok(Prompt { sound: self.audio(text)?, file: text.value.clone(), text: None })
+        Ok(Prompt { audio: self.audio(text)?, file: text.value.clone(), text: None })
     }
 
     /// Parses an IVR destination other than `repeat`.
-    fn onward(&self, text: &Located<String>) -> Result<IvrTarget, OperatorError> {
+    fn ivr_target(&self, text: &Located<String>) -> Result<IvrTarget, OperatorError> {
         match text.value.as_str() {
             "back" => Ok(IvrTarget::Back),
             "hang_up" => Ok(IvrTarget::HangUp),
@@ -656,7 +656,7 @@ impl SiteReader<'_> {
     }
 
     /// Reads `keys` of a menu.
-    fn choices(&self, part: &mut Part<'_, '_>) -> Result<BTreeMap<DtmfDigit, IvrTarget>, OperatorError> {
+    fn menu_options(&self, part: &mut Part<'_, '_>) -> Result<BTreeMap<DtmfDigit, IvrTarget>, OperatorError> {
         let mut keys = BTreeMap::new();
         for (name, text) in part.named_texts("keys")? {
             let mut chars = name.value.chars();
@@ -666,16 +666,16 @@ impl SiteReader<'_> {
                 let next = "use a digit, \"*\" or \"#\"";
                 invalid_value(&name, "a DTMF digit", next)
             })?;
-            let way = match text.value.as_str() {
+            let target = match text.value.as_str() {
                 "repeat" => IvrTarget::Repeat,
-                _ => self.onward(&text)?,
+                _ => self.ivr_target(&text)?,
             };
-            keys.insert(key, way);
+            keys.insert(key, target);
         }
         match part.key_location("keys") {
-            Some(place) if keys.is_empty() => {
+            Some(location) if keys.is_empty() => {
                 let next = "add an entry to `keys`, or use a [[flow]] instead";
-                Err(value_error("an IVR menu has no options", next, place))
+                Err(value_error("an IVR menu has no options", next, location))
             }
             _ => Ok(keys),
         }
@@ -683,27 +683,27 @@ impl SiteReader<'_> {
 
     fn flow_steps(&mut self, part: &mut Part<'_, '_>) -> Result<Vec<FlowStep>, OperatorError> {
         let flow = part.peek("name").unwrap_or_default();
-        let fault = |what: String, next: &str, place: String| Err(value_error(what, next, place));
+        let fail = |what: String, next: &str, location: String| Err(value_error(what, next, location));
         let parts = part.sections("steps")?;
         if parts.len() > limits::FLOW_STEPS_MAX {
             let next = format!("use at most {}", limits::FLOW_STEPS_MAX);
             let what = format!("flow {flow} has {} steps", parts.len());
-            return fault(what, &next, part.location());
+            return fail(what, &next, part.location());
         }
         let mut steps: Vec<FlowStep> = Vec::with_capacity(parts.len());
         for step in parts {
             if steps.last().is_some_and(FlowStep::is_final) {
                 let what = format!("unreachable step in flow {flow}");
                 let next = "remove it, or the `go` or `directory` before it";
-                return fault(what, next, step.location());
+                return fail(what, next, step.location());
             }
             steps.push(self.flow_step(step)?);
         }
         match part.key_location("steps") {
-            Some(place) if !steps.last().is_some_and(FlowStep::is_final) => {
+            Some(location) if !steps.last().is_some_and(FlowStep::is_final) => {
                 let what = format!("flow {flow} ends without a destination");
                 let next = "add {go = \"hang_up\"} or another `go` as its last step";
-                fault(what, next, place)
+                fail(what, next, location)
             }
             _ => Ok(steps),
         }
@@ -725,29 +725,29 @@ impl SiteReader<'_> {
                 otherwise: draft.otherwise.unwrap_or_default(),
             }));
         }
-        let step = step_of(draft, &part)?;
-        if let FlowStep::Ask(ask) = &step
-            && let DigitRule::Checked(check) = &ask.digits
+        let step = build_step(draft, &part)?;
+        if let FlowStep::Collect(collect) = &step
+            && let DigitRule::Checked(check) = &collect.digits
         {
-            secret::require_secure_lookup(&self.read.site, check, &part)?;
+            secret::require_secure_lookup(&self.parsed.site, check, &part)?;
         }
         Ok(step)
     }
 
     /// Checks all menus and flows together for no-input loops, and for variables that no step sets.
     pub(super) fn check_scripts(&self) -> Result<(), OperatorError> {
-        let place = |script: &Script| {
-            let mut all = self.scripts.iter();
-            let found = all.find(|one| one.value == *script);
-            found.map(|one| one.place.clone()).unwrap_or_default()
+        let location_of = |script: &Script| {
+            let mut declared_scripts = self.scripts.iter();
+            let found = declared_scripts.find(|declared| declared.value == *script);
+            found.map(|declared| declared.location.clone()).unwrap_or_default()
         };
-        let site = &self.read.site;
-        if let Some(way) = find_routing_loop(site) {
-            let names: Vec<String> = way.iter().map(ToString::to_string).collect();
+        let site = &self.parsed.site;
+        if let Some(cycle) = find_routing_loop(site) {
+            let names: Vec<String> = cycle.iter().map(ToString::to_string).collect();
             let what = format!("routing loop on no input: {}", names.join(" → "));
             let next = "make one of them hang up or route to an extension";
-            let first = way.iter().find_map(|target| match target {
-                Target::Script(script) => Some(place(script)),
+            let first = cycle.iter().find_map(|target| match target {
+                Target::Script(script) => Some(location_of(script)),
                 _ => None,
             });
             return Err(value_error(what, next, first.unwrap_or_default()));
@@ -759,31 +759,31 @@ impl SiteReader<'_> {
         if let Some((script, name)) = record::find_spoken_recording_id(site) {
             let what = format!("{script} cannot speak `{name}`, which is a recording");
             let next = "use `again` to offer playback";
-            return Err(value_error(what, next, place(&script)));
+            return Err(value_error(what, next, location_of(&script)));
         }
-        let set = steps(site).flat_map(|(_, step)| variables_set(site, step));
-        let mut set: BTreeSet<&str> = set.chain([CALLER]).collect();
-        if set.len() > limits::VALUES_MAX {
-            let next = format!("use at most {}", limits::VALUES_MAX);
-            let what = format!("the flows set {} different variables", set.len());
-            let last = self.scripts.last().map(|one| one.place.clone());
+        let assigned = steps(site).flat_map(|(_, step)| variables_set(site, step));
+        let mut assigned: BTreeSet<&str> = assigned.chain([CALLER]).collect();
+        if assigned.len() > limits::FLOW_VARIABLES_MAX {
+            let next = format!("use at most {}", limits::FLOW_VARIABLES_MAX);
+            let what = format!("the flows set {} different variables", assigned.len());
+            let last = self.scripts.last().map(|declared| declared.location.clone());
             return Err(value_error(what, next, last.unwrap_or_default()));
         }
-        set.extend(FROM_CARRIER);
-        set.extend(site.records.campaigns.values().flat_map(|spec| spec.content.variable_names()));
-        screen_pop_url::check_placeholders(&self.pop_urls, &set)?;
+        assigned.extend(FROM_CARRIER);
+        assigned.extend(site.records.campaigns.values().flat_map(|spec| spec.content.variable_names()));
+        screen_pop_url::check_placeholders(&self.pop_urls, &assigned)?;
         let used = steps(site).flat_map(|(flow, step)| {
             let used = variables_used(step).into_iter();
             used.map(move |name| (Script::Flow(flow.clone()), name))
         });
         for (script, name) in used.chain(say::spoken_variables(site)) {
-            if !set.contains(name) {
+            if !assigned.contains(name) {
                 let what = format!("{script} uses variable `{name}`, which no step sets");
-                let next = match nearest(name, set.iter().copied()) {
-                    Some(near) => format!("did you mean `{near}`?"),
+                let next = match nearest(name, assigned.iter().copied()) {
+                    Some(suggestion) => format!("did you mean `{suggestion}`?"),
                     None => "collect it with `digits` and `into`, or `set` it".to_owned(),
                 };
-                return Err(OperatorError::new(code::SITE_REFERENCE, what, next).at(place(&script)));
+                return Err(OperatorError::new(code::SITE_REFERENCE, what, next).at(location_of(&script)));
             }
         }
         Ok(())

@@ -26,15 +26,15 @@ impl SiteReader<'_> {
         for mut part in part.sections("previous")? {
             check(&[PREVIOUS], self, &mut part)?;
             let number = part.number("version", 1..=VERSION_MAX)?.map_or(0, |number| number.value);
-            let own = format!("{name}@{number}");
-            if versions.iter().any(|(known, _)| *known == own) {
+            let versioned = format!("{name}@{number}");
+            if versions.iter().any(|(existing, _)| *existing == versioned) {
                 return Err(value_error(
-                    format!("script {own} already exists"),
+                    format!("script {versioned} already exists"),
                     "give each version its own number",
                     part.location(),
                 ));
             }
-            versions.push((own, AgentScriptSpec { steps: self.guide_steps(&mut part)? }));
+            versions.push((versioned, AgentScriptSpec { steps: self.script_steps(&mut part)? }));
         }
         Ok(versions)
     }
@@ -49,8 +49,8 @@ pub fn check_pinned_scripts(before: &Site, new: &Site) -> Result<(), OperatorErr
         let Some(old) = before.campaign(name) else {
             continue;
         };
-        for script in pins(campaign).filter(|script| pins(old).any(|own| own == *script)) {
-            if before.workplace.guides.get(script) != new.workplace.guides.get(script) {
+        for script in pinned_scripts(campaign).filter(|script| pinned_scripts(old).any(|pinned| pinned == *script)) {
+            if before.desktop.agent_scripts.get(script) != new.desktop.agent_scripts.get(script) {
                 return Err(OperatorError::new(
                     code::SCRIPT_PINNED,
                     format!("cannot change script {script}: campaign {name} pins it"),
@@ -62,9 +62,9 @@ pub fn check_pinned_scripts(before: &Site, new: &Site) -> Result<(), OperatorErr
     Ok(())
 }
 
-fn pins(campaign: &CampaignSpec) -> impl Iterator<Item = &String> {
+fn pinned_scripts(campaign: &CampaignSpec) -> impl Iterator<Item = &String> {
     let variants = campaign.content.variants.iter().filter_map(|variant| variant.script.as_ref());
-    campaign.guide.iter().chain(variants).filter(|script| script.contains('@'))
+    campaign.agent_script.iter().chain(variants).filter(|script| script.contains('@'))
 }
 
 #[cfg(test)]
@@ -77,7 +77,7 @@ mod tests {
              [[hours]]\nname = \"h\"\nmon = \"09:00-17:00\"\n[[campaign]]\nname = \"c\"\nhours = \"h\"\nscript = \"{pin}\"\n\
              [[script]]\nname = \"s\"\nsteps = [{{id = \"a\", say = \"{say}\"}}]\n{versions}"
         );
-        crate::read("site.toml", &text, &Default::default()).map(|read| read.site)
+        crate::read("site.toml", &text, &Default::default()).map(|parsed| parsed.site)
     }
 
     #[test]
@@ -87,7 +87,7 @@ mod tests {
         assert!(site("s@1", "New", "version = 2").is_err());
         let both = "version = 2\nprevious = [{version = 1, steps = [{id = \"a\", say = \"Old\"}]}]";
         let second = site("s@1", "New", both)?;
-        let say = |name: &str| second.workplace.guides[name].steps[0].say.clone();
+        let say = |name: &str| second.desktop.agent_scripts[name].steps[0].say.clone();
         assert_eq!(["s", "s@1", "s@2"].map(say), ["New", "Old", "New"]);
         check_pinned_scripts(&first, &second)?;
         check_pinned_scripts(&first, &site("s@2", "New", "version = 2")?)

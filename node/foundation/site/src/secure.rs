@@ -20,7 +20,7 @@ pub(super) const EXTENSION: ExtensionKey = ExtensionKey::text(
      phone supports it, and provisioned phones also use TLS. `off`: plain RTP, with any \
      signalling transport",
     |_, extension, text| {
-        extension.secure = secure(&text)?;
+        extension.secure = parse_encryption_policy(&text)?;
         if extension.secure == EncryptionPolicy::Required && extension.contact.is_some() {
             let next = "register the device, or set secure = \"wanted\"";
             return Err(invalid_value(&text, "allowed for a static device", next));
@@ -44,14 +44,14 @@ pub(super) const TRUNK: &[TrunkKey] = &[
         "ca_file",
         "\"company-ca.pem\"",
         "server or CA certificates (PEM) that verify the peer over TLS, replacing the default trust store",
-        |trunk| bind::ca_file(&mut trunk.authorities),
+        |trunk| bind::ca_file(&mut trunk.ca_certs),
     )
     .since(1),
     TrunkKey::flag(
         "shows_certificate",
         "false",
         "mutual TLS: inbound calls match the trunk only if the peer presents a trusted client certificate",
-        |trunk| &mut trunk.shows_certificate,
+        |trunk| &mut trunk.requires_client_cert,
     )
     .since(1),
 ];
@@ -63,7 +63,7 @@ pub(super) const ORIGINS: GlobalKey = GlobalKey::texts(
     |_, site, texts| {
         if let Some(text) = texts.get(limits::ORIGINS_MAX) {
             let next = format!("list at most {}", limits::ORIGINS_MAX);
-            return Err(value_error("too many web origins", next, &text.place));
+            return Err(value_error("too many web origins", next, &text.location));
         }
         for text in texts {
             if !is_host(&text.value) {
@@ -85,9 +85,9 @@ pub(super) const EMBED_ORIGINS: GlobalKey = GlobalKey::texts(
     |_, site, texts| {
         if let Some(text) = texts.get(limits::ORIGINS_MAX) {
             let next = format!("list at most {}", limits::ORIGINS_MAX);
-            return Err(value_error("too many web origins", next, &text.place));
+            return Err(value_error("too many web origins", next, &text.location));
         }
-        site.embed_origins = texts.iter().map(embed_origin).collect::<Result<_, _>>()?;
+        site.embed_origins = texts.iter().map(parse_embed_origin).collect::<Result<_, _>>()?;
         Ok(())
     },
 )
@@ -95,8 +95,8 @@ pub(super) const EMBED_ORIGINS: GlobalKey = GlobalKey::texts(
 .display_with(|site| words::list(&site.embed_origins));
 
 /// An origin that CSP's `frame-ancestors` can express, and whose frames may use the microphone.
-fn embed_origin(text: &Located<String>) -> Result<String, OperatorError> {
-    let origin = super::chat::origin(text)?;
+fn parse_embed_origin(text: &Located<String>) -> Result<String, OperatorError> {
+    let origin = super::chat::parse_origin(text)?;
     let (scheme, authority) = origin.split_once("://").unwrap_or_default();
     let host = authority.split(':').next().unwrap_or_default();
     let is_loopback = host.rsplit('.').next() == Some("localhost")
@@ -112,14 +112,14 @@ fn embed_origin(text: &Located<String>) -> Result<String, OperatorError> {
 /// Whether `text` is the host part of a web origin, without a port.
 fn is_host(text: &str) -> bool {
     let inner = text.strip_prefix('[').and_then(|rest| rest.strip_suffix(']'));
-    let fits = |one: char| one.is_ascii_alphanumeric() || ".-".contains(one);
+    let is_valid = |c: char| c.is_ascii_alphanumeric() || ".-".contains(c);
     match inner {
         Some(inner) => inner.parse::<Ipv6Addr>().is_ok(),
-        None => (1..=253).contains(&text.len()) && text.chars().all(fits),
+        None => (1..=253).contains(&text.len()) && text.chars().all(is_valid),
     }
 }
 
-fn secure(text: &Located<String>) -> Result<EncryptionPolicy, OperatorError> {
+fn parse_encryption_policy(text: &Located<String>) -> Result<EncryptionPolicy, OperatorError> {
     one_of(text, "a valid encryption mode", &EncryptionPolicy::ALL, EncryptionPolicy::as_str)
 }
 
@@ -127,7 +127,7 @@ fn secure(text: &Located<String>) -> Result<EncryptionPolicy, OperatorError> {
 /// verify.
 pub(super) fn check_trunk(part: &Part<'_, '_>, spec: &TrunkSpec) -> Result<(), OperatorError> {
     let has_host = spec.registrar().is_some() || !spec.destinations.is_empty();
-    if spec.shows_certificate && !(has_host && spec.secure == EncryptionPolicy::Required) {
+    if spec.requires_client_cert && !(has_host && spec.secure == EncryptionPolicy::Required) {
         let what = "`shows_certificate` requires a host to verify the certificate against, and mandatory encryption";
         let next = "also set destinations = [\"sips:HOST\"] and secure = \"required\"";
         return Err(value_error(what, next, part.location_of("shows_certificate")));
@@ -135,24 +135,24 @@ pub(super) fn check_trunk(part: &Part<'_, '_>, spec: &TrunkSpec) -> Result<(), O
     if spec.secure != EncryptionPolicy::Required {
         return Ok(());
     }
-    let destinations = spec.destinations.iter().map(|to| ("destinations", to.what.as_str()));
+    let destinations = spec.destinations.iter().map(|to| ("destinations", to.value.as_str()));
     let registrar = spec.registrar().map(|registrar| ("registrar", registrar));
-    let is_open = |(_, uri): &(&str, &str)| {
+    let is_cleartext = |(_, uri): &(&str, &str)| {
         let uri = Uri::parse(uri);
         uri.is_some_and(|uri| Protocol::from_uri(&uri) != Some(Protocol::Tls))
     };
-    let open = match spec.outbound_proxy.as_deref() {
-        Some(proxy) => Some(("outbound_proxy", proxy)).filter(is_open),
-        None => registrar.into_iter().chain(destinations).find(is_open),
+    let cleartext = match spec.outbound_proxy.as_deref() {
+        Some(proxy) => Some(("outbound_proxy", proxy)).filter(is_cleartext),
+        None => registrar.into_iter().chain(destinations).find(is_cleartext),
     };
-    match open {
+    match cleartext {
         None => Ok(()),
         Some((key, uri)) => {
             let what = format!("`secure` is \"required\", but {uri} does not use TLS");
             let next = format!("use sips:HOST or ;transport=tls in `{key}`");
-            let place = part.key_location(key).or_else(|| part.key_location("secure"));
-            let place = place.unwrap_or_else(|| part.location());
-            Err(value_error(what, next, place))
+            let location = part.key_location(key).or_else(|| part.key_location("secure"));
+            let location = location.unwrap_or_else(|| part.location());
+            Err(value_error(what, next, location))
         }
     }
 }
@@ -161,7 +161,7 @@ pub(super) fn check_trunk(part: &Part<'_, '_>, spec: &TrunkSpec) -> Result<(), O
 mod tests {
     use std::collections::BTreeMap;
 
-    use super::super::look_up::tests::AUTHORITY;
+    use super::super::look_up::tests::CA_PEM;
     use super::super::{ParsedSite, read};
     use super::*;
 
@@ -170,12 +170,12 @@ mod tests {
             "[cluster]\nservice_addresses = [\"192.0.2.1\"]\n[tenant]\nname = \"t\"\n\
              domain = \"t.example\"\n{rest}"
         );
-        let files = BTreeMap::from([("ca.pem".to_owned(), AUTHORITY.into())]);
+        let files = BTreeMap::from([("ca.pem".to_owned(), CA_PEM.into())]);
         read("site.toml", &text, &files)
     }
 
     #[test]
-    fn encryption_is_read_for_extensions_trunks_and_pages() {
+    fn parses_encryption_settings_and_origins() {
         let rest = "origins = [\"CRM.example\"]\n[[extension]]\nrange = \"1001-1002\"\n\
                     secure = \"required\"\n[[extension]]\nrange = \"1003\"\n\
                     [[trunk]]\nname = \"telco\"\ndestinations = [\"sips:sbc.example\", \
@@ -187,16 +187,16 @@ mod tests {
         assert_eq!(Vec::from_iter(secure), expected);
         let trunk = site.trunks.values().next().expect("trunk");
         assert_eq!(trunk.secure, EncryptionPolicy::Required);
-        assert_eq!(trunk.authorities.as_deref(), Some(AUTHORITY));
-        assert!(trunk.shows_certificate);
+        assert_eq!(trunk.ca_certs.as_deref(), Some(CA_PEM));
+        assert!(trunk.requires_client_cert);
         assert!(site.origins.contains("crm.example"));
     }
 
     #[test]
-    fn what_cannot_be_encrypted_is_refused() {
+    fn inconsistent_encryption_settings_are_rejected() {
         let extension = "[[extension]]\nrange = \"1001\"\n";
         let trunk = "[[trunk]]\nname = \"telco\"\nsecure = \"required\"\n";
-        for (rest, words) in [
+        for (rest, expected) in [
             (format!("{extension}secure = \"yes\"\n"), "\"off\", \"wanted\""),
             (format!("{extension}contact = \"sip:a@192.0.2.7\"\nsecure = \"required\"\n"), "static device"),
             (format!("{extension}contact = \"sip:a@192.0.2.7;transport=tls\"\n"), "register the device"),
@@ -217,8 +217,8 @@ mod tests {
             ("origins = [\"https://crm.example/\"]\n".to_owned(), "only the host name"),
             ("origins = [\"crm.example:8443\"]\n".to_owned(), "only the host name"),
         ] {
-            let fault = site(&rest).map(drop).expect_err(&rest).to_string();
-            assert!(fault.contains(words), "expected {words} in {fault}");
+            let error = site(&rest).map(drop).expect_err(&rest).to_string();
+            assert!(error.contains(expected), "expected {expected} in {error}");
         }
     }
 }

@@ -18,20 +18,20 @@ pub struct Sheet<'s> {
 #[derive(Debug)]
 pub struct InvalidSheet {
     /// The first error.
-    pub fault: Box<OperatorError>,
+    pub error: Box<OperatorError>,
     /// Every invalid row; empty if the error concerns the whole table.
     pub rows: Vec<CustomerReject>,
 }
 
 impl From<OperatorError> for InvalidSheet {
-    fn from(fault: OperatorError) -> Self {
-        Self { fault: Box::new(fault), rows: Vec::new() }
+    fn from(error: OperatorError) -> Self {
+        Self { error: Box::new(error), rows: Vec::new() }
     }
 }
 
 impl From<InvalidSheet> for OperatorError {
     fn from(invalid: InvalidSheet) -> Self {
-        *invalid.fault
+        *invalid.error
     }
 }
 
@@ -51,16 +51,16 @@ impl<'s> Sheet<'s> {
     ) -> Result<(Vec<T>, Vec<String>), InvalidSheet> {
         let locale = Locale { country: site.numbering.country.clone(), timezone: site.timezone.clone() };
         let options = Options { locale, ..Options::default() };
-        let table = Table::open(&Source::from(self.bytes), schema, &options).map_err(|error| self.fault(error))?;
-        require(&table).map_err(|error| self.fault(error))?;
+        let table = Table::open(&Source::from(self.bytes), schema, &options).map_err(|error| self.to_error(error))?;
+        require(&table).map_err(|error| self.to_error(error))?;
         let (mut values, mut rows, mut first) = (Vec::new(), Vec::new(), None);
         for (index, row) in table.rows().enumerate() {
-            let mut row = row.map_err(|error| self.fault(error))?;
+            let mut row = row.map_err(|error| self.to_error(error))?;
             let original = usize::try_from(row.line).ok().and_then(|line| self.lines.get(line.checked_sub(2)?));
             row.line = original.copied().unwrap_or(row.line);
             if index == limit {
                 let error = Error::new(format!("too many rows: more than {limit}"), "shorten or split the file");
-                return Err(self.fault(error.at(row.line)).into());
+                return Err(self.to_error(error.at(row.line)).into());
             }
             match pbx::check_row(&row).and_then(|()| read(&table, &row)) {
                 Ok(value) => values.push(value),
@@ -71,20 +71,20 @@ impl<'s> Sheet<'s> {
             }
         }
         match first {
-            Some(error) => Err(InvalidSheet { fault: Box::new(self.fault(error)), rows }),
+            Some(error) => Err(InvalidSheet { error: Box::new(self.to_error(error)), rows }),
             None => Ok((values, self.warnings(&table))),
         }
     }
 
     /// Converts a table error, dropping hints about CLI flags that do not apply here.
-    fn fault(self, error: Error) -> OperatorError {
-        let place = error.location(self.file);
+    fn to_error(self, error: Error) -> OperatorError {
+        let location = error.location(self.file);
         let next = match error.next.split_once(", or ") {
             Some((next, flag)) if flag.contains("--map") => next,
             _ if error.next.contains("--sheet") => "hide or remove one of them",
             _ => error.next.as_str(),
         };
-        OperatorError::new(code::SITE_CSV, error.what, next).at(place)
+        OperatorError::new(code::SITE_CSV, error.what, next).at(location)
     }
 
     fn warnings(self, table: &Table) -> Vec<String> {

@@ -46,14 +46,14 @@ pub(super) const SMS: &[AccountKey] = &[
         "from",
         "\"+493055540\"",
         "sender: an E.164 number, a short code, or a name of up to 11 characters",
-        |spec| bind::parsed(&mut spec.sms.from, sender),
+        |spec| bind::parsed(&mut spec.sms.from, parse_sender),
     )
     .since(2)
     .required(),
     AccountKey::number("per_second", "10", 1..=1_000, "rate limit for outbound parts", |spec| &mut spec.sms.per_second)
         .since(2),
     AccountKey::bound("destinations", "[\"+49\"]", "prefixes that recipients must have; all by default", |spec| {
-        bind::list(&mut spec.sms.destinations, |_, text| prefix(text))
+        bind::list(&mut spec.sms.destinations, |_, text| parse_e164_prefix(text))
     })
     .since(2),
     AccountKey::bound("stop_words", "[\"STOP\"]", "opt-out keywords, which add the sender to the DNC list", |spec| {
@@ -64,7 +64,7 @@ pub(super) const SMS: &[AccountKey] = &[
         "ca_file",
         "\"company-ca.pem\"",
         "CA certificates (PEM) that replace the default trust store",
-        |spec| bind::ca_file(&mut spec.sms.authorities),
+        |spec| bind::ca_file(&mut spec.sms.ca_certs),
     )
     .since(2),
     AccountKey::bound("system_type", "\"CP\"", "SMPP: `system_type` of the bind", |spec| {
@@ -93,14 +93,14 @@ pub(super) const SMS: &[AccountKey] = &[
     .since(2)
     .display_with(|spec| words::optional(spec.sms.callback_url.as_ref())),
     AccountKey::flag("inside", "false", "gateways: whether `url` may use a private address, and `http:`", |spec| {
-        &mut spec.sms.inside
+        &mut spec.sms.allow_private
     })
     .since(2),
     AccountKey::bound(
         "request",
         "\"to={to}&text={text}\"",
         "`http`: template of a JSON body, a form, or a query starting with `?`",
-        |spec| bind::parsed(&mut spec.sms.request, template),
+        |spec| bind::parsed(&mut spec.sms.request, parse_request_template),
     )
     .since(2),
     AccountKey::custom(
@@ -116,14 +116,14 @@ pub(super) const SMS: &[AccountKey] = &[
         },
     )
     .since(2)
-    .display_with(|spec| words::list(spec.sms.fields.iter().map(|(name, own)| format!("{name}={own}")))),
+    .display_with(|spec| words::list(spec.sms.fields.iter().map(|(name, gateway_name)| format!("{name}={gateway_name}")))),
 ];
 
 fn is_digits(text: &str) -> bool {
     (1..=20).contains(&text.len()) && text.bytes().all(|byte| byte.is_ascii_digit())
 }
 
-fn sender(text: Located<String>) -> Result<String, OperatorError> {
+fn parse_sender(text: Located<String>) -> Result<String, OperatorError> {
     let value = text.value.as_str();
     let is_name = (1..=11).contains(&value.len())
         && value.bytes().all(|byte| byte.is_ascii_alphanumeric() || b" .-&".contains(&byte));
@@ -137,17 +137,17 @@ fn sender(text: Located<String>) -> Result<String, OperatorError> {
     ))
 }
 
-fn prefix(text: Located<String>) -> Result<String, OperatorError> {
+fn parse_e164_prefix(text: Located<String>) -> Result<String, OperatorError> {
     if text.value.strip_prefix('+').is_some_and(is_digits) {
         return Ok(text.value);
     }
     Err(invalid_value(&text, "an E.164 prefix", "use a value such as \"+49\""))
 }
 
-fn template(text: Located<String>) -> Result<String, OperatorError> {
+fn parse_request_template(text: Located<String>) -> Result<String, OperatorError> {
     let (value, mut has_unknown) = (text.value.trim(), false);
     let sample = SmsSpec::expand(value, |name| {
-        let is_name = !name.is_empty() && name.chars().all(|letter| letter.is_alphanumeric() || letter == '_');
+        let is_name = !name.is_empty() && name.chars().all(|c| c.is_alphanumeric() || c == '_');
         has_unknown |= is_name && !SmsSpec::PLACEHOLDERS.contains(&name);
         // Only digits are safe outside a JSON string.
         is_name.then(|| if name == "digits" { "1" } else { "x" }.to_owned())
@@ -173,16 +173,16 @@ fn check_keys(protocol: SmsProtocol, part: &mut Part<'_, '_>) -> Result<(), Oper
     for (keys, applies) in
         [("system_type alphabet receipt_ids", is_smpp), ("callback_url inside", !is_smpp), ("request fields", is_http)]
     {
-        let written = keys.split(' ').find_map(|key| Some((key, part.key_location(key)?)));
-        if let Some((key, place)) = written.filter(|_| !applies) {
+        let present = keys.split(' ').find_map(|key| Some((key, part.key_location(key)?)));
+        if let Some((key, location)) = present.filter(|_| !applies) {
             let what = format!("`{key}` does not apply to protocol \"{}\"", protocol.as_str());
-            return Err(value_error(what, "remove it, or change `protocol`", place));
+            return Err(value_error(what, "remove it, or change `protocol`", location));
         }
     }
     part.required(if is_http { "request" } else { "user" }).map(drop)
 }
 
-fn endpoint(spec: &AccountSpec, part: &mut Part<'_, '_>) -> Result<String, OperatorError> {
+fn read_endpoint(spec: &AccountSpec, part: &mut Part<'_, '_>) -> Result<String, OperatorError> {
     let sms = &spec.sms;
     if sms.protocol == SmsProtocol::Twilio && part.key_location("url").is_none() {
         return Ok(format!("https://api.twilio.com/2010-04-01/Accounts/{}/Messages.json", sms.user));
@@ -198,21 +198,21 @@ fn endpoint(spec: &AccountSpec, part: &mut Part<'_, '_>) -> Result<String, Opera
                 "use smpp://HOST:PORT or smpps://HOST:PORT, or set `protocol`",
             ));
         }
-        if sms.authorities.is_some() && uri.scheme_str() == Some("smpp") {
+        if sms.ca_certs.is_some() && uri.scheme_str() == Some("smpp") {
             return Err(invalid_value(&url, "encrypted", "use smpps://, or remove `ca_file`"));
         }
     } else {
         check_url(&url)?;
-        if let Some((what, _)) = rejection_reason(&url.value, sms.inside) {
-            return Err(value_error(what, "use a public https URL, or add inside = true", url.place));
+        if let Some((what, _)) = rejection_reason(&url.value, sms.allow_private) {
+            return Err(value_error(what, "use a public https URL, or add inside = true", url.location));
         }
     }
     Ok(url.value)
 }
 
-pub(super) fn flow_text(text: Located<String>) -> Result<String, OperatorError> {
-    let fits = (1..=SMS_CHARACTERS).contains(&text.value.trim().chars().count());
-    if fits && placeholders(&text.value).all(|name| name.is_some()) {
+pub(super) fn parse_flow_text(text: Located<String>) -> Result<String, OperatorError> {
+    let is_valid_length = (1..=SMS_CHARACTERS).contains(&text.value.trim().chars().count());
+    if is_valid_length && placeholders(&text.value).all(|name| name.is_some()) {
         return Ok(text.value);
     }
     Err(invalid_value(
@@ -226,12 +226,12 @@ impl SiteReader<'_> {
     pub(super) fn sms(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let (id, mut spec) = self.account(Medium::Sms, SMS, &mut part)?;
         check_keys(spec.sms.protocol, &mut part)?;
-        spec.endpoint = endpoint(&spec, &mut part)?;
-        if spec.sms.protocol != SmsProtocol::Smpp && self.read.site.web.is_none() {
+        spec.endpoint = read_endpoint(&spec, &mut part)?;
+        if spec.sms.protocol != SmsProtocol::Smpp && self.parsed.site.web.is_none() {
             part.required("callback_url")?;
         }
         self.account_secret(&id, &mut spec, &part.required("password_file")?)?;
-        self.read.site.accounts.insert(id, spec);
+        self.parsed.site.accounts.insert(id, spec);
         Ok(())
     }
 }

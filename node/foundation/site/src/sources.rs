@@ -16,10 +16,10 @@ use super::{range, words};
 
 /// The longest IPv4 and IPv6 prefixes that count as wide for a public network: more than 256 addresses, or more than
 /// one subscriber line.
-const WIDE: (u8, u8) = (23, 63);
+const WIDE_PREFIX_LEN: (u8, u8) = (23, 63);
 
 /// Read by [`check`]. It only acknowledges the risk, and has no other effect.
-pub(super) const ANYBODY: TrunkKey = TrunkKey::manual(
+pub(super) const ACCEPT_TOLL_FRAUD_RISK: TrunkKey = TrunkKey::manual(
     "anybody_may_dial_out",
     "true",
     "accepts the toll fraud risk of `may_dial_out` with a public network of more than 256 \
@@ -29,7 +29,7 @@ pub(super) const ANYBODY: TrunkKey = TrunkKey::manual(
 .requires("may_dial_out");
 
 /// Parses a CIDR network or a single address, for which `/32` is optional.
-pub(super) fn network(text: &Located<String>) -> Result<IpNet, OperatorError> {
+pub(super) fn parse_network(text: &Located<String>) -> Result<IpNet, OperatorError> {
     let address = text.value.parse::<IpAddr>().ok().map(IpNet::from);
     address.or_else(|| text.value.parse().ok()).ok_or_else(|| {
         let next = "use a value such as \"192.0.2.50\" or \"192.0.2.0/24\"";
@@ -39,58 +39,58 @@ pub(super) fn network(text: &Located<String>) -> Result<IpNet, OperatorError> {
 
 /// Rejects `may_dial_out` on a trunk with a wide public source network, which invites toll fraud.
 pub(super) fn check(part: &mut Part<'_, '_>, trunk: &TrunkSpec) -> Result<(), OperatorError> {
-    let is_meant = part.flag("anybody_may_dial_out")?.unwrap_or(false);
+    let is_acknowledged = part.flag("anybody_may_dial_out")?.unwrap_or(false);
     let mut sources = trunk.sources.iter();
     let Some(network) = sources.find(|network| is_wide(network)) else {
         return Ok(());
     };
-    if !trunk.may_dial_out || is_meant {
+    if !trunk.may_dial_out || is_acknowledged {
         return Ok(());
     }
     let what =
         format!("toll fraud risk: any host in {network} could place outbound calls at your cost (`may_dial_out`)");
     let next = "restrict `sources` to the peer's addresses, or remove `may_dial_out`; to accept the risk, \
      add anybody_may_dial_out = true";
-    let place = part.location_of("sources");
-    Err(value_error(what, next, place))
+    let location = part.location_of("sources");
+    Err(value_error(what, next, location))
 }
 
 /// True for a public network with many addresses.
 fn is_wide(network: &IpNet) -> bool {
-    let most = if network.addr().is_ipv4() { WIDE.0 } else { WIDE.1 };
-    let private = NatSpec::default().inside;
-    network.prefix_len() <= most && !private.iter().any(|own| own.contains(network))
+    let max = if network.addr().is_ipv4() { WIDE_PREFIX_LEN.0 } else { WIDE_PREFIX_LEN.1 };
+    let private = NatSpec::default().local_networks;
+    network.prefix_len() <= max && !private.iter().any(|local| local.contains(network))
 }
 
 /// Warns about trunk source networks that contain registered phones or service addresses, and about phones that would
 /// lose their service address.
 pub fn warnings(state: &State, site: &Site) -> Vec<String> {
     let rows = state.registrations.values();
-    let own = rows.filter(|row| row.tenant == site.tenant);
-    let phones = own.flat_map(|row| {
+    let tenant_rows = rows.filter(|row| row.tenant == site.tenant);
+    let phones = tenant_rows.flat_map(|row| {
         let bindings = row.bindings.iter();
         bindings.map(move |phone| (&row.extension, phone.flow.remote.ip().to_canonical()))
     });
-    let mut found = shared(site, &phones.collect::<Vec<_>>());
-    found.extend(stranded(state, site));
-    found
+    let mut lines = overlap_warnings(site, &phones.collect::<Vec<_>>());
+    lines.extend(stranded_phone_warnings(state, site));
+    lines
 }
 
 /// Warns about each service address that the new site removes while phones are registered to it.
-fn stranded(state: &State, site: &Site) -> Vec<String> {
+fn stranded_phone_warnings(state: &State, site: &Site) -> Vec<String> {
     let others = state.sites.values().map(|row| &*row.site);
     let others = others.filter(|other| other.tenant != site.tenant);
     let sites = others.chain([site]);
-    let kept: Vec<&IpAddr> = sites.flat_map(|one| &one.service_addresses).collect();
+    let remaining: Vec<&IpAddr> = sites.flat_map(|site| &site.service_addresses).collect();
     let mut stranded: BTreeMap<IpAddr, BTreeSet<&str>> = BTreeMap::new();
     for row in state.registrations.values() {
         let used = row.bindings.iter().map(|phone| phone.flow.local.ip());
-        for address in used.filter(|address| !kept.contains(&address)) {
+        for address in used.filter(|address| !remaining.contains(&address)) {
             let extensions = stranded.entry(address).or_default();
             extensions.insert(row.extension.as_str());
         }
     }
-    let told = stranded.into_iter().filter_map(|(address, extensions)| {
+    let lines = stranded.into_iter().filter_map(|(address, extensions)| {
         let phones = range::summarize(extensions.into_iter())?;
         Some(format!(
             "extensions {phones} are registered at {address}, which is not in this site \
@@ -98,36 +98,36 @@ fn stranded(state: &State, site: &Site) -> Vec<String> {
              address"
         ))
     });
-    told.collect()
+    lines.collect()
 }
 
-fn shared(site: &Site, phones: &[(&Extension, IpAddr)]) -> Vec<String> {
-    let mut found = Vec::new();
+fn overlap_warnings(site: &Site, phones: &[(&Extension, IpAddr)]) -> Vec<String> {
+    let mut lines = Vec::new();
     for (name, trunk) in &site.trunks {
         for network in &trunk.sources {
-            let there = phones.iter().filter(|(_, at)| network.contains(at));
-            let mut there: Vec<&str> = there.map(|(extension, _)| extension.as_str()).collect();
-            there.dedup();
-            let phones = range::summarize(there.into_iter());
-            let own = site.service_addresses.iter();
-            let own: Vec<&IpAddr> = own.filter(|own| network.contains(*own)).collect();
-            let own = (!own.is_empty()).then(|| words::list(own).replace(',', ", "));
-            let who = match (phones, own) {
+            let in_network = phones.iter().filter(|(_, address)| network.contains(address));
+            let mut in_network: Vec<&str> = in_network.map(|(extension, _)| extension.as_str()).collect();
+            in_network.dedup();
+            let phones = range::summarize(in_network.into_iter());
+            let cluster = site.service_addresses.iter();
+            let cluster: Vec<&IpAddr> = cluster.filter(|cluster| network.contains(*cluster)).collect();
+            let cluster = (!cluster.is_empty()).then(|| words::list(cluster).replace(',', ", "));
+            let hosts = match (phones, cluster) {
                 (None, None) => continue,
                 (Some(phones), None) => format!("registered phones ({phones})"),
-                (None, Some(own)) => format!("the cluster ({own})"),
-                (Some(phones), Some(own)) => {
-                    format!("the cluster ({own}) and registered phones ({phones})")
+                (None, Some(cluster)) => format!("the cluster ({cluster})"),
+                (Some(phones), Some(cluster)) => {
+                    format!("the cluster ({cluster}) and registered phones ({phones})")
                 }
             };
-            found.push(format!(
-                "trunk {name} accepts calls from {network}, which includes {who}: any device \
+            lines.push(format!(
+                "trunk {name} accepts calls from {network}, which includes {hosts}: any device \
                  there can call as this trunk without authentication. Restrict `sources` to the \
                  peer's addresses"
             ));
         }
     }
-    found
+    lines
 }
 
 #[cfg(test)]
@@ -143,11 +143,11 @@ mod tests {
              domain = \"t.example\"\n[[extension]]\nrange = \"1001-1003\"\n\
              [[trunk]]\nname = \"telco\"\ndestinations = [\"sip:192.0.2.50\"]\n{trunk}\n"
         );
-        read("site.toml", &text, &BTreeMap::new()).map(|read| read.site)
+        read("site.toml", &text, &BTreeMap::new()).map(|parsed| parsed.site)
     }
 
     #[test]
-    fn half_the_world_may_not_dial_out() {
+    fn wide_public_sources_cannot_dial_out() {
         for (sources, is_wide) in [
             ("0.0.0.0/0", true),
             ("::/0", true),
@@ -159,28 +159,28 @@ mod tests {
         ] {
             let sources = format!("sources = [\"{sources}\"]");
             assert!(site(&sources).is_ok(), "{sources} is valid for inbound calls");
-            let dials = format!("{sources}\nmay_dial_out = true");
-            let fault = site(&dials).err().map(|fault| fault.to_string());
-            assert_eq!(fault.is_some(), is_wide, "{fault:?}");
-            assert!(fault.is_none_or(|fault| fault.contains("at your cost")));
-            let meant = format!("{dials}\nanybody_may_dial_out = true");
-            assert!(site(&meant).is_ok(), "{sources} is acknowledged");
+            let dial_out = format!("{sources}\nmay_dial_out = true");
+            let error = site(&dial_out).err().map(|error| error.to_string());
+            assert_eq!(error.is_some(), is_wide, "{error:?}");
+            assert!(error.is_none_or(|error| error.contains("at your cost")));
+            let acknowledged = format!("{dial_out}\nanybody_may_dial_out = true");
+            assert!(site(&acknowledged).is_ok(), "{sources} is acknowledged");
         }
     }
 
     #[test]
-    fn phones_in_the_network_of_a_trunk_are_told() {
+    fn warns_about_phones_in_trunk_source_network() {
         let extensions = ["1001", "1002", "1003"].map(Extension::from);
         let at = |last: u8| IpAddr::from([10, 77, 0, last]);
         let phones: Vec<_> = extensions.iter().zip((51..).map(at)).collect();
-        let told = |sources: &str| {
+        let warnings_for = |sources: &str| {
             let site = site(&format!("sources = [\"{sources}\"]")).expect(sources);
-            shared(&site, &phones).join("\n")
+            overlap_warnings(&site, &phones).join("\n")
         };
-        let all = told("10.77.0.0/24");
+        let all = warnings_for("10.77.0.0/24");
         assert!(all.contains("(10.77.0.21) and registered phones (1001-1003)"), "{all}");
-        let one = told("10.77.0.52");
-        assert!(one.contains("10.77.0.52/32, which includes registered phones (1002)"), "{one}");
-        assert_eq!(told("192.0.2.50"), "");
+        let single = warnings_for("10.77.0.52");
+        assert!(single.contains("10.77.0.52/32, which includes registered phones (1002)"), "{single}");
+        assert_eq!(warnings_for("192.0.2.50"), "");
     }
 }

@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 
 use strowger_model::crm::formula::{self, Formula, FormulaSchema, Type};
 use strowger_model::crm::segmentation::{BaseSchema, SEGMENTS};
-use strowger_model::site::{SegmentSpec, Site, TierSpec, ValueForm, ValueSpec};
+use strowger_model::site::{SegmentSpec, Site, TierSpec, ValueType, ValueSpec};
 use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::Located;
 
 use super::keys::SiteKey;
-use super::kinds::{display_text, identifier, title};
+use super::kinds::{parse_display_text, read_identifier, parse_title};
 use super::read::{
     Part, SiteReader, check_limit, check_reference, duplicate, insert_unique, invalid_value, read_name, value_error,
 };
@@ -22,7 +22,7 @@ type SegmentKey = SiteKey<SegmentSpec>;
 
 const WEIGHT_MAX: u64 = 1_000_000;
 /// Sections that define the names used in formulas.
-const NAMING: [&str; 6] = ["field", "kind", "case", "tier", "client", "value"];
+const FORMULA_DEPENDENCIES: [&str; 6] = ["field", "kind", "case", "tier", "client", "value"];
 
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(super) struct Tier {
@@ -76,16 +76,16 @@ pub(super) const VALUE: &[ValueKey] = &[
     .since(1)
     .required(),
     ValueKey::bound("title", "\"Spent in three years\"", "display title; defaults to the name", |value| {
-        bind::parsed(&mut value.title, title)
+        bind::parsed(&mut value.title, parse_title)
     })
     .since(1),
     ValueKey::text(
         "formula",
         "'sum(purchase.price, age < 3 years)'",
         "[formula](formulas.md) that computes the value",
-        |reading, value, text| {
-            value.formula = reading.formula("formula", &text, |formula, site| formula.check(&BaseSchema(site)))?;
-            value.form = form(&value.formula, &reading.read.site, &text)?;
+        |reader, value, text| {
+            value.formula = reader.parse_formula("formula", &text, |formula, site| formula.check(&BaseSchema(site)))?;
+            value.form = value_type(&value.formula, &reader.parsed.site, &text)?;
             Ok(())
         },
     )
@@ -96,7 +96,7 @@ pub(super) const VALUE: &[ValueKey] = &[
         "example",
         "\"898 after purchases for 499 and for 399\"",
         "worked example that explains the value to users",
-        |value| bind::parsed(&mut value.example, |text| display_text(text, "an example", limits::OFFER_LETTERS_MAX)),
+        |value| bind::parsed(&mut value.example, |text| parse_display_text(text, "an example", limits::OFFER_CHARS_MAX)),
     )
     .since(1)
     .required(),
@@ -107,16 +107,16 @@ pub(super) const SEGMENT: &[SegmentKey] = &[
         .since(1)
         .required(),
     SegmentKey::bound("title", "\"Regular customers\"", "display title; defaults to the name", |segment| {
-        bind::parsed(&mut segment.title, title)
+        bind::parsed(&mut segment.title, parse_title)
     })
     .since(1),
     SegmentKey::text(
         "when",
         "'region == \"north\" and frequency >= 2'",
         "[formula](formulas.md) that selects customers; defaults to all customers",
-        |reading, segment, text| {
+        |reader, segment, text| {
             let check = |formula: &Formula, site: &Site| formula.check_condition(site);
-            segment.when = Some(reading.formula("when", &text, check)?);
+            segment.when = Some(reader.parse_formula("when", &text, check)?);
             Ok(())
         },
     )
@@ -131,11 +131,11 @@ pub(super) const SEGMENT: &[SegmentKey] = &[
     )
     .since(1)
     .requires("by"),
-    SegmentKey::text("by", "\"worth\"", "computed value to rank by", |reading, segment, text| {
-        let values = reading.read.site.computed_values();
+    SegmentKey::text("by", "\"worth\"", "computed value to rank by", |reader, segment, text| {
+        let values = reader.parsed.site.computed_values();
         let names = values.iter().map(|value| value.name.as_str());
-        check_reference("value", &text.value, &text.place, names)?;
-        let is_number = |value: &&ValueSpec| value.name == text.value && value.form == ValueForm::Number;
+        check_reference("value", &text.value, &text.location, names)?;
+        let is_number = |value: &&ValueSpec| value.name == text.value && value.form == ValueType::Number;
         if !values.iter().any(is_number) {
             let next = "use a numeric value, such as by = \"money\"";
             return Err(invalid_value(&text, "numeric", next));
@@ -151,9 +151,9 @@ pub(super) const SEGMENT: &[SegmentKey] = &[
         "\"vip\"",
         "tier assigned to the segment's customers. A manually set tier takes precedence, then the \
          first matching segment with a tier",
-        |reading, segment, text| {
-            let known = reading.read.site.tiers.keys().map(String::as_str);
-            check_reference("tier", &text.value, &text.place, known)?;
+        |reader, segment, text| {
+            let known = reader.parsed.site.tiers.keys().map(String::as_str);
+            check_reference("tier", &text.value, &text.location, known)?;
             segment.tier = Some(text.value);
             Ok(())
         },
@@ -164,31 +164,31 @@ pub(super) const SEGMENT: &[SegmentKey] = &[
         "offer",
         "\"Offer the warranty for five years\"",
         "one-line sales offer or handling note in the screen pop. The first matching segment with an offer wins",
-        |segment| bind::parsed(&mut segment.offer, |text| display_text(text, "an offer", limits::OFFER_LETTERS_MAX)),
+        |segment| bind::parsed(&mut segment.offer, |text| parse_display_text(text, "an offer", limits::OFFER_CHARS_MAX)),
     )
     .since(1),
     SegmentKey::bound(
         "script",
         "\"order\"",
         "agent script (`[[script]]`) shown with the offer; overrides the queue's",
-        |segment| bind::agent_script(&mut segment.guide),
+        |segment| bind::agent_script(&mut segment.agent_script),
     )
     .since(1)
     .requires("offer"),
 ];
 
 /// Converts an error in the formula at `key`.
-fn told(key: &str, fault: formula::FormulaError, text: &Located<String>) -> OperatorError {
-    let what = format!("`{key}`, character {}: {}", fault.at, fault.what);
-    value_error(what, fault.next, &text.place)
+fn formula_error(key: &str, error: formula::FormulaError, text: &Located<String>) -> OperatorError {
+    let what = format!("`{key}`, character {}: {}", error.at, error.what);
+    value_error(what, error.next, &text.location)
 }
 
 /// The result type of a formula, or the default if the formula has an error that was already reported.
-fn form(formula: &Formula, site: &Site, text: &Located<String>) -> Result<ValueForm, OperatorError> {
+fn value_type(formula: &Formula, site: &Site, text: &Located<String>) -> Result<ValueType, OperatorError> {
     let Some(kind) = formula.result_type(&BaseSchema(site)) else {
-        return Ok(ValueForm::default());
+        return Ok(ValueType::default());
     };
-    ValueForm::from_type(&kind).ok_or_else(|| {
+    ValueType::from_type(&kind).ok_or_else(|| {
         let (what, next) = if kind == Type::Span {
             let next = "use the date itself, such as last_purchase";
             ("`formula` must not return a duration", next)
@@ -196,37 +196,37 @@ fn form(formula: &Formula, site: &Site, text: &Located<String>) -> Result<ValueF
             let next = "use a condition, such as tags contains \"pets\"";
             ("`formula` must not return a list", next)
         };
-        value_error(what, next, &text.place)
+        value_error(what, next, &text.location)
     })
 }
 
 impl SiteReader<'_> {
     /// Parses and checks the formula at `key`. Records all its errors and returns the first.
-    pub(super) fn formula(
+    pub(super) fn parse_formula(
         &mut self,
         key: &str,
         text: &Located<String>,
         check: impl FnOnce(&Formula, &Site) -> Vec<formula::FormulaError>,
     ) -> Result<Formula, OperatorError> {
-        let formula = Formula::parse(&text.value).map_err(|fault| told(key, fault, text))?;
-        if self.noted.has_errors_in(&NAMING) {
+        let formula = Formula::parse(&text.value).map_err(|error| formula_error(key, error, text))?;
+        if self.errors.has_errors_in(&FORMULA_DEPENDENCIES) {
             // Skip the check: a name may be unknown only because its section has an error.
             return Ok(formula);
         }
-        let faults = check(&formula, &self.read.site).into_iter();
-        let faults: Vec<OperatorError> = faults.map(|fault| told(key, fault, text)).collect();
-        for fault in &faults {
-            self.noted.add(fault.clone());
+        let errors = check(&formula, &self.parsed.site).into_iter();
+        let errors: Vec<OperatorError> = errors.map(|error| formula_error(key, error, text)).collect();
+        for error in &errors {
+            self.errors.add(error.clone());
         }
-        faults.into_iter().next().map_or(Ok(formula), Err)
+        errors.into_iter().next().map_or(Ok(formula), Err)
     }
 
     pub(super) fn tier(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let tier = self.read_keys(&[TIER], &mut part)?;
         let name = read_name(&mut part, "name")?;
-        let site = &mut self.read.site;
+        let site = &mut self.parsed.site;
         if tier.spec != TierSpec::default() {
-            let tiers = &mut site.standing.tiers;
+            let tiers = &mut site.segmentation.tiers;
             tiers.insert(name.value.clone(), tier.spec);
         }
         insert_unique(&mut site.tiers, "tier", &name, tier.weight)
@@ -234,34 +234,34 @@ impl SiteReader<'_> {
 
     pub(super) fn customer_value(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let mut value = self.read_keys(&[VALUE], &mut part)?;
-        let name = identifier(&mut part)?;
-        let site = &mut self.read.site;
-        let values = &site.standing.values;
-        if values.iter().any(|known| known.name == name.value) {
+        let name = read_identifier(&mut part)?;
+        let site = &mut self.parsed.site;
+        let values = &site.segmentation.values;
+        if values.iter().any(|existing| existing.name == name.value) {
             return Err(duplicate("value", &name));
         }
         let fields = BaseSchema(site).fields(None).unwrap_or_default();
         if name.value == SEGMENTS || fields.contains_key(&name.value) {
-            let wanted = "allowed as a value name: it conflicts with a customer field";
-            return Err(invalid_value(&name, wanted, "use another name"));
+            let expected = "allowed as a value name: it conflicts with a customer field";
+            return Err(invalid_value(&name, expected, "use another name"));
         }
-        check_limit(values.len(), limits::CUSTOMER_VALUES_MAX, "values", &name.place)?;
+        check_limit(values.len(), limits::CUSTOMER_VALUES_MAX, "values", &name.location)?;
         if value.title.is_empty() {
             value.title.clone_from(&name.value);
         }
         value.name = name.value;
-        site.standing.values.push(value);
+        site.segmentation.values.push(value);
         Ok(())
     }
 
     pub(super) fn customer_segment(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let mut segment = self.read_keys(&[SEGMENT], &mut part)?;
-        let name = identifier(&mut part)?;
-        let segments = &mut self.read.site.standing.segments;
-        if segments.iter().any(|known| known.name == name.value) {
+        let name = read_identifier(&mut part)?;
+        let segments = &mut self.parsed.site.segmentation.segments;
+        if segments.iter().any(|existing| existing.name == name.value) {
             return Err(duplicate("segment", &name));
         }
-        check_limit(segments.len(), limits::CUSTOMER_SEGMENTS_MAX, "segments", &name.place)?;
+        check_limit(segments.len(), limits::CUSTOMER_SEGMENTS_MAX, "segments", &name.location)?;
         if segment.title.is_empty() {
             segment.title.clone_from(&name.value);
         }
@@ -297,7 +297,7 @@ pub(super) fn describe(site: &Site) -> Vec<String> {
         }
         format!("{}: {line}", segment.title)
     };
-    site.standing.segments.iter().map(line).collect()
+    site.segmentation.segments.iter().map(line).collect()
 }
 
 #[cfg(test)]
@@ -310,32 +310,32 @@ mod tests {
         [tenant]\nname = \"t\"\ndomain = \"t.example\"\n[[tier]]\nname = \"vip\"\n\
         [[value]]\nname = \"worth\"\nformula = 'sum(purchase.price)'\nexample = \"499 for a fridge\"\n";
 
-    fn site(more: &str) -> Site {
-        let text = format!("{SITE}{more}");
-        let read = read("site.toml", &text, &BTreeMap::new());
-        read.expect("valid").site
+    fn site(extra: &str) -> Site {
+        let text = format!("{SITE}{extra}");
+        let parsed = read("site.toml", &text, &BTreeMap::new());
+        parsed.expect("valid").site
     }
 
     #[test]
-    fn segments_use_values_and_the_segments_before() {
+    fn segments_can_reference_values_and_other_segments() {
         let best = "[[segment]]\nname = \"best\"\ntop_percent = 20\nby = \"worth\"\ntier = \"vip\"\n";
         let lost = "[[segment]]\nname = \"lost\"\noffer = \"Ask why\"\n\
             when = 'segments contains \"best\" and days_since(recency) > 365'\n";
-        let (one, other) = (site(&format!("{best}{lost}")), site(&format!("{lost}{best}")));
-        let names: Vec<&str> = one.standing.segments.iter().map(|one| one.name.as_str()).collect();
+        let (site, other) = (site(&format!("{best}{lost}")), site(&format!("{lost}{best}")));
+        let names: Vec<&str> = site.segmentation.segments.iter().map(|segment| segment.name.as_str()).collect();
         assert_eq!(names, ["best", "lost"]);
-        assert_eq!(one.standing.segments[0].top_percent, Some(20));
-        let lines = describe(&one);
+        assert_eq!(site.segmentation.segments[0].top_percent, Some(20));
+        let lines = describe(&site);
         assert_eq!(lines[0], "best: top 20% by worth of all customers; tier vip");
-        let changes = diff::difference(Some(&one), &other).lines;
+        let changes = diff::difference(Some(&site), &other).lines;
         assert_eq!(changes, ["~ segments: reordered"]);
     }
 
     #[test]
-    fn mistakes_about_segments_are_told_one_by_one() {
+    fn segment_errors_do_not_cascade() {
         let segment = "[[segment]]\nname = \"a\"\n";
         let value = "[[value]]\nexample = \"3 days\"\n";
-        for (lines, place, words) in [
+        for (lines, location, expected) in [
             (
                 format!("{segment}when = 'teir == \"vip\"'"),
                 14,
@@ -354,23 +354,23 @@ mod tests {
             (format!("{value}name = \"b\"\nformula = 'today - last_purchase'"), 15, "a duration"),
         ] {
             let text = format!("{SITE}{lines}\n");
-            let read = read_collecting_errors("site.toml", &text, &BTreeMap::new(), &BTreeMap::new());
-            let mistakes = read.map(drop).expect_err(&lines);
-            let told = mistakes.first.to_string();
-            let place = format!("site.toml:{place}:");
-            assert!(told.contains(&place) && told.contains(words), "{lines}: {told}");
-            assert!(mistakes.others.is_empty(), "{mistakes:?}");
+            let result = read_collecting_errors("site.toml", &text, &BTreeMap::new(), &BTreeMap::new());
+            let errors = result.map(drop).expect_err(&lines);
+            let message = errors.first.to_string();
+            let location = format!("site.toml:{location}:");
+            assert!(message.contains(&location) && message.contains(expected), "{lines}: {message}");
+            assert!(errors.others.is_empty(), "{errors:?}");
         }
     }
 
     #[test]
-    fn a_faulty_field_is_no_mistake_of_a_segment() {
+    fn invalid_field_causes_no_follow_on_segment_error() {
         let text = format!(
             "{SITE}[[field]]\nname = \"region\"\nform = \"tekst\"\n\
              [[segment]]\nname = \"a\"\nwhen = 'region == \"north\"'\n"
         );
-        let read = read_collecting_errors("site.toml", &text, &BTreeMap::new(), &BTreeMap::new());
-        let mistakes = read.map(drop).expect_err("invalid field type");
-        assert!(mistakes.others.is_empty(), "{mistakes:?}");
+        let result = read_collecting_errors("site.toml", &text, &BTreeMap::new(), &BTreeMap::new());
+        let errors = result.map(drop).expect_err("invalid field type");
+        assert!(errors.others.is_empty(), "{errors:?}");
     }
 }

@@ -5,9 +5,9 @@ use strowger_model::limits::DAY_MS;
 use strowger_platform::fault::OperatorError;
 
 use super::bind;
-use super::cases::term;
+use super::cases::parse_sla_duration;
 use super::keys::SiteKey;
-use super::kinds::title;
+use super::kinds::parse_title;
 use super::read::{Part, SiteReader, insert_unique, invalid_value, read_name};
 
 type StationKey = SiteKey<StationSpec>;
@@ -20,7 +20,7 @@ pub(super) const STATION: &[StationKey] = &[
         .since(3)
         .required(),
     StationKey::bound("title", "\"North workshop\"", "display title; defaults to the name", |station| {
-        bind::parsed(&mut station.title, title)
+        bind::parsed(&mut station.title, parse_title)
     })
     .since(3),
     StationKey::bound(
@@ -32,7 +32,7 @@ pub(super) const STATION: &[StationKey] = &[
     .since(3)
     .required(),
     StationKey::text("slot", "\"30 minutes\"", "slot length, from 5 minutes to 1 day", |_, station, text| {
-        station.slot = term(&text)?;
+        station.slot = parse_sla_duration(&text)?;
         if !(SLOT_MS_MIN..=DAY_MS).contains(&station.slot.as_ms()) {
             return Err(invalid_value(&text, "a valid slot length", "use 5 minutes to 1 day"));
         }
@@ -49,18 +49,18 @@ pub(super) const STATION: &[StationKey] = &[
     })
     .since(3),
     StationKey::bound("notice", "\"2 hours\"", "minimum time between a booking and its slot", |station| {
-        bind::parsed(&mut station.notice, |text| term(&text))
+        bind::parsed(&mut station.notice, |text| parse_sla_duration(&text))
     })
     .since(3),
     StationKey::bound("remind", "\"1 day\"", "how long before the slot the reminder is due", |station| {
-        bind::parsed(&mut station.remind, |text| term(&text))
+        bind::parsed(&mut station.remind, |text| parse_sla_duration(&text))
     })
     .since(3),
     StationKey::bound(
         "no_show_after",
         "\"4 hours\"",
         "time after the slot until an appointment without an outcome is a no-show",
-        |station| bind::parsed(&mut station.no_show_after, |text| term(&text)),
+        |station| bind::parsed(&mut station.no_show_after, |text| parse_sla_duration(&text)),
     )
     .since(3),
     StationKey::bound("client", "\"acme\"", "restricts bookings to this client's cases", |station| {
@@ -76,6 +76,6 @@ impl SiteReader<'_> {
         if spec.title.is_empty() {
             spec.title.clone_from(&name.value);
         }
-        insert_unique(&mut self.read.site.records.stations, "station", &name, spec)
+        insert_unique(&mut self.parsed.site.records.stations, "station", &name, spec)
     }
 }

@@ -24,7 +24,7 @@ pub(super) const STREAM: &[&[StreamKey]] = &[SERVER, CALLS];
 const SERVER: &[StreamKey] = &[
     StreamKey::manual("name", "\"assistant\"", "unique name").since(2).required(),
     StreamKey::bound("url", "\"wss://voice.example/ws\"", "`ws` or `wss` URL of the server", |spec| {
-        bind::parsed(&mut spec.url, websocket_url)
+        bind::parsed(&mut spec.url, parse_websocket_url)
     })
     .since(2)
     .required(),
@@ -32,7 +32,7 @@ const SERVER: &[StreamKey] = &[
         "ca_file",
         "\"company-ca.pem\"",
         "CA certificates (PEM) that replace the default trust store",
-        |spec| bind::ca_file(&mut spec.authorities),
+        |spec| bind::ca_file(&mut spec.ca_certs),
     )
     .since(2),
     StreamKey::custom(
@@ -41,7 +41,7 @@ const SERVER: &[StreamKey] = &[
         "fixed `customParameters` of the `start` message",
         |_, spec, part| {
             for (name, text) in part.named_texts("parameters")? {
-                check_limit(spec.parameters.len(), limits::STREAM_VARIABLES_MAX, "entries", &name.place)?;
+                check_limit(spec.parameters.len(), limits::STREAM_VARIABLES_MAX, "entries", &name.location)?;
                 spec.parameters.insert(single_line(name)?, single_line(text)?);
             }
             Ok(())
@@ -63,7 +63,7 @@ const SESSION: &[StreamKey] = &[
     StreamKey::texts("fields", "[\"intent\", \"summary\"]", "variables that the bot may set", |_, spec, texts| {
         for text in texts {
             validate_name(&text)?;
-            check_limit(spec.fields.len(), limits::STREAM_VARIABLES_MAX, "entries", &text.place)?;
+            check_limit(spec.fields.len(), limits::STREAM_VARIABLES_MAX, "entries", &text.location)?;
             if text.value == CALLER || FROM_CARRIER.contains(&text.value.as_str()) {
                 return Err(invalid_value(&text, "a variable that a bot may set", "use another name"));
             }
@@ -96,34 +96,34 @@ const CALLS: &[StreamKey] = &[StreamKey::bound(
 
 /// Warns about bots and streams that receive no audio, or receive it unencrypted.
 pub(super) fn warnings(site: &Site) -> Vec<String> {
-    let mut found = Vec::new();
+    let mut lines = Vec::new();
     for name in site.bots.keys() {
         let mut steps = site.flows.values().flat_map(|flow| &flow.steps);
         if !steps.any(|step| matches!(step, FlowStep::Bot(step) if step.bot == *name)) {
-            found.push(format!("bot {name} is unused"));
+            lines.push(format!("bot {name} is unused"));
         }
     }
     for (name, spec) in &site.streams {
         let mut queues = site.queues.iter().filter(|(queue, _)| spec.queues.is_empty() || spec.queues.contains(*queue));
         if queues.all(|(_, queue)| matches!(queue.record, None | Some(RecordRule::Never))) {
-            found.push(format!("stream {name} gets only recorded calls, and none of its queues enables `record`"));
+            lines.push(format!("stream {name} gets only recorded calls, and none of its queues enables `record`"));
         }
     }
-    for (kind, all) in [("bot", &site.bots), ("stream", &site.streams)] {
-        let open = all.iter().filter(|(_, spec)| is_cleartext(&spec.url));
-        found.extend(open.map(|(name, _)| format!("{kind} {name} gets call audio unencrypted: use a wss URL")));
+    for (kind, specs) in [("bot", &site.bots), ("stream", &site.streams)] {
+        let cleartext = specs.iter().filter(|(_, spec)| is_cleartext(&spec.url));
+        lines.extend(cleartext.map(|(name, _)| format!("{kind} {name} gets call audio unencrypted: use a wss URL")));
     }
-    found
+    lines
 }
 
-fn websocket_url(text: Located<String>) -> Result<String, OperatorError> {
+fn parse_websocket_url(text: Located<String>) -> Result<String, OperatorError> {
     let uri: Uri = text.value.parse().unwrap_or_default();
     let host = uri.host().unwrap_or_default();
     // Comparing with the rebuilt authority rejects user info and invalid ports.
     let authority = uri.port_u16().map_or_else(|| host.to_owned(), |port| format!("{host}:{port}"));
     let is_valid = matches!(uri.scheme_str(), Some("ws" | "wss"))
         && !host.is_empty()
-        && uri.authority().is_some_and(|written| written.as_str() == authority)
+        && uri.authority().is_some_and(|actual| actual.as_str() == authority)
         && text.value.len() <= limits::WEBHOOK_URL_BYTES
         && !text.value.contains('#');
     if is_valid {
@@ -137,32 +137,32 @@ fn websocket_url(text: Located<String>) -> Result<String, OperatorError> {
 }
 
 fn insert(
-    all: &mut BTreeMap<String, StreamSpec>,
+    specs: &mut BTreeMap<String, StreamSpec>,
     kind: &str,
     spec: StreamSpec,
     mut part: Part<'_, '_>,
 ) -> Result<(), OperatorError> {
     let name = read_name(&mut part, "name")?;
-    if let Some(place) = part.key_location("ca_file").filter(|_| spec.url.starts_with("ws:")) {
-        return Err(value_error("`ca_file` requires TLS", "use a wss URL", place));
+    if let Some(location) = part.key_location("ca_file").filter(|_| spec.url.starts_with("ws:")) {
+        return Err(value_error("`ca_file` requires TLS", "use a wss URL", location));
     }
-    check_limit(all.len(), limits::STREAMS_MAX, "entries", &name.place)?;
-    insert_unique(all, kind, &name, spec)
+    check_limit(specs.len(), limits::STREAMS_MAX, "entries", &name.location)?;
+    insert_unique(specs, kind, &name, spec)
 }
 
 impl SiteReader<'_> {
     pub(super) fn bot(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let spec = self.read_keys(BOT, &mut part)?;
-        insert(&mut self.read.site.bots, "bot", spec, part)
+        insert(&mut self.parsed.site.bots, "bot", spec, part)
     }
 
     pub(super) fn stream(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let spec = self.read_keys(STREAM, &mut part)?;
         // Removing the last queue must not widen a stream to all calls.
-        if let Some(place) = part.key_location("queues").filter(|_| spec.queues.is_empty()) {
+        if let Some(location) = part.key_location("queues").filter(|_| spec.queues.is_empty()) {
             let next = "list a queue, or remove the key to stream all recorded calls";
-            return Err(value_error("`queues` is empty", next, place));
+            return Err(value_error("`queues` is empty", next, location));
         }
-        insert(&mut self.read.site.streams, "stream", spec, part)
+        insert(&mut self.parsed.site.streams, "stream", spec, part)
     }
 }

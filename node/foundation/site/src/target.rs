@@ -10,79 +10,79 @@ use super::read::{SiteReader, check_reference};
 impl SiteReader<'_> {
     pub(super) fn target(&self, text: &Located<String>) -> Result<Target, OperatorError> {
         match text.value.split_once(':') {
-            Some(("queue", name)) => Ok(Target::Queue(self.queue_named(name, &text.place)?)),
-            _ => self.target_but_queue(text, "a valid target"),
+            Some(("queue", name)) => Ok(Target::Queue(self.queue_named(name, &text.location)?)),
+            _ => self.non_queue_target(text, "a valid target"),
         }
     }
 
     /// Parses a queue exit target. The queue that it names may be defined later in the file.
     pub(super) fn exit_target(&mut self, text: &Located<String>) -> Result<Target, OperatorError> {
         let Some(("queue", name)) = text.value.split_once(':') else {
-            return self.target_but_queue(text, "a valid destination");
+            return self.non_queue_target(text, "a valid destination");
         };
-        self.ways.push(text.with_value(name.to_owned()));
+        self.exit_queues.push(text.with_value(name.to_owned()));
         Ok(Target::Queue(QueueName::from(name)))
     }
 
-    fn target_but_queue(&self, text: &Located<String>, wanted: &str) -> Result<Target, OperatorError> {
-        let place = &text.place;
+    fn non_queue_target(&self, text: &Located<String>, expected: &str) -> Result<Target, OperatorError> {
+        let location = &text.location;
         match text.value.split_once(':') {
-            Some(("extension", name)) => self.extension_named(name, place).map(Target::Extension),
-            Some(("ring_group", name)) => self.group_named(name, place).map(Target::Group),
-            Some(("menu", name)) => self.script_named(Script::Menu(MenuName::from(name)), place),
-            Some(("flow", name)) => self.script_named(Script::Flow(FlowName::from(name)), place),
-            Some(("fax", name)) => self.script_named(Script::Fax(name.to_owned()), place),
-            Some(("mailbox", name)) => self.script_named(Script::Mailbox(MailboxName::from(name)), place),
-            _ => self.external_target(text, wanted),
+            Some(("extension", name)) => self.extension_named(name, location).map(Target::Extension),
+            Some(("ring_group", name)) => self.group_named(name, location).map(Target::Group),
+            Some(("menu", name)) => self.script_named(Script::Menu(MenuName::from(name)), location),
+            Some(("flow", name)) => self.script_named(Script::Flow(FlowName::from(name)), location),
+            Some(("fax", name)) => self.script_named(Script::Fax(name.to_owned()), location),
+            Some(("mailbox", name)) => self.script_named(Script::Mailbox(MailboxName::from(name)), location),
+            _ => self.external_target(text, expected),
         }
     }
 
     /// The hint for an invalid target, suggesting objects with this name first.
     pub(super) fn target_hint(&self, name: &str) -> String {
         let name = name.trim();
-        let site = &self.read.site;
+        let site = &self.parsed.site;
         let is_extension = site.extensions.contains_key(&Extension::from(name));
         let is_queue = site.queues.contains_key(&QueueName::from(name));
         let is_group = self.groups.iter().any(|group| group.value == name);
-        let known = [("extension", is_extension), ("queue", is_queue), ("ring_group", is_group)];
-        let known = known.into_iter().filter(|(_, is_known)| *is_known);
-        let known = known.map(|(kind, _)| format!("{kind}:{name}"));
-        let scripts = self.scripts.iter().map(|one| one.value.clone());
+        let matches = [("extension", is_extension), ("queue", is_queue), ("ring_group", is_group)];
+        let matches = matches.into_iter().filter(|(_, exists)| *exists);
+        let matches = matches.map(|(kind, _)| format!("{kind}:{name}"));
+        let scripts = self.scripts.iter().map(|declared| declared.value.clone());
         let scripts = scripts.map(|script| Target::Script(script).to_string());
-        let scripts = scripts.filter(|one| one.split_once(':').is_some_and(|(_, own)| own == name));
-        let known: Vec<String> = known.chain(scripts).collect();
-        let all = "queue:NAME, extension:NUMBER, ring_group:NAME, menu:NAME, flow:NAME, mailbox:NAME, fax:NAME or \
+        let scripts = scripts.filter(|target| target.split_once(':').is_some_and(|(_, script_name)| script_name == name));
+        let matches: Vec<String> = matches.chain(scripts).collect();
+        let syntax = "queue:NAME, extension:NUMBER, ring_group:NAME, menu:NAME, flow:NAME, mailbox:NAME, fax:NAME or \
                    outside:NUMBER";
-        match known.as_slice() {
-            [] => format!("use {all}"),
-            known => format!("use {}; a target can be {all}", known.join(" or ")),
+        match matches.as_slice() {
+            [] => format!("use {syntax}"),
+            matches => format!("use {}; a target can be {syntax}", matches.join(" or ")),
         }
     }
 
     /// Resolves a menu, flow, mailbox or fax line, even if its section has not been read yet.
-    fn script_named(&self, script: Script, place: &str) -> Result<Target, OperatorError> {
-        let known = self.scripts.iter().map(|one| &one.value);
+    fn script_named(&self, script: Script, location: &str) -> Result<Target, OperatorError> {
+        let known = self.scripts.iter().map(|declared| &declared.value);
         match &script {
             Script::Menu(name) => {
-                let known = known.filter_map(|one| match one {
+                let known = known.filter_map(|script| match script {
                     Script::Menu(name) => Some(name.as_str()),
                     Script::Flow(_) | Script::Mailbox(_) | Script::Fax(_) => None,
                 });
-                check_reference("menu", name.as_str(), place, known)?;
+                check_reference("menu", name.as_str(), location, known)?;
             }
             Script::Flow(name) => {
-                let known = known.filter_map(|one| match one {
+                let known = known.filter_map(|script| match script {
                     Script::Flow(name) => Some(name.as_str()),
                     Script::Menu(_) | Script::Mailbox(_) | Script::Fax(_) => None,
                 });
-                check_reference("flow", name.as_str(), place, known)?;
+                check_reference("flow", name.as_str(), location, known)?;
             }
             Script::Fax(name) => {
-                check_reference("fax line", name, place, self.faxes.iter().map(|one| one.value.as_str()))?;
+                check_reference("fax line", name, location, self.faxes.iter().map(|declared| declared.value.as_str()))?;
             }
             Script::Mailbox(name) => {
                 let known = self.mailboxes.iter().map(String::as_str);
-                check_reference("mailbox", name.as_str(), place, known)?;
+                check_reference("mailbox", name.as_str(), location, known)?;
             }
         }
         Ok(Target::Script(script))
@@ -91,22 +91,22 @@ impl SiteReader<'_> {
     /// Resolves a flow, even if its section has not been read yet.
     pub(super) fn flow_named(&self, text: &Located<String>) -> Result<FlowName, OperatorError> {
         let name = FlowName::from(text.value.as_str());
-        self.script_named(Script::Flow(name.clone()), &text.place)?;
+        self.script_named(Script::Flow(name.clone()), &text.location)?;
         Ok(name)
     }
 
-    pub(super) fn queue_named(&self, name: &str, place: &str) -> Result<QueueName, OperatorError> {
-        let known = self.read.site.queues.keys().map(QueueName::as_str);
-        check_reference("queue", name, place, known)?;
+    pub(super) fn queue_named(&self, name: &str, location: &str) -> Result<QueueName, OperatorError> {
+        let known = self.parsed.site.queues.keys().map(QueueName::as_str);
+        check_reference("queue", name, location, known)?;
         Ok(QueueName::from(name))
     }
 
-    pub(super) fn extension_named(&self, name: &str, place: &str) -> Result<Extension, OperatorError> {
+    pub(super) fn extension_named(&self, name: &str, location: &str) -> Result<Extension, OperatorError> {
         let extension = Extension::from(name);
-        if self.read.site.extensions.contains_key(&extension) {
+        if self.parsed.site.extensions.contains_key(&extension) {
             return Ok(extension);
         }
-        let known = self.read.site.extensions.keys().map(Extension::as_str);
-        check_reference("extension", name, place, known).map(|()| extension)
+        let known = self.parsed.site.extensions.keys().map(Extension::as_str);
+        check_reference("extension", name, location, known).map(|()| extension)
     }
 }

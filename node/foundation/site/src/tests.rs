@@ -7,7 +7,7 @@ use strowger_model::ids::{AgentId, Extension, QueueName};
 
 use super::*;
 
-const GOOD: &str = r#"[cluster]
+const VALID_SITE: &str = r#"[cluster]
 service_addresses = ["127.0.0.1", "127.0.0.2"]
 takeover = "address"
 [tenant]
@@ -86,10 +86,10 @@ trunk = "peer"
 
 /// A short tone: 8 kHz mono, PCM 16 bit.
 pub(super) fn wav() -> Vec<u8> {
-    wav_of(800)
+    wav_with_samples(800)
 }
 
-fn wav_of(samples: u32) -> Vec<u8> {
+fn wav_with_samples(samples: u32) -> Vec<u8> {
     let samples: Vec<u8> = (0..samples)
         .map(|n| i16::try_from(n % 20).expect("small"))
         .flat_map(|n| ((n - 10) * 500).to_le_bytes())
@@ -113,22 +113,22 @@ fn attachments() -> BTreeMap<String, Vec<u8>> {
     BTreeMap::from([
         ("users.csv".to_owned(), b"extension,password\n2001,geheim\n".to_vec()),
         ("hello.wav".to_owned(), wav()),
-        ("ten.wav".to_owned(), wav_of(80_000)),
-        ("long.wav".to_owned(), wav_of(80_400)),
+        ("ten.wav".to_owned(), wav_with_samples(80_000)),
+        ("long.wav".to_owned(), wav_with_samples(80_400)),
         ("noise.wav".to_owned(), b"RIFF....WAVEnothing".to_vec()),
         ("bad.csv".to_owned(), b"extension,password\n2001,a\n1001,b\n".to_vec()),
     ])
 }
 
 #[test]
-fn the_documented_site_is_read() {
-    let read = read("site.toml", GOOD, &attachments()).expect("valid");
-    let site = &read.site;
+fn parses_documented_site() {
+    let parsed = read("site.toml", VALID_SITE, &attachments()).expect("valid");
+    let site = &parsed.site;
     assert_eq!(site.extensions.len(), 20 + 1 + 2);
-    assert_eq!(read.generated.len(), 20);
-    assert_eq!(read.passwords.get(&Extension::from("2001")).map(String::as_str), Some("geheim"));
-    let fixed = site.extensions.get(&Extension::from("b001")).and_then(|e| e.contact.as_deref());
-    assert_eq!(fixed, Some("sip:b001@127.0.0.60:5080"));
+    assert_eq!(parsed.generated.len(), 20);
+    assert_eq!(parsed.passwords.get(&Extension::from("2001")).map(String::as_str), Some("geheim"));
+    let contact = site.extensions.get(&Extension::from("b001")).and_then(|e| e.contact.as_deref());
+    assert_eq!(contact, Some("sip:b001@127.0.0.60:5080"));
     assert_eq!(site.agents.len(), 4);
     assert!(site.agents.get(&AgentId::from("s02")).is_some_and(|agent| agent.signed_in));
     assert_eq!(site.tiers.get("vip"), Some(&100));
@@ -150,18 +150,18 @@ fn the_documented_site_is_read() {
     assert_eq!(rules, ["lang>=2 & tv>=1", "lang>=1", "lang>=1"]);
     let a1 = &site.agents[&AgentId::from("a1")];
     assert_eq!(a1.devices, ["sip:a1@127.0.0.61:6060"]);
-    assert_eq!((a1.wrap_ms, a1.place), (Some(20_000), 0));
-    assert_eq!(site.agents[&AgentId::from("s03")].place, 3);
+    assert_eq!((a1.wrap_ms, a1.position), (Some(20_000), 0));
+    assert_eq!(site.agents[&AgentId::from("s03")].position, 3);
     assert!(site.pause("training").is_some_and(|pause| pause.productive));
     assert_eq!(site.pause("lunch").and_then(|p| p.limit_ms), Some(1_800_000));
 }
 
 #[test]
-fn names_of_extensions_come_from_the_site_or_its_list() {
+fn extension_names_come_from_section_or_table() {
     let mut files = attachments();
     let users = "extension,password,name\n2001,a,陈晓明\n2002,b,\n";
     files.insert("users.csv".to_owned(), users.as_bytes().to_vec());
-    let text = GOOD.replace("\"users.csv\"", "\"users.csv\"\nname = \"Hall\"");
+    let text = VALID_SITE.replace("\"users.csv\"", "\"users.csv\"\nname = \"Hall\"");
     let site = read("site.toml", &text, &files).expect("valid").site;
     let name = |extension: &str| site.extensions[&Extension::from(extension)].name.as_deref();
     assert_eq!(name("2001"), Some("陈晓明"));
@@ -169,34 +169,34 @@ fn names_of_extensions_come_from_the_site_or_its_list() {
 }
 
 #[test]
-fn extensions_show_numbers_of_the_company_outside() {
-    let shown = |written: &str| -> Result<_, String> {
+fn extension_caller_id_must_be_a_site_number() {
+    let caller_ids = |caller_id: &str| -> Result<_, String> {
         let mut files = attachments();
-        let users = format!("extension,password,name,caller_id\n2001,a,,{written}\n2002,b,,\n");
+        let users = format!("extension,password,name,caller_id\n2001,a,,{caller_id}\n2002,b,,\n");
         files.insert("users.csv".to_owned(), users.into_bytes());
-        let text = GOOD.replace("\"users.csv\"", "\"users.csv\"\ncaller_id = \"4008\"");
-        let site = read("site.toml", &text, &files).map_err(|fault| fault.to_string())?;
+        let text = VALID_SITE.replace("\"users.csv\"", "\"users.csv\"\ncaller_id = \"4008\"");
+        let site = read("site.toml", &text, &files).map_err(|error| error.to_string())?;
         let extensions = ["2001", "2002"].map(Extension::from);
-        Ok(extensions.map(|one| site.site.extensions[&one].caller_id.clone()))
+        Ok(extensions.map(|extension| site.site.extensions[&extension].caller_id.clone()))
     };
     let main = Some("4008".to_owned());
     // 4008 in Beijing, as it is dialled from abroad.
-    let complete = Some("+86104008".to_owned());
-    assert_eq!(shown("+86 10 4008"), Ok([complete, main]));
-    for (other, words) in [
+    let e164 = Some("+86104008".to_owned());
+    assert_eq!(caller_ids("+86 10 4008"), Ok([e164, main]));
+    for (other, expected) in [
         ("+861062345678", "unknown number `+861062345678`"),
         ("1001", "unknown number `1001`"),
         ("Anna", "\"Anna\" is not a valid phone number"),
     ] {
-        let fault = shown(other).expect_err(other);
-        let is_told = fault.contains("users.csv:2") && fault.contains(words);
-        assert!(is_told, "{fault}");
+        let error = caller_ids(other).expect_err(other);
+        let is_reported = error.contains("users.csv:2") && error.contains(expected);
+        assert!(is_reported, "{error}");
     }
 }
 
 #[test]
 fn calls_out_and_emergency_numbers_have_defaults() {
-    let site = read("s", GOOD, &attachments()).expect("valid").site;
+    let site = read("s", VALID_SITE, &attachments()).expect("valid").site;
     let calls_out = |site: &Site, name: &str| site.extensions[&Extension::from(name)].calls_out;
     assert_eq!(calls_out(&site, "1001"), Some(4));
     assert_eq!(calls_out(&site, "b000"), None, "static device");
@@ -206,24 +206,24 @@ fn calls_out_and_emergency_numbers_have_defaults() {
     assert!(music.is_some());
     assert_eq!(site.music, music, "defaults to a queue's music");
 
-    let text = GOOD.replacen("area = \"10\"", "area = \"10\"\nemergency = [\"999\"]\nmusic = \"ten.wav\"", 1).replacen(
+    let text = VALID_SITE.replacen("area = \"10\"", "area = \"10\"\nemergency = [\"999\"]\nmusic = \"ten.wav\"", 1).replacen(
         "range = \"1001-1020\"",
         "range = \"1001-1020\"\ncalls_out = 0",
         1,
     );
-    let own = read("s", &text, &attachments()).expect("valid").site;
-    assert_eq!(calls_out(&own, "1001"), Some(0));
-    assert!(own.emergency.contains("999") && own.emergency.contains("110"));
-    assert_ne!(own.music, site.music);
-    let lines = diff::difference(Some(&site), &own).lines.join("\n");
-    for shown in ["emergency", "999", "music", "calls_out"] {
-        assert!(lines.contains(shown), "{lines}");
+    let custom = read("s", &text, &attachments()).expect("valid").site;
+    assert_eq!(calls_out(&custom, "1001"), Some(0));
+    assert!(custom.emergency.contains("999") && custom.emergency.contains("110"));
+    assert_ne!(custom.music, site.music);
+    let lines = diff::difference(Some(&site), &custom).lines.join("\n");
+    for expected in ["emergency", "999", "music", "calls_out"] {
+        assert!(lines.contains(expected), "{lines}");
     }
 }
 
 #[test]
-fn the_name_may_stand_anywhere_in_the_address_of_a_device() {
-    let text = GOOD.replacen(
+fn id_placeholder_expands_anywhere_in_contact() {
+    let text = VALID_SITE.replacen(
         "range = \"b000-b001\"\ncontact = \"sip:{id}@127.0.0.60:5080\"",
         "range = \"101-102\"\ncontact = \"sip:{id}@192.0.2.{id}:5080\"",
         1,
@@ -232,24 +232,24 @@ fn the_name_may_stand_anywhere_in_the_address_of_a_device() {
     let contact = site.extensions[&Extension::from("102")].contact.as_deref();
     assert_eq!(contact, Some("sip:102@192.0.2.102:5080"));
     let text = text.replace("101-102", "255-256");
-    let fault = read("s", &text, &attachments()).expect_err("no such address");
-    assert!(fault.to_string().contains("192.0.2.256"), "{fault}");
+    let error = read("s", &text, &attachments()).expect_err("no such address");
+    assert!(error.to_string().contains("192.0.2.256"), "{error}");
 }
 
 #[test]
-fn announcements_to_agents_last_at_most_ten_seconds() {
+fn agent_announcement_may_last_ten_seconds() {
     let key = "ring_s = 15\nagent_announcement = \"ten.wav\"";
-    let text = GOOD.replacen("ring_s = 15", key, 1);
-    let read = read("s", &text, &attachments()).expect("valid");
-    let queue = &read.site.queues[&QueueName::from("main")];
+    let text = VALID_SITE.replacen("ring_s = 15", key, 1);
+    let parsed = read("s", &text, &attachments()).expect("valid");
+    let queue = &parsed.site.queues[&QueueName::from("main")];
     let blob = queue.agent_announcement.expect("configured");
-    assert_eq!(read.site.blobs.get(&blob), Some(&160_044));
-    let second = &read.site.queues[&QueueName::from("second")];
+    assert_eq!(parsed.site.blobs.get(&blob), Some(&160_044));
+    let second = &parsed.site.queues[&QueueName::from("second")];
     assert_eq!(second.agent_announcement, None);
 }
 
 #[test]
-fn mistakes_name_code_line_and_remedy() {
+fn errors_report_code_line_and_hint() {
     let table = [
         ("ring_s = 15", "rings = 15", "SW0202", "", "`ring_s`"),
         ("area = \"10\"", "emergency = [\"police\"]", "SW0203", "", "\"112\""),
@@ -321,36 +321,36 @@ fn mistakes_name_code_line_and_remedy() {
         ("reason = \"training\"", "reason = \"lunch\"", "SW0204", "", "lunch"),
         ("name = \"demo\"", "name = \"d m\"", "SW0203", "", "letters"),
     ];
-    for (from, to, code, place, words) in table {
-        let text = GOOD.replacen(from, to, 1);
-        assert_ne!(text, GOOD, "{from}");
-        let fault = read("site.toml", &text, &attachments()).expect_err(to);
-        let message = fault.to_string();
-        let before = GOOD.split(from).next().unwrap_or("");
+    for (from, to, code, location, expected) in table {
+        let text = VALID_SITE.replacen(from, to, 1);
+        assert_ne!(text, VALID_SITE, "{from}");
+        let error = read("site.toml", &text, &attachments()).expect_err(to);
+        let message = error.to_string();
+        let before = VALID_SITE.split(from).next().unwrap_or("");
         let line = format!("site.toml:{}", before.split('\n').count());
-        let place = if place.is_empty() { &line } else { place };
-        assert_eq!(fault.code, code, "{message}");
-        assert!(message.contains(&format!("{place}:")), "expected {place} in {message}");
-        assert!(message.contains(words), "expected {words} in {message}");
+        let location = if location.is_empty() { &line } else { location };
+        assert_eq!(error.code, code, "{message}");
+        assert!(message.contains(&format!("{location}:")), "expected {location} in {message}");
+        assert!(message.contains(expected), "expected {expected} in {message}");
     }
 }
 
 #[test]
-fn trunk_shows_a_number_however_it_is_written() {
-    for written in ["+49 30 123450", "fixed:+4930123450", "+4930123450"] {
-        let caller_id = format!("channels = 60\ncaller_id = \"{written}\"");
-        let text = GOOD.replace("channels = 60", &caller_id);
+fn trunk_caller_id_is_normalised() {
+    for input in ["+49 30 123450", "fixed:+4930123450", "+4930123450"] {
+        let caller_id = format!("channels = 60\ncaller_id = \"{input}\"");
+        let text = VALID_SITE.replace("channels = 60", &caller_id);
         let site = read("s", &text, &attachments()).expect("valid").site;
-        let shown = &site.trunks[&"peer".into()].caller_id;
+        let parsed = &site.trunks[&"peer".into()].caller_id;
         let number = strowger_model::site::CallerId::Fixed("+4930123450".to_owned());
-        assert_eq!(*shown, number, "{written}");
+        assert_eq!(*parsed, number, "{input}");
     }
 }
 
 #[test]
-fn trunks_are_listed_in_order_with_weights() {
+fn parses_weighted_failover_lists() {
     use strowger_model::site::CallerId;
-    let text = GOOD
+    let text = VALID_SITE
         .replace(
             "destinations = [\"sip:127.0.0.50:5070\"]",
             "destinations = [\"sip:127.0.0.50:5070 weight=3\", \"sip:127.0.0.51:5070\"]\n\
@@ -364,16 +364,16 @@ fn trunks_are_listed_in_order_with_weights() {
         );
     let site = read("s", &text, &attachments()).expect("valid").site;
     let trunk = site.trunks.get(&"peer".into()).expect("a trunk");
-    let weights: Vec<(&str, u32)> = trunk.destinations.iter().map(|one| (one.what.as_str(), one.weight)).collect();
+    let weights: Vec<(&str, u32)> = trunk.destinations.iter().map(|entry| (entry.value.as_str(), entry.weight)).collect();
     assert_eq!(weights, [("sip:127.0.0.50:5070", 3), ("sip:127.0.0.51:5070", 0)]);
     assert_eq!((trunk.cps, trunk.failover_ms), (10, 2_000));
-    let own = CallerId::Own { strip: 1, prepend: "+49".to_owned() };
-    assert_eq!(trunk.caller_id, own);
+    let expected = CallerId::Passthrough { strip: 1, prepend: "+49".to_owned() };
+    assert_eq!(trunk.caller_id, expected);
     let route = site.routes.iter().find(|route| route.prefix == "9");
     let trunks: Vec<String> =
-        route.expect("a route").trunks.iter().map(|one| format!("{} {}", one.what, one.weight)).collect();
+        route.expect("a route").trunks.iter().map(|entry| format!("{} {}", entry.value, entry.weight)).collect();
     assert_eq!(trunks, ["other 2", "peer 1"]);
-    let old = super::read("s", GOOD, &attachments()).expect("valid").site;
+    let old = super::read("s", VALID_SITE, &attachments()).expect("valid").site;
     assert_eq!(
         diff::difference(Some(&old), &site).lines,
         [
@@ -385,31 +385,31 @@ fn trunks_are_listed_in_order_with_weights() {
 }
 
 #[test]
-fn ten_thousand_extensions_are_read() {
+fn parses_ten_thousand_extensions() {
     let mut csv = String::from("extension,password\n");
     for n in 0..10_000 {
         writeln!(csv, "{},pw{n}", 20_000 + n).expect("a string");
     }
     let mut files = attachments();
     files.insert("users.csv".to_owned(), csv.into_bytes());
-    let read = read("site.toml", GOOD, &files).expect("valid");
-    assert_eq!(read.passwords.len(), 10_000);
+    let parsed = read("site.toml", VALID_SITE, &files).expect("valid");
+    assert_eq!(parsed.passwords.len(), 10_000);
 }
 
 #[test]
-fn an_unknown_skill_is_refused_when_no_agent_has_it() {
-    let text = GOOD.replace("[[skill]]\nname = \"lang\"\n[[skill]]\nname = \"tv\"\n", "");
+fn skill_that_no_agent_has_is_rejected() {
+    let text = VALID_SITE.replace("[[skill]]\nname = \"lang\"\n[[skill]]\nname = \"tv\"\n", "");
     read("s", &text, &attachments()).expect("agents declare their skills");
     let text = text.replace("lang = 3, tv = 1", "lang = 3");
-    let fault = read("s", &text, &attachments()).expect_err("tv");
-    assert_eq!(fault.code, "SW0205", "{fault}");
+    let error = read("s", &text, &attachments()).expect_err("tv");
+    assert_eq!(error.code, "SW0205", "{error}");
 }
 
 #[test]
-fn the_difference_is_told_in_lines() {
-    let old = read("s", GOOD, &attachments()).expect("valid").site;
+fn diff_lists_added_removed_and_changed_objects() {
+    let old = read("s", VALID_SITE, &attachments()).expect("valid").site;
     assert_eq!(diff::difference(Some(&old), &old), diff::Difference::default());
-    let text = GOOD
+    let text = VALID_SITE
         .replace("ring_s = 15", "ring_s = 20\nsl_s = 30\nsl_formula = \"SL-A\"")
         .replace("name = \"demo\"", "name = \"demo\"\ntimezone = \"Asia/Shanghai\"\nrecords_days = 30")
         .replace("1001-1020", "1001-1021")
@@ -439,10 +439,10 @@ fn the_difference_is_told_in_lines() {
 }
 
 #[test]
-fn impossible_service_address_is_refused_with_its_line() {
+fn invalid_service_address_is_rejected_with_line_number() {
     let read_at = |address: &str| {
-        let wanted = format!("\"127.0.0.1\",\n \"{address}\"");
-        let text = GOOD.replacen("\"127.0.0.1\", \"127.0.0.2\"", &wanted, 1);
+        let addresses = format!("\"127.0.0.1\",\n \"{address}\"");
+        let text = VALID_SITE.replacen("\"127.0.0.1\", \"127.0.0.2\"", &addresses, 1);
         read("site.toml", &text, &attachments())
     };
     read_at("192.0.2.9").expect("valid");
@@ -456,33 +456,33 @@ fn impossible_service_address_is_refused_with_its_line() {
         "127.255.255.255",
         "127.0.0.1",
     ] {
-        let fault = read_at(address).map(|_| ()).expect_err(address);
-        let line = GOOD.lines().position(|line| line.starts_with("service_addresses"));
-        let place = format!("site.toml:{}", line.expect("service_addresses line") + 2);
-        assert!(fault.to_string().contains(&place), "{fault}");
+        let error = read_at(address).map(|_| ()).expect_err(address);
+        let line = VALID_SITE.lines().position(|line| line.starts_with("service_addresses"));
+        let location = format!("site.toml:{}", line.expect("service_addresses line") + 2);
+        assert!(error.to_string().contains(&location), "{error}");
     }
 }
 
 #[test]
-fn each_ipv6_service_address_accompanies_an_ipv4_one() {
+fn each_ipv6_service_address_pairs_with_an_ipv4_address() {
     let read_as = |addresses: &str| {
-        let text = GOOD.replacen("\"127.0.0.1\", \"127.0.0.2\"", addresses, 1);
+        let text = VALID_SITE.replacen("\"127.0.0.1\", \"127.0.0.2\"", addresses, 1);
         read("site.toml", &text, &attachments())
     };
     let pairs = "\"127.0.0.1\", \"127.0.0.2\", \"fd00::1\", \"fd00::2\"";
     for valid in [pairs, "\"127.0.0.1\", \"fd00::1\"", "\"fd00::1\", \"fd00::2\""] {
         read_as(valid).expect(valid);
     }
-    let fault = read_as("\"fd00::1\", \"127.0.0.1\", \"fd00::2\"").map(drop);
-    let fault = fault.expect_err("unpaired IPv6 address").to_string();
-    assert!(fault.contains("fd00::2 has no IPv4 address"), "{fault}");
+    let error = read_as("\"fd00::1\", \"127.0.0.1\", \"fd00::2\"").map(drop);
+    let error = error.expect_err("unpaired IPv6 address").to_string();
+    assert!(error.contains("fd00::2 has no IPv4 address"), "{error}");
 }
 
 #[test]
-fn reasons_for_a_pause_may_have_several_words() {
+fn pause_reason_may_contain_spaces() {
     let pause = |reason: &str| {
-        let text = format!("{GOOD}[[pause]]\nreason = \"{reason}\"\n");
-        read("site.toml", &text, &attachments()).map(|read| read.site.pauses)
+        let text = format!("{VALID_SITE}[[pause]]\nreason = \"{reason}\"\n");
+        read("site.toml", &text, &attachments()).map(|parsed| parsed.site.pauses)
     };
     let pauses = pause("lunch (until 2 p.m.)").expect("valid");
     assert!(pauses.iter().any(|pause| pause.reason == "lunch (until 2 p.m.)"));

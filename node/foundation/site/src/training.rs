@@ -18,10 +18,10 @@ pub(super) const TRAINING: &[ScenarioKey] = &[
         "turns",
         "[{ play = \"hello.wav\" }]",
         "the simulated caller's turns, in order; each `play` is an audio file or TTS text",
-        |reading, spec, part| {
+        |reader, spec, part| {
             for mut turn in part.sections("turns")? {
                 turn.allow_only(["play"])?;
-                spec.turns.push(reading.audio(&turn.required("play")?)?);
+                spec.turns.push(reader.audio(&turn.required("play")?)?);
             }
             Ok(())
         },
@@ -48,8 +48,8 @@ impl SiteReader<'_> {
         let name = read_name(&mut part, "name")?;
         if !(1..=TURNS_MAX).contains(&spec.turns.len()) {
             let what = format!("training scenario {} has {} turns", name.value, spec.turns.len());
-            return Err(value_error(what, format!("list 1 to {TURNS_MAX}"), name.place));
+            return Err(value_error(what, format!("list 1 to {TURNS_MAX}"), name.location));
         }
-        insert_unique(&mut self.read.site.training, "training scenario", &name, spec)
+        insert_unique(&mut self.parsed.site.training, "training scenario", &name, spec)
     }
 }

@@ -84,14 +84,14 @@ pub(super) const TRANSCRIPTION: &[EndpointKey] = &[
     .since(2)
     .display_with(|spec| words::secret(spec.has_secret)),
     EndpointKey::flag("inside", "false", "whether the URL may use `http:`, or a loopback or private address", |spec| {
-        &mut spec.inside
+        &mut spec.allow_private
     })
     .since(2),
     EndpointKey::bound(
         "ca_file",
         "\"company-ca.pem\"",
         "CA certificates (PEM) that replace the default trust store",
-        |spec| bind::ca_file(&mut spec.authorities),
+        |spec| bind::ca_file(&mut spec.ca_certs),
     )
     .since(2),
 ];
@@ -141,7 +141,7 @@ impl SiteReader<'_> {
         let mut spec = self.read_keys(&[TRANSCRIPTION], &mut part)?;
         let name = read_name(&mut part, "name")?;
         let url = part.location_of("url");
-        if let Some((what, _)) = rejection_reason(&spec.url, spec.inside) {
+        if let Some((what, _)) = rejection_reason(&spec.url, spec.allow_private) {
             return Err(value_error(what, "use a public https URL, or add inside = true", url));
         }
         if let Some(path) = part.text("secret_file")? {
@@ -151,20 +151,20 @@ impl SiteReader<'_> {
             self.store_secret(TranscriptionSpec::secret(&name.value), &path)?;
             spec.has_secret = true;
         }
-        let all = &mut self.read.site.transcription;
+        let endpoints = &mut self.parsed.site.transcription;
         if let Some((other, _)) =
-            all.iter().find(|(_, other)| other.queues == spec.queues || !other.queues.is_disjoint(&spec.queues))
+            endpoints.iter().find(|(_, other)| other.queues == spec.queues || !other.queues.is_disjoint(&spec.queues))
         {
             let what = format!("transcription {} covers the same calls as {other}", name.value);
-            return Err(value_error(what, "give them different `queues`", name.place));
+            return Err(value_error(what, "give them different `queues`", name.location));
         }
-        insert_unique(all, "transcription", &name, spec)
+        insert_unique(endpoints, "transcription", &name, spec)
     }
 
     /// Reads `[[keyword]]`, after the endpoints and scorecards.
     pub(super) fn keyword_rule(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let spec = self.read_keys(&[KEYWORD], &mut part)?;
-        let (name, site) = (read_name(&mut part, "name")?, &mut self.read.site);
+        let (name, site) = (read_name(&mut part, "name")?, &mut self.parsed.site);
         let (what, next) = if !(1..=PHRASES_MAX).contains(&spec.phrases.len()) {
             (format!("has {} phrases", spec.phrases.len()), format!("list 1 to {PHRASES_MAX}"))
         } else if site.transcription.is_empty() {
@@ -172,6 +172,6 @@ impl SiteReader<'_> {
         } else {
             return insert_unique(&mut site.keywords, "keyword rule", &name, spec);
         };
-        Err(value_error(format!("keyword rule {} {what}", name.value), next, name.place))
+        Err(value_error(format!("keyword rule {} {what}", name.value), next, name.location))
     }
 }

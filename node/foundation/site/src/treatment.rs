@@ -13,8 +13,8 @@ use super::{bind, words};
 
 /// Keys for the treatment of waiting callers, and for queue exits.
 pub(super) const TREATMENT: &[QueueKey] = &[
-    QueueKey::text("language", "\"en\"", super::language::MEANING, |reading, queue, text| {
-        queue.treatment.language = reading.prompt_language(&text)?;
+    QueueKey::text("language", "\"en\"", super::language::DESCRIPTION, |reader, queue, text| {
+        queue.treatment.language = reader.prompt_language(&text)?;
         Ok(())
     })
     .since(1)
@@ -39,9 +39,9 @@ pub(super) const TREATMENT: &[QueueKey] = &[
         "advert",
         "\"news.wav\"",
         "message played when a caller presses `advert_key`; the queue position is kept",
-        |reading, queue, part| {
+        |reader, queue, part| {
             if let (Some(file), Some(key)) = (part.text("advert")?, part.text("advert_key")?) {
-                queue.treatment.advert = Some((parse_dtmf(&key)?, reading.audio(&file)?));
+                queue.treatment.advert = Some((parse_dtmf(&key)?, reader.audio(&file)?));
             }
             Ok(())
         },
@@ -57,9 +57,9 @@ pub(super) const TREATMENT: &[QueueKey] = &[
         "exit",
         "\"extension:1001\"",
         "destination for `exit_key`: any number `target`",
-        |reading, queue, part| {
+        |reader, queue, part| {
             if let (Some(to), Some(key)) = (part.text("exit")?, part.text("exit_key")?) {
-                queue.treatment.exit = Some((parse_dtmf(&key)?, reading.exit_target(&to)?));
+                queue.treatment.exit = Some((parse_dtmf(&key)?, reader.exit_target(&to)?));
             }
             Ok(())
         },
@@ -75,17 +75,17 @@ pub(super) const TREATMENT: &[QueueKey] = &[
         "overflow",
         "\"extension:1001\"",
         "overflow destination for `max_wait_s` and `max_length`: any number `target`",
-        |reading, _, text| reading.exit_target(&text).map(drop),
+        |reader, _, text| reader.exit_target(&text).map(drop),
     )
     .since(1),
     QueueKey::custom(
         "max_wait_s",
         "300",
         "maximum wait before routing to `overflow`, up to 86400",
-        |reading, queue, part| {
+        |reader, queue, part| {
             let seconds = part.number("max_wait_s", 1..=86_400)?;
             if let (Some(seconds), Some(to)) = (seconds, part.text("overflow")?) {
-                queue.treatment.max_wait = Some((seconds.value * 1_000, reading.exit_target(&to)?));
+                queue.treatment.max_wait = Some((seconds.value * 1_000, reader.exit_target(&to)?));
             }
             Ok(())
         },
@@ -100,11 +100,11 @@ pub(super) const TREATMENT: &[QueueKey] = &[
         "max_length",
         "50",
         "maximum waiting callers, up to 100000; further callers go straight to `overflow`",
-        |reading, queue, part| {
-            let most = part.number("max_length", 1..=100_000)?;
-            if let (Some(most), Some(to)) = (most, part.text("overflow")?) {
-                let most = u32::try_from(most.value).unwrap_or(u32::MAX);
-                queue.treatment.max_length = Some((most, reading.exit_target(&to)?));
+        |reader, queue, part| {
+            let max = part.number("max_length", 1..=100_000)?;
+            if let (Some(max), Some(to)) = (max, part.text("overflow")?) {
+                let max = u32::try_from(max.value).unwrap_or(u32::MAX);
+                queue.treatment.max_length = Some((max, reader.exit_target(&to)?));
             }
             Ok(())
         },
@@ -113,13 +113,13 @@ pub(super) const TREATMENT: &[QueueKey] = &[
     .requires("overflow")
     .display_with(|queue| {
         let limit = queue.treatment.max_length.as_ref();
-        words::optional(limit.map(|(most, to)| format!("{most} {to}")))
+        words::optional(limit.map(|(max, to)| format!("{max} {to}")))
     }),
     QueueKey::bound(
         "no_agents",
         "\"extension:1001\"",
         "destination when no eligible agent is on duty: any number `target`",
-        |queue| bind::resolved(&mut queue.treatment.unstaffed, |reading, text| reading.exit_target(&text)),
+        |queue| bind::resolved(&mut queue.treatment.unstaffed, |reader, text| reader.exit_target(&text)),
     )
     .since(1),
     QueueKey::seconds(
@@ -150,17 +150,17 @@ pub(super) const TREATMENT: &[QueueKey] = &[
         "60",
         0..=3_600,
         "wait time before a callback is offered and its digit accepted",
-        |queue| &mut callback(queue).after_ms,
+        |queue| &mut callback_mut(queue).after_ms,
     )
     .since(1)
     .requires("callback_key"),
     QueueKey::number("callback_attempts", "3", 1..=20, "maximum callback attempts", |queue| {
-        &mut callback(queue).attempts
+        &mut callback_mut(queue).attempts
     })
     .since(1)
     .requires("callback_key"),
     QueueKey::seconds("callback_pause_s", "600", 10..=86_400, "callback retry interval", |queue| {
-        &mut callback(queue).pause_ms
+        &mut callback_mut(queue).pause_ms
     })
     .since(1)
     .requires("callback_key"),
@@ -173,7 +173,7 @@ pub(super) const TREATMENT: &[QueueKey] = &[
                 let next = "use at most 8 digits, such as \"0\"";
                 return Err(invalid_value(&text, "a valid prefix", next));
             }
-            callback(queue).prefix = text.value;
+            callback_mut(queue).prefix = text.value;
             Ok(())
         },
     )
@@ -188,8 +188,8 @@ pub(super) const TREATMENT: &[QueueKey] = &[
         "callback_hours",
         "\"office\"",
         "business hours during which callbacks are placed",
-        |reading, queue, text| {
-            callback(queue).hours = Some(reading.hours_named(&text)?);
+        |reader, queue, text| {
+            callback_mut(queue).hours = Some(reader.hours_named(&text)?);
             Ok(())
         },
     )
@@ -200,28 +200,28 @@ pub(super) const TREATMENT: &[QueueKey] = &[
         words::optional(callback.and_then(|rule| rule.hours.as_ref()))
     }),
     QueueKey::enumeration("callback_first", "\"customer\"", "which party a callback dials first", |queue| {
-        &mut callback(queue).first
+        &mut callback_mut(queue).first
     })
     .since(1)
     .requires("callback_key"),
 ];
 
-fn callback(queue: &mut QueueSpec) -> &mut Callback {
-    let usual = || Callback::with_defaults(DtmfDigit::default());
-    queue.treatment.callback.get_or_insert_with(usual)
+fn callback_mut(queue: &mut QueueSpec) -> &mut Callback {
+    let default = || Callback::with_defaults(DtmfDigit::default());
+    queue.treatment.callback.get_or_insert_with(default)
 }
 
 /// Checks a queue's treatment keys against each other.
 pub(super) fn check(queue: &QueueSpec, part: &Part<'_, '_>) -> Result<(), OperatorError> {
     let treatment = &queue.treatment;
-    let fault = |key: &str, what: &str, next: &str| {
-        let place = part.location_of(key);
-        Err(value_error(what, next, place))
+    let fail = |key: &str, what: &str, next: &str| {
+        let location = part.location_of(key);
+        Err(value_error(what, next, location))
     };
-    let told = treatment.position || treatment.expected_wait;
-    let offered = treatment.exit.is_some() || treatment.advert.is_some() || treatment.callback.is_some();
-    if treatment.announce_ms > 0 && !told && !offered {
-        return fault(
+    let has_announcement = treatment.position || treatment.expected_wait;
+    let has_options = treatment.exit.is_some() || treatment.advert.is_some() || treatment.callback.is_some();
+    if treatment.announce_ms > 0 && !has_announcement && !has_options {
+        return fail(
             "announce_s",
             "`announce_s` is set, but there is nothing to announce",
             "add announce_position = true, announce_wait = true, an advert, an exit or a callback",
@@ -232,11 +232,11 @@ pub(super) fn check(queue: &QueueSpec, part: &Part<'_, '_>) -> Result<(), Operat
     let callback = treatment.callback.as_ref().map(|rule| rule.key);
     if exit.is_some() && advert == exit {
         let what = "`advert_key` and `exit_key` use the same digit";
-        return fault("exit_key", what, "use different digits");
+        return fail("exit_key", what, "use different digits");
     }
     if callback.is_some() && [advert, exit].contains(&callback) {
         let what = "`callback_key` uses the same digit as another queue option";
-        return fault("callback_key", what, "use a different digit for each");
+        return fail("callback_key", what, "use a different digit for each");
     }
     Ok(())
 }
@@ -251,30 +251,30 @@ pub(super) fn ineffective_key_warnings(queue: &QueueSpec, part: &Part<'_, '_>) -
         ("announce_wait", is_silent && treatment.expected_wait, "`announce_s`"),
         ("overflow", is_unlimited, "`max_wait_s` or `max_length`"),
     ];
-    let warnings = keys.into_iter().filter_map(|(key, is_ineffective, needed)| {
-        let place = part.key_location(key).filter(|_| is_ineffective)?;
-        Some(format!("{place}: `{key}` has no effect without {needed}"))
+    let warnings = keys.into_iter().filter_map(|(key, is_ineffective, required)| {
+        let location = part.key_location(key).filter(|_| is_ineffective)?;
+        Some(format!("{location}: `{key}` has no effect without {required}"))
     });
     warnings.collect()
 }
 
 impl SiteReader<'_> {
     pub(super) fn check_exit_targets(&self) -> Result<(), OperatorError> {
-        for way in &self.ways {
-            self.queue_named(&way.value, &way.place)?;
+        for exit in &self.exit_queues {
+            self.queue_named(&exit.value, &exit.location)?;
         }
-        let Some(round) = find_overflow_loop(&self.read.site) else {
+        let Some(cycle) = find_overflow_loop(&self.parsed.site) else {
             return Ok(());
         };
-        let names: Vec<&str> = round.iter().map(QueueName::as_str).collect();
+        let names: Vec<&str> = cycle.iter().map(QueueName::as_str).collect();
         let what = format!("routing loop between queues: {}", names.join(" → "));
         let next = "remove the destination from one of these queues, or route it to an extension";
-        let fault = OperatorError::new(code::SITE_VALUE, what, next);
-        let second = round.get(1).map(QueueName::as_str);
-        let place = self.ways.iter().find(|way| Some(way.value.as_str()) == second);
-        Err(match place {
-            Some(way) => fault.at(way.place.clone()),
-            None => fault,
+        let error = OperatorError::new(code::SITE_VALUE, what, next);
+        let second = cycle.get(1).map(QueueName::as_str);
+        let closing_exit = self.exit_queues.iter().find(|exit| Some(exit.value.as_str()) == second);
+        Err(match closing_exit {
+            Some(exit) => error.at(exit.location.clone()),
+            None => error,
         })
     }
 }

@@ -23,14 +23,14 @@ pub(super) const TRUNK: &[TrunkKey] = &[
          entries ending in ` weight=N` share one position, chosen by weight. Defaults to the \
          registrar",
         |_, trunk, texts| {
-            trunk.destinations = choices(&texts, |text| {
+            trunk.destinations = parse_weighted_list(&texts, |text| {
                 carrier::check_host(text)?;
                 Ok(text.value.clone())
             })?;
             Ok(())
         },
     ).since(1)
-    .display_with(|trunk| words::list(trunk.destinations.iter().map(words::choice))),
+    .display_with(|trunk| words::list(trunk.destinations.iter().map(words::weighted))),
     TrunkKey::texts(
         "sources",
         "[\"192.0.2.48/29\"]",
@@ -38,7 +38,7 @@ pub(super) const TRUNK: &[TrunkKey] = &[
          in these networks still authenticate as extensions, but any other device there is \
          trusted as the trunk",
         |_, trunk, texts| {
-            let sources = texts.iter().map(sources::network);
+            let sources = texts.iter().map(sources::parse_network);
             trunk.sources = sources.collect::<Result<_, _>>()?;
             Ok(())
         },
@@ -82,11 +82,11 @@ pub(super) const TRUNK: &[TrunkKey] = &[
          `strip:N` and `strip:N prepend:DIGITS` rewrite the start of the caller's number. `pass` \
          sends it unchanged (the extension number for internal callers)",
         |_, trunk, text| {
-            trunk.caller_id = caller_id(&text)?;
+            trunk.caller_id = parse_caller_id(&text)?;
             Ok(())
         },
     ).since(1)
-    .display_with(|trunk| caller_id_words(&trunk.caller_id)),
+    .display_with(|trunk| format_caller_id(&trunk.caller_id)),
     TrunkKey::text(
         "forwarded_caller_id",
         "\"original\"",
@@ -109,7 +109,7 @@ pub(super) const TRUNK: &[TrunkKey] = &[
          (trunk-to-trunk), at your cost",
         |trunk| &mut trunk.may_dial_out,
     ).since(1),
-    sources::ANYBODY,
+    sources::ACCEPT_TOLL_FRAUD_RISK,
     TrunkKey::number(
         "qualify_s",
         "30",
@@ -141,7 +141,7 @@ pub(super) const TRUNK: &[TrunkKey] = &[
         "keys",
         "\"events\"",
         "DTMF mode: `events` (RFC 4733), `info` (SIP INFO) or `sound` (in-band)",
-        |trunk| &mut trunk.keys,
+        |trunk| &mut trunk.dtmf_mode,
     ).since(1),
 ];
 
@@ -153,44 +153,44 @@ impl SiteReader<'_> {
         secure::check_trunk(&part, &spec)?;
         sources::check(&mut part, &spec)?;
         self.trunk_rental(&mut part, &name.value)?;
-        insert_unique(&mut self.read.site.trunks, "trunk", &name, spec)
+        insert_unique(&mut self.parsed.site.trunks, "trunk", &name, spec)
     }
 
     /// Parses an `outside:NUMBER` target, normalising the number for its route.
-    pub(super) fn external_target(&self, text: &Located<String>, wanted: &str) -> Result<Target, OperatorError> {
+    pub(super) fn external_target(&self, text: &Located<String>, expected: &str) -> Result<Target, OperatorError> {
         if !text.value.starts_with("outside:") {
-            return Err(invalid_value(text, wanted, &self.target_hint(&text.value)));
+            return Err(invalid_value(text, expected, &self.target_hint(&text.value)));
         }
-        self.outside_number(text).map(Target::Outside)
+        self.external_number(text).map(Target::External)
     }
 
     /// Parses an external number, with or without `outside:`, and normalises it for its route.
-    pub(super) fn outside_number(&self, text: &Located<String>) -> Result<String, OperatorError> {
+    pub(super) fn external_number(&self, text: &Located<String>) -> Result<String, OperatorError> {
         let number = text.value.strip_prefix("outside:").unwrap_or(&text.value);
         slips::check_typo(&text.with_value(number.to_owned()))?;
-        let site = &self.read.site;
+        let site = &self.parsed.site;
         if emergency_service(site, number).is_some() {
             let what = format!("{number} is an emergency number and cannot be a target");
             let next = "remove it: extensions can dial it directly";
-            return Err(value_error(what, next, &text.place));
+            return Err(value_error(what, next, &text.location));
         }
         routable_number(site, number).ok_or_else(|| {
             let what = format!("unknown route `{number}`");
             let next = "add a [[route]] without `extensions` that matches this number";
-            OperatorError::new(code::SITE_REFERENCE, what, next).at(text.place.clone())
+            OperatorError::new(code::SITE_REFERENCE, what, next).at(text.location.clone())
         })
     }
 
-    pub(super) fn trunks_of(&self, route: &mut RouteSpec, texts: &[Located<String>]) -> Result<(), OperatorError> {
-        let known = self.read.site.trunks.keys().map(TrunkName::as_str);
-        route.trunks = choices(texts, |text| {
-            check_reference("trunk", &text.value, &text.place, known.clone())?;
+    pub(super) fn set_route_trunks(&self, route: &mut RouteSpec, texts: &[Located<String>]) -> Result<(), OperatorError> {
+        let known = self.parsed.site.trunks.keys().map(TrunkName::as_str);
+        route.trunks = parse_weighted_list(texts, |text| {
+            check_reference("trunk", &text.value, &text.location, known.clone())?;
             let name = TrunkName::from(text.value.as_str());
-            let spec = self.read.site.trunks.get(&name);
+            let spec = self.parsed.site.trunks.get(&name);
             if spec.is_some_and(|spec| spec.destinations.is_empty()) {
                 let what = format!("trunk {name} cannot place outbound calls: it has no `destinations`");
                 let next = "add destinations = [\"sip:HOST\"] to the trunk, or remove the trunk from the route";
-                return Err(value_error(what, next, &text.place));
+                return Err(value_error(what, next, &text.location));
             }
             Ok(name)
         })?;
@@ -202,15 +202,15 @@ impl SiteReader<'_> {
 ///
 /// # Errors
 /// An invalid weight, an entry that `read` rejects, or a duplicate entry.
-fn choices<T: PartialEq>(
+fn parse_weighted_list<T: PartialEq>(
     texts: &[Located<String>],
     read: impl Fn(&Located<String>) -> Result<T, OperatorError>,
 ) -> Result<Vec<WeightedEntry<T>>, OperatorError> {
-    let mut choices: Vec<WeightedEntry<T>> = Vec::with_capacity(texts.len());
+    let mut entries: Vec<WeightedEntry<T>> = Vec::with_capacity(texts.len());
     for text in texts {
-        if choices.len() == limits::CHOICES_MAX {
-            let next = format!("list at most {}", limits::CHOICES_MAX);
-            return Err(value_error("too many entries", next, text.place.clone()));
+        if entries.len() == limits::FAILOVER_TARGETS_MAX {
+            let next = format!("list at most {}", limits::FAILOVER_TARGETS_MAX);
+            return Err(value_error("too many entries", next, text.location.clone()));
         }
         let (value, weight) = match text.value.split_once(' ') {
             None => (text.value.as_str(), 0),
@@ -228,22 +228,22 @@ fn choices<T: PartialEq>(
             }
         };
         let text = text.with_value(value.to_owned());
-        let what = read(&text)?;
-        if choices.iter().any(|choice| choice.what == what) {
+        let value = read(&text)?;
+        if entries.iter().any(|entry| entry.value == value) {
             return Err(duplicate("entry", &text));
         }
-        choices.push(WeightedEntry { what, weight });
+        entries.push(WeightedEntry { value, weight });
     }
-    Ok(choices)
+    Ok(entries)
 }
 
 /// Reads a number, `pass`, `fixed:NUMBER`, `strip:N`, `prepend:DIGITS` or `strip:N prepend:DIGITS`.
-fn caller_id(text: &Located<String>) -> Result<CallerId, OperatorError> {
+fn parse_caller_id(text: &Located<String>) -> Result<CallerId, OperatorError> {
     let is_number = |digits: &str| {
-        let letters = |one: char| one.is_ascii_digit() || "+*#".contains(one);
-        !digits.is_empty() && digits.len() <= limits::NAME_LETTERS_MAX && digits.chars().all(letters)
+        let is_dial_char = |c: char| c.is_ascii_digit() || "+*#".contains(c);
+        !digits.is_empty() && digits.len() <= limits::NAME_CHARS_MAX && digits.chars().all(is_dial_char)
     };
-    let refused = || {
+    let invalid = || {
         let next = "use a number such as \"+4930123450\", \"pass\", \"strip:N\", \"prepend:DIGITS\" or \
                     \"strip:N prepend:DIGITS\"";
         invalid_value(text, "a valid caller ID rule", next)
@@ -258,35 +258,35 @@ fn caller_id(text: &Located<String>) -> Result<CallerId, OperatorError> {
     if let Some(number) = text.value.strip_prefix("fixed:") {
         let number = numbering::strip_separators(number).unwrap_or_else(|| number.to_owned());
         let fixed = is_number(&number).then_some(CallerId::Fixed(number));
-        return fixed.ok_or_else(refused);
+        return fixed.ok_or_else(invalid);
     }
     let (mut strip, mut prepend) = (0usize, String::new());
-    let words: Vec<&str> = text.value.split_whitespace().collect();
-    if words.is_empty() || words.len() > 2 {
-        return Err(refused());
+    let tokens: Vec<&str> = text.value.split_whitespace().collect();
+    if tokens.is_empty() || tokens.len() > 2 {
+        return Err(invalid());
     }
-    for (place, word) in words.iter().enumerate() {
-        if let Some(count) = word.strip_prefix("strip:").filter(|_| place == 0) {
+    for (index, token) in tokens.iter().enumerate() {
+        if let Some(count) = token.strip_prefix("strip:").filter(|_| index == 0) {
             let count = count.parse().ok().filter(|count| (1..=32).contains(count));
-            strip = count.ok_or_else(refused)?;
-        } else if let Some(digits) = word.strip_prefix("prepend:")
+            strip = count.ok_or_else(invalid)?;
+        } else if let Some(digits) = token.strip_prefix("prepend:")
             && is_number(digits)
             && prepend.is_empty()
         {
             digits.clone_into(&mut prepend);
         } else {
-            return Err(refused());
+            return Err(invalid());
         }
     }
-    Ok(CallerId::Own { strip, prepend })
+    Ok(CallerId::Passthrough { strip, prepend })
 }
 
-fn caller_id_words(rule: &CallerId) -> String {
+fn format_caller_id(rule: &CallerId) -> String {
     match rule {
         CallerId::Fixed(number) => format!("fixed:{number}"),
-        CallerId::Own { strip: 0, prepend } if prepend.is_empty() => "pass".to_owned(),
-        CallerId::Own { strip: 0, prepend } => format!("prepend:{prepend}"),
-        CallerId::Own { strip, prepend } if prepend.is_empty() => format!("strip:{strip}"),
-        CallerId::Own { strip, prepend } => format!("strip:{strip} prepend:{prepend}"),
+        CallerId::Passthrough { strip: 0, prepend } if prepend.is_empty() => "pass".to_owned(),
+        CallerId::Passthrough { strip: 0, prepend } => format!("prepend:{prepend}"),
+        CallerId::Passthrough { strip, prepend } if prepend.is_empty() => format!("strip:{strip}"),
+        CallerId::Passthrough { strip, prepend } => format!("strip:{strip} prepend:{prepend}"),
     }
 }

@@ -76,39 +76,39 @@ pub(super) fn record_rule(user: &User) -> Option<RecordRule> {
     RecordRule::ALL.into_iter().find(|rule| user.record == Some(rule.as_str()))
 }
 
-pub(super) fn mailbox(user: &User) -> MailboxSpec {
+pub(super) fn mailbox_spec(user: &User) -> MailboxSpec {
     let owner = MailboxOwner::Extension(Extension::from(user.extension.as_str()));
     MailboxSpec { pin: user.pin.clone(), email: user.email.clone(), ..MailboxSpec::for_owner(owner) }
 }
 
 /// Whether a caller ID is one of the site's numbers or a trunk's caller ID.
 pub(super) fn is_own_number(site: &Site, directory: &Directory, number: &str) -> bool {
-    let whole = |number: &str| numbering::e164(&site.numbering, number);
-    let is_same = |own: &String| own == number || whole(own).is_some_and(|own| whole(number) == Some(own));
+    let to_e164 = |number: &str| numbering::e164(&site.numbering, number);
+    let is_same = |candidate: &String| candidate == number || to_e164(candidate).is_some_and(|candidate| to_e164(number) == Some(candidate));
     let mut trunks = site.trunks.values();
-    if trunks.any(|one| matches!(&one.caller_id, CallerId::Fixed(own) if is_same(own))) {
+    if trunks.any(|trunk| matches!(&trunk.caller_id, CallerId::Fixed(candidate) if is_same(candidate))) {
         return true;
     }
-    let own = directory.resolve(site, &Subscriber::without_context(number.to_owned()));
-    let is_extension = site.extensions.contains_key(&Extension::from(&*own));
-    site.numbers.contains_key(&own) || is_extension && own != number
+    let resolved = directory.resolve(site, &Subscriber::without_context(number.to_owned()));
+    let is_extension = site.extensions.contains_key(&Extension::from(&*resolved));
+    site.numbers.contains_key(&resolved) || is_extension && resolved != number
 }
 
 impl SiteReader<'_> {
     /// Reads an extension table and adds its voicemail boxes, unless a `[[mailbox]]` defines them.
-    pub(super) fn users(&mut self, file: &Located<String>) -> Result<Vec<User>, OperatorError> {
-        let (mut users, warnings) = read_table(&self.read.site, &file.value, self.attachment(file)?)?;
-        self.read.ineffective.extend(warnings);
+    pub(super) fn read_users(&mut self, file: &Located<String>) -> Result<Vec<User>, OperatorError> {
+        let (mut users, warnings) = read_table(&self.parsed.site, &file.value, self.attachment(file)?)?;
+        self.parsed.ineffective.extend(warnings);
         let defined: BTreeSet<String> = self.mailboxes.iter().cloned().collect();
         for user in &mut users {
             if user.voicemail && defined.contains(&user.extension) {
                 user.notes.push("voicemail columns ignored: a [[mailbox]] overrides them".to_owned());
             } else if user.voicemail {
-                let spec = mailbox(user);
-                self.read.site.mailboxes.all.insert(spec.owner.mailbox(), spec);
+                let spec = mailbox_spec(user);
+                self.parsed.site.mailboxes.all.insert(spec.owner.mailbox(), spec);
                 self.mailboxes.push(user.extension.clone());
             }
-            self.read.ineffective.extend(user.warnings(&file.value));
+            self.parsed.ineffective.extend(user.warnings(&file.value));
         }
         Ok(users)
     }
@@ -117,7 +117,7 @@ impl SiteReader<'_> {
     pub(super) fn apply_user_row(
         &mut self,
         user: &User,
-        place: &str,
+        location: &str,
         spec: &mut ExtensionSpec,
     ) -> Result<(), OperatorError> {
         spec.name = user.name.clone().or(spec.name.take());
@@ -125,10 +125,10 @@ impl SiteReader<'_> {
         spec.is_unlisted |= user.is_unlisted;
         spec.pickup = user.pickup.clone().or(spec.pickup.take());
         if let Some(number) = &user.emergency_caller_id {
-            spec.emergency_caller_id = Some(super::emergency::caller_id(number, place)?);
+            spec.emergency_caller_id = Some(super::emergency::parse_caller_id(number, location)?);
         }
         if let Some(number) = &user.caller_id {
-            let number = Located { value: number.clone(), place: place.to_owned() };
+            let number = Located { value: number.clone(), location: location.to_owned() };
             spec.caller_id = Some(self.external_caller_id(number)?);
         }
         Ok(())
@@ -140,25 +140,25 @@ impl SiteReader<'_> {
         let digits = digits.filter(|digits| numbering::is_number(digits));
         let digits =
             digits.ok_or_else(|| invalid_value(&text, "a valid phone number", "use a number such as +4930123450"))?;
-        self.shown.push(Located { value: digits.clone(), place: text.place });
+        self.caller_ids.push(Located { value: digits.clone(), location: text.location });
         Ok(digits)
     }
 
     /// Checks that every outbound caller ID is one of the site's own numbers, to prevent spoofing.
     pub(super) fn check_caller_ids(&self) -> Result<(), OperatorError> {
-        let site = &self.read.site;
+        let site = &self.parsed.site;
         // Building the directory is expensive, and most sites do not need it.
-        if self.shown.is_empty() {
+        if self.caller_ids.is_empty() {
             return Ok(());
         }
         let directory = Directory::from_site(site);
-        let other = self.shown.iter().find(|one| !is_own_number(site, &directory, &one.value));
-        let Some(other) = other else {
+        let unknown = self.caller_ids.iter().find(|caller_id| !is_own_number(site, &directory, &caller_id.value));
+        let Some(unknown) = unknown else {
             return Ok(());
         };
-        let what = format!("unknown number `{}`", other.value);
+        let what = format!("unknown number `{}`", unknown.value);
         let next = "use a number from a [[number]] or a trunk's caller_id";
-        Err(OperatorError::new(code::SITE_REFERENCE, what, next).at(other.place.clone()))
+        Err(OperatorError::new(code::SITE_REFERENCE, what, next).at(unknown.location.clone()))
     }
 }
 
@@ -167,7 +167,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_table_defines_voicemail_and_warns_of_ignored_columns() {
+    fn table_defines_voicemail_and_warns_about_ignored_columns() {
         let text = "[cluster]\nservice_addresses = [\"192.0.2.1\"]\n[tenant]\nname = \"t\"\ndomain = \"t.example\"\n\
             [[extension]]\nfile = \"u.csv\"\n[[number]]\nnumber = \"40\"\ntarget = \"mailbox:31\"\n";
         let read = |bytes: &[u8]| {
@@ -185,16 +185,16 @@ mod tests {
     }
 
     #[test]
-    fn a_table_is_kept_without_its_passwords() {
+    fn stored_table_omits_passwords() {
         let table = "extension;password;name\n1001;geheim;\"Lee, Ann\"\n1002;x;\n";
-        let kept = without_passwords(&Site::default(), table.as_bytes()).expect("readable");
-        let kept = String::from_utf8(kept).expect("text");
-        assert_eq!(kept, "extension,password,name\n1001,,\"Lee, Ann\"\n1002,,\n");
+        let stored = without_passwords(&Site::default(), table.as_bytes()).expect("readable");
+        let stored = String::from_utf8(stored).expect("text");
+        assert_eq!(stored, "extension,password,name\n1001,,\"Lee, Ann\"\n1002,,\n");
     }
 
     #[test]
-    fn each_mistake_names_its_line() {
-        for (text, place, words) in [
+    fn table_errors_report_their_line() {
+        for (text, location, expected) in [
             ("extension\n", "u.csv:1", "missing column password"),
             ("", "u.csv:1", "empty"),
             ("1001,x\n", "u.csv:1", "header"),
@@ -202,9 +202,9 @@ mod tests {
             ("extension,password\n1001,a,b\n", "u.csv:2", "3 fields"),
             ("extension,password\n1001,\"a\n1002,b\n", "u.csv:2", "quote"),
         ] {
-            let fault = read_table(&Site::default(), "u.csv", text.as_bytes()).expect_err(place);
-            assert_eq!((&*fault.code, fault.place.as_deref()), ("SW0209", Some(place)));
-            assert!(fault.to_string().contains(words), "{fault}");
+            let error = read_table(&Site::default(), "u.csv", text.as_bytes()).expect_err(location);
+            assert_eq!((&*error.code, error.location.as_deref()), ("SW0209", Some(location)));
+            assert!(error.to_string().contains(expected), "{error}");
         }
     }
 }

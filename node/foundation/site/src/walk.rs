@@ -8,7 +8,7 @@ use strowger_model::ivr::flow::bot::{BotFailure, BotReport, BotStatus};
 use strowger_model::ivr::flow::dtmf::{CollectedInput, DigitCollector};
 use strowger_model::ivr::flow::lookup::LookupRequest;
 use strowger_model::ivr::flow::record::{RecordPhase, RecordResult};
-use strowger_model::ivr::flow::secure_dtmf::{SecretCheckRequest, SecretDigits, SecretVerdict};
+use strowger_model::ivr::flow::secure_dtmf::{SecureDtmfLookupRequest, SecretDigits, SecureDtmfVerdict};
 use strowger_model::ivr::flow::{ExpectedInput, IsOpen, IvrAction, MenuAnswer, ScriptRun};
 use strowger_model::ivr::speech::DtmfDigit;
 use strowger_model::site::{Script, Site, Target};
@@ -30,7 +30,7 @@ pub enum SimulatedLookup {
     /// A flow's lookup step.
     Value(LookupRequest),
     /// Validation of secure DTMF input.
-    Secret(SecretCheckRequest),
+    SecureDtmf(SecureDtmfLookupRequest),
 }
 
 pub type LookupFn<'a> = &'a dyn Fn(&SimulatedLookup) -> MenuAnswer;
@@ -49,9 +49,9 @@ pub struct SimulatedCaller {
 }
 
 /// The error hint that lists the values that [`parse_bot_result`] accepts.
-pub const BOT_RESULTS: &str = "use completed, failed, or a handover destination such as queue:main";
+pub const BOT_RESULTS_HINT: &str = "use completed, failed, or a handover destination such as queue:main";
 
-pub fn bot_result(text: &str) -> Option<BotStatus> {
+pub fn parse_bot_result(text: &str) -> Option<BotStatus> {
     let is_destination = text.contains(':') || ["hang_up", "back"].contains(&text);
     match text {
         "completed" => Some(BotStatus::Completed),
@@ -62,8 +62,8 @@ pub fn bot_result(text: &str) -> Option<BotStatus> {
 
 /// Whether `text` is valid [`SimulatedCaller`] input: DTMF digits, with commas for pauses.
 pub fn is_dtmf_sequence(text: &str) -> bool {
-    let is_key = |key: char| [',', ' '].contains(&key) || DtmfDigit::parse(key).is_some();
-    text.chars().all(is_key)
+    let is_valid = |key: char| [',', ' '].contains(&key) || DtmfDigit::parse(key).is_some();
+    text.chars().all(is_valid)
 }
 
 /// Runs a simulated caller through a menu or flow. The trace masks secure input, and shows TTS prompts with their
@@ -71,68 +71,68 @@ pub fn is_dtmf_sequence(text: &str) -> bool {
 pub fn simulate(
     site: &Site,
     script: Script,
-    walker: SimulatedCaller,
-    (is_open, look_up): (IsOpen<'_>, LookupFn<'_>),
+    caller: SimulatedCaller,
+    (is_open, lookup): (IsOpen<'_>, LookupFn<'_>),
 ) -> api::FlowTest {
-    let mut given = walker.keys.split(',');
-    let begins = script.to_string();
+    let mut inputs = caller.keys.split(',');
+    let entry_point = script.to_string();
     let client = client_of(site, &script);
     let (mut run, mut next) =
-        ScriptRun::begin(script, (0, walker.number, client), walker.data, Vec::new(), site, is_open);
-    let (mut answering, mut steps) = (DigitCollector::default(), Vec::new());
-    while matches!(next, IvrAction::Hears | IvrAction::LooksUp | IvrAction::Bot) {
-        if let Some((step, after)) = mock_bot(&mut run, &walker.bot, (site, is_open)) {
+        ScriptRun::begin(script, (0, caller.number, client), caller.data, Vec::new(), site, is_open);
+    let (mut collector, mut steps) = (DigitCollector::default(), Vec::new());
+    while matches!(next, IvrAction::Play | IvrAction::Lookup | IvrAction::Bot) {
+        if let Some((step, after)) = mock_bot(&mut run, &caller.bot, (site, is_open)) {
             steps.push(step);
-            (next, answering) = (after, DigitCollector::default());
+            (next, collector) = (after, DigitCollector::default());
             continue;
         }
-        if let Some(question) = run.pending_lookup(site) {
-            let asked = format!("{} {}", question.look_up, question.key);
-            let answer = look_up(&SimulatedLookup::Value(question));
-            steps.push(looked_up(&run.script, &asked, &answer));
+        if let Some(request) = run.pending_lookup(site) {
+            let query = format!("{} {}", request.lookup, request.key);
+            let answer = lookup(&SimulatedLookup::Value(request));
+            steps.push(lookup_step(&run.script, &query, &answer));
             next = run.handle_input(site, is_open, &answer).next;
             continue;
         }
-        let heard = prompt_text(site, &run);
-        let place = run.script.to_string();
-        answering.next_prompt();
-        let expects = run.expected_input(site);
-        let (answer, secret) = match answer(&mut answering, &expects, &mut given) {
+        let prompt = prompt_text(site, &run);
+        let ivr = run.script.to_string();
+        collector.next_prompt();
+        let expected = run.expected_input(site);
+        let (answer, secure_lookup) = match collect_input(&mut collector, &expected, &mut inputs) {
             CollectedInput::Answer(answer) => (answer, None),
-            CollectedInput::Secret(digits) => checked((&run.script, &expects), &digits, look_up),
+            CollectedInput::SecureDtmf(digits) => validate_secure_digits((&run.script, &expected), &digits, lookup),
         };
-        let is_recorded = run.record_step(site).is_some();
-        let answered = run.handle_input(site, is_open, &answer);
-        let is_taken = is_recorded || run.notice.is_none() && (answered.chosen.is_some() || run.offered.is_some());
-        let (after, speaks) = spoken(&mut run, answered.next, walker.is_silent, (site, is_open));
+        let is_record_step = run.record_step(site).is_some();
+        let outcome = run.handle_input(site, is_open, &answer);
+        let is_accepted = is_record_step || run.notice.is_none() && (outcome.chosen.is_some() || run.offered.is_some());
+        let (after, has_spoken) = simulate_recording(&mut run, outcome.next, caller.is_silent, (site, is_open));
         next = after;
-        let (presses, wrong) = match answer {
-            MenuAnswer::Silence if speaks => (Some("speaks".to_owned()), false),
-            MenuAnswer::Silence | MenuAnswer::Unknown => (None, false),
-            MenuAnswer::Key(key) => (Some(key.as_char().to_string()), !is_taken),
-            MenuAnswer::Digits(digits) => (Some(digits), !is_taken),
-            MenuAnswer::Code { is_right } => (Some("secret".to_owned()), !is_right),
+        let (input, invalid) = match answer {
+            MenuAnswer::NoInput if has_spoken => (Some("speaks".to_owned()), false),
+            MenuAnswer::NoInput | MenuAnswer::NotFound => (None, false),
+            MenuAnswer::Digit(key) => (Some(key.as_char().to_string()), !is_accepted),
+            MenuAnswer::Digits(digits) => (Some(digits), !is_accepted),
+            MenuAnswer::Code { is_valid } => (Some("secret".to_owned()), !is_valid),
             MenuAnswer::Found(_) | MenuAnswer::Unchecked => (Some("secret".to_owned()), false),
         };
         steps.push(api::FlowTestStep {
-            place,
-            hears: heard.unwrap_or_else(|| SILENCE.to_owned()),
-            presses,
-            wrong,
-            looked_up: None,
+            ivr,
+            prompt: prompt.unwrap_or_else(|| SILENCE.to_owned()),
+            input,
+            invalid,
+            lookup: None,
         });
-        steps.extend(secret);
+        steps.extend(secure_lookup);
     }
-    let ends = match next {
-        IvrAction::Leaves(target) => target.to_string(),
-        IvrAction::Ends
-        | IvrAction::Gone
-        | IvrAction::Hears
-        | IvrAction::LooksUp
-        | IvrAction::Speaks
+    let destination = match next {
+        IvrAction::Exit(target) => target.to_string(),
+        IvrAction::HangUp
+        | IvrAction::Removed
+        | IvrAction::Play
+        | IvrAction::Lookup
+        | IvrAction::Record
         | IvrAction::Bot => "hang_up".to_owned(),
     };
-    api::FlowTest { begins, ends, steps }
+    api::FlowTest { entry_point, destination, steps }
 }
 
 /// The client of the first number that targets a menu or flow.
@@ -163,7 +163,7 @@ fn mock_bot(
     report: &BotReport,
     (site, is_open): (&Site, IsOpen<'_>),
 ) -> Option<(api::FlowTestStep, IvrAction)> {
-    let (place, bot) = (run.script.to_string(), &run.bot_step(site)?.bot);
+    let (ivr, bot) = (run.script.to_string(), &run.bot_step(site)?.bot);
     let (status, next) = run.apply_bot_report(site, is_open, bot, report.clone());
     let mut result = format!("bot {bot} {status} (simulated)");
     let is_declared = |name: &&String| site.bots.get(bot).is_some_and(|spec| spec.fields.contains(*name));
@@ -171,93 +171,93 @@ fn mock_bot(
         result.push_str(&format!("; {name} is not in `fields`"));
     }
     let step = api::FlowTestStep {
-        place,
-        hears: format!("bot {bot}"),
-        looked_up: Some(result),
+        ivr,
+        prompt: format!("bot {bot}"),
+        lookup: Some(result),
         ..api::FlowTestStep::default()
     };
-    Some((step, next.unwrap_or(IvrAction::Ends)))
+    Some((step, next.unwrap_or(IvrAction::HangUp)))
 }
 
 /// Advances through recording and playback. Returns the next action, and whether the caller spoke.
-fn spoken(
+fn simulate_recording(
     run: &mut ScriptRun,
     mut next: IvrAction,
     is_silent: bool,
     (site, is_open): (&Site, IsOpen<'_>),
 ) -> (IvrAction, bool) {
-    let mut speaks = false;
-    while next == IvrAction::Speaks {
-        let answered = if run.take == RecordPhase::Hears {
-            run.handle_input(site, is_open, &MenuAnswer::Silence)
+    let mut has_spoken = false;
+    while next == IvrAction::Record {
+        let outcome = if run.record_phase == RecordPhase::Playback {
+            run.handle_input(site, is_open, &MenuAnswer::NoInput)
         } else if is_silent {
-            run.finish_recording(site, is_open, RecordResult::Nothing)
+            run.finish_recording(site, is_open, RecordResult::Empty)
         } else {
-            speaks = true;
-            run.finish_recording(site, is_open, RecordResult::Kept(RecordingId::default()))
+            has_spoken = true;
+            run.finish_recording(site, is_open, RecordResult::Saved(RecordingId::default()))
         };
-        next = answered.next;
+        next = outcome.next;
     }
-    (next, speaks)
+    (next, has_spoken)
 }
 
 /// The trace entry for a lookup.
-fn looked_up(script: &Script, asked: &str, answer: &MenuAnswer) -> api::FlowTestStep {
+fn lookup_step(script: &Script, query: &str, answer: &MenuAnswer) -> api::FlowTestStep {
     let outcome = match answer {
         MenuAnswer::Found(_) => "found",
-        MenuAnswer::Unknown => "unknown",
-        MenuAnswer::Silence
-        | MenuAnswer::Key(_)
+        MenuAnswer::NotFound => "unknown",
+        MenuAnswer::NoInput
+        | MenuAnswer::Digit(_)
         | MenuAnswer::Digits(_)
         | MenuAnswer::Code { .. }
         | MenuAnswer::Unchecked => "no answer",
     };
     api::FlowTestStep {
-        place: script.to_string(),
-        hears: SILENCE.to_owned(),
-        looked_up: Some(format!("{asked}: {outcome}")),
+        ivr: script.to_string(),
+        prompt: SILENCE.to_owned(),
+        lookup: Some(format!("{query}: {outcome}")),
         ..api::FlowTestStep::default()
     }
 }
 
 /// Validates secure input. Returns the result that the flow sees, and the trace entry for any lookup.
-fn checked(
-    (script, expects): (&Script, &ExpectedInput),
+fn validate_secure_digits(
+    (script, expected): (&Script, &ExpectedInput),
     digits: &SecretDigits,
-    look_up: LookupFn<'_>,
+    lookup: LookupFn<'_>,
 ) -> (MenuAnswer, Option<api::FlowTestStep>) {
-    let ExpectedInput::Secret(asked) = expects else {
+    let ExpectedInput::SecureDtmf(check) = expected else {
         return (MenuAnswer::Unchecked, None);
     };
-    match asked.validate(digits) {
-        SecretVerdict::Known(answer) => (answer, None),
-        SecretVerdict::Asks(question) => {
-            let place = format!("{} with secure input", question.look_up);
-            let answer = look_up(&SimulatedLookup::Secret(question));
-            let step = looked_up(script, &place, &answer);
-            (asked.filter_response(answer), Some(step))
+    match check.validate(digits) {
+        SecureDtmfVerdict::Final(answer) => (answer, None),
+        SecureDtmfVerdict::NeedsLookup(request) => {
+            let query = format!("{} with secure input", request.lookup);
+            let answer = lookup(&SimulatedLookup::SecureDtmf(request));
+            let step = lookup_step(script, &query, &answer);
+            (check.filter_response(answer), Some(step))
         }
     }
 }
 
 /// Feeds the next group of digits to the collector, and returns the collected input.
-fn answer<'k>(
-    answering: &mut DigitCollector,
-    expects: &ExpectedInput,
-    given: &mut impl Iterator<Item = &'k str>,
+fn collect_input<'k>(
+    collector: &mut DigitCollector,
+    expected: &ExpectedInput,
+    inputs: &mut impl Iterator<Item = &'k str>,
 ) -> CollectedInput {
-    let mut answer = answering.drain_type_ahead(expects);
-    if answer.is_none() && *expects != ExpectedInput::Nothing {
-        let keys = if answering.has_partial_input() { "" } else { given.next().unwrap_or_default() };
-        answering.prompt_finished();
+    let mut answer = collector.drain_type_ahead(expected);
+    if answer.is_none() && *expected != ExpectedInput::Nothing {
+        let keys = if collector.has_partial_input() { "" } else { inputs.next().unwrap_or_default() };
+        collector.prompt_finished();
         for key in keys.chars().filter_map(DtmfDigit::parse) {
             // Digits after a complete input are buffered as type-ahead for the next prompt.
-            let complete = answering.push_digit(key, Some(expects));
+            let complete = collector.push_digit(key, Some(expected));
             answer = answer.or(complete);
         }
-        answer = answer.or_else(|| answering.on_timeout(expects));
+        answer = answer.or_else(|| collector.on_timeout(expected));
     }
-    answer.unwrap_or(CollectedInput::Answer(MenuAnswer::Silence))
+    answer.unwrap_or(CollectedInput::Answer(MenuAnswer::NoInput))
 }
 
 #[cfg(test)]
@@ -330,49 +330,49 @@ steps = [
 "#;
 
     /// Each prompt with its input, followed by the destination.
-    fn walked(name: &str, keys: &str, is_open: bool) -> String {
-        let sound = include_bytes!("../../../demo/hello.wav");
+    fn trace(name: &str, keys: &str, is_open: bool) -> String {
+        let audio = include_bytes!("../../../demo/hello.wav");
         let files = ["menu.wav", "hello.wav", "order.wav", "code.wav", "again.wav"];
-        let files = files.map(|name| (name.to_owned(), sound.to_vec()));
+        let files = files.map(|name| (name.to_owned(), audio.to_vec()));
         let site = crate::read("site.toml", SITE, &BTreeMap::from(files));
         let site = site.expect("valid").site;
         let script = find_script(&site, name).expect(name);
-        let look_up = |asked: &SimulatedLookup| {
-            let key = match asked {
-                SimulatedLookup::Value(question) => question.key.as_str(),
-                SimulatedLookup::Secret(question) => question.key.reveal(),
+        let lookup = |query: &SimulatedLookup| {
+            let key = match query {
+                SimulatedLookup::Value(request) => request.key.as_str(),
+                SimulatedLookup::SecureDtmf(request) => request.key.reveal(),
             };
             match key {
                 "+491" | "+491/4711" => MenuAnswer::Found([("state".to_owned(), "sent".to_owned())].into()),
-                "+492" | "+492/4711" => MenuAnswer::Silence,
-                _ => MenuAnswer::Unknown,
+                "+492" | "+492/4711" => MenuAnswer::NoInput,
+                _ => MenuAnswer::NotFound,
             }
         };
         let (number, keys) = keys.split_once(' ').unwrap_or(("", keys));
-        let walker = SimulatedCaller {
+        let caller = SimulatedCaller {
             bot: Default::default(),
             data: Default::default(),
             number: Some(number.to_owned()),
             keys: keys.to_owned(),
             is_silent: number == "silent",
         };
-        let walked = simulate(&site, script, walker, (&|_| is_open, &look_up));
-        let steps = walked.steps.iter().map(|step| {
-            if let Some(looked_up) = &step.looked_up {
-                assert_eq!(step.hears, "silence", "{looked_up}");
-                return format!("{looked_up}, ");
+        let result = simulate(&site, script, caller, (&|_| is_open, &lookup));
+        let steps = result.steps.iter().map(|step| {
+            if let Some(lookup_result) = &step.lookup {
+                assert_eq!(step.prompt, "silence", "{lookup_result}");
+                return format!("{lookup_result}, ");
             }
-            let presses = step.presses.as_deref().unwrap_or("-");
-            let wrong = if step.wrong { "?" } else { "" };
-            format!("{} {presses}{wrong}, ", step.hears.trim_end_matches(".wav"))
+            let input = step.input.as_deref().unwrap_or("-");
+            let invalid_mark = if step.invalid { "?" } else { "" };
+            format!("{} {input}{invalid_mark}, ", step.prompt.trim_end_matches(".wav"))
         });
         let steps: String = steps.collect();
-        format!("{steps}{}", walked.ends)
+        format!("{steps}{}", result.destination)
     }
 
     #[test]
-    fn keys_lead_as_they_lead_a_caller() {
-        for (name, keys, wanted) in [
+    fn simulated_dtmf_follows_ivr_routing() {
+        for (name, keys, expected) in [
             ("main", "", "menu -, menu -, hang_up"),
             ("menu:main", "1", "menu 1, queue:main"),
             ("main", "5,1", "menu 5?, menu 1, queue:main"),
@@ -396,9 +396,9 @@ steps = [
             ("complaint", "1,2,#", "What is wrong? speaks, again 1, again 2, again #, hello -, queue:main"),
             ("complaint", "silent 1", "What is wrong? -, What is wrong? -, menu 1, queue:main"),
         ] {
-            assert_eq!(walked(name, keys, true), wanted, "{name} {keys}");
+            assert_eq!(trace(name, keys, true), expected, "{name} {keys}");
         }
         let closed = "hello -, order 123456, code secret, hang_up";
-        assert_eq!(walked("order", "123456,4711", false), closed);
+        assert_eq!(trace("order", "123456,4711", false), closed);
     }
 }

@@ -13,25 +13,25 @@ use strowger_model::site::{CallerId, DialFormat, RouteSpec, Site, TrunkSpec};
 use super::{describe, limit, range, slips};
 
 pub fn warnings(site: &Site) -> Vec<String> {
-    let mut found: Vec<String> = unreachable(site).into_iter().collect();
-    found.extend(helpless(site));
-    let unanswered = site.emergency_here.iter();
+    let mut lines: Vec<String> = shadowed_extensions(site).into_iter().collect();
+    lines.extend(missing_emergency_numbers(site));
+    let unanswered = site.local_emergency.iter();
     let unanswered = unanswered.filter(|number| !site.numbers.contains_key(*number));
-    found.extend(unanswered.map(|number| {
+    lines.extend(unanswered.map(|number| {
         format!("emergency_here lists {number}, but no internal number answers it: calls go to emergency services")
     }));
-    found.extend(unled(site));
-    found.extend(super::script::attendant::directory_warning(site));
-    found.extend(super::script::accept::survey_warnings(site));
-    found.extend(not_called_back(site));
-    found.extend(nowhere(site));
-    found.extend(unaccompanied(site));
-    found.extend(incomplete(site));
+    lines.extend(unreachable_ring_groups(site));
+    lines.extend(super::script::attendant::directory_warning(site));
+    lines.extend(super::script::accept::survey_warnings(site));
+    lines.extend(unroutable_callbacks(site));
+    lines.extend(missing_country(site));
+    lines.extend(unpaired_ipv4_addresses(site));
+    lines.extend(incomplete_caller_ids(site));
     let extensions = site.extensions.keys().map(Extension::as_str);
-    let places = site.parking.keys().chain(site.rooms.keys());
-    let numbers = site.numbers.keys().chain(places).map(String::as_str);
-    found.extend(slips::typo_warnings(extensions.chain(numbers)));
-    found
+    let slots_and_rooms = site.parking.keys().chain(site.rooms.keys());
+    let numbers = site.numbers.keys().chain(slots_and_rooms).map(String::as_str);
+    lines.extend(slips::typo_warnings(extensions.chain(numbers)));
+    lines
 }
 
 /// The warning for e-mail recipients, for use when the node file has no SMTP server.
@@ -40,9 +40,9 @@ pub fn missing_smtp_warning(site: &Site) -> Option<String> {
     let mailboxes = site.mailboxes.all.values();
     let mailboxes = mailboxes.filter_map(|mailbox| mailbox.email.as_ref());
     let owners = site.targets.values().flat_map(|target| &target.email);
-    let all: BTreeSet<&str> = reports.chain(mailboxes).chain(owners).map(String::as_str).collect();
-    let first = all.first()?;
-    let others = match all.len() {
+    let recipients: BTreeSet<&str> = reports.chain(mailboxes).chain(owners).map(String::as_str).collect();
+    let first = recipients.first()?;
+    let others = match recipients.len() {
         1 => String::new(),
         count => format!(" and {} more", count - 1),
     };
@@ -53,10 +53,10 @@ pub fn missing_smtp_warning(site: &Site) -> Option<String> {
 }
 
 /// Warns about a site with outbound trunks but no emergency numbers.
-fn helpless(site: &Site) -> Option<String> {
+fn missing_emergency_numbers(site: &Site) -> Option<String> {
     let mut trunks = site.trunks.values();
-    let leads_out = trunks.any(|trunk| !trunk.destinations.is_empty());
-    (leads_out && site.emergency.is_empty()).then(|| {
+    let has_outbound = trunks.any(|trunk| !trunk.destinations.is_empty());
+    (has_outbound && site.emergency.is_empty()).then(|| {
         "no emergency numbers are configured, so emergency calls may fail: set `country` or \
          `emergency` in [tenant]"
             .to_owned()
@@ -64,52 +64,52 @@ fn helpless(site: &Site) -> Option<String> {
 }
 
 /// Warns about unreachable ring groups. A group name cannot be dialled, even if it looks like a number.
-fn unled(site: &Site) -> Vec<String> {
-    let reached = describe::reachable_targets(site);
+fn unreachable_ring_groups(site: &Site) -> Vec<String> {
+    let reachable = describe::reachable_targets(site);
     let groups = site.ring_groups.keys();
-    let unled = groups.filter(|name| !reached.contains(&format!("ring_group:{name}")));
-    let told =
-        unled.map(|name| format!("nothing routes to ring group {name}: set its `numbers`, or use it as a target"));
-    told.collect()
+    let unreachable = groups.filter(|name| !reachable.contains(&format!("ring_group:{name}")));
+    let lines =
+        unreachable.map(|name| format!("nothing routes to ring group {name}: set its `numbers`, or use it as a target"));
+    lines.collect()
 }
 
 /// Warns about queues with callbacks, by DTMF or for voicemail, that no outbound route can place.
-fn not_called_back(site: &Site) -> Vec<String> {
+fn unroutable_callbacks(site: &Site) -> Vec<String> {
     if site.trunks.is_empty() {
         return Vec::new();
     }
-    let may_take = |route: &RouteSpec, beginning: &str| {
-        route.permits(None) && (beginning.starts_with(&route.prefix) || route.prefix.starts_with(beginning))
+    let may_match = |route: &RouteSpec, start: &str| {
+        route.permits(None) && (start.starts_with(&route.prefix) || route.prefix.starts_with(start))
     };
     let numbering = &site.numbering;
-    let usual = ["+", &numbering.trunk_prefix, &numbering.international_prefix];
-    let leads_out = site.routes.iter().any(|route| {
+    let common_prefixes = ["+", &numbering.trunk_prefix, &numbering.international_prefix];
+    let has_outbound = site.routes.iter().any(|route| {
         route.permits(None) && route.strip >= route.prefix.len()
-            || usual.iter().any(|beginning| may_take(route, beginning))
+            || common_prefixes.iter().any(|start| may_match(route, start))
     });
-    let told = site.queues.iter().filter_map(|(name, queue)| {
+    let lines = site.queues.iter().filter_map(|(name, queue)| {
         let prefix = &queue.treatment.callback.as_ref()?.prefix;
-        let why = if prefix.is_empty() {
-            (!leads_out).then(|| "no outbound route matches their numbers. Add a [[route]]".to_owned())
+        let reason = if prefix.is_empty() {
+            (!has_outbound).then(|| "no outbound route matches their numbers. Add a [[route]]".to_owned())
         } else {
-            let is_taken = site.routes.iter().any(|route| may_take(route, prefix));
-            (!is_taken).then(|| {
+            let is_routable = site.routes.iter().any(|route| may_match(route, prefix));
+            (!is_routable).then(|| {
                 format!(
                     "no outbound route matches its callback_prefix {prefix}. Remove that key, or \
                      add a matching [[route]]"
                 )
             })
         };
-        Some(format!("queue {name} cannot call back external callers: {}", why?))
+        Some(format!("queue {name} cannot call back external callers: {}", reason?))
     });
-    told.collect()
+    lines.collect()
 }
 
 /// Warns about a site without a country, which bars every number with a country code and cannot recognise domestic
 /// premium-rate numbers.
-fn nowhere(site: &Site) -> Option<String> {
-    let is_nowhere = site.numbering.country.is_empty() && !site.routes.is_empty();
-    (is_nowhere && limit::custom_rules(site).is_empty()).then(|| {
+fn missing_country(site: &Site) -> Option<String> {
+    let lacks_country = site.numbering.country.is_empty() && !site.routes.is_empty();
+    (lacks_country && limit::custom_rules(site).is_empty()).then(|| {
         "extensions cannot call numbers starting with +, 00 or 011, but can call all others, \
          including premium-rate numbers: set `country` in [tenant] to allow domestic calls and \
          bar premium-rate numbers"
@@ -119,63 +119,63 @@ fn nowhere(site: &Site) -> Option<String> {
 
 /// Warns about caller IDs that cannot be converted to a trunk's `dial_as` format, because their country or area is
 /// unknown.
-fn incomplete(site: &Site) -> Vec<String> {
+fn incomplete_caller_ids(site: &Site) -> Vec<String> {
     let extensions = site.extensions.values();
-    let own: BTreeSet<&String> = extensions.filter_map(|spec| spec.caller_id.as_ref()).collect();
+    let extension_ids: BTreeSet<&String> = extensions.filter_map(|spec| spec.caller_id.as_ref()).collect();
     // A trunk without a caller ID rule connects to another internal PBX, and presents extension numbers.
-    let wants = |trunk: &TrunkSpec| {
-        let has_form = trunk.dial_as != DialFormat::AsDialled;
-        has_form && !trunk.destinations.is_empty() && trunk.caller_id != CallerId::default()
+    let reformats = |trunk: &TrunkSpec| {
+        let has_format = trunk.dial_as != DialFormat::AsDialled;
+        has_format && !trunk.destinations.is_empty() && trunk.caller_id != CallerId::default()
     };
-    let trunks = site.trunks.iter().filter(|(_, trunk)| wants(trunk));
-    let told = trunks.filter_map(|(name, trunk)| {
+    let trunks = site.trunks.iter().filter(|(_, trunk)| reformats(trunk));
+    let lines = trunks.filter_map(|(name, trunk)| {
         let fixed = match &trunk.caller_id {
             CallerId::Fixed(number) => Some(number),
-            CallerId::Own { .. } => None,
+            CallerId::Passthrough { .. } => None,
         };
-        let shown: BTreeSet<&String> = own.iter().copied().chain(fixed).collect();
-        let complete = TrunkSpec { dial_as: DialFormat::E164, ..trunk.clone() };
-        let whole = |number: &str| numbering::format_caller_id(site, &complete, number);
-        let open = shown.into_iter().filter(|number| !whole(number).starts_with('+'));
-        let open: Vec<&str> = open.map(String::as_str).collect();
-        (!open.is_empty()).then(|| {
+        let caller_ids: BTreeSet<&String> = extension_ids.iter().copied().chain(fixed).collect();
+        let e164_trunk = TrunkSpec { dial_as: DialFormat::E164, ..trunk.clone() };
+        let to_e164 = |number: &str| numbering::format_caller_id(site, &e164_trunk, number);
+        let incomplete = caller_ids.into_iter().filter(|number| !to_e164(number).starts_with('+'));
+        let incomplete: Vec<&str> = incomplete.map(String::as_str).collect();
+        (!incomplete.is_empty()).then(|| {
             format!(
                 "trunk {name} sends caller ID {} unchanged, ignoring `dial_as`: give caller_id in \
                  E.164 format, with + and the country code",
-                open.join(", ")
+                incomplete.join(", ")
             )
         })
     });
-    told.collect()
+    lines.collect()
 }
 
 /// Warns about IPv4 service addresses without a paired IPv6 address. Their calls have no media address for IPv6-only
 /// phones.
-fn unaccompanied(site: &Site) -> Option<String> {
+fn unpaired_ipv4_addresses(site: &Site) -> Option<String> {
     let networks = site.addresses_by_network();
     let all = networks.first()?;
-    let led: BTreeSet<IpAddr> = dual_stack_pairs(all).map(|(_, lead)| lead).collect();
-    let alone = all.iter().filter(|one| one.is_ipv4() && !led.contains(*one));
-    let alone: Vec<String> = alone.map(IpAddr::to_string).collect();
-    let is_mixed = !led.is_empty() && !alone.is_empty();
+    let paired: BTreeSet<IpAddr> = dual_stack_pairs(all).map(|(_, primary)| primary).collect();
+    let unpaired = all.iter().filter(|address| address.is_ipv4() && !paired.contains(*address));
+    let unpaired: Vec<String> = unpaired.map(IpAddr::to_string).collect();
+    let is_mixed = !paired.is_empty() && !unpaired.is_empty();
     is_mixed.then(|| {
         format!(
             "no audio between IPv6-only phones and callers using {}: list as many IPv6 as IPv4 \
              addresses in service_addresses",
-            alone.join(", ")
+            unpaired.join(", ")
         )
     })
 }
 
 /// Warns about extensions that are shadowed by emergency numbers. This is not an error: their phones otherwise work,
 /// and ranges such as 100-199 include some.
-fn unreachable(site: &Site) -> Option<String> {
+fn shadowed_extensions(site: &Site) -> Option<String> {
     let extensions = site.extensions.keys().map(Extension::as_str);
-    let taken = extensions.filter(|extension| emergency_service(site, extension).is_some());
-    let taken = range::collapse(taken).join(", ");
-    let once = if site.trunks.is_empty() { ", once a trunk is configured" } else { "" };
-    (!taken.is_empty()).then(|| {
-        format!("calls to {taken} reach emergency services instead of the extension{once}: renumber the extension")
+    let shadowed = extensions.filter(|extension| emergency_service(site, extension).is_some());
+    let shadowed = range::collapse(shadowed).join(", ");
+    let condition = if site.trunks.is_empty() { ", once a trunk is configured" } else { "" };
+    (!shadowed.is_empty()).then(|| {
+        format!("calls to {shadowed} reach emergency services instead of the extension{condition}: renumber the extension")
     })
 }
 
@@ -188,14 +188,14 @@ mod tests {
     use super::super::read;
     use super::*;
 
-    fn told(range: &str, tenant: &str) -> String {
-        told_with(range, tenant, "")
+    fn warnings_for(range: &str, tenant: &str) -> String {
+        warnings_with(range, tenant, "")
     }
 
-    fn told_with(range: &str, tenant: &str, more: &str) -> String {
+    fn warnings_with(range: &str, tenant: &str, extra: &str) -> String {
         let text = format!(
             "[cluster]\nservice_addresses = [\"192.0.2.1\"]\n[tenant]\nname = \"t\"\n\
-             domain = \"t.example\"\ncountry = \"49\"\n{tenant}\n[[extension]]\nrange = \"{range}\"\n{more}"
+             domain = \"t.example\"\ncountry = \"49\"\n{tenant}\n[[extension]]\nrange = \"{range}\"\n{extra}"
         );
         let site = read("site.toml", &text, &BTreeMap::new());
         warnings(&site.expect("valid").site).join("\n")
@@ -222,20 +222,20 @@ mod tests {
     }
 
     #[test]
-    fn extensions_that_are_emergency_numbers_are_told() {
-        assert_eq!(told("1001-1020", ""), "");
-        let hotel = told("100-119", "");
+    fn warns_about_extensions_shadowed_by_emergency_numbers() {
+        assert_eq!(warnings_for("1001-1020", ""), "");
+        let hotel = warnings_for("100-119", "");
         assert!(hotel.starts_with("calls to 110, 112 reach"), "{hotel}");
         assert!(hotel.contains("once a trunk is configured"), "{hotel}");
-        let one = told("112", "");
-        assert!(one.starts_with("calls to 112 reach"), "{one}");
+        let single = warnings_for("112", "");
+        assert!(single.starts_with("calls to 112 reach"), "{single}");
     }
 
     #[test]
-    fn a_site_without_emergency_numbers_is_told() {
+    fn warns_about_missing_emergency_numbers() {
         let trunk = "[[trunk]]\nname = \"telco\"\ndestinations = [\"sip:192.0.2.50:5060\"]\n\
                      sources = [\"192.0.2.50/32\"]\n";
-        for (tenant, trunk, is_told) in [
+        for (tenant, trunk, expects_warning) in [
             ("", trunk, true),
             ("", "", false),
             ("country = \"49\"\n", trunk, false),
@@ -246,49 +246,49 @@ mod tests {
                  domain = \"t.example\"\n{tenant}[[extension]]\nrange = \"1001\"\n{trunk}"
             );
             let site = read("site.toml", &text, &BTreeMap::new());
-            let told = warnings(&site.expect("valid").site).join("\n");
-            let has_told = told.contains("no emergency number");
-            assert_eq!(has_told, is_told, "{text}{told}");
+            let lines = warnings(&site.expect("valid").site).join("\n");
+            let has_warning = lines.contains("no emergency number");
+            assert_eq!(has_warning, expects_warning, "{text}{lines}");
         }
     }
 
     #[test]
-    fn a_ring_group_that_nobody_can_call_is_told() {
+    fn warns_about_unreachable_ring_group() {
         let group = "[[ring_group]]\nname = \"112\"\nmembers = [\"1001\"]\n";
-        let alone = told_with("1001", "", group);
-        assert!(alone.contains("nothing routes to ring group 112"), "{alone}");
+        let unrouted = warnings_with("1001", "", group);
+        assert!(unrouted.contains("nothing routes to ring group 112"), "{unrouted}");
         let dialled = format!("{group}numbers = [\"600\"]\n");
-        assert_eq!(told_with("1001", "", &dialled), "");
+        assert_eq!(warnings_with("1001", "", &dialled), "");
     }
 
     #[test]
-    fn a_queue_that_cannot_call_back_is_told() {
+    fn warns_about_unroutable_callbacks() {
         let (key, mailbox) = ("callback_key = \"1\"\n", "[[mailbox]]\nqueue = \"main\"\n");
         let prefixed = |prefix: &str| format!("{key}callback_prefix = \"{prefix}\"\n");
-        let (line, inside) = ("prefix = \"9\"\nstrip = 1", "prefix = \"2\"");
-        for (queue, route, is_told) in [
-            (key, line, false),
-            (mailbox, line, false),
+        let (outbound, internal) = ("prefix = \"9\"\nstrip = 1", "prefix = \"2\"");
+        for (queue, route, expects_warning) in [
+            (key, outbound, false),
+            (mailbox, outbound, false),
             (key, "prefix = \"0\"", false),
-            (prefixed("9").as_str(), line, false),
-            (prefixed("8").as_str(), line, true),
-            (key, inside, true),
-            (mailbox, inside, true),
-            ("", inside, false),
+            (prefixed("9").as_str(), outbound, false),
+            (prefixed("8").as_str(), outbound, true),
+            (key, internal, true),
+            (mailbox, internal, true),
+            ("", internal, false),
         ] {
-            let more = format!(
+            let extra = format!(
                 "[[trunk]]\nname = \"telco\"\ndestinations = [\"sip:192.0.2.50\"]\n\
                  [[route]]\n{route}\ntrunk = \"telco\"\n[[queue]]\nname = \"main\"\n{queue}"
             );
-            let told = told_with("1001", "", &more);
-            let has_told = told.contains("queue main cannot call back");
-            assert_eq!(has_told, is_told, "{more}{told}");
+            let lines = warnings_with("1001", "", &extra);
+            let has_warning = lines.contains("queue main cannot call back");
+            assert_eq!(has_warning, expects_warning, "{extra}{lines}");
         }
     }
 
     #[test]
-    fn site_that_does_not_say_its_country_is_told() {
-        for (country, is_told) in [("", true), ("country = \"49\"\n", false), ("countries = [\"DE\"]\n", false)] {
+    fn warns_about_missing_country() {
+        for (country, expects_warning) in [("", true), ("country = \"49\"\n", false), ("countries = [\"DE\"]\n", false)] {
             let text = format!(
                 "[cluster]\nservice_addresses = [\"192.0.2.1\"]\n[tenant]\nname = \"t\"\n\
                  domain = \"t.example\"\n{country}[[extension]]\nrange = \"1001\"\n\
@@ -296,61 +296,61 @@ mod tests {
                  [[route]]\nprefix = \"0\"\ntrunk = \"telco\"\n"
             );
             let site = read("site.toml", &text, &BTreeMap::new());
-            let told = warnings(&site.expect("valid").site).join("\n");
-            let found = told.contains("cannot call numbers starting with +");
-            assert_eq!(found, is_told, "{told}");
+            let lines = warnings(&site.expect("valid").site).join("\n");
+            let found = lines.contains("cannot call numbers starting with +");
+            assert_eq!(found, expects_warning, "{lines}");
         }
     }
 
     #[test]
-    fn addresses_without_one_of_ipv6_are_told() {
+    fn warns_about_unpaired_ipv4_service_address() {
         let addresses = |all: &[&str]| Site {
-            service_addresses: all.iter().map(|one| one.parse().expect(one)).collect(),
+            service_addresses: all.iter().map(|address| address.parse().expect(address)).collect(),
             ..Site::default()
         };
         let pairs = ["192.0.2.1", "192.0.2.2", "fd00::1", "fd00::2"];
-        for fine in [&pairs[..], &pairs[..2], &pairs[2..]] {
-            assert_eq!(unaccompanied(&addresses(fine)), None, "{fine:?}");
+        for valid in [&pairs[..], &pairs[..2], &pairs[2..]] {
+            assert_eq!(unpaired_ipv4_addresses(&addresses(valid)), None, "{valid:?}");
         }
-        let told = unaccompanied(&addresses(&pairs[..3])).expect("a warning");
-        assert!(told.contains("callers using 192.0.2.2:"), "{told}");
+        let warning = unpaired_ipv4_addresses(&addresses(&pairs[..3])).expect("a warning");
+        assert!(warning.contains("callers using 192.0.2.2:"), "{warning}");
     }
 
     #[test]
-    fn own_numbers_that_stay_incomplete_are_told() {
-        let told = |tenant: &str, shown: &str| {
+    fn warns_about_incomplete_caller_ids() {
+        let warnings_of = |tenant: &str, caller_id: &str| {
             let trunk = format!(
-                "caller_id = \"{shown}\"\n[[trunk]]\nname = \"telco\"\ndestinations = [\"sip:192.0.2.50\"]\n\
-                 dial_as = \"e164\"\ncaller_id = \"{shown}\"\n\
+                "caller_id = \"{caller_id}\"\n[[trunk]]\nname = \"telco\"\ndestinations = [\"sip:192.0.2.50\"]\n\
+                 dial_as = \"e164\"\ncaller_id = \"{caller_id}\"\n\
                  [[trunk]]\nname = \"branch\"\ndestinations = [\"sip:192.0.2.60\"]\ndial_as = \"e164\"\n"
             );
-            told_with("1001", tenant, &trunk)
+            warnings_with("1001", tenant, &trunk)
         };
-        for fine in ["+4930123450", "030 123450", "0049 30 123450"] {
-            assert_eq!(told("", fine), "", "{fine}");
+        for complete in ["+4930123450", "030 123450", "0049 30 123450"] {
+            assert_eq!(warnings_of("", complete), "", "{complete}");
         }
-        assert_eq!(told("area = \"30\"", "1234567"), "");
-        let open = told("", "1234567");
-        let one = "trunk telco sends caller ID 1234567 unchanged";
-        assert!(open.starts_with(one) && !open.contains("branch"), "{open}");
+        assert_eq!(warnings_of("area = \"30\"", "1234567"), "");
+        let incomplete = warnings_of("", "1234567");
+        let expected = "trunk telco sends caller ID 1234567 unchanged";
+        assert!(incomplete.starts_with(expected) && !incomplete.contains("branch"), "{incomplete}");
     }
 
     #[test]
-    fn readers_who_get_no_mail_are_told() {
+    fn warns_about_recipients_without_smtp_server() {
         let mut site = Site::default();
         assert_eq!(missing_smtp_warning(&site), None);
-        let readers = ["boss@a.example", "accounts@a.example"];
-        let report = ReportSpec { email: readers.map(str::to_owned).to_vec(), ..ReportSpec::default() };
+        let recipients = ["boss@a.example", "accounts@a.example"];
+        let report = ReportSpec { email: recipients.map(str::to_owned).to_vec(), ..ReportSpec::default() };
         site.reports.insert("bill".into(), report);
-        let told = missing_smtp_warning(&site).expect("a warning");
-        assert!(told.contains("accounts@a.example and 1 more"), "{told}");
+        let warning = missing_smtp_warning(&site).expect("a warning");
+        assert!(warning.contains("accounts@a.example and 1 more"), "{warning}");
     }
 
     #[test]
-    fn odd_names_and_idle_rules_are_told() {
-        let odd = told("10S0", "");
-        assert!(odd.contains("did you mean 1050?"), "{odd}");
-        let idle = told("1001", "emergency_here = [\"112\"]");
-        assert!(idle.contains("emergency_here lists 112"), "{idle}");
+    fn warns_about_typos_and_unanswered_local_emergency_numbers() {
+        let typo = warnings_for("10S0", "");
+        assert!(typo.contains("did you mean 1050?"), "{typo}");
+        let unanswered = warnings_for("1001", "emergency_here = [\"112\"]");
+        assert!(unanswered.contains("emergency_here lists 112"), "{unanswered}");
     }
 }

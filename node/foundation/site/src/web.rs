@@ -40,7 +40,7 @@ pub(super) const TURN: &[TurnKey] = &[
         "urls",
         "[\"turn:turn.example.com\", \"turns:turn.example.com:443?transport=tcp\"]",
         "URIs of the server",
-        |spec| bind::list(&mut spec.urls, |_, text| turn_uri(text)),
+        |spec| bind::list(&mut spec.urls, |_, text| parse_turn_uri(text)),
     )
     .since(2)
     .required(),
@@ -61,10 +61,10 @@ pub(super) const TURN: &[TurnKey] = &[
 ];
 
 /// Validates a URI per RFC 7065 §3.1. One invalid URI would make browsers fail every call.
-fn turn_uri(text: Located<String>) -> Result<String, OperatorError> {
+fn parse_turn_uri(text: Located<String>) -> Result<String, OperatorError> {
     let (scheme, rest) = text.value.split_once(':').unwrap_or_default();
     let server = rest.strip_suffix("?transport=udp").or(rest.strip_suffix("?transport=tcp")).unwrap_or(rest);
-    let is_address = |value: String| check_address(&Located { value, place: String::new() }).is_ok();
+    let is_address = |value: String| check_address(&Located { value, location: String::new() }).is_ok();
     if matches!(scheme, "turn" | "turns") && (is_address(server.to_owned()) || is_address(format!("{server}:3478"))) {
         return Ok(text.value);
     }
@@ -73,19 +73,19 @@ fn turn_uri(text: Located<String>) -> Result<String, OperatorError> {
 
 impl SiteReader<'_> {
     pub(super) fn web(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        self.read.site.web = Some(self.read_keys(&[WEB], &mut part)?);
+        self.parsed.site.web = Some(self.read_keys(&[WEB], &mut part)?);
         Ok(())
     }
 
     pub(super) fn turn(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let spec = self.read_keys(&[TURN], &mut part)?;
         let name = read_name(&mut part, "name")?;
-        let others: usize = self.read.site.turn.values().map(|other| other.urls.len()).sum();
+        let others: usize = self.parsed.site.turn.values().map(|other| other.urls.len()).sum();
         if spec.urls.is_empty() || others + spec.urls.len() > limits::TURN_URLS_MAX {
             let next = format!("list at least one per server, and at most {} in all", limits::TURN_URLS_MAX);
-            return Err(value_error("invalid number of TURN `urls`", next, name.place));
+            return Err(value_error("invalid number of TURN `urls`", next, name.location));
         }
         self.store_secret(TurnSpec::secret(&name.value), &part.required("secret_file")?)?;
-        insert_unique(&mut self.read.site.turn, "TURN server", &name, spec)
+        insert_unique(&mut self.parsed.site.turn, "TURN server", &name, spec)
     }
 }

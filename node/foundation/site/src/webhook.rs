@@ -32,10 +32,10 @@ pub(super) const WEBHOOK: &[WebhookKey] = &[
         "event types to send, as shown by `strowger events`; `call.*` matches all call events. Empty if only case actions use the webhook",
         |_, hook, texts| {
             for text in texts {
-                check_kind(&text)?;
+                check_event_type(&text)?;
                 if hook.events.len() >= limits::WEBHOOK_EVENTS_MAX {
                     let next = "use a wildcard such as call.*";
-                    return Err(value_error("too many event types", next, text.place));
+                    return Err(value_error("too many event types", next, text.location));
                 }
                 hook.events.push(text.value);
             }
@@ -60,20 +60,20 @@ pub(super) const WEBHOOK: &[WebhookKey] = &[
         "ca_file",
         "\"company-ca.pem\"",
         "CA certificates (PEM) that replace the default trust store",
-        |hook| bind::ca_file(&mut hook.authorities),
+        |hook| bind::ca_file(&mut hook.ca_certs),
     ).since(1),
     WebhookKey::flag(
         "inside",
         "false",
         "whether the URL may use a loopback or private address, such as 127.0.0.1 or 192.168.1.4, \
          and `http:`. Otherwise these are blocked",
-        |hook| &mut hook.inside,
+        |hook| &mut hook.allow_private,
     ).since(1),
     WebhookKey::enumeration(
         "shows",
         "\"full\"",
         "external parties in events: `full`, `last 4` (last four digits) or `none` (no numbers or names)",
-        |hook| &mut hook.shows,
+        |hook| &mut hook.privacy,
     ).since(1),
     WebhookKey::number(
         "concurrency",
@@ -87,12 +87,12 @@ pub(super) const WEBHOOK: &[WebhookKey] = &[
 
 pub(super) fn check_url(text: &Located<String>) -> Result<(), OperatorError> {
     let uri: Option<Uri> = text.value.parse().ok();
-    let is_meant = uri.as_ref().is_some_and(|uri| {
-        let is_web = matches!(uri.scheme_str(), Some("https" | "http"));
-        let has_login = uri.authority().is_some_and(|one| one.as_str().contains('@'));
-        is_web && uri.host().is_some_and(|host| !host.is_empty()) && !has_login
+    let is_valid = uri.as_ref().is_some_and(|uri| {
+        let is_http = matches!(uri.scheme_str(), Some("https" | "http"));
+        let has_userinfo = uri.authority().is_some_and(|authority| authority.as_str().contains('@'));
+        is_http && uri.host().is_some_and(|host| !host.is_empty()) && !has_userinfo
     });
-    if is_meant && text.value.len() <= limits::WEBHOOK_URL_BYTES && !text.value.contains('#') {
+    if is_valid && text.value.len() <= limits::WEBHOOK_URL_BYTES && !text.value.contains('#') {
         return Ok(());
     }
     let next = "use a URL such as https://shop.example/calls";
@@ -100,16 +100,16 @@ pub(super) fn check_url(text: &Located<String>) -> Result<(), OperatorError> {
 }
 
 /// The error and hint if a URL is unencrypted or private. `allow_private` is as in [`WebhookSpec`].
-pub(super) fn rejection_reason(url: &str, inside: bool) -> Option<(&'static str, &'static str)> {
+pub(super) fn rejection_reason(url: &str, allow_private: bool) -> Option<(&'static str, &'static str)> {
     let uri: Uri = url.parse().unwrap_or_default();
     let host = uri.host().unwrap_or_default().trim_matches(['[', ']']);
-    let is_near = host == "localhost" || host.parse::<IpAddr>().is_ok_and(is_internal);
-    if inside {
+    let is_private = host == "localhost" || host.parse::<IpAddr>().is_ok_and(is_internal);
+    if allow_private {
         None
     } else if uri.scheme_str() == Some("http") {
         let what = "data would be sent to this URL unencrypted";
         Some((what, "use an https URL"))
-    } else if is_near {
+    } else if is_private {
         let what = "the URL has a loopback or private address";
         Some((what, "add inside = true to allow it"))
     } else {
@@ -117,12 +117,12 @@ pub(super) fn rejection_reason(url: &str, inside: bool) -> Option<(&'static str,
     }
 }
 
-fn check_kind(text: &Located<String>) -> Result<(), OperatorError> {
-    let plain = text.value.strip_suffix('*').unwrap_or(&text.value);
-    let is_word = |one: char| one.is_ascii_lowercase() || matches!(one, '.' | '_');
-    let is_family = plain.ends_with('.') && plain.len() > 1;
-    let fits = plain.chars().all(is_word) && text.value.len() <= 64;
-    if fits && (is_family == text.value.ends_with('*')) && !plain.is_empty() {
+fn check_event_type(text: &Located<String>) -> Result<(), OperatorError> {
+    let stem = text.value.strip_suffix('*').unwrap_or(&text.value);
+    let is_valid_char = |c: char| c.is_ascii_lowercase() || matches!(c, '.' | '_');
+    let is_family = stem.ends_with('.') && stem.len() > 1;
+    let is_well_formed = stem.chars().all(is_valid_char) && text.value.len() <= 64;
+    if is_well_formed && (is_family == text.value.ends_with('*')) && !stem.is_empty() {
         return Ok(());
     }
     let next = "use a type such as call.ended or call.*; see `strowger events`";
@@ -133,17 +133,17 @@ impl SiteReader<'_> {
     pub(super) fn webhook(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let spec = self.read_keys(&[WEBHOOK], &mut part)?;
         let name = read_name(&mut part, "name")?;
-        let place = part.location_of("url");
-        if let Some((what, next)) = rejection_reason(&spec.url, spec.inside) {
-            return Err(value_error(what, next, place));
+        let location = part.location_of("url");
+        if let Some((what, next)) = rejection_reason(&spec.url, spec.allow_private) {
+            return Err(value_error(what, next, location));
         }
         let path = part.required("secret_file")?;
         let secret = parse_password(&path, self.attachment(&path)?)?;
         check_signing_secret(&path, &secret)?;
-        let own = WebhookName::from(name.value.as_str());
-        self.read.webhooks.insert(own, secret);
-        let webhooks = &mut self.read.site.webhooks;
-        check_limit(webhooks.len(), limits::WEBHOOKS_MAX, "webhooks", &place)?;
+        let webhook_name = WebhookName::from(name.value.as_str());
+        self.parsed.webhooks.insert(webhook_name, secret);
+        let webhooks = &mut self.parsed.site.webhooks;
+        check_limit(webhooks.len(), limits::WEBHOOKS_MAX, "webhooks", &location)?;
         insert_unique(webhooks, "webhook", &name, spec)
     }
 }
@@ -152,7 +152,7 @@ pub(super) fn check_signing_secret(path: &Located<String>, secret: &str) -> Resu
     if signing_key(secret).is_none() {
         let what = format!("the secret in \"{}\" is incomplete", path.value);
         let next = "copy it again: whsec_ must be followed by base64";
-        return Err(OperatorError::new(code::SITE_ATTACHMENT, what, next).at(path.place.clone()));
+        return Err(OperatorError::new(code::SITE_ATTACHMENT, what, next).at(path.location.clone()));
     }
     Ok(())
 }
@@ -164,7 +164,7 @@ mod tests {
     use super::super::read;
 
     #[test]
-    fn events_leave_the_house_only_as_written() {
+    fn validates_webhook_urls_and_event_types() {
         let site = |lines: &str| {
             let text = format!(
                 "[cluster]\nservice_addresses = [\"192.0.2.1\"]\n[tenant]\nname = \"t\"\n\
@@ -174,7 +174,7 @@ mod tests {
             read("site.toml", &text, &files).map(|_| ())
         };
         let events = "events = [\"call.ended\", \"agent.*\"]";
-        for (lines, words) in [
+        for (lines, expected) in [
             (format!("url = \"https://shop.example/a?b=1\"\n{events}"), ""),
             (format!("url = \"http://127.0.0.1:9\"\ninside = true\n{events}"), ""),
             (format!("url = \"http://shop.example\"\n{events}"), "unencrypted"),
@@ -186,9 +186,9 @@ mod tests {
             ("url = \"https://s.example/\"\nevents = [\"*\"]".to_owned(), "valid event type"),
             ("url = \"https://s.example/\"".to_owned(), "is missing `events`"),
         ] {
-            let told = site(&lines).map_or_else(|fault| fault.to_string(), |()| String::new());
-            let is_told = if words.is_empty() { told.is_empty() } else { told.contains(words) };
-            assert!(is_told, "{lines}: {told}");
+            let message = site(&lines).map_or_else(|error| error.to_string(), |()| String::new());
+            let is_expected = if expected.is_empty() { message.is_empty() } else { message.contains(expected) };
+            assert!(is_expected, "{lines}: {message}");
         }
     }
 }

@@ -10,11 +10,11 @@ use strowger_platform::toml_reader::Located;
 use super::keys::{EnumField, GlobalKey, one_of};
 use super::read::{duplicate, invalid_value, parse_value, value_error};
 
-pub(super) const LISTENING: GlobalKey = GlobalKey::enumeration(
+pub(super) const MONITORING: GlobalKey = GlobalKey::enumeration(
     "listening",
     "\"shown\"",
     "whether agents can see, on their phones and in lists, that a supervisor is monitoring them",
-    |site| &mut site.listening,
+    |site| &mut site.monitoring,
 )
 .since(1);
 
@@ -26,18 +26,18 @@ impl EnumField for Site {
         vec![FailoverMode::Address.as_str(), ROUTED, FailoverMode::Reinvite.as_str()]
     }
 
-    fn set(&mut self, word: &str) {
-        if word == ROUTED {
-            self.takeover = FailoverMode::Address;
+    fn set(&mut self, value: &str) {
+        if value == ROUTED {
+            self.failover = FailoverMode::Address;
             self.routed_networks = vec![ipnet::Ipv4Net::default().into(), ipnet::Ipv6Net::default().into()];
         } else {
-            self.takeover.set(word);
+            self.failover.set(value);
         }
     }
 
     fn get(&self) -> Option<&'static str> {
         let routes_all = self.routed_networks.iter().any(|network| network.prefix_len() == 0);
-        Some(if routes_all { ROUTED } else { self.takeover.as_str() })
+        Some(if routes_all { ROUTED } else { self.failover.as_str() })
     }
 }
 
@@ -47,7 +47,7 @@ pub(super) const ROUTED_NETWORKS: GlobalKey = GlobalKey::texts(
     "only the service addresses in these networks are routed; the others move within their subnet",
     |_, site, texts| {
         if !texts.is_empty() {
-            let networks = texts.iter().map(|text| routed_network(text, site.takeover));
+            let networks = texts.iter().map(|text| parse_routed_network(text, site.failover));
             site.routed_networks = networks.collect::<Result<_, _>>()?;
         }
         Ok(())
@@ -55,40 +55,40 @@ pub(super) const ROUTED_NETWORKS: GlobalKey = GlobalKey::texts(
 )
 .since(3);
 
-fn routed_network(text: &Located<String>, takeover: FailoverMode) -> Result<ipnet::IpNet, OperatorError> {
+fn parse_routed_network(text: &Located<String>, failover: FailoverMode) -> Result<ipnet::IpNet, OperatorError> {
     let network: ipnet::IpNet = parse_value(text, "a network such as 198.51.100.0/24")?;
-    if takeover == FailoverMode::Reinvite {
+    if failover == FailoverMode::Reinvite {
         let what = "`routed_networks` conflicts with takeover = \"reinvite\", where addresses do not move";
-        return Err(value_error(what.to_owned(), "set takeover = \"routed\"", &text.place));
+        return Err(value_error(what.to_owned(), "set takeover = \"routed\"", &text.location));
     }
     if network.addr().is_loopback() || network.network().is_unspecified() {
         let what = format!("{network} cannot be routed to a node");
-        return Err(value_error(what, "name the network of the service addresses", &text.place));
+        return Err(value_error(what, "name the network of the service addresses", &text.location));
     }
     Ok(network.trunc())
 }
 
-pub(super) fn service_addresses(texts: &[Located<String>]) -> Result<Vec<IpAddr>, OperatorError> {
+pub(super) fn parse_service_addresses(texts: &[Located<String>]) -> Result<Vec<IpAddr>, OperatorError> {
     let mut addresses: Vec<IpAddr> = Vec::with_capacity(texts.len());
     for text in texts {
         let address = parse_value(text, "an IP address")?;
         if addresses.contains(&address) {
             return Err(duplicate("service address", text));
         }
-        if let Some(why) = unusable_reason(address) {
-            let what = format!("{address} cannot be a service address: {why}");
+        if let Some(reason) = unusable_reason(address) {
+            let what = format!("{address} cannot be a service address: {reason}");
             let next = "use an unassigned IP address in the nodes' network";
-            return Err(value_error(what, next, &text.place));
+            return Err(value_error(what, next, &text.location));
         }
         addresses.push(address);
     }
     // Each IPv6 address fails over with its paired IPv4 address.
-    let four = addresses.iter().filter(|one| one.is_ipv4()).count();
-    let mut six = addresses.iter().zip(texts).filter(|(one, _)| one.is_ipv6());
-    if let Some((address, text)) = six.nth(four).filter(|_| four > 0) {
+    let v4_count = addresses.iter().filter(|address| address.is_ipv4()).count();
+    let mut v6 = addresses.iter().zip(texts).filter(|(address, _)| address.is_ipv6());
+    if let Some((address, text)) = v6.nth(v4_count).filter(|_| v4_count > 0) {
         let what = format!("{address} has no IPv4 address to pair with");
         let next = "list an IPv4 address for each IPv6 address, or only IPv6 addresses";
-        return Err(value_error(what, next, &text.place));
+        return Err(value_error(what, next, &text.location));
     }
     Ok(addresses)
 }
@@ -125,9 +125,9 @@ fn unusable_v6(v6: Ipv6Addr) -> Option<&'static str> {
     }
 }
 
-pub(super) fn domain(text: &Located<String>) -> Result<String, OperatorError> {
-    let letters = |byte: u8| byte.is_ascii_alphanumeric() || b".-".contains(&byte);
-    if text.value.is_empty() || text.value.len() > 253 || !text.value.bytes().all(letters) {
+pub(super) fn parse_domain(text: &Located<String>) -> Result<String, OperatorError> {
+    let is_valid_char = |byte: u8| byte.is_ascii_alphanumeric() || b".-".contains(&byte);
+    if text.value.is_empty() || text.value.len() > 253 || !text.value.bytes().all(is_valid_char) {
         let next = "use a host name such as example.invalid";
         return Err(invalid_value(text, "a valid domain", next));
     }
@@ -135,12 +135,12 @@ pub(super) fn domain(text: &Located<String>) -> Result<String, OperatorError> {
 }
 
 /// Parses a list of digest algorithms; an empty list yields the default.
-pub(super) fn digest_algorithms(texts: &[Located<String>]) -> Result<Vec<DigestAlgorithm>, OperatorError> {
+pub(super) fn parse_digest_algorithms(texts: &[Located<String>]) -> Result<Vec<DigestAlgorithm>, OperatorError> {
     let mut digest = Vec::with_capacity(texts.len());
     for text in texts {
-        let capital = text.with_value(text.value.to_ascii_uppercase());
+        let upper = text.with_value(text.value.to_ascii_uppercase());
         let all = &DigestAlgorithm::ALL;
-        let algorithm = one_of(&capital, "a supported digest algorithm", all, DigestAlgorithm::as_str)?;
+        let algorithm = one_of(&upper, "a supported digest algorithm", all, DigestAlgorithm::as_str)?;
         if digest.contains(&algorithm) {
             return Err(duplicate("digest algorithm", text));
         }
@@ -157,7 +157,7 @@ mod tests {
     use std::collections::BTreeMap;
 
     #[test]
-    fn routed_takeover_routes_every_address_unless_networks_are_listed() {
+    fn routed_failover_routes_every_address_unless_networks_are_listed() {
         for (keys, expected) in [
             ("", [false; 3]),
             ("takeover = 'routed'", [true; 3]),

@@ -16,13 +16,13 @@ pub(super) fn non_empty(text: &str) -> String {
 }
 
 pub(super) fn list(items: impl IntoIterator<Item = impl Display>) -> String {
-    let words: Vec<String> = items.into_iter().map(|item| item.to_string()).collect();
-    if words.is_empty() { "none".to_owned() } else { words.join(",") }
+    let parts: Vec<String> = items.into_iter().map(|item| item.to_string()).collect();
+    if parts.is_empty() { "none".to_owned() } else { parts.join(",") }
 }
 
 /// Joins alternatives, as in `a, b or c`.
-pub(super) fn join_or(words: &[String]) -> String {
-    match words.split_last() {
+pub(super) fn join_or(parts: &[String]) -> String {
+    match parts.split_last() {
         Some((last, [])) => last.clone(),
         Some((last, others)) => format!("{} or {last}", others.join(", ")),
         None => String::new(),
@@ -36,8 +36,8 @@ pub(super) fn short_hash(text: &str) -> String {
 }
 
 /// Shows only whether a secret is set.
-pub(super) fn secret(is_there: bool) -> String {
-    optional(is_there.then_some("encrypted"))
+pub(super) fn secret(is_set: bool) -> String {
+    optional(is_set.then_some("encrypted"))
 }
 
 /// A codec's name in the site file.
@@ -55,9 +55,9 @@ pub(super) fn audio_hash(blob: Option<&BlobId>) -> String {
     optional(blob.map(|blob| blob.to_string().chars().take(13).collect::<String>()))
 }
 
-pub(super) fn choice<T: Display>(choice: &WeightedEntry<T>) -> String {
-    match choice.weight {
-        0 => choice.what.to_string(),
-        weight => format!("{} weight={weight}", choice.what),
+pub(super) fn weighted<T: Display>(entry: &WeightedEntry<T>) -> String {
+    match entry.weight {
+        0 => entry.value.to_string(),
+        weight => format!("{} weight={weight}", entry.value),
     }
 }

@@ -19,9 +19,9 @@ use super::{ParsedSite, bind, words};
 use crate::limits;
 use crate::screen_pop_url;
 
-type GuideKey = SiteKey<AgentScriptSpec>;
-type GuideStepKey = SiteKey<AgentScriptStep>;
-type GuideChoiceKey = SiteKey<AgentScriptChoice>;
+type ScriptKey = SiteKey<AgentScriptSpec>;
+type ScriptStepKey = SiteKey<AgentScriptStep>;
+type ScriptChoiceKey = SiteKey<AgentScriptChoice>;
 
 pub(super) const OUTCOME: &[NameKey] = &[
     NameKey::manual(
@@ -47,23 +47,23 @@ pub(super) const OUTCOME: &[NameKey] = &[
     .since(2),
 ];
 
-pub(super) const GUIDE: &[GuideKey] = &[
-    GuideKey::manual("name", "\"order\"", "script name, referenced by `script` in queues").since(1).required(),
-    GuideKey::manual("client", "\"acme\"", "restricts the script to this client; shared by default").since(2),
-    GuideKey::custom(
+pub(super) const AGENT_SCRIPT: &[ScriptKey] = &[
+    ScriptKey::manual("name", "\"order\"", "script name, referenced by `script` in queues").since(1).required(),
+    ScriptKey::manual("client", "\"acme\"", "restricts the script to this client; shared by default").since(2),
+    ScriptKey::custom(
         "steps",
         "[{id = \"hello\", say = \"Your number?\", choices = [{label = \"no\", go = \"hello\"}]}]",
         "script steps, starting with the first; see below",
-        |reading, guide, part| {
-            guide.steps = reading.guide_steps(part)?;
+        |reader, script, part| {
+            script.steps = reader.script_steps(part)?;
             Ok(())
         },
     )
     .since(1)
     .required()
-    .display_with(|guide| words::list(guide.steps.iter().map(step_words))),
-    GuideKey::manual("version", "2", "version of these steps; `script = \"NAME@VERSION\"` pins it").since(3),
-    GuideKey::manual(
+    .display_with(|script| words::list(script.steps.iter().map(format_step))),
+    ScriptKey::manual("version", "2", "version of these steps; `script = \"NAME@VERSION\"` pins it").since(3),
+    ScriptKey::manual(
         "previous",
         "[{version = 1, steps = [{id = \"hello\", say = \"Hello\"}]}]",
         "earlier versions that are still pinned, each with `version` and `steps`",
@@ -73,38 +73,38 @@ pub(super) const GUIDE: &[GuideKey] = &[
 ];
 
 /// Formats a step for diffs. Its text may be long, so it is hashed.
-fn step_words(step: &AgentScriptStep) -> String {
+fn format_step(step: &AgentScriptStep) -> String {
     format!("{} {}", step.id, words::short_hash(&format!("{step:?}")))
 }
 
-pub(super) const GUIDE_STEP: &[GuideStepKey] = &[
-    GuideStepKey::manual("id", "\"hello\"", "step ID, unique within the script").since(1).required(),
-    GuideStepKey::text("say", "\"May I have your number?\"", "text for the agent to read", |_, step, text| {
-        let most = limits::GUIDE_TEXT_BYTES_MAX;
-        if text.value.trim().is_empty() || text.value.len() > most {
-            let wanted = format!("1 to {most} bytes of text");
-            return Err(invalid_value(&text, &wanted, "enter the text for the agent to read"));
+pub(super) const SCRIPT_STEP: &[ScriptStepKey] = &[
+    ScriptStepKey::manual("id", "\"hello\"", "step ID, unique within the script").since(1).required(),
+    ScriptStepKey::text("say", "\"May I have your number?\"", "text for the agent to read", |_, step, text| {
+        let max = limits::AGENT_SCRIPT_TEXT_BYTES_MAX;
+        if text.value.trim().is_empty() || text.value.len() > max {
+            let expected = format!("1 to {max} bytes of text");
+            return Err(invalid_value(&text, &expected, "enter the text for the agent to read"));
         }
         step.say = text.value;
         Ok(())
     })
     .since(1)
     .required(),
-    GuideStepKey::custom(
+    ScriptStepKey::custom(
         "choices",
         "[{label = \"no\", go = \"hello\"}]",
         "branches, each with a `label` and the next step in `go`; omit in a final step",
-        |reading, step, part| {
-            step.choices = reading.guide_choices(part)?;
+        |reader, step, part| {
+            step.choices = reader.script_choices(part)?;
             Ok(())
         },
     )
     .since(1),
 ];
 
-const GUIDE_CHOICE: &[GuideChoiceKey] = &[
-    GuideChoiceKey::manual("label", "\"no\"", "choice label").since(1).required(),
-    GuideChoiceKey::bound("go", "\"hello\"", "next step", |choice| bind::verbatim(&mut choice.go)).since(1).required(),
+const SCRIPT_CHOICE: &[ScriptChoiceKey] = &[
+    ScriptChoiceKey::manual("label", "\"no\"", "choice label").since(1).required(),
+    ScriptChoiceKey::bound("go", "\"hello\"", "next step", |choice| bind::verbatim(&mut choice.go)).since(1).required(),
 ];
 
 pub(super) const FAQ: &[NameKey] = &[
@@ -124,15 +124,15 @@ pub(super) const CITY: &[NameKey] = &[
 ];
 
 /// The queue's outcome policy.
-pub(super) const RULE: QueueKey = QueueKey::text(
+pub(super) const OUTCOME_RULE: QueueKey = QueueKey::text(
     "outcome",
     "\"forced\"",
     "whether an `[[outcome]]` is optional (`asked`) or required (`forced`); `forced` extends \
      wrap-up until one is chosen, for up to five minutes",
-    |reading, queue, text| {
+    |reader, queue, text| {
         queue.outcome = one_of(&text, "a valid outcome policy", &OutcomeRule::ALL, OutcomeRule::as_str)?;
-        let has_some = reading.read.site.all_outcomes().next().is_some();
-        if queue.outcome == OutcomeRule::Forced && !has_some {
+        let has_outcomes = reader.parsed.site.all_outcomes().next().is_some();
+        if queue.outcome == OutcomeRule::Required && !has_outcomes {
             let next = "add an [[outcome]] with a name";
             return Err(invalid_value(&text, "allowed without outcomes", next));
         }
@@ -144,7 +144,7 @@ pub(super) const RULE: QueueKey = QueueKey::text(
 
 pub(super) const SCRIPT: QueueKey =
     QueueKey::bound("script", "\"order\"", "agent script (`[[script]]`) shown during the call", |queue| {
-        bind::agent_script(&mut queue.guide)
+        bind::agent_script(&mut queue.agent_script)
     })
     .since(1);
 
@@ -154,9 +154,9 @@ pub(super) const POP: QueueKey = QueueKey::text(
     "\"https://crm.example/?phone={number}&call={call}\"",
     "screen pop URL, opened for the agent with each call. Placeholders: `{number}`, `{call}`, \
      `{to}`, `{customer}`, `{queue}`, `{agent}` and any variable of the [call data](../operators/call-data.md)",
-    |reading, queue, text| {
-        queue.pop = Some(page_url(text.clone())?);
-        reading.pop_urls.push(text);
+    |reader, queue, text| {
+        queue.pop = Some(parse_pop_url(text.clone())?);
+        reader.pop_urls.push(text);
         Ok(())
     },
 )
@@ -164,38 +164,38 @@ pub(super) const POP: QueueKey = QueueKey::text(
 .display_with(|queue| words::optional(queue.pop.as_ref()));
 
 /// Validates a screen pop URL.
-pub(super) fn page_url(text: Located<String>) -> Result<String, OperatorError> {
-    let why = match screen_pop_url::check(&text.value) {
-        Err(why) => why,
+pub(super) fn parse_pop_url(text: Located<String>) -> Result<String, OperatorError> {
+    let reason = match screen_pop_url::check(&text.value) {
+        Err(reason) => reason,
         Ok(()) if text.value.len() > limits::POP_BYTES_MAX => "is too long".to_owned(),
         Ok(()) => return Ok(text.value),
     };
-    let what = format!("screen pop URL \"{}\" {why}", text.value);
+    let what = format!("screen pop URL \"{}\" {reason}", text.value);
     let next = "use a URL such as https://crm.example/?phone={number}";
-    Err(value_error(what, next, text.place))
+    Err(value_error(what, next, text.location))
 }
 
 /// Whether `outcome` is nested under `parent`, as `complaint/late delivery` is under `complaint`.
-fn is_below(one: &str, other: &str) -> bool {
-    let rest = one.strip_prefix(other);
+fn is_descendant(outcome: &str, parent: &str) -> bool {
+    let rest = outcome.strip_prefix(parent);
     rest.is_some_and(|rest| rest.starts_with('/'))
 }
 
 /// Rejects a list with more than `max` entries.
-fn few(count: usize, most: usize, what: &str, place: String) -> Result<(), OperatorError> {
-    if count <= most {
+fn check_count(count: usize, max: usize, items: &str, location: String) -> Result<(), OperatorError> {
+    if count <= max {
         return Ok(());
     }
-    let next = format!("use at most {most}");
-    Err(value_error(format!("{count} {what}"), next, place))
+    let next = format!("use at most {max}");
+    Err(value_error(format!("{count} {items}"), next, location))
 }
 
 impl SiteReader<'_> {
     /// Checks that the agent script exists.
     pub(super) fn agent_script_named(&self, text: Located<String>) -> Result<String, OperatorError> {
-        let known = self.read.site.workplace.guides.keys();
+        let known = self.parsed.site.desktop.agent_scripts.keys();
         let known = known.map(String::as_str);
-        check_reference("script", &text.value, &text.place, known)?;
+        check_reference("script", &text.value, &text.location, known)?;
         Ok(text.value)
     }
 
@@ -204,19 +204,19 @@ impl SiteReader<'_> {
         let name = read_label(&mut part, "name")?;
         let levels: Vec<&str> = name.value.split('/').collect();
         let is_level = |level: &&str| !level.is_empty() && level.trim() == *level;
-        let fits = levels.len() <= limits::OUTCOME_LEVELS_MAX && levels.iter().all(is_level);
-        if !fits || name.value == NONE_GIVEN {
+        let is_valid = levels.len() <= limits::OUTCOME_LEVELS_MAX && levels.iter().all(is_level);
+        if !is_valid || name.value == NONE_GIVEN {
             let next = "use a value such as \"complaint/late delivery\"";
             return Err(invalid_value(&name, "an outcome of one to three levels", next));
         }
         let case = part.text("case")?;
         if let Some(kind) = &case {
-            let known = self.read.site.case_kinds().into_keys();
+            let known = self.parsed.site.case_kinds().into_keys();
             let known = known.map(KindName::as_str).collect::<Vec<_>>();
-            check_reference("case", &kind.value, &kind.place, known.into_iter())?;
+            check_reference("case", &kind.value, &kind.location, known.into_iter())?;
         }
         let client = self.owning_client(&mut part)?;
-        let site = &mut self.read.site;
+        let site = &mut self.parsed.site;
         // Different clients may use the same name.
         let outcomes: Vec<&String> = match &client {
             Some(client) => site.outcomes_for(Some(client)).collect(),
@@ -226,68 +226,68 @@ impl SiteReader<'_> {
             return Err(duplicate("outcome", &name));
         }
         let mut others = outcomes.iter();
-        if others.any(|other| is_below(other, &name.value) || is_below(&name.value, other)) {
+        if others.any(|other| is_descendant(other, &name.value) || is_descendant(&name.value, other)) {
             let next = "remove the parent outcome";
             return Err(invalid_value(&name, "allowed: one outcome cannot be the parent of another", next));
         }
         let (outcomes, cases) = match client.and_then(|client| site.clients.get_mut(&client)) {
             Some(spec) => (&mut spec.outcomes, &mut spec.outcome_cases),
-            None => (&mut site.workplace.outcomes, &mut site.workplace.cases),
+            None => (&mut site.desktop.outcomes, &mut site.desktop.cases),
         };
         if let Some(kind) = case {
             let kind = KindName::from(kind.value);
             cases.insert(name.value.clone(), kind);
         }
         outcomes.push(name.value);
-        few(outcomes.len(), limits::OUTCOMES_MAX, "outcomes", part.location())
+        check_count(outcomes.len(), limits::OUTCOMES_MAX, "outcomes", part.location())
     }
 
     pub(super) fn agent_script(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        let guide = self.read_keys(&[GUIDE], &mut part)?;
+        let script = self.read_keys(&[AGENT_SCRIPT], &mut part)?;
         let name = read_name(&mut part, "name")?;
-        let versions = self.script_versions(&mut part, &name.value, &guide)?;
+        let versions = self.script_versions(&mut part, &name.value, &script)?;
         if let Some(client) = part.text("client")? {
-            for own in versions.iter().map(|(own, _)| own).chain([&name.value]) {
-                self.script_owners.push((own.clone(), client.clone()));
+            for version in versions.iter().map(|(version, _)| version).chain([&name.value]) {
+                self.script_owners.push((version.clone(), client.clone()));
             }
         }
-        let guides = &mut self.read.site.workplace.guides;
-        guides.extend(versions);
-        insert_unique(guides, "script", &name, guide)
+        let scripts = &mut self.parsed.site.desktop.agent_scripts;
+        scripts.extend(versions);
+        insert_unique(scripts, "script", &name, script)
     }
 
-    pub(super) fn guide_steps(&mut self, part: &mut Part<'_, '_>) -> Result<Vec<AgentScriptStep>, OperatorError> {
-        let place = part.location();
+    pub(super) fn script_steps(&mut self, part: &mut Part<'_, '_>) -> Result<Vec<AgentScriptStep>, OperatorError> {
+        let location = part.location();
         let parts = part.sections("steps")?;
-        few(parts.len(), limits::GUIDE_STEPS_MAX, "steps", place)?;
+        check_count(parts.len(), limits::AGENT_SCRIPT_STEPS_MAX, "steps", location)?;
         let mut steps: Vec<AgentScriptStep> = Vec::with_capacity(parts.len());
-        let mut places = Vec::with_capacity(parts.len());
+        let mut locations = Vec::with_capacity(parts.len());
         for mut part in parts {
-            let mut step = self.read_keys(&[GUIDE_STEP], &mut part)?;
+            let mut step = self.read_keys(&[SCRIPT_STEP], &mut part)?;
             let id = read_name(&mut part, "id")?;
             if steps.iter().any(|other| other.id == id.value) {
                 return Err(duplicate("step", &id));
             }
             step.id = id.value;
             steps.push(step);
-            places.push(part.location());
+            locations.push(part.location());
         }
         let ids: BTreeSet<&str> = steps.iter().map(|step| step.id.as_str()).collect();
-        for (step, place) in steps.iter().zip(&places) {
+        for (step, location) in steps.iter().zip(&locations) {
             for choice in &step.choices {
-                check_reference("step", &choice.go, place, ids.iter().copied())?;
+                check_reference("step", &choice.go, location, ids.iter().copied())?;
             }
         }
         Ok(steps)
     }
 
-    fn guide_choices(&mut self, part: &mut Part<'_, '_>) -> Result<Vec<AgentScriptChoice>, OperatorError> {
-        let place = part.location();
+    fn script_choices(&mut self, part: &mut Part<'_, '_>) -> Result<Vec<AgentScriptChoice>, OperatorError> {
+        let location = part.location();
         let parts = part.sections("choices")?;
-        few(parts.len(), limits::GUIDE_CHOICES_MAX, "choices", place)?;
+        check_count(parts.len(), limits::AGENT_SCRIPT_CHOICES_MAX, "choices", location)?;
         let mut choices: Vec<AgentScriptChoice> = Vec::with_capacity(parts.len());
         for mut part in parts {
-            let mut choice = self.read_keys(&[GUIDE_CHOICE], &mut part)?;
+            let mut choice = self.read_keys(&[SCRIPT_CHOICE], &mut part)?;
             let label = read_label(&mut part, "label")?;
             // Records identify the chosen answer by its label.
             if choices.iter().any(|other| other.label == label.value) {
@@ -304,19 +304,19 @@ impl SiteReader<'_> {
         let file = part.required("file")?;
         let sheet = Sheet::new(&file.value, self.attachment(&file)?);
         let require = |table: &Table| table.require(&["question"]).and(table.require(&["answer"]));
-        let (entries, warnings) = sheet.read(&self.read.site, &faq_schema(), require, limits::FAQ_MAX, faq_entry)?;
-        self.read.ineffective.extend(warnings);
+        let (entries, warnings) = sheet.read(&self.parsed.site, &faq_schema(), require, limits::FAQ_MAX, faq_entry)?;
+        self.parsed.ineffective.extend(warnings);
         let client = self.owning_client(&mut part)?;
-        if let Some(spec) = client.as_ref().and_then(|client| self.read.site.clients.get_mut(client)) {
+        if let Some(spec) = client.as_ref().and_then(|client| self.parsed.site.clients.get_mut(client)) {
             spec.has_faq = true;
         }
-        let faq = &mut self.read.site.workplace.faq;
+        let faq = &mut self.parsed.site.desktop.faq;
         faq.extend(entries.into_iter().map(|entry| FaqEntry { client: client.clone(), ..entry }));
-        few(faq.len(), limits::FAQ_MAX, "FAQ entries", part.location())?;
+        check_count(faq.len(), limits::FAQ_MAX, "FAQ entries", part.location())?;
         let keywords = |entry: &FaqEntry| entry.keywords.iter().map(String::len).sum::<usize>();
         let bytes = |entry: &FaqEntry| entry.question.len() + entry.answer.len() + keywords(entry);
         let bytes: usize = faq.iter().map(bytes).sum();
-        few(bytes, limits::FAQ_BYTES_MAX, "bytes of FAQ text", part.location())
+        check_count(bytes, limits::FAQ_BYTES_MAX, "bytes of FAQ text", part.location())
     }
 
     pub(super) fn city(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
@@ -330,15 +330,15 @@ impl SiteReader<'_> {
             let next = "use a value such as \"+493361\"";
             invalid_value(&prefix, "a number prefix with a country code", next)
         })?;
-        let known = self.read.site.workplace.cities.insert(digits, city.value);
-        known.map_or(Ok(()), |_| Err(duplicate("city", &prefix)))
+        let previous = self.parsed.site.desktop.cities.insert(digits, city.value);
+        previous.map_or(Ok(()), |_| Err(duplicate("city", &prefix)))
     }
 }
 
 /// Moves the FAQ entries into a separate blob.
-pub(super) fn extract_faqs(read: &mut ParsedSite) {
-    let workplace = &mut read.site.workplace;
-    let entries = std::mem::take(&mut workplace.faq);
+pub(super) fn extract_faqs(parsed: &mut ParsedSite) {
+    let desktop = &mut parsed.site.desktop;
+    let entries = std::mem::take(&mut desktop.faq);
     // Serialising strings to JSON cannot fail.
     let Ok(bytes) = serde_json::to_vec(&entries) else {
         return;
@@ -348,8 +348,8 @@ pub(super) fn extract_faqs(read: &mut ParsedSite) {
     }
     let blob = BlobId(*blake3::hash(&bytes).as_bytes());
     let count = u64::try_from(entries.len()).unwrap_or(u64::MAX);
-    workplace.questions = Some(FaqFile { blob, count });
-    read.blobs.insert(blob, bytes);
+    desktop.faq_file = Some(FaqFile { blob, count });
+    parsed.blobs.insert(blob, bytes);
 }
 
 fn faq_schema() -> Schema {
@@ -385,12 +385,12 @@ mod tests {
     use super::super::{ParsedSite, read};
 
     /// The FAQ entries as stored on each node.
-    fn questions(read: &ParsedSite) -> Vec<FaqEntry> {
-        let file = read.site.workplace.questions.expect("FAQ file");
-        let entries = serde_json::from_slice(&read.blobs[&file.blob]);
+    fn faq_entries(parsed: &ParsedSite) -> Vec<FaqEntry> {
+        let file = parsed.site.desktop.faq_file.expect("FAQ file");
+        let entries = serde_json::from_slice(&parsed.blobs[&file.blob]);
         let entries: Vec<FaqEntry> = entries.expect("a list");
         assert_eq!(file.count, entries.len() as u64);
-        assert!(read.site.blobs.contains_key(&file.blob), "the FAQ blob is replicated");
+        assert!(parsed.site.blobs.contains_key(&file.blob), "the FAQ blob is replicated");
         entries
     }
 
@@ -402,7 +402,7 @@ mod tests {
     }
 
     #[test]
-    fn site_gives_agents_what_their_screens_show() {
+    fn parses_agent_desktop_sections() {
         let text = format!(
             "{SITE}[[outcome]]\nname = \"order\"\n[[outcome]]\nname = \"complaint/late delivery\"\n\
              [[script]]\nname = \"order\"\nsteps = [\n\
@@ -413,43 +413,43 @@ mod tests {
              pop = \"https://crm.example/{{customer}}\"\n"
         );
         let faq = "\u{feff}question;answer;keywords\r\n\"How long?\";\"Two\r\nyears\";guarantee, 质保\r\n";
-        let read = read("site.toml", &text, &files(faq)).expect("valid");
-        let (site, faq) = (&read.site, questions(&read));
-        let own = &site.workplace;
-        assert_eq!(own.outcomes, ["order", "complaint/late delivery"]);
-        assert_eq!(own.guides["order"].steps[0].choices[0].go, "end");
-        assert_eq!(own.cities["493361"], "Fürstenwalde");
+        let parsed = read("site.toml", &text, &files(faq)).expect("valid");
+        let (site, faq) = (&parsed.site, faq_entries(&parsed));
+        let desktop = &site.desktop;
+        assert_eq!(desktop.outcomes, ["order", "complaint/late delivery"]);
+        assert_eq!(desktop.agent_scripts["order"].steps[0].choices[0].go, "end");
+        assert_eq!(desktop.cities["493361"], "Fürstenwalde");
         assert_eq!(faq[0].answer, "Two\nyears");
         assert_eq!(faq[0].keywords, ["guarantee", "质保"]);
         let queue = &site.queues[&"main".into()];
-        assert_eq!(queue.guide.as_deref(), Some("order"));
+        assert_eq!(queue.agent_script.as_deref(), Some("order"));
         assert!(queue.pop.is_some());
     }
 
     #[test]
-    fn questions_are_read_as_they_were_exported() {
+    fn exported_faq_can_be_reimported() {
         let text = format!("{SITE}[[faq]]\nfile = \"faq.csv\"\n");
         let faq = "\u{feff}question,answer,keywords,opened\r\n\
                    '+49 or 0049?,'0049,\"prefix, abroad\",12\r\n'Quoted',It stays,,\r\n";
-        let faq = questions(&read("site.toml", &text, &files(faq)).expect("valid"));
+        let faq = faq_entries(&read("site.toml", &text, &files(faq)).expect("valid"));
         let texts = faq.iter();
-        let texts = texts.map(|one| (one.question.as_str(), one.answer.as_str()));
-        let wanted = [("+49 or 0049?", "0049"), ("'Quoted'", "It stays")];
-        assert_eq!(texts.collect::<Vec<_>>(), wanted);
+        let texts = texts.map(|entry| (entry.question.as_str(), entry.answer.as_str()));
+        let expected = [("+49 or 0049?", "0049"), ("'Quoted'", "It stays")];
+        assert_eq!(texts.collect::<Vec<_>>(), expected);
         assert_eq!(faq[0].keywords, ["prefix", "abroad"]);
     }
 
     #[test]
-    fn an_unquoted_comma_does_not_truncate_an_answer() {
+    fn unquoted_comma_does_not_truncate_an_answer() {
         let text = format!("{SITE}[[faq]]\nfile = \"faq.csv\"\n");
-        let fault = read("site.toml", &text, &files("Question,Answer\nOpen?,Yes,until noon\n")).expect_err("too wide");
-        assert_eq!(fault.place.as_deref(), Some("faq.csv:2"));
+        let error = read("site.toml", &text, &files("Question,Answer\nOpen?,Yes,until noon\n")).expect_err("too wide");
+        assert_eq!(error.location.as_deref(), Some("faq.csv:2"));
     }
 
     #[test]
-    fn mistakes_are_told_with_their_line() {
+    fn desktop_section_errors_report_their_line() {
         let faq = "question,answer\nWhy?,\n";
-        for (rest, place, words) in [
+        for (rest, location, expected) in [
             ("[[outcome]]\nname = \"a/b/c/d\"", "site.toml:7", "three levels"),
             ("[[outcome]]\nname = \"none given\"", "site.toml:7", "three levels"),
             ("[[outcome]]\nname = \"a\"\n[[outcome]]\nname = \"a\"", "site.toml:9", "already"),
@@ -477,9 +477,9 @@ mod tests {
             ("[[city]]\nprefix = \"030\"\nname = \"B\"", "site.toml:7", "country code"),
         ] {
             let text = format!("{SITE}{rest}\n");
-            let fault = read("site.toml", &text, &files(faq)).map(drop);
-            let fault = fault.expect_err(rest).to_string();
-            assert!(fault.contains(place) && fault.contains(words), "{rest}: {fault}");
+            let error = read("site.toml", &text, &files(faq)).map(drop);
+            let error = error.expect_err(rest).to_string();
+            assert!(error.contains(location) && error.contains(expected), "{rest}: {error}");
         }
     }
 }

@@ -13,12 +13,12 @@ use super::words;
 /// Reads `preferred_zones`, after `service_addresses` and `takeover`.
 pub(super) fn read(site: &mut Site, part: &mut Part<'_, '_>) -> Result<(), OperatorError> {
     for (address, name) in part.named_texts("preferred_zones")? {
-        if site.takeover == FailoverMode::Reinvite {
+        if site.failover == FailoverMode::Reinvite {
             let what = "addresses do not move with takeover = \"reinvite\"";
-            return Err(value_error(what, "remove `preferred_zones`", address.place));
+            return Err(value_error(what, "remove `preferred_zones`", address.location));
         }
         let parsed = address.value.parse::<IpAddr>().ok();
-        let Some(parsed) = parsed.filter(|one| site.service_addresses.contains(one)) else {
+        let Some(parsed) = parsed.filter(|address| site.service_addresses.contains(address)) else {
             return Err(invalid_value(&address, "a service address", "use one of `service_addresses`"));
         };
         if !zone::is_valid_name(&name.value) {
@@ -32,21 +32,21 @@ pub(super) fn read(site: &mut Site, part: &mut Part<'_, '_>) -> Result<(), Opera
 /// The zone preferences that have no effect in this cluster, each with the reason. They are not errors, because a
 /// zone's nodes may join later.
 pub fn ineffective(state: &State, site: &Site) -> Vec<(IpAddr, String)> {
-    let known = state.serving_zones();
+    let serving = state.serving_zones();
     let problem = |(address, name): (&IpAddr, &String)| {
         let primary = state.primary_address(*address);
-        let mut group = site.preferred_zones.iter().filter(|(one, _)| state.primary_address(**one) == primary);
-        let (leader, decisive) = site.preferred_zones.get_key_value(&primary).or_else(|| group.next())?;
-        let why = if known.is_empty() {
+        let mut group = site.preferred_zones.iter().filter(|(address, _)| state.primary_address(**address) == primary);
+        let (anchor, effective) = site.preferred_zones.get_key_value(&primary).or_else(|| group.next())?;
+        let reason = if serving.is_empty() {
             "no call-carrying node has a zone".to_owned()
-        } else if !known.contains(name.as_str()) {
-            format!("the call-carrying nodes are in {}", words::list(known.iter()))
-        } else if decisive != name {
-            format!("it moves with {leader}, which prefers \"{decisive}\"")
+        } else if !serving.contains(name.as_str()) {
+            format!("the call-carrying nodes are in {}", words::list(serving.iter()))
+        } else if effective != name {
+            format!("it moves with {anchor}, which prefers \"{effective}\"")
         } else {
             return None;
         };
-        Some((*address, format!("{address} prefers zone \"{name}\", but {why}")))
+        Some((*address, format!("{address} prefers zone \"{name}\", but {reason}")))
     };
     site.preferred_zones.iter().filter_map(problem).collect()
 }

@@ -21,8 +21,8 @@ pub struct Alarm {
     /// Suggested action.
     pub next: String,
     /// Names of the affected entities; may be truncated.
-    #[serde(default)]
-    pub about: Vec<String>,
+    #[serde(rename = "about", default)]
+    pub entities: Vec<String>,
     /// Their display names, in the same order.
     #[serde(default)]
     pub names: Vec<String>,

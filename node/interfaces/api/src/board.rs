@@ -11,7 +11,8 @@ use crate::{CallId, CustomerId, Timestamp};
 /// The supervisor dashboard. Lists are sorted worst first and truncated to a few dozen entries.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
-pub struct Board {
+#[schema(as = Board)]
+pub struct Dashboard {
     /// Response timestamp.
     pub at: Timestamp,
     /// The tenant's time zone, such as `Asia/Shanghai`.
@@ -21,23 +22,24 @@ pub struct Board {
     /// Agents by state.
     pub agents: BTreeMap<String, u64>,
     /// Totals for all queues, with an empty name.
-    pub total: BoardQueue,
+    pub total: DashboardQueue,
     /// Queues, most at risk first.
-    pub queues: Vec<BoardQueue>,
+    pub queues: Vec<DashboardQueue>,
     /// The digital channels of each queue.
-    pub channels: Vec<BoardChannel>,
+    pub channels: Vec<DashboardChannel>,
     /// The queue that `callers` and `trend` describe: the requested one, or the first.
     pub queue: Option<String>,
     /// Its waiting callers, in service order.
-    pub callers: Vec<BoardCaller>,
+    pub callers: Vec<DashboardCaller>,
     /// Its trend over the last 30 minutes.
-    pub trend: BoardTrend,
+    pub trend: DashboardTrend,
     /// Agents who need attention.
-    pub notices: Vec<BoardAgent>,
+    pub notices: Vec<DashboardAgent>,
     /// Calls that look stuck.
-    pub stuck: Vec<BoardCall>,
+    pub stuck: Vec<DashboardCall>,
     /// Abandoned callers not yet reached.
-    pub unreached: u64,
+    #[serde(rename = "unreached")]
+    pub abandoned_callers: u64,
     /// Active alarms.
     pub alarms: Vec<Alarm>,
     /// Not ready reason codes, in configured order. If any exist, a reason is required.
@@ -47,7 +49,8 @@ pub struct Board {
 /// A queue on the dashboard.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
-pub struct BoardQueue {
+#[schema(as = BoardQueue)]
+pub struct DashboardQueue {
     /// Name in the site file.
     pub name: String,
     /// Callers waiting.
@@ -65,9 +68,9 @@ pub struct BoardQueue {
     /// Agents signed in.
     pub signed_in: u64,
     /// Statistics since midnight in the tenant's time zone; `null` while the node is computing them.
-    pub today: Option<BoardService>,
+    pub today: Option<DashboardStats>,
     /// Statistics for the last 30 minutes.
-    pub half_hour: Option<BoardService>,
+    pub half_hour: Option<DashboardStats>,
     /// Formula of the service levels: `SL-A`, `SL-B`, `SL-C` or `SL-D`.
     pub sl_formula: String,
     /// Service level threshold; `null` for totals over queues with different thresholds.
@@ -87,7 +90,7 @@ pub struct BoardQueue {
     pub breaches: Vec<String>,
 }
 
-impl BoardQueue {
+impl DashboardQueue {
     /// Waiting calls and chats.
     pub fn all_waiting(&self) -> u64 {
         self.waiting.saturating_add(self.chats)
@@ -107,7 +110,8 @@ impl BoardQueue {
 /// A digital channel of a queue on the dashboard.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
-pub struct BoardChannel {
+#[schema(as = BoardChannel)]
+pub struct DashboardChannel {
     /// The queue.
     pub queue: String,
     /// `chat`, `email`, `sms`, `connector` or `fax`.
@@ -117,9 +121,9 @@ pub struct BoardChannel {
     /// When the oldest of them entered the queue.
     pub waiting_since_at: Option<Timestamp>,
     /// Statistics since midnight in the tenant's time zone.
-    pub today: BoardService,
+    pub today: DashboardStats,
     /// Statistics for the 15-minute intervals that overlap the last 30 minutes.
-    pub half_hour: BoardService,
+    pub half_hour: DashboardStats,
     /// Service level threshold; `null` if the accounts differ.
     pub sl_target_ms: Option<u64>,
     /// The queue's service level goal.
@@ -129,7 +133,8 @@ pub struct BoardChannel {
 /// Queue statistics for a period.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
-pub struct BoardService {
+#[schema(as = BoardService)]
+pub struct DashboardStats {
     /// Callers who entered the queue.
     pub offered: u64,
     /// Answered by an agent.
@@ -149,7 +154,8 @@ pub struct BoardService {
 /// A waiting caller.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
-pub struct BoardCaller {
+#[schema(as = BoardCaller)]
+pub struct DashboardCaller {
     /// The call.
     pub call: CallId,
     /// Phone number.
@@ -167,20 +173,23 @@ pub struct BoardCaller {
     /// Wait reason: `rings` (offered to `agent`), `kept` (reserved for `agent`), `nobody_at_work`, `nobody_free`,
     /// `skills` (no Ready agent has them), `missed` (every Ready agent missed the call), `turn` (an agent is
     /// available for this or an earlier caller) or `unheard` (nothing received yet from an unauthenticated caller).
-    pub why: String,
+    #[serde(rename = "why")]
+    pub wait_reason: String,
     /// The agent the call is offered to or reserved for.
     pub agent: Option<String>,
     /// State of that agent.
     pub agent_state: Option<String>,
     /// Calls this caller has abandoned since last being reached.
-    pub gave_up: u64,
+    #[serde(rename = "gave_up")]
+    pub abandoned_calls: u64,
 }
 
 /// A queue's trend, one value per minute, oldest first. Lists are shorter during the node's first 30 minutes of
 /// uptime.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
-pub struct BoardTrend {
+#[schema(as = BoardTrend)]
+pub struct DashboardTrend {
     /// Waiting callers.
     pub waiting: Vec<u64>,
     /// Available agents.
@@ -192,7 +201,8 @@ pub struct BoardTrend {
 /// An agent who needs attention.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
-pub struct BoardAgent {
+#[schema(as = BoardAgent)]
+pub struct DashboardAgent {
     /// The id in the site file.
     pub id: String,
     /// Display name of the agent's extension.
@@ -204,7 +214,8 @@ pub struct BoardAgent {
     /// The issue: `help` (requested a supervisor), `pause_over` (Not ready for longer than `limit_ms`), `missed`
     /// (Not ready after missed offers), `hold` (long hold), `no_phone`, `long_talk` (`limit_ms` is typical),
     /// `paused`, `pause_follows` or `sign_out_follows`.
-    pub why: String,
+    #[serde(rename = "why")]
+    pub issue: String,
     /// The current or pending reason code, or the text of a help request.
     pub reason: Option<String>,
     /// The Not ready time limit, or the typical talk time.
@@ -218,7 +229,8 @@ pub struct BoardAgent {
 /// A call that looks stuck.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
-pub struct BoardCall {
+#[schema(as = BoardCall)]
+pub struct DashboardCall {
     /// The call.
     pub call: CallId,
     /// Caller.
@@ -230,7 +242,8 @@ pub struct BoardCall {
     /// The agent.
     pub agent: Option<String>,
     /// `no_sound_from` or `no_sound_to` a party, or `hold`.
-    pub why: String,
+    #[serde(rename = "why")]
+    pub issue: String,
     /// The party with no audio in one direction.
     pub party: Option<String>,
     /// Start time, if known.
@@ -253,7 +266,8 @@ pub struct AbandonedCaller {
     /// The customer, if known.
     pub customer: Option<CustomerId>,
     /// Number of abandoned calls.
-    pub times: u64,
+    #[serde(rename = "times")]
+    pub abandoned_calls: u64,
     /// Total wait across these calls.
     pub waited_ms: u64,
     /// Time of the first abandon.

@@ -33,7 +33,8 @@ pub struct Conversation {
     /// The position among the queue's waiting conversations of this channel, from 1.
     pub position: Option<u64>,
     /// Wait reason: `closed_hours`, `no_queue`, `kept`, `nobody_at_work`, `nobody_free`, `skills` or `missed`.
-    pub waits_for: Option<String>,
+    #[serde(rename = "waits_for")]
+    pub wait_reason: Option<String>,
     /// The agent who is offered it, handles it, or closed it.
     pub agent: Option<String>,
     /// The agent who is responsible for it, whether signed in or not.

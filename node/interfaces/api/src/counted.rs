@@ -12,7 +12,8 @@ pub struct CountedEvent {
     /// When it happened.
     pub at: Timestamp,
     /// Metrics that count it, such as `answered` and `answered_late`. CDR lists can be filtered by each.
-    pub figures: Vec<String>,
+    #[serde(rename = "figures")]
+    pub metrics: Vec<String>,
     /// The queue it is attributed to.
     pub queue: Option<String>,
     /// The agent it is attributed to.

@@ -66,13 +66,14 @@ pub struct ConfirmedField {
 
 /// A customer with the latest contacts.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
-pub struct CustomerCard {
+#[schema(as = CustomerCard)]
+pub struct CustomerDetails {
     /// The customer.
     #[serde(flatten)]
     pub customer: Customer,
     /// Segments, values and the offer.
-    #[serde(default)]
-    pub standing: ComputedProfile,
+    #[serde(rename = "standing", default)]
+    pub segmentation: ComputedProfile,
     /// Contacts, newest first.
     pub interactions: Vec<Interaction>,
     /// The latest records, such as purchases and leads. Empty when `after` is given.
@@ -110,7 +111,8 @@ pub struct CustomerMerge {
     /// Phone numbers after the merge, primary first.
     pub numbers: Vec<String>,
     /// Conflicting values of the merged customer, retained only in the history.
-    pub left_out: Vec<MergeConflict>,
+    #[serde(rename = "left_out")]
+    pub conflicts: Vec<MergeConflict>,
     /// Numbers added to the DNC list because another of the customer's numbers is on it.
     pub opted_out: Vec<String>,
     /// Contacts moved. This and the following counts are capped at 1,000.
@@ -131,9 +133,11 @@ pub struct MergeConflict {
     /// Field name.
     pub name: String,
     /// The retained value.
-    pub stays: String,
+    #[serde(rename = "stays")]
+    pub retained: String,
     /// The discarded value.
-    pub goes: String,
+    #[serde(rename = "goes")]
+    pub discarded: String,
 }
 
 /// One contact of a customer.
@@ -360,8 +364,8 @@ pub struct CustomerImport {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub run: Option<String>,
     /// Warnings about accepted rows in the last batch.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub doubts: Vec<CustomerReject>,
+    #[serde(rename = "doubts", default, skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<CustomerReject>,
     /// Rejected rows of the uploaded batch.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub rejects: Vec<CustomerReject>,
@@ -392,7 +396,8 @@ pub struct CustomerSync {
     /// Failures since the last successful run.
     pub failures: u32,
     /// Reason for the last failure.
-    pub why: Option<String>,
+    #[serde(rename = "why")]
+    pub error: Option<String>,
 }
 
 /// A call awaiting write-back to an external CRM.
@@ -431,7 +436,8 @@ pub struct ScreenPopTest {
     /// `found`, `unknown`, `no_answer`, or `unusable` if the response is not a valid customer.
     pub outcome: String,
     /// Why no customer was returned.
-    pub why: Option<String>,
+    #[serde(rename = "why")]
+    pub reason: Option<String>,
     /// Response time, ms.
     pub took_ms: u64,
     /// The response, by lookup field name.
@@ -454,5 +460,6 @@ pub struct ScreenPopTest {
     /// Custom fields.
     pub fields: BTreeMap<String, String>,
     /// Warnings about the response.
-    pub doubts: Vec<String>,
+    #[serde(rename = "doubts")]
+    pub warnings: Vec<String>,
 }

@@ -35,7 +35,8 @@ pub struct Desk {
     /// The current call: ringing, connected or in wrap-up.
     pub call: Option<DeskCall>,
     /// Screen pop for that call.
-    pub card: Option<DeskCard>,
+    #[serde(rename = "card")]
+    pub screen_pop: Option<DeskScreenPop>,
     /// All live calls of the agent, oldest first, including waiting and held ones.
     pub calls: Vec<DeskLiveCall>,
     /// The outcomes to choose from.
@@ -43,13 +44,15 @@ pub struct Desk {
     /// Wrap-up in progress.
     pub wrap_up: Option<DeskWrapUp>,
     /// The queue's screen pop URL for this call.
-    pub pop: Option<String>,
+    #[serde(rename = "pop")]
+    pub pop_url: Option<String>,
     /// Agent script of the sales offer, or of the queue.
     pub script: Option<DeskScript>,
     /// Not ready reason codes. If any exist, a reason is required.
     pub pauses: Vec<String>,
     /// Command types currently available.
-    pub can: Vec<String>,
+    #[serde(rename = "can")]
+    pub available_commands: Vec<String>,
     /// The agent's failed call attempt, if within the last ten seconds.
     pub unanswered: Option<DeskUnanswered>,
     /// The other party of the agent's last call, for redial.
@@ -79,7 +82,8 @@ pub struct Desk {
     /// Draft case and follow-up call for the current call.
     pub draft: Option<DeskDraft>,
     /// Secure DTMF captures the agent can start now.
-    pub secrets: Vec<DeskSecureCapture>,
+    #[serde(rename = "secrets")]
+    pub secure_captures: Vec<DeskSecureCapture>,
     /// True if the site has stations that take appointments.
     pub has_stations: bool,
     /// True if the site has no channel accounts and no open interactions, so every inbox is empty.
@@ -119,7 +123,8 @@ pub struct DeskPhone {
     /// When the credentials expire. Renew them before then.
     pub ends_at: Timestamp,
     /// Lifetime of the credentials.
-    pub lasts_ms: u64,
+    #[serde(rename = "lasts_ms")]
+    pub ttl_ms: u64,
 }
 
 /// A queue of the agent.
@@ -193,7 +198,8 @@ pub struct DeskCall {
     /// are unavailable.
     pub lead: Option<DeskLead>,
     /// Secure DTMF captures in this call, with their results.
-    pub secrets: Vec<SecureCaptureResult>,
+    #[serde(rename = "secrets")]
+    pub secure_captures: Vec<SecureCaptureResult>,
 }
 
 /// An agent's part in a live call.
@@ -275,7 +281,8 @@ pub struct DeskClient {
 /// The screen pop: the call's customer and recent contacts.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
-pub struct DeskCard {
+#[schema(as = DeskCard)]
+pub struct DeskScreenPop {
     /// The customer; `null` if the number is unknown.
     pub customer: Option<Customer>,
     /// All customers with this number, if there are several. `call_customer` chooses one of them.
@@ -283,7 +290,8 @@ pub struct DeskCard {
     /// The agent who owns the account.
     pub owner: Option<String>,
     /// Segments, values, the key fields to ask for, and the offer.
-    pub standing: ComputedProfile,
+    #[serde(rename = "standing")]
+    pub segmentation: ComputedProfile,
     /// Recent contacts, newest first.
     pub contacts: Vec<DeskContact>,
     /// The customer's open cases, earliest due first.
@@ -367,7 +375,8 @@ pub struct DeskContact {
 #[serde(default)]
 pub struct DeskOutcomes {
     /// True if an outcome is required to end wrap-up.
-    pub forced: bool,
+    #[serde(rename = "forced")]
+    pub required: bool,
     /// Up to three levels.
     pub tree: Vec<DeskOutcome>,
 }
@@ -432,7 +441,8 @@ pub struct DeskChoice {
     /// Short label.
     pub label: String,
     /// The `id` of the step that follows.
-    pub go: String,
+    #[serde(rename = "go")]
+    pub next_step: String,
 }
 
 /// A party that can be dialled.
@@ -455,7 +465,8 @@ pub struct DeskUnanswered {
     pub at: Timestamp,
     /// `busy`, `no_answer`, `declined` by the party, `no_phone` (unreachable), `unknown_number`, `refused` by a
     /// rule, or `failed`.
-    pub why: String,
+    #[serde(rename = "why")]
+    pub reason: String,
 }
 
 /// The agent's statistics for today.
@@ -531,7 +542,8 @@ pub struct CallSummary {
     /// Paths taken through agent scripts, oldest first.
     pub scripts: Vec<CallScriptPath>,
     /// Secure DTMF captures in this call, with their results.
-    pub secrets: Vec<SecureCaptureResult>,
+    #[serde(rename = "secrets")]
+    pub secure_captures: Vec<SecureCaptureResult>,
     /// Required customer fields that were left empty, by agent.
     pub skipped_fields: Vec<SkippedFields>,
 }

@@ -63,13 +63,15 @@ pub struct DeskParticipant {
 #[serde(default)]
 pub struct DeskInteraction {
     /// The linked customer.
-    pub card: Option<super::DeskCard>,
+    #[serde(rename = "card")]
+    pub screen_pop: Option<super::DeskScreenPop>,
     /// The linked case.
     pub case: Option<super::Case>,
     /// The client.
     pub client: Option<super::DeskClient>,
     /// The queue's screen pop URL.
-    pub pop: Option<String>,
+    #[serde(rename = "pop")]
+    pub pop_url: Option<String>,
     /// The queue's agent script.
     pub script: Option<super::DeskScript>,
     /// The answers chosen so far.
@@ -115,7 +117,7 @@ pub struct DeskMatch {
 #[serde(default)]
 pub struct DeskHistory {
     /// Calls, newest first. A page may be empty although older calls exist.
-    pub calls: Vec<DeskPastCall>,
+    pub calls: Vec<DeskHistoricalCall>,
     /// The `before` cursor of the next page; `null` at the end.
     pub cursor: Option<String>,
 }
@@ -123,7 +125,8 @@ pub struct DeskHistory {
 /// A finished call from the agent's point of view.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
-pub struct DeskPastCall {
+#[schema(as = DeskPastCall)]
+pub struct DeskHistoricalCall {
     /// `call_…`.
     pub call: CallId,
     /// Start time.

@@ -10,7 +10,8 @@ use crate::Timestamp;
 #[schema(as = Sentence)]
 pub struct CallExplanation {
     /// A human-readable summary.
-    pub sentence: String,
+    #[serde(rename = "sentence")]
+    pub summary: String,
 }
 
 /// An ACD routing decision. There is one per assignment, retained as long as the CDR.
@@ -44,19 +45,22 @@ pub struct Explanation {
     /// True if the caller had waited long enough that later arrivals could not overtake.
     pub aged: bool,
     /// True if this was the caller's preferred agent.
-    pub meant: bool,
+    #[serde(rename = "meant")]
+    pub preferred: bool,
     /// Eligible agents, in strategy order; may be truncated.
     pub candidates: Vec<EligibleAgent>,
     /// Ineligible agents, with the reason; may be truncated.
     pub excluded: Vec<ExcludedAgent>,
     /// Total eligible agents.
-    pub candidates_in_all: u64,
+    #[serde(rename = "candidates_in_all")]
+    pub total_candidates: u64,
     /// Queue members with the required skills.
     pub members: u64,
     /// Of these, agents signed in with a phone, excluding those Not ready.
     pub working: u64,
     /// Queue members without the required skills.
-    pub unfit: u64,
+    #[serde(rename = "unfit")]
+    pub unqualified: u64,
 }
 
 /// An agent eligible for a call.

@@ -14,7 +14,8 @@ pub struct CallStats {
     /// Tenant.
     pub tenant: String,
     /// `queue`, `agent`, `team`, `client`, `tier`, `ivr`, `channel`, `agent_channel`, `tenant`, or `all` tenants.
-    pub of: String,
+    #[serde(rename = "of")]
+    pub subject: String,
     /// Name.
     pub name: String,
     /// Queue name, for queue statistics.
@@ -47,7 +48,8 @@ pub struct CallStats {
     /// Formula of `sl_permille`: `SL-A`, `SL-B`, `SL-C` or `SL-D`.
     pub sl_formula: String,
     /// Description of the formula.
-    pub sl_words: String,
+    #[serde(rename = "sl_words")]
+    pub sl_description: String,
     /// Service level threshold; `null` for totals over queues with different thresholds.
     pub sl_target_ms: Option<u64>,
     /// Service level by `sl_formula`.
@@ -88,14 +90,14 @@ pub struct CallStats {
     #[serde(default)]
     pub adverts: u64,
     /// Answered calls with an estimated wait time (EWT) on arrival.
-    #[serde(default)]
-    pub foretold: u64,
+    #[serde(rename = "foretold", default)]
+    pub estimated: u64,
     /// Their total actual wait.
-    #[serde(default)]
-    pub foretold_wait_ms: u64,
+    #[serde(rename = "foretold_wait_ms", default)]
+    pub estimated_calls_wait_ms: u64,
     /// Total error between their estimated and actual waits.
-    #[serde(default)]
-    pub foretold_off_ms: u64,
+    #[serde(rename = "foretold_off_ms", default)]
+    pub estimate_error_ms: u64,
     /// Successful agent transfers, excluding parked calls.
     pub transfers: u64,
     /// Time agents were signed in.
@@ -111,7 +113,8 @@ pub struct CallStats {
     /// Percentage of these with a score of 4 or 5.
     pub satisfied_permille: Option<u64>,
     /// Repeat calls: answered callers who returned to the queue within 7 days, counted on return.
-    pub called_again: u64,
+    #[serde(rename = "called_again")]
+    pub repeat_calls: u64,
     /// First-call resolution rate: answered callers who did not call again.
     pub resolved_permille: Option<u64>,
     /// Quality reviews scored in the interval; absent if there are none.
@@ -180,7 +183,8 @@ pub struct OutcomeCount {
     pub calls: u64,
     /// Sub-outcomes; empty unless it is a group.
     #[schema(no_recursion)]
-    pub below: Vec<OutcomeCount>,
+    #[serde(rename = "below")]
+    pub children: Vec<OutcomeCount>,
 }
 
 /// A bucket of the wait time histogram.
@@ -199,7 +203,8 @@ pub struct Report {
     /// Name in the site file.
     pub name: String,
     /// Its subject: `queue`, `agent`, `team`, `client`, `tenant`, `calls` or `statement`.
-    pub of: String,
+    #[serde(rename = "of")]
+    pub subject: String,
     /// Length of its intervals.
     pub by: String,
     /// `day`, `week` or `month`.
@@ -209,7 +214,8 @@ pub struct Report {
     /// The client it covers.
     pub client: Option<String>,
     /// Output directory, under `reports` in the node's data directory.
-    pub folder: Option<String>,
+    #[serde(rename = "folder")]
+    pub directory: Option<String>,
     /// E-mail recipients.
     pub email: Vec<String>,
     /// End of the last period reported; `null` before the first run.
@@ -226,7 +232,7 @@ pub struct StatDefinition {
     /// Its column name in exported reports, which must stay stable. Screens use [`Self::label`].
     pub title: &'static str,
     /// How it is counted or computed.
-    pub words: &'static str,
+    pub description: &'static str,
 }
 
 impl StatDefinition {
@@ -244,51 +250,51 @@ impl StatDefinition {
     }
 }
 
-const fn means(field: &'static str, title: &'static str, words: &'static str) -> StatDefinition {
-    StatDefinition { field, title, words }
+const fn define(field: &'static str, title: &'static str, description: &'static str) -> StatDefinition {
+    StatDefinition { field, title, description }
 }
 
 /// The main statistics, in display order. The description of the service level depends on the queue, and comes from
 /// `sl_words`.
-pub const MEANINGS: &[StatDefinition] = &[
-    means("offered", "offered", "calls that entered the queue"),
-    means("answered", "answered", "answered by an agent"),
-    means("abandoned", "gave up (abandoned)", "hung up before answer"),
-    means("overflowed", "overflowed", "routed elsewhere by an overflow rule"),
-    means("callback_taken", "callback taken", "accepted a callback instead of waiting"),
-    means("node_lost", "node lost", "lost to a node failure while waiting"),
-    means("waiting", "waiting", "still in the queue"),
-    means("sl_permille", "service level", ""),
-    means("asa_ms", "average speed of answer", "ASA: mean wait of answered calls"),
-    means("wait_p90_ms", "wait, nine of ten", "90 % of answered calls waited no longer than this"),
-    means("wait_max_ms", "longest wait", "among answered calls"),
-    means("aht_ms", "average handling time", "AHT: talk, hold and wrap-up time per answered call"),
-    means("offers", "rang at agents", "calls offered to an agent, counting each attempt"),
-    means("missed", "ring no answer", "offers the agent did not answer (RONA)"),
-    means("missed_permille", "ring no answer, share", "missed offers divided by all offers"),
-    means("transfers", "transfers", "calls that agents transferred to a queue or to a party who answered"),
-    means("staffed_ms", "signed in", "total agent signed-in time"),
-    means("paused_ms", "breaks", "Not ready time with unproductive reason codes"),
-    means(
+pub const STAT_DEFINITIONS: &[StatDefinition] = &[
+    define("offered", "offered", "calls that entered the queue"),
+    define("answered", "answered", "answered by an agent"),
+    define("abandoned", "gave up (abandoned)", "hung up before answer"),
+    define("overflowed", "overflowed", "routed elsewhere by an overflow rule"),
+    define("callback_taken", "callback taken", "accepted a callback instead of waiting"),
+    define("node_lost", "node lost", "lost to a node failure while waiting"),
+    define("waiting", "waiting", "still in the queue"),
+    define("sl_permille", "service level", ""),
+    define("asa_ms", "average speed of answer", "ASA: mean wait of answered calls"),
+    define("wait_p90_ms", "wait, nine of ten", "90 % of answered calls waited no longer than this"),
+    define("wait_max_ms", "longest wait", "among answered calls"),
+    define("aht_ms", "average handling time", "AHT: talk, hold and wrap-up time per answered call"),
+    define("offers", "rang at agents", "calls offered to an agent, counting each attempt"),
+    define("missed", "ring no answer", "offers the agent did not answer (RONA)"),
+    define("missed_permille", "ring no answer, share", "missed offers divided by all offers"),
+    define("transfers", "transfers", "calls that agents transferred to a queue or to a party who answered"),
+    define("staffed_ms", "signed in", "total agent signed-in time"),
+    define("paused_ms", "breaks", "Not ready time with unproductive reason codes"),
+    define(
         "occupancy_permille",
         "occupancy",
         "ring, talk, hold and wrap-up time, divided by signed-in time less unproductive Not ready time",
     ),
-    means(
+    define(
         "called_again",
         "called again",
         "answered callers who returned to the queue within 7 days, counted on return",
     ),
-    means("resolved_permille", "first-call resolution", "share of answered callers who did not call again"),
-    means("surveys", "survey answers", "post-call surveys with a score from 1 to 5"),
-    means("satisfied_permille", "satisfied", "share of surveys with a score of 4 or 5 (CSAT)"),
-    means("outbound", "outbound calls", "campaign, case and manual calls placed by agents"),
-    means("outbound_connected", "outbound connected", "of these, answered"),
-    means("outbound_talk_ms", "outbound talk time", "including hold; not part of the average handling time"),
-    means("outbound_wrap_ms", "outbound wrap-up", "after campaign calls"),
-    means("ivr_calls", "IVR calls", "calls that started in an IVR menu or flow"),
-    means("self_service", "self-service", "of these, calls that ended in the IVR after at least one input"),
-    means("containment_permille", "IVR containment", "self-service divided by IVR calls"),
+    define("resolved_permille", "first-call resolution", "share of answered callers who did not call again"),
+    define("surveys", "survey answers", "post-call surveys with a score from 1 to 5"),
+    define("satisfied_permille", "satisfied", "share of surveys with a score of 4 or 5 (CSAT)"),
+    define("outbound", "outbound calls", "campaign, case and manual calls placed by agents"),
+    define("outbound_connected", "outbound connected", "of these, answered"),
+    define("outbound_talk_ms", "outbound talk time", "including hold; not part of the average handling time"),
+    define("outbound_wrap_ms", "outbound wrap-up", "after campaign calls"),
+    define("ivr_calls", "IVR calls", "calls that started in an IVR menu or flow"),
+    define("self_service", "self-service", "of these, calls that ended in the IVR after at least one input"),
+    define("containment_permille", "IVR containment", "self-service divided by IVR calls"),
 ];
 
 #[cfg(test)]
@@ -296,10 +302,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_meaning_is_that_of_a_figure() {
-        let figures = serde_json::to_value(CallStats::default()).expect("JSON");
-        for one in MEANINGS {
-            assert!(figures.get(one.field).is_some(), "{}", one.field);
+    fn every_definition_names_a_stats_field() {
+        let stats = serde_json::to_value(CallStats::default()).expect("JSON");
+        for definition in STAT_DEFINITIONS {
+            assert!(stats.get(definition.field).is_some(), "{}", definition.field);
         }
     }
 }

@@ -33,14 +33,16 @@ pub struct ImportRun {
     /// DNC entries that it removed.
     pub dnc_removed: u64,
     /// Changes that it skipped.
-    pub spared: u64,
+    #[serde(rename = "spared")]
+    pub skipped: u64,
     /// Changes that a running undo has yet to process.
     pub remaining: u64,
 }
 
 /// A change that an undo has skipped.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-pub struct SparedRow {
+#[schema(as = SparedRow)]
+pub struct SkippedRow {
     /// Pass it as `after` for the next page.
     pub cursor: u64,
     /// `customer`, `contact`, `dnc` or a record type.

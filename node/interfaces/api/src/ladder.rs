@@ -13,7 +13,8 @@ pub struct Ladder {
     /// Steps in chronological order.
     pub steps: Vec<LadderStep>,
     /// Nodes that did not respond, whose messages are missing.
-    pub silent_nodes: Vec<String>,
+    #[serde(rename = "silent_nodes")]
+    pub unresponsive_nodes: Vec<String>,
 }
 
 /// A SIP message or routing decision.
@@ -48,5 +49,6 @@ pub struct SipTrace {
     /// Messages in chronological order.
     pub steps: Vec<LadderStep>,
     /// Nodes that did not respond, whose messages are missing.
-    pub silent_nodes: Vec<String>,
+    #[serde(rename = "silent_nodes")]
+    pub unresponsive_nodes: Vec<String>,
 }

@@ -29,7 +29,8 @@ pub struct LeadList {
     /// All its leads.
     pub leads: u64,
     /// Open leads.
-    pub left: u64,
+    #[serde(rename = "left")]
+    pub open: u64,
     /// Leads with at least one attempt.
     pub attempted: u64,
     /// Reached leads.

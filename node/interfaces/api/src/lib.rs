@@ -88,7 +88,7 @@ pub use self::appointments::{
 };
 pub use self::blocklist::{BlockedCaller, NewBlock};
 pub use self::board::{
-    AbandonedCaller, Board, BoardAgent, BoardCall, BoardCaller, BoardChannel, BoardQueue, BoardService, BoardTrend,
+    AbandonedCaller, Dashboard, DashboardAgent, DashboardCall, DashboardCaller, DashboardChannel, DashboardQueue, DashboardStats, DashboardTrend,
 };
 pub use self::ca::{CaBundle, CaCertificate, CaNode, CaRotation, CaStatus, CaStepOptions};
 pub use self::call_control::{
@@ -110,31 +110,31 @@ pub use self::conversations::{
 };
 pub use self::counted::CountedEvent;
 pub use self::customers::{
-    ConfirmedField, Customer, CustomerCard, CustomerImport, CustomerLine, CustomerMerge, CustomerPatch,
+    ConfirmedField, Customer, CustomerDetails, CustomerImport, CustomerLine, CustomerMerge, CustomerPatch,
     CustomerProfile, CustomerReject, CustomerSync, CustomerUpload, Interaction, MergeConflict, MergeRequest,
     PendingWriteBack, ScreenPopTest,
 };
 pub use self::dead_letters::DeadLetter;
 pub use self::desk::{
-    CallNote, CallOffer, CallScriptPath, CallSummary, Desk, DeskCall, DeskCandidate, DeskCard, DeskChoice, DeskClient,
+    CallNote, CallOffer, CallScriptPath, CallSummary, Desk, DeskCall, DeskCandidate, DeskScreenPop, DeskChoice, DeskClient,
     DeskContact, DeskDraft, DeskField, DeskHelp, DeskLead, DeskLiveCall, DeskMessage, DeskOutcome, DeskOutcomes,
     DeskParty, DeskPhone, DeskProduct, DeskQueue, DeskRecord, DeskScript, DeskStep, DeskToday, DeskUnanswered,
     DeskWrapUp, DueLead, Faq, FieldSkipRequest, RequiredField, SelectedOutcome, SkippedFields,
 };
 pub use self::desk_lists::{
     DeskConsult, DeskDestination, DeskDirectory, DeskHistory, DeskInteraction, DeskMatch, DeskMatches, DeskParticipant,
-    DeskPastCall,
+    DeskHistoricalCall,
 };
 pub use self::dialer::{Compliance, Dialer};
 pub use self::explanations::{CallExplanation, EligibleAgent, ExcludedAgent, Explanation};
 pub use self::faxes::{FAX_FILE_BYTES_MAX, Fax, FaxLine};
-pub use self::figures::{CallStats, MEANINGS, OutcomeCount, PauseTime, Report, StatDefinition, WaitBucket};
+pub use self::figures::{CallStats, STAT_DEFINITIONS, OutcomeCount, PauseTime, Report, StatDefinition, WaitBucket};
 pub use self::follow_me::FollowMe;
 pub use self::hours::{Hours, HoursDay, HoursTime};
 pub use self::idempotency::{
     IDEMPOTENCY_KEY_BYTES, IDEMPOTENCY_KEY_HEADER, IDEMPOTENCY_WINDOW_HEADER, IDEMPOTENT_REPLAYED_HEADER,
 };
-pub use self::import_runs::{ImportRun, SparedRow};
+pub use self::import_runs::{ImportRun, SkippedRow};
 pub use self::imports::ImportCheck;
 pub use self::jobs::{Job, JobFilter, JobQueue, JobsChanged};
 pub use self::ladder::{Ladder, LadderStep, SipTrace};
@@ -161,7 +161,7 @@ pub use self::recordings::{
     RecordingReviewRequest,
 };
 pub use self::records::{
-    Kind, KindField, PastChange, PastVersion, Record, RecordLine, RecordPatch, RecordRequest, RecordUpload,
+    Kind, KindField, HistoricalChange, HistoricalVersion, Record, RecordLine, RecordPatch, RecordRequest, RecordUpload,
     record_warning,
 };
 pub use self::replay::{Replay, ReplayAgent, ReplayContact, ReplayWait};
@@ -173,26 +173,26 @@ pub use self::reviews::{
 };
 pub use self::rights::{ErasedTable, Erasure, ErasureBackup, ErasureNode, ErasurePreview, ErasureRequest};
 pub use self::routes::{FlowTest, FlowTestStep, LookupTest, RouteTest, RouteTrunk};
-pub use self::say::{SITE_SPOKEN, TtsPreviewRequest};
+pub use self::say::{SITE_TTS_PREFIX, TtsPreviewRequest};
 pub use self::search::{SearchHit, SearchKind, SearchPage};
 pub use self::secrets::{DeskSecureCapture, SecureCaptureResult};
-pub use self::segments::{Exit, Listener, Party, Segment};
+pub use self::segments::{Exit, CallMonitor, Party, Segment};
 pub use self::site_edits::{
-    EditOp, NewLoan, SiteEdit, SiteEdits, SiteKeyInfo, SiteObject, SiteObjects, SiteSection, is_sentence,
+    EditOp, NewTemporaryAssignment, SiteEdit, SiteEdits, SiteKeyInfo, SiteObject, SiteObjects, SiteSection, is_sentence,
 };
 pub use self::sites::{
     ExtensionImport, ExtensionsImported, GeneratedSecret, SITE_FILE_KEYS, SITE_LANGUAGES, SITE_SECRET_KEYS,
-    SITE_WORD_SOUNDS, SITE_WORD_TEXTS, SiteChange, SiteUpload, SiteVersion, ffmpeg_command, is_prompt_set_file,
+    PROMPT_SET_AUDIO_SUFFIXES, PROMPT_SET_TEXT_FILES, SiteChange, SiteUpload, SiteVersion, ffmpeg_command, is_prompt_set_file,
     prompt_set_files,
 };
 pub use self::standing::{
     AnsweredOffer, ComputedProfile, ComputedValue, CustomerOffer, CustomerSegment, CustomerSegments, CustomerValue,
     MissingCount, MissingField, SalesFunnel, SegmentMatch, SegmentName, SegmentPreview, SegmentationRun,
 };
-pub use self::statements::{Statement, StatementChange, StatementCharge, StatementFigure};
+pub use self::statements::{Statement, StatementChange, StatementCharge, StatementMetric};
 pub use self::targets::{Canary, CanaryResult, KpiTarget, TargetDay};
 pub use self::tasks::{
-    Campaign, CampaignDryRun, CampaignPerson, CampaignRound, CreateTaskRequest, DeskCampaign, DeskCampaignLead,
+    Campaign, CampaignDryRun, CampaignMatch, CampaignRun, CreateTaskRequest, DeskCampaign, DeskCampaignLead,
     DeskTask, DeskTasks, NextCall, OptOut, OptOutRequest, Task, TaskAttempt, TaskEdit, TaskLine, TaskPage, TaskPreview,
     TaskUpload, TasksImported,
 };
@@ -280,8 +280,8 @@ pub struct Cdr {
     #[serde(default)]
     pub transfers: Vec<Transfer>,
     /// Failed call forwards, oldest first.
-    #[serde(default)]
-    pub not_forwarded: Vec<FailedForward>,
+    #[serde(rename = "not_forwarded", default)]
+    pub failed_forwards: Vec<FailedForward>,
     /// Call segments, in start order.
     #[serde(default)]
     pub segments: Vec<Segment>,
@@ -311,7 +311,7 @@ pub struct Cdr {
     pub counted: Vec<CountedEvent>,
     /// Audio quality.
     #[serde(flatten)]
-    pub sound: CallAudioQuality,
+    pub audio_quality: CallAudioQuality,
     /// Every leg the call ever had.
     pub legs: Vec<Leg>,
 }
@@ -345,8 +345,8 @@ pub struct ExtensionInfo {
     #[serde(default)]
     pub follow_me: Option<FollowMe>,
     /// The latest recent rejection of one of its phones, such as a wrong password, with its age and source address.
-    #[serde(default)]
-    pub refused: Option<String>,
+    #[serde(rename = "refused", default)]
+    pub last_rejection: Option<String>,
 }
 
 /// A queued callback.
@@ -367,7 +367,8 @@ pub struct Callback {
     /// (between attempts) or `suspended`.
     pub state: String,
     /// When it was requested.
-    pub taken_at: Timestamp,
+    #[serde(rename = "taken_at")]
+    pub requested_at: Timestamp,
     /// Start of the customer's wait.
     pub since: Timestamp,
     /// Attempts started.
@@ -639,7 +640,8 @@ pub enum Action {
         by: Option<String>,
     },
     /// Rings a supervisor's phone to monitor a call, or changes the monitoring mode.
-    CallListen {
+    #[serde(rename = "call_listen")]
+    CallMonitor {
         /// Call id.
         call: String,
         /// The extension of the supervisor's phone.
@@ -664,7 +666,8 @@ pub enum Action {
         /// Call id.
         call: String,
         /// Parking slot; `null` for the first free one.
-        place: Option<String>,
+        #[serde(rename = "place")]
+        slot: Option<String>,
         /// As in `call_transfer`.
         by: Option<String>,
     },
@@ -703,12 +706,14 @@ pub enum Action {
         for_s: Option<u64>,
     },
     /// Schedules a callback for an abandoned call.
-    CallbackTake {
+    #[serde(rename = "callback_take")]
+    CallbackSchedule {
         /// Id from the list of abandoned callers.
         caller: String,
     },
     /// Disables or enables a trunk for outbound calls.
-    TrunkUse {
+    #[serde(rename = "trunk_use")]
+    TrunkEnable {
         /// The trunk.
         trunk: String,
         /// True to enable.
@@ -724,8 +729,8 @@ pub enum Action {
         /// Extension.
         extension: String,
         /// Clears all forwards not specified.
-        #[serde(default)]
-        anew: bool,
+        #[serde(rename = "anew", default)]
+        replace: bool,
         /// Unconditional forwarding destination.
         always: Option<String>,
         /// Destination when busy.
@@ -800,7 +805,8 @@ pub enum Action {
     },
     /// Starts secure DTMF capture: the other party's digits are masked and never stored. `call_reconnect` cancels
     /// it.
-    CallSecret {
+    #[serde(rename = "call_secret")]
+    CallSecureDtmf {
         /// Call id.
         call: String,
         /// Name of the `[[secret]]`; may be `null` if only one is configured.
@@ -842,7 +848,8 @@ pub enum Action {
         answers: Vec<String>,
     },
     /// Saves all wrap-up data for a call atomically.
-    EndTalk {
+    #[serde(rename = "end_talk")]
+    SubmitWrapUp {
         /// Call id.
         call: String,
         /// As in `outcome`.
@@ -922,7 +929,8 @@ pub enum Action {
         case: String,
     },
     /// Extends an agent's wrap-up.
-    WrapUpMore {
+    #[serde(rename = "wrap_up_more")]
+    WrapUpExtend {
         /// Agent id.
         agent: String,
         /// Milliseconds.
@@ -942,7 +950,8 @@ pub enum Action {
         text: Option<String>,
     },
     /// Acknowledges an agent's help request.
-    HelpSeen {
+    #[serde(rename = "help_seen")]
+    HelpAcknowledge {
         /// Agent id.
         agent: String,
     },
@@ -958,14 +967,15 @@ pub enum Action {
         preview: bool,
     },
     /// Schedules a follow-up campaign call.
-    TaskAgain {
+    #[serde(rename = "task_again")]
+    TaskFollowUp {
         /// The campaign call, which may have ended.
         call: String,
         /// An RFC 3339 timestamp, or a date or time in the tenant's time zone.
         at: String,
         /// True if any agent may call; otherwise the authenticated agent is preferred.
-        #[serde(default)]
-        anybody: bool,
+        #[serde(rename = "anybody", default)]
+        any_agent: bool,
     },
     /// Adds the external party to the do-not-call (DNC) list.
     OptOut {
@@ -994,8 +1004,8 @@ pub struct CommandOutcome {
     #[serde(default)]
     pub call: Option<CallId>,
     /// True if the change is deferred until the agent's call or wrap-up ends; otherwise omitted.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub later: bool,
+    #[serde(rename = "later", default, skip_serializing_if = "std::ops::Not::not")]
+    pub deferred: bool,
 }
 
 /// An error; its code has a page in `docs/errors`.
@@ -1007,7 +1017,7 @@ pub struct Problem {
     pub what: String,
     /// Error location: file and line, header or field.
     #[serde(rename = "where")]
-    pub place: Option<String>,
+    pub location: Option<String>,
     /// Suggested action.
     pub next: Option<String>,
 }
@@ -1035,7 +1045,8 @@ pub struct Overview {
     /// Agents by state.
     pub agents: std::collections::BTreeMap<String, u64>,
     /// Statistics per queue.
-    pub figures: Vec<CallStats>,
+    #[serde(rename = "figures")]
+    pub stats: Vec<CallStats>,
     /// Overall statistics.
     #[serde(default)]
     pub total: Box<CallStats>,

@@ -9,13 +9,15 @@ use crate::{CallId, NodeId, Timestamp};
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct Limit {
     /// The subject of the limit: `extension:1001`, `client:acme` or `trunk:carrier`.
-    pub of: String,
+    #[serde(rename = "of")]
+    pub subject: String,
     /// Its site file key, such as `minutes_per_day`.
     pub limit: String,
     /// Current usage: calls, minutes, or an amount such as `12.50`.
     pub used: String,
     /// The limit, in the same unit.
-    pub most: String,
+    #[serde(rename = "most")]
+    pub max: String,
     /// When it last rejected or disconnected a call; `null` if not recently.
     #[serde(default)]
     pub reached_at: Option<Timestamp>,
@@ -25,7 +27,8 @@ pub struct Limit {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct LimitReport {
     /// `extension:1001`, `client:acme` or `trunk:carrier`.
-    pub of: String,
+    #[serde(rename = "of")]
+    pub subject: String,
     /// Currency; empty if not configured.
     pub currency: String,
     /// Its limits.
@@ -58,9 +61,11 @@ pub struct Ban {
     pub account: Option<String>,
     /// `account` (one account locked out), `slowed` (unknown senders rate-limited), `logins` (only extensions with
     /// a phone at this source can authenticate) or `banned` (unknown senders blocked). Known phones are unaffected.
-    pub hold: String,
+    #[serde(rename = "hold")]
+    pub level: String,
     /// `wrong passwords`, `many accounts`, `scan` or `by hand`.
-    pub why: String,
+    #[serde(rename = "why")]
+    pub trigger: String,
     /// Reason given for a manual ban.
     #[serde(default)]
     pub reason: Option<String>,

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::{CallAudioQuality, Listener, Party};
+use super::{CallAudioQuality, CallMonitor, Party};
 use strowger_types::call_state::CallState;
 
 use crate::{CallId, CustomerId, LegId, NodeId, Timestamp};
@@ -57,8 +57,8 @@ pub struct Agent {
     #[serde(default)]
     pub times: BTreeMap<String, u64>,
     /// Signed-in time over all shifts.
-    #[serde(default)]
-    pub at_work_ms: u64,
+    #[serde(rename = "at_work_ms", default)]
+    pub signed_in_ms: u64,
     /// Team.
     #[serde(default)]
     pub team: Option<String>,
@@ -79,8 +79,8 @@ pub struct Agent {
     /// Queues the agent serves, including temporary assignments.
     pub queues: Vec<String>,
     /// Queues the agent is temporarily assigned to, with the time each assignment ends.
-    #[serde(default)]
-    pub loans: BTreeMap<String, String>,
+    #[serde(rename = "loans", default)]
+    pub temporary_assignments: BTreeMap<String, String>,
     /// The queues that the agent has left, is paused in or has a penalty in.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub memberships: BTreeMap<String, QueueMembership>,
@@ -110,7 +110,8 @@ pub struct AgentParty {
     /// The customer, if known.
     pub customer: Option<CustomerId>,
     /// True once connected.
-    pub talks: bool,
+    #[serde(rename = "talks")]
+    pub connected: bool,
 }
 
 /// A leg of an active call or CDR.
@@ -162,15 +163,15 @@ pub struct Call {
     #[serde(default)]
     pub to_name: Option<String>,
     /// The party that replaced the caller after a transfer; otherwise `null`.
-    #[serde(default)]
-    pub now_from: Option<AgentParty>,
+    #[serde(rename = "now_from", default)]
+    pub current_from: Option<AgentParty>,
     /// The party that replaced the called party after a transfer, forward or pickup; otherwise `null`. Until a
     /// transfer is answered, its destination number or queue.
-    #[serde(default)]
-    pub now_to: Option<AgentParty>,
+    #[serde(rename = "now_to", default)]
+    pub current_to: Option<AgentParty>,
     /// True for an outbound call from an internal phone.
-    #[serde(default)]
-    pub calls_out: bool,
+    #[serde(rename = "calls_out", default)]
+    pub is_outbound: bool,
     /// When it arrived.
     pub started_at: Timestamp,
     /// Queue, while queued or served from one.
@@ -208,8 +209,8 @@ pub struct Call {
     #[serde(default)]
     pub parties: Vec<Party>,
     /// Monitoring supervisors.
-    #[serde(default)]
-    pub listeners: Vec<Listener>,
+    #[serde(rename = "listeners", default)]
+    pub monitors: Vec<CallMonitor>,
     /// `on`, `paused`, or `refused` by the caller; `null` if it is not recorded.
     #[serde(default)]
     pub recording: Option<String>,
@@ -222,7 +223,7 @@ pub struct Call {
     pub client: Option<String>,
     /// Audio quality.
     #[serde(flatten)]
-    pub sound: CallAudioQuality,
+    pub audio_quality: CallAudioQuality,
     /// Its legs.
     pub legs: Vec<Leg>,
     /// IVR input, lookup results, diversion and STIR/SHAKEN details, by variable name.

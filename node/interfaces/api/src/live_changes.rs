@@ -3,14 +3,15 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::{Agent, Board, BoardQueue, Call};
+use super::{Agent, Dashboard, DashboardQueue, Call};
 
 /// A list that can be followed incrementally.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum LiveList {
     /// The dashboard and its queues.
-    Board,
+    #[serde(rename = "board")]
+    Dashboard,
     /// Agents.
     Agents,
     /// Live calls.
@@ -29,14 +30,14 @@ pub struct LiveChanges {
     /// Rows that ended or left the scope.
     pub removed: Vec<RemovedRow>,
     /// The dashboard, without its `queues`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub board: Option<Board>,
+    #[serde(rename = "board", default, skip_serializing_if = "Option::is_none")]
+    pub dashboard: Option<Dashboard>,
     /// The dashboard position of every queue, in the byte order of their names.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub ranks: Vec<u32>,
     /// New and changed queues.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub queues: Vec<BoardQueue>,
+    pub queues: Vec<DashboardQueue>,
     /// New and changed agents. `times` is empty and `at_work_ms` is 0, because they change constantly.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub agents: Vec<Agent>,

@@ -11,11 +11,13 @@ pub struct Mailbox {
     /// Name: the extension or queue.
     pub name: String,
     /// `extension` or `queue`.
-    pub of: String,
+    #[serde(rename = "of")]
+    pub owner_kind: String,
     /// New messages.
     pub new: u64,
     /// Played messages.
-    pub heard: u64,
+    #[serde(rename = "heard")]
+    pub played: u64,
     /// Messages, new or played, whose audio is lost on all nodes.
     #[serde(default)]
     pub lost: u64,
@@ -55,7 +57,8 @@ pub struct VoicemailMessage {
     /// Duration.
     pub length_ms: u64,
     /// When it was first played; `null` if new.
-    pub heard_at: Option<Timestamp>,
+    #[serde(rename = "heard_at")]
+    pub played_at: Option<Timestamp>,
     /// True if its audio is lost on all nodes.
     #[serde(default)]
     pub lost: bool,

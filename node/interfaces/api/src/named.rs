@@ -1,7 +1,7 @@
 //! Resolves user input to an object by id, name or prefix. Every list and command that takes a name uses these rules.
 
 /// Maximum number of ambiguous matches to list; the rest are only counted.
-const TOLD_MAX: usize = 10;
+const LISTED_MAX: usize = 10;
 
 /// An object that a query may match.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -16,36 +16,36 @@ pub struct NameCandidate<'a> {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum NameMatch<'a> {
     /// The id of the only match.
-    One(&'a str),
+    Unique(&'a str),
     /// Several equally good matches.
-    Several(Vec<NameCandidate<'a>>),
+    Ambiguous(Vec<NameCandidate<'a>>),
     /// No match.
-    Nothing,
+    NotFound,
 }
 
 /// Match quality, from weakest to strongest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Fit {
+enum MatchRank {
     /// A prefix of the id, the name or a word in the name.
-    Beginning,
+    Prefix,
     /// The whole id or name, ignoring case.
-    Whole,
+    Full,
     /// Exactly the id.
     Id,
 }
 
 impl NameCandidate<'_> {
-    fn fit(&self, word: &str, lower: &str) -> Option<Fit> {
-        if self.id == word {
-            return Some(Fit::Id);
+    fn rank(&self, query: &str, lower: &str) -> Option<MatchRank> {
+        if self.id == query {
+            return Some(MatchRank::Id);
         }
         let texts = [Some(self.id), self.name];
         let texts = texts.into_iter().flatten().map(|text| text.trim().to_lowercase());
-        texts.filter_map(|text| fit(&text, lower)).max()
+        texts.filter_map(|text| rank_text(&text, lower)).max()
     }
 
     /// The label in a list of ambiguous matches.
-    fn told(&self) -> String {
+    fn label(&self) -> String {
         match self.name {
             Some(name) => format!("{name} ({})", self.id),
             None => self.id.to_owned(),
@@ -53,67 +53,67 @@ impl NameCandidate<'_> {
     }
 }
 
-fn fit(text: &str, wanted: &str) -> Option<Fit> {
-    if text == wanted {
-        return Some(Fit::Whole);
+fn rank_text(text: &str, query: &str) -> Option<MatchRank> {
+    if text == query {
+        return Some(MatchRank::Full);
     }
-    let is_digit = |letter: Option<char>| letter.is_some_and(|letter| letter.is_ascii_digit());
-    let begins = |part: &str| {
+    let is_digit = |ch: Option<char>| ch.is_some_and(|c| c.is_ascii_digit());
+    let has_prefix = |part: &str| {
         // A prefix must not split a number: a1 does not match a17.
-        let rest = part.strip_prefix(wanted);
-        rest.is_some_and(|rest| !(is_digit(wanted.chars().next_back()) && is_digit(rest.chars().next())))
+        let rest = part.strip_prefix(query);
+        rest.is_some_and(|rest| !(is_digit(query.chars().next_back()) && is_digit(rest.chars().next())))
     };
     // Chinese names have no space between family name and given name.
-    let is_inside = || !wanted.is_ascii() && text.contains(wanted);
-    let fits = begins(text) || text.split_whitespace().any(begins) || is_inside();
-    fits.then_some(Fit::Beginning)
+    let is_substring = || !query.is_ascii() && text.contains(query);
+    let is_match = has_prefix(text) || text.split_whitespace().any(has_prefix) || is_substring();
+    is_match.then_some(MatchRank::Prefix)
 }
 
 impl<'a> NameMatch<'a> {
     /// Resolves `query` among `candidates`. Only the best-ranked matches count.
-    pub fn resolve(word: &str, known: impl Iterator<Item = NameCandidate<'a>>) -> Self {
-        Self::among(known, word, Fit::Beginning)
+    pub fn resolve(query: &str, candidates: impl Iterator<Item = NameCandidate<'a>>) -> Self {
+        Self::best_match(candidates, query, MatchRank::Prefix)
     }
 
     /// Like [`Self::resolve`], but without prefix matching: for writes, or when `candidates` is incomplete.
-    pub fn resolve_exact(word: &str, known: impl Iterator<Item = NameCandidate<'a>>) -> Self {
-        Self::among(known, word, Fit::Whole)
+    pub fn resolve_exact(query: &str, candidates: impl Iterator<Item = NameCandidate<'a>>) -> Self {
+        Self::best_match(candidates, query, MatchRank::Full)
     }
 
-    fn among(known: impl Iterator<Item = NameCandidate<'a>>, word: &str, least: Fit) -> Self {
-        let (word, lower) = (word.trim(), word.trim().to_lowercase());
-        if word.is_empty() {
-            return Self::Nothing;
+    fn best_match(candidates: impl Iterator<Item = NameCandidate<'a>>, query: &str, min: MatchRank) -> Self {
+        let (query, lower) = (query.trim(), query.trim().to_lowercase());
+        if query.is_empty() {
+            return Self::NotFound;
         }
-        let mut best = least;
+        let mut best = min;
         let mut found: Vec<NameCandidate<'a>> = Vec::new();
-        for one in known {
-            let Some(fit) = one.fit(word, &lower).filter(|fit| *fit >= best) else {
+        for candidate in candidates {
+            let Some(rank) = candidate.rank(query, &lower).filter(|rank| *rank >= best) else {
                 continue;
             };
-            if fit > best {
-                best = fit;
+            if rank > best {
+                best = rank;
                 found.clear();
             }
-            if !found.iter().any(|other| other.id == one.id) {
-                found.push(one);
+            if !found.iter().any(|other| other.id == candidate.id) {
+                found.push(candidate);
             }
         }
         match found.as_slice() {
-            [] => Self::Nothing,
-            [one] => Self::One(one.id),
-            _ => Self::Several(found),
+            [] => Self::NotFound,
+            [candidate] => Self::Unique(candidate.id),
+            _ => Self::Ambiguous(found),
         }
     }
 }
 
 /// Lists ambiguous matches for the user to choose from.
-pub fn format_candidates(fitting: &[NameCandidate<'_>]) -> String {
-    let told = fitting.iter().take(TOLD_MAX).map(NameCandidate::told);
-    let told: Vec<String> = told.collect();
-    match fitting.len().saturating_sub(TOLD_MAX) {
-        0 => told.join(", "),
-        more => format!("{} and {more} more", told.join(", ")),
+pub fn format_candidates(matches: &[NameCandidate<'_>]) -> String {
+    let labels = matches.iter().take(LISTED_MAX).map(NameCandidate::label);
+    let labels: Vec<String> = labels.collect();
+    match matches.len().saturating_sub(LISTED_MAX) {
+        0 => labels.join(", "),
+        more => format!("{} and {more} more", labels.join(", ")),
     }
 }
 
@@ -122,7 +122,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn things_are_named_by_id_name_or_beginning() {
+    fn resolves_by_id_name_or_prefix() {
         let staff = [
             ("a1", Some("Amy Lee")),
             ("a17", Some("Amy Wong")),
@@ -133,8 +133,8 @@ mod tests {
             ("a6", Some("dan")),
             ("a7", None),
         ];
-        let known = || staff.iter().map(|(id, name)| NameCandidate { id, name: *name });
-        for (word, wanted) in [
+        let candidates = || staff.iter().map(|(id, name)| NameCandidate { id, name: *name });
+        for (query, expected) in [
             ("a1", "a1"),
             ("A1", "a1"),
             // An id outranks a name prefix.
@@ -154,25 +154,25 @@ mod tests {
             ("a3", ""),
             (" ", ""),
         ] {
-            let found = match NameMatch::resolve(word, known()) {
-                NameMatch::One(id) => id.to_owned(),
-                NameMatch::Several(several) => format_candidates(&several),
-                NameMatch::Nothing => String::new(),
+            let found = match NameMatch::resolve(query, candidates()) {
+                NameMatch::Unique(id) => id.to_owned(),
+                NameMatch::Ambiguous(matches) => format_candidates(&matches),
+                NameMatch::NotFound => String::new(),
             };
-            assert_eq!(found, wanted, "{word}");
+            assert_eq!(found, expected, "{query}");
         }
-        assert_eq!(NameMatch::resolve_exact("amy l", known()), NameMatch::Nothing);
-        assert_eq!(NameMatch::resolve_exact("AMY LEE", known()), NameMatch::One("a1"));
+        assert_eq!(NameMatch::resolve_exact("amy l", candidates()), NameMatch::NotFound);
+        assert_eq!(NameMatch::resolve_exact("AMY LEE", candidates()), NameMatch::Unique("a1"));
     }
 
     #[test]
-    fn long_lists_of_choices_are_cut() {
+    fn long_candidate_list_is_truncated() {
         let ids: Vec<String> = (10..32).map(|n| format!("x{n}")).collect();
-        let known = ids.iter().map(|id| NameCandidate { id, name: None });
-        let NameMatch::Several(several) = NameMatch::resolve("x", known) else {
+        let candidates = ids.iter().map(|id| NameCandidate { id, name: None });
+        let NameMatch::Ambiguous(matches) = NameMatch::resolve("x", candidates) else {
             panic!("expected an ambiguous match");
         };
-        let told = format_candidates(&several);
-        assert!(told.ends_with("x19 and 12 more"), "{told}");
+        let text = format_candidates(&matches);
+        assert!(text.ends_with("x19 and 12 more"), "{text}");
     }
 }

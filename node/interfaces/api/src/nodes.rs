@@ -137,10 +137,11 @@ pub struct Node {
     pub version: Option<String>,
     /// Expiry of its automatically renewed HTTPS certificate; `null` if the node is unreachable or serves only
     /// localhost.
-    pub certificate_ends_at: Option<Timestamp>,
+    #[serde(rename = "certificate_ends_at")]
+    pub certificate_expires_at: Option<Timestamp>,
     /// Expiry of its certificate for SIP over TLS.
-    #[serde(default)]
-    pub sip_certificate_ends_at: Option<Timestamp>,
+    #[serde(rename = "sip_certificate_ends_at", default)]
+    pub sip_certificate_expires_at: Option<Timestamp>,
     /// Hash of its state at `applied`, hexadecimal.
     pub state_hash: Option<String>,
     /// Service addresses it holds.

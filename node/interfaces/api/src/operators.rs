@@ -21,7 +21,8 @@ pub struct CdrPage {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct SiteReport {
     /// Validation errors, in file order.
-    pub mistakes: Vec<Problem>,
+    #[serde(rename = "mistakes")]
+    pub errors: Vec<Problem>,
     /// Summary of the configuration; empty if there are errors.
     pub topics: Vec<SiteTopic>,
     /// Hints about likely omissions. They do not prevent applying the file.

@@ -17,7 +17,8 @@ pub struct Phone {
     /// User or location label; may be empty.
     pub label: String,
     /// BLF key targets, such as `extension:1002` or `queue:main`; empty for the configured defaults.
-    pub lamps: Vec<String>,
+    #[serde(rename = "lamps")]
+    pub blf_keys: Vec<String>,
     /// Whether it auto-answers every call.
     pub auto_answer: bool,
     /// `waiting` until the phone has fetched its password, then `fetched`.
@@ -48,8 +49,8 @@ pub struct PhoneRequest {
     #[serde(default)]
     pub label: String,
     /// BLF key targets, such as `extension:1002` or `queue:main`; defaults to those in the site file.
-    #[serde(default)]
-    pub lamps: Vec<String>,
+    #[serde(rename = "lamps", default)]
+    pub blf_keys: Vec<String>,
     /// Whether it auto-answers every call.
     #[serde(default)]
     pub auto_answer: bool,

@@ -14,9 +14,11 @@ pub struct CallAudioQuality {
     /// lowest of the last few seconds; for an ended call, the lowest average.
     pub mos: Option<f64>,
     /// Parties sending no audio when it is expected. In a CDR, those that never sent any.
-    pub no_sound_from: Vec<String>,
+    #[serde(rename = "no_sound_from")]
+    pub no_audio_from: Vec<String>,
     /// Parties whose phones report receiving no audio.
-    pub no_sound_to: Vec<String>,
+    #[serde(rename = "no_sound_to")]
+    pub no_audio_to: Vec<String>,
     /// Statistics per leg and measured direction.
     pub quality: Vec<Quality>,
 }
@@ -28,7 +30,8 @@ pub struct Quality {
     /// The leg.
     pub leg: LegId,
     /// `from` the party to the PBX, or `to` the party, as its phone reports it (RTCP).
-    pub way: String,
+    #[serde(rename = "way")]
+    pub direction: String,
     /// The party: extension, agent or number.
     pub party: String,
     /// Average MOS.

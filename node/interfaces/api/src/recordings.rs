@@ -32,8 +32,8 @@ pub struct Recording {
     #[serde(default)]
     pub outcome: Option<String>,
     /// The IVR flow variable it was recorded for, such as `complaint`; `null` for a conversation.
-    #[serde(default)]
-    pub answers: Option<String>,
+    #[serde(rename = "answers", default)]
+    pub variable: Option<String>,
     /// Start time.
     pub began_at: Timestamp,
     /// When the call ended; `null` while in progress.
@@ -44,8 +44,8 @@ pub struct Recording {
     pub review: Option<RecordingReview>,
     /// Nodes with a complete replica, including offline ones; `null` in lists, and until the first is reported a
     /// few seconds after the call.
-    #[serde(default)]
-    pub copies: Option<u64>,
+    #[serde(rename = "copies", default)]
+    pub replicas: Option<u64>,
     /// True if its audio is lost on all nodes.
     #[serde(default)]
     pub lost: bool,
@@ -67,7 +67,8 @@ pub struct Recording {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct RecordingReview {
     /// Score from 1 (worst) to 5.
-    pub mark: u8,
+    #[serde(rename = "mark")]
+    pub score: u8,
     /// Comment; may be empty.
     pub text: String,
     /// The name of the supervisor's token.
@@ -95,7 +96,8 @@ pub struct RecordingGap {
 #[schema(as = ReviewWish)]
 pub struct RecordingReviewRequest {
     /// Score from 1 (worst) to 5.
-    pub mark: u8,
+    #[serde(rename = "mark")]
+    pub score: u8,
     /// Comment.
     #[serde(default)]
     pub text: String,

@@ -27,7 +27,8 @@ pub struct KindField {
     /// Display name.
     pub title: String,
     /// `text`, `number`, `money`, `date`, `yes`, `choice`, `phone`, `email` or `link`.
-    pub form: String,
+    #[serde(rename = "form")]
+    pub value_type: String,
     /// Allowed values.
     #[serde(default)]
     pub choices: Vec<String>,
@@ -38,8 +39,8 @@ pub struct KindField {
     #[serde(default)]
     pub key: bool,
     /// The question that agents read when it is missing.
-    #[serde(default)]
-    pub ask: Option<String>,
+    #[serde(rename = "ask", default)]
+    pub question: Option<String>,
 }
 
 impl Kind {
@@ -50,7 +51,7 @@ impl Kind {
         let field = |name: &str| KindField {
             name: name.to_owned(),
             title: name.to_owned(),
-            form: "text".to_owned(),
+            value_type: "text".to_owned(),
             ..KindField::default()
         };
         Self {
@@ -63,14 +64,14 @@ impl Kind {
     /// Maps each accepted column heading (a field's title or name, in lower case) to the field name. Includes the
     /// built-in attributes, which the site does not declare.
     pub fn headings(&self) -> BTreeMap<String, String> {
-        let own: &[&str] = match self.name.as_str() {
+        let built_in: &[&str] = match self.name.as_str() {
             "customer" => &["id", "name", "tier", "tags", "number", "owner", "client"],
             _ => &["id", "customer", "client"],
         };
         let fields = self.fields.iter();
         let titles = fields.map(|field| (field.title.as_str(), field.name.as_str()));
         let names = self.fields.iter().map(|field| field.name.as_str());
-        let names = names.chain(own.iter().copied()).map(|name| (name, name));
+        let names = names.chain(built_in.iter().copied()).map(|name| (name, name));
         // A name wins over the title of another field.
         let all = titles.chain(names);
         all.map(|(heading, name)| (heading.to_lowercase(), name.to_owned())).collect()
@@ -115,8 +116,8 @@ pub fn record_warning(
         return Some(format!("this {kind} is not linked to a customer"));
     }
     let date = fields.get("date").filter(|_| kind == "purchase")?;
-    let is_ahead = date.len() == today.len() && date.as_str() > today;
-    is_ahead.then(|| format!("this {kind} has a future date, {date}"))
+    let is_future = date.len() == today.len() && date.as_str() > today;
+    is_future.then(|| format!("this {kind} has a future date, {date}"))
 }
 
 /// The data to store for a record. Numbers, dates and choices may use the tenant's local format.
@@ -206,7 +207,8 @@ pub struct RecordLine {
 
 /// A version of a customer or record, or of a customer who was merged into this one.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
-pub struct PastVersion {
+#[schema(as = PastVersion)]
+pub struct HistoricalVersion {
     /// Version number, starting at 1.
     pub version: u64,
     /// When it was written.
@@ -216,26 +218,29 @@ pub struct PastVersion {
     /// Author: a token name, an import or an external CRM.
     pub by: Option<String>,
     /// All field values, by name.
-    pub texts: BTreeMap<String, String>,
+    #[serde(rename = "texts")]
+    pub values: BTreeMap<String, String>,
     /// Changes from the previous version, if that is still retained.
-    pub changes: Vec<PastChange>,
+    pub changes: Vec<HistoricalChange>,
     /// The ids of customers who were merged into this one with this version.
     #[serde(default)]
     pub merged: Vec<String>,
     /// Id of the merged customer this version belongs to; otherwise `null`.
-    #[serde(default)]
-    pub of: Option<String>,
+    #[serde(rename = "of", default)]
+    pub merged_customer: Option<String>,
 }
 
 /// A difference between two versions.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
-pub struct PastChange {
+#[schema(as = PastChange)]
+pub struct HistoricalChange {
     /// Field name.
     pub name: String,
     /// Old value; `null` if unset.
     pub before: Option<String>,
     /// New value; `null` if unset.
-    pub since: Option<String>,
+    #[serde(rename = "since")]
+    pub after: Option<String>,
 }
 
 #[cfg(test)]
@@ -243,20 +248,20 @@ mod tests {
     use super::*;
 
     #[test]
-    fn purchase_of_nobody_or_of_tomorrow_is_doubted() {
-        for (kind, customer, date, words) in [
+    fn warns_about_unlinked_or_future_purchase() {
+        for (kind, customer, date, expected) in [
             ("purchase", None, "2026-11-22", Some("not linked to a customer")),
             ("purchase", Some("C1"), "2026-11-23", Some("has a future date")),
             ("purchase", Some("C1"), "2026-11-22", None),
             ("product", None, "2026-11-23", None),
         ] {
             let fields = BTreeMap::from([("date".to_owned(), date.to_owned())]);
-            let doubt = record_warning(kind, customer, &fields, "2026-11-22");
-            let is_told = match (&doubt, words) {
-                (Some(doubt), Some(words)) => doubt.contains(words),
-                (doubt, words) => doubt.is_none() && words.is_none(),
+            let warning = record_warning(kind, customer, &fields, "2026-11-22");
+            let is_match = match (&warning, expected) {
+                (Some(warning), Some(expected)) => warning.contains(expected),
+                (warning, expected) => warning.is_none() && expected.is_none(),
             };
-            assert!(is_told, "{kind} {customer:?} {date}: {doubt:?}");
+            assert!(is_match, "{kind} {customer:?} {date}: {warning:?}");
         }
     }
 }

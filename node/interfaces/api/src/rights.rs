@@ -23,7 +23,8 @@ pub struct ErasureRequest {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub client: Option<String>,
     /// Proceed even if the person has open items.
-    pub sure: bool,
+    #[serde(rename = "sure")]
+    pub force: bool,
 }
 
 /// Status of an erasure. It contains no name or phone number.
@@ -33,14 +34,16 @@ pub struct Erasure {
     /// Id.
     pub id: ErasureId,
     /// When it was requested.
-    pub asked_at: Timestamp,
+    #[serde(rename = "asked_at")]
+    pub requested_at: Timestamp,
     /// Name of the requesting token.
     pub by: String,
     /// `waits` (for the person's call to end), `goes_on` (in progress), `gone` (removed from the database) or
     /// `confirmed` (purged from every node's disk and from the archive).
     pub state: String,
     /// When removal from the database completed.
-    pub gone_at: Option<Timestamp>,
+    #[serde(rename = "gone_at")]
+    pub removed_at: Option<Timestamp>,
     /// When the last node confirmed its disk purge.
     pub confirmed_at: Option<Timestamp>,
     /// CDRs anonymised. They are retained so that totals match billing.
@@ -58,7 +61,8 @@ pub struct Erasure {
     /// Backups that still contain the person's data, oldest first.
     pub backups: Vec<ErasureBackup>,
     /// Locations that need manual erasure. Only the response to the erasure request names numbers and addresses.
-    pub elsewhere: Vec<String>,
+    #[serde(rename = "elsewhere")]
+    pub manual_locations: Vec<String>,
     /// The rows erased so far. Empty before feature level 3.
     pub tables: Vec<ErasedTable>,
     /// Its ID before a restore reapplied it.
@@ -88,7 +92,8 @@ pub struct ErasurePreview {
     /// Open items, which require `sure`.
     pub open: Vec<String>,
     /// Locations that need manual erasure.
-    pub elsewhere: Vec<String>,
+    #[serde(rename = "elsewhere")]
+    pub manual_locations: Vec<String>,
 }
 
 /// A node's erasure progress.
@@ -110,9 +115,11 @@ pub struct ErasureBackup {
     /// The node that stores it.
     pub node: NodeId,
     /// Its directory on that node.
-    pub place: String,
+    #[serde(rename = "place")]
+    pub directory: String,
     /// When it was taken.
     pub taken_at: Timestamp,
     /// When it will be rotated out; `null` for a manual backup, which must be deleted manually.
-    pub gone_at: Option<Timestamp>,
+    #[serde(rename = "gone_at")]
+    pub expires_at: Option<Timestamp>,
 }

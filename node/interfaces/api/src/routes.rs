@@ -18,16 +18,18 @@ pub struct RouteTest {
     pub at: Timestamp,
     /// Destination: `extension:1002`, `queue:main`, `ring_group:office`, `menu:main`, `flow:order`, `parking:700`,
     /// `room:7000`, `trunks`, `emergency:112`, `code`, `closed` or `refused`.
-    pub leads_to: String,
+    #[serde(rename = "leads_to")]
+    pub destination: String,
     /// The matching site file entry, such as `[[route]] prefix 9`; `null` if none.
     pub rule: Option<String>,
     /// The DID's business hours and their state at that time, such as `office: closed`.
     pub hours: Option<String>,
     /// Why the call would be rejected now; `null` if it would not.
-    pub refused: Option<String>,
+    #[serde(rename = "refused")]
+    pub rejection: Option<String>,
     /// Description of how an outage, queue, ring group or paging group would treat the call now; `null` for other destinations.
-    #[serde(default)]
-    pub happens: Option<String>,
+    #[serde(rename = "happens", default)]
+    pub treatment: Option<String>,
     /// The trunks that are tried, in order.
     pub trunks: Vec<RouteTrunk>,
 }
@@ -56,9 +58,11 @@ pub struct RouteTrunk {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct FlowTest {
     /// Entry point, such as `menu:main`.
-    pub begins: String,
+    #[serde(rename = "begins")]
+    pub entry_point: String,
     /// Final destination, such as `queue:orders`; `hang_up` if the IVR ends the call.
-    pub ends: String,
+    #[serde(rename = "ends")]
+    pub destination: String,
     /// The prompts that the caller hears, in order.
     pub steps: Vec<FlowTestStep>,
 }
@@ -67,17 +71,20 @@ pub struct FlowTest {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct FlowTestStep {
     /// The IVR menu or flow.
-    pub place: String,
+    #[serde(rename = "place")]
+    pub ivr: String,
     /// Audio file name or TTS text; `silence` during a lookup.
-    pub hears: String,
+    #[serde(rename = "hears")]
+    pub prompt: String,
     /// DTMF input; `secret` for masked digits, `speaks` for a recorded answer, or `null` for no input.
-    pub presses: Option<String>,
+    #[serde(rename = "presses")]
+    pub input: Option<String>,
     /// True if the input is invalid.
-    #[serde(default)]
-    pub wrong: bool,
+    #[serde(rename = "wrong", default)]
+    pub invalid: bool,
     /// The lookup at this step and its result, such as `orders 471100: found`.
-    #[serde(default)]
-    pub looked_up: Option<String>,
+    #[serde(rename = "looked_up", default)]
+    pub lookup: Option<String>,
 }
 
 /// The result of a test lookup (data dip).
@@ -91,7 +98,8 @@ pub struct LookupTest {
     /// `found`, `unknown`, or `no_answer`.
     pub outcome: String,
     /// Why the lookup failed.
-    pub why: Option<String>,
+    #[serde(rename = "why")]
+    pub error: Option<String>,
     /// Lookup duration.
     pub took_ms: u64,
     /// The values that a flow would get, by name.

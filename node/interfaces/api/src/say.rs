@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 /// The prefix that marks TTS text in a site key that otherwise names an audio file.
-pub const SITE_SPOKEN: &str = "say:";
+pub const SITE_TTS_PREFIX: &str = "say:";
 
 /// A request to preview TTS on a phone.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]

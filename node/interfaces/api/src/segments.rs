@@ -15,7 +15,8 @@ pub struct Party {
     pub role: String,
     /// Legs that it hears; or `music`, `announcement`, `ringing` or `tone`. Empty while it hears
     /// nothing.
-    pub hears: Vec<String>,
+    #[serde(rename = "hears")]
+    pub audio_sources: Vec<String>,
     /// State of its leg: `ringing`, `proceeding`, `answered` or `held`.
     pub state: String,
     /// True while its audio is transcoded, for example between G.722 or Opus and G.711.
@@ -25,7 +26,9 @@ pub struct Party {
 
 /// A supervisor monitoring or barging into a call.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
-pub struct Listener {
+#[serde(rename = "Listener")]
+#[schema(as = Listener)]
+pub struct CallMonitor {
     /// The extension of the supervisor's phone.
     pub extension: String,
     /// `listen`, `whisper`, `join` or `take_over`.
@@ -52,8 +55,8 @@ pub struct Segment {
     #[serde(default)]
     pub forwarded_by: Vec<String>,
     /// IVR input, in order: DTMF digits, excluding masked ones, and ids of recorded answers.
-    #[serde(default)]
-    pub keys: Vec<String>,
+    #[serde(rename = "keys", default)]
+    pub input: Vec<String>,
 }
 
 /// A queue overflow or exit.

@@ -126,7 +126,8 @@ pub struct SiteKeyInfo {
 /// A request for temporary queue membership.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
-pub struct NewLoan {
+#[schema(as = NewLoan)]
+pub struct NewTemporaryAssignment {
     /// Queue name.
     pub queue: String,
     /// Agent ID.
@@ -143,8 +144,8 @@ pub fn is_sentence(value: &str) -> bool {
         // Asterisk has longer ones: `wav49`, `sln192`.
         let is_numbered =
             suffix.starts_with(|c: char| c.is_ascii_alphabetic()) && suffix.ends_with(|c: char| c.is_ascii_digit());
-        let longest = if is_numbered { 6 } else { 4 };
-        (2..=longest).contains(&suffix.len()) && suffix.bytes().all(|byte| byte.is_ascii_alphanumeric())
+        let max_len = if is_numbered { 6 } else { 4 };
+        (2..=max_len).contains(&suffix.len()) && suffix.bytes().all(|byte| byte.is_ascii_alphanumeric())
     });
     is_prose && !has_suffix && !value.starts_with(['/', '.'])
 }

@@ -34,14 +34,14 @@ pub const SITE_SECRET_KEYS: [&str; 4] = ["password_file", "secret_file", "refres
 pub const SITE_LANGUAGES: &str = "language";
 
 /// The text files of a prompt set. Its other files are recordings, each named after its word.
-pub const SITE_WORD_TEXTS: [&str; 3] = ["rules", "words", "said"];
+pub const PROMPT_SET_TEXT_FILES: [&str; 3] = ["rules", "words", "said"];
 
 /// The file extensions of those recordings, in order of preference.
-pub const SITE_WORD_SOUNDS: [&str; 4] = [".wav", ".WAV", ".wav49", ".gsm"];
+pub const PROMPT_SET_AUDIO_SUFFIXES: [&str; 4] = [".wav", ".WAV", ".wav49", ".gsm"];
 
 /// True if a file with this name belongs to a prompt set.
 pub fn is_prompt_set_file(name: &str) -> bool {
-    SITE_WORD_TEXTS.contains(&name) || SITE_WORD_SOUNDS.iter().any(|suffix| name.ends_with(suffix))
+    PROMPT_SET_TEXT_FILES.contains(&name) || PROMPT_SET_AUDIO_SUFFIXES.iter().any(|suffix| name.ends_with(suffix))
 }
 
 /// The files to upload from the listing of a prompt pack: its texts, and each recording in its preferred format.
@@ -49,7 +49,7 @@ pub fn prompt_set_files(listing: impl Iterator<Item = String>) -> Vec<String> {
     let names: std::collections::BTreeSet<String> = listing.filter(|name| is_prompt_set_file(name)).collect();
     let is_preferred = |name: &&String| {
         name.rsplit_once('.').is_none_or(|(stem, _)| {
-            let mut formats = SITE_WORD_SOUNDS.iter();
+            let mut formats = PROMPT_SET_AUDIO_SUFFIXES.iter();
             formats.find_map(|suffix| names.get(&format!("{stem}{suffix}"))) == Some(*name)
         })
     };

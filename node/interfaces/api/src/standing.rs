@@ -11,7 +11,8 @@ use crate::{CustomerId, Timestamp};
 #[schema(as = CustomerStanding)]
 pub struct ComputedProfile {
     /// True if no key field is missing or unconfirmed.
-    pub effective: bool,
+    #[serde(rename = "effective")]
+    pub complete: bool,
     /// The key fields that are missing, in configured order.
     pub missing: Vec<MissingField>,
     /// Key fields awaiting confirmation, in configured order.
@@ -37,7 +38,8 @@ pub struct MissingField {
     /// Display name.
     pub title: String,
     /// The question that the agent asks.
-    pub ask: String,
+    #[serde(rename = "ask")]
+    pub question: String,
     /// Allowed values; empty for free text.
     pub choices: Vec<String>,
     /// Current value; `null` if missing.
@@ -100,7 +102,8 @@ pub struct CustomerSegments {
     /// Computed values: built-in ones first, then in configured order.
     pub values: Vec<CustomerValue>,
     /// The last segmentation run; `null` before the first.
-    pub sorting: Option<SegmentationRun>,
+    #[serde(rename = "sorting")]
+    pub last_run: Option<SegmentationRun>,
     /// All customers.
     pub customers: u64,
 }
@@ -120,7 +123,8 @@ pub struct CustomerSegment {
     /// The value they are ranked by.
     pub by: Option<String>,
     /// Cut-off value; `null` until computed.
-    pub least: Option<String>,
+    #[serde(rename = "least")]
+    pub cutoff: Option<String>,
     /// VIP tier the segment assigns.
     pub tier: Option<String>,
     /// Sales offer shown in the screen pop.
@@ -130,7 +134,8 @@ pub struct CustomerSegment {
     /// Customers who belong to it.
     pub customers: u64,
     /// Calls in which the offer was accepted.
-    pub taken: u64,
+    #[serde(rename = "taken")]
+    pub accepted: u64,
     /// Calls in which the offer was declined.
     pub declined: u64,
 }
@@ -157,7 +162,8 @@ pub struct SegmentationRun {
     /// `waiting` (about to start), `running` or `ended`.
     pub state: String,
     /// Customers evaluated so far.
-    pub looked: u64,
+    #[serde(rename = "looked")]
+    pub scanned: u64,
     /// Customers changed.
     pub changed: u64,
     /// Start time.
@@ -172,7 +178,8 @@ pub struct SegmentationRun {
 #[schema(as = SegmentTry)]
 pub struct SegmentPreview {
     /// Customers evaluated for this page.
-    pub looked: u64,
+    #[serde(rename = "looked")]
+    pub scanned: u64,
     /// Customers that match.
     pub found: u64,
     /// The first matches, up to the requested limit.
@@ -191,7 +198,8 @@ pub struct SegmentMatch {
     /// Name.
     pub name: String,
     /// Line-by-line explanation with the customer's values.
-    pub why: Vec<String>,
+    #[serde(rename = "why")]
+    pub explanation: Vec<String>,
 }
 
 /// The number of customers with a key field missing or unconfirmed.
@@ -217,7 +225,8 @@ pub struct SalesFunnel {
     /// All customers.
     pub customers: u64,
     /// Customers with all key fields filled in, and confirmed where required.
-    pub effective: u64,
+    #[serde(rename = "effective")]
+    pub complete: u64,
     /// Missing key fields, most frequent first. A customer may lack several.
     pub missing: Vec<MissingCount>,
     /// Unconfirmed key fields, most frequent first.
@@ -229,7 +238,8 @@ pub struct SalesFunnel {
     /// Customers with a sales offer.
     pub with_offer: u64,
     /// Calls in which an offer was accepted.
-    pub taken: u64,
+    #[serde(rename = "taken")]
+    pub accepted: u64,
     /// Calls in which the offer was declined.
     pub declined: u64,
 }

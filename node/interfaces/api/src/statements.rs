@@ -29,18 +29,21 @@ pub struct Statement {
     /// Start of the next month.
     pub to_at: Timestamp,
     /// False for a month-to-date statement.
-    pub is_over: bool,
+    #[serde(rename = "is_over")]
+    pub is_complete: bool,
     /// When it was generated.
-    pub made_at: Timestamp,
+    #[serde(rename = "made_at")]
+    pub generated_at: Timestamp,
     /// Set if retention deleted this month's CDRs up to this end time. Values then come from the sent statement, if
     /// any.
     pub deleted_to_at: Option<Timestamp>,
     /// Currency; empty if not configured.
     pub currency: String,
     /// Volume, service, work and quality.
-    pub figures: Vec<StatementFigure>,
+    #[serde(rename = "figures")]
+    pub metrics: Vec<StatementMetric>,
     /// Handled calls, by outcome.
-    pub outcomes: Vec<StatementFigure>,
+    pub outcomes: Vec<StatementMetric>,
     /// Charges to the client.
     pub prices: Vec<StatementCharge>,
     /// Total charges, rounded to two decimals.
@@ -64,15 +67,18 @@ pub struct Statement {
 /// A metric on a statement.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
-pub struct StatementFigure {
+#[schema(as = StatementFigure)]
+pub struct StatementMetric {
     /// Metric name. If it counts calls, the `statement` filter of CDR lists accepts it.
     pub name: String,
     /// `volume`, `service`, `work`, `quality`, `outcomes`, or a digital channel.
-    pub part: String,
+    #[serde(rename = "part")]
+    pub section: String,
     /// Display name.
     pub title: String,
     /// Definition.
-    pub words: String,
+    #[serde(rename = "words")]
+    pub description: String,
     /// Value; `null` if the denominator is zero or no target was agreed.
     pub value: Option<u64>,
     /// `calls`, `count`, `ms` or `permille`.

@@ -23,7 +23,8 @@ pub struct Campaign {
     /// The queue whose agents call.
     pub queue: Option<String>,
     /// `preview`, `progressive`, `predictive` or `agentless`.
-    pub pace: String,
+    #[serde(rename = "pace")]
+    pub dialling_mode: String,
     /// The predictive dialer; `null` for other campaigns.
     #[serde(default)]
     pub dialer: Option<super::Dialer>,
@@ -38,25 +39,28 @@ pub struct Campaign {
     pub hours_change_at: Option<Timestamp>,
     /// Why no agent can take a task: `nobody_at_work`, `on_pause`, `busy` or `callers_wait` (inbound calls have
     /// priority). `null` if an agent can, or if no calls are allowed now.
-    #[serde(default)]
-    pub held_up: Option<String>,
+    #[serde(rename = "held_up", default)]
+    pub wait_reason: Option<String>,
     /// Formula that selects customers to call.
     pub when: Option<String>,
     /// Unattempted tasks that are due.
     pub due: u64,
     /// Unattempted tasks scheduled for later.
-    #[serde(default)]
-    pub later: u64,
+    #[serde(rename = "later", default)]
+    pub scheduled: u64,
     /// Tasks with a call in progress.
     pub dialling: u64,
     /// Tasks awaiting a retry.
-    pub again: u64,
+    #[serde(rename = "again")]
+    pub retrying: u64,
     /// Open tasks: the sum of `due`, `later`, `dialling` and `again`.
-    pub left: u64,
+    #[serde(rename = "left")]
+    pub open: u64,
     /// Completed tasks.
     pub done: u64,
     /// Tasks closed as do-not-call.
-    pub never: u64,
+    #[serde(rename = "never")]
+    pub dnc: u64,
     /// Total tasks ever created.
     pub all: u64,
     /// Tasks whose customer was reached.
@@ -66,7 +70,8 @@ pub struct Campaign {
     /// Daily call limit; `null` if unlimited.
     pub calls_per_day: Option<u64>,
     /// The last run of the selection formula.
-    pub round: Option<CampaignRound>,
+    #[serde(rename = "round")]
+    pub last_run: Option<CampaignRun>,
     /// The limit that blocks its tasks, such as media CPU or a spending limit.
     #[serde(default)]
     pub blocked_by: Option<String>,
@@ -83,15 +88,18 @@ pub struct Campaign {
 
 /// A run of a campaign's selection formula over all customers.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
-pub struct CampaignRound {
+#[schema(as = CampaignRound)]
+pub struct CampaignRun {
     /// Start time.
-    pub begun_at: Timestamp,
+    #[serde(rename = "begun_at")]
+    pub started_at: Timestamp,
     /// End time; `null` while running.
     pub ended_at: Option<Timestamp>,
     /// Customers evaluated.
     pub customers: u64,
     /// Tasks created.
-    pub made: u64,
+    #[serde(rename = "made")]
+    pub created: u64,
 }
 
 /// A page of a campaign dry run. No tasks are created.
@@ -105,14 +113,16 @@ pub struct CampaignDryRun {
     /// Matches that would get a task.
     pub callable: u64,
     /// The first matches, with explanations.
-    pub people: Vec<CampaignPerson>,
+    #[serde(rename = "people")]
+    pub matches: Vec<CampaignMatch>,
     /// Cursor for the next page; `null` on the last page.
     pub next: Option<String>,
 }
 
 /// A customer matching a campaign's formula.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
-pub struct CampaignPerson {
+#[schema(as = CampaignPerson)]
+pub struct CampaignMatch {
     /// The customer.
     pub customer: CustomerId,
     /// The name.
@@ -120,9 +130,11 @@ pub struct CampaignPerson {
     /// The number that would be called.
     pub number: Option<String>,
     /// Line-by-line explanation of the match.
-    pub why: Vec<String>,
+    #[serde(rename = "why")]
+    pub explanation: Vec<String>,
     /// Why the customer would be skipped.
-    pub hindrance: Option<String>,
+    #[serde(rename = "hindrance")]
+    pub skip_reason: Option<String>,
 }
 
 /// An entry in a campaign's call list.
@@ -148,15 +160,18 @@ pub struct Task {
     /// Related case.
     pub case: Option<CaseId>,
     /// Reason for the call.
-    pub why: String,
+    #[serde(rename = "why")]
+    pub reason: String,
     /// Why it was deferred or closed, if not evident from its attempts.
     pub note: String,
     /// The campaign's consent basis when the task was created.
     pub consent: String,
     /// When it was created.
-    pub made_at: Timestamp,
+    #[serde(rename = "made_at")]
+    pub created_at: Timestamp,
     /// The token or import that created it; `null` if a rule did.
-    pub made_by: Option<String>,
+    #[serde(rename = "made_by")]
+    pub created_by: Option<String>,
     /// When it was last changed.
     pub changed_at: Timestamp,
     /// True if the customer was reached.
@@ -229,8 +244,8 @@ pub struct CreateTaskRequest {
     #[serde(default)]
     pub agent: Option<String>,
     /// Reason for the call, shown to the agent.
-    #[serde(default)]
-    pub why: Option<String>,
+    #[serde(rename = "why", default)]
+    pub reason: Option<String>,
     /// Variables of an agentless campaign, such as `appointment` or `email`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub data: BTreeMap<String, String>,
@@ -264,9 +279,11 @@ pub struct NextCall {
     /// An RFC 3339 timestamp, or a date or time in the tenant's time zone.
     pub at: String,
     /// True if any agent may call; otherwise the authenticated agent is preferred.
-    pub anybody: bool,
+    #[serde(rename = "anybody")]
+    pub any_agent: bool,
     /// Reason for the call, shown to the agent.
-    pub why: Option<String>,
+    #[serde(rename = "why")]
+    pub reason: Option<String>,
 }
 
 /// A batch of call list rows. People who have an open or finished task in the campaign are skipped.
@@ -319,8 +336,8 @@ pub struct TaskLine {
     #[serde(default)]
     pub agent: Option<String>,
     /// As in [`CreateTaskRequest`].
-    #[serde(default)]
-    pub why: Option<String>,
+    #[serde(rename = "why", default)]
+    pub reason: Option<String>,
     /// An ID that may be just a row number. It is used as `customer` only if that customer has `number`.
     #[serde(default)]
     pub id: Option<String>,
@@ -340,17 +357,19 @@ pub struct TaskLine {
 #[schema(as = TasksTaken)]
 pub struct TasksImported {
     /// New tasks.
-    pub made: u64,
+    #[serde(rename = "made")]
+    pub created: u64,
     /// Rows that already had an open task in the campaign.
-    pub known: u64,
+    #[serde(rename = "known")]
+    pub existing: u64,
     /// Rows that were skipped because the person's task is finished: reached, exhausted, invalid or dropped.
     #[serde(default)]
     pub reached: u64,
     /// Rejected lines.
     pub rejects: Vec<CustomerReject>,
     /// The subset of `known` whose open lead is also on another list, or on none.
-    #[serde(default)]
-    pub elsewhere: u64,
+    #[serde(rename = "elsewhere", default)]
+    pub on_other_lists: u64,
     /// Rows that changed the numbers or columns of a lead on this list.
     #[serde(default)]
     pub updated: u64,
@@ -377,7 +396,8 @@ pub struct OptOut {
     /// The token or import that added it; `null` if it came from a call.
     pub by: Option<String>,
     /// The reason.
-    pub why: String,
+    #[serde(rename = "why")]
+    pub reason: String,
     /// The call in which the customer opted out.
     pub call: Option<CallId>,
 }
@@ -389,8 +409,8 @@ pub struct OptOutRequest {
     /// Up to 1,000 numbers, in national or E.164 format.
     pub numbers: Vec<String>,
     /// The reason.
-    #[serde(default)]
-    pub why: Option<String>,
+    #[serde(rename = "why", default)]
+    pub reason: Option<String>,
 }
 
 /// Campaigns on the agent desktop.
@@ -430,7 +450,8 @@ pub struct DeskCampaign {
     /// True while customers may be called.
     pub calling: bool,
     /// Open tasks, excluding those the agent cannot take yet.
-    pub left: u64,
+    #[serde(rename = "left")]
+    pub open: u64,
 }
 
 /// The current call's task.
@@ -444,13 +465,15 @@ pub struct DeskTask {
     /// The campaign's display name.
     pub title: String,
     /// Reason for the call.
-    pub why: String,
+    #[serde(rename = "why")]
+    pub reason: String,
     /// Consent basis for the call.
     pub consent: String,
     /// Related case.
     pub case: Option<CaseId>,
     /// Requested follow-up time, if any.
-    pub again_at: Option<Timestamp>,
+    #[serde(rename = "again_at")]
+    pub follow_up_at: Option<Timestamp>,
     /// All attempts, including this one.
     pub attempts: Vec<TaskAttempt>,
     /// The offer of the task's A/B variant.

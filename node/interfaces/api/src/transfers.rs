@@ -37,5 +37,6 @@ pub struct FailedForward {
     pub to: String,
     /// `phone` for a redirect by the phone, or `follow_me`; otherwise the forwarding condition: `always`, `busy`, `no_answer` or
     /// `unreachable`.
-    pub why: String,
+    #[serde(rename = "why")]
+    pub condition: String,
 }

@@ -20,14 +20,14 @@ pub struct Trunk {
     /// registering trunk is `registering` until the registrar first responds, and `down` while unregistered.
     pub state: String,
     /// The registrar's last response; `null` for a trunk that does not register.
-    #[serde(default)]
-    pub answer: Option<String>,
+    #[serde(rename = "answer", default)]
+    pub registrar_response: Option<String>,
     /// The service address registered at the carrier; `null` while none is.
     #[serde(default)]
     pub registered: Option<String>,
     /// True if disabled for outbound calls.
-    #[serde(default)]
-    pub off: bool,
+    #[serde(rename = "off", default)]
+    pub disabled: bool,
     /// Destinations of its calls, in configured order.
     #[serde(default)]
     pub destinations: Vec<Destination>,
@@ -51,7 +51,8 @@ pub struct Trunk {
     /// Total calls rejected by the channel limit, the CPS limit or the carrier.
     pub refused: u64,
     /// Total channels released without a final response from the remote party.
-    pub doubtful: u64,
+    #[serde(rename = "doubtful")]
+    pub unconfirmed_releases: u64,
 }
 
 /// A destination of a trunk.

@@ -51,7 +51,7 @@ impl Connection {
     }
 
     /// Moves the connection from the anonymous quota to the token's quota.
-    pub(crate) fn authenticated(&mut self, slot: Slot<String>) {
+    pub(crate) fn set_authenticated(&mut self, slot: Slot<String>) {
         self.admission = Admission::Authenticated { _slot: slot };
     }
 
@@ -95,7 +95,7 @@ impl<K: Ord + Clone> Quota<K> {
 
     pub(crate) fn take(self: &Arc<Self>, key: K) -> Option<Slot<K>> {
         let mut used = self.used.lock();
-        if used.values().sum::<usize>() >= self.total || used.get(&key).is_some_and(|own| *own >= self.total / 2) {
+        if used.values().sum::<usize>() >= self.total || used.get(&key).is_some_and(|count| *count >= self.total / 2) {
             return None;
         }
         *used.entry(key.clone()).or_default() += 1;
@@ -106,9 +106,9 @@ impl<K: Ord + Clone> Quota<K> {
 impl<K: Ord> Drop for Slot<K> {
     fn drop(&mut self) {
         let mut used = self.quota.used.lock();
-        if let Some(own) = used.get_mut(&self.key) {
-            *own -= 1;
-            if *own == 0 {
+        if let Some(count) = used.get_mut(&self.key) {
+            *count -= 1;
+            if *count == 0 {
                 used.remove(&self.key);
             }
         }

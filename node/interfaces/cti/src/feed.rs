@@ -20,7 +20,7 @@ pub struct Feed {
     is_active: AtomicBool,
     entries: Mutex<Vec<Entry>>,
     /// Waiters for in-flight commands, by command id.
-    awaited: Mutex<BTreeMap<String, oneshot::Sender<()>>>,
+    waiters: Mutex<BTreeMap<String, oneshot::Sender<()>>>,
     pub(crate) ready: Notify,
 }
 
@@ -32,13 +32,13 @@ pub(crate) struct Entry {
     pub(crate) extensions: Vec<(Extension, Presence)>,
     pub(crate) user_events: Vec<Vec<(String, String)>>,
     /// A full snapshot: anything not listed no longer exists.
-    pub(crate) is_complete: bool,
+    pub(crate) is_snapshot: bool,
     /// Sessions must revalidate their tokens.
-    pub(crate) has_tokens: bool,
+    pub(crate) tokens_changed: bool,
 }
 
 impl Entry {
-    fn complete(state: &State) -> Self {
+    fn snapshot(state: &State) -> Self {
         let extensions = state.sites.iter().flat_map(|(tenant, row)| {
             row.site
                 .extensions
@@ -51,8 +51,8 @@ impl Entry {
             agents: state.agents.values().map(|row| Agent::from_row(state, row)).collect(),
             extensions: extensions.collect(),
             user_events: Vec::new(),
-            is_complete: true,
-            has_tokens: true,
+            is_snapshot: true,
+            tokens_changed: true,
         }
     }
 }
@@ -60,7 +60,7 @@ impl Entry {
 impl Feed {
     /// Starts the feed with a snapshot. The caller holds the state lock, so no entry can be missed in between.
     pub(crate) fn start(&self, state: &State) {
-        *self.entries.lock() = vec![Entry::complete(state)];
+        *self.entries.lock() = vec![Entry::snapshot(state)];
         self.is_active.store(true, Ordering::Relaxed);
     }
 
@@ -71,9 +71,9 @@ impl Feed {
     /// Resolves once this node has applied the command with this id.
     pub(crate) fn outcome(&self, id: String) -> oneshot::Receiver<()> {
         let (sender, receiver) = oneshot::channel();
-        let mut awaited = self.awaited.lock();
-        awaited.retain(|_, sender| !sender.is_closed());
-        awaited.insert(id, sender);
+        let mut waiters = self.waiters.lock();
+        waiters.retain(|_, sender| !sender.is_closed());
+        waiters.insert(id, sender);
         receiver
     }
 
@@ -83,11 +83,11 @@ impl Feed {
 
     fn push(&self, state: &State, entry: Entry) {
         let mut entries = self.entries.lock();
-        if entries.len() < limits::ENTRIES {
+        if entries.len() < limits::MAX_QUEUED_ENTRIES {
             entries.push(entry);
         } else {
             tracing::warn!("CTI events fell behind the log; skipping to the current state");
-            *entries = vec![Entry::complete(state)];
+            *entries = vec![Entry::snapshot(state)];
         }
         self.ready.notify_one();
     }
@@ -120,8 +120,8 @@ impl Observer for Feed {
                 agents: agents.map(|row| Agent::from_row(state, row)).collect(),
                 extensions: extensions.iter().map(|key| (key.1.clone(), Presence::for_extension(state, key))).collect(),
                 user_events: changes.user_events.to_vec(),
-                is_complete: false,
-                has_tokens: changes.has_tokens,
+                is_snapshot: false,
+                tokens_changed: changes.has_tokens,
             };
             self.push(state, entry);
         }
@@ -129,13 +129,13 @@ impl Observer for Feed {
             self.restored(state);
         }
         for event in changes.events.iter().filter(|event| event.kind == "command.outcome") {
-            if let Some(sender) = self.awaited.lock().remove(&event.entity) {
+            if let Some(sender) = self.waiters.lock().remove(&event.entity) {
                 let _ = sender.send(());
             }
         }
     }
 
     fn restored(&self, state: &State) {
-        self.push(state, Entry::complete(state));
+        self.push(state, Entry::snapshot(state));
     }
 }

@@ -31,7 +31,7 @@ pub(crate) struct Hub {
 #[derive(Default)]
 struct Inner {
     /// Neither scoped nor masked.
-    all: View,
+    unscoped: View,
     presence: BTreeMap<Extension, Presence>,
     audiences: BTreeMap<AudienceId, Audience>,
 }
@@ -73,32 +73,32 @@ impl Hub {
         }
     }
 
-    pub(crate) fn subscribe(&self, bearer: &Principal) -> (AudienceId, broadcast::Receiver<Arc<Batch>>) {
+    pub(crate) fn subscribe(&self, principal: &Principal) -> (AudienceId, broadcast::Receiver<Arc<Batch>>) {
         let mut inner = self.inner.lock();
         if inner.audiences.is_empty() {
             self.feed.start(&self.state.read());
         }
         self.flush(&mut inner);
-        let (sender, receiver) = broadcast::channel(limits::BATCHES);
+        let (sender, receiver) = broadcast::channel(limits::MAX_LAG_BATCHES);
         let mut audience = Audience {
-            role: bearer.role,
-            scope: bearer.scope.clone(),
-            mask: bearer.mask.clone(),
+            role: principal.role,
+            scope: principal.scope.clone(),
+            mask: principal.mask.clone(),
             view: View::default(),
             batches: sender,
         };
         let state = self.state.read();
         audience.refresh(&state);
-        if let Some((id, same)) =
+        if let Some((id, existing)) =
             inner.audiences.iter().find(|(_, other)| other.role == audience.role && other.scope == audience.scope)
         {
-            return (*id, same.batches.subscribe());
+            return (*id, existing.batches.subscribe());
         }
-        for call in inner.all.calls.values() {
-            audience.call(&state, call);
+        for call in inner.unscoped.calls.values() {
+            audience.project_call(&state, call);
         }
-        for agent in inner.all.agents.values() {
-            audience.agent(&state, agent);
+        for agent in inner.unscoped.agents.values() {
+            audience.project_agent(&state, agent);
         }
         let id = inner.audiences.last_key_value().map_or(0, |(id, _)| id + 1);
         inner.audiences.insert(id, audience);
@@ -114,7 +114,7 @@ impl Hub {
 
     /// Always false while no client is connected.
     pub(crate) fn has_calls(&self) -> bool {
-        !self.inner.lock().all.calls.is_empty()
+        !self.inner.lock().unscoped.calls.is_empty()
     }
 
     /// Sends each audience the RTCP reports of the live legs in its view.
@@ -138,7 +138,7 @@ impl Hub {
         if entries.is_empty() {
             return;
         }
-        let has_tokens = entries.iter().any(|entry| entry.has_tokens);
+        let tokens_changed = entries.iter().any(|entry| entry.tokens_changed);
         let updates: Vec<Update> = entries.into_iter().map(|entry| inner.merge(entry)).collect();
         let sessions = inner.sessions();
         for audience in inner.audiences.values_mut() {
@@ -147,7 +147,7 @@ impl Hub {
                 audience.refresh(&state);
                 updates.iter().filter_map(|update| audience.project(&state, update)).collect()
             };
-            if has_tokens || !updates.is_empty() {
+            if tokens_changed || !updates.is_empty() {
                 // Fails only if the last session has disconnected.
                 let _ = audience.batches.send(Arc::new(Batch { updates, sessions, ..Batch::default() }));
             }
@@ -162,21 +162,21 @@ impl Inner {
 
     fn merge(&mut self, mut entry: Entry) -> Update {
         let mut update = Update { at: entry.at, ..Update::default() };
-        if entry.is_complete {
+        if entry.is_snapshot {
             let calls: BTreeSet<CallId> = entry.calls.iter().map(|call| call.id).collect();
             entry
                 .calls
-                .extend(self.all.calls.values().filter(|call| !calls.contains(&call.id)).map(|call| call.ended()));
+                .extend(self.unscoped.calls.values().filter(|call| !calls.contains(&call.id)).map(|call| call.ended()));
             let agents: BTreeSet<&AgentId> = entry.agents.iter().map(|agent| &agent.id).collect();
-            let gone: Vec<Arc<Agent>> =
-                self.all.agents.values().filter(|agent| !agents.contains(&agent.id)).cloned().collect();
-            update.agents.extend(gone.iter().filter_map(|agent| self.all.remove_agent(&agent.id)));
+            let removed: Vec<Arc<Agent>> =
+                self.unscoped.agents.values().filter(|agent| !agents.contains(&agent.id)).cloned().collect();
+            update.agents.extend(removed.iter().filter_map(|agent| self.unscoped.remove_agent(&agent.id)));
         }
         for call in &mut entry.calls {
             self.carry_over(call);
         }
         for call in entry.calls {
-            let change = self.all.put_call(Arc::new(call));
+            let change = self.unscoped.put_call(Arc::new(call));
             if change
                 .before
                 .as_ref()
@@ -186,7 +186,7 @@ impl Inner {
             }
             update.calls.push(change);
         }
-        update.agents.extend(entry.agents.into_iter().map(|agent| self.all.put_agent(agent)));
+        update.agents.extend(entry.agents.into_iter().map(|agent| self.unscoped.put_agent(agent)));
         entry
             .extensions
             .retain(|(number, presence)| self.presence.insert(number.clone(), *presence) != Some(*presence));
@@ -197,14 +197,14 @@ impl Inner {
 
     /// Preserves a leg's client-visible identity when its agent changes desks or the leg moves to another call.
     fn carry_over(&self, call: &mut Call) {
-        let Some(before) = self.all.calls.get(&call.id) else {
+        let Some(before) = self.unscoped.calls.get(&call.id) else {
             return;
         };
-        let order = |call: &Call| call.row.visit.as_ref().map(|visit| visit.order);
+        let order = |call: &Call| call.row.queue_entry.as_ref().map(|queue_entry| queue_entry.order);
         if order(before) == order(call) {
             call.first_position = before.first_position;
         }
-        let consult = call.row.transfers.last().and_then(|last| self.all.calls.get(&last.consult?));
+        let consult = call.row.transfers.last().and_then(|last| self.unscoped.calls.get(&last.consult?));
         for leg in &mut call.legs {
             if let Some(old) = before.leg(leg.id).or_else(|| consult?.leg(leg.id)) {
                 leg.started_at = old.started_at;
@@ -242,24 +242,24 @@ impl Audience {
     fn refresh(&mut self, state: &State) {
         self.scope.refresh(state);
         if self.role != Role::Admin {
-            self.mask = Mask::for_role(state, self.role).hiding_content(self.mask.hides_content());
+            self.mask = Mask::for_role(state, self.role).hiding_content(self.mask.redacts_content());
         }
     }
 
-    fn project(&mut self, state: &State, all: &Update) -> Option<Update> {
+    fn project(&mut self, state: &State, unscoped: &Update) -> Option<Update> {
         let update = Update {
-            at: all.at,
-            calls: all.calls.iter().filter_map(|change| self.call(state, &change.after)).collect(),
-            agents: all.agents.iter().filter_map(|change| self.agent(state, &change.after)).collect(),
-            extensions: all
+            at: unscoped.at,
+            calls: unscoped.calls.iter().filter_map(|change| self.project_call(state, &change.after)).collect(),
+            agents: unscoped.agents.iter().filter_map(|change| self.project_agent(state, &change.after)).collect(),
+            extensions: unscoped
                 .extensions
                 .iter()
-                .filter(|(number, _)| self.scope.sees(state, ScopedResource::Extension(number.as_str())))
+                .filter(|(number, _)| self.scope.can_view(state, ScopedResource::Extension(number.as_str())))
                 .cloned()
                 .collect(),
-            originated: all.originated.clone(),
+            originated: unscoped.originated.clone(),
             rtcp: Vec::new(),
-            user_events: self.user_events(&all.user_events),
+            user_events: self.user_events(&unscoped.user_events),
         };
         let count = update.calls.len()
             + update.agents.len()
@@ -270,13 +270,13 @@ impl Audience {
     }
 
     /// User events belong to no queue or client. Their values are masked like call data.
-    fn user_events(&self, all: &[Vec<(String, String)>]) -> Vec<Vec<(String, String)>> {
+    fn user_events(&self, unscoped: &[Vec<(String, String)>]) -> Vec<Vec<(String, String)>> {
         if !self.scope.is_unrestricted() {
             return Vec::new();
         }
-        let mut events = all.to_vec();
+        let mut events = unscoped.to_vec();
         for (name, value) in events.iter_mut().flatten() {
-            *value = match name != "UserEvent" && (self.mask.hides_content() || self.mask.hides_names()) {
+            *value = match name != "UserEvent" && (self.mask.redacts_content() || self.mask.redacts_names()) {
                 true => HIDDEN.to_owned(),
                 false => self.mask.redact_text(value).into_owned(),
             };
@@ -284,7 +284,7 @@ impl Audience {
         events
     }
 
-    fn call(&mut self, state: &State, call: &Arc<Call>) -> Option<Change<Call>> {
+    fn project_call(&mut self, state: &State, call: &Arc<Call>) -> Option<Change<Call>> {
         let after = match self.scope.is_unrestricted() || self.scope.has_call(state, &call.row) {
             true => call.masked(&self.scope, &self.mask),
             false => Arc::new(self.view.calls.get(&call.id)?.ended()),
@@ -292,9 +292,9 @@ impl Audience {
         Some(self.view.put_call(after))
     }
 
-    fn agent(&mut self, state: &State, agent: &Agent) -> Option<Change<Agent>> {
+    fn project_agent(&mut self, state: &State, agent: &Agent) -> Option<Change<Agent>> {
         let exists = state.sites.values().any(|row| row.site.agents.contains_key(&agent.id));
-        if !exists || !self.scope.sees(state, ScopedResource::Agent(agent.id.as_str())) {
+        if !exists || !self.scope.can_view(state, ScopedResource::Agent(agent.id.as_str())) {
             return self.view.remove_agent(&agent.id);
         }
         let mut agent = agent.clone();

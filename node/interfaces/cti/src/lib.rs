@@ -35,9 +35,9 @@ pub type Handler<I, O> = fn(Arc<NodeContext>, I) -> Pin<Box<dyn Future<Output = 
 /// The REST handlers behind CTI requests.
 pub struct Handlers {
     pub command: Handler<api::Command, api::CommandOutcome>,
-    pub start_loan: Handler<api::NewLoan, ()>,
+    pub start_temporary_assignment: Handler<api::NewTemporaryAssignment, ()>,
     /// Ends an agent's temporary assignment to a queue. Takes the queue and the agent.
-    pub end_loan: Handler<(String, String), ()>,
+    pub end_temporary_assignment: Handler<(String, String), ()>,
 }
 
 /// State shared by all CTI connections of a node.
@@ -58,7 +58,7 @@ pub fn start(
     context: &Arc<NodeContext>,
     listen: &ListenConfig,
     feed: Arc<Feed>,
-    moves: &watch::Receiver<u64>,
+    address_changes: &watch::Receiver<u64>,
     handlers: Handlers,
 ) {
     let ports = [
@@ -80,9 +80,9 @@ pub fn start(
         sessions: Quota::new(limits::connections() / 2),
     });
     for (name, number, protocol, is_tls) in ports {
-        let (cti, moves, own) = (Arc::clone(&cti), moves.clone(), listen.address);
+        let (cti, address_changes, address) = (Arc::clone(&cti), address_changes.clone(), listen.address);
         let port = Port { number, protocol, is_tls };
-        context.spawn_job(name, move |_| listener::run(Arc::clone(&cti), port, own, moves.clone()));
+        context.spawn_job(name, move |_| listener::run(Arc::clone(&cti), port, address, address_changes.clone()));
     }
     let polled = Arc::clone(&cti);
     context.spawn("cti-quality", move |_| {

@@ -9,11 +9,11 @@ pub const LOGIN_TIMEOUT: Duration = Duration::from_secs(30);
 /// A client is disconnected if a write does not complete within this time.
 pub const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
 /// A client is disconnected if it lags by this many batches.
-pub const BATCHES: usize = 512;
+pub const MAX_LAG_BATCHES: usize = 512;
 /// Idle time before TCP keepalive probes start.
 pub const KEEPALIVE: Duration = Duration::from_secs(60);
 /// Log entries queued for the hub. On overflow they are replaced by a snapshot.
-pub const ENTRIES: usize = 8_192;
+pub const MAX_QUEUED_ENTRIES: usize = 8_192;
 /// Each session adds this to the pause between batches, since a batch costs a wake-up and a write per session.
 pub const PAUSE_PER_SESSION: Duration = Duration::from_millis(6);
 /// The maximum pause between batches, and thus the maximum added event latency.

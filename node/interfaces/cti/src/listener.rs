@@ -23,7 +23,7 @@ use tokio_util::task::AbortOnDropHandle;
 use crate::connection::Connection;
 use crate::{Cti, ami, csta};
 
-const RETRY: Duration = Duration::from_secs(1);
+const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Protocol {
@@ -38,12 +38,12 @@ pub(crate) struct Port {
     pub(crate) is_tls: bool,
 }
 
-pub(crate) async fn run(cti: Arc<Cti>, port: Port, own: IpAddr, mut moves: watch::Receiver<u64>) {
-    let conditions = &cti.context.conditions;
+pub(crate) async fn run(cti: Arc<Cti>, port: Port, node_address: IpAddr, mut address_changes: watch::Receiver<u64>) {
+    let alarms = &cti.context.alarms;
     let mut open = BTreeMap::<IpAddr, AbortOnDropHandle<()>>::new();
     let mut failed = BTreeSet::<String>::new();
     loop {
-        let mut addresses = addresses(&cti.context, own);
+        let mut addresses = addresses(&cti.context, node_address);
         open.retain(|address, task| !task.is_finished() && addresses.remove(address));
         let failed_before = std::mem::take(&mut failed);
         for address in addresses {
@@ -57,27 +57,27 @@ pub(crate) async fn run(cti: Arc<Cti>, port: Port, own: IpAddr, mut moves: watch
                     if failed_before.contains(&key) {
                         let what = format!("cannot listen for CTI clients on {socket}: {error}");
                         let next = "free the port, or change it under [listen] in the node file";
-                        conditions.warning(code::CTI_LISTEN, key.as_str(), what, next);
+                        alarms.warning(code::CTI_LISTEN, key.as_str(), what, next);
                     }
                     failed.insert(key);
                 }
             }
         }
         for key in failed_before.difference(&failed) {
-            conditions.clear(code::CTI_LISTEN, key);
+            alarms.clear(code::CTI_LISTEN, key);
         }
         tokio::select! {
-            Ok(()) = moves.changed() => {}
-            () = sleep(RETRY), if !failed.is_empty() => {}
+            Ok(()) = address_changes.changed() => {}
+            () = sleep(RETRY_INTERVAL), if !failed.is_empty() => {}
             else => return,
         }
     }
 }
 
-fn addresses(context: &NodeContext, own: IpAddr) -> BTreeSet<IpAddr> {
+fn addresses(context: &NodeContext, node_address: IpAddr) -> BTreeSet<IpAddr> {
     let node = NodeId(context.cluster.node());
     let state = context.state.read();
-    state.listen_addresses(node, own).collect()
+    state.listen_addresses(node, node_address).collect()
 }
 
 fn listen(cti: &Arc<Cti>, address: SocketAddr, port: Port) -> io::Result<AbortOnDropHandle<()>> {
@@ -109,7 +109,7 @@ async fn accept(cti: Arc<Cti>, listener: TcpListener, protocol: Protocol, tls: O
             Ok((tcp, peer)) => (tcp, peer.ip().to_canonical()),
             Err(error) => {
                 tracing::warn!(%error, "failed to accept CTI connection");
-                sleep(RETRY).await;
+                sleep(RETRY_INTERVAL).await;
                 continue;
             }
         };
@@ -139,6 +139,6 @@ async fn accept(cti: Arc<Cti>, listener: TcpListener, protocol: Protocol, tls: O
 
 fn is_banned(context: &NodeContext, source: IpAddr) -> bool {
     let state = context.state.read();
-    let mut bans = state.bans.values().filter(|ban| ban.hold == BanLevel::Banned);
+    let mut bans = state.bans.values().filter(|ban| ban.level == BanLevel::Banned);
     bans.any(|ban| ban.network().map_or(ban.source == source_of(source), |network| network.contains(&source)))
 }

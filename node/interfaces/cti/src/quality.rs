@@ -18,7 +18,7 @@ pub(crate) async fn run(cti: &Cti) {
     loop {
         tokio::time::sleep(limits::RTCP_POLL).await;
         if cti.hub.has_calls() {
-            let current = cti.context.gauges.live_quality();
+            let current = cti.context.facade.live_quality();
             cti.hub.publish_reports(|leg| new_reports(previous.get(&leg), current.get(&leg)?));
             previous = current;
         }

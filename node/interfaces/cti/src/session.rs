@@ -34,8 +34,8 @@ pub(crate) struct Session {
 impl Cti {
     pub(crate) fn login(self: &Arc<Self>, connection: &mut Connection, token: &str) -> Result<Session, ApiError> {
         self.context.check_available()?;
-        let bearer = login::with_token(&self.context, token, connection.source)?;
-        self.open_session(connection, &bearer)
+        let principal = login::with_token(&self.context, token, connection.source)?;
+        self.open_session(connection, &principal)
     }
 
     /// Logs in with the response to an MD5 challenge.
@@ -46,19 +46,19 @@ impl Cti {
         challenge_and_key: (&str, &str),
     ) -> Result<Session, ApiError> {
         self.context.check_available()?;
-        let bearer = login::with_ami_key(&self.context, user, challenge_and_key, connection.source)?;
-        self.open_session(connection, &bearer)
+        let principal = login::with_ami_key(&self.context, user, challenge_and_key, connection.source)?;
+        self.open_session(connection, &principal)
     }
 
-    fn open_session(self: &Arc<Self>, connection: &mut Connection, bearer: &Principal) -> Result<Session, ApiError> {
-        self.context.permit(bearer, route(ops::events::OPERATION), &[])?;
-        let slot = self.sessions.take(bearer.name.clone());
+    fn open_session(self: &Arc<Self>, connection: &mut Connection, principal: &Principal) -> Result<Session, ApiError> {
+        self.context.permit(principal, route(ops::events::OPERATION), &[])?;
+        let slot = self.sessions.take(principal.name.clone());
         let slot = slot.ok_or_else(|| {
             OperatorError::new(code::BUSY, "too many CTI sessions", "close unused connections, or use another node")
         })?;
-        connection.authenticated(slot);
-        let (audience, batches) = self.hub.subscribe(bearer);
-        Ok(Session { cti: Arc::clone(self), author: bearer.author, audience, batches })
+        connection.set_authenticated(slot);
+        let (audience, batches) = self.hub.subscribe(principal);
+        Ok(Session { cti: Arc::clone(self), author: principal.author, audience, batches })
     }
 }
 
@@ -95,31 +95,31 @@ impl Session {
 
     /// Checks the role and quota as for this REST operation.
     pub(crate) fn authorize(&self, operation: &Operation) -> Result<Principal, ApiError> {
-        let bearer = self.principal()?;
-        self.cti.context.permit(&bearer, route(operation), &[])?;
-        Ok(bearer)
+        let principal = self.principal()?;
+        self.cti.context.permit(&principal, route(operation), &[])?;
+        Ok(principal)
     }
 
     pub(crate) fn can_see_extension(&self, number: &str) -> bool {
-        let Ok(bearer) = self.principal() else {
+        let Ok(principal) = self.principal() else {
             return false;
         };
-        let is_hot_desk = self.cti.context.is_own_hot_desk(&bearer, number);
+        let is_hot_desk = self.cti.context.is_own_hot_desk(&principal, number);
         let state = self.cti.context.state.read();
         let exists = state.sites.values().any(|row| row.site.extensions.contains_key(&Extension::from(number)));
-        exists && (is_hot_desk || bearer.scope.sees(&state, ScopedResource::Extension(number)))
+        exists && (is_hot_desk || principal.scope.can_view(&state, ScopedResource::Extension(number)))
     }
 
     /// False if an agent token names another party's leg, since the command would silently substitute the agent as the
     /// transferor.
     pub(crate) fn can_transfer_as(&self, leg: &Leg) -> Result<bool, ApiError> {
-        let AccessScope::Agent(own, _) = self.principal()?.scope else {
+        let AccessScope::Agent(agent_id, _) = self.principal()?.scope else {
             return Ok(true);
         };
         let agents = self.agents();
         let is_own_phone =
-            leg.extension.is_some() && agents.iter().any(|agent| agent.id == own && agent.extension == leg.extension);
-        Ok(is_own_phone || leg.agent == Some(own))
+            leg.extension.is_some() && agents.iter().any(|agent| agent.id == agent_id && agent.extension == leg.extension);
+        Ok(is_own_phone || leg.agent == Some(agent_id))
     }
 
     /// Executes a command, and waits for this node to apply it, so that the next request sees the result.
@@ -133,29 +133,29 @@ impl Session {
         Ok(outcome)
     }
 
-    pub(crate) async fn start_loan(&self, loan: api::NewLoan) -> Result<(), ApiError> {
-        self.request(ops::queue_add_agent::OPERATION, &[], self.cti.handlers.start_loan, loan).await
+    pub(crate) async fn start_temporary_assignment(&self, assignment: api::NewTemporaryAssignment) -> Result<(), ApiError> {
+        self.request(ops::queue_add_agent::OPERATION, &[], self.cti.handlers.start_temporary_assignment, assignment).await
     }
 
-    pub(crate) async fn end_loan(&self, queue: String, agent: String) -> Result<(), ApiError> {
-        let named = [("queue".to_owned(), queue.clone()), ("agent".to_owned(), agent.clone())];
-        self.request(ops::queue_remove_agent::OPERATION, &named, self.cti.handlers.end_loan, (queue, agent)).await
+    pub(crate) async fn end_temporary_assignment(&self, queue: String, agent: String) -> Result<(), ApiError> {
+        let path_params = [("queue".to_owned(), queue.clone()), ("agent".to_owned(), agent.clone())];
+        self.request(ops::queue_remove_agent::OPERATION, &path_params, self.cti.handlers.end_temporary_assignment, (queue, agent)).await
     }
 
     async fn request<I, O>(
         &self,
         operation: &Operation,
-        named: &[(String, String)],
+        path_params: &[(String, String)],
         handler: Handler<I, O>,
         input: I,
     ) -> Result<O, ApiError> {
-        let bearer = self.principal()?;
-        let deed = self.cti.context.permit(&bearer, route(operation), named)?;
-        let mask = bearer.mask.clone();
-        let handled = with_principal(bearer, deed, handler(Arc::clone(&self.cti.context), input));
-        catch_read_error(handled).await?.map_err(|mut refused| {
-            refused.0.what = mask.redact_text(&refused.0.what).into_owned();
-            refused
+        let principal = self.principal()?;
+        let audited = self.cti.context.permit(&principal, route(operation), path_params)?;
+        let mask = principal.mask.clone();
+        let handled = with_principal(principal, audited, handler(Arc::clone(&self.cti.context), input));
+        catch_read_error(handled).await?.map_err(|mut error| {
+            error.0.what = mask.redact_text(&error.0.what).into_owned();
+            error
         })
     }
 }

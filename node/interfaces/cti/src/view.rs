@@ -137,9 +137,9 @@ pub enum Presence {
 impl Call {
     pub(crate) fn from_row(state: &State, row: &CallRow, is_over: bool) -> Self {
         let is_waiting = row.is_waiting() && !is_over;
-        let (position, queue_length) = row.visit.as_ref().map_or((0, 0), |visit| {
-            let queue = (row.tenant.clone(), visit.queue.clone());
-            let is_earlier = |other: &&CallRow| other.visit.as_ref().is_some_and(|other| other.order < visit.order);
+        let (position, queue_length) = row.queue_entry.as_ref().map_or((0, 0), |queue_entry| {
+            let queue = (row.tenant.clone(), queue_entry.queue.clone());
+            let is_earlier = |other: &&CallRow| other.queue_entry.as_ref().is_some_and(|other| other.order < queue_entry.order);
             let by_arrival = || state.waiting_calls(&queue).take_while(is_earlier).count() as u64 + 1;
             let position = is_waiting.then(|| state.queue_position(row)).flatten();
             (position.unwrap_or_else(by_arrival), state.waiting_count(&queue))
@@ -148,11 +148,11 @@ impl Call {
         Self {
             id: row.id,
             row: Arc::new(row.clone()),
-            legs: parties.map(|leg| Leg::of(state, row, leg)).collect(),
+            legs: parties.map(|leg| Leg::from_row(state, row, leg)).collect(),
             dialled: row.to.clone(),
             transferred_to: row.transfers.last().map(|last| last.to.clone()).unwrap_or_default(),
             variables: row.data.variables.clone(),
-            queue: row.visit.as_ref().filter(|_| is_waiting).map(|visit| visit.queue.clone()),
+            queue: row.queue_entry.as_ref().filter(|_| is_waiting).map(|queue_entry| queue_entry.queue.clone()),
             position,
             first_position: position,
             queue_length,
@@ -166,7 +166,7 @@ impl Call {
             return 0;
         }
         let monitors = self.row.legs.iter().filter(|leg| {
-            leg.is_monitor() && leg.is_live() && leg.want == strowger_model::call::DesiredLegState::Alert
+            leg.is_monitor() && leg.is_live() && leg.desired == strowger_model::call::DesiredLegState::Alert
         });
         monitors.count() + usize::from(self.row.is_ringing_first_party())
     }
@@ -187,27 +187,27 @@ impl Call {
 
     pub(crate) fn masked(self: &Arc<Self>, scope: &AccessScope, mask: &Mask) -> Arc<Self> {
         let withheld = scope.withheld_in_call(&self.row);
-        if mask.shows_numbers() && withheld.is_empty() && (!mask.hides_content() || self.variables.is_empty()) {
+        if mask.shows_numbers() && withheld.is_empty() && (!mask.redacts_content() || self.variables.is_empty()) {
             return Arc::clone(self);
         }
-        let hide = |text: &mut String| *text = mask.redact_text(&withheld.redact(text.clone())).into_owned();
+        let redact = |text: &mut String| *text = mask.redact_text(&withheld.redact(text.clone())).into_owned();
         let mut call = Self::clone(self);
-        hide(&mut call.dialled);
-        hide(&mut call.transferred_to);
+        redact(&mut call.dialled);
+        redact(&mut call.transferred_to);
         for leg in &mut call.legs {
-            hide(&mut leg.number);
-            hide(&mut leg.name);
+            redact(&mut leg.number);
+            redact(&mut leg.name);
             if leg.number == ANONYMOUS {
                 leg.extension = None;
             }
-            if leg.number == ANONYMOUS || mask.hides_names() && leg.extension.is_none() && leg.agent.is_none() {
+            if leg.number == ANONYMOUS || mask.redacts_names() && leg.extension.is_none() && leg.agent.is_none() {
                 leg.name.clear();
             }
         }
         for value in call.variables.values_mut() {
-            match mask.hides_content() || mask.hides_names() {
+            match mask.redacts_content() || mask.redacts_names() {
                 true => HIDDEN.clone_into(value),
-                false => hide(value),
+                false => redact(value),
             }
         }
         Arc::new(call)
@@ -215,7 +215,7 @@ impl Call {
 }
 
 impl Leg {
-    fn of(state: &State, call: &CallRow, leg: &LegRow) -> Self {
+    fn from_row(state: &State, call: &CallRow, leg: &LegRow) -> Self {
         let party = state.party_at(call, leg);
         let agent = match &leg.role {
             LegRole::Agent(agent) => Some(agent.clone()),
@@ -227,12 +227,12 @@ impl Leg {
         });
         // A callback inherits the call data, but not the id.
         let assigned_id = call.data.variables.get(CHANNEL_ID).filter(|_| {
-            let own = call.legs.iter().filter(|other| other.epochs == 0);
-            leg.target.is_some() && call.callback.is_none() && own.map(|other| other.id).min() == Some(leg.id)
+            let native_legs = call.legs.iter().filter(|other| other.epoch_offset == 0);
+            leg.target.is_some() && call.callback.is_none() && native_legs.map(|other| other.id).min() == Some(leg.id)
         });
         let member = agent.as_ref().and_then(|agent| {
             let row = state.agents.get(&(call.tenant.clone(), agent.clone()))?;
-            Some(row.memberships.get(&call.visit.as_ref()?.queue)?.labels.clone())
+            Some(row.memberships.get(&call.queue_entry.as_ref()?.queue)?.labels.clone())
         });
         Self {
             id: leg.id,
@@ -271,8 +271,8 @@ impl Agent {
             name: site.and_then(|site| agent_name(site, &row.id)).unwrap_or_default(),
             extension: row.extension.clone(),
             signed_in: row.signed_in,
-            state: row.shown,
-            paused: match row.shown == AgentState::Paused {
+            state: row.reported_state,
+            paused: match row.reported_state == AgentState::Paused {
                 true => state.not_ready_reason(row),
                 false => row.paused.clone(),
             },
@@ -280,9 +280,9 @@ impl Agent {
             memberships,
             wrap_ms: spec.and_then(|spec| spec.wrap_ms).unwrap_or(0),
             calls: row.calls,
-            signed_in_at: row.at_work_since,
-            last_call_at: row.workplace.last.as_ref().map(|last| last.ended_at),
-            paused_at: (row.shown == AgentState::Paused).then_some(row.since),
+            signed_in_at: row.signed_in_since,
+            last_call_at: row.desktop.last.as_ref().map(|last| last.ended_at),
+            paused_at: (row.reported_state == AgentState::Paused).then_some(row.since),
         }
     }
 
@@ -295,7 +295,7 @@ impl Agent {
 impl Presence {
     pub(crate) fn for_extension(state: &State, extension: &TenantKey<Extension>) -> Self {
         let activity = state.activity_of(extension);
-        match (activity.talks.is_some(), activity.rings.is_some()) {
+        match (activity.active.is_some(), activity.ringing.is_some()) {
             (true, true) => Self::InUseRinging,
             (true, false) => Self::InUse,
             (false, true) => Self::Ringing,

@@ -13,13 +13,13 @@ pub const UNKNOWN_INPUT_BYTES_MAX: usize = 100;
 
 /// Customers scanned per campaign dry run request; the next request resumes from the cursor. A rule that matches no
 /// customer would otherwise take minutes.
-pub const CUSTOMERS_TRIED: usize = 20_000;
+pub const DRY_RUN_SCAN_MAX: usize = 20_000;
 
 /// Time budget per dry run request, after which it returns partial results.
-pub const CUSTOMERS_TRY_TIME: Duration = Duration::from_secs(2);
+pub const DRY_RUN_TIME_BUDGET: Duration = Duration::from_secs(2);
 
 /// Matching customers listed per dry run response.
-pub const CUSTOMERS_NAMED: usize = 100;
+pub const DRY_RUN_MATCHES_MAX: usize = 100;
 
 pub const IMPORT_UPLOAD_ROWS: usize = 1_000;
 
@@ -29,7 +29,7 @@ pub const IMPORT_BYTES_MAX: usize = 16 << 20;
 pub const CALL_BACK_NOW_MS: u64 = 2_000;
 
 /// A value confirmed within this many ms counts as just confirmed. Clock skew between nodes is smaller.
-pub const CONFIRMED_JUST_MS: u64 = 5_000;
+pub const JUST_CONFIRMED_MS: u64 = 5_000;
 
 /// Maximum length of a directory or customer search.
 pub const DESK_QUERY_CHARS: usize = 100;
@@ -38,10 +38,10 @@ pub const DESK_QUERY_CHARS: usize = 100;
 pub const DESK_MATCHES: usize = 10;
 
 /// Results of an agent's product search.
-pub const PRODUCTS_FOUND_MAX: usize = 20;
+pub const PRODUCT_RESULTS_MAX: usize = 20;
 
 /// Cases scanned per page. If few of them match, the page is short and carries a cursor.
-pub const CASES_READ: usize = 10_000;
+pub const CASE_SCAN_MAX: usize = 10_000;
 
 /// Bytes of a request body, other than a site upload.
 pub const BODY_BYTES_MAX: usize = 64 << 10;
@@ -66,16 +66,16 @@ pub const SEARCH_WORDS_MAX: usize = 10;
 pub const IDLE_TIMEOUT: Duration = Duration::from_secs(75);
 
 /// Idle time before TCP keepalive probes start on API connections.
-pub const PROBE_AFTER: Duration = Duration::from_secs(30);
+pub const KEEPALIVE_IDLE: Duration = Duration::from_secs(30);
 
 /// Interval between TCP keepalive probes.
-pub const PROBE_INTERVAL: Duration = Duration::from_secs(10);
+pub const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Up to this many calls and agents, all invariants are checked; beyond it, only the counters.
-pub const CHECKED_WHOLE_MAX: usize = 2_000;
+pub const FULL_CHECK_ROWS_MAX: usize = 2_000;
 
 /// Maximum invariant violations reported.
-pub const BREACHES_SHOWN_MAX: usize = 16;
+pub const VIOLATIONS_REPORTED_MAX: usize = 16;
 
 pub const CHAT_TEXT_CHARS: usize = 4_000;
 
@@ -115,19 +115,19 @@ pub const CHAT_RESUME_MS: u64 = 7 * 86_400_000;
 /// Callback requests per client address and node, so that one visitor cannot quickly use up the daily limit.
 pub const CHAT_CALLBACKS_PER_HOUR: u32 = 3;
 
-pub const EVENT_READERS_MAX: usize = 256;
+pub const EVENT_SUBSCRIBERS_MAX: usize = 256;
 
 /// Concurrent event subscribers per token, except for administrators.
-pub const EVENT_READERS_PER_TOKEN: usize = 64;
+pub const EVENT_SUBSCRIBERS_PER_TOKEN: usize = 64;
 
 /// Subscriber slots reserved for administrators.
-pub const EVENT_READERS_KEPT: usize = 16;
+pub const EVENT_SUBSCRIBERS_RESERVED: usize = 16;
 
 /// How often a node verifies its admin token file, in addition to every renewal.
-pub const TOKEN_FILE_LOOK: Duration = Duration::from_secs(10);
+pub const TOKEN_FILE_CHECK_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Minimum delay between checks for an admin token renewal, so that a busy node does not check after every log entry.
-pub const TOKEN_FILE_REST: Duration = Duration::from_millis(500);
+pub const TOKEN_FILE_DEBOUNCE: Duration = Duration::from_millis(500);
 
 /// Write timeout for an event subscriber; a slower one is disconnected.
 pub const EVENT_WRITE_TIMEOUT: Duration = Duration::from_secs(5);
@@ -148,7 +148,7 @@ pub const SITE_EDITS_BYTES_MAX: usize = 64 << 10;
 pub const SITE_EDIT_ATTEMPTS: u32 = 50;
 
 /// The longest temporary assignment; anything longer belongs in the configuration.
-pub const LOAN_SECONDS_MAX: u64 = 30 * 86_400;
+pub const TEMPORARY_ASSIGNMENT_SECONDS_MAX: u64 = 30 * 86_400;
 
 /// Timeout for a peer's status response.
 pub const PEER_STATUS_DEADLINE: Duration = Duration::from_millis(300);
@@ -157,22 +157,22 @@ pub const PEER_STATUS_DEADLINE: Duration = Duration::from_millis(300);
 pub const LADDER_DEADLINE: Duration = Duration::from_secs(2);
 
 /// Events scanned to find those of one call; later ones are omitted.
-pub const LADDER_EVENTS_READ: usize = 500_000;
+pub const LADDER_EVENT_SCAN_MAX: usize = 500_000;
 
 /// How long after a call ends its last events may occur, in ms.
 pub const LADDER_AFTER_MS: u64 = 60_000;
 
 /// How long an extension shows a failed login, in ms.
-pub const LOGIN_SHOWN_MS: u64 = 600_000;
+pub const FAILED_LOGIN_WINDOW_MS: u64 = 600_000;
 
 /// Pages of events scanned for failed logins, newest first.
 pub const LOGIN_PAGES: usize = 10;
 
 /// Results per FAQ search.
-pub const FAQ_FOUND_MAX: usize = 50;
+pub const FAQ_RESULTS_MAX: usize = 50;
 
 /// Time budget per segment preview request; the next request resumes from the cursor.
-pub const TRY_TIME: Duration = Duration::from_secs(2);
+pub const PREVIEW_TIME_BUDGET: Duration = Duration::from_secs(2);
 
 pub const LIST_NAME_BYTES: usize = 100;
 

@@ -15,7 +15,7 @@ use crate::security::principal::with_author;
 use crate::{NodeContext, idempotency, limits};
 
 /// Maximum length of a command id or reason, in characters.
-pub const WORDS_MAX: usize = 128;
+pub const LABEL_CHARS_MAX: usize = 128;
 
 impl NodeContext {
     /// [`commit`] with the default deadline.
@@ -29,7 +29,7 @@ pub async fn commit(context: &NodeContext, command: &Command, deadline: Duration
     let reply = propose(context, command, deadline).await;
     idempotency::record_reply(command, reply.as_ref().ok());
     match reply? {
-        Reply::Refused(refusal) => Err(ApiError::from_rejection(&refusal)),
+        Reply::Refused(rejection) => Err(ApiError::from_rejection(&rejection)),
         // This only stops the handler: the client gets the other execution's response.
         Reply::KeyTaken { .. } => Err(outcome_unknown()),
         reply => Ok(reply),
@@ -58,10 +58,10 @@ async fn propose(context: &NodeContext, command: &Command, deadline: Duration) -
 
 /// Waits until this node has applied a change that the leader has confirmed, so that the next request to this node sees
 /// it.
-pub async fn wait_applied(context: &NodeContext, is_there: impl Fn(&strowger_state::State) -> bool) {
-    let until = Instant::now() + limits::APPLY_WAIT;
-    while !is_there(&context.state.read()) && Instant::now() < until {
-        sleep(limits::MAJORITY_LOOK).await;
+pub async fn wait_applied(context: &NodeContext, is_applied: impl Fn(&strowger_state::State) -> bool) {
+    let deadline = Instant::now() + limits::APPLY_WAIT;
+    while !is_applied(&context.state.read()) && Instant::now() < deadline {
+        sleep(limits::POLL_INTERVAL).await;
     }
 }
 
@@ -72,13 +72,13 @@ pub async fn wait_stored<T: Send + 'static>(
     context: &NodeContext,
     read: impl Fn(&dyn RowsRead) -> Option<T> + Clone + Send + 'static,
 ) -> Result<Option<T>, ApiError> {
-    let until = Instant::now() + limits::APPLY_WAIT;
+    let deadline = Instant::now() + limits::APPLY_WAIT;
     loop {
         let found = read_blocking(context, read.clone()).await?;
-        if found.is_some() || Instant::now() >= until {
+        if found.is_some() || Instant::now() >= deadline {
             return Ok(found);
         }
-        sleep(limits::MAJORITY_LOOK).await;
+        sleep(limits::POLL_INTERVAL).await;
     }
 }
 
@@ -90,8 +90,8 @@ pub fn unexpected_reply(reply: &Reply) -> ApiError {
 /// Records the current request in the audit trail when it commits no command of its own. A tick only runs what is
 /// already due.
 pub async fn audit_request(context: &NodeContext) -> Result<(), ApiError> {
-    let noted = commit(context, &Command::Tick, limits::COMMIT_DEADLINE).await;
-    noted.map(drop)
+    let result = commit(context, &Command::Tick, limits::COMMIT_DEADLINE).await;
+    result.map(drop)
 }
 
 pub fn outcome_unknown() -> ApiError {

@@ -7,7 +7,7 @@ use axum::http::{HeaderValue, Method, StatusCode, Uri, header};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use serde::de::DeserializeOwned;
-use strowger_analytics::CopyError;
+use strowger_analytics::ReportingDbError;
 use strowger_model::command::Rejection;
 use strowger_model::crm::case::appointment::AppointmentError;
 use strowger_model::outbound::list::ListError;
@@ -25,13 +25,13 @@ use crate::security::principal::unauthorized;
 pub struct ApiError(pub OperatorError);
 
 impl From<OperatorError> for ApiError {
-    fn from(fault: OperatorError) -> Self {
-        Self(fault)
+    fn from(error: OperatorError) -> Self {
+        Self(error)
     }
 }
 
-impl From<CopyError> for ApiError {
-    fn from(error: CopyError) -> Self {
+impl From<ReportingDbError> for ApiError {
+    fn from(error: ReportingDbError) -> Self {
         Self(error.into())
     }
 }
@@ -55,9 +55,9 @@ impl ApiError {
     /// A not-found error that suggests the nearest known name, or else lists the first few.
     pub fn unknown_name<'k>(kind: &str, name: &str, known: impl Iterator<Item = &'k str> + Clone) -> Self {
         let next = match nearest(name, known.clone()) {
-            Some(near) => format!("did you mean {near}?"),
+            Some(suggestion) => format!("did you mean {suggestion}?"),
             None => match range::summarize(known) {
-                Some(there) => format!("available: {there}"),
+                Some(available) => format!("available: {available}"),
                 None => "none exist".to_owned(),
             },
         };
@@ -72,14 +72,14 @@ impl ApiError {
         Self::bad_request(what, &format!("use one of {}", choices.join(", ")))
     }
 
-    pub fn from_rejection(refusal: &Rejection) -> Self {
-        let mut refused = Self::with_stored_text(refusal);
-        refused.0.what = strowger_api::reword(&refused.0.what);
-        refused
+    pub fn from_rejection(rejection: &Rejection) -> Self {
+        let mut error = Self::from_rejection_verbatim(rejection);
+        error.0.what = strowger_api::reword(&error.0.what);
+        error
     }
 
-    fn with_stored_text(refusal: &Rejection) -> Self {
-        let (code, next) = match refusal {
+    fn from_rejection_verbatim(rejection: &Rejection) -> Self {
+        let (code, next) = match rejection {
             Rejection::NotFound(what) => return Self::not_found(what),
             Rejection::Stale => {
                 let what = "conflict with a concurrent change";
@@ -98,8 +98,8 @@ impl ApiError {
                 };
                 return Self::new(code::REFUSED, error.to_string(), next);
             }
-            Rejection::NobodyDue(_) => {
-                (code::NOBODY_DUE, "`strowger campaign list` shows the remaining tasks and when they are due")
+            Rejection::NoTaskDue(_) => {
+                (code::NO_TASK_DUE, "`strowger campaign list` shows the remaining tasks and when they are due")
             }
             Rejection::Appointment(AppointmentError::SlotFull | AppointmentError::SlotStarted) => {
                 (code::SLOT_UNAVAILABLE, "choose another slot")
@@ -108,12 +108,12 @@ impl ApiError {
                 (code::FIELDS_MISSING, "fill them in, or give a skip reason (`strowger agent skip-fields`)")
             }
             Rejection::DialHeld(_) => (code::REFUSED, "try again shortly; the task stays on the call list"),
-            Rejection::CallersWait(_) => {
-                (code::CALLERS_WAIT, "end wrap-up to take the next inbound call; the task stays on the call list")
+            Rejection::CallersWaiting(_) => {
+                (code::CALLERS_WAITING, "end wrap-up to take the next inbound call; the task stays on the call list")
             }
             _ => (code::REFUSED, "check the current state"),
         };
-        Self::new(code, refusal.to_string(), next)
+        Self::new(code, rejection.to_string(), next)
     }
 
     pub fn no_quorum() -> Self {
@@ -142,9 +142,9 @@ impl ApiError {
             code::REFUSED
             | code::SLOT_UNAVAILABLE
             | code::FIELDS_MISSING
-            | code::NOBODY_DUE
-            | code::CALLERS_WAIT
-            | code::ERASURE_OPEN => StatusCode::CONFLICT,
+            | code::NO_TASK_DUE
+            | code::CALLERS_WAITING
+            | code::ERASURE_BLOCKED => StatusCode::CONFLICT,
             code::NO_QUORUM
             | code::UNAVAILABLE
             | code::REPORTING_FAILED
@@ -218,8 +218,8 @@ pub async fn enforce_timeout(request: Request, next: Next) -> Response {
         Ok(response) => response,
         Err(_) => {
             let what = "the request timed out; the change may have been applied";
-            let fault = OperatorError::new(code::OUTCOME_UNKNOWN, what, "check the current state");
-            ApiError(fault).into_response()
+            let error = OperatorError::new(code::OUTCOME_UNKNOWN, what, "check the current state");
+            ApiError(error).into_response()
         }
     }
 }
@@ -243,8 +243,8 @@ pub async fn no_such_path(uri: Uri) -> ApiError {
 
 pub async fn no_such_method(method: Method, OriginalUri(uri): OriginalUri) -> Response {
     let what = format!("method {method} is not allowed on {}", uri.path());
-    let refused = ApiError::bad_request(what, "see /v1/openapi.json");
-    let mut response = refused.into_response();
+    let error = ApiError::bad_request(what, "see /v1/openapi.json");
+    let mut response = error.into_response();
     *response.status_mut() = StatusCode::METHOD_NOT_ALLOWED;
     response
 }

@@ -23,67 +23,67 @@ impl NodeContext {
     ///
     /// # Errors
     /// The name is unknown or ambiguous.
-    pub fn resolve_filter(&self, of: StatsGrouping, word: Option<&str>) -> Result<Option<String>, ApiError> {
-        let Some(word) = word else {
+    pub fn resolve_filter(&self, grouping: StatsGrouping, query: Option<&str>) -> Result<Option<String>, ApiError> {
+        let Some(query) = query else {
             return Ok(None);
         };
-        meant(&self.state.read(), &scope(), of, word).map(Some)
+        resolve_id(&self.state.read(), &scope(), grouping, query).map(Some)
     }
 
     /// Forbids searching by number if the principal sees masked numbers, since repeated searches would reveal the
     /// hidden digits.
     pub fn permit_number_search(&self) -> Result<(), ApiError> {
-        let bearer = Principal::current()?;
-        if bearer.mask.shows_numbers() {
+        let principal = Principal::current()?;
+        if principal.mask.shows_numbers() {
             return Ok(());
         }
-        let why = "has no access to unmasked numbers and cannot search by number";
-        Err(self.forbid(&bearer, why))
+        let reason = "has no access to unmasked numbers and cannot search by number";
+        Err(self.forbid(&principal, reason))
     }
 
     /// Forbids searching by name if names are masked.
     pub fn permit_name_search(&self) -> Result<(), ApiError> {
-        let bearer = Principal::current()?;
-        if !bearer.mask.hides_names() {
+        let principal = Principal::current()?;
+        if !principal.mask.redacts_names() {
             return Ok(());
         }
-        let why = "has no access to names and cannot search by name";
-        Err(self.forbid(&bearer, why))
+        let reason = "has no access to names and cannot search by name";
+        Err(self.forbid(&principal, reason))
     }
 }
 
 /// Resolves an id, name or name prefix to an id.
-fn meant(state: &State, scope: &AccessScope, of: StatsGrouping, word: &str) -> Result<String, ApiError> {
-    let seen = |name: &String| scope.sees_stats(state, of, name);
-    let subjects = strowger_analytics::statistics::subjects(state, of).into_iter();
+fn resolve_id(state: &State, scope: &AccessScope, grouping: StatsGrouping, query: &str) -> Result<String, ApiError> {
+    let is_visible = |name: &String| scope.can_view_stats(state, grouping, name);
+    let subjects = strowger_analytics::statistics::subjects(state, grouping).into_iter();
     let subjects: Vec<(String, Option<String>)> = subjects
-        .filter(|(_, id)| seen(id))
+        .filter(|(_, id)| is_visible(id))
         .map(|(tenant, id)| {
-            let site = state.site(&tenant).filter(|_| of == StatsGrouping::Agent);
+            let site = state.site(&tenant).filter(|_| grouping == StatsGrouping::Agent);
             let name = site.and_then(|site| view::acd::agent_name(site, &AgentId::from(id.as_str())));
             (id, name)
         })
         .collect();
-    let known = || subjects.iter().map(|(id, name)| NameCandidate { id, name: name.as_deref() });
+    let candidates = || subjects.iter().map(|(id, name)| NameCandidate { id, name: name.as_deref() });
     // Deleted queues and agents keep their statistics, so that list is exhaustive. Other deleted subjects, and those
     // outside the principal's scope, appear only in their records.
-    let are_all = scope.is_unrestricted() && matches!(of, StatsGrouping::Queue | StatsGrouping::Agent);
-    let found = if are_all { NameMatch::resolve(word, known()) } else { NameMatch::resolve_exact(word, known()) };
+    let is_exhaustive = scope.is_unrestricted() && matches!(grouping, StatsGrouping::Queue | StatsGrouping::Agent);
+    let found = if is_exhaustive { NameMatch::resolve(query, candidates()) } else { NameMatch::resolve_exact(query, candidates()) };
     match found {
-        NameMatch::One(id) => Ok(id.to_owned()),
-        NameMatch::Several(fitting) => Err(several(of.as_str(), word, &fitting)),
-        NameMatch::Nothing if are_all => {
+        NameMatch::Unique(id) => Ok(id.to_owned()),
+        NameMatch::Ambiguous(matches) => Err(ambiguous(grouping.as_str(), query, &matches)),
+        NameMatch::NotFound if is_exhaustive => {
             let ids = subjects.iter().map(|(id, _)| id.as_str());
-            Err(ApiError::unknown_name(of.as_str(), word, ids))
+            Err(ApiError::unknown_name(grouping.as_str(), query, ids))
         }
-        NameMatch::Nothing => Ok(word.to_owned()),
+        NameMatch::NotFound => Ok(query.to_owned()),
     }
 }
 
 /// The error for a query with several matches.
-fn several(kind: &str, word: &str, fitting: &[NameCandidate<'_>]) -> ApiError {
-    let what = format!("more than one {kind} matches \"{word}\"");
-    let next = format!("specify one of: {}", format_candidates(fitting));
+fn ambiguous(kind: &str, query: &str, matches: &[NameCandidate<'_>]) -> ApiError {
+    let what = format!("more than one {kind} matches \"{query}\"");
+    let next = format!("specify one of: {}", format_candidates(matches));
     ApiError::bad_request(what, &next)
 }
 
@@ -94,46 +94,46 @@ fn several(kind: &str, word: &str, fitting: &[NameCandidate<'_>]) -> ApiError {
 /// The name is unknown or ambiguous.
 pub async fn resolve_customer_filter(
     context: &NodeContext,
-    word: Option<&str>,
+    query: Option<&str>,
 ) -> Result<Option<CustomerId>, ApiError> {
-    let Some(word) = word.map(str::trim) else {
+    let Some(query) = query.map(str::trim) else {
         return Ok(None);
     };
-    let (bearer, id) = (Principal::current()?, CustomerId::from(word));
-    let may_list = ops::customer_list::OPERATION.permits(bearer.role, &bearer.scope);
+    let (principal, id) = (Principal::current()?, CustomerId::from(query));
+    let may_list = ops::customer_list::OPERATION.permits(principal.role, &principal.scope);
     if !may_list {
         return Ok(Some(id));
     }
     let (tenant, site) = tenant_and_site(context)?;
-    let (shows_numbers, hides_names) = (bearer.mask.shows_numbers(), bearer.mask.hides_names());
-    let number = numbering::e164(&site.numbering, word).filter(|_| shows_numbers);
-    let name = word.to_owned();
+    let (shows_numbers, redacts_names) = (principal.mask.shows_numbers(), principal.mask.redacts_names());
+    let number = numbering::e164(&site.numbering, query).filter(|_| shows_numbers);
+    let name = query.to_owned();
     let found = read_blocking(context, move |rows| {
-        if let Some(one) = read_customer(rows, &tenant, &canonical_id(rows, &tenant, id)) {
-            return vec![one];
+        if let Some(customer) = read_customer(rows, &tenant, &canonical_id(rows, &tenant, id)) {
+            return vec![customer];
         }
-        let same = number.map(|number| customers_by_number(rows, &tenant, number));
-        match same.filter(|same| !same.is_empty()) {
-            Some(same) => same,
-            None if name.is_empty() || hides_names => Vec::new(),
+        let by_number = number.map(|number| customers_by_number(rows, &tenant, number));
+        match by_number.filter(|by_number| !by_number.is_empty()) {
+            Some(by_number) => by_number,
+            None if name.is_empty() || redacts_names => Vec::new(),
             None => by_name(rows, &tenant, &name, None, limits::PAGE_DEFAULT),
         }
     });
     let found = found.await?;
-    let known = found.iter().map(|one| NameCandidate {
-        id: one.profile.id.as_str(),
-        name: Some(one.profile.name.as_str()).filter(|_| !hides_names),
+    let candidates = found.iter().map(|customer| NameCandidate {
+        id: customer.profile.id.as_str(),
+        name: Some(customer.profile.name.as_str()).filter(|_| !redacts_names),
     });
-    let known: Vec<NameCandidate<'_>> = known.collect();
-    match (NameMatch::resolve_exact(word, known.iter().copied()), known.as_slice()) {
-        (NameMatch::One(id), _) => Ok(Some(CustomerId::from(id))),
-        (_, [one]) => Ok(Some(CustomerId::from(one.id))),
+    let candidates: Vec<NameCandidate<'_>> = candidates.collect();
+    match (NameMatch::resolve_exact(query, candidates.iter().copied()), candidates.as_slice()) {
+        (NameMatch::Unique(id), _) => Ok(Some(CustomerId::from(id))),
+        (_, [candidate]) => Ok(Some(CustomerId::from(candidate.id))),
         (_, []) => {
             let next = "search by name prefix with `strowger customer list --name`";
-            let what = format!("no customer matches \"{word}\"");
+            let what = format!("no customer matches \"{query}\"");
             Err(ApiError::new(code::NOT_FOUND, what, next))
         }
-        (_, several_fit) => Err(several("customer", word, several_fit)),
+        (_, matches) => Err(ambiguous("customer", query, matches)),
     }
 }
 
@@ -159,7 +159,7 @@ mod tests {
         let read = strowger_site::read("site.toml", text, &BTreeMap::new());
         let mut state = State::default();
         state.sites.insert(Arc::new(SiteRow {
-            tenures: Arc::default(),
+            ownership_history: Arc::default(),
             delegated_routes: [].into(),
             version: 1,
             applied_at: TimeMs(0),
@@ -170,19 +170,19 @@ mod tests {
         let agents = ["a1", "a2"].map(|id| Subject::Agent(AgentId::from(id)));
         for subject in subjects.into_iter().chain(agents) {
             let row = StatsRow::new(TenantId::from("t"), subject);
-            state.figures.insert(row);
+            state.stats.insert(row);
         }
         state
     }
 
     #[test]
-    fn filters_take_the_names_that_people_use() {
+    fn filters_resolve_ids_names_and_prefixes() {
         let state = state();
-        let found = |of: StatsGrouping, word: &str| {
-            let found = meant(&state, &AccessScope::Everything, of, word);
-            found.map_err(|refused| format!("{}; {}", refused.0.what, refused.0.next))
+        let resolve = |grouping: StatsGrouping, query: &str| {
+            let found = resolve_id(&state, &AccessScope::Everything, grouping, query);
+            found.map_err(|error| format!("{}; {}", error.0.what, error.0.next))
         };
-        for (of, word, wanted) in [
+        for (grouping, query, expected) in [
             (StatsGrouping::Agent, "Amy Lee", "a1"),
             (StatsGrouping::Agent, "wong", "a2"),
             (StatsGrouping::Agent, "a2", "a2"),
@@ -191,10 +191,10 @@ mod tests {
             (StatsGrouping::Queue, "sales-old", "sales-old"),
             (StatsGrouping::Client, "gone", "gone"),
         ] {
-            assert_eq!(found(of, word).as_deref(), Ok(wanted), "{word}");
+            assert_eq!(resolve(grouping, query).as_deref(), Ok(expected), "{query}");
         }
-        let several = found(StatsGrouping::Agent, "amy").expect_err("two agents match");
-        assert!(several.ends_with("Amy Lee (a1), Amy Wong (a2)"), "{several}");
-        assert!(found(StatsGrouping::Agent, "Bob").is_err());
+        let ambiguous = resolve(StatsGrouping::Agent, "amy").expect_err("two agents match");
+        assert!(ambiguous.ends_with("Amy Lee (a1), Amy Wong (a2)"), "{ambiguous}");
+        assert!(resolve(StatsGrouping::Agent, "Bob").is_err());
     }
 }

@@ -98,7 +98,7 @@ pub trait NodeFacade: Send + Sync + 'static {
     /// SIP messages received and sent since start.
     fn sip_messages(&self) -> (u64, u64);
     /// The SIP messages that this node sent and received for these legs.
-    fn sip_trace(&self, _threads: &[String]) -> Vec<TracedMessage> {
+    fn sip_trace(&self, _trace_ids: &[String]) -> Vec<TracedMessage> {
         Vec::new()
     }
     /// Memory used by retained SIP messages, in bytes.
@@ -106,7 +106,7 @@ pub trait NodeFacade: Send + Sync + 'static {
         0
     }
     /// Purges the SIP trace of every call with a message that matches the predicate.
-    fn purge_sip_traces(&self, _is_written: &dyn Fn(&str) -> bool) {}
+    fn purge_sip_traces(&self, _predicate: &dyn Fn(&str) -> bool) {}
     /// Messages dropped since start, by cause: SIP first, then RTP.
     fn dropped(&self) -> Vec<(&'static str, &'static str, u64)>;
 
@@ -205,12 +205,12 @@ pub struct NodeContext {
     pub blobs: Arc<Blobs>,
     /// Attachment storage.
     pub attachments: Attachments,
-    pub gauges: Arc<dyn NodeFacade>,
-    pub conditions: NodeAlarms,
+    pub facade: Arc<dyn NodeFacade>,
+    pub alarms: NodeAlarms,
     /// The certificates that this node serves.
     pub certificates: Certificates,
     /// Fails the readiness check once shutdown begins.
-    pub ending: AtomicBool,
+    pub shutting_down: AtomicBool,
     /// Set if the node file names no mail server.
     pub without_mail: AtomicBool,
     /// Cancelled to stop event subscribers and the listener.
@@ -220,49 +220,49 @@ pub struct NodeContext {
     /// The progress of continuous backup; `None` unless the node file configures it.
     pub continuous_backup: tokio::sync::watch::Sender<Option<Progress>>,
     /// Limits concurrent personal data exports.
-    pub person_files: Arc<tokio::sync::Semaphore>,
+    pub personal_data_exports: Arc<tokio::sync::Semaphore>,
     /// Imports run one at a time.
     pub imports: tokio::sync::Semaphore,
     /// Limits concurrent SQL queries.
     pub query_slots: crate::statistics::sql::QuerySlots,
-    pub readers: crate::operations::event_readers::EventSubscribers,
+    pub event_subscribers: crate::operations::event_readers::EventSubscribers,
     /// The newest events, shared by all event streams.
     pub event_tail: crate::operations::event_readers::EventTail,
     /// Subscriptions to conversations, inboxes and outboxes.
     pub conversations: crate::conversation::Subscriptions,
     /// Invariant violations found by the last state check.
-    pub broken: parking_lot::Mutex<Vec<String>>,
+    pub invariant_violations: parking_lot::Mutex<Vec<String>>,
     /// State checks since start that found a violation.
-    pub breaches: AtomicU64,
+    pub failed_invariant_checks: AtomicU64,
     /// Requests refused for insufficient permissions.
     pub forbidden: crate::security::principal::ForbiddenCounts,
     /// Per-token command rate limit.
-    pub allowance: crate::security::rate_limit::TokenRateLimiter,
+    pub rate_limiter: crate::security::rate_limit::TokenRateLimiter,
     pub chat: crate::conversation::chat_limits::ChatLimits,
     /// Who is connected or typing in web chat.
     pub presence: crate::conversation::presence::Presence,
     /// Login rate limits and the identity provider.
     pub logins: crate::security::login::Logins,
     /// Recently started playbacks of recordings.
-    pub heard: crate::recording::playback_audit::PlaybackAudit,
+    pub playback_audit: crate::recording::playback_audit::PlaybackAudit,
     /// Drafts that agents are typing.
-    pub notes: crate::desktop::notes::DraftDebouncer,
+    pub drafts: crate::desktop::notes::DraftDebouncer,
     /// Serves auto-provisioning files to phones.
-    pub phone_files: ProvisioningServer,
+    pub provisioning: ProvisioningServer,
     /// Softphones in the agent desktop.
-    pub page_phones: crate::desktop::softphone::SoftphonePorts,
+    pub softphones: crate::desktop::softphone::SoftphonePorts,
     /// Where the next `queue_log` export resumes reading agent events.
     pub queue_members: parking_lot::Mutex<crate::statistics::queue_log::MemberCheckpoint>,
     /// When each active alarm was raised.
     pub open_alarms: crate::operations::open_alarms::OpenAlarms,
     /// Nodes that were admitted and have not started.
-    pub newcomers: crate::operations::open_alarms::UnstartedNodes,
-    pub reached: crate::cluster::quorum::LastQuorum,
-    pub sign_of_life: crate::cluster::liveness::SignallingLiveness,
+    pub unstarted_nodes: crate::operations::open_alarms::UnstartedNodes,
+    pub last_quorum: crate::cluster::quorum::LastQuorum,
+    pub liveness: crate::cluster::liveness::SignallingLiveness,
     /// Rolling-window statistics for the dashboard.
     pub recent: RollingStats,
-    pub boards: crate::acd::board_cache::BoardCache,
-    pub questions: crate::desktop::faq_cache::FaqCache,
+    pub dashboards: crate::acd::board_cache::DashboardCache,
+    pub faqs: crate::desktop::faq_cache::FaqCache,
     /// The recording archive, if the node file configures one.
     pub archive: OnceLock<Arc<Archive>>,
 }
@@ -311,7 +311,7 @@ impl NodeContext {
     /// Notifies an agent's actor that its desktop is open. Does nothing for other scopes.
     pub fn report_desktop_open(&self, scope: &AccessScope) {
         let tenant = tenant(&self.state.read());
-        if let (AccessScope::Agent(agent, _), Some(tenant), Some(host)) = (scope, tenant, self.gauges.actors()) {
+        if let (AccessScope::Agent(agent, _), Some(tenant), Some(host)) = (scope, tenant, self.facade.actors()) {
             host.hint(ActorId::Agent((tenant, agent.clone())), Hint::DesktopSeen);
         }
     }
@@ -327,12 +327,12 @@ impl NodeContext {
         state: SharedState,
         vault: Arc<Vault>,
         blobs: Arc<Blobs>,
-        gauges: Arc<dyn NodeFacade>,
-        conditions: NodeAlarms,
+        facade: Arc<dyn NodeFacade>,
+        alarms: NodeAlarms,
         certificates: Certificates,
     ) -> Arc<Self> {
         Arc::new(Self {
-            recent: RollingStats(gauges.actors().map(|host| host.context.windows.clone()).unwrap_or_default()),
+            recent: RollingStats(facade.actors().map(|host| host.context.windows.clone()).unwrap_or_default()),
             attachments: Attachments::new(&cluster, blobs.store().data_dir()),
             analytics: Analytics::new(&cluster, &state),
             commands: CommandClient::new(Arc::new(cluster.clone())).gated_by(state.clone()),
@@ -340,70 +340,70 @@ impl NodeContext {
             state,
             vault,
             blobs,
-            gauges,
-            conditions,
+            facade,
+            alarms,
             certificates,
             archive: OnceLock::new(),
-            ending: AtomicBool::new(false),
+            shutting_down: AtomicBool::new(false),
             without_mail: AtomicBool::new(false),
             stop: CancellationToken::new(),
             backups: Arc::new(tokio::sync::Semaphore::new(1)),
             continuous_backup: tokio::sync::watch::Sender::new(None),
-            person_files: Arc::new(tokio::sync::Semaphore::new(limits::PERSON_FILES_MAX)),
+            personal_data_exports: Arc::new(tokio::sync::Semaphore::new(limits::PERSONAL_DATA_EXPORTS_MAX)),
             imports: tokio::sync::Semaphore::new(1),
             query_slots: crate::statistics::sql::QuerySlots::default(),
-            readers: crate::operations::event_readers::EventSubscribers::default(),
+            event_subscribers: crate::operations::event_readers::EventSubscribers::default(),
             event_tail: crate::operations::event_readers::EventTail::default(),
             conversations: crate::conversation::Subscriptions::default(),
-            broken: parking_lot::Mutex::default(),
-            breaches: AtomicU64::new(0),
+            invariant_violations: parking_lot::Mutex::default(),
+            failed_invariant_checks: AtomicU64::new(0),
             forbidden: crate::security::principal::ForbiddenCounts::default(),
-            allowance: crate::security::rate_limit::TokenRateLimiter::default(),
+            rate_limiter: crate::security::rate_limit::TokenRateLimiter::default(),
             chat: crate::conversation::chat_limits::ChatLimits::default(),
             presence: crate::conversation::presence::Presence::default(),
             logins: crate::security::login::Logins::default(),
-            heard: crate::recording::playback_audit::PlaybackAudit::default(),
-            notes: crate::desktop::notes::DraftDebouncer::default(),
-            phone_files: ProvisioningServer::default(),
-            page_phones: crate::desktop::softphone::SoftphonePorts::default(),
+            playback_audit: crate::recording::playback_audit::PlaybackAudit::default(),
+            drafts: crate::desktop::notes::DraftDebouncer::default(),
+            provisioning: ProvisioningServer::default(),
+            softphones: crate::desktop::softphone::SoftphonePorts::default(),
             queue_members: parking_lot::Mutex::default(),
             open_alarms: crate::operations::open_alarms::OpenAlarms::default(),
-            newcomers: crate::operations::open_alarms::UnstartedNodes::default(),
-            reached: crate::cluster::quorum::LastQuorum::default(),
-            sign_of_life: crate::cluster::liveness::SignallingLiveness::default(),
-            boards: crate::acd::board_cache::BoardCache::default(),
-            questions: crate::desktop::faq_cache::FaqCache::default(),
+            unstarted_nodes: crate::operations::open_alarms::UnstartedNodes::default(),
+            last_quorum: crate::cluster::quorum::LastQuorum::default(),
+            liveness: crate::cluster::liveness::SignallingLiveness::default(),
+            dashboards: crate::acd::board_cache::DashboardCache::default(),
+            faqs: crate::desktop::faq_cache::FaqCache::default(),
         })
     }
 
     /// Why this node is not ready; empty when it is.
     pub fn unready_reasons(&self) -> Vec<String> {
-        if let Some(why) = self.sign_of_life.describe_stall() {
+        if let Some(reason) = self.liveness.describe_stall() {
             // The other checks may wait for the same lock as the calls.
-            return vec![why];
+            return vec![reason];
         }
         if let Some(state) = self.cluster.unavailable() {
             return vec![state.to_string()];
         }
-        let figures = self.cluster.stats();
-        let behind = figures.last_log.saturating_sub(figures.applied);
+        let stats = self.cluster.stats();
+        let lag = stats.last_log.saturating_sub(stats.applied);
         let checks = [
-            (self.ending.load(Ordering::Relaxed), "shutting down"),
+            (self.shutting_down.load(Ordering::Relaxed), "shutting down"),
             (!self.has_quorum(), "no quorum"),
-            (behind > limits::READY_LAG_MAX, "lagging behind the leader"),
-            (!self.gauges.serves_sip(), "SIP is not ready yet"),
+            (lag > limits::READY_LAG_MAX, "lagging behind the leader"),
+            (!self.facade.serves_sip(), "SIP is not ready yet"),
         ];
-        let wrong = checks.into_iter().filter(|(wrong, _)| *wrong);
-        let mut why: Vec<String> = wrong.map(|(_, why)| why.to_owned()).collect();
-        why.extend(crate::view::cluster::hosts::not_serving_reasons(&self.state.read(), NodeId(self.cluster.node())));
-        why
+        let failed = checks.into_iter().filter(|(failed, _)| *failed);
+        let mut reason: Vec<String> = failed.map(|(_, reason)| reason.to_owned()).collect();
+        reason.extend(crate::view::cluster::hosts::not_serving_reasons(&self.state.read(), NodeId(self.cluster.node())));
+        reason
     }
 
     /// True if this node has quorum but its host cannot serve: it lacks disk space, or the privileges or network for
     /// its service addresses.
     pub fn has_host_problem(&self) -> bool {
-        let own = NodeId(self.cluster.node());
-        self.has_quorum() && !crate::view::cluster::hosts::not_serving_reasons(&self.state.read(), own).is_empty()
+        let node = NodeId(self.cluster.node());
+        self.has_quorum() && !crate::view::cluster::hosts::not_serving_reasons(&self.state.read(), node).is_empty()
     }
 
     /// Cluster time, never behind the last applied entry.

@@ -5,20 +5,20 @@ use std::time::Duration;
 pub use strowger_platform::limits::*;
 
 /// Rows per list of the supervisor dashboard, such as callers or agents; worst first.
-pub const BOARD_ROWS: usize = 50;
+pub const DASHBOARD_ROWS: usize = 50;
 
 /// How long the desktop shows why an agent's call was not answered, ms.
 pub const UNANSWERED_SHOWN_MS: u64 = 10_000;
 
 /// A call is flagged to supervisors once its talk time exceeds both this and three times the average, ms.
-pub const TALK_LONG_MS: u64 = 600_000;
+pub const LONG_CALL_MS: u64 = 600_000;
 
 /// Minimum calls per half hour for assessing staffing.
-pub const CALLS_JUDGED_MIN: u64 = 10;
+pub const SAMPLE_CALLS_MIN: u64 = 10;
 
 /// Minimum interval between scans of all agents and queues for dashboards with the same permissions. Within it,
 /// consoles share one snapshot.
-pub const BOARD_REST: Duration = Duration::from_millis(100);
+pub const DASHBOARD_REFRESH_MIN: Duration = Duration::from_millis(100);
 
 /// Live lists are refreshed at most this often. It is the console's shortest polling interval.
 pub const LIVE_FRAME: Duration = Duration::from_millis(200);
@@ -27,48 +27,48 @@ pub const LIVE_FRAME: Duration = Duration::from_millis(200);
 pub const LIVE_SWEEP: Duration = Duration::from_secs(5);
 
 /// A live list of up to this many rows is swept completely at every refresh.
-pub const LIVE_ROWS_WHOLE: usize = 50;
+pub const LIVE_FULL_SWEEP_ROWS: usize = 50;
 
 /// Capacity of a response cache, with LRU eviction.
-pub const ANSWERS_SHARED: usize = 64;
+pub const RESPONSE_CACHE_ENTRIES: usize = 64;
 
 /// Maximum age of a cached response while the state is unchanged. Audio quality and alarms change independently of the
 /// state.
-pub const ANSWER_SHARED: Duration = Duration::from_millis(250);
+pub const RESPONSE_CACHE_TTL: Duration = Duration::from_millis(250);
 
 /// Future tasks scanned for a campaign's statistics. Any beyond this count as due.
-pub const TASKS_LATER: usize = 500;
+pub const FUTURE_TASKS_SCAN_MAX: usize = 500;
 
 /// Cases scanned to list the open ones on the desktop.
-pub const DESK_CASES_READ: usize = 200;
+pub const DESK_CASES_SCAN_MAX: usize = 200;
 
 /// A customer's most recent records shown on the desktop.
 pub const DESK_RECORDS: usize = 6;
 
 /// Products scanned per search; the rest are found only by id.
-pub const PRODUCTS_LOOKED: usize = 5_000;
+pub const PRODUCTS_SCAN_MAX: usize = 5_000;
 
 /// Timeout of a provisioning request, including the commit of the phone's password.
-pub const PHONE_FILE_TIMEOUT: Duration = Duration::from_secs(10);
+pub const PROVISIONING_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Maximum header size of a provisioning request, in bytes.
-pub const PHONE_REQUEST_BYTES: usize = 8 << 10;
+pub const PROVISIONING_HEADER_BYTES: usize = 8 << 10;
 
 /// Burst of provisioning requests allowed per source. A hundred phones behind one router may boot at once, each
 /// fetching several files.
-pub const PHONE_REQUESTS: u32 = 500;
+pub const PROVISIONING_BURST: u32 = 500;
 
 /// Refill interval of the provisioning rate limit.
-pub const PHONE_REQUEST_EVERY: Duration = Duration::from_millis(50);
+pub const PROVISIONING_REFILL: Duration = Duration::from_millis(50);
 
 /// Burst of requests for unknown phones allowed per source. A router may have many new phones behind it.
-pub const PHONE_GUESSES: u32 = 100;
+pub const UNKNOWN_PHONE_BURST: u32 = 100;
 
 /// Refill interval of the unknown-phone limit. Enumerating one vendor's MAC addresses takes months at this rate.
-pub const PHONE_GUESS_EVERY: Duration = Duration::from_secs(1);
+pub const UNKNOWN_PHONE_REFILL: Duration = Duration::from_secs(1);
 
 /// How often a node checks which addresses it should serve provisioning files on.
-pub const PHONE_FILES_LOOK: Duration = Duration::from_millis(250);
+pub const PROVISIONING_POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Calls tracked by a scoped token's event stream, so that their end events are delivered too. On overflow it resets to
 /// the live calls.
@@ -84,20 +84,20 @@ pub const DESK_HISTORY_PAGE: usize = 30;
 
 /// CDRs scanned per search page, matching or not: a few hundred milliseconds of work. The response then carries a
 /// cursor.
-pub const RECORDS_PER_PORTION: usize = 20_000;
+pub const CDRS_PER_BATCH: usize = 20_000;
 
 /// The longest call that a search by time can find, ms. CDRs are ordered by end time, so the scan extends this far past
 /// the requested range. No real call lasts a day.
 pub const CALL_MS_MAX: u64 = 24 * 3_600_000;
 
 /// Polling interval while waiting for quorum or for an entry to be applied.
-pub const MAJORITY_LOOK: Duration = Duration::from_millis(20);
+pub const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Repeated playback of a recording by the same principal within this window is audited once, ms.
-pub const LISTENER_NOTED_MS: u64 = 3_600_000;
+pub const PLAYBACK_AUDIT_WINDOW_MS: u64 = 3_600_000;
 
 /// Playbacks tracked for that deduplication. Beyond this, some are audited again.
-pub const LISTENERS_NOTED: usize = 4_096;
+pub const PLAYBACK_AUDIT_ENTRIES: usize = 4_096;
 
 pub const RECORDING_LINK_MS: u64 = 3_600_000;
 
@@ -118,22 +118,22 @@ pub const IDEMPOTENCY_COMPLETE: Duration = Duration::from_secs(2);
 pub const IDEMPOTENCY_ATTEMPTS: usize = 4;
 
 /// How often a node checks whether newly admitted nodes have started.
-pub const NEWCOMER_LOOK: Duration = Duration::from_secs(5);
+pub const UNSTARTED_NODE_POLL_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Grace period for the operator to start an admitted node before an alarm is raised, ms.
-pub const NEWCOMER_LATE_MS: u64 = 60_000;
+pub const UNSTARTED_NODE_GRACE_MS: u64 = 60_000;
 
 /// Above this many causes, the alarms of one code are merged into one.
-pub const CAUSES_OF_CODE_MAX: usize = 5;
+pub const CAUSES_PER_CODE_MAX: usize = 5;
 
 /// Names listed in an alarm; the rest are only counted.
 pub const ALARM_NAMES_MAX: usize = 100;
 
 /// Pause reasons listed in the alarm for a queue with no free agent; the rest are counted.
-pub const PAUSES_IN_LINE: usize = 3;
+pub const ALARM_PAUSES_INLINE: usize = 3;
 
 /// Names in the text of an alarm, besides the first.
-pub const ALARM_NAMES_IN_LINE: usize = 5;
+pub const ALARM_NAMES_INLINE: usize = 5;
 
 /// A customer's contacts shown on the desktop.
 pub const DESK_CONTACTS: usize = 10;
@@ -142,19 +142,19 @@ pub const DESK_CONTACTS: usize = 10;
 pub const REVIEWS_SHOWN_MS: u64 = 604_800_000;
 
 /// Debounce interval of call notes, so that typing does not flood the replicated log.
-pub const NOTE_EVERY: Duration = Duration::from_secs(2);
+pub const NOTE_DEBOUNCE: Duration = Duration::from_secs(2);
 
 /// An alarm is raised if a node still holds erased personal data after this long, ms.
 pub const WIPE_OVERDUE_MS: u64 = 24 * 3_600_000;
 
 /// Concurrent personal data exports per node. Each one scans all CDRs.
-pub const PERSON_FILES_MAX: usize = 2;
+pub const PERSONAL_DATA_EXPORTS_MAX: usize = 2;
 
 /// Task pages scanned per request; the next request continues from there.
 pub const TASK_PAGES: usize = 200;
 
 /// Maximum cases scanned for a count; with more, the period must be shortened.
-pub const CASES_COUNTED: usize = 100_000;
+pub const CASES_COUNT_MAX: usize = 100_000;
 
 /// Appointments examined for one page. The cursor continues after them.
 pub const APPOINTMENTS_READ: usize = 5_000;

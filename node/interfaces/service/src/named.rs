@@ -10,8 +10,8 @@ pub type JsonResult<T> = Result<Json<T>, ApiError>;
 
 /// Finds the item whose `key` equals `name`.
 pub fn find_by_name<T>(mut list: Vec<T>, kind: &str, name: &str, key: impl Fn(&T) -> &str) -> JsonResult<T> {
-    match list.iter().position(|one| key(one) == name) {
-        Some(place) => Ok(Json(list.swap_remove(place))),
+    match list.iter().position(|item| key(item) == name) {
+        Some(index) => Ok(Json(list.swap_remove(index))),
         None => Err(ApiError::unknown_name(kind, name, list.iter().map(&key))),
     }
 }

@@ -14,9 +14,9 @@ use crate::limits;
 
 /// An LRU cache of responses by request key.
 pub struct ResponseCache<K, V> {
-    slots: Slots<K, Option<Made<V>>>,
+    slots: Slots<K, Option<Cached<V>>>,
     /// Minimum interval between two computations for the same key.
-    rest: Duration,
+    min_interval: Duration,
 }
 
 /// The most recently used values, each locked while it is being computed.
@@ -28,31 +28,31 @@ type Slot<V> = Arc<tokio::sync::Mutex<V>>;
 impl<K: PartialEq, V: Default> Slots<K, V> {
     pub fn get(&self, key: K) -> Slot<V> {
         let mut slots = self.0.lock();
-        let known = slots.iter().position(|(known, _)| *known == key);
-        let last = match known {
-            Some(place) => slots.remove(place),
+        let position = slots.iter().position(|(position, _)| *position == key);
+        let entry = match position {
+            Some(index) => slots.remove(index),
             None => (key, Arc::default()),
         };
-        if slots.len() >= limits::ANSWERS_SHARED {
+        if slots.len() >= limits::RESPONSE_CACHE_ENTRIES {
             slots.remove(0);
         }
-        let slot = Arc::clone(&last.1);
-        slots.push(last);
+        let slot = Arc::clone(&entry.1);
+        slots.push(entry);
         slot
     }
 }
 
-struct Made<V> {
+struct Cached<V> {
     value: V,
-    begun: Instant,
+    started_at: Instant,
     /// The state's log index before the computation.
     index: u64,
 }
 
 impl<K: PartialEq, V: Clone> ResponseCache<K, V> {
     /// An empty cache. Computations for the same key start at least `min_interval` apart.
-    pub fn new(rest: Duration) -> Self {
-        Self { slots: Slots::default(), rest }
+    pub fn new(min_interval: Duration) -> Self {
+        Self { slots: Slots::default(), min_interval }
     }
 
     /// Returns the response for a key. `index` gives the state's current log index, and `compute` runs only if no
@@ -61,22 +61,22 @@ impl<K: PartialEq, V: Clone> ResponseCache<K, V> {
         &self,
         key: K,
         index: impl Fn() -> u64,
-        make: impl Future<Output = Result<V, E>>,
+        compute: impl Future<Output = Result<V, E>>,
     ) -> Result<V, E> {
-        let asked = Instant::now();
+        let requested_at = Instant::now();
         let slot = self.slots.get(key);
-        let mut made = slot.lock().await;
-        if let Some(known) = &*made {
-            let age = known.begun.elapsed();
-            let is_same = known.index == index() && age < limits::ANSWER_SHARED;
-            if known.begun >= asked || is_same {
-                return Ok(known.value.clone());
+        let mut entry = slot.lock().await;
+        if let Some(cached) = &*entry {
+            let age = cached.started_at.elapsed();
+            let is_fresh = cached.index == index() && age < limits::RESPONSE_CACHE_TTL;
+            if cached.started_at >= requested_at || is_fresh {
+                return Ok(cached.value.clone());
             }
-            tokio::time::sleep(self.rest.saturating_sub(age)).await;
+            tokio::time::sleep(self.min_interval.saturating_sub(age)).await;
         }
-        let (begun, index) = (Instant::now(), index());
-        let value = make.await?;
-        *made = Some(Made { value: value.clone(), begun, index });
+        let (started_at, index) = (Instant::now(), index());
+        let value = compute.await?;
+        *entry = Some(Cached { value: value.clone(), started_at, index });
         Ok(value)
     }
 }
@@ -89,34 +89,34 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn twenty_askers_share_an_answer_that_is_never_old() {
-        let rest = Duration::from_millis(100);
-        let (sharing, state, made) = (ResponseCache::new(rest), AtomicU64::new(1), AtomicU64::new(0));
+    async fn concurrent_requests_share_one_fresh_response() {
+        let min_interval = Duration::from_millis(100);
+        let (cache, state, computed) = (ResponseCache::new(min_interval), AtomicU64::new(1), AtomicU64::new(0));
         let index = || state.load(Ordering::Relaxed);
-        let ask = || async {
-            let make = async {
-                made.fetch_add(1, Ordering::Relaxed);
+        let request = || async {
+            let compute = async {
+                computed.fetch_add(1, Ordering::Relaxed);
                 tokio::time::sleep(Duration::from_millis(2)).await;
                 Ok::<_, Infallible>(index())
             };
-            let Ok(answer) = sharing.get("board", index, make).await;
-            answer
+            let Ok(response) = cache.get("board", index, compute).await;
+            response
         };
-        for turn in 1..=10 {
-            state.store(turn, Ordering::Relaxed);
-            let asked = futures_util::future::join_all((0..20).map(|_| ask()));
-            assert_eq!(asked.await, vec![turn; 20]);
-            assert_eq!(made.load(Ordering::Relaxed), turn);
+        for round in 1..=10 {
+            state.store(round, Ordering::Relaxed);
+            let responses = futures_util::future::join_all((0..20).map(|_| request()));
+            assert_eq!(responses.await, vec![round; 20]);
+            assert_eq!(computed.load(Ordering::Relaxed), round);
         }
     }
 
     #[tokio::test(start_paused = true)]
-    async fn no_more_answers_are_kept_than_are_asked_for() {
-        let sharing = ResponseCache::new(Duration::ZERO);
+    async fn cache_size_is_bounded() {
+        let cache = ResponseCache::new(Duration::ZERO);
         for key in 0..1_000 {
-            let made = sharing.get(key, || 0, async { Ok::<_, Infallible>(key) });
-            assert_eq!(made.await, Ok(key));
+            let response = cache.get(key, || 0, async { Ok::<_, Infallible>(key) });
+            assert_eq!(response.await, Ok(key));
         }
-        assert_eq!(sharing.slots.0.lock().len(), limits::ANSWERS_SHARED);
+        assert_eq!(cache.slots.0.lock().len(), limits::RESPONSE_CACHE_ENTRIES);
     }
 }

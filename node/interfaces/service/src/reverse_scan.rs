@@ -60,9 +60,9 @@ mod tests {
 
     use super::*;
 
-    struct Kept(BTreeMap<Vec<u8>, Vec<u8>>);
+    struct TestRows(BTreeMap<Vec<u8>, Vec<u8>>);
 
-    impl RowsRead for Kept {
+    impl RowsRead for TestRows {
         fn get(&self, _: Table, key: &[u8]) -> Option<Vec<u8>> {
             self.0.get(key).cloned()
         }
@@ -76,24 +76,24 @@ mod tests {
     }
 
     #[test]
-    fn records_come_newest_first_wherever_they_lie() {
-        let spread = (0..2_500_u64).map(|n| n * 3 + 1);
-        let heap = (0..2_500_u64).map(|n| (1 << 40) + n);
+    fn reverse_scan_handles_sparse_and_dense_keys() {
+        let sparse = (0..2_500_u64).map(|n| n * 3 + 1);
+        let dense = (0..2_500_u64).map(|n| (1 << 40) + n);
         let late = [u64::MAX - 5, u64::MAX - 1];
-        let places: Vec<u64> = spread.chain(heap).chain(late).collect();
-        let rows = places.iter().map(|key| (key.to_be_bytes().to_vec(), Vec::new()));
-        let kept = Kept(rows.collect());
+        let keys: Vec<u64> = sparse.chain(dense).chain(late).collect();
+        let rows = keys.iter().map(|key| (key.to_be_bytes().to_vec(), Vec::new()));
+        let store = TestRows(rows.collect());
         let mut pages = ReverseScan::new(Table::Cdr, u64::MAX);
         let mut found = Vec::new();
         loop {
-            let page = pages.next_page(&kept);
+            let page = pages.next_page(&store);
             assert!(page.len() <= limits::PAGE_MAX);
             if page.is_empty() {
                 break;
             }
             found.extend(page.into_iter().map(|(key, _)| key));
         }
-        let wanted: Vec<Vec<u8>> = kept.0.keys().rev().cloned().collect();
-        assert!(found == wanted, "{} of {}", found.len(), wanted.len());
+        let expected: Vec<Vec<u8>> = store.0.keys().rev().cloned().collect();
+        assert!(found == expected, "{} of {}", found.len(), expected.len());
     }
 }

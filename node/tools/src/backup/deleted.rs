@@ -37,11 +37,11 @@ impl Deletions {
             return None;
         }
         let row = decode_row::<AuditRow>(value).filter(|row| row.refused.is_none())?;
-        let target = match row.what.as_str() {
-            "interaction delete" => Target::Conversation(row.on.parse().ok()?),
-            "case delete" => Target::Case(row.on.parse().ok()?),
-            "recording remove" => Target::Recording(row.on.parse().ok()?),
-            "mailbox delete" => Target::Voicemail(row.on.parse().ok()?),
+        let target = match row.operation.as_str() {
+            "interaction delete" => Target::Conversation(row.target.parse().ok()?),
+            "case delete" => Target::Case(row.target.parse().ok()?),
+            "recording remove" => Target::Recording(row.target.parse().ok()?),
+            "mailbox delete" => Target::Voicemail(row.target.parse().ok()?),
             _ => return None,
         };
         self.0.insert(target, row);
@@ -50,13 +50,13 @@ impl Deletions {
 
     /// Excludes mistaken deletions, by target ID or `all`.
     pub(crate) fn skip(&mut self, ids: &[String]) -> Result<(), OperatorError> {
-        let is_known = |id: &str| id == "all" || self.0.values().any(|row| row.on == id);
+        let is_known = |id: &str| id == "all" || self.0.values().any(|row| row.target == id);
         if let Some(id) = ids.iter().find(|id| !is_known(id)) {
             let what = format!("no deletion of {} is known after the restored state", printable(id));
             let next = "restore a state from before the deletion; --check lists the later ones";
             return Err(OperatorError::new(code::USAGE, what, next));
         }
-        self.0.retain(|_, row| !ids.iter().any(|id| id == "all" || *id == row.on));
+        self.0.retain(|_, row| !ids.iter().any(|id| id == "all" || *id == row.target));
         Ok(())
     }
 
@@ -65,7 +65,7 @@ impl Deletions {
     }
 
     /// Adds the commands that delete a restored row, if it was deleted later.
-    pub(crate) fn reapply(&self, table: Table, value: &[u8], carried: &mut CarryOver) -> Option<()> {
+    pub(crate) fn reapply(&self, table: Table, value: &[u8], carry_over: &mut CarryOver) -> Option<()> {
         self.0.first_key_value()?;
         let (entry, command) = match table {
             Table::Conversation | Table::ClosedConversation => {
@@ -87,33 +87,33 @@ impl Deletions {
                 let command = |change| Command::Recording { tenant: row.tenant.clone(), recording: row.id, change };
                 // The deletion proves that the legal hold was released.
                 if row.is_held {
-                    carried.commands.push(command(RecordingChange::Hold(false)));
+                    carry_over.commands.push(command(RecordingChange::Hold(false)));
                 }
                 (entry, command(RecordingChange::Remove))
             }
-            Table::Message => {
+            Table::Voicemail => {
                 let row: VoicemailRow = decode_row(value)?;
                 let entry = self.0.get(&Target::Voicemail(row.id))?;
-                if row.is_unscreened || row.ended_at.is_none() || row.removal.is_some() {
-                    carried.report.push(format!(
+                if row.awaits_silence_check || row.ended_at.is_none() || row.removal.is_some() {
+                    carry_over.report.push(format!(
                         "cannot reapply {}, because the voicemail is in no mailbox at the restored time: repeat it manually",
                         describe(entry)
                     ));
                     return None;
                 }
-                let command = Command::Message { tenant: row.tenant, message: row.id, change: VoicemailChange::Remove };
+                let command = Command::Voicemail { tenant: row.tenant, message: row.id, change: VoicemailChange::Remove };
                 (entry, command)
             }
             _ => return None,
         };
-        carried.commands.push(command);
-        carried.report.push(format!("reapplying {}", describe(entry)));
+        carry_over.commands.push(command);
+        carry_over.report.push(format!("reapplying {}", describe(entry)));
         Some(())
     }
 }
 
 fn describe(row: &AuditRow) -> String {
-    format!("deletion of {} at {} by {}", row.on, row.at, printable(&row.by))
+    format!("deletion of {} at {} by {}", row.target, row.at, printable(&row.by))
 }
 
 #[cfg(test)]
@@ -126,7 +126,7 @@ mod tests {
     #[test]
     fn only_later_successful_deletions_count() {
         let mut deletions = Deletions::default();
-        for (index, what, on, refused) in [
+        for (index, operation, target, refused) in [
             (5, "interaction delete", "int_1", None),
             (6, "interaction delete", "int_2", None),
             (7, "case delete", "case_3", None),
@@ -139,8 +139,8 @@ mod tests {
                 at: TimeMs(0),
                 by: "admin".to_owned(),
                 token: None,
-                what: what.to_owned(),
-                on: on.to_owned(),
+                operation: operation.to_owned(),
+                target: target.to_owned(),
                 refused: refused.map(str::to_owned),
                 reason: None,
             };
@@ -148,8 +148,8 @@ mod tests {
         }
         assert!(deletions.skip(&["int_1".to_owned()]).is_err());
         assert!(deletions.skip(&["case_3".to_owned()]).is_ok());
-        let left = Vec::from_iter(deletions.0.values().map(|row| row.on.as_str()));
-        assert_eq!(left, ["int_2", "rec_5", "rec_6"]);
+        let remaining = Vec::from_iter(deletions.0.values().map(|row| row.target.as_str()));
+        assert_eq!(remaining, ["int_2", "rec_5", "rec_6"]);
         assert!(deletions.skip(&["all".to_owned()]).is_ok() && deletions.0.is_empty());
     }
 }

@@ -41,7 +41,7 @@ pub(crate) fn parse_secret_key(key: &[u8]) -> Option<(TenantId, Extension)> {
 
 /// Describes an erasure for the operator.
 pub(crate) fn describe(row: &ErasureRow) -> String {
-    format!("erasure {} of {} by {}", row.id, row.asked_at, printable(&row.by))
+    format!("erasure {} of {} by {}", row.id, row.requested_at, printable(&row.by))
 }
 
 /// The identifier of a data subject in the restored rows.
@@ -80,8 +80,8 @@ impl<'a> Search<'a> {
         });
         let mut erasures: BTreeMap<Tombstone, BTreeMap<_, _>> = BTreeMap::new();
         for row in later.erasures.values() {
-            for mark in &row.marks {
-                erasures.entry(*mark).or_default().insert(row.client.clone(), row.id);
+            for tombstone in &row.tombstones {
+                erasures.entry(*tombstone).or_default().insert(row.client.clone(), row.id);
             }
         }
         Self {
@@ -106,10 +106,10 @@ impl<'a> Search<'a> {
                 let row: SiteRow = decode_row(value)?;
                 self.sites.insert(row.site.tenant.clone(), row.site);
             }
-            Table::Customer => self.customer(key, &decode_row(value)?),
+            Table::Customer => self.visit_customer(key, &decode_row(value)?),
             Table::Conversation | Table::ClosedConversation => {
                 let row: ConversationRow = decode_row(value)?;
-                self.addresses(&row.tenant, row.client.as_ref(), &[&row.party.address, &row.party.claimed]);
+                self.visit_addresses(&row.tenant, row.client.as_ref(), &[&row.party.address, &row.party.claimed]);
             }
             Table::Task => {
                 let row = decode_row::<Task>(value)?;
@@ -118,13 +118,13 @@ impl<'a> Search<'a> {
                 let email = row.data.values.get(EMAIL).map_or("", String::as_str);
                 if row.customer.is_none() {
                     let numbers: Vec<String> = row.known_numbers().iter().map(ToString::to_string).collect();
-                    let own = numbers.iter().chain(&row.lead.emails).map(String::as_str);
-                    self.addresses(&row.tenant, client, &own.chain([email]).collect::<Vec<_>>());
+                    let addresses = numbers.iter().chain(&row.lead.emails).map(String::as_str);
+                    self.visit_addresses(&row.tenant, client, &addresses.chain([email]).collect::<Vec<_>>());
                 }
             }
             Table::Case => {
                 let row = decode_row::<Case>(value).filter(|row| row.content.customer.is_none())?;
-                self.addresses(&row.tenant, row.content.client.as_ref(), &[&row.content.number?.to_string()]);
+                self.visit_addresses(&row.tenant, row.content.client.as_ref(), &[&row.content.number?.to_string()]);
             }
             // Undoing an import could restore a version that it overwrote.
             Table::History => {
@@ -139,54 +139,54 @@ impl<'a> Search<'a> {
             }
             Table::Cdr => {
                 let row: CdrRow = decode_row(value)?;
-                self.addresses(&row.tenant, row.client.as_ref(), &[row.external_number()]);
+                self.visit_addresses(&row.tenant, row.client.as_ref(), &[row.external_number()]);
             }
             // The restore turns it into a CDR.
             Table::Call => {
                 let row: CallRow = decode_row(value)?;
-                self.addresses(&row.tenant, row.client.as_ref(), &[&row.from.number, &row.to]);
+                self.visit_addresses(&row.tenant, row.client.as_ref(), &[&row.from.number, &row.to]);
                 for leg in &row.legs {
                     if let LegRole::Trunk(_, number) = &leg.role {
-                        self.addresses(&row.tenant, row.client.as_ref(), &[number.as_str()]);
+                        self.visit_addresses(&row.tenant, row.client.as_ref(), &[number.as_str()]);
                     }
                 }
             }
             Table::Callback => {
                 let row: CallbackRow = decode_row(value)?;
                 let client = self.sites.get(&row.tenant)?.client_of_queue(&row.queue).cloned();
-                self.addresses(&row.tenant, client.as_ref(), &[&row.from.number]);
+                self.visit_addresses(&row.tenant, client.as_ref(), &[&row.from.number]);
             }
             // Recordings and voicemail can outlive their CDR.
             Table::Recording => {
                 let row: RecordingRow = decode_row(value)?;
-                self.addresses(&row.tenant, row.client.as_ref(), &[&row.from, &row.to]);
+                self.visit_addresses(&row.tenant, row.client.as_ref(), &[&row.from, &row.to]);
             }
             _ => {}
         }
         Some(())
     }
 
-    fn customer(&mut self, key: &[u8], row: &Customer) {
+    fn visit_customer(&mut self, key: &[u8], row: &Customer) {
         let customer = Subject::Customer(row.profile.id.clone());
-        let mut erasure = self.erasures_of(&row.tenant, &customer).into_iter().max_by_key(|one| one.id);
+        let mut erasure = self.erasures_of(&row.tenant, &customer).into_iter().max_by_key(|erasure| erasure.id);
         for number in row.profile.numbers.iter().copied().map(Subject::Number) {
-            for one in self.erasures_of(&row.tenant, &number) {
+            for number_erasure in self.erasures_of(&row.tenant, &number) {
                 // The number is still erased if its owner belongs to another erasure or client.
-                let is_unrelated = erasure.map_or(!row.is_visible_to(one.client.as_ref()), |own| own.id != one.id);
+                let is_unrelated = erasure.map_or(!row.is_visible_to(number_erasure.client.as_ref()), |customer_erasure| customer_erasure.id != number_erasure.id);
                 if is_unrelated {
                     continue;
                 }
-                self.owned.entry(one.id).or_default().insert(number.clone());
+                self.owned.entry(number_erasure.id).or_default().insert(number.clone());
                 match erasure {
                     Some(_) => {}
-                    None if self.later.has_customer(key) => drop(self.conflicts.insert(one.id, row.profile.id.clone())),
+                    None if self.later.has_customer(key) => drop(self.conflicts.insert(number_erasure.id, row.profile.id.clone())),
                     // The customer was removed, and then erased by number.
-                    None => erasure = Some(one),
+                    None => erasure = Some(number_erasure),
                 }
             }
         }
         let Some(erasure) = erasure else { return };
-        let shared = self.shared_in(erasure, row);
+        let shared = self.shared_addresses(erasure, row);
         for (address, clients) in &shared {
             let covered = clients.iter().map(|client| Subject::Unlinked(address.clone(), Some(client.clone())));
             self.owned.entry(erasure.id).or_default().extend(covered);
@@ -197,12 +197,12 @@ impl<'a> Search<'a> {
 
     /// Derives an erasure's scope from its tombstones. Customers who shared an address at that time may be missing from
     /// the restored rows.
-    fn shared_in(&self, erasure: &ErasureRow, row: &Customer) -> SharedAddresses {
+    fn shared_addresses(&self, erasure: &ErasureRow, row: &Customer) -> SharedAddresses {
         let covers =
-            |subject: Subject| self.mark(&row.tenant, &subject).is_some_and(|mark| erasure.marks.contains(&mark));
+            |subject: Subject| self.tombstone(&row.tenant, &subject).is_some_and(|tombstone| erasure.tombstones.contains(&tombstone));
         let mut shared = SharedAddresses::new();
         for address in own_addresses(&row.profile) {
-            if !covers(Subject::at(&address)) {
+            if !covers(Subject::from_address(&address)) {
                 let site = self.sites.get(&row.tenant);
                 let clients = site.into_iter().flat_map(|site| site.clients.keys()).chain(&erasure.client);
                 let clients = clients
@@ -213,7 +213,7 @@ impl<'a> Search<'a> {
         shared
     }
 
-    fn addresses(&mut self, tenant: &TenantId, client: Option<&ClientName>, addresses: &[&str]) {
+    fn visit_addresses(&mut self, tenant: &TenantId, client: Option<&ClientName>, addresses: &[&str]) {
         for address in addresses {
             let address = match address.contains('@') {
                 true => Some(address.to_lowercase()),
@@ -222,7 +222,7 @@ impl<'a> Search<'a> {
                 }
             };
             let Some(address) = address else { continue };
-            self.add(tenant, &Subject::at(&address));
+            self.add(tenant, &Subject::from_address(&address));
             self.add(tenant, &Subject::Unlinked(address.clone(), None));
             if client.is_some() {
                 self.add(tenant, &Subject::Unlinked(address, client.cloned()));
@@ -238,11 +238,11 @@ impl<'a> Search<'a> {
 
     fn erasures_of(&self, tenant: &TenantId, subject: &Subject) -> Vec<&'a ErasureRow> {
         let later = self.later;
-        let ids = self.mark(tenant, subject).and_then(|mark| self.erasures.get(&mark));
+        let ids = self.tombstone(tenant, subject).and_then(|tombstone| self.erasures.get(&tombstone));
         ids.into_iter().flat_map(BTreeMap::values).filter_map(|id| later.erasures.get(id)).collect()
     }
 
-    fn mark(&self, tenant: &TenantId, subject: &Subject) -> Option<Tombstone> {
+    fn tombstone(&self, tenant: &TenantId, subject: &Subject) -> Option<Tombstone> {
         let key = self.keys.get(tenant)?;
         Some(match subject {
             Subject::Customer(id) => key.hash_customer(id),
@@ -253,40 +253,40 @@ impl<'a> Search<'a> {
     }
 
     /// Adds the commands and rows that reapply the erasures. Returns how many need no manual action.
-    pub(crate) fn finish(mut self, vault: &Vault, carried: &mut CarryOver) -> usize {
+    pub(crate) fn finish(mut self, vault: &Vault, carry_over: &mut CarryOver) -> usize {
         for (tenant, key) in &self.keys {
-            carried.rows.push((
+            carry_over.rows.push((
                 Table::Secret,
                 (secret_key(tenant, &tombstone_secret()), vault.seal_tombstone_key(tenant, key)),
             ));
         }
-        let mut kept = 0;
-        for (number, row) in (0..).zip(self.later.erasures.values()) {
+        let mut reapplied = 0;
+        for (offset, row) in (0..).zip(self.later.erasures.values()) {
             let subjects =
                 &self.found.remove(&row.id).unwrap_or_default() - &self.owned.remove(&row.id).unwrap_or_default();
-            let has_room = self.pending + subjects.len() <= ERASURES;
-            let obstacle = match self.conflicts.get(&row.id) {
+            let has_capacity = self.pending + subjects.len() <= ERASURES;
+            let blocker = match self.conflicts.get(&row.id) {
                 _ if !self.keys.contains_key(&row.tenant) => Some("it needs the backup key".to_owned()),
-                _ if !has_room => Some(format!("at most {ERASURES} can be pending")),
+                _ if !has_capacity => Some(format!("at most {ERASURES} can be pending")),
                 Some(owner) => Some(format!(
                     "its number belongs to the customer {} in the restored data",
                     printable(owner.as_str())
                 )),
                 None => None,
             };
-            if subjects.is_empty() && obstacle.is_none() {
+            if subjects.is_empty() && blocker.is_none() {
                 // The e-mail connector needs the tombstones to skip this sender. The row gets a new id, because the new
                 // cluster would mint the old one again.
-                let id = ErasureId(ErasureId::from_parts(self.later.since, u32::MAX).0 - number);
+                let id = ErasureId(ErasureId::from_parts(self.later.since, u32::MAX).0 - offset);
                 let mut row = ErasureRow {
                     id,
                     original_id: row.original_id.or(Some(row.id)),
-                    person: None,
-                    searched: None,
+                    subject: None,
+                    cursor: None,
                     held: Vec::new(),
                     index: self.later.since,
-                    is_card_gone: true,
-                    gone_at: row.gone_at.or(Some(row.asked_at)),
+                    is_customer_deleted: true,
+                    erased_at: row.erased_at.or(Some(row.requested_at)),
                     ..row.clone()
                 };
                 // The new cluster does not know these objects, and would wait for their deletion forever.
@@ -301,52 +301,52 @@ impl<'a> Search<'a> {
                 } else {
                     (Table::Erased, keys::completed_erasure(&row.tenant, id))
                 };
-                carried.rows.push((table, (key, encode_row(&row))));
+                carry_over.rows.push((table, (key, encode_row(&row))));
             }
-            for subject in subjects.into_iter().filter(|_| has_room) {
+            for subject in subjects.into_iter().filter(|_| has_capacity) {
                 self.pending += 1;
                 let shared = self.shared.remove(&(row.id, subject.clone())).unwrap_or_default();
-                carried.add_change(&row.tenant, CrmChange::Erase(EraseRequest { shared, ..subject.wish(row) }));
+                carry_over.add_change(&row.tenant, CrmChange::Erase(EraseRequest { shared, ..subject.into_request(row) }));
             }
-            kept += usize::from(obstacle.is_none());
-            carried.report.push(match obstacle {
-                Some(why) => format!("cannot reapply {}, because {why}: repeat it manually", describe(row)),
+            reapplied += usize::from(blocker.is_none());
+            carry_over.report.push(match blocker {
+                Some(reason) => format!("cannot reapply {}, because {reason}: repeat it manually", describe(row)),
                 None => format!("reapplying {}", describe(row)),
             });
         }
-        kept
+        reapplied
     }
 }
 
 impl Subject {
     /// Accepts an E.164 number or an e-mail address.
-    fn at(address: &str) -> Self {
+    fn from_address(address: &str) -> Self {
         address.parse().map_or_else(|_| Self::Email(address.to_owned()), Self::Number)
     }
 
-    fn wish(self, erasure: &ErasureRow) -> EraseRequest {
+    fn into_request(self, erasure: &ErasureRow) -> EraseRequest {
         let original = OriginalErasure {
             id: erasure.original_id.unwrap_or(erasure.id),
-            asked_at: erasure.asked_at,
+            requested_at: erasure.requested_at,
             by: erasure.by.clone(),
             client: erasure.client.clone(),
         };
-        let mut wish = EraseRequest {
-            marks: erasure.marks.clone(),
+        let mut request = EraseRequest {
+            tombstones: erasure.tombstones.clone(),
             original: Some(Box::new(original)),
             manual_actions: erasure.manual_actions.clone(),
             ..EraseRequest::default()
         };
         match self {
-            Self::Customer(id) => wish.customer = Some(id),
-            Self::Number(number) => wish.number = Some(number),
-            Self::Email(address) => wish.email = Some(address),
+            Self::Customer(id) => request.customer = Some(id),
+            Self::Number(number) => request.number = Some(number),
+            Self::Email(address) => request.email = Some(address),
             Self::Unlinked(address, client) => {
-                wish = Self::at(&address).wish(erasure);
-                (wish.is_unlinked, wish.client) = (true, client);
+                request = Self::from_address(&address).into_request(erasure);
+                (request.is_unlinked, request.client) = (true, client);
             }
         }
-        wish
+        request
     }
 }
 
@@ -373,20 +373,20 @@ mod tests {
     }
 
     #[test]
-    fn erased_customers_are_erased_again_but_not_a_former_owner_of_the_number() {
+    fn erasure_is_reapplied_but_spares_former_number_owner() {
         let vault = Vault::new(|context| blake3::derive_key(context, &[7; 32]));
         let (mut later, key) = (LaterState::after(1), TombstoneKey([7; 32]));
         later.keys.insert("t".into(), vault.seal_tombstone_key(&"t".into(), &key));
         later.visit_row(Table::Customer, b"renumbered", b"");
-        let marks = [
+        let tombstones = [
             key.hash_customer(&"erased".into()),
             key.hash_number(number(2)),
             key.hash_number(number(3)),
             key.hash_email("new@example.com"),
         ];
-        for (index, mark) in (2..).zip(marks) {
+        for (index, tombstone) in (2..).zip(tombstones) {
             let row =
-                json!({"id": ErasureId::from_parts(index, 0), "tenant": "t", "asked_at": 0, "by": "", "marks": [mark]});
+                json!({"id": ErasureId::from_parts(index, 0), "tenant": "t", "asked_at": 0, "by": "", "marks": [tombstone]});
             later.visit_row(
                 Table::Erased,
                 b"",
@@ -399,33 +399,33 @@ mod tests {
         for (last, id) in (1..).zip(["erased", "removed", "renumbered", "other"]) {
             search.visit(Table::Customer, id.as_bytes(), &customer(id, number(last)));
         }
-        let mut carried = CarryOver::default();
-        assert_eq!(search.finish(&vault, &mut carried), 3);
-        let erased = carried.commands.iter().map(|command| match command {
-            Command::Crm { change: CrmChange::Erase(wish), .. } => wish.original.as_ref().and(wish.customer.clone()),
+        let mut carry_over = CarryOver::default();
+        assert_eq!(search.finish(&vault, &mut carry_over), 3);
+        let erased = carry_over.commands.iter().map(|command| match command {
+            Command::Crm { change: CrmChange::Erase(request), .. } => request.original.as_ref().and(request.customer.clone()),
             _ => None,
         });
         assert_eq!(Vec::from_iter(erased), [Some("erased".into()), Some("removed".into())]);
-        assert!(carried.report[2].contains("customer renumbered"));
-        assert_eq!(Vec::from_iter(carried.rows.iter().map(|row| row.0)), [Table::Secret, Table::Erasure]);
-        let (_, (_, receipt)) = &carried.rows[1];
+        assert!(carry_over.report[2].contains("customer renumbered"));
+        assert_eq!(Vec::from_iter(carry_over.rows.iter().map(|row| row.0)), [Table::Secret, Table::Erasure]);
+        let (_, (_, receipt)) = &carry_over.rows[1];
         let receipt: ErasureRow = decode_row(receipt).expect("an erasure");
         assert_eq!(receipt.original_id, Some(ErasureId::from_parts(5, 0)));
         assert_eq!(receipt.confirmed_at, None);
     }
 
     #[test]
-    fn a_shared_number_is_erased_again_only_where_it_was() {
+    fn shared_number_erasure_keeps_its_client_scope() {
         let vault = Vault::new(|context| blake3::derive_key(context, &[7; 32]));
         let (mut later, key) = (LaterState::after(1), TombstoneKey([7; 32]));
         let (tenant, address) = (TenantId::from("t"), number(1).to_string());
         let [acme, beta] = ["acme", "beta"].map(ClientName::from);
         later.keys.insert(tenant.clone(), vault.seal_tombstone_key(&tenant, &key));
         for (index, client) in [(2, &acme), (3, &beta)] {
-            let mut marks = vec![key.hash_unlinked(&address, Some(client))];
-            marks.extend((index == 2).then(|| key.hash_customer(&"erased".into())));
+            let mut tombstones = vec![key.hash_unlinked(&address, Some(client))];
+            tombstones.extend((index == 2).then(|| key.hash_customer(&"erased".into())));
             let row = json!({
-                "id": ErasureId::from_parts(index, 0), "tenant": "t", "asked_at": 0, "by": "", "marks": marks, "client": client,
+                "id": ErasureId::from_parts(index, 0), "tenant": "t", "asked_at": 0, "by": "", "marks": tombstones, "client": client,
             });
             let row: ErasureRow = serde_json::from_value(row).expect("an erasure");
             later.visit_row(Table::Erased, b"", &encode_row(&row));
@@ -436,15 +436,15 @@ mod tests {
             search.visit(Table::Customer, id.as_bytes(), &customer(id, number(1)));
         }
         for client in [None, Some(&acme), Some(&beta)] {
-            search.addresses(&tenant, client, &[&address]);
+            search.visit_addresses(&tenant, client, &[&address]);
         }
-        let mut carried = CarryOver::default();
-        assert_eq!(search.finish(&vault, &mut carried), 2);
-        let scopes = carried.commands.into_iter().map(|command| match command {
-            Command::Crm { change: CrmChange::Erase(wish), .. } => (wish.shared, wish.is_unlinked, wish.client),
+        let mut carry_over = CarryOver::default();
+        assert_eq!(search.finish(&vault, &mut carry_over), 2);
+        let scopes = carry_over.commands.into_iter().map(|command| match command {
+            Command::Crm { change: CrmChange::Erase(request), .. } => (request.shared, request.is_unlinked, request.client),
             other => panic!("{other:?}"),
         });
-        let partly = SharedAddresses::from([(address, [acme].into())]);
-        assert_eq!(Vec::from_iter(scopes), [(partly, false, None), (SharedAddresses::new(), true, Some(beta))]);
+        let partial = SharedAddresses::from([(address, [acme].into())]);
+        assert_eq!(Vec::from_iter(scopes), [(partial, false, None), (SharedAddresses::new(), true, Some(beta))]);
     }
 }

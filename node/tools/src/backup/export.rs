@@ -30,7 +30,7 @@ pub(crate) fn machine() -> (SharedState, Box<dyn Machine>) {
 
 /// Writes all rows to the new file `path`.
 pub(crate) fn rows(replay: &Replay, as_of: AsOf, path: &Path) -> Result<ExportedState, String> {
-    let unwritable = |why: std::io::Error| format!("{}: {why}", path.display());
+    let unwritable = |reason: std::io::Error| format!("{}: {reason}", path.display());
     let (state, mut machine) = machine();
     machine.restore(replay.rows(as_of));
     let (mut file, mut rows) = (RowsWriter::create(path).map_err(unwritable)?, 0);
@@ -52,7 +52,7 @@ impl ExportedState {
             name: name.to_owned(),
             node,
             // A restored cluster continues the log index, from which ids derive. It can start in any term.
-            taken: CopyPosition { term: 1, leader: node, index: self.meta.index },
+            position: CopyPosition { term: 1, leader: node, index: self.meta.index },
             state_hash: hex::encode(self.meta.hash),
             feature_level: self.meta.feature_level,
             version: strowger_platform::VERSION.to_owned(),

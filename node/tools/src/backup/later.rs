@@ -33,7 +33,7 @@ pub(crate) struct LaterState {
     /// The last log entry of the restored state.
     pub(crate) since: u64,
     /// The log index and time of the later state; `None` if none is known.
-    pub(crate) known: Option<(u64, String)>,
+    pub(crate) position: Option<(u64, String)>,
     pub(crate) erasures: BTreeMap<ErasureId, ErasureRow>,
     pub(crate) deletions: Deletions,
     /// The encrypted tombstone key of each tenant.
@@ -72,39 +72,39 @@ impl LaterState {
     pub(crate) fn from_sibling_backup(from: &Path, restored: &Manifest) -> Self {
         let siblings = std::fs::read_dir(from.join("..")).into_iter().flatten().flatten();
         let mut newer: Vec<(u64, PathBuf)> = Vec::new();
-        for place in siblings.map(|entry| entry.path()).filter(|place| place.join("manifest.json").exists()) {
-            match Manifest::read_any_level(&place) {
-                Ok(other) if other.cluster == restored.cluster && other.taken.index > restored.taken.index => {
-                    newer.push((other.taken.index, place))
+        for dir in siblings.map(|entry| entry.path()).filter(|dir| dir.join("manifest.json").exists()) {
+            match Manifest::read_any_level(&dir) {
+                Ok(other) if other.cluster == restored.cluster && other.position.index > restored.position.index => {
+                    newer.push((other.position.index, dir))
                 }
                 Ok(_) => {}
-                Err(fault) => eprintln!("warning: {fault}"),
+                Err(error) => eprintln!("warning: {error}"),
             }
         }
         newer.sort();
-        let read = |(_, place): &(u64, PathBuf)| {
-            Self::from_backup(place, restored).inspect_err(|fault| eprintln!("warning: {fault}")).ok()
+        let read = |(_, dir): &(u64, PathBuf)| {
+            Self::from_backup(dir, restored).inspect_err(|error| eprintln!("warning: {error}")).ok()
         };
-        newer.iter().rev().find_map(read).unwrap_or_else(|| Self::after(restored.taken.index))
+        newer.iter().rev().find_map(read).unwrap_or_else(|| Self::after(restored.position.index))
     }
 
-    pub(crate) fn from_backup(place: &Path, restored: &Manifest) -> Result<Self, OperatorError> {
+    pub(crate) fn from_backup(dir: &Path, restored: &Manifest) -> Result<Self, OperatorError> {
         let refused = |code, what: String| {
-            OperatorError::new(code, what, "specify another backup with --erased").at(place.display().to_string())
+            OperatorError::new(code, what, "specify another backup with --erased").at(dir.display().to_string())
         };
-        let manifest = Manifest::read(place)?;
-        if manifest.cluster != restored.cluster || manifest.taken.index < restored.taken.index {
+        let manifest = Manifest::read(dir)?;
+        if manifest.cluster != restored.cluster || manifest.position.index < restored.position.index {
             return Err(refused(code::USAGE, "this is not a newer backup of the same cluster".to_owned()));
         }
-        let mut later = Self::after(restored.taken.index);
-        let read = RowsFile::read(&place.join("rows"), |table, key, value| later.visit_row(table, key, value));
+        let mut later = Self::after(restored.position.index);
+        let read = RowsFile::read(&dir.join("rows"), |table, key, value| later.visit_row(table, key, value));
         read.map_err(|error| refused(code::BACKUP_DAMAGED, error.to_string()))?;
-        later.known = Some((manifest.taken.index, manifest.taken_at));
+        later.position = Some((manifest.position.index, manifest.taken_at));
         Ok(later)
     }
 
     pub(crate) fn read_replay(&mut self, replay: &Replay, index: u64, at: TimeMs) -> Result<(), String> {
-        self.known = Some((index, at.rfc3339()));
+        self.position = Some((index, at.rfc3339()));
         for table in
             [Table::Secret, Table::Erasure, Table::Erased, Table::Audit, Table::OptOut, Table::Task, Table::Customer]
         {
@@ -120,14 +120,14 @@ impl LaterState {
 
     /// Returns the more recent of the two.
     pub(crate) fn or_newer(self, other: Self) -> Self {
-        if other.known > self.known { other } else { self }
+        if other.position > self.position { other } else { self }
     }
 
     pub(crate) fn visit_row(&mut self, table: Table, key: &[u8], value: &[u8]) {
         match table {
             Table::Secret => {
-                let marks = parse_secret_key(key).filter(|(_, name)| *name == tombstone_secret());
-                self.keys.extend(marks.map(|(tenant, _)| (tenant, value.to_vec())));
+                let secret = parse_secret_key(key).filter(|(_, name)| *name == tombstone_secret());
+                self.keys.extend(secret.map(|(tenant, _)| (tenant, value.to_vec())));
             }
             Table::Erasure | Table::Erased => {
                 let row = decode_row::<ErasureRow>(value).filter(|row| row.id.index() > self.since);
@@ -169,13 +169,13 @@ impl LaterState {
         vault: &Vault,
         old_key: Option<&SealKey>,
     ) -> io::Result<CarryOver> {
-        let mut carried = CarryOver::default();
-        if let Some((_, until)) = &self.known {
+        let mut carry_over = CarryOver::default();
+        if let Some((_, until)) = &self.position {
             let (mut dnc, mut dialled) = (std::mem::take(&mut self.dnc), BTreeSet::new());
             let mut search = Search::new(&self, vault, old_key);
             let mut closed = 0;
             RowsFile::read(rows, |table, key, value| {
-                self.deletions.reapply(table, value, &mut carried);
+                self.deletions.reapply(table, value, &mut carry_over);
                 search.visit(table, key, value);
                 match table {
                     Table::OptOut if dnc.get(key).is_some_and(|later| later == value) => drop(dnc.remove(key)),
@@ -186,9 +186,9 @@ impl LaterState {
                             let is_repeat = |later: &usize| task.call().is_some() || *later > contacts(&task);
                             if self.contacted.get(&task.id).is_some_and(is_repeat) {
                                 closed += 1;
-                                let why = "contacted after the restored time".to_owned();
-                                carried
-                                    .add_change(&task.tenant, CrmChange::Task(TaskChange::Drop { task: task.id, why }));
+                                let reason = "contacted after the restored time".to_owned();
+                                carry_over
+                                    .add_change(&task.tenant, CrmChange::Task(TaskChange::Drop { task: task.id, reason }));
                             }
                         }
                     }
@@ -196,22 +196,22 @@ impl LaterState {
                 }
             })?;
             if closed > 0 {
-                carried
+                carry_over
                     .report
                     .push(format!("closed {closed} campaign tasks whose customers were contacted by {until}"));
             }
             let entries = dnc.len();
-            carried.add_dnc(dnc, &dialled, self.since)?;
-            let erasures = search.finish(vault, &mut carried);
-            carried
+            carry_over.add_dnc(dnc, &dialled, self.since)?;
+            let erasures = search.finish(vault, &mut carry_over);
+            carry_over
                 .report
                 .push(format!("kept {erasures} later erasures and {entries} later do-not-call entries, as of {until}"));
         }
-        let until = self.known.as_ref().map_or(as_of, |(_, until)| until.as_str());
-        carried.report.push(format!(
+        let until = self.position.as_ref().map_or(as_of, |(_, until)| until.as_str());
+        carry_over.report.push(format!(
             "deletions, erasures and do-not-call entries after {until} are unknown: repeat them manually"
         ));
-        Ok(carried)
+        Ok(carry_over)
     }
 }
 
@@ -226,13 +226,13 @@ impl CarryOver {
             row.call = row.call.filter(|call| call.index() <= since);
             self.rows.push((Table::OptOut, (key, encode_row(&row))));
             if dialled.contains(&row.number) {
-                let entry = NewOptOut { number: row.number, why: String::new(), call: None };
+                let entry = NewOptOut { number: row.number, reason: String::new(), call: None };
                 blocking.entry((row.tenant, row.client)).or_default().push(entry);
             }
         }
         for ((tenant, client), entries) in blocking {
-            for part in entries.chunks(OPT_OUTS_PER_COMMAND) {
-                self.add_change(&tenant, CrmChange::Task(do_not_call::add_command(client.clone(), part.to_vec())));
+            for batch in entries.chunks(OPT_OUTS_PER_COMMAND) {
+                self.add_change(&tenant, CrmChange::Task(do_not_call::add_command(client.clone(), batch.to_vec())));
             }
         }
         Ok(())

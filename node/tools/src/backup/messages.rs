@@ -25,12 +25,12 @@ pub(super) fn restore(manifest: &Manifest, from: &Path, data: &Path) -> io::Resu
         let name = Path::new(&file.path).file_name();
         let id = name.and_then(|name| name.to_str()?.parse::<RecordingId>().ok());
         let id = id.ok_or_else(|| io::Error::other(format!("{} is not a voicemail message", file.path)))?;
-        for passage in std::fs::read(from.join(&file.path))?.chunks(chunk::BYTES) {
-            store.add(id, passage)?;
+        for bytes in std::fs::read(from.join(&file.path))?.chunks(chunk::MAX_BYTES) {
+            store.add(id, bytes)?;
         }
         store.sync(id)?;
-        let passages = store.chunks(id).into_iter();
-        let samples = passages.map(|(_, place)| u64::from(place.samples)).sum();
+        let chunks = store.chunks(id).into_iter();
+        let samples = chunks.map(|(_, header)| u64::from(header.samples)).sum();
         restored.insert(id, samples);
     }
     Ok(restored)
@@ -45,7 +45,7 @@ mod tests {
     use strowger_platform::secrets::Vault;
 
     #[test]
-    fn message_from_a_backup_has_all_its_passages() {
+    fn restored_message_has_all_chunks() {
         let (backup, data) = (tempfile::tempdir(), tempfile::tempdir());
         let (backup, data) = (backup.expect("temp dir"), data.expect("temp dir"));
         let id = RecordingId(7);
@@ -53,7 +53,7 @@ mod tests {
         let key = vault.open_audio_key(id, &vault.new_audio_key(id));
         let key = key.expect("key decrypts");
         let mut file = chunk::seal(&key, id, 1, 0, &[1; 600]);
-        file.resize(chunk::BYTES, 0);
+        file.resize(chunk::MAX_BYTES, 0);
         file.extend(chunk::seal(&key, id, 2, 300, &[2; 200]));
         let path = format!("messages/{id}");
         std::fs::create_dir(backup.path().join("messages")).expect("writable");
@@ -63,7 +63,7 @@ mod tests {
             cluster: String::new(),
             name: String::new(),
             node: 1,
-            taken: CopyPosition { term: 1, leader: 1, index: 9 },
+            position: CopyPosition { term: 1, leader: 1, index: 9 },
             state_hash: String::new(),
             feature_level: 1,
             version: String::new(),
@@ -74,8 +74,8 @@ mod tests {
         let restored = restore(&manifest, backup.path(), data.path()).expect("written");
         assert_eq!(restored, SampleCounts::from([(id, 400)]));
         let store = Store::new(data.path());
-        let sound = |number| chunk::open(&key, id, &store.read_chunk(id, number)?);
-        assert_eq!(sound(0), Some(vec![1; 600]));
-        assert_eq!(sound(1), Some(vec![2; 200]));
+        let audio = |number| chunk::open(&key, id, &store.read_chunk(id, number)?);
+        assert_eq!(audio(0), Some(vec![1; 600]));
+        assert_eq!(audio(1), Some(vec![2; 200]));
     }
 }

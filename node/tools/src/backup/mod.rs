@@ -28,6 +28,6 @@ mod stopped;
 mod take;
 
 pub use self::manifest::{FORMAT, FileHash, Manifest};
-pub(crate) use self::restore::contents;
+pub(crate) use self::restore::list_dir;
 pub use self::restore::{RestoreOptions, restore};
 pub use self::take::{BackupOptions, backup};

@@ -48,7 +48,7 @@ pub struct RestoreOptions {
     list: bool,
     /// Node file of the new cluster's first node, as written by `strowgerd init`; the node must never have been
     /// started
-    #[arg(long, value_name = "FILE", default_value = NodeConfig::OF_SERVICE)]
+    #[arg(long, value_name = "FILE", default_value = NodeConfig::SERVICE_FILE)]
     config: PathBuf,
     /// Backup key file; without it, all passwords and recordings are lost
     #[arg(long, value_name = "FILE")]
@@ -80,8 +80,8 @@ pub struct RestoreOptions {
 /// failed restore.
 pub fn restore(options: &RestoreOptions) -> Result<(), OperatorError> {
     let needs_archive = options.list || options.until.is_some() || options.until_entry.or(options.timeline).is_some();
-    let is_plain = |from: &&Path| from.join("rows").exists() || !(needs_archive || continuous::is_archive(from));
-    let Some(from) = options.from.as_deref().filter(is_plain) else {
+    let is_snapshot = |from: &&Path| from.join("rows").exists() || !(needs_archive || continuous::is_archive(from));
+    let Some(from) = options.from.as_deref().filter(is_snapshot) else {
         return archive::restore(options);
     };
     if needs_archive {
@@ -95,7 +95,7 @@ pub fn restore(options: &RestoreOptions) -> Result<(), OperatorError> {
     let losses = missing::in_snapshot(&manifest, from).map_err(failed)?;
     missing::accept(options, code::BACKUP_DAMAGED, &losses)?;
     let mut later = match options.erased {
-        Some(_) => LaterState::after(manifest.taken.index),
+        Some(_) => LaterState::after(manifest.position.index),
         None => LaterState::from_sibling_backup(from, &manifest),
     };
     if options.check {
@@ -103,11 +103,11 @@ pub fn restore(options: &RestoreOptions) -> Result<(), OperatorError> {
         return Ok(());
     }
     let config = NodeConfig::load(&options.config)?;
-    prepare(&config.data)?;
-    match archive::later_state(&config, options.key.as_deref(), manifest.taken.index) {
+    prepare_data_dir(&config.data)?;
+    match archive::later_state(&config, options.key.as_deref(), manifest.position.index) {
         Ok(archived) => later = later.or_newer(archived),
-        Err(fault) => {
-            eprintln!("warning: cannot read later erasures and do-not-call entries: {fault}")
+        Err(error) => {
+            eprintln!("warning: cannot read later erasures and do-not-call entries: {error}")
         }
     }
     let later = select_later(options, &manifest, later)?;
@@ -118,7 +118,7 @@ pub fn restore(options: &RestoreOptions) -> Result<(), OperatorError> {
         Some(_) => messages::restore(&manifest, from, &config.data).map_err(failed)?,
         None => SampleCounts::new(),
     };
-    found(&config, Restored { manifest, rows, bytes, samples, later, old_key })
+    bootstrap_cluster(&config, Restored { manifest, rows, bytes, samples, later, old_key })
 }
 
 /// A verified state, whose audio is in the data directory.
@@ -142,11 +142,11 @@ fn select_later(
     manifest: &Manifest,
     mut later: LaterState,
 ) -> Result<LaterState, OperatorError> {
-    if let Some(named) = &options.erased {
-        let newer = if !named.join("rows").exists() && continuous::is_archive(named) {
-            archive::named_later_state(options, named, manifest)?
+    if let Some(dir) = &options.erased {
+        let newer = if !dir.join("rows").exists() && continuous::is_archive(dir) {
+            archive::later_state_from_dir(options, dir, manifest)?
         } else {
-            LaterState::from_backup(named, manifest)?
+            LaterState::from_backup(dir, manifest)?
         };
         later = later.or_newer(newer);
     }
@@ -159,50 +159,51 @@ fn select_later(
 }
 
 /// Bootstraps the new cluster. The last step of every restore.
-fn found(config: &NodeConfig, restored: Restored) -> Result<(), OperatorError> {
+fn bootstrap_cluster(config: &NodeConfig, restored: Restored) -> Result<(), OperatorError> {
     let (manifest, old_key, bytes) = (&restored.manifest, &restored.old_key, restored.bytes);
     let failed = |error: &dyn std::fmt::Display| failed(error).at(config.data.display().to_string());
     let identity = identity::new(&manifest.name, config.id, bootstrap::cluster_address(config));
     let identity = identity.map_err(|error| failed(&error))?;
     let vault = Vault::new(|context| identity.derive_key(context));
-    let mut sounds = RestoredAudio::new(NodeId(config.id), restored.samples);
-    let carried = restored.later.carry_over((&restored.rows, &manifest.taken_at), &vault, old_key.as_ref());
-    let carried = carried.map_err(|error| failed(&error))?;
-    let first: Vec<Vec<u8>> = restore_commands(wall()).iter().chain(&carried.commands).map(encode_command).collect();
-    let (mut opened, mut lost) = (0_u64, 0_u64);
+    let mut audio = RestoredAudio::new(NodeId(config.id), restored.samples);
+    let carry_over = restored.later.carry_over((&restored.rows, &manifest.taken_at), &vault, old_key.as_ref());
+    let carry_over = carry_over.map_err(|error| failed(&error))?;
+    let initial_commands: Vec<Vec<u8>> = restore_commands(wall()).iter().chain(&carry_over.commands).map(encode_command).collect();
+    let (mut decrypted, mut lost) = (0_u64, 0_u64);
     let edit = |table: Table, key: &[u8], value: Vec<u8>| match table {
         // The nodes that made these requests are not in the new cluster.
         Table::Reply => None,
         Table::Secret => {
             let resealed = old_key.as_ref().and_then(|old| reseal(&vault, old, key, &value));
             match &resealed {
-                Some(_) => opened += 1,
+                Some(_) => decrypted += 1,
                 None => lost += 1,
             }
             resealed
         }
-        Table::Recording => Some(sounds.rewrite_recording(&vault, old_key.as_ref(), value)),
-        Table::Message => Some(sounds.rewrite_voicemail(value)),
+        Table::Recording => Some(audio.rewrite_recording(&vault, old_key.as_ref(), value)),
+        Table::Voicemail => Some(audio.rewrite_voicemail(value)),
         _ => Some(value),
     };
-    let founding = BootstrapSource {
+    let source = BootstrapSource {
         identity: &identity,
         rows: &restored.rows,
-        added: &carried.rows,
-        taken: manifest.taken,
-        first: &first,
+        added: &carry_over.rows,
+        position: manifest.position,
+        initial_commands: &initial_commands,
     };
-    let found = offline::bootstrap_from(&config.data, &founding, edit, |rows| check_state(manifest, rows));
-    let rows = found.map_err(|error| failed(&error))?;
-    let (cluster, node, entry) = (&identity.cluster, identity.node, manifest.taken.index);
+    let result = offline::bootstrap_from(&config.data, &source, edit, |rows| check_state(manifest, rows));
+    let rows = result.map_err(|error| failed(&error))?;
+    let (cluster, node, entry) = (&identity.cluster, identity.node, manifest.position.index);
     let token = bootstrap::token_file(&config.data);
     println!(
-        "restored cluster={cluster} node={node} entry={entry} rows={rows} secrets={opened} bytes={bytes} as_of={} token={}",
+        "restored cluster={cluster} node={node} entry={entry} rows={rows} secrets={decrypted} \
+         bytes={bytes} as_of={} token={}",
         manifest.taken_at,
         token.display()
     );
-    carried.report.iter().for_each(|line| eprintln!("{line}"));
-    sounds.report_missing(&config.data);
+    carry_over.report.iter().for_each(|line| eprintln!("{line}"));
+    audio.report_missing(&config.data);
     print_next_steps(lost);
     bootstrap::load(config)?;
     let owner = Owner::for_daemon(config, None)?;
@@ -214,7 +215,7 @@ fn print_check(manifest: &Manifest, bytes: u64, later: &LaterState, losses: &[St
     let verdict = if losses.is_empty() { "whole" } else { "incomplete" };
     println!(
         "{verdict} cluster={} entry={} taken_at={} rows={} bytes={bytes}",
-        manifest.cluster, manifest.taken.index, manifest.taken_at, manifest.rows
+        manifest.cluster, manifest.position.index, manifest.taken_at, manifest.rows
     );
     for row in later.erasures.values() {
         println!("later {}", erased::describe(row));
@@ -260,7 +261,7 @@ fn read_key(options: &RestoreOptions, rows: &Path) -> Result<Option<SealKey>, Op
     match &options.key {
         Some(file) => {
             let (key, _) = read_key_file(file)?;
-            match fits(&key, rows).map_err(|error| wrong_key(file, error))? {
+            match key_matches(&key, rows).map_err(|error| wrong_key(file, error))? {
                 true => Ok(Some(key)),
                 false => Err(wrong_key(file, "the key belongs to another cluster")),
             }
@@ -275,49 +276,49 @@ fn read_key(options: &RestoreOptions, rows: &Path) -> Result<Option<SealKey>, Op
 }
 
 /// True if the key decrypts any of these rows, or if none of them is encrypted.
-fn fits(key: &SealKey, rows: &Path) -> std::io::Result<bool> {
-    let mut is_sealed = false;
-    let opens = RowsFile::any(rows, |table, name, value| match table {
+fn key_matches(key: &SealKey, rows: &Path) -> std::io::Result<bool> {
+    let mut is_encrypted = false;
+    let decrypts = RowsFile::any(rows, |table, name, value| match table {
         Table::Secret => {
-            is_sealed = true;
+            is_encrypted = true;
             key.opens_secret(name, value)
         }
         Table::Recording => {
             // Recordings from a cluster restored without its key have no key, so no backup key decrypts them.
             let row = decode_row::<RecordingRow>(value).filter(|row| !row.key.is_empty());
-            is_sealed |= row.is_some();
+            is_encrypted |= row.is_some();
             row.is_some_and(|row| key.opens_recording(row.id, &row.key))
         }
         _ => false,
     })?;
-    Ok(opens || !is_sealed)
+    Ok(decrypts || !is_encrypted)
 }
 
 /// Creates the data directory. Rejects a non-empty one unless its node has never run, since `strowgerd init` creates
 /// one along with the node file.
-fn prepare(data: &Path) -> Result<(), OperatorError> {
-    let folder = data.display().to_string();
-    let refused = |what: &str| {
-        let next = format!("stop the node, move the directory aside with `mv {folder} {folder}.old`, and retry");
-        OperatorError::new(code::RESTORE_TARGET, what, next).at(folder.clone())
+fn prepare_data_dir(data: &Path) -> Result<(), OperatorError> {
+    let dir = data.display().to_string();
+    let target_error = |what: &str| {
+        let next = format!("stop the node, move the directory aside with `mv {dir} {dir}.old`, and retry");
+        OperatorError::new(code::RESTORE_TARGET, what, next).at(dir.clone())
     };
-    let found = std::fs::create_dir_all(data).and_then(|()| contents(data));
-    let found = found.map_err(|error| refused(&error.to_string()))?;
-    if found.is_empty() {
+    let entries = std::fs::create_dir_all(data).and_then(|()| list_dir(data));
+    let entries = entries.map_err(|error| target_error(&error.to_string()))?;
+    if entries.is_empty() {
         return Ok(());
     }
-    if !has_never_run(data, &found) {
-        return Err(refused("the data directory is not empty"));
+    if !has_never_run(data, &entries) {
+        return Err(target_error("the data directory is not empty"));
     }
-    let mut files = found.iter();
+    let mut files = entries.iter();
     let removed = files
         .try_for_each(|file| if file.is_dir() { std::fs::remove_dir_all(file) } else { std::fs::remove_file(file) });
-    removed.map_err(|error| refused(&error.to_string()))
+    removed.map_err(|error| target_error(&error.to_string()))
 }
 
 /// Lists a directory, excluding `lost+found`.
-pub(crate) fn contents(folder: &Path) -> std::io::Result<Vec<PathBuf>> {
-    let files = std::fs::read_dir(folder)?.map(|file| Ok(file?.path()));
+pub(crate) fn list_dir(dir: &Path) -> std::io::Result<Vec<PathBuf>> {
+    let files = std::fs::read_dir(dir)?.map(|file| Ok(file?.path()));
     let mut files = files.collect::<std::io::Result<Vec<PathBuf>>>()?;
     files.retain(|file| !file.ends_with("lost+found"));
     Ok(files)
@@ -325,8 +326,8 @@ pub(crate) fn contents(folder: &Path) -> std::io::Result<Vec<PathBuf>> {
 
 /// True if `files` are only those that `strowgerd init` creates in `data`. A node that has run also has a store.
 fn has_never_run(data: &Path, files: &[PathBuf]) -> bool {
-    let made = [data.join("identity"), bootstrap::token_file(data), bootstrap::ca_file(data)];
-    files.iter().all(|file| made.contains(file))
+    let init_files = [data.join("identity"), bootstrap::token_file(data), bootstrap::ca_file(data)];
+    files.iter().all(|file| init_files.contains(file))
         && !data.join("identity/incarnations").exists()
         && Identity::load(data).is_ok_and(|identity| identity.founder)
 }
@@ -352,12 +353,12 @@ fn check_state(manifest: &Manifest, rows: &dyn strowger_model::ports::RowsRead) 
     machine.restore(rows);
     let state = state.read();
     let (hash, index) = (hex::encode(state.meta.hash), state.meta.index);
-    if hash != manifest.state_hash || index > manifest.taken.index {
-        let (wanted, at) = (&manifest.state_hash, manifest.taken.index);
-        return Err(format!("state hash {hash} at entry {index} does not match the backup's {wanted} at {at}"));
+    if hash != manifest.state_hash || index > manifest.position.index {
+        let (expected, expected_index) = (&manifest.state_hash, manifest.position.index);
+        return Err(format!("state hash {hash} at entry {index} does not match the backup's {expected} at {expected_index}"));
     }
     match state.check_invariants().first() {
-        Some(broken) => Err(format!("the state is inconsistent: {broken}")),
+        Some(violation) => Err(format!("the state is inconsistent: {violation}")),
         None => Ok(()),
     }
 }
@@ -367,33 +368,33 @@ mod tests {
     use super::*;
 
     #[derive(clap::Parser)]
-    struct Line {
+    struct Cli {
         #[command(flatten)]
         options: RestoreOptions,
     }
 
     #[test]
-    fn node_file_of_the_service_is_the_usual_one() {
-        let line = <Line as clap::Parser>::parse_from(["restore", "--from", "backup"]);
-        let usual = Path::new(NodeConfig::OF_SERVICE);
-        assert_eq!(line.options.config, usual);
+    fn config_defaults_to_service_node_file() {
+        let cli = <Cli as clap::Parser>::parse_from(["restore", "--from", "backup"]);
+        let default = Path::new(NodeConfig::SERVICE_FILE);
+        assert_eq!(cli.options.config, default);
     }
 
     #[test]
-    fn node_makes_way_if_it_has_never_run() {
-        let folder = tempfile::tempdir().expect("temp dir");
+    fn data_dir_is_cleared_only_if_node_never_ran() {
+        let dir = tempfile::tempdir().expect("temp dir");
         let text = "[node]\nid = 1\n[listen]\naddress = \"127.0.0.1\"\n";
-        let file = folder.path().join("node.toml");
+        let file = dir.path().join("node.toml");
         let config = NodeConfig::parse(&file, text, std::iter::empty()).expect("valid");
         bootstrap::init(&config, "lab").expect("initialised");
-        prepare(&config.data).expect("an unused data directory is cleared");
-        assert!(contents(&config.data).expect("readable directory").is_empty());
+        prepare_data_dir(&config.data).expect("an unused data directory is cleared");
+        assert!(list_dir(&config.data).expect("readable directory").is_empty());
 
         bootstrap::init(&config, "lab").expect("reinitialised");
         std::fs::create_dir(config.data.join("store")).expect("writable");
-        let refused = prepare(&config.data).expect_err("the node has run");
-        assert_eq!(refused.code, code::RESTORE_TARGET);
-        assert!(refused.next.contains("mv "), "{refused}");
+        let error = prepare_data_dir(&config.data).expect_err("the node has run");
+        assert_eq!(error.code, code::RESTORE_TARGET);
+        assert!(error.next.contains("mv "), "{error}");
         bootstrap::load(&config).expect("the identity is intact");
     }
 }

@@ -23,66 +23,66 @@ use crate::backup::{FileHash, Manifest, attachments, export};
 pub(crate) fn write(
     node: &RawStore,
     (data, identity): (&Path, &Identity),
-    folder: &Path,
+    dir: &Path,
     with_recordings: bool,
 ) -> Result<(Manifest, OmittedFiles), String> {
-    let text = |error: std::io::Error| error.to_string();
+    let to_message = |error: std::io::Error| error.to_string();
     let replay = catch_up(node, NodeId(identity.node))?;
-    let rows = folder.join("rows");
+    let rows = dir.join("rows");
     let exported = export::rows(&replay, AsOf::Applied, &rows)?;
-    let mut files = BackupFiles::new(folder).map_err(text)?;
-    files.whole.push(FileHash::compute(folder, "rows").map_err(text)?);
+    let mut files = BackupFiles::new(dir).map_err(to_message)?;
+    files.completed.push(FileHash::compute(dir, "rows").map_err(to_message)?);
     for id in &exported.blobs {
         // `BlobStore::read` would delete a corrupt file.
         let content = std::fs::read(BlobStore::new(data.join("blobs")).path(*id)).ok();
         let content = content.filter(|content| *blake3::hash(content).as_bytes() == id.0);
-        files.begin(format!("blobs/{}", hex::encode(id.0))).map_err(text)?;
+        files.begin(format!("blobs/{}", hex::encode(id.0))).map_err(to_message)?;
         files.add(&content.ok_or_else(|| format!("audio file {id} is missing or corrupt on this node"))?)?;
-        files.end().map_err(text)?;
+        files.end().map_err(to_message)?;
     }
-    let mut spoken = ReferencedAudio::default();
-    let mut attached = Vec::new();
+    let mut audio = ReferencedAudio::default();
+    let mut attachment_files = Vec::new();
     RowsFile::read(&rows, |table, _, value| {
-        spoken.visit_row(table, value);
+        audio.visit_row(table, value);
         if table == Table::Attachment {
-            attached.extend(AttachmentFile::from_row(value));
+            attachment_files.extend(AttachmentFile::from_row(value));
         }
     })
-    .map_err(text)?;
-    let attachments = copy_attachments(data, &attached, &mut files)?;
+    .map_err(to_message)?;
+    let attachments = copy_attachments(data, &attachment_files, &mut files)?;
     if with_recordings {
-        spoken.messages.append(&mut spoken.recordings);
+        audio.messages.append(&mut audio.recordings);
     }
-    let (store, mut silent) = (Store::new(data), 0);
-    for id in spoken.messages {
+    let (store, mut incomplete) = (Store::new(data), 0);
+    for id in audio.messages {
         let row = replay.rows(AsOf::Applied).get(Table::Recording, &id.0.to_be_bytes());
         if let Some(row) = row.and_then(|row| decode_row::<RecordingRow>(&row)) {
-            silent += u64::from(copy_audio(&store, id, &mut files)? < row.samples.max(1));
-            files.end().map_err(text)?;
+            incomplete += u64::from(copy_audio(&store, id, &mut files)? < row.samples.max(1));
+            files.end().map_err(to_message)?;
         }
     }
-    files.sync().map_err(text)?;
+    files.sync().map_err(to_message)?;
     eprintln!(
         "the node is stopped: this backup has its data as of {}; other nodes may have newer data",
         exported.meta.now
     );
-    let left_out =
-        OmittedFiles { attachments, recordings: spoken.recordings.len() as u64, silent, roomless: files.roomless };
+    let omitted =
+        OmittedFiles { attachments, recordings: audio.recordings.len() as u64, incomplete, skipped_no_space: files.skipped_no_space };
     let manifest = exported.manifest(&identity.cluster.to_string(), &identity.name, identity.node);
-    Ok((Manifest { files: files.whole, ..manifest }, left_out))
+    Ok((Manifest { files: files.completed, ..manifest }, omitted))
 }
 
 /// Applies the rest of the log, up to the first entry that cannot be applied.
 fn catch_up(node: &RawStore, id: NodeId) -> Result<Replay, String> {
     let entries = node.unapplied().map_err(|error| error.to_string())?;
     let (state, machine) = export::machine();
-    let mut replay = Replay::stopped(node, machine);
+    let mut replay = Replay::from_stopped_node(node, machine);
     replay.load()?;
     let failure = entries.iter().enumerate().find_map(|(at, entry)| Some((at, replay.apply(entry).err()?)));
-    if let Some((applied, why)) = failure {
+    if let Some((applied, reason)) = failure {
         replay.load()?;
         entries[..applied].iter().try_for_each(|entry| replay.apply(entry))?;
-        eprintln!("{why}: the last {} log entries are not in this backup", entries.len() - applied);
+        eprintln!("{reason}: the last {} log entries are not in this backup", entries.len() - applied);
     }
     if let Some(index) = state.read().diverged_at(id) {
         return Err(format!("this node's state diverged from the cluster's at entry {index}"));
@@ -91,12 +91,12 @@ fn catch_up(node: &RawStore, id: NodeId) -> Result<Replay, String> {
 }
 
 /// Returns how many are missing or corrupt.
-fn copy_attachments(data: &Path, attached: &[AttachmentFile], files: &mut BackupFiles<'_>) -> Result<u64, String> {
-    if !attached.is_empty() {
-        files.begin(attachments::PACK.to_owned()).map_err(|why| why.to_string())?;
+fn copy_attachments(data: &Path, attachment_files: &[AttachmentFile], files: &mut BackupFiles<'_>) -> Result<u64, String> {
+    if !attachment_files.is_empty() {
+        files.begin(attachments::PACK.to_owned()).map_err(|error| error.to_string())?;
     }
     let (store, mut missing) = (AttachmentStore::new(data), 0);
-    for file in attached {
+    for file in attachment_files {
         match store.get(file) {
             Some(content) => {
                 files.add(&attachment_header(file))?;
@@ -105,21 +105,21 @@ fn copy_attachments(data: &Path, attached: &[AttachmentFile], files: &mut Backup
             None => missing += 1,
         }
     }
-    files.end().map_err(|why| why.to_string())?;
+    files.end().map_err(|error| error.to_string())?;
     Ok(missing)
 }
 
 /// Returns the number of intact samples.
 fn copy_audio(store: &Store, id: RecordingId, files: &mut BackupFiles<'_>) -> Result<u64, String> {
-    files.next = WriteTarget::Message(id);
+    files.target = WriteTarget::Message(id);
     let (mut samples, mut padding) = (0, 0);
-    for (number, place) in store.chunks(id) {
+    for (number, header) in store.chunks(id) {
         let stored = store.read_chunk(id, number).unwrap_or_default();
-        if let Some(passage) = chunk::verified_bytes(id, &stored) {
+        if let Some(bytes) = chunk::verified_bytes(id, &stored) {
             files.add(&vec![0; padding])?;
-            files.add(passage)?;
-            padding = chunk::BYTES - passage.len();
-            samples += u64::from(place.samples);
+            files.add(bytes)?;
+            padding = chunk::MAX_BYTES - bytes.len();
+            samples += u64::from(header.samples);
         }
     }
     Ok(samples)

@@ -32,7 +32,7 @@ use crate::backup::limits;
 #[derive(Clone, Debug, clap::Args)]
 pub struct BackupOptions {
     /// Node file of a node on this host
-    #[arg(long, value_name = "FILE", default_value = NodeConfig::OF_SERVICE)]
+    #[arg(long, value_name = "FILE", default_value = NodeConfig::SERVICE_FILE)]
     config: PathBuf,
     /// Data directory of a stopped node, instead of a node file
     #[arg(long, value_name = "DIR", conflicts_with_all = ["config", "keep"])]
@@ -66,9 +66,9 @@ enum Source<'a> {
     Stopped(&'a Path, RawStore),
 }
 
-fn unreadable(data: &Path, why: &dyn std::fmt::Display) -> OperatorError {
+fn unreadable(data: &Path, reason: &dyn std::fmt::Display) -> OperatorError {
     let next = "inspect it with `strowgerd doctor --data DIR`, or back up another node";
-    OperatorError::new(code::BACKUP_FAILED, why.to_string(), next).at(data.display().to_string())
+    OperatorError::new(code::BACKUP_FAILED, reason.to_string(), next).at(data.display().to_string())
 }
 
 async fn take_and_prune(options: &BackupOptions) -> Result<(), OperatorError> {
@@ -79,7 +79,7 @@ async fn take_and_prune(options: &BackupOptions) -> Result<(), OperatorError> {
             }
             error => unreadable(data, &error),
         })?;
-        return take(Source::Stopped(data, store), options, &options.to).await?.check(&options.to);
+        return take_backup(Source::Stopped(data, store), options, &options.to).await?.check(&options.to);
     }
     let config = NodeConfig::load(&options.config)?;
     let Some(keep) = options.keep else {
@@ -91,26 +91,26 @@ async fn take_and_prune(options: &BackupOptions) -> Result<(), OperatorError> {
             Err(_) if !config.data.join("store").exists() => Source::Running(&config),
             Err(error) => return Err(unreadable(&config.data, &error)),
         };
-        let omitted = take(source, options, &options.to).await?;
-        let place = std::path::absolute(&options.to).unwrap_or_else(|_| options.to.clone());
-        let taken = RetainedBackup { at, place: place.display().to_string(), keep: 0 };
-        backup_status::record_attempt(&config.data, Ok(vec![taken]));
-        return omitted.check(&options.to).inspect_err(|fault| backup_status::record_attempt(&config.data, Err(fault)));
+        let omitted = take_backup(source, options, &options.to).await?;
+        let path = std::path::absolute(&options.to).unwrap_or_else(|_| options.to.clone());
+        let backup = RetainedBackup { at, dir: path.display().to_string(), keep: 0 };
+        backup_status::record_attempt(&config.data, Ok(vec![backup]));
+        return omitted.check(&options.to).inspect_err(|error| backup_status::record_attempt(&config.data, Err(error)));
     };
-    let place = series::backup_path(&options.to, jiff::Timestamp::now());
-    let taken = take(Source::Running(&config), options, &place).await;
+    let path = series::backup_path(&options.to, jiff::Timestamp::now());
+    let result = take_backup(Source::Running(&config), options, &path).await;
     // Only scheduled runs record a failure. In an interactive run, the operator sees the error.
-    let by_timer = !std::io::stderr().is_terminal();
-    if let Some(fault) = taken.as_ref().err().filter(|_| by_timer) {
-        backup_status::record_attempt(&config.data, Err(fault));
+    let is_scheduled = !std::io::stderr().is_terminal();
+    if let Some(failure) = result.as_ref().err().filter(|_| is_scheduled) {
+        backup_status::record_attempt(&config.data, Err(failure));
     }
-    let complete = taken?.check(&place);
+    let completeness = result?.check(&path);
     // Older backups may have the only copy of a missing attachment. The bound keeps the disk from filling up.
-    let keep = if complete.is_ok() { keep } else { keep.saturating_mul(2) };
-    let pruned = series::prune(&options.to, usize::from(keep), &place);
-    let folder = std::path::absolute(&options.to).unwrap_or_else(|_| options.to.clone());
-    backup_status::record_attempt(&config.data, Ok(series::list_retained(&folder, keep)));
-    complete.inspect_err(|fault| backup_status::record_attempt(&config.data, Err(fault)))?;
+    let keep = if completeness.is_ok() { keep } else { keep.saturating_mul(2) };
+    let pruned = series::prune(&options.to, usize::from(keep), &path);
+    let dir = std::path::absolute(&options.to).unwrap_or_else(|_| options.to.clone());
+    backup_status::record_attempt(&config.data, Ok(series::list_retained(&dir, keep)));
+    completeness.inspect_err(|error| backup_status::record_attempt(&config.data, Err(error)))?;
     pruned.map_err(|error| {
         let what = format!("backup succeeded, but old backups could not be deleted: {error}");
         let next = "delete them manually";
@@ -118,13 +118,13 @@ async fn take_and_prune(options: &BackupOptions) -> Result<(), OperatorError> {
     })
 }
 
-async fn take(source: Source<'_>, options: &BackupOptions, to: &Path) -> Result<OmittedFiles, OperatorError> {
-    let refused = |what: String| {
+async fn take_backup(source: Source<'_>, options: &BackupOptions, to: &Path) -> Result<OmittedFiles, OperatorError> {
+    let backup_error = |what: String| {
         let next = "specify a new directory on a disk with enough free space";
         OperatorError::new(code::BACKUP_FAILED, what, next).at(to.display().to_string())
     };
     if to.exists() {
-        return Err(refused("the destination already exists".to_owned()));
+        return Err(backup_error("the destination already exists".to_owned()));
     }
     let (data, identity) = match &source {
         Source::Running(config) => (config.data.as_path(), bootstrap::load(config)?.0),
@@ -132,56 +132,56 @@ async fn take(source: Source<'_>, options: &BackupOptions, to: &Path) -> Result<
     };
     let vault = Vault::new(|context| identity.derive_key(context));
     let name = to.file_name().and_then(|name| name.to_str());
-    let name = name.ok_or_else(|| refused("the path has no directory name".to_owned()))?;
-    let draft = to.with_file_name(format!("{name}.partial-{}", std::process::id()));
+    let name = name.ok_or_else(|| backup_error("the path has no directory name".to_owned()))?;
+    let temp_dir = to.with_file_name(format!("{name}.partial-{}", std::process::id()));
     let parent = to.parent().filter(|parent| !parent.as_os_str().is_empty());
     let parent = parent.unwrap_or(Path::new(".")).to_owned();
-    let mut folder = std::fs::DirBuilder::new();
-    let made = folder.recursive(true).mode(0o700).create(&parent);
-    made.and_then(|()| folder.recursive(false).create(&draft)).map_err(|error| refused(error.to_string()))?;
+    let mut dir = std::fs::DirBuilder::new();
+    let created = dir.recursive(true).mode(0o700).create(&parent);
+    created.and_then(|()| dir.recursive(false).create(&temp_dir)).map_err(|error| backup_error(error.to_string()))?;
     let written = async {
-        let (manifest, left_out) = match &source {
+        let (manifest, omitted) = match &source {
             Source::Running(config) => {
-                receive(config, &identity, &bootstrap::read_token(data)?, &draft, options.recordings).await?
+                receive(config, &identity, &bootstrap::read_token(data)?, &temp_dir, options.recordings).await?
             }
-            Source::Stopped(_, store) => stopped::write(store, (data, &identity), &draft, options.recordings)
-                .map_err(|why| unreadable(data, &why))?,
+            Source::Stopped(_, store) => stopped::write(store, (data, &identity), &temp_dir, options.recordings)
+                .map_err(|reason| unreadable(data, &reason))?,
         };
-        if options.recordings && left_out.roomless > 0 {
-            return Err(refused("there is not enough disk space for the recordings".to_owned()));
+        if options.recordings && omitted.skipped_no_space > 0 {
+            return Err(backup_error("there is not enough disk space for the recordings".to_owned()));
         }
-        let named = || -> std::io::Result<()> {
-            manifest.write(&draft)?;
-            File::open(&draft)?.sync_all()?;
-            std::fs::rename(&draft, to)?;
+        let commit = || -> std::io::Result<()> {
+            manifest.write(&temp_dir)?;
+            File::open(&temp_dir)?.sync_all()?;
+            std::fs::rename(&temp_dir, to)?;
             File::open(&parent)?.sync_all()
         };
         if let Some(file) = &options.key_to {
-            let wrote = write_key(file, &vault.export_key());
-            wrote.map_err(|error| refused(format!("{}: {error}", file.display())))?;
+            let key_written = write_key(file, &vault.export_key());
+            key_written.map_err(|error| backup_error(format!("{}: {error}", file.display())))?;
         }
-        named().map_err(|error| refused(error.to_string()))?;
+        commit().map_err(|error| backup_error(error.to_string()))?;
         if options.key_to.is_some() {
             backup_status::record_key_saved(data);
         }
-        Ok((manifest, left_out))
+        Ok((manifest, omitted))
     };
     // After a failure the partial files are useless. Cleanup is best effort, since the temporary name cannot be
     // mistaken for a backup.
-    let discard = |_: &OperatorError| drop(std::fs::remove_dir_all(&draft));
-    let (manifest, left_out) = written.await.inspect_err(discard)?;
+    let discard = |_: &OperatorError| drop(std::fs::remove_dir_all(&temp_dir));
+    let (manifest, omitted) = written.await.inspect_err(discard)?;
     let bytes: u64 = manifest.files.iter().map(|file| file.bytes).sum();
     println!(
         "backup cluster={} node={} entry={} rows={} files={} bytes={bytes} dir={}",
         manifest.cluster,
         manifest.node,
-        manifest.taken.index,
+        manifest.position.index,
         manifest.rows,
         manifest.files.len(),
         to.display()
     );
-    left_out.tell();
-    Ok(left_out)
+    omitted.report();
+    Ok(omitted)
 }
 
 /// Files that a backup lacks, although its rows refer to them.
@@ -192,9 +192,9 @@ pub(crate) struct OmittedFiles {
     /// Call recordings.
     pub(crate) recordings: u64,
     /// Voicemail or recordings whose audio is not complete on any reachable node.
-    pub(crate) silent: u64,
+    pub(crate) incomplete: u64,
     /// Voicemail messages skipped for lack of space on the backup disk.
-    pub(crate) roomless: u64,
+    pub(crate) skipped_no_space: u64,
 }
 
 impl OmittedFiles {
@@ -212,21 +212,21 @@ impl OmittedFiles {
     }
 
     /// Reports omitted audio on standard error.
-    fn tell(self) {
+    fn report(self) {
         if self.recordings > 0 {
             eprintln!(
                 "the audio of {} call recordings is not included: add --recordings to include it",
                 self.recordings
             );
         }
-        if self.silent > 0 {
+        if self.incomplete > 0 {
             eprintln!(
                 "the audio of {} voicemail messages or recordings is missing or incomplete: no reachable node has it",
-                self.silent
+                self.incomplete
             );
         }
-        if self.roomless > 0 {
-            eprintln!("the audio of {} voicemail messages is not included: not enough disk space", self.roomless);
+        if self.skipped_no_space > 0 {
+            eprintln!("the audio of {} voicemail messages is not included: not enough disk space", self.skipped_no_space);
         }
     }
 }
@@ -240,10 +240,10 @@ fn write_key(path: &Path, key: &str) -> std::io::Result<()> {
     file.sync_all()
 }
 
-fn unreachable(config: &NodeConfig, why: impl std::fmt::Display) -> OperatorError {
-    let what = format!("the node is unreachable: {why}");
-    let fault = OperatorError::new(code::BACKUP_FAILED, what, "start the node, or specify another node file");
-    OperatorError { exit: strowger_platform::fault::Exit::Unreachable, ..fault.at(config.file.display().to_string()) }
+fn unreachable(config: &NodeConfig, reason: impl std::fmt::Display) -> OperatorError {
+    let what = format!("the node is unreachable: {reason}");
+    let error = OperatorError::new(code::BACKUP_FAILED, what, "start the node, or specify another node file");
+    OperatorError { exit: strowger_platform::fault::Exit::Unreachable, ..error.at(config.file.display().to_string()) }
 }
 
 /// Requests the backup: by plain HTTP on loopback, over TLS elsewhere.
@@ -289,20 +289,20 @@ async fn receive(
     config: &NodeConfig,
     identity: &Identity,
     token: &str,
-    folder: &Path,
+    dir: &Path,
     with_recordings: bool,
 ) -> Result<(Manifest, OmittedFiles), OperatorError> {
     let body = request(config, identity, token, with_recordings).await?;
     let mut stream = BufReader::new(pipe(body).map_err(|error| unreachable(config, error))?);
-    let taken = write_frames(&mut stream, folder).await;
-    taken.map_err(|why| {
+    let result = write_frames(&mut stream, dir).await;
+    result.map_err(|reason| {
         let next = "check the node's log and retry";
-        OperatorError::new(code::BACKUP_FAILED, why, next).at(config.file.display().to_string())
+        OperatorError::new(code::BACKUP_FAILED, reason, next).at(config.file.display().to_string())
     })
 }
 
 /// The subdirectories of a backup: the site's audio files, and voicemail.
-const PARTS: [&str; 2] = ["blobs", "messages"];
+const SUBDIRS: [&str; 2] = ["blobs", "messages"];
 
 pub(crate) struct HashingWriter {
     path: String,
@@ -311,11 +311,11 @@ pub(crate) struct HashingWriter {
 }
 
 impl HashingWriter {
-    fn begin(folder: &Path, path: String) -> std::io::Result<Self> {
-        Ok(Self { file: File::create_new(folder.join(&path))?, path, hasher: blake3::Hasher::new() })
+    fn create(dir: &Path, path: String) -> std::io::Result<Self> {
+        Ok(Self { file: File::create_new(dir.join(&path))?, path, hasher: blake3::Hasher::new() })
     }
 
-    fn add(&mut self, bytes: &[u8]) -> std::io::Result<()> {
+    fn write(&mut self, bytes: &[u8]) -> std::io::Result<()> {
         self.file.write_all(bytes)?;
         self.hasher.update(bytes);
         Ok(())
@@ -333,62 +333,62 @@ impl HashingWriter {
 
 pub(crate) enum WriteTarget {
     /// No file data is expected.
-    Nothing,
+    Idle,
     /// An open file.
     File(Box<HashingWriter>),
     /// A message whose file is created on its first chunk, so that one without audio gets no file.
     Message(RecordingId),
     /// A message skipped for lack of disk space.
-    Roomless,
+    Skipped,
 }
 
 /// Writes the files that follow the rows in a backup stream.
 pub(crate) struct BackupFiles<'f> {
-    folder: &'f Path,
-    pub(crate) whole: Vec<FileHash>,
-    pub(crate) next: WriteTarget,
-    pub(crate) roomless: u64,
+    dir: &'f Path,
+    pub(crate) completed: Vec<FileHash>,
+    pub(crate) target: WriteTarget,
+    pub(crate) skipped_no_space: u64,
 }
 
 impl<'f> BackupFiles<'f> {
-    pub(crate) fn new(folder: &'f Path) -> std::io::Result<Self> {
-        PARTS.iter().try_for_each(|part| std::fs::create_dir(folder.join(part)))?;
-        Ok(Self { folder, whole: Vec::new(), next: WriteTarget::Nothing, roomless: 0 })
+    pub(crate) fn new(dir: &'f Path) -> std::io::Result<Self> {
+        SUBDIRS.iter().try_for_each(|subdir| std::fs::create_dir(dir.join(subdir)))?;
+        Ok(Self { dir, completed: Vec::new(), target: WriteTarget::Idle, skipped_no_space: 0 })
     }
 
     /// Syncs the subdirectories, so that their entries are durable.
     pub(crate) fn sync(&self) -> std::io::Result<()> {
-        PARTS.iter().try_for_each(|part| File::open(self.folder.join(part))?.sync_all())
+        SUBDIRS.iter().try_for_each(|subdir| File::open(self.dir.join(subdir))?.sync_all())
     }
 
     pub(crate) fn begin(&mut self, path: String) -> std::io::Result<()> {
-        let file = HashingWriter::begin(self.folder, path)?;
-        self.next = WriteTarget::File(Box::new(file));
+        let file = HashingWriter::create(self.dir, path)?;
+        self.target = WriteTarget::File(Box::new(file));
         Ok(())
     }
 
     /// Finishes the current file, if any.
     pub(crate) fn end(&mut self) -> std::io::Result<()> {
-        if let WriteTarget::File(file) = std::mem::replace(&mut self.next, WriteTarget::Nothing) {
-            self.whole.push(file.finish()?);
+        if let WriteTarget::File(file) = std::mem::replace(&mut self.target, WriteTarget::Idle) {
+            self.completed.push(file.finish()?);
         }
         Ok(())
     }
 
     pub(crate) fn add(&mut self, bytes: &[u8]) -> Result<(), String> {
-        if let WriteTarget::Message(id) = self.next {
-            if has_room(self.folder) {
-                let begun = self.begin(format!("messages/{id}"));
-                begun.map_err(|error| error.to_string())?;
+        if let WriteTarget::Message(id) = self.target {
+            if has_free_space(self.dir) {
+                let started = self.begin(format!("messages/{id}"));
+                started.map_err(|error| error.to_string())?;
             } else {
-                self.roomless += 1;
-                self.next = WriteTarget::Roomless;
+                self.skipped_no_space += 1;
+                self.target = WriteTarget::Skipped;
             }
         }
-        match &mut self.next {
-            WriteTarget::File(file) => file.add(bytes).map_err(|error| error.to_string()),
-            WriteTarget::Roomless => Ok(()),
-            WriteTarget::Nothing | WriteTarget::Message(_) => {
+        match &mut self.target {
+            WriteTarget::File(file) => file.write(bytes).map_err(|error| error.to_string()),
+            WriteTarget::Skipped => Ok(()),
+            WriteTarget::Idle | WriteTarget::Message(_) => {
                 Err("unexpected file data in the backup stream".to_owned())
             }
         }
@@ -397,19 +397,19 @@ impl<'f> BackupFiles<'f> {
 
 /// True if the disk has as much free space as a node requires. Voicemail can total gigabytes, and a node that shares a
 /// full disk stops accepting calls.
-fn has_room(folder: &Path) -> bool {
-    DiskSpace::measure(folder).is_ok_and(|room| room.classify(DiskStatus::Fine) == DiskStatus::Fine)
+fn has_free_space(dir: &Path) -> bool {
+    DiskSpace::measure(dir).is_ok_and(|space| space.classify(DiskStatus::Normal) == DiskStatus::Normal)
 }
 
-async fn frame(
+async fn read_frame(
     stream: &mut (impl AsyncRead + Unpin),
     hasher: &mut blake3::Hasher,
 ) -> Result<(BackupFrameKind, Vec<u8>, blake3::Hash), String> {
-    let before = hasher.finalize();
-    let mut head = [0; 5];
+    let prior_hash = hasher.finalize();
+    let mut header = [0; 5];
     let reading = async {
-        stream.read_exact(&mut head).await?;
-        let [kind, length @ ..] = head;
+        stream.read_exact(&mut header).await?;
+        let [kind, length @ ..] = header;
         let length = usize::try_from(u32::from_be_bytes(length)).unwrap_or(usize::MAX);
         if length > limits::BACKUP_FRAME_BYTES_MAX {
             return Err(std::io::Error::other("frame too long"));
@@ -421,10 +421,10 @@ async fn frame(
     let read = tokio::time::timeout(limits::BACKUP_STALL_MAX, reading).await;
     let read = read.map_err(|_| "the backup stream timed out".to_owned())?;
     let (kind, content) = read.map_err(|error| format!("the node aborted the backup: {error}"))?;
-    hasher.update(&head);
+    hasher.update(&header);
     hasher.update(&content);
     let kind = BackupFrameKind::from_byte(kind).ok_or("unknown frame type")?;
-    Ok((kind, content, before))
+    Ok((kind, content, prior_hash))
 }
 
 fn parse<T: DeserializeOwned>(content: &[u8]) -> Result<T, String> {
@@ -434,78 +434,78 @@ fn parse<T: DeserializeOwned>(content: &[u8]) -> Result<T, String> {
 /// Reads a complete backup stream and writes its files to `dir`.
 async fn write_frames(
     stream: &mut (impl AsyncRead + Unpin),
-    folder: &Path,
+    dir: &Path,
 ) -> Result<(Manifest, OmittedFiles), String> {
-    let said = |error: std::io::Error| error.to_string();
+    let to_message = |error: std::io::Error| error.to_string();
     let mut hasher = blake3::Hasher::new();
-    let (kind, content, _) = frame(stream, &mut hasher).await?;
+    let (kind, content, _) = read_frame(stream, &mut hasher).await?;
     if kind != BackupFrameKind::Head {
         return Err("the backup stream has no header".to_owned());
     }
-    let head: BackupHeader = parse(&content)?;
-    let rows_path = folder.join("rows");
-    let mut rows = Some(RowsFile::create(&rows_path).map_err(said)?);
-    let mut files = BackupFiles::new(folder).map_err(said)?;
-    let end: BackupTrailer = loop {
-        let (kind, content, before) = frame(stream, &mut hasher).await?;
+    let header: BackupHeader = parse(&content)?;
+    let rows_path = dir.join("rows");
+    let mut rows = Some(RowsFile::create(&rows_path).map_err(to_message)?);
+    let mut files = BackupFiles::new(dir).map_err(to_message)?;
+    let trailer: BackupTrailer = loop {
+        let (kind, content, prior_hash) = read_frame(stream, &mut hasher).await?;
         if kind != BackupFrameKind::Rows
             && let Some(rows) = rows.take()
         {
-            rows.finish().map_err(said)?;
-            let hash = FileHash::compute(folder, "rows");
-            files.whole.push(hash.map_err(said)?);
+            rows.finish().map_err(to_message)?;
+            let hash = FileHash::compute(dir, "rows");
+            files.completed.push(hash.map_err(to_message)?);
         }
-        if kind != BackupFrameKind::Piece {
-            files.end().map_err(said)?;
+        if kind != BackupFrameKind::Chunk {
+            files.end().map_err(to_message)?;
         }
         match kind {
             BackupFrameKind::Rows => match &mut rows {
-                Some(rows) => rows.add(&content).map_err(said)?,
+                Some(rows) => rows.add(&content).map_err(to_message)?,
                 None => return Err("unexpected rows in the backup stream".to_owned()),
             },
             BackupFrameKind::Blob => {
                 let path = format!("blobs/{}", hex::encode(&content));
-                files.begin(path).map_err(said)?;
+                files.begin(path).map_err(to_message)?;
             }
             BackupFrameKind::Message => {
                 let id: Result<[u8; 8], _> = content.try_into();
                 let id = id.map_err(|_| "invalid voicemail or recording ID")?;
-                files.next = WriteTarget::Message(RecordingId(u64::from_be_bytes(id)));
+                files.target = WriteTarget::Message(RecordingId(u64::from_be_bytes(id)));
             }
-            BackupFrameKind::Attachments => files.begin(crate::backup::attachments::PACK.to_owned()).map_err(said)?,
-            BackupFrameKind::Piece => files.add(&content)?,
+            BackupFrameKind::Attachments => files.begin(crate::backup::attachments::PACK.to_owned()).map_err(to_message)?,
+            BackupFrameKind::Chunk => files.add(&content)?,
             BackupFrameKind::End => {
-                let end: BackupTrailer = parse(&content)?;
-                if before.to_hex().as_str() != end.blake3 {
+                let trailer: BackupTrailer = parse(&content)?;
+                if prior_hash.to_hex().as_str() != trailer.blake3 {
                     return Err("checksum mismatch in the backup stream".to_owned());
                 }
-                break end;
+                break trailer;
             }
             BackupFrameKind::Head => return Err("duplicate header in the backup stream".to_owned()),
         }
     };
-    files.sync().map_err(said)?;
-    let left_out = OmittedFiles {
-        attachments: end.missing_attachments,
-        recordings: end.recordings,
-        silent: end.silent,
-        roomless: files.roomless,
+    files.sync().map_err(to_message)?;
+    let omitted = OmittedFiles {
+        attachments: trailer.missing_attachments,
+        recordings: trailer.recordings,
+        incomplete: trailer.incomplete_messages,
+        skipped_no_space: files.skipped_no_space,
     };
-    Ok((manifest_of(head, end, files.whole), left_out))
+    Ok((build_manifest(header, trailer, files.completed), omitted))
 }
 
-fn manifest_of(head: BackupHeader, end: BackupTrailer, files: Vec<FileHash>) -> Manifest {
+fn build_manifest(header: BackupHeader, trailer: BackupTrailer, files: Vec<FileHash>) -> Manifest {
     Manifest {
         format: FORMAT,
-        cluster: head.cluster,
-        name: head.name,
-        node: head.node,
-        taken: head.taken,
-        state_hash: end.state_hash,
-        feature_level: end.feature_level,
-        version: head.version,
-        taken_at: head.taken_at,
-        rows: end.rows,
+        cluster: header.cluster,
+        name: header.name,
+        node: header.node,
+        position: header.taken,
+        state_hash: trailer.state_hash,
+        feature_level: trailer.feature_level,
+        version: header.version,
+        taken_at: header.taken_at,
+        rows: trailer.rows,
         files,
     }
 }
@@ -517,17 +517,17 @@ mod tests {
     use super::*;
 
     /// Appends a frame in the node's wire format.
-    fn send(sent: &mut Vec<u8>, kind: BackupFrameKind, content: &[u8]) {
+    fn push_frame(stream: &mut Vec<u8>, kind: BackupFrameKind, content: &[u8]) {
         let length = u32::try_from(content.len()).expect("length fits in u32");
-        sent.push(kind as u8);
-        sent.extend(length.to_be_bytes());
-        sent.extend(content);
+        stream.push(kind as u8);
+        stream.extend(length.to_be_bytes());
+        stream.extend(content);
     }
 
     #[tokio::test]
-    async fn message_without_sound_gets_no_file() {
-        let folder = tempfile::tempdir().expect("temp dir");
-        let head = BackupHeader {
+    async fn message_without_audio_gets_no_file() {
+        let dir = tempfile::tempdir().expect("temp dir");
+        let header = BackupHeader {
             cluster: String::new(),
             name: String::new(),
             node: 1,
@@ -535,32 +535,32 @@ mod tests {
             version: String::new(),
             taken_at: String::new(),
         };
-        let mut sent = Vec::new();
-        let head = serde_json::to_vec(&head).expect("JSON");
-        send(&mut sent, BackupFrameKind::Head, &head);
-        send(&mut sent, BackupFrameKind::Message, &7_u64.to_be_bytes());
-        send(&mut sent, BackupFrameKind::Message, &8_u64.to_be_bytes());
-        send(&mut sent, BackupFrameKind::Piece, b"some");
-        send(&mut sent, BackupFrameKind::Piece, b"sound");
-        let end = BackupTrailer {
+        let mut stream = Vec::new();
+        let header = serde_json::to_vec(&header).expect("JSON");
+        push_frame(&mut stream, BackupFrameKind::Head, &header);
+        push_frame(&mut stream, BackupFrameKind::Message, &7_u64.to_be_bytes());
+        push_frame(&mut stream, BackupFrameKind::Message, &8_u64.to_be_bytes());
+        push_frame(&mut stream, BackupFrameKind::Chunk, b"some");
+        push_frame(&mut stream, BackupFrameKind::Chunk, b"sound");
+        let trailer = BackupTrailer {
             rows: 0,
             state_hash: String::new(),
             feature_level: 1,
-            blake3: blake3::hash(&sent).to_hex().to_string(),
+            blake3: blake3::hash(&stream).to_hex().to_string(),
             recordings: 3,
-            silent: 1,
+            incomplete_messages: 1,
             missing_attachments: 0,
         };
-        let end = serde_json::to_vec(&end).expect("JSON");
-        send(&mut sent, BackupFrameKind::End, &end);
-        let written = write_frames(&mut sent.as_slice(), folder.path()).await;
-        let (manifest, left_out) = written.expect("complete stream");
+        let trailer = serde_json::to_vec(&trailer).expect("JSON");
+        push_frame(&mut stream, BackupFrameKind::End, &trailer);
+        let written = write_frames(&mut stream.as_slice(), dir.path()).await;
+        let (manifest, omitted) = written.expect("complete stream");
         let messages = manifest.voicemails();
-        let messages: Vec<_> = messages.map(|one| (one.path.as_str(), one.bytes)).collect();
+        let messages: Vec<_> = messages.map(|hash| (hash.path.as_str(), hash.bytes)).collect();
         let path = format!("messages/{}", RecordingId(8));
         assert_eq!(messages, [(path.as_str(), 9)]);
-        let sound = std::fs::read(folder.path().join(&path)).expect("written");
-        assert_eq!(sound, b"somesound");
-        assert_eq!((left_out.recordings, left_out.silent), (3, 1));
+        let audio = std::fs::read(dir.path().join(&path)).expect("written");
+        assert_eq!(audio, b"somesound");
+        assert_eq!((omitted.recordings, omitted.incomplete), (3, 1));
     }
 }

@@ -10,9 +10,9 @@ use strowger_model::call::LegRole;
 use strowger_model::conversation::Medium;
 use strowger_model::demo::{SyntheticCall, SyntheticDetails, SyntheticLead};
 use strowger_model::ids::AgentId;
-use strowger_model::ivr::flow::MenuVisit;
+use strowger_model::ivr::flow::IvrSession;
 use strowger_model::site::{Script, Site};
-use strowger_model::statistics::tally::{Fact, QUARTER_MS, StatsCounters, Subject};
+use strowger_model::statistics::tally::{StatsEvent, STATS_INTERVAL_MS, StatsCounters, Subject};
 use strowger_model::time::TimeMs;
 
 use super::history::{Shift, WRAP_MS};
@@ -40,14 +40,14 @@ pub(super) fn new_call(from: String, to: &str, at: TimeMs, wait_ms: u32) -> Synt
     }
 }
 
-fn menu_visit(from: TimeMs, to: TimeMs, choice: &str) -> MenuVisit {
-    MenuVisit {
+fn ivr_session(from: TimeMs, to: TimeMs, choice: &str) -> IvrSession {
+    IvrSession {
         script: Script::Menu("main".into()),
         party: LegRole::Caller,
         from,
         to: Some(to),
-        keys: vec!["1".to_owned(), choice.to_owned()],
-        collects: false,
+        inputs: vec!["1".to_owned(), choice.to_owned()],
+        is_retrieval: false,
         bots: Vec::new(),
     }
 }
@@ -57,7 +57,7 @@ pub(super) fn self_service(rng: &mut StdRng, queued: &[SyntheticCall], callers: 
     let calls = queued.iter().step_by(8).zip(callers).map(|(other, from)| {
         let mut call = new_call(from.clone(), IVR_NUMBER, other.at.plus(45_000), rng.random_range(25_000..60_000));
         call.details = Some(SyntheticDetails {
-            ivr: Some(menu_visit(call.at, call.ended_at(), "1")),
+            ivr: Some(ivr_session(call.at, call.ended_at(), "1")),
             ..SyntheticDetails::default()
         });
         call
@@ -69,7 +69,7 @@ pub(super) fn self_service(rng: &mut StdRng, queued: &[SyntheticCall], callers: 
 pub(super) fn route_through_ivr(call: &mut SyntheticCall) {
     if call.canary.is_none() && call.training.is_none() {
         IVR_NUMBER.clone_into(&mut call.to);
-        call.details.get_or_insert_default().ivr = Some(menu_visit(call.at.before(14_000), call.at, "2"));
+        call.details.get_or_insert_default().ivr = Some(ivr_session(call.at.before(14_000), call.at, "2"));
     }
 }
 
@@ -110,8 +110,8 @@ pub(super) fn calls_of<'c>(shift: &Shift, calls: &'c [SyntheticCall]) -> Vec<&'c
 }
 
 fn next_idle(shift: &Shift, calls: &[SyntheticCall], from: u64, ms: u64) -> Option<u64> {
-    let own = calls_of(shift, calls).into_iter().map(|call| call.at.0..call.ended_at().0 + WRAP_MS);
-    let busy: Vec<_> = own.chain([shift.lunch.clone()]).collect();
+    let call_spans = calls_of(shift, calls).into_iter().map(|call| call.at.0..call.ended_at().0 + WRAP_MS);
+    let busy: Vec<_> = call_spans.chain([shift.lunch.clone()]).collect();
     (from.max(shift.work.start)..shift.work.end - ms)
         .step_by(30_000)
         .find(|at| busy.iter().all(|span| span.end <= *at || at + ms <= span.start))
@@ -119,7 +119,7 @@ fn next_idle(shift: &Shift, calls: &[SyntheticCall], from: u64, ms: u64) -> Opti
 
 /// The day's agent states, ordered by end time, with ids that continue from `last_id`.
 pub(super) fn states(site: &Site, shifts: &[Shift], calls: &[SyntheticCall], last_id: &mut u64) -> Vec<AgentSpanRow> {
-    let mut all = Vec::new();
+    let mut spans = Vec::new();
     for shift in shifts {
         let mut busy = vec![(shift.lunch.start, shift.lunch.end, AgentState::Paused)];
         for call in calls_of(shift, calls) {
@@ -134,7 +134,7 @@ pub(super) fn states(site: &Site, shifts: &[Shift], calls: &[SyntheticCall], las
             if to <= from {
                 continue;
             }
-            all.push(AgentSpanRow {
+            spans.push(AgentSpanRow {
                 id: 0,
                 tenant: site.tenant.clone(),
                 agent: shift.agent.into(),
@@ -147,38 +147,38 @@ pub(super) fn states(site: &Site, shifts: &[Shift], calls: &[SyntheticCall], las
             });
         }
     }
-    all.sort_by_key(|span| span.to);
-    for span in &mut all {
+    spans.sort_by_key(|span| span.to);
+    for span in &mut spans {
         *last_id += 1;
         span.id = *last_id;
     }
-    all
+    spans
 }
 
 /// The statistics of breaks and chats.
-pub(super) fn tallies(rng: &mut StdRng, shifts: &[Shift]) -> Vec<(Subject, TimeMs, StatsCounters)> {
-    let mut all = Vec::new();
+pub(super) fn interval_counters(rng: &mut StdRng, shifts: &[Shift]) -> Vec<(Subject, TimeMs, StatsCounters)> {
+    let mut intervals = Vec::new();
     for shift in shifts {
-        for quarter in shift.work.start / QUARTER_MS..shift.work.end / QUARTER_MS {
-            let at = TimeMs(quarter * QUARTER_MS);
+        for interval in shift.work.start / STATS_INTERVAL_MS..shift.work.end / STATS_INTERVAL_MS {
+            let at = TimeMs(interval * STATS_INTERVAL_MS);
             if shift.lunch.contains(&at.0) {
-                let mut tally = StatsCounters::default();
-                tally.record_pause(BREAK, QUARTER_MS);
-                all.push((Subject::Agent(shift.agent.into()), at, tally));
+                let mut counters = StatsCounters::default();
+                counters.record_pause(BREAK, STATS_INTERVAL_MS);
+                intervals.push((Subject::Agent(shift.agent.into()), at, counters));
             } else if rng.random_bool(0.15) {
-                let mut tally = chat(rng);
-                all.push((Subject::ChannelAgent(Medium::Chat, shift.agent.into()), at, tally.clone()));
-                tally.record(Fact::Entered);
-                all.push((Subject::ChannelQueue(Medium::Chat, "main".into()), at, tally));
+                let mut counters = chat(rng);
+                intervals.push((Subject::ChannelAgent(Medium::Chat, shift.agent.into()), at, counters.clone()));
+                counters.record(StatsEvent::Entered);
+                intervals.push((Subject::ChannelQueue(Medium::Chat, "main".into()), at, counters));
             }
         }
     }
-    all
+    intervals
 }
 
 fn chat(rng: &mut StdRng) -> StatsCounters {
     let wait_ms: u64 = rng.random_range(2_000..20_000);
-    let mut tally = StatsCounters {
+    let mut counters = StatsCounters {
         offers: 1,
         handled: 1,
         talk_ms: rng.random_range(120_000..480_000),
@@ -188,7 +188,7 @@ fn chat(rng: &mut StdRng) -> StatsCounters {
         first_response_ms: wait_ms + 12_000,
         ..StatsCounters::default()
     };
-    tally.record(Fact::Answered { wait_ms, in_target: true });
-    tally.record(Fact::Surveyed { satisfied: rng.random_bool(0.9) });
-    tally
+    counters.record(StatsEvent::Answered { wait_ms, in_target: true });
+    counters.record(StatsEvent::Surveyed { satisfied: rng.random_bool(0.9) });
+    counters
 }

@@ -53,7 +53,7 @@ impl<'c> Business<'c> {
     }
 
     /// Adds a call's details. Most callers are not in the CRM, whose few customers would otherwise call daily.
-    pub(super) fn describe(&mut self, call: &mut SyntheticCall) {
+    pub(super) fn add_details(&mut self, call: &mut SyntheticCall) {
         let mut outcome = *self.pick(&OUTCOMES);
         // A canary assigns its cohorts by number.
         if call.canary.is_none() {
@@ -68,13 +68,13 @@ impl<'c> Business<'c> {
         let has_waited = call.wait_ms > RING_MS;
         let was_missed = has_waited && call.agent.is_some() && self.rng.random_bool(0.15);
         let mut details = SyntheticDetails {
-            customer: self.company.customer_at(&call.from).map(Into::into),
+            customer: self.company.customer_by_number(&call.from).map(Into::into),
             wait_reason: (has_waited && !was_missed).then_some(WaitReason::AllBusy),
             was_missed,
             ..SyntheticDetails::default()
         };
         if call.agent.is_some() {
-            self.describe_talk(call, outcome.0, &mut details);
+            self.add_answered_details(call, outcome.0, &mut details);
             if self.rng.random_bool(outcome.1) {
                 self.unresolved.push_back((call.from.clone(), outcome));
             }
@@ -88,7 +88,7 @@ impl<'c> Business<'c> {
         call.details = Some(details);
     }
 
-    fn describe_talk(&mut self, call: &SyntheticCall, outcome: &str, details: &mut SyntheticDetails) {
+    fn add_answered_details(&mut self, call: &SyntheticCall, outcome: &str, details: &mut SyntheticDetails) {
         let product = self.pick(match outcome {
             // Heat pumps are sold on site.
             "order" => &PRODUCTS[..4],

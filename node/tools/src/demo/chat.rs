@@ -18,23 +18,23 @@ const REPLY: &str = "I have your message. Try reloading this page or killing a n
 const EMAIL_REPLY: &str = "Thank you for your e-mail. This reply is from a simulated agent.";
 
 /// Handles the conversations of the `simulated` agents indefinitely.
-pub(super) async fn run(clerk: DemoDesk, simulated: Vec<String>) {
+pub(super) async fn run(desk: DemoDesk, simulated: Vec<String>) {
     for round in (0..INBOX_ROUNDS).cycle() {
         for agent in simulated.iter().filter(|_| round == 0) {
-            clerk.get::<AgentInbox>(&ops::interaction_inbox(agent).to_string()).await;
+            desk.get::<AgentInbox>(&ops::interaction_inbox(agent).to_string()).await;
         }
         tokio::time::sleep(INTERVAL).await;
-        let chats: Vec<Conversation> = clerk.get(ops::interaction_list::OPERATION.path).await.unwrap_or_default();
+        let chats: Vec<Conversation> = desk.get(ops::interaction_list::OPERATION.path).await.unwrap_or_default();
         for chat in &chats {
             if chat.agent.as_ref().is_some_and(|agent| simulated.contains(agent)) {
-                work(&clerk, chat, &simulated).await;
+                handle(&desk, chat, &simulated).await;
             }
         }
     }
 }
 
-async fn work(clerk: &DemoDesk, chat: &Conversation, simulated: &[String]) {
-    let agents: Vec<Agent> = clerk.get(ops::agent_list::OPERATION.path).await.unwrap_or_default();
+async fn handle(desk: &DemoDesk, chat: &Conversation, simulated: &[String]) {
+    let agents: Vec<Agent> = desk.get(ops::agent_list::OPERATION.path).await.unwrap_or_default();
     let real = agents.iter().find(|agent| {
         !simulated.contains(&agent.id)
             && agent.inbox_connected == Some(true)
@@ -61,5 +61,5 @@ async fn work(clerk: &DemoDesk, chat: &Conversation, simulated: &[String]) {
         }
         _ => return,
     };
-    clerk.send("POST", &path, &body).await;
+    desk.send("POST", &path, &body).await;
 }

@@ -22,15 +22,15 @@ const OPEN_MAX: usize = 20;
 /// Maximum closed cases retained.
 const CLOSED_MAX: usize = 200;
 /// How often the case limits are enforced.
-const TIDY: Duration = Duration::from_secs(60);
+const CLEANUP_INTERVAL: Duration = Duration::from_secs(60);
 /// How many times an agent polls for the wrap-up state after a call.
-const LOOKS: usize = 5;
-const LOOK: Duration = Duration::from_millis(300);
-const PATIENCE: Duration = Duration::from_secs(5);
+const POLL_ATTEMPTS: usize = 5;
+const POLL_INTERVAL: Duration = Duration::from_millis(300);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 /// The campaign that idle agents work on.
-const CHECKS: &str = "heat-pump-check";
+const IDLE_CAMPAIGN: &str = "heat-pump-check";
 /// Seed cases: the case type, and when a callback was promised.
-const FIRST_CASES: [(&str, Option<&str>); 6] = [
+const SEED_CASES: [(&str, Option<&str>); 6] = [
     ("complaint", Some("2 minutes")),
     ("repair", None),
     ("complaint", Some("1 day")),
@@ -41,14 +41,14 @@ const FIRST_CASES: [(&str, Option<&str>); 6] = [
 
 /// An agent's wrap-up of a call.
 #[derive(Debug, Default)]
-struct Words {
+struct WrapUp {
     outcome: &'static str,
     note: Option<&'static str>,
     case: Option<CaseRequest>,
 }
 
-impl Words {
-    fn of(outcome: &'static str) -> Self {
+impl WrapUp {
+    fn new(outcome: &'static str) -> Self {
         Self { outcome, ..Self::default() }
     }
 
@@ -81,18 +81,18 @@ impl DemoDesk {
 
     /// Submits the wrap-up for the agent's last call, if any.
     pub(super) async fn wrap_up(&self, agent: &str) {
-        for _ in 0..LOOKS {
-            sleep(LOOK).await;
+        for _ in 0..POLL_ATTEMPTS {
+            sleep(POLL_INTERVAL).await;
             let desk: Option<Desk> = self.get(ops::agent_desk().param("agent", agent).target()).await;
-            let is_over = |desk: &Desk| {
+            let is_wrapping_up = |desk: &Desk| {
                 let call = desk.call.as_ref();
                 call.is_some_and(|call| call.state == "wrap_up")
             };
-            if let Some(desk) = desk.filter(is_over) {
+            if let Some(desk) = desk.filter(is_wrapping_up) {
                 let open = self.cases("").await.unwrap_or_default();
-                let chance = rand::random_range(0..100);
-                if let Some(end) = self.end_of(&desk, open.len() >= OPEN_MAX, chance) {
-                    self.act(end).await;
+                let roll = rand::random_range(0..100);
+                if let Some(action) = self.wrap_up_action(&desk, open.len() >= OPEN_MAX, roll) {
+                    self.send_action(action).await;
                 }
                 return;
             }
@@ -101,32 +101,32 @@ impl DemoDesk {
 
     /// Dials the agent's next campaign task. The PBX refuses this while callers are queued.
     pub(super) async fn call_next(&self, agent: &str) {
-        let next = Action::TaskNext { preview: false, agent: agent.to_owned(), campaign: Some(CHECKS.to_owned()) };
-        self.act(next).await;
+        let next = Action::TaskNext { preview: false, agent: agent.to_owned(), campaign: Some(IDLE_CAMPAIGN.to_owned()) };
+        self.send_action(next).await;
     }
 
     /// Builds the wrap-up for the desk's call. `roll` is a random number below 100.
-    fn end_of(&self, desk: &Desk, is_full: bool, chance: u32) -> Option<Action> {
+    fn wrap_up_action(&self, desk: &Desk, is_full: bool, roll: u32) -> Option<Action> {
         let call = desk.call.as_ref()?;
-        let card = desk.card.as_ref();
-        let customer = card.and_then(|card| card.customer.as_ref());
-        let words = match (&desk.tasks.task, card, customer) {
-            (Some(task), ..) => called(task, chance),
-            (None, Some(card), Some(customer)) => self.calls(&customer.id, card.cases.first(), is_full, chance),
-            (None, ..) => Words::of("question"),
+        let screen_pop = desk.screen_pop.as_ref();
+        let customer = screen_pop.and_then(|screen_pop| screen_pop.customer.as_ref());
+        let wrap_up = match (&desk.tasks.task, screen_pop, customer) {
+            (Some(task), ..) => campaign_wrap_up(task, roll),
+            (None, Some(screen_pop), Some(customer)) => self.inbound_wrap_up(&customer.id, screen_pop.cases.first(), is_full, roll),
+            (None, ..) => WrapUp::new("question"),
         };
-        let may_offer = call.offer.is_none() && desk.can.iter().any(|word| word == "offer");
-        let offer = match chance % 5 {
+        let may_offer = call.offer.is_none() && desk.available_commands.iter().any(|command| command == "offer");
+        let offer = match roll % 5 {
             0 if may_offer => Some("taken"),
             1 | 2 if may_offer => Some("declined"),
             _ => None,
         };
-        Some(Action::EndTalk {
+        Some(Action::SubmitWrapUp {
             call: call.id.to_string(),
-            outcome: Some(words.outcome.to_owned()),
-            note: words.note.map(str::to_owned),
+            outcome: Some(wrap_up.outcome.to_owned()),
+            note: wrap_up.note.map(str::to_owned),
             offer: offer.map(str::to_owned),
-            case: words.case.map(Box::new),
+            case: wrap_up.case.map(Box::new),
             next: None,
             done: None,
             draft: None,
@@ -134,41 +134,41 @@ impl DemoDesk {
     }
 
     /// The wrap-up of an inbound call from a customer, who may already have an open case.
-    fn calls(&self, customer: &str, open: Option<&Case>, is_full: bool, chance: u32) -> Words {
+    fn inbound_wrap_up(&self, customer: &str, open: Option<&Case>, is_full: bool, roll: u32) -> WrapUp {
         match open {
             // Anna's case is resolved by the promised callback.
-            Some(_) if customer == ANNA || chance < 40 => {
-                Words { note: Some("Asked for a status update"), ..Words::of("question") }
+            Some(_) if customer == ANNA || roll < 40 => {
+                WrapUp { note: Some("Asked for a status update"), ..WrapUp::new("question") }
             }
-            Some(case) => Words::settled(&case.id),
-            None if customer == ANNA => self.opens("complaint", customer, 0),
-            None if is_full => Words::of("question"),
-            None => match chance {
-                0..12 => self.opens("complaint", customer, chance),
-                12..20 => self.opens("repair", customer, chance),
-                20..40 => Words::of("order"),
-                _ => Words::of("question"),
+            Some(case) => WrapUp::settled(&case.id),
+            None if customer == ANNA => self.wrap_up_with_case("complaint", customer, 0),
+            None if is_full => WrapUp::new("question"),
+            None => match roll {
+                0..12 => self.wrap_up_with_case("complaint", customer, roll),
+                12..20 => self.wrap_up_with_case("repair", customer, roll),
+                20..40 => WrapUp::new("order"),
+                _ => WrapUp::new("question"),
             },
         }
     }
 
     /// Opens a complaint or repair case, with a callback tomorrow or in a few minutes.
-    fn opens(&self, kind: &'static str, customer: &str, chance: u32) -> Words {
-        let call_back = match chance % 4 {
+    fn wrap_up_with_case(&self, kind: &'static str, customer: &str, roll: u32) -> WrapUp {
+        let call_back = match roll % 4 {
             0 => "1 day".to_owned(),
-            _ => format!("{} minutes", 2 + chance % 8),
+            _ => format!("{} minutes", 2 + roll % 8),
         };
-        Words {
-            case: Some(CaseRequest { call_back: Some(call_back), ..self.wish(kind, customer, chance) }),
-            ..Words::of(kind)
+        WrapUp {
+            case: Some(CaseRequest { call_back: Some(call_back), ..self.case_request(kind, customer, roll) }),
+            ..WrapUp::new(kind)
         }
     }
 
     /// A case about a product that the customer owns.
-    fn wish(&self, kind: &str, customer: &str, chance: u32) -> CaseRequest {
+    fn case_request(&self, kind: &str, customer: &str, roll: u32) -> CaseRequest {
         let product = self.company.product_of(customer);
         let faults = product.faults.iter().cycle();
-        let fault = faults.copied().nth(usize::try_from(chance).unwrap_or(0));
+        let fault = faults.copied().nth(usize::try_from(roll).unwrap_or(0));
         let mut fields = BTreeMap::new();
         if kind != "appointment" {
             fields.insert("product".to_owned(), Some(product.id.to_owned()));
@@ -181,10 +181,10 @@ impl DemoDesk {
         loop {
             if let Some((mut open, closed)) = self.cases("").await.zip(self.cases("&state=closed").await) {
                 if open.is_empty() && closed.is_empty() {
-                    self.begin().await;
+                    self.seed_cases().await;
                 }
                 open.retain(|case| case.customer.as_deref() != Some(ANNA));
-                for case in stale(open) {
+                for case in stale_cases(open) {
                     let path = ops::case_edit(&case.id).to_string();
                     let close = json!({"state": "closed", "note": "Resolved by e-mail"});
                     self.send("PATCH", &path, &close).await;
@@ -195,19 +195,19 @@ impl DemoDesk {
                     self.send("DELETE", &path, &json!({})).await;
                 }
             }
-            sleep(TIDY).await;
+            sleep(CLEANUP_INTERVAL).await;
         }
     }
 
-    async fn begin(&self) {
-        let customers = self.company.sample_customer_ids(FIRST_CASES.len());
-        for (chance, ((kind, call_back), customer)) in (0..).zip(FIRST_CASES.iter().zip(customers)) {
-            let wish = CaseRequest {
+    async fn seed_cases(&self) {
+        let customers = self.company.sample_customer_ids(SEED_CASES.len());
+        for (roll, ((kind, call_back), customer)) in (0..).zip(SEED_CASES.iter().zip(customers)) {
+            let request = CaseRequest {
                 customer: Some(customer.clone()),
                 call_back: call_back.map(str::to_owned),
-                ..self.wish(kind, &customer, chance)
+                ..self.case_request(kind, &customer, roll)
             };
-            self.send("POST", ops::case_open::OPERATION.path, &wish).await;
+            self.send("POST", ops::case_open::OPERATION.path, &request).await;
         }
     }
 
@@ -217,7 +217,7 @@ impl DemoDesk {
         Some(page.cases)
     }
 
-    async fn act(&self, action: Action) {
+    async fn send_action(&self, action: Action) {
         let id = format!("demo-{:x}", rand::random::<u64>());
         let command = Command { id, action };
         self.send("POST", ops::command::OPERATION.path, &command).await;
@@ -226,7 +226,7 @@ impl DemoDesk {
     pub(super) async fn get<T: DeserializeOwned>(&self, path: &str) -> Option<T> {
         for api in &self.apis {
             match api.get(path).await {
-                Ok(found) => return Some(found),
+                Ok(body) => return Some(body),
                 // The operator may have killed this node.
                 Err(DemoClientError::Unreachable(..)) => {}
                 Err(error) => {
@@ -240,7 +240,7 @@ impl DemoDesk {
 
     pub(super) async fn send(&self, method: &str, path: &str, body: &impl Serialize) {
         for api in &self.apis {
-            match api.send::<Value>(method, path, body, PATIENCE).await {
+            match api.send::<Value>(method, path, body, REQUEST_TIMEOUT).await {
                 Ok(_) => return,
                 Err(DemoClientError::Unreachable(..)) => {}
                 Err(error) => {
@@ -253,32 +253,32 @@ impl DemoDesk {
 }
 
 /// The cases to close: overdue ones, since they raise an alarm, and the oldest ones above the limit.
-fn stale(mut open: Vec<Case>) -> Vec<Case> {
-    open.sort_by(|one, other| one.opened_at.cmp(&other.opened_at));
+fn stale_cases(mut open: Vec<Case>) -> Vec<Case> {
+    open.sort_by(|case, other| case.opened_at.cmp(&other.opened_at));
     let excess = open.len().saturating_sub(OPEN_MAX);
     let cases = open.into_iter().enumerate();
-    let stale = cases.filter(|(place, case)| *place < excess || case.overdue);
+    let stale = cases.filter(|(index, case)| *index < excess || case.overdue);
     stale.map(|(_, case)| case).collect()
 }
 
 /// The wrap-up of an outbound campaign call.
-fn called(task: &DeskTask, chance: u32) -> Words {
-    match (&task.case, chance) {
-        (Some(case), _) => Words::settled(case),
-        (None, 0..50) => Words::of("appointment"),
-        (None, 50..85) => Words::of("later"),
-        (None, 85..92) => Words::of("no more calls"),
-        (None, _) => Words::of("question"),
+fn campaign_wrap_up(task: &DeskTask, roll: u32) -> WrapUp {
+    match (&task.case, roll) {
+        (Some(case), _) => WrapUp::settled(case),
+        (None, 0..50) => WrapUp::new("appointment"),
+        (None, 50..85) => WrapUp::new("later"),
+        (None, 85..92) => WrapUp::new("no more calls"),
+        (None, _) => WrapUp::new("question"),
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use strowger_api::{Customer, DeskCall, DeskCard};
+    use strowger_api::{Customer, DeskCall, DeskScreenPop};
 
     use super::*;
 
-    fn clerk() -> DemoDesk {
+    fn demo_desk() -> DemoDesk {
         DemoDesk::new(Vec::new(), Arc::new(Company::generate()))
     }
 
@@ -295,19 +295,19 @@ mod tests {
         let case = |id: &&str| Case { id: (*id).into(), ..Case::default() };
         Desk {
             call: Some(DeskCall::default()),
-            card: Some(DeskCard {
+            screen_pop: Some(DeskScreenPop {
                 customer: Some(customer(id)),
                 cases: cases.iter().map(case).collect(),
-                ..DeskCard::default()
+                ..DeskScreenPop::default()
             }),
             ..Desk::default()
         }
     }
 
     /// The outcome and case that an agent submits.
-    fn written(desk: &Desk, is_full: bool, chance: u32) -> (String, Option<CaseRequest>) {
-        match clerk().end_of(desk, is_full, chance) {
-            Some(Action::EndTalk { outcome, case, .. }) => {
+    fn submitted(desk: &Desk, is_full: bool, roll: u32) -> (String, Option<CaseRequest>) {
+        match demo_desk().wrap_up_action(desk, is_full, roll) {
+            Some(Action::SubmitWrapUp { outcome, case, .. }) => {
                 (outcome.expect("outcome is set"), case.map(|case| *case))
             }
             other => panic!("{other:?}"),
@@ -315,28 +315,28 @@ mod tests {
     }
 
     #[test]
-    fn anna_complains_until_she_is_called_back_tomorrow() {
-        for chance in 0..100 {
-            let (outcome, case) = written(&desk(ANNA, &[]), true, chance);
+    fn annas_complaint_stays_open_until_callback() {
+        for roll in 0..100 {
+            let (outcome, case) = submitted(&desk(ANNA, &[]), true, roll);
             let case = case.expect("her complaint is always opened");
             assert_eq!((outcome.as_str(), case.subject.as_deref()), ("complaint", Some("Leaking")));
             assert_eq!(case.call_back.as_deref(), Some("1 day"));
             assert_eq!(case.fields["product"].as_deref(), Some("WM-7"));
-            let (outcome, case) = written(&desk(ANNA, &["case_1"]), false, chance);
+            let (outcome, case) = submitted(&desk(ANNA, &["case_1"]), false, roll);
             assert_eq!((outcome.as_str(), case), ("question", None));
-            let mut promised = desk(ANNA, &["case_1"]);
-            promised.tasks.task = Some(DeskTask { case: Some("case_1".into()), ..DeskTask::default() });
-            let (_, case) = written(&promised, false, chance);
+            let mut callback = desk(ANNA, &["case_1"]);
+            callback.tasks.task = Some(DeskTask { case: Some("case_1".into()), ..DeskTask::default() });
+            let (_, case) = submitted(&callback, false, roll);
             let case = case.expect("the case is settled");
             assert_eq!((case.case.as_deref(), case.state.as_deref()), (Some("case_1"), Some("closed")));
         }
     }
 
     #[test]
-    fn cases_are_opened_only_while_there_are_few() {
+    fn open_cases_are_bounded() {
         let opened = |is_full| {
-            let chances = 0..100;
-            let cases = chances.filter_map(|chance| written(&desk("3001", &[]), is_full, chance).1);
+            let rolls = 0..100;
+            let cases = rolls.filter_map(|roll| submitted(&desk("3001", &[]), is_full, roll).1);
             cases.count()
         };
         assert_eq!((opened(false), opened(true)), (20, 0));
@@ -344,9 +344,9 @@ mod tests {
             opened_at: format!("2026-11-22T09:{minute:02}:00.000Z").as_str().into(),
             ..Case::default()
         };
-        let many = (0..OPEN_MAX + 2).rev().map(case).collect();
-        assert_eq!(stale(many), [case(0), case(1)]);
+        let over_limit = (0..OPEN_MAX + 2).rev().map(case).collect();
+        assert_eq!(stale_cases(over_limit), [case(0), case(1)]);
         let late = Case { overdue: true, ..case(1) };
-        assert_eq!(stale(vec![case(0), late.clone()]), [late]);
+        assert_eq!(stale_cases(vec![case(0), late.clone()]), [late]);
     }
 }

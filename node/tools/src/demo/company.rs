@@ -20,15 +20,15 @@ use super::http::{DemoClient, DemoClientError};
 pub(super) const ANNA: &str = "1234";
 
 /// Generated customers, in addition to those in `ORDERS`.
-const PEOPLE: usize = 118;
+const GENERATED_CUSTOMERS: usize = 118;
 /// The id of the first generated customer.
 const FIRST_ID: usize = 3_001;
 /// Anonymous sales, and as many repairs: two a day for six weeks.
-const COUNTER_TRADE: i64 = 84;
+const WALK_IN_SALES: i64 = 84;
 const SEED: u64 = 1_889;
 
 /// Customers whose orders can be looked up in the IVR: id, name, shipping date and total.
-const ORDERED: [(&str, &str, &str, &str); 2] =
+const ORDERS: [(&str, &str, &str, &str); 2] =
     [(ANNA, "Anna Meyer", "2026-12-22", "$12.50"), ("2345", "Wang Wei", "2026-12-23", "¥320.50")];
 
 /// City, region and the prefix of its fictitious numbers. Three digits follow the prefix.
@@ -154,46 +154,46 @@ fn record(id: String, customer: Option<&str>, fields: &[(&str, &str)]) -> Record
     }
 }
 
-fn before(today: Date, days: i64) -> String {
+fn days_before(today: Date, days: i64) -> String {
     today.saturating_sub(Span::new().days(days)).to_string()
 }
 
 impl Company {
     pub(super) fn generate() -> Self {
-        Self::of(Timestamp::now().to_zoned(TimeZone::UTC).date())
+        Self::generate_at(Timestamp::now().to_zoned(TimeZone::UTC).date())
     }
 
-    fn of(today: Date) -> Self {
-        let mut dice = SmallRng::seed_from_u64(SEED);
+    fn generate_at(today: Date) -> Self {
+        let mut rng = SmallRng::seed_from_u64(SEED);
         let mut company = Self::default();
-        for (id, name, sent, total) in ORDERED {
+        for (id, name, sent, total) in ORDERS {
             let order = [("sent", sent), ("total", total)];
-            company.meet(id, name, &order);
-            company.sell(id, &PRODUCTS[0], (today, 400), &mut dice);
+            company.add_customer(id, name, &order);
+            company.add_purchase(id, &PRODUCTS[0], (today, 400), &mut rng);
         }
-        for place in 0..PEOPLE {
-            let first = FIRST_NAMES[place % FIRST_NAMES.len()];
+        for index in 0..GENERATED_CUSTOMERS {
+            let first = FIRST_NAMES[index % FIRST_NAMES.len()];
             // Keeps full names unique.
-            let last = (place * 7 + place / FIRST_NAMES.len()) % LAST_NAMES.len();
-            let (id, name) = ((FIRST_ID + place).to_string(), format!("{first} {}", LAST_NAMES[last]));
-            company.meet(&id, &name, &[]);
-            let bought = [1, 1, 1, 2, 2, 3][dice.random_range(0..6_usize)];
-            for _ in 0..bought {
-                let product = &PRODUCTS[dice.random_range(0..PRODUCTS.len())];
-                let days = dice.random_range(20..2_200_i64);
-                company.sell(&id, product, (today, days), &mut dice);
+            let last = (index * 7 + index / FIRST_NAMES.len()) % LAST_NAMES.len();
+            let (id, name) = ((FIRST_ID + index).to_string(), format!("{first} {}", LAST_NAMES[last]));
+            company.add_customer(&id, &name, &[]);
+            let purchases = [1, 1, 1, 2, 2, 3][rng.random_range(0..6_usize)];
+            for _ in 0..purchases {
+                let product = &PRODUCTS[rng.random_range(0..PRODUCTS.len())];
+                let days = rng.random_range(20..2_200_i64);
+                company.add_purchase(&id, product, (today, days), &mut rng);
             }
         }
-        company.add_counter_trade(today, &mut dice);
+        company.add_walk_in_sales(today, &mut rng);
         company
     }
 
     /// Adds recent sales and repairs for walk-in customers who are not in the CRM.
-    fn add_counter_trade(&mut self, today: Date, dice: &mut SmallRng) {
-        for number in 0..COUNTER_TRADE {
-            let product = &PRODUCTS[dice.random_range(0..PRODUCTS.len())];
-            let (date, price) = (before(today, number / 2), product.price.to_string());
-            let dealer = format!("D{}", dice.random_range(1..=3_u32));
+    fn add_walk_in_sales(&mut self, today: Date, rng: &mut SmallRng) {
+        for number in 0..WALK_IN_SALES {
+            let product = &PRODUCTS[rng.random_range(0..PRODUCTS.len())];
+            let (date, price) = (days_before(today, number / 2), product.price.to_string());
+            let dealer = format!("D{}", rng.random_range(1..=3_u32));
             let sale = [
                 ("product", product.id),
                 ("date", date.as_str()),
@@ -201,13 +201,13 @@ impl Company {
                 ("price", price.as_str()),
             ];
             self.purchases.push(record(format!("P{}", 5_001 + number), None, &sale));
-            let station = format!("S{}", dice.random_range(1..=4_u32));
-            let cost = dice.random_range(45..240_u32).to_string();
+            let station = format!("S{}", rng.random_range(1..=4_u32));
+            let cost = rng.random_range(45..240_u32).to_string();
             let repair = [
                 ("date", date.as_str()),
                 ("fault", product.faults[0]),
                 ("station", station.as_str()),
-                ("under_warranty", if dice.random_bool(0.6) { "yes" } else { "no" }),
+                ("under_warranty", if rng.random_bool(0.6) { "yes" } else { "no" }),
                 ("cost", cost.as_str()),
                 ("state", "returned"),
             ];
@@ -216,31 +216,31 @@ impl Company {
     }
 
     /// Adds a customer. Some have no city, so that agents have something to ask.
-    fn meet(&mut self, id: &str, name: &str, more: &[(&str, &str)]) {
-        let place = self.customers.len();
-        let (city, region, numbers) = CITIES[place % CITIES.len()];
-        let mail = format!("{}@example.org", name.to_lowercase().replace(' ', "."));
-        let mut fields = vec![("email", mail.as_str())];
-        if place % 7 != 3 {
+    fn add_customer(&mut self, id: &str, name: &str, extra_fields: &[(&str, &str)]) {
+        let index = self.customers.len();
+        let (city, region, prefix) = CITIES[index % CITIES.len()];
+        let email = format!("{}@example.org", name.to_lowercase().replace(' ', "."));
+        let mut fields = vec![("email", email.as_str())];
+        if index % 7 != 3 {
             fields.extend([("city", city), ("region", region)]);
         }
-        fields.extend(more);
+        fields.extend(extra_fields);
         let fields = fields.into_iter();
         self.customers.push(CustomerLine {
             id: id.to_owned(),
             name: name.to_owned(),
             fields: fields.map(|(name, text)| (name.to_owned(), text.to_owned())).collect(),
-            numbers: vec![format!("{numbers}{}", 100 + place)],
+            numbers: vec![format!("{prefix}{}", 100 + index)],
             ..CustomerLine::default()
         });
     }
 
     /// Adds a purchase made `days` ago, with repairs for some appliances.
-    fn sell(&mut self, customer: &str, product: &'static Product, (today, days): (Date, i64), dice: &mut SmallRng) {
+    fn add_purchase(&mut self, customer: &str, product: &'static Product, (today, days): (Date, i64), rng: &mut SmallRng) {
         let id = format!("P{}", 1_001 + self.purchases.len());
-        let price = product.price * dice.random_range(90..=100_u32) / 100;
+        let price = product.price * rng.random_range(90..=100_u32) / 100;
         let dealer = format!("D{}", 1 + self.purchases.len() % 3);
-        let (serial, date) = (format!("{}-{}", product.id, 70_000 + days), before(today, days));
+        let (serial, date) = (format!("{}-{}", product.id, 70_000 + days), days_before(today, days));
         let price = price.to_string();
         let fields = [
             ("product", product.id),
@@ -258,54 +258,54 @@ impl Company {
             _ => 0,
         };
         for _ in 0..repairs {
-            let ago = dice.random_range(5..days.clamp(6, 300));
-            self.repair((customer, id.as_str()), product, (today, days, ago));
+            let days_ago = rng.random_range(5..days.clamp(6, 300));
+            self.add_repair((customer, id.as_str()), product, (today, days, days_ago));
         }
     }
 
-    fn repair(
+    fn add_repair(
         &mut self,
         (customer, purchase): (&str, &str),
         product: &Product,
-        (today, bought, ago): (Date, i64, i64),
+        (today, purchased_days_ago, repaired_days_ago): (Date, i64, i64),
     ) {
-        let place = self.repairs.len();
-        let is_free = bought - ago < i64::from(product.warranty_months) * 30;
-        let state = if ago < 14 { "received" } else { "returned" };
+        let index = self.repairs.len();
+        let is_under_warranty = purchased_days_ago - repaired_days_ago < i64::from(product.warranty_months) * 30;
+        let state = if repaired_days_ago < 14 { "received" } else { "returned" };
         let fields = [
-            ("date", before(today, ago)),
+            ("date", days_before(today, repaired_days_ago)),
             ("purchase", purchase.to_owned()),
-            ("fault", product.faults[place % 3].to_owned()),
-            ("station", format!("S{}", 1 + place % 4)),
-            ("under_warranty", if is_free { "yes" } else { "no" }.to_owned()),
-            ("cost", if is_free { "0" } else { "89" }.to_owned()),
+            ("fault", product.faults[index % 3].to_owned()),
+            ("station", format!("S{}", 1 + index % 4)),
+            ("under_warranty", if is_under_warranty { "yes" } else { "no" }.to_owned()),
+            ("cost", if is_under_warranty { "0" } else { "89" }.to_owned()),
             ("state", state.to_owned()),
         ];
         let fields = fields.each_ref().map(|(name, text)| (*name, text.as_str()));
-        let id = format!("R{}", 101 + place);
+        let id = format!("R{}", 101 + index);
         self.repairs.push(record(id, Some(customer), &fields));
     }
 
     pub(super) fn numbers(&self) -> Vec<String> {
         let customers = self.customers.iter();
-        customers.flat_map(|one| one.numbers.clone()).collect()
+        customers.flat_map(|line| line.numbers.clone()).collect()
     }
 
     pub(super) fn sample_customer_ids(&self, count: usize) -> Vec<String> {
-        let every = (self.customers.len() / count.max(1)).max(1);
-        let customers = self.customers.iter().skip(every - 1).step_by(every);
-        customers.take(count).map(|one| one.id.clone()).collect()
+        let step = (self.customers.len() / count.max(1)).max(1);
+        let customers = self.customers.iter().skip(step - 1).step_by(step);
+        customers.take(count).map(|line| line.id.clone()).collect()
     }
 
     pub(super) fn number_of(&self, customer: &str) -> Option<String> {
         let mut customers = self.customers.iter();
-        let customer = customers.find(|one| one.id == customer)?;
+        let customer = customers.find(|line| line.id == customer)?;
         customer.numbers.first().cloned()
     }
 
     /// The id of the customer with this number.
-    pub(super) fn customer_at(&self, number: &str) -> Option<&str> {
-        let customer = self.customers.iter().find(|one| one.numbers.iter().any(|own| own == number))?;
+    pub(super) fn customer_by_number(&self, number: &str) -> Option<&str> {
+        let customer = self.customers.iter().find(|line| line.numbers.iter().any(|candidate| candidate == number))?;
         Some(&customer.id)
     }
 
@@ -320,25 +320,25 @@ impl Company {
             let fields = [("model", product.model), ("warranty_months", warranty.as_str())];
             record(product.id.to_owned(), None, &fields)
         });
-        let place = |id: &str, name: &str, city: usize| {
-            let (city, _, numbers) = CITIES[city];
-            let phone = format!("{numbers}00{}", &id[1..]);
+        let partner = |id: &str, name: &str, city: usize| {
+            let (city, _, prefix) = CITIES[city];
+            let phone = format!("{prefix}00{}", &id[1..]);
             let fields = [("name", name), ("city", city), ("phone", phone.as_str())];
             record(id.to_owned(), None, &fields)
         };
         let mut dealers =
-            [place("D1", "Elektro Nord", 1), place("D2", "Haus und Herd", 0), place("D3", "Wärme Süd", 4)];
+            [partner("D1", "Elektro Nord", 1), partner("D2", "Haus und Herd", 0), partner("D3", "Wärme Süd", 4)];
         for (dealer, percent) in dealers.iter_mut().zip(["5", "6", "4.5"]) {
             dealer.fields.insert("commission_percent".to_owned(), percent.to_owned());
         }
         let stations = [
-            place("S1", "Service Hamburg", 1),
-            place("S2", "Service Berlin", 0),
-            place("S3", "Service München", 4),
-            place("S4", "Service Köln", 2),
+            partner("S1", "Service Hamburg", 1),
+            partner("S2", "Service Berlin", 0),
+            partner("S3", "Service München", 4),
+            partner("S4", "Service Köln", 2),
         ];
-        let part = |id: &str, name: &str, product: &str, price: &str, left: &str| {
-            let fields = [("name", name), ("product", product), ("price", price), ("in_stock", left)];
+        let part = |id: &str, name: &str, product: &str, price: &str, in_stock: &str| {
+            let fields = [("name", name), ("product", product), ("price", price), ("in_stock", in_stock)];
             record(id.to_owned(), None, &fields)
         };
         let parts = [
@@ -394,10 +394,10 @@ pub(super) async fn seed(api: &DemoClient) -> Result<(), DemoClientError> {
 }
 
 async fn send(api: &DemoClient, path: &str, upload: &impl Serialize) -> Result<(), DemoClientError> {
-    let taken: CustomerImport = api.post(path, upload).await?;
-    match taken.rejected {
+    let import: CustomerImport = api.post(path, upload).await?;
+    match import.rejected {
         0 => Ok(()),
-        rejected => Err(DemoClientError::Incomplete(taken.id, rejected)),
+        rejected => Err(DemoClientError::Incomplete(import.id, rejected)),
     }
 }
 
@@ -415,17 +415,17 @@ mod tests {
     const TODAY: Date = Date::constant(2026, 11, 22);
 
     #[test]
-    fn the_sample_site_takes_every_customer_and_record() {
+    fn sample_site_accepts_every_customer_and_record() {
         let sample = DemoSite::sample().expect("valid");
-        let site = &sample.read.site;
-        let company = Company::of(TODAY);
+        let site = &sample.parsed.site;
+        let company = Company::generate_at(TODAY);
         let mut ids = BTreeSet::new();
         for row in company.customers.clone() {
             let profile = profile_from_line(site, row).expect("a customer");
             assert_eq!(profile.numbers.len(), 1, "{profile:?}");
             assert!(ids.insert(profile.id.to_string()), "{profile:?}");
         }
-        assert_eq!(ids.len(), PEOPLE + ORDERED.len());
+        assert_eq!(ids.len(), GENERATED_CUSTOMERS + ORDERS.len());
         let numbers: BTreeSet<String> = company.numbers().into_iter().collect();
         assert_eq!(numbers.len(), ids.len());
         for (kind, rows) in company.records() {
@@ -435,22 +435,22 @@ mod tests {
                 let unknown: Vec<_> = names.filter(|name| spec.field(name).is_none()).collect();
                 assert!(unknown.is_empty(), "{kind} {}: {unknown:?}", row.id);
                 assert!(row.customer.is_none_or(|customer| ids.contains(&customer)));
-                let kept = fields::normalise_fields(site, &spec.fields, &BTreeMap::new(), row.fields);
-                assert!(kept.is_ok(), "{kind} {}: {kept:?}", row.id);
+                let normalised = fields::normalise_fields(site, &spec.fields, &BTreeMap::new(), row.fields);
+                assert!(normalised.is_ok(), "{kind} {}: {normalised:?}", row.id);
             }
         }
     }
 
     #[test]
-    fn only_the_days_differ_from_start_to_start() {
-        let (one, other) = (Company::of(TODAY), Company::of(TODAY));
-        assert_eq!(one.customers, other.customers);
-        assert_eq!(one.purchases, other.purchases);
-        assert_eq!(one.repairs, other.repairs);
-        let later = Company::of(Date::constant(2027, 3, 1));
-        assert_eq!(one.customers, later.customers);
-        assert_ne!(one.purchases, later.purchases);
-        assert_eq!(one.product_of(ANNA).id, "WM-7");
-        assert_eq!(one.number_of(ANNA).as_deref(), Some("+493023125100"));
+    fn sample_data_is_deterministic_except_for_dates() {
+        let (company, other) = (Company::generate_at(TODAY), Company::generate_at(TODAY));
+        assert_eq!(company.customers, other.customers);
+        assert_eq!(company.purchases, other.purchases);
+        assert_eq!(company.repairs, other.repairs);
+        let later = Company::generate_at(Date::constant(2027, 3, 1));
+        assert_eq!(company.customers, later.customers);
+        assert_ne!(company.purchases, later.purchases);
+        assert_eq!(company.product_of(ANNA).id, "WM-7");
+        assert_eq!(company.number_of(ANNA).as_deref(), Some("+493023125100"));
     }
 }

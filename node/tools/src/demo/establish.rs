@@ -22,47 +22,47 @@ use super::nodes::Nodes;
 use crate::limits;
 
 /// How often starting nodes are polled for readiness.
-const ASK: Duration = Duration::from_millis(200);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// Join token lifetime in seconds. The token is used immediately.
-const INVITATION_S: u64 = 600;
-const NAME: &str = "demo";
+const JOIN_TOKEN_TTL_S: u64 = 600;
+const CLUSTER_NAME: &str = "demo";
 
 /// API clients for the running nodes.
 #[derive(Debug)]
-pub(super) struct Exchange {
+pub(super) struct DemoCluster {
     apis: Vec<DemoClient>,
 }
 
-impl Exchange {
+impl DemoCluster {
     /// Starts the nodes, bootstrapping the cluster and joining nodes as needed.
     ///
     /// # Errors
     /// `SW0502` if a node fails to start or join, `SW0107` if an address is in use.
-    pub(super) async fn bootstrap(folder: &DemoDir, nodes: &mut Nodes) -> Result<Self, OperatorError> {
-        for number in folder.node_numbers() {
-            folder.write_node_file(number)?;
+    pub(super) async fn bootstrap(dir: &DemoDir, nodes: &mut Nodes) -> Result<Self, OperatorError> {
+        for number in dir.node_numbers() {
+            dir.write_node_file(number)?;
         }
-        first_identity(folder)?;
+        load_or_init_first_identity(dir)?;
         let api = |number| {
-            let token_file = bootstrap::token_file(&folder.data_dir(number));
+            let token_file = bootstrap::token_file(&dir.data_dir(number));
             DemoClient::new(api_address(number), &token_file)
         };
-        let apis = folder.node_numbers().map(api).collect();
-        let exchange = Self { apis };
-        let (members, newcomers): (Vec<u8>, Vec<u8>) =
-            folder.node_numbers().partition(|number| is_member(&folder.data_dir(*number)));
+        let apis = dir.node_numbers().map(api).collect();
+        let cluster = Self { apis };
+        let (members, new_nodes): (Vec<u8>, Vec<u8>) =
+            dir.node_numbers().partition(|number| is_member(&dir.data_dir(*number)));
         for number in members {
-            nodes.start(folder, number)?;
+            nodes.start(dir, number)?;
         }
-        for number in newcomers {
-            let invitation = exchange.invitation(number, folder, nodes).await?;
-            join(folder, number, invitation).await?;
-            nodes.start(folder, number)?;
+        for number in new_nodes {
+            let join_token = cluster.request_join_token(number, dir, nodes).await?;
+            join(dir, number, join_token).await?;
+            nodes.start(dir, number)?;
         }
-        exchange.agree(folder, nodes).await?;
-        let token = bootstrap::read_token(&folder.data_dir(1))?;
-        write_atomic(&folder.token_file(), format!("{token}\n").as_bytes(), 0o600)?;
-        Ok(exchange)
+        cluster.wait_for_voters(dir, nodes).await?;
+        let token = bootstrap::read_token(&dir.data_dir(1))?;
+        write_atomic(&dir.token_file(), format!("{token}\n").as_bytes(), 0o600)?;
+        Ok(cluster)
     }
 
     pub(super) fn first_api(&self) -> &DemoClient {
@@ -83,19 +83,19 @@ impl Exchange {
     /// `SW0502` on timeout, or if a node exits.
     pub(super) async fn wait_ready(
         &self,
-        folder: &DemoDir,
+        dir: &DemoDir,
         nodes: &mut Nodes,
         sip: &[SocketAddr],
     ) -> Result<(), OperatorError> {
         let deadline = Instant::now() + limits::DEMO_START_TIMEOUT;
-        while let Some(missing) = self.missing(sip).await {
-            patience(deadline, &missing, folder, nodes).await?;
+        while let Some(reason) = self.not_ready_reason(sip).await {
+            wait_before_retry(deadline, &reason, dir, nodes).await?;
         }
         Ok(())
     }
 
     /// Describes the first thing that is not ready; `None` if everything is.
-    async fn missing(&self, sip: &[SocketAddr]) -> Option<String> {
+    async fn not_ready_reason(&self, sip: &[SocketAddr]) -> Option<String> {
         for (number, api) in (1u8..).zip(&self.apis) {
             if !api.responds_ok(ops::health_ready::OPERATION.path).await {
                 return Some(format!("node {number} is not ready"));
@@ -118,27 +118,27 @@ impl Exchange {
     }
 
     /// Waits until every node is up and a voter.
-    async fn agree(&self, folder: &DemoDir, nodes: &mut Nodes) -> Result<(), OperatorError> {
+    async fn wait_for_voters(&self, dir: &DemoDir, nodes: &mut Nodes) -> Result<(), OperatorError> {
         let deadline = Instant::now() + limits::DEMO_START_TIMEOUT;
         loop {
             let waiting_for = match self.node_rows().await {
-                Ok(rows) if rows.iter().filter(|row| votes(row)).count() >= self.apis.len() => {
+                Ok(rows) if rows.iter().filter(|row| is_live_voter(row)).count() >= self.apis.len() => {
                     return Ok(());
                 }
-                Ok(rows) => unsettled(&rows),
+                Ok(rows) => describe_pending_nodes(&rows),
                 Err(error) => error.to_string(),
             };
-            patience(deadline, &waiting_for, folder, nodes).await?;
+            wait_before_retry(deadline, &waiting_for, dir, nodes).await?;
         }
     }
 
     /// Requests a join token for a node, retrying until the cluster can issue one.
-    async fn invitation(&self, number: u8, folder: &DemoDir, nodes: &mut Nodes) -> Result<String, OperatorError> {
+    async fn request_join_token(&self, number: u8, dir: &DemoDir, nodes: &mut Nodes) -> Result<String, OperatorError> {
         let deadline = Instant::now() + limits::DEMO_START_TIMEOUT;
-        let body = serde_json::json!({ "ttl_s": INVITATION_S, "node": number });
+        let body = serde_json::json!({ "ttl_s": JOIN_TOKEN_TTL_S, "node": number });
         loop {
-            let asked = self.first_api().post::<Invitation>(ops::node_invite::OPERATION.path, &body).await;
-            let waiting_for = match asked {
+            let response = self.first_api().post::<Invitation>(ops::node_invite::OPERATION.path, &body).await;
+            let waiting_for = match response {
                 Ok(invitation) => return Ok(invitation.token),
                 // The API returns 503 until a leader is elected.
                 Err(error @ (DemoClientError::Unreachable(..) | DemoClientError::Refused(503 | 504, _))) => {
@@ -149,41 +149,41 @@ impl Exchange {
                     return Err(OperatorError::from_error(code::DEMO_NODE, &error, next));
                 }
             };
-            patience(deadline, &waiting_for, folder, nodes).await?;
+            wait_before_retry(deadline, &waiting_for, dir, nodes).await?;
         }
     }
 }
 
 /// Sleeps for one poll interval. Fails if a node has exited or the deadline has passed.
-async fn patience(
+async fn wait_before_retry(
     deadline: Instant,
     waiting_for: &str,
-    folder: &DemoDir,
+    dir: &DemoDir,
     nodes: &mut Nodes,
 ) -> Result<(), OperatorError> {
-    nodes.check_alive(folder)?;
+    nodes.check_alive(dir)?;
     if Instant::now() > deadline {
         let limit = limits::DEMO_START_TIMEOUT.as_secs();
         let what = format!("the nodes were not ready within {limit} s: {waiting_for}");
-        let log = folder.root().join("n1/log/strowgerd.log");
+        let log = dir.root().join("n1/log/strowgerd.log");
         let next = format!("see {} and the other nodes' logs", log.display());
         return Err(OperatorError::new(code::DEMO_NODE, what, next));
     }
-    tokio::time::sleep(ASK).await;
+    tokio::time::sleep(POLL_INTERVAL).await;
     Ok(())
 }
 
-fn votes(row: &Node) -> bool {
+fn is_live_voter(row: &Node) -> bool {
     row.state == "up" && matches!(row.role.as_str(), "leader" | "voter")
 }
 
-fn unsettled(rows: &[Node]) -> String {
-    let rows = rows.iter().filter(|row| !votes(row));
-    let words: Vec<String> = rows.map(|row| format!("{} is {} ({})", row.id, row.state, row.role)).collect();
-    if words.is_empty() {
+fn describe_pending_nodes(rows: &[Node]) -> String {
+    let rows = rows.iter().filter(|row| !is_live_voter(row));
+    let descriptions: Vec<String> = rows.map(|row| format!("{} is {} ({})", row.id, row.state, row.role)).collect();
+    if descriptions.is_empty() {
         return "a node has not been seen yet".to_owned();
     }
-    words.join(", ")
+    descriptions.join(", ")
 }
 
 fn is_member(data: &Path) -> bool {
@@ -191,24 +191,24 @@ fn is_member(data: &Path) -> bool {
 }
 
 /// Loads the first node's identity, or initialises a new cluster if it has none.
-fn first_identity(folder: &DemoDir) -> Result<Identity, OperatorError> {
-    let data = folder.data_dir(1);
-    let known = match Identity::load(&data) {
-        Err(IdentityError::Missing(_)) => identity::init(&data, NAME, 1, cluster_address(1)),
-        known => known,
+fn load_or_init_first_identity(dir: &DemoDir) -> Result<Identity, OperatorError> {
+    let data = dir.data_dir(1);
+    let loaded = match Identity::load(&data) {
+        Err(IdentityError::Missing(_)) => identity::init(&data, CLUSTER_NAME, 1, cluster_address(1)),
+        loaded => loaded,
     };
-    known.map_err(|error| identity_error(1, &error))
+    loaded.map_err(|error| identity_error(1, &error))
 }
 
-async fn join(folder: &DemoDir, number: u8, token: String) -> Result<(), OperatorError> {
-    let data = folder.data_dir(number);
+async fn join(dir: &DemoDir, number: u8, token: String) -> Result<(), OperatorError> {
+    let data = dir.data_dir(number);
     let joined = task::spawn_blocking(move || identity::join(&data, &token, cluster_address(number)));
-    let refused = |error: &dyn Display| identity_error(number, error);
-    let joined: Result<Identity, JoinError> = joined.await.map_err(|error| refused(&error))?;
-    let identity = joined.map_err(|error| refused(&error))?;
+    let join_error = |error: &dyn Display| identity_error(number, error);
+    let joined: Result<Identity, JoinError> = joined.await.map_err(|error| join_error(&error))?;
+    let identity = joined.map_err(|error| join_error(&error))?;
     if identity.node != u64::from(number) {
         let what = format!("the node was assigned ID {}", identity.node);
-        return Err(refused(&what));
+        return Err(join_error(&what));
     }
     Ok(())
 }
@@ -226,7 +226,7 @@ mod tests {
             witness: false,
             zone: None,
             usage: Default::default(),
-            sip_certificate_ends_at: None,
+            sip_certificate_expires_at: None,
             detail: None,
             scrubbed_at: None,
             id: id.into(),
@@ -238,26 +238,26 @@ mod tests {
             lag: None,
             calls: 0,
             version: None,
-            certificate_ends_at: None,
+            certificate_expires_at: None,
             state_hash: None,
             service_addresses: Vec::new(),
         }
     }
 
     #[test]
-    fn message_names_the_nodes_that_are_awaited() {
+    fn timeout_message_names_pending_nodes() {
         let rows = [row("node_1", "up", "leader"), row("node_2", "up", "learner"), row("node_3", "down", "voter")];
-        assert_eq!(unsettled(&rows), "node_2 is up (learner), node_3 is down (voter)");
-        assert_eq!(unsettled(&rows[..1]), "a node has not been seen yet");
+        assert_eq!(describe_pending_nodes(&rows), "node_2 is up (learner), node_3 is down (voter)");
+        assert_eq!(describe_pending_nodes(&rows[..1]), "a node has not been seen yet");
     }
 
     #[test]
-    fn the_first_node_founds_once() {
+    fn first_node_initialises_cluster_once() {
         let dir = tempfile::tempdir().expect("temp dir");
-        let folder = DemoDir::open(dir.path(), 3, false).expect("demo directory");
-        let founded = first_identity(&folder).expect("initialised");
-        let again = first_identity(&folder).expect("loaded");
-        assert_eq!((founded.node, founded.cluster), (1, again.cluster));
-        assert!(is_member(&folder.data_dir(1)) && !is_member(&folder.data_dir(2)));
+        let dir = DemoDir::open(dir.path(), 3, false).expect("demo directory");
+        let created = load_or_init_first_identity(&dir).expect("initialised");
+        let reloaded = load_or_init_first_identity(&dir).expect("loaded");
+        assert_eq!((created.node, created.cluster), (1, reloaded.cluster));
+        assert!(is_member(&dir.data_dir(1)) && !is_member(&dir.data_dir(2)));
     }
 }

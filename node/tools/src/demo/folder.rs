@@ -42,37 +42,37 @@ impl DemoDir {
     /// # Errors
     /// `SW0501` if it contains unrelated files, is in use by another demo, or was created for more nodes.
     pub(super) fn open(dir: &Path, nodes: u8, fresh: bool) -> Result<Self, OperatorError> {
-        fs::create_dir_all(dir).map_err(|error| trouble(dir, &error))?;
+        fs::create_dir_all(dir).map_err(|error| dir_error(dir, &error))?;
         // Paths must be absolute, since the console and the nodes have other working directories.
-        let root = fs::canonicalize(dir).map_err(|error| trouble(dir, &error))?;
+        let root = fs::canonicalize(dir).map_err(|error| dir_error(dir, &error))?;
         let marker = root.join(MARKER);
         if !marker.is_file() {
-            refuse_strangers(&root)?;
+            ensure_empty(&root)?;
         }
         let file = OpenOptions::new()
             .create(true)
             .truncate(false)
             .write(true)
             .open(&marker)
-            .map_err(|error| trouble(&marker, &error))?;
+            .map_err(|error| dir_error(&marker, &error))?;
         let lock = Flock::lock(file, FlockArg::LockExclusiveNonblock).map_err(|(_, error)| {
             if error != nix::errno::Errno::EWOULDBLOCK {
-                return trouble(&marker, &error);
+                return dir_error(&marker, &error);
             }
             let what = "another demo is using this directory";
             let next = "stop it, or specify another directory with --dir";
-            OperatorError::new(code::DEMO_FOLDER, what, next).at(root.display().to_string())
+            OperatorError::new(code::DEMO_DIR, what, next).at(root.display().to_string())
         })?;
-        let folder = Self { root, nodes, _lock: lock };
-        let present = (1..=NODES_MAX).filter(|number| folder.node_file(*number).is_file());
+        let dir = Self { root, nodes, _lock: lock };
+        let present = (1..=NODES_MAX).filter(|number| dir.node_file(*number).is_file());
         let present = present.max().unwrap_or(0);
         if present > nodes && !fresh {
             let what = format!("the demo was created with {present} nodes, not {nodes}");
             let next = format!("use --nodes {present}, or --fresh to start over");
-            let fault = OperatorError::new(code::DEMO_FOLDER, what, next);
-            return Err(fault.at(folder.root.display().to_string()));
+            let error = OperatorError::new(code::DEMO_DIR, what, next);
+            return Err(error.at(dir.root.display().to_string()));
         }
-        Ok(folder)
+        Ok(dir)
     }
 
     /// Removes only the files of a previous demo, whose nodes must have exited.
@@ -81,13 +81,13 @@ impl DemoDir {
     /// `SW0501` if a file cannot be removed.
     pub(super) fn clear(&self) -> Result<(), OperatorError> {
         for number in 1..=NODES_MAX {
-            let folder = self.node_dir(number);
-            ignore_missing(fs::remove_dir_all(&folder)).map_err(|error| trouble(&folder, &error))?;
+            let dir = self.node_dir(number);
+            ignore_missing(fs::remove_dir_all(&dir)).map_err(|error| dir_error(&dir, &error))?;
         }
         // The site's attachments are kept, and rewritten if their content differs.
         for name in FILES {
             let path = self.root.join(name);
-            ignore_missing(fs::remove_file(&path)).map_err(|error| trouble(&path, &error))?;
+            ignore_missing(fs::remove_file(&path)).map_err(|error| dir_error(&path, &error))?;
         }
         Ok(())
     }
@@ -146,8 +146,8 @@ impl DemoDir {
             return Ok(());
         }
         let log = self.node_dir(number).join("log");
-        fs::create_dir_all(&log).map_err(|error| trouble(&log, &error))?;
-        write_atomic(&path, node_file(number).as_bytes(), 0o644)
+        fs::create_dir_all(&log).map_err(|error| dir_error(&log, &error))?;
+        write_atomic(&path, node_file_text(number).as_bytes(), 0o644)
     }
 
     /// Reads the passwords; empty if the file does not exist.
@@ -159,9 +159,9 @@ impl DemoDir {
         if !path.is_file() {
             return Ok(BTreeMap::new());
         }
-        let mut reader = csv::Reader::from_path(&path).map_err(|error| trouble(&path, &error))?;
+        let mut reader = csv::Reader::from_path(&path).map_err(|error| dir_error(&path, &error))?;
         let rows: Result<Vec<(String, String)>, _> = reader.deserialize().collect();
-        rows.map(|rows| rows.into_iter().collect()).map_err(|error| trouble(&path, &error))
+        rows.map(|rows| rows.into_iter().collect()).map_err(|error| dir_error(&path, &error))
     }
 
     /// Writes the passwords so that only the file's owner can read them.
@@ -171,11 +171,11 @@ impl DemoDir {
     pub(super) fn write_passwords(&self, phones: &BTreeMap<String, String>) -> Result<(), OperatorError> {
         let path = self.phones_file();
         let mut out = csv::Writer::from_writer(Vec::new());
-        let mut rows = phones.iter().map(|(extension, word)| [extension, word]);
+        let mut rows = phones.iter().map(|(extension, password)| [extension, password]);
         out.write_record(["extension", "password"])
             .and_then(|()| rows.try_for_each(|row| out.write_record(row)))
-            .map_err(|error| trouble(&path, &error))?;
-        let text = out.into_inner().map_err(|error| trouble(&path, error.error()))?;
+            .map_err(|error| dir_error(&path, &error))?;
+        let text = out.into_inner().map_err(|error| dir_error(&path, error.error()))?;
         write_atomic(&path, &text, 0o600)
     }
 }
@@ -198,38 +198,38 @@ pub(super) fn cluster_address(number: u8) -> SocketAddr {
 /// # Errors
 /// `SW0501` if it cannot be written.
 pub(super) fn write_atomic(path: &Path, bytes: &[u8], mode: u32) -> Result<(), OperatorError> {
-    let draft = path.with_extension("new");
-    let written = || -> std::io::Result<()> {
-        ignore_missing(fs::remove_file(&draft))?;
+    let temp = path.with_extension("new");
+    let write = || -> std::io::Result<()> {
+        ignore_missing(fs::remove_file(&temp))?;
         let mut options = OpenOptions::new();
         options.write(true).create_new(true).mode(mode);
-        let mut file = options.open(&draft)?;
+        let mut file = options.open(&temp)?;
         file.write_all(bytes)?;
         file.sync_all()?;
-        fs::rename(&draft, path)
+        fs::rename(&temp, path)
     };
-    written().map_err(|error| trouble(path, &error))
+    write().map_err(|error| dir_error(path, &error))
 }
 
 /// A directory without the marker is accepted only if it is empty.
-fn refuse_strangers(root: &Path) -> Result<(), OperatorError> {
-    let mut entries = fs::read_dir(root).map_err(|error| trouble(root, &error))?;
+fn ensure_empty(root: &Path) -> Result<(), OperatorError> {
+    let mut entries = fs::read_dir(root).map_err(|error| dir_error(root, &error))?;
     let Some(entry) = entries.next() else {
         return Ok(());
     };
-    let entry = entry.map_err(|error| trouble(root, &error))?;
+    let entry = entry.map_err(|error| dir_error(root, &error))?;
     let name = entry.file_name();
     let what = format!("not a demo directory: it contains {}", name.display());
     let next = "specify an empty or new directory with --dir";
-    Err(OperatorError::new(code::DEMO_FOLDER, what, next).at(root.display().to_string()))
+    Err(OperatorError::new(code::DEMO_DIR, what, next).at(root.display().to_string()))
 }
 
-fn trouble(path: &Path, error: &dyn std::fmt::Display) -> OperatorError {
+fn dir_error(path: &Path, error: &dyn std::fmt::Display) -> OperatorError {
     let next = "specify a writable directory with --dir";
-    OperatorError::new(code::DEMO_FOLDER, error.to_string(), next).at(path.display().to_string())
+    OperatorError::new(code::DEMO_DIR, error.to_string(), next).at(path.display().to_string())
 }
 
-fn node_file(number: u8) -> String {
+fn node_file_text(number: u8) -> String {
     let address = address(number);
     format!(
         "# Node {number} of the demo. To restart it, run\n\
@@ -257,9 +257,9 @@ mod tests {
     use strowger_platform::config::NodeConfig;
 
     #[test]
-    fn node_files_are_ones_the_daemon_reads() {
+    fn generated_node_files_are_valid() {
         for number in 1..=NODES_MAX {
-            let text = node_file(number);
+            let text = node_file_text(number);
             let path = Path::new("/d/node.toml");
             let config = NodeConfig::parse(path, &text, std::iter::empty()).expect("valid");
             assert_eq!(config.id, u64::from(number));
@@ -271,66 +271,66 @@ mod tests {
     }
 
     #[test]
-    fn somebody_elses_folder_is_refused_and_untouched() {
+    fn unrelated_directory_is_rejected_and_untouched() {
         let dir = tempfile::tempdir().expect("temp dir");
         fs::write(dir.path().join("thesis.txt"), "years of work").expect("write");
         for fresh in [false, true] {
-            let fault = DemoDir::open(dir.path(), 3, fresh).expect_err("not a demo directory");
-            assert_eq!(fault.code, code::DEMO_FOLDER);
-            assert!(fault.to_string().contains("thesis.txt"), "{fault}");
+            let error = DemoDir::open(dir.path(), 3, fresh).expect_err("not a demo directory");
+            assert_eq!(error.code, code::DEMO_DIR);
+            assert!(error.to_string().contains("thesis.txt"), "{error}");
         }
         assert_eq!(fs::read_dir(dir.path()).expect("read").count(), 1);
     }
 
     #[test]
-    fn one_demonstration_at_a_time_uses_a_folder() {
+    fn directory_lock_excludes_a_second_demo() {
         let dir = tempfile::tempdir().expect("temp dir");
         let path = dir.path().join("demo");
         let first = DemoDir::open(&path, 3, false).expect("demo directory");
-        let fault = DemoDir::open(&path, 3, false).expect_err("in use");
-        assert!(fault.to_string().contains("another demo is"));
+        let error = DemoDir::open(&path, 3, false).expect_err("in use");
+        assert!(error.to_string().contains("another demo is"));
         drop(first);
         DemoDir::open(&path, 3, false).expect("lock released");
     }
 
     #[test]
-    fn starting_over_removes_our_names_only() {
+    fn clear_removes_only_demo_files() {
         let dir = tempfile::tempdir().expect("temp dir");
-        let folder = DemoDir::open(dir.path(), 3, false).expect("demo directory");
-        for number in folder.node_numbers() {
-            folder.write_node_file(number).expect("written");
+        let directory = DemoDir::open(dir.path(), 3, false).expect("demo directory");
+        for number in directory.node_numbers() {
+            directory.write_node_file(number).expect("written");
         }
         let phones = BTreeMap::from([("1001".to_owned(), "a,\"b".to_owned())]);
-        folder.write_passwords(&phones).expect("written");
-        assert_eq!(folder.read_passwords().expect("read"), phones);
+        directory.write_passwords(&phones).expect("written");
+        assert_eq!(directory.read_passwords().expect("read"), phones);
         fs::write(dir.path().join("notes.txt"), "mine").expect("write");
-        folder.clear().expect("cleared");
-        let mut left: Vec<_> =
+        directory.clear().expect("cleared");
+        let mut remaining: Vec<_> =
             fs::read_dir(dir.path()).expect("read").flatten().map(|entry| entry.file_name()).collect();
-        left.sort();
-        assert_eq!(left, [MARKER, "notes.txt"]);
+        remaining.sort();
+        assert_eq!(remaining, [MARKER, "notes.txt"]);
     }
 
     #[test]
-    fn the_number_of_nodes_is_kept() {
+    fn reducing_node_count_requires_fresh() {
         let dir = tempfile::tempdir().expect("temp dir");
-        let folder = DemoDir::open(dir.path(), 3, false).expect("demo directory");
-        folder.write_node_file(3).expect("written");
-        drop(folder);
-        let fault = DemoDir::open(dir.path(), 1, false).expect_err("created for three nodes");
-        assert!(fault.to_string().contains("--nodes 3"), "{fault}");
+        let directory = DemoDir::open(dir.path(), 3, false).expect("demo directory");
+        directory.write_node_file(3).expect("written");
+        drop(directory);
+        let error = DemoDir::open(dir.path(), 1, false).expect_err("created for three nodes");
+        assert!(error.to_string().contains("--nodes 3"), "{error}");
         DemoDir::open(dir.path(), 1, true).expect("fresh start");
     }
 
     #[test]
-    fn passwords_are_for_the_owner_only() {
+    fn password_file_has_mode_0600() {
         let dir = tempfile::tempdir().expect("temp dir");
-        let folder = DemoDir::open(dir.path(), 3, false).expect("demo directory");
-        fs::write(folder.phones_file(), "old").expect("write");
-        folder.write_passwords(&BTreeMap::new()).expect("written");
-        let mode = fs::metadata(folder.phones_file()).expect("file exists").permissions();
+        let dir = DemoDir::open(dir.path(), 3, false).expect("demo directory");
+        fs::write(dir.phones_file(), "old").expect("write");
+        dir.write_passwords(&BTreeMap::new()).expect("written");
+        let mode = fs::metadata(dir.phones_file()).expect("file exists").permissions();
         assert_eq!(mode.mode() & 0o777, 0o600);
-        let text = fs::read_to_string(folder.phones_file()).expect("read");
+        let text = fs::read_to_string(dir.phones_file()).expect("read");
         assert_eq!(text, "extension,password\n");
     }
 }

@@ -15,7 +15,7 @@ use strowger_api::ops;
 use strowger_model::demo::{SyntheticCall, SyntheticDay};
 use strowger_model::ids::{AgentId, CallId};
 use strowger_model::site::Site;
-use strowger_model::statistics::tally::QUARTER_MS;
+use strowger_model::statistics::tally::STATS_INTERVAL_MS;
 use strowger_model::time::TimeMs;
 
 use super::activity;
@@ -30,16 +30,16 @@ const DAYS: i32 = 42;
 const SHIFT_DAYS: i32 = 7;
 const HOUR_MS: u64 = 3_600_000;
 /// Mean calls per hour from 08:00.
-const PROFILE: [u64; 10] = [7, 12, 18, 16, 10, 11, 15, 13, 8, 5];
+const HOURLY_CALLS: [u64; 10] = [7, 12, 18, 16, 10, 11, 15, 13, 8, 5];
 /// The volume of each day from Monday, in percent.
-const WEEK: [u64; 7] = [120, 105, 100, 100, 90, 50, 40];
+const WEEKDAY_VOLUME: [u64; 7] = [120, 105, 100, 100, 90, 50, 40];
 /// The start of each eight-hour shift and of its lunch break, in quarter hours after 08:00.
 const SHIFTS: [(&str, u64, u64); 4] = [("d1", 0, 16), ("d2", 0, 18), ("d3", 8, 20), ("a1", 8, 22)];
 /// Days of agent states to generate, for the console's replay.
 const STATE_DAYS: i32 = 7;
 pub(super) const WRAP_MS: u64 = 10_000;
 const RETRIES: u32 = 5;
-const RETRY_PAUSE: Duration = Duration::from_secs(1);
+const RETRY_DELAY: Duration = Duration::from_secs(1);
 
 /// An agent's day.
 pub(super) struct Shift {
@@ -59,7 +59,7 @@ pub(super) async fn load(api: &DemoClient, site: &Site) -> Result<(), DemoClient
     let (callers, dialogue, mut number) = (company.numbers(), Dialogue::new(), NonZeroU16::MIN);
     let mut span_id = 0;
     for offset in -DAYS..0 {
-        let Some((opens, volume)) = opening(&now, offset) else {
+        let Some((opens, volume)) = opening_time_and_volume(&now, offset) else {
             continue;
         };
         let mut rng = StdRng::seed_from_u64(offset.unsigned_abs().into());
@@ -71,20 +71,20 @@ pub(super) async fn load(api: &DemoClient, site: &Site) -> Result<(), DemoClient
             dialogue.record(&mut calls);
         }
         // A separate RNG keeps the queue's calls and reviews independent of the other activity.
-        let mut other = StdRng::seed_from_u64(1_000 + u64::from(offset.unsigned_abs()));
-        calls.extend(activity::self_service(&mut other, &calls, &callers));
+        let mut activity_rng = StdRng::seed_from_u64(1_000 + u64::from(offset.unsigned_abs()));
+        calls.extend(activity::self_service(&mut activity_rng, &calls, &callers));
         let mut leads = business.leads(TimeMs(opens));
         for lead in &mut leads {
-            activity::dial(&mut other, site, &shifts, lead, &mut calls);
+            activity::dial(&mut activity_rng, site, &shifts, lead, &mut calls);
         }
         calls.sort_by_key(SyntheticCall::ended_at);
         for call in &mut calls {
             (call.number, number) = (number, number.saturating_add(1));
         }
-        reviews::add(&mut rng, &mut calls);
+        reviews::add_reviews(&mut rng, &mut calls);
         for call in calls.iter_mut().filter(|call| call.details.is_none()) {
-            business.describe(call);
-            if other.random_bool(0.3) {
+            business.add_details(call);
+            if activity_rng.random_bool(0.3) {
                 activity::route_through_ivr(call);
             }
         }
@@ -93,7 +93,7 @@ pub(super) async fn load(api: &DemoClient, site: &Site) -> Result<(), DemoClient
             queue: "main".into(),
             staffing: staffing(&shifts, &calls),
             states: activity::states(site, replayed, &calls, &mut span_id),
-            tallies: activity::tallies(&mut other, &shifts),
+            interval_counters: activity::interval_counters(&mut activity_rng, &shifts),
             cases: business.cases(TimeMs(opens), &calls),
             calls,
             is_last,
@@ -129,7 +129,7 @@ fn queue_calls(
     shifts: &[Shift],
 ) -> Vec<SyntheticCall> {
     let mut calls = arrivals(rng, opens, volume, callers);
-    answer(rng, &mut calls, shifts);
+    assign_agents(rng, &mut calls, shifts);
     for call in calls.iter_mut().step_by(2).filter(|_| (-6..-1).contains(&offset)) {
         (call.to, call.canary) = ("4077".to_owned(), Some(("ask-number".to_owned(), rng.random_bool(0.3))));
     }
@@ -145,21 +145,21 @@ async fn send(api: &DemoClient, body: &Value) -> Result<(), DemoClientError> {
             Err(_) if retries < RETRIES => retries += 1,
             result => return result.map(drop),
         }
-        tokio::time::sleep(RETRY_PAUSE).await;
+        tokio::time::sleep(RETRY_DELAY).await;
     }
 }
 
 /// 08:00 on a day relative to today, and that day's volume.
-fn opening(now: &Zoned, offset: i32) -> Option<(u64, u64)> {
+fn opening_time_and_volume(now: &Zoned, offset: i32) -> Option<(u64, u64)> {
     let day = now.date().checked_add(Span::new().days(offset)).ok()?;
     let opens = day.at(8, 0, 0, 0).to_zoned(now.time_zone().clone()).ok()?;
-    let volume = WEEK.get(usize::try_from(day.weekday().to_monday_zero_offset()).ok()?)?;
+    let volume = WEEKDAY_VOLUME.get(usize::try_from(day.weekday().to_monday_zero_offset()).ok()?)?;
     Some((opens.timestamp().as_millisecond().unsigned_abs(), *volume))
 }
 
 fn shifts(opens: u64) -> Vec<Shift> {
-    let quarters = |first: u64, count: u64| opens + first * QUARTER_MS..opens + (first + count) * QUARTER_MS;
-    SHIFTS.map(|(agent, start, lunch)| Shift { agent, work: quarters(start, 32), lunch: quarters(lunch, 2) }).into()
+    let quarter_hours = |first: u64, count: u64| opens + first * STATS_INTERVAL_MS..opens + (first + count) * STATS_INTERVAL_MS;
+    SHIFTS.map(|(agent, start, lunch)| Shift { agent, work: quarter_hours(start, 32), lunch: quarter_hours(lunch, 2) }).into()
 }
 
 /// The rows of the shift table. Today's shifts start now, so that live adherence has something to show.
@@ -167,7 +167,7 @@ fn roster(now: &Zoned) -> Vec<Value> {
     let row = |agent: &str, span: Range<u64>, activity: Option<&str>| json!({ "agent": agent, "start": TimeMs(span.start).rfc3339(), "end": TimeMs(span.end).rfc3339(), "activity": activity });
     let start = now.timestamp().as_second().unsigned_abs() / 60 * 60_000;
     let mut rows: Vec<Value> = SHIFTS.map(|(agent, ..)| row(agent, start..start + 7 * HOUR_MS, None)).into();
-    let days = (-DAYS..0).chain(1..=SHIFT_DAYS).filter_map(|offset| opening(now, offset));
+    let days = (-DAYS..0).chain(1..=SHIFT_DAYS).filter_map(|offset| opening_time_and_volume(now, offset));
     for Shift { agent, work, lunch } in days.flat_map(|(opens, _)| shifts(opens)) {
         rows.extend([row(agent, work, None), row(agent, lunch, Some("lunch"))]);
     }
@@ -179,7 +179,7 @@ fn roster(now: &Zoned) -> Vec<Value> {
 fn arrivals(rng: &mut StdRng, opens: u64, volume: u64, callers: &[String]) -> Vec<SyntheticCall> {
     const SLOTS: u64 = 120;
     let mut calls = Vec::new();
-    for (hour, rate) in (0..).zip(PROFILE) {
+    for (hour, rate) in (0..).zip(HOURLY_CALLS) {
         for slot in hour * SLOTS..(hour + 1) * SLOTS {
             if rng.random_range(0..SLOTS * 100) >= rate * volume {
                 continue;
@@ -194,7 +194,7 @@ fn arrivals(rng: &mut StdRng, opens: u64, volume: u64, callers: &[String]) -> Ve
 }
 
 /// First come, first served, by the agent who has been idle longest.
-fn answer(rng: &mut StdRng, calls: &mut [SyntheticCall], shifts: &[Shift]) {
+fn assign_agents(rng: &mut StdRng, calls: &mut [SyntheticCall], shifts: &[Shift]) {
     let mut idle_since: Vec<u64> = shifts.iter().map(|shift| shift.work.start).collect();
     for call in calls {
         let offers = shifts.iter().zip(&mut idle_since).filter_map(|(shift, idle)| {
@@ -215,17 +215,17 @@ fn answer(rng: &mut StdRng, calls: &mut [SyntheticCall], shifts: &[Shift]) {
 }
 
 fn staffing(shifts: &[Shift], calls: &[SyntheticCall]) -> Vec<(AgentId, TimeMs, Option<u32>)> {
-    let mut all = Vec::new();
+    let mut rows = Vec::new();
     for shift in shifts {
         let agent = AgentId::from(shift.agent);
-        let own = activity::calls_of(shift, calls);
-        for from in (shift.work.start / QUARTER_MS..shift.work.end / QUARTER_MS).map(|index| index * QUARTER_MS) {
-            let overlaps = own.iter().map(|call| {
-                (call.ended_at().0 + WRAP_MS).min(from + QUARTER_MS).saturating_sub(call.left_at().0.max(from))
+        let agent_calls = activity::calls_of(shift, calls);
+        for from in (shift.work.start / STATS_INTERVAL_MS..shift.work.end / STATS_INTERVAL_MS).map(|index| index * STATS_INTERVAL_MS) {
+            let overlaps = agent_calls.iter().map(|call| {
+                (call.ended_at().0 + WRAP_MS).min(from + STATS_INTERVAL_MS).saturating_sub(call.left_at().0.max(from))
             });
             let busy_ms = u32::try_from(overlaps.sum::<u64>()).ok().filter(|_| !shift.lunch.contains(&from));
-            all.push((agent.clone(), TimeMs(from), busy_ms));
+            rows.push((agent.clone(), TimeMs(from), busy_ms));
         }
     }
-    all
+    rows
 }

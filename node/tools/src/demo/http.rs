@@ -10,7 +10,7 @@ use strowger_api::{ErrorBody, Problem};
 use crate::limits::REQUEST_TIMEOUT;
 
 /// Maximum response size. A larger response is an error.
-const ANSWER_BYTES_MAX: u64 = 16 << 20;
+const RESPONSE_BYTES_MAX: u64 = 16 << 20;
 
 #[derive(Clone, Debug)]
 pub(super) struct DemoClient {
@@ -29,7 +29,7 @@ pub(super) enum DemoClientError {
     Incomplete(String, u64),
     /// The response is not in the API's format.
     #[error("unexpected response from {0}: {1}")]
-    Strange(SocketAddr, String),
+    UnexpectedResponse(SocketAddr, String),
 }
 
 impl DemoClient {
@@ -44,13 +44,13 @@ impl DemoClient {
     }
 
     pub(super) async fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T, DemoClientError> {
-        let answer = self.ask("GET", path, Vec::new(), Duration::from_secs(5)).await?;
-        self.decode(answer)
+        let response = self.request("GET", path, Vec::new(), Duration::from_secs(5)).await?;
+        self.decode(response)
     }
 
     pub(super) async fn responds_ok(&self, path: &str) -> bool {
-        let answer = self.ask("GET", path, Vec::new(), Duration::from_secs(2)).await;
-        answer.is_ok_and(|(status, _)| status == 200)
+        let response = self.request("GET", path, Vec::new(), Duration::from_secs(2)).await;
+        response.is_ok_and(|(status, _)| status == 200)
     }
 
     pub(super) async fn post<T: DeserializeOwned>(
@@ -66,31 +66,31 @@ impl DemoClient {
         method: &str,
         path: &str,
         body: &impl serde::Serialize,
-        patience: Duration,
+        timeout: Duration,
     ) -> Result<T, DemoClientError> {
         let body =
-            serde_json::to_vec(body).map_err(|error| DemoClientError::Strange(self.address, error.to_string()))?;
-        let answer = self.ask(method, path, body, patience).await?;
-        self.decode(answer)
+            serde_json::to_vec(body).map_err(|error| DemoClientError::UnexpectedResponse(self.address, error.to_string()))?;
+        let response = self.request(method, path, body, timeout).await?;
+        self.decode(response)
     }
 
     pub(super) async fn upload<T: DeserializeOwned>(&self, path: &str, file: &[u8]) -> Result<T, DemoClientError> {
-        let answer = self.ask("POST", path, file.to_vec(), REQUEST_TIMEOUT).await?;
-        self.decode(answer)
+        let response = self.request("POST", path, file.to_vec(), REQUEST_TIMEOUT).await?;
+        self.decode(response)
     }
 
-    async fn ask(
+    async fn request(
         &self,
         method: &str,
         path: &str,
         body: Vec<u8>,
-        patience: Duration,
+        timeout: Duration,
     ) -> Result<(u16, Vec<u8>), DemoClientError> {
         // A node creates the file during its first start, possibly after it has begun to listen.
         let token = std::fs::read_to_string(&self.token_file).unwrap_or_default();
         if token.trim().is_empty() && path.starts_with("/v1/") {
-            let why = format!("{} has no token yet", self.token_file.display());
-            return Err(DemoClientError::Unreachable(self.address, why));
+            let reason = format!("{} has no token yet", self.token_file.display());
+            return Err(DemoClientError::Unreachable(self.address, reason));
         }
         let request = ureq::http::Request::builder()
             .method(method)
@@ -98,24 +98,24 @@ impl DemoClient {
             .header("Authorization", format!("Bearer {}", token.trim()))
             .header("Content-Type", "application/json")
             .body(body);
-        let exchange = move || -> Result<(u16, Vec<u8>), ureq::Error> {
+        let round_trip = move || -> Result<(u16, Vec<u8>), ureq::Error> {
             let agent = strowger_platform::http_client::agent(&[]);
-            let mut response = agent.run(agent.configure_request(request?).timeout_global(Some(patience)).build())?;
-            let body = response.body_mut().with_config().limit(ANSWER_BYTES_MAX).read_to_vec()?;
+            let mut response = agent.run(agent.configure_request(request?).timeout_global(Some(timeout)).build())?;
+            let body = response.body_mut().with_config().limit(RESPONSE_BYTES_MAX).read_to_vec()?;
             Ok((response.status().as_u16(), body))
         };
-        let response = strowger_supervisor::blocking(exchange).await;
+        let response = strowger_supervisor::blocking(round_trip).await;
         response.map_err(|error| DemoClientError::Unreachable(self.address, error.to_string()))
     }
 
     fn decode<T: DeserializeOwned>(&self, (status, body): (u16, Vec<u8>)) -> Result<T, DemoClientError> {
-        let strange = |why: String| DemoClientError::Strange(self.address, why);
+        let unexpected = |reason: String| DemoClientError::UnexpectedResponse(self.address, reason);
         if (200..300).contains(&status) {
-            return serde_json::from_slice(&body).map_err(|error| strange(error.to_string()));
+            return serde_json::from_slice(&body).map_err(|error| unexpected(error.to_string()));
         }
         match serde_json::from_slice::<ErrorBody>(&body) {
             Ok(body) => Err(DemoClientError::Refused(status, body.error)),
-            Err(_) => Err(strange(format!("status {status}"))),
+            Err(_) => Err(unexpected(format!("status {status}"))),
         }
     }
 }
@@ -127,27 +127,27 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_refusal_keeps_its_code() {
+    async fn api_error_preserves_its_code() {
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.expect("bind");
         let address = listener.local_addr().expect("bound");
         let server = tokio::spawn(async move {
             let (mut stream, _) = listener.accept().await.expect("accept");
-            let mut asked = vec![0; 4_096];
-            let length = stream.read(&mut asked).await.expect("read");
+            let mut request = vec![0; 4_096];
+            let length = stream.read(&mut request).await.expect("read");
             let body = r#"{"error":{"code":"SW0604","what":"no","where":null,"next":null}}"#;
-            let answer = format!("HTTP/1.1 409 Conflict\r\nContent-Length: {}\r\n\r\n{body}", body.len());
-            stream.write_all(answer.as_bytes()).await.expect("write");
-            asked.truncate(length);
-            String::from_utf8(asked).expect("text")
+            let response = format!("HTTP/1.1 409 Conflict\r\nContent-Length: {}\r\n\r\n{body}", body.len());
+            stream.write_all(response.as_bytes()).await.expect("write");
+            request.truncate(length);
+            String::from_utf8(request).expect("text")
         });
-        let folder = tempfile::tempdir().expect("temp dir");
-        let file = folder.path().join("admin.token");
+        let dir = tempfile::tempdir().expect("temp dir");
+        let file = dir.path().join("admin.token");
         std::fs::write(&file, "secret\n").expect("written");
         let api = DemoClient::new(address, &file);
-        let refused = api.get::<serde_json::Value>("/v1/nodes").await;
-        assert!(matches!(refused, Err(DemoClientError::Refused(409, problem)) if problem.code == "SW0604"));
-        let asked = server.await.expect("served");
-        assert!(asked.starts_with("GET /v1/nodes HTTP/1.1\r\n"), "{asked}");
-        assert!(asked.contains("authorization: Bearer secret\r\n"));
+        let result = api.get::<serde_json::Value>("/v1/nodes").await;
+        assert!(matches!(result, Err(DemoClientError::Refused(409, problem)) if problem.code == "SW0604"));
+        let request = server.await.expect("served");
+        assert!(request.starts_with("GET /v1/nodes HTTP/1.1\r\n"), "{request}");
+        assert!(request.contains("authorization: Bearer secret\r\n"));
     }
 }

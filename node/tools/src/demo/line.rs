@@ -18,12 +18,12 @@ use tokio::time::{Instant, sleep_until, timeout, timeout_at};
 use super::voice::ToneSender;
 
 /// REGISTER timeout, after which the next address is tried.
-const REGISTER_PATIENCE: Duration = Duration::from_secs(3);
+const REGISTER_TIMEOUT: Duration = Duration::from_secs(3);
 /// How long to wait for any response to an INVITE.
-const SILENCE_MAX: Duration = Duration::from_secs(5);
-const RINGING_MAX: Duration = Duration::from_secs(20);
+const INVITE_TIMEOUT: Duration = Duration::from_secs(5);
+const RING_TIMEOUT: Duration = Duration::from_secs(20);
 /// How long to wait for the call to end after sending BYE.
-const GOODBYE: Duration = Duration::from_secs(2);
+const BYE_TIMEOUT: Duration = Duration::from_secs(2);
 /// Ends a hairpinned call whose BYE was lost.
 const HAIRPIN_MAX: Duration = Duration::from_secs(7_200);
 const EXPIRES_S: u32 = 120;
@@ -46,10 +46,10 @@ pub(super) struct LineSpec {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Outcome {
-    Talked,
+    Answered,
     /// It ended before it was answered, with this status if there was one.
     Unanswered(Option<u16>),
-    Silent,
+    NoResponse,
 }
 
 pub(super) struct Line {
@@ -57,42 +57,42 @@ pub(super) struct Line {
     server: usize,
     phone: Phone,
     invites: mpsc::Receiver<IncomingInvite>,
-    voice: ToneSender,
+    tone: ToneSender,
 }
 
 impl Line {
     /// Opens the sockets.
     pub(super) async fn open(spec: LineSpec) -> Result<Self, PhoneError> {
-        let voice = ToneSender::open(spec.ip, spec.hz).await.map_err(|source| {
+        let tone = ToneSender::open(spec.ip, spec.hz).await.map_err(|source| {
             let address = SocketAddr::new(spec.ip, 0);
             BindError::System { protocol: "UDP", address, source }
         })?;
         let (phone, invites) = open_phone(&spec, 0)?;
-        Ok(Self { spec, server: 0, phone, invites, voice })
+        Ok(Self { spec, server: 0, phone, invites, tone })
     }
 
     /// Creates a line for one call on a phone that handles several concurrently. `spec` identifies the caller, and its
     /// first server is used.
     pub(super) async fn from_phone(phone: &Phone, spec: LineSpec) -> std::io::Result<Self> {
-        let voice = ToneSender::open(spec.ip, spec.hz).await?;
+        let tone = ToneSender::open(spec.ip, spec.hz).await?;
         let server = spec.servers.first().copied();
         let server = server.unwrap_or_else(|| phone.flow().remote);
         // Incoming calls are delivered to the phone's own receiver.
         let (_, invites) = mpsc::channel(1);
-        Ok(Self { phone: phone.for_user(&spec.extension, server), spec, server: 0, invites, voice })
+        Ok(Self { phone: phone.for_user(&spec.extension, server), spec, server: 0, invites, tone })
     }
 
     /// Registers at the current address, or the next one that responds. Returns false if none does.
     pub(super) async fn register(&mut self) -> bool {
         for _ in 0..self.spec.servers.len() {
-            match timeout(REGISTER_PATIENCE, self.phone.register(EXPIRES_S)).await {
+            match timeout(REGISTER_TIMEOUT, self.phone.register(EXPIRES_S)).await {
                 Ok(Ok(_)) => return true,
                 Ok(Err(error)) => {
                     tracing::debug!(extension = self.spec.extension, %error, "registration failed");
                 }
                 Err(_) => tracing::debug!(extension = self.spec.extension, "registration timed out"),
             }
-            if !self.move_on().await {
+            if !self.next_server().await {
                 return false;
             }
         }
@@ -100,7 +100,7 @@ impl Line {
     }
 
     /// Switches to the next service address, keeping the local address and port.
-    async fn move_on(&mut self) -> bool {
+    async fn next_server(&mut self) -> bool {
         self.server = (self.server + 1) % self.spec.servers.len().max(1);
         self.phone.stop().await;
         match open_phone(&self.spec, self.server) {
@@ -128,37 +128,37 @@ impl Line {
     }
 
     /// Calls a number and stays connected for `talk_time`, unless the far end hangs up first.
-    pub(super) async fn dial(&mut self, number: &str, talk: Duration) -> Outcome {
+    pub(super) async fn dial(&mut self, number: &str, talk_time: Duration) -> Outcome {
         let (sender, events) = mpsc::unbounded_channel();
-        let media = self.voice.media();
+        let media = self.tone.media();
         let offer = sdp::offer(&media);
         let leg = self.phone.call(number, Some(offer.clone()), channel_sink(sender));
         let Ok(leg) = leg else {
-            return Outcome::Silent;
+            return Outcome::NoResponse;
         };
         let media = LocalMedia { previous: Some(offer), ..media };
-        let outcome = self.converse(&leg, events, media, talk, false).await;
-        if outcome == Outcome::Silent && !self.spec.password.is_empty() {
+        let outcome = self.run_call(&leg, events, media, talk_time, false).await;
+        if outcome == Outcome::NoResponse && !self.spec.password.is_empty() {
             self.register().await;
         }
         outcome
     }
 
     /// Answers a call after `ring_time` and stays connected for `talk_time`.
-    pub(super) async fn answer(&mut self, invite: IncomingInvite, ringing: Duration, talk: Duration) -> Outcome {
-        let media = self.voice.media();
+    pub(super) async fn answer(&mut self, invite: IncomingInvite, ring_time: Duration, talk_time: Duration) -> Outcome {
+        let media = self.tone.media();
         let answer = invite.sdp().and_then(|offer| sdp::answer(&offer, &media).ok());
         let Some(answer) = answer else {
-            let refusal = invite.response(488);
-            invite.reject(&refusal);
+            let response = invite.response(488);
+            invite.reject(&response);
             return Outcome::Unanswered(Some(488));
         };
         let (sender, mut events) = mpsc::unbounded_channel();
         let Ok(leg) = self.phone.accept(invite, channel_sink(sender)) else {
-            return Outcome::Silent;
+            return Outcome::NoResponse;
         };
-        let rings = leg.ring(180, None).is_ok();
-        if !rings || self.gave_up(&mut events, Instant::now() + ringing).await {
+        let is_ringing = leg.ring(180, None).is_ok();
+        if !is_ringing || self.is_cancelled_before(&mut events, Instant::now() + ring_time).await {
             leg.detach();
             return Outcome::Unanswered(None);
         }
@@ -166,17 +166,17 @@ impl Line {
             leg.detach();
             return Outcome::Unanswered(None);
         }
-        self.voice.start(&answer);
+        self.tone.start(&answer);
         let media = LocalMedia { previous: Some(answer.sdp), ..media };
-        self.converse(&leg, events, media, talk, true).await
+        self.run_call(&leg, events, media, talk_time, true).await
     }
 
     /// True if the caller hangs up before `deadline`.
-    async fn gave_up(&mut self, events: &mut Events, deadline: Instant) -> bool {
+    async fn is_cancelled_before(&mut self, events: &mut Events, deadline: Instant) -> bool {
         loop {
             tokio::select! {
                 event = events.recv() => match event {
-                    Some((_, event)) if !is_over(&event) => {}
+                    Some((_, event)) if !is_terminal(&event) => {}
                     Some(_) | None => return true,
                 },
                 Some(invite) = self.invites.recv() => reject_busy(invite),
@@ -186,43 +186,43 @@ impl Line {
     }
 
     /// Handles a call's events until it ends.
-    async fn converse(
+    async fn run_call(
         &mut self,
         leg: &Leg,
         mut events: Events,
         mut media: LocalMedia,
-        talk: Duration,
-        talking: bool,
+        talk_time: Duration,
+        is_answered: bool,
     ) -> Outcome {
-        let mut outcome = if talking { Outcome::Talked } else { Outcome::Silent };
+        let mut outcome = if is_answered { Outcome::Answered } else { Outcome::NoResponse };
         let mut hung_up = false;
-        let patience = if talking { talk } else { SILENCE_MAX };
-        let mut deadline = Instant::now() + patience;
+        let initial_timeout = if is_answered { talk_time } else { INVITE_TIMEOUT };
+        let mut deadline = Instant::now() + initial_timeout;
         loop {
             tokio::select! {
                 event = events.recv() => {
                     let Some((_, event)) = event else { break };
                     match event {
                         LegEvent::Answered { sdp, .. } => {
-                            let agreed = sdp
+                            let negotiated = sdp
                                 .and_then(|answer| sdp::accept_answer(&answer, &media).ok());
                             if leg.ack(None).is_err() { break }
-                            if let Some(agreed) = agreed { self.voice.start(&agreed); }
-                            outcome = Outcome::Talked;
-                            deadline = Instant::now() + talk;
+                            if let Some(negotiated) = negotiated { self.tone.start(&negotiated); }
+                            outcome = Outcome::Answered;
+                            deadline = Instant::now() + talk_time;
                         }
                         LegEvent::Ringing | LegEvent::Progress { .. }
-                            if outcome == Outcome::Silent =>
+                            if outcome == Outcome::NoResponse =>
                         {
                             outcome = Outcome::Unanswered(None);
-                            deadline = Instant::now() + RINGING_MAX;
+                            deadline = Instant::now() + RING_TIMEOUT;
                         }
-                        LegEvent::Reinvited { sdp } => self.change(leg, &mut media, sdp),
+                        LegEvent::Reinvited { sdp } => self.answer_reinvite(leg, &mut media, sdp),
                         LegEvent::Failed { status, .. } => {
                             outcome = Outcome::Unanswered(Some(status));
                             break;
                         }
-                        event if is_over(&event) => break,
+                        event if is_terminal(&event) => break,
                         _ => {}
                     }
                 }
@@ -230,31 +230,31 @@ impl Line {
                 () = sleep_until(deadline) => {
                     if hung_up || leg.bye(None).is_err() { break }
                     hung_up = true;
-                    self.voice.stop();
-                    deadline = Instant::now() + GOODBYE;
+                    self.tone.stop();
+                    deadline = Instant::now() + BYE_TIMEOUT;
                 }
             }
         }
-        self.voice.stop();
+        self.tone.stop();
         // If the call has not ended by now, the far end is unreachable.
         leg.detach();
         outcome
     }
 
     /// Answers a re-INVITE, such as one for hold.
-    fn change(&mut self, leg: &Leg, media: &mut LocalMedia, offer: Option<String>) {
+    fn answer_reinvite(&mut self, leg: &Leg, media: &mut LocalMedia, offer: Option<String>) {
         let Some(offer) = offer else {
-            let ours = sdp::offer(media);
-            media.previous = Some(ours.clone());
+            let local_offer = sdp::offer(media);
+            media.previous = Some(local_offer.clone());
             // If the leg has ended, its next event reports that.
-            let _ = leg.accept_reinvite(Some(ours));
+            let _ = leg.accept_reinvite(Some(local_offer));
             return;
         };
         match sdp::answer(&offer, media) {
-            Ok(agreed) => {
-                media.previous = Some(agreed.sdp.clone());
-                self.voice.start(&agreed);
-                let _ = leg.accept_reinvite(Some(agreed.sdp));
+            Ok(negotiated) => {
+                media.previous = Some(negotiated.sdp.clone());
+                self.tone.start(&negotiated);
+                let _ = leg.accept_reinvite(Some(negotiated.sdp));
             }
             Err(_) => {
                 let _ = leg.reject_reinvite(488);
@@ -265,7 +265,7 @@ impl Line {
 
 type Events = mpsc::UnboundedReceiver<(LegToken, LegEvent)>;
 
-fn is_over(event: &LegEvent) -> bool {
+fn is_terminal(event: &LegEvent) -> bool {
     matches!(
         event,
         LegEvent::Failed { .. }
@@ -293,7 +293,7 @@ pub(super) async fn hairpin(phone: &Phone, invite: IncomingInvite, number: &str)
                     let _ = outbound.ack(None);
                     let _ = inbound.answer(sdp);
                 }
-                event if is_over(&event) => break,
+                event if is_terminal(&event) => break,
                 _ => {}
             }
         }

@@ -46,7 +46,7 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use establish::Exchange;
+use establish::DemoCluster;
 use folder::DemoDir;
 use nodes::Nodes;
 pub use nodes::update_pid_file;
@@ -59,7 +59,7 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 use traffic::Traffic;
 
 /// How often the nodes are checked while no console is open.
-const WATCH: Duration = Duration::from_millis(500);
+const WATCH_INTERVAL: Duration = Duration::from_millis(500);
 /// How long startup waits for the history, which then finishes loading in the background.
 const HISTORY_WAIT: Duration = Duration::from_secs(2);
 /// The web pages that the demo lists at startup.
@@ -98,31 +98,31 @@ pub struct DemoOptions {
 /// # Errors
 /// `SW05xx`, `SW0107` or `SW02xx`. Everything that was started is stopped first.
 pub fn run(options: &DemoOptions) -> Result<(), OperatorError> {
-    runtime::run(run_to_end(options))
+    runtime::run(run_until_stopped(options))
 }
 
-async fn run_to_end(options: &DemoOptions) -> Result<(), OperatorError> {
-    let mut stop = Stop::listen()?;
+async fn run_until_stopped(options: &DemoOptions) -> Result<(), OperatorError> {
+    let mut stop = ShutdownSignals::listen()?;
     let dir = match &options.dir {
         Some(dir) => dir.clone(),
-        None => usual_folder(std::env::var_os)?,
+        None => default_dir(std::env::var_os)?,
     };
-    let folder = DemoDir::open(&dir, options.nodes, options.fresh)?;
+    let dir = DemoDir::open(&dir, options.nodes, options.fresh)?;
     let mut nodes = Nodes::default();
     let outcome = tokio::select! {
-        outcome = play(options, &folder, &mut nodes) => outcome,
-        () = stop.told() => Ok(()),
+        outcome = run_demo(options, &dir, &mut nodes) => outcome,
+        () = stop.recv() => Ok(()),
     };
-    nodes.stop_all(&folder).await;
+    nodes.stop_all(&dir).await;
     outcome
 }
 
 /// The default demo directory, which `make demo` also uses.
-fn usual_folder(variable: impl Fn(&'static str) -> Option<OsString>) -> Result<PathBuf, OperatorError> {
-    let named = |name: &'static str| variable(name).map(PathBuf::from);
+fn default_dir(env_var: impl Fn(&'static str) -> Option<OsString>) -> Result<PathBuf, OperatorError> {
+    let env_path = |name: &'static str| env_var(name).map(PathBuf::from);
     // Relative paths are ignored, per the XDG Base Directory Specification.
-    let state = named("XDG_STATE_HOME").filter(|folder| folder.is_absolute());
-    let home = named("HOME").filter(|folder| folder.is_absolute());
+    let state = env_path("XDG_STATE_HOME").filter(|dir| dir.is_absolute());
+    let home = env_path("HOME").filter(|dir| dir.is_absolute());
     let state = state.or_else(|| Some(home?.join(".local/state")));
     let Some(state) = state else {
         let what = "this user has no home directory";
@@ -131,84 +131,84 @@ fn usual_folder(variable: impl Fn(&'static str) -> Option<OsString>) -> Result<P
     Ok(state.join("strowger/demo"))
 }
 
-async fn play(options: &DemoOptions, folder: &DemoDir, nodes: &mut Nodes) -> Result<(), OperatorError> {
+async fn run_demo(options: &DemoOptions, dir: &DemoDir, nodes: &mut Nodes) -> Result<(), OperatorError> {
     // Errors in a custom site file are reported before anything starts.
-    let own = options.site.as_deref().map(DemoSite::load).transpose()?;
-    let resumed = !options.fresh && folder.site_file().is_file();
-    let site = match own {
+    let custom = options.site.as_deref().map(DemoSite::load).transpose()?;
+    let resumed = !options.fresh && dir.site_file().is_file();
+    let site = match custom {
         Some(site) => site,
-        None if resumed => DemoSite::load(&folder.site_file())?,
+        None if resumed => DemoSite::load(&dir.site_file())?,
         None if options.no_traffic => DemoSite::sample()?,
         None => DemoSite::sample_with_integrations(strowger_media::fax::Program::current().probe().is_ok())?,
     };
     let sip = service_addresses(&site);
     if options.fresh {
-        nodes::stop_stale_nodes(folder).await;
+        nodes::stop_stale_nodes(dir).await;
     }
-    if nodes::none_running(folder) {
+    if nodes::none_running(dir) {
         // Check this before anything is removed or written.
-        nodes::check_addresses_free(folder, &sip)?;
+        nodes::check_addresses_free(dir, &sip)?;
     }
     if options.fresh {
-        folder.clear()?;
+        dir.clear()?;
     }
     let _servers = servers::start(&site).await;
-    let exchange = Exchange::bootstrap(folder, nodes).await?;
-    let is_new = !(resumed && site.is_applied(folder));
+    let cluster = DemoCluster::bootstrap(dir, nodes).await?;
+    let is_new = !(resumed && site.is_applied(dir));
     if is_new {
-        site.apply(exchange.first_api(), folder).await?;
+        site.apply(cluster.first_api(), dir).await?;
     }
     // Sample customers are seeded while the nodes become ready.
-    let adding = async {
-        let api = exchange.first_api();
+    let seeding = async {
+        let api = cluster.first_api();
         // An earlier run may have been interrupted before seeding finished.
-        let is_wanted = is_new || company::needs_seeding(api).await;
-        !is_wanted || site.add_customers(api).await.is_ok()
+        let needs_seed = is_new || company::needs_seeding(api).await;
+        !needs_seed || site.add_customers(api).await.is_ok()
     };
-    let serving = exchange.wait_ready(folder, nodes, &sip);
-    let loading = load_history(options, &site, &exchange);
-    let (served, is_added, history) = tokio::join!(serving, adding, loading);
-    served?;
-    if !is_added && let Err(why) = site.add_customers(exchange.first_api()).await {
-        screen::print_note(&format!("cannot load the sample customers: {why}"));
+    let readiness = cluster.wait_ready(dir, nodes, &sip);
+    let loading = load_history(options, &site, &cluster);
+    let (ready, is_seeded, history) = tokio::join!(readiness, seeding, loading);
+    ready?;
+    if !is_seeded && let Err(reason) = site.add_customers(cluster.first_api()).await {
+        screen::print_note(&format!("cannot load the sample customers: {reason}"));
     }
-    screen::print(&ready_line(folder, &exchange.urls(), &sip))?;
-    screen::print_note(&files_text(folder));
+    screen::print(&ready_line(dir, &cluster.urls(), &sip))?;
+    screen::print_note(&files_text(dir));
     if let Some(history) = history {
         screen::print_note(history);
         for (name, path) in PAGES {
-            screen::print_note(&format!("{name:<12} {}{path}", exchange.first_api().url()));
+            screen::print_note(&format!("{name:<12} {}{path}", cluster.first_api().url()));
         }
     }
-    for chat in site.read.site.accounts.keys().filter(|id| id.medium() == Medium::Chat) {
-        screen::print_note(&format!("web chat     {}/chat?name={}", exchange.first_api().url(), chat.name()));
+    for chat in site.parsed.site.accounts.keys().filter(|id| id.medium() == Medium::Chat) {
+        screen::print_note(&format!("web chat     {}/chat?name={}", cluster.first_api().url(), chat.name()));
     }
-    let phones = folder.read_passwords()?;
-    let start = || Traffic::start(&site, &phones, &sip, exchange.apis());
+    let phones = dir.read_passwords()?;
+    let start = || Traffic::start(&site, &phones, &sip, cluster.apis());
     let traffic = (!options.no_traffic).then(start);
-    let played = traffic.as_ref().map(Traffic::extensions).unwrap_or_default();
+    let simulated = traffic.as_ref().map(Traffic::extensions).unwrap_or_default();
     if screen::should_open_console(options.headless) {
-        let free = phones.keys().filter(|extension| !played.contains(*extension));
-        let guide = screen::guide_text(folder, &sip, &site, free.map(String::as_str));
-        screen::print(&guide)?;
-        screen::run_console(folder, &exchange.urls()).await
+        let free = phones.keys().filter(|extension| !simulated.contains(*extension));
+        let help = screen::help_text(dir, &sip, &site, free.map(String::as_str));
+        screen::print(&help)?;
+        screen::run_console(dir, &cluster.urls()).await
     } else {
-        watch(folder, nodes).await
+        watch(dir, nodes).await
     }
 }
 
 /// Starts loading the history and returns a status line. A failure is not fatal.
-async fn load_history(options: &DemoOptions, site: &DemoSite, exchange: &Exchange) -> Option<&'static str> {
+async fn load_history(options: &DemoOptions, site: &DemoSite, cluster: &DemoCluster) -> Option<&'static str> {
     if !site.is_sample() {
         return None;
     }
     if options.no_traffic && !options.history {
         return Some("history      add --history for synthetic past calls, shifts and reviews");
     }
-    let (api, site) = (exchange.first_api().clone(), site.read.site.clone());
+    let (api, site) = (cluster.first_api().clone(), site.parsed.site.clone());
     let loading = task::spawn(async move {
-        if let Err(why) = history::load(&api, &site).await {
-            screen::print_note(&format!("cannot load the synthetic history: {why}; start over with --fresh"));
+        if let Err(reason) = history::load(&api, &site).await {
+            screen::print_note(&format!("cannot load the synthetic history: {reason}; start over with --fresh"));
         }
     });
     let wait = if options.history { Duration::MAX } else { HISTORY_WAIT };
@@ -219,45 +219,45 @@ async fn load_history(options: &DemoOptions, site: &DemoSite, exchange: &Exchang
 }
 
 /// Monitors the nodes in headless mode. Reports exits, but does not restart nodes.
-async fn watch(folder: &DemoDir, nodes: &mut Nodes) -> Result<(), OperatorError> {
+async fn watch(dir: &DemoDir, nodes: &mut Nodes) -> Result<(), OperatorError> {
     loop {
         for number in nodes.take_exited() {
-            let file = folder.node_file(number);
+            let file = dir.node_file(number);
             screen::print_note(&format!(
                 "node {number} exited; restart it with strowgerd run --config {}",
                 file.display()
             ));
         }
-        tokio::time::sleep(WATCH).await;
+        tokio::time::sleep(WATCH_INTERVAL).await;
     }
 }
 
 fn service_addresses(site: &DemoSite) -> Vec<SocketAddr> {
-    let addresses = site.read.site.service_addresses.iter();
+    let addresses = site.parsed.site.service_addresses.iter();
     addresses.map(|ip| SocketAddr::new(*ip, folder::SIP_PORT)).collect()
 }
 
-fn ready_line(folder: &DemoDir, urls: &[String], sip: &[SocketAddr]) -> String {
+fn ready_line(dir: &DemoDir, urls: &[String], sip: &[SocketAddr]) -> String {
     let sip: Vec<String> = sip.iter().map(SocketAddr::to_string).collect();
-    format!("ready nodes={} dir={} api={} sip={}\n", urls.len(), folder.root().display(), urls.join(","), sip.join(","))
+    format!("ready nodes={} dir={} api={} sip={}\n", urls.len(), dir.root().display(), urls.join(","), sip.join(","))
 }
 
 /// Lists the files that a new user needs first, each with its purpose.
-fn files_text(folder: &DemoDir) -> String {
+fn files_text(dir: &DemoDir) -> String {
     format!(
         "phones.csv   SIP passwords for your own phones: {}\n\
          admin.token  API token for the CLI: export STROWGER_TOKEN_FILE={}",
-        folder.phones_file().display(),
-        folder.token_file().display()
+        dir.phones_file().display(),
+        dir.token_file().display()
     )
 }
 
 /// The signals that stop the demo.
-struct Stop {
+struct ShutdownSignals {
     signals: [Signal; 3],
 }
 
-impl Stop {
+impl ShutdownSignals {
     fn listen() -> Result<Self, OperatorError> {
         let listen = |kind| {
             signal(kind).map_err(|error| {
@@ -270,7 +270,7 @@ impl Stop {
         Ok(Self { signals })
     }
 
-    async fn told(&mut self) {
+    async fn recv(&mut self) {
         let [terminate, interrupt, hangup] = &mut self.signals;
         tokio::select! {
             _ = terminate.recv() => {}
@@ -286,19 +286,19 @@ mod tests {
     use clap::Parser;
 
     #[derive(Debug, Parser)]
-    struct Words {
+    struct Cli {
         #[command(flatten)]
         options: DemoOptions,
     }
 
     #[test]
-    fn the_ready_line_is_the_promised_one() {
+    fn ready_line_has_the_documented_format() {
         let dir = tempfile::tempdir().expect("temp dir");
-        let folder = DemoDir::open(dir.path(), 2, false).expect("demo directory");
+        let dir = DemoDir::open(dir.path(), 2, false).expect("demo directory");
         let urls = ["http://127.0.0.1:8080".to_owned(), "http://127.0.0.2:8080".to_owned()];
         let sample = DemoSite::sample().expect("valid");
-        let line = ready_line(&folder, &urls, &service_addresses(&sample)[..2]);
-        let root = folder.root().display();
+        let line = ready_line(&dir, &urls, &service_addresses(&sample)[..2]);
+        let root = dir.root().display();
         assert_eq!(
             line,
             format!(
@@ -309,10 +309,10 @@ mod tests {
     }
 
     #[test]
-    fn the_first_files_are_named_with_their_purpose() {
+    fn files_text_explains_each_file() {
         let dir = tempfile::tempdir().expect("temp dir");
-        let folder = DemoDir::open(dir.path(), 3, false).expect("demo directory");
-        let text = files_text(&folder);
+        let dir = DemoDir::open(dir.path(), 3, false).expect("demo directory");
+        let text = files_text(&dir);
         let lines: Vec<&str> = text.lines().collect();
         let [phones, token] = lines[..] else {
             panic!("one line for each file: {text}");
@@ -322,8 +322,8 @@ mod tests {
     }
 
     #[test]
-    fn words_have_their_defaults_and_bounds() {
-        let parse = |words: &[&str]| Words::try_parse_from([&["demo"], words].concat());
+    fn options_have_defaults_and_bounds() {
+        let parse = |args: &[&str]| Cli::try_parse_from([&["demo"], args].concat());
         let options = parse(&["--dir", "d"]).expect("valid").options;
         assert_eq!((options.nodes, options.headless, options.fresh), (3, false, false));
         assert_eq!(parse(&[]).expect("no argument is required").options.dir, None);
@@ -332,20 +332,20 @@ mod tests {
     }
 
     #[test]
-    fn a_folder_is_found_when_nobody_names_one() {
-        let found = |state: &str, home: &str| {
-            let folder = usual_folder(|name| match name {
+    fn default_dir_follows_xdg_state_home() {
+        let resolve = |state: &str, home: &str| {
+            let dir = default_dir(|name| match name {
                 "XDG_STATE_HOME" => Some(state.into()),
                 "HOME" => Some(home.into()),
                 _ => None,
             });
-            folder.map(|folder| folder.display().to_string())
+            dir.map(|dir| dir.display().to_string())
         };
         let in_home = "/srv/amy/.local/state/strowger/demo".to_owned();
-        assert_eq!(found("", "/srv/amy").ok(), Some(in_home));
+        assert_eq!(resolve("", "/srv/amy").ok(), Some(in_home));
         let in_state = "/srv/state/strowger/demo".to_owned();
-        assert_eq!(found("/srv/state", "").ok(), Some(in_state));
-        let refused = found("", "").expect_err("no home directory");
-        assert!(refused.next.contains("--dir"), "{refused}");
+        assert_eq!(resolve("/srv/state", "").ok(), Some(in_state));
+        let error = resolve("", "").expect_err("no home directory");
+        assert!(error.next.contains("--dir"), "{error}");
     }
 }

@@ -21,12 +21,12 @@ use super::folder::{DemoDir, api_address, cluster_address, write_atomic};
 use crate::limits;
 
 /// How often a terminating process is polled.
-const LOOK: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// Maximum bytes of a node's output quoted in an error.
-const LAST_WORDS_MAX: usize = 600;
+const OUTPUT_TAIL_MAX: usize = 600;
 
 /// Creates an empty file that only its owner and group can read.
-fn private_file(path: &Path) -> std::io::Result<File> {
+fn create_private_file(path: &Path) -> std::io::Result<File> {
     let mut options = File::options();
     options.write(true).create(true).truncate(true).mode(0o640);
     options.open(path)
@@ -43,45 +43,45 @@ impl Nodes {
     ///
     /// # Errors
     /// `SW0107` if an address is in use, `SW0502` if the process cannot be spawned.
-    pub(super) fn start(&mut self, folder: &DemoDir, number: u8) -> Result<(), OperatorError> {
-        if running(folder, number).is_some() {
+    pub(super) fn start(&mut self, dir: &DemoDir, number: u8) -> Result<(), OperatorError> {
+        if running_pid(dir, number).is_some() {
             return Ok(());
         }
-        free_node(number)?;
+        check_node_ports_free(number)?;
         let failed = |error: std::io::Error| {
             let next = "fix the operating system error and retry";
             OperatorError::new(code::DEMO_NODE, error.to_string(), next).at(format!("node {number}"))
         };
-        let words = private_file(&folder.start_log(number)).map_err(failed)?;
+        let log_file = create_private_file(&dir.start_log(number)).map_err(failed)?;
         let program = std::env::current_exe().map_err(failed)?;
         let child = Command::new(program)
             .arg("run")
             .arg("--config")
-            .arg(folder.node_file(number))
+            .arg(dir.node_file(number))
             .stdin(Stdio::null())
-            .stdout(words.try_clone().map_err(failed)?)
-            .stderr(words)
+            .stdout(log_file.try_clone().map_err(failed)?)
+            .stderr(log_file)
             .process_group(0)
             .spawn()
             .map_err(failed)?;
         let pid = format!("{}\n", child.id());
         self.children.push((number, child));
-        write_atomic(&folder.pid_file(number), pid.as_bytes(), 0o644)
+        write_atomic(&dir.pid_file(number), pid.as_bytes(), 0o644)
     }
 
     /// Fails if a node that this demo started has exited, quoting its last output.
     ///
     /// # Errors
     /// `SW0502`.
-    pub(super) fn check_alive(&mut self, folder: &DemoDir) -> Result<(), OperatorError> {
+    pub(super) fn check_alive(&mut self, dir: &DemoDir) -> Result<(), OperatorError> {
         for (number, child) in &mut self.children {
             if let Ok(Some(status)) = child.try_wait() {
-                let words = last_words(&folder.start_log(*number));
-                let what = format!("the node exited with {status}: {words}");
-                let log = folder.node_dir(*number).join("log/strowgerd.log");
+                let output = output_tail(&dir.start_log(*number));
+                let what = format!("the node exited with {status}: {output}");
+                let log = dir.node_dir(*number).join("log/strowgerd.log");
                 let next = format!("see {}", log.display());
-                let fault = OperatorError::new(code::DEMO_NODE, what, next);
-                return Err(fault.at(format!("node {number}")));
+                let error = OperatorError::new(code::DEMO_NODE, what, next);
+                return Err(error.at(format!("node {number}")));
             }
         }
         Ok(())
@@ -94,17 +94,17 @@ impl Nodes {
     }
 
     /// Stops every node that has a PID file: SIGTERM first, then SIGKILL after a timeout.
-    pub(super) async fn stop_all(&mut self, folder: &DemoDir) {
-        let mut left = all_running(folder);
-        signal(&left, Signal::SIGTERM);
+    pub(super) async fn stop_all(&mut self, dir: &DemoDir) {
+        let mut remaining = all_running(dir);
+        signal(&remaining, Signal::SIGTERM);
         let deadline = Instant::now() + limits::DEMO_STOP_TIMEOUT;
-        while !left.is_empty() {
-            tokio::time::sleep(LOOK).await;
+        while !remaining.is_empty() {
+            tokio::time::sleep(POLL_INTERVAL).await;
             // Reap exited children, which would otherwise remain as zombies.
             self.take_exited();
-            left.retain(|(number, pid)| runs(folder, *number, *pid));
-            if !left.is_empty() && Instant::now() > deadline {
-                signal(&left, Signal::SIGKILL);
+            remaining.retain(|(number, pid)| is_node_process(dir, *number, *pid));
+            if !remaining.is_empty() && Instant::now() > deadline {
+                signal(&remaining, Signal::SIGKILL);
                 break;
             }
         }
@@ -118,85 +118,85 @@ impl Nodes {
 }
 
 /// Stops nodes left running by a previous demo in this directory.
-pub(super) async fn stop_stale_nodes(folder: &DemoDir) {
-    Nodes::default().stop_all(folder).await;
+pub(super) async fn stop_stale_nodes(dir: &DemoDir) {
+    Nodes::default().stop_all(dir).await;
 }
 
-pub(super) fn none_running(folder: &DemoDir) -> bool {
-    all_running(folder).is_empty()
+pub(super) fn none_running(dir: &DemoDir) -> bool {
+    all_running(dir).is_empty()
 }
 
 /// Checks that the node and service addresses are not in use.
 ///
 /// # Errors
 /// `SW0107` naming the address.
-pub(super) fn check_addresses_free(folder: &DemoDir, sip: &[SocketAddr]) -> Result<(), OperatorError> {
-    folder.node_numbers().try_for_each(free_node)?;
+pub(super) fn check_addresses_free(dir: &DemoDir, sip: &[SocketAddr]) -> Result<(), OperatorError> {
+    dir.node_numbers().try_for_each(check_node_ports_free)?;
     sip.iter().try_for_each(|address| {
-        free_tcp(*address)?;
-        free_udp(*address)
+        check_tcp_free(*address)?;
+        check_udp_free(*address)
     })
 }
 
-fn free_node(number: u8) -> Result<(), OperatorError> {
-    free_tcp(api_address(number))?;
-    free_tcp(cluster_address(number))?;
-    free_udp(cluster_address(number))
+fn check_node_ports_free(number: u8) -> Result<(), OperatorError> {
+    check_tcp_free(api_address(number))?;
+    check_tcp_free(cluster_address(number))?;
+    check_udp_free(cluster_address(number))
 }
 
-fn free_tcp(address: SocketAddr) -> Result<(), OperatorError> {
-    TcpListener::bind(address).map(drop).map_err(|error| taken("TCP", address, &error))
+fn check_tcp_free(address: SocketAddr) -> Result<(), OperatorError> {
+    TcpListener::bind(address).map(drop).map_err(|error| bind_error("TCP", address, &error))
 }
 
-fn free_udp(address: SocketAddr) -> Result<(), OperatorError> {
-    UdpSocket::bind(address).map(drop).map_err(|error| taken("UDP", address, &error))
+fn check_udp_free(address: SocketAddr) -> Result<(), OperatorError> {
+    UdpSocket::bind(address).map(drop).map_err(|error| bind_error("UDP", address, &error))
 }
 
-fn taken(protocol: &str, address: SocketAddr, error: &std::io::Error) -> OperatorError {
+fn bind_error(protocol: &str, address: SocketAddr, error: &std::io::Error) -> OperatorError {
     let what = format!("cannot bind {protocol} {address} for the demo: {error}");
     let next = "stop the process using it, possibly another demo on this host";
     OperatorError::new(code::BIND, what, next)
 }
 
-fn all_running(folder: &DemoDir) -> Vec<(u8, Pid)> {
+fn all_running(dir: &DemoDir) -> Vec<(u8, Pid)> {
     // Include the nodes of a previous, larger demo.
-    (1..=super::folder::NODES_MAX).filter_map(|number| Some((number, running(folder, number)?))).collect()
+    (1..=super::folder::NODES_MAX).filter_map(|number| Some((number, running_pid(dir, number)?))).collect()
 }
 
 /// The PID in a node's PID file, if that node is running.
-fn running(folder: &DemoDir, number: u8) -> Option<Pid> {
-    let text = fs::read_to_string(folder.pid_file(number)).ok()?;
+fn running_pid(dir: &DemoDir, number: u8) -> Option<Pid> {
+    let text = fs::read_to_string(dir.pid_file(number)).ok()?;
     let pid = Pid::from_raw(text.trim().parse().ok().filter(|pid: &i32| *pid > 1)?);
-    runs(folder, number, pid).then_some(pid)
+    is_node_process(dir, number, pid).then_some(pid)
 }
 
 /// True if the process runs the daemon with this node's file.
-fn runs(folder: &DemoDir, number: u8, pid: Pid) -> bool {
+fn is_node_process(dir: &DemoDir, number: u8, pid: Pid) -> bool {
     let process = PathBuf::from(format!("/proc/{pid}"));
-    let (Ok(line), Ok(place)) = (fs::read(process.join("cmdline")), fs::read_link(process.join("cwd"))) else {
+    let (Ok(cmdline), Ok(cwd)) = (fs::read(process.join("cmdline")), fs::read_link(process.join("cwd"))) else {
         return false;
     };
-    let wanted = folder.node_file(number);
-    node_file_in(&line).is_some_and(|path| fs::canonicalize(place.join(path)).is_ok_and(|path| path == wanted))
+    let expected = dir.node_file(number);
+    config_arg(&cmdline).is_some_and(|path| fs::canonicalize(cwd.join(path)).is_ok_and(|path| path == expected))
 }
 
 /// Extracts the node file from a NUL-delimited `/proc` command line.
-fn node_file_in(line: &[u8]) -> Option<&Path> {
-    let mut words = line.split(|byte| *byte == 0);
-    words.any(|word| word == b"run").then_some(())?;
-    while let Some(word) = words.next() {
-        if word == b"--config" {
-            return words.next().map(path_of);
+fn config_arg(cmdline: &[u8]) -> Option<&Path> {
+    let mut args = cmdline.split(|byte| *byte == 0);
+    args.any(|arg| arg == b"run").then_some(())?;
+    while let Some(arg) = args.next() {
+        if arg == b"--config" {
+            return args.next().map(to_path);
         }
-        if let Some(path) = word.strip_prefix(b"--config=") {
-            return Some(path_of(path));
+        if let Some(path) = arg.strip_prefix(b"--config=") {
+            return Some(to_path(path));
         }
     }
     None
 }
 
-fn path_of(word: &[u8]) -> &Path {
-    Path::new(std::ffi::OsStr::from_bytes(word))
+fn to_path(arg: &[u8]) -> &Path {
+    Path::new(std::ffi::OsStr::from_bytes(arg))
 }
 
 fn signal(nodes: &[(u8, Pid)], signal: Signal) {
@@ -206,14 +206,14 @@ fn signal(nodes: &[(u8, Pid)], signal: Signal) {
     }
 }
 
-fn last_words(path: &Path) -> String {
+fn output_tail(path: &Path) -> String {
     let text = fs::read(path).unwrap_or_default();
     let text = String::from_utf8_lossy(&text);
     let text = text.trim();
-    let cut = text.len().saturating_sub(LAST_WORDS_MAX);
+    let cut = text.len().saturating_sub(OUTPUT_TAIL_MAX);
     match &text[text.ceil_char_boundary(cut)..] {
         "" => "no output".to_owned(),
-        words => words.replace('\n', " | "),
+        tail => tail.replace('\n', " | "),
     }
 }
 
@@ -223,8 +223,8 @@ pub fn update_pid_file(node_file: &Path) {
     let pid_file = node_file.with_file_name("pid");
     if pid_file.is_file() {
         let pid = format!("{}\n", std::process::id());
-        if let Err(fault) = write_atomic(&pid_file, pid.as_bytes(), 0o644) {
-            tracing::warn!(%fault, "cannot update the PID file");
+        if let Err(error) = write_atomic(&pid_file, pid.as_bytes(), 0o644) {
+            tracing::warn!(%error, "cannot update the PID file");
         }
     }
 }
@@ -234,7 +234,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_command_line_names_its_node_file() {
+    fn node_file_is_parsed_from_command_line() {
         let table: [(&[u8], Option<&str>); 5] = [
             (b"/x/strowgerd\0run\0--config\0/d/n1/node.toml\0", Some("/d/n1/node.toml")),
             (b"strowgerd\0run\0--config=n1/node.toml\0", Some("n1/node.toml")),
@@ -243,29 +243,29 @@ mod tests {
             (b"", None),
         ];
         for (line, path) in table {
-            assert_eq!(node_file_in(line), path.map(Path::new));
+            assert_eq!(config_arg(line), path.map(Path::new));
         }
     }
 
     #[test]
-    fn a_number_used_again_by_another_program_is_not_a_node() {
+    fn reused_pid_is_not_a_node() {
         let dir = tempfile::tempdir().expect("temp dir");
-        let folder = DemoDir::open(dir.path(), 1, false).expect("demo directory");
-        folder.write_node_file(1).expect("written");
+        let dir = DemoDir::open(dir.path(), 1, false).expect("demo directory");
+        dir.write_node_file(1).expect("written");
         // This test process is running, but is not a node.
-        write_atomic(&folder.pid_file(1), std::process::id().to_string().as_bytes(), 0o644).expect("written");
-        assert!(none_running(&folder));
-        for nonsense in ["", "0", "-1", "1", "x"] {
-            write_atomic(&folder.pid_file(1), nonsense.as_bytes(), 0o644).expect("written");
-            assert!(none_running(&folder), "{nonsense:?}");
+        write_atomic(&dir.pid_file(1), std::process::id().to_string().as_bytes(), 0o644).expect("written");
+        assert!(none_running(&dir));
+        for invalid in ["", "0", "-1", "1", "x"] {
+            write_atomic(&dir.pid_file(1), invalid.as_bytes(), 0o644).expect("written");
+            assert!(none_running(&dir), "{invalid:?}");
         }
     }
 
     /// A process that looks like a node: a shell whose command line names the file.
-    fn pretender(folder: &DemoDir, script: &str) -> Child {
+    fn spawn_fake_node(dir: &DemoDir, script: &str) -> Child {
         let child = Command::new("sh")
             .args(["-c", script, "run", "--config"])
-            .arg(folder.node_file(1))
+            .arg(dir.node_file(1))
             .stdin(Stdio::piped())
             .spawn()
             .expect("a shell");
@@ -275,38 +275,38 @@ mod tests {
             std::thread::yield_now();
         }
         let pid = child.id().to_string();
-        write_atomic(&folder.pid_file(1), pid.as_bytes(), 0o644).expect("written");
+        write_atomic(&dir.pid_file(1), pid.as_bytes(), 0o644).expect("written");
         child
     }
 
     #[tokio::test]
-    async fn node_in_pid_file_is_ended_even_if_restarted_by_hand() {
+    async fn manually_restarted_node_is_stopped_via_pid_file() {
         let dir = tempfile::tempdir().expect("temp dir");
-        let folder = DemoDir::open(dir.path(), 1, false).expect("demo directory");
-        folder.write_node_file(1).expect("written");
-        let mut child = pretender(&folder, "read forever");
+        let dir = DemoDir::open(dir.path(), 1, false).expect("demo directory");
+        dir.write_node_file(1).expect("written");
+        let mut child = spawn_fake_node(&dir, "read forever");
         // Keep stdin open, or the shell would exit on EOF.
         let _input = child.stdin.take();
-        assert!(!none_running(&folder));
+        assert!(!none_running(&dir));
         let waiting = std::thread::spawn(move || child.wait().expect("a child"));
-        stop_stale_nodes(&folder).await;
-        assert!(none_running(&folder));
+        stop_stale_nodes(&dir).await;
+        assert!(none_running(&dir));
         use std::os::unix::process::ExitStatusExt;
         let status = waiting.join().expect("joined");
         assert_eq!(status.signal(), Some(Signal::SIGTERM as i32));
     }
 
     #[test]
-    fn a_taken_address_is_named() {
+    fn bind_error_names_the_address() {
         let socket = UdpSocket::bind("127.0.0.1:0").expect("bind");
         let address = socket.local_addr().expect("bound");
-        let fault = free_udp(address).expect_err("address in use");
-        assert_eq!(fault.code, code::BIND);
-        assert!(fault.to_string().contains(&address.to_string()), "{fault}");
+        let error = check_udp_free(address).expect_err("address in use");
+        assert_eq!(error.code, code::BIND);
+        assert!(error.to_string().contains(&address.to_string()), "{error}");
     }
 
     #[test]
-    fn a_pid_file_is_renewed_only_where_there_is_one() {
+    fn pid_file_is_updated_only_if_it_exists() {
         let dir = tempfile::tempdir().expect("temp dir");
         let node_file = dir.path().join("node.toml");
         update_pid_file(&node_file);

@@ -17,9 +17,9 @@ use crate::limits::REQUEST_TIMEOUT;
 
 const WEBHOOK_PORT: u16 = 8099;
 const WEEK_S: u64 = 7 * 86_400;
-const POLL: Duration = Duration::from_secs(2);
+const POLL_INTERVAL: Duration = Duration::from_secs(2);
 /// How long the rejected e-mail stays listed, with its alarm.
-const PROBLEM_LIFETIME: Duration = Duration::from_secs(900);
+const REJECTED_EMAIL_LIFETIME: Duration = Duration::from_secs(900);
 /// This user's existence shows that an earlier run has seeded the data.
 const SUPERVISOR: &str = "sabine";
 
@@ -45,7 +45,7 @@ pub(super) async fn run(api: DemoClient) {
 async fn dismiss_rejected_email(api: &DemoClient) {
     // Repeats, because this node may be down.
     loop {
-        sleep(PROBLEM_LIFETIME).await;
+        sleep(REJECTED_EMAIL_LIFETIME).await;
         let problems: Vec<MessageProblem> =
             api.get(ops::interaction_problems::OPERATION.path).await.unwrap_or_default();
         for problem in problems {
@@ -96,9 +96,9 @@ async fn seed(api: &DemoClient) -> Result<(), DemoClientError> {
     }
     send_messages(api).await;
     loop {
-        sleep(POLL).await;
-        let callers: Vec<AbandonedCaller> = api.get(ops::callback_unreached::OPERATION.path).await.unwrap_or_default();
-        if let Some(caller) = callers.iter().find(|one| one.from == town::BUSY_CALLER) {
+        sleep(POLL_INTERVAL).await;
+        let callers: Vec<AbandonedCaller> = api.get(ops::abandoned_caller_list::OPERATION.path).await.unwrap_or_default();
+        if let Some(caller) = callers.iter().find(|caller| caller.from == town::BUSY_CALLER) {
             let command = json!({ "id": "demo-callback", "type": "callback_take", "caller": caller.id });
             api.post::<Value>(ops::command::OPERATION.path, &command).await?;
             let erasure = json!({ "number": town::ERASED_CALLER, "sure": true });
@@ -123,7 +123,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn the_webhook_rejects_only_its_first_delivery() {
+    async fn webhook_rejects_only_the_first_delivery() {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("bind");
         let sender = DemoClient::new(listener.local_addr().expect("bound"), Path::new(""));
         tokio::spawn(receive_webhook(listener, true));

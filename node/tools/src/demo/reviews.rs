@@ -64,7 +64,7 @@ impl Dialogue {
 }
 
 /// Scores a sample of a day's calls. The recorded ones show a dispute, a calibration and a pending review.
-pub(super) fn add(rng: &mut StdRng, calls: &mut [SyntheticCall]) {
+pub(super) fn add_reviews(rng: &mut StdRng, calls: &mut [SyntheticCall]) {
     let mut recorded = 0;
     for call in calls.iter_mut().filter(|call| call.agent.is_some() && call.canary.is_none() && call.details.is_none())
     {
@@ -101,12 +101,12 @@ fn reviewer(number: u8) -> String {
     format!("synthetic-{number}")
 }
 
-fn score(rng: &mut StdRng, by: u8) -> (String, ReviewAction) {
+fn score(rng: &mut StdRng, reviewer_number: u8) -> (String, ReviewAction) {
     let answers = [
         ("empathy", u8::from(rng.random_bool(0.9))),
         ("solution", rng.random_range(3..=5)),
         ("accuracy", u8::from(rng.random_bool(0.98))),
     ];
     let answers = answers.map(|(name, answer)| (name.to_owned(), Some(answer))).into();
-    (reviewer(by), ReviewAction::Score { answers, feedback: "Synthetic demo score.".to_owned(), revises: false })
+    (reviewer(reviewer_number), ReviewAction::Score { answers, feedback: "Synthetic demo score.".to_owned(), revises: false })
 }

@@ -35,7 +35,7 @@ pub(super) fn print_note(text: &str) {
 /// True if the console is enabled and available. Otherwise prints why not.
 pub(super) fn should_open_console(headless: bool) -> bool {
     let terminal = std::io::stdin().is_terminal() && std::io::stdout().is_terminal();
-    let reason = match (headless, terminal, console_program()) {
+    let reason = match (headless, terminal, console_binary()) {
         (true, ..) => "as requested",
         (_, false, _) => "no terminal",
         (_, _, None) => "strowger not found next to strowgerd",
@@ -46,8 +46,8 @@ pub(super) fn should_open_console(headless: bool) -> bool {
 }
 
 /// Explains how to register a phone, and which numbers to call.
-pub(super) fn guide_text<'a>(
-    folder: &DemoDir,
+pub(super) fn help_text<'a>(
+    dir: &DemoDir,
     sip: &[SocketAddr],
     site: &DemoSite,
     free: impl Iterator<Item = &'a str>,
@@ -69,7 +69,7 @@ pub(super) fn guide_text<'a>(
          Call {numbers} to join the queue, or dial another extension.\n\
          {menus}Agent feature codes: *11 sign in, *12 sign out, *13 Not ready, *14 Ready.\n\n",
         free.len(),
-        folder.phones_file().display(),
+        dir.phones_file().display(),
     )
 }
 
@@ -77,17 +77,17 @@ pub(super) fn guide_text<'a>(
 ///
 /// # Errors
 /// `SW0109` if it cannot be started.
-pub(super) async fn run_console(folder: &DemoDir, urls: &[String]) -> Result<(), OperatorError> {
+pub(super) async fn run_console(dir: &DemoDir, urls: &[String]) -> Result<(), OperatorError> {
     let failed = |error: &dyn std::fmt::Display| {
         let what = format!("cannot start the console: {error}");
         OperatorError::new(code::START, what, "use --headless")
     };
-    let program = console_program().ok_or_else(|| failed(&"strowger not found"))?;
+    let program = console_binary().ok_or_else(|| failed(&"strowger not found"))?;
     let mut command = Command::new(program);
-    command.arg("console").env("STROWGER_API", urls.join(",")).env("STROWGER_TOKEN_FILE", folder.token_file());
+    command.arg("console").env("STROWGER_API", urls.join(",")).env("STROWGER_TOKEN_FILE", dir.token_file());
     let child = command.spawn().map_err(|error| failed(&error))?;
-    let mut running = Running(child);
-    let status = running.0.wait().await.map_err(|error| failed(&error))?;
+    let mut guard = ConsoleGuard(child);
+    let status = guard.0.wait().await.map_err(|error| failed(&error))?;
     if !status.success() {
         print_note(&format!("the console exited with {status}"));
     }
@@ -95,9 +95,9 @@ pub(super) async fn run_console(folder: &DemoDir, urls: &[String]) -> Result<(),
 }
 
 /// Sends SIGTERM to the console on drop, so that it can restore the terminal.
-struct Running(tokio::process::Child);
+struct ConsoleGuard(tokio::process::Child);
 
-impl Drop for Running {
+impl Drop for ConsoleGuard {
     fn drop(&mut self) {
         let pid = self.0.id().and_then(|id| i32::try_from(id).ok());
         if let Some(pid) = pid {
@@ -108,7 +108,7 @@ impl Drop for Running {
     }
 }
 
-fn console_program() -> Option<PathBuf> {
+fn console_binary() -> Option<PathBuf> {
     let path = std::env::current_exe().ok()?.with_file_name(CONSOLE);
     path.is_file().then_some(path)
 }
@@ -118,17 +118,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn guide_names_server_account_and_numbers() {
+    fn help_text_names_server_account_and_numbers() {
         let dir = tempfile::tempdir().expect("temp dir");
-        let folder = DemoDir::open(dir.path(), 3, false).expect("demo directory");
+        let dir = DemoDir::open(dir.path(), 3, false).expect("demo directory");
         let site = DemoSite::sample().expect("valid");
         let sip = ["127.0.0.1:5060".parse().expect("an address")];
-        let text = guide_text(&folder, &sip, &site, ["1001", "1010"].into_iter());
-        for words in ["127.0.0.1:5060", "1001 … 1010", "phones.csv", "Call 4008", "Call 4000 for an IVR menu", "*11"]
+        let text = help_text(&dir, &sip, &site, ["1001", "1010"].into_iter());
+        for expected in ["127.0.0.1:5060", "1001 … 1010", "phones.csv", "Call 4008", "Call 4000 for an IVR menu", "*11"]
         {
-            assert!(text.contains(words), "{words} in {text}");
+            assert!(text.contains(expected), "{expected} in {text}");
         }
         // Without free extensions there is no help text.
-        assert_eq!(guide_text(&folder, &sip, &site, std::iter::empty()), "");
+        assert_eq!(help_text(&dir, &sip, &site, std::iter::empty()), "");
     }
 }

@@ -114,7 +114,7 @@ fn smtp_reply(line: &str, in_data: &mut bool) -> &'static str {
 /// Listings ignore ranges and flags: the connector's cursor skips imported messages.
 fn imap_reply(line: &str) -> String {
     let (tag, command) = line.split_once(' ').unwrap_or((line, ""));
-    let words: Vec<&str> = command.split(' ').collect();
+    let tokens: Vec<&str> = command.split(' ').collect();
     let messages = (1_u32..).zip(INBOX).map(|(uid, (from, subject, body))| {
         let raw = format!(
             "From: {from}\r\nTo: service@demo.invalid\r\nSubject: {subject}\r\n\
@@ -122,15 +122,15 @@ fn imap_reply(line: &str) -> String {
         );
         (uid.to_string(), raw.len(), raw)
     });
-    let mut lines: Vec<String> = match words.as_slice() {
+    let mut lines: Vec<String> = match tokens.as_slice() {
         ["CAPABILITY"] => vec!["* CAPABILITY IMAP4rev1".to_owned()],
         ["SELECT", ..] => vec![format!("* {} EXISTS", INBOX.len()), "* OK [UIDVALIDITY 1] valid".to_owned()],
         ["UID", "SEARCH", ..] => {
             let uids: Vec<String> = messages.map(|(uid, ..)| uid).collect();
             vec![format!("* SEARCH {}", uids.join(" "))]
         }
-        ["UID", "FETCH", wanted, ..] if command.contains("BODY") => messages
-            .filter(|(uid, ..)| uid.as_str() == *wanted)
+        ["UID", "FETCH", requested_uid, ..] if command.contains("BODY") => messages
+            .filter(|(uid, ..)| uid.as_str() == *requested_uid)
             .map(|(uid, size, raw)| format!("* {uid} FETCH (UID {uid} BODY[] {{{size}}}\r\n{raw})"))
             .collect(),
         ["UID", "FETCH", ..] => {

@@ -30,7 +30,7 @@ const SAMPLE: &str = concat!(
 );
 const INTEGRATIONS: &str = include_str!("../../../demo/integrations.toml");
 const FAX: &str = include_str!("../../../demo/fax.toml");
-const SAMPLE_SOUNDS: [(&str, &[u8]); 11] = [
+const SAMPLE_AUDIO: [(&str, &[u8]); 11] = [
     ("hello.wav", include_bytes!("../../../demo/hello.wav")),
     ("hold.wav", include_bytes!("../../../demo/hold.wav")),
     ("menu.wav", include_bytes!("../../../demo/menu.wav")),
@@ -55,7 +55,7 @@ pub(super) struct DemoSite {
     file: String,
     text: String,
     attachments: BTreeMap<String, Vec<u8>>,
-    pub read: ParsedSite,
+    pub parsed: ParsedSite,
 }
 
 impl DemoSite {
@@ -69,9 +69,9 @@ impl DemoSite {
     }
 
     fn with_sample_files(text: String) -> Result<Self, OperatorError> {
-        let files = SAMPLE_SOUNDS.iter().chain([&SAMPLE_FAQ, &SAMPLE_SECRET]);
+        let files = SAMPLE_AUDIO.iter().chain([&SAMPLE_FAQ, &SAMPLE_SECRET]);
         let attachments = files.map(|(name, bytes)| ((*name).to_owned(), bytes.to_vec()));
-        Self::of("site.toml", text, attachments.collect())
+        Self::parse("site.toml", text, attachments.collect())
     }
 
     /// Loads a site file and the files that it references, relative to its directory.
@@ -81,28 +81,28 @@ impl DemoSite {
             let next = "specify a site file with --site";
             OperatorError::new(code::SITE_ATTACHMENT, error.to_string(), next).at(file.clone())
         })?;
-        let folder = path.parent().unwrap_or(Path::new(""));
-        let attachments = files::read_referenced(folder, &text);
-        Self::of(&file, text, attachments)
+        let dir = path.parent().unwrap_or(Path::new(""));
+        let attachments = files::read_referenced(dir, &text);
+        Self::parse(&file, text, attachments)
     }
 
-    fn of(file: &str, text: String, attachments: BTreeMap<String, Vec<u8>>) -> Result<Self, OperatorError> {
-        let read = read(file, &text, &attachments)?;
-        Ok(Self { file: file.to_owned(), text, attachments, read })
+    fn parse(file: &str, text: String, attachments: BTreeMap<String, Vec<u8>>) -> Result<Self, OperatorError> {
+        let parsed = read(file, &text, &attachments)?;
+        Ok(Self { file: file.to_owned(), text, attachments, parsed })
     }
 
     /// True if this site matches the copy stored in the demo directory.
-    pub(super) fn is_applied(&self, folder: &DemoDir) -> bool {
-        let same = |path: PathBuf, bytes: &[u8]| fs::read(path).is_ok_and(|kept| kept == bytes);
-        same(folder.site_file(), self.text.as_bytes())
-            && self.attachments.iter().all(|(name, bytes)| kept_as(folder, name).is_none_or(|path| same(path, bytes)))
+    pub(super) fn is_applied(&self, dir: &DemoDir) -> bool {
+        let same = |path: PathBuf, bytes: &[u8]| fs::read(path).is_ok_and(|stored| stored == bytes);
+        same(dir.site_file(), self.text.as_bytes())
+            && self.attachments.iter().all(|(name, bytes)| attachment_path(dir, name).is_none_or(|path| same(path, bytes)))
     }
 
     /// Applies the site, and stores it and the passwords in the demo directory.
     ///
     /// # Errors
     /// The API's error, or `SW0501` if the directory is not writable.
-    pub(super) async fn apply(&self, api: &DemoClient, folder: &DemoDir) -> Result<(), OperatorError> {
+    pub(super) async fn apply(&self, api: &DemoClient, dir: &DemoDir) -> Result<(), OperatorError> {
         let attachments = self.attachments.iter();
         let upload = SiteUpload {
             file: self.file.clone(),
@@ -112,17 +112,17 @@ impl DemoSite {
             base: None,
         };
         let change: SiteChange =
-            api.post(ops::site_apply::OPERATION.path, &upload).await.map_err(|error| self.refusal(error))?;
-        let mut phones = folder.read_passwords()?;
+            api.post(ops::site_apply::OPERATION.path, &upload).await.map_err(|error| self.apply_error(error))?;
+        let mut phones = dir.read_passwords()?;
         let generated = change.generated.into_iter();
-        phones.extend(generated.map(|made| (made.extension, made.password)));
-        let known = self.read.passwords.iter();
-        phones.extend(known.map(|(extension, word)| (extension.to_string(), word.clone())));
-        let extensions = &self.read.site.extensions;
+        phones.extend(generated.map(|credential| (credential.extension, credential.password)));
+        let configured = self.parsed.passwords.iter();
+        phones.extend(configured.map(|(extension, password)| (extension.to_string(), password.clone())));
+        let extensions = &self.parsed.site.extensions;
         phones.retain(|extension, _| extensions.contains_key(&Extension::from(extension.as_str())));
-        folder.write_passwords(&phones)?;
+        dir.write_passwords(&phones)?;
         for (name, bytes) in &self.attachments {
-            if let Some(path) = kept_as(folder, name) {
+            if let Some(path) = attachment_path(dir, name) {
                 if let Some(parent) = path.parent() {
                     // If this fails, the next line reports it.
                     let _ = fs::create_dir_all(parent);
@@ -131,7 +131,7 @@ impl DemoSite {
             }
         }
         // Written last: it marks the steps above as complete.
-        write_atomic(&folder.site_file(), self.text.as_bytes(), 0o644)
+        write_atomic(&dir.site_file(), self.text.as_bytes(), 0o644)
     }
 
     /// Seeds the sample customers and their records. Does nothing for a custom site.
@@ -159,38 +159,38 @@ impl DemoSite {
         self.numbers(|target| matches!(target, Target::Script(Script::Menu(_))))
     }
 
-    fn numbers(&self, leads: fn(&Target) -> bool) -> Vec<String> {
-        let numbers = self.read.site.numbers.iter();
-        numbers.filter(|(_, number)| leads(&number.target)).map(|(number, _)| number.to_string()).collect()
+    fn numbers(&self, predicate: fn(&Target) -> bool) -> Vec<String> {
+        let numbers = self.parsed.site.numbers.iter();
+        numbers.filter(|(_, number)| predicate(&number.target)).map(|(number, _)| number.to_string()).collect()
     }
 
-    fn refusal(&self, error: DemoClientError) -> OperatorError {
-        let mut fault = match error {
-            DemoClientError::Refused(_, problem) => refused(&problem),
+    fn apply_error(&self, error: DemoClientError) -> OperatorError {
+        let mut operator_error = match error {
+            DemoClientError::Refused(_, problem) => site_error(&problem),
             error => OperatorError::new(code::DEMO_SITE, error.to_string(), "check the nodes' logs"),
         };
-        fault.place.get_or_insert_with(|| self.file.clone());
-        fault
+        operator_error.location.get_or_insert_with(|| self.file.clone());
+        operator_error
     }
 }
 
-fn refused(problem: &Problem) -> OperatorError {
+fn site_error(problem: &Problem) -> OperatorError {
     let next = problem.next.as_deref().unwrap_or("correct the site file");
     let message = format!("{}: {}", problem.code, problem.what);
-    let mut fault = OperatorError::from_error(code::DEMO_SITE, &message, next);
-    fault.place.clone_from(&problem.place);
-    fault.exit = Exit::InvalidFile;
-    fault
+    let mut error = OperatorError::from_error(code::DEMO_SITE, &message, next);
+    error.location.clone_from(&problem.location);
+    error.exit = Exit::InvalidFile;
+    error
 }
 
 /// Where a site attachment is stored. `None` if the path would escape the demo directory or overwrite one of the demo's
 /// files.
-fn kept_as(folder: &DemoDir, name: &str) -> Option<PathBuf> {
+fn attachment_path(dir: &DemoDir, name: &str) -> Option<PathBuf> {
     let path = Path::new(name);
-    let inside = path.components().all(|part| matches!(part, Component::Normal(_)));
+    let is_inside = path.components().all(|part| matches!(part, Component::Normal(_)));
     let first = path.components().next()?.as_os_str().to_str()?;
-    let ours = FILES.contains(&first) || first == MARKER || (first.starts_with('n') && first.len() == 2);
-    (inside && !ours).then(|| folder.root().join(path))
+    let is_reserved = FILES.contains(&first) || first == MARKER || (first.starts_with('n') && first.len() == 2);
+    (is_inside && !is_reserved).then(|| dir.root().join(path))
 }
 
 #[cfg(test)]
@@ -199,70 +199,70 @@ mod tests {
     use strowger_media::Clip;
 
     #[test]
-    fn the_sample_with_integrations_is_valid_with_and_without_fax() {
+    fn sample_integrations_are_valid_with_and_without_fax() {
         for has_fax in [false, true] {
             let sample = DemoSite::sample_with_integrations(has_fax).expect("valid");
             assert!(sample.is_sample());
-            assert_eq!(sample.read.site.faxes.len(), usize::from(has_fax));
+            assert_eq!(sample.parsed.site.faxes.len(), usize::from(has_fax));
         }
     }
 
     #[test]
-    fn the_sample_is_a_valid_site_with_phones_to_spare() {
+    fn sample_site_is_valid_and_has_spare_extensions() {
         let sample = DemoSite::sample().expect("valid");
-        let site = &sample.read.site;
+        let site = &sample.parsed.site;
         assert_eq!(sample.queue_numbers(), ["4008"]);
         assert_eq!((site.extensions.len(), site.service_addresses.len()), (20, 6));
-        assert_eq!(sample.read.generated.len(), 20);
+        assert_eq!(sample.parsed.generated.len(), 20);
         assert_eq!(sample.menu_numbers(), ["4000"]);
-        assert_eq!(sample.read.blobs.len(), SAMPLE_SOUNDS.len() + 2);
+        assert_eq!(sample.parsed.blobs.len(), SAMPLE_AUDIO.len() + 2);
         for agent in ["a1", "a2", "a3", "a4", "a5"] {
             assert!(site.agents.contains_key(&strowger_model::ids::AgentId::from(agent)), "{agent}");
         }
     }
 
     #[test]
-    fn the_samples_sounds_play_and_the_music_has_no_seam() {
-        for (name, bytes) in SAMPLE_SOUNDS {
+    fn sample_audio_decodes_and_music_loops_seamlessly() {
+        for (name, bytes) in SAMPLE_AUDIO {
             let clip = Clip::from_wav(bytes).expect(name);
             assert!((3_000..=10_000).contains(&clip.duration_ms()), "{name}");
             assert!(bytes.len() < 150_000, "{name}");
         }
-        let music = Clip::from_wav(SAMPLE_SOUNDS[1].1).expect("music");
+        let music = Clip::from_wav(SAMPLE_AUDIO[1].1).expect("music");
         let pcm = music.pcm();
         let step = |a: i16, b: i16| (i32::from(a) - i32::from(b)).abs();
         let seam = step(pcm[0], pcm[pcm.len() - 1]);
-        let usual = pcm.windows(2).map(|two| step(two[0], two[1])).max();
-        assert!(Some(seam) <= usual, "seam {seam}, elsewhere at most {usual:?}");
+        let max_step = pcm.windows(2).map(|pair| step(pair[0], pair[1])).max();
+        assert!(Some(seam) <= max_step, "seam {seam}, elsewhere at most {max_step:?}");
     }
 
     #[test]
-    fn a_site_of_ones_own_brings_its_files() {
+    fn custom_site_loads_its_attachments() {
         let dir = tempfile::tempdir().expect("temp dir");
         let text = SAMPLE.replace("\"hello.wav\"", "\"sounds/hi.wav\"");
         let path = dir.path().join("own.toml");
         fs::write(&path, &text).expect("write");
-        for (name, sound) in SAMPLE_SOUNDS[1..].iter().chain([&SAMPLE_FAQ, &SAMPLE_SECRET]) {
-            fs::write(dir.path().join(name), sound).expect("write");
+        for (name, content) in SAMPLE_AUDIO[1..].iter().chain([&SAMPLE_FAQ, &SAMPLE_SECRET]) {
+            fs::write(dir.path().join(name), content).expect("write");
         }
-        let fault = DemoSite::load(&path).expect_err("hi.wav is missing");
-        assert!(fault.to_string().contains("sounds/hi.wav"), "{fault}");
-        assert!(fault.to_string().contains("own.toml:"), "{fault}");
+        let error = DemoSite::load(&path).expect_err("hi.wav is missing");
+        assert!(error.to_string().contains("sounds/hi.wav"), "{error}");
+        assert!(error.to_string().contains("own.toml:"), "{error}");
         fs::create_dir(dir.path().join("sounds")).expect("directory created");
-        fs::write(dir.path().join("sounds/hi.wav"), SAMPLE_SOUNDS[0].1).expect("write");
-        let whole = DemoSite::load(&path).expect("all files present");
-        assert_eq!(whole.attachments.len(), SAMPLE_SOUNDS.len() + 2);
+        fs::write(dir.path().join("sounds/hi.wav"), SAMPLE_AUDIO[0].1).expect("write");
+        let site = DemoSite::load(&path).expect("all files present");
+        assert_eq!(site.attachments.len(), SAMPLE_AUDIO.len() + 2);
     }
 
     #[test]
-    fn only_plain_paths_are_kept_in_the_folder() {
+    fn attachment_paths_cannot_escape_or_overwrite_demo_files() {
         let dir = tempfile::tempdir().expect("temp dir");
-        let folder = DemoDir::open(dir.path(), 3, false).expect("demo directory");
-        let kept = |name| kept_as(&folder, name).is_some();
-        assert!(kept("hello.wav") && kept("sounds/hello.wav"));
-        for elsewhere in ["../hello.wav", "/tmp/x.wav", "phones.csv", "admin.token.nodes", "demo.lock", "n1/data/x", ""]
+        let dir = DemoDir::open(dir.path(), 3, false).expect("demo directory");
+        let is_stored = |name| attachment_path(&dir, name).is_some();
+        assert!(is_stored("hello.wav") && is_stored("sounds/hello.wav"));
+        for name in ["../hello.wav", "/tmp/x.wav", "phones.csv", "admin.token.nodes", "demo.lock", "n1/data/x", ""]
         {
-            assert!(!kept(elsewhere), "{elsewhere}");
+            assert!(!is_stored(name), "{name}");
         }
     }
 }

@@ -18,7 +18,7 @@ use super::company::{ANNA, Company};
 use super::line::{self, Line, LineSpec, reject_busy};
 use super::screen;
 use super::site::DemoSite;
-use super::traffic::{PATIENCE, RINGING, pick_random, random_duration};
+use super::traffic::{PATIENCE, RING_TIME, pick_random, random_duration};
 
 /// The trunk of the sample site, and the address of its far end.
 const TRUNK: &str = "town";
@@ -26,11 +26,11 @@ pub(super) const ADDRESS: IpAddr = IpAddr::V4(Ipv4Addr::new(127, 0, 0, 121));
 /// Concurrent inbound callers.
 const CALLERS: u16 = 5;
 /// Maximum concurrent outbound calls answered. Further calls get a busy response.
-const CALLED_MAX: usize = 8;
+const CALLEES_MAX: usize = 8;
 /// Delay before the first call, and between the callers' first calls. It gives the agents time to sign in.
-const FIRST_CALL: Duration = Duration::from_secs(3);
+const START_DELAY: Duration = Duration::from_secs(3);
 /// One in this many outbound calls gets a busy response.
-const BUSY: u32 = 6;
+const BUSY_ONE_IN: u32 = 6;
 /// Range in milliseconds of the pause between two calls.
 const PAUSE: Range<u64> = 10_000..50_000;
 
@@ -48,7 +48,7 @@ pub(super) const FAX_LOOPBACK: &str = "+493023125254";
 pub(super) struct SimulatedPstn {
     numbers: Vec<String>,
     /// The customer who calls first and always answers.
-    first: Option<String>,
+    first_caller: Option<String>,
     /// The company's queue numbers.
     queues: Vec<String>,
     domain: String,
@@ -58,14 +58,14 @@ pub(super) struct SimulatedPstn {
 impl SimulatedPstn {
     /// Returns `None` if the site has no trunk for the simulated PSTN, or no service address.
     pub(super) fn for_site(site: &DemoSite, company: &Company, servers: &[SocketAddr]) -> Option<Self> {
-        let trunk = site.read.site.trunks.get(&TrunkName::from(TRUNK))?;
+        let trunk = site.parsed.site.trunks.get(&TrunkName::from(TRUNK))?;
         let mut sources = trunk.sources.iter();
-        let is_there = sources.any(|network| network.contains(&ADDRESS));
-        (is_there && !servers.is_empty()).then(|| Self {
+        let is_allowed = sources.any(|network| network.contains(&ADDRESS));
+        (is_allowed && !servers.is_empty()).then(|| Self {
             numbers: company.numbers(),
-            first: company.number_of(ANNA),
+            first_caller: company.number_of(ANNA),
             queues: site.queue_numbers(),
-            domain: site.read.site.domain.clone(),
+            domain: site.parsed.site.domain.clone(),
             servers: servers.to_vec(),
         })
     }
@@ -78,37 +78,37 @@ impl SimulatedPstn {
                 return screen::print_note(&format!("cannot simulate customer calls: {error}"));
             }
         };
-        let town = Arc::new(self);
-        let mut talks = JoinSet::new();
-        for place in 0..CALLERS {
-            talks.spawn(Arc::clone(&town).call(phone.clone(), place));
+        let pstn = Arc::new(self);
+        let mut calls = JoinSet::new();
+        for index in 0..CALLERS {
+            calls.spawn(Arc::clone(&pstn).run_caller(phone.clone(), index));
         }
-        talks.spawn(Arc::clone(&town).leave_voicemail_and_abandon(phone.clone()));
-        let most = usize::from(CALLERS) + CALLED_MAX;
+        calls.spawn(Arc::clone(&pstn).leave_voicemail_and_abandon(phone.clone()));
+        let max_calls = usize::from(CALLERS) + CALLEES_MAX;
         loop {
             tokio::select! {
                 invite = invites.recv() => match invite {
                     None => return,
-                    Some(invite) if talks.len() >= most => reject_busy(invite),
+                    Some(invite) if calls.len() >= max_calls => reject_busy(invite),
                     Some(invite) => {
-                        talks.spawn(Arc::clone(&town).pick_up(phone.clone(), invite));
+                        calls.spawn(Arc::clone(&pstn).answer_call(phone.clone(), invite));
                     }
                 },
-                Some(_) = talks.join_next() => {}
+                Some(_) = calls.join_next() => {}
             }
         }
     }
 
     /// Calls the company repeatedly, as a random customer each time.
-    async fn call(self: Arc<Self>, phone: Phone, place: u16) {
-        sleep(FIRST_CALL * u32::from(place + 1)).await;
-        let mut first = self.first.clone().filter(|_| place == 0);
+    async fn run_caller(self: Arc<Self>, phone: Phone, index: u16) {
+        sleep(START_DELAY * u32::from(index + 1)).await;
+        let mut first = self.first_caller.clone().filter(|_| index == 0);
         loop {
             let number = first.take().or_else(|| pick_random(&self.numbers).cloned());
-            if let Some((number, company)) = number.zip(pick_random(&self.queues))
+            if let Some((number, queue)) = number.zip(pick_random(&self.queues))
                 && let Ok(mut line) = Line::from_phone(&phone, self.spec(number)).await
             {
-                line.dial(company, random_duration(PATIENCE)).await;
+                line.dial(queue, random_duration(PATIENCE)).await;
             }
             sleep(random_duration(PAUSE)).await;
         }
@@ -116,7 +116,7 @@ impl SimulatedPstn {
 
     /// Seeds the supervisor's voicemail and abandoned-caller lists.
     async fn leave_voicemail_and_abandon(self: Arc<Self>, phone: Phone) {
-        sleep(FIRST_CALL).await;
+        sleep(START_DELAY).await;
         let queue = self.queues.first().map_or("", String::as_str);
         for (from, to, ms) in [
             ("+493023125250", VOICEMAIL, 20_000),
@@ -132,7 +132,7 @@ impl SimulatedPstn {
         }
     }
 
-    async fn pick_up(self: Arc<Self>, phone: Phone, invite: IncomingInvite) {
+    async fn answer_call(self: Arc<Self>, phone: Phone, invite: IncomingInvite) {
         let number = invite.request().uri.user_text();
         if number.as_deref() == Some(BUSY_CALLER) {
             return reject_busy(invite);
@@ -149,12 +149,12 @@ impl SimulatedPstn {
             invite.reject(&unknown);
             return;
         };
-        if self.first.as_ref() != Some(&number) && rand::random_range(0..BUSY) == 0 {
+        if self.first_caller.as_ref() != Some(&number) && rand::random_range(0..BUSY_ONE_IN) == 0 {
             return reject_busy(invite);
         }
         // If no line can be opened, dropping the INVITE rejects the call.
         if let Ok(mut line) = Line::from_phone(&phone, self.spec(number)).await {
-            line.answer(invite, random_duration(RINGING), random_duration(PATIENCE)).await;
+            line.answer(invite, random_duration(RING_TIME), random_duration(PATIENCE)).await;
         }
     }
 
@@ -179,17 +179,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_the_sample_site_has_a_town() {
+    fn simulated_pstn_requires_the_sample_trunk() {
         let (company, servers) = (Company::generate(), [SocketAddr::from(([127, 0, 0, 1], 5_060))]);
         let sample = DemoSite::sample().expect("valid");
-        let town = SimulatedPstn::for_site(&sample, &company, &servers).expect("the trunk exists");
-        assert_eq!((town.queues.len(), town.numbers.len()), (1, 120));
-        assert!(town.numbers.contains(town.first.as_ref().expect("Anna")));
-        let spec = town.spec("+493023125100".to_owned());
+        let pstn = SimulatedPstn::for_site(&sample, &company, &servers).expect("the trunk exists");
+        assert_eq!((pstn.queues.len(), pstn.numbers.len()), (1, 120));
+        assert!(pstn.numbers.contains(pstn.first_caller.as_ref().expect("Anna")));
+        let spec = pstn.spec("+493023125100".to_owned());
         assert_eq!(spec.servers, servers);
 
         let mut other = DemoSite::sample().expect("valid");
-        other.read.site.trunks.clear();
+        other.parsed.site.trunks.clear();
         assert!(SimulatedPstn::for_site(&other, &company, &servers).is_none());
     }
 }

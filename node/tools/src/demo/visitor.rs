@@ -8,9 +8,9 @@ use tokio::time::{sleep, timeout};
 use tokio_tungstenite::tungstenite::Message;
 
 /// Lets the first callers reach the agents before any chat does.
-const FIRST_VISIT: Duration = Duration::from_secs(15);
+const START_DELAY: Duration = Duration::from_secs(15);
 /// A chat blocks its agent from calls, so chats are short and infrequent.
-const STAY: Duration = Duration::from_secs(45);
+const CHAT_DURATION: Duration = Duration::from_secs(45);
 const PAUSE: Duration = Duration::from_secs(90);
 const QUESTIONS: [(&str, &str); 3] = [
     ("Lena Roth", "Can you deliver a washing machine on Saturday?"),
@@ -20,20 +20,20 @@ const QUESTIONS: [(&str, &str); 3] = [
 
 /// Chats with the nodes at these base URLs in turn, indefinitely.
 pub(super) async fn run(nodes: Vec<String>) {
-    sleep(FIRST_VISIT).await;
+    sleep(START_DELAY).await;
     for (node, question) in nodes.iter().cycle().zip(QUESTIONS.into_iter().cycle()) {
         // The node may be down.
-        let _ = timeout(2 * STAY, visit(node, question)).await;
+        let _ = timeout(2 * CHAT_DURATION, run_chat(node, question)).await;
         sleep(PAUSE).await;
     }
 }
 
-async fn visit(node: &str, (name, text): (&str, &str)) -> Option<()> {
+async fn run_chat(node: &str, (name, text): (&str, &str)) -> Option<()> {
     let url = format!("{}/chat/socket", node.replacen("http", "ws", 1));
     let (mut socket, _) = tokio_tungstenite::connect_async(url).await.ok()?;
     let frames: [(Value, Duration); 3] = [
         (json!({"type": "hello", "visitor": format!("{:032x}", rand::random::<u128>())}), Duration::from_secs(1)),
-        (json!({"type": "message", "id": "1", "name": name, "text": text}), STAY),
+        (json!({"type": "message", "id": "1", "name": name, "text": text}), CHAT_DURATION),
         (json!({"type": "end", "id": "2"}), Duration::from_secs(2)),
     ];
     for (frame, wait) in frames {

@@ -14,11 +14,11 @@ use tokio::net::UdpSocket;
 use tokio::task::JoinHandle;
 use tokio::time::MissedTickBehavior;
 
-const PACKET: Duration = Duration::from_millis(20);
+const PTIME: Duration = Duration::from_millis(20);
 /// Samples per packet at 8 kHz.
 const SAMPLES: usize = 160;
 /// Incoming packets drained per packet sent. The kernel drops the rest.
-const HEARD_MAX: usize = 8;
+const DRAIN_MAX: usize = 8;
 
 /// A phone's RTP socket and tone.
 #[derive(Debug)]
@@ -26,7 +26,7 @@ pub(super) struct ToneSender {
     socket: Arc<UdpSocket>,
     address: SocketAddr,
     tone: Arc<Clip>,
-    speaking: Option<JoinHandle<()>>,
+    send_task: Option<JoinHandle<()>>,
 }
 
 impl ToneSender {
@@ -35,7 +35,7 @@ impl ToneSender {
         let socket = UdpSocket::bind((ip, 0)).await?;
         let address = socket.local_addr()?;
         let third = hz.saturating_add(hz / 4);
-        Ok(Self { socket: Arc::new(socket), address, tone: Tone::Dual(hz, third).clip(), speaking: None })
+        Ok(Self { socket: Arc::new(socket), address, tone: Tone::Dual(hz, third).clip(), send_task: None })
     }
 
     pub(super) fn media(&self) -> LocalMedia {
@@ -43,33 +43,33 @@ impl ToneSender {
             ip: self.address.ip(),
             port: self.address.port(),
             codecs: Codec::G711.to_vec(),
-            events: true,
+            telephone_events: true,
             direction: Direction::SendRecv,
             session: rand::random::<u32>().into(),
             previous: None,
             fax: None,
-            protection: SrtpPolicy::Off,
-            web: None,
+            srtp_policy: SrtpPolicy::Off,
+            webrtc: None,
         }
     }
 
     /// Starts sending audio with the negotiated parameters.
-    pub(super) fn start(&mut self, agreed: &NegotiatedMedia) {
+    pub(super) fn start(&mut self, negotiated: &NegotiatedMedia) {
         self.stop();
-        let remote = agreed.remote.filter(|_| agreed.direction.sends());
-        let Some((remote, law)) = remote.zip(Law::from_codec(agreed.codec)) else {
+        let remote = negotiated.remote.filter(|_| negotiated.direction.sends());
+        let Some((remote, law)) = remote.zip(Law::from_codec(negotiated.codec)) else {
             return;
         };
         let (socket, tone) = (Arc::clone(&self.socket), Arc::clone(&self.tone));
-        let number = agreed.payload_type;
-        self.speaking = Some(task::spawn(async move {
-            speak(&socket, remote, number, tone.encoded(law)).await;
+        let payload_type = negotiated.payload_type;
+        self.send_task = Some(task::spawn(async move {
+            send_rtp(&socket, remote, payload_type, tone.encoded(law)).await;
         }));
     }
 
     pub(super) fn stop(&mut self) {
-        if let Some(speaking) = self.speaking.take() {
-            speaking.abort();
+        if let Some(send_task) = self.send_task.take() {
+            send_task.abort();
         }
     }
 }
@@ -80,21 +80,21 @@ impl Drop for ToneSender {
     }
 }
 
-async fn speak(socket: &UdpSocket, remote: SocketAddr, payload_type: u8, sound: &[u8]) {
-    let mut every = tokio::time::interval(PACKET);
-    every.set_missed_tick_behavior(MissedTickBehavior::Skip);
-    let source = rand::random::<u32>();
+async fn send_rtp(socket: &UdpSocket, remote: SocketAddr, payload_type: u8, audio: &[u8]) {
+    let mut ticker = tokio::time::interval(PTIME);
+    ticker.set_missed_tick_behavior(MissedTickBehavior::Skip);
+    let ssrc = rand::random::<u32>();
     let mut sequence = rand::random::<u16>();
     let mut timestamp = rand::random::<u32>();
-    let mut heard = [0u8; 512];
+    let mut discard = [0u8; 512];
     let mut first = true;
-    for piece in sound.chunks_exact(SAMPLES).cycle() {
-        every.tick().await;
-        let packet = packet(first, payload_type, sequence, timestamp, source, piece);
+    for payload in audio.chunks_exact(SAMPLES).cycle() {
+        ticker.tick().await;
+        let packet = rtp_packet(first, payload_type, sequence, timestamp, ssrc, payload);
         // A packet that cannot be sent is lost, as on any network.
         let _ = socket.try_send_to(&packet, remote);
-        for _ in 0..HEARD_MAX {
-            if socket.try_recv_from(&mut heard).is_err() {
+        for _ in 0..DRAIN_MAX {
+            if socket.try_recv_from(&mut discard).is_err() {
                 break;
             }
         }
@@ -105,13 +105,13 @@ async fn speak(socket: &UdpSocket, remote: SocketAddr, payload_type: u8, sound: 
 }
 
 /// An RTP packet (RFC 3550 §5.1); the first of a talk spurt is marked (RFC 3551 §4.1).
-fn packet(first: bool, payload_type: u8, sequence: u16, timestamp: u32, source: u32, piece: &[u8]) -> Vec<u8> {
-    let mut packet = Vec::with_capacity(12 + piece.len());
-    packet.extend([0x80, (u8::from(first) << 7) | (payload_type & 0x7f)]);
+fn rtp_packet(marker: bool, payload_type: u8, sequence: u16, timestamp: u32, ssrc: u32, payload: &[u8]) -> Vec<u8> {
+    let mut packet = Vec::with_capacity(12 + payload.len());
+    packet.extend([0x80, (u8::from(marker) << 7) | (payload_type & 0x7f)]);
     packet.extend(sequence.to_be_bytes());
     packet.extend(timestamp.to_be_bytes());
-    packet.extend(source.to_be_bytes());
-    packet.extend(piece);
+    packet.extend(ssrc.to_be_bytes());
+    packet.extend(payload);
     packet
 }
 
@@ -121,23 +121,23 @@ mod tests {
     use strowger_sip::sdp;
 
     #[tokio::test]
-    async fn a_voice_sends_its_tone_until_it_is_hushed() {
+    async fn tone_is_sent_until_stopped() {
         let ip: IpAddr = "127.0.0.1".parse().expect("an address");
-        let ear = UdpSocket::bind((ip, 0)).await.expect("bind");
-        let mut voice = ToneSender::open(ip, 400).await.expect("bind");
-        let there = LocalMedia { port: ear.local_addr().expect("bound").port(), ..voice.media() };
-        let agreed = sdp::answer(&sdp::offer(&there), &voice.media()).expect("common codec");
-        voice.start(&agreed);
+        let receiver = UdpSocket::bind((ip, 0)).await.expect("bind");
+        let mut sender = ToneSender::open(ip, 400).await.expect("bind");
+        let remote = LocalMedia { port: receiver.local_addr().expect("bound").port(), ..sender.media() };
+        let negotiated = sdp::answer(&sdp::offer(&remote), &sender.media()).expect("common codec");
+        sender.start(&negotiated);
         let mut buffer = [0u8; 512];
         let mut sequences = Vec::new();
         for _ in 0..3 {
-            let (length, _) = ear.recv_from(&mut buffer).await.expect("packet received");
+            let (length, _) = receiver.recv_from(&mut buffer).await.expect("packet received");
             assert_eq!((length, buffer[0], buffer[1] & 0x7f), (172, 0x80, 0));
             sequences.push(u16::from_be_bytes([buffer[2], buffer[3]]));
         }
         assert_eq!(sequences[1], sequences[0].wrapping_add(1));
         assert_eq!(sequences[2], sequences[1].wrapping_add(1));
-        voice.stop();
-        assert!(voice.speaking.is_none());
+        sender.stop();
+        assert!(sender.send_task.is_none());
     }
 }

@@ -17,11 +17,11 @@ use strowger_platform::{clock_offset, descriptors, networks};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Outcome {
-    Fine,
+    Passed,
     /// The node runs, but something will not work.
     Warning,
     /// The node cannot run.
-    Wrong,
+    Failed,
 }
 
 struct Check {
@@ -43,9 +43,9 @@ impl Check {
 impl fmt::Display for Check {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         let outcome = match self.outcome {
-            Outcome::Fine => "ok",
+            Outcome::Passed => "ok",
             Outcome::Warning => "warning",
-            Outcome::Wrong => "failed",
+            Outcome::Failed => "failed",
         };
         write!(out, "{outcome:<8} {}", self.detail)
     }
@@ -58,16 +58,16 @@ impl fmt::Display for Check {
 pub fn run_all(config: &NodeConfig, owner: Option<Owner>) -> Result<(), OperatorError> {
     // A service's capabilities and limits come from its unit, not from this process.
     let unit = super::is_service(config).then(|| std::fs::read_to_string(super::UNIT).ok()).flatten();
-    let own = config.listen.address;
-    let address = address(own);
-    let has_address = address.outcome == Outcome::Fine;
+    let ip = config.listen.address;
+    let address = check_address(ip);
+    let has_address = address.outcome == Outcome::Passed;
     let checks = [
         ("IP address", address),
-        ("clock", clock()),
-        ("ports", ports(config)),
-        ("capabilities", rights(config, unit.as_deref(), owner)),
-        ("open files", files(unit.as_deref())),
-        ("disk", disk(&config.data)),
+        ("clock", check_clock()),
+        ("ports", check_ports(config)),
+        ("capabilities", check_capabilities(config, unit.as_deref(), owner)),
+        ("open files", check_open_files(unit.as_deref())),
+        ("disk", check_disk(&config.data)),
     ];
     for (name, check) in checks {
         check.print(name);
@@ -75,7 +75,7 @@ pub fn run_all(config: &NodeConfig, owner: Option<Owner>) -> Result<(), Operator
     if has_address {
         return Ok(());
     }
-    let what = format!("{own} is not assigned to any local interface, so the node cannot start");
+    let what = format!("{ip} is not assigned to any local interface, so the node cannot start");
     let next = "set a local address in [listen] address, or with --address for a new node file";
     Err(OperatorError::new(code::BIND, what, next))
 }
@@ -83,30 +83,30 @@ pub fn run_all(config: &NodeConfig, owner: Option<Owner>) -> Result<(), Operator
 /// Prints this host's clock offset from the cluster, if it would raise an alarm.
 pub fn warn_clock_offset(offset_ms: i64) {
     if offset_ms.unsigned_abs() > CLOCK_OFFSET_MAX_MS.unsigned_abs() {
-        let off = clock_offset::describe_offset(offset_ms);
-        let detail = format!("{off} the cluster's clock; correct it before starting the node");
-        Check::new(Outcome::Wrong, detail).print("clock");
+        let offset = clock_offset::describe_offset(offset_ms);
+        let detail = format!("{offset} the cluster's clock; correct it before starting the node");
+        Check::new(Outcome::Failed, detail).print("clock");
     }
 }
 
-pub fn is_local_address(own: IpAddr) -> bool {
-    address(own).outcome == Outcome::Fine
+pub fn is_local_address(ip: IpAddr) -> bool {
+    check_address(ip).outcome == Outcome::Passed
 }
 
-fn address(own: IpAddr) -> Check {
-    match UdpSocket::bind((own, 0)) {
-        Ok(_) => Check::new(Outcome::Fine, own.to_string()),
-        Err(_) => Check::new(Outcome::Wrong, format!("{own} is not a local address")),
+fn check_address(ip: IpAddr) -> Check {
+    match UdpSocket::bind((ip, 0)) {
+        Ok(_) => Check::new(Outcome::Passed, ip.to_string()),
+        Err(_) => Check::new(Outcome::Failed, format!("{ip} is not a local address")),
     }
 }
 
 /// Reads the kernel's synchronisation status, which works with any NTP client.
-fn clock() -> Check {
-    const ASK: [&str; 5] = ["5", "timedatectl", "show", "--property=NTPSynchronized", "--value"];
-    let asked = Command::new("timeout").args(ASK).output().ok();
-    let answer = asked.filter(|answer| answer.status.success());
-    match answer.as_ref().map(|answer| answer.stdout.trim_ascii()) {
-        Some(b"yes") => Check::new(Outcome::Fine, "synchronised"),
+fn check_clock() -> Check {
+    const ARGS: [&str; 5] = ["5", "timedatectl", "show", "--property=NTPSynchronized", "--value"];
+    let output = Command::new("timeout").args(ARGS).output().ok();
+    let result = output.filter(|result| result.status.success());
+    match result.as_ref().map(|result| result.stdout.trim_ascii()) {
+        Some(b"yes") => Check::new(Outcome::Passed, "synchronised"),
         Some(_) => {
             let detail = "not synchronised; install systemd-timesyncd or chrony";
             Check::new(Outcome::Warning, detail)
@@ -120,9 +120,9 @@ fn clock() -> Check {
 
 /// Checks that the ports are free. SIP binds to service addresses that the host does not have yet, so only a wildcard
 /// listener conflicts with it.
-fn ports(config: &NodeConfig) -> Check {
+fn check_ports(config: &NodeConfig) -> Check {
     /// Nothing binds this address explicitly, so a conflict on it means a wildcard listener.
-    const ANY: IpAddr = IpAddr::V4(Ipv4Addr::new(127, 255, 255, 254));
+    const WILDCARD_PROBE: IpAddr = IpAddr::V4(Ipv4Addr::new(127, 255, 255, 254));
     let listen = &config.listen;
     let tcp = [
         (listen.address, listen.api),
@@ -132,23 +132,23 @@ fn ports(config: &NodeConfig) -> Check {
         (listen.address, listen.ami_tls),
         (listen.address, listen.csta),
         (listen.address, listen.csta_tls),
-        (ANY, listen.sip_tcp),
+        (WILDCARD_PROBE, listen.sip_tcp),
     ];
-    let udp = [(listen.address, listen.cluster), (ANY, listen.sip_udp)];
-    let tcp = tcp.map(|at| ("TCP", at.1, TcpListener::bind(at).err()));
-    let udp = udp.map(|at| ("UDP", at.1, UdpSocket::bind(at).err()));
+    let udp = [(listen.address, listen.cluster), (WILDCARD_PROBE, listen.sip_udp)];
+    let tcp = tcp.map(|address| ("TCP", address.1, TcpListener::bind(address).err()));
+    let udp = udp.map(|address| ("UDP", address.1, UdpSocket::bind(address).err()));
     let in_use = |error: io::Error| error.kind() == io::ErrorKind::AddrInUse;
-    let all = tcp.into_iter().chain(udp);
-    let taken =
-        all.filter_map(|(protocol, port, error)| error.is_some_and(in_use).then(|| format!("{protocol} {port}")));
-    let taken: Vec<String> = taken.collect();
-    if taken.is_empty() {
+    let results = tcp.into_iter().chain(udp);
+    let conflicts =
+        results.filter_map(|(protocol, port, error)| error.is_some_and(in_use).then(|| format!("{protocol} {port}")));
+    let conflicts: Vec<String> = conflicts.collect();
+    if conflicts.is_empty() {
         let (api, cluster, sip) = (listen.api, listen.cluster, listen.sip_udp);
         let detail = format!("{api}, {cluster} and {sip} are free");
-        return Check::new(Outcome::Fine, detail);
+        return Check::new(Outcome::Passed, detail);
     }
-    let detail = format!("another process is using {}; find it with `ss -lnptu`", taken.join(", "));
-    Check::new(Outcome::Wrong, detail)
+    let detail = format!("another process is using {}; find it with `ss -lnptu`", conflicts.join(", "));
+    Check::new(Outcome::Failed, detail)
 }
 
 fn setting<'a>(unit: &'a str, name: &str) -> Option<&'a str> {
@@ -156,9 +156,9 @@ fn setting<'a>(unit: &'a str, name: &str) -> Option<&'a str> {
     lines.find_map(|line| line.strip_prefix(name)?.strip_prefix('='))
 }
 
-fn rights(config: &NodeConfig, unit: Option<&str>, owner: Option<Owner>) -> Check {
-    if let Some(given) = unit.and_then(|unit| setting(unit, "AmbientCapabilities")) {
-        return Check::new(Outcome::Fine, format!("the service has {given}"));
+fn check_capabilities(config: &NodeConfig, unit: Option<&str>, owner: Option<Owner>) -> Check {
+    if let Some(capabilities) = unit.and_then(|unit| setting(unit, "AmbientCapabilities")) {
+        return Check::new(Outcome::Passed, format!("the service has {capabilities}"));
     }
     let is_loopback = config.listen.address.is_loopback();
     if !is_loopback && owner.is_some_and(|owner| !owner.is_root()) {
@@ -167,34 +167,34 @@ fn rights(config: &NodeConfig, unit: Option<&str>, owner: Option<Owner>) -> Chec
         return Check::new(Outcome::Warning, detail);
     }
     if is_loopback || networks::can_move_addresses() {
-        return Check::new(Outcome::Fine, "service addresses can fail over");
+        return Check::new(Outcome::Passed, "service addresses can fail over");
     }
     let detail = "service addresses cannot fail over; run the daemon as root or as a service";
     Check::new(Outcome::Warning, detail)
 }
 
-fn files(unit: Option<&str>) -> Check {
+fn check_open_files(unit: Option<&str>) -> Check {
     if let Some(limit) = unit.and_then(|unit| setting(unit, "LimitNOFILE")) {
-        return Check::new(Outcome::Fine, format!("the service's limit is {limit}"));
+        return Check::new(Outcome::Passed, format!("the service's limit is {limit}"));
     }
     let hard = getrlimit(Resource::RLIMIT_NOFILE).map_or(0, |(_, hard)| hard);
-    if usize::try_from(hard).is_ok_and(|hard| hard < descriptors::FEW) {
+    if usize::try_from(hard).is_ok_and(|hard| hard < descriptors::LIMIT_RECOMMENDED) {
         let detail = format!("only {hard}; see `ulimit -Hn`");
         return Check::new(Outcome::Warning, detail);
     }
-    Check::new(Outcome::Fine, hard.to_string())
+    Check::new(Outcome::Passed, hard.to_string())
 }
 
-fn disk(data: &Path) -> Check {
-    let there = data.ancestors().find(|folder| folder.exists());
-    let Some(Ok(room)) = there.map(DiskSpace::measure) else {
+fn check_disk(data: &Path) -> Check {
+    let existing = data.ancestors().find(|dir| dir.exists());
+    let Some(Ok(space)) = existing.map(DiskSpace::measure) else {
         return Check::new(Outcome::Warning, "cannot determine free space");
     };
-    let detail = format!("{} MB free for {}", room.free >> 20, data.display());
-    let outcome = match room.classify(DiskStatus::Fine) {
-        DiskStatus::Fine => Outcome::Fine,
+    let detail = format!("{} MB free for {}", space.free >> 20, data.display());
+    let outcome = match space.classify(DiskStatus::Normal) {
+        DiskStatus::Normal => Outcome::Passed,
         DiskStatus::Low => Outcome::Warning,
-        DiskStatus::Full => Outcome::Wrong,
+        DiskStatus::Full => Outcome::Failed,
     };
     Check::new(outcome, detail)
 }
@@ -204,38 +204,38 @@ mod tests {
     use super::*;
 
     #[test]
-    fn settings_of_the_packaged_unit_are_found() {
+    fn packaged_unit_sets_capabilities_and_file_limit() {
         let unit = include_str!("../../../../packaging/dist/system/strowgerd.service");
-        let rights = setting(unit, "AmbientCapabilities").expect("the daemon moves addresses");
-        assert!(rights.contains("CAP_NET_ADMIN") && rights.contains("CAP_NET_RAW"));
+        let capabilities = setting(unit, "AmbientCapabilities").expect("the daemon moves addresses");
+        assert!(capabilities.contains("CAP_NET_ADMIN") && capabilities.contains("CAP_NET_RAW"));
         let limit = setting(unit, "LimitNOFILE").and_then(|limit| limit.parse().ok());
-        assert!(limit.is_some_and(|limit: usize| limit >= descriptors::FEW));
+        assert!(limit.is_some_and(|limit: usize| limit >= descriptors::LIMIT_RECOMMENDED));
         assert_eq!(setting(unit, "Limit"), None);
     }
 
     #[test]
-    fn another_user_has_not_the_rights_of_root() {
+    fn non_root_user_without_capabilities_gets_a_warning() {
         let text = "[node]\nid = 1\n[listen]\naddress = \"192.0.2.11\"\n";
         let config = NodeConfig::parse(Path::new("node.toml"), text, std::iter::empty());
         let config = config.expect("valid");
-        let nobody = Owner::from_name("65534:65534").expect("numeric ids");
-        let check = rights(&config, None, Some(nobody));
+        let unprivileged = Owner::from_name("65534:65534").expect("numeric ids");
+        let check = check_capabilities(&config, None, Some(unprivileged));
         assert_eq!(check.outcome, Outcome::Warning, "{check}");
         let unit = "[Service]\nAmbientCapabilities=CAP_NET_ADMIN CAP_NET_RAW\n";
-        let check = rights(&config, Some(unit), Some(nobody));
-        assert_eq!(check.outcome, Outcome::Fine, "{check}");
+        let check = check_capabilities(&config, Some(unit), Some(unprivileged));
+        assert_eq!(check.outcome, Outcome::Passed, "{check}");
     }
 
     #[test]
-    fn taken_port_and_foreign_address_are_wrong() {
-        let holder = TcpListener::bind("127.0.0.1:0").expect("a free port");
-        let port = holder.local_addr().expect("bound").port();
+    fn port_in_use_and_non_local_address_fail() {
+        let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");
+        let port = listener.local_addr().expect("bound").port();
         let text = format!("[node]\nid = 1\n[listen]\naddress = \"127.0.0.1\"\napi = {port}\n");
         let config = NodeConfig::parse(Path::new("node.toml"), &text, std::iter::empty());
-        let check = ports(&config.expect("valid"));
-        assert_eq!(check.outcome, Outcome::Wrong);
+        let check = check_ports(&config.expect("valid"));
+        assert_eq!(check.outcome, Outcome::Failed);
         assert!(check.detail.contains(&format!("TCP {port}")), "{check}");
-        assert_eq!(address([127, 0, 0, 7].into()).outcome, Outcome::Fine);
-        assert_eq!(address([203, 0, 113, 7].into()).outcome, Outcome::Wrong);
+        assert_eq!(check_address([127, 0, 0, 7].into()).outcome, Outcome::Passed);
+        assert_eq!(check_address([203, 0, 113, 7].into()).outcome, Outcome::Failed);
     }
 }

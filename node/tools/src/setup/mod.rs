@@ -28,7 +28,7 @@ const SYSTEMD: &str = "/run/systemd/system";
 #[derive(Clone, Debug, clap::Args)]
 pub struct SetupOptions {
     /// Node file; created if missing
-    #[arg(long, value_name = "FILE", default_value = NodeConfig::OF_SERVICE)]
+    #[arg(long, value_name = "FILE", default_value = NodeConfig::SERVICE_FILE)]
     config: PathBuf,
     /// For a new node file: this host's IP address, if it has several
     #[arg(long, value_name = "ADDRESS")]
@@ -54,11 +54,11 @@ fn parse_zone(name: &str) -> Result<String, &'static str> {
 /// Fails if the node file, data directory or user is unusable, or the node's address is not local.
 pub fn init(options: &SetupOptions, name: &str) -> Result<(), OperatorError> {
     let file = NodeFile::open(options)?;
-    let founded = Owner::for_daemon(&file.config, options.user.as_deref()).and_then(|owner| {
+    let result = Owner::for_daemon(&file.config, options.user.as_deref()).and_then(|owner| {
         checks::run_all(&file.config, owner)?;
         Ok((bootstrap::init(&file.config, name)?, owner))
     });
-    let (identity, owner) = file.remove_on_error(founded)?;
+    let (identity, owner) = file.remove_on_error(result)?;
     owner.map_or(Ok(()), |owner| owner.chown_files(&file.config))?;
     println!(
         "initialised cluster={} node={} token={}",
@@ -66,7 +66,7 @@ pub fn init(options: &SetupOptions, name: &str) -> Result<(), OperatorError> {
         identity.node,
         bootstrap::token_file(&file.config.data).display()
     );
-    tell_next(&file.config, &identity);
+    print_next_step(&file.config, &identity);
     Ok(())
 }
 
@@ -76,23 +76,23 @@ pub fn join(options: &SetupOptions, token: &str, witness: bool) -> Result<(), Op
     if witness {
         file.remove_on_error(file.set_witness())?;
     }
-    let number = (!file.is_new).then_some(file.config.id);
+    let node_id = (!file.is_new).then_some(file.config.id);
     let joined = Owner::for_daemon(&file.config, options.user.as_deref()).and_then(|owner| {
         checks::run_all(&file.config, owner)?;
-        Ok((bootstrap::join(&file.config, token, number)?, owner))
+        Ok((bootstrap::join(&file.config, token, node_id)?, owner))
     });
     let (joined, owner) = file.remove_on_error(joined)?;
     checks::warn_clock_offset(joined.clock_offset_ms);
     let identity = joined.identity;
-    file.set_number(identity.node)?;
+    file.set_node_id(identity.node)?;
     owner.map_or(Ok(()), |owner| owner.chown_files(&file.config))?;
     println!("joined cluster={} node={}", identity.cluster, identity.node);
-    tell_next(&file.config, &identity);
+    print_next_step(&file.config, &identity);
     Ok(())
 }
 
 /// Prints the fingerprint that `strowger login` shows, and the next command.
-fn tell_next(config: &NodeConfig, identity: &Identity) {
+fn print_next_step(config: &NodeConfig, identity: &Identity) {
     let fingerprint = bootstrap::fingerprint(identity.ca_certificate());
     eprintln!("fingerprint   {fingerprint}");
     eprintln!("next: {}", next_command(config, is_service(config)));
@@ -125,43 +125,43 @@ mod tests {
     }
 
     #[test]
-    fn one_command_founds_a_node_without_a_node_file() {
-        let folder = tempfile::tempdir().expect("temp dir");
-        let file = folder.path().join("new/node.toml");
+    fn init_creates_a_missing_node_file() {
+        let dir = tempfile::tempdir().expect("temp dir");
+        let file = dir.path().join("new/node.toml");
         init(&options(&file), "lab").expect("initialised");
         let config = NodeConfig::load(&file).expect("valid");
         let (identity, _) = bootstrap::load(&config).expect("identity exists");
         assert_eq!((identity.node, config.id), (1, 1));
-        let kept = init(&options(&file), "lab").expect_err("--address is for a new file");
-        assert_eq!(kept.code, "SW0110", "{kept}");
+        let error = init(&options(&file), "lab").expect_err("--address is for a new file");
+        assert_eq!(error.code, "SW0110", "{error}");
         let command = next_command(&config, false);
         assert!(command.ends_with("new/node.toml"), "{command}");
     }
 
     #[test]
     fn failed_command_leaves_no_node_file() {
-        let folder = tempfile::tempdir().expect("temp dir");
-        let file = folder.path().join("node.toml");
-        let refused = join(&options(&file), "not-a-token", false).expect_err("no token");
-        assert_eq!(refused.code, "SW0430", "{refused}");
+        let dir = tempfile::tempdir().expect("temp dir");
+        let file = dir.path().join("node.toml");
+        let error = join(&options(&file), "not-a-token", false).expect_err("no token");
+        assert_eq!(error.code, "SW0430", "{error}");
         assert!(!file.exists());
-        let nobody = SetupOptions { user: Some("no such user".to_owned()), ..options(&file) };
-        init(&nobody, "lab").expect_err("unknown user");
+        let unknown_user = SetupOptions { user: Some("no such user".to_owned()), ..options(&file) };
+        init(&unknown_user, "lab").expect_err("unknown user");
         assert!(!file.exists());
-        assert!(!folder.path().join("data/identity").exists());
+        assert!(!dir.path().join("data/identity").exists());
     }
 
     #[test]
-    fn address_of_another_machine_is_refused() {
-        let folder = tempfile::tempdir().expect("temp dir");
-        let file = folder.path().join("node.toml");
-        let elsewhere = SetupOptions { address: Some([203, 0, 113, 7].into()), ..options(&file) };
-        let founding = init(&elsewhere, "lab").expect_err("non-local address");
+    fn non_local_address_is_rejected() {
+        let dir = tempfile::tempdir().expect("temp dir");
+        let file = dir.path().join("node.toml");
+        let non_local = SetupOptions { address: Some([203, 0, 113, 7].into()), ..options(&file) };
+        let init_error = init(&non_local, "lab").expect_err("non-local address");
         // The address is checked first, so that the token is not consumed.
-        let joining = join(&elsewhere, "not-a-token", false).expect_err("non-local address");
-        for refused in [founding, joining] {
-            assert_eq!(refused.code, "SW0107", "{refused}");
-            assert!(refused.what.contains("203.0.113.7"), "{refused}");
+        let join_error = join(&non_local, "not-a-token", false).expect_err("non-local address");
+        for error in [init_error, join_error] {
+            assert_eq!(error.code, "SW0107", "{error}");
+            assert!(error.what.contains("203.0.113.7"), "{error}");
             assert!(!file.exists());
         }
     }

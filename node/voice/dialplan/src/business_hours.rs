@@ -23,26 +23,26 @@ pub fn open_times(site: &Site, now: TimeMs) -> Vec<OpenTimes> {
     let now = now.timestamp().unwrap_or(Timestamp::MAX);
     let day = SignedDuration::from_hours(24);
     // Start a day earlier, so that a span that is currently open has its real start time.
-    let begin = now.checked_sub(day).unwrap_or(Timestamp::MIN);
+    let start = now.checked_sub(day).unwrap_or(Timestamp::MIN);
     let end = now.checked_add(day * HOURS_AHEAD_DAYS);
     let end = end.unwrap_or(Timestamp::MAX);
-    let of = |(name, spec): (&HoursName, &HoursSpec)| OpenTimes {
+    let intervals = |(name, spec): (&HoursName, &HoursSpec)| OpenTimes {
         name: name.clone(),
-        until: time(end),
-        open: between(spec, begin, end),
+        until: to_time_ms(end),
+        open: open_intervals(spec, start, end),
     };
-    site.hours.iter().map(of).collect()
+    site.hours.iter().map(intervals).collect()
 }
 
 /// The open intervals on one local date.
 pub fn open_times_on(spec: &HoursSpec, date: Date) -> Vec<(TimeMs, TimeMs)> {
     let zone = zone(spec);
     let midnight = |date: Date| {
-        let begin = zone.to_ambiguous_timestamp(date.at(0, 0, 0, 0));
-        begin.compatible().ok()
+        let start = zone.to_ambiguous_timestamp(date.at(0, 0, 0, 0));
+        start.compatible().ok()
     };
     match (midnight(date), date.tomorrow().ok().and_then(midnight)) {
-        (Some(begin), Some(end)) => between(spec, begin, end),
+        (Some(start), Some(end)) => open_intervals(spec, start, end),
         _ => Vec::new(),
     }
 }
@@ -52,18 +52,18 @@ pub fn zone(spec: &HoursSpec) -> TimeZone {
     TimeZone::get(&spec.timezone).unwrap_or(TimeZone::UTC)
 }
 
-fn time(at: Timestamp) -> TimeMs {
+fn to_time_ms(at: Timestamp) -> TimeMs {
     TimeMs(u64::try_from(at.as_millisecond()).unwrap_or(0))
 }
 
 /// The open intervals between two instants, computed for each period of constant UTC offset and then merged.
-fn between(spec: &HoursSpec, begin: Timestamp, end: Timestamp) -> Vec<(TimeMs, TimeMs)> {
+fn open_intervals(spec: &HoursSpec, start: Timestamp, end: Timestamp) -> Vec<(TimeMs, TimeMs)> {
     let zone = zone(spec);
-    let changes = zone.following(begin).map(|change| change.timestamp());
-    let changes = changes.take_while(|at| *at < end);
-    let marks: Vec<Timestamp> = [begin].into_iter().chain(changes).chain([end]).collect();
+    let transitions = zone.following(start).map(|transition| transition.timestamp());
+    let transitions = transitions.take_while(|at| *at < end);
+    let boundaries: Vec<Timestamp> = [start].into_iter().chain(transitions).chain([end]).collect();
     let mut open: Vec<(Timestamp, Timestamp)> = Vec::new();
-    for pair in marks.windows(2) {
+    for pair in boundaries.windows(2) {
         let &[from, to] = pair else { continue };
         let offset = zone.to_offset(from);
         let last = offset.to_datetime(to).date();
@@ -77,7 +77,7 @@ fn between(spec: &HoursSpec, begin: Timestamp, end: Timestamp) -> Vec<(TimeMs, T
                 let (opens, closes) = (opens.max(from), closes.min(to));
                 match open.last_mut() {
                     _ if closes <= opens => {}
-                    Some(before) if before.1 == opens => before.1 = closes,
+                    Some(previous) if previous.1 == opens => previous.1 = closes,
                     _ => open.push((opens, closes)),
                 }
             }
@@ -88,7 +88,7 @@ fn between(spec: &HoursSpec, begin: Timestamp, end: Timestamp) -> Vec<(TimeMs, T
         }
     }
     let open = open.into_iter();
-    open.map(|(from, to)| (time(from), time(to))).collect()
+    open.map(|(from, to)| (to_time_ms(from), to_time_ms(to))).collect()
 }
 
 /// The instant of a minute of the day at the given UTC offset.

@@ -11,7 +11,7 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use strowger_model::call::Caller;
 use strowger_model::ids::Extension;
-use strowger_model::limits::KNOWN_AS;
+use strowger_model::limits::EXTERNAL_ALIASES;
 use strowger_model::number::{DIGITS_MIN, E164};
 use strowger_model::pbx::dial_plan::{
     Destination, FeatureCode, emergency_service, outbound_route, outbound_route_for, route,
@@ -25,31 +25,31 @@ use crate::numbering::{self, Subscriber};
 #[derive(Debug, Default)]
 pub struct Directory {
     /// Numbers and extensions as configured, by E.164 number.
-    written: HashMap<E164, String>,
+    configured: HashMap<E164, String>,
     /// Extensions with a static contact and its port, by IP address.
     devices: HashMap<IpAddr, Vec<(Extension, u16)>>,
 }
 
 impl Directory {
     pub fn from_site(site: &Site) -> Self {
-        let mut own = Self::default();
+        let mut directory = Self::default();
         let extensions = site.extensions.keys().map(Extension::as_str);
         for text in extensions.chain(site.numbers.keys().map(String::as_str)) {
             if let Some(number) = to_e164(site, text) {
-                own.written.entry(number).or_insert_with(|| text.to_owned());
+                directory.configured.entry(number).or_insert_with(|| text.to_owned());
             }
         }
-        for (text, number) in shown(site) {
-            own.written.entry(number).or_insert_with(|| text.to_owned());
+        for (text, number) in presented_numbers(site) {
+            directory.configured.entry(number).or_insert_with(|| text.to_owned());
         }
         for (extension, spec) in &site.extensions {
             let contact = spec.contact.as_deref().and_then(Uri::parse);
             if let Some(device) = contact.and_then(|uri| uri.socket_address()) {
-                let there = own.devices.entry(device.ip()).or_default();
-                there.push((extension.clone(), device.port()));
+                let devices = directory.devices.entry(device.ip()).or_default();
+                devices.push((extension.clone(), device.port()));
             }
         }
-        own
+        directory
     }
 
     pub fn devices_at(&self, address: IpAddr) -> &[(Extension, u16)] {
@@ -59,9 +59,9 @@ impl Directory {
     /// The dialled number as configured in the site, or as dialled if the site has no such number. The destination
     /// after a call-forwarding code is resolved the same way.
     pub fn resolve(&self, site: &Site, dialled: &Subscriber) -> String {
-        let dialled = &ended(site, dialled);
+        let dialled = &without_terminator(site, dialled);
         if let Some(number) = site.codes.parse_follow_me(&dialled.text)
-            && !is_here(site, &dialled.text)
+            && !is_exact_match(site, &dialled.text)
             && outbound_route(site, &dialled.text).is_none()
             && let Some(number) = routable_number(site, number)
         {
@@ -70,33 +70,33 @@ impl Directory {
         match site.codes.parse_forward(&dialled.text) {
             Some((_, code, number)) if !number.is_empty() => {
                 let to = Subscriber::without_context(number.to_owned());
-                format!("{code}{}", self.number(site, &to))
+                format!("{code}{}", self.resolve_number(site, &to))
             }
-            _ => self.number(site, dialled),
+            _ => self.resolve_number(site, dialled),
         }
     }
 
     /// Like `resolve`, for a caller who may not dial out: an unknown number is left as dialled.
     pub fn resolve_internal(&self, site: &Site, dialled: &Subscriber) -> String {
-        let own = self.own(site, &ended(site, dialled));
-        own.unwrap_or_else(|digits| digits)
+        let resolved = self.find_configured(site, &without_terminator(site, dialled));
+        resolved.unwrap_or_else(|digits| digits)
     }
 
-    fn number(&self, site: &Site, dialled: &Subscriber) -> String {
-        let digits = match self.own(site, dialled) {
-            Ok(own) => return own,
+    fn resolve_number(&self, site: &Site, dialled: &Subscriber) -> String {
+        let digits = match self.find_configured(site, dialled) {
+            Ok(configured) => return configured,
             Err(digits) => digits,
         };
-        let complete = dialled.in_context.is_some() || numbering::is_fully_qualified(&site.numbering, &digits);
-        let way_out = outside(site, dialled, &digits).filter(|_| complete);
+        let is_complete = dialled.in_context.is_some() || numbering::is_fully_qualified(&site.numbering, &digits);
+        let external = dialled_e164(site, dialled, &digits).filter(|_| is_complete);
         // The caller is not known here; routing enforces a route's `extensions`.
-        let mut owners = site.routes.iter().filter_map(|route| route.extensions.first());
-        way_out
+        let mut route_extensions = site.routes.iter().filter_map(|route| route.extensions.first());
+        external
             .filter(|_| !site.has_route(&digits))
             .and_then(|number| {
-                way_out_to(site, None, &digits, number).or_else(|| {
+                routable_dial_string(site, None, &digits, number).or_else(|| {
                     let mut tried = BTreeSet::new();
-                    owners.find_map(|by| tried.insert(by).then(|| way_out_to(site, Some(by), &digits, number))?)
+                    route_extensions.find_map(|extension| tried.insert(extension).then(|| routable_dial_string(site, Some(extension), &digits, number))?)
                 })
             })
             .unwrap_or(digits)
@@ -106,55 +106,55 @@ impl Directory {
     ///
     /// # Errors
     /// The bare digits, if the site has no such number.
-    fn own(&self, site: &Site, dialled: &Subscriber) -> Result<String, String> {
+    fn find_configured(&self, site: &Site, dialled: &Subscriber) -> Result<String, String> {
         let text = &dialled.text;
-        if is_here(site, text) {
+        if is_exact_match(site, text) {
             return Ok(text.clone());
         }
         let Some(digits) = numbering::strip_separators(text) else {
             return Ok(text.clone());
         };
-        if is_here(site, &digits) {
+        if is_exact_match(site, &digits) {
             return Ok(digits);
         }
         // The site's own numbers take precedence, even if the digits could also be an external number.
         let bare = digits.trim_start_matches('+').trim_start_matches("00");
-        let readings = [outside(site, dialled, &digits), E164::from_digits(bare)];
-        let mut own = readings.iter().flatten();
-        let own = own.find_map(|number| self.written.get(number));
-        own.cloned().ok_or(digits)
+        let candidates = [dialled_e164(site, dialled, &digits), E164::from_digits(bare)];
+        let mut numbers = candidates.iter().flatten();
+        let configured = numbers.find_map(|number| self.configured.get(number));
+        configured.cloned().ok_or(digits)
     }
 }
 
 /// Strips the `#` that phones send to end dialling, unless it is part of one of the site's numbers.
-fn ended(site: &Site, dialled: &Subscriber) -> Subscriber {
+fn without_terminator(site: &Site, dialled: &Subscriber) -> Subscriber {
     let text = dialled.text.as_str();
-    let has_it = site.numbers.contains_key(text) || site.extensions.contains_key(&Extension::from(text));
-    let text = if has_it { text } else { numbering::strip_terminator(text) };
+    let is_configured = site.numbers.contains_key(text) || site.extensions.contains_key(&Extension::from(text));
+    let text = if is_configured { text } else { numbering::strip_terminator(text) };
     Subscriber { text: text.to_owned(), in_context: dialled.in_context }
 }
 
 /// The dialled number in E.164 format.
-fn outside(site: &Site, dialled: &Subscriber, digits: &str) -> Option<E164> {
+fn dialled_e164(site: &Site, dialled: &Subscriber, digits: &str) -> Option<E164> {
     let number = dialled.in_context;
     number.or_else(|| numbering::e164(&site.numbering, digits))
 }
 
 /// Extensions and site numbers to which a trunk prepends digits, each with the resulting caller ID. Calls to that
 /// caller ID reach them.
-fn shown(site: &Site) -> impl Iterator<Item = (&str, E164)> {
-    let puts_before = |trunk: &&TrunkSpec| match &trunk.caller_id {
-        CallerId::Own { prepend, .. } => !prepend.is_empty(),
+fn presented_numbers(site: &Site) -> impl Iterator<Item = (&str, E164)> {
+    let prepends = |trunk: &&TrunkSpec| match &trunk.caller_id {
+        CallerId::Passthrough { prepend, .. } => !prepend.is_empty(),
         CallerId::Fixed(_) => false,
     };
-    let trunks = site.trunks.values().filter(puts_before);
+    let trunks = site.trunks.values().filter(prepends);
     trunks.flat_map(move |trunk| {
         let extensions = site.extensions.keys().map(Extension::as_str);
-        let own = extensions.chain(site.numbers.keys().map(String::as_str));
-        own.filter_map(move |text| {
-            let shown = trunk.caller_id.presented_number(text);
-            let number = numbering::e164(&site.numbering, &shown);
-            let number = number.filter(|_| numbering::is_fully_qualified(&site.numbering, &shown));
+        let internal = extensions.chain(site.numbers.keys().map(String::as_str));
+        internal.filter_map(move |text| {
+            let presented = trunk.caller_id.presented_number(text);
+            let number = numbering::e164(&site.numbering, &presented);
+            let number = number.filter(|_| numbering::is_fully_qualified(&site.numbering, &presented));
             Some((text, number?))
         })
     })
@@ -164,7 +164,7 @@ fn shown(site: &Site) -> impl Iterator<Item = (&str, E164)> {
 pub fn is_own_number(site: &Site, number: E164) -> bool {
     let numbers = site.numbers.keys();
     let mut numbers = numbers.filter_map(|text| numbering::own_number(&site.numbering, text));
-    numbers.any(|own| own == number) || shown(site).any(|(_, own)| own == number)
+    numbers.any(|candidate| candidate == number) || presented_numbers(site).any(|(_, candidate)| candidate == number)
 }
 
 /// The E.164 number for a string from the site or a CDR; `None` for a short extension or a non-number.
@@ -180,7 +180,7 @@ pub fn to_e164(site: &Site, text: &str) -> Option<E164> {
 
 /// True if `text` is exactly one of the site's numbers or extensions. Emergency numbers such as 116117 count too, so
 /// that they are neither expanded to a local number nor given an outside-line prefix.
-fn is_here(site: &Site, text: &str) -> bool {
+fn is_exact_match(site: &Site, text: &str) -> bool {
     emergency_service(site, text).is_some()
         || site.extensions.contains_key(&Extension::from(text))
         || site.numbers.contains_key(text)
@@ -216,18 +216,18 @@ pub fn external_numbers(site: &Site, from: &Caller) -> Vec<E164> {
         return Vec::new();
     };
     let spec = site.extensions.get(extension);
-    let given = spec.and_then(|spec| spec.caller_id.clone());
-    let made = site.trunks.values().filter_map(|trunk| {
-        let is_own = matches!(&trunk.caller_id, CallerId::Own { prepend, .. } if !prepend.is_empty());
-        is_own.then(|| trunk.caller_id.presented_number(extension.as_str()))
+    let configured = spec.and_then(|spec| spec.caller_id.clone());
+    let derived = site.trunks.values().filter_map(|trunk| {
+        let prepends = matches!(&trunk.caller_id, CallerId::Passthrough { prepend, .. } if !prepend.is_empty());
+        prepends.then(|| trunk.caller_id.presented_number(extension.as_str()))
     });
     let texts = std::iter::once(extension.to_string());
     let mut numbers = Vec::new();
-    for text in texts.chain(given).chain(made) {
+    for text in texts.chain(configured).chain(derived) {
         let number = numbering::e164(&site.numbering, &text);
         numbers.extend(number.filter(|number| !numbers.contains(number)));
     }
-    numbers.truncate(KNOWN_AS);
+    numbers.truncate(EXTERNAL_ALIASES);
     numbers
 }
 
@@ -237,27 +237,27 @@ pub fn routable_number(site: &Site, text: &str) -> Option<String> {
     let number = numbering::e164(&site.numbering, &digits);
     let number = number.filter(|_| numbering::is_fully_qualified(&site.numbering, &digits));
     match number {
-        Some(number) => way_out_to(site, None, &digits, number),
+        Some(number) => routable_dial_string(site, None, &digits, number),
         None => outbound_route(site, &digits).is_some().then_some(digits),
     }
 }
 
 /// A dial string for an external number that matches a route: as dialled, in another national format, or with the
 /// outside-line access code prepended.
-fn way_out_to(site: &Site, by: Option<&Extension>, digits: &str, number: E164) -> Option<String> {
-    if outbound_route_for(site, by, digits).is_some() {
+fn routable_dial_string(site: &Site, extension: Option<&Extension>, digits: &str, number: E164) -> Option<String> {
+    if outbound_route_for(site, extension, digits).is_some() {
         return Some(digits.to_owned());
     }
-    let routes = || site.routes.iter().filter(|route| route.permits(by));
-    let ways = numbering::dial_formats(&site.numbering, number);
-    let known = ways.into_iter().find(|way| {
-        outbound_route_for(site, by, way).is_some_and(|(route, _)| route.is_plain() && !route.strips_access_code())
+    let routes = || site.routes.iter().filter(|route| route.permits(extension));
+    let formats = numbering::dial_formats(&site.numbering, number);
+    let matching = formats.into_iter().find(|format| {
+        outbound_route_for(site, extension, format).is_some_and(|(route, _)| route.is_plain() && !route.strips_access_code())
     });
-    known
+    matching
         .or_else(|| routes().filter(|route| !route.is_plain()).find_map(|route| site.dial_string_via(route, number)))
         .or_else(|| {
-            let line = routes().find(|route| route.strips_access_code())?;
-            Some(format!("{}{digits}", line.prefix))
+            let access_route = routes().find(|route| route.strips_access_code())?;
+            Some(format!("{}{digits}", access_route.prefix))
         })
 }
 
@@ -267,12 +267,12 @@ pub struct DirectoryCache(Mutex<Option<(Arc<Site>, Arc<Directory>)>>);
 
 impl DirectoryCache {
     pub fn for_site(&self, site: &Arc<Site>) -> Arc<Directory> {
-        let mut kept = self.0.lock();
-        match &*kept {
-            Some((of, directory)) if Arc::ptr_eq(of, site) => Arc::clone(directory),
+        let mut cached = self.0.lock();
+        match &*cached {
+            Some((cached_site, directory)) if Arc::ptr_eq(cached_site, site) => Arc::clone(directory),
             _ => {
                 let directory = Arc::new(Directory::from_site(site));
-                *kept = Some((Arc::clone(site), Arc::clone(&directory)));
+                *cached = Some((Arc::clone(site), Arc::clone(&directory)));
                 directory
             }
         }
@@ -321,23 +321,23 @@ sources = ["192.0.2.50/32"]
 auth = "ip"
 {routes}"#
         );
-        let read = strowger_site::read("site.toml", &text, &BTreeMap::new());
-        read.expect("a valid site").site
+        let loaded = strowger_site::read("site.toml", &text, &BTreeMap::new());
+        loaded.expect("a valid site").site
     }
 
     fn route(prefix: &str, strip: usize) -> String {
         format!("[[route]]\nprefix = \"{prefix}\"\nstrip = {strip}\ntrunk = \"out\"\n")
     }
 
-    fn found(site: &Site, user: &str) -> String {
+    fn resolve(site: &Site, user: &str) -> String {
         let uri = Uri::parse(&format!("sip:{user}@192.0.2.1")).expect(user);
         Directory::from_site(site).resolve(site, &Subscriber::from_uri(&uri).expect(user))
     }
 
     #[test]
-    fn a_number_of_the_site_is_found_however_it_is_written() {
+    fn site_number_resolves_in_any_format() {
         let site = site("");
-        for (own, ways) in [
+        for (configured, inputs) in [
             (
                 "+4930123450",
                 &[
@@ -358,19 +358,19 @@ auth = "ip"
             ("d1", &["d1"]),
             ("*11", &["*11"]),
         ] {
-            for way in ways {
-                assert_eq!(found(&site, way), own, "{way}");
+            for input in inputs {
+                assert_eq!(resolve(&site, input), configured, "{input}");
             }
         }
         // A short extension is not expanded to a local number, and an unknown name is left unchanged.
-        assert_eq!(found(&site, "+493010001"), "+493010001");
-        assert_eq!(found(&site, "nobody"), "nobody");
+        assert_eq!(resolve(&site, "+493010001"), "+493010001");
+        assert_eq!(resolve(&site, "nobody"), "nobody");
     }
 
     #[test]
-    fn a_hash_at_the_end_is_no_part_of_what_was_dialled() {
+    fn trailing_hash_is_stripped() {
         let mut site = site(&route("0", 0));
-        for (way, meant) in [
+        for (input, expected) in [
             ("*711002%23", "*711002"),
             ("*72+4930555001%23", "*72030555001"),
             ("*71%23", "*71"),
@@ -384,47 +384,47 @@ auth = "ip"
             ("0*21*555001%23", "0*21*555001#"),
             ("0*100%23", "0*100#"),
         ] {
-            assert_eq!(found(&site, way), meant, "{way}");
+            assert_eq!(resolve(&site, input), expected, "{input}");
         }
-        let own = site.numbers["4008"].clone();
-        site.numbers.insert("4009#".to_owned(), own);
-        assert_eq!(found(&site, "4009%23"), "4009#", "a site number keeps its `#`");
+        let spec = site.numbers["4008"].clone();
+        site.numbers.insert("4009#".to_owned(), spec);
+        assert_eq!(resolve(&site, "4009%23"), "4009#", "a site number keeps its `#`");
     }
 
     #[test]
-    fn emergency_number_is_no_local_number() {
+    fn emergency_number_is_not_expanded_to_a_local_number() {
         let mut site = site(&route("9", 1));
-        let own = site.numbers["4008"].clone();
-        site.numbers.insert("+4930116117".to_owned(), own);
-        assert_eq!(found(&site, "116117"), "+4930116117");
+        let spec = site.numbers["4008"].clone();
+        site.numbers.insert("+4930116117".to_owned(), spec);
+        assert_eq!(resolve(&site, "116117"), "+4930116117");
         site.emergency.insert("116117".to_owned());
-        for way in ["116117", "9116117", "0116117", "+49116117"] {
-            assert_eq!(found(&site, way), way);
+        for input in ["116117", "9116117", "0116117", "+49116117"] {
+            assert_eq!(resolve(&site, input), input);
         }
     }
 
     #[test]
-    fn an_extension_is_found_by_the_number_that_callers_see() {
+    fn extension_resolves_by_presented_caller_id() {
         let mut site = site(&route("0", 0));
         let trunk = site.trunks.values_mut().next().expect("the trunk");
-        trunk.caller_id = CallerId::Own { strip: 0, prepend: "+493055".to_owned() };
-        for way in ["+4930551001", "030551001", "4930551001", "551001"] {
-            assert_eq!(found(&site, way), "1001", "{way}");
+        trunk.caller_id = CallerId::Passthrough { strip: 0, prepend: "+493055".to_owned() };
+        for input in ["+4930551001", "030551001", "4930551001", "551001"] {
+            assert_eq!(resolve(&site, input), "1001", "{input}");
         }
-        assert_eq!(found(&site, "+4930554008"), "4008");
-        assert_eq!(found(&site, "030551009"), "030551009");
+        assert_eq!(resolve(&site, "+4930554008"), "4008");
+        assert_eq!(resolve(&site, "030551009"), "030551009");
     }
 
     #[test]
-    fn a_customer_at_an_extension_has_its_outside_numbers() {
+    fn external_numbers_include_configured_and_derived_caller_ids() {
         let mut site = site(&route("0", 0));
         let numbers = |site: &Site| -> Vec<String> {
-            let known = external_numbers(site, &Caller::from_extension("1001".into()));
-            known.iter().map(ToString::to_string).collect()
+            let external = external_numbers(site, &Caller::from_extension("1001".into()));
+            external.iter().map(ToString::to_string).collect()
         };
         assert!(numbers(&site).is_empty(), "1001 is not an external number");
         let trunk = site.trunks.values_mut().next().expect("the trunk");
-        trunk.caller_id = CallerId::Own { strip: 0, prepend: "+493055".to_owned() };
+        trunk.caller_id = CallerId::Passthrough { strip: 0, prepend: "+493055".to_owned() };
         assert_eq!(numbers(&site), ["+4930551001"]);
         let spec = site.extensions.get_mut(&Extension::from("1001"));
         spec.expect("the extension").caller_id = Some("030123459".to_owned());
@@ -432,10 +432,10 @@ auth = "ip"
     }
 
     #[test]
-    fn numbers_at_which_the_site_is_called_are_its_own() {
+    fn inbound_numbers_are_own_numbers() {
         let mut site = site("");
         let trunk = site.trunks.values_mut().next().expect("the trunk");
-        trunk.caller_id = CallerId::Own { strip: 0, prepend: "+493055".to_owned() };
+        trunk.caller_id = CallerId::Passthrough { strip: 0, prepend: "+493055".to_owned() };
         let is_own = |text: &str| is_own_number(&site, text.parse().expect(text));
         for text in ["+4930123450", "+4930123451", "+49304008", "+4930551001"] {
             assert!(is_own(text), "{text}");
@@ -444,36 +444,36 @@ auth = "ip"
     }
 
     #[test]
-    fn numbers_outside_go_the_way_that_a_route_takes() {
+    fn external_numbers_are_reformatted_to_match_a_route() {
         let foreign = ["+33123456789", "0033123456789"];
-        let town = ["+4930555001", "004930555001", "4930555001", "030555001"];
-        for (routes, ways, sent) in [
-            (route("0", 0), &town[..], "030555001"),
-            (route("+", 0), &town[..], "+4930555001"),
+        let local = ["+4930555001", "004930555001", "4930555001", "030555001"];
+        for (routes, inputs, expected) in [
+            (route("0", 0), &local[..], "030555001"),
+            (route("+", 0), &local[..], "+4930555001"),
             (route("0", 0), &foreign[..], "0033123456789"),
-            (route("+49", 0), &town[..], "+4930555001"),
+            (route("+49", 0), &local[..], "+4930555001"),
         ] {
             let site = site(&routes);
-            for way in ways {
-                let to = found(&site, way);
-                let literal = outbound_route(&site, way).is_some();
-                assert_eq!(to, if literal { way } else { sent }, "{way} by\n{routes}");
+            for input in inputs {
+                let to = resolve(&site, input);
+                let literal = outbound_route(&site, input).is_some();
+                assert_eq!(to, if literal { input } else { expected }, "{input} by\n{routes}");
             }
         }
         let nine = site(&route("9", 1));
-        assert_eq!(found(&nine, "9030555001"), "9030555001");
-        assert_eq!(found(&nine, "+4930555001"), "9+4930555001");
-        assert_eq!(found(&nine, "030555001"), "9030555001");
+        assert_eq!(resolve(&nine, "9030555001"), "9030555001");
+        assert_eq!(resolve(&nine, "+4930555001"), "9+4930555001");
+        assert_eq!(resolve(&nine, "030555001"), "9030555001");
         let uri = Uri::parse("sip:+4930555001@192.0.2.1").expect("a URI");
         let dialled = Subscriber::from_uri(&uri).expect("a number");
-        let by_carrier = Directory::from_site(&nine).resolve_internal(&nine, &dialled);
-        assert_eq!(by_carrier, "+4930555001", "inbound calls get no access code");
+        let inbound = Directory::from_site(&nine).resolve_internal(&nine, &dialled);
+        assert_eq!(inbound, "+4930555001", "inbound calls get no access code");
         // A misdialled extension does not become an outbound call.
-        assert_eq!(found(&nine, "100234"), "100234");
+        assert_eq!(resolve(&nine, "100234"), "100234");
     }
 
     #[test]
-    fn fixed_devices_are_found_by_their_address() {
+    fn static_devices_are_found_by_address() {
         let directory = Directory::from_site(&site(""));
         let at = |text: &str| directory.devices_at(text.parse().expect(text)).len();
         assert_eq!((at("192.0.2.60"), at("192.0.2.61")), (2, 0));

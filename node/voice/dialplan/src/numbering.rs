@@ -37,37 +37,37 @@ impl Subscriber {
     /// Parses the user part of a URI; `None` if there is none.
     pub fn from_uri(uri: &Uri) -> Option<Self> {
         let user = uri.user.as_deref().filter(|user| !user.is_empty())?;
-        let (head, within) = user.split_once(';').unwrap_or((user, ""));
-        let text_of = |user: &str| {
+        let (head, params) = user.split_once(';').unwrap_or((user, ""));
+        let unescape = |user: &str| {
             let user = Some(user.to_owned());
             Uri { user, ..uri.clone() }.user_text()
         };
-        let text = text_of(head)?;
+        let text = unescape(head)?;
         let is_phone = uri.param("user").flatten();
         let is_phone = is_phone.is_some_and(|kind| kind.eq_ignore_ascii_case("phone"));
-        if !within.is_empty() && !is_phone && !is_number(&text) {
+        if !params.is_empty() && !is_phone && !is_number(&text) {
             // A non-numeric user name may contain a semicolon.
-            return text_of(user).map(Self::without_context);
+            return unescape(user).map(Self::without_context);
         }
         // In a tel: URI the parameters are stored with the URI, not with the user part.
-        let context = within.split(';').chain(uri.params.split(';'));
+        let context = params.split(';').chain(uri.params.split(';'));
         let context = context.filter_map(|param| param.split_once('=')).find_map(|(name, value)| {
-            let named = name.trim().eq_ignore_ascii_case("phone-context");
-            named.then(|| text_of(value)).flatten()
+            let is_context = name.trim().eq_ignore_ascii_case("phone-context");
+            is_context.then(|| unescape(value)).flatten()
         });
-        let in_context = context.and_then(|context| joined(&context, &text));
+        let in_context = context.and_then(|context| apply_context(&context, &text));
         Some(Self { text, in_context })
     }
 
     /// The number, in E.164 format if known.
     pub fn number(self) -> String {
-        let complete = self.in_context.map(|number| number.to_string());
-        complete.unwrap_or(self.text)
+        let e164 = self.in_context.map(|number| number.to_string());
+        e164.unwrap_or(self.text)
     }
 }
 
 /// Expands a local number with the prefix in its `phone-context`; `None` if the context is a domain.
-fn joined(context: &str, text: &str) -> Option<E164> {
+fn apply_context(context: &str, text: &str) -> Option<E164> {
     let code = strip_separators(context).filter(|code| code.starts_with('+'))?;
     let digits = strip_separators(text).filter(|digits| !digits.starts_with('+'))?;
     // The trunk prefix is dialled only within the country.
@@ -86,27 +86,27 @@ pub fn is_fully_qualified(numbering: &Numbering, text: &str) -> bool {
     let Some(digits) = strip_separators(text) else {
         return false;
     };
-    let begins = |prefix: &String| !prefix.is_empty() && digits.starts_with(prefix.as_str());
+    let has_prefix = |prefix: &String| !prefix.is_empty() && digits.starts_with(prefix.as_str());
     digits.starts_with('+')
-        || begins(&numbering.international_prefix)
-        || begins(&numbering.trunk_prefix)
-        || has_country(numbering, &digits)
+        || has_prefix(&numbering.international_prefix)
+        || has_prefix(&numbering.trunk_prefix)
+        || starts_with_country_code(numbering, &digits)
 }
 
 /// The formats in which a number can be dialled from the tenant's country, most common first.
 pub fn dial_formats(numbering: &Numbering, number: E164) -> Vec<String> {
-    let complete = number.to_string();
-    let digits = complete.trim_start_matches('+').to_owned();
+    let e164 = number.to_string();
+    let digits = e164.trim_start_matches('+').to_owned();
     let country = Some(&numbering.country).filter(|country| !country.is_empty());
     let national = country.and_then(|country| digits.strip_prefix(country.as_str()));
-    let abroad = Some(&numbering.international_prefix).filter(|prefix| !prefix.is_empty());
-    let ways = [
+    let international = Some(&numbering.international_prefix).filter(|prefix| !prefix.is_empty());
+    let formats = [
         national.map(|national| format!("{}{national}", numbering.trunk_prefix)),
-        abroad.map(|prefix| format!("{prefix}{digits}")),
+        international.map(|prefix| format!("{prefix}{digits}")),
         national.map(str::to_owned),
         Some(digits.clone()),
     ];
-    std::iter::once(complete).chain(ways.into_iter().flatten()).collect()
+    std::iter::once(e164).chain(formats.into_iter().flatten()).collect()
 }
 
 /// Formats a called number for a trunk. Emergency numbers and the extensions of a remote PBX are not reformatted.
@@ -114,10 +114,10 @@ pub fn format_for_trunk(site: &Site, trunk: &TrunkSpec, number: &str) -> String 
     if site.emergency.contains(number) {
         return number.to_owned();
     }
-    let number = if is_beyond(site, trunk, number) {
+    let number = if is_remote_extension(site, trunk, number) {
         number.to_owned()
     } else {
-        written_as(&site.numbering, trunk.dial_as, number)
+        format_number(&site.numbering, trunk.dial_as, number)
     };
     format!("{}{number}", trunk.dial_prefix)
 }
@@ -129,35 +129,35 @@ pub fn format_caller_id(site: &Site, trunk: &TrunkSpec, number: &str) -> String 
     if is_short && !is_fully_qualified(&site.numbering, number) {
         return number.to_owned();
     }
-    written_as(&site.numbering, trunk.dial_as, number)
+    format_number(&site.numbering, trunk.dial_as, number)
 }
 
 /// True for a short number dialled without an access code: an extension of the PBX behind the trunk.
-fn is_beyond(site: &Site, trunk: &TrunkSpec, number: &str) -> bool {
-    let leads_there = |route: &RouteSpec| {
-        let mut ways = route.trunks.iter();
-        ways.any(|way| site.trunks.get(&way.what) == Some(trunk))
+fn is_remote_extension(site: &Site, trunk: &TrunkSpec, number: &str) -> bool {
+    let uses_trunk = |route: &RouteSpec| {
+        let mut entries = route.trunks.iter();
+        entries.any(|entry| site.trunks.get(&entry.value) == Some(trunk))
     };
     // An open-ended pattern also matches local numbers.
-    let mut whole = site.routes.iter().filter(|route| {
+    let mut unmodified_routes = site.routes.iter().filter(|route| {
         route.strip == 0 && route.prepend.is_empty() && route.pattern.as_ref().is_none_or(DialPattern::has_fixed_length)
     });
     number.len() < strowger_model::number::DIGITS_MIN
         && !is_fully_qualified(&site.numbering, number)
-        && whole.any(|route| route.matches(number) && leads_there(route))
+        && unmodified_routes.any(|route| route.matches(number) && uses_trunk(route))
 }
 
 /// Converts a dialled number to `format`. Service numbers are left unchanged.
-fn written_as(numbering: &Numbering, form: DialFormat, text: &str) -> String {
-    let number = strip_separators(text).and_then(|digits| outside(numbering, &digits));
-    let form = match (form, number) {
+fn format_number(numbering: &Numbering, format: DialFormat, text: &str) -> String {
+    let number = strip_separators(text).and_then(|digits| external_e164(numbering, &digits));
+    let formatted = match (format, number) {
         (DialFormat::AsDialled, _) | (_, None) => None,
         (DialFormat::E164, Some(number)) => Some(number.to_string()),
         (DialFormat::E164NoPlus, Some(number)) => Some(number.to_string().replace('+', "")),
         // The second format is the national one, or the international prefix for a foreign number.
         (DialFormat::National, Some(number)) => dial_formats(numbering, number).into_iter().nth(1),
     };
-    form.unwrap_or_else(|| text.to_owned())
+    formatted.unwrap_or_else(|| text.to_owned())
 }
 
 /// The tenant's country, if its dialling rules are known.
@@ -167,42 +167,42 @@ fn country_of(numbering: &Numbering) -> Option<&'static Country> {
 
 /// False if the country allows local dialling without the area code, and the site does not configure its area.
 pub fn is_area_known(numbering: &Numbering) -> bool {
-    let dialled = country_of(numbering).map(|country| country.dialled);
-    !numbering.area.is_empty() || !matches!(dialled, Some(LocalNumberLength::Local { .. }))
+    let local_length = country_of(numbering).map(|country| country.local_length);
+    !numbering.area.is_empty() || !matches!(local_length, Some(LocalNumberLength::Local { .. }))
 }
 
 /// The E.164 form of a dialled external number. `None` for a service number such as 116117, and for a local number if
 /// the site has no area code.
-fn outside(numbering: &Numbering, digits: &str) -> Option<E164> {
+fn external_e164(numbering: &Numbering, digits: &str) -> Option<E164> {
     if is_fully_qualified(numbering, digits) {
         return e164(numbering, digits);
     }
     let country = country_of(numbering);
-    let (shortest, is_local) = match country.map(|country| country.dialled) {
-        Some(LocalNumberLength::Local { shortest, longest }) => (shortest, digits.len() <= longest),
-        Some(LocalNumberLength::Whole { shortest, .. }) => (shortest, false),
+    let (shortest, is_local) = match country.map(|country| country.local_length) {
+        Some(LocalNumberLength::Local { min, max }) => (min, digits.len() <= max),
+        Some(LocalNumberLength::National { min, .. }) => (min, false),
         None => (strowger_model::number::DIGITS_MIN, false),
     };
     let lacks_area = is_local && numbering.area.is_empty();
     let services = country.map(|country| country.services);
     let mut services = services.unwrap_or_default().iter();
     // An area code may start with the same digits, but then the number is longer.
-    let is_service = digits.len() <= LOCAL_DIGITS_MAX && services.any(|begins| digits.starts_with(begins));
-    let is_outside = digits.len() >= shortest && !is_service && !lacks_area;
-    is_outside.then(|| own_number(numbering, digits)).flatten()
+    let is_service = digits.len() <= LOCAL_DIGITS_MAX && services.any(|prefix| digits.starts_with(prefix));
+    let is_external = digits.len() >= shortest && !is_service && !lacks_area;
+    is_external.then(|| own_number(numbering, digits)).flatten()
 }
 
 /// True if the digits start with a bare country code. Where national numbers need a trunk prefix, unprefixed digits
 /// that are too long for a local number must start with the country code. One-digit country codes are the exception,
 /// since area codes may start with the same digit.
-fn has_country(numbering: &Numbering, digits: &str) -> bool {
+fn starts_with_country_code(numbering: &Numbering, digits: &str) -> bool {
     let Numbering { country, trunk_prefix, .. } = numbering;
-    let told = !trunk_prefix.is_empty() && country.len() > 1 && digits.len() > LOCAL_DIGITS_MAX;
-    let long = match country_of(numbering).map(|known| known.dialled) {
-        Some(LocalNumberLength::Whole { longest, .. }) => digits.len() > longest,
+    let is_unambiguous = !trunk_prefix.is_empty() && country.len() > 1 && digits.len() > LOCAL_DIGITS_MAX;
+    let is_too_long = match country_of(numbering).map(|rules| rules.local_length) {
+        Some(LocalNumberLength::National { max, .. }) => digits.len() > max,
         Some(LocalNumberLength::Local { .. }) | None => digits.len() >= country.len() + NATIONAL_DIGITS_MIN,
     };
-    !country.is_empty() && digits.starts_with(country.as_str()) && (told || long)
+    !country.is_empty() && digits.starts_with(country.as_str()) && (is_unambiguous || is_too_long)
 }
 
 /// A well-formed example number for the tenant's country, for error messages.
@@ -220,8 +220,8 @@ pub fn e164(numbering: &Numbering, text: &str) -> Option<E164> {
         return E164::from_digits(international);
     }
     let Numbering { country, area, trunk_prefix, international_prefix } = numbering;
-    let abroad = Some(international_prefix).filter(|prefix| !prefix.is_empty());
-    if let Some(international) = abroad.and_then(|prefix| digits.strip_prefix(prefix.as_str())) {
+    let international_prefix = Some(international_prefix).filter(|prefix| !prefix.is_empty());
+    if let Some(international) = international_prefix.and_then(|prefix| digits.strip_prefix(prefix.as_str())) {
         return E164::from_digits(international);
     }
     if country.is_empty() || digits.len() < LOCAL_DIGITS_MIN {
@@ -231,14 +231,14 @@ pub fn e164(numbering: &Numbering, text: &str) -> Option<E164> {
     if let Some(national) = trunk.and_then(|prefix| digits.strip_prefix(prefix.as_str())) {
         return E164::from_digits(&format!("{country}{national}"));
     }
-    let longest = match country_of(numbering).map(|country| country.dialled) {
-        Some(LocalNumberLength::Local { longest, .. }) => longest,
-        Some(LocalNumberLength::Whole { .. }) | None => LOCAL_DIGITS_MAX,
+    let longest = match country_of(numbering).map(|country| country.local_length) {
+        Some(LocalNumberLength::Local { max, .. }) => max,
+        Some(LocalNumberLength::National { .. }) | None => LOCAL_DIGITS_MAX,
     };
     if digits.len() <= longest && !area.is_empty() {
         return E164::from_digits(&format!("{country}{area}{digits}"));
     }
-    if has_country(numbering, &digits) {
+    if starts_with_country_code(numbering, &digits) {
         return E164::from_digits(&digits);
     }
     E164::from_digits(&format!("{country}{digits}"))
@@ -259,11 +259,11 @@ pub fn own_number(numbering: &Numbering, text: &str) -> Option<E164> {
 /// Strips the `#` that many phones append to a number or feature code. Carrier service codes, such as `0*21*555001#`
 /// after the access code, need it and are left unchanged.
 pub fn strip_terminator(dialled: &str) -> &str {
-    let is_ours = |rest: &&str| {
+    let is_strippable = |rest: &&str| {
         let number = rest.strip_prefix('*').unwrap_or(rest);
         number.ends_with(|last: char| last.is_ascii_digit()) && !number.contains(['*', '#'])
     };
-    dialled.strip_suffix('#').filter(is_ours).unwrap_or(dialled)
+    dialled.strip_suffix('#').filter(is_strippable).unwrap_or(dialled)
 }
 
 /// The digits, with a leading `+` if there was one. `None` if the text contains anything that
@@ -274,10 +274,10 @@ pub fn strip_separators(text: &str) -> Option<String> {
     // `+44 (0)20 …`: the trunk prefix in brackets is dialled only within the country.
     let text = text.replace("(0)", "");
     let mut plain = String::with_capacity(text.len());
-    for letter in text.chars().map(to_half_width) {
-        match letter {
-            '0'..='9' => plain.push(letter),
-            '+' if plain.is_empty() => plain.push(letter),
+    for c in text.chars().map(to_half_width) {
+        match c {
+            '0'..='9' => plain.push(c),
+            '+' if plain.is_empty() => plain.push(c),
             '-' | '.' | '/' | '(' | ')' | '[' | ']' | ' ' => {}
             '\u{a0}' | '\u{2010}'..='\u{2015}' | '\u{202f}' | '\u{3000}' => {}
             _ => return None,
@@ -287,10 +287,10 @@ pub fn strip_separators(text: &str) -> Option<String> {
 }
 
 /// Maps full-width digits and punctuation, common in Chinese documents, to ASCII.
-pub(crate) fn to_half_width(letter: char) -> char {
-    match letter {
-        '\u{ff01}'..='\u{ff5e}' => char::from_u32(u32::from(letter) - 0xfee0).unwrap_or(letter),
-        _ => letter,
+pub(crate) fn to_half_width(c: char) -> char {
+    match c {
+        '\u{ff01}'..='\u{ff5e}' => char::from_u32(u32::from(c) - 0xfee0).unwrap_or(c),
+        _ => c,
     }
 }
 
@@ -310,7 +310,7 @@ mod tests {
     }
 
     #[test]
-    fn every_way_of_writing_leads_to_one_number() {
+    fn all_formats_normalize_to_the_same_e164() {
         let beijing = rules("86", "10", "0", "00");
         let table: &[(&Numbering, &str, &[&str])] = &[
             (
@@ -339,16 +339,16 @@ mod tests {
             (&rules("39", "", "", "00"), "+390612345678", &["0612345678", "00390612345678"]),
             (&Numbering::default(), "+4930123456", &["+4930123456"]),
         ];
-        for (numbering, number, ways) in table {
-            for way in *ways {
-                let read = e164(numbering, way).map(|read| read.to_string());
-                assert_eq!(read.as_deref(), Some(*number), "{way}");
+        for (numbering, number, inputs) in table {
+            for input in *inputs {
+                let parsed = e164(numbering, input).map(|parsed| parsed.to_string());
+                assert_eq!(parsed.as_deref(), Some(*number), "{input}");
             }
         }
     }
 
     #[test]
-    fn a_carrier_is_told_numbers_in_its_form() {
+    fn called_number_uses_the_trunk_format() {
         let berlin = rules("49", "30", "0", "00");
         for (dialled, e164, national) in [
             ("030123450", "+4930123450", "030123450"),
@@ -360,15 +360,15 @@ mod tests {
             ("110", "110", "110"),
             ("*31#", "*31#", "*31#"),
         ] {
-            let written = |form| written_as(&berlin, form, dialled);
-            assert_eq!(written(DialFormat::E164), e164, "{dialled}");
-            assert_eq!(written(DialFormat::National), national, "{dialled}");
-            assert_eq!(written(DialFormat::AsDialled), dialled);
+            let formatted = |format| format_number(&berlin, format, dialled);
+            assert_eq!(formatted(DialFormat::E164), e164, "{dialled}");
+            assert_eq!(formatted(DialFormat::National), national, "{dialled}");
+            assert_eq!(formatted(DialFormat::AsDialled), dialled);
         }
     }
 
     #[test]
-    fn local_numbers_of_each_country_get_their_area_code() {
+    fn local_numbers_get_the_area_code_in_each_country() {
         // Country, area code, dialled digits, and the number sent to the carrier.
         for (country, area, dialled, sent) in [
             ("49", "30", "123450", "+4930123450"),
@@ -396,15 +396,15 @@ mod tests {
             let known = countries::by_code(country);
             let trunk = known.map_or("0", |known| known.trunk);
             let rules = rules(country, area, trunk, "00");
-            let told = written_as(&rules, DialFormat::E164, dialled);
-            assert_eq!(told, sent, "{dialled} in {country} {area}");
+            let formatted = format_number(&rules, DialFormat::E164, dialled);
+            assert_eq!(formatted, sent, "{dialled} in {country} {area}");
         }
     }
 
     #[test]
-    fn country_code_is_known_without_a_plus() {
+    fn country_code_is_recognized_without_a_plus() {
         // These countries have no trunk prefix, and some national numbers start like the country code.
-        for (country, written, number) in [
+        for (country, input, number) in [
             ("45", "32123456", "+4532123456"),
             ("45", "4532123456", "+4532123456"),
             ("34", "34912345678", "+34912345678"),
@@ -414,13 +414,13 @@ mod tests {
             ("39", "393912345678", "+393912345678"),
             ("352", "352491122", "+352491122"),
         ] {
-            let read = e164(&rules(country, "", "", "00"), written);
-            assert_eq!(read.map(|read| read.to_string()).as_deref(), Some(number));
+            let parsed = e164(&rules(country, "", "", "00"), input);
+            assert_eq!(parsed.map(|parsed| parsed.to_string()).as_deref(), Some(number));
         }
     }
 
     #[test]
-    fn extensions_of_the_far_exchange_stay_as_they_are() {
+    fn remote_pbx_extensions_are_not_reformatted() {
         let trunk = TrunkSpec { dial_as: DialFormat::E164, ..TrunkSpec::default() };
         let route = |prefix: &str, strip| RouteSpec {
             prefix: prefix.to_owned(),
@@ -439,28 +439,28 @@ mod tests {
     }
 
     #[test]
-    fn shown_number_has_the_form_of_the_called_ones() {
+    fn caller_id_uses_the_trunk_format() {
         let site = Site { numbering: rules("49", "30", "0", "00"), ..Site::default() };
-        let shown = |dial_as, number| {
+        let caller_id = |dial_as, number| {
             let trunk = TrunkSpec { dial_as, ..TrunkSpec::default() };
             format_caller_id(&site, &trunk, number)
         };
-        for (number, complete, national) in [
+        for (number, e164, national) in [
             ("030123450", "+4930123450", "030123450"),
             ("+4930123450", "+4930123450", "030123450"),
             ("004930123450", "+4930123450", "030123450"),
             ("1001", "1001", "1001"),
             ("anonymous", "anonymous", "anonymous"),
         ] {
-            assert_eq!(shown(DialFormat::AsDialled, number), number);
-            assert_eq!(shown(DialFormat::E164, number), complete);
-            assert_eq!(shown(DialFormat::E164NoPlus, number), complete.trim_start_matches('+'));
-            assert_eq!(shown(DialFormat::National, number), national);
+            assert_eq!(caller_id(DialFormat::AsDialled, number), number);
+            assert_eq!(caller_id(DialFormat::E164, number), e164);
+            assert_eq!(caller_id(DialFormat::E164NoPlus, number), e164.trim_start_matches('+'));
+            assert_eq!(caller_id(DialFormat::National, number), national);
         }
     }
 
     #[test]
-    fn digits_are_put_before_all_but_emergency_numbers() {
+    fn dial_prefix_is_not_added_to_emergency_numbers() {
         let mut site = Site::default();
         site.emergency.insert("112".to_owned());
         let trunk = TrunkSpec { dial_prefix: "0".to_owned(), ..TrunkSpec::default() };
@@ -469,20 +469,20 @@ mod tests {
     }
 
     #[test]
-    fn a_carrier_may_leave_out_every_prefix() {
+    fn carrier_may_omit_all_prefixes() {
         let berlin = rules("49", "30", "0", "00");
-        for way in ["4930123450", "+4930123450", "004930123450", "030123450", "123450"] {
-            let read = e164(&berlin, way).map(|read| read.to_string());
-            assert_eq!(read.as_deref(), Some("+4930123450"), "{way}");
+        for input in ["4930123450", "+4930123450", "004930123450", "030123450", "123450"] {
+            let parsed = e164(&berlin, input).map(|parsed| parsed.to_string());
+            assert_eq!(parsed.as_deref(), Some("+4930123450"), "{input}");
         }
         // Italy has no trunk prefix: this is a ten-digit mobile number.
         let rome = rules("39", "", "", "00");
-        let mobile = e164(&rome, "3912345678").map(|read| read.to_string());
+        let mobile = e164(&rome, "3912345678").map(|parsed| parsed.to_string());
         assert_eq!(mobile.as_deref(), Some("+393912345678"));
     }
 
     #[test]
-    fn a_subscriber_is_found_behind_signs_escapes_and_parameters() {
+    fn subscriber_parsing_handles_separators_escapes_and_parameters() {
         for (uri, text, in_context) in [
             ("sip:1002@a", "1002", None),
             ("sip:1002;phone-context=a.example@a", "1002", None),
@@ -495,15 +495,15 @@ mod tests {
             ("sip:a;b=c@a", "a;b=c", None),
             ("sip:*11@a", "*11", None),
         ] {
-            let read = Subscriber::from_uri(&Uri::parse(uri).expect(uri)).expect(uri);
-            let context = read.in_context.map(|number| number.to_string());
-            assert_eq!((&*read.text, context.as_deref()), (text, in_context), "{uri}");
+            let parsed = Subscriber::from_uri(&Uri::parse(uri).expect(uri)).expect(uri);
+            let context = parsed.in_context.map(|number| number.to_string());
+            assert_eq!((&*parsed.text, context.as_deref()), (text, in_context), "{uri}");
         }
         assert_eq!(Subscriber::from_uri(&Uri::parse("sip:a").expect("a URI")), None);
     }
 
     #[test]
-    fn text_without_a_number_gives_none() {
+    fn invalid_numbers_have_no_e164_form() {
         let beijing = rules("86", "10", "0", "00");
         for text in ["", "110", "1001", "anonymous", "+", "0", "00", "+86", "s001", "1+2345678"] {
             assert_eq!(e164(&beijing, text), None, "{text}");

@@ -51,12 +51,12 @@ pub fn is_possible(number: E164) -> bool {
     plan::split(&digits_of(number)).is_some_and(|(plan, national)| plan.is_possible(national))
 }
 
-fn parse_text(numbering: &Numbering, written: &str) -> Result<E164, Invalid> {
-    if written.len() > TEXT_BYTES_MAX {
+fn parse_text(numbering: &Numbering, input: &str) -> Result<E164, Invalid> {
+    if input.len() > TEXT_BYTES_MAX {
         return Err(Invalid::Syntax);
     }
-    let normalised = text::normalise(written);
-    let written = text::number_in(&normalised)?;
+    let normalised = text::normalise(input);
+    let written = text::extract_number(&normalised)?;
     let whole = resolve(numbering, written);
     // A German `-801` is part of the number; a Chinese one is an extension.
     if whole.as_ref().is_ok_and(|number| is_plausible(*number)) {
@@ -75,8 +75,8 @@ fn before_extension(numbering: &Numbering, written: &str, whole_is_possible: boo
     // A grouped head may only look like a local number, as in `1-202-555-010`.
     let is_complete =
         last_group >= DIGITS_MIN || (!whole_is_possible && numbering::strip_separators(head)?.ends_with(national));
-    let fits = national.len() >= plan.typical_length && extension.trim().len() <= EXTENSION_DIGITS_MAX;
-    (is_complete && fits).then_some(number)
+    let has_valid_lengths = national.len() >= plan.typical_length && extension.trim().len() <= EXTENSION_DIGITS_MAX;
+    (is_complete && has_valid_lengths).then_some(number)
 }
 
 /// Resolves digits and separators by the site's numbering.
@@ -115,9 +115,9 @@ fn resolve(numbering: &Numbering, written: &str) -> Result<E164, Invalid> {
 }
 
 fn lacks_area(numbering: &Numbering, digits: &str) -> bool {
-    let dialled = countries::by_code(&numbering.country).map(|country| country.dialled);
+    let local_length = countries::by_code(&numbering.country).map(|country| country.local_length);
     numbering.area.is_empty()
-        && matches!(dialled, Some(LocalNumberLength::Local { longest, .. }) if digits.len() <= longest)
+        && matches!(local_length, Some(LocalNumberLength::Local { max, .. }) if digits.len() <= max)
         && !numbering::is_fully_qualified(numbering, digits)
 }
 
@@ -125,10 +125,10 @@ fn lacks_area(numbering: &Numbering, digits: &str) -> bool {
 fn restore_plus(written: &str, digits: &str) -> Option<E164> {
     let (plan, national) = plan::split(digits)?;
     let first_group = written.bytes().take_while(u8::is_ascii_digit).count();
-    let fits = digits.len() >= LOST_PLUS_DIGITS_MIN
+    let is_international = digits.len() >= LOST_PLUS_DIGITS_MIN
         && [digits.len(), digits.len() - national.len()].contains(&first_group)
         && plan.is_plausible(national);
-    E164::from_digits(digits).filter(|_| fits)
+    E164::from_digits(digits).filter(|_| is_international)
 }
 
 /// Checks international digits, dropping a trunk prefix after the country code.

@@ -17,10 +17,10 @@ use std::sync::{Arc, LazyLock};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-use load::{GAP, Line, Missed, Phones, processor_time, setting};
+use load::{GAP, PhoneStream, LossStats, Phones, cpu_time, setting};
 use rtpengine::Rtpengine;
-use strowger_kit::sound::coder::Coder;
-use strowger_kit::sound::voice::{self, PACKET, RATE, Says};
+use strowger_kit::sound::coder::PhoneCodec;
+use strowger_kit::sound::voice::{self, PACKET_SAMPLES, RATE, AudioSource};
 use strowger_media::{
     Clip, Codec, Engine, EngineConfig, Event, EventReceiver, LegKey, LegMedia, MediaError, MediaWorkload, PlayToken,
     Recorder, RecordingKey, Repeat,
@@ -31,14 +31,14 @@ const SERVICE: IpAddr = IpAddr::V4(Ipv4Addr::new(127, 0, 77, 2));
 /// Length of each phone's speech loop, in packets.
 const PACKETS: u64 = 500;
 /// Maximum concurrent calls, except for IVR.
-const TALKS_MAX: u64 = 100;
+const CONNECTED_CALLS_MAX: u64 = 100;
 /// Interval between transcoded call arrivals; a multiple of the packet time.
 const ARRIVAL_INTERVAL: Duration = Duration::from_millis(60);
 /// Every IVR caller sends at least one DTMF digit in this period.
-const KEYS_PRESSED: Duration = Duration::from_secs(4);
+const DTMF_PERIOD: Duration = Duration::from_secs(4);
 
 /// A phone's encoded speech packets, by codec.
-type Sounds = HashMap<Codec, Arc<[Vec<u8>]>>;
+type Payloads = HashMap<Codec, Arc<[Vec<u8>]>>;
 
 /// A call type to benchmark.
 struct Case {
@@ -49,11 +49,11 @@ struct Case {
 
 impl Case {
     /// True for an IVR caller, who receives prompts and sends DTMF.
-    fn is_menu(&self) -> bool {
+    fn is_ivr(&self) -> bool {
         self.codecs.len() == 1
     }
 
-    fn work(&self) -> MediaWorkload {
+    fn workload(&self) -> MediaWorkload {
         if self.codecs.iter().all(|codec| codec.is_relay_compatible(self.codecs[0])) {
             MediaWorkload::Relay
         } else {
@@ -62,8 +62,8 @@ impl Case {
     }
 
     /// The number of concurrent calls, given the requested number.
-    fn at_once(&self, calls: u64) -> u64 {
-        if self.is_menu() { calls } else { calls.min(TALKS_MAX) }
+    fn concurrency(&self, calls: u64) -> u64 {
+        if self.is_ivr() { calls } else { calls.min(CONNECTED_CALLS_MAX) }
     }
 }
 
@@ -99,18 +99,18 @@ fn play_menu(engine: &Engine, leg: LegKey) -> Result<(), MediaError> {
 }
 
 /// Restarts the menu on each DTMF digit. The thread returns the number of digits.
-fn answer_keys(engine: &Engine, events: EventReceiver) -> JoinHandle<u64> {
+fn spawn_dtmf_handler(engine: &Engine, events: EventReceiver) -> JoinHandle<u64> {
     let engine = engine.clone();
     std::thread::spawn(move || {
-        let mut keys = 0;
+        let mut digits = 0;
         while let Some(event) = events.recv() {
             if let Event::Digit { leg, .. } = event {
-                keys += 1;
+                digits += 1;
                 // The caller may have hung up.
                 let _ = play_menu(&engine, leg);
             }
         }
-        keys
+        digits
     })
 }
 
@@ -123,57 +123,57 @@ struct Costs {
     refused: u64,
     lost: u64,
     gaps: u64,
-    longest: Duration,
+    longest_gap: Duration,
 }
 
 impl Costs {
-    fn add(&mut self, percent: f64, missed: &Missed) {
+    fn add(&mut self, percent: f64, loss: &LossStats) {
         self.percent.push(percent);
-        self.lost += missed.packets;
-        self.gaps += missed.gaps;
-        self.longest = self.longest.max(missed.longest);
+        self.lost += loss.lost;
+        self.gaps += loss.gaps;
+        self.longest_gap = self.longest_gap.max(loss.max_interval);
     }
 }
 
 fn main() {
     let is_full = std::env::args().any(|argument| argument == "--bench");
     let (rounds, ms, calls) = if is_full { (5, 4_000, 200) } else { (1, 200, 2) };
-    let (work, scale) = (bench::setting("WORK"), bench::size("SCALE", 1.0));
+    let (work, scale) = (bench::setting("WORK"), bench::numeric_setting("SCALE", 1.0));
     let work = work.as_deref();
     assert!(matches!(work, None | Some("costs" | "admission")), "unknown WORK: choose costs or admission");
-    let sounds = sounds();
+    let payloads = encode_speech();
     if work != Some("admission") {
-        let time = Duration::from_millis(ms).mul_f64(scale);
-        compare_costs(&sounds, rounds, time, setting("STROWGER_BENCH_CALLS", calls));
+        let duration = Duration::from_millis(ms).mul_f64(scale);
+        compare_costs(&payloads, rounds, duration, setting("STROWGER_BENCH_CALLS", calls));
     }
     if is_full && work != Some("costs") {
-        admission::measure(&sounds, scale);
+        admission::measure(&payloads, scale);
     }
 }
 
-fn compare_costs(sounds: &Sounds, rounds: u32, time: Duration, calls: u64) {
-    let other = rtpengine::version();
-    let count = CASES.len() + usize::from(other.is_some());
+fn compare_costs(payloads: &Payloads, rounds: u32, duration: Duration, calls: u64) {
+    let rtpengine_version = rtpengine::version();
+    let count = CASES.len() + usize::from(rtpengine_version.is_some());
     let mut costs: Vec<Costs> = (0..count).map(|_| Costs::default()).collect();
     for round in 0..rounds {
         let mut order: Vec<usize> = (0..count).collect();
         if round % 2 == 1 {
             order.reverse();
         }
-        for place in order {
-            let ((percent, missed), refused) = match CASES.get(place) {
-                Some(case) => ours(case, sounds, case.at_once(calls), time),
-                None => (theirs(sounds, calls.min(TALKS_MAX), time), 0),
+        for index in order {
+            let ((percent, loss), refused) = match CASES.get(index) {
+                Some(case) => measure_engine(case, payloads, case.concurrency(calls), duration),
+                None => (measure_rtpengine(payloads, calls.min(CONNECTED_CALLS_MAX), duration), 0),
             };
-            costs[place].refused = costs[place].refused.max(refused);
-            costs[place].add(percent, &missed);
+            costs[index].refused = costs[index].refused.max(refused);
+            costs[index].add(percent, &loss);
         }
     }
-    print(&costs, other, calls, rounds);
+    print_table(&costs, rtpengine_version, calls, rounds);
 }
 
 /// Prints the table. `rtpengine_version` is set if rtpengine was measured too.
-fn print(costs: &[Costs], other: Option<String>, calls: u64, rounds: u32) {
+fn print_table(costs: &[Costs], rtpengine_version: Option<String>, calls: u64, rounds: u32) {
     let gap = GAP.as_millis();
     println!(
         "CPU time of the media threads in user space, including system calls, with every party speaking in 20 ms \
@@ -187,66 +187,66 @@ fn print(costs: &[Costs], other: Option<String>, calls: u64, rounds: u32) {
         "| Call | Offered | Refused | % of a core per call | Relative to relay | Packets lost | Gaps | Longest gap, ms |"
     );
     println!("|---|---|---|---|---|---|---|---|");
-    let other = other.map(|version| {
+    let rtpengine_row = rtpengine_version.map(|version| {
         let name = format!("relayed by rtpengine {version} in user space, G.711");
-        (name, calls.min(TALKS_MAX))
+        (name, calls.min(CONNECTED_CALLS_MAX))
     });
     let names = CASES.iter();
-    let names = names.map(|case| (case.name.to_owned(), case.at_once(calls)));
-    for ((name, at_once), cost) in names.chain(other).zip(costs) {
+    let names = names.map(|case| (case.name.to_owned(), case.concurrency(calls)));
+    for ((name, offered), cost) in names.chain(rtpengine_row).zip(costs) {
         let percent = median(&cost.percent);
         let ratio = percent / median(&costs[0].percent);
         let refused = cost.refused;
-        let (lost, gaps, longest) = (cost.lost, cost.gaps, cost.longest.as_millis());
-        println!("| {name} | {at_once} | {refused} | {percent:.3} | {ratio:.2} | {lost} | {gaps} | {longest} |");
+        let (lost, gaps, longest) = (cost.lost, cost.gaps, cost.longest_gap.as_millis());
+        println!("| {name} | {offered} | {refused} | {percent:.3} | {ratio:.2} | {lost} | {gaps} | {longest} |");
     }
 }
 
 /// Encodes the speech loop with every codec.
-fn sounds() -> Sounds {
-    let speech = Says::Speech(voice::announcements());
+fn encode_speech() -> Payloads {
+    let speech = AudioSource::Speech(voice::announcements());
     let packets = |codec| -> Arc<[Vec<u8>]> {
-        let (mut coder, rate) = (Coder::new(codec), Coder::rate(codec));
-        let length = PACKET * rate / RATE;
-        let places = 0..PACKETS * length;
-        let sound: Vec<i16> = places.map(|at| speech.sample(at, rate)).collect();
-        let frames = sound.chunks(length as usize);
-        frames.map(|frame| coder.encode(frame)).collect()
+        let (mut encoder, rate) = (PhoneCodec::new(codec), PhoneCodec::sample_rate(codec));
+        let length = PACKET_SAMPLES * rate / RATE;
+        let positions = 0..PACKETS * length;
+        let samples: Vec<i16> = positions.map(|at| speech.sample(at, rate)).collect();
+        let frames = samples.chunks(length as usize);
+        frames.map(|frame| encoder.encode(frame)).collect()
     };
     let codecs = Codec::ALL.into_iter();
     codecs.map(|codec| (codec, packets(codec))).collect()
 }
 
 /// Measures our engine: percent of a core per call, packet loss, and refused calls.
-fn ours(case: &Case, sounds: &Sounds, calls: u64, time: Duration) -> ((f64, Missed), u64) {
+fn measure_engine(case: &Case, payloads: &Payloads, calls: u64, duration: Duration) -> ((f64, LossStats), u64) {
     let (engine, events) = Engine::start(EngineConfig::default()).expect("engine starts");
-    let keys = answer_keys(&engine, events);
-    let (recorder, passages) = Recorder::start(&engine).expect("recorder starts");
-    let taker = std::thread::spawn(move || while passages.recv().is_some() {});
+    let digits = spawn_dtmf_handler(&engine, events);
+    let (recorder, chunks) = Recorder::start(&engine).expect("recorder starts");
+    let drain = std::thread::spawn(move || while chunks.recv().is_some() {});
     let mut phones = Phones::new();
-    let mut lines: Vec<Line> = Vec::new();
+    let mut lines: Vec<PhoneStream> = Vec::new();
     let mut refused = 0;
     for _ in 0..calls {
-        if case.work() == MediaWorkload::Transcoding {
+        if case.workload() == MediaWorkload::Transcoding {
             // These calls arrive over time, so that the load of the earlier ones is measured.
-            phones.talk(&lines, ARRIVAL_INTERVAL);
+            phones.send_for(&lines, ARRIVAL_INTERVAL);
         }
-        if !engine.admit(case.work()) {
+        if !engine.admit(case.workload()) {
             refused += 1;
             continue;
         }
-        let legs = open_legs(&engine, &phones, case.codecs, sounds, &mut lines);
+        let legs = open_legs(&engine, &phones, case.codecs, payloads, &mut lines);
         (case.connect)(&engine, &recorder, &legs).expect("legs are connected");
     }
-    let used = || processor_time("self", "media-");
-    let found = measure(phones, &lines, calls - refused, time, used);
+    let cpu_used = || cpu_time("self", "media-");
+    let result = measure(phones, &lines, calls - refused, duration, cpu_used);
     drop(recorder);
     engine.stop();
-    taker.join().expect("recording thread finishes");
-    let keys = keys.join().expect("event thread finishes");
-    let are_pressed = case.is_menu() && time >= KEYS_PRESSED;
-    assert!(!are_pressed || keys >= calls, "{keys} digits from {calls} callers");
-    (found, refused)
+    drain.join().expect("recording thread finishes");
+    let digits = digits.join().expect("event thread finishes");
+    let expects_dtmf = case.is_ivr() && duration >= DTMF_PERIOD;
+    assert!(!expects_dtmf || digits >= calls, "{digits} digits from {calls} callers");
+    (result, refused)
 }
 
 /// Opens one leg per codec, and adds its phone to `lines`. A lone leg is an IVR caller, who sends DTMF.
@@ -254,19 +254,19 @@ fn open_legs(
     engine: &Engine,
     phones: &Phones,
     codecs: &[Codec],
-    sounds: &Sounds,
-    lines: &mut Vec<Line>,
+    payloads: &Payloads,
+    lines: &mut Vec<PhoneStream>,
 ) -> Vec<LegKey> {
     let open = |codec: &Codec| {
         let leg = LegKey(lines.len() as u128);
         let opened = engine.open(leg, SERVICE).expect("leg opens");
         let media = LegMedia::new(phones.address(), *codec);
         engine.configure(leg, media).expect("leg is configured");
-        lines.push(Line {
+        lines.push(PhoneStream {
             to: SocketAddr::new(SERVICE, opened.rtp_port),
             codec: *codec,
-            sound: Arc::clone(&sounds[codec]),
-            first_key: (codecs.len() == 1).then_some(lines.len()),
+            payloads: Arc::clone(&payloads[codec]),
+            first_dtmf: (codecs.len() == 1).then_some(lines.len()),
         });
         leg
     };
@@ -274,27 +274,27 @@ fn open_legs(
 }
 
 /// Measures rtpengine: percent of a core per relayed call, and packet loss.
-fn theirs(sounds: &Sounds, calls: u64, time: Duration) -> (f64, Missed) {
+fn measure_rtpengine(payloads: &Payloads, calls: u64, duration: Duration) -> (f64, LossStats) {
     let mut engine = Rtpengine::start();
     let phones = Phones::new();
-    let line = |to| Line { to, codec: Codec::Pcmu, sound: Arc::clone(&sounds[&Codec::Pcmu]), first_key: None };
+    let line = |to| PhoneStream { to, codec: Codec::Pcmu, payloads: Arc::clone(&payloads[&Codec::Pcmu]), first_dtmf: None };
     let ports = (0..calls).flat_map(|call| engine.call(call, phones.address()));
-    let lines: Vec<Line> = ports.map(line).collect();
-    measure(phones, &lines, calls, time, || engine.used())
+    let lines: Vec<PhoneStream> = ports.map(line).collect();
+    measure(phones, &lines, calls, duration, || engine.cpu_time())
 }
 
 /// Sends audio from all phones and measures CPU use after a warm-up.
 fn measure(
     mut phones: Phones,
-    lines: &[Line],
+    lines: &[PhoneStream],
     calls: u64,
-    time: Duration,
-    used: impl Fn() -> Duration,
-) -> (f64, Missed) {
-    phones.talk(lines, Duration::from_millis(200));
-    let (before, start) = (used(), Instant::now());
-    phones.talk(lines, time);
-    let took = start.elapsed().as_secs_f64();
-    let percent = (used() - before).as_secs_f64() / took / calls as f64 * 100.0;
+    duration: Duration,
+    cpu_used: impl Fn() -> Duration,
+) -> (f64, LossStats) {
+    phones.send_for(lines, Duration::from_millis(200));
+    let (before, start) = (cpu_used(), Instant::now());
+    phones.send_for(lines, duration);
+    let elapsed = start.elapsed().as_secs_f64();
+    let percent = (cpu_used() - before).as_secs_f64() / elapsed / calls as f64 * 100.0;
     (percent, phones.hang_up())
 }

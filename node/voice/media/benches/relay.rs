@@ -11,7 +11,7 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use load::{Line, Phones, processor_time, setting};
+use load::{PhoneStream, Phones, cpu_time, setting};
 use strowger_media::{Codec, Engine, EngineConfig, LegKey, LegMedia, MediaError};
 
 /// Connects the two legs of a call.
@@ -33,9 +33,9 @@ fn main() {
         ("transcode G.722", Codec::G722, ms, Engine::bridge),
         ("mix", Codec::Pcmu, ms, mix),
     ];
-    for (name, other, gather, connect) in cases {
-        let time = Duration::from_secs(seconds);
-        measure(name, other, gather, connect, calls, time);
+    for (name, other_codec, batch_interval, connect) in cases {
+        let duration = Duration::from_secs(seconds);
+        measure(name, other_codec, batch_interval, connect, calls, duration);
     }
 }
 
@@ -45,38 +45,38 @@ fn mix(engine: &Engine, a: LegKey, b: LegKey) -> Result<(), MediaError> {
     engine.mix(b, &[a])
 }
 
-fn measure(name: &str, other: Codec, gather: Duration, connect: Connect, calls: u64, time: Duration) {
-    let config = EngineConfig { gather, ..EngineConfig::default() };
+fn measure(name: &str, other_codec: Codec, batch_interval: Duration, connect: Connect, calls: u64, duration: Duration) {
+    let config = EngineConfig { batch_interval, ..EngineConfig::default() };
     let (engine, _events) = Engine::start(config).expect("starts");
     let mut phones = Phones::new();
-    let sound: Arc<[Vec<u8>]> = Arc::from([vec![0x55; 160]]);
+    let payloads: Arc<[Vec<u8>]> = Arc::from([vec![0x55; 160]]);
     let mut lines = Vec::new();
     for call in 0..calls {
-        let legs = [(LegKey(u128::from(call) * 2), Codec::Pcmu), (LegKey(u128::from(call) * 2 + 1), other)];
+        let legs = [(LegKey(u128::from(call) * 2), Codec::Pcmu), (LegKey(u128::from(call) * 2 + 1), other_codec)];
         for (leg, codec) in legs {
             let opened = engine.open(leg, SERVICE).expect("opens");
             engine.configure(leg, LegMedia::new(phones.address(), codec)).expect("configures");
-            lines.push(Line {
+            lines.push(PhoneStream {
                 to: SocketAddr::new(SERVICE, opened.rtp_port),
                 codec,
-                sound: Arc::clone(&sound),
-                first_key: None,
+                payloads: Arc::clone(&payloads),
+                first_dtmf: None,
             });
         }
         connect(&engine, legs[0].0, legs[1].0).expect("connects");
     }
-    phones.talk(&lines, Duration::from_millis(200));
+    phones.send_for(&lines, Duration::from_millis(200));
     let before = (engine.totals().packets_sent, worker_time());
     let start = Instant::now();
-    phones.talk(&lines, time);
-    let (packets, used) = (engine.totals().packets_sent - before.0, worker_time() - before.1);
-    let share = used.as_secs_f64() / start.elapsed().as_secs_f64() / calls as f64 * 100.0;
-    let each = used.as_secs_f64() * 1e6 / packets as f64;
-    let lost = phones.hang_up().packets;
-    println!("| {name} | {calls} | {packets} | {lost} | {each:.2} | {share:.4} |");
+    phones.send_for(&lines, duration);
+    let (packets, cpu) = (engine.totals().packets_sent - before.0, worker_time() - before.1);
+    let core_percent = cpu.as_secs_f64() / start.elapsed().as_secs_f64() / calls as f64 * 100.0;
+    let micros_per_packet = cpu.as_secs_f64() * 1e6 / packets as f64;
+    let lost = phones.hang_up().lost;
+    println!("| {name} | {calls} | {packets} | {lost} | {micros_per_packet:.2} | {core_percent:.4} |");
     engine.stop();
 }
 
 fn worker_time() -> Duration {
-    processor_time("self", "media-")
+    cpu_time("self", "media-")
 }

@@ -9,9 +9,9 @@ use std::f32::consts::TAU;
 pub use strowger_types::amd::{AmdPhase, AmdResult};
 
 /// Samples in a frame. All durations below are in frames of 20 ms.
-pub(crate) const FRAME: usize = 160;
+pub(crate) const FRAME_SAMPLES: usize = 160;
 /// Shorter sounds are clicks.
-const WORD: usize = 3;
+const MIN_WORD_FRAMES: usize = 3;
 /// The pause after a person's greeting: 0.7 s.
 const PAUSE: usize = 35;
 /// Speech that continues this long after its onset is a recording: 1.8 s.
@@ -23,7 +23,7 @@ const BEEP: usize = 8;
 /// The silence that ends a greeting without a beep: 2.5 s.
 const GREETING_END: usize = 125;
 /// Level history length, covering both timeouts.
-const HISTORY: usize = 2 * TIMEOUT + WORD;
+const HISTORY: usize = 2 * TIMEOUT + MIN_WORD_FRAMES;
 /// The RMS level below which nothing is speech: −50 dBov.
 const SPEECH_LEVEL: f32 = 100.0;
 /// Lower levels are an idle channel, and say nothing about the background noise.
@@ -45,7 +45,7 @@ impl AmdDetector {
     pub fn new(phase: AmdPhase) -> Self {
         Self {
             phase,
-            frame: Vec::with_capacity(FRAME),
+            frame: Vec::with_capacity(FRAME_SAMPLES),
             levels: VecDeque::with_capacity(HISTORY),
             sorted: Vec::with_capacity(HISTORY),
             tone: None,
@@ -56,7 +56,7 @@ impl AmdDetector {
     pub fn feed(&mut self, samples: &[i16]) -> Option<AmdResult> {
         samples.iter().find_map(|sample| {
             self.frame.push(f32::from(*sample));
-            if self.frame.len() < FRAME {
+            if self.frame.len() < FRAME_SAMPLES {
                 return None;
             }
             self.end_frame()
@@ -64,9 +64,9 @@ impl AmdDetector {
     }
 
     fn end_frame(&mut self) -> Option<AmdResult> {
-        let offset = self.frame.iter().sum::<f32>() / FRAME as f32;
+        let offset = self.frame.iter().sum::<f32>() / FRAME_SAMPLES as f32;
         self.frame.iter_mut().for_each(|sample| *sample -= offset);
-        let level = (self.frame.iter().map(|sample| sample * sample).sum::<f32>() / FRAME as f32).sqrt();
+        let level = (self.frame.iter().map(|sample| sample * sample).sum::<f32>() / FRAME_SAMPLES as f32).sqrt();
         if self.levels.len() == HISTORY {
             self.levels.pop_front();
         }
@@ -78,17 +78,17 @@ impl AmdDetector {
             _ => (hz, 1),
         });
         self.frame.clear();
-        let heard = self.levels.len();
+        let frames = self.levels.len();
         match (self.phase, self.speech_span()) {
             (AmdPhase::AwaitBeep, span) => {
-                let is_silent = heard - span.map_or(0, |(_, end)| end) >= GREETING_END;
+                let is_silent = frames - span.map_or(0, |(_, end)| end) >= GREETING_END;
                 (!self.has_beep() && (had_beep || is_silent)).then_some(AmdResult::GreetingEnded)
             }
             (AmdPhase::Classify, _) if self.has_beep() => Some(AmdResult::Machine),
-            (AmdPhase::Classify, None) => (heard >= TIMEOUT).then_some(AmdResult::Unknown),
+            (AmdPhase::Classify, None) => (frames >= TIMEOUT).then_some(AmdResult::Unknown),
             (AmdPhase::Classify, Some((onset, end))) if end - onset >= LONG_GREETING => Some(AmdResult::Machine),
             (AmdPhase::Classify, Some((onset, end))) => {
-                (heard - end >= PAUSE || heard - onset >= TIMEOUT).then_some(AmdResult::Human)
+                (frames - end >= PAUSE || frames - onset >= TIMEOUT).then_some(AmdResult::Human)
             }
         }
     }
@@ -107,7 +107,7 @@ impl AmdDetector {
         let (mut run, mut span) = (0, None::<(usize, usize)>);
         for (end, level) in (1..).zip(&self.levels) {
             run = if *level >= threshold { run + 1 } else { 0 };
-            if run >= WORD {
+            if run >= MIN_WORD_FRAMES {
                 span = Some((span.map_or(end - run, |(onset, _)| onset), end));
             }
         }

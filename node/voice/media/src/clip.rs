@@ -40,7 +40,7 @@ impl Clip {
     /// Decodes stored audio, which is always WAV.
     pub fn from_wav(bytes: &[u8]) -> Result<Self, ClipError> {
         if !bytes.starts_with(b"RIFF") {
-            return Err(decode::damaged_error(0, 1, "not a WAV file"));
+            return Err(decode::corrupt_error(0, 1, "not a WAV file"));
         }
         Self::from_file(bytes)
     }

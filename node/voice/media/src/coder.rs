@@ -14,21 +14,21 @@ use crate::types::Codec;
 #[derive(Debug)]
 pub(crate) struct Encoder {
     codec: Codec,
-    wide: g722::Encoder,
-    doubler: Upsampler,
+    g722: g722::Encoder,
+    upsampler: Upsampler,
     opus: Option<Box<opus::Encoder>>,
     /// Scratch buffer for transcoding.
-    sound: Vec<i16>,
+    pcm: Vec<i16>,
 }
 
 impl Encoder {
     pub(crate) fn new(codec: Codec) -> Self {
         Self {
             codec,
-            wide: g722::Encoder::new(),
-            doubler: Upsampler::default(),
+            g722: g722::Encoder::new(),
+            upsampler: Upsampler::default(),
             opus: (codec == Codec::Opus).then(|| Box::new(opus::Encoder::new())),
-            sound: Vec::new(),
+            pcm: Vec::new(),
         }
     }
 
@@ -47,7 +47,7 @@ impl Encoder {
         match self.codec {
             Codec::Pcmu => g711::encode(Law::Mu, sample),
             Codec::Pcma => g711::encode(Law::A, sample),
-            Codec::G722 => self.wide.encode(self.doubler.upsample(sample)),
+            Codec::G722 => self.g722.encode(self.upsampler.upsample(sample)),
             Codec::Opus => {
                 if let Some(opus) = &mut self.opus {
                     opus.push(sample);
@@ -93,26 +93,26 @@ impl Encoder {
             g711::transcode(law, from, to);
             return from.len().min(to.len());
         }
-        let mut sound = std::mem::take(&mut self.sound);
-        decoder.decode(codec, from, &mut sound);
-        let length = self.write(&sound, to);
-        self.sound = sound;
+        let mut pcm = std::mem::take(&mut self.pcm);
+        decoder.decode(codec, from, &mut pcm);
+        let length = self.write(&pcm, to);
+        self.pcm = pcm;
         length
     }
 
     /// Like [`Encoder::relay`] for a lost packet, recovered from the Opus FEC data in `next`.
     pub(crate) fn relay_fec(&mut self, next: &[u8], to: &mut [u8], decoder: &mut Decoder) -> usize {
-        let mut sound = std::mem::take(&mut self.sound);
-        decoder.decode_fec(next, &mut sound);
-        let length = self.write(&sound, to);
-        self.sound = sound;
+        let mut pcm = std::mem::take(&mut self.pcm);
+        decoder.decode_fec(next, &mut pcm);
+        let length = self.write(&pcm, to);
+        self.pcm = pcm;
         length
     }
 
-    fn write(&mut self, sound: &[i16], to: &mut [u8]) -> usize {
-        let length = sound.len().min(to.len());
+    fn write(&mut self, pcm: &[i16], to: &mut [u8]) -> usize {
+        let length = pcm.len().min(to.len());
         let frame = to.get_mut(..length).unwrap_or_default();
-        for (byte, sample) in frame.iter_mut().zip(sound) {
+        for (byte, sample) in frame.iter_mut().zip(pcm) {
             *byte = self.encode(*sample);
         }
         self.finish(frame)
@@ -122,8 +122,8 @@ impl Encoder {
 #[derive(Debug)]
 pub(crate) struct Decoder {
     codec: Codec,
-    wide: g722::Decoder,
-    halver: Downsampler,
+    g722: g722::Decoder,
+    downsampler: Downsampler,
     opus: Option<Box<opus::Decoder>>,
 }
 
@@ -131,58 +131,58 @@ impl Decoder {
     pub(crate) fn new(codec: Codec) -> Self {
         Self {
             codec,
-            wide: g722::Decoder::new(),
-            halver: Downsampler::default(),
+            g722: g722::Decoder::new(),
+            downsampler: Downsampler::default(),
             opus: (codec == Codec::Opus).then(|| Box::new(opus::Decoder::new())),
         }
     }
 
     /// Decodes a payload, resetting the decoder if the codec has changed.
-    pub(crate) fn decode(&mut self, codec: Codec, payload: &[u8], sound: &mut Vec<i16>) {
-        self.change_to(codec);
-        sound.clear();
+    pub(crate) fn decode(&mut self, codec: Codec, payload: &[u8], pcm: &mut Vec<i16>) {
+        self.set_codec(codec);
+        pcm.clear();
         // Allocates only for the first packet.
-        sound.reserve(limits::DATAGRAM_MAX);
+        pcm.reserve(limits::DATAGRAM_MAX);
         match codec {
-            Codec::Pcmu => sound.extend(payload.iter().map(|byte| g711::decode(Law::Mu, *byte))),
-            Codec::Pcma => sound.extend(payload.iter().map(|byte| g711::decode(Law::A, *byte))),
+            Codec::Pcmu => pcm.extend(payload.iter().map(|byte| g711::decode(Law::Mu, *byte))),
+            Codec::Pcma => pcm.extend(payload.iter().map(|byte| g711::decode(Law::A, *byte))),
             Codec::G722 => {
-                let pairs = payload.iter().map(|byte| self.wide.decode(*byte));
-                sound.extend(pairs.map(|pair| self.halver.downsample(pair)));
+                let pairs = payload.iter().map(|byte| self.g722.decode(*byte));
+                pcm.extend(pairs.map(|pair| self.downsampler.downsample(pair)));
             }
             Codec::Opus => {
                 if let Some(opus) = &mut self.opus {
-                    opus.decode_packet(payload, sound);
+                    opus.decode_packet(payload, pcm);
                 }
             }
         }
     }
 
     /// A cheaper [`Decoder::decode`] for tone detection, which tolerates aliasing near 4 kHz.
-    pub(crate) fn decode_tones(&mut self, codec: Codec, payload: &[u8], sound: &mut Vec<i16>) {
+    pub(crate) fn decode_tones(&mut self, codec: Codec, payload: &[u8], pcm: &mut Vec<i16>) {
         if codec != Codec::G722 {
-            return self.decode(codec, payload, sound);
+            return self.decode(codec, payload, pcm);
         }
-        self.change_to(codec);
-        sound.clear();
-        sound.extend(payload.iter().map(|byte| self.wide.decode_lower(*byte)));
+        self.set_codec(codec);
+        pcm.clear();
+        pcm.extend(payload.iter().map(|byte| self.g722.decode_lower(*byte)));
     }
 
     /// Recovers a lost packet from the Opus FEC data in the next one.
-    pub(crate) fn decode_fec(&mut self, next: &[u8], sound: &mut Vec<i16>) {
-        self.change_to(Codec::Opus);
-        sound.clear();
+    pub(crate) fn decode_fec(&mut self, next: &[u8], pcm: &mut Vec<i16>) {
+        self.set_codec(Codec::Opus);
+        pcm.clear();
         if let Some(opus) = &mut self.opus {
-            opus.decode_fec(next, sound);
+            opus.decode_fec(next, pcm);
         }
     }
 
     /// Conceals a lost Opus packet of this length.
-    pub(crate) fn conceal(&mut self, samples: usize, sound: &mut Vec<i16>) {
-        sound.clear();
-        sound.resize(samples, 0);
+    pub(crate) fn conceal(&mut self, samples: usize, pcm: &mut Vec<i16>) {
+        pcm.clear();
+        pcm.resize(samples, 0);
         if let Some(opus) = &mut self.opus {
-            opus.conceal(sound);
+            opus.conceal(pcm);
         }
     }
 
@@ -190,13 +190,13 @@ impl Decoder {
     pub(crate) fn try_clone(&self) -> Option<Self> {
         self.opus.is_none().then(|| Self {
             codec: self.codec,
-            wide: self.wide.clone(),
-            halver: self.halver.clone(),
+            g722: self.g722.clone(),
+            downsampler: self.downsampler.clone(),
             opus: None,
         })
     }
 
-    fn change_to(&mut self, codec: Codec) {
+    fn set_codec(&mut self, codec: Codec) {
         if self.codec != codec {
             *self = Self::new(codec);
         }
@@ -225,42 +225,42 @@ mod tests {
     use std::f64::consts::TAU;
 
     /// The amplitude of one frequency component.
-    fn amplitude(sound: &[i16], hz: f64) -> f64 {
+    fn amplitude(pcm: &[i16], hz: f64) -> f64 {
         let (mut re, mut im) = (0.0, 0.0);
-        for (n, sample) in sound.iter().enumerate() {
+        for (n, sample) in pcm.iter().enumerate() {
             let phase = TAU * hz * n as f64 / 8_000.0;
             re += f64::from(*sample) * phase.cos();
             im += f64::from(*sample) * phase.sin();
         }
-        2.0 * f64::hypot(re, im) / sound.len() as f64
+        2.0 * f64::hypot(re, im) / pcm.len() as f64
     }
 
     #[test]
-    fn tones_keep_level_and_frequency_on_the_way_through_g722() {
+    fn g722_round_trip_preserves_level_and_frequency() {
         for hz in [200.0, 1_000.0, 3_000.0] {
             let sample = |n: i32| (TAU * hz * f64::from(n) / 8_000.0).sin() * 10_000.0;
             let sent: Vec<i16> = (0..4_800).map(|n| sample(n) as i16).collect();
-            let (mut narrow, mut wide) = (Encoder::new(Codec::Pcma), Encoder::new(Codec::G722));
-            let (mut there, mut back) = (Decoder::new(Codec::Pcmu), Decoder::new(Codec::Pcmu));
-            let mut heard = Vec::new();
+            let (mut pcma_encoder, mut g722_encoder) = (Encoder::new(Codec::Pcma), Encoder::new(Codec::G722));
+            let (mut pcma_decoder, mut g722_decoder) = (Decoder::new(Codec::Pcmu), Decoder::new(Codec::Pcmu));
+            let mut received = Vec::new();
             for frame in sent.chunks_exact(160) {
-                let bytes: Vec<u8> = frame.iter().map(|one| narrow.encode(*one)).collect();
-                let (mut between, mut last) = ([0; 160], [0; 160]);
-                wide.relay(Codec::Pcma, &bytes, &mut between, &mut there);
-                narrow.relay(Codec::G722, &between, &mut last, &mut back);
-                heard.extend(last.map(|byte| g711::decode(Law::A, byte)));
+                let bytes: Vec<u8> = frame.iter().map(|value| pcma_encoder.encode(*value)).collect();
+                let (mut g722_frame, mut pcma_frame) = ([0; 160], [0; 160]);
+                g722_encoder.relay(Codec::Pcma, &bytes, &mut g722_frame, &mut pcma_decoder);
+                pcma_encoder.relay(Codec::G722, &g722_frame, &mut pcma_frame, &mut g722_decoder);
+                received.extend(pcma_frame.map(|byte| g711::decode(Law::A, byte)));
             }
-            let heard = &heard[800..];
-            let level = amplitude(heard, hz);
+            let received = &received[800..];
+            let level = amplitude(received, hz);
             assert!((9_700.0..10_300.0).contains(&level), "{hz} Hz has amplitude {level}");
-            let power: f64 = heard.iter().map(|one| f64::from(*one).powi(2)).sum();
-            let share = level * level / 2.0 * heard.len() as f64 / power;
-            assert!(share > 0.995, "{hz} Hz is {share} of the received power");
+            let power: f64 = received.iter().map(|value| f64::from(*value).powi(2)).sum();
+            let power_ratio = level * level / 2.0 * received.len() as f64 / power;
+            assert!(power_ratio > 0.995, "{hz} Hz is {power_ratio} of the received power");
         }
     }
 
     #[test]
-    fn sound_in_the_codec_of_the_leg_is_not_touched() {
+    fn same_codec_payload_is_copied_unchanged() {
         let bytes: Vec<u8> = (0..=255).collect();
         for codec in Codec::ALL {
             let (mut encoder, mut decoder) = (Encoder::new(codec), Decoder::new(codec));

@@ -26,11 +26,11 @@ pub(crate) enum Command {
     Release(LegKey, Sender<Box<Leg>>),
     Configure(LegKey, LegMedia),
     /// Set or clear the SRTP session.
-    Protect(LegKey, Option<Box<SrtpSession>>),
+    SetSrtp(LegKey, Option<Box<SrtpSession>>),
     /// Restore the far end's SRTP rollover counters from before the leg moved to this node.
-    Recall(LegKey, Vec<Rollover>),
+    RestoreRollovers(LegKey, Vec<Rollover>),
     /// The far end is a WebRTC browser.
-    Browser(LegKey, Box<WebRtcParams>),
+    SetWebRtc(LegKey, Box<WebRtcParams>),
     /// Both legs must be on this worker.
     Bridge(LegKey, LegKey),
     /// Remove the leg's bridge in both directions, and its mix.
@@ -38,7 +38,7 @@ pub(crate) enum Command {
     /// Replace the leg's current audio source with a mix.
     Mix(LegKey, Mix),
     /// Buffer the leg's audio for mixes.
-    KeepAudio(LegKey, Box<JitterBuffer>),
+    BufferAudio(LegKey, Box<JitterBuffer>),
     Record(LegKey, Box<Track>),
     Play(LegKey, Playback),
     Stop(LegKey),
@@ -47,7 +47,7 @@ pub(crate) enum Command {
     Ringback(LegKey, Ringback),
     SendDigit(LegKey, Digit, u32),
     /// Set whether the far end may dial in-call feature codes.
-    HoldCodes(LegKey, bool),
+    FeatureCodes(LegKey, bool),
     Amd(LegKey, AmdPhase),
     Close(LegKey),
     Stats(LegKey, Sender<LegStats>),
@@ -86,18 +86,18 @@ impl Command {
         match self {
             Self::Adopt(_)
             | Self::Configure(..)
-            | Self::Protect(..)
-            | Self::Recall(..)
-            | Self::HoldCodes(..)
+            | Self::SetSrtp(..)
+            | Self::RestoreRollovers(..)
+            | Self::FeatureCodes(..)
             | Self::Ringback(..)
             | Self::Stop(_)
             | Self::Close(_) => true,
             Self::Bridge(..) | Self::Record(..) => IS_BATCHING.get(),
             Self::Release(..)
-            | Self::Browser(..)
+            | Self::SetWebRtc(..)
             | Self::Unbridge(_)
             | Self::Mix(..)
-            | Self::KeepAudio(..)
+            | Self::BufferAudio(..)
             | Self::Amd(..)
             | Self::Play(..)
             | Self::Modem(..)

@@ -5,12 +5,12 @@
 use std::sync::Arc;
 use std::time::Instant;
 
-use crate::mix::limit_sample;
+use crate::mix::soft_clip;
 use crate::noise::{NoiseGenerator, NoiseParams};
 use crate::ring::AudioRing;
 
 /// Peak amplitude of a quiet packet.
-const QUIET: u16 = 400;
+const QUIET_PEAK: u16 = 400;
 /// Fade-in after a discontinuity (4 ms).
 pub(crate) const FADE_IN: i64 = 32;
 /// Length of the concealment after the last packet (40 ms), and of its initial unfaded part.
@@ -19,14 +19,14 @@ const TAIL_FULL: i64 = 80;
 /// Comfort noise is generated this far ahead (100 ms) and topped up every 50 ms.
 const NOISE_AHEAD: i64 = 800;
 /// How far a reader, such as the recorder, may lag (200 ms).
-const TAKEN_LATE: i64 = 1_600;
+const READER_LAG_MAX: i64 = 1_600;
 /// Search range for the pitch period or a multiple of it: 67 to 200 Hz.
 const PERIOD_MIN: usize = 40;
 const PERIOD_MAX: usize = 120;
 /// The window matched against earlier audio to find the pitch period.
-const COMPARED: usize = 80;
+const MATCH_WINDOW: usize = 80;
 /// History needed for the pitch search.
-const PAST: usize = PERIOD_MAX + COMPARED;
+const HISTORY: usize = PERIOD_MAX + MATCH_WINDOW;
 
 /// The only writer of a ring.
 pub(crate) struct RingWriter {
@@ -52,18 +52,18 @@ impl RingWriter {
 
     /// Writes a packet, stretched to `length`. After a gap, it cross-fades from the concealment.
     pub(crate) fn write(&mut self, at: i64, audio: &[i16], length: i64) {
-        let follows = self.end == Some(at);
-        let wanted = usize::try_from(length).unwrap_or(0);
+        let is_contiguous = self.end == Some(at);
+        let target_len = usize::try_from(length).unwrap_or(0);
         let ring = &self.ring;
-        if follows && wanted == audio.len() {
+        if is_contiguous && target_len == audio.len() {
             ring.write(at, audio.iter().copied());
         } else {
-            let fade = if follows { 0 } else { FADE_IN };
-            if !follows {
+            let fade = if is_contiguous { 0 } else { FADE_IN };
+            if !is_contiguous {
                 self.conceal();
             }
             ring.pad_to(at + fade);
-            let samples = (0..).zip(stretch(audio, wanted)).map(|(n, sample)| {
+            let samples = (0..).zip(stretch(audio, target_len)).map(|(n, sample)| {
                 if n >= fade {
                     return sample;
                 }
@@ -82,11 +82,11 @@ impl RingWriter {
         let Some(end) = self.end.filter(|end| *end == ring.end()) else {
             return;
         };
-        let mut past = [0; PAST];
-        for (back, sample) in (1..).zip(past.iter_mut().rev()) {
+        let mut history = [0; HISTORY];
+        for (back, sample) in (1..).zip(history.iter_mut().rev()) {
             *sample = ring.sample(end - back);
         }
-        let last = &past[PAST - period_of(&past)..];
+        let last = &history[HISTORY - pitch_period(&history)..];
         let tail = (0..TAIL).zip(last.iter().cycle()).map(|(n, sample)| {
             let full = TAIL - TAIL_FULL;
             let gain = (TAIL - n).min(full);
@@ -105,7 +105,7 @@ impl RingWriter {
         let fade_from = if self.noise.is_some() { end } else { end - TAIL };
         let noise = self.noise.get_or_insert_with(|| NoiseGenerator::new(background));
         noise.set_params(background);
-        let from = fade_from.max(now - TAKEN_LATE);
+        let from = fade_from.max(now - READER_LAG_MAX);
         let until = end.max(now + NOISE_AHEAD);
         ring.pad_to(from);
         let samples = (from..until).zip(noise).map(|(at, noise)| {
@@ -114,7 +114,7 @@ impl RingWriter {
             }
             let before = i32::from(ring.sample(at));
             let gain = i32::try_from(at - fade_from).unwrap_or(0);
-            limit_sample(before + i32::from(noise) * gain / TAIL as i32)
+            soft_clip(before + i32::from(noise) * gain / TAIL as i32)
         });
         ring.write(from, samples);
         ring.set_end(until);
@@ -122,10 +122,10 @@ impl RingWriter {
 }
 
 /// The lag at which the latest samples best match earlier ones.
-fn period_of(past: &[i16; PAST]) -> usize {
-    let last = &past[PAST - COMPARED..];
+fn pitch_period(history: &[i16; HISTORY]) -> usize {
+    let last = &history[HISTORY - MATCH_WINDOW..];
     let difference = |period: &usize| -> u32 {
-        let earlier = &past[PAST - COMPARED - *period..];
+        let earlier = &history[HISTORY - MATCH_WINDOW - *period..];
         let pairs = last.iter().zip(earlier);
         pairs.map(|(a, b)| u32::from(a.abs_diff(*b))).sum()
     };
@@ -134,22 +134,22 @@ fn period_of(past: &[i16; PAST]) -> usize {
 }
 
 /// Stretches a packet to a slightly different length by linear interpolation.
-fn stretch(sound: &[i16], wanted: usize) -> impl Iterator<Item = i16> {
+fn stretch(audio: &[i16], target_len: usize) -> impl Iterator<Item = i16> {
     // Positions are fixed-point with 16 fractional bits.
-    let step = (sound.len() << 16) / wanted.max(1);
+    let step = (audio.len() << 16) / target_len.max(1);
     let sample = move |at: usize| {
-        let sample = sound.get(at).or(sound.last());
+        let sample = audio.get(at).or(audio.last());
         sample.map_or(0, |sample| i32::from(*sample))
     };
-    (0..wanted).map(move |n| {
+    (0..target_len).map(move |n| {
         let at = n * step;
         let (before, after) = (sample(at >> 16), sample((at >> 16) + 1));
-        let part = i32::from((at >> 8) as u8);
+        let fraction = i32::from((at >> 8) as u8);
         // The result lies between two samples, so the cast cannot truncate.
-        (before + (((after - before) * part) >> 8)) as i16
+        (before + (((after - before) * fraction) >> 8)) as i16
     })
 }
 
-pub(crate) fn is_quiet(sound: &[i16]) -> bool {
-    sound.iter().all(|sample| sample.unsigned_abs() <= QUIET)
+pub(crate) fn is_quiet(audio: &[i16]) -> bool {
+    audio.iter().all(|sample| sample.unsigned_abs() <= QUIET_PEAK)
 }

@@ -57,7 +57,7 @@ struct Inner {
     reservations: Mutex<Reservations>,
     threads: Mutex<Vec<JoinHandle<()>>>,
     digits_refused: AtomicU64,
-    in_doubt: Arc<AtomicBool>,
+    ownership_uncertain: Arc<AtomicBool>,
     kernel: OnceLock<Arc<KernelRelay>>,
 }
 
@@ -74,8 +74,8 @@ struct Directory {
 struct Entry {
     worker: usize,
     codec: Option<Codec>,
-    takes_digits: bool,
-    is_protected: bool,
+    accepts_dtmf: bool,
+    has_srtp: bool,
     /// The leg's inbound audio, alive while a mix uses it as a source.
     audio: Weak<AudioRing>,
 }
@@ -88,8 +88,8 @@ struct WorkerHandle {
 
 impl WorkerHandle {
     /// True if the worker need not be woken for this command.
-    fn lets_wait(&self, command: &Command) -> bool {
-        command.is_deferrable() && self.commands.len() < limits::COMMANDS_WAITING_MAX
+    fn can_defer(&self, command: &Command) -> bool {
+        command.is_deferrable() && self.commands.len() < limits::DEFERRED_COMMANDS_MAX
     }
 }
 
@@ -102,9 +102,9 @@ impl std::fmt::Debug for Engine {
 impl Engine {
     /// Starts the worker threads.
     pub fn start(config: EngineConfig) -> Result<(Self, EventReceiver), StartError> {
-        let in_kernel = config.in_kernel;
+        let kernel_relay = config.kernel_relay;
         let (engine, events, workers) = Self::assemble(config, None)?;
-        if let Some((kernel, thread)) = in_kernel.and_then(KernelRelay::start) {
+        if let Some((kernel, thread)) = kernel_relay.and_then(KernelRelay::start) {
             engine.inner.kernel.get_or_init(|| kernel);
             engine.inner.threads.lock().push(thread);
         }
@@ -128,21 +128,21 @@ impl Engine {
         let pool = PortPool::new(&config.ports, config.pairs_max);
         let pool = pool.ok_or(StartError::Ports { first, last })?;
         let (event_sender, queue) = bounded(limits::EVENT_QUEUE);
-        let in_doubt = Arc::new(AtomicBool::new(false));
+        let ownership_uncertain = Arc::new(AtomicBool::new(false));
         let mut workers = Vec::new();
-        let mut parts_of_all = Vec::new();
-        for number in 0..config.workers {
+        let mut worker_parts = Vec::new();
+        for index in 0..config.workers {
             let (commands, inbox) = bounded(limits::COMMAND_QUEUE);
             let waker = Arc::new(Waker::new()?);
             let totals = Arc::new(WorkerTotals::default());
-            parts_of_all.push(worker::WorkerParts {
-                number,
+            worker_parts.push(worker::WorkerParts {
+                index,
                 config: config.clone(),
                 inbox,
                 waker: Arc::clone(&waker),
                 events: event_sender.clone(),
                 totals: Arc::clone(&totals),
-                in_doubt: Arc::clone(&in_doubt),
+                ownership_uncertain: Arc::clone(&ownership_uncertain),
                 kernel: None,
             });
             workers.push(WorkerHandle { commands, waker, totals });
@@ -156,11 +156,11 @@ impl Engine {
             reservations: Mutex::default(),
             threads: Mutex::new(Vec::new()),
             digits_refused: AtomicU64::new(0),
-            in_doubt,
+            ownership_uncertain,
             kernel: OnceLock::new(),
         };
         let engine = Self { inner: Arc::new(inner) };
-        Ok((engine, EventReceiver { queue }, parts_of_all))
+        Ok((engine, EventReceiver { queue }, worker_parts))
     }
 
     /// Closes every leg, emitting `Closed` for each, and joins the threads. Idempotent.
@@ -171,8 +171,8 @@ impl Engine {
     /// Sets whether other nodes may have taken over this node's calls without its knowledge. Audio continues, except to
     /// far ends that have stopped sending to this node: they have probably moved to the new owner and would receive
     /// both streams.
-    pub fn set_ownership_uncertain(&self, in_doubt: bool) {
-        self.inner.in_doubt.store(in_doubt, Ordering::Relaxed);
+    pub fn set_ownership_uncertain(&self, ownership_uncertain: bool) {
+        self.inner.ownership_uncertain.store(ownership_uncertain, Ordering::Relaxed);
     }
 
     /// Opens a leg on the next free port pair of a local address. Nothing is sent or accepted
@@ -181,28 +181,28 @@ impl Engine {
     /// # Errors
     /// See [`OpenError`]; nothing is held after an error.
     pub fn open(&self, leg: LegKey, local: IpAddr) -> Result<OpenLeg, OpenError> {
-        self.open_with_priority(leg.into(), local, PortPriority::Ordinary)
+        self.open_with_priority(leg.into(), local, PortPriority::Normal)
     }
 
     /// Like [`Engine::open`], but an urgent leg may also use the reserved ports.
-    pub fn open_with_priority(&self, leg: NewLeg, local: IpAddr, need: PortPriority) -> Result<OpenLeg, OpenError> {
+    pub fn open_with_priority(&self, leg: NewLeg, local: IpAddr, priority: PortPriority) -> Result<OpenLeg, OpenError> {
         let mut directory = self.inner.directory.lock();
-        let worker = directory.place(leg)?;
-        let mut tries = 0;
+        let worker = directory.select_worker(leg)?;
+        let mut attempts = 0;
         // Ports that other processes hold stay leased until a free one is found, so that the
         // search moves on. Dropping the leases returns them.
         let mut occupied: Vec<PortLease> = Vec::new();
         loop {
-            let lease = self.inner.pool.allocate(local, need)?;
-            tries += 1;
-            match socket::bind_pair(local, lease.port(), BindMode::Present) {
+            let lease = self.inner.pool.allocate(local, priority)?;
+            attempts += 1;
+            match socket::bind_pair(local, lease.port(), BindMode::Assigned) {
                 Ok(sockets) => {
                     return self.inner.adopt(&mut directory, worker, leg.key, lease, sockets);
                 }
-                Err(failure) if failure.is_addr_in_use() && tries < limits::BIND_TRIES => {
+                Err(error) if error.is_addr_in_use() && attempts < limits::BIND_ATTEMPTS => {
                     occupied.push(lease);
                 }
-                Err(failure) => return Err(failure.into()),
+                Err(error) => return Err(error.into()),
             }
         }
     }
@@ -210,13 +210,13 @@ impl Engine {
     /// Opens a leg on a specific even port, for a call that fails over with its ports. The address need not be assigned
     /// yet; packets arrive once it is.
     pub fn open_at(&self, leg: NewLeg, local: IpAddr, port: u16) -> Result<OpenLeg, OpenError> {
-        self.inner.directory.lock().place(leg)?;
+        self.inner.directory.lock().select_worker(leg)?;
         // Bind outside the lock, so that a failover can open legs in parallel.
         let lease = self.inner.pool.allocate_port(local, port)?;
-        let sockets = socket::bind_pair(local, port, BindMode::Expected)?;
+        let sockets = socket::bind_pair(local, port, BindMode::Freebind)?;
         let mut directory = self.inner.directory.lock();
         // Check again: the key may have been opened, or the engine stopped, while the lock was released.
-        let worker = directory.place(leg)?;
+        let worker = directory.select_worker(leg)?;
         self.inner.adopt(&mut directory, worker, leg.key, lease, sockets)
     }
 
@@ -227,8 +227,8 @@ impl Engine {
     }
 
     /// The partition at `index` out of `count`; `None` if it would be empty.
-    pub fn port_partition(&self, place: usize, count: usize) -> Option<RangeInclusive<u16>> {
-        self.inner.pool.port_partition(place, count)
+    pub fn port_partition(&self, index: usize, count: usize) -> Option<RangeInclusive<u16>> {
+        self.inner.pool.port_partition(index, count)
     }
 
     /// True if an address may use this RTP port for a new leg.
@@ -238,7 +238,7 @@ impl Engine {
 
     /// Reserves ports for a minute, for legs that will be opened on them. Other legs get them only as a last resort.
     pub fn reserve_ports(&self, local: IpAddr, ports: impl IntoIterator<Item = u16>) -> Result<(), OpenError> {
-        self.inner.pool.reserve(local, ports, limits::PORTS_KEPT)
+        self.inner.pool.reserve(local, ports, limits::PORT_RESERVATION)
     }
 
     /// Applies the negotiated media parameters; may be repeated at any time (hold, re-INVITE). A new `remote` restarts
@@ -251,23 +251,23 @@ impl Engine {
     /// key, or a move from another node, starts a new outbound stream.
     pub fn configure_with_srtp(&self, leg: LegKey, media: LegMedia, keys: Option<SrtpKeys>) -> Result<(), MediaError> {
         let types =
-            [Some(media.payload_type), Some(media.own_payload_type), media.dtmf_payload_type, media.dtmf_own_type];
-        if let Some(bad) = types.into_iter().flatten().find(|payload_type| *payload_type > 127) {
-            return Err(MediaError::PayloadType(bad));
+            [Some(media.payload_type), Some(media.local_payload_type), media.dtmf_payload_type, media.local_dtmf_payload_type];
+        if let Some(invalid) = types.into_iter().flatten().find(|payload_type| *payload_type > 127) {
+            return Err(MediaError::PayloadType(invalid));
         }
         let mut directory = self.inner.directory.lock();
         let entry = directory.entry(leg)?;
         let worker = entry.worker;
         // Set the keys first: the worker may run a round between the two commands, and must not send plain RTP in it.
-        if keys.is_some() || entry.is_protected {
-            entry.is_protected = keys.is_some();
-            let protection = keys.map(|keys| Box::new(SrtpSession::new(keys)));
-            self.inner.send_surely(worker, Command::Protect(leg, protection))?;
+        if keys.is_some() || entry.has_srtp {
+            entry.has_srtp = keys.is_some();
+            let session = keys.map(|keys| Box::new(SrtpSession::new(keys)));
+            self.inner.send_blocking(worker, Command::SetSrtp(leg, session))?;
         }
-        self.inner.send_surely(worker, Command::Configure(leg, media))?;
+        self.inner.send_blocking(worker, Command::Configure(leg, media))?;
         let entry = directory.entry(leg)?;
         entry.codec = Some(media.codec);
-        entry.takes_digits = media.can_send_dtmf();
+        entry.accepts_dtmf = media.can_send_dtmf();
         Ok(())
     }
 
@@ -276,14 +276,14 @@ impl Engine {
     ///
     /// [`Event::RolledOver`]: crate::Event::RolledOver
     pub fn restore_rollovers(&self, leg: LegKey, rollovers: Vec<Rollover>) -> Result<(), MediaError> {
-        self.surely(leg, Command::Recall(leg, rollovers))
+        self.command_blocking(leg, Command::RestoreRollovers(leg, rollovers))
     }
 
     /// Applies the WebRTC parameters of a browser leg, in addition to [`Engine::configure`]. From then on only SRTP is
     /// accepted, and ICE selects the remote address. [`Event::Secured`](crate::Event::Secured) reports the keys after
     /// the DTLS handshake. May be repeated at any time.
-    pub fn connect_webrtc(&self, leg: LegKey, agreed: WebRtcParams) -> Result<(), MediaError> {
-        self.surely(leg, Command::Browser(leg, Box::new(agreed)))
+    pub fn connect_webrtc(&self, leg: LegKey, params: WebRtcParams) -> Result<(), MediaError> {
+        self.command_blocking(leg, Command::SetWebRtc(leg, Box::new(params)))
     }
 
     /// Bridges two legs in both directions, replacing any bridge or mix that either was receiving. Mixes that use them
@@ -299,7 +299,7 @@ impl Engine {
         if target != source {
             self.inner.relocate(&mut directory, b, source, target)?;
         }
-        self.inner.send_surely(target, Command::Bridge(a, b))
+        self.inner.send_blocking(target, Command::Bridge(a, b))
     }
 
     /// Sends a leg the mix of other legs' inbound audio, for conferences, monitoring and whisper. It replaces a bridge
@@ -324,7 +324,7 @@ impl Engine {
         let mut directory = self.inner.directory.lock();
         let worker = directory.entry(leg)?.worker;
         let rings = self.inner.rings(&mut directory, sources)?;
-        self.inner.send_surely(worker, Command::Mix(leg, Mix::new(rings)))
+        self.inner.send_blocking(worker, Command::Mix(leg, Mix::new(rings)))
     }
 
     /// The audio rings of these legs, one list per stream channel. A ring is filled for as long as it is held. Closed
@@ -343,37 +343,37 @@ impl Engine {
     pub(crate) fn attach_track(
         &self,
         leg: LegKey,
-        known: Option<TrackReader>,
+        existing: Option<TrackReader>,
     ) -> Result<Option<TrackReader>, MediaError> {
-        let reader = known.unwrap_or_else(|| TrackReader::new(self.inner.start.unwrap_or_else(Instant::now)));
+        let reader = existing.unwrap_or_else(|| TrackReader::new(self.inner.start.unwrap_or_else(Instant::now)));
         let directory = self.inner.directory.lock();
         let Some(entry) = directory.legs.get(&leg) else {
             return Ok(None);
         };
         let command = Command::Record(leg, Box::new(Track::new(&reader)));
-        self.inner.send_surely(entry.worker, command)?;
+        self.inner.send_blocking(entry.worker, command)?;
         Ok(Some(reader))
     }
 
     /// Removes a leg's bridge in both directions and the mix it receives, if any. Mixes that use it as a source
     /// continue.
     pub fn unbridge(&self, leg: LegKey) -> Result<(), MediaError> {
-        self.surely(leg, Command::Unbridge(leg))
+        self.command_blocking(leg, Command::Unbridge(leg))
     }
 
     /// Connects an unbridged leg to a fax modem until the leg closes. The link must be non-blocking.
     pub fn attach_modem(&self, leg: LegKey, link: Arc<UnixDatagram>) -> Result<(), MediaError> {
-        self.surely(leg, Command::Modem(leg, link))
+        self.command_blocking(leg, Command::Modem(leg, link))
     }
 
     /// Connects an unbridged leg to a voice bot, or disconnects it.
     pub fn stream(&self, leg: LegKey, duplex: Option<Duplex>) -> Result<(), MediaError> {
-        self.surely(leg, Command::Stream(leg, duplex.map(Box::new)))
+        self.command_blocking(leg, Command::Stream(leg, duplex.map(Box::new)))
     }
 
     /// Plays a clip, pre-empting the leg's bridge, mix or current playback. The first packet is sent within 20 ms.
     pub fn play(&self, leg: LegKey, clip: Arc<Clip>, repeat: Repeat, token: PlayToken) -> Result<(), MediaError> {
-        self.playback(leg, Playback { clip, repeat, samples_max: None, token })
+        self.start_playback(leg, Playback { clip, repeat, samples_max: None, token })
     }
 
     /// Plays music until stopped; the same as `play` with [`Repeat::Loop`] and token 0.
@@ -385,12 +385,12 @@ impl Engine {
     pub fn play_tone(&self, leg: LegKey, tone: Tone, ms: Option<u32>, token: PlayToken) -> Result<(), MediaError> {
         let samples_max = ms.map(|ms| u64::from(ms) * u64::from(SAMPLE_RATE) / 1_000);
         let clip = tone.clip();
-        self.playback(leg, Playback { clip, repeat: Repeat::Loop, samples_max, token })
+        self.start_playback(leg, Playback { clip, repeat: Repeat::Loop, samples_max, token })
     }
 
     /// Stops any playback; the leg's bridge or mix resumes.
     pub fn stop_playing(&self, leg: LegKey) -> Result<(), MediaError> {
-        self.surely(leg, Command::Stop(leg))
+        self.command_blocking(leg, Command::Stop(leg))
     }
 
     /// Sets when the bridged peer receives local ringback instead of this leg's audio.
@@ -399,7 +399,7 @@ impl Engine {
         if let Some(tone) = mode.tone() {
             tone.clip();
         }
-        self.surely(leg, Command::Ringback(leg, mode))
+        self.command_blocking(leg, Command::Ringback(leg, mode))
     }
 
     /// Queues a DTMF digit of `ms` milliseconds, sent as a telephone event (RFC 4733) or in-band if so configured.
@@ -407,7 +407,7 @@ impl Engine {
     pub fn send_digit(&self, leg: LegKey, digit: Digit, ms: u32) -> Result<(), MediaError> {
         let mut directory = self.inner.directory.lock();
         let entry = directory.entry(leg)?;
-        if !entry.takes_digits {
+        if !entry.accepts_dtmf {
             self.inner.digits_refused.fetch_add(1, Ordering::Relaxed);
             return Err(MediaError::NoTelephoneEvents(leg));
         }
@@ -417,21 +417,21 @@ impl Engine {
     /// Sets whether the far end may dial in-call feature codes. If so, a `*` that comes first or after a pause, and the
     /// digits that follow it without a pause, are withheld from the bridged peer and only reported
     /// ([`Event::HeldDigit`](crate::Event::HeldDigit)). The caller must forward them if they do not form a code.
-    pub fn intercept_feature_codes(&self, leg: LegKey, may_dial: bool) -> Result<(), MediaError> {
-        self.surely(leg, Command::HoldCodes(leg, may_dial))
+    pub fn intercept_feature_codes(&self, leg: LegKey, enabled: bool) -> Result<(), MediaError> {
+        self.command_blocking(leg, Command::FeatureCodes(leg, enabled))
     }
 
     /// Starts answering-machine detection on a leg. It ends with one [`Event::Amd`](crate::Event::Amd).
     pub fn start_amd(&self, leg: LegKey, phase: crate::amd::AmdPhase) -> Result<(), MediaError> {
-        self.surely(leg, Command::Amd(leg, phase))
+        self.command_blocking(leg, Command::Amd(leg, phase))
     }
 
     /// Closes a leg. Its key can be reused immediately; its ports are free once `Closed` is emitted.
     pub fn close(&self, leg: LegKey) -> Result<(), MediaError> {
         let mut directory = self.inner.directory.lock();
         let worker = directory.entry(leg)?.worker;
-        self.inner.send_surely(worker, Command::Close(leg))?;
-        directory.forget(leg);
+        self.inner.send_blocking(worker, Command::Close(leg))?;
+        directory.remove(leg);
         Ok(())
     }
 
@@ -444,9 +444,9 @@ impl Engine {
 
     /// The leg's current statistics. Blocks for one worker round.
     pub fn stats(&self, leg: LegKey) -> Result<LegStats, MediaError> {
-        let (reply, answer) = bounded(1);
+        let (reply, receiver) = bounded(1);
         self.command(leg, Command::Stats(leg, reply))?;
-        answer.recv_timeout(limits::ANSWER_WAIT).map_err(|_| MediaError::Overloaded)
+        receiver.recv_timeout(limits::REPLY_TIMEOUT).map_err(|_| MediaError::Overloaded)
     }
 
     /// Port pairs in use, over all local addresses.
@@ -491,7 +491,7 @@ impl Engine {
         is_admitted
     }
 
-    fn playback(&self, leg: LegKey, playback: Playback) -> Result<(), MediaError> {
+    fn start_playback(&self, leg: LegKey, playback: Playback) -> Result<(), MediaError> {
         let codec = self.inner.directory.lock().entry(leg)?.codec;
         if let Some(law) = codec.and_then(Law::from_codec) {
             // Encode here, outside every lock and worker; the clip keeps the result.
@@ -500,10 +500,10 @@ impl Engine {
         self.command(leg, Command::Play(leg, playback))
     }
 
-    fn surely(&self, leg: LegKey, command: Command) -> Result<(), MediaError> {
+    fn command_blocking(&self, leg: LegKey, command: Command) -> Result<(), MediaError> {
         let mut directory = self.inner.directory.lock();
         let worker = directory.entry(leg)?.worker;
-        self.inner.send_surely(worker, command)
+        self.inner.send_blocking(worker, command)
     }
 
     fn command(&self, leg: LegKey, command: Command) -> Result<(), MediaError> {
@@ -522,7 +522,7 @@ impl Directory {
     }
 
     /// Picks the worker for a new leg: by call, or else the least loaded.
-    fn place(&self, NewLeg { key: leg, call }: NewLeg) -> Result<usize, OpenError> {
+    fn select_worker(&self, NewLeg { key: leg, call }: NewLeg) -> Result<usize, OpenError> {
         if self.stopped {
             return Err(OpenError::Stopped);
         }
@@ -539,13 +539,13 @@ impl Directory {
         chosen.map(|(worker, _)| worker).ok_or(OpenError::TooManyLegs)
     }
 
-    fn forget(&mut self, leg: LegKey) {
+    fn remove(&mut self, leg: LegKey) {
         if let Some(entry) = self.legs.remove(&leg) {
-            self.load_of(entry.worker, |load| load.saturating_sub(1));
+            self.update_load(entry.worker, |load| load.saturating_sub(1));
         }
     }
 
-    fn load_of(&mut self, worker: usize, change: impl FnOnce(usize) -> usize) {
+    fn update_load(&mut self, worker: usize, change: impl FnOnce(usize) -> usize) {
         if let Some(load) = self.load.get_mut(worker) {
             *load = change(*load);
         }
@@ -563,11 +563,11 @@ impl Inner {
     ) -> Result<OpenLeg, OpenError> {
         let rtp_port = lease.port();
         let adopted = Box::new(Leg::new(leg, sockets, lease));
-        self.send(worker, Command::Adopt(adopted)).map_err(|refused| match refused {
+        self.send(worker, Command::Adopt(adopted)).map_err(|error| match error {
             MediaError::Overloaded => OpenError::Overloaded,
             _ => OpenError::Stopped,
         })?;
-        let entry = Entry { worker, codec: None, takes_digits: false, is_protected: false, audio: Weak::new() };
+        let entry = Entry { worker, codec: None, accepts_dtmf: false, has_srtp: false, audio: Weak::new() };
         directory.legs.insert(leg, entry);
         self.count_leg(directory, worker);
         Ok(OpenLeg { rtp_port, rtcp_port: rtp_port + 1 })
@@ -584,9 +584,9 @@ impl Inner {
             let Some(entry) = directory.legs.get_mut(&source) else {
                 continue;
             };
-            let present = entry.audio.upgrade();
+            let existing = entry.audio.upgrade();
             let start = || self.start.unwrap_or_else(Instant::now);
-            let ring = present.unwrap_or_else(|| Arc::new(AudioRing::new(start())));
+            let ring = existing.unwrap_or_else(|| Arc::new(AudioRing::new(start())));
             if rings.iter().any(|other| Arc::ptr_eq(other, &ring)) {
                 continue;
             }
@@ -594,7 +594,7 @@ impl Inner {
             // Sent even if the source already has a buffer for this ring, because its worker may be dropping that as
             // unused right now. Otherwise the existing buffer is kept.
             let jitter = Box::new(JitterBuffer::new(Arc::clone(&ring)));
-            self.send_surely(entry.worker, Command::KeepAudio(source, jitter))?;
+            self.send_blocking(entry.worker, Command::BufferAudio(source, jitter))?;
             rings.push(ring);
         }
         Ok(rings)
@@ -603,20 +603,20 @@ impl Inner {
     /// Moves a leg between workers. The directory's lock is held throughout, so earlier commands
     /// reach the leg at the old worker and later ones at the new worker.
     fn relocate(&self, directory: &mut Directory, leg: LegKey, source: usize, target: usize) -> Result<(), MediaError> {
-        let (reply, answer) = bounded(1);
-        self.send_surely(source, Command::Release(leg, reply))?;
+        let (reply, receiver) = bounded(1);
+        self.send_blocking(source, Command::Release(leg, reply))?;
         // No timeout: giving up here would lose the leg between two workers.
-        let released = answer.recv().map_err(|_| MediaError::Stopped)?;
-        self.send_surely(target, Command::Adopt(released))?;
+        let released = receiver.recv().map_err(|_| MediaError::Stopped)?;
+        self.send_blocking(target, Command::Adopt(released))?;
         directory.entry(leg)?.worker = target;
-        directory.load_of(source, |load| load.saturating_sub(1));
+        directory.update_load(source, |load| load.saturating_sub(1));
         self.count_leg(directory, target);
         Ok(())
     }
 
     /// Counts a leg assigned to a worker. An idle worker does no housekeeping, so its first leg wakes it.
     fn count_leg(&self, directory: &mut Directory, worker: usize) {
-        directory.load_of(worker, |load| load + 1);
+        directory.update_load(worker, |load| load + 1);
         if directory.load.get(worker) == Some(&1)
             && let Some(handle) = self.workers.get(worker)
         {
@@ -626,26 +626,26 @@ impl Inner {
 
     fn send(&self, worker: usize, command: Command) -> Result<(), MediaError> {
         let handle = self.workers.get(worker).ok_or(MediaError::Stopped)?;
-        let may_wait = handle.lets_wait(&command);
-        handle.commands.try_send(command).map_err(|refused| match refused {
+        let is_deferred = handle.can_defer(&command);
+        handle.commands.try_send(command).map_err(|error| match error {
             TrySendError::Full(_) => MediaError::Overloaded,
             TrySendError::Disconnected(_) => MediaError::Stopped,
         })?;
         // Offloaded packets do not wake the worker, so the kernel would keep relaying them as if the command had not
         // been issued.
-        if !may_wait || handle.totals.has_offloads() {
+        if !is_deferred || handle.totals.has_offloads() {
             handle.waker.wake();
         }
         Ok(())
     }
 
     /// Blocks while the queue is full. For commands that change or close a leg, which callers do not retry.
-    fn send_surely(&self, worker: usize, command: Command) -> Result<(), MediaError> {
+    fn send_blocking(&self, worker: usize, command: Command) -> Result<(), MediaError> {
         let handle = self.workers.get(worker).ok_or(MediaError::Stopped)?;
         // If the queue is full, the worker has already been woken.
-        let may_wait = handle.lets_wait(&command);
+        let is_deferred = handle.can_defer(&command);
         handle.commands.send(command).map_err(|_| MediaError::Stopped)?;
-        if !may_wait || handle.totals.has_offloads() {
+        if !is_deferred || handle.totals.has_offloads() {
             handle.waker.wake();
         }
         Ok(())
@@ -682,14 +682,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn legs_of_a_call_share_a_worker_and_calls_use_all() {
+    fn calls_are_balanced_with_both_legs_on_one_worker() {
         let directory = Directory { load: vec![7, 0, 3, limits::LEGS_PER_WORKER_MAX], ..Directory::default() };
         let mut used = [false; 4];
         for call in (0..1_000).map(|index| Some(index << 16)) {
             let legs = [LegKey(1), LegKey(2)].map(|key| NewLeg { key, call });
-            let [one, other] = legs.map(|leg| directory.place(leg).expect("spare capacity"));
-            assert_eq!(one, other);
-            used[one] = true;
+            let [first, second] = legs.map(|leg| directory.select_worker(leg).expect("spare capacity"));
+            assert_eq!(first, second);
+            used[first] = true;
         }
         assert_eq!(used, [true, true, true, false], "the last worker is full");
     }

@@ -71,7 +71,7 @@ pub enum Event {
         packets_received: u64,
     },
     /// Audio has resumed after `AudioMissing` or `NoAudio`, or is no longer expected.
-    AudioBack {
+    AudioResumed {
         leg: LegKey,
     },
     /// The sequence number of an inbound SRTP stream has wrapped. Another node needs the rollover counter to resume the
@@ -81,7 +81,7 @@ pub enum Event {
         rollover: Rollover,
     },
     /// A leg's statistics, emitted every five seconds.
-    Measured {
+    Stats {
         leg: LegKey,
         stats: LegStats,
     },
@@ -104,9 +104,9 @@ impl Event {
             | Self::PlayEnded { leg, .. }
             | Self::NoAudio { leg, .. }
             | Self::AudioMissing { leg, .. }
-            | Self::AudioBack { leg, .. }
+            | Self::AudioResumed { leg, .. }
             | Self::RolledOver { leg, .. }
-            | Self::Measured { leg, .. }
+            | Self::Stats { leg, .. }
             | Self::Closed { leg, .. } => *leg,
         }
     }
@@ -134,7 +134,7 @@ pub struct LegStats {
     /// Packets that failed SRTP authentication.
     pub forged_dropped: u64,
     /// Packets rejected by SRTP replay protection.
-    pub repeated_dropped: u64,
+    pub replay_dropped: u64,
     /// Packets that the kernel refused to send.
     pub send_failed: u64,
     /// RTCP round-trip time in microseconds, once known.
@@ -175,7 +175,7 @@ pub struct MediaTotals {
     /// Packets that failed SRTP authentication.
     pub forged_dropped: u64,
     /// Packets rejected by SRTP replay protection.
-    pub repeated_dropped: u64,
+    pub replay_dropped: u64,
     /// Packets that the kernel refused to send.
     pub send_failed: u64,
     /// Digits that were not sent, for example because a leg's queue was full.
@@ -204,8 +204,8 @@ impl EventReceiver {
     }
 
     /// The next event within `timeout`. `Ok(None)` means the engine has stopped.
-    pub fn recv_timeout(&self, wait: Duration) -> Result<Option<Event>, TimedOut> {
-        match self.queue.recv_timeout(wait) {
+    pub fn recv_timeout(&self, timeout: Duration) -> Result<Option<Event>, TimedOut> {
+        match self.queue.recv_timeout(timeout) {
             Ok(event) => Ok(Some(*event)),
             Err(RecvTimeoutError::Disconnected) => Ok(None),
             Err(RecvTimeoutError::Timeout) => Err(TimedOut),

@@ -136,17 +136,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn bytes_survive_decoding_and_encoding() {
+    fn every_byte_round_trips() {
         for byte in 0..=255u8 {
             assert_eq!(encode(Law::A, decode(Law::A, byte)), byte);
             // µ-law has two zeros; the negative one comes back as the positive one.
-            let wanted = if byte == 0x7f { 0xff } else { byte };
-            assert_eq!(encode(Law::Mu, decode(Law::Mu, byte)), wanted);
+            let expected = if byte == 0x7f { 0xff } else { byte };
+            assert_eq!(encode(Law::Mu, decode(Law::Mu, byte)), expected);
         }
     }
 
     #[test]
-    fn decoding_agrees_with_another_implementation() {
+    fn decoding_matches_another_implementation() {
         use audio_codec::{Decoder, pcma::PcmaDecoder, pcmu::PcmuDecoder};
         let bytes: Vec<u8> = (0..=255).collect();
         let ours = |law| bytes.iter().map(|b| decode(law, *b)).collect::<Vec<_>>();
@@ -172,20 +172,20 @@ mod tests {
     }
 
     #[test]
-    fn the_a_law_table_matches_the_formula() {
+    fn a_law_table_matches_the_formula() {
         assert!((i16::MIN..=i16::MAX).all(|sample| encode(Law::A, sample) == encode_a(sample)));
     }
 
     #[test]
-    fn transcoding_keeps_silence_and_settles() {
+    fn transcoding_preserves_silence_and_is_stable() {
         let mut once = [0; 256];
         let bytes: Vec<u8> = (0..=255).collect();
         transcode(Law::Mu, &bytes, &mut once);
         assert_eq!(once[0xff], 0xd5);
-        let (mut back, mut again) = ([0; 256], [0; 256]);
+        let (mut back, mut twice) = ([0; 256], [0; 256]);
         transcode(Law::A, &once, &mut back);
-        transcode(Law::Mu, &back, &mut again);
-        assert_eq!(once, again);
+        transcode(Law::Mu, &back, &mut twice);
+        assert_eq!(once, twice);
         let mut short = [0; 3];
         transcode(Law::Mu, &bytes, &mut short);
         assert_eq!(short, once[..3]);

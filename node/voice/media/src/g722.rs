@@ -5,7 +5,7 @@
 //! After packet loss or a change of encoder they reconverge within 200 ms.
 
 /// QMF taps for one phase; the other phase uses them in reverse.
-static MIRROR: [i32; 12] = [3, -11, 12, 32, -210, 951, 3_876, -805, 362, -156, 53, -11];
+static QMF_TAPS: [i32; 12] = [3, -11, 12, 32, -210, 951, 3_876, -805, 362, -156, 53, -11];
 
 /// Lower-band quantiser decision levels, in units of 1/4096 of the step size.
 static LEVELS: [i32; 29] = [
@@ -25,30 +25,30 @@ static LOWER_VALUES: [i32; 64] = [
 ];
 
 /// Lower-band adaptation, indexed by the top four bits of a code.
-static LOWER_LESSONS: [Lesson; 16] = [
-    Lesson(0, -60),
-    Lesson(-20_456, 3_042),
-    Lesson(-12_896, 1_198),
-    Lesson(-8_968, 538),
-    Lesson(-6_288, 334),
-    Lesson(-4_240, 172),
-    Lesson(-2_584, 58),
-    Lesson(-1_200, -30),
-    Lesson(20_456, 3_042),
-    Lesson(12_896, 1_198),
-    Lesson(8_968, 538),
-    Lesson(6_288, 334),
-    Lesson(4_240, 172),
-    Lesson(2_584, 58),
-    Lesson(1_200, -30),
-    Lesson(0, -60),
+static LOWER_ADAPTATION: [Adaptation; 16] = [
+    Adaptation(0, -60),
+    Adaptation(-20_456, 3_042),
+    Adaptation(-12_896, 1_198),
+    Adaptation(-8_968, 538),
+    Adaptation(-6_288, 334),
+    Adaptation(-4_240, 172),
+    Adaptation(-2_584, 58),
+    Adaptation(-1_200, -30),
+    Adaptation(20_456, 3_042),
+    Adaptation(12_896, 1_198),
+    Adaptation(8_968, 538),
+    Adaptation(6_288, 334),
+    Adaptation(4_240, 172),
+    Adaptation(2_584, 58),
+    Adaptation(1_200, -30),
+    Adaptation(0, -60),
 ];
 /// Upper-band adaptation, indexed by code.
-static UPPER_LESSONS: [Lesson; 4] =
-    [Lesson(-7_408, 798), Lesson(-1_616, -214), Lesson(7_408, 798), Lesson(1_616, -214)];
+static UPPER_ADAPTATION: [Adaptation; 4] =
+    [Adaptation(-7_408, 798), Adaptation(-1_616, -214), Adaptation(7_408, 798), Adaptation(1_616, -214)];
 
 /// Antilog table from 2^11 to 2^12, with 32 entries per octave.
-static POWERS: [i32; 32] = [
+static ANTILOG: [i32; 32] = [
     2_048, 2_093, 2_139, 2_186, 2_233, 2_282, 2_332, 2_383, 2_435, 2_489, 2_543, 2_599, 2_656, 2_714, 2_774, 2_834,
     2_896, 2_960, 3_025, 3_091, 3_158, 3_228, 3_298, 3_371, 3_444, 3_520, 3_597, 3_676, 3_756, 3_838, 3_922, 4_008,
 ];
@@ -58,21 +58,21 @@ const UPPER_LOG_MAX: i32 = 11 << 11;
 
 #[derive(Debug)]
 pub(crate) struct Encoder {
-    mirror: Mirror,
+    qmf: Qmf,
     lower: Band,
     upper: Band,
 }
 
 impl Encoder {
     pub(crate) fn new() -> Self {
-        Self { mirror: Mirror::default(), lower: Band::new(LOWER_LOG_MAX), upper: Band::new(UPPER_LOG_MAX) }
+        Self { qmf: Qmf::default(), lower: Band::new(LOWER_LOG_MAX), upper: Band::new(UPPER_LOG_MAX) }
     }
 
     /// Encodes two samples, the earlier one first.
     pub(crate) fn encode(&mut self, pair: [i16; 2]) -> u8 {
-        let (one, other) = self.mirror.next(pair.map(i32::from));
-        let lower = self.lower.encode_lower((one + other) >> 14);
-        let upper = self.upper.encode_upper((other - one) >> 14);
+        let (even, odd) = self.qmf.filter(pair.map(i32::from));
+        let lower = self.lower.encode_lower((even + odd) >> 14);
+        let upper = self.upper.encode_upper((odd - even) >> 14);
         // Six plus two bits, so the cast cannot truncate.
         ((upper << 6) | lower) as u8
     }
@@ -80,51 +80,51 @@ impl Encoder {
 
 #[derive(Debug, Clone)]
 pub(crate) struct Decoder {
-    mirror: Mirror,
+    qmf: Qmf,
     lower: Band,
     upper: Band,
 }
 
 impl Decoder {
     pub(crate) fn new() -> Self {
-        Self { mirror: Mirror::default(), lower: Band::new(LOWER_LOG_MAX), upper: Band::new(UPPER_LOG_MAX) }
+        Self { qmf: Qmf::default(), lower: Band::new(LOWER_LOG_MAX), upper: Band::new(UPPER_LOG_MAX) }
     }
 
     /// Decodes only the lower band, to one sample at 8 kHz.
     pub(crate) fn decode_lower(&mut self, byte: u8) -> i16 {
         let code = usize::from(byte & 0x3f);
-        let sample = self.lower.sample(LOWER_VALUES[code]);
-        self.lower.learn(LOWER_LESSONS[code >> 2]);
+        let sample = self.lower.reconstruct(LOWER_VALUES[code]);
+        self.lower.adapt(LOWER_ADAPTATION[code >> 2]);
         (sample * 2) as i16
     }
 
     /// Decodes a byte to two samples, the earlier one first.
     pub(crate) fn decode(&mut self, byte: u8) -> [i16; 2] {
         let (lower, upper) = (usize::from(byte & 0x3f), usize::from(byte >> 6));
-        let low = self.lower.sample(LOWER_VALUES[lower]);
-        self.lower.learn(LOWER_LESSONS[lower >> 2]);
-        let high = self.upper.sample(UPPER_LESSONS[upper].0);
-        self.upper.learn(UPPER_LESSONS[upper]);
-        let (one, other) = self.mirror.next([low + high, low - high]);
-        [other, one].map(|sum| limited(sum >> 11) as i16)
+        let low = self.lower.reconstruct(LOWER_VALUES[lower]);
+        self.lower.adapt(LOWER_ADAPTATION[lower >> 2]);
+        let high = self.upper.reconstruct(UPPER_ADAPTATION[upper].0);
+        self.upper.adapt(UPPER_ADAPTATION[upper]);
+        let (even, odd) = self.qmf.filter([low + high, low - high]);
+        [odd, even].map(|sum| saturate(sum >> 11) as i16)
     }
 }
 
 /// The QMF delay line.
 #[derive(Debug, Default, Clone)]
-struct Mirror {
-    past: [[i32; 2]; 12],
+struct Qmf {
+    history: [[i32; 2]; 12],
 }
 
-impl Mirror {
+impl Qmf {
     /// Pushes two samples and returns the outputs of both polyphase branches.
-    fn next(&mut self, pair: [i32; 2]) -> (i32, i32) {
-        self.past.copy_within(1.., 0);
-        self.past[11] = pair;
-        let taps = MIRROR.iter().zip(MIRROR.iter().rev());
-        let all = self.past.iter().zip(taps);
-        all.fold((0, 0), |(one, other), ([first, second], (tap, mirrored))| {
-            (one + first * tap, other + second * mirrored)
+    fn filter(&mut self, pair: [i32; 2]) -> (i32, i32) {
+        self.history.copy_within(1.., 0);
+        self.history[11] = pair;
+        let taps = QMF_TAPS.iter().zip(QMF_TAPS.iter().rev());
+        let pairs = self.history.iter().zip(taps);
+        pairs.fold((0, 0), |(even, odd), ([first, second], (tap, reversed_tap))| {
+            (even + first * tap, odd + second * reversed_tap)
         })
     }
 }
@@ -132,7 +132,7 @@ impl Mirror {
 /// How a code adapts a band: the quantised difference, in units of 1/32768 of the step size, and the log step
 /// increment.
 #[derive(Debug, Clone, Copy)]
-struct Lesson(i32, i32);
+struct Adaptation(i32, i32);
 
 /// The ADPCM state of one sub-band, identical in encoder and decoder.
 #[derive(Debug, Clone)]
@@ -142,131 +142,131 @@ struct Band {
     step_log: i32,
     step_log_max: i32,
     /// The predicted sample, and the zero predictor's part of it.
-    expected: i32,
-    from_differences: i32,
+    prediction: i32,
+    zero_prediction: i32,
     /// Recent reconstructed samples, newest first, and the pole predictor's coefficients.
     samples: [i32; 2],
-    sample_weights: [i32; 2],
+    pole_weights: [i32; 2],
     /// Six taps, padded with zero differences to fill a SIMD register.
     differences: [i16; 8],
-    difference_weights: [i16; 8],
+    zero_weights: [i16; 8],
     /// Recent partially reconstructed samples: `zero_prediction` plus the quantised difference.
-    sums: [i32; 2],
+    partials: [i32; 2],
 }
 
 impl Band {
     fn new(step_log_max: i32) -> Self {
         Self {
-            step: step_of(0, step_log_max),
+            step: linear_step(0, step_log_max),
             step_log: 0,
             step_log_max,
-            expected: 0,
-            from_differences: 0,
+            prediction: 0,
+            zero_prediction: 0,
             samples: [0; 2],
-            sample_weights: [0; 2],
+            pole_weights: [0; 2],
             differences: [0; 8],
-            difference_weights: [0; 8],
-            sums: [0; 2],
+            zero_weights: [0; 8],
+            partials: [0; 2],
         }
     }
 
     fn encode_lower(&mut self, sample: i32) -> usize {
-        let (is_below, size) = self.difference(sample);
-        let level = LEVELS.partition_point(|level| (level * self.step) >> 12 <= size);
-        let code = match (is_below, level) {
+        let (is_negative, magnitude) = self.difference(sample);
+        let level = LEVELS.partition_point(|level| (level * self.step) >> 12 <= magnitude);
+        let code = match (is_negative, level) {
             (false, _) => 61 - level,
             (true, 0 | 1) => 63 - level,
             (true, _) => 33 - level,
         };
-        self.learn(LOWER_LESSONS[code >> 2]);
+        self.adapt(LOWER_ADAPTATION[code >> 2]);
         code
     }
 
     fn encode_upper(&mut self, sample: i32) -> usize {
-        let (is_below, size) = self.difference(sample);
-        let code = match (is_below, size >= (UPPER_LEVEL * self.step) >> 12) {
+        let (is_negative, magnitude) = self.difference(sample);
+        let code = match (is_negative, magnitude >= (UPPER_LEVEL * self.step) >> 12) {
             (true, true) => 0,
             (true, false) => 1,
             (false, true) => 2,
             (false, false) => 3,
         };
-        self.learn(UPPER_LESSONS[code]);
+        self.adapt(UPPER_ADAPTATION[code]);
         code
     }
 
     /// The sign and magnitude of the prediction error.
     fn difference(&self, sample: i32) -> (bool, i32) {
-        let difference = limited(sample - self.expected);
+        let difference = saturate(sample - self.prediction);
         if difference < 0 { (true, !difference) } else { (false, difference) }
     }
 
     /// Reconstructs a sample from an inverse quantiser value.
-    fn sample(&self, value: i32) -> i32 {
-        let sample = self.expected + ((self.step * value) >> 15);
+    fn reconstruct(&self, value: i32) -> i32 {
+        let sample = self.prediction + ((self.step * value) >> 15);
         sample.clamp(-16_384, 16_383)
     }
 
     /// Updates the step size and both predictors.
-    fn learn(&mut self, Lesson(value, louder): Lesson) {
+    fn adapt(&mut self, Adaptation(value, log_increment): Adaptation) {
         let difference = (self.step * value) >> 15;
-        let step_log = ((self.step_log * 127) >> 7) + louder;
+        let step_log = ((self.step_log * 127) >> 7) + log_increment;
         self.step_log = step_log.clamp(0, self.step_log_max);
-        self.step = step_of(self.step_log, self.step_log_max);
+        self.step = linear_step(self.step_log, self.step_log_max);
 
-        let sample = limited(self.expected + difference);
-        let sum = limited(self.from_differences + difference);
-        self.weigh_samples(sum);
-        self.from_differences = self.weigh_differences(difference as i16);
+        let sample = saturate(self.prediction + difference);
+        let partial = saturate(self.zero_prediction + difference);
+        self.update_poles(partial);
+        self.zero_prediction = self.update_zeros(difference as i16);
         self.samples = [sample, self.samples[0]];
-        self.sums = [sum, self.sums[0]];
+        self.partials = [partial, self.partials[0]];
 
-        let from_samples = limited(weighted(&self.sample_weights, &self.samples));
-        self.expected = limited(from_samples + self.from_differences);
+        let pole_prediction = saturate(weighted_sum(&self.pole_weights, &self.samples));
+        self.prediction = saturate(pole_prediction + self.zero_prediction);
     }
 
     /// Updates the zero predictor and returns its estimate. Differences stay below 2^14 and the leak bounds the
     /// weights, so only the sum can saturate.
-    fn weigh_differences(&mut self, difference: i16) -> i32 {
-        let push = difference.signum() * 128;
-        for (weight, before) in self.difference_weights.iter_mut().zip(self.differences) {
+    fn update_zeros(&mut self, difference: i16) -> i32 {
+        let increment = difference.signum() * 128;
+        for (weight, previous) in self.zero_weights.iter_mut().zip(self.differences) {
             let leak = ((i32::from(*weight) * -256) >> 16) as i16;
-            *weight += leak + if before < 0 { -push } else { push };
+            *weight += leak + if previous < 0 { -increment } else { increment };
         }
         let [a, b, c, d, e, ..] = self.differences;
         self.differences = [difference, a, b, c, d, e, 0, 0];
-        let taps = self.difference_weights.iter().zip(self.differences);
-        limited(taps.map(|(weight, value)| (i32::from(*weight) * i32::from(value)) >> 14).sum())
+        let taps = self.zero_weights.iter().zip(self.differences);
+        saturate(taps.map(|(weight, value)| (i32::from(*weight) * i32::from(value)) >> 14).sum())
     }
 
     /// Updates the pole coefficients from the signs of the partial samples, clamped to keep the filter stable.
-    fn weigh_samples(&mut self, sum: i32) {
-        let [first, second] = self.sample_weights;
-        let [is_like_last, is_like_before] = self.sums.map(|before| (sum < 0) == (before < 0));
-        let four = limited(first * 4);
-        let turned = if is_like_last { -four } else { four };
-        let push = if is_like_before { 128 } else { -128 };
-        let second = (turned.min(32_767) >> 7) + push + ((second * 32_512) >> 15);
+    fn update_poles(&mut self, partial: i32) {
+        let [first, second] = self.pole_weights;
+        let [same_sign_1, same_sign_2] = self.partials.map(|previous| (partial < 0) == (previous < 0));
+        let scaled = saturate(first * 4);
+        let signed = if same_sign_1 { -scaled } else { scaled };
+        let increment = if same_sign_2 { 128 } else { -128 };
+        let second = (signed.min(32_767) >> 7) + increment + ((second * 32_512) >> 15);
         let second = second.clamp(-12_288, 12_288);
-        let push = if is_like_last { 192 } else { -192 };
-        let most = 15_360 - second;
-        let first = (push + ((first * 32_640) >> 15)).clamp(-most, most);
-        self.sample_weights = [first, second];
+        let increment = if same_sign_1 { 192 } else { -192 };
+        let max = 15_360 - second;
+        let first = (increment + ((first * 32_640) >> 15)).clamp(-max, max);
+        self.pole_weights = [first, second];
     }
 }
 
-fn weighted(weights: &[i32], values: &[i32]) -> i32 {
+fn weighted_sum(weights: &[i32], values: &[i32]) -> i32 {
     let pairs = weights.iter().zip(values);
-    pairs.map(|(weight, value)| (weight * limited(value * 2)) >> 15).sum()
+    pairs.map(|(weight, value)| (weight * saturate(value * 2)) >> 15).sum()
 }
 
 /// Converts a log step size to linear. Both bands have the same maximum.
-fn step_of(log: i32, log_max: i32) -> i32 {
-    let power = POWERS[(log >> 6) as usize & 31];
+fn linear_step(log: i32, log_max: i32) -> i32 {
+    let power = ANTILOG[(log >> 6) as usize & 31];
     ((power << 1) >> ((log_max >> 11) - (log >> 11))) << 2
 }
 
 /// Saturates to 16 bits.
-fn limited(value: i32) -> i32 {
+fn saturate(value: i32) -> i32 {
     value.clamp(i32::from(i16::MIN), i32::from(i16::MAX))
 }
 
@@ -291,7 +291,7 @@ mod tests {
 
     /// The checksums are those of FFmpeg 8.1's output for the same input.
     #[test]
-    fn every_bit_is_as_another_implementation_has_it() {
+    fn output_is_bit_exact_with_ffmpeg() {
         let noise = noise(16_000);
         assert_eq!(checksum([1, 2, 3].into_iter()), 1_091);
 
@@ -315,17 +315,17 @@ mod tests {
     }
 
     #[test]
-    fn decoder_that_comes_late_soon_agrees() {
+    fn decoder_joining_mid_stream_converges() {
         let (mut encoder, mut first, mut late) = (Encoder::new(), Decoder::new(), Decoder::new());
         let noise = noise(16_000);
         let samples: Vec<i16> = noise.iter().map(|value| *value as i16 / 8).collect();
         for (n, pair) in samples.chunks_exact(2).enumerate() {
             let byte = encoder.encode([pair[0], pair[1]]);
-            let wanted = first.decode(byte);
+            let expected = first.decode(byte);
             // It misses the first 500 ms and has 200 ms to converge.
             if n >= 4_000 {
-                let heard = late.decode(byte);
-                let error = wanted[0].abs_diff(heard[0]);
+                let decoded = late.decode(byte);
+                let error = expected[0].abs_diff(decoded[0]);
                 assert!(n < 5_600 || error < 200, "{error} at {n}");
             }
         }

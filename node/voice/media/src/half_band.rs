@@ -9,14 +9,14 @@ const TAPS: [i32; 8] = [10_394, -3_281, 1_762, -1_059, 646, -381, 207, -96];
 /// 8 to 16 kHz.
 #[derive(Debug, Default)]
 pub(crate) struct Upsampler {
-    past: [i16; 16],
+    history: [i16; 16],
 }
 
 impl Upsampler {
     /// Returns two samples in time order, with 1 ms of delay.
     pub(crate) fn upsample(&mut self, sample: i16) -> [i16; 2] {
-        push(&mut self.past, sample);
-        [self.past[7], halfway(&self.past)]
+        push(&mut self.history, sample);
+        [self.history[7], interpolate(&self.history)]
     }
 }
 
@@ -32,20 +32,20 @@ impl Downsampler {
     pub(crate) fn downsample(&mut self, [first, second]: [i16; 2]) -> i16 {
         push(&mut self.first, first);
         push(&mut self.second, second);
-        let sum = i32::from(self.first[0]) + i32::from(halfway(&self.second));
+        let sum = i32::from(self.first[0]) + i32::from(interpolate(&self.second));
         // The mean of two samples, so the cast cannot truncate.
         ((sum + 1) >> 1) as i16
     }
 }
 
-fn push<const N: usize>(past: &mut [i16; N], sample: i16) {
-    past.rotate_left(1);
-    past[N - 1] = sample;
+fn push<const N: usize>(history: &mut [i16; N], sample: i16) {
+    history.rotate_left(1);
+    history[N - 1] = sample;
 }
 
 /// Interpolates midway between the two centre samples.
-fn halfway(past: &[i16; 16]) -> i16 {
-    let (before, after) = past.split_at(8);
+fn interpolate(history: &[i16; 16]) -> i16 {
+    let (before, after) = history.split_at(8);
     let pairs = before.iter().rev().zip(after).zip(TAPS);
     let sum: i32 = pairs.map(|((before, after), tap)| (i32::from(*before) + i32::from(*after)) * tap).sum();
     let value = (sum + (1 << 13)) >> 14;
@@ -64,43 +64,43 @@ mod tests {
     }
 
     /// The amplitude of one frequency component, skipping the initial transient.
-    fn amplitude(sound: &[i16], hz: f64, rate: f64) -> f64 {
-        let sound = &sound[400..];
+    fn amplitude(pcm: &[i16], hz: f64, rate: f64) -> f64 {
+        let pcm = &pcm[400..];
         let (mut re, mut im) = (0.0, 0.0);
-        for (n, sample) in sound.iter().enumerate() {
+        for (n, sample) in pcm.iter().enumerate() {
             let phase = TAU * hz * n as f64 / rate;
             re += f64::from(*sample) * phase.cos();
             im += f64::from(*sample) * phase.sin();
         }
-        2.0 * f64::hypot(re, im) / sound.len() as f64
+        2.0 * f64::hypot(re, im) / pcm.len() as f64
     }
 
     #[test]
-    fn telephone_sound_passes_and_nothing_is_added() {
+    fn upsampling_preserves_passband_and_rejects_images() {
         for hz in [300.0, 1_000.0, 3_400.0] {
-            let mut doubler = Upsampler::default();
-            let sound = tone(hz, 8_000.0);
-            let wide = sound.iter().flat_map(|sample| doubler.upsample(*sample));
+            let mut upsampler = Upsampler::default();
+            let pcm = tone(hz, 8_000.0);
+            let wide = pcm.iter().flat_map(|sample| upsampler.upsample(*sample));
             let wide: Vec<i16> = wide.collect();
-            let kept = amplitude(&wide, hz, 16_000.0);
-            assert!((9_700.0..10_300.0).contains(&kept), "{hz} Hz has amplitude {kept}");
-            let mirrored = amplitude(&wide, 8_000.0 - hz, 16_000.0);
-            assert!(mirrored < 250.0, "{hz} Hz has an image of amplitude {mirrored}");
+            let level = amplitude(&wide, hz, 16_000.0);
+            assert!((9_700.0..10_300.0).contains(&level), "{hz} Hz has amplitude {level}");
+            let image = amplitude(&wide, 8_000.0 - hz, 16_000.0);
+            assert!(image < 250.0, "{hz} Hz has an image of amplitude {image}");
         }
     }
 
     #[test]
-    fn sound_above_the_narrow_band_is_taken_out() {
-        for (hz, wanted) in
+    fn downsampling_rejects_aliases() {
+        for (hz, expected) in
             [(300.0, 9_700.0..10_300.0), (3_400.0, 9_700.0..10_300.0), (4_600.0, 0.0..250.0), (7_000.0, 0.0..250.0)]
         {
-            let mut halver = Downsampler::default();
-            let sound = tone(hz, 16_000.0);
-            let pairs = sound.chunks_exact(2);
-            let narrow: Vec<i16> = pairs.map(|pair| halver.downsample([pair[0], pair[1]])).collect();
-            let heard = f64::min(hz, 8_000.0 - hz);
-            let kept = amplitude(&narrow, heard, 8_000.0);
-            assert!(wanted.contains(&kept), "{hz} Hz has amplitude {kept}");
+            let mut downsampler = Downsampler::default();
+            let pcm = tone(hz, 16_000.0);
+            let pairs = pcm.chunks_exact(2);
+            let narrow: Vec<i16> = pairs.map(|pair| downsampler.downsample([pair[0], pair[1]])).collect();
+            let output_hz = f64::min(hz, 8_000.0 - hz);
+            let level = amplitude(&narrow, output_hz, 8_000.0);
+            assert!(expected.contains(&level), "{hz} Hz has amplitude {level}");
         }
     }
 }

@@ -15,7 +15,7 @@ use crate::concealment::{FADE_IN, RingWriter, is_quiet};
 use crate::limits;
 use crate::noise::NoiseParams;
 use crate::received::{Arrival, ReceivedPacket};
-use crate::reorder::{ReorderBuffer, Verdict};
+use crate::reorder::{ReorderBuffer, ReorderVerdict};
 use crate::ring::AudioRing;
 use crate::rtp::Packet;
 use crate::types::Codec;
@@ -23,7 +23,7 @@ use crate::types::Codec;
 // All lengths are in samples, eight per millisecond.
 
 /// Target margin between the slowest packets' arrival and their playout: 30 ms.
-const SPARE: i64 = 240;
+const HEADROOM: i64 = 240;
 /// A packet earlier than this (200 ms) means a jump at the sender or in the network. The buffer resets to keep latency
 /// low.
 const EARLY_MAX: i64 = 1_600;
@@ -32,25 +32,25 @@ const RELEASE_MARGIN: i64 = 16;
 /// All packets must be early for this long (5 s) before the delay shrinks.
 const WINDOW: i64 = 40_000;
 /// Stretching is audible in speech, so it is deferred for up to 3 s. After half of that, any quiet packet qualifies.
-const DEFERRED: i64 = 24_000;
+const DEFER_MAX: i64 = 24_000;
 /// After this many packets in sequence, a decoder has recovered from any loss.
 const CONVERGED_PACKETS: u32 = 50;
 /// Quiet audio is a pause after 160 ms; before, it may be a consonant.
 const PAUSE: i64 = 1_280;
 /// In a pause, a packet is stretched or compressed by at most one sixteenth.
-const QUIET_SHARE: i64 = 16;
+const STRETCH_DIVISOR: i64 = 16;
 
 pub(crate) struct JitterBuffer {
     pub(crate) writer: RingWriter,
     /// Audio sent before this time is dropped: it may have been masked.
-    pub(crate) since: Option<Instant>,
+    pub(crate) discard_before: Option<Instant>,
     stream: Option<Stream>,
     reorder: ReorderBuffer,
     decoder: Decoder,
     /// The last packet decoded, and the length of the unbroken sequence before it.
     run: (u16, u32),
     /// Decoded samples of the current packet; preallocated for the largest packet.
-    sound: Vec<i16>,
+    pcm: Vec<i16>,
 }
 
 /// Playout state of one inbound stream.
@@ -60,14 +60,14 @@ struct Stream {
     timestamp: u32,
     next: i64,
     /// Pending change of the delay, in samples; negative to shrink it.
-    owed: i64,
+    adjustment: i64,
     /// How long the adjustment has been pending, and for how long the audio has been quiet.
-    owed_for: i64,
+    pending_for: i64,
     quiet_for: i64,
     /// A packet missed its playout time. After a mere near miss, the delay grows only in a pause.
     has_underrun: bool,
     /// The minimum headroom in the current window, and the end of the window.
-    least: i64,
+    min_headroom: i64,
     window_end: i64,
 }
 
@@ -75,21 +75,21 @@ impl JitterBuffer {
     pub(crate) fn new(ring: Arc<AudioRing>) -> Self {
         Self {
             writer: RingWriter::new(ring),
-            since: None,
+            discard_before: None,
             stream: None,
             run: (0, 0),
             reorder: ReorderBuffer::new(Duration::ZERO..=Duration::ZERO),
             decoder: Decoder::new(Codec::Pcma),
-            sound: Vec::with_capacity(limits::DATAGRAM_MAX),
+            pcm: Vec::with_capacity(limits::DATAGRAM_MAX),
         }
     }
 
     pub(crate) fn receive(&mut self, received: &ReceivedPacket<'_>, arrival: Arrival) {
         match self.reorder.push(received, arrival) {
-            Verdict::InOrder => self.decode(received, arrival),
-            Verdict::Held => self.release(arrival.at),
-            Verdict::Late => self.adapt_to_late(received, arrival),
-            Verdict::Duplicate => {}
+            ReorderVerdict::InOrder => self.decode(received, arrival),
+            ReorderVerdict::Held => self.release(arrival.at),
+            ReorderVerdict::Late => self.adapt_to_late(received, arrival),
+            ReorderVerdict::Duplicate => {}
         }
     }
 
@@ -102,7 +102,7 @@ impl JitterBuffer {
         if last != packet.sequence || length < CONVERGED_PACKETS {
             return None;
         }
-        Some((self.decoder.try_clone()?, &self.sound))
+        Some((self.decoder.try_clone()?, &self.pcm))
     }
 
     /// When the missing packet, if any, is declared lost.
@@ -130,35 +130,35 @@ impl JitterBuffer {
     fn adapt_to_late(&mut self, received: &ReceivedPacket<'_>, arrival: Arrival) {
         if let (Some(stream), ReceivedPacket::Audio(_, packet)) = (&mut self.stream, received) {
             let now = self.writer.ring.position_at(arrival.at);
-            let early = stream.position_of(packet) - now;
+            let headroom = stream.position_of(packet) - now;
             // A straggler must not push the punctual packets beyond `EARLY_MAX`.
-            if stream.next - now + SPARE - early < EARLY_MAX {
-                stream.judge(early, now);
+            if stream.next - now + HEADROOM - headroom < EARLY_MAX {
+                stream.observe(headroom, now);
             }
         }
     }
 
     fn decode(&mut self, received: &ReceivedPacket<'_>, arrival: Arrival) {
-        if arrival.was_sent_before(self.since) {
+        if arrival.was_sent_before(self.discard_before) {
             return;
         }
-        if let ReceivedPacket::Pause(packet) = received {
+        if let ReceivedPacket::ComfortNoise(packet) = received {
             self.fill_comfort_noise(NoiseParams::parse(packet.payload), arrival.at);
-        } else if let Some(packet) = received.decode(&mut self.decoder, &mut self.sound) {
+        } else if let Some(packet) = received.decode(&mut self.decoder, &mut self.pcm) {
             let (last, length) = self.run;
-            let follows = packet.sequence == last.wrapping_add(1);
-            self.run = (packet.sequence, if follows { length.saturating_add(1) } else { 0 });
+            let is_consecutive = packet.sequence == last.wrapping_add(1);
+            self.run = (packet.sequence, if is_consecutive { length.saturating_add(1) } else { 0 });
             // DTMF must not reach a mix. Its audio was still decoded, because G.722 and Opus carry state between
             // packets.
             if !received.is_dtmf() {
-                self.place(packet, arrival);
+                self.schedule(packet, arrival);
             }
         }
     }
 
-    fn place(&mut self, packet: &Packet<'_>, arrival: Arrival) {
-        let sound = self.sound.as_slice();
-        let length = i64::try_from(sound.len()).unwrap_or(0);
+    fn schedule(&mut self, packet: &Packet<'_>, arrival: Arrival) {
+        let pcm = self.pcm.as_slice();
+        let length = i64::try_from(pcm.len()).unwrap_or(0);
         let now = self.writer.ring.position_at(arrival.at);
         let restarted = || Stream::new(arrival.stream, packet, now);
         // The timestamps of a restarted sender are unrelated to its earlier ones.
@@ -171,13 +171,13 @@ impl JitterBuffer {
             at = stream.next;
         }
         // A reordered packet that arrived in time does not increase the delay.
-        let floor = if arrival.step <= 0 { SPARE / 2 } else { i64::MIN };
-        stream.judge((at - now).max(floor), now);
-        let most = stream.stretch_limit(sound, at - now);
-        let length = length + stream.change(most);
-        stream.timestamp = packet.timestamp.wrapping_add(sound.len() as u32);
+        let floor = if arrival.step <= 0 { HEADROOM / 2 } else { i64::MIN };
+        stream.observe((at - now).max(floor), now);
+        let max = stream.stretch_limit(pcm, at - now);
+        let length = length + stream.adjust(max);
+        stream.timestamp = packet.timestamp.wrapping_add(pcm.len() as u32);
         stream.next = at + length;
-        self.writer.write(at, sound, length);
+        self.writer.write(at, pcm, length);
         // Conceal in advance: the next packet overwrites this, and readers need no loss handling if it never comes.
         self.writer.conceal();
         // The cross-fade contains earlier audio.
@@ -190,12 +190,12 @@ impl Stream {
         Self {
             id,
             timestamp: packet.timestamp,
-            next: now + SPARE,
-            owed: 0,
-            owed_for: 0,
+            next: now + HEADROOM,
+            adjustment: 0,
+            pending_for: 0,
             quiet_for: 0,
             has_underrun: false,
-            least: i64::MAX,
+            min_headroom: i64::MAX,
             window_end: now + WINDOW,
         }
     }
@@ -205,47 +205,47 @@ impl Stream {
     }
 
     /// Updates the pending adjustment for a packet that arrived `headroom` samples before playout.
-    fn judge(&mut self, early: i64, now: i64) {
-        self.least = self.least.min(early);
-        self.has_underrun |= early < RELEASE_MARGIN;
+    fn observe(&mut self, headroom: i64, now: i64) {
+        self.min_headroom = self.min_headroom.min(headroom);
+        self.has_underrun |= headroom < RELEASE_MARGIN;
         // One slow packet raises the target delay, but only a whole window of early packets lowers it. The band in
         // between prevents oscillation.
-        if early < SPARE / 2 {
-            self.owed = self.owed.max(SPARE - early);
+        if headroom < HEADROOM / 2 {
+            self.adjustment = self.adjustment.max(HEADROOM - headroom);
         }
         if now >= self.window_end {
-            if self.least > SPARE * 3 / 2 {
-                self.owed = SPARE - self.least;
+            if self.min_headroom > HEADROOM * 3 / 2 {
+                self.adjustment = HEADROOM - self.min_headroom;
             }
-            self.least = i64::MAX;
+            self.min_headroom = i64::MAX;
             self.window_end = now + WINDOW;
         }
     }
 
     /// The samples by which this packet may be stretched or compressed.
-    fn stretch_limit(&mut self, sound: &[i16], early: i64) -> i64 {
-        if self.owed == 0 {
-            (self.owed_for, self.quiet_for, self.has_underrun) = (0, 0, false);
+    fn stretch_limit(&mut self, pcm: &[i16], headroom: i64) -> i64 {
+        if self.adjustment == 0 {
+            (self.pending_for, self.quiet_for, self.has_underrun) = (0, 0, false);
             return 0;
         }
-        let length = i64::try_from(sound.len()).unwrap_or(0);
-        self.owed_for += length;
-        self.quiet_for = if is_quiet(sound) { self.quiet_for + length } else { 0 };
-        let is_urgent = self.has_underrun || self.owed < 0 || early < SPARE / 2;
-        let is_overdue = |after| is_urgent && self.owed_for > after;
-        if self.quiet_for > PAUSE || (self.quiet_for > 0 && is_overdue(DEFERRED / 2)) {
-            length / QUIET_SHARE
+        let length = i64::try_from(pcm.len()).unwrap_or(0);
+        self.pending_for += length;
+        self.quiet_for = if is_quiet(pcm) { self.quiet_for + length } else { 0 };
+        let is_urgent = self.has_underrun || self.adjustment < 0 || headroom < HEADROOM / 2;
+        let is_overdue = |after| is_urgent && self.pending_for > after;
+        if self.quiet_for > PAUSE || (self.quiet_for > 0 && is_overdue(DEFER_MAX / 2)) {
+            length / STRETCH_DIVISOR
         } else {
-            i64::from(is_overdue(DEFERRED) && length >= QUIET_SHARE)
+            i64::from(is_overdue(DEFER_MAX) && length >= STRETCH_DIVISOR)
         }
     }
 
     /// Applies up to `max` samples of the pending adjustment, and returns the amount.
-    fn change(&mut self, most: i64) -> i64 {
-        let change = self.owed.clamp(-most, most);
-        self.owed -= change;
+    fn adjust(&mut self, max: i64) -> i64 {
+        let change = self.adjustment.clamp(-max, max);
+        self.adjustment -= change;
         // Later packets gain the same headroom.
-        self.least = self.least.saturating_add(change);
+        self.min_headroom = self.min_headroom.saturating_add(change);
         change
     }
 }
@@ -266,17 +266,17 @@ mod tests {
 
     /// Sends a 400 Hz tone in `count` packets of `ms` milliseconds. Packet n arrives at `arrival_time(n)` microseconds,
     /// or is lost. Returns the output audio and each packet's headroom in samples.
-    fn listen(count: u64, ms: u64, arrives: impl Fn(u64) -> Option<u64>) -> (Vec<i16>, Vec<i64>) {
+    fn simulate(count: u64, ms: u64, arrival_time: impl Fn(u64) -> Option<u64>) -> (Vec<i16>, Vec<i64>) {
         let start = Instant::now();
         let ring = Arc::new(AudioRing::new(start));
         let mut buffer = JitterBuffer::new(Arc::clone(&ring));
         // The period is 20 samples, so all packets are identical.
         let sample = |n: u64| (n as f64 / 20.0 * TAU).sin() * 8_000.0;
         let payload: Vec<u8> = (0..ms * 8).map(|n| g711::encode(Law::A, sample(n) as i16)).collect();
-        let mut arrivals: Vec<(u64, u64)> = (0..count).filter_map(|n| Some((arrives(n)?, n))).collect();
+        let mut arrivals: Vec<(u64, u64)> = (0..count).filter_map(|n| Some((arrival_time(n)?, n))).collect();
         arrivals.sort_unstable();
         let mut arrivals = arrivals.into_iter().peekable();
-        let (mut sound, mut early) = (Vec::new(), Vec::new());
+        let (mut pcm, mut headroom) = (Vec::new(), Vec::new());
         let mut highest = -1;
         for frame in 1..=count * ms / 20 {
             while let Some((at, n)) = arrivals.next_if(|(at, _)| *at <= frame * FRAME) {
@@ -293,19 +293,19 @@ mod tests {
                 highest = highest.max(n as i32);
                 let end = buffer.stream.as_ref().map_or(0, |stream| stream.next);
                 let length = i64::try_from(payload.len()).expect("short");
-                early.push(end - length - ring.position_at(arrived));
+                headroom.push(end - length - ring.position_at(arrived));
             }
             buffer.release(start + Duration::from_micros(frame * FRAME));
             let mut sums = [0; 160];
             ring.add_to(&mut sums, start + Duration::from_micros(frame * FRAME));
-            sound.extend(sums.map(|sum| sum as i16));
+            pcm.extend(sums.map(|sum| sum as i16));
         }
-        (sound, early)
+        (pcm, headroom)
     }
 
     /// The largest step from one sample to the next.
-    fn steepest(sound: &[i16]) -> u16 {
-        let steps = sound.windows(2).map(|pair| pair[0].abs_diff(pair[1]));
+    fn max_step(pcm: &[i16]) -> u16 {
+        let steps = pcm.windows(2).map(|pair| pair[0].abs_diff(pair[1]));
         steps.max().expect("samples")
     }
 
@@ -313,47 +313,47 @@ mod tests {
     fn differences(a: &[i16], b: &[i16]) -> Vec<usize> {
         let pairs = a.iter().zip(b).enumerate();
         let different = pairs.filter(|(_, (a, b))| a != b);
-        different.map(|(place, _)| place).collect()
+        different.map(|(index, _)| index).collect()
     }
 
     #[test]
-    fn lost_packet_is_heard_for_less_than_a_frame() {
-        let (whole, _) = listen(20, 20, |n| Some(n * FRAME));
-        let (lossy, _) = listen(20, 20, |n| (n != 10).then_some(n * FRAME));
-        let places = differences(&whole, &lossy);
-        let (first, last) = (places[0], places[places.len() - 1]);
+    fn lost_packet_affects_less_than_a_frame() {
+        let (lossless, _) = simulate(20, 20, |n| Some(n * FRAME));
+        let (lossy, _) = simulate(20, 20, |n| (n != 10).then_some(n * FRAME));
+        let indices = differences(&lossless, &lossy);
+        let (first, last) = (indices[0], indices[indices.len() - 1]);
         assert!(last - first < 160, "from {first} to {last}");
         // No click either: no step exceeds the tone's own.
-        let (tone, most) = (steepest(&whole), steepest(&lossy));
-        assert!(most <= tone + tone / 10, "a step of {most}, not {tone}");
+        let (tone_step, max) = (max_step(&lossless), max_step(&lossy));
+        assert!(max <= tone_step + tone_step / 10, "a step of {max}, not {tone_step}");
     }
 
     #[test]
-    fn overtaken_packet_is_still_heard() {
-        let (whole, _) = listen(20, 20, |n| Some(n * FRAME));
-        let (sound, _) = listen(20, 20, |n| match n {
+    fn reordered_packet_is_played() {
+        let (lossless, _) = simulate(20, 20, |n| Some(n * FRAME));
+        let (pcm, _) = simulate(20, 20, |n| match n {
             10 => Some(11 * FRAME + 1_000),
             _ => Some(n * FRAME),
         });
-        assert_eq!(differences(&whole, &sound), [0; 0]);
+        assert_eq!(differences(&lossless, &pcm), [0; 0]);
     }
 
     #[test]
     fn delay_grows_with_late_packets_and_shrinks_again() {
         // The network stalls for 100 ms, then delivers a burst.
-        let (_, early) = listen(1_500, 20, |n| match n {
+        let (_, headroom) = simulate(1_500, 20, |n| match n {
             50..55 => Some(55 * FRAME),
             _ => Some(n * FRAME),
         });
-        assert!(early.iter().all(|early| *early > 0), "packets are late");
-        let (before, after) = (early[49], early[100]);
-        assert_eq!((before, after), (SPARE, SPARE + 800));
-        let last = early[early.len() - 1];
-        assert!(last <= SPARE * 3 / 2, "{last} samples of delay are left");
+        assert!(headroom.iter().all(|headroom| *headroom > 0), "packets are late");
+        let (before, after) = (headroom[49], headroom[100]);
+        assert_eq!((before, after), (HEADROOM, HEADROOM + 800));
+        let last = headroom[headroom.len() - 1];
+        assert!(last <= HEADROOM * 3 / 2, "{last} samples of delay are left");
     }
 
     #[test]
-    fn a_pause_sounds_like_its_background_from_end_to_end() {
+    fn comfort_noise_fills_the_whole_pause() {
         let start = Instant::now();
         let ring = Arc::new(AudioRing::new(start));
         let mut buffer = JitterBuffer::new(Arc::clone(&ring));
@@ -387,19 +387,19 @@ mod tests {
     }
 
     #[test]
-    fn clocks_may_differ_for_any_time() {
+    fn clock_drift_is_absorbed() {
         // Three minutes each with a clock 200 ppm fast and 200 ppm slow.
-        for packet in [3 * FRAME - 12, 3 * FRAME + 12] {
-            let (sound, early) = listen(3_000, 60, |n| Some(n * packet));
-            let within = |early: &i64| (100..=400).contains(early);
-            assert!(early.iter().all(within), "the delay drifts with the clock");
-            let sound = &sound[1_600..sound.len() - 1_600];
-            for frame in sound.chunks(160) {
+        for interval in [3 * FRAME - 12, 3 * FRAME + 12] {
+            let (pcm, headroom) = simulate(3_000, 60, |n| Some(n * interval));
+            let within = |headroom: &i64| (100..=400).contains(headroom);
+            assert!(headroom.iter().all(within), "the delay drifts with the clock");
+            let pcm = &pcm[1_600..pcm.len() - 1_600];
+            for frame in pcm.chunks(160) {
                 let peak = frame.iter().max().expect("samples");
                 assert!(*peak > 7_000, "a gap");
             }
-            let most = steepest(sound);
-            assert!(most < 3_000, "a step of {most}: samples were cut out");
+            let max = max_step(pcm);
+            assert!(max < 3_000, "a step of {max}: samples were cut out");
         }
     }
 }

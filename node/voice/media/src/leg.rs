@@ -69,14 +69,14 @@ pub(crate) struct LegSettings {
     pub(crate) latch_packets: u32,
     pub(crate) no_audio_after: Duration,
     /// Other nodes may have taken over this node's calls without its knowledge.
-    pub(crate) in_doubt: Arc<AtomicBool>,
+    pub(crate) ownership_uncertain: Arc<AtomicBool>,
     pub(crate) kernel: Option<Arc<KernelRelay>>,
 }
 
 /// `offload` and `sockets` are declared before `lease`, so that they are dropped before the ports are freed.
 pub(crate) struct Leg {
     pub(crate) key: LegKey,
-    in_kernel: Option<KernelOffload>,
+    offload: Option<KernelOffload>,
     pub(crate) sockets: RtpSockets,
     lease: PortLease,
     /// The slot, on the same worker, of the leg that this one's packets are relayed to.
@@ -91,7 +91,7 @@ pub(crate) struct Leg {
     tracks: Vec<Track>,
     /// Orders the packets that are transcoded for the peer.
     reorder: ReorderBuffer,
-    pauses: DtxTracker,
+    dtx: DtxTracker,
     /// Comfort noise sent to this leg while its source suppresses silence.
     noise: Option<NoiseGenerator>,
     /// The tick of the next frame, while the leg generates its own output.
@@ -103,9 +103,9 @@ pub(crate) struct Leg {
     pub(crate) modem: Option<Arc<UnixDatagram>>,
     /// The connected voice bot.
     pub(crate) stream: Option<Box<Duplex>>,
-    pin: RtpLatch,
+    latch: RtpLatch,
     /// ICE and DTLS state, if the far end is a browser.
-    link: Option<Box<WebRtcTransport>>,
+    webrtc: Option<Box<WebRtcTransport>>,
     /// Normalises inbound timestamps.
     clock: RtpClock,
     continuity: Continuity,
@@ -119,47 +119,47 @@ pub(crate) struct Leg {
     outgoing: OutgoingStream,
     srtp: Option<Box<SrtpSession>>,
     /// Inbound rollover counters saved when SRTP was switched off, as it is for fax.
-    counted: Vec<Rollover>,
+    saved_rollovers: Vec<Rollover>,
     /// Encodes all outbound audio except packets relayed in the same codec.
     encoder: Encoder,
     /// Decodes packets relayed to this leg in another codec.
     decoder: Decoder,
-    digits_received: DigitReceiver,
+    dtmf_receiver: DigitReceiver,
     event_start: Option<EventStart>,
-    codes: FeatureCodeGuard,
+    feature_codes: FeatureCodeGuard,
     /// Present if the far end sends DTMF in-band.
-    ear: Option<Box<InbandDtmfDetector>>,
+    inband_detector: Option<Box<InbandDtmfDetector>>,
     fallback: dtmf_fallback::DtmfFallback,
     amd: Option<Box<amd::AmdSession>>,
-    digits: DigitSender,
+    dtmf_sender: DigitSender,
     player: Option<Player>,
-    ringing: Option<ringback::RingbackState>,
+    ringback_state: Option<ringback::RingbackState>,
     /// Local ringback, played while the bridged peer is ringing.
     ringback: Option<Player>,
     remote_reports: RemoteReports,
     rtcp_source: Option<SocketAddr>,
     next_report: Option<Instant>,
-    next_measure: Option<Instant>,
+    next_stats: Option<Instant>,
     sent_reported: u64,
     /// Time of the last packet received or, if later, when audio began to be expected.
     received_at: Option<Instant>,
-    silent: bool,
+    rtp_timed_out: bool,
     /// `AudioMissing` was reported and nothing has arrived since.
-    missing: bool,
+    audio_missing: bool,
     /// Limits RTP to an unverified SDP address.
     credit: SendCredit,
     keepalive: Option<keepalive::Keepalive>,
     /// Packets received without a pause, and the arrival time of the latest.
-    steady: u32,
+    steady_packets: u32,
     last_received: Option<Instant>,
-    figures: LegStats,
+    stats: LegStats,
 }
 
 impl Leg {
     pub(crate) fn new(key: LegKey, sockets: RtpSockets, lease: PortLease) -> Self {
         Self {
             key,
-            in_kernel: None,
+            offload: None,
             sockets,
             lease,
             peer: None,
@@ -168,15 +168,15 @@ impl Leg {
             jitter: None,
             tracks: Vec::new(),
             reorder: ReorderBuffer::new(limits::REORDER_LIVE),
-            pauses: DtxTracker::default(),
+            dtx: DtxTracker::default(),
             noise: None,
             due: None,
             media: None,
             fax_since: None,
             modem: None,
             stream: None,
-            pin: RtpLatch::new(),
-            link: None,
+            latch: RtpLatch::new(),
+            webrtc: None,
             clock: RtpClock::default(),
             continuity: Continuity::default(),
             reception: ReceptionStats::default(),
@@ -186,32 +186,32 @@ impl Leg {
             stale_dropped: 0,
             outgoing: new_stream(sequence::initial()),
             srtp: None,
-            counted: Vec::new(),
+            saved_rollovers: Vec::new(),
             encoder: Encoder::new(Codec::Pcmu),
             decoder: Decoder::new(Codec::Pcmu),
-            digits_received: DigitReceiver::default(),
+            dtmf_receiver: DigitReceiver::default(),
             event_start: None,
-            codes: FeatureCodeGuard::default(),
-            ear: None,
+            feature_codes: FeatureCodeGuard::default(),
+            inband_detector: None,
             fallback: dtmf_fallback::DtmfFallback::default(),
             amd: None,
-            digits: DigitSender::default(),
+            dtmf_sender: DigitSender::default(),
             player: None,
-            ringing: None,
+            ringback_state: None,
             ringback: None,
             remote_reports: RemoteReports::default(),
             rtcp_source: None,
             next_report: None,
-            next_measure: None,
+            next_stats: None,
             sent_reported: 0,
             received_at: None,
-            silent: false,
-            missing: false,
+            rtp_timed_out: false,
+            audio_missing: false,
             credit: SendCredit::default(),
             keepalive: None,
-            steady: 0,
+            steady_packets: 0,
             last_received: None,
-            figures: LegStats::default(),
+            stats: LegStats::default(),
         }
     }
 
@@ -222,8 +222,8 @@ impl Leg {
             // Opus frames are 10, 20, 40 or 60 ms long.
             media.ptime_ms = (media.ptime_ms / 20 * 20).max(10);
         }
-        let before = self.media.map_or(media.codec, |before| before.codec);
-        if before.clock_rate() != media.codec.clock_rate() {
+        let previous = self.media.map_or(media.codec, |previous| previous.codec);
+        if previous.clock_rate() != media.codec.clock_rate() {
             // A new clock rate needs a new SSRC (RFC 7160 §4).
             self.replace_stream();
         }
@@ -231,38 +231,38 @@ impl Leg {
         if let Some(start) = media.sequence_start.filter(|_| self.media.is_none()) {
             self.outgoing = new_stream(start);
         }
-        let moved = self.pin.apply_sdp(&media);
-        let goes_on = |before: LegMedia| before.receive && before.fax == media.fax;
-        let expected = self.media.is_some_and(goes_on);
+        let moved = self.latch.apply_sdp(&media);
+        let was_receiving = |previous: LegMedia| previous.receive && previous.fax == media.fax;
+        let expected = self.media.is_some_and(was_receiving);
         if moved {
             self.rtcp_source = None;
         }
         // A far end that has moved or resumed may wait for our RTP before it sends its own.
-        if moved || !expected || self.media.is_some_and(|before| !before.send) {
+        if moved || !expected || self.media.is_some_and(|previous| !previous.send) {
             self.keepalive = Some(keepalive::Keepalive::default());
         }
         let fax_since = self.fax_since.unwrap_or(now);
         self.fax_since = media.fax.then_some(fax_since);
         if !media.receive {
             self.received_at = None;
-            self.silent = false;
+            self.rtp_timed_out = false;
         } else if moved || !expected || self.received_at.is_none() {
             self.received_at = Some(now);
         }
         // Missing audio does not apply to fax: one side may be silent for as long as the other sends.
-        if (!media.receive || media.fax) && std::mem::take(&mut self.missing) {
-            sink.emit(Event::AudioBack { leg: self.key });
+        if (!media.receive || media.fax) && std::mem::take(&mut self.audio_missing) {
+            sink.emit(Event::AudioResumed { leg: self.key });
         }
-        if media.keys == DtmfTransport::Tones {
-            self.ear.get_or_insert_with(|| Box::new(InbandDtmfDetector::new()));
+        if media.dtmf_transport == DtmfTransport::Tones {
+            self.inband_detector.get_or_insert_with(|| Box::new(InbandDtmfDetector::new()));
         } else {
-            self.ear = None;
+            self.inband_detector = None;
         }
-        self.digits_received.set_clock_rate(media.dtmf_clock_rate);
+        self.dtmf_receiver.set_clock_rate(media.dtmf_clock_rate);
         self.next_report.get_or_insert(now + limits::RTCP_INTERVAL);
-        self.next_measure.get_or_insert(now + limits::MEASURE_INTERVAL / 2);
+        self.next_stats.get_or_insert(now + limits::STATS_INTERVAL / 2);
         self.encoder.set_codec(media.codec);
-        self.pauses.on_renegotiation();
+        self.dtx.on_renegotiation();
         self.media = Some(media);
     }
 
@@ -289,13 +289,13 @@ impl Leg {
     }
 
     /// True while locally generated output pre-empts relayed packets.
-    fn active(&self) -> bool {
-        self.player.is_some() || self.ringback.is_some() || self.mix.is_some() || self.digits.is_busy()
+    fn has_local_output(&self) -> bool {
+        self.player.is_some() || self.ringback.is_some() || self.mix.is_some() || self.dtmf_sender.is_busy()
     }
 
     /// True while the leg needs ticks to send frames.
     pub(crate) fn has_frames(&self) -> bool {
-        self.active()
+        self.has_local_output()
             || self.noise.is_some()
             || self.modem.is_some()
             || self.stream.is_some()
@@ -308,7 +308,7 @@ impl Leg {
         bytes: &'a mut [u8],
         source: SocketAddr,
         now: Instant,
-        rules: &LegSettings,
+        settings: &LegSettings,
         clock: &NtpClock,
         sink: &mut LegEventSink,
     ) -> Option<ReceivedPacket<'a>> {
@@ -322,31 +322,31 @@ impl Leg {
             self.receive_rtcp(bytes, source, now, clock, sink);
             return None;
         }
-        let packet = Packet::parse(bytes).filter(|packet| is_whole(&media, packet));
+        let packet = Packet::parse(bytes).filter(|packet| is_valid_payload(&media, packet));
         let Some(mut packet) = packet else {
-            self.figures.malformed_dropped += 1;
-            sink.tally.malformed_dropped += 1;
+            self.stats.malformed_dropped += 1;
+            sink.totals.malformed_dropped += 1;
             return None;
         };
         let event = media.is_event(packet.payload_type);
         let codec = media.codec_of(packet.payload_type).filter(|_| !event);
         let Some(content) = PacketContent::classify(&packet, codec, event) else {
-            self.figures.payload_dropped += 1;
-            sink.tally.payload_dropped += 1;
+            self.stats.payload_dropped += 1;
+            sink.totals.payload_dropped += 1;
             return None;
         };
         // Latch only after validation, so that stray datagrams cannot redirect our media.
-        if !self.is_from_phone(source, rules.latch_packets, sink) {
+        if !self.accept_source(source, settings.latch_packets, sink) {
             return None;
         }
         let timestamp = packet.timestamp;
         let clock_rate = codec.unwrap_or(media.codec).clock_rate();
         packet.timestamp = self.clock.normalise(clock_rate, timestamp);
         self.count_received(&packet, codec.is_some(), now, sink);
-        if !self.pauses.observe(&packet, content, now) {
+        if !self.dtx.observe(&packet, content, now) {
             return None;
         }
-        if let Some(ringing) = &mut self.ringing {
+        if let Some(ringing) = &mut self.ringback_state {
             ringing.observe(codec, packet.payload, now);
         }
         if event && self.receive_dtmf_event(&mut packet, timestamp, now, sink) {
@@ -361,27 +361,27 @@ impl Leg {
         }
         Some(match codec {
             // Some phones also send the digit in-band. The peer must not receive it twice.
-            Some(codec) if self.digits_received.is_digit_active() => ReceivedPacket::Muted(codec, packet),
+            Some(codec) if self.dtmf_receiver.is_digit_active() => ReceivedPacket::Muted(codec, packet),
             Some(codec) if tone == Some(InbandDtmf::Held) => ReceivedPacket::Muted(codec, packet),
-            Some(codec) if tone == Some(InbandDtmf::Passes) => ReceivedPacket::Tone(codec, packet),
+            Some(codec) if tone == Some(InbandDtmf::Forwarded) => ReceivedPacket::Tone(codec, packet),
             Some(codec) => ReceivedPacket::Audio(codec, packet),
             None if event => ReceivedPacket::Event(media.dtmf_clock_rate, packet),
-            None => ReceivedPacket::Pause(packet),
+            None => ReceivedPacket::ComfortNoise(packet),
         })
     }
 
     /// Runs a packet's source through the latch. False if the packet must be dropped.
-    fn is_from_phone(&mut self, source: SocketAddr, latch_packets: u32, sink: &mut LegEventSink) -> bool {
-        match self.pin.check_source(source, latch_packets) {
+    fn accept_source(&mut self, source: SocketAddr, latch_packets: u32, sink: &mut LegEventSink) -> bool {
+        match self.latch.check_source(source, latch_packets) {
             LatchVerdict::Accept => true,
-            LatchVerdict::Pinned => {
+            LatchVerdict::Latched => {
                 sink.emit(Event::FirstPacket { leg: self.key, source });
                 true
             }
             LatchVerdict::Wait => false,
             LatchVerdict::Foreign => {
-                self.figures.foreign_dropped += 1;
-                sink.tally.foreign_dropped += 1;
+                self.stats.foreign_dropped += 1;
+                sink.totals.foreign_dropped += 1;
                 false
             }
         }
@@ -390,9 +390,9 @@ impl Leg {
     fn count_received(&mut self, packet: &Packet<'_>, audio: bool, now: Instant, sink: &mut LegEventSink) {
         let bytes = u64::try_from(packet.payload.len()).unwrap_or(0);
         self.keepalive = None;
-        self.figures.packets_received += 1;
-        self.figures.bytes_received += bytes;
-        sink.tally.packets_received += 1;
+        self.stats.packets_received += 1;
+        self.stats.bytes_received += bytes;
+        sink.totals.packets_received += 1;
         if self.continuity.detect_restart(packet, audio && bytes > 0) {
             self.resynchronise();
         }
@@ -401,47 +401,47 @@ impl Leg {
         }
         self.step = self.reception.record_packet(packet.ssrc, packet.sequence, packet.timestamp, audio, now);
         let pause = self.last_received.replace(now).map(|last| now.saturating_duration_since(last));
-        let goes_on = pause.is_some_and(|pause| pause < limits::YIELD_AFTER);
-        self.steady = if goes_on { self.steady.saturating_add(1) } else { 1 };
-        self.is_there(now, sink);
+        let is_steady = pause.is_some_and(|pause| pause < limits::YIELD_AFTER);
+        self.steady_packets = if is_steady { self.steady_packets.saturating_add(1) } else { 1 };
+        self.on_activity(now, sink);
     }
 
     /// Forgets the sequence numbers and timestamps of the previous stream.
     fn resynchronise(&mut self) {
         self.reception.restart();
-        self.pauses.restart();
+        self.dtx.restart();
         self.transit = TransitClock::default();
-        for ear in self.ear.iter_mut().chain(&mut self.fallback.detector) {
-            ear.restart();
+        for detector in self.inband_detector.iter_mut().chain(&mut self.fallback.detector) {
+            detector.restart();
         }
     }
 
     /// Resets the RTP timeout, and reports that audio has resumed.
-    fn is_there(&mut self, now: Instant, sink: &mut LegEventSink) {
+    fn on_activity(&mut self, now: Instant, sink: &mut LegEventSink) {
         if self.received_at.is_some() {
             self.received_at = Some(now);
         }
-        if self.silent || self.missing {
-            (self.silent, self.missing) = (false, false);
-            sink.emit(Event::AudioBack { leg: self.key });
+        if self.rtp_timed_out || self.audio_missing {
+            (self.rtp_timed_out, self.audio_missing) = (false, false);
+            sink.emit(Event::AudioResumed { leg: self.key });
         }
     }
 
     /// True if the far end has probably failed over to another node without this node's knowledge; it must not receive
     /// two streams. Its next packet to this node clears the state.
-    fn has_moved(&self, now: Instant, rules: &LegSettings) -> bool {
+    fn has_moved(&self, now: Instant, settings: &LegSettings) -> bool {
         let pause = self.last_received.map(|last| now.saturating_duration_since(last));
-        rules.in_doubt.load(Ordering::Relaxed)
+        settings.ownership_uncertain.load(Ordering::Relaxed)
             && self.fax_since.is_none()
-            && self.steady >= limits::STEADY_PACKETS
+            && self.steady_packets >= limits::STEADY_PACKETS
             && pause.is_some_and(|pause| pause >= limits::YIELD_AFTER)
     }
 
     /// The current destination for outbound media, if sending is allowed.
     fn target(&self, now: Instant) -> Option<SocketAddr> {
-        let has_enough = self.pin.is_target_unverified() && !self.credit.is_available();
-        let target = self.pin.target();
-        target.filter(|_| !has_enough && self.can_send(now))
+        let is_throttled = self.latch.is_target_unverified() && !self.credit.is_available();
+        let target = self.latch.target();
+        target.filter(|_| !is_throttled && self.can_send(now))
     }
 
     /// Relays a packet received by `from` to this leg's far end. Nothing is sent while this leg has local output, is on
@@ -451,7 +451,7 @@ impl Leg {
         (from, stream): (&Self, u32),
         received: &ReceivedPacket<'_>,
         now: Instant,
-        rules: &LegSettings,
+        settings: &LegSettings,
         batch: &mut SendBatch,
         sink: &mut LegEventSink,
     ) {
@@ -460,14 +460,14 @@ impl Leg {
             return;
         }
         // Nothing is relayed while only one side has switched to fax.
-        let fits = |media: &LegMedia| media.send && media.fax == received.is_fax();
-        let Some(media) = self.media.filter(fits) else {
+        let is_compatible = |media: &LegMedia| media.send && media.fax == received.is_fax();
+        let Some(media) = self.media.filter(is_compatible) else {
             return;
         };
         let Some(target) = self.target(now) else {
             return;
         };
-        if (self.active() && !media.fax) || self.has_moved(now, rules) {
+        if (self.has_local_output() && !media.fax) || self.has_moved(now, settings) {
             return;
         }
         let (audio, payload_type) = match received {
@@ -479,27 +479,27 @@ impl Leg {
             | ReceivedPacket::Lost(_)
             | ReceivedPacket::Tone(..)
             | ReceivedPacket::Muted(..)
-            | ReceivedPacket::Pause(_) => (true, Some(media.payload_type)),
+            | ReceivedPacket::ComfortNoise(_) => (true, Some(media.payload_type)),
         };
         let (Some(payload_type), Some(packet)) = (payload_type, received.packet()) else {
             return;
         };
         let samples = u32::try_from(received.sample_count()).unwrap_or(160);
         let relayed = RelayedPacket { audio, stream, ..from.relayed_packet(packet, samples) };
-        let Some(place) = self.outgoing.relay(&relayed, now) else {
+        let Some(position) = self.outgoing.relay(&relayed, now) else {
             return;
         };
-        let header = self.header(place, payload_type, packet.marker);
+        let header = self.header(position, payload_type, packet.marker);
         let mut length = 0;
         let sent = batch.push(target, |buffer| {
-            length = self.write(&media, received, header.write(buffer)?, sink);
+            length = self.write_payload(&media, received, header.write(buffer)?, sink);
             self.protect_rtp(buffer, crate::rtp::HEADER + length)
         });
         self.count_sent(sent, length, sink);
     }
 
     /// Writes a relayed payload in this leg's format and returns its length.
-    fn write(
+    fn write_payload(
         &mut self,
         media: &LegMedia,
         received: &ReceivedPacket<'_>,
@@ -507,18 +507,18 @@ impl Leg {
         sink: &mut LegEventSink,
     ) -> usize {
         match received {
-            ReceivedPacket::Pause(_) | ReceivedPacket::Muted(..) => {
+            ReceivedPacket::ComfortNoise(_) | ReceivedPacket::Muted(..) => {
                 self.encoder.encode_silence(received.sample_count(), body)
             }
             ReceivedPacket::Tone(..) if media.suppresses_inband_dtmf() => {
                 self.encoder.encode_silence(received.sample_count(), body)
             }
             ReceivedPacket::Audio(codec, packet) | ReceivedPacket::Tone(codec, packet) => {
-                sink.tally.packets_transcoded += u64::from(!codec.is_relay_compatible(media.codec));
+                sink.totals.packets_transcoded += u64::from(!codec.is_relay_compatible(media.codec));
                 self.encoder.relay(*codec, packet.payload, body, &mut self.decoder)
             }
             ReceivedPacket::Lost(packet) => {
-                sink.tally.packets_transcoded += 1;
+                sink.totals.packets_transcoded += 1;
                 self.encoder.relay_fec(packet.payload, body, &mut self.decoder)
             }
             ReceivedPacket::Event(clock_rate, packet) => {
@@ -538,11 +538,11 @@ impl Leg {
         &mut self,
         due: Instant,
         now: Instant,
-        rules: &LegSettings,
+        settings: &LegSettings,
         batch: &mut SendBatch,
         sink: &mut LegEventSink,
     ) {
-        let Some(mut media) = self.media.filter(|_| !self.pin.is_unconfirmed()) else {
+        let Some(mut media) = self.media.filter(|_| !self.latch.is_unconfirmed()) else {
             return;
         };
         if self.modem.is_some() {
@@ -553,44 +553,44 @@ impl Leg {
         let target = self.target(now);
         let samples = u32::from(media.ptime_ms) * 8;
         if let Some(target) = target
-            && let Some(frame) = self.digits.next_frame(samples)
+            && let Some(frame) = self.dtmf_sender.next_frame(samples)
         {
-            if media.keys == DtmfTransport::Tones {
+            if media.dtmf_transport == DtmfTransport::Tones {
                 self.send_dtmf_tone(&media, frame, (samples, target, due), batch, sink);
             } else {
                 self.send_dtmf_event(&media, frame, samples, target, due, batch, sink);
             }
             return;
         }
-        let moved = self.has_moved(now, rules);
+        let moved = self.has_moved(now, settings);
         let mut frame = [0; 480];
         let length = usize::try_from(samples).unwrap_or(0).min(frame.len());
-        let room = frame.get_mut(..length).unwrap_or_default();
+        let buffer = frame.get_mut(..length).unwrap_or_default();
         let (filled, more) = if let Some(player) = self.player.as_mut().or(self.ringback.as_mut()) {
-            player.fill(&mut self.encoder, room)
+            player.fill(&mut self.encoder, buffer)
         } else if let Some(stream) = &mut self.stream {
-            stream.fill(&mut self.encoder, due, room);
+            stream.fill(&mut self.encoder, due, buffer);
             (length, true)
         } else if let Some(mix) = &self.mix {
-            mix.fill(&mut self.encoder, due, room);
+            mix.fill(&mut self.encoder, due, buffer);
             (length, true)
         } else if let Some(noise) = &mut self.noise {
             if self.outgoing.should_defer_noise(samples, due) {
                 return;
             }
-            for (byte, sample) in room.iter_mut().zip(noise) {
+            for (byte, sample) in buffer.iter_mut().zip(noise) {
                 *byte = self.encoder.encode(sample);
             }
             (length, true)
         } else if self.take_keepalive_frame() {
-            self.encoder.fill_silence(room);
+            self.encoder.fill_silence(buffer);
             (length, true)
         } else {
             return;
         };
-        let sends = filled > 0 && media.send && !moved;
-        if let Some(target) = target.filter(|_| sends) {
-            self.send_frame(&media, room, (target, due), batch, sink);
+        let should_send = filled > 0 && media.send && !moved;
+        if let Some(target) = target.filter(|_| should_send) {
+            self.send_frame(&media, buffer, (target, due), batch, sink);
         } else {
             self.encoder.discard();
             // This frame is not sent, so the next timestamp must follow the elapsed time instead of the last frame.
@@ -611,12 +611,12 @@ impl Leg {
         sink: &mut LegEventSink,
     ) {
         let samples = u32::try_from(frame.len()).unwrap_or(0);
-        let place = self.outgoing.next_frame(samples, due);
-        let header = self.header(place, media.payload_type, false);
+        let position = self.outgoing.next_frame(samples, due);
+        let header = self.header(position, media.payload_type, false);
         let length = self.encoder.finish(frame);
         let payload = frame.get(..length).unwrap_or_default();
         let sent = batch.push(target, |buffer| {
-            let length = put(&header, payload, buffer)?;
+            let length = write_packet(&header, payload, buffer)?;
             self.protect_rtp(buffer, length)
         });
         self.count_sent(sent, length, sink);
@@ -642,29 +642,29 @@ impl Leg {
         self.outgoing.restart();
     }
 
-    fn header(&self, place: RtpPosition, payload_type: u8, marker: bool) -> Header {
+    fn header(&self, position: RtpPosition, payload_type: u8, marker: bool) -> Header {
         Header {
-            marker: marker || place.first,
+            marker: marker || position.first,
             payload_type,
-            sequence: place.sequence,
+            sequence: position.sequence,
             // Positions use the engine's 8 kHz clock, but the header needs the codec's clock rate.
-            timestamp: place.timestamp.wrapping_mul(self.steps()),
+            timestamp: position.timestamp.wrapping_mul(self.rate_ratio()),
             ssrc: self.outgoing.ssrc(),
         }
     }
 
-    fn steps(&self) -> u32 {
+    fn rate_ratio(&self) -> u32 {
         self.media.map_or(1, |media| clock::rate_ratio(media.codec.clock_rate()))
     }
 
     fn count_sent(&mut self, sent: bool, bytes: usize, sink: &mut LegEventSink) {
         if sent {
-            if self.pin.is_target_unverified() {
+            if self.latch.is_target_unverified() {
                 self.credit.spend();
             }
-            self.figures.packets_sent += 1;
-            self.figures.bytes_sent += u64::try_from(bytes).unwrap_or(0);
-            sink.tally.packets_sent += 1;
+            self.stats.packets_sent += 1;
+            self.stats.bytes_sent += u64::try_from(bytes).unwrap_or(0);
+            sink.totals.packets_sent += 1;
         } else {
             self.count_failed(1, sink);
         }
@@ -675,20 +675,20 @@ impl Leg {
         let failed = batch.flush(&self.sockets.rtp);
         if failed > 0 {
             let count = u64::try_from(failed).unwrap_or(0);
-            self.figures.packets_sent = self.figures.packets_sent.saturating_sub(count);
-            sink.tally.packets_sent = sink.tally.packets_sent.saturating_sub(count);
+            self.stats.packets_sent = self.stats.packets_sent.saturating_sub(count);
+            sink.totals.packets_sent = sink.totals.packets_sent.saturating_sub(count);
             self.count_failed(count, sink);
         }
         failed == 0
     }
 
     fn count_failed(&mut self, count: u64, sink: &mut LegEventSink) {
-        self.figures.send_failed += count;
-        sink.tally.send_failed += count;
+        self.stats.send_failed += count;
+        sink.totals.send_failed += count;
     }
 
     /// Periodic housekeeping: DTMF and RTP timeouts, statistics, RTCP reports and unused buffers.
-    pub(crate) fn housekeep(&mut self, now: Instant, rules: &LegSettings, clock: &NtpClock, sink: &mut LegEventSink) {
+    pub(crate) fn housekeep(&mut self, now: Instant, settings: &LegSettings, clock: &NtpClock, sink: &mut LegEventSink) {
         self.maintain_buffers(now);
         self.credit.refill(now);
         self.tick_dtls(now);
@@ -696,46 +696,46 @@ impl Leg {
         self.run_amd(None, now, sink);
         self.check_rtp_timeout(now, sink);
         self.report_rollover(sink);
-        if let Some(at) = self.received_at.filter(|_| !self.silent) {
-            let quiet = now.saturating_duration_since(at);
-            if quiet >= rules.no_audio_after {
-                self.silent = true;
-                let for_ms = u64::try_from(quiet.as_millis()).unwrap_or(u64::MAX);
-                sink.emit(Event::NoAudio { leg: self.key, for_ms, packets_received: self.figures.packets_received });
+        if let Some(at) = self.received_at.filter(|_| !self.rtp_timed_out) {
+            let idle = now.saturating_duration_since(at);
+            if idle >= settings.no_audio_after {
+                self.rtp_timed_out = true;
+                let for_ms = u64::try_from(idle.as_millis()).unwrap_or(u64::MAX);
+                sink.emit(Event::NoAudio { leg: self.key, for_ms, packets_received: self.stats.packets_received });
             }
         }
         if self.next_report.is_some_and(|at| now >= at) {
             self.next_report = Some(now + limits::RTCP_INTERVAL);
             self.send_rtcp(false, now, clock);
         }
-        if self.next_measure.is_some_and(|at| now >= at) {
-            self.next_measure = Some(now + limits::MEASURE_INTERVAL);
-            sink.emit(Event::Measured { leg: self.key, stats: self.stats() });
+        if self.next_stats.is_some_and(|at| now >= at) {
+            self.next_stats = Some(now + limits::STATS_INTERVAL);
+            sink.emit(Event::Stats { leg: self.key, stats: self.stats() });
         }
     }
 
     pub(crate) fn stats(&self) -> LegStats {
         LegStats {
-            last_sequence: (self.figures.packets_sent > 0).then(|| self.outgoing.sequence()),
+            last_sequence: (self.stats.packets_sent > 0).then(|| self.outgoing.sequence()),
             packets_lost: self.reception.lost(),
             jitter_us: self.reception.jitter().saturating_mul(125),
             round_trip_us: self.remote_reports.round_trip_us,
             remote_reports: self.remote_reports.reports,
             remote_highest: self.remote_reports.highest,
             remote_lost: self.remote_reports.lost,
-            remote_jitter_us: self.remote_reports.jitter.saturating_mul(125) / self.steps(),
-            ..self.figures
+            remote_jitter_us: self.remote_reports.jitter.saturating_mul(125) / self.rate_ratio(),
+            ..self.stats
         }
     }
 }
 
-fn put(header: &Header, payload: &[u8], buffer: &mut [u8]) -> Option<usize> {
+fn write_packet(header: &Header, payload: &[u8], buffer: &mut [u8]) -> Option<usize> {
     header.write(buffer)?.get_mut(..payload.len())?.copy_from_slice(payload);
     Some(crate::rtp::HEADER + payload.len())
 }
 
 /// False for a malformed Opus payload.
-fn is_whole(media: &LegMedia, packet: &Packet<'_>) -> bool {
+fn is_valid_payload(media: &LegMedia, packet: &Packet<'_>) -> bool {
     let is_opus = media.codec_of(packet.payload_type) == Some(Codec::Opus);
     !is_opus || packet.payload.is_empty() || coder::sample_count(Codec::Opus, packet.payload) > 0
 }

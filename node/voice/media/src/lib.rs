@@ -103,7 +103,7 @@ pub use event::{Event, EventReceiver, LegStats, MediaTotals, TimedOut};
 pub use g711::Law;
 pub use load::MediaWorkload;
 pub use ogg_opus::{OpusReader, OpusWriter};
-pub use recorder::{ChunkReceiver, PASSAGE_BYTES, Recorder, RecordingChunk, RecordingKey};
+pub use recorder::{ChunkReceiver, CHUNK_BYTES, Recorder, RecordingChunk, RecordingKey};
 pub use simulated::SimulatedEngine;
 pub use strowger_types::srtp::{MasterKey, Rollover, SrtpKeys, Suite};
 pub use tone::Tone;

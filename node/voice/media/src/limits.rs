@@ -34,14 +34,14 @@ pub const COMMAND_QUEUE: usize = 8_192;
 pub const COMMANDS_PER_ROUND: usize = 256;
 
 /// Commands that may be deferred to a worker's next round; one more wakes it.
-pub const COMMANDS_WAITING_MAX: usize = 64;
+pub const DEFERRED_COMMANDS_MAX: usize = 64;
 
 /// How long ports stay reserved for legs that will fail over with them.
-pub const PORTS_KEPT: Duration = Duration::from_secs(60);
+pub const PORT_RESERVATION: Duration = Duration::from_secs(60);
 
 /// Port pairs reserved for emergency calls, per address and per process, capped at a tenth of the total. An emergency
 /// call takes two pairs.
-pub const PORTS_FOR_EMERGENCIES: usize = 32;
+pub const EMERGENCY_PORT_PAIRS: usize = 32;
 
 /// Event queue length. Overflow goes to the worker's backlog.
 pub const EVENT_QUEUE: usize = 16_384;
@@ -50,7 +50,7 @@ pub const EVENT_QUEUE: usize = 16_384;
 pub const EVENT_BACKLOG: usize = 4_096;
 
 /// Queued recording chunks: 23 MB, or seven seconds of two hundred recordings. Further ones are dropped and counted.
-pub const PASSAGES_WAITING: usize = 1_024;
+pub const RECORDING_QUEUE: usize = 1_024;
 
 /// The playout buffer of a voice bot: five minutes, far more than one reply. Beyond it, the session fails.
 pub const PLAYOUT_BYTES: usize = 5 * 60 * 8_000;
@@ -95,13 +95,13 @@ pub const STEADY_PACKETS: u32 = 50;
 /// A NAT may rebind a silent phone to another port. The latch follows after this many consecutive packets (half a
 /// second) from one new port of the same host, with none from the old port. An attacker on that host who sprays all
 /// ports sends fewer packets to each.
-pub const MOVED_PORT_PACKETS: u32 = 25;
+pub const NAT_REBIND_PACKETS: u32 = 25;
 
 /// Packet budget for an unverified SDP address ([`crate::AllowedHosts::UnverifiedSdp`]): five seconds of audio. Phones
 /// send as soon as they connect, even in silence, and receive-only ones send RTCP within this time.
-pub const UNHEARD_PACKETS: u32 = 250;
+pub const UNVERIFIED_PACKETS: u32 = 250;
 /// Once the budget is spent, one packet is sent per interval. Some servers latch on it.
-pub const UNHEARD_EVERY: Duration = Duration::from_secs(1);
+pub const UNVERIFIED_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The time without RTP in either direction before a burst of keep-alives. It doubles up to the 15 s of RFC 6263.
 pub const KEEPALIVE_INTERVAL: RangeInclusive<Duration> = Duration::from_millis(500)..=Duration::from_secs(15);
@@ -111,21 +111,21 @@ pub const KEEPALIVE_PACKETS: u32 = 10;
 
 /// With this many legs, a worker polls its sockets only once per [`TICK`]. That saves four of five wake-ups, and delays
 /// a packet by half a tick on average.
-pub const CROWDED_LEGS: usize = 16;
+pub const BATCHING_LEGS_MIN: usize = 16;
 
 /// Legs that the kernel can relay concurrently (2.7 MB). Workers relay the rest.
-pub const LANES: u32 = 8_192;
+pub const KERNEL_RELAY_ENTRIES: u32 = 8_192;
 
 /// Packets that a far end must send without a pause before its leg is offloaded.
-pub const LANE_AFTER_PACKETS: u32 = 10;
+pub const OFFLOAD_AFTER_PACKETS: u32 = 10;
 
 /// How much audio the kernel relays beyond what the worker has accounted for, and so roughly how long a call survives a
 /// process crash or stall. Failing over 200 calls by re-INVITE takes less than half of it.
-pub const LANE_LEAD: Duration = Duration::from_millis(600);
+pub const KERNEL_RELAY_LEAD: Duration = Duration::from_millis(600);
 
 /// About this often, one packet of each offloaded leg goes through the sockets. That keeps the firewall's connection
 /// tracking alive, and applies rule and route changes to all calls within this time.
-pub const LANE_CHECK: Duration = Duration::from_secs(8);
+pub const KERNEL_RELAY_REFRESH: Duration = Duration::from_secs(8);
 
 /// Processes per host that can use the kernel relay. Further ones relay in user space.
 pub const KERNEL_RELAYS_MAX: u16 = 64;
@@ -138,7 +138,7 @@ pub const POLL_EVENTS: usize = 512;
 pub const LOCAL_ADDRESSES_MAX: usize = 256;
 
 /// Ports tried by one `open` when other processes hold some of the pool.
-pub const BIND_TRIES: usize = 64;
+pub const BIND_ATTEMPTS: usize = 64;
 
 /// Audio file size: half an hour of 48 kHz stereo. Larger files are rejected.
 pub const AUDIO_FILE_BYTES_MAX: usize = 384 << 20;
@@ -152,7 +152,7 @@ pub const SRTP_STREAMS_SENT: usize = 4_096;
 
 /// Inbound streams per key with replay state; the least recently used is evicted. Some phones start a new stream after
 /// each hold.
-pub const SRTP_STREAMS_HEARD: usize = 64;
+pub const SRTP_STREAMS_RECEIVED: usize = 64;
 
 /// Sequence number restarts of one SRTP stream under one key. Each is remembered for replay protection; further ones
 /// are dropped as replays.
@@ -176,7 +176,7 @@ pub const DIGIT_TIMEOUT: Duration = Duration::from_millis(200);
 
 /// Digits at most this far apart form one sequence. A feature code needs a preceding pause of 3 s between digit ends;
 /// this is that pause minus the longest digit of a code.
-pub const KEYS_APART: Duration = Duration::from_millis(2_500);
+pub const DIGIT_SEQUENCE_GAP: Duration = Duration::from_millis(2_500);
 
 /// Ringback begins when a ringing far end has sent no early media for this long.
 pub const EARLY_MEDIA_TIMEOUT: Duration = Duration::from_millis(400);
@@ -193,7 +193,7 @@ pub const TICK: Duration = Duration::from_millis(5);
 pub const TICKS_LATE_MAX: u64 = 20;
 
 /// Interval of a worker's housekeeping pass: RTP and DTMF timeouts, and RTCP.
-pub const SLOW_ROUND: Duration = Duration::from_millis(50);
+pub const HOUSEKEEPING_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Longest sleep of a worker without legs. A command wakes it.
 pub const IDLE_MAX: Duration = Duration::from_secs(10);
@@ -202,14 +202,14 @@ pub const IDLE_MAX: Duration = Duration::from_secs(10);
 pub const RTCP_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Interval of a leg's statistics events. The first comes after half of it, so that short calls get one too.
-pub const MEASURE_INTERVAL: Duration = Duration::from_secs(5);
+pub const STATS_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Time without RTP before `AudioMissing`. Phones send fifty packets a second even in silence, and start within a
 /// second of connecting.
 pub const AUDIO_MISSING_AFTER: Duration = Duration::from_secs(2);
 
 /// Time without RTP before `AudioMissing` after a comfort noise packet (RFC 3389).
-pub const PAUSE_MAX: Duration = Duration::from_secs(30);
+pub const DTX_PAUSE_MAX: Duration = Duration::from_secs(30);
 
 /// Timeout for a worker's reply.
-pub const ANSWER_WAIT: Duration = Duration::from_secs(2);
+pub const REPLY_TIMEOUT: Duration = Duration::from_secs(2);

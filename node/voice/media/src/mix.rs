@@ -10,9 +10,9 @@ use crate::ring::AudioRing;
 const FRAME_MAX: usize = 480;
 
 /// The soft-clipping knee. Louder sums are compressed towards [`PEAK`], which sounds less harsh than hard clipping.
-const BEND: i64 = 24_576;
+const KNEE: i64 = 24_576;
 /// The largest sample.
-const TOP: i64 = 32_767;
+const PEAK: i64 = 32_767;
 
 /// The sources of a leg's mix. It has no other state, so a leg can leave and rejoin at any time.
 pub(crate) struct Mix {
@@ -32,20 +32,20 @@ impl Mix {
             source.add_to(sums, until);
         }
         for (byte, sum) in frame.iter_mut().zip(sums) {
-            *byte = encoder.encode(limit_sample(*sum));
+            *byte = encoder.encode(soft_clip(*sum));
         }
     }
 }
 
 /// Soft-clips a sum of samples to 16 bits.
-pub(crate) fn limit_sample(sum: i32) -> i16 {
+pub(crate) fn soft_clip(sum: i32) -> i16 {
     let sum = i64::from(sum);
-    let over = sum.abs() - BEND;
-    let sum = if over <= 0 {
+    let excess = sum.abs() - KNEE;
+    let sum = if excess <= 0 {
         sum
     } else {
-        let room = TOP - BEND;
-        sum.signum() * (BEND + over * room / (over + room))
+        let headroom = PEAK - KNEE;
+        sum.signum() * (KNEE + excess * headroom / (excess + headroom))
     };
     // In range by construction, so the cast cannot truncate.
     sum as i16
@@ -67,7 +67,7 @@ mod tests {
     }
 
     #[test]
-    fn each_leg_receives_its_own_sum_of_the_same_sources() {
+    fn mixes_sum_shared_sources_independently() {
         let start = Instant::now();
         let [a, b, c] = [1_000, 300, -50].map(|value| source(start, value));
         let until = start + Duration::from_millis(60);
@@ -83,21 +83,21 @@ mod tests {
         // A source is silent past the end of its audio.
         let mut frame = [0; 160];
         let mix = Mix::new(vec![a]);
-        let behind = start + Duration::from_millis(110);
-        mix.fill(&mut encoder, behind, &mut frame);
-        let (sound, silence) = frame.split_at(80);
-        assert_eq!(sound, [g711::encode(Law::A, 1_000); 80]);
+        let past_end = start + Duration::from_millis(110);
+        mix.fill(&mut encoder, past_end, &mut frame);
+        let (audio, silence) = frame.split_at(80);
+        assert_eq!(audio, [g711::encode(Law::A, 1_000); 80]);
         assert_eq!(silence, [g711::encode(Law::A, 0); 80]);
     }
 
     #[test]
-    fn loud_sums_are_bent_and_never_cut_off() {
+    fn mixer_soft_clips() {
         for quiet in [0, 1, -1, 24_576, -24_576] {
-            assert_eq!(i32::from(limit_sample(quiet)), quiet);
+            assert_eq!(i32::from(soft_clip(quiet)), quiet);
         }
-        let bent: Vec<i16> = (20..200).map(|sum| limit_sample(sum * 1_000)).collect();
-        assert!(bent.is_sorted() && bent.iter().all(|sample| *sample < i16::MAX));
-        assert_eq!(limit_sample(-60_000), -limit_sample(60_000));
-        assert!(limit_sample(i32::MIN) < -32_000 && limit_sample(i32::MAX) > 32_000);
+        let clipped: Vec<i16> = (20..200).map(|sum| soft_clip(sum * 1_000)).collect();
+        assert!(clipped.is_sorted() && clipped.iter().all(|sample| *sample < i16::MAX));
+        assert_eq!(soft_clip(-60_000), -soft_clip(60_000));
+        assert!(soft_clip(i32::MIN) < -32_000 && soft_clip(i32::MAX) > 32_000);
     }
 }

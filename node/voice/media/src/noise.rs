@@ -8,7 +8,7 @@ const ORDER: usize = 10;
 /// The 0 dBov reference: a square wave at the µ-law overload point (RFC 3389 §3.1).
 const OVERLOAD: f32 = 32_124.0;
 /// The default level in −dBov: a quiet room.
-const QUIET: u8 = 65;
+const DEFAULT_LEVEL: u8 = 65;
 /// The loudest plausible level in −dBov, that of a crowded hall. Louder values are clamped.
 const LOUDEST: u8 = 30;
 /// Output clamp: five times the loudest noise amplitude. Switching to strongly resonant parameters would otherwise
@@ -18,7 +18,7 @@ const PEAK: f32 = 5_000.0;
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) struct NoiseParams {
     /// Amplitude of the white noise that excites the filter.
-    size: f32,
+    gain: f32,
     /// The filter, as the reflection coefficients of an all-pole model.
     reflections: [f32; ORDER],
 }
@@ -28,7 +28,7 @@ impl NoiseParams {
     pub(crate) fn parse(payload: &[u8]) -> Self {
         let (level, coded) = match payload {
             [level, coded @ ..] => (*level & 0x7f, coded),
-            [] => (QUIET, payload),
+            [] => (DEFAULT_LEVEL, payload),
         };
         let mut reflections = [0.0; ORDER];
         for (reflection, index) in reflections.iter_mut().zip(coded) {
@@ -37,12 +37,12 @@ impl NoiseParams {
             *reflection = 258.0 * (index - 127.0) / 32_768.0;
         }
         let level = f32::from(level.max(LOUDEST));
-        let wanted = OVERLOAD * 10_f32.powf(-level / 20.0);
+        let target_rms = OVERLOAD * 10_f32.powf(-level / 20.0);
         // The inverse of the filter's power gain.
-        let lost: f32 = reflections.iter().map(|one| 1.0 - one * one).product();
+        let residual: f32 = reflections.iter().map(|value| 1.0 - value * value).product();
         // Uniform noise has a third of the power of its peak.
-        let size = wanted * (3.0 * lost).sqrt();
-        Self { size, reflections }
+        let gain = target_rms * (3.0 * residual).sqrt();
+        Self { gain, reflections }
     }
 }
 
@@ -55,32 +55,32 @@ impl Default for NoiseParams {
 
 #[derive(Debug)]
 pub(crate) struct NoiseGenerator {
-    background: NoiseParams,
+    params: NoiseParams,
     /// The state of each lattice stage.
     stages: [f32; ORDER],
-    dice: u32,
+    rng_state: u32,
 }
 
 impl NoiseGenerator {
-    pub(crate) fn new(background: NoiseParams) -> Self {
+    pub(crate) fn new(params: NoiseParams) -> Self {
         Self {
-            background,
+            params,
             stages: [0.0; ORDER],
             // Never 0, which is a fixed point of xorshift.
-            dice: rand::random::<u32>() | 1,
+            rng_state: rand::random::<u32>() | 1,
         }
     }
 
-    pub(crate) fn set_params(&mut self, background: NoiseParams) {
-        self.background = background;
+    pub(crate) fn set_params(&mut self, params: NoiseParams) {
+        self.params = params;
     }
 
     /// A random number from −1 to 1 (xorshift).
-    fn throw(&mut self) -> f32 {
-        self.dice ^= self.dice << 13;
-        self.dice ^= self.dice >> 17;
-        self.dice ^= self.dice << 5;
-        (self.dice >> 8) as f32 / 8_388_608.0 - 1.0
+    fn random(&mut self) -> f32 {
+        self.rng_state ^= self.rng_state << 13;
+        self.rng_state ^= self.rng_state >> 17;
+        self.rng_state ^= self.rng_state << 5;
+        (self.rng_state >> 8) as f32 / 8_388_608.0 - 1.0
     }
 }
 
@@ -88,17 +88,17 @@ impl Iterator for NoiseGenerator {
     type Item = i16;
 
     fn next(&mut self) -> Option<i16> {
-        let mut sound = self.throw() * self.background.size;
+        let mut sample = self.random() * self.params.gain;
         // A lattice filter, evaluated from the last stage to the first.
-        for (stage, reflection) in self.background.reflections.iter().enumerate().rev() {
-            let before = self.stages[stage];
-            sound -= reflection * before;
+        for (stage, reflection) in self.params.reflections.iter().enumerate().rev() {
+            let previous = self.stages[stage];
+            sample -= reflection * previous;
             if let Some(next) = self.stages.get_mut(stage + 1) {
-                *next = before + reflection * sound;
+                *next = previous + reflection * sample;
             }
         }
-        self.stages[0] = sound;
-        Some(sound.clamp(-PEAK, PEAK) as i16)
+        self.stages[0] = sample;
+        Some(sample.clamp(-PEAK, PEAK) as i16)
     }
 }
 
@@ -113,20 +113,20 @@ mod tests {
         noise.skip(800).take(16_000).map(f64::from).collect()
     }
 
-    fn level_db(sound: &[f64]) -> f64 {
-        let squares: f64 = sound.iter().map(|one| one * one).sum();
-        10.0 * (squares / sound.len() as f64).log10() - 20.0 * f64::from(OVERLOAD).log10()
+    fn level_db(samples: &[f64]) -> f64 {
+        let squares: f64 = samples.iter().map(|value| value * value).sum();
+        10.0 * (squares / samples.len() as f64).log10() - 20.0 * f64::from(OVERLOAD).log10()
     }
 
     /// Lag-one autocorrelation: from −1 to 1, and 0 for white noise.
-    fn likeness(sound: &[f64]) -> f64 {
-        let products: f64 = sound.windows(2).map(|pair| pair[0] * pair[1]).sum();
-        products / sound.iter().map(|one| one * one).sum::<f64>()
+    fn autocorrelation(samples: &[f64]) -> f64 {
+        let products: f64 = samples.windows(2).map(|pair| pair[0] * pair[1]).sum();
+        products / samples.iter().map(|value| value * value).sum::<f64>()
     }
 
     #[test]
-    fn noise_has_the_level_and_colour_that_a_phone_names() {
-        for (payload, level, like) in [
+    fn noise_matches_the_signalled_level_and_spectrum() {
+        for (payload, level, expected_correlation) in [
             (&[50][..], -50.0, 0.0),
             (&[40, 27], -40.0, 0.79),
             (&[40, 227], -40.0, -0.79),
@@ -135,16 +135,16 @@ mod tests {
             (&[0], -30.0, 0.0),
             (&[], -65.0, 0.0),
         ] {
-            let sound = noise(payload);
-            let (found, colour) = (level_db(&sound), likeness(&sound));
-            assert!((found - level).abs() < 1.0, "{payload:?}: {found} dBov");
-            assert!((colour - like).abs() < 0.05, "{payload:?}: {colour}");
+            let samples = noise(payload);
+            let (measured, correlation) = (level_db(&samples), autocorrelation(&samples));
+            assert!((measured - level).abs() < 1.0, "{payload:?}: {measured} dBov");
+            assert!((correlation - expected_correlation).abs() < 0.05, "{payload:?}: {correlation}");
         }
     }
 
     proptest! {
         #[test]
-        fn no_payload_makes_a_loud_noise(
+        fn no_payload_produces_loud_noise(
             payload in proptest::collection::vec(any::<u8>(), 0..20),
             next in proptest::collection::vec(any::<u8>(), 0..20),
         ) {

@@ -10,81 +10,81 @@ use ::opus::{Application, Bitrate, Channels, Decoder, Encoder};
 
 use crate::clip::SAMPLE_RATE;
 use crate::clock;
-use crate::decode::{ClipError, check_length, damaged_error};
+use crate::decode::{ClipError, check_length, corrupt_error};
 use crate::g711::{self, Law};
 use crate::opus::PACKET_MAX;
 
 /// The clock rate of granule positions.
 const CLOCK_RATE: u32 = 48_000;
 /// Offset of the first packet, after its page header.
-const FIRST: usize = 28;
+const HEADER_OFFSET: usize = 28;
 /// Minimum length of the identification header.
-const HEAD: usize = 19;
+const HEADER_BYTES_MIN: usize = 19;
 
 /// Samples per channel in the packets that we write (20 ms).
 const FRAME: usize = 160;
 /// One second per page, so that players can seek quickly.
-const PAGE: u32 = 50;
+const PACKETS_PER_PAGE: u32 = 50;
 /// Maximum packet size.
 const PACKET_BYTES: usize = 1_275;
 /// Total bit rate of both channels, in bit/s.
-const BITS: i32 = 48_000;
+const BIT_RATE: i32 = 48_000;
 
 /// True for an Ogg file whose first stream is Opus.
 pub(crate) fn is_opus(bytes: &[u8]) -> bool {
-    let first = bytes.get(FIRST..).unwrap_or_default();
+    let first = bytes.get(HEADER_OFFSET..).unwrap_or_default();
     bytes.starts_with(b"OggS") && first.starts_with(b"OpusHead")
 }
 
 /// Reads a file into 8 kHz mono samples.
 pub(crate) fn read(bytes: &[u8]) -> Result<Vec<i16>, ClipError> {
     let mut packets = PacketReader::new(Cursor::new(bytes));
-    let unread = |why: &OggReadError| match why {
+    let describe = |error: &OggReadError| match error {
         OggReadError::ReadError(_) => "unexpected end of file".to_owned(),
-        _ => why.to_string(),
+        _ => error.to_string(),
     };
-    let head = packets.read_packet().map_err(|why| fault(0, &unread(&why)))?;
+    let head = packets.read_packet().map_err(|error| corrupt(0, &describe(&error)))?;
     let head = head.map(|packet| packet.data).unwrap_or_default();
-    let (before, mut decoder) = begin(&head)?;
-    let (mut sound, mut part) = (Vec::new(), [0; PACKET_MAX]);
-    let (mut end, mut is_over) = (0, false);
-    while !is_over {
+    let (pre_skip, mut decoder) = parse_header(&head)?;
+    let (mut pcm, mut frame) = (Vec::new(), [0; PACKET_MAX]);
+    let (mut end, mut is_finished) = (0, false);
+    while !is_finished {
         let packet = packets.read_packet();
-        let packet = packet.map_err(|why| fault(sound.len(), &unread(&why)))?;
+        let packet = packet.map_err(|error| corrupt(pcm.len(), &describe(&error)))?;
         let Some(packet) = packet else { break };
-        (end, is_over) = (packet.absgp_page(), packet.last_in_stream());
+        (end, is_finished) = (packet.absgp_page(), packet.last_in_stream());
         if packet.data.starts_with(b"OpusTags") || packet.data.is_empty() {
             continue;
         }
-        let count = decoder.decode(&packet.data, &mut part, false);
-        let count = count.map_err(|why| fault(sound.len(), why.description()))?;
-        sound.extend_from_slice(part.get(..count).unwrap_or_default());
-        check_length(sound.len(), SAMPLE_RATE)?;
+        let count = decoder.decode(&packet.data, &mut frame, false);
+        let count = count.map_err(|error| corrupt(pcm.len(), error.description()))?;
+        pcm.extend_from_slice(frame.get(..count).unwrap_or_default());
+        check_length(pcm.len(), SAMPLE_RATE)?;
     }
     let end = end / u64::from(clock::rate_ratio(CLOCK_RATE));
     // The last granule position includes the pre-skip, so trim the end first (RFC 7845 §4).
-    sound.truncate(usize::try_from(end).unwrap_or(usize::MAX));
-    sound.drain(..before.min(sound.len()));
-    if sound.is_empty() {
-        return Err(fault(0, "no audio found"));
+    pcm.truncate(usize::try_from(end).unwrap_or(usize::MAX));
+    pcm.drain(..pre_skip.min(pcm.len()));
+    if pcm.is_empty() {
+        return Err(corrupt(0, "no audio found"));
     }
-    Ok(sound)
+    Ok(pcm)
 }
 
-fn fault(samples: usize, why: &str) -> ClipError {
-    damaged_error(samples, SAMPLE_RATE, why)
+fn corrupt(samples: usize, reason: &str) -> ClipError {
+    corrupt_error(samples, SAMPLE_RATE, reason)
 }
 
 /// Parses the identification header. Returns the pre-skip in samples, and a decoder.
-fn begin(head: &[u8]) -> Result<(usize, Decoder), ClipError> {
-    if head.len() < HEAD {
-        return Err(fault(0, "truncated header"));
+fn parse_header(head: &[u8]) -> Result<(usize, Decoder), ClipError> {
+    if head.len() < HEADER_BYTES_MIN {
+        return Err(corrupt(0, "truncated header"));
     }
-    let byte = |place: usize| head.get(place).copied().unwrap_or(0);
-    let unsupported = |field: &'static str, place: usize| ClipError::Unsupported {
+    let byte = |index: usize| head.get(index).copied().unwrap_or(0);
+    let unsupported = |field: &'static str, index: usize| ClipError::Unsupported {
         field,
-        value: u32::from(byte(place)),
-        offset: FIRST + place,
+        value: u32::from(byte(index)),
+        offset: HEADER_OFFSET + index,
     };
     // The upper four bits are the major version, which marks incompatible changes.
     if byte(8) >= 16 {
@@ -94,14 +94,14 @@ fn begin(head: &[u8]) -> Result<(usize, Decoder), ClipError> {
     if !(1..=2).contains(&byte(9)) || byte(18) != 0 {
         return Err(unsupported("channels", 9));
     }
-    let before = u32::from(u16::from_le_bytes([byte(10), byte(11)])) / clock::rate_ratio(CLOCK_RATE);
+    let pre_skip = u32::from(u16::from_le_bytes([byte(10), byte(11)])) / clock::rate_ratio(CLOCK_RATE);
     let gain = i32::from(i16::from_le_bytes([byte(16), byte(17)]));
     let decoder = Decoder::new(SAMPLE_RATE, Channels::Mono).and_then(|mut decoder| {
         decoder.set_gain(gain)?;
         Ok(decoder)
     });
-    let decoder = decoder.map_err(|why| fault(0, why.description()))?;
-    Ok((usize::try_from(before).unwrap_or(0), decoder))
+    let decoder = decoder.map_err(|error| corrupt(0, error.description()))?;
+    Ok((usize::try_from(pre_skip).unwrap_or(0), decoder))
 }
 
 /// A streaming writer for stereo files, fed with 8 kHz audio.
@@ -109,9 +109,9 @@ pub struct OpusWriter {
     encoder: Encoder,
     pages: Pages,
     /// Interleaved samples that do not fill a packet yet.
-    waiting: Vec<i16>,
+    pending: Vec<i16>,
     /// Initial samples that a player discards.
-    before: u64,
+    pre_skip: u64,
     /// Samples per channel so far.
     samples: u64,
     /// Audio packets so far.
@@ -135,9 +135,9 @@ impl Pages {
 impl OpusWriter {
     /// Starts a file with these `NAME=value` comments (RFC 7845 §5.2). `serial` is the random Ogg stream serial number.
     pub fn with_comments(comments: &[String], serial: u32) -> io::Result<Self> {
-        let (encoder, before) = encoder().map_err(io::Error::other)?;
+        let (encoder, pre_skip) = encoder().map_err(io::Error::other)?;
         let mut pages = Pages { writer: PacketWriter::new(Vec::new()), serial };
-        let skipped = u16::try_from(before * clock::rate_ratio(CLOCK_RATE)).unwrap_or(0);
+        let skipped = u16::try_from(pre_skip * clock::rate_ratio(CLOCK_RATE)).unwrap_or(0);
         let mut head = b"OpusHead\x01\x02".to_vec();
         head.extend(skipped.to_le_bytes());
         head.extend(SAMPLE_RATE.to_le_bytes());
@@ -145,41 +145,41 @@ impl OpusWriter {
         head.extend([0, 0, 0]);
         pages.add(head, PacketWriteEndInfo::EndPage, 0)?;
 
-        let number = |value: usize| u32::try_from(value).unwrap_or(0).to_le_bytes();
+        let length_bytes = |value: usize| u32::try_from(value).unwrap_or(0).to_le_bytes();
         let mut tags = b"OpusTags".to_vec();
-        tags.extend(number("strowger".len()));
+        tags.extend(length_bytes("strowger".len()));
         tags.extend(b"strowger");
-        tags.extend(number(comments.len()));
+        tags.extend(length_bytes(comments.len()));
         for comment in comments {
-            tags.extend(number(comment.len()));
+            tags.extend(length_bytes(comment.len()));
             tags.extend(comment.bytes());
         }
         pages.add(tags, PacketWriteEndInfo::EndPage, 0)?;
-        Ok(Self { encoder, pages, waiting: Vec::new(), before: u64::from(before), samples: 0, packets: 0 })
+        Ok(Self { encoder, pages, pending: Vec::new(), pre_skip: u64::from(pre_skip), samples: 0, packets: 0 })
     }
 
     /// Adds interleaved samples. Returns the next bytes of the file, possibly none.
-    pub fn write(&mut self, sound: &[i16]) -> io::Result<Vec<u8>> {
-        self.waiting.extend_from_slice(sound);
-        self.samples += u64::try_from(sound.len() / 2).unwrap_or(0);
-        let waiting = std::mem::take(&mut self.waiting);
+    pub fn write(&mut self, pcm: &[i16]) -> io::Result<Vec<u8>> {
+        self.pending.extend_from_slice(pcm);
+        self.samples += u64::try_from(pcm.len() / 2).unwrap_or(0);
+        let pending = std::mem::take(&mut self.pending);
         // Always keep some samples back, so that `finish` can write the final packet.
-        let ready = waiting.len().saturating_sub(1) / (2 * FRAME) * (2 * FRAME);
-        let (ready, rest) = waiting.split_at(ready);
+        let ready = pending.len().saturating_sub(1) / (2 * FRAME) * (2 * FRAME);
+        let (ready, rest) = pending.split_at(ready);
         for frame in ready.chunks_exact(2 * FRAME) {
             self.add(frame, None)?;
         }
-        self.waiting = rest.to_vec();
+        self.pending = rest.to_vec();
         Ok(std::mem::take(self.pages.writer.inner_mut()))
     }
 
     /// Ends the file. Returns its last bytes.
     pub fn finish(mut self) -> io::Result<Vec<u8>> {
         // Append `pre_skip` samples of silence to flush the encoder's lookahead.
-        let behind = usize::try_from(self.before).unwrap_or(0);
-        let mut rest = std::mem::take(&mut self.waiting);
-        rest.resize((rest.len() + 2 * behind).next_multiple_of(2 * FRAME), 0);
-        let end = self.before + self.samples;
+        let padding = usize::try_from(self.pre_skip).unwrap_or(0);
+        let mut rest = std::mem::take(&mut self.pending);
+        rest.resize((rest.len() + 2 * padding).next_multiple_of(2 * FRAME), 0);
+        let end = self.pre_skip + self.samples;
         let (rest, last) = rest.split_at(rest.len() - 2 * FRAME);
         for frame in rest.chunks_exact(2 * FRAME) {
             self.add(frame, None)?;
@@ -193,13 +193,13 @@ impl OpusWriter {
         let packet = self.encoder.encode_vec(frame, PACKET_BYTES);
         let packet = packet.map_err(io::Error::other)?;
         self.packets += 1;
-        let all = u64::from(self.packets) * FRAME as u64;
+        let total = u64::from(self.packets) * FRAME as u64;
         let info = match end {
             Some(_) => PacketWriteEndInfo::EndStream,
-            None if self.packets.is_multiple_of(PAGE) => PacketWriteEndInfo::EndPage,
+            None if self.packets.is_multiple_of(PACKETS_PER_PAGE) => PacketWriteEndInfo::EndPage,
             None => PacketWriteEndInfo::NormalPacket,
         };
-        self.pages.add(packet, info, end.unwrap_or(all))
+        self.pages.add(packet, info, end.unwrap_or(total))
     }
 }
 
@@ -218,7 +218,7 @@ impl OpusReader {
     pub fn new(bytes: &[u8]) -> io::Result<Self> {
         let mut reader = PacketReader::new(Cursor::new(bytes));
         let head = reader.read_packet_expected().map_err(io::Error::other)?;
-        let (pre_skip, _) = begin(&head.data).map_err(io::Error::other)?;
+        let (pre_skip, _) = parse_header(&head.data).map_err(io::Error::other)?;
         let audio = std::iter::from_fn(|| reader.read_packet().transpose()).skip(1);
         let packets = audio.map(|packet| Ok(packet.map_err(io::Error::other)?.data));
         Ok(Self { packets: packets.collect::<io::Result<_>>()?, pre_skip })
@@ -242,9 +242,9 @@ impl OpusReader {
 /// An encoder and its lookahead in samples.
 fn encoder() -> ::opus::Result<(Encoder, u32)> {
     let mut encoder = Encoder::new(SAMPLE_RATE, Channels::Stereo, Application::Voip)?;
-    encoder.set_bitrate(Bitrate::Bits(BITS))?;
-    let late = encoder.get_lookahead()?;
-    Ok((encoder, u32::try_from(late).unwrap_or(0)))
+    encoder.set_bitrate(Bitrate::Bits(BIT_RATE))?;
+    let lookahead = encoder.get_lookahead()?;
+    Ok((encoder, u32::try_from(lookahead).unwrap_or(0)))
 }
 
 #[cfg(test)]
@@ -252,19 +252,19 @@ mod tests {
     use super::*;
 
     /// A file with these samples in both channels, written in chunks.
-    fn file(sound: &[i16]) -> Vec<u8> {
-        let mut file = OpusWriter::with_comments(&["TITLE=a call".to_owned()], 1).expect("memory");
+    fn opus_file(pcm: &[i16]) -> Vec<u8> {
+        let mut writer = OpusWriter::with_comments(&["TITLE=a call".to_owned()], 1).expect("memory");
         let mut bytes = Vec::new();
-        for piece in sound.chunks(777) {
-            let pairs: Vec<i16> = piece.iter().flat_map(|one| [*one, *one]).collect();
-            bytes.extend(file.write(&pairs).expect("encodes"));
+        for chunk in pcm.chunks(777) {
+            let pairs: Vec<i16> = chunk.iter().flat_map(|value| [*value, *value]).collect();
+            bytes.extend(writer.write(&pairs).expect("encodes"));
         }
-        bytes.extend(file.finish().expect("encodes"));
+        bytes.extend(writer.finish().expect("encodes"));
         bytes
     }
 
     #[test]
-    fn written_sound_is_read_with_its_length_and_place() {
+    fn round_trip_preserves_length_and_timing() {
         for samples in [1, 100, 160, 8_000, 8_100, 100_000] {
             // Silence, then a 400 Hz tone from the midpoint.
             let sample = |n: usize| match n * 2 < samples {
@@ -272,58 +272,58 @@ mod tests {
                 false => (n as f64 / 20.0 * std::f64::consts::TAU).sin() * 8_000.0,
             };
             let sent: Vec<i16> = (0..samples).map(|n| sample(n) as i16).collect();
-            let bytes = file(&sent);
+            let bytes = opus_file(&sent);
             assert!(is_opus(&bytes));
-            let heard = read(&bytes).expect("valid");
-            assert_eq!(heard.len(), samples);
+            let decoded = read(&bytes).expect("valid");
+            assert_eq!(decoded.len(), samples);
             if samples < 8_000 {
                 continue;
             }
-            let loud = heard.iter().position(|sample| sample.abs() > 4_000);
-            let loud = loud.expect("a tone");
-            assert!(loud.abs_diff(samples / 2) < 80, "{samples}: at {loud}");
+            let onset = decoded.iter().position(|sample| sample.abs() > 4_000);
+            let onset = onset.expect("a tone");
+            assert!(onset.abs_diff(samples / 2) < 80, "{samples}: at {onset}");
         }
     }
 
     #[test]
-    fn positions_and_pages_are_as_the_format_wants_them() {
-        let bytes = file(&vec![0; 20_000]);
+    fn granule_positions_and_pages_follow_rfc_7845() {
+        let bytes = opus_file(&vec![0; 20_000]);
         let mut packets = PacketReader::new(Cursor::new(&bytes));
-        let (mut before, mut all, mut pages) = (0, 0, Vec::new());
+        let (mut pre_skip, mut total, mut pages) = (0, 0, Vec::new());
         while let Some(packet) = packets.read_packet().expect("valid") {
             if let Some(head) = packet.data.strip_prefix(b"OpusHead") {
-                before = u64::from(u16::from_le_bytes([head[2], head[3]]));
+                pre_skip = u64::from(u16::from_le_bytes([head[2], head[3]]));
                 assert!(packet.first_in_stream() && packet.last_in_page());
             } else if packet.data.starts_with(b"OpusTags") {
                 assert!(packet.first_in_page() && packet.last_in_page());
             } else {
-                all += 960;
+                total += 960;
                 if packet.last_in_page() {
-                    pages.push((packet.absgp_page(), all));
+                    pages.push((packet.absgp_page(), total));
                 }
             }
         }
         let last = pages.pop().expect("a last page");
-        assert!(before > 0 && pages.iter().all(|(position, all)| position == all));
-        assert_eq!(last.0, before + 120_000);
+        assert!(pre_skip > 0 && pages.iter().all(|(position, total)| position == total));
+        assert_eq!(last.0, pre_skip + 120_000);
         assert!((last.0..last.0 + 960).contains(&last.1), "{last:?}");
     }
 
     #[test]
-    fn damaged_files_are_refused_with_their_place() {
-        let whole = file(&vec![1_000; 40_000]);
-        let cut = read(&whole[..whole.len() / 2]).expect_err("truncated");
-        let cut = cut.to_string();
-        assert!(cut.contains(" s of audio: ") && !cut.contains("0.000"), "{cut}");
-        let mut changed = whole;
+    fn corrupt_file_errors_give_the_position() {
+        let intact = opus_file(&vec![1_000; 40_000]);
+        let error = read(&intact[..intact.len() / 2]).expect_err("truncated");
+        let error = error.to_string();
+        assert!(error.contains(" s of audio: ") && !error.contains("0.000"), "{error}");
+        let mut corrupt = intact;
         // A byte of the last packet.
-        let place = changed.len() - 1;
-        changed[place] ^= 1;
-        assert!(matches!(read(&changed), Err(ClipError::Damaged { .. })));
+        let index = corrupt.len() - 1;
+        corrupt[index] ^= 1;
+        assert!(matches!(read(&corrupt), Err(ClipError::Corrupt { .. })));
 
         let surround = b"OpusHead\x01\x06\x38\x01\x80\xbb\x00\x00\x00\x00\x01";
-        let refused = begin(surround).map(|_| ());
-        let wanted = "unsupported Opus stream: channels is 6 at byte 37";
-        assert_eq!(refused.expect_err("six channels").to_string(), wanted);
+        let result = parse_header(surround).map(|_| ());
+        let expected = "unsupported Opus stream: channels is 6 at byte 37";
+        assert_eq!(result.expect_err("six channels").to_string(), expected);
     }
 }

@@ -24,17 +24,17 @@ pub(crate) struct OutgoingStream {
     timestamp: u32,
     at: Option<Instant>,
     /// Duration of the last packet sent, in samples.
-    frame: u32,
+    frame_samples: u32,
     feed: Feed,
     /// The first timestamp and its time, which anchor the RTP clock to real time.
-    first: Option<(u32, Instant)>,
+    anchor: Option<(u32, Instant)>,
 }
 
 #[derive(Debug)]
 enum Feed {
-    Nothing,
+    Idle,
     /// Locally generated frames, without gaps.
-    Own,
+    Local,
     Relay(Relay),
 }
 
@@ -82,7 +82,7 @@ pub(crate) struct RelayedPacket {
 
 impl OutgoingStream {
     pub(crate) fn new(ssrc: u32, sequence: u16, timestamp: u32) -> Self {
-        Self { ssrc, sequence, timestamp, at: None, frame: 160, feed: Feed::Nothing, first: None }
+        Self { ssrc, sequence, timestamp, at: None, frame_samples: 160, feed: Feed::Idle, anchor: None }
     }
 
     pub(crate) fn ssrc(&self) -> u32 {
@@ -95,32 +95,32 @@ impl OutgoingStream {
 
     /// The RTP timestamp at `now`, for RTCP sender reports.
     pub(crate) fn timestamp_at(&self, now: Instant) -> u32 {
-        self.timestamp.wrapping_add(self.since(now))
+        self.timestamp.wrapping_add(self.elapsed_samples(now))
     }
 
     /// Makes the next packet the first of a new feed, even if its source is the same as before.
     pub(crate) fn restart(&mut self) {
-        self.feed = Feed::Nothing;
+        self.feed = Feed::Idle;
     }
 
     /// Called when local output resumes. If the last frame has ended, the next starts a new feed, so that its timestamp
     /// includes the pause (RFC 3550 §5.1); otherwise the far end would treat it as late. Moving to another worker is
     /// not a pause.
     pub(crate) fn resume(&mut self, now: Instant) {
-        if matches!(self.feed, Feed::Own) && self.since(now) > self.frame {
-            self.feed = Feed::Nothing;
+        if matches!(self.feed, Feed::Local) && self.elapsed_samples(now) > self.frame_samples {
+            self.feed = Feed::Idle;
         }
     }
 
     /// Assigns the position of the next generated frame.
     pub(crate) fn next_frame(&mut self, samples: u32, due: Instant) -> RtpPosition {
-        let first = !matches!(self.feed, Feed::Own);
-        let timestamp = if first { self.fresh(due) } else { self.timestamp.wrapping_add(self.frame) };
-        self.feed = Feed::Own;
-        self.frame = samples;
+        let first = !matches!(self.feed, Feed::Local);
+        let timestamp = if first { self.new_feed_timestamp(due) } else { self.timestamp.wrapping_add(self.frame_samples) };
+        self.feed = Feed::Local;
+        self.frame_samples = samples;
         self.timestamp = timestamp;
         self.at = Some(due);
-        self.first.get_or_insert((timestamp, due));
+        self.anchor.get_or_insert((timestamp, due));
         self.sequence = self.sequence.wrapping_add(1);
         RtpPosition { sequence: self.sequence, timestamp, first }
     }
@@ -129,7 +129,7 @@ impl OutgoingStream {
     /// timestamp is unchanged (RFC 4733 §2.5.1.2), and audio resumes after the event's duration.
     pub(crate) fn continue_event(&mut self, samples: u32, due: Instant) -> RtpPosition {
         self.sequence = self.sequence.wrapping_add(1);
-        self.frame = samples;
+        self.frame_samples = samples;
         self.at = Some(due);
         RtpPosition { sequence: self.sequence, timestamp: self.timestamp, first: false }
     }
@@ -138,25 +138,25 @@ impl OutgoingStream {
     /// last noise frame ended, or late packets followed noise sent in their place. Otherwise the delay would grow with
     /// every pause.
     pub(crate) fn should_defer_noise(&mut self, samples: u32, now: Instant) -> bool {
-        if matches!(self.feed, Feed::Own) {
+        if matches!(self.feed, Feed::Local) {
             return false;
         }
-        let Some((timestamp, at)) = self.first else {
+        let Some((timestamp, at)) = self.anchor else {
             return false;
         };
         // The nominal time of the last timestamp.
-        let on_time = at + duration(self.timestamp.wrapping_sub(timestamp));
-        if on_time + duration(self.frame) >= now + duration(samples) {
+        let nominal = at + samples_to_duration(self.timestamp.wrapping_sub(timestamp));
+        if nominal + samples_to_duration(self.frame_samples) >= now + samples_to_duration(samples) {
             return true;
         }
         // Measure the pause from the nominal time, so that the noise puts the timestamps back in line with real time.
-        self.at = Some(on_time);
+        self.at = Some(nominal);
         false
     }
 
     /// Advances the timestamp over frames that are not sent.
     pub(crate) fn skip(&mut self, samples: u32) {
-        self.frame = self.frame.wrapping_add(samples);
+        self.frame_samples = self.frame_samples.wrapping_add(samples);
     }
 
     /// Maps a relayed packet into the stream. `None` if it predates its feed.
@@ -193,9 +193,9 @@ impl OutgoingStream {
             }
             // The marker starts a talkspurt (RFC 3551 §4.1), so it is set only if the withheld packets left a timestamp
             // gap.
-            let leaps = timestamp != self.timestamp.wrapping_add(self.frame);
-            self.note(sequence, timestamp, packet.samples, now);
-            return Some(RtpPosition { sequence, timestamp, first: resumes && packet.audio && leaps });
+            let jumps = timestamp != self.timestamp.wrapping_add(self.frame_samples);
+            self.record_sent(sequence, timestamp, packet.samples, now);
+            return Some(RtpPosition { sequence, timestamp, first: resumes && packet.audio && jumps });
         }
         Some(self.begin_relay(packet, now))
     }
@@ -206,12 +206,12 @@ impl OutgoingStream {
         let sequence = self.sequence.wrapping_add(1);
         let old = match &self.feed {
             Feed::Relay(old) if old.from == packet.from => Some(old),
-            Feed::Relay(_) | Feed::Own | Feed::Nothing => None,
+            Feed::Relay(_) | Feed::Local | Feed::Idle => None,
         };
         let (old_audio, old_event) = old.map_or((None, None), |old| (old.audio, old.event));
         let kept = old.and_then(|old| old.event_timestamp(packet));
         let first = kept.is_none();
-        let timestamp = kept.unwrap_or_else(|| self.fresh(now));
+        let timestamp = kept.unwrap_or_else(|| self.new_feed_timestamp(now));
         let (audio, event) = if packet.audio {
             (Some((packet.timestamp, now)), old_event)
         } else {
@@ -229,7 +229,7 @@ impl OutgoingStream {
             audio,
             event,
         });
-        self.note(sequence, timestamp, packet.samples, now);
+        self.record_sent(sequence, timestamp, packet.samples, now);
         RtpPosition { sequence, timestamp, first }
     }
 
@@ -249,7 +249,7 @@ impl OutgoingStream {
         })
     }
 
-    fn note(&mut self, sequence: u16, timestamp: u32, samples: u32, now: Instant) {
+    fn record_sent(&mut self, sequence: u16, timestamp: u32, samples: u32, now: Instant) {
         // A reordered packet must not move the stream backwards, or the next feed would reuse its sequence numbers and
         // timestamps.
         if (sequence.wrapping_sub(self.sequence) as i16) > 0 {
@@ -257,19 +257,19 @@ impl OutgoingStream {
         }
         if (timestamp.wrapping_sub(self.timestamp) as i32) >= 0 {
             self.timestamp = timestamp;
-            self.frame = samples;
+            self.frame_samples = samples;
             self.at = Some(now);
-            self.first.get_or_insert((timestamp, now));
+            self.anchor.get_or_insert((timestamp, now));
         }
     }
 
     /// The first timestamp of a new feed: after everything sent, and advanced by the elapsed time.
-    fn fresh(&self, now: Instant) -> u32 {
-        self.timestamp.wrapping_add(self.since(now).max(self.frame))
+    fn new_feed_timestamp(&self, now: Instant) -> u32 {
+        self.timestamp.wrapping_add(self.elapsed_samples(now).max(self.frame_samples))
     }
 
     /// The time since the last packet, in samples.
-    fn since(&self, now: Instant) -> u32 {
+    fn elapsed_samples(&self, now: Instant) -> u32 {
         let since = self.at.map_or(Duration::ZERO, |at| now.saturating_duration_since(at));
         duration_to_samples(since)
     }
@@ -295,8 +295,8 @@ impl Relay {
             // repeat theirs, so they are not checked.
             Some((timestamp, at)) if packet.audio && step > 0 => {
                 let sent = i64::from(packet.timestamp.wrapping_sub(timestamp) as i32);
-                let passed = i64::from(duration_to_samples(now.saturating_duration_since(at)));
-                (sent - passed).abs() <= TIMESTAMP_JUMP_MAX
+                let elapsed = i64::from(duration_to_samples(now.saturating_duration_since(at)));
+                (sent - elapsed).abs() <= TIMESTAMP_JUMP_MAX
             }
             _ => true,
         }
@@ -304,7 +304,7 @@ impl Relay {
 }
 
 /// The duration of `samples` at 8 kHz.
-pub(crate) fn duration(samples: u32) -> Duration {
+pub(crate) fn samples_to_duration(samples: u32) -> Duration {
     Duration::from_micros(u64::from(samples) * 125)
 }
 
@@ -329,7 +329,7 @@ mod tests {
     }
 
     #[test]
-    fn a_digit_keeps_its_timestamp_across_audio_of_another_stream() {
+    fn digit_keeps_its_timestamp_across_a_stream_restart() {
         // The audio restarts within the digit, or the digit has its own SSRC.
         for last_stream in [8, 9] {
             let now = Instant::now();
@@ -346,7 +346,7 @@ mod tests {
     }
 
     #[test]
-    fn a_relayed_source_keeps_its_gaps_and_order() {
+    fn relay_preserves_loss_and_reordering() {
         let now = Instant::now();
         let mut out = OutgoingStream::new(1, 65_530, 1_000);
         let first = out.relay(&packet(A, 100, 50_000), now).expect("first");
@@ -361,22 +361,22 @@ mod tests {
     }
 
     #[test]
-    fn switching_feeds_goes_on_behind_what_was_sent() {
+    fn stream_stays_continuous_across_feed_switches() {
         let now = Instant::now();
         let mut out = OutgoingStream::new(1, 10, 0);
         let a = out.relay(&packet(A, 9_000, 77), now).expect("a");
-        let own = out.next_frame(160, ms(now, 20));
-        assert_eq!((own.sequence, own.first), (a.sequence + 1, true));
-        assert_eq!(own.timestamp, a.timestamp + 160);
+        let local = out.next_frame(160, ms(now, 20));
+        assert_eq!((local.sequence, local.first), (a.sequence + 1, true));
+        assert_eq!(local.timestamp, a.timestamp + 160);
         let next = out.next_frame(160, ms(now, 41));
-        assert_eq!((next.timestamp, next.first), (own.timestamp + 160, false));
+        assert_eq!((next.timestamp, next.first), (local.timestamp + 160, false));
         let b = out.relay(&packet(B, 5, 999_999), ms(now, 1_041)).expect("b");
         assert_eq!((b.sequence, b.first), (next.sequence + 1, true));
         assert_eq!(b.timestamp, next.timestamp + 8_000);
     }
 
     #[test]
-    fn time_between_two_things_that_are_played_counts() {
+    fn pause_between_playbacks_advances_the_timestamp() {
         let now = Instant::now();
         let mut out = OutgoingStream::new(1, 10, 0);
         out.next_frame(160, now);
@@ -389,13 +389,13 @@ mod tests {
         assert_eq!(next.timestamp, first.timestamp + 40_000);
         let relayed = out.relay(&packet(A, 5, 0), ms(now, 5_040)).expect("a");
         out.resume(ms(now, 6_040));
-        let goes_on = out.relay(&packet(A, 6, 160), ms(now, 6_041)).expect("a");
-        assert_eq!(goes_on.sequence, relayed.sequence + 1);
-        assert!(!goes_on.first, "resume does not affect a relayed feed");
+        let continued = out.relay(&packet(A, 6, 160), ms(now, 6_041)).expect("a");
+        assert_eq!(continued.sequence, relayed.sequence + 1);
+        assert!(!continued.first, "resume does not affect a relayed feed");
     }
 
     #[test]
-    fn a_sender_that_starts_anew_is_a_new_feed() {
+    fn sender_restart_starts_a_new_feed() {
         let now = Instant::now();
         let mut out = OutgoingStream::new(1, 10, 0);
         let a = out.relay(&packet(A, 100, 0), now).expect("a");
@@ -410,25 +410,25 @@ mod tests {
     }
 
     #[test]
-    fn delay_does_not_change_with_the_number_of_pauses() {
+    fn delay_does_not_grow_with_repeated_pauses() {
         let start = Instant::now();
         // Milliseconds to detect a pause, and the network delay of the next talkspurt.
-        for (unnoticed, held_back) in [(0, 0), (80, 0), (0, 120)] {
+        for (detection_ms, delay_ms) in [(0, 0), (80, 0), (0, 120)] {
             let mut out = OutgoingStream::new(1, 10, 0);
             let mut time: u32 = 0;
             let mut sequence = 0;
             let mut ahead = Vec::new();
             for _ in 0..100 {
                 // Ten packets of speech, then noise until speech resumes in mid-frame.
-                let first = time + held_back;
+                let first = time + delay_ms;
                 for _ in 0..10 {
                     sequence += 1;
-                    let spoken = packet(A, sequence, time * 8);
+                    let speech = packet(A, sequence, time * 8);
                     let arrived = ms(start, time.max(first).into());
-                    out.relay(&spoken, arrived).expect("relayed");
+                    out.relay(&speech, arrived).expect("relayed");
                     time += 20;
                 }
-                time += unnoticed;
+                time += detection_ms;
                 for _ in 0..10 {
                     let now = ms(start, time.into());
                     if !out.should_defer_noise(160, now) {
@@ -441,21 +441,21 @@ mod tests {
                 ahead.push(i64::from(last) - i64::from(time * 8));
             }
             ahead.sort_unstable();
-            let grown = ahead[99] - ahead[0];
-            assert!(grown <= 320, "{unnoticed}, {held_back}: {grown} samples");
+            let growth = ahead[99] - ahead[0];
+            assert!(growth <= 320, "{detection_ms}, {delay_ms}: {growth} samples");
         }
     }
 
     #[test]
-    fn noise_behind_a_relayed_key_does_not_overlap_it() {
+    fn comfort_noise_does_not_overlap_a_relayed_digit() {
         let start = Instant::now();
         let mut out = OutgoingStream::new(1, 10, 0);
         // All packets of an event carry its start timestamp.
-        let key = |sequence: u16| RelayedPacket { audio: false, ..packet(A, sequence, 5_000) };
-        let first = out.relay(&key(0), start).expect("first packet");
+        let event = |sequence: u16| RelayedPacket { audio: false, ..packet(A, sequence, 5_000) };
+        let first = out.relay(&event(0), start).expect("first packet");
         for sequence in 1..9_u16 {
             let now = ms(start, u64::from(sequence) * 20);
-            out.relay(&key(sequence), now).expect("continuation");
+            out.relay(&event(sequence), now).expect("continuation");
         }
         let now = ms(start, 260);
         assert!(!out.should_defer_noise(160, now));
@@ -463,7 +463,7 @@ mod tests {
     }
 
     #[test]
-    fn an_event_keeps_its_timestamp_and_audio_follows_behind_it() {
+    fn event_keeps_its_timestamp_and_audio_resumes_after_it() {
         let now = Instant::now();
         let mut out = OutgoingStream::new(1, 10, 0);
         let start = out.next_frame(160, now);

@@ -6,14 +6,14 @@ use crate::types::{PlayToken, Repeat};
 
 pub(crate) struct Player {
     playback: Playback,
-    at: usize,
-    left: Option<u64>,
+    position: usize,
+    remaining: Option<u64>,
 }
 
 impl Player {
     pub(crate) fn new(playback: Playback) -> Self {
-        let left = playback.samples_max;
-        Self { playback, at: 0, left }
+        let remaining = playback.samples_max;
+        Self { playback, position: 0, remaining }
     }
 
     pub(crate) fn token(&self) -> PlayToken {
@@ -24,36 +24,36 @@ impl Player {
     /// and whether more follow.
     pub(crate) fn fill(&mut self, encoder: &mut Encoder, frame: &mut [u8]) -> (usize, bool) {
         let mut filled = 0;
-        while filled < frame.len() && self.more() {
-            let wanted = self.left.map_or(frame.len(), |left| {
-                let left = usize::try_from(left).unwrap_or(usize::MAX);
-                filled.saturating_add(left).min(frame.len())
+        while filled < frame.len() && self.has_more() {
+            let end = self.remaining.map_or(frame.len(), |remaining| {
+                let remaining = usize::try_from(remaining).unwrap_or(usize::MAX);
+                filled.saturating_add(remaining).min(frame.len())
             });
-            let Some(room) = frame.get_mut(filled..wanted) else {
+            let Some(buffer) = frame.get_mut(filled..end) else {
                 break;
             };
-            let count = self.playback.clip.write_frame(encoder, self.at, room);
+            let count = self.playback.clip.write_frame(encoder, self.position, buffer);
             filled += count;
-            self.at += count;
-            let taken = u64::try_from(count).unwrap_or(u64::MAX);
-            self.left = self.left.map(|left| left.saturating_sub(taken));
+            self.position += count;
+            let consumed = u64::try_from(count).unwrap_or(u64::MAX);
+            self.remaining = self.remaining.map(|remaining| remaining.saturating_sub(consumed));
         }
         if filled > 0 {
             encoder.fill_silence(frame.get_mut(filled..).unwrap_or_default());
         }
-        (filled, self.more())
+        (filled, self.has_more())
     }
 
     /// True if anything is left to play. A looped clip returns to its start.
-    fn more(&mut self) -> bool {
+    fn has_more(&mut self) -> bool {
         let length = self.playback.clip.len();
-        if self.left == Some(0) || length == 0 {
+        if self.remaining == Some(0) || length == 0 {
             return false;
         }
-        if self.at >= length && self.playback.repeat == Repeat::Loop {
-            self.at = 0;
+        if self.position >= length && self.playback.repeat == Repeat::Loop {
+            self.position = 0;
         }
-        self.at < length
+        self.position < length
     }
 }
 
@@ -71,7 +71,7 @@ mod tests {
     }
 
     #[test]
-    fn once_ends_with_its_last_frame_filled_up() {
+    fn last_frame_is_padded_with_silence() {
         let mut player = player(250, Repeat::Once, None);
         let mut encoder = Encoder::new(Codec::Pcma);
         let mut frame = [0; 160];
@@ -82,7 +82,7 @@ mod tests {
     }
 
     #[test]
-    fn a_clip_of_whole_frames_ends_with_its_last_one() {
+    fn frame_aligned_clip_ends_on_its_last_frame() {
         let mut player = player(320, Repeat::Once, None);
         let mut encoder = Encoder::new(Codec::Pcmu);
         let mut frame = [0; 160];
@@ -91,7 +91,7 @@ mod tests {
     }
 
     #[test]
-    fn a_loop_has_no_gap_whether_encoded_before_or_not() {
+    fn loop_is_gapless_with_and_without_cached_encoding() {
         for encoded in [true, false] {
             let mut player = player(100, Repeat::Loop, None);
             if encoded {
@@ -104,8 +104,8 @@ mod tests {
                 assert_eq!(player.fill(&mut encoder, &mut frame), (160, true));
                 received.extend_from_slice(&frame);
             }
-            let wanted: Vec<u8> = (0..800).map(|n| g711::encode(Law::Mu, (n % 100) * 100)).collect();
-            assert_eq!(received, wanted);
+            let expected: Vec<u8> = (0..800).map(|n| g711::encode(Law::Mu, (n % 100) * 100)).collect();
+            assert_eq!(received, expected);
         }
     }
 

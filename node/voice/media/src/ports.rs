@@ -25,7 +25,7 @@ pub(crate) struct PortPool {
     in_use_max: usize,
     /// The addresses that the range is partitioned among, in order. Other addresses may use the whole range, as may
     /// these if there are fewer pairs than addresses.
-    divided: Mutex<Vec<IpAddr>>,
+    partitions: Mutex<Vec<IpAddr>>,
     pools: Mutex<HashMap<IpAddr, Pool>>,
 }
 
@@ -37,7 +37,7 @@ struct Pool {
     /// that late packets do not reach a new call.
     next: usize,
     /// Pairs reserved for legs that may fail over with them, and the expiry.
-    wanted: Option<(HashSet<usize>, Instant)>,
+    reserved: Option<(HashSet<usize>, Instant)>,
 }
 
 /// An even/odd port pair, held until dropped.
@@ -55,7 +55,7 @@ impl PortPool {
         let first = range.start().checked_next_multiple_of(2)?;
         let pairs = usize::from(range.end().checked_sub(first)?).div_ceil(2);
         (pairs > 0 && first > 0).then(|| {
-            Arc::new(Self { first, pairs, in_use_max, divided: Mutex::default(), pools: Mutex::new(HashMap::new()) })
+            Arc::new(Self { first, pairs, in_use_max, partitions: Mutex::default(), pools: Mutex::new(HashMap::new()) })
         })
     }
 
@@ -66,38 +66,38 @@ impl PortPool {
 
     /// Partitions the pairs among these addresses. Existing leases are unaffected.
     pub(crate) fn partition(&self, addresses: Vec<IpAddr>) {
-        *self.divided.lock() = addresses;
+        *self.partitions.lock() = addresses;
     }
 
     /// The ports of one of `count` addresses; `None` if there are too few for it.
-    pub(crate) fn port_partition(&self, place: usize, count: usize) -> Option<RangeInclusive<u16>> {
-        let part = self.part(place, count);
+    pub(crate) fn port_partition(&self, position: usize, count: usize) -> Option<RangeInclusive<u16>> {
+        let partition = self.partition_at(position, count);
         let port = |index: usize| {
             let offset = u16::try_from(index * 2).ok()?;
             self.first.checked_add(offset)
         };
-        let last = port(part.end.checked_sub(1)?)?.checked_add(1)?;
-        (!part.is_empty()).then_some(port(part.start)?..=last)
+        let last = port(partition.end.checked_sub(1)?)?.checked_add(1)?;
+        (!partition.is_empty()).then_some(port(partition.start)?..=last)
     }
 
     /// True if new legs of an address may have this port.
     pub(crate) fn has_port(&self, local: IpAddr, port: u16) -> bool {
         let index = self.index_of(port);
-        index.is_some_and(|index| self.part_of(local).contains(&index))
+        index.is_some_and(|index| self.partition_of(local).contains(&index))
     }
 
     /// The pairs that new legs of an address may have.
-    fn part_of(&self, local: IpAddr) -> Range<usize> {
-        let divided = self.divided.lock();
-        let place = divided.iter().position(|one| *one == local);
-        let part = place.map(|place| self.part(place, divided.len()));
-        let part = part.filter(|part| !part.is_empty());
-        part.unwrap_or(0..self.pairs)
+    fn partition_of(&self, local: IpAddr) -> Range<usize> {
+        let partitions = self.partitions.lock();
+        let position = partitions.iter().position(|address| *address == local);
+        let partition = position.map(|position| self.partition_at(position, partitions.len()));
+        let partition = partition.filter(|partition| !partition.is_empty());
+        partition.unwrap_or(0..self.pairs)
     }
 
-    fn part(&self, place: usize, count: usize) -> Range<usize> {
-        let each = self.pairs / count.max(1);
-        place * each..(place + 1) * each
+    fn partition_at(&self, position: usize, count: usize) -> Range<usize> {
+        let size = self.pairs / count.max(1);
+        position * size..(position + 1) * size
     }
 
     /// Pairs in use over all addresses.
@@ -106,28 +106,28 @@ impl PortPool {
     }
 
     /// Allocates the next free pair of this address. Ordinary legs leave the emergency reserve untouched.
-    pub(crate) fn allocate(self: &Arc<Self>, local: IpAddr, need: PortPriority) -> Result<PortLease, OpenError> {
-        let part = self.part_of(local);
-        let pairs = part.len();
-        let left_over = match need {
-            PortPriority::Ordinary => limits::PORTS_FOR_EMERGENCIES.min(self.pairs().min(pairs) / 10),
+    pub(crate) fn allocate(self: &Arc<Self>, local: IpAddr, priority: PortPriority) -> Result<PortLease, OpenError> {
+        let partition = self.partition_of(local);
+        let pairs = partition.len();
+        let reserve = match priority {
+            PortPriority::Normal => limits::EMERGENCY_PORT_PAIRS.min(self.pairs().min(pairs) / 10),
             PortPriority::Urgent => 0,
         };
-        self.with_pool(local, left_over, |pool| {
-            if pool.in_use + left_over >= pairs && pool.free_in(&part) <= left_over {
+        self.with_pool(local, reserve, |pool| {
+            if pool.in_use + reserve >= pairs && pool.free_in(&partition) <= reserve {
                 return Err(OpenError::PortsExhausted { local, pairs });
             }
-            pool.wanted.take_if(|(_, until)| *until <= Instant::now());
-            let wanted = |index: &usize| {
-                let wanted = pool.wanted.as_ref();
-                wanted.is_some_and(|(pairs, _)| pairs.contains(index))
+            pool.reserved.take_if(|(_, until)| *until <= Instant::now());
+            let is_reserved = |index: &usize| {
+                let reserved = pool.reserved.as_ref();
+                reserved.is_some_and(|(pairs, _)| pairs.contains(index))
             };
-            let next = pool.next.saturating_sub(part.start);
+            let next = pool.next.saturating_sub(partition.start);
             let mut free = (0..pairs)
-                .map(|step| part.start + (next + step) % pairs)
+                .map(|step| partition.start + (next + step) % pairs)
                 .filter(|index| pool.taken.get(*index) == Some(&false));
             // Prefer an unreserved pair, but use a reserved one rather than fail: its leg may never arrive.
-            let index = free.clone().find(|index| !wanted(index));
+            let index = free.clone().find(|index| !is_reserved(index));
             let index = index.or_else(|| free.next());
             let index = index.ok_or(OpenError::PortsExhausted { local, pairs })?;
             pool.next = index + 1;
@@ -141,12 +141,12 @@ impl PortPool {
         self: &Arc<Self>,
         local: IpAddr,
         ports: impl IntoIterator<Item = u16>,
-        patience: Duration,
+        ttl: Duration,
     ) -> Result<(), OpenError> {
         let indices = ports.into_iter().filter_map(|port| self.index_of(port));
-        let wanted = (indices.collect(), Instant::now() + patience);
+        let reserved = (indices.collect(), Instant::now() + ttl);
         let mut pools = self.pools.lock();
-        self.pool(&mut pools, local)?.wanted = Some(wanted);
+        self.pool(&mut pools, local)?.reserved = Some(reserved);
         Ok(())
     }
 
@@ -170,12 +170,12 @@ impl PortPool {
     fn with_pool(
         self: &Arc<Self>,
         local: IpAddr,
-        left_over: usize,
+        reserve: usize,
         choose: impl FnOnce(&mut Pool) -> Result<usize, OpenError>,
     ) -> Result<PortLease, OpenError> {
         let mut pools = self.pools.lock();
         let in_use: usize = pools.values().map(|pool| pool.in_use).sum();
-        if in_use + left_over >= self.in_use_max {
+        if in_use + reserve >= self.in_use_max {
             return Err(OpenError::TooManyPorts(self.in_use_max));
         }
         let pool = self.pool(&mut pools, local)?;
@@ -200,15 +200,15 @@ impl PortPool {
             in_use: 0,
             // Start at a random offset, to avoid the ports of legs that fail over from this address's previous owner.
             next: usize::try_from(RandomState::new().hash_one(local)).unwrap_or(0) % self.pairs,
-            wanted: None,
+            reserved: None,
         }))
     }
 }
 
 impl Pool {
     /// Free pairs in a partition. `in_use` is not enough: legs from before partitioning may hold pairs elsewhere.
-    fn free_in(&self, part: &Range<usize>) -> usize {
-        let pairs = self.taken.get(part.clone()).unwrap_or_default();
+    fn free_in(&self, partition: &Range<usize>) -> usize {
+        let pairs = self.taken.get(partition.clone()).unwrap_or_default();
         pairs.iter().filter(|taken| !**taken).count()
     }
 }
@@ -246,27 +246,27 @@ mod tests {
     const LOCAL: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
 
     #[test]
-    fn all_addresses_together_have_no_more_than_descriptors_allow() {
+    fn descriptor_limit_applies_across_addresses() {
         let pool = PortPool::new(&(20_000..=20_099), 3).expect("50 pairs");
-        let others: IpAddr = Ipv4Addr::new(127, 0, 0, 2).into();
-        let mut held: Vec<_> = [LOCAL, LOCAL, others].map(|local| pool.allocate(local, PortPriority::Ordinary)).into();
+        let other: IpAddr = Ipv4Addr::new(127, 0, 0, 2).into();
+        let mut held: Vec<_> = [LOCAL, LOCAL, other].map(|local| pool.allocate(local, PortPriority::Normal)).into();
         assert!(held.iter().all(Result::is_ok));
-        assert!(matches!(pool.allocate(others, PortPriority::Ordinary), Err(OpenError::TooManyPorts(3))));
+        assert!(matches!(pool.allocate(other, PortPriority::Normal), Err(OpenError::TooManyPorts(3))));
         held.pop();
-        assert!(pool.allocate(others, PortPriority::Ordinary).is_ok());
+        assert!(pool.allocate(other, PortPriority::Normal).is_ok());
     }
 
     #[test]
-    fn the_last_pairs_are_kept_for_emergency_calls() {
+    fn last_pairs_are_reserved_for_emergency_calls() {
         for in_use_max in [1_000, 40] {
             let pool = PortPool::new(&(20_000..=20_099), in_use_max).expect("50 pairs");
             let pairs = pool.pairs();
-            let ordinary = || pool.allocate(LOCAL, PortPriority::Ordinary);
+            let ordinary = || pool.allocate(LOCAL, PortPriority::Normal);
             let held: Vec<PortLease> = std::iter::from_fn(|| ordinary().ok()).collect();
             assert_eq!(held.len(), pairs - pairs / 10);
             let emergency = || pool.allocate(LOCAL, PortPriority::Urgent);
-            let kept: Vec<PortLease> = std::iter::from_fn(|| emergency().ok()).collect();
-            assert_eq!(kept.len(), pairs / 10);
+            let reserved: Vec<PortLease> = std::iter::from_fn(|| emergency().ok()).collect();
+            assert_eq!(reserved.len(), pairs / 10);
         }
     }
 
@@ -274,12 +274,12 @@ mod tests {
     fn pairs_are_even_and_inside_the_range() {
         let pool = PortPool::new(&(20_001..=20_006), 100).expect("two pairs");
         assert_eq!(pool.pairs(), 2);
-        let a = pool.allocate(LOCAL, PortPriority::Ordinary).expect("first");
-        let b = pool.allocate(LOCAL, PortPriority::Ordinary).expect("second");
+        let a = pool.allocate(LOCAL, PortPriority::Normal).expect("first");
+        let b = pool.allocate(LOCAL, PortPriority::Normal).expect("second");
         let ports = BTreeSet::from([a.port(), b.port()]);
         assert_eq!(ports, BTreeSet::from([20_002, 20_004]));
         assert!(matches!(
-            pool.allocate(LOCAL, PortPriority::Ordinary),
+            pool.allocate(LOCAL, PortPriority::Normal),
             Err(OpenError::PortsExhausted { pairs: 2, .. })
         ));
         assert!(PortPool::new(&(20_001..=20_002), 100).is_none());
@@ -288,11 +288,11 @@ mod tests {
     }
 
     #[test]
-    fn a_freed_pair_is_the_last_to_come_again() {
+    fn freed_pair_is_reused_last() {
         let pool = PortPool::new(&(30_000..=30_007), 100).expect("four pairs");
-        let first = pool.allocate(LOCAL, PortPriority::Ordinary).expect("free").port();
+        let first = pool.allocate(LOCAL, PortPriority::Normal).expect("free").port();
         let mut ports: Vec<u16> =
-            (0..4).map(|_| pool.allocate(LOCAL, PortPriority::Ordinary).expect("free").port()).collect();
+            (0..4).map(|_| pool.allocate(LOCAL, PortPriority::Normal).expect("free").port()).collect();
         assert_eq!(ports.last(), Some(&first));
         ports.sort_unstable();
         assert_eq!(ports, [30_000, 30_002, 30_004, 30_006]);
@@ -300,9 +300,9 @@ mod tests {
     }
 
     #[test]
-    fn each_address_has_its_own_pool_and_a_port_can_be_asked_for() {
+    fn specific_ports_are_allocated_per_address() {
         let pool = PortPool::new(&(30_000..=30_001), 100).expect("one pair");
-        let a = pool.allocate(LOCAL, PortPriority::Ordinary).expect("free");
+        let a = pool.allocate(LOCAL, PortPriority::Normal).expect("free");
         let other = IpAddr::V4(Ipv4Addr::new(127, 0, 0, 2));
         let b = pool.allocate_port(other, 30_000).expect("free there");
         assert_eq!((a.port(), b.port(), pool.in_use()), (30_000, 30_000, 2));
@@ -314,16 +314,16 @@ mod tests {
     }
 
     #[test]
-    fn each_address_has_its_part_of_divided_ports() {
+    fn each_address_allocates_from_its_partition() {
         let pool = PortPool::new(&(20_000..=20_100), 100).expect("50 pairs");
         let addresses = [1, 2, 3].map(|n| IpAddr::from([127, 0, 0, n]));
         let [first, second, other] = addresses;
-        let held = pool.allocate(second, PortPriority::Ordinary).expect("any");
+        let held = pool.allocate(second, PortPriority::Normal).expect("any");
         pool.partition(vec![first, second]);
-        for (local, part, ports) in [(first, 0, 20_000..=20_049), (second, 1, 20_050..=20_099)] {
-            assert_eq!(pool.port_partition(part, 2), Some(ports.clone()));
-            let taken = || pool.allocate(local, PortPriority::Urgent).ok();
-            let leases: Vec<PortLease> = std::iter::from_fn(taken).collect();
+        for (local, partition, ports) in [(first, 0, 20_000..=20_049), (second, 1, 20_050..=20_099)] {
+            assert_eq!(pool.port_partition(partition, 2), Some(ports.clone()));
+            let allocate = || pool.allocate(local, PortPriority::Urgent).ok();
+            let leases: Vec<PortLease> = std::iter::from_fn(allocate).collect();
             // The pair leased before partitioning may lie in the second partition.
             assert!((24..=25).contains(&leases.len()), "{}", leases.len());
             assert!(leases.iter().all(|lease| ports.contains(&lease.port())));
@@ -341,19 +341,19 @@ mod tests {
     }
 
     #[test]
-    fn legs_from_before_a_division_take_no_room_in_it() {
+    fn leases_outside_a_partition_do_not_reduce_it() {
         let pool = PortPool::new(&(20_000..=20_099), 100).expect("50 pairs");
         let other = IpAddr::from([127, 0, 0, 2]);
         let old = (20_050..20_100).step_by(2);
         let old: Vec<PortLease> = old.map(|port| pool.allocate_port(LOCAL, port).expect("free")).collect();
         pool.partition(vec![LOCAL, other]);
-        let taken = || pool.allocate(LOCAL, PortPriority::Urgent).ok();
-        let new: Vec<PortLease> = std::iter::from_fn(taken).collect();
+        let allocate = || pool.allocate(LOCAL, PortPriority::Urgent).ok();
+        let new: Vec<PortLease> = std::iter::from_fn(allocate).collect();
         assert_eq!((old.len(), new.len()), (25, 25));
     }
 
     #[test]
-    fn few_ports_are_not_divided_among_many_addresses() {
+    fn undersized_range_is_not_partitioned() {
         let pool = PortPool::new(&(20_000..=20_003), 100).expect("two pairs");
         pool.partition([1, 2, 3].map(|n| IpAddr::from([127, 0, 0, n])).to_vec());
         assert_eq!(pool.port_partition(0, 3), None);
@@ -362,22 +362,22 @@ mod tests {
     }
 
     #[test]
-    fn ports_kept_for_takeover_are_given_out_last() {
+    fn ports_reserved_for_failover_are_allocated_last() {
         let pool = PortPool::new(&(30_000..=30_007), 100).expect("four pairs");
         let minute = Duration::from_secs(60);
-        let wanted = [30_000, 30_004, 30_006, 30_001, 29_000, 40_000];
-        pool.reserve(LOCAL, wanted, minute).expect("one address");
-        let new = pool.allocate(LOCAL, PortPriority::Ordinary).expect("free");
+        let expected = [30_000, 30_004, 30_006, 30_001, 29_000, 40_000];
+        pool.reserve(LOCAL, expected, minute).expect("one address");
+        let new = pool.allocate(LOCAL, PortPriority::Normal).expect("free");
         assert_eq!(new.port(), 30_002);
         let taken_over = pool.allocate_port(LOCAL, 30_004).expect("reserved port");
         let last: Vec<PortLease> =
-            (0..2).map(|_| pool.allocate(LOCAL, PortPriority::Ordinary).expect("free")).collect();
+            (0..2).map(|_| pool.allocate(LOCAL, PortPriority::Normal).expect("free")).collect();
         let ports: BTreeSet<u16> = last.iter().map(PortLease::port).collect();
         assert_eq!(ports, BTreeSet::from([30_000, 30_006]), "only reserved ports remain");
         drop((new, taken_over, last));
         pool.reserve(LOCAL, [30_000, 30_002, 30_004], Duration::ZERO).expect("one address");
         let ports: BTreeSet<u16> =
-            (0..4).map(|_| pool.allocate(LOCAL, PortPriority::Ordinary).expect("free").port()).collect();
+            (0..4).map(|_| pool.allocate(LOCAL, PortPriority::Normal).expect("free").port()).collect();
         assert_eq!(ports.len(), 4, "the reservation expired");
     }
 }

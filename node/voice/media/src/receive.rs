@@ -76,9 +76,9 @@ impl ReceptionStats {
 
     /// Packets lost over all sources.
     pub(crate) fn lost(&self) -> u64 {
-        let now = self.source.as_ref().map_or(0, Source::lost);
+        let current = self.source.as_ref().map_or(0, Source::lost);
         // Duplicates can make the loss negative (RFC 3550 §6.4.1), which counts as none.
-        self.lost_before.saturating_add(u64::try_from(now).unwrap_or(0))
+        self.lost_before.saturating_add(u64::try_from(current).unwrap_or(0))
     }
 
     /// Jitter in timestamp units (1/8000 s).
@@ -90,14 +90,14 @@ impl ReceptionStats {
     pub(crate) fn report(&mut self) -> Option<ReceptionReport> {
         let source = self.source.as_mut()?;
         let expected = source.expected();
-        let (expected_before, received_before) = source.reported;
+        let (expected_prior, received_prior) = source.reported;
         source.reported = (expected, source.received);
-        let expected_now = expected - expected_before;
-        let lost_now = expected_now - (source.received - received_before);
-        let fraction = if expected_now <= 0 || lost_now <= 0 {
+        let expected_interval = expected - expected_prior;
+        let lost_interval = expected_interval - (source.received - received_prior);
+        let fraction = if expected_interval <= 0 || lost_interval <= 0 {
             0
         } else {
-            u8::try_from((lost_now << 8) / expected_now).unwrap_or(u8::MAX)
+            u8::try_from((lost_interval << 8) / expected_interval).unwrap_or(u8::MAX)
         };
         Some(ReceptionReport {
             ssrc: source.ssrc,
@@ -117,10 +117,10 @@ impl Source {
         if !audio {
             return;
         }
-        if let Some((then, timestamp_then)) = self.last {
-            let arrival = now.saturating_duration_since(then).as_micros() * 8 / 1_000;
+        if let Some((last_arrival, last_timestamp)) = self.last {
+            let arrival = now.saturating_duration_since(last_arrival).as_micros() * 8 / 1_000;
             let arrival = i64::try_from(arrival).unwrap_or(i64::MAX);
-            let sent = i64::from(timestamp.wrapping_sub(timestamp_then) as i32);
+            let sent = i64::from(timestamp.wrapping_sub(last_timestamp) as i32);
             // Cap the difference: a pause or a jump in the sender's clock is not network jitter.
             let difference = arrival.saturating_sub(sent).unsigned_abs().min(8_000) as u32;
             let jitter = self.jitter;
@@ -144,7 +144,7 @@ mod tests {
     use std::time::Duration;
 
     #[test]
-    fn loss_is_counted_over_the_wrap_and_reported_per_interval() {
+    fn loss_is_counted_across_wraparound_and_reported_per_interval() {
         let mut reception = ReceptionStats::default();
         let now = Instant::now();
         for seq in [65_534, 65_535, 0, 3, 2] {
@@ -159,7 +159,7 @@ mod tests {
     }
 
     #[test]
-    fn a_new_source_keeps_the_sum() {
+    fn total_loss_survives_a_source_change() {
         let mut reception = ReceptionStats::default();
         let now = Instant::now();
         reception.record_packet(1, 10, 0, true, now);
@@ -172,7 +172,7 @@ mod tests {
     }
 
     #[test]
-    fn even_arrival_has_no_jitter_and_uneven_has() {
+    fn jitter_reflects_arrival_variation() {
         let start = Instant::now();
         let (mut even, mut uneven) = (ReceptionStats::default(), ReceptionStats::default());
         for n in 0..200u16 {

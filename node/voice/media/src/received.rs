@@ -8,7 +8,7 @@ use crate::rtp::Packet;
 use crate::types::Codec;
 
 /// Nominal duration of a packet without audio, in samples.
-const NO_SOUND: usize = 160;
+const NOMINAL_SAMPLES: usize = 160;
 
 /// When and in what order a packet arrived.
 #[derive(Debug, Clone, Copy)]
@@ -60,7 +60,7 @@ pub(crate) enum ReceivedPacket<'a> {
     /// Audio to replace with silence, because a digit is sent as an event or withheld.
     Muted(Codec, Packet<'a>),
     /// A comfort noise packet (RFC 3389), which starts a pause.
-    Pause(Packet<'a>),
+    ComfortNoise(Packet<'a>),
     /// A telephone event, with the clock rate of its duration.
     Event(u32, Packet<'a>),
     /// A UDPTL fax datagram.
@@ -74,7 +74,7 @@ impl<'a> ReceivedPacket<'a> {
             | Self::Lost(packet)
             | Self::Tone(_, packet)
             | Self::Muted(_, packet)
-            | Self::Pause(packet)
+            | Self::ComfortNoise(packet)
             | Self::Event(_, packet) => Some(packet),
             Self::Fax(_) => None,
         }
@@ -86,7 +86,7 @@ impl<'a> ReceivedPacket<'a> {
                 coder::sample_count(*codec, packet.payload)
             }
             Self::Lost(packet) => coder::sample_count(Codec::Opus, packet.payload),
-            Self::Pause(_) | Self::Event(..) => NO_SOUND,
+            Self::ComfortNoise(_) | Self::Event(..) => NOMINAL_SAMPLES,
             Self::Fax(_) => 0,
         }
     }
@@ -101,7 +101,7 @@ impl<'a> ReceivedPacket<'a> {
                 audio.fill(0);
             }
             Self::Lost(packet) => decoder.decode_fec(packet.payload, audio),
-            Self::Pause(_) | Self::Event(..) | Self::Fax(_) => return None,
+            Self::ComfortNoise(_) | Self::Event(..) | Self::Fax(_) => return None,
         }
         self.packet().filter(|_| !audio.is_empty())
     }
@@ -139,7 +139,7 @@ impl<'a> ReceivedPacket<'a> {
             Self::Lost(packet) => ReceivedPacket::Lost(copy(packet)),
             Self::Tone(codec, packet) => ReceivedPacket::Tone(*codec, copy(packet)),
             Self::Muted(codec, packet) => ReceivedPacket::Muted(*codec, copy(packet)),
-            Self::Pause(packet) => ReceivedPacket::Pause(copy(packet)),
+            Self::ComfortNoise(packet) => ReceivedPacket::ComfortNoise(copy(packet)),
             Self::Event(rate, packet) => ReceivedPacket::Event(*rate, copy(packet)),
             Self::Fax(_) => ReceivedPacket::Fax(payload),
         }

@@ -22,7 +22,7 @@ use crate::engine::Engine;
 use crate::error::MediaError;
 use crate::g711::{self, Law};
 use crate::limits;
-use crate::mix::limit_sample;
+use crate::mix::soft_clip;
 use crate::track::TrackReader;
 use crate::types::LegKey;
 
@@ -30,11 +30,11 @@ use crate::types::LegKey;
 const FRAME: usize = 800;
 const FRAME_TIME: Duration = Duration::from_millis(100);
 /// A full chunk: fourteen frames of two channels.
-pub const PASSAGE_BYTES: usize = 2 * 14 * FRAME;
+pub const CHUNK_BYTES: usize = 2 * 14 * FRAME;
 /// Audio is read with this delay, to allow for late packets.
-const SETTLED: Duration = Duration::from_millis(200);
+const READ_DELAY: Duration = Duration::from_millis(200);
 /// A frame that is read this late, without a stalled source, shows that the process was suspended.
-const SUSPENDED: Duration = Duration::from_millis(600);
+const SUSPEND_THRESHOLD: Duration = Duration::from_millis(600);
 /// A frame that is read any later may have been overwritten in its tracks.
 const BACKLOG_MAX: Duration = Duration::from_millis(1_800);
 /// While a source stalls, a chunk of this age is saved incomplete, which bounds the loss at failover.
@@ -51,7 +51,7 @@ pub struct RecordingChunk {
     /// Offset in the recording, in samples, including gaps.
     pub at: u64,
     /// Interleaved two-channel A-law.
-    pub sound: Vec<u8>,
+    pub audio: Vec<u8>,
 }
 
 impl RecordingChunk {
@@ -64,7 +64,7 @@ impl RecordingChunk {
 #[derive(Clone)]
 pub struct Recorder {
     engine: Engine,
-    orders: Sender<(Order, Instant)>,
+    commands: Sender<(RecorderCommand, Instant)>,
     /// The current tracks of each recording.
     tracks: Arc<Mutex<HashMap<RecordingKey, HashMap<LegKey, TrackReader>>>>,
     dropped: Arc<AtomicU64>,
@@ -82,15 +82,15 @@ impl ChunkReceiver {
         self.queue.recv().ok()
     }
 
-    pub fn recv_timeout(&self, wait: Duration) -> Option<RecordingChunk> {
-        self.queue.recv_timeout(wait).ok()
+    pub fn recv_timeout(&self, timeout: Duration) -> Option<RecordingChunk> {
+        self.queue.recv_timeout(timeout).ok()
     }
 }
 
 /// The tracks of both channels.
 type Sources = [Vec<TrackReader>; 2];
 
-enum Order {
+enum RecorderCommand {
     /// Start a recording at this sample offset, or replace its sources.
     Record(RecordingKey, u64, Sources),
     Overlay(RecordingKey, Arc<Clip>),
@@ -99,25 +99,25 @@ enum Order {
 
 impl Recorder {
     pub fn start(engine: &Engine) -> io::Result<(Self, ChunkReceiver)> {
-        let (recorder, passages, mut takes) = Self::assemble(engine, Instant::now());
-        let run = move || strowger_supervisor::run_blocking("media-recorder", || takes.run());
+        let (recorder, chunks, mut worker) = Self::assemble(engine, Instant::now());
+        let run = move || strowger_supervisor::run_blocking("media-recorder", || worker.run());
         Builder::new().name("media-recorder".into()).spawn(run)?;
-        Ok((recorder, passages))
+        Ok((recorder, chunks))
     }
 
     /// Builds a recorder and its worker without starting the thread.
     pub(crate) fn assemble(engine: &Engine, start: Instant) -> (Self, ChunkReceiver, RecorderWorker) {
-        let (orders, inbox) = bounded(limits::COMMAND_QUEUE);
-        let (passages, queue) = bounded(limits::PASSAGES_WAITING);
+        let (commands, inbox) = bounded(limits::COMMAND_QUEUE);
+        let (chunks, queue) = bounded(limits::RECORDING_QUEUE);
         let dropped = Arc::new(AtomicU64::new(0));
-        let takes = RecorderWorker {
-            orders: inbox,
-            outlet: Outlet { passages, dropped: Arc::clone(&dropped) },
+        let worker = RecorderWorker {
+            commands: inbox,
+            sink: ChunkSink { chunks, dropped: Arc::clone(&dropped) },
             running: HashMap::new(),
-            next: start,
+            next_read: start,
         };
-        let recorder = Self { engine: engine.clone(), orders, tracks: Arc::default(), dropped };
-        (recorder, ChunkReceiver { queue }, takes)
+        let recorder = Self { engine: engine.clone(), commands, tracks: Arc::default(), dropped };
+        (recorder, ChunkReceiver { queue }, worker)
     }
 
     /// Records the inbound audio of these legs, one list per channel. A running recording switches to these legs; a new
@@ -127,38 +127,38 @@ impl Recorder {
     pub fn record(&self, key: RecordingKey, at: u64, channels: [&[LegKey]; 2]) -> Result<(), MediaError> {
         let mut recordings = self.tracks.lock();
         let tracks = recordings.entry(key).or_default();
-        let before = std::mem::take(tracks);
+        let previous = std::mem::take(tracks);
         let mut sources = Sources::default();
         for (legs, channel) in channels.into_iter().zip(&mut sources) {
             for leg in legs.iter().collect::<BTreeSet<_>>() {
                 // A leg that stays in the recording keeps its track, with the audio not read yet. Any other gets a new
                 // one, which excludes masked audio.
-                let known = before.get(leg).or(tracks.get(leg)).cloned();
-                if let Some(track) = self.engine.attach_track(*leg, known)? {
+                let existing = previous.get(leg).or(tracks.get(leg)).cloned();
+                if let Some(track) = self.engine.attach_track(*leg, existing)? {
                     channel.push(track.clone());
                     tracks.insert(*leg, track);
                 }
             }
         }
-        self.send(Order::Record(key, at, sources))
+        self.send(RecorderCommand::Record(key, at, sources))
     }
 
     /// Commands are timestamped, so they take effect as of now however late the thread runs.
-    fn send(&self, order: Order) -> Result<(), MediaError> {
-        self.orders.send((order, Instant::now())).map_err(|_| MediaError::Stopped)
+    fn send(&self, command: RecorderCommand) -> Result<(), MediaError> {
+        self.commands.send((command, Instant::now())).map_err(|_| MediaError::Stopped)
     }
 
     /// Records a clip on the first channel from now on, in place of that channel's legs.
     pub fn overlay(&self, key: RecordingKey, clip: Arc<Clip>) {
         // Without the thread, nothing is being recorded.
-        let _ = self.send(Order::Overlay(key, clip));
+        let _ = self.send(RecorderCommand::Overlay(key, clip));
     }
 
     /// Stops a recording, if it is running, and emits its last chunk immediately.
     pub fn stop(&self, key: RecordingKey) {
         self.tracks.lock().remove(&key);
         // Without the thread, nothing is being recorded.
-        let _ = self.send(Order::Stop(key));
+        let _ = self.send(RecorderCommand::Stop(key));
     }
 
     /// Chunks dropped so far because the queue was full.
@@ -168,14 +168,14 @@ impl Recorder {
 }
 
 /// The non-blocking output queue for chunks.
-struct Outlet {
-    passages: Sender<RecordingChunk>,
+struct ChunkSink {
+    chunks: Sender<RecordingChunk>,
     dropped: Arc<AtomicU64>,
 }
 
-impl Outlet {
-    fn give(&self, passage: RecordingChunk) {
-        if let Err(TrySendError::Full(_)) = self.passages.try_send(passage) {
+impl ChunkSink {
+    fn send(&self, chunk: RecordingChunk) {
+        if let Err(TrySendError::Full(_)) = self.chunks.try_send(chunk) {
             self.dropped.fetch_add(1, Ordering::Relaxed);
         }
     }
@@ -183,29 +183,29 @@ impl Outlet {
 
 /// The recorder thread's state.
 pub(crate) struct RecorderWorker {
-    orders: Receiver<(Order, Instant)>,
-    outlet: Outlet,
-    running: HashMap<RecordingKey, Take>,
+    commands: Receiver<(RecorderCommand, Instant)>,
+    sink: ChunkSink,
+    running: HashMap<RecordingKey, ActiveRecording>,
     /// The time of the next read.
-    next: Instant,
+    next_read: Instant,
 }
 
 impl RecorderWorker {
     fn run(&mut self) {
         loop {
-            let order = if self.running.is_empty() {
-                let order = self.orders.recv();
-                order.map_err(|_| RecvTimeoutError::Disconnected)
+            let command = if self.running.is_empty() {
+                let command = self.commands.recv();
+                command.map_err(|_| RecvTimeoutError::Disconnected)
             } else {
-                self.orders.recv_deadline(self.next)
+                self.commands.recv_deadline(self.next_read)
             };
             let now = Instant::now();
-            match order {
-                Ok((order, issued)) => self.obey(order, issued, now),
+            match command {
+                Ok((command, issued)) => self.execute(command, issued, now),
                 Err(RecvTimeoutError::Timeout) => {}
                 Err(RecvTimeoutError::Disconnected) => {
-                    let takes = self.running.values_mut();
-                    takes.for_each(|take| take.end(now, now, &self.outlet));
+                    let recordings = self.running.values_mut();
+                    recordings.for_each(|recording| recording.end(now, now, &self.sink));
                     return;
                 }
             }
@@ -215,9 +215,9 @@ impl RecorderWorker {
 
     /// Pending commands run first, so that no frame after a pause or stop is read.
     fn catch_up(&mut self, now: Instant) {
-        for _ in 0..self.orders.len() {
-            if let Ok((order, issued)) = self.orders.try_recv() {
-                self.obey(order, issued, now);
+        for _ in 0..self.commands.len() {
+            if let Ok((command, issued)) = self.commands.try_recv() {
+                self.execute(command, issued, now);
             }
         }
         self.read(now);
@@ -225,48 +225,48 @@ impl RecorderWorker {
 
     /// Runs one non-blocking round at a virtual time.
     pub(crate) fn step_at(&mut self, now: Instant) {
-        while let Ok((order, _)) = self.orders.try_recv() {
-            self.obey(order, now, now);
+        while let Ok((command, _)) = self.commands.try_recv() {
+            self.execute(command, now, now);
         }
         self.read(now);
     }
 
-    fn obey(&mut self, order: Order, issued: Instant, now: Instant) {
-        match order {
-            Order::Record(key, at, sources) => match self.running.get_mut(&key) {
-                Some(take) => {
+    fn execute(&mut self, command: RecorderCommand, issued: Instant, now: Instant) {
+        match command {
+            RecorderCommand::Record(key, at, sources) => match self.running.get_mut(&key) {
+                Some(recording) => {
                     // Read the old sources up to the switch first, or the audio within `READ_DELAY` would be lost.
-                    take.read(now, Some(issued), &self.outlet);
-                    take.sources = sources;
+                    recording.read(now, Some(issued), &self.sink);
+                    recording.sources = sources;
                 }
                 None => {
-                    let take = Take::new(key, at, sources, issued);
-                    self.running.insert(key, take);
+                    let recording = ActiveRecording::new(key, at, sources, issued);
+                    self.running.insert(key, recording);
                 }
             },
-            Order::Overlay(key, clip) => {
-                if let Some(take) = self.running.get_mut(&key) {
-                    take.overlay = Some((clip, 0));
+            RecorderCommand::Overlay(key, clip) => {
+                if let Some(recording) = self.running.get_mut(&key) {
+                    recording.overlay = Some((clip, 0));
                 }
             }
-            Order::Stop(key) => {
-                if let Some(mut take) = self.running.remove(&key) {
-                    take.end(issued, now, &self.outlet);
+            RecorderCommand::Stop(key) => {
+                if let Some(mut recording) = self.running.remove(&key) {
+                    recording.end(issued, now, &self.sink);
                 }
             }
         }
     }
 
     fn read(&mut self, now: Instant) {
-        if now >= self.next {
-            self.next = now + FRAME_TIME;
-            let takes = self.running.values_mut();
-            takes.for_each(|take| take.read(now, None, &self.outlet));
+        if now >= self.next_read {
+            self.next_read = now + FRAME_TIME;
+            let recordings = self.running.values_mut();
+            recordings.for_each(|recording| recording.read(now, None, &self.sink));
         }
     }
 }
 
-struct Take {
+struct ActiveRecording {
     key: RecordingKey,
     sources: Sources,
     /// A clip for the first channel, and the position in it.
@@ -282,10 +282,10 @@ struct Take {
     /// Sample offset of `audio` in the recording.
     at: u64,
     /// The chunk being built.
-    sound: Vec<u8>,
+    audio: Vec<u8>,
 }
 
-impl Take {
+impl ActiveRecording {
     fn new(key: RecordingKey, at: u64, sources: Sources, now: Instant) -> Self {
         Self {
             key,
@@ -296,23 +296,23 @@ impl Take {
             is_new: true,
             is_in_gap: false,
             at,
-            sound: Vec::new(),
+            audio: Vec::new(),
         }
     }
 
     /// Reads the frames older than [`READ_DELAY`], or else those up to `cutoff`. With a cutoff it does not wait for
     /// stalled sources, so nothing spoken after a pause begins is recorded.
-    fn read(&mut self, now: Instant, cutoff: Option<Instant>, outlet: &Outlet) {
+    fn read(&mut self, now: Instant, cutoff: Option<Instant>, sink: &ChunkSink) {
         // Time spent waiting for a stalled source must not count as a suspension.
         let waited = limits::RECORDING_STALL_MAX * u32::from(std::mem::take(&mut self.is_waiting));
-        let was_suspended = now >= self.due + SUSPENDED + waited;
-        while cutoff.map_or(self.due + SETTLED <= now, |cutoff| self.due <= cutoff) {
+        let was_suspended = now >= self.due + SUSPEND_THRESHOLD + waited;
+        while cutoff.map_or(self.due + READ_DELAY <= now, |cutoff| self.due <= cutoff) {
             let mut tracks = self.sources.iter().flatten();
             if cutoff.is_none() && tracks.clone().any(|track| track.is_stalled(self.due, now)) {
                 self.is_waiting = true;
-                let frames = u32::try_from(self.sound.len() / (2 * FRAME)).unwrap_or(0);
+                let frames = u32::try_from(self.audio.len() / (2 * FRAME)).unwrap_or(0);
                 if now + FRAME_TIME * (frames + 1) >= self.due + UNSAVED_MAX {
-                    self.give(outlet);
+                    self.flush(sink);
                 }
                 return;
             }
@@ -321,12 +321,12 @@ impl Take {
             let is_lost =
                 now > self.due + BACKLOG_MAX || (was_suspended && !tracks.any(|track| track.reaches(self.due)));
             if is_lost {
-                self.skip_frame(outlet);
+                self.skip_frame(sink);
                 continue;
             }
             (self.is_new, self.is_in_gap) = (false, false);
             let [first, second] = self.sources.each_ref();
-            let (mut first, second) = (frame(first, self.due), frame(second, self.due));
+            let (mut first, second) = (mix_frame(first, self.due), mix_frame(second, self.due));
             if let Some((clip, next)) = &mut self.overlay {
                 for (byte, sample) in first.iter_mut().zip(clip.pcm().iter().skip(*next)) {
                     *byte = g711::encode(Law::A, *sample);
@@ -334,21 +334,21 @@ impl Take {
                 *next += FRAME;
             }
             let pairs: [[u8; 2]; FRAME] = std::array::from_fn(|n| [first[n], second[n]]);
-            self.sound.reserve_exact(PASSAGE_BYTES.saturating_sub(self.sound.len()));
-            self.sound.extend_from_slice(pairs.as_flattened());
+            self.audio.reserve_exact(CHUNK_BYTES.saturating_sub(self.audio.len()));
+            self.audio.extend_from_slice(pairs.as_flattened());
             self.due += FRAME_TIME;
-            if self.sound.len() >= PASSAGE_BYTES {
-                self.give(outlet);
+            if self.audio.len() >= CHUNK_BYTES {
+                self.flush(sink);
             }
         }
     }
 
     /// A gap is only visible between two chunks, so a recording starts and ends with a frame, silent if necessary.
-    fn skip_frame(&mut self, outlet: &Outlet) {
+    fn skip_frame(&mut self, sink: &ChunkSink) {
         if std::mem::take(&mut self.is_new) {
             self.push_silence();
         } else {
-            self.give(outlet);
+            self.flush(sink);
             self.at += FRAME as u64;
             self.is_in_gap = true;
         }
@@ -356,37 +356,37 @@ impl Take {
     }
 
     fn push_silence(&mut self) {
-        self.sound.extend([g711::encode(Law::A, 0); 2 * FRAME]);
+        self.audio.extend([g711::encode(Law::A, 0); 2 * FRAME]);
     }
 
     /// Reads the frames up to `cutoff`, and emits the last chunk.
-    fn end(&mut self, cutoff: Instant, now: Instant, outlet: &Outlet) {
-        self.read(now, Some(cutoff), outlet);
+    fn end(&mut self, cutoff: Instant, now: Instant, sink: &ChunkSink) {
+        self.read(now, Some(cutoff), sink);
         if std::mem::take(&mut self.is_in_gap) {
             self.at -= FRAME as u64;
             self.push_silence();
         }
-        self.give(outlet);
+        self.flush(sink);
     }
 
-    fn give(&mut self, outlet: &Outlet) {
-        if self.sound.is_empty() {
+    fn flush(&mut self, sink: &ChunkSink) {
+        if self.audio.is_empty() {
             return;
         }
-        let sound = std::mem::take(&mut self.sound);
-        let samples = u64::try_from(sound.len() / 2).unwrap_or(0);
-        outlet.give(RecordingChunk { key: self.key, at: self.at, sound });
+        let audio = std::mem::take(&mut self.audio);
+        let samples = u64::try_from(audio.len() / 2).unwrap_or(0);
+        sink.send(RecordingChunk { key: self.key, at: self.at, audio });
         self.at += samples;
     }
 }
 
 /// Mixes these sources for the frame that ends at `end`.
-fn frame(sources: &[TrackReader], end: Instant) -> [u8; FRAME] {
+fn mix_frame(sources: &[TrackReader], end: Instant) -> [u8; FRAME] {
     let mut sums = [0; FRAME];
     for source in sources {
         source.add_to(&mut sums, end);
     }
-    sums.map(|sum| g711::encode(Law::A, limit_sample(sum)))
+    sums.map(|sum| g711::encode(Law::A, soft_clip(sum)))
 }
 
 #[cfg(test)]
@@ -402,46 +402,46 @@ mod tests {
         track
     }
 
-    fn outlet() -> (Outlet, Receiver<RecordingChunk>) {
-        let (passages, taken) = bounded(16);
+    fn chunk_sink() -> (ChunkSink, Receiver<RecordingChunk>) {
+        let (chunks, receiver) = bounded(16);
         let dropped = Arc::default();
-        (Outlet { passages, dropped }, taken)
+        (ChunkSink { chunks, dropped }, receiver)
     }
 
     #[test]
-    fn each_channel_has_the_sum_of_its_sources() {
+    fn each_channel_mixes_its_sources() {
         let start = Instant::now();
         let after = |ms| start + Duration::from_millis(ms);
         let sources = [vec![source(start, 1_000)], vec![source(start, 300), source(start, -50)]];
-        let (outlet, taken) = outlet();
-        let mut take = Take::new(RecordingKey(7), 160, sources, start);
+        let (sink, receiver) = chunk_sink();
+        let mut recording = ActiveRecording::new(RecordingKey(7), 160, sources, start);
         for ms in (0..=500).step_by(100) {
-            take.read(after(ms), None, &outlet);
+            recording.read(after(ms), None, &sink);
         }
-        assert!(taken.is_empty(), "the chunk is not full yet");
-        take.end(after(500), after(500), &outlet);
-        let passage = taken.try_recv().expect("final chunk");
-        assert_eq!((passage.key, passage.at), (RecordingKey(7), 160));
+        assert!(receiver.is_empty(), "the chunk is not full yet");
+        recording.end(after(500), after(500), &sink);
+        let chunk = receiver.try_recv().expect("final chunk");
+        assert_eq!((chunk.key, chunk.at), (RecordingKey(7), 160));
         let encoded = |value| g711::encode(Law::A, value);
         let pair = [encoded(1_000), encoded(250)];
-        assert_eq!(passage.sound, pair.repeat(4_000));
+        assert_eq!(chunk.audio, pair.repeat(4_000));
     }
 
     /// The chunks of an 800 ms recording whose thread runs only at these times.
-    fn scheduled_at(times_ms: &[u64]) -> Vec<(u64, Vec<u8>)> {
+    fn chunks_when_run_at(times_ms: &[u64]) -> Vec<(u64, Vec<u8>)> {
         let (start, key) = (Instant::now(), RecordingKey(1));
         let after = |ms| start + Duration::from_millis(ms);
-        let ((outlet, taken), (sender, orders)) = (outlet(), bounded(2));
-        let mut worker = RecorderWorker { orders, outlet, running: HashMap::new(), next: start };
+        let ((sink, receiver), (sender, commands)) = (chunk_sink(), bounded(2));
+        let mut worker = RecorderWorker { commands, sink, running: HashMap::new(), next_read: start };
         let sources = [(); 2].map(|()| vec![source(start, 1_000)]);
-        assert!(sender.send((Order::Record(key, 0, sources), start)).is_ok());
+        assert!(sender.send((RecorderCommand::Record(key, 0, sources), start)).is_ok());
         for &ms in times_ms {
             if ms >= 800 {
-                assert!(sender.send((Order::Stop(key), after(800))).is_ok());
+                assert!(sender.send((RecorderCommand::Stop(key), after(800))).is_ok());
             }
             worker.catch_up(after(ms));
         }
-        taken.try_iter().map(|chunk| (chunk.at, chunk.sound)).collect()
+        receiver.try_iter().map(|chunk| (chunk.at, chunk.audio)).collect()
     }
 
     fn frames(count: usize, value: i16) -> Vec<u8> {
@@ -449,32 +449,32 @@ mod tests {
     }
 
     #[test]
-    fn a_starved_thread_records_exactly_from_start_to_stop() {
+    fn starved_thread_records_exactly_from_start_to_stop() {
         for times in [&[600, 800][..], &[0, 750, 800], &[0, 300, 1_500], &[1_900]] {
-            assert_eq!(scheduled_at(times), [(0, frames(8, 1_000))], "{times:?}");
+            assert_eq!(chunks_when_run_at(times), [(0, frames(8, 1_000))], "{times:?}");
         }
     }
 
     #[test]
     fn audio_lost_at_the_start_or_end_leaves_a_gap() {
-        assert_eq!(scheduled_at(&[2_400]), [(0, frames(1, 0)), (4_000, frames(3, 1_000))]);
-        assert_eq!(scheduled_at(&[400, 9_000]), [(0, frames(2, 1_000)), (5_600, frames(1, 0))]);
+        assert_eq!(chunks_when_run_at(&[2_400]), [(0, frames(1, 0)), (4_000, frames(3, 1_000))]);
+        assert_eq!(chunks_when_run_at(&[400, 9_000]), [(0, frames(2, 1_000)), (5_600, frames(1, 0))]);
     }
 
     #[test]
-    fn a_standstill_leaves_a_gap_and_no_old_sound() {
+    fn process_stall_leaves_a_gap_without_stale_audio() {
         let start = Instant::now();
         let after = |ms| start + Duration::from_millis(ms);
-        let (outlet, taken) = outlet();
+        let (sink, receiver) = chunk_sink();
         let sources = [vec![source(start, 1_000)], Vec::new()];
-        let mut take = Take::new(RecordingKey(1), 0, sources, start);
-        take.read(after(300), None, &outlet);
-        take.read(after(60_000), None, &outlet);
-        take.end(after(60_100), after(60_100), &outlet);
-        let before = taken.try_recv().expect("chunk before the stall");
-        assert_eq!((before.at, before.sound.len()), (0, 2 * FRAME));
-        let behind = taken.try_recv().expect("chunk after the stall");
-        assert!(behind.at >= 59 * 8_000, "{}", behind.at);
-        assert!(behind.at % FRAME as u64 == 0 && taken.is_empty());
+        let mut recording = ActiveRecording::new(RecordingKey(1), 0, sources, start);
+        recording.read(after(300), None, &sink);
+        recording.read(after(60_000), None, &sink);
+        recording.end(after(60_100), after(60_100), &sink);
+        let before = receiver.try_recv().expect("chunk before the stall");
+        assert_eq!((before.at, before.audio.len()), (0, 2 * FRAME));
+        let resumed = receiver.try_recv().expect("chunk after the stall");
+        assert!(resumed.at >= 59 * 8_000, "{}", resumed.at);
+        assert!(resumed.at % FRAME as u64 == 0 && receiver.is_empty());
     }
 }

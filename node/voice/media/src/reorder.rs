@@ -11,7 +11,7 @@ use crate::limits;
 use crate::received::{Arrival, OwnedPacket, ReceivedPacket};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Verdict {
+pub(crate) enum ReorderVerdict {
     /// The caller processes the packet immediately.
     InOrder,
     /// Buffered; [`ReorderBuffer::pop`] returns it, possibly immediately.
@@ -45,7 +45,7 @@ impl HeldPacket {
 struct Gap {
     first: u16,
     count: u16,
-    noticed: Instant,
+    detected_at: Instant,
 }
 
 #[derive(Debug)]
@@ -75,17 +75,17 @@ impl ReorderBuffer {
     }
 
     /// After [`ReorderVerdict::Held`], the caller must pop until `None`.
-    pub(crate) fn push(&mut self, received: &ReceivedPacket<'_>, arrival: Arrival) -> Verdict {
+    pub(crate) fn push(&mut self, received: &ReceivedPacket<'_>, arrival: Arrival) -> ReorderVerdict {
         // Fax datagrams have no RTP sequence number.
         let Some(sequence) = received.packet().map(|packet| packet.sequence) else {
-            return Verdict::InOrder;
+            return ReorderVerdict::InOrder;
         };
         if self.held.is_empty() {
             match arrival.step {
                 ..=0 => return self.reject(sequence, arrival.at),
                 1 => {
-                    self.note_passed(received);
-                    return Verdict::InOrder;
+                    self.record_released(received);
+                    return ReorderVerdict::InOrder;
                 }
                 step => self.next = (arrival.stream, sequence.wrapping_sub(step as u16 - 1)),
             }
@@ -97,11 +97,11 @@ impl ReorderBuffer {
                 Err(free) if offset(sequence) >= 0 => index = free,
                 _ => return self.reject(sequence, arrival.at),
             }
-            self.raise_timeout(self.noticed().unwrap_or(arrival.at), arrival.at);
+            self.raise_timeout(self.gap_detected_at().unwrap_or(arrival.at), arrival.at);
         }
         let packet = OwnedPacket::new(received);
         self.held.insert(index, HeldPacket { packet, sequence, arrival, lost: 0, has_fec: false });
-        Verdict::Held
+        ReorderVerdict::Held
     }
 
     /// The next packet, if it is in order or the gap before it has timed out.
@@ -110,15 +110,15 @@ impl ReorderBuffer {
     }
 
     /// The next packet. A gap before it is skipped on request, on overflow, and when the sender has restarted.
-    pub(crate) fn pop(&mut self, skips_gap: bool) -> Option<HeldPacket> {
+    pub(crate) fn pop(&mut self, skip_gap: bool) -> Option<HeldPacket> {
         let (first, last) = (self.held.front()?, self.held.back()?);
         let (stream, awaited) = self.next;
         let lost = if first.arrival.stream == stream { first.sequence.wrapping_sub(awaited) } else { 0 };
         if lost > 0 {
-            if !skips_gap && last.arrival.stream == stream && self.held.len() < limits::REORDER_PACKETS {
+            if !skip_gap && last.arrival.stream == stream && self.held.len() < limits::REORDER_PACKETS {
                 return None;
             }
-            self.skipped = Some(Gap { first: awaited, count: lost, noticed: self.noticed()? });
+            self.skipped = Some(Gap { first: awaited, count: lost, detected_at: self.gap_detected_at()? });
             // The gap looks like loss, so wait less next time. If the packet still arrives, `reject` raises the timeout
             // again.
             self.timeout = (self.timeout * 7 / 8).max(*self.bounds.start());
@@ -127,17 +127,17 @@ impl ReorderBuffer {
         self.next = (held.arrival.stream, held.sequence.wrapping_add(1));
         let received = held.packet.as_received();
         // The lost packet need not have been audio.
-        let misses_audio = self.audio_end.zip(received.packet()).is_some_and(|(end, packet)| {
+        let is_audio_missing = self.audio_end.zip(received.packet()).is_some_and(|(end, packet)| {
             packet.timestamp.wrapping_sub(end).cast_signed() >= received.sample_count() as i32
         });
-        self.note_passed(&received);
-        (held.lost, held.has_fec) = (lost, lost > 0 && misses_audio);
+        self.record_released(&received);
+        (held.lost, held.has_fec) = (lost, lost > 0 && is_audio_missing);
         Some(held)
     }
 
     /// When the first gap times out.
     pub(crate) fn deadline(&self) -> Option<Instant> {
-        Some(self.noticed()? + self.timeout)
+        Some(self.gap_detected_at()? + self.timeout)
     }
 
     pub(crate) fn len(&self) -> usize {
@@ -148,25 +148,25 @@ impl ReorderBuffer {
         self.held.clear();
     }
 
-    fn noticed(&self) -> Option<Instant> {
+    fn gap_detected_at(&self) -> Option<Instant> {
         self.held.iter().map(|held| held.arrival.at).min()
     }
 
-    fn note_passed(&mut self, received: &ReceivedPacket<'_>) {
+    fn record_released(&mut self, received: &ReceivedPacket<'_>) {
         let audio = received.packet().filter(|_| !received.is_dtmf());
         self.audio_end = audio.map(|packet| packet.timestamp.wrapping_add(received.sample_count() as u32));
     }
 
-    fn reject(&mut self, sequence: u16, now: Instant) -> Verdict {
+    fn reject(&mut self, sequence: u16, now: Instant) -> ReorderVerdict {
         let Some(gap) = self.skipped.filter(|gap| sequence.wrapping_sub(gap.first) < gap.count) else {
-            return Verdict::Duplicate;
+            return ReorderVerdict::Duplicate;
         };
-        self.raise_timeout(gap.noticed, now);
-        Verdict::Late
+        self.raise_timeout(gap.detected_at, now);
+        ReorderVerdict::Late
     }
 
-    fn raise_timeout(&mut self, noticed: Instant, filled: Instant) {
-        let wanted = filled.saturating_duration_since(noticed) * 2 + limits::TICK;
-        self.timeout = self.timeout.max(wanted).min(*self.bounds.end());
+    fn raise_timeout(&mut self, detected_at: Instant, filled_at: Instant) {
+        let needed = filled_at.saturating_duration_since(detected_at) * 2 + limits::TICK;
+        self.timeout = self.timeout.max(needed).min(*self.bounds.end());
     }
 }

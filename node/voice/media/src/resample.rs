@@ -7,7 +7,7 @@ use crate::clip::SAMPLE_RATE;
 /// Zero crossings of the sinc on each side; more make the edge of the pass band steeper.
 const CROSSINGS: f64 = 16.0;
 /// Pass band as a fraction of half the lower rate: leaves room for the filter's slope.
-const PASS: f64 = 0.92;
+const PASS_BAND: f64 = 0.92;
 /// Maximum filter phases. No real sample rate needs more: its common divisor with 8 kHz would be too small.
 const PHASES_MAX: u32 = 320;
 const RATE_MIN: u32 = 4_000;
@@ -45,9 +45,9 @@ pub(crate) struct Resampler {
     phases: usize,
     step: usize,
     /// Buffered input, and the number of samples discarded before it.
-    latest: Vec<f32>,
-    before: usize,
-    sound: Vec<i16>,
+    input: Vec<f32>,
+    discarded: usize,
+    output: Vec<i16>,
 }
 
 impl Resampler {
@@ -59,44 +59,44 @@ impl Resampler {
             filter: (rate != SAMPLE_RATE).then(|| Filter::new(f64::from(rate), phases)),
             phases: count(phases),
             step: count(step),
-            latest: Vec::new(),
-            before: 0,
-            sound: Vec::new(),
+            input: Vec::new(),
+            discarded: 0,
+            output: Vec::new(),
         }
     }
 
     /// Takes the next samples, in the 16-bit range.
     pub(crate) fn push(&mut self, samples: impl Iterator<Item = f32>) {
         let Some(filter) = &self.filter else {
-            self.sound.extend(samples.map(to_i16));
+            self.output.extend(samples.map(to_i16));
             return;
         };
-        self.latest.extend(samples);
+        self.input.extend(samples);
         // The filter needs `half` samples of lookahead.
-        let until = (self.before + self.latest.len()).saturating_sub(filter.half);
+        let until = (self.discarded + self.input.len()).saturating_sub(filter.half);
         self.convert(until);
     }
 
     /// Flushes the filter and returns all output, at 8 kHz.
     pub(crate) fn finish(mut self) -> Vec<i16> {
-        self.convert(self.before + self.latest.len());
-        self.sound
+        self.convert(self.discarded + self.input.len());
+        self.output
     }
 
     /// Converts the input before sample `until`, and discards what is no longer needed.
     fn convert(&mut self, until: usize) {
         let Some(filter) = &self.filter else { return };
-        for n in self.sound.len()..until * self.phases / self.step {
+        for n in self.output.len()..until * self.phases / self.step {
             let position = n * self.step;
-            let at = position / self.phases - self.before;
-            let sample = filter.at(&self.latest, at, position % self.phases);
-            self.sound.push(to_i16(sample));
+            let at = position / self.phases - self.discarded;
+            let sample = filter.at(&self.input, at, position % self.phases);
+            self.output.push(to_i16(sample));
         }
-        let next = self.sound.len() * self.step / self.phases;
-        let past = next.saturating_sub(self.before + filter.half);
-        let past = past.min(self.latest.len());
-        self.latest.drain(..past);
-        self.before += past;
+        let next = self.output.len() * self.step / self.phases;
+        let consumed = next.saturating_sub(self.discarded + filter.half);
+        let consumed = consumed.min(self.input.len());
+        self.input.drain(..consumed);
+        self.discarded += consumed;
     }
 }
 
@@ -110,16 +110,16 @@ impl Filter {
     fn new(rate: f64, phases: u32) -> Self {
         let lower = rate.min(f64::from(SAMPLE_RATE));
         // Cut-off in cycles per input sample, times two.
-        let cutoff = PASS * lower / rate;
-        let reach = CROSSINGS / cutoff;
-        let half = reach.ceil() as usize;
+        let cutoff = PASS_BAND * lower / rate;
+        let radius = CROSSINGS / cutoff;
+        let half = radius.ceil() as usize;
         let mut taps = Vec::new();
         for phase in 0..phases {
             let shift = f64::from(phase) / f64::from(phases);
             let raw: Vec<f64> = (0..2 * half)
                 .map(|tap| {
                     let distance = (tap as f64 - (half as f64 - 1.0)) - shift;
-                    sinc(distance * cutoff) * window(distance / (reach + 1.0))
+                    sinc(distance * cutoff) * window(distance / (radius + 1.0))
                 })
                 .collect();
             // Normalise each phase to unity DC gain.
@@ -183,7 +183,7 @@ mod tests {
         (0..count).map(|n| ((step * n as f64).sin() * 10_000.0) as f32).collect()
     }
 
-    fn loudness(samples: &[i16]) -> f64 {
+    fn rms(samples: &[i16]) -> f64 {
         // Leave out the ends, where the filter meets the silence around the clip.
         let middle = &samples[400..samples.len() - 400];
         let power: f64 = middle.iter().map(|s| f64::from(*s).powi(2)).sum();
@@ -191,13 +191,13 @@ mod tests {
     }
 
     #[test]
-    fn tones_keep_their_level_and_frequency_from_every_usual_rate() {
+    fn level_and_frequency_are_preserved_at_common_rates() {
         for rate in [11_025, 12_000, 16_000, 22_050, 24_000, 32_000, 44_100, 48_000, 96_000] {
             assert!(is_supported(rate));
             let out = to_8000(&sine(rate, 440.0, 0.5), rate);
             assert!((3_999..=4_000).contains(&out.len()), "{rate}");
-            let wanted = sine(8_000, 440.0, 0.5);
-            let worst = out.iter().zip(&wanted).skip(400).take(3_200);
+            let expected = sine(8_000, 440.0, 0.5);
+            let worst = out.iter().zip(&expected).skip(400).take(3_200);
             let worst = worst.map(|(a, b)| (f32::from(*a) - b).abs()).fold(0.0, f32::max);
             assert!(worst < 60.0, "{rate}: off by {worst}");
         }
@@ -205,28 +205,28 @@ mod tests {
     }
 
     #[test]
-    fn sound_in_pieces_becomes_the_same() {
+    fn chunked_resampling_matches_one_pass() {
         for rate in [4_000, 8_000, 11_025, 44_100, 48_000, 192_000] {
-            let whole = sine(rate, 440.0, 0.3);
-            let wanted = to_8000(&whole, rate);
+            let input = sine(rate, 440.0, 0.3);
+            let expected = to_8000(&input, rate);
             for size in [1, 100, 1_152, 100_000] {
-                let mut pieces = Resampler::new(rate);
-                for piece in whole.chunks(size) {
-                    pieces.push(piece.iter().copied());
-                    assert!(pieces.latest.len() <= size + 1_000, "{rate}: the input buffer grows");
+                let mut resampler = Resampler::new(rate);
+                for chunk in input.chunks(size) {
+                    resampler.push(chunk.iter().copied());
+                    assert!(resampler.input.len() <= size + 1_000, "{rate}: the input buffer grows");
                 }
-                assert!(pieces.finish() == wanted, "{rate} by {size}");
+                assert!(resampler.finish() == expected, "{rate} by {size}");
             }
         }
     }
 
     #[test]
-    fn what_8_khz_cannot_carry_is_taken_out() {
+    fn frequencies_above_nyquist_are_removed() {
         for hz in [4_600.0, 6_000.0, 15_000.0] {
             let out = to_8000(&sine(48_000, hz, 0.5), 48_000);
-            assert!(loudness(&out) < 10.0, "{hz} Hz leaks at {}", loudness(&out));
+            assert!(rms(&out) < 10.0, "{hz} Hz leaks at {}", rms(&out));
         }
-        let kept = loudness(&to_8000(&sine(48_000, 3_000.0, 0.5), 48_000));
-        assert!((kept - 7_071.0).abs() < 80.0, "{kept}");
+        let level = rms(&to_8000(&sine(48_000, 3_000.0, 0.5), 48_000));
+        assert!((level - 7_071.0).abs() < 80.0, "{level}");
     }
 }

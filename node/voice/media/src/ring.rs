@@ -58,8 +58,8 @@ impl AudioRing {
         let from = until - i64::try_from(sum.len()).unwrap_or(0);
         let until = until.min(self.end.load(Ordering::Acquire));
         let cells = &*self.samples;
-        for (place, all) in (from..until).zip(sum) {
-            *all = all.saturating_add(i32::from(cell(cells, place).load(Ordering::Relaxed)));
+        for (position, total) in (from..until).zip(sum) {
+            *total = total.saturating_add(i32::from(cell(cells, position).load(Ordering::Relaxed)));
         }
     }
 
@@ -95,8 +95,8 @@ impl AudioRing {
     }
 
     /// The sample at a position before the end.
-    pub(crate) fn sample(&self, place: i64) -> i16 {
-        cell(&self.samples, place).load(Ordering::Relaxed)
+    pub(crate) fn sample(&self, position: i64) -> i16 {
+        cell(&self.samples, position).load(Ordering::Relaxed)
     }
 
     /// The position after the last sample.
@@ -107,23 +107,23 @@ impl AudioRing {
     /// Writes samples starting at `from`. Readers see those past the end only after [`AudioRing::set_end`].
     pub(crate) fn write(&self, from: i64, samples: impl Iterator<Item = i16>) {
         let cells = &*self.samples;
-        for (place, sample) in (from..).zip(samples) {
-            cell(cells, place).store(sample, Ordering::Relaxed);
+        for (position, sample) in (from..).zip(samples) {
+            cell(cells, position).store(sample, Ordering::Relaxed);
         }
     }
 
     /// Pads with silence from the end up to `position`.
-    pub(crate) fn pad_to(&self, place: i64) {
+    pub(crate) fn pad_to(&self, position: i64) {
         // A longer silence would overwrite itself.
-        let room = i64::try_from(self.samples.len()).unwrap_or(0);
-        for silent in self.end().max(place - room)..place {
+        let capacity = i64::try_from(self.samples.len()).unwrap_or(0);
+        for silent in self.end().max(position - capacity)..position {
             cell(&self.samples, silent).store(0, Ordering::Relaxed);
         }
     }
 
     /// Sets the end. Everything before it must have been written.
-    pub(crate) fn set_end(&self, place: i64) {
-        self.end.store(place, Ordering::Release);
+    pub(crate) fn set_end(&self, position: i64) {
+        self.end.store(position, Ordering::Release);
     }
 }
 
@@ -135,7 +135,7 @@ fn zeroed(length: usize) -> Box<[AtomicI16]> {
     unsafe { Box::<[AtomicI16]>::new_zeroed_slice(length).assume_init() }
 }
 
-fn cell(cells: &[AtomicI16], place: i64) -> &AtomicI16 {
+fn cell(cells: &[AtomicI16], position: i64) -> &AtomicI16 {
     // The length is a power of two, so masking gives the remainder, even for a negative position.
-    &cells[place as usize & (cells.len() - 1)]
+    &cells[position as usize & (cells.len() - 1)]
 }

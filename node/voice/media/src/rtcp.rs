@@ -9,10 +9,10 @@ use crate::receive::ReceptionReport;
 
 const SENDER_REPORT: u8 = 200;
 const RECEIVER_REPORT: u8 = 201;
-const DESCRIPTION: u8 = 202;
-const GOODBYE: u8 = 203;
+const SDES: u8 = 202;
+const BYE: u8 = 203;
 /// Seconds from 1900 to 1970.
-const NTP_UNIX: u64 = 2_208_988_800;
+const NTP_UNIX_OFFSET: u64 = 2_208_988_800;
 /// A round trip longer than this (10 s, in units of 1/65536 s) means that the far end's clock is wrong.
 const ROUND_TRIP_MAX: u32 = 10 << 16;
 
@@ -20,23 +20,23 @@ const ROUND_TRIP_MAX: u32 = 10 << 16;
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct NtpClock {
     start: Instant,
-    since_1970: Duration,
+    unix_time: Duration,
 }
 
 impl NtpClock {
     pub(crate) fn new() -> Self {
-        let since_1970 = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-        Self { start: Instant::now(), since_1970 }
+        let unix_time = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+        Self { start: Instant::now(), unix_time }
     }
 
     /// The NTP timestamp: seconds in the upper half, fraction in the lower half (RFC 5905 §6).
     fn at(&self, now: Instant) -> u64 {
-        let time = self.since_1970 + now.saturating_duration_since(self.start);
+        let time = self.unix_time + now.saturating_duration_since(self.start);
         let fraction = (u64::from(time.subsec_nanos()) << 32) / 1_000_000_000;
-        (time.as_secs().wrapping_add(NTP_UNIX) << 32) | fraction
+        (time.as_secs().wrapping_add(NTP_UNIX_OFFSET) << 32) | fraction
     }
 
-    fn middle(&self, now: Instant) -> u32 {
+    fn middle_32_bits(&self, now: Instant) -> u32 {
         ((self.at(now) >> 16) & 0xffff_ffff) as u32
     }
 }
@@ -45,7 +45,7 @@ impl NtpClock {
 #[derive(Debug, Default)]
 pub(crate) struct RemoteReports {
     /// LSR of the far end's latest sender report, and its arrival time.
-    sender: Option<(u32, Instant)>,
+    last_sender_report: Option<(u32, Instant)>,
     pub(crate) round_trip_us: Option<u32>,
     /// Report blocks received about our stream.
     pub(crate) reports: u32,
@@ -73,7 +73,7 @@ pub(crate) struct OutgoingReport {
 
 impl RemoteReports {
     /// Parses a compound packet; `false` if it is malformed. Parts before the error still apply.
-    pub(crate) fn read(&mut self, bytes: &[u8], ours: u32, clock: &NtpClock, now: Instant) -> bool {
+    pub(crate) fn read(&mut self, bytes: &[u8], local_ssrc: u32, clock: &NtpClock, now: Instant) -> bool {
         let mut rest = bytes;
         while !rest.is_empty() {
             let Some((&[flags, kind, high, low], after)) = rest.split_first_chunk::<4>() else {
@@ -83,14 +83,14 @@ impl RemoteReports {
             let (Some(body), true) = (after.get(..length), flags >> 6 == 2) else {
                 return false;
             };
-            let read = match kind {
-                SENDER_REPORT => self.sender_report(body, flags & 0x1f, ours, clock, now),
+            let is_valid = match kind {
+                SENDER_REPORT => self.read_sender_report(body, flags & 0x1f, local_ssrc, clock, now),
                 RECEIVER_REPORT => {
-                    body.get(4..).is_some_and(|blocks| self.blocks(blocks, flags & 0x1f, ours, clock, now))
+                    body.get(4..).is_some_and(|blocks| self.read_report_blocks(blocks, flags & 0x1f, local_ssrc, clock, now))
                 }
                 _ => true,
             };
-            if !read {
+            if !is_valid {
                 return false;
             }
             rest = after.get(length..).unwrap_or_default();
@@ -98,26 +98,26 @@ impl RemoteReports {
         !bytes.is_empty()
     }
 
-    fn sender_report(&mut self, body: &[u8], count: u8, ours: u32, clock: &NtpClock, now: Instant) -> bool {
+    fn read_sender_report(&mut self, body: &[u8], count: u8, local_ssrc: u32, clock: &NtpClock, now: Instant) -> bool {
         let (Some(seconds), Some(fraction)) = (word(body, 1), word(body, 2)) else {
             return false;
         };
         let Some(blocks) = body.get(24..) else {
             return false;
         };
-        self.sender = Some(((seconds << 16) | (fraction >> 16), now));
-        self.blocks(blocks, count, ours, clock, now)
+        self.last_sender_report = Some(((seconds << 16) | (fraction >> 16), now));
+        self.read_report_blocks(blocks, count, local_ssrc, clock, now)
     }
 
-    fn blocks(&mut self, bytes: &[u8], count: u8, ours: u32, clock: &NtpClock, now: Instant) -> bool {
+    fn read_report_blocks(&mut self, bytes: &[u8], count: u8, local_ssrc: u32, clock: &NtpClock, now: Instant) -> bool {
         let count = usize::from(count);
         if bytes.len() < count * 24 {
             return false;
         }
         for block in bytes.chunks_exact(24).take(count) {
             let fields = [0, 1, 2, 3, 4, 5].map(|n| word(block, n).unwrap_or_default());
-            let [about, lost, highest, jitter, report, delay] = fields;
-            if about != ours {
+            let [ssrc, lost, highest, jitter, lsr, dlsr] = fields;
+            if ssrc != local_ssrc {
                 continue;
             }
             self.reports = self.reports.saturating_add(1);
@@ -126,10 +126,10 @@ impl RemoteReports {
             let lost = lost & 0x00ff_ffff;
             self.lost = if lost & 0x80_0000 != 0 { 0 } else { lost };
             self.jitter = jitter;
-            let trip = clock.middle(now).wrapping_sub(report).wrapping_sub(delay);
+            let round_trip = clock.middle_32_bits(now).wrapping_sub(lsr).wrapping_sub(dlsr);
             // LSR is zero until the far end has received a sender report (RFC 3550 §6.4.1).
-            if report != 0 && trip <= ROUND_TRIP_MAX {
-                let micros = (u64::from(trip) * 1_000_000) >> 16;
+            if lsr != 0 && round_trip <= ROUND_TRIP_MAX {
+                let micros = (u64::from(round_trip) * 1_000_000) >> 16;
                 self.round_trip_us = u32::try_from(micros).ok();
             }
         }
@@ -142,7 +142,7 @@ impl RemoteReports {
     pub(crate) fn write(
         &self,
         buffer: &mut [u8],
-        ours: u32,
+        local_ssrc: u32,
         parts: OutgoingReport,
         clock: &NtpClock,
         now: Instant,
@@ -152,53 +152,53 @@ impl RemoteReports {
         let blocks = u32::from(received.is_some());
         match sent {
             Some(sent) => {
-                words.push(head(blocks, SENDER_REPORT, 6 + 6 * blocks));
-                words.push(ours);
+                words.push(header(blocks, SENDER_REPORT, 6 + 6 * blocks));
+                words.push(local_ssrc);
                 let ntp = clock.at(now);
                 words.extend([(ntp >> 32) as u32, (ntp & 0xffff_ffff) as u32, sent.timestamp]);
                 // Both counters wrap by definition.
                 words.extend([sent.packets as u32, sent.bytes as u32]);
             }
-            None => words.extend([head(blocks, RECEIVER_REPORT, 1 + 6 * blocks), ours]),
+            None => words.extend([header(blocks, RECEIVER_REPORT, 1 + 6 * blocks), local_ssrc]),
         }
         if let Some(received) = received {
             let lost = (received.lost as u32) & 0x00ff_ffff;
-            let (report, delay) = self.sender.map_or((0, 0), |(middle, at)| {
+            let (lsr, dlsr) = self.last_sender_report.map_or((0, 0), |(middle, at)| {
                 let since = now.saturating_duration_since(at).as_micros();
                 (middle, u32::try_from((since << 16) / 1_000_000).unwrap_or(u32::MAX))
             });
             words.extend([received.ssrc, (u32::from(received.fraction_lost) << 24) | lost]);
-            words.extend([received.highest, received.jitter, report, delay]);
+            words.extend([received.highest, received.jitter, lsr, dlsr]);
         }
         // One chunk: SSRC, CNAME (1) of eight characters, end; 4 + 2 + 8 + 2 bytes.
-        words.extend([head(1, DESCRIPTION, 4), ours]);
+        words.extend([header(1, SDES, 4), local_ssrc]);
         let mut name = [0u8; 12];
         name[0] = 1;
         name[1] = 8;
-        for (place, shift) in name[2..10].iter_mut().zip((0..8).rev()) {
-            let nibble = (ours >> (shift * 4)) & 0xf;
-            *place = b"0123456789abcdef"[nibble as usize];
+        for (slot, shift) in name[2..10].iter_mut().zip((0..8).rev()) {
+            let nibble = (local_ssrc >> (shift * 4)) & 0xf;
+            *slot = b"0123456789abcdef"[nibble as usize];
         }
         words.extend((0..3).filter_map(|n| word(&name, n)));
         if bye {
-            words.extend([head(1, GOODBYE, 1), ours]);
+            words.extend([header(1, BYE, 1), local_ssrc]);
         }
         let length = words.len() * 4;
         let out = buffer.get_mut(..length)?;
-        for (place, value) in out.chunks_exact_mut(4).zip(words) {
-            place.copy_from_slice(&value.to_be_bytes());
+        for (slot, value) in out.chunks_exact_mut(4).zip(words) {
+            slot.copy_from_slice(&value.to_be_bytes());
         }
         Some(length)
     }
 }
 
 /// The first word of a packet: version 2, count, type, and the length in words without this one.
-fn head(count: u32, kind: u8, length: u32) -> u32 {
+fn header(count: u32, kind: u8, length: u32) -> u32 {
     (2 << 30) | (count << 24) | (u32::from(kind) << 16) | length
 }
 
 fn word(bytes: &[u8], n: usize) -> Option<u32> {
-    bytes.get(n * 4..)?.first_chunk::<4>().map(|four| u32::from_be_bytes(*four))
+    bytes.get(n * 4..)?.first_chunk::<4>().map(|word_bytes| u32::from_be_bytes(*word_bytes))
 }
 
 #[cfg(test)]
@@ -210,7 +210,7 @@ mod tests {
         ReceptionReport { ssrc: 22, fraction_lost: 64, lost: 5, highest: 70_000, jitter: 16 };
 
     #[test]
-    fn two_sides_learn_loss_jitter_and_round_trip() {
+    fn reports_convey_loss_jitter_and_round_trip() {
         let clock = NtpClock::new();
         let start = Instant::now();
         let (mut a, mut b) = (RemoteReports::default(), RemoteReports::default());
@@ -226,12 +226,12 @@ mod tests {
         assert!(a.read(&buffer[..length], 22, &clock, answered + Duration::from_millis(20)));
         assert_eq!((a.lost, a.jitter), (5, 16));
         assert_eq!((a.reports, a.highest), (1, 70_000));
-        let trip = a.round_trip_us.expect("known");
-        assert!((49_900..=50_100).contains(&trip), "{trip}");
+        let round_trip = a.round_trip_us.expect("known");
+        assert!((49_900..=50_100).contains(&round_trip), "{round_trip}");
     }
 
     #[test]
-    fn lengths_that_lie_are_refused() {
+    fn inconsistent_lengths_are_rejected() {
         let clock = NtpClock::new();
         let now = Instant::now();
         let mut reports = RemoteReports::default();
@@ -250,7 +250,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn any_bytes_are_read_without_harm(
+        fn arbitrary_bytes_never_panic(
             bytes in proptest::collection::vec(any::<u8>(), 0..120),
         ) {
             let clock = NtpClock::new();

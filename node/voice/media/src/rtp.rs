@@ -99,7 +99,7 @@ mod tests {
     }
 
     #[test]
-    fn a_written_header_reads_back() {
+    fn header_round_trips() {
         let header = Header { marker: true, payload_type: 101, sequence: 9, timestamp: 77, ssrc: 5 };
         let mut buffer = [7; 20];
         let body = header.write(&mut buffer).expect("fits");
@@ -111,7 +111,7 @@ mod tests {
     }
 
     #[test]
-    fn csrc_extension_and_padding_are_taken_off() {
+    fn csrcs_extension_and_padding_are_stripped() {
         let mut rest = vec![0; 4];
         rest.extend_from_slice(&[0xbe, 0xde, 0, 1, 1, 1, 1, 1]);
         rest.extend_from_slice(&[42, 43, 0, 2]);
@@ -120,7 +120,7 @@ mod tests {
     }
 
     #[test]
-    fn packets_that_lie_about_their_length_are_refused() {
+    fn inconsistent_lengths_are_rejected() {
         assert!(Packet::parse(&[]).is_none());
         assert!(Packet::parse(&packet(0x80, &[])[..11]).is_none());
         assert!(Packet::parse(&packet(0x40, &[1, 2])).is_none(), "version 1");
@@ -134,7 +134,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn any_bytes_are_read_without_harm(bytes in proptest::collection::vec(any::<u8>(), 0..80)) {
+        fn arbitrary_bytes_never_panic(bytes in proptest::collection::vec(any::<u8>(), 0..80)) {
             if let Some(packet) = Packet::parse(&bytes) {
                 prop_assert!(packet.payload.len() + HEADER <= bytes.len());
             }

@@ -73,11 +73,11 @@ impl TimerWheel {
 
     /// After a stall too long to catch up, skips the missed ticks and returns all slots for rescheduling.
     pub(crate) fn skip_missed_ticks(&mut self, now: Instant) -> Option<Vec<usize>> {
-        let present = self.tick_at(now);
-        if self.entries == 0 || present <= self.next + limits::TICKS_LATE_MAX {
+        let current = self.tick_at(now);
+        if self.entries == 0 || current <= self.next + limits::TICKS_LATE_MAX {
             return None;
         }
-        self.next = present;
+        self.next = current;
         self.entries = 0;
         Some(self.buckets.iter_mut().flat_map(std::mem::take).collect())
     }
@@ -107,7 +107,7 @@ mod tests {
     }
 
     #[test]
-    fn frames_stay_on_the_grid_however_late_the_rounds_are() {
+    fn frames_stay_on_the_grid_despite_late_rounds() {
         let start = Instant::now();
         let mut schedule = TimerWheel::new(start);
         let mut due = schedule.next_tick(ms(start, 7));
@@ -149,7 +149,7 @@ mod tests {
     }
 
     #[test]
-    fn a_leg_entered_by_a_late_round_has_its_tick() {
+    fn leg_scheduled_in_a_late_round_keeps_its_tick() {
         for lag in 0..=limits::TICKS_LATE_MAX {
             let start = Instant::now();
             let mut schedule = TimerWheel::new(start);
@@ -159,9 +159,9 @@ mod tests {
             schedule.insert(1, due, late);
             assert_eq!(schedule.skip_missed_ticks(late), None, "{lag} ticks late");
             let after = ms(start, 5 * due);
-            let mut taken = std::iter::from_fn(|| schedule.take_due(after));
-            let own = taken.find(|(_, slots)| slots.contains(&1));
-            assert_eq!(own.map(|(tick, _)| tick), Some(due), "{lag} ticks late");
+            let mut ticks = std::iter::from_fn(|| schedule.take_due(after));
+            let entry = ticks.find(|(_, slots)| slots.contains(&1));
+            assert_eq!(entry.map(|(tick, _)| tick), Some(due), "{lag} ticks late");
         }
     }
 
@@ -188,7 +188,7 @@ mod tests {
     }
 
     #[test]
-    fn an_idle_time_and_a_stall_cost_no_ticks() {
+    fn idle_periods_and_stalls_skip_ticks() {
         let start = Instant::now();
         let mut schedule = TimerWheel::new(start);
         assert_eq!(schedule.until_next_tick(start), None);

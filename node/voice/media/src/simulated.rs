@@ -20,9 +20,9 @@ pub struct SimulatedEngine {
     pub engine: Engine,
     pub events: EventReceiver,
     pub recorder: Recorder,
-    pub passages: ChunkReceiver,
+    pub chunks: ChunkReceiver,
     worker: Worker,
-    takes: RecorderWorker,
+    recorder_worker: RecorderWorker,
 }
 
 impl std::fmt::Debug for SimulatedEngine {
@@ -38,13 +38,13 @@ impl SimulatedEngine {
         let (engine, events, workers) = Engine::assemble(config, Some(start))?;
         let parts = workers.into_iter().next().ok_or(StartError::Workers(0))?;
         let worker = Worker::simulated(parts, start)?;
-        let (recorder, passages, takes) = Recorder::assemble(&engine, start);
-        Ok(Self { engine, events, recorder, passages, worker, takes })
+        let (recorder, chunks, recorder_worker) = Recorder::assemble(&engine, start);
+        Ok(Self { engine, events, recorder, chunks, worker, recorder_worker })
     }
 
     /// Runs one non-blocking round at `now`, which must be monotonic. A busy engine runs a round every millisecond.
     pub fn run(&mut self, now: Instant) {
         self.worker.step_at(now);
-        self.takes.step_at(now);
+        self.recorder_worker.step_at(now);
     }
 }

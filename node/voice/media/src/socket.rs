@@ -50,17 +50,17 @@ impl From<BindFailure> for OpenError {
 /// Whether the local address must already be assigned to this host.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum BindMode {
-    Present,
+    Assigned,
     /// The address may be assigned later; until then the socket receives nothing.
-    Expected,
+    Freebind,
 }
 
 /// Binds an even/odd port pair, non-blocking and without address reuse, so that two legs can never share a port.
-pub(crate) fn bind_pair(local: IpAddr, port: u16, is: BindMode) -> Result<RtpSockets, BindFailure> {
-    Ok(RtpSockets { rtp: bind(local, port, is)?, rtcp: bind(local, port.saturating_add(1), is)? })
+pub(crate) fn bind_pair(local: IpAddr, port: u16, mode: BindMode) -> Result<RtpSockets, BindFailure> {
+    Ok(RtpSockets { rtp: bind(local, port, mode)?, rtcp: bind(local, port.saturating_add(1), mode)? })
 }
 
-fn bind(local: IpAddr, port: u16, is: BindMode) -> Result<UdpSocket, BindFailure> {
+fn bind(local: IpAddr, port: u16, mode: BindMode) -> Result<UdpSocket, BindFailure> {
     let address = SocketAddr::new(local, port);
     let open = || {
         let socket = Socket::new(Domain::for_address(address), Type::DGRAM.nonblocking(), Some(Protocol::UDP))?;
@@ -70,10 +70,10 @@ fn bind(local: IpAddr, port: u16, is: BindMode) -> Result<UdpSocket, BindFailure
             IpAddr::V6(_) => socket.set_tclass_v6(TOS_VOICE),
         };
         setsockopt(&socket, ReceiveTimestampns, &true)?;
-        match (is, local) {
-            (BindMode::Present, _) => {}
-            (BindMode::Expected, IpAddr::V4(_)) => socket.set_freebind_v4(true)?,
-            (BindMode::Expected, IpAddr::V6(_)) => socket.set_freebind_v6(true)?,
+        match (mode, local) {
+            (BindMode::Assigned, _) => {}
+            (BindMode::Freebind, IpAddr::V4(_)) => socket.set_freebind_v4(true)?,
+            (BindMode::Freebind, IpAddr::V6(_)) => socket.set_freebind_v6(true)?,
         }
         socket.bind(&address.into())?;
         Ok(socket.into())
@@ -84,20 +84,20 @@ fn bind(local: IpAddr, port: u16, is: BindMode) -> Result<UdpSocket, BindFailure
 /// The control message with a datagram's arrival time.
 #[derive(Clone, Copy)]
 #[repr(C)]
-struct Aside {
+struct ControlMessage {
     header: libc::cmsghdr,
-    stamp: libc::timespec,
+    timestamp: libc::timespec,
 }
 
 pub(crate) struct ReceiveBatch {
     buffers: Box<[[u8; limits::DATAGRAM_MAX]; limits::BATCH]>,
     names: Box<[libc::sockaddr_storage; limits::BATCH]>,
-    asides: Box<[Aside; limits::BATCH]>,
+    controls: Box<[ControlMessage; limits::BATCH]>,
     lengths: [usize; limits::BATCH],
     sources: [Option<SocketAddr>; limits::BATCH],
     ages: [Duration; limits::BATCH],
     /// If false, every datagram has age zero.
-    tells_ages: bool,
+    measures_age: bool,
 }
 
 impl ReceiveBatch {
@@ -105,21 +105,21 @@ impl ReceiveBatch {
         // SAFETY: sockaddr_storage is plain old data for which all zeroes is a valid value.
         let name: libc::sockaddr_storage = unsafe { mem::zeroed() };
         // SAFETY: likewise for a `cmsghdr` and a `timespec`.
-        let aside: Aside = unsafe { mem::zeroed() };
+        let control: ControlMessage = unsafe { mem::zeroed() };
         Self {
             buffers: Box::new([[0; limits::DATAGRAM_MAX]; limits::BATCH]),
             names: Box::new([name; limits::BATCH]),
-            asides: Box::new([aside; limits::BATCH]),
+            controls: Box::new([control; limits::BATCH]),
             lengths: [0; limits::BATCH],
             sources: [None; limits::BATCH],
             ages: [Duration::ZERO; limits::BATCH],
-            tells_ages: true,
+            measures_age: true,
         }
     }
 
     /// For a worker on virtual time, which is unrelated to kernel timestamps.
     pub(crate) fn without_ages() -> Self {
-        Self { tells_ages: false, ..Self::new() }
+        Self { measures_age: false, ..Self::new() }
     }
 
     /// Reads the waiting datagrams; returns their number, 0 when there is none. A datagram longer
@@ -127,18 +127,18 @@ impl ReceiveBatch {
     pub(crate) fn receive(&mut self, socket: &UdpSocket) -> usize {
         let mut vectors: [MaybeUninit<libc::iovec>; limits::BATCH] = [const { MaybeUninit::uninit() }; limits::BATCH];
         let mut headers: [MaybeUninit<libc::mmsghdr>; limits::BATCH] = [const { MaybeUninit::uninit() }; limits::BATCH];
-        for ((((vector, header), buffer), name), aside) in vectors
+        for ((((vector, header), buffer), name), control) in vectors
             .iter_mut()
             .zip(headers.iter_mut())
             .zip(self.buffers.iter_mut())
             .zip(self.names.iter_mut())
-            .zip(self.asides.iter_mut())
+            .zip(self.controls.iter_mut())
         {
             let vector =
                 vector.write(libc::iovec { iov_base: buffer.as_mut_ptr().cast(), iov_len: limits::DATAGRAM_MAX });
-            let header = header.write(header_of(vector, name, mem::size_of::<libc::sockaddr_storage>()));
-            header.msg_hdr.msg_control = ptr::from_mut(aside).cast();
-            header.msg_hdr.msg_controllen = mem::size_of::<Aside>() as _;
+            let header = header.write(new_mmsghdr(vector, name, mem::size_of::<libc::sockaddr_storage>()));
+            header.msg_hdr.msg_control = ptr::from_mut(control).cast();
+            header.msg_hdr.msg_controllen = mem::size_of::<ControlMessage>() as _;
         }
         // SAFETY: `headers` holds BATCH initialised headers. Each points at a vector, a buffer, a name and a control
         // buffer, which live in this frame or in `self` and are not otherwise borrowed.
@@ -152,17 +152,17 @@ impl ReceiveBatch {
             )
         };
         let count = usize::try_from(count).unwrap_or(0).min(limits::BATCH);
-        let now = if count > 0 && self.tells_ages { wall_clock() } else { Duration::ZERO };
+        let now = if count > 0 && self.measures_age { wall_clock() } else { Duration::ZERO };
         for (index, header) in headers.iter().enumerate().take(count) {
             // SAFETY: every header was initialised above.
             let header = unsafe { header.assume_init_ref() };
             let truncated = header.msg_hdr.msg_flags & libc::MSG_TRUNC != 0;
             let length = usize::try_from(header.msg_len).unwrap_or(0);
             self.lengths[index] = if truncated { 0 } else { length.min(limits::DATAGRAM_MAX) };
-            self.sources[index] = address_of(&self.names[index]);
-            let stamped = header.msg_hdr.msg_controllen >= mem::size_of::<Aside>();
-            let came = stamped.then(|| arrival(&self.asides[index])).flatten();
-            let age = came.map(|came| now.saturating_sub(came));
+            self.sources[index] = to_socket_addr(&self.names[index]);
+            let stamped = header.msg_hdr.msg_controllen >= mem::size_of::<ControlMessage>();
+            let arrived = stamped.then(|| arrival(&self.controls[index])).flatten();
+            let age = arrived.map(|arrived| now.saturating_sub(arrived));
             self.ages[index] = age.filter(|age| *age < AGE_MAX).unwrap_or_default();
         }
         count
@@ -196,10 +196,10 @@ pub(crate) struct SendBatch {
 
 impl SendBatch {
     pub(crate) fn new() -> Self {
-        let nowhere = SockAddr::from(SocketAddr::from(([0, 0, 0, 0], 0)));
+        let unspecified = SockAddr::from(SocketAddr::from(([0, 0, 0, 0], 0)));
         Self {
             buffers: Box::new([[0; limits::DATAGRAM_MAX]; limits::BATCH]),
-            names: Box::new(std::array::from_fn(|_| nowhere.clone())),
+            names: Box::new(std::array::from_fn(|_| unspecified.clone())),
             lengths: [0; limits::BATCH],
             count: 0,
         }
@@ -255,14 +255,14 @@ impl SendBatch {
     fn send(&mut self, socket: &UdpSocket, from: usize, to: usize) -> usize {
         let mut vectors: [MaybeUninit<libc::iovec>; limits::BATCH] = [const { MaybeUninit::uninit() }; limits::BATCH];
         let mut headers: [MaybeUninit<libc::mmsghdr>; limits::BATCH] = [const { MaybeUninit::uninit() }; limits::BATCH];
-        let wanted = to - from;
-        for slot in 0..wanted {
+        let count = to - from;
+        for slot in 0..count {
             let buffer = &mut self.buffers[from + slot];
             let vector = vectors[slot]
                 .write(libc::iovec { iov_base: buffer.as_mut_ptr().cast(), iov_len: self.lengths[from + slot] });
             let name = &self.names[from + slot];
             let length = usize::try_from(name.len()).unwrap_or(0);
-            headers[slot].write(header_of(vector, name.as_ptr().cast_mut(), length));
+            headers[slot].write(new_mmsghdr(vector, name.as_ptr().cast_mut(), length));
         }
         // SAFETY: the first `count` headers are initialised; each points at a vector of this frame and a buffer and
         // name in `self`. The call only reads through them.
@@ -270,7 +270,7 @@ impl SendBatch {
             libc::sendmmsg(
                 socket.as_raw_fd(),
                 headers.as_mut_ptr().cast(),
-                wanted as libc::c_uint,
+                count as libc::c_uint,
                 (libc::MSG_DONTWAIT | libc::MSG_NOSIGNAL) as _,
             )
         };
@@ -278,7 +278,7 @@ impl SendBatch {
     }
 }
 
-fn header_of<T>(vector: *mut libc::iovec, name: *mut T, name_length: usize) -> libc::mmsghdr {
+fn new_mmsghdr<T>(vector: *mut libc::iovec, name: *mut T, name_length: usize) -> libc::mmsghdr {
     // SAFETY: mmsghdr is plain old data for which all zeroes is a valid value; C libraries
     // differ in its padding, so it cannot be written field by field.
     let mut header: libc::mmsghdr = unsafe { mem::zeroed() };
@@ -290,11 +290,11 @@ fn header_of<T>(vector: *mut libc::iovec, name: *mut T, name_length: usize) -> l
 }
 
 /// The kernel's arrival timestamp as Unix time, if present.
-fn arrival(aside: &Aside) -> Option<Duration> {
-    let stamps = aside.header.cmsg_level == libc::SOL_SOCKET && aside.header.cmsg_type == libc::SCM_TIMESTAMPNS;
-    let seconds = u64::try_from(aside.stamp.tv_sec).ok()?;
-    let nanoseconds = u32::try_from(aside.stamp.tv_nsec).ok()?;
-    stamps.then(|| Duration::new(seconds, nanoseconds))
+fn arrival(control: &ControlMessage) -> Option<Duration> {
+    let is_timestamp = control.header.cmsg_level == libc::SOL_SOCKET && control.header.cmsg_type == libc::SCM_TIMESTAMPNS;
+    let seconds = u64::try_from(control.timestamp.tv_sec).ok()?;
+    let nanoseconds = u32::try_from(control.timestamp.tv_nsec).ok()?;
+    is_timestamp.then(|| Duration::new(seconds, nanoseconds))
 }
 
 /// A greater age is due to a system clock step, and counts as unknown.
@@ -307,7 +307,7 @@ fn wall_clock() -> Duration {
 }
 
 /// The address the kernel wrote, if it is IPv4 or IPv6.
-fn address_of(name: &libc::sockaddr_storage) -> Option<SocketAddr> {
+fn to_socket_addr(name: &libc::sockaddr_storage) -> Option<SocketAddr> {
     match libc::c_int::from(name.ss_family) {
         libc::AF_INET => {
             // SAFETY: the family says that the storage begins with a sockaddr_in, and the
@@ -386,8 +386,8 @@ impl Poller {
     pub(crate) fn new() -> io::Result<Self> {
         // SAFETY: no pointers; the result is checked before use.
         let raw = unsafe { libc::epoll_create1(libc::EPOLL_CLOEXEC) };
-        let nothing = libc::epoll_event { events: 0, u64: 0 };
-        Ok(Self { descriptor: owned_fd(raw)?, ready: vec![nothing; limits::POLL_EVENTS] })
+        let empty = libc::epoll_event { events: 0, u64: 0 };
+        Ok(Self { descriptor: owned_fd(raw)?, ready: vec![empty; limits::POLL_EVENTS] })
     }
 
     pub(crate) fn add_waker(&self, waker: &Waker, token: u64) -> io::Result<()> {
@@ -416,12 +416,12 @@ impl Poller {
     }
 
     /// Waits up to `timeout` (rounded up to a millisecond); returns how many sockets are ready.
-    pub(crate) fn wait(&mut self, wait: Duration) -> usize {
-        let ms = wait.as_micros().div_ceil(1_000).min(60_000);
-        let room = self.ready.len() as libc::c_int;
+    pub(crate) fn wait(&mut self, timeout: Duration) -> usize {
+        let ms = timeout.as_micros().div_ceil(1_000).min(60_000);
+        let capacity = self.ready.len() as libc::c_int;
         // SAFETY: `ready` holds `capacity` events and is not borrowed elsewhere.
         let count =
-            unsafe { libc::epoll_wait(self.descriptor.as_raw_fd(), self.ready.as_mut_ptr(), room, ms as libc::c_int) };
+            unsafe { libc::epoll_wait(self.descriptor.as_raw_fd(), self.ready.as_mut_ptr(), capacity, ms as libc::c_int) };
         // An interrupted wait is a round without work.
         usize::try_from(count).unwrap_or(0)
     }
@@ -446,17 +446,17 @@ mod tests {
     use super::*;
     use std::net::{Ipv4Addr, Ipv6Addr};
 
-    fn free(local: IpAddr) -> RtpSockets {
+    fn free_pair(local: IpAddr) -> RtpSockets {
         (31_700..32_700)
             .step_by(2)
-            .find_map(|port| bind_pair(local, port, BindMode::Present).ok())
+            .find_map(|port| bind_pair(local, port, BindMode::Assigned).ok())
             .expect("a free pair")
     }
 
     #[test]
     fn batches_carry_bytes_and_sources_of_both_families() {
         for local in [IpAddr::V4(Ipv4Addr::LOCALHOST), IpAddr::V6(Ipv6Addr::LOCALHOST)] {
-            let pair = free(local);
+            let pair = free_pair(local);
             let (rtp, rtcp) = (pair.rtp.local_addr(), pair.rtcp.local_addr());
             let (rtp, rtcp) = (rtp.expect("bound"), rtcp.expect("bound"));
             let mut send = SendBatch::new();
@@ -481,38 +481,38 @@ mod tests {
     }
 
     #[test]
-    fn sound_is_marked_as_voice_in_both_families() {
-        let four = free(IpAddr::V4(Ipv4Addr::LOCALHOST));
-        let six = free(IpAddr::V6(Ipv6Addr::LOCALHOST));
-        let marks = [SockRef::from(&four.rtp).tos_v4(), SockRef::from(&six.rtp).tclass_v6()];
+    fn dscp_ef_is_set_for_ipv4_and_ipv6() {
+        let v4 = free_pair(IpAddr::V4(Ipv4Addr::LOCALHOST));
+        let v6 = free_pair(IpAddr::V6(Ipv6Addr::LOCALHOST));
+        let marks = [SockRef::from(&v4.rtp).tos_v4(), SockRef::from(&v6.rtp).tclass_v6()];
         assert_eq!(marks.map(|mark| mark.expect("socket option")), [TOS_VOICE; 2]);
     }
 
     #[test]
-    fn a_datagram_tells_how_long_it_has_waited() {
-        let pair = free(IpAddr::V4(Ipv4Addr::LOCALHOST));
+    fn datagram_age_is_its_queueing_time() {
+        let pair = free_pair(IpAddr::V4(Ipv4Addr::LOCALHOST));
         let to = pair.rtcp.local_addr().expect("bound");
         let mut receive = ReceiveBatch::new();
-        let mut ages = |waits: Duration| {
+        let mut ages = |delay: Duration| {
             pair.rtp.send_to(b"x", to).expect("sent");
-            std::thread::sleep(waits);
+            std::thread::sleep(delay);
             let count = receive.receive(&pair.rtcp);
             let ages: Vec<Duration> = receive.datagrams_with_age(count).map(|(_, _, age)| age).collect();
             assert_eq!(ages.len(), 1);
             ages[0]
         };
-        let waits = Duration::from_millis(30);
+        let delay = Duration::from_millis(30);
         // The kernel enables arrival timestamps asynchronously when the first socket on a host requests them. Until
         // then, datagrams are stamped when read.
         let age =
-            (0..100).map(|_| ages(waits)).find(|age| *age >= waits).expect("datagrams are stamped when they arrive");
-        assert!(age < waits * 100);
-        assert!(ages(Duration::ZERO) < waits * 100);
+            (0..100).map(|_| ages(delay)).find(|age| *age >= delay).expect("datagrams are stamped when they arrive");
+        assert!(age < delay * 100);
+        assert!(ages(Duration::ZERO) < delay * 100);
     }
 
     #[test]
-    fn a_refused_datagram_is_counted_and_the_others_go() {
-        let pair = free(IpAddr::V4(Ipv4Addr::LOCALHOST));
+    fn failed_datagram_does_not_block_the_batch() {
+        let pair = free_pair(IpAddr::V4(Ipv4Addr::LOCALHOST));
         let good = pair.rtcp.local_addr().expect("bound");
         let bad = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 0);
         let mut send = SendBatch::new();
@@ -524,7 +524,7 @@ mod tests {
     }
 
     #[test]
-    fn a_wake_ends_a_wait_and_is_taken_once() {
+    fn wake_interrupts_the_poll_and_coalesces() {
         let waker = Waker::new().expect("a descriptor");
         let mut poller = Poller::new().expect("a descriptor");
         poller.add_waker(&waker, 7).expect("added");

@@ -35,13 +35,13 @@ const PEAK: f64 = 10_362.0;
 const RAMP: usize = 32;
 
 /// A cadence segment: two frequencies (0 = none) and milliseconds.
-type Part = (u16, u16, u32);
+type Segment = (u16, u16, u32);
 
 impl Tone {
     /// Renders the tone; named tones are cached.
     pub fn clip(self) -> Arc<Clip> {
         static NAMED: [OnceLock<Arc<Clip>>; 4] = [const { OnceLock::new() }; 4];
-        let (slot, cadence): (usize, &[Part]) = match self {
+        let (slot, cadence): (usize, &[Segment]) = match self {
             Self::Dial => (0, &[(425, 0, 1_000)]),
             Self::Ringback(zone) => return zone.ringback(),
             Self::Busy(zone) => return zone.busy(),
@@ -56,7 +56,7 @@ impl Tone {
     }
 }
 
-pub(crate) fn render(cadence: &[Part]) -> Arc<Clip> {
+pub(crate) fn render(cadence: &[Segment]) -> Arc<Clip> {
     let mut pcm = Vec::new();
     for &(first, second, ms) in cadence {
         let samples = usize::try_from(SAMPLE_RATE / 1_000 * ms).unwrap_or_default();
@@ -66,7 +66,7 @@ pub(crate) fn render(cadence: &[Part]) -> Arc<Clip> {
     Arc::new(Clip::from_pcm(pcm))
 }
 
-fn sample(first: u16, second: u16, n: usize, of: usize, fade: bool) -> i16 {
+fn sample(first: u16, second: u16, n: usize, length: usize, fade: bool) -> i16 {
     // Frequencies at or above half the rate would only alias.
     let wave = |hz: u16| match u32::from(hz) {
         0 => 0.0,
@@ -77,7 +77,7 @@ fn sample(first: u16, second: u16, n: usize, of: usize, fade: bool) -> i16 {
         0 => wave(first),
         _ => (wave(first) + wave(second)) / 2.0,
     };
-    let edge = n.min(of - 1 - n).min(RAMP);
+    let edge = n.min(length - 1 - n).min(RAMP);
     let gain = if fade { edge as f64 / RAMP as f64 } else { 1.0 };
     // Within ±PEAK by construction, so the cast cannot saturate.
     (sum * gain * PEAK) as i16
@@ -88,37 +88,37 @@ mod tests {
     use super::*;
 
     /// Power at one frequency (Goertzel), relative to the power of all samples.
-    fn share(pcm: &[i16], hz: f64) -> f64 {
-        let (mut re, mut im, mut all) = (0.0, 0.0, 0.0);
+    fn power_ratio(pcm: &[i16], hz: f64) -> f64 {
+        let (mut re, mut im, mut total) = (0.0, 0.0, 0.0);
         for (n, s) in pcm.iter().enumerate() {
             let phase = TAU * hz * n as f64 / 8_000.0;
             re += f64::from(*s) * phase.cos();
             im += f64::from(*s) * phase.sin();
-            all += f64::from(*s).powi(2);
+            total += f64::from(*s).powi(2);
         }
-        2.0 * (re * re + im * im) / (all * pcm.len() as f64)
+        2.0 * (re * re + im * im) / (total * pcm.len() as f64)
     }
 
     #[test]
-    fn tones_have_their_frequencies_and_loop_without_a_seam() {
+    fn tones_have_correct_frequencies_and_loop_seamlessly() {
         let dial = Tone::Dial.clip();
-        assert!(share(dial.pcm(), 425.0) > 0.99);
+        assert!(power_ratio(dial.pcm(), 425.0) > 0.99);
         let twice: Vec<i16> = dial.pcm().iter().chain(dial.pcm()).copied().collect();
-        assert!(share(&twice, 425.0) > 0.99);
+        assert!(power_ratio(&twice, 425.0) > 0.99);
         let dual = Tone::Dual(350, 440).clip();
-        assert!(share(dual.pcm(), 350.0) > 0.49 && share(dual.pcm(), 440.0) > 0.49);
+        assert!(power_ratio(dual.pcm(), 350.0) > 0.49 && power_ratio(dual.pcm(), 440.0) > 0.49);
         assert!(Tone::Sine(4_000).clip().pcm().iter().all(|s| *s == 0));
     }
 
     #[test]
-    fn cadences_have_their_lengths_and_are_made_once() {
+    fn cadences_have_correct_length_and_are_cached() {
         let busy = Tone::Busy(ToneZone::default());
         assert_eq!(Tone::Confirmation.clip().duration_ms(), 1_000);
         assert!(Arc::ptr_eq(&busy.clip(), &busy.clip()));
     }
 
     #[test]
-    fn progress_tones_follow_the_country() {
+    fn progress_tones_match_the_tone_zone() {
         let zone = ToneZone::from_calling_code;
         let expected: [(Tone, &[f64], &[usize]); 8] = [
             (Tone::Ringback(zone("1")), &[440.0, 480.0], &[2_000, 4_000]),
@@ -136,7 +136,7 @@ mod tests {
             let runs: Vec<usize> = is_silent.chunk_by(|a, b| a == b).map(<[bool]>::len).collect();
             assert_eq!(runs, cadence, "{tone:?}");
             let burst = &clip.pcm()[..cadence[0] * 8];
-            let power: f64 = frequencies.iter().map(|hz| share(burst, *hz)).sum();
+            let power: f64 = frequencies.iter().map(|hz| power_ratio(burst, *hz)).sum();
             assert!(power > 0.95, "{tone:?}: {power}");
         }
     }

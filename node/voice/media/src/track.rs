@@ -15,7 +15,7 @@ use crate::jitter::JitterBuffer;
 use crate::limits;
 use crate::noise::NoiseParams;
 use crate::received::{Arrival, ReceivedPacket};
-use crate::reorder::{ReorderBuffer, Verdict};
+use crate::reorder::{ReorderBuffer, ReorderVerdict};
 use crate::ring::AudioRing;
 use crate::rtp::Packet;
 use crate::types::Codec;
@@ -27,7 +27,7 @@ const AHEAD_MAX: i64 = 16_000;
 /// Audio is placed 30 ms after its arrival, so drift never puts it before.
 const LEAD: i64 = 240;
 /// A timestamp that is off by more than this (150 ms) has jumped.
-const JUMP: i64 = 1_200;
+const JUMP_THRESHOLD: i64 = 1_200;
 /// Drift is the lag of the fastest packet in a window (2 s), and is tolerated from -100 to 25 ms. The lower
 /// bound leaves room for the jitter of the packet that anchored the stream.
 const WINDOW: i64 = 16_000;
@@ -114,9 +114,9 @@ impl Track {
     /// `mixer` is the leg's jitter buffer, if it has already processed this packet.
     pub(crate) fn receive(&mut self, received: &ReceivedPacket<'_>, arrival: Arrival, mixer: Option<&JitterBuffer>) {
         match self.reorder.push(received, arrival) {
-            Verdict::InOrder => self.decode(received, arrival, mixer),
-            Verdict::Held => self.release(arrival.at),
-            Verdict::Late | Verdict::Duplicate => {}
+            ReorderVerdict::InOrder => self.decode(received, arrival, mixer),
+            ReorderVerdict::Held => self.release(arrival.at),
+            ReorderVerdict::Late | ReorderVerdict::Duplicate => {}
         }
     }
 
@@ -137,14 +137,14 @@ impl Track {
     }
 
     /// Conceals the packets that were lost before the one recovered by FEC.
-    fn conceal_opus(&mut self, restored: &Packet<'_>, count: u16, arrival: Arrival) {
-        let length = crate::opus::sample_count(restored.payload);
+    fn conceal_opus(&mut self, recovered: &Packet<'_>, count: u16, arrival: Arrival) {
+        let length = crate::opus::sample_count(recovered.payload);
         for _ in 0..count.min(OPUS_PLC_PACKETS) {
             if let Some((_, timestamp)) = self.expected
-                && restored.timestamp.wrapping_sub(timestamp).cast_signed() >= length as i32
+                && recovered.timestamp.wrapping_sub(timestamp).cast_signed() >= length as i32
             {
                 self.decoder.conceal(length, &mut self.audio);
-                self.place(&Packet { timestamp, ..*restored }, arrival);
+                self.write_packet(&Packet { timestamp, ..*recovered }, arrival);
             }
         }
     }
@@ -157,7 +157,7 @@ impl Track {
         }
         // DTMF is detected in arrival order, so a reordered part of a tone is not marked as one.
         self.follows_dtmf = received.is_dtmf() || (self.follows_dtmf && arrival.step <= 0);
-        if let ReceivedPacket::Pause(packet) = received {
+        if let ReceivedPacket::ComfortNoise(packet) = received {
             self.writer.fill_comfort_noise(NoiseParams::parse(packet.payload), arrival.at);
             // The source has paused, so the recorder must not wait for it.
             self.progress.written.store(0, Ordering::Release);
@@ -166,30 +166,30 @@ impl Track {
         {
             self.decoder = decoder;
             audio.clone_into(&mut self.audio);
-            self.place(packet, arrival);
+            self.write_packet(packet, arrival);
         } else if let Some(packet) = received.decode(&mut self.decoder, &mut self.audio) {
             if self.follows_dtmf {
                 self.audio.fill(0);
             }
-            self.place(packet, arrival);
+            self.write_packet(packet, arrival);
         }
     }
 
-    fn place(&mut self, packet: &Packet<'_>, arrival: Arrival) {
-        let present = self.writer.ring.position_at(arrival.at) + LEAD;
-        let mut at = self.position_of(packet, arrival, present).unwrap_or_else(|| {
+    fn write_packet(&mut self, packet: &Packet<'_>, arrival: Arrival) {
+        let current = self.writer.ring.position_at(arrival.at) + LEAD;
+        let mut at = self.position_of(packet, arrival, current).unwrap_or_else(|| {
             self.drift = Drift::default();
             // Never re-anchor on top of audio that is already written.
-            present.max(self.next)
+            current.max(self.next)
         });
         self.expected = Some((arrival.stream, packet.timestamp.wrapping_add(self.audio.len() as u32)));
-        if at > present + AHEAD_MAX {
+        if at > current + AHEAD_MAX {
             return;
         }
-        self.drift.observe(present - at, present);
+        self.drift.observe(current - at, current);
         let mut length = self.audio.len() as i64;
         match self.drift.correct(&self.audio) {
-            gap if gap > JUMP => at += gap,
+            gap if gap > JUMP_THRESHOLD => at += gap,
             stretch => length += stretch,
         }
         self.writer.write(at, &self.audio, length);
@@ -198,17 +198,17 @@ impl Track {
     }
 
     /// A packet's ring position; `None` if its timestamp is implausible or the recorder has already read past it.
-    fn position_of(&self, packet: &Packet<'_>, arrival: Arrival, present: i64) -> Option<i64> {
+    fn position_of(&self, packet: &Packet<'_>, arrival: Arrival, current: i64) -> Option<i64> {
         let at = match self.expected {
             None => self.writer.ring.position_at(arrival.sent) + LEAD,
             Some((stream, timestamp)) => {
                 let gap = i64::from(packet.timestamp.wrapping_sub(timestamp).cast_signed());
-                let jumps = gap < 0 || (gap > 0 && self.next + gap > present + JUMP);
+                let jumps = gap < 0 || (gap > 0 && self.next + gap > current + JUMP_THRESHOLD);
                 // Some senders stop their clock between talkspurts.
                 let resumes = packet.marker && gap == 0;
                 if stream == arrival.stream && !jumps && !resumes {
                     self.next + gap
-                } else if present - self.next < LEAD {
+                } else if current - self.next < LEAD {
                     self.next
                 } else {
                     return None;
@@ -225,21 +225,21 @@ struct Drift {
     /// The end of the window, and the minimum lag in it.
     window: Option<(i64, i64)>,
     /// Samples to insert or, if negative, to remove.
-    owed: i64,
-    windows_owed: u32,
+    correction: i64,
+    windows_pending: u32,
 }
 
 impl Drift {
     fn observe(&mut self, lag: i64, now: i64) {
-        let (end, least) = self.window.get_or_insert((now + WINDOW, lag));
-        *least = lag.min(*least);
+        let (end, min) = self.window.get_or_insert((now + WINDOW, lag));
+        *min = lag.min(*min);
         if now >= *end {
-            if self.owed == 0 {
-                self.windows_owed = 0;
+            if self.correction == 0 {
+                self.windows_pending = 0;
             }
-            if self.owed != 0 || !DRIFT_TOLERATED.contains(least) {
-                self.owed = *least;
-                self.windows_owed = self.windows_owed.saturating_add(1);
+            if self.correction != 0 || !DRIFT_TOLERATED.contains(min) {
+                self.correction = *min;
+                self.windows_pending = self.windows_pending.saturating_add(1);
             }
             self.window = None;
         }
@@ -247,18 +247,18 @@ impl Drift {
 
     /// The samples to insert or remove with this packet.
     fn correct(&mut self, audio: &[i16]) -> i64 {
-        let share = match self.owed {
+        let divisor = match self.correction {
             0 => return 0,
             _ if is_quiet(audio) => 16,
-            _ if self.windows_owed > WINDOWS_DEFERRED => 160,
+            _ if self.windows_pending > WINDOWS_DEFERRED => 160,
             _ => return 0,
         };
-        let most = audio.len().div_ceil(share) as i64;
-        let change = if self.owed > JUMP { self.owed } else { self.owed.clamp(-most, most) };
-        self.owed -= change;
-        if let Some((_, least)) = &mut self.window {
+        let max = audio.len().div_ceil(divisor) as i64;
+        let change = if self.correction > JUMP_THRESHOLD { self.correction } else { self.correction.clamp(-max, max) };
+        self.correction -= change;
+        if let Some((_, min)) = &mut self.window {
             // The lag measured so far predates this correction, which would otherwise be applied twice.
-            *least -= change;
+            *min -= change;
         }
         change
     }

@@ -6,12 +6,12 @@
 
 use std::time::{Duration, Instant};
 
-use crate::outgoing::duration;
+use crate::outgoing::samples_to_duration;
 
 /// A delay becomes the new baseline when it has lasted this long.
 const WINDOW: Duration = Duration::from_millis(100);
 /// If the delay falls by this much in a window, a queue is still draining.
-const DRAINING: Duration = Duration::from_millis(15);
+const DRAINING_THRESHOLD: Duration = Duration::from_millis(15);
 
 #[derive(Debug, Default)]
 pub(crate) struct TransitClock {
@@ -24,7 +24,7 @@ pub(crate) struct TransitClock {
 struct Window {
     start: Instant,
     first_delay: Duration,
-    least_delay: Duration,
+    min_delay: Duration,
 }
 
 impl TransitClock {
@@ -32,19 +32,19 @@ impl TransitClock {
     pub(crate) fn observe(&mut self, timestamp: u32, now: Instant) -> Duration {
         let expected = self.baseline.and_then(|(last, at)| {
             let step = timestamp.wrapping_sub(last).cast_signed();
-            let time = duration(step.unsigned_abs());
+            let time = samples_to_duration(step.unsigned_abs());
             if step < 0 { at.checked_sub(time) } else { at.checked_add(time) }
         });
         // A packet that is earlier than expected has had less delay than the baseline, so it becomes the new baseline.
         let mut expected = expected.unwrap_or(now).min(now);
         let delay = now - expected;
         // A sudden rise is a new stall, which must not inherit the current window.
-        self.window.take_if(|window| delay > window.least_delay + WINDOW);
-        let window = self.window.get_or_insert(Window { start: now, first_delay: delay, least_delay: delay });
-        window.least_delay = window.least_delay.min(delay);
+        self.window.take_if(|window| delay > window.min_delay + WINDOW);
+        let window = self.window.get_or_insert(Window { start: now, first_delay: delay, min_delay: delay });
+        window.min_delay = window.min_delay.min(delay);
         if now >= window.start + WINDOW {
-            if window.first_delay < window.least_delay + DRAINING {
-                expected += window.least_delay;
+            if window.first_delay < window.min_delay + DRAINING_THRESHOLD {
+                expected += window.min_delay;
             }
             self.window = None;
         }

@@ -40,7 +40,7 @@ pub struct PlayToken(pub u64);
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum PortPriority {
     /// May not use the emergency reserve.
-    Ordinary,
+    Normal,
     /// An emergency call or an already established one; may use the reserve.
     Urgent,
 }
@@ -58,10 +58,10 @@ pub struct OpenLeg {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum AllowedHosts {
     /// The SDP host and the signalling host.
-    Described,
+    Sdp,
     /// Like `Sdp`, but a host other than the signalling one gets only a few seconds of audio until it sends something,
     /// since it may be an unrelated third party.
-    Claimed,
+    UnverifiedSdp,
     /// Only the signalling host, even if the SDP names another.
     Signalling,
     /// Nothing is sent before the caller's ACK, because its source address may be spoofed. Audio from the signalling
@@ -87,7 +87,7 @@ pub struct LegMedia {
     pub remote: Option<SocketAddr>,
     /// The signalling host. Behind NAT it differs from the SDP host.
     pub signalling: Option<IpAddr>,
-    pub reach: AllowedHosts,
+    pub allowed_hosts: AllowedHosts,
     /// False while the far end has us on hold (`a=sendonly` or `inactive`).
     pub send: bool,
     /// False while we have the far end on hold.
@@ -96,21 +96,21 @@ pub struct LegMedia {
     /// The payload type that we send with.
     pub payload_type: u8,
     /// The payload type in our SDP, which may differ (RFC 3264 §5.1).
-    pub own_payload_type: u8,
+    pub local_payload_type: u8,
     /// The far end's telephone-event payload type, if negotiated.
     pub dtmf_payload_type: Option<u8>,
     /// The telephone-event payload type in our SDP. It may differ (RFC 3264 §5.1), and phones send with either.
-    pub dtmf_own_type: Option<u8>,
+    pub local_dtmf_payload_type: Option<u8>,
     /// The telephone-event clock rate: 8,000 or, with Opus, often 48,000.
     pub dtmf_clock_rate: u32,
-    pub keys: DtmfTransport,
+    pub dtmf_transport: DtmfTransport,
     /// Length of the packets we originate, in milliseconds; rounded to 10…60 in steps of 5.
     pub ptime_ms: u16,
     /// True while the far end uses UDPTL fax (ITU-T T.38) instead of audio. Fax is relayed only if both legs have this
     /// set.
     pub fax: bool,
     /// The leg resumes after a failover, so the far end keeps receiving audio even if it is silent.
-    pub goes_on: bool,
+    pub is_resumed: bool,
     /// Our RTP sequence numbers start after this one ([`crate::sequence::after_failover`]). Only a leg's first
     /// configuration sets it.
     pub sequence_start: Option<u16>,
@@ -120,29 +120,29 @@ impl LegMedia {
     /// The codec of an inbound packet, by negotiated or else static payload type: phones that offered several codecs
     /// may send any of them.
     pub(crate) fn codec_of(&self, payload_type: u8) -> Option<Codec> {
-        if self.is_agreed(payload_type) {
+        if self.is_negotiated(payload_type) {
             return Some(self.codec);
         }
         Codec::from_static_payload_type(payload_type)
     }
 
     /// True for either payload type of the negotiated codec.
-    fn is_agreed(&self, payload_type: u8) -> bool {
-        [self.payload_type, self.own_payload_type].contains(&payload_type)
+    fn is_negotiated(&self, payload_type: u8) -> bool {
+        [self.payload_type, self.local_payload_type].contains(&payload_type)
     }
 
     pub(crate) fn is_event(&self, payload_type: u8) -> bool {
-        let events = [self.dtmf_payload_type, self.dtmf_own_type];
-        !self.is_agreed(payload_type) && events.contains(&Some(payload_type))
+        let events = [self.dtmf_payload_type, self.local_dtmf_payload_type];
+        !self.is_negotiated(payload_type) && events.contains(&Some(payload_type))
     }
 
     pub(crate) fn can_send_dtmf(&self) -> bool {
-        self.dtmf_payload_type.is_some() || self.keys == DtmfTransport::Tones
+        self.dtmf_payload_type.is_some() || self.dtmf_transport == DtmfTransport::Tones
     }
 
     /// True if the far end receives DTMF out of band, so the peer's in-band tones must be removed.
     pub(crate) fn suppresses_inband_dtmf(&self) -> bool {
-        self.dtmf_payload_type.is_some() || self.keys == DtmfTransport::Signalled
+        self.dtmf_payload_type.is_some() || self.dtmf_transport == DtmfTransport::Signalled
     }
 
     /// Defaults: sendrecv, signalling from the media host, our standard payload type, telephone events on 101, and 20
@@ -151,19 +151,19 @@ impl LegMedia {
         Self {
             remote: Some(remote),
             signalling: Some(remote.ip()),
-            reach: AllowedHosts::Described,
+            allowed_hosts: AllowedHosts::Sdp,
             send: true,
             receive: true,
             codec,
             payload_type: codec.payload_type(),
-            own_payload_type: codec.payload_type(),
+            local_payload_type: codec.payload_type(),
             dtmf_payload_type: Some(101),
-            dtmf_own_type: Some(101),
+            local_dtmf_payload_type: Some(101),
             dtmf_clock_rate: codec.clock_rate(),
-            keys: DtmfTransport::Events,
+            dtmf_transport: DtmfTransport::Events,
             ptime_ms: 20,
             fax: false,
-            goes_on: false,
+            is_resumed: false,
             sequence_start: None,
         }
     }
@@ -182,7 +182,7 @@ pub enum Repeat {
 pub struct Digit(u8);
 
 /// Digits in the order of their RFC 4733 event codes.
-const KEYS: [char; 16] = ['0', '1', '2', '3', '4', '5', '6', '7', '8', '9', '*', '#', 'A', 'B', 'C', 'D'];
+const DIGITS: [char; 16] = ['0', '1', '2', '3', '4', '5', '6', '7', '8', '9', '*', '#', 'A', 'B', 'C', 'D'];
 
 impl Digit {
     /// The digit for an RFC 4733 event code, if it is a DTMF event.
@@ -191,9 +191,9 @@ impl Digit {
     }
 
     /// Parses a digit, ignoring case.
-    pub fn from_char(key: char) -> Option<Self> {
-        let key = key.to_ascii_uppercase();
-        let code = KEYS.iter().position(|k| *k == key)?;
+    pub fn from_char(character: char) -> Option<Self> {
+        let character = character.to_ascii_uppercase();
+        let code = DIGITS.iter().position(|k| *k == character)?;
         u8::try_from(code).ok().map(Self)
     }
 
@@ -203,7 +203,7 @@ impl Digit {
     }
 
     pub const fn as_char(self) -> char {
-        KEYS[self.0 as usize & 15]
+        DIGITS[self.0 as usize & 15]
     }
 }
 
@@ -247,10 +247,10 @@ pub struct EngineConfig {
     pub no_audio_after: Duration,
     /// Packets arriving within this interval are processed together, trading a little delay for CPU. Zero processes
     /// each immediately. If non-zero, a worker with many legs batches for a whole tick.
-    pub gather: Duration,
+    pub batch_interval: Duration,
     /// Enables the kernel relay, if the process has the capabilities. It attaches a filter to each interface that
     /// routes to a far end. The value is this host's own address.
-    pub in_kernel: Option<IpAddr>,
+    pub kernel_relay: Option<IpAddr>,
 }
 
 impl Default for EngineConfig {
@@ -261,8 +261,8 @@ impl Default for EngineConfig {
             pairs_max: usize::MAX,
             latch_packets: 5,
             no_audio_after: Duration::from_secs(10),
-            gather: Duration::from_millis(1),
-            in_kernel: None,
+            batch_interval: Duration::from_millis(1),
+            kernel_relay: None,
         }
     }
 }
@@ -272,18 +272,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn numbers_we_asked_for_mean_what_we_said() {
+    fn local_payload_types_keep_their_meaning() {
         let phone = SocketAddr::from(([127, 0, 0, 1], 4_000));
         // The answer uses its own payload types, and reuses our Opus type for DTMF.
         let media = LegMedia { payload_type: 96, dtmf_payload_type: Some(107), ..LegMedia::new(phone, Codec::Opus) };
-        for (number, codec, is_event) in [
+        for (payload_type, codec, is_event) in [
             (107, Some(Codec::Opus), false),
             (96, Some(Codec::Opus), false),
             (101, None, true),
             (8, Some(Codec::Pcma), false),
         ] {
-            assert_eq!(media.codec_of(number), codec, "{number}");
-            assert_eq!(media.is_event(number), is_event, "{number}");
+            assert_eq!(media.codec_of(payload_type), codec, "{payload_type}");
+            assert_eq!(media.is_event(payload_type), is_event, "{payload_type}");
         }
     }
 }

@@ -11,13 +11,13 @@ pub fn is_baseline(bytes: &[u8]) -> bool {
 
 /// Writes 8 kHz mono samples as 16-bit PCM.
 pub(crate) fn write(samples: &[i16]) -> Vec<u8> {
-    let number = |value: usize| u32::try_from(value).unwrap_or(u32::MAX).to_le_bytes();
+    let le_bytes = |value: usize| u32::try_from(value).unwrap_or(u32::MAX).to_le_bytes();
     let length = samples.len() * 2;
     let mut file = Vec::with_capacity(44 + length);
     file.extend(b"RIFF");
-    file.extend(number(36 + length));
+    file.extend(le_bytes(36 + length));
     file.extend(b"WAVEfmt ");
-    file.extend(number(16));
+    file.extend(le_bytes(16));
     // PCM, one channel.
     file.extend([1, 0, 1, 0]);
     file.extend(SAMPLE_RATE.to_le_bytes());
@@ -25,7 +25,7 @@ pub(crate) fn write(samples: &[i16]) -> Vec<u8> {
     // Block align and bits per sample.
     file.extend([2, 0, 16, 0]);
     file.extend(b"data");
-    file.extend(number(length));
+    file.extend(le_bytes(length));
     file.extend(samples.iter().flat_map(|sample| sample.to_le_bytes()));
     file
 }

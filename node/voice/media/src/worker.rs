@@ -29,20 +29,20 @@ use crate::socket::{Poller, ReceiveBatch, SendBatch, Waker};
 use crate::types::{EngineConfig, LegKey};
 
 /// The poll token of the waker; legs have `slot * 2`, plus one for RTCP.
-const WAKE: u64 = u64::MAX;
+const WAKER_TOKEN: u64 = u64::MAX;
 
 /// Added to each worker thread's nice value (sched(7)): a late packet is audible, a late SIP message is not. On a
 /// saturated CPU a worker gets nine times the share of another thread, so the others still run.
 const NICE: i32 = -10;
 
 pub(crate) struct WorkerParts {
-    pub(crate) number: usize,
+    pub(crate) index: usize,
     pub(crate) config: EngineConfig,
     pub(crate) inbox: Receiver<Command>,
     pub(crate) waker: Arc<Waker>,
     pub(crate) events: Sender<Box<Event>>,
     pub(crate) totals: Arc<WorkerTotals>,
-    pub(crate) in_doubt: Arc<AtomicBool>,
+    pub(crate) ownership_uncertain: Arc<AtomicBool>,
     pub(crate) kernel: Option<Arc<KernelRelay>>,
 }
 
@@ -61,7 +61,7 @@ pub(crate) struct WorkerTotals {
     payload_dropped: AtomicU64,
     stale_dropped: AtomicU64,
     forged_dropped: AtomicU64,
-    repeated_dropped: AtomicU64,
+    replay_dropped: AtomicU64,
     send_failed: AtomicU64,
     digits_dropped: AtomicU64,
     events_dropped: AtomicU64,
@@ -84,7 +84,7 @@ impl WorkerTotals {
             (&self.payload_dropped, &mut totals.payload_dropped),
             (&self.stale_dropped, &mut totals.stale_dropped),
             (&self.forged_dropped, &mut totals.forged_dropped),
-            (&self.repeated_dropped, &mut totals.repeated_dropped),
+            (&self.replay_dropped, &mut totals.replay_dropped),
             (&self.send_failed, &mut totals.send_failed),
             (&self.digits_dropped, &mut totals.digits_dropped),
             (&self.events_dropped, &mut totals.events_dropped),
@@ -101,8 +101,8 @@ impl WorkerTotals {
     }
 
     pub(crate) fn add_to(&self, sum: &mut MediaTotals) {
-        for (ours, place) in self.pairs(sum) {
-            *place += ours.load(Ordering::Relaxed);
+        for (counter, total) in self.pairs(sum) {
+            *total += counter.load(Ordering::Relaxed);
         }
     }
 
@@ -113,9 +113,9 @@ impl WorkerTotals {
         self.legs_in_kernel.load(Ordering::Relaxed) > 0
     }
 
-    fn publish(&self, tally: &mut MediaTotals) {
-        for (ours, value) in self.pairs(tally) {
-            ours.store(*value, Ordering::Relaxed);
+    fn publish(&self, totals: &mut MediaTotals) {
+        for (counter, value) in self.pairs(totals) {
+            counter.store(*value, Ordering::Relaxed);
         }
         // Pairs with the fence in `has_offloads`: either the sender sees the open entry and wakes the worker, or the
         // worker sees the command.
@@ -126,19 +126,19 @@ impl WorkerTotals {
 pub(crate) struct LegEventSink {
     events: Sender<Box<Event>>,
     backlog: VecDeque<Box<Event>>,
-    pub(crate) tally: MediaTotals,
+    pub(crate) totals: MediaTotals,
 }
 
 impl LegEventSink {
     fn new(events: Sender<Box<Event>>) -> Self {
-        Self { events, backlog: VecDeque::new(), tally: MediaTotals::default() }
+        Self { events, backlog: VecDeque::new(), totals: MediaTotals::default() }
     }
 
     /// Emits an event without blocking. Order is preserved, also through the backlog.
     pub(crate) fn emit(&mut self, event: Event) {
-        self.retry();
+        self.flush_backlog();
         let event = Box::new(event);
-        let kept = match self.backlog.is_empty() {
+        let overflow = match self.backlog.is_empty() {
             true => match self.events.try_send(event) {
                 Err(TrySendError::Full(event)) => event,
                 // Without a receiver the event is not needed.
@@ -147,13 +147,13 @@ impl LegEventSink {
             false => event,
         };
         if self.backlog.len() < limits::EVENT_BACKLOG {
-            self.backlog.push_back(kept);
+            self.backlog.push_back(overflow);
         } else {
-            self.tally.events_dropped += 1;
+            self.totals.events_dropped += 1;
         }
     }
 
-    fn retry(&mut self) {
+    fn flush_backlog(&mut self) {
         while let Some(event) = self.backlog.pop_front() {
             if let Err(TrySendError::Full(event)) = self.events.try_send(event) {
                 self.backlog.push_front(event);
@@ -165,11 +165,11 @@ impl LegEventSink {
 
 pub(crate) fn spawn(parts: WorkerParts) -> io::Result<JoinHandle<()>> {
     let poller = Poller::new()?;
-    poller.add_waker(&parts.waker, WAKE)?;
-    let name = format!("media-{}", parts.number);
+    poller.add_waker(&parts.waker, WAKER_TOKEN)?;
+    let name = format!("media-{}", parts.index);
     Builder::new().name(name).spawn(move || {
         if let Err(error) = rustix::process::nice(NICE)
-            && parts.number == 0
+            && parts.index == 0
         {
             tracing::info!(
                 %error,
@@ -182,10 +182,10 @@ pub(crate) fn spawn(parts: WorkerParts) -> io::Result<JoinHandle<()>> {
 }
 
 pub(crate) struct Worker {
-    rules: LegSettings,
-    gather: Duration,
+    settings: LegSettings,
+    batch_interval: Duration,
     /// The last poll reported every ready socket.
-    is_calm: bool,
+    is_caught_up: bool,
     inbox: Receiver<Command>,
     waker: Arc<Waker>,
     totals: Arc<WorkerTotals>,
@@ -199,9 +199,9 @@ pub(crate) struct Worker {
     /// The leg whose tick is being handled.
     ticking: Option<usize>,
     clock: NtpClock,
-    next_slow: Instant,
+    next_housekeeping: Instant,
     /// The first slot whose relay entry was refreshed in the last housekeeping pass.
-    check_turn: usize,
+    refresh_cursor: usize,
     receive: ReceiveBatch,
     send: SendBatch,
     sink: LegEventSink,
@@ -211,7 +211,7 @@ impl Worker {
     /// A worker without a thread, on virtual time from `start`.
     pub(crate) fn simulated(parts: WorkerParts, start: Instant) -> io::Result<Self> {
         let poller = Poller::new()?;
-        poller.add_waker(&parts.waker, WAKE)?;
+        poller.add_waker(&parts.waker, WAKER_TOKEN)?;
         let mut worker = Self::new(parts, poller, start);
         worker.receive = ReceiveBatch::without_ages();
         Ok(worker)
@@ -221,21 +221,21 @@ impl Worker {
     pub(crate) fn step_at(&mut self, now: Instant) {
         let ready = self.poller.wait(Duration::ZERO);
         self.serve(ready, now);
-        self.totals.publish(&mut self.sink.tally);
+        self.totals.publish(&mut self.sink.totals);
     }
 
     fn new(parts: WorkerParts, poller: Poller, now: Instant) -> Self {
-        let WorkerParts { config, inbox, waker, events, totals, in_doubt, kernel, .. } = parts;
-        let rules = LegSettings {
+        let WorkerParts { config, inbox, waker, events, totals, ownership_uncertain, kernel, .. } = parts;
+        let settings = LegSettings {
             latch_packets: config.latch_packets,
             no_audio_after: config.no_audio_after,
-            in_doubt,
+            ownership_uncertain,
             kernel,
         };
         Self {
-            rules,
-            gather: config.gather,
-            is_calm: true,
+            settings,
+            batch_interval: config.batch_interval,
+            is_caught_up: true,
             inbox,
             waker,
             totals,
@@ -247,8 +247,8 @@ impl Worker {
             reordering: BTreeSet::new(),
             ticking: None,
             clock: NtpClock::new(),
-            next_slow: now + limits::SLOW_ROUND,
-            check_turn: 0,
+            next_housekeeping: now + limits::HOUSEKEEPING_INTERVAL,
+            refresh_cursor: 0,
             receive: ReceiveBatch::new(),
             send: SendBatch::new(),
             sink: LegEventSink::new(events),
@@ -261,49 +261,49 @@ impl Worker {
         while !self.waker.is_stopping() {
             let round = AssertUnwindSafe(|| self.round());
             if catch_unwind(round).is_err() {
-                self.sink.tally.panics += 1;
+                self.sink.totals.panics += 1;
                 // No backoff: it would interrupt the audio of all other calls.
                 crashes.record("media");
                 tracing::error!(event = "panic", "media worker iteration aborted");
-                self.enter_all(Instant::now());
+                self.reschedule_all(Instant::now());
             }
             if let Some(percent) = meter.sample(Instant::now()) {
                 self.totals.load_percent.store(percent, Ordering::Relaxed);
             }
-            self.totals.publish(&mut self.sink.tally);
+            self.totals.publish(&mut self.sink.totals);
         }
         // Queued commands may hold legs that are not adopted yet, and each leg must emit `Closed`.
         while let Ok(command) = self.inbox.try_recv() {
-            self.obey(command, Instant::now());
+            self.execute(command, Instant::now());
         }
         for slot in 0..self.legs.len() {
             self.close(slot, Instant::now());
         }
-        self.sink.tally.legs_mixed = 0;
-        self.sink.retry();
-        self.totals.publish(&mut self.sink.tally);
+        self.sink.totals.legs_mixed = 0;
+        self.sink.flush_backlog();
+        self.totals.publish(&mut self.sink.totals);
     }
 
     fn round(&mut self) {
-        let wait = self.wait(Instant::now());
-        let ready = self.poller.wait(wait);
+        let timeout = self.poll_timeout(Instant::now());
+        let ready = self.poller.wait(timeout);
         let now = Instant::now();
         let sockets = self.serve(ready, now);
         // Sleep for the rest of the batch interval, so that the next round handles several packets instead of waking
         // for each.
         if sockets > 0 && self.inbox.is_empty() {
-            let until = self.gathers_until(now);
+            let until = self.next_round_at(now);
             std::thread::sleep(until.saturating_duration_since(Instant::now()));
         }
     }
 
     /// The earliest start of the next round. A worker with many legs runs one per tick. Packet times are multiples of a
     /// tick, so all packets of a far end are delayed equally.
-    fn gathers_until(&self, now: Instant) -> Instant {
-        if self.slots.len() >= limits::CROWDED_LEGS && !self.gather.is_zero() && self.is_calm {
+    fn next_round_at(&self, now: Instant) -> Instant {
+        if self.slots.len() >= limits::BATCHING_LEGS_MIN && !self.batch_interval.is_zero() && self.is_caught_up {
             self.schedule.time_of(self.schedule.next_tick(now))
         } else {
-            now + self.gather
+            now + self.batch_interval
         }
     }
 
@@ -315,14 +315,14 @@ impl Worker {
             let Ok(command) = self.inbox.try_recv() else {
                 break;
             };
-            self.obey(command, now);
+            self.execute(command, now);
         }
         let mut sockets = 0;
         // A full poll may have left ready sockets unreported, so the next round must not wait for a tick.
-        self.is_calm = ready < limits::POLL_EVENTS;
+        self.is_caught_up = ready < limits::POLL_EVENTS;
         for n in 0..ready {
             match self.poller.token(n) {
-                Some(WAKE) => self.waker.clear(),
+                Some(WAKER_TOKEN) => self.waker.clear(),
                 Some(token) => {
                     sockets += 1;
                     self.read(token, now);
@@ -332,18 +332,18 @@ impl Worker {
         }
         self.release_reordered(now);
         self.run_ticks(now);
-        if now >= self.next_slow {
-            self.next_slow = now + limits::SLOW_ROUND;
+        if now >= self.next_housekeeping {
+            self.next_housekeeping = now + limits::HOUSEKEEPING_INTERVAL;
             // Account for offloaded packets first, or housekeeping would see an RTP timeout and report stale counts.
             self.check_offloads(now);
             let mut mixed = 0;
             for leg in self.legs.iter_mut().flatten() {
-                leg.housekeep(now, &self.rules, &self.clock, &mut self.sink);
+                leg.housekeep(now, &self.settings, &self.clock, &mut self.sink);
                 mixed += u64::from(leg.mix.is_some());
             }
-            self.sink.tally.legs_mixed = mixed;
+            self.sink.totals.legs_mixed = mixed;
             self.fill_pauses(now);
-            self.sink.retry();
+            self.sink.flush_backlog();
         }
         sockets
     }
@@ -354,33 +354,33 @@ impl Worker {
             let Some(Some(leg)) = self.legs.get_mut(slot) else {
                 continue;
             };
-            let (background, peer) = (leg.poll_dtx(now), leg.peer);
-            if leg.poll_keepalive(now, &self.rules) {
+            let (noise, peer) = (leg.poll_dtx(now), leg.peer);
+            if leg.poll_keepalive(now, &self.settings) {
                 self.schedule_slot(slot, now);
             }
             if let Some(peer) = peer
                 && let Ok([Some(leg), Some(other)]) = self.legs.get_disjoint_mut([slot, peer])
             {
-                other.set_comfort_noise(leg, background);
+                other.set_comfort_noise(leg, noise);
                 other.update_ringback(leg, now);
                 self.schedule_slot(peer, now);
             }
         }
     }
 
-    fn wait(&self, now: Instant) -> Duration {
+    fn poll_timeout(&self, now: Instant) -> Duration {
         // Commands beyond the per-round limit, and deferred ones, have no pending wake-up.
         if !self.inbox.is_empty() {
             return Duration::ZERO;
         }
-        let is_idle = self.slots.is_empty() && self.sink.backlog.is_empty() && self.sink.tally.legs_mixed == 0;
-        let slow = if is_idle {
+        let is_idle = self.slots.is_empty() && self.sink.backlog.is_empty() && self.sink.totals.legs_mixed == 0;
+        let timeout = if is_idle {
             limits::IDLE_MAX
         } else {
             let first = self.reordering.first();
-            first.map_or(self.next_slow, |(at, _)| self.next_slow.min(*at)).saturating_duration_since(now)
+            first.map_or(self.next_housekeeping, |(at, _)| self.next_housekeeping.min(*at)).saturating_duration_since(now)
         };
-        self.schedule.until_next_tick(now).map_or(slow, |tick| tick.min(slow))
+        self.schedule.until_next_tick(now).map_or(timeout, |tick| tick.min(timeout))
     }
 
     fn read(&mut self, token: u64, now: Instant) {
@@ -388,7 +388,7 @@ impl Worker {
             return;
         };
         if token & 1 == 1 {
-            self.read_reports(slot, now);
+            self.read_rtcp(slot, now);
             return;
         }
         for _ in 0..limits::BATCHES_PER_ROUND {
@@ -411,51 +411,51 @@ impl Worker {
     }
 
     fn relay(&mut self, slot: usize, count: usize, now: Instant) {
-        let Self { legs, receive, send, rules, clock, sink, .. } = self;
+        let Self { legs, receive, send, settings, clock, sink, .. } = self;
         let peer = legs.get(slot).and_then(Option::as_ref).and_then(|leg| leg.peer);
         let datagrams = receive.datagrams_with_age(count);
         // Time spent waiting for this round is not network jitter.
-        let came = |age: Duration| now.checked_sub(age.min(limits::TICK)).unwrap_or(now);
+        let arrival = |age: Duration| now.checked_sub(age.min(limits::TICK)).unwrap_or(now);
         if let Some(peer) = peer
             && let Ok([Some(leg), Some(other)]) = legs.get_disjoint_mut([slot, peer])
         {
-            let (phone, mut last) = (leg.latched_source(), None);
+            let (source_before, mut last) = (leg.latched_source(), None);
             for (bytes, source, age) in datagrams {
-                let Some(received) = leg.receive(bytes, source, came(age), rules, clock, sink) else {
+                let Some(received) = leg.receive(bytes, source, arrival(age), settings, clock, sink) else {
                     continue;
                 };
-                leg.feed_listeners(&received, age, now);
+                leg.feed_consumers(&received, age, now);
                 // DTMF was already extracted above; the audio is too old to relay.
                 if received.is_stale(age) {
                     leg.stale_dropped += 1;
-                    sink.tally.stale_dropped += 1;
+                    sink.totals.stale_dropped += 1;
                 } else {
-                    leg.relay_to(other, &received, now, rules, send, sink);
+                    leg.relay_to(other, &received, now, settings, send, sink);
                     last = OffloadPacket::from_received(&received);
                 }
             }
             // The kernel would keep sending the other direction to the old address.
-            if leg.latched_source() != phone {
+            if leg.latched_source() != source_before {
                 other.stop_offload(leg, now, sink);
             }
             // Do not offload after a failed send: the kernel relay would bypass a firewall that rejected it.
             if other.flush(send, sink)
                 && let Some(last) = last
             {
-                leg.start_offload(other, last, now, rules, sink);
+                leg.start_offload(other, last, now, settings, sink);
             }
         } else if let Some(Some(leg)) = legs.get_mut(slot) {
             for (bytes, source, age) in datagrams {
-                let received = leg.receive(bytes, source, came(age), rules, clock, sink);
+                let received = leg.receive(bytes, source, arrival(age), settings, clock, sink);
                 if let Some(received) = &received {
                     leg.feed_modem(received);
-                    leg.feed_listeners(received, age, now);
+                    leg.feed_consumers(received, age, now);
                 }
             }
         }
     }
 
-    fn read_reports(&mut self, slot: usize, now: Instant) {
+    fn read_rtcp(&mut self, slot: usize, now: Instant) {
         // A report is compared with `packets_sent`, which must include offloaded packets.
         self.sync_offloads(slot);
         let Some(Some(leg)) = self.legs.get_mut(slot) else {
@@ -473,64 +473,64 @@ impl Worker {
         }
     }
 
-    fn obey(&mut self, command: Command, now: Instant) {
+    fn execute(&mut self, command: Command, now: Instant) {
         match command {
             Command::Adopt(leg) => self.adopt(leg, now),
             Command::Release(key, reply) => self.release(key, &reply),
             Command::Configure(key, media) => {
-                self.on(key, |leg, sink| leg.configure(media, now, sink));
+                self.with_leg(key, |leg, sink| leg.configure(media, now, sink));
             }
-            Command::Browser(key, agreed) => self.on(key, |leg, _| leg.connect_webrtc(&agreed)),
+            Command::SetWebRtc(key, params) => self.with_leg(key, |leg, _| leg.connect_webrtc(&params)),
             Command::Bridge(a, b) => self.bridge(a, b),
             Command::Unbridge(key) => {
                 if let Some(slot) = self.slot(key) {
                     self.unbridge(slot);
                 }
-                self.on(key, |leg, _| leg.mix = None);
+                self.with_leg(key, |leg, _| leg.mix = None);
             }
             Command::Mix(key, mix) => {
                 if let Some(slot) = self.slot(key) {
                     self.end_relay_to(slot);
                 }
-                self.on(key, |leg, _| leg.mix = Some(mix));
+                self.with_leg(key, |leg, _| leg.mix = Some(mix));
                 self.schedule_leg(key, now);
             }
-            Command::Protect(key, protection) => {
-                self.on(key, |leg, _| leg.set_srtp(protection));
+            Command::SetSrtp(key, session) => {
+                self.with_leg(key, |leg, _| leg.set_srtp(session));
             }
-            Command::Recall(key, rollovers) => self.on(key, |leg, _| leg.restore_rollovers(rollovers)),
-            Command::KeepAudio(key, jitter) => self.on(key, |leg, _| leg.attach_jitter_buffer(jitter, now)),
-            Command::Record(key, track) => self.on(key, |leg, _| leg.attach_track(*track, now)),
+            Command::RestoreRollovers(key, rollovers) => self.with_leg(key, |leg, _| leg.restore_rollovers(rollovers)),
+            Command::BufferAudio(key, jitter) => self.with_leg(key, |leg, _| leg.attach_jitter_buffer(jitter, now)),
+            Command::Record(key, track) => self.with_leg(key, |leg, _| leg.attach_track(*track, now)),
             Command::Play(key, playback) => {
-                self.on(key, |leg, sink| leg.play(Player::new(playback), sink));
+                self.with_leg(key, |leg, sink| leg.play(Player::new(playback), sink));
                 self.schedule_leg(key, now);
             }
             Command::Modem(key, link) => {
-                self.on(key, |leg, _| leg.modem = Some(link));
+                self.with_leg(key, |leg, _| leg.modem = Some(link));
                 self.schedule_leg(key, now);
             }
             Command::Stream(key, duplex) => {
-                self.on(key, |leg, _| leg.stream = duplex);
+                self.with_leg(key, |leg, _| leg.stream = duplex);
                 self.schedule_leg(key, now);
             }
-            Command::Stop(key) => self.on(key, |leg, sink| leg.stop_playing(false, sink)),
-            Command::Ringback(key, mode) => self.on(key, |leg, _| leg.set_ringback(mode, now)),
+            Command::Stop(key) => self.with_leg(key, |leg, sink| leg.stop_playing(false, sink)),
+            Command::Ringback(key, mode) => self.with_leg(key, |leg, _| leg.set_ringback(mode, now)),
             Command::SendDigit(key, digit, ms) => {
-                self.on(key, |leg, sink| leg.send_digit(digit, ms, sink));
+                self.with_leg(key, |leg, sink| leg.send_digit(digit, ms, sink));
                 self.schedule_leg(key, now);
             }
-            Command::Amd(key, phase) => self.on(key, |leg, _| leg.start_amd(phase, now)),
-            Command::HoldCodes(key, is_on) => self.on(key, |leg, _| leg.intercept_feature_codes(is_on)),
+            Command::Amd(key, phase) => self.with_leg(key, |leg, _| leg.start_amd(phase, now)),
+            Command::FeatureCodes(key, enabled) => self.with_leg(key, |leg, _| leg.intercept_feature_codes(enabled)),
             Command::Close(key) => {
                 if let Some(slot) = self.slot(key) {
                     self.close(slot, now);
                 }
             }
-            Command::Stats(key, reply) => self.tell_stats(key, &reply),
+            Command::Stats(key, reply) => self.reply_stats(key, &reply),
         }
     }
 
-    fn tell_stats(&mut self, key: LegKey, reply: &Sender<LegStats>) {
+    fn reply_stats(&mut self, key: LegKey, reply: &Sender<LegStats>) {
         let Some(slot) = self.slot(key) else {
             return;
         };
@@ -545,14 +545,14 @@ impl Worker {
         self.slots.get(&key).copied()
     }
 
-    fn on(&mut self, key: LegKey, act: impl FnOnce(&mut Leg, &mut LegEventSink)) {
+    fn with_leg(&mut self, key: LegKey, action: impl FnOnce(&mut Leg, &mut LegEventSink)) {
         let Some(slot) = self.slot(key) else {
             return;
         };
         // The command may change what is relayed, and must apply to the very next packet.
         self.stop_offloads(slot);
         if let Some(Some(leg)) = self.legs.get_mut(slot) {
-            act(leg, &mut self.sink);
+            action(leg, &mut self.sink);
         }
     }
 
@@ -567,11 +567,11 @@ impl Worker {
             .poller
             .add_socket(&leg.sockets.rtp, token)
             .and_then(|()| self.poller.add_socket(&leg.sockets.rtcp, token | 1));
-        if let Some(place) = self.legs.get_mut(slot) {
-            *place = Some(leg);
+        if let Some(entry) = self.legs.get_mut(slot) {
+            *entry = Some(leg);
         }
         self.slots.insert(key, slot);
-        self.sink.tally.legs += 1;
+        self.sink.totals.legs += 1;
         if let Err(error) = added {
             tracing::error!(%key, %error, "cannot poll media leg; closing it");
             self.close(slot, now);
@@ -586,7 +586,7 @@ impl Worker {
         let leg = self.legs.get_mut(slot)?.take()?;
         self.slots.remove(&leg.key);
         self.free.push(slot);
-        self.sink.tally.legs -= 1;
+        self.sink.totals.legs -= 1;
         self.poller.remove_socket(&leg.sockets.rtp);
         self.poller.remove_socket(&leg.sockets.rtcp);
         Some(leg)
@@ -676,13 +676,13 @@ impl Worker {
             let due = self.schedule.next_tick(now);
             for slot in slots {
                 if let Some(Some(leg)) = self.legs.get_mut(slot)
-                    && let Some(before) = leg.due
+                    && let Some(previous) = leg.due
                 {
                     // Only a leg that has missed a frame needs its timestamp resynchronised.
-                    if before < due {
+                    if previous < due {
                         leg.on_stall();
                     }
-                    let due = before.max(due);
+                    let due = previous.max(due);
                     leg.due = Some(due);
                     self.schedule.insert(slot, due, now);
                 }
@@ -705,7 +705,7 @@ impl Worker {
         }
         self.ticking = Some(slot);
         let due = self.schedule.time_of(tick);
-        leg.tick(due, now, &self.rules, &mut self.send, &mut self.sink);
+        leg.tick(due, now, &self.settings, &mut self.send, &mut self.sink);
         leg.flush(&mut self.send, &mut self.sink);
         self.ticking = None;
         // Count from the scheduled tick rather than from now, so that late rounds do not accumulate drift.
@@ -717,7 +717,7 @@ impl Worker {
 
     /// Reschedules every leg with frames to send, after a panic has lost a round's ticks. If the panic was in a leg's
     /// tick, that leg stops sending.
-    fn enter_all(&mut self, now: Instant) {
+    fn reschedule_all(&mut self, now: Instant) {
         // Packets left in the batch would be sent from another leg's socket.
         self.send.clear();
         if let Some(slot) = self.ticking.take()
@@ -726,10 +726,10 @@ impl Worker {
             leg.abort_output(&mut self.sink);
         }
         self.schedule.clear();
-        let soon = self.schedule.next_tick(now);
+        let next_tick = self.schedule.next_tick(now);
         for (slot, leg) in self.legs.iter_mut().enumerate() {
             let Some(leg) = leg else { continue };
-            leg.due = leg.has_frames().then(|| leg.due.map_or(soon, |due| due.max(soon)));
+            leg.due = leg.has_frames().then(|| leg.due.map_or(next_tick, |due| due.max(next_tick)));
             if let Some(due) = leg.due {
                 self.schedule.insert(slot, due, now);
             }
@@ -743,18 +743,18 @@ mod tests {
     use crossbeam_channel::bounded;
 
     #[test]
-    fn events_wait_in_order_and_the_overflow_is_counted() {
+    fn event_backlog_keeps_order_and_counts_overflow() {
         let (sender, receiver) = bounded(2);
         let mut sink = LegEventSink::new(sender);
-        let event = |n: u128| Event::AudioBack { leg: LegKey(n) };
-        let room = 2 + u128::try_from(limits::EVENT_BACKLOG).expect("small");
-        for n in 0..room + 3 {
+        let event = |n: u128| Event::AudioResumed { leg: LegKey(n) };
+        let capacity = 2 + u128::try_from(limits::EVENT_BACKLOG).expect("small");
+        for n in 0..capacity + 3 {
             sink.emit(event(n));
         }
-        assert_eq!(sink.tally.events_dropped, 3);
-        for n in 0..room {
+        assert_eq!(sink.totals.events_dropped, 3);
+        for n in 0..capacity {
             assert_eq!(receiver.try_recv(), Ok(Box::new(event(n))));
-            sink.retry();
+            sink.flush_backlog();
         }
         assert!(receiver.try_recv().is_err());
         sink.emit(event(9));

@@ -91,12 +91,12 @@ fn call(from: &Side, to: SocketAddr) -> (Leg, Events) {
         from: NameAddr::new(Uri::sip(Some("a"), "demo.invalid", None)),
         to: NameAddr::new(Uri::sip(Some("b"), "demo.invalid", None)),
         sdp: Some(SDP.to_owned()),
-        other_sdps: Vec::new(),
+        fallback_sdps: Vec::new(),
         headers: Vec::new(),
         credentials: None,
-        keeps_crossed: false,
+        reports_crossed: false,
         resumed_epoch: None,
-        heard_within: None,
+        response_timeout: None,
     };
     (from.endpoint.invite(spec, channel_sink(sender)).unwrap(), events)
 }
@@ -107,35 +107,35 @@ fn accept(invite: IncomingInvite) -> (Leg, Events) {
     (invite.accept(token(), channel_sink(sender)).unwrap(), events)
 }
 
-async fn until(events: &mut Events, wanted: fn(&LegEvent) -> bool) {
+async fn wait_for(events: &mut Events, expected: fn(&LegEvent) -> bool) {
     while let Some((_, event)) = events.recv().await {
-        if wanted(&event) {
+        if expected(&event) {
             return;
         }
     }
 }
 
-async fn one_call(caller: &Side, middle: &Side, callee: SocketAddr, inboxes: &mut Inboxes) {
-    let (a, mut at_a) = call(caller, middle.address);
-    let (in_leg, mut at_in) = accept(inboxes.middle.recv().await.unwrap());
-    let (out_leg, mut at_out) = call(middle, callee);
-    let (b, mut at_b) = accept(inboxes.callee.recv().await.unwrap());
+async fn one_call(caller: &Side, b2bua: &Side, callee: SocketAddr, inboxes: &mut Inboxes) {
+    let (a, mut a_events) = call(caller, b2bua.address);
+    let (in_leg, mut in_events) = accept(inboxes.b2bua.recv().await.unwrap());
+    let (out_leg, mut out_events) = call(b2bua, callee);
+    let (b, mut b_events) = accept(inboxes.callee.recv().await.unwrap());
     b.ring(180, None).unwrap();
-    until(&mut at_out, |e| matches!(e, LegEvent::Ringing)).await;
+    wait_for(&mut out_events, |e| matches!(e, LegEvent::Ringing)).await;
     in_leg.ring(180, None).unwrap();
     b.answer(SDP.to_owned()).unwrap();
-    until(&mut at_out, |e| matches!(e, LegEvent::Answered { .. })).await;
+    wait_for(&mut out_events, |e| matches!(e, LegEvent::Answered { .. })).await;
     out_leg.ack(None).unwrap();
     in_leg.answer(SDP.to_owned()).unwrap();
-    until(&mut at_a, |e| matches!(e, LegEvent::Answered { .. })).await;
+    wait_for(&mut a_events, |e| matches!(e, LegEvent::Answered { .. })).await;
     a.ack(None).unwrap();
-    until(&mut at_in, |e| matches!(e, LegEvent::Acked { .. })).await;
-    until(&mut at_b, |e| matches!(e, LegEvent::Acked { .. })).await;
+    wait_for(&mut in_events, |e| matches!(e, LegEvent::Acked { .. })).await;
+    wait_for(&mut b_events, |e| matches!(e, LegEvent::Acked { .. })).await;
     a.bye(None).unwrap();
-    until(&mut at_in, |e| matches!(e, LegEvent::Ended { .. })).await;
+    wait_for(&mut in_events, |e| matches!(e, LegEvent::Ended { .. })).await;
     out_leg.bye(None).unwrap();
-    until(&mut at_b, |e| matches!(e, LegEvent::Ended { .. })).await;
-    until(&mut at_out, |e| matches!(e, LegEvent::Ended { .. })).await;
+    wait_for(&mut b_events, |e| matches!(e, LegEvent::Ended { .. })).await;
+    wait_for(&mut out_events, |e| matches!(e, LegEvent::Ended { .. })).await;
 }
 
 /// CPU time of this process; unlike elapsed time, other load on the machine does not change it.
@@ -144,16 +144,16 @@ fn cpu_time() -> Duration {
 }
 
 struct Inboxes {
-    middle: UnboundedReceiver<IncomingInvite>,
+    b2bua: UnboundedReceiver<IncomingInvite>,
     callee: UnboundedReceiver<IncomingInvite>,
 }
 
 fn calls(c: &mut Criterion) {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-    let (caller, middle, callee, mut inboxes) = runtime.block_on(async {
-        let ((caller, _none), (middle, in_middle), (callee, in_callee)) = (side(), side(), side());
-        let inboxes = Inboxes { middle: in_middle, callee: in_callee };
-        (caller, middle, callee, inboxes)
+    let (caller, b2bua, callee, mut inboxes) = runtime.block_on(async {
+        let ((caller, _caller_inbox), (b2bua, b2bua_inbox), (callee, callee_inbox)) = (side(), side(), side());
+        let inboxes = Inboxes { b2bua: b2bua_inbox, callee: callee_inbox };
+        (caller, b2bua, callee, inboxes)
     });
     let mut group = c.benchmark_group("calls");
     group.sample_size(20);
@@ -162,7 +162,7 @@ fn calls(c: &mut Criterion) {
             runtime.block_on(async {
                 let start = cpu_time();
                 for _ in 0..rounds {
-                    one_call(&caller, &middle, callee.address, &mut inboxes).await;
+                    one_call(&caller, &b2bua, callee.address, &mut inboxes).await;
                 }
                 cpu_time() - start
             })

@@ -26,47 +26,47 @@ impl Credentials {
     /// final.
     #[must_use]
     pub fn answer_challenge(&self, request: &mut Request, response: &Response) -> bool {
-        let Some((challenges, answers)) = headers_of(response.status) else {
+        let Some((challenge_header, auth_header)) = auth_headers(response.status) else {
             return false;
         };
         let (method, uri) = (request.method.as_str().to_owned(), request.uri.to_string());
         let mut seen: Vec<String> = Vec::new();
         let mut answered = false;
-        for challenge in response.headers.get_all(&challenges) {
+        for challenge in response.headers.get_all(&challenge_header) {
             let Some(challenge) = ClientChallenge::parse(challenge) else {
                 continue;
             };
             // Of several challenges for a realm, the server prefers the first (RFC 8760 §2.4).
-            if seen.contains(&challenge.realm) || !self.is_for(&challenge.realm) {
+            if seen.contains(&challenge.realm) || !self.allows_realm(&challenge.realm) {
                 continue;
             }
             seen.push(challenge.realm.clone());
-            if !is_new(request, &answers, &challenge) {
+            if !is_new_challenge(request, &auth_header, &challenge) {
                 continue;
             }
             let value = authorize(&challenge, &self.user, &self.password, &method, &uri);
-            replace(request, &answers, &challenge.realm, value);
+            set_authorization(request, &auth_header, &challenge.realm, value);
             answered = true;
         }
         answered
     }
 
-    fn is_for(&self, realm: &str) -> bool {
+    fn allows_realm(&self, realm: &str) -> bool {
         let mut realms = self.realms.iter();
-        self.realms.is_empty() || realms.any(|own| own.eq_ignore_ascii_case(realm))
+        self.realms.is_empty() || realms.any(|allowed| allowed.eq_ignore_ascii_case(realm))
     }
 }
 
 /// The realm of the first supported challenge in a response.
 #[must_use]
 pub fn realm_of(response: &Response) -> Option<String> {
-    let (challenges, _) = headers_of(response.status)?;
-    let mut all = response.headers.get_all(&challenges);
-    all.find_map(ClientChallenge::parse).map(|challenge| challenge.realm)
+    let (challenge_header, _) = auth_headers(response.status)?;
+    let mut challenges = response.headers.get_all(&challenge_header);
+    challenges.find_map(ClientChallenge::parse).map(|challenge| challenge.realm)
 }
 
 /// The challenge and authorization header names for a response status.
-fn headers_of(status: u16) -> Option<(HeaderName, HeaderName)> {
+fn auth_headers(status: u16) -> Option<(HeaderName, HeaderName)> {
     match status {
         401 => Some((HeaderName::WwwAuthenticate, HeaderName::Authorization)),
         407 => Some((HeaderName::ProxyAuthenticate, HeaderName::ProxyAuthorization)),
@@ -76,27 +76,27 @@ fn headers_of(status: u16) -> Option<(HeaderName, HeaderName)> {
 
 /// False if the request already carried credentials for this realm, unless the challenge is `stale` and has a new
 /// nonce.
-fn is_new(request: &Request, answers: &HeaderName, challenge: &ClientChallenge) -> bool {
-    let given = request.headers.get_all(answers).filter_map(DigestParams::parse);
-    let mut given = given.filter(|fields| is_of(fields, &challenge.realm));
-    given.next().is_none_or(|fields| {
-        let is_same = fields.value("nonce").as_deref() == Some(challenge.nonce.as_str());
+fn is_new_challenge(request: &Request, auth_header: &HeaderName, challenge: &ClientChallenge) -> bool {
+    let sent = request.headers.get_all(auth_header).filter_map(DigestParams::parse);
+    let mut sent = sent.filter(|params| has_realm(params, &challenge.realm));
+    sent.next().is_none_or(|params| {
+        let is_same = params.value("nonce").as_deref() == Some(challenge.nonce.as_str());
         challenge.stale && !is_same
     })
 }
 
-fn is_of(fields: &DigestParams<'_>, realm: &str) -> bool {
-    fields.value("realm").as_deref() == Some(realm)
+fn has_realm(params: &DigestParams<'_>, realm: &str) -> bool {
+    params.value("realm").as_deref() == Some(realm)
 }
 
 /// Sets a request's credentials for `realm`, replacing earlier ones.
-fn replace(request: &mut Request, answers: &HeaderName, realm: &str, value: String) {
-    let is_other = |value: &&str| DigestParams::parse(value).is_none_or(|fields| !is_of(&fields, realm));
-    let others = request.headers.get_all(answers).filter(is_other);
+fn set_authorization(request: &mut Request, auth_header: &HeaderName, realm: &str, value: String) {
+    let is_other = |value: &&str| DigestParams::parse(value).is_none_or(|params| !has_realm(&params, realm));
+    let others = request.headers.get_all(auth_header).filter(is_other);
     let others: Vec<String> = others.map(str::to_owned).collect();
-    request.headers.remove(answers);
+    request.headers.remove(auth_header);
     for value in others.into_iter().chain([value]) {
-        request.headers.push(answers.clone(), value);
+        request.headers.push(auth_header.clone(), value);
     }
 }
 
@@ -118,8 +118,8 @@ mod tests {
         new_request(Method::Register, uri)
     }
 
-    fn refused(request: &Request, status: u16, challenges: &[&str]) -> Response {
-        let (name, _) = headers_of(status).expect("a challenge");
+    fn challenge_response(request: &Request, status: u16, challenges: &[&str]) -> Response {
+        let (name, _) = auth_headers(status).expect("a challenge");
         let mut response = response_to(request, status, "", None);
         for challenge in challenges {
             let value = format!("Digest {challenge}, qop=\"auth\"");
@@ -129,26 +129,26 @@ mod tests {
     }
 
     #[test]
-    fn only_named_realms_are_answered() {
-        for (realms, asked, answered) in [
+    fn only_configured_realms_are_answered() {
+        for (realms, realm, answered) in [
             (&["carrier"][..], "carrier", true),
             (&["carrier"], "Carrier", true),
             (&["carrier"], "thief", false),
             (&[], "anything", true),
         ] {
             let mut request = register();
-            let challenge = format!("realm=\"{asked}\", nonce=\"n\"");
-            let response = refused(&request, 401, &[&challenge]);
-            let own = credentials(realms);
-            assert_eq!(own.answer_challenge(&mut request, &response), answered, "{asked}");
-            let given = request.headers.get(&HeaderName::Authorization);
-            assert_eq!(given.is_some(), answered, "{asked}");
+            let challenge = format!("realm=\"{realm}\", nonce=\"n\"");
+            let response = challenge_response(&request, 401, &[&challenge]);
+            let creds = credentials(realms);
+            assert_eq!(creds.answer_challenge(&mut request, &response), answered, "{realm}");
+            let sent = request.headers.get(&HeaderName::Authorization);
+            assert_eq!(sent.is_some(), answered, "{realm}");
         }
     }
 
     #[test]
     fn each_nonce_is_answered_once() {
-        let own = credentials(&["r"]);
+        let creds = credentials(&["r"]);
         let mut request = register();
         for (challenge, answered) in [
             ("realm=\"r\", nonce=\"1\"", true),
@@ -157,29 +157,29 @@ mod tests {
             ("realm=\"r\", nonce=\"2\"", false),
             ("realm=\"r\", nonce=\"3\", stale=TRUE", true),
         ] {
-            let response = refused(&request, 401, &[challenge]);
-            let done = own.answer_challenge(&mut request, &response);
-            assert_eq!(done, answered, "{challenge}");
+            let response = challenge_response(&request, 401, &[challenge]);
+            let is_answered = creds.answer_challenge(&mut request, &response);
+            assert_eq!(is_answered, answered, "{challenge}");
         }
-        let given: Vec<&str> = request.headers.list(&HeaderName::Authorization);
-        assert!(given.contains(&"nonce=\"3\"") && !given.contains(&"nonce=\"1\""));
+        let sent: Vec<&str> = request.headers.list(&HeaderName::Authorization);
+        assert!(sent.contains(&"nonce=\"3\"") && !sent.contains(&"nonce=\"1\""));
     }
 
     #[test]
     fn proxy_and_registrar_are_both_answered() {
-        let own = credentials(&[]);
+        let creds = credentials(&[]);
         let mut request = register();
-        let proxy = refused(&request, 407, &["realm=\"proxy\", nonce=\"1\""]);
-        assert!(own.answer_challenge(&mut request, &proxy));
+        let proxy = challenge_response(&request, 407, &["realm=\"proxy\", nonce=\"1\""]);
+        assert!(creds.answer_challenge(&mut request, &proxy));
         let both = ["realm=\"home\", nonce=\"2\", algorithm=SHA-512-256", "realm=\"home\", nonce=\"2\", algorithm=MD5"];
-        let home = refused(&request, 401, &both);
+        let home = challenge_response(&request, 401, &both);
         assert_eq!(realm_of(&home).as_deref(), Some("home"));
-        assert!(own.answer_challenge(&mut request, &home));
+        assert!(creds.answer_challenge(&mut request, &home));
         let count = |name| request.headers.get_all(&name).count();
         assert_eq!(count(HeaderName::ProxyAuthorization), 1);
         assert_eq!(count(HeaderName::Authorization), 1);
-        let given = request.headers.get(&HeaderName::Authorization);
-        assert!(given.is_some_and(|value| value.contains("algorithm=SHA-512-256")));
-        assert_eq!(realm_of(&refused(&request, 407, &[])), None);
+        let sent = request.headers.get(&HeaderName::Authorization);
+        assert!(sent.is_some_and(|value| value.contains("algorithm=SHA-512-256")));
+        assert_eq!(realm_of(&challenge_response(&request, 407, &[])), None);
     }
 }

@@ -83,11 +83,12 @@ pub struct Dialog {
     pub local_sdp: Option<String>,
     pub remote_sdp: Option<String>,
     /// Whether the peer's Allow header lists UPDATE.
-    pub peer_updates: bool,
+    #[serde(rename = "peer_updates")]
+    pub peer_allows_update: bool,
     /// Whether the peer is expected to respond to OPTIONS, if only with a 405. Inferred from an Allow or Supported
     /// header, which phones send (RFC 3261 §13.2.1 and §13.3.1.4).
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub peer_options: bool,
+    #[serde(rename = "peer_options", default, skip_serializing_if = "std::ops::Not::not")]
+    pub peer_supports_options: bool,
 }
 
 /// Position of an in-dialog request in the sequence (RFC 3261 §12.2.2).
@@ -113,9 +114,9 @@ impl Dialog {
         let mut flow = flow;
         // Some phones listen on a different port than they send from.
         if flow.protocol == Protocol::Udp
-            && let Some(listens) = listen_address(request, flow.remote, &remote_target)
+            && let Some(address) = listen_address(request, flow.remote, &remote_target)
         {
-            flow.remote = listens;
+            flow.remote = address;
         }
         let call_id = headers.call_id().to_owned();
         Self {
@@ -123,8 +124,8 @@ impl Dialog {
             route_set: record_routes(headers),
             remote_cseq: headers.cseq().map(|cseq| cseq.number),
             remote_sdp: request.sdp(),
-            peer_updates: headers.has_token(&HeaderName::Allow, "UPDATE"),
-            peer_options: says_what_it_takes(headers),
+            peer_allows_update: headers.has_token(&HeaderName::Allow, "UPDATE"),
+            peer_supports_options: advertises_capabilities(headers),
             ..Self::new(token, Role::Uas, call_id, local_tag, (local, remote), remote_target, flow)
         }
     }
@@ -160,8 +161,8 @@ impl Dialog {
             sdp_version: 0,
             local_sdp: None,
             remote_sdp: None,
-            peer_updates: false,
-            peer_options: false,
+            peer_allows_update: false,
+            peer_supports_options: false,
         }
     }
 
@@ -176,8 +177,8 @@ impl Dialog {
         // A UAC takes the Record-Route entries in reverse order (RFC 3261 §12.1.2).
         routes.reverse();
         self.route_set = if routes.is_empty() { self.path.clone() } else { routes };
-        self.peer_updates = headers.has_token(&HeaderName::Allow, "UPDATE");
-        self.peer_options = says_what_it_takes(headers);
+        self.peer_allows_update = headers.has_token(&HeaderName::Allow, "UPDATE");
+        self.peer_supports_options = advertises_capabilities(headers);
     }
 
     /// Validates and records the CSeq of an in-dialog request.
@@ -215,16 +216,16 @@ impl Dialog {
     /// the peer is reached at its Contact or at the first proxy in the route set.
     #[must_use]
     pub fn into_resumed(mut self, epoch: u32) -> Self {
-        let least = first_cseq(epoch);
-        self.local_cseq = least.max(self.local_cseq.saturating_add(IMPORT_CSEQ_JUMP));
+        let epoch_cseq = first_cseq(epoch);
+        self.local_cseq = epoch_cseq.max(self.local_cseq.saturating_add(IMPORT_CSEQ_JUMP));
         self.flow.connection = None;
         // Outbound TLS calls go only to servers, which listen at the address that we dialled.
-        let listens_there = self.flow.protocol == Protocol::Tls && self.role == Role::Uac;
+        let is_tls_server = self.flow.protocol == Protocol::Tls && self.role == Role::Uac;
         if self.flow.protocol.is_reliable()
-            && !listens_there
-            && let Some(listens) = self.next_hop()
+            && !is_tls_server
+            && let Some(next_hop) = self.next_hop()
         {
-            self.flow.remote = listens;
+            self.flow.remote = next_hop;
         }
         self
     }
@@ -244,14 +245,14 @@ impl Dialog {
     /// initial one: a phone could specify any third party, or an address behind its NAT.
     #[must_use]
     pub fn request_flow(&self, router: Option<&TrunkRouter>) -> Flow {
-        let own = self.flow;
-        let is_connected = |next: &Flow| own.protocol.is_reliable() && next.remote.ip() == own.remote.ip();
-        let next = router.and_then(|router| router(&self.next_uri(), &own));
-        next.filter(|next| !is_connected(next)).unwrap_or(own)
+        let current = self.flow;
+        let is_connected = |next: &Flow| current.protocol.is_reliable() && next.remote.ip() == current.remote.ip();
+        let next = router.and_then(|router| router(&self.next_uri(), &current));
+        next.filter(|next| !is_connected(next)).unwrap_or(current)
     }
 
     /// True if we are the UAS and have sent no request in this dialog yet.
-    pub(crate) fn is_unused(&self) -> bool {
+    pub(crate) fn is_uas_without_requests(&self) -> bool {
         // Failover advances the CSeq by multiples of the jump, so this also holds for a resumed dialog.
         self.role == Role::Uas && self.local_cseq.is_multiple_of(IMPORT_CSEQ_JUMP)
     }
@@ -288,10 +289,10 @@ impl Dialog {
 
 /// Our Contact value for a flow. If the far end uses `sips`, our Contact must too (RFC 3261 §12.1.1), which is possible
 /// only on a secure flow.
-pub(crate) fn contact_of(flow: &Flow, theirs: &Scheme) -> String {
+pub(crate) fn contact_of(flow: &Flow, remote_scheme: &Scheme) -> String {
     let host = format_host(flow.local.ip());
     let port = flow.local.port();
-    let is_sips = *theirs == Scheme::Sips && flow.protocol.is_secure();
+    let is_sips = *remote_scheme == Scheme::Sips && flow.protocol.is_secure();
     let scheme = if is_sips { "sips" } else { "sip" };
     match flow.protocol.parameter() {
         // `sips` already implies TLS (RFC 3261 §26.2.2).
@@ -310,9 +311,9 @@ pub(crate) fn advance_cseq(last: &mut Option<u32>, number: u32) -> CSeqOrder {
     CSeqOrder::Next
 }
 
-fn says_what_it_takes(headers: &Headers) -> bool {
-    let named = [HeaderName::Allow, HeaderName::Supported];
-    named.iter().any(|name| headers.get(name).is_some())
+fn advertises_capabilities(headers: &Headers) -> bool {
+    let names = [HeaderName::Allow, HeaderName::Supported];
+    names.iter().any(|name| headers.get(name).is_some())
 }
 
 fn record_routes(headers: &Headers) -> Vec<String> {

@@ -62,13 +62,13 @@ impl Algorithm {
 
 fn hash_with<D: Digest>(parts: &[&str]) -> Hex {
     let mut digest = D::new();
-    for (place, part) in parts.iter().enumerate() {
-        if place > 0 {
+    for (index, part) in parts.iter().enumerate() {
+        if index > 0 {
             digest.update(":");
         }
         digest.update(part);
     }
-    Hex::of(&digest.finalize())
+    Hex::encode(&digest.finalize())
 }
 
 /// A hash of at most 32 bytes in lower-case hex, stored inline to avoid an allocation.
@@ -78,7 +78,7 @@ struct Hex {
 }
 
 impl Hex {
-    fn of(hash: &[u8]) -> Self {
+    fn encode(hash: &[u8]) -> Self {
         let (mut digits, length) = ([0; 64], 2 * hash.len());
         hex::encode_to_slice(hash, &mut digits[..length]).expect("two digits for each byte");
         Self { digits, length }
@@ -89,7 +89,7 @@ impl Hex {
     }
 
     /// Compares in constant time.
-    fn is(&self, text: &str) -> bool {
+    fn ct_matches(&self, text: &str) -> bool {
         self.digits[..self.length].ct_eq(text.as_bytes()).into()
     }
 }
@@ -121,8 +121,8 @@ impl Challenge {
             .iter()
             .map(|algorithm| {
                 let scheme = ["Digest realm=\"", &realm, "\", nonce=\"", &nonce];
-                let choices = ["\", algorithm=", algorithm.as_str(), ", qop=\"auth\"", stale];
-                [scheme, choices].as_flattened().concat()
+                let options = ["\", algorithm=", algorithm.as_str(), ", qop=\"auth\"", stale];
+                [scheme, options].as_flattened().concat()
             })
             .collect()
     }
@@ -147,12 +147,12 @@ pub struct DigestResponse {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum DigestVerdict {
     /// The sender knows the secret.
-    Good,
+    Valid,
     /// The nonce is expired, already used, or was not issued by this process for this source. Challenge again with
     /// `stale=true`, so that the phone does not prompt for the password.
     Stale,
     /// The sender does not know the secret.
-    Bad,
+    Invalid,
 }
 
 impl DigestResponse {
@@ -160,22 +160,22 @@ impl DigestResponse {
     /// missing.
     #[must_use]
     pub fn parse(value: &str) -> Option<Self> {
-        let fields = DigestParams::parse(value)?;
-        let algorithm = fields.algorithm()?;
+        let params = DigestParams::parse(value)?;
+        let algorithm = params.algorithm()?;
         if algorithm == Algorithm::Sha512_256 {
             // We never offer this algorithm.
             return None;
         }
         Some(Self {
-            user: fields.value("username")?,
-            realm: fields.value("realm")?,
+            user: params.value("username")?,
+            realm: params.value("realm")?,
             algorithm,
-            nonce: fields.value("nonce")?,
-            uri: fields.value("uri")?,
-            response: fields.value("response")?,
-            qop: fields.value("qop"),
-            nc: fields.value("nc").unwrap_or_default(),
-            cnonce: fields.value("cnonce").unwrap_or_default(),
+            nonce: params.value("nonce")?,
+            uri: params.value("uri")?,
+            response: params.value("response")?,
+            qop: params.value("qop"),
+            nc: params.value("nc").unwrap_or_default(),
+            cnonce: params.value("cnonce").unwrap_or_default(),
         })
     }
 
@@ -203,15 +203,15 @@ impl DigestResponse {
             .get_all(&HeaderName::Authorization)
             .chain(request.headers.get_all(&HeaderName::ProxyAuthorization))
             .filter_map(Self::parse)
-            .find(|answer| answer.realm == realm)
+            .find(|auth| auth.realm == realm)
     }
 }
 
 /// Issues nonces, verifies responses, and tracks the nonce counts (`nc`) used.
 pub struct Verifier {
     /// An HMAC initialised with the nonce key.
-    keyed: Hmac<Sha256>,
-    used: Mutex<Used>,
+    hmac: Hmac<Sha256>,
+    replay_cache: Mutex<ReplayCache>,
 }
 
 impl std::fmt::Debug for Verifier {
@@ -227,27 +227,27 @@ impl Default for Verifier {
 }
 
 #[derive(Debug, Default)]
-struct Used {
+struct ReplayCache {
     /// The highest count used, and a bitmap of the 64 counts up to it.
-    counts: HashMap<Stamp, (u32, u64)>,
+    counts: HashMap<NonceId, (u32, u64)>,
     /// Nonces in the order of their first use.
-    order: VecDeque<Stamp>,
+    order: VecDeque<NonceId>,
     /// Issue time of the newest nonce that was evicted early because the cache was full. A nonce that old or older is
     /// accepted only if it is still cached.
-    forgotten_s: Option<u64>,
+    evicted_s: Option<u64>,
 }
 
 /// Identifies a nonce. Two nonces from the same second collide with a probability of 1 in 2^32.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-struct Stamp {
+struct NonceId {
     /// Issue time, in seconds since 1970.
-    made_s: u64,
-    chance: u32,
+    issued_s: u64,
+    salt: u32,
 }
 
-impl Stamp {
-    fn is_old(self, now_s: u64) -> bool {
-        now_s.saturating_sub(self.made_s) > limits::NONCE_AGE_MAX.as_secs()
+impl NonceId {
+    fn is_expired(self, now_s: u64) -> bool {
+        now_s.saturating_sub(self.issued_s) > limits::NONCE_AGE_MAX.as_secs()
     }
 }
 
@@ -255,8 +255,8 @@ impl Verifier {
     /// A verifier with a fresh random key, so nonces from earlier processes are invalid.
     #[must_use]
     pub fn new() -> Self {
-        let keyed = Hmac::new_from_slice(&rand::random::<[u8; 32]>());
-        Self { keyed: keyed.expect("HMAC takes a key of any length"), used: Mutex::default() }
+        let hmac = Hmac::new_from_slice(&rand::random::<[u8; 32]>());
+        Self { hmac: hmac.expect("HMAC takes a key of any length"), replay_cache: Mutex::default() }
     }
 
     /// A new nonce that only `source` can use.
@@ -273,7 +273,7 @@ impl Verifier {
     #[must_use]
     pub fn verify(
         &self,
-        answer: &DigestResponse,
+        auth: &DigestResponse,
         source: IpAddr,
         method: &str,
         ha1: &str,
@@ -281,36 +281,36 @@ impl Verifier {
     ) -> DigestVerdict {
         // Check the nonce before the password, so that a node that did not issue it cannot be used as a password
         // oracle.
-        let Some(stamp) = self.stamp_of(answer, source) else {
+        let Some(nonce) = self.parse_nonce(auth, source) else {
             return DigestVerdict::Stale;
         };
-        let expected = response_hash(answer, method, ha1);
-        let given = answer.response.to_ascii_lowercase();
-        if !expected.is(&given) {
-            return DigestVerdict::Bad;
+        let expected = response_hash(auth, method, ha1);
+        let actual = auth.response.to_ascii_lowercase();
+        if !expected.ct_matches(&actual) {
+            return DigestVerdict::Invalid;
         }
         let now_s = seconds(now);
-        if stamp.is_old(now_s) {
+        if nonce.is_expired(now_s) {
             return DigestVerdict::Stale;
         }
-        let count = match &answer.qop {
-            Some(_) => match u32::from_str_radix(&answer.nc, 16) {
-                Ok(count) => Count::Of(count),
+        let count = match &auth.qop {
+            Some(_) => match u32::from_str_radix(&auth.nc, 16) {
+                Ok(count) => NonceUse::Count(count),
                 Err(_) => return DigestVerdict::Stale,
             },
-            None => Count::Only,
+            None => NonceUse::Once,
         };
-        if self.used.lock().take(stamp, count, now_s) { DigestVerdict::Good } else { DigestVerdict::Stale }
+        if self.replay_cache.lock().record(nonce, count, now_s) { DigestVerdict::Valid } else { DigestVerdict::Stale }
     }
 
     /// Authenticates and parses the response's nonce; `None` unless this verifier issued it for `source`.
-    fn stamp_of(&self, answer: &DigestResponse, source: IpAddr) -> Option<Stamp> {
-        let (signed, mac) = answer.nonce.rsplit_once('-')?;
-        let ours = self.mac(signed, &answer.realm, source).is(mac);
-        let (made, chance) = signed.split_once('-')?;
-        let stamp =
-            Stamp { made_s: u64::from_str_radix(made, 16).ok()?, chance: u32::from_str_radix(chance, 16).ok()? };
-        ours.then_some(stamp)
+    fn parse_nonce(&self, auth: &DigestResponse, source: IpAddr) -> Option<NonceId> {
+        let (signed, mac) = auth.nonce.rsplit_once('-')?;
+        let is_authentic = self.mac(signed, &auth.realm, source).ct_matches(mac);
+        let (issued, salt) = signed.split_once('-')?;
+        let id =
+            NonceId { issued_s: u64::from_str_radix(issued, 16).ok()?, salt: u32::from_str_radix(salt, 16).ok()? };
+        is_authentic.then_some(id)
     }
 
     fn mac(&self, signed: &str, realm: &str, source: IpAddr) -> Hex {
@@ -318,29 +318,29 @@ impl Verifier {
             IpAddr::V4(source) => source.to_ipv6_mapped(),
             IpAddr::V6(source) => source,
         };
-        let mut mac = self.keyed.clone();
+        let mut mac = self.hmac.clone();
         for part in [&source.octets(), signed.as_bytes(), b"|", realm.as_bytes()] {
             mac.update(part);
         }
         let full = mac.finalize().into_bytes();
-        Hex::of(full.get(..12).unwrap_or_default())
+        Hex::encode(full.get(..12).unwrap_or_default())
     }
 }
 
 /// Which use of a nonce a response represents.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Count {
+enum NonceUse {
     /// The `nc` parameter.
-    Of(u32),
+    Count(u32),
     /// A response without `qop` is always the same, so the nonce is single-use.
-    Only,
+    Once,
 }
 
-impl Used {
+impl ReplayCache {
     /// Records a use of a nonce; false if it is a replay.
-    fn take(&mut self, nonce: Stamp, count: Count, now_s: u64) -> bool {
+    fn record(&mut self, nonce: NonceId, count: NonceUse, now_s: u64) -> bool {
         if let Some((highest, seen)) = self.counts.get_mut(&nonce) {
-            let Count::Of(count) = count else {
+            let NonceUse::Count(count) = count else {
                 return false;
             };
             if count > *highest {
@@ -355,36 +355,36 @@ impl Used {
             *seen |= bit;
             return fresh;
         }
-        if self.forgotten_s.is_some_and(|until| nonce.made_s <= until) {
+        if self.evicted_s.is_some_and(|until| nonce.issued_s <= until) {
             return false;
         }
         while let Some(oldest) = self.order.front().copied()
-            && (oldest.is_old(now_s) || self.order.len() >= limits::NONCES_MAX)
+            && (oldest.is_expired(now_s) || self.order.len() >= limits::NONCES_MAX)
         {
             self.order.pop_front();
             self.counts.remove(&oldest);
-            if !oldest.is_old(now_s) {
-                self.forgotten_s = self.forgotten_s.max(Some(oldest.made_s));
+            if !oldest.is_expired(now_s) {
+                self.evicted_s = self.evicted_s.max(Some(oldest.issued_s));
             }
         }
         self.order.push_back(nonce);
         let used = match count {
-            Count::Of(count) => (count, 1),
+            NonceUse::Count(count) => (count, 1),
             // Mark every count as used, so that the nonce cannot be reused with `qop` either.
-            Count::Only => (u32::MAX, u64::MAX),
+            NonceUse::Once => (u32::MAX, u64::MAX),
         };
         self.counts.insert(nonce, used);
         true
     }
 }
 
-fn response_hash(answer: &DigestResponse, method: &str, ha1: &str) -> Hex {
-    let algorithm = answer.algorithm;
-    let ha2 = algorithm.hash(&[method, &answer.uri]);
-    let nonce = &answer.nonce;
-    match &answer.qop {
+fn response_hash(auth: &DigestResponse, method: &str, ha1: &str) -> Hex {
+    let algorithm = auth.algorithm;
+    let ha2 = algorithm.hash(&[method, &auth.uri]);
+    let nonce = &auth.nonce;
+    match &auth.qop {
         Some(qop) => {
-            let (nc, cnonce) = (&answer.nc, &answer.cnonce);
+            let (nc, cnonce) = (&auth.nc, &auth.cnonce);
             algorithm.hash(&[ha1, nonce, nc, cnonce, qop, ha2.as_str()])
         }
         None => algorithm.hash(&[ha1, nonce, ha2.as_str()]),
@@ -412,19 +412,19 @@ impl ClientChallenge {
     /// Parses a WWW-Authenticate or Proxy-Authenticate value; `None` if it is unsupported.
     #[must_use]
     pub fn parse(value: &str) -> Option<Self> {
-        let fields = DigestParams::parse(value)?;
-        let algorithm = fields.algorithm()?;
-        let qop = fields.value("qop");
-        let offers_auth = qop.as_deref().is_some_and(|list| list.split(',').any(|one| one.trim() == "auth"));
+        let params = DigestParams::parse(value)?;
+        let algorithm = params.algorithm()?;
+        let qop = params.value("qop");
+        let offers_auth = qop.as_deref().is_some_and(|list| list.split(',').any(|option| option.trim() == "auth"));
         if qop.is_some() && !offers_auth {
             return None;
         }
         Some(Self {
-            realm: fields.value("realm")?,
+            realm: params.value("realm")?,
             algorithm,
-            nonce: fields.value("nonce")?,
-            stale: fields.value("stale").is_some_and(|stale| stale.eq_ignore_ascii_case("true")),
-            opaque: fields.value("opaque"),
+            nonce: params.value("nonce")?,
+            stale: params.value("stale").is_some_and(|stale| stale.eq_ignore_ascii_case("true")),
+            opaque: params.value("opaque"),
             qop: offers_auth,
         })
     }
@@ -434,7 +434,7 @@ impl ClientChallenge {
 #[must_use]
 pub fn authorize(challenge: &ClientChallenge, user: &str, password: &str, method: &str, uri: &str) -> String {
     let algorithm = challenge.algorithm;
-    let mut answer = DigestResponse {
+    let mut auth = DigestResponse {
         user: user.to_owned(),
         realm: challenge.realm.clone(),
         algorithm,
@@ -446,27 +446,27 @@ pub fn authorize(challenge: &ClientChallenge, user: &str, password: &str, method
         cnonce: format!("{:016x}", rand::random::<u64>()),
     };
     let secret = ha1(algorithm, user, &challenge.realm, password);
-    answer.response = response_hash(&answer, method, &secret).as_str().to_owned();
+    auth.response = response_hash(&auth, method, &secret).as_str().to_owned();
     let mut out = format!(
         "Digest username=\"{}\", realm=\"{}\", nonce=\"{}\", uri=\"{uri}\", \
          response=\"{}\", algorithm={}",
-        quotable(user),
-        quotable(&answer.realm),
-        quotable(&answer.nonce),
-        answer.response,
+        escape_quoted(user),
+        escape_quoted(&auth.realm),
+        escape_quoted(&auth.nonce),
+        auth.response,
         algorithm.as_str()
     );
     if challenge.qop {
-        out.push_str(&format!(", qop=auth, nc={}, cnonce=\"{}\"", answer.nc, answer.cnonce));
+        out.push_str(&format!(", qop=auth, nc={}, cnonce=\"{}\"", auth.nc, auth.cnonce));
     }
     if let Some(opaque) = &challenge.opaque {
-        out.push_str(&format!(", opaque=\"{}\"", quotable(opaque)));
+        out.push_str(&format!(", opaque=\"{}\"", escape_quoted(opaque)));
     }
     out
 }
 
 /// Escapes `text` for a quoted-string (RFC 3261 §25.1). The hash is computed over the unescaped text.
-fn quotable(text: &str) -> String {
+fn escape_quoted(text: &str) -> String {
     text.replace('\\', "\\\\").replace('"', "\\\"")
 }
 
@@ -484,8 +484,8 @@ impl<'a> DigestParams<'a> {
         }
         // A response has about nine parameters.
         let mut pairs = Vec::with_capacity(12);
-        let listed = crate::message::split_list(rest).filter_map(|pair| split_once(pair, b'='));
-        pairs.extend(listed.map(|(name, value)| (trim(name), trim(value))));
+        let parsed = crate::message::split_list(rest).filter_map(|pair| split_once(pair, b'='));
+        pairs.extend(parsed.map(|(name, value)| (trim(name), trim(value))));
         Some(Self { pairs })
     }
 

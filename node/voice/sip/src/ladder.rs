@@ -19,9 +19,9 @@ use std::time::SystemTime;
 const OVERHEAD: usize = 512;
 
 /// Headers that carry credentials.
-const PROOFS: [&str; 4] = ["authorization", "proxy-authorization", "authentication-info", "proxy-authentication-info"];
+const AUTH_HEADERS: [&str; 4] = ["authorization", "proxy-authorization", "authentication-info", "proxy-authentication-info"];
 /// SDP lines that carry keys or passwords.
-const KEYS: [&str; 4] = ["a=crypto:", "a=key-mgmt:", "a=ice-pwd:", "k="];
+const SECRET_SDP_PREFIXES: [&str; 4] = ["a=crypto:", "a=key-mgmt:", "a=ice-pwd:", "k="];
 
 /// A SIP message as seen on the wire, with secrets redacted.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -40,7 +40,7 @@ struct Entry {
     at_us: u64,
     flow: Flow,
     is_sent: bool,
-    thread: u64,
+    key_hash: u64,
     bytes: Bytes,
 }
 
@@ -51,13 +51,13 @@ impl Entry {
 }
 
 #[derive(Default)]
-struct Kept {
+struct Buffer {
     entries: VecDeque<Entry>,
     size: usize,
 }
 
 pub(crate) struct Ladder {
-    kept: Mutex<Kept>,
+    buffer: Mutex<Buffer>,
     size_max: usize,
     hasher: RandomState,
 }
@@ -65,7 +65,7 @@ pub(crate) struct Ladder {
 impl Ladder {
     /// `size_max` is the memory budget in bytes; 0 disables tracing.
     pub(crate) fn new(size_max: usize) -> Self {
-        Self { kept: Mutex::default(), size_max, hasher: RandomState::new() }
+        Self { buffer: Mutex::default(), size_max, hasher: RandomState::new() }
     }
 
     pub(crate) fn is_enabled(&self) -> bool {
@@ -73,7 +73,7 @@ impl Ladder {
     }
 
     pub(crate) fn size(&self) -> usize {
-        self.kept.lock().size
+        self.buffer.lock().size
     }
 
     pub(crate) fn record(&self, flow: &Flow, call_id: &str, bytes: Bytes, is_sent: bool) {
@@ -82,56 +82,56 @@ impl Ladder {
             at_us: now.map_or(0, |since| u64::try_from(since.as_micros()).unwrap_or(u64::MAX)),
             flow: *flow,
             is_sent,
-            thread: self.hasher.hash_one(thread(call_id)),
+            key_hash: self.hasher.hash_one(trace_key(call_id)),
             bytes,
         };
-        let mut kept = self.kept.lock();
-        kept.size += entry.size();
-        kept.entries.push_back(entry);
-        while kept.size > self.size_max {
-            let Some(oldest) = kept.entries.pop_front() else {
+        let mut buffer = self.buffer.lock();
+        buffer.size += entry.size();
+        buffer.entries.push_back(entry);
+        while buffer.size > self.size_max {
+            let Some(oldest) = buffer.entries.pop_front() else {
                 break;
             };
-            kept.size -= oldest.size();
+            buffer.size -= oldest.size();
         }
     }
 
     /// Drops the messages that match `predicate`, and all others with the same trace keys.
-    pub(crate) fn erase_matching(&self, is_written: impl Fn(&str) -> bool) {
+    pub(crate) fn erase_matching(&self, predicate: impl Fn(&str) -> bool) {
         // Match against a snapshot: holding the lock over a full scan would stall signalling.
-        let all: Vec<(u64, Bytes)> = {
-            let kept = self.kept.lock();
-            let entries = kept.entries.iter();
-            entries.map(|entry| (entry.thread, entry.bytes.clone())).collect()
+        let snapshot: Vec<(u64, Bytes)> = {
+            let buffer = self.buffer.lock();
+            let entries = buffer.entries.iter();
+            entries.map(|entry| (entry.key_hash, entry.bytes.clone())).collect()
         };
-        let named = all.iter().filter(|(_, bytes)| is_written(&String::from_utf8_lossy(bytes)));
-        let mut gone: Vec<u64> = named.map(|(thread, _)| *thread).collect();
-        gone.sort_unstable();
-        let mut kept = self.kept.lock();
-        let Kept { entries, size } = &mut *kept;
+        let matches = snapshot.iter().filter(|(_, bytes)| predicate(&String::from_utf8_lossy(bytes)));
+        let mut erased: Vec<u64> = matches.map(|(key_hash, _)| *key_hash).collect();
+        erased.sort_unstable();
+        let mut buffer = self.buffer.lock();
+        let Buffer { entries, size } = &mut *buffer;
         entries.retain(|entry| {
-            let stays = gone.binary_search(&entry.thread).is_err();
-            *size -= if stays { 0 } else { entry.size() };
-            stays
+            let keep = erased.binary_search(&entry.key_hash).is_err();
+            *size -= if keep { 0 } else { entry.size() };
+            keep
         });
     }
 
     /// The messages with these trace keys, oldest first, up to the response size limit.
-    pub(crate) fn traced_messages(&self, threads: &[String]) -> Vec<TracedMessage> {
-        let wanted = threads.iter().take(limits::LADDER_THREADS_MAX);
-        let mut wanted: Vec<u64> = wanted.map(|one| self.hasher.hash_one(thread(one))).collect();
+    pub(crate) fn traced_messages(&self, keys: &[String]) -> Vec<TracedMessage> {
+        let hashes = keys.iter().take(limits::TRACE_KEYS_MAX);
+        let mut hashes: Vec<u64> = hashes.map(|key| self.hasher.hash_one(trace_key(key))).collect();
         // Sorted for binary search, since the scan holds a lock that stalls signalling.
-        wanted.sort_unstable();
-        let mut left = limits::LADDER_ANSWER_BYTES;
+        hashes.sort_unstable();
+        let mut budget = limits::LADDER_RESPONSE_BYTES;
         let mut found = Vec::new();
         {
-            let kept = self.kept.lock();
-            let meant = kept.entries.iter();
-            for entry in meant.filter(|entry| wanted.binary_search(&entry.thread).is_ok()) {
-                let Some(rest) = left.checked_sub(entry.size()) else {
+            let buffer = self.buffer.lock();
+            let entries = buffer.entries.iter();
+            for entry in entries.filter(|entry| hashes.binary_search(&entry.key_hash).is_ok()) {
+                let Some(rest) = budget.checked_sub(entry.size()) else {
                     break;
                 };
-                left = rest;
+                budget = rest;
                 found.push((entry.at_us, entry.flow, entry.is_sent, entry.bytes.clone()));
             }
         }
@@ -150,12 +150,12 @@ impl Ladder {
 
 /// The trace key of an outbound leg: the prefix of its Call-ID, whichever node owns it.
 #[must_use]
-pub fn leg_thread(index: u64, n: u32) -> String {
+pub fn leg_trace_key(index: u64, n: u32) -> String {
     format!("c{index:x}-{n:x}")
 }
 
 /// The part of a Call-ID that identifies its leg. Ours end with an epoch and a MAC.
-fn thread(call_id: &str) -> &str {
+fn trace_key(call_id: &str) -> &str {
     let is_ours = call_id.starts_with('c') && call_id.bytes().filter(|b| *b == b'-').count() == 3;
     let mut ends = call_id.match_indices('-').map(|(at, _)| at);
     match ends.nth(1).filter(|_| is_ours) {
@@ -176,8 +176,8 @@ pub(crate) fn scan_headers(bytes: &[u8]) -> Option<(&str, &str, &str)> {
         } else if let Some(value) = line.strip_prefix(b"To: ") {
             to = std::str::from_utf8(value).ok();
         } else if let Some(value) = line.strip_prefix(b"CSeq: ") {
-            let word = value.rsplit(|byte| *byte == b' ').next();
-            method = word.and_then(|word| std::str::from_utf8(word).ok());
+            let token = value.rsplit(|byte| *byte == b' ').next();
+            method = token.and_then(|token| std::str::from_utf8(token).ok());
         }
         if line.is_empty() || (call_id.is_some() && to.is_some() && method.is_some()) {
             break;
@@ -194,16 +194,16 @@ pub(crate) fn redact_secrets(text: &str) -> String {
     let text = repaired.as_deref().unwrap_or(text);
     let (head, body) = text.split_once("\r\n\r\n").unwrap_or((text, ""));
     let mut out = String::with_capacity(text.len());
-    let mut hides = false;
+    let mut is_secret = false;
     for line in head.split("\r\n") {
         // A line that starts with whitespace continues the previous header.
-        if line.starts_with([' ', '\t']) && hides {
+        if line.starts_with([' ', '\t']) && is_secret {
             continue;
         }
         let name = line.split(':').next().unwrap_or_default().trim();
-        hides = PROOFS.iter().any(|one| name.eq_ignore_ascii_case(one));
-        out.push_str(if hides { name } else { line });
-        out.push_str(if hides { ": …\r\n" } else { "\r\n" });
+        is_secret = AUTH_HEADERS.iter().any(|header| name.eq_ignore_ascii_case(header));
+        out.push_str(if is_secret { name } else { line });
+        out.push_str(if is_secret { ": …\r\n" } else { "\r\n" });
     }
     out.push_str("\r\n");
     if head.starts_with("INFO ") && !body.is_empty() {
@@ -213,7 +213,7 @@ pub(crate) fn redact_secrets(text: &str) -> String {
     }
     // Some phones end SDP lines with a bare LF.
     for line in body.split_inclusive('\n') {
-        match KEYS.iter().find(|key| line.trim_start().starts_with(**key)) {
+        match SECRET_SDP_PREFIXES.iter().find(|key| line.trim_start().starts_with(**key)) {
             Some(key) => out.push_str(&format!("{key}…\r\n")),
             None => out.push_str(line),
         }
@@ -226,7 +226,7 @@ mod tests {
     use super::*;
 
     impl Ladder {
-        fn sent(&self, flow: &Flow, bytes: &Bytes) {
+        fn record_sent(&self, flow: &Flow, bytes: &Bytes) {
             self.record(flow, scan_headers(bytes).expect("valid message").0, bytes.clone(), true);
         }
     }
@@ -236,20 +236,20 @@ mod tests {
         Flow::udp(address("192.0.2.10:5060"), address("192.0.2.20:5060"))
     }
 
-    fn message(first: &str, call_id: &str, method: &str) -> Bytes {
-        format!("{first}\r\nVia: x\r\nCall-ID: {call_id}\r\nCSeq: 1 {method}\r\n\r\n").into()
+    fn message(start_line: &str, call_id: &str, method: &str) -> Bytes {
+        format!("{start_line}\r\nVia: x\r\nCall-ID: {call_id}\r\nCSeq: 1 {method}\r\n\r\n").into()
     }
 
     #[test]
-    fn a_leg_is_found_whichever_node_owns_it() {
+    fn leg_trace_key_matches_across_epochs() {
         let ladder = Ladder::new(1 << 20);
         let ours = ["c1f-2-1-a0b1c2d3e4f5", "c1f-2-9-a0b1c2d3e4f6"];
         for call_id in ours {
-            ladder.sent(&flow(), &message("BYE sip:a SIP/2.0", call_id, "BYE"));
+            ladder.record_sent(&flow(), &message("BYE sip:a SIP/2.0", call_id, "BYE"));
         }
         let answer = message("SIP/2.0 200 OK", "theirs@192.0.2.20", "INVITE");
         ladder.record(&flow(), "theirs@192.0.2.20", answer, false);
-        assert_eq!(ladder.traced_messages(&[leg_thread(0x1f, 2)]).len(), 2);
+        assert_eq!(ladder.traced_messages(&[leg_trace_key(0x1f, 2)]).len(), 2);
         let theirs = ladder.traced_messages(&["theirs@192.0.2.20".to_owned()]);
         assert_eq!(theirs.len(), 1);
         assert!(!theirs[0].is_sent && theirs[0].text.starts_with("SIP/2.0 200"));
@@ -257,55 +257,55 @@ mod tests {
     }
 
     #[test]
-    fn the_oldest_messages_make_room() {
+    fn oldest_messages_are_evicted() {
         let ladder = Ladder::new(10 * (OVERHEAD + 100));
         for n in 0..1_000 {
             let bye = message("BYE sip:a SIP/2.0", &format!("call {n}"), "BYE");
-            ladder.sent(&flow(), &bye);
+            ladder.record_sent(&flow(), &bye);
         }
-        let kept = ladder.kept.lock();
-        assert!(kept.size <= ladder.size_max && kept.entries.len() >= 10);
-        let counted: usize = kept.entries.iter().map(Entry::size).sum();
-        assert_eq!(counted, kept.size);
-        drop(kept);
+        let buffer = ladder.buffer.lock();
+        assert!(buffer.size <= ladder.size_max && buffer.entries.len() >= 10);
+        let total: usize = buffer.entries.iter().map(Entry::size).sum();
+        assert_eq!(total, buffer.size);
+        drop(buffer);
         assert!(ladder.traced_messages(&["call 0".to_owned()]).is_empty());
         assert_eq!(ladder.traced_messages(&["call 999".to_owned()]).len(), 1);
-        let off = Ladder::new(0);
-        off.sent(&flow(), &message("BYE sip:a SIP/2.0", "x", "BYE"));
-        assert!(off.traced_messages(&["x".to_owned()]).is_empty());
+        let disabled = Ladder::new(0);
+        disabled.record_sent(&flow(), &message("BYE sip:a SIP/2.0", "x", "BYE"));
+        assert!(disabled.traced_messages(&["x".to_owned()]).is_empty());
     }
 
     #[test]
-    fn calls_with_a_number_are_forgotten_as_a_whole() {
+    fn erase_drops_every_message_with_the_same_trace_key() {
         let ladder = Ladder::new(1 << 20);
-        for (first, call_id, method) in [
+        for (start_line, call_id, method) in [
             ("INVITE sip:13800138000@a SIP/2.0", "one", "INVITE"),
             ("SIP/2.0 200 OK", "one", "INVITE"),
             ("INVITE sip:1001@a SIP/2.0", "two", "INVITE"),
         ] {
-            ladder.sent(&flow(), &message(first, call_id, method));
+            ladder.record_sent(&flow(), &message(start_line, call_id, method));
         }
         ladder.erase_matching(|text| text.contains("13800138000"));
         assert!(ladder.traced_messages(&["one".to_owned()]).is_empty());
         assert_eq!(ladder.traced_messages(&["two".to_owned()]).len(), 1);
-        let kept = ladder.kept.lock();
-        let counted: usize = kept.entries.iter().map(Entry::size).sum();
-        assert_eq!(counted, kept.size);
+        let buffer = ladder.buffer.lock();
+        let total: usize = buffer.entries.iter().map(Entry::size).sum();
+        assert_eq!(total, buffer.size);
     }
 
     #[test]
-    fn secrets_are_not_shown() {
+    fn secrets_are_redacted() {
         let text = "INVITE sip:a SIP/2.0\r\nAuthorization: Digest username=\"a\",\r\n \
                     response=\"geheim\"\r\nCall-ID: x\r\n\r\nv=0\r\na=crypto:1 geheim\r\na=sendrecv\r\n\
                     m=audio 9 RTP/AVP 0\nk=clear:geheim\n";
-        let shown = redact_secrets(text);
-        assert!(!shown.contains("geheim"), "{shown}");
+        let redacted = redact_secrets(text);
+        assert!(!redacted.contains("geheim"), "{redacted}");
         for line in ["authorization: …", "call-id: x", "a=crypto:…", "a=sendrecv"] {
-            assert!(shown.to_lowercase().contains(line), "{line}: {shown}");
+            assert!(redacted.to_lowercase().contains(line), "{line}: {redacted}");
         }
-        for before in ["", "\r\n\r\n"] {
+        for prefix in ["", "\r\n\r\n"] {
             let info = "INFO sip:a SIP/2.0\r\nCall-ID: x\r\n\r\nSignal=7\r\n";
-            let digits = redact_secrets(&format!("{before}{info}"));
+            let digits = redact_secrets(&format!("{prefix}{info}"));
             assert!(!digits.contains('7'), "{digits}");
         }
     }

@@ -59,11 +59,11 @@ pub const CONNECTIONS_MAX: usize = 16_384;
 /// Maximum connections per untrusted source, with the same eviction rule applied within that source.
 pub const CONNECTIONS_PER_SOURCE_MAX: usize = 256;
 /// How long a connection may stay open without a registration or call using it.
-pub const CONNECTION_UNNEEDED_MAX: Duration = Duration::from_secs(45);
+pub const CONNECTION_UNUSED_MAX: Duration = Duration::from_secs(45);
 /// Interval between sweeps for unused connections.
 pub const SWEEP_INTERVAL: Duration = Duration::from_secs(5);
 /// How long a flow is retained after its last use by a call.
-pub const CALL_FLOW_KEPT: Duration = Duration::from_secs(30);
+pub const CALL_FLOW_TTL: Duration = Duration::from_secs(30);
 /// Maximum flows with their own rate limit. When the table is full, flows whose registration or call has ended are
 /// evicted; if there are none, new flows share their source's rate limit.
 pub const KNOWN_FLOWS_MAX: usize = 131_072;
@@ -80,11 +80,11 @@ pub const FRAME_TIME_MAX: Duration = Duration::from_secs(32);
 pub const CONNECT_TIME_MAX: Duration = Duration::from_secs(4);
 /// An outbound connection is closed if sent data stays unacknowledged for this long; the next message reconnects.
 /// Otherwise a restarted peer is only reached at the next TCP retransmission, up to two minutes later.
-pub const UNTAKEN_MAX: Duration = Duration::from_secs(10);
+pub const TCP_USER_TIMEOUT: Duration = Duration::from_secs(10);
 /// Timeout for an inbound TLS handshake, and again for the WebSocket upgrade. A slow phone takes a second.
 pub const HANDSHAKE_TIME_MAX: Duration = Duration::from_secs(8);
 /// TLS handshakes processed before yielding to other tasks. The rest wait, for at most [`HANDSHAKE_TIME_MAX`].
-pub const HANDSHAKES_AT_ONCE: usize = 4;
+pub const CONCURRENT_HANDSHAKES_MAX: usize = 4;
 /// Idle time after which a browser is pinged. Intermediate proxies close connections after a minute of inactivity.
 pub const BROWSER_PING: Duration = Duration::from_secs(25);
 /// Maximum sources tracked by the rate limiter. When full, idle ones are evicted; if none is idle, new sources share
@@ -94,24 +94,24 @@ pub const RATE_SOURCES_MAX: usize = 65_536;
 pub const RECEIVE_BATCH_MAX: usize = 64;
 /// A socket counts as flooded after this many reads without draining. The burst after a node pause is shorter, so it
 /// sheds nothing.
-pub const FLOOD_BEGINS_AFTER: usize = 1_024;
+pub const FLOOD_THRESHOLD: usize = 1_024;
 /// Datagrams read from a flooded socket before yielding to other tasks.
 pub const FLOOD_BATCH_MAX: usize = 2_048;
 /// INVITEs admitted per flood batch, counted separately for known and unknown sources. The rest get a 503 if they start
 /// an ordinary call.
 pub const FLOOD_INVITES_MAX: usize = 32;
 /// A flood ends once batches of [`RECEIVE_BATCH_MAX`] have sufficed for this long.
-pub const FLOOD_LASTS: Duration = Duration::from_secs(1);
+pub const FLOOD_COOLDOWN: Duration = Duration::from_secs(1);
 /// How long a leg whose 2xx crossed our CANCEL waits for its owner to end it. An owner that plays
 /// an announcement first takes 5 s at most.
 pub const CROSSED_MAX: Duration = Duration::from_secs(6);
 /// Maximum retries of a re-INVITE rejected with 491 or 500.
 pub const GLARE_RETRIES_MAX: u32 = 4;
 /// ACK timeout when the INVITE's source may be spoofed. By then the 200 has been sent four times, possibly to a victim.
-pub const ACK_HURRIED: Duration = Duration::from_secs(5);
+pub const SHORT_ACK_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long the 200 to a BYE may wait for the end of the leg to be committed. Elections finish sooner, and phones
 /// retransmit their BYE for much longer. After an outage this long, the far ends of calls are probed for liveness.
-pub const BYE_HELD: Duration = Duration::from_secs(5);
+pub const BYE_DEFER_MAX: Duration = Duration::from_secs(5);
 /// Maximum retries, with a longer session interval, of an INVITE rejected with 422.
 pub const SESSION_RETRIES_MAX: u32 = 4;
 /// Longest Expires of an INVITE that is enforced. Its timer stays queued even after the call.
@@ -144,9 +144,9 @@ pub const FLUSH_TIME_MAX: Duration = Duration::from_secs(1);
 /// with a server whose nonces are always stale.
 pub const CHALLENGES_MAX: u32 = 4;
 /// Initial backoff after a failed registration; doubles on each failure (RFC 5626 §4.5).
-pub const REGISTER_AGAIN_MIN: Duration = Duration::from_secs(10);
+pub const REGISTER_BACKOFF_MIN: Duration = Duration::from_secs(10);
 /// Maximum registration backoff, which bounds the time to re-register with a recovered carrier.
-pub const REGISTER_AGAIN_MAX: Duration = Duration::from_secs(300);
+pub const REGISTER_BACKOFF_MAX: Duration = Duration::from_secs(300);
 /// If a registration's connection closes after lasting this long, it re-registers immediately; otherwise with backoff.
 pub const REGISTER_FLOW_STABLE: Duration = Duration::from_secs(30);
 /// Idle time before TCP keepalive probes on an outbound connection.
@@ -158,9 +158,9 @@ pub const HELD_MAX: usize = 4_096;
 /// Memory budget for SIP traces, roughly 50,000 messages. The oldest are evicted.
 pub const LADDER_BYTES: usize = 64 << 20;
 /// Maximum legs per trace query; the rest are omitted.
-pub const LADDER_THREADS_MAX: usize = 256;
+pub const TRACE_KEYS_MAX: usize = 256;
 /// Maximum size of a trace query result; later messages are omitted.
-pub const LADDER_ANSWER_BYTES: usize = 4 << 20;
+pub const LADDER_RESPONSE_BYTES: usize = 4 << 20;
 /// Messages waiting for the HEP collector; further copies are dropped and counted.
 pub const HEP_QUEUE_MAX: usize = 2_048;
 /// Recent legs whose HEP correlation ID is remembered. Homer needs it on only one message of a leg.

@@ -143,13 +143,13 @@ impl Phone {
     fn register_request(&self, expires_s: u32) -> Request {
         let registrar = Uri::sip(None, &self.config.domain, None);
         let mut request = new_request(Method::Register, registrar);
-        let me = self.address_of_record().to_string();
+        let aor = self.address_of_record().to_string();
         let mut contact = Uri::from_address(Some(&self.config.user), self.flow.local);
         if self.flow.protocol == Protocol::Tcp {
             contact = contact.with_param("transport", Some("tcp"));
         }
-        request.headers.push(HeaderName::From, me.as_str());
-        request.headers.push(HeaderName::To, me);
+        request.headers.push(HeaderName::From, aor.as_str());
+        request.headers.push(HeaderName::To, aor);
         request.headers.push(HeaderName::Contact, format!("<{contact}>"));
         request.headers.push(HeaderName::Expires, expires_s.to_string());
         request
@@ -170,12 +170,12 @@ impl Phone {
             from: self.address_of_record(),
             to: NameAddr::new(callee),
             sdp,
-            other_sdps: Vec::new(),
+            fallback_sdps: Vec::new(),
             headers: Vec::new(),
             credentials: Some(self.credentials()),
-            keeps_crossed: false,
+            reports_crossed: false,
             resumed_epoch: None,
-            heard_within: None,
+            response_timeout: None,
         };
         Ok(self.endpoint.invite(spec, sink)?)
     }

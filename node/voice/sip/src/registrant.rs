@@ -40,7 +40,7 @@ pub struct RegistrationState {
     /// The last attempt failed.
     pub is_failing: bool,
     /// The last response or error as text; empty before the first.
-    pub answer: String,
+    pub last_result: String,
     /// The realm of the registrar's first challenge, when it was learnt here.
     pub realm: Option<String>,
     /// The Service-Route for our calls (RFC 3608).
@@ -53,11 +53,11 @@ enum Step {
     /// Register or refresh our contact.
     Register,
     /// Remove our stale contacts, then refresh at the given time.
-    Tidy(Vec<Uri>, Instant),
+    RemoveStale(Vec<Uri>, Instant),
     /// Remove our contact.
-    Leave,
+    Unregister,
     /// Unregistered, or the attempt to unregister failed.
-    Gone,
+    Done,
 }
 
 #[derive(Debug)]
@@ -66,13 +66,13 @@ pub struct Registrant {
     state: RegistrationState,
     step: Step,
     /// When the next REGISTER is due.
-    next: Instant,
+    next_at: Instant,
     /// The REGISTER awaiting a response.
-    sent: Option<Request>,
+    pending: Option<Request>,
     /// The last REGISTER with credentials added, to be resent after a challenge.
-    again: Option<Request>,
+    auth_retry: Option<Request>,
     /// When our binding expires.
-    until: Option<Instant>,
+    expires_at: Option<Instant>,
     /// The requested expiry; Min-Expires may have raised it above the account's.
     expires_s: u32,
     challenges: u32,
@@ -87,16 +87,16 @@ impl Registrant {
     /// Starts registering immediately. `expires_at` is the expiry of the binding that the previous node registered, if
     /// any.
     #[must_use]
-    pub fn new(account: Account, known_until: Option<Instant>, now: Instant) -> Self {
+    pub fn new(account: Account, expires_at: Option<Instant>, now: Instant) -> Self {
         Self {
             expires_s: account.expires_s,
             account,
-            state: RegistrationState { is_registered: known_until.is_some(), ..RegistrationState::default() },
+            state: RegistrationState { is_registered: expires_at.is_some(), ..RegistrationState::default() },
             step: Step::Register,
-            next: now,
-            sent: None,
-            again: None,
-            until: known_until,
+            next_at: now,
+            pending: None,
+            auth_retry: None,
+            expires_at,
             challenges: 0,
             failures: 0,
             is_flow_lost: false,
@@ -112,18 +112,18 @@ impl Registrant {
     /// When to call [`Registrant::next_request`] next. `None` once our contact is removed.
     #[must_use]
     pub fn due(&self) -> Option<Instant> {
-        if self.step == Step::Gone {
+        if self.step == Step::Done {
             return None;
         }
         // The binding may expire during a backoff, and the state must show that on time.
-        Some(self.until.map_or(self.next, |until| until.min(self.next)))
+        Some(self.expires_at.map_or(self.next_at, |until| until.min(self.next_at)))
     }
 
     /// Ends the registration: the next REGISTER removes our contact.
     pub fn unregister(&mut self, now: Instant) {
-        self.step = Step::Leave;
-        self.next = now;
-        self.again = None;
+        self.step = Step::Unregister;
+        self.next_at = now;
+        self.auth_retry = None;
         self.challenges = 0;
     }
 
@@ -131,100 +131,100 @@ impl Registrant {
     /// closing it.
     pub fn on_flow_lost(&mut self, now: Instant) {
         // A failing registration keeps its backoff, since carriers lock accounts.
-        if matches!(self.step, Step::Leave | Step::Gone) || self.state.is_failing {
+        if matches!(self.step, Step::Unregister | Step::Done) || self.state.is_failing {
             return;
         }
         let recent = self.recovery.filter(|(at, _)| now < *at + limits::REGISTER_FLOW_STABLE);
         let repeats = recent.map_or(0, |(_, repeats)| (repeats + 1).min(16));
-        self.next = self.next.min(now + Duration::from_secs((1_u64 << repeats) / 2));
-        self.recovery = Some((self.next, repeats));
+        self.next_at = self.next_at.min(now + Duration::from_secs((1_u64 << repeats) / 2));
+        self.recovery = Some((self.next_at, repeats));
         self.is_flow_lost = true;
         self.step = Step::Register;
-        self.again = None;
+        self.auth_retry = None;
     }
 
     /// Changes our contact. The next REGISTER uses it, and the old one is then removed as stale. No-op while
     /// unregistering.
     pub fn set_contact(&mut self, contact: Uri) {
-        let stays = matches!(self.step, Step::Register | Step::Tidy(..));
-        if stays && self.account.contact != contact {
+        let is_active = matches!(self.step, Step::Register | Step::RemoveStale(..));
+        if is_active && self.account.contact != contact {
             self.account.contact = contact;
-            self.again = None;
+            self.auth_retry = None;
         }
     }
 
     /// The next REGISTER, with this CSeq; `None` if it is not due yet. Only one request is in flight at a time:
     /// [`Registrant::on_response`] must follow.
-    pub fn next_request(&mut self, now: Instant, number: u32) -> Option<Request> {
-        if self.until.is_some_and(|until| until <= now) {
-            self.until = None;
+    pub fn next_request(&mut self, now: Instant, cseq: u32) -> Option<Request> {
+        if self.expires_at.is_some_and(|expires_at| expires_at <= now) {
+            self.expires_at = None;
             self.state.is_registered = false;
         }
-        if self.step == Step::Gone || self.next > now {
+        if self.step == Step::Done || self.next_at > now {
             return None;
         }
-        let again = self.again.take();
-        let mut request = again.unwrap_or_else(|| self.register());
-        renumber(&mut request, number);
-        self.sent = Some(request.clone());
+        let retry = self.auth_retry.take();
+        let mut request = retry.unwrap_or_else(|| self.build_register());
+        renumber(&mut request, cseq);
+        self.pending = Some(request.clone());
         Some(request)
     }
 
     /// Call instead of [`Registrant::on_response`] when the last request timed out and the registrar has an untried
     /// address. The next request is due immediately.
     pub fn fail_over(&mut self) {
-        self.sent = None;
+        self.pending = None;
         self.challenges = 0;
     }
 
     /// Handles the final response to the last request, or the reason why there is none. `jitter`, from 0 to 1, spreads
     /// out the retries of different PBXs.
-    pub fn on_response(&mut self, now: Instant, chance: f64, response: Result<&Response, &str>) {
-        let Some(request) = self.sent.take() else {
+    pub fn on_response(&mut self, now: Instant, jitter: f64, response: Result<&Response, &str>) {
+        let Some(request) = self.pending.take() else {
             return;
         };
         let response = match response {
             Ok(response) => response,
-            Err(why) => return self.failed(now, chance, why.to_owned(), None),
+            Err(reason) => return self.on_failure(now, jitter, reason.to_owned(), None),
         };
         match response.status {
             // The registrar holds no binding, so this is a failure despite the 2xx.
             200..=299 if self.step == Step::Register && self.granted_s(response) == 0 => {
-                self.until = None;
+                self.expires_at = None;
                 self.state.is_registered = false;
-                self.failed(now, chance, format!("{} with an expiry of 0 s", words(response)), None);
+                self.on_failure(now, jitter, format!("{} with an expiry of 0 s", describe_response(response)), None);
             }
-            200..=299 => self.succeeded(now, response),
-            401 | 407 => self.challenged(now, chance, request, response),
-            423 if self.asks_for_longer(response) => self.next = now,
+            200..=299 => self.on_success(now, response),
+            401 | 407 => self.on_challenge(now, jitter, request, response),
+            423 if self.adopt_min_expires(response) => self.next_at = now,
             status => {
                 if status == 403 {
-                    self.may_be_locked();
+                    self.raise_backoff();
                 }
                 let retry_after = response.headers.retry_after();
-                self.failed(now, chance, words(response), retry_after);
+                self.on_failure(now, jitter, describe_response(response), retry_after);
             }
         }
     }
 
     /// Lengthens the backoff after an authentication failure, because carriers lock accounts after a few wrong
     /// passwords.
-    fn may_be_locked(&mut self) {
+    fn raise_backoff(&mut self) {
         self.failures = self.failures.max(2);
     }
 
-    fn register(&self) -> Request {
+    fn build_register(&self) -> Request {
         let account = &self.account;
         let mut request = new_request(Method::Register, account.registrar.clone());
-        let own = Uri::sip(Some(&account.user), &account.registrar.host, None);
-        let own = NameAddr::new(own).to_string();
+        let aor = Uri::sip(Some(&account.user), &account.registrar.host, None);
+        let aor = NameAddr::new(aor).to_string();
         let headers = &mut request.headers;
-        headers.push(HeaderName::From, own.as_str());
-        headers.push(HeaderName::To, own);
+        headers.push(HeaderName::From, aor.as_str());
+        headers.push(HeaderName::To, aor);
         headers.push(HeaderName::CallId, account.call_id.as_str());
         let (contacts, expires_s) = match &self.step {
-            Step::Tidy(old, _) => (old.as_slice(), 0),
-            Step::Leave | Step::Gone => (std::slice::from_ref(&account.contact), 0),
+            Step::RemoveStale(stale, _) => (stale.as_slice(), 0),
+            Step::Unregister | Step::Done => (std::slice::from_ref(&account.contact), 0),
             Step::Register => (std::slice::from_ref(&account.contact), self.expires_s),
         };
         for contact in contacts {
@@ -237,17 +237,17 @@ impl Registrant {
     /// The granted expiry (RFC 3261 §10.2.4). A registrar may rewrite the address of our Contact for NAT, and an SBC its
     /// user too.
     fn granted_s(&self, response: &Response) -> u32 {
-        let ours = &self.account.contact;
+        let contact_uri = &self.account.contact;
         let contacts = response.headers.list(&HeaderName::Contact);
         let contacts: Vec<NameAddr> = contacts.into_iter().filter_map(NameAddr::parse).collect();
         let expiry =
-            |one: &NameAddr| one.param("expires").or(one.uri.param("expires"))??.trim_matches('"').parse::<u32>().ok();
-        let named = || contacts.iter().filter(|one| one.uri.user == ours.user);
+            |addr: &NameAddr| addr.param("expires").or(addr.uri.param("expires"))??.trim_matches('"').parse::<u32>().ok();
+        let same_user = || contacts.iter().filter(|addr| addr.uri.user == contact_uri.user);
         let header = response.headers.expires();
-        let granted = match named().find(|one| one.uri.socket_address() == ours.socket_address()) {
-            Some(own) => expiry(own).or(header),
+        let granted = match same_user().find(|addr| addr.uri.socket_address() == contact_uri.socket_address()) {
+            Some(exact) => expiry(exact).or(header),
             // Of our bindings, the one just refreshed has the longest expiry.
-            None => named()
+            None => same_user()
                 .filter_map(expiry)
                 .max()
                 .or_else(|| contacts.iter().filter_map(expiry).filter(|seconds| *seconds > 0).chain(header).min()),
@@ -255,148 +255,148 @@ impl Registrant {
         granted.unwrap_or(self.expires_s)
     }
 
-    fn succeeded(&mut self, now: Instant, response: &Response) {
+    fn on_success(&mut self, now: Instant, response: &Response) {
         self.challenges = 0;
         self.failures = 0;
         match std::mem::replace(&mut self.step, Step::Register) {
             Step::Register => {}
-            Step::Tidy(_, refresh_at) => {
-                self.next = refresh_at;
+            Step::RemoveStale(_, refresh_at) => {
+                self.next_at = refresh_at;
                 return;
             }
-            Step::Leave | Step::Gone => {
-                self.step = Step::Gone;
+            Step::Unregister | Step::Done => {
+                self.step = Step::Done;
                 self.state.is_registered = false;
                 return;
             }
         }
         let contacts = response.headers.list(&HeaderName::Contact);
         let contacts: Vec<NameAddr> = contacts.into_iter().filter_map(NameAddr::parse).collect();
-        let ours = &self.account.contact;
-        let (user, address) = (ours.user.clone(), ours.socket_address());
-        let has_our_name = |one: &&NameAddr| one.uri.user == user;
-        let is_here = |one: &&NameAddr| one.uri.socket_address() == address;
-        let own = contacts.iter().filter(has_our_name).find(is_here);
+        let contact_uri = &self.account.contact;
+        let (user, address) = (contact_uri.user.clone(), contact_uri.socket_address());
+        let has_our_user = |addr: &&NameAddr| addr.uri.user == user;
+        let has_our_address = |addr: &&NameAddr| addr.uri.socket_address() == address;
+        let current = contacts.iter().filter(has_our_user).find(has_our_address);
         // If our exact contact is not listed, the registrar has rewritten it, so do not treat that entry as stale.
-        let is_listed = own.is_some();
+        let is_listed = current.is_some();
         self.is_flow_lost = false;
         let granted_s = self.granted_s(response);
         // The floor keeps refreshes at least a second apart.
         let granted = Duration::from_secs(u64::from(granted_s.max(2)));
         let refresh_at = now + granted / 2;
-        self.until = Some(now + granted);
-        self.next = refresh_at;
+        self.expires_at = Some(now + granted);
+        self.next_at = refresh_at;
         self.state = RegistrationState {
             is_registered: true,
             is_failing: false,
-            answer: words(response),
+            last_result: describe_response(response),
             realm: self.state.realm.take(),
-            route: routes(response),
+            route: service_route(response),
         };
-        let old = contacts.iter().filter(|one| !is_here(one));
-        let old = old.filter(has_our_name).take(limits::CONTACTS_MAX);
-        let old: Vec<Uri> = old.map(|one| one.uri.clone()).collect();
-        if is_listed && !old.is_empty() {
-            self.step = Step::Tidy(old, refresh_at);
-            self.next = now;
+        let stale = contacts.iter().filter(|addr| !has_our_address(addr));
+        let stale = stale.filter(has_our_user).take(limits::CONTACTS_MAX);
+        let stale: Vec<Uri> = stale.map(|addr| addr.uri.clone()).collect();
+        if is_listed && !stale.is_empty() {
+            self.step = Step::RemoveStale(stale, refresh_at);
+            self.next_at = now;
         }
     }
 
-    fn challenged(&mut self, now: Instant, chance: f64, mut request: Request, response: &Response) {
+    fn on_challenge(&mut self, now: Instant, jitter: f64, mut request: Request, response: &Response) {
         let realm = realm_of(response);
         if let Some(realm) = realm.as_ref().filter(|_| self.account.learns_realm) {
             self.account.learns_realm = false;
             self.account.credentials.realms.push(realm.clone());
             self.state.realm = Some(realm.clone());
         }
-        let may_try = self.challenges < limits::CHALLENGES_MAX;
-        if may_try && self.account.credentials.answer_challenge(&mut request, response) {
+        let can_retry = self.challenges < limits::CHALLENGES_MAX;
+        if can_retry && self.account.credentials.answer_challenge(&mut request, response) {
             self.challenges += 1;
-            self.again = Some(request);
-            self.next = now;
+            self.auth_retry = Some(request);
+            self.next_at = now;
             return;
         }
-        let answer = words(response);
-        let why = match realm {
-            _ if self.challenges > 0 => format!("{answer}: wrong username or password"),
+        let status = describe_response(response);
+        let reason = match realm {
+            _ if self.challenges > 0 => format!("{status}: wrong username or password"),
             Some(realm) => {
-                let realm = cut(&realm);
-                format!("{answer}: challenge for another realm, {realm}")
+                let realm = sanitise(&realm);
+                format!("{status}: challenge for another realm, {realm}")
             }
-            None => format!("{answer}: no usable authentication challenge"),
+            None => format!("{status}: no usable authentication challenge"),
         };
-        self.may_be_locked();
-        self.failed(now, chance, why, response.headers.retry_after());
+        self.raise_backoff();
+        self.on_failure(now, jitter, reason, response.headers.retry_after());
     }
 
     /// Adopts the registrar's Min-Expires. Returns false if it is not usable.
-    fn asks_for_longer(&mut self, response: &Response) -> bool {
-        let least = response.headers.number(&HeaderName::MinExpires);
+    fn adopt_min_expires(&mut self, response: &Response) -> bool {
+        let min_expires = response.headers.number(&HeaderName::MinExpires);
         // The retry is immediate, so it must request a longer expiry, or it would loop.
-        let longer = (self.expires_s + 1)..=limits::REGISTER_LIFETIME_MAX_S;
-        match least.filter(|least| self.step == Step::Register && longer.contains(least)) {
-            Some(least) => {
-                self.expires_s = least;
+        let acceptable = (self.expires_s + 1)..=limits::REGISTER_LIFETIME_MAX_S;
+        match min_expires.filter(|min_expires| self.step == Step::Register && acceptable.contains(min_expires)) {
+            Some(min_expires) => {
+                self.expires_s = min_expires;
                 true
             }
             None => false,
         }
     }
 
-    fn failed(&mut self, now: Instant, chance: f64, why: String, retry_after: Option<u32>) {
+    fn on_failure(&mut self, now: Instant, jitter: f64, reason: String, retry_after: Option<u32>) {
         self.challenges = 0;
         match std::mem::replace(&mut self.step, Step::Register) {
             Step::Register => {}
             // Our own binding is unaffected, so this does not count as a failed registration.
-            Step::Tidy(_, refresh_at) => {
-                self.next = refresh_at;
+            Step::RemoveStale(_, refresh_at) => {
+                self.next_at = refresh_at;
                 return;
             }
-            Step::Leave | Step::Gone => {
+            Step::Unregister | Step::Done => {
                 // The binding will expire on its own.
-                self.step = Step::Gone;
+                self.step = Step::Done;
                 return;
             }
         }
         // An unexpired binding normally outlives a failed refresh, but not the loss of its connection.
         if self.is_flow_lost {
-            self.until = None;
+            self.expires_at = None;
             self.state.is_registered = false;
         }
-        let backoff = Backoff::new(limits::REGISTER_AGAIN_MIN, limits::REGISTER_AGAIN_MAX);
-        let longest = backoff.delay(self.failures);
+        let backoff = Backoff::new(limits::REGISTER_BACKOFF_MIN, limits::REGISTER_BACKOFF_MAX);
+        let max_delay = backoff.delay(self.failures);
         self.failures = self.failures.saturating_add(1);
         // RFC 5626 §4.5: wait between half and all of the backoff.
-        let wait = longest.mul_f64(0.5 + chance.clamp(0.0, 1.0) / 2.0);
-        let asked = Duration::from_secs(u64::from(retry_after.unwrap_or(0)));
-        self.next = now + wait.max(asked.min(limits::REGISTER_AGAIN_MAX));
+        let wait = max_delay.mul_f64(0.5 + jitter.clamp(0.0, 1.0) / 2.0);
+        let requested = Duration::from_secs(u64::from(retry_after.unwrap_or(0)));
+        self.next_at = now + wait.max(requested.min(limits::REGISTER_BACKOFF_MAX));
         self.state.is_failing = true;
-        self.state.answer = why;
+        self.state.last_result = reason;
     }
 }
 
-fn words(response: &Response) -> String {
-    let status = format!("{} {}", response.status, cut(&response.reason));
+fn describe_response(response: &Response) -> String {
+    let status = format!("{} {}", response.status, sanitise(&response.reason));
     let details = [HeaderName::Warning, HeaderName::Reason];
     let detail = details.iter().find_map(|name| response.headers.get(name)?.split('"').nth(1));
     match detail.filter(|_| !response.is_success()) {
-        Some(detail) => format!("{status} ({})", cut(detail)),
+        Some(detail) => format!("{status} ({})", sanitise(detail)),
         None => status.trim_end().to_owned(),
     }
 }
 
 /// Truncates text from the registrar and strips control characters, which could harm a terminal.
-fn cut(text: &str) -> String {
+fn sanitise(text: &str) -> String {
     let end = text.floor_char_boundary(REASON_BYTES);
     let text = text.get(..end).unwrap_or_default();
-    text.chars().filter(|one| !one.is_control()).collect()
+    text.chars().filter(|c| !c.is_control()).collect()
 }
 
 /// The Service-Route of a response; empty if it exceeds the limits for replication to other nodes.
-fn routes(response: &Response) -> Vec<String> {
+fn service_route(response: &Response) -> Vec<String> {
     let routes = response.headers.list(&HeaderName::ServiceRoute);
-    let fits = |route: &&str| route.len() <= limits::PATH_BYTES_MAX;
-    if routes.len() > limits::PATHS_MAX || !routes.iter().all(fits) {
+    let is_within_limit = |route: &&str| route.len() <= limits::PATH_BYTES_MAX;
+    if routes.len() > limits::PATHS_MAX || !routes.iter().all(is_within_limit) {
         return Vec::new();
     }
     let is_route = |route: &&str| NameAddr::parse(route).is_some_and(|route| route.uri.is_sip());

@@ -20,7 +20,8 @@ pub struct ContactBinding {
     pub instance: Option<String>,
     pub reg_id: Option<u32>,
     /// The REGISTER is only a keepalive probe (`cisco-keep-alive`); do not store the binding.
-    pub is_check: bool,
+    #[serde(rename = "is_check")]
+    pub is_keepalive: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -47,11 +48,11 @@ impl ExpiryBounds {
     ///
     /// # Errors
     /// [`RegisterError::TooBrief`]: answer 423.
-    pub fn grant(self, asked_s: Option<u32>) -> Result<u32, RegisterError> {
-        match asked_s.unwrap_or(self.default_s) {
+    pub fn grant(self, requested_s: Option<u32>) -> Result<u32, RegisterError> {
+        match requested_s.unwrap_or(self.default_s) {
             0 => Ok(0),
-            asked_s if asked_s < self.min_s => Err(RegisterError::TooBrief(self.min_s)),
-            asked_s => Ok(asked_s.min(self.max_s)),
+            requested_s if requested_s < self.min_s => Err(RegisterError::TooBrief(self.min_s)),
+            requested_s => Ok(requested_s.min(self.max_s)),
         }
     }
 }
@@ -102,12 +103,12 @@ pub fn parse_register(request: &Request, bounds: ExpiryBounds) -> Result<Registe
         return Err(RegisterError::Contact);
     }
     if contacts.contains(&"*") {
-        let alone = contacts.len() == 1 && request.headers.expires() == Some(0);
-        return if alone { Ok(RegisterRequest::RemoveAll) } else { Err(RegisterError::Wildcard) };
+        let is_valid = contacts.len() == 1 && request.headers.expires() == Some(0);
+        return if is_valid { Ok(RegisterRequest::RemoveAll) } else { Err(RegisterError::Wildcard) };
     }
     contacts
         .into_iter()
-        .map(|contact| binding(contact, request.headers.expires(), bounds))
+        .map(|contact| parse_binding(contact, request.headers.expires(), bounds))
         .collect::<Result<_, _>>()
         .map(RegisterRequest::Update)
 }
@@ -117,10 +118,10 @@ pub fn parse_path(request: &Request) -> Result<Vec<String>, RegisterError> {
     let values = request.headers.list(&HeaderName::Path);
     let values = values.into_iter().filter(|value| !value.is_empty());
     let path: Vec<String> = values.map(str::to_owned).collect();
-    let fits = |value: &String| {
+    let is_valid = |value: &String| {
         value.len() <= limits::PATH_BYTES_MAX && NameAddr::parse(value).is_some_and(|address| address.uri.is_sip())
     };
-    if path.len() <= limits::PATHS_MAX && path.iter().all(fits) { Ok(path) } else { Err(RegisterError::Path) }
+    if path.len() <= limits::PATHS_MAX && path.iter().all(is_valid) { Ok(path) } else { Err(RegisterError::Path) }
 }
 
 /// The Contact address of a phone that listens on a different port than it sends from. `None` if calls should go to the
@@ -131,15 +132,15 @@ pub fn parse_path(request: &Request) -> Result<Vec<String>, RegisterError> {
 #[must_use]
 pub fn listen_address(request: &Request, source: SocketAddr, contact: &Uri) -> Option<SocketAddr> {
     let contact = contact.socket_address()?;
-    let is_there = contact.ip().to_canonical() == source.ip().to_canonical();
-    (is_there && contact != source && !request.headers.via_ref()?.has_rport()).then_some(contact)
+    let is_same_host = contact.ip().to_canonical() == source.ip().to_canonical();
+    (is_same_host && contact != source && !request.headers.via_ref()?.has_rport()).then_some(contact)
 }
 
 /// Whether the registering phone sends keepalives on request (RFC 5626 §6). They are not requested on a second flow:
 /// the phone would ring on both.
 #[must_use]
-pub fn supports_keepalive(request: &Request, wanted: &RegisterRequest) -> bool {
-    let RegisterRequest::Update(contacts) = wanted else {
+pub fn supports_keepalive(request: &Request, parsed: &RegisterRequest) -> bool {
+    let RegisterRequest::Update(contacts) = parsed else {
         return false;
     };
     let headers = &request.headers;
@@ -157,26 +158,26 @@ pub fn with_flow_timer(response: Response) -> Response {
         .with_header(HeaderName::FlowTimer, limits::FLOW_TIMER_S.to_string())
 }
 
-fn binding(contact: &str, header: Option<u32>, bounds: ExpiryBounds) -> Result<ContactBinding, RegisterError> {
+fn parse_binding(contact: &str, expires_header: Option<u32>, bounds: ExpiryBounds) -> Result<ContactBinding, RegisterError> {
     let address = NameAddr::parse(contact).ok_or(RegisterError::Contact)?;
-    let own = address.param("expires").flatten().and_then(|text| text.trim_matches('"').parse().ok());
-    let expires_s = bounds.grant(own.or(header))?;
+    let expires_param = address.param("expires").flatten().and_then(|text| text.trim_matches('"').parse().ok());
+    let expires_s = bounds.grant(expires_param.or(expires_header))?;
     let unquoted = |name| {
         let value = address.param(name).flatten()?;
         Some(value.trim_matches('"').to_owned())
     };
     Ok(ContactBinding {
         expires_s,
-        q: address.param("q").flatten().map_or(1_000, thousandths),
+        q: address.param("q").flatten().map_or(1_000, parse_q),
         instance: unquoted("+sip.instance"),
         reg_id: address.param("reg-id").flatten().and_then(|text| text.parse().ok()),
-        is_check: address.param("cisco-keep-alive").is_some(),
+        is_keepalive: address.param("cisco-keep-alive").is_some(),
         uri: address.uri,
     })
 }
 
 /// Maximum targets taken from one redirect; the rest are ignored.
-const REDIRECTIONS_MAX: usize = 8;
+const REDIRECT_TARGETS_MAX: usize = 8;
 
 /// The targets of a redirect, in order of preference; empty for any other response.
 #[must_use]
@@ -185,27 +186,27 @@ pub fn redirect_targets(response: &Response) -> Vec<Uri> {
         return Vec::new();
     }
     let listed = response.headers.list(&HeaderName::Contact);
-    let mut places: Vec<(u16, Uri)> = listed
+    let mut targets: Vec<(u16, Uri)> = listed
         .into_iter()
         .filter_map(NameAddr::parse)
-        .map(|place| {
-            let q = place.param("q").flatten().map_or(1_000, thousandths);
-            (q, place.uri)
+        .map(|contact| {
+            let q = contact.param("q").flatten().map_or(1_000, parse_q);
+            (q, contact.uri)
         })
         .collect();
     // The sort is stable: addresses with equal q stay in the order written.
-    places.sort_by_key(|(q, _)| std::cmp::Reverse(*q));
-    let places = places.into_iter().map(|(_, uri)| uri);
-    places.take(REDIRECTIONS_MAX).collect()
+    targets.sort_by_key(|(q, _)| std::cmp::Reverse(*q));
+    let targets = targets.into_iter().map(|(_, uri)| uri);
+    targets.take(REDIRECT_TARGETS_MAX).collect()
 }
 
 /// Converts a q value such as `0.7` to thousandths; a malformed one counts as 1.
-fn thousandths(text: &str) -> u16 {
-    let (whole, part) = text.split_once('.').unwrap_or((text, ""));
-    let digits: String = part.chars().chain("000".chars()).take(3).collect();
+fn parse_q(text: &str) -> u16 {
+    let (whole, fraction) = text.split_once('.').unwrap_or((text, ""));
+    let digits: String = fraction.chars().chain("000".chars()).take(3).collect();
     match (whole.parse::<u16>(), digits.parse::<u16>()) {
-        (Ok(0), Ok(part)) => part,
-        (Err(_), Ok(part)) if whole.is_empty() => part,
+        (Ok(0), Ok(fraction)) => fraction,
+        (Err(_), Ok(fraction)) if whole.is_empty() => fraction,
         _ => 1_000,
     }
 }
@@ -252,7 +253,7 @@ mod tests {
     }
 
     #[test]
-    fn contacts_are_read_with_their_parameters() {
+    fn parses_contacts_with_parameters() {
         let request = register(
             "Contact: <sip:1001@10.0.0.1:5070>;expires=120;q=0.5;+sip.instance=\"<urn:uuid:1>\";\
              reg-id=2, <sip:1001@10.0.0.2>\r\nExpires: 7200\r\n",
@@ -273,11 +274,11 @@ mod tests {
     }
 
     #[test]
-    fn phones_that_support_it_are_asked_to_check_their_connection() {
+    fn keepalives_are_requested_only_when_supported() {
         let outbound = "Supported: path, outbound\r\n";
-        let contact = |more: &str| format!("Contact: <sip:1001@10.0.0.1>;+sip.instance=\"<urn:uuid:1>\"{more}\r\n");
+        let contact = |params: &str| format!("Contact: <sip:1001@10.0.0.1>;+sip.instance=\"<urn:uuid:1>\"{params}\r\n");
         let proxy = "Via: SIP/2.0/TLS 10.0.0.9;branch=z9hG4bKy\r\n";
-        for (headers, is_asked) in [
+        for (headers, is_supported) in [
             (format!("{outbound}{}", contact(";reg-id=1")), true),
             (contact(";reg-id=1"), false),
             (format!("{outbound}{}", contact("")), false),
@@ -287,8 +288,8 @@ mod tests {
             (outbound.to_owned(), false),
         ] {
             let request = register(&headers);
-            let wanted = parse_register(&request, BOUNDS).expect("valid");
-            assert_eq!(supports_keepalive(&request, &wanted), is_asked, "{headers}");
+            let parsed = parse_register(&request, BOUNDS).expect("valid");
+            assert_eq!(supports_keepalive(&request, &parsed), is_supported, "{headers}");
         }
         let response = with_flow_timer(response_to(&register(""), 200, "", None));
         let text = String::from_utf8(response.to_bytes().to_vec()).expect("valid UTF-8");
@@ -297,7 +298,7 @@ mod tests {
     }
 
     #[test]
-    fn the_path_is_read_in_order_and_bounded() {
+    fn path_is_ordered_and_bounded() {
         let two = "Path: <sip:p1.example;lr>, \"P\" <sip:10.0.0.2:5070;transport=tcp;lr>\r\n\
                    path:<sip:[::1];lr>\r\n";
         let path = parse_path(&register(two)).expect("valid");
@@ -307,14 +308,14 @@ mod tests {
         assert_eq!(parse_path(&register("")), Ok(Vec::new()));
         let many = "Path: <sip:p;lr>\r\n".repeat(limits::PATHS_MAX + 1);
         let long = format!("Path: <sip:{};lr>\r\n", "p".repeat(limits::PATH_BYTES_MAX));
-        for wrong in ["Path: <sip:p;lr\r\n", "Path: <tel:1>\r\n", &many, &long] {
-            assert_eq!(parse_path(&register(wrong)), Err(RegisterError::Path));
+        for invalid in ["Path: <sip:p;lr\r\n", "Path: <tel:1>\r\n", &many, &long] {
+            assert_eq!(parse_path(&register(invalid)), Err(RegisterError::Path));
         }
     }
 
     #[test]
-    fn calls_go_to_the_port_a_phone_listens_at() {
-        let at = |via: &str, contact: &str| {
+    fn contact_port_is_used_only_without_rport_or_nat() {
+        let resolve = |via: &str, contact: &str| {
             let mut request = register("");
             request.headers.set(HeaderName::Via, via);
             let contact = Uri::parse(contact).expect("valid");
@@ -323,53 +324,53 @@ mod tests {
         };
         let plain = "SIP/2.0/UDP 10.0.0.1:5060;branch=z9hG4bKx";
         let symmetric = "SIP/2.0/UDP 10.0.0.1:5060;rport;branch=z9hG4bKx";
-        let listens = Some(String::from("10.0.0.1:5060"));
-        assert_eq!(at(plain, "sip:1001@10.0.0.1:5060"), listens);
-        assert_eq!(at(plain, "sip:1001@10.0.0.1"), listens);
-        assert_eq!(at(symmetric, "sip:1001@10.0.0.1:5060"), None);
-        assert_eq!(at(plain, "sip:1001@192.168.1.7:5060"), None, "behind a NAT");
-        assert_eq!(at(plain, "sip:1001@10.0.0.1:40000"), None);
+        let expected = Some(String::from("10.0.0.1:5060"));
+        assert_eq!(resolve(plain, "sip:1001@10.0.0.1:5060"), expected);
+        assert_eq!(resolve(plain, "sip:1001@10.0.0.1"), expected);
+        assert_eq!(resolve(symmetric, "sip:1001@10.0.0.1:5060"), None);
+        assert_eq!(resolve(plain, "sip:1001@192.168.1.7:5060"), None, "behind a NAT");
+        assert_eq!(resolve(plain, "sip:1001@10.0.0.1:40000"), None);
     }
 
     #[test]
-    fn redirections_are_read_best_first() {
+    fn redirect_targets_are_sorted_by_q() {
         let request = register("");
-        let places = |status, contacts: &[&str]| {
+        let targets = |status, contacts: &[&str]| {
             let mut response = response_to(&request, status, "", None);
             for contact in contacts {
                 response.headers.push(HeaderName::Contact, *contact);
             }
-            let places = redirect_targets(&response).into_iter();
-            places.filter_map(|uri| uri.user_text()).collect::<Vec<_>>()
+            let targets = redirect_targets(&response).into_iter();
+            targets.filter_map(|uri| uri.user_text()).collect::<Vec<_>>()
         };
-        assert_eq!(places(302, &["<sip:1003@a;user=phone>"]), ["1003"]);
-        assert_eq!(places(302, &["sip:1@a;q=0.2, <sip:2@a>;q=0.9", "<tel:+49301>;q=0.5"]), ["2", "+49301", "1"]);
-        assert!(places(302, &["*", "nonsense"]).is_empty());
-        assert!(places(486, &["<sip:1003@a>"]).is_empty());
+        assert_eq!(targets(302, &["<sip:1003@a;user=phone>"]), ["1003"]);
+        assert_eq!(targets(302, &["sip:1@a;q=0.2, <sip:2@a>;q=0.9", "<tel:+49301>;q=0.5"]), ["2", "+49301", "1"]);
+        assert!(targets(302, &["*", "nonsense"]).is_empty());
+        assert!(targets(486, &["<sip:1003@a>"]).is_empty());
         let many: Vec<String> = (0..50).map(|n| format!("<sip:{n}@a>")).collect();
         let many: Vec<&str> = many.iter().map(String::as_str).collect();
-        assert_eq!(places(300, &many).len(), REDIRECTIONS_MAX);
+        assert_eq!(targets(300, &many).len(), REDIRECT_TARGETS_MAX);
     }
 
     #[test]
-    fn the_wildcard_stands_alone_and_expires_now() {
+    fn wildcard_must_be_sole_contact_with_zero_expiry() {
         let all = register("Contact: *\r\nExpires: 0\r\n");
         assert_eq!(parse_register(&all, BOUNDS), Ok(RegisterRequest::RemoveAll));
-        for wrong in ["Contact: *\r\n", "Contact: *, <sip:a@b>\r\nExpires: 0\r\n"] {
-            let wrong = register(wrong);
-            assert_eq!(parse_register(&wrong, BOUNDS), Err(RegisterError::Wildcard));
+        for invalid in ["Contact: *\r\n", "Contact: *, <sip:a@b>\r\nExpires: 0\r\n"] {
+            let invalid = register(invalid);
+            assert_eq!(parse_register(&invalid, BOUNDS), Err(RegisterError::Wildcard));
         }
         assert_eq!(parse_register(&register(""), BOUNDS), Ok(RegisterRequest::Query));
     }
 
     #[test]
-    fn too_brief_is_refused_and_zero_is_not() {
+    fn short_expiry_is_rejected_but_zero_is_accepted() {
         let brief = register("Contact: <sip:a@b>;expires=5\r\n");
         let error = parse_register(&brief, BOUNDS).expect_err("too brief");
         assert_eq!(error, RegisterError::TooBrief(60));
         let response = error.add_headers(response_to(&brief, error.status(), "", None));
         assert_eq!(response.headers.get(&HeaderName::MinExpires), Some("60"));
-        let gone = register("Contact: <sip:a@b>;expires=0\r\n");
-        assert!(matches!(parse_register(&gone, BOUNDS), Ok(RegisterRequest::Update(_))));
+        let unregister = register("Contact: <sip:a@b>;expires=0\r\n");
+        assert!(matches!(parse_register(&unregister, BOUNDS), Ok(RegisterRequest::Update(_))));
     }
 }

@@ -5,11 +5,11 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 
 macro_rules! causes {
-    ($($variant:ident $name:literal $why:literal),* $(,)?) => {
+    ($($variant:ident $name:literal $doc:literal),* $(,)?) => {
         #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
         #[non_exhaustive]
         pub enum DropReason {
-            $(#[doc = $why] $variant,)*
+            $(#[doc = $doc] $variant,)*
         }
 
         impl DropReason {
@@ -33,7 +33,7 @@ causes! {
     UnmatchedAck "unmatched_ack" "An ACK that matches no transaction or dialog.",
     TableFull "table_full" "The transaction or leg table is full.",
     Overload "overload" "A new call rejected with 503 because the backlog is full.",
-    Quiet "quiet" "Suppressed because this node lost its lease.",
+    LeaseLost "quiet" "Suppressed because this node lost its lease.",
     SendFailed "send_failed" "The socket send failed.",
     NotBound "not_bound" "The local address is not bound on this node and the message was not forwarded.",
     WriteQueueFull "write_queue_full" "The peer reads its connection too slowly.",

@@ -17,7 +17,7 @@ pub enum EventPackage {
     /// `presence`: for buddy lists on phones and softphones.
     Presence,
     /// `message-summary`: message waiting indication (MWI).
-    Messages,
+    MessageSummary,
 }
 
 impl EventPackage {
@@ -35,7 +35,7 @@ impl EventPackage {
             _ if event.len() > EVENT_BYTES_MAX => None,
             "dialog" => Some(Self::Dialog),
             "presence" => Some(Self::Presence),
-            "message-summary" => Some(Self::Messages),
+            "message-summary" => Some(Self::MessageSummary),
             _ => None,
         }
     }
@@ -45,7 +45,7 @@ impl EventPackage {
         match self {
             Self::Dialog => "application/dialog-info+xml",
             Self::Presence => "application/pidf+xml",
-            Self::Messages => "application/simple-message-summary",
+            Self::MessageSummary => "application/simple-message-summary",
         }
     }
 
@@ -53,11 +53,11 @@ impl EventPackage {
     #[must_use]
     pub fn is_accepted(self, request: &Request) -> bool {
         let accepted = request.headers.list(&HeaderName::Accept);
-        let fits = |range: &&str| {
+        let is_match = |range: &&str| {
             let range = range.split(';').next().unwrap_or_default().trim();
-            [self.content_type(), "application/*", "*/*"].iter().any(|fits| range.eq_ignore_ascii_case(fits))
+            [self.content_type(), "application/*", "*/*"].iter().any(|allowed| range.eq_ignore_ascii_case(allowed))
         };
-        accepted.is_empty() || accepted.iter().any(fits)
+        accepted.is_empty() || accepted.iter().any(is_match)
     }
 }
 
@@ -68,7 +68,7 @@ pub enum SubscriptionState {
     /// Terminated: the phone unsubscribed or did not refresh.
     Ended,
     /// Terminated: the monitored resource no longer exists.
-    Gone,
+    NoResource,
 }
 
 /// Builds a NOTIFY with this CSeq in a subscription's dialog. The caller sends it over the dialog's flow, and the
@@ -76,17 +76,17 @@ pub enum SubscriptionState {
 #[must_use]
 pub fn notify(
     dialog: &mut Dialog,
-    number: u32,
+    cseq: u32,
     event: &str,
     state: SubscriptionState,
     (package, document): (EventPackage, String),
 ) -> Request {
-    dialog.local_cseq = number.saturating_sub(1);
+    dialog.local_cseq = cseq.saturating_sub(1);
     let mut request = dialog.request(Method::Notify);
     let value = match state {
-        SubscriptionState::Active(left_s) => format!("active;expires={left_s}"),
+        SubscriptionState::Active(remaining_s) => format!("active;expires={remaining_s}"),
         SubscriptionState::Ended => "terminated;reason=timeout".to_owned(),
-        SubscriptionState::Gone => "terminated;reason=noresource".to_owned(),
+        SubscriptionState::NoResource => "terminated;reason=noresource".to_owned(),
     };
     let headers = &mut request.headers;
     headers.push(HeaderName::Event, event);
@@ -131,18 +131,18 @@ pub fn dialog_info(entity: &Uri, version: u32, dialogs: &[WatchedDialog]) -> Str
     for dialog in dialogs {
         let direction = if dialog.is_initiator { "initiator" } else { "recipient" };
         let id = dialog.id.as_str();
-        let names_call = [
+        let pickup_attributes = [
             ("id", id),
             ("call-id", id),
             ("local-tag", PICKUP_TAG),
             ("remote-tag", PICKUP_TAG),
             ("direction", direction),
         ];
-        let names_nothing = [("id", id), ("direction", direction)];
+        let basic_attributes = [("id", id), ("direction", direction)];
         if dialog.is_ringing {
-            xml.open("dialog", &names_call);
+            xml.open("dialog", &pickup_attributes);
         } else {
-            xml.open("dialog", &names_nothing);
+            xml.open("dialog", &basic_attributes);
         }
         let state = if dialog.is_ringing { "early" } else { "confirmed" };
         xml.element("state", &[], state);
@@ -169,10 +169,10 @@ pub fn dialog_info(entity: &Uri, version: u32, dialogs: &[WatchedDialog]) -> Str
 pub enum Presence {
     /// No phone is reachable.
     Away,
-    Free,
-    Rings,
+    Available,
+    Ringing,
     Dnd,
-    Talks,
+    OnThePhone,
 }
 
 /// The PIDF presence document for `entity` (RFC 3863, RFC 4480).
@@ -181,10 +181,10 @@ pub fn presence_info(entity: &Uri, presence: Presence) -> String {
     let entity = entity.to_string();
     let (basic, activity, note) = match presence {
         Presence::Away => ("closed", None, "Not available"),
-        Presence::Free => ("open", None, "Available"),
-        Presence::Rings => ("open", Some("rpid:busy"), "Ringing"),
+        Presence::Available => ("open", None, "Available"),
+        Presence::Ringing => ("open", Some("rpid:busy"), "Ringing"),
         Presence::Dnd => ("open", Some("rpid:busy"), "Do not disturb"),
-        Presence::Talks => ("open", Some("rpid:on-the-phone"), "On the phone"),
+        Presence::OnThePhone => ("open", Some("rpid:on-the-phone"), "On the phone"),
     };
     let mut xml = Xml::new();
     xml.open(
@@ -295,26 +295,26 @@ mod tests {
     }
 
     #[test]
-    fn event_packages_are_told_apart() {
+    fn parses_event_packages() {
         let long = format!("dialog;id={}", "1".repeat(EVENT_BYTES_MAX));
         for (event, package) in [
             ("dialog", Some(EventPackage::Dialog)),
             ("dialog;sla", Some(EventPackage::Dialog)),
             (" presence ;id=7", Some(EventPackage::Presence)),
             ("presence.winfo", None),
-            ("message-summary", Some(EventPackage::Messages)),
+            ("message-summary", Some(EventPackage::MessageSummary)),
             ("refer", None),
             ("", None),
             (&long, None),
         ] {
             assert_eq!(EventPackage::from_event(event), package, "{event}");
-            let named = EventPackage::allow_events().split(", ").any(|name| name == event);
-            assert!(!named || package.is_some());
+            let is_advertised = EventPackage::allow_events().split(", ").any(|name| name == event);
+            assert!(!is_advertised || package.is_some());
         }
     }
 
     #[test]
-    fn a_phone_says_which_documents_it_takes() {
+    fn accept_header_selects_content_types() {
         for (lines, dialog, presence) in [
             ("", true, true),
             ("Accept: */*\r\n", true, true),
@@ -328,18 +328,18 @@ mod tests {
     }
 
     #[test]
-    fn a_report_goes_back_along_the_dialog() {
-        let (ours, phone) = ("10.0.0.9:5060", "10.0.0.1:5060");
-        let flow = Flow::udp(ours.parse().expect("valid"), phone.parse().expect("valid"));
+    fn notify_follows_the_subscription_dialog() {
+        let (local, phone) = ("10.0.0.9:5060", "10.0.0.1:5060");
+        let flow = Flow::udp(local.parse().expect("valid"), phone.parse().expect("valid"));
         let token = LegToken { index: 0, n: 0, epoch: 0 };
         let mut dialog = Dialog::from_invite(&subscribe(""), token, "ours".to_owned(), flow);
-        let mut told = |number, state| {
+        let mut notify_text = |cseq, state| {
             let document = (EventPackage::Dialog, "<x/>".to_owned());
-            let request = notify(&mut dialog, number, "dialog;id=1", state, document);
+            let request = notify(&mut dialog, cseq, "dialog;id=1", state, document);
             String::from_utf8_lossy(&request.to_bytes()).into_owned()
         };
         assert_eq!(
-            told(7, SubscriptionState::Active(60)),
+            notify_text(7, SubscriptionState::Active(60)),
             "NOTIFY sip:1001@10.0.0.1:5060 SIP/2.0\r\nMax-Forwards: 70\r\nRoute: <sip:p1;lr>\r\n\
              Route: <sip:p2;lr>\r\nFrom: <sip:1002@demo.invalid>;tag=ours\r\n\
              To: <sip:1001@demo.invalid>;tag=phone\r\nCall-ID: x\r\nCSeq: 7 NOTIFY\r\n\
@@ -347,26 +347,26 @@ mod tests {
              Subscription-State: active;expires=60\r\n\
              Content-Type: application/dialog-info+xml\r\nContent-Length: 4\r\n\r\n<x/>"
         );
-        let last = told(9, SubscriptionState::Gone);
+        let last = notify_text(9, SubscriptionState::NoResource);
         assert!(last.contains("CSeq: 9 NOTIFY\r\n"));
         assert!(last.contains("Subscription-State: terminated;reason=noresource\r\n"));
     }
 
     #[test]
-    fn a_document_lists_calls_without_naming_anybody() {
+    fn dialog_info_hides_the_remote_party() {
         let entity = Uri::sip(Some("a&<\"b\">'c\u{7}"), "demo.invalid", None);
         let call = |id: &str, is_initiator, is_ringing| WatchedDialog { id: id.to_owned(), is_initiator, is_ringing };
         let calls = [call("leg_1", false, true), call("leg_2", true, false)];
         let document = dialog_info(&entity, 3, &calls);
-        let own = entity.to_string();
-        let own = own.replace('&', "&amp;").replace('\'', "&apos;");
-        let side = format!("<identity>{own}</identity><target uri=\"{own}\"></target>");
-        let rings = format!(
+        let escaped = entity.to_string();
+        let escaped = escaped.replace('&', "&amp;").replace('\'', "&apos;");
+        let side = format!("<identity>{escaped}</identity><target uri=\"{escaped}\"></target>");
+        let ringing = format!(
             "<dialog id=\"leg_1\" call-id=\"leg_1\" local-tag=\"pickup\" remote-tag=\"pickup\" \
              direction=\"recipient\"><state>early</state><local>{side}</local><remote>{side}</remote>\
              </dialog>"
         );
-        assert!(document.contains(&rings), "{document}");
+        assert!(document.contains(&ringing), "{document}");
         assert!(
             document.ends_with(
                 "<dialog id=\"leg_2\" direction=\"initiator\"><state>confirmed</state></dialog>\
@@ -375,13 +375,13 @@ mod tests {
             "{document}"
         );
         assert_eq!(document.matches('<').count(), document.matches('>').count());
-        let free = dialog_info(&entity, 4, &[]);
-        let over = "<dialog id=\"none\"><state>terminated</state></dialog>";
-        assert!(free.contains(over), "{free}");
+        let idle = dialog_info(&entity, 4, &[]);
+        let terminated = "<dialog id=\"none\"><state>terminated</state></dialog>";
+        assert!(idle.contains(terminated), "{idle}");
     }
 
     #[test]
-    fn a_lamp_for_messages_is_lit_by_new_ones_only() {
+    fn mwi_is_set_only_by_new_messages() {
         let entity = Uri::sip(Some("1002"), "demo.invalid", None);
         for (new, old, waiting) in [(2, 8, "yes"), (0, 3, "no")] {
             let text = message_summary(&entity, new, old);
@@ -394,13 +394,13 @@ mod tests {
     }
 
     #[test]
-    fn presence_says_who_can_be_called() {
+    fn presence_maps_to_pidf_status_and_activity() {
         let entity = Uri::sip(Some("1002"), "demo.invalid", None);
         for (presence, basic, activity) in [
             (Presence::Away, "closed", None),
-            (Presence::Free, "open", None),
-            (Presence::Rings, "open", Some("<rpid:busy>")),
-            (Presence::Talks, "open", Some("<rpid:on-the-phone>")),
+            (Presence::Available, "open", None),
+            (Presence::Ringing, "open", Some("<rpid:busy>")),
+            (Presence::OnThePhone, "open", Some("<rpid:on-the-phone>")),
         ] {
             let document = presence_info(&entity, presence);
             assert!(document.contains(&format!("<basic>{basic}</basic>")));

@@ -43,8 +43,8 @@ impl Intervals {
 
     /// Scales a duration specified by an RFC by the ratio of T1 to its default.
     #[must_use]
-    pub fn scale(&self, time: Duration) -> Duration {
-        time.mul_f64(self.t1.as_secs_f64() / 0.5)
+    pub fn scale(&self, duration: Duration) -> Duration {
+        duration.mul_f64(self.t1.as_secs_f64() / 0.5)
     }
 }
 
@@ -54,22 +54,22 @@ pub(crate) enum TransactionTimer {
     /// Timer A, E or G.
     Retransmit,
     /// Timer B, F or H.
-    GiveUp,
+    Timeout,
     /// Timer D, I, J, K, L or M.
-    Forget,
+    Terminate,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum LegTimer {
     RetransmitOk,
-    AckOverdue,
+    AckTimeout,
     /// Repeat the last provisional response (RFC 3261 §13.3.1.1).
     Provisional,
     /// Retransmit our reliable provisional response (RFC 3262 §3).
-    RepeatReliable,
-    PrackOverdue,
+    RetransmitReliable,
+    PrackTimeout,
     /// No final response to a cancelled INVITE.
-    CancelOverdue,
+    CancelTimeout,
     /// Retry a refused re-INVITE.
     Glare,
     Refresh,
@@ -78,11 +78,11 @@ pub(crate) enum LegTimer {
     /// The owner has not ended a leg whose 2xx crossed our CANCEL.
     Crossed,
     /// Stop waiting for the response to our re-INVITE and send the pending BYE.
-    Unanswered,
+    PendingBye,
     /// Send the deferred 200 to the peer's BYE, although the end is not committed yet.
-    HeldBye,
+    DeferredByeOk,
     /// No response to our INVITE.
-    Unheard,
+    NoResponse,
     /// No response to our BYE on its current flow.
     ByeUnanswered,
     /// The Expires interval of the peer's INVITE has passed (RFC 3261 §13.3.1).
@@ -105,7 +105,7 @@ pub(crate) enum TimerEvent {
 
 struct Entry {
     at: Instant,
-    due: TimerEvent,
+    event: TimerEvent,
 }
 
 impl PartialEq for Entry {
@@ -134,45 +134,45 @@ struct Queue {
     heap: BinaryHeap<Entry>,
     wakes_at: Option<Instant>,
     /// When the first timer was armed.
-    first: Option<Instant>,
+    origin: Option<Instant>,
 }
 
 /// Timers due within this window fire together, which bounds the wake-up rate of a busy endpoint.
-const GRAIN: Duration = Duration::from_millis(10);
+const GRANULARITY: Duration = Duration::from_millis(10);
 
 /// Timer slack: a timer may fire late by its duration divided by this, up to [`SLACK_MAX_MS`], so that long timers
 /// coalesce.
-const LATE_PART: u32 = 12;
-const LATE_MAX_MS: u128 = 128;
+const SLACK_DIVISOR: u32 = 12;
+const SLACK_MAX_MS: u128 = 128;
 
 /// Rounds `now + after` up to the next tick shared by timers of similar duration. Ticks are counted from `origin`.
-fn shared_moment(first: Instant, now: Instant, after: Duration) -> Instant {
-    let late_ms = (after / LATE_PART).as_millis().min(LATE_MAX_MS);
-    let Some(power) = late_ms.checked_ilog2() else {
+fn coalesced_deadline(origin: Instant, now: Instant, after: Duration) -> Instant {
+    let slack_ms = (after / SLACK_DIVISOR).as_millis().min(SLACK_MAX_MS);
+    let Some(power) = slack_ms.checked_ilog2() else {
         return now + after;
     };
-    let due_ns = (now + after).saturating_duration_since(first).as_nanos();
-    let shared_ns = due_ns.next_multiple_of(1_000_000 << power);
-    now + after + Duration::from_nanos(u64::try_from(shared_ns - due_ns).unwrap_or(0))
+    let due_ns = (now + after).saturating_duration_since(origin).as_nanos();
+    let rounded_ns = due_ns.next_multiple_of(1_000_000 << power);
+    now + after + Duration::from_nanos(u64::try_from(rounded_ns - due_ns).unwrap_or(0))
 }
 
 #[derive(Default)]
 pub(crate) struct Timers {
     queue: Mutex<Queue>,
-    earlier: Notify,
+    wakeup: Notify,
 }
 
 impl Timers {
-    pub(crate) fn arm(&self, after: Duration, due: TimerEvent) {
+    pub(crate) fn arm(&self, after: Duration, event: TimerEvent) {
         let now = Instant::now();
         let mut queue = self.queue.lock();
-        let at = shared_moment(*queue.first.get_or_insert(now), now, after);
-        queue.heap.push(Entry { at, due });
+        let at = coalesced_deadline(*queue.origin.get_or_insert(now), now, after);
+        queue.heap.push(Entry { at, event });
         // Wake the task only if it would otherwise fire this entry more than `GRANULARITY` late.
-        if queue.wakes_at.is_none_or(|wakes_at| at + GRAIN < wakes_at) {
+        if queue.wakes_at.is_none_or(|wakes_at| at + GRANULARITY < wakes_at) {
             queue.wakes_at = Some(at);
             drop(queue);
-            self.earlier.notify_one();
+            self.wakeup.notify_one();
         }
     }
 
@@ -184,10 +184,10 @@ impl Timers {
                 let now = Instant::now();
                 while queue.heap.peek().is_some_and(|entry| entry.at <= now) {
                     if let Some(entry) = queue.heap.pop() {
-                        out.push(entry.due);
+                        out.push(entry.event);
                     }
                 }
-                queue.wakes_at = queue.heap.peek().map(|entry| entry.at.max(now + GRAIN));
+                queue.wakes_at = queue.heap.peek().map(|entry| entry.at.max(now + GRANULARITY));
                 queue.wakes_at
             };
             if !out.is_empty() {
@@ -196,9 +196,9 @@ impl Timers {
             match wakes_at {
                 Some(at) => tokio::select! {
                     () = tokio::time::sleep_until(at.into()) => {}
-                    () = self.earlier.notified() => {}
+                    () = self.wakeup.notified() => {}
                 },
-                None => self.earlier.notified().await,
+                None => self.wakeup.notified().await,
             }
         }
     }
@@ -209,11 +209,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn long_timers_share_moments_and_none_fires_early() {
-        let (first, ms) = (Instant::now(), Duration::from_millis);
+    fn long_timers_coalesce_and_never_fire_early() {
+        let (origin, ms) = (Instant::now(), Duration::from_millis);
         for (now, after, due) in [(3, 10, 13), (3, 500, 512), (12, 500, 512), (13, 500, 544), (3, 32_000, 32_128)] {
-            let moment = shared_moment(first, first + ms(now), ms(after));
-            assert_eq!(moment, first + ms(due), "{after} ms after {now}");
+            let deadline = coalesced_deadline(origin, origin + ms(now), ms(after));
+            assert_eq!(deadline, origin + ms(due), "{after} ms after {now}");
         }
     }
 }

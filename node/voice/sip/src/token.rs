@@ -46,19 +46,19 @@ impl TokenKey {
     /// The local tag of a leg.
     #[must_use]
     pub fn tag(&self, token: LegToken) -> String {
-        self.seal("t", token, None)
+        self.sign("t", token, None)
     }
 
     /// The Call-ID of an outbound leg.
     #[must_use]
     pub fn call_id(&self, token: LegToken) -> String {
-        self.seal("c", token, None)
+        self.sign("c", token, None)
     }
 
     /// A branch for one request of a leg; `unique` distinguishes the requests of a leg.
     #[must_use]
     pub fn branch(&self, token: LegToken, unique: u64) -> String {
-        self.seal(BRANCH_COOKIE, token, Some(unique))
+        self.sign(BRANCH_COOKIE, token, Some(unique))
     }
 
     /// A branch derived from `parts`, identical on every node, so that a far end treats another node's request as a
@@ -67,7 +67,7 @@ impl TokenKey {
     pub fn deterministic_branch(&self, token: LegToken, parts: &[&str]) -> String {
         let hash = <Sha256 as sha2::Digest>::digest(parts.join("\n").as_bytes());
         let unique = hash.iter().take(8);
-        let unique = unique.fold(0, |sum: u64, byte| (sum << 8) | u64::from(*byte));
+        let unique = unique.fold(0, |acc: u64, byte| (acc << 8) | u64::from(*byte));
         self.branch(token, unique)
     }
 
@@ -81,20 +81,20 @@ impl TokenKey {
 
     #[must_use]
     pub fn from_tag(&self, tag: &str) -> Option<LegToken> {
-        self.open("t", tag, false)
+        self.verify("t", tag, false)
     }
 
     #[must_use]
     pub fn from_call_id(&self, call_id: &str) -> Option<LegToken> {
-        self.open("c", call_id, false)
+        self.verify("c", call_id, false)
     }
 
     #[must_use]
     pub fn from_branch(&self, branch: &str) -> Option<LegToken> {
-        self.open(BRANCH_COOKIE, branch, true)
+        self.verify(BRANCH_COOKIE, branch, true)
     }
 
-    fn seal(&self, prefix: &str, token: LegToken, unique: Option<u64>) -> String {
+    fn sign(&self, prefix: &str, token: LegToken, unique: Option<u64>) -> String {
         let LegToken { index, n, epoch } = token;
         let mut text = String::with_capacity(64);
         text.push_str(prefix);
@@ -109,7 +109,7 @@ impl TokenKey {
         text
     }
 
-    fn open(&self, prefix: &str, text: &str, unique: bool) -> Option<LegToken> {
+    fn verify(&self, prefix: &str, text: &str, has_unique_part: bool) -> Option<LegToken> {
         let (signed, mac) = text.rsplit_once('-')?;
         let mut parts = signed.strip_prefix(prefix)?.split('-');
         let token = LegToken {
@@ -117,15 +117,15 @@ impl TokenKey {
             n: u32::from_str_radix(parts.next()?, 16).ok()?,
             epoch: u32::from_str_radix(parts.next()?, 16).ok()?,
         };
-        if unique {
+        if has_unique_part {
             parts.next()?;
         }
         if parts.next().is_some() {
             return None;
         }
-        let mut given = [0_u8; MAC_BYTES];
-        hex::decode_to_slice(mac, &mut given).ok()?;
-        bool::from(given.ct_eq(&self.mac(signed))).then_some(token)
+        let mut received = [0_u8; MAC_BYTES];
+        hex::decode_to_slice(mac, &mut received).ok()?;
+        bool::from(received.ct_eq(&self.mac(signed))).then_some(token)
     }
 
     fn mac(&self, text: &str) -> [u8; MAC_BYTES] {
@@ -147,7 +147,7 @@ mod tests {
     const TOKEN: LegToken = LegToken { index: 0x1a2b_3c4d_5e6f, n: 7, epoch: 3 };
 
     #[test]
-    fn every_form_reads_back_and_no_form_passes_for_another() {
+    fn tokens_round_trip_and_kinds_are_not_interchangeable() {
         let key = TokenKey::new(&[7; 32]);
         let (tag, call_id, branch) = (key.tag(TOKEN), key.call_id(TOKEN), key.branch(TOKEN, 9));
         assert_eq!(key.from_tag(&tag), Some(TOKEN));
@@ -158,7 +158,7 @@ mod tests {
     }
 
     #[test]
-    fn branch_of_the_same_texts_is_the_same_at_every_node() {
+    fn deterministic_branch_is_equal_across_nodes() {
         let key = TokenKey::new(&[7; 32]);
         let branch = key.deterministic_branch(TOKEN, &["BYE", "one"]);
         assert_eq!(key.from_branch(&branch), Some(TOKEN));
@@ -167,13 +167,13 @@ mod tests {
     }
 
     #[test]
-    fn a_foreign_key_and_an_altered_text_are_refused() {
-        let (ours, theirs) = (TokenKey::new(&[7; 32]), TokenKey::new(&[8; 32]));
-        let tag = ours.tag(TOKEN);
-        assert_eq!(theirs.from_tag(&tag), None);
-        assert_eq!(ours.from_tag(&tag.replacen("-7-", "-8-", 1)), None);
+    fn rejects_wrong_key_and_tampered_token() {
+        let (key, other_key) = (TokenKey::new(&[7; 32]), TokenKey::new(&[8; 32]));
+        let tag = key.tag(TOKEN);
+        assert_eq!(other_key.from_tag(&tag), None);
+        assert_eq!(key.from_tag(&tag.replacen("-7-", "-8-", 1)), None);
         for text in ["", "t", "t--", "t1-2-3-", "t1-2-3-zzzzzzzzzzzz", "1-2-3-4", "té-1"] {
-            assert_eq!(ours.from_tag(text), None, "{text}");
+            assert_eq!(key.from_tag(text), None, "{text}");
         }
     }
 }

@@ -15,23 +15,23 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 /// Each non-call buffer gets the memory budget divided by this.
-const SHARE: usize = 32;
+const BUDGET_DIVISOR: usize = 32;
 
 /// The trace key of an extension's REGISTER transactions.
 #[must_use]
-pub fn phone_thread(extension: &str) -> String {
+pub fn phone_trace_key(extension: &str) -> String {
     ["phone ", extension].concat()
 }
 
 /// The trace key of our REGISTER transactions for a carrier account.
 #[must_use]
-pub fn account_thread(user: &str) -> String {
+pub fn account_trace_key(user: &str) -> String {
     ["account ", user].concat()
 }
 
 /// The trace key of the OPTIONS transactions with a host.
 #[must_use]
-pub fn options_thread(host: IpAddr) -> String {
+pub fn options_trace_key(host: IpAddr) -> String {
     format!("options {host}")
 }
 
@@ -45,7 +45,7 @@ pub(crate) struct Tracer {
 
 impl Tracer {
     pub(crate) fn new(bytes: usize, hep: Option<HepCollector>, stats: &Arc<Stats>) -> Self {
-        let share = bytes / SHARE;
+        let share = bytes / BUDGET_DIVISOR;
         Self {
             calls: Ladder::new(bytes - 3 * share),
             phones: Ladder::new(share),
@@ -59,8 +59,8 @@ impl Tracer {
         [&self.calls, &self.phones, &self.accounts, &self.options].into_iter()
     }
 
-    pub(crate) fn traced_messages(&self, threads: &[String]) -> Vec<TracedMessage> {
-        let mut all: Vec<TracedMessage> = self.ladders().flat_map(|ladder| ladder.traced_messages(threads)).collect();
+    pub(crate) fn traced_messages(&self, keys: &[String]) -> Vec<TracedMessage> {
+        let mut all: Vec<TracedMessage> = self.ladders().flat_map(|ladder| ladder.traced_messages(keys)).collect();
         all.sort_by_key(|message| message.at_us);
         all
     }
@@ -79,15 +79,15 @@ impl Tracer {
         if self.calls.is_enabled()
             && let Some((call_id, to, method)) = scan_headers(bytes)
         {
-            self.keep(flow, (call_id, to, &Method::from_name(method)), bytes.clone(), true);
+            self.store(flow, (call_id, to, &Method::from_name(method)), bytes.clone(), true);
         }
     }
 
     pub(crate) fn record_received(&self, flow: &Flow, raw: &[u8], message: &Message) {
         // Our own 503 for a failed connection was never on the wire.
-        let is_ours =
+        let is_synthetic =
             matches!(message, Message::Response(response) if crate::transport::connection_error(response).is_some());
-        if let Some(hep) = self.hep.as_ref().filter(|_| !is_ours) {
+        if let Some(hep) = self.hep.as_ref().filter(|_| !is_synthetic) {
             hep.export(flow, message.headers().call_id(), Bytes::copy_from_slice(raw), false);
         }
         let headers = message.headers();
@@ -95,17 +95,17 @@ impl Tracer {
             && let Some(cseq) = headers.cseq()
         {
             let to = headers.get(&HeaderName::To).unwrap_or("");
-            self.keep(flow, (headers.call_id(), to, &cseq.method), Bytes::copy_from_slice(raw), false);
+            self.store(flow, (headers.call_id(), to, &cseq.method), Bytes::copy_from_slice(raw), false);
         }
     }
 
-    fn keep(&self, flow: &Flow, (call_id, to, method): (&str, &str, &Method), bytes: Bytes, is_sent: bool) {
+    fn store(&self, flow: &Flow, (call_id, to, method): (&str, &str, &Method), bytes: Bytes, is_sent: bool) {
         let user = || to.rsplit_once('@').and_then(|(before, _)| before.rsplit(':').next()).unwrap_or("");
         let is_client = is_sent != bytes.trim_ascii_start().starts_with(b"SIP/");
         match method {
-            Method::Register if is_client => self.accounts.record(flow, &account_thread(user()), bytes, is_sent),
-            Method::Register => self.phones.record(flow, &phone_thread(user()), bytes, is_sent),
-            Method::Options => self.options.record(flow, &options_thread(flow.remote.ip()), bytes, is_sent),
+            Method::Register if is_client => self.accounts.record(flow, &account_trace_key(user()), bytes, is_sent),
+            Method::Register => self.phones.record(flow, &phone_trace_key(user()), bytes, is_sent),
+            Method::Options => self.options.record(flow, &options_trace_key(flow.remote.ip()), bytes, is_sent),
             Method::Subscribe | Method::Notify => {}
             _ => self.calls.record(flow, call_id, bytes, is_sent),
         }

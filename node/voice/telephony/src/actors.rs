@@ -12,7 +12,7 @@ use strowger_actors::probe;
 use strowger_actors::queue::window::{Span, Windows};
 use strowger_actors::trunk::Registration;
 use strowger_actors::wake::WakeHub;
-use strowger_analytics::statistics::rolling::{ActiveTalkStarts, RollingStats};
+use strowger_analytics::statistics::rolling::{ActiveCallStarts, RollingStats};
 use strowger_analytics::statistics::visibility::Unrestricted;
 use strowger_model::call::LegTarget;
 use strowger_model::encoding;
@@ -89,15 +89,15 @@ impl Effects for NodeEffects {
     fn send(&self, node: NodeId, envelope: &Envelope) {
         let mut body = vec![TAG];
         encoding::encode_into(envelope, &mut body);
-        if let Err(why) = self.shared.cluster.send(node.0, body) {
-            debug!(%node, %why, "dropped a message between actors");
+        if let Err(reason) = self.shared.cluster.send(node.0, body) {
+            debug!(%node, %reason, "dropped a message between actors");
         }
     }
 
     fn set_alarm(&self, name: &str, alarm: &Alarm, is_active: bool) {
         let (code, severity, what, next) = match alarm {
             Alarm::TrunkRejects(response) => (
-                code::TRUNK_REFUSES,
+                code::TRUNK_REJECTING,
                 Severity::Critical,
                 format!("trunk {name} is rejecting outbound calls: {}", printable(response)),
                 format!(
@@ -106,13 +106,13 @@ impl Effects for NodeEffects {
                 ),
             ),
             Alarm::TrunkQuality(percent) => (
-                code::SOUNDS_BAD,
+                code::POOR_AUDIO,
                 Severity::Warning,
                 format!("poor audio quality on trunk {name}: {percent} % of the last minute"),
                 "check the link to the carrier, and other traffic on it".to_owned(),
             ),
             Alarm::QueueDeadEnd(extension) => (
-                code::QUEUE_UNREACHED,
+                code::QUEUE_FALLBACK_UNREACHABLE,
                 Severity::Critical,
                 format!(
                     "calls to queue {name} cannot be answered: no agent is signed in, and \
@@ -122,8 +122,8 @@ impl Effects for NodeEffects {
             ),
         };
         match is_active {
-            true => self.shared.conditions.raise(code, name, severity, what, next),
-            false => self.shared.conditions.clear(code, name),
+            true => self.shared.alarms.raise(code, name, severity, what, next),
+            false => self.shared.alarms.clear(code, name),
         }
     }
 
@@ -153,7 +153,7 @@ impl Effects for NodeEffects {
     fn service_level(&self, windows: &Windows, queue: &TenantKey<QueueName>) -> Option<u64> {
         let (now, state) = (self.now(), self.shared.state.read());
         RollingStats(windows.clone())
-            .service(&state, std::slice::from_ref(queue), Span::HalfHour, now, &ActiveTalkStarts::new(), &Unrestricted)?
+            .service(&state, std::slice::from_ref(queue), Span::HalfHour, now, &ActiveCallStarts::new(), &Unrestricted)?
             .sl_permille
     }
 }

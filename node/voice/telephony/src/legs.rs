@@ -52,7 +52,7 @@ use strowger_model::call::reconcile::Audio;
 use strowger_model::call::{CallRow, Cause};
 use strowger_model::ids::{BlobId, CallId, LegId, TenantId, TenantKey, TrunkName};
 use strowger_model::ivr::flow::lookup::LookupRequest;
-use strowger_model::ivr::flow::secure_dtmf::SecretCheckRequest;
+use strowger_model::ivr::flow::secure_dtmf::SecureDtmfLookupRequest;
 use strowger_model::ivr::speech::DtmfDigit;
 use strowger_model::pbx::transfer::TransferReport;
 use strowger_model::recording::RecordedLegs;
@@ -70,7 +70,7 @@ use tracing::{debug, info};
 
 pub(super) use self::audio_status::on_media_received;
 pub use self::caller_probes::watch_callers;
-pub use self::events::{redeliver_stored, run};
+pub use self::events::{redeliver_buffered, run};
 pub(super) use self::fast_resume::wait_resumed;
 pub(super) use self::outgoing::{flows_to, is_trunk_host, route_set, to_sip_flow};
 pub use self::prewarm::run_prewarm;
@@ -95,20 +95,20 @@ use crate::signalling::late_notice::{self, LateNotice};
 pub struct LegTable {
     /// Entries are large, so they are boxed to avoid moving them when the table grows.
     legs: Mutex<HashMap<LegId, Box<LegEntry>>>,
-    foresight: prewarm::Prewarm,
+    prewarm: prewarm::Prewarm,
     provisional: provisional_recording::ProvisionalRecordings,
-    connected: fast_resume::ResumedEpochs,
+    resumed_epochs: fast_resume::ResumedEpochs,
     /// Legs with a received BYE that has not been answered yet.
     unanswered_byes: Mutex<HashMap<LegId, Leg>>,
     /// The node-wide counter for play tokens. A resumed leg continues from it, so that the end of an earlier playback
     /// is not mistaken for the end of a new one.
-    plays: AtomicU64,
+    play_counter: AtomicU64,
     /// Events dropped because their leg had too many queued.
-    pub reports_dropped: AtomicU64,
+    pub events_dropped: AtomicU64,
     /// Phones that did not use SRTP although the site prefers it.
-    open: optional_srtp::OptionalSrtpPhones,
+    unencrypted_phones: optional_srtp::OptionalSrtpPhones,
     /// Rate-limits the no-audio log message: when it was last logged, and how many were suppressed since.
-    without_audio: Mutex<(Option<Instant>, u64)>,
+    no_audio_log: Mutex<(Option<Instant>, u64)>,
     added: tokio::sync::Notify,
 }
 
@@ -120,13 +120,13 @@ pub(super) struct LegEntry {
     address: IpAddr,
     incoming: bool,
     #[default(Instant::now())]
-    began: Instant,
+    created_at: Instant,
     pub(super) sip: Option<Leg>,
     sip_call_id: String,
     #[default(FarEnd::UNKNOWN)]
-    pub(super) far: FarEnd,
+    pub(super) far_end: FarEnd,
     /// The caller's INVITE, until the session changes.
-    kept: Option<StoredInvite>,
+    stored_invite: Option<StoredInvite>,
     offer: Offer,
     session: Option<MediaSession>,
     /// The caller has offered wideband, but was answered with G.711 before the other party was known.
@@ -138,23 +138,23 @@ pub(super) struct LegEntry {
     /// When the far end of an outgoing leg answered.
     answered_at: Option<Instant>,
     /// The caller's phone has responded to an OPTIONS probe while ringing.
-    replies: bool,
+    answers_probes: bool,
     playing: Option<(PlayToken, Audio)>,
     /// Sends DTMF to the voice bot. Dropping it ends the session.
     pub(super) bot: Option<tokio::sync::mpsc::Sender<DtmfDigit>>,
     /// Set while a recording has more ranges to play. Signals the end of the current range, with the next play token.
-    goes_on: Option<oneshot::Sender<PlayToken>>,
+    replay_next: Option<oneshot::Sender<PlayToken>>,
     /// The far end receives a mix, even if it has only one other party.
     pub(super) mixed: bool,
-    pub(super) sound: LegAudioMonitor,
+    pub(super) monitor: LegAudioMonitor,
     /// The far end has sent RTP, DTMF or an RTCP report.
-    is_heard_of: bool,
-    secured: srtp::LegSrtpState,
+    has_remote_activity: bool,
+    srtp: srtp::LegSrtpState,
     /// Music is not playing yet, because its file may not have reached this node.
-    missing: bool,
+    is_music_pending: bool,
     ended: bool,
     /// Why we could not serve the leg. Overrides the hangup cause in the CDR.
-    refused: Option<Cause>,
+    failure_cause: Option<Cause>,
     /// Events buffered until the call's actor runs.
     backlog: Vec<LegEvent>,
     /// When the leg was resumed at an address or port that the far end does not know; `None` once
@@ -167,32 +167,32 @@ pub(super) struct LegEntry {
     /// The announcement that the caller has left, if one is to be played.
     pub(super) late_notice: LateNotice,
     /// The connected party last signalled to an internal phone.
-    connected: Option<PresentedParty>,
+    connected_party: Option<PresentedParty>,
     /// Held by an unauthenticated caller's leg, and released with it.
-    place: Option<GuestPermit>,
+    guest_permit: Option<GuestPermit>,
     /// Held by the leg of a call from a static device or trunk until its ACK arrives.
-    unconfirmed: Option<UnackedPermit>,
+    unacked_permit: Option<UnackedPermit>,
     /// An extension's share of the RTP ports, released with the leg.
-    ports: Option<RtpPortPermit>,
+    port_permit: Option<RtpPortPermit>,
     /// The address that the call was sent to, if its host has other untried addresses.
-    other_than: Option<SocketAddr>,
+    tried_address: Option<SocketAddr>,
     /// The phone's contact, if our offer has both an SRTP and a plain RTP variant.
-    insists: Option<optional_srtp::PhoneContact>,
-    keys_sent: dtmf::DtmfState,
+    srtp_fallback: Option<optional_srtp::PhoneContact>,
+    dtmf: dtmf::DtmfState,
     /// Renegotiations that involve the other leg too.
-    common: fax::FaxNegotiation,
+    negotiation: fax::FaxNegotiation,
     /// Rate-limits the far end's session changes and transfers.
-    changes: Bucket,
+    change_limiter: Bucket,
     /// When this node took the leg over from another.
     resumed_at: Option<Instant>,
     /// Set if the leg was resumed before its call's actor started.
-    ahead: Option<fast_resume::FastResumed>,
+    fast_resumed: Option<fast_resume::FastResumed>,
     /// The far end's BYE may have been lost during an outage or node failure.
-    doubted: bool,
+    may_have_hung_up: bool,
     /// When the dialog was last probed, and the Call-IDs of the extension's registrations at that time.
-    questioned: Option<(Instant, Vec<String>)>,
+    last_probe: Option<(Instant, Vec<String>)>,
     /// The far end responded to an OPTIONS as if it did not know the dialog.
-    denies: bool,
+    rejected_options: bool,
     roaming: roaming::Roaming,
     recovery: Option<recovery::Recovery>,
 }
@@ -203,13 +203,13 @@ impl LegTable {
         leg: LegId,
         call: CallId,
         address: IpAddr,
-        far: FarEnd,
-        (offer, kept): (Offer, Option<StoredInvite>),
+        far_end: FarEnd,
+        (offer, stored): (Offer, Option<StoredInvite>),
     ) {
         let mut entry = LegEntry::new(call, address, true);
         entry.offer = offer;
-        entry.far = far;
-        entry.kept = kept;
+        entry.far_end = far_end;
+        entry.stored_invite = stored;
         self.insert(leg, entry);
     }
 
@@ -224,7 +224,7 @@ impl LegTable {
     }
 
     /// Adds a leg that failed before it had an entry, so that its end can be reported.
-    fn ensure(&self, call: &CallRow, leg: LegId, incoming: bool) {
+    fn ensure_entry(&self, call: &CallRow, leg: LegId, incoming: bool) {
         let new = || LegEntry::new(call.id, call.address, incoming).into();
         self.legs.lock().entry(leg).or_insert_with(new);
         self.added.notify_waiters();
@@ -240,21 +240,21 @@ impl LegTable {
     }
 
     /// Ties a call's permits to the caller's leg.
-    pub fn attach_permits(&self, leg: LegId, places: CallPermits) {
+    pub fn attach_permits(&self, leg: LegId, permits: CallPermits) {
         self.with_entry(leg, |entry| {
-            (entry.place, entry.unconfirmed) = (places.stranger, places.unconfirmed);
-            entry.ports = places.ports;
+            (entry.guest_permit, entry.unacked_permit) = (permits.guest, permits.unacked);
+            entry.port_permit = permits.ports;
         });
     }
 
-    pub(super) fn with_entry<T>(&self, leg: LegId, act: impl FnOnce(&mut LegEntry) -> T) -> Option<T> {
-        self.legs.lock().get_mut(&leg).map(|entry| act(entry))
+    pub(super) fn with_entry<T>(&self, leg: LegId, f: impl FnOnce(&mut LegEntry) -> T) -> Option<T> {
+        self.legs.lock().get_mut(&leg).map(|entry| f(entry))
     }
 
     /// Removes a leg if `predicate` returns true for it.
-    fn remove_if(&self, leg: LegId, goes: impl FnOnce(&mut LegEntry) -> bool) -> Option<Box<LegEntry>> {
+    fn remove_if(&self, leg: LegId, predicate: impl FnOnce(&mut LegEntry) -> bool) -> Option<Box<LegEntry>> {
         let mut legs = self.legs.lock();
-        goes(legs.get_mut(&leg)?).then(|| legs.remove(&leg))?
+        predicate(legs.get_mut(&leg)?).then(|| legs.remove(&leg))?
     }
 
     pub fn call_of(&self, leg: LegId) -> Option<CallId> {
@@ -262,27 +262,27 @@ impl LegTable {
     }
 
     /// Legs with undelivered events, and their calls.
-    fn with_stored_events(&self) -> Vec<(LegId, CallId)> {
+    fn with_buffered_events(&self) -> Vec<(LegId, CallId)> {
         let legs = self.legs.lock();
-        let stored = legs.iter().filter(|(_, entry)| !entry.backlog.is_empty());
-        stored.map(|(leg, entry)| (*leg, entry.call)).collect()
+        let buffered = legs.iter().filter(|(_, entry)| !entry.backlog.is_empty());
+        buffered.map(|(leg, entry)| (*leg, entry.call)).collect()
     }
 
     /// Legs whose far ends need not send RTP: they have put us on hold, or are receive-only.
     pub(super) fn rtp_exempt_legs(&self) -> Vec<LegId> {
         let legs = self.legs.lock();
-        let silent = legs.iter().filter(|(_, entry)| {
+        let exempt = legs.iter().filter(|(_, entry)| {
             let session = entry.session.as_ref();
             entry.answered && !entry.ended && session.is_some_and(MediaSession::may_be_silent)
         });
-        silent.map(|(leg, _)| *leg).collect()
+        exempt.map(|(leg, _)| *leg).collect()
     }
 
     /// The SIP leg of a caller who has not acknowledged our answer yet.
     pub(super) fn unacked_sip_leg(&self, leg: LegId) -> Option<Leg> {
         let legs = self.legs.lock();
         let entry = legs.get(&leg)?;
-        let awaits_ack = entry.far.contact == ReturnRoutability::Answered && !entry.ended;
+        let awaits_ack = entry.far_end.routability == ReturnRoutability::Answered && !entry.ended;
         entry.sip.clone().filter(|_| awaits_ack)
     }
 
@@ -303,12 +303,12 @@ impl LegEntry {
 
     /// Everything another node needs to resume the leg.
     fn checkpoint(&self, vault: &Vault) -> Vec<u8> {
-        let encryption = self.srtp_checkpoint();
+        let srtp = self.srtp_checkpoint();
         // Unlike the dialog, the INVITE lets the next owner resend a 200 that the caller may not have received.
-        if let Some(kept) = &self.kept {
+        if let Some(stored) = &self.stored_invite {
             let answer = self.answer.clone();
-            let kept = StoredInvite { answer, ..kept.clone() };
-            return Checkpoint::Invite(kept).encode(encryption, vault);
+            let stored = StoredInvite { answer, ..stored.clone() };
+            return Checkpoint::Invite(stored).encode(srtp, vault);
         }
         let dialog = self.sip.as_ref().and_then(Leg::dialog);
         let Some(mut dialog) = dialog else {
@@ -320,35 +320,35 @@ impl LegEntry {
             dialog.local_sdp = ours.or(dialog.local_sdp);
             dialog.remote_sdp = theirs.or(dialog.remote_sdp);
         }
-        Checkpoint::Dialog(Box::new(dialog)).encode(encryption, vault)
+        Checkpoint::Dialog(Box::new(dialog)).encode(srtp, vault)
     }
 
     /// True once offer/answer has completed.
     pub(super) fn is_negotiated(&self) -> bool {
         let session = self.session.as_ref();
-        session.is_some_and(|session| session.agreed.is_some())
+        session.is_some_and(|session| session.negotiated.is_some())
     }
 
     /// True if audio played on this leg is actually sent to the far end.
-    fn is_heard(&self) -> bool {
+    fn is_sending(&self) -> bool {
         self.session.as_ref().is_some_and(MediaSession::is_sending)
     }
 
     /// Updates the far end's return routability and signalling host.
-    pub(super) fn update_routability(&mut self, contact: ReturnRoutability, engine: &Engine) {
-        self.far.contact = contact;
-        self.unconfirmed.take_if(|_| contact == ReturnRoutability::Confirmed);
+    pub(super) fn update_routability(&mut self, routability: ReturnRoutability, engine: &Engine) {
+        self.far_end.routability = routability;
+        self.unacked_permit.take_if(|_| routability == ReturnRoutability::Confirmed);
         if let Some(dialog) = self.sip.as_ref().and_then(Leg::dialog) {
             // A connection lost in a failover is replaced by the far end's Contact address, which is not its media
             // source if it is behind NAT.
             let flow = dialog.flow;
             let is_unconnected = flow.protocol.is_reliable() && flow.connection.is_none();
             if !(is_unconnected && self.resumed_at.is_some()) {
-                self.far.host = flow.remote.ip();
+                self.far_end.host = flow.remote.ip();
             }
         }
         if let Some(session) = &mut self.session {
-            session.set_far_end(engine, self.far);
+            session.set_far_end(engine, self.far_end);
         }
     }
 
@@ -396,28 +396,28 @@ pub fn on_actor_started(shared: &Shared, leg: LegId) {
     let Some(entry) = legs.get_mut(&leg) else {
         return;
     };
-    pass_on_backlog(shared, leg, entry);
+    flush_backlog(shared, leg, entry);
 }
 
 /// Delivers buffered events in order. Those that the call's actor does not accept stay buffered.
-fn pass_on_backlog(shared: &Shared, leg: LegId, entry: &mut LegEntry) {
+fn flush_backlog(shared: &Shared, leg: LegId, entry: &mut LegEntry) {
     let Some(call_registry) = shared.call_registry() else {
         return;
     };
     let call = entry.call;
     let events = entry.backlog.iter();
-    let taken = events.take_while(|event| call_registry.send_leg_event(call, leg, (*event).clone()));
-    let taken = taken.count();
-    entry.backlog.drain(..taken);
+    let delivered = events.take_while(|event| call_registry.send_leg_event(call, leg, (*event).clone()));
+    let delivered = delivered.count();
+    entry.backlog.drain(..delivered);
 }
 
 /// The caller hung up before the SIP leg was created, so the call must end.
 pub fn on_caller_lost(shared: &Arc<Shared>, leg: LegId) {
-    report_event(shared, leg, ended(Cause::CANCELLED));
+    report_event(shared, leg, ended_event(Cause::CANCELLED));
 }
 
-fn ended(cause: Cause) -> LegEvent {
-    LegEvent::Ended { sip_call_id: String::new(), cause, forward: Vec::new(), other_than: None, quality: None }
+fn ended_event(cause: Cause) -> LegEvent {
+    LegEvent::Ended { sip_call_id: String::new(), cause, forward: Vec::new(), failed_address: None, quality: None }
 }
 
 /// Delivers an event to the call's actor, or buffers it until the actor runs.
@@ -435,41 +435,41 @@ pub(super) fn report_event(shared: &Shared, leg: LegId, event: LegEvent) {
             debug!(%leg, ?cause, "leg already ended");
             return;
         }
-        LegEvent::Ended { cause, forward, other_than, .. } => {
+        LegEvent::Ended { cause, forward, failed_address, .. } => {
             entry.ended = true;
             LegEvent::Ended {
                 sip_call_id: entry.sip_call_id.clone(),
-                cause: entry.refused.unwrap_or(cause),
+                cause: entry.failure_cause.unwrap_or(cause),
                 forward,
-                other_than,
-                quality: entry.sound.quality(Instant::now()),
+                failed_address,
+                quality: entry.monitor.quality(Instant::now()),
             }
         }
         other => other,
     };
-    let tells = matches!(event, LegEvent::Answered(_) | LegEvent::Changed { .. } | LegEvent::Renewed { .. });
-    let media = if tells { entry.media_kind_update() } else { None };
+    let may_change_media = matches!(event, LegEvent::Answered(_) | LegEvent::Reinvited { .. } | LegEvent::SessionUpdated { .. });
+    let media = if may_change_media { entry.media_kind_update() } else { None };
     // Buffered events go first.
     entry.backlog.extend(media.map(LegEvent::Media));
     entry.backlog.push(event);
-    pass_on_backlog(shared, leg, entry);
+    flush_backlog(shared, leg, entry);
 }
 
 /// Reports a new checkpoint with the active session: after the far end has answered our offer, and after we rejected a
 /// change that may still be committed.
-fn renewed(shared: &Shared, leg: LegId) {
-    let renewed = shared.legs.with_entry(leg, |entry| {
+fn report_session_update(shared: &Shared, leg: LegId) {
+    let event = shared.legs.with_entry(leg, |entry| {
         // The stored INVITE has only the initial offer and answer, so the dialog is checkpointed from now on.
-        entry.kept = None;
+        entry.stored_invite = None;
         let session = entry.session.as_ref();
-        LegEvent::Renewed {
+        LegEvent::SessionUpdated {
             held: session.is_some_and(MediaSession::is_held),
             codec: session.map(MediaSession::codec),
             checkpoint: entry.checkpoint(&shared.vault),
         }
     });
-    if let Some(renewed) = renewed {
-        report_event(shared, leg, renewed);
+    if let Some(event) = event {
+        report_event(shared, leg, event);
     }
 }
 
@@ -482,36 +482,36 @@ pub(super) fn accept_sdp(shared: &Shared, leg: LegId, sdp: &str) -> Result<(), S
 }
 
 /// The far end of an outgoing leg answered.
-fn answered(shared: &Arc<Shared>, leg: LegId, sdp: Option<&str>) {
+fn on_answered(shared: &Arc<Shared>, leg: LegId, sdp: Option<&str>) {
     optional_srtp::record_accepted_variant(shared, leg);
-    let taken = match sdp {
+    let accepted = match sdp {
         Some(sdp) => {
-            let taken = accept_sdp(shared, leg, sdp);
-            taken.map_err(|why| (srtp_policy::cause_of(&why), why.to_string()))
+            let accepted = accept_sdp(shared, leg, sdp);
+            accepted.map_err(|reason| (srtp_policy::cause_of(&reason), reason.to_string()))
         }
         None => {
-            let why = String::from("the response has no SDP");
-            Err((Cause::NO_CODEC, why))
+            let reason = String::from("the response has no SDP");
+            Err((Cause::NO_CODEC, reason))
         }
     };
     // The SDP answer of a continued leg may have gone to the previous owner; the re-INVITE obtains a new one.
     let is_continued = continued_invite::on_answered(shared, leg);
-    if !is_continued && let Err((cause, why)) = taken {
-        info!(%leg, %why, "unacceptable SDP answer");
+    if !is_continued && let Err((cause, reason)) = accepted {
+        info!(%leg, %reason, "unacceptable SDP answer");
         end_sip(shared, leg, Some(cause.q850));
-        return report_event(shared, leg, ended(cause));
+        return report_event(shared, leg, ended_event(cause));
     }
-    let facts = shared.legs.with_entry(leg, |entry| {
+    let details = shared.legs.with_entry(leg, |entry| {
         entry.answered = true;
         entry.answered_at = Some(Instant::now());
         entry.early.set_ringback(&shared.engine, leg, Ringback::Off);
-        if entry.far.contact == ReturnRoutability::Early {
+        if entry.far_end.routability == ReturnRoutability::Early {
             entry.update_routability(ReturnRoutability::Confirmed, &shared.engine);
         }
         entry.answer_details(&shared.vault)
     });
-    if let Some(facts) = facts {
-        report_event(shared, leg, LegEvent::Answered(facts));
+    if let Some(details) = details {
+        report_event(shared, leg, LegEvent::Answered(details));
     }
 }
 
@@ -522,9 +522,9 @@ fn end_sip(shared: &Shared, leg: LegId, q850: Option<u16>) {
 }
 
 pub(super) fn log_leg_error(leg: LegId, result: Result<(), strowger_sip::leg::LegError>) {
-    if let Err(why) = result {
+    if let Err(reason) = result {
         // The leg's state has changed in the meantime, and its own event will follow.
-        debug!(%leg, %why, "leg rejected a command");
+        debug!(%leg, %reason, "leg rejected a command");
     }
 }
 
@@ -555,23 +555,23 @@ impl NodeLegs {
     /// Creates the caller's media session and our SDP answer, or our offer if the INVITE had none.
     fn make_answer(&self, leg: LegId) -> Result<(), SessionError> {
         let engine = &self.shared.engine;
-        let Some(terms) = self.media_policy(leg) else {
+        let Some(policy) = self.media_policy(leg) else {
             return Ok(());
         };
-        let place = (&terms, self.port_priority(leg));
-        let other = self.peer_codec(leg);
+        let allocation = (&policy, self.port_priority(leg));
+        let peer_codec = self.peer_codec(leg);
         let offered = |entry: &mut LegEntry| entry.answer.is_none().then(|| entry.offer.codecs.clone());
         let Some(codecs) = self.shared.legs.with_entry(leg, offered).flatten() else {
             return Ok(());
         };
-        overload::admit_answer(&self.shared, &terms, &codecs, other)?;
-        let may_upgrade = other.is_none() && codec_upgrade::is_possible(&self.shared, &terms, &codecs);
-        let made = self.shared.legs.with_entry(leg, |entry| {
+        overload::admit_answer(&self.shared, &policy, &codecs, peer_codec)?;
+        let may_upgrade = peer_codec.is_none() && codec_upgrade::is_possible(&self.shared, &policy, &codecs);
+        let result = self.shared.legs.with_entry(leg, |entry| {
             if entry.answer.is_some() {
                 return Ok(());
             }
-            let mut session = MediaSession::open(engine, leg, place, entry.far, codecs)?;
-            session.prefer_codec(other);
+            let mut session = MediaSession::open(engine, leg, allocation, entry.far_end, codecs)?;
+            session.prefer_codec(peer_codec);
             session.allow_t38_only(&entry.offer);
             let answer = match &entry.offer.sdp {
                 Some(offer) => session.answer(engine, offer),
@@ -582,7 +582,7 @@ impl NodeLegs {
             entry.answer = Some(answer?);
             Ok(())
         });
-        made.unwrap_or(Ok(()))
+        result.unwrap_or(Ok(()))
     }
 }
 
@@ -591,8 +591,8 @@ impl Legs for NodeLegs {
         self.fast_resume(calls)
     }
 
-    fn resume(&self, call: &CallRow, leg: LegId, patient: bool) -> bool {
-        self.resume_leg(call, leg, patient)
+    fn resume(&self, call: &CallRow, leg: LegId, may_retry: bool) -> bool {
+        self.resume_leg(call, leg, may_retry)
     }
 
     fn invite(&self, call: &CallRow, leg: LegId) {
@@ -610,24 +610,24 @@ impl Legs for NodeLegs {
     }
 
     fn build_answer(&self, call: &CallRow, leg: LegId) {
-        let known = self.shared.legs.with_entry(leg, |entry| entry.sip.is_some()).unwrap_or(false);
-        if !known {
+        let has_sip_leg = self.shared.legs.with_entry(leg, |entry| entry.sip.is_some()).unwrap_or(false);
+        if !has_sip_leg {
             // The caller's leg was lost when its admission was interrupted.
-            self.shared.legs.ensure(call, leg, true);
-            return report_event(&self.shared, leg, ended(Cause::FAILURE));
+            self.shared.legs.ensure_entry(call, leg, true);
+            return report_event(&self.shared, leg, ended_event(Cause::FAILURE));
         }
         match self.make_answer(leg) {
             Ok(()) => {
-                let facts = |entry: &mut LegEntry| entry.answer_details(&self.shared.vault);
-                let facts = self.shared.legs.with_entry(leg, facts);
-                if let Some(facts) = facts {
-                    report_event(&self.shared, leg, LegEvent::Answered(facts));
+                let details = |entry: &mut LegEntry| entry.answer_details(&self.shared.vault);
+                let details = self.shared.legs.with_entry(leg, details);
+                if let Some(details) = details {
+                    report_event(&self.shared, leg, LegEvent::Answered(details));
                 }
             }
-            Err(why) => {
-                let cause = srtp_policy::cause_of(&why);
-                self.shared.legs.log_no_audio(leg, &why);
-                self.shared.legs.with_entry(leg, |entry| entry.refused = Some(cause));
+            Err(reason) => {
+                let cause = srtp_policy::cause_of(&reason);
+                self.shared.legs.log_no_audio(leg, &reason);
+                self.shared.legs.with_entry(leg, |entry| entry.failure_cause = Some(cause));
                 self.end(leg, cause);
             }
         }
@@ -643,18 +643,18 @@ impl Legs for NodeLegs {
         let answer = self.shared.legs.with_entry(leg, |entry| {
             entry.answered = true;
             // After a failover the caller is answered again, and may already have sent an ACK.
-            if entry.far.contact == ReturnRoutability::Early {
+            if entry.far_end.routability == ReturnRoutability::Early {
                 entry.update_routability(ReturnRoutability::Answered, &self.shared.engine);
-                if let Some(trunk) = entry.unconfirmed.as_ref().and_then(UnackedPermit::trunk) {
-                    let unacknowledged = &self.shared.unacknowledged;
-                    unacknowledged.on_answered(trunk, leg, Instant::now());
+                if let Some(trunk) = entry.unacked_permit.as_ref().and_then(UnackedPermit::trunk) {
+                    let missing_acks = &self.shared.missing_acks;
+                    missing_acks.on_answered(trunk, leg, Instant::now());
                 }
             }
-            let doubted = entry.far.may_be_spoofed();
-            (entry.sip.clone(), entry.answer.clone(), doubted)
+            let may_be_spoofed = entry.far_end.may_be_spoofed();
+            (entry.sip.clone(), entry.answer.clone(), may_be_spoofed)
         });
-        if let Some((Some(sip), Some(sdp), doubted)) = answer {
-            if doubted {
+        if let Some((Some(sip), Some(sdp), may_be_spoofed)) = answer {
+            if may_be_spoofed {
                 sip.shorten_ack_timeout();
             }
             log_leg_error(leg, sip.answer(sdp));
@@ -668,11 +668,11 @@ impl Legs for NodeLegs {
         }
     }
 
-    fn answer_reinvite(&self, leg: LegId, yes: bool) {
+    fn answer_reinvite(&self, leg: LegId, accept: bool) {
         let Some(sip) = self.shared.legs.sip_leg(leg) else {
             return;
         };
-        if yes {
+        if accept {
             let engine = &self.shared.engine;
             let answer = self.shared.legs.with_entry(leg, |entry| entry.session.as_mut()?.commit_offer(engine));
             log_leg_error(leg, sip.accept_reinvite(answer.flatten()));
@@ -680,7 +680,7 @@ impl Legs for NodeLegs {
             self.shared.legs.with_entry(leg, |entry| entry.session.as_mut().map(MediaSession::discard_offer));
             log_leg_error(leg, sip.reject_reinvite(500));
             // The rejected change may still be committed, so report the session that is actually active.
-            renewed(&self.shared, leg);
+            report_session_update(&self.shared, leg);
         }
         fax::sync_peer(&self.shared, leg);
     }
@@ -692,14 +692,14 @@ impl Legs for NodeLegs {
     fn end(&self, leg: LegId, cause: Cause) {
         // A recovery would absorb the leg's `Ended` event and keep redialling.
         self.shared.legs.with_entry(leg, |entry| entry.recovery = None);
-        if cause == Cause::UNHEARD {
-            self.shared.strangers.count_rejection(GuestRejection::Unheard);
+        if cause == Cause::GUEST_TIMEOUT {
+            self.shared.guests.count_rejection(GuestRejection::NoMedia);
         }
         if late_notice::play_before_hangup(&self.shared, leg, cause) {
             return self.force_end_after_timeout(leg);
         }
-        let state = self.shared.legs.with_entry(leg, |entry| (entry.sip.clone(), entry.incoming && !entry.answered));
-        match state {
+        let leg_state = self.shared.legs.with_entry(leg, |entry| (entry.sip.clone(), entry.incoming && !entry.answered));
+        match leg_state {
             Some((Some(sip), true)) => {
                 let status = Some(cause.status).filter(|status| (300..700).contains(status));
                 let status = status.unwrap_or(480);
@@ -710,7 +710,7 @@ impl Legs for NodeLegs {
                 log_leg_error(leg, sip.reject(status, ending::reason_phrase(cause), &headers));
             }
             Some((Some(sip), false)) => log_leg_error(leg, sip.bye(Some(cause.q850))),
-            Some((None, _)) => report_event(&self.shared, leg, ended(cause)),
+            Some((None, _)) => report_event(&self.shared, leg, ended_event(cause)),
             None => {}
         }
         self.force_end_after_timeout(leg);
@@ -720,8 +720,8 @@ impl Legs for NodeLegs {
         redirect::normalize_dialled(&self.shared, leg, dialled)
     }
 
-    fn route_dtmf(&self, leg: LegId, keys: &str, party: DtmfRecipient) {
-        dtmf::resolve_digits(&self.shared, leg, keys, party);
+    fn route_dtmf(&self, leg: LegId, digits: &str, party: DtmfRecipient) {
+        dtmf::resolve_digits(&self.shared, leg, digits, party);
     }
 
     fn send_dtmf(&self, leg: LegId, digit: DtmfDigit, duration_ms: u32) {
@@ -732,8 +732,8 @@ impl Legs for NodeLegs {
         dtmf::inject(&self.shared, leg, digit, duration_ms);
     }
 
-    fn audio_duration(&self, sound: BlobId) -> Duration {
-        let clip = self.shared.sounds.clip(sound);
+    fn audio_duration(&self, blob: BlobId) -> Duration {
+        let clip = self.shared.audio_cache.clip(blob);
         Duration::from_millis(clip.map_or(0, |clip| clip.duration_ms()))
     }
 
@@ -743,7 +743,7 @@ impl Legs for NodeLegs {
 
     fn can_signal(&self) -> bool {
         let endpoint = self.shared.endpoint();
-        self.shared.is_local || endpoint.is_some_and(|endpoint| !endpoint.is_quiet())
+        self.shared.is_local || endpoint.is_some_and(|endpoint| !endpoint.is_fenced())
     }
 
     fn has_remote_activity(&self, leg: LegId) -> bool {
@@ -754,35 +754,35 @@ impl Legs for NodeLegs {
         self.change_audio(leg, &audio);
     }
 
-    fn record(&self, tape: &RecordedLegs) {
-        self.start_recording(tape);
+    fn record(&self, legs: &RecordedLegs) {
+        self.start_recording(legs);
     }
 
-    fn stop_recording(&self, tape: &RecordedLegs) {
-        self.close_recorder(tape);
+    fn stop_recording(&self, legs: &RecordedLegs) {
+        self.close_recorder(legs);
     }
 
-    fn await_replicas(&self, leg: LegId, spoken: &CallerRecording) {
-        self.report_when_replicated(leg, *spoken);
+    fn await_replicas(&self, leg: LegId, recording: &CallerRecording) {
+        self.report_when_replicated(leg, *recording);
     }
 
     fn update_monitor_indicator(&self, leg: LegId) {
         connected_party::update_identity(&self.shared, leg);
     }
 
-    fn lookup(&self, tenant: &TenantId, question: &LookupRequest) -> LookupFuture {
-        let look_ups = Arc::clone(&self.shared.look_ups);
-        Box::pin(look_ups.query(tenant.clone(), question.clone()))
+    fn lookup(&self, tenant: &TenantId, request: &LookupRequest) -> LookupFuture {
+        let lookups = Arc::clone(&self.shared.lookups);
+        Box::pin(lookups.query(tenant.clone(), request.clone()))
     }
 
-    fn verify_secure_dtmf(&self, tenant: &TenantId, question: &SecretCheckRequest) -> LookupFuture {
-        let look_ups = Arc::clone(&self.shared.look_ups);
-        Box::pin(look_ups.query_secret(tenant.clone(), question.clone()))
+    fn verify_secure_dtmf(&self, tenant: &TenantId, request: &SecureDtmfLookupRequest) -> LookupFuture {
+        let lookups = Arc::clone(&self.shared.lookups);
+        Box::pin(lookups.query_sensitive(tenant.clone(), request.clone()))
     }
 
     fn relinquish(&self, leg: LegId) {
-        let waiting = self.shared.legs.unanswered_byes.lock().remove(&leg);
-        if let Some(sip) = waiting {
+        let pending_bye = self.shared.legs.unanswered_byes.lock().remove(&leg);
+        if let Some(sip) = pending_bye {
             // The BYE stays unanswered, so that the phone retransmits it to the new owner.
             sip.detach();
         }
@@ -790,8 +790,8 @@ impl Legs for NodeLegs {
     }
 
     fn end_committed(&self, leg: LegId) {
-        let waiting = self.shared.legs.unanswered_byes.lock().remove(&leg);
-        if let Some(sip) = waiting {
+        let pending_bye = self.shared.legs.unanswered_byes.lock().remove(&leg);
+        if let Some(sip) = pending_bye {
             // The 200 waits for the commit: if this node fails first, the phone retransmits its BYE to the next owner.
             sip.confirm_end();
         }

@@ -79,18 +79,18 @@ pub struct TelephonyDeps {
     /// For the private state machine that places emergency calls without quorum.
     pub new_machine: NewMachine,
     pub wakes: WakeHub,
-    pub conditions: NodeAlarms,
+    pub alarms: NodeAlarms,
     /// Keys and credentials.
     pub vault: Arc<Vault>,
     /// Prompts and music.
-    pub sounds: Arc<AudioCache>,
-    pub voices: Arc<TtsEngine>,
+    pub audio_cache: Arc<AudioCache>,
+    pub tts: Arc<TtsEngine>,
     pub sip: EndpointConfig,
     pub media: EngineConfig,
     /// SIP ports bound on every service address.
     pub ports: SipPorts,
     /// The client certificate for carriers that require mutual TLS.
-    pub shown: tls::TrunkClientCert,
+    pub trunk_client_cert: tls::TrunkClientCert,
     pub disk: Arc<DiskWatch>,
     /// Name servers for resolving trunk hosts; the system's if empty.
     pub name_servers: Vec<SocketAddr>,
@@ -110,72 +110,72 @@ pub struct Shared {
     pub cluster: Cluster,
     pub state: SharedState,
     pub commands: CommandClient,
-    pub conditions: NodeAlarms,
+    pub alarms: NodeAlarms,
     /// Keys and credentials.
     pub vault: Arc<Vault>,
     /// Prompts and music.
-    pub sounds: Arc<AudioCache>,
-    pub voices: Arc<TtsEngine>,
-    pub speech: SystemPrompts,
+    pub audio_cache: Arc<AudioCache>,
+    pub tts: Arc<TtsEngine>,
+    pub system_prompts: SystemPrompts,
     pub engine: Engine,
     pub recorder: Recorder,
     pub recordings: Arc<Recordings>,
     pub limiter: CallLimiter,
     /// Limits new calls that are waiting for their commit.
-    pub arriving: ArrivalLimiter,
+    pub pending_calls: ArrivalLimiter,
     /// A separate limit for registrations, so that neither starves the other.
-    pub registering: ArrivalLimiter,
+    pub pending_registrations: ArrivalLimiter,
     /// Replay protection for digest authentication.
     pub verifier: Verifier,
     /// Failed logins.
     pub logins: failed_logins::SipLoginThrottle,
     /// Sources that brute-force passwords or scan for accounts.
-    pub suspects: bans::BanTracker,
+    pub bans: bans::BanTracker,
     /// Phones that ignore digest challenges.
-    pub unanswered: ignored_challenge::IgnoredChallenges,
+    pub ignored_challenges: ignored_challenge::IgnoredChallenges,
     /// Phones that use an extension that the site does not have.
-    pub unknown: unknown_extension::UnknownExtensions,
+    pub unknown_extensions: unknown_extension::UnknownExtensions,
     /// Limits on unauthenticated calls.
-    pub strangers: guests::GuestLimits,
+    pub guests: guests::GuestLimits,
     /// The key for return routability checks of guests.
-    pub proving: return_routability::RoutabilityKey,
+    pub routability_key: return_routability::RoutabilityKey,
     /// Answered trunk calls whose ACK never arrived.
-    pub unacknowledged: missing_ack::MissingAckMonitor,
+    pub missing_acks: missing_ack::MissingAckMonitor,
     /// Network routes to carriers that are due for a check.
     pub routes: route_check::RouteMonitor,
     /// Rejected calls to and from carriers.
-    pub refusals: rejections::Rejections,
+    pub rejections: rejections::Rejections,
     /// Inbound calls to unknown DIDs.
-    pub lost_callers: unknown_did::UnknownDids,
+    pub unknown_dids: unknown_did::UnknownDids,
     /// Calls without credentials from addresses that match no trunk.
-    pub no_account: unknown_source::UnknownSources,
+    pub unknown_sources: unknown_source::UnknownSources,
     /// Phones that have lost their registration.
-    pub phones_gone: mass_expiry::MassExpiryMonitor,
+    pub mass_expiry: mass_expiry::MassExpiryMonitor,
     /// Phones whose registration was displaced from another host.
-    pub pushed_out: displaced::DisplacedRegistrations,
-    pub extensions: extension_limits::ExtensionLimits,
+    pub displaced: displaced::DisplacedRegistrations,
+    pub extension_limits: extension_limits::ExtensionLimits,
     /// Each site's numbers and devices, indexed for per-call lookups.
     pub directories: DirectoryCache,
     /// Resolved addresses of trunk hosts.
-    pub names: Arc<dns::DnsCache>,
+    pub dns_cache: Arc<dns::DnsCache>,
     /// Data dips for flows.
-    pub look_ups: Arc<Lookups>,
+    pub lookups: Arc<Lookups>,
     /// Voice bots and listen-only streams.
     streams: streams::Streams,
     pub ports: SipPorts,
     /// The client certificate for carriers that require mutual TLS.
-    pub shown: tls::TrunkClientCert,
+    pub trunk_client_cert: tls::TrunkClientCert,
     pub legs: LegTable,
     /// Legs whose far ends send no audio.
-    pub silent: rtp_timeout::RtpTimeouts,
+    pub rtp_timeouts: rtp_timeout::RtpTimeouts,
     pub quality: quality::AudioQualityTracker,
     /// SIP leg events. The sender must not block, so the channel is unbounded; both the events per leg and the number
     /// of legs are bounded.
-    pub reports: mpsc::UnboundedSender<leg_events::QueuedLegEvent>,
+    pub leg_events: mpsc::UnboundedSender<leg_events::QueuedLegEvent>,
     /// Orphaned legs whose far end has sent a final response. Bounded by the number of rows.
     pub released: mpsc::Sender<LegId>,
     /// Orphaned legs that this node has already signalled to end, retained while their rows exist.
-    pub told: parking_lot::Mutex<std::collections::BTreeSet<LegId>>,
+    pub signalled_orphans: parking_lot::Mutex<std::collections::BTreeSet<LegId>>,
     pub disk: Arc<DiskWatch>,
     /// Service addresses that this process added to the host's interfaces.
     pub interfaces: Arc<interface::Interfaces>,
@@ -196,12 +196,12 @@ pub struct Shared {
     /// True for the [`survivability`] instance, whose state and commands are private to this node.
     is_local: bool,
     /// Set on the replicated instance, before any address is bound.
-    survivor: std::sync::OnceLock<Survivability>,
+    survivability: std::sync::OnceLock<Survivability>,
     /// The recordings of the cluster.
     pub catalog: Catalog,
     /// Set together with the call actors.
     actors: std::sync::OnceLock<Arc<ActorHost>>,
-    register_cseqs: registration::SequenceNumbers,
+    register_cseqs: registration::RegisterCseqs,
 }
 
 impl Shared {
@@ -221,15 +221,15 @@ impl Shared {
     /// trusted network, where no limit applies.
     pub fn admit_guest(
         &self,
-        (source, is_there): (IpAddr, bool),
+        (source, is_verified): (IpAddr, bool),
         address: IpAddr,
     ) -> Result<Option<guests::GuestPermit>, guests::GuestRejection> {
         if self.trusts(source) {
             return Ok(None);
         }
         let now = std::time::Instant::now();
-        let place = self.strangers.admit((source, is_there), address, now);
-        place.map(Some)
+        let permit = self.guests.admit((source, is_verified), address, now);
+        permit.map(Some)
     }
 
     /// True if the source is in one of the node file's trusted networks.
@@ -266,105 +266,105 @@ pub enum StartError {
 impl Telephony {
     /// Starts telephony. An address is bound only after the state says that this node is up and
     /// holds it.
-    pub async fn start(parts: TelephonyDeps) -> Result<Self, StartError> {
-        let port_pairs = parts.media.ports.len() / 2;
-        let pairs_max = parts.media.pairs_max;
-        let (engine, media_events) = Engine::start(parts.media)?;
-        let catalog = Catalog::new(&parts.cluster, &parts.vault).with_archive(parts.archive.clone());
-        let recordings = Recordings::new(Arc::clone(&parts.disk), parts.witness);
-        let (conditions, wakes) = (&parts.conditions, &parts.wakes);
+    pub async fn start(deps: TelephonyDeps) -> Result<Self, StartError> {
+        let port_pairs = deps.media.ports.len() / 2;
+        let pairs_max = deps.media.pairs_max;
+        let (engine, media_events) = Engine::start(deps.media)?;
+        let catalog = Catalog::new(&deps.cluster, &deps.vault).with_archive(deps.archive.clone());
+        let recordings = Recordings::new(Arc::clone(&deps.disk), deps.witness);
+        let (alarms, wakes) = (&deps.alarms, &deps.wakes);
         let recorder = writer::start(
             &engine,
             recordings.clone(),
             catalog.clone(),
-            parts.state.clone(),
-            conditions,
+            deps.state.clone(),
+            alarms,
             wakes.deletions(),
         )?;
-        replication::start(catalog.clone(), recordings.clone(), parts.state.clone(), conditions, wakes.replicas());
-        let (released, answers) = mpsc::channel(limits::RELEASES_WAITING_MAX);
-        let look_ups =
-            Lookups::new(parts.cluster.clone(), parts.state.clone(), Arc::clone(&parts.vault), conditions.clone());
-        let (names, interfaces, fallbacks) = (Arc::default(), Arc::default(), Arc::default());
+        replication::start(catalog.clone(), recordings.clone(), deps.state.clone(), alarms, wakes.replicas());
+        let (released, released_rx) = mpsc::channel(limits::PENDING_RELEASES_MAX);
+        let lookups =
+            Lookups::new(deps.cluster.clone(), deps.state.clone(), Arc::clone(&deps.vault), alarms.clone());
+        let (dns_cache, interfaces, fallbacks) = (Arc::default(), Arc::default(), Arc::default());
         let address_hook =
-            Arc::new(AddressHook::new(parts.routing.hook.clone(), parts.node, parts.disk.dir(), conditions.clone()));
+            Arc::new(AddressHook::new(deps.routing.hook.clone(), deps.node, deps.disk.dir(), alarms.clone()));
         let build = |state: SharedState, log: SharedProposer, is_local: bool| {
-            let (reports, reported) = mpsc::unbounded_channel();
+            let (leg_events, leg_events_rx) = mpsc::unbounded_channel();
             let shared = Arc::new(Shared {
-                node: parts.node,
-                address: parts.address,
+                node: deps.node,
+                address: deps.address,
                 commands: CommandClient::new(log).gated_by(state.clone()),
-                cluster: parts.cluster.clone(),
+                cluster: deps.cluster.clone(),
                 state,
-                conditions: conditions.clone(),
+                alarms: alarms.clone(),
 
-                vault: parts.vault.clone(),
+                vault: deps.vault.clone(),
                 catalog: catalog.clone(),
-                sounds: parts.sounds.clone(),
-                voices: parts.voices.clone(),
-                speech: SystemPrompts::load(),
+                audio_cache: deps.audio_cache.clone(),
+                tts: deps.tts.clone(),
+                system_prompts: SystemPrompts::load(),
                 engine: engine.clone(),
                 recorder: recorder.clone(),
                 recordings: recordings.clone(),
                 limiter: CallLimiter::new(strowger_actors::limits::CALLS_MAX),
-                arriving: ArrivalLimiter::default(),
-                registering: ArrivalLimiter::default(),
+                pending_calls: ArrivalLimiter::default(),
+                pending_registrations: ArrivalLimiter::default(),
                 verifier: Verifier::new(),
                 logins: failed_logins::SipLoginThrottle::default(),
-                suspects: bans::BanTracker::default(),
-                unanswered: ignored_challenge::IgnoredChallenges::default(),
-                unknown: unknown_extension::UnknownExtensions::default(),
-                strangers: guests::GuestLimits::new(port_pairs, pairs_max),
-                proving: return_routability::RoutabilityKey::default(),
-                unacknowledged: missing_ack::MissingAckMonitor::default(),
+                bans: bans::BanTracker::default(),
+                ignored_challenges: ignored_challenge::IgnoredChallenges::default(),
+                unknown_extensions: unknown_extension::UnknownExtensions::default(),
+                guests: guests::GuestLimits::new(port_pairs, pairs_max),
+                routability_key: return_routability::RoutabilityKey::default(),
+                missing_acks: missing_ack::MissingAckMonitor::default(),
                 routes: route_check::RouteMonitor::default(),
-                refusals: rejections::Rejections::default(),
-                lost_callers: unknown_did::UnknownDids::default(),
-                no_account: unknown_source::UnknownSources::default(),
-                phones_gone: mass_expiry::MassExpiryMonitor::default(),
-                pushed_out: displaced::DisplacedRegistrations::default(),
-                extensions: extension_limits::ExtensionLimits::new(port_pairs.min(pairs_max)),
+                rejections: rejections::Rejections::default(),
+                unknown_dids: unknown_did::UnknownDids::default(),
+                unknown_sources: unknown_source::UnknownSources::default(),
+                mass_expiry: mass_expiry::MassExpiryMonitor::default(),
+                displaced: displaced::DisplacedRegistrations::default(),
+                extension_limits: extension_limits::ExtensionLimits::new(port_pairs.min(pairs_max)),
                 directories: DirectoryCache::default(),
-                names: Arc::clone(&names),
-                look_ups: look_ups.clone(),
+                dns_cache: Arc::clone(&dns_cache),
+                lookups: lookups.clone(),
                 streams: streams::Streams::default(),
-                ports: parts.ports,
-                shown: parts.shown.clone(),
+                ports: deps.ports,
+                trunk_client_cert: deps.trunk_client_cert.clone(),
                 legs: LegTable::default(),
-                silent: rtp_timeout::RtpTimeouts::default(),
+                rtp_timeouts: rtp_timeout::RtpTimeouts::default(),
                 quality: quality::AudioQualityTracker::default(),
-                reports,
+                leg_events,
                 released: released.clone(),
-                told: parking_lot::Mutex::default(),
-                disk: parts.disk.clone(),
+                signalled_orphans: parking_lot::Mutex::default(),
+                disk: deps.disk.clone(),
                 interfaces: Arc::clone(&interfaces),
                 host_routes: HostRoutes::default(),
                 fallbacks: Arc::clone(&fallbacks),
-                routing: parts.routing.clone(),
+                routing: deps.routing.clone(),
                 address_hook: Arc::clone(&address_hook),
                 runtime: tokio::runtime::Handle::current(),
                 stopped: std::sync::atomic::AtomicBool::new(false),
                 endpoint: std::sync::OnceLock::new(),
                 call_registry: std::sync::OnceLock::new(),
                 is_local,
-                survivor: std::sync::OnceLock::new(),
+                survivability: std::sync::OnceLock::new(),
                 actors: std::sync::OnceLock::new(),
-                register_cseqs: registration::SequenceNumbers::default(),
+                register_cseqs: registration::RegisterCseqs::default(),
             });
-            strowger_supervisor::spawn_consumer(&shared.task_name("leg-events"), &shared, reported, legs::run);
+            strowger_supervisor::spawn_consumer(&shared.task_name("leg-events"), &shared, leg_events_rx, legs::run);
             shared
         };
-        let shared = build(parts.state, Arc::new(parts.cluster.clone()), false);
-        let log = LocalLog::new(parts.node, parts.new_machine);
+        let shared = build(deps.state, Arc::new(deps.cluster.clone()), false);
+        let log = LocalLog::new(deps.node, deps.new_machine);
         let local = build(log.state.clone(), log.clone(), true);
-        let endpoint = Endpoint::start(parts.sip, Arc::new(SipHandler::new(Arc::clone(&shared))));
+        let endpoint = Endpoint::start(deps.sip, Arc::new(SipHandler::new(Arc::clone(&shared))));
         start_calls(&local, endpoint.clone(), log.wakes.clone()).await?;
-        let _ = shared.survivor.set(Survivability::start(&shared, local, log));
-        start_calls(&shared, endpoint, parts.wakes.clone()).await?;
+        let _ = shared.survivability.set(Survivability::start(&shared, local, log));
+        start_calls(&shared, endpoint, deps.wakes.clone()).await?;
         playback::forward_media_events(Arc::clone(&shared), media_events);
-        strowger_supervisor::spawn_consumer("leg-release", &shared, answers, orphaned_legs::report_ended);
-        membership::start(&shared, wakes, parts.witness);
-        tasks::start(&shared, wakes, parts.name_servers, parts.zone);
+        strowger_supervisor::spawn_consumer("leg-release", &shared, released_rx, orphaned_legs::report_ended);
+        membership::start(&shared, wakes, deps.witness);
+        tasks::start(&shared, wakes, deps.name_servers, deps.zone);
         Ok(Self { shared })
     }
 
@@ -433,7 +433,7 @@ async fn start_calls(shared: &Arc<Shared>, endpoint: Endpoint, wakes: WakeHub) -
     let host = actors::start(shared, &wakes, call_registry.clone()).await;
     let _ = shared.actors.set(host.map_err(Box::new)?);
     let _ = shared.call_registry.set(call_registry);
-    shared.spawn("stored-calls", legs::redeliver_stored);
+    shared.spawn("stored-calls", legs::redeliver_buffered);
     strowger_supervisor::spawn(&shared.task_name("call-wakeups"), &dispatcher, move |dispatcher| {
         // A crash may have dropped a batch of wake-ups.
         dispatcher.call_registry.wake(&strowger_state::Wake::All);

@@ -44,7 +44,7 @@ const HOST_BYTES_MAX: usize = 253;
 const USER_AGENT_CHARS: usize = 128;
 
 /// Commit timeout for a REGISTER. The phone retries on failure.
-const DEADLINE: Duration = Duration::from_millis(900);
+const COMMIT_TIMEOUT: Duration = Duration::from_millis(900);
 
 /// The expiry range that we grant.
 const BOUNDS: ExpiryBounds =
@@ -57,25 +57,25 @@ const PHONE_BOUNDS: ExpiryBounds = ExpiryBounds { max_s: PHONE_EXPIRES_S, defaul
 /// Maximum expiry over TCP and TLS while at most [`SHORT_EXPIRY_REGISTRATIONS_MAX`] extensions are registered. Some
 /// phones reconnect only when their registration expires. Browsers keep [`TCP_EXPIRES_S`]: they reconnect immediately,
 /// and throttle a background tab's timers to once a minute.
-const TCP_EXPIRES_BRIEF_S: u32 = 30;
+const TCP_EXPIRES_SHORT_S: u32 = 30;
 /// Refreshes from this many phones cost 10 % of one CPU across the cluster. Ten thousand would take a whole CPU instead
 /// of half.
-const BRIEF_REGISTRATIONS: usize = 1_000;
+const SHORT_EXPIRY_REGISTRATIONS_MAX: usize = 1_000;
 
 /// UDP has no connection, and browsers manage their own.
-fn has_own_connection(protocol: Protocol) -> bool {
+fn is_tcp_or_tls(protocol: Protocol) -> bool {
     protocol.is_reliable() && !protocol.is_websocket()
 }
 
 /// The expiry range for a transport, given the number of registered extensions.
-fn bounds(is_of_phone: bool, protocol: Protocol, registered: usize) -> ExpiryBounds {
-    let bounds = if is_of_phone { PHONE_BOUNDS } else { BOUNDS };
+fn expiry_bounds(is_provisioned: bool, protocol: Protocol, registered: usize) -> ExpiryBounds {
+    let bounds = if is_provisioned { PHONE_BOUNDS } else { BOUNDS };
     if !protocol.is_reliable() {
         return bounds;
     }
-    let is_brief = has_own_connection(protocol) && registered <= BRIEF_REGISTRATIONS;
-    let longest_s = if is_brief { TCP_EXPIRES_BRIEF_S } else { TCP_EXPIRES_S };
-    ExpiryBounds { max_s: longest_s, default_s: longest_s, ..bounds }
+    let is_short = is_tcp_or_tls(protocol) && registered <= SHORT_EXPIRY_REGISTRATIONS_MAX;
+    let max_s = if is_short { TCP_EXPIRES_SHORT_S } else { TCP_EXPIRES_S };
+    ExpiryBounds { max_s, default_s: max_s, ..bounds }
 }
 
 /// Serves a REGISTER. One without credentials is challenged inline, without spawning a task. The challenge is still
@@ -83,28 +83,28 @@ fn bounds(is_of_phone: bool, protocol: Protocol, registered: usize) -> ExpiryBou
 pub fn serve(shared: Arc<Shared>, incoming: IncomingRequest) {
     if auth::has_credentials(incoming.request()) {
         task::spawn(async move {
-            let response = match log_in(&shared, &incoming) {
+            let response = match authenticate(&shared, &incoming) {
                 Ok((tenant, sender)) => register(&shared, &incoming, tenant, sender).await,
-                Err(refusal) => refusal,
+                Err(rejection) => rejection,
             };
             incoming.respond(&response);
         });
-    } else if let Err(refusal) = log_in(&shared, &incoming) {
-        incoming.respond(&refusal);
+    } else if let Err(rejection) = authenticate(&shared, &incoming) {
+        incoming.respond(&rejection);
     }
 }
 
 /// The node-local instance that accepts registrations without quorum, since many phones dial only while registered.
-fn in_outage(shared: &Shared) -> Option<&Arc<Shared>> {
-    shared.survivability().filter(|survivor| survivor.is_outage())?;
+fn outage_instance(shared: &Shared) -> Option<&Arc<Shared>> {
+    shared.survivability().filter(|survivability| survivability.is_outage())?;
     shared.local_instance()
 }
 
 /// Authenticates the sender as the extension in To. The error is the response to send.
-fn log_in(shared: &Shared, incoming: &IncomingRequest) -> Result<(TenantId, AuthenticatedSender), Response> {
+fn authenticate(shared: &Shared, incoming: &IncomingRequest) -> Result<(TenantId, AuthenticatedSender), Response> {
     let request = incoming.request();
-    let is_served = shared.cluster.lease_valid() || in_outage(shared).is_some();
-    if !is_served || shared.registering.is_full(admission::admission_priority(request)) {
+    let is_served = shared.cluster.lease_valid() || outage_instance(shared).is_some();
+    if !is_served || shared.pending_registrations.is_full(admission::admission_priority(request)) {
         return Err(busy_response(incoming));
     }
     let Some((tenant, site)) = auth::tenant_of(shared, request) else {
@@ -115,15 +115,15 @@ fn log_in(shared: &Shared, incoming: &IncomingRequest) -> Result<(TenantId, Auth
         return Err(incoming.response(404));
     };
     let extension = Extension::from(user);
-    let answers = request.headers.get(&HeaderName::Authorization).is_some();
-    let (phones, from) = (&shared.unanswered, incoming.flow().remote.ip());
-    if answers {
-        phones.on_answered(from, extension.as_str());
+    let has_credentials = request.headers.get(&HeaderName::Authorization).is_some();
+    let (challenges, source) = (&shared.ignored_challenges, incoming.flow().remote.ip());
+    if has_credentials {
+        challenges.on_answered(source, extension.as_str());
     }
     // Unknown extensions are challenged too, to prevent enumeration.
     let sender = auth::authenticate(shared, &site, Some(&extension), incoming);
-    if sender.is_err() && !answers && site.extensions.contains_key(&extension) {
-        phones.on_challenged(from, extension.as_str(), Instant::now());
+    if sender.is_err() && !has_credentials && site.extensions.contains_key(&extension) {
+        challenges.on_challenged(source, extension.as_str(), Instant::now());
     }
     Ok((tenant, sender?))
 }
@@ -135,51 +135,51 @@ async fn register(
     sender: AuthenticatedSender,
 ) -> Response {
     let (request, flow, extension) = (incoming.request(), incoming.flow(), sender.extension);
-    let (own, source) = ((tenant.clone(), extension.clone()), flow.remote.ip());
-    let may_begin = || {
-        let (begins, now) = (RateLimitedRequest::Registration, Instant::now());
-        let (extensions, call_id) = (&shared.extensions, request.headers.call_id());
-        let is_refresh = is_registered(&shared.state.read(), &own, (source, call_id));
-        (is_refresh && extensions.admit_refresh(&own, call_id, now))
-            || extensions.admit_request(begins, &own, source, now)
+    let (key, source) = ((tenant.clone(), extension.clone()), flow.remote.ip());
+    let is_admitted = || {
+        let (kind, now) = (RateLimitedRequest::Registration, Instant::now());
+        let (extensions, call_id) = (&shared.extension_limits, request.headers.call_id());
+        let is_refresh = is_registered(&shared.state.read(), &key, (source, call_id));
+        (is_refresh && extensions.admit_refresh(&key, call_id, now))
+            || extensions.admit_request(kind, &key, source, now)
     };
-    if !shared.trusts(source) && !may_begin() {
+    if !shared.trusts(source) && !is_admitted() {
         return busy_response(incoming);
     }
     let registered = shared.state.read().registrations.len();
-    let mut bounds = bounds(sender.is_of_phone, flow.protocol, registered);
-    let store = in_outage(shared).unwrap_or(shared);
+    let mut bounds = expiry_bounds(sender.is_provisioned, flow.protocol, registered);
+    let store = outage_instance(shared).unwrap_or(shared);
     if store.is_local {
         // This registration is not replicated, so it is kept short: the first refresh after the outage commits it.
         (bounds.max_s, bounds.default_s) = (REGISTRATION_S, REGISTRATION_S);
     }
-    let wanted = match parse_register(request, bounds) {
-        Ok(wanted) => wanted,
-        Err(why) => return why.add_headers(incoming.response(why.status())),
+    let parsed = match parse_register(request, bounds) {
+        Ok(parsed) => parsed,
+        Err(reason) => return reason.add_headers(incoming.response(reason.status())),
     };
     let path = match parse_path(request) {
         Ok(path) => path,
-        Err(why) => return why.add_headers(incoming.response(why.status())),
+        Err(reason) => return reason.add_headers(incoming.response(reason.status())),
     };
-    let checks_connection = has_own_connection(flow.protocol) && supports_keepalive(request, &wanted);
-    let server = server_named(&shared.state.read(), &request.uri.host);
+    let uses_keepalive = is_tcp_or_tls(flow.protocol) && supports_keepalive(request, &parsed);
+    let server = server_name(&shared.state.read(), &request.uri.host);
     let has_level_3 = !store.is_local && shared.state.read().has_level(3);
     let token = sender.token.filter(|_| has_level_3);
-    let wish = |contact| {
-        let mut wish = wish(contact, request, &flow);
+    let params = |contact| {
+        let mut params = contact_request(contact, request, &flow);
         // A trunk would accept an INVITE to its own port as one of our outbound calls.
-        wish.listens_at.take_if(|_| legs::is_trunk_host(shared, source));
-        wish.server.clone_from(&server);
-        wish.token = token;
+        params.listens_at.take_if(|_| legs::is_trunk_host(shared, source));
+        params.server.clone_from(&server);
+        params.token = token;
         if has_level_3 {
-            wish.user_agent = changed_user_agent(&shared.state.read(), &own, request, &wish.contact);
+            params.user_agent = changed_user_agent(&shared.state.read(), &key, request, &params.contact);
         }
-        wish
+        params
     };
-    let (contacts, remove_all) = match wanted {
+    let (contacts, remove_all) = match parsed {
         RegisterRequest::Query => (Vec::new(), false),
         RegisterRequest::RemoveAll => (Vec::new(), true),
-        RegisterRequest::Update(contacts) => (contacts.into_iter().map(wish).collect(), false),
+        RegisterRequest::Update(contacts) => (contacts.into_iter().map(params).collect(), false),
     };
     let command = Command::Register(Register {
         tenant,
@@ -190,32 +190,32 @@ async fn register(
         contacts,
         remove_all,
     });
-    let claim = admission::admission_priority(request);
-    let Some(arrival) = shared.registering.try_acquire(claim, Instant::now()) else {
+    let priority = admission::admission_priority(request);
+    let Some(permit) = shared.pending_registrations.try_acquire(priority, Instant::now()) else {
         return busy_response(incoming);
     };
     // The reply has only the resulting bindings, and displacement detection needs the earlier ones too.
-    let before = bindings::of_extension(&store.state.read(), &own).to_vec();
-    let reply = store.commands.propose(&command, DEADLINE).await;
-    arrival.committed(Instant::now());
+    let previous = bindings::of_extension(&store.state.read(), &key).to_vec();
+    let reply = store.commands.propose(&command, COMMIT_TIMEOUT).await;
+    permit.committed(Instant::now());
     match reply {
         Ok(Reply::Registered { now, bindings }) => {
             // Treat the phone as a known peer from its next message on, since the replicated state lags slightly.
             let call_id = request.headers.call_id();
-            let by = RegisterSender { host: source, call_id };
-            displaced::detect_displacement(shared, &own, (&before, &bindings), by, now);
-            let own = bindings.iter().filter(|binding| binding.call_id == call_id);
-            let left = own.map(|binding| binding.expires_at.since(now)).max();
-            if let Some((left, endpoint)) = left.zip(shared.endpoint()) {
-                endpoint.retain_flow(&flow, known_peers::flow_ttl(left));
+            let registrant = RegisterSender { host: source, call_id };
+            displaced::detect_displacement(shared, &key, (&previous, &bindings), registrant, now);
+            let own_bindings = bindings.iter().filter(|binding| binding.call_id == call_id);
+            let remaining = own_bindings.map(|binding| binding.expires_at.since(now)).max();
+            if let Some((remaining, endpoint)) = remaining.zip(shared.endpoint()) {
+                endpoint.retain_flow(&flow, known_peers::flow_ttl(remaining));
             }
-            let bindings: Vec<_> = bindings.iter().filter_map(|binding| listed(binding, now)).collect();
-            let list = bindings.iter().map(|(binding, left)| (binding, *left));
+            let bindings: Vec<_> = bindings.iter().filter_map(|binding| response_contact(binding, now)).collect();
+            let list = bindings.iter().map(|(binding, remaining)| (binding, *remaining));
             let mut response = with_bindings(incoming.response(200), list);
             for proxy in path {
                 response.headers.push(HeaderName::Path, proxy);
             }
-            if checks_connection {
+            if uses_keepalive {
                 response = with_flow_timer(response);
             }
             response
@@ -244,7 +244,7 @@ fn changed_user_agent(
     contact: &str,
 ) -> Option<String> {
     let header = request.headers.get(&HeaderName::UserAgent)?;
-    let name: String = header.chars().filter(|letter| !letter.is_control()).take(USER_AGENT_CHARS).collect();
+    let name: String = header.chars().filter(|c| !c.is_control()).take(USER_AGENT_CHARS).collect();
     let is_stored = bindings::of_extension(state, extension).iter().any(|binding| {
         binding.contact == contact
             && binding.call_id == request.headers.call_id()
@@ -258,7 +258,7 @@ pub(super) fn busy_response(incoming: &IncomingRequest) -> Response {
     busy.with_header(HeaderName::RetryAfter, retry_after())
 }
 
-fn wish(contact: ContactBinding, request: &Request, flow: &Flow) -> ContactRequest {
+fn contact_request(contact: ContactBinding, request: &Request, flow: &Flow) -> ContactRequest {
     let is_datagram = flow.protocol == Protocol::Udp;
     let listens_at = is_datagram.then(|| listen_address(request, flow.remote, &contact.uri));
     let instance = contact.instance.map(|name| (name, contact.reg_id.unwrap_or(0)));
@@ -268,13 +268,13 @@ fn wish(contact: ContactBinding, request: &Request, flow: &Flow) -> ContactReque
         q: contact.q,
         instance,
         listens_at: listens_at.flatten(),
-        is_check: contact.is_check,
+        is_probe: contact.is_keepalive,
         ..ContactRequest::default()
     }
 }
 
 /// The server name in a phone's REGISTER. `None` for an IP address or a site domain, which are recognised anyway.
-fn server_named(state: &State, host: &str) -> Option<String> {
+fn server_name(state: &State, host: &str) -> Option<String> {
     let is_address = host.trim_matches(['[', ']']).parse::<IpAddr>().is_ok();
     let is_known = is_address || state.tenant_of(host).is_some();
     Some(host.to_ascii_lowercase()).filter(|name| !is_known && name.len() <= HOST_BYTES_MAX)
@@ -291,17 +291,17 @@ fn flow_ref(shared: &Shared, flow: &Flow, path: Vec<String>) -> FlowRef {
     }
 }
 
-fn listed(binding: &Binding, now: TimeMs) -> Option<(ContactBinding, u32)> {
-    let left = u32::try_from(binding.expires_at.since(now) / 1_000).unwrap_or(u32::MAX);
+fn response_contact(binding: &Binding, now: TimeMs) -> Option<(ContactBinding, u32)> {
+    let remaining_s = u32::try_from(binding.expires_at.since(now) / 1_000).unwrap_or(u32::MAX);
     let contact = ContactBinding {
         uri: Uri::parse(&binding.contact)?,
-        expires_s: left,
+        expires_s: remaining_s,
         q: binding.q,
         instance: binding.instance.as_ref().map(|(name, _)| name.clone()),
         reg_id: binding.instance.as_ref().map(|(_, number)| *number).filter(|number| *number > 0),
-        is_check: false,
+        is_keepalive: false,
     };
-    Some((contact, left))
+    Some((contact, remaining_s))
 }
 
 #[cfg(test)]
@@ -311,10 +311,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn registration_over_a_connection_lasts_a_minute_at_most() {
-        let (few, many) = (BRIEF_REGISTRATIONS, BRIEF_REGISTRATIONS + 1);
-        for is_of_phone in [false, true] {
-            for (protocol, registered, longest_s) in [
+    fn expiry_over_a_connection_is_capped_at_one_minute() {
+        let (few, many) = (SHORT_EXPIRY_REGISTRATIONS_MAX, SHORT_EXPIRY_REGISTRATIONS_MAX + 1);
+        for is_provisioned in [false, true] {
+            for (protocol, registered, max_s) in [
                 (Protocol::Tcp, few, 30),
                 (Protocol::Tls, few, 30),
                 (Protocol::Tcp, many, 60),
@@ -322,28 +322,28 @@ mod tests {
                 (Protocol::Ws, few, 60),
                 (Protocol::Wss, few, 60),
             ] {
-                let bounds = bounds(is_of_phone, protocol, registered);
-                let granted = [None, Some(3_600), Some(20)].map(|asked_s| bounds.grant(asked_s));
-                let expected = [Ok(longest_s), Ok(longest_s), Ok(20)];
+                let bounds = expiry_bounds(is_provisioned, protocol, registered);
+                let granted = [None, Some(3_600), Some(20)].map(|requested_s| bounds.grant(requested_s));
+                let expected = [Ok(max_s), Ok(max_s), Ok(20)];
                 assert_eq!(granted, expected, "{protocol:?}, {registered}");
                 assert_eq!(bounds.grant(Some(9)), Err(RegisterError::TooBrief(10)));
             }
-            let over_udp = bounds(is_of_phone, Protocol::Udp, few);
+            let over_udp = expiry_bounds(is_provisioned, Protocol::Udp, few);
             assert_eq!(over_udp.grant(Some(600)), Ok(600));
         }
     }
 
     #[test]
-    fn name_that_a_phone_has_for_its_server_is_kept() {
+    fn only_custom_server_names_are_stored() {
         let state = State::default();
         let long = "a".repeat(HOST_BYTES_MAX + 1);
-        for (host, kept) in [
+        for (host, expected) in [
             ("PBX.office.example", Some("pbx.office.example")),
             ("192.0.2.21", None),
             ("[2001:db8::21]", None),
             (long.as_str(), None),
         ] {
-            assert_eq!(server_named(&state, host).as_deref(), kept, "{host}");
+            assert_eq!(server_name(&state, host).as_deref(), expected, "{host}");
         }
     }
 }

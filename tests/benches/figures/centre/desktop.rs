@@ -6,7 +6,7 @@ use std::thread::{JoinHandle, sleep};
 use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
-use strowger_tests::api::{Answer, Api};
+use strowger_tests::api::{ApiResponse, Api};
 use strowger_tests::poll::eventually;
 use strowger_tests::programs::repository;
 
@@ -95,11 +95,11 @@ impl Desktops {
     /// Panics unless all desktops are still running and `calls` calls have had a screen pop and an outcome.
     pub fn assert_handled(&self, calls: u32) {
         assert!(!self.threads.iter().any(JoinHandle::is_finished), "a desktop failed");
-        for (claim, count) in [
+        for (description, count) in [
             ("every call had a screen pop", &self.shared.screen_pops),
             ("every call has an outcome", &self.shared.wrap_ups),
         ] {
-            eventually(TIMEOUT, claim, || (count.load(Relaxed) >= calls.into()).then_some(()));
+            eventually(TIMEOUT, description, || (count.load(Relaxed) >= calls.into()).then_some(()));
         }
     }
 }
@@ -176,7 +176,7 @@ impl Desktop {
     }
 }
 
-fn body(request: &str, response: Result<Answer, String>) -> Value {
+fn body(request: &str, response: Result<ApiResponse, String>) -> Value {
     let response = response.unwrap_or_else(|error| panic!("{request}: {error}"));
     assert!(response.status < 300, "{request}: {}", response.text);
     response.json

@@ -6,11 +6,11 @@ use std::time::Duration;
 
 use strowger_tests::api::Api;
 use strowger_tests::cluster::Cluster;
-use strowger_tests::light_talks::{LightTalks, Options, Pair, SIP};
+use strowger_tests::light_talks::{CallLoad, Options, Pair, SIP};
 use strowger_tests::network::Network;
 use strowger_tests::phone::Login;
 use strowger_tests::poll::eventually;
-use strowger_tests::unpacked::Unpacked;
+use strowger_tests::unpacked::DebPackage;
 use tempfile::TempDir;
 
 use super::desktop::{Desktops, OUTCOME};
@@ -26,7 +26,7 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 /// A server whose agents are ready. The fields are in drop order.
 pub struct Centre {
     desktops: Desktops,
-    pub phones: LightTalks,
+    pub phones: CallLoad,
     pub server: Server,
     recordings: Recordings,
 }
@@ -44,9 +44,9 @@ impl Centre {
         Self::new(Server::Strowger(cluster), agents, desktops, recordings)
     }
 
-    pub fn asterisk(package: &Unpacked, agents: u32) -> Self {
+    pub fn asterisk(package: &DebPackage, agents: u32) -> Self {
         const SDES: &str = "media_encryption = sdes\n";
-        let network = Network::own();
+        let network = Network::isolated();
         let spool = tempfile::tempdir().expect("a temporary directory");
         let trunk = format!(
             "[carrier]\ntype = endpoint\ncontext = phones\nallow = ulaw\ndirect_media = no\n{SDES}\
@@ -75,11 +75,11 @@ impl Centre {
     fn new(server: Server, agents: u32, desktops: Desktops, recordings: Recordings) -> Self {
         // The phones' threads inherit this priority. If they starved, the server would be offered less audio.
         let is_raised = rustix::process::nice(PHONES_NICE).is_ok();
-        let phones = LightTalks::start(Options { number: None, srtp: Some((SRTP.key, SRTP.sender)) });
+        let phones = CallLoad::start(Options { number: None, srtp: Some((SRTP.key, SRTP.sender)) });
         if is_raised {
             rustix::process::nice(-PHONES_NICE).expect("priority can be lowered");
         }
-        let agent = |n| Pair { server: server.balanced_address(n), caller: customer(n), called: login(n) };
+        let agent = |n| Pair { server: server.balanced_address(n), caller: customer(n), callee: login(n) };
         phones.register(&(0..agents).map(agent).collect::<Vec<_>>());
         Self { desktops, phones, server, recordings }
     }
@@ -89,7 +89,7 @@ impl Centre {
         self.phones.dial(&Pair {
             server: self.server.balanced_address(n),
             caller: customer(n),
-            called: Login::new(QUEUE, ""),
+            callee: Login::new(QUEUE, ""),
         });
     }
 
@@ -104,7 +104,7 @@ impl Centre {
             self.desktops.assert_handled(calls);
         }
         drop(self.desktops);
-        self.phones.end();
+        self.phones.hang_up_all();
         let length = |n| eventually(TIMEOUT, "the call is recorded", || self.recordings.length(&customer(n).name));
         (0..calls).map(length).sum()
     }

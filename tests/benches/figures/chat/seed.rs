@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use strowger_cluster::log_copy::LogEntry;
 use strowger_cluster::offline::{AsOf, RawStore, Replay};
-use strowger_engine::ExchangeMachine;
-use strowger_kit::rows::Recorder;
+use strowger_engine::PbxMachine;
+use strowger_kit::rows::WakeRecorder;
 use strowger_model::command::Command;
 use strowger_model::command::codec::encode_command;
 use strowger_model::conversation::{
@@ -18,7 +18,7 @@ use strowger_tests::cluster::Cluster;
 use strowger_tests::poll::eventually;
 
 /// Chats per batch. One log entry opens them and the next closes them.
-const WAVE: usize = 2_500;
+const BATCH_SIZE: usize = 2_500;
 const TABLES: [Table; 3] = [Table::ClosedConversation, Table::ConversationMessage, Table::ConversationIndex];
 const BACKFILL_TIMEOUT: Duration = Duration::from_secs(1_800);
 
@@ -26,7 +26,7 @@ const BACKFILL_TIMEOUT: Duration = Duration::from_secs(1_800);
 /// the caller must commit the returned number of entries before it opens a chat.
 pub fn closed_chats(cluster: &mut Cluster, count: usize) -> usize {
     let directories: [PathBuf; 3] = [1, 2, 3].map(|node| {
-        cluster.end(node);
+        cluster.terminate(node);
         cluster.node_file(node).with_file_name("data")
     });
     let history = generate(&directories[0], count);
@@ -41,25 +41,25 @@ pub fn closed_chats(cluster: &mut Cluster, count: usize) -> usize {
     for api in cluster.apis() {
         eventually(BACKFILL_TIMEOUT, "the search index is rebuilt", || {
             std::thread::sleep(Duration::from_secs(1));
-            api.list("/v1/reporting")?.iter().all(|copy| copy["state"] == "current").then_some(())
+            api.list("/v1/reporting")?.iter().all(|replica| replica["state"] == "current").then_some(())
         });
         let found = api.list("/v1/interactions?state=closed&address=visitor-0");
         assert_eq!(found.map(|chats| chats.len()), Some(1), "{} has the history", api.base());
     }
-    2 * count.div_ceil(WAVE)
+    2 * count.div_ceil(BATCH_SIZE)
 }
 
 fn generate(data: &Path, count: usize) -> History {
     let (store, state) = (RawStore::open(data).expect("a stopped node"), SharedState::default());
-    let machine = ExchangeMachine::new(state.clone(), Box::new(Recorder::default()));
-    let mut replay = Replay::stopped(&store, Box::new(machine));
+    let machine = PbxMachine::new(state.clone(), Box::new(WakeRecorder::default()));
+    let mut replay = Replay::from_stopped_node(&store, Box::new(machine));
     replay.load().expect("readable");
     let mut apply = |changes: Vec<ConversationChange>| {
         let index = state.read().meta.index + 1;
         replay.apply(&entry(index, changes)).expect("applied");
     };
-    for first in (0..count).step_by(WAVE) {
-        apply((first..count.min(first + WAVE)).map(question).collect());
+    for first in (0..count).step_by(BATCH_SIZE) {
+        apply((first..count.min(first + BATCH_SIZE)).map(visitor_message).collect());
         let close = |&id| ConversationChange::Act {
             id,
             agent: None,
@@ -78,7 +78,7 @@ fn generate(data: &Path, count: usize) -> History {
     History(rows)
 }
 
-fn question(n: usize) -> ConversationChange {
+fn visitor_message(n: usize) -> ConversationChange {
     ConversationChange::Receive(InboundMessage {
         account: "chat:web".into(),
         from: ConversationParty { address: format!("visitor-{n}"), ..ConversationParty::default() },
@@ -89,7 +89,7 @@ fn question(n: usize) -> ConversationChange {
 }
 
 fn entry(index: u64, changes: Vec<ConversationChange>) -> LogEntry {
-    let proposals = (index * WAVE as u64..).zip(changes).map(|(sequence, change)| Proposal {
+    let proposals = (index * BATCH_SIZE as u64..).zip(changes).map(|(sequence, change)| Proposal {
         // A node ID that no daemon has, or the daemon's requests would be treated as duplicates.
         request: RequestId { node: 4, incarnation: 1, sequence },
         command: encode_command(&Command::Conversation { tenant: "demo".into(), change: Box::new(change) }),

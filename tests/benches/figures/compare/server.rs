@@ -13,7 +13,7 @@ use strowger_tests::kamailio::Kamailio;
 use strowger_tests::network::Network;
 use strowger_tests::poll::eventually;
 use strowger_tests::programs::{fixture, run};
-use strowger_tests::unpacked::Unpacked;
+use strowger_tests::unpacked::DebPackage;
 use strowger_tests::usage;
 
 use crate::workload::includes;
@@ -28,16 +28,16 @@ const MALLOC_CONF: &str = "stats_interval:1048576,stats_interval_opts:gdablxeh";
 pub enum Subject {
     /// Three nodes running the binaries in this directory.
     Strowger(PathBuf),
-    Asterisk(Unpacked),
+    Asterisk(DebPackage),
     /// With rtpengine.
-    Kamailio(Unpacked),
+    Kamailio(DebPackage),
 }
 
 /// A running subject, stopped on drop.
 pub enum Server {
     Strowger(Cluster),
     Asterisk { asterisk: Asterisk, _network: Network },
-    Kamailio { kamailio: Kamailio, rtpengine: Rtpengine, _folder: tempfile::TempDir, _network: Network },
+    Kamailio { kamailio: Kamailio, rtpengine: Rtpengine, _dir: tempfile::TempDir, _network: Network },
 }
 
 /// A running rtpengine, killed when dropped.
@@ -57,7 +57,7 @@ pub struct Reading {
 
 /// Resource usage per operation, summed over all of a server's processes.
 #[derive(Clone, Copy)]
-pub struct Used {
+pub struct Usage {
     /// The server's total memory at the end of the run.
     pub memory_mib: f64,
     pub cpu_ms: f64,
@@ -75,10 +75,10 @@ impl Subject {
     pub fn peers() -> Vec<(&'static str, Self)> {
         let mut peers = Vec::new();
         if includes("asterisk") {
-            peers.extend(Unpacked::new("asterisk").map(|package| ("Asterisk", Self::Asterisk(package))));
+            peers.extend(DebPackage::new("asterisk").map(|package| ("Asterisk", Self::Asterisk(package))));
         }
         if includes("kamailio") && Command::new("rtpengine").arg("--version").output().is_ok() {
-            let package = Unpacked::of_release("kamailio-tls-modules", "bookworm");
+            let package = DebPackage::from_release("kamailio-tls-modules", "bookworm");
             peers.extend(package.map(|package| ("Kamailio + rtpengine", Self::Kamailio(package))));
         }
         if peers.len() < 2 {
@@ -90,14 +90,14 @@ impl Subject {
     /// Starts the server in a new network namespace, which the calling thread enters.
     pub fn start(&self) -> Server {
         match self {
-            Self::Strowger(programs) => Server::Strowger(Cluster::start_from(programs, "figures.toml", |folder| {
-                write_users(folder);
+            Self::Strowger(bin_dir) => Server::Strowger(Cluster::start_with_binaries(bin_dir, "figures.toml", |dir| {
+                write_users(dir);
                 Vec::from_iter(has_counters().then(|| ("MALLOC_CONF".into(), MALLOC_CONF.into())))
             })),
             Self::Asterisk(package) => {
-                Server::Asterisk { _network: Network::own(), asterisk: asterisk(package, REGISTRATIONS, "", "") }
+                Server::Asterisk { _network: Network::isolated(), asterisk: asterisk(package, REGISTRATIONS, "", "") }
             }
-            Self::Kamailio(package) => kamailio(package, Network::own(), Rtpengine::start()),
+            Self::Kamailio(package) => kamailio(package, Network::isolated(), Rtpengine::start()),
         }
     }
 }
@@ -135,8 +135,8 @@ impl Server {
         if let Self::Strowger(cluster) = self
             && has_counters()
         {
-            let sum = |of: &dyn Fn(u64) -> Option<f64>| (1..=3).map(of).sum::<Option<f64>>().unwrap_or(f64::NAN);
-            reading.switches = Some(processes.iter().flat_map(usage::switches).collect());
+            let sum = |counter: &dyn Fn(u64) -> Option<f64>| (1..=3).map(counter).sum::<Option<f64>>().unwrap_or(f64::NAN);
+            reading.switches = Some(processes.iter().flat_map(usage::context_switches).collect());
             reading.syncs = sum(&|node| cluster.api(node).metric("strowger_raft_syncs_total", &[]));
             reading.allocations = sum(&|node| allocations(cluster, node));
         }
@@ -146,12 +146,12 @@ impl Server {
     fn processes(&self) -> Vec<String> {
         match self {
             Self::Strowger(cluster) => (1..=3).map(|node| cluster.pid(node).to_string()).collect(),
-            Self::Asterisk { asterisk, .. } => vec![asterisk.process().to_string()],
+            Self::Asterisk { asterisk, .. } => vec![asterisk.pid().to_string()],
             Self::Kamailio { kamailio, rtpengine, .. } => {
-                let first = kamailio.process().to_string();
-                let (_, workers, _) = run(Command::new("pgrep").args(["-P", &first]));
+                let parent = kamailio.pid().to_string();
+                let (_, workers, _) = run(Command::new("pgrep").args(["-P", &parent]));
                 let workers = workers.lines().map(str::to_owned);
-                workers.chain([first, rtpengine.0.id().to_string()]).collect()
+                workers.chain([parent, rtpengine.0.id().to_string()]).collect()
             }
         }
     }
@@ -159,15 +159,15 @@ impl Server {
 
 impl Reading {
     /// Resource usage per operation, for the `count` operations completed since `before`.
-    pub fn since(&self, before: &Self, count: f64) -> Used {
+    pub fn since(&self, before: &Self, count: f64) -> Usage {
         let switches = self.switches.as_ref().zip(before.switches.as_ref());
         let switches = switches.map_or(f64::NAN, |(now, before)| {
-            let more = |(thread, sum): (&String, &f64)| sum - before.get(thread).unwrap_or(&0.0);
-            now.iter().map(more).sum()
+            let delta = |(thread, sum): (&String, &f64)| sum - before.get(thread).unwrap_or(&0.0);
+            now.iter().map(delta).sum()
         });
         let cores = std::thread::available_parallelism().map_or(1, usize::from);
         let available_ms = (self.at - before.at).as_secs_f64() * 1_000.0 * cores as f64;
-        Used {
+        Usage {
             busy: (self.machine_cpu_ms - before.machine_cpu_ms) / available_ms,
             memory_mib: self.memory_mib,
             cpu_ms: (self.cpu_ms - before.cpu_ms) / count,
@@ -215,31 +215,31 @@ fn has_counters() -> bool {
 /// The `nrequests` column of jemalloc's latest summary.
 fn allocations(cluster: &Cluster, node: u64) -> Option<f64> {
     let path = cluster.dir().join(format!("n{node}/log/start.log"));
-    let printed = std::fs::read_to_string(path).ok()?;
-    let (_, sums) = printed.rsplit_once("\ntotal:")?;
-    sums.split_whitespace().nth(5)?.parse().ok()
+    let log = std::fs::read_to_string(path).ok()?;
+    let (_, totals) = log.rsplit_once("\ntotal:")?;
+    totals.split_whitespace().nth(5)?.parse().ok()
 }
 
-fn kamailio(package: &Unpacked, network: Network, rtpengine: Rtpengine) -> Server {
-    let folder = tempfile::tempdir().expect("a temporary directory");
+fn kamailio(package: &DebPackage, network: Network, rtpengine: Rtpengine) -> Server {
+    let dir = tempfile::tempdir().expect("a temporary directory");
     let text = std::fs::read_to_string(fixture("machines/figures.cfg"));
     let text = text.expect("the fixture exists");
-    std::fs::write(folder.path().join("proxy.cfg"), text).expect("a temporary directory");
+    std::fs::write(dir.path().join("proxy.cfg"), text).expect("a temporary directory");
     Server::Kamailio {
-        kamailio: Kamailio::start_as_written(package, folder.path(), PEER),
+        kamailio: Kamailio::start_with_config(package, dir.path(), PEER),
         rtpengine,
-        _folder: folder,
+        _dir: dir,
         _network: network,
     }
 }
 
 /// Asterisk tuned for throughput, with `options` added to every endpoint and `trunks` to `pjsip.conf`.
-pub fn asterisk(package: &Unpacked, extensions: u32, options: &str, trunks: &str) -> Asterisk {
-    let phones = (0..extensions).map(extension).map(|own| {
+pub fn asterisk(package: &DebPackage, extensions: u32, options: &str, trunks: &str) -> Asterisk {
+    let phones = (0..extensions).map(extension).map(|user| {
         format!(
-            "[{own}]\ntype = endpoint\ncontext = phones\nallow = ulaw\ndirect_media = no\nauth = {own}\naors = {own}\n\
-             {options}[{own}]\ntype = auth\nusername = {own}\npassword = p{own}\n\
-             [{own}]\ntype = aor\nmax_contacts = 1\nremove_existing = yes\n"
+            "[{user}]\ntype = endpoint\ncontext = phones\nallow = ulaw\ndirect_media = no\nauth = {user}\naors = {user}\n\
+             {options}[{user}]\ntype = auth\nusername = {user}\npassword = p{user}\n\
+             [{user}]\ntype = aor\nmax_contacts = 1\nremove_existing = yes\n"
         )
     });
     let phones = format!(

@@ -2,10 +2,10 @@
 
 use std::fmt::Write as _;
 
-use strowger_tests::bench::{Figure, Guarded, Load, median, percentile, ratio, record};
+use strowger_tests::bench::{BenchMetric, Guarded, Load, median, percentile, ratio, record};
 
 use super::server::Subject;
-use super::{Cost, RELAYED_CALLS, STEADY_S, TOGETHER, Workload};
+use super::{Cost, RELAYED_CALLS, STEADY_S, CONCURRENCY, Workload};
 use crate::workload::{check_target, scaled};
 
 /// A server with its measurements.
@@ -16,7 +16,7 @@ pub struct Column {
 }
 
 #[derive(Clone, Copy, PartialEq)]
-enum Measure {
+enum Metric {
     Cpu,
     MachineCpu,
     Utilisation,
@@ -39,46 +39,46 @@ impl Column {
         runs.map(|(_, cost)| cost)
     }
 
-    fn median(&self, workload: Workload, of: fn(&Cost) -> f64) -> f64 {
-        median(&self.costs(workload).map(of).collect::<Vec<_>>())
+    fn median(&self, workload: Workload, extract: fn(&Cost) -> f64) -> f64 {
+        median(&self.costs(workload).map(extract).collect::<Vec<_>>())
     }
 
-    fn value(&self, workload: Workload, measure: Measure) -> Guarded {
+    fn value(&self, workload: Workload, metric: Metric) -> Guarded {
         let costs = self.costs(workload);
-        let of: fn(&Cost) -> f64 = match measure {
-            Measure::Cpu if workload == Workload::Relay => |cost| cost.each.cpu_ms / 10.0,
-            Measure::Cpu => |cost| cost.each.cpu_ms,
-            Measure::MachineCpu => |cost| cost.each.machine_cpu_ms / 10.0,
-            Measure::Utilisation => |cost| cost.each.cpu_ms * cost.per_second / 10.0,
-            Measure::Rate => |cost| cost.per_second,
-            Measure::Memory => |cost| cost.each.memory_mib,
-            Measure::Switches => |cost| cost.each.switches,
-            Measure::Syncs => |cost| cost.each.syncs,
-            Measure::Allocations => |cost| cost.each.allocations,
-            Measure::Setup => {
+        let extract: fn(&Cost) -> f64 = match metric {
+            Metric::Cpu if workload == Workload::Relay => |cost| cost.usage.cpu_ms / 10.0,
+            Metric::Cpu => |cost| cost.usage.cpu_ms,
+            Metric::MachineCpu => |cost| cost.usage.machine_cpu_ms / 10.0,
+            Metric::Utilisation => |cost| cost.usage.cpu_ms * cost.per_second / 10.0,
+            Metric::Rate => |cost| cost.per_second,
+            Metric::Memory => |cost| cost.usage.memory_mib,
+            Metric::Switches => |cost| cost.usage.switches,
+            Metric::Syncs => |cost| cost.usage.syncs,
+            Metric::Allocations => |cost| cost.usage.allocations,
+            Metric::Setup => {
                 let samples = costs.flat_map(|cost| &cost.setup_ms);
                 return percentile(&samples.copied().collect::<Vec<_>>(), 50);
             }
-            Measure::Failed => return (costs.map(|cost| cost.failed).sum::<u64>() as f64).into(),
+            Metric::Failed => return (costs.map(|cost| cost.failed).sum::<u64>() as f64).into(),
         };
-        self.median(workload, of).into()
+        self.median(workload, extract).into()
     }
 
-    fn ratio_to(&self, peer: &Self, workload: Workload, measure: Measure) -> Guarded {
+    fn ratio_to(&self, peer: &Self, workload: Workload, metric: Metric) -> Guarded {
         let load = match workload {
             Workload::Register | Workload::Saturation => Load::Saturation,
             Workload::Steady(_) | Workload::Relay => Load::Fixed {
-                busy: peer.median(workload, |cost| cost.each.busy),
+                busy: peer.median(workload, |cost| cost.usage.busy),
                 dropped: peer.costs(workload).any(|cost| cost.failed > 0),
             },
         };
-        ratio(self.value(workload, measure), peer.value(workload, measure), load)
+        ratio(self.value(workload, metric), peer.value(workload, metric), load)
     }
 }
 
 /// Writes the section. The first column is the build under test.
 pub fn write(text: &mut String, columns: &[Column], workloads: &[Workload], rounds: usize) {
-    let (own, others) = columns.split_first().expect("this build is measured");
+    let (ours, others) = columns.split_first().expect("this build is measured");
     let names: Vec<&str> = columns.iter().map(|column| column.name.as_str()).collect();
     let _ = writeln!(
         text,
@@ -88,7 +88,7 @@ pub fn write(text: &mut String, columns: &[Column], workloads: &[Workload], roun
          in user space. Neither peer replicates anything. Only relayed calls have audio (G.711). Linux charges \
          the eBPF relay's work to the sender, so compare the whole machine there.\n\n\
          Setup time runs from the authenticated request to its 200. At saturation the server is pinned to one core, and \
-         SIPp keeps {TOGETHER} transactions in flight from the other, timing them in steps of 4 ms. Fixed rates run for \
+         SIPp keeps {CONCURRENCY} transactions in flight from the other, timing them in steps of 4 ms. Fixed rates run for \
          {} s, with kernel receive timestamps and a callee that answers at once; their CPU includes the idle load.\n\n\
          The servers take turns, and restart for each workload. Figures are medians of {rounds} rounds; setup times and \
          failures are pooled. Parentheses give Strowger divided by that column, in **bold** where Strowger is behind.\n\n\
@@ -99,49 +99,49 @@ pub fn write(text: &mut String, columns: &[Column], workloads: &[Workload], roun
     );
     for &workload in workloads {
         let mut title = title(workload);
-        for (name, measure) in measures(workload) {
-            let value = own.value(workload, measure);
+        for (name, metric) in metrics(workload) {
+            let value = ours.value(workload, metric);
             if value == Guarded::Undefined {
                 continue;
             }
             let _ = write!(text, "| {} | {name} | {} |", std::mem::take(&mut title), rounded(value));
             for other in others {
-                let _ = write!(text, " {} |", cell(own, other, workload, measure));
+                let _ = write!(text, " {} |", cell(ours, other, workload, metric));
             }
             text.push('\n');
         }
     }
     text.push('\n');
-    record_figures(own, others);
+    record_metrics(ours, others);
     for other in others {
-        check_targets(own, other, workloads);
+        check_targets(ours, other, workloads);
     }
 }
 
-fn record_figures(own: &Column, others: &[Column]) {
+fn record_metrics(ours: &Column, others: &[Column]) {
     let (saturation, low) = (Workload::Saturation, Workload::Steady(10));
-    record(Figure::SaturationCallRate, own.value(saturation, Measure::Rate));
-    record(Figure::SetupMs, own.value(low, Measure::Setup));
+    record(BenchMetric::SaturationCallRate, ours.value(saturation, Metric::Rate));
+    record(BenchMetric::SetupMs, ours.value(low, Metric::Setup));
     if let Some(asterisk) = others.iter().find(|other| matches!(other.subject, Subject::Asterisk(_))) {
-        record(Figure::SaturationCpuRatio, own.ratio_to(asterisk, saturation, Measure::Cpu));
-        record(Figure::LowLoadCpuRatio, own.ratio_to(asterisk, low, Measure::Cpu));
-        record(Figure::AsteriskSetupMs, asterisk.value(low, Measure::Setup));
+        record(BenchMetric::SaturationCpuRatio, ours.ratio_to(asterisk, saturation, Metric::Cpu));
+        record(BenchMetric::LowLoadCpuRatio, ours.ratio_to(asterisk, low, Metric::Cpu));
+        record(BenchMetric::AsteriskSetupMs, asterisk.value(low, Metric::Setup));
     }
 }
 
-fn check_targets(own: &Column, other: &Column, workloads: &[Workload]) {
+fn check_targets(ours: &Column, other: &Column, workloads: &[Workload]) {
     let is_asterisk = matches!(other.subject, Subject::Asterisk(_));
     for &workload in workloads {
-        for (name, measure) in measures(workload) {
-            let limit = match (is_asterisk, workload, measure) {
-                (true, Workload::Steady(_), Measure::Setup) => 2.0,
-                (true, Workload::Steady(10..), Measure::Cpu)
-                | (true, Workload::Relay, Measure::Memory)
-                | (false, Workload::Saturation, Measure::Cpu) => 1.0,
+        for (name, metric) in metrics(workload) {
+            let limit = match (is_asterisk, workload, metric) {
+                (true, Workload::Steady(_), Metric::Setup) => 2.0,
+                (true, Workload::Steady(10..), Metric::Cpu)
+                | (true, Workload::Relay, Metric::Memory)
+                | (false, Workload::Saturation, Metric::Cpu) => 1.0,
                 _ => continue,
             };
             let name = format!("{}, {name}, ratio to {}", title(workload), other.name);
-            check_target(&name, own.ratio_to(other, workload, measure), limit);
+            check_target(&name, ours.ratio_to(other, workload, metric), limit);
         }
     }
 }
@@ -155,36 +155,36 @@ pub fn title(workload: Workload) -> String {
     }
 }
 
-fn measures(workload: Workload) -> Vec<(&'static str, Measure)> {
-    let mut measures = match workload {
+fn metrics(workload: Workload) -> Vec<(&'static str, Metric)> {
+    let mut metrics = match workload {
         Workload::Relay => vec![
-            ("% of a core, in the server's processes", Measure::Cpu),
-            ("% of a core, on the whole machine", Measure::MachineCpu),
-            ("total memory (PSS), MiB", Measure::Memory),
-            ("packets lost", Measure::Failed),
+            ("% of a core, in the server's processes", Metric::Cpu),
+            ("% of a core, on the whole machine", Metric::MachineCpu),
+            ("total memory (PSS), MiB", Metric::Memory),
+            ("packets lost", Metric::Failed),
         ],
         Workload::Register | Workload::Saturation | Workload::Steady(_) => vec![
-            ("CPU ms", Measure::Cpu),
-            ("per second", Measure::Rate),
-            ("server CPU, %", Measure::Utilisation),
-            ("setup time p50, ms", Measure::Setup),
-            ("failed", Measure::Failed),
+            ("CPU ms", Metric::Cpu),
+            ("per second", Metric::Rate),
+            ("server CPU, %", Metric::Utilisation),
+            ("setup time p50, ms", Metric::Setup),
+            ("failed", Metric::Failed),
         ],
     };
-    measures.extend([
-        ("context switches", Measure::Switches),
-        ("syncs", Measure::Syncs),
-        ("allocations", Measure::Allocations),
+    metrics.extend([
+        ("context switches", Metric::Switches),
+        ("syncs", Metric::Syncs),
+        ("allocations", Metric::Allocations),
     ]);
-    measures
+    metrics
 }
 
 /// Another server's result, and the ratio of ours to it.
-fn cell(own: &Column, other: &Column, workload: Workload, measure: Measure) -> String {
-    let value = rounded(other.value(workload, measure));
-    match own.ratio_to(other, workload, measure) {
-        _ if matches!(measure, Measure::Failed | Measure::Utilisation) => value,
-        Guarded::Value(ratio) if (ratio > 1.0) != (measure == Measure::Rate) => {
+fn cell(ours: &Column, other: &Column, workload: Workload, metric: Metric) -> String {
+    let value = rounded(other.value(workload, metric));
+    match ours.ratio_to(other, workload, metric) {
+        _ if matches!(metric, Metric::Failed | Metric::Utilisation) => value,
+        Guarded::Value(ratio) if (ratio > 1.0) != (metric == Metric::Rate) => {
             format!("{value} (**{ratio:.2}**)")
         }
         Guarded::Value(ratio) => format!("{value} ({ratio:.2})"),

@@ -13,11 +13,11 @@ const DIR: &str = "STROWGER_TEST_DIR";
 const ADDRESS: &str = "STROWGER_TEST_ADDRESS";
 
 /// The body of the ignored test that acts as the child. Runs until it is killed.
-pub fn body(tune: impl Fn(&mut ClusterConfig)) {
+pub fn run_child(tune: impl Fn(&mut ClusterConfig)) {
     let (Ok(dir), Ok(address)) = (std::env::var(DIR), std::env::var(ADDRESS)) else {
         return;
     };
-    super::log();
+    super::init_logging();
     let mut config = ClusterConfig::new(PathBuf::from(dir), address.parse::<SocketAddr>().expect("address"));
     tune(&mut config);
     let _cluster = Cluster::open(config, Counter::default()).expect("open");
@@ -36,7 +36,7 @@ pub fn spawn(name: &str, dir: &Path, address: SocketAddr, environment: &[(&str, 
 }
 
 /// Waits until the child reports that it has started; false if it exits first.
-pub fn is_up(child: &mut Child) -> bool {
+pub fn wait_until_up(child: &mut Child) -> bool {
     let out = child.stdout.take().expect("piped");
     let mut lines = BufReader::new(out).lines();
     let up = lines.by_ref().map_while(Result::ok).any(|line| line.contains("child is up"));

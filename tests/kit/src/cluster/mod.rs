@@ -18,18 +18,18 @@ use strowger_model::ports::{EntryMeta, Machine, Outcome, Proposal, Proposer, Row
 pub struct Counter {
     total: u64,
     /// The highest supported feature level; 0 means all.
-    pub reads: u32,
+    pub max_level: u32,
     level: u32,
 }
 
 impl Counter {
     /// A state machine that supports levels up to `max_level`. The command `level=N` raises the level.
-    pub fn reading(reads: u32) -> Self {
-        Self { reads, ..Self::default() }
+    pub fn with_max_level(max_level: u32) -> Self {
+        Self { max_level, ..Self::default() }
     }
 }
 
-fn raised_to(command: &[u8]) -> Option<u32> {
+fn parse_level(command: &[u8]) -> Option<u32> {
     let text = std::str::from_utf8(command).ok()?;
     text.strip_prefix("level=")?.parse().ok()
 }
@@ -39,13 +39,13 @@ const LEVEL: &[u8] = b"level";
 
 impl Machine for Counter {
     fn unsupported_level(&self, batch: &[Proposal]) -> Option<u32> {
-        let raised = batch.iter().filter_map(|one| raised_to(&one.command));
+        let raised = batch.iter().filter_map(|proposal| parse_level(&proposal.command));
         let level = raised.chain([self.level]).max();
-        level.filter(|level| self.reads > 0 && *level > self.reads)
+        level.filter(|level| self.max_level > 0 && *level > self.max_level)
     }
 
     fn apply(&mut self, rows: &mut dyn Rows, meta: EntryMeta, batch: &[Proposal]) -> Vec<Vec<u8>> {
-        batch.iter().map(|proposal| self.one(rows, meta, proposal)).collect()
+        batch.iter().map(|proposal| self.apply_one(rows, meta, proposal)).collect()
     }
 
     fn is_private(&self, table: Table) -> bool {
@@ -69,7 +69,7 @@ impl Machine for Counter {
 }
 
 impl Counter {
-    fn one(&mut self, rows: &mut dyn Rows, meta: EntryMeta, proposal: &Proposal) -> Vec<u8> {
+    fn apply_one(&mut self, rows: &mut dyn Rows, meta: EntryMeta, proposal: &Proposal) -> Vec<u8> {
         let id = format!("{}/{}/{}", proposal.request.node, proposal.request.incarnation, proposal.request.sequence);
         if let Some(reply) = rows.get(Table::Reply, id.as_bytes()) {
             return reply;
@@ -87,7 +87,7 @@ impl Counter {
             }
         }
         self.total += 1;
-        if let Some(level) = raised_to(&proposal.command) {
+        if let Some(level) = parse_level(&proposal.command) {
             self.level = level;
             rows.put(Table::Meta, LEVEL, level.to_string().into_bytes());
         }
@@ -105,9 +105,9 @@ pub fn free_address() -> SocketAddr {
     loop {
         let node = NODES.fetch_add(1, Ordering::Relaxed) % 250;
         let process = std::process::id() % (100 * 250);
-        let part = |number: u32| u8::try_from(number).expect("below 256");
-        let own = [127, part(100 + process / 250), part(process % 250), part(node)];
-        let tcp = TcpListener::bind((Ipv4Addr::from(own), 0)).expect("bind tcp");
+        let octet = |number: u32| u8::try_from(number).expect("below 256");
+        let octets = [127, octet(100 + process / 250), octet(process % 250), octet(node)];
+        let tcp = TcpListener::bind((Ipv4Addr::from(octets), 0)).expect("bind tcp");
         let address = tcp.local_addr().expect("address");
         if UdpSocket::bind(address).is_ok() {
             return address;
@@ -119,7 +119,7 @@ pub fn config(dir: &Path, address: SocketAddr) -> ClusterConfig {
     ClusterConfig::new(dir, address)
 }
 
-pub fn log() {
+pub fn init_logging() {
     use tracing_subscriber::filter::Targets;
     use tracing_subscriber::prelude::*;
 
@@ -177,7 +177,7 @@ impl Drop for Node {
 }
 
 pub fn founder(tune: impl Fn(&mut ClusterConfig)) -> Node {
-    log();
+    init_logging();
     let dir = tempfile::tempdir().expect("directory");
     let address = free_address();
     identity::init(dir.path(), "lab", 1, address).expect("init");
@@ -192,7 +192,7 @@ pub fn joiner(member: &Cluster) -> Node {
     // An invitation is refused during an election.
     let mut token = None;
     wait("an invitation", || {
-        token = block(member.invite(None, Duration::from_secs(60))).ok();
+        token = block_on(member.invite(None, Duration::from_secs(60))).ok();
         token.is_some()
     });
     let token = token.expect("set by the wait");
@@ -216,22 +216,22 @@ pub fn voters(cluster: &Cluster) -> usize {
     cluster.members().iter().filter(|member| member.role == Role::Voter).count()
 }
 
-pub fn wait(what: &str, mut holds: impl FnMut() -> bool) {
-    let until = Instant::now() + Duration::from_secs(90);
-    while !holds() {
-        assert!(Instant::now() < until, "timed out waiting for: {what}");
+pub fn wait(what: &str, mut condition: impl FnMut() -> bool) {
+    let deadline = Instant::now() + Duration::from_secs(90);
+    while !condition() {
+        assert!(Instant::now() < deadline, "timed out waiting for: {what}");
         std::thread::sleep(Duration::from_millis(5));
     }
 }
 
-pub fn block<T>(future: impl Future<Output = T>) -> T {
+pub fn block_on<T>(future: impl Future<Output = T>) -> T {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("runtime");
     runtime.block_on(future)
 }
 
 /// Proposes a command, expects a commit, and returns the reply.
 pub fn write(cluster: &Cluster, command: &str) -> String {
-    let outcome = block(cluster.propose(command.as_bytes().to_vec(), Duration::from_secs(10)));
+    let outcome = block_on(cluster.propose(command.as_bytes().to_vec(), Duration::from_secs(10)));
     match outcome {
         Outcome::Committed(reply) => String::from_utf8(reply).expect("text"),
         other => panic!("{command} was not committed: {other:?}"),

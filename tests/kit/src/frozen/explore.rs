@@ -25,11 +25,11 @@ struct Enum {
     /// The shape of each fully traced variant, by index.
     shapes: BTreeMap<u32, String>,
     /// The enums nested in each variant, at any depth.
-    inside: BTreeMap<u32, BTreeSet<&'static str>>,
+    nested: BTreeMap<u32, BTreeSet<&'static str>>,
 }
 
 impl Enum {
-    fn is_whole(&self) -> bool {
+    fn is_complete(&self) -> bool {
         self.shapes.len() == self.names.len()
     }
 }
@@ -40,30 +40,30 @@ pub struct Trace {
     enums: BTreeMap<&'static str, Enum>,
     structs: BTreeMap<&'static str, String>,
     /// The shape of the last generated value.
-    last: String,
+    last_shape: String,
     /// Variants under construction, outermost first.
     open: Vec<(&'static str, u32)>,
     depth: usize,
     /// Incremented for each generated number and string, so that the parts of a value differ.
-    made: u64,
+    counter: u64,
     /// The next number repeats the last one. See [`MEMBERSHIP`].
-    repeats: bool,
+    repeats_last_number: bool,
     /// The fields of the most recently started struct.
-    owner: Variants,
+    struct_fields: Variants,
     /// The variant of the outermost enum, while a sample is being generated.
     sample: Option<u32>,
     /// Set while generating a sample with every option `None`.
     bare: bool,
     /// Whether the last generated value could encode the same as `None`.
-    absent: bool,
+    is_nullable: bool,
 }
 
 /// The serde name of `T`, which stays the same when the Rust type is renamed.
 #[must_use]
 pub fn stored_name<T: DeserializeOwned>() -> String {
     let mut trace = Trace::default();
-    drop(trace.make::<T>(std::any::type_name::<T>()));
-    trace.last
+    drop(trace.generate::<T>(std::any::type_name::<T>()));
+    trace.last_shape
 }
 
 impl Trace {
@@ -71,10 +71,10 @@ impl Trace {
     pub fn lines(&self) -> impl Iterator<Item = String> {
         let structs = self.structs.iter();
         let structs = structs.flat_map(|(name, shape)| parts(name, shape));
-        let enums = self.enums.iter().flat_map(|(name, one)| {
-            let variants = (0..).zip(&one.names);
-            variants.flat_map(move |(at, variant): (u32, _)| {
-                let shape = one.shapes.get(&at).map_or(UNKNOWN, String::as_str);
+        let enums = self.enums.iter().flat_map(|(name, item)| {
+            let variants = (0..).zip(&item.names);
+            variants.flat_map(move |(index, variant): (u32, _)| {
+                let shape = item.shapes.get(&index).map_or(UNKNOWN, String::as_str);
                 parts(&format!("{name}::{variant}"), shape)
             })
         });
@@ -90,7 +90,7 @@ impl Trace {
     /// The same samples with every option `None`. Call [`Trace::samples`] for the type first.
     pub fn bare_samples<T: DeserializeOwned>(&mut self, what: &str) -> Vec<(String, T)> {
         // Restores `last_shape` to this type.
-        drop(self.make::<T>(what));
+        drop(self.generate::<T>(what));
         self.bare = true;
         let samples = self.variants(what);
         self.bare = false;
@@ -100,9 +100,9 @@ impl Trace {
     /// Generates values until every variant of every enum has been traced.
     fn explore<T: DeserializeOwned>(&mut self, what: &str) {
         loop {
-            let before = self.seen();
-            drop(self.make::<T>(what));
-            if self.seen() == before {
+            let before = self.progress();
+            drop(self.generate::<T>(what));
+            if self.progress() == before {
                 break;
             }
         }
@@ -112,79 +112,79 @@ impl Trace {
 
     /// A value for each variant of the last generated type.
     fn variants<T: DeserializeOwned>(&mut self, what: &str) -> Vec<(String, T)> {
-        let top = self.last.clone();
+        let top = self.last_shape.clone();
         let names = self.enums.get(top.as_str());
-        let names = names.map(|one| one.names.clone()).unwrap_or_default();
+        let names = names.map(|item| item.names.clone()).unwrap_or_default();
         let samples: Vec<_> = if names.is_empty() {
             vec![(String::new(), 0)]
         } else {
             let variants = names.iter().zip(0..);
-            variants.map(|(name, at)| (format!("::{name}"), at)).collect()
+            variants.map(|(name, index)| (format!("::{name}"), index)).collect()
         };
-        let made = samples.into_iter().map(|(name, at)| {
-            self.sample = Some(at);
-            (name, self.make::<T>(what))
+        let generated = samples.into_iter().map(|(name, index)| {
+            self.sample = Some(index);
+            (name, self.generate::<T>(what))
         });
-        let made = made.collect();
+        let generated = generated.collect();
         self.sample = None;
-        made
+        generated
     }
 
-    fn seen(&self) -> (usize, usize) {
-        let whole = self.enums.values().map(|one| one.shapes.len());
-        (whole.sum(), self.structs.len())
+    fn progress(&self) -> (usize, usize) {
+        let variants = self.enums.values().map(|item| item.shapes.len());
+        (variants.sum(), self.structs.len())
     }
 
-    fn make<T: DeserializeOwned>(&mut self, what: &str) -> T {
-        self.made = 0;
-        let made = T::deserialize(Maker(self));
-        made.unwrap_or_else(|error| panic!("{what} rejects a synthetic value: {error}"))
+    fn generate<T: DeserializeOwned>(&mut self, what: &str) -> T {
+        self.counter = 0;
+        let generated = T::deserialize(Generator(self));
+        generated.unwrap_or_else(|error| panic!("{what} rejects a synthetic value: {error}"))
     }
 
     fn number(&mut self) -> u64 {
-        self.made += 1;
-        self.made - u64::from(std::mem::take(&mut self.repeats))
+        self.counter += 1;
+        self.counter - u64::from(std::mem::take(&mut self.repeats_last_number))
     }
 
     /// Chooses the enum variant to generate next.
     fn choose(&mut self, name: &'static str, variants: Variants) -> u32 {
-        for (outer, at) in &self.open {
+        for (outer, index) in &self.open {
             let outer = self.enums.get_mut(outer).expect("recorded when it was opened");
-            outer.inside.entry(*at).or_default().insert(name);
+            outer.nested.entry(*index).or_default().insert(name);
         }
-        let one = self.enums.entry(name).or_default();
-        if one.names.is_empty() {
-            one.names = variants.to_vec();
+        let item = self.enums.entry(name).or_default();
+        if item.names.is_empty() {
+            item.names = variants.to_vec();
         }
-        assert_eq!(one.names, variants, "two enums are named {name}");
+        assert_eq!(item.names, variants, "two enums are named {name}");
         let all = 0..u32::try_from(variants.len()).expect("few variants");
-        if let Some(at) = self.sample.filter(|_| self.open.is_empty()) {
-            return at;
+        if let Some(index) = self.sample.filter(|_| self.open.is_empty()) {
+            return index;
         }
-        let one = &self.enums[name];
-        let inside = |at: &u32| one.inside.get(at).into_iter().flatten();
+        let item = &self.enums[name];
+        let nested = |index: &u32| item.nested.get(index).into_iter().flatten();
         // A variant that does not contain the enum itself.
-        let leaf = |at: &u32| !inside(at).any(|inner| *inner == name);
+        let is_leaf = |index: &u32| !nested(index).any(|inner| *inner == name);
         if self.sample.is_none() {
-            let open = |at: &u32| self.open.contains(&(name, *at));
-            let new = |at: &u32| !one.shapes.contains_key(at) && !open(at);
-            if let Some(at) = all.clone().find(new) {
-                return at;
+            let is_open = |index: &u32| self.open.contains(&(name, *index));
+            let is_new = |index: &u32| !item.shapes.contains_key(index) && !is_open(index);
+            if let Some(index) = all.clone().find(is_new) {
+                return index;
             }
-            let part = |at: &u32| inside(at).any(|inner| !self.enums[inner].is_whole());
-            let deep = self.open.iter().any(|(outer, _)| *outer == name);
-            let parts = || all.clone().filter(part);
+            let is_incomplete = |index: &u32| nested(index).any(|inner| !self.enums[inner].is_complete());
+            let is_recursing = self.open.iter().any(|(outer, _)| *outer == name);
+            let incomplete = || all.clone().filter(is_incomplete);
             // Prefer a leaf. Any other variant contains the enum itself, and that recursion ends at a leaf.
-            let next = parts().find(leaf).or_else(|| parts().next());
-            if let Some(at) = next.filter(|_| !deep) {
-                return at;
+            let next = incomplete().find(is_leaf).or_else(|| incomplete().next());
+            if let Some(index) = next.filter(|_| !is_recursing) {
+                return index;
             }
         }
-        all.clone().find(leaf).unwrap_or(0)
+        all.clone().find(is_leaf).unwrap_or(0)
     }
 
-    fn note_struct(&mut self, name: &'static str, shape: String) {
-        self.last = name.to_owned();
+    fn record_struct(&mut self, name: &'static str, shape: String) {
+        self.last_shape = name.to_owned();
         if shape.contains(UNKNOWN) {
             return;
         }
@@ -196,20 +196,20 @@ impl Trace {
 /// The error type that serde requires.
 type Error = serde::de::value::Error;
 
-struct Maker<'a>(&'a mut Trace);
+struct Generator<'a>(&'a mut Trace);
 
 macro_rules! numbers {
-    ($($method:ident $visit:ident $type:ident $name:literal $most:literal,)*) => { $(
+    ($($method:ident $visit:ident $type:ident $name:literal $max:literal,)*) => { $(
         fn $method<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
-            let number = self.0.number() % $most + 1;
+            let number = self.0.number() % $max + 1;
             let value = visitor.$visit($type::try_from(number).expect("within bounds"));
-            self.0.last = $name.to_owned();
+            self.0.last_shape = $name.to_owned();
             value
         }
     )* };
 }
 
-impl<'de> Deserializer<'de> for Maker<'_> {
+impl<'de> Deserializer<'de> for Generator<'_> {
     type Error = Error;
 
     // Small numbers, so that they are also valid lengths of address prefixes. Wider types take
@@ -244,22 +244,22 @@ impl<'de> Deserializer<'de> for Maker<'_> {
     }
 
     fn deserialize_bool<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
-        self.0.last = "bool".to_owned();
+        self.0.last_shape = "bool".to_owned();
         visitor.visit_bool(true)
     }
 
     fn deserialize_f32<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
-        self.0.last = "f32".to_owned();
+        self.0.last_shape = "f32".to_owned();
         visitor.visit_f32(0.5)
     }
 
     fn deserialize_f64<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
-        self.0.last = "f64".to_owned();
+        self.0.last_shape = "f64".to_owned();
         visitor.visit_f64(0.5)
     }
 
     fn deserialize_char<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
-        self.0.last = "char".to_owned();
+        self.0.last_shape = "char".to_owned();
         visitor.visit_char('c')
     }
 
@@ -268,7 +268,7 @@ impl<'de> Deserializer<'de> for Maker<'_> {
     }
 
     fn deserialize_string<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
-        self.0.last = "String".to_owned();
+        self.0.last_shape = "String".to_owned();
         let text = format!("s{}", self.0.number());
         visitor.visit_string(text)
     }
@@ -279,44 +279,44 @@ impl<'de> Deserializer<'de> for Maker<'_> {
     }
 
     fn deserialize_byte_buf<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
-        self.0.last = "bytes".to_owned();
+        self.0.last_shape = "bytes".to_owned();
         let byte = u8::try_from(self.0.number() % 200).expect("within bounds");
         visitor.visit_byte_buf(vec![byte, 0])
     }
 
     fn deserialize_option<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
         if self.0.depth >= DEPTH_MAX || self.0.bare {
-            self.0.last = UNKNOWN.to_owned();
+            self.0.last_shape = UNKNOWN.to_owned();
             return visitor.visit_none();
         }
         self.0.depth += 1;
-        self.0.absent = false;
-        let value = visitor.visit_some(Maker(self.0));
+        self.0.is_nullable = false;
+        let value = visitor.visit_some(Generator(self.0));
         self.0.depth -= 1;
-        let inner = &self.0.last;
-        assert!(!self.0.absent, "an option of {inner} is ambiguous: the encoding cannot distinguish which of the two is absent");
-        self.0.absent = true;
-        self.0.last.push('?');
+        let inner = &self.0.last_shape;
+        assert!(!self.0.is_nullable, "an option of {inner} is ambiguous: the encoding cannot distinguish which of the two is absent");
+        self.0.is_nullable = true;
+        self.0.last_shape.push('?');
         value
     }
 
     fn deserialize_unit<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
-        self.0.last = "()".to_owned();
-        self.0.absent = true;
+        self.0.last_shape = "()".to_owned();
+        self.0.is_nullable = true;
         visitor.visit_unit()
     }
 
     fn deserialize_unit_struct<V: Visitor<'de>>(self, name: &'static str, visitor: V) -> Result<V::Value, Error> {
         let value = visitor.visit_unit();
-        self.0.absent = true;
-        self.0.note_struct(name, String::new());
+        self.0.is_nullable = true;
+        self.0.record_struct(name, String::new());
         value
     }
 
     fn deserialize_newtype_struct<V: Visitor<'de>>(self, name: &'static str, visitor: V) -> Result<V::Value, Error> {
-        let value = visitor.visit_newtype_struct(Maker(self.0));
-        let shape = format!("({})", self.0.last);
-        self.0.note_struct(name, shape);
+        let value = visitor.visit_newtype_struct(Generator(self.0));
+        let shape = format!("({})", self.0.last_shape);
+        self.0.record_struct(name, shape);
         value
     }
 
@@ -324,13 +324,13 @@ impl<'de> Deserializer<'de> for Maker<'_> {
         let length = usize::from(self.0.depth < DEPTH_MAX);
         let (value, parts) = Parts::read(self.0, length, visitor)?;
         let part = parts.first().map_or(UNKNOWN, String::as_str);
-        self.0.last = format!("[{part}]");
+        self.0.last_shape = format!("[{part}]");
         Ok(value)
     }
 
     fn deserialize_tuple<V: Visitor<'de>>(self, length: usize, visitor: V) -> Result<V::Value, Error> {
         let (value, parts) = Parts::read(self.0, length, visitor)?;
-        self.0.last = tuple(&parts);
+        self.0.last_shape = tuple(&parts);
         Ok(value)
     }
 
@@ -341,20 +341,20 @@ impl<'de> Deserializer<'de> for Maker<'_> {
         visitor: V,
     ) -> Result<V::Value, Error> {
         let (value, parts) = Parts::read(self.0, length, visitor)?;
-        self.0.note_struct(name, format!("({})", parts.join(", ")));
+        self.0.record_struct(name, format!("({})", parts.join(", ")));
         Ok(value)
     }
 
     fn deserialize_map<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
         let length = usize::from(self.0.depth < DEPTH_MAX);
-        self.0.repeats = self.0.owner == MEMBERSHIP;
+        self.0.repeats_last_number = self.0.struct_fields == MEMBERSHIP;
         let mut parts = Parts::new(self.0, length);
         let value = visitor.visit_map(&mut parts)?;
-        let shape = match parts.found.as_slice() {
+        let shape = match parts.shapes.as_slice() {
             [key, value] => format!("{{{key}: {value}}}"),
             _ => UNKNOWN.to_owned(),
         };
-        self.0.last = shape;
+        self.0.last_shape = shape;
         Ok(value)
     }
 
@@ -364,9 +364,9 @@ impl<'de> Deserializer<'de> for Maker<'_> {
         fields: Variants,
         visitor: V,
     ) -> Result<V::Value, Error> {
-        self.0.owner = fields;
+        self.0.struct_fields = fields;
         let (value, parts) = Parts::read(self.0, fields.len(), visitor)?;
-        self.0.note_struct(name, named(fields, &parts));
+        self.0.record_struct(name, field_lines(fields, &parts));
         Ok(value)
     }
 
@@ -376,18 +376,18 @@ impl<'de> Deserializer<'de> for Maker<'_> {
         variants: Variants,
         visitor: V,
     ) -> Result<V::Value, Error> {
-        let at = self.0.choose(name, variants);
-        self.0.open.push((name, at));
+        let index = self.0.choose(name, variants);
+        self.0.open.push((name, index));
         self.0.depth += 1;
-        self.0.last.clear();
-        let value = visitor.visit_enum(Variant(self.0, at));
+        self.0.last_shape.clear();
+        let value = visitor.visit_enum(Variant(self.0, index));
         self.0.depth -= 1;
-        self.0.absent = false;
+        self.0.is_nullable = false;
         self.0.open.pop();
-        let shape = std::mem::replace(&mut self.0.last, name.to_owned());
+        let shape = std::mem::replace(&mut self.0.last_shape, name.to_owned());
         if !shape.contains(UNKNOWN) {
-            let one = self.0.enums.get_mut(name).expect("recorded when it was chosen");
-            let known = one.shapes.entry(at).or_insert_with(|| shape.clone());
+            let item = self.0.enums.get_mut(name).expect("recorded when it was chosen");
+            let known = item.shapes.entry(index).or_insert_with(|| shape.clone());
             assert_eq!(*known, shape, "two enums are named {name}");
         }
         value
@@ -395,7 +395,7 @@ impl<'de> Deserializer<'de> for Maker<'_> {
 }
 
 /// The fields of a struct or variant, one per line, each prefixed with a dot.
-fn named(fields: Variants, parts: &[String]) -> String {
+fn field_lines(fields: Variants, parts: &[String]) -> String {
     let fields = fields.iter().zip(parts);
     let fields: Vec<String> = fields.map(|(name, shape)| format!(".{name}: {shape}")).collect();
     fields.join("\n")
@@ -419,13 +419,13 @@ fn tuple(parts: &[String]) -> String {
 /// Generates the parts of a sequence, map or struct in order.
 struct Parts<'a> {
     trace: &'a mut Trace,
-    left: usize,
-    found: Vec<String>,
+    remaining: usize,
+    shapes: Vec<String>,
 }
 
 impl<'a> Parts<'a> {
-    fn new(trace: &'a mut Trace, left: usize) -> Self {
-        Self { trace, left, found: Vec::new() }
+    fn new(trace: &'a mut Trace, remaining: usize) -> Self {
+        Self { trace, remaining, shapes: Vec::new() }
     }
 
     fn read<'de, V: Visitor<'de>>(
@@ -435,15 +435,15 @@ impl<'a> Parts<'a> {
     ) -> Result<(V::Value, Vec<String>), Error> {
         let mut parts = Self::new(trace, length);
         let value = visitor.visit_seq(&mut parts)?;
-        Ok((value, parts.found))
+        Ok((value, parts.shapes))
     }
 
     fn part<'de, S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<S::Value, Error> {
         self.trace.depth += 1;
-        let value = seed.deserialize(Maker(self.trace));
+        let value = seed.deserialize(Generator(self.trace));
         self.trace.depth -= 1;
-        self.trace.absent = false;
-        self.found.push(std::mem::take(&mut self.trace.last));
+        self.trace.is_nullable = false;
+        self.shapes.push(std::mem::take(&mut self.trace.last_shape));
         value
     }
 }
@@ -452,15 +452,15 @@ impl<'de> SeqAccess<'de> for Parts<'_> {
     type Error = Error;
 
     fn next_element_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<Option<S::Value>, Error> {
-        if self.left == 0 {
+        if self.remaining == 0 {
             return Ok(None);
         }
-        self.left -= 1;
+        self.remaining -= 1;
         self.part(seed).map(Some)
     }
 
     fn size_hint(&self) -> Option<usize> {
-        Some(self.left)
+        Some(self.remaining)
     }
 }
 
@@ -496,25 +496,25 @@ impl<'de> VariantAccess<'de> for Content<'_> {
     type Error = Error;
 
     fn unit_variant(self) -> Result<(), Error> {
-        self.0.last.clear();
+        self.0.last_shape.clear();
         Ok(())
     }
 
     fn newtype_variant_seed<S: DeserializeSeed<'de>>(self, seed: S) -> Result<S::Value, Error> {
-        let value = seed.deserialize(Maker(self.0))?;
-        self.0.last = format!("({})", self.0.last);
+        let value = seed.deserialize(Generator(self.0))?;
+        self.0.last_shape = format!("({})", self.0.last_shape);
         Ok(value)
     }
 
     fn tuple_variant<V: Visitor<'de>>(self, length: usize, visitor: V) -> Result<V::Value, Error> {
         let (value, parts) = Parts::read(self.0, length, visitor)?;
-        self.0.last = format!("({})", parts.join(", "));
+        self.0.last_shape = format!("({})", parts.join(", "));
         Ok(value)
     }
 
     fn struct_variant<V: Visitor<'de>>(self, fields: Variants, visitor: V) -> Result<V::Value, Error> {
         let (value, parts) = Parts::read(self.0, fields.len(), visitor)?;
-        self.0.last = named(fields, &parts);
+        self.0.last_shape = field_lines(fields, &parts);
         Ok(value)
     }
 }

@@ -23,19 +23,19 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 /// A listing's first line, with the version that it describes.
-const PROGRAM: &str = concat!("program ", env!("CARGO_PKG_VERSION"));
+const HEADER: &str = concat!("program ", env!("CARGO_PKG_VERSION"));
 /// The prefix of a line that holds a sample's bytes.
-const BYTES: &str = "bytes ";
+const SAMPLE_PREFIX: &str = "bytes ";
 
 /// Decodes a value and re-encodes it. `None` if it cannot be decoded.
-type Rewrite = Box<dyn Fn(&[u8]) -> Option<Vec<u8>>>;
+type RoundTrip = Box<dyn Fn(&[u8]) -> Option<Vec<u8>>>;
 
 /// The encodings of a set of types, with one line per field, variant and sample.
 #[derive(Default)]
 pub struct Listing {
     trace: Trace,
     samples: BTreeSet<String>,
-    types: BTreeMap<String, Rewrite>,
+    types: BTreeMap<String, RoundTrip>,
 }
 
 impl Listing {
@@ -44,29 +44,29 @@ impl Listing {
     /// # Panics
     /// `T` does not round-trip, or one of its variants is never generated.
     #[must_use]
-    pub fn of<T: Serialize + DeserializeOwned + 'static>(
+    pub fn with_type<T: Serialize + DeserializeOwned + 'static>(
         mut self,
         what: &str,
         encode: fn(&T) -> Vec<u8>,
         decode: fn(&[u8]) -> Option<T>,
     ) -> Self {
         assert!(!what.contains(' '), "{what:?}: a name must not contain a space");
-        let rewrite = move |bytes: &[u8]| decode(bytes).map(|value| encode(&value));
-        let written = |variant: &str, value: &T| {
+        let round_trip = move |bytes: &[u8]| decode(bytes).map(|value| encode(&value));
+        let encode_checked = |variant: &str, value: &T| {
             let bytes = encode(value);
-            let again = rewrite(&bytes);
-            let again = again.unwrap_or_else(|| panic!("{what}{variant} cannot be decoded"));
-            assert_eq!(again, bytes, "{what}{variant} does not round-trip");
+            let reencoded = round_trip(&bytes);
+            let reencoded = reencoded.unwrap_or_else(|| panic!("{what}{variant} cannot be decoded"));
+            assert_eq!(reencoded, bytes, "{what}{variant} does not round-trip");
             bytes
         };
         for (variant, value) in self.trace.samples::<T>(what) {
-            let bytes = hex(&written(&variant, &value));
-            self.samples.insert(format!("{BYTES}{what}{variant} {bytes}"));
+            let bytes = hex(&encode_checked(&variant, &value));
+            self.samples.insert(format!("{SAMPLE_PREFIX}{what}{variant} {bytes}"));
         }
         for (variant, value) in self.trace.bare_samples::<T>(what) {
-            written(&variant, &value);
+            encode_checked(&variant, &value);
         }
-        self.types.insert(what.to_owned(), Box::new(rewrite));
+        self.types.insert(what.to_owned(), Box::new(round_trip));
         self
     }
 
@@ -76,21 +76,21 @@ impl Listing {
     /// # Panics
     /// As [`Listing::with_type`], or `T` has gained a field.
     #[must_use]
-    pub fn in_order<T: Serialize + DeserializeOwned + 'static>(
+    pub fn with_positional_type<T: Serialize + DeserializeOwned + 'static>(
         self,
         what: &str,
         parts: usize,
         encode: fn(&T) -> Vec<u8>,
         decode: fn(&[u8]) -> Option<T>,
     ) -> Self {
-        let alone = Self::default().of(what, encode, decode);
+        let standalone = Self::default().with_type(what, encode, decode);
         assert_eq!(
-            alone.trace.lines().count(),
+            standalone.trace.lines().count(),
             parts,
             "{what} is encoded without field names, so older versions cannot skip a new field. Put the \
              field last, encode the record with names whenever that field is set, and update this count."
         );
-        self.of(what, encode, decode)
+        self.with_type(what, encode, decode)
     }
 
     fn lines(&self) -> BTreeSet<String> {
@@ -103,31 +103,31 @@ impl Listing {
     ///
     /// # Panics
     /// This version is incompatible with older ones, or an addition has not been recorded. The message says what to do.
-    pub fn check(&self, folder: &Path, level: u32) {
-        self.check_or_record(folder, level, releases::is_recording());
+    pub fn check(&self, dir: &Path, level: u32) {
+        self.check_or_record(dir, level, releases::is_recording());
     }
 
-    fn check_or_record(&self, folder: &Path, level: u32, is_recording: bool) {
+    fn check_or_record(&self, dir: &Path, level: u32, is_recording: bool) {
         let mut inherited = BTreeSet::new();
         for older in 1..level {
-            let file = file(folder, older);
-            let kept = read(&file);
-            self.compare(&file, &kept);
-            inherited.extend(kept);
+            let file = file(dir, older);
+            let recorded = read(&file);
+            self.compare(&file, &recorded);
+            inherited.extend(recorded);
         }
-        let file = file(folder, level);
-        let kept = if file.exists() { read(&file) } else { Default::default() };
-        self.compare(&file, &kept);
+        let file = file(dir, level);
+        let recorded = if file.exists() { read(&file) } else { Default::default() };
+        self.compare(&file, &recorded);
         if is_recording && !releases::is_sealed(level) {
-            let mut text = PROGRAM.to_owned();
-            for line in (&kept | &self.lines()).difference(&inherited) {
+            let mut text = HEADER.to_owned();
+            for line in (&recorded | &self.lines()).difference(&inherited) {
                 text.extend(["\n", line]);
             }
-            std::fs::create_dir_all(folder).expect("writable source tree");
+            std::fs::create_dir_all(dir).expect("writable source tree");
             std::fs::write(&file, text + "\n").expect("writable source tree");
             return;
         }
-        let added = &self.lines() - &(&kept | &inherited);
+        let added = &self.lines() - &(&recorded | &inherited);
         let added: Vec<String> = added.iter().map(|line| format!("{line:.100}")).collect();
         let next = match releases::is_sealed(level) {
             true => "The level is sealed: open the next one first.",
@@ -142,30 +142,30 @@ impl Listing {
     }
 
     /// Panics if a recorded type or sample is no longer decoded, or is encoded differently.
-    fn compare(&self, file: &Path, kept: &BTreeSet<String>) {
+    fn compare(&self, file: &Path, recorded: &BTreeSet<String>) {
         let file = file.display();
         let lines = self.lines();
-        let is_shape = |line: &&String| !line.starts_with(BYTES);
-        let gone: Vec<_> = kept.difference(&lines).filter(is_shape).collect();
-        let instead: Vec<_> = lines.difference(kept).filter(is_shape).collect();
+        let is_shape = |line: &&String| !line.starts_with(SAMPLE_PREFIX);
+        let removed: Vec<_> = recorded.difference(&lines).filter(is_shape).collect();
+        let added: Vec<_> = lines.difference(recorded).filter(is_shape).collect();
         assert!(
-            gone.is_empty(),
-            "{file} lists items that this version no longer has: {gone:#?}\nAdded: {instead:#?}\nRunning \
-             clusters have records that use them. A field or variant must keep its name and type \
-             permanently, even if it is unused. Give the changed item a new name."
+            removed.is_empty(),
+            "{file} lists items that this version no longer has: {removed:#?}\nAdded: \
+             {added:#?}\nRunning clusters have records that use them. A field or variant must keep its \
+             name and type permanently, even if it is unused. Give the changed item a new name."
         );
-        for line in kept.iter().filter_map(|line| line.strip_prefix(BYTES)) {
+        for line in recorded.iter().filter_map(|line| line.strip_prefix(SAMPLE_PREFIX)) {
             let (name, bytes) = line.split_once(' ').expect("a name and bytes");
-            let rewrite = self.types.get(name.split("::").next().unwrap_or(name));
-            let rewrite = rewrite.unwrap_or_else(|| panic!("{name} in {file} is no longer listed"));
+            let round_trip = self.types.get(name.split("::").next().unwrap_or(name));
+            let round_trip = round_trip.unwrap_or_else(|| panic!("{name} in {file} is no longer listed"));
             let bytes = unhex(bytes);
-            let again = rewrite(&bytes);
+            let reencoded = round_trip(&bytes);
             assert!(
-                again.as_ref() == Some(&bytes),
+                reencoded.as_ref() == Some(&bytes),
                 "{file} has a {name} that this version {}.\nA new field needs `#[serde(default, \
                  skip_serializing_if = \"…is_default\")]`: older records lack it, and their bytes must \
                  not change, because nodes compare hashes of them. Fields must keep their order.",
-                if again.is_none() { "cannot read" } else { "re-encodes to other bytes" },
+                if reencoded.is_none() { "cannot read" } else { "re-encodes to other bytes" },
             );
         }
     }
@@ -173,10 +173,10 @@ impl Listing {
 
 /// The names in the listings in `dir` that need a declared level, each with the level that first lists it: every
 /// variant, and the fields that level `fields_from` or a later one adds to an older type.
-pub fn recorded_levels(folder: &Path, fields_from: u32) -> BTreeMap<String, u32> {
+pub fn recorded_levels(dir: &Path, fields_from: u32) -> BTreeMap<String, u32> {
     let (mut owners, mut names) = (BTreeMap::new(), BTreeMap::new());
-    for level in (1..).take_while(|level| file(folder, *level).exists()) {
-        for line in read(&file(folder, level)).iter().filter(|line| !line.starts_with(BYTES)) {
+    for level in (1..).take_while(|level| file(dir, *level).exists()) {
+        for line in read(&file(dir, level)).iter().filter(|line| !line.starts_with(SAMPLE_PREFIX)) {
             let owner = line.split(['.', '(']).next().unwrap_or(line);
             let owner_level = *owners.entry(owner.to_owned()).or_insert(level);
             if owner.contains("::") {
@@ -193,8 +193,8 @@ pub fn recorded_levels(folder: &Path, fields_from: u32) -> BTreeMap<String, u32>
     names
 }
 
-fn file(folder: &Path, level: u32) -> PathBuf {
-    folder.join(format!("level-{level}.txt"))
+fn file(dir: &Path, level: u32) -> PathBuf {
+    dir.join(format!("level-{level}.txt"))
 }
 
 /// The lines of a listing, without its header.
@@ -223,7 +223,7 @@ pub fn hex(bytes: &[u8]) -> String {
 }
 
 fn unhex(text: &str) -> Vec<u8> {
-    let byte = |at: usize| text.get(at..at + 2).and_then(|two| u8::from_str_radix(two, 16).ok());
+    let byte = |offset: usize| text.get(offset..offset + 2).and_then(|pair| u8::from_str_radix(pair, 16).ok());
     let bytes = (0..text.len()).step_by(2).map(byte);
     bytes.map(|byte| byte.expect("hexadecimal digits")).collect()
 }

@@ -73,7 +73,7 @@ mod tests {
     fn hash(files: &[PathBuf]) -> String {
         let mut hasher = Sha256::new();
         for file in files {
-            hasher.update(std::fs::read(file).unwrap_or_else(|why| panic!("{file:?}: {why}")));
+            hasher.update(std::fs::read(file).unwrap_or_else(|reason| panic!("{file:?}: {reason}")));
         }
         crate::frozen::hex(&hasher.finalize())
     }
@@ -94,7 +94,7 @@ mod tests {
     fn sealed_files_match_the_manifest() {
         for release in all() {
             let level = release.level;
-            let listings = LISTINGS.map(|folder| crate::frozen::file(&path(folder), level));
+            let listings = LISTINGS.map(|dir| crate::frozen::file(&path(dir), level));
             assert_eq!(
                 ((level > 0).then(|| hash(&listings)), hash(&fixtures(level))),
                 (release.listing, release.fixtures),
@@ -104,7 +104,7 @@ mod tests {
     }
 
     #[test]
-    fn exactly_the_development_versions_have_an_open_level() {
+    fn only_development_versions_have_an_open_level() {
         let is_development = env!("CARGO_PKG_VERSION").contains('-');
         assert_eq!(FEATURE_LEVEL, sealed_level() + u32::from(is_development));
         let mut levels: Vec<u32> = all().iter().map(|release| release.level).collect();

@@ -9,7 +9,7 @@ use super::*;
 
 fn listing<T: Serialize + DeserializeOwned + 'static>() -> Listing {
     let encode = |value: &T| serde_json::to_vec(value).expect("serialisable value");
-    Listing::default().of("Top", encode, |bytes| serde_json::from_slice(bytes).ok())
+    Listing::default().with_type("Top", encode, |bytes| serde_json::from_slice(bytes).ok())
 }
 
 mod first {
@@ -42,15 +42,15 @@ mod first {
 
 #[test]
 #[should_panic(expected = "older versions cannot skip a new field")]
-fn new_field_of_a_record_without_names_is_noticed() {
+fn new_field_in_positional_record_is_detected() {
     let encode = |value: &first::Inner| serde_json::to_vec(value).expect("serialisable value");
     let decode = |bytes: &[u8]| serde_json::from_slice(bytes).ok();
     // Its three fields plus the inner value of `Id` make four.
-    drop(Listing::default().in_order("Inner", 3, encode, decode));
+    drop(Listing::default().with_positional_type("Inner", 3, encode, decode));
 }
 
 #[test]
-fn every_field_and_variant_at_any_depth_is_described() {
+fn listing_covers_nested_fields_and_variants() {
     let expected = "\
 Deep::Leaf(bool)
 Deep::Nested([Deep])
@@ -67,7 +67,7 @@ Top::Nothing
 Top::One(Inner)";
     let lines = listing::<first::Top>().lines();
     let (bytes, shapes): (Vec<&str>, Vec<&str>) =
-        lines.iter().map(String::as_str).partition(|line| line.starts_with(BYTES));
+        lines.iter().map(String::as_str).partition(|line| line.starts_with(SAMPLE_PREFIX));
     assert_eq!(shapes.join("\n"), expected);
     let variants = bytes.iter().filter_map(|line| line.split(' ').nth(1));
     let variants: Vec<&str> = variants.collect();
@@ -136,44 +136,44 @@ mod stage {
 }
 
 /// The panic message, if any, from comparing `B` against a listing recorded from `A`.
-fn complaint<A, B>() -> Option<String>
+fn incompatibility<A, B>() -> Option<String>
 where
     A: Serialize + DeserializeOwned + 'static,
     B: Serialize + DeserializeOwned + 'static,
 {
-    let kept = listing::<A>().lines();
-    let now = listing::<B>();
-    let compare = || now.compare(Path::new("level-1.txt"), &kept);
+    let recorded = listing::<A>().lines();
+    let current = listing::<B>();
+    let compare = || current.compare(Path::new("level-1.txt"), &recorded);
     let caught = std::panic::catch_unwind(std::panic::AssertUnwindSafe(compare));
-    caught.err().and_then(|why| why.downcast::<String>().ok()).map(|why| *why)
+    caught.err().and_then(|reason| reason.downcast::<String>().ok()).map(|reason| *reason)
 }
 
 #[test]
-fn a_field_may_be_added_with_a_default() {
-    assert_eq!(complaint::<row::Recorded, row::Recorded>(), None);
-    assert_eq!(complaint::<row::Recorded, row::WithDefault>(), None);
+fn adding_a_field_with_a_default_is_compatible() {
+    assert_eq!(incompatibility::<row::Recorded, row::Recorded>(), None);
+    assert_eq!(incompatibility::<row::Recorded, row::WithDefault>(), None);
 }
 
 #[test]
-fn every_other_change_of_a_record_is_refused() {
-    let complaints = [
-        (complaint::<row::Recorded, row::Longer>(), "cannot read"),
-        (complaint::<row::Recorded, row::AlwaysWritten>(), "other bytes"),
-        (complaint::<row::Recorded, row::Swapped>(), "other bytes"),
-        (complaint::<row::Recorded, row::Renamed>(), "\"Row.to: u64\""),
-        (complaint::<row::Recorded, row::Shorter>(), "\"Row.to: u64\""),
-        (complaint::<row::Recorded, row::Retyped>(), "\"Row.to: u64\""),
-        (complaint::<stage::Recorded, stage::Renamed>(), "Stage::Talking"),
+fn other_schema_changes_are_rejected() {
+    let cases = [
+        (incompatibility::<row::Recorded, row::Longer>(), "cannot read"),
+        (incompatibility::<row::Recorded, row::AlwaysWritten>(), "other bytes"),
+        (incompatibility::<row::Recorded, row::Swapped>(), "other bytes"),
+        (incompatibility::<row::Recorded, row::Renamed>(), "\"Row.to: u64\""),
+        (incompatibility::<row::Recorded, row::Shorter>(), "\"Row.to: u64\""),
+        (incompatibility::<row::Recorded, row::Retyped>(), "\"Row.to: u64\""),
+        (incompatibility::<stage::Recorded, stage::Renamed>(), "Stage::Talking"),
     ];
-    for (complaint, part) in complaints {
-        let complaint = complaint.unwrap_or_else(|| panic!("not rejected: {part}"));
-        assert!(complaint.contains(part), "{part}: {complaint}");
+    for (message, expected) in cases {
+        let message = message.unwrap_or_else(|| panic!("not rejected: {expected}"));
+        assert!(message.contains(expected), "{expected}: {message}");
     }
 }
 
 /// Listings up to `level`, with the lines of `recorded` in level 1.
-fn folder(recorded: &Listing, level: u32) -> tempfile::TempDir {
-    let folder = tempfile::tempdir().expect("temporary directory");
+fn listing_dir(recorded: &Listing, level: u32) -> tempfile::TempDir {
+    let dir = tempfile::tempdir().expect("temporary directory");
     let lines: String = recorded
         .lines()
         .iter()
@@ -186,9 +186,9 @@ fn folder(recorded: &Listing, level: u32) -> tempfile::TempDir {
         .collect();
     for level in 1..=level {
         let added = if level == 1 { lines.as_str() } else { "" };
-        std::fs::write(file(folder.path(), level), format!("{PROGRAM}{added}")).expect("writable");
+        std::fs::write(file(dir.path(), level), format!("{HEADER}{added}")).expect("writable");
     }
-    folder
+    dir
 }
 
 fn additions() -> [(Listing, Listing, &'static str); 2] {
@@ -198,35 +198,35 @@ fn additions() -> [(Listing, Listing, &'static str); 2] {
     ]
 }
 
-fn failure(check: impl FnOnce()) -> String {
+fn panic_message(check: impl FnOnce()) -> String {
     let caught = std::panic::catch_unwind(std::panic::AssertUnwindSafe(check));
     *caught.expect_err("the check panics").downcast().expect("a message")
 }
 
 #[test]
 fn recording_cannot_extend_a_sealed_level() {
-    for (before, now, name) in additions() {
-        let folder = folder(&before, 2);
-        let message = failure(|| now.check_or_record(folder.path(), 2, true));
+    for (before, after, name) in additions() {
+        let dir = listing_dir(&before, 2);
+        let message = panic_message(|| after.check_or_record(dir.path(), 2, true));
         assert!(message.contains(name) && message.contains("sealed"), "{message}");
-        assert_eq!(read(&file(folder.path(), 2)), BTreeSet::new());
+        assert_eq!(read(&file(dir.path(), 2)), BTreeSet::new());
     }
 }
 
 #[test]
-fn an_addition_fails_until_it_is_recorded_in_the_open_level() {
+fn addition_fails_until_recorded_in_open_level() {
     let open = releases::sealed_level() + 1;
-    for (before, now, name) in additions() {
-        let folder = folder(&before, open);
-        assert!(failure(|| now.check_or_record(folder.path(), open, false)).contains(name));
-        now.check_or_record(folder.path(), open, true);
-        now.check_or_record(folder.path(), open, false);
-        assert_eq!(recorded_levels(folder.path(), open).get(name), Some(&open));
+    for (before, after, name) in additions() {
+        let dir = listing_dir(&before, open);
+        assert!(panic_message(|| after.check_or_record(dir.path(), open, false)).contains(name));
+        after.check_or_record(dir.path(), open, true);
+        after.check_or_record(dir.path(), open, false);
+        assert_eq!(recorded_levels(dir.path(), open).get(name), Some(&open));
     }
 }
 
 #[test]
 #[should_panic(expected = "which of the two is absent")]
-fn an_option_of_an_option_is_refused() {
+fn nested_option_is_rejected() {
     let _ = listing::<Option<Option<u64>>>();
 }

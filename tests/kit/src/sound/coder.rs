@@ -10,18 +10,18 @@ use strowger_media::Codec;
 use super::voice::RATE;
 
 /// Encodes and decodes a phone's RTP payloads.
-pub enum Coder {
+pub enum PhoneCodec {
     /// A codec with a fixed number of samples per byte.
-    Even(Box<dyn Encoder>, Box<dyn Decoder>),
+    FixedRate(Box<dyn Encoder>, Box<dyn Decoder>),
     Opus(opus::Encoder, opus::Decoder),
 }
 
-impl Coder {
+impl PhoneCodec {
     pub fn new(codec: Codec) -> Self {
         match codec {
-            Codec::Pcmu => Self::Even(Box::new(PcmuEncoder::new()), Box::new(PcmuDecoder::new())),
-            Codec::Pcma => Self::Even(Box::new(PcmaEncoder::new()), Box::new(PcmaDecoder::new())),
-            Codec::G722 => Self::Even(Box::new(G722Encoder::new()), Box::new(G722Decoder::new())),
+            Codec::Pcmu => Self::FixedRate(Box::new(PcmuEncoder::new()), Box::new(PcmuDecoder::new())),
+            Codec::Pcma => Self::FixedRate(Box::new(PcmaEncoder::new()), Box::new(PcmaDecoder::new())),
+            Codec::G722 => Self::FixedRate(Box::new(G722Encoder::new()), Box::new(G722Decoder::new())),
             Codec::Opus => {
                 let encoder = opus::Encoder::new(8_000, Channels::Mono, Application::Voip);
                 let mut encoder = encoder.expect("Opus encoder");
@@ -33,27 +33,27 @@ impl Coder {
     }
 
     /// The codec's input sample rate, in Hz.
-    pub fn rate(codec: Codec) -> u64 {
+    pub fn sample_rate(codec: Codec) -> u64 {
         if codec == Codec::G722 { 2 * RATE } else { RATE }
     }
 
-    pub fn encode(&mut self, sound: &[i16]) -> Vec<u8> {
+    pub fn encode(&mut self, samples: &[i16]) -> Vec<u8> {
         match self {
-            Self::Even(encoder, _) => {
+            Self::FixedRate(encoder, _) => {
                 let mut bytes = vec![0; 400];
-                let written = encoder.encode_into(sound, &mut bytes);
+                let written = encoder.encode_into(samples, &mut bytes);
                 bytes.truncate(written.expect("large enough buffer"));
                 bytes
             }
-            Self::Opus(encoder, _) => encoder.encode_vec(sound, 400).expect("valid Opus frame size"),
+            Self::Opus(encoder, _) => encoder.encode_vec(samples, 400).expect("valid Opus frame size"),
         }
     }
 
     /// Decodes a payload to 8 kHz PCM.
     pub fn decode(&mut self, payload: &[u8]) -> Vec<i16> {
         let mut samples = vec![0; 960];
-        let (count, every) = match self {
-            Self::Even(_, decoder) => {
+        let (count, stride) = match self {
+            Self::FixedRate(_, decoder) => {
                 let count = decoder.decode_into(payload, &mut samples);
                 let count = count.expect("large enough buffer");
                 // Test signals are below 4 kHz, so G.722 can be decimated without filtering.
@@ -65,6 +65,6 @@ impl Coder {
             }
         };
         samples.truncate(count);
-        samples.into_iter().step_by(every).collect()
+        samples.into_iter().step_by(stride).collect()
     }
 }

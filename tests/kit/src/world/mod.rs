@@ -30,16 +30,16 @@ use strowger_model::pbx::registration::{ContactRequest, Register};
 use strowger_model::ports::{EntryMeta, Proposal, RequestId, RowsRead, Table};
 use strowger_model::site::Site;
 use strowger_model::statistics::counted::OutcomeCounters;
-use strowger_model::statistics::tally::{StatsCounters, Subject, interval_quarter, stats_key};
+use strowger_model::statistics::tally::{StatsCounters, Subject, interval_start_from_key, stats_key};
 use strowger_state::{State, Wake};
 
 pub use self::observed::*;
-use self::reference::Before;
-use crate::rows::Copy;
+use self::reference::Snapshot;
+use crate::rows::Replica;
 pub use crate::site::*;
 
 /// The start time of every test, in Unix ms.
-pub const BEGIN: u64 = 1_790_000_000_000;
+pub const START_MS: u64 = 1_790_000_000_000;
 
 /// A phone's reaction to an INVITE.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -53,7 +53,7 @@ pub enum Phone {
     /// Never responds.
     Silent,
     /// Rings, then sends a 200 that crosses the CANCEL. Its leg stays live until the test ends it.
-    Crosses,
+    RacesCancel,
 }
 
 pub fn flow(node: u64, port: u16) -> FlowRef {
@@ -70,14 +70,14 @@ pub fn flow(node: u64, port: u16) -> FlowRef {
 /// Builds a caller from `from`: an authenticated extension, a trunk caller (`via-NAME` or a `+` number), an unverified
 /// number (`claims +…`), or otherwise a guest.
 pub fn caller(from: &str) -> Caller {
-    let known = site().extensions.contains_key(&Extension::from(from));
-    let outside = from.starts_with('+').then(|| TrunkName::from("out"));
+    let is_extension = site().extensions.contains_key(&Extension::from(from));
+    let pstn_trunk = from.starts_with('+').then(|| TrunkName::from("out"));
     let from = from.strip_prefix("claims ").unwrap_or(from);
     Caller {
         number: from.to_string(),
         display: String::new(),
-        extension: known.then(|| Extension::from(from)),
-        trunk: outside.or_else(|| from.strip_prefix("via-").map(TrunkName::from)),
+        extension: is_extension.then(|| Extension::from(from)),
+        trunk: pstn_trunk.or_else(|| from.strip_prefix("via-").map(TrunkName::from)),
         e164: from.parse().ok(),
         hidden: false,
     }
@@ -85,14 +85,14 @@ pub fn caller(from: &str) -> Caller {
 
 /// The simulated PBX and its environment.
 pub struct World {
-    pub copy: Copy,
+    pub replica: Replica,
     pub now: u64,
     pub index: u64,
     sequence: u64,
     /// Every entry, for replay.
     pub log: Vec<(EntryMeta, Vec<Proposal>)>,
     /// Each call's legs, as observed by its owner.
-    pub seen: BTreeMap<CallId, CallObserved>,
+    pub observed: BTreeMap<CallId, CallObserved>,
     /// Phone behaviour by contact URI; unlisted phones ring.
     pub phones: BTreeMap<String, Phone>,
     /// Calls that arrived, in order.
@@ -104,11 +104,11 @@ pub struct World {
     /// The number of offers checked against the reference dispatcher.
     pub assigned: usize,
     /// Whether an unanswered caller's INVITE is checkpointed, so that another node can take over the call.
-    pub keeps_invites: bool,
+    pub checkpoints_invites: bool,
     /// Whether the agent whisper keeps playing until the test ends it.
-    pub whispers_last: bool,
+    pub manual_whispers: bool,
     /// The audio playing on each answered leg when the PBX sent its BYE.
-    pub heard_before_bye: BTreeMap<LegId, Audio>,
+    pub audio_before_bye: BTreeMap<LegId, Audio>,
 }
 
 impl Default for World {
@@ -130,20 +130,20 @@ impl World {
     /// A world without nodes or a site.
     pub fn empty() -> Self {
         Self {
-            copy: Copy::new(),
-            now: BEGIN,
+            replica: Replica::new(),
+            now: START_MS,
             index: 0,
             sequence: 0,
             log: Vec::new(),
-            seen: BTreeMap::new(),
+            observed: BTreeMap::new(),
             phones: BTreeMap::new(),
             arrived: Vec::new(),
             refused: 0,
             check_every: 1,
             assigned: 0,
-            keeps_invites: true,
-            whispers_last: false,
-            heard_before_bye: BTreeMap::new(),
+            checkpoints_invites: true,
+            manual_whispers: false,
+            audio_before_bye: BTreeMap::new(),
         }
     }
 
@@ -153,29 +153,29 @@ impl World {
     }
 
     pub fn with_site(site: Site) -> Self {
-        Self::with(site, 1)
+        Self::with_check_interval(site, 1)
     }
 
     /// As [`World::with_site`], for a site too large to be compared with the reference.
     pub fn with_site_unchecked(site: Site) -> Self {
-        Self::with(site, 0)
+        Self::with_check_interval(site, 0)
     }
 
-    fn with(site: Site, check_every: u64) -> Self {
+    fn with_check_interval(site: Site, check_every: u64) -> Self {
         let mut world = Self::empty();
         world.check_every = check_every;
         for node in 1..=3 {
             world.node_up(node, 1);
         }
         let level = strowger_model::ports::FEATURE_LEVEL;
-        world.propose(Command::Raise { level });
+        world.propose(Command::RaiseLevel { level });
         assert_eq!(world.apply_site(site, 0), Reply::Site { version: 1 });
         world
     }
 
     /// As [`World::new`], with phones registered at 1001 to 1004 and `agents` signed in. The first has been idle
     /// longest.
-    pub fn at_work(agents: &[&str]) -> Self {
+    pub fn with_agents(agents: &[&str]) -> Self {
         let mut world = Self::new();
         for extension in ["1001", "1002", "1003", "1004"] {
             world.register(extension, "desk", 3_600);
@@ -187,8 +187,8 @@ impl World {
         world
     }
 
-    pub fn state<R>(&self, look: impl FnOnce(&State) -> R) -> R {
-        look(&self.copy.state.read())
+    pub fn state<R>(&self, read: impl FnOnce(&State) -> R) -> R {
+        read(&self.replica.state.read())
     }
 
     /// Commits these commands as one entry, and returns their replies.
@@ -213,8 +213,8 @@ impl World {
             index: self.index,
             stamp_ms: self.state(|state| state.meta.clock.stamp_of(strowger_model::time::TimeMs(self.now))),
         };
-        let before = (self.check_every > 0).then(|| self.state(Before::of));
-        let replies = self.copy.apply(meta, &batch);
+        let before = (self.check_every > 0).then(|| self.state(Snapshot::of));
+        let replies = self.replica.apply(meta, &batch);
         if let ([only], Some(before)) = (batch.as_slice(), before) {
             let freed = decode_command(&only.command).and_then(|command| freed_by(&command));
             self.assigned += self.state(|state| before.check(state, freed.as_ref()));
@@ -223,8 +223,8 @@ impl World {
         crate::log_text::capture(meta, &batch);
         self.log.push((meta, batch));
         if self.check_every > 0 && self.index.is_multiple_of(self.check_every) {
-            let broken = self.state(State::check_invariants);
-            assert_eq!(broken, Vec::<String>::new(), "after entry {}", self.index);
+            let violations = self.state(State::check_invariants);
+            assert_eq!(violations, Vec::<String>::new(), "after entry {}", self.index);
         }
         let replies = replies.iter().map(|reply| decode_reply(reply));
         replies.map(|reply| reply.expect("decodable reply")).collect()
@@ -237,7 +237,7 @@ impl World {
     pub fn node_up(&mut self, node: u64, incarnation: u64) -> Reply {
         let known = self.state(|state| state.nodes.get(&NodeId(node)).cloned());
         if known.is_some_and(|known| known.incarnation < incarnation) {
-            self.forget_what_it_saw(node);
+            self.clear_observed(node);
         }
         self.propose(Command::NodeUp {
             node: NodeId(node),
@@ -250,27 +250,27 @@ impl World {
     }
 
     pub fn node_down(&mut self, node: u64, incarnation: u64) -> Reply {
-        self.forget_what_it_saw(node);
+        self.clear_observed(node);
         self.propose(Command::NodeDown { node: NodeId(node), incarnation })
     }
 
     /// Reports that `address` cannot be configured on the hosts of `nodes`.
-    pub fn bar(&mut self, address: IpAddr, nodes: &[u64]) {
+    pub fn bar_address(&mut self, address: IpAddr, nodes: &[u64]) {
         for node in nodes {
             let node = NodeId(*node);
             let incarnation = self.state(|state| state.nodes[&node].incarnation);
-            self.propose(Command::AddressBarred { node, incarnation, address, why: AddressBarReason::NotHere });
+            self.propose(Command::AddressBarred { node, incarnation, address, reason: AddressBarReason::NotLocal });
         }
     }
 
     /// A node's observed leg state is lost when it goes down.
-    fn forget_what_it_saw(&mut self, node: u64) {
-        let own: Vec<CallId> = self.state(|state| {
-            let own = state.calls_of(NodeId(node));
-            own.map(|call| call.id).collect()
+    fn clear_observed(&mut self, node: u64) {
+        let calls: Vec<CallId> = self.state(|state| {
+            let calls = state.calls_of(NodeId(node));
+            calls.map(|call| call.id).collect()
         });
-        for call in own {
-            self.seen.remove(&call);
+        for call in calls {
+            self.observed.remove(&call);
         }
     }
 
@@ -331,18 +331,18 @@ impl World {
             sip_call_id: format!("in-{}", self.index),
             remote: Some(format!("sip:{from}@127.0.0.9")),
             called: to.strip_prefix('0').and_then(|to| to.parse().ok()),
-            checkpoint: self.keeps_invites.then(|| b"invite".to_vec()),
+            checkpoint: self.checkpoints_invites.then(|| b"invite".to_vec()),
             replaces,
-            known_as: Vec::new(),
+            external_numbers: Vec::new(),
             data: Default::default(),
-            is_stranger: false,
+            is_guest: false,
             received_at: None,
             source: None,
             ack: Default::default(),
         }));
         match &reply {
             Reply::Call { call, .. } => self.arrived.push(*call),
-            Reply::CallRefused(Cause::NOT_HERE) => {}
+            Reply::CallRefused(Cause::NO_ROUTE) => {}
             Reply::CallRefused(_) if caller(from).is_authenticated() => self.refused += 1,
             _ => {}
         }
@@ -379,7 +379,7 @@ impl World {
         self.state(|state| state.calls.contains_key(&call))
     }
 
-    pub fn word(&self, call: CallId) -> String {
+    pub fn call_state(&self, call: CallId) -> String {
         self.state(|state| {
             let row = state.calls.get(&call);
             row.map_or("over", |row| row.state().as_str()).to_string()
@@ -400,43 +400,43 @@ impl World {
 
     /// The agents a call is offered to, in offer order.
     pub fn offered_to_all(&self, call: CallId) -> Vec<String> {
-        let offers = self.row(call).visit.map(|visit| visit.offers);
+        let offers = self.row(call).queue_entry.map(|entry| entry.offers);
         let offers = offers.into_iter().flatten();
         offers.map(|offer| offer.agent.to_string()).collect()
     }
 
-    pub fn figure(&self, queue: &str) -> StatsCounters {
+    pub fn queue_stats(&self, queue: &str) -> StatsCounters {
         let key = (tenant(), Subject::Queue(queue_key(queue).1));
-        let row = self.state(|state| state.figures.get(&key).cloned());
-        row.expect("the queue is in the site").tally
+        let row = self.state(|state| state.stats.get(&key).cloned());
+        row.expect("the queue is in the site").counters
     }
 
-    pub fn agent_figure(&self, agent: &str) -> StatsCounters {
+    pub fn agent_stats(&self, agent: &str) -> StatsCounters {
         let key = (tenant(), Subject::Agent(agent_key(agent).1));
-        let row = self.state(|state| state.figures.get(&key).cloned());
-        row.map(|row| row.tally).unwrap_or_default()
+        let row = self.state(|state| state.stats.get(&key).cloned());
+        row.map(|row| row.counters).unwrap_or_default()
     }
 
     /// A subject's counters, keyed by the start of each 15-minute interval.
-    pub fn quarters(&self, subject: &Subject) -> Vec<(u64, StatsCounters)> {
-        self.by_quarter(Table::Interval, subject)
+    pub fn intervals(&self, subject: &Subject) -> Vec<(u64, StatsCounters)> {
+        self.by_interval(Table::Interval, subject)
     }
 
     /// A subject's outcome counts per interval.
     pub fn outcomes(&self, subject: &Subject) -> Vec<(u64, OutcomeCounters)> {
-        self.by_quarter(Table::IntervalOutcome, subject)
+        self.by_interval(Table::IntervalOutcome, subject)
     }
 
-    fn by_quarter<T: DeserializeOwned>(&self, table: Table, subject: &Subject) -> Vec<(u64, T)> {
+    fn by_interval<T: DeserializeOwned>(&self, table: Table, subject: &Subject) -> Vec<(u64, T)> {
         let prefix = stats_key(&tenant(), subject);
-        let rows = self.copy.rows.scan(table, &prefix, None, usize::MAX);
-        let read = |(key, value): (Vec<u8>, Vec<u8>)| Some((interval_quarter(&key)?.0, decode_row(&value)?));
-        let read = rows.into_iter().map(read);
-        read.map(|row| row.expect("decodable counters")).collect()
+        let rows = self.replica.rows.scan(table, &prefix, None, usize::MAX);
+        let decode = |(key, value): (Vec<u8>, Vec<u8>)| Some((interval_start_from_key(&key)?.0, decode_row(&value)?));
+        let decoded = rows.into_iter().map(decode);
+        decoded.map(|row| row.expect("decodable counters")).collect()
     }
 
     pub fn cdrs(&self) -> Vec<CdrRow> {
-        let rows = self.copy.rows.scan(Table::Cdr, &[], None, usize::MAX);
+        let rows = self.replica.rows.scan(Table::Cdr, &[], None, usize::MAX);
         let rows = rows.iter().map(|(_, value)| decode_row(value));
         rows.map(|row| row.expect("decodable CDR")).collect()
     }
@@ -450,15 +450,15 @@ impl World {
     }
 
     pub fn events(&self) -> Vec<EventRow> {
-        let rows = self.copy.rows.scan(Table::Event, &[], None, usize::MAX);
+        let rows = self.replica.rows.scan(Table::Event, &[], None, usize::MAX);
         let rows = rows.iter().map(|(_, value)| decode_row(value));
         rows.map(|row| row.expect("decodable event")).collect()
     }
 
     /// The newest leg whose role matches `predicate`.
-    pub fn leg(&self, call: CallId, wanted: impl Fn(&LegRole) -> bool) -> LegRow {
+    pub fn leg(&self, call: CallId, predicate: impl Fn(&LegRole) -> bool) -> LegRow {
         let row = self.row(call);
-        let found = row.legs.into_iter().rev().find(|leg| wanted(&leg.role));
+        let found = row.legs.into_iter().rev().find(|leg| predicate(&leg.role));
         found.expect("the call has such a leg")
     }
 
@@ -490,42 +490,42 @@ impl World {
     }
 
     /// The far end answers `leg`; then the owners run until idle.
-    pub fn answers(&mut self, call: CallId, leg: LegId) {
+    pub fn answer_leg(&mut self, call: CallId, leg: LegId) {
         self.set_phase(call, leg, LegPhase::Proposed);
         self.observe(call, vec![answered(leg)]);
         self.run();
     }
 
     /// The far end hangs up or rejects `leg`; then the owners run until idle.
-    pub fn ends(&mut self, call: CallId, leg: LegId, cause: Cause) {
+    pub fn end_leg(&mut self, call: CallId, leg: LegId, cause: Cause) {
         self.set_phase(call, leg, LegPhase::Gone);
         self.observe(call, vec![ended(leg, cause)]);
         self.run();
     }
 
     /// The caller sends CANCEL or BYE.
-    pub fn leaves(&mut self, call: CallId) {
+    pub fn caller_hangs_up(&mut self, call: CallId) {
         let leg = self.leg(call, |role| *role == LegRole::Caller);
         let cause = if leg.answered_at.is_some() { Cause::NORMAL } else { Cause::CANCELLED };
-        self.ends(call, leg.id, cause);
+        self.end_leg(call, leg.id, cause);
     }
 
     /// The agent answers the pending offer.
     pub fn agent_answers(&mut self, call: CallId) {
         let leg = self.far_leg(call);
-        self.answers(call, leg);
+        self.answer_leg(call, leg);
     }
 
     pub fn set_phase(&mut self, call: CallId, leg: LegId, phase: LegPhase) {
-        let seen = self.seen.entry(call).or_default();
-        seen.legs.entry(leg).or_default().phase = phase;
+        let observed = self.observed.entry(call).or_default();
+        observed.legs.entry(leg).or_default().phase = phase;
     }
 
     /// Reconciles woken calls until no wake-ups remain.
     pub fn run(&mut self) {
         for _ in 0..10_000 {
             let woken: BTreeSet<CallId> = self
-                .copy
+                .replica
                 .wakes
                 .take()
                 .into_iter()
@@ -547,8 +547,8 @@ impl World {
     /// Reconciles every call, woken or not, until none makes progress.
     pub fn reconcile(&mut self) {
         for _ in 0..10_000 {
-            self.copy.wakes.take();
-            let known: BTreeSet<CallId> = self.seen.keys().copied().collect();
+            self.replica.wakes.take();
+            let known: BTreeSet<CallId> = self.observed.keys().copied().collect();
             let all = self.state(|state| state.calls.keys().copied().collect::<BTreeSet<_>>());
             let mut busy = false;
             for call in known.union(&all) {
@@ -565,26 +565,26 @@ impl World {
     pub fn step(&mut self, call: CallId) -> bool {
         for round in 0..1_000 {
             let row = self.state(|state| state.calls.get(&call).cloned());
-            let state = self.copy.state.read();
-            let seen = self.seen.entry(call).or_default();
+            let state = self.replica.state.read();
+            let observed = self.observed.entry(call).or_default();
             // A leg that has joined another call is reconciled there.
             let is_here = |leg: &LegId| state.joined_call(*leg).is_none_or(|other| other == call);
-            seen.legs.retain(|leg, _| is_here(leg));
+            observed.legs.retain(|leg, _| is_here(leg));
             drop(state);
-            let effects = reconcile_plan(row.as_ref(), seen);
+            let effects = reconcile_plan(row.as_ref(), observed);
             if effects.is_empty() {
                 if row.is_none() {
-                    self.seen.remove(&call);
+                    self.observed.remove(&call);
                 }
                 return round > 0;
             }
             let mut reports = Vec::new();
             for effect in &effects {
-                self.carry_out(call, row.as_ref(), effect, &mut reports);
+                self.execute(call, row.as_ref(), effect, &mut reports);
             }
-            let seen = self.seen.entry(call).or_default();
-            let again = reconcile_plan(row.as_ref(), seen);
-            let repeated: Vec<&Effect> = again.iter().filter(|one| effects.contains(one)).collect();
+            let observed = self.observed.entry(call).or_default();
+            let next_plan = reconcile_plan(row.as_ref(), observed);
+            let repeated: Vec<&Effect> = next_plan.iter().filter(|effect| effects.contains(effect)).collect();
             assert!(repeated.is_empty(), "effects requested twice: {repeated:?}");
             if !reports.is_empty() && row.is_some() {
                 self.observe(call, reports);
@@ -593,81 +593,81 @@ impl World {
         panic!("reconciliation of {call} does not converge");
     }
 
-    fn carry_out(&mut self, call: CallId, row: Option<&CallRow>, effect: &Effect, reports: &mut Vec<Observation>) {
+    fn execute(&mut self, call: CallId, row: Option<&CallRow>, effect: &Effect, reports: &mut Vec<Observation>) {
         let phones = &self.phones;
-        let seen = self.seen.entry(call).or_default();
+        let observed = self.observed.entry(call).or_default();
         if let Effect::End(leg, _) = effect
-            && let Some(own) = seen.legs.get(leg).filter(|own| own.phase == LegPhase::Up)
+            && let Some(observed_leg) = observed.legs.get(leg).filter(|observed_leg| observed_leg.phase == LegPhase::Up)
         {
-            self.heard_before_bye.insert(*leg, own.audio.clone());
+            self.audio_before_bye.insert(*leg, observed_leg.audio.clone());
         }
-        let mut phase = |leg: LegId, phase: LegPhase| {
-            seen.legs.entry(leg).or_default().phase = phase;
+        let mut set_phase = |leg: LegId, phase: LegPhase| {
+            observed.legs.entry(leg).or_default().phase = phase;
         };
         match effect.clone() {
             Effect::Invite(leg) => {
                 let target = row.and_then(|row| row.leg(leg)?.target.clone());
                 let uri = target.expect("an outgoing leg has a target").uri;
                 match phones.get(&uri).copied().unwrap_or(Phone::Rings) {
-                    Phone::Rings | Phone::Crosses => phase(leg, LegPhase::Alerting),
-                    Phone::Silent => phase(leg, LegPhase::Calling),
+                    Phone::Rings | Phone::RacesCancel => set_phase(leg, LegPhase::Alerting),
+                    Phone::Silent => set_phase(leg, LegPhase::Calling),
                     Phone::Answers => {
-                        phase(leg, LegPhase::Proposed);
+                        set_phase(leg, LegPhase::Proposed);
                         reports.push(answered(leg));
                     }
                     Phone::Refuses(status) => {
-                        phase(leg, LegPhase::Gone);
+                        set_phase(leg, LegPhase::Gone);
                         reports.push(ended(leg, Cause::from_status(status)));
                     }
                 }
             }
             Effect::Resume(leg) => {
-                let notices = row.map_or(0, CallRow::join_leave_tones);
+                let tones = row.map_or(0, CallRow::join_leave_tones);
                 let row = row.and_then(|row| row.leg(leg));
-                let stands = row.is_some_and(|leg| leg.seen == ObservedLegState::Answered);
-                let seen = seen.legs.entry(leg).or_default();
-                (seen.known, seen.noticed) = (true, notices);
-                if stands {
-                    seen.phase = LegPhase::Up;
-                    seen.announced = true;
-                    reports.push(Observation::Introduced { leg });
+                let is_answered = row.is_some_and(|leg| leg.observed == ObservedLegState::Answered);
+                let observed = observed.legs.entry(leg).or_default();
+                (observed.is_resumed, observed.last_conference_tone) = (true, tones);
+                if is_answered {
+                    observed.phase = LegPhase::Up;
+                    observed.announced = true;
+                    reports.push(Observation::WhisperEnded { leg });
                 }
             }
-            Effect::Alert(leg) => phase(leg, LegPhase::Alerting),
+            Effect::Alert(leg) => set_phase(leg, LegPhase::Alerting),
             Effect::BuildAnswer(leg) => {
-                phase(leg, LegPhase::Proposed);
+                set_phase(leg, LegPhase::Proposed);
                 reports.push(answered(leg));
             }
-            Effect::Answer(leg) | Effect::Confirm(leg) => phase(leg, LegPhase::Up),
+            Effect::Answer(leg) | Effect::Confirm(leg) => set_phase(leg, LegPhase::Up),
             Effect::End(leg, cause) => {
-                let own = row.and_then(|row| row.leg(leg));
-                let uri = own.and_then(|own| own.target.as_ref().map(|target| &target.uri));
-                let crosses = own
-                    .is_some_and(|own| matches!(own.role, LegRole::Agent(_)) && own.seen == ObservedLegState::Fresh)
-                    && uri.and_then(|uri| phones.get(uri)) == Some(&Phone::Crosses);
-                if crosses && matches!(cause, Cause::NORMAL | Cause::ELSEWHERE) {
-                    phase(leg, LegPhase::Ending);
+                let leg_row = row.and_then(|row| row.leg(leg));
+                let uri = leg_row.and_then(|leg_row| leg_row.target.as_ref().map(|target| &target.uri));
+                let races_cancel = leg_row
+                    .is_some_and(|leg_row| matches!(leg_row.role, LegRole::Agent(_)) && leg_row.observed == ObservedLegState::Fresh)
+                    && uri.and_then(|uri| phones.get(uri)) == Some(&Phone::RacesCancel);
+                if races_cancel && matches!(cause, Cause::NORMAL | Cause::ANSWERED_ELSEWHERE) {
+                    set_phase(leg, LegPhase::Ending);
                     reports.push(answered(leg));
                 } else {
-                    phase(leg, LegPhase::Gone);
+                    set_phase(leg, LegPhase::Gone);
                     reports.push(ended(leg, cause));
                 }
             }
-            Effect::Hear(leg, audio) => {
-                let own = seen.legs.entry(leg).or_default();
-                own.audio = audio.clone();
+            Effect::SetAudio(leg, audio) => {
+                let observed_leg = observed.legs.entry(leg).or_default();
+                observed_leg.audio = audio.clone();
                 match audio {
-                    Audio::Notice(_, change) => own.noticed = change,
-                    Audio::Prompt(_) => seen.greeted = true,
-                    Audio::Say(_, Announcement::Waiting(_)) => seen.say = None,
-                    Audio::Advert(_) => seen.adverts += 1,
-                    Audio::Informs(_) => own.informed = true,
-                    Audio::Whisper(_) if self.whispers_last => {}
+                    Audio::ConferenceTone(_, change) => observed_leg.last_conference_tone = change,
+                    Audio::Prompt(_) => observed.greeted = true,
+                    Audio::Say(_, Announcement::Waiting(_)) => observed.announcement = None,
+                    Audio::Advert(_) => observed.adverts += 1,
+                    Audio::RecordingNotice(_) => observed_leg.played_recording_notice = true,
+                    Audio::Whisper(_) if self.manual_whispers => {}
                     Audio::Whisper(_) => {
-                        seen.legs.entry(leg).or_default().announced = true;
-                        reports.push(Observation::Introduced { leg });
+                        observed.legs.entry(leg).or_default().announced = true;
+                        reports.push(Observation::WhisperEnded { leg });
                     }
-                    Audio::Say(_, said) if said.is_pin_prompt() || said == Announcement::ConfirmCall => {}
+                    Audio::Say(_, announcement) if announcement.is_pin_prompt() || announcement == Announcement::ConfirmCall => {}
                     Audio::Tone(_) | Audio::Report(_) | Audio::Say(..) => {
                         reports.push(Observation::Confirmed { leg });
                     }
@@ -685,15 +685,15 @@ impl World {
                     | Audio::Ringing => {}
                 }
             }
-            Effect::Report(leg, report) => {
-                seen.legs.entry(leg).or_default().told = Some(report);
+            Effect::ReportTransfer(leg, report) => {
+                observed.legs.entry(leg).or_default().last_transfer_report = Some(report);
             }
-            Effect::Overheard(leg, on) => {
-                seen.legs.entry(leg).or_default().overheard = on;
+            Effect::ShowMonitoring(leg, on) => {
+                observed.legs.entry(leg).or_default().shows_monitoring = on;
             }
-            Effect::Record(tape) => seen.tape = tape,
+            Effect::Record(recorded_legs) => observed.recorded_legs = recorded_legs,
             Effect::Drop(leg) => {
-                seen.legs.remove(&leg);
+                observed.legs.remove(&leg);
             }
         }
     }
@@ -702,10 +702,10 @@ impl World {
 /// The agent whose wrap-up or pause a command may end.
 fn freed_by(command: &Command) -> Option<AgentId> {
     let action = match command {
-        Command::Given(given) => return freed_by(&given.command),
+        Command::Authored(authored) => return freed_by(&authored.command),
         Command::Crm { change: CrmChange::Task(TaskChange::Next { agent, .. }), .. } => return Some(agent.clone()),
         Command::Act { action, .. } => action,
-        Command::Crm { change: CrmChange::EndTalk(end), .. } => return end.agent.clone(),
+        Command::Crm { change: CrmChange::SubmitWrapUp(wrap_up), .. } => return wrap_up.agent.clone(),
         _ => return None,
     };
     match action {
@@ -719,9 +719,9 @@ fn freed_by(command: &Command) -> Option<AgentId> {
     }
 }
 
-pub fn refusal(reply: &Reply) -> &Rejection {
+pub fn expect_rejection(reply: &Reply) -> &Rejection {
     match reply {
-        Reply::Refused(refusal) => refusal,
+        Reply::Refused(rejection) => rejection,
         other => panic!("expected a rejection: {other:?}"),
     }
 }

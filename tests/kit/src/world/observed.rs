@@ -21,7 +21,7 @@ pub fn ended(leg: LegId, cause: Cause) -> Observation {
         sip_call_id: format!("id-{leg}"),
         cause,
         forward: Vec::new(),
-        other_than: None,
+        failed_address: None,
         quality: None,
     }
 }
@@ -33,25 +33,25 @@ pub fn refused_by_one_address(leg: LegId) -> Observation {
         sip_call_id: format!("id-{leg}"),
         cause: Cause::from_status(503),
         forward: Vec::new(),
-        other_than: Some(([192, 0, 2, 1], 5_060).into()),
+        failed_address: Some(([192, 0, 2, 1], 5_060).into()),
         quality: None,
     }
 }
 
 /// The far end has not responded, and its host has no other address.
-pub fn says_nothing(leg: LegId) -> Observation {
-    let other_than = None;
-    Observation::LegSilent { leg, other_than }
+pub fn no_response(leg: LegId) -> Observation {
+    let failed_address = None;
+    Observation::LegTimedOut { leg, failed_address }
 }
 
 /// A phone redirects the call (302) to these numbers, most preferred first.
-pub fn forwards(leg: LegId, to: &[&str]) -> Observation {
+pub fn redirected(leg: LegId, to: &[&str]) -> Observation {
     Observation::LegEnded {
         leg,
         sip_call_id: format!("id-{leg}"),
         cause: Cause::from_status(302),
         forward: to.iter().map(ToString::to_string).collect(),
-        other_than: None,
+        failed_address: None,
         quality: None,
     }
 }

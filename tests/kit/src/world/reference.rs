@@ -17,27 +17,27 @@ use strowger_model::pbx::business_hours::WEEK_MS;
 use strowger_model::site::{AgentSpec, CallbackOrder, QueueSpec, Site, Strategy};
 use strowger_state::State;
 
-type Key = (TenantId, AgentId);
+type AgentKey = (TenantId, AgentId);
 
 /// The state that the check needs from before an entry.
-pub struct Before {
+pub struct Snapshot {
     /// The agents with a pending offer, by call.
     offers: BTreeMap<CallId, Vec<AgentId>>,
     /// Each callback's state and attempt count.
     callbacks: BTreeMap<CallId, (CallbackState, u32)>,
-    last_offer: BTreeMap<Key, u64>,
+    last_offer: BTreeMap<AgentKey, u64>,
     /// Agents in wrap-up, with its deadline in ms.
-    wrapping: BTreeMap<Key, u64>,
+    wrap_up_until: BTreeMap<AgentKey, u64>,
     /// Agents who answered too late, with their leg and counters.
-    late: BTreeMap<Key, (LegId, Counted)>,
+    late: BTreeMap<AgentKey, (LegId, AgentCounters)>,
 }
 
 /// Consecutive missed offers, answered calls, and talk time in ms.
-type Counted = (u32, u64, u64);
+type AgentCounters = (u32, u64, u64);
 
 /// A caller or callback waiting for an agent.
 #[derive(Clone, Copy)]
-struct Wants<'s> {
+struct WorkItem<'s> {
     id: CallId,
     tenant: &'s TenantId,
     queue: &'s QueueName,
@@ -46,27 +46,27 @@ struct Wants<'s> {
     priority: i64,
     step: usize,
     skill: &'s SkillRule,
-    passed_over: &'s [SkippedAgent],
+    skipped: &'s [SkippedAgent],
     preferred: Option<&'s AgentId>,
     /// True while only the preferred agent is eligible.
-    waits_for_him: bool,
+    preferred_only: bool,
 }
 
-impl<'s> Wants<'s> {
+impl<'s> WorkItem<'s> {
     fn caller(call: &'s CallRow) -> Self {
-        let visit = call.visit.as_ref().expect("a waiting call is in a queue");
+        let queue_entry = call.queue_entry.as_ref().expect("a waiting call is in a queue");
         Self {
             id: call.id,
             tenant: &call.tenant,
-            queue: &visit.queue,
-            order: visit.order,
-            since: visit.since.0,
-            priority: visit.priority,
-            step: visit.step,
+            queue: &queue_entry.queue,
+            order: queue_entry.order,
+            since: queue_entry.since.0,
+            priority: queue_entry.priority,
+            step: queue_entry.step,
             skill: &call.data.skill,
-            passed_over: &visit.passed_over,
-            preferred: visit.preferred.as_ref(),
-            waits_for_him: visit.meant_until.is_some(),
+            skipped: &queue_entry.skipped_agents,
+            preferred: queue_entry.preferred.as_ref(),
+            preferred_only: queue_entry.reserved_until.is_some(),
         }
     }
 
@@ -80,9 +80,9 @@ impl<'s> Wants<'s> {
             priority: row.priority,
             step: row.step,
             skill: &row.data.skill,
-            passed_over: &row.passed_over,
+            skipped: &row.skipped_agents,
             preferred: None,
-            waits_for_him: false,
+            preferred_only: false,
         }
     }
 
@@ -92,34 +92,34 @@ impl<'s> Wants<'s> {
 }
 
 /// An offer made by the entry, or an agent that it reserved for a callback.
-struct Made<'s> {
+struct Assignment<'s> {
     /// A leg or call ID. IDs are allocated in increasing order.
-    at: u64,
-    who: Wants<'s>,
-    agent: Key,
+    sequence: u64,
+    item: WorkItem<'s>,
+    agent: AgentKey,
 }
 
-impl Before {
+impl Snapshot {
     pub fn of(state: &State) -> Self {
         let offers = state.calls.values().filter_map(|call| {
-            let offers = &call.visit.as_ref()?.offers;
+            let offers = &call.queue_entry.as_ref()?.offers;
             let agents = offers.iter().map(|offer| offer.agent.clone()).collect();
             (!offers.is_empty()).then_some((call.id, agents))
         });
         let agents = state.agents.iter();
-        let wrapping = agents.clone().filter_map(|(key, row)| match row.activity {
+        let wrap_up_until = agents.clone().filter_map(|(key, row)| match row.activity {
             AgentActivity::WrapUp(until) => Some((key.clone(), until.0)),
             _ => None,
         });
         let late = state.calls.values();
         let late = late.flat_map(|call| late_agents(state, call));
         let late = late.map(|(agent, leg)| {
-            let counted = counted(&state.agents[&agent]);
-            (agent, (leg, counted))
+            let counters = agent_counters(&state.agents[&agent]);
+            (agent, (leg, counters))
         });
         Self {
             late: late.collect(),
-            wrapping: wrapping.collect(),
+            wrap_up_until: wrap_up_until.collect(),
             offers: offers.collect(),
             callbacks: state.callbacks.values().map(|row| (row.id, (row.state.clone(), row.attempts))).collect(),
             last_offer: agents.map(|(key, row)| (key.clone(), row.last_offer)).collect(),
@@ -129,92 +129,92 @@ impl Before {
     /// Checks the state after a single-command entry against the dispatch rules, and returns how many offers the entry
     /// made. The command may have ended the wrap-up or pause of `freed`.
     pub fn check(&self, state: &State, freed: Option<&AgentId>) -> usize {
-        let made = self.made(state);
+        let assignments = self.new_assignments(state);
         let now = state.meta.now.0;
-        one_call_each(state);
-        places(state);
-        self.attempts(state);
-        self.late_answers_cost_nothing(state, freed);
-        for one in &made {
-            let row = &state.agents[&one.agent];
+        check_one_call_per_agent(state);
+        check_queue_positions(state);
+        self.check_callback_attempts(state);
+        self.check_late_answers(state, freed);
+        for assignment in &assignments {
+            let row = &state.agents[&assignment.agent];
             assert!(row.signed_in && row.paused.is_none(), "{} was offered a call while paused or signed out", row.id);
-            let wrapping = self.wrapping.get(&one.agent).is_some_and(|until| *until > now);
-            assert!(!wrapping || freed == Some(&row.id), "{} was offered a call in wrap-up", row.id);
+            let in_wrap_up = self.wrap_up_until.get(&assignment.agent).is_some_and(|until| *until > now);
+            assert!(!in_wrap_up || freed == Some(&row.id), "{} was offered a call in wrap-up", row.id);
         }
-        let callers = state.calls.values().filter(|call| seeks(call));
+        let callers = state.calls.values().filter(|call| needs_agent(call));
         let callbacks = state
             .callbacks
             .values()
-            .filter(|row| row.state == CallbackState::Waiting && calls_back(state, (&row.tenant, &row.queue)));
-        let left: Vec<Wants<'_>> = callers.map(Wants::caller).chain(callbacks.map(Wants::callback)).collect();
-        let free: Vec<Key> = state
+            .filter(|row| row.state == CallbackState::Waiting && callbacks_open(state, (&row.tenant, &row.queue)));
+        let waiting: Vec<WorkItem<'_>> = callers.map(WorkItem::caller).chain(callbacks.map(WorkItem::callback)).collect();
+        let free: Vec<AgentKey> = state
             .agents
             .iter()
             .filter(|(_, row)| state.agent_state(row) == AgentState::Ready)
             .map(|(key, _)| key.clone())
             .collect();
-        for (n, one) in made.iter().enumerate() {
-            let rest = &made[n..];
-            let spec = one.who.spec(state).expect("offered callers have a queue");
-            let several = spec.strategy == Strategy::RingAll;
+        for (n, current) in assignments.iter().enumerate() {
+            let rest = &assignments[n..];
+            let spec = current.item.spec(state).expect("offered callers have a queue");
+            let is_ring_all = spec.strategy == Strategy::RingAll;
             // Ring-all offers of one call count as a single dispatch decision.
-            let first = !several || n == 0 || made[n - 1].who.id != one.who.id;
-            let then_free: Vec<&Key> = free.iter().chain(rest.iter().map(|one| &one.agent)).collect();
+            let is_new_decision = !is_ring_all || n == 0 || assignments[n - 1].item.id != current.item.id;
+            let candidates: Vec<&AgentKey> = free.iter().chain(rest.iter().map(|assignment| &assignment.agent)).collect();
             assert!(
-                may_serve(state, &one.agent, &one.who),
+                is_eligible(state, &current.agent, &current.item),
                 "{} was offered to {}, who is not eligible",
-                one.who.id,
-                one.agent.1
+                current.item.id,
+                current.agent.1
             );
-            if first {
-                let others = left.iter().copied().chain(rest[1..].iter().map(|one| one.who));
-                for other in others.filter(|other| other.id != one.who.id) {
-                    let better = comes_first(state, &other, &one.who, now);
-                    let possible = may_serve(state, &one.agent, &other);
-                    assert!(!(better && possible), "{} was offered to {} before {}", one.who.id, one.agent.1, other.id);
+            if is_new_decision {
+                let others = waiting.iter().copied().chain(rest[1..].iter().map(|assignment| assignment.item));
+                for other in others.filter(|other| other.id != current.item.id) {
+                    let has_priority = has_precedence(state, &other, &current.item, now);
+                    let can_serve = is_eligible(state, &current.agent, &other);
+                    assert!(!(has_priority && can_serve), "{} was offered to {} before {}", current.item.id, current.agent.1, other.id);
                 }
             }
-            if one.who.preferred == Some(&one.agent.1) {
+            if current.item.preferred == Some(&current.agent.1) {
                 // The row no longer says whether the caller waited for this agent.
                 continue;
             }
             let penalty =
-                |agent: &Key| state.agents[agent].memberships.get(one.who.queue).map_or(0, |member| member.penalty);
-            let mine = self.turn(state, spec.strategy, &one.agent);
-            for other in &then_free {
-                let Some(mine) = mine.filter(|_| **other != one.agent) else {
+                |agent: &AgentKey| state.agents[agent].memberships.get(current.item.queue).map_or(0, |member| member.penalty);
+            let rank = self.rank(state, spec.strategy, &current.agent);
+            for other in &candidates {
+                let Some(rank) = rank.filter(|_| **other != current.agent) else {
                     continue;
                 };
-                let theirs = self.turn(state, spec.strategy, other);
+                let other_rank = self.rank(state, spec.strategy, other);
                 assert!(
-                    theirs
-                        .is_none_or(|theirs| (penalty(&one.agent), mine, &one.agent) < (penalty(other), theirs, other))
-                        || !may_serve(state, other, &one.who),
+                    other_rank
+                        .is_none_or(|other_rank| (penalty(&current.agent), rank, &current.agent) < (penalty(other), other_rank, other))
+                        || !is_eligible(state, other, &current.item),
                     "{} was offered to {} before {} by {:?}",
-                    one.who.id,
-                    one.agent.1,
+                    current.item.id,
+                    current.agent.1,
                     other.1,
                     spec.strategy
                 );
             }
         }
-        for who in left {
+        for item in waiting {
             for agent in &free {
-                assert!(!may_serve(state, agent, &who), "{} waits while {} is ready", who.id, agent.1);
+                assert!(!is_eligible(state, agent, &item), "{} waits while {} is ready", item.id, agent.1);
             }
         }
-        made.len()
+        assignments.len()
     }
 
     /// An agent who answered too late stays reserved until the leg ends, and is then free immediately, with unchanged
     /// counters. The call's CDR does not wait for that leg.
-    fn late_answers_cost_nothing(&self, state: &State, freed: Option<&AgentId>) {
+    fn check_late_answers(&self, state: &State, freed: Option<&AgentId>) {
         for (agent, (leg, before)) in &self.late {
             let Some(row) = state.agents.get(agent) else {
                 continue;
             };
             let mut legs = state.calls.values().flat_map(|call| &call.legs);
-            if !legs.any(|one| one.id == *leg && one.is_live()) {
+            if !legs.any(|other| other.id == *leg && other.is_live()) {
                 assert!(
                     matches!(row.activity, AgentActivity::Idle | AgentActivity::Offered(_)),
                     "{} answered too late and is in state {:?}",
@@ -224,25 +224,25 @@ impl Before {
             }
             // Signing out, by command or feature code, resets the counters.
             if freed != Some(&agent.1) && row.signed_in {
-                assert_eq!(counted(row), *before, "{} answered too late", agent.1);
+                assert_eq!(agent_counters(row), *before, "{} answered too late", agent.1);
             }
         }
         for call in state.calls.values() {
             let live = call.legs.iter().filter(|leg| leg.is_live()).count();
-            let over = matches!(call.stage, Stage::Clearing);
-            if over && live > 0 && live == late_agents(state, call).len() {
-                assert!(call.recorded, "the CDR of {} is delayed by a late answer", call.id);
+            let is_clearing = matches!(call.stage, Stage::Clearing);
+            if is_clearing && live > 0 && live == late_agents(state, call).len() {
+                assert!(call.is_cdr_written, "the CDR of {} is delayed by a late answer", call.id);
             }
         }
     }
 
     /// Callbacks are dialled only within their hours, one attempt at a time. In agent-first mode, the customer is
     /// dialled only after the agent answers.
-    fn attempts(&self, state: &State) {
+    fn check_callback_attempts(&self, state: &State) {
         for row in state.callbacks.values() {
             let calls = state.calls.values();
-            let own = calls.filter(|call| call.callback == Some(row.id) && !matches!(call.stage, Stage::Clearing));
-            assert!(own.count() <= 1, "{} has two concurrent attempts", row.id);
+            let active = calls.filter(|call| call.callback == Some(row.id) && !matches!(call.stage, Stage::Clearing));
+            assert!(active.count() <= 1, "{} has two concurrent attempts", row.id);
             let before = self.callbacks.get(&row.id);
             let attempts = before.map_or(0, |before| before.1);
             let is_refunded = row.from.extension.is_none() && row.is_dormant() && row.attempts + 1 == attempts;
@@ -251,40 +251,40 @@ impl Before {
                 continue;
             }
             let queue = (&row.tenant, &row.queue);
-            assert!(calls_back(state, queue), "{} was dialled out of hours", row.id);
+            assert!(callbacks_open(state, queue), "{} was dialled out of hours", row.id);
             let site = site_of(state, &row.tenant);
             let rule = site.queues[&row.queue].treatment.callback.as_ref();
             if rule.is_some_and(|rule| rule.first == CallbackOrder::Agent) {
-                let asked = before.is_some_and(|(state, _)| matches!(state, CallbackState::Offered { .. }));
-                assert!(asked, "{} was dialled before the agent answered", row.id);
+                let was_offered = before.is_some_and(|(state, _)| matches!(state, CallbackState::Offered { .. }));
+                assert!(was_offered, "{} was dialled before the agent answered", row.id);
             }
         }
     }
 
     /// The assignments since this snapshot, in order.
-    fn made<'s>(&self, state: &'s State) -> Vec<Made<'s>> {
-        let mut made = Vec::new();
+    fn new_assignments<'s>(&self, state: &'s State) -> Vec<Assignment<'s>> {
+        let mut assignments = Vec::new();
         for call in state.calls.values() {
-            let Some(visit) = &call.visit else { continue };
+            let Some(queue_entry) = &call.queue_entry else { continue };
             let before = self.offers.get(&call.id);
-            let known = made.len();
-            for offer in &visit.offers {
+            let len_before = assignments.len();
+            for offer in &queue_entry.offers {
                 let agent = (call.tenant.clone(), offer.agent.clone());
-                let at = &state.agents[&agent].activity;
-                assert_eq!(*at, AgentActivity::Offered(call.id), "{}", offer.agent);
+                let activity = &state.agents[&agent].activity;
+                assert_eq!(*activity, AgentActivity::Offered(call.id), "{}", offer.agent);
                 if before.is_some_and(|before| before.contains(&offer.agent)) {
                     continue;
                 }
                 let role = LegRole::Agent(offer.agent.clone());
                 let legs = call.legs.iter().filter(|leg| leg.role == role && leg.is_live());
-                let at = legs.map(|leg| leg.id.0).max().expect("an offer rings a phone");
-                let who = Wants::caller(call);
-                made.push(Made { at, who, agent });
+                let sequence = legs.map(|leg| leg.id.0).max().expect("an offer rings a phone");
+                let item = WorkItem::caller(call);
+                assignments.push(Assignment { sequence, item, agent });
             }
-            let fresh = made.len() - known;
-            let spec = Wants::caller(call).spec(state);
-            let several = spec.is_some_and(|queue| queue.strategy == Strategy::RingAll);
-            assert!(several || fresh == 0 || visit.offers.len() == 1, "{} has two offers", call.id);
+            let added = assignments.len() - len_before;
+            let spec = WorkItem::caller(call).spec(state);
+            let is_ring_all = spec.is_some_and(|queue| queue.strategy == Strategy::RingAll);
+            assert!(is_ring_all || added == 0 || queue_entry.offers.len() == 1, "{} has two offers", call.id);
         }
         for row in state.callbacks.values() {
             let (Some(call), Some(agent)) = (row.state.call(), row.state.agent()) else {
@@ -294,36 +294,36 @@ impl Before {
             if before.is_some_and(|(before, _)| before.call() == Some(call)) {
                 continue;
             }
-            let who = Wants::callback(row);
+            let item = WorkItem::callback(row);
             let agent = (row.tenant.clone(), agent.clone());
             assert_eq!(state.agents[&agent].activity, AgentActivity::Offered(call));
-            let at = call.0;
-            made.push(Made { at, who, agent });
+            let sequence = call.0;
+            assignments.push(Assignment { sequence, item, agent });
         }
-        made.sort_by_key(|one| one.at);
-        made
+        assignments.sort_by_key(|assignment| assignment.sequence);
+        assignments
     }
 
     /// The key by which the strategy ranks agents, lowest first; `None` for a random order.
-    fn turn(&self, state: &State, strategy: Strategy, agent: &Key) -> Option<(u64, u64)> {
+    fn rank(&self, state: &State, strategy: Strategy, agent: &AgentKey) -> Option<(u64, u64)> {
         let row: &AgentRow = &state.agents[agent];
         let spec = state.site(&agent.0).and_then(|site| site.agents.get(&agent.1));
-        let place = spec.map_or(0, |spec| spec.place);
+        let position = spec.map_or(0, |spec| spec.position);
         let last = self.last_offer.get(agent).copied().unwrap_or(0);
         match strategy {
             Strategy::LongestIdle | Strategy::RingAll => Some((row.idle_since.0, 0)),
             Strategy::RoundRobin => Some((last, row.idle_since.0)),
             Strategy::FewestCalls => Some((row.calls, row.idle_since.0)),
             Strategy::LeastTalk => Some((row.talk_ms, row.idle_since.0)),
-            Strategy::Linear => Some((u64::from(place), 0)),
+            Strategy::Linear => Some((u64::from(position), 0)),
             Strategy::Random => None,
         }
     }
 }
 
 /// Agents who answered after another agent had won or the caller had hung up, each with their leg.
-fn late_agents(state: &State, call: &CallRow) -> Vec<(Key, LegId)> {
-    let taken = match call.stage {
+fn late_agents(state: &State, call: &CallRow) -> Vec<(AgentKey, LegId)> {
+    let bridged_leg = match call.stage {
         Stage::Bridged(Bridged { far }) => Some(far),
         Stage::Clearing => None,
         _ => return Vec::new(),
@@ -333,7 +333,7 @@ fn late_agents(state: &State, call: &CallRow) -> Vec<(Key, LegId)> {
         if let LegRole::Agent(agent) = &leg.role
             && leg.is_live()
             && leg.answered_at.is_some()
-            && Some(leg.id) != taken
+            && Some(leg.id) != bridged_leg
             && call.agent.as_ref() != Some(agent)
         {
             let key = (call.tenant.clone(), agent.clone());
@@ -347,45 +347,45 @@ fn late_agents(state: &State, call: &CallRow) -> Vec<(Key, LegId)> {
     late
 }
 
-fn counted(row: &AgentRow) -> Counted {
+fn agent_counters(row: &AgentRow) -> AgentCounters {
     (row.missed, row.calls, row.talk_ms)
 }
 
 /// No agent has legs in two calls, and an agent's activity names the call of their leg.
-fn one_call_each(state: &State) {
+fn check_one_call_per_agent(state: &State) {
     for call in state.calls.values() {
         for leg in call.legs.iter().filter(|leg| leg.is_live()) {
             let LegRole::Agent(agent) = &leg.role else {
                 continue;
             };
             let row = state.agents.get(&(call.tenant.clone(), agent.clone()));
-            let at = row.map(|row| row.activity.clone());
-            let here = matches!(at, Some(AgentActivity::Offered(at) | AgentActivity::Talking(at)) if at == call.id);
-            assert!(here, "{agent} has a leg of {} but is in state {at:?}", call.id);
+            let activity = row.map(|row| row.activity.clone());
+            let is_on_call = matches!(activity, Some(AgentActivity::Offered(activity) | AgentActivity::Talking(activity)) if activity == call.id);
+            assert!(is_on_call, "{agent} has a leg of {} but is in state {activity:?}", call.id);
         }
     }
 }
 
 /// A caller's position counts the callers and callbacks ahead of it in its queue.
-fn places(state: &State) {
+fn check_queue_positions(state: &State) {
     for call in state.calls.values().filter(|call| call.is_waiting()) {
-        let own = Wants::caller(call);
-        let goes_first = |other: &Wants<'_>| {
-            (other.tenant, other.queue) == (own.tenant, own.queue) && comes_first(state, other, &own, state.meta.now.0)
+        let item = WorkItem::caller(call);
+        let is_ahead = |other: &WorkItem<'_>| {
+            (other.tenant, other.queue) == (item.tenant, item.queue) && has_precedence(state, other, &item, state.meta.now.0)
         };
-        let before = |other: &&CallRow| other.has_queue_position() && goes_first(&Wants::caller(other));
-        let callers = state.calls.values().filter(before).count();
-        let stands = |row: &&CallbackRow| {
-            calls_back(state, (&row.tenant, &row.queue)) && !row.is_dormant() && goes_first(&Wants::callback(row))
+        let is_caller_ahead = |other: &&CallRow| other.has_queue_position() && is_ahead(&WorkItem::caller(other));
+        let callers = state.calls.values().filter(is_caller_ahead).count();
+        let is_callback_ahead = |row: &&CallbackRow| {
+            callbacks_open(state, (&row.tenant, &row.queue)) && !row.is_dormant() && is_ahead(&WorkItem::callback(row))
         };
-        let callbacks = state.callbacks.values().filter(stands).count();
-        let place = u64::try_from(1 + callers + callbacks).ok();
-        assert_eq!(state.queue_position(call), place, "queue position of {}", call.id);
+        let callbacks = state.callbacks.values().filter(is_callback_ahead).count();
+        let position = u64::try_from(1 + callers + callbacks).ok();
+        assert_eq!(state.queue_position(call), position, "queue position of {}", call.id);
     }
 }
 
 /// Whether the queue's callback hours are open now.
-fn calls_back(state: &State, (tenant, queue): (&TenantId, &QueueName)) -> bool {
+fn callbacks_open(state: &State, (tenant, queue): (&TenantId, &QueueName)) -> bool {
     let Some(spec) = site_of(state, tenant).queues.get(queue) else {
         return false;
     };
@@ -396,8 +396,8 @@ fn calls_back(state: &State, (tenant, queue): (&TenantId, &QueueName)) -> bool {
     let Some(name) = &rule.hours else { return true };
     let row = &state.hours[&(tenant.clone(), name.clone())];
     let now = state.meta.now.0;
-    if let Some(spoken) = row.spoken.filter(|spoken| now < spoken.until.0) {
-        return spoken.open;
+    if let Some(manual) = row.manual_override.filter(|manual| now < manual.until.0) {
+        return manual.open;
     }
     let mut at = now;
     while at >= row.times.until.0 && at > WEEK_MS {
@@ -412,88 +412,88 @@ fn site_of<'s>(state: &'s State, tenant: &TenantId) -> &'s Site {
 }
 
 /// Whether the call is waiting for an offer.
-fn seeks(call: &CallRow) -> bool {
-    let visit = call.visit.as_ref();
-    let is_heard = call.silent_guest_leg().is_none();
-    call.is_waiting() && is_heard && visit.is_some_and(|visit| visit.offers.is_empty() && visit.route_until.is_none())
+fn needs_agent(call: &CallRow) -> bool {
+    let queue_entry = call.queue_entry.as_ref();
+    let has_media = call.silent_guest_leg().is_none();
+    call.is_waiting() && has_media && queue_entry.is_some_and(|queue_entry| queue_entry.offers.is_empty() && queue_entry.route_until.is_none())
 }
 
 /// Whether the agent matches by skills, queues and teams, given the relaxation steps reached.
-fn serves(site: &Site, who: &Wants<'_>, spec: &QueueSpec, agent: &AgentSpec) -> bool {
+fn matches_queue(site: &Site, work_item: &WorkItem<'_>, spec: &QueueSpec, agent: &AgentSpec) -> bool {
     // A callback keeps its caller's step, even if the queue now has fewer steps.
-    let taken = &spec.relax[..who.step.min(spec.relax.len())];
+    let steps = &spec.relax[..work_item.step.min(spec.relax.len())];
     let mut rule = &spec.skills;
-    let mut belongs = agent.queues.contains(who.queue);
-    for step in taken {
+    let mut is_member = agent.queues.contains(work_item.queue);
+    for step in steps {
         rule = step.skills.as_ref().unwrap_or(rule);
-        belongs |= agent.queues.iter().any(|queue| step.queues.contains(queue));
-        belongs |= agent.team.as_ref().is_some_and(|team| step.teams.contains(team));
+        is_member |= agent.queues.iter().any(|queue| step.queues.contains(queue));
+        is_member |= agent.team.as_ref().is_some_and(|team| step.teams.contains(team));
     }
-    assert!(site.queues.contains_key(who.queue));
-    belongs && rule.matches(&agent.skills)
+    assert!(site.queues.contains_key(work_item.queue));
+    is_member && rule.matches(&agent.skills)
 }
 
 /// Signed in, not paused and reachable.
-fn at_work(state: &State, row: &AgentRow) -> bool {
+fn is_on_duty(state: &State, row: &AgentRow) -> bool {
     row.signed_in && row.paused.is_none() && state.agent_state(row) != AgentState::NoPhone
 }
 
 /// Whether a free agent may be offered this caller or callback now.
-fn may_serve(state: &State, agent: &Key, who: &Wants<'_>) -> bool {
-    let site = site_of(state, who.tenant);
-    let Some(spec) = who.spec(state) else {
+fn is_eligible(state: &State, agent: &AgentKey, work_item: &WorkItem<'_>) -> bool {
+    let site = site_of(state, work_item.tenant);
+    let Some(spec) = work_item.spec(state) else {
         return false;
     };
-    let Some(own) = site.agents.get(&agent.1).filter(|_| agent.0 == *who.tenant) else {
+    let Some(agent_spec) = site.agents.get(&agent.1).filter(|_| agent.0 == *work_item.tenant) else {
         return false;
     };
-    let is_member = |id: &AgentId, one: &AgentSpec| {
-        let row = state.agents.get(&(who.tenant.clone(), id.clone()));
-        let is_lent = row.is_some_and(|row| row.loans.contains_key(who.queue));
+    let is_member = |id: &AgentId, candidate: &AgentSpec| {
+        let row = state.agents.get(&(work_item.tenant.clone(), id.clone()));
+        let is_temporarily_assigned = row.is_some_and(|row| row.temporary_assignments.contains_key(work_item.queue));
         let is_active =
             |queue: &QueueName| row.is_none_or(|row| !row.has_left(queue) && row.queue_pause(queue).is_none());
         let is_admitted = || {
-            let mut active = one.clone();
+            let mut active = candidate.clone();
             active.queues.retain(is_active);
-            spec.admits_agent(who.queue, &active, usize::MAX)
+            spec.admits_agent(work_item.queue, &active, usize::MAX)
         };
-        is_active(who.queue) && (is_lent || serves(site, who, spec, one) && is_admitted())
+        is_active(work_item.queue) && (is_temporarily_assigned || matches_queue(site, work_item, spec, candidate) && is_admitted())
     };
-    let skill_counts = *who.skill != SkillRule::Anyone
-        && who.step == 0
+    let skill_applies = *work_item.skill != SkillRule::Always
+        && work_item.step == 0
         && site.agents.iter().any(|(id, other)| {
-            let row = state.agents.get(&(who.tenant.clone(), id.clone()));
-            who.skill.matches(&other.skills) && is_member(id, other) && row.is_some_and(|row| at_work(state, row))
+            let row = state.agents.get(&(work_item.tenant.clone(), id.clone()));
+            work_item.skill.matches(&other.skills) && is_member(id, other) && row.is_some_and(|row| is_on_duty(state, row))
         });
     let qualifies =
-        |id: &AgentId, one: &AgentSpec| is_member(id, one) && (!skill_counts || who.skill.matches(&one.skills));
-    if !qualifies(&agent.1, own) {
+        |id: &AgentId, candidate: &AgentSpec| is_member(id, candidate) && (!skill_applies || work_item.skill.matches(&candidate.skills));
+    if !qualifies(&agent.1, agent_spec) {
         return false;
     }
-    if who.waits_for_him && who.preferred != Some(&agent.1) {
+    if work_item.preferred_only && work_item.preferred != Some(&agent.1) {
         return false;
     }
-    let Some(missed) = who.passed_over.iter().find(|one| one.agent == agent.1) else {
+    let Some(missed) = work_item.skipped.iter().find(|skipped_agent| skipped_agent.agent == agent.1) else {
         return true;
     };
     // An agent who missed a caller is retried only after every other qualified on-duty agent has missed that caller
     // too.
-    let all_missed = site.agents.iter().all(|(id, spec_of)| {
-        let row = state.agents.get(&(who.tenant.clone(), id.clone()));
-        let counts = row.is_some_and(|row| at_work(state, row));
-        !counts || !qualifies(id, spec_of) || who.passed_over.iter().any(|one| one.agent == *id)
+    let all_missed = site.agents.iter().all(|(id, other)| {
+        let row = state.agents.get(&(work_item.tenant.clone(), id.clone()));
+        let is_working = row.is_some_and(|row| is_on_duty(state, row));
+        !is_working || !qualifies(id, other) || work_item.skipped.iter().any(|agent| agent.agent == *id)
     });
     missed.until.is_none() && all_missed
 }
 
 /// True when `a` is served before `b`.
-fn comes_first(state: &State, a: &Wants<'_>, b: &Wants<'_>, now: u64) -> bool {
-    let turn = |who: &Wants<'_>| {
-        let spec = who.spec(state).expect("a waiting caller is in a queue");
-        let waited = now - who.since;
+fn has_precedence(state: &State, a: &WorkItem<'_>, b: &WorkItem<'_>, now: u64) -> bool {
+    let rank = |work_item: &WorkItem<'_>| {
+        let spec = work_item.spec(state).expect("a waiting caller is in a queue");
+        let waited = now - work_item.since;
         let aged = waited >= spec.age_max_ms;
-        let score = i128::from(spec.weight + who.priority) * 1_000 + i128::from(waited) * i128::from(spec.slope);
-        (aged, if aged { 0 } else { score }, Reverse(who.order))
+        let score = i128::from(spec.weight + work_item.priority) * 1_000 + i128::from(waited) * i128::from(spec.slope);
+        (aged, if aged { 0 } else { score }, Reverse(work_item.order))
     };
-    turn(a) > turn(b)
+    rank(a) > rank(b)
 }

@@ -13,7 +13,7 @@ use strowger_model::conversation::{
 use strowger_model::ids::AccountId;
 use tokio::time::sleep;
 
-use crate::node::Lived;
+use crate::node::NodeHandle;
 use crate::site::tenant;
 
 /// Poll and retry interval.
@@ -22,23 +22,23 @@ const POLL: Duration = Duration::from_millis(500);
 const CLAIM_LEASE_MS: u64 = 10_000;
 
 /// Creates the driver for one incarnation.
-pub fn driver(lived: Lived) -> Driver {
+pub fn driver(handle: NodeHandle) -> Driver {
     Arc::new(move |(_, account)| {
-        let lived = lived.clone();
-        Box::pin(Connection { lived, account }.run())
+        let handle = handle.clone();
+        Box::pin(Connection { handle, account }.run())
     })
 }
 
 struct Connection {
-    lived: Lived,
+    handle: NodeHandle,
     account: AccountId,
 }
 
 impl Connection {
     async fn run(self) {
         let open = Arc::new(());
-        let entry = (self.account.clone(), self.lived.node, Arc::downgrade(&open));
-        self.lived.sim.world().providers.connections.push(entry);
+        let entry = (self.account.clone(), self.handle.node, Arc::downgrade(&open));
+        self.handle.sim.world().providers.connections.push(entry);
         loop {
             self.pause(POLL).await;
             self.receive().await;
@@ -48,15 +48,15 @@ impl Connection {
 
     async fn receive(&self) -> Option<()> {
         let next = {
-            let world = self.lived.sim.world();
+            let world = self.handle.sim.world();
             let mut backlog = world.providers.backlog.iter();
-            backlog.find(|(_, one)| one.account == self.account)?.1.clone()
+            backlog.find(|(_, message)| message.account == self.account)?.1.clone()
         };
         self.propose(Change::Receive(next.clone())).await?;
-        let mut world = self.lived.sim.world();
-        let is_ack_lost = !world.calm && world.chance.once_in(200);
+        let mut world = self.handle.sim.world();
+        let is_ack_lost = !world.is_settling && world.rng.chance_per_mille(200);
         if !is_ack_lost {
-            world.providers.backlog.retain(|(_, one)| *one != next);
+            world.providers.backlog.retain(|(_, message)| *message != next);
         }
         Some(())
     }
@@ -64,21 +64,21 @@ impl Connection {
     async fn send(&self) -> Option<()> {
         let id = self.claim().await?;
         self.send_leading_part(id).await;
-        let transfer_ms = self.lived.sim.world().chance.within(20, 2_000);
+        let transfer_ms = self.handle.sim.world().rng.range(20, 2_000);
         self.pause(Duration::from_millis(transfer_ms)).await;
         let result = {
-            let mut world = self.lived.sim.world();
-            let row = read::conversation(&world.nodes.get(&self.lived.node)?.disk, id.conversation)?;
+            let mut world = self.handle.sim.world();
+            let row = read::conversation(&world.nodes.get(&self.handle.node)?.disk, id.conversation)?;
             world.submit_message(id, &row.party.address)
         };
-        let state = self.lived.with(|life| life.state.clone())?;
+        let state = self.handle.with(|process| process.state.clone())?;
         let result = result.at_level(state.read().meta.feature_level);
         self.commit(Change::Settle(self.account.clone(), id, result.clone())).await;
         let SendResult::Sent(mut parts) = result else {
             return None;
         };
-        let bounces = self.lived.sim.world().chance.once_in(150);
-        if bounces && let Some(address) = self.copied_recipient(id) {
+        let bounces = self.handle.sim.world().rng.chance_per_mille(150);
+        if bounces && let Some(address) = self.cc_recipient(id) {
             let failed = vec![FailedRecipient { address, error: "undeliverable".to_owned() }];
             self.commit(Change::Bounced(self.account.clone(), id, failed)).await;
             return Some(());
@@ -92,29 +92,29 @@ impl Connection {
         Some(())
     }
 
-    fn copied_recipient(&self, id: MessageId) -> Option<String> {
-        let world = self.lived.sim.world();
-        read::message(&world.nodes.get(&self.lived.node)?.disk, id)?.content.envelope.cc.pop()
+    fn cc_recipient(&self, id: MessageId) -> Option<String> {
+        let world = self.handle.sim.world();
+        read::message(&world.nodes.get(&self.handle.node)?.disk, id)?.content.envelope.cc.pop()
     }
 
     /// Every other SMS is multipart. The receipt for its first part may arrive before the last part is sent.
     async fn send_leading_part(&self, id: MessageId) -> Option<()> {
-        let has_level = self.lived.with(|life| life.state.read().has_level(3))?;
+        let has_level = self.handle.with(|process| process.state.read().has_level(3))?;
         if !has_level || self.account.medium() != Medium::Sms || id.seq.is_multiple_of(2) {
             return None;
         }
         let (account, part) = (self.account.clone(), format!("first-of-{id}"));
         self.commit(Change::Sms(SmsChange::Accepted(account.clone(), id, vec![part.clone()]))).await;
-        let bounces = self.lived.sim.world().chance.once_in(100);
+        let bounces = self.handle.sim.world().rng.chance_per_mille(100);
         let error = bounces.then(|| "expired".to_owned());
         self.commit(Change::Receipt { account, part, error }).await;
         Some(())
     }
 
     async fn claim(&self) -> Option<MessageId> {
-        let state = self.lived.with(|life| life.state.clone())?;
+        let state = self.handle.with(|process| process.state.clone())?;
         let due = state.read().accounts.get(&(tenant(), self.account.clone()))?.next_due?;
-        let now = self.lived.sim.world().clock(self.lived.node);
+        let now = self.handle.sim.world().clock(self.handle.node);
         if due.0 > now {
             return None;
         }
@@ -128,7 +128,7 @@ impl Connection {
     }
 
     async fn propose(&self, change: Change) -> Option<ConversationReply> {
-        let Reply::Conversation(reply) = self.lived.propose(&super::command(change)).await? else {
+        let Reply::Conversation(reply) = self.handle.propose(&super::command(change)).await? else {
             return None;
         };
         Some(reply)
@@ -137,7 +137,7 @@ impl Connection {
     /// Retries through a loss of quorum.
     async fn commit(&self, change: Change) {
         let command = super::command(change);
-        while self.lived.propose(&command).await.is_none() {
+        while self.handle.propose(&command).await.is_none() {
             self.pause(POLL).await;
         }
     }
@@ -151,6 +151,6 @@ impl Connection {
     }
 
     fn is_frozen(&self) -> bool {
-        self.lived.sim.world().is_frozen(self.lived.node)
+        self.handle.sim.world().is_frozen(self.handle.node)
     }
 }

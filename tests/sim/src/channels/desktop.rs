@@ -10,7 +10,7 @@ use strowger_model::ids::BlobId;
 use strowger_model::ports::{RowsRead, Table};
 use strowger_state::State;
 
-use super::providers::{COPIED, party};
+use super::providers::{CC_ADDRESS, party};
 use crate::customers::site;
 use crate::operators::act;
 use crate::world::World;
@@ -18,17 +18,17 @@ use crate::world::World;
 /// Chooses the next action. After the faults stop, agents only drain their inboxes.
 pub(super) fn choose(world: &mut World, node: u64, state: &State) -> Option<Command> {
     let away = state.agents.values().find(|row| row.signed_in && row.inbox.away);
-    if let Some(row) = away.filter(|_| world.chance.once_in(300)) {
+    if let Some(row) = away.filter(|_| world.rng.chance_per_mille(300)) {
         return act(command::Action::Ready { agent: row.id.clone() });
     }
-    let change = match world.chance.within(0, 99) {
-        0..4 if !world.calm => retry_problem(world, node),
-        4..10 if !world.calm => Some(notify_customer(world)),
+    let change = match world.rng.range(0, 99) {
+        0..4 if !world.is_settling => retry_failed_message(world, node),
+        4..10 if !world.is_settling => Some(notify_customer(world)),
         10..40 if state.conversations.values().any(is_dormant) => wake_dormant(world, state),
         _ => {
             let open = state.conversations.values();
-            let held: Vec<_> = open.filter(|row| row.assignee().is_some()).collect();
-            let row = *world.chance.pick(&held)?;
+            let assigned: Vec<_> = open.filter(|row| row.assignee().is_some()).collect();
+            let row = *world.rng.pick(&assigned)?;
             handle(world, node, state, row)
         }
     };
@@ -37,8 +37,8 @@ pub(super) fn choose(world: &mut World, node: u64, state: &State) -> Option<Comm
 
 fn handle(world: &mut World, node: u64, state: &State, row: &ConversationRow) -> Option<Change> {
     let agent = row.assignee()?.clone();
-    let text = world.providers.text(site::marked_in(&row.subject)?);
-    let draw = if world.calm { 99 } else { world.chance.within(0, 99) };
+    let text = world.providers.unique_text(site::customer_in(&row.subject)?);
+    let draw = if world.is_settling { 99 } else { world.rng.range(0, 99) };
     let action = match draw {
         0..10 if !row.is_active() => Action::Decline,
         _ if !row.is_active() => Action::Accept,
@@ -49,12 +49,12 @@ fn handle(world: &mut World, node: u64, state: &State, row: &ConversationRow) ->
         25..35 => return Some(upload_inline(row, text)),
         35..55 if state.has_level(3) && !row.is_live_chat() => hand_off(world, state, row)?,
         // Some are closed unanswered: the DNC list may refuse every reply.
-        _ if row.awaiting_reply_since().is_some() && world.chance.once_in(900) => Action::Send {
+        _ if row.awaiting_reply_since().is_some() && world.rng.chance_per_mille(900) => Action::Send {
             sender: MessageSender::Agent(agent.to_string()),
             content: reply(world, state, row, &text),
             dedup: Some(text),
         },
-        _ => Action::Close { outcome: Some((*world.chance.pick(&site::OUTCOMES)?).to_owned()), note: text },
+        _ => Action::Close { outcome: Some((*world.rng.pick(&site::OUTCOMES)?).to_owned()), note: text },
     };
     Some(Change::Act { id: row.id, agent: Some(agent), action })
 }
@@ -62,8 +62,8 @@ fn handle(world: &mut World, node: u64, state: &State, row: &ConversationRow) ->
 /// Some e-mail replies have a quotation and a Cc recipient.
 fn reply(world: &mut World, state: &State, row: &ConversationRow, text: &str) -> MessageContent {
     let mut content = MessageContent::text(text);
-    if state.has_level(3) && row.medium() == Medium::Email && world.chance.once_in(500) {
-        (content.envelope.cc, content.envelope.is_quoting) = (vec![COPIED.to_owned()], true);
+    if state.has_level(3) && row.medium() == Medium::Email && world.rng.chance_per_mille(500) {
+        (content.envelope.cc, content.envelope.is_quoting) = (vec![CC_ADDRESS.to_owned()], true);
     }
     content
 }
@@ -78,10 +78,10 @@ fn hand_off(world: &mut World, state: &State, row: &ConversationRow) -> Option<A
         return Some(Action::Merge(other.id));
     }
     let agents: Vec<_> = state.agents.values().collect();
-    Some(match world.chance.within(0, 2) {
+    Some(match world.rng.range(0, 2) {
         0 => Action::Pending,
-        1 => Action::Snooze(state.meta.now.plus(world.chance.within(1, 5_000))),
-        _ => Action::Assign(world.chance.pick(&agents)?.id.clone()),
+        1 => Action::Snooze(state.meta.now.plus(world.rng.range(1, 5_000))),
+        _ => Action::Assign(world.rng.pick(&agents)?.id.clone()),
     })
 }
 
@@ -92,7 +92,7 @@ fn is_dormant(row: &ConversationRow) -> bool {
 
 fn wake_dormant(world: &mut World, state: &State) -> Option<Change> {
     let dormant: Vec<_> = state.conversations.values().filter(|row| is_dormant(row)).collect();
-    let row = *world.chance.pick(&dormant)?;
+    let row = *world.rng.pick(&dormant)?;
     let action = match row.is_parked() {
         true => Action::Resume,
         false => Action::ToQueue(row.queue.clone()),
@@ -107,7 +107,7 @@ fn upload_file(world: &mut World, node: u64, row: &ConversationRow, text: &str) 
         stored.iter().filter_map(|(_, row)| decode_row::<AttachmentRow>(row)).find(AttachmentRow::is_reserved);
     Some(match reserved {
         None => Change::ReserveUpload(20 << 20),
-        Some(reserved) if world.chance.once_in(200) => Change::AbortUpload(reserved.file.id),
+        Some(reserved) if world.rng.chance_per_mille(200) => Change::AbortUpload(reserved.file.id),
         Some(reserved) => Change::CompleteUpload {
             file: Attachment { name: format!("{text}.pdf"), ..reserved.file },
             conversation: Some(row.id),
@@ -125,9 +125,9 @@ fn upload_inline(row: &ConversationRow, text: String) -> Change {
     }
 }
 
-fn retry_problem(world: &mut World, node: u64) -> Option<Change> {
+fn retry_failed_message(world: &mut World, node: u64) -> Option<Change> {
     let problems = read::problems(&world.nodes.get(&node)?.disk, None, usize::MAX);
-    let id = world.chance.pick(&problems)?;
+    let id = world.rng.pick(&problems)?;
     Some(Change::Act { id: id.conversation, agent: None, action: Action::Retry(id.seq) })
 }
 
@@ -137,7 +137,7 @@ fn notify_customer(world: &mut World) -> Change {
         account: super::account(Medium::Sms),
         to: party(customer, Medium::Sms),
         subject: format!("{} {}", site::SUBJECT, site::id(customer)),
-        content: MessageContent::text(world.providers.text(customer)),
+        content: MessageContent::text(world.providers.unique_text(customer)),
         ..OutboundMessage::default()
     })
 }

@@ -42,8 +42,8 @@ pub fn extend(site: &mut Site) {
 pub fn step(sim: &Sim) {
     {
         let mut world = sim.world();
-        let pause = world.chance.within(1, STEP_MS_MAX);
-        world.after(pause, Event::Converse);
+        let pause = world.rng.range(1, STEP_MS_MAX);
+        world.schedule(pause, Event::ChannelAction);
     }
     sim.propose_at_any_node(|world, _, state| presence::choose(world, state).map(command));
     sim.propose_at_any_node(|world, node, state| {
@@ -51,14 +51,14 @@ pub fn step(sim: &Sim) {
             // The accounts are added only once the rolling upgrade has completed.
             return state.has_level(LEVEL).then(|| change_site(world, state))?;
         }
-        if !world.calm && world.chance.once_in(250) {
-            return world.customer_writes(state).map(command);
+        if !world.is_settling && world.rng.chance_per_mille(250) {
+            return world.generate_inbound_message(state).map(command);
         }
-        if !world.calm && state.has_level(3) && world.chance.once_in(20) {
+        if !world.is_settling && state.has_level(3) && world.rng.chance_per_mille(20) {
             // These numbers opted out in calls, which STOP and START must not undo.
-            let listed: Vec<_> = world.books.opted_out.keys().copied().collect();
-            let (sms, number) = (account(Medium::Sms), *world.chance.pick(&listed)?);
-            let change = match world.chance.once_in(500) {
+            let listed: Vec<_> = world.oracle.opted_out.keys().copied().collect();
+            let (sms, number) = (account(Medium::Sms), *world.rng.pick(&listed)?);
+            let change = match world.rng.chance_per_mille(500) {
                 true => SmsChange::Stop(sms, number),
                 false => SmsChange::Start(sms, number),
             };

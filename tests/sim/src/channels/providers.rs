@@ -28,7 +28,7 @@ pub struct Providers {
 
 impl Providers {
     /// A unique text with a customer's marker.
-    pub fn text(&mut self, customer: u64) -> String {
+    pub fn unique_text(&mut self, customer: u64) -> String {
         self.serial += 1;
         format!("text {} about {}", self.serial, site::id(customer))
     }
@@ -44,9 +44,9 @@ impl Providers {
 impl World {
     /// Generates a customer message. A chat message is returned, since the widget posts it to a node; others join the
     /// backlog.
-    pub(super) fn customer_writes(&mut self, state: &State) -> Option<ConversationChange> {
-        let (customer, medium) = (self.any_customer(), *self.chance.pick(&MEDIA)?);
-        let text = self.providers.text(customer);
+    pub(super) fn generate_inbound_message(&mut self, state: &State) -> Option<ConversationChange> {
+        let (customer, medium) = (self.any_customer(), *self.rng.pick(&MEDIA)?);
+        let text = self.providers.unique_text(customer);
         let mut inbound = InboundMessage {
             account: account(medium),
             from: party(customer, medium),
@@ -60,10 +60,10 @@ impl World {
         }
         if medium == Medium::Email {
             inbound.thread.push(format!("thread of {}", site::id(customer)));
-            if self.chance.once_in(200) {
+            if self.rng.chance_per_mille(200) {
                 inbound.routing = InboundRouting::SetAside("malformed MIME".to_owned());
-            } else if state.has_level(3) && self.chance.once_in(200) {
-                inbound.routing = match self.chance.once_in(500) {
+            } else if state.has_level(3) && self.rng.chance_per_mille(200) {
+                inbound.routing = match self.rng.chance_per_mille(500) {
                     true => InboundRouting::Spam,
                     false => InboundRouting::History { at: state.meta.now, is_sent: false },
                 };
@@ -77,7 +77,7 @@ impl World {
     pub(super) fn submit_message(&mut self, id: MessageId, to: &str) -> SendResult {
         self.providers.serial += 1;
         let part = format!("part-{}", self.providers.serial);
-        let draw = if self.calm { 0 } else { self.chance.within(0, 99) };
+        let draw = if self.is_settling { 0 } else { self.rng.range(0, 99) };
         if draw < 65 {
             self.providers.delivered.entry(id).or_default().insert(part.clone());
         }
@@ -93,7 +93,7 @@ impl World {
 }
 
 /// The address that agents add as Cc.
-pub(super) const COPIED: &str = "colleague@example.net";
+pub(super) const CC_ADDRESS: &str = "colleague@example.net";
 
 /// A customer's identity on a channel.
 pub(super) fn party(customer: u64, medium: Medium) -> ConversationParty {

@@ -15,14 +15,14 @@ pub fn act_on_call(world: &mut World, state: &State) -> Option<Command> {
         call.connected_legs().count() == 2 && call.transfers.is_empty() && call.attribution().agents().next().is_some()
     };
     let calls: Vec<&CallRow> = state.calls.values().filter(is_connected).collect();
-    let call = world.chance.pick(&calls)?.id;
-    let action = if world.chance.once_in(500) {
+    let call = world.rng.pick(&calls)?.id;
+    let action = if world.rng.chance_per_mille(500) {
         let extensions = state.agents.values().filter_map(|agent| agent.extension.as_ref());
         let extensions: Vec<_> = extensions.collect();
-        let to = world.chance.pick(&extensions)?.to_string();
+        let to = world.rng.pick(&extensions)?.to_string();
         Action::Transfer { call, to, by: None }
     } else {
-        let outcome = (*world.chance.pick(&OUTCOMES)?).to_owned();
+        let outcome = (*world.rng.pick(&OUTCOMES)?).to_owned();
         Action::Outcome { call, agent: None, outcome, note: None }
     };
     Some(Command::Act { id: String::new(), tenant: tenant(), action })
@@ -31,9 +31,9 @@ pub fn act_on_call(world: &mut World, state: &State) -> Option<Command> {
 /// Every agent who talked after a transfer is attributed, and a campaign's queue never counts as entered.
 pub fn check(cdr: &CdrRow) -> Result<(), String> {
     let transferred_at = cdr.transfers.first().map(|transfer| transfer.at);
-    let talks =
-        cdr.segments.iter().filter(|segment| segment.is_talk() && transferred_at.is_some_and(|at| segment.from > at));
-    for segment in talks {
+    let talk_segments =
+        cdr.segments.iter().filter(|segment| segment.is_connected() && transferred_at.is_some_and(|at| segment.from > at));
+    for segment in talk_segments {
         if let Some(LegRole::Agent(agent)) = &segment.with
             && !cdr.attribution().has_agent(agent.as_str())
         {

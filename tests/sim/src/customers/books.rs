@@ -22,13 +22,13 @@ use crate::site::tenant;
 use crate::world::World;
 
 /// A violated property and a description.
-pub type Broken = (&'static str, String);
+pub type Violation = (&'static str, String);
 
 /// The expected customer state, derived from committed commands.
 #[derive(Debug, Default)]
-pub struct Books {
+pub struct Oracle {
     /// The initial customer import has finished.
-    pub are_known: bool,
+    pub is_imported: bool,
     /// The customer matching each call's caller ID.
     pub callers: BTreeMap<CallId, CustomerId>,
     /// Numbers that have opted out of campaigns, and when.
@@ -38,9 +38,9 @@ pub struct Books {
     /// The number of dialled campaign calls.
     pub dials: u64,
     /// Attempts per task since its customer last answered or rescheduled.
-    tries: BTreeMap<TaskId, u32>,
+    attempts: BTreeMap<TaskId, u32>,
     /// Tasks that were rescheduled during their call.
-    agreed: BTreeSet<TaskId>,
+    rescheduled: BTreeSet<TaskId>,
     /// Customers for whom an agent has saved a sales lead.
     pub with_lead: BTreeSet<u64>,
     /// Customers whose erasure has begun.
@@ -57,7 +57,7 @@ pub struct Books {
 
 impl World {
     /// Tracks an entry's commands, and checks the calls that it started or ended.
-    pub fn keep_books(&mut self, (batch, replies): (&[Proposal], &[Vec<u8>]), records: &[CdrRow], state: &State) {
+    pub fn update_oracle(&mut self, (batch, replies): (&[Proposal], &[Vec<u8>]), cdrs: &[CdrRow], state: &State) {
         if self.plan.customers == 0 {
             return;
         }
@@ -66,83 +66,83 @@ impl World {
             let Some((command, reply)) = command.zip(decode_reply(reply)) else {
                 continue;
             };
-            if let Reply::Task(TaskReply::Begun { call, .. }) = &reply {
+            if let Reply::Task(TaskReply::Started { call, .. }) = &reply {
                 self.arrived.insert(*call, state.meta.index);
             }
-            if let (Command::Crm { change: CrmChange::Task(TaskChange::Pace(_)), .. }, Reply::Done) = (&command, &reply)
+            if let (Command::Crm { change: CrmChange::Task(TaskChange::Pacing(_)), .. }, Reply::Done) = (&command, &reply)
             {
                 self.count("pacing rounds");
             }
             if matches!(reply, Reply::UndoStarted { .. }) {
                 self.count("imports undone");
             }
-            self.books.note(&self.plan, &command, &reply, state);
+            self.oracle.track(&self.plan, &command, &reply, state);
         }
         for call in state.calls.values() {
             // The pacer's calls appear in no reply.
-            if let Some(fate) = call.pacing_result()
+            if let Some(status) = call.predictive_status()
                 && self.arrived.insert(call.id, call.id.index()).is_none()
-                && fate != PredictiveCallStatus::Reserved
+                && status != PredictiveCallStatus::Reserved
             {
                 self.count("surplus calls");
             }
         }
         self.check_carrier(state);
-        self.check_lead_calls(records, state);
-        if let Err((property, why)) = self.books.judge(&self.plan, records, state) {
-            self.broken(property, why);
+        self.check_lead_calls(cdrs, state);
+        if let Err((property, reason)) = self.oracle.check_calls(&self.plan, cdrs, state) {
+            self.record_violation(property, reason);
         }
     }
 }
 
-impl Books {
+impl Oracle {
     /// True while more customers may opt out. Most must remain dialable.
     pub fn may_opt_out(&self, plan: &Plan) -> bool {
-        let gone = u64::try_from(self.opted_out.len()).unwrap_or(u64::MAX);
-        gone < plan.customers / 5
+        let opted_out = u64::try_from(self.opted_out.len()).unwrap_or(u64::MAX);
+        opted_out < plan.customers / 5
     }
 
-    fn note(&mut self, plan: &Plan, command: &Command, reply: &Reply, state: &State) {
+    fn track(&mut self, plan: &Plan, command: &Command, reply: &Reply, state: &State) {
         match (command, reply) {
-            (Command::CallArrived(arrived), Reply::Call { call, .. }) if self.are_known => {
+            (Command::CallArrived(arrived), Reply::Call { call, .. }) if self.is_imported => {
                 let number = arrived.from.e164;
-                let customer = number.and_then(|number| site::with_number(plan, number));
-                self.callers.extend(customer.map(|one| (*call, one)));
+                let customer = number.and_then(|number| site::customer_by_number(plan, number));
+                self.callers.extend(customer.map(|id| (*call, id)));
             }
-            (Command::Given(given), Reply::Erasure { .. }) => {
-                self.erased.insert(given.on.as_str().into());
+            (Command::Authored(authored), Reply::Erasure { .. }) => {
+                self.erased.insert(authored.target.as_str().into());
             }
-            (_, Reply::Import(progress)) => self.are_known |= progress.ended_at.is_some(),
+            (_, Reply::Import(progress)) => self.is_imported |= progress.ended_at.is_some(),
             (Command::Crm { change, .. }, Reply::Done | Reply::Case { .. }) => {
-                self.note_change(change, state);
+                self.track_change(change, state);
             }
             _ => {}
         }
     }
 
-    fn note_change(&mut self, change: &CrmChange, state: &State) {
+    fn track_change(&mut self, change: &CrmChange, state: &State) {
         match change {
-            CrmChange::Task(TaskChange::OptOut(wishes)) => {
-                for wish in wishes {
-                    self.opt_out(wish.number, state.meta.now);
+            CrmChange::Task(TaskChange::OptOut(requests)) => {
+                for request in requests {
+                    self.opt_out(request.number, state.meta.now);
                 }
             }
-            CrmChange::Task(TaskChange::Again { task, .. }) => {
-                let is_called = |call: &CallRow| {
-                    let own = call.task.as_ref().filter(|_| !call.recorded);
-                    own.is_some_and(|own| own.id == *task)
+            CrmChange::Task(TaskChange::Reschedule { task, .. }) => {
+                let is_for_task = |call: &CallRow| {
+                    let call_task = call.task.as_ref().filter(|_| !call.is_cdr_written);
+                    call_task.is_some_and(|call_task| call_task.id == *task)
                 };
-                if state.calls.values().any(is_called) {
-                    self.agreed.insert(*task);
+                if state.calls.values().any(is_for_task) {
+                    self.rescheduled.insert(*task);
                 } else {
-                    self.tries.remove(task);
+                    self.attempts.remove(task);
                 }
             }
-            CrmChange::EndTalk(end) if end.outcome.as_deref() == Some(site::REFUSES) => {
+            CrmChange::SubmitWrapUp(wrap_up) if wrap_up.outcome.as_deref() == Some(site::DNC_OUTCOME) => {
                 // While the call is still clearing, another outcome may replace this one, so the CDR decides.
-                let call = state.calls.get(&end.call);
-                let is_over = call.is_none_or(|call| call.recorded);
-                if let Some(number) = number_of(end, state).filter(|_| is_over) {
+                let call = state.calls.get(&wrap_up.call);
+                let has_ended = call.is_none_or(|call| call.is_cdr_written);
+                if let Some(number) = dialled_number(wrap_up, state).filter(|_| has_ended) {
                     self.opt_out(number, state.meta.now);
                 }
             }
@@ -154,59 +154,59 @@ impl Books {
         self.opted_out.entry(number).or_insert(now);
     }
 
-    fn judge(&mut self, plan: &Plan, records: &[CdrRow], state: &State) -> Result<(), Broken> {
-        for record in records {
-            let Some(task) = &record.task else {
+    fn check_calls(&mut self, plan: &Plan, cdrs: &[CdrRow], state: &State) -> Result<(), Violation> {
+        for cdr in cdrs {
+            let Some(task) = &cdr.task else {
                 continue;
             };
-            self.judge_call(plan, (record.call, task), &record.legs)?;
-            if record.final_outcomes().iter().any(|outcome| outcome.name == site::REFUSES) {
+            self.check_call(plan, (cdr.call, task), &cdr.legs)?;
+            if cdr.final_outcomes().iter().any(|outcome| outcome.name == site::DNC_OUTCOME) {
                 self.opt_out(task.number, state.meta.now);
             }
-            if is_refundable(record)
-                && let Some(tries) = self.tries.get_mut(&task.id)
+            if is_refundable(cdr)
+                && let Some(attempts) = self.attempts.get_mut(&task.id)
             {
-                *tries = tries.saturating_sub(1);
+                *attempts = attempts.saturating_sub(1);
             }
-            let has_agreed = self.agreed.remove(&task.id);
-            let is_dialled = record.legs.iter().any(is_outside);
-            if is_dialled && (has_agreed || record.answered_at.is_some()) {
-                self.tries.remove(&task.id);
+            let was_rescheduled = self.rescheduled.remove(&task.id);
+            let is_dialled = cdr.legs.iter().any(is_trunk_leg);
+            if is_dialled && (was_rescheduled || cdr.answered_at.is_some()) {
+                self.attempts.remove(&task.id);
             }
         }
         // A run of identical results refunds calls of any status.
         let outage = state.trunk_outage(&(tenant(), "out".into()));
         if outage.is_some_and(|open| open.run_status.is_some()) {
-            self.tries.clear();
+            self.attempts.clear();
         }
         for row in state.campaigns.values() {
             let (abandoned, answered) = (row.dialer.abandoned, row.dialer.answered);
             if abandoned * 100 > answered * u64::from(site::ABANDON_PERCENT) {
-                let why = format!("{} abandoned {abandoned} of {answered} calls", row.name);
-                return Err(("abandon-limit", why));
+                let reason = format!("{} abandoned {abandoned} of {answered} calls", row.name);
+                return Err(("abandon-limit", reason));
             }
         }
         let mut live = BTreeMap::new();
-        for call in state.calls.values().filter(|call| !call.recorded) {
+        for call in state.calls.values().filter(|call| !call.is_cdr_written) {
             let Some(task) = &call.task else {
                 continue;
             };
-            self.judge_call(plan, (call.id, task), &call.legs)?;
+            self.check_call(plan, (call.id, task), &call.legs)?;
             let mut legs = call.legs.iter();
-            let is_dialled = legs.any(|leg| is_outside(leg) && leg.is_live());
+            let is_dialled = legs.any(|leg| is_trunk_leg(leg) && leg.is_live());
             let other = is_dialled.then(|| live.insert(task.number, call.id));
             if let Some(other) = other.flatten() {
-                let why = format!("{other} and {} both dial {}", call.id, task.number);
-                return Err(("dialled-twice", why));
+                let reason = format!("{other} and {} both dial {}", call.id, task.number);
+                return Err(("dialled-twice", reason));
             }
         }
         Ok(())
     }
 
     /// Checks a campaign call once, when its customer is first dialled.
-    fn judge_call(&mut self, plan: &Plan, (call, task): (CallId, &CallTask), legs: &[LegRow]) -> Result<(), Broken> {
-        let mut outside = legs.iter().filter(|leg| is_outside(leg));
-        let Some(at) = outside.next().map(|leg| leg.started_at) else {
+    fn check_call(&mut self, plan: &Plan, (call, task): (CallId, &CallTask), legs: &[LegRow]) -> Result<(), Violation> {
+        let mut trunk_legs = legs.iter().filter(|leg| is_trunk_leg(leg));
+        let Some(at) = trunk_legs.next().map(|leg| leg.started_at) else {
             return Ok(());
         };
         if self.dialled.contains_key(&call) {
@@ -214,34 +214,34 @@ impl Books {
         }
         self.dialled.insert(call, at);
         self.dials += 1;
-        let tries = self.tries.entry(task.id).or_default();
-        *tries += 1;
+        let attempts = self.attempts.entry(task.id).or_default();
+        *attempts += 1;
         // Other campaigns are exempt: a new callback promise resets the count, and so does a recycle.
-        let is_limited = [site::CHECK, site::PREDICTIVE].contains(&task.campaign.as_str());
-        let refused = self.opted_out.get(&task.number);
-        let why = if refused.is_some_and(|since| *since < at) {
+        let is_limited = [site::MANUAL_CAMPAIGN, site::PREDICTIVE].contains(&task.campaign.as_str());
+        let opted_out_at = self.opted_out.get(&task.number);
+        let reason = if opted_out_at.is_some_and(|since| *since < at) {
             "despite an opt-out"
         } else if !site::is_open(plan, at) {
             "outside calling hours"
-        } else if is_limited && *tries > site::ATTEMPTS {
+        } else if is_limited && *attempts > site::ATTEMPTS {
             "more often than the campaign allows"
         } else {
             return Ok(());
         };
-        let what = format!("{call} for {} dials {} {why}", task.id, task.number);
-        Err(("wrong-dial", what))
+        let description = format!("{call} for {} dials {} {reason}", task.id, task.number);
+        Err(("wrong-dial", description))
     }
 }
 
 /// True for the trunk leg to a dialled customer.
-pub fn is_outside(leg: &LegRow) -> bool {
+pub fn is_trunk_leg(leg: &LegRow) -> bool {
     matches!(leg.role, LegRole::Trunk(..))
 }
 
 /// The campaign number dialled in the call that this wrap-up belongs to.
-fn number_of(end: &WrapUpSubmission, state: &State) -> Option<E164> {
-    let agent = (tenant(), end.agent.clone()?);
-    let last = state.agents.get(&agent)?.workplace.last.as_ref()?;
-    let task = last.task.as_ref().filter(|_| last.call == end.call)?;
+fn dialled_number(wrap_up: &WrapUpSubmission, state: &State) -> Option<E164> {
+    let agent = (tenant(), wrap_up.agent.clone()?);
+    let last = state.agents.get(&agent)?.desktop.last.as_ref()?;
+    let task = last.task.as_ref().filter(|_| last.call == wrap_up.call)?;
     Some(task.number)
 }

@@ -9,8 +9,8 @@ use strowger_model::encoding::decode_row;
 use strowger_model::outbound::task::OptOut;
 use strowger_model::ports::{RowsRead, Table};
 
-use super::accounts::all;
-use super::books::Books;
+use super::accounts::read_table;
+use super::books::Oracle;
 use super::{site, work};
 use crate::disk::Disk;
 use crate::site::tenant;
@@ -18,7 +18,7 @@ use crate::world::World;
 
 const PREFIX: &str = "mistake-";
 /// Customers from this index on exist only in erroneous imports.
-const STRAYS: u64 = 9_000;
+const FIRST_BOGUS_CUSTOMER: u64 = 9_000;
 
 /// The runs of the erroneous imports.
 pub fn runs(disk: &Disk) -> Vec<ImportRun> {
@@ -29,39 +29,39 @@ pub fn runs(disk: &Disk) -> Vec<ImportRun> {
 
 /// A supervisor imports a wrong file, or undoes one, in any order.
 pub fn import_or_undo(world: &mut World, node: u64) -> Option<CrmChange> {
-    if !world.books.are_known {
+    if !world.oracle.is_imported {
         return None;
     }
     let mut open = runs(&world.nodes.get(&node)?.disk);
-    if !world.chance.once_in(100) {
+    if !world.rng.chance_per_mille(100) {
         open.retain(|run| run.undo.is_none());
     }
-    if let Some(run) = world.chance.pick(&open).filter(|_| world.chance.once_in(700)) {
+    if let Some(run) = world.rng.pick(&open).filter(|_| world.rng.chance_per_mille(700)) {
         return Some(CrmChange::UndoImport(run.id));
     }
     let import = format!("{PREFIX}{}", world.now());
     // A large file takes several ticks to undo.
-    let strays = if world.chance.once_in(100) { 110 } else { 3 };
+    let bogus_count = if world.rng.chance_per_mille(100) { 110 } else { 3 };
     let known: Vec<u64> = (0..4).map(|_| world.any_customer()).collect();
     let rows = known
         .into_iter()
-        .chain(STRAYS..STRAYS + strays)
+        .chain(FIRST_BOGUS_CUSTOMER..FIRST_BOGUS_CUSTOMER + bogus_count)
         .map(|n| Profile { tags: [import.clone()].into(), ..site::profile(n) });
-    let flagged = site::number(STRAYS + world.chance.within(0, 99));
-    Some(CrmChange::ImportWithDnc(Box::new(work::whole_file(&import, rows.collect())), vec![flagged]))
+    let flagged = site::number(FIRST_BOGUS_CUSTOMER + world.rng.range(0, 99));
+    Some(CrmChange::ImportWithDnc(Box::new(work::single_batch(&import, rows.collect())), vec![flagged]))
 }
 
 /// An undo leaves only the changes that it lists as skipped, overwrites no later edit, and deletes no real customer.
-pub fn check(disk: &Disk, books: &Books, real_customers: u64) -> Result<(), String> {
-    let customers: Vec<Customer> = all(disk, Table::Customer);
-    let dnc: Vec<OptOut> = all(disk, Table::OptOut);
+pub fn check(disk: &Disk, oracle: &Oracle, real_customers: u64) -> Result<(), String> {
+    let customers: Vec<Customer> = read_table(disk, Table::Customer);
+    let dnc: Vec<OptOut> = read_table(disk, Table::OptOut);
     for run in runs(disk).iter().filter(|run| run.undo.is_some() && !run.is_undoing()) {
-        let left = disk.scan(Table::CustomerImport, &keys::journal(&tenant(), run.id), None, usize::MAX);
-        let left: Vec<JournalEntry> = left.iter().filter_map(|(_, row)| decode_row(row)).collect();
+        let skipped = disk.scan(Table::CustomerImport, &keys::journal(&tenant(), run.id), None, usize::MAX);
+        let skipped: Vec<JournalEntry> = skipped.iter().filter_map(|(_, row)| decode_row(row)).collect();
         let by = WrittenBy::Import(run.import.clone());
         for row in customers.iter().filter(|row| row.profile.tags.contains(&run.import)) {
-            let entry = left.iter().find(|entry| entry.change.customer() == Some(&row.profile.id));
-            let reason = entry.and_then(|entry| entry.spared);
+            let entry = skipped.iter().find(|entry| entry.change.customer() == Some(&row.profile.id));
+            let reason = entry.and_then(|entry| entry.skip_reason);
             if reason.is_none_or(|reason| reason == UndoSkipReason::Edited && row.written_by == by) {
                 return Err(format!("{} left {} with {reason:?}", run.id, row.profile.id));
             }
@@ -70,7 +70,7 @@ pub fn check(disk: &Disk, books: &Books, real_customers: u64) -> Result<(), Stri
             return Err(format!("{} left {} on the DNC list", run.id, entry.number));
         }
     }
-    for id in (1..=real_customers).map(site::id).filter(|id| books.are_known && !books.erased.contains(id)) {
+    for id in (1..=real_customers).map(site::id).filter(|id| oracle.is_imported && !oracle.erased.contains(id)) {
         read_customer(disk, &tenant(), &id).ok_or_else(|| format!("{id} is gone"))?;
         check_history(&versions(disk, &tenant(), &HistorySubject::Customer(id)))?;
     }

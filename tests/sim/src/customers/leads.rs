@@ -15,7 +15,7 @@ use strowger_model::outbound::task::{CallTask, NewTask, Task};
 use strowger_model::site::{DiallingMode, Retry, Site};
 use strowger_state::State;
 
-use super::books::is_outside;
+use super::books::is_trunk_leg;
 use super::site;
 use crate::carrier::is_refundable;
 use crate::site::tenant;
@@ -35,7 +35,7 @@ const NEW_PERSON_MS: u64 = 30_000;
 #[derive(Debug, Default)]
 pub struct LeadCalls {
     /// A CDR is rewritten with each late outcome, but checked only once.
-    judged: BTreeSet<CallId>,
+    checked: BTreeSet<CallId>,
     /// Non-refundable calls per person.
     attempts: BTreeMap<u64, u32>,
     invalid: BTreeSet<(TaskId, E164)>,
@@ -46,37 +46,37 @@ pub struct LeadCalls {
 /// Adds the campaigns. If the site has a predictive campaign, the second is predictive too and competes with it.
 pub fn extend(site: &mut Site) {
     let campaigns = &mut site.records.campaigns;
-    for ((name, model), weight) in CAMPAIGNS.into_iter().zip([site::CHECK, site::PREDICTIVE]).zip(1..) {
-        let model = campaigns.iter().find(|(name, _)| name.as_str() == model);
-        let mut spec = model.map_or_else(|| site::campaign(0, DiallingMode::Progressive), |(_, spec)| spec.clone());
-        (spec.place, spec.weight, spec.attempts_per_week) = (2 + weight, Some(weight), Some(WEEKLY_CAP));
-        spec.redial.insert(DialResult::Busy, Retry::Again(3_000));
+    for ((name, template), weight) in CAMPAIGNS.into_iter().zip([site::MANUAL_CAMPAIGN, site::PREDICTIVE]).zip(1..) {
+        let template = campaigns.iter().find(|(name, _)| name.as_str() == template);
+        let mut spec = template.map_or_else(|| site::campaign(0, DiallingMode::Progressive), |(_, spec)| spec.clone());
+        (spec.position, spec.weight, spec.attempts_per_week) = (2 + weight, Some(weight), Some(WEEKLY_CAP));
+        spec.redial.insert(DialResult::Busy, Retry::After(3_000));
         campaigns.insert(name.into(), spec);
     }
 }
 
 /// True if the carrier responds 404 to this dial string.
-pub fn is_dead(dialled: &str) -> bool {
+pub fn is_unallocated(dialled: &str) -> bool {
     suffix(dialled).is_some_and(|digits| digits.is_multiple_of(4))
 }
 
 /// A random supervisor action.
 pub fn manage(world: &mut World, state: &State) -> Option<TaskChange> {
-    let person = world.now() / NEW_PERSON_MS + world.chance.within(1, PEOPLE);
-    let campaign = *world.chance.pick(&CAMPAIGNS)?;
-    let name = *world.chance.pick(lists_of(person))?;
+    let person = world.now() / NEW_PERSON_MS + world.rng.range(1, PEOPLE);
+    let campaign = *world.rng.pick(&CAMPAIGNS)?;
+    let name = *world.rng.pick(lists_of(person))?;
     let list = state.list_named(&tenant(), &campaign.into(), name);
-    let change = match (world.chance.within(0, 19), list) {
-        (0, _) if world.books.may_opt_out(&world.plan) => {
-            let number = number(person, world.chance.within(0, PHONES - 1))?;
-            return Some(TaskChange::OptOut(vec![NewOptOut { number, why: String::new(), call: None }]));
+    let change = match (world.rng.range(0, 19), list) {
+        (0, _) if world.oracle.may_opt_out(&world.plan) => {
+            let number = number(person, world.rng.range(0, PHONES - 1))?;
+            return Some(TaskChange::OptOut(vec![NewOptOut { number, reason: String::new(), call: None }]));
         }
         (1, Some(_)) => ListChange::Delete,
         (draw @ 2..=6, Some(_)) => ListChange::Set(ListSettings {
             is_paused: Some(draw < 4),
-            priority: Some(i32::from(world.chance.once_in(500))),
+            priority: Some(i32::from(world.rng.chance_per_mille(500))),
             expiry: Some(match draw {
-                6 => ListExpiry::At(state.meta.now.plus(world.chance.within(0, 5_000))),
+                6 => ListExpiry::At(state.meta.now.plus(world.rng.range(0, 5_000))),
                 _ => ListExpiry::Never,
             }),
         }),
@@ -90,7 +90,7 @@ pub fn manage(world: &mut World, state: &State) -> Option<TaskChange> {
 }
 
 fn import(world: &mut World, campaign: &str, list: &str, person: u64) -> TaskChange {
-    let first = world.chance.within(0, PHONES - 1);
+    let first = world.rng.range(0, PHONES - 1);
     let mut numbers = (0..PHONES).filter_map(|n| number(person, (first + n) % PHONES));
     let mut new = NewLead::from(NewTask {
         campaign: campaign.into(),
@@ -99,37 +99,37 @@ fn import(world: &mut World, campaign: &str, list: &str, person: u64) -> TaskCha
         due: None,
         case: None,
         agent: None,
-        why: String::new(),
+        reason: String::new(),
         data: Default::default(),
     });
     new.lead.alternates = numbers.collect();
-    new.lead.is_priority = world.chance.once_in(200);
-    new.lead.id_hash = world.chance.once_in(500).then_some(person);
-    if world.chance.once_in(100) {
+    new.lead.is_priority = world.rng.chance_per_mille(200);
+    new.lead.id_hash = world.rng.chance_per_mille(500).then_some(person);
+    if world.rng.chance_per_mille(100) {
         new.action = LeadAction::Finish;
     }
     TaskChange::Import(LeadBatch {
-        recycle: world.chance.once_in(300),
+        recycle: world.rng.chance_per_mille(300),
         ..LeadBatch::new(campaign.into(), list, vec![new])
     })
 }
 
 impl World {
     /// Checks the lead calls that an entry started or ended.
-    pub fn check_lead_calls(&mut self, records: &[CdrRow], state: &State) {
-        for record in records {
-            if let Some(why) = self.judge_lead_call(record) {
-                self.broken("forbidden-call", format!("{} dials {} {why}", record.call, record.to));
+    pub fn check_lead_calls(&mut self, cdrs: &[CdrRow], state: &State) {
+        for cdr in cdrs {
+            if let Some(reason) = self.check_lead_call(cdr) {
+                self.record_violation("forbidden-call", format!("{} dials {} {reason}", cdr.call, cdr.to));
             }
         }
         let outage = state.trunk_outage(&(tenant(), "out".into()));
         if outage.is_some_and(|open| open.run_status.is_some()) {
-            self.books.leads.invalid.clear();
+            self.oracle.leads.invalid.clear();
         }
         let paused = state.lead_lists.values().filter(|list| list.is_paused).map(|list| (list.id, list.revision));
-        let was_paused = std::mem::replace(&mut self.books.leads.paused, paused.collect());
+        let was_paused = std::mem::replace(&mut self.oracle.leads.paused, paused.collect());
         let mut people = BTreeSet::new();
-        for call in state.calls.values().filter(|call| !call.recorded) {
+        for call in state.calls.values().filter(|call| !call.is_cdr_written) {
             let Some((task, person)) = call.task.as_ref().and_then(with_person) else {
                 continue;
             };
@@ -138,32 +138,32 @@ impl World {
                 list.is_some_and(|list| was_paused.contains(&(list.id, list.revision)))
             };
             if call.id.index() == state.meta.index && lists_of(person).iter().all(is_paused) {
-                self.broken("forbidden-call", format!("{} is for a paused list", call.id));
+                self.record_violation("forbidden-call", format!("{} is for a paused list", call.id));
             }
             if !people.insert(person) {
-                self.broken("forbidden-call", format!("{} is a second call to person {person}", call.id));
+                self.record_violation("forbidden-call", format!("{} is a second call to person {person}", call.id));
             }
         }
     }
 
-    fn judge_lead_call(&mut self, record: &CdrRow) -> Option<&'static str> {
-        let (task, person) = with_person(record.task.as_ref()?)?;
-        let legs = record.legs.iter().filter(|leg| is_outside(leg));
+    fn check_lead_call(&mut self, cdr: &CdrRow) -> Option<&'static str> {
+        let (task, person) = with_person(cdr.task.as_ref()?)?;
+        let legs = cdr.legs.iter().filter(|leg| is_trunk_leg(leg));
         let recorded_at = legs.map(|leg| leg.started_at).min()?;
-        let dialled_at = *self.books.dialled.get(&record.call).unwrap_or(&recorded_at);
-        if !self.books.leads.judged.insert(record.call) {
+        let dialled_at = *self.oracle.dialled.get(&cdr.call).unwrap_or(&recorded_at);
+        if !self.oracle.leads.checked.insert(cdr.call) {
             return None;
         }
         self.count("calls to listed leads");
-        let books = &mut self.books;
-        let attempts = books.leads.attempts.entry(person).or_default();
-        *attempts += u32::from(!is_refundable(record));
-        let mut opt_outs = (0..PHONES).filter_map(|phone| books.opted_out.get(&number(person, phone)?));
+        let oracle = &mut self.oracle;
+        let attempts = oracle.leads.attempts.entry(person).or_default();
+        *attempts += u32::from(!is_refundable(cdr));
+        let mut opt_outs = (0..PHONES).filter_map(|phone| oracle.opted_out.get(&number(person, phone)?));
         if opt_outs.any(|since| *since < dialled_at) {
             Some("whose owner has opted out")
         } else if *attempts > WEEKLY_CAP {
             Some("beyond the weekly cap")
-        } else if record.cause.status == 404 && !books.leads.invalid.insert((task.id, task.number)) {
+        } else if cdr.cause.status == 404 && !oracle.leads.invalid.insert((task.id, task.number)) {
             Some("which is known to be invalid")
         } else {
             None
@@ -181,22 +181,22 @@ pub fn check_lists(tasks: &[Task], state: &State) -> Result<(), String> {
         for task in tasks.iter().filter(|task| task.lead.list == Some(list.id)) {
             counts.add(task);
             if task.is_waiting() {
-                let own = (task.open_to_all_at(), task.id);
-                let head = heads.entry((task.lead.zone, task.lead.is_priority)).or_insert(own);
-                *head = own.min(*head);
+                let position = (task.claimable_at(), task.id);
+                let head = heads.entry((task.lead.zone, task.lead.is_priority)).or_insert(position);
+                *head = position.min(*head);
             }
         }
         let mut shared = ListCounts::default();
         for task in tasks {
-            if task.lead.memberships.iter().any(|one| one.list == list.id) {
+            if task.lead.memberships.iter().any(|membership| membership.list == list.id) {
                 shared.add(task);
             }
         }
         if shared != list.shared {
             return Err(format!("{list:?} should share {shared:?}"));
         }
-        let lanes = list.lanes.iter().map(|lane| ((lane.zone, lane.is_priority), (lane.due, lane.head)));
-        if counts != list.counts || heads != BTreeMap::from_iter(lanes) {
+        let partitions = list.partitions.iter().map(|partition| ((partition.zone, partition.is_priority), (partition.due, partition.head)));
+        if counts != list.counts || heads != BTreeMap::from_iter(partitions) {
             return Err(format!("{list:?} should have {counts:?} and {heads:?}"));
         }
     }

@@ -13,7 +13,7 @@ use strowger_model::site::Site;
 use strowger_model::time::TimeMs;
 use strowger_state::State;
 
-use super::site::FORCED;
+use super::site::OUTCOME_QUEUE;
 use crate::site::tenant;
 use crate::world::World;
 
@@ -31,24 +31,24 @@ pub fn extend(site: &mut Site) {
     };
     site.records.stations.insert(STATION.to_owned(), station);
     site.records.customer_fields.push(FieldSpec::new("name", "Name", FieldType::Text));
-    if let Some(queue) = site.queues.get_mut(&QueueName::from(FORCED)) {
+    if let Some(queue) = site.queues.get_mut(&QueueName::from(OUTCOME_QUEUE)) {
         queue.required_fields = vec!["name".to_owned()];
     }
 }
 
 pub(super) fn skip_fields(state: &State) -> Option<CrmChange> {
     let agent = state.agents.values().find(|agent| !agent.missing_fields().is_empty())?;
-    let call = agent.workplace.last.as_ref()?.call;
+    let call = agent.desktop.last.as_ref()?.call;
     Some(CrmChange::SkipFields(agent.id.clone(), call, FieldSkipReason::Refused))
 }
 
 pub(super) fn change_appointment(world: &mut World, node: u64, state: &State) -> Option<CrmChange> {
-    let search = CaseSearch { lists: vec![CaseList::All], most: 8, look_at: 8, ..CaseSearch::default() };
+    let search = CaseSearch { lists: vec![CaseList::All], limit: 8, scan_limit: 8, ..CaseSearch::default() };
     let cases = find_cases(&world.nodes.get(&node)?.disk, &tenant(), &search, |_| true).cases;
-    let case = world.chance.pick(&cases)?.id;
-    let start = TimeMs((state.meta.now.0 / SLOT_MS + world.chance.within(1, 2)) * SLOT_MS);
+    let case = world.rng.pick(&cases)?.id;
+    let start = TimeMs((state.meta.now.0 / SLOT_MS + world.rng.range(1, 2)) * SLOT_MS);
     let slot = AppointmentSlot { station: STATION.to_owned(), start, local_start: start.rfc3339() };
-    let change = match world.chance.within(0, 9) {
+    let change = match world.rng.range(0, 9) {
         0..=4 => AppointmentChange::Book(slot),
         5..=6 => AppointmentChange::Reschedule(slot),
         7 => AppointmentChange::Cancel,
@@ -61,7 +61,7 @@ pub(super) fn change_appointment(world: &mut World, node: u64, state: &State) ->
 /// No slot is booked twice, and the station's index has exactly the bookings of the cases.
 pub(super) fn check(rows: &dyn RowsRead, cases: &[Case]) -> Result<(), String> {
     let booked: BTreeSet<_> =
-        cases.iter().filter_map(|case| case.booking().map(|one| (one.start, one.end, case.id))).collect();
+        cases.iter().filter_map(|case| case.booking().map(|appointment| (appointment.start, appointment.end, case.id))).collect();
     let indexed = station_bookings(rows, &tenant(), STATION, (TimeMs(0), TimeMs(u64::MAX)));
     if !booked.iter().eq(&indexed) {
         return Err(format!("{booked:?} are booked, but the index has {indexed:?}"));

@@ -9,20 +9,20 @@ use strowger_model::ids::{CustomerId, Extension, KindName, QueueName, TrunkName}
 use strowger_model::number::E164;
 use strowger_model::pbx::business_hours::{HoursSpec, OpenTimes};
 use strowger_model::site::{
-    CampaignSpec, DiallingMode, ExtensionSpec, OutcomeRule, Retry, SegmentSpec, Site, TrunkSpec, ValueForm, ValueSpec,
+    CampaignSpec, DiallingMode, ExtensionSpec, OutcomeRule, Retry, SegmentSpec, Site, TrunkSpec, ValueType, ValueSpec,
 };
 use strowger_model::time::TimeMs;
 
-use crate::REST_MAX;
+use crate::QUIESCE_TIMEOUT_MS;
 use crate::plan::Plan;
 use crate::site::agent_uri;
 
 /// The trunk on which customers call in.
-pub const TOWN: &str = "town";
+pub const INBOUND_TRUNK: &str = "town";
 /// A campaign whose tasks are added manually.
-pub const CHECK: &str = "check";
+pub const MANUAL_CAMPAIGN: &str = "check";
 /// The campaign for case callbacks.
-pub const CALL_BACKS: &str = "call-backs";
+pub const CALLBACK_CAMPAIGN: &str = "call-backs";
 /// The predictive campaign, paced by its queue's actor.
 pub const PREDICTIVE: &str = "predictive";
 /// The predictive campaign's abandon limit. At the default 3 %, a short run would never earn a surplus call.
@@ -34,16 +34,16 @@ pub const ATTEMPTS: u32 = 2;
 /// The ordinary outcomes.
 pub const OUTCOMES: [&str; 3] = ["order", "later", "broken"];
 /// The outcome that puts the number on the DNC list.
-pub const REFUSES: &str = "no more calls";
+pub const DNC_OUTCOME: &str = "no more calls";
 /// The queue that requires an outcome.
-pub const FORCED: &str = "support";
+pub const OUTCOME_QUEUE: &str = "support";
 
 /// The campaigns' calling hours.
 const HOURS: &str = "calls";
 /// The calling hours repeat with this period, in ms.
-const ROUND: u64 = 60_000;
+const PERIOD_MS: u64 = 60_000;
 /// How long they are open in each period, in ms.
-const OPEN: u64 = 50_000;
+const OPEN_MS: u64 = 50_000;
 /// The prefix of all customer numbers.
 const PREFIX: &str = "4930";
 /// The prefix of customer ids, followed by four digits.
@@ -61,7 +61,7 @@ pub fn id(n: u64) -> CustomerId {
 }
 
 /// The customer whose id occurs in a text.
-pub fn marked_in(text: &str) -> Option<u64> {
+pub fn customer_in(text: &str) -> Option<u64> {
     text.split_once(MARKER)?.1.get(..4)?.parse().ok()
 }
 
@@ -71,7 +71,7 @@ pub fn email(n: u64) -> String {
 }
 
 /// The customer with this number.
-pub fn with_number(plan: &Plan, number: E164) -> Option<CustomerId> {
+pub fn customer_by_number(plan: &Plan, number: E164) -> Option<CustomerId> {
     let digits = number.to_string();
     let n = digits.strip_prefix('+')?.strip_prefix(PREFIX)?;
     let n: u64 = n.parse().ok()?;
@@ -97,46 +97,46 @@ pub fn times(plan: &Plan) -> Vec<OpenTimes> {
     if plan.customers == 0 {
         return Vec::new();
     }
-    let rounds = (plan.busy_ms + REST_MAX) / ROUND + 5;
-    let begin = |n: u64| TimeMs(plan.start_ms + n * ROUND);
-    let open = (0..rounds).map(|n| (begin(n), begin(n).plus(OPEN)));
-    vec![OpenTimes { name: HOURS.into(), until: begin(rounds), open: open.collect() }]
+    let periods = (plan.busy_ms + QUIESCE_TIMEOUT_MS) / PERIOD_MS + 5;
+    let start_of = |n: u64| TimeMs(plan.start_ms + n * PERIOD_MS);
+    let open = (0..periods).map(|n| (start_of(n), start_of(n).plus(OPEN_MS)));
+    vec![OpenTimes { name: HOURS.into(), until: start_of(periods), open: open.collect() }]
 }
 
 /// True during the campaigns' calling hours.
 pub fn is_open(plan: &Plan, at: TimeMs) -> bool {
-    at.since(TimeMs(plan.start_ms)) % ROUND < OPEN
+    at.since(TimeMs(plan.start_ms)) % PERIOD_MS < OPEN_MS
 }
 
 /// Adds the CRM configuration. `version` varies the segmentation rules.
 pub fn extend(site: &mut Site, plan: &Plan, version: u64) {
-    station_agents(site, plan);
-    let town = TrunkSpec { channels: 1_000, qualify_s: 0, ..TrunkSpec::default() };
-    site.trunks.insert(TOWN.into(), town);
+    assign_extensions(site, plan);
+    let inbound = TrunkSpec { channels: 1_000, qualify_s: 0, ..TrunkSpec::default() };
+    site.trunks.insert(INBOUND_TRUNK.into(), inbound);
     if let Some(out) = site.trunks.get_mut(&TrunkName::from("out")) {
         out.channels = 50;
     }
     site.hours.insert(HOURS.into(), HoursSpec::default());
-    let outcomes = OUTCOMES.into_iter().chain([REFUSES]);
-    site.workplace.outcomes = outcomes.map(str::to_owned).collect();
+    let outcomes = OUTCOMES.into_iter().chain([DNC_OUTCOME]);
+    site.desktop.outcomes = outcomes.map(str::to_owned).collect();
     let opened = ("broken".to_owned(), KindName::from("repair"));
-    site.workplace.cases = [opened].into();
-    if let Some(queue) = site.queues.get_mut(&QueueName::from(FORCED)) {
-        queue.outcome = OutcomeRule::Forced;
+    site.desktop.cases = [opened].into();
+    if let Some(queue) = site.queues.get_mut(&QueueName::from(OUTCOME_QUEUE)) {
+        queue.outcome = OutcomeRule::Required;
     }
     site.records.cases = cases();
     site.records.campaigns = BTreeMap::from([
-        (CHECK.into(), campaign(0, DiallingMode::Progressive)),
-        (CALL_BACKS.into(), campaign(1, DiallingMode::Preview)),
+        (MANUAL_CAMPAIGN.into(), campaign(0, DiallingMode::Progressive)),
+        (CALLBACK_CAMPAIGN.into(), campaign(1, DiallingMode::Preview)),
     ]);
     site.tiers = [("gold".to_owned(), 50), ("vip".to_owned(), 100)].into();
-    site.standing.values = vec![ValueSpec {
+    site.segmentation.values = vec![ValueSpec {
         name: "talks".to_owned(),
         formula: formula("count(contact)"),
-        form: ValueForm::Number,
+        form: ValueType::Number,
         ..ValueSpec::default()
     }];
-    site.standing.segments = segments(version);
+    site.segmentation.segments = segments(version);
 }
 
 /// Adds the predictive campaign. It gets dedicated agents, who would otherwise be kept busy by progressive calls.
@@ -151,7 +151,7 @@ pub fn add_predictive_campaign(site: &mut Site) {
 }
 
 /// Gives each agent an extension, which is required for taking tasks.
-fn station_agents(site: &mut Site, plan: &Plan) {
+fn assign_extensions(site: &mut Site, plan: &Plan) {
     for (n, agent) in (1..=plan.agents).map(|n| (n, crate::site::agent_id(n))) {
         let extension = Extension::from(format!("20{n:02}"));
         let phone = ExtensionSpec {
@@ -174,31 +174,31 @@ fn cases() -> BTreeMap<KindName, CaseSpec> {
         due: SlaDuration::parse("5 minutes"),
         remind: SlaDuration::parse("1 minute"),
         steps: vec![step("ask", None), step("answer", SlaDuration::parse("2 minutes"))],
-        campaign: Some(CALL_BACKS.into()),
+        campaign: Some(CALLBACK_CAMPAIGN.into()),
         priority: 20,
         ..CaseSpec::default()
     };
     let repair = CaseSpec {
         title: "Repair".to_owned(),
         due: SlaDuration::parse("10 minutes"),
-        owner: Some(CaseOwner::Queue(FORCED.into())),
-        campaign: Some(CALL_BACKS.into()),
+        owner: Some(CaseOwner::Queue(OUTCOME_QUEUE.into())),
+        campaign: Some(CALLBACK_CAMPAIGN.into()),
         ..CaseSpec::default()
     };
     BTreeMap::from([("complaint".into(), complaint), ("repair".into(), repair)])
 }
 
-pub(super) fn campaign(place: u32, pace: DiallingMode) -> CampaignSpec {
-    let retry = [("later", Retry::Again(30_000)), (REFUSES, Retry::Never)];
+pub(super) fn campaign(position: u32, mode: DiallingMode) -> CampaignSpec {
+    let retry = [("later", Retry::After(30_000)), (DNC_OUTCOME, Retry::Never)];
     CampaignSpec {
-        place,
+        position,
         hours: HOURS.into(),
         attempts: ATTEMPTS,
         pause_ms: 20_000,
         retry: retry.map(|(outcome, next)| (outcome.to_owned(), next)).into(),
         calls_per_customer: 1_000_000,
-        pace,
-        outcome: OutcomeRule::Forced,
+        dialling_mode: mode,
+        outcome: OutcomeRule::Required,
         wrap_ms: 1_000,
         ..CampaignSpec::default()
     }
@@ -239,18 +239,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn customers_are_found_by_their_numbers() {
+    fn customers_are_looked_up_by_number() {
         let plan = Plan::with_customers(1);
-        assert_eq!(with_number(&plan, number(7)), Some(id(7)));
-        assert_eq!(with_number(&plan, number(plan.customers + 1)), None);
-        assert_eq!(with_number(&plan, number(0)), None);
+        assert_eq!(customer_by_number(&plan, number(7)), Some(id(7)));
+        assert_eq!(customer_by_number(&plan, number(plan.customers + 1)), None);
+        assert_eq!(customer_by_number(&plan, number(0)), None);
     }
 
     #[test]
-    fn hours_are_open_as_the_site_is_told() {
+    fn is_open_matches_configured_hours() {
         let plan = Plan::with_customers(1);
         let times = times(&plan);
-        for after in [0, OPEN - 1, OPEN, ROUND - 1, ROUND, 7 * ROUND + OPEN] {
+        for after in [0, OPEN_MS - 1, OPEN_MS, PERIOD_MS - 1, PERIOD_MS, 7 * PERIOD_MS + OPEN_MS] {
             let at = TimeMs(plan.start_ms + after);
             assert_eq!(times[0].is_open(at), is_open(&plan, at), "{after} ms");
         }

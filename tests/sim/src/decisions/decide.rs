@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
-use strowger_engine::ExchangeMachine;
+use strowger_engine::PbxMachine;
 use strowger_model::call::CallRow;
 use strowger_model::call::cdr::CdrRow;
 use strowger_model::call::reconcile::{Audio, CallObserved, Effect, LegObserved, LegPhase, reconcile_plan};
@@ -18,35 +18,35 @@ use strowger_model::ports::{EntryMeta, Machine, Proposal, RowsRead, Table};
 use strowger_model::statistics::tally::{StatsCounters, StatsRow};
 use strowger_state::{SharedState, Wake, WakeSink};
 
-use super::names::Names;
+use super::names::IdMap;
 use crate::disk::Disk;
 
 /// Discards all wake-ups.
-struct Asleep;
+struct NoWakes;
 
-impl WakeSink for Asleep {
+impl WakeSink for NoWakes {
     fn wake(&mut self, _wakes: Vec<Wake>) {}
 }
 
 /// The state machine with its own rows.
-pub struct Core {
-    machine: ExchangeMachine,
+pub struct Replayer {
+    machine: PbxMachine,
     disk: Disk,
     /// The ids seen so far.
-    pub names: Names,
+    pub ids: IdMap,
 }
 
-impl Default for Core {
+impl Default for Replayer {
     fn default() -> Self {
         Self {
-            machine: ExchangeMachine::new(SharedState::default(), Box::new(Asleep)),
+            machine: PbxMachine::new(SharedState::default(), Box::new(NoWakes)),
             disk: Disk::default(),
-            names: Names::default(),
+            ids: IdMap::default(),
         }
     }
 }
 
-impl Core {
+impl Replayer {
     /// Applies an entry and returns its decisions.
     pub fn decide(&mut self, meta: EntryMeta, batch: &[Proposal]) -> Value {
         let mut overlay = self.disk.overlay();
@@ -55,28 +55,28 @@ impl Core {
         let mut decided: BTreeMap<&str, Vec<Value>> = BTreeMap::new();
         for ((table, key), value) in &writes {
             let before = self.disk.get(*table, key);
-            let told = match table {
+            let decision = match table {
                 Table::Event => value.as_deref().and_then(event),
                 Table::Call => call(value.as_deref(), before.as_deref()),
                 Table::Cdr => value.as_deref().and_then(json_of::<CdrRow>),
                 Table::Interaction => value.as_deref().and_then(json_of::<Interaction>),
-                Table::Figure => counted::<StatsRow>(value.as_deref(), before.as_deref()),
-                Table::Interval => counted::<StatsCounters>(value.as_deref(), before.as_deref()),
+                Table::Stats => changed_counters::<StatsRow>(value.as_deref(), before.as_deref()),
+                Table::Interval => changed_counters::<StatsCounters>(value.as_deref(), before.as_deref()),
                 _ => None,
             };
-            if let Some(told) = told {
-                decided.entry(table.name()).or_default().push(told);
+            if let Some(decision) = decision {
+                decided.entry(table.name()).or_default().push(decision);
             }
         }
         self.disk.write(meta.index, writes);
         let replies = replies.iter().filter_map(|reply| decode_reply(reply));
-        let replies = replies.map(|reply| short(json(&reply)));
-        let replies = self.names.appear(Value::Array(replies.collect()));
+        let replies = replies.map(|reply| strip_defaults(json(&reply)));
+        let replies = self.ids.normalise(Value::Array(replies.collect()));
         let mut all = json!({ "reply": replies });
         // Events come first, because they mention new ids in creation order.
-        for table in [Table::Event, Table::Call, Table::Cdr, Table::Interaction, Table::Figure, Table::Interval] {
-            if let Some(told) = decided.remove(table.name()) {
-                all[table.name()] = self.names.appear(Value::Array(told));
+        for table in [Table::Event, Table::Call, Table::Cdr, Table::Interaction, Table::Stats, Table::Interval] {
+            if let Some(decisions) = decided.remove(table.name()) {
+                all[table.name()] = self.ids.normalise(Value::Array(decisions));
             }
         }
         all
@@ -89,17 +89,17 @@ fn json<T: Serialize>(value: &T) -> Value {
 
 /// Decodes a row as JSON, without its zero, empty or absent fields.
 fn json_of<T: Serialize + DeserializeOwned>(bytes: &[u8]) -> Option<Value> {
-    decode_row::<T>(bytes).map(|row| short(json(&row)))
+    decode_row::<T>(bytes).map(|row| strip_defaults(json(&row)))
 }
 
 /// Omits fields that are zero, empty or absent.
-fn short(value: Value) -> Value {
+fn strip_defaults(value: Value) -> Value {
     match value {
         Value::Object(fields) => {
-            let fields = fields.into_iter().map(|(name, value)| (name, short(value)));
+            let fields = fields.into_iter().map(|(name, value)| (name, strip_defaults(value)));
             Value::Object(fields.filter(|(_, value)| !is_default(value)).collect())
         }
-        Value::Array(list) => Value::Array(list.into_iter().map(short).collect()),
+        Value::Array(list) => Value::Array(list.into_iter().map(strip_defaults).collect()),
         other => other,
     }
 }
@@ -130,15 +130,15 @@ fn event(bytes: &[u8]) -> Option<Value> {
 }
 
 /// The counters of a statistics row that have changed.
-fn counted<T: Serialize + DeserializeOwned>(value: Option<&[u8]>, before: Option<&[u8]>) -> Option<Value> {
+fn changed_counters<T: Serialize + DeserializeOwned>(value: Option<&[u8]>, before: Option<&[u8]>) -> Option<Value> {
     let before = before.and_then(json_of::<T>).unwrap_or_default();
     let after = value.and_then(json_of::<T>).unwrap_or_default();
-    let change = change(&before, &after);
+    let change = changed_fields(&before, &after);
     (!is_default(&change)).then_some(change)
 }
 
 /// The fields of `after` that differ from `before`. The labels are kept, since they identify what is counted.
-fn change(before: &Value, after: &Value) -> Value {
+fn changed_fields(before: &Value, after: &Value) -> Value {
     let Value::Object(fields) = after else {
         return after.clone();
     };
@@ -147,31 +147,31 @@ fn change(before: &Value, after: &Value) -> Value {
         if name == "tenant" || name == "subject" {
             return Some((name.clone(), value.clone()));
         }
-        (old != value).then(|| (name.clone(), change(old, value)))
+        (old != value).then(|| (name.clone(), changed_fields(old, value)))
     });
     Value::Object(changed.collect())
 }
 
 /// A call's desired state, if it has changed.
 fn call(value: Option<&[u8]>, before: Option<&[u8]>) -> Option<Value> {
-    let look = |bytes: &[u8]| decode_row::<CallRow>(bytes).map(|row| desired(&row));
-    let after = value.and_then(look)?;
-    let before = before.and_then(look);
+    let desired_state = |bytes: &[u8]| decode_row::<CallRow>(bytes).map(|row| desired(&row));
+    let after = value.and_then(desired_state)?;
+    let before = before.and_then(desired_state);
     (before.as_ref() != Some(&after)).then_some(after)
 }
 
 /// A call's stage, its participants, and the audio on each leg.
 fn desired(row: &CallRow) -> Value {
-    let up = LegObserved { known: true, phase: LegPhase::Up, ..LegObserved::default() };
+    let up = LegObserved { is_resumed: true, phase: LegPhase::Up, ..LegObserved::default() };
     let live = row.legs.iter().filter(|leg| leg.is_live());
     let observed =
         CallObserved { legs: live.map(|leg| (leg.id, up.clone())).collect(), greeted: true, ..CallObserved::default() };
     let effects = reconcile_plan(Some(row), &observed);
-    let heard: BTreeMap<LegId, String> = effects
+    let audio_by_leg: BTreeMap<LegId, String> = effects
         .into_iter()
         .filter_map(|effect| match effect {
-            Effect::Hear(leg, Audio::Bridge(other)) => Some((leg, other.to_string())),
-            Effect::Hear(leg, audio) => Some((leg, format!("{audio:?}"))),
+            Effect::SetAudio(leg, Audio::Bridge(other)) => Some((leg, other.to_string())),
+            Effect::SetAudio(leg, audio) => Some((leg, format!("{audio:?}"))),
             _ => None,
         })
         .collect();
@@ -180,12 +180,12 @@ fn desired(row: &CallRow) -> Value {
             "leg": leg.id,
             "who": leg.role,
             "at": leg.target.as_ref().map(|target| &target.uri),
-            "want": leg.want,
-            "seen": leg.seen,
-            "hears": heard.get(&leg.id),
+            "want": leg.desired,
+            "seen": leg.observed,
+            "hears": audio_by_leg.get(&leg.id),
         })
     });
-    short(json!({
+    strip_defaults(json!({
         "call": row.id,
         "state": row.state(),
         "owner": row.owner,

@@ -10,37 +10,37 @@ const FIELDS: [&str; 7] = ["id", "call", "callback", "leg", "legs", "case", "tas
 const PREFIXES: [&str; 7] = ["call_", "leg_", "cdr_", "int_", "cust_", "case_", "task_"];
 const WIDTH: usize = 13;
 /// An id holds its entry's log index above this many low bits.
-const MINT_BITS: u32 = 16;
+const INDEX_SHIFT: u32 = 16;
 
 /// The ids seen so far, with their ordinals.
 #[derive(Default)]
-pub struct Names {
-    numbers: BTreeMap<u64, usize>,
+pub struct IdMap {
+    ordinals: BTreeMap<u64, usize>,
     ids: Vec<u64>,
 }
 
-impl Names {
+impl IdMap {
     /// Replaces the ids in a decision with their ordinals, assigning the next one to each new id.
-    pub fn appear(&mut self, value: Value) -> Value {
-        let mut name = |id: u64| {
+    pub fn normalise(&mut self, value: Value) -> Value {
+        let mut ordinal_of = |id: u64| {
             let next = self.ids.len();
-            let number = *self.numbers.entry(id).or_insert(next);
-            if number == next {
+            let ordinal = *self.ordinals.entry(id).or_insert(next);
+            if ordinal == next {
                 self.ids.push(id);
             }
-            Some(number)
+            Some(ordinal)
         };
-        walk(value, "", &mut |field, value| to_number(field, value, &mut name))
+        walk(value, "", &mut |field, value| to_ordinal(field, value, &mut ordinal_of))
     }
 
     /// Replaces the ids in a command with their ordinals. Unknown ids are left unchanged.
-    pub fn known(&self, value: Value) -> Value {
-        let mut name = |id: u64| self.numbers.get(&id).copied();
-        walk(value, "", &mut |field, value| to_number(field, value, &mut name))
+    pub fn normalise_known(&self, value: Value) -> Value {
+        let mut ordinal_of = |id: u64| self.ordinals.get(&id).copied();
+        walk(value, "", &mut |field, value| to_ordinal(field, value, &mut ordinal_of))
     }
 
     /// Substitutes the current ids into a command that was recorded by [`Self::normalise_known`].
-    pub fn today(&self, value: Value) -> Value {
+    pub fn resolve(&self, value: Value) -> Value {
         walk(value, "", &mut |field, value| {
             let Value::String(text) = value else {
                 return value;
@@ -52,13 +52,13 @@ impl Names {
             let id = number.and_then(|number| self.ids.get(number.parse::<usize>().ok()?));
             match id {
                 Some(id) => Value::from(*id),
-                None => Value::String(self.spell(text)),
+                None => Value::String(self.resolve_text(text)),
             }
         })
     }
 
     /// Substitutes the current ids into text such as `cust_#4`.
-    fn spell(&self, mut text: String) -> String {
+    fn resolve_text(&self, mut text: String) -> String {
         for prefix in PREFIXES {
             let mark = format!("{prefix}#");
             while let Some(at) = text.find(&mark) {
@@ -78,30 +78,30 @@ impl Names {
 }
 
 /// Maps each string, number and byte array in `value`, passing the name of its field.
-fn walk(value: Value, field: &str, change: &mut impl FnMut(&str, Value) -> Value) -> Value {
+fn walk(value: Value, field: &str, visit: &mut impl FnMut(&str, Value) -> Value) -> Value {
     match value {
-        Value::Array(list) if is_bytes(&list) => change(field, Value::Array(list)),
+        Value::Array(list) if is_bytes(&list) => visit(field, Value::Array(list)),
         Value::Array(list) => {
-            let list = list.into_iter().map(|one| walk(one, field, change));
+            let list = list.into_iter().map(|value| walk(value, field, visit));
             Value::Array(list.collect())
         }
         Value::Object(fields) => {
-            let walked = fields.into_iter().map(|(name, value)| {
-                let value = walk(value, &name, change);
-                (name, value)
+            let walked = fields.into_iter().map(|(key, value)| {
+                let value = walk(value, &key, visit);
+                (key, value)
             });
             Value::Object(walked.collect())
         }
-        other => change(field, other),
+        other => visit(field, other),
     }
 }
 
 fn is_bytes(list: &[Value]) -> bool {
-    list.len() >= 8 && list.iter().all(|one| one.as_u64().is_some_and(|one| one < 256))
+    list.len() >= 8 && list.iter().all(|value| value.as_u64().is_some_and(|value| value < 256))
 }
 
 /// Replaces an id with its ordinal, and a byte array with hex.
-fn to_number(field: &str, value: Value, name: &mut impl FnMut(u64) -> Option<usize>) -> Value {
+fn to_ordinal(field: &str, value: Value, ordinal_of: &mut impl FnMut(u64) -> Option<usize>) -> Value {
     match &value {
         Value::Array(bytes) => {
             let digits = bytes.iter().filter_map(Value::as_u64);
@@ -109,8 +109,8 @@ fn to_number(field: &str, value: Value, name: &mut impl FnMut(u64) -> Option<usi
             Value::String(format!("hex:{digits}"))
         }
         Value::Number(number) if FIELDS.contains(&field) => {
-            let id = number.as_u64().filter(|id| id >> MINT_BITS > 0);
-            match id.and_then(name) {
+            let id = number.as_u64().filter(|id| id >> INDEX_SHIFT > 0);
+            match id.and_then(ordinal_of) {
                 Some(number) => Value::String(format!("#{number}")),
                 None => value,
             }
@@ -120,13 +120,13 @@ fn to_number(field: &str, value: Value, name: &mut impl FnMut(u64) -> Option<usi
             for prefix in PREFIXES {
                 let mut from = 0;
                 while let Some(at) = text.get(from..).and_then(|rest| rest.find(prefix)) {
-                    let begin = from + at + prefix.len();
-                    from = begin;
-                    let digits = text.get(begin..begin + WIDTH).unwrap_or_default();
+                    let start = from + at + prefix.len();
+                    from = start;
+                    let digits = text.get(start..start + WIDTH).unwrap_or_default();
                     let id = format!("call_{digits}").parse::<strowger_model::ids::CallId>();
-                    let known = id.ok().filter(|_| digits.len() == WIDTH);
-                    if let Some(number) = known.and_then(|id| name(id.0)) {
-                        text.replace_range(begin..begin + WIDTH, &format!("#{number}"));
+                    let parsed = id.ok().filter(|_| digits.len() == WIDTH);
+                    if let Some(number) = parsed.and_then(|id| ordinal_of(id.0)) {
+                        text.replace_range(start..start + WIDTH, &format!("#{number}"));
                     }
                 }
             }
@@ -150,18 +150,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn ids_are_numbered_by_appearance_and_read_back() {
+    fn ids_are_normalised_and_resolved() {
         let (call, leg) = (CallId::from_parts(7, 0), LegId::from_parts(7, 1));
-        let mut names = Names::default();
-        let told = names.appear(json!([{ "entity": call.to_string() }, { "leg": leg }]));
-        assert_eq!(told, json!([{ "entity": "call_#0" }, { "leg": "#1" }]));
+        let mut ids = IdMap::default();
+        let normalised = ids.normalise(json!([{ "entity": call.to_string() }, { "leg": leg }]));
+        assert_eq!(normalised, json!([{ "entity": "call_#0" }, { "leg": "#1" }]));
         let command = json!({ "leg": leg, "tag": format!("of {leg}"), "checkpoint": vec![1; 9] });
-        let recorded = names.known(command.clone());
+        let recorded = ids.normalise_known(command.clone());
         let digits = format!("hex:{}", "01".repeat(9));
         assert_eq!(recorded, json!({ "leg": "#1", "tag": "of leg_#1", "checkpoint": digits }));
-        assert_eq!(names.today(recorded), command);
+        assert_eq!(ids.resolve(recorded), command);
         let unknown = json!({ "leg": LegId::from_parts(9, 1), "to": "#13" });
-        assert_eq!(names.known(unknown.clone()), unknown);
-        assert_eq!(names.today(unknown.clone()), unknown);
+        assert_eq!(ids.normalise_known(unknown.clone()), unknown);
+        assert_eq!(ids.resolve(unknown.clone()), unknown);
     }
 }

@@ -15,7 +15,7 @@ pub struct Markers([Finder<'static>; 3]);
 impl Markers {
     /// The markers are the id, which also appears in the name, addresses and all text, and the phone number, as digits
     /// and as an integer.
-    pub fn of(customer: u64) -> Self {
+    pub fn for_customer(customer: u64) -> Self {
         let (id, number) = (site::id(customer), site::number(customer));
         let (digits, integer) = (number.to_string().replace('+', ""), number.to_be_bytes());
         let markers = [id.as_str().as_bytes(), digits.as_bytes(), integer.as_slice()];
@@ -23,7 +23,7 @@ impl Markers {
     }
 
     /// True if any of them occurs.
-    pub fn are_in(&self, bytes: &[u8]) -> bool {
+    pub fn occur_in(&self, bytes: &[u8]) -> bool {
         self.excerpt(bytes).is_some()
     }
 
@@ -52,8 +52,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_person_is_found_in_keys_values_and_memory() {
-        let (own, other, number) = (Markers::of(7), Markers::of(70), site::number(7));
+    fn markers_are_found_in_keys_values_and_memory() {
+        let (subject, other, number) = (Markers::for_customer(7), Markers::for_customer(70), site::number(7));
         for table in Table::ALL {
             for (key, value) in [
                 (number.to_be_bytes().to_vec(), Vec::new()),
@@ -62,10 +62,10 @@ mod tests {
             ] {
                 let mut disk = Disk::default();
                 disk.write(1, [((table, key), Some(value))].into());
-                assert_eq!(own.locate(&disk, "").is_some(), table != Table::OptOut);
+                assert_eq!(subject.locate(&disk, "").is_some(), table != Table::OptOut);
                 assert_eq!(other.locate(&disk, ""), None);
             }
         }
-        assert!(own.locate(&Disk::default(), &format!("{number:?}")).is_some());
+        assert!(subject.locate(&Disk::default(), &format!("{number:?}")).is_some());
     }
 }

@@ -14,7 +14,7 @@ use strowger_state::State;
 
 use self::markers::Markers;
 use crate::customers::site;
-use crate::customers::work::of_crm;
+use crate::customers::work::crm_command;
 use crate::world::{Event, Sim, World};
 
 /// The longest interval between two requests, ms.
@@ -26,28 +26,28 @@ pub struct Erasure {
     /// Set once the request is committed.
     id: Option<ErasureId>,
     /// In-flight input mentioned the person after the customer was deleted. That is new data, which is retained.
-    has_returned: bool,
+    has_new_data: bool,
 }
 
 /// An administrator requests an erasure, or retries a failed request. Schedules the next.
 pub fn request(sim: &Sim) {
     {
         let mut world = sim.world();
-        let pause = world.chance.within(REQUEST_MS_MAX / 5, REQUEST_MS_MAX);
-        world.after(pause, Event::Erase);
+        let pause = world.rng.range(REQUEST_MS_MAX / 5, REQUEST_MS_MAX);
+        world.schedule(pause, Event::Erase);
     }
     sim.propose_at_any_node(|world, _, state| {
         let failed = world.erasures.iter().find(|(_, erasure)| erasure.id.is_none());
         let failed = failed.map(|(customer, _)| *customer);
         let customer = site::id(failed.or_else(|| world.choose_data_subject(state))?);
         let has_key = world.erasures.values().any(|erasure| erasure.id.is_some());
-        Some(Command::Given(AuthoredCommand {
+        Some(Command::Authored(AuthoredCommand {
             author: Author::Admin { renewals: 0 },
-            what: "customer erase".to_owned(),
-            on: customer.to_string(),
-            command: Box::new(of_crm(CrmChange::Erase(EraseRequest {
+            operation: "customer erase".to_owned(),
+            target: customer.to_string(),
+            command: Box::new(crm_command(CrmChange::Erase(EraseRequest {
                 customer: Some(customer),
-                marks: vec![[0; 16]],
+                tombstones: vec![[0; 16]],
                 key: if has_key { Vec::new() } else { vec![1] },
                 ..EraseRequest::default()
             }))),
@@ -62,17 +62,17 @@ impl World {
     fn choose_data_subject(&mut self, state: &State) -> Option<u64> {
         let has_enough = self.erasures.len() as u64 >= self.plan.customers / 4;
         // A sealed feature level keeps its bugs, so erase only at the current one.
-        if self.calm || has_enough || !self.books.are_known || !state.has_level(FEATURE_LEVEL) {
+        if self.is_settling || has_enough || !self.oracle.is_imported || !state.has_level(FEATURE_LEVEL) {
             return None;
         }
         let calls = state.calls.values().filter_map(|call| Some(call.customer.as_ref()?.as_str()));
         let conversations = state.conversations.values().map(|row| row.subject.as_str());
-        let mut candidates: Vec<u64> = calls.chain(conversations).filter_map(site::marked_in).collect();
+        let mut candidates: Vec<u64> = calls.chain(conversations).filter_map(site::customer_in).collect();
         candidates.retain(|customer| !self.erasures.contains_key(customer));
         candidates.push(self.any_customer());
-        let customer = *self.chance.pick(&candidates)?;
+        let customer = *self.rng.pick(&candidates)?;
         self.providers.backlog.retain(|(from, _)| *from != customer);
-        let erasure = Erasure { markers: Markers::of(customer), id: None, has_returned: false };
+        let erasure = Erasure { markers: Markers::for_customer(customer), id: None, has_new_data: false };
         self.erasures.insert(customer, erasure);
         Some(customer)
     }
@@ -80,21 +80,21 @@ impl World {
     /// Tracks a committed command, given with its encoded bytes.
     pub fn track_erasures(&mut self, (command, bytes): (&Command, &[u8]), reply: &Reply, state: &State) {
         match command {
-            Command::Crm { change: CrmChange::EraseOn(portion), .. } => {
-                return self.readers.expect_redaction(&portion.found);
+            Command::Crm { change: CrmChange::ContinueErasure(batch), .. } => {
+                return self.readers.expect_redaction(&batch.matches);
             }
             // The cluster's own jobs add no new data.
-            Command::Crm { change: CrmChange::Sort { .. }, .. } => return,
+            Command::Crm { change: CrmChange::Resegment { .. }, .. } => return,
             _ => {}
         }
-        for erasure in self.erasures.values_mut().filter(|one| one.markers.are_in(bytes)) {
+        for erasure in self.erasures.values_mut().filter(|erasure| erasure.markers.occur_in(bytes)) {
             if let Reply::Erasure { id } = reply {
                 erasure.id = Some(*id);
             } else if let Some(id) = erasure.id {
-                let is_deleted = state.erasures.get(&id).is_none_or(|row| row.is_card_gone);
+                let is_deleted = state.erasures.get(&id).is_none_or(|row| row.is_customer_deleted);
                 // A refused conversation command stores nothing, not even an audit entry.
-                let is_void = matches!((command, reply), (Command::Conversation { .. }, Reply::Refused(_)));
-                erasure.has_returned |= is_deleted && !is_void;
+                let is_noop = matches!((command, reply), (Command::Conversation { .. }, Reply::Refused(_)));
+                erasure.has_new_data |= is_deleted && !is_noop;
             }
         }
     }
@@ -109,9 +109,9 @@ impl World {
         for node in 1..=self.plan.nodes {
             self.scan_node(node, |_| true);
         }
-        let returned: Vec<bool> = self.erasures.values().map(|one| one.has_returned).collect();
-        for has_returned in returned {
-            self.count(if has_returned { "erasures superseded" } else { "erasures verified" });
+        let superseded: Vec<bool> = self.erasures.values().map(|erasure| erasure.has_new_data).collect();
+        for is_superseded in superseded {
+            self.count(if is_superseded { "erasures superseded" } else { "erasures verified" });
         }
     }
 
@@ -119,14 +119,14 @@ impl World {
     fn scan_node(&mut self, number: u64, is_selected: impl Fn(ErasureId) -> bool) -> Option<()> {
         let node = self.nodes.get(&number)?;
         let mut memory = None;
-        let why = self.erasures.iter().find_map(|(customer, erasure)| {
-            erasure.id.filter(|id| is_selected(*id) && !erasure.has_returned)?;
-            let state = &node.life.as_ref()?.state;
+        let reason = self.erasures.iter().find_map(|(customer, erasure)| {
+            erasure.id.filter(|id| is_selected(*id) && !erasure.has_new_data)?;
+            let state = &node.process.as_ref()?.state;
             let memory = memory.get_or_insert_with(|| format!("{:?}", *state.read()));
-            let place = erasure.markers.locate(&node.disk, memory)?;
-            Some(format!("{} remains on node {number} in {place}", site::id(*customer)))
+            let location = erasure.markers.locate(&node.disk, memory)?;
+            Some(format!("{} remains on node {number} in {location}", site::id(*customer)))
         })?;
-        self.broken("erasure", why);
+        self.record_violation("erasure", reason);
         Some(())
     }
 }

@@ -12,8 +12,8 @@ const SOURCES: [&str; 8] =
     ["actors", "admin-tui", "cluster", "node", "tests", "Cargo.lock", "Cargo.toml", "rust-toolchain.toml"];
 
 fn repository() -> PathBuf {
-    let own = Path::new(env!("CARGO_MANIFEST_DIR"));
-    own.join("../..").canonicalize().expect("the workspace exists")
+    let manifest_dir = Path::new(env!("CARGO_MANIFEST_DIR"));
+    manifest_dir.join("../..").canonicalize().expect("the workspace exists")
 }
 
 fn run(command: &mut Command) -> (bool, String) {
@@ -23,11 +23,11 @@ fn run(command: &mut Command) -> (bool, String) {
 }
 
 /// Copies the workspace sources.
-fn copy(into: &Path) {
+fn copy_sources(into: &Path) {
     std::fs::create_dir_all(into).expect("writable temporary directory");
     let from = SOURCES.map(|source| repository().join(source));
-    let (done, text) = run(Command::new("cp").arg("-r").args(from).arg(into));
-    assert!(done, "{text}");
+    let (succeeded, text) = run(Command::new("cp").arg("-r").args(from).arg(into));
+    assert!(succeeded, "{text}");
 }
 
 /// Builds the simulator in a source copy and returns the binary's path.
@@ -46,56 +46,56 @@ fn build(copy: &Path, target: &Path) -> PathBuf {
 }
 
 /// Runs seeds until one violates any of these properties. Returns that seed and the simulator's message.
-fn seek(program: &Path, breaks: &[&str]) -> Result<(String, String), String> {
-    let (_, said) = run(Command::new(program).args(["--seeds", SEEDS, "--first"]));
-    let found = said.lines().find_map(|line| {
-        let (seed, broken) = line.strip_prefix("seed ")?.split_once(" breaks ")?;
-        let (property, _) = broken.split_once(':')?;
-        breaks.contains(&property).then(|| (seed.to_owned(), line.to_owned()))
+fn find_failing_seed(binary: &Path, properties: &[&str]) -> Result<(String, String), String> {
+    let (_, output) = run(Command::new(binary).args(["--seeds", SEEDS, "--first"]));
+    let found = output.lines().find_map(|line| {
+        let (seed, violation) = line.strip_prefix("seed ")?.split_once(" breaks ")?;
+        let (property, _) = violation.split_once(':')?;
+        properties.contains(&property).then(|| (seed.to_owned(), line.to_owned()))
     });
-    found.ok_or(said)
+    found.ok_or(output)
 }
 
 /// A seed's trace, up to the line that names the violated property.
-fn trace(program: &Path, seed: &str) -> String {
-    let (fine, said) = run(Command::new(program).args(["--seed", seed, "--trace"]));
-    assert!(!fine, "seed {seed} passes when rerun");
+fn trace(binary: &Path, seed: &str) -> String {
+    let (passed, output) = run(Command::new(binary).args(["--seed", seed, "--trace"]));
+    assert!(!passed, "seed {seed} passes when rerun");
     // The remaining lines include the wall-clock duration.
-    let end = said.find("BROKEN").expect("the trace names the violation");
-    said.get(..end).unwrap_or_default().to_owned()
+    let end = output.find("BROKEN").expect("the trace names the violation");
+    output.get(..end).unwrap_or_default().to_owned()
 }
 
 /// Reintroduces one bug. Returns a description of the seed that detects it, or an error.
-fn find(patch: &Path, source: &Path, target: &Path) -> Result<String, String> {
+fn detect_bug(patch: &Path, source: &Path, target: &Path) -> Result<String, String> {
     let text = std::fs::read_to_string(patch).map_err(|error| error.to_string())?;
-    let breaks = text.lines().find_map(|line| line.strip_prefix("breaks: "));
-    let breaks: Vec<&str> = breaks.expect("the patch names the properties it violates").split(' ').collect();
+    let properties = text.lines().find_map(|line| line.strip_prefix("breaks: "));
+    let properties: Vec<&str> = properties.expect("the patch names the properties it violates").split(' ').collect();
     // Reuse the same directories for all patches, so that dependencies are compiled only once.
     let _ = std::fs::remove_dir_all(source);
-    copy(source);
+    copy_sources(source);
     let mut apply = Command::new("git");
     apply.arg("apply").arg(patch).current_dir(source);
     // The copy is inside this repository. Without this, git treats it as part of the repository and silently changes
     // nothing.
     apply.env("GIT_CEILING_DIRECTORIES", source.join(".."));
-    let (applied, why) = run(&mut apply);
-    assert!(applied, "{} no longer applies:\n{why}", patch.display());
-    let program = build(source, target);
-    let (seed, line) = seek(&program, &breaks)?;
-    let (first, second) = (trace(&program, &seed), trace(&program, &seed));
+    let (applied, reason) = run(&mut apply);
+    assert!(applied, "{} no longer applies:\n{reason}", patch.display());
+    let binary = build(source, target);
+    let (seed, line) = find_failing_seed(&binary, &properties)?;
+    let (first, second) = (trace(&binary, &seed), trace(&binary, &seed));
     assert!(first == second, "{line}: two runs of the seed differ");
     Ok(format!("{line} ({} lines, reproducible)", first.lines().count()))
 }
 
 /// The patches that `STROWGER_BUGS` names, or all.
 fn patches() -> Vec<PathBuf> {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("bugs");
+    let dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("bugs");
     let selected = std::env::var("STROWGER_BUGS").unwrap_or_default();
     if !selected.is_empty() {
-        let path = |name| folder.join(format!("{name}.patch"));
+        let path = |name| dir.join(format!("{name}.patch"));
         return selected.split(',').map(path).collect();
     }
-    let mut patches: Vec<PathBuf> = std::fs::read_dir(folder)
+    let mut patches: Vec<PathBuf> = std::fs::read_dir(dir)
         .expect("the bugs directory exists")
         .map(|entry| entry.expect("readable directory entry").path())
         .collect();
@@ -105,28 +105,28 @@ fn patches() -> Vec<PathBuf> {
 }
 
 #[test]
-fn every_bug_can_still_be_put_back() {
+fn bug_patches_still_apply() {
     for patch in patches() {
         let mut apply = Command::new("git");
         apply.args(["apply", "--check"]).arg(&patch);
-        let (applies, why) = run(apply.current_dir(repository()));
-        assert!(applies, "{} needs updating:\n{why}", patch.display());
+        let (applies, reason) = run(apply.current_dir(repository()));
+        assert!(applies, "{} needs updating:\n{reason}", patch.display());
     }
 }
 
 #[test]
 #[ignore = "make test-long PART=sim-bugs"]
-fn bugs_put_back_on_purpose_are_found() {
+fn reintroduced_bugs_are_detected() {
     let base = Path::new(env!("CARGO_TARGET_TMPDIR")).join("bugs");
     let (source, target) = (base.join("source"), base.join("target"));
     let mut missed = Vec::new();
     for patch in &patches() {
         let name = patch.file_stem().expect("a file").to_string_lossy();
-        match find(patch, &source, &target) {
+        match detect_bug(patch, &source, &target) {
             Ok(found) => println!("{name}: {found}"),
-            Err(said) => {
+            Err(output) => {
                 println!("{name}: not found");
-                missed.push(format!("{name}, in {SEEDS} seeds:\n{said}"));
+                missed.push(format!("{name}, in {SEEDS} seeds:\n{output}"));
             }
         }
     }

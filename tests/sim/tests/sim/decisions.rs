@@ -6,7 +6,7 @@
 use strowger_sim::decisions;
 
 #[test]
-fn decisions_on_the_golden_log_stay() {
+fn golden_log_decisions_are_unchanged() {
     let record = include_str!("../golden.jsonl");
     assert!(record.lines().count() > 100, "a day of calls");
     if let Err(difference) = decisions::compare(record) {
@@ -15,11 +15,11 @@ fn decisions_on_the_golden_log_stay() {
 }
 
 #[test]
-fn a_difference_is_told_with_its_place() {
+fn difference_is_reported_with_context() {
     let record = decisions::record(&decisions::golden_log());
-    let other = record.replacen("call.bridged", "call.joined", 1);
-    let difference = decisions::compare(&other).expect_err("an event name was altered");
+    let altered = record.replacen("call.bridged", "call.joined", 1);
+    let difference = decisions::compare(&altered).expect_err("an event name was altered");
     assert!(difference.contains("before: "), "{difference}");
-    let told = r#""call.joined" was recorded, now "call.bridged""#;
-    assert!(difference.contains(told), "{difference}");
+    let expected = r#""call.joined" was recorded, now "call.bridged""#;
+    assert!(difference.contains(expected), "{difference}");
 }

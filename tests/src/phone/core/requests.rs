@@ -5,33 +5,33 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use super::super::calls::{Record, Repeat};
+use super::super::calls::{CallState, Retransmit};
 use super::super::link::Link;
-use super::super::message::{Message, fax_description, response_to};
+use super::super::message::{Message, fax_sdp, response_to};
 use super::Core;
-use crate::rtp::{Audio, Light};
+use crate::rtp::{Audio, RtpPump};
 
 impl Core {
     /// Sends a REGISTER with `headers` instead of the phone's Contact, retrying with credentials if challenged.
-    pub fn register_as(&self, server: SocketAddr, headers: &[(&str, &str)], within: Duration) -> Option<Message> {
+    pub fn register_with_headers(&self, server: SocketAddr, headers: &[(&str, &str)], timeout: Duration) -> Option<Message> {
         let uri = format!("sip:{}", self.host(server));
         let mut request = self.request("REGISTER", &uri, server);
         request.headers.retain(|(name, _)| name != "Contact");
-        self.transact(request.overriding(headers), server, within)
+        self.transact(request.overriding(headers), server, timeout)
     }
 
     /// Sends a request, retrying once with credentials if challenged. Returns the final response.
-    pub fn transact(&self, request: Message, server: SocketAddr, within: Duration) -> Option<Message> {
-        let answer = self.exchange(request.clone(), server, within)?;
-        if answer.status() != Some(401) {
-            return Some(answer);
+    pub fn transact(&self, request: Message, server: SocketAddr, timeout: Duration) -> Option<Message> {
+        let response = self.send_request(request.clone(), server, timeout)?;
+        if response.status() != Some(401) {
+            return Some(response);
         }
-        let request = self.authorize(request, &answer)?;
-        self.exchange(request, server, within)
+        let request = self.authorize(request, &response)?;
+        self.send_request(request, server, timeout)
     }
 
     /// The value of the Allow header.
-    pub fn allowed(&self) -> &'static str {
+    pub fn allowed_methods(&self) -> &'static str {
         if self.allows_update.load(Ordering::Relaxed) {
             "INVITE, ACK, CANCEL, BYE, OPTIONS, INFO, NOTIFY, UPDATE"
         } else {
@@ -40,90 +40,90 @@ impl Core {
     }
 
     /// Redirects a new incoming call with a 302 (RFC 3261 §21.3.3).
-    pub fn redirect(&self, record: &mut Record, to: &str) {
-        let Some(request) = &record.request else {
+    pub fn redirect(&self, call: &mut CallState, to: &str) {
+        let Some(request) = &call.request else {
             return;
         };
-        let contact = format!("<sip:{to}@{}>", self.host(record.server));
+        let contact = format!("<sip:{to}@{}>", self.host(call.server));
         let mut response = response_to(request, 302).with("Contact", contact);
         for (name, value) in &mut response.headers {
             if name == "To" {
-                value.clone_from(&record.own);
+                value.clone_from(&call.local_party);
             }
         }
         let bytes = response.bytes();
-        self.send(&bytes, record.server);
-        record.response = Some(bytes);
-        record.end(Some(302), false);
+        self.send(&bytes, call.server);
+        call.response = Some(bytes);
+        call.end(Some(302), false);
     }
 
     /// Sends a re-INVITE for audio with this direction.
     pub fn reinvite(&self, call_id: &str, direction: &'static str) {
-        self.change(call_id, direction, |record| record.audio.description(direction, record.sdp_version));
+        self.send_reinvite(call_id, direction, |call| call.audio.local_sdp(direction, call.sdp_version));
     }
 
     /// Sends a re-INVITE for T.38 fax.
     pub fn offer_fax(&self, call_id: &str) {
-        self.change(call_id, "sendrecv", |record| fax_description(record.audio.address(), record.sdp_version));
+        self.send_reinvite(call_id, "sendrecv", |call| fax_sdp(call.audio.address(), call.sdp_version));
     }
 
-    fn change(&self, call_id: &str, direction: &'static str, describe: impl FnOnce(&Record) -> String) {
+    fn send_reinvite(&self, call_id: &str, direction: &'static str, build_sdp: impl FnOnce(&CallState) -> String) {
         let mut state = self.lock();
-        let Some(record) = state.calls.get_mut(call_id) else {
+        let Some(call) = state.calls.get_mut(call_id) else {
             return;
         };
-        record.direction_before = std::mem::replace(&mut record.direction, direction);
-        record.sdp_version += 1;
-        let sdp = describe(record);
-        let (request, to) = self.dialog_request(record, call_id, "INVITE");
+        call.previous_direction = std::mem::replace(&mut call.direction, direction);
+        call.sdp_version += 1;
+        let sdp = build_sdp(call);
+        let (request, to) = self.dialog_request(call, call_id, "INVITE");
         let request = request.with_sdp(sdp);
         let bytes = request.bytes();
-        record.repeat = Some(Repeat::new(bytes.clone(), to));
-        record.invite = Some(request);
+        call.retransmit = Some(Retransmit::new(bytes.clone(), to));
+        call.invite = Some(request);
         self.send(&bytes, to);
     }
 
     /// Moves a call's RTP socket to another host. The peer learns of it from the next re-INVITE.
     pub fn move_audio(&self, call_id: &str, host: IpAddr) {
-        if let Some(record) = self.lock().calls.get_mut(call_id) {
-            record.audio = self.audio_at(host);
+        if let Some(call) = self.lock().calls.get_mut(call_id) {
+            call.audio = self.audio_at(host);
         }
     }
 
     /// Takes over a dialog from another phone, and sends its audio from here.
     pub fn adopt(&self, from: &Self, call_id: &str) {
-        let mut record = {
+        let mut call = {
             let mut old = from.lock();
             old.order.retain(|id| id != call_id);
             old.calls.remove(call_id).expect("known Call-ID")
         };
-        record.audio.set_remote(None);
-        record.audio = self.audio_at(self.local.ip());
-        record.connect_audio();
+        call.audio.set_remote(None);
+        call.audio = self.audio_at(self.local.ip());
+        call.connect_audio();
         let mut state = self.lock();
         state.order.push(call_id.to_owned());
-        state.calls.insert(call_id.to_owned(), record);
+        state.calls.insert(call_id.to_owned(), call);
     }
 
     /// Uses `pump` for RTP. Such a phone stands in for hundreds, so it also gets a larger SIP receive buffer.
-    pub fn stand_for_many(&self, light: &Light) {
-        self.light.get_or_init(|| light.clone());
+    pub fn use_rtp_pump(&self, pump: &RtpPump) {
+        self.rtp_pump.get_or_init(|| pump.clone());
         if let Link::Udp(socket) = &self.link {
-            let room = socket2::SockRef::from(socket).set_recv_buffer_size(4 << 20);
-            room.expect("SO_RCVBUF succeeds");
+            let result = socket2::SockRef::from(socket).set_recv_buffer_size(4 << 20);
+            result.expect("SO_RCVBUF succeeds");
         }
     }
 
     /// Omits the SDP offer from later INVITEs.
-    pub fn offer_late(&self) {
-        self.offers_late.store(true, Ordering::Relaxed);
+    pub fn use_late_offer(&self) {
+        self.late_offer.store(true, Ordering::Relaxed);
     }
 
     /// Creates the RTP endpoint for a new call.
     pub fn audio_at(&self, host: IpAddr) -> Arc<Audio> {
-        let audio = Audio::start_with(host, self.tone_hz, self.light.get());
-        if self.speaks_g722.load(Ordering::Relaxed) {
-            audio.speak_g722();
+        let audio = Audio::start_with(host, self.tone_hz, self.rtp_pump.get());
+        if self.supports_g722.load(Ordering::Relaxed) {
+            audio.enable_g722();
         }
         Arc::new(audio)
     }

@@ -21,101 +21,101 @@ const CALLERS: usize = 10;
 const ADVERT_HZ: u32 = 1_200;
 const AGENT_HZ: u32 = 2_700;
 /// The target is 200 ms in 99 of 100 calls. A busy test machine may take longer, but exceeding this limit is a failure.
-const BROKEN: Duration = Duration::from_secs(1);
+const LATENCY_LIMIT: Duration = Duration::from_secs(1);
 
 /// Audio counts as a pure tone if one frequency has this fraction of the energy. Speech has much less.
-const PURE: f64 = 0.8;
+const PURE_TONE_RATIO: f64 = 0.8;
 
 /// The audio that the caller hears when the agent answers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Hearing {
+enum QueueAudio {
     Greeting,
     Music,
-    Words,
+    Announcement,
     Advert,
 }
 
-const ALL: [Hearing; 4] = [Hearing::Greeting, Hearing::Music, Hearing::Words, Hearing::Advert];
+const ALL: [QueueAudio; 4] = [QueueAudio::Greeting, QueueAudio::Music, QueueAudio::Announcement, QueueAudio::Advert];
 
-impl Hearing {
+impl QueueAudio {
     /// True if the most recent audio is of this kind: a specific tone, or none of the tones.
-    fn is_heard(self, audio: &Audio) -> bool {
-        let samples = audio.heard(Duration::from_millis(200));
-        let is_tone = |hz| tone::share(&samples, tone::RATE, hz) > PURE;
+    fn is_playing(self, audio: &Audio) -> bool {
+        let samples = audio.recent_samples(Duration::from_millis(200));
+        let is_tone = |hz| tone::energy_ratio(&samples, tone::RATE, hz) > PURE_TONE_RATIO;
         samples.len() >= 1_600
             && match self {
                 Self::Greeting => is_tone(GREETING_HZ),
                 Self::Music => is_tone(MUSIC_HZ),
                 Self::Advert => is_tone(ADVERT_HZ),
                 // Speech has pauses, so its level is not a reliable indicator.
-                Self::Words => ![GREETING_HZ, MUSIC_HZ, ADVERT_HZ].into_iter().any(is_tone),
+                Self::Announcement => ![GREETING_HZ, MUSIC_HZ, ADVERT_HZ].into_iter().any(is_tone),
             }
     }
 }
 
 /// One sample: the ms from the answer until the agent hears the caller, and until the caller hears the agent.
 #[derive(Clone, Copy, Debug)]
-struct Bridged {
-    hearing: Hearing,
+struct Sample {
+    queue_audio: QueueAudio,
     agent_ms: f64,
     caller_ms: f64,
 }
 
 /// Waits for this caller's next offer at the agents' device.
-fn offer(device: &Phone, caller: &str, after: usize) -> Call {
+fn offer(device: &Phone, caller: &str, index: usize) -> Call {
     eventually(DEADLINE, "the caller is offered to an agent", || {
         let calls = device.calls();
-        let mut own = calls.into_iter().filter(|call| call.view().peer == caller);
-        own.nth(after)
+        let mut offers = calls.into_iter().filter(|call| call.view().peer == caller);
+        offers.nth(index)
     })
 }
 
 /// Waits until the caller hears the given audio, answers `delay` later, and measures the time to two-way audio.
-fn one(
+fn measure_answer(
     device: &Phone,
     caller: (&Phone, u32),
     (server, round): (SocketAddr, usize),
-    hearing: Hearing,
-    late: Duration,
-) -> Bridged {
-    let (phone, own_hz) = caller;
+    queue_audio: QueueAudio,
+    delay: Duration,
+) -> Sample {
+    let (phone, caller_hz) = caller;
     let call = phone.call(server, "4008");
     assert!(call.answered(DEADLINE), "{:?}", call.view());
     let offer = offer(device, phone.user(), round);
-    let heard = call.audio();
-    if matches!(hearing, Hearing::Words | Hearing::Advert) {
-        call.wait(DEADLINE, |_| Hearing::Music.is_heard(&heard)).expect("music after the greeting");
+    let caller_audio = call.audio();
+    if matches!(queue_audio, QueueAudio::Announcement | QueueAudio::Advert) {
+        call.wait(DEADLINE, |_| QueueAudio::Music.is_playing(&caller_audio)).expect("music after the greeting");
     }
-    if hearing == Hearing::Advert {
-        heard.dial("2");
+    if queue_audio == QueueAudio::Advert {
+        caller_audio.send_dtmf("2");
     }
-    call.wait(DEADLINE, |_| hearing.is_heard(&heard)).unwrap_or_else(|| panic!("{hearing:?} is never played"));
+    call.wait(DEADLINE, |_| queue_audio.is_playing(&caller_audio)).unwrap_or_else(|| panic!("{queue_audio:?} is never played"));
     // Answer at different points of the audio.
-    std::thread::sleep(late);
-    let still = hearing.is_heard(&heard);
-    heard.watch_for(AGENT_HZ);
-    offer.audio().watch_for(own_hz);
+    std::thread::sleep(delay);
+    let was_playing = queue_audio.is_playing(&caller_audio);
+    caller_audio.watch_for(AGENT_HZ);
+    offer.audio().watch_for(caller_hz);
     let answered = Instant::now();
     offer.answer();
-    let first = |audio: &Audio, who: &str| {
-        let at = eventually(DEADLINE, who, || audio.watched_at());
+    let latency_ms = |audio: &Audio, description: &str| {
+        let at = eventually(DEADLINE, description, || audio.watched_at());
         at.duration_since(answered).as_secs_f64() * 1_000.0
     };
-    let bridged = Bridged {
-        hearing,
-        agent_ms: first(&offer.audio(), "the agent hears the caller"),
-        caller_ms: first(&heard, "the caller hears the agent"),
+    let sample = Sample {
+        queue_audio,
+        agent_ms: latency_ms(&offer.audio(), "the agent hears the caller"),
+        caller_ms: latency_ms(&caller_audio, "the caller hears the agent"),
     };
-    assert!(still, "{hearing:?} had ended when the agent answered");
+    assert!(was_playing, "{queue_audio:?} had ended when the agent answered");
     call.hang_up();
     offer.ended(DEADLINE).expect("the agent's leg ends");
-    bridged
+    sample
 }
 
 /// Starts three nodes and waits for ten ready agents.
 fn start() -> Cluster {
-    let cluster = Cluster::start_with("bridge.toml", |folder| {
-        tone::write_wav(&folder.join("advert.wav"), ADVERT_HZ, 3);
+    let cluster = Cluster::start_with("bridge.toml", |dir| {
+        tone::write_wav(&dir.join("advert.wav"), ADVERT_HZ, 3);
     });
     wait_ready(&cluster.any_api());
     cluster
@@ -136,45 +136,45 @@ fn device() -> Phone {
 }
 
 /// Measures `rounds` calls from each of ten concurrent callers, spread over all service addresses.
-fn bridge(rounds: usize) {
+fn measure_latency(rounds: usize) {
     let cluster = start();
     let api = cluster.any_api();
     let device = &device();
-    let all: Vec<Bridged> = std::thread::scope(|scope| {
+    let samples: Vec<Sample> = std::thread::scope(|scope| {
         let callers = (0..CALLERS).map(|n| {
             let server = cluster.service(n % 6);
             scope.spawn(move || {
                 // 1,500 to 2,400 Hz: unique per caller, and not used by the PBX.
-                let own_hz = 1_500 + 100 * u32::try_from(n).expect("small");
+                let caller_hz = 1_500 + 100 * u32::try_from(n).expect("small");
                 // The demo site trusts this address, so it may exceed a single phone's rate limit.
                 let user = format!("55500{n:02}");
-                let phone = Phone::new(IpAddr::from([127, 0, 0, 1]), &user, "", own_hz);
+                let phone = Phone::new(IpAddr::from([127, 0, 0, 1]), &user, "", caller_hz);
                 let calls = (0..rounds).map(|round| {
-                    let hearing = ALL[(n + round) % ALL.len()];
-                    let late = Duration::from_millis((n * 37 + round * 53) as u64 % 300);
-                    one(device, (&phone, own_hz), (server, round), hearing, late)
+                    let queue_audio = ALL[(n + round) % ALL.len()];
+                    let delay = Duration::from_millis((n * 37 + round * 53) as u64 % 300);
+                    measure_answer(device, (&phone, caller_hz), (server, round), queue_audio, delay)
                 });
                 calls.collect::<Vec<_>>()
             })
         });
         let callers: Vec<_> = callers.collect();
-        let ended = callers.into_iter().map(|caller| caller.join());
-        ended.flat_map(|calls| calls.expect("every caller is served")).collect()
+        let results = callers.into_iter().map(|caller| caller.join());
+        results.flat_map(|calls| calls.expect("every caller is served")).collect()
     });
 
-    let mut kinds: BTreeMap<String, Vec<Bridged>> = BTreeMap::new();
-    for one in &all {
-        let kind = format!("{:?}", one.hearing).to_lowercase();
-        kinds.entry(kind).or_default().push(*one);
+    let mut kinds: BTreeMap<String, Vec<Sample>> = BTreeMap::new();
+    for sample in &samples {
+        let kind = format!("{:?}", sample.queue_audio).to_lowercase();
+        kinds.entry(kind).or_default().push(*sample);
     }
-    kinds.insert("any audio".to_owned(), all.clone());
+    kinds.insert("any audio".to_owned(), samples.clone());
     println!("from the agent's 200 to the first packet of the other party, ms:");
-    for (kind, ones) in &kinds {
-        let agent = ones.iter().map(|one| one.agent_ms).collect::<Vec<f64>>();
-        let caller = ones.iter().map(|one| one.caller_ms).collect();
-        for (who, ms) in [("agent hears caller", agent), ("caller hears agent", caller)] {
+    for (kind, group) in &kinds {
+        let agent = group.iter().map(|sample| sample.agent_ms).collect::<Vec<f64>>();
+        let caller = group.iter().map(|sample| sample.caller_ms).collect();
+        for (direction, ms) in [("agent hears caller", agent), ("caller hears agent", caller)] {
             println!(
-                "  {kind:<18} {who}: p50 {:>5.1}, p99 {:>5.1}, max {:>5.1} ({} calls)",
+                "  {kind:<18} {direction}: p50 {:>5.1}, p99 {:>5.1}, max {:>5.1} ({} calls)",
                 quantile(&ms, 0.5),
                 quantile(&ms, 0.99),
                 quantile(&ms, 1.0),
@@ -183,31 +183,31 @@ fn bridge(rounds: usize) {
         }
     }
     assert_eq!(kinds.len(), ALL.len() + 1, "every kind of audio was measured");
-    for one in &all {
-        let longest = one.agent_ms.max(one.caller_ms);
-        latency::record("two-way audio", Duration::from_secs_f64(longest.max(0.0) / 1_000.0), BROKEN);
+    for sample in &samples {
+        let longest = sample.agent_ms.max(sample.caller_ms);
+        latency::record("two-way audio", Duration::from_secs_f64(longest.max(0.0) / 1_000.0), LATENCY_LIMIT);
     }
-    let records =
-        eventually(DEADLINE, "every call has a CDR", || api.cdrs().filter(|rows| rows.len() >= all.len()));
-    let answered = records.iter().filter(|row| row["disposition"] == "answered");
-    assert_eq!((records.len(), answered.count()), (all.len(), all.len()));
+    let cdrs =
+        eventually(DEADLINE, "every call has a CDR", || api.cdrs().filter(|rows| rows.len() >= samples.len()));
+    let answered = cdrs.iter().filter(|row| row["disposition"] == "answered");
+    assert_eq!((cdrs.len(), answered.count()), (samples.len(), samples.len()));
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }
 
 #[test]
-fn caller_and_agent_hear_each_other_at_once() {
-    bridge(4);
+fn two_way_audio_starts_promptly_after_answer() {
+    measure_latency(4);
 }
 
 #[test]
 #[ignore = "make test-long PART=load"]
-fn how_soon_caller_and_agent_hear_each_other() {
-    bridge(40);
+fn answer_to_audio_latency_under_load() {
+    measure_latency(40);
 }
 
 #[test]
 #[ignore = "make test-long PART=failover"]
-fn caller_answered_while_nodes_are_stopped_talks_afterwards() {
+fn call_answered_during_quorum_loss_connects_afterwards() {
     use_production_leases();
     let cluster = start();
     let api = cluster.any_api();
@@ -245,27 +245,27 @@ fn caller_answered_while_nodes_are_stopped_talks_afterwards() {
             cluster.signal(node, Signal::SIGCONT);
         }
         // If a node was declared down meanwhile, its callers are offered to an agent again.
-        device.set_policy(Policy::Answer { after: Duration::ZERO, talk: None });
-        let began = Instant::now();
+        device.set_policy(Policy::Answer { after: Duration::ZERO, talk_time: None });
+        let started = Instant::now();
         for call in &calls {
-            call.wait(DEADLINE, |_| call.audio().hears(AGENT_HZ))
+            call.wait(DEADLINE, |_| call.audio().detects_tone(AGENT_HZ))
                 .unwrap_or_else(|| panic!("{stall_ms} ms: no agent is heard: {:?}", call.view()));
         }
         let offered = device.calls().len() - before;
         println!(
             "stopped for {stall_ms} ms: all {} connected {} ms later, {} offered again",
             calls.len(),
-            began.elapsed().as_millis(),
+            started.elapsed().as_millis(),
             offered - calls.len()
         );
         calls.iter().for_each(Call::hang_up);
         wait_ready(&api);
     }
-    let wanted = 2 * callers.len();
-    let records = eventually(DEADLINE, "every call has a CDR", || api.cdrs().filter(|rows| rows.len() >= wanted));
-    assert_eq!(records.len(), wanted);
-    for record in &records {
-        assert_eq!(record["disposition"], "answered", "{record:#}");
+    let expected = 2 * callers.len();
+    let cdrs = eventually(DEADLINE, "every call has a CDR", || api.cdrs().filter(|rows| rows.len() >= expected));
+    assert_eq!(cdrs.len(), expected);
+    for cdr in &cdrs {
+        assert_eq!(cdr["disposition"], "answered", "{cdr:#}");
     }
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }

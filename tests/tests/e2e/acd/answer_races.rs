@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use serde_json::Value;
 use strowger_tests::api::Api;
-use strowger_tests::capture::{Capture, Sent};
+use strowger_tests::capture::{Capture, CapturedMessage};
 use strowger_tests::cluster::{Cluster, MUSIC_HZ};
 use strowger_tests::latency;
 use strowger_tests::phone::{Call, Phase, Phone, Policy};
@@ -33,17 +33,17 @@ fn start() -> Cluster {
 }
 
 fn start_with(change: impl FnOnce(&mut String)) -> Cluster {
-    Cluster::start_with("races.toml", |folder| {
-        tone::write_wav(&folder.join("sales.wav"), SALES_HZ, SALES_S);
-        let file = folder.join("races.toml");
+    Cluster::start_with("races.toml", |dir| {
+        tone::write_wav(&dir.join("sales.wav"), SALES_HZ, SALES_S);
+        let file = dir.join("races.toml");
         let mut text = std::fs::read_to_string(&file).expect("the site file exists");
         change(&mut text);
         std::fs::write(&file, text).expect("writable directory");
     })
 }
 
-fn device(last: u8, port: u16) -> Phone {
-    let address = SocketAddr::from(([127, 0, 0, last], port));
+fn device(last_octet: u8, port: u16) -> Phone {
+    let address = SocketAddr::from(([127, 0, 0, last_octet], port));
     Phone::at(address, "agent", "", AGENT_HZ)
 }
 
@@ -53,78 +53,78 @@ fn caller(number: &str) -> Phone {
 
 /// True if the most recent audio is neither silence nor one of the test's tones.
 fn is_speech(call: &Call) -> bool {
-    let samples = call.audio().heard(Duration::from_millis(300));
-    let loudest = samples.iter().map(|sample| sample.unsigned_abs()).max();
+    let samples = call.audio().recent_samples(Duration::from_millis(300));
+    let peak = samples.iter().map(|sample| sample.unsigned_abs()).max();
     let tones = [MUSIC_HZ, SALES_HZ, AGENT_HZ, CALLER_HZ];
     samples.len() >= 2_400
-        && loudest.is_some_and(|loudest| loudest > 1_000)
-        && tones.iter().all(|&hz| tone::share(&samples, 8_000, hz) < 0.3)
+        && peak.is_some_and(|peak| peak > 1_000)
+        && tones.iter().all(|&hz| tone::energy_ratio(&samples, 8_000, hz) < 0.3)
 }
 
-fn wait_ready(api: &Api, how_many: usize) {
+fn wait_ready(api: &Api, count: usize) {
     eventually(DEADLINE, "the agents are ready", || {
         let agents = api.list("/v1/agents")?;
         let ready = agents.iter().filter(|agent| agent["state"] == "ready");
-        (ready.count() >= how_many).then_some(())
+        (ready.count() >= count).then_some(())
     });
 }
 
 fn agent_state(api: &Api, id: &str) -> Option<String> {
     let agents = api.list("/v1/agents")?;
     let mut agents = agents.iter();
-    let agent = agents.find(|agent| agent["id"].as_str().is_some_and(|own| own.ends_with(id)))?;
+    let agent = agents.find(|agent| agent["id"].as_str().is_some_and(|agent_id| agent_id.ends_with(id)))?;
     agent["state"].as_str().map(str::to_owned)
 }
 
 /// One statistic of a queue.
-fn figure(api: &Api, queue: &str, name: &str) -> Option<u64> {
+fn queue_stat(api: &Api, queue: &str, name: &str) -> Option<u64> {
     let rows = api.list("/v1/figures")?;
     let row = rows.iter().find(|row| row["queue"] == queue)?;
     row[name].as_u64()
 }
 
-fn records_of(api: &Api, number: &str) -> Option<Vec<Value>> {
+fn cdrs_from(api: &Api, number: &str) -> Option<Vec<Value>> {
     let rows = api.cdrs()?.into_iter();
     Some(rows.filter(|row| row["from"] == number).collect())
 }
 
 /// Prints the median and maximum of `times`, and records the maximum.
-fn show(what: &str, mut times: Vec<Duration>) {
+fn report_latency(label: &str, mut times: Vec<Duration>) {
     times.sort();
     let ms = |time: Option<&Duration>| time.map_or(0.0, |time| time.as_secs_f64() * 1_000.0);
     println!(
-        "{what}: p50 {:.1} ms, max {:.1} ms, {} rounds",
+        "{label}: p50 {:.1} ms, max {:.1} ms, {} rounds",
         ms(times.get(times.len() / 2)),
         ms(times.last()),
         times.len()
     );
     let slowest = times.last().copied().unwrap_or_default();
-    latency::record(what, slowest, Duration::from_secs(1));
+    latency::record(label, slowest, Duration::from_secs(1));
 }
 
 /// The time from each message that satisfies `first` to the last of the next `count` messages
 /// that satisfy `then`.
-fn between(seen: &[Sent], first: impl Fn(&Sent) -> bool, then: impl Fn(&Sent) -> bool, count: usize) -> Vec<Duration> {
+fn intervals(captured: &[CapturedMessage], first: impl Fn(&CapturedMessage) -> bool, then: impl Fn(&CapturedMessage) -> bool, count: usize) -> Vec<Duration> {
     let mut times = Vec::new();
-    let mut rest = seen;
-    while let Some(place) = rest.iter().position(&first) {
-        let began = rest[place].at;
-        rest = &rest[place + 1..];
+    let mut rest = captured;
+    while let Some(index) = rest.iter().position(&first) {
+        let started = rest[index].at;
+        rest = &rest[index + 1..];
         let until = rest.iter().position(&first).unwrap_or(rest.len());
-        let followed = rest[..until].iter().filter(|one| then(one)).nth(count - 1);
-        if let Some(followed) = followed {
-            times.push(Duration::from_secs_f64((followed.at - began).max(0.0)));
+        let last = rest[..until].iter().filter(|message| then(message)).nth(count - 1);
+        if let Some(last) = last {
+            times.push(Duration::from_secs_f64((last.at - started).max(0.0)));
         }
     }
     times
 }
 
-fn is_request(one: &Sent, method: &str) -> bool {
-    one.method.as_deref() == Some(method)
+fn is_request(message: &CapturedMessage, method: &str) -> bool {
+    message.method.as_deref() == Some(method)
 }
 
 #[test]
-fn an_agent_is_told_whose_call_it_is_before_he_hears_the_caller() {
+fn agent_announcement_plays_before_bridging() {
     let cluster = start();
     let api = cluster.any_api();
     let agent = device(64, 6_064);
@@ -133,17 +133,17 @@ fn an_agent_is_told_whose_call_it_is_before_he_hears_the_caller() {
 
     let call = caller.call(cluster.service(0), "4010");
     assert!(call.answered(DEADLINE), "{:?}", call.view());
-    call.wait(DEADLINE, |_| call.audio().hears(MUSIC_HZ)).expect("the caller waits with music");
+    call.wait(DEADLINE, |_| call.audio().detects_tone(MUSIC_HZ)).expect("the caller waits with music");
     let offer = agent.incoming(0, DEADLINE).expect("the call is offered");
     offer.answer();
     let answered = Instant::now();
-    offer.wait(DEADLINE, |_| offer.audio().hears(SALES_HZ)).expect("the agent hears the announcement");
+    offer.wait(DEADLINE, |_| offer.audio().detects_tone(SALES_HZ)).expect("the agent hears the announcement");
     assert_eq!(agent_state(&api, "b1").as_deref(), Some("talking"));
-    call.audio().forget();
-    call.wait(DEADLINE, |_| call.audio().hears(MUSIC_HZ)).expect("the caller still hears music");
-    offer.wait(DEADLINE, |_| offer.audio().hears(CALLER_HZ)).expect("then the agent hears the caller");
+    call.audio().clear_samples();
+    call.wait(DEADLINE, |_| call.audio().detects_tone(MUSIC_HZ)).expect("the caller still hears music");
+    offer.wait(DEADLINE, |_| offer.audio().detects_tone(CALLER_HZ)).expect("then the agent hears the caller");
     let bridged = answered.elapsed();
-    call.wait(DEADLINE, |_| call.audio().hears(AGENT_HZ)).expect("the caller hears the agent");
+    call.wait(DEADLINE, |_| call.audio().detects_tone(AGENT_HZ)).expect("the caller hears the agent");
     println!("an announcement of {SALES_S} s: bridged after {bridged:?}");
     assert!(bridged >= Duration::from_secs(u64::from(SALES_S)), "{bridged:?}");
     call.hang_up();
@@ -154,9 +154,9 @@ fn an_agent_is_told_whose_call_it_is_before_he_hears_the_caller() {
     let offer = agent.incoming(1, DEADLINE).expect("the call is offered");
     offer.answer();
     let answered = Instant::now();
-    offer.wait(DEADLINE, |_| offer.audio().hears(SALES_HZ)).expect("the agent hears the announcement");
-    offer.audio().dial("1");
-    offer.wait(DEADLINE, |_| offer.audio().hears(CALLER_HZ)).expect("the agent hears the caller");
+    offer.wait(DEADLINE, |_| offer.audio().detects_tone(SALES_HZ)).expect("the agent hears the announcement");
+    offer.audio().send_dtmf("1");
+    offer.wait(DEADLINE, |_| offer.audio().detects_tone(CALLER_HZ)).expect("the agent hears the caller");
     latency::record("bridged after DTMF", answered.elapsed(), Duration::from_secs(SALES_S.into()));
 
     println!("the caller hangs up during the announcement");
@@ -165,26 +165,26 @@ fn an_agent_is_told_whose_call_it_is_before_he_hears_the_caller() {
     let call = caller.call(cluster.service(4), "4010");
     let offer = agent.incoming(2, DEADLINE).expect("the call is offered");
     offer.answer();
-    offer.wait(DEADLINE, |_| offer.audio().hears(SALES_HZ)).expect("the agent hears the announcement");
+    offer.wait(DEADLINE, |_| offer.audio().detects_tone(SALES_HZ)).expect("the agent hears the announcement");
     call.hang_up();
     let ended = latency::measure(Duration::from_secs(2), "the offer ends", || offer.ended(Duration::ZERO));
     assert!(ended.ended_by_peer);
-    let records =
-        eventually(DEADLINE, "the CDRs are written", || records_of(&api, "5550001").filter(|rows| rows.len() == 3));
+    let cdrs =
+        eventually(DEADLINE, "the CDRs are written", || cdrs_from(&api, "5550001").filter(|rows| rows.len() == 3));
     let answered = |row: &Value| row["disposition"] == "answered" && !row["agent"].is_null();
-    assert!(records.iter().all(answered), "{records:#?}");
-    let talked = records.iter().filter_map(|row| row["talk_ms"].as_u64());
-    let longest = talked.max().unwrap_or(0);
+    assert!(cdrs.iter().all(answered), "{cdrs:#?}");
+    let talk_times = cdrs.iter().filter_map(|row| row["talk_ms"].as_u64());
+    let longest = talk_times.max().unwrap_or(0);
     assert!(longest >= 1_000 * u64::from(SALES_S), "talk time starts at the answer");
     wait_ready(&api, 7);
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }
 
 #[test]
-fn phones_stop_ringing_when_caller_leaves_or_other_answers() {
+fn ringing_stops_on_abandon_or_answer_elsewhere() {
     let cluster = start();
     let api = cluster.any_api();
-    let (one, all) = (device(62, 6_062), device(63, 6_063));
+    let (phone, ring_group) = (device(62, 6_062), device(63, 6_063));
     let caller = caller("5550002");
     wait_ready(&api, 7);
     let capture = Capture::start(cluster.service(0).port());
@@ -193,129 +193,129 @@ fn phones_stop_ringing_when_caller_leaves_or_other_answers() {
     for round in 0..ROUNDS {
         let call = caller.call(cluster.service(round % 6), "4008");
         assert!(call.answered(DEADLINE), "{:?}", call.view());
-        let offer = one.incoming(round, DEADLINE).expect("the call is offered");
-        let left = Instant::now();
+        let offer = phone.incoming(round, DEADLINE).expect("the call is offered");
+        let hung_up_at = Instant::now();
         call.hang_up();
         let ended = offer.ended(DEADLINE).expect("the offer is cancelled").ended;
-        times.push(ended.expect("it ended").saturating_duration_since(left));
+        times.push(ended.expect("it ended").saturating_duration_since(hung_up_at));
     }
-    show("caller hangs up, the agent's phone stops ringing", times);
-    assert_eq!(figure(&api, "one", "missed"), Some(0));
+    report_latency("caller hangs up, the agent's phone stops ringing", times);
+    assert_eq!(queue_stat(&api, "one", "missed"), Some(0));
 
     let mut times = Vec::new();
     for round in 0..ROUNDS {
         let call = caller.call(cluster.service(round % 6), "4009");
         assert!(call.answered(DEADLINE), "{:?}", call.view());
-        let rung = eventually(DEADLINE, "five phones ring", || {
-            let calls: Vec<Call> = all.calls().into_iter().skip(round * 5).collect();
+        let offers = eventually(DEADLINE, "five phones ring", || {
+            let calls: Vec<Call> = ring_group.calls().into_iter().skip(round * 5).collect();
             (calls.len() == 5).then_some(calls)
         });
         let answered = Instant::now();
-        rung[round % 5].answer();
-        for (place, other) in rung.iter().enumerate() {
-            if place != round % 5 {
+        offers[round % 5].answer();
+        for (index, other) in offers.iter().enumerate() {
+            if index != round % 5 {
                 let ended = other.ended(DEADLINE).expect("the offer is cancelled").ended;
                 times.push(ended.expect("it ended").saturating_duration_since(answered));
             }
         }
         call.hang_up();
-        rung[round % 5].ended(DEADLINE).expect("the agent's leg ends");
+        offers[round % 5].ended(DEADLINE).expect("the agent's leg ends");
         wait_ready(&api, 7);
     }
-    show("one of five answers, the others stop ringing", times);
-    assert_eq!(figure(&api, "all", "missed"), Some(0));
+    report_latency("one of five answers, the others stop ringing", times);
+    assert_eq!(queue_stat(&api, "all", "missed"), Some(0));
 
     match capture.and_then(Capture::finish) {
         None => println!("packet capture is unavailable; these times were measured at the phones"),
-        Some(seen) => {
-            let leaves = IpAddr::from([127, 0, 0, 84]);
-            let (first, five) = (one.address().ip(), all.address().ip());
-            let times = between(
-                &seen,
-                |sent| is_request(sent, "BYE") && sent.from == leaves,
-                |sent| is_request(sent, "CANCEL") && sent.to == first,
+        Some(captured) => {
+            let caller_ip = IpAddr::from([127, 0, 0, 84]);
+            let (phone_ip, group_ip) = (phone.address().ip(), ring_group.address().ip());
+            let times = intervals(
+                &captured,
+                |message| is_request(message, "BYE") && message.from == caller_ip,
+                |message| is_request(message, "CANCEL") && message.to == phone_ip,
                 1,
             );
             assert_eq!(times.len(), ROUNDS);
-            show("captured, from the caller's BYE to the CANCEL", times);
-            let times = between(
-                &seen,
-                |sent| sent.status == Some(200) && sent.of == "INVITE" && sent.from == five,
-                |sent| is_request(sent, "CANCEL") && sent.to == five,
+            report_latency("captured, from the caller's BYE to the CANCEL", times);
+            let times = intervals(
+                &captured,
+                |message| message.status == Some(200) && message.cseq_method == "INVITE" && message.from == group_ip,
+                |message| is_request(message, "CANCEL") && message.to == group_ip,
                 4,
             );
             assert_eq!(times.len(), ROUNDS);
-            show("captured, from the answer to the last of four CANCELs", times);
+            report_latency("captured, from the answer to the last of four CANCELs", times);
         }
     }
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }
 
 #[test]
-fn agent_who_answers_too_late_hears_that_caller_left() {
+fn late_answer_plays_notice_to_agent() {
     let cluster = start();
     let api = cluster.any_api();
-    let (one, all) = (device(62, 6_062), device(63, 6_063));
-    one.set_policy(Policy::Cross);
-    all.set_policy(Policy::Cross);
+    let (phone, ring_group) = (device(62, 6_062), device(63, 6_063));
+    phone.set_policy(Policy::RaceCancel);
+    ring_group.set_policy(Policy::RaceCancel);
     let (first, second) = (caller("5550003"), caller("5550004"));
     wait_ready(&api, 7);
 
     let call = first.call(cluster.service(1), "4008");
     assert!(call.answered(DEADLINE), "{:?}", call.view());
-    let offer = one.incoming(0, DEADLINE).expect("the call is offered");
+    let offer = phone.incoming(0, DEADLINE).expect("the call is offered");
     call.hang_up();
     // The second caller waits while the agent still hears the notice about the first.
-    let waits = second.call(cluster.service(3), "4008");
-    let speaks = offer.wait(DEADLINE, |_| is_speech(&offer));
-    assert_eq!(speaks.expect("the notice is played").phase, Phase::Up);
-    let records = eventually(DEADLINE, "the CDR is written without waiting for the notice", || {
-        records_of(&api, "5550003").filter(|rows| !rows.is_empty())
+    let waiting = second.call(cluster.service(3), "4008");
+    let notice = offer.wait(DEADLINE, |_| is_speech(&offer));
+    assert_eq!(notice.expect("the notice is played").phase, Phase::Up);
+    let cdrs = eventually(DEADLINE, "the CDR is written without waiting for the notice", || {
+        cdrs_from(&api, "5550003").filter(|rows| !rows.is_empty())
     });
     let view = offer.ended(DEADLINE).expect("the PBX hangs up after the notice");
     assert!(view.ended_by_peer);
     let (answered, ended) = (view.answered.expect("it answered"), view.ended);
-    let told = ended.expect("it ended") - answered;
-    latency::record("the agent's leg ends", told, Duration::from_secs(6));
-    assert_eq!(records.len(), 1, "{records:#?}");
-    assert_eq!(records[0]["disposition"], "abandoned", "{records:#?}");
-    assert!(records[0]["agent"].is_null(), "{records:#?}");
+    let notice_duration = ended.expect("it ended") - answered;
+    latency::record("the agent's leg ends", notice_duration, Duration::from_secs(6));
+    assert_eq!(cdrs.len(), 1, "{cdrs:#?}");
+    assert_eq!(cdrs[0]["disposition"], "abandoned", "{cdrs:#?}");
+    assert!(cdrs[0]["agent"].is_null(), "{cdrs:#?}");
 
-    let next = one.incoming(1, DEADLINE).expect("the next caller is offered");
-    let began = next.view().began;
-    assert!(began >= ended.expect("it ended"), "the next offer waits for that leg to end");
-    println!("the next caller rang {:?} later", began - ended.expect("it ended"));
+    let next = phone.incoming(1, DEADLINE).expect("the next caller is offered");
+    let started = next.view().started;
+    assert!(started >= ended.expect("it ended"), "the next offer waits for that leg to end");
+    println!("the next caller rang {:?} later", started - ended.expect("it ended"));
     next.answer();
-    next.wait(DEADLINE, |_| next.audio().hears(CALLER_HZ)).expect("the agent hears the next caller");
-    waits.hang_up();
+    next.wait(DEADLINE, |_| next.audio().detects_tone(CALLER_HZ)).expect("the agent hears the next caller");
+    waiting.hang_up();
     next.ended(DEADLINE).expect("the agent's leg ends too");
-    assert_eq!(figure(&api, "one", "missed"), Some(0));
-    assert_eq!(figure(&api, "one", "answered"), Some(1));
-    assert_eq!(figure(&api, "one", "abandoned"), Some(1));
+    assert_eq!(queue_stat(&api, "one", "missed"), Some(0));
+    assert_eq!(queue_stat(&api, "one", "answered"), Some(1));
+    assert_eq!(queue_stat(&api, "one", "abandoned"), Some(1));
     let agents = api.list("/v1/figures?of=agent").expect("the node responds");
-    let own = |row: &&Value| row["name"].as_str().is_some_and(|name| name.ends_with("r1"));
-    let r1 = agents.iter().find(own);
+    let is_r1 = |row: &&Value| row["name"].as_str().is_some_and(|name| name.ends_with("r1"));
+    let r1 = agents.iter().find(is_r1);
     assert_eq!(r1.map(|row| &row["missed"]), Some(&Value::from(0)), "{r1:?}");
 
     println!("four of five agents answer after another has taken the call");
     let call = first.call(cluster.service(2), "4009");
     assert!(call.answered(DEADLINE), "{:?}", call.view());
-    let rung = eventually(DEADLINE, "five phones ring", || Some(all.calls()).filter(|calls| calls.len() == 5));
-    rung[2].answer();
-    for (place, other) in rung.iter().enumerate().filter(|(place, _)| *place != 2) {
-        other.wait(DEADLINE, |_| is_speech(other)).unwrap_or_else(|| panic!("agent {place} hears no notice"));
+    let offers = eventually(DEADLINE, "five phones ring", || Some(ring_group.calls()).filter(|calls| calls.len() == 5));
+    offers[2].answer();
+    for (index, other) in offers.iter().enumerate().filter(|(index, _)| *index != 2) {
+        other.wait(DEADLINE, |_| is_speech(other)).unwrap_or_else(|| panic!("agent {index} hears no notice"));
         assert!(other.ended(DEADLINE).expect("the late agent's leg ends").ended_by_peer);
     }
     eventually(DEADLINE, "four agents are ready and one is talking", || {
         let agents = api.list("/v1/agents")?;
-        let all = || agents.iter().filter(|agent| agent["queues"][0] == "all");
-        let count = |state: &str| all().filter(|agent| agent["state"] == state).count();
+        let members = || agents.iter().filter(|agent| agent["queues"][0] == "all");
+        let count = |state: &str| members().filter(|agent| agent["state"] == state).count();
         ((count("ready"), count("talking")) == (4, 1)).then_some(())
     });
-    call.wait(DEADLINE, |_| call.audio().hears(AGENT_HZ)).expect("the caller hears the first agent to answer");
+    call.wait(DEADLINE, |_| call.audio().detects_tone(AGENT_HZ)).expect("the caller hears the first agent to answer");
     call.hang_up();
-    rung[2].ended(DEADLINE).expect("the agent's leg ends too");
-    assert_eq!(figure(&api, "all", "missed"), Some(0));
+    offers[2].ended(DEADLINE).expect("the agent's leg ends too");
+    assert_eq!(queue_stat(&api, "all", "missed"), Some(0));
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }
 
@@ -345,14 +345,14 @@ fn assert_one_outcome_per_offer(api: &Api, answered: usize) {
     let steps: String = histories.into_values().collect();
     assert_eq!(steps.matches("bridged").count(), answered);
     for (name, step) in [("offers", "offered"), ("missed", "missed"), ("answered", "bridged")] {
-        let sum: u64 = (0..RACERS).filter_map(|n| figure(api, &format!("t{n}"), name)).sum();
+        let sum: u64 = (0..RACERS).filter_map(|n| queue_stat(api, &format!("t{n}"), name)).sum();
         assert_eq!(usize::try_from(sum), Ok(steps.matches(step).count()), "{name}");
     }
 }
 
 #[test]
 #[ignore = "make test-long PART=scenarios"]
-fn answer_at_the_end_of_its_offer_has_one_outcome() {
+fn answer_racing_offer_timeout_has_one_outcome() {
     let cluster = start_with(|text| {
         for n in 0..RACERS {
             text.push_str(&format!(
@@ -381,8 +381,8 @@ fn answer_at_the_end_of_its_offer_has_one_outcome() {
             .map(|(n, phone)| phone.call(cluster.service((race + n) % 6), &format!("42{n:02}")))
             .collect();
         let offers = eventually(DEADLINE, "every agent's phone rings", || {
-            let rung = agents.calls().into_iter().skip(earlier);
-            let latest: BTreeMap<_, _> = rung.map(|offer| (offer.view().peer, offer)).collect();
+            let ringing = agents.calls().into_iter().skip(earlier);
+            let latest: BTreeMap<_, _> = ringing.map(|offer| (offer.view().peer, offer)).collect();
             (latest.len() == RACERS).then(|| Vec::from_iter(latest.into_values()))
         });
         // Answer around the end of the offer, which in a debug build began well before the phone rang.
@@ -391,7 +391,7 @@ fn answer_at_the_end_of_its_offer_has_one_outcome() {
             .enumerate()
             .map(|(n, offer)| {
                 let jitter = u64::try_from((race * RACERS + n) * 17 % 41).expect("small");
-                (offer.view().began + Duration::from_millis(765 + 6 * jitter), offer)
+                (offer.view().started + Duration::from_millis(765 + 6 * jitter), offer)
             })
             .collect();
         due.sort_by_key(|(at, _)| *at);
@@ -418,7 +418,7 @@ fn answer_at_the_end_of_its_offer_has_one_outcome() {
     println!("{answered} answers were in time, {abandoned} came too late");
     assert_eq!(answered + abandoned, RACES * RACERS, "{rows:#?}");
     assert_one_outcome_per_offer(&api, answered);
-    let talked = |row: &&Value| row["disposition"] != "answered" && !row["agent"].is_null();
-    assert_eq!(rows.iter().filter(talked).count(), 0, "{rows:#?}");
+    let is_misattributed = |row: &&Value| row["disposition"] != "answered" && !row["agent"].is_null();
+    assert_eq!(rows.iter().filter(is_misattributed).count(), 0, "{rows:#?}");
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }

@@ -17,7 +17,7 @@ const CALLERS: usize = 50;
 
 fn agent_state(api: &Api, id: &str) -> Option<String> {
     let agents = api.list("/v1/agents")?;
-    let agent = agents.iter().find(|agent| agent["id"].as_str().is_some_and(|own| own.ends_with(id)))?;
+    let agent = agents.iter().find(|agent| agent["id"].as_str().is_some_and(|agent_id| agent_id.ends_with(id)))?;
     agent["state"].as_str().map(str::to_owned)
 }
 
@@ -37,7 +37,7 @@ fn feature_code(phone: &Phone, server: SocketAddr, code: &str) {
 }
 
 /// Dials a feature code and lets the confirmation play until the PBX sends BYE.
-fn whole_confirmation(phone: &Phone, server: SocketAddr, code: &str) {
+fn feature_code_until_bye(phone: &Phone, server: SocketAddr, code: &str) {
     let call = phone.call(server, code);
     assert!(call.answered(DEADLINE), "{code}: {:?}", call.view());
     assert!(call.ended(DEADLINE).expect("the PBX hangs up").ended_by_peer, "{code}");
@@ -45,7 +45,7 @@ fn whole_confirmation(phone: &Phone, server: SocketAddr, code: &str) {
 }
 
 #[test]
-fn one_caller_and_two_agents_through_everything() {
+fn queue_call_lifecycle_with_two_agents() {
     let cluster = Cluster::start("basic.toml");
     let api = cluster.api(2);
     let address = "127.0.0.75".parse().expect("an address");
@@ -58,27 +58,27 @@ fn one_caller_and_two_agents_through_everything() {
     println!("the caller is greeted and waits with music");
     let call = caller.call(cluster.service(3), "4008");
     assert!(call.answered(DEADLINE), "{:?}", call.view());
-    call.wait(DEADLINE, |_| call.audio().hears(GREETING_HZ)).expect("the greeting is heard");
-    call.wait(DEADLINE, |_| call.audio().hears(MUSIC_HZ)).expect("the music is heard");
+    call.wait(DEADLINE, |_| call.audio().detects_tone(GREETING_HZ)).expect("the greeting is heard");
+    call.wait(DEADLINE, |_| call.audio().detects_tone(MUSIC_HZ)).expect("the music is heard");
     eventually(DEADLINE, "the caller is counted as waiting", || {
         let queues = api.list("/v1/queues")?;
         (queues.first()?["waiting"] == 1).then_some(())
     });
 
     println!("the agent signs in and misses the offer: the caller keeps its position");
-    whole_confirmation(&agent, cluster.service(0), "*11");
+    feature_code_until_bye(&agent, cluster.service(0), "*11");
     let offer = agent.incoming(1, DEADLINE).expect("the call is offered");
     wait_state(&api, "a1", "offered");
     offer.ended(DEADLINE).expect("the offer ends after ring_s");
     assert_eq!(call.view().phase, Phase::Up, "the caller is still there");
-    call.wait(DEADLINE, |_| call.audio().hears(MUSIC_HZ)).expect("the music continues");
+    call.wait(DEADLINE, |_| call.audio().detects_tone(MUSIC_HZ)).expect("the music continues");
 
     println!("the next agent is offered the caller and answers: bridged immediately");
     feature_code(&second, cluster.service(1), "*11");
     let offer = second.incoming(1, DEADLINE).expect("offered to the other agent");
     offer.answer();
-    offer.wait(DEADLINE, |_| offer.audio().hears(440)).expect("the agent hears the caller");
-    call.wait(DEADLINE, |_| call.audio().hears(700)).expect("the caller hears the agent");
+    offer.wait(DEADLINE, |_| offer.audio().detects_tone(440)).expect("the agent hears the caller");
+    call.wait(DEADLINE, |_| call.audio().detects_tone(700)).expect("the caller hears the agent");
     wait_state(&api, "a2", "talking");
     call.hang_up();
     offer.ended(DEADLINE).expect("the agent's leg ends too");
@@ -103,11 +103,11 @@ fn one_caller_and_two_agents_through_everything() {
     println!("an abandoned call is cleaned up");
     let call = caller.call(cluster.service(5), "4008");
     assert!(call.answered(DEADLINE));
-    call.wait(DEADLINE, |_| call.audio().hears(MUSIC_HZ)).expect("the music is heard");
+    call.wait(DEADLINE, |_| call.audio().detects_tone(MUSIC_HZ)).expect("the music is heard");
     call.hang_up();
     eventually(DEADLINE, "the stats add up", || {
-        let figures = api.get("/v1/figures").ok()?.json;
-        let row = figures_of(&figures, "main")?;
+        let stats = api.get("/v1/figures").ok()?.json;
+        let row = queue_stats(&stats, "main")?;
         let value = |name: &str| row[name].as_u64().unwrap_or(u64::MAX);
         (value("offered") == 2 && value("answered") == 1 && value("abandoned") == 1 && value("waiting") == 0)
             .then_some(())
@@ -119,20 +119,20 @@ fn one_caller_and_two_agents_through_everything() {
 }
 
 /// Extracts one queue's stats from an array of queues, or from an object that contains one.
-fn figures_of(figures: &Value, queue: &str) -> Option<Value> {
-    let rows = figures.as_array().or_else(|| figures["queues"].as_array())?;
-    let fits = |row: &&Value| ["queue", "name"].iter().any(|key| row[*key] == queue);
-    rows.iter().find(fits).cloned()
+fn queue_stats(stats: &Value, queue: &str) -> Option<Value> {
+    let rows = stats.as_array().or_else(|| stats["queues"].as_array())?;
+    let is_queue = |row: &&Value| ["queue", "name"].iter().any(|key| row[*key] == queue);
+    rows.iter().find(is_queue).cloned()
 }
 
 #[test]
 #[ignore = "make test-long PART=scenarios"]
-fn a_crowd_is_served_in_order_and_counted_once() {
+fn fifty_callers_are_served_in_order_and_counted_once() {
     let cluster = Cluster::start("crowd.toml");
     let api = cluster.api(1);
     let agents = Phone::at("127.0.0.60:6060".parse().expect("an address"), "agents", "", 620);
-    let talk = Some(Duration::from_millis(400));
-    agents.set_policy(Policy::Answer { after: Duration::from_millis(50), talk });
+    let talk_time = Some(Duration::from_millis(400));
+    agents.set_policy(Policy::Answer { after: Duration::from_millis(50), talk_time });
     eventually(DEADLINE, "five agents are ready", || {
         let ready = api.list("/v1/agents")?.iter().filter(|a| a["state"] == "ready").count();
         (ready == 5).then_some(())
@@ -159,9 +159,9 @@ fn a_crowd_is_served_in_order_and_counted_once() {
     // only callers close together in the queue may be reordered.
     let order: Vec<usize> = {
         let mut by_answer: Vec<(String, usize)> =
-            rows.iter().enumerate().map(|(place, row)| (time(row, "answered_at"), place)).collect();
+            rows.iter().enumerate().map(|(position, row)| (time(row, "answered_at"), position)).collect();
         by_answer.sort();
-        by_answer.into_iter().map(|(_, place)| place).collect()
+        by_answer.into_iter().map(|(_, position)| position).collect()
     };
     for (answered, &queued) in order.iter().enumerate() {
         assert!(answered.abs_diff(queued) < 5, "served out of order: {order:?}");
@@ -172,45 +172,45 @@ fn a_crowd_is_served_in_order_and_counted_once() {
         let agents = api.list("/v1/agents")?;
         agents.iter().all(|a| a["state"] == "ready").then_some(())
     });
-    let figures =
-        figures_of(&api.get("/v1/figures").expect("the node responds").json, "main").expect("the queue has stats");
+    let stats =
+        queue_stats(&api.get("/v1/figures").expect("the node responds").json, "main").expect("the queue has stats");
     let (code, out, err) = cluster.command(&["--output", "json", "figures"]);
     assert_eq!(code, 0, "{err}");
     let printed: Value = serde_json::from_str(&out).expect("valid JSON");
-    let printed = figures_of(&printed, "main").expect("the queue has stats");
+    let printed = queue_stats(&printed, "main").expect("the queue has stats");
     for name in ["offered", "answered", "abandoned", "overflowed", "callback_taken", "node_lost"] {
         let metric = format!("strowger_queue_{name}_total");
         let metric = api.metric(&metric, &[("queue", "main")]).unwrap_or(0.0);
-        let wanted: u64 = if matches!(name, "offered" | "answered") { 50 } else { 0 };
-        assert_eq!(figures[name].as_u64(), Some(wanted), "{name} via the API: {figures:#}");
-        assert_eq!(printed[name].as_u64(), Some(wanted), "{name} via the CLI: {printed:#}");
-        assert!((metric - wanted as f64).abs() < 0.5, "{name} in metrics: {metric}");
+        let expected: u64 = if matches!(name, "offered" | "answered") { 50 } else { 0 };
+        assert_eq!(stats[name].as_u64(), Some(expected), "{name} via the API: {stats:#}");
+        assert_eq!(printed[name].as_u64(), Some(expected), "{name} via the CLI: {printed:#}");
+        assert!((metric - expected as f64).abs() < 0.5, "{name} in metrics: {metric}");
     }
     println!("service level, wait times and history agree across all interfaces");
     let intervals = api.get("/v1/figures/intervals?by=quarter").expect("the node responds").json;
-    let quarters = intervals.as_array().cloned().unwrap_or_default();
+    let interval_stats = intervals.as_array().cloned().unwrap_or_default();
     for name in
         ["offered", "answered", "answered_in_target", "answered_wait_ms", "talk_ms", "wrap_ms", "offers", "missed"]
     {
-        let live = figures[name].as_u64();
+        let live = stats[name].as_u64();
         assert_eq!(printed[name].as_u64(), live, "{name} via the CLI");
-        let history: u64 = quarters.iter().filter_map(|row| row[name].as_u64()).sum();
+        let history: u64 = interval_stats.iter().filter_map(|row| row[name].as_u64()).sum();
         assert_eq!(Some(history), live, "{name} by interval: {intervals:#}");
     }
     for name in ["sl_formula", "sl_permille", "asa_ms", "aht_ms", "wait_p90_ms"] {
-        assert!(!figures[name].is_null(), "{name}: {figures:#}");
-        assert_eq!(printed[name], figures[name], "{name} via the CLI");
+        assert!(!stats[name].is_null(), "{name}: {stats:#}");
+        assert_eq!(printed[name], stats[name], "{name} via the CLI");
     }
     let metric = |name: &str| api.metric(name, &[("queue", "main")]).unwrap_or(-1.0);
-    let in_target = figures["answered_in_target"].as_u64().unwrap_or(0) as f64;
+    let in_target = stats["answered_in_target"].as_u64().unwrap_or(0) as f64;
     assert!((metric("strowger_queue_answered_in_target_total") - in_target).abs() < 0.5);
     assert!((metric("strowger_queue_wait_seconds_count") - 50.0).abs() < 0.5);
-    let waited = figures["answered_wait_ms"].as_u64().unwrap_or(0) as f64 / 1_000.0;
+    let waited = stats["answered_wait_ms"].as_u64().unwrap_or(0) as f64 / 1_000.0;
     assert!((metric("strowger_queue_wait_seconds_sum") - waited).abs() < 0.000_5);
     let agents = api.list("/v1/figures?of=agent").expect("the node responds");
-    let by_agents: u64 = agents.iter().filter_map(|row| row["answered"].as_u64()).sum();
-    assert_eq!(by_agents, 50, "each answered call belongs to one agent: {agents:#?}");
-    let permille = figures["sl_permille"].as_u64().unwrap_or(0);
+    let answered_by_agents: u64 = agents.iter().filter_map(|row| row["answered"].as_u64()).sum();
+    assert_eq!(answered_by_agents, 50, "each answered call belongs to one agent: {agents:#?}");
+    let permille = stats["sl_permille"].as_u64().unwrap_or(0);
     let level = format!(" {}%", permille / 10);
 
     let mut command = cluster.client();
@@ -218,8 +218,8 @@ fn a_crowd_is_served_in_order_and_counted_once() {
     let mut console = Terminal::start(&command, 24, 80);
     console.send("2");
     let is_row = |line: &str| line.starts_with('▸') && line.contains(&level);
-    let shown = console.wait(DEADLINE, |text| text.contains("2 Queues") && text.lines().any(is_row));
-    assert!(shown.is_some(), "{level}:\n{}", console.text());
+    let screen = console.wait(DEADLINE, |text| text.contains("2 Queues") && text.lines().any(is_row));
+    assert!(screen.is_some(), "{level}:\n{}", console.text());
     // The queue's detail view lists its callers and agents, with the stats at the bottom.
     console.send("\r");
     console.send("G");
@@ -229,6 +229,6 @@ fn a_crowd_is_served_in_order_and_counted_once() {
     });
     println!("{}", text.unwrap_or_else(|| panic!("the console shows 50:\n{}", console.text())));
     console.send("q");
-    assert_eq!(console.ended(DEADLINE), Some(0), "q quits the console");
+    assert_eq!(console.wait_exit(DEADLINE), Some(0), "q quits the console");
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }

@@ -11,23 +11,23 @@ use strowger_tests::poll::{DEADLINE, eventually};
 
 const AGENT_HZ: u32 = 700;
 /// How long the queue at 4010 reserves a position.
-const BRIEF: Duration = Duration::from_secs(2);
+const SHORT_REDIAL_WINDOW: Duration = Duration::from_secs(2);
 const A: &str = "5550010";
 const B: &str = "5550020";
 
 /// The queue at 4008 reserves positions for the default of one minute, the one at 4009 not at all, and the one at 4010
 /// only briefly.
 fn start() -> Cluster {
-    Cluster::start_with("basic.toml", |folder| {
-        let file = folder.join("basic.toml");
+    Cluster::start_with("basic.toml", |dir| {
+        let file = dir.join("basic.toml");
         let text = std::fs::read_to_string(&file).expect("readable site file");
-        let all = "queues = [\"main\", \"forgetful\", \"brief\"]";
-        let mut text = text.replace("queues = [\"main\"]", all);
-        for (number, queue, keeps_s) in [("4009", "forgetful", 0), ("4010", "brief", BRIEF.as_secs())] {
+        let queues = "queues = [\"main\", \"forgetful\", \"brief\"]";
+        let mut text = text.replace("queues = [\"main\"]", queues);
+        for (number, queue, redial_s) in [("4009", "forgetful", 0), ("4010", "brief", SHORT_REDIAL_WINDOW.as_secs())] {
             text.push_str(&format!(
                 "\n[[number]]\nnumber = \"{number}\"\ntarget = \"queue:{queue}\"\npublic = true\n\
                  \n[[queue]]\nname = \"{queue}\"\nwrap_s = 0\nring_s = 30\nmusic = \"hold.wav\"\n\
-                 redial_s = {keeps_s}\n"
+                 redial_s = {redial_s}\n"
             ));
         }
         // Positions are reserved only for callers with a verified number.
@@ -40,16 +40,16 @@ fn start() -> Cluster {
 }
 
 /// Two callers and an agent.
-struct Cast {
+struct Phones {
     a: Phone,
     b: Phone,
     agent: Phone,
 }
 
-impl Cast {
+impl Phones {
     fn new(cluster: &Cluster) -> Self {
         let phone =
-            |last, user: &str, password: &str, hz| Phone::new(IpAddr::from([127, 0, 0, last]), user, password, hz);
+            |last_octet, user: &str, password: &str, hz| Phone::new(IpAddr::from([127, 0, 0, last_octet]), user, password, hz);
         let agent = phone(81, "1001", &cluster.password("1001"), AGENT_HZ);
         assert_eq!(agent.register(cluster.service(0), 600), Some(200));
         Self { a: phone(82, A, "", 440), b: phone(83, B, "", 620), agent }
@@ -66,7 +66,7 @@ impl Cast {
             offer.answer();
             let peer = offer.view().peer;
             let hz = if peer == A { 440 } else { 620 };
-            offer.wait(DEADLINE, |_| offer.audio().hears(hz)).expect("the agent hears the caller");
+            offer.wait(DEADLINE, |_| offer.audio().detects_tone(hz)).expect("the agent hears the caller");
             served.push(peer);
             offer.hang_up();
         }
@@ -78,82 +78,82 @@ impl Cast {
 
 fn position(cluster: &Cluster, from: &str) -> Option<u64> {
     let calls = cluster.any_api().list("/v1/calls")?;
-    let own = calls.iter().find(|call| call["from"] == from)?;
-    own["position"].as_u64()
+    let row = calls.iter().find(|call| call["from"] == from)?;
+    row["position"].as_u64()
 }
 
-fn wait_position(cluster: &Cluster, from: &str, place: Option<u64>) {
-    eventually(DEADLINE, &format!("{from} is at position {place:?}"), || (position(cluster, from) == place).then_some(()));
+fn wait_position(cluster: &Cluster, from: &str, expected: Option<u64>) {
+    eventually(DEADLINE, &format!("{from} is at position {expected:?}"), || (position(cluster, from) == expected).then_some(()));
 }
 
 /// Calls `number` through the service address with index `service`, and waits for music on hold.
-fn call(cluster: &Cluster, phone: &Phone, at: usize, number: &str) -> Call {
-    let call = phone.call(cluster.service(at), number);
+fn call(cluster: &Cluster, phone: &Phone, service: usize, number: &str) -> Call {
+    let call = phone.call(cluster.service(service), number);
     assert!(call.answered(DEADLINE), "{:?}", call.view());
-    call.wait(DEADLINE, |_| call.audio().hears(MUSIC_HZ)).expect("the caller hears music");
+    call.wait(DEADLINE, |_| call.audio().detects_tone(MUSIC_HZ)).expect("the caller hears music");
     call
 }
 
 /// A calls, then B. A hangs up and, after `between`, calls again through another address.
 fn redial(
     cluster: &mut Cluster,
-    cast: &Cast,
+    phones: &Phones,
     number: &str,
-    (first, again): (usize, usize),
+    (first_service, second_service): (usize, usize),
     between: impl FnOnce(&mut Cluster),
 ) -> Vec<String> {
-    let left = call(cluster, &cast.a, first, number);
+    let abandoned = call(cluster, &phones.a, first_service, number);
     wait_position(cluster, A, Some(1));
-    let stays = call(cluster, &cast.b, again, number);
+    let b_call = call(cluster, &phones.b, second_service, number);
     wait_position(cluster, B, Some(2));
-    left.hang_up();
+    abandoned.hang_up();
     wait_position(cluster, A, None);
     wait_position(cluster, B, Some(1));
     between(cluster);
-    let back = call(cluster, &cast.a, again, number);
-    let places = [A, B].map(|from| position(cluster, from));
-    println!("  A redialled: A is at position {:?}, B at {:?}", places[0], places[1]);
-    let served = cast.serve(cluster);
-    for one in [stays, back] {
-        let view = one.ended(DEADLINE).expect("the agent serves the call and hangs up");
+    let redialled = call(cluster, &phones.a, second_service, number);
+    let positions = [A, B].map(|from| position(cluster, from));
+    println!("  A redialled: A is at position {:?}, B at {:?}", positions[0], positions[1]);
+    let served = phones.serve(cluster);
+    for call in [b_call, redialled] {
+        let view = call.ended(DEADLINE).expect("the agent serves the call and hangs up");
         assert!(view.ended_by_peer, "{view:?}");
     }
     // The reported positions must match the order of service.
-    let expected = if places[0] < places[1] { [A, B] } else { [B, A] };
-    assert_eq!(served, expected, "{places:?}");
+    let expected = if positions[0] < positions[1] { [A, B] } else { [B, A] };
+    assert_eq!(served, expected, "{positions:?}");
     served
 }
 
 /// The dispositions of the calls from a number, oldest first.
-fn dispositions(cluster: &Cluster, from: &str, records: usize) -> Vec<String> {
+fn dispositions(cluster: &Cluster, from: &str, min_count: usize) -> Vec<String> {
     let rows = eventually(DEADLINE, "each call has a CDR", || {
         let rows = cluster.any_api().cdrs()?;
-        let own = rows.into_iter().filter(|row| row["from"] == from);
-        let own: Vec<Value> = own.collect();
-        (own.len() >= records).then_some(own)
+        let matching = rows.into_iter().filter(|row| row["from"] == from);
+        let matching: Vec<Value> = matching.collect();
+        (matching.len() >= min_count).then_some(matching)
     });
-    let words = rows.iter().filter_map(|row| row["disposition"].as_str());
-    words.map(str::to_owned).collect()
+    let dispositions = rows.iter().filter_map(|row| row["disposition"].as_str());
+    dispositions.map(str::to_owned).collect()
 }
 
 #[test]
 #[ignore = "make test-long PART=scenarios"]
-fn caller_who_calls_again_soon_keeps_the_position() {
+fn redial_within_the_window_keeps_the_queue_position() {
     let mut cluster = start();
-    let cast = Cast::new(&cluster);
+    let phones = Phones::new(&cluster);
 
     println!("with redial_s at its default");
-    let served = redial(&mut cluster, &cast, "4008", (1, 2), |_| {});
+    let served = redial(&mut cluster, &phones, "4008", (1, 2), |_| {});
     assert_eq!(served, [A, B], "A regains its position");
     assert_eq!(dispositions(&cluster, A, 2), ["abandoned", "answered"]);
 
     println!("with redial_s = 0");
-    let served = redial(&mut cluster, &cast, "4009", (1, 2), |_| {});
+    let served = redial(&mut cluster, &phones, "4009", (1, 2), |_| {});
     assert_eq!(served, [B, A], "A is behind B");
 
     println!("after the redial window has expired");
-    let served = redial(&mut cluster, &cast, "4010", (1, 2), |_| {
-        std::thread::sleep(BRIEF + Duration::from_millis(500));
+    let served = redial(&mut cluster, &phones, "4010", (1, 2), |_| {
+        std::thread::sleep(SHORT_REDIAL_WINDOW + Duration::from_millis(500));
     });
     assert_eq!(served, [B, A], "A is behind B");
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
@@ -161,47 +161,47 @@ fn caller_who_calls_again_soon_keeps_the_position() {
 
 #[test]
 #[ignore = "make test-long PART=failover"]
-fn kept_position_outlives_its_node() {
+fn reserved_position_survives_node_failure() {
     let mut cluster = start();
-    let cast = Cast::new(&cluster);
+    let phones = Phones::new(&cluster);
     // The node of A's first call. The second call uses the address of another node.
     let victim = cluster.leader();
-    let of = |cluster: &Cluster, own: bool| {
-        let mut all = 0..6;
-        all.find(|at| (cluster.holder(cluster.service(*at)) == victim) == own).expect("each node holds addresses")
+    let find_service = |cluster: &Cluster, on_victim: bool| {
+        let mut services = 0..6;
+        services.find(|at| (cluster.holder(cluster.service(*at)) == victim) == on_victim).expect("each node holds addresses")
     };
 
     println!("A hangs up, then its node, the leader, is killed");
-    let at = (of(&cluster, true), of(&cluster, false));
-    let served = redial(&mut cluster, &cast, "4008", at, |cluster| {
+    let services = (find_service(&cluster, true), find_service(&cluster, false));
+    let served = redial(&mut cluster, &phones, "4008", services, |cluster| {
         cluster.kill(victim);
     });
     assert_eq!(served, [A, B], "A regains its position");
     assert_eq!(dispositions(&cluster, A, 2), ["abandoned", "answered"]);
     cluster.restart(victim);
     eventually(DEADLINE, "the node holds addresses again", || {
-        let held = cluster.sip().iter();
-        let own = held.filter(|address| cluster.holder(**address) == victim);
-        (own.count() > 0).then_some(())
+        let addresses = cluster.sip().iter();
+        let held = addresses.filter(|address| cluster.holder(**address) == victim);
+        (held.count() > 0).then_some(())
     });
 
     println!("the node is killed while A is waiting; A then hangs up and redials");
-    let (own, other) = (of(&cluster, true), of(&cluster, false));
-    let waits = call(&cluster, &cast.a, own, "4008");
+    let (victim_service, other_service) = (find_service(&cluster, true), find_service(&cluster, false));
+    let a_call = call(&cluster, &phones.a, victim_service, "4008");
     wait_position(&cluster, A, Some(1));
-    let stays = call(&cluster, &cast.b, other, "4008");
+    let b_call = call(&cluster, &phones.b, other_service, "4008");
     wait_position(&cluster, B, Some(2));
-    waits.audio().forget();
+    a_call.audio().clear_samples();
     cluster.kill(victim);
-    waits.wait(DEADLINE, |_| waits.audio().hears(MUSIC_HZ)).expect("A still hears music");
-    waits.hang_up();
+    a_call.wait(DEADLINE, |_| a_call.audio().detects_tone(MUSIC_HZ)).expect("A still hears music");
+    a_call.hang_up();
     wait_position(&cluster, B, Some(1));
-    let back = call(&cluster, &cast.a, other, "4008");
+    let redialled = call(&cluster, &phones.a, other_service, "4008");
     assert_eq!(position(&cluster, A), Some(1));
     assert_eq!(position(&cluster, B), Some(2));
-    assert_eq!(cast.serve(&cluster), [A, B], "A regains its position");
-    for one in [stays, back] {
-        one.ended(DEADLINE).expect("the agent serves the call and hangs up");
+    assert_eq!(phones.serve(&cluster), [A, B], "A regains its position");
+    for call in [b_call, redialled] {
+        call.ended(DEADLINE).expect("the agent serves the call and hangs up");
     }
     assert_eq!(dispositions(&cluster, A, 4), ["abandoned", "answered", "abandoned", "answered"]);
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());

@@ -8,24 +8,24 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use serde_json::Value;
 use strowger_tests::agent_calls::{AgentCalls, Gap, quantile};
 use strowger_tests::cluster::Cluster;
-use strowger_tests::network::turn_at_full_load;
-use strowger_tests::poll::{DEADLINE, eventually, within_time};
+use strowger_tests::network::lock_full_load;
+use strowger_tests::poll::{DEADLINE, eventually, poll_until};
 use strowger_tests::sipp::{Running, Sipp};
 
 const AGENTS: usize = 50;
 const QUEUES: [&str; 4] = ["orders", "support", "billing", "gold"];
 /// Gaps that begin within this time after a kill are listed separately.
-const AFTERMATH_S: f64 = 2.0;
+const POST_KILL_WINDOW_S: f64 = 2.0;
 /// Bounds the wait for SIPp, which never ends a call whose answer was lost.
-const PATIENCE: Duration = Duration::from_secs(5);
+const SIPP_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The size of a run.
 struct Load {
     /// Concurrent callers per queue.
-    together: u32,
+    concurrency: u32,
     /// Total calls per queue.
     calls: u32,
-    talk: Duration,
+    talk_time: Duration,
     /// Delay from the first call to the first kill, and from each restart to the next kill.
     pause: Duration,
     kills: u32,
@@ -42,12 +42,12 @@ fn seconds_now() -> f64 {
 
 fn agents_in(cluster: &Cluster, state: &str) -> Option<usize> {
     let agents = cluster.any_api().list("/v1/agents")?;
-    let fits = agents.iter().filter(|agent| agent["state"] == state);
-    Some(fits.count())
+    let matching = agents.iter().filter(|agent| agent["state"] == state);
+    Some(matching.count())
 }
 
 /// Starts the callers for every queue, each through a different service address.
-fn callers(cluster: &Cluster, load: &Load) -> Vec<Running> {
+fn start_callers(cluster: &Cluster, load: &Load) -> Vec<Running> {
     (0..4u16)
         .map(|queue| {
             // The demo trusts this address, so one source may send more than a phone would.
@@ -56,7 +56,7 @@ fn callers(cluster: &Cluster, load: &Load) -> Vec<Running> {
                 .to(cluster.service(usize::from(queue)), &format!("400{}", queue + 1))
                 .rows((1..=load.calls).map(|n| format!("c{queue}{n:05};0")))
                 .calls(load.calls, 50)
-                .together(load.together)
+                .max_concurrent(load.concurrency)
                 .timeout(Duration::from_secs(600))
                 .start()
         })
@@ -64,12 +64,12 @@ fn callers(cluster: &Cluster, load: &Load) -> Vec<Running> {
 }
 
 /// Alternately kills the leader and a follower while calls arrive. Returns the kill timestamps.
-fn kill_in_turn(cluster: &mut Cluster, load: &Load) -> Vec<f64> {
+fn kill_alternately(cluster: &mut Cluster, load: &Load) -> Vec<f64> {
     let mut kills = Vec::new();
-    for turn in 0..load.kills {
+    for round in 0..load.kills {
         std::thread::sleep(load.pause);
         let leader = cluster.leader();
-        let victim = if turn % 2 == 0 { leader } else { leader % 3 + 1 };
+        let victim = if round % 2 == 0 { leader } else { leader % 3 + 1 };
         cluster.kill(victim);
         kills.push(seconds_now());
         println!("killed node {victim}{}", if victim == leader { ", the leader" } else { "" });
@@ -80,26 +80,26 @@ fn kill_in_turn(cluster: &mut Cluster, load: &Load) -> Vec<f64> {
 }
 
 /// Finds overlapping answered legs of the same agent in the CDRs.
-fn overlaps(records: &[Value]) -> Vec<String> {
-    let mut talks: BTreeMap<&str, Vec<(&str, &str, &str)>> = BTreeMap::new();
-    for record in records {
-        let call = record["call"].as_str().unwrap_or_default();
-        for leg in answered_out(record) {
+fn overlaps(cdrs: &[Value]) -> Vec<String> {
+    let mut intervals: BTreeMap<&str, Vec<(&str, &str, &str)>> = BTreeMap::new();
+    for cdr in cdrs {
+        let call = cdr["call"].as_str().unwrap_or_default();
+        for leg in answered_agent_legs(cdr) {
             if let (Some(agent), Some(from), Some(to)) =
                 (leg["party"].as_str(), leg["answered_at"].as_str(), leg["ended_at"].as_str())
             {
-                talks.entry(agent).or_default().push((from, to, call));
+                intervals.entry(agent).or_default().push((from, to, call));
             }
         }
     }
     let mut found = Vec::new();
-    for (agent, talks) in &mut talks {
-        talks.sort_unstable();
-        for pair in talks.windows(2) {
-            if let [(_, ended, one), (began, _, other)] = pair
-                && began < ended
+    for (agent, intervals) in &mut intervals {
+        intervals.sort_unstable();
+        for pair in intervals.windows(2) {
+            if let [(_, ended, earlier), (started, _, later)] = pair
+                && started < ended
             {
-                found.push(format!("{agent}: {one} ends {ended}, {other} begins {began}"));
+                found.push(format!("{agent}: {earlier} ends {ended}, {later} begins {started}"));
             }
         }
     }
@@ -107,22 +107,22 @@ fn overlaps(records: &[Value]) -> Vec<String> {
 }
 
 /// The legs of a CDR that an agent answered.
-fn answered_out(record: &Value) -> impl Iterator<Item = &Value> {
-    let legs = record["legs"].as_array().into_iter().flatten();
+fn answered_agent_legs(cdr: &Value) -> impl Iterator<Item = &Value> {
+    let legs = cdr["legs"].as_array().into_iter().flatten();
     legs.filter(|leg| leg["direction"] == "out" && !leg["answered_at"].is_null())
 }
 
 /// Calls answered by more than one agent.
-fn shared(records: &[Value]) -> Vec<&Value> {
-    let twice = records.iter().filter(|record| answered_out(record).count() > 1);
+fn answered_twice(cdrs: &[Value]) -> Vec<&Value> {
+    let twice = cdrs.iter().filter(|cdr| answered_agent_legs(cdr).count() > 1);
     twice.collect()
 }
 
-fn figures_add_up(cluster: &Cluster, records: &[Value]) {
-    let figures = cluster.any_api().list("/v1/figures");
-    let figures = figures.expect("a node responds");
+fn assert_stats_add_up(cluster: &Cluster, cdrs: &[Value]) {
+    let stats = cluster.any_api().list("/v1/figures");
+    let stats = stats.expect("a node responds");
     for queue in QUEUES {
-        let row = figures.iter().find(|row| row["name"] == queue);
+        let row = stats.iter().find(|row| row["name"] == queue);
         let row = row.unwrap_or_else(|| panic!("{queue} has stats"));
         let value = |name: &str| row[name].as_u64().expect("a number");
         let parts = ["answered", "abandoned", "overflowed", "callback_taken", "node_lost", "waiting"];
@@ -137,11 +137,11 @@ fn figures_add_up(cluster: &Cluster, records: &[Value]) {
         let sum: u64 = parts.iter().map(|name| value(name)).sum();
         assert_eq!(value("offered"), sum, "{row:#}");
         // A caller whose agent's phone fails mid-call is requeued, and so is answered twice.
-        let counted = records.iter().filter_map(|record| record["counted"].as_array());
-        let answered = counted.flatten().filter(|fact| {
-            let figures = fact["figures"].as_array();
-            let is_answer = figures.is_some_and(|names| names.iter().any(|name| name == "answered"));
-            is_answer && fact["queue"] == queue
+        let counted = cdrs.iter().filter_map(|cdr| cdr["counted"].as_array());
+        let answered = counted.flatten().filter(|entry| {
+            let stats = entry["figures"].as_array();
+            let is_answer = stats.is_some_and(|names| names.iter().any(|name| name == "answered"));
+            is_answer && entry["queue"] == queue
         });
         assert_eq!(value("answered"), answered.count() as u64, "{queue}: the CDRs match the stats");
     }
@@ -149,12 +149,12 @@ fn figures_add_up(cluster: &Cluster, records: &[Value]) {
 
 /// Prints how long free agents waited for their next offer, listing gaps after a kill separately.
 fn print_gaps(agent_calls: &AgentCalls, kills: &[f64]) {
-    let disturbed = |at: f64| kills.iter().any(|kill| (0.0..AFTERMATH_S).contains(&(at - kill)));
-    let (after, quiet): (Vec<Gap>, Vec<Gap>) = agent_calls.gaps.iter().copied().partition(|gap| disturbed(gap.at));
-    for (what, gaps) in [("otherwise", quiet), ("within 2 s of a kill", after)] {
+    let is_after_kill = |at: f64| kills.iter().any(|kill| (0.0..POST_KILL_WINDOW_S).contains(&(at - kill)));
+    let (post_kill, steady): (Vec<Gap>, Vec<Gap>) = agent_calls.gaps.iter().copied().partition(|gap| is_after_kill(gap.at));
+    for (label, gaps) in [("otherwise", steady), ("within 2 s of a kill", post_kill)] {
         let ms: Vec<f64> = gaps.iter().map(|gap| gap.seconds * 1_000.0).collect();
         println!(
-            "agent free to INVITE, {what}: p50 {:.1} ms, p99 {:.1} ms, longest {:.1} ms ({} offers)",
+            "agent free to INVITE, {label}: p50 {:.1} ms, p99 {:.1} ms, longest {:.1} ms ({} offers)",
             quantile(&ms, 0.5),
             quantile(&ms, 0.99),
             quantile(&ms, 1.0),
@@ -163,34 +163,34 @@ fn print_gaps(agent_calls: &AgentCalls, kills: &[f64]) {
     }
 }
 
-fn centre(load: &Load) {
-    let _turn = turn_at_full_load();
+fn run_load(load: &Load) {
+    let _guard = lock_full_load();
     let mut cluster = Cluster::start("centre.toml");
     eventually(DEADLINE, "fifty agents are ready", || (agents_in(&cluster, "ready")? == AGENTS).then_some(()));
     let agents = Sipp::new("answer", address("127.0.0.60:6060"))
-        .pause(load.talk)
+        .pause(load.talk_time)
         .calls(1_000_000, 10)
         .short_messages()
         .timeout(Duration::from_secs(700))
         .start();
-    let running = callers(&cluster, load);
-    let kills = kill_in_turn(&mut cluster, load);
+    let running = start_callers(&cluster, load);
+    let kills = kill_alternately(&mut cluster, load);
 
     let total = u64::from(load.calls) * 4;
-    let made = || {
+    let progress = || {
         let counts = running.iter().map(Running::counts);
-        counts.fold((0, 0), |(created, over), one| (created + one.created, over + one.successful + one.failed))
+        counts.fold((0, 0), |(created, finished), counts| (created + counts.created, finished + counts.successful + counts.failed))
     };
-    let all_made = within_time(Duration::from_secs(500), || (made().0 >= total).then_some(()));
-    assert!(all_made.is_some(), "callers: {:?}", made());
-    let left = || cluster.any_api().list("/v1/calls");
-    let over = within_time(Duration::from_secs(60), || left()?.is_empty().then_some(()));
-    let given_up = || {
+    let all_created = poll_until(Duration::from_secs(500), || (progress().0 >= total).then_some(()));
+    assert!(all_created.is_some(), "callers: {:?}", progress());
+    let live_calls = || cluster.any_api().list("/v1/calls");
+    let drained = poll_until(Duration::from_secs(60), || live_calls()?.is_empty().then_some(()));
+    let aborted = || {
         let devices = running.iter().chain([&agents]);
-        devices.flat_map(Running::given_up).collect::<Vec<_>>()
+        devices.flat_map(Running::aborted_calls).collect::<Vec<_>>()
     };
-    assert!(over.is_some(), "calls still live: {:#?}; calls aborted by SIPp: {:#?}", left(), given_up());
-    let _ = within_time(PATIENCE, || (made().1 >= total).then_some(()));
+    assert!(drained.is_some(), "calls still live: {:#?}; calls aborted by SIPp: {:#?}", live_calls(), aborted());
+    let _ = poll_until(SIPP_TIMEOUT, || (progress().1 >= total).then_some(()));
     for (queue, callers) in QUEUES.iter().zip(&running) {
         let counts = callers.counts();
         println!(
@@ -203,34 +203,34 @@ fn centre(load: &Load) {
     drop(running);
 
     eventually(DEADLINE, "every agent is ready again", || (agents_in(&cluster, "ready")? == AGENTS).then_some(()));
-    let records = cluster.any_api().cdrs().expect("a node responds");
+    let cdrs = cluster.any_api().cdrs().expect("a node responds");
     let mut by_call: BTreeMap<&str, usize> = BTreeMap::new();
     let mut by_disposition: BTreeMap<&str, usize> = BTreeMap::new();
-    for record in &records {
-        let text = |name: &str| record[name].as_str().unwrap_or_default();
+    for cdr in &cdrs {
+        let text = |name: &str| cdr[name].as_str().unwrap_or_default();
         *by_call.entry(text("call")).or_default() += 1;
         *by_disposition.entry(text("disposition")).or_default() += 1;
     }
-    println!("{} CDRs: {by_disposition:?}", records.len());
-    let twice: Vec<_> = by_call.iter().filter(|(_, count)| **count > 1).collect();
-    assert!(twice.is_empty(), "duplicate CDRs: {twice:?}");
-    let overlaps = overlaps(&records);
+    println!("{} CDRs: {by_disposition:?}", cdrs.len());
+    let duplicates: Vec<_> = by_call.iter().filter(|(_, count)| **count > 1).collect();
+    assert!(duplicates.is_empty(), "duplicate CDRs: {duplicates:?}");
+    let overlaps = overlaps(&cdrs);
     assert!(overlaps.is_empty(), "agents in two calls: {overlaps:#?}");
-    let shared = shared(&records);
-    assert!(shared.is_empty(), "calls answered twice: {shared:#?}");
-    figures_add_up(&cluster, &records);
+    let double_answered = answered_twice(&cdrs);
+    assert!(double_answered.is_empty(), "calls answered twice: {double_answered:#?}");
+    assert_stats_add_up(&cluster, &cdrs);
 
-    let agent_calls = AgentCalls::read(&agents.messages());
+    let agent_calls = AgentCalls::parse(&agents.messages());
     print_gaps(&agent_calls, &kills);
     // If an agent's node crashed, the BYE comes from another node and may arrive after the next offer.
-    let (told, double): (Vec<_>, Vec<_>) =
-        agent_calls.doubles.iter().partition(|one| kills.iter().any(|at| (0.0..AFTERMATH_S).contains(&(one.at - at))));
+    let (during_failover, double): (Vec<_>, Vec<_>) =
+        agent_calls.double_offers.iter().partition(|double| kills.iter().any(|at| (0.0..POST_KILL_WINDOW_S).contains(&(double.at - at))));
     println!(
         "{} offers; double offers to an agent's phone: {}, plus {} while a call lost with its node was \
          being cleared",
         agent_calls.offers,
         double.len(),
-        told.len()
+        during_failover.len()
     );
     assert!(double.is_empty(), "{double:#?}");
     let (code, out, err) = cluster.command(&["doctor"]);
@@ -241,11 +241,11 @@ fn centre(load: &Load) {
 
 #[test]
 #[ignore = "make test-long PART=failover"]
-fn four_queues_share_their_agents_while_nodes_die() {
-    centre(&Load {
-        together: 30,
+fn four_queues_share_agents_across_node_failures() {
+    run_load(&Load {
+        concurrency: 30,
         calls: 150,
-        talk: Duration::from_millis(1_000),
+        talk_time: Duration::from_millis(1_000),
         pause: Duration::from_secs(4),
         kills: 2,
     });
@@ -253,11 +253,11 @@ fn four_queues_share_their_agents_while_nodes_die() {
 
 #[test]
 #[ignore = "make test-long PART=load"]
-fn five_hundred_callers_and_fifty_agents_while_nodes_die() {
-    centre(&Load {
-        together: 125,
+fn five_hundred_callers_share_fifty_agents_across_node_failures() {
+    run_load(&Load {
+        concurrency: 125,
         calls: 750,
-        talk: Duration::from_millis(1_500),
+        talk_time: Duration::from_millis(1_500),
         pause: Duration::from_secs(12),
         kills: 4,
     });

@@ -10,8 +10,8 @@ use strowger_tests::poll::{DEADLINE, eventually};
 
 /// Three agents, two of whom have the language skill that the queue requires.
 fn start() -> Cluster {
-    Cluster::single_with("basic.toml", |folder| {
-        let file = folder.join("basic.toml");
+    Cluster::single_with("basic.toml", |dir| {
+        let file = dir.join("basic.toml");
         let text = std::fs::read_to_string(&file).expect("readable site file");
         let rule = "music = \"hold.wav\"\nskills = \"lang>=2\"\n";
         let mut text = text.replacen("music = \"hold.wav\"\n", rule, 1);
@@ -29,8 +29,8 @@ fn start() -> Cluster {
 
 fn agent(cluster: &Cluster, id: &str) -> Option<Value> {
     let agents = cluster.any_api().list("/v1/agents")?;
-    let own = |agent: &&Value| agent["id"].as_str().is_some_and(|own| own.ends_with(id));
-    agents.iter().find(own).cloned()
+    let agent_id = |agent: &&Value| agent["id"].as_str().is_some_and(|agent_id| agent_id.ends_with(id));
+    agents.iter().find(agent_id).cloned()
 }
 
 fn wait_state(cluster: &Cluster, id: &str, state: &str) -> Value {
@@ -48,15 +48,15 @@ fn names<'v>(rows: &'v Value, key: &str) -> Vec<&'v str> {
 }
 
 #[test]
-fn agent_with_silent_phone_gets_no_offers_until_it_answers() {
+fn agent_with_unresponsive_phone_gets_no_offers_until_it_recovers() {
     let cluster = start();
     let address = IpAddr::from([127, 0, 0, 75]);
     let phones: Vec<Phone> = ["1001", "1002", "1003"]
         .into_iter()
         .zip(0..)
-        .map(|(name, at)| {
+        .map(|(name, service)| {
             let phone = Phone::new(address, name, &cluster.password(name), 620);
-            assert_eq!(phone.register(cluster.service(at), 600), Some(200));
+            assert_eq!(phone.register(cluster.service(service), 600), Some(200));
             phone
         })
         .collect();
@@ -67,14 +67,14 @@ fn agent_with_silent_phone_gets_no_offers_until_it_answers() {
 
     // Like a phone whose process is stopped: its registration is valid for ten more minutes.
     phones[0].set_policy(Policy::Silent);
-    let silent = Instant::now();
-    let shown = wait_state(&cluster, "a1", "no_phone");
-    println!("unresponsive phone: no_phone after {:?}", silent.elapsed());
-    println!("reported reason: {}", shown["reason"]);
+    let silenced_at = Instant::now();
+    let agent_row = wait_state(&cluster, "a1", "no_phone");
+    println!("unresponsive phone: no_phone after {:?}", silenced_at.elapsed());
+    println!("reported reason: {}", agent_row["reason"]);
     let caller = Phone::new(address, "5550005", "", 440);
     let call = caller.call(cluster.service(4), "4008");
     assert!(call.answered(DEADLINE), "{:?}", call.view());
-    call.wait(DEADLINE, |_| call.audio().hears(MUSIC_HZ)).expect("the caller waits");
+    call.wait(DEADLINE, |_| call.audio().detects_tone(MUSIC_HZ)).expect("the caller waits");
     std::thread::sleep(Duration::from_secs(1));
     let offers = || {
         let rows = cluster.any_api().list("/v1/figures")?;
@@ -86,36 +86,36 @@ fn agent_with_silent_phone_gets_no_offers_until_it_answers() {
 
     // The second agent signs in and is then paused: qualified, but unavailable.
     command(&cluster, &["agent", "sign-in", "a2"]);
-    let rung = phones[1].incoming(0, DEADLINE).expect("the second agent is offered the call");
+    let a2_offer = phones[1].incoming(0, DEADLINE).expect("the second agent is offered the call");
     wait_state(&cluster, "a2", "offered");
-    rung.hang_up();
+    a2_offer.hang_up();
     command(&cluster, &["agent", "pause", "a2"]);
     wait_state(&cluster, "a2", "paused");
 
     phones[0].set_policy(Policy::Ring);
-    let speaks = Instant::now();
+    let recovered_at = Instant::now();
     let offer = phones[0].incoming(0, DEADLINE).expect("the first agent is offered the call immediately");
-    println!("the phone responds again: offered after {:?}", speaks.elapsed());
+    println!("the phone responds again: offered after {:?}", recovered_at.elapsed());
     offer.answer();
-    offer.wait(DEADLINE, |_| offer.audio().hears(440)).expect("the agent hears the caller");
+    offer.wait(DEADLINE, |_| offer.audio().detects_tone(440)).expect("the agent hears the caller");
     wait_state(&cluster, "a1", "talking");
 
     let calls = cluster.any_api().list("/v1/calls").expect("a list");
-    let own = calls.iter().find(|row| row["from"] == "5550005");
-    let id = own.and_then(|row| row["id"].as_str()).expect("the call is live");
-    let told = cluster.command_list(&["why", id]);
-    assert_eq!(told.len(), 2, "one for each assignment: {told:#?}");
-    for (one, winner) in told.iter().zip(["a2", "a1"]) {
-        let won = one["winners"][0].as_str();
-        assert!(won.is_some_and(|won| won.ends_with(winner)), "{one:#}");
-        assert_eq!(names(&one["candidates"], "agent"), [won.unwrap_or("")]);
-        let index = one["index"].as_u64();
-        assert!(index.is_some_and(|index| index > 0), "{one:#}");
-        assert_eq!(one["unfit"], 1, "{one:#}");
-        let excluded = names(&one["excluded"], "agent");
-        assert!(excluded.iter().any(|agent| agent.ends_with("a3")), "{one:#}");
+    let live = calls.iter().find(|row| row["from"] == "5550005");
+    let id = live.and_then(|row| row["id"].as_str()).expect("the call is live");
+    let decisions = cluster.command_list(&["why", id]);
+    assert_eq!(decisions.len(), 2, "one for each assignment: {decisions:#?}");
+    for (decision, winner) in decisions.iter().zip(["a2", "a1"]) {
+        let selected = decision["winners"][0].as_str();
+        assert!(selected.is_some_and(|selected| selected.ends_with(winner)), "{decision:#}");
+        assert_eq!(names(&decision["candidates"], "agent"), [selected.unwrap_or("")]);
+        let index = decision["index"].as_u64();
+        assert!(index.is_some_and(|index| index > 0), "{decision:#}");
+        assert_eq!(decision["unfit"], 1, "{decision:#}");
+        let excluded = names(&decision["excluded"], "agent");
+        assert!(excluded.iter().any(|agent| agent.ends_with("a3")), "{decision:#}");
     }
-    assert!(told[0]["index"].as_u64() < told[1]["index"].as_u64());
+    assert!(decisions[0]["index"].as_u64() < decisions[1]["index"].as_u64());
     let (code, text, err) = cluster.command(&["why", id]);
     assert_eq!(code, 0, "{err}");
     println!("{text}");
@@ -130,10 +130,10 @@ fn agent_with_silent_phone_gets_no_offers_until_it_answers() {
     call.hang_up();
     offer.ended(DEADLINE).expect("the agent's leg ends too");
     eventually(DEADLINE, "the CDR is written", || {
-        let records = cluster.any_api().cdrs()?;
-        records.iter().any(|one| one["call"] == id).then_some(())
+        let cdrs = cluster.any_api().cdrs()?;
+        cdrs.iter().any(|cdr| cdr["call"] == id).then_some(())
     });
     let after = cluster.command_list(&["why", id]);
-    assert_eq!(after, told, "unchanged after the call ends");
+    assert_eq!(after, decisions, "unchanged after the call ends");
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }

@@ -9,7 +9,7 @@ use jiff::Timestamp;
 use serde_json::Value;
 use strowger_tests::api::Api;
 use strowger_tests::cluster::Cluster;
-use strowger_tests::daemon::{Daemon, node_file, verb};
+use strowger_tests::daemon::{Daemon, node_file, run_subcommand};
 use strowger_tests::phone::Policy;
 use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::programs;
@@ -17,29 +17,29 @@ use strowger_tests::seaweedfs::SeaweedFs;
 use strowger_tests::sipp::Sipp;
 use tempfile::TempDir;
 
-use crate::backup::snapshot::{MAILBOX, flip, hears_message, leave_message, phone, text};
+use crate::backup::snapshot::{MAILBOX, flip_bit, assert_voicemail_plays, leave_message, phone, path_str};
 
-const RECORDED: &str =
+const RECORDED_NUMBER: &str =
     "[[number]]\nnumber = \"4001\"\ntarget = \"extension:1002\"\nrecord = \"always\"\npublic = true\n";
 
 /// Everything that survives the loss of the cluster: the archive, the key and the `[backup]` settings.
 pub(crate) struct Offsite {
-    folder: TempDir,
+    dir: TempDir,
     environment: Vec<(String, String)>,
 }
 
 impl Offsite {
     pub(crate) fn new() -> Self {
-        let folder = tempfile::tempdir().expect("temp dir");
-        let archive = folder.path().join("archive");
+        let dir = tempfile::tempdir().expect("temp dir");
+        let archive = dir.path().join("archive");
         std::fs::create_dir(&archive).expect("writable");
-        let settings = [("DIRECTORY", text(&archive)), ("INTERVAL_S", "1")];
+        let settings = [("DIRECTORY", path_str(&archive)), ("INTERVAL_S", "1")];
         let environment = settings.map(|(key, value)| (format!("STROWGER__BACKUP__{key}"), value.to_owned()));
-        Self { folder, environment: environment.into() }
+        Self { dir, environment: environment.into() }
     }
 
     pub(crate) fn path(&self, name: &str) -> PathBuf {
-        self.folder.path().join(name)
+        self.dir.path().join(name)
     }
 
     pub(crate) fn variables(&self) -> Vec<(&str, &str)> {
@@ -48,10 +48,10 @@ impl Offsite {
 
     /// Saves the key by taking a one-off backup into `first`.
     pub(crate) fn save_key(&self, cluster: &Cluster) {
-        succeeds(verb(
+        assert_success(run_subcommand(
             "backup",
             &cluster.node_file(1),
-            &["--to", text(&self.path("first")), "--key-to", text(&self.path("key"))],
+            &["--to", path_str(&self.path("first")), "--key-to", path_str(&self.path("key"))],
         ));
     }
 
@@ -68,26 +68,26 @@ impl Offsite {
 }
 
 #[track_caller]
-pub(crate) fn succeeds((code, out, err): (i32, String, String)) -> String {
+pub(crate) fn assert_success((code, out, err): (i32, String, String)) -> String {
     assert_eq!(code, 0, "{out}{err}");
     out + &err
 }
 
 #[track_caller]
-fn assert_names(output: &str, words: &[&str]) {
-    assert!(words.iter().all(|word| output.contains(word)), "{words:?} in {output}");
+fn assert_contains_all(output: &str, needles: &[&str]) {
+    assert!(needles.iter().all(|needle| output.contains(needle)), "{needles:?} in {output}");
 }
 
 #[track_caller]
-pub(crate) fn fails((code, out, err): (i32, String, String), words: &[&str]) -> String {
+pub(crate) fn assert_failure((code, out, err): (i32, String, String), needles: &[&str]) -> String {
     assert_ne!(code, 0, "{out}{err}");
-    assert_names(&err, words);
+    assert_contains_all(&err, needles);
     err
 }
 
 pub(crate) fn files(directory: &Path) -> Vec<PathBuf> {
     let entries = std::fs::read_dir(directory).into_iter().flatten().flatten();
-    let mut files: Vec<PathBuf> = entries.map(|entry| entry.path()).filter(|path| !text(path).contains('~')).collect();
+    let mut files: Vec<PathBuf> = entries.map(|entry| entry.path()).filter(|path| !path_str(path).contains('~')).collect();
     files.sort();
     files
 }
@@ -97,10 +97,10 @@ fn time(value: &Value) -> Option<Timestamp> {
 }
 
 /// Waits until all changes so far are restorable, and returns a cluster time after them.
-pub(crate) fn archived(api: &Api) -> String {
-    let began = Instant::now();
+pub(crate) fn wait_archived(api: &Api) -> String {
+    let started = Instant::now();
     eventually(DEADLINE, "the archive catches up", || {
-        let waited = began.elapsed();
+        let waited = started.elapsed();
         let backup = api.get("/v1/cluster").ok()?.json["continuous_backup"].take();
         let is_current = Duration::from_millis(backup["lag_ms"].as_u64()? + 1) < waited;
         time(&backup["latest_at"]).filter(|_| is_current).map(|at| at.to_string())
@@ -109,26 +109,26 @@ pub(crate) fn archived(api: &Api) -> String {
 
 fn import(cluster: &Cluster, ids: &[u8]) {
     let rows: String = ids.iter().map(|id| format!("C{id},Confidential {id},+493055500{id}\n")).collect();
-    let file = cluster.site_folder().join("customers.csv");
+    let file = cluster.site_dir().join("customers.csv");
     std::fs::write(&file, format!("id,name,number\n{rows}")).expect("writable");
-    succeeds(cluster.command(&["customer", "import", text(&file)]));
+    assert_success(cluster.command(&["customer", "import", path_str(&file)]));
 }
 
 /// Returns the id of the erasure.
 fn erase(cluster: &Cluster, customer: &str) -> String {
-    succeeds(cluster.command(&["customer", "erase", customer, "--yes"]));
+    assert_success(cluster.command(&["customer", "erase", customer, "--yes"]));
     let erasures = cluster.command_list(&["customer", "erasures"]);
     erasures.iter().filter_map(|row| row["id"].as_str()).max().expect("an erasure").to_owned()
 }
 
-fn has_customers(api: &Api, expected: &[u8]) {
-    let exists = |id: &u8| api.get(&format!("/v1/customers/C{id}")).is_ok_and(|answer| answer.status == 200);
+fn wait_for_customers(api: &Api, expected: &[u8]) {
+    let exists = |id: &u8| api.get(&format!("/v1/customers/C{id}")).is_ok_and(|response| response.status == 200);
     eventually(DEADLINE, &format!("the customers are {expected:?}"), || {
         (Vec::from_iter((1..=5).filter(exists)) == expected).then_some(())
     });
 }
 
-fn has_alarm(api: &Api, code: &str, expected: bool) {
+fn wait_for_alarm(api: &Api, code: &str, expected: bool) {
     eventually(DEADLINE, code, || {
         (api.list("/v1/alarms")?.iter().any(|alarm| alarm["code"] == code) == expected).then_some(())
     });
@@ -152,103 +152,103 @@ fn first_writer(cluster: &Cluster) -> u64 {
 }
 
 #[test]
-fn restore_returns_to_a_time_and_keeps_later_erasures_and_dnc_entries() {
+fn point_in_time_restore_keeps_later_erasures_and_dnc_entries() {
     let offsite = Offsite::new();
-    let mut cluster = Cluster::start_in("basic.toml", |folder| {
-        let site = std::fs::read_to_string(folder.join("basic.toml")).expect("the fixture");
-        std::fs::write(folder.join("basic.toml"), site + MAILBOX + RECORDED).expect("writable");
+    let mut cluster = Cluster::start_with_env("basic.toml", |dir| {
+        let site = std::fs::read_to_string(dir.join("basic.toml")).expect("the fixture");
+        std::fs::write(dir.join("basic.toml"), site + MAILBOX + RECORDED_NUMBER).expect("writable");
         offsite.environment.clone()
     });
     offsite.save_key(&cluster);
     import(&cluster, &[1, 2, 3]);
     let (caller, callee) = (phone(86, "5550001", ""), phone(87, "1002", &cluster.password("1002")));
     assert_eq!(callee.register(cluster.service(0), 600), Some(200));
-    callee.set_policy(Policy::Answer { after: Duration::ZERO, talk: Some(Duration::from_secs(2)) });
+    callee.set_policy(Policy::Answer { after: Duration::ZERO, talk_time: Some(Duration::from_secs(2)) });
     caller.call(cluster.service(0), "4001").ended(DEADLINE).expect("the callee hangs up");
     leave_message(&caller, &cluster);
     let writer = first_writer(&cluster);
     let timeline = files(&offsite.path("archive")).remove(0).join("1");
     eventually(DEADLINE, "the audio is archived", || (files(&timeline.join("audio")).len() == 2).then_some(()));
     let recording = cluster.command_list(&["recording", "list"]).remove(0);
-    let sound = format!("/v1/recordings/{}/sound", recording["id"].as_str().expect("an id"));
-    let audio = cluster.api(1).download(&sound).expect("the audio");
-    assert_names(&cluster.command(&["doctor"]).1, &["restorable from"]);
+    let audio_path = format!("/v1/recordings/{}/sound", recording["id"].as_str().expect("an id"));
+    let audio = cluster.api(1).download(&audio_path).expect("the audio");
+    assert_contains_all(&cluster.command(&["doctor"]).1, &["restorable from"]);
 
     cluster.kill(writer);
     let survivor = cluster.api(writer % 3 + 1);
-    archived(&survivor);
+    wait_archived(&survivor);
     cluster.restart_with(writer, &offsite.variables());
     import(&cluster, &[4]);
     let created =
         eventually(DEADLINE, "the customer", || time(&survivor.get("/v1/customers/C4").ok()?.json["created_at"]));
     import(&cluster, &[5]);
-    let [rightful, mistaken] = ["C1", "C2"].map(|customer| erase(&cluster, customer));
-    succeeds(cluster.command(&["dnc", "add", "+4930555099"]));
+    let [valid, mistaken] = ["C1", "C2"].map(|customer| erase(&cluster, customer));
+    assert_success(cluster.command(&["dnc", "add", "+4930555099"]));
     let dnc = eventually(DEADLINE, "the entry", || survivor.list("/v1/optouts").filter(|list| list.len() == 1));
-    archived(&survivor);
+    wait_archived(&survivor);
     destroy(&mut cluster);
 
-    let window = succeeds(offsite.restore("unused", &["--check"]));
+    let window = assert_success(offsite.restore("unused", &["--check"]));
     assert_eq!(window.matches("window from").count(), 1, "{window}");
-    let output = succeeds(offsite.restore("past", &["--until", &created.to_string(), "--skip-erasure", &mistaken]));
-    assert_names(&output, &[&rightful, "1 later erasures and 1 later do-not-call", "strowger restore resume"]);
+    let output = assert_success(offsite.restore("past", &["--until", &created.to_string(), "--skip-erasure", &mistaken]));
+    assert_contains_all(&output, &[&valid, "1 later erasures and 1 later do-not-call", "strowger restore resume"]);
     let node = offsite.start("past");
-    has_customers(&node.api(), &[2, 3, 4]);
+    wait_for_customers(&node.api(), &[2, 3, 4]);
     assert_eq!(node.api().list("/v1/optouts"), Some(dnc));
-    assert!(node.api().download(&sound) == Ok(audio));
-    hears_message(&phone(89, "1004", &cluster.password("1004")), cluster.service(0));
-    archived(&node.api());
+    assert!(node.api().download(&audio_path) == Ok(audio));
+    assert_voicemail_plays(&phone(89, "1004", &cluster.password("1004")), cluster.service(0));
+    wait_archived(&node.api());
     drop(node);
 
-    assert_eq!(succeeds(offsite.restore("unused", &["--check"])), window, "the successor has its own archive");
-    succeeds(offsite.restore("latest", &[]));
-    has_customers(&offsite.start("latest").api(), &[3, 4, 5]);
-    let output = succeeds(offsite.restore("plain", &["--from", text(&offsite.path("first"))]));
-    assert_names(&output, &["2 later erasures and 1 later do-not-call"]);
+    assert_eq!(assert_success(offsite.restore("unused", &["--check"])), window, "the successor has its own archive");
+    assert_success(offsite.restore("latest", &[]));
+    wait_for_customers(&offsite.start("latest").api(), &[3, 4, 5]);
+    let output = assert_success(offsite.restore("plain", &["--from", path_str(&offsite.path("first"))]));
+    assert_contains_all(&output, &["2 later erasures and 1 later do-not-call"]);
 }
 
 #[test]
-fn a_broken_archive_is_named_and_not_restored_as_whole() {
+fn restore_rejects_a_damaged_archive_and_names_the_object() {
     let offsite = Offsite::new();
-    let mut cluster = Cluster::sized_in(1, "basic.toml", |_| offsite.environment.clone());
+    let mut cluster = Cluster::sized_with_env(1, "basic.toml", |_| offsite.environment.clone());
     offsite.save_key(&cluster);
     for id in 1..=3 {
-        archived(&cluster.api(1));
+        wait_archived(&cluster.api(1));
         import(&cluster, &[id]);
     }
-    archived(&cluster.api(1));
+    wait_archived(&cluster.api(1));
     destroy(&mut cluster);
     let root = files(&offsite.path("archive")).remove(0);
     let (log, base) = (files(&root.join("1/log")), files(&root.join("1/base")));
     let read = |path: &Path| std::fs::read(path).expect("an object");
     assert!(log.iter().all(|path| !String::from_utf8_lossy(&read(path)).contains("Confidential")));
     let [.., middle, tail] = &log[..] else { panic!("{log:?}") };
-    let name = |path: &Path| text(path.strip_prefix(&root).expect("under the archive root")).to_owned();
+    let name = |path: &Path| path_str(path.strip_prefix(&root).expect("under the archive root")).to_owned();
     let remove = |path: &Path| std::fs::remove_file(path).expect("removed");
     let truncate = |path: &Path| std::fs::write(path, &read(path)[..60]).expect("written");
-    let exchange = |path: &Path| std::fs::write(path, read(tail)).expect("written");
-    let refuses = |path: &Path, damage: &dyn Fn(&Path), named: &str| {
+    let swap = |path: &Path| std::fs::write(path, read(tail)).expect("written");
+    let assert_refused = |path: &Path, damage: &dyn Fn(&Path), expected: &str| {
         let intact = read(path);
         damage(path);
-        fails(offsite.restore("node", &["--check"]), &["SW0471", named]);
-        let error = fails(offsite.restore("node", &[]), &["SW0471", named]);
+        assert_failure(offsite.restore("node", &["--check"]), &["SW0471", expected]);
+        let error = assert_failure(offsite.restore("node", &[]), &["SW0471", expected]);
         assert!(files(&offsite.path("node/data")).is_empty());
         if let Some((_, time)) = error.split_once("--until ") {
-            let output = succeeds(offsite.restore("node", &["--until", time.trim()]));
-            assert_names(&output, &[named, "are unknown"]);
+            let output = assert_success(offsite.restore("node", &["--until", time.trim()]));
+            assert_contains_all(&output, &[expected, "are unknown"]);
             std::fs::remove_dir_all(offsite.path("node")).expect("removed");
         }
         std::fs::write(path, intact).expect("written");
     };
-    refuses(middle, &remove, "missing before log/");
-    refuses(middle, &truncate, &name(middle));
-    refuses(middle, &flip, &name(middle));
-    refuses(middle, &exchange, &name(middle));
-    refuses(tail, &remove, "missing at the end");
-    refuses(&root.join("head"), &remove, "head is missing");
-    refuses(&base[1], &flip, &name(&base[1]));
+    assert_refused(middle, &remove, "missing before log/");
+    assert_refused(middle, &truncate, &name(middle));
+    assert_refused(middle, &flip_bit, &name(middle));
+    assert_refused(middle, &swap, &name(middle));
+    assert_refused(tail, &remove, "missing at the end");
+    assert_refused(&root.join("head"), &remove, "head is missing");
+    assert_refused(&base[1], &flip_bit, &name(&base[1]));
     for time in ["2001-01-01 00:00", "2101-01-01 00:00"] {
-        fails(offsite.restore("node", &["--until", time]), &["SW0472"]);
+        assert_failure(offsite.restore("node", &["--until", time]), &["SW0472"]);
     }
     // Simulates a build whose state machine diverges.
     let mut other = programs::strowgerd();
@@ -256,35 +256,35 @@ fn a_broken_archive_is_named_and_not_restored_as_whole() {
         "restore",
         "--check",
         "--from",
-        text(&offsite.path("archive")),
+        path_str(&offsite.path("archive")),
         "--key",
-        text(&offsite.path("key")),
+        path_str(&offsite.path("key")),
     ]);
-    fails(programs::run(&mut other), &["SW0471", "state hash"]);
+    assert_failure(programs::run(&mut other), &["SW0471", "state hash"]);
     let blob = files(&root.join("1/blobs")).remove(0);
-    flip(&blob);
-    fails(offsite.restore("node", &["--check"]), &["SW0471", &name(&blob)]);
+    flip_bit(&blob);
+    assert_failure(offsite.restore("node", &["--check"]), &["SW0471", &name(&blob)]);
     std::fs::write(offsite.path("key"), format!("swk1.{}", "07".repeat(32))).expect("written");
-    fails(offsite.restore("node", &[]), &["SW0116"]);
+    assert_failure(offsite.restore("node", &[]), &["SW0116"]);
 }
 
 #[test]
-fn a_stopped_node_is_backed_up_even_if_its_next_entry_panics() {
+fn stopped_node_is_backed_up_even_if_its_next_entry_panics() {
     let offsite = Offsite { environment: Vec::new(), ..Offsite::new() };
     let mut cluster = Cluster::single("basic.toml");
     import(&cluster, &[1, 2]);
     offsite.save_key(&cluster);
     erase(&cluster, "C1");
-    succeeds(cluster.command(&["dnc", "add", "+4930555099"]));
+    assert_success(cluster.command(&["dnc", "add", "+4930555099"]));
     import(&cluster, &[3]);
     cluster.kill(1);
     cluster.stop();
     let [first, second, third, data] = ["first", "second", "third", "old/data"].map(|name| offsite.path(name));
-    succeeds(verb("backup", &cluster.node_file(1), &["--to", text(&second)]));
-    assert_names(&succeeds(offsite.restore("new", &["--from", text(&second)])), &["are unknown"]);
-    has_customers(&offsite.start("new").api(), &[2, 3]);
-    assert_names(
-        &succeeds(offsite.restore("old", &["--from", text(&first)])),
+    assert_success(run_subcommand("backup", &cluster.node_file(1), &["--to", path_str(&second)]));
+    assert_contains_all(&assert_success(offsite.restore("new", &["--from", path_str(&second)])), &["are unknown"]);
+    wait_for_customers(&offsite.start("new").api(), &[2, 3]);
+    assert_contains_all(
+        &assert_success(offsite.restore("old", &["--from", path_str(&first)])),
         &["1 later erasures and 1 later do-not-call"],
     );
 
@@ -293,71 +293,71 @@ fn a_stopped_node_is_backed_up_even_if_its_next_entry_panics() {
     backup.env("STROWGER_PANIC_POINT", "command Refounded").args([
         "backup",
         "--data",
-        text(&data),
+        path_str(&data),
         "--to",
-        text(&third),
+        path_str(&third),
     ]);
-    assert_names(&succeeds(programs::run(&mut backup)), &["panics", "not in this backup"]);
-    succeeds(verb("restore", &node_file(&offsite.path("rescued"), 1), &["--from", text(&third), "--without-key"]));
+    assert_contains_all(&assert_success(programs::run(&mut backup)), &["panics", "not in this backup"]);
+    assert_success(run_subcommand("restore", &node_file(&offsite.path("rescued"), 1), &["--from", path_str(&third), "--without-key"]));
 
     let node = offsite.start("old");
-    has_customers(&node.api(), &[2]);
+    wait_for_customers(&node.api(), &[2]);
     assert_eq!(node.api().list("/v1/optouts").expect("the list").len(), 1);
 }
 
 #[test]
 #[ignore = "make test-long PART=failover"]
-fn an_outage_raises_the_alarm_and_a_forced_recovery_starts_a_timeline() {
+fn archive_outage_raises_an_alarm_and_forced_recovery_forks_a_timeline() {
     let offsite = Offsite::new();
-    let mut cluster = Cluster::start_in("basic.toml", |_| offsite.environment.clone());
+    let mut cluster = Cluster::start_with_env("basic.toml", |_| offsite.environment.clone());
     let api = cluster.api(2);
     offsite.save_key(&cluster);
-    archived(&api);
+    wait_archived(&api);
     std::fs::rename(offsite.path("archive"), offsite.path("unmounted")).expect("renamed");
     import(&cluster, &[1]);
-    has_alarm(&api, "SW0470", true);
+    wait_for_alarm(&api, "SW0470", true);
     assert!(api.metric("strowger_backup_lag_seconds", &[]) > Some(10.0));
     assert_ne!(cluster.command(&["doctor"]).0, 0);
     std::fs::rename(offsite.path("unmounted"), offsite.path("archive")).expect("renamed");
-    has_alarm(&api, "SW0470", false);
+    wait_for_alarm(&api, "SW0470", false);
 
-    cluster.end(3);
+    cluster.terminate(3);
     import(&cluster, &[2]);
-    archived(&api);
+    wait_archived(&api);
     cluster.kill(1);
     cluster.kill(2);
-    succeeds(verb("recover", &cluster.node_file(3), &["--force"]));
+    assert_success(run_subcommand("recover", &cluster.node_file(3), &["--force"]));
     cluster.restart_with(3, &offsite.variables());
     import(&cluster, &[3]);
-    archived(&cluster.api(3));
+    wait_archived(&cluster.api(3));
     cluster.stop();
     for (timeline, customers) in [("1", [1, 2]), ("2", [1, 3])] {
-        succeeds(offsite.restore(timeline, &["--timeline", timeline]));
-        has_customers(&offsite.start(timeline).api(), &customers);
+        assert_success(offsite.restore(timeline, &["--timeline", timeline]));
+        wait_for_customers(&offsite.start(timeline).api(), &customers);
     }
 }
 
 #[test]
 #[ignore = "make test-long PART=failover"]
 fn three_disks_destroyed_under_load_are_restored_from_s3() {
-    let (program, mut offsite) = (SeaweedFs::install(), Offsite::new());
+    let (binary, mut offsite) = (SeaweedFs::install(), Offsite::new());
     let settings = SeaweedFs::environment(&offsite.path("archive")).into_iter();
     offsite.environment = settings.map(|(name, value)| (name.replace("ARCHIVE", "BACKUP"), value)).collect();
-    let mut cluster = Cluster::start_in("queue_figures.toml", |_| offsite.environment.clone());
-    let _store = SeaweedFs::start(&program, &offsite.path("archive"));
+    let mut cluster = Cluster::start_with_env("queue_figures.toml", |_| offsite.environment.clone());
+    let _store = SeaweedFs::start(&binary, &offsite.path("archive"));
     offsite.save_key(&cluster);
     let writer = first_writer(&cluster);
     let agents = Sipp::new("answer", SocketAddr::from(([127, 0, 0, 60], 6060))).pause(Duration::from_millis(200));
     let callers = Sipp::new("call", SocketAddr::from(([127, 0, 0, 1], 6092)))
         .to(cluster.service(0), "4008")
-        .together(20)
+        .max_concurrent(20)
         .rows((1..=3_000).map(|n| format!("c{n:05};0")));
     let load = [agents, callers].map(|sipp| sipp.calls(3_000, 5).timeout(4 * DEADLINE).start());
     eventually(DEADLINE, "the first calls", || {
         cluster.api(1).list("/v1/cdrs?limit=50").filter(|cdrs| cdrs.len() == 50)
     });
     cluster.kill(writer);
-    archived(&cluster.api(writer % 3 + 1));
+    wait_archived(&cluster.api(writer % 3 + 1));
     cluster.restart_with(writer, &offsite.variables());
     std::thread::sleep(Duration::from_secs(60));
     let cdrs = eventually(DEADLINE, "the CDRs", || cluster.any_api().cdrs());
@@ -365,9 +365,9 @@ fn three_disks_destroyed_under_load_are_restored_from_s3() {
     destroy(&mut cluster);
     drop(load);
 
-    let began = Instant::now();
-    let output = succeeds(offsite.restore("node", &[]));
-    println!("{output}restored in {:?}; the disks were destroyed at {destroyed}", began.elapsed());
+    let started = Instant::now();
+    let output = assert_success(offsite.restore("node", &[]));
+    println!("{output}restored in {:?}; the disks were destroyed at {destroyed}", started.elapsed());
     let restored = offsite.start("node").api().cdrs().expect("CDRs");
     let summary =
         |cdr: &Value| ["id", "from", "ended_at", "talk_ms", "disposition"].map(|field| cdr[field].to_string());

@@ -11,7 +11,7 @@ use strowger_tests::phone::{Phase, Phone, Policy};
 use strowger_tests::poll::{DEADLINE, eventually};
 
 /// A CDR must be visible on every node within this time after the call ends.
-const RECORD_MAX: Duration = Duration::from_secs(1);
+const CDR_LATENCY_MAX: Duration = Duration::from_secs(1);
 
 /// A service address that node `number` holds.
 fn address_of_node(cluster: &Cluster, number: u64) -> SocketAddr {
@@ -24,14 +24,14 @@ fn address_of_node(cluster: &Cluster, number: u64) -> SocketAddr {
 }
 
 /// Waits until every node has the same single CDR from `from`.
-fn the_record(cluster: &Cluster, from: &str) -> Value {
-    let fitting = |rows: Vec<Value>| -> Vec<Value> {
+fn single_cdr(cluster: &Cluster, from: &str) -> Value {
+    let matching = |rows: Vec<Value>| -> Vec<Value> {
         rows.into_iter().filter(|row| row["from"].as_str().is_some_and(|f| f.contains(from))).collect()
     };
     let mut found = Vec::new();
     for api in cluster.apis() {
-        let rows = latency::measure(RECORD_MAX, &format!("the CDR is on {}", api.base()), || {
-            api.cdrs().map(fitting).filter(|rows| !rows.is_empty())
+        let rows = latency::measure(CDR_LATENCY_MAX, &format!("the CDR is on {}", api.base()), || {
+            api.cdrs().map(matching).filter(|rows| !rows.is_empty())
         });
         assert_eq!(rows.len(), 1, "one CDR per call: {rows:#?}");
         found.extend(rows);
@@ -41,41 +41,41 @@ fn the_record(cluster: &Cluster, from: &str) -> Value {
 }
 
 #[test]
-fn two_baresip_phones_at_different_nodes() {
+fn baresip_phones_on_different_nodes_talk_hold_and_resume() {
     let cluster = Cluster::start("basic.toml");
-    let (at_one, at_three) = (address_of_node(&cluster, 1), address_of_node(&cluster, 3));
+    let (node_1, node_3) = (address_of_node(&cluster, 1), address_of_node(&cluster, 3));
     let (secret_a, secret_b) = (cluster.password("1003"), cluster.password("1004"));
     let account = Account {
         address: "127.0.0.71".parse().expect("an address"),
         port: 0,
-        server: Some(at_one),
+        server: Some(node_1),
         user: "1003",
         password: &secret_a,
         transport: "udp",
         tone_hz: 440,
-        answers: false,
+        auto_answer: false,
     };
     let mut a = Baresip::start(&account);
     let mut b = Baresip::start(&Account {
         address: "127.0.0.72".parse().expect("an address"),
-        server: Some(at_three),
+        server: Some(node_3),
         user: "1004",
         password: &secret_b,
         tone_hz: 620,
-        answers: true,
+        auto_answer: true,
         ..account
     });
     eventually(DEADLINE, "every node lists both registrations", || {
         let both = cluster.apis().iter().all(|api| api.list("/v1/registrations").is_some_and(|rows| rows.len() == 2));
         both.then_some(())
     });
-    println!("1003 is registered at {at_one} (node 1), 1004 at {at_three} (node 3)");
+    println!("1003 is registered at {node_1} (node 1), 1004 at {node_3} (node 3)");
 
-    a.dial(&format!("sip:1004@{}", at_one.ip()));
+    a.dial(&format!("sip:1004@{}", node_1.ip()));
     assert!(a.wait_for("CALL_ESTABLISHED", DEADLINE), "{:?}", a.events());
     assert!(b.wait_for("CALL_ESTABLISHED", DEADLINE), "{:?}", b.events());
     eventually(DEADLINE, "both record the other's tone", || {
-        (a.tenths_of(620) >= 10 && b.tenths_of(440) >= 10).then_some(())
+        (a.tone_windows(620) >= 10 && b.tone_windows(440) >= 10).then_some(())
     });
     println!("1003 hears 620 Hz, 1004 hears 440 Hz");
 
@@ -86,39 +86,39 @@ fn two_baresip_phones_at_different_nodes() {
         legs.iter().any(|leg| leg["state"].as_str() == Some("held")).then_some(())
     };
     eventually(DEADLINE, "a leg is reported as held", held);
-    let before = b.tenths_of(440);
+    let before = b.tone_windows(440);
     a.resume();
     eventually(DEADLINE, "no leg is held", || held().is_none().then_some(()));
-    eventually(DEADLINE, "1004 hears the tone again", || (b.tenths_of(440) >= before + 20).then_some(()));
+    eventually(DEADLINE, "1004 hears the tone again", || (b.tone_windows(440) >= before + 20).then_some(()));
     // Without a sound card baresip stops recording when it holds, but it still counts packets.
     eventually(DEADLINE, "1003 receives again", || a.bit_rates().filter(|&(_, received)| received > 60_000));
     println!("held, reported as held, resumed, and audio restored");
 
     a.hang_up();
     assert!(b.wait_for("CALL_CLOSED", DEADLINE), "{:?}", b.events());
-    let record = the_record(&cluster, "1003");
-    assert_eq!(record["disposition"], "answered", "{record:#}");
-    assert!(record["talk_ms"].as_u64().is_some_and(|ms| ms >= 1_000), "{record:#}");
-    println!("one CDR, identical on every node:\n{record:#}");
+    let cdr = single_cdr(&cluster, "1003");
+    assert_eq!(cdr["disposition"], "answered", "{cdr:#}");
+    assert!(cdr["talk_ms"].as_u64().is_some_and(|ms| ms >= 1_000), "{cdr:#}");
+    println!("one CDR, identical on every node:\n{cdr:#}");
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }
 
 #[test]
 #[ignore = "make test-long PART=scenarios"]
-fn every_way_a_call_between_phones_can_go() {
+fn internal_call_outcomes_have_the_right_status_and_cdr() {
     let cluster = Cluster::start("basic.toml");
     let address = "127.0.0.73".parse().expect("an address");
     let phone = |user: &str, hz| Phone::new(address, user, &cluster.password(user), hz);
     let (a, b) = (phone("1005", 440), phone("1006", 620));
     let (first, last) = (cluster.service(0), cluster.service(5));
 
-    let stranger = Phone::new(address, "1005", "a wrong secret", 440);
-    assert!(matches!(stranger.register(first, 60), Some(401 | 403)), "a wrong password is rejected");
+    let impostor = Phone::new(address, "1005", "a wrong secret", 440);
+    assert!(matches!(impostor.register(first, 60), Some(401 | 403)), "a wrong password is rejected");
     assert_eq!(a.register(first, 120), Some(200));
     assert_eq!(b.register(last, 120), Some(200));
 
     println!("busy");
-    b.set_policy(Policy::Refuse(486));
+    b.set_policy(Policy::Reject(486));
     let call = a.call(first, "1006");
     assert_eq!(call.ended(DEADLINE).and_then(|view| view.status), Some(486));
 
@@ -126,47 +126,47 @@ fn every_way_a_call_between_phones_can_go() {
     b.set_policy(Policy::Ring);
     let call = a.call(first, "1006");
     call.wait(DEADLINE, |view| view.phase == Phase::Ringing).expect("it rings");
-    let other = b.incoming(1, DEADLINE).expect("the callee rings");
+    let callee_leg = b.incoming(1, DEADLINE).expect("the callee rings");
     call.hang_up();
     assert_eq!(call.ended(DEADLINE).and_then(|view| view.status), Some(487));
-    assert!(other.ended(DEADLINE).expect("ringing stops").ended_by_peer);
+    assert!(callee_leg.ended(DEADLINE).expect("ringing stops").ended_by_peer);
 
     println!("unknown number, not registered, not allowed");
     let status = |call: strowger_tests::phone::Call| call.ended(DEADLINE).and_then(|view| view.status);
     assert_eq!(status(a.call(first, "7777")), Some(404));
     assert_eq!(status(a.call(first, "1020")), Some(480));
-    let nobody = Phone::new(address, "anonymous", "", 440);
-    assert!(matches!(status(nobody.call(first, "1006")), Some(401 | 403)));
+    let guest = Phone::new(address, "anonymous", "", 440);
+    assert!(matches!(status(guest.call(first, "1006")), Some(401 | 403)));
 
     println!("answered, held, resumed, hung up by the callee");
-    b.set_policy(Policy::Answer { after: Duration::from_millis(100), talk: None });
+    b.set_policy(Policy::Answer { after: Duration::from_millis(100), talk_time: None });
     let call = a.call(first, "1006");
     assert!(call.answered(DEADLINE), "{:?}", call.view());
-    let other = b.calls().pop().expect("the callee answered");
-    call.wait(DEADLINE, |_| call.audio().hears(620)).expect("a hears b");
-    other.wait(DEADLINE, |_| other.audio().hears(440)).expect("b hears a");
-    assert_ne!(call.view().peer_audio, other.view().peer_audio);
+    let callee_leg = b.calls().pop().expect("the callee answered");
+    call.wait(DEADLINE, |_| call.audio().detects_tone(620)).expect("a hears b");
+    callee_leg.wait(DEADLINE, |_| callee_leg.audio().detects_tone(440)).expect("b hears a");
+    assert_ne!(call.view().peer_audio, callee_leg.view().peer_audio);
     assert_ne!(
-        other.view().peer_audio.map(|peer| peer.port()),
+        callee_leg.view().peer_audio.map(|peer| peer.port()),
         Some(call.audio().port()),
         "the far end's media address is hidden"
     );
     assert_eq!(call.hold(), Some(200));
-    other.audio().forget();
+    callee_leg.audio().clear_samples();
     assert_eq!(call.resume(), Some(200));
-    other.wait(DEADLINE, |_| other.audio().hears(440)).expect("b hears a again");
-    call.audio().dial("12#");
-    other.wait(DEADLINE, |_| other.audio().counts().digits == "12#").expect("DTMF is relayed");
+    callee_leg.wait(DEADLINE, |_| callee_leg.audio().detects_tone(440)).expect("b hears a again");
+    call.audio().send_dtmf("12#");
+    callee_leg.wait(DEADLINE, |_| callee_leg.audio().counts().digits == "12#").expect("DTMF is relayed");
     assert_eq!(call.info("application/dtmf-relay", "Signal=5\r\nDuration=160\r\n"), Some(200));
-    other.hang_up();
+    callee_leg.hang_up();
     assert!(call.ended(DEADLINE).expect("the BYE is relayed").ended_by_peer);
 
     println!("one CDR per call");
-    let wanted = ["busy", "abandoned", "answered"];
-    latency::measure(RECORD_MAX, "each call has a CDR", || {
+    let expected = ["busy", "abandoned", "answered"];
+    latency::measure(CDR_LATENCY_MAX, "each call has a CDR", || {
         let rows = cluster.api(1).cdrs()?;
         let to_b: Vec<&Value> = rows.iter().filter(|r| r["to"].as_str().is_some_and(|t| t.contains("1006"))).collect();
-        let all = wanted.iter().all(|want| to_b.iter().filter(|r| r["disposition"] == *want).count() == 1);
+        let all = expected.iter().all(|disposition| to_b.iter().filter(|r| r["disposition"] == *disposition).count() == 1);
         all.then_some(())
     });
     assert_eq!(a.options(first), Some(200));
@@ -174,7 +174,7 @@ fn every_way_a_call_between_phones_can_go() {
 }
 
 #[test]
-fn a_phone_that_unregisters_or_moves_is_found_where_it_is() {
+fn calls_fork_to_all_contacts_until_they_unregister() {
     let cluster = Cluster::start("basic.toml");
     let address = "127.0.0.74".parse().expect("an address");
     let secret = cluster.password("1007");
@@ -191,24 +191,24 @@ fn a_phone_that_unregisters_or_moves_is_found_where_it_is() {
 
     println!("declined at one phone, while the other one is unplugged");
     old.set_policy(Policy::Silent);
-    new.set_policy(Policy::Refuse(603));
-    let began = Instant::now();
+    new.set_policy(Policy::Reject(603));
+    let started = Instant::now();
     let call = caller.call(cluster.service(2), "1007");
     assert_eq!(call.ended(DEADLINE).and_then(|view| view.status), Some(486));
     // Must beat the four seconds that a sole contact gets to respond.
-    latency::record("busy", began.elapsed(), Duration::from_secs(3));
+    latency::record("busy", started.elapsed(), Duration::from_secs(3));
 
     println!("redirected to an unknown number by one phone, while the other one is unplugged");
-    new.set_policy(Policy::Moved("9999"));
-    let began = Instant::now();
+    new.set_policy(Policy::Redirect("9999"));
+    let started = Instant::now();
     let call = caller.call(cluster.service(2), "1007");
     assert_eq!(call.ended(DEADLINE).and_then(|view| view.status), Some(480));
     // A contact that was unresponsive before gets only two seconds.
-    latency::record("unavailable", began.elapsed(), Duration::from_secs(2));
-    latency::measure(RECORD_MAX, "the CDR names the redirect target", || {
+    latency::record("unavailable", started.elapsed(), Duration::from_secs(2));
+    latency::measure(CDR_LATENCY_MAX, "the CDR names the redirect target", || {
         let rows = cluster.api(2).cdrs()?;
-        let mut wrong = rows.iter().map(|row| &row["not_forwarded"][0]);
-        wrong.any(|one| one["to"] == "9999").then_some(())
+        let mut not_forwarded = rows.iter().map(|row| &row["not_forwarded"][0]);
+        not_forwarded.any(|entry| entry["to"] == "9999").then_some(())
     });
 
     assert_eq!(old.register(cluster.service(1), 0), Some(200));

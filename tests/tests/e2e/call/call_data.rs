@@ -41,9 +41,9 @@ steps = [
 "#;
 
 #[test]
-fn diversion_routes_the_call_and_a_forward_presents_the_original_caller() {
-    let cluster = Cluster::sized_in(1, "basic.toml", |folder| {
-        let path = folder.join("basic.toml");
+fn diversion_routes_the_call_and_forwarding_keeps_the_caller_id() {
+    let cluster = Cluster::sized_with_env(1, "basic.toml", |dir| {
+        let path = dir.join("basic.toml");
         let site = std::fs::read_to_string(&path).expect("the fixture") + SITE;
         std::fs::write(path, site).expect("writable directory");
         Vec::new()
@@ -55,10 +55,10 @@ fn diversion_routes_the_call_and_a_forward_presents_the_original_caller() {
     assert!(desk.call(server, "*7185550123").ended(DEADLINE).is_some());
 
     let diversion = [("Diversion", "<sip:+4989555444@127.0.0.50>;reason=no-answer")];
-    for (n, (headers, ours)) in [(&diversion[..], "+493055501002"), (&[], "+493055504001")].into_iter().enumerate() {
+    for (n, (headers, expected_diversion)) in [(&diversion[..], "+493055501002"), (&[], "+493055504001")].into_iter().enumerate() {
         let call = caller.call_with_headers(server, "4001", headers);
         let invite = mobile.incoming(n, DEADLINE).expect("it is forwarded").peer_message();
-        assert_eq!((invite.user("From").as_str(), invite.user("Diversion").as_str()), (CALLER, ours));
+        assert_eq!((invite.user("From").as_str(), invite.user("Diversion").as_str()), (CALLER, expected_diversion));
         call.hang_up();
     }
     let spoofed = [("P-Asserted-Identity", "<tel:+4940555777;verstat=TN-Validation-Failed>")];

@@ -54,51 +54,51 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 use std::time::Instant;
 
-use self::house::House;
+use self::house::Pbx;
 
 /// Flows that run concurrently; low enough for a small machine to keep up with real time.
-const AT_ONCE: usize = 12;
+const CONCURRENCY: usize = 12;
 
 /// A call scenario with its assertions. Each flow uses its own extensions.
 struct Flow {
     name: String,
-    play: Box<dyn Fn(&House) + Send + Sync>,
+    run: Box<dyn Fn(&Pbx) + Send + Sync>,
 }
 
 impl Flow {
-    fn new(name: &str, play: impl Fn(&House) + Send + Sync + 'static) -> Self {
-        Self { name: name.to_owned(), play: Box::new(play) }
+    fn new(name: &str, run: impl Fn(&Pbx) + Send + Sync + 'static) -> Self {
+        Self { name: name.to_owned(), run: Box::new(run) }
     }
 }
 
 /// Runs all flows, starting them in order, and returns the names of those that failed.
-fn play<'f>(house: &House, flows: &'f [Flow]) -> Vec<&'f str> {
+fn run_flows<'f>(pbx: &Pbx, flows: &'f [Flow]) -> Vec<&'f str> {
     let next = &AtomicUsize::new(0);
     thread::scope(|scope| {
-        let player = move || {
+        let worker = move || {
             let mut failed = Vec::new();
             while let Some(flow) = flows.get(next.fetch_add(1, Ordering::Relaxed)) {
-                let begun = Instant::now();
+                let started = Instant::now();
                 // A named thread per flow, so that panic messages identify the flow.
-                let own = thread::Builder::new().name(flow.name.clone());
-                let played = own.spawn_scoped(scope, move || (flow.play)(house));
-                let played = played.expect("thread spawns").join();
-                println!("  {:>6} ms  {}", begun.elapsed().as_millis(), flow.name);
-                if played.is_err() {
+                let builder = thread::Builder::new().name(flow.name.clone());
+                let result = builder.spawn_scoped(scope, move || (flow.run)(pbx));
+                let result = result.expect("thread spawns").join();
+                println!("  {:>6} ms  {}", started.elapsed().as_millis(), flow.name);
+                if result.is_err() {
                     failed.push(&*flow.name);
                 }
             }
             failed
         };
-        let players: Vec<_> = (0..AT_ONCE).map(|_| scope.spawn(player)).collect();
-        let failed = players.into_iter().map(|player| player.join());
+        let workers: Vec<_> = (0..CONCURRENCY).map(|_| scope.spawn(worker)).collect();
+        let failed = workers.into_iter().map(|worker| worker.join());
         failed.flat_map(|failed| failed.expect("workers do not panic")).collect()
     })
 }
 
 #[test]
-fn phones_can_do_everything_to_a_call() {
-    let house = House::open();
+fn all_call_flows_pass_on_one_cluster() {
+    let pbx = Pbx::start();
     // Flows that wait for a PBX timer start first.
     let flows = [
         refused::flows(),
@@ -110,8 +110,8 @@ fn phones_can_do_everything_to_a_call() {
         transfers::flows(),
     ];
     let flows: Vec<Flow> = flows.into_iter().flatten().collect();
-    let failed = play(&house, &flows);
+    let failed = run_flows(&pbx, &flows);
     assert!(failed.is_empty(), "see above: {failed:#?}");
-    several::supervisor_hears_agent_soon(&house);
-    house.is_in_order();
+    several::check_monitor_latency(&pbx);
+    pbx.assert_clean();
 }

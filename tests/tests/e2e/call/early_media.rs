@@ -4,11 +4,11 @@ use std::net::{SocketAddr, UdpSocket};
 
 use strowger_tests::cluster::Cluster;
 use strowger_tests::phone::Phone;
-use strowger_tests::phone::message::{Message, audio_of, response_to};
+use strowger_tests::phone::message::{Message, audio_stream, response_to};
 use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::rtp::Audio;
 
-use crate::failover::reinvite::hears;
+use crate::failover::reinvite::assert_tone;
 
 /// The site is in China.
 const RINGBACK_HZ: u32 = 450;
@@ -63,7 +63,7 @@ impl Carrier {
         to.expect("a To header").1.push_str(";tag=carrier");
         let audio = Audio::start(socket.local_addr().expect("bound").ip(), CARRIER_HZ);
         audio.set_muted(true);
-        audio.set_remote(audio_of(&invite.body).map(|(address, _)| address));
+        audio.set_remote(audio_stream(&invite.body).map(|(address, _)| address));
         audio.set_sending(true);
         Self { socket, invite, server, audio }
     }
@@ -75,14 +75,14 @@ impl Carrier {
             response = response.with("P-Early-Media", direction);
         }
         if matches!(status, 183 | 200) {
-            response = response.with_sdp(self.audio.description("sendrecv", 1));
+            response = response.with_sdp(self.audio.local_sdp("sendrecv", 1));
         }
         self.socket.send_to(&response.bytes(), self.server).expect("sent");
     }
 }
 
 #[test]
-fn ringback_fills_in_for_early_media_and_dtmf_passes() {
+fn ringback_covers_missing_early_media_and_dtmf_is_relayed() {
     let cluster = Cluster::single_with("basic.toml", |directory| {
         let site = directory.join("basic.toml");
         std::fs::write(
@@ -99,31 +99,31 @@ fn ringback_fills_in_for_early_media_and_dtmf_passes() {
     assert_eq!(carrier.invite.header("P-Early-Media"), Some("supported"));
     carrier.reply(183, None);
     carrier.reply(180, None);
-    hears(&call, RINGBACK_HZ, "ringback after a silent 183");
+    assert_tone(&call, RINGBACK_HZ, "ringback after a silent 183");
     carrier.audio.set_muted(false);
-    hears(&call, CARRIER_HZ, "early media");
+    assert_tone(&call, CARRIER_HZ, "early media");
     assert_eq!(call.info("application/dtmf-relay", "Signal=5\r\n"), Some(200));
     eventually(DEADLINE, "the carrier gets the digit", || (carrier.audio.counts().digits == "5").then_some(()));
     carrier.reply(180, Some("inactive"));
-    hears(&call, RINGBACK_HZ, "ringback over unauthorised media");
+    assert_tone(&call, RINGBACK_HZ, "ringback over unauthorised media");
     carrier.reply(183, Some("sendrecv"));
-    hears(&call, CARRIER_HZ, "authorised media");
+    assert_tone(&call, CARRIER_HZ, "authorised media");
     carrier.reply(503, None);
     let carrier = Carrier::accept(second);
     carrier.reply(180, None);
-    hears(&call, RINGBACK_HZ, "ringback after trunk failover");
+    assert_tone(&call, RINGBACK_HZ, "ringback after trunk failover");
     carrier.reply(183, Some("inactive"));
     carrier.reply(200, None);
     carrier.audio.set_muted(false);
-    hears(&call, CARRIER_HZ, "the answer");
+    assert_tone(&call, CARRIER_HZ, "the answer");
     call.hang_up();
 
     let call = phone.call(cluster.service(0), "85550100");
     let carrier = Carrier::accept(third);
     carrier.reply(183, None);
     carrier.audio.set_muted(false);
-    hears(&call, CARRIER_HZ, "the IVR");
-    call.audio().dial("7");
+    assert_tone(&call, CARRIER_HZ, "the IVR");
+    call.audio().send_dtmf("7");
     let (info, _) = receive(&carrier.socket, "INFO");
     assert!(info.body.starts_with("Signal=7\r\n"), "{}", info.body);
     assert_eq!(info.tag("To").as_deref(), Some("carrier"));

@@ -35,7 +35,7 @@ impl MovedCall {
         let register = |phone: &Phone, is_caller: bool, cseq: &str| {
             let contact = format!("<sip:{}@{}>", phone.user(), phone.address());
             let headers = [("Contact", &*contact), ("Call-ID", phone.user()), ("CSeq", cseq)];
-            phone.register_as(cluster.service(usize::from(!is_caller)), &headers)?.status()
+            phone.register_with_headers(cluster.service(usize::from(!is_caller)), &headers)?.status()
         };
         assert_eq!(register(&wifi, is_caller, "1 REGISTER"), Some(200));
         assert_eq!(register(&desk_phone, !is_caller, "1 REGISTER"), Some(200));
@@ -65,10 +65,10 @@ impl MovedCall {
 }
 
 fn assert_audio(roamer: &Call, desk: &Call, case: &str) {
-    roamer.audio().forget();
-    desk.audio().forget();
+    roamer.audio().clear_samples();
+    desk.audio().clear_samples();
     eventually(DEADLINE, &format!("two-way audio: {case}"), || {
-        (roamer.audio().hears(DESK_HZ) && desk.audio().hears(ROAMER_HZ)).then_some(())
+        (roamer.audio().detects_tone(DESK_HZ) && desk.audio().detects_tone(ROAMER_HZ)).then_some(())
     });
 }
 
@@ -89,7 +89,7 @@ fn audio_probes_and_bye_follow_a_phone_to_its_new_address() {
     let held = calls.remove(0);
     assert_eq!(held.roamer.hold(), Some(200));
     eventually(DEADLINE, "the holding phone is probed at its new address", || {
-        (held.mobile.options_seen() > 0).then_some(())
+        (held.mobile.options_count() > 0).then_some(())
     });
     held.assert_bye_arrives();
     cluster.kill(cluster.holder(cluster.service(0)));

@@ -17,7 +17,7 @@ impl<'c> Cli<'c> {
     }
 
     fn write(&self, name: &str, text: &str) {
-        std::fs::write(self.cluster.site_folder().join(name), text).expect("a temporary directory");
+        std::fs::write(self.cluster.site_dir().join(name), text).expect("a temporary directory");
     }
 
     fn run(&self, line: &str) -> (i32, String, String) {
@@ -25,7 +25,7 @@ impl<'c> Cli<'c> {
         run(self
             .cluster
             .client()
-            .current_dir(self.cluster.site_folder())
+            .current_dir(self.cluster.site_dir())
             .env("STROWGER_API", self.cluster.api(1).base())
             .env("STROWGER_TOKEN_FILE", "cli.token")
             .args(shlex::split(line).expect("a command line")))
@@ -37,11 +37,11 @@ impl<'c> Cli<'c> {
         out
     }
 
-    fn shows(&self, line: &str, text: &str) {
+    fn wait_for_output(&self, line: &str, text: &str) {
         eventually(DEADLINE, &format!("`{line}` shows {text}"), || self.ok(line).contains(text).then_some(()));
     }
 
-    fn forbidden(&self, line: &str) {
+    fn assert_forbidden(&self, line: &str) {
         let (_, out, err) = self.run(line);
         assert!(err.contains("SW0650"), "{line}: {out}{err}");
     }
@@ -56,25 +56,25 @@ fn clients_are_administered_limited_and_billed_separately() {
     let cluster = Cluster::single("clients.toml");
     let provider = Cli::admin(&cluster);
     let acme = provider.with_token("--role admin --client acme");
-    configuration(&provider, &acme);
-    logins(&provider, &acme);
-    calls_and_costs(&provider, &acme);
+    check_configuration(&provider, &acme);
+    check_logins(&provider, &acme);
+    check_calls_and_costs(&provider, &acme);
 
     let zeta = cluster.api(1).with_token(&provider.with_token("--role reader --client zeta").token);
-    let served = (0..1_000).position(|_| zeta.get("/v1/queues").expect("a response").status == 429);
-    assert!(served >= Some(60), "{served:?}");
+    let first_throttled = (0..1_000).position(|_| zeta.get("/v1/queues").expect("a response").status == 429);
+    assert!(first_throttled >= Some(60), "{first_throttled:?}");
     acme.ok("queue list");
 }
 
-fn configuration(provider: &Cli<'_>, acme: &Cli<'_>) {
+fn check_configuration(provider: &Cli<'_>, acme: &Cli<'_>) {
     for (cli, client) in [(provider, "zeta"), (acme, "acme")] {
         cli.write("faq.csv", &format!("question,answer\n保修多久,{client} warranty\n"));
         cli.ok(&format!("site add faq {client} file=faq.csv"));
     }
-    provider.shows("faq list --client zeta", "zeta warranty");
+    provider.wait_for_output("faq list --client zeta", "zeta warranty");
     let agent = provider.with_token("--role agent --agent ann");
     for cli in [acme, &agent] {
-        cli.shows("faq list 保修", "acme warranty");
+        cli.wait_for_output("faq list 保修", "acme warranty");
         assert!(!cli.ok("faq list 保修").contains("zeta"));
     }
     acme.ok("site add outcome order");
@@ -84,53 +84,53 @@ fn configuration(provider: &Cli<'_>, acme: &Cli<'_>) {
     acme.write("hook.secret", "secret");
     let webhook = "site add webhook shop url=https://acme.invalid events=call.ended secret_file=hook.secret --dry-run";
     acme.ok(webhook);
-    acme.forbidden(&format!("{webhook} inside=true"));
-    acme.forbidden("site add outcome other client=zeta");
-    acme.forbidden("site set client.acme.channels_in=99");
+    acme.assert_forbidden(&format!("{webhook} inside=true"));
+    acme.assert_forbidden("site add outcome other client=zeta");
+    acme.assert_forbidden("site set client.acme.channels_in=99");
     provider.ok("site add outcome zeta:cancel");
-    acme.forbidden("site rollback");
+    acme.assert_forbidden("site rollback");
 
     acme.write("dnc.csv", "phone\n+493012345678\n");
     acme.ok("dnc import dnc.csv");
-    provider.shows("dnc list --client acme", "+493012345678");
+    provider.wait_for_output("dnc list --client acme", "+493012345678");
     assert!(!provider.ok("dnc list").contains("+493012345678"));
     acme.ok("dnc remove +493012345678");
 }
 
-fn logins(provider: &Cli<'_>, acme: &Cli<'_>) {
+fn check_logins(provider: &Cli<'_>, acme: &Cli<'_>) {
     provider.ok("token revoke ann");
     let supervisor = acme.with_token("--role supervisor");
     assert!(supervisor.ok("user add ann --role agent").contains("/invite#"));
-    supervisor.forbidden("user add floater --role agent");
-    supervisor.forbidden("user add sue --role supervisor");
+    supervisor.assert_forbidden("user add floater --role agent");
+    supervisor.assert_forbidden("user add sue --role supervisor");
     acme.ok("user add sue --role supervisor");
-    acme.with_token("--role admin").forbidden("site show");
+    acme.with_token("--role admin").assert_forbidden("site show");
     let ann = acme.with_token("--role agent --agent ann");
     ann.ok("agent list");
     provider.ok("queue add-agent zeta ann --for 1h");
     eventually(DEADLINE, "the login is suspended", || ann.run("agent list").2.contains("suspended").then_some(()));
 }
 
-fn calls_and_costs(provider: &Cli<'_>, acme: &Cli<'_>) {
+fn check_calls_and_costs(provider: &Cli<'_>, acme: &Cli<'_>) {
     let sipp = |scenario: &str, local: &str| Sipp::new(scenario, local.parse().expect("an address")).calls(1, 10);
     let caller =
         |local: &str| sipp("call", local).to(provider.cluster.service(0), "4008").rows(["+493055501;0".to_owned()]);
     let _agent = sipp("answer", "127.0.0.60:6060").start();
     provider.ok("agent pause floater");
     let first = caller("127.0.0.50:5070").start();
-    acme.shows("alarm list", "SW0872");
+    acme.wait_for_output("alarm list", "SW0872");
     let second = caller("127.0.0.50:5072").run();
     assert!(second.errors.contains("SIP/2.0 486"), "{second:?}");
     provider.ok("agent ready floater");
     assert_eq!(first.wait().successful, 1);
-    provider.shows("statement show acme", "150.05");
+    provider.wait_for_output("statement show acme", "150.05");
     assert!(!acme.ok("statement show acme").contains("rental"));
     let report = |query: &str| {
         provider.cluster.api(1).get(&format!("/v1/reports/html?period=7d{query}")).expect("a response").text
     };
-    let (whole, own) = (report(""), report("&client=acme"));
-    assert!(whole.contains("floater") && whole.contains(">0.04<"), "{whole}");
-    assert!(!own.contains("floater") && own.contains("Signed in 0:00"), "{own}");
+    let (provider_report, client_report) = (report(""), report("&client=acme"));
+    assert!(provider_report.contains("floater") && provider_report.contains(">0.04<"), "{provider_report}");
+    assert!(!client_report.contains("floater") && client_report.contains("Signed in 0:00"), "{client_report}");
 }
 
 #[test]
@@ -150,12 +150,12 @@ fn every_template_applies_and_passes_its_flow_tests() {
     ] {
         cli.ok(&format!("site new {template}.toml --template {template} --queue 客服"));
         cli.ok(&format!("site apply {template}.toml --yes"));
-        cli.shows("site get script", template);
-        cli.shows("ivr test welcome --keys 1", "客服");
+        cli.wait_for_output("site get script", template);
+        cli.wait_for_output("ivr test welcome --keys 1", "客服");
     }
     // These extensions collide with the default parking numbers.
     cli.ok("site new front.toml --template office --extensions 700-720 --queue 客服");
     cli.ok("site apply front.toml --yes");
-    cli.shows("site get park", "7008");
-    cli.shows("ivr test welcome --keys 713", "713");
+    cli.wait_for_output("site get park", "7008");
+    cli.wait_for_output("ivr test welcome --keys 713", "713");
 }

@@ -9,7 +9,7 @@ use strowger_tests::process::run_to_completion;
 use strowger_tests::programs::{self, run};
 
 #[test]
-fn a_node_with_another_fingerprint_exits_and_raises_an_alarm() {
+fn node_with_mismatched_fingerprint_exits_and_raises_an_alarm() {
     let mut cluster = Cluster::start("basic.toml");
     let (_, printed, _) = run(programs::strowgerd().arg("--version"));
     let version = printed.trim().strip_prefix("strowgerd ").expect("a name");
@@ -27,7 +27,7 @@ fn a_node_with_another_fingerprint_exits_and_raises_an_alarm() {
         let file = std::fs::File::options().write(true).open(&other).expect("our copy");
         file.write_all_at(b"0123abcd", offset.parse().expect("a number")).expect("writable");
     }
-    cluster.end(3);
+    cluster.terminate(3);
     let (code, _, error) = run_to_completion(Command::new(&other).args(["run", "--config"]).arg(cluster.node_file(3)));
     assert_eq!(code, 1, "{error}");
     for part in ["SW0428", version, ".0123abcd", "stop all nodes"] {

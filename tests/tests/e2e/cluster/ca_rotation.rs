@@ -8,9 +8,9 @@ use strowger_tests::cluster::Cluster;
 use strowger_tests::phone::Phone;
 use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::programs;
-use strowger_tests::talks::Talks;
+use strowger_tests::talks::ConcurrentCalls;
 
-use crate::operations::http_proxy::{apply, has_namespace, shell, succeed};
+use crate::operations::http_proxy::{apply, enter_namespace, shell, run_ok};
 
 const SECTIONS: &str = r#"
 [web]
@@ -22,7 +22,7 @@ contact = "sip:{id}@127.0.0.60:6060"
 "#;
 
 fn cli(cluster: &Cluster, line: &str) -> String {
-    succeed(cluster.client().args(line.split(' ')))
+    run_ok(cluster.client().args(line.split(' ')))
 }
 
 /// Runs a script as an operator whose login is saved in the cluster's directory.
@@ -53,10 +53,10 @@ fn assert_trusted_with(cluster: &Cluster, ca_file: &str) {
     }
 }
 
-fn start_calls(cluster: &Cluster) -> Talks {
+fn start_calls(cluster: &Cluster) -> ConcurrentCalls {
     let caller = Phone::new([127, 0, 0, 85].into(), "1001", &cluster.password("1001"), 440);
     let device = Phone::at(([127, 0, 0, 60], 6060).into(), "all", "", 620);
-    Talks::begin_over(cluster.sip(), vec![caller], device, 3_001, 6)
+    ConcurrentCalls::establish_across(cluster.sip(), vec![caller], device, 3_001, 6)
 }
 
 /// Retries, because a nonce goes stale when its service address moves.
@@ -86,8 +86,8 @@ fn retire(cluster: &Cluster) {
 
 #[test]
 #[ignore = "make test-long PART=failover"]
-fn ca_rotates_under_calls_and_a_node_crash() {
-    if !has_namespace() {
+fn ca_rotates_with_live_calls_and_a_node_crash() {
+    if !enter_namespace() {
         return;
     }
     let mut cluster = Cluster::start("basic.toml");
@@ -120,7 +120,7 @@ fn ca_rotates_under_calls_and_a_node_crash() {
     retire(&cluster);
     assert_trusted_with(&cluster, "n1/data/ca.pem");
     println!("audio gaps in ms: {:.0?}", calls.gaps());
-    calls.end();
+    calls.hang_up_all();
 
     await_success(&cluster, "strowger doctor | grep 'cluster CA.*warning'");
     let audit = cli(&cluster, "audit");

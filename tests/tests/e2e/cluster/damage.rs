@@ -10,7 +10,7 @@ use strowger_tests::poll::{DEADLINE, eventually};
 
 const FAMILIES: [&str; 6] = ["default", "raft", "state", "crm", "crm_idx", "local"];
 
-pub fn data(cluster: &Cluster, node: u64) -> PathBuf {
+pub fn data_dir(cluster: &Cluster, node: u64) -> PathBuf {
     cluster.dir().join(format!("n{node}/data"))
 }
 
@@ -27,7 +27,7 @@ pub fn keys(db: &DB, family: &str) -> Vec<Vec<u8>> {
 }
 
 /// Flips one bit in the middle of a value. RocksDB recomputes its own checksum, so that one still matches.
-pub fn flip(db: &DB, family: &str, key: &[u8]) {
+pub fn flip_bit(db: &DB, family: &str, key: &[u8]) {
     let handle = db.cf_handle(family).expect("the column family exists");
     let mut value = db.get_cf(handle, key).expect("readable").expect("the key exists");
     let middle = value.len() / 2;
@@ -51,7 +51,7 @@ pub fn forge(db: &DB, family: &str, key: &[u8], value: &[u8]) {
 }
 
 /// Inverts 16 bytes of a file in place.
-pub fn overwrite(path: &Path, offset: u64) {
+pub fn corrupt_bytes(path: &Path, offset: u64) {
     let file = File::options().read(true).write(true).open(path).expect("the file exists");
     let mut bytes = [0_u8; 16];
     file.read_exact_at(&mut bytes, offset).expect("within the file");
@@ -68,5 +68,5 @@ pub fn corrupt_sst(data: &Path, family: &str) {
     let mut files = db.live_files().expect("listed");
     files.retain(|file| file.column_family_name == family);
     let sst = files.iter().max_by_key(|file| file.size).expect("an SST file");
-    overwrite(&store.join(sst.name.trim_start_matches('/')), sst.size as u64 / 4);
+    corrupt_bytes(&store.join(sst.name.trim_start_matches('/')), sst.size as u64 / 4);
 }

@@ -4,13 +4,13 @@
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use crate::cluster::damage::{data, entries, flip, open};
+use crate::cluster::damage::{data_dir, entries, flip_bit, open};
 use serde_json::{Value, json};
 use strowger_tests::cluster::Cluster;
-use strowger_tests::daemon::{Daemon, node_file, verb};
+use strowger_tests::daemon::{Daemon, node_file, run_subcommand};
 use strowger_tests::phone::Phone;
-use strowger_tests::poll::{DEADLINE, eventually, within_time};
-use strowger_tests::process::is_gone;
+use strowger_tests::poll::{DEADLINE, eventually, poll_until};
+use strowger_tests::process::has_exited;
 use strowger_tests::programs;
 
 /// A client's acknowledged writes: extensions imported one at a time.
@@ -30,14 +30,14 @@ impl<'a> History<'a> {
         let name = self.next.to_string();
         self.next += 1;
         let body = json!({ "file": "f.csv", "text": format!("extension,password\n{name},p\n") });
-        let taken = within_time(DEADLINE, || {
+        let accepted = poll_until(DEADLINE, || {
             let mut apis = self.cluster.apis().into_iter();
             apis.find_map(|api| {
-                let answer = api.post("/v1/extensions/import", &body).ok()?;
-                (answer.status == 200).then_some(())
+                let response = api.post("/v1/extensions/import", &body).ok()?;
+                (response.status == 200).then_some(())
             })
         });
-        taken.expect("a majority acknowledges");
+        accepted.expect("a majority acknowledges");
         self.acknowledged.push(name);
     }
 
@@ -58,16 +58,16 @@ impl<'a> History<'a> {
 }
 
 /// Waits until `node` reports an alarm with this code, and returns it.
-pub fn alarm(cluster: &Cluster, asked: u64, code: &str) -> Value {
+pub fn wait_for_alarm(cluster: &Cluster, node: u64, code: &str) -> Value {
     eventually(DEADLINE, code, || {
-        let overview = cluster.api(asked).get("/v1/overview").ok()?.json;
+        let overview = cluster.api(node).get("/v1/overview").ok()?.json;
         let alarms = overview["alarms"].as_array()?.clone();
         alarms.into_iter().find(|alarm| alarm["code"] == code)
     })
 }
 
 /// Waits until `node` is declared down and its addresses have moved to the other nodes.
-pub fn declared_down(cluster: &Cluster, node: u64) {
+pub fn wait_declared_down(cluster: &Cluster, node: u64) {
     let other = cluster.api(node % 3 + 1);
     eventually(DEADLINE, "its addresses have moved", || {
         let nodes = other.list("/v1/nodes")?;
@@ -88,8 +88,8 @@ fn others(node: u64) -> [u64; 2] {
 }
 
 /// Compiles the fault-injection shim; `None` without a C compiler.
-fn shim(folder: &Path) -> Option<PathBuf> {
-    let library = folder.join("shim.so");
+fn build_shim(dir: &Path) -> Option<PathBuf> {
+    let library = dir.join("shim.so");
     let mut compile = Command::new("cc");
     compile.args(["-shared", "-fPIC", "-O1", "-o"]).arg(&library);
     compile.arg(programs::fixture("tests/e2e/cluster/disks/shim.c")).arg("-ldl");
@@ -103,137 +103,137 @@ fn shim(folder: &Path) -> Option<PathBuf> {
 }
 
 /// Restarts the leader or a follower with the fault-injection shim, and returns its number.
-fn faulty(cluster: &mut Cluster, of_leader: bool, environment: &[(&str, &str)]) -> u64 {
-    let node = if of_leader { 1 } else { follower(cluster) };
-    cluster.end(node);
+fn restart_with_shim(cluster: &mut Cluster, on_leader: bool, environment: &[(&str, &str)]) -> u64 {
+    let node = if on_leader { 1 } else { follower(cluster) };
+    cluster.terminate(node);
     cluster.restart_with(node, environment);
     let leader = cluster.leader();
-    if of_leader && leader != node {
+    if on_leader && leader != node {
         // A leader that shuts down hands over to the first of the others.
-        cluster.end(leader);
+        cluster.terminate(leader);
         cluster.restart(leader);
     }
-    assert_eq!(cluster.leader() == node, of_leader, "node {node}");
+    assert_eq!(cluster.leader() == node, on_leader, "node {node}");
     node
 }
 
 /// Injects failed (`eio`) or `torn` writes: on the leader if the fault's flag is set, otherwise on a follower.
-fn writes_fail(faults: &[(&str, bool)]) {
-    let folder = tempfile::tempdir().expect("temp dir");
-    let Some(library) = shim(folder.path()) else {
+fn check_write_faults(faults: &[(&str, bool)]) {
+    let dir = tempfile::tempdir().expect("temp dir");
+    let Some(library) = build_shim(dir.path()) else {
         return;
     };
-    let word = folder.path().join("fault");
+    let fault_file = dir.path().join("fault");
     let environment = [
         ("LD_PRELOAD", library.to_str().expect("plain ASCII")),
-        ("STROWGER_FAULT", word.to_str().expect("plain ASCII")),
+        ("STROWGER_FAULT", fault_file.to_str().expect("plain ASCII")),
     ];
     let mut cluster = Cluster::start("basic.toml");
     let mut next = 30_000;
-    for &(fault, of_leader) in faults {
-        let node = faulty(&mut cluster, of_leader, &environment);
+    for &(fault, on_leader) in faults {
+        let node = restart_with_shim(&mut cluster, on_leader, &environment);
         let mut history = History::new(&cluster, next);
         history.write_many(3);
-        std::fs::write(&word, fault).expect("written");
+        std::fs::write(&fault_file, fault).expect("written");
         history.write_many(5);
         if fault == "eio" {
             eventually(DEADLINE, "the process logs the error and exits", || {
                 let log = cluster.log(node);
-                let told = log.iter().any(|line| line.to_string().contains("SW0443"));
-                (told && is_gone(cluster.pid(node))).then_some(())
+                let is_logged = log.iter().any(|line| line.to_string().contains("SW0443"));
+                (is_logged && has_exited(cluster.pid(node))).then_some(())
             });
         }
-        declared_down(&cluster, node);
+        wait_declared_down(&cluster, node);
         history.write_many(3);
         history.check(&others(node));
-        std::fs::remove_file(&word).expect("removed");
+        std::fs::remove_file(&fault_file).expect("removed");
         next = history.next;
         let acknowledged = history.acknowledged;
         if fault == "eio" {
-            cluster.end(node);
+            cluster.terminate(node);
         }
         // A torn write was never acknowledged, so the node restarts without it.
         cluster.restart(node);
         let history = History { cluster: &cluster, acknowledged, next };
         history.check(&[1, 2, 3]);
-        println!("{fault}, leader: {of_leader}: all acknowledged writes are on every node");
+        println!("{fault}, leader: {on_leader}: all acknowledged writes are on every node");
     }
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }
 
 #[test]
-fn failed_or_torn_writes_lose_nothing_acknowledged() {
-    writes_fail(&[("eio", true), ("torn", false)]);
+fn failed_or_torn_writes_lose_no_acknowledged_data() {
+    check_write_faults(&[("eio", true), ("torn", false)]);
 }
 
 #[test]
 #[ignore = "make test-long PART=scenarios"]
-fn writes_that_fail_at_any_node_lose_nothing_acknowledged() {
-    writes_fail(&[("eio", false), ("eio", true), ("torn", false), ("torn", true)]);
+fn write_faults_on_any_node_lose_no_acknowledged_data() {
+    check_write_faults(&[("eio", false), ("eio", true), ("torn", false), ("torn", true)]);
 }
 
 /// Stalls one node's disk per round: the leader's for `true`, a follower's for `false`.
-fn disk_hangs(turns: &[bool]) {
-    let folder = tempfile::tempdir().expect("temp dir");
-    let Some(library) = shim(folder.path()) else {
+fn check_disk_stalls(rounds: &[bool]) {
+    let dir = tempfile::tempdir().expect("temp dir");
+    let Some(library) = build_shim(dir.path()) else {
         return;
     };
-    let word = folder.path().join("fault");
+    let fault_file = dir.path().join("fault");
     let environment = [
         ("LD_PRELOAD", library.to_str().expect("plain ASCII")),
-        ("STROWGER_FAULT", word.to_str().expect("plain ASCII")),
+        ("STROWGER_FAULT", fault_file.to_str().expect("plain ASCII")),
     ];
     let mut cluster = Cluster::start("basic.toml");
     let mut next = 31_000;
-    for &of_leader in turns {
-        let node = faulty(&mut cluster, of_leader, &environment);
+    for &on_leader in rounds {
+        let node = restart_with_shim(&mut cluster, on_leader, &environment);
         let mut history = History::new(&cluster, next);
         history.write_many(3);
-        std::fs::write(&word, "hang").expect("written");
+        std::fs::write(&fault_file, "hang").expect("written");
         history.write_many(3);
-        declared_down(&cluster, node);
+        wait_declared_down(&cluster, node);
         history.write_many(3);
         history.check(&others(node));
-        std::fs::remove_file(&word).expect("removed");
+        std::fs::remove_file(&fault_file).expect("removed");
         history.check(&[1, 2, 3]);
         next = history.next;
         eventually(DEADLINE, "the node is up again", || {
             let nodes = cluster.any_api().list("/v1/nodes")?;
             nodes.iter().all(|node| node["state"] == "up").then_some(())
         });
-        let told = cluster.log(node);
-        let alarm = told.iter().any(|line| line.to_string().contains("SW0408"));
-        assert!(alarm, "the stall is logged");
-        println!("leader: {of_leader}: all acknowledged writes are on every node");
+        let log = cluster.log(node);
+        let has_alarm = log.iter().any(|line| line.to_string().contains("SW0408"));
+        assert!(has_alarm, "the stall is logged");
+        println!("leader: {on_leader}: all acknowledged writes are on every node");
     }
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }
 
 #[test]
-fn a_disk_that_hangs_costs_its_node_the_lead_until_it_answers() {
-    disk_hangs(&[true]);
+fn leader_with_stalled_disk_steps_down_and_recovers() {
+    check_disk_stalls(&[true]);
 }
 
 #[test]
 #[ignore = "make test-long PART=scenarios"]
-fn a_disk_may_hang_at_the_leader_and_at_another_node() {
-    disk_hangs(&[false, true]);
+fn cluster_survives_disk_stalls_on_follower_and_leader() {
+    check_disk_stalls(&[false, true]);
 }
 
 #[test]
 #[ignore = "make test-long PART=failover"]
-fn a_call_rejected_during_a_disk_stall_never_rings() {
-    let folder = tempfile::tempdir().expect("temp dir");
-    let Some(library) = shim(folder.path()) else {
+fn call_rejected_during_a_disk_stall_never_rings() {
+    let dir = tempfile::tempdir().expect("temp dir");
+    let Some(library) = build_shim(dir.path()) else {
         return;
     };
-    let word = folder.path().join("fault");
+    let fault_file = dir.path().join("fault");
     let environment = [
         ("LD_PRELOAD", library.to_str().expect("plain ASCII")),
-        ("STROWGER_FAULT", word.to_str().expect("plain ASCII")),
+        ("STROWGER_FAULT", fault_file.to_str().expect("plain ASCII")),
     ];
     let mut cluster = Cluster::start("basic.toml");
-    let node = faulty(&mut cluster, true, &environment);
+    let node = restart_with_shim(&mut cluster, true, &environment);
     let address = eventually(DEADLINE, "the leader holds an address", || {
         cluster.sip().iter().copied().find(|address| cluster.holder(*address) == node)
     });
@@ -242,10 +242,10 @@ fn a_call_rejected_during_a_disk_stall_never_rings() {
         assert_eq!(phone.register(address, 600), Some(200));
         phone
     });
-    std::fs::write(&word, "hang").expect("written");
+    std::fs::write(&fault_file, "hang").expect("written");
     let call = caller.call(address, "1004");
     assert_eq!(call.ended(DEADLINE).and_then(|view| view.status), Some(503));
-    declared_down(&cluster, node);
+    wait_declared_down(&cluster, node);
     let peer = cluster.api(others(node)[0]);
     eventually(DEADLINE, "no call is left", || peer.list("/v1/calls").filter(Vec::is_empty));
     assert!(callee.calls().is_empty(), "the callee rang");
@@ -253,84 +253,84 @@ fn a_call_rejected_during_a_disk_stall_never_rings() {
     let cdrs = peer.cdrs().expect("CDRs");
     println!("{} CDRs", cdrs.len());
     assert!(cdrs.iter().all(|cdr| cdr["disposition"] == "failed"), "{cdrs:?}");
-    std::fs::remove_file(&word).expect("removed");
+    std::fs::remove_file(&fault_file).expect("removed");
 }
 
 #[test]
-fn damaged_old_or_lost_data_are_refused_and_node_rejoins() {
+fn corrupt_stale_or_lost_data_is_refused_and_node_rejoins() {
     let mut cluster = Cluster::start("basic.toml");
     let node = follower(&cluster);
-    let home = data(&cluster, node);
+    let dir = data_dir(&cluster, node);
     let mut history = History::new(&cluster, 50_000);
     history.write_many(5);
     history.check(&[1, 2, 3]);
     let (mut acknowledged, next) = (history.acknowledged, history.next);
 
     // A stale copy of the data is restored.
-    cluster.end(node);
-    let old = home.with_file_name("old");
-    let copied = Command::new("cp").arg("-a").arg(&home).arg(&old).status();
+    cluster.terminate(node);
+    let old = dir.with_file_name("old");
+    let copied = Command::new("cp").arg("-a").arg(&dir).arg(&old).status();
     assert!(copied.is_ok_and(|status| status.success()), "copied");
     cluster.restart(node);
     let mut history = History { cluster: &cluster, acknowledged, next };
     history.write_many(5);
     history.check(&[1, 2, 3]);
     acknowledged = history.acknowledged;
-    cluster.end(node);
-    let kept = home.with_file_name("kept");
-    std::fs::rename(&home, &kept).expect("moved");
-    std::fs::rename(&old, &home).expect("put back");
-    let (code, _, err) = cluster.run_to_its_end(node, &[]);
+    cluster.terminate(node);
+    let saved = dir.with_file_name("kept");
+    std::fs::rename(&dir, &saved).expect("moved");
+    std::fs::rename(&old, &dir).expect("put back");
+    let (code, _, err) = cluster.run_until_exit(node, &[]);
     println!("stale data: {}", err.trim());
     assert_eq!(code, 1, "{err}");
     assert!(err.contains("SW0407"), "{err}");
-    println!("{}", alarm(&cluster, others(node)[0], "SW0407"));
+    println!("{}", wait_for_alarm(&cluster, others(node)[0], "SW0407"));
 
     // The store is lost, but the node identity remains.
-    std::fs::remove_dir_all(home.join("store")).expect("removed");
-    let (code, _, err) = cluster.run_to_its_end(node, &[]);
+    std::fs::remove_dir_all(dir.join("store")).expect("removed");
+    let (code, _, err) = cluster.run_until_exit(node, &[]);
     println!("lost store: {}", err.trim());
     assert_eq!(code, 1, "{err}");
     assert!(err.contains("SW0426"), "{err}");
 
     // Everything is lost.
-    std::fs::remove_dir_all(&home).expect("removed");
-    let (code, _, err) = cluster.run_to_its_end(node, &[]);
+    std::fs::remove_dir_all(&dir).expect("removed");
+    let (code, _, err) = cluster.run_until_exit(node, &[]);
     println!("lost directory: {}", err.trim());
     assert_eq!(code, 1, "{err}");
     assert!(err.contains("SW0410"), "{err}");
 
     // A flipped bit in the log: the last entry is read at start-up, and the error names it.
-    std::fs::rename(&kept, &home).expect("put back");
-    let db = open(&home);
+    std::fs::rename(&saved, &dir).expect("put back");
+    let db = open(&dir);
     let last = entries(&db).pop().expect("a log");
-    flip(&db, "raft", &last);
+    flip_bit(&db, "raft", &last);
     drop(db);
-    let (code, _, err) = cluster.run_to_its_end(node, &[]);
+    let (code, _, err) = cluster.run_until_exit(node, &[]);
     println!("bit rot: {}", err.trim());
     assert_eq!(code, 1, "{err}");
     assert!(err.contains("SW0421") && err.contains("checksum"), "{err}");
 
     // Remove the node and join an empty one, which gets all its data from its peers.
     let api = cluster.api(others(node)[0]);
-    declared_down(&cluster, node);
+    wait_declared_down(&cluster, node);
     let (code, _, err) = cluster.command(&["node", "remove", &node.to_string()]);
     assert_eq!(code, 0, "{err}");
     let file = node_file(&cluster.dir().join("n4"), 4);
-    let wish = json!({ "ttl_s": 600, "node": 4 });
-    let token = api.post("/v1/nodes/invite", &wish).expect("the node answers").json;
+    let request = json!({ "ttl_s": 600, "node": 4 });
+    let token = api.post("/v1/nodes/invite", &request).expect("the node answers").json;
     let token = token["token"].as_str().expect("a token").to_owned();
-    let (code, _, err) = verb("join", &file, &["--token", &token]);
+    let (code, _, err) = run_subcommand("join", &file, &["--token", &token]);
     assert_eq!(code, 0, "{err}");
     let fresh = Daemon::run(&file, 4);
     eventually(DEADLINE, "the new node is a voter and has caught up", || {
         let nodes = fresh.api().list("/v1/nodes")?;
         let up = nodes.iter().filter(|row| row["state"] == "up").count();
-        let learns = nodes.iter().any(|row| row["role"] == "learner");
+        let has_learner = nodes.iter().any(|row| row["role"] == "learner");
         let rows = fresh.api().list("/v1/extensions")?;
         let has = |name: &String| rows.iter().any(|row| row["extension"] == name.as_str());
-        (up == 3 && !learns && acknowledged.iter().all(has)).then_some(())
+        (up == 3 && !has_learner && acknowledged.iter().all(has)).then_some(())
     });
-    assert_eq!(fresh.end(), Some(0));
+    assert_eq!(fresh.terminate(), Some(0));
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }

@@ -9,7 +9,7 @@ use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::programs;
 
 /// The key of the queue's stats, without the group and table prefix: tenant, kind, name.
-const FIGURES: &[u8] = b"demo\0queue\0main\0";
+const STATS_KEY: &[u8] = b"demo\0queue\0main\0";
 
 /// Adds one caller to the queue's stored stats, with a valid checksum, as if a bit had flipped in memory before the row
 /// was written.
@@ -18,9 +18,9 @@ fn tamper(store: &Path) {
     let db = DB::open_cf(&Options::default(), store, families).expect("the node is stopped");
     let state = db.cf_handle("state").expect("the column family exists");
     let rows = db.iterator_cf(state, IteratorMode::Start);
-    let (key, sealed) =
-        rows.map(|row| row.expect("readable")).find(|(key, _)| key.ends_with(FIGURES)).expect("the queue has stats");
-    let mut value = sealed[..sealed.len() - 8].to_vec();
+    let (key, checksummed) =
+        rows.map(|row| row.expect("readable")).find(|(key, _)| key.ends_with(STATS_KEY)).expect("the queue has stats");
+    let mut value = checksummed[..checksummed.len() - 8].to_vec();
     // The length-prefixed field name, which is followed by the count of queued callers.
     let name = b"\xa7entered";
     let found = value.windows(name.len()).position(|part| part == name);
@@ -30,7 +30,7 @@ fn tamper(store: &Path) {
     crate::cluster::damage::forge(&db, "state", &key, &value);
 }
 
-fn call_4008(cluster: &Cluster, caller: &Phone, service: usize) {
+fn call_queue(cluster: &Cluster, caller: &Phone, service: usize) {
     let call = caller.call(cluster.service(service), "4008");
     assert!(call.answered(DEADLINE), "{:?}", call.view());
     call.hang_up();
@@ -38,60 +38,60 @@ fn call_4008(cluster: &Cluster, caller: &Phone, service: usize) {
 }
 
 #[test]
-fn node_whose_state_differs_is_fenced_off_and_others_go_on() {
+fn diverged_node_is_fenced_and_the_others_continue() {
     let mut cluster = Cluster::start("basic.toml");
     let caller = Phone::new("127.0.0.76".parse().expect("an address"), "5550001", "", 440);
-    call_4008(&cluster, &caller, 0);
-    let wrong = cluster.leader() % 3 + 1;
+    call_queue(&cluster, &caller, 0);
+    let victim = cluster.leader() % 3 + 1;
     eventually(DEADLINE, "the caller is counted everywhere", || {
-        let figures = cluster.api(wrong).list("/v1/figures")?;
-        (figures.first()?["abandoned"] == 1).then_some(())
+        let stats = cluster.api(victim).list("/v1/figures")?;
+        (stats.first()?["abandoned"] == 1).then_some(())
     });
-    cluster.end(wrong);
-    tamper(&cluster.dir().join(format!("n{wrong}/data/store")));
-    cluster.restart(wrong);
-    let broken = eventually(DEADLINE, "the per-second invariant check fails", || {
-        cluster.api(wrong).metric("strowger_invariant_breaches_total", &[]).filter(|breaches| *breaches > 0.5)
+    cluster.terminate(victim);
+    tamper(&cluster.dir().join(format!("n{victim}/data/store")));
+    cluster.restart(victim);
+    let breaches = eventually(DEADLINE, "the per-second invariant check fails", || {
+        cluster.api(victim).metric("strowger_invariant_breaches_total", &[]).filter(|breaches| *breaches > 0.5)
     });
-    println!("node {wrong}: {broken} checks found a broken invariant");
+    println!("node {victim}: {breaches} checks found a broken invariant");
 
     // Another call changes the row again, so that the difference appears in the hash.
-    call_4008(&cluster, &caller, 0);
-    let other = cluster.api(wrong % 3 + 1);
+    call_queue(&cluster, &caller, 0);
+    let other = cluster.api(victim % 3 + 1);
     let alarm = eventually(DEADLINE, "the others raise the alarm", || {
         let overview = other.get("/v1/overview").ok()?.json;
         let alarms = overview["alarms"].as_array()?.clone();
         alarms.into_iter().find(|alarm| alarm["code"] == "SW0403")
     });
     println!("{alarm}");
-    assert!(alarm["what"].as_str().is_some_and(|what| what.contains(&format!("node_{wrong}"))), "{alarm}");
+    assert!(alarm["what"].as_str().is_some_and(|what| what.contains(&format!("node_{victim}"))), "{alarm}");
     eventually(DEADLINE, "its process has ended and its addresses have moved", || {
         let nodes = other.list("/v1/nodes")?;
-        let id = format!("node_{wrong}");
+        let id = format!("node_{victim}");
         let node = nodes.iter().find(|node| node["id"] == id.as_str())?;
         let held = node["service_addresses"].as_array().map_or(0, Vec::len);
         (node["state"] == "down" && held == 0).then_some(())
     });
     for service in 0..cluster.sip().len() {
-        call_4008(&cluster, &caller, service);
+        call_queue(&cluster, &caller, service);
     }
     println!("all six addresses still serve calls");
 
-    let file = cluster.dir().join(format!("n{wrong}/node.toml"));
-    let (code, said) = eventually(DEADLINE, "the data directory is unlocked", || {
+    let file = cluster.dir().join(format!("n{victim}/node.toml"));
+    let (code, stderr) = eventually(DEADLINE, "the data directory is unlocked", || {
         let mut command = programs::strowgerd();
-        let again = command.arg("run").arg("--config").arg(&file).output();
-        let again = again.expect("the binary starts");
-        let said = String::from_utf8_lossy(&again.stderr).into_owned();
+        let output = command.arg("run").arg("--config").arg(&file).output();
+        let output = output.expect("the binary starts");
+        let stderr = String::from_utf8_lossy(&output.stderr).into_owned();
         // Its connections close before its process has ended.
-        (!said.contains("SW0420")).then_some((again.status.code(), said))
+        (!stderr.contains("SW0420")).then_some((output.status.code(), stderr))
     });
-    assert_eq!(code, Some(1), "{said}");
-    assert!(said.contains("SW0403"), "{said}");
-    println!("restart: {said}");
+    assert_eq!(code, Some(1), "{stderr}");
+    assert!(stderr.contains("SW0403"), "{stderr}");
+    println!("restart: {stderr}");
 
-    crate::cluster::repair::repair(&mut cluster, wrong);
-    call_4008(&cluster, &caller, 0);
+    crate::cluster::repair::repair(&mut cluster, victim);
+    call_queue(&cluster, &caller, 0);
     crate::cluster::repair::assert_consistent(&cluster);
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }

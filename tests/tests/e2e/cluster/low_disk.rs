@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use serde_json::Value;
 use strowger_tests::apart::machine::Disk;
-use strowger_tests::daemon::{Daemon, node_file, verb};
+use strowger_tests::daemon::{Daemon, node_file, run_subcommand};
 use strowger_tests::network::Network;
 use strowger_tests::phone::{Call, Phone};
 use strowger_tests::poll::{DEADLINE, eventually};
@@ -25,33 +25,33 @@ number = [
 
 fn leave_voicemail(call: &Call) {
     assert!(call.answered(DEADLINE), "{:?}", call.view());
-    call.audio().dial("#");
+    call.audio().send_dtmf("#");
     std::thread::sleep(Duration::from_secs(4));
     call.hang_up();
 }
 
 #[test]
-fn audio_is_stored_until_critical_and_then_shown_as_lost() {
-    let _network = Network::own();
-    let folder = tempfile::tempdir().expect("temp dir");
-    let home = folder.path().join("disk");
-    let Some(disk) = Disk::mount(&home, 400) else {
+fn audio_is_stored_until_disk_is_critical_then_marked_lost() {
+    let _network = Network::isolated();
+    let dir = tempfile::tempdir().expect("temp dir");
+    let mount_point = dir.path().join("disk");
+    let Some(disk) = Disk::mount(&mount_point, 400) else {
         return;
     };
-    let file = node_file(&home, 1);
-    assert_eq!(verb("init", &file, &[]).0, 0);
+    let file = node_file(&mount_point, 1);
+    assert_eq!(run_subcommand("init", &file, &[]).0, 0);
     let node = Daemon::run(&file, 1);
     let api = node.api();
     let cli = |arguments: &[&str]| {
         let mut command = programs::strowger();
-        command.env("STROWGER_API", api.base()).env("STROWGER_TOKEN_FILE", home.join("data/admin.token"));
-        programs::run(command.current_dir(&folder).args(arguments))
+        command.env("STROWGER_API", api.base()).env("STROWGER_TOKEN_FILE", mount_point.join("data/admin.token"));
+        programs::run(command.current_dir(&dir).args(arguments))
     };
-    std::fs::write(folder.path().join("site.toml"), SITE).expect("writable");
+    std::fs::write(dir.path().join("site.toml"), SITE).expect("writable");
     let (code, _, err) = cli(&["site", "apply", "site.toml"]);
     assert_eq!(code, 0, "{err}");
     let fill = |free_mb: u64, code: &str| {
-        disk.fill_but(free_mb);
+        disk.fill_leaving(free_mb);
         eventually(DEADLINE, code, || api.list("/v1/alarms")?.into_iter().find(|alarm| alarm["code"] == code));
     };
     let server = SocketAddr::from(([127, 0, 0, 1], 5060));
@@ -72,7 +72,7 @@ fn audio_is_stored_until_critical_and_then_shown_as_lost() {
     disk.clear();
     fill(30, "SW0126");
     ringing.answer();
-    call.wait(DEADLINE, |_| call.audio().hears(700)).expect("the call has audio");
+    call.wait(DEADLINE, |_| call.audio().detects_tone(700)).expect("the call has audio");
     std::thread::sleep(Duration::from_secs(2));
     call.hang_up();
     eventually(DEADLINE, "the recording is marked as lost", || {

@@ -11,13 +11,13 @@ use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::process::use_production_leases;
 
 /// How long audio is observed without quorum.
-const WATCH: Duration = Duration::from_secs(4);
+const OBSERVATION_PERIOD: Duration = Duration::from_secs(4);
 /// New work must be rejected within this time; `SLACK` allows for a busy machine.
 const REFUSAL_MAX: Duration = Duration::from_secs(1);
-const MACHINE: Duration = Duration::from_millis(500);
+const SLACK: Duration = Duration::from_millis(500);
 
-fn local(last: u8) -> IpAddr {
-    IpAddr::from([127, 0, 0, last])
+fn local(last_octet: u8) -> IpAddr {
+    IpAddr::from([127, 0, 0, last_octet])
 }
 
 pub fn service_of(cluster: &Cluster, node: u64) -> SocketAddr {
@@ -41,7 +41,7 @@ fn check_audio(ends: [(&str, &Call, &Call); 2]) {
 }
 
 #[test]
-fn audio_goes_on_without_a_majority_and_new_work_is_refused() {
+fn audio_continues_without_quorum_and_new_work_is_rejected() {
     use_production_leases();
     let mut cluster = Cluster::start("basic.toml");
     let service = service_of(&cluster, 1);
@@ -51,12 +51,12 @@ fn audio_goes_on_without_a_majority_and_new_work_is_refused() {
         phone
     };
     let (a, b) = (phone("1001", 440), phone("1002", 620));
-    b.set_policy(Policy::Answer { after: Duration::ZERO, talk: None });
+    b.set_policy(Policy::Answer { after: Duration::ZERO, talk_time: None });
     let call = a.call(service, "1002");
     assert!(call.answered(DEADLINE), "{:?}", call.view());
     let other = b.incoming(0, DEADLINE).expect("the callee answered");
-    call.wait(DEADLINE, |_| call.audio().hears(620)).expect("the caller hears the callee");
-    other.wait(DEADLINE, |_| other.audio().hears(440)).expect("the callee hears the caller");
+    call.wait(DEADLINE, |_| call.audio().detects_tone(620)).expect("the caller hears the callee");
+    other.wait(DEADLINE, |_| other.audio().detects_tone(440)).expect("the callee hears the caller");
     let waiting = a.call(service, "4008");
     assert!(waiting.answered(DEADLINE), "{:?}", waiting.view());
 
@@ -65,25 +65,25 @@ fn audio_goes_on_without_a_majority_and_new_work_is_refused() {
     call.audio().reset();
     other.audio().reset();
     waiting.audio().reset();
-    let began = Instant::now();
+    let started = Instant::now();
 
-    let stranger = Phone::new(local(83), "5550001", "", 700);
-    let refused = stranger.call(service, "4008");
+    let guest = Phone::new(local(83), "5550001", "", 700);
+    let refused = guest.call(service, "4008");
     let view = refused.ended(DEADLINE).expect("the call gets a final response");
-    let after = view.ended.expect("it ended").saturating_duration_since(view.began);
+    let elapsed = view.ended.expect("it ended").saturating_duration_since(view.started);
     assert_eq!(view.status, Some(503), "{view:?}");
-    latency::record("a new call is refused", after, REFUSAL_MAX + MACHINE);
+    latency::record("a new call is refused", elapsed, REFUSAL_MAX + SLACK);
     let retry = refused.peer_message().header("Retry-After").map(str::to_owned);
     assert!(retry.is_some(), "{:?}", refused.peer_message());
 
     let body = json!({ "id": "q1", "type": "agent_sign_in", "agent": "a1" });
-    let answer = cluster.api(1).post("/v1/commands", &body);
-    let answer = answer.expect("the surviving node answers");
+    let response = cluster.api(1).post("/v1/commands", &body);
+    let response = response.expect("the surviving node answers");
     // 504 if the node was the leader: its entry may still be committed, and the response says so.
-    assert!(matches!(answer.status, 503 | 504), "{:?}", answer.json);
+    assert!(matches!(response.status, 503 | 504), "{:?}", response.json);
 
-    std::thread::sleep(WATCH.saturating_sub(began.elapsed()));
-    check_audio([("caller", &call, &other), ("called", &other, &call)]);
+    std::thread::sleep(OBSERVATION_PERIOD.saturating_sub(started.elapsed()));
+    check_audio([("caller", &call, &other), ("callee", &other, &call)]);
     let music = waiting.audio().counts();
     println!("the waiting caller received {} packets", music.received);
     assert!(music.received >= 150 && waiting.view().ended.is_none(), "the queued caller still hears music: {music:?}");
@@ -94,16 +94,16 @@ fn audio_goes_on_without_a_majority_and_new_work_is_refused() {
     cluster.restart(2);
     let records: Vec<Value> = eventually(DEADLINE, "the CDR is written", || {
         let rows = cluster.api(1).cdrs()?;
-        let own: Vec<Value> = rows.into_iter().filter(|row| row["from"] == "1001" && row["to"] == "1002").collect();
-        (!own.is_empty()).then_some(own)
+        let matching: Vec<Value> = rows.into_iter().filter(|row| row["from"] == "1001" && row["to"] == "1002").collect();
+        (!matching.is_empty()).then_some(matching)
     });
     assert_eq!(records.len(), 1, "{records:#?}");
     assert_eq!(records[0]["disposition"], "answered", "{records:#?}");
     let talk_ms = records[0]["talk_ms"].as_u64().expect("the CDR has talk time");
     assert!(talk_ms >= 4_000, "talk time: {talk_ms} ms");
     other.ended(DEADLINE).expect("the far end is released once quorum returns");
-    let still = waiting.view();
-    assert!(still.ended.is_none(), "the caller is still queued: {still:?}");
+    let waiting_view = waiting.view();
+    assert!(waiting_view.ended.is_none(), "the caller is still queued: {waiting_view:?}");
     waiting.hang_up();
     cluster.restart(3);
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
@@ -111,9 +111,9 @@ fn audio_goes_on_without_a_majority_and_new_work_is_refused() {
 
 #[test]
 #[ignore = "make test-long PART=failover"]
-fn survivor_reports_the_outage_by_mail_and_in_its_checks() {
+fn survivor_reports_quorum_loss_by_email_and_in_doctor() {
     let mut inbox = None;
-    let mut cluster = Cluster::start_in("basic.toml", |_| {
+    let mut cluster = Cluster::start_with_env("basic.toml", |_| {
         let (server, received) = crate::voicemail::mailboxes::mail_server();
         inbox = Some(received);
         let keys = [("SERVER", server.as_str()), ("FROM", "pbx@example.com"), ("ALARMS_TO", "ops@example.com")];

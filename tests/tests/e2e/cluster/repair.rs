@@ -5,19 +5,19 @@ use std::time::Duration;
 
 use serde_json::Value;
 use strowger_tests::cluster::Cluster;
-use strowger_tests::daemon::verb;
+use strowger_tests::daemon::run_subcommand;
 use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::{customers, programs};
 
-use crate::cluster::damage::{corrupt_sst, data, forge, keys, open, overwrite};
-use crate::cluster::disks::{alarm, declared_down};
-use crate::recording::failover::{Talk, held_by, records, shown, stored};
+use crate::cluster::damage::{corrupt_sst, data_dir, forge, keys, open, corrupt_bytes};
+use crate::cluster::disks::{wait_for_alarm, wait_declared_down};
+use crate::recording::failover::{AgentCall, service_address_of, enable_recording, get_recording, stored_path};
 
-const SCRUBBED: Duration = Duration::from_secs(120);
+const SCRUB_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Runs `strowgerd repair`, and starts the node.
 pub fn repair(cluster: &mut Cluster, node: u64) {
-    let (code, out, err) = verb("repair", &cluster.node_file(node), &[]);
+    let (code, out, err) = run_subcommand("repair", &cluster.node_file(node), &[]);
     println!("{err}{out}");
     assert_eq!(code, 0, "{err}");
     assert!(err.contains("copied ") && out.contains(&format!("repaired node={node}")));
@@ -52,15 +52,15 @@ fn export(cluster: &Cluster, nodes: &[u64]) -> (i32, String) {
     (code, out + &err)
 }
 
-fn doctor(cluster: &Cluster, check: &str) -> Value {
+fn doctor_check(cluster: &Cluster, check: &str) -> Value {
     let (_, out, err) = cluster.command(&["--output", "json", "doctor"]);
     let checks: Vec<Value> = serde_json::from_str(&out).expect(&err);
     checks.into_iter().find(|row| row["check"] == check).expect("the check exists")
 }
 
 #[test]
-fn corrupt_sst_under_a_call_is_fenced_and_repaired() {
-    let mut cluster = Cluster::start_with("basic.toml", records);
+fn corrupt_sst_during_a_call_is_fenced_and_repaired() {
+    let mut cluster = Cluster::start_with("basic.toml", enable_recording);
     let peer = cluster.leader();
     let node = peer % 3 + 1;
     import(&cluster, 3_000);
@@ -70,41 +70,41 @@ fn corrupt_sst_under_a_call_is_fenced_and_repaired() {
         let lag = cluster.api(node).metric("strowger_reporting_lag_seconds", &[]);
         (lag? == 0.0).then_some(())
     });
-    cluster.end(node);
+    cluster.terminate(node);
     // A restart flushes the write-ahead log into SST files.
     cluster.restart(node);
     eventually(DEADLINE, "the node holds an address again", || {
         cluster.sip().iter().find(|address| cluster.holder(**address) == node)
     });
-    let address = held_by(&cluster, node);
-    let talk = Talk::begin(&cluster, address, address);
+    let address = service_address_of(&cluster, node);
+    let call = AgentCall::connect(&cluster, address, address);
     let mut events = cluster.api(node).events("now").expect("connected");
 
-    corrupt_sst(&data(&cluster, node), "crm");
-    let (code, said) = export(&cluster, &[node]);
-    assert!(code == 4 && said.contains("SW0401"), "{code}: {said}");
+    corrupt_sst(&data_dir(&cluster, node), "crm");
+    let (code, output) = export(&cluster, &[node]);
+    assert!(code == 4 && output.contains("SW0401"), "{code}: {output}");
     for path in ["/v1/customers/C0000001", "/v1/cdrs", "/health/live", "/health/ready"] {
         let response = cluster.api(node).get(path).expect("it responds");
         assert!(response.status == 503 && response.json.to_string().contains("SW0401"), "{path}: {}", response.json);
     }
     eventually(DEADLINE, "its event stream closes", || events.poll().err());
-    let (code, said) = export(&cluster, &[node, peer]);
-    assert!(code == 0 && said.contains("exported 3000 rows"), "{said}");
-    declared_down(&cluster, node);
-    talk.assert_audio();
-    assert!(alarm(&cluster, peer, "SW0401")["next"].to_string().contains("strowgerd repair"));
+    let (code, output) = export(&cluster, &[node, peer]);
+    assert!(code == 0 && output.contains("exported 3000 rows"), "{output}");
+    wait_declared_down(&cluster, node);
+    call.assert_audio();
+    assert!(wait_for_alarm(&cluster, peer, "SW0401")["next"].to_string().contains("strowgerd repair"));
 
     cluster.kill(node);
-    let (code, _, err) = cluster.run_to_its_end(node, &[]);
+    let (code, _, err) = cluster.run_until_exit(node, &[]);
     assert!(code == 1 && err.contains("SW0401") && err.contains("strowgerd repair"), "{err}");
-    assert!(doctor(&cluster, "nodes are up and answer").to_string().contains("the store is corrupt"));
+    assert!(doctor_check(&cluster, "nodes are up and answer").to_string().contains("the store is corrupt"));
     assert!(cluster.command(&["node", "list"]).1.contains("the store is corrupt"));
 
     repair(&mut cluster, node);
-    let (code, said) = export(&cluster, &[node]);
-    assert!(code == 0 && said.contains("exported 3000 rows"), "{said}");
-    talk.assert_audio();
-    talk.end(&cluster);
+    let (code, output) = export(&cluster, &[node]);
+    assert!(code == 0 && output.contains("exported 3000 rows"), "{output}");
+    call.assert_audio();
+    call.hang_up(&cluster);
     assert_consistent(&cluster);
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }
@@ -113,14 +113,14 @@ fn corrupt_sst_under_a_call_is_fenced_and_repaired() {
 fn undecodable_row_fails_its_request_but_fences_no_node() {
     let mut cluster = Cluster::single("basic.toml");
     import(&cluster, 30);
-    cluster.end(1);
-    let db = open(&data(&cluster, 1));
+    cluster.terminate(1);
+    let db = open(&data_dir(&cluster, 1));
     let key = keys(&db, "crm").into_iter().find(|key| key.ends_with(b"C0000020"));
     forge(&db, "crm", &key.expect("the customer"), b"\xa1x");
     drop(db);
     cluster.restart(1);
-    let (code, said) = export(&cluster, &[1]);
-    assert!(code == 1 && said.contains("SW0462"), "{code}: {said}");
+    let (code, output) = export(&cluster, &[1]);
+    assert!(code == 1 && output.contains("SW0462"), "{code}: {output}");
     let status = |id| cluster.api(1).get(&format!("/v1/customers/{id}")).expect("it responds").status;
     assert_eq!([status("C0000020"), status("C0000021")], [500, 200]);
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
@@ -128,41 +128,41 @@ fn undecodable_row_fails_its_request_but_fences_no_node() {
 
 #[test]
 #[ignore = "make test-long PART=scenarios"]
-fn scrub_finds_damage_that_nobody_reads() {
-    let mut cluster = Cluster::start_with("basic.toml", records);
+fn scrub_finds_corruption_in_unread_data() {
+    let mut cluster = Cluster::start_with("basic.toml", enable_recording);
     import(&cluster, 30);
-    let talk = Talk::begin(&cluster, cluster.service(0), cluster.service(0));
+    let call = AgentCall::connect(&cluster, cluster.service(0), cluster.service(0));
     std::thread::sleep(Duration::from_secs(4));
-    let id = talk.end(&cluster);
-    eventually(SCRUBBED, "two replicas", || (shown(&cluster, &id)?["copies"] == 2).then_some(()));
-    let replicas: Vec<_> = (1..=3).filter_map(|node| Some((node, stored(&cluster, node, &id)?))).collect();
+    let id = call.hang_up(&cluster);
+    eventually(SCRUB_TIMEOUT, "two replicas", || (get_recording(&cluster, &id)?["copies"] == 2).then_some(()));
+    let replicas: Vec<_> = (1..=3).filter_map(|node| Some((node, stored_path(&cluster, node, &id)?))).collect();
     let (node, file) = replicas[0].clone();
 
     // The first chunk is damaged in both replicas, and the second in one.
-    replicas.iter().for_each(|(_, file)| overwrite(file, 1_000));
-    let wav = cluster.site_folder().join("damaged.wav");
+    replicas.iter().for_each(|(_, file)| corrupt_bytes(file, 1_000));
+    let wav = cluster.site_dir().join("damaged.wav");
     let (code, _, error) = cluster.command(&["recording", "export", &id, &wav.display().to_string()]);
     assert!(code == 1 && error.contains("SW0466") && wav.exists(), "{error}");
-    assert_eq!(shown(&cluster, &id).expect("the recording")["gaps"][0]["cause"], "damage");
+    assert_eq!(get_recording(&cluster, &id).expect("the recording")["gaps"][0]["cause"], "damage");
     let repairable = std::fs::read(&file).expect("the replica");
-    overwrite(&file, 30_000);
-    cluster.end(node);
-    let db = open(&data(&cluster, node));
+    corrupt_bytes(&file, 30_000);
+    cluster.terminate(node);
+    let db = open(&data_dir(&cluster, node));
     let key = keys(&db, "crm").into_iter().find(|key| key.ends_with(b"C0000020"));
-    crate::cluster::damage::flip(&db, "crm", &key.expect("the customer"));
+    crate::cluster::damage::flip_bit(&db, "crm", &key.expect("the customer"));
     drop(db);
     cluster.restart(node);
-    eventually(SCRUBBED, "the scrub fences the node", || {
+    eventually(SCRUB_TIMEOUT, "the scrub fences the node", || {
         (cluster.api(node).get("/health/live").ok()?.status == 503).then_some(())
     });
 
     // The fenced daemon is still running.
     repair(&mut cluster, node);
-    eventually(SCRUBBED, "the lost chunk is reported", || {
-        doctor(&cluster, "scrub").to_string().contains(&format!("node_{node}: damaged recordings")).then_some(())
+    eventually(SCRUB_TIMEOUT, "the lost chunk is reported", || {
+        doctor_check(&cluster, "scrub").to_string().contains(&format!("node_{node}: damaged recordings")).then_some(())
     });
     assert!(std::fs::read(&file).expect("the replica still exists") == repairable);
-    overwrite(&replicas[1].1, 1_000);
-    eventually(SCRUBBED, "all replicas are intact", || (doctor(&cluster, "scrub")["result"] == "fine").then_some(()));
+    corrupt_bytes(&replicas[1].1, 1_000);
+    eventually(SCRUB_TIMEOUT, "all replicas are intact", || (doctor_check(&cluster, "scrub")["result"] == "fine").then_some(()));
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }

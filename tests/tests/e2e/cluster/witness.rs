@@ -9,14 +9,14 @@ use strowger_tests::poll::{DEADLINE, eventually};
 use crate::cluster::quorum_loss::service_of;
 
 #[test]
-fn call_fails_over_between_two_servers_beside_a_witness() {
-    let mut cluster = Cluster::start_with("basic.toml", |folder| {
-        let path = folder.join("basic.toml");
+fn call_fails_over_between_two_servers_with_a_witness() {
+    let mut cluster = Cluster::start_with("basic.toml", |dir| {
+        let path = dir.join("basic.toml");
         let number = "[[number]]\nnumber = \"4001\"\ntarget = \"extension:1002\"\nrecord = \"always\"\n";
         std::fs::write(&path, std::fs::read_to_string(&path).expect("readable site file") + number)
             .expect("writable site file");
     });
-    cluster.end(3);
+    cluster.terminate(3);
     cluster.restart_with(3, &[("STROWGER__NODE__WITNESS", "true")]);
     let witness = eventually(DEADLINE, "node 3 is a witness", || {
         cluster.api(1).list("/v1/nodes")?.pop().filter(|node| node["witness"] == true)
@@ -27,7 +27,7 @@ fn call_fails_over_between_two_servers_beside_a_witness() {
     let [caller, callee] = [("1001", 440), ("1002", 620)]
         .map(|(user, hz)| Phone::new([127, 0, 0, 82].into(), user, &cluster.password(user), hz));
     assert_eq!(callee.register(service, 600), Some(200));
-    callee.set_policy(Policy::Answer { after: Duration::ZERO, talk: None });
+    callee.set_policy(Policy::Answer { after: Duration::ZERO, talk_time: None });
     let call = caller.call(service, "4001");
     let recorded_ms = |cluster: &Cluster| {
         let id = cluster.api(1).list("/v1/recordings")?.pop()?["id"].as_str()?.to_owned();
@@ -36,8 +36,8 @@ fn call_fails_over_between_two_servers_beside_a_witness() {
     let before = eventually(DEADLINE, "the call is recorded", || recorded_ms(&cluster).filter(|ms| *ms > 2_000));
     cluster.kill(2);
     eventually(DEADLINE, "the recording continues", || recorded_ms(&cluster).filter(|ms| *ms > before + 2_000));
-    call.audio().forget();
-    call.wait(DEADLINE, |_| call.audio().hears(620)).expect("the call survives");
+    call.audio().clear_samples();
+    call.wait(DEADLINE, |_| call.audio().detects_tone(620)).expect("the call survives");
     assert!(cluster.sip().iter().all(|address| cluster.holder(*address) == 1));
     let has_audio = |node: u64| cluster.dir().join(format!("n{node}/data/recordings")).exists();
     assert_eq!([1, 2, 3].map(has_audio), [true, true, false]);
@@ -47,7 +47,7 @@ fn call_fails_over_between_two_servers_beside_a_witness() {
 #[ignore = "make test-long PART=failover"]
 fn witness_hands_leadership_to_a_server() {
     let mut cluster = Cluster::start("basic.toml");
-    cluster.end(1);
+    cluster.terminate(1);
     cluster.restart_with(1, &[("STROWGER__NODE__WITNESS", "true")]);
     let api = cluster.api(1);
     let await_leader = |is_witness: bool| {
@@ -58,7 +58,7 @@ fn witness_hands_leadership_to_a_server() {
         })
     };
     // A leader that shuts down picks the lowest node number.
-    cluster.end(await_leader(false));
+    cluster.terminate(await_leader(false));
     await_leader(true);
     await_leader(false);
 }

@@ -24,16 +24,16 @@ const OBJECTS: &[(&str, &str)] = &[
               queue agent node disposition sip_status q850 legs",
     ),
 ];
-const LEG: &str = "id sip_call_id direction remote codec state";
-const FIGURES: &str = "offered answered abandoned overflowed callback_taken node_lost waiting";
+const LEG_FIELDS: &str = "id sip_call_id direction remote codec state";
+const STATS_FIELDS: &str = "offered answered abandoned overflowed callback_taken node_lost waiting";
 
-fn missing(object: &Value, fields: &str) -> Vec<String> {
-    let own: BTreeSet<&str> = object.as_object().into_iter().flatten().map(|(name, _)| name.as_str()).collect();
-    fields.split_whitespace().filter(|field| !own.contains(field)).map(str::to_owned).collect()
+fn missing_fields(object: &Value, fields: &str) -> Vec<String> {
+    let present: BTreeSet<&str> = object.as_object().into_iter().flatten().map(|(name, _)| name.as_str()).collect();
+    fields.split_whitespace().filter(|field| !present.contains(field)).map(str::to_owned).collect()
 }
 
 #[test]
-fn verbs_are_named_as_promised() {
+fn cli_command_names_are_stable() {
     let (code, out, _) = run(strowgerd().arg("--help"));
     assert_eq!(code, 0);
     for verb in ["init", "join", "run", "demo"] {
@@ -79,17 +79,17 @@ fn verbs_are_named_as_promised() {
         assert_eq!(run(strowger().args([verb, "--help"])).0, 0, "strowger {verb}");
     }
     assert_eq!(run(strowger().arg("--no-such-flag")).0, 2);
-    let dead = ["--api", "http://127.0.0.99:9", "node", "list"];
-    assert_eq!(run(strowger().args(dead)).0, 4, "exit code for an unreachable API");
-    let (_, out, err) = run(strowger().args(["--output", "json"]).args(dead));
+    let unreachable = ["--api", "http://127.0.0.99:9", "node", "list"];
+    assert_eq!(run(strowger().args(unreachable)).0, 4, "exit code for an unreachable API");
+    let (_, out, err) = run(strowger().args(["--output", "json"]).args(unreachable));
     let error: Value = serde_json::from_str(err.trim())
         .or_else(|_| serde_json::from_str(out.trim()))
         .unwrap_or_else(|_| panic!("errors are JSON under --output json: {out}{err}"));
-    assert_eq!(missing(&error["error"], "code what where next"), Vec::<String>::new());
+    assert_eq!(missing_fields(&error["error"], "code what where next"), Vec::<String>::new());
 }
 
 #[test]
-fn files_objects_and_metrics_are_named_as_promised() {
+fn file_object_and_metric_names_are_stable() {
     let cluster = Cluster::start("basic.toml");
     let dir = cluster.dir();
     for name in ["phones.csv", "admin.token", "site.toml", "n1/node.toml", "n2/pid", "n3/data", "n1/log/strowgerd.log"]
@@ -107,10 +107,10 @@ fn files_objects_and_metrics_are_named_as_promised() {
     let b = Phone::new(address, "1002", &cluster.password("1002"), 620);
     assert_eq!(a.register(cluster.service(0), 60), Some(200));
     assert_eq!(b.register(cluster.service(1), 60), Some(200));
-    b.set_policy(Policy::Answer { after: Duration::ZERO, talk: None });
-    let done = a.call(cluster.service(0), "1002");
-    assert!(done.answered(DEADLINE));
-    done.hang_up();
+    b.set_policy(Policy::Answer { after: Duration::ZERO, talk_time: None });
+    let finished = a.call(cluster.service(0), "1002");
+    assert!(finished.answered(DEADLINE));
+    finished.hang_up();
     let call = a.call(cluster.service(0), "1002");
     assert!(call.answered(DEADLINE));
 
@@ -119,9 +119,9 @@ fn files_objects_and_metrics_are_named_as_promised() {
         let row = eventually(DEADLINE, &format!("/v1/{name} has a row"), || {
             api.list(&format!("/v1/{name}"))?.first().cloned()
         });
-        assert_eq!(missing(&row, fields), Vec::<String>::new(), "{name}: {row:#}");
+        assert_eq!(missing_fields(&row, fields), Vec::<String>::new(), "{name}: {row:#}");
         for (field, value) in row.as_object().expect("an object") {
-            let as_promised = match value {
+            let is_valid = match value {
                 Value::Null => true,
                 Value::String(text) if field.ends_with("_at") => {
                     text.ends_with('Z') && text.len() == "2026-01-01T00:00:00.000Z".len()
@@ -129,14 +129,14 @@ fn files_objects_and_metrics_are_named_as_promised() {
                 value if field.ends_with("_ms") => value.is_u64(),
                 _ => true,
             };
-            assert!(as_promised, "{name}.{field} is {value}");
+            assert!(is_valid, "{name}.{field} is {value}");
         }
     }
     let calls = api.list("/v1/calls").expect("the node answers");
-    assert_eq!(missing(&calls[0]["legs"][0], LEG), Vec::<String>::new(), "{:#}", calls[0]);
-    let figures = api.get("/v1/figures").expect("the node answers").text;
-    for field in FIGURES.split_whitespace() {
-        assert!(figures.contains(&format!("\"{field}\"")), "the stats have no {field}: {figures}");
+    assert_eq!(missing_fields(&calls[0]["legs"][0], LEG_FIELDS), Vec::<String>::new(), "{:#}", calls[0]);
+    let stats = api.get("/v1/figures").expect("the node answers").text;
+    for field in STATS_FIELDS.split_whitespace() {
+        assert!(stats.contains(&format!("\"{field}\"")), "the stats have no {field}: {stats}");
     }
     for (noun, action) in [
         ("node", "list"),
@@ -174,12 +174,12 @@ fn files_objects_and_metrics_are_named_as_promised() {
     ] {
         assert!(metrics.contains(name), "no {name} in /metrics");
     }
-    let open = api.with_token("");
-    assert_eq!(open.get("/health/ready").expect("the node answers").status, 200);
-    assert_eq!(open.get("/metrics").expect("the node answers").status, 200);
-    assert_eq!(open.get("/v1/calls").expect("the node answers").status, 401);
-    let described = api.get("/v1/openapi.json").expect("the node answers").json;
-    assert!(described["paths"]["/v1/calls"].is_object(), "OpenAPI describes /v1/calls");
+    let anonymous = api.with_token("");
+    assert_eq!(anonymous.get("/health/ready").expect("the node answers").status, 200);
+    assert_eq!(anonymous.get("/metrics").expect("the node answers").status, 200);
+    assert_eq!(anonymous.get("/v1/calls").expect("the node answers").status, 401);
+    let openapi = api.get("/v1/openapi.json").expect("the node answers").json;
+    assert!(openapi["paths"]["/v1/calls"].is_object(), "OpenAPI describes /v1/calls");
     call.hang_up();
 }
 
@@ -189,35 +189,35 @@ fn events_resume_from_a_cursor_and_commands_have_an_outcome() {
     let mut events = cluster.api(1).events("").expect("the stream opens");
     let phone = Phone::new("127.0.0.66".parse().expect("an address"), "1001", &cluster.password("1001"), 440);
     assert_eq!(phone.register(cluster.service(0), 60), Some(200));
-    let mut seen = Vec::new();
+    let mut received = Vec::new();
     eventually(DEADLINE, "the registration event arrives", || {
         while let Ok(Some(event)) = events.poll() {
-            seen.push(event);
+            received.push(event);
         }
-        seen.iter().any(|event| event.to_string().contains("1001")).then_some(())
+        received.iter().any(|event| event.to_string().contains("1001")).then_some(())
     });
-    for event in &seen {
-        assert_eq!(missing(event, "cursor at type entity"), Vec::<String>::new(), "{event:#}");
+    for event in &received {
+        assert_eq!(missing_fields(event, "cursor at type entity"), Vec::<String>::new(), "{event:#}");
     }
     let cursor = |event: &Value| event["cursor"].as_str().unwrap_or_default().to_owned();
 
     let id = "check-1";
     let command = json!({"id": id, "type": "agent_sign_in", "agent": "a1"});
-    let answer = cluster.api(2).post("/v1/commands", &command).expect("the node answers");
-    assert!((200..300).contains(&answer.status), "{answer:?}");
+    let response = cluster.api(2).post("/v1/commands", &command).expect("the node answers");
+    assert!((200..300).contains(&response.status), "{response:?}");
     // Resuming from the first event on another node must neither skip nor duplicate events.
-    let mut resumed = cluster.api(3).events(&cursor(&seen[0])).expect("the stream opens");
-    let mut again = Vec::new();
+    let mut resumed = cluster.api(3).events(&cursor(&received[0])).expect("the stream opens");
+    let mut replayed = Vec::new();
     eventually(DEADLINE, "the command has an outcome event", || {
         while let Ok(Some(event)) = resumed.poll() {
-            again.push(event);
+            replayed.push(event);
         }
-        again.iter().any(|event| event.to_string().contains(id)).then_some(())
+        replayed.iter().any(|event| event.to_string().contains(id)).then_some(())
     });
-    let cursors: Vec<String> = again.iter().map(cursor).collect();
+    let cursors: Vec<String> = replayed.iter().map(cursor).collect();
     let distinct: BTreeSet<&String> = cursors.iter().collect();
     assert_eq!(distinct.len(), cursors.len(), "no duplicate events");
-    for event in &seen[1..] {
-        assert!(again.contains(event), "missing after resuming: {event:#}");
+    for event in &received[1..] {
+        assert!(replayed.contains(event), "missing after resuming: {event:#}");
     }
 }

@@ -14,7 +14,7 @@ use std::time::Duration;
 use serde_json::json;
 use strowger_tests::daemon::Daemon;
 use strowger_tests::poll::DEADLINE;
-use strowger_tests::poll::{eventually, within_time};
+use strowger_tests::poll::{eventually, poll_until};
 
 use self::cti::Protocol;
 use self::fixture::{Fixture, USER_PASSWORD, send};
@@ -50,7 +50,7 @@ fn level_1_calls_in_progress_get_cdrs() {
 }
 
 #[test]
-fn level_1_interface_is_still_there() {
+fn level_1_interface_is_preserved() {
     assert_interface(&Fixture::unpack("level-1"));
 }
 
@@ -79,11 +79,11 @@ fn assert_tables(format: &str, exempt: &[(&str, &str)]) {
     let names = recorded.lines().filter_map(|line| line.split(' ').next());
     let counts = tables::count_rows(&fixture, "n1", names);
     assert_eq!(tables::to_text(&counts), recorded);
-    tables::assert_filled(&counts, exempt);
+    tables::assert_populated(&counts, exempt);
 
     fixture.restore("backup");
     let restored = tables::count_rows(&fixture, "restored", counts.keys().copied());
-    tables::assert_filled(&restored, &[exempt, &tables::NOT_RESTORED].concat());
+    tables::assert_populated(&restored, &[exempt, &tables::NOT_RESTORED].concat());
 }
 
 #[test]
@@ -123,7 +123,7 @@ fn level_2_data_directory_opens_years_later() {
 
 /// The stored time is months ahead of the clock, as if that release had booted with a wrong clock.
 #[test]
-fn level_2_frozen_time_heals() {
+fn level_2_frozen_cluster_time_recovers() {
     let mut fixture = Fixture::unpack("level-2");
     fixture.set_clock("2026-03-02T12:00:00Z");
     fixture.restore("backup");
@@ -146,7 +146,7 @@ fn level_2_calls_in_progress_get_cdrs() {
 }
 
 #[test]
-fn level_2_interface_is_still_there() {
+fn level_2_interface_is_preserved() {
     assert_interface(&Fixture::resume("level-2"));
 }
 
@@ -163,7 +163,7 @@ fn assert_serves(fixture: &Fixture, home: &str, node: Daemon) {
     let reader = node.api().with_token(fixture.read("reader.token").trim());
     assert_eq!(reader.list("/v1/cdrs").expect("a list")[0]["customer"], "****");
     fixture.assert_usable(home);
-    assert_eq!(node.end(), Some(0));
+    assert_eq!(node.terminate(), Some(0));
     fixture.run("strowgerd", &format!("doctor --data {home}/data"));
 }
 
@@ -176,10 +176,10 @@ fn assert_interface(fixture: &Fixture) {
         current.add_requests(protocol, token.trim(), &released.names(protocol.scope()));
     }
     // Some metrics have no sample until the reporting database is open.
-    within_time(DEADLINE, || {
+    poll_until(DEADLINE, || {
         current.add_metrics(&node.api().get("/metrics").ok()?.text);
         released.missing_from(&current).is_empty().then_some(())
     });
-    let gone = released.missing_from(&current);
-    assert!(gone.is_empty(), "released names are missing: {gone:#?}");
+    let missing = released.missing_from(&current);
+    assert!(missing.is_empty(), "released names are missing: {missing:#?}");
 }

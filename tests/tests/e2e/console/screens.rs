@@ -15,8 +15,8 @@ use strowger_tests::terminal::Terminal;
 use unicode_width::UnicodeWidthStr;
 
 /// The console must show changes within this time; `SLACK` allows for a busy machine.
-const LIVE_MAX: Duration = Duration::from_millis(500);
-const MACHINE: Duration = Duration::from_millis(500);
+const UPDATE_LATENCY_MAX: Duration = Duration::from_millis(500);
+const SLACK: Duration = Duration::from_millis(500);
 /// After its node fails, the console must show another node's view within this time.
 const REATTACH_MAX: Duration = Duration::from_secs(1);
 
@@ -41,11 +41,11 @@ fn every_screen_is_live_and_usable_at_80_by_24() {
     let b = Phone::new(address, "1002", &cluster.password("1002"), 620);
     assert_eq!(a.register(cluster.service(0), 60), Some(200));
     assert_eq!(b.register(cluster.service(0), 60), Some(200));
-    b.set_policy(Policy::Answer { after: Duration::ZERO, talk: None });
-    for (key, wanted) in [("2", "main"), ("3", "a1"), ("5", "1002"), ("6", "leader")] {
+    b.set_policy(Policy::Answer { after: Duration::ZERO, talk_time: None });
+    for (key, expected) in [("2", "main"), ("3", "a1"), ("5", "1002"), ("6", "leader")] {
         screen.send(key);
-        let text = screen.wait(DEADLINE, |text| text.contains(wanted));
-        assert!(text.is_some(), "screen {key} shows {wanted}:\n{}", screen.text());
+        let text = screen.wait(DEADLINE, |text| text.contains(expected));
+        assert!(text.is_some(), "screen {key} shows {expected}:\n{}", screen.text());
     }
     screen.send("4");
     screen.wait(DEADLINE, |text| !text.contains("1002")).expect("the empty call list is shown");
@@ -54,15 +54,15 @@ fn every_screen_is_live_and_usable_at_80_by_24() {
     let answered = call.view().answered.expect("it was answered");
     let shown = screen.wait(DEADLINE, |text| text.contains("talking"));
     assert!(shown.is_some(), "the call is live:\n{}", screen.text());
-    latency::record("the console shows the call", answered.elapsed(), LIVE_MAX + MACHINE);
+    latency::record("the console shows the call", answered.elapsed(), UPDATE_LATENCY_MAX + SLACK);
     println!("the answered call appeared after {} ms", answered.elapsed().as_millis());
     println!("{}", screen.text());
     call.hang_up();
 
-    let impatient = a.call(cluster.service(0), "4008");
+    let abandoned = a.call(cluster.service(0), "4008");
     let queued = screen.wait(DEADLINE, |text| text.contains("waiting"));
     assert!(queued.is_some(), "a caller waits:\n{}", screen.text());
-    impatient.hang_up();
+    abandoned.hang_up();
     screen.send("9");
     let is_listed = |text: &str| {
         let mut lines = text.lines();
@@ -70,21 +70,21 @@ fn every_screen_is_live_and_usable_at_80_by_24() {
     };
     let listed = screen.wait(DEADLINE, is_listed);
     assert!(listed.is_some(), "the abandoned caller is listed:\n{}", screen.text());
-    a.set_policy(Policy::Answer { after: Duration::ZERO, talk: None });
-    let reached = b.call(cluster.service(0), "1001");
-    assert!(reached.answered(DEADLINE));
-    reached.hang_up();
-    let gone = screen.wait(DEADLINE, |text| !is_listed(text));
-    assert!(gone.is_some(), "the caller is unlisted once reached:\n{}", screen.text());
+    a.set_policy(Policy::Answer { after: Duration::ZERO, talk_time: None });
+    let return_call = b.call(cluster.service(0), "1001");
+    assert!(return_call.answered(DEADLINE));
+    return_call.hang_up();
+    let unlisted = screen.wait(DEADLINE, |text| !is_listed(text));
+    assert!(unlisted.is_some(), "the caller is unlisted once reached:\n{}", screen.text());
     agent_signs_in_by_key(&cluster, &mut screen);
     screen.send("q");
-    assert_eq!(screen.ended(DEADLINE), Some(0), "q quits the console");
+    assert_eq!(screen.wait_exit(DEADLINE), Some(0), "q quits the console");
 }
 
 /// A key press on the agent screen signs the agent in, and the console shows it.
 fn agent_signs_in_by_key(cluster: &Cluster, console: &mut Terminal) {
-    let words = ["token", "create", "--role", "agent", "--agent", "a1"];
-    let (code, token, err) = cluster.command(&words);
+    let args = ["token", "create", "--role", "agent", "--agent", "a1"];
+    let (code, token, err) = cluster.command(&args);
     assert_eq!(code, 0, "{err}");
     let file = cluster.dir().join("a1.token");
     std::fs::write(&file, token).expect("writable directory");
@@ -105,7 +105,7 @@ fn agent_signs_in_by_key(cluster: &Cluster, console: &mut Terminal) {
     let shown = console.wait(DEADLINE, is_ready);
     assert!(shown.is_some(), "the console shows the agent as ready:\n{}", console.text());
     desk.send("q");
-    assert_eq!(desk.ended(DEADLINE), Some(0), "q quits the agent screen");
+    assert_eq!(desk.wait_exit(DEADLINE), Some(0), "q quits the agent screen");
 }
 
 /// The column of the first digit after `name` in its line.
@@ -117,9 +117,9 @@ fn column_after(text: &str, name: &str) -> Option<usize> {
 }
 
 #[test]
-fn wide_names_stand_in_their_columns() {
-    let cluster = Cluster::single_with("basic.toml", |folder| {
-        let file = folder.join("basic.toml");
+fn columns_align_with_double_width_names() {
+    let cluster = Cluster::single_with("basic.toml", |dir| {
+        let file = dir.join("basic.toml");
         let text = std::fs::read_to_string(&file).expect("readable site file");
         let more = "\n[[queue]]\nname = \"客服专线\"\nstrategy = \"longest-idle\"\n";
         std::fs::write(&file, text + more).expect("writable directory");
@@ -132,47 +132,47 @@ fn wide_names_stand_in_their_columns() {
     let columns = ["main", "客服专线"].map(|name| column_after(&text, name));
     assert!(columns[0].is_some() && columns[0] == columns[1], "{columns:?}");
     screen.send("q");
-    assert_eq!(screen.ended(DEADLINE), Some(0), "q quits the console");
+    assert_eq!(screen.wait_exit(DEADLINE), Some(0), "q quits the console");
 }
 
 #[test]
-fn it_reattaches_when_its_node_dies() {
+fn console_reattaches_when_its_node_fails() {
     let mut cluster = Cluster::start("basic.toml");
     // One node is enough: the console discovers the others from it.
-    let only = cluster.api(1).base().to_owned();
+    let seed = cluster.api(1).base().to_owned();
     let mut command = cluster.client();
-    command.env("STROWGER_API", &only);
+    command.env("STROWGER_API", &seed);
     let mut screen = Terminal::start(command.args(["console", "--language", "en"]), 30, 110);
-    let known = cluster.dir().join("admin.token.nodes");
+    let node_cache = cluster.dir().join("admin.token.nodes");
     eventually(DEADLINE, "the other nodes are cached", || {
-        let nodes = std::fs::read_to_string(&known).ok()?;
+        let nodes = std::fs::read_to_string(&node_cache).ok()?;
         (nodes.lines().count() == 3).then_some(())
     });
     screen.send("6");
     screen.wait(DEADLINE, |text| text.contains("leader")).expect("the nodes are shown");
     cluster.kill(1);
-    let killed = Instant::now();
+    let killed_at = Instant::now();
     let text = screen.wait(DEADLINE, |text| text.to_lowercase().contains("down"));
-    let after = killed.elapsed();
+    let elapsed = killed_at.elapsed();
     println!("{}", text.unwrap_or_else(|| panic!("node 1 is down:\n{}", screen.text())));
-    latency::record("another node's view", after, REATTACH_MAX + MACHINE);
+    latency::record("another node's view", elapsed, REATTACH_MAX + SLACK);
     screen.send("q");
-    assert_eq!(screen.ended(DEADLINE), Some(0), "q quits the console");
+    assert_eq!(screen.wait_exit(DEADLINE), Some(0), "q quits the console");
     let mut command = cluster.client();
-    command.env("STROWGER_API", &only).args(["agent", "list"]);
+    command.env("STROWGER_API", &seed).args(["agent", "list"]);
     let (code, _, err) = programs::run(&mut command);
     assert_eq!(code, 0, "the next command uses the cached nodes: {err}");
 }
 
 /// Checks that the console shows a new call just as quickly with a hundred others in progress.
-fn sees_a_call_among_a_hundred(cluster: &Cluster, screen: &mut Terminal) {
+fn check_latency_under_load(cluster: &Cluster, screen: &mut Terminal) {
     let address = "127.0.0.67".parse().expect("an address");
     let [a, b] = ["1001", "1002"].map(|user| {
         let phone = Phone::new(address, user, &cluster.password(user), 440);
         assert_eq!(phone.register(cluster.service(0), 60), Some(200));
         phone
     });
-    b.set_policy(Policy::Answer { after: Duration::ZERO, talk: None });
+    b.set_policy(Policy::Answer { after: Duration::ZERO, talk_time: None });
     screen.send("4/1001\r");
     let filtered = screen.wait(DEADLINE, |text| !text.contains("talking"));
     assert!(filtered.is_some(), "the filter hides the other calls:\n{}", screen.text());
@@ -181,13 +181,13 @@ fn sees_a_call_among_a_hundred(cluster: &Cluster, screen: &mut Terminal) {
     let answered = call.view().answered.expect("it was answered");
     let shown = screen.wait(DEADLINE, |text| text.contains("talking"));
     assert!(shown.is_some(), "the call is live:\n{}", screen.text());
-    latency::record("the console shows the call", answered.elapsed(), LIVE_MAX + MACHINE);
+    latency::record("the console shows the call", answered.elapsed(), UPDATE_LATENCY_MAX + SLACK);
     println!("among a hundred calls, the answered call appeared after {} ms", answered.elapsed().as_millis());
     call.hang_up();
 }
 
 /// CPU time of the child processes that have exited.
-fn used_by_ended() -> Duration {
+fn children_cpu_time() -> Duration {
     let usage = getrusage(UsageWho::RUSAGE_CHILDREN).expect("getrusage succeeds");
     let used = usage.user_time() + usage.system_time();
     Duration::from_micros(used.num_microseconds().unsigned_abs())
@@ -197,8 +197,8 @@ fn used_by_ended() -> Duration {
 #[ignore = "make test-long PART=load"]
 fn console_stays_live_with_five_hundred_agents() {
     const CALLS: u32 = 600;
-    let cluster = Cluster::start_with("crowd.toml", |folder| {
-        let file = folder.join("crowd.toml");
+    let cluster = Cluster::start_with("crowd.toml", |dir| {
+        let file = dir.join("crowd.toml");
         let text = std::fs::read_to_string(&file).expect("readable site file");
         let text = text.replace("s001-s005", "s001-s500");
         let text = text.replace("channels = 100", "channels = 200");
@@ -206,7 +206,7 @@ fn console_stays_live_with_five_hundred_agents() {
     });
     let address = |text: &str| -> SocketAddr { text.parse().expect("an address") };
     let agents = Phone::at(address("127.0.0.60:6060"), "agents", "", 620);
-    agents.set_policy(Policy::Answer { after: Duration::from_millis(50), talk: Some(Duration::from_secs(10)) });
+    agents.set_policy(Policy::Answer { after: Duration::from_millis(50), talk_time: Some(Duration::from_secs(10)) });
     // Ten calls per second, each lasting ten seconds: a hundred concurrent calls.
     let callers = Sipp::new("call", address("127.0.0.61:6061"))
         .to(cluster.service(1), "4008")
@@ -214,21 +214,21 @@ fn console_stays_live_with_five_hundred_agents() {
         .calls(CALLS, 10)
         .timeout(Duration::from_secs(120))
         .start();
-    let before = used_by_ended();
+    let before = children_cpu_time();
     let mut screen = console(&cluster, 30, 120);
-    let began = Instant::now();
+    let started = Instant::now();
     // The first screen, and the longest list.
     for view in ["1", "3"] {
         screen.send(view);
         std::thread::sleep(Duration::from_secs(20));
         println!("{}", screen.text());
     }
-    sees_a_call_among_a_hundred(&cluster, &mut screen);
+    check_latency_under_load(&cluster, &mut screen);
     screen.send("q");
-    assert_eq!(screen.ended(DEADLINE), Some(0), "q quits the console");
-    let used = used_by_ended().saturating_sub(before);
-    let share = used.as_secs_f64() / began.elapsed().as_secs_f64();
-    println!("the console used {:.1} % of a core", 100.0 * share);
+    assert_eq!(screen.wait_exit(DEADLINE), Some(0), "q quits the console");
+    let used = children_cpu_time().saturating_sub(before);
+    let cpu_ratio = used.as_secs_f64() / started.elapsed().as_secs_f64();
+    println!("the console used {:.1} % of a core", 100.0 * cpu_ratio);
     let counts = callers.wait();
     println!("{} calls were served", counts.successful);
 }

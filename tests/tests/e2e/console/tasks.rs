@@ -11,7 +11,7 @@ use strowger_tests::chat::Visitor;
 use strowger_tests::cluster::Cluster;
 use strowger_tests::mock_server::{Response, serve_http};
 use strowger_tests::phone::{Call, Phone, Policy};
-use strowger_tests::poll::{DEADLINE, eventually, within_time};
+use strowger_tests::poll::{DEADLINE, eventually, poll_until};
 use strowger_tests::terminal::Terminal;
 
 const KEYS_MAX: usize = 8;
@@ -20,7 +20,7 @@ const GROUPS: [&str; 7] = ["agents", "calls", "customers", "campaigns", "configu
 
 #[test]
 #[ignore = "make test-long PART=scenarios"]
-fn a_supervisor_manages_agents_and_teams() {
+fn supervisor_manages_agents_and_teams() {
     Centre::start(1).perform_all("agents");
 }
 
@@ -32,31 +32,31 @@ fn calls_are_monitored_traced_and_blocked() {
 
 #[test]
 #[ignore = "make test-long PART=scenarios"]
-fn a_supervisor_serves_customers() {
+fn supervisor_manages_customers() {
     Centre::start(1).perform_all("customers");
 }
 
 #[test]
 #[ignore = "make test-long PART=scenarios"]
-fn a_supervisor_runs_a_campaign() {
+fn supervisor_runs_a_campaign() {
     Centre::start(1).perform_all("campaigns");
 }
 
 #[test]
 #[ignore = "make test-long PART=scenarios"]
-fn the_site_is_configured_and_rolled_back() {
+fn site_is_configured_and_rolled_back() {
     Centre::start(1).perform_all("configuration");
 }
 
 #[test]
 #[ignore = "make test-long PART=scenarios"]
-fn an_administrator_manages_users_jobs_and_nodes() {
+fn administrator_manages_users_jobs_and_nodes() {
     Centre::start(3).perform_all("administration");
 }
 
 #[test]
 #[ignore = "make test-long PART=scenarios"]
-fn a_reader_sees_yesterday_and_tomorrow() {
+fn reader_views_history_and_forecast() {
     Centre::new(Cluster::sample_with_history(1, Vec::new)).perform_all("planning");
 }
 
@@ -105,7 +105,7 @@ enum Step {
 fn steps(script: &str) -> Vec<Step> {
     let (mut chars, mut steps) = (script.chars(), Vec::new());
     while let Some(next) = chars.next() {
-        let mut until = |end: char| -> String { chars.by_ref().take_while(|one| *one != end).collect() };
+        let mut until = |end: char| -> String { chars.by_ref().take_while(|c| *c != end).collect() };
         steps.push(match next {
             ' ' => continue,
             '<' => Step::Type(until('>')),
@@ -132,11 +132,11 @@ impl Centre {
     }
 
     fn start(nodes: u8) -> Self {
-        Self::new(Cluster::sized_with(nodes, "site.toml", |folder| {
+        Self::new(Cluster::sized_with(nodes, "site.toml", |dir| {
             for file in std::fs::read_dir(FIXTURES).expect("the fixtures").flatten() {
-                std::fs::copy(file.path(), folder.join(file.file_name())).expect("writable directory");
+                std::fs::copy(file.path(), dir.join(file.file_name())).expect("writable directory");
             }
-            std::fs::write(folder.join("hook.secret"), "7".repeat(48)).expect("writable directory");
+            std::fs::write(dir.join("hook.secret"), "7".repeat(48)).expect("writable directory");
         }))
     }
 
@@ -145,21 +145,21 @@ impl Centre {
         let mut failures = Vec::new();
         for (index, task) in tasks(group).iter().enumerate() {
             let prepared = texts(task, "setup").into_iter().try_for_each(|line| self.set_up(line));
-            if let Err(why) = prepared.and_then(|()| self.perform(task, &format!("{group}{index}"))) {
-                failures.push(format!("task {}, {}: {why}", task["task"], task["name"]));
+            if let Err(error) = prepared.and_then(|()| self.perform(task, &format!("{group}{index}"))) {
+                failures.push(format!("task {}, {}: {error}", task["task"], task["name"]));
             }
         }
         assert!(failures.is_empty(), "{}", failures.join("\n\n"));
     }
 
     fn set_up(&mut self, line: &str) -> Result<(), String> {
-        let words = shlex::split(&self.with_folder(line)).expect("balanced quotes");
-        let words: Vec<&str> = words.iter().map(String::as_str).collect();
+        let args = shlex::split(&self.expand_dir(line)).expect("balanced quotes");
+        let args: Vec<&str> = args.iter().map(String::as_str).collect();
         let (api, server) = (self.cluster.api(1), self.cluster.service(0));
-        match words[..] {
+        match args[..] {
             ["PHONE", extension] => {
                 let phone = Phone::new([127, 0, 0, 67].into(), extension, &self.cluster.password(extension), 440);
-                phone.set_policy(Policy::Answer { after: Duration::ZERO, talk: None });
+                phone.set_policy(Policy::Answer { after: Duration::ZERO, talk_time: None });
                 assert_eq!(phone.register(server, 3_600), Some(200));
                 self.phones.push(phone);
             }
@@ -167,7 +167,7 @@ impl Centre {
             ["HANGUP"] => self.calls.iter().for_each(Call::hang_up),
             ["CHAT", message] => {
                 let mut visitor = Visitor::new(api.base(), self.visitors.len());
-                visitor.say(message);
+                visitor.send_message(message);
                 self.visitors.push(visitor);
             }
             ["WEBHOOK", address] => {
@@ -182,15 +182,15 @@ impl Centre {
                 return (response.status < 300).then_some(()).ok_or(response.text);
             }
             _ => {
-                let (code, _, error) = self.cluster.command(&words);
+                let (code, _, error) = self.cluster.command(&args);
                 return (code == 0).then_some(()).ok_or(error);
             }
         }
         Ok(())
     }
 
-    fn with_folder(&self, text: &str) -> String {
-        text.replace("$DIR", &self.cluster.site_folder().to_string_lossy())
+    fn expand_dir(&self, text: &str) -> String {
+        text.replace("$DIR", &self.cluster.site_dir().to_string_lossy())
     }
 
     fn perform(&self, task: &Value, user: &str) -> Result<(), String> {
@@ -201,8 +201,8 @@ impl Centre {
             let mut screen = self.console(&format!("weaker-{user}"), role);
             await_permissions(&mut screen);
             let typed =
-                steps(text(task, "denied")).into_iter().try_for_each(|step| take_step(&mut screen, step, &Value::Null));
-            typed.map_err(|why| format!("as {role}: {why}\n{}", screen.text()))?;
+                steps(text(task, "denied")).into_iter().try_for_each(|step| run_step(&mut screen, step, &Value::Null));
+            typed.map_err(|error| format!("as {role}: {error}\n{}", screen.text()))?;
         }
         let mut screen = self.console(user, text(task, "role"));
         let before = eventually(DEADLINE, path, || self.cluster.api(1).get(path).ok());
@@ -210,10 +210,10 @@ impl Centre {
         if !is_lookup && is_done(&before.text) {
             return Err(format!("the check passes without the task: {}", before.text));
         }
-        let script = format!("[worst first] {}", self.with_folder(text(task, "keys")));
-        let typed = steps(&script).into_iter().try_for_each(|step| take_step(&mut screen, step, &before.json));
+        let script = format!("[worst first] {}", self.expand_dir(text(task, "keys")));
+        let typed = steps(&script).into_iter().try_for_each(|step| run_step(&mut screen, step, &before.json));
         let stored = typed.and_then(|()| self.await_response(path, is_done));
-        stored.map_err(|why| format!("{why}\n{}", screen.text()))
+        stored.map_err(|error| format!("{error}\n{}", screen.text()))
     }
 
     fn console(&self, user: &str, role: &str) -> Terminal {
@@ -224,7 +224,7 @@ impl Centre {
 
     fn await_response(&self, path: &str, is_expected: impl Fn(&str) -> bool) -> Result<(), String> {
         let (api, mut body) = (self.cluster.api(1), String::new());
-        let found = within_time(DEADLINE, || {
+        let found = poll_until(DEADLINE, || {
             let response = api.get(path).ok()?;
             body = response.text;
             (response.status == 200 && is_expected(&body)).then_some(())
@@ -245,7 +245,7 @@ fn await_permissions(screen: &mut Terminal) {
     });
 }
 
-fn take_step(screen: &mut Terminal, step: Step, stored: &Value) -> Result<(), String> {
+fn run_step(screen: &mut Terminal, step: Step, stored: &Value) -> Result<(), String> {
     match step {
         Step::Key(key) => screen.send(&key.to_string()),
         // Pasted text is never interpreted as commands, so a value cannot hide a keystroke from the count.
@@ -265,7 +265,7 @@ fn take_step(screen: &mut Terminal, step: Step, stored: &Value) -> Result<(), St
             let is_selected = |line: &str| line.starts_with('▸');
             let distance =
                 |text: &str| text.lines().skip_while(|line| !is_selected(line)).position(|line| line.contains(&row));
-            let rows = within_time(DEADLINE, || distance(&screen.text())).ok_or_else(|| format!("no row {row}"))?;
+            let rows = poll_until(DEADLINE, || distance(&screen.text())).ok_or_else(|| format!("no row {row}"))?;
             screen.send(&"\u{1b}[B".repeat(rows));
             screen.wait(DEADLINE, |text| distance(text) == Some(0)).ok_or_else(|| format!("{row} is not selected"))?;
         }

@@ -43,7 +43,7 @@ fn add_customer(cluster: &Cluster) -> Value {
     post(cluster, "/v1/customers", &customer)["id"].clone()
 }
 
-fn expect(visitor: &mut Visitor, request: &Value, result: &str) {
+fn assert_result(visitor: &mut Visitor, request: &Value, result: &str) {
     assert_eq!(visitor.request(request).as_deref(), Some(result), "{request}");
 }
 
@@ -56,9 +56,9 @@ fn visitor_resumes_without_gaps_and_sees_only_its_own_chat() {
     assert_eq!(anna.status["online"], false);
     let first =
         json!({"type": "message", "id": "1", "text": "你好", "name": "Anna Meyer", "email": "anna@example.com"});
-    expect(&mut anna, &first, "ack");
+    assert_result(&mut anna, &first, "ack");
     let mut other = Visitor::new(nodes[1].base(), 2);
-    other.say("second");
+    other.send_message("second");
     assert_eq!([&anna.status["position"], &other.status["position"]], [1, 2]);
     let path = anna.path();
     let row = get(&cluster, &path);
@@ -85,11 +85,11 @@ fn visitor_resumes_without_gaps_and_sees_only_its_own_chat() {
     post(&cluster, &format!("{path}/commands"), &json!({"type": "close"}));
     anna.read_until(|frame| frame["survey"] == "How was this chat?").expect("the survey");
     for _retry in 0..2 {
-        expect(&mut anna, &json!({"type": "survey", "id": "2", "score": 4, "comment": "Quick"}), "ack");
+        assert_result(&mut anna, &json!({"type": "survey", "id": "2", "score": 4, "comment": "Quick"}), "ack");
     }
     assert_eq!(get(&cluster, &path)["score"], 4);
     assert_eq!(get(&cluster, &format!("{path}/messages")).to_string().matches("Quick").count(), 1);
-    anna.say("one more thing");
+    anna.send_message("one more thing");
     assert_ne!(anna.path(), path, "a message after the close starts a new chat");
 }
 
@@ -98,20 +98,20 @@ fn origins_rates_and_callbacks_are_limited() {
     let cluster = start("chats_per_hour = 1\nconnections_per_address = 2");
     let api = cluster.api(2);
     assert!(api.download("/chat/widget.js").expect("served").len() < 30_000);
-    let admission =
+    let handshake_status =
         |origin: &str| match ureq::get(format!("{}/chat/socket", api.base())).header("origin", origin).call() {
             Err(ureq::Error::StatusCode(status)) => status,
             response => response.expect("node 2 is up").status().as_u16(),
         };
-    assert_eq!(["https://www.shop.example", "http://127.0.0.1:8099", api.base()].map(admission), [204; 3]);
+    assert_eq!(["https://www.shop.example", "http://127.0.0.1:8099", api.base()].map(handshake_status), [204; 3]);
     assert_eq!(
-        ["https://myshop.example", "https://www.shop.example.org", "http://www.shop.example", "null"].map(admission),
+        ["https://myshop.example", "https://www.shop.example.org", "http://www.shop.example", "null"].map(handshake_status),
         [403; 4]
     );
     let [mut first, mut second] = [1, 2].map(|number| Visitor::new(api.base(), number));
-    assert_eq!(admission(api.base()), 429);
-    first.say("hello");
-    expect(&mut second, &json!({"type": "message", "id": "1", "text": "hello"}), "SW0831");
+    assert_eq!(handshake_status(api.base()), 429);
+    first.send_message("hello");
+    assert_result(&mut second, &json!({"type": "message", "id": "1", "text": "hello"}), "SW0831");
     for (length, is_accepted) in [(4_001, false), (4_000, true), (0, false)] {
         let result = first.request(&json!({"type": "message", "id": "1", "text": "好".repeat(length)}));
         assert_eq!(result.expect("a response") == "ack", is_accepted, "{length}");
@@ -126,18 +126,18 @@ fn origins_rates_and_callbacks_are_limited() {
         ("030 23125100", "ack"),
         ("030 23125101", "SW0831"),
     ] {
-        expect(&mut second, &json!({"type": "callback", "id": number, "number": number}), result);
+        assert_result(&mut second, &json!({"type": "callback", "id": number, "number": number}), result);
     }
     let callback = eventually(DEADLINE, "the callback", || api.list("/v1/callbacks")?.pop());
     assert_eq!(callback["customer"], customer);
     let carrier = Phone::at(([127, 0, 0, 71], 5070).into(), "carrier", "", 620);
     let agent = Phone::new([127, 0, 0, 67].into(), "1001", &cluster.password("1001"), 440);
-    agent.set_policy(Policy::Answer { after: Duration::ZERO, talk: None });
+    agent.set_policy(Policy::Answer { after: Duration::ZERO, talk_time: None });
     assert_eq!(agent.register(cluster.service(1), 600), Some(200));
     sign_in(&cluster, "a1");
     let call = carrier.incoming(0, DEADLINE).expect("the visitor is called");
     call.answer();
-    eventually(DEADLINE, "the visitor hears the agent", || call.audio().hears(440).then_some(()));
+    eventually(DEADLINE, "the visitor hears the agent", || call.audio().detects_tone(440).then_some(()));
     let invite = format!("{:?}", call.peer_message());
     assert!(invite.contains("sip:03023125100@") && invite.contains("3023125000@"), "{invite}");
 }

@@ -15,8 +15,8 @@ use strowger_tests::cluster::Cluster;
 use strowger_tests::poll::DEADLINE;
 use strowger_tests::{manual, programs};
 
-use crate::conversation::email::{configure, doctor, expect_in, field, path, post};
-use crate::operations::http_proxy::{Server, succeed};
+use crate::conversation::email::{configure, await_connector_check, expect_message, field, path, post};
+use crate::operations::http_proxy::{Server, run_ok};
 
 const SECRET: &str = "0123456789abcdef0123";
 const MESSAGES: &str = "/connectors/irc/messages";
@@ -24,57 +24,57 @@ const NGIRCD: &str = "[Global]\nName = irc.invalid\nInfo = test\nListen = 127.0.
     [Limits]\nMaxPenaltyTime = 0\n[Options]\nDNS = no\nIdent = no\nPAM = no\n";
 
 /// Applies the configuration from the manual.
-fn attach(cluster: &Cluster, bridge: &str) {
-    fs::write(cluster.site_folder().join("bridge.secret"), SECRET).expect("writable");
+fn configure_bridge(cluster: &Cluster, bridge: &str) {
+    fs::write(cluster.site_dir().join("bridge.secret"), SECRET).expect("writable");
     let site = manual::blocks(&manual::page("integrators/connector-api.md"), "Configuration", "toml").concat();
     configure(cluster, &site.replace("192.168.1.20:4790", bridge));
 }
 
 #[test]
 fn example_bridge_connects_irc_users() {
-    succeed(Command::new(programs::repository().join("packaging/setup.sh")).arg("irc"));
+    run_ok(Command::new(programs::repository().join("packaging/setup.sh")).arg("irc"));
     let cluster = Cluster::start("basic.toml");
-    attach(&cluster, "127.0.0.1:4790");
+    configure_bridge(&cluster, "127.0.0.1:4790");
     requests_are_authenticated_validated_and_deduplicated(&cluster);
-    assert!(doctor(&cluster, "wrong").contains("connector:irc HTTP"));
+    assert!(await_connector_check(&cluster, "wrong").contains("connector:irc HTTP"));
 
-    let folder = cluster.site_folder();
+    let dir = cluster.site_dir();
     // By default ngIRCd switches to `nobody`, which does not exist in an unprivileged user namespace.
-    let owner = fs::metadata(&folder).expect("it exists");
+    let owner = fs::metadata(&dir).expect("it exists");
     let (user, group) = (owner.uid(), owner.gid());
     let config = format!("{NGIRCD}[Global]\nServerUID = {user}\nServerGID = {group}\n");
-    fs::write(folder.join("ngircd.conf"), config).expect("writable");
-    let _irc = Server::start(&folder, r#"ngircd -n -f "$PWD/ngircd.conf""#, "127.0.0.1:6667");
+    fs::write(dir.join("ngircd.conf"), config).expect("writable");
+    let _irc = Server::start(&dir, r#"ngircd -n -f "$PWD/ngircd.conf""#, "127.0.0.1:6667");
     let bridge = format!(
         "'{}' --irc 127.0.0.1:6667 --secret-file bridge.secret {}",
         programs::repository().join("packaging/dist/irc-bridge.py").display(),
         cluster.ready().api.join(" ")
     );
-    let _bridge = Server::start(&folder, &bridge, "127.0.0.1:4790");
+    let _bridge = Server::start(&dir, &bridge, "127.0.0.1:4790");
     let user = TcpStream::connect("127.0.0.1:6667").expect("listening");
     user.set_read_timeout(Some(DEADLINE)).expect("a socket");
-    let say = |text: &str| (&user).write_all(text.as_bytes()).expect("connected");
+    let send = |text: &str| (&user).write_all(text.as_bytes()).expect("connected");
     let mut lines = BufReader::new(&user).lines().map_while(Result::ok);
-    say("NICK anna\r\nUSER anna 0 * :Anna\r\n");
+    send("NICK anna\r\nUSER anna 0 * :Anna\r\n");
     assert!(lines.any(|line| line.contains(" 001 ")));
-    say("PRIVMSG support :我的订单呢?\r\n");
-    let question = expect_in(&cluster, "connector", "我的订单呢?", "received");
+    send("PRIVMSG support :我的订单呢?\r\n");
+    let question = expect_message(&cluster, "connector", "我的订单呢?", "received");
     post(&cluster, &path(&question, "/messages"), &json!({"text": "已发货\nQUIT"}));
     for text in ["已发货", "QUIT"] {
         assert!(lines.any(|line| line.ends_with(&format!("PRIVMSG anna :{text}"))), "{text}");
     }
 
-    let reply = expect_in(&cluster, "connector", "已发货", "sent");
+    let reply = expect_message(&cluster, "connector", "已发货", "sent");
     for (seq, status) in [(2, 204), (9, 404)] {
         let receipt = json!({"id": format!("{}.{seq}", field(&reply, "interaction"))});
         let response = cluster.api(2).with_token(SECRET).post("/connectors/irc/receipts", &receipt);
         assert_eq!(response.expect("a response").status, status);
     }
-    expect_in(&cluster, "connector", "已发货", "delivered");
+    expect_message(&cluster, "connector", "已发货", "delivered");
     let file = post(&cluster, &path(&question, "/attachments?name=a.txt&type=text/plain"), &json!(42));
     post(&cluster, &path(&question, "/messages"), &json!({"text": "a file", "attachments": [file["id"]]}));
-    assert_eq!(expect_in(&cluster, "connector", "a file", "failed")["error"], "rejected by the bridge: HTTP 422");
-    doctor(&cluster, "fine");
+    assert_eq!(expect_message(&cluster, "connector", "a file", "failed")["error"], "rejected by the bridge: HTTP 422");
+    await_connector_check(&cluster, "fine");
 }
 
 fn requests_are_authenticated_validated_and_deduplicated(cluster: &Cluster) {
@@ -100,7 +100,7 @@ fn requests_are_authenticated_validated_and_deduplicated(cluster: &Cluster) {
         let response = bridge.post(MESSAGES, &valid).expect("a response").json;
         assert_eq!((&response["seq"], &response["duplicate"]), (&json!(1), &json!(is_duplicate)), "{response}");
     }
-    let stored = expect_in(cluster, "connector", field(&valid, "text"), "received");
+    let stored = expect_message(cluster, "connector", field(&valid, "text"), "received");
     let file = format!("/attachments/{}", field(&stored["attachments"][0], "id"));
     assert_eq!(cluster.api(1).download(&path(&stored, &file)), Ok(b"4711".to_vec()));
 }
@@ -133,10 +133,10 @@ fn request_body(stream: &TcpStream) -> Option<Value> {
 
 #[test]
 #[ignore = "make test-long PART=scenarios"]
-fn a_thousand_messages_survive_node_kills() {
+fn thousand_connector_messages_survive_node_kills() {
     let mut cluster = Cluster::start("basic.toml");
     let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");
-    attach(&cluster, &listener.local_addr().expect("bound").to_string());
+    configure_bridge(&cluster, &listener.local_addr().expect("bound").to_string());
     let bridge = Bridge { nodes: cluster.apis(), replies: Arc::default() };
     let replies = Arc::clone(&bridge.replies);
     std::thread::spawn(move || {

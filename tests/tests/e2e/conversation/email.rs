@@ -18,7 +18,7 @@ use strowger_tests::poll::{DEADLINE, eventually};
 
 use self::provider::Provider;
 use crate::operations::http_proxy::apply;
-use crate::outbound::agentless::{start_text_campaign, task_when};
+use crate::outbound::agentless::{start_text_campaign, wait_for_task};
 
 const ACCOUNT: &str = r#"
 [[email]]
@@ -67,15 +67,15 @@ fn messages(cluster: &Cluster) -> Vec<Value> {
 }
 
 /// Waits for the message that begins with `text` to reach a status.
-pub(crate) fn expect_in(cluster: &Cluster, channel: &str, text: &str, status: &str) -> Value {
+pub(crate) fn expect_message(cluster: &Cluster, channel: &str, text: &str, status: &str) -> Value {
     eventually(DEADLINE, &format!("{text} is {status}"), || {
-        let mut all = channel_failover::messages(&cluster.any_api(), channel)?.into_iter();
-        all.find(|message| field(message, "text").starts_with(text) && message["status"] == status)
+        let mut messages = channel_failover::messages(&cluster.any_api(), channel)?.into_iter();
+        messages.find(|message| field(message, "text").starts_with(text) && message["status"] == status)
     })
 }
 
-fn received(cluster: &Cluster, text: &str) -> Value {
-    expect_in(cluster, "email", text, "received")
+fn expect_received(cluster: &Cluster, text: &str) -> Value {
+    expect_message(cluster, "email", text, "received")
 }
 
 pub(crate) fn path(message: &Value, rest: &str) -> String {
@@ -93,8 +93,8 @@ fn send(cluster: &Cluster, to: &str, text: &str) -> Value {
     post(cluster, "/v1/interactions", &body)
 }
 
-/// Waits for a result of `doctor`'s connector check, and returns its detail.
-pub(crate) fn doctor(cluster: &Cluster, result: &str) -> String {
+/// Waits for a result of `await_connector_check`'s connector check, and returns its detail.
+pub(crate) fn await_connector_check(cluster: &Cluster, result: &str) -> String {
     eventually(DEADLINE, &format!("connectors are {result}"), || {
         let checks: Vec<Value> = serde_json::from_str(&cluster.command(&["doctor", "--output", "json"]).1).ok()?;
         let check = checks.iter().find(|check| check["check"] == "connectors" && check["result"] == result)?;
@@ -110,22 +110,22 @@ fn mail_is_threaded_answered_and_sanitised() {
     configure(&cluster, &format!("{ACCOUNT}{PASSWORD}auto_reply = \"Thank you\"\n"));
     auto_replies_do_not_loop(&cluster, &provider);
     replies_stay_in_their_conversation(&cluster, &provider);
-    replies_to_a_newsletter_stay_apart(&cluster, &provider);
+    newsletter_replies_are_not_threaded_together(&cluster, &provider);
     delivery_failures_are_visible(&cluster, &provider);
     content::broken_mail_blocks_nothing(&cluster, &provider);
     content::images_and_originals_are_served(&cluster, &provider);
     content::bodies_are_decoded_and_sanitised(&cluster, &provider);
-    a_campaign_mails_until_the_recipient_unsubscribes(&cluster, &provider);
+    campaign_mails_until_the_recipient_unsubscribes(&cluster, &provider);
     assert_eq!(cluster.panics(), Vec::<Value>::new());
 }
 
-fn a_campaign_mails_until_the_recipient_unsubscribes(cluster: &Cluster, provider: &Provider) {
+fn campaign_mails_until_the_recipient_unsubscribes(cluster: &Cluster, provider: &Provider) {
     start_text_campaign(cluster, &["email=support", "subject=For {name}"], "E-Mail,Name\nLead@example.org,王伟\n");
-    task_when(cluster, "lead@example.org", |task| task["reached"] == true);
-    let sent = provider.sent().into_iter().find(|one| field(one, "to").contains("lead@example.org"));
+    wait_for_task(cluster, "lead@example.org", |task| task["reached"] == true);
+    let sent = provider.sent().into_iter().find(|message| field(message, "to").contains("lead@example.org"));
     assert_eq!(sent.expect("it was sent")["subject"], "For 王伟");
     provider.deliver(mail("lead", "", "Unsubscribe"));
-    received(cluster, "Unsubscribe");
+    expect_received(cluster, "Unsubscribe");
     let (code, _, error) =
         cluster.command(&["task", "add", "news", "--set", "email=lead@example.org", "--set", "name=Li"]);
     assert!(code == 1 && error.contains("unsubscribed"), "{error}");
@@ -158,19 +158,19 @@ fn auto_replies_do_not_loop(cluster: &Cluster, provider: &Provider) {
         provider.deliver(mail(from, headers, text));
     }
     let sent = eventually(DEADLINE, "the last sender is acknowledged", || {
-        Some(provider.sent()).filter(|sent| sent.iter().any(|one| one["to"] == "person@example.org"))
+        Some(provider.sent()).filter(|sent| sent.iter().any(|message| message["to"] == "person@example.org"))
     });
-    let sent: Vec<_> = sent.iter().map(|one| (field(one, "to"), field(one, "auto-submitted"))).collect();
+    let sent: Vec<_> = sent.iter().map(|message| (field(message, "to"), field(message, "auto-submitted"))).collect();
     assert_eq!(sent, [("robot@example.org", "auto-replied"), ("person@example.org", "auto-replied")]);
     for (text, state) in [("on holiday", "closed"), ("new order", "waiting")] {
-        let conversation = cluster.any_api().get(&path(&received(cluster, text), "")).expect("a response");
+        let conversation = cluster.any_api().get(&path(&expect_received(cluster, text), "")).expect("a response");
         assert_eq!(conversation.json["state"], state, "{text}");
     }
 }
 
 fn replies_stay_in_their_conversation(cluster: &Cluster, provider: &Provider) {
     provider.deliver(mail("anna", "References: <root@example.org>\n", "first"));
-    let first = received(cluster, "first");
+    let first = expect_received(cluster, "first");
     let file = post(cluster, &path(&first, "/attachments?name=%E5%8D%95.txt&type=text/plain"), &json!(42));
     post(cluster, &path(&first, "/messages"), &json!({"text": "您好\n.\nBye", "attachments": [file["id"]]}));
     let reply = provider.expect_sent("您好\r\n.\r\nBye");
@@ -194,15 +194,15 @@ fn replies_stay_in_their_conversation(cluster: &Cluster, provider: &Provider) {
         provider.deliver(mail(from, headers, &format!("{text}\n{quote}")));
     }
     for (_, _, text, _, is_threaded) in cases {
-        assert_eq!(received(cluster, text)["interaction"] == first["interaction"], is_threaded, "{text}");
+        assert_eq!(expect_received(cluster, text)["interaction"] == first["interaction"], is_threaded, "{text}");
     }
 }
 
-fn replies_to_a_newsletter_stay_apart(cluster: &Cluster, provider: &Provider) {
+fn newsletter_replies_are_not_threaded_together(cluster: &Cluster, provider: &Provider) {
     for reader in ["bob", "carol"] {
         provider.deliver(mail(reader, "References: <newsletter@example.com>\n", reader));
     }
-    assert_ne!(received(cluster, "bob")["interaction"], received(cluster, "carol")["interaction"]);
+    assert_ne!(expect_received(cluster, "bob")["interaction"], expect_received(cluster, "carol")["interaction"]);
 }
 
 fn delivery_failures_are_visible(cluster: &Cluster, provider: &Provider) {
@@ -211,7 +211,7 @@ fn delivery_failures_are_visible(cluster: &Cluster, provider: &Provider) {
         send(cluster, name, name);
     }
     for (name, status) in cases {
-        expect_in(cluster, "email", name, status);
+        expect_message(cluster, "email", name, status);
     }
     let original = provider.expect_sent("bouncing");
     provider.deliver(format!(
@@ -221,7 +221,7 @@ fn delivery_failures_are_visible(cluster: &Cluster, provider: &Provider) {
          --b\nContent-Type: text/rfc822-headers\n\nMessage-ID: {}\n--b--\n",
         field(&original, "message-id")
     ));
-    assert_eq!(expect_in(cluster, "email", "bouncing", "failed")["error"], "bounced: smtp; 552 mailbox full");
+    assert_eq!(expect_message(cluster, "email", "bouncing", "failed")["error"], "bounced: smtp; 552 mailbox full");
     assert_eq!(provider.sent().iter().filter(|sent| sent["to"] == "unconfirmed@example.org").count(), 1);
 }
 
@@ -233,11 +233,11 @@ fn fetching_survives_outages_revoked_tokens_and_failover() {
     let account =
         ACCOUNT.replace("imaps://127.0.0.1:1993", "imap://127.0.0.1:1143?tls=required") + "start_date = 2000-01-01\n";
     configure(&cluster, &format!("{account}{OAUTH}"));
-    received(&cluster, "old and unread");
+    expect_received(&cluster, "old and unread");
 
     provider.stop_imap();
     provider.store("cur/NAME:2,S", mail("anna", "", "read elsewhere"));
-    assert!(doctor(&cluster, "wrong").contains("email:support IMAP is failing"));
+    assert!(await_connector_check(&cluster, "wrong").contains("email:support IMAP is failing"));
 
     // The next node needs the rotated refresh token.
     let actors = cluster.command_list(&["actor", "list"]);
@@ -246,7 +246,7 @@ fn fetching_survives_outages_revoked_tokens_and_failover() {
     cluster.kill(node_number(&actor["node"]).expect("the actor has a node"));
     provider.run("rm tokens/*");
     provider.start_imap();
-    received(&cluster, "read elsewhere");
+    expect_received(&cluster, "read elsewhere");
     send(&cluster, "anna", "by XOAUTH2");
     provider.expect_sent("by XOAUTH2");
 
@@ -257,14 +257,14 @@ fn fetching_survives_outages_revoked_tokens_and_failover() {
     provider.deliver(mail("anna", "", "renumbered"));
     provider.start_imap();
     post(&cluster, "/v1/actors/connector/email:support/crash", &json!({}));
-    received(&cluster, "renumbered");
+    expect_received(&cluster, "renumbered");
 
     provider.store(".&W6JnDQ-/new/NAME", mail("anna", "", "other folder"));
     configure(&cluster, &format!("{account}folder = \"客服\"\n{OAUTH}"));
-    received(&cluster, "other folder");
+    expect_received(&cluster, "other folder");
     let texts: Vec<Value> = messages(&cluster).iter().map(|message| message["text"].clone()).collect();
     assert_eq!(texts, ["old and unread", "read elsewhere", "by XOAUTH2", "renumbered", "other folder"]);
-    doctor(&cluster, "fine");
+    await_connector_check(&cluster, "fine");
 }
 
 impl Remote for Provider {
@@ -280,7 +280,7 @@ impl Remote for Provider {
 
 #[test]
 #[ignore = "make test-long PART=scenarios"]
-fn a_thousand_mails_survive_node_kills() {
+fn thousand_emails_survive_node_kills() {
     let (mut cluster, provider) = Provider::start();
     configure(&cluster, &format!("{ACCOUNT}{PASSWORD}"));
     channel_failover::run(&mut cluster, "email", provider);

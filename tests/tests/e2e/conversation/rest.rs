@@ -5,7 +5,7 @@ use std::fs;
 use serde_json::{Value, json};
 use strowger_tests::api::Api;
 use strowger_tests::cluster::Cluster;
-use strowger_tests::daemon::{Daemon, node_file, verb};
+use strowger_tests::daemon::{Daemon, node_file, run_subcommand};
 use strowger_tests::poll::{DEADLINE, eventually};
 
 const SECRET: &str = "0123456789abcdef0123";
@@ -48,11 +48,11 @@ fn receive(api: &Api, from: &str) -> String {
 }
 
 #[test]
-fn a_conversation_survives_its_node_and_stays_erased_after_a_restore() {
-    let mut cluster = Cluster::start_with("basic.toml", |folder| {
-        let file = folder.join("basic.toml");
+fn conversation_survives_failover_and_stays_erased_after_restore() {
+    let mut cluster = Cluster::start_with("basic.toml", |dir| {
+        let file = dir.join("basic.toml");
         fs::write(&file, fs::read_to_string(&file).expect("readable") + SITE).expect("writable");
-        fs::write(folder.join("im.secret"), SECRET).expect("writable");
+        fs::write(dir.join("im.secret"), SECRET).expect("writable");
     });
     let [a1, a2, reader] = ["agent --agent a1", "agent --agent a2", "reader --name bi"]
         .map(|role| cli(&cluster, &format!("token create --role {role}")));
@@ -93,24 +93,24 @@ fn a_conversation_survives_its_node_and_stays_erased_after_a_restore() {
 
 fn erase_and_restore(mut cluster: Cluster) {
     let other = receive(&cluster.api(1), "ben@example.org");
-    let only_other_is_left = |api: &Api| {
+    let assert_only_other_remains = |api: &Api| {
         eventually(DEADLINE, "Anna is erased", || api.list("/v1/interactions?state=all").filter(|all| all.len() == 1));
         assert_eq!(get(api, &format!("/v1/interactions/{other}/messages"))[0]["text"], "我的订单呢?");
     };
-    let folder = tempfile::tempdir().expect("a temporary directory");
-    let root = folder.path().display().to_string();
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let root = dir.path().display().to_string();
     let (old, key) = (format!("{root}/old"), format!("{root}/key"));
     let run = |name: &str, file: &std::path::Path, arguments: &[&str]| {
-        let (code, _, err) = verb(name, file, arguments);
+        let (code, _, err) = run_subcommand(name, file, arguments);
         assert_eq!(code, 0, "{err}");
     };
     run("backup", &cluster.node_file(1), &["--to", &old, "--key-to", &key]);
     cli(&cluster, &format!("customer erase --email {ANNA} --yes"));
-    only_other_is_left(&cluster.api(1));
+    assert_only_other_remains(&cluster.api(1));
     run("backup", &cluster.node_file(1), &["--keep", "3", "--to", &root]);
     cluster.stop();
-    let file = node_file(&folder.path().join("n1"), 1);
+    let file = node_file(&dir.path().join("n1"), 1);
     run("restore", &file, &["--from", &old, "--key", &key]);
     let restored = Daemon::run(&file, 1);
-    only_other_is_left(&restored.api());
+    assert_only_other_remains(&restored.api());
 }

@@ -43,17 +43,17 @@ impl Smsc {
     }
 
     /// True if the PDU was acknowledged.
-    pub(crate) fn offer(&self, user: &str, from: &str, mut pdu: Value) -> bool {
+    pub(crate) fn try_deliver(&self, user: &str, from: &str, mut pdu: Value) -> bool {
         (pdu["user"], pdu["from"]) = (json!(user), json!(from.trim_start_matches('+')));
         self.control.post("/deliver", &pdu).is_ok_and(|response| response.json == 0)
     }
 
     fn deliver(&self, user: &str, from: &str, pdu: Value) {
-        eventually(DEADLINE, "the PDU is acknowledged", || self.offer(user, from, pdu.clone()).then_some(()));
+        eventually(DEADLINE, "the PDU is acknowledged", || self.try_deliver(user, from, pdu.clone()).then_some(()));
     }
 
     /// Sets the next responses for a recipient. The last one repeats, and 0 accepts.
-    fn script(&self, to: &str, responses: &Value) {
+    fn script_responses(&self, to: &str, responses: &Value) {
         self.control.post("/script", &json!([to.trim_start_matches('+'), responses])).expect("the SMSC runs");
     }
 
@@ -64,33 +64,33 @@ impl Smsc {
     }
 }
 
-pub(crate) fn install(counterpart: &str) -> String {
+pub(crate) fn install(tool: &str) -> String {
     let (code, out, error) =
-        programs::run(Command::new(programs::repository().join("packaging/setup.sh")).arg(counterpart));
+        programs::run(Command::new(programs::repository().join("packaging/setup.sh")).arg(tool));
     assert_eq!(code, 0, "{error}");
     out.trim().to_owned()
 }
 
 /// Starts a cluster with SMS accounts, each given as a name and extra TOML settings.
 fn start(accounts: impl FnOnce(&Smsc) -> Vec<(&'static str, String)>) -> (Cluster, Smsc) {
-    let (module, mut started) = (install("smpp"), None);
-    let cluster = Cluster::start_with("sms.toml", |folder| {
-        let mut site = std::fs::read_to_string(folder.join("sms.toml")).expect("the fixture");
-        for (name, keys) in accounts(started.insert(Smsc::start(&module))) {
+    let (module, mut smsc) = (install("smpp"), None);
+    let cluster = Cluster::start_with("sms.toml", |dir| {
+        let mut site = std::fs::read_to_string(dir.join("sms.toml")).expect("the fixture");
+        for (name, settings) in accounts(smsc.insert(Smsc::start(&module))) {
             let password = if name == "wrong" { "guess" } else { "secret12" };
-            std::fs::write(folder.join(name), password).expect("writable");
+            std::fs::write(dir.join(name), password).expect("writable");
             site += &format!(
-                "[[sms]]\nname = '{name}'\nqueue = 'main'\nfrom = '10690'\npassword_file = '{name}'\n{keys}\n"
+                "[[sms]]\nname = '{name}'\nqueue = 'main'\nfrom = '10690'\npassword_file = '{name}'\n{settings}\n"
             );
         }
-        std::fs::write(folder.join("sms.toml"), site).expect("writable");
+        std::fs::write(dir.join("sms.toml"), site).expect("writable");
     });
-    (cluster, started.expect("it was started"))
+    (cluster, smsc.expect("it was started"))
 }
 
-fn cli(cluster: &Cluster, words: &[&str]) -> Value {
-    let (code, out, error) = cluster.command(&[words, &["--json"][..]].concat());
-    assert_eq!(code, 0, "{words:?}: {error}");
+fn cli(cluster: &Cluster, args: &[&str]) -> Value {
+    let (code, out, error) = cluster.command(&[args, &["--json"][..]].concat());
+    assert_eq!(code, 0, "{args:?}: {error}");
     serde_json::from_str(&out).expect("JSON")
 }
 
@@ -102,13 +102,13 @@ fn send(cluster: &Cluster, account: &str, to: &str, text: &str) -> String {
 
 /// Waits until the messages exchanged with a number have these values in a field.
 #[track_caller]
-fn expect(cluster: &Cluster, number: &str, field: &str, expected: &[&str]) -> Vec<Value> {
+fn expect_messages(cluster: &Cluster, number: &str, field: &str, expected: &[&str]) -> Vec<Value> {
     let (api, mut messages) = (cluster.any_api(), Vec::new());
-    let matched = strowger_tests::poll::within_time(DEADLINE, || {
+    let matched = strowger_tests::poll::poll_until(DEADLINE, || {
         messages.clear();
-        for one in api.list(&format!("/v1/interactions?state=all&address={}", number.replace('+', "%2B")))?.iter().rev()
+        for conversation in api.list(&format!("/v1/interactions?state=all&address={}", number.replace('+', "%2B")))?.iter().rev()
         {
-            messages.extend(api.list(&format!("/v1/interactions/{}/messages", one["id"].as_str()?))?);
+            messages.extend(api.list(&format!("/v1/interactions/{}/messages", conversation["id"].as_str()?))?);
         }
         messages.iter().map(|message| message[field].as_str()).eq(expected.iter().copied().map(Some)).then_some(())
     });
@@ -116,9 +116,9 @@ fn expect(cluster: &Cluster, number: &str, field: &str, expected: &[&str]) -> Ve
     messages
 }
 
-fn expect_alarm(cluster: &Cluster, words: &str) {
-    eventually(DEADLINE, words, || {
-        cluster.any_api().get("/v1/alarms").ok().filter(|alarms| alarms.text.contains(words))
+fn expect_alarm(cluster: &Cluster, text: &str) {
+    eventually(DEADLINE, text, || {
+        cluster.any_api().get("/v1/alarms").ok().filter(|alarms| alarms.text.contains(text))
     });
 }
 

@@ -12,7 +12,7 @@ use strowger_tests::mock_server::{Request, Response, serve_http};
 use strowger_tests::phone::{Call, Phone, Policy};
 use strowger_tests::poll::{DEADLINE, eventually};
 
-use crate::outbound::agentless::task_when;
+use crate::outbound::agentless::wait_for_task;
 
 const CUSTOMER: &str = "+493062340001";
 const BACKEND: &str = "127.0.0.53:8099";
@@ -22,14 +22,14 @@ static CONFIRMS_ORDERS: AtomicBool = AtomicBool::new(false);
 
 fn cli(cluster: &Cluster, line: &str) -> String {
     let mut command = cluster.client();
-    command.current_dir(cluster.site_folder()).args(shlex::split(line).expect("a command line"));
+    command.current_dir(cluster.site_dir()).args(shlex::split(line).expect("a command line"));
     let (code, out, error) = strowger_tests::programs::run(&mut command);
     assert_eq!(code, 0, "{line}: {out}{error}");
     out
 }
 
 /// The stock system, the parts supplier and the SMS gateway.
-fn backend() -> Receiver<Request> {
+fn start_backend() -> Receiver<Request> {
     let (sender, requests) = channel();
     serve_http(BACKEND, move |request| {
         let is_lost = request.path == "/orders" && !CONFIRMS_ORDERS.load(Ordering::SeqCst);
@@ -45,8 +45,8 @@ fn apply_template(cluster: &Cluster) {
         cluster,
         "site new own.toml --name demo --domain demo.invalid --template appliance-repair --country DE --number +49305554000 --trunk 127.0.0.52:5070",
     );
-    let folder = cluster.site_folder();
-    let text = std::fs::read_to_string(folder.join("own.toml")).expect("generated");
+    let dir = cluster.site_dir();
+    let text = std::fs::read_to_string(dir.join("own.toml")).expect("generated");
     let (start, end) = text.find("## Optional").zip(text.find("\n# A caller who")).expect("the optional part");
     let mut text = [&text[..start], text[start..end].replace("\n# ", "\n").as_str(), &text[end..]].concat();
     let backend = format!("http://{BACKEND}");
@@ -66,15 +66,15 @@ fn apply_template(cluster: &Cluster) {
     }
     for (name, content) in [("own.toml", text.as_str()), ("sms.secret", "gateway-key"), ("parts.secret", "signing-key")]
     {
-        std::fs::write(folder.join(name), content).expect("writable");
+        std::fs::write(dir.join(name), content).expect("writable");
     }
     cli(cluster, "site apply own.toml --yes");
 }
 
 /// Repeats a DTMF digit until the IVR accepts it.
-fn press<T>(call: &Call, digit: &str, mut reaction: impl FnMut(Duration) -> Option<T>) -> T {
+fn send_dtmf_until<T>(call: &Call, digit: &str, mut reaction: impl FnMut(Duration) -> Option<T>) -> T {
     eventually(2 * DEADLINE, "the IVR accepts the digit", || {
-        call.audio().dial(digit);
+        call.audio().send_dtmf(digit);
         reaction(Duration::from_secs(3))
     })
 }
@@ -86,7 +86,7 @@ fn repair_call(cluster: &Cluster, customer: &Phone) -> String {
     cli(cluster, "agent sign-in a1001");
     let call = customer.call(cluster.service(0), "+49305554000");
     assert!(call.answered(2 * DEADLINE), "{:?}", call.view());
-    let offer = press(&call, "1", |wait| agent.incoming(0, wait));
+    let offer = send_dtmf_until(&call, "1", |wait| agent.incoming(0, wait));
     offer.answer();
     let api = cluster.any_api();
     let desk_call = |state: &str| {
@@ -106,7 +106,7 @@ fn repair_call(cluster: &Cluster, customer: &Phone) -> String {
 }
 
 /// Waits until the case's log has exactly these actions and states.
-fn case_with(cluster: &Cluster, id: &str, log: &str) -> Value {
+fn wait_for_actions(cluster: &Cluster, id: &str, log: &str) -> Value {
     let mut last = String::new();
     eventually(2 * DEADLINE, log, || {
         let case = cluster.any_api().get(&format!("/v1/cases/{id}")).ok()?.json;
@@ -124,23 +124,23 @@ fn case_with(cluster: &Cluster, id: &str, log: &str) -> Value {
 #[ignore = "make test-long PART=failover"]
 fn repair_runs_each_action_once_across_a_leader_failure() {
     let mut cluster = Cluster::start("case_actions.toml");
-    let requests = backend();
+    let requests = start_backend();
     let customer = Phone::at(SocketAddr::from(([127, 0, 0, 52], 5_070)), CUSTOMER, "", 520);
     customer.set_policy(Policy::Ring);
     apply_template(&cluster);
     let id = repair_call(&cluster, &customer);
     cli(&cluster, &format!("case assign {id} a1001"));
     cli(&cluster, &format!("appointment book {id} central next"));
-    assert_eq!(case_with(&cluster, &id, "dispatch confirm")["step"], "Diagnose");
+    assert_eq!(wait_for_actions(&cluster, &id, "dispatch confirm")["step"], "Diagnose");
     cli(&cluster, &format!("case set {id} part=P-12 'due=1 minute'"));
     cli(&cluster, &format!("case step {id} Parts"));
-    let case = case_with(&cluster, &id, "dispatch confirm check-stock order-part:retrying");
+    let case = wait_for_actions(&cluster, &id, "dispatch confirm check-stock order-part:retrying");
     assert_eq!(case["owner"], "agent:a1001");
 
     cluster.kill(cluster.leader());
     CONFIRMS_ORDERS.store(true, Ordering::SeqCst);
     let log = "dispatch confirm check-stock order-part escalate apologise";
-    let case = case_with(&cluster, &id, log);
+    let case = wait_for_actions(&cluster, &id, log);
     assert_eq!(case["owner"], "queue:main");
     assert_eq!(case["fields"], json!({"station": "central", "part": "P-12", "in_stock": "no", "order": "PO-7"}));
 
@@ -148,9 +148,9 @@ fn repair_runs_each_action_once_across_a_leader_failure() {
     cli(&cluster, &format!("case close {id}"));
     let survey = customer.incoming(1, 2 * DEADLINE).expect("the survey call");
     survey.answer();
-    press(&survey, "4", |wait| survey.ended(wait));
-    task_when(&cluster, CUSTOMER, |task| task["state"] == "done");
-    case_with(&cluster, &id, &format!("{log} survey"));
+    send_dtmf_until(&survey, "4", |wait| survey.ended(wait));
+    wait_for_task(&cluster, CUSTOMER, |task| task["state"] == "done");
+    wait_for_actions(&cluster, &id, &format!("{log} survey"));
     eventually(2 * DEADLINE, "the scorecard has one late repair, rated 4", || {
         let (_, report, _) = cluster.command(&["report", "run", "repair-scorecard", "--period", "7d", "-o", "csv"]);
         report.replace('"', "").replace(".0", "").contains("central,1,0,0,1,4").then_some(())

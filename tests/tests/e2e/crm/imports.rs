@@ -11,12 +11,12 @@ pub(crate) fn import(cluster: &Cluster, command: &str, text: &str) -> (i32, Stri
     (code, out + &err)
 }
 
-fn rejects(cluster: &Cluster) -> String {
+fn rejected_rows(cluster: &Cluster) -> String {
     std::fs::read_to_string(cluster.dir().join("list.csv.rejected.csv")).unwrap_or_default()
 }
 
 /// One field of every item of a list, sorted and joined.
-pub(crate) fn stored(cluster: &Cluster, command: &str, field: &str) -> String {
+pub(crate) fn stored_values(cluster: &Cluster, command: &str, field: &str) -> String {
     let items = cluster.command_list(&Vec::from_iter(command.split(' ')));
     let mut values: Vec<&str> = items.iter().filter_map(|item| item[field].as_str()).collect();
     values.sort_unstable();
@@ -39,9 +39,9 @@ fn dnc_import_stores_every_number_or_fails() {
         ("Sent by 040 5550102\nnumber\n030 5550101", first, 1),
     ] {
         assert_eq!(import(&cluster, "dnc import --dry-run", text).0, exit, "{text}");
-        assert_eq!(stored(&cluster, "dnc list", "number"), "");
-        let (code, said) = import(&cluster, "dnc import", text);
-        assert_eq!((code, stored(&cluster, "dnc list", "number").as_str()), (exit, expected), "{text}\n{said}");
+        assert_eq!(stored_values(&cluster, "dnc list", "number"), "");
+        let (code, output) = import(&cluster, "dnc import", text);
+        assert_eq!((code, stored_values(&cluster, "dnc list", "number").as_str()), (exit, expected), "{text}\n{output}");
         for number in expected.split(' ') {
             assert_eq!(cluster.command(&["dnc", "remove", number]).0, 0);
         }
@@ -52,38 +52,38 @@ fn dnc_import_stores_every_number_or_fails() {
 fn only_phone_columns_become_tasks() {
     let cluster = Cluster::single("actors.toml");
     let unknown = "Account,Reach\n30412877,030 5550101\n";
-    let (code, said) = import(&cluster, "task import offer", unknown);
-    assert!(code != 0 && said.contains("--map"), "{said}");
+    let (code, output) = import(&cluster, "task import offer", unknown);
+    assert!(code != 0 && output.contains("--map"), "{output}");
     assert_eq!(import(&cluster, "task import offer --map Reach=number --dry-run", unknown).0, 0);
-    assert_eq!(stored(&cluster, "task list offer", "number"), "");
+    assert_eq!(stored_values(&cluster, "task list offer", "number"), "");
     assert_eq!(import(&cluster, "task import offer --map Reach=number", unknown).0, 0);
     assert_eq!(import(&cluster, "task import offer", "030 5550102\n").0, 0);
 
     assert_eq!(import(&cluster, "customer import", "id,phone\n1,030 5550199").0, 0);
     let leads = "ID,status,phone_code,phone_number\n1,NEW,44,2079460000\n2,DNC,49,305550103\n";
     assert_eq!(import(&cluster, "task import offer", leads).0, 1);
-    assert_eq!(stored(&cluster, "task list offer", "number"), "+442079460000 +49305550101 +49305550102");
-    assert_eq!(stored(&cluster, "task list offer", "customer"), "", "a row number is not a customer id");
+    assert_eq!(stored_values(&cluster, "task list offer", "number"), "+442079460000 +49305550101 +49305550102");
+    assert_eq!(stored_values(&cluster, "task list offer", "customer"), "", "a row number is not a customer id");
 }
 
 #[test]
-fn customers_are_stored_or_rejected_and_their_flag_blocks_calls() {
+fn customer_import_rejects_bad_rows_and_honours_the_dnc_flag() {
     let cluster = Cluster::single("actors.toml");
     let text =
         "Name,Phone,DoNotCall\n=1+1,030 5550101,true\nRoth,Ida,030 5550102,false\nBob,3.05E+08,\n=1+1,0305550101,\n";
-    let (code, said) = import(&cluster, "customer import --dry-run", text);
-    assert!(code == 1 && said.contains("4 rows, 1 valid, 3 rejected") && said.contains("Phone -> number"), "{said}");
+    let (code, output) = import(&cluster, "customer import --dry-run", text);
+    assert!(code == 1 && output.contains("4 rows, 1 valid, 3 rejected") && output.contains("Phone -> number"), "{output}");
     assert_eq!(
-        stored(&cluster, "customer list", "name") + &stored(&cluster, "dnc list", "number") + &rejects(&cluster),
+        stored_values(&cluster, "customer list", "name") + &stored_values(&cluster, "dnc list", "number") + &rejected_rows(&cluster),
         ""
     );
 
     assert_eq!(import(&cluster, "customer import", text).0, 1);
-    assert_eq!(stored(&cluster, "dnc list", "number"), "+49305550101");
-    let corrected = rejects(&cluster).replace("Roth,Ida", "Ida Roth").replace("3.05E+08", "030 5550103");
-    let (code, said) = import(&cluster, "customer import", &corrected);
-    assert_eq!((code, rejects(&cluster).as_str()), (0, ""), "{said}");
-    assert_eq!(stored(&cluster, "customer list", "name"), "=1+1 Bob Ida Roth");
+    assert_eq!(stored_values(&cluster, "dnc list", "number"), "+49305550101");
+    let corrected = rejected_rows(&cluster).replace("Roth,Ida", "Ida Roth").replace("3.05E+08", "030 5550103");
+    let (code, output) = import(&cluster, "customer import", &corrected);
+    assert_eq!((code, rejected_rows(&cluster).as_str()), (0, ""), "{output}");
+    assert_eq!(stored_values(&cluster, "customer list", "name"), "=1+1 Bob Ida Roth");
     let (_, csv, _) = cluster.command(&["--output", "csv", "customer", "list"]);
     assert!(csv.contains(",'=1+1,") && csv.contains(",+49305550101"), "{csv}");
 }

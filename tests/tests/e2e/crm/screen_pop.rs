@@ -13,25 +13,25 @@ use strowger_tests::poll::{DEADLINE, eventually};
 
 const OFFERS: usize = 1_000;
 /// A desktop command must reach the phone within this time.
-const KEY_MAX_MS: f64 = 100.0;
+const COMMAND_LATENCY_MAX_MS: f64 = 100.0;
 
 /// Simulates the agent desktop: like the web page, it reloads the desk after each event, from any node that responds.
 struct Screen {
     /// The id and time of each call's screen pop.
-    cards: Arc<Mutex<Vec<(String, Instant)>>>,
-    is_over: Arc<AtomicBool>,
+    pops: Arc<Mutex<Vec<(String, Instant)>>>,
+    stop: Arc<AtomicBool>,
 }
 
 impl Screen {
     fn open(nodes: Vec<Api>) -> Self {
-        let screen = Self { cards: Arc::default(), is_over: Arc::default() };
-        let (cards, is_over) = (Arc::clone(&screen.cards), Arc::clone(&screen.is_over));
+        let screen = Self { pops: Arc::default(), stop: Arc::default() };
+        let (pops, stop) = (Arc::clone(&screen.pops), Arc::clone(&screen.stop));
         std::thread::spawn(move || {
             for api in nodes.iter().cycle() {
-                if is_over.load(Ordering::Relaxed) {
+                if stop.load(Ordering::Relaxed) {
                     return;
                 }
-                follow(api, &cards, &is_over);
+                follow(api, &pops, &stop);
                 // The web page also backs off before it reconnects.
                 std::thread::sleep(Duration::from_millis(20));
             }
@@ -40,19 +40,19 @@ impl Screen {
     }
 
     /// The call id and time of the screen pop at `index`, if it has happened.
-    fn card(&self, count: usize) -> Option<(String, Instant)> {
-        self.cards.lock().expect("no panic").get(count).cloned()
+    fn screen_pop(&self, index: usize) -> Option<(String, Instant)> {
+        self.pops.lock().expect("no panic").get(index).cloned()
     }
 }
 
 impl Drop for Screen {
     fn drop(&mut self) {
-        self.is_over.store(true, Ordering::Relaxed);
+        self.stop.store(true, Ordering::Relaxed);
     }
 }
 
 /// Reloads the desk after each event from this node, for as long as it responds.
-fn follow(api: &Api, cards: &Mutex<Vec<(String, Instant)>>, is_over: &AtomicBool) {
+fn follow(api: &Api, pops: &Mutex<Vec<(String, Instant)>>, stop: &AtomicBool) {
     let Ok(mut events) = api.events("") else {
         return;
     };
@@ -63,14 +63,14 @@ fn follow(api: &Api, cards: &Mutex<Vec<(String, Instant)>>, is_over: &AtomicBool
         let call = desk.json["call"]["id"].as_str();
         let call = call.filter(|_| desk.json["card"]["customer"]["name"].is_string());
         if let Some(call) = call {
-            let mut cards = cards.lock().expect("no panic");
-            if cards.iter().all(|(known, _)| known != call) {
-                cards.push((call.to_owned(), Instant::now()));
+            let mut pops = pops.lock().expect("no panic");
+            if pops.iter().all(|(known, _)| known != call) {
+                pops.push((call.to_owned(), Instant::now()));
             }
         }
         loop {
             match events.poll() {
-                _ if is_over.load(Ordering::Relaxed) => return,
+                _ if stop.load(Ordering::Relaxed) => return,
                 Ok(None) => {}
                 Ok(Some(_)) => break,
                 Err(_) => return,
@@ -83,11 +83,11 @@ fn follow(api: &Api, cards: &Mutex<Vec<(String, Instant)>>, is_over: &AtomicBool
 fn hang_up(cluster: &Cluster, token: &str, call: &str, phone: &Call) -> Duration {
     let api = cluster.any_api().with_token(token);
     let command = json!({ "id": format!("end_{call}"), "type": "call_hangup", "call": call });
-    let pressed = Instant::now();
-    let answer = api.post("/v1/commands", &command).expect("a response");
-    assert_eq!(answer.status, 200, "{}", answer.text);
-    let told = phone.ended(DEADLINE).and_then(|view| view.ended);
-    told.expect("the phone receives the BYE").saturating_duration_since(pressed)
+    let sent_at = Instant::now();
+    let response = api.post("/v1/commands", &command).expect("a response");
+    assert_eq!(response.status, 200, "{}", response.text);
+    let ended_at = phone.ended(DEADLINE).and_then(|view| view.ended);
+    ended_at.expect("the phone receives the BYE").saturating_duration_since(sent_at)
 }
 
 fn ms(time: Duration) -> f64 {
@@ -96,9 +96,9 @@ fn ms(time: Duration) -> f64 {
 
 #[test]
 #[ignore = "make test-long PART=load"]
-fn card_is_there_when_the_phone_begins_to_ring() {
-    let mut cluster = Cluster::start_with("customers.toml", |folder| {
-        let file = folder.join("customers.toml");
+fn screen_pop_arrives_before_the_phone_rings() {
+    let mut cluster = Cluster::start_with("customers.toml", |dir| {
+        let file = dir.join("customers.toml");
         let site = std::fs::read_to_string(&file).expect("readable site file");
         let queue = "[[queue]]\nname = \"main\"\n";
         assert!(site.contains(queue));
@@ -106,43 +106,43 @@ fn card_is_there_when_the_phone_begins_to_ring() {
         std::fs::write(file, site).expect("writable directory");
     });
     let customer = json!({"name": "王伟", "numbers": ["01020000010"]});
-    let made = cluster.api(1).post("/v1/customers", &customer);
-    assert_eq!(made.expect("a response").status, 200);
+    let created = cluster.api(1).post("/v1/customers", &customer);
+    assert_eq!(created.expect("a response").status, 200);
     let agent = Phone::new("127.0.0.67".parse().expect("an address"), "1001", &cluster.password("1001"), 440);
     assert_eq!(agent.register(cluster.service(1), 3_600), Some(200));
-    let town = "127.0.0.71".parse().expect("an address");
-    let caller = Phone::new(town, "01020000010", "", 620);
+    let address = "127.0.0.71".parse().expect("an address");
+    let caller = Phone::new(address, "01020000010", "", 620);
     let (code, _, err) = cluster.command(&["agent", "sign-in", "a1"]);
     assert_eq!(code, 0, "{err}");
-    let words = ["token", "create", "--role", "agent", "--agent", "a1"];
-    let (code, token, err) = cluster.command(&words);
+    let args = ["token", "create", "--role", "agent", "--agent", "a1"];
+    let (code, token, err) = cluster.command(&args);
     assert_eq!(code, 0, "{err}");
     let token = token.trim();
     let nodes = cluster.apis();
     let screen = Screen::open(nodes.iter().map(|api| api.with_token(token)).collect());
 
-    let (mut ahead, mut keys, mut before) = (Vec::new(), Vec::new(), 0);
+    let (mut lead_times_ms, mut command_ms, mut in_time) = (Vec::new(), Vec::new(), 0);
     for offer in 0..OFFERS {
         // Phones retain the audio of their calls, so prune the ended ones.
-        agent.forget_ended(DEADLINE);
-        caller.forget_ended(DEADLINE);
-        let earlier = agent.calls().len();
+        agent.prune_ended(DEADLINE);
+        caller.prune_ended(DEADLINE);
+        let calls_before = agent.calls().len();
         if offer == OFFERS / 2 {
             let victim = cluster.leader();
             cluster.kill(victim);
             println!("node {victim}, the leader, is killed, and the next call arrives immediately");
         }
         let call = caller.call(cluster.service(offer % 6), "4008");
-        let rings = agent.incoming(earlier, DEADLINE);
-        let rings = rings.unwrap_or_else(|| panic!("offer {offer}: {:?}", call.view()));
-        let (id, shown) = eventually(DEADLINE, "the screen pop arrives", || screen.card(offer));
-        let rang = rings.view().began;
-        before += usize::from(shown <= rang);
-        ahead.push(ms(rang.saturating_duration_since(shown)));
-        if shown > rang {
-            println!("offer {offer}: the screen pop is {:?} late", shown - rang);
+        let ringing = agent.incoming(calls_before, DEADLINE);
+        let ringing = ringing.unwrap_or_else(|| panic!("offer {offer}: {:?}", call.view()));
+        let (id, popped_at) = eventually(DEADLINE, "the screen pop arrives", || screen.screen_pop(offer));
+        let rang_at = ringing.view().started;
+        in_time += usize::from(popped_at <= rang_at);
+        lead_times_ms.push(ms(rang_at.saturating_duration_since(popped_at)));
+        if popped_at > rang_at {
+            println!("offer {offer}: the screen pop is {:?} late", popped_at - rang_at);
         }
-        rings.answer();
+        ringing.answer();
         assert!(call.answered(DEADLINE), "{:?}", call.view());
         // The queue answered the caller long ago, so that proves nothing. Until the agent's answer is committed, the
         // hang-up command would decline the offer.
@@ -150,18 +150,18 @@ fn card_is_there_when_the_phone_begins_to_ring() {
             let agent = cluster.any_api().get("/v1/agents/a1").ok()?;
             (agent.json["state"] == "talking").then_some(())
         });
-        keys.push(ms(hang_up(&cluster, token, &id, &rings)));
-        let told = call.ended(DEADLINE);
-        assert!(told.is_some(), "offer {offer}: the caller is released");
+        command_ms.push(ms(hang_up(&cluster, token, &id, &ringing)));
+        let ended = call.ended(DEADLINE);
+        assert!(ended.is_some(), "offer {offer}: the caller is released");
     }
-    let line = |times: &[f64]| {
-        let [half, most, longest] = [0.5, 0.99, 1.0].map(|share| quantile(times, share));
-        format!("p50 {half:.1}, p99 {most:.1}, max {longest:.1} ms")
+    let format_percentiles = |times: &[f64]| {
+        let [p50, p99, longest] = [0.5, 0.99, 1.0].map(|fraction| quantile(times, fraction));
+        format!("p50 {p50:.1}, p99 {p99:.1}, max {longest:.1} ms")
     };
-    println!("{before} of {OFFERS} screen pops arrived before the INVITE");
-    println!("lead time: {}", line(&ahead));
-    println!("command to phone: {}", line(&keys));
-    assert_eq!(before, OFFERS, "the screen pop arrives first");
-    assert!(quantile(&keys, 0.99) <= KEY_MAX_MS);
+    println!("{in_time} of {OFFERS} screen pops arrived before the INVITE");
+    println!("lead time: {}", format_percentiles(&lead_times_ms));
+    println!("command to phone: {}", format_percentiles(&command_ms));
+    assert_eq!(in_time, OFFERS, "the screen pop arrives first");
+    assert!(quantile(&command_ms, 0.99) <= COMMAND_LATENCY_MAX_MS);
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }

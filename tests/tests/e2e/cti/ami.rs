@@ -25,12 +25,12 @@ use self::client::{Client, LIBRARIES, Message};
 const CALLER: &str = "+4940555777";
 
 #[test]
-fn tokens_scopes_and_call_control() {
+fn ami_enforces_scopes_and_controls_calls() {
     let cluster = start();
     let phones = Phones::of(&cluster);
     let mut admin = Client::login(follower(&cluster), cluster.token());
-    scopes(&cluster, &phones, &mut admin);
-    attended_transfers(&phones, &mut admin);
+    check_scopes(&cluster, &phones, &mut admin);
+    check_attended_transfers(&phones, &mut admin);
     admin.fails("Originate Channel=Local/1002@from-internal/n Exten=1001 Timeout=1", "Originate failed");
     admin.ok("QueueAdd Queue=other Interface=Agent/ann");
     admin.event("QueueMemberAdded queue=other");
@@ -40,11 +40,11 @@ fn tokens_scopes_and_call_control() {
     admin.fails("Filter Operation=Add Filter=(", "did not compile");
     admin.fails(&format!("Ping Padding={}", "x".repeat(16_400)), "exceeds 16384 bytes");
     assert!(admin.is_disconnected());
-    logins(&cluster);
+    check_logins(&cluster);
     assert!(cluster.panics().is_empty());
 }
 
-fn scopes(cluster: &Cluster, phones: &Phones, admin: &mut Client) {
+fn check_scopes(cluster: &Cluster, phones: &Phones, admin: &mut Client) {
     let host = cluster.service(0).ip();
     let api = cluster.api(cluster.holder(cluster.service(0)));
     let login = |spec: Value| login_as(&api, host, &spec);
@@ -100,9 +100,9 @@ fn login_as(api: &Api, host: IpAddr, spec: &Value) -> (Client, String) {
 }
 
 /// One transfer by AMI action, and one from the phone with a second call.
-fn attended_transfers(phones: &Phones, admin: &mut Client) {
+fn check_attended_transfers(phones: &Phones, admin: &mut Client) {
     for channels in [3, 4] {
-        admin.take();
+        admin.take_log();
         let call = phones.carrier.call(phones.server, "4000");
         assert!(call.answered(DEADLINE));
         let dial = phones.answer(admin, "1001");
@@ -116,7 +116,7 @@ fn attended_transfers(phones: &Phones, admin: &mut Client) {
             let second = phones.desks[0].call(phones.server, "1002");
             phones.answer(admin, "1002");
             assert!(second.answered(DEADLINE));
-            assert_eq!(first.refer_to(&second), Some(202));
+            assert_eq!(first.refer_replacing(&second), Some(202));
             assert!(second.ended(DEADLINE).is_some());
         }
         first.hang_up();
@@ -131,7 +131,7 @@ fn attended_transfers(phones: &Phones, admin: &mut Client) {
     }
 }
 
-fn logins(cluster: &Cluster) {
+fn check_logins(cluster: &Cluster) {
     let host = cluster.service(0).ip();
     let script = format!(
         "printf 'Action: Login\\nSecret: {}\\n\\nAction: Logoff\\n\\n' | timeout 30 openssl s_client -quiet -connect {host}:5039",
@@ -153,7 +153,7 @@ fn logins(cluster: &Cluster) {
 
 #[test]
 #[ignore = "make test-long PART=scenarios"]
-fn a_slow_reader_is_disconnected() {
+fn slow_reader_is_disconnected() {
     let cluster = start();
     let mut other = Client::login(cluster.service(0).ip(), cluster.token());
     let mut slow = TcpStream::connect((cluster.service(0).ip(), 5038)).expect("it listens");
@@ -180,7 +180,7 @@ fn reconnecting_clients_find_the_same_channels() {
         client
             .list("CoreShowChannels")
             .iter()
-            .map(|item| ["channel", "uniqueid", "linkedid"].map(|name| item[name].clone()))
+            .map(|channel| ["channel", "uniqueid", "linkedid"].map(|name| channel[name].clone()))
             .collect()
     };
     let before = ids(&mut clients[0]);
@@ -203,7 +203,7 @@ fn reconnecting_clients_find_the_same_channels() {
 
 fn start() -> Cluster {
     let ports = [("AMI", "5038"), ("AMI_TLS", "5039")];
-    Cluster::start_in("ami.toml", |_| {
+    Cluster::start_with_env("ami.toml", |_| {
         ports.map(|(key, port)| (format!("STROWGER__LISTEN__{key}"), port.to_owned())).to_vec()
     })
 }
@@ -226,7 +226,7 @@ struct Phones {
     carrier: Phone,
     desks: [Phone; 2],
     /// How many of each phone's calls have already been handled.
-    seen: [Cell<usize>; 3],
+    handled: [Cell<usize>; 3],
 }
 
 impl Phones {
@@ -236,7 +236,7 @@ impl Phones {
             carrier: Phone::at(([127, 0, 0, 50], 5070).into(), CALLER, "", 440),
             desks: [(81_u8, "1001"), (82, "1002")]
                 .map(|(host, user)| Phone::new([127, 0, 0, host].into(), user, &cluster.password(user), 620)),
-            seen: Default::default(),
+            handled: Default::default(),
         };
         phones.register(cluster.service(0));
         phones
@@ -251,7 +251,7 @@ impl Phones {
 
     fn ringing(&self, endpoint: &str) -> Call {
         let index = self.desks.iter().position(|desk| desk.user() == endpoint).unwrap_or(2);
-        let (phone, seen) = (self.desks.get(index).unwrap_or(&self.carrier), &self.seen[index]);
+        let (phone, seen) = (self.desks.get(index).unwrap_or(&self.carrier), &self.handled[index]);
         let call = eventually(DEADLINE, "it rings", || {
             phone.calls().into_iter().skip(seen.get()).find(|call| call.view().incoming)
         });

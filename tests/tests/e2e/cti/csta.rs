@@ -18,11 +18,11 @@ const PORTS: [(&str, &str); 2] = [("STROWGER__LISTEN__CSTA", "4721"), ("STROWGER
 
 fn start(nodes: u8) -> Cluster {
     let ports = PORTS.map(|(key, port)| (key.to_owned(), port.to_owned()));
-    Cluster::sized_in(nodes, "csta.toml", |_| ports.to_vec())
+    Cluster::sized_with_env(nodes, "csta.toml", |_| ports.to_vec())
 }
 
 #[test]
-fn call_control() {
+fn csta_holds_conferences_and_transfers_calls() {
     let cluster = start(1);
     let phones = [3, 4].map(|number| phone(&cluster, number));
     let mut third = Baresip::start(&Account {
@@ -33,9 +33,9 @@ fn call_control() {
         password: &cluster.password("1005"),
         transport: "udp",
         tone_hz: 880,
-        answers: true,
+        auto_answer: true,
     });
-    assert!(third.registers(DEADLINE));
+    assert!(third.wait_registered(DEADLINE));
     let mut client = Client::monitoring(cluster.service(0).ip(), cluster.token(), "1003");
     hold_and_conference(&mut client, &phones);
     ringing_target(&mut client, &phones[1], &phone(&cluster, 6));
@@ -48,25 +48,25 @@ fn hold_and_conference(client: &mut Client, phones: &[Phone; 2]) {
     let far = phones[1].calls().pop().expect("a call");
     client.fails("AnswerCall", &connection("callToBeAnswered", &call, "1003"), "noCallToAnswer");
     client.ok("HoldCall", &connection("callToBeHeld", &call, "1003"));
-    client.sees("Held 1003 hold");
+    client.expect_events("Held 1003 hold");
     client.ok("RetrieveCall", &connection("callToBeRetrieved", &call, "1003"));
-    client.sees("Retrieved 1003 connected");
+    client.expect_events("Retrieved 1003 connected");
 
-    let both = consult(client, &call);
+    let call_pair = consult(client, &call);
     let snapshot = client.ok("SnapshotDevice", &tag("snapshotObject", "1003"));
     assert_eq!(snapshot.matches("<callID>").count(), 2);
     assert_eq!(text(&snapshot, "localConnectionState"), "hold");
-    client.ok("ReconnectCall", &both);
-    client.sees("ConnectionCleared 1005 connected, ConnectionCleared 1003 null, Retrieved 1003 connected");
+    client.ok("ReconnectCall", &call_pair);
+    client.expect_events("ConnectionCleared 1005 connected, ConnectionCleared 1003 null, Retrieved 1003 connected");
 
-    let both = consult(client, &call);
-    client.ok("ConferenceCall", &both);
-    assert_eq!(client.sees("Conferenced 1003 connected").matches("<newConnection>").count(), 3);
-    hears(&far, 880);
+    let call_pair = consult(client, &call);
+    client.ok("ConferenceCall", &call_pair);
+    assert_eq!(client.expect_events("Conferenced 1003 connected").matches("<newConnection>").count(), 3);
+    wait_for_tone(&far, 880);
     client.ok("ClearConnection", &connection("connectionToBeCleared", &call, "1005"));
-    client.sees("ConnectionCleared 1005 connected");
+    client.expect_events("ConnectionCleared 1005 connected");
     client.ok("ClearConnection", &connection("connectionToBeCleared", &call, "1004"));
-    client.sees("ConnectionCleared 1004 connected, ConnectionCleared 1003 null");
+    client.expect_events("ConnectionCleared 1004 connected, ConnectionCleared 1003 null");
     assert!(far.ended(DEADLINE).is_some());
 }
 
@@ -75,63 +75,63 @@ fn ringing_target(client: &mut Client, far: &Phone, target: &Phone) {
     let call = make_call(client, "1004");
     let active = connection("activeCall", &call, "1003");
     client.ok("SingleStepTransferCall", &(active.clone() + &tag("transferredTo", "1006")));
-    client.sees("Transfered 1003 null");
+    client.expect_events("Transfered 1003 null");
     let declined = target.incoming(0, DEADLINE).expect("the transfer");
     client.ok("ClearConnection", &connection("connectionToBeCleared", &call, "1006"));
-    assert_eq!(text(&client.sees("Established 1003 connected"), "cause"), "recall");
+    assert_eq!(text(&client.expect_events("Established 1003 connected"), "cause"), "recall");
     assert!(declined.ended(DEADLINE).is_some());
 
     client.ok("SingleStepConferenceCall", &(active + &tag("deviceToJoin", "1006")));
-    client.sees("Conferenced 1003 connected, Delivered 1006 connected");
+    client.expect_events("Conferenced 1003 connected, Delivered 1006 connected");
     target.incoming(1, DEADLINE).expect("the invitation");
     client.ok("AnswerCall", &connection("callToBeAnswered", &call, "1006"));
     let added = target.incoming(2, DEADLINE).expect("the auto-answer INVITE");
     added.answer();
-    client.sees("Established 1006 connected");
+    client.expect_events("Established 1006 connected");
     client.ok("ClearConnection", &connection("connectionToBeCleared", &call, "1003"));
-    client.sees("ConnectionCleared 1003 null");
-    hears(&added, far.tone_hz());
+    client.expect_events("ConnectionCleared 1003 null");
+    wait_for_tone(&added, far.tone_hz());
     added.hang_up();
 }
 
 fn transfers(client: &mut Client, phones: &[Phone; 2]) {
-    for way in ["blind", "consult", "second call"] {
+    for mode in ["blind", "consult", "second call"] {
         let call = make_call(client, "1004");
         let far = phones[1].calls().pop().expect("a call");
-        let (service, body) = match way {
+        let (service, body) = match mode {
             "blind" => {
                 ("SingleStepTransferCall", connection("activeCall", &call, "1003") + &tag("transferredTo", "1005"))
             }
             "consult" => ("TransferCall", consult(client, &call)),
             _ => {
                 client.ok("HoldCall", &connection("callToBeHeld", &call, "1003"));
-                client.sees("Held 1003 hold");
-                ("TransferCall", pair(&call, &make_call(client, "1005")))
+                client.expect_events("Held 1003 hold");
+                ("TransferCall", held_and_active(&call, &make_call(client, "1005")))
             }
         };
         client.ok(service, &body);
-        let event = client.sees("Transfered 1003 null");
+        let event = client.expect_events("Transfered 1003 null");
         assert_eq!(text(&event, "transferredToDevice"), tag("deviceIdentifier", "1005"));
-        assert_eq!(event.contains("<secondaryOldCall>"), way != "blind");
-        hears(&far, 880);
+        assert_eq!(event.contains("<secondaryOldCall>"), mode != "blind");
+        wait_for_tone(&far, 880);
         client.ok("ClearCall", &tag("callToBeCleared", &tag("callID", &call)));
         assert!(far.ended(DEADLINE).is_some());
     }
-    phones[1].set_policy(Policy::Refuse(486));
+    phones[1].set_policy(Policy::Reject(486));
     client.ok("MakeCall", &dial("1003", "1004"));
-    client.sees("ServiceInitiated 1003 initiated, Originated 1003 connected, Delivered 1004 connected");
-    let failed = client.sees("Failed 1004 connected");
+    client.expect_events("ServiceInitiated 1003 initiated, Originated 1003 connected, Delivered 1004 connected");
+    let failed = client.expect_events("Failed 1004 connected");
     assert_eq!(text(&failed, "cause"), "busy");
-    client.sees("ConnectionCleared 1004 connected");
+    client.expect_events("ConnectionCleared 1004 connected");
     // The busy announcement is still playing to the caller.
     client.ok("ClearCall", &tag("callToBeCleared", &tag("callID", text(&failed, "callID"))));
-    client.sees("ConnectionCleared 1003 null");
+    client.expect_events("ConnectionCleared 1003 null");
 }
 
 #[test]
-fn sessions_agents_and_access() {
+fn csta_sessions_agent_states_and_access_control() {
     let cluster = start(1);
-    sessions(&cluster);
+    check_sessions(&cluster);
     let host = cluster.service(0).ip();
     let desk = phone(&cluster, 1);
     desk.set_policy(Policy::Ring);
@@ -140,44 +140,44 @@ fn sessions_agents_and_access() {
     let state = |state| tag("device", "1001") + &tag("requestedAgentState", state);
     agent.ok("SetAgentState", &state("loggedOn"));
     agent.ok("SetAgentState", &(state("notReady") + &tag("reasonCode", "午休 &lt;x&gt;")));
-    reports_reason(&mut agent);
+    assert_not_ready_reason(&mut agent);
     for client in [&mut agent, &mut reader] {
-        client.sees("AgentLoggedOn 1001, AgentReady 1001, AgentNotReady 1001");
+        client.expect_events("AgentLoggedOn 1001, AgentReady 1001, AgentNotReady 1001");
     }
     let customer = Phone::new([127, 0, 0, 80].into(), "+493012345678", "", 800);
-    let outside = customer.call(cluster.service(0), "4008");
-    let queued = reader.sees("Queued queue:acme queued");
+    let inbound = customer.call(cluster.service(0), "4008");
+    let queued = reader.expect_events("Queued queue:acme queued");
     assert!(queued.contains("*5678<") && !queued.contains("12345678"));
     let call = text(&queued, "callID");
     agent.ok("SetAgentState", &state("ready"));
-    assert!(agent.sees("Delivered 1001 alerting, AgentBusy 1001").contains(">+493012345678<"));
+    assert!(agent.expect_events("Delivered 1001 alerting, AgentBusy 1001").contains(">+493012345678<"));
     let answer = connection("callToBeAnswered", call, "1001");
-    others_cannot_answer(&cluster, host, &mut reader, &answer);
+    check_access_control(&cluster, host, &mut reader, &answer);
     agent.fails("MonitorStart", &monitor("1002"), "invalidDeviceID");
     desk.incoming(0, DEADLINE).expect("the offer");
     agent.ok("AnswerCall", &answer);
-    let again = desk.incoming(1, DEADLINE).expect("the auto-answer INVITE");
-    assert!(again.peer_message().header("Call-Info").is_some_and(|info| info.contains("answer-after=0")));
-    again.answer();
-    agent.sees("Established 1001 connected");
-    reader.sees("Delivered 1001 queued, AgentBusy 1001, Established 1001 queued, Diverted queue:acme null");
+    let auto_answered = desk.incoming(1, DEADLINE).expect("the auto-answer INVITE");
+    assert!(auto_answered.peer_message().header("Call-Info").is_some_and(|info| info.contains("answer-after=0")));
+    auto_answered.answer();
+    agent.expect_events("Established 1001 connected");
+    reader.expect_events("Delivered 1001 queued, AgentBusy 1001, Established 1001 queued, Diverted queue:acme null");
     let snapshot = reader.ok("SnapshotCall", &connection("snapshotObject", call, "1001"));
     assert_eq!(snapshot.matches(">connected<").count(), 2);
     agent.fails("ClearConnection", &connection("connectionToBeCleared", call, "+493012345678"), "invalidObjectState");
     agent.ok("ClearConnection", &connection("connectionToBeCleared", call, "1001"));
-    agent.sees("ConnectionCleared 1001 null, AgentWorkingAfterCall 1001");
-    assert!(outside.ended(DEADLINE).is_some());
+    agent.expect_events("ConnectionCleared 1001 null, AgentWorkingAfterCall 1001");
+    assert!(inbound.ended(DEADLINE).is_some());
     agent.ok("SetAgentState", &state("loggedOff"));
-    agent.sees("AgentLoggedOff 1001");
+    agent.expect_events("AgentLoggedOff 1001");
 }
 
-fn reports_reason(agent: &mut Client) {
+fn assert_not_ready_reason(agent: &mut Client) {
     let current = agent.ok("GetAgentState", &tag("device", "1001"));
     assert_eq!(text(&current, "agentState"), "agentNotReady");
     assert!(current.contains(">午休 &lt;x&gt;</reasonCode>"));
 }
 
-fn others_cannot_answer(cluster: &Cluster, host: IpAddr, reader: &mut Client, answer: &str) {
+fn check_access_control(cluster: &Cluster, host: IpAddr, reader: &mut Client, answer: &str) {
     let mut zeta = Client::monitoring(host, &token(cluster, json!({"role": "supervisor", "client": "zeta"})), "1002");
     let mut acme = Client::monitoring(host, &token(cluster, json!({"role": "supervisor", "client": "acme"})), "1001");
     reader.fails("MakeCall", &dial("1001", "1002"), "privilegeViolationSpecifiedDevice");
@@ -187,7 +187,7 @@ fn others_cannot_answer(cluster: &Cluster, host: IpAddr, reader: &mut Client, an
     zeta.fails("MonitorStart", &monitor("queue:acme"), "invalidDeviceID");
 }
 
-fn sessions(cluster: &Cluster) {
+fn check_sessions(cluster: &Cluster) {
     let host = cluster.service(0).ip();
     let mut client = Client::connect(host, Some(&cluster.dir().join("n1/data/ca.pem")));
     client.fails("MonitorStart", &monitor("1001"), "securityViolation");
@@ -214,26 +214,26 @@ fn filters_and_expiry(client: &mut Client, session: String) {
     client.ok("MonitorStart", &filtered);
     client.ok("MonitorStart", &(filtered + &tag("extensions", &tag("invertFilter", "true"))));
     client.ok("SetAgentState", &(tag("device", "1002") + &tag("requestedAgentState", "loggedOn")));
-    assert_eq!(text(&client.sees("AgentLoggedOn 1002"), "monitorCrossRefID"), "2");
-    assert_eq!(text(&client.sees("AgentNotReady 1002"), "monitorCrossRefID"), "1");
+    assert_eq!(text(&client.expect_events("AgentLoggedOn 1002"), "monitorCrossRefID"), "2");
+    assert_eq!(text(&client.expect_events("AgentNotReady 1002"), "monitorCrossRefID"), "1");
     client.ok("MonitorStop", &tag("monitorCrossRefID", "1"));
     client.fails("MonitorStop", &tag("monitorCrossRefID", "1"), "invalidMonitorCrossRefID");
     client.fails("StopApplicationSession", &tag("sessionID", "other"), "invalidSessionID");
     client.ok("ResetApplicationSessionTimer", &(session + &tag("requestedSessionDuration", "1")));
-    assert_eq!(text(&client.sees("ApplicationSessionTerminated"), "definedTermReason"), "sessionTimerExpired");
+    assert_eq!(text(&client.expect_events("ApplicationSessionTerminated"), "definedTermReason"), "sessionTimerExpired");
 }
 
 #[test]
 #[ignore = "make test-long PART=scenarios"]
-fn a_consult_keeps_its_ids_across_failover() {
+fn consultation_keeps_its_call_ids_across_failover() {
     let mut cluster = start(3);
     let phones = [3, 4, 5].map(|number| phone(&cluster, number));
     let host = cluster.service(0).ip();
     let mut client = Client::monitoring(host, cluster.token(), "1003");
     let call = make_call(&mut client, "1004");
-    let both = consult(&mut client, &call);
+    let call_pair = consult(&mut client, &call);
     let before = client.ok("SnapshotDevice", &tag("snapshotObject", "1003"));
-    hears(&phones[0].calls()[0], phones[2].tone_hz());
+    wait_for_tone(&phones[0].calls()[0], phones[2].tone_hz());
     let victim = cluster.holder(cluster.service(0));
     cluster.kill(victim);
     eventually(DEADLINE, "the service address fails over", || (cluster.holder(cluster.service(0)) != victim).then_some(()));
@@ -241,11 +241,11 @@ fn a_consult_keeps_its_ids_across_failover() {
 
     let mut client = Client::monitoring(host, cluster.token(), "1004");
     assert_eq!(client.ok("SnapshotDevice", &tag("snapshotObject", "1003")), before);
-    client.ok("TransferCall", &both);
-    client.sees("Transfered 1003 connected");
-    hears(&phones[1].calls()[0], phones[2].tone_hz());
+    client.ok("TransferCall", &call_pair);
+    client.expect_events("Transfered 1003 connected");
+    wait_for_tone(&phones[1].calls()[0], phones[2].tone_hz());
     phones[2].calls()[0].hang_up();
-    assert_eq!(text(&client.sees("ConnectionCleared 1005 connected, ConnectionCleared 1004 null"), "callID"), call);
+    assert_eq!(text(&client.expect_events("ConnectionCleared 1005 connected, ConnectionCleared 1004 null"), "callID"), call);
 }
 
 /// An auto-answering phone at extension 100`number`.
@@ -258,7 +258,7 @@ fn phone(cluster: &Cluster, number: u8) -> Phone {
         260 + 90 * u32::from(number),
     );
     assert_eq!(phone.register(cluster.service(0), 600), Some(200));
-    phone.set_policy(Policy::Answer { after: Duration::ZERO, talk: None });
+    phone.set_policy(Policy::Answer { after: Duration::ZERO, talk_time: None });
     phone
 }
 
@@ -276,8 +276,8 @@ fn dial(from: &str, to: &str) -> String {
 fn make_call(client: &mut Client, to: &str) -> String {
     let data = tag("variable", &(tag("name", "ticket") + &tag("value", "&lt;/value&gt; &amp; 李")));
     let response = client.ok("MakeCall", &(dial("1003", to) + &tag("extensions", &tag("callData", &data))));
-    client.sees("ServiceInitiated 1003 initiated, Originated 1003 connected");
-    let events = client.sees(&format!("Delivered {to} connected, Established {to} connected"));
+    client.expect_events("ServiceInitiated 1003 initiated, Originated 1003 connected");
+    let events = client.expect_events(&format!("Delivered {to} connected, Established {to} connected"));
     assert!(events.contains(&data), "{events}");
     assert_eq!(text(&events, "callID"), text(&response, "callID"));
     text(&response, "callID").to_owned()
@@ -287,16 +287,16 @@ fn make_call(client: &mut Client, to: &str) -> String {
 fn consult(client: &mut Client, call: &str) -> String {
     let response =
         client.ok("ConsultationCall", &(connection("existingCall", call, "1003") + &tag("consultedDevice", "1005")));
-    client.sees("Held 1003 hold");
-    let events = client.sees("Originated 1003 connected, Delivered 1005 connected, Established 1005 connected");
+    client.expect_events("Held 1003 hold");
+    let events = client.expect_events("Originated 1003 connected, Delivered 1005 connected, Established 1005 connected");
     assert_eq!(text(&events, "callID"), text(&response, "callID"));
-    pair(call, text(&response, "callID"))
+    held_and_active(call, text(&response, "callID"))
 }
 
-fn pair(held: &str, active: &str) -> String {
+fn held_and_active(held: &str, active: &str) -> String {
     connection("heldCall", held, "1003") + &connection("activeCall", active, "1003")
 }
 
-fn hears(call: &Call, hz: u32) {
-    eventually(DEADLINE, "the tone is detected", || call.audio().hears(hz).then_some(()));
+fn wait_for_tone(call: &Call, hz: u32) {
+    eventually(DEADLINE, "the tone is detected", || call.audio().detects_tone(hz).then_some(()));
 }

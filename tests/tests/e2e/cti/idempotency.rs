@@ -9,9 +9,9 @@ use serde_json::json;
 use strowger_tests::api::Api;
 use strowger_tests::baresip::{Account, Baresip};
 use strowger_tests::cluster::{Cluster, node_number};
-use strowger_tests::phone::carrier::answer;
-use strowger_tests::phone::message::{Message, description};
-use strowger_tests::poll::{DEADLINE, eventually, within_time};
+use strowger_tests::phone::carrier::tagged_response;
+use strowger_tests::phone::message::{Message, audio_sdp};
+use strowger_tests::poll::{DEADLINE, eventually, poll_until};
 
 const T1: Duration = Duration::from_millis(500);
 const ROUNDS: usize = 40;
@@ -26,8 +26,8 @@ route = [{ prefix = "9", strip = 1, trunk = "out" }]
 
 /// Mock far-end phones that ring until `should_answer` is set.
 #[derive(Default)]
-struct FarSide {
-    answers: bool,
+struct FarEnd {
+    should_answer: bool,
     /// The Call-IDs and branches of initial INVITEs, by called number.
     calls: BTreeMap<String, BTreeSet<(String, Option<String>)>>,
     /// Call-IDs that received an ACK.
@@ -36,17 +36,17 @@ struct FarSide {
     reinvited: BTreeSet<String>,
 }
 
-fn far_side(address: &str, answers: bool) -> Arc<Mutex<FarSide>> {
+fn spawn_far_end(address: &str, should_answer: bool) -> Arc<Mutex<FarEnd>> {
     let address: SocketAddr = address.parse().expect("an address");
     let socket = UdpSocket::bind(address).expect("a free port");
     socket.set_read_timeout(Some(Duration::from_millis(20))).expect("a timeout");
-    let shared = Arc::new(Mutex::new(FarSide { answers, ..FarSide::default() }));
+    let shared = Arc::new(Mutex::new(FarEnd { should_answer, ..FarEnd::default() }));
     let weak = Arc::downgrade(&shared);
     std::thread::spawn(move || {
         let respond = |request: &Message, status: u16, to: SocketAddr| {
-            let mut response = answer(request, status).with("Contact", format!("<sip:far@{address}>"));
+            let mut response = tagged_response(request, status).with("Contact", format!("<sip:far@{address}>"));
             if status == 200 && !request.body.is_empty() {
-                response = response.with_sdp(description(address.ip(), 40_000, "sendrecv", 1));
+                response = response.with_sdp(audio_sdp(address.ip(), 40_000, "sendrecv", 1));
             }
             // The node may be dead.
             let _ = socket.send_to(&response.bytes(), to);
@@ -56,18 +56,18 @@ fn far_side(address: &str, answers: bool) -> Arc<Mutex<FarSide>> {
         let mut unacked: BTreeMap<String, (Message, SocketAddr, Instant)> = BTreeMap::new();
         while let Some(shared) = weak.upgrade() {
             let received = socket.recv_from(&mut buffer).ok();
-            let mut side = shared.lock().expect("lock not poisoned");
+            let mut state = shared.lock().expect("lock not poisoned");
             if let Some((length, from)) = received
                 && let Some(mut request) = Message::parse(&buffer[..length])
             {
                 match request.method() {
                     None => {}
                     Some("ACK") => {
-                        side.acked.insert(request.call_id());
+                        state.acked.insert(request.call_id());
                         unacked.remove(&request.call_id());
                     }
                     Some("INVITE") if request.tag("To").is_some() => {
-                        side.reinvited.insert(request.call_id());
+                        state.reinvited.insert(request.call_id());
                         respond(&request, 200, from);
                     }
                     // The Accepted state absorbs retransmissions (RFC 6026).
@@ -76,7 +76,7 @@ fn far_side(address: &str, answers: bool) -> Arc<Mutex<FarSide>> {
                             .get(&request.call_id())
                             .is_some_and(|(first, ..)| first.branch() == request.branch()) => {}
                     Some("INVITE") => {
-                        side.calls.entry(request.user("To")).or_default().insert((request.call_id(), request.branch()));
+                        state.calls.entry(request.user("To")).or_default().insert((request.call_id(), request.branch()));
                         respond(&request, 180, from);
                         // As after a reliable 183 to the former owner, the 200 of a continued leg has no SDP.
                         if ringing.get(&request.call_id()).is_some_and(|(first, _)| first.body != request.body) {
@@ -92,7 +92,7 @@ fn far_side(address: &str, answers: bool) -> Arc<Mutex<FarSide>> {
                     }
                 }
             }
-            while side.answers
+            while state.should_answer
                 && let Some((id, (invite, from))) = ringing.pop_first()
             {
                 unacked.insert(id, (invite, from, Instant::now()));
@@ -115,7 +115,7 @@ fn dial(nodes: &[Api], first: usize, customer: usize) -> (String, Option<Duratio
         "customer_first": customer.is_multiple_of(5)});
     let (mut nodes, mut failed_at) = (nodes.iter().cycle().skip(first), None);
     let response = eventually(DEADLINE, "a node responds", || {
-        let response = nodes.next()?.post_with_key("/v1/commands", &to, &body).ok().filter(|one| one.status < 500);
+        let response = nodes.next()?.post_with_key("/v1/commands", &to, &body).ok().filter(|response| response.status < 500);
         if response.is_none() {
             failed_at.get_or_insert_with(Instant::now);
         }
@@ -126,11 +126,11 @@ fn dial(nodes: &[Api], first: usize, customer: usize) -> (String, Option<Duratio
 }
 
 fn start_cluster() -> Cluster {
-    Cluster::start_with("dials.toml", |folder| std::fs::write(folder.join("dials.toml"), SITE).expect("writable"))
+    Cluster::start_with("dials.toml", |dir| std::fs::write(dir.join("dials.toml"), SITE).expect("writable"))
 }
 
-fn await_acks(cluster: &Cluster, carrier: &Mutex<FarSide>, count: usize) {
-    let acked = within_time(DEADLINE, || (carrier.lock().ok()?.acked.len() >= count).then_some(()));
+fn await_acks(cluster: &Cluster, carrier: &Mutex<FarEnd>, count: usize) {
+    let acked = poll_until(DEADLINE, || (carrier.lock().ok()?.acked.len() >= count).then_some(()));
     assert!(
         acked.is_some(),
         "a customer is not connected; calls: {}; CDRs: {}",
@@ -142,14 +142,14 @@ fn await_acks(cluster: &Cluster, carrier: &Mutex<FarSide>, count: usize) {
 /// Each round kills a node once 0 to 20 customers are ringing. They answer while the calls fail over.
 #[test]
 #[ignore = "make test-long PART=failover"]
-fn a_thousand_retried_dials_ring_once_each() {
+fn thousand_retried_dials_ring_exactly_once() {
     let mut cluster = start_cluster();
-    let (_agents, carrier) = (far_side("127.0.0.60:5080", true), far_side("127.0.0.50:5070", false));
+    let (_agents, carrier) = (spawn_far_end("127.0.0.60:5080", true), spawn_far_end("127.0.0.50:5070", false));
     let mut retries = Vec::new();
     for round in 0..ROUNDS {
         let (nodes, victim) = (cluster.apis(), round % 3);
         let (sender, results) = mpsc::channel();
-        carrier.lock().expect("lock not poisoned").answers = false;
+        carrier.lock().expect("lock not poisoned").should_answer = false;
         for slot in 0..BURST {
             let (nodes, sender, customer) = (nodes.clone(), sender.clone(), round * BURST + slot);
             std::thread::spawn(move || {
@@ -166,7 +166,7 @@ fn a_thousand_retried_dials_ring_once_each() {
         cluster.kill(victim as u64 + 1);
         dialled.extend(results);
         assert_eq!(dialled.len(), BURST);
-        carrier.lock().expect("lock not poisoned").answers = true;
+        carrier.lock().expect("lock not poisoned").should_answer = true;
         await_acks(&cluster, &carrier, (round + 1) * BURST);
         let survivor = &nodes[(victim + 1) % 3];
         for (customer, (call, retry)) in dialled {
@@ -180,8 +180,8 @@ fn a_thousand_retried_dials_ring_once_each() {
         cluster.restart(victim as u64 + 1);
     }
     let carrier = carrier.lock().expect("lock not poisoned");
-    let twice: Vec<_> = carrier.calls.iter().filter(|(_, calls)| calls.len() > 1).collect();
-    assert!(twice.is_empty(), "{twice:?}");
+    let duplicates: Vec<_> = carrier.calls.iter().filter(|(_, calls)| calls.len() > 1).collect();
+    assert!(duplicates.is_empty(), "{duplicates:?}");
     assert_eq!(carrier.calls.len(), ROUNDS * BURST);
     let continued = carrier.reinvited.len();
     assert!(continued >= ROUNDS, "only {continued} legs were continued");
@@ -196,7 +196,7 @@ fn a_thousand_retried_dials_ring_once_each() {
     );
 }
 
-fn baresip(host: u8, port: u16, user: &str, tone_hz: u32, answers: bool) -> Baresip {
+fn baresip(host: u8, port: u16, user: &str, tone_hz: u32, auto_answer: bool) -> Baresip {
     Baresip::start(&Account {
         address: [127, 0, 0, host].into(),
         port,
@@ -205,7 +205,7 @@ fn baresip(host: u8, port: u16, user: &str, tone_hz: u32, answers: bool) -> Bare
         password: "",
         transport: "udp",
         tone_hz,
-        answers,
+        auto_answer,
     })
 }
 
@@ -218,10 +218,10 @@ fn fail_over(cluster: &mut Cluster) {
     cluster.restart(victim);
 }
 
-fn hear_each_other(agent: &Baresip, customer: &Baresip) {
-    let before = (agent.tenths_of(620), customer.tenths_of(440));
+fn wait_for_two_way_audio(agent: &Baresip, customer: &Baresip) {
+    let before = (agent.tone_windows(620), customer.tone_windows(440));
     eventually(DEADLINE, "audio flows both ways", || {
-        (agent.tenths_of(620) >= before.0 + 10 && customer.tenths_of(440) >= before.1 + 10).then_some(())
+        (agent.tone_windows(620) >= before.0 + 10 && customer.tone_windows(440) >= before.1 + 10).then_some(())
     });
 }
 
@@ -229,7 +229,7 @@ fn hear_each_other(agent: &Baresip, customer: &Baresip) {
 #[ignore = "make test-long PART=failover"]
 fn baresip_rings_once_across_two_failovers() {
     let mut cluster = start_cluster();
-    for (customer_first, answers) in [(false, true), (true, true), (false, false)] {
+    for (customer_first, should_answer) in [(false, true), (true, true), (false, false)] {
         let agent = baresip(60, 5080, "1000", 440, true);
         let mut customer = baresip(50, 5070, "0305550000", 620, false);
         let dial = json!({"id": "click", "type": "call_dial", "extension": "1000", "to": "90305550000",
@@ -238,11 +238,11 @@ fn baresip_rings_once_across_two_failovers() {
         assert!(customer.wait_for("CALL_INCOMING", DEADLINE), "{}", placed.text);
         fail_over(&mut cluster);
         fail_over(&mut cluster);
-        if answers {
+        if should_answer {
             customer.command("accept", "");
-            hear_each_other(&agent, &customer);
+            wait_for_two_way_audio(&agent, &customer);
             fail_over(&mut cluster);
-            hear_each_other(&agent, &customer);
+            wait_for_two_way_audio(&agent, &customer);
         }
         let events = customer.events();
         let count = |kind: &str| events.iter().filter(|event| *event == kind).count();

@@ -14,7 +14,7 @@ use strowger_tests::terminal::Terminal;
 
 use crate::desktop::shift::await_state;
 
-const LAPTOP: (u32, u32) = (1366, 680);
+const LAPTOP_VIEWPORT: (u32, u32) = (1366, 680);
 const PASSWORD: &str = "violet tram ladder";
 
 #[test]
@@ -33,25 +33,25 @@ fn new_agent_handles_a_call_across_a_node_failure() {
     let mut addresses = cluster.sip().iter().copied();
     let address = addresses.find(|address| cluster.holder(*address) == 1).expect("node 1 has an address");
 
-    let invitation = hire(&cluster);
+    let invitation = invite_agent(&cluster);
     let mut page = first_login(&cluster, &chromium, &invitation);
     let caller = Phone::at(([127, 0, 0, 71], 5070).into(), "+4940555777", "", 620);
     let call = caller.call(address, "4000");
     answer_with_ivr_data(&mut page, &call);
 
     let mut tom = Terminal::start(&cli(&cluster, "tom", "agent"), 24, 80);
-    press(&mut tom, "", "SIGNED OUT");
-    press(&mut tom, "i", "READY");
+    send_and_expect(&mut tom, "", "SIGNED OUT");
+    send_and_expect(&mut tom, "i", "READY");
     page.shortcut("a");
     page.type_text("fuchs");
-    page.shows_in(DEADLINE, "dialog", "Ready · 1001");
+    page.wait_for_text_in(DEADLINE, "dialog", "Ready · 1001");
     page.assert_accessible("directory");
     page.press("Enter");
-    press(&mut tom, "", "Consult from Li Na");
-    press(&mut tom, "", "account: 4711");
+    send_and_expect(&mut tom, "", "Consult from Li Na");
+    send_and_expect(&mut tom, "", "account: 4711");
     let consult = toms_phone.incoming(0, DEADLINE).expect("Tom's phone rings");
     consult.answer();
-    page.shows(DEADLINE, "Consulting Tom Fuchs about Anna Meyer");
+    page.wait_for_text(DEADLINE, "Consulting Tom Fuchs about Anna Meyer");
 
     assert_eq!(node_number(&list(&cluster, "call")[0]["node"]), Some(1));
     cluster.kill(1);
@@ -59,13 +59,13 @@ fn new_agent_handles_a_call_across_a_node_failure() {
         node_number(&list(&cluster, "call")[0]["node"]).filter(|node| *node != 1)
     });
     page.assert_accessible("consult");
-    hears_audio(&mut page);
+    wait_for_softphone_audio(&mut page);
     page.click("#do-complete");
-    press(&mut tom, "", "Transferred by Li Na");
-    press(&mut tom, "", "Li Na: Wants a new dryer");
+    send_and_expect(&mut tom, "", "Transferred by Li Na");
+    send_and_expect(&mut tom, "", "Li Na: Wants a new dryer");
     wrap_up(&mut page);
     eventually(DEADLINE, "audio flows between the caller and Tom", || {
-        (call.audio().hears(440) && consult.audio().hears(620)).then_some(())
+        (call.audio().detects_tone(440) && consult.audio().detects_tone(620)).then_some(())
     });
     call.hang_up();
 
@@ -73,7 +73,7 @@ fn new_agent_handles_a_call_across_a_node_failure() {
     assert_eq!(cdr["call_data"]["account"], "4711");
     assert_eq!(cdr["outcomes"][0]["agent"], "li");
     page.click("#tab-history");
-    page.shows_in(DEADLINE, "#tool", "+4940555777 · main · order");
+    page.wait_for_text_in(DEADLINE, "#tool", "+4940555777 · main · order");
     page.assert_accessible("history");
     log_out(&mut page);
     let agents = list(&cluster, "agent");
@@ -91,40 +91,40 @@ fn set_up(cluster: &Cluster, chromium: &Path) -> Browser {
     let customers = cluster.dir().join("customers.csv");
     std::fs::write(&customers, "id,name,number\n4711,Anna Meyer,+493023125100\n").expect("written");
     admin(&format!("customer import {}", customers.display()));
-    let mut page = Browser::start(chromium, LAPTOP);
+    let mut page = Browser::start(chromium, LAPTOP_VIEWPORT);
     let node = cluster.api(2).base().to_owned();
     for (user, role) in [("tom", "--agent tom"), ("sue", "--role supervisor")] {
-        accept(&mut page, &node, &admin(&format!("user add {user} {role}")));
+        accept_invitation(&mut page, &node, &admin(&format!("user add {user} {role}")));
         let mut terminal = Terminal::start(&cli(cluster, user, &format!("login {node} --user {user}")), 24, 80);
-        press(&mut terminal, "", "Password");
+        send_and_expect(&mut terminal, "", "Password");
         terminal.send(&format!("{PASSWORD}\r"));
-        assert_eq!(terminal.ended(DEADLINE), Some(0), "{}", terminal.text());
+        assert_eq!(terminal.wait_exit(DEADLINE), Some(0), "{}", terminal.text());
     }
     page
 }
 
 /// Returns the console's screen with the invitation link.
-fn hire(cluster: &Cluster) -> String {
+fn invite_agent(cluster: &Cluster) -> String {
     let mut console = Terminal::start(&cli(cluster, "sue", "console"), 45, 160);
-    press(&mut console, "", "main");
-    press(&mut console, "3N", "Agent ID");
-    press(&mut console, "li\tLi Na\r", "Copied to the clipboard");
+    send_and_expect(&mut console, "", "main");
+    send_and_expect(&mut console, "3N", "Agent ID");
+    send_and_expect(&mut console, "li\tLi Na\r", "Copied to the clipboard");
     console.text()
 }
 
 fn first_login(cluster: &Cluster, chromium: &Path, invitation: &str) -> Browser {
-    let mut page = Browser::start(chromium, LAPTOP);
-    page.resize(LAPTOP);
-    accept(&mut page, cluster.api(1).base(), invitation);
+    let mut page = Browser::start(chromium, LAPTOP_VIEWPORT);
+    page.resize(LAPTOP_VIEWPORT);
+    accept_invitation(&mut page, cluster.api(1).base(), invitation);
     await_state(&mut page, "Signed out");
     log_out(&mut page);
-    assert_eq!(page.run("location.origin"), cluster.api(1).base());
+    assert_eq!(page.eval("location.origin"), cluster.api(1).base());
     page.fill("#user", "li");
     page.assert_accessible("login");
     page.fill("#password", PASSWORD);
     page.press("Enter");
     page.click("#phone-on");
-    page.shows_in(DEADLINE, "#phone-state", "ready");
+    page.wait_for_text_in(DEADLINE, "#phone-state", "ready");
     page.click("#do-sign_in");
     await_state(&mut page, "Ready");
     page.assert_accessible("ready");
@@ -137,22 +137,22 @@ fn answer_with_ivr_data(page: &mut Browser, call: &Call) {
         let body = format!("Signal={digit}\r\nDuration=100\r\n");
         assert_eq!(call.info("application/dtmf-relay", &body), Some(200));
     }
-    page.shows_in(DEADLINE, "h1", "Anna Meyer");
-    page.shows_in(DEADLINE, "#call-data", "4711");
+    page.wait_for_text_in(DEADLINE, "h1", "Anna Meyer");
+    page.wait_for_text_in(DEADLINE, "#call-data", "4711");
     page.assert_accessible("ringing");
     page.shortcut("Enter");
     await_state(page, "On call");
-    hears_audio(page);
+    wait_for_softphone_audio(page);
     page.fill("#note", "Wants a new dryer");
-    page.shows_in(DEADLINE, "#noting", "Saved");
+    page.wait_for_text_in(DEADLINE, "#noting", "Saved");
     page.press("Escape");
 
     page.shortcut("t");
     page.type_text("1999");
     page.press("Enter");
-    page.shows_in(DEADLINE, "#notice", "1999: no matching extension");
+    page.wait_for_text_in(DEADLINE, "#notice", "1999: no matching extension");
     page.assert_accessible("failed-transfer");
-    assert_eq!(page.run("document.documentElement.scrollHeight"), LAPTOP.1, "the bar cannot scroll away");
+    assert_eq!(page.eval("document.documentElement.scrollHeight"), LAPTOP_VIEWPORT.1, "the bar cannot scroll away");
 }
 
 fn wrap_up(page: &mut Browser) {
@@ -166,21 +166,21 @@ fn wrap_up(page: &mut Browser) {
 }
 
 fn check_report(cluster: &Cluster, page: &mut Browser) {
-    page.resize(LAPTOP);
+    page.resize(LAPTOP_VIEWPORT);
     // Two days, because the test may run across midnight.
     page.open(&format!("{}/reports?period=2d", cluster.api(2).base()));
-    for counted in ["answered", "transfers"] {
-        page.shows_in(DEADLINE, &format!("a[href*='counted={counted}'][href*='agent=li']"), "1");
+    for metric in ["answered", "transfers"] {
+        page.wait_for_text_in(DEADLINE, &format!("a[href*='counted={metric}'][href*='agent=li']"), "1");
     }
-    page.shows(DEADLINE, "Li Na");
+    page.wait_for_text(DEADLINE, "Li Na");
     page.assert_accessible("report");
     page.click("a[href*='counted=answered'][href*='agent=li']");
-    page.shows(DEADLINE, "Anna Meyer");
+    page.wait_for_text(DEADLINE, "Anna Meyer");
     page.assert_accessible("report-calls");
 }
 
 /// Opens the invitation link in `text` at a node, and sets the password.
-fn accept(page: &mut Browser, node: &str, text: &str) {
+fn accept_invitation(page: &mut Browser, node: &str, text: &str) {
     let (_, rest) = text.split_once("/invite#").expect("an invitation link");
     let secret: String = rest.chars().take_while(char::is_ascii_graphic).collect();
     page.open(&format!("{node}/invite#{secret}"));
@@ -198,14 +198,14 @@ fn log_out(page: &mut Browser) {
 
 fn await_path(page: &mut Browser, paths: &[&str]) {
     eventually(DEADLINE, &format!("the browser is at {paths:?}"), || {
-        let path = page.run("location.pathname");
-        paths.iter().any(|wanted| path == *wanted).then_some(())
+        let path = page.eval("location.pathname");
+        paths.iter().any(|expected| path == *expected).then_some(())
     });
 }
 
-fn hears_audio(page: &mut Browser) {
+fn wait_for_softphone_audio(page: &mut Browser) {
     eventually(DEADLINE, "the softphone receives audio", || {
-        page.run("document.getElementById('heard').value").as_f64().filter(|level| *level > 0.02)
+        page.eval("document.getElementById('heard').value").as_f64().filter(|level| *level > 0.02)
     });
 }
 
@@ -222,8 +222,8 @@ fn list(cluster: &Cluster, noun: &str) -> Value {
     serde_json::from_str(&out).unwrap_or_default()
 }
 
-fn press(terminal: &mut Terminal, keys: &str, wanted: &str) {
+fn send_and_expect(terminal: &mut Terminal, keys: &str, expected: &str) {
     terminal.send(keys);
-    let found = terminal.wait(DEADLINE, |text| text.contains(wanted));
-    assert!(found.is_some(), "{wanted}:\n{}", terminal.text());
+    let found = terminal.wait(DEADLINE, |text| text.contains(expected));
+    assert!(found.is_some(), "{expected}:\n{}", terminal.text());
 }

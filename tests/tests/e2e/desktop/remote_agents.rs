@@ -6,32 +6,32 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 use strowger_tests::baresip::{Account, Baresip};
-use strowger_tests::behind::Behind;
+use strowger_tests::behind::NetnsHost;
 use strowger_tests::browser::{self, Browser};
-use strowger_tests::clock::Clock;
+use strowger_tests::clock::FakeClock;
 use strowger_tests::cluster::Cluster;
 use strowger_tests::phone::Phone;
 use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::programs;
 
-use crate::desktop::shift::hear_each_other;
-use crate::operations::http_proxy::{Server, apply, has_namespace, self_signed, shell, succeed};
+use crate::desktop::shift::wait_for_two_way_audio;
+use crate::operations::http_proxy::{Server, apply, enter_namespace, self_signed, shell, run_ok};
 
 const WEB: &str = "\n[web]\nname = \"pbx.example.com\"\n";
 
 /// Starts an ACME server with its DNS server, and writes its root to `root.pem`.
-fn pebble(cluster: &Cluster) -> [Server; 2] {
-    let folder = cluster.site_folder();
-    self_signed(&folder, "acme", "IP:127.0.0.1");
+fn start_pebble(cluster: &Cluster) -> [Server; 2] {
+    let dir = cluster.site_dir();
+    self_signed(&dir, "acme", "IP:127.0.0.1");
     let config = json!({"pebble": {
         "listenAddress": "127.0.0.1:14000", "managementListenAddress": "127.0.0.1:15000",
         "certificate": "acme.pem", "privateKey": "acme.key", "httpPort": 80, "tlsPort": 5001,
     }});
-    fs::write(folder.join("pebble.json"), config.to_string()).expect("writable");
+    fs::write(dir.join("pebble.json"), config.to_string()).expect("writable");
     let dns = "pebble-challtestsrv -defaultIPv6 '' -http01 '' -https01 '' -tlsalpn01 ''";
     let acme = "env PEBBLE_VA_NOSLEEP=1 PEBBLE_WFE_NONCEREJECT=0 pebble -config pebble.json -dnsserver 127.0.0.1:8053";
-    let servers = [Server::start(&folder, dns, "127.0.0.1:8055"), Server::start(&folder, acme, "127.0.0.1:15000")];
-    succeed(&mut shell(&folder, "curl -sSf --cacert acme.pem https://127.0.0.1:15000/roots/0 -o root.pem"));
+    let servers = [Server::start(&dir, dns, "127.0.0.1:8055"), Server::start(&dir, acme, "127.0.0.1:15000")];
+    run_ok(&mut shell(&dir, "curl -sSf --cacert acme.pem https://127.0.0.1:15000/roots/0 -o root.pem"));
     servers
 }
 
@@ -40,11 +40,11 @@ fn certbot(cluster: &Cluster, arguments: &str) -> String {
     let script = format!(
         "certbot {arguments} -n --server https://127.0.0.1:14000/dir --config-dir le --work-dir le --logs-dir le"
     );
-    let mut command = shell(&cluster.site_folder(), &script);
+    let mut command = shell(&cluster.site_dir(), &script);
     command.envs(cluster.client().get_envs().filter_map(|(name, value)| Some((name, value?))));
     command.env("HOOK", programs::repository().join("packaging/dist/certbot-deploy-hook"));
-    succeed(command.env("REQUESTS_CA_BUNDLE", "acme.pem"));
-    fs::read_to_string(cluster.site_folder().join("le/live/pbx.example.com/cert.pem")).expect("issued")
+    run_ok(command.env("REQUESTS_CA_BUNDLE", "acme.pem"));
+    fs::read_to_string(cluster.site_dir().join("le/live/pbx.example.com/cert.pem")).expect("issued")
 }
 
 fn await_served(cluster: &Cluster, certificate: &str) {
@@ -55,7 +55,7 @@ fn await_served(cluster: &Cluster, certificate: &str) {
                 service.ip()
             );
             eventually(DEADLINE, &script, || {
-                let (_, out, _) = programs::run(&mut shell(&cluster.site_folder(), &script));
+                let (_, out, _) = programs::run(&mut shell(&cluster.site_dir(), &script));
                 out.contains(certificate).then_some(())
             });
         }
@@ -64,16 +64,16 @@ fn await_served(cluster: &Cluster, certificate: &str) {
 
 /// Clients that trust either CA reach the API, and the softphone is configured with the public name.
 fn assert_clients_connect(cluster: &Cluster) {
-    let folder = cluster.site_folder();
+    let dir = cluster.site_dir();
     let (_, token, _) = cluster.command(&["token", "create", "--role", "agent", "--agent", "a1"]);
     let script = "curl -sSf --cacert root.pem --resolve pbx.example.com:443:127.0.0.2 -X POST \
         --oauth2-bearer $TOKEN https://pbx.example.com/v1/desk/phone";
     let phone: Value = eventually(DEADLINE, "the softphone's settings", || {
-        serde_json::from_str(&programs::run(shell(&folder, script).env("TOKEN", token.trim())).1).ok()
+        serde_json::from_str(&programs::run(shell(&dir, script).env("TOKEN", token.trim())).1).ok()
     });
     assert_eq!(phone["servers"], json!(["wss://pbx.example.com:5443"]));
     let ca = cluster.node_file(1).with_file_name("data").join("ca.pem");
-    succeed(shell(&folder, "curl -sSf --cacert $CA https://127.0.0.2/health/live").env("CA", ca));
+    run_ok(shell(&dir, "curl -sSf --cacert $CA https://127.0.0.2/health/live").env("CA", ca));
 }
 
 fn assert_bad_uploads_are_refused(cluster: &Cluster) {
@@ -82,7 +82,7 @@ fn assert_bad_uploads_are_refused(cluster: &Cluster) {
         ("le/live/pbx.example.com/cert.pem", "acme.key", "does not match"),
         ("acme.key", "acme.pem", "no PEM certificate"),
     ] {
-        let (code, _, err) = programs::run(cluster.client().current_dir(cluster.site_folder()).args([
+        let (code, _, err) = programs::run(cluster.client().current_dir(cluster.site_dir()).args([
             "certificate",
             "install",
             certificate,
@@ -94,15 +94,15 @@ fn assert_bad_uploads_are_refused(cluster: &Cluster) {
 
 #[test]
 fn public_and_node_certificates_rotate_during_a_call() {
-    if !has_namespace() {
+    if !enter_namespace() {
         return;
     }
     let mut clock = None;
     let mut cluster =
-        Cluster::start_in("basic.toml", |folder| clock.insert(Clock::real(folder)).environment().to_vec());
+        Cluster::start_with_env("basic.toml", |dir| clock.insert(FakeClock::real(dir)).environment().to_vec());
     let applied = apply(&cluster, WEB);
     assert_eq!(applied.0, 0, "{applied:?}");
-    let _pebble = pebble(&cluster);
+    let _pebble = start_pebble(&cluster);
     let first = certbot(
         &cluster,
         "certonly --standalone -d pbx.example.com --deploy-hook \"$HOOK\" --agree-tos -m ops@example.com --no-eff-email",
@@ -126,7 +126,7 @@ fn public_and_node_certificates_rotate_during_a_call() {
 
     // Makes the follower's key due for rotation by the time node 3 reconnects.
     let follower = 3 - cluster.leader();
-    clock.expect("created during startup").leap(cluster.pid(follower), 1);
+    clock.expect("created during startup").jump(cluster.pid(follower), 1);
     cluster.restart(3);
     eventually(DEADLINE, "the node certificate rotates", || {
         cluster.log(follower).into_iter().find(|line| line.to_string().contains("rotated the node certificate"))
@@ -161,37 +161,37 @@ const ROUTERS: &str = r#"
     chmod +x browser"#;
 
 /// Calls an agent whose browser is behind NAT and can reach only the port forwards that `site check` prints.
-fn call_agent_at_home(blocks_udp: bool) {
-    let Some(program) = browser::install() else {
+fn call_agent_behind_nat(blocks_udp: bool) {
+    let Some(chromium) = browser::install() else {
         return;
     };
-    succeed(std::process::Command::new(programs::repository().join("packaging/setup.sh")).arg("turn"));
-    if !has_namespace() {
+    run_ok(std::process::Command::new(programs::repository().join("packaging/setup.sh")).arg("turn"));
+    if !enter_namespace() {
         return;
     }
     let mut cluster = Cluster::start("basic.toml");
-    let folder = cluster.site_folder();
-    fs::write(folder.join("turn.secret"), "s3cret").expect("writable");
+    let dir = cluster.site_dir();
+    fs::write(dir.join("turn.secret"), "s3cret").expect("writable");
     let turn = "[[turn]]\nname = 'relay'\nurls = ['turn:198.51.100.9?transport=tcp']\nsecret_file = 'turn.secret'";
     let applied =
         apply(&cluster, &format!("{WEB}[public]\naddress = '203.0.113.5'\n{}", if blocks_udp { turn } else { "" }));
     assert_eq!(applied.0, 0, "{applied:?}");
-    let forwards = succeed(cluster.client().args(["site", "check"]).arg(folder.join("extended.toml")));
-    succeed(shell(&folder, ROUTERS).env("FORWARDS", forwards).env("BROWSER", program));
+    let forwards = run_ok(cluster.client().args(["site", "check"]).arg(dir.join("extended.toml")));
+    run_ok(shell(&dir, ROUTERS).env("FORWARDS", forwards).env("BROWSER", chromium));
     let coturn = "turnserver -n -L 198.51.100.9 -E 198.51.100.9 -r test --use-auth-secret --static-auth-secret s3cret \
         --denied-peer-ip 0.0.0.0-255.255.255.255 --allowed-peer-ip 203.0.113.5 \
         --no-cli --no-tls --no-dtls -l stdout --pidfile turn.pid --db turn.db";
-    let _coturn = Server::start(&folder, coturn, "198.51.100.9:3478");
-    let home = Behind::nat(IpAddr::from([198, 51, 100, 7])).expect("a namespace");
+    let _coturn = Server::start(&dir, coturn, "198.51.100.9:3478");
+    let home = NetnsHost::behind_nat(IpAddr::from([198, 51, 100, 7])).expect("a namespace");
     let mut page = home.enter(|| {
         programs::ip("address add 127.0.0.1/8 dev lo").expect("for DevTools");
         if blocks_udp {
-            succeed(&mut shell(
-                &folder,
+            run_ok(&mut shell(
+                &dir,
                 "nft 'add table f; add chain f out { type filter hook output priority 0; ip protocol udp drop; }'",
             ));
         }
-        Browser::start(&folder.join("browser"), (1366, 700))
+        Browser::start(&dir.join("browser"), (1366, 700))
     });
     let mut phone = Baresip::start(&Account {
         address: "127.0.0.67".parse().expect("an address"),
@@ -201,25 +201,25 @@ fn call_agent_at_home(blocks_udp: bool) {
         password: &cluster.password("1002"),
         transport: "udp",
         tone_hz: 440,
-        answers: false,
+        auto_answer: false,
     });
-    assert!(phone.registers(DEADLINE), "{}", phone.log());
+    assert!(phone.wait_registered(DEADLINE), "{}", phone.log());
     let (_, token, _) = cluster.command(&["token", "create", "--role", "agent", "--agent", "a1"]);
     page.open(&format!("https://pbx.example.com/agent#token={}", token.trim()));
-    page.shows(DEADLINE, "Signed out");
+    page.wait_for_text(DEADLINE, "Signed out");
     crate::desktop::shift::start_softphone(&mut page);
     eventually(DEADLINE, "the softphone registers", || {
         cluster.any_api().list("/v1/registrations").filter(|all| all.len() == 2)
     });
     phone.dial(&format!("sip:1001@{}", cluster.service(0).ip()));
-    page.shows(DEADLINE, "Ringing");
+    page.wait_for_text(DEADLINE, "Ringing");
     page.shortcut("Enter");
-    page.shows(DEADLINE, "On call");
-    hear_each_other(&mut page, &phone);
+    page.wait_for_text(DEADLINE, "On call");
+    wait_for_two_way_audio(&mut page, &phone);
 
     // This node owns the call and serves the page's address.
     cluster.kill(cluster.holder(cluster.service(0)));
-    hear_each_other(&mut page, &phone);
+    wait_for_two_way_audio(&mut page, &phone);
     eventually(DEADLINE, "the agent hangs up", || {
         page.shortcut("x");
         phone.wait_for("CALL_CLOSED", Duration::from_secs(3)).then_some(())
@@ -228,12 +228,12 @@ fn call_agent_at_home(blocks_udp: bool) {
 
 #[test]
 #[ignore = "make test-long PART=browser"]
-fn agent_behind_nat_talks_through_failover() {
-    call_agent_at_home(false);
+fn call_to_agent_behind_nat_survives_failover() {
+    call_agent_behind_nat(false);
 }
 
 #[test]
 #[ignore = "make test-long PART=browser"]
-fn agent_without_udp_talks_through_turn() {
-    call_agent_at_home(true);
+fn agent_with_udp_blocked_connects_through_turn() {
+    call_agent_behind_nat(true);
 }

@@ -13,35 +13,35 @@ use strowger_tests::phone::{Phone, Policy};
 use strowger_tests::poll::{DEADLINE, eventually};
 
 /// The desktop must fail over to another node within a second; the rest is margin for a loaded machine.
-const MOVED_MAX: Duration = Duration::from_millis(1_500);
+const MAX_FAILOVER_TIME: Duration = Duration::from_millis(1_500);
 /// A call that ends immediately has no talk time, and so no wrap-up.
-const TALK: Duration = Duration::from_secs(2);
+const TALK_TIME: Duration = Duration::from_secs(2);
 
 /// Opens agent a1's desktop on node 1, logging in with a token link.
-pub(crate) fn page(cluster: &Cluster, program: &Path) -> Browser {
-    let words = ["token", "create", "--role", "agent", "--agent", "a1"];
-    let (code, token, err) = cluster.command(&words);
+pub(crate) fn open_desktop(cluster: &Cluster, chromium: &Path) -> Browser {
+    let args = ["token", "create", "--role", "agent", "--agent", "a1"];
+    let (code, token, err) = cluster.command(&args);
     assert_eq!(code, 0, "{err}");
-    let mut page = Browser::start(program, (1024, 700));
+    let mut page = Browser::start(chromium, (1024, 700));
     let node = cluster.api(1).base().to_owned();
     page.open(&format!("{node}/agent#token={}", token.trim()));
-    page.shows(DEADLINE, "Signed out");
-    assert_eq!(page.run("location.hash"), "", "the token is removed from the URL");
+    page.wait_for_text(DEADLINE, "Signed out");
+    assert_eq!(page.eval("location.hash"), "", "the token is removed from the URL");
     page
 }
 
 /// Waits for the agent's own state. Scoped to `#state` because the directory shows the same labels for colleagues.
 pub(crate) fn await_state(page: &mut Browser, state: &str) {
-    page.shows_in(DEADLINE, "#state", state);
+    page.wait_for_text_in(DEADLINE, "#state", state);
 }
 
 /// A click-to-dial link from another page dials only after confirmation.
-fn clicked_number_is_a_question(cluster: &Cluster, page: &mut Browser) {
-    page.run("location.assign('/agent?dial=tel:%2B861020000010')");
-    page.shows(DEADLINE, "Call +861020000010?");
+fn click_to_dial_requires_confirmation(cluster: &Cluster, page: &mut Browser) {
+    page.eval("location.assign('/agent?dial=tel:%2B861020000010')");
+    page.wait_for_text(DEADLINE, "Call +861020000010?");
     page.press("Escape");
     eventually(DEADLINE, "the confirmation dialog closes", || {
-        (page.run("document.querySelector('dialog') === null") == true).then_some(())
+        (page.eval("document.querySelector('dialog') === null") == true).then_some(())
     });
     await_state(page, "Ready");
     let calls = cluster.any_api().list("/v1/calls");
@@ -51,132 +51,132 @@ fn clicked_number_is_a_question(cluster: &Cluster, page: &mut Browser) {
 
 #[test]
 #[ignore = "make test-long PART=browser"]
-fn an_agent_works_in_a_browser_while_its_node_dies() {
-    let Some(program) = browser::install() else {
+fn agent_desktop_survives_node_failure() {
+    let Some(chromium) = browser::install() else {
         return;
     };
     let mut cluster = Cluster::start("customers.toml");
     let customer = json!({"name": "王伟", "tier": "vip", "numbers": ["01020000010"]});
-    let made = cluster.api(1).post("/v1/customers", &customer);
-    assert_eq!(made.expect("a response").status, 200);
+    let created = cluster.api(1).post("/v1/customers", &customer);
+    assert_eq!(created.expect("a response").status, 200);
     let address = "127.0.0.67".parse().expect("an address");
     let phone = Phone::new(address, "1001", &cluster.password("1001"), 440);
     phone.set_policy(Policy::Ring);
     assert_eq!(phone.register(cluster.service(1), 600), Some(200));
 
-    let mut page = page(&cluster, &program);
+    let mut page = open_desktop(&cluster, &chromium);
     page.shortcut("i");
     await_state(&mut page, "Ready");
-    clicked_number_is_a_question(&cluster, &mut page);
+    click_to_dial_requires_confirmation(&cluster, &mut page);
 
-    let town = "127.0.0.71".parse().expect("an address");
-    let caller = Phone::new(town, "01020000010", "", 620);
+    let trunk_ip = "127.0.0.71".parse().expect("an address");
+    let caller = Phone::new(trunk_ip, "01020000010", "", 620);
     let call = caller.call(cluster.service(1), "4008");
-    println!("{}\n", page.shows(DEADLINE, "王伟"));
-    let rings = phone.incoming(0, DEADLINE).expect("the phone rings");
-    rings.answer();
+    println!("{}\n", page.wait_for_text(DEADLINE, "王伟"));
+    let agent_leg = phone.incoming(0, DEADLINE).expect("the phone rings");
+    agent_leg.answer();
     await_state(&mut page, "On call");
     page.shortcut("n");
     page.type_text("wants tea");
-    page.shows_in(DEADLINE, "#noting", "Saved");
+    page.wait_for_text_in(DEADLINE, "#noting", "Saved");
     page.press("Escape");
     page.shortcut("k");
-    page.shows(DEADLINE, "New: Complaint");
+    page.wait_for_text(DEADLINE, "New: Complaint");
     page.press("2");
     page.type_text("It leaks");
-    page.shows_in(DEADLINE, "#case-draft", "Saved");
+    page.wait_for_text_in(DEADLINE, "#case-draft", "Saved");
     page.press("Escape");
 
-    let killed = cluster.kill(1);
-    page.shows(DEADLINE, "Reconnected");
-    let took = killed.elapsed();
-    latency::record("another node serves the page", took, MOVED_MAX);
-    println!("{}\n", page.shows(DEADLINE, "On call"));
+    let killed_at = cluster.kill(1);
+    page.wait_for_text(DEADLINE, "Reconnected");
+    let elapsed = killed_at.elapsed();
+    latency::record("another node serves the page", elapsed, MAX_FAILOVER_TIME);
+    println!("{}\n", page.wait_for_text(DEADLINE, "On call"));
     assert!(call.view().ended.is_none(), "the call is unaffected");
 
     page.resize((400, 700));
     let root = "document.documentElement";
-    let beyond = page.run(&format!("{root}.scrollWidth - {root}.clientWidth"));
-    assert_eq!(beyond, 0, "no horizontal overflow in a narrow window");
+    let overflow = page.eval(&format!("{root}.scrollWidth - {root}.clientWidth"));
+    assert_eq!(overflow, 0, "no horizontal overflow in a narrow window");
     page.shortcut("x");
-    println!("{}\n", page.shows(DEADLINE, "Wrap-up"));
+    println!("{}\n", page.wait_for_text(DEADLINE, "Wrap-up"));
     assert!(call.ended(DEADLINE).is_some());
     page.shortcut("r");
     await_state(&mut page, "Ready");
     // The case is not due yet.
     page.shortcut("v");
-    page.shows(DEADLINE, "Complaint: It leaks");
+    page.wait_for_text(DEADLINE, "Complaint: It leaks");
     println!("the case drafted before the kill is created when wrap-up ends");
     page.shortcut("p");
     await_state(&mut page, "Not ready");
     eventually(DEADLINE, "the cluster reports the agent as paused", || {
         let agents = cluster.any_api().list("/v1/agents")?;
-        let mut agents = agents.iter().filter(|one| one["id"] == "a1");
-        agents.any(|one| one["state"] == "paused").then_some(())
+        let mut agents = agents.iter().filter(|agent| agent["id"] == "a1");
+        agents.any(|agent| agent["state"] == "paused").then_some(())
     });
-    texts_stay_with_their_call(&cluster, &mut page, (&phone, &caller));
+    drafts_stay_with_their_call(&cluster, &mut page, (&phone, &caller));
     cluster.kill(2);
-    page.shows(DEADLINE, "No new calls");
+    page.wait_for_text(DEADLINE, "No new calls");
 }
 
 /// The next call rings while the agent is typing a note, and again while typing a case subject.
-fn texts_stay_with_their_call(cluster: &Cluster, page: &mut Browser, (phone, caller): (&Phone, &Phone)) {
+fn drafts_stay_with_their_call(cluster: &Cluster, page: &mut Browser, (phone, caller): (&Phone, &Phone)) {
     page.shortcut("r");
     await_state(page, "Ready");
-    let next_rings = |page: &mut Browser, place: usize| {
+    let ring_next_call = |page: &mut Browser, index: usize| {
         let call = caller.call(cluster.service(2), "4008");
-        let rings = phone.incoming(place, DEADLINE).expect("the phone rings");
+        let agent_leg = phone.incoming(index, DEADLINE).expect("the phone rings");
         await_state(page, "Ringing");
-        (call, rings)
+        (call, agent_leg)
     };
-    let end_talk = |page: &mut Browser| {
+    let finish_wrap_up = |page: &mut Browser| {
         await_state(page, "Wrap-up");
-        let done = json!({"id": page.run("`done_${Date.now()}`"), "type": "wrap_up_done", "agent": "a1"});
-        let answer = cluster.api(2).post("/v1/commands", &done);
-        assert_eq!(answer.expect("a response").status, 200);
+        let done = json!({"id": page.eval("`done_${Date.now()}`"), "type": "wrap_up_done", "agent": "a1"});
+        let response = cluster.api(2).post("/v1/commands", &done);
+        assert_eq!(response.expect("a response").status, 200);
     };
 
-    let (first, rings) = next_rings(page, 1);
-    rings.answer();
+    let (first, agent_leg) = ring_next_call(page, 1);
+    agent_leg.answer();
     await_state(page, "On call");
     page.shortcut("n");
     page.type_text("wants a");
-    std::thread::sleep(TALK);
+    std::thread::sleep(TALK_TIME);
     first.hang_up();
-    end_talk(page);
-    let (second, rings) = next_rings(page, 2);
+    finish_wrap_up(page);
+    let (second, agent_leg) = ring_next_call(page, 2);
     page.press_each(" dryer and more");
-    page.shows(DEADLINE, "for the previous call");
+    page.wait_for_text(DEADLINE, "for the previous call");
     page.press("Escape");
-    assert_eq!(page.run("document.getElementById('note').value"), "");
+    assert_eq!(page.eval("document.getElementById('note').value"), "");
     eventually(DEADLINE, "the CDR has the complete note", || {
-        let records = json!(cluster.api(2).list("/v1/cdrs")?).to_string();
-        records.contains("wants a dryer and more").then_some(())
+        let cdrs = json!(cluster.api(2).list("/v1/cdrs")?).to_string();
+        cdrs.contains("wants a dryer and more").then_some(())
     });
     println!("a note stays with its call while the next one rings");
 
-    rings.answer();
+    agent_leg.answer();
     await_state(page, "On call");
     page.shortcut("k");
-    page.shows(DEADLINE, "New: Complaint");
+    page.wait_for_text(DEADLINE, "New: Complaint");
     page.press("2");
     page.type_text("It is a");
-    std::thread::sleep(TALK);
+    std::thread::sleep(TALK_TIME);
     second.hang_up();
-    end_talk(page);
-    let (_third, rings) = next_rings(page, 3);
+    finish_wrap_up(page);
+    let (_third, agent_leg) = ring_next_call(page, 3);
     page.press_each("dryer");
-    page.shows(DEADLINE, "Your text field has closed");
-    assert!(rings.view().ended.is_none(), "no keystroke declined the call");
+    page.wait_for_text(DEADLINE, "Your text field has closed");
+    assert!(agent_leg.view().ended.is_none(), "no keystroke declined the call");
     println!("typing into a closed field triggers no shortcut");
 }
 
 /// Waits for another second of audio at the phone, and for audio at the softphone.
-pub(crate) fn hear_each_other(page: &mut Browser, phone: &Baresip) {
-    let before = phone.loud_tenths();
-    eventually(DEADLINE, "the phone receives audio", || (phone.loud_tenths() >= before + 5).then_some(()));
+pub(crate) fn wait_for_two_way_audio(page: &mut Browser, phone: &Baresip) {
+    let before = phone.audible_windows();
+    eventually(DEADLINE, "the phone receives audio", || (phone.audible_windows() >= before + 5).then_some(()));
     eventually(DEADLINE, "the softphone receives audio", || {
-        let level = page.run("document.getElementById('heard').value");
+        let level = page.eval("document.getElementById('heard').value");
         level.as_f64().filter(|level| *level > 0.02)
     });
 }
@@ -187,8 +187,8 @@ pub(crate) fn start_softphone(page: &mut Browser) {
 }
 
 #[test]
-fn page_is_a_phone_and_talks_on_while_a_node_dies() {
-    let Some(program) = browser::install() else {
+fn softphone_call_survives_node_failure() {
+    let Some(chromium) = browser::install() else {
         return;
     };
     let mut cluster = Cluster::start("customers.toml");
@@ -200,36 +200,36 @@ fn page_is_a_phone_and_talks_on_while_a_node_dies() {
         password: &cluster.password("1002"),
         transport: "udp",
         tone_hz: 440,
-        answers: false,
+        auto_answer: false,
     });
-    assert!(phone.registers(DEADLINE), "{}", phone.log());
-    let mut page = page(&cluster, &program);
+    assert!(phone.wait_registered(DEADLINE), "{}", phone.log());
+    let mut page = open_desktop(&cluster, &chromium);
     start_softphone(&mut page);
     let state = "document.getElementById('phone-state').textContent";
-    eventually(DEADLINE, "the softphone is ready", || (page.run(state) == "ready").then_some(()));
+    eventually(DEADLINE, "the softphone is ready", || (page.eval(state) == "ready").then_some(()));
 
     // A direct call reaches the softphone of a signed-out agent.
     phone.dial(&format!("sip:1001@{}", cluster.service(0).ip()));
-    println!("{}\n", page.shows(DEADLINE, "Ringing"));
+    println!("{}\n", page.wait_for_text(DEADLINE, "Ringing"));
     page.shortcut("Enter");
     await_state(&mut page, "On call");
-    hear_each_other(&mut page, &phone);
+    wait_for_two_way_audio(&mut page, &phone);
     println!("audio flows both ways");
     page.shortcut("m");
-    page.shows(DEADLINE, "Unmute");
+    page.wait_for_text(DEADLINE, "Unmute");
     // The fake microphone beeps at least once a second.
     eventually(DEADLINE, "the phone receives silence", || {
-        let before = phone.loud_tenths();
-        std::thread::sleep(TALK);
-        (phone.loud_tenths() == before).then_some(())
+        let before = phone.audible_windows();
+        std::thread::sleep(TALK_TIME);
+        (phone.audible_windows() == before).then_some(())
     });
     page.shortcut("m");
     // The Answer shortcut must not hang up a connected call.
     page.shortcut("Enter");
     let (code, _, error) = cluster.command(&["agent", "sign-in", "a1"]);
     assert_eq!(code, 0, "{error}");
-    page.shows(DEADLINE, "Transfer");
-    hear_each_other(&mut page, &phone);
+    page.wait_for_text(DEADLINE, "Transfer");
+    wait_for_two_way_audio(&mut page, &phone);
     println!("the softphone is unmuted");
 
     let owner = |cluster: &Cluster| {
@@ -238,8 +238,8 @@ fn page_is_a_phone_and_talks_on_while_a_node_dies() {
     };
     let node = owner(&cluster).expect("one call");
     cluster.kill(node);
-    eventually(DEADLINE, "the call fails over", || owner(&cluster).filter(|now| *now != node));
-    hear_each_other(&mut page, &phone);
+    eventually(DEADLINE, "the call fails over", || owner(&cluster).filter(|current| *current != node));
+    wait_for_two_way_audio(&mut page, &phone);
     println!("audio continues after the call's owner is killed");
     page.shortcut("x");
     assert!(phone.wait_for("CALL_CLOSED", DEADLINE), "{:?}", phone.events());

@@ -14,7 +14,7 @@ use strowger_tests::latency;
 use strowger_tests::phone::{Phone, Policy};
 use strowger_tests::poll::{DEADLINE, eventually};
 
-use crate::desktop::shift::{await_state, page};
+use crate::desktop::shift::{await_state, open_desktop};
 
 const LATENCY: Duration = Duration::from_secs(1);
 /// Records the page's commands, its completed desk state polls, and whether it ever reported an outage or failover.
@@ -36,7 +36,7 @@ fn post(cluster: &Cluster, path: &str, body: &Value) -> Value {
 }
 
 fn await_true(page: &mut Browser, condition: &str) {
-    eventually(DEADLINE, condition, || (page.run(condition) == true).then_some(()));
+    eventually(DEADLINE, condition, || (page.eval(condition) == true).then_some(()));
 }
 
 fn desk_phone(cluster: &Cluster) -> Phone {
@@ -54,46 +54,46 @@ fn caller() -> Phone {
 
 /// Types each key on its own, as the start of a text, and then whole sentences.
 fn assert_typing_is_inert(page: &mut Browser) {
-    page.run("commands.length = 0");
+    page.eval("commands.length = 0");
     for key in " \nabcdefghijklmnopqrstuvwxyzAN123*+!#".chars() {
         page.press("Escape");
         page.press_each(&key.to_string());
     }
     page.press_each("ok, one moment\n");
-    page.run("document.querySelector('header [id^=do-]').focus()");
+    page.eval("document.querySelector('header [id^=do-]').focus()");
     page.press_each("hi again\n");
-    assert_eq!(page.run("[commands, document.querySelector('dialog')]"), json!([[], null]));
-    page.run("document.activeElement.blur()");
+    assert_eq!(page.eval("[commands, document.querySelector('dialog')]"), json!([[], null]));
+    page.eval("document.activeElement.blur()");
 }
 
 #[test]
 #[ignore = "make test-long PART=browser"]
-fn typing_changes_no_state() {
+fn stray_typing_triggers_no_commands() {
     let Some(chromium) = browser::install() else {
         return;
     };
     let cluster = Cluster::start("desktop.toml");
     let (phone, caller) = (desk_phone(&cluster), caller());
-    let mut page = page(&cluster, &chromium);
-    page.run(OBSERVE);
+    let mut page = open_desktop(&cluster, &chromium);
+    page.eval(OBSERVE);
     assert_typing_is_inert(&mut page);
     page.shortcut("i");
     await_state(&mut page, "Ready");
     assert_typing_is_inert(&mut page);
 
     // The incoming call closes the dialog mid-typing, and focus returns to a button.
-    page.run("document.getElementById('do-help').focus()");
+    page.eval("document.getElementById('do-help').focus()");
     page.shortcut("d");
     page.press_each("Tom");
     let _call = caller.call(cluster.service(1), "4008");
     await_state(&mut page, "Ringing");
     page.press_each(" Ford\n");
-    assert_eq!(page.run("document.activeElement.blur(); commands"), json!([]));
+    assert_eq!(page.eval("document.activeElement.blur(); commands"), json!([]));
     assert_typing_is_inert(&mut page);
     phone.incoming(0, DEADLINE).expect("the phone rings").answer();
     await_state(&mut page, "On call");
     assert_typing_is_inert(&mut page);
-    page.run("localStorage.setItem('shortcuts', 'single')");
+    page.eval("localStorage.setItem('shortcuts', 'single')");
     page.press("Escape");
     page.press("x");
     await_state(&mut page, "Wrap-up");
@@ -102,42 +102,42 @@ fn typing_changes_no_state() {
 
     // While a chat is open, single-key shortcuts are disabled even if the agent enabled them.
     let mut visitor = Visitor::new(cluster.api(1).base(), 1);
-    visitor.say("Hello");
+    visitor.send_message("Hello");
     page.click(".offered .go");
     page.click("#reply");
     assert_typing_is_inert(&mut page);
     page.shortcut("o");
-    page.shows_in(DEADLINE, "dialog", "open conversations (1)");
+    page.wait_for_text_in(DEADLINE, "dialog", "open conversations (1)");
     page.press_each("ok, 1 moment\n");
-    assert_eq!(page.run("commands"), json!([]));
+    assert_eq!(page.eval("commands"), json!([]));
     page.click("#choice-1");
     await_state(&mut page, "Signed out");
 }
 
 #[test]
 #[ignore = "make test-long PART=browser"]
-fn slow_link_is_no_outage_and_still_fails_over() {
+fn slow_link_is_not_an_outage_and_still_fails_over() {
     let Some(chromium) = browser::install() else {
         return;
     };
     let cluster = Cluster::start("desktop.toml");
     let _phone = desk_phone(&cluster);
-    let mut page = page(&cluster, &chromium);
-    page.run(OBSERVE);
+    let mut page = open_desktop(&cluster, &chromium);
+    page.eval(OBSERVE);
     await_true(&mut page, "reads >= 2");
     page.set_latency(LATENCY);
     // An impatient agent clicks until the screen changes.
     await_true(&mut page, "{ const button = document.getElementById('do-sign_in'); button?.click(); !button }");
     await_true(&mut page, "reads >= 10");
-    assert_eq!(page.run("[commands, hadTrouble]"), json!([["agent_sign_in"], false]));
+    assert_eq!(page.eval("[commands, hadTrouble]"), json!([["agent_sign_in"], false]));
 
     // A frozen node is the slower case, since it closes no connection.
     cluster.signal(1, Signal::SIGSTOP);
-    let frozen = Instant::now();
-    page.shows(DEADLINE, "Reconnected");
-    latency::record("failover", frozen.elapsed(), 8 * LATENCY);
+    let frozen_at = Instant::now();
+    page.wait_for_text(DEADLINE, "Reconnected");
+    latency::record("failover", frozen_at.elapsed(), 8 * LATENCY);
     page.shortcut("p");
     await_state(&mut page, "Not ready");
-    assert_eq!(page.run("commands"), json!(["agent_sign_in", "agent_pause"]));
+    assert_eq!(page.eval("commands"), json!(["agent_sign_in", "agent_pause"]));
     cluster.signal(1, Signal::SIGCONT);
 }

@@ -9,12 +9,12 @@ use strowger_tests::phone::carrier::Carrier;
 use strowger_tests::phone::{Call, Phone, Policy};
 use strowger_tests::poll::{DEADLINE, eventually};
 
-use crate::failover::reinvite::{answers, hears};
+use crate::failover::reinvite::{auto_answer, assert_tone};
 
 const ENTITIES: [(&str, &str); 4] = [("trunk", "telco"), ("queue", "main"), ("agent", "amy"), ("agent", "bob")];
 
 /// A caller is connected to amy, while bob handles the campaign's calls.
-struct Centre {
+struct ContactCentre {
     cluster: Cluster,
     carrier: Carrier,
     gateway: Phone,
@@ -23,17 +23,17 @@ struct Centre {
     tasks: usize,
 }
 
-impl Centre {
+impl ContactCentre {
     fn start() -> Self {
         let cluster = Cluster::start("actors.toml");
         let carrier = Carrier::start(SocketAddr::from(([127, 0, 0, 50], 5_070)), ("co1", "geheim"), 300);
         let gateway = Phone::at(SocketAddr::from(([127, 0, 0, 52], 5_070)), "carrier", "", 880);
-        gateway.set_policy(Policy::Answer { after: Duration::ZERO, talk: Some(Duration::from_millis(300)) });
+        gateway.set_policy(Policy::Answer { after: Duration::ZERO, talk_time: Some(Duration::from_millis(300)) });
         let phones = [(1, 440), (2, 620), (3, 750)].map(|(n, hz)| {
             let extension = format!("100{n}");
             let phone = Phone::new(IpAddr::from([127, 0, 0, 64 + n]), &extension, &cluster.password(&extension), hz);
             assert_eq!(phone.register(cluster.service(n.into()), 600), Some(200));
-            answers(&phone);
+            auto_answer(&phone);
             phone
         });
         let call = phones[0].call(cluster.service(1), "4008");
@@ -51,13 +51,13 @@ impl Centre {
 
     /// Waits until exactly one instance of the actor runs, with a node and restart count that satisfy `predicate`.
     /// Returns the node.
-    fn actor(&self, (kind, id): (&str, &str), fits: impl Fn(u64, u64) -> bool) -> u64 {
+    fn wait_for_actor(&self, (kind, id): (&str, &str), predicate: impl Fn(u64, u64) -> bool) -> u64 {
         eventually(DEADLINE, &format!("{kind} {id} runs"), || {
             let mut actors = self.cluster.command_list(&["actor", "list"]);
             actors.retain(|actor| actor["kind"] == kind && actor["id"] == id);
             let [actor] = &actors[..] else { return None };
             let node = node_number(&actor["node"])?;
-            fits(node, actor["restarts"].as_u64()?).then_some(node)
+            predicate(node, actor["restarts"].as_u64()?).then_some(node)
         })
     }
 
@@ -67,7 +67,7 @@ impl Centre {
 
     /// Asserts that every actor still performs its side effects, with no duplicates.
     fn assert_working(&mut self) {
-        let probes = || [&self.phones[1], &self.gateway].map(Phone::options_seen);
+        let probes = || [&self.phones[1], &self.gateway].map(Phone::options_count);
         let before = probes();
         self.tasks += 1;
         self.run(&["task", "add", "offer", "--number", &format!("+49301234500{}", self.tasks)]);
@@ -76,15 +76,15 @@ impl Centre {
         eventually(DEADLINE, "phone and trunk are probed", || {
             probes().iter().zip(before).all(|(now, before)| *now > before).then_some(())
         });
-        self.call.audio().forget();
-        hears(&self.call, 620, "the caller");
+        self.call.audio().clear_samples();
+        assert_tone(&self.call, 620, "the caller");
         eventually(DEADLINE, "every wallboard has the trend", || {
-            let has_trend = |board: Value| board["trend"]["waiting"].get(0).is_some();
-            let mut boards = self.cluster.apis().into_iter().filter_map(|api| api.get("/v1/board?queue=main").ok());
-            boards.all(|board| has_trend(board.json)).then_some(())
+            let has_trend = |dashboard: Value| dashboard["trend"]["waiting"].get(0).is_some();
+            let mut dashboards = self.cluster.apis().into_iter().filter_map(|api| api.get("/v1/board?queue=main").ok());
+            dashboards.all(|dashboard| has_trend(dashboard.json)).then_some(())
         });
         assert_eq!((self.gateway.calls().len(), self.phones[1].calls().len()), (self.tasks, 1));
-        assert_eq!((self.carrier.contacts().len(), self.carrier.wrong()), (1, Vec::new()));
+        assert_eq!((self.carrier.contacts().len(), self.carrier.violations()), (1, Vec::new()));
     }
 
     fn finish(&self) {
@@ -97,25 +97,25 @@ impl Centre {
 }
 
 #[test]
-fn every_kind_of_actor_returns_after_a_panic() {
-    let mut centre = Centre::start();
+fn every_actor_kind_restarts_after_a_panic() {
+    let mut centre = ContactCentre::start();
     let actors = centre.cluster.command_list(&["actor", "list"]);
     let call = actors.iter().find(|actor| actor["kind"] == "call").and_then(|actor| actor["id"].as_str());
-    let registered = centre.carrier.registered();
+    let registrations_before = centre.carrier.registrations();
     for (kind, id) in ENTITIES.into_iter().chain([("call", call.expect("a call actor"))]) {
-        let node = centre.actor((kind, id), |_, restarts| restarts == 0);
+        let node = centre.wait_for_actor((kind, id), |_, restarts| restarts == 0);
         centre.run(&["actor", "crash", kind, id]);
-        centre.actor((kind, id), |now, restarts| (now, restarts) == (node, 1));
+        centre.wait_for_actor((kind, id), |current, restarts| (current, restarts) == (node, 1));
         let restarts =
             centre.cluster.api(node).metric("strowger_task_restarts_total", &[("task", &format!("{kind}-actor"))]);
         assert!(restarts >= Some(1.0), "{kind}: {restarts:?}");
     }
     eventually(DEADLINE, "the alarm is raised", || centre.alarm("SW0130"));
     centre.assert_working();
-    assert_eq!(centre.carrier.registered(), registered + 1);
+    assert_eq!(centre.carrier.registrations(), registrations_before + 1);
     centre.finish();
 
-    let api = centre.cluster.api(centre.actor(("queue", "main"), |_, _| true));
+    let api = centre.cluster.api(centre.wait_for_actor(("queue", "main"), |_, _| true));
     eventually(DEADLINE, "a crash loop fails the liveness check", || {
         api.post("/v1/actors/queue/main/crash", &json!({})).ok()?;
         (api.get("/health/live").ok()?.status == 503).then_some(())
@@ -125,18 +125,18 @@ fn every_kind_of_actor_returns_after_a_panic() {
 #[test]
 #[ignore = "make test-long PART=failover"]
 fn actors_move_when_their_node_is_killed_or_drained() {
-    let mut centre = Centre::start();
+    let mut centre = ContactCentre::start();
     for actor in [("trunk", "telco"), ("queue", "main"), ("agent", "bob")] {
-        let victim = centre.actor(actor, |_, _| true);
+        let victim = centre.wait_for_actor(actor, |_, _| true);
         centre.cluster.kill(victim);
-        centre.actor(actor, |node, _| node != victim);
+        centre.wait_for_actor(actor, |node, _| node != victim);
         centre.assert_working();
         centre.cluster.restart(victim);
     }
-    let drained = centre.actor(("queue", "main"), |_, _| true);
+    let drained = centre.wait_for_actor(("queue", "main"), |_, _| true);
     centre.run(&["node", "drain", &format!("node_{drained}")]);
     for actor in ENTITIES {
-        centre.actor(actor, |node, _| node != drained);
+        centre.wait_for_actor(actor, |node, _| node != drained);
     }
     centre.assert_working();
     centre.finish();
@@ -144,9 +144,9 @@ fn actors_move_when_their_node_is_killed_or_drained() {
 
 #[test]
 fn trunk_and_queue_alarms_cover_the_calls_of_all_nodes() {
-    let centre = Centre::start();
+    let centre = ContactCentre::start();
     let (cluster, phone) = (&centre.cluster, &centre.phones[0]);
-    centre.gateway.set_policy(Policy::Refuse(403));
+    centre.gateway.set_policy(Policy::Reject(403));
     for node in 1..=3 {
         assert_eq!(centre.alarm("SW0634"), None);
         let address = (0..6).map(|index| cluster.service(index)).find(|address| cluster.holder(*address) == node);
@@ -158,7 +158,7 @@ fn trunk_and_queue_alarms_cover_the_calls_of_all_nodes() {
     let _lost = phone.call(cluster.service(1), "4009");
     eventually(DEADLINE, "the dead end is reported", || centre.alarm("SW0624"));
 
-    answers(&centre.gateway);
+    auto_answer(&centre.gateway);
     assert!(phone.call(cluster.service(1), "030123450").answered(DEADLINE));
     let overflow = Phone::new(IpAddr::from([127, 0, 0, 70]), "1009", &cluster.password("1009"), 440);
     assert_eq!(overflow.register(cluster.service(0), 300), Some(200));

@@ -21,20 +21,20 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use strowger_tests::agent_calls::quantile;
-use strowger_tests::apart::site::{Site, Takeover, passwords};
-use strowger_tests::apart::{Apart, service};
-use strowger_tests::dice::Dice;
-use strowger_tests::network::turn_at_full_load;
+use strowger_tests::apart::site::{Site, FailoverMode, passwords};
+use strowger_tests::apart::{NetnsCluster, service};
+use strowger_tests::dice::SeededRng;
+use strowger_tests::network::lock_full_load;
 
 use self::checks::Checks;
 use self::clients::Clients;
-use self::deaths::Deaths;
-use self::faults::{Class, Expected, Fault};
+use self::deaths::NodeDownChecker;
+use self::faults::{FaultClass, Expected, Fault};
 use self::load::Load;
 use self::readers::Readers;
 
 /// The parameters of a run.
-struct Extent {
+struct RunConfig {
     nodes: u8,
     faults: usize,
     /// Calls that stay connected throughout.
@@ -44,33 +44,33 @@ struct Extent {
 }
 
 /// Parses an environment variable.
-fn asked<T: std::str::FromStr>(name: &str) -> Option<T> {
+fn env_var<T: std::str::FromStr>(name: &str) -> Option<T> {
     std::env::var(name).ok()?.trim().parse().ok()
 }
 
 fn site(nodes: u8) -> Site {
-    let desk = load::agents_device();
-    Site::new(Takeover::Reinvite, (1..=nodes).map(service))
-        .device("3001-4999", load::talk_device())
+    let agents_device = load::agents_device();
+    Site::new(FailoverMode::Reinvite, (1..=nodes).map(service))
+        .device("3001-4999", load::callee_device())
         .number("5008", "main")
         .queue("main", 1, 0)
         .queue("desk", 1, 0)
-        .agents("s001-s006", desk, "main", true)
-        .agents("k001-k009", desk, "desk", true)
+        .agents("s001-s006", agents_device, "main", true)
+        .agents("k001-k009", agents_device, "desk", true)
 }
 
 /// The results of a run.
 #[derive(Default)]
-struct Tally {
-    faults: BTreeMap<Class, usize>,
+struct RunStats {
+    faults: BTreeMap<FaultClass, usize>,
     /// Audio gaps on the legs of connected calls, in ms, by fault class.
-    gaps: BTreeMap<Class, Vec<f64>>,
-    caught_up: Vec<f64>,
+    gaps: BTreeMap<FaultClass, Vec<f64>>,
+    catch_up_secs: Vec<f64>,
     /// See [`Expected::is_overlong`].
     overlong: usize,
 }
 
-impl Tally {
+impl RunStats {
     /// The number of link cuts, pauses and power losses.
     fn unannounced(&self) -> usize {
         let faults = self.faults.iter();
@@ -97,83 +97,83 @@ impl Tally {
         );
         println!(
             "  catch-up time p50 {:.1}, max {:.1} s",
-            quantile(&self.caught_up, 0.5),
-            quantile(&self.caught_up, 1.0)
+            quantile(&self.catch_up_secs, 0.5),
+            quantile(&self.catch_up_secs, 1.0)
         );
     }
 }
 
-fn any_seed() -> u64 {
+fn random_seed() -> u64 {
     let now = std::time::UNIX_EPOCH.elapsed().unwrap_or_default();
     now.as_secs() % 1_000_000
 }
 
-fn run(extent: &Extent, seed: u64) {
-    let _turn = turn_at_full_load();
-    println!("seed {seed}: {} faults against {} nodes", extent.faults, extent.nodes);
-    let site = site(extent.nodes);
-    let Some(mut cluster) = Apart::start_many(extent.nodes, site.text(), &passwords()) else {
+fn run(config: &RunConfig, seed: u64) {
+    let _guard = lock_full_load();
+    println!("seed {seed}: {} faults against {} nodes", config.faults, config.nodes);
+    let site = site(config.nodes);
+    let Some(mut cluster) = NetnsCluster::start_with_nodes(config.nodes, site.text(), &passwords()) else {
         return;
     };
-    let began = Instant::now();
-    let mut dice = Dice::new(seed);
-    let mut plan = dice.split();
-    let clients = Clients::start(&cluster, &mut dice);
-    let servers: Vec<_> = (1..=extent.nodes).map(service).collect();
-    let mut load = Load::start(&servers, extent.calls, extent.callers, &mut dice);
-    let readers = Readers::start(&cluster, &mut dice);
+    let started = Instant::now();
+    let mut rng = SeededRng::new(seed);
+    let mut fault_rng = rng.split();
+    let clients = Clients::start(&cluster, &mut rng);
+    let servers: Vec<_> = (1..=config.nodes).map(service).collect();
+    let mut load = Load::start(&servers, config.calls, config.callers, &mut rng);
+    let readers = Readers::start(&cluster, &mut rng);
     let mut checks = Checks::default();
-    let mut tally = Tally::default();
+    let mut stats = RunStats::default();
     checks.after_fault(&cluster, &mut load, &clients, "before the first fault");
-    let mut deaths = Deaths::default();
-    let at_first = deaths.judge(&cluster, &Expected::default());
-    checks.wrong.extend(at_first);
-    for number in 1..=extent.faults {
-        let fault = Fault::draw(number, extent.nodes, &mut plan);
-        let what = format!("seed {seed}, fault {number}: {fault}");
+    let mut node_downs = NodeDownChecker::default();
+    let initial_failures = node_downs.check(&cluster, &Expected::default());
+    checks.failures.extend(initial_failures);
+    for number in 1..=config.faults {
+        let fault = Fault::generate(number, config.nodes, &mut fault_rng);
+        let label = format!("seed {seed}, fault {number}: {fault}");
         load.begin_fault();
-        let at = Instant::now();
-        let expected = fault.befall(&mut cluster, &mut load);
+        let fault_started = Instant::now();
+        let expected = fault.execute(&mut cluster, &mut load);
         cluster.wait_caught_up();
-        let caught_up = at.elapsed();
-        checks.after_fault(&cluster, &mut load, &clients, &what);
+        let catch_up_time = fault_started.elapsed();
+        checks.after_fault(&cluster, &mut load, &clients, &label);
         let gaps = load.gaps();
-        for found in deaths.judge(&cluster, &expected) {
-            println!("  FAILED {what}: {found}");
-            checks.wrong.push(format!("{what}: {found}"));
+        for failure in node_downs.check(&cluster, &expected) {
+            println!("  FAILED {label}: {failure}");
+            checks.failures.push(format!("{label}: {failure}"));
         }
-        tally.overlong += usize::from(expected.is_overlong);
+        stats.overlong += usize::from(expected.is_overlong);
         println!(
             "{number:>4} {fault}: caught up after {:.1} s, audio gap p50 {:.0}, max {:.0} ms",
-            caught_up.as_secs_f64(),
+            catch_up_time.as_secs_f64(),
             quantile(&gaps, 0.5),
             quantile(&gaps, 1.0)
         );
-        *tally.faults.entry(fault.class()).or_default() += 1;
-        tally.gaps.entry(fault.class()).or_default().extend(gaps);
-        tally.caught_up.push(caught_up.as_secs_f64());
+        *stats.faults.entry(fault.class()).or_default() += 1;
+        stats.gaps.entry(fault.class()).or_default().extend(gaps);
+        stats.catch_up_secs.push(catch_up_time.as_secs_f64());
     }
-    let sums = load.finish(&cluster);
-    let at_last = deaths.judge(&cluster, &Expected::default());
-    checks.wrong.extend(at_last);
+    let totals = load.finish(&cluster);
+    let final_failures = node_downs.check(&cluster, &Expected::default());
+    checks.failures.extend(final_failures);
     let history = clients.finish();
-    let read = readers.finish(&cluster);
-    checks.wrong.extend(read.wrong.iter().cloned());
-    checks.at_the_end(&cluster, &sums);
-    println!("seed {seed}: {} faults in {:.0} s", extent.faults, began.elapsed().as_secs_f64());
-    tally.print();
-    println!("  {sums}");
+    let reader_summary = readers.finish(&cluster);
+    checks.failures.extend(reader_summary.failures.iter().cloned());
+    checks.check_final(&cluster, &totals);
+    println!("seed {seed}: {} faults in {:.0} s", config.faults, started.elapsed().as_secs_f64());
+    stats.print();
+    println!("  {totals}");
     println!("  {history}");
-    println!("  {read}");
+    println!("  {reader_summary}");
     println!(
         "  calls lost {}, CDRs lost {}, duplicated {}, false node-downs {} (of {})",
-        checks.lost_calls, checks.records_lost, checks.records_doubled, deaths.false_deaths, deaths.declared
+        checks.lost_calls, checks.lost_cdrs, checks.duplicate_cdrs, node_downs.false_positives, node_downs.declared
     );
-    for line in &checks.wrong {
+    for line in &checks.failures {
         println!("  FAILED {line}");
     }
-    assert!(checks.wrong.is_empty(), "{} checks failed; replay with SEED={seed}", checks.wrong.len());
-    assert!(2 * tally.unannounced() > extent.faults);
+    assert!(checks.failures.is_empty(), "{} checks failed; replay with SEED={seed}", checks.failures.len());
+    assert!(2 * stats.unannounced() > config.faults);
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }
 
@@ -184,34 +184,34 @@ const SHORT_SEED: u64 = 98_758;
 /// The short run, for checking every change.
 #[test]
 #[ignore = "make test-long PART=failover"]
-fn a_few_faults_lose_nothing() {
-    let extent = Extent { nodes: 3, faults: 6, calls: 10, callers: 3 };
-    run(&extent, asked("SEED").unwrap_or(SHORT_SEED));
+fn short_chaos_run_loses_nothing() {
+    let config = RunConfig { nodes: 3, faults: 6, calls: 10, callers: 3 };
+    run(&config, env_var("SEED").unwrap_or(SHORT_SEED));
 }
 
 #[test]
 #[ignore = "make chaos"]
-fn three_nodes_under_many_faults_lose_nothing() {
-    let extent = Extent {
+fn three_node_chaos_run_loses_nothing() {
+    let config = RunConfig {
         nodes: 3,
-        faults: asked("FAULTS").unwrap_or(200),
-        calls: asked("STROWGER_CALLS").unwrap_or(100),
+        faults: env_var("FAULTS").unwrap_or(200),
+        calls: env_var("STROWGER_CALLS").unwrap_or(100),
         callers: 10,
     };
-    run(&extent, asked("SEED").unwrap_or_else(any_seed));
+    run(&config, env_var("SEED").unwrap_or_else(random_seed));
 }
 
 #[test]
 #[ignore = "make chaos"]
-fn five_nodes_under_many_faults_lose_nothing() {
-    let extent = Extent {
+fn five_node_chaos_run_loses_nothing() {
+    let config = RunConfig {
         nodes: 5,
-        faults: asked::<usize>("FAULTS").map_or(50, |faults| faults.div_ceil(4)),
-        calls: asked("STROWGER_CALLS").unwrap_or(100),
+        faults: env_var::<usize>("FAULTS").map_or(50, |faults| faults.div_ceil(4)),
+        calls: env_var("STROWGER_CALLS").unwrap_or(100),
         callers: 10,
     };
-    run(&extent, asked("SEED").unwrap_or_else(any_seed));
+    run(&config, env_var("SEED").unwrap_or_else(random_seed));
 }
 
 /// How long to wait for a condition; generous enough for a loaded machine.
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);

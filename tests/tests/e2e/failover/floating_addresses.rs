@@ -8,10 +8,10 @@ use std::net::{IpAddr, Ipv4Addr};
 use std::time::Duration;
 
 use serde_json::Value;
-use strowger_tests::apart::site::{Site, Takeover, passwords, secret};
-use strowger_tests::apart::{Apart, moving, phones};
+use strowger_tests::apart::site::{Site, FailoverMode, passwords, secret};
+use strowger_tests::apart::{NetnsCluster, floating, phone_ip};
 use strowger_tests::baresip::{Account, Baresip};
-use strowger_tests::behind::Behind;
+use strowger_tests::behind::NetnsHost;
 use strowger_tests::cluster::{MUSIC_HZ, node_number};
 use strowger_tests::latency;
 use strowger_tests::phone::message::response_to;
@@ -21,7 +21,7 @@ use strowger_tests::poll::{DEADLINE, eventually};
 /// The carrier's host.
 const CARRIER: IpAddr = IpAddr::V4(Ipv4Addr::new(127, 73, 0, 120));
 /// Longer than an address stays on the host after its daemon dies.
-const EXPIRED: Duration = Duration::from_secs(8);
+const ADDRESS_EXPIRY_MAX: Duration = Duration::from_secs(8);
 
 fn site() -> Site {
     let carrier = format!(
@@ -39,40 +39,40 @@ strip = 1
 trunk = "carrier"
 "#
     );
-    Site::new(Takeover::Address, (1..=3).map(moving)).and(&carrier).with_one_agent()
+    Site::new(FailoverMode::Address, (1..=3).map(floating)).append(&carrier).with_one_agent()
 }
 
 /// An auto-answering phone registered through service address number `index`.
-fn phone(at: u8, user: &str, hz: u32) -> Phone {
-    let phone = Phone::new(phones(), user, &secret(user), hz);
-    assert_eq!(phone.register(moving(at), 600), Some(200), "{user}");
-    phone.set_policy(Policy::Answer { after: Duration::ZERO, talk: None });
+fn phone(index: u8, user: &str, hz: u32) -> Phone {
+    let phone = Phone::new(phone_ip(), user, &secret(user), hz);
+    assert_eq!(phone.register(floating(index), 600), Some(200), "{user}");
+    phone.set_policy(Policy::Answer { after: Duration::ZERO, talk_time: None });
     phone
 }
 
-fn hears(call: &Call, hz: u32, what: &str) {
-    call.wait(DEADLINE, |_| call.audio().hears(hz))
-        .unwrap_or_else(|| panic!("{what}: {:?} {:?}", call.view(), call.audio().counts()));
+fn assert_tone(call: &Call, hz: u32, label: &str) {
+    call.wait(DEADLINE, |_| call.audio().detects_tone(hz))
+        .unwrap_or_else(|| panic!("{label}: {:?} {:?}", call.view(), call.audio().counts()));
 }
 
 /// The number of the node that holds a service address.
-fn holder(cluster: &Apart, address: u8) -> u8 {
-    let wanted = moving(address).ip().to_string();
+fn holder(cluster: &NetnsCluster, address: u8) -> u8 {
+    let expected = floating(address).ip().to_string();
     eventually(DEADLINE, "the address has a holder", || {
         let nodes = cluster.any_api().list("/v1/nodes")?;
-        let holds = nodes.iter().find(|node| {
-            let held = node["service_addresses"].as_array();
-            node["state"] == "up" && held.is_some_and(|held| held.iter().any(|at| *at == *wanted))
+        let holder_node = nodes.iter().find(|node| {
+            let addresses = node["service_addresses"].as_array();
+            node["state"] == "up" && addresses.is_some_and(|addresses| addresses.iter().any(|held| *held == *expected))
         });
-        u8::try_from(node_number(&holds?["id"])?).ok()
+        u8::try_from(node_number(&holder_node?["id"])?).ok()
     })
 }
 
-fn one_record(cluster: &Apart, number: &str) {
+fn assert_one_cdr(cluster: &NetnsCluster, number: &str) {
     let rows = eventually(DEADLINE, &format!("{number} has a CDR"), || {
         let rows = cluster.any_api().cdrs()?;
-        let own = rows.into_iter().filter(|row| row["from"] == number);
-        let rows: Vec<Value> = own.collect();
+        let matching = rows.into_iter().filter(|row| row["from"] == number);
+        let rows: Vec<Value> = matching.collect();
         (!rows.is_empty()).then_some(rows)
     });
     assert_eq!(rows.len(), 1, "{rows:#?}");
@@ -80,262 +80,262 @@ fn one_record(cluster: &Apart, number: &str) {
 }
 
 #[test]
-fn address_moves_to_another_machine_unnoticed_by_phones() {
-    let Some(mut cluster) = Apart::start(site().text(), &passwords()) else {
+fn address_failover_is_transparent_to_phones() {
+    let Some(mut cluster) = NetnsCluster::start(site().text(), &passwords()) else {
         return;
     };
     let victim = cluster.leader();
-    let at = (1..=3).find(|at| holder(&cluster, *at) == victim);
-    let at = at.expect("each node holds an address");
+    let index = (1..=3).find(|index| holder(&cluster, *index) == victim);
+    let index = index.expect("each node holds an address");
 
     println!("one connected and one queued call, both via node {victim}, the leader");
-    let (caller, called) = (phone(at, "1007", 440), phone(at, "1008", 620));
-    let talking = caller.call(moving(at), "1008");
-    assert!(talking.answered(DEADLINE), "{:?}", talking.view());
-    let talked_to = called.incoming(0, DEADLINE).expect("the callee received the call");
-    hears(&talking, 620, "audio to the caller");
-    hears(&talked_to, 440, "audio to the callee");
-    let first = Phone::new(phones(), "5550001", "", 500);
-    let waiting = first.call(moving(at), "4008");
-    assert!(waiting.answered(DEADLINE), "{:?}", waiting.view());
-    hears(&waiting, MUSIC_HZ, "music in the queue");
+    let (caller, callee) = (phone(index, "1007", 440), phone(index, "1008", 620));
+    let caller_leg = caller.call(floating(index), "1008");
+    assert!(caller_leg.answered(DEADLINE), "{:?}", caller_leg.view());
+    let callee_leg = callee.incoming(0, DEADLINE).expect("the callee received the call");
+    assert_tone(&caller_leg, 620, "audio to the caller");
+    assert_tone(&callee_leg, 440, "audio to the callee");
+    let queue_caller = Phone::new(phone_ip(), "5550001", "", 500);
+    let queued = queue_caller.call(floating(index), "4008");
+    assert!(queued.answered(DEADLINE), "{:?}", queued.view());
+    assert_tone(&queued, MUSIC_HZ, "music in the queue");
 
     println!("node {victim} is killed; its host stays up and still has the address");
-    let stand = [&talking, &talked_to, &waiting];
-    for call in stand {
+    let legs = [&caller_leg, &callee_leg, &queued];
+    for call in legs {
         call.audio().reset();
     }
     cluster.kill(victim);
-    for (call, hz) in [(&talking, 620), (&talked_to, 440), (&waiting, MUSIC_HZ)] {
-        call.audio().forget();
-        hears(call, hz, "audio after the failover");
+    for (call, hz) in [(&caller_leg, 620), (&callee_leg, 440), (&queued, MUSIC_HZ)] {
+        call.audio().clear_samples();
+        assert_tone(call, hz, "audio after the failover");
         let gap = call.audio().counts().gap_max.as_millis();
         println!("  audio gap of {gap} ms");
         let view = call.view();
-        let told = view.peer_audio.map(|audio| audio.ip());
-        assert_eq!(told, Some(moving(at).ip()), "the media address is unchanged: {view:?}");
+        let peer_ip = view.peer_audio.map(|audio| audio.ip());
+        assert_eq!(peer_ip, Some(floating(index).ip()), "the media address is unchanged: {view:?}");
     }
-    let new = holder(&cluster, at);
-    assert_ne!(new, victim);
+    let new_holder = holder(&cluster, index);
+    assert_ne!(new_holder, victim);
 
     println!("the address expires on the dead daemon's host");
-    let lost = latency::measure(EXPIRED, "the address expires on the old host", || {
+    let remaining = latency::measure(ADDRESS_EXPIRY_MAX, "the address expires on the old host", || {
         let addresses = cluster.addresses(victim);
-        (!addresses.contains(&moving(at).ip())).then_some(addresses)
+        (!addresses.contains(&floating(index).ip())).then_some(addresses)
     });
-    assert!(cluster.addresses(new).contains(&moving(at).ip()), "{lost:?}");
-    for call in stand {
-        call.audio().forget();
+    assert!(cluster.addresses(new_holder).contains(&floating(index).ip()), "{remaining:?}");
+    for call in legs {
+        call.audio().clear_samples();
     }
-    hears(&talking, 620, "audio after the address has expired");
+    assert_tone(&caller_leg, 620, "audio after the address has expired");
 
     println!("the node restarts and acquires an address again");
     cluster.run(victim);
-    cluster.wait_at_home();
-    let agent = phone(at, "1001", 700);
+    cluster.wait_for_addresses();
+    let agent = phone(index, "1001", 700);
     let (code, _, err) = cluster.command(&["agent", "sign-in", "a1"]);
     assert_eq!(code, 0, "{err}");
     let offer = agent.incoming(0, DEADLINE).expect("the call is offered");
-    hears(&waiting, 700, "audio from the agent");
-    hears(&offer, 500, "audio from the caller");
-    assert_eq!(talking.hold(), Some(200));
-    hears(&talked_to, MUSIC_HZ, "music on hold");
-    assert_eq!(talking.resume(), Some(200));
-    hears(&talked_to, 440, "audio after resume");
-    talked_to.hang_up();
-    talking.ended(DEADLINE).expect("the caller receives a BYE");
-    waiting.hang_up();
+    assert_tone(&queued, 700, "audio from the agent");
+    assert_tone(&offer, 500, "audio from the caller");
+    assert_eq!(caller_leg.hold(), Some(200));
+    assert_tone(&callee_leg, MUSIC_HZ, "music on hold");
+    assert_eq!(caller_leg.resume(), Some(200));
+    assert_tone(&callee_leg, 440, "audio after resume");
+    callee_leg.hang_up();
+    caller_leg.ended(DEADLINE).expect("the caller receives a BYE");
+    queued.hang_up();
     let view = offer.ended(DEADLINE).expect("the agent receives a BYE");
     assert_eq!(view.phase, Phase::Ended);
     for number in ["1007", "5550001"] {
-        one_record(&cluster, number);
+        assert_one_cdr(&cluster, number);
     }
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }
 
 #[test]
 #[ignore = "make test-long PART=failover"]
-fn caller_over_tls_behind_a_nat_is_heard_after_a_takeover() {
-    let Some(mut cluster) = Apart::start(site().text(), &passwords()) else {
+fn tls_caller_behind_nat_has_audio_after_failover() {
+    let Some(mut cluster) = NetnsCluster::start(site().text(), &passwords()) else {
         return;
     };
-    let home = Behind::nat(phones()).expect("a network behind a NAT");
+    let home = NetnsHost::behind_nat(phone_ip()).expect("a network behind a NAT");
     let account = Account {
         address: home.address(),
         port: 0,
-        server: Some(moving(1)),
+        server: Some(floating(1)),
         user: "1005",
         password: &secret("1005"),
         transport: "tls",
         tone_hz: 440,
-        answers: false,
+        auto_answer: false,
     };
-    let mut inside = home.enter(|| Baresip::start(&account));
-    assert!(inside.registers(DEADLINE), "{}", inside.log());
-    let outside = phone(1, "1006", 620);
-    inside.dial(&format!("sip:1006@{}", moving(1).ip()));
-    let call = outside.incoming(0, DEADLINE).expect("the callee rings");
-    hears(&call, 440, "audio from the caller");
+    let mut nat_phone = home.enter(|| Baresip::start(&account));
+    assert!(nat_phone.wait_registered(DEADLINE), "{}", nat_phone.log());
+    let public_phone = phone(1, "1006", 620);
+    nat_phone.dial(&format!("sip:1006@{}", floating(1).ip()));
+    let call = public_phone.incoming(0, DEADLINE).expect("the callee rings");
+    assert_tone(&call, 440, "audio from the caller");
 
     let victim = holder(&cluster, 1);
     cluster.kill(victim);
     eventually(DEADLINE, "the address fails over", || (holder(&cluster, 1) != victim).then_some(()));
-    let before = inside.tenths_of(620);
-    eventually(DEADLINE, "the caller still receives audio", || (inside.tenths_of(620) >= before + 10).then_some(()));
-    call.audio().forget();
-    hears(&call, 440, "audio from the caller after the failover");
+    let before = nat_phone.tone_windows(620);
+    eventually(DEADLINE, "the caller still receives audio", || (nat_phone.tone_windows(620) >= before + 10).then_some(()));
+    call.audio().clear_samples();
+    assert_tone(&call, 440, "audio from the caller after the failover");
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }
 
 #[test]
 #[ignore = "make test-long PART=failover"]
-fn a_phone_behind_a_nat_and_a_carrier_of_one_address_talk_on() {
-    let Some(mut cluster) = Apart::start(site().text(), &passwords()) else {
+fn calls_through_nat_and_carrier_firewall_survive_failover() {
+    let Some(mut cluster) = NetnsCluster::start(site().text(), &passwords()) else {
         return;
     };
     let victim = cluster.leader();
-    let at = (1..=3).find(|at| holder(&cluster, *at) == victim);
-    let at = at.expect("each node holds an address");
-    let home = Behind::nat(phones()).expect("a network behind a NAT");
-    let carrier = Behind::filter(CARRIER, moving(at).ip()).expect("a host behind a firewall");
+    let index = (1..=3).find(|index| holder(&cluster, *index) == victim);
+    let index = index.expect("each node holds an address");
+    let home = NetnsHost::behind_nat(phone_ip()).expect("a network behind a NAT");
+    let carrier = NetnsHost::behind_firewall(CARRIER, floating(index).ip()).expect("a host behind a firewall");
 
     println!("a phone behind NAT has calls with a public phone, and with a carrier that accepts only one source address");
-    let answer = Policy::Answer { after: Duration::ZERO, talk: None };
-    let (inside, far) = (
+    let answer = Policy::Answer { after: Duration::ZERO, talk_time: None };
+    let (nat_phone, carrier_phone) = (
         home.enter(|| Phone::new(home.address(), "1005", &secret("1005"), 440)),
         carrier.enter(|| Phone::at((CARRIER, 5_070).into(), "carrier", "", 500)),
     );
-    far.set_policy(answer);
-    inside.set_policy(answer);
-    assert_eq!(inside.register(moving(at), 600), Some(200));
-    let outside = phone(at, "1006", 620);
-    let called = outside.call(moving(at), "1005");
-    assert!(called.answered(DEADLINE), "{:?}", called.view());
-    let calling_in = inside.incoming(0, DEADLINE).expect("the phone behind NAT rings");
-    hears(&called, 440, "audio from behind the NAT");
-    hears(&calling_in, 620, "audio to the phone behind NAT");
-    let calling_out = home.enter(|| inside.call(moving(at), "95551234"));
-    assert!(calling_out.answered(DEADLINE), "{:?}", calling_out.view());
-    let at_carrier = far.incoming(0, DEADLINE).expect("the carrier receives the call");
-    hears(&calling_out, 500, "audio from the carrier");
-    hears(&at_carrier, 440, "audio to the carrier");
+    carrier_phone.set_policy(answer);
+    nat_phone.set_policy(answer);
+    assert_eq!(nat_phone.register(floating(index), 600), Some(200));
+    let public_phone = phone(index, "1006", 620);
+    let public_leg = public_phone.call(floating(index), "1005");
+    assert!(public_leg.answered(DEADLINE), "{:?}", public_leg.view());
+    let nat_inbound = nat_phone.incoming(0, DEADLINE).expect("the phone behind NAT rings");
+    assert_tone(&public_leg, 440, "audio from behind the NAT");
+    assert_tone(&nat_inbound, 620, "audio to the phone behind NAT");
+    let nat_outbound = home.enter(|| nat_phone.call(floating(index), "95551234"));
+    assert!(nat_outbound.answered(DEADLINE), "{:?}", nat_outbound.view());
+    let carrier_leg = carrier_phone.incoming(0, DEADLINE).expect("the carrier receives the call");
+    assert_tone(&nat_outbound, 500, "audio from the carrier");
+    assert_tone(&carrier_leg, 440, "audio to the carrier");
 
     println!("node {victim} is killed");
-    let stand = [(&called, 440), (&calling_in, 620), (&calling_out, 500), (&at_carrier, 440)];
-    for (call, _) in stand {
+    let legs = [(&public_leg, 440), (&nat_inbound, 620), (&nat_outbound, 500), (&carrier_leg, 440)];
+    for (call, _) in legs {
         call.audio().reset();
     }
     cluster.kill(victim);
-    assert_ne!(holder(&cluster, at), victim);
-    for (call, hz) in stand {
-        call.audio().forget();
-        hears(call, hz, "audio after the failover");
+    assert_ne!(holder(&cluster, index), victim);
+    for (call, hz) in legs {
+        call.audio().clear_samples();
+        assert_tone(call, hz, "audio after the failover");
         let gap = call.audio().counts().gap_max.as_millis();
         println!("  audio gap of {gap} ms");
     }
 
     println!("hold, resume and hangup from each side; then a new call to the phone behind NAT");
-    assert_eq!(calling_in.hold(), Some(200));
-    hears(&called, MUSIC_HZ, "music on hold");
-    assert_eq!(calling_in.resume(), Some(200));
-    hears(&called, 440, "audio after resume");
-    called.hang_up();
-    calling_in.ended(DEADLINE).expect("the BYE traverses the NAT");
-    at_carrier.hang_up();
-    calling_out.ended(DEADLINE).expect("the BYE traverses the NAT");
-    let again = outside.call(moving(at), "1005");
-    assert!(again.answered(DEADLINE), "{:?}", again.view());
-    hears(&again, 440, "the phone behind NAT is reachable at its registered address");
-    again.hang_up();
-    let calls = eventually(DEADLINE, "each call has a CDR", || {
+    assert_eq!(nat_inbound.hold(), Some(200));
+    assert_tone(&public_leg, MUSIC_HZ, "music on hold");
+    assert_eq!(nat_inbound.resume(), Some(200));
+    assert_tone(&public_leg, 440, "audio after resume");
+    public_leg.hang_up();
+    nat_inbound.ended(DEADLINE).expect("the BYE traverses the NAT");
+    carrier_leg.hang_up();
+    nat_outbound.ended(DEADLINE).expect("the BYE traverses the NAT");
+    let new_call = public_phone.call(floating(index), "1005");
+    assert!(new_call.answered(DEADLINE), "{:?}", new_call.view());
+    assert_tone(&new_call, 440, "the phone behind NAT is reachable at its registered address");
+    new_call.hang_up();
+    let cdrs = eventually(DEADLINE, "each call has a CDR", || {
         let rows = cluster.any_api().cdrs()?;
         (rows.len() == 3).then_some(rows)
     });
-    assert!(calls.iter().all(|row| row["disposition"] == "answered"), "{calls:#?}");
+    assert!(cdrs.iter().all(|row| row["disposition"] == "answered"), "{cdrs:#?}");
     let trunks = cluster.any_api().list("/v1/trunks").expect("the trunk list");
     assert_eq!(trunks[0]["in_use"], 0, "{trunks:#?}");
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }
 
 #[test]
-fn node_cut_off_yields_address_that_another_announces() {
-    let Some(cluster) = Apart::start(site().text(), &passwords()) else {
+fn isolated_node_releases_address_announced_by_peer() {
+    let Some(cluster) = NetnsCluster::start(site().text(), &passwords()) else {
         return;
     };
-    let alone = cluster.leader() % 3 + 1;
-    let at = (1..=3).find(|at| holder(&cluster, *at) == alone);
-    let at = at.expect("each node holds an address");
-    let (caller, called) = (phone(at, "1007", 440), phone(at, "1008", 620));
-    let talking = caller.call(moving(at), "1008");
-    assert!(talking.answered(DEADLINE), "{:?}", talking.view());
-    let talked_to = called.incoming(0, DEADLINE).expect("the callee received the call");
-    hears(&talking, 620, "audio to the caller");
-    hears(&talked_to, 440, "audio to the callee");
-    let idle = Phone::over_tcp(phones(), moving(at), "1009", &secret("1009"));
-    idle.set_policy(Policy::Refuse(486));
-    eventually(DEADLINE, "the TCP phone registers", || (idle.registrations() == 1).then_some(()));
+    let isolated = cluster.leader() % 3 + 1;
+    let index = (1..=3).find(|index| holder(&cluster, *index) == isolated);
+    let index = index.expect("each node holds an address");
+    let (caller, callee) = (phone(index, "1007", 440), phone(index, "1008", 620));
+    let caller_leg = caller.call(floating(index), "1008");
+    assert!(caller_leg.answered(DEADLINE), "{:?}", caller_leg.view());
+    let callee_leg = callee.incoming(0, DEADLINE).expect("the callee received the call");
+    assert_tone(&caller_leg, 620, "audio to the caller");
+    assert_tone(&callee_leg, 440, "audio to the callee");
+    let tcp_phone = Phone::over_tcp(phone_ip(), floating(index), "1009", &secret("1009"));
+    tcp_phone.set_policy(Policy::Reject(486));
+    eventually(DEADLINE, "the TCP phone registers", || (tcp_phone.registrations() == 1).then_some(()));
 
-    println!("node {alone} is partitioned from its peers; phones still reach every node");
-    for call in [&talking, &talked_to] {
+    println!("node {isolated} is partitioned from its peers; phones still reach every node");
+    for call in [&caller_leg, &callee_leg] {
         call.audio().reset();
     }
-    cluster.isolate(alone);
+    cluster.isolate(isolated);
     eventually(DEADLINE, "the node releases its address", || {
-        let said = "another node announced this service address; releasing it";
-        let log = cluster.log(alone);
-        let said = log.iter().any(|event| event["fields"]["message"] == said);
-        (said && !cluster.addresses(alone).contains(&moving(at).ip())).then_some(())
+        let message = "another node announced this service address; releasing it";
+        let log = cluster.log(isolated);
+        let is_logged = log.iter().any(|event| event["fields"]["message"] == message);
+        (is_logged && !cluster.addresses(isolated).contains(&floating(index).ip())).then_some(())
     });
-    for (call, hz) in [(&talking, 620), (&talked_to, 440)] {
-        call.audio().forget();
-        hears(call, hz, "audio via the new holder");
+    for (call, hz) in [(&caller_leg, 620), (&callee_leg, 440)] {
+        call.audio().clear_samples();
+        assert_tone(call, hz, "audio via the new holder");
         let gap = call.audio().counts().gap_max.as_millis();
         println!("  audio gap of {gap} ms");
     }
 
     println!("the TCP phone's stale connection is reset, and it is reachable again");
-    let other = phone(at, "1010", 500);
+    let other = phone(index, "1010", 500);
     eventually(DEADLINE, "the TCP phone receives a call", || {
-        let refused = other.call(moving(at), "1009").ended(DEADLINE);
-        refused.filter(|_| !idle.calls().is_empty())
+        let refused = other.call(floating(index), "1009").ended(DEADLINE);
+        refused.filter(|_| !tcp_phone.calls().is_empty())
     });
-    assert!(idle.registrations() > 1, "over a new connection");
+    assert!(tcp_phone.registrations() > 1, "over a new connection");
 
     println!("after the partition heals, the call has one owner and one CDR");
-    cluster.rejoin(alone);
-    cluster.wait_at_home();
-    talked_to.hang_up();
-    talking.ended(DEADLINE).expect("the caller receives a BYE");
-    one_record(&cluster, "1007");
+    cluster.rejoin(isolated);
+    cluster.wait_for_addresses();
+    callee_leg.hang_up();
+    caller_leg.ended(DEADLINE).expect("the caller receives a BYE");
+    assert_one_cdr(&cluster, "1007");
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }
 
 #[test]
 #[ignore = "make test-long PART=failover"]
-fn phone_that_rang_over_a_lost_connection_is_not_found_busy() {
-    let Some(mut cluster) = Apart::start(site().text(), &passwords()) else {
+fn phone_ringing_over_lost_connection_is_not_reported_busy() {
+    let Some(mut cluster) = NetnsCluster::start(site().text(), &passwords()) else {
         return;
     };
     let victim = cluster.leader() % 3 + 1;
-    let at = (1..=3).find(|at| holder(&cluster, *at) == victim);
-    let at = at.expect("each node holds an address");
-    let called = Phone::over_tcp(phones(), moving(at), "1009", &secret("1009"));
+    let index = (1..=3).find(|index| holder(&cluster, *index) == victim);
+    let index = index.expect("each node holds an address");
+    let callee = Phone::over_tcp(phone_ip(), floating(index), "1009", &secret("1009"));
     // The phone responds with busy until the first INVITE has been cancelled.
     let mut is_ringing = false;
-    called.set_script(move |request| {
+    callee.set_script(move |request| {
         is_ringing &= request.method() != Some("CANCEL");
         let is_busy = request.method() == Some("INVITE") && std::mem::replace(&mut is_ringing, true);
         is_busy.then(|| response_to(request, 486))
     });
-    eventually(DEADLINE, "the callee registers", || (called.registrations() == 1).then_some(()));
-    let caller = phone(at, "1007", 440);
-    let call = caller.call(moving(at), "1009");
-    let rings = call.wait(DEADLINE, |view| view.phase == Phase::Ringing);
-    rings.expect("the caller gets ringback");
-    cluster.pull_plug(victim);
-    eventually(DEADLINE, "the callee gets a new INVITE", || (called.calls().len() == 2).then_some(()));
+    eventually(DEADLINE, "the callee registers", || (callee.registrations() == 1).then_some(()));
+    let caller = phone(index, "1007", 440);
+    let call = caller.call(floating(index), "1009");
+    let ringing = call.wait(DEADLINE, |view| view.phase == Phase::Ringing);
+    ringing.expect("the caller gets ringback");
+    cluster.power_off(victim);
+    eventually(DEADLINE, "the callee gets a new INVITE", || (callee.calls().len() == 2).then_some(()));
     // A refusal would have been committed before this registration.
-    assert_eq!(caller.register(moving(at), 600), Some(200));
+    assert_eq!(caller.register(floating(index), 600), Some(200));
     call.hang_up();
     let status = call.ended(DEADLINE).expect("the call is cancelled").status;
     assert_eq!(status, Some(487), "the call was still ringing");

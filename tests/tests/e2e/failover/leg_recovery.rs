@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use strowger_tests::apart::site::{passwords, secret};
-use strowger_tests::apart::{Apart, phones, service};
+use strowger_tests::apart::{NetnsCluster, phone_ip, service};
 use strowger_tests::baresip::{Account, Baresip};
 use strowger_tests::browser::{self, Browser};
 use strowger_tests::cluster::MUSIC_HZ;
@@ -11,9 +11,9 @@ use strowger_tests::phone::{Call, Phone};
 use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::programs::ip;
 
-use crate::desktop::shift::{await_state, hear_each_other, start_softphone};
-use crate::failover::reinvite::{answers, hears, phone, site};
-use crate::failover::unresponsive_phones::one_record;
+use crate::desktop::shift::{await_state, wait_for_two_way_audio, start_softphone};
+use crate::failover::reinvite::{auto_answer, assert_tone, phone, site};
+use crate::failover::unresponsive_phones::assert_one_cdr;
 
 const DETECTION_MAX: Duration = Duration::from_secs(5);
 const AGENT_HZ: u32 = 620;
@@ -31,88 +31,88 @@ const INSTRUMENTATION: &str = "{
     };
 }";
 
-fn run(cluster: &Apart, arguments: &[&str]) -> String {
+fn run(cluster: &NetnsCluster, arguments: &[&str]) -> String {
     let (code, out, err) = cluster.command(arguments);
     assert_eq!(code, 0, "{err}");
     out
 }
 
 /// Agent a1's desktop and softphone are connected to node 1, in a queue call owned by node `owner`.
-fn browser_call(owner: u8) -> Option<(Apart, Browser, Baresip)> {
+fn browser_call(owner: u8) -> Option<(NetnsCluster, Browser, Baresip)> {
     let chromium = browser::install()?;
-    let cluster = Apart::start(site().text(), &passwords())?;
+    let cluster = NetnsCluster::start(site().text(), &passwords())?;
     let token = run(&cluster, &["token", "create", "--role", "agent", "--agent", "a1"]);
     // For DevTools.
     ip("address add 127.0.0.1/32 dev lo").expect("the test's own namespace");
     let mut page = Browser::start(&chromium, (1024, 700));
-    page.run_in_every_document(INSTRUMENTATION);
+    page.eval_in_every_document(INSTRUMENTATION);
     page.open(&format!("{}/agent#token={}", cluster.api(1).base(), token.trim()));
-    page.shows(DEADLINE, "Signed out");
+    page.wait_for_text(DEADLINE, "Signed out");
     start_softphone(&mut page);
-    page.shows_in(DEADLINE, "#phone-state", "ready");
-    page.run("window.mayMove = true");
+    page.wait_for_text_in(DEADLINE, "#phone-state", "ready");
+    page.eval("window.mayMove = true");
     page.shortcut("i");
     await_state(&mut page, "Ready");
     let mut caller = Baresip::start(&Account {
-        address: phones(),
+        address: phone_ip(),
         port: 0,
         server: None,
         user: "5550100",
         password: "",
         transport: "udp",
         tone_hz: 440,
-        answers: false,
+        auto_answer: false,
     });
     caller.dial(&format!("sip:4008@{}", service(owner).ip()));
-    page.shows_in(DEADLINE, "#phone-state", "ringing");
+    page.wait_for_text_in(DEADLINE, "#phone-state", "ringing");
     page.click("#do-answer");
-    hear_each_other(&mut page, &caller);
+    wait_for_two_way_audio(&mut page, &caller);
     Some((cluster, page, caller))
 }
 
 /// False once the page has a WebSocket of this subprotocol to another node.
-fn is_at_first_node(page: &mut Browser, protocol: &str) -> bool {
+fn is_still_on_node_1(page: &mut Browser, protocol: &str) -> bool {
     let first = service(1).ip();
-    page.run(&format!(
+    page.eval(&format!(
         "sockets.some((one) => one.readyState == 1 && one.protocol == '{protocol}' && !one.url.includes('{first}:'))"
     )) == false
 }
 
 /// The call has audio again, the caller's BYE reaches the softphone, and the next call rings there.
-fn assert_call_continues(cluster: &Apart, page: &mut Browser, caller: &mut Baresip) {
-    eventually(DEADLINE, "the event stream fails over", || (!is_at_first_node(page, "strowger")).then_some(()));
-    page.shows_in(DEADLINE, "#phone-state", "on call");
-    hear_each_other(page, caller);
+fn assert_call_continues(cluster: &NetnsCluster, page: &mut Browser, caller: &mut Baresip) {
+    eventually(DEADLINE, "the event stream fails over", || (!is_still_on_node_1(page, "strowger")).then_some(()));
+    page.wait_for_text_in(DEADLINE, "#phone-state", "on call");
+    wait_for_two_way_audio(page, caller);
     await_state(page, "On call");
-    hear_each_other(page, caller);
+    wait_for_two_way_audio(page, caller);
     caller.hang_up();
-    page.shows_in(DEADLINE, "#phone-state", "ready");
+    page.wait_for_text_in(DEADLINE, "#phone-state", "ready");
     eventually(DEADLINE, "one CDR", || cluster.api(2).cdrs().filter(|rows| rows.len() == 1));
     caller.dial(&format!("sip:4008@{}", service(2).ip()));
-    page.shows_in(DEADLINE, "#phone-state", "ringing");
+    page.wait_for_text_in(DEADLINE, "#phone-state", "ringing");
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }
 
-fn softphone_outlives_first_node(owner: u8) {
+fn assert_softphone_survives_node_loss(owner: u8) {
     let Some((mut cluster, mut page, mut caller)) = browser_call(owner) else {
         return;
     };
-    let failed_at = cluster.pull_plug(1);
-    eventually(DETECTION_MAX, "the softphone fails over", || (!is_at_first_node(&mut page, "sip")).then_some(()));
+    let failed_at = cluster.power_off(1);
+    eventually(DETECTION_MAX, "the softphone fails over", || (!is_still_on_node_1(&mut page, "sip")).then_some(()));
     println!("reconnected to another node after {:?}", failed_at.elapsed());
     assert_call_continues(&cluster, &mut page, &mut caller);
 }
 
 #[test]
 #[ignore = "make test-long PART=browser"]
-fn softphone_recovers_the_call_of_a_dead_node() {
-    softphone_outlives_first_node(1);
+fn softphone_recovers_call_owned_by_dead_node() {
+    assert_softphone_survives_node_loss(1);
 }
 
 #[test]
 #[ignore = "make test-long PART=browser"]
-fn softphone_keeps_the_call_of_a_survivor() {
-    softphone_outlives_first_node(2);
+fn softphone_keeps_call_owned_by_surviving_node() {
+    assert_softphone_survives_node_loss(2);
 }
 
 #[test]
@@ -121,89 +121,89 @@ fn softphone_ignores_a_stall_but_leaves_an_isolated_node() {
     let Some((cluster, mut page, mut caller)) = browser_call(1) else {
         return;
     };
-    page.run("for (const end = Date.now() + 6000; Date.now() < end;); true");
-    hear_each_other(&mut page, &caller);
-    assert!(is_at_first_node(&mut page, "sip"));
+    page.eval("for (const end = Date.now() + 6000; Date.now() < end;); true");
+    wait_for_two_way_audio(&mut page, &caller);
+    assert!(is_still_on_node_1(&mut page, "sip"));
     cluster.isolate(1);
-    eventually(DEADLINE, "the softphone fails over", || (!is_at_first_node(&mut page, "sip")).then_some(()));
+    eventually(DEADLINE, "the softphone fails over", || (!is_still_on_node_1(&mut page, "sip")).then_some(()));
     assert_call_continues(&cluster, &mut page, &mut caller);
 }
 
 /// Agent a1's TLS phone is registered on node 1, in a queue call owned by node `owner`.
-fn tls_call(owner: u8) -> Option<(Apart, Baresip, Phone, Call)> {
-    let cluster = Apart::start(site().agent("a2", "1002", "main").text(), &passwords())?;
+fn tls_call(owner: u8) -> Option<(NetnsCluster, Baresip, Phone, Call)> {
+    let cluster = NetnsCluster::start(site().agent("a2", "1002", "main").text(), &passwords())?;
     let mut agent = Baresip::start_encrypted(&Account {
-        address: phones(),
+        address: phone_ip(),
         port: 0,
         server: Some(service(1)),
         user: "1001",
         password: &secret("1001"),
         transport: "tls",
         tone_hz: AGENT_HZ,
-        answers: true,
+        auto_answer: true,
     });
-    assert!(agent.registers(DEADLINE), "{}", agent.log());
+    assert!(agent.wait_registered(DEADLINE), "{}", agent.log());
     run(&cluster, &["agent", "sign-in", "a1"]);
-    let caller = Phone::new(phones(), "5550100", "", 440);
+    let caller = Phone::new(phone_ip(), "5550100", "", 440);
     let call = caller.call(service(owner), "4008");
-    hears(&call, AGENT_HZ, "before the failure");
-    call.audio().forget();
+    assert_tone(&call, AGENT_HZ, "before the failure");
+    call.audio().clear_samples();
     Some((cluster, agent, caller, call))
 }
 
 /// The phone registers with its backup server and is reconnected to the caller.
-fn assert_reconnects(cluster: &Apart, agent: &mut Baresip, call: &Call) {
-    call.audio().forget();
+fn assert_reconnects(cluster: &NetnsCluster, agent: &mut Baresip, call: &Call) {
+    call.audio().clear_samples();
     let account = format!(
         "<sip:1001@{};transport=tls>;auth_pass={};regint=60;answermode=auto;mediaenc=srtp",
         service(2).ip(),
         secret("1001")
     );
     agent.command("uanew", &account);
-    hears(call, AGENT_HZ, "reconnected");
+    assert_tone(call, AGENT_HZ, "reconnected");
     call.hang_up();
-    one_record(cluster, "4008");
+    assert_one_cdr(cluster, "4008");
 }
 
 #[test]
 #[ignore = "make test-long PART=failover"]
-fn tls_agent_gets_the_caller_back_after_registering_elsewhere() {
+fn tls_agent_is_reconnected_after_registering_elsewhere() {
     let Some((mut cluster, mut agent, _caller, call)) = tls_call(1) else {
         return;
     };
-    let failed_at = cluster.pull_plug(1);
-    hears(&call, MUSIC_HZ, "on hold");
+    let failed_at = cluster.power_off(1);
+    assert_tone(&call, MUSIC_HZ, "on hold");
     println!("music after {:?}", failed_at.elapsed());
     assert_reconnects(&cluster, &mut agent, &call);
 }
 
 #[test]
 #[ignore = "make test-long PART=failover"]
-fn tls_agent_keeps_the_caller_of_a_drained_node() {
+fn tls_agent_is_reconnected_after_node_drain() {
     let Some((cluster, mut agent, _caller, call)) = tls_call(1) else {
         return;
     };
     let (code, _, err) = cluster.command(&["node", "drain", "1", "--within-s", "0"]);
     assert!(code == 0 || err.contains("SW0913"), "{err}");
-    hears(&call, MUSIC_HZ, "on hold");
-    cluster.wait_at_home();
+    assert_tone(&call, MUSIC_HZ, "on hold");
+    cluster.wait_for_addresses();
     assert_reconnects(&cluster, &mut agent, &call);
 }
 
 #[test]
 #[ignore = "make test-long PART=failover"]
-fn caller_of_an_agent_lost_with_another_node_is_requeued() {
+fn caller_is_requeued_when_agent_never_reconnects() {
     let Some((mut cluster, agent, _caller, call)) = tls_call(2) else {
         return;
     };
     let colleague = phone(service(2), "1002", AGENT_HZ);
-    answers(&colleague);
+    auto_answer(&colleague);
     run(&cluster, &["agent", "sign-in", "a2"]);
-    cluster.pull_plug(1);
+    cluster.power_off(1);
     drop(agent);
-    hears(&call, MUSIC_HZ, "on hold");
+    assert_tone(&call, MUSIC_HZ, "on hold");
     let offer = colleague.incoming(0, DEADLINE).expect("the caller is requeued");
-    hears(&offer, 440, "audio from the caller to the colleague");
+    assert_tone(&offer, 440, "audio from the caller to the colleague");
     offer.hang_up();
-    one_record(&cluster, "4008");
+    assert_one_cdr(&cluster, "4008");
 }

@@ -4,8 +4,8 @@
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
-use strowger_tests::apart::site::{Site, Takeover, passwords, secret};
-use strowger_tests::apart::{Apart, phones, service};
+use strowger_tests::apart::site::{Site, FailoverMode, passwords, secret};
+use strowger_tests::apart::{NetnsCluster, phone_ip, service};
 use strowger_tests::cluster::node_number;
 use strowger_tests::name_server::NameServer;
 use strowger_tests::phone::carrier::Carrier;
@@ -18,22 +18,22 @@ const PHONES: u8 = 2;
 /// Behind a gateway on the carrier network.
 const SBC: &str = "10.9.0.5";
 
-fn at(network: u8, host: u8) -> SocketAddr {
+fn sip_address(network: u8, host: u8) -> SocketAddr {
     SocketAddr::from(([10, 1, network, host], 5_060))
 }
 
-fn run_ip(words: &str) {
-    ip(words).expect("the test's own namespace");
+fn run_ip(args: &str) {
+    ip(args).expect("the test's own namespace");
 }
 
-fn start() -> Option<Apart> {
-    let site = Site::new(Takeover::Reinvite, (1..=3).map(service));
-    let cluster = Apart::start(site.text(), &passwords())?;
+fn start() -> Option<NetnsCluster> {
+    let site = Site::new(FailoverMode::Reinvite, (1..=3).map(service));
+    let cluster = NetnsCluster::start(site.text(), &passwords())?;
     for net in [CARRIER, PHONES] {
         run_ip(&format!("link add net{net} up type bridge"));
         run_ip(&format!("address add 10.1.{net}.100/24 dev net{net}"));
         for node in cluster.numbers() {
-            let pid = cluster.process(node);
+            let pid = cluster.pid(node);
             run_ip(&format!("link add net{net}n{node} type veth peer name net{net} netns {pid}"));
             run_ip(&format!("link set net{net}n{node} master net{net} up"));
             cluster.on_machine(node, || {
@@ -62,7 +62,7 @@ fn trunk(host: &str, keys: &str) -> String {
 }
 
 /// Returns the output of `site apply`.
-fn apply(cluster: &Apart, site: &Site) -> String {
+fn apply(cluster: &NetnsCluster, site: &Site) -> String {
     let file = cluster.file("site.toml");
     std::fs::write(&file, site.text().replace("[tenant]\n", "[tenant]\nemergency = ['112']\n")).expect("writable");
     // It is refused until the nodes have reported their new subnets.
@@ -74,12 +74,12 @@ fn apply(cluster: &Apart, site: &Site) -> String {
 }
 
 /// Waits until one node holds all these addresses.
-fn holder(cluster: &Apart, group: &[SocketAddr]) -> u8 {
+fn holder(cluster: &NetnsCluster, group: &[SocketAddr]) -> u8 {
     eventually(DEADLINE, "one node holds the group", || {
         let nodes = cluster.any_api().list("/v1/nodes")?;
         let node = nodes.iter().find(|node| {
             let held = node["service_addresses"].as_array();
-            held.is_some_and(|held| group.iter().all(|one| held.contains(&one.ip().to_string().into())))
+            held.is_some_and(|held| group.iter().all(|address| held.contains(&address.ip().to_string().into())))
         })?;
         cluster.machine(node_number(&node["id"])?)
     })
@@ -96,12 +96,12 @@ impl Parties {
     fn new(carrier: &str, registrar: SocketAddr) -> Self {
         let carrier: IpAddr = carrier.parse().expect("an address");
         let carrier = Phone::at(SocketAddr::new(carrier, 5_070), "5550001", "", 620);
-        let phone = Phone::new(at(PHONES, 100).ip(), "1001", &secret("1001"), 440);
+        let phone = Phone::new(sip_address(PHONES, 100).ip(), "1001", &secret("1001"), 440);
         for party in [&carrier, &phone] {
-            party.set_policy(Policy::Answer { after: Duration::ZERO, talk: None });
+            party.set_policy(Policy::Answer { after: Duration::ZERO, talk_time: None });
         }
         eventually(DEADLINE, "the phone registers", || (phone.register(registrar, 600) == Some(200)).then_some(()));
-        eventually(DEADLINE, "the trunk is probed", || (carrier.options_seen() > 0).then_some(()));
+        eventually(DEADLINE, "the trunk is probed", || (carrier.options_count() > 0).then_some(()));
         Self { phone, carrier, calls: Vec::new() }
     }
 
@@ -113,26 +113,26 @@ impl Parties {
         let caller = from.call(server, number);
         assert!(caller.answered(DEADLINE), "{number} at {server}: {:?}", caller.view());
         let callee = to.incoming(before, DEADLINE).expect("the callee received the call");
-        let ends = if is_inbound { (caller, callee) } else { (callee, caller) };
-        for (end, foreign) in [(&ends.0, "10.1.2."), (&ends.1, "10.1.1.")] {
-            let message = String::from_utf8(end.peer_message().bytes()).expect("text");
+        let legs = if is_inbound { (caller, callee) } else { (callee, caller) };
+        for (leg, foreign) in [(&legs.0, "10.1.2."), (&legs.1, "10.1.1.")] {
+            let message = String::from_utf8(leg.peer_message().bytes()).expect("text");
             assert!(!message.contains(foreign), "{message}");
         }
-        self.calls.push(ends);
+        self.calls.push(legs);
         self.assert_audio();
     }
 
     fn assert_audio(&self) {
         for (carrier, phone) in &self.calls {
-            for (end, hz) in [(carrier, 440), (phone, 620)] {
-                end.audio().forget();
-                assert!(end.wait(DEADLINE, |_| end.audio().hears(hz)).is_some(), "{:?}", end.view());
+            for (leg, hz) in [(carrier, 440), (phone, 620)] {
+                leg.audio().clear_samples();
+                assert!(leg.wait(DEADLINE, |_| leg.audio().detects_tone(hz)).is_some(), "{:?}", leg.view());
             }
         }
     }
 
     fn reinvites(&self) -> usize {
-        self.phone.changes_seen() + self.carrier.changes_seen()
+        self.phone.reinvite_count() + self.carrier.reinvite_count()
     }
 
     fn hang_up(&mut self) {
@@ -148,15 +148,15 @@ impl Parties {
 #[ignore = "make test-long PART=failover"]
 fn inferred_networks_survive_a_link_and_a_node_failure() {
     let Some(mut cluster) = start() else { return };
-    let all = [CARRIER, PHONES].into_iter().flat_map(|net| (21..=23).map(move |host| at(net, host)));
-    apply(&cluster, &Site::new(Takeover::Address, all).and(&trunk("10.1.1.100", "")));
-    let mut parties = Parties::new("10.1.1.100", at(PHONES, 21));
+    let all = [CARRIER, PHONES].into_iter().flat_map(|net| (21..=23).map(move |host| sip_address(net, host)));
+    apply(&cluster, &Site::new(FailoverMode::Address, all).append(&trunk("10.1.1.100", "")));
+    let mut parties = Parties::new("10.1.1.100", sip_address(PHONES, 21));
     for host in 21..=23 {
-        parties.dial(at(CARRIER, host), "4001");
+        parties.dial(sip_address(CARRIER, host), "4001");
     }
-    parties.dial(at(PHONES, 21), "95550001");
+    parties.dial(sip_address(PHONES, 21), "95550001");
 
-    let group = [at(CARRIER, 21), at(PHONES, 21)];
+    let group = [sip_address(CARRIER, 21), sip_address(PHONES, 21)];
     for net in [PHONES, CARRIER] {
         let unplugged = holder(&cluster, &group);
         run_ip(&format!("link set net{net}n{unplugged} down"));
@@ -180,22 +180,22 @@ fn inferred_networks_survive_a_link_and_a_node_failure() {
 #[ignore = "make test-long PART=failover"]
 fn double_link_fault_ends_only_the_unacknowledged_call() {
     let Some(cluster) = start() else { return };
-    let group = [at(PHONES, 21), at(CARRIER, 21)];
-    apply(&cluster, &Site::new(Takeover::Address, group).and(&trunk("10.1.1.100", "")));
-    let mut parties = Parties::new("10.1.1.100", at(PHONES, 21));
+    let group = [sip_address(PHONES, 21), sip_address(CARRIER, 21)];
+    apply(&cluster, &Site::new(FailoverMode::Address, group).append(&trunk("10.1.1.100", "")));
+    let mut parties = Parties::new("10.1.1.100", sip_address(PHONES, 21));
     let unplugged = holder(&cluster, &group);
 
     // A UAC stops acknowledging retransmissions 32 s after the first 200.
-    let gateway = Phone::new(at(CARRIER, 100).ip(), "5550002", "", 620);
-    let established = gateway.call(at(CARRIER, 21), "4001");
+    let gateway = Phone::new(sip_address(CARRIER, 100).ip(), "5550002", "", 620);
+    let established = gateway.call(sip_address(CARRIER, 21), "4001");
     assert!(established.answered(DEADLINE), "{:?}", established.view());
     // The first 20 s after startup are treated as post-outage recovery.
     assert!(established.ended(Duration::from_secs(20)).is_none());
     gateway.withhold_acks(true);
     let callee = parties.phone.incoming(0, DEADLINE).expect("the callee received the call");
     parties.calls.push((established, callee));
-    parties.dial(at(CARRIER, 21), "4001");
-    let unacknowledged = gateway.call(at(CARRIER, 21), "4001");
+    parties.dial(sip_address(CARRIER, 21), "4001");
+    let unacknowledged = gateway.call(sip_address(CARRIER, 21), "4001");
     assert!(unacknowledged.answered(DEADLINE), "{:?}", unacknowledged.view());
 
     for node in cluster.numbers() {
@@ -214,7 +214,7 @@ fn double_link_fault_ends_only_the_unacknowledged_call() {
 
     unacknowledged.ended(DEADLINE).expect("its ACK times out");
     parties.assert_audio();
-    assert_eq!(cluster.said("ACK timeout; ending the leg"), 1);
+    assert_eq!(cluster.log_count("ACK timeout; ending the leg"), 1);
     parties.hang_up();
 }
 
@@ -222,43 +222,43 @@ fn double_link_fault_ends_only_the_unacknowledged_call() {
 #[ignore = "make test-long PART=failover"]
 fn one_carrier_address_serves_all_calls_through_regrouping() {
     let Some(mut cluster) = start() else { return };
-    let dns = NameServer::start(SocketAddr::new(phones(), 53));
-    dns.host("sbc.telco.test", 300, &[SBC]);
+    let dns = NameServer::start(SocketAddr::new(phone_ip(), 53));
+    dns.set_host("sbc.telco.test", 300, &[SBC]);
     for node in cluster.numbers() {
         let file = cluster.file(&format!("n{node}/node.toml"));
         let text = std::fs::read_to_string(&file).expect("the node file");
-        let servers = format!("[node]\nname_servers = ['{}']\n", phones());
+        let servers = format!("[node]\nname_servers = ['{}']\n", phone_ip());
         std::fs::write(file, text.replace("[node]\n", &servers)).expect("writable");
-        cluster.end(node);
+        cluster.terminate(node);
         cluster.run(node);
     }
     let site = |hosts: &[u8]| {
-        let all = (21..=23).map(|host| at(PHONES, host)).chain(hosts.iter().map(|host| at(CARRIER, *host)));
-        Site::new(Takeover::Address, all).and(&trunk("sbc.telco.test", ""))
+        let all = (21..=23).map(|host| sip_address(PHONES, host)).chain(hosts.iter().map(|host| sip_address(CARRIER, *host)));
+        Site::new(FailoverMode::Address, all).append(&trunk("sbc.telco.test", ""))
     };
-    let is_warned =
-        |cluster: &Apart| cluster.command(&["doctor", "--output", "json"]).1.contains("reaches trunk telco");
+    let doctor_warns =
+        |cluster: &NetnsCluster| cluster.command(&["doctor", "--output", "json"]).1.contains("reaches trunk telco");
     apply(&cluster, &site(&[]));
-    eventually(DEADLINE, "doctor warns", || is_warned(&cluster).then_some(()));
+    eventually(DEADLINE, "doctor warns", || doctor_warns(&cluster).then_some(()));
     apply(&cluster, &site(&[21]));
-    let mut parties = Parties::new(SBC, at(PHONES, 22));
-    assert!(!is_warned(&cluster));
+    let mut parties = Parties::new(SBC, sip_address(PHONES, 22));
+    assert!(!doctor_warns(&cluster));
     for host in 21..=23 {
-        parties.dial(at(PHONES, host), "95550001");
+        parties.dial(sip_address(PHONES, host), "95550001");
     }
     apply(&cluster, &site(&[23, 22, 21]));
-    parties.dial(at(CARRIER, 22), "4001");
-    cluster.kill(holder(&cluster, &[at(CARRIER, 21)]));
+    parties.dial(sip_address(CARRIER, 22), "4001");
+    cluster.kill(holder(&cluster, &[sip_address(CARRIER, 21)]));
     parties.assert_audio();
     assert_eq!(parties.reinvites(), 0);
     parties.hang_up();
 
-    parties.dial(at(PHONES, 22), "95550001");
+    parties.dial(sip_address(PHONES, 22), "95550001");
     parties.hang_up();
-    let survivor = holder(&cluster, &[at(PHONES, 22), at(CARRIER, 22)]);
+    let survivor = holder(&cluster, &[sip_address(PHONES, 22), sip_address(CARRIER, 22)]);
     let other = cluster.running().find(|node| *node != survivor);
     cluster.kill(other.expect("two running nodes"));
-    parties.dial(at(PHONES, 22), "112");
+    parties.dial(sip_address(PHONES, 22), "112");
     parties.hang_up();
 }
 
@@ -266,14 +266,14 @@ fn one_carrier_address_serves_all_calls_through_regrouping() {
 #[ignore = "make test-long PART=failover"]
 fn reinvite_failover_keeps_each_leg_on_its_network() {
     let Some(mut cluster) = start() else { return };
-    let registrar = Carrier::start(SocketAddr::new(at(CARRIER, 100).ip(), 5_080), ("acme", "secret"), 600);
+    let registrar = Carrier::start(SocketAddr::new(sip_address(CARRIER, 100).ip(), 5_080), ("acme", "secret"), 600);
     std::fs::write(cluster.file("account.secret"), "secret\n").expect("writable");
-    let all = [PHONES, CARRIER].into_iter().flat_map(|net| (1..=3).map(move |host| at(net, host)));
-    let site = Site::new(Takeover::Reinvite, all)
-        .and("[[network]]\nname = 'carrier'\naddresses = ['10.1.1.3', '10.1.1.1', '10.1.1.2']")
-        .and("[public]\naddress = '203.0.113.5'")
-        .and(&trunk(SBC, "network = 'carrier'").replace(", '10.1.1.100'", ""))
-        .and(
+    let all = [PHONES, CARRIER].into_iter().flat_map(|net| (1..=3).map(move |host| sip_address(net, host)));
+    let site = Site::new(FailoverMode::Reinvite, all)
+        .append("[[network]]\nname = 'carrier'\naddresses = ['10.1.1.3', '10.1.1.1', '10.1.1.2']")
+        .append("[public]\naddress = '203.0.113.5'")
+        .append(&trunk(SBC, "network = 'carrier'").replace(", '10.1.1.100'", ""))
+        .append(
             "[[trunk]]\nname = 'account'\nauth = 'register'\nregistrar = 'sip:10.1.1.100:5080'\n\
              user = 'acme'\npassword_file = 'account.secret'",
         );
@@ -283,14 +283,14 @@ fn reinvite_failover_keeps_each_leg_on_its_network() {
         let (code, out, err) = cluster.command(&["site", "check", file.to_str()?]);
         (code == 0 && !(out + &err).contains("reaches trunk")).then_some(())
     });
-    let mut parties = Parties::new(SBC, at(PHONES, 1));
+    let mut parties = Parties::new(SBC, sip_address(PHONES, 1));
     let contact = eventually(DEADLINE, "the trunk registers", || registrar.contacts().pop());
     assert!(contact.contains("@10.1.1."), "{contact}");
-    parties.dial(at(CARRIER, 1), "4001");
-    parties.dial(at(PHONES, 1), "95550001");
+    parties.dial(sip_address(CARRIER, 1), "4001");
+    parties.dial(sip_address(PHONES, 1), "95550001");
 
     parties.carrier.set_policy(Policy::Ring);
-    let _caller = parties.phone.call(at(PHONES, 1), "95550002");
+    let _caller = parties.phone.call(sip_address(PHONES, 1), "95550002");
     let orphan = parties.carrier.incoming(2, DEADLINE).expect("the carrier rings");
     cluster.kill(1);
     assert!(orphan.ended(DEADLINE).is_some(), "the orphaned leg is cancelled");

@@ -7,80 +7,80 @@ use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
 use strowger_tests::agent_calls::quantile;
-use strowger_tests::apart::site::{Site, Takeover, passwords, secret};
-use strowger_tests::apart::{Apart, phones, service};
+use strowger_tests::apart::site::{Site, FailoverMode, passwords, secret};
+use strowger_tests::apart::{NetnsCluster, phone_ip, service};
 use strowger_tests::phone::Phone;
 use strowger_tests::poll::{DEADLINE, eventually};
-use strowger_tests::talks::Talks;
+use strowger_tests::talks::ConcurrentCalls;
 
 const DEVICE_PORT: u16 = 6_060;
 /// A pause of this length must not get a node declared down.
 const PAUSE: Duration = Duration::from_millis(200);
 
-fn start() -> Option<Apart> {
-    let site = Site::new(Takeover::Reinvite, (1..=3).map(service));
-    let site = site.device("3001-3200", (phones(), DEVICE_PORT).into());
-    Apart::start(site.text(), &passwords())
+fn start() -> Option<NetnsCluster> {
+    let site = Site::new(FailoverMode::Reinvite, (1..=3).map(service));
+    let site = site.device("3001-3200", (phone_ip(), DEVICE_PORT).into());
+    NetnsCluster::start(site.text(), &passwords())
 }
 
-fn talk(servers: &[SocketAddr], calls: usize) -> Talks {
+fn establish_calls(servers: &[SocketAddr], calls: usize) -> ConcurrentCalls {
     let callers = ["1001", "1002", "1003"];
-    let callers = callers.map(|user| Phone::new(phones(), user, &secret(user), 440));
-    let device = Phone::at((phones(), DEVICE_PORT).into(), "all", "", 620);
-    Talks::begin_over(servers, callers.into(), device, 3_001, calls)
+    let callers = callers.map(|user| Phone::new(phone_ip(), user, &secret(user), 440));
+    let device = Phone::at((phone_ip(), DEVICE_PORT).into(), "all", "", 620);
+    ConcurrentCalls::establish_across(servers, callers.into(), device, 3_001, calls)
 }
 
 /// The sum of a field over all failover log events.
-fn taken_over(cluster: &Apart, figure: &str) -> u64 {
+fn failover_total(cluster: &NetnsCluster, field: &str) -> u64 {
     let events = cluster.numbers().flat_map(|number| cluster.log(number));
     let events = events.filter(|event| event["fields"]["message"] == "calls failed over to this node");
-    let figures = events.filter_map(|event| event["fields"][figure].as_u64());
-    figures.sum()
+    let values = events.filter_map(|event| event["fields"][field].as_u64());
+    values.sum()
 }
 
 #[test]
-fn calls_of_a_machine_without_power_go_on_at_once() {
+fn calls_fail_over_immediately_on_power_loss() {
     const CALLS: usize = 12;
     let Some(mut cluster) = start() else { return };
-    for (round, who) in [(1, "a follower"), (2, "the leader")] {
+    for (round, role) in [(1, "a follower"), (2, "the leader")] {
         let leader = cluster.leader();
         let victim = if round == 1 { leader % 3 + 1 } else { leader };
-        let talks = talk(&[service(victim)], CALLS);
-        let reports = cluster.said("a majority of voters report missed heartbeats from a node");
-        cluster.pull_plug(victim);
-        for end in &talks.ends {
-            let is_heard_elsewhere = |_: &_| {
-                let mut machines = end.audio().counts().by_machine.into_keys();
-                machines.any(|machine| machine != service(victim).ip())
+        let calls = establish_calls(&[service(victim)], CALLS);
+        let reports = cluster.log_count("a majority of voters report missed heartbeats from a node");
+        cluster.power_off(victim);
+        for leg in &calls.legs {
+            let has_new_source = |_: &_| {
+                let mut sources = leg.audio().counts().by_source_ip.into_keys();
+                sources.any(|source| source != service(victim).ip())
             };
-            end.wait(DEADLINE, is_heard_elsewhere).unwrap_or_else(|| panic!("no audio from another node: {:?}", end.view()));
+            leg.wait(DEADLINE, has_new_source).unwrap_or_else(|| panic!("no audio from another node: {:?}", leg.view()));
         }
-        let gaps = talks.gaps();
+        let gaps = calls.gaps();
         println!(
-            "{who} lost power: audio gap on {} legs p50 {:.0}, p99 {:.0} ms",
+            "{role} lost power: audio gap on {} legs p50 {:.0}, p99 {:.0} ms",
             gaps.len(),
             quantile(&gaps, 0.5),
             quantile(&gaps, 0.99)
         );
         assert!(
-            cluster.said("a majority of voters report missed heartbeats from a node") > reports,
+            cluster.log_count("a majority of voters report missed heartbeats from a node") > reports,
             "the failure was detected before the leader's lease expired"
         );
-        talks.end();
-        let all = u64::try_from(round * CALLS).expect("fits in u64");
-        let ahead = taken_over(&cluster, "talks");
-        assert_eq!(ahead, all, "audio resumed before the call actors started");
-        cluster.plug_in(victim);
-        cluster.wait_at_home();
-        let records = eventually(DEADLINE, "each call has a CDR", || {
+        calls.hang_up_all();
+        let expected = u64::try_from(round * CALLS).expect("fits in u64");
+        let fast_resumed = failover_total(&cluster, "bridged");
+        assert_eq!(fast_resumed, expected, "audio resumed before the call actors started");
+        cluster.power_on(victim);
+        cluster.wait_for_addresses();
+        let cdrs = eventually(DEADLINE, "each call has a CDR", || {
             let rows = cluster.any_api().cdrs();
             rows.filter(|rows| rows.len() >= round * CALLS)
         });
-        assert_eq!(records.len(), round * CALLS);
-        assert!(records.iter().all(|row| row["disposition"] == "answered"));
+        assert_eq!(cdrs.len(), round * CALLS);
+        assert!(cdrs.iter().all(|row| row["disposition"] == "answered"));
     }
-    let foreseen = taken_over(&cluster, "foreseen");
-    assert!(foreseen > 0, "ports were pre-warmed before the node was declared down");
+    let prewarmed = failover_total(&cluster, "prewarmed");
+    assert!(prewarmed > 0, "ports were pre-warmed before the node was declared down");
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }
 
@@ -90,58 +90,58 @@ fn node_behind_a_rejecting_firewall_rejoins_without_flapping() {
     let Some(cluster) = start() else { return };
     for offset in [1, 0] {
         let victim = (cluster.leader() + offset - 1) % 3 + 1;
-        let talks = talk(&[service(victim)], 3);
+        let calls = establish_calls(&[service(victim)], 3);
         let (down, up) = ("declaring a node down", "this node is up");
-        let before = [down, up].map(|message| cluster.said(message));
-        cluster.reject(victim);
-        eventually(DEADLINE, "the node rejoins behind the firewall", || (cluster.said(up) > before[1]).then_some(()));
-        cluster.wait_at_home();
-        cluster.accept(victim);
-        talks.end();
-        drop(talks);
-        talk(&[service(victim)], 3).end();
+        let before = [down, up].map(|message| cluster.log_count(message));
+        cluster.block_cluster_port(victim);
+        eventually(DEADLINE, "the node rejoins behind the firewall", || (cluster.log_count(up) > before[1]).then_some(()));
+        cluster.wait_for_addresses();
+        cluster.unblock_cluster_port(victim);
+        calls.hang_up_all();
+        drop(calls);
+        establish_calls(&[service(victim)], 3).hang_up_all();
         // A new leader may declare the node down a second time.
-        assert!((1..=2).contains(&(cluster.said(down) - before[0])));
+        assert!((1..=2).contains(&(cluster.log_count(down) - before[0])));
     }
 }
 
 #[test]
 #[ignore = "make test-long PART=failover"]
-fn node_that_foresees_a_death_in_vain_leaves_the_calls_alone() {
+fn false_suspicion_prewarms_ports_but_moves_no_call() {
     let Some(cluster) = start() else { return };
     let owner = cluster.leader();
-    let talks = talk(&[service(owner)], 12);
+    let calls = establish_calls(&[service(owner)], 12);
     // An isolated node suspects that all its peers have failed.
-    let alone = owner % 3 + 1;
-    cluster.isolate(alone);
+    let isolated = owner % 3 + 1;
+    cluster.isolate(isolated);
     eventually(DEADLINE, "the node pre-warms ports for its share of the calls", || {
-        let said = cluster.said("RTP ports pre-warmed for the calls of a suspected failed node");
-        (said > 0).then_some(())
+        let count = cluster.log_count("RTP ports pre-warmed for the calls of a suspected failed node");
+        (count > 0).then_some(())
     });
     eventually(DEADLINE, "the node releases the ports", || {
-        let ports = cluster.api(alone).metric("strowger_rtp_ports_in_use", &[]);
+        let ports = cluster.api(isolated).metric("strowger_rtp_ports_in_use", &[]);
         ports.filter(|ports| *ports == 0.0)
     });
-    cluster.rejoin(alone);
-    cluster.wait_at_home();
-    for end in &talks.ends {
-        let machines: Vec<_> = end.audio().counts().by_machine.into_keys().collect();
-        assert_eq!(machines, [service(owner).ip()]);
+    cluster.rejoin(isolated);
+    cluster.wait_for_addresses();
+    for leg in &calls.legs {
+        let sources: Vec<_> = leg.audio().counts().by_source_ip.into_keys().collect();
+        assert_eq!(sources, [service(owner).ip()]);
     }
-    assert_eq!(taken_over(&cluster, "calls"), 0);
-    talks.gaps();
-    talks.end();
+    assert_eq!(failover_total(&cluster, "calls"), 0);
+    calls.gaps();
+    calls.hang_up_all();
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }
 
 #[test]
 #[ignore = "make test-long PART=size; MINUTES sets the duration"]
-fn busy_machines_that_pause_are_not_declared_dead() {
+fn short_pauses_under_cpu_load_cause_no_failover() {
     let minutes = std::env::var("MINUTES").ok();
     let minutes: u64 = minutes.map_or(10, |minutes| minutes.parse().expect("a number"));
     let Some(cluster) = start() else { return };
-    let talks = talk(&[1, 2, 3].map(service), 200);
-    let (down, leader) = (cluster.said("declaring a node down"), cluster.leader());
+    let calls = establish_calls(&[1, 2, 3].map(service), 200);
+    let (down, leader) = (cluster.log_count("declaring a node down"), cluster.leader());
     let until = Instant::now() + Duration::from_secs(60 * minutes);
     let mut pauses = 0;
     std::thread::scope(|scope| {
@@ -160,10 +160,10 @@ fn busy_machines_that_pause_are_not_declared_dead() {
             std::thread::sleep(Duration::from_secs(1));
         }
     });
-    let deaths = cluster.said("declaring a node down") - down;
-    println!("{pauses} pauses under 200 calls, with all CPUs busy: {deaths} false node-downs");
-    assert_eq!(deaths, 0);
+    let node_downs = cluster.log_count("declaring a node down") - down;
+    println!("{pauses} pauses under 200 calls, with all CPUs busy: {node_downs} false node-downs");
+    assert_eq!(node_downs, 0);
     assert_eq!(cluster.leader(), leader, "no election took place");
-    talks.gaps();
-    talks.end();
+    calls.gaps();
+    calls.hang_up_all();
 }

@@ -8,9 +8,9 @@ use strowger_tests::cluster::Cluster;
 use strowger_tests::latency;
 use strowger_tests::phone::{Phase, Phone};
 use strowger_tests::poll::{DEADLINE, eventually};
-use strowger_tests::softphone::{Line, Softphones};
+use strowger_tests::softphone::{SoftphoneConfig, Softphones};
 
-use crate::trunk::carrier_interop::prints;
+use crate::trunk::carrier_interop::wait_for_output;
 
 /// A connection that has answered a keepalive.
 fn connect(service: SocketAddr) -> TcpStream {
@@ -25,15 +25,15 @@ fn connect(service: SocketAddr) -> TcpStream {
 fn immediate_reconnect_reaches_the_next_holder() {
     let mut cluster = Cluster::start("basic.toml");
     let service = cluster.service(0);
-    let tables = || {
+    let table_count = || {
         let listed = std::process::Command::new("nft").args(["list", "tables"]).output().ok()?;
         listed.status.success().then(|| String::from_utf8_lossy(&listed.stdout).matches("strowger_").count())
     };
-    if tables().is_none() {
+    if table_count().is_none() {
         strowger_tests::prerequisite::missing("root, for nftables");
         return;
     }
-    eventually(DEADLINE, "each node has its table", || tables().filter(|count| *count == 3));
+    eventually(DEADLINE, "each node has its table", || table_count().filter(|count| *count == 3));
     let mut stream = connect(service);
     cluster.kill(cluster.holder(service));
     assert_eq!(stream.read(&mut [0]).ok(), Some(0));
@@ -48,7 +48,7 @@ fn immediate_reconnect_reaches_the_next_holder() {
             .expect("no attempt is refused");
     }
     cluster.stop();
-    assert_eq!(tables(), Some(1), "a clean stop removes the table");
+    assert_eq!(table_count(), Some(1), "a clean stop removes the table");
 }
 
 #[test]
@@ -58,18 +58,18 @@ fn linphone_over_tls_rings_within_five_seconds_of_a_crash() {
         return;
     };
     let mut cluster = Cluster::start("basic.toml");
-    let (service, authority) = (cluster.service(0), cluster.dir().join("n1/data/ca.pem"));
-    let linphone = softphones.linphone(&Line {
+    let (service, ca_file) = (cluster.service(0), cluster.dir().join("n1/data/ca.pem"));
+    let linphone = softphones.linphone(&SoftphoneConfig {
         address: [127, 0, 0, 82].into(),
         server: service.ip(),
         user: "1002",
         password: &cluster.password("1002"),
         tone_hz: 620,
-        authority: Some(&authority),
+        ca_file: Some(&ca_file),
     });
-    prints(&cluster, "extension trace 1002", "SIP/2.0 200");
+    wait_for_output(&cluster, "extension trace 1002", "SIP/2.0 200");
     let caller = Phone::new([127, 0, 0, 65].into(), "1001", &cluster.password("1001"), 440);
-    let killed = cluster.kill(cluster.holder(service));
+    let killed_at = cluster.kill(cluster.holder(service));
     let mut call = caller.call(service, "1002");
     eventually(DEADLINE, "Linphone rings", || {
         if call.ended(Duration::ZERO).is_some() {
@@ -77,5 +77,5 @@ fn linphone_over_tls_rings_within_five_seconds_of_a_crash() {
         }
         linphone.phases().contains(&Phase::Ringing).then_some(())
     });
-    latency::record("Linphone rings after kill -9", killed.elapsed(), Duration::from_secs(5));
+    latency::record("Linphone rings after kill -9", killed_at.elapsed(), Duration::from_secs(5));
 }

@@ -19,7 +19,7 @@ use crate::voicemail::mailboxes::mail_server;
 /// A cluster with a trunk to each of 127.0.0.51 to 59, routed by the last octet as dial prefix.
 fn start(nodes: u8, library: &str) -> (Cluster, Receiver<Vec<String>>) {
     let mut mail = None;
-    let cluster = Cluster::sized_in(nodes, "fax.toml", |directory| {
+    let cluster = Cluster::sized_with_env(nodes, "fax.toml", |directory| {
         let mut site = fs::read_to_string(directory.join("fax.toml")).expect("the site");
         for host in 51..=59 {
             site += &format!(
@@ -28,8 +28,8 @@ fn start(nodes: u8, library: &str) -> (Cluster, Receiver<Vec<String>>) {
             );
         }
         fs::write(directory.join("fax.toml"), site).expect("written");
-        let (server, letters) = mail_server();
-        mail = Some(letters);
+        let (server, emails) = mail_server();
+        mail = Some(emails);
         let variables = [
             ("STROWGER__MAIL__SERVER", server.as_str()),
             ("STROWGER__MAIL__FROM", "pbx@example.com"),
@@ -48,9 +48,9 @@ fn document() -> Vec<Vec<u8>> {
 /// Runs `strowger fax send`, and returns its exit code and JSON output.
 fn send(cluster: &Cluster, number: &str, options: &[&str]) -> (i32, Value) {
     let file = cluster.dir().join("fax.tiff").display().to_string();
-    let (code, output, errors) =
+    let (code, output, stderr) =
         cluster.command(&[&["fax", "send", number, &file, "--output", "json"], options].concat());
-    (code, serde_json::from_str(&output).unwrap_or(json!(errors)))
+    (code, serde_json::from_str(&output).unwrap_or(json!(stderr)))
 }
 
 fn outcome(fax: &Value) -> Value {
@@ -68,7 +68,7 @@ fn received(cluster: &Cluster, count: usize, bitmaps: &[Vec<u8>]) -> Vec<String>
     let check = |fax: &Value| {
         assert_eq!(fax["state"], "received", "{fax}");
         assert_eq!(cluster.command(&["fax", "save", fax["id"].as_str().expect("an id"), &file]).0, 0);
-        assert!(pages::of_pdf(&fs::read(&file).expect("saved")) == bitmaps, "{fax}");
+        assert!(pages::from_pdf(&fs::read(&file).expect("saved")) == bitmaps, "{fax}");
         let last_page = format!("{}/preview?page={}", fax["pdf"].as_str().expect("a path"), bitmaps.len());
         assert!(cluster.any_api().download(&last_page).expect("a preview").starts_with(b"\x89PNG"));
         fax["transport"].as_str().expect("a transport").to_owned()
@@ -79,8 +79,8 @@ fn received(cluster: &Cluster, count: usize, bitmaps: &[Vec<u8>]) -> Vec<String>
 }
 
 #[test]
-fn faxes_arrive_however_the_gateway_negotiates() {
-    let (cluster, letters) = start(1, "libspandsp.so.2");
+fn faxes_are_delivered_under_every_t38_negotiation() {
+    let (cluster, emails) = start(1, "libspandsp.so.2");
     let tiff = &pages::tiff(&document());
     let inbound = [
         ("session refresh during T.38", "4900", Audio, false, vec![(7, T38), (9, T38)], &[200, 200, 200][..], true),
@@ -111,7 +111,7 @@ fn faxes_arrive_however_the_gateway_negotiates() {
                 assert_eq!(gateway.reject(486).user("From"), "4900");
                 let mut modem = gateway.receive();
                 assert_eq!(modem.report().map(|report| (report.error, report.t38)), Ok((None, !rejects_t38)));
-                assert!(pages::of_pdf(&modem.pdf().expect("a PDF")) == document());
+                assert!(pages::from_pdf(&modem.pdf().expect("a PDF")) == document());
             });
         }
         let mut gateway = Gateway::new(58, cluster.service(0));
@@ -129,9 +129,9 @@ fn faxes_arrive_however_the_gateway_negotiates() {
     assert_eq!(received(&cluster, 5, &document()), ["g711", "g711", "g711", "t38", "t38"]);
     let waiting = cluster.any_api().list("/v1/interactions?channel=fax&queue=main&state=waiting");
     assert_eq!(waiting.map(|faxes| faxes.len()), Some(4));
-    let letter = letters.recv_timeout(2 * DEADLINE).expect("an e-mail");
+    let email = emails.recv_timeout(2 * DEADLINE).expect("an e-mail");
     for line in ["Subject: Fax, 1 page, from +49305550100", "Content-Type: application/pdf"] {
-        assert!(letter.iter().any(|one| one == line), "{letter:#?}");
+        assert!(email.iter().any(|actual| actual == line), "{email:#?}");
     }
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }
@@ -170,7 +170,7 @@ fn fax_is_retried_or_marked_unknown_when_its_node_dies() {
         cluster.kill(owner);
         eventually(2 * DEADLINE, "the fax has its final state", || {
             let faxes = cluster.any_api().list("/v1/faxes")?;
-            faxes.iter().any(|one| one["id"] == fax["id"] && outcome(one) == expected).then_some(())
+            faxes.iter().any(|row| row["id"] == fax["id"] && outcome(row) == expected).then_some(())
         });
         assert_eq!(u64::from(far_end.join().expect("every call is ended")), calls - 1);
         cluster.restart(owner);

@@ -9,23 +9,23 @@ use std::time::{Duration, Instant};
 use strowger_tests::cluster::{Cluster, MUSIC_HZ};
 use strowger_tests::databases::{self, Databases};
 use strowger_tests::phone::Phone;
-use strowger_tests::poll::{DEADLINE, eventually, within_time};
+use strowger_tests::poll::{DEADLINE, eventually, poll_until};
 use strowger_tests::{manual, programs, tone};
 
 /// A host that was down is retried after 5, 15 and 35 seconds, and then every minute.
-const ASKED_AGAIN: Duration = Duration::from_secs(120);
+const RECOVERY_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// The tones of the prompt for a number, and of the music in the two queues that the flows route to.
-const QUESTION_HZ: u32 = 900;
+const PROMPT_HZ: u32 = 900;
 const PARCELS_HZ: u32 = 1_200;
 const ORDERS_HZ: u32 = 1_500;
 
 const SECRET: &str = "geheim";
 /// The manual section that describes the connector and its config.
-const PROGRAM: &str = "Lookups";
+const CONNECTOR_SECTION: &str = "Lookups";
 
 /// The manual's `shop` and `crm` databases.
-const IN_POSTGRES: &str = r"CREATE ROLE reader LOGIN;
+const POSTGRES_SQL: &str = r"CREATE ROLE reader LOGIN;
 CREATE DATABASE shop;
 CREATE DATABASE crm;
 \connect shop
@@ -39,7 +39,7 @@ INSERT INTO customers VALUES ('C1', 'Li Na', '+861062345678', 12.50, '2026-01-05
 GRANT SELECT ON customers TO reader;
 ";
 
-const IN_MARIADB: &str = "CREATE DATABASE IF NOT EXISTS crm;
+const MARIADB_SQL: &str = "CREATE DATABASE IF NOT EXISTS crm;
 CREATE TABLE IF NOT EXISTS crm.accounts (id VARCHAR(20) PRIMARY KEY, name VARCHAR(80), balance DECIMAL(10, 2));
 REPLACE INTO crm.accounts VALUES ('4711', 'Li Na', 99.90);
 CREATE TABLE IF NOT EXISTS crm.suppliers (id VARCHAR(20) PRIMARY KEY, name VARCHAR(80), phone VARCHAR(40), changed_at DATETIME);
@@ -85,12 +85,12 @@ steps = [
 "#;
 
 /// Appends the manual's examples to the site config, with the connector on localhost.
-fn write_site(folder: &Path, page: &str) {
-    for (file, hz) in [("order.wav", QUESTION_HZ), ("parcels.wav", PARCELS_HZ), ("orders.wav", ORDERS_HZ)] {
-        tone::write_wav(&folder.join(file), hz, 1);
+fn write_site(dir: &Path, page: &str) {
+    for (file, hz) in [("order.wav", PROMPT_HZ), ("parcels.wav", PARCELS_HZ), ("orders.wav", ORDERS_HZ)] {
+        tone::write_wav(&dir.join(file), hz, 1);
     }
     let write = |name: &str, text: &str| {
-        std::fs::write(folder.join(name), text).expect("writable directory");
+        std::fs::write(dir.join(name), text).expect("writable directory");
     };
     for file in ["orders.secret", "sql.secret"] {
         write(file, SECRET);
@@ -101,28 +101,28 @@ fn write_site(folder: &Path, page: &str) {
         false => line,
     });
     let flow = lines.collect::<Vec<_>>().join("\n");
-    let copy = &manual::blocks(page, "CRM sync", "toml")[0];
-    let file = folder.join("basic.toml");
+    let crm_sync = &manual::blocks(page, "CRM sync", "toml")[0];
+    let file = dir.join("basic.toml");
     let site = std::fs::read_to_string(file).expect("readable site file");
-    write("basic.toml", &format!("{site}\n{flow}\n{copy}{REST_OF_SITE}"));
+    write("basic.toml", &format!("{site}\n{flow}\n{crm_sync}{REST_OF_SITE}"));
 }
 
 /// The SQL connector process; killed on drop.
-struct Program {
-    folder: String,
-    running: Option<Child>,
+struct SqlConnector {
+    dir: String,
+    child: Option<Child>,
 }
 
-impl Program {
+impl SqlConnector {
     /// Writes the connector's files as shown in the manual.
     fn new(databases: &Databases, page: &str) -> Self {
-        let folder = databases.path("").display().to_string();
-        let own = manual::blocks(page, PROGRAM, "ini").swap_remove(0);
+        let dir = databases.path("").display().to_string();
+        let lookups = manual::blocks(page, CONNECTOR_SECTION, "ini").swap_remove(0);
         let tables = manual::blocks(page, "CRM sync", "ini").swap_remove(0);
-        let config = format!("{own}\n{tables}").replace("/etc/strowger/", &folder);
+        let config = format!("{lookups}\n{tables}").replace("/etc/strowger/", &dir);
         let host = format!("host=127.0.0.1 port={}", databases.postgres_port());
         let config = config.replace("host=db.example", &host);
-        let config = config.replace("/srv/export/", &folder);
+        let config = config.replace("/srv/export/", &dir);
         let client = format!(
             "[client]\nhost = 127.0.0.1\nport = {}\nuser = reader\npassword = {SECRET}\ndatabase = crm\n",
             databases.mariadb_port()
@@ -135,36 +135,36 @@ impl Program {
         ] {
             std::fs::write(databases.path(name), text).expect("writable directory");
         }
-        Self { folder, running: None }
+        Self { dir, child: None }
     }
 
-    fn command(&self, words: &str) -> Command {
+    fn command(&self, args: &str) -> Command {
         // Debian's Python has the database drivers.
         let mut command = Command::new("/usr/bin/python3");
         command.arg(programs::repository().join("packaging/dist/sql/strowger-sql"));
-        let words = words.replace("/etc/strowger/", &self.folder);
-        command.args(words.split_whitespace());
+        let args = args.replace("/etc/strowger/", &self.dir);
+        command.args(args.split_whitespace());
         command
     }
 
     /// Reruns the command until it prints `expected`, since a database may still be starting.
-    fn prints(&self, words: &str, wanted: &str) {
-        let run = || programs::run(&mut self.command(words));
-        let said = within_time(DEADLINE, || Some(run().1).filter(|out| out.contains(wanted)));
-        let said = said.unwrap_or_else(|| panic!("strowger-sql {words}: {:?}", run()));
-        println!("strowger-sql {words}\n{said}");
+    fn wait_for_output(&self, args: &str, expected: &str) {
+        let run = || programs::run(&mut self.command(args));
+        let output = poll_until(DEADLINE, || Some(run().1).filter(|out| out.contains(expected)));
+        let output = output.unwrap_or_else(|| panic!("strowger-sql {args}: {:?}", run()));
+        println!("strowger-sql {args}\n{output}");
     }
 
     fn start(&mut self) {
         let mut command = self.command("/etc/strowger/sql.ini");
         let child = command.stdout(Stdio::null()).stderr(Stdio::null()).spawn();
-        self.running = Some(child.expect("Python is installed"));
+        self.child = Some(child.expect("Python is installed"));
     }
 }
 
-impl Drop for Program {
+impl Drop for SqlConnector {
     fn drop(&mut self) {
-        if let Some(mut child) = self.running.take() {
+        if let Some(mut child) = self.child.take() {
             // It may already have exited.
             let _ = child.kill();
             let _ = child.wait();
@@ -174,75 +174,75 @@ impl Drop for Program {
 
 /// Calls `number`, enters `digits`, and expects the queue with this music; with `expects_speech`, a TTS announcement
 /// first.
-fn calls((cluster, caller): (&Cluster, &Phone), (number, typed): (&str, &str), speaks: bool, music_hz: u32) {
+fn run_call((cluster, caller): (&Cluster, &Phone), (number, digits): (&str, &str), expects_speech: bool, music_hz: u32) {
     let call = caller.call(cluster.service(0), number);
     assert!(call.answered(DEADLINE), "{:?}", call.view());
-    let hears = |hz: u32| {
-        let heard = call.wait(DEADLINE, |_| call.audio().hears(hz));
-        assert!(heard.is_some(), "{hz} Hz: {:?}", call.audio().counts());
+    let assert_tone = |hz: u32| {
+        let detected = call.wait(DEADLINE, |_| call.audio().detects_tone(hz));
+        assert!(detected.is_some(), "{hz} Hz: {:?}", call.audio().counts());
     };
-    hears(QUESTION_HZ);
-    call.audio().dial(typed);
-    let typed_at = Instant::now();
-    if speaks {
-        let tones = [QUESTION_HZ, PARCELS_HZ, ORDERS_HZ, MUSIC_HZ];
-        let words = call.wait(DEADLINE, |_| {
-            let heard = call.audio().heard(Duration::from_millis(400));
-            let is_loud = tone::loud_stretches(&heard, tone::RATE) > 3;
-            is_loud && tone::heard(&heard, tone::RATE, &tones).is_none()
+    assert_tone(PROMPT_HZ);
+    call.audio().send_dtmf(digits);
+    let entered_at = Instant::now();
+    if expects_speech {
+        let tones = [PROMPT_HZ, PARCELS_HZ, ORDERS_HZ, MUSIC_HZ];
+        let speech = call.wait(DEADLINE, |_| {
+            let samples = call.audio().recent_samples(Duration::from_millis(400));
+            let is_loud = tone::audible_windows(&samples, tone::RATE) > 3;
+            is_loud && tone::detect(&samples, tone::RATE, &tones).is_none()
         });
-        assert!(words.is_some(), "the lookup result was not announced");
+        assert!(speech.is_some(), "the lookup result was not announced");
     }
-    hears(music_hz);
-    let took = typed_at.elapsed().as_millis();
-    println!("{number}, {typed}: queued {took} ms after the first digit");
+    assert_tone(music_hz);
+    let elapsed_ms = entered_at.elapsed().as_millis();
+    println!("{number}, {digits}: queued {elapsed_ms} ms after the first digit");
     call.hang_up();
 }
 
 /// Whether the lookup failure alarm is raised.
-fn is_told(cluster: &Cluster) -> Option<bool> {
+fn has_lookup_alarm(cluster: &Cluster) -> Option<bool> {
     let alarms = cluster.api(1).list("/v1/alarms")?;
     Some(alarms.iter().any(|alarm| alarm["code"] == "SW0660"))
 }
 
 #[test]
 #[ignore = "make test-long PART=interop"]
-fn callers_hear_what_databases_know_and_go_on_without() {
+fn sql_lookups_route_calls_and_fall_back_during_outage() {
     // Install before the test enters its own network namespace, which has no external route.
     let Some(programs) = databases::install() else {
         return;
     };
     let page = manual::page("integrators/sql-connector.md");
-    let cluster = Cluster::start_with("basic.toml", |folder| write_site(folder, &page));
-    let mut databases = Databases::new(programs, IN_MARIADB);
+    let cluster = Cluster::start_with("basic.toml", |dir| write_site(dir, &page));
+    let mut databases = Databases::new(programs, MARIADB_SQL);
     databases.start();
-    databases.fill(IN_POSTGRES);
+    databases.run_script(POSTGRES_SQL);
 
     // Run the commands from the manual.
-    let mut program = Program::new(&databases, &page);
-    let typed = manual::blocks(&page, PROGRAM, "sh").swap_remove(0);
-    let tried = typed.lines().find_map(|line| Some(line.split_once("/strowger-sql ")?.1));
-    program.prints(tried.expect("the manual has an example command"), "\"state\": \"sent\"");
-    program.prints("/etc/strowger/sql.ini accounts 4711", "Li Na");
-    program.prints("/etc/strowger/sql.ini people", "C2");
-    program.prints("/etc/strowger/sql.ini suppliers", "S1");
-    program.start();
-    for (look_up, key) in [("orders", "471100"), ("accounts", "4711")] {
-        eventually(DEADLINE, &format!("lookup {look_up} responds"), || {
-            let (code, out, _) = cluster.command(&["look-up", "test", look_up, key]);
+    let mut connector = SqlConnector::new(&databases, &page);
+    let commands = manual::blocks(&page, CONNECTOR_SECTION, "sh").swap_remove(0);
+    let example = commands.lines().find_map(|line| Some(line.split_once("/strowger-sql ")?.1));
+    connector.wait_for_output(example.expect("the manual has an example command"), "\"state\": \"sent\"");
+    connector.wait_for_output("/etc/strowger/sql.ini accounts 4711", "Li Na");
+    connector.wait_for_output("/etc/strowger/sql.ini people", "C2");
+    connector.wait_for_output("/etc/strowger/sql.ini suppliers", "S1");
+    connector.start();
+    for (lookup, key) in [("orders", "471100"), ("accounts", "4711")] {
+        eventually(DEADLINE, &format!("lookup {lookup} responds"), || {
+            let (code, out, _) = cluster.command(&["look-up", "test", lookup, key]);
             (code == 0).then(|| println!("{out}"))
         });
     }
-    let (code, walked, err) = cluster.command(&["flow", "test", "order", "--keys", "471100"]);
+    let (code, trace, err) = cluster.command(&["flow", "test", "order", "--keys", "471100"]);
     assert_eq!(code, 0, "{err}");
-    assert!(walked.contains("Your order is sent"), "{walked}");
-    println!("{walked}");
+    assert!(trace.contains("Your order is sent"), "{trace}");
+    println!("{trace}");
 
     let caller = Phone::new(IpAddr::from([127, 0, 0, 82]), "5550001", "", 440);
-    let both = (&cluster, &caller);
-    calls(both, ("4000", "471100#"), true, PARCELS_HZ);
-    calls(both, ("4000", "471101#"), true, ORDERS_HZ);
-    calls(both, ("4001", "4711#"), true, ORDERS_HZ);
+    let context = (&cluster, &caller);
+    run_call(context, ("4000", "471100#"), true, PARCELS_HZ);
+    run_call(context, ("4000", "471101#"), true, ORDERS_HZ);
+    run_call(context, ("4001", "4711#"), true, ORDERS_HZ);
     let (code, _, err) = cluster.command(&["customer", "copy", "people"]);
     assert_eq!(code, 0, "{err}");
     eventually(DEADLINE, "the customers are synced", || {
@@ -252,14 +252,14 @@ fn callers_hear_what_databases_know_and_go_on_without() {
 
     databases.stop();
     // These keys have not been looked up yet, so no result is cached.
-    calls(both, ("4000", "471102#"), false, MUSIC_HZ);
-    calls(both, ("4001", "4712#"), false, MUSIC_HZ);
+    run_call(context, ("4000", "471102#"), false, MUSIC_HZ);
+    run_call(context, ("4001", "4712#"), false, MUSIC_HZ);
     eventually(DEADLINE, "the alarm is raised", || {
         cluster.command(&["flow", "test", "order", "--keys", "471102"]);
-        is_told(&cluster)?.then_some(())
+        has_lookup_alarm(&cluster)?.then_some(())
     });
     databases.start();
-    eventually(ASKED_AGAIN, "the lookup recovers automatically", || (!is_told(&cluster)?).then_some(()));
-    calls(both, ("4000", "471103#"), true, PARCELS_HZ);
+    eventually(RECOVERY_TIMEOUT, "the lookup recovers automatically", || (!has_lookup_alarm(&cluster)?).then_some(()));
+    run_call(context, ("4000", "471103#"), true, PARCELS_HZ);
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }

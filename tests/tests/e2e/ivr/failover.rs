@@ -21,7 +21,7 @@ const AGAIN_HZ: u32 = 1_200;
 const DONE_HZ: u32 = 1_400;
 const SURVEY_HZ: u32 = 1_600;
 /// The site's audio files, with their tones and lengths in seconds. The long ones are still playing when the node dies.
-const SOUNDS: &[(&str, u32, u32)] = &[
+const PROMPTS: &[(&str, u32, u32)] = &[
     ("menu", MENU_HZ, 60),
     ("news", NEWS_HZ, 60),
     ("ask", ASK_HZ, 1),
@@ -101,10 +101,10 @@ steps = [
 "#;
 
 /// A mock lookup server that leaves the first request unanswered. The receiver reports every request.
-fn host() -> (SocketAddr, Receiver<()>) {
+fn lookup_server() -> (SocketAddr, Receiver<()>) {
     let listener = TcpListener::bind("127.0.0.86:0").expect("a port");
     let address = listener.local_addr().expect("bound");
-    let (sender, asked) = channel();
+    let (sender, requests) = channel();
     std::thread::spawn(move || {
         let mut hanging = None;
         for mut stream in listener.incoming().flatten() {
@@ -120,7 +120,7 @@ fn host() -> (SocketAddr, Receiver<()>) {
             let _ = sender.send(());
         }
     });
-    (address, asked)
+    (address, requests)
 }
 
 /// A caller at one kind of step.
@@ -129,7 +129,7 @@ struct Caller {
     _phone: Phone,
     call: Call,
     /// The tone expected after the failover; `None` accepts any audio.
-    hears: Option<u32>,
+    expected_hz: Option<u32>,
 }
 
 impl Caller {
@@ -137,70 +137,70 @@ impl Caller {
     fn new(
         cluster: &Cluster,
         server: SocketAddr,
-        (last, number): (u8, &str),
-        (step, hears): (&'static str, Option<u32>),
+        (index, number): (u8, &str),
+        (step, expected_hz): (&'static str, Option<u32>),
     ) -> Self {
-        let extension = format!("10{last:02}");
-        let address = IpAddr::from([127, 0, 0, 100 + last]);
+        let extension = format!("10{index:02}");
+        let address = IpAddr::from([127, 0, 0, 100 + index]);
         let phone = Phone::new(address, &extension, &cluster.password(&extension), 440);
         assert_eq!(phone.register(server, 600), Some(200), "{step}");
         let call = phone.call(server, number);
         assert!(call.answered(DEADLINE), "{step}: {:?}", call.view());
-        Self { step, _phone: phone, call, hears }
+        Self { step, _phone: phone, call, expected_hz }
     }
 
-    fn is_asked(&self) -> bool {
+    fn is_prompt_playing(&self) -> bool {
         let audio = self.call.audio();
-        self.hears.map_or_else(
+        self.expected_hz.map_or_else(
             || {
-                let heard = audio.heard(Duration::from_millis(200));
+                let samples = audio.recent_samples(Duration::from_millis(200));
                 // The earlier samples may be from the dead node.
-                let latest = heard.get(800..1_600).unwrap_or_default();
+                let latest = samples.get(800..1_600).unwrap_or_default();
                 latest.iter().any(|sample| sample.unsigned_abs() > 2_000)
             },
-            |hz| audio.hears(hz),
+            |hz| audio.detects_tone(hz),
         )
     }
 
-    fn hears(&self, hz: u32) {
-        let heard = self.call.wait(DEADLINE, |_| self.call.audio().hears(hz));
+    fn wait_for_tone(&self, hz: u32) {
+        let detected = self.call.wait(DEADLINE, |_| self.call.audio().detects_tone(hz));
         let (step, counts) = (self.step, self.call.audio().counts());
-        assert!(heard.is_some(), "{step}: {hz} Hz: {counts:?}");
+        assert!(detected.is_some(), "{step}: {hz} Hz: {counts:?}");
     }
 }
 
 /// Starts a cluster with all these steps, and the lookup server that one of them queries.
-fn exchange() -> (Cluster, Receiver<()>) {
-    let mut asked = None;
-    let cluster = Cluster::start_with("basic.toml", |folder| {
-        let (address, questions) = host();
-        asked = Some(questions);
-        for (name, hz, lasts_s) in SOUNDS {
-            tone::write_wav(&folder.join(format!("{name}.wav")), *hz, *lasts_s);
+fn start() -> (Cluster, Receiver<()>) {
+    let mut requests = None;
+    let cluster = Cluster::start_with("basic.toml", |dir| {
+        let (address, receiver) = lookup_server();
+        requests = Some(receiver);
+        for (name, hz, secs) in PROMPTS {
+            tone::write_wav(&dir.join(format!("{name}.wav")), *hz, *secs);
         }
-        let file = folder.join("basic.toml");
+        let file = dir.join("basic.toml");
         let text = std::fs::read_to_string(&file).expect("readable site file");
         let queue = "[[queue]]\nname = \"main\"\n";
         let text = text.replace(queue, &format!("{queue}survey = \"how\"\n"));
-        let look_up =
+        let lookup =
             format!("[[look_up]]\nname = \"orders\"\nurl = \"http://{address}/{{key}}\"\nfields = [\"state\"]\n");
-        std::fs::write(&file, text + SITE + &look_up).expect("writable directory");
+        std::fs::write(&file, text + SITE + &lookup).expect("writable directory");
     });
-    (cluster, asked.expect("the lookup server was started"))
+    (cluster, requests.expect("the lookup server was started"))
 }
 
 /// The number of messages in a mailbox.
-fn messages(cluster: &Cluster, of: &str) -> usize {
-    cluster.command_list(&["mailbox", "show", of]).len()
+fn message_count(cluster: &Cluster, mailbox: &str) -> usize {
+    cluster.command_list(&["mailbox", "show", mailbox]).len()
 }
 
 /// Leaves a voicemail for extension 1004.
 fn leave_message(cluster: &Cluster, server: SocketAddr) {
     let caller = Caller::new(cluster, server, (6, "4007"), ("a message", None));
-    caller.call.audio().dial("#");
+    caller.call.audio().send_dtmf("#");
     std::thread::sleep(Duration::from_secs(8));
     caller.call.hang_up();
-    eventually(DEADLINE, "the voicemail is stored", || (messages(cluster, "1004") == 1).then_some(()));
+    eventually(DEADLINE, "the voicemail is stored", || (message_count(cluster, "1004") == 1).then_some(()));
 }
 
 /// An agent who hangs up after a second.
@@ -208,72 +208,72 @@ fn agent(cluster: &Cluster, server: SocketAddr) -> Phone {
     let (address, password) = (IpAddr::from([127, 0, 0, 99]), cluster.password("1001"));
     let agent = Phone::new(address, "1001", &password, 500);
     assert_eq!(agent.register(server, 600), Some(200));
-    agent.set_policy(Policy::Answer { after: Duration::ZERO, talk: Some(Duration::from_secs(1)) });
+    agent.set_policy(Policy::Answer { after: Duration::ZERO, talk_time: Some(Duration::from_secs(1)) });
     let (code, _, err) = cluster.command(&["agent", "sign-in", "a1"]);
     assert_eq!(code, 0, "{err}");
     agent
 }
 
 /// Waits until every caller's interrupted prompt is replayed.
-fn are_asked_again(mut silent: Vec<&Caller>, killed_at: Instant) {
-    silent.iter().for_each(|one| one.call.audio().forget());
+fn wait_for_replay(mut silent: Vec<&Caller>, killed_at: Instant) {
+    silent.iter().for_each(|caller| caller.call.audio().clear_samples());
     while !silent.is_empty() && killed_at.elapsed() < OUTAGE_MAX {
-        silent.retain(|one| {
-            let is_asked = one.is_asked();
-            if is_asked {
+        silent.retain(|caller| {
+            let is_playing = caller.is_prompt_playing();
+            if is_playing {
                 let outage = killed_at.elapsed().as_millis();
-                println!("{}: prompt replayed {outage} ms after the kill", one.step);
+                println!("{}: prompt replayed {outage} ms after the kill", caller.step);
             }
-            !is_asked
+            !is_playing
         });
         std::thread::sleep(Duration::from_millis(10));
     }
-    let silent: Vec<&str> = silent.iter().map(|one| one.step).collect();
+    let silent: Vec<&str> = silent.iter().map(|caller| caller.step).collect();
     assert!(silent.is_empty(), "no prompt was replayed at: {silent:?}");
 }
 
 #[test]
 #[ignore = "make test-long PART=scenarios"]
-fn callers_at_every_kind_of_step_are_asked_again() {
-    let (mut cluster, asked) = exchange();
+fn every_ivr_step_resumes_after_failover() {
+    let (mut cluster, requests) = start();
     let victim = cluster.leader();
-    let mut held = cluster.sip().iter();
-    let dying = held.find(|address| cluster.holder(**address) == victim);
-    let dying = *dying.expect("every node holds an address");
-    leave_message(&cluster, dying);
-    let _agent = agent(&cluster, dying);
-    let caller = |who, step| Caller::new(&cluster, dying, who, step);
+    let mut addresses = cluster.sip().iter();
+    let victim_address = addresses.find(|address| cluster.holder(**address) == victim);
+    let victim_address = *victim_address.expect("every node holds an address");
+    leave_message(&cluster, victim_address);
+    let _agent = agent(&cluster, victim_address);
+    let caller = |dial, step| Caller::new(&cluster, victim_address, dial, step);
     let survey = caller((7, "4008"), ("survey", Some(SURVEY_HZ)));
-    survey.hears(SURVEY_HZ);
+    survey.wait_for_tone(SURVEY_HZ);
     let menu = caller((8, "4001"), ("menu", Some(MENU_HZ)));
-    menu.hears(MENU_HZ);
+    menu.wait_for_tone(MENU_HZ);
     let news = caller((9, "4004"), ("sound", Some(NEWS_HZ)));
-    news.hears(NEWS_HZ);
-    let typed = caller((10, "4002"), ("digit collection", Some(ASK_HZ)));
-    typed.hears(ASK_HZ);
-    let said = caller((11, "4005"), ("recording in a flow", None));
-    said.hears(ASK_HZ);
-    let message = caller((12, "4006"), ("voicemail deposit", None));
-    message.call.audio().dial("#");
-    let owner = caller((4, "*97"), ("mailbox", None));
+    news.wait_for_tone(NEWS_HZ);
+    let collecting = caller((10, "4002"), ("digit collection", Some(ASK_HZ)));
+    collecting.wait_for_tone(ASK_HZ);
+    let recording = caller((11, "4005"), ("recording in a flow", None));
+    recording.wait_for_tone(ASK_HZ);
+    let depositing = caller((12, "4006"), ("voicemail deposit", None));
+    depositing.call.audio().send_dtmf("#");
+    let retrieving = caller((4, "*97"), ("mailbox", None));
     // Let two callers record for a while, and the mailbox owner start playing the message.
     std::thread::sleep(Duration::from_secs(4));
-    let looked = caller((13, "4003"), ("look-up", Some(DONE_HZ)));
-    asked.recv_timeout(DEADLINE).expect("the lookup request arrives");
+    let lookup = caller((13, "4003"), ("look-up", Some(DONE_HZ)));
+    requests.recv_timeout(DEADLINE).expect("the lookup request arrives");
     // Enter half of the number, and wait for it to commit.
-    typed.call.audio().dial("12");
+    collecting.call.audio().send_dtmf("12");
     std::thread::sleep(Duration::from_millis(1_200));
 
     let killed_at = cluster.kill(victim);
-    let silent = vec![&survey, &menu, &news, &typed, &owner, &looked];
-    are_asked_again(silent, killed_at);
-    typed.call.audio().dial("34");
-    typed.hears(DONE_HZ);
-    said.call.audio().dial("#");
-    said.hears(AGAIN_HZ);
-    message.call.audio().dial("#");
-    eventually(DEADLINE, "the voicemail is stored", || (messages(&cluster, "1005") == 1).then_some(()));
-    survey.call.audio().dial("5");
+    let silent = vec![&survey, &menu, &news, &collecting, &retrieving, &lookup];
+    wait_for_replay(silent, killed_at);
+    collecting.call.audio().send_dtmf("34");
+    collecting.wait_for_tone(DONE_HZ);
+    recording.call.audio().send_dtmf("#");
+    recording.wait_for_tone(AGAIN_HZ);
+    depositing.call.audio().send_dtmf("#");
+    eventually(DEADLINE, "the voicemail is stored", || (message_count(&cluster, "1005") == 1).then_some(()));
+    survey.call.audio().send_dtmf("5");
     let ended = survey.call.ended(DEADLINE);
     assert!(ended.is_some(), "{:?}", survey.call.view());
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());

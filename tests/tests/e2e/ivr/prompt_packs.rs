@@ -7,7 +7,7 @@ use strowger_tests::cluster::Cluster;
 use strowger_tests::phone::Phone;
 use strowger_tests::tone::write_wav;
 
-use crate::failover::reinvite::hears;
+use crate::failover::reinvite::assert_tone;
 
 const SITE: &str = r#"
 [[language]]
@@ -54,7 +54,7 @@ fn queue_and_voicemail_play_the_pack() {
     let cluster = Cluster::single_with("basic.toml", add_pack);
     let phone = Phone::new([127, 0, 0, 93].into(), "1003", &cluster.password("1003"), 440);
     let queued = phone.call(cluster.service(1), "4100");
-    hears(&queued, 700, "the position announcement");
-    hears(&queued, 900, "the number one");
-    hears(&phone.call(cluster.service(2), "4101"), 1_100, "the voicemail greeting");
+    assert_tone(&queued, 700, "the position announcement");
+    assert_tone(&queued, 900, "the number one");
+    assert_tone(&phone.call(cluster.service(2), "4101"), 1_100, "the voicemail greeting");
 }

@@ -8,42 +8,42 @@ use strowger_tests::latency;
 use strowger_tests::phone::{Call, Phone, Policy};
 use strowger_tests::poll::{DEADLINE, eventually};
 
-use crate::failover::reinvite::{answers, hears};
-use crate::operations::alarms::{is_over, stands};
+use crate::failover::reinvite::{auto_answer, assert_tone};
+use crate::operations::alarms::{wait_for_alarm_cleared, wait_for_alarm};
 
 /// The documented detection time is three seconds. A loaded test machine may take longer, but more than this is a bug.
-const BROKEN: Duration = Duration::from_secs(6);
+const DETECTION_MAX: Duration = Duration::from_secs(6);
 
 /// The latest CDR from this number, once there are `count` of them.
-fn record(cluster: &Cluster, from: &str, count: usize) -> Value {
+fn latest_cdr(cluster: &Cluster, from: &str, count: usize) -> Value {
     eventually(DEADLINE, "the call has a CDR", || {
-        let mut records = cluster.any_api().cdrs()?;
-        records.retain(|row| row["from"] == from);
-        (records.len() == count).then(|| records.pop())?
+        let mut cdrs = cluster.any_api().cdrs()?;
+        cdrs.retain(|row| row["from"] == from);
+        (cdrs.len() == count).then(|| cdrs.pop())?
     })
 }
 
 /// The CDR's quality entry for the audio from this party.
-fn sound_from(record: &Value, party: &str) -> Value {
-    let lines = record["quality"].as_array().expect("a list");
-    let mut own = lines.iter().filter(|line| line["way"] == "from" && line["party"] == party);
-    own.next().unwrap_or_else(|| panic!("{party}: {record:#}")).clone()
+fn quality_from(cdr: &Value, party: &str) -> Value {
+    let entries = cdr["quality"].as_array().expect("a list");
+    let mut matching = entries.iter().filter(|entry| entry["way"] == "from" && entry["party"] == party);
+    matching.next().unwrap_or_else(|| panic!("{party}: {cdr:#}")).clone()
 }
 
 /// Connects two muted phones. `prior_calls` is the number of calls that the callee has already received.
-fn unheard(cluster: &Cluster, (caller, called): (&Phone, &Phone), before: usize) -> Call {
-    called.set_policy(Policy::Ring);
-    let call = caller.call(cluster.service(0), called.user());
+fn silent_call(cluster: &Cluster, (caller, callee): (&Phone, &Phone), prior_calls: usize) -> Call {
+    callee.set_policy(Policy::Ring);
+    let call = caller.call(cluster.service(0), callee.user());
     call.audio().set_muted(true);
-    let other = called.incoming(before, DEADLINE).expect("the callee rings");
-    other.audio().set_muted(true);
-    other.answer();
+    let callee_leg = callee.incoming(prior_calls, DEADLINE).expect("the callee rings");
+    callee_leg.audio().set_muted(true);
+    callee_leg.answer();
     assert!(call.answered(DEADLINE), "{:?}", call.view());
     call
 }
 
 #[test]
-fn party_who_is_not_heard_is_told_at_every_node() {
+fn missing_audio_is_reported_on_every_node() {
     let cluster = Cluster::start("office.toml");
     let phone = |user: &str, hz: u32| {
         // Each phone has its own IP address, as desk phones do.
@@ -53,48 +53,48 @@ fn party_who_is_not_heard_is_told_at_every_node() {
         assert_eq!(phone.register(cluster.service(0), 600), Some(200), "{user}");
         phone
     };
-    let (caller, called) = (phone("1001", 440), phone("1002", 620));
-    answers(&called);
+    let (caller, callee) = (phone("1001", 440), phone("1002", 620));
+    auto_answer(&callee);
     let call = caller.call(cluster.service(0), "1002");
     assert!(call.answered(DEADLINE), "{:?}", call.view());
-    let other = called.incoming(0, DEADLINE).expect("the callee rings");
-    hears(&call, 620, "audio to the caller");
-    hears(&other, 440, "audio to the callee");
+    let callee_leg = callee.incoming(0, DEADLINE).expect("the callee rings");
+    assert_tone(&call, 620, "audio to the caller");
+    assert_tone(&callee_leg, 440, "audio to the callee");
 
     println!("the callee stops sending audio");
-    other.audio().set_muted(true);
-    let began = Instant::now();
+    callee_leg.audio().set_muted(true);
+    let started = Instant::now();
     for api in cluster.apis() {
         eventually(DEADLINE, "the call is flagged", || {
             let calls = api.list("/v1/calls")?;
             (calls.first()?["no_sound_from"] == json!(["1002"])).then_some(())
         });
     }
-    latency::record("every node flags the call", began.elapsed(), BROKEN);
-    let alarm = stands(&cluster, 2, "SW0636");
+    latency::record("every node flags the call", started.elapsed(), DETECTION_MAX);
+    let alarm = wait_for_alarm(&cluster, 2, "SW0636");
     let what = alarm["what"].as_str().unwrap_or_default();
     assert!(what.contains("no audio from 1002: 1001 hears nothing"), "{what}");
-    other.audio().set_muted(false);
-    is_over(&cluster, 2, "SW0636");
-    hears(&call, 620, "audio to the caller after unmuting");
+    callee_leg.audio().set_muted(false);
+    wait_for_alarm_cleared(&cluster, 2, "SW0636");
+    assert_tone(&call, 620, "audio to the caller after unmuting");
     call.hang_up();
-    let sounded = record(&cluster, "1001", 1);
-    assert_eq!(sounded["no_sound_from"], json!([]), "{sounded:#}");
-    let line = sound_from(&sounded, "1002");
-    assert!(line["silent_ms"].as_u64() >= Some(2_000), "{line}");
-    assert!(line["mos"].as_f64() > Some(3.6), "{line}");
-    assert_eq!(sound_from(&sounded, "1001")["silent_ms"], Value::Null);
+    let cdr = latest_cdr(&cluster, "1001", 1);
+    assert_eq!(cdr["no_sound_from"], json!([]), "{cdr:#}");
+    let entry = quality_from(&cdr, "1002");
+    assert!(entry["silent_ms"].as_u64() >= Some(2_000), "{entry}");
+    assert!(entry["mos"].as_f64() > Some(3.6), "{entry}");
+    assert_eq!(quality_from(&cdr, "1001")["silent_ms"], Value::Null);
 
     println!("calls that never have audio");
     let others = ["1003", "1004", "1005", "1006"].map(|user| phone(user, 500));
-    let call = unheard(&cluster, (&caller, &called), 1);
-    let [one, two, three, four] = &others;
-    let more = [(one, two), (three, four)].map(|pair| unheard(&cluster, pair, 0));
-    assert_eq!(stands(&cluster, 2, "SW0644")["severity"], "critical");
-    more.iter().for_each(Call::hang_up);
+    let call = silent_call(&cluster, (&caller, &callee), 1);
+    let [a, b, c, d] = &others;
+    let other_calls = [(a, b), (c, d)].map(|pair| silent_call(&cluster, pair, 0));
+    assert_eq!(wait_for_alarm(&cluster, 2, "SW0644")["severity"], "critical");
+    other_calls.iter().for_each(Call::hang_up);
     call.hang_up();
-    let silent = record(&cluster, "1001", 2);
-    assert_eq!(silent["disposition"], "answered");
-    assert_eq!(silent["no_sound_from"], json!(["1001", "1002"]), "{silent:#}");
+    let silent_cdr = latest_cdr(&cluster, "1001", 2);
+    assert_eq!(silent_cdr["disposition"], "answered");
+    assert_eq!(silent_cdr["no_sound_from"], json!(["1001", "1002"]), "{silent_cdr:#}");
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }

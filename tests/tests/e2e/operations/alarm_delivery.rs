@@ -17,11 +17,11 @@ fn acknowledged_by(cluster: &Cluster, node: u64) -> Option<Value> {
 #[test]
 fn alarms_are_emitted_mailed_and_acknowledged() {
     let mut mailbox = None;
-    let mut cluster = Cluster::start_in("basic.toml", |_| {
+    let mut cluster = Cluster::start_with_env("basic.toml", |_| {
         let (server, messages) = mail_server();
         mailbox = Some(messages);
-        let keys = [("SERVER", server.as_str()), ("FROM", "pbx@example.com"), ("ALARMS_TO", "ops@example.com")];
-        keys.map(|(key, value)| (format!("STROWGER__MAIL__{key}"), value.to_owned())).into()
+        let settings = [("SERVER", server.as_str()), ("FROM", "pbx@example.com"), ("ALARMS_TO", "ops@example.com")];
+        settings.map(|(key, value)| (format!("STROWGER__MAIL__{key}"), value.to_owned())).into()
     });
     let mailbox = mailbox.expect("mail server started");
     let await_event = |cluster: &Cluster, kind: &str, code: &str| {

@@ -7,14 +7,14 @@ use std::time::Duration;
 
 use strowger_tests::cluster::Cluster;
 use strowger_tests::phone::Phone;
-use strowger_tests::poll::{DEADLINE, eventually, within_time};
+use strowger_tests::poll::{DEADLINE, eventually, poll_until};
 use strowger_tests::programs::{run, strowgerd};
 use strowger_tests::torture;
 
 /// Asserts that the command failed with exit code `code` and printed an `SW` error code.
-fn assert_refused(what: &str, seen: &(i32, String, String), code: i32) {
-    let (got, out, err) = seen;
-    assert_eq!(*got, code, "{what}: exit code; stdout {out:?}, stderr {err:?}");
+fn assert_rejected(what: &str, output: &(i32, String, String), code: i32) {
+    let (actual, out, err) = output;
+    assert_eq!(*actual, code, "{what}: exit code; stdout {out:?}, stderr {err:?}");
     let line = err.lines().find(|line| line.contains("SW")).unwrap_or_default();
     let digits = line.split("SW").nth(1).and_then(|rest| rest.get(..4)).unwrap_or_default();
     assert!(digits.parse::<u16>().is_ok(), "{what}: no error code in {err:?}");
@@ -23,15 +23,15 @@ fn assert_refused(what: &str, seen: &(i32, String, String), code: i32) {
 }
 
 #[test]
-fn node_survives_the_torture_messages() {
+fn node_survives_sip_torture_messages() {
     let cluster = Cluster::single("basic.toml");
     let server = cluster.service(0);
     // The Via headers name hosts that do not exist. Responses go to the source address, at the
     // port that Via gives or implies.
     let socket = UdpSocket::bind("127.0.0.62:5060").expect("the address is free");
     socket.set_read_timeout(Some(Duration::from_millis(150))).expect("a UDP socket");
-    let watcher = Phone::new("127.0.0.63".parse().expect("an address"), "watch", "", 440);
-    let (mut answers, mut heard) = (Vec::new(), BTreeSet::new());
+    let prober = Phone::new("127.0.0.63".parse().expect("an address"), "watch", "", 440);
+    let (mut results, mut received) = (Vec::new(), BTreeSet::new());
     for case in torture::cases() {
         let name = case.name;
         socket.send_to(&case.bytes, server).expect("datagram sent");
@@ -39,7 +39,7 @@ fn node_survives_the_torture_messages() {
         let mut buffer = [0u8; 65_535];
         while let Ok((length, _)) = socket.recv_from(&mut buffer) {
             let text = String::from_utf8_lossy(&buffer[..length]).into_owned();
-            if !heard.insert(text.clone()) {
+            if !received.insert(text.clone()) {
                 // The rejection of an earlier INVITE is retransmitted, because the test sends no ACK.
                 continue;
             }
@@ -52,10 +52,10 @@ fn node_survives_the_torture_messages() {
         if case.is_parsable() {
             assert!(!statuses.contains(&400), "{name} is valid but got 400");
         }
-        assert_eq!(watcher.options(server), Some(200), "the node responds after {name}");
-        answers.push(format!("{name}: {}", statuses.first().map_or("-".into(), u16::to_string)));
+        assert_eq!(prober.options(server), Some(200), "the node responds after {name}");
+        results.push(format!("{name}: {}", statuses.first().map_or("-".into(), u16::to_string)));
     }
-    println!("{}", answers.join(", "));
+    println!("{}", results.join(", "));
     let text = cluster.api(1).get("/metrics").expect("a response").text;
     let drops: Vec<&str> =
         text.lines().filter(|line| line.contains("drop") && !line.starts_with('#') && !line.ends_with(" 0")).collect();
@@ -67,31 +67,31 @@ fn node_survives_the_torture_messages() {
 }
 
 #[test]
-fn a_site_file_that_cannot_be_applied() {
+fn invalid_site_files_and_commands_are_rejected() {
     let cluster = Cluster::single("basic.toml");
-    let folder = cluster.site_folder();
-    let good = std::fs::read_to_string(folder.join("basic.toml")).expect("readable site file");
+    let dir = cluster.site_dir();
+    let valid = std::fs::read_to_string(dir.join("basic.toml")).expect("readable site file");
     let apply = |name: &str, text: &str| {
-        let path = folder.join(name);
+        let path = dir.join(name);
         std::fs::write(&path, text).expect("writable directory");
         cluster.command(&["site", "apply", path.to_str().expect("plain ASCII")])
     };
 
-    let unknown = format!("{good}\n[[queue]]\nname = \"second\"\ncolour = \"red\"\n");
-    let line = unknown.lines().position(|line| line.starts_with("colour")).expect("the unknown key") + 1;
-    let seen = apply("unknown-key.toml", &unknown);
-    assert_refused("an unknown key in a site file", &seen, 5);
-    assert!(seen.2.contains("unknown-key.toml"), "names the file: {}", seen.2);
-    assert!(seen.2.contains(&format!("{line}")), "names line {line}: {}", seen.2);
-    assert!(seen.2.contains("colour"), "names the key: {}", seen.2);
+    let with_unknown_key = format!("{valid}\n[[queue]]\nname = \"second\"\ncolour = \"red\"\n");
+    let line = with_unknown_key.lines().position(|line| line.starts_with("colour")).expect("the unknown key") + 1;
+    let output = apply("unknown-key.toml", &with_unknown_key);
+    assert_rejected("an unknown key in a site file", &output, 5);
+    assert!(output.2.contains("unknown-key.toml"), "names the file: {}", output.2);
+    assert!(output.2.contains(&format!("{line}")), "names line {line}: {}", output.2);
+    assert!(output.2.contains("colour"), "names the key: {}", output.2);
 
-    let seen = apply("dangling.toml", &good.replace("queue:main", "queue:nowhere"));
-    assert_refused("a number routed to a missing queue", &seen, 5);
+    let output = apply("dangling.toml", &valid.replace("queue:main", "queue:nowhere"));
+    assert_rejected("a number routed to a missing queue", &output, 5);
 
-    std::fs::write(folder.join("hold.wav"), b"RIFF\xff\xff\xff\xffWAVEjunk").expect("a file");
-    assert_refused("a corrupt WAV", &apply("corrupt-wav.toml", &good), 5);
-    std::fs::remove_file(folder.join("hold.wav")).expect("written above");
-    assert_refused("a missing WAV", &apply("missing-wav.toml", &good), 5);
+    std::fs::write(dir.join("hold.wav"), b"RIFF\xff\xff\xff\xffWAVEjunk").expect("a file");
+    assert_rejected("a corrupt WAV", &apply("corrupt-wav.toml", &valid), 5);
+    std::fs::remove_file(dir.join("hold.wav")).expect("written above");
+    assert_rejected("a missing WAV", &apply("missing-wav.toml", &valid), 5);
 
     let (code, _, err) = cluster.command(&["site", "apply", "nowhere.toml"]);
     assert!(code == 3 || code == 5, "a missing site file: {code} {err}");
@@ -99,12 +99,12 @@ fn a_site_file_that_cannot_be_applied() {
     assert_eq!(code, 3, "a missing queue is reported as not found");
     let (code, _, _) = cluster.command(&["conquer"]);
     assert_eq!(code, 2, "an unknown subcommand is a usage error");
-    let stranger = cluster.api(1).with_token("not the token");
-    assert_eq!(stranger.get("/v1/calls").expect("a response").status, 401);
+    let unauthenticated = cluster.api(1).with_token("not the token");
+    assert_eq!(unauthenticated.get("/v1/calls").expect("a response").status, 401);
 }
 
 #[test]
-fn a_node_file_or_token_that_is_wrong() {
+fn second_daemon_and_invalid_node_files_are_rejected() {
     let cluster = Cluster::single("basic.toml");
     let file = cluster.dir().join("n1/node.toml");
     let run_with = |path: &Path| {
@@ -112,28 +112,28 @@ fn a_node_file_or_token_that_is_wrong() {
         command.arg("run").arg("--config").arg(path);
         run(&mut command)
     };
-    assert_refused("a second daemon on the same data directory", &run_with(&file), 1);
+    assert_rejected("a second daemon on the same data directory", &run_with(&file), 1);
 
     let text = std::fs::read_to_string(&file).expect("readable node file");
-    let odd = cluster.dir().join("n1/odd.toml");
-    std::fs::write(&odd, text.replacen("[listen]", "[listen]\ncolour = \"red\"", 1)).expect("writable directory");
-    let seen = run_with(&odd);
-    assert_refused("an unknown key in a node file", &seen, 5);
-    assert!(seen.2.contains("odd.toml") && seen.2.contains("colour"), "{}", seen.2);
+    let invalid = cluster.dir().join("n1/odd.toml");
+    std::fs::write(&invalid, text.replacen("[listen]", "[listen]\ncolour = \"red\"", 1)).expect("writable directory");
+    let output = run_with(&invalid);
+    assert_rejected("an unknown key in a node file", &output, 5);
+    assert!(output.2.contains("odd.toml") && output.2.contains("colour"), "{}", output.2);
 
-    let seen = run_with(&cluster.dir().join("n1/nowhere.toml"));
-    assert!(matches!(seen.0, 3 | 5), "a missing node file: {seen:?}");
+    let output = run_with(&cluster.dir().join("n1/nowhere.toml"));
+    assert!(matches!(output.0, 3 | 5), "a missing node file: {output:?}");
 
-    let answers =
-        within_time(DEADLINE, || cluster.api(1).get("/health/ready").ok().filter(|answer| answer.status == 200));
-    assert!(answers.is_some(), "the first daemon keeps serving");
+    let ready =
+        poll_until(DEADLINE, || cluster.api(1).get("/health/ready").ok().filter(|response| response.status == 200));
+    assert!(ready.is_some(), "the first daemon keeps serving");
 }
 
 #[test]
-fn a_full_port_pool_is_refused_and_recovers() {
+fn rtp_port_exhaustion_rejects_calls_and_recovers() {
     let mut cluster = Cluster::start("basic.toml");
     let number = 2;
-    cluster.end(number);
+    cluster.terminate(number);
     let path = cluster.dir().join("n2/node.toml");
     let text = std::fs::read_to_string(&path).expect("readable node file");
     let small: String = text
@@ -150,7 +150,7 @@ fn a_full_port_pool_is_refused_and_recovers() {
     });
     let phone = Phone::new("127.0.0.64".parse().expect("an address"), "5550002", "", 440);
     let mut calls = Vec::new();
-    let refused = (0..12).find_map(|_| {
+    let rejected_status = (0..12).find_map(|_| {
         let call = phone.call(server, "4008");
         if call.answered(DEADLINE) {
             calls.push(call);
@@ -158,18 +158,18 @@ fn a_full_port_pool_is_refused_and_recovers() {
         }
         call.view().status
     });
-    assert_eq!(refused, Some(503), "after {} calls", calls.len());
+    assert_eq!(rejected_status, Some(503), "after {} calls", calls.len());
     println!("{} calls fit, the next got 503", calls.len());
     for call in &calls {
         call.hang_up();
     }
-    let serves = || {
+    let try_call = || {
         let call = phone.call(server, "4008");
         let answered = call.answered(DEADLINE);
         call.hang_up();
         answered.then_some(())
     };
-    eventually(DEADLINE, "the ports are released", serves);
+    eventually(DEADLINE, "the ports are released", try_call);
 
     // One extension is limited to a quarter of the ports, even on a trusted network. Here that is one call.
     let trusted = "127.0.0.1".parse().expect("an address");
@@ -178,6 +178,6 @@ fn a_full_port_pool_is_refused_and_recovers() {
     assert!(first.answered(DEADLINE), "{:?}", first.view());
     let second = extension.call(server, "4008").ended(DEADLINE);
     assert_eq!(second.and_then(|view| view.status), Some(403));
-    eventually(DEADLINE, "other callers still get ports", serves);
+    eventually(DEADLINE, "other callers still get ports", try_call);
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }

@@ -4,74 +4,74 @@ use std::path::Path;
 use std::process::Stdio;
 
 use serde_json::Value;
-use strowger_tests::clock::Clock;
-use strowger_tests::lone::{Lone, OWN};
+use strowger_tests::clock::FakeClock;
+use strowger_tests::lone::{StandaloneHost, HOST_ADDRESS};
 use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::programs;
 
 const FORTY_DAYS_H: usize = 40 * 24;
 
 /// Runs the CLI over HTTPS, optionally with a fake clock.
-fn ask(machine: &Lone, clock: Option<&Clock>, words: &[&str]) -> (i32, String, String) {
-    let mut command = machine.command(&programs::path("strowger"), words);
+fn run_cli(host: &StandaloneHost, clock: Option<&FakeClock>, args: &[&str]) -> (i32, String, String) {
+    let mut command = host.command(&programs::path("strowger"), args);
     command
-        .env("STROWGER_API", format!("https://{OWN}:8080"))
-        .env("STROWGER_TOKEN_FILE", machine.path("data/admin.token"))
-        .env("STROWGER_CA_FILE", machine.path("data/ca.pem"))
-        .envs(clock.map(Clock::environment).into_iter().flatten());
+        .env("STROWGER_API", format!("https://{HOST_ADDRESS}:8080"))
+        .env("STROWGER_TOKEN_FILE", host.path("data/admin.token"))
+        .env("STROWGER_CA_FILE", host.path("data/ca.pem"))
+        .envs(clock.map(FakeClock::environment).into_iter().flatten());
     programs::run(&mut command)
 }
 
 /// The expiry time of the node's certificate.
-fn end(machine: &Lone, clock: Option<&Clock>) -> Option<String> {
-    let (_, nodes, _) = ask(machine, clock, &["node", "list", "--output", "json"]);
+fn certificate_expiry(host: &StandaloneHost, clock: Option<&FakeClock>) -> Option<String> {
+    let (_, nodes, _) = run_cli(host, clock, &["node", "list", "--output", "json"]);
     let nodes: Value = serde_json::from_str(&nodes).ok()?;
     Some(nodes[0]["certificate_ends_at"].as_str()?.to_owned())
 }
 
 /// Established client connections to the node: both endpoints, without the queue sizes.
-fn connections(machine: &Lone) -> String {
-    let words = ["-tnH", "state", "established", "dport", "=", ":8080"];
-    let lines = programs::run(&mut machine.command(Path::new("ss"), &words)).1;
-    let ends = |line: &str| line.split_whitespace().skip(2).collect::<Vec<_>>().join(" ");
-    lines.lines().map(ends).collect::<Vec<_>>().join("\n")
+fn connections(host: &StandaloneHost) -> String {
+    let args = ["-tnH", "state", "established", "dport", "=", ":8080"];
+    let lines = programs::run(&mut host.command(Path::new("ss"), &args)).1;
+    let endpoints = |line: &str| line.split_whitespace().skip(2).collect::<Vec<_>>().join(" ");
+    lines.lines().map(endpoints).collect::<Vec<_>>().join("\n")
 }
 
 #[test]
-fn certificate_is_renewed_under_open_connections() {
-    let Some(mut machine) = Lone::make() else {
+fn certificate_renewal_keeps_open_connections() {
+    let Some(mut host) = StandaloneHost::create() else {
         return;
     };
-    let file = machine.path("node.toml");
-    let (code, _, err) = machine.run("strowgerd", &["init", "--config", &file]);
+    let file = host.path("node.toml");
+    let (code, _, err) = host.run("strowgerd", &["init", "--config", &file]);
     assert_eq!(code, 0, "{err}");
-    let folder = tempfile::tempdir().expect("temp dir");
-    let clock = Clock::real(folder.path());
-    let daemon = machine.start_with(&clock.environment());
-    let first = eventually(DEADLINE, "the node reports its certificate expiry", || end(&machine, None));
+    let dir = tempfile::tempdir().expect("temp dir");
+    let clock = FakeClock::real(dir.path());
+    let daemon = host.start_with(&clock.environment());
+    let first = eventually(DEADLINE, "the node reports its certificate expiry", || certificate_expiry(&host, None));
     println!("the certificate expires at {first}");
     let follow = ["events", "--output", "json"];
-    let mut follower = machine.command(&programs::path("strowger"), &follow);
+    let mut follower = host.command(&programs::path("strowger"), &follow);
     let mut follower = follower
-        .env("STROWGER_API", format!("https://{OWN}:8080"))
-        .env("STROWGER_TOKEN_FILE", machine.path("data/admin.token"))
-        .env("STROWGER_CA_FILE", machine.path("data/ca.pem"))
+        .env("STROWGER_API", format!("https://{HOST_ADDRESS}:8080"))
+        .env("STROWGER_TOKEN_FILE", host.path("data/admin.token"))
+        .env("STROWGER_CA_FILE", host.path("data/ca.pem"))
         .stdout(Stdio::null())
         .spawn()
         .expect("the CLI starts");
-    let open =
-        eventually(DEADLINE, "a client is connected", || Some(connections(&machine)).filter(|open| !open.is_empty()));
+    let established =
+        eventually(DEADLINE, "a client is connected", || Some(connections(&host)).filter(|established| !established.is_empty()));
 
-    clock.leap(daemon, FORTY_DAYS_H);
-    let later = clock.moved_to(clock.now().plus(40 * 86_400));
+    clock.jump(daemon, FORTY_DAYS_H);
+    let later = clock.set_to(clock.now().plus(40 * 86_400));
     let second =
-        eventually(DEADLINE, "the certificate is renewed", || end(&machine, Some(&later)).filter(|end| *end != first));
+        eventually(DEADLINE, "the certificate is renewed", || certificate_expiry(&host, Some(&later)).filter(|expiry| *expiry != first));
     println!("forty days later it expires at {second}");
     assert!(second > first);
-    let still = connections(&machine);
-    assert!(still.contains(open.trim()), "{open} became {still}");
+    let still_open = connections(&host);
+    assert!(still_open.contains(established.trim()), "{established} became {still_open}");
     // A client whose clock was not advanced reports clock skew.
-    let (code, _, err) = ask(&machine, None, &["node", "list"]);
+    let (code, _, err) = run_cli(&host, None, &["node", "list"]);
     assert_eq!(code, 4);
     assert!(err.contains("clock skew: local time is"), "{err}");
     println!("{err}");

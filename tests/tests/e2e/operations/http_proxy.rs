@@ -15,10 +15,10 @@ pub(crate) struct Server(Child, PathBuf);
 
 impl Server {
     /// Runs `script` in `dir` and waits until it listens on `address`.
-    pub(crate) fn start(folder: &Path, script: &str, address: &str) -> Self {
-        let path = folder.join(format!("{address}.log"));
+    pub(crate) fn start(dir: &Path, script: &str, address: &str) -> Self {
+        let path = dir.join(format!("{address}.log"));
         let log = File::create(&path).expect("writable");
-        let child = shell(folder, &format!("exec {script} 2>&1")).stdout(log).spawn();
+        let child = shell(dir, &format!("exec {script} 2>&1")).stdout(log).spawn();
         let server = Self(child.expect("a shell"), path);
         eventually(DEADLINE, script, || TcpStream::connect(address).ok());
         server
@@ -38,51 +38,51 @@ impl Drop for Server {
 }
 
 /// A shell in `dir`, without the host's proxy and CA settings.
-pub(crate) fn shell(folder: &Path, script: &str) -> Command {
-    let path = format!("{}:/usr/sbin:/usr/bin:/sbin:/bin", programs::folder().display());
+pub(crate) fn shell(dir: &Path, script: &str) -> Command {
+    let path = format!("{}:/usr/sbin:/usr/bin:/sbin:/bin", programs::dir().display());
     let mut command = Command::new("/bin/sh");
-    command.args(["-ec", script]).current_dir(folder).env_clear().env("PATH", path).env("HOME", folder);
+    command.args(["-ec", script]).current_dir(dir).env_clear().env("PATH", path).env("HOME", dir);
     command
 }
 
-pub(crate) fn succeed(command: &mut Command) -> String {
+pub(crate) fn run_ok(command: &mut Command) -> String {
     let (code, out, err) = programs::run(command);
     assert_eq!(code, 0, "{command:?}: {out}{err}");
     out
 }
 
 /// Writes the self-signed `NAME.pem` and `NAME.key`.
-pub(crate) fn self_signed(folder: &Path, name: &str, alt_name: &str) {
+pub(crate) fn self_signed(dir: &Path, name: &str, alt_name: &str) {
     let script = format!(
         "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN={name} \
          -addext subjectAltName={alt_name} -addext basicConstraints=CA:FALSE -keyout {name}.key -out {name}.pem"
     );
-    succeed(&mut shell(folder, &script));
+    run_ok(&mut shell(dir, &script));
 }
 
 /// These tests add addresses and bind low ports, which they may do only in a network namespace.
-pub(crate) fn has_namespace() -> bool {
+pub(crate) fn enter_namespace() -> bool {
     unshare(CloneFlags::CLONE_NEWNET)
-        .inspect_err(|why| strowger_tests::prerequisite::missing(format!("root, for network namespaces ({why})")))
+        .inspect_err(|reason| strowger_tests::prerequisite::missing(format!("root, for network namespaces ({reason})")))
         .is_ok()
 }
 
 /// Applies `basic.toml` with further sections.
 pub(crate) fn apply(cluster: &Cluster, sections: &str) -> (i32, String, String) {
-    let basic = fs::read_to_string(cluster.site_folder().join("basic.toml")).expect("copied");
-    let path = cluster.site_folder().join("extended.toml");
+    let basic = fs::read_to_string(cluster.site_dir().join("basic.toml")).expect("copied");
+    let path = cluster.site_dir().join("extended.toml");
     fs::write(&path, basic + sections).expect("writable");
     cluster.command(&["site", "apply", &path.to_string_lossy()])
 }
 
 /// Writes the files that the proxy and mock services need, and returns the nodes' environment.
-fn prepare(folder: &Path) -> Vec<(String, String)> {
+fn prepare(dir: &Path) -> Vec<(String, String)> {
     for name in ["crm", "mail"] {
-        self_signed(folder, name, "IP:192.0.2.80");
+        self_signed(dir, name, "IP:192.0.2.80");
     }
     let proxy = "Port 3128\nListen 127.0.0.1\nBind 192.0.2.81\nTimeout 60\nBasicAuth pbx s3cret\nLogLevel Error\n";
     for (name, text) in [("shared.secret", "s3cret\n"), ("refresh.secret", "initial"), ("proxy.conf", proxy)] {
-        fs::write(folder.join(name), text).expect("writable");
+        fs::write(dir.join(name), text).expect("writable");
     }
     let variables = [
         ("SSL_CERT_FILE", "DIR/crm.pem"),
@@ -98,24 +98,24 @@ fn prepare(folder: &Path) -> Vec<(String, String)> {
         ("STROWGER__MAIL__CLIENT_ID", "mail"),
         ("STROWGER__MAIL__PASSWORD_FILE", "DIR/shared.secret"),
     ];
-    variables.map(|(name, value)| (name.to_owned(), value.replace("DIR", &folder.to_string_lossy()))).into()
+    variables.map(|(name, value)| (name.to_owned(), value.replace("DIR", &dir.to_string_lossy()))).into()
 }
 
 #[test]
 fn integrations_authenticate_through_a_proxy_across_failover() {
-    if !has_namespace() {
+    if !enter_namespace() {
         return;
     }
     let mut servers = None;
-    let mut cluster = Cluster::start_in("basic.toml", |folder| {
+    let mut cluster = Cluster::start_with_env("basic.toml", |dir| {
         for host in [80, 81] {
             ip(&format!("address add 192.0.2.{host}/32 dev lo")).expect("our namespace");
         }
-        let environment = prepare(folder);
+        let environment = prepare(dir);
         let services = format!("python3 '{}'", programs::fixture("company/services.py").display());
         servers = Some((
-            Server::start(folder, "tinyproxy -d -c proxy.conf", "127.0.0.1:3128"),
-            Server::start(folder, &services, "192.0.2.80:443"),
+            Server::start(dir, "tinyproxy -d -c proxy.conf", "127.0.0.1:3128"),
+            Server::start(dir, &services, "192.0.2.80:443"),
         ));
         environment
     });
@@ -127,15 +127,15 @@ fn integrations_authenticate_through_a_proxy_across_failover() {
         let (_, list, _) = cluster.command(&["customer", "list"]);
         (list.contains("Anna") && list.contains("王伟")).then_some(())
     });
-    let look_up = |cluster: &Cluster, key: &str| {
+    let lookup = |cluster: &Cluster, key: &str| {
         let (_, out, err) = cluster.command(&["lookup", "test", "orders", key]);
         assert!(out.contains("sent"), "{out}{err}");
     };
-    look_up(&cluster, "revoke");
-    look_up(&cluster, "revoke");
+    lookup(&cluster, "revoke");
+    lookup(&cluster, "revoke");
 
     // Stored secrets replace missing files, but only for the same recipients.
-    fs::remove_file(cluster.site_folder().join("refresh.secret")).expect("written");
+    fs::remove_file(cluster.site_dir().join("refresh.secret")).expect("written");
     assert_eq!(apply(&cluster, &site.replace("alarm.*", "alarm.raised")).0, 0);
     for (from, to, error) in [
         ("80/orders", "81/orders", "belongs to a different address"),
@@ -154,23 +154,23 @@ fn integrations_authenticate_through_a_proxy_across_failover() {
     for line in ["webhook s3cret True\n".to_owned(), format!("mail {host}")] {
         eventually(DEADLINE, &line, || services.log().contains(&line).then_some(()));
     }
-    look_up(&cluster, "1");
-    look_up(&cluster, "2");
+    lookup(&cluster, "1");
+    lookup(&cluster, "2");
     assert_eq!(services.log().matches("grant refresh_token").count(), 3);
 }
 
 #[test]
 fn sql_connector_reads_an_idle_wal_database_on_a_read_only_mount() {
-    if !has_namespace() {
+    if !enter_namespace() {
         return;
     }
-    let folder = tempfile::tempdir().expect("a directory");
+    let dir = tempfile::tempdir().expect("a directory");
     let script = r#"
         mkdir db; echo s3cret >secret
         python3 -c "import sqlite3; c = sqlite3.connect('db/a'); c.executescript('PRAGMA journal_mode=WAL; CREATE TABLE t AS SELECT 4711 AS n'); c.close()"
         printf '[strowger-sql]\nlisten=127.0.0.1:4780\nsecret_file=secret\n[t]\nsqlite=db/a\nquery=SELECT n FROM t WHERE {key}\n' >sql.ini
         unshare -m sh -ec 'mount --bind -o ro db db; "$CONNECTOR" sql.ini t 1'"#;
     let connector = programs::repository().join("packaging/dist/sql/strowger-sql");
-    let row = succeed(shell(folder.path(), script).env("CONNECTOR", connector));
+    let row = run_ok(shell(dir.path(), script).env("CONNECTOR", connector));
     assert!(row.contains("4711"), "{row}");
 }

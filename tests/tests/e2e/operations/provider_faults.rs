@@ -33,49 +33,49 @@ const PHASE_TIMEOUT: Duration = Duration::from_secs(180);
 
 #[test]
 #[ignore = "make test-long PART=providers"]
-fn down() {
-    outage(Outage::Down);
+fn survives_provider_outage() {
+    run_outage(Outage::Down);
 }
 
 #[test]
 #[ignore = "make test-long PART=providers"]
-fn throttled() {
-    outage(Outage::Throttled);
+fn survives_throttling() {
+    run_outage(Outage::Throttled);
 }
 
 #[test]
 #[ignore = "make test-long PART=providers"]
-fn over_quota() {
-    outage(Outage::OverQuota);
+fn survives_quota_exhaustion() {
+    run_outage(Outage::OverQuota);
 }
 
 #[test]
 #[ignore = "make test-long PART=providers"]
-fn expired_credentials() {
-    outage(Outage::ExpiredCredentials);
+fn survives_expired_credentials() {
+    run_outage(Outage::ExpiredCredentials);
 }
 
 #[test]
 #[ignore = "make test-long PART=providers"]
-fn internal_error() {
-    outage(Outage::InternalError);
+fn survives_internal_errors() {
+    run_outage(Outage::InternalError);
 }
 
 #[test]
 #[ignore = "make test-long PART=providers"]
-fn slow() {
+fn survives_slow_responses() {
     Row::start(Fault::Slow, 1).finish();
 }
 
 #[test]
 #[ignore = "make test-long PART=providers"]
-fn slower_than_the_timeout() {
+fn survives_response_timeouts() {
     interrupt(Fault::Stall, 1, |_| sleep(STALL));
 }
 
 #[test]
 #[ignore = "make test-long PART=providers"]
-fn one_bad_item() {
+fn bad_item_does_not_block_others() {
     let mut row = Row::start(Fault::BadItem, 1);
     row.expect("before `job retry`", checks::settled);
     // A rejected call is a result of its task, not a dead letter.
@@ -88,25 +88,25 @@ fn one_bad_item() {
 
 #[test]
 #[ignore = "make test-long PART=providers"]
-fn empty_success() {
+fn survives_empty_success_response() {
     Row::start(Fault::EmptySuccess, 1).finish();
 }
 
 #[test]
-fn lost_reply() {
+fn survives_lost_reply() {
     Row::short(Fault::LostReply).finish();
 }
 
 #[test]
 #[ignore = "make test-long PART=providers"]
-fn lost_reply_with_case_actions() {
+fn case_actions_survive_lost_reply() {
     Row::start(Fault::LostReply, 1).finish();
 }
 
 /// A single node runs every kind, so the kill interrupts them all.
 #[test]
 #[ignore = "make test-long PART=providers"]
-fn node_kill_and_restart() {
+fn survives_node_kill_and_restart() {
     interrupt(Fault::NodeKill, 1, |workload| {
         workload.cluster.kill(1);
         workload.restart(1);
@@ -115,14 +115,14 @@ fn node_kill_and_restart() {
 
 #[test]
 #[ignore = "make test-long PART=providers"]
-fn leader_kill_and_failover() {
+fn survives_leader_failover() {
     interrupt(Fault::NodeKill, 3, |workload| {
         workload.cluster.kill(workload.cluster.leader());
     });
 }
 
 /// Each provider recovers once its alarm has been seen, because more than five alarms of one code are merged.
-fn outage(outage: Outage) {
+fn run_outage(outage: Outage) {
     let mut row = Row::start(Fault::Outage(outage), 1);
     let since = Instant::now();
     row.expect("during the outage", |cell, snapshot| {

@@ -8,7 +8,7 @@ use strowger_tests::cluster::{Cluster, GREETING_HZ, MUSIC_HZ};
 use strowger_tests::phone::{Call, Phone, Policy};
 use strowger_tests::poll::{DEADLINE, eventually};
 
-use crate::failover::reinvite::{answers, hears};
+use crate::failover::reinvite::{auto_answer, assert_tone};
 
 pub(crate) fn run(cluster: &Cluster, arguments: &[&str]) -> Value {
     let (code, out, error) = cluster.command(&[arguments, &["--json"][..]].concat());
@@ -16,19 +16,19 @@ pub(crate) fn run(cluster: &Cluster, arguments: &[&str]) -> Value {
     serde_json::from_str(&out).expect("JSON")
 }
 
-pub(crate) fn task_when(cluster: &Cluster, number: &str, fits: impl Fn(&Value) -> bool) -> Value {
+pub(crate) fn wait_for_task(cluster: &Cluster, number: &str, predicate: impl Fn(&Value) -> bool) -> Value {
     eventually(DEADLINE, &format!("the task for {number} advances"), || {
-        cluster.command_list(&["task", "list", "--number", number]).pop().filter(&fits)
+        cluster.command_list(&["task", "list", "--number", number]).pop().filter(&predicate)
     })
 }
 
 /// Adds the campaign `news`, which is always open, and imports its list.
-pub(crate) fn start_text_campaign(cluster: &Cluster, keys: &[&str], list: &str) {
+pub(crate) fn start_text_campaign(cluster: &Cluster, settings: &[&str], list: &str) {
     let days = ["mon", "tue", "wed", "thu", "fri", "sat", "sun"].map(|day| format!("{day}=00:00-24:00"));
     let days: Vec<&str> = days.iter().map(String::as_str).collect();
     run(cluster, &[&["site", "add", "hours", "always"][..], &days[..]].concat());
-    run(cluster, &[&["site", "add", "campaign", "news", "hours=always", "text=Hello {name}"][..], keys].concat());
-    let file = cluster.site_folder().join("list.csv");
+    run(cluster, &[&["site", "add", "campaign", "news", "hours=always", "text=Hello {name}"][..], settings].concat());
+    let file = cluster.site_dir().join("list.csv");
     std::fs::write(&file, list).expect("writable");
     run(cluster, &["task", "import", "news", file.to_str().expect("UTF-8")]);
 }
@@ -49,16 +49,16 @@ fn dial(cluster: &Cluster, gateway: &Phone, number: &str, is_silent: bool) -> Ca
 }
 
 #[test]
-fn a_survey_collects_answers_and_leaves_a_voicemail() {
+fn survey_collects_answers_and_leaves_voicemail() {
     let cluster = Cluster::single("agentless.toml");
     let gateway = gateway();
     gateway.set_policy(Policy::Ring);
     let machine = dial(&cluster, &gateway, "+493062340001", false);
     let respondent = dial(&cluster, &gateway, "+493062340002", true);
-    let refuser = dial(&cluster, &gateway, "+493062340003", true);
-    for (call, digit) in [(&respondent, "5"), (&refuser, "9")] {
-        hears(call, MUSIC_HZ, "the callee");
-        call.audio().dial(digit);
+    let opt_out = dial(&cluster, &gateway, "+493062340003", true);
+    for (call, digit) in [(&respondent, "5"), (&opt_out, "9")] {
+        assert_tone(call, MUSIC_HZ, "the callee");
+        call.audio().send_dtmf(digit);
     }
     assert!(machine.audio().watched_at().is_none(), "the message waits for the end of the beep");
     machine.audio().set_muted(true);
@@ -70,7 +70,7 @@ fn a_survey_collects_answers_and_leaves_a_voicemail() {
     });
     respondent.hang_up();
 
-    let done = |number| task_when(&cluster, number, |task| task["state"] == "done");
+    let done = |number| wait_for_task(&cluster, number, |task| task["state"] == "done");
     assert_eq!(done("+493062340001")["note"], "left a voicemail");
     assert!(machine.audio().watched_at().is_some());
     let response = &done("+493062340002")["response"];
@@ -81,7 +81,7 @@ fn a_survey_collects_answers_and_leaves_a_voicemail() {
     assert_eq!(results["amd"], json!({"machine": 1, "unknown": 2}));
     assert_eq!(results["conversion"], json!({"percent": 50.0, "low": 9.45, "high": 90.55}));
 
-    let file = cluster.site_folder().join("list.csv");
+    let file = cluster.site_dir().join("list.csv");
     let path = file.to_str().expect("UTF-8");
     run(&cluster, &["task", "export", path, "poll"]);
     let export = std::fs::read_to_string(&file).expect("the export").replace('"', "");
@@ -93,12 +93,12 @@ fn a_survey_collects_answers_and_leaves_a_voicemail() {
 
 #[test]
 #[ignore = "make test-long PART=scenarios"]
-fn a_leader_failure_calls_nobody_twice() {
+fn leader_failure_causes_no_duplicate_calls() {
     let mut cluster = Cluster::start("agentless.toml");
     let gateway = gateway();
-    answers(&gateway);
+    auto_answer(&gateway);
     run(&cluster, &["site", "set", "campaign.reminder.remind_s="]);
-    let file = cluster.site_folder().join("list.csv");
+    let file = cluster.site_dir().join("list.csv");
     std::fs::write(&file, (10..70).map(|n| format!("+4930623400{n}\n")).collect::<String>()).expect("writable");
     run(&cluster, &["task", "import", "reminder", file.to_str().expect("UTF-8")]);
     gateway.incoming(15, DEADLINE).expect("the campaign dials");
@@ -107,8 +107,8 @@ fn a_leader_failure_calls_nobody_twice() {
         let campaign = cluster.any_api().get("/v1/campaigns/reminder").ok()?.json;
         (campaign["due"] == 0 && campaign["dialling"] == 0).then_some(campaign)
     });
-    let called: BTreeSet<String> = gateway.calls().iter().map(|call| call.peer_message().user("To")).collect();
-    assert_eq!(called.len(), gateway.calls().len());
+    let dialled: BTreeSet<String> = gateway.calls().iter().map(|call| call.peer_message().user("To")).collect();
+    assert_eq!(dialled.len(), gateway.calls().len());
     let count = |name: &str| campaign[name].as_u64().expect("a count");
     assert!(count("done") + count("again") == 60 && count("reached") >= 50, "{campaign}");
 }

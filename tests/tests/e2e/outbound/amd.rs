@@ -10,9 +10,9 @@ use strowger_media::amd::{AmdDetector, AmdPhase, AmdResult};
 use strowger_tests::asterisk::Asterisk;
 use strowger_tests::cluster::Cluster;
 use strowger_tests::poll::{DEADLINE, eventually};
-use strowger_tests::unpacked::Unpacked;
+use strowger_tests::unpacked::DebPackage;
 
-use crate::outbound::agentless::{run, task_when};
+use crate::outbound::agentless::{run, wait_for_task};
 
 /// Pairs of voice and text.
 type Greetings = [(&'static str, &'static str); 6];
@@ -63,7 +63,7 @@ fn speech((voice, text): (&str, &str)) -> Vec<i16> {
 }
 
 /// Simulates a line: delays `audio` by `delay_ms`, attenuates it by `divisor` and adds white noise with peak `noise`.
-fn on_line(audio: &[i16], (delay_ms, divisor, noise): (usize, i16, i32)) -> Vec<i16> {
+fn impair(audio: &[i16], (delay_ms, divisor, noise): (usize, i16, i32)) -> Vec<i16> {
     let mut state = 1_u32;
     let samples = [&silence(delay_ms)[..], audio, &silence(6_000)[..]].concat().into_iter().map(|sample| {
         state = state.wrapping_mul(1_664_525).wrapping_add(1_013_904_223);
@@ -83,11 +83,11 @@ fn detect(phase: AmdPhase, audio: &[i16]) -> (AmdResult, usize) {
 fn greetings_are_classified_by_their_cadence() {
     let (hello, voicemail) = (speech(SHORT[0]), speech(VOICEMAIL[1]));
     for line in [(300, 1, 0), (0, 8, 0), (1_500, 1, 600)] {
-        for (audio, wanted) in
+        for (audio, expected) in
             [(&hello, AmdResult::Human), (&voicemail, AmdResult::Machine), (&Vec::new(), AmdResult::Unknown)]
         {
-            let (result, ms) = detect(AmdPhase::Classify, &on_line(audio, line));
-            assert_eq!(result, wanted, "{line:?}");
+            let (result, ms) = detect(AmdPhase::Classify, &impair(audio, line));
+            assert_eq!(result, expected, "{line:?}");
             assert!(ms <= line.0 + 2_100, "{ms} ms on {line:?}");
         }
     }
@@ -95,22 +95,22 @@ fn greetings_are_classified_by_their_cadence() {
 }
 
 #[test]
-fn a_message_starts_after_the_beep_or_a_long_silence() {
+fn message_starts_after_beep_or_long_silence() {
     let greeting = speech(VOICEMAIL[0]);
     let with_beep = [greeting.clone(), silence(1_000), tone(1_400.0, 400)].concat();
     for (audio, wait_ms) in [(with_beep, 0..=40), (greeting, 1_900..=2_540)] {
-        let (result, ms) = detect(AmdPhase::AwaitBeep, &on_line(&audio, (0, 1, 100)));
+        let (result, ms) = detect(AmdPhase::AwaitBeep, &impair(&audio, (0, 1, 100)));
         assert_eq!(result, AmdResult::GreetingEnded);
         assert!(wait_ms.contains(&(ms - audio.len() / 8)), "{ms} ms");
     }
 }
 
-fn write_sln(folder: &Path, name: &str, audio: &[i16]) {
+fn write_sln(dir: &Path, name: &str, audio: &[i16]) {
     let bytes: Vec<u8> = audio.iter().flat_map(|sample| sample.to_le_bytes()).collect();
-    std::fs::write(folder.join(format!("{name}.sln")), bytes).expect("writable directory");
+    std::fs::write(dir.join(format!("{name}.sln")), bytes).expect("writable directory");
 }
 
-fn start_asterisk(package: Unpacked, dialplan: String, pjsip: &str) -> Asterisk {
+fn start_asterisk(package: DebPackage, dialplan: String, pjsip: &str) -> Asterisk {
     let files = [("extensions.conf", dialplan), ("amd.conf", AMD_CONF.to_owned()), ("pjsip.conf", pjsip.to_owned())];
     let asterisk = Asterisk::start(package, &files);
     for module in ["app_amd", "app_playback", "app_senddtmf", "format_sln", "func_global", "res_clioriginate"] {
@@ -121,15 +121,15 @@ fn start_asterisk(package: Unpacked, dialplan: String, pjsip: &str) -> Asterisk 
 
 #[test]
 #[ignore = "make test-long PART=interop"]
-fn compared_with_asterisk() {
-    let Some(package) = Unpacked::new("asterisk") else {
+fn amd_has_no_more_false_positives_than_asterisk() {
+    let Some(package) = DebPackage::new("asterisk") else {
         return;
     };
-    let folder = tempfile::tempdir().expect("temp dir");
+    let dir = tempfile::tempdir().expect("temp dir");
     let dialplan = format!(
         "[play]\nexten => _X!,1,Answer(,i)\nsame => n,Playback({}/${{EXTEN}})\n\
          [amd]\nexten => _X!,1,AMD()\nsame => n,Set(GLOBAL(R${{EXTEN}})=${{AMDSTATUS}})\n",
-        folder.path().display()
+        dir.path().display()
     );
     let asterisk = start_asterisk(package, dialplan, "");
     let lines = [
@@ -143,8 +143,8 @@ fn compared_with_asterisk() {
     for (kind, greetings) in [("short", SHORT), ("business", BUSINESS), ("voicemail", VOICEMAIL)] {
         for (condition, line) in lines {
             let ours = greetings.map(|greeting| {
-                let (id, audio): (u32, _) = (ids.next().expect("endless"), on_line(&speech(greeting), line));
-                write_sln(folder.path(), &id.to_string(), &audio);
+                let (id, audio): (u32, _) = (ids.next().expect("endless"), impair(&speech(greeting), line));
+                write_sln(dir.path(), &id.to_string(), &audio);
                 asterisk.command(&format!("channel originate Local/{id}@play/n extension {id}@amd"));
                 (id, detect(AmdPhase::Classify, &audio))
             });
@@ -152,30 +152,30 @@ fn compared_with_asterisk() {
                 let globals = asterisk.command("dialplan show globals");
                 ours.iter().all(|(id, _)| globals.contains(&format!("R{id}="))).then_some(globals)
             });
-            let theirs = ours.iter().filter(|(id, _)| globals.contains(&format!("R{id}=MACHINE"))).count();
-            let machines = ours.iter().filter(|(_, (result, _))| *result == AmdResult::Machine).count();
+            let asterisk_machines = ours.iter().filter(|(id, _)| globals.contains(&format!("R{id}=MACHINE"))).count();
+            let our_machines = ours.iter().filter(|(_, (result, _))| *result == AmdResult::Machine).count();
             let slowest = ours.iter().map(|(_, (_, ms))| *ms).max().unwrap_or(0);
-            println!("| {kind} | {condition} | {machines} | {theirs} | {slowest} |");
-            assert!(kind != "short" || machines <= theirs, "more false positives than Asterisk");
+            println!("| {kind} | {condition} | {our_machines} | {asterisk_machines} | {slowest} |");
+            assert!(kind != "short" || our_machines <= asterisk_machines, "more false positives than Asterisk");
         }
     }
 }
 
 #[test]
 #[ignore = "make test-long PART=interop"]
-fn a_campaign_tells_asterisk_callees_apart() {
-    let Some(package) = Unpacked::new("asterisk") else {
+fn campaign_distinguishes_human_from_machine_on_asterisk() {
+    let Some(package) = DebPackage::new("asterisk") else {
         return;
     };
     let cluster = Cluster::start("agentless.toml");
-    let folder = cluster.site_folder();
-    write_sln(&folder, "1", &speech(SHORT[0]));
-    write_sln(&folder, "2", &[speech(VOICEMAIL[0]), tone(1_000.0, 400)].concat());
+    let dir = cluster.site_dir();
+    write_sln(&dir, "1", &speech(SHORT[0]));
+    write_sln(&dir, "2", &[speech(VOICEMAIL[0]), tone(1_000.0, 400)].concat());
     // Asterisk sends no RTP during Wait(), like a carrier with silence suppression.
     let dialplan = format!(
         "[callees]\nexten => _+X.,1,Answer()\nsame => n,Playback({}/${{EXTEN:-1}})\nsame => n,Wait(4)\n\
          same => n,SendDTMF(4)\nsame => n,Wait(1)\n",
-        folder.display()
+        dir.display()
     );
     let pjsip = "[udp]\ntype = transport\nprotocol = udp\nbind = 127.0.0.52:5070\n\
         [pbx]\ntype = endpoint\ncontext = callees\nallow = alaw\nmedia_address = 127.0.0.52\nbind_rtp_to_media_address = yes\n\
@@ -185,7 +185,7 @@ fn a_campaign_tells_asterisk_callees_apart() {
     for number in numbers {
         run(&cluster, &["task", "add", "poll", "--number", number]);
     }
-    let [person, machine] = numbers.map(|number| task_when(&cluster, number, |task| task["state"] == "done"));
+    let [person, machine] = numbers.map(|number| wait_for_task(&cluster, number, |task| task["state"] == "done"));
     assert_eq!(person["response"]["answers"]["score"], "4", "{person}");
     assert_eq!(machine["note"], "left a voicemail");
     assert_eq!(run(&cluster, &["campaign", "results", "poll"])["amd"], json!({"human": 1, "machine": 1}));

@@ -11,10 +11,10 @@ use serde_json::Value;
 use strowger_tests::cluster::{Cluster, node_number};
 use strowger_tests::phone::{Call, Phone, Policy};
 use strowger_tests::poll::{DEADLINE, eventually};
-use strowger_tests::rtp::Light;
+use strowger_tests::rtp::RtpPump;
 use strowger_tests::sipp::Sipp;
 
-use crate::failover::reinvite::{answers, hears};
+use crate::failover::reinvite::{auto_answer, assert_tone};
 
 const CARRIER: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::new(127, 0, 0, 52)), 5_070);
 const AGENT_HZ: u32 = 440;
@@ -23,7 +23,7 @@ fn phone(cluster: &Cluster, n: u8) -> Phone {
     let extension = format!("100{n}");
     let phone = Phone::new(IpAddr::from([127, 0, 0, 64 + n]), &extension, &cluster.password(&extension), AGENT_HZ);
     assert_eq!(phone.register(cluster.service(usize::from(n % 6)), 600), Some(200));
-    answers(&phone);
+    auto_answer(&phone);
     phone
 }
 
@@ -37,16 +37,16 @@ fn number(n: usize) -> String {
 }
 
 fn import(cluster: &Cluster, campaign: &str, leads: Range<usize>) {
-    let file = cluster.site_folder().join("leads.csv");
+    let file = cluster.site_dir().join("leads.csv");
     let numbers: Vec<String> = leads.map(number).collect();
     std::fs::write(&file, format!("number\n{}\n", numbers.join("\n"))).expect("a temporary directory");
     run(cluster, &["task", "import", campaign, &file.to_string_lossy()]);
 }
 
-fn campaign(cluster: &Cluster, what: &str, fits: impl Fn(&Value) -> bool) -> Value {
+fn wait_for_campaign(cluster: &Cluster, what: &str, predicate: impl Fn(&Value) -> bool) -> Value {
     eventually(DEADLINE, what, || {
-        let answer = cluster.any_api().get("/v1/campaigns/offer").ok()?;
-        fits(&answer.json).then_some(answer.json)
+        let response = cluster.any_api().get("/v1/campaigns/offer").ok()?;
+        predicate(&response.json).then_some(response.json)
     })
 }
 
@@ -55,33 +55,33 @@ fn surplus_calls_reach_an_agent_or_the_opt_out_offer() {
     let cluster = Cluster::single("dialer.toml");
     let agents = [1, 2, 3].map(|n| phone(&cluster, n));
     for agent in &agents {
-        agent.set_policy(Policy::Answer { after: Duration::ZERO, talk: Some(Duration::from_millis(1_200)) });
+        agent.set_policy(Policy::Answer { after: Duration::ZERO, talk_time: Some(Duration::from_millis(1_200)) });
     }
     let sipp = Sipp::new("carrier", CARRIER).calls(9, 10).start();
     import(&cluster, "offer", 0..9);
     let counts = sipp.wait();
     assert_eq!(counts.successful, 9, "{}", counts.errors);
-    campaign(&cluster, "the first calls end", |campaign| campaign["dialling"] == 0);
+    wait_for_campaign(&cluster, "the first calls end", |campaign| campaign["dialling"] == 0);
 
     let carrier = Phone::at(CARRIER, "carrier", "", 880);
-    agents.iter().for_each(answers);
+    agents.iter().for_each(auto_answer);
     run(&cluster, &["agent", "pause", "a3"]);
     import(&cluster, "offer", 9..11);
-    campaign(&cluster, "two surplus calls ring", |campaign| campaign["dialer"]["ringing"] == 2);
+    wait_for_campaign(&cluster, "two surplus calls ring", |campaign| campaign["dialer"]["ringing"] == 2);
     let [served, abandoned] = [0, 1].map(|n| carrier.incoming(n, DEADLINE).expect("the campaign dials"));
     assert_eq!(served.peer_message().user("From"), "4008");
     run(&cluster, &["agent", "pause", "a2"]);
     served.answer();
-    hears(&served, AGENT_HZ, "the first callee");
+    assert_tone(&served, AGENT_HZ, "the first callee");
     let live = cluster.command_list(&["call", "list", "--agent", "a1"]);
     assert_eq!(live.len(), 1, "{live:?}");
     assert_eq!(live[0]["agent"], "a1");
     abandoned.answer();
     eventually(DEADLINE, "the message plays", || {
-        let samples = abandoned.audio().heard(Duration::from_millis(200));
+        let samples = abandoned.audio().recent_samples(Duration::from_millis(200));
         samples.iter().any(|sample| *sample > 2_000).then_some(())
     });
-    abandoned.audio().dial("9");
+    abandoned.audio().send_dtmf("9");
     let entry = eventually(DEADLINE, "the opt-out", || cluster.command_list(&["dnc", "list"]).pop());
     assert_eq!(entry["number"], abandoned.peer_message().user("To"));
 
@@ -90,25 +90,25 @@ fn surplus_calls_reach_an_agent_or_the_opt_out_offer() {
     let inbound = caller.call(cluster.service(1), "4008");
     abandoned.ended(DEADLINE).expect("the confirmation ends the call");
     served.hang_up();
-    campaign(&cluster, "the agents are blended to inbound", |campaign| campaign["blended"] == true && campaign["dialling"] == 0);
+    wait_for_campaign(&cluster, "the agents are blended to inbound", |campaign| campaign["blended"] == true && campaign["dialling"] == 0);
     inbound.hang_up();
     let report = cluster.command_list(&["campaign", "compliance", "offer"]).remove(0);
     assert_eq!([&report["dialled"], &report["abandoned"], &report["messages"]], [11, 1, 1], "{report}");
-    preview(&cluster, &agents[1], &carrier);
+    check_preview_dialling(&cluster, &agents[1], &carrier);
 }
 
-fn preview(cluster: &Cluster, agent: &Phone, carrier: &Phone) {
-    let (rung, dialled) = (agent.calls().len(), carrier.calls().len());
+fn check_preview_dialling(cluster: &Cluster, agent: &Phone, carrier: &Phone) {
+    let (agent_calls, carrier_calls) = (agent.calls().len(), carrier.calls().len());
     import(cluster, "renewal", 20..21);
     run(cluster, &["agent", "ready", "a2"]);
     run(cluster, &["task", "next", "a2"]);
-    let call = agent.incoming(rung, DEADLINE).expect("the agent is called");
+    let call = agent.incoming(agent_calls, DEADLINE).expect("the agent is called");
     assert!(call.answered(DEADLINE));
-    assert!(carrier.incoming(dialled, Duration::from_secs(1)).is_none());
-    call.audio().dial("1");
-    let callee = carrier.incoming(dialled, DEADLINE).expect("the digit dials");
+    assert!(carrier.incoming(carrier_calls, Duration::from_secs(1)).is_none());
+    call.audio().send_dtmf("1");
+    let callee = carrier.incoming(carrier_calls, DEADLINE).expect("the digit dials");
     callee.answer();
-    hears(&callee, AGENT_HZ, "the previewed callee");
+    assert_tone(&callee, AGENT_HZ, "the previewed callee");
 }
 
 /// Every second callee answers after a second and talks for two; the rest are busy.
@@ -117,21 +117,21 @@ fn act_as_callee(n: usize, call: &Call) {
     match view.answered {
         _ if view.ended.is_some() => {}
         Some(at) if at.elapsed() > Duration::from_secs(2) => call.hang_up(),
-        None if view.began.elapsed() > Duration::from_secs(1) && n.is_multiple_of(2) => call.answer(),
-        None if view.began.elapsed() > Duration::from_secs(2) => call.hang_up(),
+        None if view.started.elapsed() > Duration::from_secs(1) && n.is_multiple_of(2) => call.answer(),
+        None if view.started.elapsed() > Duration::from_secs(2) => call.hang_up(),
         Some(_) | None => {}
     }
 }
 
 #[test]
 #[ignore = "make test-long PART=failover"]
-fn no_lead_is_lost_or_dialled_twice_when_the_pacing_node_is_killed() {
+fn pacing_node_failure_loses_and_duplicates_no_leads() {
     const LEADS: usize = 150;
     let mut cluster = Cluster::start("dialer.toml");
     // An RTP thread per call would starve the nodes.
-    let light = Light::start();
-    let _agents = [1, 2, 3, 4, 5, 6].map(|n| phone(&cluster, n).served_by(&light));
-    let carrier = Phone::at(CARRIER, "carrier", "", 880).served_by(&light);
+    let pump = RtpPump::start();
+    let _agents = [1, 2, 3, 4, 5, 6].map(|n| phone(&cluster, n).with_rtp_pump(&pump));
+    let carrier = Phone::at(CARRIER, "carrier", "", 880).with_rtp_pump(&pump);
     let node = eventually(DEADLINE, "the queue's actor runs", || {
         let actors = cluster.command_list(&["actor", "list"]);
         node_number(&actors.iter().find(|actor| actor["kind"] == "queue")?["node"])
@@ -144,10 +144,10 @@ fn no_lead_is_lost_or_dialled_twice_when_the_pacing_node_is_killed() {
         for (n, call) in calls.iter().enumerate() {
             act_as_callee(n, call);
         }
-        let is_surplus_there = |call: &Value| {
+        let is_surplus_on_node = |call: &Value| {
             call["from"] == "4008" && call["state"] == "ringing" && node_number(&call["node"]) == Some(node)
         };
-        if !is_killed && calls.len() > LEADS / 2 && api.list("/v1/calls")?.iter().any(is_surplus_there) {
+        if !is_killed && calls.len() > LEADS / 2 && api.list("/v1/calls")?.iter().any(is_surplus_on_node) {
             cluster.kill(node);
             is_killed = true;
         }

@@ -2,7 +2,7 @@
 
 use strowger_tests::cluster::Cluster;
 
-use crate::crm::imports::{import, stored};
+use crate::crm::imports::{import, stored_values};
 
 const LEADS: &str = "lead_id,status,phone_code,phone_number,last_name,country_code,alt_phone,comments
 7,NEW,44,2079460000,=1+1,GBR,2079460001,
@@ -13,14 +13,14 @@ const LEADS: &str = "lead_id,status,phone_code,phone_number,last_name,country_co
 ";
 
 #[test]
-fn a_lead_file_returns_with_its_results() {
+fn lead_file_is_imported_and_exported_with_results() {
     let cluster = Cluster::single("actors.toml");
-    let (code, said) = import(&cluster, "list import offer --name march", LEADS);
-    assert!(code == 1 && said.contains("HOT (1)"), "{said}");
-    assert_eq!(stored(&cluster, "dnc list", "number"), "+49305550102 +49305550105");
-    let (code, said) = import(&cluster, "list import offer --name march --status hot=dial", LEADS);
-    assert!(code == 0 && said.contains("1 new leads, 1 duplicates"), "{said}");
-    assert_eq!(stored(&cluster, "task list offer --state due", "number"), "+442079460000 +49305550104");
+    let (code, output) = import(&cluster, "list import offer --name march", LEADS);
+    assert!(code == 1 && output.contains("HOT (1)"), "{output}");
+    assert_eq!(stored_values(&cluster, "dnc list", "number"), "+49305550102 +49305550105");
+    let (code, output) = import(&cluster, "list import offer --name march --status hot=dial", LEADS);
+    assert!(code == 0 && output.contains("1 new leads, 1 duplicates"), "{output}");
+    assert_eq!(stored_values(&cluster, "task list offer --state due", "number"), "+442079460000 +49305550104");
 
     assert_eq!(import(&cluster, "list export offer march --separator comma", "").0, 0);
     let export = std::fs::read_to_string(cluster.dir().join("list.csv")).expect("the export");
@@ -37,12 +37,12 @@ fn a_lead_file_returns_with_its_results() {
     }
 
     let file = "phone,TCPA Consent\n+49305550177,N\n";
-    let (code, said) = import(&cluster, "list import offer --name april", file);
-    assert!(code == 1 && said.contains("no consent"), "{said}");
-    let (code, said) = import(&cluster, "list import offer --name april --doubtful dial", file);
-    assert!(code == 0 && said.contains("1 new leads"), "{said}");
+    let (code, output) = import(&cluster, "list import offer --name april", file);
+    assert!(code == 1 && output.contains("no consent"), "{output}");
+    let (code, output) = import(&cluster, "list import offer --name april --doubtful dial", file);
+    assert!(code == 0 && output.contains("1 new leads"), "{output}");
 
-    let (code, said) =
+    let (code, output) =
         import(&cluster, "list import offer --name march", "lead_id,status,phone_number\n7,DNC,12\n10,SALE,\n");
-    assert!(code == 0 && said.contains("1 finished by status, 1 do-not-call"), "{said}");
+    assert!(code == 0 && output.contains("1 finished by status, 1 do-not-call"), "{output}");
 }

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use strowger_tests::apart::site::{Site, Takeover, passwords, secret};
+use strowger_tests::apart::site::{Site, FailoverMode, passwords, secret};
 use strowger_tests::daemon::Daemon;
 use strowger_tests::manual::{blocks, page};
 use strowger_tests::network::Network;
@@ -12,7 +12,7 @@ use strowger_tests::phone::Phone;
 use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::programs::repository;
 
-use crate::operations::http_proxy::succeed;
+use crate::operations::http_proxy::run_ok;
 
 /// Variables that make targets and the test runner may set, but a user's shell would not.
 const BUILD_VARIABLES: [&str; 6] = [
@@ -26,7 +26,7 @@ const BUILD_VARIABLES: [&str; 6] = [
 
 #[test]
 #[ignore = "make test-long PART=install"]
-fn programs_installed_from_git_carry_a_call() {
+fn binaries_installed_from_git_carry_a_call() {
     let root = tempfile::tempdir().expect("a directory");
     install(root.path());
     place_call(root.path());
@@ -48,7 +48,7 @@ fn install(root: &Path) {
     let arguments = line.expect("a cargo command").split(' ');
     let mut cargo = Command::new(env!("CARGO"));
     cargo
-        .args(arguments.map(|word| word.replace("/path/to/strowger", &repository().to_string_lossy())))
+        .args(arguments.map(|argument| argument.replace("/path/to/strowger", &repository().to_string_lossy())))
         .current_dir(root)
         .env("CARGO_HOME", cargo_home.path())
         .env("CARGO_INSTALL_ROOT", root);
@@ -59,21 +59,21 @@ fn install(root: &Path) {
 }
 
 fn place_call(root: &Path) {
-    let _network = Network::own();
+    let _network = Network::isolated();
     // `Daemon` preserves a command's arguments, but not its working directory.
     let program = |name: &str| {
         let mut command = Command::new("env");
         command.args(["-i", "-C"]).arg(root).arg(format!("HOME={}", root.display())).arg(root.join("bin").join(name));
         command
     };
-    print!("{}", succeed(program("strowgerd").arg("--version")));
-    succeed(program("strowgerd").args("init --config node.toml --address 127.0.0.1".split(' ')));
-    let node = Daemon::run_by(program("strowgerd"), &root.join("node.toml"), 1);
+    print!("{}", run_ok(program("strowgerd").arg("--version")));
+    run_ok(program("strowgerd").args("init --config node.toml --address 127.0.0.1".split(' ')));
+    let node = Daemon::run_with_command(program("strowgerd"), &root.join("node.toml"), 1);
     let server = ([127, 0, 0, 1], 5_060).into();
-    fs::write(root.join("site.toml"), Site::new(Takeover::Reinvite, [server]).text()).expect("writable");
+    fs::write(root.join("site.toml"), Site::new(FailoverMode::Reinvite, [server]).text()).expect("writable");
     fs::write(root.join("passwords.csv"), passwords()).expect("writable");
     for line in ["site apply site.toml", "extension import passwords.csv"] {
-        succeed(program("strowger").args(["--token-file", "data/admin.token"]).args(line.split(' ')));
+        run_ok(program("strowger").args(["--token-file", "data/admin.token"]).args(line.split(' ')));
     }
     let [caller, callee] = [("1001", 440), ("1002", 700)].map(|(extension, hz)| {
         let phone = Phone::new([127, 0, 0, 80].into(), extension, &secret(extension), hz);
@@ -84,7 +84,7 @@ fn place_call(root: &Path) {
     let incoming = callee.incoming(0, DEADLINE).expect("the phone rings");
     incoming.answer();
     eventually(DEADLINE, "two-way audio", || {
-        (outgoing.audio().hears(callee.tone_hz()) && incoming.audio().hears(caller.tone_hz())).then_some(())
+        (outgoing.audio().detects_tone(callee.tone_hz()) && incoming.audio().detects_tone(caller.tone_hz())).then_some(())
     });
     outgoing.hang_up();
     let cdr = eventually(DEADLINE, "the CDR", || node.api().cdrs()?.pop());

@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
-use strowger_tests::poll::within_time;
+use strowger_tests::poll::poll_until;
 use strowger_tests::programs::{repository, run};
 
 fn setup(arguments: &[&str]) -> Command {
@@ -20,84 +20,84 @@ fn setup(arguments: &[&str]) -> Command {
 }
 
 /// Writes stub scripts to `dir` and prepends it to `PATH`.
-fn pretend(command: &mut Command, folder: &Path, programs: &[(&str, &str)]) {
+fn stub_commands(command: &mut Command, dir: &Path, stubs: &[(&str, &str)]) {
     use std::os::unix::fs::PermissionsExt;
-    for (name, body) in programs {
-        let path = folder.join(name);
+    for (name, body) in stubs {
+        let path = dir.join(name);
         std::fs::write(&path, format!("#!/bin/sh\n{body}\n")).expect("writable directory");
         std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o755)).expect("permissions set");
     }
     let path = std::env::var("PATH").expect("PATH is set");
-    command.env("PATH", format!("{}:{path}", folder.display()));
+    command.env("PATH", format!("{}:{path}", dir.display()));
 }
 
 /// Traces the script to find the path with this prefix that it probes in the cache `dir`, since only the script knows
 /// the name.
-fn looked_for(folder: &Path, beginning: &str) -> String {
+fn probed_path(dir: &Path, prefix: &str) -> String {
     let mut traced = Command::new("bash");
     traced
         .arg("-x")
         .arg(setup(&[]).get_program())
         .args(["run", "true"])
-        .env("STROWGER_CACHE", folder)
+        .env("STROWGER_CACHE", dir)
         .env_remove("ROCKSDB_LIB_DIR");
     let (_, _, trace) = run(&mut traced);
-    let at = trace.find(beginning).unwrap_or_else(|| panic!("no {beginning} in {trace}"));
+    let at = trace.find(prefix).unwrap_or_else(|| panic!("no {prefix} in {trace}"));
     trace[at..].chars().take_while(|c| !c.is_whitespace()).collect()
 }
 
 /// The cache directory where the script expects RocksDB.
-fn full_cache(folder: &Path) -> String {
-    let library = looked_for(folder, &format!("{}/rocksdb-", folder.display()));
+fn rocksdb_cache_dir(dir: &Path) -> String {
+    let library = probed_path(dir, &format!("{}/rocksdb-", dir.display()));
     library.trim_end_matches("/librocksdb.a").to_owned()
 }
 
 #[test]
-fn prepared_machine_is_left_alone() {
-    let folder = tempfile::tempdir().expect("temp dir");
-    let cache = full_cache(folder.path());
+fn setup_is_a_no_op_on_a_prepared_host() {
+    let dir = tempfile::tempdir().expect("temp dir");
+    let cache = rocksdb_cache_dir(dir.path());
     std::fs::create_dir_all(&cache).expect("writable directory");
     std::fs::write(format!("{cache}/librocksdb.a"), "").expect("writable directory");
     let mut command = setup(&["test"]);
-    command.env("STROWGER_CACHE", folder.path());
-    pretend(&mut command, folder.path(), &[("dpkg-query", "echo 'ii '"), ("apt-get", "echo called >&2; exit 9")]);
+    command.env("STROWGER_CACHE", dir.path());
+    stub_commands(&mut command, dir.path(), &[("dpkg-query", "echo 'ii '"), ("apt-get", "echo called >&2; exit 9")]);
     let (code, out, err) = run(&mut command);
     assert_eq!((code, out.as_str(), err.as_str()), (0, "", ""));
 
     let mut command = setup(&["run", "printenv", "ROCKSDB_LIB_DIR", "ROCKSDB_STATIC"]);
-    command.env("STROWGER_CACHE", folder.path());
+    command.env("STROWGER_CACHE", dir.path());
     let (code, out, _) = run(&mut command);
     assert_eq!((code, out), (0, format!("{cache}\n1\n")));
 }
 
 #[test]
-fn a_prepared_jemalloc_is_used_and_an_older_cache_has_none() {
-    let folder = tempfile::tempdir().expect("temp dir");
-    let cache = full_cache(folder.path());
+fn cached_jemalloc_is_used_only_if_present() {
+    let dir = tempfile::tempdir().expect("temp dir");
+    let cache = rocksdb_cache_dir(dir.path());
     std::fs::create_dir_all(&cache).expect("writable directory");
     std::fs::write(format!("{cache}/librocksdb.a"), "").expect("writable directory");
-    let named = || {
+    let jemalloc_override = || {
         let mut command = setup(&["run", "printenv", "JEMALLOC_OVERRIDE"]);
-        command.env("STROWGER_CACHE", folder.path());
+        command.env("STROWGER_CACHE", dir.path());
         let (code, out, _) = run(&mut command);
         (code, out)
     };
-    assert_eq!(named(), (1, String::new()), "cargo builds it");
+    assert_eq!(jemalloc_override(), (1, String::new()), "cargo builds it");
 
-    let library = looked_for(folder.path(), &format!("{cache}/jemalloc-"));
-    let (own_folder, _) = library.rsplit_once('/').expect("a path");
-    std::fs::create_dir_all(own_folder).expect("writable directory");
+    let library = probed_path(dir.path(), &format!("{cache}/jemalloc-"));
+    let (library_dir, _) = library.rsplit_once('/').expect("a path");
+    std::fs::create_dir_all(library_dir).expect("writable directory");
     std::fs::write(&library, "").expect("writable directory");
-    assert_eq!(named(), (0, format!("{library}\n")));
+    assert_eq!(jemalloc_override(), (0, format!("{library}\n")));
 }
 
 #[test]
-fn a_user_without_rights_is_told_what_to_run() {
-    let folder = tempfile::tempdir().expect("temp dir");
+fn unprivileged_user_is_shown_the_install_command() {
+    let dir = tempfile::tempdir().expect("temp dir");
     let mut command = setup(&["test"]);
-    pretend(
+    stub_commands(
         &mut command,
-        folder.path(),
+        dir.path(),
         &[
             ("dpkg-query", "case \"$*\" in *libclang*) exit 1;; *) echo 'ii ';; esac"),
             ("id", "echo 1000"),
@@ -112,16 +112,16 @@ fn a_user_without_rights_is_told_what_to_run() {
 }
 
 #[test]
-fn missing_packages_are_installed_without_questions() {
-    let folder = tempfile::tempdir().expect("temp dir");
-    let cache = full_cache(folder.path());
+fn missing_packages_are_installed_noninteractively() {
+    let dir = tempfile::tempdir().expect("temp dir");
+    let cache = rocksdb_cache_dir(dir.path());
     std::fs::create_dir_all(&cache).expect("writable directory");
     std::fs::write(format!("{cache}/librocksdb.a"), "").expect("writable directory");
     let mut command = setup(&["test"]);
-    command.env("STROWGER_CACHE", folder.path());
-    pretend(
+    command.env("STROWGER_CACHE", dir.path());
+    stub_commands(
         &mut command,
-        folder.path(),
+        dir.path(),
         &[
             ("dpkg-query", "case \"$*\" in *baresip*) exit 1;; *) echo 'ii ';; esac"),
             ("id", "echo 1000"),
@@ -136,7 +136,7 @@ fn missing_packages_are_installed_without_questions() {
 }
 
 #[test]
-fn an_unknown_word_is_a_usage_error() {
+fn unknown_subcommand_is_a_usage_error() {
     let (code, _, err) = run(&mut setup(&["conquer"]));
     assert_eq!(code, 1);
     assert!(err.contains("usage:"), "{err}");
@@ -144,31 +144,31 @@ fn an_unknown_word_is_a_usage_error() {
 
 #[test]
 fn only_debug_builds_link_the_prebuilt_rocksdb() {
-    let folder = tempfile::tempdir().expect("temp dir");
+    let dir = tempfile::tempdir().expect("temp dir");
     let library = |mode: &str| {
         let mut command = setup(&[mode, "printenv", "ROCKSDB_LIB_DIR", "ROCKSDB_STATIC"]);
-        run(command.env("STROWGER_CACHE", folder.path())).1
+        run(command.env("STROWGER_CACHE", dir.path())).1
     };
-    let source = full_cache(folder.path());
-    std::fs::create_dir_all(&source).expect("writable directory");
-    std::fs::write(format!("{source}/librocksdb.a"), "").expect("writable directory");
-    assert_eq!(library("dev"), format!("{source}\n1\n"));
+    let source_build = rocksdb_cache_dir(dir.path());
+    std::fs::create_dir_all(&source_build).expect("writable directory");
+    std::fs::write(format!("{source_build}/librocksdb.a"), "").expect("writable directory");
+    assert_eq!(library("dev"), format!("{source_build}\n1\n"));
 
-    let prebuilt = folder.path().join("prebuilt-rocksdb-11.8.1");
+    let prebuilt = dir.path().join("prebuilt-rocksdb-11.8.1");
     std::fs::create_dir_all(&prebuilt).expect("writable directory");
     std::fs::write(prebuilt.join("librocksdb.so"), "").expect("writable directory");
     assert_eq!(library("dev"), format!("{}\n", prebuilt.display()));
-    assert_eq!(library("run"), format!("{source}\n1\n"));
+    assert_eq!(library("run"), format!("{source_build}\n1\n"));
 }
 
 #[test]
 fn failed_download_falls_back_to_the_source_build() {
-    let folder = tempfile::tempdir().expect("temp dir");
+    let dir = tempfile::tempdir().expect("temp dir");
     let mut command = setup(&["debug"]);
-    command.env("STROWGER_CACHE", folder.path());
+    command.env("STROWGER_CACHE", dir.path());
     // Without cargo, the source build stops at its first step.
     let programs = [("dpkg-query", "echo 'ii '"), ("micromamba", "exit 1"), ("cargo", "exit 1")];
-    pretend(&mut command, folder.path(), &programs);
+    stub_commands(&mut command, dir.path(), &programs);
     let (code, _, err) = run(&mut command);
     assert_eq!(code, 0, "{err}");
     assert!(err.contains("micromamba failed; see "), "{err}");
@@ -176,13 +176,13 @@ fn failed_download_falls_back_to_the_source_build() {
 }
 
 /// Time limit for a cold build, including RocksDB, on two busy cores.
-const COLD_MAX: Duration = Duration::from_secs(90 * 60);
+const COLD_BUILD_TIMEOUT: Duration = Duration::from_secs(90 * 60);
 
 #[test]
 #[ignore = "make test-long PART=install"]
-fn a_fresh_clone_builds_demonstrates_and_tests() {
-    let folder = tempfile::tempdir().expect("temp dir");
-    let clone = folder.path().join("clone");
+fn fresh_clone_passes_make_demo_and_make_test() {
+    let dir = tempfile::tempdir().expect("temp dir");
+    let clone = dir.path().join("clone");
     let (code, _, err) = run(Command::new("git").arg("clone").arg("-q").arg(repository()).arg(&clone));
     assert_eq!(code, 0, "{err}");
     let make = |arguments: &[&str]| {
@@ -200,30 +200,30 @@ fn a_fresh_clone_builds_demonstrates_and_tests() {
         ] {
             command.env_remove(name);
         }
-        for (name, below) in [
+        for (name, subdir) in [
             ("CARGO_HOME", "cargo"),
             ("STROWGER_CACHE", "cache"),
             ("XDG_STATE_HOME", "state"),
             ("CCACHE_DIR", "ccache"),
         ] {
-            command.env(name, folder.path().join(below));
+            command.env(name, dir.path().join(subdir));
         }
         command
     };
-    let began = Instant::now();
+    let started = Instant::now();
     {
-        let _alone = strowger_tests::network::alone();
-        let log = std::fs::File::create(folder.path().join("log")).expect("writable directory");
+        let _lock = strowger_tests::network::lock_loopback();
+        let log = std::fs::File::create(dir.path().join("log")).expect("writable directory");
         let mut demo = make(&["demo"])
             .stderr(log.try_clone().expect("cloned file handle"))
             .stdout(log)
             .process_group(0)
             .spawn()
             .expect("make is installed");
-        let read = || std::fs::read_to_string(folder.path().join("log")).unwrap_or_default();
-        let ready = within_time(COLD_MAX, || {
-            let ended = demo.try_wait().expect("child status").is_some();
-            (ended || read().lines().any(|line| line.starts_with("ready nodes="))).then_some(ended)
+        let read = || std::fs::read_to_string(dir.path().join("log")).unwrap_or_default();
+        let ready = poll_until(COLD_BUILD_TIMEOUT, || {
+            let has_exited = demo.try_wait().expect("child status").is_some();
+            (has_exited || read().lines().any(|line| line.starts_with("ready nodes="))).then_some(has_exited)
         });
         // Signal the whole process group, as Ctrl-C in a terminal would.
         let group = Pid::from_raw(i32::try_from(demo.id()).expect("a pid fits"));
@@ -232,21 +232,21 @@ fn a_fresh_clone_builds_demonstrates_and_tests() {
         }
         let _ = demo.wait();
         assert_eq!(ready, Some(false), "make demo: {}", read());
-        println!("make demo was ready after {} s", began.elapsed().as_secs());
+        println!("make demo was ready after {} s", started.elapsed().as_secs());
     }
-    let began = Instant::now();
+    let started = Instant::now();
     let (code, out, err) = run(&mut make(&["test"]));
     assert_eq!(code, 0, "make test: {out}{err}");
-    println!("make test passed after {} s", began.elapsed().as_secs());
-    let began = Instant::now();
+    println!("make test passed after {} s", started.elapsed().as_secs());
+    let started = Instant::now();
     let (code, out, err) = run(&mut make(&["test"]));
     assert_eq!(code, 0, "make test, warm: {out}{err}");
-    let took = began.elapsed();
-    println!("make test passed again after {} s", took.as_secs());
+    let elapsed = started.elapsed();
+    println!("make test passed again after {} s", elapsed.as_secs());
 }
 
 #[test]
-fn the_toolchain_is_pinned_and_versions_are_declared_once() {
+fn toolchain_is_pinned_and_versions_are_declared_once() {
     let read = |name: &str| std::fs::read_to_string(repository().join(name)).unwrap_or_else(|e| panic!("{name}: {e}"));
     assert!(read("rust-toolchain.toml").contains("channel = \""));
     assert!(repository().join("Cargo.lock").is_file(), "the lock file is committed");

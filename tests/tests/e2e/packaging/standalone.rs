@@ -15,27 +15,27 @@ fn features(selection: &str) -> BTreeSet<String> {
     assert_eq!(code, 0, "{error}");
     let (mut parents, mut found) = (Vec::<&str>::new(), BTreeSet::new());
     for (package, features) in tree.lines().filter_map(|line| line.trim_end_matches(" (*)").split_once('|')) {
-        let words: Vec<&str> = package.split(' ').collect();
-        parents.truncate(words[0].parse().expect("a depth"));
+        let fields: Vec<&str> = package.split(' ').collect();
+        parents.truncate(fields[0].parse().expect("a depth"));
         if parents.last().is_some_and(|parent| parent.starts_with("strowger")) {
-            let name = words[1..3].join(" ");
+            let name = fields[1..3].join(" ");
             found.extend(features.split_terminator(',').map(|feature| format!("{name}/{feature}")));
             found.insert(name);
         }
-        parents.push(words[1]);
+        parents.push(fields[1]);
     }
     found
 }
 
 #[test]
-fn each_program_enables_the_features_that_the_workspace_does() {
+fn standalone_builds_enable_the_same_features_as_the_workspace() {
     let unified = features("--workspace --edges=normal,dev");
     for package in ["strowger", "strowger-node"] {
-        let own = features(&format!("--package={package} --edges=normal"));
-        let is_linked = |feature: &&String| feature.split_once('/').is_some_and(|(name, _)| own.contains(name));
+        let standalone = features(&format!("--package={package} --edges=normal"));
+        let is_linked = |feature: &&String| feature.split_once('/').is_some_and(|(name, _)| standalone.contains(name));
         // Tokio's paused clock is of no use outside tests.
         let (paused_clock, missing): (Vec<&String>, Vec<&String>) =
-            unified.difference(&own).filter(is_linked).partition(|feature| feature.ends_with("/test-util"));
+            unified.difference(&standalone).filter(is_linked).partition(|feature| feature.ends_with("/test-util"));
         assert_eq!(paused_clock.len(), 1, "the comparison finds differences");
         assert!(missing.is_empty(), "{package} alone lacks {missing:?}: enable them in the workspace's Cargo.toml");
     }

@@ -5,11 +5,11 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use strowger_tests::baresip::{Account, Baresip};
 use strowger_tests::cluster::{Cluster, MUSIC_HZ};
-use strowger_tests::phone::lamp::{Lamp, Light};
+use strowger_tests::phone::lamp::{BlfPhone, BlfState};
 use strowger_tests::phone::{Call, Login, Phone, Policy};
 use strowger_tests::poll::{DEADLINE, eventually};
 
-const ANSWER: Policy = Policy::Answer { after: Duration::ZERO, talk: None };
+const AUTO_ANSWER: Policy = Policy::Answer { after: Duration::ZERO, talk_time: None };
 const SITE: &str = r#"
 [[extension]]
 range = "1030"
@@ -41,8 +41,8 @@ trunk = "telco"
 "#;
 
 fn start(nodes: u8, tenant: &str) -> Cluster {
-    Cluster::sized_with(nodes, "basic.toml", |folder| {
-        let path = folder.join("basic.toml");
+    Cluster::sized_with(nodes, "basic.toml", |dir| {
+        let path = dir.join("basic.toml");
         let site = std::fs::read_to_string(&path).expect("the site");
         let site = site.replace("[tenant]", &format!("[tenant]\ncountry = \"49\"\n{tenant}"));
         std::fs::write(path, site + SITE).expect("writable");
@@ -52,13 +52,13 @@ fn start(nodes: u8, tenant: &str) -> Cluster {
 pub(crate) fn phone(cluster: &Cluster, user: &str, hz: u32) -> Phone {
     let phone = Phone::new([127, 0, 0, 81].into(), user, &cluster.password(user), hz);
     assert_eq!(phone.register(cluster.service(0), 600), Some(200));
-    phone.set_policy(ANSWER);
+    phone.set_policy(AUTO_ANSWER);
     phone
 }
 
 pub(crate) fn carrier() -> Phone {
     let carrier = Phone::at(([127, 0, 0, 50], 5070).into(), "+4930555001", "", 700);
-    carrier.set_policy(ANSWER);
+    carrier.set_policy(AUTO_ANSWER);
     carrier
 }
 
@@ -71,9 +71,9 @@ fn baresip(cluster: &Cluster, user: &str) -> Baresip {
         password: &cluster.password(user),
         transport: "udp",
         tone_hz: 880,
-        answers: true,
+        auto_answer: true,
     });
-    assert!(phone.registers(DEADLINE), "{}", phone.log());
+    assert!(phone.wait_registered(DEADLINE), "{}", phone.log());
     phone
 }
 
@@ -83,9 +83,9 @@ pub(crate) fn cli(cluster: &Cluster, line: &str) -> String {
     out
 }
 
-pub(crate) fn assert_hears(call: &Call, hz: u32) {
-    call.audio().forget();
-    assert!(call.wait(DEADLINE, |_| call.audio().hears(hz)).is_some(), "{hz} Hz: {:?}", call.view());
+pub(crate) fn assert_receives_tone(call: &Call, hz: u32) {
+    call.audio().clear_samples();
+    assert!(call.wait(DEADLINE, |_| call.audio().detects_tone(hz)).is_some(), "{hz} Hz: {:?}", call.view());
 }
 
 /// `strowger why` for the call with this disposition.
@@ -100,44 +100,44 @@ fn why(cluster: &Cluster, disposition: &str) -> String {
 fn blf_keys_show_parking_dnd_and_agent_state() {
     let cluster = start(1, "");
     let server = cluster.service(0);
-    let key = |number: &str| {
-        let mut lamp = Lamp::new([127, 0, 0, 82].into(), Login::new("1005", &cluster.password("1005")), server);
-        assert_eq!(lamp.subscribe(number, "dialog", 600).status(), Some(200));
-        lamp.shows(Light::Free, DEADLINE).expect(number);
-        lamp
+    let subscribe = |number: &str| {
+        let mut watcher = BlfPhone::new([127, 0, 0, 82].into(), Login::new("1005", &cluster.password("1005")), server);
+        assert_eq!(watcher.subscribe(number, "dialog", 600).status(), Some(200));
+        watcher.wait_for_state(BlfState::Idle, DEADLINE).expect(number);
+        watcher
     };
     let (caller, agent) = (phone(&cluster, "1003", 440), phone(&cluster, "1001", 620));
-    let slot = key("701");
+    let slot = subscribe("701");
     let call = caller.call(server, "1001");
-    assert_hears(&call, 620);
+    assert_receives_tone(&call, 620);
     assert_eq!(agent.incoming(0, DEADLINE).expect("the agent's phone rings").refer("701"), Some(202));
-    slot.shows(Light::Talks, DEADLINE).expect("lit while parked");
-    assert_hears(&agent.call(server, "701"), 440);
-    slot.shows(Light::Free, DEADLINE).expect("off once retrieved");
+    slot.wait_for_state(BlfState::Busy, DEADLINE).expect("lit while parked");
+    assert_receives_tone(&agent.call(server, "701"), 440);
+    slot.wait_for_state(BlfState::Idle, DEADLINE).expect("off once retrieved");
     call.hang_up();
 
-    let mut keys = ["*781001", "*111001", "*131001"].map(|number| (number, key(number)));
-    for light in [Light::Talks, Light::Free] {
-        for (number, lamp) in &mut keys {
+    let mut keys = ["*781001", "*111001", "*131001"].map(|number| (number, subscribe(number)));
+    for state in [BlfState::Busy, BlfState::Idle] {
+        for (number, watcher) in &mut keys {
             let press = agent.call(server, number);
             assert!(press.answered(DEADLINE), "{number}");
             press.hang_up();
-            lamp.shows(light, DEADLINE).expect(number);
+            watcher.wait_for_state(state, DEADLINE).expect(number);
         }
         keys.reverse();
     }
-    let foreign = caller.call(server, "*781001").ended(DEADLINE).expect("rejected");
-    assert_eq!(foreign.status, Some(404));
+    let other_extension = caller.call(server, "*781001").ended(DEADLINE).expect("rejected");
+    assert_eq!(other_extension.status, Some(404));
 }
 
 #[test]
-fn intercom_is_two_way_and_a_page_survives_its_node() {
+fn intercom_is_two_way_and_paging_survives_failover() {
     let mut cluster = start(3, "");
     let server = cluster.service(0);
     let (pager, desk) = (phone(&cluster, "1003", 440), phone(&cluster, "1004", 620));
     let (speaker, office) = (baresip(&cluster, "1005"), phone(&cluster, "1007", 700));
     let intercom = pager.call(server, "*601007");
-    assert_hears(&intercom, 700);
+    assert_receives_tone(&intercom, 700);
     intercom.hang_up();
     let page = pager.call(server, "650");
     let paged = desk.incoming(0, DEADLINE).expect("paged");
@@ -149,18 +149,18 @@ fn intercom_is_two_way_and_a_page_survives_its_node() {
             assert!(invite.header(header).is_some_and(|text| text.contains(value)), "{header}");
         }
     }
-    assert_hears(&paged, 440);
-    eventually(DEADLINE, "Baresip plays the page", || (speaker.tenths_of(440) >= 10).then_some(()));
-    assert!(!page.audio().hears(620) && !paged.audio().hears(880));
+    assert_receives_tone(&paged, 440);
+    eventually(DEADLINE, "Baresip plays the page", || (speaker.tone_windows(440) >= 10).then_some(()));
+    assert!(!page.audio().detects_tone(620) && !paged.audio().detects_tone(880));
     let owner = cluster.holder(server);
     cluster.kill(owner);
-    assert_hears(&paged, 440);
+    assert_receives_tone(&paged, 440);
     page.hang_up();
     paged.ended(DEADLINE).expect("the page ends");
 }
 
 #[test]
-fn emergency_calls_override_blocklist_and_duration_and_need_no_quorum() {
+fn emergency_calls_bypass_blocklist_duration_limit_and_quorum() {
     let mut cluster = start(3, "max_call_s = 2");
     let (server, psap, depot) = (cluster.service(0), carrier(), phone(&cluster, "1030", 440));
     assert!(cli(&cluster, "blocklist add 030555* anonymous").contains("+4930555*"));
@@ -168,16 +168,16 @@ fn emergency_calls_override_blocklist_and_duration_and_need_no_quorum() {
     assert!(why(&cluster, "rejected").contains("blocklist"));
 
     let emergency = depot.call(server, "112");
-    assert_hears(&emergency, 700);
+    assert_receives_tone(&emergency, 700);
     assert_eq!(psap.incoming(1, DEADLINE).expect("the PSAP rings").view().peer, "+4940555099");
     let mut other = baresip(&cluster, "1005");
     other.dial("1030");
     assert!(other.wait_for("CALL_CLOSED", DEADLINE));
     assert!(why(&cluster, "answered").contains("maximum call duration"));
-    assert_hears(&emergency, 700);
+    assert_receives_tone(&emergency, 700);
     emergency.hang_up();
     let callback = psap.call(server, "040555099");
-    assert_hears(&callback, 440);
+    assert_receives_tone(&callback, 440);
     callback.hang_up();
 
     let survivor = cluster.holder(server);
@@ -187,12 +187,12 @@ fn emergency_calls_override_blocklist_and_duration_and_need_no_quorum() {
     eventually(DEADLINE, "quorum is lost", || {
         cluster.api(survivor).list("/v1/alarms")?.into_iter().find(|alarm| alarm["code"] == "SW0605")
     });
-    assert_hears(&depot.call(server, "112"), 700);
+    assert_receives_tone(&depot.call(server, "112"), 700);
     assert_eq!(psap.incoming(3, DEADLINE).expect("the PSAP rings").view().peer, "+4940555099");
-    assert_hears(&psap.call(server, "+4940555099"), 440);
+    assert_receives_tone(&psap.call(server, "+4940555099"), 440);
 }
 
-fn assert_scope_holds(cluster: &Cluster) {
+fn assert_supervisor_scope(cluster: &Cluster) {
     let admin = cluster.any_api();
     let token = admin.post("/v1/tokens", &json!({"role": "supervisor", "queues": ["main"]})).expect("a response").json;
     let supervisor = admin.with_token(token["token"].as_str().expect("a token"));
@@ -200,37 +200,37 @@ fn assert_scope_holds(cluster: &Cluster) {
     let start = |body: Value| supervisor.post("/v1/outages", &body).expect("a response");
     assert_eq!(start(json!({"text": "Down.", "queues": ["power"]})).status, 403);
     assert_eq!(start(json!({"text": "Down.", "callback": false})).json["queues"], json!(["main"]));
-    let call = phone(cluster, "1003", 440);
-    let waiting = call.call(cluster.service(0), "4008");
-    assert_hears(&waiting, MUSIC_HZ);
+    let caller = phone(cluster, "1003", 440);
+    let waiting = caller.call(cluster.service(0), "4008");
+    assert_receives_tone(&waiting, MUSIC_HZ);
     waiting.hang_up();
     for outage in admin.list("/v1/outages").expect("a list") {
         let ended = supervisor.delete(&format!("/v1/outages/{}", outage["id"].as_str().expect("an id")));
-        let is_own = outage["queues"] == json!(["main"]);
+        let is_in_scope = outage["queues"] == json!(["main"]);
         assert_eq!(outage["calls"], 1);
-        assert_eq!(ended.expect("a response").status, if is_own { 200 } else { 404 });
+        assert_eq!(ended.expect("a response").status, if is_in_scope { 200 } else { 404 });
     }
 }
 
 #[test]
-fn an_outage_notice_survives_its_node_and_the_caller_is_called_back() {
+fn outage_notice_survives_failover_and_calls_back() {
     let mut cluster = start(3, "");
     let (server, customer, _agent) = (cluster.service(0), carrier(), baresip(&cluster, "1006"));
     cli(&cluster, "agent sign-in a6");
-    let file = cluster.site_folder().join("hold.wav");
+    let file = cluster.site_dir().join("hold.wav");
     cli(&cluster, &format!("outage start --queue power --from 030* --file {}", file.display()));
     assert!(cli(&cluster, "route test 030555001 4009").contains("press 1"));
     assert!(cluster.command(&["doctor"]).1.contains("SW0730"));
     let call = customer.call(server, "4009");
-    assert_hears(&call, MUSIC_HZ);
+    assert_receives_tone(&call, MUSIC_HZ);
     let owner = cluster.holder(server);
     cluster.kill(owner);
     eventually(DEADLINE, "the callback request is accepted", || {
-        call.audio().dial("1");
+        call.audio().send_dtmf("1");
         call.ended(Duration::from_secs(1))
     });
     assert!(why(&cluster, "callback_taken").contains("outage notice"));
-    assert_scope_holds(&cluster);
+    assert_supervisor_scope(&cluster);
     cli(&cluster, "outage end");
-    assert_hears(&customer.incoming(1, DEADLINE).expect("called back"), 880);
+    assert_receives_tone(&customer.incoming(1, DEADLINE).expect("called back"), 880);
 }

@@ -6,7 +6,7 @@ use strowger_tests::cluster::Cluster;
 use strowger_tests::phone::{Call, Phone, Policy};
 use strowger_tests::poll::{DEADLINE, eventually};
 
-use crate::pbx::forwarding::{dials, done, phone, talk};
+use crate::pbx::forwarding::{dial_feature_code, run_cli, phone, assert_two_way_audio};
 
 const SITE: &str = r#"
 [[trunk]]
@@ -50,8 +50,8 @@ struct Office {
 
 impl Office {
     fn start(nodes: u8) -> Self {
-        let cluster = Cluster::sized_with(nodes, "basic.toml", |folder| {
-            let path = folder.join("basic.toml");
+        let cluster = Cluster::sized_with(nodes, "basic.toml", |dir| {
+            let path = dir.join("basic.toml");
             let text = std::fs::read_to_string(&path).expect("the site");
             std::fs::write(path, text + SITE).expect("writable");
         });
@@ -63,10 +63,10 @@ impl Office {
 
     /// Places a call and returns the caller's, the desk phone's and the mobile's legs.
     fn call(&self, to: &str) -> [Call; 3] {
-        let (at_desk, earlier) = (self.desk.calls().len(), self.carrier.calls().len());
+        let (desk_calls, carrier_calls) = (self.desk.calls().len(), self.carrier.calls().len());
         let call = self.caller.call(self.cluster.service(0), to);
-        let desk = self.desk.incoming(at_desk, DEADLINE).expect("the desk rings");
-        [call, desk, self.carrier.incoming(earlier, DEADLINE).expect("the mobile rings")]
+        let desk = self.desk.incoming(desk_calls, DEADLINE).expect("the desk rings");
+        [call, desk, self.carrier.incoming(carrier_calls, DEADLINE).expect("the mobile rings")]
     }
 }
 
@@ -81,14 +81,14 @@ fn answer_and_await_commit(office: &Office, mobile: &Call) {
     });
 }
 
-fn accept(mobile: &Call) {
+fn confirm(mobile: &Call) {
     assert_eq!(mobile.info("application/dtmf-relay", "Signal=1\r\nDuration=100\r\n"), Some(200));
 }
 
-fn finish([call, desk, mobile]: &[Call; 3]) {
+fn assert_connected_and_hang_up([call, desk, mobile]: &[Call; 3]) {
     desk.ended(DEADLINE).expect("the desk stops ringing");
     assert!(call.answered(DEADLINE));
-    talk(call, mobile, [440, 880]);
+    assert_two_way_audio(call, mobile, [440, 880]);
     call.hang_up();
     mobile.ended(DEADLINE).expect("a BYE");
 }
@@ -97,40 +97,40 @@ fn finish([call, desk, mobile]: &[Call; 3]) {
 fn desk_and_mobile_ring_together() {
     let office = Office::start(1);
     let calls = office.call("611");
-    let [at_desk, at_mobile] = [&calls[1], &calls[2]].map(Call::peer_message);
-    assert_eq!(at_desk.header("Alert-Info"), Some("<http://127.0.0.1/Bellcore-dr2>"));
-    assert!(at_desk.header("From").is_some_and(|from| from.starts_with("\"Sales: 1003")));
-    assert_eq!(at_mobile.header("Alert-Info"), None);
+    let [desk_invite, mobile_invite] = [&calls[1], &calls[2]].map(Call::peer_message);
+    assert_eq!(desk_invite.header("Alert-Info"), Some("<http://127.0.0.1/Bellcore-dr2>"));
+    assert!(desk_invite.header("From").is_some_and(|from| from.starts_with("\"Sales: 1003")));
+    assert_eq!(mobile_invite.header("Alert-Info"), None);
     calls[2].answer();
-    finish(&calls);
+    assert_connected_and_hang_up(&calls);
 
-    done(&office.cluster, &["extension", "follow-me", "1013", "--to", "9 555 0123"]);
-    assert!(done(&office.cluster, &["extension", "follow-me", "1013"]).contains("95550123"));
+    run_cli(&office.cluster, &["extension", "follow-me", "1013", "--to", "9 555 0123"]);
+    assert!(run_cli(&office.cluster, &["extension", "follow-me", "1013"]).contains("95550123"));
     for to in ["1013", "612"] {
         let calls = office.call(to);
         let [call, desk, mobile] = &calls;
         mobile.answer();
         assert!(mobile.answered(DEADLINE));
         assert!(desk.ended(Duration::from_millis(500)).is_none(), "{to}");
-        assert!(call.status_at(183).is_none() && !call.audio().hears(880), "{to}");
+        assert!(call.status_at(183).is_none() && !call.audio().detects_tone(880), "{to}");
         assert_eq!(call.status_at(200).is_some(), to == "612", "only a queue answers");
-        accept(mobile);
-        finish(&calls);
+        confirm(mobile);
+        assert_connected_and_hang_up(&calls);
     }
 }
 
 #[test]
 #[ignore = "make test-long PART=scenarios"]
-fn a_colleague_picks_up_a_queue_call() {
+fn colleague_picks_up_a_queue_call() {
     let office = Office::start(1);
     let colleague = phone(&office.cluster, "1005", 880);
     let [call, desk, mobile] = office.call("612");
-    let picked = eventually(DEADLINE, "the call has rung long enough", || {
-        let picked = colleague.call(office.cluster.service(0), "*81013");
-        picked.answered(Duration::from_secs(2)).then_some(picked)
+    let pickup = eventually(DEADLINE, "the call has rung long enough", || {
+        let pickup = colleague.call(office.cluster.service(0), "*81013");
+        pickup.answered(Duration::from_secs(2)).then_some(pickup)
     });
     mobile.ended(DEADLINE).expect("the mobile stops ringing");
-    finish(&[call, desk, picked]);
+    assert_connected_and_hang_up(&[call, desk, pickup]);
 }
 
 #[test]
@@ -138,7 +138,7 @@ fn a_colleague_picks_up_a_queue_call() {
 fn follow_me_survives_a_node_kill() {
     for is_confirming in [false, true] {
         let mut office = Office::start(3);
-        dials(&office.cluster, &office.desk, "*2195550123");
+        dial_feature_code(&office.cluster, &office.desk, "*2195550123");
         let [call, _, mut mobile] = office.call("1013");
         if is_confirming {
             answer_and_await_commit(&office, &mobile);
@@ -149,7 +149,7 @@ fn follow_me_survives_a_node_kill() {
             mobile = office.carrier.incoming(1, DEADLINE).expect("the mobile is redialled");
             answer_and_await_commit(&office, &mobile);
         }
-        accept(&mobile);
-        finish(&[call, desk, mobile]);
+        confirm(&mobile);
+        assert_connected_and_hang_up(&[call, desk, mobile]);
     }
 }

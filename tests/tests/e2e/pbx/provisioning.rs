@@ -14,8 +14,8 @@ use strowger_tests::poll::{DEADLINE, eventually};
 const PORT: u16 = 8088;
 const FILE: &str = "/001565abcdef.cfg";
 
-fn local(last: u8) -> IpAddr {
-    IpAddr::from([127, 0, 0, last])
+fn loopback(octet: u8) -> IpAddr {
+    IpAddr::from([127, 0, 0, octet])
 }
 
 /// Fetches a file from a service address as a device at `from`. Returns the status and body, or `None` if there is no
@@ -30,11 +30,11 @@ fn fetch(from: IpAddr, service: SocketAddr, path: &str) -> Option<(u16, String)>
     stream.set_read_timeout(Some(DEADLINE)).expect("timeout set");
     let request = format!("GET {path} HTTP/1.1\r\nHost: {address}\r\n\r\n");
     stream.write_all(request.as_bytes()).ok()?;
-    let mut answer = String::new();
-    stream.read_to_string(&mut answer).ok()?;
-    let (head, file) = answer.split_once("\r\n\r\n")?;
+    let mut response = String::new();
+    stream.read_to_string(&mut response).ok()?;
+    let (head, body) = response.split_once("\r\n\r\n")?;
     let status = head.split(' ').nth(1)?.parse().ok()?;
-    Some((status, file.to_owned()))
+    Some((status, body.to_owned()))
 }
 
 /// Looks up a key in a Yealink configuration file.
@@ -44,27 +44,27 @@ fn setting<'f>(file: &'f str, key: &str) -> Option<&'f str> {
 }
 
 #[test]
-fn a_new_phone_sets_itself_up_at_any_node() {
-    let mut cluster = Cluster::start_with("basic.toml", |folder| {
-        let file = OpenOptions::new().append(true).open(folder.join("basic.toml"));
-        let phones = b"\n[provisioning]\nnetworks = [\"127.0.0.64/26\"]\n";
-        file.and_then(|mut file| file.write_all(phones)).expect("writable site file");
+fn new_phone_is_provisioned_by_any_node() {
+    let mut cluster = Cluster::start_with("basic.toml", |dir| {
+        let file = OpenOptions::new().append(true).open(dir.join("basic.toml"));
+        let section = b"\n[provisioning]\nnetworks = [\"127.0.0.64/26\"]\n";
+        file.and_then(|mut file| file.write_all(section)).expect("writable site file");
     });
-    let (desk, other, outside) = (local(91), local(92), local(201));
+    let (desk, other, external) = (loopback(91), loopback(92), loopback(201));
     let first = cluster.service(0);
     let holder = cluster.holder(first);
     let mut others = cluster.sip().iter().copied();
-    let second = others.find(|one| cluster.holder(*one) != holder);
+    let second = others.find(|address| cluster.holder(*address) != holder);
     let second = second.expect("an address on another node");
     let unknown = eventually(DEADLINE, "the provisioning server is up", || fetch(desk, first, FILE));
     assert_eq!(unknown.0, 404);
 
-    let words = ["phone", "add", "00:15:65:AB:CD:EF", "1007", "--model", "yealink-t4x"];
-    let (code, out, err) = cluster.command(&words);
+    let args = ["phone", "add", "00:15:65:AB:CD:EF", "1007", "--model", "yealink-t4x"];
+    let (code, out, err) = cluster.command(&args);
     assert_eq!(code, 0, "{err}");
     assert!(out.contains("http://127.0.0.") && out.contains(":8088/"), "{out}");
     for service in [first, second] {
-        let refused = eventually(DEADLINE, "the node responds", || fetch(outside, service, FILE));
+        let refused = eventually(DEADLINE, "the node responds", || fetch(external, service, FILE));
         assert_eq!(refused.0, 403, "outside the allowed networks");
     }
     let get = |from, service| {
@@ -75,11 +75,11 @@ fn a_new_phone_sets_itself_up_at_any_node() {
     };
     let file = get(desk, first);
     let secret = setting(&file, "account.1.password").expect("the first fetch includes the password");
-    let again = get(desk, second);
-    assert_eq!(setting(&again, "account.1.password"), Some(secret), "the same phone");
-    let later = get(other, second);
-    assert_eq!(setting(&later, "account.1.user_name"), Some("1007"));
-    assert_eq!(setting(&later, "account.1.password"), None);
+    let refetched = get(desk, second);
+    assert_eq!(setting(&refetched, "account.1.password"), Some(secret), "the same phone");
+    let other_file = get(other, second);
+    assert_eq!(setting(&other_file, "account.1.user_name"), Some("1007"));
+    assert_eq!(setting(&other_file, "account.1.password"), None);
     println!("two nodes served the phone; its password was issued once");
 
     let login = setting(&file, "account.1.auth_name").expect("a name");
@@ -92,8 +92,8 @@ fn a_new_phone_sets_itself_up_at_any_node() {
     for number in [1, 2] {
         assert_eq!(phone.register(server(number), 120), Some(200));
     }
-    let older = Phone::new(other, "1007", &cluster.password("1007"), 440);
-    assert_eq!(older.register(first, 120), Some(200), "the extension's own password still works");
+    let existing = Phone::new(other, "1007", &cluster.password("1007"), 440);
+    assert_eq!(existing.register(first, 120), Some(200), "the extension's own password still works");
 
     cluster.kill(holder);
     let file = eventually(DEADLINE, "another node serves the address", || {
@@ -107,6 +107,6 @@ fn a_new_phone_sets_itself_up_at_any_node() {
     eventually(DEADLINE, "the removed phone's credentials are revoked", || {
         (phone.register(second, 120) == Some(401)).then_some(())
     });
-    assert_eq!(older.register(second, 120), Some(200));
+    assert_eq!(existing.register(second, 120), Some(200));
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }

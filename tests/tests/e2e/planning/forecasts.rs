@@ -10,14 +10,14 @@ use serde_json::Value;
 use strowger_tests::programs::{run, strowger};
 
 /// Runs a command line in which `in.csv` has this content.
-fn with_file(mut program: Command, line: &str, content: &str) -> (i32, String, String) {
+fn run_with_csv(mut command: Command, line: &str, content: &str) -> (i32, String, String) {
     let directory = tempfile::tempdir().expect("a directory");
     std::fs::write(directory.path().join("in.csv"), content).expect("writable");
-    run(program.current_dir(directory.path()).args(line.split_whitespace()))
+    run(command.current_dir(directory.path()).args(line.split_whitespace()))
 }
 
-fn offline(line: &str, content: &str) -> Value {
-    let (code, out, err) = with_file(strowger(), &format!("{line} --json"), content);
+fn run_offline(line: &str, content: &str) -> Value {
+    let (code, out, err) = run_with_csv(strowger(), &format!("{line} --json"), content);
     assert_eq!(code, 0, "{line}: {err}");
     serde_json::from_str(&out).expect("JSON")
 }

@@ -13,13 +13,13 @@ const BLENDED: &str = "[[campaign]]\nname = 'sell'\nqueue = 'sales'\nhours = 'of
 
 /// The outcomes that occurred.
 fn outcomes(scenario: &Value) -> Value {
-    let all = scenario["outcomes"].as_object().expect("outcomes").iter();
-    let counts = all.map(|(name, metric)| (name.clone(), metric["value"].as_f64().expect("a count") as u64));
+    let entries = scenario["outcomes"].as_object().expect("outcomes").iter();
+    let counts = entries.map(|(name, metric)| (name.clone(), metric["value"].as_f64().expect("a count") as u64));
     counts.filter(|(_, count)| *count > 0).collect()
 }
 
 #[test]
-fn waits_follow_from_talk_wrap_up_and_the_compared_site() {
+fn wait_times_reflect_talk_and_wrap_up_per_site() {
     let files = Rehearsal::new(SITE, BURST);
     files.write("other.toml", &SITE.replace("wrap_s = 10", "wrap_s = 30"));
     let scenarios = &files.report("--compare other.toml")["scenarios"];
@@ -36,7 +36,7 @@ fn callbacks_are_dialled_and_answered() {
 }
 
 #[test]
-fn a_shift_plan_may_name_agents_by_extension_or_in_another_case() {
+fn shift_plan_matches_agents_by_extension_or_ignoring_case() {
     let calls = "start,queue,talk_s\n09:00:00,sales,20\n09:01:00,support,20\n";
     let files = Rehearsal::new(SITE, calls);
     let plan = "agent,date,start,end\nAmy,2027-03-01,08:00,16:00\n1002,2027-03-01,08:00,16:00\n";
@@ -69,27 +69,27 @@ fn abandoned_and_blocked_callers_redial() {
 }
 
 #[test]
-fn campaigns_and_chats_delay_callers_or_are_warned_of() {
+fn blended_work_delays_callers_and_missing_load_warns() {
     let rows: String = (0..10).map(|n| format!("09:{:02}:00,sales,20,999\n", n * 3)).collect();
     let files = Rehearsal::new(SITE, &format!("start,queue,talk_s,patience_s\n{rows}"));
-    for (pace, option, metric, warning) in [
+    for (mode, option, metric, warning) in [
         ("predictive", "--leads sell=50", "campaign_connects", "--chats: web"),
         ("progressive", "--leads sell=50", "campaign_connects", "--chats: web"),
         ("preview", "--leads sell=50", "campaign_connects", "--chats: web"),
         ("preview", "--chats web=8", "chats_answered", "--leads: sell"),
     ] {
-        files.write("other.toml", &format!("{SITE}{}", BLENDED.replace("PACE", pace)));
+        files.write("other.toml", &format!("{SITE}{}", BLENDED.replace("PACE", mode)));
         let report = files.report(&format!("--compare other.toml --runs 1 {option}"));
         let [plain, blended] = [0_usize, 1].map(|index| &report["scenarios"][index]);
         assert_eq!((total(plain, metric), total(plain, "asa_s")), (0.0, 0.0));
-        assert!(total(blended, metric) > 1.0 && total(blended, "asa_s") > 0.0, "{pace} {option}: {report}");
+        assert!(total(blended, metric) > 1.0 && total(blended, "asa_s") > 0.0, "{mode} {option}: {report}");
         assert!(report["warnings"].to_string().contains(warning), "{report}");
     }
 }
 
 #[test]
-fn a_single_run_is_raised_to_give_an_interval() {
-    for (files, runs) in [(Rehearsal::new(SITE, BURST), 4), (Rehearsal::of_queue(1, 0, [5.0; 2]), 3)] {
+fn run_count_is_raised_to_yield_a_confidence_interval() {
+    for (files, runs) in [(Rehearsal::new(SITE, BURST), 4), (Rehearsal::for_queue(1, 0, [5.0; 2]), 3)] {
         let report = files.report("--runs 1");
         assert_eq!(report["runs"], runs);
         assert!(estimate(&report["scenarios"][0]["totals"]["aht_s"])[1] > 0.0, "{report}");
@@ -97,7 +97,7 @@ fn a_single_run_is_raised_to_give_an_interval() {
 }
 
 #[test]
-fn priority_overtakes() {
+fn higher_priority_caller_is_answered_first() {
     let calls = "second,priority,talk_s,patience_s\n0,0,100,999\n10,0,50,999\n20,60,50,999\n";
     let report = Rehearsal::new(SITE, calls).report("");
     assert_eq!(report["scenarios"][0]["totals"]["wait_max_s"]["value"], 160.0);
@@ -124,7 +124,7 @@ fn every_row_of_a_cdr_export_is_accounted_for() {
 }
 
 #[test]
-fn calls_survive_a_node_but_not_their_trunk_or_quorum() {
+fn calls_survive_node_failure_but_not_trunk_or_quorum_loss() {
     let files = Rehearsal::new(SITE, BURST);
     let scenarios = &files.report("--ring 5s --fail node:1@09:00:02+1m")["scenarios"];
     assert_eq!(outcomes(&scenarios[1]), outcomes(&scenarios[0]));
@@ -138,13 +138,13 @@ fn calls_survive_a_node_but_not_their_trunk_or_quorum() {
 }
 
 #[test]
-fn shift_plans_are_compared_and_the_seed_decides() {
-    let files = Rehearsal::of_queue(3, 0, [40.0; 2]);
+fn shift_plan_comparison_is_deterministic_per_seed() {
+    let files = Rehearsal::for_queue(3, 0, [40.0; 2]);
     files.write("shifts.csv", "agent,date,start,end\na0001,2027-03-01,00:00,02:00\na0002,2027-03-01,00:30,01:00\n");
-    let [report, again, other] =
+    let [report, same_seed, other_seed] =
         [7, 7, 8].map(|seed| files.report(&format!("--compare shifts.csv --runs 5 --seed {seed}")));
-    assert_eq!(report, again);
-    assert_ne!(report["hash"], other["hash"]);
+    assert_eq!(report, same_seed);
+    assert_ne!(report["hash"], other_seed["hash"]);
     let totals = &report["scenarios"][1]["totals"];
     assert_eq!(estimate(&totals["offered"]), [80.0, 0.0]);
     assert!((2.5..2.7).contains(&estimate(&totals["agent_hours"])[0]), "{totals}");
@@ -154,12 +154,12 @@ fn shift_plans_are_compared_and_the_seed_decides() {
 
 #[test]
 fn exponential_traffic_agrees_with_erlang_a() {
-    let report = Rehearsal::of_queue(2, 0, [120.0; 3]).report("--talk 60s --patience 60s --runs 6");
+    let report = Rehearsal::for_queue(2, 0, [120.0; 3]).report("--talk 60s --patience 60s --runs 6");
     let totals = &report["scenarios"][0]["totals"];
     // With equal means, the number of calls in the system is Poisson, here with a mean of 2.
-    let empty = (-2.0_f64).exp();
+    let p_empty = (-2.0_f64).exp();
     for (name, expected) in
-        [("wait_probability", 1.0 - 3.0 * empty), ("abandon_rate", 2.0 * empty), ("mean_wait_s", 120.0 * empty)]
+        [("wait_probability", 1.0 - 3.0 * p_empty), ("abandon_rate", 2.0 * p_empty), ("mean_wait_s", 120.0 * p_empty)]
     {
         let [value, margin] = estimate(&totals[name]);
         assert!((value - expected).abs() <= margin.min(expected / 5.0), "{name}: {value} ± {margin}");
@@ -167,7 +167,7 @@ fn exponential_traffic_agrees_with_erlang_a() {
 }
 
 #[test]
-fn bad_input_is_refused_with_its_place() {
+fn invalid_input_is_rejected_with_its_location() {
     for (calls, arguments, exit, message) in [
         ("queue,talk_s\nsales,1\n", "", 5, "calls.csv:1: missing column start"),
         ("second,talk_s\n1,60\n2,-5\n", "", 5, "calls.csv:3: invalid talk_s \"-5\""),

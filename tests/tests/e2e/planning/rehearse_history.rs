@@ -9,7 +9,7 @@ fn total(report: &Value, metric: &str, field: &str) -> f64 {
 
 #[test]
 fn recorded_pause_reproduces_the_recorded_service_level() {
-    let files = Rehearsal::of_queue(1, 0, []);
+    let files = Rehearsal::for_queue(1, 0, []);
     files.write(
         "calls.csv",
         "1800000000|1|main|NONE|ENTERQUEUE||5|1\n1800000000|1|main|SIP/a0001|CONNECT|0\n\
@@ -29,8 +29,8 @@ fn recorded_pause_reproduces_the_recorded_service_level() {
 }
 
 #[test]
-fn shrinkage_takes_its_share_from_a_busy_agent() {
-    let files = Rehearsal::of_queue(1, 0, []);
+fn shrinkage_reduces_a_busy_agents_throughput() {
+    let files = Rehearsal::for_queue(1, 0, []);
     let calls: Vec<String> = (0..200).map(|n| format!("{},240,200\n", n * 120)).collect();
     files.write("calls.csv", &format!("second,talk_s,patience_s\n{}", calls.concat()));
     let report = files.report("--shrinkage 30% --runs 3");
@@ -41,7 +41,7 @@ fn shrinkage_takes_its_share_from_a_busy_agent() {
 #[test]
 #[ignore = "make test-long PART=scenarios"]
 fn measured_shrinkage_reproduces_the_history() {
-    let files = Rehearsal::of_queue(1, 0, []);
+    let files = Rehearsal::for_queue(1, 0, []);
     let calls: Vec<String> =
         (0..40).map(|n| format!("{},10,10,{}\n", n * 900, if n % 4 == 0 { "NO ANSWER" } else { "ANSWERED" })).collect();
     files.write("calls.csv", &format!("second,wait_s,talk_s,disposition\n{}", calls.concat()));
@@ -53,8 +53,8 @@ fn measured_shrinkage_reproduces_the_history() {
 }
 
 #[test]
-fn an_agent_may_be_spelled_differently_within_a_file() {
-    let files = Rehearsal::of_queue(1, 0, []);
+fn agent_ids_are_case_insensitive_within_a_file() {
+    let files = Rehearsal::for_queue(1, 0, []);
     files.write("calls.csv", "start,talk_s,patience_s\n11:00,9,5\n12:10,9,5\n");
     files.write(
         "plan.csv",
@@ -74,7 +74,7 @@ fn an_agent_may_be_spelled_differently_within_a_file() {
 
 #[test]
 fn recorded_transfers_get_a_warning() {
-    let files = Rehearsal::of_queue(1, 0, []);
+    let files = Rehearsal::for_queue(1, 0, []);
     for (calls, warning) in [
         ("start,talk_s,Answered by\n09:00,9,person\n", "does not mark transfers"),
         ("start,talk_s,transfers\n09:00,9,0\n09:01,9,2\n09:02,9,\n", "without transfer_to: 1;"),
@@ -91,8 +91,8 @@ fn recorded_transfers_get_a_warning() {
 }
 
 #[test]
-fn overlapping_exports_play_each_call_once() {
-    let files = Rehearsal::of_queue(1, 0, []);
+fn overlapping_exports_are_deduplicated() {
+    let files = Rehearsal::for_queue(1, 0, []);
     files.write("calls.csv", &"Started,Call\n09:00,c1\n09:00,c2\n".repeat(2));
     let input = &files.report("--runs 4")["input"];
     assert_eq!(input["calls"], 2);
@@ -101,7 +101,7 @@ fn overlapping_exports_play_each_call_once() {
 
 #[test]
 fn cdrs_answered_by_the_dial_plan_have_no_recorded_service_level() {
-    let files = Rehearsal::of_queue(1, 0, []);
+    let files = Rehearsal::for_queue(1, 0, []);
     for (abandon, level) in [("0,NO ANSWER", Some(0.5)), ("40,ANSWERED", None)] {
         let cdrs = format!(
             ",5,s,in,5,SIP/t-1,SIP/1-2,Queue,main,2027-01-15 08:00:10,,,60,60,ANSWERED,BILLING\n\

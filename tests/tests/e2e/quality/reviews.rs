@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use strowger_tests::api::Api;
 use strowger_tests::browser::{self, Browser};
 use strowger_tests::cluster::Cluster;
-use strowger_tests::daemon::{Daemon, node_file, verb};
+use strowger_tests::daemon::{Daemon, node_file, run_subcommand};
 use strowger_tests::phone::Phone;
 use strowger_tests::poll::{DEADLINE, eventually};
 
@@ -65,7 +65,7 @@ fn post(api: &Api, path: &str, body: &Value) -> Value {
     eventually(DEADLINE, path, || api.post(path, body).ok().filter(|response| response.status == 200)).json
 }
 
-fn newest(api: &Api, state: &str) -> String {
+fn newest_review(api: &Api, state: &str) -> String {
     eventually(DEADLINE, state, || get(api, &format!("/v1/reviews?state={state}"))[0]["id"].as_str().map(str::to_owned))
 }
 
@@ -76,11 +76,11 @@ fn sampled_conversation(cluster: &Cluster, agent: &Api) -> String {
     let commands = format!("/v1/interactions/{}/commands", received["interaction"].as_str().expect("an id"));
     post(agent, &commands, &json!({"type": "accept"}));
     post(agent, &commands, &json!({"type": "close"}));
-    newest(&cluster.api(1), "pending")
+    newest_review(&cluster.api(1), "pending")
 }
 
 #[test]
-fn a_conversation_is_sampled_scored_disputed_reported_and_erased() {
+fn conversation_is_sampled_scored_disputed_reported_and_erased() {
     let cluster = start(1);
     let admin = cluster.api(1);
     let [agent, client, sales] = ["agent --agent a1", "reader --client acme", "supervisor --queue sales"]
@@ -103,7 +103,7 @@ fn a_conversation_is_sampled_scored_disputed_reported_and_erased() {
         cli(&cluster, &format!("review score {id} greeting=no solution=4 hold=na identity=yes"))
             .contains("admin scored 60.0%")
     );
-    assert_eq!(newest(&agent, "scored"), id);
+    assert_eq!(newest_review(&agent, "scored"), id);
     assert_eq!(statuses(), [200, 200, 404]);
     assert_eq!(get(&agent, "/v1/desk")["unread_reviews"], 1);
 
@@ -111,16 +111,16 @@ fn a_conversation_is_sampled_scored_disputed_reported_and_erased() {
     assert_eq!(disputed["state"], "disputed");
     assert_eq!(get(&client, &path)["replies"], json!([]));
     cli(&cluster, &format!("review score {id} greeting=yes --revise"));
-    newest(&admin, "scored");
+    newest_review(&admin, "scored");
 
     let month = &disputed["scored_at"].as_str().expect("a time")[..7];
     let statement = get(&client, &format!("/v1/clients/acme/statements/{month}"));
-    let mut figures = statement["figures"].as_array().into_iter().flatten();
-    assert_eq!(figures.find(|one| one["name"] == "quality_permille").expect("listed")["value"], 850);
+    let mut stats = statement["figures"].as_array().into_iter().flatten();
+    assert_eq!(stats.find(|stat| stat["name"] == "quality_permille").expect("listed")["value"], 850);
     let report = client.get("/reports?period=2d&language=en").expect("a response").text;
     assert!(report.contains("Quality by criterion") && report.contains("85.0%"));
     let intervals = admin.list("/v1/figures/intervals?of=agent&by=day&from=yesterday").expect("a list");
-    assert!(intervals.iter().any(|one| one["quality_permille"] == 850));
+    assert!(intervals.iter().any(|interval| interval["quality_permille"] == 850));
     assert_eq!(get(&sales, "/v1/quality/scores"), json!([]));
 
     post(&admin, "/v1/erasures", &json!({"number": "anna@example.org"}));
@@ -130,7 +130,7 @@ fn a_conversation_is_sampled_scored_disputed_reported_and_erased() {
 
 #[test]
 #[ignore = "make test-long PART=scenarios"]
-fn a_review_survives_a_node_failure_and_a_restore() {
+fn review_survives_node_failure_and_restore() {
     let mut cluster = start(3);
     let agent = cluster.api(1).with_token(&token(&cluster, "agent --agent a1"));
     cli(&cluster, "agent sign-in a1");
@@ -143,11 +143,11 @@ fn a_review_survives_a_node_failure_and_a_restore() {
 
     let directory = tempfile::tempdir().expect("a temporary directory");
     let [backup, key] = ["backup", "key"].map(|name| directory.path().join(name).display().to_string());
-    let (code, _, error) = verb("backup", &cluster.node_file(1), &["--to", &backup, "--key-to", &key]);
+    let (code, _, error) = run_subcommand("backup", &cluster.node_file(1), &["--to", &backup, "--key-to", &key]);
     assert_eq!(code, 0, "{error}");
     cluster.stop();
     let file = node_file(&directory.path().join("n1"), 1);
-    let (code, _, error) = verb("restore", &file, &["--from", &backup, "--key", &key]);
+    let (code, _, error) = run_subcommand("restore", &file, &["--from", &backup, "--key", &key]);
     assert_eq!(code, 0, "{error}");
     let restored = Daemon::run(&file, 1);
     assert_eq!(get(&restored.api(), &path), review);
@@ -168,7 +168,7 @@ fn sampled_call(cluster: &Cluster, phone: &Phone) -> String {
         get(&api, &format!("/v1/recordings/{id}"))["length_ms"].as_u64().filter(|ms| *ms >= 2_500)
     });
     call.hang_up();
-    newest(&api, "pending")
+    newest_review(&api, "pending")
 }
 
 fn rate(page: &mut Browser) {
@@ -178,7 +178,7 @@ fn rate(page: &mut Browser) {
 }
 
 #[test]
-fn a_call_is_reviewed_calibrated_and_acknowledged_in_the_browser() {
+fn call_is_reviewed_calibrated_and_acknowledged_in_browser() {
     let Some(program) = browser::install() else {
         return;
     };
@@ -193,22 +193,22 @@ fn a_call_is_reviewed_calibrated_and_acknowledged_in_the_browser() {
     page.click("#waveform input");
     page.fill("#comment", "<b>语速太快</b>");
     page.click("#add-comment");
-    page.shows_in(DEADLINE, "#comments ul", "<b>语速太快</b>");
+    page.wait_for_text_in(DEADLINE, "#comments ul", "<b>语速太快</b>");
     assert!(get(&api, &format!("/v1/reviews/{id}"))["comments"][0]["at_ms"].as_u64() > Some(1_000));
     rate(&mut page);
     page.reload();
-    page.shows_in(DEADLINE, "#total", "85%");
+    page.wait_for_text_in(DEADLINE, "#total", "85%");
     page.click("#play");
     eventually(DEADLINE, "playback", || {
-        (page.run("document.querySelector('#waveform input').value > 0") == true).then_some(())
+        (page.eval("document.querySelector('#waveform input').value > 0") == true).then_some(())
     });
     page.assert_accessible("review");
     page.click("#submit-score");
-    page.shows_in(DEADLINE, "#heading", "Scored");
+    page.wait_for_text_in(DEADLINE, "#heading", "Scored");
 
     page.click("#calibrate");
-    page.shows_in(DEADLINE, "#heading", "Calibrating");
-    let calibration = format!("/v1/reviews/{}", newest(&api, "calibrating"));
+    page.wait_for_text_in(DEADLINE, "#heading", "Calibrating");
+    let calibration = format!("/v1/reviews/{}", newest_review(&api, "calibrating"));
     post(
         &api,
         &format!("{calibration}/evaluations"),
@@ -218,7 +218,7 @@ fn a_call_is_reviewed_calibrated_and_acknowledged_in_the_browser() {
     rate(&mut page);
     page.click("#submit-score");
     page.click("#close-calibration");
-    page.shows(DEADLINE, "≠ Solves the problem");
+    page.wait_for_text(DEADLINE, "≠ Solves the problem");
     assert_eq!(get(&api, &calibration)["calibration"]["deviations_permille"], json!({"admin": -150, "sue": 150}));
     page.assert_accessible("review-calibration");
 
@@ -227,16 +227,16 @@ fn a_call_is_reviewed_calibrated_and_acknowledged_in_the_browser() {
     page.click("#message-1 button");
     page.type_text("No reply");
     page.click("#add-comment");
-    page.shows_in(DEADLINE, "#message-1", "No reply");
+    page.wait_for_text_in(DEADLINE, "#message-1", "No reply");
     page.assert_accessible("review-conversation");
 
-    page.run("sessionStorage.clear()");
+    page.eval("sessionStorage.clear()");
     page.open(&format!("{}/review#token={agent}", api.base()));
-    page.shows_in(DEADLINE, ".tiles", "85%");
+    page.wait_for_text_in(DEADLINE, ".tiles", "85%");
     assert_eq!(get(&api.with_token(&agent), "/v1/reviews").as_array().map(Vec::len), Some(1));
     page.assert_accessible("review-scores");
     page.click("#list .item");
     page.click("#play");
     page.click("#acknowledge");
-    assert_eq!(newest(&api, "acknowledged"), id);
+    assert_eq!(newest_review(&api, "acknowledged"), id);
 }

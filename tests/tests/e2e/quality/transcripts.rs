@@ -8,7 +8,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use strowger_tests::cluster::{Cluster, GREETING_HZ};
 use strowger_tests::phone::{Phone, Policy};
-use strowger_tests::poll::{DEADLINE, eventually, within_time};
+use strowger_tests::poll::{DEADLINE, eventually, poll_until};
 use strowger_tests::{programs, tone};
 
 const CALLER: &str = "+4930555001";
@@ -46,12 +46,12 @@ turns = [{ play = "PROMPT" }]
 "#;
 
 /// Starts a cluster and returns the phone of the trainee, a1. Agent a2's calls are recorded.
-fn centre(nodes: u8, prompt: &str) -> (Cluster, Phone) {
-    let cluster = Cluster::sized_with(nodes, "basic.toml", |folder| {
-        let path = folder.join("basic.toml");
+fn start(nodes: u8, prompt: &str) -> (Cluster, Phone) {
+    let cluster = Cluster::sized_with(nodes, "basic.toml", |dir| {
+        let path = dir.join("basic.toml");
         let site = std::fs::read_to_string(&path).expect("the fixture") + &SITE.replace("PROMPT", prompt);
         std::fs::write(path, site).expect("writable");
-        std::fs::write(folder.join("stt.secret"), "sk-test\n").expect("writable");
+        std::fs::write(dir.join("stt.secret"), "sk-test\n").expect("writable");
     });
     let trainee = Phone::new([127, 0, 0, 81].into(), "1001", &cluster.password("1001"), 620);
     assert_eq!(trainee.register(cluster.service(0), 600), Some(200));
@@ -59,9 +59,9 @@ fn centre(nodes: u8, prompt: &str) -> (Cluster, Phone) {
     (cluster, trainee)
 }
 
-fn run(cluster: &Cluster, words: &str) -> String {
-    let (code, output, error) = cluster.command(&words.split(' ').collect::<Vec<_>>());
-    assert_eq!(code, 0, "{words}: {error}");
+fn run(cluster: &Cluster, line: &str) -> String {
+    let (code, output, error) = cluster.command(&line.split(' ').collect::<Vec<_>>());
+    assert_eq!(code, 0, "{line}: {error}");
     output
 }
 
@@ -83,8 +83,8 @@ fn respond(mut stream: &TcpStream) -> io::Result<()> {
     let wav = body.windows(4).position(|bytes| bytes == b"RIFF").expect("a WAV file");
     let pcm: Vec<i16> = body[wav + 44..].chunks_exact(2).map(|pair| i16::from_le_bytes([pair[0], pair[1]])).collect();
     let texts = [(440, "Cancel card 4111 1111 1111 1111"), (620, "我来办理退款"), (GREETING_HZ, "Where is it?")];
-    let heard = texts.into_iter().max_by_key(|(hz, _)| tone::stretches_with(&pcm, 8_000, *hz));
-    write!(stream, "HTTP/1.1 200 OK\r\nConnection: close\r\n\r\n{}", json!({ "text": heard.map(|(_, text)| text) }))
+    let best_match = texts.into_iter().max_by_key(|(hz, _)| tone::tone_windows(&pcm, 8_000, *hz));
+    write!(stream, "HTTP/1.1 200 OK\r\nConnection: close\r\n\r\n{}", json!({ "text": best_match.map(|(_, text)| text) }))
 }
 
 fn transcript(cluster: &Cluster, id: &Value) -> Option<String> {
@@ -92,16 +92,16 @@ fn transcript(cluster: &Cluster, id: &Value) -> Option<String> {
     (code == 0 && !text.starts_with("pending")).then_some(text)
 }
 
-fn first(cluster: &Cluster, path: &str) -> Value {
+fn wait_for_row(cluster: &Cluster, path: &str) -> Value {
     eventually(DEADLINE, path, || cluster.any_api().list(path)?.pop())
 }
 
 #[test]
-fn a_job_survives_an_outage_and_its_leader() {
-    let (mut cluster, _) = centre(3, "hello.wav");
+fn transcription_survives_engine_outage_and_failover() {
+    let (mut cluster, _) = start(3, "hello.wav");
     let agent = Phone::new([127, 0, 0, 82].into(), "1002", &cluster.password("1002"), 620);
     assert_eq!(agent.register(cluster.service(0), 600), Some(200));
-    agent.set_policy(Policy::Answer { after: Duration::ZERO, talk: Some(Duration::from_secs(3)) });
+    agent.set_policy(Policy::Answer { after: Duration::ZERO, talk_time: Some(Duration::from_secs(3)) });
     agent.call(cluster.service(0), "*11").ended(DEADLINE).expect("signed in");
     let caller = Phone::at(([127, 0, 0, 50], 5070).into(), CALLER, "", 440);
     caller.call(cluster.service(0), "4008").ended(DEADLINE).expect("the agent hangs up");
@@ -110,7 +110,7 @@ fn a_job_survives_an_outage_and_its_leader() {
     cluster.kill(cluster.leader());
     serve_engine();
 
-    let recording = first(&cluster, "/v1/recordings");
+    let recording = wait_for_row(&cluster, "/v1/recordings");
     let text = eventually(DEADLINE, "the transcript", || transcript(&cluster, &recording["call"]));
     assert!(
         text.contains("customer: Cancel card **** **** **** ****") && text.contains("agent: 我来办理退款"),
@@ -126,8 +126,8 @@ fn a_job_survives_an_outage_and_its_leader() {
 }
 
 #[test]
-fn a_training_call_is_recorded_scored_and_not_counted() {
-    let (cluster, trainee) = centre(1, "hello.wav");
+fn training_call_is_recorded_and_scored_without_a_cdr() {
+    let (cluster, trainee) = start(1, "hello.wav");
     serve_engine();
     let sign_in = json!({"id": "in", "type": "agent_sign_in", "agent": "a1"});
     cluster.api(1).post("/v1/commands", &sign_in).expect("node 1 is up");
@@ -146,7 +146,7 @@ fn a_training_call_is_recorded_scored_and_not_counted() {
     call.ended(DEADLINE).expect("silence ends both replies");
     assert!(call.audio().watched_at().is_some());
 
-    let row = first(&cluster, "/v1/training/calls");
+    let row = wait_for_row(&cluster, "/v1/training/calls");
     let text = eventually(DEADLINE, "the transcript", || transcript(&cluster, &row["call"]));
     assert!(text.contains("agent: 我来") && text.ends_with("customer: Where is it?\n"), "{text}");
     let path = format!("/v1/reviews/{}/evaluations", row["review"].as_str().expect("a review"));
@@ -154,11 +154,11 @@ fn a_training_call_is_recorded_scored_and_not_counted() {
     assert!(scored.status < 300, "{}", scored.json);
     run(&cluster, &format!("recording remove {}", row["recording"].as_str().expect("an id")));
     eventually(DEADLINE, "the score survives deletion of the recording", || {
-        Some(first(&cluster, "/v1/training/calls"))
+        Some(wait_for_row(&cluster, "/v1/training/calls"))
             .filter(|row| row["review"].is_null() && row["score_permille"] == 800)
     });
-    let line = &cluster.command_list(&["training", "report"])[0];
-    assert_eq!((&line["duration_ms"], &line["score_permille"]), (&row["duration_ms"], &json!(800)));
+    let summary = &cluster.command_list(&["training", "report"])[0];
+    assert_eq!((&summary["duration_ms"], &summary["score_permille"]), (&row["duration_ms"], &json!(800)));
     assert_eq!(cluster.api(1).cdrs(), Some(Vec::new()));
 }
 
@@ -168,13 +168,13 @@ fn whisper_transcribes_a_call() {
     let (code, prefix, error) =
         programs::run(Command::new(programs::repository().join("packaging/setup.sh")).arg("whisper"));
     assert_eq!(code, 0, "{error}");
-    let (cluster, trainee) = centre(1, "Good morning. I would like to speak to the manager about my order.");
+    let (cluster, trainee) = start(1, "Good morning. I would like to speak to the manager about my order.");
     run(&cluster, "training call a1 late");
     let call = trainee.incoming(0, DEADLINE).expect("the trainee's phone rings");
     call.audio().set_muted(true);
     call.answer();
     call.ended(DEADLINE).expect("the script ends");
-    let row = first(&cluster, "/v1/training/calls");
+    let row = wait_for_row(&cluster, "/v1/training/calls");
     let options = "-m tiny.bin -t 1 -bo 1 --host 127.0.0.87 --port 8178 --inference-path /v1/audio/transcriptions";
     let mut server = Command::new(format!("{}/bin/whisper-server", prefix.trim()))
         .current_dir(prefix.trim())
@@ -182,7 +182,7 @@ fn whisper_transcribes_a_call() {
         .stdout(Stdio::null())
         .spawn()
         .expect("whisper-server starts");
-    let text = within_time(4 * DEADLINE, || {
+    let text = poll_until(4 * DEADLINE, || {
         let path = format!("/v1/recordings/{}/transcript", row["recording"].as_str()?);
         Some(cluster.api(1).get(&path).ok()?.json).filter(|found| found["state"] == "done")
     });

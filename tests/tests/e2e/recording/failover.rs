@@ -13,19 +13,19 @@ use strowger_tests::cluster::Cluster;
 use strowger_tests::latency;
 use strowger_tests::phone::{Call, Phone};
 use strowger_tests::poll::{DEADLINE, eventually};
-use strowger_tests::talks::Talks;
+use strowger_tests::talks::ConcurrentCalls;
 use strowger_tests::tone::{self, RATE};
 
 /// Replication starts a few seconds after a call ends, and is slow.
-const COPIED: Duration = Duration::from_secs(120);
+const REPLICATION_TIMEOUT: Duration = Duration::from_secs(120);
 /// Talk time before the kill, and again after it.
-const TALK: Duration = Duration::from_secs(3);
+const TALK_TIME: Duration = Duration::from_secs(3);
 const CUSTOMER_HZ: u32 = 440;
 const AGENT_HZ: u32 = 700;
 
 /// Enables recording on the queue.
-pub fn records(folder: &Path) {
-    let file = folder.join("basic.toml");
+pub fn enable_recording(dir: &Path) {
+    let file = dir.join("basic.toml");
     let text = std::fs::read_to_string(&file).expect("readable site file");
     let changed = text.replace("strategy = ", "record = \"always\"\nstrategy = ");
     assert_ne!(text, changed);
@@ -33,13 +33,13 @@ pub fn records(folder: &Path) {
 }
 
 /// A service address that a node holds.
-pub fn held_by(cluster: &Cluster, node: u64) -> SocketAddr {
-    let mut held = cluster.sip().iter();
-    *held.find(|address| cluster.holder(**address) == node).expect("every node holds an address")
+pub fn service_address_of(cluster: &Cluster, node: u64) -> SocketAddr {
+    let mut addresses = cluster.sip().iter();
+    *addresses.find(|address| cluster.holder(**address) == node).expect("every node holds an address")
 }
 
 /// A connected call between a customer and an agent.
-pub struct Talk {
+pub struct AgentCall {
     agent: Phone,
     _customer: Phone,
     /// The customer's leg.
@@ -48,48 +48,48 @@ pub struct Talk {
     offer: Call,
 }
 
-impl Talk {
+impl AgentCall {
     /// The customer calls `call_address`; the agent registers at `registrar`.
-    pub fn begin(cluster: &Cluster, called: SocketAddr, registered: SocketAddr) -> Self {
+    pub fn connect(cluster: &Cluster, call_address: SocketAddr, registrar: SocketAddr) -> Self {
         let agent = Phone::new(IpAddr::from([127, 0, 0, 81]), "1001", &cluster.password("1001"), AGENT_HZ);
-        assert_eq!(agent.register(registered, 600), Some(200));
+        assert_eq!(agent.register(registrar, 600), Some(200));
         let (code, _, err) = cluster.command(&["agent", "sign-in", "a1"]);
         assert_eq!(code, 0, "{err}");
         let customer = Phone::new(IpAddr::from([127, 0, 0, 82]), "5550001", "", CUSTOMER_HZ);
-        let call = customer.call(called, "4008");
+        let call = customer.call(call_address, "4008");
         assert!(call.answered(DEADLINE), "{:?}", call.view());
         let offer = agent.incoming(0, DEADLINE).expect("the call is offered");
         offer.answer();
-        hears(&call, AGENT_HZ);
-        hears(&offer, CUSTOMER_HZ);
+        expect_tone(&call, AGENT_HZ);
+        expect_tone(&offer, CUSTOMER_HZ);
         Self { agent, _customer: customer, call, offer }
     }
 
     /// Asserts that audio still flows in both directions.
     pub fn assert_audio(&self) {
-        for (end, hz) in [(&self.call, AGENT_HZ), (&self.offer, CUSTOMER_HZ)] {
-            end.audio().reset();
-            hears(end, hz);
+        for (leg, hz) in [(&self.call, AGENT_HZ), (&self.offer, CUSTOMER_HZ)] {
+            leg.audio().reset();
+            expect_tone(leg, hz);
         }
     }
 
     /// Hangs up as the customer and returns the recording ID from the CDR.
-    pub fn end(&self, cluster: &Cluster) -> String {
+    pub fn hang_up(&self, cluster: &Cluster) -> String {
         self.call.hang_up();
         self.offer.ended(DEADLINE).expect("the agent is disconnected");
         eventually(DEADLINE, "the CDR references the recording", || {
             let records = cluster.any_api().cdrs()?;
-            let own = records.iter().find(|row| row["from"] == "5550001")?;
-            own["recordings"][0].as_str().map(str::to_owned)
+            let cdr = records.iter().find(|row| row["from"] == "5550001")?;
+            cdr["recordings"][0].as_str().map(str::to_owned)
         })
     }
 }
 
 /// Fetches a recording's metadata from the API.
-pub fn shown(cluster: &Cluster, id: &str) -> Option<Value> {
-    let answer = cluster.any_api().get(&format!("/v1/recordings/{id}"));
-    let answer = answer.ok().filter(|answer| answer.status == 200)?;
-    Some(answer.json)
+pub fn get_recording(cluster: &Cluster, id: &str) -> Option<Value> {
+    let response = cluster.any_api().get(&format!("/v1/recordings/{id}"));
+    let response = response.ok().filter(|response| response.status == 200)?;
+    Some(response.json)
 }
 
 /// Exports a recording as a WAV file.
@@ -101,9 +101,9 @@ fn export(cluster: &Cluster, id: &str) -> PathBuf {
     file
 }
 
-fn hears(call: &Call, hz: u32) {
-    let heard = call.wait(DEADLINE, |_| call.audio().hears(hz));
-    assert!(heard.is_some(), "{hz} Hz: {:?}", call.audio().counts());
+fn expect_tone(call: &Call, hz: u32) {
+    let detected = call.wait(DEADLINE, |_| call.audio().detects_tone(hz));
+    assert!(detected.is_some(), "{hz} Hz: {:?}", call.audio().counts());
 }
 
 /// The samples of both channels.
@@ -112,100 +112,100 @@ fn channels(file: &Path) -> [Vec<i16>; 2] {
     let spec = wav.spec();
     let format = (spec.channels, spec.sample_rate, spec.bits_per_sample);
     assert_eq!(format, (2, RATE, 16));
-    let all: Vec<i16> = wav.samples().collect::<Result<_, _>>().expect("valid samples");
-    [0, 1].map(|number| all.iter().skip(number).step_by(2).copied().collect())
+    let interleaved: Vec<i16> = wav.samples().collect::<Result<_, _>>().expect("valid samples");
+    [0, 1].map(|channel| interleaved.iter().skip(channel).step_by(2).copied().collect())
 }
 
 /// Plays the recording to a phone and asserts that playback takes about `length`.
-fn is_played(cluster: &Cluster, phone: &Phone, id: &str, lasts: Duration) {
+fn assert_playback(cluster: &Cluster, phone: &Phone, id: &str, length: Duration) {
     let before = phone.calls().len();
     let (code, _, err) = cluster.command(&["recording", "play", id, "--at", "1001"]);
     assert_eq!(code, 0, "{err}");
     let call = phone.incoming(before, DEADLINE).expect("the phone rings");
     call.answer();
-    let begun = Instant::now();
-    call.ended(lasts + DEADLINE).expect("the call ends with the recording");
-    let took = begun.elapsed();
+    let started = Instant::now();
+    call.ended(length + DEADLINE).expect("the call ends with the recording");
+    let elapsed = started.elapsed();
     let slack = Duration::from_secs(2);
-    assert!(took + slack > lasts, "{took:?}");
-    latency::record("playback", took, lasts + slack);
+    assert!(elapsed + slack > length, "{elapsed:?}");
+    latency::record("playback", elapsed, length + slack);
 }
 
 #[test]
-fn a_recorded_call_outlives_its_node_in_one_file() {
-    let mut cluster = Cluster::start_with("basic.toml", records);
+fn recording_survives_failover_as_one_file() {
+    let mut cluster = Cluster::start_with("basic.toml", enable_recording);
     let victim = cluster.leader();
-    let (dying, living) = (held_by(&cluster, victim), held_by(&cluster, victim % 3 + 1));
-    let talk = Talk::begin(&cluster, dying, living);
-    let Talk { call, offer, .. } = &talk;
-    std::thread::sleep(TALK);
+    let (failing, surviving) = (service_address_of(&cluster, victim), service_address_of(&cluster, victim % 3 + 1));
+    let agent_call = AgentCall::connect(&cluster, failing, surviving);
+    let AgentCall { call, offer, .. } = &agent_call;
+    std::thread::sleep(TALK_TIME);
 
     for call in [call, offer] {
         call.audio().reset();
-        call.audio().forget();
+        call.audio().clear_samples();
     }
     let killed_at = cluster.kill(victim);
-    hears(call, AGENT_HZ);
-    hears(offer, CUSTOMER_HZ);
+    expect_tone(call, AGENT_HZ);
+    expect_tone(offer, CUSTOMER_HZ);
     let outage = killed_at.elapsed();
     println!("two-way audio resumed {} ms after the kill", outage.as_millis());
-    std::thread::sleep(TALK);
-    let id = talk.end(&cluster);
+    std::thread::sleep(TALK_TIME);
+    let id = agent_call.hang_up(&cluster);
     let list = cluster.command_list(&["recording", "list"]);
     assert_eq!(list.len(), 1, "{list:#?}");
     assert_eq!(list[0]["id"], *id);
     let mut events = (1..=3).flat_map(|node| cluster.log(node));
     assert!(
         events.any(
-            |event| event["fields"]["message"] == "calls failed over to this node" && event["fields"]["talks"] == 1
+            |event| event["fields"]["message"] == "calls failed over to this node" && event["fields"]["bridged"] == 1
         ),
         "fast resume covers recorded calls"
     );
     // The last audio is written shortly after the call ends.
     std::thread::sleep(Duration::from_secs(1));
-    let shown = shown(&cluster, &id).expect("the recording exists");
-    let gaps = shown["gaps"].as_array().expect("a list");
-    assert_eq!(gaps.len(), 1, "{shown:#}");
+    let recording = get_recording(&cluster, &id).expect("the recording exists");
+    let gaps = recording["gaps"].as_array().expect("a list");
+    assert_eq!(gaps.len(), 1, "{recording:#}");
     assert_eq!(gaps[0]["cause"], "takeover");
     let missing = Duration::from_millis(gaps[0]["missing_ms"].as_u64().expect("a number"));
     assert!(missing < outage + Duration::from_secs(2), "{missing:?}");
 
-    let lasts = shown["length_ms"].as_u64().expect("a number");
-    is_played(&cluster, &talk.agent, &id, Duration::from_millis(lasts));
+    let length = recording["length_ms"].as_u64().expect("a number");
+    assert_playback(&cluster, &agent_call.agent, &id, Duration::from_millis(length));
 
     let file = export(&cluster, &id);
     let channels = channels(&file);
-    for (sound, [own, other]) in channels.iter().zip([[CUSTOMER_HZ, AGENT_HZ], [AGENT_HZ, CUSTOMER_HZ]]) {
-        let parts = |hz: u32| tone::stretches_with(sound, RATE, hz);
+    for (samples, [expected_hz, other_hz]) in channels.iter().zip([[CUSTOMER_HZ, AGENT_HZ], [AGENT_HZ, CUSTOMER_HZ]]) {
+        let windows = |hz: u32| tone::tone_windows(samples, RATE, hz);
         // Six seconds of talk time, less the two that may be lost.
-        assert!(parts(own) >= 35, "{} of {own} Hz", parts(own));
-        assert_eq!(parts(other), 0, "{other} Hz is on the wrong channel");
-        let (before, after) = sound.split_at(sound.len() / 2);
+        assert!(windows(expected_hz) >= 35, "{} of {expected_hz} Hz", windows(expected_hz));
+        assert_eq!(windows(other_hz), 0, "{other_hz} Hz is on the wrong channel");
+        let (before, after) = samples.split_at(samples.len() / 2);
         for half in [before, after] {
-            assert!(tone::stretches_with(half, RATE, own) >= 8);
+            assert!(tone::tone_windows(half, RATE, expected_hz) >= 8);
         }
     }
-    let small = cluster.dir().join("call.opus");
-    let path = small.to_str().expect("plain ASCII");
+    let opus_file = cluster.dir().join("call.opus");
+    let path = opus_file.to_str().expect("plain ASCII");
     let (code, _, err) = cluster.command(&["recording", "export", &id, path]);
     assert_eq!(code, 0, "{err}");
-    let [small, large] = [&small, &file].map(|file| std::fs::read(file).expect("written"));
-    assert!(small.starts_with(b"OggS") && small[28..].starts_with(b"OpusHead"));
-    assert!(small.len() * 3 < large.len(), "{} bytes", small.len());
+    let [opus, wav] = [&opus_file, &file].map(|file| std::fs::read(file).expect("written"));
+    assert!(opus.starts_with(b"OggS") && opus[28..].starts_with(b"OpusHead"));
+    assert!(opus.len() * 3 < wav.len(), "{} bytes", opus.len());
     let audit = cluster.command_list(&["audit", "--last", "20"]);
-    let told = |row: &Value| row["what"] == "recording export" && row["on"] == *id;
-    assert!(audit.iter().any(told), "{audit:#?}");
+    let is_export = |row: &Value| row["what"] == "recording export" && row["on"] == *id;
+    assert!(audit.iter().any(is_export), "{audit:#?}");
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }
 
 #[test]
 #[ignore = "make test-long PART=failover"]
-fn a_pause_before_or_during_a_failover_stays_unrecorded() {
+fn recording_pause_holds_across_failover() {
     for is_paused_first in [true, false] {
-        let mut cluster = Cluster::start_with("basic.toml", records);
+        let mut cluster = Cluster::start_with("basic.toml", enable_recording);
         let victim = cluster.leader();
-        let talk = Talk::begin(&cluster, held_by(&cluster, victim), held_by(&cluster, victim % 3 + 1));
-        let began = Instant::now();
+        let agent_call = AgentCall::connect(&cluster, service_address_of(&cluster, victim), service_address_of(&cluster, victim % 3 + 1));
+        let started = Instant::now();
         let calls = cluster.command_list(&["call", "list"]);
         let call = calls[0]["id"].as_str().expect("an id");
         let control = |cluster: &Cluster, verb| {
@@ -219,75 +219,75 @@ fn a_pause_before_or_during_a_failover_stays_unrecorded() {
             control(&cluster, "pause");
         }
         let paused = Instant::now();
-        talk.assert_audio();
-        std::thread::sleep(2 * TALK);
+        agent_call.assert_audio();
+        std::thread::sleep(2 * TALK_TIME);
         let pause = paused.elapsed();
         control(&cluster, "resume");
-        std::thread::sleep(TALK);
-        let id = talk.end(&cluster);
+        std::thread::sleep(TALK_TIME);
+        let id = agent_call.hang_up(&cluster);
         // Recording begins slightly before `started`.
-        let limit = (began.elapsed() + TALK / 2).saturating_sub(pause);
+        let limit = (started.elapsed() + TALK_TIME / 2).saturating_sub(pause);
         let [customer, _] = channels(&export(&cluster, &id));
-        let recorded_ms = 100 * tone::stretches_with(&customer, RATE, CUSTOMER_HZ) as u128;
+        let recorded_ms = 100 * tone::tone_windows(&customer, RATE, CUSTOMER_HZ) as u128;
         assert!((1_000..limit.as_millis()).contains(&recorded_ms), "{recorded_ms} ms, limit {limit:?}");
     }
 }
 
 /// The path of a recording on a node's disk.
-pub fn stored(cluster: &Cluster, node: u64, id: &str) -> Option<PathBuf> {
-    let folder = cluster.dir().join(format!("n{node}/data/recordings"));
-    let folders = std::fs::read_dir(folder).ok()?.flatten();
-    let mut files = folders.map(|folder| folder.path().join(id));
+pub fn stored_path(cluster: &Cluster, node: u64, id: &str) -> Option<PathBuf> {
+    let dir = cluster.dir().join(format!("n{node}/data/recordings"));
+    let dirs = std::fs::read_dir(dir).ok()?.flatten();
+    let mut files = dirs.map(|dir| dir.path().join(id));
     files.find(|file| file.exists())
 }
 
 #[test]
 #[ignore = "make test-long PART=failover"]
-fn a_new_copy_is_made_when_a_node_is_removed() {
-    let mut cluster = Cluster::start_with("basic.toml", records);
-    let address = held_by(&cluster, cluster.leader());
-    let talk = Talk::begin(&cluster, address, address);
+fn recording_is_re_replicated_after_node_removal() {
+    let mut cluster = Cluster::start_with("basic.toml", enable_recording);
+    let address = service_address_of(&cluster, cluster.leader());
+    let agent_call = AgentCall::connect(&cluster, address, address);
     std::thread::sleep(Duration::from_secs(2));
-    let id = talk.end(&cluster);
-    let copies = |cluster: &Cluster| shown(cluster, &id)?["copies"].as_u64();
-    eventually(COPIED, "two complete replicas", || (copies(&cluster) == Some(2)).then_some(()));
-    let (holders, others): (Vec<u64>, Vec<u64>) = (1..=3).partition(|node| stored(&cluster, *node, &id).is_some());
-    let ([lost, left], [new]) = (&holders[..], &others[..]) else {
+    let id = agent_call.hang_up(&cluster);
+    let replica_count = |cluster: &Cluster| get_recording(cluster, &id)?["copies"].as_u64();
+    eventually(REPLICATION_TIMEOUT, "two complete replicas", || (replica_count(&cluster) == Some(2)).then_some(()));
+    let (holders, others): (Vec<u64>, Vec<u64>) = (1..=3).partition(|node| stored_path(&cluster, *node, &id).is_some());
+    let ([lost, survivor], [spare]) = (&holders[..], &others[..]) else {
         panic!("replicas on {holders:?}, none on {others:?}");
     };
-    let sound = std::fs::read(export(&cluster, &id)).expect("just written");
+    let original = std::fs::read(export(&cluster, &id)).expect("just written");
 
     cluster.kill(*lost);
     eventually(DEADLINE, "the dead node is removed", || {
         let (code, ..) = cluster.command(&["node", "remove", &lost.to_string()]);
         (code == 0).then_some(())
     });
-    eventually(COPIED, "the third node has a replica", || {
-        let is_there = stored(&cluster, *new, &id).is_some();
-        (is_there && copies(&cluster) == Some(2)).then_some(())
+    eventually(REPLICATION_TIMEOUT, "the third node has a replica", || {
+        let is_stored = stored_path(&cluster, *spare, &id).is_some();
+        (is_stored && replica_count(&cluster) == Some(2)).then_some(())
     });
 
     // Leave only the new replica.
-    let old = stored(&cluster, *left, &id).expect("the old replica");
+    let old = stored_path(&cluster, *survivor, &id).expect("the old replica");
     std::fs::remove_file(old).expect("removable file");
-    let again = std::fs::read(export(&cluster, &id)).expect("just written");
-    assert!(again == sound, "{} and {} bytes", sound.len(), again.len());
-    let lasts = shown(&cluster, &id).and_then(|shown| shown["length_ms"].as_u64());
-    let lasts = Duration::from_millis(lasts.expect("a length"));
-    is_played(&cluster, &talk.agent, &id, lasts);
+    let from_new_replica = std::fs::read(export(&cluster, &id)).expect("just written");
+    assert!(from_new_replica == original, "{} and {} bytes", original.len(), from_new_replica.len());
+    let length = get_recording(&cluster, &id).and_then(|recording| recording["length_ms"].as_u64());
+    let length = Duration::from_millis(length.expect("a length"));
+    assert_playback(&cluster, &agent_call.agent, &id, length);
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }
 
 /// Concurrent calls in the load test.
 const CALLS: usize = 200;
-const FIRST: usize = 5_001;
+const FIRST_NUMBER: usize = 5_001;
 
 /// Adds a recorded number for each extension of the answering device.
-fn records_the_device(folder: &Path) {
-    let file = folder.join("takeover.toml");
+fn add_recorded_numbers(dir: &Path) {
+    let file = dir.join("takeover.toml");
     let mut text = std::fs::read_to_string(&file).expect("readable site file");
     for n in 0..CALLS {
-        let (number, extension) = (FIRST + n, 3_001 + n);
+        let (number, extension) = (FIRST_NUMBER + n, 3_001 + n);
         let target = format!("target = \"extension:{extension}\"");
         write!(text, "\n[[number]]\nnumber = \"{number}\"\n{target}\nrecord = \"always\"\n").expect("writing to a String cannot fail");
     }
@@ -295,50 +295,50 @@ fn records_the_device(folder: &Path) {
 }
 
 /// Verifies a call's recording and returns the duration of the missing audio.
-fn is_complete(cluster: &Cluster, record: &Value, has_moved: bool, outage: Duration) -> Duration {
+fn verify_recording(cluster: &Cluster, cdr: &Value, failed_over: bool, outage: Duration) -> Duration {
     let ms = |value: &Value| Duration::from_millis(value.as_u64().expect("a number"));
-    let id = record["recordings"][0].as_str().expect("a recording");
-    let shown = shown(cluster, id).expect("the recording exists");
-    let gaps = shown["gaps"].as_array().expect("a list");
+    let id = cdr["recordings"][0].as_str().expect("a recording");
+    let recording = get_recording(cluster, id).expect("the recording exists");
+    let gaps = recording["gaps"].as_array().expect("a list");
     let missing: Duration = gaps.iter().map(|gap| ms(&gap["missing_ms"])).sum();
-    let is_marked = gaps.iter().any(|gap| gap["cause"] == "takeover");
-    assert_eq!(is_marked, has_moved, "{record:#} {shown:#}");
-    let most = Duration::from_secs(2) + outage;
-    assert!(missing <= most, "{missing:?} are missing: {shown:#}");
+    let has_failover_gap = gaps.iter().any(|gap| gap["cause"] == "takeover");
+    assert_eq!(has_failover_gap, failed_over, "{cdr:#} {recording:#}");
+    let tolerance = Duration::from_secs(2) + outage;
+    assert!(missing <= tolerance, "{missing:?} are missing: {recording:#}");
 
-    let talked = ms(&record["talk_ms"]);
+    let talk_time = ms(&cdr["talk_ms"]);
     let channels = channels(&export(cluster, id));
-    for (sound, hz) in channels.iter().zip([CUSTOMER_HZ, AGENT_HZ]) {
-        let lasts = Duration::from_secs_f64(sound.len() as f64 / f64::from(RATE));
-        assert!(lasts.abs_diff(talked) < most, "{lasts:?} of {talked:?}");
-        let tenths = tone::stretches_with(sound, RATE, hz);
-        let heard = Duration::from_millis(100) * u32::try_from(tenths).expect("a short call");
-        assert!(heard + most + Duration::from_secs(1) > talked, "{heard:?} of {talked:?}");
+    for (samples, hz) in channels.iter().zip([CUSTOMER_HZ, AGENT_HZ]) {
+        let length = Duration::from_secs_f64(samples.len() as f64 / f64::from(RATE));
+        assert!(length.abs_diff(talk_time) < tolerance, "{length:?} of {talk_time:?}");
+        let windows = tone::tone_windows(samples, RATE, hz);
+        let audible = Duration::from_millis(100) * u32::try_from(windows).expect("a short call");
+        assert!(audible + tolerance + Duration::from_secs(1) > talk_time, "{audible:?} of {talk_time:?}");
     }
     missing
 }
 
 #[test]
 #[ignore = "make test-long PART=load"]
-fn two_hundred_recorded_calls_outlive_a_kill() {
-    let mut cluster = Cluster::start_with("takeover.toml", records_the_device);
+fn two_hundred_recorded_calls_survive_failover() {
+    let mut cluster = Cluster::start_with("takeover.toml", add_recorded_numbers);
     let victim = cluster.leader();
-    let (one, other) = (victim % 3 + 1, (victim + 1) % 3 + 1);
+    let (second, third) = (victim % 3 + 1, (victim + 1) % 3 + 1);
     // Half of the calls are on the victim.
-    let servers = [victim, one, victim, other].map(|node| held_by(&cluster, node));
+    let servers = [victim, second, victim, third].map(|node| service_address_of(&cluster, node));
     let device = "127.0.0.60:6060".parse().expect("an address");
     let device = Phone::at(device, "all", "", AGENT_HZ);
     // The demo trusts this address, so the per-source rate limit does not apply.
     let trusted = IpAddr::from([127, 0, 0, 1]);
     let caller = |user: &str| Phone::new(trusted, user, &cluster.password(user), CUSTOMER_HZ);
     let callers = ["1001", "1002", "1003"].map(caller);
-    let talks = Talks::begin_over(&servers, callers.into(), device, FIRST, CALLS);
-    std::thread::sleep(TALK);
+    let calls = ConcurrentCalls::establish_across(&servers, callers.into(), device, FIRST_NUMBER, CALLS);
+    std::thread::sleep(TALK_TIME);
     cluster.kill(victim);
-    std::thread::sleep(TALK);
-    let outage = quantile(&talks.gaps(), 1.0);
+    std::thread::sleep(TALK_TIME);
+    let outage = quantile(&calls.gaps(), 1.0);
     println!("{CALLS} calls survived the kill; longest audio gap {outage:.0} ms");
-    talks.end();
+    calls.hang_up_all();
 
     let records = eventually(DEADLINE, "each call has a CDR", || {
         let records = cluster.any_api().cdrs()?;
@@ -348,22 +348,23 @@ fn two_hundred_recorded_calls_outlive_a_kill() {
     let ids = records.iter().filter_map(|row| row["recordings"][0].as_str());
     let ids: BTreeSet<&str> = ids.collect();
     assert_eq!(ids.len(), CALLS, "each CDR references a distinct recording");
-    eventually(COPIED, "every recording has two replicas", || {
-        let is_copied = |id: &&str| shown(&cluster, id).is_some_and(|row| row["copies"] == 2);
-        ids.iter().all(is_copied).then_some(())
+    eventually(REPLICATION_TIMEOUT, "every recording has two replicas", || {
+        let is_replicated = |id: &&str| get_recording(&cluster, id).is_some_and(|row| row["copies"] == 2);
+        ids.iter().all(is_replicated).then_some(())
     });
     let outage = Duration::from_secs_f64(outage / 1_000.0);
-    let (mut moved, mut missing) = (0, Vec::new());
+    let (mut failover_count, mut missing) = (0, Vec::new());
     for record in &records {
         assert_eq!(record["disposition"], "answered", "{record:#}");
         let to: usize = record["to"].as_str().and_then(|to| to.parse().ok()).expect("a number");
-        let has_moved = (to - FIRST).is_multiple_of(2);
-        moved += usize::from(has_moved);
-        let missed = is_complete(&cluster, record, has_moved, outage);
-        missing.push(missed.as_secs_f64() * 1_000.0);
+        let failed_over = (to - FIRST_NUMBER).is_multiple_of(2);
+        failover_count += usize::from(failed_over);
+        let gap = verify_recording(&cluster, record, failed_over, outage);
+        missing.push(gap.as_secs_f64() * 1_000.0);
     }
     println!(
-        "{CALLS} playable files, {moved} from failed-over calls; missing audio: p50 {:.0}, max {:.0} ms",
+        "{CALLS} playable files, {failover_count} from failed-over calls; missing audio: p50 {:.0}, max \
+         {:.0} ms",
         quantile(&missing, 0.5),
         quantile(&missing, 1.0)
     );

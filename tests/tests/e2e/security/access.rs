@@ -7,29 +7,29 @@ use strowger_tests::poll::{DEADLINE, eventually};
 /// The HTTP status that a token gets at a node.
 fn status(cluster: &Cluster, node: u64, token: &str) -> u16 {
     let api = cluster.api(node).with_token(token);
-    api.get("/v1/agents").map_or(0, |answer| answer.status)
+    api.get("/v1/agents").map_or(0, |response| response.status)
 }
 
-fn is_answered(cluster: &Cluster, token: &str, wanted: u16) {
+fn wait_for_status(cluster: &Cluster, token: &str, expected: u16) {
     for node in 1..=3 {
-        eventually(DEADLINE, &format!("node {node} returns {wanted}"), || {
-            (status(cluster, node, token) == wanted).then_some(())
+        eventually(DEADLINE, &format!("node {node} returns {expected}"), || {
+            (status(cluster, node, token) == expected).then_some(())
         });
     }
 }
 
 #[test]
-fn supervisors_token_works_everywhere_until_it_is_revoked() {
+fn supervisor_token_is_valid_on_all_nodes_until_revoked() {
     let mut cluster = Cluster::start("basic.toml");
-    let words = ["token", "create", "--role", "supervisor", "--name", "sue"];
-    let (code, token, err) = cluster.command(&words);
+    let args = ["token", "create", "--role", "supervisor", "--name", "sue"];
+    let (code, token, err) = cluster.command(&args);
     assert_eq!(code, 0, "{err}");
     let token = token.trim();
-    is_answered(&cluster, token, 200);
+    wait_for_status(&cluster, token, 200);
     let sue = |node: u64| cluster.api(node).with_token(token);
     let sign_in = json!({"id": "x", "type": "agent_sign_in", "agent": "a1"});
-    let signed = sue(2).post("/v1/commands", &sign_in).expect("a response");
-    assert_eq!(signed.status, 200, "{signed:?}");
+    let signed_in = sue(2).post("/v1/commands", &sign_in).expect("a response");
+    assert_eq!(signed_in.status, 200, "{signed_in:?}");
     let drain = json!({"id": "x", "type": "node_drain", "node": "node_1"});
     let refused = sue(3).post("/v1/commands", &drain).expect("a response");
     assert_eq!(refused.status, 403, "{refused:?}");
@@ -38,7 +38,7 @@ fn supervisors_token_works_everywhere_until_it_is_revoked() {
 
     let mut events = sue(3).events("").expect("the stream opens");
     assert_eq!(cluster.command(&["token", "revoke", "sue"]).0, 0);
-    is_answered(&cluster, token, 401);
+    wait_for_status(&cluster, token, 401);
     eventually(DEADLINE, "the event stream is closed", || events.poll().is_err().then_some(()));
     println!("revoked: every node rejects the token, and the open event stream is closed");
 
@@ -54,13 +54,13 @@ fn supervisors_token_works_everywhere_until_it_is_revoked() {
     let old = cluster.token().to_owned();
     let (code, _, err) = cluster.command(&["token", "renew-admin"]);
     assert_eq!(code, 0, "{err}");
-    is_answered(&cluster, &old, 401);
+    wait_for_status(&cluster, &old, 401);
     let read = |name: &str| {
         let text = std::fs::read_to_string(cluster.dir().join(name)).expect("readable token file");
         text.trim().to_owned()
     };
     let new = read("admin.token");
-    is_answered(&cluster, &new, 200);
+    wait_for_status(&cluster, &new, 200);
     for node in 1..=3 {
         eventually(DEADLINE, &format!("node {node} has the new token"), || {
             (read(&format!("n{node}/data/admin.token")) == new).then_some(())

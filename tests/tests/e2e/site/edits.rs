@@ -15,14 +15,14 @@ fn run(cluster: &Cluster, line: &str) -> String {
     out
 }
 
-fn press(screen: &mut Terminal, keys: &str, wanted: &str) {
+fn press(screen: &mut Terminal, keys: &str, expected: &str) {
     screen.send(keys);
-    let found = screen.wait(DEADLINE, |text| text.contains(wanted));
-    assert!(found.is_some(), "{wanted}:\n{}", screen.text());
+    let found = screen.wait(DEADLINE, |text| text.contains(expected));
+    assert!(found.is_some(), "{expected}:\n{}", screen.text());
 }
 
 #[test]
-fn concurrent_edits_all_survive_and_a_stale_file_does_not_undo_them() {
+fn concurrent_edits_merge_and_stale_applies_are_refused() {
     let cluster = Cluster::start("basic.toml");
     let export = cluster.dir().join("export");
     run(&cluster, &format!("site show --to {}", export.display()));
@@ -34,7 +34,7 @@ fn concurrent_edits_all_survive_and_a_stale_file_does_not_undo_them() {
             std::thread::spawn(move || programs::run(&mut command).0)
         });
         let threads: Vec<_> = threads.collect();
-        let mut codes: Vec<i32> = threads.into_iter().map(|one| one.join().expect("an exit code")).collect();
+        let mut codes: Vec<i32> = threads.into_iter().map(|handle| handle.join().expect("an exit code")).collect();
         codes.sort_unstable();
         codes
     };
@@ -51,13 +51,13 @@ fn concurrent_edits_all_survive_and_a_stale_file_does_not_undo_them() {
         press(&mut screen, "", "Apply?");
         assert!(screen.text().contains("- agent x0-x5"));
         screen.send(answer);
-        assert_eq!(screen.ended(DEADLINE), Some(code));
+        assert_eq!(screen.wait_exit(DEADLINE), Some(code));
         assert_eq!(cluster.command_list(&["agent", "list"]).len(), agents);
     }
 }
 
 #[test]
-fn a_supervisor_lends_edits_and_hires_in_the_console() {
+fn supervisor_assigns_agents_edits_queues_and_adds_agents_in_console() {
     let cluster = Cluster::single("basic.toml");
     run(&cluster, "queue add sales");
     run(&cluster, "site set number.4008.target=queue:sales extension.1001.name=Amy");
@@ -67,7 +67,7 @@ fn a_supervisor_lends_edits_and_hires_in_the_console() {
     let address = "127.0.0.67".parse().expect("an address");
     let [agent, caller] = ["1001", "1005"].map(|number| Phone::new(address, number, &cluster.password(number), 440));
     assert_eq!(agent.register(cluster.service(0), 600), Some(200));
-    agent.set_policy(Policy::Answer { after: Duration::ZERO, talk: None });
+    agent.set_policy(Policy::Answer { after: Duration::ZERO, talk_time: None });
     run(&cluster, "agent sign-in a1");
     let _call = caller.call(cluster.service(0), "4008");
 
@@ -92,8 +92,8 @@ fn a_supervisor_lends_edits_and_hires_in_the_console() {
 
     press(&mut screen, "3N", "Agent ID");
     press(&mut screen, "li\t李娜\r", "Send this invitation link");
-    let hired = cluster.api(1).get("/v1/agents/li").expect("an agent").json;
-    assert_eq!(json!([hired["name"], hired["extension"], hired["queues"]]), json!(["李娜", "1021", ["main"]]));
+    let new_agent = cluster.api(1).get("/v1/agents/li").expect("an agent").json;
+    assert_eq!(json!([new_agent["name"], new_agent["extension"], new_agent["queues"]]), json!(["李娜", "1021", ["main"]]));
     run(&cluster, "site rollback");
     assert!(run(&cluster, "extension add 1021").contains("generated passwords"));
 }

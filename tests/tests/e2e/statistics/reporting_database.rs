@@ -20,7 +20,7 @@ fn start_server(server: &mut Databases) -> Vec<(String, String)> {
     server.configure("pg_hba.conf", "host all keeper all trust\nhostssl all strowger all scram-sha-256\n");
     server.configure("secret", "p@ss word\n");
     server.start();
-    server.fill("CREATE ROLE strowger LOGIN PASSWORD 'p@ss word'; CREATE ROLE bi; GRANT CREATE ON DATABASE postgres TO strowger;");
+    server.run_script("CREATE ROLE strowger LOGIN PASSWORD 'p@ss word'; CREATE ROLE bi; GRANT CREATE ON DATABASE postgres TO strowger;");
     let file = |name| server.path("postgres").join(name).display().to_string();
     let url = format!("postgresql://strowger@127.0.0.1:{}/postgres", server.postgres_port());
     let settings = [("POSTGRES", url), ("PASSWORD_FILE", file("secret")), ("CA_FILE", file("server.crt"))];
@@ -35,18 +35,18 @@ fn run(cluster: &Cluster, node: u64, arguments: &[&str]) {
     });
 }
 
-fn add(cluster: &Cluster, node: u64, name: &str) {
-    let file = cluster.site_folder().join("customers.csv");
+fn add_customer(cluster: &Cluster, node: u64, name: &str) {
+    let file = cluster.site_dir().join("customers.csv");
     let number = name.as_bytes()[0];
     std::fs::write(&file, format!("id,name,number\n{name},{name},+49305550{number}\n")).expect("writable");
     run(cluster, node, &["customer", "import", &file.to_string_lossy()]);
 }
 
-fn expect(server: &Databases, sql: &str, rows: &str) {
+fn wait_for_rows(server: &Databases, sql: &str, rows: &str) {
     eventually(DEADLINE, &format!("{sql} returns {rows}"), || server.query(sql).filter(|found| found == rows));
 }
 
-fn writer(server: &Databases) -> u64 {
+fn writer_node(server: &Databases) -> u64 {
     node_number(&json!(server.query("SELECT writer FROM strowger._feed"))).expect("a node")
 }
 
@@ -59,74 +59,74 @@ fn expect_alarm(cluster: &Cluster, expected: bool) {
 
 #[test]
 #[ignore = "make test-long PART=interop"]
-fn postgres_is_exact_after_failover_outage_and_data_loss() {
+fn postgres_stays_consistent_after_failover_outage_and_data_loss() {
     let Some(programs) = databases::install() else {
         return;
     };
     let mut prepared = None;
-    let mut cluster = Cluster::start_in("basic.toml", |_| {
+    let mut cluster = Cluster::start_with_env("basic.toml", |_| {
         let mut server = Databases::postgres_only(programs);
         let settings = start_server(&mut server);
         prepared = Some((server, settings.clone()));
         settings
     });
     let (mut server, settings) = prepared.expect("the server has started");
-    expect(&server, "SELECT is_complete FROM strowger._feed", "t");
-    server.fill(DASHBOARD);
-    add(&cluster, 1, "Ann");
-    expect(&server, NAMES, "Ann");
+    wait_for_rows(&server, "SELECT is_complete FROM strowger._feed", "t");
+    server.run_script(DASHBOARD);
+    add_customer(&cluster, 1, "Ann");
+    wait_for_rows(&server, NAMES, "Ann");
     let version = "SELECT xmin FROM strowger.customers WHERE name = 'Ann'";
     let unchanged = server.query(version);
 
-    let killed = writer(&server);
+    let killed = writer_node(&server);
     cluster.kill(killed);
-    add(&cluster, killed % 3 + 1, "Bob");
-    expect(&server, NAMES, "Ann Bob");
+    add_customer(&cluster, killed % 3 + 1, "Bob");
+    wait_for_rows(&server, NAMES, "Ann Bob");
     let variables: Vec<_> = settings.iter().map(|(key, value)| (key.as_str(), value.as_str())).collect();
     cluster.restart_with(killed, &variables);
-    let frozen = writer(&server);
+    let frozen = writer_node(&server);
     cluster.signal(frozen, Signal::SIGSTOP);
-    add(&cluster, frozen % 3 + 1, "Cai");
-    expect(&server, NAMES, "Ann Bob Cai");
+    add_customer(&cluster, frozen % 3 + 1, "Cai");
+    wait_for_rows(&server, NAMES, "Ann Bob Cai");
     cluster.signal(frozen, Signal::SIGCONT);
 
     server.stop();
-    add(&cluster, killed, "Dan");
+    add_customer(&cluster, killed, "Dan");
     run(&cluster, killed, &["customer", "erase", "Bob", "--yes"]);
     let merged = cluster.api(killed).post("/v1/customers/Cai/merge", &json!({"into": "Dan"}));
     assert_eq!(merged.expect("a response").status, 200);
     expect_alarm(&cluster, true);
     assert!(cluster.command(&["doctor"]).1.contains("postgres on "));
     server.start();
-    expect(&server, NAMES, "Ann Dan");
+    wait_for_rows(&server, NAMES, "Ann Dan");
     expect_alarm(&cluster, false);
     assert_eq!(server.query(version), unchanged, "no backfill was needed");
     let rebuilt = |line: &serde_json::Value| line.to_string().contains("rebuilding the reporting");
     assert!(!cluster.log(killed).iter().any(rebuilt), "SQLite resumes after a crash");
 
-    repairs_the_database(&cluster, &server);
+    assert_database_repair(&cluster, &server);
     assert!(cluster.panics().is_empty());
 }
 
-fn repairs_the_database(cluster: &Cluster, server: &Databases) {
-    server.fill("TRUNCATE strowger.customers;");
-    expect(server, NAMES, "Ann Dan");
+fn assert_database_repair(cluster: &Cluster, server: &Databases) {
+    server.run_script("TRUNCATE strowger.customers;");
+    wait_for_rows(server, NAMES, "Ann Dan");
 
-    server.fill(
+    server.run_script(
         "UPDATE strowger._feed SET cluster = 'other';
          UPDATE strowger.customers SET name = 'Zed', _source = _source || 'x'::bytea;",
     );
     let (code, _, error) = cluster.command(&["reporting", "rebuild", "--postgres"]);
     assert!(code == 1 && error.contains("--take-over"), "{error}");
-    add(cluster, 1, "Eve");
+    add_customer(cluster, 1, "Eve");
     eventually(DEADLINE, "all nodes refuse the foreign database", || {
-        let copies = cluster.command_list(&["reporting", "status"]);
-        (copies.iter().filter(|copy| copy["state"] == "failed").count() == 3).then_some(())
+        let statuses = cluster.command_list(&["reporting", "status"]);
+        (statuses.iter().filter(|status| status["state"] == "failed").count() == 3).then_some(())
     });
-    expect(server, NAMES, "Zed Zed");
+    wait_for_rows(server, NAMES, "Zed Zed");
     run(cluster, 1, &["reporting", "rebuild", "--postgres", "--take-over"]);
-    expect(server, NAMES, "Ann Dan Eve");
+    wait_for_rows(server, NAMES, "Ann Dan Eve");
 
     eventually(DEADLINE, "the drop wins any deadlock", || server.query("DROP SCHEMA strowger CASCADE"));
-    expect(server, "SELECT count(*) FROM strowger.customers", "3");
+    wait_for_rows(server, "SELECT count(*) FROM strowger.customers", "3");
 }

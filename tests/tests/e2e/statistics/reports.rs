@@ -14,8 +14,8 @@ const CUSTOMER: &str = "01020000010";
 /// Two days, because the test may run across midnight.
 const REPORT: &str = "/reports?period=2d&language=en";
 
-fn extend_site(folder: &Path) {
-    let more = r#"
+fn extend_site(dir: &Path) {
+    let sections = r#"
 [[queue]]
 name = "sales"
 [[outcome]]
@@ -27,10 +27,10 @@ trunk = "town"
 prefix = ""
 per_minute = "0.37"
 "#;
-    let path = folder.join("customers.toml");
+    let path = dir.join("customers.toml");
     let site = std::fs::read_to_string(&path).expect("the site");
     let site = site.replace("name = \"main\"", "name = \"main\"\nrecord = \"always\"");
-    std::fs::write(path, site + more).expect("written");
+    std::fs::write(path, site + sections).expect("written");
 }
 
 fn cli(cluster: &Cluster, line: &str) -> String {
@@ -40,72 +40,72 @@ fn cli(cluster: &Cluster, line: &str) -> String {
 }
 
 /// Starts a cluster and places one abandoned, one recorded and one outbound call.
-fn after_three_calls() -> Cluster {
+fn cluster_with_three_calls() -> Cluster {
     let cluster = Cluster::start_with("customers.toml", extend_site);
     let (api, server) = (cluster.api(1), cluster.service(1));
     let customer = json!({"name": "王伟 <b>", "numbers": [CUSTOMER]});
     assert_eq!(api.post("/v1/customers", &customer).expect("a response").status, 200);
-    let call_in = |state: &str| {
+    let wait_for_call = |state: &str| {
         eventually(DEADLINE, state, || {
             let call = api.list("/v1/calls")?.into_iter().find(|call| call["state"] == state)?;
             call["id"].as_str().map(str::to_owned)
         })
     };
-    let finished = |count: usize| eventually(DEADLINE, "the CDR", || (api.cdrs()?.len() == count).then_some(()));
-    let town = Phone::at("127.0.0.71:5070".parse().expect("an address"), CUSTOMER, "", 620);
-    let call = town.call(server, "4008");
+    let wait_for_cdrs = |count: usize| eventually(DEADLINE, "the CDR", || (api.cdrs()?.len() == count).then_some(()));
+    let external = Phone::at("127.0.0.71:5070".parse().expect("an address"), CUSTOMER, "", 620);
+    let call = external.call(server, "4008");
     eventually(DEADLINE, "the caller is queued", || {
         (api.get("/v1/board").ok()?.json["total"]["waiting"] == 1).then_some(())
     });
     call.hang_up();
-    finished(1);
+    wait_for_cdrs(1);
 
     let phone = Phone::new([127, 0, 0, 67].into(), "1001", &cluster.password("1001"), 440);
     assert_eq!(phone.register(server, 600), Some(200));
-    for party in [&phone, &town] {
-        party.set_policy(Policy::Answer { after: Duration::ZERO, talk: None });
+    for party in [&phone, &external] {
+        party.set_policy(Policy::Answer { after: Duration::ZERO, talk_time: None });
     }
     cli(&cluster, "agent sign-in a1");
-    let call = town.call(server, "4008");
-    let id = call_in("bridged");
+    let call = external.call(server, "4008");
+    let id = wait_for_call("bridged");
     let outcome = json!({"id": "1", "type": "outcome", "call": id, "outcome": "order"});
-    let answer = api.post("/v1/commands", &outcome).expect("a response");
-    assert!(answer.status < 300, "{}", answer.text);
+    let response = api.post("/v1/commands", &outcome).expect("a response");
+    assert!(response.status < 300, "{}", response.text);
     eventually(DEADLINE, "recorded audio", || {
         api.get(&format!("/v1/recordings/{id}")).ok()?.json["length_ms"].as_u64()
     });
     call.hang_up();
-    finished(2);
+    wait_for_cdrs(2);
 
     let call = phone.call(server, "01020000099");
     assert!(call.answered(DEADLINE));
-    call_in("bridged");
+    wait_for_call("bridged");
     call.hang_up();
-    finished(3);
+    wait_for_cdrs(3);
     cluster
 }
 
-fn page(api: &Api, path: &str) -> String {
-    let answer = api.get(path).expect("a response");
-    assert_eq!(answer.status, 200, "{path}: {}", answer.text);
-    answer.text.replace("&#x2f;", "/").replace("&amp;", "&")
+fn get_page(api: &Api, path: &str) -> String {
+    let response = api.get(path).expect("a response");
+    assert_eq!(response.status, 200, "{path}: {}", response.text);
+    response.text.replace("&#x2f;", "/").replace("&amp;", "&")
 }
 
 fn assert_call_detail(admin: &Api, reader: &Api, outsider: &Api) {
     let calls = admin.cdrs().expect("the CDRs");
     let call = calls.iter().find(|call| call["queue"] == "main").and_then(|call| call["call"].as_str());
     let path = format!("/reports/calls?call={}&language=en", call.expect("a queue call"));
-    assert!(page(admin, "/reports/calls?language=en").contains(&path));
-    for (api, sees_number) in [(admin, true), (reader, false)] {
-        let detail = page(api, &path);
+    assert!(get_page(admin, "/reports/calls?language=en").contains(&path));
+    for (api, shows_number) in [(admin, true), (reader, false)] {
+        let detail = get_page(api, &path);
         assert!(detail.contains("Timeline"), "{detail}");
-        assert_eq!(detail.contains("20000010"), sees_number, "{detail}");
+        assert_eq!(detail.contains("20000010"), shows_number, "{detail}");
     }
     assert_eq!(outsider.get(&path).expect("a response").status, 404);
 }
 
 /// The target and the value of each linked count.
-fn counts(html: &str) -> Vec<(&str, usize)> {
+fn linked_counts(html: &str) -> Vec<(&str, usize)> {
     let links = html.split("<a href=\"").filter_map(|link| {
         let (target, rest) = link.split_once("\">")?;
         Some((target, rest.split_once("</a>")?.0.parse().ok()?))
@@ -114,14 +114,14 @@ fn counts(html: &str) -> Vec<(&str, usize)> {
 }
 
 #[test]
-fn every_count_links_to_its_calls_within_the_readers_scope() {
-    let mut cluster = after_three_calls();
+fn report_counts_link_to_calls_within_token_scope() {
+    let mut cluster = cluster_with_three_calls();
     let [reader, sales] = ["reader", "supervisor --queue sales"]
         .map(|role| cluster.api(1).with_token(&cli(&cluster, &format!("token create --role {role}"))));
     cluster.kill(2);
     let admin = cluster.api(1);
-    let report = page(&admin, REPORT);
-    let counts = counts(&report);
+    let report = get_page(&admin, REPORT);
+    let counts = linked_counts(&report);
     for (filter, count) in [
         ("=offered", 2),
         ("=abandoned", 1),
@@ -134,13 +134,13 @@ fn every_count_links_to_its_calls_within_the_readers_scope() {
         assert_eq!(found.map(|(_, count)| *count), Some(count), "{filter}");
     }
     for (target, count) in counts {
-        assert!(page(&admin, target).contains(&format!("Calls ({count})")), "{target}");
+        assert!(get_page(&admin, target).contains(&format!("Calls ({count})")), "{target}");
     }
     assert!(report.contains("<td>0.37</td>"), "one outbound minute");
     assert!(!report.contains("20000010") && !report.contains('王'), "the report identifies no caller");
-    assert!(!page(&reader, REPORT).contains("<td>0.37</td>"));
+    assert!(!get_page(&reader, REPORT).contains("<td>0.37</td>"));
 
-    let search = |api: &Api, text: &str| page(api, &format!("/reports/calls?language=en&search={text}"));
+    let search = |api: &Api, text: &str| get_page(api, &format!("/reports/calls?language=en&search={text}"));
     for (text, count) in [("%E7%8E%8B", 2), ("010+2000+009", 1), ("2000001+ORDER", 1)] {
         assert!(search(&admin, text).contains(&format!("Calls ({count})")), "{text}");
         assert!(search(&reader, text).contains("Calls (0)"), "{text} is masked");
@@ -151,7 +151,7 @@ fn every_count_links_to_its_calls_within_the_readers_scope() {
     }
     assert_call_detail(&admin, &reader, &sales);
     assert!(search(&sales, "").contains("Calls (0)"));
-    assert!(!page(&sales, REPORT).contains("counted="));
+    assert!(!get_page(&sales, REPORT).contains("counted="));
     for (query, status) in [("queue=main", 404), ("period=yestreday", 400), ("period=400d", 400)] {
         assert_eq!(sales.get(&format!("/reports?{query}")).expect("a response").status, status);
     }
@@ -165,12 +165,12 @@ fn every_count_links_to_its_calls_within_the_readers_scope() {
 
 #[test]
 #[ignore = "make test-long PART=browser"]
-fn supervisor_follows_a_figure_to_its_recording() {
+fn supervisor_drills_down_from_a_metric_to_its_recording() {
     let Some(program) = browser::install() else {
         return;
     };
     browser::axe_source();
-    let cluster = after_three_calls();
+    let cluster = cluster_with_three_calls();
     let token = cli(&cluster, "token create --role supervisor");
     let origin = cluster.api(1).base().to_owned();
     let mut page = Browser::start(&program, (1366, 768));
@@ -178,22 +178,22 @@ fn supervisor_follows_a_figure_to_its_recording() {
     page.click("#use-token");
     page.fill("#token", &token);
     page.press("Enter");
-    page.shows(DEADLINE, "Generated");
+    page.wait_for_text(DEADLINE, "Generated");
     page.assert_accessible("report");
     page.click("dl a");
-    page.shows(DEADLINE, "Calls appear once they end");
+    page.wait_for_text(DEADLINE, "Calls appear once they end");
     page.assert_accessible("call-history");
-    page.run("document.querySelector('audio').play()");
+    page.eval("document.querySelector('audio').play()");
     eventually(DEADLINE, "the recording plays", || {
-        (page.run("document.querySelector('audio').currentTime > 0") == true).then_some(())
+        (page.eval("document.querySelector('audio').currentTime > 0") == true).then_some(())
     });
 
     let token = cli(&cluster, "token create --role reader");
     let mut wall = Browser::start(&program, (1920, 1080));
     wall.open(&format!("{origin}/wall#token={token}"));
-    wall.shows(DEADLINE, "80% in 20 s");
+    wall.wait_for_text(DEADLINE, "80% in 20 s");
     wall.assert_accessible("wallboard");
     let (id, _) = token.split_once('.').expect("an id and a secret");
     cli(&cluster, &format!("token revoke {id}"));
-    assert!(!wall.shows(DEADLINE, "revoked").contains("Service level"));
+    assert!(!wall.wait_for_text(DEADLINE, "revoked").contains("Service level"));
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use strowger_tests::clock::{Clock, Moment};
+use strowger_tests::clock::{FakeClock, UtcTime};
 use strowger_tests::cluster::Cluster;
 use strowger_tests::poll::{DEADLINE, eventually};
 
@@ -18,16 +18,16 @@ email = ["boss@example.com"]
 
 #[test]
 fn every_period_is_delivered_once_or_becomes_a_dead_letter() {
-    let mut cluster = Cluster::single_with("basic.toml", |folder| {
-        let path = folder.join("basic.toml");
+    let mut cluster = Cluster::single_with("basic.toml", |dir| {
+        let path = dir.join("basic.toml");
         let site = std::fs::read_to_string(&path).expect("the fixture") + REPORT;
         std::fs::write(path, site).expect("writable");
     });
     cluster.kill(1);
     let (server, inbox) = mail_server();
     // An extra hour, so that 37 periods are due at any time of day.
-    let later = Moment::real().plus(37 * 86_400 + 3_600);
-    let clock = Clock::showing(&cluster.dir(), later).environment();
+    let later = UtcTime::now().plus(37 * 86_400 + 3_600);
+    let clock = FakeClock::starting_at(&cluster.dir(), later).environment();
     let mut environment =
         vec![("STROWGER__MAIL__SERVER", server.as_str()), ("STROWGER__MAIL__FROM", "pbx@example.com")];
     environment.extend(clock.iter().map(|(key, value)| (key.as_str(), value.as_str())));
@@ -47,20 +47,20 @@ fn every_period_is_delivered_once_or_becomes_a_dead_letter() {
         receive();
     }
     let failed = || cluster.command_list(&["job", "list", "--kind", "report", "--state", "failed"]);
-    let mut late = failed();
-    assert!((2..=3).contains(&late.len()), "{late:?}");
+    let mut dead_letters = failed();
+    assert!((2..=3).contains(&dead_letters.len()), "{dead_letters:?}");
     assert_eq!(cluster.command(&["job", "retry", "--kind", "report"]).0, 0);
-    while !late.is_empty() {
+    while !dead_letters.is_empty() {
         let subject = receive();
-        late.retain(|job| job["entity"].as_str() != subject.strip_prefix("daily "));
+        dead_letters.retain(|job| job["entity"].as_str() != subject.strip_prefix("daily "));
     }
     assert!(failed().is_empty());
 }
 
 #[test]
-fn a_saved_report_runs_for_its_period_and_stores_no_personal_data() {
-    let mut cluster = Cluster::single_with("basic.toml", |folder| {
-        let path = folder.join("basic.toml");
+fn saved_report_runs_for_its_period_and_stores_no_personal_data() {
+    let mut cluster = Cluster::single_with("basic.toml", |dir| {
+        let path = dir.join("basic.toml");
         let site = std::fs::read_to_string(&path).expect("the fixture")
             + "\n[[saved_report]]\nname = 'people'\nsql = 'SELECT :first_day AS day, -2 AS n, customer_id, name FROM customers'\n\
                [[report]]\nname = 'daily'\nsaved = 'people'\nformat = 'csv'\nfolder = 'daily'\n";
@@ -72,8 +72,8 @@ fn a_saved_report_runs_for_its_period_and_stores_no_personal_data() {
     let today = cluster.command_list(&["report", "run", "people"]);
     let day = today[0]["day"].as_str().expect("a date");
     cluster.kill(1);
-    let later = Moment::real().plus(86_400 + 3_600);
-    let clock = Clock::showing(&cluster.dir(), later).environment();
+    let later = UtcTime::now().plus(86_400 + 3_600);
+    let clock = FakeClock::starting_at(&cluster.dir(), later).environment();
     let environment: Vec<_> = clock.iter().map(|(key, value)| (key.as_str(), value.as_str())).collect();
     cluster.restart_with(1, &environment);
     let file = cluster.dir().join(format!("n1/data/reports/daily/daily {day}.csv"));

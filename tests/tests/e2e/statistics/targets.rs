@@ -24,9 +24,9 @@ fn text<'v>(item: &'v Value, field: &str) -> &'v str {
     item[field].as_str().expect(field)
 }
 
-fn await_output(cluster: &Cluster, line: &str, wanted: &str) {
-    let words: Vec<&str> = line.split(' ').collect();
-    eventually(DEADLINE, wanted, || cluster.command(&words).1.contains(wanted).then_some(()));
+fn await_output(cluster: &Cluster, line: &str, expected: &str) {
+    let args: Vec<&str> = line.split(' ').collect();
+    eventually(DEADLINE, expected, || cluster.command(&args).1.contains(expected).then_some(()));
 }
 
 fn await_mail(mailbox: &Receiver<Vec<String>>, subject: &str) {
@@ -35,19 +35,19 @@ fn await_mail(mailbox: &Receiver<Vec<String>>, subject: &str) {
 
 #[test]
 #[ignore = "make test-long PART=scenarios"]
-fn breaches_lead_to_their_calls_and_a_canary_rolls_back_across_a_failover() {
+fn breaches_link_to_calls_and_canary_rolls_back_across_failover() {
     let mut mailbox = None;
     let mut cluster = Cluster::sample_with_history(3, || {
         let (server, messages) = mail_server();
         mailbox = Some(messages);
-        let keys = [("SERVER", server), ("FROM", "pbx@example.com".to_owned())];
-        keys.map(|(key, value)| (format!("STROWGER__MAIL__{key}"), value)).into()
+        let settings = [("SERVER", server), ("FROM", "pbx@example.com".to_owned())];
+        settings.map(|(key, value)| (format!("STROWGER__MAIL__{key}"), value)).into()
     });
     let mailbox = mailbox.expect("mail server started");
     await_output(&cluster, "alarm list", "target answer-fast breached");
-    results_match_statistics_and_calls(&cluster);
+    assert_results_match_statistics(&cluster);
     let findings = list(&cluster, "audit --findings");
-    assert!(findings.iter().any(|one| one["about"][0] == "1001-1020"), "{findings:?}");
+    assert!(findings.iter().any(|finding| finding["about"][0] == "1001-1020"), "{findings:?}");
     run(
         &cluster,
         "target add strict metric=abandonment percent=0.5 days=7 min_sample=2 owner=王芳 email=wang@example.com",
@@ -72,11 +72,11 @@ fn breaches_lead_to_their_calls_and_a_canary_rolls_back_across_a_failover() {
     run(&cluster, "canary set ask-number percent=100");
     hang_up_in_ivr(&cluster, &phone, "ask-number was rolled back");
     await_output(&cluster, "report run abandonment-by-prompt --period 2d", "flow:hotline-v2 step 1");
-    every_standard_report_has_rows(&cluster);
+    assert_standard_reports_have_rows(&cluster);
     assert_eq!(cluster.panics(), Vec::<Value>::new());
 }
 
-fn every_standard_report_has_rows(cluster: &Cluster) {
+fn assert_standard_reports_have_rows(cluster: &Cluster) {
     let path = "/reports?period=yesterday&language=en";
     let html =
         eventually(DEADLINE, "the report", || cluster.any_api().get(path).ok().filter(|page| page.status == 200)).text;
@@ -99,7 +99,7 @@ fn every_standard_report_has_rows(cluster: &Cluster) {
     }
 }
 
-fn results_match_statistics_and_calls(cluster: &Cluster) {
+fn assert_results_match_statistics(cluster: &Cluster) {
     for (name, statistic) in [
         ("answer-fast", Some("sl_permille")),
         ("first-call", Some("resolved_permille")),
@@ -126,12 +126,12 @@ fn results_match_statistics_and_calls(cluster: &Cluster) {
     assert!(run(cluster, &format!("why {}", text(&missed, "call"))).contains("synthetic"));
 }
 
-fn hang_up_in_ivr(cluster: &Cluster, phone: &Phone, why: &str) {
+fn hang_up_in_ivr(cluster: &Cluster, phone: &Phone, reason: &str) {
     let newest = || list(cluster, "cdr list --last 1").remove(0);
     let before = newest();
     let call = phone.call(cluster.service(0), "4077");
     assert!(call.answered(DEADLINE));
     call.hang_up();
     let cdr = eventually(DEADLINE, "the CDR is written", || Some(newest()).filter(|cdr| cdr["call"] != before["call"]));
-    await_output(cluster, &format!("why {}", text(&cdr, "call")), why);
+    await_output(cluster, &format!("why {}", text(&cdr, "call")), reason);
 }

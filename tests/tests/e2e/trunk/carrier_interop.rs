@@ -6,15 +6,15 @@ use std::time::Instant;
 
 use strowger_tests::cluster::Cluster;
 use strowger_tests::phone::Phone;
-use strowger_tests::phone::message::{Message, description, response_to};
+use strowger_tests::phone::message::{Message, audio_sdp, response_to};
 use strowger_tests::poll::{DEADLINE, eventually};
 
-use crate::failover::reinvite::answers;
+use crate::failover::reinvite::auto_answer;
 
 /// A cluster whose trunks are `trunks`, with a route to the one named `telco`, and a phone at 1001.
 pub(crate) fn start(nodes: u8, trunks: &str) -> (Cluster, Phone) {
-    let cluster = Cluster::sized_with(nodes, "carrier.toml", |folder| {
-        let path = folder.join("carrier.toml");
+    let cluster = Cluster::sized_with(nodes, "carrier.toml", |dir| {
+        let path = dir.join("carrier.toml");
         let site = std::fs::read_to_string(&path).expect("readable site file");
         let head = site.split("[[trunk]]").next().unwrap_or_default();
         let site = format!("{head}{trunks}\n[[route]]\nprefix = '0'\ntrunk = 'telco'\n");
@@ -34,11 +34,11 @@ pub(crate) fn account(name: &str, user: &str, registrar: &str) -> String {
 }
 
 /// Waits until the output of a command contains `text`.
-pub(crate) fn prints(cluster: &Cluster, command: &str, text: &str) -> String {
-    let (words, until) = (Vec::from_iter(command.split(' ')), Instant::now() + DEADLINE);
+pub(crate) fn wait_for_output(cluster: &Cluster, command: &str, text: &str) -> String {
+    let (args, deadline) = (Vec::from_iter(command.split(' ')), Instant::now() + DEADLINE);
     eventually(2 * DEADLINE, command, || {
-        let (_, out, err) = cluster.command(&words);
-        assert!(Instant::now() < until, "`{command}` lacks {text:?}:\n{out}{err}");
+        let (_, out, err) = cluster.command(&args);
+        assert!(Instant::now() < deadline, "`{command}` lacks {text:?}:\n{out}{err}");
         out.contains(text).then_some(out)
     })
 }
@@ -55,8 +55,8 @@ impl Server {
 
     /// The next message whose start line begins with `start`.
     fn receive(&self, start: &str) -> (Message, SocketAddr) {
-        let (mut buffer, until) = ([0; 8_192], Instant::now() + DEADLINE);
-        while Instant::now() < until
+        let (mut buffer, deadline) = ([0; 8_192], Instant::now() + DEADLINE);
+        while Instant::now() < deadline
             && let Ok((length, from)) = self.0.recv_from(&mut buffer)
         {
             if buffer[..length].starts_with(start.as_bytes()) {
@@ -76,26 +76,26 @@ impl Server {
             response = response.with(name, *value);
         }
         if status == 200 && request.method() == Some("INVITE") {
-            response = response.with_sdp(description(self.1.ip(), 40_000, "sendrecv", 1));
+            response = response.with_sdp(audio_sdp(self.1.ip(), 40_000, "sendrecv", 1));
         }
         self.send(&response, from);
     }
 
     fn request(&self, method: &str, user: &str, to: &str) -> Message {
-        let own = self.1;
+        let local = self.1;
         Message::new(format!("{method} sip:{user}@demo.invalid SIP/2.0"))
-            .with("Via", format!("SIP/2.0/UDP {own};branch=z9hG4bK{method}{user}"))
-            .with("From", format!("Müller, Jo <sip:+491715550123@{own}>;tag=c"))
+            .with("Via", format!("SIP/2.0/UDP {local};branch=z9hG4bK{method}{user}"))
+            .with("From", format!("Müller, Jo <sip:+491715550123@{local}>;tag=c"))
             .with("To", to)
             .with("Call-ID", user)
             .with("CSeq", format!("1 {method}"))
-            .with("Contact", format!("<sip:{own}>"))
+            .with("Contact", format!("<sip:{local}>"))
             .with("Date", "Tue, 29 Dec 2026 16:30:13 CET")
     }
 
     /// An INVITE with an unquoted name, a Date in local time and a removed stream without a format.
     fn invite(&self, user: &str) -> Message {
-        let sdp = description(self.1.ip(), 40_000, "sendrecv", 1).replace("m=audio", "m=audio 0 RTP/AVP\r\nm=audio");
+        let sdp = audio_sdp(self.1.ip(), 40_000, "sendrecv", 1).replace("m=audio", "m=audio 0 RTP/AVP\r\nm=audio");
         self.request("INVITE", user, &format!("<sip:{user}@demo.invalid>")).with_sdp(sdp)
     }
 
@@ -105,16 +105,16 @@ impl Server {
 }
 
 #[test]
-fn requests_follow_the_carrier_within_the_trunks_addresses() {
+fn redirects_and_routes_are_followed_only_within_trunk_sources() {
     let (mut cluster, phone) = start(
         3,
         "[[trunk]]\nname = 'telco'\ndestinations = ['sip:127.0.0.50:5070']\nsources = ['127.0.0.48/29']\nqualify_s = 0\n",
     );
     let (a, b, service) = (Server::at(50), Server::at(51), cluster.service(0));
     let route = ("Record-Route", "<sip:127.0.0.51:5070;lr>");
-    let (inside, outside) = (("Contact", "<sip:127.0.0.51:5070>"), ("Contact", "<sip:127.0.0.99:5070>"));
+    let (trusted, untrusted) = (("Contact", "<sip:127.0.0.51:5070>"), ("Contact", "<sip:127.0.0.99:5070>"));
     for (number, headers, next_hop) in
-        [("0301234501", vec![route, outside], &b), ("0301234502", vec![inside], &b), ("0301234503", vec![outside], &a)]
+        [("0301234501", vec![route, untrusted], &b), ("0301234502", vec![trusted], &b), ("0301234503", vec![untrusted], &a)]
     {
         let call = phone.call(service, number);
         a.respond(&format!("INVITE sip:{number}"), 200, &headers);
@@ -125,7 +125,7 @@ fn requests_follow_the_carrier_within_the_trunks_addresses() {
     }
 
     let forbidden = "<sip:0301234504@127.0.0.99:5070>, <sip:09001234567@127.0.0.51:5070>";
-    for (number, status, why) in [
+    for (number, status, reason) in [
         ("0301234504", 302, "redirected to a target"),
         ("0301234505", 403, "responded 403 Forbidden"),
         ("0301234506", 407, "rejected the credentials"),
@@ -133,7 +133,7 @@ fn requests_follow_the_carrier_within_the_trunks_addresses() {
         let call = phone.call(service, number);
         a.respond(&format!("INVITE sip:{number}"), status, &[("Contact", forbidden)]);
         call.ended(DEADLINE).expect("the call fails");
-        prints(&cluster, "cdr list", &format!("trunk telco {why}"));
+        wait_for_output(&cluster, "cdr list", &format!("trunk telco {reason}"));
     }
 
     let call = phone.call(service, "0301234507");
@@ -144,7 +144,7 @@ fn requests_follow_the_carrier_within_the_trunks_addresses() {
     call.hang_up();
     a.respond("BYE", 200, &[]);
 
-    answers(&phone);
+    auto_answer(&phone);
     let before = phone.calls().len();
     a.send(&a.invite("1001").with(route.0, route.1), service);
     let (ok, _) = a.receive("SIP/2.0 200");
@@ -155,31 +155,31 @@ fn requests_follow_the_carrier_within_the_trunks_addresses() {
 }
 
 #[test]
-fn accounts_at_one_carrier_stay_apart_and_invites_expire() {
+fn accounts_at_one_carrier_are_distinguished_and_invites_expire() {
     let (first, second) = (("telco", "4930555201"), ("second", "4930555202"));
     let trunks = [first, second].map(|(name, user)| {
         let did = format!("[[number]]\nnumber = '+{user}'\ntarget = 'extension:1001'\n");
         account(name, user, "sip:127.0.0.50:5070") + "qualify_s = 0\n" + &did
     });
     let (cluster, phone) = start(1, &trunks.concat());
-    phone.set_policy(strowger_tests::phone::Policy::Answer { after: 4 * DEADLINE, talk: None });
+    phone.set_policy(strowger_tests::phone::Policy::Answer { after: 4 * DEADLINE, talk_time: None });
     let carrier = Server::at(50);
     for (index, (trunk, user)) in [first, second, ("telco", "030555201")].into_iter().enumerate() {
         carrier.send(&carrier.invite(user).with("Expires", "2"), cluster.service(0));
         let call = phone.incoming(index, DEADLINE).expect("the phone rings");
         call.ended(DEADLINE).expect("the phone stops ringing");
-        let record = eventually(DEADLINE, "the CDR is written", || cluster.any_api().cdrs()?.get(index).cloned());
-        assert_eq!(record["trunk"], trunk, "{user}");
-        assert_eq!(record["sip_status"], 487);
+        let cdr = eventually(DEADLINE, "the CDR is written", || cluster.any_api().cdrs()?.get(index).cloned());
+        assert_eq!(cdr["trunk"], trunk, "{user}");
+        assert_eq!(cdr["sip_status"], 487);
     }
     carrier.receive("SIP/2.0 487");
-    prints(&cluster, "trunk trace second --full", "To: <sip:4930555202@");
-    let trace = prints(&cluster, "extension trace 1001 --full", "Authorization: …");
+    wait_for_output(&cluster, "trunk trace second --full", "To: <sip:4930555202@");
+    let trace = wait_for_output(&cluster, "extension trace 1001 --full", "Authorization: …");
     assert!(trace.contains("SIP/2.0 401") && !trace.contains("4930555202"), "{trace}");
 }
 
 #[test]
-fn lost_connection_registers_again_and_failures_name_their_cause() {
+fn trunk_reregisters_on_disconnect_and_reports_failure_causes() {
     let trunks = account("telco", "co1", "sip:127.0.0.50:5070;transport=tcp")
         + "qualify_s = 0\n"
         + &account("secure", "co2", "sips:127.0.0.51:5071")
@@ -205,10 +205,10 @@ fn lost_connection_registers_again_and_failures_name_their_cause() {
         stream.write_all(&response_to(&request, 200).bytes()).expect("the response is sent");
     }
     drop(listener);
-    prints(&cluster, "trunk show telco", "cannot connect to 127.0.0.50:5070: connection refused");
+    wait_for_output(&cluster, "trunk show telco", "cannot connect to 127.0.0.50:5070: connection refused");
     phone.call(cluster.service(0), "030123450").ended(DEADLINE).expect("the call fails");
-    prints(&cluster, "cdr list", "trunk telco is unreachable");
-    prints(&cluster, "trunk show secure", "TLS handshake failed: no common cipher suite");
-    let alarms = prints(&cluster, "--output json alarm list", "SW0638");
+    wait_for_output(&cluster, "cdr list", "trunk telco is unreachable");
+    wait_for_output(&cluster, "trunk show secure", "TLS handshake failed: no common cipher suite");
+    let alarms = wait_for_output(&cluster, "--output json alarm list", "SW0638");
     assert!(!alarms.contains(" 503"), "{alarms}");
 }

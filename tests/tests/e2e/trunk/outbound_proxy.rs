@@ -8,18 +8,18 @@ use strowger_tests::kamailio::Kamailio;
 use strowger_tests::phone::{Call, Phone};
 use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::programs::fixture;
-use strowger_tests::unpacked::Unpacked;
+use strowger_tests::unpacked::DebPackage;
 
-use crate::failover::reinvite::{answers, hears};
-use crate::trunk::carrier_interop::{account, prints, start};
+use crate::failover::reinvite::{auto_answer, assert_tone};
+use crate::trunk::carrier_interop::{account, wait_for_output, start};
 
 const DIALPLAN: &str = "[from-customer]\nexten => _X.,1,Dial(PJSIP/desk)\n\
                         [from-desk]\nexten => _X.,1,Dial(PJSIP/${EXTEN}@co1)\n";
 
-fn kamailio(package: &Unpacked, cluster: &Cluster) -> Kamailio {
-    let directory = cluster.site_folder();
+fn kamailio(package: &DebPackage, cluster: &Cluster) -> Kamailio {
+    let directory = cluster.site_dir();
     std::fs::copy(fixture("machines/outbound-proxy.cfg"), directory.join("proxy.cfg")).expect("a temporary directory");
-    Kamailio::start_as_written(package, &directory, ([127, 0, 0, 41], 5_060).into())
+    Kamailio::start_with_config(package, &directory, ([127, 0, 0, 41], 5_060).into())
 }
 
 /// The service address and the REGISTER count at the proxy.
@@ -37,18 +37,18 @@ fn connect(from: &Phone, (server, number): (SocketAddr, &str), to: &Phone) -> [(
     [(call, to.tone_hz()), (to.incoming(before, DEADLINE).expect("the callee rings"), from.tone_hz())]
 }
 
-fn talk_and_hang_up(ends: &[(Call, u32); 2], leaver: usize) {
-    for (call, tone) in ends {
-        call.audio().forget();
-        hears(call, *tone, "audio in both directions");
+fn verify_and_hang_up(legs: &[(Call, u32); 2], hangup_side: usize) {
+    for (call, tone) in legs {
+        call.audio().clear_samples();
+        assert_tone(call, *tone, "audio in both directions");
     }
-    ends[leaver].0.hang_up();
-    ends[1 - leaver].0.ended(DEADLINE).expect("the BYE arrives");
+    legs[hangup_side].0.hang_up();
+    legs[1 - hangup_side].0.ended(DEADLINE).expect("the BYE arrives");
 }
 
-fn calls_across_a_node_kill(transport: &str) {
+fn check_calls_across_node_kill(transport: &str) {
     let Some((asterisk, package)) =
-        Unpacked::new("asterisk").zip(Unpacked::of_release("kamailio-tls-modules", "bookworm"))
+        DebPackage::new("asterisk").zip(DebPackage::from_release("kamailio-tls-modules", "bookworm"))
     else {
         return;
     };
@@ -59,51 +59,51 @@ fn calls_across_a_node_kill(transport: &str) {
     let _asterisk = Asterisk::start(asterisk, &files);
     let proxy = kamailio(&package, &cluster);
     let desk = Phone::at(([127, 0, 0, 86], 5_060).into(), "030123450", "", 620);
-    answers(&desk);
-    answers(&phone);
+    auto_answer(&desk);
+    auto_answer(&phone);
     let (service, count) = eventually(DEADLINE, "the trunk registers", || registration(&proxy));
-    prints(&cluster, "trunk list", " up ");
-    let trace = prints(&cluster, "trunk trace telco --full", "OPTIONS sip:telco.invalid");
+    wait_for_output(&cluster, "trunk list", " up ");
+    let trace = wait_for_output(&cluster, "trunk trace telco --full", "OPTIONS sip:telco.invalid");
     for line in ["REGISTER sip:telco.invalid", "To: <sip:co1@telco.invalid>", "SIP/2.0 401", "Authorization: …"] {
         assert!(trace.contains(line), "{line}: {trace}");
     }
 
     let carrier = SocketAddr::from(([127, 0, 0, 40], 5_060));
-    let both_ways = || [connect(&phone, (service, "030123450"), &desk), connect(&desk, (carrier, "1001"), &phone)];
-    let established = [both_ways(), both_ways()];
+    let call_both_ways = || [connect(&phone, (service, "030123450"), &desk), connect(&desk, (carrier, "1001"), &phone)];
+    let established = [call_both_ways(), call_both_ways()];
     cluster.kill(cluster.holder(service));
     eventually(DEADLINE, "the new holder registers the same address", || {
-        registration(&proxy).filter(|now| now.0 == service && now.1 > count)
+        registration(&proxy).filter(|current| current.0 == service && current.1 > count)
     });
-    for (leaver, calls) in established.iter().enumerate() {
-        calls.iter().for_each(|ends| talk_and_hang_up(ends, leaver));
+    for (hangup_side, calls) in established.iter().enumerate() {
+        calls.iter().for_each(|legs| verify_and_hang_up(legs, hangup_side));
     }
-    both_ways().iter().for_each(|ends| talk_and_hang_up(ends, 0));
+    call_both_ways().iter().for_each(|legs| verify_and_hang_up(legs, 0));
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }
 
 #[test]
 #[ignore = "make test-long PART=interop"]
 fn tcp_trunk_calls_both_ways_across_a_node_kill() {
-    calls_across_a_node_kill("tcp");
+    check_calls_across_node_kill("tcp");
 }
 
 #[test]
 #[ignore = "make test-long PART=interop"]
 fn udp_trunk_calls_both_ways_across_a_node_kill() {
-    calls_across_a_node_kill("udp");
+    check_calls_across_node_kill("udp");
 }
 
 #[test]
 #[ignore = "make test-long PART=interop"]
 fn kamailio_decodes_hep_packets() {
-    let Some(package) = Unpacked::of_release("kamailio-tls-modules", "bookworm") else {
+    let Some(package) = DebPackage::from_release("kamailio-tls-modules", "bookworm") else {
         return;
     };
     let mut cluster = Cluster::start("basic.toml");
-    let directory = cluster.site_folder();
+    let directory = cluster.site_dir();
     std::fs::copy(fixture("machines/hep.cfg"), directory.join("proxy.cfg")).expect("a temporary directory");
-    let collector = Kamailio::start_as_written(&package, &directory, ([127, 0, 0, 41], 9_060).into());
+    let collector = Kamailio::start_with_config(&package, &directory, ([127, 0, 0, 41], 9_060).into());
     for node in 1..=3 {
         cluster.kill(node);
         let file = std::fs::read_to_string(cluster.node_file(node)).expect("readable node file");
@@ -112,9 +112,9 @@ fn kamailio_decodes_hep_packets() {
     }
     cluster.restart_all_with(&[]);
     let phone = Phone::new([127, 0, 0, 65].into(), "1001", &cluster.password("1001"), 440);
-    let (own, service) = (phone.address(), cluster.service(0));
+    let (phone_address, service) = (phone.address(), cluster.service(0));
     eventually(DEADLINE, "the phone registers", || phone.register(service, 300).filter(|status| *status == 200));
-    for line in [format!("REGISTER from {own} auth …"), format!("200 from {service}")] {
+    for line in [format!("REGISTER from {phone_address} auth …"), format!("200 from {service}")] {
         eventually(DEADLINE, &line, || collector.log().contains(&line).then_some(()));
     }
 }

@@ -15,13 +15,13 @@ use strowger_tests::cluster::{Cluster, node_number};
 use strowger_tests::kamailio::Kamailio;
 use strowger_tests::phone::{Call, Phone};
 use strowger_tests::poll::{DEADLINE, eventually};
-use strowger_tests::unpacked::Unpacked;
+use strowger_tests::unpacked::DebPackage;
 use tempfile::TempDir;
 
-use crate::failover::reinvite::{answers, hears};
+use crate::failover::reinvite::{auto_answer, assert_tone};
 
 /// Both destinations are probed with OPTIONS every ten seconds.
-const ASKED: Duration = Duration::from_secs(40);
+const QUALIFY_TIMEOUT: Duration = Duration::from_secs(40);
 
 const ASTERISK: IpAddr = IpAddr::V4(Ipv4Addr::new(127, 0, 0, 40));
 const KAMAILIO: IpAddr = IpAddr::V4(Ipv4Addr::new(127, 0, 0, 41));
@@ -29,7 +29,7 @@ const KAMAILIO: IpAddr = IpAddr::V4(Ipv4Addr::new(127, 0, 0, 41));
 const BEHIND_KAMAILIO: &str = "127.0.0.84";
 const BEHIND_ASTERISK: &str = "127.0.0.86:5060";
 
-/// `FOLDER` stands for the certificate directory. The cluster may call from any service address. Without `method`,
+/// `SYNC_DIR` stands for the certificate directory. The cluster may call from any service address. Without `method`,
 /// Asterisk offers only TLS 1.0, which the cluster refuses.
 const PJSIP: &str = "[udp]
 type = transport
@@ -93,12 +93,12 @@ exten => _[35]XXX,1,Dial(PJSIP/${EXTEN}@exchange)
 ";
 
 /// The CA that signs both far ends' certificates.
-struct Authority {
+struct TestCa {
     certificate: Certificate,
     issuer: Issuer<'static, KeyPair>,
 }
 
-impl Authority {
+impl TestCa {
     fn new() -> Self {
         let key = KeyPair::generate().expect("a key");
         let mut params = CertificateParams::default();
@@ -113,21 +113,21 @@ impl Authority {
 
     /// Issues a certificate for the far end at `address`. Returns a directory with the certificate, its key and the CA
     /// to trust.
-    fn place(&self, address: IpAddr, trusted: &Path) -> TempDir {
+    fn issue(&self, address: IpAddr, trusted: &Path) -> TempDir {
         let key = KeyPair::generate().expect("a key");
         let mut params = CertificateParams::new(vec![address.to_string()]).expect("an address");
         let name = &mut params.distinguished_name;
         name.push(DnType::CommonName, address.to_string());
-        let own = params.signed_by(&key, &self.issuer).expect("signed");
-        let folder = tempfile::tempdir().expect("temp dir");
+        let certificate = params.signed_by(&key, &self.issuer).expect("signed");
+        let dir = tempfile::tempdir().expect("temp dir");
         let write = |name: &str, text: String| {
-            std::fs::write(folder.path().join(name), text).expect("writable directory");
+            std::fs::write(dir.path().join(name), text).expect("writable directory");
         };
-        write("own.pem", own.pem());
+        write("own.pem", certificate.pem());
         write("own.key", key.serialize_pem());
         let trusted = std::fs::read_to_string(trusted).expect("readable cluster CA");
         write("exchange-ca.pem", trusted);
-        folder
+        dir
     }
 }
 
@@ -139,17 +139,17 @@ struct Phones {
 
 impl Phones {
     /// Waits for fresh two-way audio. `call` is the desk phone's leg.
-    fn hear_each_other(&self, call: &Call, what: &str) {
-        let before = self.baresip.tenths_of(440);
-        call.audio().forget();
-        hears(call, 620, what);
-        eventually(DEADLINE, what, || (self.baresip.tenths_of(440) >= before + 10).then_some(()));
+    fn assert_two_way_audio(&self, call: &Call, what: &str) {
+        let before = self.baresip.tone_windows(440);
+        call.audio().clear_samples();
+        assert_tone(call, 620, what);
+        eventually(DEADLINE, what, || (self.baresip.tone_windows(440) >= before + 10).then_some(()));
         println!("  {what}: two-way audio");
     }
 }
 
 /// Returns the only call, after asserting that its signalling and media are encrypted.
-fn secret_call(cluster: &Cluster) -> Value {
+fn encrypted_call(cluster: &Cluster) -> Value {
     let call = eventually(DEADLINE, "exactly one call is live", || {
         let mut calls = cluster.any_api().list("/v1/calls")?;
         calls.pop().filter(|_| calls.is_empty())
@@ -166,33 +166,33 @@ fn secret_call(cluster: &Cluster) -> Value {
 
 /// Starts the cluster, with `extra_sections` appended to its site, and both far ends. Runs `test` once the trunks are
 /// up.
-fn with_trunks(more: &str, act: impl FnOnce(&mut Cluster, Phones)) {
+fn with_trunks(extra_sections: &str, test: impl FnOnce(&mut Cluster, Phones)) {
     // Fetch packages before the cluster starts, because its network is isolated.
-    let Some(asterisk) = Unpacked::new("asterisk") else {
+    let Some(asterisk) = DebPackage::new("asterisk") else {
         return;
     };
-    let Some(kamailio) = Unpacked::of_release("kamailio-tls-modules", "bookworm") else {
+    let Some(kamailio) = DebPackage::from_release("kamailio-tls-modules", "bookworm") else {
         return;
     };
-    let authority = Authority::new();
-    let mut cluster = Cluster::start_with("secure.toml", |folder| {
-        let file = folder.join("secure.toml");
+    let ca = TestCa::new();
+    let mut cluster = Cluster::start_with("secure.toml", |dir| {
+        let file = dir.join("secure.toml");
         let site = std::fs::read_to_string(&file).expect("readable site file");
-        std::fs::write(file, site + more).expect("writable site file");
-        let vouches = authority.certificate.pem();
-        std::fs::write(folder.join("peers.pem"), vouches).expect("writable directory");
+        std::fs::write(file, site + extra_sections).expect("writable site file");
+        let ca_pem = ca.certificate.pem();
+        std::fs::write(dir.join("peers.pem"), ca_pem).expect("writable directory");
     });
-    let ours = cluster.dir().join("n1/data/ca.pem");
-    let places = [ASTERISK, KAMAILIO].map(|address| authority.place(address, &ours));
-    let folder = places[0].path().display().to_string();
+    let cluster_ca = cluster.dir().join("n1/data/ca.pem");
+    let cert_dirs = [ASTERISK, KAMAILIO].map(|address| ca.issue(address, &cluster_ca));
+    let dir = cert_dirs[0].path().display().to_string();
     let files = [
-        ("pjsip.conf", PJSIP.replace("FOLDER", &folder)),
+        ("pjsip.conf", PJSIP.replace("FOLDER", &dir)),
         ("extensions.conf", DIALPLAN.to_owned()),
         ("queues.conf", String::new()),
     ];
     let _asterisk = Asterisk::start(asterisk, &files);
-    let listens = SocketAddr::new(KAMAILIO, 5_061);
-    let _kamailio = Kamailio::start(&kamailio, places[1].path(), listens);
+    let kamailio_address = SocketAddr::new(KAMAILIO, 5_061);
+    let _kamailio = Kamailio::start(&kamailio, cert_dirs[1].path(), kamailio_address);
     let desk = BEHIND_ASTERISK.parse().expect("an address");
     let phones = Phones {
         desk: Phone::at(desk, "2001", "", 440),
@@ -204,52 +204,52 @@ fn with_trunks(more: &str, act: impl FnOnce(&mut Cluster, Phones)) {
             password: "",
             transport: "udp",
             tone_hz: 620,
-            answers: true,
+            auto_answer: true,
         }),
     };
-    answers(&phones.desk);
-    eventually(ASKED, "both trunks answer OPTIONS over TLS", || {
+    auto_answer(&phones.desk);
+    eventually(QUALIFY_TIMEOUT, "both trunks answer OPTIONS over TLS", || {
         let trunks = cluster.any_api().list("/v1/trunks")?;
         let are_up = trunks.iter().all(|trunk| trunk["state"] == "up");
         (trunks.len() == 2 && are_up).then_some(())
     });
     println!("Asterisk and Kamailio are up and mutually authenticated");
-    act(&mut cluster, phones);
+    test(&mut cluster, phones);
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }
 
 #[test]
 #[ignore = "make test-long PART=interop"]
-fn phones_behind_encrypted_trunks_talk_while_a_node_dies() {
-    with_trunks("", talk_and_kill);
+fn calls_over_tls_trunks_survive_failover() {
+    with_trunks("", call_and_fail_over);
 }
 
-fn talk_and_kill(cluster: &mut Cluster, mut phones: Phones) {
+fn call_and_fail_over(cluster: &mut Cluster, mut phones: Phones) {
     let asterisk = SocketAddr::new(ASTERISK, 5_060);
     println!("2001 behind Asterisk calls 3001 behind Kamailio:");
     let call = phones.desk.call(asterisk, "3001");
     assert!(call.answered(DEADLINE), "{:?}", call.view());
-    phones.hear_each_other(&call, "after answer");
-    secret_call(cluster);
+    phones.assert_two_way_audio(&call, "after answer");
+    encrypted_call(cluster);
     call.hang_up();
-    let is_told = phones.baresip.wait_for("CALL_CLOSED", DEADLINE);
-    assert!(is_told, "{}", phones.baresip.log());
+    let is_closed = phones.baresip.wait_for("CALL_CLOSED", DEADLINE);
+    assert!(is_closed, "{}", phones.baresip.log());
 
     println!("3001 calls 2001:");
     phones.baresip.dial(&format!("sip:2001@{KAMAILIO}"));
-    let taken = phones.desk.incoming(1, DEADLINE).expect("the desk phone rings");
-    phones.hear_each_other(&taken, "after answer");
-    let node = node_number(&secret_call(cluster)["node"]).expect("an owning node");
+    let incoming = phones.desk.incoming(1, DEADLINE).expect("the desk phone rings");
+    phones.assert_two_way_audio(&incoming, "after answer");
+    let node = node_number(&encrypted_call(cluster)["node"]).expect("an owning node");
     cluster.kill(node);
     println!("  killed node {node}, which owned the call");
-    phones.hear_each_other(&taken, "afterwards");
+    phones.assert_two_way_audio(&incoming, "afterwards");
     phones.baresip.hang_up();
-    taken.ended(DEADLINE).expect("the BYE reaches the phone behind Asterisk");
+    incoming.ended(DEADLINE).expect("the BYE reaches the phone behind Asterisk");
 
     println!("2001 calls 3001 through a surviving node:");
     let call = phones.desk.call(asterisk, "3001");
     assert!(call.answered(DEADLINE), "{:?}", call.view());
-    phones.hear_each_other(&call, "after answer");
-    secret_call(cluster);
+    phones.assert_two_way_audio(&call, "after answer");
+    encrypted_call(cluster);
     call.hang_up();
 }

@@ -13,7 +13,7 @@ use strowger_model::deadline::Deadline;
 use strowger_model::ids::{AgentId, CallId, LegId};
 use strowger_model::limits;
 use strowger_model::operations::event::Value;
-use strowger_model::statistics::tally::Fact;
+use strowger_model::statistics::tally::StatsEvent;
 use strowger_state::statistics::QueueContact;
 
 use crate::Engine;
@@ -24,10 +24,10 @@ impl StageHandler for CallbackDial {
     fn on_answer(&self, engine: &mut Engine, call: CallId, leg: &LegRow) {
         match leg.role {
             LegRole::Extension(_) | LegRole::Trunk(..) => {
-                engine.customer_answered(call, leg.id, self.near);
+                engine.customer_answered(call, leg.id, self.agent_leg);
             }
             LegRole::Caller | LegRole::Agent(_) | LegRole::Supervisor(_) => {
-                engine.mark_ending(call, leg.id, Cause::ELSEWHERE);
+                engine.mark_ending(call, leg.id, Cause::ANSWERED_ELSEWHERE);
             }
         }
     }
@@ -40,7 +40,7 @@ impl StageHandler for CallbackDial {
         match leg.role {
             LegRole::Extension(_) | LegRole::Trunk(..) => engine.attempt_failed(call, leg),
             // The agent hung up before the customer answered.
-            LegRole::Agent(_) if self.near == Some(leg.id) => {
+            LegRole::Agent(_) if self.agent_leg == Some(leg.id) => {
                 engine.clear_call(call, (Disposition::Abandoned, Cause::CANCELLED));
             }
             LegRole::Caller | LegRole::Agent(_) | LegRole::Supervisor(_) => {}
@@ -73,7 +73,7 @@ impl Engine {
         row.state = CallbackState::Dialling { call: id, agent: agent.clone() };
         let row = row.clone();
         let until = now.plus(limits::EXTENSION_RING_MS);
-        let stage = Stage::Dialling(CallbackDial { until, near: None });
+        let stage = Stage::Dialling(CallbackDial { until, agent_leg: None });
         let mut call = CallRow::for_callback(&row, id, anchor, now, stage);
         call.attempt = row.attempts;
         let site = self.site(&row.tenant);
@@ -83,7 +83,7 @@ impl Engine {
         let key = (row.tenant.clone(), agent.clone());
         self.state.calls.insert(call);
         self.admit_callback_call(id, &row);
-        self.state.batch.touched.called_back.push(id);
+        self.state.batch.dirty_customers.called_back.push(id);
         self.count_agent_time(&key);
         if let Some(agent) = self.state.agents.get_mut(&key) {
             agent.activity = AgentActivity::Offered(id);
@@ -115,32 +115,32 @@ impl Engine {
 
     /// Bridges the customer to the agent who was rung first, if any. Otherwise the customer re-enters the queue at the
     /// callback's position; the reserved agent is released, and takes this call unless an earlier caller is waiting.
-    fn customer_answered(&mut self, id: CallId, leg: LegId, near: Option<LegId>) {
+    fn customer_answered(&mut self, id: CallId, leg: LegId, agent_leg: Option<LegId>) {
         let Some(call) = self.state.calls.get_mut(&id) else {
             return;
         };
-        let (Some(origin), Some(place)) = (call.callback, call.legs.iter().position(|one| one.id == leg)) else {
+        let (Some(origin), Some(index)) = (call.callback, call.legs.iter().position(|candidate| candidate.id == leg)) else {
             return;
         };
-        let mut own = call.legs.remove(place);
-        if let LegRole::Trunk(name, _) = &own.role {
+        let mut customer_leg = call.legs.remove(index);
+        if let LegRole::Trunk(name, _) = &customer_leg.role {
             // From now on the caller's leg holds the customer's channel.
             call.from.trunk = Some(name.clone());
         }
         // From here on the call is handled like an inbound one, whose first leg is the caller's.
-        own.role = LegRole::Caller;
-        let others = call.legs.iter_mut().filter(|one| Some(one.id) != near);
-        for other in others.filter(|one| one.seen != ObservedLegState::Ended) {
-            other.want = DesiredLegState::End(Cause::ELSEWHERE);
+        customer_leg.role = LegRole::Caller;
+        let others = call.legs.iter_mut().filter(|leg| Some(leg.id) != agent_leg);
+        for other in others.filter(|leg| leg.observed != ObservedLegState::Ended) {
+            other.desired = DesiredLegState::End(Cause::ANSWERED_ELSEWHERE);
         }
-        call.legs.insert(0, own);
+        call.legs.insert(0, customer_leg);
         let tenant = call.tenant.clone();
         let Some(row) = self.drop_callback(origin) else {
             return self.clear_call(id, (Disposition::Failed, Cause::FAILURE));
         };
         self.event("callback.reached", origin, [("call", Value::from(id.to_string()))]);
-        if let Some(near) = near {
-            return self.bridge_callback(id, near, &row);
+        if let Some(agent_leg) = agent_leg {
+            return self.bridge_callback(id, agent_leg, &row);
         }
         self.release_reserved_agent(&row, id);
         let queue = (tenant, row.queue);
@@ -162,10 +162,10 @@ impl Engine {
             return self.clear_call(id, (Disposition::Failed, Cause::FAILURE));
         };
         row.attempts += 1;
-        row.passed_over.clear();
+        row.skipped_agents.clear();
         row.state = CallbackState::Dialling { call: id, agent: agent.clone() };
         call.attempt = row.attempts;
-        call.stage = Stage::Dialling(CallbackDial { until, near: Some(leg) });
+        call.stage = Stage::Dialling(CallbackDial { until, agent_leg: Some(leg) });
         let row = row.clone();
         let announcement = self.whisper_announcement(&(row.tenant.clone(), row.queue.clone()));
         if let Some(call) = self.state.calls.get_mut(&id) {
@@ -185,7 +185,7 @@ impl Engine {
         }
     }
 
-    pub(crate) fn bridge_callback(&mut self, id: CallId, near: LegId, row: &CallbackRow) {
+    pub(crate) fn bridge_callback(&mut self, id: CallId, agent_leg: LegId, row: &CallbackRow) {
         let now = self.state.meta.now;
         let queue = (row.tenant.clone(), row.queue.clone());
         let Some(agent) = row.state.agent().cloned() else {
@@ -197,22 +197,22 @@ impl Engine {
         call.agent = Some(agent.clone());
         // No whisper delay for the customer: the announcement was played to the agent during dialling.
         call.announcement = None;
-        call.visit = Some(QueueEntry {
+        call.queue_entry = Some(QueueEntry {
             priority: row.priority,
             step: row.step,
             ..QueueEntry::new(queue.1.clone(), row.order, now, row.since)
         });
-        self.count_queue(&queue.0, &queue.1, Fact::Entered);
-        let fact = self.count_departure(&queue, 0, Disposition::Answered);
+        self.count_queue(&queue.0, &queue.1, StatsEvent::Entered);
+        let event = self.count_departure(&queue, 0, Disposition::Answered);
         let key = (queue.0, agent);
-        self.count_agent(&key, fact);
+        self.count_agent(&key, event);
         self.count_member_call(&key, &queue.1);
-        self.attach_fact(id, Some(&queue.1), None, Fact::Entered);
-        self.attach_fact(id, Some(&queue.1), Some(&key.1), fact);
+        self.attach_stats_event(id, Some(&queue.1), None, StatsEvent::Entered);
+        self.attach_stats_event(id, Some(&queue.1), Some(&key.1), event);
         self.state.batch.contacts.push(QueueContact { call: id, queue: queue.1, agent: Some(key.1.clone()) });
         if let Some(agent) = self.state.agents.get_mut(&key) {
             agent.calls += 1;
         }
-        self.bridge(id, near);
+        self.bridge(id, agent_leg);
     }
 }

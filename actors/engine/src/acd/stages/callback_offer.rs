@@ -12,7 +12,7 @@ use strowger_model::deadline::Deadline;
 use strowger_model::ids::{AgentId, CallId, LegId, TenantKey};
 use strowger_model::limits;
 use strowger_model::operations::event::Value;
-use strowger_model::statistics::tally::Fact;
+use strowger_model::statistics::tally::StatsEvent;
 
 use crate::Engine;
 use crate::acd::offer::{is_device_failure, rejection_cause};
@@ -23,7 +23,7 @@ impl StageHandler for CallbackOffer {
         if leg.role == LegRole::Agent(self.agent.clone()) {
             engine.callback_agent_answered(call, leg.id, &self.agent);
         } else {
-            engine.mark_ending(call, leg.id, Cause::ELSEWHERE);
+            engine.mark_ending(call, leg.id, Cause::ANSWERED_ELSEWHERE);
         }
     }
 
@@ -33,7 +33,7 @@ impl StageHandler for CallbackOffer {
 
     fn on_leg_ended(&self, engine: &mut Engine, call: CallId, leg: &LegRow) {
         if leg.role == LegRole::Agent(self.agent.clone()) {
-            engine.asked_leg_ended(call, &self.agent, leg.cause.unwrap_or(Cause::CANCELLED));
+            engine.offered_leg_ended(call, &self.agent, leg.cause.unwrap_or(Cause::CANCELLED));
         }
     }
 
@@ -54,7 +54,7 @@ impl Engine {
         let key = (row.tenant.clone(), agent.clone());
         let queue = (row.tenant.clone(), row.queue.clone());
         let targets = self.agent_targets(&key);
-        let Some(anchor) = self.pick_anchor().filter(|_| !targets.is_empty() || self.has_outside_phone(&key)) else {
+        let Some(anchor) = self.pick_anchor().filter(|_| !targets.is_empty() || self.has_external_phone(&key)) else {
             return self.back_off_callback(origin);
         };
         let id = CallId(self.mint_id());
@@ -71,7 +71,7 @@ impl Engine {
         (call.hold_music, call.client) = (music, client);
         self.state.calls.insert(call);
         self.admit_callback_call(id, &row);
-        self.state.batch.touched.called_back.push(id);
+        self.state.batch.dirty_customers.called_back.push(id);
         let first = self.add_agent_legs(id, &key, targets);
         if let Some(row) = self.state.callbacks.get_mut(&origin) {
             row.state = CallbackState::Offered { call: id, agent: agent.clone() };
@@ -97,21 +97,21 @@ impl Engine {
         let Some(call) = self.state.calls.get_mut(&id) else {
             return;
         };
-        let (Some(origin), Some(place)) = (call.callback, call.legs.iter().position(|one| one.id == leg)) else {
+        let (Some(origin), Some(index)) = (call.callback, call.legs.iter().position(|candidate| candidate.id == leg)) else {
             return;
         };
         // The agent's leg goes first until the customer answers and takes that slot.
-        let near = call.legs.remove(place);
-        call.legs.insert(0, near);
-        for one in &mut call.legs {
-            one.want = match one.seen {
-                _ if one.id == leg => DesiredLegState::Answer,
-                ObservedLegState::Ended => one.want,
-                _ => DesiredLegState::End(Cause::ELSEWHERE),
+        let agent_leg = call.legs.remove(index);
+        call.legs.insert(0, agent_leg);
+        for call_leg in &mut call.legs {
+            call_leg.desired = match call_leg.observed {
+                _ if call_leg.id == leg => DesiredLegState::Answer,
+                ObservedLegState::Ended => call_leg.desired,
+                _ => DesiredLegState::End(Cause::ANSWERED_ELSEWHERE),
             };
         }
         let row = self.state.callbacks.get(&origin);
-        let message = row.and_then(|row| self.unheard_voicemail(row).or(row.message));
+        let message = row.and_then(|row| self.unplayed_voicemail(row).or(row.message));
         // It may have been deleted since.
         match message.filter(|message| self.voicemail(*message).is_some()) {
             Some(message) => self.start_voicemail_preview(id, agent, message),
@@ -121,7 +121,7 @@ impl Engine {
     }
 
     /// Handles the end of one offered leg. The agent's other phones keep ringing.
-    fn asked_leg_ended(&mut self, id: CallId, agent: &AgentId, cause: Cause) {
+    fn offered_leg_ended(&mut self, id: CallId, agent: &AgentId, cause: Cause) {
         let call = self.state.calls.get(&id);
         let Some(call) = call.filter(|call| !Self::has_live_agent_leg(call, agent)) else {
             return;
@@ -145,15 +145,15 @@ impl Engine {
         };
         let queue = (row.tenant.clone(), row.queue.clone());
         let key: TenantKey<AgentId> = (row.tenant.clone(), agent.clone());
-        let max = self.queue_spec(&queue).map_or(0, |spec| spec.missed_max);
+        let missed_max = self.queue_spec(&queue).map_or(0, |spec| spec.missed_max);
         self.skip_agent_for_callback(row.id, agent);
-        self.count_queue(&queue.0, &queue.1, Fact::Missed);
-        self.count_agent(&key, Fact::Missed);
-        self.attach_fact(id, Some(&queue.1), Some(agent), Fact::Missed);
+        self.count_queue(&queue.0, &queue.1, StatsEvent::Missed);
+        self.count_agent(&key, StatsEvent::Missed);
+        self.attach_stats_event(id, Some(&queue.1), Some(agent), StatsEvent::Missed);
         let fields =
             [("agent", Value::from(agent.as_str())), ("callback", origin.map(|origin| origin.to_string()).into())];
         self.event("call.missed", id, fields);
-        self.count_missed(&key, max);
+        self.count_missed(&key, missed_max);
         self.requeue_callback(id);
     }
 

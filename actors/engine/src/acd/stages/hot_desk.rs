@@ -45,7 +45,7 @@ impl Engine {
     }
 
     fn prompt_for_pin(&mut self, id: CallId, language: Language, failures: u32) {
-        let until = self.state.meta.now.plus(limits::PIN_TYPED_MS);
+        let until = self.state.meta.now.plus(limits::PIN_TIMEOUT_MS);
         let stage = Stage::HotDesk(HotDesk { language, failures, until });
         self.answer_in_stage(id, stage);
         self.state.set_deadline(until, Deadline::Call(id));
@@ -54,12 +54,12 @@ impl Engine {
     fn refuse_hot_desk(&mut self, id: CallId, language: Language) {
         self.play_feature_result(
             id,
-            FeatureCodeReport { language, result: ConfirmationTone::Refused, said: vec![ReportPhrase::Refused] },
+            FeatureCodeReport { language, result: ConfirmationTone::Error, phrases: vec![ReportPhrase::Refused] },
         );
     }
 
     /// Handles an entered PIN; `None` if the leg was not asked for an agent's PIN.
-    pub(crate) fn hot_desk_pin_entered(&mut self, id: CallId, leg: LegId, is_right: bool) -> Option<()> {
+    pub(crate) fn hot_desk_pin_entered(&mut self, id: CallId, leg: LegId, is_correct: bool) -> Option<()> {
         let (call, now) = (self.state.calls.get(&id)?, self.state.meta.now);
         self.hot_desk_pin(call, leg)?;
         let Stage::HotDesk(HotDesk { language, failures, .. }) = call.stage else {
@@ -71,9 +71,9 @@ impl Engine {
         // Parallel calls may have caused a lockout since the prompt.
         if user.is_disabled || user.is_pin_locked(now) {
             self.refuse_hot_desk(id, language);
-        } else if is_right {
+        } else if is_correct {
             user.pin_failures = None;
-            match self.take_desk(&agent, &station) {
+            match self.claim_hot_desk(&agent, &station) {
                 Some(()) => self.run_feature_code(id, FeatureCode::SignIn, &station),
                 None => self.refuse_hot_desk(id, language),
             }
@@ -81,7 +81,7 @@ impl Engine {
             let count = user.pin_failures.map_or(0, |(count, _)| count);
             user.pin_failures = Some((count.saturating_add(1), now));
             self.event("call.pin_refused", id, []);
-            if failures + 1 >= limits::PINS_TRIED || user.is_pin_locked(now) {
+            if failures + 1 >= limits::PIN_ATTEMPTS || user.is_pin_locked(now) {
                 self.announce_and_hang_up(id, (language, Announcement::PinRefused), REJECTED);
             } else {
                 self.prompt_for_pin(id, language, failures + 1);
@@ -92,7 +92,7 @@ impl Engine {
     }
 
     /// Signs an agent in at a phone, and signs its previous agent out. `None` if either is on a call.
-    fn take_desk(&mut self, agent: &TenantKey<AgentId>, station: &TenantKey<Extension>) -> Option<()> {
+    fn claim_hot_desk(&mut self, agent: &TenantKey<AgentId>, station: &TenantKey<Extension>) -> Option<()> {
         let previous = self.signed_in_at(station).map(|id| (station.0.clone(), id));
         let mut both = previous.iter().chain(Some(agent)).filter_map(|key| self.state.agents.get(key));
         if both.any(|row| !matches!(row.activity, AgentActivity::Idle | AgentActivity::WrapUp(_))) {

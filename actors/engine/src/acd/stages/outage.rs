@@ -35,9 +35,9 @@ impl StageHandler for OutageNotice {
         engine.state.set_deadline(until, Deadline::Call(call));
     }
 
-    fn on_dtmf(&self, engine: &mut Engine, call: CallId, key: DtmfDigit) {
-        if let Some(language) = self.offer.filter(|_| key.as_char() == CALLBACK_DIGIT)
-            && engine.take_outage_callback(call, language).is_none()
+    fn on_dtmf(&self, engine: &mut Engine, call: CallId, digit: DtmfDigit) {
+        if let Some(language) = self.offer.filter(|_| digit.as_char() == CALLBACK_DIGIT)
+            && engine.request_outage_callback(call, language).is_none()
         {
             engine.leave_outage(call, self);
         }
@@ -60,18 +60,18 @@ impl Engine {
     }
 
     /// `None` if the queue was removed or the callback limit was reached since the offer.
-    fn take_outage_callback(&mut self, id: CallId, language: Language) -> Option<()> {
+    fn request_outage_callback(&mut self, id: CallId, language: Language) -> Option<()> {
         let now = self.state.meta.now;
         let until = now.plus(limits::OUTAGE_CALLBACK_DELAY_MS);
         let call = self.state.calls.get(&id)?;
-        let heard = call.outage.clone()?;
-        let queue = (call.tenant.clone(), heard.queue?);
+        let encounter = call.outage.clone()?;
+        let queue = (call.tenant.clone(), encounter.queue?);
         self.queue_spec(&queue).filter(|_| self.state.callbacks.len() < limits::CALLBACKS)?;
         let row = CallbackRow {
             since: call.started_at,
             priority: call.priority,
             customer: call.customer.clone(),
-            state: CallbackState::Resting { until },
+            state: CallbackState::RetryWait { until },
             from_outage: true,
             data: call.data.clone(),
             ..CallbackRow::new(id, queue.0, queue.1, call.from.clone(), call.to.clone(), now)
@@ -87,13 +87,13 @@ impl Engine {
             self.state.callbacks.insert(row);
             self.index_callback(id);
             self.state.set_deadline(until, Deadline::Callback(id));
-            if let Some(outage) = self.state.outages.get_mut(&heard.id) {
+            if let Some(outage) = self.state.outages.get_mut(&encounter.id) {
                 outage.callbacks += 1;
             }
         }
         self.announce_and_hang_up(
             id,
-            (language, Announcement::CallbackKept),
+            (language, Announcement::CallbackConfirmed),
             (Disposition::CallbackTaken, Cause::NORMAL),
         );
         Some(())

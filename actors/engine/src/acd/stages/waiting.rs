@@ -12,7 +12,7 @@ use strowger_model::ivr::speech::DtmfDigit;
 use strowger_model::limits;
 use strowger_model::operations::event::Value;
 use strowger_model::site::Target;
-use strowger_model::statistics::tally::Fact;
+use strowger_model::statistics::tally::StatsEvent;
 
 use crate::Engine;
 use crate::acd::offer::rejection_cause;
@@ -25,7 +25,7 @@ impl StageHandler for Waiting {
             LegRole::Agent(agent) if engine.is_offered_to(call, agent) => {
                 engine.agent_answered(call, leg.id, agent.clone());
             }
-            _ => engine.mark_ending(call, leg.id, Cause::ELSEWHERE),
+            _ => engine.mark_ending(call, leg.id, Cause::ANSWERED_ELSEWHERE),
         }
     }
 
@@ -37,7 +37,7 @@ impl StageHandler for Waiting {
         // A leg that we ended ourselves is not a rejection, except an external one: a declined or missing answer
         // confirmation ends it that way.
         if let LegRole::Agent(agent) = &leg.role
-            && (leg.external.is_some() || !matches!(leg.want, DesiredLegState::End(_)))
+            && (leg.external.is_some() || !matches!(leg.desired, DesiredLegState::End(_)))
         {
             engine.agent_declined(call, agent, leg.cause.unwrap_or(Cause::CANCELLED));
         }
@@ -47,20 +47,20 @@ impl StageHandler for Waiting {
     fn on_deadline(&self, engine: &mut Engine, call: CallId) {
         let now = engine.state.meta.now;
         engine.offers_due(call);
-        if let Some(visit) = engine.queue_entry_mut(call) {
-            visit.meant_until = visit.meant_until.filter(|until| *until > now);
-            visit.route_until.take_if(|until| *until <= now);
-            for passed in &mut visit.passed_over {
-                passed.until = passed.until.filter(|until| *until > now);
+        if let Some(queue_entry) = engine.queue_entry_mut(call) {
+            queue_entry.reserved_until = queue_entry.reserved_until.filter(|until| *until > now);
+            queue_entry.route_until.take_if(|until| *until <= now);
+            for skipped in &mut queue_entry.skipped_agents {
+                skipped.until = skipped.until.filter(|until| *until > now);
             }
         }
         engine.advance_rule_steps(call);
         // Deferred until the other callers are assigned, because silent guests get only spare agents.
-        engine.state.batch.silent.push(call);
+        engine.state.batch.silent_guest_checks.push(call);
     }
 
-    fn on_dtmf(&self, engine: &mut Engine, call: CallId, key: DtmfDigit) {
-        engine.key_pressed(call, key);
+    fn on_dtmf(&self, engine: &mut Engine, call: CallId, digit: DtmfDigit) {
+        engine.handle_queue_dtmf(call, digit);
     }
 }
 
@@ -72,8 +72,8 @@ impl Engine {
         };
         call.agent = Some(agent.clone());
         call.announcement = announcement;
-        if let Some(visit) = &mut call.visit {
-            visit.offers.clear();
+        if let Some(queue_entry) = &mut call.queue_entry {
+            queue_entry.offers.clear();
         }
         let key = (call.tenant.clone(), agent);
         if let Some(row) = self.state.agents.get_mut(&key) {
@@ -101,20 +101,20 @@ impl Engine {
     }
 
     fn is_offered_to(&self, id: CallId, agent: &AgentId) -> bool {
-        let visit = self.state.calls.visit(id);
-        visit.is_some_and(|visit| visit.offer_to(agent).is_some())
+        let queue_entry = self.state.calls.queue_entry(id);
+        queue_entry.is_some_and(|queue_entry| queue_entry.offer_to(agent).is_some())
     }
 
     pub(crate) fn wait_due(&mut self, id: CallId) {
         let Some((queue, _)) = self.queue_and_position(id) else {
             return;
         };
-        let Some((most_ms, target)) = self.queue_treatment(&queue).and_then(|c| c.max_wait.clone()) else {
+        let Some((max_ms, target)) = self.queue_treatment(&queue).and_then(|treatment| treatment.max_wait.clone()) else {
             return;
         };
         let now = self.state.meta.now;
-        let visit = self.state.calls.visit(id);
-        let Some(due) = visit.map(|visit| visit.entered_at.plus(most_ms)) else {
+        let queue_entry = self.state.calls.queue_entry(id);
+        let Some(due) = queue_entry.map(|queue_entry| queue_entry.entered_at.plus(max_ms)) else {
             return;
         };
         if due > now {
@@ -122,7 +122,7 @@ impl Engine {
             return self.state.set_deadline(due, Deadline::Wait(id));
         }
         if self.has_level(3)
-            && let Target::Outside(to) = &target
+            && let Target::External(to) = &target
             && self.staffed_agents(&queue) != Some(0)
             && self.is_route_unavailable(id, to)
         {
@@ -133,7 +133,7 @@ impl Engine {
     }
 
     /// Handles a DTMF digit; ignored unless the caller is waiting.
-    fn key_pressed(&mut self, id: CallId, key: DtmfDigit) {
+    fn handle_queue_dtmf(&mut self, id: CallId, digit: DtmfDigit) {
         let Some((queue, _)) = self.queue_and_position(id) else {
             return;
         };
@@ -141,20 +141,20 @@ impl Engine {
             return;
         };
         let callback = treatment.callback.filter(|rule| !rule.messages_only);
-        if treatment.advert.is_some_and(|(own, _)| own == key) {
-            let visit = self.state.calls.visit(id);
-            if visit.is_none_or(|visit| visit.adverts >= limits::ADVERTS_PER_VISIT) {
+        if treatment.advert.is_some_and(|(configured, _)| configured == digit) {
+            let queue_entry = self.state.calls.queue_entry(id);
+            if queue_entry.is_none_or(|queue_entry| queue_entry.adverts >= limits::ADVERTS_PER_QUEUE_ENTRY) {
                 return;
             }
-            if let Some(visit) = self.queue_entry_mut(id) {
-                visit.adverts += 1;
+            if let Some(queue_entry) = self.queue_entry_mut(id) {
+                queue_entry.adverts += 1;
             }
-            self.count_queue(&queue.0, &queue.1, Fact::Advert);
+            self.count_queue(&queue.0, &queue.1, StatsEvent::AdvertRequested);
             self.event("call.advert", id, [("queue", Value::from(queue.1.as_str()))]);
-        } else if callback.is_some_and(|rule| rule.key == key) {
+        } else if callback.is_some_and(|rule| rule.key == digit) {
             self.request_callback(id);
-        } else if let Some((_, target)) = treatment.exit.filter(|(own, _)| *own == key) {
-            self.overflow_call(id, &target, ExitCause::Key);
+        } else if let Some((_, target)) = treatment.exit.filter(|(configured, _)| *configured == digit) {
+            self.overflow_call(id, &target, ExitCause::ExitDigit);
         }
     }
 }

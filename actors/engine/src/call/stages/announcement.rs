@@ -26,11 +26,11 @@ impl Engine {
     pub(crate) fn announce_and_hang_up(
         &mut self,
         id: CallId,
-        (language, what): (Language, Announcement),
+        (language, announcement): (Language, Announcement),
         ending: (Disposition, Cause),
     ) {
-        let until = self.state.meta.now.plus(limits::TELLING_MS);
-        let stage = Stage::Telling(FinalAnnouncement { language, what, ending, until });
+        let until = self.state.meta.now.plus(limits::ANNOUNCEMENT_TIMEOUT_MS);
+        let stage = Stage::Announcement(FinalAnnouncement { language, announcement, ending, until });
         self.answer_in_stage(id, stage);
         self.state.set_deadline(until, Deadline::Call(id));
     }

@@ -21,9 +21,9 @@ impl StageHandler for AwaitingAck {
     /// A leg that has stayed up this long has received its ACK, even if that was never reported.
     fn on_deadline(&self, engine: &mut Engine, call: CallId) {
         let now = engine.state.meta.now;
-        let first = engine.state.calls.caller(call);
-        let answered_at = first.and_then(|first| first.answered_at);
-        let until = answered_at.unwrap_or(now).plus(limits::ACK_MS);
+        let caller = engine.state.calls.caller(call);
+        let answered_at = caller.and_then(|caller| caller.answered_at);
+        let until = answered_at.unwrap_or(now).plus(limits::ACK_ASSUMED_MS);
         if until > now {
             return engine.state.set_deadline(until, Deadline::Call(call));
         }
@@ -36,26 +36,26 @@ impl StageHandler for AwaitingAck {
 }
 
 impl Engine {
-    fn enter_with_ack(&mut self, id: CallId, to: &AwaitingAck) {
+    fn enter_with_ack(&mut self, id: CallId, stage: &AwaitingAck) {
         let Some(call) = self.state.calls.get_mut(&id) else {
             return;
         };
-        call.ack = AckProof::Unneeded;
-        self.continue_to_queue(id, to);
+        call.ack = AckProof::NotRequired;
+        self.continue_to_queue(id, stage);
     }
 
     /// Resumes a caller's entry into a queue, if the queue still exists.
-    pub(crate) fn continue_to_queue(&mut self, id: CallId, to: &AwaitingAck) {
+    pub(crate) fn continue_to_queue(&mut self, id: CallId, stage: &AwaitingAck) {
         let Some(call) = self.state.calls.get(&id) else {
             return;
         };
-        let queue = (call.tenant.clone(), to.queue.clone());
+        let queue = (call.tenant.clone(), stage.queue.clone());
         if self.queue_spec(&queue).is_none() {
             return self.fail_call(id, (Disposition::Rejected, Cause::REMOVED));
         }
-        self.arrive_in_queue(id, queue.1, to.greeting, to.music);
+        self.arrive_in_queue(id, queue.1, stage.greeting, stage.music);
         if let Some(call) = self.state.calls.get_mut(&id) {
-            call.set_forwarders(to.forwarded_by.clone());
+            call.set_forwarders(stage.forwarded_by.clone());
         }
     }
 }

@@ -38,19 +38,19 @@ impl Engine {
         };
         if call.whisper_leg() == Some(leg.id) && call.caller().is_some_and(LegRow::is_live) {
             self.agent_left_early(id, leg);
-        } else if call.connected_legs().any(|one| one.id == leg.id) {
-            self.talk_over(id, leg);
+        } else if call.connected_legs().any(|connected| connected.id == leg.id) {
+            self.bridge_ended(id, leg);
         }
     }
 
     /// One leg of a bridge has ended. The call ends, unless the other party gets a recall, a requeue, failure
     /// treatment or a survey.
-    fn talk_over(&mut self, id: CallId, leg: &LegRow) {
+    fn bridge_ended(&mut self, id: CallId, leg: &LegRow) {
         let Some(call) = self.state.calls.get_mut(&id) else {
             return;
         };
-        let never_up = leg.role == LegRole::Caller && leg.answered_at.is_none();
-        let ending = if never_up && call.visit.is_none() {
+        let never_answered = leg.role == LegRole::Caller && leg.answered_at.is_none();
+        let ending = if never_answered && call.queue_entry.is_none() {
             // The caller's leg was never established: the caller hung up, or could not be answered, while the callee's
             // answer was in flight.
             call.answered_at = None;
@@ -60,12 +60,12 @@ impl Engine {
         };
         let ended_at = leg.ended_at.unwrap_or_default();
         call.talk_ended_at = call.answered_at.map(|answered| ended_at.max(answered));
-        let goes_on = self.rescue_peer(id, leg).is_some()
+        let continues = self.rescue_peer(id, leg).is_some()
             || self.transferor_left(id, leg.id)
             || self.requeue_after_phone_loss(id, leg)
             || self.treat_party_loss(id, leg).is_some()
             || self.try_start_survey(id, leg);
-        if !goes_on {
+        if !continues {
             self.clear_call(id, ending);
         }
     }

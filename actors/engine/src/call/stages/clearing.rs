@@ -15,10 +15,10 @@ use strowger_model::ivr::flow::bot::BotStatus;
 use strowger_model::limits;
 use strowger_model::operations::event::Value;
 use strowger_model::pbx::dial_plan::{Destination, route};
-use strowger_model::pbx::transfer::Talk;
+use strowger_model::pbx::transfer::HandlingPeriod;
 use strowger_model::ports::{Rows, Table};
 use strowger_model::security::access::AuditRow;
-use strowger_model::statistics::tally::Fact;
+use strowger_model::statistics::tally::StatsEvent;
 use strowger_state::State;
 use strowger_state::statistics::QueueContact;
 use strowger_state::store::truncate_for_audit;
@@ -41,7 +41,7 @@ impl Engine {
         self.record_fax_end(id, ending);
         let now = self.state.meta.now;
         // `Connecting` denotes the end of the call here.
-        self.judge_bot_session(id, &BotStatus::Connecting, "");
+        self.evaluate_bot_session(id, &BotStatus::Connecting, "");
         self.abandon_transfer(id);
         self.stop_mailbox_recording(id);
         let Some(call) = self.state.calls.get(&id) else {
@@ -60,32 +60,32 @@ impl Engine {
         let Some(call) = self.state.calls.get_mut(&id) else {
             return;
         };
-        let talked = matches!(
+        let was_connected = matches!(
             call.stage,
             Stage::Bridged(_) | Stage::Consulting(_) | Stage::Conference(_) | Stage::SecureDtmf(_)
         );
         call.stage = Stage::Clearing;
         call.ending.get_or_insert(ending);
-        if talked {
+        if was_connected {
             call.talk_ended_at.get_or_insert(now);
         }
-        call.update_hold_time(call.talk_ended_at.filter(|_| talked).unwrap_or(now));
-        if let Some(visit) = &mut call.visit {
-            visit.offers.clear();
-            visit.meant_until = None;
+        call.update_hold_time(call.talk_ended_at.filter(|_| was_connected).unwrap_or(now));
+        if let Some(queue_entry) = &mut call.queue_entry {
+            queue_entry.offers.clear();
+            queue_entry.reserved_until = None;
         }
-        let goes_on = call.joined.is_some();
+        let is_joined = call.joined.is_some();
         for leg in call.legs.iter_mut().filter(|leg| leg.is_live()) {
-            let everybody = ending.1.q850 == Cause::PREEMPTED.q850;
-            let cause = if everybody || leg.role == LegRole::Caller {
+            let is_preempted = ending.1.q850 == Cause::PREEMPTED.q850;
+            let cause = if is_preempted || leg.role == LegRole::Caller {
                 ending.1
-            } else if goes_on && leg.seen == ObservedLegState::Fresh {
+            } else if is_joined && leg.observed == ObservedLegState::Fresh {
                 // The phone is redialled for the other call, so it must not show a missed call.
-                Cause::ELSEWHERE
+                Cause::ANSWERED_ELSEWHERE
             } else {
                 Cause::NORMAL
             };
-            leg.want = DesiredLegState::End(cause);
+            leg.desired = DesiredLegState::End(cause);
         }
         // Backstop for an owner that never reports the end of a leg.
         self.state.set_deadline(now.plus(limits::CLEARING_MS), Deadline::Clearing(id));
@@ -95,10 +95,10 @@ impl Engine {
 
     /// Closes a call whose owner has not cleared its legs in time.
     pub(crate) fn clearing_due(&mut self, id: CallId) {
-        let ending = self.state.calls.get(&id).filter(|call| call.stage == Stage::Clearing);
-        if let Some(ending) = ending.map(|call| call.ending) {
+        let clearing_call = self.state.calls.get(&id).filter(|call| call.stage == Stage::Clearing);
+        if let Some(clearing_call) = clearing_call.map(|call| call.ending) {
             self.warn_unreleased_channels(id);
-            self.close_call(id, ending.unwrap_or((Disposition::Failed, Cause::FAILURE)));
+            self.close_call(id, clearing_call.unwrap_or((Disposition::Failed, Cause::FAILURE)));
         }
     }
 
@@ -112,23 +112,23 @@ impl Engine {
         if live.peek().is_none() {
             return self.close_call(id, ending);
         }
-        let clearing = call.stage == Stage::Clearing && !call.recorded;
+        let clearing = call.stage == Stage::Clearing && !call.is_cdr_written;
         if clearing && live.all(LegRow::has_answered_late) {
-            self.record_early(id, ending);
+            self.write_cdr_early(id, ending);
         }
     }
 
-    fn record_early(&mut self, id: CallId, ending: (Disposition, Cause)) {
+    fn write_cdr_early(&mut self, id: CallId, ending: (Disposition, Cause)) {
         let Some(call) = self.state.calls.get_mut(&id) else {
             return;
         };
-        call.recorded = true;
+        call.is_cdr_written = true;
         let call = call.clone();
-        self.record(&call, ending);
+        self.write_cdr(&call, ending);
     }
 
     /// Writes a call's CDR and counts its talk time.
-    fn record(&mut self, call: &CallRow, ending: (Disposition, Cause)) {
+    fn write_cdr(&mut self, call: &CallRow, ending: (Disposition, Cause)) {
         if let Some(training) = &call.training {
             return self.finish_training(call, training);
         }
@@ -143,18 +143,18 @@ impl Engine {
         }
         let mut cdr = CdrRow::from_call(CdrId(self.mint_id()), call, self.state.meta.now, ending);
         if matches!(cdr.disposition, Disposition::Rejected | Disposition::Failed) {
-            cdr.line = self.access_code_length(call).unwrap_or(0);
+            cdr.access_code_len = self.access_code_length(call).unwrap_or(0);
         }
         if self.has_level(3)
             && call.task.is_none()
             && cdr.is_unanswered_originate()
             && let Some(length) = self.access_code_length(call)
         {
-            (cdr.line, cdr.is_undialled_outbound) = (length, true);
+            (cdr.access_code_len, cdr.is_undialled_outbound) = (length, true);
         }
-        let talked = self.count_talk(call, Talk::for_call(call, self.state.meta.now).talk_ms);
-        let surveyed = self.count_survey(call);
-        cdr.counted.extend(talked.into_iter().chain(surveyed));
+        let talk_time_facts = self.count_talk_time(call, HandlingPeriod::for_call(call, self.state.meta.now).talk_ms);
+        let survey_events = self.count_survey(call);
+        cdr.counted.extend(talk_time_facts.into_iter().chain(survey_events));
         self.track_abandoned(call, &cdr);
         cdr.client = self.client_in_queue(call, None);
         if self.has_level(2) {
@@ -190,8 +190,8 @@ impl Engine {
         let is_open = |hours: &HoursName| self.is_open(&call.tenant, hours);
         match route(site, is_open, &call.from, &call.to) {
             Destination::Trunk { number, .. } | Destination::Emergency { number } => {
-                let line = call.to.strip_suffix(number.as_str());
-                Some(line.map_or(0, str::len))
+                let access_code = call.to.strip_suffix(number.as_str());
+                Some(access_code.map_or(0, str::len))
             }
             Destination::Extension(_)
             | Destination::Queue { .. }
@@ -219,12 +219,12 @@ impl Engine {
         }
         // Keep an ending that is already decided: a node failure during clearing does not change how the call ended.
         let ending = call.ending.unwrap_or(ending);
-        let cut_off = call.legs.iter().filter(|leg| leg.is_live());
-        let cut_off: Vec<LegId> = cut_off.map(|leg| leg.id).collect();
+        let live_legs = call.legs.iter().filter(|leg| leg.is_live());
+        let live_legs: Vec<LegId> = live_legs.map(|leg| leg.id).collect();
         for leg in &mut call.legs {
             if leg.is_live() {
-                leg.seen = ObservedLegState::Ended;
-                (leg.held, leg.held_here) = (false, false);
+                leg.observed = ObservedLegState::Ended;
+                (leg.held, leg.held_by_command) = (false, false);
                 leg.cause.get_or_insert(ending.1);
                 leg.ended_at = Some(now);
             }
@@ -244,7 +244,7 @@ impl Engine {
             }
             self.close_bill(leg.id, now);
             self.untrack_outbound_leg(id, leg);
-            if cut_off.contains(&leg.id) {
+            if live_legs.contains(&leg.id) {
                 // The leg's node is lost or has not reported its end. The conversation is over regardless, and may need
                 // an outcome.
                 self.finish_extension_leg(id, leg);
@@ -273,93 +273,93 @@ impl Engine {
         }
         let refund = call.auto_dial.as_ref().and_then(|dial| dial.refund_for(ending.0));
         self.finish_callback_attempt(id, call.callback, (ending.0, refund));
-        if !call.recorded {
-            self.record(&call, ending);
+        if !call.is_cdr_written {
+            self.write_cdr(&call, ending);
         }
         call.ending = Some(ending);
         self.state.batch.closed_calls.push(call);
     }
 
     /// Removes a call from its queue and counts its disposition. Returns the counted event.
-    pub(crate) fn dequeue_call(&mut self, id: CallId, how: Disposition) -> Option<Fact> {
+    pub(crate) fn dequeue_call(&mut self, id: CallId, disposition: Disposition) -> Option<StatsEvent> {
         let call = self.state.calls.get(&id).filter(|call| call.has_queue_position())?;
-        let visit = call.visit.as_ref()?;
-        let key = (call.tenant.clone(), visit.queue.clone());
+        let queue_entry = call.queue_entry.as_ref()?;
+        let key = (call.tenant.clone(), queue_entry.queue.clone());
         // The wait ends at the agent's answer, although a whisper announcement delays the dequeue.
         let waited_until = call.answered_at.unwrap_or(self.state.meta.now);
-        let wait_ms = waited_until.since(visit.entered_at);
-        let is_rescue = visit.is_rescue;
-        let places = self.state.waiting.get_mut(&key)?;
-        places.remove(&visit.order)?;
-        if places.is_empty() {
+        let wait_ms = waited_until.since(queue_entry.entered_at);
+        let is_rescue = queue_entry.is_rescue;
+        let positions = self.state.waiting.get_mut(&key)?;
+        positions.remove(&queue_entry.order)?;
+        if positions.is_empty() {
             self.state.waiting.remove(&key);
         }
         if let Some(line) = self.state.lines.get_mut(&key) {
-            line.remove(visit.priority, visit.since, visit.order);
+            line.remove(queue_entry.priority, queue_entry.since, queue_entry.order);
             if line.is_empty() {
                 self.state.lines.remove(&key);
             }
         }
-        if matches!(how, Disposition::Abandoned | Disposition::NodeLost) {
+        if matches!(disposition, Disposition::Abandoned | Disposition::NodeLost) {
             self.save_position(id);
         }
         if is_rescue {
             return None;
         }
-        let fact = self.count_departure(&key, wait_ms, how);
-        self.count_tier(id, wait_ms, fact);
-        self.attach_fact(id, Some(&key.1), None, fact);
-        Some(fact)
+        let event = self.count_departure(&key, wait_ms, disposition);
+        self.count_tier(id, wait_ms, event);
+        self.attach_stats_event(id, Some(&key.1), None, event);
+        Some(event)
     }
 
     pub(crate) fn prune_monitors(&mut self, id: CallId) {
-        let call = self.state.calls.get(&id).filter(|call| !call.listeners.is_empty());
+        let call = self.state.calls.get(&id).filter(|call| !call.monitors.is_empty());
         let Some(call) = call else {
             return;
         };
-        let is_here = |at: &Extension| {
+        let has_live_leg = |extension: &Extension| {
             call.legs.iter().filter(|leg| leg.is_live()).any(|leg| {
                 let role = &leg.role;
-                matches!(role, LegRole::Supervisor(own) | LegRole::Extension(own) if own == at)
+                matches!(role, LegRole::Supervisor(leg_extension) | LegRole::Extension(leg_extension) if leg_extension == extension)
             })
         };
-        let gone = call.listeners.iter().filter(|one| !is_here(&one.at));
-        let gone: Vec<CallMonitor> = gone.cloned().collect();
-        for one in gone {
-            self.end_monitoring(id, &one, None);
+        let departed = call.monitors.iter().filter(|monitor| !has_live_leg(&monitor.extension));
+        let departed: Vec<CallMonitor> = departed.cloned().collect();
+        for monitor in departed {
+            self.end_monitoring(id, &monitor, None);
         }
     }
 
     /// Ends monitoring of a call, possibly because it continues in `other`. The audit entry records the start time and
     /// the monitored parties.
-    pub(crate) fn end_monitoring(&mut self, id: CallId, one: &CallMonitor, other: Option<CallId>) {
-        let at = &one.at;
+    pub(crate) fn end_monitoring(&mut self, id: CallId, monitor: &CallMonitor, other: Option<CallId>) {
+        let extension = &monitor.extension;
         if let Some(call) = self.state.calls.get_mut(&id) {
-            call.listeners.retain(|listener| listener.at != *at);
+            call.monitors.retain(|existing| existing.extension != *extension);
         }
-        let fields = [("at", Value::from(at.as_str()))];
+        let fields = [("at", Value::from(extension.as_str()))];
         self.event("call.listening_ended", id, fields);
-        if one.by.is_empty() {
+        if monitor.by.is_empty() {
             return;
         }
-        let mut on = match one.since {
-            Some(since) => format!("{id} at {at} since {since}"),
-            None => format!("{id} at {at}, not answered"),
+        let mut target = match monitor.since {
+            Some(since) => format!("{id} at {extension} since {since}"),
+            None => format!("{id} at {extension}, not answered"),
         };
         if let Some(other) = other {
-            on += &format!(", goes on in {other}");
+            target += &format!(", goes on in {other}");
         }
         // Appended last, because long targets are truncated.
-        if !one.heard.is_empty() {
-            let heard: Vec<&str> = one.heard.iter().map(String::as_str).collect();
-            on += &format!(", with {}", heard.join(" and "));
+        if !monitor.monitored.is_empty() {
+            let parties: Vec<&str> = monitor.monitored.iter().map(String::as_str).collect();
+            target += &format!(", with {}", parties.join(" and "));
         }
         let row = AuditRow {
             at: self.state.meta.now,
-            by: one.by.clone(),
-            token: one.token,
-            what: String::from("call listen ended"),
-            on: truncate_for_audit(on),
+            by: monitor.by.clone(),
+            token: monitor.token,
+            operation: String::from("call listen ended"),
+            target: truncate_for_audit(target),
             refused: None,
             reason: None,
         };
@@ -379,21 +379,21 @@ impl Engine {
             return;
         };
         call.announcement = None;
-        if let Some(visit) = &mut call.visit {
-            visit.passed_over.clear();
+        if let Some(queue_entry) = &mut call.queue_entry {
+            queue_entry.skipped_agents.clear();
         }
-        let queue = call.visit.as_ref().map(|visit| visit.queue.clone());
+        let queue = call.queue_entry.as_ref().map(|queue_entry| queue_entry.queue.clone());
         // `dequeue_call` attributed the event to the queue only; add the agent.
-        let noted = call.counted.last_mut();
-        if let Some(noted) = noted.filter(|noted| counted == Some(noted.fact)) {
-            noted.agent = Some(agent.clone());
+        let entry = call.counted.last_mut();
+        if let Some(entry) = entry.filter(|entry| counted == Some(entry.event)) {
+            entry.agent = Some(agent.clone());
         }
         let key = (call.tenant.clone(), agent);
-        if call.visit.as_ref().is_some_and(|visit| visit.is_rescue) {
+        if call.queue_entry.as_ref().is_some_and(|queue_entry| queue_entry.is_rescue) {
             return self.count_received(id, &key);
         }
-        if let Some(fact) = counted {
-            self.count_agent(&key, fact);
+        if let Some(event) = counted {
+            self.count_agent(&key, event);
         }
         if let Some(queue) = &queue {
             self.count_member_call(&key, queue);

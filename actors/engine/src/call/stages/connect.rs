@@ -22,9 +22,9 @@ impl Engine {
         let near = call.caller().map(|leg| leg.id);
         for leg in &mut call.legs {
             if Some(leg.id) == near || leg.id == far {
-                leg.want = DesiredLegState::Answer;
-            } else if leg.is_live() && leg.want != DesiredLegState::Answer && !leg.is_monitor() {
-                leg.want = DesiredLegState::End(Cause::ELSEWHERE);
+                leg.desired = DesiredLegState::Answer;
+            } else if leg.is_live() && leg.desired != DesiredLegState::Answer && !leg.is_monitor() {
+                leg.desired = DesiredLegState::End(Cause::ANSWERED_ELSEWHERE);
             }
         }
         self.assign_transferred_call(id, far);
@@ -42,19 +42,19 @@ impl Engine {
             .get(&id)
             .and_then(|call| self.site(&call.tenant)?.ring_groups.get(&call.ring_group()?.name)?.record);
         self.add_leg_record_rule(id, leg, rule);
-        let asks = self.state.calls.get(&id).and_then(CallRow::consulting_leg);
-        let Some(asks) = asks else {
+        let consulting = self.state.calls.get(&id).and_then(CallRow::consulting_leg);
+        let Some(initiator) = consulting else {
             return self.bridge(id, leg);
         };
         let Some(call) = self.state.calls.get_mut(&id) else {
             return;
         };
-        call.stage = Stage::Consulting(Consulting { asks, asked: Some(leg), until: now });
-        for one in call.legs.iter_mut().filter(|one| one.is_live()) {
-            if one.id == leg {
-                one.want = DesiredLegState::Answer;
-            } else if one.want != DesiredLegState::Answer && !one.is_monitor() {
-                one.want = DesiredLegState::End(Cause::ELSEWHERE);
+        call.stage = Stage::Consulting(Consulting { initiator, consulted: Some(leg), until: now });
+        for row in call.legs.iter_mut().filter(|leg| leg.is_live()) {
+            if row.id == leg {
+                row.desired = DesiredLegState::Answer;
+            } else if row.desired != DesiredLegState::Answer && !row.is_monitor() {
+                row.desired = DesiredLegState::End(Cause::ANSWERED_ELSEWHERE);
             }
         }
         call.update_hold_time(now);

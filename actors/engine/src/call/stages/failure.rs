@@ -16,8 +16,8 @@ use crate::Engine;
 impl Engine {
     /// Ends a call that cannot be connected, first announcing the reason to an answered caller.
     pub(crate) fn announce_failure(&mut self, id: CallId, ending: (Disposition, Cause)) {
-        let what = Announcement::CallFailed(CallFailure::from_status(ending.1.status));
-        if self.play_failure(id, what, ending).is_none() {
+        let announcement = Announcement::CallFailed(CallFailure::from_status(ending.1.status));
+        if self.play_failure(id, announcement, ending).is_none() {
             self.clear_call(id, ending);
         }
     }
@@ -33,7 +33,7 @@ impl Engine {
     }
 
     /// Releases all legs but the caller's, and plays `announcement`. `None` if the call gets no announcement.
-    pub(super) fn play_failure(&mut self, id: CallId, what: Announcement, ending: (Disposition, Cause)) -> Option<()> {
+    pub(super) fn play_failure(&mut self, id: CallId, announcement: Announcement, ending: (Disposition, Cause)) -> Option<()> {
         let call = self.state.calls.get(&id).filter(|call| self.has_level(3) && call.needs_failure_treatment())?;
         let language = self.site(&call.tenant).map(|site| call.failure_language(site)).unwrap_or_default();
         let ending = call.recorded_ending(ending);
@@ -43,14 +43,14 @@ impl Engine {
         let call = self.state.calls.get_mut(&id)?;
         call.ending = Some(ending);
         call.paced_since = None;
-        if let Some(visit) = &mut call.visit {
-            visit.offers.clear();
-            visit.meant_until = None;
+        if let Some(queue_entry) = &mut call.queue_entry {
+            queue_entry.offers.clear();
+            queue_entry.reserved_until = None;
         }
         for leg in call.legs.iter_mut().skip(1).filter(|leg| leg.is_live()) {
-            leg.want = DesiredLegState::End(Cause::NORMAL);
+            leg.desired = DesiredLegState::End(Cause::NORMAL);
         }
-        self.announce_and_hang_up(id, (language, what), ending);
+        self.announce_and_hang_up(id, (language, announcement), ending);
         Some(())
     }
 
@@ -67,29 +67,29 @@ impl Engine {
     pub(crate) fn prepare_menu_return(&mut self, id: CallId) -> Option<(Script, Vec<Script>)> {
         let now = self.state.meta.now;
         let call = self.state.calls.get(&id)?;
-        let (menu, before) = call.return_path.split_last()?;
+        let (menu, history) = call.return_path.split_last()?;
         let site = self.site(&call.tenant)?;
         let exists = site.scripts().any(|script| script == *menu)
             || menu.mailbox().is_some_and(|name| site.mailboxes.all.contains_key(name));
         if !(exists && call.is_ringing() && call.needs_failure_treatment()) {
             return None;
         }
-        let path = (menu.clone(), before.to_vec());
+        let path = (menu.clone(), history.to_vec());
         self.cancel_ringing_legs(id);
         let call = self.state.calls.get_mut(&id)?;
         call.return_path.clear();
         call.returned_at = now;
-        (call.forward, call.outside, call.paced_since) = (None, None, None);
+        (call.forward, call.external_target, call.paced_since) = (None, None, None);
         Some(path)
     }
 
     /// Prepends the failure reason to the prompt of the menu that the caller has just re-entered.
-    pub(crate) fn explain_menu_return(&mut self, id: CallId, before: Vec<Script>, ending: (Disposition, Cause)) {
+    pub(crate) fn explain_menu_return(&mut self, id: CallId, history: Vec<Script>, ending: (Disposition, Cause)) {
         let site = self.state.calls.get(&id).and_then(|call| self.site(&call.tenant)).cloned();
         if let Some((call, site)) = self.state.calls.get_mut(&id).zip(site)
             && let Stage::Ivr(ivr) = &mut call.stage
         {
-            ivr.run.before = before;
+            ivr.run.back_stack = history;
             ivr.run.failure = Some(ending);
             ivr.run.notice = Some(Announcement::TargetFailed(CallFailure::from_status(ending.1.status)));
             ivr.text = ivr.run.composed_prompt(&site);

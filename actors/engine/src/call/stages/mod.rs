@@ -29,7 +29,7 @@ use crate::Engine;
 pub(crate) trait StageHandler {
     /// An outbound leg was answered. By default the call counts as answered elsewhere, and the leg ends.
     fn on_answer(&self, engine: &mut Engine, call: CallId, leg: &LegRow) {
-        engine.mark_ending(call, leg.id, Cause::ELSEWHERE);
+        engine.mark_ending(call, leg.id, Cause::ANSWERED_ELSEWHERE);
     }
 
     /// Our answer to the caller is committed.
@@ -51,7 +51,7 @@ pub(crate) trait StageHandler {
     /// The stage's tone or announcement has finished playing.
     fn on_playback_finished(&self, _engine: &mut Engine, _call: CallId) {}
 
-    fn on_dtmf(&self, _engine: &mut Engine, _call: CallId, _key: DtmfDigit) {}
+    fn on_dtmf(&self, _engine: &mut Engine, _call: CallId, _digit: DtmfDigit) {}
 
     /// The caller is confirmed: media, or the ACK of our answer, has arrived.
     fn on_caller_confirmed(&self, _engine: &mut Engine, _call: CallId) {}
@@ -62,9 +62,9 @@ pub(crate) fn handler(stage: &Stage) -> &dyn StageHandler {
         Stage::Ringing(stage) => stage,
         Stage::Waiting => &Waiting,
         Stage::Bridged(stage) => stage,
-        Stage::Confirming(stage) => stage,
+        Stage::ErrorTone(stage) => stage,
         Stage::Clearing => &Clearing,
-        Stage::Telling(stage) => stage,
+        Stage::Announcement(stage) => stage,
         Stage::Dialling(stage) => stage,
         Stage::Offering(stage) => stage,
         Stage::Originating(stage) => stage,
@@ -90,10 +90,10 @@ pub(crate) fn handler(stage: &Stage) -> &dyn StageHandler {
         Stage::VoicemailDeposit(stage) => stage,
         Stage::VoicemailRetrieval(stage) => stage,
         Stage::VoicemailPreview(stage) => stage,
-        Stage::Reporting(stage) => stage,
+        Stage::FeatureCodeResult(stage) => stage,
         Stage::HotDesk(stage) => stage,
         Stage::SecureDtmf(stage) => stage,
-        Stage::Arriving(stage) => stage,
+        Stage::AwaitingAck(stage) => stage,
     }
 }
 

@@ -16,7 +16,7 @@ impl Engine {
     /// its no-answer forwarding. `None` if neither applies.
     pub(super) fn rescue_peer(&mut self, id: CallId, lost: &LegRow) -> Option<()> {
         let has_failed =
-            lost.recovery_until.is_some() && lost.cause == Some(Cause::SILENCE) && lost.want == DesiredLegState::Answer;
+            lost.recovery_until.is_some() && lost.cause == Some(Cause::NO_RESPONSE) && lost.desired == DesiredLegState::Answer;
         let call = self.state.calls.get(&id);
         let call = call.filter(|call| has_failed && call.transfers.len() < limits::TRANSFERS_PER_CALL)?;
         let peer = call.peers(lost.id).find(|peer| peer.is_live() && !matches!(peer.role, LegRole::Agent(_)))?;
@@ -29,10 +29,10 @@ impl Engine {
         let lost_agent =
             call.legs.iter().filter(|leg| leg.recovery_until.is_some()).find_map(|leg| self.agent_of_leg(call, leg));
         if let Some((agent, queue)) = agent.or(lost_agent).zip(queue.cloned()) {
-            self.take_peer_from(id, peer, Transfer::new(lost.id, agent.to_string(), format!("queue:{queue}"), now));
+            self.detach_peer(id, peer, Transfer::new(lost.id, agent.to_string(), format!("queue:{queue}"), now));
             self.event("call.requeued", id, [("agent", agent.as_str().into())]);
             self.enter_queue_head(id, queue);
-            self.phone_failed(&(tenant, agent), Cause::SILENCE);
+            self.phone_failed(&(tenant, agent), Cause::NO_RESPONSE);
             return Some(());
         }
         let LegRole::Extension(extension) = &lost.role else {
@@ -40,7 +40,7 @@ impl Engine {
         };
         let key = (tenant, extension.clone());
         let target = self.state.forwarding.get(&key)?.target_for(ForwardWhen::NoAnswer)?.to_owned();
-        self.take_peer_from(id, peer, Transfer::new(lost.id, extension.to_string(), target, now));
+        self.detach_peer(id, peer, Transfer::new(lost.id, extension.to_string(), target, now));
         self.restart_ring_timeout(id);
         if !self.try_forward(id, &key, ForwardWhen::NoAnswer, None) {
             self.announce_failure(id, (Disposition::NoAnswer, Cause::NO_ANSWER));
@@ -49,7 +49,7 @@ impl Engine {
     }
 
     /// Ends the talk time with this transfer, and makes `peer` the routed party.
-    fn take_peer_from(&mut self, id: CallId, peer: LegId, transfer: Transfer) {
+    fn detach_peer(&mut self, id: CallId, peer: LegId, transfer: Transfer) {
         if let Some(call) = self.state.calls.get_mut(&id) {
             call.move_leg_first(peer);
             call.transfers.push(transfer);
@@ -60,7 +60,7 @@ impl Engine {
     /// Sends the caller to the lost party's voicemail, or plays an announcement. `None` if the call should be cleared
     /// instead.
     pub(super) fn treat_party_loss(&mut self, id: CallId, lost: &LegRow) -> Option<()> {
-        let is_lost = lost.cause == Some(Cause::SILENCE) && lost.want == DesiredLegState::Answer;
+        let is_lost = lost.cause == Some(Cause::NO_RESPONSE) && lost.desired == DesiredLegState::Answer;
         if !(is_lost && self.has_level(3)) {
             return None;
         }
@@ -88,14 +88,14 @@ impl Engine {
     fn divert_to_lost_mailbox(&mut self, id: CallId, lost: &LegRow) -> Option<()> {
         let call = self.state.calls.get(&id)?;
         let owner = self.party_at(call, lost).extension?;
-        let is_own = self.served_party(call).extension.as_ref() == Some(&owner);
+        let is_own_mailbox = self.served_party(call).extension.as_ref() == Some(&owner);
         let transfer = Transfer::new(lost.id, owner.to_string(), format!("mailbox:{owner}"), self.state.meta.now);
         let key = (call.tenant.clone(), owner);
-        if is_own || call.transfers.len() >= limits::TRANSFERS_PER_CALL || !self.has_mailbox(&key) {
+        if is_own_mailbox || call.transfers.len() >= limits::TRANSFERS_PER_CALL || !self.has_mailbox(&key) {
             return None;
         }
         self.state.calls.get_mut(&id)?.transfers.push(transfer);
         self.release_transferor(id);
-        self.reach_mailbox(id, &key, ForwardWhen::Unreachable).then_some(())
+        self.try_voicemail(id, &key, ForwardWhen::Unreachable).then_some(())
     }
 }

@@ -27,7 +27,7 @@ pub(crate) trait PlaybackStage {
     /// A call deadline has expired. It may have been set by an earlier stage.
     fn on_timeout(&self, _engine: &mut Engine, _call: CallId) {}
 
-    fn on_digit(&self, _engine: &mut Engine, _call: CallId, _key: DtmfDigit) {}
+    fn on_digit(&self, _engine: &mut Engine, _call: CallId, _digit: DtmfDigit) {}
 }
 
 impl<T: PlaybackStage> StageHandler for T {
@@ -45,8 +45,8 @@ impl<T: PlaybackStage> StageHandler for T {
         }
     }
 
-    fn on_dtmf(&self, engine: &mut Engine, call: CallId, key: DtmfDigit) {
-        self.on_digit(engine, call, key);
+    fn on_dtmf(&self, engine: &mut Engine, call: CallId, digit: DtmfDigit) {
+        self.on_digit(engine, call, digit);
     }
 }
 

@@ -19,7 +19,7 @@ impl StageHandler for Ringing {
                 }
             }
             LegRole::Caller | LegRole::Agent(_) | LegRole::Supervisor(_) => {
-                engine.mark_ending(call, leg.id, Cause::ELSEWHERE);
+                engine.mark_ending(call, leg.id, Cause::ANSWERED_ELSEWHERE);
             }
         }
     }
@@ -58,10 +58,10 @@ impl Engine {
         };
         // A paced call does not count towards `calls_out` while it waits, so check the limit again.
         let station = call.from.extension.clone().map(|extension| (call.tenant.clone(), extension));
-        if self.comes_too_late(call) {
+        if self.is_outside_calling_hours(call) {
             self.fail_call(id, (Disposition::Rejected, Cause::CLOSED));
         } else if station.is_some_and(|station| !self.is_below_outbound_limit(&station)) {
-            self.fail_call(id, (Disposition::Rejected, Cause::CALLS_OUT));
+            self.fail_call(id, (Disposition::Rejected, Cause::OUTBOUND_CALL_LIMIT));
         } else if self.dial_out(id, None).is_err() {
             self.fail_call(id, (Disposition::Failed, Cause::CONGESTION));
         }
@@ -70,16 +70,16 @@ impl Engine {
     /// Starts the next attempt after a callee leg was rejected or unreachable.
     pub(crate) fn attempt_failed(&mut self, id: CallId, leg: &LegRow) {
         // An external leg has failed over already.
-        let is_trunk = leg.is_outside_party();
+        let is_trunk = leg.is_external_party();
         if is_trunk && self.state.emergencies.contains(&id) {
             // The emergency rules dial the next trunk for calls in `undialled`.
             self.state.undialled.insert(id);
             return;
         }
         let may_fail_over = leg.cause.is_some_and(Self::is_failover_cause);
-        let again = is_trunk && leg.want == DesiredLegState::Alert && may_fail_over;
-        let again = again && self.dial_out(id, leg.forwarded.clone()).is_ok();
-        if !again && !self.follow_forward(id) && !self.forward_rejected(id, leg) {
+        let retry = is_trunk && leg.desired == DesiredLegState::Alert && may_fail_over;
+        let retry = retry && self.dial_out(id, leg.forwarded.clone()).is_ok();
+        if !retry && !self.follow_forward(id) && !self.forward_rejected(id, leg) {
             self.callee_legs_failed(id);
         }
     }
@@ -92,8 +92,8 @@ impl Engine {
         };
         let waiting = call.leg(leg).filter(|row| {
             matches!(row.transport_role(), LegRole::Trunk(..))
-                && row.seen == strowger_model::call::ObservedLegState::Fresh
-                && row.want == DesiredLegState::Alert
+                && row.observed == strowger_model::call::ObservedLegState::Fresh
+                && row.desired == DesiredLegState::Alert
         });
         let Some(waiting) = waiting.cloned() else {
             return;
@@ -109,10 +109,10 @@ impl Engine {
         // Undo the mark. Without a replacement the leg keeps waiting; with one, the breaker must see a timeout, not a
         // leg that we cancelled.
         if let Some(row) = self.state.calls.leg_mut(id, leg) {
-            row.want = DesiredLegState::Alert;
+            row.desired = DesiredLegState::Alert;
         }
         if has_next {
-            self.update_trunk_health(id, leg, Some(Cause::SILENCE));
+            self.update_trunk_health(id, leg, Some(Cause::NO_RESPONSE));
             self.mark_ending(id, leg, Cause::from_status(408));
         }
     }

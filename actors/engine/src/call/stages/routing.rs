@@ -24,19 +24,19 @@ use strowger_model::pbx::dial_plan::{Destination, FeatureCode, route};
 use strowger_model::pbx::forwarding::ForwardWhen;
 use strowger_model::pbx::ring_group::GroupRing;
 use strowger_model::site::{GroupMember, RingOrder, Script, Target};
-use strowger_model::statistics::tally::Fact;
+use strowger_model::statistics::tally::StatsEvent;
 use strowger_model::time::TimeMs;
 use strowger_state::call::parties::lookup_number;
 use strowger_state::statistics::QueueContact;
 
 use crate::Engine;
-use crate::call::legs::make_fork_room;
+use crate::call::legs::reserve_fork_slots;
 
-struct Entry {
+struct EntryOptions {
     greeting: Option<BlobId>,
     music: Option<BlobId>,
     /// A resumed position: its order, and the time from which the wait counts.
-    place: Option<(u64, TimeMs)>,
+    position: Option<(u64, TimeMs)>,
     /// See [`QueueEntry::is_rescue`].
     is_rescue: bool,
 }
@@ -78,21 +78,21 @@ impl Engine {
             }
             Destination::Group(group) => self.ring_group(id, group, None),
             Destination::Script(script) => self.enter_ivr(id, script),
-            Destination::Code(FeatureCode::PickUp(of), extension) => {
-                self.pick_up(id, &(tenant, extension), of.as_ref())
+            Destination::Code(FeatureCode::Pickup(target), extension) => {
+                self.pick_up(id, &(tenant, extension), target.as_ref())
             }
             Destination::Code(FeatureCode::Intercom(to), by) => self.start_intercom(id, &(tenant, by), to),
             Destination::Code(FeatureCode::Page(number), by) => self.start_page(id, &(tenant, by), &number),
-            Destination::Code(FeatureCode::Messages(of), extension) => {
-                self.start_voicemail_retrieval(id, &(tenant, extension), of);
+            Destination::Code(FeatureCode::Voicemail(target), extension) => {
+                self.start_voicemail_retrieval(id, &(tenant, extension), target);
                 None
             }
             Destination::Code(FeatureCode::NextTask, extension) => {
                 // Tasks are on-disk rows, so the request is deferred to the end of the command.
-                self.state.batch.tasks.asks.push((id, (tenant, extension)));
+                self.state.batch.tasks.task_requests.push((id, (tenant, extension)));
                 None
             }
-            Destination::Parking(place) => self.retrieve_parked(id, &place),
+            Destination::Parking(slot) => self.retrieve_parked(id, &slot),
             Destination::Room(room) => {
                 let by = self.state.calls.get(&id)?.from.extension.clone();
                 self.route_to_room(id, room, by.as_ref())
@@ -127,10 +127,10 @@ impl Engine {
             // A deliberate hangup, as configured by the site.
             return self.clear_call(id, ending);
         }
-        if let Some((menu, before)) = self.prepare_menu_return(id)
+        if let Some((menu, history)) = self.prepare_menu_return(id)
             && self.enter_ivr(id, menu).is_none()
         {
-            self.explain_menu_return(id, before, ending);
+            self.explain_menu_return(id, history, ending);
         } else {
             self.announce_failure(id, ending);
         }
@@ -138,30 +138,30 @@ impl Engine {
 
     /// Applies the queue's entry rules: stores the estimated wait, and overflows the caller if the queue is full or
     /// unstaffed.
-    fn settle_in(&mut self, id: CallId) {
-        let Some((queue, place)) = self.queue_and_position(id) else {
+    fn apply_entry_rules(&mut self, id: CallId) {
+        let Some((queue, position)) = self.queue_and_position(id) else {
             return;
         };
-        let visit = self.state.calls.visit(id);
-        let is_rescue = visit.is_some_and(|visit| visit.is_rescue);
+        let queue_entry = self.state.calls.queue_entry(id);
+        let is_rescue = queue_entry.is_some_and(|queue_entry| queue_entry.is_rescue);
         let expected_ms =
-            visit.filter(|_| !is_rescue).and_then(|visit| self.estimated_wait_ms(&queue, visit.order, place));
+            queue_entry.filter(|_| !is_rescue).and_then(|queue_entry| self.estimated_wait_ms(&queue, queue_entry.order, position));
         let Some(treatment) = self.queue_treatment(&queue).cloned() else {
             return;
         };
-        if let Some(visit) = self.queue_entry_mut(id) {
-            visit.expected_ms = expected_ms;
-            visit.advert = treatment.advert.map(|(_, blob)| blob);
+        if let Some(queue_entry) = self.queue_entry_mut(id) {
+            queue_entry.expected_ms = expected_ms;
+            queue_entry.advert = treatment.advert.map(|(_, blob)| blob);
         }
         // The count includes this call, which has already entered the queue.
         let waiting = self.waiting_count(&queue);
-        let has_room = self.has_guest_capacity(id, &queue);
+        let has_capacity = self.has_guest_capacity(id, &queue);
         match treatment.max_length {
             _ if is_rescue => {}
-            Some((most, target)) if !has_room || waiting > u64::from(most) => {
+            Some((max_length, target)) if !has_capacity || waiting > u64::from(max_length) => {
                 return self.overflow_call(id, &target, ExitCause::Full);
             }
-            None if !has_room => {
+            None if !has_capacity => {
                 return self.fail_call(id, (Disposition::Rejected, Cause::CONGESTION));
             }
             Some(_) | None => {}
@@ -171,13 +171,13 @@ impl Engine {
         {
             return self.overflow_call(id, &target, ExitCause::Unstaffed);
         }
-        if let Some((most_ms, _)) = treatment.max_wait {
-            self.set_deadline_in(most_ms, Deadline::Wait(id));
+        if let Some((max_ms, _)) = treatment.max_wait {
+            self.set_deadline_in(max_ms, Deadline::Wait(id));
         }
     }
 
     /// Removes a waiting caller from the queue as overflowed, and routes them to `target`.
-    pub(crate) fn overflow_call(&mut self, id: CallId, target: &Target, why: ExitCause) {
+    pub(crate) fn overflow_call(&mut self, id: CallId, target: &Target, cause: ExitCause) {
         let now = self.state.meta.now;
         let Some((queue, _)) = self.queue_and_position(id) else {
             return;
@@ -187,20 +187,20 @@ impl Engine {
         let Some(call) = self.state.calls.get_mut(&id) else {
             return;
         };
-        let entered_at = call.visit.as_ref().map_or(now, |visit| visit.entered_at);
-        call.exits.push(QueueExit { queue: queue.1.clone(), cause: why, at: now, waited_ms: now.since(entered_at) });
-        if call.exits.len() > limits::EXITS_KEPT {
+        let entered_at = call.queue_entry.as_ref().map_or(now, |queue_entry| queue_entry.entered_at);
+        call.exits.push(QueueExit { queue: queue.1.clone(), cause, at: now, waited_ms: now.since(entered_at) });
+        if call.exits.len() > limits::EXITS_RETAINED {
             call.exits.remove(0);
         }
-        let rounds = call.consecutive_overflows();
+        let overflows = call.consecutive_overflows();
         let fields = [
             ("queue", Value::from(queue.1.as_str())),
-            ("cause", why.as_str().into()),
+            ("cause", cause.as_str().into()),
             ("to", target.to_string().into()),
         ];
         self.event("call.overflowed", id, fields);
         // Queues may overflow to each other in a cycle.
-        if rounds > limits::EXITS_PER_CALL {
+        if overflows > limits::EXITS_PER_CALL {
             return self.fail_call(id, (Disposition::Overflowed, Cause::CONGESTION));
         }
         if let Target::Queue(name) = target {
@@ -208,7 +208,7 @@ impl Engine {
             return self.enter_other_queue(id, name.clone());
         }
         if let Some(call) = self.state.calls.get_mut(&id) {
-            call.visit = None;
+            call.queue_entry = None;
         }
         if let Some((_, cause)) = self.route_to_target(id, target) {
             self.fail_call(id, (Disposition::Overflowed, cause));
@@ -217,26 +217,26 @@ impl Engine {
 
     /// Routes a forwarded call. Returns false if it cannot be routed, which is recorded and has no other effect.
     pub(crate) fn forward_to(&mut self, id: CallId, forwarded: &ForwardInfo) -> bool {
-        let before = self.state.batch.events.len();
-        if !self.go_on(id, forwarded) {
+        let first_event = self.state.batch.events.len();
+        if !self.route_forwarded_call(id, forwarded) {
             self.record_failed_forward(id, forwarded);
             return false;
         }
         let fields = [
             ("by", Value::from(forwarded.by.as_str())),
             ("to", forwarded.to.as_str().into()),
-            ("why", forwarded.why.as_str().into()),
+            ("why", forwarded.reason.as_str().into()),
         ];
         self.event("call.forwarded", id, fields);
         // Emit this event ahead of those that the forward caused.
-        if let Some(own) = self.state.batch.events.get_mut(before..) {
-            own.rotate_right(1);
+        if let Some(events) = self.state.batch.events.get_mut(first_event..) {
+            events.rotate_right(1);
         }
         true
     }
 
-    fn go_on(&mut self, id: CallId, forwarded: &ForwardInfo) -> bool {
-        if forwarded.earlier.len() >= limits::FORWARD_STEPS {
+    fn route_forwarded_call(&mut self, id: CallId, forwarded: &ForwardInfo) -> bool {
+        if forwarded.earlier.len() >= limits::FORWARD_HOPS {
             return false;
         }
         let Some(tenant) = self.state.calls.get(&id).map(|call| call.tenant.clone()) else {
@@ -245,17 +245,17 @@ impl Engine {
         match self.route_forward(id, &forwarded.by, &forwarded.to) {
             to if self.exceeds_delegation(id, forwarded, &to) => false,
             Destination::Extension(extension) => {
-                let is_circle = self.is_forwarding_loop(id, &extension, forwarded);
-                !is_circle && self.route_to_extension(id, &extension, Some(forwarded)).is_none()
+                let is_loop = self.is_forwarding_loop(id, &extension, forwarded);
+                !is_loop && self.route_to_extension(id, &extension, Some(forwarded)).is_none()
             }
             Destination::Trunk { to, .. } => {
                 let payer = (tenant, forwarded.by.clone());
                 let forwarded = ForwardInfo { to, ..forwarded.clone() };
-                let goes = self.admit_outbound_call(&payer, None) && self.dial_out(id, Some(forwarded)).is_ok();
-                if goes {
+                let is_routed = self.admit_outbound_call(&payer, None) && self.dial_out(id, Some(forwarded)).is_ok();
+                if is_routed {
                     self.restart_ring_timeout(id);
                 }
-                goes
+                is_routed
             }
             // Prevent a loop: that queue overflowed the caller in this same command.
             Destination::Queue { queue, .. } if self.has_just_left_queue(id, &queue) => false,
@@ -265,12 +265,12 @@ impl Engine {
             Destination::Group(group) => {
                 // A failed forward must have no effect, but `ring_group` may change these fields before it fails.
                 let call = self.state.calls.get(&id);
-                let before = call.map(|call| (call.stage.clone(), call.outside.clone()));
-                let goes = self.ring_group(id, group, Some(forwarded)).is_none();
-                if !goes && let Some((call, before)) = self.state.calls.get_mut(&id).zip(before) {
-                    (call.stage, call.outside) = before;
+                let saved = call.map(|call| (call.stage.clone(), call.external_target.clone()));
+                let is_routed = self.ring_group(id, group, Some(forwarded)).is_none();
+                if !is_routed && let Some((call, saved)) = self.state.calls.get_mut(&id).zip(saved) {
+                    (call.stage, call.external_target) = saved;
                 }
-                goes
+                is_routed
             }
             Destination::Closed(language) => {
                 self.cancel_ringing_legs(id);
@@ -300,13 +300,13 @@ impl Engine {
         (greeting, music): (Option<BlobId>, Option<BlobId>),
         forwarded: Option<&ForwardInfo>,
     ) -> Option<(Disposition, Cause)> {
-        let first = self.state.calls.caller(id);
-        if first.is_some_and(|first| matches!(first.role, LegRole::Agent(_))) {
+        let caller = self.state.calls.caller(id);
+        if caller.is_some_and(|caller| matches!(caller.role, LegRole::Agent(_))) {
             // An agent cannot wait for an agent.
             return Some((Disposition::Rejected, Cause::FORBIDDEN));
         }
         if self.exceeds_queued_call_limit(id) {
-            return Some((Disposition::Rejected, Cause::QUEUED));
+            return Some((Disposition::Rejected, Cause::QUEUED_CALL_LIMIT));
         }
         self.cancel_ringing_legs(id);
         self.transfer_succeeded(id);
@@ -314,18 +314,18 @@ impl Engine {
         self.exclude_transferor(id);
         let forwarders = forwarded.map(ForwardInfo::forwarders).unwrap_or_default();
         if let Some(call) = self.state.calls.get_mut(&id).filter(|_| !forwarders.is_empty()) {
-            call.set_forwarders(forwarders.into_iter().map(|one| one.by).collect());
+            call.set_forwarders(forwarders.into_iter().map(|forwarder| forwarder.by).collect());
         }
         None
     }
 
     /// Routes a call that an extension cannot take to its voicemail. Returns false if no voicemail applies.
-    pub(crate) fn reach_mailbox(&mut self, id: CallId, key: &TenantKey<Extension>, when: ForwardWhen) -> bool {
+    pub(crate) fn try_voicemail(&mut self, id: CallId, key: &TenantKey<Extension>, when: ForwardWhen) -> bool {
         // A transferee is recalled to the transferor, who may only have wanted to consult.
         let call = self.state.calls.get(&id);
-        let comes_back = call.is_some_and(|call| self.recalls_before_voicemail(call));
-        let is_meant = when != ForwardWhen::Always && self.has_mailbox(key);
-        if !is_meant || comes_back || !self.can_enter_ivr(id) {
+        let recalls = call.is_some_and(|call| self.recalls_before_voicemail(call));
+        let applies = when != ForwardWhen::Always && self.has_mailbox(key);
+        if !applies || recalls || !self.can_enter_ivr(id) {
             return false;
         }
         self.cancel_ringing_legs(id);
@@ -348,15 +348,15 @@ impl Engine {
         let tenant = self.state.calls.get(&id)?.tenant.clone();
         let key = (tenant, extension.clone());
         let targets = self.extension_targets(&key);
-        let is_help = self.may_be_emergency_callback(id, &key);
-        let is_busy = !is_help && self.is_busy_or_dnd(&key, Some(id));
-        let conditions = [(ForwardWhen::Always, !is_help), (ForwardWhen::Busy, is_busy)];
-        for (when, _) in conditions.into_iter().filter(|(_, holds)| *holds) {
+        let is_emergency_callback = self.may_be_emergency_callback(id, &key);
+        let is_busy = !is_emergency_callback && self.is_busy_or_dnd(&key, Some(id));
+        let conditions = [(ForwardWhen::Always, !is_emergency_callback), (ForwardWhen::Busy, is_busy)];
+        for (when, _) in conditions.into_iter().filter(|(_, applies)| *applies) {
             if self.try_forward(id, &key, when, via) {
                 return None;
             }
         }
-        if !is_help && !is_busy && self.start_follow_me(id, &key, via).is_some() {
+        if !is_emergency_callback && !is_busy && self.start_follow_me(id, &key, via).is_some() {
             return None;
         }
         if targets.is_empty() && self.try_forward(id, &key, ForwardWhen::Unreachable, via) {
@@ -387,8 +387,8 @@ impl Engine {
     ) -> bool {
         let row = self.state.forwarding.get(key);
         let to = row.and_then(|row| row.target_for(when));
-        let forwarded = to.map(|to| ForwardInfo::new(&key.1, to, ForwardReason::Set(when), via));
-        forwarded.is_some_and(|forwarded| self.forward_to(id, &forwarded)) || self.reach_mailbox(id, key, when)
+        let forwarded = to.map(|to| ForwardInfo::new(&key.1, to, ForwardReason::Setting(when), via));
+        forwarded.is_some_and(|forwarded| self.forward_to(id, &forwarded)) || self.try_voicemail(id, key, when)
     }
 
     /// Rings a ring group. Returns the call's ending on failure.
@@ -410,8 +410,8 @@ impl Engine {
         let Some(spec) = spec.cloned() else {
             return Some((Disposition::Failed, Cause::UNKNOWN_NUMBER));
         };
-        let mut turn: Vec<(Extension, Vec<LegTarget>)> = Vec::new();
-        let (mut is_full, mut rings_outside) = (false, false);
+        let mut batch: Vec<(Extension, Vec<LegTarget>)> = Vec::new();
+        let (mut is_full, mut rings_external) = (false, false);
         for member in spec.ring_order().into_iter().skip(group.rung) {
             if is_full {
                 break;
@@ -419,27 +419,27 @@ impl Engine {
             group.rung += 1;
             let key = match member {
                 GroupMember::Extension(extension) => (tenant.clone(), extension.clone()),
-                GroupMember::Outside(to) => {
-                    rings_outside |= self.ring_outside_number(id, to, spec.confirm, group.forwarded.as_ref()).is_some();
-                    is_full = rings_outside && spec.ring == RingOrder::InTurn;
+                GroupMember::External(to) => {
+                    rings_external |= self.ring_external_number(id, to, spec.confirm, group.forwarded.as_ref()).is_some();
+                    is_full = rings_external && spec.ring == RingOrder::Sequential;
                     continue;
                 }
             };
             if self.can_ring_member(id, &key) {
                 // If this phone may be offline, ring the next member in parallel.
-                is_full = spec.ring == RingOrder::InTurn && !self.is_unresponsive(&key);
+                is_full = spec.ring == RingOrder::Sequential && !self.is_unresponsive(&key);
                 let targets = self.extension_targets(&key);
-                turn.push((key.1, targets));
+                batch.push((key.1, targets));
             }
         }
-        if turn.is_empty() && !rings_outside {
+        if batch.is_empty() && !rings_external {
             return self.leave_group(id, &group, spec.otherwise.as_ref());
         }
         let until = self.state.meta.now.plus(spec.ring_ms);
         let forwarded = group.forwarded.clone();
         self.set_stage(id, Stage::ringing_group(until, group));
         self.state.set_deadline(until, Deadline::Call(id));
-        for (member, targets) in turn {
+        for (member, targets) in batch {
             self.add_legs(id, &LegRole::Extension(member), targets, forwarded.as_ref());
         }
         None
@@ -480,12 +480,12 @@ impl Engine {
                 Some((Disposition::NoAnswer, Cause::NO_ANSWER))
             }
             Some(Target::Extension(extension)) => {
-                self.ring_non_member(id, |state| state.route_to_extension(id, extension, forwarded))
+                self.ring_non_member(id, |engine| engine.route_to_extension(id, extension, forwarded))
             }
-            Some(Target::Outside(number)) => self.ring_non_member(id, |state| {
-                state.set_external_target(id, number.clone());
-                let forwarded = forwarded.map(|one| ForwardInfo { to: number.clone(), ..one.clone() });
-                state.ring_trunk(id, None, forwarded)
+            Some(Target::External(number)) => self.ring_non_member(id, |engine| {
+                engine.set_external_target(id, number.clone());
+                let forwarded = forwarded.map(|forward| ForwardInfo { to: number.clone(), ..forward.clone() });
+                engine.ring_trunk(id, None, forwarded)
             }),
         }
     }
@@ -494,8 +494,8 @@ impl Engine {
     /// recalled, in which case the ending is returned.
     pub(crate) fn route_to_ivr(&mut self, id: CallId, script: Script) -> Option<(Disposition, Cause)> {
         let ending = self.enter_ivr(id, script)?;
-        let may_return = self.state.calls.get(&id).is_some_and(CallRow::is_transferring);
-        if may_return && ending.0 != Disposition::Answered {
+        let can_recall = self.state.calls.get(&id).is_some_and(CallRow::is_transferring);
+        if can_recall && ending.0 != Disposition::Answered {
             return Some(ending);
         }
         self.fail_call(id, ending);
@@ -506,13 +506,13 @@ impl Engine {
     pub(crate) fn enter_ivr(&mut self, id: CallId, script: Script) -> Option<(Disposition, Cause)> {
         let call = self.state.calls.get_mut(&id)?;
         // Unanswered legs can accumulate when a caller keeps returning to menus.
-        make_fork_room(call);
-        let (tenant, heard) = (call.tenant.clone(), call.prompts);
+        reserve_fork_slots(call);
+        let (tenant, prompts) = (call.tenant.clone(), call.prompts);
         // Guard against loops: an extension may forward calls back to the flow that they came from.
-        let (last, times) = self.state.batch.guided;
-        let times = if last == id { times + 1 } else { 1 };
-        self.state.batch.guided = (id, times);
-        if times > limits::SCRIPTS_AT_ONCE {
+        let (last, hops) = self.state.batch.ivr_hops;
+        let hops = if last == id { hops + 1 } else { 1 };
+        self.state.batch.ivr_hops = (id, hops);
+        if hops > limits::SCRIPTS_PER_ENTRY {
             return Some((Disposition::Failed, Cause::CONGESTION));
         }
         if let Script::Fax(line) = script {
@@ -537,7 +537,7 @@ impl Engine {
         let data = if call.is_in_survey() { Variables::new() } else { call.data.variables.clone() };
         let is_open = |hours: &HoursName| self.is_open(&tenant, hours);
         let (run, next) =
-            ScriptRun::begin(script, (heard, caller, client), data, self.canary_choices(id), &site, &is_open);
+            ScriptRun::begin(script, (prompts, caller, client), data, self.canary_choices(id), &site, &is_open);
         self.advance_ivr(id, run, next)
     }
 
@@ -545,48 +545,48 @@ impl Engine {
     pub(crate) fn advance_ivr(&mut self, id: CallId, run: ScriptRun, next: IvrAction) -> Option<(Disposition, Cause)> {
         let now = self.state.meta.now;
         self.detect_flow_opt_out(id, &run);
-        let (mut run, next, spoken) = self.sync_record_step(id, run, next);
+        let (mut run, next, recording) = self.sync_record_step(id, run, next);
         self.attach_flow_data(id, &mut run);
         self.mark_canaries(id, &mut run);
         self.mark_response_pending(id);
-        let stays = matches!(next, IvrAction::Hears | IvrAction::LooksUp | IvrAction::Speaks | IvrAction::Bot);
-        if stays {
+        let stays_in_ivr = matches!(next, IvrAction::Play | IvrAction::Lookup | IvrAction::Record | IvrAction::Bot);
+        if stays_in_ivr {
             self.transfer_succeeded(id);
         }
         let call = self.state.calls.get(&id)?;
         let site = self.site(&call.tenant);
-        let guided = site.and_then(|site| Ivr::from_run(&run, &next, spoken, site));
-        let is_surveyed = call.is_in_survey();
-        let answers = site.filter(|_| is_surveyed).map(|site| run.collected_values(site));
+        let ivr = site.and_then(|site| Ivr::from_run(&run, &next, recording, site));
+        let is_survey = call.is_in_survey();
+        let answers = site.filter(|_| is_survey).map(|site| run.collected_values(site));
         let call = self.state.calls.get_mut(&id)?;
         call.prompts = run.prompt;
         if let Some((survey, answers)) = call.survey.as_mut().zip(answers) {
             survey.answers = answers;
-            survey.is_over = !stays;
+            survey.is_over = !stays_in_ivr;
         }
-        let is_new = call.track_menu_visit(Some(&run.script).filter(|_| stays), now);
-        let is_up = call.caller().is_some_and(|leg| leg.seen == ObservedLegState::Answered);
-        match (next, guided) {
-            (IvrAction::Hears | IvrAction::LooksUp | IvrAction::Speaks | IvrAction::Bot, Some(guided)) => {
+        let is_new_session = call.track_ivr_session(Some(&run.script).filter(|_| stays_in_ivr), now);
+        let is_answered = call.caller().is_some_and(|leg| leg.observed == ObservedLegState::Answered);
+        match (next, ivr) {
+            (IvrAction::Play | IvrAction::Lookup | IvrAction::Record | IvrAction::Bot, Some(ivr)) => {
                 let name = run.script.to_string();
                 // The call may yet be routed to a phone, so do not answer until there is audio to play.
-                let hears = guided.asks.is_none();
-                call.stage = Stage::Ivr(Box::new(guided));
+                let has_audio = ivr.lookup.is_none();
+                call.stage = Stage::Ivr(Box::new(ivr));
                 call.open_bot_session();
-                if let Some(first) = call.legs.first_mut().filter(|_| hears) {
-                    first.want = DesiredLegState::Answer;
+                if let Some(first) = call.legs.first_mut().filter(|_| has_audio) {
+                    first.desired = DesiredLegState::Answer;
                 }
-                if is_new {
+                if is_new_session {
                     self.event("call.menu", id, [("menu", Value::from(name))]);
                 }
                 None
             }
-            (IvrAction::Leaves(target), _) => self.route_to_target(id, &target),
-            (IvrAction::Ends, _) if is_up => self.end_ivr(id, &run),
+            (IvrAction::Exit(target), _) => self.route_to_target(id, &target),
+            (IvrAction::HangUp, _) if is_answered => self.end_ivr(id, &run),
             // Nothing was played, so the caller was not answered.
-            (IvrAction::Ends, _) => run.failure.or(Some((Disposition::Rejected, Cause::CLOSED))),
-            (IvrAction::Gone | IvrAction::Hears | IvrAction::LooksUp | IvrAction::Speaks | IvrAction::Bot, _) => {
-                self.dial_anew(id)
+            (IvrAction::HangUp, _) => run.failure.or(Some((Disposition::Rejected, Cause::CLOSED))),
+            (IvrAction::Removed | IvrAction::Play | IvrAction::Lookup | IvrAction::Record | IvrAction::Bot, _) => {
+                self.reroute_call(id)
             }
         }
     }
@@ -600,14 +600,14 @@ impl Engine {
 
     /// Re-routes the dialled number, because its menu or flow was removed from the site. Returns the call's ending on
     /// failure.
-    fn dial_anew(&mut self, id: CallId) -> Option<(Disposition, Cause)> {
+    fn reroute_call(&mut self, id: CallId) -> Option<(Disposition, Cause)> {
         let until = self.state.meta.now.plus(limits::EXTENSION_RING_MS);
         let call = self.state.calls.get(&id)?;
         let to = call.transfers.last().map_or(&call.to, |last| &last.to);
         let is_open = |hours: &HoursName| self.is_open(&call.tenant, hours);
         let site = self.site(&call.tenant)?;
         let destination = route(site, is_open, &self.served_party(call), to);
-        let goes_on = matches!(
+        let is_routable = matches!(
             destination,
             Destination::Script(_)
                 | Destination::Queue { .. }
@@ -615,7 +615,7 @@ impl Engine {
                 | Destination::Group(_)
                 | Destination::Closed(_)
         );
-        if !goes_on {
+        if !is_routable {
             return Some((Disposition::Rejected, Cause::REMOVED));
         }
         self.state.calls.get_mut(&id)?.stage = Stage::ringing(until);
@@ -635,7 +635,7 @@ impl Engine {
                 self.enter_other_queue(id, queue.clone());
                 None
             }
-            Target::Queue(_) if self.exceeds_queued_call_limit(id) => Some((Disposition::Rejected, Cause::QUEUED)),
+            Target::Queue(_) if self.exceeds_queued_call_limit(id) => Some((Disposition::Rejected, Cause::QUEUED_CALL_LIMIT)),
             Target::Queue(queue) => {
                 let spec = self.queue_spec(&(tenant, queue.clone()));
                 let music = spec.and_then(|spec| spec.music);
@@ -646,7 +646,7 @@ impl Engine {
             }
             Target::Extension(number) => self.route_to_extension(id, number, None),
             Target::Group(group) => self.ring_group(id, group.clone(), None),
-            Target::Outside(number) => {
+            Target::External(number) => {
                 self.set_external_target(id, number.clone());
                 self.ring_trunk(id, None, None)
             }
@@ -671,23 +671,23 @@ impl Engine {
             && let Some(call) = self.state.calls.get_mut(&id)
         {
             call.await_ack(next);
-            return self.state.set_deadline(now.plus(limits::ACK_MS), Deadline::Call(id));
+            return self.state.set_deadline(now.plus(limits::ACK_ASSUMED_MS), Deadline::Call(id));
         }
         let queue = next.queue;
-        let place = self.take_saved_position(id, &queue);
-        let entry = Entry { greeting: self.tier_greeting(id).or(greeting), music, place, is_rescue: false };
+        let position = self.take_saved_position(id, &queue);
+        let entry = EntryOptions { greeting: self.tier_greeting(id).or(greeting), music, position, is_rescue: false };
         self.enter_queue(id, queue, entry);
     }
 
-    fn enter_queue(&mut self, id: CallId, queue: QueueName, entry: Entry) {
+    fn enter_queue(&mut self, id: CallId, queue: QueueName, entry: EntryOptions) {
         let now = self.state.meta.now;
         // Ids increase with the log. A call that enters the queue after its arrival gets a new order id, behind those
         // who joined in the meantime.
         let is_new = id.index() == self.state.meta.index;
-        let place = entry.place;
-        let (mut order, mut since) = place.unwrap_or_else(|| (if is_new { id.0 } else { self.mint_id() }, now));
-        let kept = if entry.is_rescue { self.head_position(id, &queue) } else { self.callback_position(id, &queue) };
-        let put_back = self.guest_priority_penalty(id, &queue);
+        let position = entry.position;
+        let (mut order, mut since) = position.unwrap_or_else(|| (if is_new { id.0 } else { self.mint_id() }, now));
+        let inherited = if entry.is_rescue { self.head_position(id, &queue) } else { self.callback_position(id, &queue) };
+        let guest_penalty = self.guest_priority_penalty(id, &queue);
         let tenant = self.state.calls.get(&id).map(|call| call.tenant.clone());
         let site = tenant.and_then(|tenant| self.site(&tenant));
         let hold_music = site.and_then(|site| site.hold_music(Some(&queue)));
@@ -695,22 +695,22 @@ impl Engine {
         let Some(call) = self.state.calls.get_mut(&id) else {
             return;
         };
-        let mut priority = call.priority.saturating_sub(put_back);
-        if let Some(kept) = kept {
+        let mut priority = call.priority.saturating_sub(guest_penalty);
+        if let Some(inherited) = inherited {
             // The caller had a callback pending in this queue, and inherits its position.
-            (order, since) = (order.min(kept.0), since.min(kept.1));
-            priority = kept.2;
+            (order, since) = (order.min(inherited.0), since.min(inherited.1));
+            priority = inherited.2;
         }
         call.stage = Stage::Waiting;
         call.hold_music = hold_music;
         call.client = call.client.take().or(client);
-        call.hindrance = None;
+        call.wait_reason = None;
         call.greeting = entry.greeting;
-        call.visit = Some(QueueEntry {
+        call.queue_entry = Some(QueueEntry {
             priority,
             preferred: call.preferred.clone(),
             music: entry.music,
-            put_back,
+            guest_penalty,
             is_rescue: entry.is_rescue,
             ..QueueEntry::new(queue.clone(), order, now, since)
         });
@@ -721,19 +721,19 @@ impl Engine {
         self.state.waiting.entry(key.clone()).or_default().insert(order, id);
         if !entry.is_rescue {
             self.start_route_wait(id, &key);
-            self.count_queue(&key.0, &key.1, Fact::Entered);
-            self.attach_fact(id, Some(&key.1), None, Fact::Entered);
+            self.count_queue(&key.0, &key.1, StatsEvent::Entered);
+            self.attach_stats_event(id, Some(&key.1), None, StatsEvent::Entered);
             self.state.batch.contacts.push(QueueContact { call: id, queue: key.1.clone(), agent: None });
         }
-        self.state.batch.own_crm.callers.push((id, None));
+        self.state.batch.external_crm.callers.push((id, None));
         self.event("call.queued", id, [("queue", Value::from(key.1.as_str()))]);
         self.advance_rule_steps(id);
         self.arm_guest_media_timer(id);
-        let visit = self.state.calls.visit(id);
-        if let Some(agent) = visit.and_then(|visit| visit.preferred.clone()) {
+        let queue_entry = self.state.calls.queue_entry(id);
+        if let Some(agent) = queue_entry.and_then(|queue_entry| queue_entry.preferred.clone()) {
             self.reserve_for_agent(id, &agent);
         }
-        self.settle_in(id);
+        self.apply_entry_rules(id);
         // A caller who overflows immediately, for example from a full queue, keeps their callback.
         if self.is_waiting_in(id, &key.1) {
             self.supersede_callback(id);
@@ -749,25 +749,25 @@ impl Engine {
         let Some(music) = site.and_then(|site| site.queues.get(&queue)).map(|spec| spec.music) else {
             return self.fail_call(id, (Disposition::Overflowed, Cause::UNKNOWN_NUMBER));
         };
-        let entry = Entry { greeting: call.greeting, music, place: Some((id.0, call.started_at)), is_rescue: false };
+        let entry = EntryOptions { greeting: call.greeting, music, position: Some((id.0, call.started_at)), is_rescue: false };
         self.enter_queue(id, queue, entry);
     }
 
     /// Queues a caller who lost an agent in a failover.
     pub(super) fn enter_queue_head(&mut self, id: CallId, queue: QueueName) {
         let spec = self.state.calls.get(&id).and_then(|call| self.queue_spec(&(call.tenant.clone(), queue.clone())));
-        let entry = Entry { greeting: None, music: spec.and_then(|spec| spec.music), place: None, is_rescue: true };
+        let entry = EntryOptions { greeting: None, music: spec.and_then(|spec| spec.music), position: None, is_rescue: true };
         self.enter_queue(id, queue, entry);
     }
 
     /// Queues a called-back customer at the callback's position.
-    pub(crate) fn enter_queue_at(&mut self, id: CallId, queue: QueueName, music: Option<BlobId>, place: (u64, TimeMs)) {
-        let entry = Entry { greeting: None, music, place: Some(place), is_rescue: false };
+    pub(crate) fn enter_queue_at(&mut self, id: CallId, queue: QueueName, music: Option<BlobId>, position: (u64, TimeMs)) {
+        let entry = EntryOptions { greeting: None, music, position: Some(position), is_rescue: false };
         self.enter_queue(id, queue, entry);
     }
 }
 
 pub(crate) fn is_forwarder(forwarded: Option<&ForwardInfo>, extension: &Extension) -> bool {
     let forwarders = forwarded.map(ForwardInfo::forwarders).unwrap_or_default();
-    forwarders.iter().any(|one| one.by == *extension)
+    forwarders.iter().any(|forwarder| forwarder.by == *extension)
 }

@@ -36,21 +36,21 @@ impl Engine {
             let change = link_to_call(change, &(draft.call, Some(agent.clone())));
             self.plan_case(rows, tenant, change)?;
         }
-        if let Some(wish) = draft.next.clone() {
-            self.plan_next_call(rows, tenant, (draft.call, wish))?;
+        if let Some(request) = draft.next.clone() {
+            self.plan_next_call(rows, tenant, (draft.call, request))?;
         }
         let row = self.state.agents.get_mut_quietly(key);
-        let before = row.and_then(|row| row.workplace.draft.take());
+        let before = row.and_then(|row| row.desktop.draft.take());
         // The audit log records only the first save of a draft.
-        let goes_on = before.as_ref().is_some_and(|one| one.call == draft.call);
-        self.state.batch.is_continued = goes_on;
-        if let Some(other) = before.filter(|_| !goes_on) {
+        let is_continued = before.as_ref().is_some_and(|previous| previous.call == draft.call);
+        self.state.batch.is_continued = is_continued;
+        if let Some(other) = before.filter(|_| !is_continued) {
             self.write_draft(rows, key, *other);
         }
-        if !self.works_on(key, draft.call) {
+        if !self.is_handling(key, draft.call) {
             self.write_draft(rows, key, draft);
         } else if let Some(row) = self.state.agents.get_mut_quietly(key) {
-            row.workplace.draft = Some(Box::new(draft)).filter(|draft| !draft.is_empty());
+            row.desktop.draft = Some(Box::new(draft)).filter(|draft| !draft.is_empty());
         }
         Ok(Reply::Done)
     }
@@ -67,12 +67,12 @@ impl Engine {
         let Some(row) = row else {
             return;
         };
-        let draft = &mut row.workplace.draft;
-        if let Some(own) = draft.as_mut().filter(|own| own.call == *call) {
-            own.case.take_if(|_| has_case);
-            own.next.take_if(|_| has_next);
+        let draft = &mut row.desktop.draft;
+        if let Some(saved) = draft.as_mut().filter(|saved| saved.call == *call) {
+            saved.case.take_if(|_| has_case);
+            saved.next.take_if(|_| has_next);
         }
-        draft.take_if(|own| own.is_empty());
+        draft.take_if(|saved| saved.is_empty());
     }
 
     /// Flags the drafts of all agents on a finished call, whether or not each leg's end was reported.
@@ -91,12 +91,12 @@ impl Engine {
     /// Commits the agent's draft if the agent has left its call.
     pub(crate) fn finish_draft(&mut self, rows: &mut dyn Rows, key: &TenantKey<AgentId>) {
         let agent = self.state.agents.get(key);
-        let call = agent.and_then(|agent| Some(agent.workplace.draft.as_ref()?.call));
-        if call.is_none_or(|call| self.works_on(key, call)) {
+        let call = agent.and_then(|agent| Some(agent.desktop.draft.as_ref()?.call));
+        if call.is_none_or(|call| self.is_handling(key, call)) {
             return;
         }
         let row = self.state.agents.get_mut_quietly(key);
-        if let Some(draft) = row.and_then(|row| row.workplace.draft.take()) {
+        if let Some(draft) = row.and_then(|row| row.desktop.draft.take()) {
             self.write_draft(rows, key, *draft);
         }
     }
@@ -111,10 +111,10 @@ impl Engine {
     ) {
         // The agent is the author, even if a timeout or a supervisor ended wrap-up.
         let author = self.state.batch.author.replace(agent.to_string());
-        let soon = self.state.meta.now.plus(1);
+        let earliest = self.state.meta.now.plus(1);
         if let Some(change) = draft.case {
             let change = link_to_call(change, &(draft.call, Some(agent.clone())));
-            let change = with_dates_from(self.deduplicate_case(rows, tenant, change), soon);
+            let change = clamp_dates(self.deduplicate_case(rows, tenant, change), earliest);
             let planned = self.plan_case(rows, tenant, change.clone());
             let planned = planned.or_else(|_| self.plan_case(rows, tenant, without_dates(change)));
             if let Ok(mut planned) = planned {
@@ -122,9 +122,9 @@ impl Engine {
                 self.write_case(rows, planned, self.written_by());
             }
         }
-        let next = draft.next.map(|wish| NewTask { due: wish.due.map(|due| due.max(soon)), ..wish });
-        if let Some(wish) = next
-            && let Ok(next) = self.plan_next_call(rows, tenant, (draft.call, wish))
+        let next = draft.next.map(|request| NewTask { due: request.due.map(|due| due.max(earliest)), ..request });
+        if let Some(request) = next
+            && let Ok(next) = self.plan_next_call(rows, tenant, (draft.call, request))
         {
             self.write_next_call(rows, tenant, next);
         }
@@ -141,21 +141,21 @@ impl Engine {
             return change;
         };
         let since = self.call_started_at(rows, call);
-        let is_same = |case: &Case| {
+        let is_duplicate = |case: &Case| {
             let (old, subject) = (&case.content.subject, &new.subject);
             // A case that predates the call may be the reason the agent called.
-            let is_own = case.calls.first() == Some(&call) && case.opened_at >= since;
-            let begins = subject.starts_with(old.as_str()) || old.starts_with(subject.as_str());
-            is_own && case.is_open() && begins && case.content.kind == new.kind
+            let is_from_call = case.calls.first() == Some(&call) && case.opened_at >= since;
+            let is_prefix = subject.starts_with(old.as_str()) || old.starts_with(subject.as_str());
+            is_from_call && case.is_open() && is_prefix && case.content.kind == new.kind
         };
-        let mut known = cases_of_call(rows, tenant, call).into_iter();
-        let known = known.find(is_same);
-        let Some(known) = known else {
+        let mut existing = cases_of_call(rows, tenant, call).into_iter();
+        let existing = existing.find(is_duplicate);
+        let Some(existing) = existing else {
             return change;
         };
-        let is_longer = new.subject.len() > known.content.subject.len();
+        let is_longer = new.subject.len() > existing.content.subject.len();
         CaseChange::Edit(CaseEdit {
-            case: known.id,
+            case: existing.id,
             subject: is_longer.then(|| new.subject.clone()),
             fields: new.fields.clone(),
             owner: new.owner.clone(),
@@ -177,53 +177,53 @@ impl Engine {
     }
 
     /// Whether the agent is on the call or wrapping it up.
-    fn works_on(&self, key: &TenantKey<AgentId>, id: CallId) -> bool {
+    fn is_handling(&self, key: &TenantKey<AgentId>, id: CallId) -> bool {
         let Some(agent) = self.state.agents.get(key) else {
             return false;
         };
-        let last = agent.workplace.last.as_ref();
-        let wraps_up = matches!(agent.activity, AgentActivity::WrapUp(_));
-        let call = self.state.calls.get(&id).filter(|call| !call.recorded);
-        (wraps_up && last.is_some_and(|last| last.call == id))
+        let last = agent.desktop.last.as_ref();
+        let is_wrapping_up = matches!(agent.activity, AgentActivity::WrapUp(_));
+        let call = self.state.calls.get(&id).filter(|call| !call.is_cdr_written);
+        (is_wrapping_up && last.is_some_and(|last| last.call == id))
             || call.is_some_and(|call| self.live_agent_leg(call, agent).is_some())
     }
 
     pub(crate) fn erase_drafts(&mut self, tenant: &TenantId, person: &DataSubject) {
-        let is_theirs = |agent: &AgentRow| {
-            let work = &agent.workplace;
-            let Some(draft) = &work.draft else {
+        let concerns_subject = |agent: &AgentRow| {
+            let desktop = &agent.desktop;
+            let Some(draft) = &desktop.draft else {
                 return false;
             };
-            let last = work.last.as_ref().filter(|last| last.call == draft.call);
-            let was_there =
-                last.is_some_and(|last| self.site(tenant).is_some_and(|site| person.matches_last_talk(site, last)));
+            let last = desktop.last.as_ref().filter(|last| last.call == draft.call);
+            let matches_last_call =
+                last.is_some_and(|last| self.site(tenant).is_some_and(|site| person.matches_last_call(site, last)));
             let call = self.state.calls.get(&draft.call);
-            was_there
+            matches_last_call
                 || call.is_some_and(|call| person.is_in_call(call) && person.covers_client(|| call.client.clone()))
         };
-        for key in self.state.agents.keys_if(|key, agent| key.0 == *tenant && is_theirs(agent)) {
+        for key in self.state.agents.keys_if(|key, agent| key.0 == *tenant && concerns_subject(agent)) {
             if let Some(agent) = self.state.agents.get_mut_quietly(&key) {
-                agent.workplace.draft = None;
+                agent.desktop.draft = None;
             }
         }
     }
 }
 
 /// Fixes past dates: a past callback becomes due immediately, and a past due date is dropped.
-fn with_dates_from(change: CaseChange, soon: TimeMs) -> CaseChange {
-    let ahead = |due: &TimeMs| *due >= soon;
+fn clamp_dates(change: CaseChange, earliest: TimeMs) -> CaseChange {
+    let is_future = |due: &TimeMs| *due >= earliest;
     match change {
         CaseChange::Open(new) => CaseChange::Open(NewCase {
-            due: new.due.filter(ahead),
-            call_back: new.call_back.map(|at| at.max(soon)),
+            due: new.due.filter(is_future),
+            call_back: new.call_back.map(|at| at.max(earliest)),
             ..new
         }),
         CaseChange::Edit(edit) => CaseChange::Edit(CaseEdit {
-            due: edit.due.filter(ahead),
+            due: edit.due.filter(is_future),
             // 0 cancels the callback.
             call_back: edit.call_back.map(|at| match at {
                 TimeMs(0) => at,
-                at => at.max(soon),
+                at => at.max(earliest),
             }),
             ..edit
         }),

@@ -16,12 +16,12 @@ use crate::outbound::call_list::PlannedTask;
 /// A validated follow-up call.
 pub(crate) enum NextCall {
     /// Reschedules the call's own task.
-    Again {
+    Reschedule {
         task: TaskId,
         at: TimeMs,
         agent: Option<AgentId>,
         /// Empty to keep the current reason.
-        why: String,
+        reason: String,
     },
     /// Creates a new task.
     New(PlannedTask),
@@ -33,20 +33,20 @@ impl Engine {
         &self,
         rows: &dyn Rows,
         tenant: &TenantId,
-        (call, wish): (CallId, NewTask),
+        (call, request): (CallId, NewTask),
     ) -> Result<NextCall, Rejection> {
-        let own = self.task_in(rows, call);
-        let Some(own) = own.filter(|own| own.campaign == wish.campaign) else {
+        let call_task = self.task_of_call(rows, call);
+        let Some(call_task) = call_task.filter(|call_task| call_task.campaign == request.campaign) else {
             // The customer may have been deleted since the call.
-            let customer = wish.customer.clone();
+            let customer = request.customer.clone();
             let customer = customer.filter(|id| read_customer(rows, tenant, id).is_some());
-            let planned = self.plan_task(rows, tenant, NewTask { customer, ..wish })?;
+            let planned = self.plan_task(rows, tenant, NewTask { customer, ..request })?;
             return Ok(NextCall::New(planned));
         };
-        check_text("the reason", &wish.why, limits::TASK_TEXT_BYTES)?;
-        let at = wish.due.unwrap_or_default();
-        let task = self.validate_reschedule(rows, tenant, own.id, (at, wish.agent.as_ref()))?;
-        Ok(NextCall::Again { task: task.id, at, agent: wish.agent, why: wish.why })
+        check_text("the reason", &request.reason, limits::TASK_TEXT_BYTES)?;
+        let at = request.due.unwrap_or_default();
+        let task = self.validate_reschedule(rows, tenant, call_task.id, (at, request.agent.as_ref()))?;
+        Ok(NextCall::Reschedule { task: task.id, at, agent: request.agent, reason: request.reason })
     }
 
     pub(crate) fn write_next_call(&mut self, rows: &mut dyn Rows, tenant: &TenantId, next: NextCall) {
@@ -54,21 +54,21 @@ impl Engine {
             NextCall::New(planned) => {
                 self.add_planned_task(rows, tenant, planned);
             }
-            NextCall::Again { task, at, agent, why } => {
+            NextCall::Reschedule { task, at, agent, reason } => {
                 // Re-read the task, since writing the call's case may have changed it.
                 let Some(mut task) = read_task(rows, tenant, task) else {
                     return;
                 };
-                if !why.is_empty() {
-                    task.why = why;
+                if !reason.is_empty() {
+                    task.reason = reason;
                 }
                 self.reschedule_task(rows, &task, (at, agent));
             }
         }
     }
 
-    fn task_in(&self, rows: &dyn Rows, id: CallId) -> Option<CallTask> {
-        if let Some(call) = self.state.calls.get(&id).filter(|call| !call.recorded) {
+    fn task_of_call(&self, rows: &dyn Rows, id: CallId) -> Option<CallTask> {
+        if let Some(call) = self.state.calls.get(&id).filter(|call| !call.is_cdr_written) {
             return call.task.clone();
         }
         self.ended_call_cdr(rows, id)?.task
@@ -82,7 +82,7 @@ impl Engine {
         (at, agent): (TimeMs, Option<AgentId>),
     ) {
         let mut task = before.clone();
-        task.agreed = Some(at);
+        task.agreed_callback = Some(at);
         task.agent = agent;
         task.is_last = false;
         if task.call().is_none() {

@@ -34,11 +34,11 @@ impl Engine {
         };
         call.stage = Stage::Fax(FaxCall { line, attempt, leg: Some(leg), until });
         call.answered_at.get_or_insert(now);
-        for one in call.legs.iter_mut().filter(|one| one.is_live()) {
-            if one.id == leg {
-                one.want = DesiredLegState::Answer;
-            } else if one.want == DesiredLegState::Alert {
-                one.want = DesiredLegState::End(Cause::ELSEWHERE);
+        for row in call.legs.iter_mut().filter(|leg| leg.is_live()) {
+            if row.id == leg {
+                row.desired = DesiredLegState::Answer;
+            } else if row.desired == DesiredLegState::Alert {
+                row.desired = DesiredLegState::End(Cause::ANSWERED_ELSEWHERE);
             }
         }
         self.state.set_deadline(until, Deadline::Call(id));

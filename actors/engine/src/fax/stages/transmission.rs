@@ -12,7 +12,7 @@ impl StageHandler for FaxCall {
     fn on_answer(&self, engine: &mut Engine, call: CallId, leg: &LegRow) {
         match self.leg {
             None => engine.connect_modem(call, leg.id, self.line.clone(), self.attempt),
-            Some(_) => engine.mark_ending(call, leg.id, Cause::ELSEWHERE),
+            Some(_) => engine.mark_ending(call, leg.id, Cause::ANSWERED_ELSEWHERE),
         }
     }
 

@@ -23,15 +23,15 @@ impl Engine {
         let (status, next) = run.apply_bot_report(self.site(&call.tenant)?, &is_open, &bot, report);
         let outcome = status.as_str();
         if status != BotStatus::Connecting {
-            self.judge_bot_session(id, &status, &error);
+            self.evaluate_bot_session(id, &status, &error);
         }
         if matches!(status, BotStatus::Failed(_)) {
             for ringing in self.refund_calls_to_failed_bots() {
                 self.clear_call(ringing, (Disposition::Failed, Cause::CANCELLED));
             }
         }
-        let visit = self.state.calls.get_mut(&id)?.menus.last_mut();
-        if let Some(session) = visit.and_then(|visit| visit.bots.last_mut()) {
+        let menu = self.state.calls.get_mut(&id)?.menus.last_mut();
+        if let Some(session) = menu.and_then(|menu| menu.bots.last_mut()) {
             session.status = status;
         }
         if let Some(next) = next {
@@ -54,21 +54,21 @@ impl Engine {
         let (bot, run) = (call.bot_session()?.bot.clone(), call.ivr()?.run.clone());
         let site = self.site(&call.tenant)?;
         let step = run.bot_step(site).into_iter();
-        let listed = step.flat_map(|step| step.handover.iter().chain([&step.otherwise])).find_map(|way| {
-            let IvrTarget::To(target) = way else {
+        let listed = step.flat_map(|step| step.handover.iter().chain([&step.otherwise])).find_map(|exit| {
+            let IvrTarget::To(target) = exit else {
                 return None;
             };
-            let is_number = matches!(target, Target::Outside(number) if number == to);
-            (is_number || way.to_string() == to).then(|| target.clone())
+            let is_number = matches!(target, Target::External(number) if number == to);
+            (is_number || exit.to_string() == to).then(|| target.clone())
         });
         let Some(target) = listed.or_else(|| internal_target(site, to)) else {
             return Some(Err(Rejection::NoBotDestination(to.to_owned())));
         };
         let status = BotStatus::Handover(IvrTarget::To(target.clone()).to_string());
-        self.judge_bot_session(id, &status, "");
+        self.evaluate_bot_session(id, &status, "");
         self.event("call.bot_ended", id, [("bot", Value::from(bot)), ("outcome", status.as_str().into())]);
         self.state.calls.get_mut(&id)?.menus.last_mut()?.bots.last_mut()?.status = status;
-        self.continue_ivr(id, run, IvrAction::Leaves(target));
+        self.continue_ivr(id, run, IvrAction::Exit(target));
         Some(Ok(()))
     }
 }

@@ -26,47 +26,47 @@ impl StageHandler for Ivr {
 
 impl Engine {
     pub(crate) fn handle_menu_input(&mut self, id: CallId, (leg, prompt): (LegId, u32), answer: &MenuAnswer) {
-        let is_elsewhere = self.handle_secure_dtmf_input(id, (leg, prompt), answer)
-            || self.mailbox_answered(id, (leg, prompt), answer);
-        if is_elsewhere {
+        let is_handled = self.handle_secure_dtmf_input(id, (leg, prompt), answer)
+            || self.handle_voicemail_input(id, (leg, prompt), answer);
+        if is_handled {
             return;
         }
         let call = self.state.calls.get(&id);
-        let call = call.filter(|call| call.caller().is_some_and(|first| first.id == leg));
-        let Some((call, guided)) = call.and_then(|call| Some((call, call.ivr()?))) else {
+        let call = call.filter(|call| call.caller().is_some_and(|caller| caller.id == leg));
+        let Some((call, ivr)) = call.and_then(|call| Some((call, call.ivr()?))) else {
             return;
         };
         // Input for an earlier prompt may be a duplicate. DTMF is ignored while a recording is being replicated.
-        if guided.run.prompt != prompt || guided.run.take == RecordPhase::Saves {
+        if ivr.run.prompt != prompt || ivr.run.record_phase == RecordPhase::Saving {
             return;
         }
-        let (tenant, mut run) = (call.tenant.clone(), guided.run.clone());
+        let (tenant, mut run) = (call.tenant.clone(), ivr.run.clone());
         run.canaries = self.canary_choices(id);
-        let asked = guided.asks.as_ref().map(|asks| asks.look_up.to_string());
+        let pending_lookup = ivr.lookup.as_ref().map(|pending| pending.lookup.to_string());
         let Some(site) = self.site(&tenant).cloned() else {
             return;
         };
         let is_open = |hours: &HoursName| self.is_open(&tenant, hours);
-        let IvrTransition { chosen, next } = if guided.is_present(&site) {
+        let IvrTransition { chosen, next } = if ivr.matches_site(&site) {
             run.handle_input(&site, &is_open, answer)
         } else {
             run.restart(&site, &is_open)
         };
-        if let Some(keys) = chosen {
-            self.record_menu_choice(id, keys);
+        if let Some(digits) = chosen {
+            self.record_menu_choice(id, digits);
             self.remember_menu(id, &run);
         }
-        if let Some(look_up) = asked {
+        if let Some(lookup) = pending_lookup {
             let outcome = match answer {
                 MenuAnswer::Found(_) => "found",
-                MenuAnswer::Unknown => "unknown",
-                MenuAnswer::Silence
-                | MenuAnswer::Key(_)
+                MenuAnswer::NotFound => "unknown",
+                MenuAnswer::NoInput
+                | MenuAnswer::Digit(_)
                 | MenuAnswer::Digits(_)
                 | MenuAnswer::Code { .. }
                 | MenuAnswer::Unchecked => "no_answer",
             };
-            let fields = [("look_up", Value::from(look_up)), ("outcome", outcome.into())];
+            let fields = [("look_up", Value::from(lookup)), ("outcome", outcome.into())];
             self.event("call.looked_up", id, fields);
         }
         self.continue_ivr(id, run, next);
@@ -77,33 +77,33 @@ impl Engine {
         let Some(call) = self.state.calls.get_mut_quietly(&id) else {
             return;
         };
-        let is_callers = call.caller().is_some_and(|first| first.id == leg);
-        if let Stage::Ivr(guided) = &mut call.stage
-            && is_callers
-            && guided.run.prompt == prompt
-            && digits.len() <= limits::ANSWER_DIGITS
+        let is_caller_leg = call.caller().is_some_and(|caller| caller.id == leg);
+        if let Stage::Ivr(ivr) = &mut call.stage
+            && is_caller_leg
+            && ivr.run.prompt == prompt
+            && digits.len() <= limits::INPUT_DIGITS
         {
-            guided.typed = digits;
+            ivr.digits = digits;
         }
     }
 
     /// Handles input or a timeout at a voicemail prompt. Returns false if the call is not in voicemail.
-    fn mailbox_answered(&mut self, id: CallId, (leg, prompt): (LegId, u32), answer: &MenuAnswer) -> bool {
+    fn handle_voicemail_input(&mut self, id: CallId, (leg, prompt): (LegId, u32), answer: &MenuAnswer) -> bool {
         let call = self.state.calls.get(&id);
         let Some(call) = call.filter(|call| call.mailbox().is_some()) else {
             return false;
         };
-        let is_callers = call.caller().is_some_and(|first| first.id == leg);
+        let is_caller_leg = call.caller().is_some_and(|caller| caller.id == leg);
         // Input for an earlier prompt may be a duplicate.
-        if is_callers && call.prompts == prompt {
+        if is_caller_leg && call.prompts == prompt {
             match call.stage.clone() {
-                Stage::VoicemailDeposit(leaving) => {
-                    let has_left = self.zero_out(id, &leaving, answer);
-                    if !has_left {
-                        self.handle_deposit_input(id, leaving, answer);
+                Stage::VoicemailDeposit(deposit) => {
+                    let zeroed_out = self.zero_out(id, &deposit, answer);
+                    if !zeroed_out {
+                        self.handle_deposit_input(id, deposit, answer);
                     }
                 }
-                Stage::VoicemailRetrieval(collecting) => self.handle_retrieval_input(id, collecting, answer),
+                Stage::VoicemailRetrieval(retrieval) => self.handle_retrieval_input(id, retrieval, answer),
                 _ => {}
             }
         }
@@ -112,55 +112,55 @@ impl Engine {
 
     /// The caller's recording has been replicated to two nodes, or replication timed out. `is_silent` means that it
     /// contains no speech.
-    pub(crate) fn audio_replicated(&mut self, id: CallId, recording: RecordingId, (is_safe, is_silent): (bool, bool)) {
+    pub(crate) fn audio_replicated(&mut self, id: CallId, recording: RecordingId, (is_replicated, is_silent): (bool, bool)) {
         let call = self.state.calls.get(&id).filter(|call| {
-            let saves = call.replicating_recording();
-            saves.is_some_and(|spoken| spoken.recording == recording)
+            let replicating = call.replicating_recording();
+            replicating.is_some_and(|pending| pending.recording == recording)
         });
-        let discards = is_silent && self.has_level(3);
+        let should_discard = is_silent && self.has_level(3);
         match call.map(|call| call.stage.clone()) {
-            Some(Stage::VoicemailDeposit(leaving)) => {
-                self.finish_screening(recording, discards);
-                if discards {
-                    return self.last_words(id, leaving, VoicemailPrompt::Silent);
+            Some(Stage::VoicemailDeposit(deposit)) => {
+                self.finish_silence_check(recording, should_discard);
+                if should_discard {
+                    return self.play_final_prompt(id, deposit, VoicemailPrompt::Silent);
                 }
-                self.announce_deposit_result(id, leaving, is_safe)
+                self.announce_deposit_result(id, deposit, is_replicated)
             }
-            Some(Stage::VoicemailRetrieval(collecting)) if discards => {
+            Some(Stage::VoicemailRetrieval(retrieval)) if should_discard => {
                 self.finish_greeting(id, false);
-                self.offer_mailbox_options(id, collecting, vec![VoicemailPrompt::Silent]);
+                self.offer_mailbox_options(id, retrieval, vec![VoicemailPrompt::Silent]);
             }
-            Some(Stage::VoicemailRetrieval(collecting)) => self.announce_greeting_result(id, collecting, is_safe),
-            Some(Stage::Ivr(guided)) => self.words_kept(id, *guided, is_silent),
+            Some(Stage::VoicemailRetrieval(retrieval)) => self.announce_greeting_result(id, retrieval, is_replicated),
+            Some(Stage::Ivr(ivr)) => self.spoken_answer_replicated(id, *ivr, is_silent),
             _ => {}
         }
     }
 
-    pub(crate) fn voice_capture_due(&mut self, id: CallId, speaking: Option<VoiceCapture>) {
-        let due = speaking.filter(|speaking| speaking.until <= self.state.meta.now);
+    pub(crate) fn voice_capture_due(&mut self, id: CallId, capture: Option<VoiceCapture>) {
+        let due = capture.filter(|capture| capture.until <= self.state.meta.now);
         let call = self.state.calls.get(&id);
-        let at = call.and_then(|call| Some((call.caller()?.id, call.prompts)));
-        match due.zip(at) {
-            Some((speaking, _)) if speaking.is_done => {
-                self.audio_replicated(id, speaking.spoken.recording, (false, false));
+        let prompt = call.and_then(|call| Some((call.caller()?.id, call.prompts)));
+        match due.zip(prompt) {
+            Some((capture, _)) if capture.is_done => {
+                self.audio_replicated(id, capture.recording.recording, (false, false));
             }
-            Some((_, at)) => self.handle_menu_input(id, at, &MenuAnswer::Silence),
+            Some((_, prompt)) => self.handle_menu_input(id, prompt, &MenuAnswer::NoInput),
             None => {}
         }
     }
 
     /// A spoken answer has been replicated, or replication timed out. A silent recording is discarded and counts as no
     /// input.
-    fn words_kept(&mut self, id: CallId, guided: Ivr, is_silent: bool) {
-        let Some(spoken) = &guided.spoken else {
+    fn spoken_answer_replicated(&mut self, id: CallId, ivr: Ivr, is_silent: bool) {
+        let Some(spoken) = &ivr.recording else {
             return;
         };
-        let taken = if is_silent { RecordResult::Nothing } else { RecordResult::Kept(spoken.recording()) };
+        let result = if is_silent { RecordResult::Empty } else { RecordResult::Saved(spoken.recording()) };
         if is_silent && let Some(spoken) = self.take_spoken_answer(id) {
             self.discard_spoken_answer(&spoken);
         }
-        let mut run = guided.run;
-        let next = self.finish_record_step(id, &mut run, taken);
+        let mut run = ivr.run;
+        let next = self.finish_record_step(id, &mut run, result);
         self.continue_ivr(id, run, next);
     }
 }

@@ -57,10 +57,10 @@ impl Engine {
             return self.end_secure_dtmf(id);
         }
         let site = call.and_then(|call| self.site(&call.tenant));
-        let mut secrets = site.into_iter().flat_map(|site| &site.workplace.secrets);
-        let meant = secrets.find(|(_, spec)| !code.is_empty() && spec.code == code);
-        if let Some(name) = meant.map(|(name, _)| name.clone()) {
-            self.ask_for_secret(id, leg, name);
+        let mut secrets = site.into_iter().flat_map(|site| &site.desktop.secrets);
+        let matched = secrets.find(|(_, spec)| !code.is_empty() && spec.code == code);
+        if let Some(name) = matched.map(|(name, _)| name.clone()) {
+            self.start_secure_dtmf(id, leg, name);
         }
     }
 
@@ -73,47 +73,47 @@ impl Engine {
         (name, agent): (Option<String>, Option<&AgentId>),
     ) -> Result<(), Rejection> {
         let (call, row) = self.call_and_agent(tenant, id, agent)?;
-        let is_meant = |leg: &&LegRow| {
-            let is_own = row.is_none_or(|row| self.is_agent_leg(call, leg, row));
-            is_own && self.can_request_secure_dtmf(call, leg.id)
+        let can_request = |leg: &&LegRow| {
+            let is_agents_leg = row.is_none_or(|row| self.is_agent_leg(call, leg, row));
+            is_agents_leg && self.can_request_secure_dtmf(call, leg.id)
         };
-        let asks = call.connected_legs().filter(is_meant).last().map(|leg| leg.id);
+        let requester = call.connected_legs().filter(can_request).last().map(|leg| leg.id);
         let site = self.site(tenant);
-        let known: Vec<&String> = site.map_or_else(Vec::new, |site| {
-            let names = site.workplace.secrets.keys();
+        let defined: Vec<&String> = site.map_or_else(Vec::new, |site| {
+            let names = site.desktop.secrets.keys();
             names.collect()
         });
-        let name = match (name, known.as_slice()) {
-            (Some(name), _) if known.contains(&&name) => name,
+        let name = match (name, defined.as_slice()) {
+            (Some(name), _) if defined.contains(&&name) => name,
             (Some(name), _) => return Err(Rejection::NotFound(format!("secret {name}"))),
             (None, [only]) => (*only).clone(),
             (None, []) => {
-                let what = "the site asks for no secret digits; add [[secret]]";
-                return Err(Rejection::Conflict(what.to_owned()));
+                let reason = "the site asks for no secret digits; add [[secret]]";
+                return Err(Rejection::Conflict(reason.to_owned()));
             }
             (None, several) => {
                 let names: Vec<&str> = several.iter().map(|name| name.as_str()).collect();
-                let what = format!("say which secret digits: {}", names.join(", "));
-                return Err(Rejection::Conflict(what));
+                let reason = format!("say which secret digits: {}", names.join(", "));
+                return Err(Rejection::Conflict(reason));
             }
         };
-        let asks =
-            asks.ok_or_else(|| Rejection::Conflict(format!("nobody talks in {id} who can ask for secret digits")))?;
-        self.ask_for_secret(id, asks, name);
+        let requester =
+            requester.ok_or_else(|| Rejection::Conflict(format!("nobody talks in {id} who can ask for secret digits")))?;
+        self.start_secure_dtmf(id, requester, name);
         Ok(())
     }
 
-    fn ask_for_secret(&mut self, id: CallId, leg: LegId, name: String) {
+    fn start_secure_dtmf(&mut self, id: CallId, leg: LegId, name: String) {
         let call = self.state.calls.get(&id);
         let call = call.filter(|call| self.can_request_secure_dtmf(call, leg));
-        let asked = call.and_then(|call| {
-            let spec = self.secret_spec(call, &name)?;
-            let types = call.peers(leg).next()?.id;
+        let capture = call.and_then(|call| {
+            let spec = self.secure_dtmf_spec(call, &name)?;
+            let input_leg = call.peers(leg).next()?.id;
             // Ensures that the CDR shows the request even if no result follows.
-            let entry = self.secret_entry(call, (Some(leg), name.as_str()), SecureDtmfOutcome::Unfinished);
-            Some((types, spec.sound, spec.wait_ms, entry))
+            let entry = self.secure_dtmf_entry(call, (Some(leg), name.as_str()), SecureDtmfOutcome::Unfinished);
+            Some((input_leg, spec.prompt, spec.wait_ms, entry))
         });
-        let Some((types, sound, wait_ms, entry)) = asked else {
+        let Some((input_leg, prompt, wait_ms, entry)) = capture else {
             return;
         };
         self.cancel_conference_invites(id);
@@ -127,11 +127,11 @@ impl Engine {
         call.prompts = call.prompts.saturating_add(1);
         call.stage = Stage::SecureDtmf(SecureDtmf {
             far,
-            types,
+            input_leg,
             secret: name.clone(),
-            sound,
+            prompt,
             wait_ms,
-            failed: 0,
+            failures: 0,
             outcome: None,
             until: TimeMs::default(),
         });
@@ -147,73 +147,73 @@ impl Engine {
         answer: &MenuAnswer,
     ) -> bool {
         let call = self.state.calls.get(&id);
-        let Some((call, confiding)) = call.and_then(|call| Some((call, call.confiding()?))) else {
+        let Some((call, capture)) = call.and_then(|call| Some((call, call.secure_dtmf()?))) else {
             return false;
         };
-        let is_present = confiding.types == leg && call.prompts == prompt;
-        if !is_present || confiding.outcome.is_some() {
+        let is_current = capture.input_leg == leg && call.prompts == prompt;
+        if !is_current || capture.outcome.is_some() {
             return true;
         }
         let outcome = match answer {
-            MenuAnswer::Code { is_right: true } | MenuAnswer::Found(_) => SecureDtmfOutcome::Valid,
+            MenuAnswer::Code { is_valid: true } | MenuAnswer::Found(_) => SecureDtmfOutcome::Valid,
             MenuAnswer::Unchecked => SecureDtmfOutcome::Unchecked,
-            MenuAnswer::Silence => SecureDtmfOutcome::Missing,
-            MenuAnswer::Code { is_right: false } | MenuAnswer::Key(_) | MenuAnswer::Digits(_) | MenuAnswer::Unknown => {
+            MenuAnswer::NoInput => SecureDtmfOutcome::Missing,
+            MenuAnswer::Code { is_valid: false } | MenuAnswer::Digit(_) | MenuAnswer::Digits(_) | MenuAnswer::NotFound => {
                 SecureDtmfOutcome::Invalid
             }
         };
         // Re-entering digits that could not be checked would not help.
-        let is_asked_again = matches!(outcome, SecureDtmfOutcome::Missing | SecureDtmfOutcome::Invalid);
-        let spec = self.secret_spec(call, &confiding.secret);
-        let tries = spec.map_or(0, |spec| spec.tries);
-        let failed = confiding.failed + 1;
-        if is_asked_again && failed < tries {
+        let is_retryable = matches!(outcome, SecureDtmfOutcome::Missing | SecureDtmfOutcome::Invalid);
+        let spec = self.secure_dtmf_spec(call, &capture.secret);
+        let max_attempts = spec.map_or(0, |spec| spec.tries);
+        let failures = capture.failures + 1;
+        if is_retryable && failures < max_attempts {
             if let Some(call) = self.state.calls.get_mut(&id)
-                && let Stage::SecureDtmf(confiding) = &mut call.stage
+                && let Stage::SecureDtmf(capture) = &mut call.stage
             {
-                confiding.failed = failed;
+                capture.failures = failures;
                 call.prompts = call.prompts.saturating_add(1);
             }
             return true;
         }
-        self.secret_known(id, outcome);
+        self.set_secure_dtmf_outcome(id, outcome);
         true
     }
 
     /// Builds the CDR entry for a capture requested on the `requester` leg.
-    fn secret_entry(
+    fn secure_dtmf_entry(
         &self,
         call: &CallRow,
-        (asks, name): (Option<LegId>, &str),
+        (requester, name): (Option<LegId>, &str),
         outcome: SecureDtmfOutcome,
     ) -> SecureDtmfCapture {
-        let title = self.secret_spec(call, name).map(|spec| spec.title.as_str()).filter(|title| !title.is_empty());
-        let asks = asks.and_then(|leg| call.leg(leg));
+        let title = self.secure_dtmf_spec(call, name).map(|spec| spec.title.as_str()).filter(|title| !title.is_empty());
+        let requester = requester.and_then(|leg| call.leg(leg));
         SecureDtmfCapture {
             secret: title.unwrap_or(name).to_owned(),
             outcome,
-            agent: asks.and_then(|leg| self.agent_of_leg(call, leg)),
+            agent: requester.and_then(|leg| self.agent_of_leg(call, leg)),
             at: self.state.meta.now,
         }
     }
 
     /// Records the validation result, which a tone signals to the requester.
-    fn secret_known(&mut self, id: CallId, outcome: SecureDtmfOutcome) {
-        let until = self.state.meta.now.plus(limits::SECRET_TOLD_MS);
+    fn set_secure_dtmf_outcome(&mut self, id: CallId, outcome: SecureDtmfOutcome) {
+        let until = self.state.meta.now.plus(limits::SECURE_DTMF_TONE_MS);
         let entry = self.state.calls.get(&id).and_then(|call| {
-            let asked = (call.secure_dtmf_requester(), call.confiding()?.secret.as_str());
-            Some(self.secret_entry(call, asked, outcome))
+            let request = (call.secure_dtmf_requester(), call.secure_dtmf()?.secret.as_str());
+            Some(self.secure_dtmf_entry(call, request, outcome))
         });
         let Some((call, entry)) = self.state.calls.get_mut(&id).zip(entry) else {
             return;
         };
-        let Stage::SecureDtmf(confiding) = &mut call.stage else {
+        let Stage::SecureDtmf(capture) = &mut call.stage else {
             return;
         };
-        (confiding.outcome, confiding.until) = (Some(outcome), until);
+        (capture.outcome, capture.until) = (Some(outcome), until);
         let agent = entry.agent.as_ref().map(ToString::to_string);
         let fields = [
-            ("secret", Value::from(confiding.secret.as_str())),
+            ("secret", Value::from(capture.secret.as_str())),
             ("outcome", outcome.as_str().into()),
             ("agent", agent.into()),
         ];
@@ -226,9 +226,9 @@ impl Engine {
     pub(crate) fn end_secure_dtmf(&mut self, id: CallId) {
         let now = self.state.meta.now;
         if let Some(call) = self.state.calls.get_mut(&id)
-            && let Stage::SecureDtmf(confiding) = &call.stage
+            && let Stage::SecureDtmf(capture) = &call.stage
         {
-            call.stage = Stage::bridged(confiding.far);
+            call.stage = Stage::bridged(capture.far);
             // A party may have put the call on hold in the meantime.
             call.update_hold_time(now);
             self.arm_hold_timeout(id);

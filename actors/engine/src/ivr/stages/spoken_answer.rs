@@ -4,7 +4,7 @@
 //! total duration quota, of which unauthenticated callers may use only part; a mailbox receives the message only once
 //! the caller has left the step.
 
-use strowger_model::call::stage::{SpokenAnswer, Stage, VoiceCapture};
+use strowger_model::call::stage::{RecordedAnswer, Stage, VoiceCapture};
 use strowger_model::deadline::Deadline;
 use strowger_model::ids::{CallId, HoursName, RecordingId};
 use strowger_model::ivr::flow::record::{RecordPhase, RecordResult};
@@ -24,69 +24,69 @@ impl Engine {
         id: CallId,
         mut run: ScriptRun,
         next: IvrAction,
-    ) -> (ScriptRun, IvrAction, Option<SpokenAnswer>) {
-        let before = self.take_spoken_answer(id);
-        let stays = matches!(next, IvrAction::Hears | IvrAction::Speaks);
-        let take = if stays { run.take } else { RecordPhase::Asked };
-        let taken = match (take, before) {
-            (RecordPhase::Asked, before) => {
-                if let Some(spoken) = before {
-                    self.keep_words(id, spoken);
+    ) -> (ScriptRun, IvrAction, Option<RecordedAnswer>) {
+        let previous = self.take_spoken_answer(id);
+        let stays_in_step = matches!(next, IvrAction::Play | IvrAction::Record);
+        let phase = if stays_in_step { run.record_phase } else { RecordPhase::Prompting };
+        let result = match (phase, previous) {
+            (RecordPhase::Prompting, previous) => {
+                if let Some(spoken) = previous {
+                    self.commit_spoken_answer(id, spoken);
                 }
                 return (run, next, None);
             }
             // A digit other than # was pressed.
-            (RecordPhase::Speaks, Some(spoken)) if !spoken.speaking.is_done => {
+            (RecordPhase::Recording, Some(spoken)) if !spoken.capture.is_done => {
                 return (run, next, Some(spoken));
             }
-            (RecordPhase::Speaks, before) => {
-                if let Some(spoken) = before {
+            (RecordPhase::Recording, previous) => {
+                if let Some(spoken) = previous {
                     self.discard_spoken_answer(&spoken);
                     run.values.remove(&spoken.into);
                 }
-                match self.begin_words(id, &run) {
+                match self.start_spoken_answer(id, &run) {
                     Some(spoken) => return (run, next, Some(spoken)),
-                    None => RecordResult::NoRoom,
+                    None => RecordResult::StorageFull,
                 }
             }
-            (RecordPhase::Saves, before) => match before.and_then(|spoken| self.finish_words(id, spoken)) {
+            (RecordPhase::Saving, previous) => match previous.and_then(|spoken| self.finish_spoken_answer(id, spoken)) {
                 Some(spoken) => return (run, next, Some(spoken)),
-                None => RecordResult::Nothing,
+                None => RecordResult::Empty,
             },
-            (RecordPhase::Chooses | RecordPhase::Hears, before) => return (run, next, before),
+            (RecordPhase::ReviewMenu | RecordPhase::Playback, previous) => return (run, next, previous),
         };
-        let next = self.finish_record_step(id, &mut run, taken);
+        let next = self.finish_record_step(id, &mut run, result);
         (run, next, None)
     }
 
-    pub(crate) fn finish_record_step(&self, id: CallId, run: &mut ScriptRun, taken: RecordResult) -> IvrAction {
+    pub(crate) fn finish_record_step(&self, id: CallId, run: &mut ScriptRun, result: RecordResult) -> IvrAction {
         let tenant = self.state.calls.get(&id).map(|call| call.tenant.clone());
         let found = tenant.and_then(|tenant| Some((self.site(&tenant)?, tenant)));
         let Some((site, tenant)) = found else {
-            return IvrAction::Gone;
+            return IvrAction::Removed;
         };
         let is_open = |hours: &HoursName| self.is_open(&tenant, hours);
         if run.canaries.is_empty() {
             run.canaries = self.canary_choices(id);
         }
-        run.finish_recording(site, &is_open, taken).next
+        run.finish_recording(site, &is_open, result).next
     }
 
     /// Takes the spoken answer out of the call row.
-    pub(crate) fn take_spoken_answer(&mut self, id: CallId) -> Option<SpokenAnswer> {
-        self.state.calls.get(&id)?.ivr()?.spoken.as_ref()?;
+    pub(crate) fn take_spoken_answer(&mut self, id: CallId) -> Option<RecordedAnswer> {
+        self.state.calls.get(&id)?.ivr()?.recording.as_ref()?;
         match &mut self.state.calls.get_mut(&id)?.stage {
-            Stage::Ivr(guided) => guided.spoken.take(),
+            Stage::Ivr(ivr) => ivr.recording.take(),
             _ => None,
         }
     }
 
-    fn takes_words_of(&self, id: CallId, step: &RecordStep) -> bool {
+    fn can_record_answer(&self, id: CallId, step: &RecordStep) -> bool {
         let call = self.state.calls.get(&id);
-        let is_proven = call.is_some_and(|call| self.served_party(call).is_authenticated());
-        let percent = if is_proven { 100 } else { limits::MESSAGES_OF_STRANGERS_PERCENT };
-        let has_room = self.state.meta.spoken_ms.saturating_mul(100) / limits::SPOKEN_MS < percent;
-        has_room
+        let is_authenticated = call.is_some_and(|call| self.served_party(call).is_authenticated());
+        let percent = if is_authenticated { 100 } else { limits::GUEST_MESSAGES_PERCENT };
+        let has_quota = self.state.meta.ivr_recording_ms.saturating_mul(100) / limits::RECORDED_ANSWERS_TOTAL_MS < percent;
+        has_quota
             && self.can_store_audio()
             && match &step.owner {
                 Some(RecordingOwner::Mailbox(mailbox)) => self.accepts_voicemail_from(id, mailbox),
@@ -95,23 +95,23 @@ impl Engine {
     }
 
     /// Starts recording. Returns `None` if the quota or storage is exhausted.
-    fn begin_words(&mut self, id: CallId, run: &ScriptRun) -> Option<SpokenAnswer> {
+    fn start_spoken_answer(&mut self, id: CallId, run: &ScriptRun) -> Option<RecordedAnswer> {
         let tenant = self.state.calls.get(&id)?.tenant.clone();
         let site = self.site(&tenant).cloned()?;
         let step = run.record_step(&site)?;
-        if !self.takes_words_of(id, step) {
+        if !self.can_record_answer(id, step) {
             return None;
         }
         let (now, recording) = (self.state.meta.now, RecordingId(self.mint_id()));
-        let until = now.plus(step.longest_ms);
-        let spoken = SpokenAnswer {
+        let until = now.plus(step.max_duration_ms);
+        let spoken = RecordedAnswer {
             into: step.into.clone(),
             owner: step.owner.clone(),
-            speaking: VoiceCapture { spoken: CallerRecording { recording, since: now }, is_done: false, until },
+            capture: VoiceCapture { recording: CallerRecording { recording, since: now }, is_done: false, until },
             silence_ms: step.wait_ms,
-            room_ms: step.longest_ms,
+            quota_ms: step.max_duration_ms,
         };
-        self.state.meta.spoken_ms = self.state.meta.spoken_ms.saturating_add(spoken.room_ms);
+        self.state.meta.ivr_recording_ms = self.state.meta.ivr_recording_ms.saturating_add(spoken.quota_ms);
         let row = spoken.row(self.state.calls.get(&id)?, None);
         self.state.batch.recordings.push(row);
         self.state.set_deadline(until, Deadline::Call(id));
@@ -119,23 +119,23 @@ impl Engine {
     }
 
     /// Stops recording; the caller then waits for replication. Returns `None` if the recording is too short to keep.
-    fn finish_words(&mut self, id: CallId, spoken: SpokenAnswer) -> Option<SpokenAnswer> {
-        if spoken.speaking.is_done {
+    fn finish_spoken_answer(&mut self, id: CallId, spoken: RecordedAnswer) -> Option<RecordedAnswer> {
+        if spoken.capture.is_done {
             return Some(spoken);
         }
         let now = self.state.meta.now;
-        let lasts_ms = now.since(spoken.speaking.spoken.since);
-        if lasts_ms < limits::SPOKEN_MS_MIN {
+        let duration_ms = now.since(spoken.capture.recording.since);
+        if duration_ms < limits::RECORDED_ANSWER_MS_MIN {
             self.discard_spoken_answer(&spoken);
             return None;
         }
-        self.release_flow_recording_quota(spoken.room_ms);
-        self.state.meta.spoken_ms = self.state.meta.spoken_ms.saturating_add(lasts_ms);
-        let until = now.plus(limits::MESSAGE_SAVED_MS);
+        self.release_flow_recording_quota(spoken.quota_ms);
+        self.state.meta.ivr_recording_ms = self.state.meta.ivr_recording_ms.saturating_add(duration_ms);
+        let until = now.plus(limits::MESSAGE_SAVE_TIMEOUT_MS);
         self.state.set_deadline(until, Deadline::Call(id));
-        let spoken = SpokenAnswer {
-            speaking: VoiceCapture { is_done: true, until, ..spoken.speaking },
-            room_ms: lasts_ms,
+        let spoken = RecordedAnswer {
+            capture: VoiceCapture { is_done: true, until, ..spoken.capture },
+            quota_ms: duration_ms,
             ..spoken
         };
         let row = spoken.row(self.state.calls.get(&id)?, Some(now));
@@ -143,24 +143,24 @@ impl Engine {
         Some(spoken)
     }
 
-    pub(crate) fn discard_spoken_answer(&mut self, spoken: &SpokenAnswer) {
-        self.state.batch.unrecorded.push(spoken.recording());
-        self.release_flow_recording_quota(spoken.room_ms);
+    pub(crate) fn discard_spoken_answer(&mut self, spoken: &RecordedAnswer) {
+        self.state.batch.discarded_recordings.push(spoken.recording());
+        self.release_flow_recording_quota(spoken.quota_ms);
     }
 
     /// Saves the partial recording when a call ends during a `record` step.
     pub(crate) fn stop_spoken_answer(&mut self, id: CallId) {
         if let Some(spoken) = self.take_spoken_answer(id) {
-            self.keep_words(id, spoken);
+            self.commit_spoken_answer(id, spoken);
         }
     }
 
     /// Commits the recording when the caller leaves the step: the CDR references it, and its mailbox, if any, receives
     /// a message. If the mailbox has filled up, the recording stays with the call only.
-    fn keep_words(&mut self, id: CallId, spoken: SpokenAnswer) {
+    fn commit_spoken_answer(&mut self, id: CallId, spoken: RecordedAnswer) {
         // If the caller finished the recording, its step has already checked it for silence.
-        let is_unscreened = !spoken.speaking.is_done && self.has_level(3);
-        let Some(spoken) = self.finish_words(id, spoken) else {
+        let awaits_silence_check = !spoken.capture.is_done && self.has_level(3);
+        let Some(spoken) = self.finish_spoken_answer(id, spoken) else {
             return;
         };
         let recording = spoken.recording();
@@ -174,26 +174,26 @@ impl Engine {
         let (Some(RecordingOwner::Mailbox(mailbox)), Some(call)) = (&spoken.owner, self.state.calls.get(&id)) else {
             return;
         };
-        let since = spoken.speaking.spoken.since;
+        let since = spoken.capture.recording.since;
         let message = VoicemailRow {
-            ended_at: Some(since.plus(spoken.room_ms)),
-            is_unscreened,
+            ended_at: Some(since.plus(spoken.quota_ms)),
+            awaits_silence_check,
             ..self.new_voicemail(call, recording, mailbox, since)
         };
         if self.store_voicemail(message) {
-            self.release_flow_recording_quota(spoken.room_ms);
+            self.release_flow_recording_quota(spoken.quota_ms);
         }
     }
 
     /// Records the caller's DTMF choice or spoken answer in the CDR and emits an event.
-    pub(crate) fn record_menu_choice(&mut self, id: CallId, keys: String) {
+    pub(crate) fn record_menu_choice(&mut self, id: CallId, choice: String) {
         let call = self.state.calls.get_mut(&id);
         let Some(last) = call.and_then(|call| call.menus.last_mut()) else {
             return;
         };
-        let fields = [("menu", Value::from(last.script.to_string())), ("keys", keys.as_str().into())];
-        if last.keys.len() < limits::ANSWERS_PER_MENU {
-            last.keys.push(keys);
+        let fields = [("menu", Value::from(last.script.to_string())), ("keys", choice.as_str().into())];
+        if last.inputs.len() < limits::ANSWERS_PER_MENU {
+            last.inputs.push(choice);
         }
         self.event("call.menu_answered", id, fields);
     }

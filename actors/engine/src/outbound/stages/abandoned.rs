@@ -31,7 +31,7 @@ impl StageHandler for AbandonMessage {
 
     fn on_playback_finished(&self, engine: &mut Engine, call: CallId) {
         let (step, timeout_ms) = match self.step {
-            AbandonStep::Message(_) => (AbandonStep::Offer, limits::TELLING_MS),
+            AbandonStep::Message(_) => (AbandonStep::Offer, limits::ANNOUNCEMENT_TIMEOUT_MS),
             AbandonStep::Offer => (AbandonStep::Input, limits::OPT_OUT_WAIT_MS),
             AbandonStep::Input => return engine.clear_call(call, ABANDONED),
         };
@@ -39,8 +39,8 @@ impl StageHandler for AbandonMessage {
         engine.enter_abandon_step(call, Self { step, until, language: self.language, waiting_since: None });
     }
 
-    fn on_dtmf(&self, engine: &mut Engine, call: CallId, key: DtmfDigit) {
-        if let Some(row) = engine.state.calls.get(&call).filter(|row| row.accepts_opt_out(key))
+    fn on_dtmf(&self, engine: &mut Engine, call: CallId, digit: DtmfDigit) {
+        if let Some(row) = engine.state.calls.get(&call).filter(|row| row.accepts_opt_out(digit))
             && let Some(task) = &row.task
         {
             engine.state.batch.tasks.opt_outs.push((row.tenant.clone(), task.number, call));
@@ -60,7 +60,7 @@ impl Engine {
         let stage = AbandonMessage {
             step: AbandonStep::Message(spec.and_then(|spec| spec.dialer.abandon_message)),
             language: queue.map(|queue| queue.treatment.language).unwrap_or_default(),
-            until: self.state.meta.now.plus(limits::TELLING_MS),
+            until: self.state.meta.now.plus(limits::ANNOUNCEMENT_TIMEOUT_MS),
             waiting_since: self.has_level(3).then_some(waiting_since),
         };
         self.enter_abandon_step(id, stage);

@@ -63,7 +63,7 @@ impl Engine {
             return None;
         };
         // An agent who is rung this late could not answer in time.
-        if self.state.meta.now.since(since) + limits::CONNECT_LEFT_MS > limits::CONNECT_MS {
+        if self.state.meta.now.since(since) + limits::CONNECT_REMAINING_MIN_MS > limits::CONNECT_MS {
             return None;
         }
         let ready = self.campaign_agents(key).filter(|(agent, row)| row.answers_promptly && self.is_ready_now(agent));
@@ -77,7 +77,7 @@ impl Engine {
             return None;
         }
         let agent = row.id.clone();
-        let auto_answer = self.site(&key.0)?.agents.get(&agent)?.auto_answer && !row.seated_by_other;
+        let auto_answer = self.site(&key.0)?.agents.get(&agent)?.auto_answer && !row.signed_in_by_supervisor;
         let call = self.state.calls.get_mut(&id)?;
         call.stage = Stage::Connecting(AwaitingAgent { since, auto_answer });
         call.task.as_mut()?.agent = agent;
@@ -89,12 +89,12 @@ impl Engine {
 
     fn record_task_agent(&mut self, rows: &mut dyn Rows, id: CallId) -> Option<()> {
         let call = self.state.calls.get(&id)?;
-        let own = call.task.as_ref()?;
-        let before = read_task(rows, &call.tenant, own.id)?;
+        let call_task = call.task.as_ref()?;
+        let before = read_task(rows, &call.tenant, call_task.id)?;
         let mut task = before.clone();
-        task.attempt_mut(id)?.agent = own.agent.clone();
+        task.attempt_mut(id)?.agent = call_task.agent.clone();
         if let TaskState::Dialling { agent, .. } = &mut task.state {
-            agent.clone_from(&own.agent);
+            agent.clone_from(&call_task.agent);
         }
         self.task_event("task.connected", &task, Some(id));
         self.write_task(rows, Some(&before), task);

@@ -14,18 +14,18 @@ use crate::Engine;
 use crate::call::stages::playback::PlaybackStage;
 
 /// The call was answered, but no person was reached.
-const UNREACHED: (Disposition, Cause) = (Disposition::NoAnswer, Cause::NORMAL);
+const NOT_REACHED: (Disposition, Cause) = (Disposition::NoAnswer, Cause::NORMAL);
 
 impl PlaybackStage for MachineDetection {
     fn ending(&self, _cause: Cause) -> (Disposition, Cause) {
-        UNREACHED
+        NOT_REACHED
     }
 
     fn on_timeout(&self, engine: &mut Engine, call: CallId) {
         match self.phase {
             _ if engine.state.meta.now < self.until => {}
             AmdPhase::Classify => engine.amd_ended(call, AmdResult::Unknown),
-            AmdPhase::AwaitBeep => engine.clear_call(call, UNREACHED),
+            AmdPhase::AwaitBeep => engine.clear_call(call, NOT_REACHED),
         }
     }
 }
@@ -63,7 +63,7 @@ impl Engine {
         match (result, self.campaign_content(id).and_then(|content| content.amd_flow.clone())) {
             (AmdResult::Machine, Some(_)) => self.begin_amd(id, AmdPhase::AwaitBeep, limits::AMD_GREETING_MS),
             (AmdResult::GreetingEnded, Some(flow)) => self.enter_campaign_flow(id, flow),
-            (AmdResult::Machine | AmdResult::GreetingEnded, None) => self.clear_call(id, UNREACHED),
+            (AmdResult::Machine | AmdResult::GreetingEnded, None) => self.clear_call(id, NOT_REACHED),
             (AmdResult::Human | AmdResult::Unknown, _) => {
                 if self.play_campaign(id).is_none() {
                     // The callee has been waiting since the end of the greeting, which AMD recognises only after a

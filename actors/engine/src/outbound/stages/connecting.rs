@@ -27,8 +27,8 @@ impl StageHandler for AwaitingAgent {
     }
 
     fn on_leg_ended(&self, engine: &mut Engine, call: CallId, leg: &LegRow) {
-        let is_refusal = leg.want == DesiredLegState::Alert && matches!(leg.role, LegRole::Extension(_));
-        if is_refusal && engine.state.calls.get(&call).is_some_and(CallRow::needs_agent) {
+        let is_declined = leg.desired == DesiredLegState::Alert && matches!(leg.role, LegRole::Extension(_));
+        if is_declined && engine.state.calls.get(&call).is_some_and(CallRow::needs_agent) {
             engine.task_offer_missed(call);
             engine.withdraw_agent(call);
         }
@@ -40,7 +40,7 @@ impl StageHandler for AwaitingAgent {
             return;
         }
         // An agent who was rung only just before the deadline has not missed the call.
-        let is_slow = |leg: &LegRow| is_ringing_leg(leg) && now.since(leg.started_at) > limits::PROMPT_ANSWER_MS;
+        let is_slow = |leg: &LegRow| is_ringing_leg(leg) && now.since(leg.started_at) > limits::FAST_ANSWER_MS;
         if engine.state.calls.get(&call).is_some_and(|row| row.legs.iter().any(is_slow)) {
             engine.task_offer_missed(call);
         }
@@ -54,17 +54,17 @@ impl StageHandler for AwaitingAgent {
 }
 
 impl Engine {
-    fn connect_agent(&mut self, id: CallId, own: &LegRow) -> Option<()> {
-        let LegRole::Extension(extension) = &own.role else {
+    fn connect_agent(&mut self, id: CallId, agent_leg: &LegRow) -> Option<()> {
+        let LegRole::Extension(extension) = &agent_leg.role else {
             return None;
         };
         let call = self.state.calls.get_mut(&id)?;
         let (callee, key) = (call.callee()?.id, call.campaign_key()?);
         call.from = Caller::from_extension(extension.clone());
         call.placed_by = call.task.as_ref().map(|task| task.agent.clone());
-        call.leg_mut(own.id)?.role = LegRole::Caller;
+        call.leg_mut(agent_leg.id)?.role = LegRole::Caller;
         // The first leg is the caller's.
-        call.legs.sort_by_key(|leg| leg.id != own.id);
+        call.legs.sort_by_key(|leg| leg.id != agent_leg.id);
         self.campaign_row_mut(&key).dialer.surplus.remove(&id);
         self.state.batch.tasks.connected.push(id);
         self.set_pacing_result(id, PredictiveCallStatus::Connected);
@@ -79,8 +79,8 @@ impl Engine {
         let Some(call) = self.state.calls.get_mut(&id) else {
             return;
         };
-        for leg in call.legs.iter_mut().filter(|leg| leg.is_live() && leg.want == DesiredLegState::Alert) {
-            leg.want = DesiredLegState::End(Cause::CANCELLED);
+        for leg in call.legs.iter_mut().filter(|leg| leg.is_live() && leg.desired == DesiredLegState::Alert) {
+            leg.desired = DesiredLegState::End(Cause::CANCELLED);
         }
         if let Some(task) = &mut call.task {
             task.agent = AgentId::from("");

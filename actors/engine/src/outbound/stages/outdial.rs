@@ -39,14 +39,14 @@ impl Engine {
         };
         call.legs.sort_by_key(|leg| leg.id != callee);
         for leg in call.legs.iter_mut().filter(|leg| leg.is_live()) {
-            leg.want = if leg.id == callee { DesiredLegState::Answer } else { DesiredLegState::End(Cause::ELSEWHERE) };
+            leg.desired = if leg.id == callee { DesiredLegState::Answer } else { DesiredLegState::End(Cause::ANSWERED_ELSEWHERE) };
         }
         if !call.is_customer_first() {
             self.screen_callee(id);
             return;
         }
-        let (tenant, second) = (call.tenant.clone(), Caller::from_extension(call.from.number.as_str().into()));
-        let destination = self.route_dialled(&tenant, &second, &second.number);
+        let (tenant, second_party) = (call.tenant.clone(), Caller::from_extension(call.from.number.as_str().into()));
+        let destination = self.route_dialled(&tenant, &second_party, &second_party.number);
         if let Some(ending) = self.route_answered_customer((id, callee), destination) {
             self.fail_call(id, ending);
         }

@@ -25,8 +25,8 @@ impl StageHandler for Preview {
         }
     }
 
-    fn on_dtmf(&self, engine: &mut Engine, call: CallId, key: DtmfDigit) {
-        if key.as_char() == DIAL_DIGIT {
+    fn on_dtmf(&self, engine: &mut Engine, call: CallId, digit: DtmfDigit) {
+        if digit.as_char() == DIAL_DIGIT {
             engine.dial_preview(call);
         }
     }

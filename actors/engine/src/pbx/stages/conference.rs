@@ -13,15 +13,15 @@ use strowger_model::pbx::dial_plan::{Destination, route};
 use strowger_model::pbx::transfer::{Transfer, TransferProgress};
 
 use crate::Engine;
-use crate::call::legs::{is_conference_invite, make_fork_room};
+use crate::call::legs::{is_conference_invite, reserve_fork_slots};
 use crate::call::stages::StageHandler;
 
 impl StageHandler for Conference {
     fn on_answer(&self, engine: &mut Engine, call: CallId, leg: &LegRow) {
         match leg.role {
-            LegRole::Extension(_) | LegRole::Trunk(..) => engine.is_added(call, leg),
+            LegRole::Extension(_) | LegRole::Trunk(..) => engine.added_party_answered(call, leg),
             LegRole::Caller | LegRole::Agent(_) | LegRole::Supervisor(_) => {
-                engine.mark_ending(call, leg.id, Cause::ELSEWHERE);
+                engine.mark_ending(call, leg.id, Cause::ANSWERED_ELSEWHERE);
             }
         }
     }
@@ -32,11 +32,11 @@ impl StageHandler for Conference {
 
     fn on_leg_ended(&self, engine: &mut Engine, call: CallId, leg: &LegRow) {
         if self.parties.contains(&leg.id) {
-            return engine.leaves_conference(call, leg);
+            return engine.party_left_conference(call, leg);
         }
         // An external attempt has failed, so fail over to the next one.
-        let is_outside = matches!(leg.role, LegRole::Trunk(..)) && leg.want == DesiredLegState::Alert;
-        if is_outside && leg.cause.is_some_and(Engine::is_failover_cause) {
+        let is_trunk_attempt = matches!(leg.role, LegRole::Trunk(..)) && leg.desired == DesiredLegState::Alert;
+        if is_trunk_attempt && leg.cause.is_some_and(Engine::is_failover_cause) {
             let _ = engine.dial_out(call, leg.forwarded.clone());
         }
         engine.collapse_conference(call);
@@ -60,26 +60,26 @@ impl Engine {
     pub(crate) fn conference_consulted(&mut self, id: CallId) -> bool {
         let now = self.state.meta.now;
         let parties = self.state.calls.get(&id).and_then(|call| {
-            let asks = call.consulting_leg()?;
-            let asked = call.consult_peer(asks)?.id;
-            Some([call.caller()?.id, asks, asked])
+            let initiator = call.consulting_leg()?;
+            let consulted = call.consult_peer(initiator)?.id;
+            Some([call.caller()?.id, initiator, consulted])
         });
         let Some(parties) = parties else {
             return false;
         };
-        self.set_transfer_progress(id, TransferProgress::Over(Cause::JOINED));
+        self.set_transfer_progress(id, TransferProgress::Finished(Cause::JOINED));
         // The initiator no longer has a party on hold, and may hang up at any time.
         if let Some(last) = self.last_transfer(id) {
-            last.since = last.since.before(limits::TRANSFER_LEFT_MS);
+            last.since = last.since.before(limits::TRANSFER_GRACE_MS);
         }
         if let Some(call) = self.state.calls.get_mut(&id) {
             call.stage = Stage::Conference(Conference { parties: parties.to_vec(), ..Conference::default() });
             call.update_hold_time(now);
         }
-        self.look_at_agent(id);
-        let [.., asked] = parties;
-        self.add_receiver(id, asked);
-        self.party_event(id, "call.party_added", asked);
+        self.refresh_agent_state(id);
+        let [.., consulted] = parties;
+        self.add_receiver(id, consulted);
+        self.party_event(id, "call.party_added", consulted);
         true
     }
 
@@ -88,19 +88,19 @@ impl Engine {
         let call = self.state.calls.get(&id).ok_or(Cause::FAILURE)?;
         let tenant = call.tenant.clone();
         let site = self.site(&tenant).ok_or(Cause::FAILURE)?;
-        let leads_to = route(site, |hours| self.is_open(&tenant, hours), by, to);
+        let destination = route(site, |hours| self.is_open(&tenant, hours), by, to);
         let call = self.state.calls.get_mut(&id).ok_or(Cause::FAILURE)?;
-        make_fork_room(call);
-        let conference = call.open_up().ok_or(Cause::CONGESTION)?;
+        reserve_fork_slots(call);
+        let conference = call.ensure_conference().ok_or(Cause::CONGESTION)?;
         conference.rings_since = now;
         call.update_hold_time(now);
-        let refused = match leads_to {
-            Destination::Extension(extension) => self.ring_to_add(id, extension),
+        let failure = match destination {
+            Destination::Extension(extension) => self.ring_added_party(id, extension),
             Destination::Trunk { to, .. } => match &by.extension {
                 Some(by) => {
                     let forwarded = ForwardInfo::new(by, &to, ForwardReason::Transfer, None);
-                    let refused = self.ring_trunk(id, None, Some(forwarded));
-                    refused.map(|(_, cause)| cause)
+                    let failure = self.ring_trunk(id, None, Some(forwarded));
+                    failure.map(|(_, cause)| cause)
                 }
                 None => Some(Cause::FORBIDDEN),
             },
@@ -116,14 +116,14 @@ impl Engine {
         };
         self.state.set_deadline(now.plus(limits::TRANSFER_RING_MS), Deadline::Call(id));
         self.collapse_conference(id);
-        refused.map_or(Ok(()), Err)
+        failure.map_or(Ok(()), Err)
     }
 
     /// Rings an extension that is being added. Its forwarding settings do not apply.
-    fn ring_to_add(&mut self, id: CallId, extension: Extension) -> Option<Cause> {
+    fn ring_added_party(&mut self, id: CallId, extension: Extension) -> Option<Cause> {
         let call = self.state.calls.get(&id)?;
-        let is_there = |leg: &LegRow| self.party_at(call, leg).extension.as_ref() == Some(&extension);
-        if call.connected_legs().any(is_there) {
+        let is_on_call = |leg: &LegRow| self.party_at(call, leg).extension.as_ref() == Some(&extension);
+        if call.connected_legs().any(is_on_call) {
             return Some(Cause::from_status(482));
         }
         let key = (call.tenant.clone(), extension);
@@ -131,19 +131,19 @@ impl Engine {
             return Some(Cause::BUSY);
         }
         let targets = self.extension_targets(&key);
-        let refused = self.add_legs(id, &LegRole::Extension(key.1), targets, None);
-        refused.map(|(_, cause)| cause)
+        let failure = self.add_legs(id, &LegRole::Extension(key.1), targets, None);
+        failure.map(|(_, cause)| cause)
     }
 
     /// Redials the parties that were being added when the call moved to another node, with a fresh ring timeout.
-    pub(crate) fn redial_added_parties<'r>(&mut self, id: CallId, rung: impl Iterator<Item = &'r LegRole>) {
+    pub(crate) fn redial_added_parties<'r>(&mut self, id: CallId, roles: impl Iterator<Item = &'r LegRole>) {
         let call = self.state.calls.get(&id);
         if call.is_none_or(|call| call.conference().is_none()) {
             return;
         }
-        for role in rung {
+        for role in roles {
             if let LegRole::Extension(extension) = role {
-                self.ring_to_add(id, extension.clone());
+                self.ring_added_party(id, extension.clone());
             }
         }
         let until = self.state.meta.now.plus(limits::TRANSFER_RING_MS);
@@ -152,7 +152,7 @@ impl Engine {
     }
 
     /// Joins an added party that has answered, and cancels its other phones.
-    fn is_added(&mut self, id: CallId, leg: &LegRow) {
+    fn added_party_answered(&mut self, id: CallId, leg: &LegRow) {
         let now = self.state.meta.now;
         let Some(call) = self.state.calls.get_mut(&id) else {
             return;
@@ -164,11 +164,11 @@ impl Engine {
             return self.mark_ending(id, leg.id, Cause::CONGESTION);
         }
         conference.parties.push(leg.id);
-        for one in call.legs.iter_mut().filter(|one| one.is_live()) {
-            if one.id == leg.id {
-                one.want = DesiredLegState::Answer;
-            } else if one.want == DesiredLegState::Alert && one.role == leg.role {
-                one.want = DesiredLegState::End(Cause::ELSEWHERE);
+        for row in call.legs.iter_mut().filter(|leg| leg.is_live()) {
+            if row.id == leg.id {
+                row.desired = DesiredLegState::Answer;
+            } else if row.desired == DesiredLegState::Alert && row.role == leg.role {
+                row.desired = DesiredLegState::End(Cause::ANSWERED_ELSEWHERE);
             }
         }
         call.answered_at.get_or_insert(now);
@@ -178,50 +178,50 @@ impl Engine {
 
     /// Turns a supervisor's monitoring leg into a conference party. Returns false if the call is not connected or is
     /// full.
-    pub(crate) fn barge_in(&mut self, id: CallId, leg: LegId, at: &Extension) -> bool {
+    pub(crate) fn barge_in(&mut self, id: CallId, leg: LegId, extension: &Extension) -> bool {
         let now = self.state.meta.now;
         let Some(call) = self.state.calls.get_mut(&id) else {
             return false;
         };
-        let Some(conference) = call.open_up() else {
+        let Some(conference) = call.ensure_conference() else {
             return false;
         };
         conference.parties.push(leg);
         if let Some(leg) = call.leg_mut(leg) {
-            leg.role = LegRole::Extension(at.clone());
+            leg.role = LegRole::Extension(extension.clone());
         }
         call.update_hold_time(now);
-        self.look_at_agent(id);
+        self.refresh_agent_state(id);
         self.party_event(id, "call.party_added", leg);
         true
     }
 
     /// Returns a supervisor who barged in to silent monitoring. Returns false unless two other parties remain.
-    pub(crate) fn return_to_monitoring(&mut self, id: CallId, leg: LegId, at: &Extension) -> bool {
+    pub(crate) fn return_to_monitoring(&mut self, id: CallId, leg: LegId, extension: &Extension) -> bool {
         let Some(call) = self.state.calls.get_mut(&id) else {
             return false;
         };
-        let was_first = call.is_first(leg);
+        let was_first = call.is_first_leg(leg);
         let Stage::Conference(conference) = &mut call.stage else {
             return false;
         };
         if conference.parties.len() < 3 || !conference.parties.contains(&leg) {
             return false;
         }
-        conference.parties.retain(|one| *one != leg);
+        conference.parties.retain(|id| *id != leg);
         let first = conference.parties.first().copied();
         if let Some(first) = first.filter(|_| was_first) {
             call.move_leg_first(first);
         }
         if let Some(leg) = call.leg_mut(leg) {
-            leg.role = LegRole::Supervisor(at.clone());
+            leg.role = LegRole::Supervisor(extension.clone());
         }
         self.party_event(id, "call.party_left", leg);
         self.collapse_conference(id);
         true
     }
 
-    fn leaves_conference(&mut self, id: CallId, leg: &LegRow) {
+    fn party_left_conference(&mut self, id: CallId, leg: &LegRow) {
         let Some(call) = self.state.calls.get_mut(&id) else {
             return;
         };
@@ -232,35 +232,35 @@ impl Engine {
             return self.party_left_room(id, leg);
         }
         if conference.parties.len() == 2 {
-            return self.leaves_the_other(id, leg);
+            return self.party_left_during_invite(id, leg);
         }
-        conference.parties.retain(|one| *one != leg.id);
-        let stay = conference.parties.clone();
+        conference.parties.retain(|id| *id != leg.id);
+        let remaining = conference.parties.clone();
         let was_first = call.is_caller_leg(leg);
         if was_first {
             // The first leg is the party being served, so prefer one that is not an agent.
-            let is_agents = |one: &&LegId| {
-                let row = call.leg(**one);
+            let is_agent_leg = |id: &&LegId| {
+                let row = call.leg(**id);
                 row.is_some_and(|row| matches!(row.role, LegRole::Agent(_)))
             };
-            let mut others = stay.iter().filter(|one| !is_agents(one));
-            if let Some(first) = others.next().or(stay.first()).copied() {
+            let mut others = remaining.iter().filter(|id| !is_agent_leg(id));
+            if let Some(first) = others.next().or(remaining.first()).copied() {
                 call.move_leg_first(first);
             }
         }
-        let serves = matches!(&leg.role, LegRole::Agent(own) if call.agent.as_ref() == Some(own));
+        let is_serving_agent = matches!(&leg.role, LegRole::Agent(agent) if call.agent.as_ref() == Some(agent));
         let is_served = was_first && (call.agent.is_some() || call.transfers.is_empty());
         // The agent of a campaign call is its caller.
         let is_campaign_agent = leg.role == LegRole::Caller && call.task.is_some() && call.agent.is_none();
-        if serves || is_served || is_campaign_agent && self.has_level(3) {
-            self.count_talk_so_far(id, leg);
+        if is_serving_agent || is_served || is_campaign_agent && self.has_level(3) {
+            self.close_talk_segment(id, leg);
         }
         self.party_event(id, "call.party_left", leg.id);
         self.collapse_conference(id);
     }
 
     /// One of two parties hung up while a third was ringing, so the call ends like any bridged call.
-    fn leaves_the_other(&mut self, id: CallId, leg: &LegRow) {
+    fn party_left_during_invite(&mut self, id: CallId, leg: &LegRow) {
         self.cancel_conference_invites(id);
         self.collapse_conference(id);
         let call = self.state.calls.get(&id);
@@ -271,32 +271,32 @@ impl Engine {
 
     /// Closes and counts the current talk segment when the serving agent or the served party leaves. The remaining
     /// parties start a new segment.
-    fn count_talk_so_far(&mut self, id: CallId, left: &LegRow) {
+    fn close_talk_segment(&mut self, id: CallId, departed: &LegRow) {
         let now = self.state.meta.now;
         let Some(call) = self.state.calls.get(&id) else {
             return;
         };
-        let by = self.party_at(call, left).number;
+        let by = self.party_at(call, departed).number;
         let to = call.connected_legs().last().map(|last| self.party_at(call, last).number);
         let tenant = call.tenant.clone();
-        let is_own = |last: &Transfer| last.progress == TransferProgress::Over(Cause::JOINED) && last.talk.is_none();
-        let is_noted = call.transfers.last().is_some_and(is_own);
-        if let Some(call) = self.state.calls.get_mut(&id).filter(|_| !is_noted) {
+        let is_open_join = |last: &Transfer| last.progress == TransferProgress::Finished(Cause::JOINED) && last.period.is_none();
+        let is_recorded = call.transfers.last().is_some_and(is_open_join);
+        if let Some(call) = self.state.calls.get_mut(&id).filter(|_| !is_recorded) {
             call.transfers.push(Transfer {
-                progress: TransferProgress::Over(Cause::JOINED),
-                since: now.before(limits::TRANSFER_LEFT_MS),
-                asks_first: true,
-                ..Transfer::new(left.id, by, to.unwrap_or_default(), now)
+                progress: TransferProgress::Finished(Cause::JOINED),
+                since: now.before(limits::TRANSFER_GRACE_MS),
+                is_attended: true,
+                ..Transfer::new(departed.id, by, to.unwrap_or_default(), now)
             });
         }
-        self.end_transferor_talk(id);
+        self.end_transferor_segment(id);
         let Some(call) = self.state.calls.get_mut(&id) else {
             return;
         };
         call.answered_at.get_or_insert(now);
-        let talk = call.transfers.last().and_then(|last| last.talk.clone());
-        if let (LegRole::Agent(_), Some(talk)) = (&left.role, talk) {
-            self.count_transfer(id, &tenant, &talk);
+        let segment = call.transfers.last().and_then(|last| last.period.clone());
+        if let (LegRole::Agent(_), Some(segment)) = (&departed.role, segment) {
+            self.count_transfer(id, &tenant, &segment);
         }
     }
 
@@ -309,22 +309,22 @@ impl Engine {
         let Stage::Conference(conference) = &call.stage else {
             return;
         };
-        let [one, other] = conference.parties[..] else {
+        let [leg_id, other] = conference.parties[..] else {
             return;
         };
         if conference.room.is_some() || call.legs.iter().any(is_conference_invite) {
             return;
         }
-        let far = if call.is_first(one) { other } else { one };
+        let far = if call.is_first_leg(leg_id) { other } else { leg_id };
         call.stage = Stage::bridged(far);
         call.update_hold_time(now);
         self.assign_transferred_call(id, far);
-        self.look_at_agent(id);
+        self.refresh_agent_state(id);
         self.arm_hold_timeout(id);
     }
 
     /// Re-evaluates the agent's state, since whether the call counts as held may have changed.
-    fn look_at_agent(&mut self, id: CallId) {
+    fn refresh_agent_state(&mut self, id: CallId) {
         let call = self.state.calls.get(&id);
         let agent = call.and_then(|call| Some((call.tenant.clone(), call.agent.clone()?)));
         if let Some(agent) = agent {

@@ -17,12 +17,12 @@ use strowger_model::site::parse_personal_room;
 use crate::Engine;
 use crate::call::stages::{StageHandler, unanswered_ending};
 
-const TURNED_AWAY: (Disposition, Cause) = (Disposition::Rejected, Cause::FORBIDDEN);
+const REJECTED: (Disposition, Cause) = (Disposition::Rejected, Cause::FORBIDDEN);
 const FULL: (Disposition, Cause) = (Disposition::Busy, Cause::BUSY);
 
 impl StageHandler for ConferencePin {
     fn on_caller_answered(&self, engine: &mut Engine, call: CallId) {
-        engine.enter_if_open(call);
+        engine.enter_room_if_no_pin(call);
     }
 
     fn caller_hangup_ending(&self, cause: Cause) -> Option<(Disposition, Cause)> {
@@ -38,7 +38,7 @@ impl StageHandler for ConferencePin {
         if matches!(mode, Some(InCallDtmfMode::RoomPins { participant, .. }) if participant.is_empty()) {
             engine.enter_room(call, false);
         } else {
-            engine.announce_and_hang_up(call, (self.language, Announcement::PinRefused), TURNED_AWAY);
+            engine.announce_and_hang_up(call, (self.language, Announcement::PinRefused), REJECTED);
         }
     }
 }
@@ -55,25 +55,25 @@ impl Engine {
             return Some(Cause::FORBIDDEN);
         }
         let room = spec.name_for(number.to_owned(), by);
-        let inside = self.call_in_room(&call.tenant, &room);
-        if spec.personal && inside.is_none_or(|inside| inside.connected_legs().next().is_none()) {
+        let room_call = self.call_in_room(&call.tenant, &room);
+        if spec.personal && room_call.is_none_or(|room_call| room_call.connected_legs().next().is_none()) {
             return Some(Cause::EMPTY_ROOM);
         }
-        let is_closed = inside.is_some_and(|inside| {
-            is_locked(inside) || self.is_full_for(call, inside, participant_seats(inside, spec.people))
+        let is_closed = room_call.is_some_and(|room_call| {
+            is_locked(room_call) || self.is_full_for(call, room_call, participant_seats(room_call, spec.max_participants))
         });
         is_closed.then_some(Cause::BUSY)
     }
 
     /// Whether a room with `capacity` seats has none left for the call's first leg. One extension may take only a few
     /// seats, and never all.
-    fn is_full_for(&self, call: &CallRow, inside: &CallRow, most: usize) -> bool {
-        let comes = call.caller().map(|first| self.party_at(call, first));
-        let own = comes.and_then(|party| self.personal_extension(&call.tenant, &party));
-        let is_own = |leg: &&LegRow| own.is_some() && self.party_at(inside, leg).extension == own;
-        let places = inside.connected_legs().filter(is_own).count();
-        let own_most = limits::ROOM_PLACES_PER_EXTENSION.min(most.saturating_sub(1));
-        inside.connected_legs().count() >= most || places >= own_most
+    fn is_full_for(&self, call: &CallRow, room_call: &CallRow, capacity: usize) -> bool {
+        let joining = call.caller().map(|first| self.party_at(call, first));
+        let extension = joining.and_then(|party| self.personal_extension(&call.tenant, &party));
+        let is_same_extension = |leg: &&LegRow| extension.is_some() && self.party_at(room_call, leg).extension == extension;
+        let seats = room_call.connected_legs().filter(is_same_extension).count();
+        let extension_limit = limits::ROOM_SLOTS_PER_EXTENSION.min(capacity.saturating_sub(1));
+        room_call.connected_legs().count() >= capacity || seats >= extension_limit
     }
 
     /// Whether the call's first leg has a role that can be moved into a room's call.
@@ -91,7 +91,7 @@ impl Engine {
         number: String,
         by: Option<&Extension>,
     ) -> Option<(Disposition, Cause)> {
-        let until = self.state.meta.now.plus(limits::PIN_TYPED_MS);
+        let until = self.state.meta.now.plus(limits::PIN_TIMEOUT_MS);
         let tenant = self.state.calls.get(&id)?.tenant.clone();
         let Some(spec) = self.room_spec(&tenant, &number) else {
             return Some((Disposition::Failed, Cause::UNKNOWN_NUMBER));
@@ -102,52 +102,52 @@ impl Engine {
         let call = self.state.calls.get_mut(&id)?;
         call.greeting = greeting;
         call.stage =
-            Stage::ConferencePin(ConferencePin { room, wrong: 0, is_told: false, is_optional, until, language });
+            Stage::ConferencePin(ConferencePin { room, failures: 0, announces_failure: false, is_optional, until, language });
         let first = call.legs.first_mut()?;
-        first.want = DesiredLegState::Answer;
-        let is_up = first.seen == ObservedLegState::Answered;
+        first.desired = DesiredLegState::Answer;
+        let is_answered = first.observed == ObservedLegState::Answered;
         self.state.set_deadline(until, Deadline::Call(id));
-        if is_up {
-            self.enter_if_open(id);
+        if is_answered {
+            self.enter_room_if_no_pin(id);
         }
         None
     }
 
     /// Admits an answered caller immediately unless the room has a PIN.
-    fn enter_if_open(&mut self, id: CallId) {
+    fn enter_room_if_no_pin(&mut self, id: CallId) {
         let call = self.state.calls.get(&id);
-        let asks = call.is_some_and(|call| {
+        let needs_pin = call.is_some_and(|call| {
             let first = call.caller().map(|first| first.id);
             first.is_some_and(|first| self.pin_for(call, first).is_some())
         });
-        if !asks {
+        if !needs_pin {
             self.enter_room(id, false);
         }
     }
 
-    pub(crate) fn room_pin_entered(&mut self, id: CallId, leg: LegId, is_right: bool) {
-        if self.hot_desk_pin_entered(id, leg, is_right).is_some() {
+    pub(crate) fn room_pin_entered(&mut self, id: CallId, leg: LegId, is_correct: bool) {
+        if self.hot_desk_pin_entered(id, leg, is_correct).is_some() {
             return;
         }
-        let until = self.state.meta.now.plus(limits::PIN_TYPED_MS);
+        let until = self.state.meta.now.plus(limits::PIN_TIMEOUT_MS);
         let call = self.state.calls.get(&id);
         if call.is_none_or(|call| self.pin_for(call, leg).is_none()) {
             return;
         }
-        if is_right {
+        if is_correct {
             return self.enter_room(id, false);
         }
         self.event("call.pin_refused", id, []);
         let call = self.state.calls.get_mut(&id);
-        let Some(Stage::ConferencePin(entering)) = call.map(|call| &mut call.stage) else {
+        let Some(Stage::ConferencePin(pin_entry)) = call.map(|call| &mut call.stage) else {
             return;
         };
-        entering.wrong += 1;
-        entering.is_told = true;
-        entering.until = until;
-        let (language, is_last) = (entering.language, entering.wrong >= limits::PINS_TRIED);
+        pin_entry.failures += 1;
+        pin_entry.announces_failure = true;
+        pin_entry.until = until;
+        let (language, is_last) = (pin_entry.language, pin_entry.failures >= limits::PIN_ATTEMPTS);
         if is_last {
-            self.announce_and_hang_up(id, (language, Announcement::PinRefused), TURNED_AWAY);
+            self.announce_and_hang_up(id, (language, Announcement::PinRefused), REJECTED);
         } else {
             self.state.set_deadline(until, Deadline::Call(id));
         }
@@ -161,34 +161,34 @@ impl Engine {
     }
 
     fn call_in_room(&self, tenant: &TenantId, room: &str) -> Option<&CallRow> {
-        let is_there = |call: &&CallRow| call.tenant == *tenant && call.room() == Some(room);
-        self.state.calls.values().find(is_there)
+        let is_room_call = |call: &&CallRow| call.tenant == *tenant && call.room() == Some(room);
+        self.state.calls.values().find(is_room_call)
     }
 
     fn enter_room(&mut self, id: CallId, is_moderator: bool) {
         let Some(call) = self.state.calls.get(&id) else {
             return;
         };
-        let (Stage::ConferencePin(entering), Some(first)) = (&call.stage, call.caller()) else {
+        let (Stage::ConferencePin(pin_entry), Some(first)) = (&call.stage, call.caller()) else {
             return;
         };
-        let (tenant, room, leg) = (call.tenant.clone(), entering.room.clone(), first.id);
-        let language = entering.language;
-        let most = self.room_spec(&tenant, &room).map_or(0, |room| room.people);
-        let inside = self.call_in_room(&tenant, &room);
-        if !is_moderator && inside.is_some_and(is_locked) {
-            return self.announce_and_hang_up(id, (language, Announcement::RoomLocked), TURNED_AWAY);
+        let (tenant, room, leg) = (call.tenant.clone(), pin_entry.room.clone(), first.id);
+        let language = pin_entry.language;
+        let capacity = self.room_spec(&tenant, &room).map_or(0, |room| room.max_participants);
+        let room_call = self.call_in_room(&tenant, &room);
+        if !is_moderator && room_call.is_some_and(is_locked) {
+            return self.announce_and_hang_up(id, (language, Announcement::RoomLocked), REJECTED);
         }
-        let inside = inside.map(|other| {
-            let most = if is_moderator { most } else { participant_seats(other, most) };
-            (other.id, self.is_full_for(call, other, most))
+        let room_call = room_call.map(|other| {
+            let capacity = if is_moderator { capacity } else { participant_seats(other, capacity) };
+            (other.id, self.is_full_for(call, other, capacity))
         });
-        match inside {
+        match room_call {
             None => {
                 self.open_room(id, leg, room);
                 self.take_seat(id, leg, is_moderator);
             }
-            Some((_, true)) => self.announce_and_hang_up(id, (language, Announcement::RoomFull), FULL),
+            Some((_, true)) => self.announce_and_hang_up(id, (language, Announcement::ConferenceFull), FULL),
             Some((other, _)) if self.may_enter_rooms(id) => {
                 self.join_room((id, leg), other);
                 self.take_seat(other, leg, is_moderator);
@@ -223,7 +223,7 @@ impl Engine {
             return;
         }
         self.carry_opt_out(id, other);
-        let has_tones = self.has_tones(other);
+        let has_tones = self.room_has_tones(other);
         if let Some(call) = self.state.calls.get_mut(&other) {
             call.answered_at.get_or_insert(now);
             let alone_since = call.talk_ended_at.take().unwrap_or(now);
@@ -231,7 +231,7 @@ impl Engine {
             if let Stage::Conference(conference) = &mut call.stage {
                 conference.parties.push(leg);
                 if has_tones {
-                    conference.note(false);
+                    conference.trigger_tone(false);
                 }
             }
         }
@@ -247,7 +247,7 @@ impl Engine {
         }
     }
 
-    fn has_tones(&self, id: CallId) -> bool {
+    fn room_has_tones(&self, id: CallId) -> bool {
         let call = self.state.calls.get(&id);
         let spec = call.and_then(|call| self.room_spec(&call.tenant, call.room()?));
         spec.is_some_and(|room| room.tones)
@@ -257,7 +257,7 @@ impl Engine {
     pub(crate) fn party_left_room(&mut self, id: CallId, leg: &LegRow) {
         self.vacate_seat(id, leg.id, true);
         let now = self.state.meta.now;
-        let has_tones = self.has_tones(id);
+        let has_tones = self.room_has_tones(id);
         let Some(call) = self.state.calls.get_mut(&id) else {
             return;
         };
@@ -265,28 +265,28 @@ impl Engine {
         let Stage::Conference(conference) = &mut call.stage else {
             return;
         };
-        conference.parties.retain(|one| *one != leg.id);
+        conference.parties.retain(|id| *id != leg.id);
         if has_tones {
-            conference.note(true);
+            conference.trigger_tone(true);
         }
-        let (first, people) = (conference.parties.first().copied(), conference.parties.len());
+        let (first, remaining) = (conference.parties.first().copied(), conference.parties.len());
         let Some(first) = first else {
             return self.clear_call(id, (Disposition::Answered, Cause::NORMAL));
         };
         if was_first {
             call.move_leg_first(first);
         }
-        if people == 1 {
+        if remaining == 1 {
             call.talk_ended_at = call.answered_at.map(|answered| now.max(answered));
         }
         self.party_event(id, "call.party_left", leg.id);
-        if people == 1 && self.is_guest(id, first) {
+        if remaining == 1 && self.is_room_guest(id, first) {
             self.clear_call(id, (Disposition::Answered, Cause::NORMAL));
         }
     }
 
     /// Whether the party is a guest in another extension's personal room, where it must not be left alone.
-    fn is_guest(&self, id: CallId, leg: LegId) -> bool {
+    fn is_room_guest(&self, id: CallId, leg: LegId) -> bool {
         let call = self.state.calls.get(&id);
         let call = call.filter(|call| call.room().and_then(parse_personal_room).is_some());
         call.is_some_and(|call| {
@@ -304,12 +304,12 @@ impl Engine {
     }
 }
 
-fn is_locked(inside: &CallRow) -> bool {
-    inside.moderation().is_some_and(|room| room.is_locked)
+fn is_locked(room_call: &CallRow) -> bool {
+    room_call.moderation().is_some_and(|room| room.is_locked)
 }
 
 /// A room that waits for a moderator keeps a seat free for one.
-fn participant_seats(inside: &CallRow, seats: usize) -> usize {
-    let is_waiting = inside.moderation().is_some_and(|room| room.is_waiting);
+fn participant_seats(room_call: &CallRow, seats: usize) -> usize {
+    let is_waiting = room_call.moderation().is_some_and(|room| room.is_waiting);
     seats.saturating_sub(usize::from(is_waiting))
 }

@@ -26,15 +26,15 @@ impl StageHandler for Consulting {
     fn on_leg_ended(&self, engine: &mut Engine, call: CallId, leg: &LegRow) {
         let row = engine.state.calls.get(&call);
         let was_on_hold = row.is_some_and(|row| row.is_caller_leg(leg));
-        match self.asked {
-            Some(asked) if was_on_hold => engine.left_on_hold(call, self.asks, asked),
-            Some(asked) if leg.id == self.asks => engine.complete_attended_transfer(call, asked),
-            Some(asked) if leg.id == asked => {
+        match self.consulted {
+            Some(consulted) if was_on_hold => engine.held_party_left(call, self.initiator, consulted),
+            Some(consulted) if leg.id == self.initiator => engine.complete_attended_transfer(call, consulted),
+            Some(consulted) if leg.id == consulted => {
                 engine.recall_transfer(call, Cause::CANCELLED);
             }
             // No party has been consulted yet, so the call ends like any bridged call.
-            None if was_on_hold || leg.id == self.asks => {
-                engine.talk_again(call, self.asks);
+            None if was_on_hold || leg.id == self.initiator => {
+                engine.reconnect_held_party(call, self.initiator);
                 engine.bridged_leg_ended(call, leg);
             }
             _ => {}
@@ -42,8 +42,8 @@ impl StageHandler for Consulting {
     }
 
     fn on_deadline(&self, engine: &mut Engine, call: CallId) {
-        if self.asked.is_none() && self.until <= engine.state.meta.now {
-            engine.talk_again(call, self.asks);
+        if self.consulted.is_none() && self.until <= engine.state.meta.now {
+            engine.reconnect_held_party(call, self.initiator);
         }
     }
 }
@@ -59,24 +59,24 @@ impl Engine {
             return;
         };
         let codes = self.site(&call.tenant).map(|site| &site.codes);
-        let is = |code: Option<&String>| !digits.is_empty() && code == Some(&digits);
-        let is_code = is(codes.map(|codes| &codes.transfer));
-        let joins = is(codes.map(|codes| &codes.join));
-        let records = is(codes.map(|codes| &codes.record));
+        let matches = |code: Option<&String>| !digits.is_empty() && code == Some(&digits);
+        let is_transfer_code = matches(codes.map(|codes| &codes.transfer));
+        let is_join_code = matches(codes.map(|codes| &codes.join));
+        let is_record_code = matches(codes.map(|codes| &codes.record));
         if call.is_dialling_consult(leg) {
-            self.talk_again(id, leg);
-            if !is_code && !digits.is_empty() {
-                self.handle_refer(id, (leg, 0), digits, TransferMode::Here);
+            self.reconnect_held_party(id, leg);
+            if !is_transfer_code && !digits.is_empty() {
+                self.handle_refer(id, (leg, 0), digits, TransferMode::AttendedInCall);
             }
-        } else if joins && call.consulting_leg() == Some(leg) {
+        } else if is_join_code && call.consulting_leg() == Some(leg) {
             self.conference_consulted(id);
-        } else if is_code && (call.consulting_leg() == Some(leg) || call.transferor_leg() == Some(leg)) {
+        } else if is_transfer_code && (call.consulting_leg() == Some(leg) || call.transferor_leg() == Some(leg)) {
             self.cancel_consult(id);
-        } else if is_code {
-            self.await_number(id, leg);
+        } else if is_transfer_code {
+            self.await_consult_digits(id, leg);
         } else if self.room_opt_out_digit(call, leg).as_ref() == Some(&digits) {
             self.opt_out_of_recording(id);
-        } else if records {
+        } else if is_record_code {
             self.toggle_recording(id, leg);
         } else {
             self.handle_secure_dtmf_code(id, leg, &digits);
@@ -84,11 +84,11 @@ impl Engine {
     }
 
     /// Holds the other party while this leg dials the number to consult.
-    fn await_number(&mut self, id: CallId, leg: LegId) {
+    fn await_consult_digits(&mut self, id: CallId, leg: LegId) {
         let now = self.state.meta.now;
-        let until = now.plus(limits::ASKED_DIALLED_MS);
+        let until = now.plus(limits::CONSULT_DIAL_MS);
         let call = self.state.calls.get(&id);
-        let call = call.filter(|call| self.may_ask(call, leg));
+        let call = call.filter(|call| self.can_consult(call, leg));
         let other = call.and_then(|call| call.peers(leg).next());
         let Some(other) = other.map(|other| other.id) else {
             return;
@@ -99,22 +99,22 @@ impl Engine {
             return;
         };
         call.move_leg_first(other);
-        call.stage = Stage::Consulting(Consulting { asks: leg, asked: None, until });
+        call.stage = Stage::Consulting(Consulting { initiator: leg, consulted: None, until });
         call.update_hold_time(now);
         self.state.set_deadline(until, Deadline::Call(id));
     }
 
     /// Reconnects the leg with the held party once digit collection has ended.
-    fn talk_again(&mut self, id: CallId, leg: LegId) {
+    fn reconnect_held_party(&mut self, id: CallId, leg: LegId) {
         let now = self.state.meta.now;
         let Some(call) = self.state.calls.get_mut(&id) else {
             return;
         };
         call.stage = Stage::bridged(leg);
         // Without an earlier transfer, the caller goes back to being the first leg.
-        let is_callers = call.leg(leg).is_some_and(|leg| leg.role == LegRole::Caller);
+        let is_caller_leg = call.leg(leg).is_some_and(|leg| leg.role == LegRole::Caller);
         let other = call.caller().map(|other| other.id);
-        if let Some(other) = other.filter(|_| is_callers && call.transfers.is_empty()) {
+        if let Some(other) = other.filter(|_| is_caller_leg && call.transfers.is_empty()) {
             call.move_leg_first(leg);
             call.stage = Stage::bridged(other);
         }
@@ -122,7 +122,7 @@ impl Engine {
     }
 
     /// Ends the initiator's talk time and the hold time.
-    fn end_question(&mut self, id: CallId) {
+    fn end_consultation(&mut self, id: CallId) {
         let now = self.state.meta.now;
         let Some(call) = self.state.calls.get_mut(&id) else {
             return;
@@ -134,34 +134,34 @@ impl Engine {
         }
     }
 
-    pub(crate) fn complete_attended_transfer(&mut self, id: CallId, asked: LegId) {
-        self.end_question(id);
-        self.bridge(id, asked);
+    pub(crate) fn complete_attended_transfer(&mut self, id: CallId, consulted: LegId) {
+        self.end_consultation(id);
+        self.bridge(id, consulted);
     }
 
     pub(crate) fn cancel_consult(&mut self, id: CallId) {
         let call = self.state.calls.get(&id);
-        let asked = call.and_then(|call| call.consult_peer(call.consulting_leg()?));
-        if let Some(asked) = asked.map(|asked| asked.id) {
-            self.mark_ending(id, asked, Cause::NORMAL);
+        let consulted = call.and_then(|call| call.consult_peer(call.consulting_leg()?));
+        if let Some(consulted) = consulted.map(|consulted| consulted.id) {
+            self.mark_ending(id, consulted, Cause::NORMAL);
         }
         self.recall_transfer(id, Cause::CANCELLED);
     }
 
     /// Bridges the other two parties after the held party has hung up.
-    fn left_on_hold(&mut self, id: CallId, asks: LegId, asked: LegId) {
+    fn held_party_left(&mut self, id: CallId, initiator: LegId, consulted: LegId) {
         let now = self.state.meta.now;
-        self.end_question(id);
+        self.end_consultation(id);
         // Reorder first: the talk time of an agent on the first leg would keep running.
         if let Some(call) = self.state.calls.get_mut(&id) {
-            call.move_leg_first(asked);
+            call.move_leg_first(consulted);
         }
-        self.end_transferor_talk(id);
-        self.set_transfer_progress(id, TransferProgress::Over(Cause::CANCELLED));
+        self.end_transferor_segment(id);
+        self.set_transfer_progress(id, TransferProgress::Finished(Cause::CANCELLED));
         let Some(call) = self.state.calls.get_mut(&id) else {
             return;
         };
-        call.stage = Stage::bridged(asks);
+        call.stage = Stage::bridged(initiator);
         call.answered_at = Some(now);
         call.update_hold_time(now);
     }

@@ -23,45 +23,45 @@ impl Engine {
         self.mark_phone_reachable(station);
         let agent = self.agent_at(station);
         let result = match agent.clone() {
-            Some(agent) => self.agents_code(&code, &agent, station),
+            Some(agent) => self.run_agent_code(&code, &agent, station),
             None => Err(Rejection::NotFound(String::from("agent"))),
         };
-        let result = self.phones_code(&code, station).unwrap_or(result);
+        let result = self.run_extension_code(&code, station).unwrap_or(result);
         let report = FeatureCodeReport {
             language: self.agent_language(&station.0, agent.as_ref()),
             result: match result {
-                Ok(()) => ConfirmationTone::Done,
-                Err(_) => ConfirmationTone::Refused,
+                Ok(()) => ConfirmationTone::Success,
+                Err(_) => ConfirmationTone::Error,
             },
-            said: self.said_after(&code, agent.as_ref(), result.is_ok()),
+            phrases: self.result_phrases(&code, agent.as_ref(), result.is_ok()),
         };
         self.play_feature_result(id, report);
     }
 
-    pub(crate) fn report_no_task(&mut self, id: CallId, station: &TenantKey<Extension>, why: &Rejection) {
+    pub(crate) fn report_no_task(&mut self, id: CallId, station: &TenantKey<Extension>, reason: &Rejection) {
         let agent = self.agent_at(station);
         let row = agent.as_ref().and_then(|agent| self.state.agents.get(agent));
-        let mut said = vec![ReportPhrase::Refused];
-        match (why, row) {
-            (Rejection::CallersWait(waiting), _) => {
-                said.push(ReportPhrase::Waiting(u16::try_from(*waiting).unwrap_or(u16::MAX)));
+        let mut phrases = vec![ReportPhrase::Refused];
+        match (reason, row) {
+            (Rejection::CallersWaiting(waiting), _) => {
+                phrases.push(ReportPhrase::Waiting(u16::try_from(*waiting).unwrap_or(u16::MAX)));
             }
-            (_, Some(row)) => said.extend(self.state_said(row)),
-            (_, None) => said.push(ReportPhrase::NoAgent),
+            (_, Some(row)) => phrases.extend(self.state_phrases(row)),
+            (_, None) => phrases.push(ReportPhrase::NoAgent),
         }
         let report = FeatureCodeReport {
             language: self.agent_language(&station.0, agent.as_ref()),
-            result: ConfirmationTone::Refused,
-            said,
+            result: ConfirmationTone::Error,
+            phrases,
         };
         self.play_feature_result(id, report);
     }
 
     pub(crate) fn play_feature_result(&mut self, id: CallId, report: FeatureCodeReport) {
-        self.answer_in_stage(id, Stage::Reporting(report));
+        self.answer_in_stage(id, Stage::FeatureCodeResult(report));
     }
 
-    fn agents_code(
+    fn run_agent_code(
         &mut self,
         code: &FeatureCode,
         agent: &TenantKey<AgentId>,
@@ -70,8 +70,8 @@ impl Engine {
         match code {
             FeatureCode::SignIn => self.sign_in(agent, Some(station.1.clone())),
             FeatureCode::SignOut => self.sign_out(agent),
-            FeatureCode::Pause(place) => {
-                let reason = self.pause_reason(&station.0, *place);
+            FeatureCode::Pause(position) => {
+                let reason = self.pause_reason(&station.0, *position);
                 let reason = reason.ok_or_else(|| Rejection::NotFound(String::from("reason")))?;
                 self.pause(agent, reason)
             }
@@ -80,40 +80,40 @@ impl Engine {
                 self.set_ready(agent)
             }
             FeatureCode::ExtendWrapUp => self.extend_wrap_up(agent, limits::WRAP_EXTENSION_MS),
-            FeatureCode::Outcome(place) => {
-                self.dial_outcome(agent, *place)?;
+            FeatureCode::Outcome(position) => {
+                self.dial_outcome(agent, *position)?;
                 self.waive_required_fields(agent)
             }
             FeatureCode::Help => self.request_help(agent, String::new()),
             FeatureCode::State => Ok(()),
             // The node found no number to substitute for the code.
-            FeatureCode::CallAgain => Err(Rejection::NotFound(String::from("last caller"))),
+            FeatureCode::Redial => Err(Rejection::NotFound(String::from("last caller"))),
             // Handled at the end of the command.
             FeatureCode::NextTask => Err(Rejection::NotFound(String::from("task"))),
             FeatureCode::Forward(..)
-            | FeatureCode::ForwardNone
+            | FeatureCode::CancelForwarding
             | FeatureCode::DoNotDisturb(_)
             | FeatureCode::FollowMe { .. }
             | FeatureCode::Intercom(_)
             | FeatureCode::Page(_)
             | FeatureCode::NightMode(_)
             | FeatureCode::EchoTest
-            | FeatureCode::PickUp(_)
-            | FeatureCode::Messages(_) => Ok(()),
+            | FeatureCode::Pickup(_)
+            | FeatureCode::Voicemail(_) => Ok(()),
         }
     }
 
     /// Runs an extension feature code; `None` for an agent code.
-    fn phones_code(&mut self, code: &FeatureCode, station: &TenantKey<Extension>) -> Option<Result<(), Rejection>> {
+    fn run_extension_code(&mut self, code: &FeatureCode, station: &TenantKey<Extension>) -> Option<Result<(), Rejection>> {
         Some(match code {
             FeatureCode::Forward(when, to) => {
                 let changes = vec![ForwardChange { when: *when, to: to.clone() }];
-                let wish = ForwardRequest { changes, ..ForwardRequest::default() };
-                self.set_forwards(station, wish)
+                let request = ForwardRequest { changes, ..ForwardRequest::default() };
+                self.set_forwards(station, request)
             }
-            FeatureCode::ForwardNone => {
-                let wish = ForwardRequest { anew: true, ..ForwardRequest::default() };
-                self.set_forwards(station, wish)
+            FeatureCode::CancelForwarding => {
+                let request = ForwardRequest { replace_all: true, ..ForwardRequest::default() };
+                self.set_forwards(station, request)
             }
             FeatureCode::FollowMe { on, number } => {
                 let change = FollowMeChange {
@@ -129,15 +129,15 @@ impl Engine {
             | FeatureCode::Page(_)
             | FeatureCode::NightMode(_)
             | FeatureCode::EchoTest
-            | FeatureCode::PickUp(_)
-            | FeatureCode::Messages(_) => Err(Rejection::NotFound(String::from("call"))),
+            | FeatureCode::Pickup(_)
+            | FeatureCode::Voicemail(_) => Err(Rejection::NotFound(String::from("call"))),
             FeatureCode::SignIn
             | FeatureCode::SignOut
             | FeatureCode::Pause(_)
             | FeatureCode::Ready
             | FeatureCode::ExtendWrapUp
             | FeatureCode::Outcome(_)
-            | FeatureCode::CallAgain
+            | FeatureCode::Redial
             | FeatureCode::NextTask
             | FeatureCode::Help
             | FeatureCode::State => return None,
@@ -145,27 +145,27 @@ impl Engine {
     }
 
     /// The announcement that follows the tone.
-    fn said_after(&self, code: &FeatureCode, agent: Option<&TenantKey<AgentId>>, is_done: bool) -> Vec<ReportPhrase> {
-        let refused = (!is_done).then_some(ReportPhrase::Refused);
-        let of_phone = match code {
+    fn result_phrases(&self, code: &FeatureCode, agent: Option<&TenantKey<AgentId>>, succeeded: bool) -> Vec<ReportPhrase> {
+        let refused = (!succeeded).then_some(ReportPhrase::Refused);
+        let extension_phrases = match code {
             FeatureCode::Forward(_, Some(to)) => {
                 vec![ReportPhrase::ForwardsTo, ReportPhrase::Digits(to.clone())]
             }
             FeatureCode::Forward(_, None) => vec![ReportPhrase::ForwardEnded],
-            FeatureCode::ForwardNone => vec![ReportPhrase::ForwardsEnded],
+            FeatureCode::CancelForwarding => vec![ReportPhrase::ForwardsEnded],
             FeatureCode::FollowMe { on, number } => {
                 let digits = number.clone().map(ReportPhrase::Digits);
                 [ReportPhrase::FollowMe(*on)].into_iter().chain(digits).collect()
             }
-            FeatureCode::DoNotDisturb(true) => vec![ReportPhrase::Silent],
-            FeatureCode::DoNotDisturb(false) => vec![ReportPhrase::Rings],
+            FeatureCode::DoNotDisturb(true) => vec![ReportPhrase::DndOn],
+            FeatureCode::DoNotDisturb(false) => vec![ReportPhrase::DndOff],
             FeatureCode::Intercom(_)
             | FeatureCode::Page(_)
             | FeatureCode::NightMode(_)
             | FeatureCode::EchoTest
-            | FeatureCode::PickUp(_)
-            | FeatureCode::Messages(_) => Vec::new(),
-            FeatureCode::CallAgain => vec![ReportPhrase::NoLastCaller],
+            | FeatureCode::Pickup(_)
+            | FeatureCode::Voicemail(_) => Vec::new(),
+            FeatureCode::Redial => vec![ReportPhrase::NoLastCaller],
             FeatureCode::SignIn
             | FeatureCode::SignOut
             | FeatureCode::Pause(_)
@@ -179,30 +179,30 @@ impl Engine {
                 let Some(row) = row else {
                     return vec![ReportPhrase::NoAgent];
                 };
-                let first = match code {
-                    FeatureCode::Outcome(place) if is_done => self.outcome_said(row, *place),
-                    FeatureCode::Help if is_done => return vec![ReportPhrase::HelpCalled],
-                    FeatureCode::State => self.waiting_for(row).into_iter().collect(),
+                let details = match code {
+                    FeatureCode::Outcome(position) if succeeded => self.outcome_phrases(row, *position),
+                    FeatureCode::Help if succeeded => return vec![ReportPhrase::HelpRequested],
+                    FeatureCode::State => self.waiting_phrase(row).into_iter().collect(),
                     _ => Vec::new(),
                 };
-                let state = self.state_said(row);
-                return refused.into_iter().chain(first).chain(state).collect();
+                let state = self.state_phrases(row);
+                return refused.into_iter().chain(details).chain(state).collect();
             }
         };
         match (refused, code) {
-            (Some(_), FeatureCode::CallAgain) | (None, _) => of_phone,
+            (Some(_), FeatureCode::Redial) | (None, _) => extension_phrases,
             (Some(refused), _) => vec![refused],
         }
     }
 
-    fn outcome_said(&self, agent: &AgentRow, place: usize) -> Vec<ReportPhrase> {
-        let name = self.outcome_at(&(agent.tenant.clone(), agent.id.clone()), place);
-        let name = name.map(|(_, name)| named(&name.replace('/', ", "), place));
+    fn outcome_phrases(&self, agent: &AgentRow, position: usize) -> Vec<ReportPhrase> {
+        let name = self.outcome_at(&(agent.tenant.clone(), agent.id.clone()), position);
+        let name = name.map(|(_, name)| name_phrase(&name.replace('/', ", "), position));
         [ReportPhrase::Outcome].into_iter().chain(name).collect()
     }
 
     /// Announces the number of callers waiting in the agent's queues, if any.
-    fn waiting_for(&self, agent: &AgentRow) -> Option<ReportPhrase> {
+    fn waiting_phrase(&self, agent: &AgentRow) -> Option<ReportPhrase> {
         let site = self.site(&agent.tenant)?;
         let queues = site.agents.get(&agent.id)?.queues.iter();
         let waiting = queues.map(|queue| {
@@ -215,7 +215,7 @@ impl Engine {
     }
 
     /// Announces the agent's state, and the state that will follow the call or wrap-up.
-    fn state_said(&self, agent: &AgentRow) -> Vec<ReportPhrase> {
+    fn state_phrases(&self, agent: &AgentRow) -> Vec<ReportPhrase> {
         let phone = match self.phone_state(agent) {
             // The phone is busy only with this feature code call, unless a pause is pending on another call.
             PhoneState::Busy if agent.next_pause().is_none() => PhoneState::Free,
@@ -223,10 +223,10 @@ impl Engine {
         };
         let paused = |reason: Option<&str>| {
             let site = self.site(&agent.tenant);
-            let name = reason.and_then(|reason| reason_named(site?, reason));
+            let name = reason.and_then(|reason| pause_reason_phrase(site?, reason));
             [ReportPhrase::Paused].into_iter().chain(name)
         };
-        let mut said = match agent.state(phone) {
+        let mut phrases = match agent.state(phone) {
             AgentState::SignedOut => return vec![ReportPhrase::SignedOut],
             AgentState::Ready => return vec![ReportPhrase::Ready],
             AgentState::NoPhone => return vec![ReportPhrase::NoPhone],
@@ -236,24 +236,24 @@ impl Engine {
             }
             AgentState::WrapUp => vec![ReportPhrase::WrapUp],
         };
-        said.extend(agent.awaits_outcome().then_some(ReportPhrase::ChooseOutcome));
+        phrases.extend(agent.awaits_outcome().then_some(ReportPhrase::ChooseOutcome));
         if !agent.signed_in {
-            said.extend([ReportPhrase::Afterwards, ReportPhrase::SignedOut]);
+            phrases.extend([ReportPhrase::Afterwards, ReportPhrase::SignedOut]);
         } else if let Some(reason) = agent.next_pause() {
-            said.push(ReportPhrase::Afterwards);
-            said.extend(paused(Some(reason)));
+            phrases.push(ReportPhrase::Afterwards);
+            phrases.extend(paused(Some(reason)));
         }
-        said
+        phrases
     }
 }
 
-fn named(text: &str, place: usize) -> ReportPhrase {
-    ReportPhrase::Name { text: text.to_owned(), place: u16::try_from(place).unwrap_or(u16::MAX) }
+fn name_phrase(text: &str, position: usize) -> ReportPhrase {
+    ReportPhrase::Name { text: text.to_owned(), position: u16::try_from(position).unwrap_or(u16::MAX) }
 }
 
 /// Announces a pause reason, if the site lists it.
-fn reason_named(site: &Site, reason: &str) -> Option<ReportPhrase> {
+fn pause_reason_phrase(site: &Site, reason: &str) -> Option<ReportPhrase> {
     let mut pauses = site.pauses.iter();
-    let place = pauses.position(|pause| pause.reason == reason)?;
-    Some(named(reason, place + 1))
+    let position = pauses.position(|pause| pause.reason == reason)?;
+    Some(name_phrase(reason, position + 1))
 }

@@ -9,14 +9,14 @@ use crate::Engine;
 use crate::call::stages::StageHandler;
 
 /// The ending if the originating extension does not answer. It counts as abandoned, since that extension is the caller.
-const UNTAKEN: (Disposition, Cause) = (Disposition::Abandoned, Cause::NO_ANSWER);
+const UNANSWERED: (Disposition, Cause) = (Disposition::Abandoned, Cause::NO_ANSWER);
 
 impl StageHandler for Originating {
     fn on_answer(&self, engine: &mut Engine, call: CallId, leg: &LegRow) {
         match leg.role {
-            LegRole::Extension(_) => engine.prompted(call, leg.id, self),
+            LegRole::Extension(_) => engine.originator_answered(call, leg.id, self),
             LegRole::Caller | LegRole::Agent(_) | LegRole::Trunk(..) | LegRole::Supervisor(_) => {
-                engine.mark_ending(call, leg.id, Cause::ELSEWHERE);
+                engine.mark_ending(call, leg.id, Cause::ANSWERED_ELSEWHERE);
             }
         }
     }
@@ -27,59 +27,59 @@ impl StageHandler for Originating {
 
     fn on_leg_ended(&self, engine: &mut Engine, call: CallId, ended: &LegRow) {
         let row = engine.state.calls.get(&call);
-        let rings = |leg: &LegRow| leg.is_live() && leg.want == DesiredLegState::Alert;
-        if row.is_some_and(|row| !row.legs.iter().any(rings)) {
+        let is_ringing = |leg: &LegRow| leg.is_live() && leg.desired == DesiredLegState::Alert;
+        if row.is_some_and(|row| !row.legs.iter().any(is_ringing)) {
             // A campaign or case would mistake the phone's rejection for the customer's.
             let is_plain = engine.has_level(3) && row.is_some_and(|row| row.task.is_none() && row.case.is_none());
             let ending = match ended.cause.filter(|cause| is_plain && cause.status >= 400) {
                 Some(cause) if matches!(cause.status, 486 | 600) => (Disposition::Busy, cause),
                 Some(cause) => (Disposition::Abandoned, cause),
-                None => UNTAKEN,
+                None => UNANSWERED,
             };
-            engine.untaken(call, ending);
+            engine.originator_unanswered(call, ending);
         }
     }
 
     fn on_deadline(&self, engine: &mut Engine, call: CallId) {
         if self.until <= engine.state.meta.now {
-            engine.untaken(call, UNTAKEN);
+            engine.originator_unanswered(call, UNANSWERED);
         }
     }
 }
 
 impl Engine {
-    fn untaken(&mut self, id: CallId, ending: (Disposition, Cause)) {
+    fn originator_unanswered(&mut self, id: CallId, ending: (Disposition, Cause)) {
         self.task_offer_missed(id);
         self.clear_call(id, ending);
     }
 
     /// Makes the answering leg the caller, then dials the destination or plays the recording or TTS text.
-    fn prompted(&mut self, id: CallId, leg: LegId, wish: &Originating) {
+    fn originator_answered(&mut self, id: CallId, leg: LegId, request: &Originating) {
         let now = self.state.meta.now;
         let Some(call) = self.state.calls.get_mut(&id) else {
             return;
         };
-        let Some(place) = call.legs.iter().position(|one| one.id == leg) else {
+        let Some(index) = call.legs.iter().position(|row| row.id == leg) else {
             return;
         };
-        let mut own = call.legs.remove(place);
-        (own.role, own.want) = (LegRole::Caller, DesiredLegState::Answer);
+        let mut caller = call.legs.remove(index);
+        (caller.role, caller.desired) = (LegRole::Caller, DesiredLegState::Answer);
         for other in call.legs.iter_mut().filter(|other| other.is_live()) {
-            other.want = DesiredLegState::End(Cause::ELSEWHERE);
+            other.desired = DesiredLegState::End(Cause::ANSWERED_ELSEWHERE);
         }
-        call.legs.insert(0, own);
+        call.legs.insert(0, caller);
         if call.is_training() {
             return self.begin_training_script(id);
         }
-        if let Some(recording) = wish.plays {
+        if let Some(recording) = request.recording {
             call.stage = Stage::replaying(recording, now);
             return self.mark_recording_heard(recording);
         }
-        if let Some(report) = &wish.report {
-            call.stage = Stage::Reporting(report.clone());
+        if let Some(report) = &request.report {
+            call.stage = Stage::FeatureCodeResult(report.clone());
             return;
         }
-        if let Some(text) = &wish.says {
+        if let Some(text) = &request.text {
             call.stage = Stage::TtsPreview(TtsPreview { text: text.clone() });
             return;
         }
@@ -88,7 +88,7 @@ impl Engine {
         }
         self.restart_ring_timeout(id);
         self.task_offer_answered(id);
-        if let Some(ending) = self.dial_destination(id, wish.called) {
+        if let Some(ending) = self.dial_destination(id, request.called) {
             self.fail_call(id, ending);
         }
     }

@@ -14,7 +14,7 @@ use crate::call::stages::{StageHandler, unanswered_ending};
 impl StageHandler for Paging {
     fn on_answer(&self, engine: &mut Engine, call: CallId, leg: &LegRow) {
         if let Some(leg) = engine.state.calls.leg_mut(call, leg.id) {
-            leg.want = DesiredLegState::Answer;
+            leg.desired = DesiredLegState::Answer;
         }
         engine.advance_page(call, self);
     }
@@ -37,37 +37,37 @@ impl Engine {
     pub(crate) fn start_intercom(
         &mut self,
         id: CallId,
-        by: &TenantKey<Extension>,
+        caller: &TenantKey<Extension>,
         to: Extension,
     ) -> Option<(Disposition, Cause)> {
-        match self.intercom_rejection(by, &to) {
+        match self.intercom_rejection(caller, &to) {
             Some(Cause::BUSY) => return Some((Disposition::Busy, Cause::BUSY)),
             Some(cause) => return Some((Disposition::Rejected, cause)),
             None => {}
         }
-        let opts_out = self.site(&by.0)?.extensions.get(&to)?.no_intercom;
-        let targets = self.extension_targets(&(by.0.clone(), to.clone()));
-        let refused = self.ring(id, &LegRole::Extension(to), targets);
+        let opts_out = self.site(&caller.0)?.extensions.get(&to)?.no_intercom;
+        let targets = self.extension_targets(&(caller.0.clone(), to.clone()));
+        let failure = self.ring(id, &LegRole::Extension(to), targets);
         for leg in self.state.calls.get_mut(&id)?.legs.iter_mut().skip(1) {
-            leg.answers = !opts_out;
+            leg.auto_answer = !opts_out;
         }
-        refused
+        failure
     }
 
     /// Calls a paging group. On failure, returns the call's ending.
     pub(crate) fn start_page(
         &mut self,
         id: CallId,
-        by: &TenantKey<Extension>,
+        pager: &TenantKey<Extension>,
         number: &str,
     ) -> Option<(Disposition, Cause)> {
-        let members = match self.page_members(by, number) {
+        let members = match self.page_members(pager, number) {
             Ok(members) => members,
             Err(cause) => return Some((Disposition::Rejected, cause)),
         };
         let phones_max = (limits::LEGS_PER_CALL - 1) / members.len();
         for member in members {
-            let key = (by.0.clone(), member);
+            let key = (pager.0.clone(), member);
             for target in self.extension_targets(&key).into_iter().take(phones_max) {
                 self.add_leg(id, LegRole::Extension(key.1.clone()), target);
             }
@@ -76,7 +76,7 @@ impl Engine {
         let call = self.state.calls.get_mut(&id)?;
         call.stage = Stage::Paging(Paging { since });
         for leg in call.legs.iter_mut().skip(1) {
-            leg.answers = true;
+            leg.auto_answer = true;
         }
         for after_ms in [limits::PAGE_GATHER_MS, limits::PAGE_RING_MS, limits::PAGE_MS] {
             self.state.set_deadline(since.plus(after_ms), Deadline::Call(id));
@@ -95,15 +95,15 @@ impl Engine {
         let Some((pager, phones)) = call.legs.split_first_mut() else {
             return;
         };
-        let (mut any_rings, mut any_listens) = (false, false);
+        let (mut any_ringing, mut any_answered) = (false, false);
         for phone in phones.iter_mut().filter(|phone| phone.is_live()) {
-            if phone.want == DesiredLegState::Alert && elapsed_ms >= limits::PAGE_RING_MS {
-                phone.want = DesiredLegState::End(Cause::ELSEWHERE);
+            if phone.desired == DesiredLegState::Alert && elapsed_ms >= limits::PAGE_RING_MS {
+                phone.desired = DesiredLegState::End(Cause::ANSWERED_ELSEWHERE);
             }
-            any_rings |= phone.want == DesiredLegState::Alert;
-            any_listens |= phone.want == DesiredLegState::Answer;
+            any_ringing |= phone.desired == DesiredLegState::Alert;
+            any_answered |= phone.desired == DesiredLegState::Answer;
         }
-        if !pager.is_live() || !(any_rings || any_listens) || elapsed_ms >= limits::PAGE_MS {
+        if !pager.is_live() || !(any_ringing || any_answered) || elapsed_ms >= limits::PAGE_MS {
             let ending = match (pager.answered_at, pager.cause) {
                 (Some(_), _) => (Disposition::Answered, Cause::NORMAL),
                 (None, Some(cause)) => unanswered_ending(cause),
@@ -112,8 +112,8 @@ impl Engine {
             call.answered_at = pager.answered_at;
             return self.clear_call(id, ending);
         }
-        if pager.want == DesiredLegState::Alert && any_listens && (!any_rings || elapsed_ms >= limits::PAGE_GATHER_MS) {
-            pager.want = DesiredLegState::Answer;
+        if pager.desired == DesiredLegState::Alert && any_answered && (!any_ringing || elapsed_ms >= limits::PAGE_GATHER_MS) {
+            pager.desired = DesiredLegState::Answer;
             call.answered_at = Some(now);
         }
     }

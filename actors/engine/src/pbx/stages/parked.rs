@@ -12,7 +12,7 @@ impl StageHandler for Parked {
         match leg.role {
             LegRole::Extension(_) | LegRole::Trunk(..) => engine.bridge(call, leg.id),
             LegRole::Caller | LegRole::Agent(_) | LegRole::Supervisor(_) => {
-                engine.mark_ending(call, leg.id, Cause::ELSEWHERE);
+                engine.mark_ending(call, leg.id, Cause::ANSWERED_ELSEWHERE);
             }
         }
     }
@@ -22,9 +22,9 @@ impl StageHandler for Parked {
     }
 
     fn on_leg_ended(&self, engine: &mut Engine, call: CallId, leg: &LegRow) {
-        if let Some(announcement) = self.announcement.filter(|one| one.leg == leg.id) {
+        if let Some(announcement) = self.announcement.filter(|announcement| announcement.leg == leg.id) {
             engine.finish_slot_announcement(call);
-            engine.call_parker(call, &self.place, announcement);
+            engine.call_parker(call, &self.slot, announcement);
         }
     }
 
@@ -35,11 +35,11 @@ impl StageHandler for Parked {
     }
 
     fn on_deadline(&self, engine: &mut Engine, call: CallId) {
-        if self.announcement.is_some_and(|one| one.until <= engine.state.meta.now) {
+        if self.announcement.is_some_and(|announcement| announcement.until <= engine.state.meta.now) {
             engine.finish_slot_announcement(call);
         }
         if self.until <= engine.state.meta.now {
-            engine.recall_parked(call, &self.place);
+            engine.recall_parked(call, &self.slot);
         }
     }
 }

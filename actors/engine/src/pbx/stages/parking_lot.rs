@@ -47,7 +47,7 @@ impl Engine {
 
     /// A phone has dialled a lot as the first step of an attended transfer.
     pub(crate) fn reserve_slot(&mut self, id: CallId, lot: &str) -> Result<(), Cause> {
-        let call = self.state.calls.get(&id).filter(|_| self.has_party_on_hold(id)).ok_or(Cause::NOTHING_THERE)?;
+        let call = self.state.calls.get(&id).filter(|_| self.has_party_on_hold(id)).ok_or(Cause::NO_CALL_TO_PICK_UP)?;
         let (slot, language) = self.allocate_slot(&call.tenant, lot, &call.from)?;
         let until = self.state.meta.now.plus(limits::TRANSFER_RING_MS);
         let call = self.state.calls.get_mut(&id).ok_or(Cause::FAILURE)?;
@@ -65,7 +65,7 @@ impl Engine {
         }
         if let Some(transfer) = self.last_transfer(id) {
             transfer.since = now;
-            let until = transfer.left_by();
+            let until = transfer.release_at();
             self.state.set_deadline(until, Deadline::Call(id));
         }
     }
@@ -86,8 +86,8 @@ impl Engine {
             until,
             auto_answer: false,
             called: None,
-            plays: None,
-            says: None,
+            recording: None,
+            text: None,
             report: Some(FeatureCodeReport::parking_slot(announcement.language, slot)),
         });
         self.event("call.dialled", id, endpoints(extension.as_str(), slot));
@@ -102,12 +102,12 @@ impl Engine {
     /// The first free slot of a lot, and the parker's language.
     fn allocate_slot(&self, tenant: &TenantId, lot: &str, by: &Caller) -> Result<(String, Language), Cause> {
         if self.parked_by(tenant, &by.number) >= limits::PARKED_PER_PARTY {
-            return Err(Cause::MANY_PARKED);
+            return Err(Cause::TOO_MANY_PARKED);
         }
         let taken = self.taken_slots(tenant);
         let mut slots = self.site(tenant).ok_or(Cause::FAILURE)?.parking.iter();
         let free = slots.find(|(slot, spec)| spec.lot.as_deref() == Some(lot) && !taken.contains(slot.as_str()));
-        let (slot, _) = free.ok_or(Cause::PLACE_TAKEN)?;
+        let (slot, _) = free.ok_or(Cause::SLOT_OCCUPIED)?;
         let station = (tenant.clone(), by.extension.clone().ok_or(Cause::FORBIDDEN)?);
         Ok((slot.clone(), self.station_language(&station)))
     }

@@ -15,7 +15,7 @@ use crate::call::stages::{StageHandler, unanswered_ending};
 
 impl StageHandler for Pickup {
     fn on_caller_answered(&self, engine: &mut Engine, call: CallId) {
-        if !engine.take_up(call, self) {
+        if !engine.complete_pickup(call, self) {
             engine.reject_with_tone(call);
         }
     }
@@ -28,45 +28,45 @@ impl StageHandler for Pickup {
 }
 
 impl Engine {
-    pub(crate) fn start_pickup(&mut self, id: CallId, what: Pickup) {
+    pub(crate) fn start_pickup(&mut self, id: CallId, pickup: Pickup) {
         let Some(call) = self.state.calls.get_mut(&id) else {
             return;
         };
-        call.stage = Stage::Pickup(what.clone());
+        call.stage = Stage::Pickup(pickup.clone());
         let Some(caller) = call.legs.first_mut() else {
             return;
         };
-        caller.want = DesiredLegState::Answer;
+        caller.desired = DesiredLegState::Answer;
         // A click-to-dial caller has already answered.
-        if caller.seen == ObservedLegState::Answered && !self.take_up(id, &what) {
+        if caller.observed == ObservedLegState::Answered && !self.complete_pickup(id, &pickup) {
             self.reject_with_tone(id);
         }
     }
 
     /// Plays the error tone, for example when the call to pick up is gone.
     pub(crate) fn reject_with_tone(&mut self, id: CallId) {
-        self.set_stage(id, Stage::Confirming(ConfirmationTone::Refused));
+        self.set_stage(id, Stage::ErrorTone(ConfirmationTone::Error));
     }
 
     /// Moves the answered caller into the target call. Returns false if that call is gone or already answered.
-    fn take_up(&mut self, id: CallId, what: &Pickup) -> bool {
+    fn complete_pickup(&mut self, id: CallId, pickup: &Pickup) -> bool {
         let Some(caller) = self.state.calls.caller(id) else {
             return false;
         };
         let caller = caller.id;
-        let taken = match what.replaces {
-            Some(leg) => self.replace_leg((id, caller), what.call, leg),
-            None => self.answer_instead((id, caller), what.call),
+        let succeeded = match pickup.replaces {
+            Some(leg) => self.replace_leg((id, caller), pickup.call, leg),
+            None => self.answer_by_pickup((id, caller), pickup.call),
         };
-        if taken {
-            self.record_join(id, Some(what.call));
+        if succeeded {
+            self.record_join(id, Some(pickup.call));
             self.close_call(id, (Disposition::Answered, Cause::NORMAL));
         }
-        taken
+        succeeded
     }
 
     /// Answers a ringing or parked call with the caller's leg.
-    fn answer_instead(&mut self, (id, caller): (CallId, LegId), other: CallId) -> bool {
+    fn answer_by_pickup(&mut self, (id, caller): (CallId, LegId), other: CallId) -> bool {
         let from = self.state.calls.get(&id).map(|call| call.from.clone());
         let Some(extension) = from.and_then(|from| from.extension) else {
             return false;
@@ -80,7 +80,7 @@ impl Engine {
         };
         let queued_for = call.is_waiting().then(|| (call.tenant.clone(), extension.clone()));
         if self.recalled_from_slot(call).is_some() {
-            self.set_transfer_progress(other, TransferProgress::Over(Cause::NORMAL));
+            self.set_transfer_progress(other, TransferProgress::Finished(Cause::NORMAL));
         }
         let by = Value::from(extension.as_str());
         self.event("call.picked_up", other, [("by", by)]);
@@ -106,7 +106,7 @@ impl Engine {
         let Some((call, leg)) = call.and_then(|call| Some((call, call.leg(old)?))) else {
             return false;
         };
-        let (role, before) = (leg.role.clone(), call.role_after_move(leg));
+        let (role, old_role) = (leg.role.clone(), call.role_after_move(leg));
         if self.move_leg((id, caller), other, role).is_none() {
             return false;
         }
@@ -114,7 +114,7 @@ impl Engine {
             return false;
         };
         if let Some(leg) = call.leg_mut(old) {
-            (leg.role, leg.want) = (before, DesiredLegState::End(Cause::NORMAL));
+            (leg.role, leg.desired) = (old_role, DesiredLegState::End(Cause::NORMAL));
         }
         call.replace_party_leg(old, caller);
         call.update_hold_time(now);

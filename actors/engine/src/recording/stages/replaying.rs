@@ -4,23 +4,23 @@
 use strowger_model::call::stage::{RecordingPlayback, Stage};
 use strowger_model::ids::CallId;
 use strowger_model::ivr::speech::DtmfDigit;
-use strowger_model::recording::stages::replaying::skipped;
+use strowger_model::recording::stages::replaying::seek_position;
 
 use crate::Engine;
 use crate::call::stages::playback::PlaybackStage;
 
 impl PlaybackStage for RecordingPlayback {
-    fn on_digit(&self, engine: &mut Engine, call: CallId, key: DtmfDigit) {
+    fn on_digit(&self, engine: &mut Engine, call: CallId, digit: DtmfDigit) {
         let now = engine.state.meta.now;
         let at_ms = self.from_ms.saturating_add(now.since(self.since));
-        let Some(from_ms) = skipped(key, at_ms) else {
+        let Some(from_ms) = seek_position(digit, at_ms) else {
             return;
         };
         let stage = Stage::Replaying(Self {
             recording: self.recording,
             from_ms,
             since: now,
-            skips: self.skips.wrapping_add(1),
+            seeks: self.seeks.wrapping_add(1),
         });
         engine.set_stage(call, stage);
     }

@@ -25,19 +25,19 @@ impl StageHandler for TrainingTurn {
         if engine.state.calls.get(&call).is_some_and(|row| now.since(row.started_at) >= limits::TRAINING_CALL_MS) {
             engine.clear_call(call, ANSWERED);
         } else if self.prompt.is_none() && self.until <= now {
-            engine.training_turn(call, self.played, Turn::Caller);
+            engine.start_training_turn(call, self.played, Turn::Caller);
         }
     }
 
     fn on_playback_finished(&self, engine: &mut Engine, call: CallId) {
         if self.prompt.is_some() {
-            engine.training_turn(call, self.played + 1, Turn::Trainee);
+            engine.start_training_turn(call, self.played + 1, Turn::Trainee);
         }
     }
 
-    fn on_dtmf(&self, engine: &mut Engine, call: CallId, key: DtmfDigit) {
-        if engine.state.calls.get(&call).is_some_and(|row| row.ends_training_reply(key)) {
-            engine.training_turn(call, self.played, Turn::Caller);
+    fn on_dtmf(&self, engine: &mut Engine, call: CallId, digit: DtmfDigit) {
+        if engine.state.calls.get(&call).is_some_and(|row| row.ends_training_reply(digit)) {
+            engine.start_training_turn(call, self.played, Turn::Caller);
         }
     }
 }
@@ -55,7 +55,7 @@ impl Engine {
         let Some(call) = self.state.calls.get_mut(&id) else {
             return;
         };
-        (call.recording.id, call.recording.began_at) = (Some(recording), now);
+        (call.recording.id, call.recording.started_at) = (Some(recording), now);
         self.state.batch.recordings.extend(RecordingRow::for_call(call, None));
         let fields = [
             ("agent", Value::from(call.placed_by.as_ref().map(ToString::to_string))),
@@ -63,11 +63,11 @@ impl Engine {
         ];
         self.event("training.answered", id, fields);
         self.state.set_deadline(now.plus(limits::TRAINING_CALL_MS), Deadline::Call(id));
-        self.training_turn(id, 0, Turn::Trainee);
+        self.start_training_turn(id, 0, Turn::Trainee);
     }
 
     /// Starts the next turn. The call ends when the script is finished or has been removed from the site.
-    fn training_turn(&mut self, id: CallId, played: usize, turn: Turn) {
+    fn start_training_turn(&mut self, id: CallId, played: usize, turn: Turn) {
         let next = self.state.calls.get(&id).and_then(|call| {
             let spec = self.site(&call.tenant)?.training.get(&call.training.as_ref()?.scenario)?;
             let prompt = match turn {

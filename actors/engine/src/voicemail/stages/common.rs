@@ -24,44 +24,44 @@ pub(crate) trait MailboxStage: Sized {
     fn mailbox(&self) -> &MailboxName;
 
     /// This stage in its recording phase, playing `audio`.
-    fn with_record_phase(self, speaking: VoiceCapture, hears: Option<MailboxAudio>) -> Self;
+    fn with_record_phase(self, capture: VoiceCapture, audio: Option<MailboxAudio>) -> Self;
 }
 
 pub(crate) enum RecordTransition<S> {
     /// Waiting for the audio to be replicated.
-    Waits,
+    Replicating,
     /// The recording continues or has finished; this is the next stage.
-    GoesOn(S),
+    Continue(S),
     /// The recording is too short to keep.
-    TooLittle(S),
+    TooShort(S),
 }
 
 /// Whether the input is a digit other than #, which does not stop the recording.
-fn speaks_on(answer: &MenuAnswer) -> bool {
-    matches!(answer, MenuAnswer::Key(key) if key.as_char() != END)
+fn continues_recording(answer: &MenuAnswer) -> bool {
+    matches!(answer, MenuAnswer::Digit(key) if key.as_char() != END)
 }
 
 impl Engine {
     /// Plays the beep and starts recording. Returns the next stage, or `None` if the call is gone.
     pub(crate) fn start_mailbox_recording<S: MailboxStage>(&mut self, id: CallId, stage: S) -> Option<S> {
-        let speaking = self.begin_speaking(id, stage.mailbox(), stage.recorded_greeting())?;
-        Some(stage.with_record_phase(speaking, Some(MailboxAudio::Tone)))
+        let capture = self.start_voice_capture(id, stage.mailbox(), stage.recorded_greeting())?;
+        Some(stage.with_record_phase(capture, Some(MailboxAudio::Tone)))
     }
 
     /// Handles a DTMF digit or a timeout during recording.
     pub(crate) fn handle_record_input<S: MailboxStage>(
         &mut self,
         id: CallId,
-        (stage, speaking): (S, VoiceCapture),
+        (stage, capture): (S, VoiceCapture),
         answer: &MenuAnswer,
     ) -> RecordTransition<S> {
-        if speaking.is_done {
-            return RecordTransition::Waits;
+        if capture.is_done {
+            return RecordTransition::Replicating;
         }
-        let speaking = if speaks_on(answer) { Some(speaking) } else { self.end_speaking(id, speaking) };
-        match speaking {
-            Some(speaking) => RecordTransition::GoesOn(stage.with_record_phase(speaking, None)),
-            None => RecordTransition::TooLittle(stage),
+        let capture = if continues_recording(answer) { Some(capture) } else { self.finish_voice_capture(id, capture) };
+        match capture {
+            Some(capture) => RecordTransition::Continue(stage.with_record_phase(capture, None)),
+            None => RecordTransition::TooShort(stage),
         }
     }
 
@@ -83,19 +83,19 @@ impl Engine {
             call: call.id,
             left_at,
             ended_at: None,
-            heard_at: None,
+            played_at: None,
             is_greeting: false,
-            is_to_mail: false,
+            is_mail_due: false,
             is_lost: false,
             removal: None,
             greeting: GreetingKind::default(),
             is_kept: false,
-            is_unscreened: false,
+            awaits_silence_check: false,
         }
     }
 
     /// Starts recording a message or a greeting.
-    fn begin_speaking(
+    fn start_voice_capture(
         &mut self,
         id: CallId,
         mailbox: &MailboxName,
@@ -111,26 +111,26 @@ impl Engine {
         };
         self.state.batch.recordings.push(row.recording());
         self.state.messages.insert(row);
-        let longest_ms = if is_greeting { limits::GREETING_MS_MAX } else { limits::MESSAGE_MS_MAX };
-        let until = now.plus(longest_ms);
+        let max_ms = if is_greeting { limits::GREETING_MS_MAX } else { limits::MESSAGE_MS_MAX };
+        let until = now.plus(max_ms);
         self.state.set_deadline(until, Deadline::Call(id));
-        let spoken = CallerRecording { recording, since: now };
-        Some(VoiceCapture { spoken, is_done: false, until })
+        let recording = CallerRecording { recording, since: now };
+        Some(VoiceCapture { recording, is_done: false, until })
     }
 
     /// Stops recording; the caller then waits for replication. Returns `None` if the recording is too short to keep.
-    fn end_speaking(&mut self, id: CallId, speaking: VoiceCapture) -> Option<VoiceCapture> {
-        let key = self.spoken_key(id)?;
+    fn finish_voice_capture(&mut self, id: CallId, capture: VoiceCapture) -> Option<VoiceCapture> {
+        let key = self.recording_voicemail_key(id)?;
         if !self.finish_voicemail(&key) {
             return None;
         }
-        let until = self.state.meta.now.plus(limits::MESSAGE_SAVED_MS);
+        let until = self.state.meta.now.plus(limits::MESSAGE_SAVE_TIMEOUT_MS);
         self.state.set_deadline(until, Deadline::Call(id));
-        Some(VoiceCapture { is_done: true, until, ..speaking })
+        Some(VoiceCapture { is_done: true, until, ..capture })
     }
 
     /// The key of the message or greeting being recorded.
-    fn spoken_key(&self, id: CallId) -> Option<VoicemailKey> {
+    fn recording_voicemail_key(&self, id: CallId) -> Option<VoicemailKey> {
         let call = self.state.calls.get(&id)?;
         call.message_of(call.caller_recording()?)
     }
@@ -151,7 +151,7 @@ impl Engine {
     pub(crate) fn stop_mailbox_recording(&mut self, id: CallId) {
         self.stop_spoken_answer(id);
         self.finish_greeting(id, true);
-        let Some(key) = self.spoken_key(id) else {
+        let Some(key) = self.recording_voicemail_key(id) else {
             return;
         };
         let row = self.state.messages.get(&key);

@@ -16,8 +16,8 @@ use crate::call::stages::unanswered_ending;
 impl PlaybackStage for VoicemailDeposit {
     fn ending(&self, cause: Cause) -> (Disposition, Cause) {
         match self.step {
-            DepositStep::Greeted => unanswered_ending(cause),
-            DepositStep::Speaks(_) | DepositStep::Told => ANSWERED,
+            DepositStep::Greeting => unanswered_ending(cause),
+            DepositStep::Recording(_) | DepositStep::Confirmation => ANSWERED,
         }
     }
 
@@ -35,8 +35,8 @@ impl MailboxStage for VoicemailDeposit {
         &self.mailbox
     }
 
-    fn with_record_phase(self, speaking: VoiceCapture, hears: Option<MailboxAudio>) -> Self {
-        Self { step: DepositStep::Speaks(speaking), hears, ..self }
+    fn with_record_phase(self, capture: VoiceCapture, audio: Option<MailboxAudio>) -> Self {
+        Self { step: DepositStep::Recording(capture), audio, ..self }
     }
 }
 
@@ -48,26 +48,26 @@ impl Engine {
         let Some(language) = self.mailbox_spec(&key).map(|spec| spec.language) else {
             return Some((Disposition::Failed, Cause::UNKNOWN_NUMBER));
         };
-        let words = |what| MailboxAudio::Words(language, vec![what]);
-        let (step, hears) = if self.accepts_voicemail_from(id, mailbox) {
+        let prompt_audio = |prompt| MailboxAudio::Prompts(language, vec![prompt]);
+        let (step, audio) = if self.accepts_voicemail_from(id, mailbox) {
             let greeting = self.greeting_of(&key, GreetingKind::Unavailable);
-            let hears = greeting.unwrap_or_else(|| {
+            let audio = greeting.unwrap_or_else(|| {
                 let operator = self.site(&key.0).and_then(|site| site.voicemail_operator(mailbox));
                 let hint = operator.map(|_| VoicemailPrompt::Operator);
-                MailboxAudio::Words(language, [VoicemailPrompt::Greeting].into_iter().chain(hint).collect())
+                MailboxAudio::Prompts(language, [VoicemailPrompt::Greeting].into_iter().chain(hint).collect())
             });
-            (DepositStep::Greeted, hears)
+            (DepositStep::Greeting, audio)
         } else {
-            (DepositStep::Told, words(VoicemailPrompt::Full))
+            (DepositStep::Confirmation, prompt_audio(VoicemailPrompt::Full))
         };
         self.transfer_succeeded(id);
         let call = self.state.calls.get_mut(&id)?;
-        call.track_menu_visit(Some(&Script::Mailbox(key.1.clone())), now);
+        call.track_ivr_session(Some(&Script::Mailbox(key.1.clone())), now);
         call.set_mailbox_stage(Stage::VoicemailDeposit(VoicemailDeposit {
             mailbox: key.1,
             language,
             step,
-            hears: Some(hears),
+            audio: Some(audio),
         }));
         call.answer_first_leg();
         None
@@ -80,46 +80,46 @@ impl Engine {
         if let Some(greeting) = key.and_then(|key| self.greeting_of(&key, GreetingKind::Busy))
             && let Some(call) = self.state.calls.get_mut(&id)
             && let Stage::VoicemailDeposit(deposit) = &mut call.stage
-            && deposit.step == DepositStep::Greeted
+            && deposit.step == DepositStep::Greeting
         {
-            deposit.hears = Some(greeting);
+            deposit.audio = Some(greeting);
         }
     }
 
-    pub(crate) fn handle_deposit_input(&mut self, id: CallId, leaving: VoicemailDeposit, answer: &MenuAnswer) {
-        match leaving.step {
+    pub(crate) fn handle_deposit_input(&mut self, id: CallId, deposit: VoicemailDeposit, answer: &MenuAnswer) {
+        match deposit.step {
             // The mailbox may have filled up during the greeting.
-            DepositStep::Greeted if !self.accepts_voicemail_from(id, &leaving.mailbox) => {
-                self.last_words(id, leaving, VoicemailPrompt::Full);
+            DepositStep::Greeting if !self.accepts_voicemail_from(id, &deposit.mailbox) => {
+                self.play_final_prompt(id, deposit, VoicemailPrompt::Full);
             }
-            DepositStep::Greeted => {
-                if let Some(leaving) = self.start_mailbox_recording(id, leaving) {
-                    self.leaves(id, leaving);
+            DepositStep::Greeting => {
+                if let Some(deposit) = self.start_mailbox_recording(id, deposit) {
+                    self.set_deposit_stage(id, deposit);
                 }
             }
-            DepositStep::Speaks(speaking) => match self.handle_record_input(id, (leaving, speaking), answer) {
-                RecordTransition::Waits => {}
-                RecordTransition::GoesOn(leaving) => self.leaves(id, leaving),
-                RecordTransition::TooLittle(leaving) => self.announce_deposit_result(id, leaving, false),
+            DepositStep::Recording(capture) => match self.handle_record_input(id, (deposit, capture), answer) {
+                RecordTransition::Replicating => {}
+                RecordTransition::Continue(deposit) => self.set_deposit_stage(id, deposit),
+                RecordTransition::TooShort(deposit) => self.announce_deposit_result(id, deposit, false),
             },
-            DepositStep::Told => self.clear_call(id, ANSWERED),
+            DepositStep::Confirmation => self.clear_call(id, ANSWERED),
         }
     }
 
-    fn leaves(&mut self, id: CallId, leaving: VoicemailDeposit) {
+    fn set_deposit_stage(&mut self, id: CallId, deposit: VoicemailDeposit) {
         if let Some(call) = self.state.calls.get_mut(&id) {
-            call.set_mailbox_stage(Stage::VoicemailDeposit(leaving));
+            call.set_mailbox_stage(Stage::VoicemailDeposit(deposit));
         }
     }
 
-    pub(crate) fn announce_deposit_result(&mut self, id: CallId, leaving: VoicemailDeposit, is_safe: bool) {
-        let what = if is_safe { VoicemailPrompt::Saved } else { VoicemailPrompt::Unsaved };
-        self.last_words(id, leaving, what);
+    pub(crate) fn announce_deposit_result(&mut self, id: CallId, deposit: VoicemailDeposit, is_saved: bool) {
+        let prompt = if is_saved { VoicemailPrompt::Saved } else { VoicemailPrompt::Unsaved };
+        self.play_final_prompt(id, deposit, prompt);
     }
 
     /// Plays a final prompt, after which the call ends.
-    pub(crate) fn last_words(&mut self, id: CallId, leaving: VoicemailDeposit, what: VoicemailPrompt) {
-        let hears = Some(MailboxAudio::Words(leaving.language, vec![what]));
-        self.leaves(id, VoicemailDeposit { step: DepositStep::Told, hears, ..leaving });
+    pub(crate) fn play_final_prompt(&mut self, id: CallId, deposit: VoicemailDeposit, prompt: VoicemailPrompt) {
+        let audio = Some(MailboxAudio::Prompts(deposit.language, vec![prompt]));
+        self.set_deposit_stage(id, VoicemailDeposit { step: DepositStep::Confirmation, audio, ..deposit });
     }
 }

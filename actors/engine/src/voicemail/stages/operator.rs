@@ -10,7 +10,7 @@ use crate::Engine;
 impl Engine {
     /// Returns false unless the input requests the operator. A partial message is delivered.
     pub(crate) fn zero_out(&mut self, id: CallId, deposit: &VoicemailDeposit, answer: &MenuAnswer) -> bool {
-        let is_zero = matches!(answer, MenuAnswer::Key(key) if key.as_char() == '0');
+        let is_zero = matches!(answer, MenuAnswer::Digit(key) if key.as_char() == '0');
         let call = self.state.calls.get(&id).filter(|_| is_zero);
         let Some(operator) = call.and_then(|call| self.deposit_operator(call, deposit)).cloned() else {
             return false;
@@ -19,7 +19,7 @@ impl Engine {
         self.stop_mailbox_recording(id);
         self.record_menu_choice(id, "0".to_owned());
         if let Some(call) = self.state.calls.get_mut(&id) {
-            call.track_menu_visit(None, now);
+            call.track_ivr_session(None, now);
             // One return per digit, so a silent caller cannot loop.
             call.return_path = vec![Script::Mailbox(deposit.mailbox.clone())];
         }

@@ -26,7 +26,7 @@ impl StageHandler for VoicemailPreview {
     fn on_leg_ended(&self, engine: &mut Engine, call: CallId, leg: &LegRow) {
         let row = engine.state.calls.get(&call);
         if row.is_some_and(|row| row.is_caller_leg(leg)) {
-            engine.leave_message(call, self);
+            engine.preview_interrupted(call, self);
             engine.clear_call(call, (Disposition::Abandoned, Cause::CANCELLED));
         }
     }
@@ -34,14 +34,14 @@ impl StageHandler for VoicemailPreview {
     fn on_deadline(&self, _engine: &mut Engine, _call: CallId) {}
 
     fn on_playback_finished(&self, engine: &mut Engine, call: CallId) {
-        if !engine.hears_next_message(call, self) && !engine.needs_no_call(call) && !engine.end_barred_callback(call) {
-            engine.dial_behind_message(call, self);
+        if !engine.play_next_message(call, self) && !engine.cancel_redundant_callback(call) && !engine.end_barred_callback(call) {
+            engine.dial_after_preview(call, self);
         }
     }
 
-    fn on_dtmf(&self, engine: &mut Engine, call: CallId, _key: DtmfDigit) {
-        if !engine.hears_next_message(call, self) && !engine.end_barred_callback(call) {
-            engine.dial_behind_message(call, self);
+    fn on_dtmf(&self, engine: &mut Engine, call: CallId, _digit: DtmfDigit) {
+        if !engine.play_next_message(call, self) && !engine.end_barred_callback(call) {
+            engine.dial_after_preview(call, self);
         }
     }
 }
@@ -63,59 +63,59 @@ impl Engine {
     }
 
     /// Marks the current message as heard, and plays the customer's next one. Returns false if there is none.
-    fn hears_next_message(&mut self, id: CallId, hearing: &VoicemailPreview) -> bool {
-        if hearing.missing.is_none() {
-            self.mark_recording_heard(hearing.message);
+    fn play_next_message(&mut self, id: CallId, preview: &VoicemailPreview) -> bool {
+        if preview.missing.is_none() {
+            self.mark_recording_heard(preview.message);
         }
         let row = self.callback_of_call(id);
-        let next = row.and_then(|row| self.unheard_voicemail(row));
+        let next = row.and_then(|row| self.unplayed_voicemail(row));
         // The current message stays unheard if its audio is missing.
-        let next = next.filter(|next| *next != hearing.message);
+        let next = next.filter(|next| *next != preview.message);
         let since = self.state.meta.now;
         let Some((call, message)) = self.state.calls.get_mut(&id).zip(next) else {
             return false;
         };
         call.stage =
-            Stage::VoicemailPreview(VoicemailPreview { agent: hearing.agent.clone(), message, since, missing: None });
+            Stage::VoicemailPreview(VoicemailPreview { agent: preview.agent.clone(), message, since, missing: None });
         true
     }
 
     /// Handles the agent hanging up during playback. If the customer would not be dialled automatically and most of the
     /// message was played, it is not offered to another agent.
-    fn leave_message(&mut self, id: CallId, hearing: &VoicemailPreview) {
+    fn preview_interrupted(&mut self, id: CallId, preview: &VoicemailPreview) {
         let row = self.callback_of_call(id);
-        let row = row.filter(|row| row.has_talked || self.not_called(row).is_some());
+        let row = row.filter(|row| row.reached_agent || self.barred_callback_language(row).is_some());
         let Some(origin) = row.map(|row| row.id) else {
             return;
         };
-        if !self.has_heard_most(hearing) {
+        if !self.has_heard_most(preview) {
             return;
         }
-        self.mark_recording_heard(hearing.message);
+        self.mark_recording_heard(preview.message);
         let row = self.state.callbacks.get(&origin);
         // The customer may have left another message.
-        let is_last = row.is_some_and(|row| self.unheard_voicemail(row).is_none());
-        if is_last && !self.needs_no_call(id) {
+        let is_last = row.is_some_and(|row| self.unplayed_voicemail(row).is_none());
+        if is_last && !self.cancel_redundant_callback(id) {
             self.drop_callback(origin);
             self.event("callback.given_up", origin, []);
         }
     }
 
     /// Whether most of the message has been played, or it has since been deleted.
-    fn has_heard_most(&self, hearing: &VoicemailPreview) -> bool {
-        let heard_ms = self.state.meta.now.since(hearing.since);
-        let lasts_ms = self.voicemail(hearing.message).map(VoicemailRow::length_ms);
-        let needed_ms = lasts_ms.unwrap_or(0) * limits::MESSAGE_HEARD_PERCENT / 100;
-        hearing.missing.is_none() && heard_ms >= needed_ms
+    fn has_heard_most(&self, preview: &VoicemailPreview) -> bool {
+        let played_ms = self.state.meta.now.since(preview.since);
+        let duration_ms = self.voicemail(preview.message).map(VoicemailRow::length_ms);
+        let needed_ms = duration_ms.unwrap_or(0) * limits::MESSAGE_HEARD_PERCENT / 100;
+        preview.missing.is_none() && played_ms >= needed_ms
     }
 
     /// Cancels the callback if the customer has spoken to an agent since leaving the message. Returns whether it did.
-    fn needs_no_call(&mut self, id: CallId) -> bool {
+    fn cancel_redundant_callback(&mut self, id: CallId) -> bool {
         let row = self.callback_of_call(id);
-        let Some(row) = row.filter(|row| row.has_talked) else {
+        let Some(row) = row.filter(|row| row.reached_agent) else {
             return false;
         };
-        self.cancel_callback(row.id, row.came_in);
+        self.cancel_callback(row.id, row.repeat_call);
         true
     }
 
@@ -123,28 +123,28 @@ impl Engine {
     /// follow up another way. Returns false for any other callback.
     pub(crate) fn end_barred_callback(&mut self, id: CallId) -> bool {
         let row = self.callback_of_call(id);
-        let found = row.and_then(|row| Some((row.id, self.not_called(row)?)));
+        let found = row.and_then(|row| Some((row.id, self.barred_callback_language(row)?)));
         let Some((origin, language)) = found else {
             return false;
         };
         self.drop_callback(origin);
         self.event("callback.given_up", origin, []);
-        self.announce_and_hang_up(id, (language, Announcement::NotCalled), ANSWERED);
+        self.announce_and_hang_up(id, (language, Announcement::CallbackSkipped), ANSWERED);
         true
     }
 
     /// The queue's prompt language if the customer cannot be called back; otherwise `None`.
-    fn not_called(&self, row: &CallbackRow) -> Option<Language> {
+    fn barred_callback_language(&self, row: &CallbackRow) -> Option<Language> {
         let spec = self.queue_spec(&(row.tenant.clone(), row.queue.clone()))?;
         let rule = spec.treatment.callback.as_ref()?;
         let may_call = self.is_caller_dialable(&row.tenant, &row.from, rule);
         (!may_call).then_some(spec.treatment.language)
     }
 
-    fn dial_behind_message(&mut self, id: CallId, hearing: &VoicemailPreview) {
-        let agents = self.state.calls.caller(id);
-        if let Some(leg) = agents.map(|leg| leg.id) {
-            self.dial_for_agent(id, leg, &hearing.agent);
+    fn dial_after_preview(&mut self, id: CallId, preview: &VoicemailPreview) {
+        let agent_leg = self.state.calls.caller(id);
+        if let Some(leg) = agent_leg.map(|leg| leg.id) {
+            self.dial_for_agent(id, leg, &preview.agent);
         }
     }
 }

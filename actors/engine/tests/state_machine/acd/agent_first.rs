@@ -14,13 +14,13 @@ use strowger_state::State;
 
 use crate::effort::cases;
 use crate::harness::{World, answered};
-use crate::rows::Copy;
+use crate::rows::Replica;
 use crate::site::{address, site, tenant};
 
 const DESK: &str = "sip:1005@desk";
 
 /// The default site, with agent-first callbacks on the support queue.
-fn agent_first() -> Site {
+fn agent_first_site() -> Site {
     let mut site = site();
     let spec = site.queues.get_mut(&QueueName::from("support"));
     let rule = spec.and_then(|spec| spec.treatment.callback.as_mut());
@@ -30,53 +30,53 @@ fn agent_first() -> Site {
 
 /// The customer at 1005 has requested a callback; no agent is signed in.
 fn world() -> (World, CallId) {
-    let mut world = World::with_site(agent_first());
+    let mut world = World::with_site(agent_first_site());
     world.register("1005", "desk", 7_200);
     world.register("1001", "amy", 7_200);
     world.register("1002", "bob", 7_200);
     let origin = world.call("1005", "4008");
-    press(&mut world, origin);
+    request_callback(&mut world, origin);
     (world, origin)
 }
 
-fn press(world: &mut World, call: CallId) {
+fn request_callback(world: &mut World, call: CallId) {
     let leg = world.caller_leg(call);
-    let key = DtmfDigit::parse('1').expect("a DTMF digit");
-    world.observe(call, vec![Observation::KeyPressed { leg, key }]);
+    let digit = DtmfDigit::parse('1').expect("a DTMF digit");
+    world.observe(call, vec![Observation::Dtmf { leg, digit }]);
     world.run();
-    assert_eq!(world.word(call), "over");
+    assert_eq!(world.call_state(call), "over");
 }
 
-fn works(world: &mut World, agent: &str) {
+fn sign_in_and_settle(world: &mut World, agent: &str) {
     world.sign_in(agent);
     world.run();
     world.advance(10);
 }
 
-fn stands(world: &World, origin: CallId) -> Option<CallbackRow> {
+fn callback_row(world: &World, origin: CallId) -> Option<CallbackRow> {
     world.state(|state| state.callbacks.get(&origin).cloned())
 }
 
 /// The callback's current call, ringing an agent or dialling the customer.
-fn own(world: &World, origin: CallId) -> CallId {
-    let row = stands(world, origin).expect("the callback exists");
+fn callback_call(world: &World, origin: CallId) -> CallId {
+    let row = callback_row(world, origin).expect("the callback exists");
     let call = row.state.call();
     call.unwrap_or_else(|| panic!("no call in progress: {row:?}"))
 }
 
 /// The call offered to bob, and bob's leg.
-fn asked(world: &World, origin: CallId) -> (CallId, LegId) {
-    let call = own(world, origin);
+fn offer_to_bob(world: &World, origin: CallId) -> (CallId, LegId) {
+    let call = callback_call(world, origin);
     (call, world.leg_at(call, "sip:1002@bob"))
 }
 
 /// Bob has answered and the customer's phone rings.
 fn dialling() -> (World, CallId, CallId) {
     let (mut world, origin) = world();
-    works(&mut world, "bob");
-    let (call, leg) = asked(&world, origin);
-    world.answers(call, leg);
-    assert_eq!(world.word(call), "dialling");
+    sign_in_and_settle(&mut world, "bob");
+    let (call, leg) = offer_to_bob(&world, origin);
+    world.answer_leg(call, leg);
+    assert_eq!(world.call_state(call), "dialling");
     (world, origin, call)
 }
 
@@ -86,115 +86,115 @@ fn attempts_recorded(world: &World, origin: CallId) -> usize {
 }
 
 #[test]
-fn the_agent_answers_then_the_customer_and_both_talk_at_once() {
+fn agent_then_customer_answer_and_are_bridged() {
     let (mut world, origin) = world();
-    works(&mut world, "bob");
-    let (call, leg) = asked(&world, origin);
-    assert_eq!((world.word(call).as_str(), world.agent("bob")), ("offered", AgentState::Offered));
+    sign_in_and_settle(&mut world, "bob");
+    let (call, leg) = offer_to_bob(&world, origin);
+    assert_eq!((world.call_state(call).as_str(), world.agent("bob")), ("offered", AgentState::Offered));
     assert_eq!(world.row(call).legs.len(), 1, "the customer is not rung yet");
-    let shown = world.state(|state| {
+    let caller_id = world.state(|state| {
         let row = &state.calls[&call];
         state.presented_caller_id(row, &row.legs[0].role).number
     });
-    assert_eq!(shown, "1005", "the agent sees the customer's number");
+    assert_eq!(caller_id, "1005", "the agent sees the customer's number");
     world.advance(3_000);
-    world.answers(call, leg);
+    world.answer_leg(call, leg);
     assert_eq!(world.agent("bob"), AgentState::Talking);
-    assert_eq!(world.seen[&call].legs[&leg].audio, Audio::Ringing);
-    let row = stands(&world, origin).expect("the callback remains until the customer answers");
+    assert_eq!(world.observed[&call].legs[&leg].audio, Audio::Ringing);
+    let row = callback_row(&world, origin).expect("the callback remains until the customer answers");
     assert_eq!((row.attempts, row.state.as_str()), (1, "dialling"));
-    assert_eq!(world.figure("support").entered, 1, "only the original call");
+    assert_eq!(world.queue_stats("support").entered, 1, "only the original call");
     world.advance(4_000);
     let customer = world.leg_at(call, DESK);
-    world.answers(call, customer);
-    assert_eq!(world.word(call), "bridged");
-    assert_eq!(world.seen[&call].legs[&leg].audio, Audio::Bridge(customer));
-    assert_eq!(world.seen[&call].legs[&customer].audio, Audio::Bridge(leg));
+    world.answer_leg(call, customer);
+    assert_eq!(world.call_state(call), "bridged");
+    assert_eq!(world.observed[&call].legs[&leg].audio, Audio::Bridge(customer));
+    assert_eq!(world.observed[&call].legs[&customer].audio, Audio::Bridge(leg));
     assert_eq!(world.row(call).legs[0].role, LegRole::Caller);
-    assert!(stands(&world, origin).is_none());
+    assert!(callback_row(&world, origin).is_none());
     world.advance(9_000);
-    world.leaves(call);
+    world.caller_hangs_up(call);
     assert_eq!(world.agent("bob"), AgentState::WrapUp);
     let cdr = world.cdr(call);
     assert_eq!((cdr.disposition, cdr.talk_ms, cdr.wait_ms()), (Disposition::Answered, 9_000, Some(0)));
     assert_eq!(cdr.agent.as_ref().map(|agent| agent.as_str()), Some("bob"));
     assert_eq!(cdr.callback, Some(origin));
-    let figure = world.figure("support");
-    assert_eq!((figure.entered, figure.answered, figure.callback_taken), (2, 1, 1));
-    assert_eq!((figure.offers, figure.missed), (1, 0));
-    let own = world.agent_figure("bob");
-    assert_eq!((own.answered, own.offers, own.missed), (1, 1, 0));
+    let stats = world.queue_stats("support");
+    assert_eq!((stats.entered, stats.answered, stats.callback_taken), (2, 1, 1));
+    assert_eq!((stats.offers, stats.missed), (1, 0));
+    let agent_stats = world.agent_stats("bob");
+    assert_eq!((agent_stats.answered, agent_stats.offers, agent_stats.missed), (1, 1, 0));
     world.advance(3_600_000);
     assert_eq!(world.cdrs().len(), 2, "no further dialling");
 }
 
 #[test]
-fn a_missed_offer_goes_to_the_next_agent_and_is_no_attempt() {
+fn missed_offer_moves_on_without_counting_an_attempt() {
     let (mut world, origin) = world();
-    works(&mut world, "amy");
-    works(&mut world, "bob");
-    let first = own(&world, origin);
+    sign_in_and_settle(&mut world, "amy");
+    sign_in_and_settle(&mut world, "bob");
+    let first = callback_call(&world, origin);
     world.leg_at(first, "sip:1001@amy");
     let later = world.call("1006", "4008");
     assert_eq!(world.offered_to(later).as_deref(), Some("bob"));
-    world.leaves(later);
+    world.caller_hangs_up(later);
     world.advance(15_000);
-    assert_eq!(world.word(first), "over");
-    let (second, leg) = asked(&world, origin);
+    assert_eq!(world.call_state(first), "over");
+    let (second, leg) = offer_to_bob(&world, origin);
     assert_ne!(first, second);
-    assert_eq!(world.agent_figure("amy").missed, 1);
+    assert_eq!(world.agent_stats("amy").missed, 1);
     assert_eq!(attempts_recorded(&world, origin), 0);
-    let row = stands(&world, origin).expect("the callback exists");
+    let row = callback_row(&world, origin).expect("the callback exists");
     assert_eq!(row.attempts, 0);
     // Bob declines; amy is offered it again only after both have missed it.
-    world.ends(second, leg, Cause::BUSY);
-    assert_eq!(stands(&world, origin).map(|row| row.state), Some(CallbackState::Waiting));
+    world.end_leg(second, leg, Cause::BUSY);
+    assert_eq!(callback_row(&world, origin).map(|row| row.state), Some(CallbackState::Waiting));
     world.advance(4_999);
     assert_eq!(world.agent("amy"), AgentState::Offered, "her five-second delay has elapsed");
-    let prefix = own(&world, origin).0.to_be_bytes();
-    let why = world.copy.rows.scan(Table::Explanation, &prefix, None, 9);
-    assert_eq!(why.len(), 1, "each offer is explained");
+    let prefix = callback_call(&world, origin).0.to_be_bytes();
+    let explanations = world.replica.rows.scan(Table::Explanation, &prefix, None, 9);
+    assert_eq!(explanations.len(), 1, "each offer is explained");
     assert_eq!(world.state(State::check_invariants), Vec::<String>::new());
 }
 
 #[test]
-fn agent_declines_a_callback_at_the_screen() {
+fn agent_declines_a_callback_from_the_desktop() {
     let (mut world, origin) = world();
-    works(&mut world, "bob");
-    let (call, _) = asked(&world, origin);
+    sign_in_and_settle(&mut world, "bob");
+    let (call, _) = offer_to_bob(&world, origin);
     let agent = Some(AgentId::from("bob"));
     assert_eq!(world.act(Action::Decline { call, agent }), Reply::Done);
     world.run();
-    assert_eq!(world.word(call), "over");
-    let row = stands(&world, origin).expect("the callback exists");
+    assert_eq!(world.call_state(call), "over");
+    let row = callback_row(&world, origin).expect("the callback exists");
     assert_eq!((row.state, row.attempts), (CallbackState::Waiting, 0));
-    assert_eq!(world.agent_figure("bob").missed, 1);
+    assert_eq!(world.agent_stats("bob").missed, 1);
 }
 
 #[test]
-fn two_missed_offers_pause_the_agent_as_any_others() {
+fn two_missed_callback_offers_auto_pause_the_agent() {
     let (mut world, _) = world();
-    works(&mut world, "bob");
+    sign_in_and_settle(&mut world, "bob");
     world.advance(15_000);
     world.advance(20_000);
     assert_eq!(world.agent("bob"), AgentState::Paused);
-    assert_eq!(world.figure("support").missed, 2);
+    assert_eq!(world.queue_stats("support").missed, 2);
 }
 
 #[test]
-fn a_failing_phone_does_not_count_against_the_agent() {
+fn phone_failure_is_not_a_missed_offer() {
     let (mut world, origin) = world();
-    works(&mut world, "bob");
-    let (call, leg) = asked(&world, origin);
-    world.ends(call, leg, Cause::from_status(503));
+    sign_in_and_settle(&mut world, "bob");
+    let (call, leg) = offer_to_bob(&world, origin);
+    world.end_leg(call, leg, Cause::from_status(503));
     assert_eq!(world.agent("bob"), AgentState::NoPhone);
-    assert_eq!(world.figure("support").missed, 0);
+    assert_eq!(world.queue_stats("support").missed, 0);
     world.advance(10_000);
-    asked(&world, origin);
+    offer_to_bob(&world, origin);
 }
 
 #[test]
-fn an_unreached_customer_frees_the_agent_and_is_tried_again() {
+fn failed_attempt_frees_the_agent_and_is_retried() {
     let table = [
         (Cause::BUSY, Disposition::Busy),
         (Cause::from_status(603), Disposition::Rejected),
@@ -203,126 +203,126 @@ fn an_unreached_customer_frees_the_agent_and_is_tried_again() {
     for (cause, disposition) in table {
         let (mut world, origin, call) = dialling();
         let leg = world.leg_at(call, DESK);
-        world.ends(call, leg, cause);
+        world.end_leg(call, leg, cause);
         assert_eq!(world.cdr(call).disposition, disposition);
         assert_eq!(world.agent("bob"), AgentState::Ready, "nothing to wrap up");
-        assert_eq!(world.agent_figure("bob").missed, 0);
-        let row = stands(&world, origin).expect("one attempt is left");
+        assert_eq!(world.agent_stats("bob").missed, 0);
+        let row = callback_row(&world, origin).expect("one attempt is left");
         assert_eq!((row.attempts, row.state.as_str()), (1, "resting"));
         world.advance(30_000);
-        let (call, leg) = asked(&world, origin);
-        world.answers(call, leg);
+        let (call, leg) = offer_to_bob(&world, origin);
+        world.answer_leg(call, leg);
         // This time the customer does not answer.
         world.advance(60_000);
         assert_eq!(world.cdr(call).disposition, Disposition::NoAnswer);
-        assert!(stands(&world, origin).is_none(), "both attempts are used");
+        assert!(callback_row(&world, origin).is_none(), "both attempts are used");
         assert_eq!(attempts_recorded(&world, origin), 2);
         assert_eq!(world.agent("bob"), AgentState::Ready);
-        assert_eq!(world.figure("support").answered, 0);
+        assert_eq!(world.queue_stats("support").answered, 0);
         world.advance(3_600_000);
         assert_eq!(world.cdrs().len(), 3);
     }
 }
 
 #[test]
-fn a_customer_without_a_phone_costs_an_attempt() {
+fn unregistered_customer_counts_as_an_attempt() {
     let (mut world, origin) = world();
-    works(&mut world, "bob");
+    sign_in_and_settle(&mut world, "bob");
     world.register("1005", "desk", 0);
-    let (call, leg) = asked(&world, origin);
-    world.answers(call, leg);
+    let (call, leg) = offer_to_bob(&world, origin);
+    world.answer_leg(call, leg);
     let cdr = world.cdr(call);
     assert_eq!((cdr.disposition, cdr.cause), (Disposition::Failed, Cause::NOT_REGISTERED));
     assert_eq!(world.agent("bob"), AgentState::Ready);
-    assert_eq!(stands(&world, origin).map(|row| row.attempts), Some(1));
+    assert_eq!(callback_row(&world, origin).map(|row| row.attempts), Some(1));
 }
 
 #[test]
-fn an_agent_who_hangs_up_first_takes_the_call_from_the_customer() {
+fn agent_hangup_cancels_the_customer_leg() {
     let (mut world, origin, call) = dialling();
     let near = world.leg_at(call, "sip:1002@bob");
     let customer = world.leg_at(call, DESK);
-    world.ends(call, near, Cause::NORMAL);
-    assert_eq!(world.word(call), "over");
+    world.end_leg(call, near, Cause::NORMAL);
+    assert_eq!(world.call_state(call), "over");
     assert_eq!(world.cdr(call).disposition, Disposition::NoAnswer);
     assert!(!world.is_live(call), "{customer} has ended too");
     let cdr = world.cdr(call);
     assert_eq!(cdr.calling_and_called(), ("4008", "1005"), "the PBX placed the call");
     assert!(!cdr.is_abandoned());
     assert_eq!(world.agent("bob"), AgentState::Ready);
-    assert_eq!(stands(&world, origin).map(|row| row.attempts), Some(1));
+    assert_eq!(callback_row(&world, origin).map(|row| row.attempts), Some(1));
 }
 
 #[test]
-fn a_node_that_dies_in_any_state_dials_nobody_twice() {
+fn node_failure_in_any_state_never_dials_twice() {
     // During the offer: no attempt is counted.
     let (mut world, origin) = world();
-    works(&mut world, "bob");
-    let (call, _) = asked(&world, origin);
+    sign_in_and_settle(&mut world, "bob");
+    let (call, _) = offer_to_bob(&world, origin);
     let owner = world.row(call).owner;
     world.node_down(owner.0, 1);
     world.reconcile();
     assert_eq!(attempts_recorded(&world, origin), 0);
-    let (again, leg) = asked(&world, origin);
-    assert_ne!(world.row(again).owner, owner);
+    let (retry, leg) = offer_to_bob(&world, origin);
+    assert_ne!(world.row(retry).owner, owner);
     // While dialling the customer: the attempt is counted.
-    world.answers(again, leg);
-    let owner = world.row(again).owner;
+    world.answer_leg(retry, leg);
+    let owner = world.row(retry).owner;
     world.node_down(owner.0, 1);
     world.reconcile();
-    assert_eq!(world.cdr(again).disposition, Disposition::NodeLost);
+    assert_eq!(world.cdr(retry).disposition, Disposition::NodeLost);
     assert_eq!(world.agent("bob"), AgentState::Ready);
-    let row = stands(&world, origin).expect("one attempt is left");
+    let row = callback_row(&world, origin).expect("one attempt is left");
     assert_eq!((row.attempts, row.state.as_str()), (1, "resting"));
-    let restored = Copy::restored(&world.copy.rows);
-    assert_eq!(restored.words(), world.copy.words());
+    let restored = Replica::restored(&world.replica.rows);
+    assert_eq!(restored.dump(), world.replica.dump());
     assert_eq!(restored.state.read().check_invariants(), Vec::<String>::new());
 }
 
 #[test]
-fn a_cancelled_callback_stops_ringing_everywhere() {
+fn cancelled_callback_stops_all_ringing() {
     let (mut world, origin) = world();
-    works(&mut world, "bob");
-    let (call, _) = asked(&world, origin);
-    world.act(Action::Withdraw { callback: origin });
+    sign_in_and_settle(&mut world, "bob");
+    let (call, _) = offer_to_bob(&world, origin);
+    world.act(Action::CancelCallback { callback: origin });
     world.run();
-    assert_eq!((world.word(call).as_str(), world.agent("bob")), ("over", AgentState::Ready));
+    assert_eq!((world.call_state(call).as_str(), world.agent("bob")), ("over", AgentState::Ready));
     assert_eq!(attempts_recorded(&world, origin), 0);
 
     let (mut world, origin, call) = dialling();
-    world.act(Action::Withdraw { callback: origin });
+    world.act(Action::CancelCallback { callback: origin });
     world.run();
-    assert_eq!((world.word(call).as_str(), world.agent("bob")), ("over", AgentState::Ready));
+    assert_eq!((world.call_state(call).as_str(), world.agent("bob")), ("over", AgentState::Ready));
     assert_eq!(world.cdr(call).disposition, Disposition::NoAnswer);
 
     // A supervisor hangs up the offer: the agent is not rung again immediately.
     let (mut world, origin) = self::world();
-    works(&mut world, "bob");
-    let (call, _) = asked(&world, origin);
+    sign_in_and_settle(&mut world, "bob");
+    let (call, _) = offer_to_bob(&world, origin);
     world.act(Action::Hangup { call });
     world.run();
     assert_eq!(world.agent("bob"), AgentState::Ready);
-    assert_eq!(world.figure("support").missed, 0);
+    assert_eq!(world.queue_stats("support").missed, 0);
     world.advance(5_000);
-    asked(&world, origin);
+    offer_to_bob(&world, origin);
 }
 
 #[test]
-fn a_customer_who_calls_again_gets_the_agent_being_asked() {
+fn repeat_call_takes_over_the_offered_agent() {
     let (mut world, origin) = world();
-    works(&mut world, "bob");
-    let (asked, _) = asked(&world, origin);
-    let again = world.call("1005", "4008");
-    assert_eq!(world.word(asked), "over");
-    assert_eq!(world.offered_to(again).as_deref(), Some("bob"));
-    world.agent_answers(again);
-    assert!(stands(&world, origin).is_none());
-    assert_eq!(world.figure("support").answered, 1);
+    sign_in_and_settle(&mut world, "bob");
+    let (offer, _) = offer_to_bob(&world, origin);
+    let repeat_call = world.call("1005", "4008");
+    assert_eq!(world.call_state(offer), "over");
+    assert_eq!(world.offered_to(repeat_call).as_deref(), Some("bob"));
+    world.agent_answers(repeat_call);
+    assert!(callback_row(&world, origin).is_none());
+    assert_eq!(world.queue_stats("support").answered, 1);
 }
 
 #[test]
-fn an_external_customer_is_dialled_after_the_agents_answer() {
-    let mut world = World::with_site(agent_first());
+fn external_customer_is_dialled_after_the_agent_answers() {
+    let mut world = World::with_site(agent_first_site());
     world.register("1002", "bob", 7_200);
     let row = world.state(|state| state.addresses[&address(1)].clone());
     let reply = world.propose(Command::CallArrived(CallArrived {
@@ -341,9 +341,9 @@ fn an_external_customer_is_dialled_after_the_agents_answer() {
         called: None,
         checkpoint: Some(b"invite".to_vec()),
         replaces: None,
-        known_as: Vec::new(),
+        external_numbers: Vec::new(),
         data: Default::default(),
-        is_stranger: false,
+        is_guest: false,
         received_at: None,
         source: None,
         ack: Default::default(),
@@ -352,18 +352,18 @@ fn an_external_customer_is_dialled_after_the_agents_answer() {
         panic!("not admitted: {reply:?}");
     };
     world.run();
-    press(&mut world, origin);
+    request_callback(&mut world, origin);
     let trunk = (tenant(), "out".into());
     let in_use = |world: &World| world.state(|state| state.channels_in_use(&trunk));
-    works(&mut world, "bob");
+    sign_in_and_settle(&mut world, "bob");
     assert_eq!(in_use(&world), 0);
-    let (call, leg) = asked(&world, origin);
-    world.answers(call, leg);
+    let (call, leg) = offer_to_bob(&world, origin);
+    world.answer_leg(call, leg);
     assert_eq!(in_use(&world), 1);
     let customer = world.leg_at(call, "sip:13800138000@127.0.0.80:5080");
-    world.answers(call, customer);
-    assert_eq!((world.word(call).as_str(), in_use(&world)), ("bridged", 1));
-    world.leaves(call);
+    world.answer_leg(call, customer);
+    assert_eq!((world.call_state(call).as_str(), in_use(&world)), ("bridged", 1));
+    world.caller_hangs_up(call);
     assert_eq!(in_use(&world), 0);
     assert_eq!(world.cdr(call).disposition, Disposition::Answered);
 }
@@ -374,11 +374,11 @@ enum Round {
     Declined,
     Missed,
     PhoneFails,
-    LostWhileAsked,
+    NodeLostDuringOffer,
     Busy,
     NoAnswer,
     AgentHangsUp,
-    LostWhileDialled,
+    NodeLostWhileDialling,
     Reached,
 }
 
@@ -387,22 +387,22 @@ fn round() -> impl Strategy<Value = Round> {
         Just(Round::Declined),
         Just(Round::Missed),
         Just(Round::PhoneFails),
-        Just(Round::LostWhileAsked),
+        Just(Round::NodeLostDuringOffer),
         Just(Round::Busy),
         Just(Round::NoAnswer),
         Just(Round::AgentHangsUp),
-        Just(Round::LostWhileDialled),
+        Just(Round::NodeLostWhileDialling),
         Just(Round::Reached),
     ]
 }
 
 /// Crashes and restarts the node that owns the call.
-fn lose(world: &mut World, call: CallId) {
+fn restart_owner(world: &mut World, call: CallId) {
     let owner = world.row(call).owner;
-    let life = world.state(|state| state.nodes[&owner].incarnation);
-    world.node_down(owner.0, life);
+    let incarnation = world.state(|state| state.nodes[&owner].incarnation);
+    world.node_down(owner.0, incarnation);
     world.reconcile();
-    world.node_up(owner.0, life + 1);
+    world.node_up(owner.0, incarnation + 1);
     world.run();
 }
 
@@ -410,16 +410,16 @@ proptest! {
     #![proptest_config(cases(60))]
 
     #[test]
-    fn a_customer_is_dialled_as_often_as_recorded_and_served_once(
+    fn attempts_match_cdrs_and_customer_is_served_once(
         rounds in prop::collection::vec(round(), 1..12),
     ) {
         let (mut world, origin) = world();
-        works(&mut world, "bob");
+        sign_in_and_settle(&mut world, "bob");
         let mut attempts = 0;
         for round in rounds {
             // Wait out any auto-pause, phone backoff or missed-offer delay until the next offer.
             for _ in 0..100 {
-                let row = stands(&world, origin);
+                let row = callback_row(&world, origin);
                 if row.is_none_or(|row| matches!(row.state, CallbackState::Offered { .. })) {
                     break;
                 }
@@ -427,79 +427,79 @@ proptest! {
                 world.run();
                 world.advance(1_000);
             }
-            let Some(row) = stands(&world, origin) else { break };
+            let Some(row) = callback_row(&world, origin) else { break };
             prop_assert!(matches!(row.state, CallbackState::Offered { .. }), "{:?}", row);
-            let (call, leg) = asked(&world, origin);
+            let (call, leg) = offer_to_bob(&world, origin);
             match round {
-                Round::Declined => world.ends(call, leg, Cause::BUSY),
+                Round::Declined => world.end_leg(call, leg, Cause::BUSY),
                 Round::Missed => world.advance(15_000),
-                Round::PhoneFails => world.ends(call, leg, Cause::from_status(503)),
-                Round::LostWhileAsked => lose(&mut world, call),
+                Round::PhoneFails => world.end_leg(call, leg, Cause::from_status(503)),
+                Round::NodeLostDuringOffer => restart_owner(&mut world, call),
                 _ => {
-                    world.answers(call, leg);
+                    world.answer_leg(call, leg);
                     attempts += 1;
                 }
             }
             match round {
                 Round::Busy => {
                     let customer = world.leg_at(call, DESK);
-                    world.ends(call, customer, Cause::BUSY);
+                    world.end_leg(call, customer, Cause::BUSY);
                 }
                 Round::NoAnswer => world.advance(60_000),
-                Round::AgentHangsUp => world.ends(call, leg, Cause::NORMAL),
-                Round::LostWhileDialled => lose(&mut world, call),
+                Round::AgentHangsUp => world.end_leg(call, leg, Cause::NORMAL),
+                Round::NodeLostWhileDialling => restart_owner(&mut world, call),
                 Round::Reached => {
                     let customer = world.leg_at(call, DESK);
-                    world.answers(call, customer);
-                    world.leaves(call);
-                    prop_assert!(stands(&world, origin).is_none());
+                    world.answer_leg(call, customer);
+                    world.caller_hangs_up(call);
+                    prop_assert!(callback_row(&world, origin).is_none());
                 }
                 _ => {}
             }
             prop_assert_eq!(attempts_recorded(&world, origin), attempts);
             prop_assert!(attempts <= 2);
-            let row = stands(&world, origin);
+            let row = callback_row(&world, origin);
             prop_assert!(row.is_none_or(|row| usize::try_from(row.attempts) == Ok(attempts)));
         }
-        let figure = world.figure("support");
-        prop_assert!(figure.answered <= 1, "served twice");
+        let stats = world.queue_stats("support");
+        prop_assert!(stats.answered <= 1, "served twice");
         let waiting = world.state(|state| {
             let queue = crate::site::queue_key("support");
             state.waiting_count(&queue)
         });
-        prop_assert_eq!(figure.entered, figure.departures() + waiting);
+        prop_assert_eq!(stats.entered, stats.departures() + waiting);
     }
 }
 
 #[test]
-fn an_agent_hears_the_announcement_while_the_customer_rings() {
+fn whisper_plays_while_the_customer_rings() {
     let (mut world, origin) = world();
-    let mut site = agent_first();
-    let told = BlobId([8; 32]);
+    let mut site = agent_first_site();
+    let whisper = BlobId([8; 32]);
     let spec = site.queues.get_mut(&QueueName::from("support"));
-    spec.expect("the queue exists").agent_announcement = Some(told);
+    spec.expect("the queue exists").agent_announcement = Some(whisper);
     assert_eq!(world.apply_site(site, 1), Reply::Site { version: 2 });
-    works(&mut world, "bob");
-    let (call, leg) = asked(&world, origin);
+    sign_in_and_settle(&mut world, "bob");
+    let (call, leg) = offer_to_bob(&world, origin);
     world.set_phase(call, leg, LegPhase::Proposed);
     world.observe(call, vec![answered(leg)]);
     let row = world.row(call);
-    assert_eq!(row.pending_whisper(), Some((leg, told)));
-    let mut seen = CallObserved::default();
-    let hears = |seen: &CallObserved| {
-        let effects = reconcile_plan(Some(&row), seen).into_iter();
-        let heard = effects.filter_map(|effect| match effect {
-            Effect::Hear(at, audio) => Some((at, audio)),
+    assert_eq!(row.pending_whisper(), Some((leg, whisper)));
+    let mut observed = CallObserved::default();
+    let audio_changes = |observed: &CallObserved| {
+        let effects = reconcile_plan(Some(&row), observed).into_iter();
+        let changes = effects.filter_map(|effect| match effect {
+            Effect::SetAudio(leg_id, audio) => Some((leg_id, audio)),
             _ => None,
         });
-        heard.collect::<Vec<_>>()
+        changes.collect::<Vec<_>>()
     };
-    seen.legs.entry(leg).or_default().phase = LegPhase::Up;
-    assert_eq!(hears(&seen), [(leg, Audio::Whisper(told))]);
-    seen.legs.entry(leg).or_default().announced = true;
-    assert_eq!(hears(&seen), [(leg, Audio::Ringing)]);
+    observed.legs.entry(leg).or_default().phase = LegPhase::Up;
+    assert_eq!(audio_changes(&observed), [(leg, Audio::Whisper(whisper))]);
+    observed.legs.entry(leg).or_default().announced = true;
+    assert_eq!(audio_changes(&observed), [(leg, Audio::Ringing)]);
     world.run();
     let customer = world.leg_at(call, DESK);
-    world.answers(call, customer);
+    world.answer_leg(call, customer);
     assert_eq!(world.row(call).pending_whisper(), None, "the customer is not kept waiting");
 }

@@ -10,8 +10,8 @@ use strowger_model::site::{Callback, CallbackOrder, SegmentSpec, Site, Target};
 use strowger_state::State;
 
 use crate::crm::customers::{crm, profile, put};
-use crate::harness::{Phone, World, refusal};
-use crate::rows::Copy;
+use crate::harness::{Phone, World, expect_rejection};
+use crate::rows::Replica;
 use crate::site::{address, site, tenant};
 
 fn site_with(change: impl FnOnce(&mut Callback)) -> Site {
@@ -36,19 +36,19 @@ pub fn world() -> World {
     World::with_site(site_with(|_| {}))
 }
 
-pub fn press(world: &mut World, call: CallId) {
+pub fn press_callback_key(world: &mut World, call: CallId) {
     let leg = world.caller_leg(call);
-    let key = DtmfDigit::parse('1').expect("a DTMF digit");
-    world.observe(call, vec![Observation::KeyPressed { leg, key }]);
+    let digit = DtmfDigit::parse('1').expect("a DTMF digit");
+    world.observe(call, vec![Observation::Dtmf { leg, digit }]);
     world.run();
 }
 
 /// An extension calls, waits 6 s and requests a callback.
-pub fn taken(world: &mut World, from: &str) -> CallId {
+pub fn request_callback(world: &mut World, from: &str) -> CallId {
     let call = world.call(from, "4008");
     world.advance(6_000);
-    press(world, call);
-    assert_eq!(world.word(call), "over");
+    press_callback_key(world, call);
+    assert_eq!(world.call_state(call), "over");
     assert_eq!(world.cdr(call).disposition, Disposition::CallbackTaken);
     call
 }
@@ -61,35 +61,35 @@ pub fn attempt(world: &World, origin: CallId) -> Option<CallId> {
     })
 }
 
-pub fn bob_works(world: &mut World) {
+pub fn sign_in_bob(world: &mut World) {
     world.register("1002", "bob", 36_000);
     world.sign_in("bob");
     world.run();
 }
 
 #[test]
-fn a_callback_is_dialled_in_its_turn_and_served_like_a_caller() {
+fn callback_is_dialled_in_order_and_served() {
     let mut world = world();
     world.register("1005", "desk", 36_000);
-    let origin = taken(&mut world, "1005");
-    assert_eq!(world.figure("support").callback_taken, 1);
-    bob_works(&mut world);
+    let origin = request_callback(&mut world, "1005");
+    assert_eq!(world.queue_stats("support").callback_taken, 1);
+    sign_in_bob(&mut world);
     let call = attempt(&world, origin).expect("bob is available");
-    assert_eq!((world.word(call), world.agent("bob")), ("dialling".into(), AgentState::Offered));
+    assert_eq!((world.call_state(call), world.agent("bob")), ("dialling".into(), AgentState::Offered));
     let leg = world.leg_at(call, "sip:1005@desk");
-    let shown = world.state(|state| {
+    let caller_id = world.state(|state| {
         let row = &state.calls[&call];
         let role = &row.leg(leg).expect("the leg exists").role;
         state.presented_caller_id(row, role).number
     });
-    assert_eq!(shown, "4008", "the customer sees the dialled number");
-    world.answers(call, leg);
+    assert_eq!(caller_id, "4008", "the customer sees the dialled number");
+    world.answer_leg(call, leg);
     assert_eq!(world.offered_to(call).as_deref(), Some("bob"));
     assert_eq!(world.row(call).legs[0].role, LegRole::Caller);
     world.agent_answers(call);
-    assert_eq!(world.word(call), "bridged");
+    assert_eq!(world.call_state(call), "bridged");
     world.advance(9_000);
-    world.leaves(call);
+    world.caller_hangs_up(call);
     let cdr = world.cdr(call);
     assert_eq!((cdr.disposition, cdr.talk_ms), (Disposition::Answered, 9_000));
     assert_eq!(cdr.callback, Some(origin));
@@ -99,10 +99,10 @@ fn a_callback_is_dialled_in_its_turn_and_served_like_a_caller() {
 }
 
 #[test]
-fn a_customer_called_back_has_tier_and_offer() {
+fn callback_carries_the_customers_tier_and_offer() {
     for first in [CallbackOrder::Customer, CallbackOrder::Agent] {
         let mut site = site_with(|rule| rule.first = first);
-        site.standing.segments.push(SegmentSpec {
+        site.segmentation.segments.push(SegmentSpec {
             name: "all".to_owned(),
             tier: Some("gold".to_owned()),
             offer: "Offer the warranty".to_owned(),
@@ -115,73 +115,73 @@ fn a_customer_called_back_has_tier_and_offer() {
         let customer = Some("lee".into());
         crm(&mut world, CrmChange::Attach { call, customer });
         world.advance(6_000);
-        press(&mut world, call);
-        bob_works(&mut world);
+        press_callback_key(&mut world, call);
+        sign_in_bob(&mut world);
         let attempt = world.state(|state| state.callbacks[&call].state.call());
         let call = world.row(attempt.expect("bob is available"));
-        let known = (call.tier.as_deref(), call.summary.strategy.as_deref());
-        assert_eq!(known, (Some("gold"), Some("all")), "{first:?}");
+        let actual = (call.tier.as_deref(), call.summary.offer_segment.as_deref());
+        assert_eq!(actual, (Some("gold"), Some("all")), "{first:?}");
     }
 }
 
 #[test]
-fn the_key_works_neither_too_early_nor_without_a_proved_number() {
+fn callback_key_needs_minimum_wait_and_verified_number() {
     let mut world = world();
     let early = world.call("1005", "4008");
     world.advance(4_999);
-    press(&mut world, early);
-    assert_eq!(world.word(early), "queued");
+    press_callback_key(&mut world, early);
+    assert_eq!(world.call_state(early), "queued");
     world.advance(1);
-    press(&mut world, early);
-    assert_eq!(world.word(early), "over");
+    press_callback_key(&mut world, early);
+    assert_eq!(world.call_state(early), "over");
     // The caller ID of an unauthenticated INVITE can be spoofed.
-    let claimed = world.call("claims +861062345678", "4008");
-    let outside = world.call("via-out", "4008");
+    let unverified = world.call("claims +861062345678", "4008");
+    let external = world.call("via-out", "4008");
     world.advance(10_000);
-    press(&mut world, claimed);
-    press(&mut world, outside);
-    assert_eq!(world.word(claimed), "queued");
-    assert_eq!(world.word(outside), "queued", "the call has no caller ID");
+    press_callback_key(&mut world, unverified);
+    press_callback_key(&mut world, external);
+    assert_eq!(world.call_state(unverified), "queued");
+    assert_eq!(world.call_state(external), "queued", "the call has no caller ID");
 }
 
 #[test]
-fn earlier_callers_are_served_first_and_later_ones_after() {
+fn callback_keeps_its_queue_position() {
     let mut world = world();
     for extension in ["1005", "1006", "1007"] {
         world.register(extension, "desk", 36_000);
     }
     let first = world.call("1005", "4008");
     world.advance(1_000);
-    let origin = taken(&mut world, "1006");
+    let origin = request_callback(&mut world, "1006");
     let last = world.call("1007", "4008");
-    bob_works(&mut world);
+    sign_in_bob(&mut world);
     assert_eq!(world.offered_to(first).as_deref(), Some("bob"));
     assert_eq!(attempt(&world, origin), None);
     world.agent_answers(first);
-    world.leaves(first);
+    world.caller_hangs_up(first);
     world.advance(10_000);
     let call = attempt(&world, origin).expect("the callback precedes the last caller");
     assert_eq!(world.offered_to(last), None);
     let leg = world.leg_at(call, "sip:1006@desk");
-    world.answers(call, leg);
+    world.answer_leg(call, leg);
     assert_eq!(world.offered_to(call).as_deref(), Some("bob"));
     world.agent_answers(call);
-    world.leaves(call);
+    world.caller_hangs_up(call);
     world.advance(10_000);
     assert_eq!(world.offered_to(last).as_deref(), Some("bob"));
 }
 
 #[test]
-fn an_unreached_customer_is_tried_again_and_then_given_up() {
+fn failed_callback_is_retried_until_attempts_run_out() {
     let mut world = world();
     world.register("1005", "desk", 36_000);
     world.phones.insert("sip:1005@desk".into(), Phone::Refuses(486));
-    let origin = taken(&mut world, "1005");
-    bob_works(&mut world);
+    let origin = request_callback(&mut world, "1005");
+    sign_in_bob(&mut world);
     assert_eq!(world.agent("bob"), AgentState::Ready);
     let state = world.state(|state| state.callbacks[&origin].clone());
     assert_eq!(state.attempts, 1);
-    assert!(matches!(state.state, CallbackState::Resting { .. }));
+    assert!(matches!(state.state, CallbackState::RetryWait { .. }));
     world.phones.insert("sip:1005@desk".into(), Phone::Rings);
     world.advance(60_000);
     let call = attempt(&world, origin).expect("the second attempt");
@@ -196,71 +196,71 @@ fn an_unreached_customer_is_tried_again_and_then_given_up() {
 }
 
 #[test]
-fn node_death_while_dialling_costs_one_attempt() {
+fn node_failure_while_dialling_costs_one_attempt() {
     let mut world = world();
     world.register("1005", "desk", 36_000);
-    let origin = taken(&mut world, "1005");
-    bob_works(&mut world);
+    let origin = request_callback(&mut world, "1005");
+    sign_in_bob(&mut world);
     let call = attempt(&world, origin).expect("bob is available");
     let owner = world.row(call).owner;
     world.node_down(owner.0, 1);
     world.reconcile();
     assert_eq!(attempt(&world, origin), None);
     assert_eq!(world.cdr(call).disposition, Disposition::NodeLost);
-    let restored = Copy::restored(&world.copy.rows);
+    let restored = Replica::restored(&world.replica.rows);
     assert_eq!(restored.state.read().check_invariants(), Vec::<String>::new());
     assert_eq!(*restored.state.read().callbacks, world.state(|state| state.callbacks.clone()));
     world.advance(60_000);
-    let again = attempt(&world, origin).expect("a surviving node retries");
-    assert_ne!(world.row(again).owner, owner);
+    let retry = attempt(&world, origin).expect("a surviving node retries");
+    assert_ne!(world.row(retry).owner, owner);
 }
 
 #[test]
-fn an_agent_who_signs_out_is_not_offered_the_dialled_customer() {
+fn signed_out_agent_is_not_offered_the_callback() {
     let mut world = world();
     world.register("1005", "desk", 36_000);
-    let origin = taken(&mut world, "1005");
-    bob_works(&mut world);
+    let origin = request_callback(&mut world, "1005");
+    sign_in_bob(&mut world);
     let call = attempt(&world, origin).expect("bob is available");
     world.act(Action::SignOut { agent: "bob".into() });
     let leg = world.leg_at(call, "sip:1005@desk");
-    world.answers(call, leg);
-    assert_eq!((world.word(call).as_str(), world.offered_to(call)), ("queued", None));
-    world.leaves(call);
+    world.answer_leg(call, leg);
+    assert_eq!((world.call_state(call).as_str(), world.offered_to(call)), ("queued", None));
+    world.caller_hangs_up(call);
     assert_eq!(world.cdr(call).disposition, Disposition::Abandoned);
     assert_eq!(world.state(State::check_invariants), Vec::<String>::new());
 }
 
-fn place(world: &World, call: CallId) -> Option<u64> {
+fn position(world: &World, call: CallId) -> Option<u64> {
     world.state(|state| state.queue_position(&state.calls[&call]))
 }
 
 #[test]
-fn callers_are_told_a_place_behind_the_callbacks_before_them() {
+fn queue_position_counts_earlier_callbacks() {
     let mut world = world();
     world.register("1006", "desk", 36_000);
-    let refuses = Phone::Refuses(486);
-    world.phones.insert("sip:1006@desk".into(), refuses);
+    let busy = Phone::Refuses(486);
+    world.phones.insert("sip:1006@desk".into(), busy);
     let first = world.call("1005", "4008");
     world.advance(1_000);
-    let origin = taken(&mut world, "1006");
+    let origin = request_callback(&mut world, "1006");
     let last = world.call("1007", "4008");
-    assert_eq!((place(&world, first), place(&world, last)), (Some(1), Some(3)));
+    assert_eq!((position(&world, first), position(&world, last)), (Some(1), Some(3)));
     // A callback that awaits a retry does not count towards positions.
-    world.leaves(first);
-    bob_works(&mut world);
+    world.caller_hangs_up(first);
+    sign_in_bob(&mut world);
     assert_eq!(world.offered_to(last).as_deref(), Some("bob"));
-    assert_eq!(place(&world, last), Some(1));
+    assert_eq!(position(&world, last), Some(1));
     world.act(Action::SignOut { agent: "bob".into() });
     let leg = world.leg_at(last, "sip:1002@bob");
-    world.ends(last, leg, Cause::BUSY);
+    world.end_leg(last, leg, Cause::BUSY);
     world.advance(60_000);
     assert!(world.state(|state| state.callbacks.contains_key(&origin)));
-    assert_eq!(place(&world, last), Some(2));
+    assert_eq!(position(&world, last), Some(2));
 }
 
 #[test]
-fn a_place_among_thousands_of_callbacks_is_found_at_once() {
+fn position_lookup_is_fast_with_thousands_of_callbacks() {
     use std::collections::BTreeMap;
     use strowger_model::acd::assignment::PriorityFactors;
     use strowger_model::acd::callback::{CallbackIndex, CallbackRow};
@@ -276,13 +276,13 @@ fn a_place_among_thousands_of_callbacks_is_found_at_once() {
         priority: 0,
         step: 0,
         customer: None,
-        taken_at: strowger_model::time::TimeMs(0),
+        requested_at: strowger_model::time::TimeMs(0),
         attempts: 0,
-        passed_over: Vec::new(),
+        skipped_agents: Vec::new(),
         state: CallbackState::Waiting,
         message: None,
-        came_in: None,
-        has_talked: false,
+        repeat_call: None,
+        reached_agent: false,
         data: Default::default(),
         from_outage: false,
         refunds: Default::default(),
@@ -290,47 +290,47 @@ fn a_place_among_thousands_of_callbacks_is_found_at_once() {
     let rows: BTreeMap<u64, CallbackRow> = (1..=10_000).map(|n| (n, row(n))).collect();
     let index = CallbackIndex::from_rows(rows.values());
     let queue = (tenant(), QueueName::from("support"));
-    let begun = std::time::Instant::now();
-    let line = index.waiting_line(&queue).expect("callbacks are waiting");
+    let started = std::time::Instant::now();
+    let waiting_line = index.waiting_line(&queue).expect("callbacks are waiting");
     let now = strowger_model::time::TimeMs(60_000);
-    for later in 0..100_000 {
-        let claim =
-            PriorityFactors { order: 20_000 + later, entered_at: now, weight: 0, slope: 1, age_max_ms: 600_000 };
-        assert_eq!(line.count_ahead(0, &claim, now), 10_000);
+    for offset in 0..100_000 {
+        let factors =
+            PriorityFactors { order: 20_000 + offset, entered_at: now, weight: 0, slope: 1, age_max_ms: 600_000 };
+        assert_eq!(waiting_line.count_ahead(0, &factors, now), 10_000);
     }
-    let each = begun.elapsed() / 100_000;
-    assert!(each.as_micros() < 50, "{each:?} per lookup");
+    let per_lookup = started.elapsed() / 100_000;
+    assert!(per_lookup.as_micros() < 50, "{per_lookup:?} per lookup");
 }
 
 #[test]
 fn callbacks_are_suspended_with_their_queue() {
     let mut world = world();
-    let origin = taken(&mut world, "1005");
-    let mut without = site();
-    let spec = without.queues.get_mut(&QueueName::from("support"));
+    let origin = request_callback(&mut world, "1005");
+    let mut no_callback_site = site();
+    let spec = no_callback_site.queues.get_mut(&QueueName::from("support"));
     spec.expect("the queue exists").treatment.callback = None;
-    world.apply_site(without, 1);
+    world.apply_site(no_callback_site, 1);
     assert!(world.state(|state| state.callbacks.contains_key(&origin)));
-    bob_works(&mut world);
+    sign_in_bob(&mut world);
     assert_eq!(world.agent("bob"), AgentState::Ready);
 }
 
 #[test]
-fn a_customer_who_asks_twice_is_called_once() {
+fn duplicate_requests_create_one_callback() {
     let mut world = world();
     world.register("1005", "desk", 36_000);
     // Both calls are queued, and each requests a callback.
     let first = world.call("1005", "4008");
     let second = world.call("1005", "4008");
     world.advance(6_000);
-    press(&mut world, first);
-    press(&mut world, second);
-    let stand = world.state(|state| state.callbacks.keys().copied().collect::<Vec<_>>());
-    assert_eq!(stand, [first]);
+    press_callback_key(&mut world, first);
+    press_callback_key(&mut world, second);
+    let pending = world.state(|state| state.callbacks.keys().copied().collect::<Vec<_>>());
+    assert_eq!(pending, [first]);
 }
 
 #[test]
-fn a_callback_without_a_prefix_finds_its_way_out_by_the_routes() {
+fn callback_without_a_prefix_uses_outbound_routes() {
     // The number as the carrier sends it, the route's prefix and strip count, and the number dialled.
     for (number, (prefix, strip), dialled) in [
         ("+19175550123", ("9", 1), "+19175550123"),
@@ -346,14 +346,14 @@ fn a_callback_without_a_prefix_finds_its_way_out_by_the_routes() {
             (site.routes[0].prefix, site.routes[0].strip) = (prefix.to_owned(), strip);
             let mut world = World::with_site(site);
             let from = Caller { number: number.to_owned(), ..crate::harness::caller("+19175550123") };
-            let origin = arrives_over_trunk(&mut world, from);
+            let origin = trunk_call(&mut world, from);
             world.advance(6_000);
-            press(&mut world, origin);
-            bob_works(&mut world);
+            press_callback_key(&mut world, origin);
+            sign_in_bob(&mut world);
             let call = world.state(|state| state.callbacks.get(&origin)?.state.call());
             let call = call.unwrap_or_else(|| panic!("{number} over {prefix}: no attempt"));
             if first == CallbackOrder::Agent {
-                world.answers(call, world.leg_at(call, "sip:1002@bob"));
+                world.answer_leg(call, world.leg_at(call, "sip:1002@bob"));
             }
             let leg = world.leg(call, |role| matches!(role, LegRole::Trunk(..)));
             assert_eq!(leg.role, LegRole::Trunk("out".into(), dialled.to_owned()));
@@ -362,18 +362,18 @@ fn a_callback_without_a_prefix_finds_its_way_out_by_the_routes() {
 }
 
 #[test]
-fn a_customer_whom_we_had_called_is_called_back() {
+fn transferred_outbound_callee_can_request_a_callback() {
     let mut site = site_with(|rule| rule.prefix = String::new());
     (site.routes[0].prefix, site.routes[0].strip) = ("0".to_owned(), 0);
     let mut world = World::with_site(site);
-    let (origin, own, _) = crate::pbx::transfer::talk(&mut world, "1001", "0043199900");
-    crate::pbx::transfer::refer(&mut world, origin, own, "4008");
+    let (origin, internal_leg, _) = crate::pbx::transfer::establish_call(&mut world, "1001", "0043199900");
+    crate::pbx::transfer::refer(&mut world, origin, internal_leg, "4008");
     world.advance(6_000);
     let leg = world.row(origin).caller().expect("the customer waits").id;
-    let key = DtmfDigit::parse('1').expect("a DTMF digit");
-    world.observe(origin, vec![Observation::KeyPressed { leg, key }]);
+    let digit = DtmfDigit::parse('1').expect("a DTMF digit");
+    world.observe(origin, vec![Observation::Dtmf { leg, digit }]);
     world.run();
-    bob_works(&mut world);
+    sign_in_bob(&mut world);
     let call = attempt(&world, origin).expect("the customer is dialled");
     let leg = world.leg(call, |role| matches!(role, LegRole::Trunk(..)));
     let dialled = LegRole::Trunk("out".into(), "0043199900".to_owned());
@@ -381,7 +381,7 @@ fn a_customer_whom_we_had_called_is_called_back() {
     assert_eq!(world.row(call).calling_and_called(), ("1001", "0043199900"));
 }
 
-pub fn arrives_over_trunk(world: &mut World, from: Caller) -> CallId {
+pub fn trunk_call(world: &mut World, from: Caller) -> CallId {
     let row = world.state(|state| state.addresses[&address(1)].clone());
     let reply = world.propose(Command::CallArrived(CallArrived {
         tenant: tenant(),
@@ -395,9 +395,9 @@ pub fn arrives_over_trunk(world: &mut World, from: Caller) -> CallId {
         called: None,
         checkpoint: Some(b"invite".to_vec()),
         replaces: None,
-        known_as: Vec::new(),
+        external_numbers: Vec::new(),
         data: Default::default(),
-        is_stranger: false,
+        is_guest: false,
         received_at: None,
         source: None,
         ack: Default::default(),
@@ -410,7 +410,7 @@ pub fn arrives_over_trunk(world: &mut World, from: Caller) -> CallId {
 }
 
 #[test]
-fn an_external_customer_takes_one_channel_of_a_trunk() {
+fn external_callback_uses_one_trunk_channel() {
     let mut world = world();
     let from = Caller {
         number: "13800138000".to_string(),
@@ -420,25 +420,25 @@ fn an_external_customer_takes_one_channel_of_a_trunk() {
         e164: "+8613800138000".parse().ok(),
         hidden: false,
     };
-    let origin = arrives_over_trunk(&mut world, from);
+    let origin = trunk_call(&mut world, from);
     world.advance(6_000);
-    press(&mut world, origin);
+    press_callback_key(&mut world, origin);
     let trunk = (tenant(), "out".into());
     let in_use = |world: &World| world.state(|state| state.channels_in_use(&trunk));
     assert_eq!(in_use(&world), 0);
-    bob_works(&mut world);
+    sign_in_bob(&mut world);
     let call = attempt(&world, origin).expect("bob is available");
     let leg = world.leg_at(call, "sip:13800138000@127.0.0.80:5080");
     assert_eq!(in_use(&world), 1);
-    world.answers(call, leg);
+    world.answer_leg(call, leg);
     world.agent_answers(call);
-    assert_eq!((world.word(call).as_str(), in_use(&world)), ("bridged", 1));
-    world.leaves(call);
+    assert_eq!((world.call_state(call).as_str(), in_use(&world)), ("bridged", 1));
+    world.caller_hangs_up(call);
     assert_eq!(in_use(&world), 0);
     assert_eq!(world.cdr(call).disposition, Disposition::Answered);
 }
 
-fn withdrawn(world: &World) -> Vec<String> {
+fn withdrawn_callbacks(world: &World) -> Vec<String> {
     let events = world.events().into_iter();
     let events = events.filter(|event| event.kind == "callback.withdrawn");
     events.map(|event| event.entity).collect()
@@ -449,104 +449,104 @@ fn an_operator_can_cancel_a_callback_in_any_state() {
     // Waiting.
     let mut world = world();
     world.register("1005", "desk", 36_000);
-    let origin = taken(&mut world, "1005");
-    let withdraw = |callback| Action::Withdraw { callback };
-    assert_eq!(world.act(withdraw(origin)), Reply::Done);
-    let gone = world.act(withdraw(origin));
-    assert!(matches!(refusal(&gone), Rejection::NotFound(_)), "{gone:?}");
+    let origin = request_callback(&mut world, "1005");
+    let cancel = |callback| Action::CancelCallback { callback };
+    assert_eq!(world.act(cancel(origin)), Reply::Done);
+    let repeated = world.act(cancel(origin));
+    assert!(matches!(expect_rejection(&repeated), Rejection::NotFound(_)), "{repeated:?}");
     // Another tenant's callback.
-    let origin = taken(&mut world, "1005");
-    let foreign = world.propose(Command::Act { id: String::new(), tenant: "other".into(), action: withdraw(origin) });
-    assert!(matches!(refusal(&foreign), Rejection::NotFound(_)));
+    let origin = request_callback(&mut world, "1005");
+    let foreign = world.propose(Command::Act { id: String::new(), tenant: "other".into(), action: cancel(origin) });
+    assert!(matches!(expect_rejection(&foreign), Rejection::NotFound(_)));
     // Dialling: the phone stops ringing, the agent is free.
-    bob_works(&mut world);
+    sign_in_bob(&mut world);
     let call = attempt(&world, origin).expect("bob is available");
-    assert_eq!(world.act(withdraw(origin)), Reply::Done);
+    assert_eq!(world.act(cancel(origin)), Reply::Done);
     world.run();
     assert_eq!(world.cdr(call).disposition, Disposition::NoAnswer);
     assert_eq!(world.agent("bob"), AgentState::Ready);
     // Awaiting a retry.
-    let refuses = Phone::Refuses(486);
-    world.phones.insert("sip:1005@desk".into(), refuses);
+    let busy = Phone::Refuses(486);
+    world.phones.insert("sip:1005@desk".into(), busy);
     let call = world.call("1005", "4009");
-    press(&mut world, call);
+    press_callback_key(&mut world, call);
     world.sign_in("dan");
     world.register("1004", "dan", 36_000);
     world.run();
-    assert_eq!(world.act(withdraw(call)), Reply::Done);
+    assert_eq!(world.act(cancel(call)), Reply::Done);
     world.advance(3_600_000);
     assert!(world.state(|state| state.callbacks.is_empty() && state.calls.is_empty()));
-    assert_eq!(withdrawn(&world).len(), 3);
+    assert_eq!(withdrawn_callbacks(&world).len(), 3);
 }
 
 #[test]
-fn an_answer_after_the_cancellation_leads_nowhere() {
+fn first_of_cancel_and_answer_wins() {
     let mut world = world();
     world.register("1005", "desk", 36_000);
-    let origin = taken(&mut world, "1005");
-    bob_works(&mut world);
+    let origin = request_callback(&mut world, "1005");
+    sign_in_bob(&mut world);
     let call = attempt(&world, origin).expect("bob is available");
     let leg = world.leg_at(call, "sip:1005@desk");
     // The cancellation and the answer may commit in either order.
-    world.act(Action::Withdraw { callback: origin });
-    world.answers(call, leg);
-    assert_eq!(world.word(call), "over");
-    assert_eq!(world.figure("support").answered, 0);
+    world.act(Action::CancelCallback { callback: origin });
+    world.answer_leg(call, leg);
+    assert_eq!(world.call_state(call), "over");
+    assert_eq!(world.queue_stats("support").answered, 0);
 
-    let origin = taken(&mut world, "1005");
+    let origin = request_callback(&mut world, "1005");
     let call = attempt(&world, origin).expect("bob is available");
     let leg = world.leg_at(call, "sip:1005@desk");
-    world.answers(call, leg);
-    let late = world.act(Action::Withdraw { callback: origin });
-    assert!(matches!(refusal(&late), Rejection::NotFound(_)));
+    world.answer_leg(call, leg);
+    let late = world.act(Action::CancelCallback { callback: origin });
+    assert!(matches!(expect_rejection(&late), Rejection::NotFound(_)));
     assert_eq!(world.offered_to(call).as_deref(), Some("bob"));
 }
 
 #[test]
-fn a_customer_who_calls_again_takes_the_callbacks_place() {
+fn repeat_call_inherits_the_callbacks_position() {
     let mut world = world();
-    let origin = taken(&mut world, "1005");
+    let origin = request_callback(&mut world, "1005");
     let between = world.call("1006", "4008");
     world.advance(30_000);
     // In another queue, this customer is a caller like any other.
     let sales = world.call("1005", "4009");
     assert!(world.state(|state| state.callbacks.contains_key(&origin)));
-    world.leaves(sales);
-    let again = world.call("1005", "4008");
-    assert_eq!((place(&world, again), place(&world, between)), (Some(1), Some(2)));
+    world.caller_hangs_up(sales);
+    let repeat_call = world.call("1005", "4008");
+    assert_eq!((position(&world, repeat_call), position(&world, between)), (Some(1), Some(2)));
     assert!(world.state(|state| state.callbacks.is_empty()));
-    assert_eq!(withdrawn(&world), [origin.to_string()]);
-    bob_works(&mut world);
-    assert_eq!(world.offered_to(again).as_deref(), Some("bob"));
-    world.agent_answers(again);
-    world.leaves(again);
+    assert_eq!(withdrawn_callbacks(&world), [origin.to_string()]);
+    sign_in_bob(&mut world);
+    assert_eq!(world.offered_to(repeat_call).as_deref(), Some("bob"));
+    world.agent_answers(repeat_call);
+    world.caller_hangs_up(repeat_call);
     world.advance(3_600_000);
-    let figure = world.figure("support");
-    assert_eq!((figure.answered, figure.callback_taken), (1, 1));
+    let stats = world.queue_stats("support");
+    assert_eq!((stats.answered, stats.callback_taken), (1, 1));
 }
 
 #[test]
-fn a_customer_who_calls_while_being_dialled_is_served_once() {
+fn repeat_call_during_an_attempt_is_served_once() {
     let mut world = world();
     world.register("1005", "desk", 36_000);
-    let origin = taken(&mut world, "1005");
-    bob_works(&mut world);
+    let origin = request_callback(&mut world, "1005");
+    sign_in_bob(&mut world);
     let dialled = attempt(&world, origin).expect("bob is available");
-    let again = world.call("1005", "4008");
-    assert_eq!(world.word(dialled), "over");
+    let repeat_call = world.call("1005", "4008");
+    assert_eq!(world.call_state(dialled), "over");
     assert_eq!(world.cdr(dialled).disposition, Disposition::NoAnswer);
-    assert_eq!(world.offered_to(again).as_deref(), Some("bob"));
-    world.agent_answers(again);
-    world.leaves(again);
+    assert_eq!(world.offered_to(repeat_call).as_deref(), Some("bob"));
+    world.agent_answers(repeat_call);
+    world.caller_hangs_up(repeat_call);
     world.advance(3_600_000);
-    assert_eq!(world.figure("support").answered, 1);
+    assert_eq!(world.queue_stats("support").answered, 1);
     assert!(world.state(|state| state.callbacks.is_empty()));
 }
 
 #[test]
-fn nobody_takes_up_a_callback_by_claiming_a_number() {
+fn unverified_caller_id_cannot_take_over_a_callback() {
     let mut world = world();
-    let origin = taken(&mut world, "1005");
+    let origin = request_callback(&mut world, "1005");
     let row = world.state(|state| state.addresses[&address(1)].clone());
     let from = Caller { extension: None, ..crate::harness::caller("1005") };
     world.propose(Command::CallArrived(CallArrived {
@@ -561,9 +561,9 @@ fn nobody_takes_up_a_callback_by_claiming_a_number() {
         called: None,
         checkpoint: Some(b"invite".to_vec()),
         replaces: None,
-        known_as: Vec::new(),
+        external_numbers: Vec::new(),
         data: Default::default(),
-        is_stranger: false,
+        is_guest: false,
         received_at: None,
         source: None,
         ack: Default::default(),
@@ -572,16 +572,16 @@ fn nobody_takes_up_a_callback_by_claiming_a_number() {
 }
 
 #[test]
-fn a_customer_sent_on_from_a_full_queue_keeps_the_callback() {
+fn overflowed_repeat_call_keeps_the_callback() {
     let mut full = site_with(|_| {});
     let spec = full.queues.get_mut(&QueueName::from("support"));
     let treatment = &mut spec.expect("the queue exists").treatment;
     treatment.max_length = Some((1, Target::Queue(QueueName::from("sales"))));
     let mut world = World::with_site(full);
-    let origin = taken(&mut world, "1005");
+    let origin = request_callback(&mut world, "1005");
     world.call("1006", "4008");
-    let again = world.call("1005", "4008");
-    let queue = world.row(again).visit.map(|visit| visit.queue);
+    let repeat_call = world.call("1005", "4008");
+    let queue = world.row(repeat_call).queue_entry.map(|queue_entry| queue_entry.queue);
     assert_eq!(queue, Some(QueueName::from("sales")));
     assert!(world.state(|state| state.callbacks.contains_key(&origin)));
 }
@@ -592,12 +592,12 @@ fn a_customer_served_in_another_call_is_not_called_back() {
     let first = world.call("1005", "4008");
     let second = world.call("1005", "4008");
     world.advance(6_000);
-    press(&mut world, second);
+    press_callback_key(&mut world, second);
     assert!(world.state(|state| state.callbacks.contains_key(&second)));
-    bob_works(&mut world);
+    sign_in_bob(&mut world);
     assert_eq!(world.offered_to(first).as_deref(), Some("bob"));
     world.agent_answers(first);
-    assert_eq!(withdrawn(&world), [second.to_string()]);
+    assert_eq!(withdrawn_callbacks(&world), [second.to_string()]);
 }
 
 #[test]
@@ -622,7 +622,7 @@ fn web_callbacks_are_limited_per_number_and_per_day() {
         let pending: Vec<CallId> = world.state(|state| state.callbacks.values().map(|row| row.id).collect());
         assert_eq!(pending.len(), usize::from(replies[0] == Reply::Done));
         for callback in pending {
-            world.act(Action::Withdraw { callback });
+            world.act(Action::CancelCallback { callback });
         }
         replies[0] == Reply::Done
     };

@@ -10,15 +10,15 @@ use strowger_model::site::Site;
 use strowger_model::time::TimeMs;
 use strowger_state::State;
 
-use crate::harness::{BEGIN, Phone, World};
-use crate::rows::Copy;
+use crate::harness::{START_MS, Phone, World};
+use crate::rows::Replica;
 use crate::site::{queue_key, site};
 
 const HOUR: u64 = 3_600_000;
 const DAY: u64 = 24 * HOUR;
 
 /// The default site, with support callbacks limited to office hours.
-fn office() -> Site {
+fn office_site() -> Site {
     let mut site = site();
     let spec = HoursSpec {
         timezone: "UTC".to_string(),
@@ -34,12 +34,12 @@ fn office() -> Site {
 }
 
 /// Open from hour 1 to hour 4 of each day, counted from `START_MS`.
-fn times(days: u64) -> Vec<OpenTimes> {
+fn open_times(days: u64) -> Vec<OpenTimes> {
     let open = (0..days).map(|day| {
-        let begin = BEGIN + day * DAY;
+        let begin = START_MS + day * DAY;
         (TimeMs(begin + HOUR), TimeMs(begin + 4 * HOUR))
     });
-    vec![OpenTimes { name: HoursName::from("office"), until: TimeMs(BEGIN + days * DAY), open: open.collect() }]
+    vec![OpenTimes { name: HoursName::from("office"), until: TimeMs(START_MS + days * DAY), open: open.collect() }]
 }
 
 fn apply(world: &mut World, site: Site, base: u64, times: Vec<OpenTimes>) {
@@ -56,133 +56,133 @@ fn apply(world: &mut World, site: Site, base: u64, times: Vec<OpenTimes>) {
 /// The office at `START_MS`, an hour before it opens. The agent and the customer have static contacts.
 fn world() -> World {
     let mut world = World::new();
-    apply(&mut world, office(), 1, times(15));
+    apply(&mut world, office_site(), 1, open_times(15));
     world
 }
 
-fn taken(world: &mut World, from: &str) -> CallId {
+fn request_callback(world: &mut World, from: &str) -> CallId {
     let call = world.call(from, "4008");
     let leg = world.caller_leg(call);
-    let key = DtmfDigit::parse('1').expect("a DTMF digit");
-    world.observe(call, vec![Observation::KeyPressed { leg, key }]);
+    let digit = DtmfDigit::parse('1').expect("a DTMF digit");
+    world.observe(call, vec![Observation::Dtmf { leg, digit }]);
     world.run();
-    assert_eq!(world.word(call), "over");
+    assert_eq!(world.call_state(call), "over");
     call
 }
 
-fn doing(world: &World, origin: CallId) -> &'static str {
+fn callback_state(world: &World, origin: CallId) -> &'static str {
     world.state(|state| state.callbacks[&origin].state.as_str())
 }
 
-fn say(world: &mut World, open: Option<bool>, for_ms: u64) {
+fn override_hours(world: &mut World, open: Option<bool>, for_ms: u64) {
     let until = TimeMs(world.now + for_ms);
-    let said = world.act(Action::Override { hours: HoursName::from("office"), open, until });
-    assert_eq!(said, Reply::Done);
+    let reply = world.act(Action::OverrideHours { hours: HoursName::from("office"), open, until });
+    assert_eq!(reply, Reply::Done);
     world.run();
 }
 
 #[test]
-fn a_callback_that_waits_for_its_hours_holds_up_nobody() {
+fn callback_outside_hours_does_not_block_callers() {
     let mut world = world();
-    let origin = taken(&mut world, "1090");
+    let origin = request_callback(&mut world, "1090");
     world.sign_in("eve");
     world.run();
     assert_eq!(world.agent("eve"), AgentState::Ready);
     let opens = world.state(|state| state.callbacks_resume_at(&queue_key("support")));
-    assert_eq!(opens, Some(TimeMs(BEGIN + HOUR)));
+    assert_eq!(opens, Some(TimeMs(START_MS + HOUR)));
     let later = world.call("1006", "4008");
     assert_eq!(world.offered_to(later).as_deref(), Some("eve"));
-    let place = world.state(|state| state.queue_position(&state.calls[&later]));
-    assert_eq!(place, Some(1), "this caller is first in line");
+    let position = world.state(|state| state.queue_position(&state.calls[&later]));
+    assert_eq!(position, Some(1), "this caller is first in line");
     world.agent_answers(later);
-    world.leaves(later);
-    world.advance(HOUR - 1 - (world.now - BEGIN));
-    assert_eq!(doing(&world, origin), "waiting");
+    world.caller_hangs_up(later);
+    world.advance(HOUR - 1 - (world.now - START_MS));
+    assert_eq!(callback_state(&world, origin), "waiting");
     world.advance(1);
-    assert_eq!(doing(&world, origin), "dialling");
+    assert_eq!(callback_state(&world, origin), "dialling");
     assert_eq!(world.agent("eve"), AgentState::Offered);
 }
 
 #[test]
-fn a_pause_that_ends_after_closing_lasts_until_the_next_opening() {
+fn retry_due_after_closing_waits_for_next_opening() {
     let mut world = world();
     let busy = Phone::Refuses(486);
     world.phones.insert("sip:door@127.0.0.90".into(), busy);
-    let origin = taken(&mut world, "1090");
+    let origin = request_callback(&mut world, "1090");
     world.sign_in("eve");
     world.advance(4 * HOUR - 10_000);
-    let left = world.state(|state| state.callbacks.contains_key(&origin));
-    assert!(!left, "both attempts were made during opening hours");
+    let is_pending = world.state(|state| state.callbacks.contains_key(&origin));
+    assert!(!is_pending, "both attempts were made during opening hours");
 
-    let origin = taken(&mut world, "1090");
+    let origin = request_callback(&mut world, "1090");
     let row = world.state(|state| state.callbacks[&origin].clone());
-    assert!(matches!(row.state, CallbackState::Resting { .. }), "{row:?}");
+    assert!(matches!(row.state, CallbackState::RetryWait { .. }), "{row:?}");
     world.phones.insert("sip:door@127.0.0.90".into(), Phone::Rings);
     world.advance(40_000);
-    assert_eq!(doing(&world, origin), "waiting", "the retry delay ended after closing");
+    assert_eq!(callback_state(&world, origin), "waiting", "the retry delay ended after closing");
     assert_eq!(world.agent("eve"), AgentState::Ready);
-    world.advance(DAY + HOUR - (world.now - BEGIN));
-    assert_eq!(doing(&world, origin), "dialling");
+    world.advance(DAY + HOUR - (world.now - START_MS));
+    assert_eq!(callback_state(&world, origin), "dialling");
 }
 
 #[test]
-fn a_customer_being_dialled_when_it_closes_is_not_hung_up_on() {
+fn attempt_in_progress_continues_past_closing() {
     let mut world = world();
     world.sign_in("eve");
     world.advance(4 * HOUR - 1_000);
-    let origin = taken(&mut world, "1090");
-    assert_eq!(doing(&world, origin), "dialling");
+    let origin = request_callback(&mut world, "1090");
+    assert_eq!(callback_state(&world, origin), "dialling");
     world.advance(2_000);
     let call = world.state(|state| state.callbacks[&origin].state.call());
     let call = call.expect("an attempt in progress");
     let leg = world.leg_at(call, "sip:door@127.0.0.90");
-    world.answers(call, leg);
+    world.answer_leg(call, leg);
     assert_eq!(world.offered_to(call).as_deref(), Some("eve"));
 }
 
 #[test]
-fn opening_and_closing_by_hand_holds_for_callbacks_at_once() {
+fn hours_override_applies_to_callbacks_immediately() {
     let mut world = world();
     world.sign_in("eve");
-    let origin = taken(&mut world, "1090");
-    say(&mut world, Some(true), 10_000);
-    assert_eq!(doing(&world, origin), "dialling");
-    world.act(Action::Withdraw { callback: origin });
+    let origin = request_callback(&mut world, "1090");
+    override_hours(&mut world, Some(true), 10_000);
+    assert_eq!(callback_state(&world, origin), "dialling");
+    world.act(Action::CancelCallback { callback: origin });
     world.run();
-    say(&mut world, Some(false), 2 * HOUR);
-    let origin = taken(&mut world, "1090");
+    override_hours(&mut world, Some(false), 2 * HOUR);
+    let origin = request_callback(&mut world, "1090");
     world.advance(2 * HOUR - 1);
-    assert_eq!(doing(&world, origin), "waiting", "the override takes precedence over the schedule");
+    assert_eq!(callback_state(&world, origin), "waiting", "the override takes precedence over the schedule");
     world.advance(1);
-    assert_eq!(doing(&world, origin), "dialling");
+    assert_eq!(callback_state(&world, origin), "dialling");
 }
 
 #[test]
-fn callback_hours_outlive_a_restart_and_change_with_the_site() {
+fn callback_hours_survive_restart_and_follow_the_site() {
     let mut world = world();
-    let origin = taken(&mut world, "1090");
+    let origin = request_callback(&mut world, "1090");
     world.sign_in("eve");
     world.advance(HOUR / 2);
-    let mut restarted = Copy::restored(&world.copy.rows);
-    assert_eq!(restarted.words(), world.copy.words());
+    let mut restarted = Replica::restored(&world.replica.rows);
+    assert_eq!(restarted.dump(), world.replica.dump());
     // Both replicas must stay identical from here.
     let before = world.log.len();
     world.advance(HOUR / 2 + 1_000);
     for (meta, batch) in &world.log[before..] {
         restarted.apply(*meta, batch);
     }
-    assert_eq!(restarted.words(), world.copy.words());
+    assert_eq!(restarted.dump(), world.replica.dump());
     let call = world.state(|state| state.callbacks[&origin].state.call());
     let leg = world.leg_at(call.expect("an attempt in progress"), "sip:door@127.0.0.90");
-    world.ends(call.expect("an attempt in progress"), leg, strowger_model::call::Cause::BUSY);
+    world.end_leg(call.expect("an attempt in progress"), leg, strowger_model::call::Cause::BUSY);
     // The next site version has no callback hours, so dialling is always allowed.
-    let mut always = site();
-    always.hours.clear();
-    say(&mut world, Some(false), DAY);
+    let mut unrestricted_site = site();
+    unrestricted_site.hours.clear();
+    override_hours(&mut world, Some(false), DAY);
     world.advance(60_000);
-    assert_eq!(doing(&world, origin), "waiting");
-    apply(&mut world, always, 2, Vec::new());
+    assert_eq!(callback_state(&world, origin), "waiting");
+    apply(&mut world, unrestricted_site, 2, Vec::new());
     world.run();
-    assert_eq!(doing(&world, origin), "dialling");
+    assert_eq!(callback_state(&world, origin), "dialling");
     assert_eq!(world.state(State::check_invariants), Vec::<String>::new());
 }

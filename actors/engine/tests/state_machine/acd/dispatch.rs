@@ -14,22 +14,22 @@ use strowger_model::limits;
 use strowger_model::ports::{RowsRead, Table};
 use strowger_model::site::{AgentSpec, PauseSpec, QueueSpec, RelaxStep, Site, Strategy};
 
-use crate::harness::{Phone, World, agent_key, agent_spec, refusal, site};
+use crate::harness::{Phone, World, agent_key, agent_spec, expect_rejection, site};
 
 /// An agent with a static contact, signed in automatically.
-fn at_device(name: &str, place: u32, queues: &[&str]) -> (AgentId, AgentSpec) {
+fn static_agent(name: &str, position: u32, queues: &[&str]) -> (AgentId, AgentSpec) {
     let mut spec = agent_spec(None, queues, true);
     spec.contact = Some(format!("sip:{name}@127.0.0.91"));
-    spec.place = place;
+    spec.position = position;
     (AgentId::from(name), spec)
 }
 
 /// A site whose agents have static contacts and serve `support`, adjusted by `configure`.
-fn centre(names: &[&str], with: impl FnOnce(&mut Site)) -> World {
+fn contact_centre(names: &[&str], configure: impl FnOnce(&mut Site)) -> World {
     let mut site = site();
-    let named = (0u32..).zip(names);
-    site.agents = named.map(|(place, name)| at_device(name, place, &["support"])).collect();
-    with(&mut site);
+    let numbered = (0u32..).zip(names);
+    site.agents = numbered.map(|(position, name)| static_agent(name, position, &["support"])).collect();
+    configure(&mut site);
     World::with_site(site)
 }
 
@@ -45,7 +45,7 @@ fn agent(name: &str) -> AgentId {
     AgentId::from(name)
 }
 
-fn skill(site: &mut Site, name: &str, levels: &[(&str, u8)]) {
+fn set_skills(site: &mut Site, name: &str, levels: &[(&str, u8)]) {
     let spec = site.agents.get_mut(&agent(name)).expect("the agent exists");
     let levels = levels.iter().map(|(skill, level)| (SkillName::from(*skill), *level));
     spec.skills = levels.collect();
@@ -65,7 +65,7 @@ fn step(after_s: u64, skills: Option<&str>, queues: &[&str], teams: &[&str]) -> 
 }
 
 /// Makes these agents' phones answer immediately.
-fn all_answer(world: &mut World, names: &[&str]) {
+fn auto_answer(world: &mut World, names: &[&str]) {
     for name in names {
         let uri = format!("sip:{name}@127.0.0.91");
         world.phones.insert(uri, Phone::Answers);
@@ -74,29 +74,29 @@ fn all_answer(world: &mut World, names: &[&str]) {
 
 fn explanations(world: &World, call: CallId) -> Vec<RoutingExplanation> {
     let key = call.0.to_be_bytes();
-    let rows = world.copy.rows.scan(Table::Explanation, &key, None, usize::MAX);
+    let rows = world.replica.rows.scan(Table::Explanation, &key, None, usize::MAX);
     let rows = rows.iter().map(|(_, value)| decode_row(value));
     rows.map(|row| row.expect("a decodable row")).collect()
 }
 
 /// Serves callers in sequence with the given talk times. Returns the agents who answered.
-fn served(world: &mut World, talks_ms: &[u64]) -> Vec<String> {
-    let mut by = Vec::new();
-    for talk_ms in talks_ms {
+fn serve_calls(world: &mut World, talk_times_ms: &[u64]) -> Vec<String> {
+    let mut agents = Vec::new();
+    for talk_ms in talk_times_ms {
         let call = world.call("anonymous", "4008");
-        by.push(world.row(call).agent.expect("answered").to_string());
+        agents.push(world.row(call).agent.expect("answered").to_string());
         world.advance(*talk_ms);
-        world.leaves(call);
+        world.caller_hangs_up(call);
         world.advance(1_000);
     }
-    by
+    agents
 }
 
 #[test]
-fn each_strategy_asks_in_its_own_order() {
+fn each_strategy_offers_in_its_own_order() {
     let names = ["c", "a", "b"];
     // Talk times of 4 s and 1 s; all agents start idle at the same instant.
-    let talks = [4_000, 1_000, 1_000, 4_000, 1_000, 1_000];
+    let talk_times = [4_000, 1_000, 1_000, 4_000, 1_000, 1_000];
     let table = [
         (Strategy::LongestIdle, ["a", "b", "c", "a", "b", "c"]),
         (Strategy::RoundRobin, ["a", "b", "c", "a", "b", "c"]),
@@ -105,68 +105,68 @@ fn each_strategy_asks_in_its_own_order() {
         (Strategy::Linear, ["c", "c", "c", "c", "c", "c"]),
     ];
     for (strategy, expected) in table {
-        let mut world = centre(&names, |site| {
+        let mut world = contact_centre(&names, |site| {
             support(site).strategy = strategy;
             support(site).wrap_ms = 0;
         });
-        all_answer(&mut world, &names);
-        assert_eq!(served(&mut world, &talks), expected, "{strategy:?}");
+        auto_answer(&mut world, &names);
+        assert_eq!(serve_calls(&mut world, &talk_times), expected, "{strategy:?}");
     }
 }
 
 #[test]
-fn round_robin_goes_on_after_an_agent_who_missed_the_offer() {
-    let mut world = centre(&["a", "b", "c"], |site| {
+fn round_robin_advances_past_a_missed_offer() {
+    let mut world = contact_centre(&["a", "b", "c"], |site| {
         support(site).strategy = Strategy::RoundRobin;
         support(site).missed_max = 0;
     });
     let call = world.call("anonymous", "4008");
-    let mut asked = Vec::new();
+    let mut offered = Vec::new();
     for _ in 0..3 {
-        asked.push(world.offered_to(call).expect("offered"));
+        offered.push(world.offered_to(call).expect("offered"));
         world.advance(15_000);
     }
-    assert_eq!(asked, ["a", "b", "c"]);
+    assert_eq!(offered, ["a", "b", "c"]);
 }
 
 #[test]
-fn random_leaves_nobody_out() {
+fn random_strategy_reaches_every_agent() {
     let names = ["a", "b", "c", "d"];
-    let mut world = centre(&names, |site| {
+    let mut world = contact_centre(&names, |site| {
         support(site).strategy = Strategy::Random;
         support(site).wrap_ms = 0;
     });
-    all_answer(&mut world, &names);
+    auto_answer(&mut world, &names);
     let mut counts: BTreeMap<String, u32> = BTreeMap::new();
-    for name in served(&mut world, &[1_000; 200]) {
+    for name in serve_calls(&mut world, &[1_000; 200]) {
         *counts.entry(name).or_default() += 1;
     }
     assert!(counts.len() == 4 && counts.values().all(|n| *n >= 20), "{counts:?}");
 }
 
 #[test]
-fn with_equal_calls_the_fair_strategies_spread_them_evenly() {
+fn fair_strategies_spread_equal_calls_evenly() {
     for strategy in [Strategy::LongestIdle, Strategy::RoundRobin, Strategy::FewestCalls] {
         let names = ["a", "b", "c", "d", "e"];
-        let mut world = centre(&names, |site| {
+        let mut world = contact_centre(&names, |site| {
             support(site).strategy = strategy;
             support(site).wrap_ms = 3_000;
         });
-        all_answer(&mut world, &names);
+        auto_answer(&mut world, &names);
         let mut counts: BTreeMap<String, u32> = BTreeMap::new();
-        for name in served(&mut world, &[2_000; 203]) {
+        for name in serve_calls(&mut world, &[2_000; 203]) {
             *counts.entry(name).or_default() += 1;
         }
-        let (least, most) = (counts.values().min(), counts.values().max());
-        let spread = most.zip(least).map(|(most, least)| most - least);
+        let (min, max) = (counts.values().min(), counts.values().max());
+        let spread = max.zip(min).map(|(max, min)| max - min);
         assert!(spread.is_some_and(|spread| spread <= 2), "{strategy:?} {counts:?}");
     }
 }
 
 #[test]
-fn ring_all_offers_to_everybody_and_the_first_answer_wins() {
+fn ring_all_offers_to_all_and_first_answer_wins() {
     let names = ["a", "b", "c"];
-    let mut world = centre(&names, |site| support(site).strategy = Strategy::RingAll);
+    let mut world = contact_centre(&names, |site| support(site).strategy = Strategy::RingAll);
     let call = world.call("anonymous", "4008");
     assert_eq!(world.offered_to_all(call), names);
     let (a, b) = (world.leg_at(call, "sip:a@127.0.0.91"), world.leg_at(call, "sip:b@127.0.0.91"));
@@ -175,7 +175,7 @@ fn ring_all_offers_to_everybody_and_the_first_answer_wins() {
     let row = world.row(call);
     assert_eq!(row.agent, Some(agent("b")));
     for leg in row.legs.iter().skip(1).filter(|leg| leg.id != b) {
-        assert_eq!(leg.want, DesiredLegState::End(Cause::ELSEWHERE), "{:?}", leg.role);
+        assert_eq!(leg.desired, DesiredLegState::End(Cause::ANSWERED_ELSEWHERE), "{:?}", leg.role);
     }
     world.run();
     assert_eq!(world.agent("a"), AgentState::Ready);
@@ -184,17 +184,17 @@ fn ring_all_offers_to_everybody_and_the_first_answer_wins() {
     assert_eq!(missed, 0, "losing the race is not a missed offer");
     let calls = world.state(|state| state.agents[&agent_key("a")].calls);
     assert_eq!(calls, 0);
-    let why = explanations(&world, call);
-    assert_eq!(why.len(), 1, "one routing decision");
-    assert_eq!(why[0].winners, names.map(AgentId::from));
+    let decisions = explanations(&world, call);
+    assert_eq!(decisions.len(), 1, "one routing decision");
+    assert_eq!(decisions[0].winners, names.map(AgentId::from));
 }
 
 #[test]
-fn ring_all_goes_on_at_the_others_when_one_declines() {
-    let mut world = centre(&["a", "b"], |site| support(site).strategy = Strategy::RingAll);
+fn ring_all_continues_when_one_agent_declines() {
+    let mut world = contact_centre(&["a", "b"], |site| support(site).strategy = Strategy::RingAll);
     let call = world.call("anonymous", "4008");
     let a = world.leg_at(call, "sip:a@127.0.0.91");
-    world.ends(call, a, Cause::BUSY);
+    world.end_leg(call, a, Cause::BUSY);
     assert_eq!(world.offered_to_all(call), ["b"]);
     assert_eq!(world.agent("a"), AgentState::Ready);
     world.advance(15_000);
@@ -202,12 +202,12 @@ fn ring_all_goes_on_at_the_others_when_one_declines() {
 }
 
 #[test]
-fn nobody_is_offered_a_caller_whom_the_skills_do_not_fit() {
-    let mut world = centre(&["a", "b", "c"], |site| {
+fn agents_without_matching_skills_get_no_offer() {
+    let mut world = contact_centre(&["a", "b", "c"], |site| {
         support(site).skills = rule("lang>=2 & (tv | radio>=3)");
-        skill(site, "a", &[("lang", 1), ("tv", 9)]);
-        skill(site, "b", &[("lang", 2)]);
-        skill(site, "c", &[("lang", 3), ("radio", 3)]);
+        set_skills(site, "a", &[("lang", 1), ("tv", 9)]);
+        set_skills(site, "b", &[("lang", 2)]);
+        set_skills(site, "c", &[("lang", 3), ("radio", 3)]);
     });
     let first = world.call("anonymous", "4008");
     let second = world.call("anonymous", "4008");
@@ -216,8 +216,8 @@ fn nobody_is_offered_a_caller_whom_the_skills_do_not_fit() {
 }
 
 #[test]
-fn each_step_lets_more_agents_serve_and_is_an_event() {
-    let mut world = centre(&["a", "b", "c"], |site| {
+fn relax_steps_widen_eligibility_and_emit_events() {
+    let mut world = contact_centre(&["a", "b", "c"], |site| {
         let spec = support(site);
         spec.skills = rule("lang>=3");
         spec.relax = vec![
@@ -225,14 +225,14 @@ fn each_step_lets_more_agents_serve_and_is_an_event() {
             step(40, None, &["sales"], &[]),
             step(60, Some(""), &[], &["night"]),
         ];
-        skill(site, "a", &[("lang", 1)]);
+        set_skills(site, "a", &[("lang", 1)]);
         for (name, queues, team, levels) in
             [("b", "sales", None, &[("lang", 1)][..]), ("c", "other", Some("night"), &[])]
         {
             let spec = site.agents.get_mut(&agent(name)).expect("the agent exists");
             spec.queues = [QueueName::from(queues)].into();
             spec.team = team.map(TeamName::from);
-            skill(site, name, levels);
+            set_skills(site, name, levels);
         }
     });
     let calls: Vec<CallId> = (0..3).map(|_| world.call("anonymous", "4008")).collect();
@@ -248,15 +248,15 @@ fn each_step_lets_more_agents_serve_and_is_an_event() {
     world.agent_answers(calls[1]);
     world.advance(20_000);
     assert_eq!(offered(&world), [None, None, some("c")]);
-    let told: Vec<_> = world.events().into_iter().filter(|e| e.kind == "call.relaxed").collect();
-    assert_eq!(told.len(), 3 + 2 + 1, "one event per waiting caller and step");
+    let events: Vec<_> = world.events().into_iter().filter(|e| e.kind == "call.relaxed").collect();
+    assert_eq!(events.len(), 3 + 2 + 1, "one event per waiting caller and step");
     let steps: Vec<u32> = calls.iter().map(|call| explanations(&world, *call)[0].step).collect();
     assert_eq!(steps, [1, 2, 3]);
 }
 
 #[test]
-fn age_goes_before_score_and_score_counts_over_all_queues() {
-    let mut world = centre(&["a"], |site| {
+fn age_outranks_score_and_scores_compare_across_queues() {
+    let mut world = contact_centre(&["a"], |site| {
         support(site).weight = 30;
         support(site).wrap_ms = 0;
         queue(site, "sales").slope = 3;
@@ -270,9 +270,9 @@ fn age_goes_before_score_and_score_counts_over_all_queues() {
     let support = world.call("anonymous", "4008");
     world.advance(2_000);
     let vip = world.call("anonymous", "4008");
-    let weigh = |call, weight| Action::Prioritize { call, weight };
-    assert_eq!(world.act(weigh(vip, 1_000)), Reply::Done);
-    let next = |world: &mut World| {
+    let prioritize = |call, weight| Action::Prioritize { call, weight };
+    assert_eq!(world.act(prioritize(vip, 1_000)), Reply::Done);
+    let serve_next = |world: &mut World| {
         world.act(Action::Ready { agent: agent("a") });
         world.run();
         let mut all = [sales, support, vip].into_iter();
@@ -280,23 +280,23 @@ fn age_goes_before_score_and_score_counts_over_all_queues() {
         let call = call.expect("a call is offered");
         world.act(Action::Pause { agent: agent("a"), reason: "coffee".into() });
         world.agent_answers(call);
-        world.leaves(call);
+        world.caller_hangs_up(call);
         world.run();
         call
     };
-    assert_eq!(next(&mut world), vip);
+    assert_eq!(serve_next(&mut world), vip);
     // Support scores 30 + 2 and sales 3 × 4; ten seconds later they would score 30 + 12 and 3 × 14.
-    assert_eq!(next(&mut world), support);
+    assert_eq!(serve_next(&mut world), support);
     let other = world.call("anonymous", "4008");
-    world.act(weigh(other, 100_000));
+    world.act(prioritize(other, 100_000));
     world.advance(600_000);
-    let aged = next(&mut world);
+    let aged = serve_next(&mut world);
     assert_eq!(aged, sales, "an aged caller can no longer be overtaken");
 }
 
 #[test]
-fn a_caller_nobody_can_serve_holds_up_nobody() {
-    let mut world = centre(&["a", "b"], |site| {
+fn unservable_caller_does_not_block_others() {
+    let mut world = contact_centre(&["a", "b"], |site| {
         support(site).skills = rule("lang");
         let spec = site.agents.get_mut(&agent("b")).expect("the agent exists");
         spec.queues = [QueueName::from("sales")].into();
@@ -308,17 +308,17 @@ fn a_caller_nobody_can_serve_holds_up_nobody() {
 }
 
 #[test]
-fn as_many_as_can_be_are_served_by_one_entry() {
+fn one_entry_dispatches_all_possible_offers() {
     let names: Vec<String> = (0..9).map(|n| format!("a{n}")).collect();
     let names: Vec<&str> = names.iter().map(String::as_str).collect();
-    let mut closed = None;
-    let mut world = centre(&names, |site| {
-        closed = Some(site.clone());
+    let mut staffed_site = None;
+    let mut world = contact_centre(&names, |site| {
+        staffed_site = Some(site.clone());
         site.agents.values_mut().for_each(|agent| agent.queues.clear());
     });
     let calls: Vec<CallId> = (0..12).map(|_| world.call("anonymous", "4008")).collect();
     let entry = world.index;
-    world.apply_site(closed.expect("the site was captured"), 1);
+    world.apply_site(staffed_site.expect("the site was captured"), 1);
     assert_eq!(world.index, entry + 1);
     let offered: Vec<Option<String>> = calls.iter().map(|call| world.offered_to(*call)).collect();
     assert!(offered[..9].iter().all(Option::is_some), "{offered:?}");
@@ -331,9 +331,9 @@ fn prefer(world: &mut World, call: CallId, name: &str) -> Reply {
 }
 
 #[test]
-fn a_caller_waits_for_one_agent_and_then_for_any() {
-    let begin = || {
-        let mut world = centre(&["a", "b"], |site| support(site).sticky_ms = 20_000);
+fn caller_waits_for_preferred_agent_then_for_any() {
+    let setup = || {
+        let mut world = contact_centre(&["a", "b"], |site| support(site).sticky_ms = 20_000);
         let first = world.call("anonymous", "4008");
         let second = world.call("anonymous", "4008");
         world.agent_answers(first);
@@ -341,25 +341,25 @@ fn a_caller_waits_for_one_agent_and_then_for_any() {
         let call = world.call("anonymous", "4008");
         assert_eq!(prefer(&mut world, call, "b"), Reply::Done);
         // The other agent becomes free first, but gets no offer.
-        world.leaves(first);
+        world.caller_hangs_up(first);
         world.advance(10_000);
         assert_eq!(world.agent("a"), AgentState::Ready);
         assert_eq!(world.offered_to(call), None);
         (world, second, call)
     };
-    let (mut world, second, call) = begin();
-    world.leaves(second);
+    let (mut world, second, call) = setup();
+    world.caller_hangs_up(second);
     world.act(Action::Ready { agent: agent("b") });
     assert_eq!(world.offered_to(call).as_deref(), Some("b"));
-    let why = explanations(&world, call).pop().expect("explained");
-    assert!(why.meant);
-    assert!(why.excluded.contains(&(agent("a"), Exclusion::Meant)), "{why:?}");
-    let (mut world, _, call) = begin();
+    let explanation = explanations(&world, call).pop().expect("explained");
+    assert!(explanation.is_reserved);
+    assert!(explanation.excluded.contains(&(agent("a"), Exclusion::ReservedForOther)), "{explanation:?}");
+    let (mut world, _, call) = setup();
     world.advance(9_999);
     assert_eq!(world.offered_to(call), None);
     world.advance(1);
     assert_eq!(world.offered_to(call).as_deref(), Some("a"), "after the timeout");
-    let (mut world, _, call) = begin();
+    let (mut world, _, call) = setup();
     let reason = "coffee".to_string();
     let agent = agent("b");
     world.act(Action::Pause { agent, reason });
@@ -367,47 +367,47 @@ fn a_caller_waits_for_one_agent_and_then_for_any() {
 }
 
 #[test]
-fn nobody_waits_for_an_agent_who_may_no_longer_serve() {
-    let mut world = centre(&["a", "b"], |site| {
-        skill(site, "b", &[("lang", 1)]);
+fn reservation_ends_when_the_agent_becomes_ineligible() {
+    let mut world = contact_centre(&["a", "b"], |site| {
+        set_skills(site, "b", &[("lang", 1)]);
         let queue = support(site);
         queue.sticky_ms = 60_000;
         queue.relax = vec![step(10, Some("lang"), &[], &[])];
     });
-    let talks = world.call("anonymous", "4008");
-    world.agent_answers(talks);
+    let first = world.call("anonymous", "4008");
+    world.agent_answers(first);
     let other = world.call("anonymous", "4008");
     world.agent_answers(other);
     let call = world.call("anonymous", "4008");
     assert_eq!(prefer(&mut world, call, "a"), Reply::Done);
     world.advance(10_000);
-    world.leaves(talks);
+    world.caller_hangs_up(first);
     world.act(Action::Ready { agent: agent("a") });
     assert_eq!(world.offered_to(call), None, "a lacks the skill");
-    world.leaves(other);
+    world.caller_hangs_up(other);
     world.act(Action::Ready { agent: agent("b") });
     assert_eq!(world.offered_to(call).as_deref(), Some("b"));
 }
 
 #[test]
-fn nobody_waits_for_an_agent_who_cannot_come() {
-    let mut world = centre(&["a", "b"], |_| {});
+fn prefer_rejects_unavailable_agents_and_unknown_calls() {
+    let mut world = contact_centre(&["a", "b"], |_| {});
     world.act(Action::SignOut { agent: agent("a") });
     world.act(Action::SignOut { agent: agent("b") });
     let call = world.call("anonymous", "4008");
     let reply = prefer(&mut world, call, "a");
-    assert!(matches!(refusal(&reply), Rejection::Conflict(_)), "signed out");
+    assert!(matches!(expect_rejection(&reply), Rejection::Conflict(_)), "signed out");
     world.sign_in("a");
     let reply = prefer(&mut world, call, "a");
-    assert!(matches!(refusal(&reply), Rejection::Conflict(_)), "the reservation is refused");
-    let gone = CallId::from_parts(1, 9);
-    let reply = prefer(&mut world, gone, "a");
-    assert!(matches!(refusal(&reply), Rejection::NotFound(_)));
+    assert!(matches!(expect_rejection(&reply), Rejection::Conflict(_)), "the reservation is refused");
+    let unknown = CallId::from_parts(1, 9);
+    let reply = prefer(&mut world, unknown, "a");
+    assert!(matches!(expect_rejection(&reply), Rejection::NotFound(_)));
 }
 
 #[test]
-fn an_agent_who_missed_a_caller_is_skipped_while_others_work() {
-    let mut world = centre(&["a", "b"], |site| support(site).missed_max = 0);
+fn agent_who_missed_is_skipped_while_others_are_signed_in() {
+    let mut world = contact_centre(&["a", "b"], |site| support(site).missed_max = 0);
     let other = world.call("anonymous", "4008");
     let call = world.call("anonymous", "4008");
     assert_eq!(world.offered_to(call).as_deref(), Some("b"));
@@ -427,21 +427,21 @@ fn pauses() -> Vec<PauseSpec> {
 }
 
 #[test]
-fn a_pause_needs_a_listed_reason_and_may_last_too_long() {
-    let mut world = centre(&["a"], |site| site.pauses = pauses());
+fn pause_needs_a_listed_reason_and_can_become_overdue() {
+    let mut world = contact_centre(&["a"], |site| site.pauses = pauses());
     let pause = |reason: &str| Action::Pause { agent: agent("a"), reason: reason.into() };
     let reply = world.act(pause("coffee"));
-    let Rejection::Conflict(why) = refusal(&reply) else {
+    let Rejection::Conflict(reason) = expect_rejection(&reply) else {
         panic!("{reply:?}");
     };
-    assert!(why.contains("lunch, training"), "{why}");
+    assert!(reason.contains("lunch, training"), "{reason}");
     assert_eq!(world.act(pause("")), Reply::Done);
     let paused = world.state(|state| state.agents[&agent_key("a")].paused.clone());
     assert_eq!(paused.as_deref(), Some("lunch"), "the first one listed");
     assert_eq!(world.act(pause("lunch")), Reply::Done);
     let overdue = |world: &World| {
-        let told = world.events().into_iter().filter(|e| e.kind == "agent.pause_overdue").count();
-        (told, world.state(|state| state.agents[&agent_key("a")].overdue))
+        let events = world.events().into_iter().filter(|e| e.kind == "agent.pause_overdue").count();
+        (events, world.state(|state| state.agents[&agent_key("a")].overdue))
     };
     world.advance(59_999);
     assert_eq!(overdue(&world), (0, false));
@@ -459,7 +459,7 @@ fn a_pause_needs_a_listed_reason_and_may_last_too_long() {
 }
 
 #[test]
-fn feature_codes_choose_the_reason_by_its_place() {
+fn feature_codes_select_the_pause_reason_by_index() {
     let table = [("*13", Some("lunch")), ("*132", Some("training")), ("*133", None)];
     for (code, reason) in table {
         let mut site = site();
@@ -475,26 +475,26 @@ fn feature_codes_choose_the_reason_by_its_place() {
 }
 
 #[test]
-fn manual_wrap_up_follows_the_call_and_lasts_until_another_state() {
-    let mut world = centre(&["bob"], |site| support(site).wrap_ms = 0);
+fn manual_wrap_up_starts_after_the_call_and_lasts_until_state_change() {
+    let mut world = contact_centre(&["bob"], |site| support(site).wrap_ms = 0);
     let wrap_up = || Action::StartWrapUp { agent: agent("bob") };
-    let last = |world: &World| world.state(|state| Some(state.agents[&agent_key("bob")].workplace.last.as_ref()?.call));
+    let last_call = |world: &World| world.state(|state| Some(state.agents[&agent_key("bob")].desktop.last.as_ref()?.call));
     let call = world.call("anonymous", "4008");
     world.agent_answers(call);
     let waiting = world.call("anonymous", "4008");
     assert_eq!(world.act(wrap_up()), Reply::Done);
     world.advance(5_000);
     assert_eq!(world.agent("bob"), AgentState::Talking);
-    world.leaves(call);
+    world.caller_hangs_up(call);
     assert_eq!(world.offered_to(waiting), None);
-    world.leaves(waiting);
+    world.caller_hangs_up(waiting);
     world.advance(600_000);
-    assert_eq!((world.agent("bob"), last(&world)), (AgentState::WrapUp, Some(call)));
+    assert_eq!((world.agent("bob"), last_call(&world)), (AgentState::WrapUp, Some(call)));
     world.act(Action::Pause { agent: agent("bob"), reason: String::new() });
     assert_eq!(world.agent("bob"), AgentState::Paused);
 
     world.act(wrap_up());
-    assert_eq!((world.agent("bob"), last(&world)), (AgentState::WrapUp, None));
+    assert_eq!((world.agent("bob"), last_call(&world)), (AgentState::WrapUp, None));
     world.advance(limits::WRAP_MAX_MS);
     assert_eq!(world.agent("bob"), AgentState::Ready);
 
@@ -502,13 +502,13 @@ fn manual_wrap_up_follows_the_call_and_lasts_until_another_state() {
     world.agent_answers(call);
     world.act(wrap_up());
     world.act(Action::Ready { agent: agent("bob") });
-    world.leaves(call);
+    world.caller_hangs_up(call);
     assert_eq!(world.agent("bob"), AgentState::Ready);
 }
 
 #[test]
 fn route_wait_ends_by_command_or_timeout() {
-    let mut world = centre(&["amy", "bob"], |site| support(site).route_wait_ms = 3_000);
+    let mut world = contact_centre(&["amy", "bob"], |site| support(site).route_wait_ms = 3_000);
     let [first, second] = [(); 2].map(|()| world.call("anonymous", "4008"));
     world.advance(2_000);
     assert_eq!(world.offered_to(second), None);
@@ -520,7 +520,7 @@ fn route_wait_ends_by_command_or_timeout() {
 }
 
 #[test]
-fn wrap_up_is_the_agents_own_and_grows_by_action_and_by_phone() {
+fn per_agent_wrap_up_extends_by_action_or_feature_code() {
     let mut world = World::with_site({
         let mut site = site();
         let spec = site.agents.get_mut(&agent("bob")).expect("the agent exists");
@@ -531,10 +531,10 @@ fn wrap_up_is_the_agents_own_and_grows_by_action_and_by_phone() {
     world.sign_in("bob");
     let extend = |by_ms| Action::ExtendWrapUp { agent: agent("bob"), by_ms };
     let reply = world.act(extend(1_000));
-    assert!(matches!(refusal(&reply), Rejection::Conflict(_)), "not in wrap-up");
+    assert!(matches!(expect_rejection(&reply), Rejection::Conflict(_)), "not in wrap-up");
     let call = world.call("anonymous", "4008");
     world.agent_answers(call);
-    world.leaves(call);
+    world.caller_hangs_up(call);
     world.advance(20_000);
     assert_eq!(world.agent("bob"), AgentState::WrapUp, "30 s, not the queue's 10");
     assert_eq!(world.act(extend(5_000)), Reply::Done);
@@ -547,40 +547,40 @@ fn wrap_up_is_the_agents_own_and_grows_by_action_and_by_phone() {
     world.advance(1);
     assert_eq!(world.offered_to(waiting).as_deref(), Some("bob"));
     world.agent_answers(waiting);
-    world.leaves(waiting);
+    world.caller_hangs_up(waiting);
     world.act(extend(u64::MAX));
     world.advance(limits::WRAP_MAX_MS);
     assert_eq!(world.agent("bob"), AgentState::Ready, "an hour at most");
 }
 
 #[test]
-fn the_times_of_the_states_add_up_to_the_time_at_work() {
-    let mut world = World::at_work(&["bob"]);
-    let begun = world.now - 10;
+fn state_times_add_up_to_signed_in_time() {
+    let mut world = World::with_agents(&["bob"]);
+    let started = world.now - 10;
     let call = world.call("anonymous", "4008");
     world.advance(3_000);
     world.agent_answers(call);
     world.advance(7_000);
     world.act(Action::SignOut { agent: agent("bob") });
     world.advance(2_000);
-    world.leaves(call);
+    world.caller_hangs_up(call);
     let ended = world.now;
     world.advance(50_000);
     let row = world.state(|state| state.agents[&agent_key("bob")].clone());
     let time = |state: AgentState| row.times[state.slot()];
     assert_eq!(time(AgentState::Offered), 3_000);
     assert_eq!(time(AgentState::Talking), 9_000, "until the call ends");
-    assert_eq!(row.times.iter().sum::<u64>(), ended - begun);
-    assert_eq!(row.at_work_ms, ended - begun);
+    assert_eq!(row.times.iter().sum::<u64>(), ended - started);
+    assert_eq!(row.signed_in_ms, ended - started);
 }
 
 #[test]
-fn each_assignment_is_explained_for_ever_and_in_few_bytes() {
-    let mut world = centre(&["a", "b", "c", "d"], |site| {
+fn assignment_explanations_are_persistent_and_compact() {
+    let mut world = contact_centre(&["a", "b", "c", "d"], |site| {
         support(site).weight = 5;
         support(site).skills = rule("lang");
         for name in ["a", "b", "c"] {
-            skill(site, name, &[("lang", 2)]);
+            set_skills(site, name, &[("lang", 2)]);
         }
     });
     world.act(Action::Pause { agent: agent("c"), reason: "coffee".into() });
@@ -588,49 +588,49 @@ fn each_assignment_is_explained_for_ever_and_in_few_bytes() {
     let call = world.call("anonymous", "4008");
     world.advance(15_000);
     world.agent_answers(call);
-    world.leaves(call);
+    world.caller_hangs_up(call);
     assert!(!world.is_live(call));
-    let why = explanations(&world, call);
-    assert_eq!(why.len(), 2);
-    let (first, second) = (&why[0], &why[1]);
+    let decisions = explanations(&world, call);
+    assert_eq!(decisions.len(), 2);
+    let (first, second) = (&decisions[0], &decisions[1]);
     assert_eq!((first.winners.as_slice(), second.winners.as_slice()), (&[agent("a")][..], &[agent("b")][..]));
-    let considered: Vec<&AgentId> = first.candidates.iter().map(|one| &one.agent).collect();
-    assert_eq!(considered, [&agent("a"), &agent("b")]);
+    let candidates: Vec<&AgentId> = first.candidates.iter().map(|agent| &agent.agent).collect();
+    assert_eq!(candidates, [&agent("a"), &agent("b")]);
     assert_eq!(first.candidates[0].idle_ms, 4_000);
     assert_eq!(first.excluded, [(agent("c"), Exclusion::State(AgentState::Paused)), (agent("d"), Exclusion::Skills),]);
     assert_eq!(second.excluded[0], (agent("a"), Exclusion::Missed));
     assert_eq!((second.waited_ms, second.score), (15_000, 20_000));
     assert_eq!(second.weight, 5);
     assert_eq!(first.counts.members, 3);
-    assert!(why.iter().all(|one| encode_row(one).len() <= limits::EXPLANATION_BYTES));
+    assert!(decisions.iter().all(|explanation| encode_row(explanation).len() <= limits::EXPLANATION_BYTES));
     assert_eq!(first.index, first.leg.index());
 }
 
 #[test]
 fn all_devices_of_an_agent_ring() {
-    let mut world = centre(&["a"], |site| {
+    let mut world = contact_centre(&["a"], |site| {
         let spec = site.agents.get_mut(&agent("a")).expect("the agent exists");
         spec.devices = vec!["sip:mobile@127.0.0.92".into()];
     });
     let call = world.call("anonymous", "4008");
     world.leg_at(call, "sip:a@127.0.0.91");
     let mobile = world.leg_at(call, "sip:mobile@127.0.0.92");
-    world.answers(call, mobile);
-    assert_eq!(world.word(call), "bridged");
+    world.answer_leg(call, mobile);
+    assert_eq!(world.call_state(call), "bridged");
 }
 
 #[test]
-fn a_score_is_given_to_waiting_callers_only_and_within_bounds() {
-    let mut world = centre(&["a"], |_| {});
+fn priority_is_clamped_and_only_for_waiting_callers() {
+    let mut world = contact_centre(&["a"], |_| {});
     let talking = world.call("anonymous", "4008");
     world.agent_answers(talking);
     let call = world.call("anonymous", "4008");
-    let weigh = |call, weight| Action::Prioritize { call, weight };
-    let reply = world.act(weigh(talking, 1));
-    assert!(matches!(refusal(&reply), Rejection::Conflict(_)));
-    assert_eq!(world.act(weigh(call, i64::MAX)), Reply::Done);
-    let given = world.row(call).visit.map(|visit| visit.priority);
-    assert_eq!(given, Some(limits::PRIORITY_MAX));
-    let reply = world.propose(Command::Act { id: String::new(), tenant: "elsewhere".into(), action: weigh(call, 1) });
-    assert!(matches!(refusal(&reply), Rejection::NotFound(_)), "another tenant's call");
+    let prioritize = |call, weight| Action::Prioritize { call, weight };
+    let reply = world.act(prioritize(talking, 1));
+    assert!(matches!(expect_rejection(&reply), Rejection::Conflict(_)));
+    assert_eq!(world.act(prioritize(call, i64::MAX)), Reply::Done);
+    let priority = world.row(call).queue_entry.map(|queue_entry| queue_entry.priority);
+    assert_eq!(priority, Some(limits::PRIORITY_MAX));
+    let reply = world.propose(Command::Act { id: String::new(), tenant: "elsewhere".into(), action: prioritize(call, 1) });
+    assert!(matches!(expect_rejection(&reply), Rejection::NotFound(_)), "another tenant's call");
 }

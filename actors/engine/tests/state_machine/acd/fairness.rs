@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use strowger_model::ids::{AgentId, CallId};
 use strowger_model::site::Strategy;
 
-use crate::machine::simulated_day::{Line, Rehearsal, Spread, agent_name};
+use crate::machine::simulated_day::{SimulatedQueue, Rehearsal, Distribution, agent_name};
 
 const AGENTS: usize = 8;
 const TALK_MS: f64 = 120_000.0;
@@ -15,31 +15,31 @@ const WRAP_S: u64 = 15;
 
 /// An agent's state in the model.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Doing {
-    Nothing,
+enum Activity {
+    Idle,
     Offered(CallId),
     Talking(CallId, u64),
     WrapUp(u64),
 }
 
 #[derive(Clone, Debug)]
-struct Book {
-    doing: Doing,
+struct AgentModel {
+    activity: Activity,
     idle_since: u64,
     last_offer: u64,
     calls: u64,
     talk_ms: u64,
-    place: u64,
+    position: u64,
 }
 
 /// The reference model of all agents, and the results.
-struct Books {
+struct Model {
     strategy: Strategy,
-    all: BTreeMap<AgentId, Book>,
+    agents: BTreeMap<AgentId, AgentModel>,
     offers: u64,
     /// Assignments, and those with several eligible agents.
     assigned: usize,
-    choices: usize,
+    contested: usize,
     /// Offers that skipped an agent who ranked higher.
     inversions: Vec<String>,
     /// Callers served ahead of an earlier arrival.
@@ -50,25 +50,25 @@ struct Books {
     drawn: BTreeMap<AgentId, (f64, f64, f64)>,
 }
 
-impl Books {
+impl Model {
     fn new(strategy: Strategy, now: u64) -> Self {
-        let book = |n: usize| {
-            let book = Book {
-                doing: Doing::Nothing,
+        let new_agent = |n: usize| {
+            let entry = AgentModel {
+                activity: Activity::Idle,
                 idle_since: now,
                 last_offer: 0,
                 calls: 0,
                 talk_ms: 0,
-                place: (AGENTS - n) as u64,
+                position: (AGENTS - n) as u64,
             };
-            (AgentId::from(agent_name(n)), book)
+            (AgentId::from(agent_name(n)), entry)
         };
         Self {
             strategy,
-            all: (0..AGENTS).map(book).collect(),
+            agents: (0..AGENTS).map(new_agent).collect(),
             offers: 0,
             assigned: 0,
-            choices: 0,
+            contested: 0,
             inversions: Vec::new(),
             overtaken: 0,
             spread: 0,
@@ -77,90 +77,90 @@ impl Books {
     }
 
     /// The lowest rank is offered first; ties are broken by name.
-    fn turn(&self, book: &Book) -> (u64, u64) {
+    fn rank(&self, entry: &AgentModel) -> (u64, u64) {
         match self.strategy {
-            Strategy::LongestIdle => (book.idle_since, 0),
-            Strategy::RoundRobin => (book.last_offer, book.idle_since),
-            Strategy::FewestCalls => (book.calls, book.idle_since),
-            Strategy::LeastTalk => (book.talk_ms, book.idle_since),
-            Strategy::Linear => (book.place, 0),
+            Strategy::LongestIdle => (entry.idle_since, 0),
+            Strategy::RoundRobin => (entry.last_offer, entry.idle_since),
+            Strategy::FewestCalls => (entry.calls, entry.idle_since),
+            Strategy::LeastTalk => (entry.talk_ms, entry.idle_since),
+            Strategy::Linear => (entry.position, 0),
             Strategy::Random | Strategy::RingAll => (0, 0),
         }
     }
 
-    fn free(&self) -> Vec<(AgentId, Book)> {
-        let free = self.all.iter();
-        free.filter(|(_, book)| book.doing == Doing::Nothing)
-            .map(|(agent, book)| (agent.clone(), book.clone()))
+    fn free(&self) -> Vec<(AgentId, AgentModel)> {
+        let free = self.agents.iter();
+        free.filter(|(_, entry)| entry.activity == Activity::Idle)
+            .map(|(agent, entry)| (agent.clone(), entry.clone()))
             .collect()
     }
 
     /// Updates the model with answers, hangups and expired wrap-ups, then with new offers.
-    fn keep(&mut self, centre: &Rehearsal) {
-        let now = centre.world.now;
-        for (agent, book) in &mut self.all {
-            match book.doing {
-                Doing::Offered(call) => {
-                    let told = &centre.calls[&call];
-                    if told.agent.as_ref() == Some(agent) {
-                        book.doing = Doing::Talking(call, told.entered + told.waited_ms.unwrap_or(0));
-                        book.calls += 1;
-                    } else if told.agent.is_some() {
+    fn update(&mut self, rehearsal: &Rehearsal) {
+        let now = rehearsal.world.now;
+        for (agent, entry) in &mut self.agents {
+            match entry.activity {
+                Activity::Offered(call) => {
+                    let record = &rehearsal.calls[&call];
+                    if record.agent.as_ref() == Some(agent) {
+                        entry.activity = Activity::Talking(call, record.entered + record.waited_ms.unwrap_or(0));
+                        entry.calls += 1;
+                    } else if record.agent.is_some() {
                         // Another agent answered first, so nothing is counted for this one.
-                        book.doing = Doing::Nothing;
+                        entry.activity = Activity::Idle;
                     }
                 }
-                Doing::Talking(call, since) if !centre.world.is_live(call) => {
-                    book.talk_ms += now - since;
-                    book.doing = Doing::WrapUp(now + WRAP_S * 1_000);
+                Activity::Talking(call, since) if !rehearsal.world.is_live(call) => {
+                    entry.talk_ms += now - since;
+                    entry.activity = Activity::WrapUp(now + WRAP_S * 1_000);
                 }
-                Doing::WrapUp(until) if until <= now => {
-                    book.doing = Doing::Nothing;
-                    book.idle_since = until;
+                Activity::WrapUp(until) if until <= now => {
+                    entry.activity = Activity::Idle;
+                    entry.idle_since = until;
                 }
                 _ => {}
             }
         }
-        let counts = self.all.values().map(|book| book.calls);
-        let (least, most) = (counts.clone().min(), counts.max());
-        self.spread = self.spread.max(most.unwrap_or(0) - least.unwrap_or(0));
-        self.keep_offers(centre);
+        let counts = self.agents.values().map(|entry| entry.calls);
+        let (min, max) = (counts.clone().min(), counts.max());
+        self.spread = self.spread.max(max.unwrap_or(0) - min.unwrap_or(0));
+        self.update_offers(rehearsal);
     }
 
     /// Checks calls in arrival order, since simultaneous offers are made to the earlier caller first.
-    fn keep_offers(&mut self, centre: &Rehearsal) {
-        let mut passed = false;
-        for call in &centre.live {
-            if centre.calls[call].agent.is_some() || !centre.world.is_live(*call) {
+    fn update_offers(&mut self, rehearsal: &Rehearsal) {
+        let mut has_waiting = false;
+        for call in &rehearsal.live {
+            if rehearsal.calls[call].agent.is_some() || !rehearsal.world.is_live(*call) {
                 continue;
             }
             let offered: BTreeSet<AgentId> =
-                centre.world.offered_to_all(*call).iter().map(|name| AgentId::from(name.as_str())).collect();
-            let is_new = |agent: &&AgentId| self.all[*agent].doing != Doing::Offered(*call);
+                rehearsal.world.offered_to_all(*call).iter().map(|name| AgentId::from(name.as_str())).collect();
+            let is_new = |agent: &&AgentId| self.agents[*agent].activity != Activity::Offered(*call);
             if offered.is_empty() {
-                passed = true;
+                has_waiting = true;
             } else if offered.iter().any(|agent| is_new(&agent)) {
-                self.overtaken += usize::from(passed);
+                self.overtaken += usize::from(has_waiting);
                 self.offer(*call, &offered);
             }
         }
-        assert!(!passed || self.free().is_empty(), "a caller is waiting while an agent is free");
+        assert!(!has_waiting || self.free().is_empty(), "a caller is waiting while an agent is free");
     }
 
     fn offer(&mut self, call: CallId, offered: &BTreeSet<AgentId>) {
         let free = self.free();
         self.assigned += 1;
-        self.choices += usize::from(free.len() > 1);
+        self.contested += usize::from(free.len() > 1);
         let names: BTreeSet<AgentId> = free.iter().map(|(agent, _)| agent.clone()).collect();
-        let first = free.iter().min_by_key(|(agent, book)| (self.turn(book), agent.clone()));
-        let right = match self.strategy {
+        let first = free.iter().min_by_key(|(agent, entry)| (self.rank(entry), agent.clone()));
+        let is_correct = match self.strategy {
             Strategy::RingAll => *offered == names,
             Strategy::Random => offered.len() == 1 && offered.is_subset(&names),
             _ => first.is_some_and(|(agent, _)| offered.iter().eq([agent])),
         };
-        if !right {
-            let what = format!("{call} went to {offered:?} of {free:?}");
-            self.inversions.push(what);
+        if !is_correct {
+            let inversion = format!("{call} went to {offered:?} of {free:?}");
+            self.inversions.push(inversion);
         }
         for agent in &names {
             let share = 1.0 / names.len() as f64;
@@ -171,102 +171,102 @@ impl Books {
         }
         self.offers += 1;
         for agent in offered {
-            let book = self.all.get_mut(agent).expect("a known agent");
-            book.doing = Doing::Offered(call);
-            book.last_offer = self.offers;
+            let entry = self.agents.get_mut(agent).expect("a known agent");
+            entry.activity = Activity::Offered(call);
+            entry.last_offer = self.offers;
         }
     }
 }
 
 /// Simulates a day with one strategy until `assigned` calls have been assigned.
-fn play(strategy: Strategy, talk: Spread, load: f64, assigned: usize, seed: u64) -> Books {
+fn simulate(strategy: Strategy, talk_time: Distribution, load: f64, assigned: usize, seed: u64) -> Model {
     let cycle = TALK_MS + WRAP_S as f64 * 1_000.0;
-    let line = Line {
+    let queue_spec = SimulatedQueue {
         strategy,
-        arrivals: Spread::Exponential(cycle / AGENTS as f64 / load),
-        talk,
+        arrivals: Distribution::Exponential(cycle / AGENTS as f64 / load),
+        talk_time,
         wrap_s: WRAP_S,
         patience: None,
     };
     let ring = match strategy {
         // Long enough for new callers to arrive while others are ringing.
-        Strategy::RingAll => Spread::Constant(3_000.0),
-        _ => Spread::Constant(0.0),
+        Strategy::RingAll => Distribution::Constant(3_000.0),
+        _ => Distribution::Constant(0.0),
     };
-    let own: &[usize] = &[0];
-    let mut centre = Rehearsal::new(seed, &[line], &[own; AGENTS], ring);
-    let mut books = Books::new(strategy, centre.world.now);
-    while books.assigned < assigned {
-        let due = centre.world.state(|state| state.next_deadline());
-        match due.filter(|due| due.0 <= centre.next_at()) {
-            Some(due) => centre.pass_to(due.0),
-            None => centre.step(),
+    let queues: &[usize] = &[0];
+    let mut rehearsal = Rehearsal::new(seed, &[queue_spec], &[queues; AGENTS], ring);
+    let mut model = Model::new(strategy, rehearsal.world.now);
+    while model.assigned < assigned {
+        let due = rehearsal.world.state(|state| state.next_deadline());
+        match due.filter(|due| due.0 <= rehearsal.next_at()) {
+            Some(due) => rehearsal.advance_to(due.0),
+            None => rehearsal.step(),
         }
-        books.keep(&centre);
+        model.update(&rehearsal);
     }
-    books
+    model
 }
 
-fn every_strategy_holds_its_order(assigned: usize, seed: u64) {
+fn check_strategy_order(assigned: usize, seed: u64) {
     for strategy in Strategy::ALL {
-        let mut choices = 0;
+        let mut contested = 0;
         // A load at which agents are often free, and one at which callers often wait.
         for load in [0.6, 0.95] {
-            let talk = Spread::Lognormal(TALK_MS, 0.7);
-            let books = play(strategy, talk, load, assigned / 2, seed);
+            let talk = Distribution::Lognormal(TALK_MS, 0.7);
+            let model = simulate(strategy, talk, load, assigned / 2, seed);
             println!(
                 "seed {seed}, {strategy:?}, load {load}: {} assignments, {} among several \
                  agents, {} inversions",
-                books.assigned,
-                books.choices,
-                books.inversions.len()
+                model.assigned,
+                model.contested,
+                model.inversions.len()
             );
-            let first = books.inversions.first();
+            let first = model.inversions.first();
             assert_eq!(first, None, "seed {seed} {strategy:?}");
-            assert_eq!(books.overtaken, 0, "seed {seed} {strategy:?}: callers in order");
-            choices += books.choices;
+            assert_eq!(model.overtaken, 0, "seed {seed} {strategy:?}: callers in order");
+            contested += model.contested;
             if strategy != Strategy::Random {
                 continue;
             }
-            for (agent, (drawn, mean, variance)) in &books.drawn {
-                let off = (drawn - mean) / variance.sqrt();
+            for (agent, (drawn, mean, variance)) in &model.drawn {
+                let z_score = (drawn - mean) / variance.sqrt();
                 // Five standard deviations: exceeded by chance once in two million draws.
-                assert!(off.abs() < 5.0, "seed {seed}: {agent} {drawn} times, not {mean:.0}");
+                assert!(z_score.abs() < 5.0, "seed {seed}: {agent} {drawn} times, not {mean:.0}");
             }
         }
-        assert!(choices > assigned / 4, "too few assignments had several eligible agents");
+        assert!(contested > assigned / 4, "too few assignments had several eligible agents");
     }
 }
 
-fn equal_calls_are_spread_evenly(assigned: usize, seed: u64) {
+fn check_even_spread(assigned: usize, seed: u64) {
     for strategy in [Strategy::LongestIdle, Strategy::RoundRobin, Strategy::FewestCalls, Strategy::LeastTalk] {
         for load in [0.6, 0.95] {
-            let books = play(strategy, Spread::Constant(TALK_MS), load, assigned / 2, seed);
-            let counts: Vec<u64> = books.all.values().map(|book| book.calls).collect();
+            let model = simulate(strategy, Distribution::Constant(TALK_MS), load, assigned / 2, seed);
+            let counts: Vec<u64> = model.agents.values().map(|entry| entry.calls).collect();
             println!(
                 "seed {seed}, {strategy:?}, load {load}: handled {counts:?}, largest spread at \
                  any time {}",
-                books.spread
+                model.spread
             );
-            assert!(books.spread <= 2, "seed {seed} {strategy:?} {counts:?}");
+            assert!(model.spread <= 2, "seed {seed} {strategy:?} {counts:?}");
         }
     }
 }
 
 #[test]
-fn no_strategy_departs_from_its_order() {
-    every_strategy_holds_its_order(200, 1);
+fn every_strategy_keeps_its_order() {
+    check_strategy_order(200, 1);
 }
 
 #[test]
 #[ignore = "make test-long PART=core"]
-fn with_equal_calls_nobody_handles_more_than_two_beyond_another() {
-    equal_calls_are_spread_evenly(200, 1);
+fn equal_calls_differ_by_at_most_two_per_agent() {
+    check_even_spread(200, 1);
 }
 
 #[test]
 #[ignore = "make test-long PART=core"]
-fn no_strategy_departs_from_its_order_in_a_long_run() {
-    every_strategy_holds_its_order(10_000, 2);
-    equal_calls_are_spread_evenly(10_000, 2);
+fn every_strategy_keeps_its_order_in_a_long_run() {
+    check_strategy_order(10_000, 2);
+    check_even_spread(10_000, 2);
 }

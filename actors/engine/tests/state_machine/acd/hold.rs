@@ -6,7 +6,7 @@ use strowger_model::limits;
 use strowger_model::time::TimeMs;
 
 use crate::harness::{World, held, site};
-use crate::pbx::transfer::{hangs_up, transfers};
+use crate::pbx::transfer::{hang_up, transfers};
 
 /// Hold time after which a caller returns to the queue.
 const RETURN_MS: u64 = 300_000;
@@ -31,48 +31,48 @@ fn on_hold() -> (World, CallId, LegId) {
 }
 
 /// True if the hold is flagged to supervisors as overdue.
-fn is_told(world: &World, call: CallId) -> bool {
+fn is_overdue(world: &World, call: CallId) -> bool {
     let now = TimeMs(world.now);
     world.state(|state| state.overdue_hold(&state.calls[&call], now).is_some())
 }
 
 #[test]
-fn forgotten_caller_goes_back_to_the_front_of_the_queue() {
+fn long_hold_returns_caller_to_front_of_queue() {
     let (mut world, call, _) = on_hold();
     world.advance(limits::HOLD_MAX_MS - 1);
-    assert!(!is_told(&world, call));
+    assert!(!is_overdue(&world, call));
     world.advance(1);
-    assert!(is_told(&world, call));
+    assert!(is_overdue(&world, call));
     let later = world.call("anonymous", "4008");
     world.advance(RETURN_MS - limits::HOLD_MAX_MS - 1);
-    assert_eq!(world.word(call), "held");
+    assert_eq!(world.call_state(call), "held");
     world.advance(1);
-    assert_eq!(world.word(call), "queued");
-    assert!(!is_told(&world, call));
+    assert_eq!(world.call_state(call), "queued");
+    assert!(!is_overdue(&world, call));
     assert_eq!(world.agent("amy"), AgentState::WrapUp);
     world.sign_in("bob");
     assert_eq!(world.offered_to(call).as_deref(), Some("bob"));
     assert_eq!(world.offered_to(later), None);
     world.agent_answers(call);
-    world.leaves(call);
-    let passed = [("amy".to_string(), "queue:support".to_string(), 200)];
-    assert_eq!(transfers(&world, call), passed);
+    world.caller_hangs_up(call);
+    let expected = [("amy".to_string(), "queue:support".to_string(), 200)];
+    assert_eq!(transfers(&world, call), expected);
 }
 
 #[test]
-fn caller_waits_while_the_agent_asks_a_colleague() {
+fn caller_stays_on_hold_during_a_consultation() {
     let (mut world, call, amy) = on_hold();
-    let asked = world.call("1001", "1006");
-    let colleague = world.far_leg(asked);
-    world.answers(asked, colleague);
+    let consultation = world.call("1001", "1006");
+    let colleague = world.far_leg(consultation);
+    world.answer_leg(consultation, colleague);
     world.advance(RETURN_MS);
-    assert_eq!(world.word(call), "held");
+    assert_eq!(world.call_state(call), "held");
     // A new hold restarts the timer.
     world.observe(call, vec![held(amy, false)]);
     world.observe(call, vec![held(amy, true)]);
-    hangs_up(&mut world, asked, colleague);
+    hang_up(&mut world, consultation, colleague);
     world.advance(RETURN_MS - 1);
-    assert_eq!(world.word(call), "held");
+    assert_eq!(world.call_state(call), "held");
     world.advance(1);
-    assert_eq!(world.word(call), "queued");
+    assert_eq!(world.call_state(call), "queued");
 }

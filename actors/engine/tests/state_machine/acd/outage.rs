@@ -10,12 +10,12 @@ use strowger_model::limits;
 use strowger_model::site::{RingGroupSpec, Target};
 
 use crate::harness::{World, site, tenant};
-use crate::pbx::transfer::hears;
+use crate::pbx::transfer::leg_audio;
 
 const NOTICE: BlobId = BlobId([9; 32]);
 
 /// Starts a one-minute outage for callers from Berlin.
-fn start(world: &mut World, queue: Option<&str>) {
+fn start_outage(world: &mut World, queue: Option<&str>) {
     let now = world.state(|state| state.meta.now);
     let row = OutageRow {
         id: "outage_1".into(),
@@ -35,9 +35,9 @@ fn start(world: &mut World, queue: Option<&str>) {
     assert_eq!(world.propose(Command::OutageStart(Box::new(row))), Reply::Done);
 }
 
-fn hear_notice(world: &mut World, call: CallId) {
+fn play_notice(world: &mut World, call: CallId) {
     let leg = world.caller_leg(call);
-    assert_eq!(hears(world, call, leg), Audio::MenuPrompt(NOTICE, 0));
+    assert_eq!(leg_audio(world, call, leg), Audio::MenuPrompt(NOTICE, 0));
     world.observe(call, vec![Observation::Confirmed { leg }]);
     world.run();
 }
@@ -45,45 +45,45 @@ fn hear_notice(world: &mut World, call: CallId) {
 #[test]
 fn only_matching_callers_hear_the_notice_until_it_expires() {
     let mut world = World::new();
-    start(&mut world, Some("support"));
+    start_outage(&mut world, Some("support"));
     for (from, to) in [("+4940555001", "4008"), ("+4930555001", "4009")] {
         let call = world.call(from, to);
-        assert_eq!(world.word(call), "queued");
+        assert_eq!(world.call_state(call), "queued");
     }
-    let informed = world.call("+4930555002", "4008");
-    world.leaves(informed);
-    assert_eq!(world.cdr(informed).disposition, Disposition::SelfService);
+    let notified = world.call("+4930555002", "4008");
+    world.caller_hangs_up(notified);
+    assert_eq!(world.cdr(notified).disposition, Disposition::SelfService);
     world.advance(60_000);
     assert!(world.state(|state| state.outages.is_empty()));
 }
 
 #[test]
-fn an_indirect_caller_gets_one_notice_and_one_offer() {
+fn indirect_caller_gets_notice_and_callback_offer_once() {
     let mut site = site();
     let group = RingGroupSpec { otherwise: Some(Target::Queue("support".into())), ..RingGroupSpec::default() };
     site.ring_groups.insert("front".into(), group);
     site.numbers.insert("600".into(), crate::ivr::menu::number(Target::Group("front".into())));
     for queue in [None, Some("support")] {
         let mut world = World::with_site(site.clone());
-        start(&mut world, queue);
+        start_outage(&mut world, queue);
         let call = world.call("+4930555001", "600");
-        hear_notice(&mut world, call);
-        assert!(matches!(hears(&world, call, world.caller_leg(call)), Audio::Say(..)));
+        play_notice(&mut world, call);
+        assert!(matches!(leg_audio(&world, call, world.caller_leg(call)), Audio::Say(..)));
         world.advance(limits::OUTAGE_OFFER_MS);
-        assert_eq!(world.word(call), "queued");
+        assert_eq!(world.call_state(call), "queued");
         assert_eq!(world.state(|state| state.outages["outage_1"].calls), 1);
     }
 }
 
 #[test]
-fn a_queue_without_callback_settings_calls_back_and_retries() {
+fn outage_callback_retries_without_queue_callback_settings() {
     let mut site = site();
     site.queues.entry("support".into()).or_default().treatment.callback = None;
     let mut world = World::with_site(site.clone());
-    start(&mut world, None);
+    start_outage(&mut world, None);
     let call = world.call("+4930555001", "4008");
-    let (leg, key) = (world.caller_leg(call), DtmfDigit::parse('1').expect("a DTMF digit"));
-    world.observe(call, vec![Observation::KeyPressed { leg, key }]);
+    let (leg, digit) = (world.caller_leg(call), DtmfDigit::parse('1').expect("a DTMF digit"));
+    world.observe(call, vec![Observation::Dtmf { leg, digit }]);
     world.run();
     assert_eq!(world.cdr(call).disposition, Disposition::CallbackTaken);
     site.records_days += 1;
@@ -97,10 +97,10 @@ fn a_queue_without_callback_settings_calls_back_and_retries() {
 }
 
 #[test]
-fn an_outage_can_be_ended_early() {
+fn outage_can_be_ended_early() {
     let mut world = World::new();
-    start(&mut world, Some("support"));
+    start_outage(&mut world, Some("support"));
     assert_eq!(world.propose(Command::OutageEnd("outage_1".into())), Reply::Done);
     let call = world.call("+4930555002", "4008");
-    assert_eq!(world.word(call), "queued");
+    assert_eq!(world.call_state(call), "queued");
 }

@@ -7,70 +7,70 @@ use strowger_model::command::{Action, Command, Rejection, Reply};
 use strowger_model::ids::AgentId;
 use strowger_model::limits;
 
-use crate::harness::{Phone, World, agent_key, answered, held, queue_key, refusal};
+use crate::harness::{Phone, World, agent_key, answered, held, queue_key, expect_rejection};
 
 fn agent(name: &str) -> AgentId {
     AgentId::from(name)
 }
 
 #[test]
-fn callers_are_served_in_the_order_they_came() {
-    let mut world = World::at_work(&[]);
+fn callers_are_served_in_fifo_order() {
+    let mut world = World::with_agents(&[]);
     let calls: Vec<_> = (0..4).map(|_| world.call("anonymous", "4008")).collect();
-    let places: Vec<_> =
+    let positions: Vec<_> =
         calls.iter().map(|call| world.state(|state| state.queue_position(&state.calls[call]))).collect();
-    assert_eq!(places, [Some(1), Some(2), Some(3), Some(4)]);
+    assert_eq!(positions, [Some(1), Some(2), Some(3), Some(4)]);
     world.sign_in("bob");
     world.run();
     for call in calls {
         assert_eq!(world.offered_to(call).as_deref(), Some("bob"));
         world.agent_answers(call);
         world.advance(1_000);
-        world.leaves(call);
+        world.caller_hangs_up(call);
         assert_eq!(world.agent("bob"), AgentState::WrapUp);
         world.advance(10_000);
     }
-    let figure = world.figure("support");
-    assert_eq!((figure.entered, figure.answered, figure.abandoned), (4, 4, 0));
-    assert_eq!((figure.talk_ms, figure.hold_ms), (4_000, 0));
-    assert_eq!(figure.answered_wait_ms, 11_000 + 22_000 + 33_000);
+    let stats = world.queue_stats("support");
+    assert_eq!((stats.entered, stats.answered, stats.abandoned), (4, 4, 0));
+    assert_eq!((stats.talk_ms, stats.hold_ms), (4_000, 0));
+    assert_eq!(stats.answered_wait_ms, 11_000 + 22_000 + 33_000);
 }
 
 #[test]
-fn the_longest_idle_agent_is_asked_first() {
-    let mut world = World::at_work(&["cat", "amy", "bob"]);
+fn longest_idle_agent_is_offered_first() {
+    let mut world = World::with_agents(&["cat", "amy", "bob"]);
     let calls: Vec<_> = (0..3).map(|_| world.call("anonymous", "4008")).collect();
-    let asked: Vec<_> = calls.iter().map(|call| world.offered_to(*call)).collect();
-    let names: Vec<&str> = asked.iter().flatten().map(String::as_str).collect();
+    let offered: Vec<_> = calls.iter().map(|call| world.offered_to(*call)).collect();
+    let names: Vec<&str> = offered.iter().flatten().map(String::as_str).collect();
     assert_eq!(names, ["cat", "amy", "bob"]);
     // Cat's call ends first, so cat is the longest idle in the next round.
     for call in [calls[0], calls[2], calls[1]] {
         world.agent_answers(call);
-        world.leaves(call);
+        world.caller_hangs_up(call);
         world.advance(100);
     }
     world.advance(20_000);
     let next: Vec<_> = (0..3).map(|_| world.call("anonymous", "4008")).collect();
-    let asked: Vec<_> = next.iter().map(|call| world.offered_to(*call)).collect();
-    let names: Vec<&str> = asked.iter().flatten().map(String::as_str).collect();
+    let offered: Vec<_> = next.iter().map(|call| world.offered_to(*call)).collect();
+    let names: Vec<&str> = offered.iter().flatten().map(String::as_str).collect();
     assert_eq!(names, ["cat", "bob", "amy"]);
 }
 
 #[test]
-fn an_agent_is_offered_one_call_at_a_time() {
-    let mut world = World::at_work(&["bob"]);
+fn agent_is_offered_one_call_at_a_time() {
+    let mut world = World::with_agents(&["bob"]);
     let first = world.call("anonymous", "4008");
     let second = world.call("anonymous", "4008");
     assert_eq!(world.offered_to(first).as_deref(), Some("bob"));
     assert_eq!(world.offered_to(second), None);
     world.agent_answers(first);
     assert_eq!(world.offered_to(second), None);
-    assert_eq!(world.word(second), "queued");
+    assert_eq!(world.call_state(second), "queued");
 }
 
 #[test]
-fn a_missed_caller_keeps_the_place_and_the_next_agent_is_asked() {
-    let mut world = World::at_work(&["bob", "cat"]);
+fn missed_call_keeps_position_and_rings_next_agent() {
+    let mut world = World::with_agents(&["bob", "cat"]);
     let first = world.call("anonymous", "4008");
     assert_eq!(world.offered_to(first).as_deref(), Some("bob"));
     world.act(Action::Pause { agent: agent("cat"), reason: "lunch".into() });
@@ -90,8 +90,8 @@ fn a_missed_caller_keeps_the_place_and_the_next_agent_is_asked() {
 }
 
 #[test]
-fn an_agent_who_missed_a_caller_is_asked_again_after_a_while() {
-    let mut world = World::at_work(&["bob"]);
+fn missed_call_is_reoffered_after_the_skip_period() {
+    let mut world = World::with_agents(&["bob"]);
     let call = world.call("anonymous", "4008");
     world.advance(15_000);
     assert_eq!(world.offered_to(call), None);
@@ -103,8 +103,8 @@ fn an_agent_who_missed_a_caller_is_asked_again_after_a_while() {
 }
 
 #[test]
-fn too_many_missed_offers_pause_the_agent() {
-    let mut world = World::at_work(&["bob"]);
+fn repeated_missed_offers_auto_pause_the_agent() {
+    let mut world = World::with_agents(&["bob"]);
     let first = world.call("anonymous", "4008");
     world.advance(15_000);
     let second = world.call("anonymous", "4008");
@@ -119,16 +119,16 @@ fn too_many_missed_offers_pause_the_agent() {
 }
 
 #[test]
-fn a_refused_offer_is_missed_and_a_failed_phone_rests() {
-    let mut world = World::at_work(&["bob"]);
+fn declined_offer_is_a_miss_but_phone_failure_is_not() {
+    let mut world = World::with_agents(&["bob"]);
     let call = world.call("anonymous", "4008");
     let leg = world.far_leg(call);
-    world.ends(call, leg, Cause::from_status(503));
+    world.end_leg(call, leg, Cause::from_status(503));
     assert_eq!(world.agent("bob"), AgentState::NoPhone);
     world.advance(limits::UNREACHABLE_MS);
     assert_eq!(world.offered_to(call).as_deref(), Some("bob"));
     let leg = world.far_leg(call);
-    world.ends(call, leg, Cause::BUSY);
+    world.end_leg(call, leg, Cause::BUSY);
     assert_eq!(world.agent("bob"), AgentState::Ready);
     assert_eq!(world.offered_to(call), None, "bob has just declined this call");
     let missed = world.state(|state| state.agents[&agent_key("bob")].missed);
@@ -136,41 +136,41 @@ fn a_refused_offer_is_missed_and_a_failed_phone_rests() {
 }
 
 #[test]
-fn a_caller_who_leaves_during_an_offer_frees_the_agent() {
-    let mut world = World::at_work(&["bob"]);
+fn abandon_during_an_offer_frees_the_agent() {
+    let mut world = World::with_agents(&["bob"]);
     let call = world.call("anonymous", "4008");
     world.advance(3_000);
-    world.leaves(call);
+    world.caller_hangs_up(call);
     let cdr = world.cdr(call);
     assert_eq!(cdr.disposition, Disposition::Abandoned);
     assert_eq!((cdr.wait_ms(), cdr.agent), (Some(3_000), None));
     assert_eq!(world.agent("bob"), AgentState::Ready);
-    let figure = world.figure("support");
-    assert_eq!((figure.entered, figure.abandoned), (1, 1));
+    let stats = world.queue_stats("support");
+    assert_eq!((stats.entered, stats.abandoned), (1, 1));
     assert_eq!(world.state(|state| state.agents[&agent_key("bob")].missed), 0);
 }
 
 #[test]
-fn an_answer_that_crosses_the_end_of_the_offer_is_let_go() {
-    let mut world = World::at_work(&["bob"]);
+fn answer_after_offer_timeout_is_hung_up() {
+    let mut world = World::with_agents(&["bob"]);
     let call = world.call("anonymous", "4008");
     let leg = world.far_leg(call);
     world.now += 15_000;
     world.propose(Command::Tick);
     world.set_phase(call, leg, LegPhase::Proposed);
     world.observe(call, vec![answered(leg)]);
-    assert_eq!(world.word(call), "queued");
+    assert_eq!(world.call_state(call), "queued");
     assert_eq!(world.agent("bob"), AgentState::Offered, "until the leg has ended");
     world.run();
-    assert_eq!(world.row(call).legs[1].seen, ObservedLegState::Ended);
+    assert_eq!(world.row(call).legs[1].observed, ObservedLegState::Ended);
     assert_eq!(world.agent("bob"), AgentState::Ready);
-    assert_eq!(world.figure("support").answered, 0);
+    assert_eq!(world.queue_stats("support").answered, 0);
 }
 
 #[test]
 fn answer_at_the_ring_timeout_has_one_outcome() {
     for (answer_ms, ticks_first) in (14_998..=15_002).flat_map(|ms| [(ms, false), (ms, true)]) {
-        let mut world = World::at_work(&["bob"]);
+        let mut world = World::with_agents(&["bob"]);
         let call = world.call("anonymous", "4008");
         let leg = world.far_leg(call);
         world.now += answer_ms;
@@ -180,9 +180,9 @@ fn answer_at_the_ring_timeout_has_one_outcome() {
         world.set_phase(call, leg, LegPhase::Proposed);
         world.observe(call, vec![answered(leg)]);
         world.run();
-        world.leaves(call);
-        let (figure, cdr) = (world.figure("support"), world.cdr(call));
-        let outcome = (figure.answered, figure.abandoned, cdr.disposition, cdr.agent.is_some());
+        world.caller_hangs_up(call);
+        let (stats, cdr) = (world.queue_stats("support"), world.cdr(call));
+        let outcome = (stats.answered, stats.abandoned, cdr.disposition, cdr.agent.is_some());
         let is_answered = outcome == (1, 0, Disposition::Answered, true);
         let is_missed = outcome == (0, 1, Disposition::Abandoned, false);
         // An answer that is committed before the timeout's tick may still win.
@@ -192,33 +192,33 @@ fn answer_at_the_ring_timeout_has_one_outcome() {
 }
 
 #[test]
-fn a_caller_who_leaves_as_the_agent_answers_counts_once() {
+fn abandon_racing_an_answer_counts_once() {
     for caller_first in [true, false] {
-        let mut world = World::at_work(&["bob"]);
+        let mut world = World::with_agents(&["bob"]);
         let call = world.call("anonymous", "4008");
         let (near, far) = (world.caller_leg(call), world.far_leg(call));
         world.set_phase(call, near, LegPhase::Gone);
         world.set_phase(call, far, LegPhase::Proposed);
-        let left = crate::harness::ended(near, Cause::NORMAL);
-        let both = if caller_first { vec![left, answered(far)] } else { vec![answered(far), left] };
-        world.observe(call, both);
+        let hangup = crate::harness::ended(near, Cause::NORMAL);
+        let observations = if caller_first { vec![hangup, answered(far)] } else { vec![answered(far), hangup] };
+        world.observe(call, observations);
         world.run();
-        let figure = world.figure("support");
+        let stats = world.queue_stats("support");
         let expected = if caller_first { (0, 1) } else { (1, 0) };
-        assert_eq!((figure.answered, figure.abandoned), expected);
-        let word = if caller_first { "abandoned" } else { "answered" };
-        assert_eq!(world.cdr(call).disposition.as_str(), word);
+        assert_eq!((stats.answered, stats.abandoned), expected);
+        let disposition = if caller_first { "abandoned" } else { "answered" };
+        assert_eq!(world.cdr(call).disposition.as_str(), disposition);
     }
 }
 
 #[test]
-fn wrap_up_ends_by_time_or_by_command() {
-    let mut world = World::at_work(&["bob"]);
+fn wrap_up_ends_on_timeout_or_command() {
+    let mut world = World::with_agents(&["bob"]);
     for by_command in [false, true] {
         let call = world.call("anonymous", "4008");
         world.agent_answers(call);
         let far = world.far_leg(call);
-        world.ends(call, far, Cause::NORMAL);
+        world.end_leg(call, far, Cause::NORMAL);
         assert_eq!(world.agent("bob"), AgentState::WrapUp);
         let waiting = world.call("anonymous", "4008");
         assert_eq!(world.offered_to(waiting), None);
@@ -231,76 +231,76 @@ fn wrap_up_ends_by_time_or_by_command() {
             world.advance(1);
         }
         assert_eq!(world.offered_to(waiting).as_deref(), Some("bob"));
-        world.leaves(waiting);
+        world.caller_hangs_up(waiting);
     }
 }
 
 #[test]
-fn a_queue_without_wrap_up_frees_the_agent_at_once() {
-    let mut world = World::at_work(&["dan"]);
+fn queue_without_wrap_up_frees_agent_immediately() {
+    let mut world = World::with_agents(&["dan"]);
     let call = world.call("1002", "4009");
     world.agent_answers(call);
-    world.leaves(call);
+    world.caller_hangs_up(call);
     assert_eq!(world.agent("dan"), AgentState::Ready);
 }
 
 #[test]
-fn signing_out_in_a_call_takes_effect_when_it_ends() {
-    let mut world = World::at_work(&["bob"]);
+fn sign_out_during_a_call_is_deferred() {
+    let mut world = World::with_agents(&["bob"]);
     let call = world.call("anonymous", "4008");
     world.agent_answers(call);
     world.act(Action::SignOut { agent: agent("bob") });
     assert_eq!(world.agent("bob"), AgentState::Talking);
-    assert_eq!(world.word(call), "bridged");
-    world.leaves(call);
+    assert_eq!(world.call_state(call), "bridged");
+    world.caller_hangs_up(call);
     assert_eq!(world.agent("bob"), AgentState::SignedOut);
     let next = world.call("anonymous", "4008");
     assert_eq!(world.offered_to(next), None);
 }
 
 #[test]
-fn a_pause_in_a_call_takes_effect_after_wrap_up() {
-    let mut world = World::at_work(&["bob"]);
+fn pause_during_a_queue_call_starts_after_wrap_up() {
+    let mut world = World::with_agents(&["bob"]);
     let call = world.call("anonymous", "4008");
     world.agent_answers(call);
     let reason = "lunch".to_string();
     world.act(Action::Pause { agent: agent("bob"), reason });
     assert_eq!(world.agent("bob"), AgentState::Talking);
-    world.leaves(call);
+    world.caller_hangs_up(call);
     world.advance(10_000);
     assert_eq!(world.agent("bob"), AgentState::Paused);
 }
 
 #[test]
-fn a_pause_in_a_dialled_call_begins_after_it() {
+fn pause_during_a_direct_call_starts_after_hangup() {
     for by_phone in [false, true] {
-        let mut world = World::at_work(&["bob"]);
+        let mut world = World::with_agents(&["bob"]);
         world.register("1005", "desk", 36_000);
-        let shown = |world: &World| {
+        let status = |world: &World| {
             world.state(|state| {
                 let bob = &state.agents[&(crate::site::tenant(), agent("bob"))];
-                (bob.shown, bob.next_pause().is_some())
+                (bob.reported_state, bob.next_pause().is_some())
             })
         };
         let call = world.call("1002", "1005");
-        world.answers(call, world.far_leg(call));
+        world.answer_leg(call, world.far_leg(call));
         if by_phone {
             world.call("1002", "*13");
         } else {
             world.act(Action::Pause { agent: agent("bob"), reason: "lunch".to_string() });
         }
         world.advance(60_000);
-        assert_eq!(shown(&world), (AgentState::Talking, true), "{by_phone}");
-        world.leaves(call);
-        assert_eq!(shown(&world), (AgentState::Paused, false), "{by_phone}");
+        assert_eq!(status(&world), (AgentState::Talking, true), "{by_phone}");
+        world.caller_hangs_up(call);
+        assert_eq!(status(&world), (AgentState::Paused, false), "{by_phone}");
         world.call("1002", "1005");
-        assert_eq!(shown(&world), (AgentState::Paused, false), "the pause continues");
+        assert_eq!(status(&world), (AgentState::Paused, false), "the pause continues");
     }
 }
 
 #[test]
-fn the_state_shown_follows_hold() {
-    let mut world = World::at_work(&["bob"]);
+fn reported_agent_state_tracks_hold() {
+    let mut world = World::with_agents(&["bob"]);
     let call = world.call("anonymous", "4008");
     world.agent_answers(call);
     let far = world.far_leg(call);
@@ -308,21 +308,21 @@ fn the_state_shown_follows_hold() {
     assert_eq!(world.agent("bob"), AgentState::Held);
     world.observe(call, vec![held(far, false)]);
     assert_eq!(world.agent("bob"), AgentState::Talking);
-    let shown: Vec<String> = world
+    let states: Vec<String> = world
         .events()
         .into_iter()
         .filter(|event| event.kind == "agent.state" && event.entity == "bob")
         .filter_map(|event| match event.fields.first() {
-            Some((_, strowger_model::operations::event::Value::Text(word))) => Some(word.clone()),
+            Some((_, strowger_model::operations::event::Value::Text(state))) => Some(state.clone()),
             _ => None,
         })
         .collect();
-    assert_eq!(shown, ["ready", "offered", "talking", "held", "talking"]);
+    assert_eq!(states, ["ready", "offered", "talking", "held", "talking"]);
 }
 
 #[test]
-fn an_agent_without_a_phone_is_offered_nothing_until_it_is_back() {
-    let mut world = World::at_work(&["bob"]);
+fn unregistered_agent_gets_no_offers_until_registered() {
+    let mut world = World::with_agents(&["bob"]);
     world.register("1002", "desk", 0);
     assert_eq!(world.agent("bob"), AgentState::NoPhone);
     let call = world.call("anonymous", "4008");
@@ -333,79 +333,79 @@ fn an_agent_without_a_phone_is_offered_nothing_until_it_is_back() {
 }
 
 #[test]
-fn an_agents_own_call_keeps_the_agent_busy() {
-    let mut world = World::at_work(&["bob"]);
-    let own = world.call("1001", "1002");
-    let far = world.far_leg(own);
-    world.answers(own, far);
+fn direct_call_keeps_the_agent_busy() {
+    let mut world = World::with_agents(&["bob"]);
+    let direct = world.call("1001", "1002");
+    let far = world.far_leg(direct);
+    world.answer_leg(direct, far);
     assert_eq!(world.agent("bob"), AgentState::Talking);
     let waiting = world.call("anonymous", "4008");
     assert_eq!(world.offered_to(waiting), None);
-    world.leaves(own);
+    world.caller_hangs_up(direct);
     world.run();
     assert_eq!(world.offered_to(waiting).as_deref(), Some("bob"));
 }
 
 #[test]
-fn all_phones_of_an_agent_ring_and_one_answer_wins() {
-    let mut world = World::at_work(&["bob"]);
+fn offer_forks_to_all_agent_phones() {
+    let mut world = World::with_agents(&["bob"]);
     world.register("1002", "mobile", 60);
     let call = world.call("anonymous", "4008");
     assert_eq!(world.row(call).legs.len(), 3);
     let desk = world.leg_at(call, "sip:1002@desk");
-    world.ends(call, desk, Cause::BUSY);
+    world.end_leg(call, desk, Cause::BUSY);
     assert_eq!(world.offered_to(call).as_deref(), Some("bob"), "the other phone keeps ringing");
     let mobile = world.leg_at(call, "sip:1002@mobile");
-    world.answers(call, mobile);
-    assert_eq!(world.word(call), "bridged");
+    world.answer_leg(call, mobile);
+    assert_eq!(world.call_state(call), "bridged");
     assert_eq!(world.state(|state| state.agents[&agent_key("bob")].calls), 1);
 }
 
 #[test]
-fn an_agent_with_a_fixed_device_may_sign_in_elsewhere() {
-    let mut world = World::at_work(&["eve"]);
+fn agent_with_static_contact_can_sign_in_elsewhere() {
+    let mut world = World::with_agents(&["eve"]);
     let call = world.call("anonymous", "4008");
     world.leg_at(call, "sip:eve@127.0.0.91");
-    world.leaves(call);
+    world.caller_hangs_up(call);
     let extension = Some("1005".into());
     world.act(Action::SignIn { agent: agent("eve"), extension });
     let call = world.call("anonymous", "4008");
     world.leg_at(call, "sip:eve@127.0.0.91");
-    world.leaves(call);
+    world.caller_hangs_up(call);
     world.register("1005", "desk", 60);
     let call = world.call("anonymous", "4008");
     world.leg_at(call, "sip:1005@desk");
 }
 
 #[test]
-fn two_agents_cannot_sit_at_one_phone() {
-    let mut world = World::at_work(&["bob"]);
-    let at = |extension: &str| Action::SignIn { agent: agent("amy"), extension: Some(extension.into()) };
-    let taken = world.act(at("1002"));
-    assert!(matches!(refusal(&taken), Rejection::Conflict(_)));
-    let unknown = world.act(at("9999"));
-    assert!(matches!(refusal(&unknown), Rejection::NotFound(_)));
+fn two_agents_cannot_share_an_extension() {
+    let mut world = World::with_agents(&["bob"]);
+    let sign_in_at = |extension: &str| Action::SignIn { agent: agent("amy"), extension: Some(extension.into()) };
+    let taken = world.act(sign_in_at("1002"));
+    assert!(matches!(expect_rejection(&taken), Rejection::Conflict(_)));
+    let unknown = world.act(sign_in_at("9999"));
+    assert!(matches!(expect_rejection(&unknown), Rejection::NotFound(_)));
     world.act(Action::SignOut { agent: agent("bob") });
-    assert_eq!(world.act(at("1002")), Reply::Done);
-    let home = world.sign_in("bob");
-    assert!(matches!(refusal(&home), Rejection::Conflict(_)), "bob's extension is taken");
+    assert_eq!(world.act(sign_in_at("1002")), Reply::Done);
+    let reply = world.sign_in("bob");
+    assert!(matches!(expect_rejection(&reply), Rejection::Conflict(_)), "bob's extension is taken");
 }
 
 #[test]
-fn actions_that_make_no_sense_are_refused() {
+fn invalid_agent_actions_are_refused() {
     let mut world = World::new();
     let reply = world.sign_in("nobody");
-    assert!(matches!(refusal(&reply), Rejection::NotFound(_)));
+    assert!(matches!(expect_rejection(&reply), Rejection::NotFound(_)));
     let reply = world.act(Action::Ready { agent: agent("bob") });
-    assert!(matches!(refusal(&reply), Rejection::Conflict(_)));
+    assert!(matches!(expect_rejection(&reply), Rejection::Conflict(_)));
     let reason = String::new();
     let reply = world.act(Action::Pause { agent: agent("bob"), reason });
-    assert!(matches!(refusal(&reply), Rejection::Conflict(_)));
+    assert!(matches!(expect_rejection(&reply), Rejection::Conflict(_)));
 }
 
 #[test]
-fn an_agent_of_two_queues_gets_the_first_caller() {
-    let mut world = World::at_work(&[]);
+fn multi_queue_agent_gets_the_oldest_call() {
+    let mut world = World::with_agents(&[]);
     let sales = world.call("1002", "4009");
     world.advance(5);
     let support = world.call("anonymous", "4008");
@@ -416,8 +416,8 @@ fn an_agent_of_two_queues_gets_the_first_caller() {
 }
 
 #[test]
-fn a_caller_whom_nobody_takes_waits_on_in_a_bounded_row() {
-    let mut world = World::at_work(&[]);
+fn repeatedly_declined_call_keeps_waiting_with_bounded_legs() {
+    let mut world = World::with_agents(&[]);
     world.phones.insert("sip:1004@desk".into(), Phone::Refuses(486));
     world.sign_in("dan");
     let call = world.call("1002", "4009");
@@ -432,12 +432,12 @@ fn a_caller_whom_nobody_takes_waits_on_in_a_bounded_row() {
     assert_eq!(world.row(call).legs[0].id, caller);
     world.phones.insert("sip:1004@desk".into(), Phone::Answers);
     world.advance(limits::MISSED_SKIP_MS);
-    assert_eq!(world.word(call), "bridged");
+    assert_eq!(world.call_state(call), "bridged");
 }
 
 #[test]
-fn a_command_with_an_id_gets_an_outcome_event() {
-    let mut world = World::at_work(&["bob"]);
+fn command_with_an_id_emits_an_outcome_event() {
+    let mut world = World::with_agents(&["bob"]);
     let (tenant, action) = (crate::harness::tenant(), Action::Ready { agent: agent("cat") });
     let id = "cmd-1".to_string();
     world.propose(Command::Act { id, tenant, action });
@@ -446,8 +446,8 @@ fn a_command_with_an_id_gets_an_outcome_event() {
 }
 
 #[test]
-fn the_queue_and_the_agents_agree_about_who_waits() {
-    let mut world = World::at_work(&["bob"]);
+fn answered_call_leaves_the_waiting_list() {
+    let mut world = World::with_agents(&["bob"]);
     let calls: Vec<_> = (0..3).map(|_| world.call("anonymous", "4008")).collect();
     world.agent_answers(calls[0]);
     world.state(|state| {
@@ -459,18 +459,18 @@ fn the_queue_and_the_agents_agree_about_who_waits() {
 }
 
 #[test]
-fn place_is_that_in_the_order_of_service() {
-    let mut world = World::at_work(&[]);
+fn queue_position_reflects_priority_order() {
+    let mut world = World::with_agents(&[]);
     let calls = ["1", "2", "3"].map(|from| {
         let call = world.call(from, "4008");
         world.advance(1_000);
         call
     });
-    let places = |world: &World| calls.map(|call| world.state(|state| state.queue_position(&state.calls[&call])));
-    assert_eq!(places(&world), [Some(1), Some(2), Some(3)]);
+    let positions = |world: &World| calls.map(|call| world.state(|state| state.queue_position(&state.calls[&call])));
+    assert_eq!(positions(&world), [Some(1), Some(2), Some(3)]);
     let (call, weight) = (calls[2], 100);
     world.act(Action::Prioritize { call, weight });
-    assert_eq!(places(&world), [Some(2), Some(3), Some(1)]);
+    assert_eq!(positions(&world), [Some(2), Some(3), Some(1)]);
     world.sign_in("bob");
     world.run();
     assert_eq!(world.offered_to(calls[2]).as_deref(), Some("bob"));

@@ -28,22 +28,22 @@ fn offered() -> (World, CallId) {
 }
 
 #[test]
-fn a_pickup_is_an_answer_and_no_miss() {
+fn pickup_counts_as_answered_not_missed() {
     for (from, agent) in [("1002", Some("bob")), ("1001", Some("amy")), ("1005", None)] {
         for to in ["*8", "*81001", "1001"] {
             let (mut world, call) = offered();
             let replaces = (to == "1001").then(|| OtherLeg { call, leg: world.far_leg(call) });
             world.invite(2, from, to, replaces);
             world.run();
-            assert_eq!(world.word(call), "bridged", "{from} {to}");
+            assert_eq!(world.call_state(call), "bridged", "{from} {to}");
             world.advance(20_000);
-            world.leaves(call);
+            world.caller_hangs_up(call);
             for name in ["amy", "bob"] {
                 let (state, answered) =
                     if agent == Some(name) { (AgentState::WrapUp, 1) } else { (AgentState::Ready, 0) };
-                assert_eq!((world.agent(name), world.agent_figure(name).answered), (state, answered), "{from} {to}");
+                assert_eq!((world.agent(name), world.agent_stats(name).answered), (state, answered), "{from} {to}");
             }
-            let (queue, cdr) = (world.figure("support"), world.cdr(call));
+            let (queue, cdr) = (world.queue_stats("support"), world.cdr(call));
             assert_eq!((queue.answered, queue.missed, queue.abandoned), (1, 0, 0));
             assert_eq!((cdr.wait_ms(), cdr.talk_ms), (Some(2_000), 20_000));
             assert_eq!(cdr.agent, agent.map(AgentId::from));
@@ -56,7 +56,7 @@ fn other_groups_and_clients_cannot_pick_up() {
     let (mut world, call) = offered();
     let leg = world.far_leg(call);
     for from in ["1006", "1007"] {
-        assert_eq!(world.invite_at(2, from, "*81001"), Reply::CallRefused(Cause::NOTHING_THERE));
+        assert_eq!(world.invite_at(2, from, "*81001"), Reply::CallRefused(Cause::NO_CALL_TO_PICK_UP));
         assert_eq!(world.invite(2, from, "1001", Some(OtherLeg { call, leg })), Reply::CallRefused(Cause::FORBIDDEN));
     }
 }

@@ -13,11 +13,11 @@ use strowger_model::acd::skill::SkillRule;
 use strowger_model::call::{Cause, ObservedLegState};
 use strowger_model::command::Action;
 use strowger_model::ids::{AgentId, CallId, QueueName, SkillName, TeamName};
-use strowger_model::site::{NumberSpec, QueueSpec, RelaxStep, Site, Strategy as Picking, Target};
+use strowger_model::site::{NumberSpec, QueueSpec, RelaxStep, Site, Strategy as SiteStrategy, Target};
 
 use crate::effort::cases;
 use crate::harness::{World, agent_spec, site};
-use crate::rows::Copy;
+use crate::rows::Replica;
 
 const QUEUES: [&str; 4] = ["q0", "q1", "q2", "q3"];
 const AGENTS: [&str; 8] = ["a0", "a1", "a2", "a3", "a4", "a5", "a6", "a7"];
@@ -26,7 +26,7 @@ const RULES: [&str; 6] = ["", "", "lang", "lang>=2 & tv", "tv | radio>=2", "radi
 
 /// Generated queue parameters. `strategy`, `rule` and `step` index into fixed choices.
 #[derive(Clone, Debug)]
-struct Line {
+struct QueueParams {
     strategy: u8,
     rule: u8,
     step: u8,
@@ -39,7 +39,7 @@ struct Line {
 
 /// Generated agent parameters.
 #[derive(Clone, Debug)]
-struct Person {
+struct AgentParams {
     /// Bitmask of the queues served.
     queues: u8,
     levels: [u8; 3],
@@ -49,8 +49,8 @@ struct Person {
 
 #[derive(Clone, Debug)]
 struct Plan {
-    lines: Vec<Line>,
-    people: Vec<Person>,
+    queues: Vec<QueueParams>,
+    agents: Vec<AgentParams>,
 }
 
 #[derive(Clone, Debug)]
@@ -68,12 +68,12 @@ enum Step {
         fails: bool,
     },
     /// The caller hangs up.
-    Leave {
+    HangUp {
         call: u8,
     },
     Agent {
         agent: u8,
-        what: u8,
+        action: u8,
     },
     Prioritize {
         call: u8,
@@ -83,17 +83,17 @@ enum Step {
         call: u8,
         agent: u8,
     },
-    Pass {
+    Advance {
         ms: u64,
     },
     /// Reapplies the site with the strategies rotated.
-    Site {
-        turn: u8,
+    ApplySite {
+        rotation: u8,
     },
 }
 
 fn plan() -> impl Strategy<Value = Plan> {
-    let line = (
+    let queue = (
         0..7u8,
         0..6u8,
         0..8u8,
@@ -103,7 +103,7 @@ fn plan() -> impl Strategy<Value = Plan> {
         prop_oneof![Just(0u64), Just(20u64)],
         prop_oneof![Just(0u32), Just(2u32)],
     );
-    let line = line.prop_map(|(strategy, rule, step, weight, slope, age_max_s, sticky_s, missed_max)| Line {
+    let queue = queue.prop_map(|(strategy, rule, step, weight, slope, age_max_s, sticky_s, missed_max)| QueueParams {
         strategy,
         rule,
         step,
@@ -113,12 +113,12 @@ fn plan() -> impl Strategy<Value = Plan> {
         sticky_s,
         missed_max,
     });
-    let person =
+    let agent =
         (1..16u8, [0..4u8, 0..4u8, 0..4u8], any::<bool>(), prop_oneof![Just(None), Just(Some(0)), Just(Some(5u64))]);
-    let person = person.prop_map(|(queues, levels, team, wrap_s)| Person { queues, levels, team, wrap_s });
-    let lines = prop::collection::vec(line, QUEUES.len());
-    let people = prop::collection::vec(person, AGENTS.len());
-    (lines, people).prop_map(|(lines, people)| Plan { lines, people })
+    let agent = agent.prop_map(|(queues, levels, team, wrap_s)| AgentParams { queues, levels, team, wrap_s });
+    let queues = prop::collection::vec(queue, QUEUES.len());
+    let agents = prop::collection::vec(agent, AGENTS.len());
+    (queues, agents).prop_map(|(queues, agents)| Plan { queues, agents })
 }
 
 fn step() -> impl Strategy<Value = Step> {
@@ -126,18 +126,18 @@ fn step() -> impl Strategy<Value = Step> {
         12 => (0..4u8).prop_map(|queue| Step::Call { queue }),
         10 => any::<u8>().prop_map(|call| Step::Answer { call }),
         2 => (any::<u8>(), any::<bool>()).prop_map(|(call, fails)| Step::Decline { call, fails }),
-        10 => any::<u8>().prop_map(|call| Step::Leave { call }),
-        4 => (0..8u8, 0..7u8).prop_map(|(agent, what)| Step::Agent { agent, what }),
+        10 => any::<u8>().prop_map(|call| Step::HangUp { call }),
+        4 => (0..8u8, 0..7u8).prop_map(|(agent, action)| Step::Agent { agent, action }),
         1 => (any::<u8>(), -50..500i64).prop_map(|(call, weight)| Step::Prioritize { call, weight }),
         2 => (any::<u8>(), 0..8u8).prop_map(|(call, agent)| Step::Prefer { call, agent }),
-        8 => (0..9_000u64).prop_map(|ms| Step::Pass { ms }),
-        1 => (10_000..60_000u64).prop_map(|ms| Step::Pass { ms }),
-        1 => (0..7u8).prop_map(|turn| Step::Site { turn }),
+        8 => (0..9_000u64).prop_map(|ms| Step::Advance { ms }),
+        1 => (10_000..60_000u64).prop_map(|ms| Step::Advance { ms }),
+        1 => (0..7u8).prop_map(|rotation| Step::ApplySite { rotation }),
     ]
 }
 
-fn rule(place: u8) -> SkillRule {
-    SkillRule::parse(RULES[usize::from(place) % RULES.len()]).expect("a rule")
+fn rule(index: u8) -> SkillRule {
+    SkillRule::parse(RULES[usize::from(index) % RULES.len()]).expect("a rule")
 }
 
 /// Relaxation steps for a generated `kind`; half of the kinds have none.
@@ -158,19 +158,19 @@ fn relax(kind: u8) -> Vec<RelaxStep> {
 }
 
 /// Builds the plan's site, with the strategies rotated by `rotation`.
-fn site_of(plan: &Plan, turn: u8) -> Site {
+fn build_site(plan: &Plan, rotation: u8) -> Site {
     let mut site = site();
     site.queues.clear();
-    for (name, line) in QUEUES.iter().zip(&plan.lines) {
-        let place = usize::from(line.strategy + turn) % Picking::ALL.len();
+    for (name, queue) in QUEUES.iter().zip(&plan.queues) {
+        let index = usize::from(queue.strategy + rotation) % SiteStrategy::ALL.len();
         let spec = QueueSpec {
-            weight: line.weight,
-            slope: line.slope,
-            age_max_ms: line.age_max_s * 1_000,
-            skills: rule(line.rule),
-            relax: relax(line.step),
-            sticky_ms: line.sticky_s * 1_000,
-            ..QueueSpec::basic(Picking::ALL[place], 15_000, 3_000, line.missed_max)
+            weight: queue.weight,
+            slope: queue.slope,
+            age_max_ms: queue.age_max_s * 1_000,
+            skills: rule(queue.rule),
+            relax: relax(queue.step),
+            sticky_ms: queue.sticky_s * 1_000,
+            ..QueueSpec::basic(SiteStrategy::ALL[index], 15_000, 3_000, queue.missed_max)
         };
         site.queues.insert(QueueName::from(*name), spec);
         let number = NumberSpec {
@@ -185,74 +185,74 @@ fn site_of(plan: &Plan, turn: u8) -> Site {
     }
     site.numbers.retain(|_, spec| match &spec.target {
         Target::Queue(queue) => site.queues.contains_key(queue),
-        Target::Extension(_) | Target::Outside(_) | Target::Group(_) | Target::Script(_) => true,
+        Target::Extension(_) | Target::External(_) | Target::Group(_) | Target::Script(_) => true,
     });
     site.agents.clear();
-    for ((place, name), person) in (0u32..).zip(AGENTS).zip(&plan.people) {
+    for ((index, name), agent) in (0u32..).zip(AGENTS).zip(&plan.agents) {
         let served = QUEUES.iter().enumerate();
-        let served = served.filter(|(n, _)| person.queues >> n & 1 == 1);
+        let served = served.filter(|(n, _)| agent.queues >> n & 1 == 1);
         let queues: Vec<&str> = served.map(|(_, name)| *name).collect();
         let mut spec = agent_spec(None, &queues, true);
         spec.contact = Some(format!("sip:{name}@127.0.0.91"));
         // Differs from name order, to expose ties broken by name.
-        spec.place = (place * 5) % 8;
-        spec.wrap_ms = person.wrap_s.map(|s| s * 1_000);
-        spec.team = person.team.then(|| TeamName::from("night"));
-        let levels = SKILLS.iter().zip(person.levels).filter(|(_, level)| *level > 0);
+        spec.position = (index * 5) % 8;
+        spec.wrap_ms = agent.wrap_s.map(|s| s * 1_000);
+        spec.team = agent.team.then(|| TeamName::from("night"));
+        let levels = SKILLS.iter().zip(agent.levels).filter(|(_, level)| *level > 0);
         spec.skills = levels.map(|(skill, level)| (SkillName::from(*skill), level)).collect();
         site.agents.insert(AgentId::from(name), spec);
     }
     site
 }
 
-fn pick(world: &World, n: u8, wanted: impl Fn(&strowger_model::call::CallRow) -> bool) -> Option<CallId> {
+fn pick(world: &World, n: u8, predicate: impl Fn(&strowger_model::call::CallRow) -> bool) -> Option<CallId> {
     world.state(|state| {
-        let all: Vec<CallId> = state.calls.values().filter(|call| wanted(call)).map(|call| call.id).collect();
-        all.get(usize::from(n) % all.len().max(1)).copied()
+        let candidates: Vec<CallId> = state.calls.values().filter(|call| predicate(call)).map(|call| call.id).collect();
+        candidates.get(usize::from(n) % candidates.len().max(1)).copied()
     })
 }
 
 fn is_offered(call: &strowger_model::call::CallRow) -> bool {
-    call.visit.as_ref().is_some_and(|visit| !visit.offers.is_empty())
+    call.queue_entry.as_ref().is_some_and(|queue_entry| !queue_entry.offers.is_empty())
 }
 
 /// Picks a ringing agent leg of an offered call.
-fn ringing(world: &World, n: u8) -> Option<(CallId, strowger_model::ids::LegId)> {
+fn pick_ringing_leg(world: &World, n: u8) -> Option<(CallId, strowger_model::ids::LegId)> {
     let call = pick(world, n, is_offered)?;
     let row = world.row(call);
     let mut legs = row.legs.iter().skip(1);
     let leg = legs.find(|leg| {
-        leg.seen == ObservedLegState::Fresh && row.visit.as_ref().is_some_and(|visit| {
-        matches!(&leg.role, strowger_model::call::LegRole::Agent(agent) if visit.offer_to(agent).is_some())
+        leg.observed == ObservedLegState::Fresh && row.queue_entry.as_ref().is_some_and(|queue_entry| {
+        matches!(&leg.role, strowger_model::call::LegRole::Agent(agent) if queue_entry.offer_to(agent).is_some())
     })
     })?;
     Some((call, leg.id))
 }
 
-fn play(world: &mut World, plan: &Plan, step: &Step) {
+fn apply_step(world: &mut World, plan: &Plan, step: &Step) {
     match *step {
         Step::Call { queue } => {
             world.invite_at(1, "anonymous", &format!("40{queue}"));
         }
         Step::Answer { call } => {
-            if let Some((call, leg)) = ringing(world, call) {
-                world.answers(call, leg);
+            if let Some((call, leg)) = pick_ringing_leg(world, call) {
+                world.answer_leg(call, leg);
             }
         }
         Step::Decline { call, fails } => {
-            if let Some((call, leg)) = ringing(world, call) {
+            if let Some((call, leg)) = pick_ringing_leg(world, call) {
                 let status = if fails { 503 } else { 486 };
-                world.ends(call, leg, Cause::from_status(status));
+                world.end_leg(call, leg, Cause::from_status(status));
             }
         }
-        Step::Leave { call } => {
+        Step::HangUp { call } => {
             if let Some(call) = pick(world, call, |call| call.ending.is_none()) {
-                world.leaves(call);
+                world.caller_hangs_up(call);
             }
         }
-        Step::Agent { agent, what } => {
+        Step::Agent { agent, action } => {
             let agent = AgentId::from(AGENTS[usize::from(agent)]);
-            world.act(match what {
+            world.act(match action {
                 0 => Action::SignOut { agent },
                 1 => Action::Pause { agent, reason: "coffee".into() },
                 2 => Action::ExtendWrapUp { agent, by_ms: 10_000 },
@@ -272,21 +272,21 @@ fn play(world: &mut World, plan: &Plan, step: &Step) {
                 world.act(Action::Prefer { call, agent });
             }
         }
-        Step::Pass { ms } => world.advance(ms),
-        Step::Site { turn } => {
+        Step::Advance { ms } => world.advance(ms),
+        Step::ApplySite { rotation } => {
             let base = world.state(|state| state.sites[&crate::harness::tenant()].version);
-            world.apply_site(site_of(plan, turn), base);
+            world.apply_site(build_site(plan, rotation), base);
         }
     }
     world.run();
 }
 
 /// Simulates a day and returns the resulting world.
-fn day(plan: &Plan, steps: &[Step], check_every: u64) -> World {
-    let mut world = World::with_site(site_of(plan, 0));
+fn simulate_day(plan: &Plan, steps: &[Step], check_every: u64) -> World {
+    let mut world = World::with_site(build_site(plan, 0));
     world.check_every = check_every;
-    for one in steps {
-        play(&mut world, plan, one);
+    for step in steps {
+        apply_step(&mut world, plan, step);
     }
     world
 }
@@ -295,50 +295,50 @@ proptest! {
     #![proptest_config(cases(12))]
 
     #[test]
-    fn every_day_is_dispatched_as_the_reference_says(
+    fn dispatch_matches_the_reference_model(
         plan in plan(),
         steps in prop::collection::vec(step(), 1..250),
     ) {
-        day(&plan, &steps, 1);
+        simulate_day(&plan, &steps, 1);
     }
 
     #[test]
-    fn a_restart_keeps_every_pool(
+    fn restart_restores_every_pool(
         plan in plan(),
         steps in prop::collection::vec(step(), 1..60),
     ) {
-        let mut world = World::with_site(site_of(&plan, 0));
-        for one in &steps {
-            play(&mut world, &plan, one);
-            let restarted = Copy::restored(&world.copy.rows);
-            prop_assert_eq!(restarted.words(), world.copy.words());
+        let mut world = World::with_site(build_site(&plan, 0));
+        for step in &steps {
+            apply_step(&mut world, &plan, step);
+            let restarted = Replica::restored(&world.replica.rows);
+            prop_assert_eq!(restarted.dump(), world.replica.dump());
         }
     }
 }
 
-fn from_environment(name: &str, default: u64) -> u64 {
-    let given = std::env::var(name).ok().and_then(|text| text.parse().ok());
-    given.unwrap_or(default)
+fn env_or(name: &str, default: u64) -> u64 {
+    let value = std::env::var(name).ok().and_then(|text| text.parse().ok());
+    value.unwrap_or(default)
 }
 
 /// Simulates days on `threads` threads until `target` assignments have been checked against the reference model. The
 /// threads use consecutive seeds.
-fn many_days(wanted: usize, seed: u64, check_every: u64, processors: usize) {
-    let begun = Instant::now();
+fn simulate_days(target: usize, seed: u64, check_every: u64, threads: usize) {
+    let started = Instant::now();
     let counts = Counts::default();
     std::thread::scope(|scope| {
-        for own in (seed..).take(processors) {
+        for thread_seed in (seed..).take(threads) {
             let counts = &counts;
-            scope.spawn(move || days_of(own, wanted, check_every, counts));
+            scope.spawn(move || run_worker(thread_seed, target, check_every, counts));
         }
     });
     println!(
-        "seeds from {seed}: {} assignments in {} days and {} entries, 0 mismatches, {:.0} s on \
-         {processors} threads",
+        "seeds from {seed}: {} assignments in {} days and {} entries, 0 mismatches, {:.0} s on {threads} \
+         threads",
         counts.assigned.load(Ordering::Relaxed),
         counts.days.load(Ordering::Relaxed),
         counts.entries.load(Ordering::Relaxed),
-        begun.elapsed().as_secs_f64(),
+        started.elapsed().as_secs_f64(),
     );
 }
 
@@ -351,7 +351,7 @@ struct Counts {
 }
 
 /// Simulates days from one seed until the shared assignment count reaches `target`.
-fn days_of(seed: u64, wanted: usize, check_every: u64, counts: &Counts) {
+fn run_worker(seed: u64, target: usize, check_every: u64, counts: &Counts) {
     let mut bytes = [0u8; 32];
     bytes[..8].copy_from_slice(&seed.to_le_bytes());
     let rng = TestRng::from_seed(RngAlgorithm::ChaCha, &bytes);
@@ -359,33 +359,33 @@ fn days_of(seed: u64, wanted: usize, check_every: u64, counts: &Counts) {
         ProptestConfig { failure_persistence: None, cases: 1, max_shrink_iters: 300, ..ProptestConfig::default() };
     let mut runner = TestRunner::new_with_rng(config, rng);
     let days = (plan(), prop::collection::vec(step(), 400));
-    let mut played = 0;
-    while counts.assigned.load(Ordering::Relaxed) < wanted {
+    let mut completed = 0;
+    while counts.assigned.load(Ordering::Relaxed) < target {
         let tree = days.new_tree(&mut runner).expect("a generated day");
         let result = runner.run_one(tree, |(plan, steps)| {
-            let world = day(&plan, &steps, check_every);
+            let world = simulate_day(&plan, &steps, check_every);
             counts.assigned.fetch_add(world.assigned, Ordering::Relaxed);
             counts.entries.fetch_add(world.log.len(), Ordering::Relaxed);
             Ok(())
         });
         if let Err(failure) = result {
-            panic!("STROWGER_SEED={seed} STROWGER_ASSIGNMENTS={wanted}: day {played}: {failure}");
+            panic!("STROWGER_SEED={seed} STROWGER_ASSIGNMENTS={target}: day {completed}: {failure}");
         }
         counts.days.fetch_add(1, Ordering::Relaxed);
-        played += 1;
+        completed += 1;
     }
 }
 
 #[test]
-fn a_thousand_assignments_are_as_the_reference_says() {
-    many_days(1_000, from_environment("STROWGER_SEED", 1), 16, 1);
+fn thousand_assignments_match_the_reference_model() {
+    simulate_days(1_000, env_or("STROWGER_SEED", 1), 16, 1);
 }
 
 #[test]
 #[ignore = "make test-long PART=core"]
-fn a_million_assignments_are_as_the_reference_says() {
-    let wanted = from_environment("STROWGER_ASSIGNMENTS", 1_000_000);
-    let wanted = usize::try_from(wanted).expect("fits in usize");
-    let processors = std::thread::available_parallelism().map_or(1, usize::from);
-    many_days(wanted, from_environment("STROWGER_SEED", 2), 256, processors);
+fn million_assignments_match_the_reference_model() {
+    let target = env_or("STROWGER_ASSIGNMENTS", 1_000_000);
+    let target = usize::try_from(target).expect("fits in usize");
+    let threads = std::thread::available_parallelism().map_or(1, usize::from);
+    simulate_days(target, env_or("STROWGER_SEED", 2), 256, threads);
 }

@@ -13,14 +13,14 @@ use crate::harness::{World, site, tenant};
 const AGE_MAX_MS: u64 = 60_000;
 
 /// The default site with `spec` configured for `tier`.
-fn with(tier: &str, spec: TierSpec) -> Site {
+fn site_with_tier(tier: &str, spec: TierSpec) -> Site {
     let mut site = site();
-    site.standing.tiers.insert(tier.to_owned(), spec);
+    site.segmentation.tiers.insert(tier.to_owned(), spec);
     site
 }
 
 /// Places a call from Lee, a customer in `tier` whose account owner is Bob.
-fn lee_calls(world: &mut World, tier: &str) -> CallId {
+fn call_from_lee(world: &mut World, tier: &str) -> CallId {
     let mut lee = profile("lee", &[LEE]);
     lee.tier = Some(tier.to_owned());
     lee.owner = Some(AgentId::from("bob"));
@@ -29,23 +29,23 @@ fn lee_calls(world: &mut World, tier: &str) -> CallId {
 }
 
 #[test]
-fn customers_of_a_tier_hear_its_greeting() {
+fn tier_greeting_overrides_the_default() {
     let greeting = Some(BlobId([9; 32]));
     let spec = TierSpec { greeting, ..TierSpec::default() };
-    let mut world = World::with_site(with("vip", spec));
-    let call = lee_calls(&mut world, "vip");
+    let mut world = World::with_site(site_with_tier("vip", spec));
+    let call = call_from_lee(&mut world, "vip");
     assert_eq!(world.row(call).greeting, greeting);
-    world.leaves(call);
-    let call = lee_calls(&mut world, "gold");
-    let usual = world.row(call).greeting;
-    assert!(usual.is_some() && usual != greeting, "{usual:?}");
+    world.caller_hangs_up(call);
+    let call = call_from_lee(&mut world, "gold");
+    let default = world.row(call).greeting;
+    assert!(default.is_some() && default != greeting, "{default:?}");
 }
 
 #[test]
-fn customers_of_a_tier_wait_for_their_own_agent() {
+fn tier_customers_wait_for_their_account_owner() {
     for (tier, waits) in [("vip", true), ("gold", false)] {
         let spec = TierSpec { own_agent_ms: Some(20_000), ..TierSpec::default() };
-        let mut world = World::with_site(with("vip", spec));
+        let mut world = World::with_site(site_with_tier("vip", spec));
         for (agent, extension) in [("bob", "1002"), ("amy", "1001")] {
             world.register(extension, "desk", 3_600);
             world.sign_in(agent);
@@ -54,7 +54,7 @@ fn customers_of_a_tier_wait_for_their_own_agent() {
         let other = world.call("anonymous", "4008");
         assert_eq!(world.offered_to(other).as_deref(), Some("bob"));
         world.agent_answers(other);
-        let call = lee_calls(&mut world, tier);
+        let call = call_from_lee(&mut world, tier);
         if waits {
             world.advance(19_999);
             assert_eq!(world.offered_to(call), None, "amy is free");
@@ -65,27 +65,27 @@ fn customers_of_a_tier_wait_for_their_own_agent() {
 }
 
 #[test]
-fn a_tier_with_a_goal_has_a_service_level_of_its_own() {
+fn tier_with_a_goal_tracks_its_own_service_level() {
     let spec = TierSpec { goal_ms: Some(5_000), ..TierSpec::default() };
-    let mut world = World::with_site(with("vip", spec));
-    let figures = |world: &World, tier: &str| -> Option<StatsCounters> {
+    let mut world = World::with_site(site_with_tier("vip", spec));
+    let stats = |world: &World, tier: &str| -> Option<StatsCounters> {
         let key = (tenant(), Subject::Tier(tier.to_owned()));
-        world.state(|state| state.figures.get(&key).map(|row| row.tally.clone()))
+        world.state(|state| state.stats.get(&key).map(|row| row.counters.clone()))
     };
-    for (wait, in_goal) in [(5_000, 1), (5_001, 1)] {
-        let call = lee_calls(&mut world, "vip");
+    for (wait, in_target) in [(5_000, 1), (5_001, 1)] {
+        let call = call_from_lee(&mut world, "vip");
         world.advance(wait);
-        world.leaves(call);
-        let counted = figures(&world, "vip").expect("tier stats");
-        assert_eq!(counted.abandoned_in_target, in_goal, "after {wait} ms");
+        world.caller_hangs_up(call);
+        let counters = stats(&world, "vip").expect("tier stats");
+        assert_eq!(counters.abandoned_in_target, in_target, "after {wait} ms");
         // Wait out the redial window, or the next call would resume this position.
         world.advance(120_000);
     }
-    let counted = figures(&world, "vip").expect("tier stats");
-    assert_eq!((counted.entered, counted.abandoned), (2, 2));
-    let call = lee_calls(&mut world, "gold");
-    world.leaves(call);
-    assert!(figures(&world, "gold").is_none(), "the tier has no goal");
+    let counters = stats(&world, "vip").expect("tier stats");
+    assert_eq!((counters.entered, counters.abandoned), (2, 2));
+    let call = call_from_lee(&mut world, "gold");
+    world.caller_hangs_up(call);
+    assert!(stats(&world, "gold").is_none(), "the tier has no goal");
 }
 
 /// Customers with no tier, a high-weight tier and a higher-weight tier.
@@ -95,7 +95,7 @@ proptest! {
     #![proptest_config(cases(24))]
 
     #[test]
-    fn no_tier_goes_before_a_caller_who_has_waited_long(
+    fn tiers_never_overtake_a_long_waiting_caller(
         arrivals in prop::collection::vec((0u64..40_000, 0usize..3), 2..8)
     ) {
         let mut site = site();
@@ -106,26 +106,26 @@ proptest! {
         let mut world = World::with_site(site);
         world.register("1001", "desk", 3_600);
         for (number, tier) in NUMBERS.into_iter().zip([None, Some("gold"), Some("vip")]) {
-            let mut one = profile(number, &[number]);
-            one.tier = tier.map(str::to_owned);
-            put(&mut world, one);
+            let mut profile = profile(number, &[number]);
+            profile.tier = tier.map(str::to_owned);
+            put(&mut world, profile);
         }
         let mut waiting: Vec<(CallId, u64)> = Vec::new();
-        for (pause, who) in arrivals {
+        for (pause, customer) in arrivals {
             world.advance(pause);
-            waiting.push((world.call(NUMBERS[who], "4008"), world.now));
+            waiting.push((world.call(NUMBERS[customer], "4008"), world.now));
         }
         // A single agent signs in and drains the queue.
         world.sign_in("amy");
         world.run();
         while !waiting.is_empty() {
             let served = waiting.iter().position(|(call, _)| world.offered_to(*call).is_some());
-            let (call, came) = waiting.remove(served.expect("the agent is free"));
-            let long = waiting.iter().filter(|(_, came)| world.now - came >= AGE_MAX_MS);
-            let overtaken: Vec<_> = long.filter(|(_, other)| *other < came).collect();
+            let (call, arrived_at) = waiting.remove(served.expect("the agent is free"));
+            let aged = waiting.iter().filter(|(_, arrived_at)| world.now - arrived_at >= AGE_MAX_MS);
+            let overtaken: Vec<_> = aged.filter(|(_, other)| *other < arrived_at).collect();
             prop_assert!(overtaken.is_empty(), "{:?} waited longer", overtaken);
             world.agent_answers(call);
-            world.leaves(call);
+            world.caller_hangs_up(call);
             world.advance(10_000);
         }
     }

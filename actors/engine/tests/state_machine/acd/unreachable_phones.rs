@@ -7,11 +7,11 @@ use strowger_model::ids::{AgentId, CallId, Extension};
 use strowger_model::limits;
 use strowger_model::pbx::phone::PhoneName;
 
-use crate::harness::{Phone, World, agent_key, refusal, site, tenant};
-use crate::rows::Copy;
+use crate::harness::{Phone, World, agent_key, expect_rejection, site, tenant};
+use crate::rows::Replica;
 
 /// Signs in `agents` with phone qualification enabled.
-fn checked(agents: &[&str]) -> World {
+fn world_with_qualify(agents: &[&str]) -> World {
     let mut site = site();
     for spec in site.extensions.values_mut() {
         spec.qualify_s = None;
@@ -30,11 +30,11 @@ fn checked(agents: &[&str]) -> World {
     world
 }
 
-fn seen(world: &mut World, phone: PhoneName, failed: Option<u16>) -> Reply {
+fn report_probe(world: &mut World, phone: PhoneName, failed: Option<u16>) -> Reply {
     let tenant = tenant();
-    let reply = world.propose(Command::PhoneSeen(PhoneProbeResult { tenant, phone, failed, contact: None }));
-    let restarted = Copy::restored(&world.copy.rows);
-    assert_eq!(restarted.words(), world.copy.words());
+    let reply = world.propose(Command::PhoneStatus(PhoneProbeResult { tenant, phone, failed, contact: None }));
+    let restarted = Replica::restored(&world.replica.rows);
+    assert_eq!(restarted.dump(), world.replica.dump());
     reply
 }
 
@@ -42,128 +42,128 @@ fn desk(extension: &str) -> PhoneName {
     PhoneName::Extension(Extension::from(extension))
 }
 
-fn reason(world: &World, agent: &str) -> String {
+fn no_phone_reason(world: &World, agent: &str) -> String {
     world.state(|state| state.no_phone_reason(&state.agents[&agent_key(agent)]))
 }
 
-fn waits(world: &World, call: CallId) -> bool {
-    world.word(call) == "queued"
+fn is_queued(world: &World, call: CallId) -> bool {
+    world.call_state(call) == "queued"
 }
 
 #[test]
-fn a_silent_phone_is_offered_nothing_until_it_answers() {
-    let mut world = checked(&["bob"]);
+fn unreachable_phone_gets_no_offers_until_it_responds() {
+    let mut world = world_with_qualify(&["bob"]);
     assert_eq!(world.agent("bob"), AgentState::Ready);
-    assert_eq!(seen(&mut world, desk("1002"), Some(408)), Reply::Done);
+    assert_eq!(report_probe(&mut world, desk("1002"), Some(408)), Reply::Done);
     assert_eq!(world.agent("bob"), AgentState::NoPhone);
-    assert_eq!(reason(&world, "bob"), "phone does not answer");
+    assert_eq!(no_phone_reason(&world, "bob"), "phone does not answer");
     let call = world.call("anonymous", "4008");
-    assert!(waits(&world, call));
+    assert!(is_queued(&world, call));
     world.register("1002", "desk", 3_600);
-    assert!(waits(&world, call), "a registration refresh does not prove reachability");
-    assert_eq!(seen(&mut world, desk("1002"), None), Reply::Done);
-    assert_eq!(world.word(call), "offered");
-    let told = world.events().into_iter().filter(|event| event.entity == "bob");
-    let told: Vec<String> = told.map(|event| format!("{:?}", event.fields)).collect();
+    assert!(is_queued(&world, call), "a registration refresh does not prove reachability");
+    assert_eq!(report_probe(&mut world, desk("1002"), None), Reply::Done);
+    assert_eq!(world.call_state(call), "offered");
+    let payloads = world.events().into_iter().filter(|event| event.entity == "bob");
+    let payloads: Vec<String> = payloads.map(|event| format!("{:?}", event.fields)).collect();
     assert!(
-        told.iter().any(|fields| fields.contains("phone does not answer")),
-        "the state event includes the reason: {told:?}"
+        payloads.iter().any(|fields| fields.contains("phone does not answer")),
+        "the state event includes the reason: {payloads:?}"
     );
 }
 
 #[test]
-fn agent_whose_phone_is_back_is_ready_at_once() {
-    let mut world = checked(&["bob"]);
-    seen(&mut world, desk("1002"), Some(408));
+fn phone_activity_makes_the_agent_ready_immediately() {
+    let mut world = world_with_qualify(&["bob"]);
+    report_probe(&mut world, desk("1002"), Some(408));
     assert_eq!(world.agent("bob"), AgentState::NoPhone);
     world.register("1002", "soft", 3_600);
     assert_eq!(world.agent("bob"), AgentState::Ready, "a new contact registered");
-    seen(&mut world, desk("1002"), Some(408));
+    report_probe(&mut world, desk("1002"), Some(408));
     world.call("1002", "*14");
     assert_eq!(world.agent("bob"), AgentState::Ready, "the phone placed a call");
 }
 
 #[test]
-fn unchecked_phone_that_starts_anew_is_rung_at_once() {
-    let mut world = World::at_work(&["amy"]);
+fn new_contact_of_unprobed_phone_rings_immediately() {
+    let mut world = World::with_agents(&["amy"]);
     let uri = "sip:1001@desk".to_string();
     world.phones.insert(uri.clone(), Phone::Refuses(408));
     let call = world.call("anonymous", "4008");
     assert_eq!(world.agent("amy"), AgentState::NoPhone);
     world.phones.insert(uri, Phone::Rings);
     world.register("1001", "soft", 3_600);
-    assert_eq!(world.word(call), "offered");
+    assert_eq!(world.call_state(call), "offered");
 }
 
 #[test]
-fn only_a_change_leaves_a_trace() {
-    let mut world = checked(&["bob"]);
+fn only_reachability_changes_emit_events() {
+    let mut world = world_with_qualify(&["bob"]);
     let count = |world: &World| world.events().len();
-    seen(&mut world, desk("1002"), None);
+    report_probe(&mut world, desk("1002"), None);
     let before = count(&world);
-    seen(&mut world, desk("1002"), Some(408));
+    report_probe(&mut world, desk("1002"), Some(408));
     let after = count(&world);
-    seen(&mut world, desk("1002"), Some(503));
+    report_probe(&mut world, desk("1002"), Some(503));
     assert!(before < after);
     assert_eq!(count(&world), after);
 }
 
 #[test]
-fn an_offer_that_meets_silence_takes_the_phone_away() {
-    for (status, failing) in [(408, true), (503, true), (486, false), (404, false)] {
-        let mut world = checked(&["bob"]);
+fn offer_failing_with_408_or_503_marks_phone_unreachable() {
+    for (status, is_unreachable) in [(408, true), (503, true), (486, false), (404, false)] {
+        let mut world = world_with_qualify(&["bob"]);
         let uri = "sip:1002@desk".to_string();
         world.phones.insert(uri.clone(), Phone::Refuses(status));
         let call = world.call("anonymous", "4008");
         world.phones.insert(uri, Phone::Rings);
-        assert!(waits(&world, call));
+        assert!(is_queued(&world, call));
         let key = (tenant(), desk("1002"));
-        assert_eq!(world.state(|state| state.is_phone_unreachable(&key)), failing);
+        assert_eq!(world.state(|state| state.is_phone_unreachable(&key)), is_unreachable);
         world.advance(limits::UNREACHABLE_MS + limits::MISSED_SKIP_MS);
-        assert_eq!(waits(&world, call), failing, "{status}");
-        if failing {
-            seen(&mut world, desk("1002"), None);
-            assert_eq!(world.word(call), "offered", "{status}");
+        assert_eq!(is_queued(&world, call), is_unreachable, "{status}");
+        if is_unreachable {
+            report_probe(&mut world, desk("1002"), None);
+            assert_eq!(world.call_state(call), "offered", "{status}");
         }
     }
 }
 
 #[test]
-fn a_lack_of_ports_is_not_the_phones_fault() {
-    let mut world = checked(&["bob"]);
+fn port_exhaustion_does_not_mark_phone_unreachable() {
+    let mut world = world_with_qualify(&["bob"]);
     let call = world.call("anonymous", "4008");
     let leg = world.far_leg(call);
-    world.ends(call, leg, Cause::CONGESTION);
+    world.end_leg(call, leg, Cause::CONGESTION);
     let key = (tenant(), desk("1002"));
     assert!(!world.state(|state| state.is_phone_unreachable(&key)));
 }
 
 #[test]
-fn a_fixed_device_is_known_by_its_agent() {
-    let mut world = checked(&["eve"]);
+fn static_contact_status_is_keyed_by_agent() {
+    let mut world = world_with_qualify(&["eve"]);
     let phone = PhoneName::Agent(AgentId::from("eve"));
     assert_eq!(world.agent("eve"), AgentState::Ready);
-    seen(&mut world, phone.clone(), Some(503));
+    report_probe(&mut world, phone.clone(), Some(503));
     assert_eq!(world.agent("eve"), AgentState::NoPhone);
-    assert_eq!(reason(&world, "eve"), "phone answers 503");
-    seen(&mut world, phone, None);
+    assert_eq!(no_phone_reason(&world, "eve"), "phone answers 503");
+    report_probe(&mut world, phone, None);
     assert_eq!(world.agent("eve"), AgentState::Ready);
 }
 
 #[test]
-fn phones_that_are_unchecked_or_gone_are_forgotten() {
-    let mut world = checked(&["bob"]);
-    let nobody = seen(&mut world, desk("1999"), Some(408));
-    assert!(matches!(refusal(&nobody), Rejection::NotFound(_)));
-    seen(&mut world, desk("1002"), Some(408));
+fn status_clears_on_unregister_or_disabled_qualify() {
+    let mut world = world_with_qualify(&["bob"]);
+    let unknown = report_probe(&mut world, desk("1999"), Some(408));
+    assert!(matches!(expect_rejection(&unknown), Rejection::NotFound(_)));
+    report_probe(&mut world, desk("1002"), Some(408));
     world.apply_site(site(), 1);
     assert_eq!(world.agent("bob"), AgentState::Ready, "qualification is disabled");
-    let unchecked = seen(&mut world, desk("1002"), Some(408));
-    assert!(matches!(refusal(&unchecked), Rejection::NotFound(_)));
-    let mut world = checked(&["bob"]);
-    seen(&mut world, desk("1002"), Some(408));
+    let unprobed = report_probe(&mut world, desk("1002"), Some(408));
+    assert!(matches!(expect_rejection(&unprobed), Rejection::NotFound(_)));
+    let mut world = world_with_qualify(&["bob"]);
+    report_probe(&mut world, desk("1002"), Some(408));
     world.register("1002", "desk", 0);
-    assert_eq!(reason(&world, "bob"), "not registered");
+    assert_eq!(no_phone_reason(&world, "bob"), "not registered");
     world.register("1002", "desk", 60);
     assert_eq!(world.agent("bob"), AgentState::Ready, "a new registration");
 }

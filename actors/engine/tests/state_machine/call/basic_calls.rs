@@ -14,7 +14,7 @@ use strowger_model::srtp::MediaKind;
 use strowger_model::time::TimeMs;
 use strowger_state::State;
 
-use crate::harness::{Phone, World, answered, ended, held, refusal};
+use crate::harness::{Phone, World, answered, ended, held, expect_rejection};
 
 fn two_phones() -> World {
     let mut world = World::new();
@@ -24,33 +24,33 @@ fn two_phones() -> World {
 }
 
 #[test]
-fn an_answered_call_is_bridged_and_recorded_with_its_talk_time() {
+fn answered_call_is_bridged_and_cdr_has_talk_time() {
     let mut world = two_phones();
     let call = world.call("1001", "1005");
-    assert_eq!(world.word(call), "ringing");
+    assert_eq!(world.call_state(call), "ringing");
     world.advance(4_000);
     let far = world.far_leg(call);
-    world.answers(call, far);
+    world.answer_leg(call, far);
     assert_eq!(world.row(call).stage, Stage::Bridged(Bridged { far }));
-    assert_eq!(world.row(call).legs[0].seen, ObservedLegState::Answered);
+    assert_eq!(world.row(call).legs[0].observed, ObservedLegState::Answered);
     world.advance(30_000);
-    world.leaves(call);
+    world.caller_hangs_up(call);
     let cdr = world.cdr(call);
     assert_eq!(cdr.disposition, Disposition::Answered);
     assert_eq!((cdr.talk_ms, cdr.cause), (30_000, Cause::NORMAL));
     assert_eq!(cdr.legs.len(), 2);
-    assert!(cdr.legs.iter().all(|leg| leg.seen == ObservedLegState::Ended));
+    assert!(cdr.legs.iter().all(|leg| leg.observed == ObservedLegState::Ended));
     assert!(cdr.legs.iter().all(|leg| leg.checkpoint.is_none()));
-    assert!(world.seen.is_empty(), "the owner has released the call");
+    assert!(world.observed.is_empty(), "the owner has released the call");
 }
 
 #[test]
-fn a_record_says_how_each_leg_sounded() {
+fn cdr_records_audio_quality_per_leg() {
     let mut world = two_phones();
     let call = world.call("1001", "1005");
     let far = world.far_leg(call);
-    world.answers(call, far);
-    let silence = LegQuality { silent_ms: 9_000, no_sound: true, ..LegQuality::default() };
+    world.answer_leg(call, far);
+    let silence = LegQuality { silent_ms: 9_000, no_audio: true, ..LegQuality::default() };
     let mut end = ended(far, Cause::NORMAL);
     if let Observation::LegEnded { quality, .. } = &mut end {
         *quality = Some(silence);
@@ -59,21 +59,21 @@ fn a_record_says_how_each_leg_sounded() {
     world.observe(call, vec![end]);
     world.run();
     let cdr = world.cdr(call);
-    let sounded: Vec<Option<LegQuality>> = cdr.legs.iter().map(|leg| leg.quality).collect();
-    assert_eq!(sounded, [None, Some(silence)]);
+    let qualities: Vec<Option<LegQuality>> = cdr.legs.iter().map(|leg| leg.quality).collect();
+    assert_eq!(qualities, [None, Some(silence)]);
 }
 
 #[test]
-fn a_record_says_whether_the_sound_was_encrypted() {
+fn cdr_records_media_encryption_per_leg() {
     let mut world = two_phones();
     let call = world.call("1001", "1005");
     let far = world.far_leg(call);
     let media = MediaKind::Srtp;
     world.observe(call, vec![Observation::LegMedia { leg: far, media }]);
-    world.answers(call, far);
+    world.answer_leg(call, far);
     let row = world.row(call);
     assert_eq!(row.leg(far).map(|leg| leg.media), Some(MediaKind::Srtp));
-    world.leaves(call);
+    world.caller_hangs_up(call);
     let legs = world.cdr(call).legs;
     let media: Vec<MediaKind> = legs.iter().map(|leg| leg.media).collect();
     assert_eq!(media, [MediaKind::Rtp, MediaKind::Srtp]);
@@ -85,12 +85,12 @@ fn either_side_may_hang_up() {
     world.phones.insert("sip:1005@desk".into(), Phone::Answers);
     let call = world.call("1001", "1005");
     let far = world.far_leg(call);
-    world.ends(call, far, Cause::NORMAL);
+    world.end_leg(call, far, Cause::NORMAL);
     assert_eq!(world.cdr(call).disposition, Disposition::Answered);
 }
 
 #[test]
-fn change_of_codec_stands_in_the_row_and_outlasts_a_hold() {
+fn codec_change_is_stored_and_survives_hold() {
     let mut world = two_phones();
     world.phones.insert("sip:1005@desk".into(), Phone::Answers);
     let call = world.call("1001", "1005");
@@ -105,7 +105,7 @@ fn change_of_codec_stands_in_the_row_and_outlasts_a_hold() {
 }
 
 #[test]
-fn a_phones_refusal_reaches_the_caller_as_a_suitable_status() {
+fn callee_failure_status_is_mapped_for_the_caller() {
     let table = [
         (486, Disposition::Busy, 486),
         (600, Disposition::Busy, 486),
@@ -121,23 +121,23 @@ fn a_phones_refusal_reaches_the_caller_as_a_suitable_status() {
         (500, Disposition::Failed, 480),
         (503, Disposition::Failed, 480),
     ];
-    for (status, disposition, told) in table {
+    for (status, disposition, caller_status) in table {
         let mut world = two_phones();
         world.phones.insert("sip:1005@desk".into(), Phone::Refuses(status));
         let call = world.call("1001", "1005");
         let cdr = world.cdr(call);
         assert_eq!(cdr.disposition, disposition, "callee status {status}");
-        assert_eq!(cdr.cause.status, told, "callee status {status}");
-        assert_eq!(cdr.legs[0].cause.map(|cause| cause.status), Some(told));
+        assert_eq!(cdr.cause.status, caller_status, "callee status {status}");
+        assert_eq!(cdr.legs[0].cause.map(|cause| cause.status), Some(caller_status));
     }
 }
 
 #[test]
-fn nobody_answers_until_the_tick() {
+fn unanswered_call_ends_at_the_ring_timeout() {
     let mut world = two_phones();
     let call = world.call("1001", "1005");
     world.advance(limits::EXTENSION_RING_MS - 1);
-    assert_eq!(world.word(call), "ringing");
+    assert_eq!(world.call_state(call), "ringing");
     world.advance(1);
     let cdr = world.cdr(call);
     assert_eq!(cdr.disposition, Disposition::NoAnswer);
@@ -145,17 +145,17 @@ fn nobody_answers_until_the_tick() {
 }
 
 #[test]
-fn reports_of_phones_and_calls_concern_one_node() {
+fn phone_call_and_recording_reports_are_proposer_local() {
     let mut world = two_phones();
     let call = world.call("1001", "1005");
-    world.leaves(call);
+    world.caller_hangs_up(call);
     world.propose(Command::RecordingKeys { keys: Vec::new() });
     world.propose(Command::RecordingCopies { node: NodeId(1), copies: Vec::new() });
     let commands: Vec<&[u8]> =
-        world.log.iter().flat_map(|(_, batch)| batch.iter().map(|one| one.command.as_slice())).collect();
-    let mut own = 0;
+        world.log.iter().flat_map(|(_, batch)| batch.iter().map(|proposal| proposal.command.as_slice())).collect();
+    let mut local_count = 0;
     for command in commands {
-        let reports = matches!(
+        let is_report = matches!(
             decode_command(command),
             Some(
                 Command::Register(_)
@@ -165,38 +165,38 @@ fn reports_of_phones_and_calls_concern_one_node() {
                     | Command::RecordingCopies { .. }
             )
         );
-        assert_eq!(is_proposer_local(command), reports);
-        own += usize::from(reports);
+        assert_eq!(is_proposer_local(command), is_report);
+        local_count += usize::from(is_report);
     }
-    assert!(own >= 6, "two registrations, a call and its hangup, and two recording reports");
+    assert!(local_count >= 6, "two registrations, a call and its hangup, and two recording reports");
 }
 
 #[test]
-fn calls_that_are_over_share_a_tick() {
+fn deadlines_of_ended_calls_use_tick_slack() {
     let mut world = two_phones();
     let next = |world: &World| world.state(State::next_tick).expect("a pending tick");
     let call = world.call("1001", "1005");
-    let rings_until = world.now + limits::EXTENSION_RING_MS;
-    assert_eq!(next(&world).0, rings_until, "a live deadline gets no slack");
-    world.leaves(call);
+    let ring_deadline = world.now + limits::EXTENSION_RING_MS;
+    assert_eq!(next(&world).0, ring_deadline, "a live deadline gets no slack");
+    world.caller_hangs_up(call);
     assert!(!world.is_live(call));
-    let void = world.state(State::next_deadline).expect("the stale deadline remains");
-    assert!(void.0 < rings_until);
-    assert_eq!(next(&world), void.plus(limits::TICK_LATE_MS));
+    let stale = world.state(State::next_deadline).expect("the stale deadline remains");
+    assert!(stale.0 < ring_deadline);
+    assert_eq!(next(&world), stale.plus(limits::TICK_SLACK_MS));
 }
 
 #[test]
-fn a_caller_may_cancel() {
+fn caller_can_cancel() {
     let mut world = two_phones();
     let call = world.call("1001", "1005");
-    world.leaves(call);
+    world.caller_hangs_up(call);
     let cdr = world.cdr(call);
     assert_eq!(cdr.disposition, Disposition::Abandoned);
     assert_eq!(cdr.cause, Cause::CANCELLED);
 }
 
 #[test]
-fn calls_that_lead_nowhere_are_refused_and_recorded() {
+fn unroutable_calls_are_refused_with_a_cdr() {
     let table = [
         ("1001", "7777", Cause::UNKNOWN_NUMBER, Disposition::Rejected),
         ("1001", "1006", Cause::NOT_REGISTERED, Disposition::Failed),
@@ -214,7 +214,7 @@ fn calls_that_lead_nowhere_are_refused_and_recorded() {
 }
 
 #[test]
-fn only_the_holder_of_the_address_at_its_epoch_admits_calls() {
+fn only_the_current_address_holder_admits_calls() {
     let mut world = two_phones();
     let before = world.cdrs().len();
     let arrived = |node: u64, epoch: u32| {
@@ -230,9 +230,9 @@ fn only_the_holder_of_the_address_at_its_epoch_admits_calls() {
             called: None,
             checkpoint: Some(b"invite".to_vec()),
             replaces: None,
-            known_as: Vec::new(),
+            external_numbers: Vec::new(),
             data: Default::default(),
-            is_stranger: false,
+            is_guest: false,
             received_at: None,
             source: None,
             ack: Default::default(),
@@ -244,8 +244,8 @@ fn only_the_holder_of_the_address_at_its_epoch_admits_calls() {
         assert_eq!(world.propose(stale), Reply::Refused(Rejection::Stale));
     }
     assert_eq!(world.cdrs().len(), before, "a stale proposal writes no CDR");
-    let known = world.propose(arrived(holder, row.epoch));
-    assert!(matches!(known, Reply::Call { .. }));
+    let reply = world.propose(arrived(holder, row.epoch));
+    assert!(matches!(reply, Reply::Call { .. }));
 }
 
 #[test]
@@ -255,18 +255,18 @@ fn two_contacts_ring_and_the_first_answer_wins() {
     let call = world.call("1001", "1005");
     assert_eq!(world.row(call).legs.len(), 3);
     let (desk, mobile) = (world.leg_at(call, "sip:1005@desk"), world.leg_at(call, "sip:1005@mobile"));
-    world.answers(call, mobile);
+    world.answer_leg(call, mobile);
     let row = world.row(call);
     assert_eq!(row.stage, Stage::Bridged(Bridged { far: mobile }));
     let other = row.leg(desk).expect("the leg is retained");
-    assert_eq!(other.want, DesiredLegState::End(Cause::ELSEWHERE));
-    assert_eq!(other.seen, ObservedLegState::Ended, "the owner has cancelled it");
-    world.leaves(call);
+    assert_eq!(other.desired, DesiredLegState::End(Cause::ANSWERED_ELSEWHERE));
+    assert_eq!(other.observed, ObservedLegState::Ended, "the owner has cancelled it");
+    world.caller_hangs_up(call);
     assert_eq!(world.cdr(call).legs.len(), 3);
 }
 
 #[test]
-fn crossed_answers_leave_one_bridge() {
+fn simultaneous_answers_bridge_only_one_leg() {
     let mut world = two_phones();
     world.register("1005", "mobile", 3_600);
     let call = world.call("1001", "1005");
@@ -279,71 +279,71 @@ fn crossed_answers_leave_one_bridge() {
     let row = world.row(call);
     assert_eq!(row.stage, Stage::Bridged(Bridged { far: desk }));
     let other = row.leg(mobile).expect("the leg is retained");
-    assert_eq!(other.cause, Some(Cause::ELSEWHERE));
-    world.leaves(call);
+    assert_eq!(other.cause, Some(Cause::ANSWERED_ELSEWHERE));
+    world.caller_hangs_up(call);
     assert_eq!(world.cdr(call).disposition, Disposition::Answered);
 }
 
 #[test]
-fn other_contacts_ring_on_and_the_best_refusal_counts() {
+fn forked_call_reports_the_best_failure() {
     let mut world = two_phones();
     world.register("1005", "mobile", 3_600);
     let call = world.call("1001", "1005");
     let desk = world.leg_at(call, "sip:1005@desk");
-    world.ends(call, desk, Cause::from_status(503));
-    assert_eq!(world.word(call), "ringing");
+    world.end_leg(call, desk, Cause::from_status(503));
+    assert_eq!(world.call_state(call), "ringing");
     let mobile = world.leg_at(call, "sip:1005@mobile");
-    world.ends(call, mobile, Cause::BUSY);
+    world.end_leg(call, mobile, Cause::BUSY);
     assert_eq!(world.cdr(call).disposition, Disposition::Busy);
 }
 
 #[test]
-fn a_cancel_that_crosses_the_answer_is_no_answered_call() {
+fn cancel_crossing_the_answer_counts_as_abandoned() {
     let mut world = two_phones();
     let call = world.call("1001", "1005");
     let (near, far) = (world.caller_leg(call), world.far_leg(call));
     world.observe(call, vec![answered(far)]);
-    assert_eq!(world.word(call), "bridged");
+    assert_eq!(world.call_state(call), "bridged");
     world.set_phase(call, far, strowger_model::call::reconcile::LegPhase::Proposed);
-    world.ends(call, near, Cause::CANCELLED);
+    world.end_leg(call, near, Cause::CANCELLED);
     let cdr = world.cdr(call);
     assert_eq!(cdr.disposition, Disposition::Abandoned);
     assert_eq!((cdr.answered_at, cdr.talk_ms), (None, 0));
 }
 
 #[test]
-fn hold_and_resume_show_and_keep_the_newest_dialog() {
+fn hold_and_resume_update_state_and_checkpoint() {
     let mut world = two_phones();
     world.phones.insert("sip:1005@desk".into(), Phone::Answers);
     let call = world.call("1001", "1005");
     let near = world.caller_leg(call);
     world.observe(call, vec![held(near, true)]);
-    assert_eq!(world.word(call), "held");
+    assert_eq!(world.call_state(call), "held");
     assert_eq!(world.row(call).legs[0].checkpoint, Some(vec![4, 5]));
     world.observe(call, vec![held(near, false)]);
-    assert_eq!(world.word(call), "bridged");
+    assert_eq!(world.call_state(call), "bridged");
     let kinds: Vec<String> = world.events().into_iter().map(|event| event.kind).collect();
-    let turns = kinds.iter().filter(|kind| kind.starts_with("call.h") || *kind == "call.resumed");
-    assert_eq!(turns.count(), 2, "one event for each change");
+    let transitions = kinds.iter().filter(|kind| kind.starts_with("call.h") || *kind == "call.resumed");
+    assert_eq!(transitions.count(), 2, "one event for each change");
 }
 
 #[test]
-fn observations_repeated_or_late_change_nothing() {
+fn duplicate_and_late_observations_are_ignored() {
     let mut world = two_phones();
     let call = world.call("1001", "1005");
     let far = world.far_leg(call);
-    world.answers(call, far);
+    world.answer_leg(call, far);
     let before = world.row(call);
     world.observe(call, vec![answered(far)]);
     assert_eq!(world.row(call), before);
-    world.leaves(call);
+    world.caller_hangs_up(call);
     let late = world.observe(call, vec![ended(far, Cause::NORMAL)]);
     assert!(matches!(late, Reply::Refused(Rejection::NotFound(_))));
     assert_eq!(world.cdrs().len(), 1);
 }
 
 #[test]
-fn an_operator_ends_a_call_in_any_stage() {
+fn operator_can_hang_up_in_any_stage() {
     let stages = ["ringing", "bridged", "held", "queued", "offered", "announcing"];
     for stage in stages {
         let mut world = two_phones();
@@ -365,13 +365,13 @@ fn an_operator_ends_a_call_in_any_stage() {
         };
         if matches!(stage, "bridged" | "held") {
             let far = world.far_leg(call);
-            world.answers(call, far);
+            world.answer_leg(call, far);
         }
         if stage == "held" {
             let far = world.far_leg(call);
             world.observe(call, vec![held(far, true)]);
         }
-        assert_eq!(world.word(call), stage);
+        assert_eq!(world.call_state(call), stage);
         assert_eq!(world.act(Action::Hangup { call }), Reply::Done);
         world.run();
         let expected = match stage {
@@ -380,14 +380,14 @@ fn an_operator_ends_a_call_in_any_stage() {
             _ => Disposition::Rejected,
         };
         assert_eq!(world.cdr(call).disposition, expected, "while {stage}");
-        let again = world.act(Action::Hangup { call });
-        assert!(matches!(again, Reply::Refused(Rejection::NotFound(_))));
+        let repeated = world.act(Action::Hangup { call });
+        assert!(matches!(repeated, Reply::Refused(Rejection::NotFound(_))));
         assert!(world.state(|state| state.calls.is_empty()));
     }
 }
 
 #[test]
-fn legs_that_never_end_do_not_keep_a_call_for_ever() {
+fn stuck_legs_are_cleared_after_a_timeout() {
     let mut world = two_phones();
     let call = world.call("1001", "1005");
     world.act(Action::Hangup { call });
@@ -399,7 +399,7 @@ fn legs_that_never_end_do_not_keep_a_call_for_ever() {
 }
 
 #[test]
-fn feature_codes_change_the_agent_and_are_confirmed() {
+fn feature_codes_change_agent_state_and_confirm() {
     use strowger_model::acd::agent::AgentState;
     let table = [
         ("*11", AgentState::Ready),
@@ -418,15 +418,15 @@ fn feature_codes_change_the_agent_and_are_confirmed() {
     let Reply::Call { call, .. } = reply else {
         panic!("not admitted: {reply:?}");
     };
-    let Stage::Reporting(report) = world.row(call).stage else {
+    let Stage::FeatureCodeResult(report) = world.row(call).stage else {
         panic!("expected a feature code result");
     };
-    assert_eq!(report.result, ConfirmationTone::Refused);
-    assert_eq!(report.said, [ReportPhrase::NoAgent], "1005 has no agent");
+    assert_eq!(report.result, ConfirmationTone::Error);
+    assert_eq!(report.phrases, [ReportPhrase::NoAgent], "1005 has no agent");
 }
 
 #[test]
-fn an_agent_who_signed_in_elsewhere_may_sign_in_at_home_again() {
+fn hot_desking_agent_can_return_to_home_extension() {
     let mut world = two_phones();
     let extension = Some("1005".into());
     let agent = AgentId::from("amy");
@@ -438,85 +438,85 @@ fn an_agent_who_signed_in_elsewhere_may_sign_in_at_home_again() {
 }
 
 #[test]
-fn a_trunk_gets_the_number_that_the_route_makes() {
+fn route_rewrites_the_number_sent_to_the_trunk() {
     let mut world = two_phones();
     let call = world.call("1001", "0123456");
     let leg = world.leg(call, |role| matches!(role, LegRole::Trunk(..)));
     let uri = leg.target.expect("an outgoing leg has a target").uri;
     assert_eq!(uri, "sip:123456@127.0.0.80:5080");
-    world.answers(call, leg.id);
-    assert_eq!(world.word(call), "bridged");
+    world.answer_leg(call, leg.id);
+    assert_eq!(world.call_state(call), "bridged");
 }
 
 #[test]
-fn a_public_number_reaches_an_extension_anonymously() {
+fn anonymous_caller_reaches_extension_via_public_number() {
     let mut world = two_phones();
     world.register("1008", "desk", 60);
     let call = world.call("anonymous", "4010");
-    assert_eq!(world.word(call), "ringing");
+    assert_eq!(world.call_state(call), "ringing");
 }
 
 #[test]
-fn a_device_at_a_fixed_address_is_rung_there() {
+fn static_contact_rings_without_registration() {
     let mut world = two_phones();
     let call = world.call("1001", "1090");
     world.leg_at(call, "sip:door@127.0.0.90");
 }
 
 #[test]
-fn a_phone_that_declines_leaves_the_others_ringing() {
+fn decline_leaves_other_contacts_ringing() {
     for status in [486, 600, 603] {
         let mut world = two_phones();
         world.register("1005", "mobile", 3_600);
         let call = world.call("1001", "1005");
         let desk = world.leg_at(call, "sip:1005@desk");
-        world.ends(call, desk, Cause::from_status(status));
-        assert_eq!(world.word(call), "ringing", "{status} applies to one contact only");
+        world.end_leg(call, desk, Cause::from_status(status));
+        assert_eq!(world.call_state(call), "ringing", "{status} applies to one contact only");
         let mobile = world.leg_at(call, "sip:1005@mobile");
-        world.answers(call, mobile);
-        assert_eq!(world.word(call), "bridged");
+        world.answer_leg(call, mobile);
+        assert_eq!(world.call_state(call), "bridged");
     }
 }
 
 #[test]
-fn a_caller_who_is_declined_hears_busy() {
+fn declined_call_returns_busy_to_the_caller() {
     let mut world = two_phones();
     world.register("1005", "mobile", 3_600);
     let call = world.call("1001", "1005");
     for (phone, status) in [("sip:1005@desk", 603), ("sip:1005@mobile", 408)] {
         let leg = world.leg_at(call, phone);
-        world.ends(call, leg, Cause::from_status(status));
+        world.end_leg(call, leg, Cause::from_status(status));
     }
     let cdr = world.cdr(call);
     assert_eq!((cdr.disposition, cdr.cause), (Disposition::Rejected, Cause::BUSY));
 }
 
 #[test]
-fn a_call_is_hung_up_by_its_own_tenant_only() {
+fn other_tenants_cannot_hang_up_a_call() {
     let mut world = two_phones();
     let call = world.call("1001", "1005");
     let hang_up =
         |tenant: &str| Command::Act { id: String::new(), tenant: tenant.into(), action: Action::Hangup { call } };
     let other = world.propose(hang_up("beta"));
-    assert!(matches!(refusal(&other), Rejection::NotFound(_)));
-    assert_eq!(world.word(call), "ringing");
+    assert!(matches!(expect_rejection(&other), Rejection::NotFound(_)));
+    assert_eq!(world.call_state(call), "ringing");
     assert_eq!(world.propose(hang_up("acme")), Reply::Done);
     world.run();
     assert!(!world.is_live(call));
 }
 
 #[test]
-fn caller_whom_the_node_refuses_has_not_given_up() {
+fn node_side_rejection_is_failed_not_abandoned() {
     let mut world = World::new();
     world.register("1001", "desk", 3_600);
     let call = world.call("1002", "1001");
     let leg = world.caller_leg(call);
-    world.ends(call, leg, Cause::FAILURE);
+    world.end_leg(call, leg, Cause::FAILURE);
     assert_eq!(world.cdr(call).disposition, Disposition::Failed);
 }
 
 #[test]
-fn a_call_is_unconfirmed_until_its_owner_admits_it() {
+fn call_is_unconfirmed_until_its_owner_admits_it() {
     let mut world = World::new();
     world.invite_at(1, "1005", "4008");
     let (_, batch) = world.log.last().expect("an entry");
@@ -535,19 +535,19 @@ fn a_call_is_unconfirmed_until_its_owner_admits_it() {
 }
 
 #[test]
-fn only_a_waiting_caller_has_a_hangup_prompt() {
-    let mut world = World::at_work(&[]);
+fn hangup_prompt_is_recorded_only_for_queued_callers() {
+    let mut world = World::with_agents(&[]);
     for (to, expected) in [("4008", Some(HangupPrompt::Music)), ("1002", None)] {
         let call = world.call("1001", to);
         let (leg, prompt) = (world.row(call).legs[0].id, HangupPrompt::Music);
         world.observe(call, vec![Observation::HungUpDuring { leg, prompt }]);
-        world.leaves(call);
+        world.caller_hangs_up(call);
         assert_eq!(world.cdr(call).hangup_prompt, expected, "{to}");
     }
 }
 
 #[test]
-fn an_ami_user_event_stays_out_of_the_event_log() {
+fn ami_user_event_is_not_logged() {
     let mut world = World::new();
     let before = world.events().len();
     let headers = vec![("UserEvent".to_owned(), "ScreenPop".to_owned())];

@@ -11,33 +11,33 @@ use crate::harness::{World, tenant};
 const CUSTOMER: &str = "+4930123456";
 
 pub fn customer_first(from: &str) -> Dial {
-    let mut wish = Dial::new(from.into(), "030123456".to_owned());
-    wish.called = CUSTOMER.parse().ok();
-    wish.options.customer_first = true;
-    wish
+    let mut request = Dial::new(from.into(), "030123456".to_owned());
+    request.called = CUSTOMER.parse().ok();
+    request.options.customer_first = true;
+    request
 }
 
-fn dial(world: &mut World, wish: Dial) -> Reply {
-    let reply = world.propose(Command::Dial { id: String::new(), tenant: tenant(), wish });
+fn dial(world: &mut World, request: Dial) -> Reply {
+    let reply = world.propose(Command::Dial { id: String::new(), tenant: tenant(), request });
     world.run();
     reply
 }
 
-pub fn placed(world: &mut World, wish: Dial) -> CallId {
-    let reply = dial(world, wish);
+pub fn place_call(world: &mut World, request: Dial) -> CallId {
+    let reply = dial(world, request);
     let Reply::Call { call, .. } = reply else { panic!("{reply:?}") };
     call
 }
 
-fn refused(error: ControlError) -> Reply {
+fn control_rejection(error: ControlError) -> Reply {
     Reply::Refused(Rejection::CallControl(error))
 }
 
-pub fn answer_last(world: &mut World, call: CallId) {
-    world.answers(call, world.far_leg(call));
+pub fn answer_last_leg(world: &mut World, call: CallId) {
+    world.answer_leg(call, world.far_leg(call));
 }
 
-fn shown_to_last(world: &World, call: CallId) -> String {
+fn last_leg_caller_id(world: &World, call: CallId) -> String {
     let (row, leg) = (world.row(call), world.leg(call, |_| true));
     world.state(|state| state.presented_caller_id(&row, &leg.role).number)
 }
@@ -65,18 +65,18 @@ fn party_events(world: &World, call: CallId) -> Vec<String> {
 
 #[test]
 fn customer_first_call_becomes_an_outbound_call_of_the_extension() {
-    let mut world = World::at_work(&["amy"]);
-    let mut wish = customer_first("1001");
-    wish.options.caller_id = "+4930555010".parse().ok();
-    let call = placed(&mut world, wish);
-    assert_eq!(shown_to_last(&world, call), "+4930555010");
+    let mut world = World::with_agents(&["amy"]);
+    let mut request = customer_first("1001");
+    request.options.caller_id = "+4930555010".parse().ok();
+    let call = place_call(&mut world, request);
+    assert_eq!(last_leg_caller_id(&world, call), "+4930555010");
     assert!(party_events(&world, call).is_empty());
-    answer_last(&mut world, call);
-    assert_eq!(shown_to_last(&world, call), "30123456");
-    answer_last(&mut world, call);
+    answer_last_leg(&mut world, call);
+    assert_eq!(last_leg_caller_id(&world, call), "30123456");
+    answer_last_leg(&mut world, call);
     assert_eq!(party_events(&world, call), ["call.ringing 1001 amy", "call.answered 1001 amy"]);
     world.advance(5_000);
-    world.leaves(call);
+    world.caller_hangs_up(call);
     let cdr = world.cdr(call);
     assert!(cdr.is_outbound());
     assert_eq!((cdr.disposition, cdr.talk_ms, cdr.agent), (Disposition::Answered, 5_000, Some("amy".into())));
@@ -84,31 +84,31 @@ fn customer_first_call_becomes_an_outbound_call_of_the_extension() {
 
 #[test]
 fn customer_first_call_enters_a_queue() {
-    let mut world = World::at_work(&["amy"]);
-    let call = placed(&mut world, customer_first("4009"));
+    let mut world = World::with_agents(&["amy"]);
+    let call = place_call(&mut world, customer_first("4009"));
     let customer = world.far_leg(call);
-    world.answers(call, customer);
+    world.answer_leg(call, customer);
     world.agent_answers(call);
-    world.ends(call, customer, Cause::NORMAL);
+    world.end_leg(call, customer, Cause::NORMAL);
     let cdr = world.cdr(call);
     assert!(cdr.is_outbound());
     assert_eq!((cdr.disposition, cdr.queue), (Disposition::Answered, Some("sales".into())));
 }
 
 #[test]
-fn unconnected_customer_first_calls_have_the_right_disposition() {
-    let mut world = World::at_work(&[]);
+fn cdr_disposition_reflects_why_customer_first_call_failed() {
+    let mut world = World::with_agents(&[]);
     for expected in [Disposition::Busy, Disposition::NoAnswer, Disposition::Abandoned] {
-        let mut wish = customer_first("1001");
-        wish.options.timeout_ms = Some(2_000);
-        let call = placed(&mut world, wish);
+        let mut request = customer_first("1001");
+        request.options.timeout_ms = Some(2_000);
+        let call = place_call(&mut world, request);
         let customer = world.far_leg(call);
         match expected {
-            Disposition::Busy => world.ends(call, customer, Cause::BUSY),
+            Disposition::Busy => world.end_leg(call, customer, Cause::BUSY),
             Disposition::NoAnswer => world.advance(2_000),
             _ => {
-                world.answers(call, customer);
-                world.ends(call, customer, Cause::NORMAL);
+                world.answer_leg(call, customer);
+                world.end_leg(call, customer, Cause::NORMAL);
             }
         }
         assert_eq!(world.cdr(call).disposition, expected);
@@ -122,25 +122,25 @@ fn customer_first_obeys_limits_and_the_dnc_list() {
     let mut world = World::with_site(site);
     world.register("1001", "desk", 3_600);
     for to in ["110", "0112", "*11", "1002"] {
-        let wish = Dial { to: to.to_owned(), ..customer_first("4008") };
-        assert_eq!(dial(&mut world, wish), refused(ControlError::NotExternal), "{to}");
+        let request = Dial { to: to.to_owned(), ..customer_first("4008") };
+        assert_eq!(dial(&mut world, request), control_rejection(ControlError::NotExternal), "{to}");
     }
-    placed(&mut world, customer_first("1001"));
+    place_call(&mut world, customer_first("1001"));
     for (from, error) in [
         ("1001", ControlError::Limited),
         ("1002", ControlError::Unavailable("1002".to_owned())),
         ("0555", ControlError::NotInternal("0555".to_owned())),
     ] {
-        assert_eq!(dial(&mut world, customer_first(from)), refused(error));
+        assert_eq!(dial(&mut world, customer_first(from)), control_rejection(error));
     }
-    let entry = NewOptOut { number: CUSTOMER.parse().expect("valid"), why: String::new(), call: None };
+    let entry = NewOptOut { number: CUSTOMER.parse().expect("valid"), reason: String::new(), call: None };
     crate::outbound::tasks::change(&mut world, TaskChange::OptOut(vec![entry]));
-    assert_eq!(dial(&mut world, customer_first("4008")), refused(ControlError::DoNotCall));
+    assert_eq!(dial(&mut world, customer_first("4008")), control_rejection(ControlError::DoNotCall));
 }
 
 #[test]
 fn redirect_moves_queued_and_ringing_callers() {
-    let mut world = World::at_work(&["amy"]);
+    let mut world = World::with_agents(&["amy"]);
     world.register("1002", "soft", 3_600);
     let call = world.call(CUSTOMER, "4008");
     for (to, error) in [
@@ -148,25 +148,25 @@ fn redirect_moves_queued_and_ringing_callers() {
         ("1007", ControlError::Unavailable("1007".to_owned())),
         ("0555", ControlError::NotInternal("0555".to_owned())),
     ] {
-        assert_eq!(redirect(&mut world, call, to), refused(error));
+        assert_eq!(redirect(&mut world, call, to), control_rejection(error));
         assert_eq!(world.offered_to(call).as_deref(), Some("amy"));
     }
     for to in ["1002", "1003"] {
         assert_eq!(redirect(&mut world, call, to), Reply::Done);
     }
-    answer_last(&mut world, call);
+    answer_last_leg(&mut world, call);
     assert_eq!(
         party_events(&world, call),
         ["call.ringing 1001 amy", "call.ringing 1002", "call.ringing 1003", "call.answered 1003"]
     );
-    world.leaves(call);
+    world.caller_hangs_up(call);
     let cdr = world.cdr(call);
     assert_eq!((cdr.disposition, cdr.exits[0].cause), (Disposition::Answered, ExitCause::Redirect));
 }
 
 #[test]
-fn repeated_redirects_are_no_overflow_loop() {
-    let mut world = World::at_work(&[]);
+fn repeated_redirects_are_not_an_overflow_loop() {
+    let mut world = World::with_agents(&[]);
     let call = world.call(CUSTOMER, "4008");
     for to in ["queue:sales", "4008"].repeat(20) {
         assert_eq!(redirect(&mut world, call, to), Reply::Done);
@@ -175,20 +175,20 @@ fn repeated_redirects_are_no_overflow_loop() {
 }
 
 #[test]
-fn the_ringing_extension_pays_for_an_external_redirect() {
-    let mut world = World::at_work(&[]);
+fn external_redirect_is_charged_to_the_ringing_extension() {
+    let mut world = World::with_agents(&[]);
     let call = world.call(CUSTOMER, "1002");
     assert_ne!(redirect(&mut world, call, "110"), Reply::Done);
     assert_eq!(redirect(&mut world, call, "0555"), Reply::Done);
     let leg = world.leg(call, |role| matches!(role, LegRole::Trunk(..)));
-    assert_eq!(leg.forwarded.map(|one| one.by), Some("1002".into()));
-    answer_last(&mut world, call);
-    assert_eq!(world.word(call), "bridged");
+    assert_eq!(leg.forwarded.map(|forward| forward.by), Some("1002".into()));
+    answer_last_leg(&mut world, call);
+    assert_eq!(world.call_state(call), "bridged");
 }
 
 #[test]
 fn dtmf_goes_to_the_connected_remote_party() {
-    let mut world = World::at_work(&["amy", "bob"]);
+    let mut world = World::with_agents(&["amy", "bob"]);
     let call = world.call(CUSTOMER, "1001");
     let send = |agent: Option<&str>| Action::SendDtmf {
         call,
@@ -196,12 +196,12 @@ fn dtmf_goes_to_the_connected_remote_party() {
         sequence: DtmfSequence { digits: "1w".repeat(32), duration_ms: 100, is_received: false },
         agent: agent.map(AgentId::from),
     };
-    assert_eq!(world.act(send(None)), refused(ControlError::NoDtmfLeg));
-    answer_last(&mut world, call);
-    assert_eq!(world.act(send(Some("bob"))), refused(ControlError::NoDtmfLeg));
+    assert_eq!(world.act(send(None)), control_rejection(ControlError::NoDtmfLeg));
+    answer_last_leg(&mut world, call);
+    assert_eq!(world.act(send(Some("bob"))), control_rejection(ControlError::NoDtmfLeg));
     assert_eq!([None, Some("amy")].map(|agent| world.act(send(agent))), [Reply::Done, Reply::Done]);
-    assert!(world.row(call).dtmf.iter().all(|one| one.leg == world.caller_leg(call)));
-    assert_eq!(world.act(send(None)), refused(ControlError::DtmfBacklog));
+    assert!(world.row(call).dtmf.iter().all(|dtmf| dtmf.leg == world.caller_leg(call)));
+    assert_eq!(world.act(send(None)), control_rejection(ControlError::DtmfBacklog));
     world.advance(60_000);
     assert_eq!(world.act(send(None)), Reply::Done);
     assert_eq!(world.row(call).dtmf.len(), 1);
@@ -213,13 +213,13 @@ pub fn click_to_dial() -> Dial {
 
 #[test]
 fn hangup_by_command_cancels_an_unanswered_outbound_call() {
-    let mut world = World::at_work(&[]);
-    for (wish, has_first_answered) in
+    let mut world = World::with_agents(&[]);
+    for (request, has_first_answered) in
         [(click_to_dial(), false), (click_to_dial(), true), (customer_first("1001"), false)]
     {
-        let call = placed(&mut world, wish);
+        let call = place_call(&mut world, request);
         if has_first_answered {
-            answer_last(&mut world, call);
+            answer_last_leg(&mut world, call);
         }
         assert_eq!(world.act(Action::Hangup { call }), Reply::Done);
         world.run();
@@ -231,40 +231,40 @@ fn hangup_by_command_cancels_an_unanswered_outbound_call() {
 
 #[test]
 fn click_to_dial_records_a_busy_extension() {
-    let mut world = World::at_work(&[]);
-    let call = placed(&mut world, click_to_dial());
-    let own = world.far_leg(call);
-    world.ends(call, own, Cause::BUSY);
+    let mut world = World::with_agents(&[]);
+    let call = place_call(&mut world, click_to_dial());
+    let extension_leg = world.far_leg(call);
+    world.end_leg(call, extension_leg, Cause::BUSY);
     let cdr = world.cdr(call);
     assert_eq!((cdr.disposition, cdr.cause), (Disposition::Busy, Cause::BUSY));
     assert_eq!((cdr.direction().as_str(), cdr.calling_and_called().1), ("out", "30123456"));
 }
 
 #[test]
-fn a_dialled_customer_is_no_repeat_caller() {
-    let mut world = World::at_work(&["amy"]);
+fn dialled_customer_is_not_a_repeat_caller() {
+    let mut world = World::with_agents(&["amy"]);
     for _ in 0..2 {
-        let call = placed(&mut world, customer_first("4009"));
+        let call = place_call(&mut world, customer_first("4009"));
         let customer = world.far_leg(call);
-        world.answers(call, customer);
+        world.answer_leg(call, customer);
         world.agent_answers(call);
-        world.ends(call, customer, Cause::NORMAL);
+        world.end_leg(call, customer, Cause::NORMAL);
         world.advance(60_000);
     }
-    let sales = world.figure("sales");
+    let sales = world.queue_stats("sales");
     assert_eq!((sales.answered, sales.called_again), (2, 0));
 }
 
 #[test]
 fn sent_digits_stay_out_of_events_and_diagnostics() {
-    let mut world = World::at_work(&[]);
-    let call = placed(&mut world, click_to_dial());
-    answer_last(&mut world, call);
-    answer_last(&mut world, call);
+    let mut world = World::with_agents(&[]);
+    let call = place_call(&mut world, click_to_dial());
+    answer_last_leg(&mut world, call);
+    answer_last_leg(&mut world, call);
     let sequence = DtmfSequence { digits: "47*11".to_owned(), duration_ms: 100, is_received: false };
     assert_eq!(world.act(Action::SendDtmf { call, leg: None, sequence, agent: None }), Reply::Done);
     let row = world.row(call);
-    world.leaves(call);
+    world.caller_hangs_up(call);
     let text = format!("{row:?} {:?} {:?}", world.cdr(call), world.events());
     assert!(!text.contains("47*11"), "{text}");
 }

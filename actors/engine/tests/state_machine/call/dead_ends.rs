@@ -11,11 +11,11 @@ use strowger_model::pbx::transfer::FailedTransfer;
 use strowger_model::site::{IvrTarget, MailboxOwner, MailboxSpec, Site};
 
 use crate::harness::{Phone, site};
-use crate::ivr::attendant::{attendant, notice};
-use crate::ivr::menu::{extension, place, types, world};
-use crate::pbx::transfer::{hangs_up, refer, talk};
+use crate::ivr::attendant::{attendant_site, notice};
+use crate::ivr::menu::{extension, destination, enter_digits, world};
+use crate::pbx::transfer::{hang_up, refer, establish_call};
 
-fn announced(failure: CallFailure) -> Audio {
+fn failure_announcement(failure: CallFailure) -> Audio {
     Audio::Say(Language::En, Announcement::CallFailed(failure))
 }
 
@@ -26,54 +26,54 @@ fn add_mailbox<'s>(site: &'s mut Site, extension: &str) -> &'s mut MailboxSpec {
 
 #[test]
 fn busy_target_of_a_flow_is_announced_across_a_failover() {
-    let mut world = world(attendant());
+    let mut world = world(attendant_site());
     let call = world.call("+4930555", "5001");
     let caller = world.caller_leg(call);
-    types(&mut world, call, "");
-    types(&mut world, call, "77");
+    enter_digits(&mut world, call, "");
+    enter_digits(&mut world, call, "77");
     let busy = crate::harness::ended(world.far_leg(call), Cause::BUSY);
     world.observe(call, vec![busy]);
     world.node_down(world.row(call).owner.0, 1);
     world.reconcile();
-    assert_eq!(world.heard_before_bye[&caller], announced(CallFailure::Busy));
+    assert_eq!(world.audio_before_bye[&caller], failure_announcement(CallFailure::Busy));
     assert_eq!(world.cdr(call).disposition, Disposition::Busy);
 }
 
 #[test]
-fn caller_returns_to_the_menu_and_hears_the_latest_reason() {
-    let mut world = world(attendant());
+fn failed_target_returns_to_menu_with_latest_reason() {
+    let mut world = world(attendant_site());
     world.phones.insert("sip:1002@desk".into(), Phone::Refuses(486));
     let call = world.call("+4930555", "5000");
-    types(&mut world, call, "1001");
+    enter_digits(&mut world, call, "1001");
     world.advance(100);
-    world.ends(call, world.far_leg(call), Cause::BUSY);
+    world.end_leg(call, world.far_leg(call), Cause::BUSY);
     assert_eq!(notice(&world, call), Some(Announcement::TargetFailed(CallFailure::Busy)));
-    types(&mut world, call, "1001");
-    world.ends(call, world.far_leg(call), Cause::NO_ANSWER);
+    enter_digits(&mut world, call, "1001");
+    world.end_leg(call, world.far_leg(call), Cause::NO_ANSWER);
     assert_eq!(notice(&world, call), Some(Announcement::TargetFailed(CallFailure::Unavailable)));
-    types(&mut world, call, "2");
-    types(&mut world, call, "1");
-    assert_eq!(place(&world, call), "queue support");
+    enter_digits(&mut world, call, "2");
+    enter_digits(&mut world, call, "1");
+    assert_eq!(destination(&world, call), "queue support");
 }
 
 #[test]
-fn failed_choice_is_no_self_service_and_silence_does_not_loop() {
-    let mut site = attendant();
+fn failed_choice_is_not_self_service_and_timeouts_do_not_loop() {
+    let mut site = attendant_site();
     let menu = site.menus.entry(MenuName::from("main")).or_default();
     menu.otherwise = IvrTarget::To(extension("1008"));
     menu.attendant.language = Some(Language::Zh);
     let mut world = world(site);
     let call = world.call("+4930555", "5000");
-    types(&mut world, call, "1008");
-    world.leaves(call);
+    enter_digits(&mut world, call, "1008");
+    world.caller_hangs_up(call);
     assert_eq!(world.cdr(call).disposition, Disposition::Failed);
     let call = world.call("+4930555", "5000");
     let caller = world.caller_leg(call);
-    for keys in ["1008", "", ""] {
-        types(&mut world, call, keys);
+    for digits in ["1008", "", ""] {
+        enter_digits(&mut world, call, digits);
     }
     let expected = Audio::Say(Language::Zh, Announcement::CallFailed(CallFailure::Unavailable));
-    assert_eq!(world.heard_before_bye[&caller], expected);
+    assert_eq!(world.audio_before_bye[&caller], expected);
 }
 
 #[test]
@@ -92,16 +92,16 @@ fn failed_transfer_reaches_voicemail_before_the_call_ends() {
             add_mailbox(&mut site, owner);
         }
         let mut world = world(site);
-        let (call, caller, reception) = talk(&mut world, "+4930555", "1001");
+        let (call, caller, reception) = establish_call(&mut world, "+4930555", "1001");
         refer(&mut world, call, reception, "1002");
-        hangs_up(&mut world, call, reception);
-        world.ends(call, world.leg_at(call, "sip:1002@desk"), Cause::BUSY);
+        hang_up(&mut world, call, reception);
+        world.end_leg(call, world.leg_at(call, "sip:1002@desk"), Cause::BUSY);
         if recalls {
-            world.ends(call, world.leg_at(call, "sip:1001@desk"), Cause::BUSY);
+            world.end_leg(call, world.leg_at(call, "sip:1001@desk"), Cause::BUSY);
         }
         match expected {
             Some(mailbox) => assert_eq!(world.row(call).menus[0].script.to_string(), mailbox),
-            None => assert_eq!(world.heard_before_bye[&caller], announced(CallFailure::Busy)),
+            None => assert_eq!(world.audio_before_bye[&caller], failure_announcement(CallFailure::Busy)),
         }
     }
 }

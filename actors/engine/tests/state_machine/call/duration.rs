@@ -4,7 +4,7 @@ use strowger_model::call::reconcile::Audio;
 use strowger_model::call::{Cause, ConfirmationTone, Disposition};
 
 use crate::harness::{World, site};
-use crate::pbx::transfer::{hears, refer, talk};
+use crate::pbx::transfer::{leg_audio, refer, establish_call};
 
 fn world(max_call_ms: u64) -> World {
     let mut site = site();
@@ -17,18 +17,18 @@ fn world(max_call_ms: u64) -> World {
 }
 
 #[test]
-fn a_transferred_call_is_warned_and_ends_on_time() {
+fn transferred_call_is_warned_and_ends_at_the_limit() {
     let mut world = world(120_000);
-    let (call, near, far) = talk(&mut world, "+4930555001", "1005");
+    let (call, near, far) = establish_call(&mut world, "+4930555001", "1005");
     // Connecting the call took up 10 s.
     world.advance(50_000);
     refer(&mut world, call, far, "1006");
     let third = world.leg_at(call, "sip:1006@desk");
-    world.answers(call, third);
+    world.answer_leg(call, third);
     world.advance(30_500);
-    assert_eq!(hears(&world, call, near), Audio::Tone(ConfirmationTone::Refused));
+    assert_eq!(leg_audio(&world, call, near), Audio::Tone(ConfirmationTone::Error));
     world.advance(29_000);
-    assert_eq!(hears(&world, call, near), Audio::Bridge(third));
+    assert_eq!(leg_audio(&world, call, near), Audio::Bridge(third));
     world.advance(1_000);
     let cdr = world.cdr(call);
     assert_eq!((cdr.disposition, cdr.cause), (Disposition::Answered, Cause::MAX_DURATION));
@@ -39,9 +39,9 @@ fn emergency_calls_and_callbacks_are_unlimited() {
     let mut world = world(7_200_000);
     for (from, to) in [("1005", "112"), ("+4930555001", "1005")] {
         world.register("1005", "desk", 3_600);
-        let (call, ..) = talk(&mut world, from, to);
+        let (call, ..) = establish_call(&mut world, from, to);
         world.advance(7_300_000);
-        assert_eq!(world.word(call), "bridged", "{to}");
-        world.leaves(call);
+        assert_eq!(world.call_state(call), "bridged", "{to}");
+        world.caller_hangs_up(call);
     }
 }

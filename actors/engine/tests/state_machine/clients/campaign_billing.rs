@@ -10,9 +10,9 @@ use strowger_model::time::TimeMs;
 
 use crate::clients::statements::{statement, terms};
 use crate::harness::tenant;
-use crate::outbound::agentless::{enter, ivr, round};
-use crate::outbound::tasks::{add, begun, choose, customer, picks_up, talked, world_with};
-use crate::pbx::transfer::{hangs_up, refer};
+use crate::outbound::agentless::{enter_digit, ivr_campaign, dial_round};
+use crate::outbound::tasks::{add, start_task, set_outcome, customer_leg, answer_agent_leg, complete_call, world_with};
+use crate::pbx::transfer::{hang_up, refer};
 use crate::recording::policy::answer_all;
 use crate::statistics::attribution;
 
@@ -20,34 +20,34 @@ use crate::statistics::attribution;
 fn billed(cdrs: &[CdrRow], per: PricedUnit) -> u64 {
     let client = ClientSpec { prices: vec![PriceSpec { per, amount: 1_000 }], ..ClientSpec::default() };
     let terms = BillingTerms::new(TimeMs(0), client, Default::default());
-    let mut sums = StatementBuilder::default();
+    let mut builder = StatementBuilder::default();
     for cdr in cdrs {
-        sums.add(cdr, &terms);
+        builder.add(cdr, &terms);
     }
-    sums.finish(&terms).total(false)
+    builder.finish(&terms).total(false)
 }
 
 #[test]
 fn agentless_calls_are_billed_without_their_personal_data() {
-    let mut world = ivr(|spec| {
+    let mut world = ivr_campaign(|spec| {
         spec.content.quotas.insert("score=5".to_owned(), 1);
     });
     // Complete, over quota, partial, and lost while ringing.
     for (n, answers) in ["15", "25", "1", ""].into_iter().enumerate() {
         add(&mut world, &format!("+86106234000{n}"));
-        let call = round(&mut world)[0];
-        let leg = customer(&world, call);
+        let call = dial_round(&mut world)[0];
+        let leg = customer_leg(&world, call);
         if answers.is_empty() {
             world.node_down(world.row(call).owner.0, 1);
             world.run();
         } else {
-            world.answers(call, leg);
+            world.answer_leg(call, leg);
         }
         for digit in answers.chars() {
-            enter(&mut world, call, &digit.to_string());
+            enter_digit(&mut world, call, &digit.to_string());
         }
         if world.is_live(call) {
-            world.ends(call, leg, Cause::NORMAL);
+            world.end_leg(call, leg, Cause::NORMAL);
         }
     }
     let mut cdrs = world.cdrs();
@@ -63,48 +63,48 @@ fn agentless_calls_are_billed_without_their_personal_data() {
 #[test]
 fn agent_hours_cover_dialling_talk_and_wrap_up() {
     let mut world = world_with(|site, spec| {
-        site.workplace.outcomes.clear();
+        site.desktop.outcomes.clear();
         spec.wrap_ms = 10_000;
     });
     add(&mut world, "+861062345678");
-    let call = begun(&mut world, "amy");
-    picks_up(&mut world, call, "1001");
+    let call = start_task(&mut world, "amy");
+    answer_agent_leg(&mut world, call, "1001");
     world.advance(10_000);
-    let leg = customer(&world, call);
-    world.answers(call, leg);
+    let leg = customer_leg(&world, call);
+    world.answer_leg(call, leg);
     world.advance(53_000);
-    world.ends(call, leg, Cause::NORMAL);
+    world.end_leg(call, leg, Cause::NORMAL);
     world.advance(60_000);
     let units = [PricedUnit::AgentHour, PricedUnit::Dial, PricedUnit::AgentlessMinute];
     assert_eq!(units.map(|per| billed(&world.cdrs(), per)), [20, 1_000, 0], "73 s are 0.020 hours");
 }
 
 #[test]
-fn a_rerouted_dial_is_billed_only_if_its_invite_was_sent() {
+fn rerouted_dial_is_billed_only_if_invite_was_sent() {
     for (is_sent, total) in [(true, 2_000), (false, 1_000)] {
         let mut world = world_with(|site, _| {
             let backup = site.trunks.values().next().expect("a trunk").clone();
             site.trunks.insert("backup".into(), backup);
             for route in &mut site.routes {
                 let mut second = route.trunks[0].clone();
-                second.what = "backup".into();
+                second.value = "backup".into();
                 route.trunks.push(second);
             }
         });
         add(&mut world, "+861062345678");
-        let call = begun(&mut world, "amy");
-        picks_up(&mut world, call, "1001");
-        let first = customer(&world, call);
+        let call = start_task(&mut world, "amy");
+        answer_agent_leg(&mut world, call, "1001");
+        let first = customer_leg(&world, call);
         if is_sent {
-            world.ends(call, first, Cause::from_status(503));
+            world.end_leg(call, first, Cause::from_status(503));
         } else {
             world.observe(call, vec![Observation::leg_ended(first, Cause::from_status(503))]);
         }
         let legs = world.row(call).legs;
         let second = legs.iter().find(|leg| leg.is_live() && matches!(leg.role, LegRole::Trunk(..)));
         let second = second.expect("the other trunk is tried").id;
-        world.answers(call, second);
-        hangs_up(&mut world, call, second);
+        world.answer_leg(call, second);
+        hang_up(&mut world, call, second);
         assert_eq!(billed(&world.cdrs(), PricedUnit::Dial), total);
     }
 }
@@ -112,7 +112,7 @@ fn a_rerouted_dial_is_billed_only_if_its_invite_was_sent() {
 #[test]
 fn agent_hours_exclude_another_clients_queue() {
     let mut world = attribution::world_with(|site, campaign| {
-        site.workplace.outcomes.clear();
+        site.desktop.outcomes.clear();
         campaign.wrap_ms = 0;
         let mut number = site.numbers["4008"].clone();
         number.target = Target::Queue("sales".into());
@@ -126,7 +126,7 @@ fn agent_hours_exclude_another_clients_queue() {
     answer_all(&mut world, call);
     assert!(world.row(call).agent.is_some(), "Zeta's queue answers");
     world.advance(600_000);
-    hangs_up(&mut world, call, callee);
+    hang_up(&mut world, call, callee);
     world.advance(60_000);
     let terms = world.state(|state| {
         let site = state.site(&tenant()).expect("applied");
@@ -136,12 +136,12 @@ fn agent_hours_exclude_another_clients_queue() {
 }
 
 #[test]
-fn a_marked_machine_is_a_dial_but_no_contact() {
+fn answering_machine_outcome_bills_a_dial_but_no_contact() {
     let mut world = world_with(|_, _| {});
     add(&mut world, "+861062345678");
-    let call = talked(&mut world);
+    let call = complete_call(&mut world);
     for (outcome, totals) in [(MACHINE_OUTCOME, [1_000, 0]), ("order", [1_000, 1_000])] {
-        choose(&mut world, call, outcome);
+        set_outcome(&mut world, call, outcome);
         assert_eq!([PricedUnit::Dial, PricedUnit::Call].map(|per| billed(&world.cdrs(), per)), totals);
     }
 }

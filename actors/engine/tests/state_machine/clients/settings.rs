@@ -14,7 +14,7 @@ use strowger_model::site::{ClientSpec, PricedUnit, RecordRule, Site};
 use crate::clients::statements::{statement, terms};
 use crate::harness::{World, site, tenant};
 use crate::outbound::tasks;
-use crate::trunk::channels::{is_out, restarts_equal};
+use crate::trunk::channels::{is_trunk_leg, assert_restart_preserves_state};
 
 const CALLER: &str = "+861062345678";
 const ACME: &str = "4008";
@@ -30,13 +30,13 @@ fn two_clients(change_acme: impl FnOnce(&mut ClientSpec)) -> Site {
     };
     let (mut site, mut acme) = (site(), client("support", ACME, "order"));
     change_acme(&mut acme);
-    site.workplace.outcomes = vec!["question".to_owned()];
+    site.desktop.outcomes = vec!["question".to_owned()];
     site.clients = [("acme".into(), acme), ("zeta".into(), client("sales", ZETA, "cancel"))].into();
     site
 }
 
 /// Bob works for acme and Dan for zeta.
-fn staffed(site: &Site) -> World {
+fn staffed_world(site: &Site) -> World {
     let mut world = World::with_site(site.clone());
     for (extension, agent) in [("1002", "bob"), ("1004", "dan")] {
         world.register(extension, "desk", 3_600);
@@ -46,22 +46,22 @@ fn staffed(site: &Site) -> World {
 }
 
 /// A call of 70 s, followed by a retention tick.
-fn serve(world: &mut World, number: &str) -> CallId {
+fn serve_call(world: &mut World, number: &str) -> CallId {
     let call = world.call(CALLER, number);
     world.agent_answers(call);
     world.advance(70_000);
-    world.leaves(call);
+    world.caller_hangs_up(call);
     world.advance(61_000);
     call
 }
 
-fn choose(world: &mut World, call: CallId, agent: Option<&str>, outcome: &str) -> bool {
+fn try_set_outcome(world: &mut World, call: CallId, agent: Option<&str>, outcome: &str) -> bool {
     Reply::Done
         == world.act(Action::Outcome { call, agent: agent.map(Into::into), outcome: outcome.to_owned(), note: None })
 }
 
 fn recordings(world: &World) -> Vec<RecordingRow> {
-    let rows = world.copy.rows.scan(Table::Recording, &[], None, usize::MAX);
+    let rows = world.replica.rows.scan(Table::Recording, &[], None, usize::MAX);
     rows.iter().filter_map(|(_, row)| decode_row(row)).collect()
 }
 
@@ -77,41 +77,41 @@ fn change_first_recording(world: &mut World, change: RecordingChange) {
 
 #[test]
 fn another_clients_outcome_is_rejected() {
-    let mut world = staffed(&two_clients(|_| {}));
-    let call = serve(&mut world, ACME);
+    let mut world = staffed_world(&two_clients(|_| {}));
+    let call = serve_call(&mut world, ACME);
     for agent in [Some("bob"), None] {
-        let accepted = ["cancel", "order", "question"].map(|name| choose(&mut world, call, agent, name));
+        let accepted = ["cancel", "order", "question"].map(|name| try_set_outcome(&mut world, call, agent, name));
         assert_eq!(accepted, [false, true, true]);
     }
 }
 
 #[test]
-fn feature_codes_number_the_clients_outcomes() {
-    let mut world = staffed(&two_clients(|_| {}));
+fn feature_code_selects_from_the_clients_outcomes() {
+    let mut world = staffed_world(&two_clients(|_| {}));
     for (number, phone, outcome) in [(ACME, "1002", "order"), (ZETA, "1004", "cancel")] {
-        let call = serve(&mut world, number);
+        let call = serve_call(&mut world, number);
         world.call(phone, "*162");
         assert_eq!(world.cdr(call).summary.outcome(), Some(outcome));
     }
 }
 
 #[test]
-fn a_statement_omits_outcomes_chosen_for_another_client() {
+fn statement_omits_outcomes_chosen_for_another_client() {
     let site = two_clients(|_| {});
     let terms = [terms(0, &site).excluding([site.clients[&ClientName::from("zeta")].clone()])];
-    let mut world = staffed(&site);
+    let mut world = staffed_world(&site);
     let call = world.call(CALLER, ACME);
     world.agent_answers(call);
     world.advance(10_000);
     world.act(Action::Transfer { call, to: ZETA.into(), by: None });
     world.run();
     world.agent_answers(call);
-    assert!(choose(&mut world, call, Some("bob"), "order"));
+    assert!(try_set_outcome(&mut world, call, Some("bob"), "order"));
     world.advance(10_000);
-    assert!(!choose(&mut world, call, Some("dan"), "order"));
-    world.leaves(call);
+    assert!(!try_set_outcome(&mut world, call, Some("dan"), "order"));
+    world.caller_hangs_up(call);
     for outcome in ["cancel", "question"] {
-        assert!(choose(&mut world, call, Some("dan"), outcome));
+        assert!(try_set_outcome(&mut world, call, Some("dan"), outcome));
         assert_eq!(statement(&world, &terms).outcomes, [("order".to_owned(), 1)].into());
     }
 }
@@ -120,51 +120,51 @@ fn a_statement_omits_outcomes_chosen_for_another_client() {
 fn toll_free_minutes_and_rental_are_costs() {
     let mut site = two_clients(|acme| acme.trunk_rental = [("out".into(), 150_000_000)].into());
     site.tariff.inbound = [(ACME.to_owned(), 40_000)].into();
-    let mut world = staffed(&site);
-    serve(&mut world, ACME);
+    let mut world = staffed_world(&site);
+    serve_call(&mut world, ACME);
     let internal = world.call("1005", ACME);
     world.agent_answers(internal);
-    world.leaves(internal);
-    let sums = statement(&world, &[terms(0, &site)]);
-    assert_eq!((&sums.charges[0].per, sums.charges[0].units), (&PricedUnit::InboundMinute, 2));
-    assert_eq!((sums.total(true), sums.total(false)), (150_080_000, 0));
+    world.caller_hangs_up(internal);
+    let invoice = statement(&world, &[terms(0, &site)]);
+    assert_eq!((&invoice.charges[0].per, invoice.charges[0].units), (&PricedUnit::InboundMinute, 2));
+    assert_eq!((invoice.total(true), invoice.total(false)), (150_080_000, 0));
 }
 
 #[test]
-fn the_channel_quota_limits_only_the_clients_external_callers() {
-    let mut world = staffed(&two_clients(|acme| acme.quotas.channels_in = Some(1)));
+fn channel_quota_limits_only_the_clients_external_callers() {
+    let mut world = staffed_world(&two_clients(|acme| acme.quotas.channels_in = Some(1)));
     let first = world.call(CALLER, ACME);
     assert_eq!(world.invite_at(2, "+4930555", ACME), Reply::CallRefused(Cause::CLIENT_QUOTA));
     assert_eq!(world.cdrs()[0].client, Some("acme".into()));
     world.call("+4930555", ZETA);
     world.call("1005", ACME);
-    world.leaves(first);
+    world.caller_hangs_up(first);
     assert!(matches!(world.invite_at(2, "+4930555", ACME), Reply::Call { .. }));
 }
 
 #[test]
-fn a_full_storage_quota_stops_only_the_clients_recording() {
-    let mut world = staffed(&two_clients(|_| {}));
-    let before_quota = serve(&mut world, ACME);
+fn full_storage_quota_stops_only_that_clients_recording() {
+    let mut world = staffed_world(&two_clients(|_| {}));
+    let before_quota = serve_call(&mut world, ACME);
     assert_eq!(world.apply_site(two_clients(|acme| acme.quotas.storage_mb = Some(2)), 1), Reply::Site { version: 2 });
-    let [second, _, other] = [ACME, ACME, ZETA].map(|number| serve(&mut world, number));
+    let [second, _, other] = [ACME, ACME, ZETA].map(|number| serve_call(&mut world, number));
     assert_eq!(recorded_calls(&world), [before_quota, second, other]);
-    assert_eq!(read_storage(&world.copy.rows, &tenant(), &"acme".into()).bytes, 2_240_000);
+    assert_eq!(read_storage(&world.replica.rows, &tenant(), &"acme".into()).bytes, 2_240_000);
     change_first_recording(&mut world, RecordingChange::Remove);
-    let resumed = serve(&mut world, ACME);
+    let resumed = serve_call(&mut world, ACME);
     assert_eq!(recorded_calls(&world), [second, other, resumed]);
-    restarts_equal(&world);
+    assert_restart_preserves_state(&world);
 }
 
 #[test]
 fn client_retention_spares_other_clients_and_legal_holds() {
-    let mut world = staffed(&two_clients(|acme| (acme.records_days, acme.recordings_days) = (Some(1), Some(1))));
+    let mut world = staffed_world(&two_clients(|acme| (acme.records_days, acme.recordings_days) = (Some(1), Some(1))));
     world.check_every = 0;
     // More than one page of CDRs that must be retained.
     for _ in 0..RECORDS_PRUNED_PER_TICK {
         world.invite_at(1, "1001", "1003");
     }
-    let [held, other, _] = [ACME, ZETA, ACME].map(|number| serve(&mut world, number));
+    let [held, other, _] = [ACME, ZETA, ACME].map(|number| serve_call(&mut world, number));
     change_first_recording(&mut world, RecordingChange::Hold(true));
     assert_eq!(world.cdrs().len(), RECORDS_PRUNED_PER_TICK + 3);
     world.advance(DAY_MS);
@@ -186,31 +186,31 @@ fn client_retention_deletes_only_its_campaigns_tasks() {
             campaign.client = Some(client.into());
         });
         let id = tasks::add(&mut world, CALLER);
-        let entry = NewOptOut { number: CALLER.parse().expect("a number"), why: String::new(), call: None };
+        let entry = NewOptOut { number: CALLER.parse().expect("a number"), reason: String::new(), call: None };
         tasks::change(&mut world, TaskChange::OptOut(vec![entry]));
         for (days, is_gone) in [(89, false), (2, expires)] {
             world.now += days * DAY_MS;
             world.in_bulk(|world| drop(world.propose(Command::Tick)));
-            assert_eq!(read_task(&world.copy.rows, &tenant(), id).is_none(), is_gone);
+            assert_eq!(read_task(&world.replica.rows, &tenant(), id).is_none(), is_gone);
         }
     }
 }
 
 fn dnc_lists(world: &World) -> Vec<Option<ClientName>> {
-    let entries = dnc_entries(&world.copy.rows, &tenant(), CALLER.parse().expect("a number"));
+    let entries = dnc_entries(&world.replica.rows, &tenant(), CALLER.parse().expect("a number"));
     entries.into_iter().map(|entry| entry.client).collect()
 }
 
 #[test]
-fn a_clients_dnc_list_blocks_only_its_campaigns() {
+fn client_dnc_list_blocks_only_its_campaigns() {
     let mut world = tasks::world_with(|site, _| site.clients = two_clients(|_| {}).clients);
     let task = tasks::add(&mut world, CALLER);
     let command = |change| Command::Crm { id: String::new(), tenant: tenant(), change: CrmChange::Task(change) };
-    for (client, state) in [("zeta", TaskState::Due), ("acme", TaskState::Never)] {
-        let entries = vec![NewOptOut { number: CALLER.parse().expect("a number"), why: String::new(), call: None }];
+    for (client, state) in [("zeta", TaskState::Due), ("acme", TaskState::DoNotCall)] {
+        let entries = vec![NewOptOut { number: CALLER.parse().expect("a number"), reason: String::new(), call: None }];
         world.propose(command(TaskChange::ClientOptOut { client: client.into(), entries }));
         assert_eq!(tasks::task(&world, task).state, state);
-        let added = world.propose(command(TaskChange::Add(tasks::wish(CALLER))));
+        let added = world.propose(command(TaskChange::Add(tasks::new_task(CALLER))));
         assert_eq!(matches!(added, Reply::Refused(_)), client == "acme");
     }
     assert_eq!(dnc_lists(&world), [Some("acme".into()), Some("zeta".into())]);
@@ -220,15 +220,15 @@ fn a_clients_dnc_list_blocks_only_its_campaigns() {
 }
 
 #[test]
-fn an_opt_out_in_a_call_is_global_unless_the_client_has_own_dnc() {
+fn in_call_opt_out_is_global_unless_own_dnc_is_set() {
     for own_dnc in [false, true] {
         let mut world = tasks::world_with(|site, _| site.clients = two_clients(|acme| acme.own_dnc = own_dnc).clients);
         tasks::add(&mut world, CALLER);
-        let call = tasks::begun(&mut world, "amy");
-        world.answers(call, world.row(call).legs[0].id);
-        world.answers(call, world.leg(call, is_out).id);
-        world.leaves(call);
-        assert!(choose(&mut world, call, Some("amy"), "no interest"));
+        let call = tasks::start_task(&mut world, "amy");
+        world.answer_leg(call, world.row(call).legs[0].id);
+        world.answer_leg(call, world.leg(call, is_trunk_leg).id);
+        world.caller_hangs_up(call);
+        assert!(try_set_outcome(&mut world, call, Some("amy"), "no interest"));
         assert_eq!(dnc_lists(&world), [own_dnc.then(|| "acme".into())]);
     }
 }

@@ -6,15 +6,15 @@ use strowger_model::encoding::decode_row;
 use strowger_model::ids::{AgentId, ClientName, Extension, NodeId, QueueName};
 use strowger_model::ports::{RowsRead, Table};
 use strowger_model::site::{ClientSpec, PriceSpec, PricedUnit, RateSpec, Site};
-use strowger_model::statistics::counted::CountedFact;
+use strowger_model::statistics::counted::CountedEvent;
 use strowger_model::statistics::statement::{
-    BillingTerms, Statement, StatementBuilder, StatementEntry, StatementFigure, StatementRow, statement_key,
+    BillingTerms, Statement, StatementBuilder, StatementEntry, StatementStat, StatementRow, statement_key,
 };
-use strowger_model::statistics::tally::Fact;
+use strowger_model::statistics::tally::StatsEvent;
 use strowger_model::time::TimeMs;
 
 use crate::harness::{World, site, tenant};
-use crate::trunk::channels::{is_out, two_trunks};
+use crate::trunk::channels::{is_trunk_leg, two_trunks};
 
 fn acme() -> ClientName {
     ClientName::from("acme")
@@ -37,26 +37,26 @@ pub fn outsourced(mut site: Site) -> Site {
         ..ClientSpec::default()
     };
     site.clients.insert(acme(), spec);
-    site.workplace.outcomes = vec!["order".to_string()];
+    site.desktop.outcomes = vec!["order".to_string()];
     site.tariff.rates = vec![RateSpec { prefix: String::new(), per_minute: 30_000 }];
     site
 }
 
 pub fn terms(from: u64, site: &Site) -> BillingTerms {
-    let rest = (site.numbering.clone(), site.tariff.clone());
-    BillingTerms::new(TimeMs(from), site.clients[&acme()].clone(), rest)
+    let rating = (site.numbering.clone(), site.tariff.clone());
+    BillingTerms::new(TimeMs(from), site.clients[&acme()].clone(), rating)
 }
 
 pub fn statement(world: &World, terms: &[BillingTerms]) -> Statement {
-    let mut sums = StatementBuilder::default();
-    let all = world.cdrs();
-    for cdr in all.iter().filter(|cdr| cdr.client == Some(acme())) {
-        sums.add(cdr, BillingTerms::effective_at(terms, cdr.ended_at).expect("billing terms"));
+    let mut builder = StatementBuilder::default();
+    let cdrs = world.cdrs();
+    for cdr in cdrs.iter().filter(|cdr| cdr.client == Some(acme())) {
+        builder.add(cdr, BillingTerms::effective_at(terms, cdr.ended_at).expect("billing terms"));
     }
-    sums.finish(terms.last().expect("billing terms"))
+    builder.finish(terms.last().expect("billing terms"))
 }
 
-fn at_work(site: Site) -> World {
+fn staffed_world(site: Site) -> World {
     let mut world = World::with_site(site);
     world.register("1001", "desk", 3_600);
     world.sign_in("amy");
@@ -64,51 +64,51 @@ fn at_work(site: Site) -> World {
 }
 
 /// Amy talks with a caller for 61 s, takes an order, and wraps up for 10 s.
-fn order(world: &mut World) -> CdrRow {
+fn take_order(world: &mut World) -> CdrRow {
     let call = world.call("+4930555", "4008");
     world.agent_answers(call);
     world.advance(61_000);
-    world.leaves(call);
+    world.caller_hangs_up(call);
     world.act(Action::Outcome { call, agent: Some(AgentId::from("amy")), outcome: "order".to_string(), note: None });
     world.advance(20_000);
     world.cdr(call)
 }
 
 #[test]
-fn a_month_is_charged_by_the_prices_of_each_call() {
+fn each_call_is_billed_at_the_prices_then_in_effect() {
     let site = outsourced(site());
-    let mut world = at_work(site.clone());
-    let gave_up = world.call("+4930556", "4008");
+    let mut world = staffed_world(site.clone());
+    let abandoned = world.call("+4930556", "4008");
     world.advance(6_000);
-    world.leaves(gave_up);
-    let record = order(&mut world);
-    let wrapped = record.counted.iter().find(|one| one.fact == Fact::Wrapped(10_000));
-    assert!(wrapped.is_some(), "{:?}", record.counted);
+    world.caller_hangs_up(abandoned);
+    let cdr = take_order(&mut world);
+    let wrapped = cdr.counted.iter().find(|event| event.event == StatsEvent::WrapUpTime(10_000));
+    assert!(wrapped.is_some(), "{:?}", cdr.counted);
 
-    let mut dearer = site.clone();
-    let spec = dearer.clients.get_mut(&acme()).expect("a configured client");
+    let mut repriced = site.clone();
+    let spec = repriced.clients.get_mut(&acme()).expect("a configured client");
     spec.prices[0].amount = 900_000;
     spec.prices[3].amount = 60_000_000;
-    let changed = terms(world.now, &dearer);
-    order(&mut world);
-    let sums = statement(&world, &[terms(0, &site), changed]);
-    let count = |figure| sums.count(figure);
-    for (figure, wanted) in [
-        (StatementFigure::Calls, 3),
-        (StatementFigure::Offered, 3),
-        (StatementFigure::Answered, 2),
-        (StatementFigure::Abandoned, 1),
-        (StatementFigure::Contacts, 2),
-        (StatementFigure::WithoutOutcome, 0),
-        (StatementFigure::Shared, 0),
+    let changed = terms(world.now, &repriced);
+    take_order(&mut world);
+    let invoice = statement(&world, &[terms(0, &site), changed]);
+    let count = |stat| invoice.count(stat);
+    for (stat, expected) in [
+        (StatementStat::Calls, 3),
+        (StatementStat::Offered, 3),
+        (StatementStat::Answered, 2),
+        (StatementStat::Abandoned, 1),
+        (StatementStat::Contacts, 2),
+        (StatementStat::WithoutOutcome, 0),
+        (StatementStat::Shared, 0),
     ] {
-        assert_eq!(count(figure), wanted, "{}", figure.as_str());
+        assert_eq!(count(stat), expected, "{}", stat.as_str());
     }
-    assert_eq!(sums.service_level(), Some(667));
-    assert_eq!(sums.handling_ms(), Some(71_000));
-    assert_eq!(sums.outcomes["order"], 2);
-    let charges = sums.charges.iter();
-    let charges = charges.map(|one| (one.per.as_str(), one.price, one.units));
+    assert_eq!(invoice.service_level(), Some(667));
+    assert_eq!(invoice.handling_ms(), Some(71_000));
+    assert_eq!(invoice.outcomes["order"], 2);
+    let charges = invoice.charges.iter();
+    let charges = charges.map(|charge| (charge.per.as_str(), charge.price, charge.units));
     let charges: Vec<_> = charges.collect();
     assert_eq!(
         charges,
@@ -124,73 +124,73 @@ fn a_month_is_charged_by_the_prices_of_each_call() {
             ("agent_minute", 400_000, 3),
         ]
     );
-    assert_eq!((sums.total(false), sums.total(true)), (72_100_000, 1_200_000));
+    assert_eq!((invoice.total(false), invoice.total(true)), (72_100_000, 1_200_000));
 }
 
 #[test]
-fn calls_outside_cost_the_client_of_their_extension() {
+fn outbound_calls_are_costs_of_the_extensions_client() {
     let mut site = outsourced(two_trunks(5));
     let phone = site.extensions.get_mut(&Extension::from("1001"));
     phone.expect("a configured extension").client = Some(acme());
     let mut world = World::with_site(site.clone());
     for extension in ["1001", "1002"] {
         let call = world.call(extension, "85550");
-        let leg = world.leg(call, is_out).id;
-        world.answers(call, leg);
+        let leg = world.leg(call, is_trunk_leg).id;
+        world.answer_leg(call, leg);
         world.advance(61_000);
-        world.leaves(call);
+        world.caller_hangs_up(call);
     }
-    let sums = statement(&world, &[terms(0, &site)]);
-    assert_eq!(sums.count(StatementFigure::Contacts), 1);
-    let outside = sums.charges.iter();
-    let mut outside = outside.filter(|one| one.per == PricedUnit::TrunkMinute);
-    assert_eq!(outside.next().map(|one| (one.price, one.units)), Some((30_000, 2)));
+    let invoice = statement(&world, &[terms(0, &site)]);
+    assert_eq!(invoice.count(StatementStat::Contacts), 1);
+    let trunk_charges = invoice.charges.iter();
+    let mut trunk_charges = trunk_charges.filter(|charge| charge.per == PricedUnit::TrunkMinute);
+    assert_eq!(trunk_charges.next().map(|charge| (charge.price, charge.units)), Some((30_000, 2)));
 }
 
 #[test]
-fn each_call_is_counted_once_whatever_its_queues() {
+fn call_through_several_queues_is_counted_once() {
     let site = outsourced(site());
-    let mut world = at_work(site.clone());
-    let record = order(&mut world);
+    let mut world = staffed_world(site.clone());
+    let cdr = take_order(&mut world);
     let terms = terms(0, &site);
-    let fact = |s: u64, fact| CountedFact { at: TimeMs(s * 1_000), queue: Some("support".into()), agent: None, fact };
-    let answered = |wait_ms| Fact::Answered { wait_ms, in_target: true };
-    let gave_up = |short| Fact::Abandoned { in_target: true, short };
+    let event = |s: u64, event| CountedEvent { at: TimeMs(s * 1_000), queue: Some("support".into()), agent: None, event };
+    let answered = |wait_ms| StatsEvent::Answered { wait_ms, in_target: true };
+    let abandoned = |short| StatsEvent::Abandoned { in_target: true, short };
     let late = ["offered", "answered", "answered_late"];
-    let table: [(&[CountedFact], &[&str]); 7] = [
+    let table: [(&[CountedEvent], &[&str]); 7] = [
         (&[], &[]),
-        (&[fact(0, Fact::Closed)], &["closed"]),
-        (&[fact(0, Fact::Entered), fact(20, answered(20_000))], &["offered", "answered", "answered_in_target"]),
+        (&[event(0, StatsEvent::AfterHours)], &["closed"]),
+        (&[event(0, StatsEvent::Entered), event(20, answered(20_000))], &["offered", "answered", "answered_in_target"]),
         // The waits in both queues are summed.
         (
-            &[fact(0, Fact::Entered), fact(15, Fact::Overflowed), fact(15, Fact::Entered), fact(21, answered(6_000))],
+            &[event(0, StatsEvent::Entered), event(15, StatsEvent::Overflowed), event(15, StatsEvent::Entered), event(21, answered(6_000))],
             &late,
         ),
         // Abandoned after a transfer to a queue: still counts as answered.
         (
-            &[fact(0, Fact::Entered), fact(21, answered(21_000)), fact(60, Fact::Entered), fact(62, gave_up(true))],
+            &[event(0, StatsEvent::Entered), event(21, answered(21_000)), event(60, StatsEvent::Entered), event(62, abandoned(true))],
             &late,
         ),
-        (&[fact(0, Fact::Entered), fact(30, gave_up(false))], &["offered", "abandoned"]),
+        (&[event(0, StatsEvent::Entered), event(30, abandoned(false))], &["offered", "abandoned"]),
         (
-            &[fact(0, Fact::Entered), fact(3, gave_up(true))],
+            &[event(0, StatsEvent::Entered), event(3, abandoned(true))],
             &["offered", "abandoned", "abandoned_in_target", "short_abandoned"],
         ),
     ];
-    for (counted, wanted) in table {
-        let record = CdrRow { counted: counted.to_vec(), ..record.clone() };
-        let entry = StatementEntry::from_cdr(&record, &terms);
+    for (counted, expected) in table {
+        let cdr = CdrRow { counted: counted.to_vec(), ..cdr.clone() };
+        let entry = StatementEntry::from_cdr(&cdr, &terms);
         let always = ["calls", "contacts"];
-        let figures = StatementFigure::ALL.into_iter();
-        let figures = figures.filter(|one| entry.counts_toward(*one));
-        let names = figures.map(StatementFigure::as_str);
+        let stats = StatementStat::ALL.into_iter();
+        let stats = stats.filter(|stat| entry.counts_toward(*stat));
+        let names = stats.map(StatementStat::as_str);
         let names: Vec<&str> = names.filter(|name| !always.contains(name)).collect();
-        assert_eq!(names, wanted, "{counted:?}");
+        assert_eq!(names, expected, "{counted:?}");
     }
 }
 
 #[test]
-fn the_first_statement_of_a_month_stays() {
+fn first_statement_for_a_month_wins() {
     let mut world = World::with_site(outsourced(site()));
     let from = TimeMs(1_000);
     for node in [1, 2] {
@@ -198,14 +198,14 @@ fn the_first_statement_of_a_month_stays() {
             tenant: tenant(),
             client: acme(),
             from,
-            made_at: TimeMs(node),
+            created_at: TimeMs(node),
             node: NodeId(node),
             statement: Statement::default(),
         };
         assert_eq!(world.propose(Command::Statement(row)), Reply::Done);
     }
     let key = statement_key(&tenant(), &acme(), from);
-    let kept = world.copy.rows.get(Table::Statement, &key);
-    let kept: StatementRow = decode_row(&kept.expect("a stored statement")).expect("a valid row");
-    assert_eq!(kept.node, NodeId(1), "the second node's statement is ignored");
+    let stored = world.replica.rows.get(Table::Statement, &key);
+    let stored: StatementRow = decode_row(&stored.expect("a stored statement")).expect("a valid row");
+    assert_eq!(stored.node, NodeId(1), "the second node's statement is ignored");
 }

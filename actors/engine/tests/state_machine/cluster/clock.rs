@@ -9,7 +9,7 @@ use strowger_model::time::TimeMs;
 
 use crate::acd::callback;
 use crate::harness::{World, site};
-use crate::rows::Copy;
+use crate::rows::Replica;
 
 const HOUR: i64 = 3_600_000;
 const DAY: i64 = 24 * HOUR;
@@ -17,20 +17,20 @@ const YEAR: i64 = 365 * DAY;
 
 /// Restarts with all clocks a year ahead.
 pub fn boot_a_year_ahead(world: &mut World) {
-    step(world, YEAR, StepCause::Start);
+    step_clock(world, YEAR, StepCause::Start);
     world.advance(120_000);
 }
 
 pub fn step_back_a_year(world: &mut World) {
-    step(world, -YEAR, StepCause::Jump);
+    step_clock(world, -YEAR, StepCause::Jump);
 }
 
-fn step(world: &mut World, by_ms: i64, cause: StepCause) {
+fn step_clock(world: &mut World, by_ms: i64, cause: StepCause) {
     let date_ms = world.now.saturating_add_signed(by_ms);
     let step = Command::ClockStep(ClockStep { date_ms, cause });
     assert_eq!(world.propose(step), Reply::Done);
     world.now = date_ms;
-    assert_eq!(Copy::restored(&world.copy.rows).words(), world.copy.words());
+    assert_eq!(Replica::restored(&world.replica.rows).dump(), world.replica.dump());
 }
 
 fn clock(world: &World) -> ClockRow {
@@ -38,7 +38,7 @@ fn clock(world: &World) -> ClockRow {
 }
 
 /// A cluster with one CDR, which is kept for ten days.
-fn with_cdr() -> World {
+fn world_with_cdr() -> World {
     let mut site = site();
     site.records_days = 10;
     let mut world = World::with_site(site);
@@ -55,14 +55,14 @@ fn cdrs_after(world: &mut World, ms: u64) -> usize {
 
 /// Returns the offer timeout (s), the wait and talk time of an answered call (ms), and its wrap-up time (s).
 fn timings(mut disturb: impl FnMut(&mut World)) -> [u64; 4] {
-    let lasts = |world: &mut World, state: AgentState| {
+    let seconds_in = |world: &mut World, state: AgentState| {
         let is_over = |_: &u64| {
             world.advance(1_000);
             world.agent("amy") != state
         };
         (1..100).find(is_over).expect("the timer fires")
     };
-    let mut world = World::at_work(&["amy"]);
+    let mut world = World::with_agents(&["amy"]);
     let call = world.call("1002", "4008");
     world.advance(2_000);
     disturb(&mut world);
@@ -70,52 +70,52 @@ fn timings(mut disturb: impl FnMut(&mut World)) -> [u64; 4] {
     world.advance(2_000);
     disturb(&mut world);
     world.advance(3_000);
-    world.leaves(call);
+    world.caller_hangs_up(call);
     let cdr = world.cdr(call);
     assert_eq!(cdr.ended_at, TimeMs(world.now));
     disturb(&mut world);
-    let wrap_s = lasts(&mut world, AgentState::WrapUp);
+    let wrap_s = seconds_in(&mut world, AgentState::WrapUp);
     world.call("1002", "4008");
     disturb(&mut world);
-    let ring_s = lasts(&mut world, AgentState::Offered);
+    let ring_s = seconds_in(&mut world, AgentState::Offered);
     let answered_at = cdr.answered_at.expect("answered");
     [ring_s, answered_at.since(cdr.started_at), cdr.ended_at.since(answered_at), wrap_s]
 }
 
 #[test]
-fn timers_and_durations_survive_any_step() {
+fn timers_and_durations_survive_any_clock_step() {
     let expected = timings(|_| {});
     assert!(expected[0] > 1 && expected[3] > 1, "{expected:?}");
     assert_eq!(expected[1..3], [2_000, 5_000]);
-    for by in [YEAR, -YEAR, 2 * HOUR, -2 * HOUR, 1_500, -1_500] {
+    for by_ms in [YEAR, -YEAR, 2 * HOUR, -2 * HOUR, 1_500, -1_500] {
         for cause in [StepCause::Jump, StepCause::LateMajority, StepCause::Start] {
-            let is_downtime = cause == StepCause::Start && by == 1_500;
-            let seen = timings(|world| step(world, by, cause));
-            assert_eq!(seen == expected, !is_downtime, "{by} ms, {cause:?}: {seen:?}");
+            let is_downtime = cause == StepCause::Start && by_ms == 1_500;
+            let actual = timings(|world| step_clock(world, by_ms, cause));
+            assert_eq!(actual == expected, !is_downtime, "{by_ms} ms, {cause:?}: {actual:?}");
         }
     }
 }
 
 #[test]
-fn a_callback_aged_by_downtime_is_not_hidden_by_a_younger_call() {
+fn callback_aged_by_downtime_precedes_a_newer_call() {
     let mut world = callback::world();
     world.register("1005", "desk", 36_000);
     let call = world.call("anonymous", "4008");
-    let origin = callback::taken(&mut world, "1005");
-    step(&mut world, 2 * HOUR, StepCause::Start);
-    callback::bob_works(&mut world);
+    let origin = callback::request_callback(&mut world, "1005");
+    step_clock(&mut world, 2 * HOUR, StepCause::Start);
+    callback::sign_in_bob(&mut world);
     assert!(callback::attempt(&world, origin).is_some());
     assert!(world.row(call).is_waiting());
 }
 
 #[test]
 fn retention_ignores_a_jump_until_it_is_confirmed() {
-    for (by, cause) in [(YEAR, StepCause::Start), (4 * DAY, StepCause::Jump)] {
-        let mut world = with_cdr();
+    for (by_ms, cause) in [(YEAR, StepCause::Start), (4 * DAY, StepCause::Jump)] {
+        let mut world = world_with_cdr();
         let before = TimeMs(world.now);
-        step(&mut world, by, cause);
+        step_clock(&mut world, by_ms, cause);
         assert_eq!(cdrs_after(&mut world, 9 * DAY_MS), 1);
-        assert_eq!(clock(&world).unconfirmed_ms, by.unsigned_abs());
+        assert_eq!(clock(&world).unconfirmed_ms, by_ms.unsigned_abs());
         assert_eq!(world.propose(Command::ConfirmDate(before)), Reply::Refused(Rejection::Stale));
         world.propose(Command::ConfirmDate(TimeMs(world.now)));
         assert_eq!(cdrs_after(&mut world, 0), 0);
@@ -123,31 +123,31 @@ fn retention_ignores_a_jump_until_it_is_confirmed() {
 }
 
 #[test]
-fn weekends_without_power_need_no_operator() {
-    let mut world = with_cdr();
-    for left in [1, 0, 0, 0] {
-        step(&mut world, 62 * HOUR, StepCause::Start);
-        assert_eq!(cdrs_after(&mut world, 106 * 3_600_000), left);
+fn weekend_power_off_needs_no_date_confirmation() {
+    let mut world = world_with_cdr();
+    for remaining in [1, 0, 0, 0] {
+        step_clock(&mut world, 62 * HOUR, StepCause::Start);
+        assert_eq!(cdrs_after(&mut world, 106 * 3_600_000), remaining);
         assert_eq!((clock(&world).lag_ms, clock(&world).unconfirmed_ms), (0, 0));
     }
 }
 
 #[test]
 fn repeated_short_jumps_add_up() {
-    let mut world = with_cdr();
+    let mut world = world_with_cdr();
     for _ in 0..20 {
-        step(&mut world, 2 * DAY, StepCause::Start);
+        step_clock(&mut world, 2 * DAY, StepCause::Start);
     }
     assert_eq!(cdrs_after(&mut world, 5 * DAY_MS), 1);
     assert!(clock(&world).unconfirmed_ms > 30 * DAY_MS);
 }
 
 #[test]
-fn a_corrected_jump_clears_the_hold_and_its_records_expire_on_time() {
-    let mut world = with_cdr();
-    step(&mut world, YEAR + HOUR, StepCause::Start);
+fn corrected_jump_clears_the_retention_hold() {
+    let mut world = world_with_cdr();
+    step_clock(&mut world, YEAR + HOUR, StepCause::Start);
     world.invite_at(1, "1001", "1003");
-    step(&mut world, -YEAR, StepCause::Jump);
+    step_clock(&mut world, -YEAR, StepCause::Jump);
     assert_eq!(clock(&world).unconfirmed_ms, 0);
     world.invite_at(1, "1001", "1003");
     assert_eq!(cdrs_after(&mut world, 9 * DAY_MS), 3);
@@ -155,28 +155,28 @@ fn a_corrected_jump_clears_the_hold_and_its_records_expire_on_time() {
 }
 
 #[test]
-fn backdated_records_get_their_full_period() {
-    let mut world = with_cdr();
-    step(&mut world, -YEAR, StepCause::Jump);
+fn backdated_records_get_their_full_retention_period() {
+    let mut world = world_with_cdr();
+    step_clock(&mut world, -YEAR, StepCause::Jump);
     assert_eq!(cdrs_after(&mut world, 5 * DAY_MS), 1);
     world.invite_at(1, "1001", "1003");
-    step(&mut world, YEAR, StepCause::Jump);
+    step_clock(&mut world, YEAR, StepCause::Jump);
     world.propose(Command::ConfirmDate(TimeMs(world.now)));
-    for (days, left) in [(4, 2), (1, 1), (4, 1), (1, 0)] {
-        assert_eq!(cdrs_after(&mut world, days * DAY_MS), left);
+    for (days, remaining) in [(4, 2), (1, 1), (4, 1), (1, 0)] {
+        assert_eq!(cdrs_after(&mut world, days * DAY_MS), remaining);
     }
 }
 
 #[test]
-fn time_that_a_stamp_has_frozen_is_healed() {
-    let mut world = World::at_work(&["amy"]);
+fn step_back_recovers_from_a_future_timestamp() {
+    let mut world = World::with_agents(&["amy"]);
     world.now += YEAR.unsigned_abs();
     world.register("1001", "desk", 3_600);
     world.advance(0);
     let call = world.call("1002", "4008");
     world.agent_answers(call);
-    world.leaves(call);
-    step(&mut world, -YEAR, StepCause::LateMajority);
+    world.caller_hangs_up(call);
+    step_clock(&mut world, -YEAR, StepCause::LateMajority);
     assert_eq!(world.agent("amy"), AgentState::WrapUp);
     world.advance(60_000);
     assert_eq!(world.agent("amy"), AgentState::Ready);

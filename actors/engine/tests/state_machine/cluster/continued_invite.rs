@@ -6,13 +6,13 @@ use strowger_model::command::{Action, Command};
 use strowger_model::ids::{CallId, LegId};
 use strowger_model::site::{Account, EncryptionPolicy, FailoverMode, Site, TrunkSpec, WeightedEntry};
 
-use crate::call::call_control::{answer_last, click_to_dial, customer_first, placed};
+use crate::call::call_control::{answer_last_leg, click_to_dial, customer_first, place_call};
 use crate::harness::{World, site};
 
 fn ring_customer(world: &mut World) -> (CallId, LegId) {
     world.register("1001", "desk", 3_600);
-    let call = placed(world, click_to_dial());
-    answer_last(world, call);
+    let call = place_call(world, click_to_dial());
+    answer_last_leg(world, call);
     (call, world.far_leg(call))
 }
 
@@ -34,7 +34,7 @@ fn is_continued(mut world: World) -> bool {
 }
 
 #[test]
-fn the_invite_keeps_its_epoch_across_two_failovers() {
+fn invite_keeps_its_epoch_across_two_failovers() {
     let mut world = World::new();
     let (call, leg) = ring_customer(&mut world);
     let epoch = world.row(call).epoch;
@@ -44,12 +44,12 @@ fn the_invite_keeps_its_epoch_across_two_failovers() {
         let last = world.leg(call, |_| true);
         assert_eq!((last.id, last.continued_epoch()), (leg, Some(epoch)));
     }
-    world.answers(call, leg);
-    assert_eq!(world.word(call), "bridged");
+    world.answer_leg(call, leg);
+    assert_eq!(world.call_state(call), "bridged");
 }
 
 #[test]
-fn a_hangup_during_the_takeover_cancels_the_original_invite() {
+fn hangup_during_failover_cancels_the_original_invite() {
     let mut world = World::new();
     let (call, leg) = ring_customer(&mut world);
     let epoch = world.row(call).epoch;
@@ -62,20 +62,20 @@ fn a_hangup_during_the_takeover_cancels_the_original_invite() {
 }
 
 #[test]
-fn a_continued_customer_first_call_still_tries_the_next_destination() {
+fn continued_customer_first_call_tries_the_next_destination() {
     let mut world = World::with_site(site_with(|trunk| {
         trunk.destinations = (1..=3).map(|n| WeightedEntry::unweighted(format!("sip:127.0.0.8{n}"))).collect();
     }));
     world.register("1001", "desk", 3_600);
-    let call = placed(&mut world, customer_first("1001"));
-    world.ends(call, world.far_leg(call), Cause::from_status(503));
+    let call = place_call(&mut world, customer_first("1001"));
+    world.end_leg(call, world.far_leg(call), Cause::from_status(503));
     kill_owner(&mut world, call);
-    world.ends(call, world.far_leg(call), Cause::from_status(503));
+    world.end_leg(call, world.far_leg(call), Cause::from_status(503));
     let plan = reconcile_plan(Some(&world.row(call)), &CallObserved::default());
     assert_eq!(plan, [Effect::Invite(world.far_leg(call))]);
-    answer_last(&mut world, call);
-    answer_last(&mut world, call);
-    assert_eq!(world.word(call), "bridged");
+    answer_last_leg(&mut world, call);
+    answer_last_leg(&mut world, call);
+    assert_eq!(world.call_state(call), "bridged");
 }
 
 #[test]
@@ -95,25 +95,25 @@ fn only_a_repeatable_invite_is_continued() {
     }
     for site in [
         site_with(|trunk| trunk.account = Some(Account::default())),
-        site_with(|trunk| trunk.secure = EncryptionPolicy::Wanted),
-        Site { takeover: FailoverMode::Reinvite, ..site() },
+        site_with(|trunk| trunk.secure = EncryptionPolicy::Preferred),
+        Site { failover: FailoverMode::Reinvite, ..site() },
     ] {
         assert!(!is_continued(World::with_site(site.clone())));
         let mut world = World::with_site(site);
         world.register("1001", "desk", 3_600);
-        let call = placed(&mut world, customer_first("1001"));
+        let call = place_call(&mut world, customer_first("1001"));
         kill_owner(&mut world, call);
         assert_eq!(world.cdr(call).disposition, Disposition::NodeLost);
     }
 }
 
 #[test]
-fn level_2_and_calls_dialled_on_a_phone_are_redialled() {
+fn invite_is_redialled_at_level_2_or_if_phone_originated() {
     let mut world = World::empty();
     for node in 1..=3 {
         world.node_up(node, 1);
     }
-    world.propose(Command::Raise { level: 2 });
+    world.propose(Command::RaiseLevel { level: 2 });
     world.apply_site(site(), 0);
     assert!(!is_continued(world));
 

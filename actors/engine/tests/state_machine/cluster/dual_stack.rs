@@ -15,26 +15,26 @@ fn companion(n: u8) -> IpAddr {
 }
 
 /// Six IPv4 addresses, and an IPv6 address for each.
-fn dual() -> World {
+fn dual_stack_world() -> World {
     let mut site = site();
     site.service_addresses.extend((1..=6).map(companion));
     World::with_site(site)
 }
 
 /// The pairs whose two addresses have different holders.
-fn apart(world: &World) -> Vec<u8> {
-    let is_apart = |n: &u8| world.state(|state| state.holder(address(*n)) != state.holder(companion(*n)));
-    (1..=6).filter(is_apart).collect()
+fn split_pairs(world: &World) -> Vec<u8> {
+    let is_split = |n: &u8| world.state(|state| state.holder(address(*n)) != state.holder(companion(*n)));
+    (1..=6).filter(is_split).collect()
 }
 
 #[test]
-fn both_addresses_of_a_pair_have_one_holder_always() {
-    let mut world = dual();
-    assert!(apart(&world).is_empty());
+fn address_pair_always_has_one_holder() {
+    let mut world = dual_stack_world();
+    assert!(split_pairs(&world).is_empty());
     world.node_down(2, 1);
-    assert!(apart(&world).is_empty());
+    assert!(split_pairs(&world).is_empty());
     world.node_up(2, 2);
-    assert!(apart(&world).is_empty(), "also after rebalancing");
+    assert!(split_pairs(&world).is_empty(), "also after rebalancing");
     let held = |world: &World, node| {
         let is_held = |n: &u8| world.state(|state| state.holder(address(*n))) == Some(NodeId(node));
         (1..=6).filter(is_held).count()
@@ -44,10 +44,10 @@ fn both_addresses_of_a_pair_have_one_holder_always() {
 }
 
 #[test]
-fn a_node_without_an_ipv6_address_still_serves_its_pair() {
-    let mut world = dual();
+fn node_without_ipv6_still_serves_the_ipv4_address() {
+    let mut world = dual_stack_world();
     let at = address_of(&world, 2);
-    world.bar(companion(at), &[2]);
+    world.bar_address(companion(at), &[2]);
     let (v4, v6) = (address(at), companion(at));
     world.state(|state| {
         assert_eq!(state.holder(v4), Some(NodeId(2)));
@@ -55,14 +55,14 @@ fn a_node_without_an_ipv6_address_still_serves_its_pair() {
         assert_eq!(state.local_address_for(v4, v6), None);
     });
     world.node_down(2, 1);
-    assert!(apart(&world).is_empty(), "the next holder gets both addresses");
+    assert!(split_pairs(&world).is_empty(), "the next holder gets both addresses");
 }
 
 #[test]
-fn a_call_belongs_to_the_ipv4_address_of_a_pair() {
-    let mut world = dual();
-    for line in ["1001", "1002"] {
-        world.register(line, "desk", 3_600);
+fn call_is_anchored_at_the_ipv4_address_of_a_pair() {
+    let mut world = dual_stack_world();
+    for extension in ["1001", "1002"] {
+        world.register(extension, "desk", 3_600);
     }
     let at = address_of(&world, 2);
     world.state(|state| {
@@ -79,13 +79,13 @@ fn a_call_belongs_to_the_ipv4_address_of_a_pair() {
     world.apply_site(site(), 1);
     let is_known = |world: &World| world.state(|state| state.addresses.contains_key(&companion(at)));
     assert!(is_known(&world));
-    world.leaves(call);
+    world.caller_hangs_up(call);
     world.apply_site(site(), 2);
     assert!(!is_known(&world));
 }
 
 #[test]
-fn a_site_with_ipv6_alone_spreads_its_addresses() {
+fn ipv6_only_site_spreads_its_addresses() {
     let mut site = site();
     site.service_addresses = (1..=3).map(companion).collect();
     let world = World::with_site(site);

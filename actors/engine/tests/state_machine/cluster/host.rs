@@ -10,7 +10,7 @@ use strowger_model::voicemail::mailbox::MailboxAudio;
 use strowger_model::voicemail::prompts::VoicemailPrompt;
 use strowger_state::State;
 
-use crate::harness::{World, address, refusal, site};
+use crate::harness::{World, address, expect_rejection, site};
 use crate::voicemail::mailbox;
 
 fn ip(text: &str) -> IpAddr {
@@ -18,19 +18,19 @@ fn ip(text: &str) -> IpAddr {
 }
 
 /// Bars `address` on `node` for `reason`, or unbars it if `None`.
-fn says(world: &mut World, node: u64, address: IpAddr, why: Option<AddressBarReason>) -> Reply {
+fn set_barred(world: &mut World, node: u64, address: IpAddr, reason: Option<AddressBarReason>) -> Reply {
     let node = NodeId(node);
     let incarnation = world.state(|state| state.nodes[&node].incarnation);
-    world.propose(match why {
-        Some(why) => Command::AddressBarred { node, incarnation, address, why },
-        None => Command::AddressFree { node, incarnation, address },
+    world.propose(match reason {
+        Some(reason) => Command::AddressBarred { node, incarnation, address, reason },
+        None => Command::AddressUnbarred { node, incarnation, address },
     })
 }
 
-fn told(world: &mut World, node: u64, network: &str, disk: DiskStatus) {
+fn report_host(world: &mut World, node: u64, network: &str, disk: DiskStatus) {
     let host = HostReport { networks: vec![network.parse().expect("a network")], disk, ..HostReport::default() };
-    let told = Command::HostTold { node: NodeId(node), incarnation: 1, host };
-    assert_eq!(world.propose(told), Reply::Done);
+    let command = Command::HostStatus { node: NodeId(node), incarnation: 1, host };
+    assert_eq!(world.propose(command), Reply::Done);
 }
 
 fn holder(world: &World, address: IpAddr) -> Option<NodeId> {
@@ -38,24 +38,24 @@ fn holder(world: &World, address: IpAddr) -> Option<NodeId> {
 }
 
 #[test]
-fn an_address_moves_on_from_a_node_that_cannot_have_it() {
+fn barred_address_moves_to_another_node() {
     let mut world = World::new();
     let at = address(1);
     let first = holder(&world, at).expect("held");
-    says(&mut world, first.0, at, Some(AddressBarReason::NoRights));
+    set_barred(&mut world, first.0, at, Some(AddressBarReason::PermissionDenied));
     let second = holder(&world, at).expect("a new holder");
     assert_ne!(second, first);
     for node in 1..=3 {
-        says(&mut world, node, at, Some(AddressBarReason::NoNetwork));
+        set_barred(&mut world, node, at, Some(AddressBarReason::NoNetwork));
     }
     assert_eq!(holder(&world, at), None, "barred on every node");
     assert_eq!(world.state(State::check_invariants), Vec::<String>::new());
-    assert_eq!(says(&mut world, 2, at, None), Reply::Done);
+    assert_eq!(set_barred(&mut world, 2, at, None), Reply::Done);
     assert_eq!(holder(&world, at), Some(NodeId(2)));
 }
 
 #[test]
-fn a_pulled_cable_ends_no_call_if_no_other_node_can_help() {
+fn link_failure_on_the_last_candidate_drops_no_calls() {
     let mut world = World::new();
     let at = address(1);
     let call = world.invite_at(1, "anonymous", "4008");
@@ -64,24 +64,24 @@ fn a_pulled_cable_ends_no_call_if_no_other_node_can_help() {
     };
     let first = holder(&world, at).expect("held");
     for node in (1..=3).filter(|node| *node != first.0) {
-        says(&mut world, node, at, Some(AddressBarReason::LinkDown));
+        set_barred(&mut world, node, at, Some(AddressBarReason::LinkDown));
     }
-    let trouble = |world: &World| world.state(|state| state.addresses[&at].trouble.clone());
-    says(&mut world, first.0, at, Some(AddressBarReason::LinkDown));
+    let holder_error = |world: &World| world.state(|state| state.addresses[&at].holder_error.clone());
+    set_barred(&mut world, first.0, at, Some(AddressBarReason::LinkDown));
     assert_eq!(holder(&world, at), Some(first));
-    assert_eq!(trouble(&world), Some(AddressBarReason::LinkDown), "the error is reported");
+    assert_eq!(holder_error(&world), Some(AddressBarReason::LinkDown), "the error is reported");
     assert!(world.is_live(call));
-    says(&mut world, first.0, at, None);
-    assert_eq!(trouble(&world), None);
+    set_barred(&mut world, first.0, at, None);
+    assert_eq!(holder_error(&world), None);
     assert_eq!(world.state(State::check_invariants), Vec::<String>::new());
 }
 
 #[test]
-fn an_address_of_another_machine_stays_barred_after_a_restart() {
+fn conflicting_address_stays_barred_after_restart() {
     let mut world = World::new();
     let at = address(1);
     for node in 1..=3 {
-        says(&mut world, node, at, Some(AddressBarReason::Answers([2; 6])));
+        set_barred(&mut world, node, at, Some(AddressBarReason::Conflict([2; 6])));
     }
     world.node_down(1, 1);
     world.node_up(1, 2);
@@ -89,15 +89,15 @@ fn an_address_of_another_machine_stays_barred_after_a_restart() {
 }
 
 /// A site with these service addresses.
-fn site_at(takeover: FailoverMode, addresses: &[&str]) -> Site {
-    let mut changed = site();
-    changed.takeover = takeover;
-    changed.service_addresses = addresses.iter().map(|address| ip(address)).collect();
-    changed
+fn site_at(failover: FailoverMode, addresses: &[&str]) -> Site {
+    let mut config = site();
+    config.failover = failover;
+    config.service_addresses = addresses.iter().map(|address| ip(address)).collect();
+    config
 }
 
 #[test]
-fn a_site_may_not_name_harmful_or_impossible_addresses() {
+fn invalid_service_addresses_are_refused() {
     let mut world = World::new();
     // A fourth node on a real network; the others are on loopback.
     let up = Command::NodeUp {
@@ -109,35 +109,35 @@ fn a_site_may_not_name_harmful_or_impossible_addresses() {
         witness: false,
     };
     assert_eq!(world.propose(up), Reply::Done);
-    let refused = |world: &mut World, takeover, address: &str| {
-        let reply = world.apply_site(site_at(takeover, &["127.0.1.1", address]), 1);
+    let rejection = |world: &mut World, failover, address: &str| {
+        let reply = world.apply_site(site_at(failover, &["127.0.1.1", address]), 1);
         match reply {
-            Reply::Refused(Rejection::Conflict(why)) => Some(why),
+            Reply::Refused(Rejection::Conflict(reason)) => Some(reason),
             _ => None,
         }
     };
-    let own = refused(&mut world, FailoverMode::Address, "192.0.2.4").expect("refused");
-    assert!(own.contains("own address of node_4"), "{own}");
+    let node_address_error = rejection(&mut world, FailoverMode::Address, "192.0.2.4").expect("refused");
+    assert!(node_address_error.contains("own address of node_4"), "{node_address_error}");
     for node in 1..=4 {
-        told(&mut world, node, "192.0.2.4/24", DiskStatus::Fine);
+        report_host(&mut world, node, "192.0.2.4/24", DiskStatus::Normal);
     }
     for address in ["198.51.100.7", "2001:db8::7"] {
-        let far = refused(&mut world, FailoverMode::Address, address).expect("refused");
-        assert!(far.contains("no network of the nodes (192.0.2.0/24)"), "{far}");
+        let off_subnet_error = rejection(&mut world, FailoverMode::Address, address).expect("refused");
+        assert!(off_subnet_error.contains("no network of the nodes (192.0.2.0/24)"), "{off_subnet_error}");
     }
-    for (address, what) in [
+    for (address, expected) in [
         ("192.0.2.0", "the address of the network 192.0.2.0/24"),
         ("192.0.2.255", "the broadcast address of the network 192.0.2.0/24"),
     ] {
-        for takeover in [FailoverMode::Address, FailoverMode::Reinvite] {
-            let why = refused(&mut world, takeover, address).expect("refused");
-            assert!(why.contains(what), "{why}");
+        for failover in [FailoverMode::Address, FailoverMode::Reinvite] {
+            let reason = rejection(&mut world, failover, address).expect("refused");
+            assert!(reason.contains(expected), "{reason}");
         }
     }
     // In re-INVITE mode, the nodes' own addresses are valid service addresses.
-    assert_eq!(refused(&mut world, FailoverMode::Reinvite, "192.0.2.4"), None);
-    let fine = site_at(FailoverMode::Address, &["192.0.2.50"]);
-    assert_eq!(world.apply_site(fine, 2), Reply::Site { version: 3 });
+    assert_eq!(rejection(&mut world, FailoverMode::Reinvite, "192.0.2.4"), None);
+    let valid = site_at(FailoverMode::Address, &["192.0.2.50"]);
+    assert_eq!(world.apply_site(valid, 2), Reply::Site { version: 3 });
 
     // A node, new or re-addressed, cannot come up on a service address either.
     for node in [4, 5] {
@@ -150,12 +150,12 @@ fn a_site_may_not_name_harmful_or_impossible_addresses() {
             witness: false,
         };
         let reply = world.propose(up);
-        assert!(matches!(refusal(&reply), Rejection::Conflict(_)));
+        assert!(matches!(expect_rejection(&reply), Rejection::Conflict(_)));
     }
 }
 
 #[test]
-fn a_node_with_a_full_disk_gives_its_addresses_away() {
+fn node_with_a_full_disk_releases_its_addresses() {
     let mut world = World::new();
     let held = |world: &World, node: u64| {
         let held = |state: &State| {
@@ -164,33 +164,33 @@ fn a_node_with_a_full_disk_gives_its_addresses_away() {
         };
         world.state(held)
     };
-    told(&mut world, 1, "192.0.2.1/24", DiskStatus::Low);
+    report_host(&mut world, 1, "192.0.2.1/24", DiskStatus::Low);
     assert_eq!(held(&world, 1), 2, "low disk space is only reported");
-    told(&mut world, 1, "192.0.2.1/24", DiskStatus::Full);
+    report_host(&mut world, 1, "192.0.2.1/24", DiskStatus::Full);
     assert_eq!((held(&world, 1), held(&world, 2)), (0, 3));
     assert!(world.state(State::has_disk_quorum), "two of three nodes have space");
-    told(&mut world, 2, "192.0.2.1/24", DiskStatus::Full);
+    report_host(&mut world, 2, "192.0.2.1/24", DiskStatus::Full);
     assert!(!world.state(State::has_disk_quorum));
     assert_eq!(held(&world, 3), 6);
-    told(&mut world, 3, "192.0.2.1/24", DiskStatus::Full);
-    let all: usize = (1..=3).map(|node| held(&world, node)).sum();
-    assert_eq!(all, 6, "with all disks full, all nodes keep serving");
+    report_host(&mut world, 3, "192.0.2.1/24", DiskStatus::Full);
+    let total: usize = (1..=3).map(|node| held(&world, node)).sum();
+    assert_eq!(total, 6, "with all disks full, all nodes keep serving");
     for node in 1..=3 {
-        told(&mut world, node, "192.0.2.1/24", DiskStatus::Fine);
+        report_host(&mut world, node, "192.0.2.1/24", DiskStatus::Normal);
     }
     assert!(world.state(State::has_disk_quorum));
     assert_eq!([1, 2, 3].map(|node| held(&world, node)), [2; 3]);
 }
 
 #[test]
-fn caller_is_told_before_the_beep_if_all_disks_are_full() {
-    let mut world = World::with_site(mailbox::house());
-    for (node, words) in [(1, VoicemailPrompt::Greeting), (2, VoicemailPrompt::Greeting), (3, VoicemailPrompt::Full)] {
+fn voicemail_announces_full_if_all_disks_are_full() {
+    let mut world = World::with_site(mailbox::voicemail_site());
+    for (node, prompt) in [(1, VoicemailPrompt::Greeting), (2, VoicemailPrompt::Greeting), (3, VoicemailPrompt::Full)] {
         let host = HostReport { disk: DiskStatus::Full, ..HostReport::default() };
-        world.propose(Command::HostTold { node: NodeId(node), incarnation: 1, host });
+        world.propose(Command::HostStatus { node: NodeId(node), incarnation: 1, host });
         let call = world.call("+4930555", "1001");
-        assert!(matches!(mailbox::heard(&world, call), MailboxAudio::Words(_, heard) if heard == [words]));
-        world.leaves(call);
+        assert!(matches!(mailbox::mailbox_audio(&world, call), MailboxAudio::Prompts(_, played) if played == [prompt]));
+        world.caller_hangs_up(call);
     }
 }
 
@@ -199,7 +199,7 @@ fn pinned_address_returns_and_stays_through_a_drain() {
     let mut world = World::new();
     let holder_with = |world: &mut World, pinned| {
         let host = HostReport { pinned, ..HostReport::default() };
-        world.propose(Command::HostTold { node: NodeId(1), incarnation: 1, host });
+        world.propose(Command::HostStatus { node: NodeId(1), incarnation: 1, host });
         world.state(|state| state.holder(crate::harness::address(2)))
     };
     world.act(strowger_model::command::Action::Drain { node: NodeId(1), on: true });
@@ -209,10 +209,10 @@ fn pinned_address_returns_and_stays_through_a_drain() {
 
 #[test]
 fn journalled_cdr_is_stored_once() {
-    let mut cut_off = World::new();
-    let call = cut_off.call("1001", "112");
-    cut_off.leaves(call);
-    let command = Command::LocalCallEnded(Box::new(cut_off.cdr(call)));
+    let mut partitioned = World::new();
+    let call = partitioned.call("1001", "112");
+    partitioned.caller_hangs_up(call);
+    let command = Command::LocalCallEnded(Box::new(partitioned.cdr(call)));
     let mut world = World::new();
     world.propose_all(&[command.clone(), command.clone()]);
     world.propose(command);
@@ -230,12 +230,12 @@ fn routed_site(address: &str) -> Site {
 fn routed_address_must_be_outside_the_nodes_subnets() {
     let mut world = World::new();
     for node in 1..=3 {
-        told(&mut world, node, "192.0.2.4/24", DiskStatus::Fine);
+        report_host(&mut world, node, "192.0.2.4/24", DiskStatus::Normal);
     }
     let error = |address: &str| world.state(|state| state.site_address_error(&routed_site(address)));
     assert_eq!(error("198.51.100.7"), None);
     assert_eq!(error("2001:db8::7"), None);
-    assert!(error("192.0.2.9").is_some_and(|why| why.contains("subnet 192.0.2.0/24")));
+    assert!(error("192.0.2.9").is_some_and(|reason| reason.contains("subnet 192.0.2.0/24")));
 }
 
 #[test]
@@ -256,14 +256,14 @@ fn routed_serial_rises_even_when_the_epoch_restarts() {
 }
 
 #[test]
-fn routed_outage_hands_over_until_the_last_node_keeps_the_address() {
-    for why in [AddressBarReason::NoBgpSession, AddressBarReason::HookFailed] {
+fn routed_address_fails_over_until_the_last_node() {
+    for reason in [AddressBarReason::NoBgpSession, AddressBarReason::HookFailed] {
         let (mut world, at) = (World::new(), address(1));
         for is_last in [false, false, true] {
             let before = holder(&world, at).expect("held");
-            says(&mut world, before.0, at, Some(why.clone()));
+            set_barred(&mut world, before.0, at, Some(reason.clone()));
             assert_eq!(holder(&world, at) == Some(before), is_last);
         }
-        assert_eq!(world.state(|state| state.addresses[&at].trouble.clone()), Some(why));
+        assert_eq!(world.state(|state| state.addresses[&at].holder_error.clone()), Some(reason));
     }
 }

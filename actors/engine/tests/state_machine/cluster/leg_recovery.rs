@@ -13,14 +13,14 @@ use crate::acd::callback;
 use crate::crm::customers;
 use crate::harness::{World, site};
 use crate::outbound::tasks;
-use crate::pbx::consult::dials;
+use crate::pbx::consult::dial_in_call;
 use crate::pbx::forwarding;
-use crate::pbx::transfer::{hangs_up, hears, phones, talk};
+use crate::pbx::transfer::{hang_up, leg_audio, phones, establish_call};
 
 /// A recorded queue call answered by Amy. Returns the call, the caller's leg and hers.
 fn queue_call() -> (World, CallId, LegId, LegId) {
     let mut site = site();
-    site.takeover = FailoverMode::Reinvite;
+    site.failover = FailoverMode::Reinvite;
     for queue in site.queues.values_mut() {
         queue.record = Some(RecordRule::Always);
     }
@@ -36,18 +36,18 @@ fn queue_call() -> (World, CallId, LegId, LegId) {
     (world, call, caller, amy)
 }
 
-fn lose(world: &mut World, call: CallId, leg: LegId) {
+fn lose_dialog(world: &mut World, call: CallId, leg: LegId) {
     assert_eq!(world.observe(call, vec![Observation::DialogLost { leg }]), Reply::Done);
     world.run();
 }
 
 fn assert_music(world: &World, call: CallId, leg: LegId) {
-    let audio = hears(world, call, leg);
+    let audio = leg_audio(world, call, leg);
     assert!(matches!(audio, Audio::Music(_)), "{audio:?}");
 }
 
 fn assert_counted_once(world: &World, call: CallId) {
-    let queue = world.figure("support");
+    let queue = world.queue_stats("support");
     assert_eq!((queue.entered, queue.answered, queue.departures(), queue.missed), (1, 1, 1, 0));
     assert_eq!(world.cdrs().len(), 1);
     assert_eq!(world.cdr(call).disposition, Disposition::Answered);
@@ -62,43 +62,43 @@ fn only_phones_in_reinvite_mode_are_recovered() {
     let (world, call, ..) = queue_call();
     assert_eq!(eligible(&world, call), [false, true]);
     let mut world = phones();
-    let (call, ..) = talk(&mut world, "1001", "1002");
+    let (call, ..) = establish_call(&mut world, "1001", "1002");
     assert_eq!(eligible(&world, call), [false, false]);
 }
 
 #[test]
-fn caller_holds_until_the_agent_is_back() {
+fn caller_is_held_until_the_agent_leg_recovers() {
     let (mut world, call, caller, amy) = queue_call();
-    let tape = world.seen[&call].tape.clone();
-    lose(&mut world, call, amy);
+    let recorded = world.observed[&call].recorded_legs.clone();
+    lose_dialog(&mut world, call, amy);
     assert_music(&world, call, caller);
     world.advance(LEG_RECOVERY_MS - 1);
-    world.answers(call, amy);
+    world.answer_leg(call, amy);
     world.advance(LEG_RECOVERY_MS);
-    assert_eq!(hears(&world, call, caller), Audio::Bridge(amy));
+    assert_eq!(leg_audio(&world, call, caller), Audio::Bridge(amy));
     assert_eq!(world.agent("amy"), AgentState::Talking);
-    assert!(tape.is_some() && tape == world.seen[&call].tape);
-    hangs_up(&mut world, call, amy);
+    assert!(recorded.is_some() && recorded == world.observed[&call].recorded_legs);
+    hang_up(&mut world, call, amy);
     assert_counted_once(&world, call);
-    assert_eq!(world.agent_figure("amy").answered, 1);
+    assert_eq!(world.agent_stats("amy").answered, 1);
 }
 
 #[test]
 fn requeued_caller_counts_once() {
     for is_served in [true, false] {
         let (mut world, call, _, amy) = queue_call();
-        let recording = |world: &World| world.seen[&call].tape.as_ref().map(|tape| tape.recording);
+        let recording = |world: &World| world.observed[&call].recorded_legs.as_ref().map(|legs| legs.recording);
         let before = recording(&world);
-        lose(&mut world, call, amy);
+        lose_dialog(&mut world, call, amy);
         world.advance(LEG_RECOVERY_MS);
-        assert_eq!(world.word(call), "queued");
+        assert_eq!(world.call_state(call), "queued");
         if is_served {
             world.sign_in("bob");
             world.agent_answers(call);
-            assert_eq!(world.agent_figure("bob").answered, 1);
+            assert_eq!(world.agent_stats("bob").answered, 1);
             assert_eq!(recording(&world), before);
         }
-        world.leaves(call);
+        world.caller_hangs_up(call);
         assert_counted_once(&world, call);
     }
 }
@@ -108,8 +108,8 @@ fn requeued_caller_precedes_higher_priorities() {
     let (mut world, call, _, amy) = queue_call();
     let vip = world.call("anonymous", "4008");
     assert_eq!(world.act(Action::Prioritize { call: vip, weight: 500 }), Reply::Done);
-    lose(&mut world, call, amy);
-    world.ends(call, amy, Cause::SILENCE);
+    lose_dialog(&mut world, call, amy);
+    world.end_leg(call, amy, Cause::NO_RESPONSE);
     world.sign_in("bob");
     assert_eq!(world.offered_to(call).as_deref(), Some("bob"));
 }
@@ -118,10 +118,10 @@ fn requeued_caller_precedes_higher_priorities() {
 fn hangup_during_recovery_ends_the_call() {
     for by in ["agent", "caller", "command"] {
         let (mut world, call, caller, amy) = queue_call();
-        lose(&mut world, call, amy);
+        lose_dialog(&mut world, call, amy);
         match by {
-            "agent" => hangs_up(&mut world, call, amy),
-            "caller" => hangs_up(&mut world, call, caller),
+            "agent" => hang_up(&mut world, call, amy),
+            "caller" => hang_up(&mut world, call, caller),
             _ => assert_eq!(world.act(Action::Hangup { call }), Reply::Done),
         }
         world.run();
@@ -130,53 +130,53 @@ fn hangup_during_recovery_ends_the_call() {
 }
 
 #[test]
-fn hold_by_command_outlasts_the_recovery() {
+fn hold_by_command_survives_recovery() {
     let (mut world, call, caller, amy) = queue_call();
     let hold = |on| Action::Hold { call, on, agent: None };
     assert_eq!(world.act(hold(true)), Reply::Done);
-    lose(&mut world, call, amy);
+    lose_dialog(&mut world, call, amy);
     assert_ne!(world.act(hold(false)), Reply::Done);
-    world.answers(call, amy);
+    world.answer_leg(call, amy);
     assert_music(&world, call, caller);
     assert_eq!(world.act(hold(false)), Reply::Done);
-    assert_eq!(world.word(call), "bridged");
+    assert_eq!(world.call_state(call), "bridged");
 }
 
 #[test]
 fn second_failover_restarts_the_grace_period() {
     let (mut world, call, caller, amy) = queue_call();
-    lose(&mut world, call, amy);
+    lose_dialog(&mut world, call, amy);
     world.advance(LEG_RECOVERY_MS - 1);
     let owner = world.row(call).owner.0;
     world.node_down(owner, 1);
     world.reconcile();
-    lose(&mut world, call, amy);
+    lose_dialog(&mut world, call, amy);
     world.advance(LEG_RECOVERY_MS - 1);
-    world.answers(call, amy);
-    assert_eq!(hears(&world, call, caller), Audio::Bridge(amy));
+    world.answer_leg(call, amy);
+    assert_eq!(leg_audio(&world, call, caller), Audio::Bridge(amy));
 }
 
 #[test]
-fn consultation_resumes_or_leaves_the_caller_with_whoever_is_left() {
+fn consultation_resumes_or_falls_back_to_the_surviving_leg() {
     for lost in [[false, false], [true, false], [false, true], [true, true]] {
         let (mut world, call, caller, amy) = queue_call();
-        dials(&mut world, call, amy, "*2");
-        dials(&mut world, call, amy, "1006");
+        dial_in_call(&mut world, call, amy, "*2");
+        dial_in_call(&mut world, call, amy, "1006");
         let colleague = world.leg_at(call, "sip:1006@desk");
-        world.answers(call, colleague);
+        world.answer_leg(call, colleague);
         for (leg, stays_lost) in [amy, colleague].into_iter().zip(lost) {
-            lose(&mut world, call, leg);
+            lose_dialog(&mut world, call, leg);
             if !stays_lost {
-                world.answers(call, leg);
+                world.answer_leg(call, leg);
             }
         }
         assert_music(&world, call, caller);
         world.advance(LEG_RECOVERY_MS);
         match lost {
-            [false, false] => assert_eq!(hears(&world, call, amy), Audio::Bridge(colleague)),
-            [true, false] => assert_eq!(hears(&world, call, caller), Audio::Bridge(colleague)),
-            [false, true] => assert_eq!(hears(&world, call, caller), Audio::Bridge(amy)),
-            [true, true] => assert_eq!(world.word(call), "queued"),
+            [false, false] => assert_eq!(leg_audio(&world, call, amy), Audio::Bridge(colleague)),
+            [true, false] => assert_eq!(leg_audio(&world, call, caller), Audio::Bridge(colleague)),
+            [false, true] => assert_eq!(leg_audio(&world, call, caller), Audio::Bridge(amy)),
+            [true, true] => assert_eq!(world.call_state(call), "queued"),
         }
     }
 }
@@ -184,33 +184,33 @@ fn consultation_resumes_or_leaves_the_caller_with_whoever_is_left() {
 #[test]
 fn direct_call_follows_no_answer_forwarding() {
     let mut world = phones();
-    forwarding::set(&mut world, "1002", &[(ForwardWhen::NoAnswer, "1003")]);
-    let (call, caller, called) = talk(&mut world, "1001", "1002");
-    lose(&mut world, call, called);
+    forwarding::set_forwards(&mut world, "1002", &[(ForwardWhen::NoAnswer, "1003")]);
+    let (call, caller, callee) = establish_call(&mut world, "1001", "1002");
+    lose_dialog(&mut world, call, callee);
     world.advance(LEG_RECOVERY_MS);
     let next = world.leg_at(call, "sip:1003@desk");
-    world.answers(call, next);
-    assert_eq!(hears(&world, call, caller), Audio::Bridge(next));
+    world.answer_leg(call, next);
+    assert_eq!(leg_audio(&world, call, caller), Audio::Bridge(next));
 }
 
 #[test]
-fn campaign_customer_goes_to_the_campaigns_queue() {
+fn campaign_customer_is_requeued_in_the_campaign_queue() {
     let mut world = tasks::world_with(|_, campaign| campaign.queue = Some("support".into()));
     tasks::add(&mut world, customers::LEE);
-    let call = tasks::begun(&mut world, "amy");
-    tasks::picks_up(&mut world, call, "1001");
-    let (amy, customer) = (world.caller_leg(call), tasks::customer(&world, call));
-    world.answers(call, customer);
-    lose(&mut world, call, amy);
-    world.answers(call, amy);
-    assert_eq!(hears(&world, call, customer), Audio::Bridge(amy));
-    lose(&mut world, call, amy);
+    let call = tasks::start_task(&mut world, "amy");
+    tasks::answer_agent_leg(&mut world, call, "1001");
+    let (amy, customer) = (world.caller_leg(call), tasks::customer_leg(&world, call));
+    world.answer_leg(call, customer);
+    lose_dialog(&mut world, call, amy);
+    world.answer_leg(call, amy);
+    assert_eq!(leg_audio(&world, call, customer), Audio::Bridge(amy));
+    lose_dialog(&mut world, call, amy);
     world.advance(LEG_RECOVERY_MS);
     assert_eq!(world.offered_to(call).as_deref(), Some("bob"));
     world.agent_answers(call);
-    hangs_up(&mut world, call, customer);
+    hang_up(&mut world, call, customer);
     assert_eq!(world.cdr(call).disposition, Disposition::Answered);
-    assert_eq!(world.figure("support").entered, 0);
+    assert_eq!(world.queue_stats("support").entered, 0);
     tasks::check_counts(&world);
 }
 
@@ -218,17 +218,17 @@ fn campaign_customer_goes_to_the_campaigns_queue() {
 fn callback_customer_is_requeued_and_not_called_again() {
     let mut world = callback::world();
     world.register("1005", "desk", 36_000);
-    let origin = callback::taken(&mut world, "1005");
-    callback::bob_works(&mut world);
+    let origin = callback::request_callback(&mut world, "1005");
+    callback::sign_in_bob(&mut world);
     let call = callback::attempt(&world, origin).expect("Bob is free");
     let customer = world.leg_at(call, "sip:1005@desk");
-    world.answers(call, customer);
+    world.answer_leg(call, customer);
     world.agent_answers(call);
     let bob = world.far_leg(call);
-    lose(&mut world, call, bob);
+    lose_dialog(&mut world, call, bob);
     world.advance(LEG_RECOVERY_MS);
-    assert_eq!(world.word(call), "queued");
-    world.leaves(call);
+    assert_eq!(world.call_state(call), "queued");
+    world.caller_hangs_up(call);
     assert_eq!(world.cdr(call).disposition, Disposition::Answered);
     assert!(world.state(|state| state.callbacks.is_empty()));
 }

@@ -13,10 +13,10 @@ use strowger_model::ports::{FEATURE_LEVEL, RowsRead, Table};
 use strowger_model::site::FailoverMode;
 use strowger_state::{State, Wake};
 
-use crate::harness::{World, address, agent_key, agent_spec, refusal, site, tenant};
-use crate::rows::Copy;
+use crate::harness::{World, address, agent_key, agent_spec, expect_rejection, site, tenant};
+use crate::rows::Replica;
 
-pub fn held(world: &World) -> BTreeMap<u64, usize> {
+pub fn address_counts(world: &World) -> BTreeMap<u64, usize> {
     let mut held = BTreeMap::new();
     world.state(|state| {
         for row in state.addresses.values() {
@@ -40,31 +40,31 @@ pub fn address_of(world: &World, node: u64) -> u8 {
 }
 
 #[test]
-fn addresses_are_spread_and_survivors_take_those_of_a_dead_node() {
+fn addresses_are_balanced_and_fail_over_to_survivors() {
     let mut world = World::new();
-    assert_eq!(held(&world), BTreeMap::from([(1, 2), (2, 2), (3, 2)]));
+    assert_eq!(address_counts(&world), BTreeMap::from([(1, 2), (2, 2), (3, 2)]));
     let before = epochs(&world);
     assert_eq!(world.node_down(2, 1), Reply::Done);
-    assert_eq!(held(&world), BTreeMap::from([(1, 3), (3, 3)]));
+    assert_eq!(address_counts(&world), BTreeMap::from([(1, 3), (3, 3)]));
     for (address, (holder, epoch)) in epochs(&world) {
-        let (held_by, at) = before[&address];
-        let moved = held_by != holder;
-        assert_eq!(epoch, at + u32::from(moved), "the epoch increments when the holder changes");
+        let (old_holder, old_epoch) = before[&address];
+        let moved = old_holder != holder;
+        assert_eq!(epoch, old_epoch + u32::from(moved), "the epoch increments when the holder changes");
     }
-    assert!(world.copy.wakes.take().contains(&Wake::Cluster));
+    assert!(world.replica.wakes.take().contains(&Wake::Cluster));
     assert_eq!(world.node_down(2, 1), Reply::Done, "idempotent");
 }
 
 #[test]
-fn a_node_that_comes_back_carries_its_share_again() {
+fn rejoining_node_regains_its_share_of_addresses() {
     let mut world = World::new();
     world.node_down(2, 1);
     world.node_up(2, 2);
-    assert_eq!(held(&world), BTreeMap::from([(1, 2), (2, 2), (3, 2)]));
+    assert_eq!(address_counts(&world), BTreeMap::from([(1, 2), (2, 2), (3, 2)]));
 }
 
 #[test]
-fn addresses_with_calls_stay_until_these_have_ended() {
+fn addresses_with_calls_are_not_rebalanced() {
     let mut world = World::new();
     world.register("1001", "desk", 3_600);
     world.register("1002", "desk", 3_600);
@@ -74,19 +74,19 @@ fn addresses_with_calls_stay_until_these_have_ended() {
     }
     world.run();
     world.node_up(2, 2);
-    assert_eq!(held(&world), BTreeMap::from([(1, 3), (3, 3)]));
+    assert_eq!(address_counts(&world), BTreeMap::from([(1, 3), (3, 3)]));
     for call in world.arrived.clone() {
-        world.leaves(call);
+        world.caller_hangs_up(call);
     }
-    assert_eq!(held(&world), BTreeMap::from([(1, 2), (2, 2), (3, 2)]));
+    assert_eq!(address_counts(&world), BTreeMap::from([(1, 2), (2, 2), (3, 2)]));
 }
 
 #[test]
-fn a_node_foresees_exactly_the_talks_that_a_death_gives_it() {
-    for takeover in [FailoverMode::Address, FailoverMode::Reinvite] {
+fn failover_plan_matches_the_actual_failover() {
+    for failover in [FailoverMode::Address, FailoverMode::Reinvite] {
         for dead in 1..=3 {
             let mut site = site();
-            site.takeover = takeover;
+            site.failover = failover;
             let mut world = World::with_site(site);
             world.register("1001", "desk", 3_600);
             world.register("1002", "desk", 3_600);
@@ -95,44 +95,44 @@ fn a_node_foresees_exactly_the_talks_that_a_death_gives_it() {
                     panic!("not admitted");
                 };
                 world.run();
-                world.answers(call, world.far_leg(call));
+                world.answer_leg(call, world.far_leg(call));
             }
-            let heirs = (1..=3).filter(|heir| *heir != dead).map(NodeId);
-            let foreseen = heirs.flat_map(|heir| {
-                let calls = world.state(|state| state.failover_plan(NodeId(dead), heir));
-                assert!(!calls.is_empty(), "{takeover:?}: {heir} gets its share");
+            let survivors = (1..=3).filter(|survivor| *survivor != dead).map(NodeId);
+            let planned = survivors.flat_map(|survivor| {
+                let calls = world.state(|state| state.failover_plan(NodeId(dead), survivor));
+                assert!(!calls.is_empty(), "{failover:?}: {survivor} gets its share");
                 calls
             });
-            let foreseen = foreseen.map(|(call, anchor)| {
+            let planned = planned.map(|(call, anchor)| {
                 let mut row = world.row(call);
                 row.move_to(anchor);
                 (call, row)
             });
-            let foreseen: BTreeMap<CallId, CallRow> = foreseen.collect();
+            let planned: BTreeMap<CallId, CallRow> = planned.collect();
             world.node_down(dead, 1);
             let moved: BTreeMap<CallId, CallRow> = world.state(|state| {
                 let rows = state.moved_calls();
                 rows.map(|row| (row.id, row.clone())).collect()
             });
             assert_eq!(moved.len(), 6);
-            assert_eq!(foreseen, moved, "{takeover:?}, node {dead}");
+            assert_eq!(planned, moved, "{failover:?}, node {dead}");
         }
     }
 }
 
 /// Three calls on node 2, the first answered by amy, and one call on node 3.
-pub fn busy() -> (World, Vec<CallId>, CallId) {
-    let mut world = World::at_work(&["amy", "bob", "cat"]);
-    let dying = address_of(&world, 2);
-    let living = address_of(&world, 3);
+pub fn busy_cluster() -> (World, Vec<CallId>, CallId) {
+    let mut world = World::with_agents(&["amy", "bob", "cat"]);
+    let victim_address = address_of(&world, 2);
+    let survivor_address = address_of(&world, 3);
     let mut calls = Vec::new();
     for _ in 0..3 {
-        let Reply::Call { call, .. } = world.invite_at(dying, "anonymous", "4008") else {
+        let Reply::Call { call, .. } = world.invite_at(victim_address, "anonymous", "4008") else {
             panic!("not admitted");
         };
         calls.push(call);
     }
-    let Reply::Call { call: other, .. } = world.invite_at(living, "anonymous", "4008") else {
+    let Reply::Call { call: other, .. } = world.invite_at(survivor_address, "anonymous", "4008") else {
         panic!("not admitted");
     };
     world.run();
@@ -143,10 +143,10 @@ pub fn busy() -> (World, Vec<CallId>, CallId) {
 }
 
 #[test]
-fn calls_of_a_dead_node_go_on_at_the_new_address_holders() {
-    let (mut world, calls, other) = busy();
-    let rang: Vec<LegId> = calls[1..].iter().map(|call| world.far_leg(*call)).collect();
-    let agents = world.offered_to(calls[1]);
+fn calls_of_a_dead_node_resume_on_the_new_holders() {
+    let (mut world, calls, other) = busy_cluster();
+    let ringing_legs: Vec<LegId> = calls[1..].iter().map(|call| world.far_leg(*call)).collect();
+    let offered_agent = world.offered_to(calls[1]);
     let missed = |world: &World| world.state(|state| state.agents.values().map(|row| row.missed).sum::<u32>());
     assert_eq!(missed(&world), 0);
     world.node_down(2, 1);
@@ -157,37 +157,37 @@ fn calls_of_a_dead_node_go_on_at_the_new_address_holders() {
         assert_ne!(row.owner, NodeId(2));
     }
     assert_eq!(world.agent("amy"), AgentState::Talking, "the call stays connected");
-    assert_eq!(world.offered_to(calls[1]), agents, "offered as before");
-    for (call, leg) in calls[1..].iter().zip(rang) {
-        let left = world.state(|state| state.orphaned_legs.get(&leg).cloned());
-        assert_eq!(left.map(|row| row.call), Some(*call), "the old ringing leg is cancelled");
+    assert_eq!(world.offered_to(calls[1]), offered_agent, "offered as before");
+    for (call, leg) in calls[1..].iter().zip(ringing_legs) {
+        let orphan = world.state(|state| state.orphaned_legs.get(&leg).cloned());
+        assert_eq!(orphan.map(|row| row.call), Some(*call), "the old ringing leg is cancelled");
         assert_ne!(world.far_leg(*call), leg, "redialled on a new leg");
     }
     assert_eq!(missed(&world), 0, "failover causes no missed offers");
     assert!(world.is_live(other));
     world.run();
     assert_eq!(world.state(State::check_invariants), Vec::<String>::new());
-    let restarted = Copy::restored(&world.copy.rows);
-    assert_eq!(restarted.words(), world.copy.words());
+    let restarted = Replica::restored(&world.replica.rows);
+    assert_eq!(restarted.dump(), world.replica.dump());
 
     world.advance(3_000);
-    world.leaves(calls[0]);
+    world.caller_hangs_up(calls[0]);
     let cdr = world.cdr(calls[0]);
     assert_eq!(cdr.disposition, Disposition::Answered);
     assert_eq!(cdr.talk_ms, 5_000, "one CDR covers the whole call");
     assert_ne!(cdr.node, NodeId(2));
     world.agent_answers(calls[1]);
-    world.leaves(calls[1]);
-    world.leaves(calls[2]);
+    world.caller_hangs_up(calls[1]);
+    world.caller_hangs_up(calls[2]);
     assert_eq!(world.cdr(calls[1]).disposition, Disposition::Answered);
     assert_eq!(world.cdr(calls[2]).disposition, Disposition::Abandoned);
-    let figure = world.figure("support");
-    assert_eq!((figure.entered, figure.answered), (4, 2));
-    assert_eq!((figure.abandoned, figure.node_lost), (1, 0));
+    let stats = world.queue_stats("support");
+    assert_eq!((stats.entered, stats.answered), (4, 2));
+    assert_eq!((stats.abandoned, stats.node_lost), (1, 0));
 }
 
 #[test]
-fn a_caller_who_hears_an_extension_ring_goes_on_hearing_it() {
+fn ringing_extension_is_redialled_after_failover() {
     let mut world = World::new();
     world.register("1001", "desk", 3_600);
     world.register("1002", "desk", 3_600);
@@ -196,26 +196,26 @@ fn a_caller_who_hears_an_extension_ring_goes_on_hearing_it() {
         panic!("not admitted");
     };
     world.run();
-    let rang = world.far_leg(call);
+    let old_leg = world.far_leg(call);
     world.node_down(2, 1);
     world.run();
-    let again = world.far_leg(call);
-    assert_ne!(again, rang);
+    let new_leg = world.far_leg(call);
+    assert_ne!(new_leg, old_leg);
     assert_eq!(world.state(|state| state.orphaned_legs.len()), 1);
-    world.answers(call, again);
-    world.leaves(call);
+    world.answer_leg(call, new_leg);
+    world.caller_hangs_up(call);
     assert_eq!(world.cdr(call).disposition, Disposition::Answered);
 }
 
 #[test]
-fn another_node_can_answer_only_a_stored_invite() {
+fn unanswered_call_fails_over_only_with_a_stored_invite() {
     let mut world = World::new();
     let at = address_of(&world, 2);
     let Reply::Call { call, .. } = world.invite_at(at, "anonymous", "4008") else {
         panic!("not admitted");
     };
     // This INVITE was too long to be stored: no other node can answer it.
-    world.keeps_invites = false;
+    world.checkpoints_invites = false;
     let Reply::Call { call: lost, .. } = world.invite_at(at, "anonymous", "4008") else {
         panic!("not admitted");
     };
@@ -227,11 +227,11 @@ fn another_node_can_answer_only_a_stored_invite() {
 }
 
 #[test]
-fn a_drained_node_gives_its_calls_away() {
-    let (mut world, calls, other) = busy();
+fn drained_node_hands_over_its_calls() {
+    let (mut world, calls, other) = busy_cluster();
     let reply = world.act(Action::Drain { node: NodeId(2), on: true });
     assert_eq!(reply, Reply::Done);
-    assert!(!held(&world).contains_key(&2), "{:?}", held(&world));
+    assert!(!address_counts(&world).contains_key(&2), "{:?}", address_counts(&world));
     for call in calls.iter().chain([&other]) {
         assert_ne!(world.row(*call).owner, NodeId(2));
     }
@@ -241,9 +241,9 @@ fn a_drained_node_gives_its_calls_away() {
 }
 
 #[test]
-fn many_calls_lost_at_once_leave_a_record_each() {
+fn mass_call_loss_writes_one_cdr_per_call() {
     let mut world = World::new();
-    world.keeps_invites = false;
+    world.checkpoints_invites = false;
     let at = address_of(&world, 2);
     world.in_bulk(|world| {
         for _ in 0..500 {
@@ -254,11 +254,11 @@ fn many_calls_lost_at_once_leave_a_record_each() {
     let cdrs = world.cdrs();
     let calls: BTreeSet<_> = cdrs.iter().map(|cdr| cdr.call).collect();
     assert_eq!((cdrs.len(), calls.len()), (500, 500));
-    assert_eq!(world.figure("support").node_lost, 500);
+    assert_eq!(world.queue_stats("support").node_lost, 500);
 }
 
 #[test]
-fn a_restarted_node_goes_on_with_its_calls() {
+fn restarted_node_resumes_its_calls() {
     let mut world = World::new();
     let at = address_of(&world, 2);
     let Reply::Call { call, .. } = world.invite_at(at, "anonymous", "4008") else {
@@ -271,23 +271,23 @@ fn a_restarted_node_goes_on_with_its_calls() {
     let stale = Reply::Refused(Rejection::Stale);
     assert_eq!(world.node_down(2, 1), stale, "that incarnation is over");
     assert_eq!(world.node_up(2, 1), stale);
-    assert_eq!(held(&world)[&2], 2);
+    assert_eq!(address_counts(&world)[&2], 2);
 }
 
 #[test]
-fn a_restarted_node_holds_its_addresses_at_a_higher_epoch() {
+fn restarted_node_holds_its_addresses_at_a_higher_epoch() {
     let mut world = World::new();
-    let at = address_of(&world, 2);
+    let host = address_of(&world, 2);
     let before = epochs(&world);
-    let Reply::Call { call, .. } = world.invite_at(at, "anonymous", "4008") else {
+    let Reply::Call { call, .. } = world.invite_at(host, "anonymous", "4008") else {
         panic!("not admitted");
     };
     world.node_up(2, 2);
     assert!(world.is_live(call));
     for (address, (holder, epoch)) in epochs(&world) {
-        let (held_by, at) = before[&address];
-        assert_eq!(holder, held_by);
-        assert_eq!(epoch, at + u32::from(holder == Some(NodeId(2))), "{address}");
+        let (old_holder, old_epoch) = before[&address];
+        assert_eq!(holder, old_holder);
+        assert_eq!(epoch, old_epoch + u32::from(holder == Some(NodeId(2))), "{address}");
     }
     let kinds: Vec<String> = world.events().into_iter().map(|event| event.kind).collect();
     let ended = kinds.iter().position(|kind| kind == "call.ended");
@@ -299,19 +299,19 @@ fn a_restarted_node_holds_its_addresses_at_a_higher_epoch() {
 }
 
 #[test]
-fn callers_in_a_queue_that_leaves_the_site_leave_with_a_record() {
-    let mut world = World::at_work(&["amy"]);
+fn deleting_a_queue_ends_its_waiting_calls_with_cdrs() {
+    let mut world = World::with_agents(&["amy"]);
     let offered = world.call("anonymous", "4008");
     let waiting = world.call("anonymous", "4008");
     let elsewhere = world.call("1004", "4009");
-    let mut changed = site();
+    let mut config = site();
     let support = "support".into();
-    changed.queues.remove(&support);
-    changed.numbers.remove("4008");
-    for agent in changed.agents.values_mut() {
+    config.queues.remove(&support);
+    config.numbers.remove("4008");
+    for agent in config.agents.values_mut() {
         agent.queues.remove(&support);
     }
-    assert_eq!(world.apply_site(changed, 1), Reply::Site { version: 2 });
+    assert_eq!(world.apply_site(config, 1), Reply::Site { version: 2 });
     world.run();
     for call in [offered, waiting] {
         let cdr = world.cdr(call);
@@ -319,93 +319,93 @@ fn callers_in_a_queue_that_leaves_the_site_leave_with_a_record() {
         assert_eq!(cdr.cause.status, 480, "distinct from a caller hangup (487)");
         assert_eq!(cdr.queue, Some("support".into()));
     }
-    let figure = world.figure("support");
-    assert_eq!((figure.entered, figure.abandoned), (2, 2));
-    assert_eq!(world.figure("sales").entered, 1);
+    let stats = world.queue_stats("support");
+    assert_eq!((stats.entered, stats.abandoned), (2, 2));
+    assert_eq!(world.queue_stats("sales").entered, 1);
     assert_eq!(world.offered_to(elsewhere).as_deref(), Some("amy"));
 }
 
 #[test]
-fn a_node_declared_down_in_error_goes_on() {
+fn node_wrongly_declared_down_can_rejoin() {
     let mut world = World::new();
     world.node_down(2, 1);
     assert_eq!(world.node_up(2, 1), Reply::Done);
-    assert_eq!(held(&world)[&2], 2);
+    assert_eq!(address_counts(&world)[&2], 2);
 }
 
 #[test]
-fn without_any_node_addresses_wait_for_the_first() {
+fn addresses_are_unassigned_until_a_node_is_up() {
     let mut world = World::new();
     for node in 1..=3 {
         world.node_down(node, 1);
     }
-    assert_eq!(held(&world), BTreeMap::from([(0, 6)]));
+    assert_eq!(address_counts(&world), BTreeMap::from([(0, 6)]));
     world.node_up(3, 2);
-    assert_eq!(held(&world), BTreeMap::from([(3, 6)]));
+    assert_eq!(address_counts(&world), BTreeMap::from([(3, 6)]));
 }
 
 #[test]
-fn a_draining_node_gives_away_what_it_holds_and_gets_nothing() {
+fn draining_node_releases_addresses_and_gets_no_new_ones() {
     let mut world = World::new();
     let node = NodeId(3);
     assert_eq!(world.act(Action::Drain { node, on: true }), Reply::Done);
-    assert_eq!(held(&world), BTreeMap::from([(1, 3), (2, 3)]));
+    assert_eq!(address_counts(&world), BTreeMap::from([(1, 3), (2, 3)]));
     world.node_down(1, 1);
-    assert_eq!(held(&world), BTreeMap::from([(2, 6)]));
+    assert_eq!(address_counts(&world), BTreeMap::from([(2, 6)]));
     world.act(Action::Drain { node, on: false });
-    assert_eq!(held(&world), BTreeMap::from([(2, 3), (3, 3)]));
+    assert_eq!(address_counts(&world), BTreeMap::from([(2, 3), (3, 3)]));
 }
 
 #[test]
-fn addresses_rest_where_every_node_is_drained() {
+fn addresses_stay_put_when_every_node_is_drained() {
     let mut world = World::new();
-    world.propose(Command::Raise { level: FEATURE_LEVEL });
+    world.propose(Command::RaiseLevel { level: FEATURE_LEVEL });
     world.node_down(3, 1);
     let drain = |world: &mut World, node: u64| {
         let node = NodeId(node);
         assert_eq!(world.act(Action::Drain { node, on: true }), Reply::Done);
     };
     drain(&mut world, 1);
-    assert_eq!(held(&world), BTreeMap::from([(2, 6)]));
+    assert_eq!(address_counts(&world), BTreeMap::from([(2, 6)]));
     let before = epochs(&world);
     drain(&mut world, 2);
     world.propose(Command::Tick);
     assert_eq!(epochs(&world), before, "addresses do not move between drained nodes");
     world.node_down(2, 1);
-    assert_eq!(held(&world), BTreeMap::from([(1, 6)]), "node 1 serves");
+    assert_eq!(address_counts(&world), BTreeMap::from([(1, 6)]), "node 1 serves");
 }
 
 #[test]
-fn only_a_node_that_is_down_is_forgotten() {
+fn only_a_down_node_can_be_forgotten() {
     let mut world = World::new();
-    let forget = |node: u64| Action::Forget { node: NodeId(node) };
+    let forget = |node: u64| Action::ForgetNode { node: NodeId(node) };
     let up = world.act(forget(2));
-    assert!(matches!(refusal(&up), Rejection::Conflict(_)));
+    assert!(matches!(expect_rejection(&up), Rejection::Conflict(_)));
     world.node_down(2, 1);
     assert_eq!(world.act(forget(2)), Reply::Done);
-    let again = world.act(forget(2));
-    assert!(matches!(refusal(&again), Rejection::NotFound(_)));
+    let repeated = world.act(forget(2));
+    assert!(matches!(expect_rejection(&repeated), Rejection::NotFound(_)));
     assert!(world.state(|state| !state.nodes.contains_key(&NodeId(2))));
 }
 
 #[test]
-fn a_site_applied_again_keeps_counters_calls_and_stations() {
-    let mut world = World::at_work(&["bob"]);
+fn reapplying_the_site_keeps_stats_calls_and_sign_ins() {
+    let mut world = World::with_agents(&["bob"]);
     let call = world.call("anonymous", "4008");
     world.agent_answers(call);
     let waiting = world.call("anonymous", "4008");
-    let mut changed = site();
-    changed.agents.remove(&AgentId::from("bob"));
-    changed.queues.values_mut().for_each(|queue| queue.wrap_ms = 0);
+    let mut config = site();
+    config.agents.remove(&AgentId::from("bob"));
+    config.queues.values_mut().for_each(|queue| queue.wrap_ms = 0);
     let spec = agent_spec(Some("1005"), &["support"], true);
-    changed.agents.insert(AgentId::from("fay"), spec);
-    assert_eq!(world.apply_site(changed, 1), Reply::Site { version: 2 });
-    assert_eq!(world.word(call), "bridged");
-    assert_eq!(world.word(waiting), "queued");
-    assert_eq!(world.figure("support").answered, 1);
+    config.agents.insert(AgentId::from("fay"), spec);
+    assert_eq!(world.apply_site(config, 1), Reply::Site { version: 2 });
+    assert_eq!(world.call_state(call), "bridged");
+    assert_eq!(world.call_state(waiting), "queued");
+    assert_eq!(world.queue_stats("support").answered, 1);
     assert_eq!(world.agent("bob"), AgentState::Talking, "bob stays until the call ends");
     assert_eq!(world.agent("fay"), AgentState::NoPhone, "signed in by the site");
-    world.leaves(call);
+    world.caller_hangs_up(call);
     assert_eq!(world.agent("bob"), AgentState::Ready);
     assert_eq!(world.offered_to(waiting), None, "bob was removed from the site");
     assert_eq!(world.apply_site(site_without_bob(), 2), Reply::Site { version: 3 });
@@ -413,13 +413,13 @@ fn a_site_applied_again_keeps_counters_calls_and_stations() {
 }
 
 fn site_without_bob() -> strowger_model::site::Site {
-    let mut changed = site();
-    changed.agents.remove(&AgentId::from("bob"));
-    changed
+    let mut config = site();
+    config.agents.remove(&AgentId::from("bob"));
+    config
 }
 
 #[test]
-fn a_site_based_on_an_older_version_is_refused() {
+fn site_with_a_stale_base_version_is_refused() {
     let mut world = World::new();
     let stale = Reply::Refused(Rejection::Stale);
     assert_eq!(world.apply_site(site(), 0), stale);
@@ -428,20 +428,20 @@ fn a_site_based_on_an_older_version_is_refused() {
 }
 
 #[test]
-fn extensions_that_leave_the_site_take_their_phones_along() {
-    let mut world = World::at_work(&["bob"]);
-    let mut changed = site();
-    changed.extensions.remove(&Extension::from("1002"));
-    world.apply_site(changed, 1);
+fn removing_an_extension_drops_its_registrations() {
+    let mut world = World::with_agents(&["bob"]);
+    let mut config = site();
+    config.extensions.remove(&Extension::from("1002"));
+    world.apply_site(config, 1);
     assert_eq!(world.agent("bob"), AgentState::NoPhone);
-    let shown = world.state(|state| state.agents[&agent_key("bob")].shown);
-    assert_eq!(shown, AgentState::NoPhone, "the change is reported");
+    let reported = world.state(|state| state.agents[&agent_key("bob")].reported_state);
+    assert_eq!(reported, AgentState::NoPhone, "the change is reported");
     let reply = world.register("1002", "desk", 60);
-    assert!(matches!(refusal(&reply), Rejection::NotFound(_)));
+    assert!(matches!(expect_rejection(&reply), Rejection::NotFound(_)));
 }
 
 #[test]
-fn addresses_come_and_go_with_the_sites_that_name_them() {
+fn service_addresses_are_the_union_of_all_sites() {
     let mut world = World::new();
     let mut other = site();
     other.tenant = "beta".into();
@@ -452,56 +452,56 @@ fn addresses_come_and_go_with_the_sites_that_name_them() {
     let mut fewer = site();
     fewer.service_addresses.truncate(2);
     world.apply_site(fewer, 1);
-    let left: Vec<_> = world.state(|state| state.addresses.keys().copied().collect());
-    assert_eq!(left, [address(1), address(2), address(6), address(7)]);
+    let remaining: Vec<_> = world.state(|state| state.addresses.keys().copied().collect());
+    assert_eq!(remaining, [address(1), address(2), address(6), address(7)]);
     let tenants = world.state(|state| {
-        let of = |domain: &str| state.tenant_of(domain).map(|row| row.site.tenant.to_string());
-        [of("BETA.example"), of("acme.example"), of("127.0.1.1"), of("nobody.example")]
+        let tenant_of = |domain: &str| state.tenant_of(domain).map(|row| row.site.tenant.to_string());
+        [tenant_of("BETA.example"), tenant_of("acme.example"), tenant_of("127.0.1.1"), tenant_of("nobody.example")]
     });
     let names: Vec<Option<&str>> = tenants.iter().map(Option::as_deref).collect();
     assert_eq!(names, [Some("beta"), Some("acme"), Some("acme"), None]);
 }
 
 #[test]
-fn the_secret_of_an_extension_leaves_the_site_with_it() {
+fn removing_an_extension_deletes_its_secret() {
     let mut world = World::new();
     let key = secret_key(&tenant(), &Extension::from("1001"));
-    let secret = |world: &World| world.copy.rows.get(Table::Secret, &key);
+    let secret = |world: &World| world.replica.rows.get(Table::Secret, &key);
     assert_eq!(world.apply_site(site(), 1), Reply::Site { version: 2 });
     assert_eq!(secret(&world), Some(vec![7]), "retained while the extension exists");
-    let mut changed = site();
-    changed.extensions.remove(&Extension::from("1001"));
+    let mut config = site();
+    config.extensions.remove(&Extension::from("1001"));
     let command =
-        SiteApply { site: Arc::new(changed), text: String::new(), base: 2, times: Vec::new(), secrets: Vec::new() };
+        SiteApply { site: Arc::new(config), text: String::new(), base: 2, times: Vec::new(), secrets: Vec::new() };
     world.propose(Command::SiteApply(command));
     assert_eq!(secret(&world), None);
 }
 
 #[test]
-fn passwords_hold_when_the_domain_is_corrected() {
+fn realm_is_preserved_when_the_domain_changes() {
     let first = site();
     let mut corrected = site();
     corrected.domain = "acme.test".to_string();
     assert_eq!(corrected.realm(), "acme.test", "without inheritance, the realm is the domain");
     corrected.inherit_realm(&first);
     assert_eq!(corrected.realm(), "acme.example");
-    let mut again = site();
-    again.domain = "third.test".to_string();
-    again.inherit_realm(&corrected);
-    assert_eq!(again.realm(), "acme.example");
-    let mut back = site();
-    back.inherit_realm(&again);
-    assert_eq!(back, first);
+    let mut third = site();
+    third.domain = "third.test".to_string();
+    third.inherit_realm(&corrected);
+    assert_eq!(third.realm(), "acme.example");
+    let mut reverted = site();
+    reverted.inherit_realm(&third);
+    assert_eq!(reverted, first);
 }
 
 #[test]
-fn a_secret_outlives_a_rollback_without_its_extension() {
+fn secret_survives_a_rollback_that_drops_its_extension() {
     let mut world = World::new();
     let key = secret_key(&tenant(), &Extension::from("1001"));
-    let mut changed = site();
-    changed.extensions.remove(&Extension::from("1001"));
-    let returned = |site, base| {
-        Command::SiteReturned(SiteApply {
+    let mut config = site();
+    config.extensions.remove(&Extension::from("1001"));
+    let revert = |site, base| {
+        Command::SiteRevert(SiteApply {
             site: Arc::new(site),
             text: String::new(),
             base,
@@ -509,46 +509,46 @@ fn a_secret_outlives_a_rollback_without_its_extension() {
             secrets: Vec::new(),
         })
     };
-    world.propose(returned(changed, 1));
-    world.propose(returned(site(), 2));
-    assert_eq!(world.copy.rows.get(Table::Secret, &key), Some(vec![7]));
+    world.propose(revert(config, 1));
+    world.propose(revert(site(), 2));
+    assert_eq!(world.replica.rows.get(Table::Secret, &key), Some(vec![7]));
 }
 
 #[test]
-fn secrets_are_rows_and_never_events() {
+fn secrets_never_appear_in_events() {
     let world = World::new();
     let key = secret_key(&tenant(), &Extension::from("1001"));
-    assert_eq!(world.copy.rows.get(Table::Secret, &key), Some(vec![7]));
+    assert_eq!(world.replica.rows.get(Table::Secret, &key), Some(vec![7]));
     assert!(!format!("{:?}", world.events()).contains("secret"));
 }
 
 #[test]
-fn a_state_from_a_backup_ends_every_call_and_has_no_node() {
-    let mut world = World::at_work(&["amy"]);
-    let talking = world.call("1003", "1002");
-    let answering = world.far_leg(talking);
-    world.answers(talking, answering);
+fn restore_from_backup_clears_calls_and_nodes() {
+    let mut world = World::with_agents(&["amy"]);
+    let connected = world.call("1003", "1002");
+    let callee = world.far_leg(connected);
+    world.answer_leg(connected, callee);
     let offered = world.call("anonymous", "4008");
     let waiting = world.call("anonymous", "4008");
     world.run();
-    assert_eq!(world.propose(Command::Refounded), Reply::Done);
-    for call in [talking, offered, waiting] {
+    assert_eq!(world.propose(Command::Restored), Reply::Done);
+    for call in [connected, offered, waiting] {
         assert!(!world.is_live(call));
         assert_eq!(world.cdr(call).disposition, Disposition::NodeLost);
     }
     assert_eq!(world.cdrs().len(), 3);
-    let left = world.state(|state| (state.nodes.len(), state.orphaned_legs.len(), state.calls.len()));
-    assert_eq!(left, (0, 0, 0), "nodes, orphaned legs, calls");
+    let remaining = world.state(|state| (state.nodes.len(), state.orphaned_legs.len(), state.calls.len()));
+    assert_eq!(remaining, (0, 0, 0), "nodes, orphaned legs, calls");
     assert!(world.state(|state| state.addresses.values().all(|row| row.holder.is_none())));
     assert_eq!(world.agent("amy"), AgentState::Ready);
-    let figure = world.figure("support");
-    assert_eq!(figure.node_lost, 2, "{figure:?}");
-    let restored = Copy::restored(&world.copy.rows);
-    assert_eq!(restored.words(), world.copy.words());
+    let stats = world.queue_stats("support");
+    assert_eq!(stats.node_lost, 2, "{stats:?}");
+    let restored = Replica::restored(&world.replica.rows);
+    assert_eq!(restored.dump(), world.replica.dump());
 
     // Nodes of the restored cluster start again at incarnation 1.
     assert_eq!(world.node_up(2, 1), Reply::Done);
-    assert_eq!(held(&world), BTreeMap::from([(2, 6)]));
-    let again = world.call("anonymous", "4008");
-    assert_eq!(world.offered_to(again).as_deref(), Some("amy"));
+    assert_eq!(address_counts(&world), BTreeMap::from([(2, 6)]));
+    let new_call = world.call("anonymous", "4008");
+    assert_eq!(world.offered_to(new_call).as_deref(), Some("amy"));
 }

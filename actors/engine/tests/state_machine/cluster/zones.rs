@@ -6,20 +6,20 @@ use strowger_model::command::{Action, Command, Reply, SiteApply};
 use strowger_model::ids::{CallId, NodeId};
 use strowger_model::site::{FailoverMode, Site};
 
-use crate::cluster::nodes::{address_of, epochs, held};
+use crate::cluster::nodes::{address_of, epochs, address_counts};
 use crate::harness::{World, address, tenant};
 
-fn report(world: &mut World, node: u64, change: impl FnOnce(&mut HostReport)) {
+fn report_host(world: &mut World, node: u64, change: impl FnOnce(&mut HostReport)) {
     let mut row = world.state(|state| state.nodes[&NodeId(node)].clone());
     change(&mut row.host);
-    let told = Command::HostTold { node: row.id, incarnation: row.incarnation, host: row.host };
-    assert_eq!(world.propose(told), Reply::Done);
+    let command = Command::HostStatus { node: row.id, incarnation: row.incarnation, host: row.host };
+    assert_eq!(world.propose(command), Reply::Done);
 }
 
 /// Puts nodes 1 and 2 in the north, and node 3 in the south.
 pub fn set_zones(world: &mut World) {
     for (node, zone) in [(1, "north"), (2, "north"), (3, "south")] {
-        report(world, node, |host| host.zone = Some(zone.to_owned()));
+        report_host(world, node, |host| host.zone = Some(zone.to_owned()));
     }
 }
 
@@ -37,7 +37,7 @@ pub fn edit_site(world: &mut World, change: impl FnOnce(&mut Site)) {
     assert!(matches!(world.propose(Command::SiteApply(apply)), Reply::Site { .. }));
 }
 
-fn zoned() -> World {
+fn zoned_world() -> World {
     let mut world = World::new();
     world.register("1001", "desk", 3_600);
     world.register("1002", "desk", 3_600);
@@ -46,16 +46,16 @@ fn zoned() -> World {
 }
 
 /// All six addresses prefer `zone` and have settled there.
-fn preferring(zone: &str) -> World {
-    let mut world = zoned();
+fn world_preferring(zone: &str) -> World {
+    let mut world = zoned_world();
     edit_site(&mut world, |site| site.preferred_zones = (1..=6).map(|n| (address(n), zone.to_owned())).collect());
     world.advance(HOLD_DOWN_MS + 1_000);
     world
 }
 
 /// The south zone has just recovered from an outage.
-fn in_hold_down() -> World {
-    let mut world = preferring("south");
+fn world_in_hold_down() -> World {
+    let mut world = world_preferring("south");
     world.node_down(3, 1);
     world.node_up(3, 2);
     world
@@ -71,73 +71,73 @@ fn ring(world: &mut World, at: u8) -> CallId {
 
 fn connect(world: &mut World, at: u8) -> CallId {
     let call = ring(world, at);
-    world.answers(call, world.far_leg(call));
+    world.answer_leg(call, world.far_leg(call));
     call
 }
 
-fn in_south(world: &World) -> usize {
-    held(world).get(&3).copied().unwrap_or(0)
+fn addresses_in_south(world: &World) -> usize {
+    address_counts(world).get(&3).copied().unwrap_or(0)
 }
 
 #[test]
 fn addresses_fail_back_with_their_calls_after_the_hold_down() {
-    let mut world = in_hold_down();
+    let mut world = world_in_hold_down();
     let call = connect(&mut world, 1);
-    let state = world.word(call);
+    let state = world.call_state(call);
     world.advance(HOLD_DOWN_MS - 1_000);
-    assert_eq!(in_south(&world), 0, "load balancing waits too");
+    assert_eq!(addresses_in_south(&world), 0, "load balancing waits too");
     world.advance(2_000);
-    assert_eq!((in_south(&world), world.row(call).owner, world.word(call)), (6, NodeId(3), state));
+    assert_eq!((addresses_in_south(&world), world.row(call).owner, world.call_state(call)), (6, NodeId(3), state));
     let settled = epochs(&world);
-    world.leaves(call);
+    world.caller_hangs_up(call);
     world.advance(3 * HOLD_DOWN_MS);
     assert_eq!(epochs(&world), settled, "load balancing does not undo it");
 }
 
 #[test]
-fn each_restart_renews_the_hold_down() {
-    let mut world = in_hold_down();
+fn each_restart_resets_the_hold_down() {
+    let mut world = world_in_hold_down();
     for incarnation in 3..6 {
         world.advance(HOLD_DOWN_MS - 1_000);
         world.node_up(3, incarnation);
-        assert_eq!(in_south(&world), 0);
+        assert_eq!(addresses_in_south(&world), 0);
     }
 }
 
 #[test]
 fn draining_overrides_the_preferred_zone() {
-    let mut world = preferring("south");
-    for (on, later) in [(true, 0), (false, 6)] {
+    let mut world = world_preferring("south");
+    for (on, after_hold_down) in [(true, 0), (false, 6)] {
         world.act(Action::Drain { node: NodeId(3), on });
-        assert_eq!(in_south(&world), 0);
+        assert_eq!(addresses_in_south(&world), 0);
         world.advance(2 * HOLD_DOWN_MS);
-        assert_eq!(in_south(&world), later);
+        assert_eq!(addresses_in_south(&world), after_hold_down);
     }
 }
 
 #[test]
-fn a_pinned_address_stays() {
-    let mut world = in_hold_down();
+fn pinned_address_does_not_fail_back() {
+    let mut world = world_in_hold_down();
     let pinned = address(address_of(&world, 1));
-    report(&mut world, 1, |host| host.pinned = vec![pinned]);
+    report_host(&mut world, 1, |host| host.pinned = vec![pinned]);
     let before = epochs(&world)[&pinned];
     world.advance(2 * HOLD_DOWN_MS);
-    assert_eq!((in_south(&world), epochs(&world)[&pinned]), (5, before));
-    report(&mut world, 1, |host| host.pinned.clear());
+    assert_eq!((addresses_in_south(&world), epochs(&world)[&pinned]), (5, before));
+    report_host(&mut world, 1, |host| host.pinned.clear());
     world.advance(1_000);
-    assert_eq!(in_south(&world), 6);
+    assert_eq!(addresses_in_south(&world), 6);
 }
 
 #[test]
-fn ringing_calls_delay_a_failback_only_briefly() {
-    let mut world = in_hold_down();
+fn ringing_calls_delay_failback_only_briefly() {
+    let mut world = world_in_hold_down();
     world.advance(HOLD_DOWN_MS - 1_000);
     let mut call = ring(&mut world, 1);
     for _ in 0..4 {
         world.advance(7_000);
         let next = ring(&mut world, 1);
-        world.leaves(std::mem::replace(&mut call, next));
-        assert_eq!(in_south(&world), 5);
+        world.caller_hangs_up(std::mem::replace(&mut call, next));
+        assert_eq!(addresses_in_south(&world), 5);
     }
     world.advance(5_000);
     assert_eq!(world.row(call).owner, NodeId(3));
@@ -145,22 +145,22 @@ fn ringing_calls_delay_a_failback_only_briefly() {
 
 #[test]
 fn repeated_refusals_double_the_hold_down() {
-    let mut world = preferring("south");
+    let mut world = world_preferring("south");
     for factor in [1, 2, 4] {
-        world.bar(address(1), &[3]);
-        world.propose(Command::AddressFree { node: NodeId(3), incarnation: 1, address: address(1) });
+        world.bar_address(address(1), &[3]);
+        world.propose(Command::AddressUnbarred { node: NodeId(3), incarnation: 1, address: address(1) });
         world.advance(factor * HOLD_DOWN_MS - 1_000);
-        assert_eq!(in_south(&world), 5);
+        assert_eq!(addresses_in_south(&world), 5);
         world.advance(2_000);
-        assert_eq!(in_south(&world), 6);
+        assert_eq!(addresses_in_south(&world), 6);
     }
 }
 
 #[test]
-fn a_lost_zone_moves_each_address_and_call_once() {
-    let mut reinvite = zoned();
-    edit_site(&mut reinvite, |site| site.takeover = FailoverMode::Reinvite);
-    for mut world in [zoned(), preferring("north"), reinvite] {
+fn zone_loss_moves_each_address_and_call_once() {
+    let mut reinvite = zoned_world();
+    edit_site(&mut reinvite, |site| site.failover = FailoverMode::Reinvite);
+    for mut world in [zoned_world(), world_preferring("north"), reinvite] {
         let at = address_of(&world, 1);
         let calls = [(); 4].map(|()| connect(&mut world, at));
         let before = epochs(&world);
@@ -175,15 +175,15 @@ fn a_lost_zone_moves_each_address_and_call_once() {
 
 #[test]
 fn addresses_return_to_a_surviving_node_of_their_zone() {
-    let mut world = preferring("north");
+    let mut world = world_preferring("north");
     world.node_down(1, 1);
     world.advance(HOLD_DOWN_MS + 1_000);
-    assert_eq!(held(&world), [(2, 6)].into());
+    assert_eq!(address_counts(&world), [(2, 6)].into());
 }
 
 #[test]
 fn failback_spreads_busy_addresses_over_the_zone() {
-    let mut world = preferring("north");
+    let mut world = world_preferring("north");
     world.node_down(1, 1);
     world.node_down(2, 1);
     for at in 1..=6 {
@@ -193,10 +193,10 @@ fn failback_spreads_busy_addresses_over_the_zone() {
     world.advance(10_000);
     world.node_up(2, 2);
     world.advance(HOLD_DOWN_MS);
-    assert_eq!(held(&world), [(1, 3), (2, 3)].into());
+    assert_eq!(address_counts(&world), [(1, 3), (2, 3)].into());
 }
 
 #[test]
-fn an_unknown_zone_changes_no_placement() {
-    assert_eq!(epochs(&preferring("nroth")), epochs(&zoned()));
+fn unknown_zone_does_not_affect_placement() {
+    assert_eq!(epochs(&world_preferring("nroth")), epochs(&zoned_world()));
 }

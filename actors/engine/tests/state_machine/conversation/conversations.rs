@@ -24,7 +24,7 @@ use strowger_model::statistics::tally::{StatsCounters, Subject};
 use strowger_model::time::TimeMs;
 
 use crate::harness::{World, site, tenant};
-use crate::rows::Copy;
+use crate::rows::Replica;
 
 const CHAT: &str = "chat:web";
 const EMAIL: &str = "email:help";
@@ -44,25 +44,25 @@ fn configure(world: &mut World, site: Site) {
     presence::connect_inboxes(world);
 }
 
-fn staffed(agents: &[&str]) -> World {
-    let mut world = World::at_work(agents);
+fn staffed_world(agents: &[&str]) -> World {
+    let mut world = World::with_agents(agents);
     configure(&mut world, with_accounts(site()));
     world
 }
 
 /// A cluster at feature level 2 with Amy signed in.
-fn at_level_2() -> World {
+fn world_at_level_2() -> World {
     let mut world = World::empty();
     for node in 1..=3 {
         world.node_up(node, 1);
     }
-    world.propose(Command::Raise { level: 2 });
+    world.propose(Command::RaiseLevel { level: 2 });
     world.apply_site(with_accounts(site()), 0);
     world.sign_in("amy");
     world
 }
 
-fn attempt(world: &mut World, change: Change) -> Result<ConversationReply, String> {
+fn try_commit(world: &mut World, change: Change) -> Result<ConversationReply, String> {
     match world.propose(Command::Conversation { tenant: tenant(), change: Box::new(change) }) {
         Reply::Conversation(reply) => Ok(reply),
         other => Err(format!("{other:?}")),
@@ -70,7 +70,7 @@ fn attempt(world: &mut World, change: Change) -> Result<ConversationReply, Strin
 }
 
 fn commit(world: &mut World, change: Change) -> ConversationReply {
-    attempt(world, change).expect("accepted")
+    try_commit(world, change).expect("accepted")
 }
 
 fn inbound(account: &str, from: &str, text: &str) -> InboundMessage {
@@ -82,13 +82,13 @@ fn receive(world: &mut World, message: InboundMessage) -> InteractionId {
     commit(world, Change::Receive(message)).message.conversation
 }
 
-fn write(world: &mut World, account: &str, from: &str) -> InteractionId {
+fn customer_writes(world: &mut World, account: &str, from: &str) -> InteractionId {
     receive(world, inbound(account, from, "你好"))
 }
 
 /// Acts as an agent, or as a supervisor if `agent` is empty.
 fn try_act(world: &mut World, id: InteractionId, agent: &str, action: Act) -> Result<ConversationReply, String> {
-    attempt(world, Change::Act { id, agent: (!agent.is_empty()).then(|| agent.into()), action })
+    try_commit(world, Change::Act { id, agent: (!agent.is_empty()).then(|| agent.into()), action })
 }
 
 fn act(world: &mut World, id: InteractionId, agent: &str, action: Act) -> ConversationReply {
@@ -108,34 +108,34 @@ fn close() -> Act {
 }
 
 fn row(world: &World, id: InteractionId) -> ConversationRow {
-    read::conversation(&world.copy.rows, id).expect("stored")
+    read::conversation(&world.replica.rows, id).expect("stored")
 }
 
 /// The conversation's state, followed by its assignee, wait reason or close reason.
 fn status(world: &World, id: InteractionId) -> String {
     let row = row(world, id);
-    let delay = world.state(|state| state.conversation_wait_reason(&row));
+    let wait_reason = world.state(|state| state.conversation_wait_reason(&row));
     let detail =
-        row.assignee().map(|agent| agent.as_str()).or(delay).or(row.closed().map(|(_, reason)| reason.as_str()));
+        row.assignee().map(|agent| agent.as_str()).or(wait_reason).or(row.closed().map(|(_, reason)| reason.as_str()));
     format!("{} {}", row.state(), detail.unwrap_or_default())
 }
 
-fn tally(world: &World, medium: Medium, queue: &str) -> StatsCounters {
+fn queue_counters(world: &World, medium: Medium, queue: &str) -> StatsCounters {
     let key = (tenant(), Subject::ChannelQueue(medium, queue.into()));
-    world.state(|state| state.figures.get(&key).map(|row| row.tally.clone())).unwrap_or_default()
+    world.state(|state| state.stats.get(&key).map(|row| row.counters.clone())).unwrap_or_default()
 }
 
 fn random_step(world: &mut World, ids: &mut Vec<InteractionId>, kind: u8, n: usize) {
     let agent = ["amy", "bob", "dan"][n % 3];
     match kind {
         3 if n.is_multiple_of(2) => presence::toggle_any(world, n / 2),
-        0..=3 => ids.push(write(world, [CHAT, EMAIL, SMS][n % 3], &format!("v{}", n % 7))),
+        0..=3 => ids.push(customer_writes(world, [CHAT, EMAIL, SMS][n % 3], &format!("v{}", n % 7))),
         4 => drop(world.sign_in(agent)),
         5 => drop(world.act(Action::SignOut { agent: agent.into() })),
         6 => drop(world.act(Action::Pause { agent: agent.into(), reason: String::new() })),
         7 => world.advance(n as u64 * 500),
         8 => match world.state(|state| state.calls.keys().next().copied()) {
-            Some(call) => world.leaves(call),
+            Some(call) => world.caller_hangs_up(call),
             None => {
                 world.call("anonymous", "4008");
             }
@@ -168,11 +168,11 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(8))]
 
     #[test]
-    fn a_restarted_node_routes_like_the_others(steps in prop::collection::vec((0..25_u8, 0..120_usize), 60)) {
-        let mut world = staffed(&["amy", "bob"]);
-        let mut ids = vec![write(&mut world, CHAT, "first")];
+    fn restarted_replica_routes_identically(steps in prop::collection::vec((0..25_u8, 0..120_usize), 60)) {
+        let mut world = staffed_world(&["amy", "bob"]);
+        let mut ids = vec![customer_writes(&mut world, CHAT, "first")];
         for (kind, n) in steps {
-            let (mut restarted, from) = (Copy::restored(&world.copy.rows), world.log.len());
+            let (mut restarted, from) = (Replica::restored(&world.replica.rows), world.log.len());
             random_step(&mut world, &mut ids, kind, n);
             for (meta, batch) in &world.log[from..] {
                 restarted.apply(*meta, batch);
@@ -185,8 +185,8 @@ proptest! {
                 let counted = state.conversations.values().filter(|row| row.queue_entry().is_some() && !row.counts.is_revisit);
                 counted.filter(|row| row.medium() == medium && row.queue.as_str() == "support").count()
             });
-            let tally = tally(&world, medium, "support");
-            prop_assert_eq!(tally.entered, tally.departures() + waiting as u64);
+            let counters = queue_counters(&world, medium, "support");
+            prop_assert_eq!(counters.entered, counters.departures() + waiting as u64);
         }
     }
 }

@@ -9,7 +9,7 @@ use strowger_model::limits::SMS_REDELIVERY_MS;
 use strowger_model::outbound::task::read_opt_out;
 use strowger_model::site::AccountSpec;
 
-use crate::harness::{World, refusal, site, tenant};
+use crate::harness::{World, expect_rejection, site, tenant};
 
 const ACCOUNT: &str = "sms:main";
 const NUMBER: &str = "+4915112345670";
@@ -58,7 +58,7 @@ fn send(world: &mut World, to: &str, length: usize) -> Reply {
 }
 
 #[test]
-fn a_redelivery_is_dropped_but_a_reused_reference_is_not() {
+fn redelivery_is_dropped_but_reused_reference_is_not() {
     let mut world = world();
     assert_eq!(store(&mut world, &[(2, "b"), (2, "b"), (1, "a")]), [b"ab"]);
     let id = world.state(|state| *state.sms_parts.keys().next().expect("stored"));
@@ -71,24 +71,24 @@ fn a_redelivery_is_dropped_but_a_reused_reference_is_not() {
 }
 
 #[test]
-fn an_opt_out_also_stops_what_is_in_the_outbox() {
+fn opt_out_also_blocks_queued_messages() {
     let mut world = world();
     let Reply::Conversation(queued) = send(&mut world, NUMBER, 1_600) else { panic!("expected the message to be queued") };
     change(&mut world, ConversationChange::Sms(SmsChange::Stop(ACCOUNT.into(), NUMBER.parse().expect("a number"))));
     change(&mut world, ConversationChange::Claim { account: ACCOUNT.into(), max: 1, lease_ms: 1_000, resend: false });
     assert_eq!(
-        read::message(&world.copy.rows, queued.message).map(|message| message.status),
+        read::message(&world.replica.rows, queued.message).map(|message| message.status),
         Some(MessageStatus::Failed)
     );
     for (to, length, reason) in
         [(NUMBER, 1, "do-not-call"), ("+4915112345671", 1_601, "limit is 1600"), ("+8613800138000", 1, "destinations")]
     {
-        assert!(refusal(&send(&mut world, to, length)).to_string().contains(reason), "{reason}");
+        assert!(expect_rejection(&send(&mut world, to, length)).to_string().contains(reason), "{reason}");
     }
 }
 
 #[test]
-fn start_lifts_only_what_stop_added() {
+fn start_keyword_only_undoes_a_stop_keyword() {
     let number = NUMBER.parse().expect("a number");
     for (steps, is_listed) in [
         ("start", false),
@@ -109,17 +109,17 @@ fn start_lifts_only_what_stop_added() {
                 "start" => change(&mut world, ConversationChange::Sms(SmsChange::Start(account, number))),
                 _ => crate::crm::customers::crm(
                     &mut world,
-                    CrmChange::Task(TaskChange::OptOut(vec![NewOptOut { number, why: verb.to_owned(), call: None }])),
+                    CrmChange::Task(TaskChange::OptOut(vec![NewOptOut { number, reason: verb.to_owned(), call: None }])),
                 ),
             };
         }
-        let entry = read_opt_out(&world.copy.rows, &tenant(), number);
+        let entry = read_opt_out(&world.replica.rows, &tenant(), number);
         assert_eq!(entry.is_some(), is_listed, "{steps}");
     }
 }
 
 #[test]
-fn accepted_parts_and_their_receipts_outlast_an_attempt() {
+fn accepted_parts_and_receipts_survive_a_retry() {
     let claim = || ConversationChange::Claim { account: ACCOUNT.into(), max: 1, lease_ms: 1_000, resend: false };
     let receipt = |part: &str, error: Option<&str>| ConversationChange::Receipt {
         account: ACCOUNT.into(),
@@ -130,7 +130,7 @@ fn accepted_parts_and_their_receipts_outlast_an_attempt() {
         let mut world = world();
         let Reply::Conversation(queued) = send(&mut world, NUMBER, 100) else { panic!("expected the message to be queued") };
         let id = queued.message;
-        let stored = |world: &World| read::message(&world.copy.rows, id).expect("stored");
+        let stored = |world: &World| read::message(&world.replica.rows, id).expect("stored");
         let settle = |result| ConversationChange::Settle(ACCOUNT.into(), id, result);
         let accepted = SmsChange::Accepted(ACCOUNT.into(), id, vec!["a".to_owned()]);
         let retry = SendResult::Retry { after_ms: 0, error: "throttled".to_owned() };

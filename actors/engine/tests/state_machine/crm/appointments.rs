@@ -11,16 +11,16 @@ use strowger_model::crm::{Channel, Direction};
 use strowger_model::ids::CaseId;
 use strowger_model::time::TimeMs;
 
-use crate::crm::cases::{self, case, for_lee, open, turn};
+use crate::crm::cases::{self, case, case_for_lee, open, set_state};
 use crate::crm::customers::{crm, timeline};
 use crate::harness::{World, site};
-use crate::rows::Copy;
+use crate::rows::Replica;
 
 const HOUR: u64 = 3_600_000;
 const FULL: Result<(), AppointmentError> = Err(AppointmentError::SlotFull);
 
 /// A station with one slot per hour, and three repair cases.
-fn workshop() -> (World, [CaseId; 3]) {
+fn workshop_world() -> (World, [CaseId; 3]) {
     let mut site = site();
     let station = StationSpec {
         remind: Some(SlaDuration::hours(2)),
@@ -29,7 +29,7 @@ fn workshop() -> (World, [CaseId; 3]) {
     };
     site.records.stations.insert("north".to_owned(), station);
     let mut world = cases::world(site);
-    let ids = [(); 3].map(|()| open(&mut world, for_lee("repair")));
+    let ids = [(); 3].map(|()| open(&mut world, case_for_lee("repair")));
     (world, ids)
 }
 
@@ -45,13 +45,13 @@ fn change(world: &mut World, id: CaseId, change: AppointmentChange) -> Result<()
     }
 }
 
-fn events(world: &World, kind: &str) -> usize {
+fn event_count(world: &World, kind: &str) -> usize {
     world.events().iter().filter(|event| event.kind == kind).count()
 }
 
 #[test]
-fn last_place_is_booked_once() {
-    let (mut world, [a, b, _]) = workshop();
+fn slot_cannot_be_double_booked() {
+    let (mut world, [a, b, _]) = workshop_world();
     let at = world.now + 5 * HOUR;
     for (id, request, expected) in [
         (a, Book(slot(world.now)), Err(AppointmentError::SlotStarted)),
@@ -73,51 +73,51 @@ fn last_place_is_booked_once() {
     ] {
         assert_eq!(change(&mut world, id, request.clone()), expected, "{id} {request:?}");
     }
-    assert_eq!(events(&world, "case.appointment_booked"), 2);
+    assert_eq!(event_count(&world, "case.appointment_booked"), 2);
     assert_eq!(case(&world, a).appointments.len(), 1);
 }
 
 #[test]
 fn cancelling_closing_and_deleting_free_the_slot() {
-    let (mut world, [a, b, c]) = workshop();
+    let (mut world, [a, b, c]) = workshop_world();
     let book = Book(slot(world.now + HOUR));
     assert_eq!(change(&mut world, a, book.clone()), Ok(()));
     assert_eq!(change(&mut world, a, Cancel), Ok(()));
     assert_eq!(change(&mut world, b, book.clone()), Ok(()));
-    turn(&mut world, b, CaseState::Closed);
+    set_state(&mut world, b, CaseState::Closed);
     assert_eq!(change(&mut world, b, book.clone()), Err(AppointmentError::CaseClosed));
     assert_eq!(change(&mut world, c, book.clone()), Ok(()));
     crm(&mut world, CrmChange::DeleteCase { case: c });
     assert_eq!(change(&mut world, a, book), Ok(()));
-    assert_eq!(events(&world, "case.appointment_cancelled"), 2);
+    assert_eq!(event_count(&world, "case.appointment_cancelled"), 2);
 }
 
 #[test]
 fn reminder_and_no_show_follow_a_reschedule_and_a_failover() {
-    let (mut world, [id, ..]) = workshop();
+    let (mut world, [id, ..]) = workshop_world();
     let now = world.now;
     assert_eq!(change(&mut world, id, Book(slot(now + 3 * HOUR))), Ok(()));
     assert_eq!(change(&mut world, id, Reschedule(slot(now + 5 * HOUR))), Ok(()));
     world.advance(2 * HOUR);
-    assert_eq!(events(&world, "case.appointment_reminder"), 0);
-    world.copy = Copy::restored(&world.copy.rows);
+    assert_eq!(event_count(&world, "case.appointment_reminder"), 0);
+    world.replica = Replica::restored(&world.replica.rows);
     world.advance(HOUR);
-    assert_eq!(events(&world, "case.appointment_reminder"), 1);
+    assert_eq!(event_count(&world, "case.appointment_reminder"), 1);
     world.advance(3 * HOUR);
     assert!(case(&world, id).booking().is_some());
     world.advance(HOUR);
     assert_eq!(case(&world, id).appointments[0].state, AppointmentState::NoShow);
-    assert_eq!(events(&world, "case.appointment_no_show"), 1);
+    assert_eq!(event_count(&world, "case.appointment_no_show"), 1);
     for _ in 0..2 {
         assert_eq!(change(&mut world, id, Complete), Ok(()));
     }
-    let channels: Vec<Channel> = timeline(&world, "lee").iter().map(|one| one.channel).collect();
+    let channels: Vec<Channel> = timeline(&world, "lee").iter().map(|interaction| interaction.channel).collect();
     assert_eq!(channels, [Channel::Visit]);
 }
 
 #[test]
 fn visit_with_a_known_reference_is_replaced() {
-    let (mut world, _) = workshop();
+    let (mut world, _) = workshop_world();
     for (reference, ago, expected) in [("a", 9, 1), ("a", 5, 1), ("b", 5, 2)] {
         let visit = OnSiteVisit {
             customer: "lee".into(),

@@ -17,7 +17,7 @@ use strowger_state::operations::restore_commands;
 
 use crate::cluster::clock::boot_a_year_ahead;
 use crate::crm::appointments::slot;
-use crate::crm::cases::{case, edit, for_lee, open, turn};
+use crate::crm::cases::{case, edit, case_for_lee, open, set_state};
 use crate::crm::customers::{LEE, crm, profile, put};
 use crate::harness::{World, tenant};
 use crate::outbound::tasks::{check_counts, world_with};
@@ -56,14 +56,14 @@ fn sms(on: CaseTrigger, text: &str) -> CaseAction {
 
 fn texts(world: &World, id: CaseId) -> Vec<String> {
     let text = |run: ActionRun| match run.result? {
-        ActionResult::Done(made) => Some(read::message(&world.copy.rows, MessageId::parse(&made)?)?.content.text),
+        ActionResult::Done(message_id) => Some(read::message(&world.replica.rows, MessageId::parse(&message_id)?)?.content.text),
         ActionResult::Skipped(_) => None,
     };
     case(world, id).actions.into_iter().filter_map(text).collect()
 }
 
 fn job_state(world: &World, run: &ActionRun) -> Option<JobState> {
-    Some(run.queue().row(&world.copy.rows, &run.item())?.status.state)
+    Some(run.queue().row(&world.replica.rows, &run.item())?.status.state)
 }
 
 fn complete(world: &mut World, run: &ActionRun, order: &str) -> Reply {
@@ -74,7 +74,7 @@ fn complete(world: &mut World, run: &ActionRun, order: &str) -> Reply {
 fn response_is_stored_once_and_starts_the_next_action() {
     let next = CaseAction { on: None, after: Some("order".to_owned()), ..sms(CaseTrigger::Opened, "Order {order}") };
     let mut world = world(vec![action("order", CaseTrigger::Opened, CaseEffect::Webhook("erp".into())), next]);
-    let id = open(&mut world, for_lee("repair"));
+    let id = open(&mut world, case_for_lee("repair"));
     let run = case(&world, id).actions.remove(0);
     assert_eq!(job_state(&world, &run), Some(JobState::Pending));
     assert_eq!(complete(&mut world, &run, "7"), Reply::Done);
@@ -87,9 +87,9 @@ fn response_is_stored_once_and_starts_the_next_action() {
 }
 
 #[test]
-fn failed_action_is_a_dead_letter_until_its_case_is_corrected_or_deleted() {
+fn failed_action_is_dead_lettered_until_case_changes() {
     let mut world = world(vec![sms(CaseTrigger::Opened, "Part {part}")]);
-    let ids = [(); 2].map(|()| open(&mut world, for_lee("repair")));
+    let ids = [(); 2].map(|()| open(&mut world, case_for_lee("repair")));
     let [run, other] = ids.map(|id| case(&world, id).actions.remove(0));
     assert_eq!(job_state(&world, &run), Some(JobState::Failed));
     let fields = [("part".to_owned(), "pump".to_owned())].into();
@@ -108,7 +108,7 @@ fn imported_case_skips_only_its_opening_actions() {
         sms(CaseTrigger::Opened, "Hello"),
         action("escalate", CaseTrigger::Overdue, CaseEffect::Assign(owner.clone())),
     ]);
-    let id = open(&mut world, NewCase { skip_actions: true, ..for_lee("repair") });
+    let id = open(&mut world, NewCase { skip_actions: true, ..case_for_lee("repair") });
     assert!(case(&world, id).actions.is_empty());
     world.advance(3 * HOUR);
     let case = case(&world, id);
@@ -116,14 +116,14 @@ fn imported_case_skips_only_its_opening_actions() {
 }
 
 #[test]
-fn restore_repeats_no_action_of_the_old_cluster() {
+fn restore_does_not_repeat_actions() {
     let mut world = world(vec![
         action("order", CaseTrigger::Opened, CaseEffect::Webhook("erp".into())),
         sms(CaseTrigger::Overdue, "Sorry"),
     ]);
-    let missed = open(&mut world, for_lee("repair"));
+    let missed = open(&mut world, case_for_lee("repair"));
     let due = Some(TimeMs(world.now + 3 * HOUR));
-    let later = open(&mut world, NewCase { due, ..for_lee("repair") });
+    let later = open(&mut world, NewCase { due, ..case_for_lee("repair") });
     for command in restore_commands(TimeMs(world.now + 2 * HOUR)) {
         world.propose(command);
     }
@@ -135,7 +135,7 @@ fn restore_repeats_no_action_of_the_old_cluster() {
 }
 
 #[test]
-fn actions_without_a_recipient_or_for_another_client_are_skipped() {
+fn actions_without_recipient_or_for_another_client_are_skipped() {
     let mut world = world(vec![
         sms(CaseTrigger::Opened, "Hello"),
         action("post", CaseTrigger::Opened, CaseEffect::Webhook("acme".into())),
@@ -149,9 +149,9 @@ fn actions_without_a_recipient_or_for_another_client_are_skipped() {
 fn closing_ends_the_callback_but_not_the_survey_task() {
     let mut world = world(vec![action("survey", CaseTrigger::Closed, CaseEffect::Task("check".into()))]);
     let call_back = Some(TimeMs(world.now + HOUR));
-    let id = open(&mut world, NewCase { call_back, ..for_lee("repair") });
+    let id = open(&mut world, NewCase { call_back, ..case_for_lee("repair") });
     for _ in 0..2 {
-        turn(&mut world, id, CaseState::Closed);
+        set_state(&mut world, id, CaseState::Closed);
     }
     assert_eq!(case(&world, id).actions.len(), 1);
     assert_eq!(check_counts(&world).remaining(), 1);
@@ -173,12 +173,12 @@ fn emails_go_to_the_customer_or_a_valid_third_party() {
     let mut lee = profile("lee", &[LEE]);
     lee.fields.insert("email".to_owned(), "lee@example.com".to_owned());
     put(&mut world, lee);
-    let id = open(&mut world, for_lee("repair"));
+    let id = open(&mut world, case_for_lee("repair"));
     let runs = case(&world, id).actions;
     for (run, address) in runs.iter().zip(["lee@example.com", "dealer@example.com"]) {
-        let Some(ActionResult::Done(made)) = &run.result else { panic!("{run:?}") };
-        let message = MessageId::parse(made).expect("a message");
-        let row = read::conversation(&world.copy.rows, message.conversation).expect("stored");
+        let Some(ActionResult::Done(message_id)) = &run.result else { panic!("{run:?}") };
+        let message = MessageId::parse(message_id).expect("a message");
+        let row = read::conversation(&world.replica.rows, message.conversation).expect("stored");
         assert_eq!(row.party.address, address);
         assert_eq!(row.subject, format!("Repair {id}"));
         assert_eq!(row.customer, Some("lee".into()));
@@ -194,7 +194,7 @@ fn rescheduling_cancels_the_reminder_task() {
     let chained = CaseAction { on: None, after: Some("sms".to_owned()), ..direct.clone() };
     for call in [direct, chained] {
         let mut world = world(vec![sms(trigger, "See you"), call]);
-        let (id, now) = (open(&mut world, for_lee("repair")), world.now);
+        let (id, now) = (open(&mut world, case_for_lee("repair")), world.now);
         for (change, hours) in [
             (AppointmentChange::Book(slot(now + 3 * HOUR)), 1),
             (AppointmentChange::Reschedule(slot(now + 5 * HOUR)), 2),
@@ -209,18 +209,18 @@ fn rescheduling_cancels_the_reminder_task() {
 }
 
 #[test]
-fn clock_jump_withholds_outbound_actions_until_the_date_is_confirmed() {
+fn clock_jump_holds_outbound_actions_until_confirmed() {
     let mut world = world(vec![
         sms(CaseTrigger::Overdue, "Sorry"),
         action("post", CaseTrigger::Overdue, CaseEffect::Webhook("erp".into())),
         action("escalate", CaseTrigger::Overdue, CaseEffect::Assign(CaseOwner::Agent("bob".into()))),
     ]);
-    let missed = open(&mut world, for_lee("repair"));
+    let missed = open(&mut world, case_for_lee("repair"));
     boot_a_year_ahead(&mut world);
     world.advance(2 * HOUR);
     world.propose(Command::ConfirmDate(TimeMs(world.now)));
     let due = Some(TimeMs(world.now + HOUR));
-    let later = open(&mut world, NewCase { due, ..for_lee("repair") });
+    let later = open(&mut world, NewCase { due, ..case_for_lee("repair") });
     world.advance(2 * HOUR);
     let runs = case(&world, missed).actions;
     let states: Vec<_> = runs.iter().map(|run| job_state(&world, run)).collect();
@@ -235,18 +235,18 @@ fn once_per_repeats_an_action_only_for_a_new_value() {
         once_per: Some("{part}".to_owned()),
         ..action("order", CaseTrigger::Waiting, CaseEffect::Webhook("erp".into()))
     }]);
-    let id = open(&mut world, for_lee("repair"));
+    let id = open(&mut world, case_for_lee("repair"));
     let trigger = |world: &mut World, part: &str| {
         let fields = [("part".to_owned(), part.to_owned())].into();
         edit(world, CaseEdit { case: id, fields, ..CaseEdit::default() });
-        turn(world, id, CaseState::Waiting);
-        turn(world, id, CaseState::Open);
+        set_state(world, id, CaseState::Waiting);
+        set_state(world, id, CaseState::Open);
         case(world, id).actions.pop().filter(|run| job_state(world, run).is_some())
     };
     let is_obsolete = |world: &World, run: &ActionRun| {
         let site = world.state(|state| state.first_site().expect("a site").site.clone());
         let action = site.case_actions().next().expect("an action");
-        action.obsolete_reason(&world.copy.rows, (&site, &case(world, id)), &run.item()).is_some()
+        action.obsolete_reason(&world.replica.rows, (&site, &case(world, id)), &run.item()).is_some()
     };
     let [typo, run] = ["typo", "pump"].map(|part| trigger(&mut world, part).expect("a job"));
     assert!(is_obsolete(&world, &typo) && !is_obsolete(&world, &run));
@@ -254,7 +254,7 @@ fn once_per_repeats_an_action_only_for_a_new_value() {
     assert_eq!(complete(&mut world, &run, "7"), Reply::Done);
     assert_eq!(trigger(&mut world, "pump"), None);
     let run = trigger(&mut world, "seal").expect("a job");
-    turn(&mut world, id, CaseState::Closed);
+    set_state(&mut world, id, CaseState::Closed);
     assert!(is_obsolete(&world, &run));
 }
 
@@ -264,7 +264,7 @@ fn delayed_confirmation_is_sent_only_for_the_current_booking() {
     use MessageStatus::{Failed, Sending};
 
     let mut world = world(vec![sms(CaseTrigger::Booked, "Booked")]);
-    let (id, at) = (open(&mut world, for_lee("repair")), world.now + 5 * HOUR);
+    let (id, at) = (open(&mut world, case_for_lee("repair")), world.now + 5 * HOUR);
     for change in [Book(slot(at)), Cancel, Book(slot(at)), Reschedule(slot(at + HOUR))] {
         crm(&mut world, CrmChange::Appointment(id, change));
     }
@@ -276,7 +276,7 @@ fn delayed_confirmation_is_sent_only_for_the_current_booking() {
     };
     world.propose(Command::Conversation { tenant: tenant(), change: Box::new(change) });
     let status = |run: ActionRun| match run.result? {
-        ActionResult::Done(made) => Some(read::message(&world.copy.rows, MessageId::parse(&made)?)?.status),
+        ActionResult::Done(message_id) => Some(read::message(&world.replica.rows, MessageId::parse(&message_id)?)?.status),
         ActionResult::Skipped(_) => None,
     };
     let statuses: Vec<_> = case(&world, id).actions.into_iter().filter_map(status).collect();
@@ -287,9 +287,9 @@ fn delayed_confirmation_is_sent_only_for_the_current_booking() {
 fn reversing_a_trigger_cancels_its_task() {
     let task = |name, on| action(name, on, CaseEffect::Task("check".into()));
     let mut world = world(vec![task("survey", CaseTrigger::Closed), task("rebook", CaseTrigger::NoShow)]);
-    let id = open(&mut world, for_lee("repair"));
+    let id = open(&mut world, case_for_lee("repair"));
     for (state, tasks) in [(CaseState::Closed, 1), (CaseState::Open, 0)] {
-        turn(&mut world, id, state);
+        set_state(&mut world, id, state);
         assert_eq!(check_counts(&world).remaining(), tasks);
     }
     let book = |hours| AppointmentChange::Book(slot(world.now + hours * HOUR));
@@ -314,7 +314,7 @@ fn corrected_customer_is_texted_on_their_mobile() {
         sms(CaseTrigger::Waiting, "{number}"),
     ]);
     put(&mut world, profile("kim", &["+493062340001", "+4915162340002"]));
-    let id = open(&mut world, NewCase { number: LEE.parse().ok(), ..for_lee("repair") });
+    let id = open(&mut world, NewCase { number: LEE.parse().ok(), ..case_for_lee("repair") });
     assert_eq!(check_counts(&world).remaining(), 1);
     edit(
         &mut world,
@@ -323,15 +323,15 @@ fn corrected_customer_is_texted_on_their_mobile() {
     assert_eq!(check_counts(&world).remaining(), 0);
     assert_eq!(texts(&world, id), ["+493062340001"]);
     let account = AccountId::new(Medium::Sms, "main");
-    assert!(read::latest(&world.copy.rows, &tenant(), &account, "+4915162340002").is_some());
+    assert!(read::latest(&world.replica.rows, &tenant(), &account, "+4915162340002").is_some());
 }
 
 #[test]
-fn third_partys_reply_is_not_the_customers() {
+fn third_party_reply_is_not_linked_to_the_customer() {
     let (technician, account) = ("+4915162340009", AccountId::new(Medium::Sms, "main"));
     let mut world =
         world(vec![CaseAction { to: Some(technician.to_owned()), ..sms(CaseTrigger::Opened, "Visit {name}") }]);
-    open(&mut world, for_lee("repair"));
+    open(&mut world, case_for_lee("repair"));
     let from = ConversationParty { address: technician.to_owned(), name: String::new(), claimed: String::new() };
     let reply = InboundMessage {
         account: account.clone(),
@@ -340,8 +340,8 @@ fn third_partys_reply_is_not_the_customers() {
         ..InboundMessage::default()
     };
     world.propose(Command::Conversation { tenant: tenant(), change: Box::new(ConversationChange::Receive(reply)) });
-    let id = open(&mut world, for_lee("repair"));
+    let id = open(&mut world, case_for_lee("repair"));
     assert_eq!(texts(&world, id).len(), 1);
-    let row = read::latest(&world.copy.rows, &tenant(), &account, technician).expect("the reply");
+    let row = read::latest(&world.replica.rows, &tenant(), &account, technician).expect("the reply");
     assert_eq!((row.customer, row.case, row.messages), (None, None, 1));
 }

@@ -24,27 +24,27 @@ use strowger_model::time::TimeMs;
 use strowger_state::crm::personal_data::{ErasureAction, SubjectScanner, searched_tables};
 
 use crate::crm::customers::{LEE, crm, profile, put};
-use crate::harness::{World, refusal, tenant};
+use crate::harness::{World, expect_rejection, tenant};
 use crate::outbound::tasks;
-use crate::rows::Copy;
+use crate::rows::Replica;
 use crate::site::agent_key;
-use crate::voicemail::mailbox::{house, leaves_message};
+use crate::voicemail::mailbox::{voicemail_site, leave_message};
 
 const ANNA: &str = "+8613912345678";
 const ID: &str = "C-anna-7";
 
 /// Amy is signed in. Her queue records calls, has a mailbox and offers callbacks.
 fn world() -> World {
-    let mut site = house();
+    let mut site = voicemail_site();
     let support = site.queues.get_mut(&QueueName::from("support"));
     support.expect("a configured queue").record = Some(RecordRule::Always);
     let campaigns = &mut site.records.campaigns;
     campaigns.insert("check".into(), CampaignSpec::default());
-    let leads_on = AgentScriptChoice { label: "moves house".to_owned(), go: "why".to_owned() };
-    let why = AgentScriptStep { id: "why".to_owned(), say: "Why do you leave us?".to_owned(), choices: vec![leads_on] };
-    let steps = vec![why];
-    let guides = &mut site.workplace.guides;
-    guides.insert("leaving".to_owned(), AgentScriptSpec { steps });
+    let choice = AgentScriptChoice { label: "moves house".to_owned(), go: "why".to_owned() };
+    let step = AgentScriptStep { id: "why".to_owned(), say: "Why do you leave us?".to_owned(), choices: vec![choice] };
+    let steps = vec![step];
+    let scripts = &mut site.desktop.agent_scripts;
+    scripts.insert("leaving".to_owned(), AgentScriptSpec { steps });
     let mut world = World::with_site(site);
     world.register("1001", "desk", 36_000);
     world.sign_in("amy");
@@ -55,7 +55,7 @@ fn world() -> World {
 }
 
 /// Completes a one-minute call between Anna and Amy.
-fn talk(world: &mut World) -> CallId {
+fn completed_call(world: &mut World) -> CallId {
     let call = world.call(ANNA, "4008");
     world.agent_answers(call);
     let note = Action::Note {
@@ -65,25 +65,25 @@ fn talk(world: &mut World) -> CallId {
     };
     assert_eq!(world.act(note), Reply::Done);
     world.advance(60_000);
-    world.leaves(call);
+    world.caller_hangs_up(call);
     world.advance(20_000);
     call
 }
 
-pub fn begins(world: &mut World, customer: Option<&str>, number: Option<&str>) -> Reply {
-    let has_key = world.copy.rows.scan(Table::Secret, &[], None, usize::MAX);
-    let has_key = has_key.iter().any(|(key, _)| key.ends_with(b"erased people"));
-    let wish = EraseRequest {
+pub fn request_erasure(world: &mut World, customer: Option<&str>, number: Option<&str>) -> Reply {
+    let secrets = world.replica.rows.scan(Table::Secret, &[], None, usize::MAX);
+    let has_key = secrets.iter().any(|(key, _)| key.ends_with(b"erased people"));
+    let request = EraseRequest {
         customer: customer.map(CustomerId::from),
         number: number.map(|number| number.parse().expect("a number")),
-        marks: vec![[7; 16]],
+        tombstones: vec![[7; 16]],
         key: if has_key { Vec::new() } else { vec![1] },
         ..EraseRequest::default()
     };
-    crm(world, CrmChange::Erase(wish))
+    crm(world, CrmChange::Erase(request))
 }
 
-pub fn begun(reply: Reply) -> ErasureId {
+pub fn erasure_id(reply: Reply) -> ErasureId {
     match reply {
         Reply::Erasure { id } => id,
         other => panic!("erasure refused: {other:?}"),
@@ -91,56 +91,56 @@ pub fn begun(reply: Reply) -> ErasureId {
 }
 
 /// The rows of `table` that mention the subject, as a node's scan finds them.
-fn found(world: &World, id: ErasureId, table: Table) -> Vec<ErasureMatch> {
-    let (person, site) = world.state(|state| {
-        let person = state.erasures[&id].person.clone();
+fn find_matches(world: &World, id: ErasureId, table: Table) -> Vec<ErasureMatch> {
+    let (subject, site) = world.state(|state| {
+        let subject = state.erasures[&id].subject.clone();
         let site = state.site(&tenant()).map(Arc::clone);
-        (person.expect("erasure in progress"), site.expect("an applied site"))
+        (subject.expect("erasure in progress"), site.expect("an applied site"))
     });
-    let (tenant, rows) = (tenant(), &world.copy.rows);
-    let traces = SubjectScanner::new(&tenant, &site, &person);
+    let (tenant, rows) = (tenant(), &world.replica.rows);
+    let scanner = SubjectScanner::new(&tenant, &site, &subject);
     let page = rows.scan(table, &[], None, usize::MAX).into_iter();
-    let speaks = page.filter(|(key, value)| traces.action_for(rows, table, key, value) != ErasureAction::Stays);
-    speaks.map(|(key, _)| ErasureMatch::new(table, key)).collect()
+    let matching = page.filter(|(key, value)| scanner.action_for(rows, table, key, value) != ErasureAction::Keep);
+    matching.map(|(key, _)| ErasureMatch::new(table, key)).collect()
 }
 
-fn portion(erasure: ErasureId, found: &[ErasureMatch], is_last: bool) -> CrmChange {
-    CrmChange::EraseOn(EraseBatch { erasure, found: found.to_vec(), next: found.last().filter(|_| !is_last).cloned() })
+fn erase_batch(erasure: ErasureId, matches: &[ErasureMatch], is_last: bool) -> CrmChange {
+    CrmChange::ContinueErasure(EraseBatch { erasure, matches: matches.to_vec(), next: matches.last().filter(|_| !is_last).cloned() })
 }
 
 /// Advances the erasure until the customer record is deleted.
-pub fn card_goes(world: &mut World, id: ErasureId) {
-    while world.state(|state| !state.erasures[&id].is_card_gone) {
-        assert_eq!(crm(world, portion(id, &[], true)), Reply::More);
+pub fn erase_customer_record(world: &mut World, id: ErasureId) {
+    while world.state(|state| !state.erasures[&id].is_customer_deleted) {
+        assert_eq!(crm(world, erase_batch(id, &[], true)), Reply::More);
     }
 }
 
 /// Drives an erasure to completion, as a node would.
-pub fn goes_on(world: &mut World, id: ErasureId) {
-    card_goes(world, id);
+pub fn finish_erasure(world: &mut World, id: ErasureId) {
+    erase_customer_record(world, id);
     for table in searched_tables() {
-        for some in found(world, id, table).chunks(2) {
-            assert_eq!(crm(world, portion(id, some, false)), Reply::More);
+        for chunk in find_matches(world, id, table).chunks(2) {
+            assert_eq!(crm(world, erase_batch(id, chunk, false)), Reply::More);
         }
     }
-    assert_eq!(crm(world, portion(id, &[], true)), Reply::Done);
+    assert_eq!(crm(world, erase_batch(id, &[], true)), Reply::Done);
 }
 
 /// Erases a customer, and checks the receipt against the preview.
 pub fn erase_as_previewed(world: &mut World, customer: &str) -> ErasureId {
-    let (tenant, rows) = (tenant(), &world.copy.rows);
+    let (tenant, rows) = (tenant(), &world.replica.rows);
     let site = world.state(|state| Arc::clone(&state.sites[&tenant].site));
-    let known = read_customer(rows, &tenant, &customer.into()).expect("a customer");
-    let shared = shared_addresses(rows, &site, &known, SharedAddresses::new());
+    let stored = read_customer(rows, &tenant, &customer.into()).expect("a customer");
+    let shared = shared_addresses(rows, &site, &stored, SharedAddresses::new());
     let mut preview =
-        SubjectScanner::new(&tenant, &site, &DataSubject::scoped(rows, &known, shared)).preview(rows).erased;
-    crate::encoding::tables::assert_as_declared(&world.copy, "before the erasure");
-    let id = begun(begins(world, Some(customer), None));
-    goes_on(world, id);
-    crate::encoding::tables::assert_as_declared(&world.copy, "after the erasure");
+        SubjectScanner::new(&tenant, &site, &DataSubject::scoped(rows, &stored, shared)).preview(rows).erased;
+    crate::encoding::tables::assert_as_declared(&world.replica, "before the erasure");
+    let id = erasure_id(request_erasure(world, Some(customer), None));
+    finish_erasure(world, id);
+    crate::encoding::tables::assert_as_declared(&world.replica, "after the erasure");
     let mut receipt = erasure(world, id).tables;
     // The erasure also redacts its own events.
-    let [expected, events] = [&mut preview, &mut receipt].map(|all| all.remove("event").unwrap_or_default().redacted);
+    let [expected, events] = [&mut preview, &mut receipt].map(|tables| tables.remove("event").unwrap_or_default().redacted);
     assert!(expected < events);
     assert_eq!(receipt, preview);
     id
@@ -151,46 +151,46 @@ fn erasure(world: &World, id: ErasureId) -> ErasureRow {
 }
 
 /// Each occurrence of one of `needles` in any row, with its table.
-fn naming(world: &World, wanted: &[&[u8]]) -> Vec<(Table, String)> {
-    let has = |bytes: &[u8], part: &[u8]| bytes.windows(part.len()).any(|place| place == part);
+fn find_mentions(world: &World, needles: &[&[u8]]) -> Vec<(Table, String)> {
+    let contains = |bytes: &[u8], needle: &[u8]| bytes.windows(needle.len()).any(|window| window == needle);
     let mut found = Vec::new();
     for table in Table::ALL {
-        for (key, value) in world.copy.rows.scan(table, &[], None, usize::MAX) {
-            let there = wanted.iter().filter(|part| has(&key, part) || has(&value, part));
-            let there = there.map(|part| (table, String::from_utf8_lossy(part).into_owned()));
-            found.extend(there);
+        for (key, value) in world.replica.rows.scan(table, &[], None, usize::MAX) {
+            let hits = needles.iter().filter(|needle| contains(&key, needle) || contains(&value, needle));
+            let hits = hits.map(|needle| (table, String::from_utf8_lossy(needle).into_owned()));
+            found.extend(hits);
         }
     }
     found
 }
 
 /// Asserts that no row contains any of `needles`.
-pub fn is_unnamed(world: &World, wanted: &[&[u8]]) {
-    let found = naming(world, wanted);
+pub fn assert_not_mentioned(world: &World, needles: &[&[u8]]) {
+    let found = find_mentions(world, needles);
     assert!(found.is_empty(), "{found:?}");
 }
 
 #[test]
-fn no_row_names_somebody_who_was_erased() {
+fn no_row_mentions_an_erased_person() {
     let mut world = world();
     let mut ben = profile("ben", &[LEE]);
-    let words = "call 139 1234 5678 if nobody answers".to_owned();
-    ben.fields.insert("sister".to_owned(), words);
+    let text = "call 139 1234 5678 if nobody answers".to_owned();
+    ben.fields.insert("sister".to_owned(), text);
     ben.name = "Ben, brother of 13912345678".to_owned();
     put(&mut world, ben);
     // An edit leaves a history version and an audit entry.
     let mut anna = profile(ID, &[ANNA]);
     anna.name = "Anna Quill-Lee".to_owned();
     let edit = CrmChange::Put { profile: anna, expected: None };
-    world.propose(Command::Given(AuthoredCommand {
+    world.propose(Command::Authored(AuthoredCommand {
         author: Author::Admin { renewals: 0 },
-        what: "customer edit".to_owned(),
-        on: ID.to_owned(),
+        operation: "customer edit".to_owned(),
+        target: ID.to_owned(),
         command: Box::new(Command::Crm { id: String::new(), tenant: tenant(), change: edit }),
         reason: None,
         idempotency: None,
     }));
-    let sold = RecordContent {
+    let purchase = RecordContent {
         kind: "purchase".into(),
         id: "P1".into(),
         customer: Some(ID.into()),
@@ -198,113 +198,113 @@ fn no_row_names_somebody_who_was_erased() {
         fields: [("price".to_owned(), "499".to_owned())].into(),
     };
     let expected = None;
-    let content = sold;
-    let sold = crm(&mut world, CrmChange::PutRecord { content, expected });
-    assert!(matches!(sold, Reply::Record { .. }), "{sold:?}");
-    let (served, out) = (talk(&mut world), world.call("1005", &format!("0{ANNA}")));
-    world.leaves(out);
+    let content = purchase;
+    let purchase = crm(&mut world, CrmChange::PutRecord { content, expected });
+    assert!(matches!(purchase, Reply::Record { .. }), "{purchase:?}");
+    let (served, outbound) = (completed_call(&mut world), world.call("1005", &format!("0{ANNA}")));
+    world.caller_hangs_up(outbound);
     world.act(Action::SignOut { agent: agent_key("amy").1 });
-    let gave_up = world.call(ANNA, "4008");
+    let abandoned = world.call(ANNA, "4008");
     world.advance(10_000);
-    world.leaves(gave_up);
-    leaves_message(&mut world, ANNA, "5000", 3_000);
-    let kept = world.state(|state| {
-        let (unreached, places) = (state.unreached.len(), state.places.len());
-        (unreached, places, state.callbacks.len(), state.messages.len())
+    world.caller_hangs_up(abandoned);
+    leave_message(&mut world, ANNA, "5000", 3_000);
+    let counts_before = world.state(|state| {
+        let (abandoned_count, positions) = (state.abandoned_callers.len(), state.saved_positions.len());
+        (abandoned_count, positions, state.callbacks.len(), state.messages.len())
     });
-    assert_eq!(kept, (1, 1, 1, 1), "each table has a row for her");
+    assert_eq!(counts_before, (1, 1, 1, 1), "each table has a row for her");
 
-    let (before, figures) = (world.cdrs(), world.figure("support"));
+    let (before, stats) = (world.cdrs(), world.queue_stats("support"));
     let id = erase_as_previewed(&mut world, ID);
     let number: u64 = ANNA[1..].parse().expect("digits");
-    let wanted: [&[u8]; 6] =
+    let needles: [&[u8]; 6] =
         [ID.as_bytes(), b"Anna Quill", b"anna quill", b"13912345678", b"139 1234", &number.to_be_bytes()];
-    let settings = naming(&world, &wanted).into_iter();
-    let rest: Vec<_> = settings.filter(|(table, _)| *table != Table::Site).collect();
-    assert!(rest.is_empty(), "{rest:?}");
+    let mentions = find_mentions(&world, &needles).into_iter();
+    let remaining: Vec<_> = mentions.filter(|(table, _)| *table != Table::Site).collect();
+    assert!(remaining.is_empty(), "{remaining:?}");
 
     // Call counts, durations and costs are unchanged.
     let after = world.cdrs();
     let sums = |row: &CdrRow| (row.call, row.talk_ms, row.disposition, row.legs.len());
     assert_eq!(after.iter().map(sums).collect::<Vec<_>>(), before.iter().map(sums).collect::<Vec<_>>());
-    assert_eq!(world.figure("support"), figures);
-    let record = world.cdr(served);
-    assert_eq!((record.from.as_str(), record.to.as_str()), ("", "4008"));
-    let ben = read_customer(&world.copy.rows, &tenant(), &"ben".into()).expect("Ben is not erased");
-    let words = "call [erased] if nobody answers";
-    assert_eq!(ben.profile.fields["sister"], words);
+    assert_eq!(world.queue_stats("support"), stats);
+    let cdr = world.cdr(served);
+    assert_eq!((cdr.from.as_str(), cdr.to.as_str()), ("", "4008"));
+    let ben = read_customer(&world.replica.rows, &tenant(), &"ben".into()).expect("Ben is not erased");
+    let text = "call [erased] if nobody answers";
+    assert_eq!(ben.profile.fields["sister"], text);
     assert_eq!(ben.profile.name, "Ben, brother of [erased]");
-    let audit = world.copy.rows.scan(Table::Audit, &[], None, usize::MAX);
+    let audit = world.replica.rows.scan(Table::Audit, &[], None, usize::MAX);
     let audit: AuditRow = decode_row(&audit[0].1).expect("an entry");
-    assert_eq!((audit.what.as_str(), audit.on.as_str()), ("customer edit", "[erased]"));
+    assert_eq!((audit.operation.as_str(), audit.target.as_str()), ("customer edit", "[erased]"));
     let counts = erasure(&world, id).counts;
     assert_eq!((counts.calls, counts.recordings, counts.messages), (4, 1, 1));
 }
 
 #[test]
-fn live_call_ends_first_and_later_words_are_not_kept() {
+fn erasure_waits_for_a_live_call_and_drops_later_notes() {
     let mut world = world();
     let call = world.call(ANNA, "4008");
     world.agent_answers(call);
-    let id = begun(begins(&mut world, Some(ID), None));
-    let refused = crm(&mut world, portion(id, &[], true));
-    assert!(refusal(&refused).to_string().contains("waits for the end"));
+    let id = erasure_id(request_erasure(&mut world, Some(ID), None));
+    let refused = crm(&mut world, erase_batch(id, &[], true));
+    assert!(expect_rejection(&refused).to_string().contains("waits for the end"));
     assert!(world.is_live(call), "the call is not dropped");
-    world.leaves(call);
-    goes_on(&mut world, id);
+    world.caller_hangs_up(call);
+    finish_erasure(&mut world, id);
     let note = Action::Note { call, agent: Some(agent_key("amy").1), text: "Anna Quill is angry".to_owned() };
     world.act(note);
-    is_unnamed(&world, &[b"Anna Quill", ID.as_bytes()]);
-    let again = crm(&mut world, portion(id, &[], true));
-    assert_eq!(again, Reply::Done, "a late batch is harmless");
+    assert_not_mentioned(&world, &[b"Anna Quill", ID.as_bytes()]);
+    let repeated = crm(&mut world, erase_batch(id, &[], true));
+    assert_eq!(repeated, Reply::Done, "a late batch is harmless");
 }
 
 #[test]
 fn erasure_waits_for_later_calls_until_the_customer_is_deleted() {
     let mut world = world();
-    let id = begun(begins(&mut world, Some(ID), None));
+    let id = erasure_id(request_erasure(&mut world, Some(ID), None));
     let linked = world.call(ANNA, "4008");
-    let refused = crm(&mut world, portion(id, &[], true));
-    assert!(refusal(&refused).to_string().contains("waits for the end"));
-    world.leaves(linked);
-    card_goes(&mut world, id);
+    let refused = crm(&mut world, erase_batch(id, &[], true));
+    assert!(expect_rejection(&refused).to_string().contains("waits for the end"));
+    world.caller_hangs_up(linked);
+    erase_customer_record(&mut world, id);
     let new_caller = world.call(ANNA, "4008");
-    goes_on(&mut world, id);
-    world.leaves(new_caller);
-    is_unnamed(&world, &[ID.as_bytes()]);
+    finish_erasure(&mut world, id);
+    world.caller_hangs_up(new_caller);
+    assert_not_mentioned(&world, &[ID.as_bytes()]);
 }
 
 #[test]
-fn nobody_is_dialled_while_the_erasure_searches() {
+fn subject_is_not_dialled_during_erasure() {
     let mut world = tasks::world_with(|_, _| {});
     tasks::add(&mut world, LEE);
-    let id = begun(begins(&mut world, None, Some(LEE)));
-    card_goes(&mut world, id);
-    let next = TaskChange::Next { agent: "amy".into(), campaign: None, is_paced: false };
+    let id = erasure_id(request_erasure(&mut world, None, Some(LEE)));
+    erase_customer_record(&mut world, id);
+    let next = TaskChange::Next { agent: "amy".into(), campaign: None, is_auto_dialled: false };
     let reply = tasks::change(&mut world, next);
-    assert!(matches!(refusal(&reply), Rejection::NobodyDue(_)));
+    assert!(matches!(expect_rejection(&reply), Rejection::NoTaskDue(_)));
 }
 
 #[test]
-fn answers_in_scripts_go_with_the_person() {
+fn erasure_removes_agent_script_answers() {
     let mut world = world();
     let call = world.call(ANNA, "4008");
     world.agent_answers(call);
-    let way = || Action::Guide {
+    let submit_answers = || Action::AgentScript {
         call,
         agent: Some(agent_key("amy").1),
-        guide: "leaving".to_owned(),
+        script: "leaving".to_owned(),
         answers: vec!["moves house".to_owned()],
     };
-    assert_eq!(world.act(way()), Reply::Done);
-    world.leaves(call);
-    assert_eq!(world.cdr(call).summary.guides.len(), 1);
-    let id = begun(begins(&mut world, Some(ID), None));
-    goes_on(&mut world, id);
-    assert!(world.cdr(call).summary.guides.is_empty());
+    assert_eq!(world.act(submit_answers()), Reply::Done);
+    world.caller_hangs_up(call);
+    assert_eq!(world.cdr(call).summary.script_paths.len(), 1);
+    let id = erasure_id(request_erasure(&mut world, Some(ID), None));
+    finish_erasure(&mut world, id);
+    assert!(world.cdr(call).summary.script_paths.is_empty());
     // The agent's desktop still shows the call and resubmits.
-    assert_eq!(world.act(way()), Reply::Done);
-    assert!(world.cdr(call).summary.guides.is_empty());
+    assert_eq!(world.act(submit_answers()), Reply::Done);
+    assert!(world.cdr(call).summary.script_paths.is_empty());
 }
 
 #[test]
@@ -313,31 +313,31 @@ fn merged_customer_is_erased_under_each_id() {
     for (other, number) in [("C-quill-1", LEE), ("C-quill-2", "+8613800138000")] {
         put(&mut world, profile(other, &[number]));
         let call = world.call(number, "4008");
-        world.leaves(call);
+        world.caller_hangs_up(call);
         let merged = crm(&mut world, CrmChange::Merge(other.into(), ID.into()));
         assert!(matches!(merged, Reply::Customer { .. }), "{merged:?}");
     }
-    let id = begun(begins(&mut world, Some(ID), None));
-    assert_eq!(crm(&mut world, portion(id, &[], true)), Reply::More);
-    let again = begins(&mut world, Some(ID), None);
-    assert_eq!(begun(again), id, "same erasure, although a former id is already deleted");
-    goes_on(&mut world, id);
-    is_unnamed(&world, &[ID.as_bytes(), b"C-quill", b"13800138000"]);
+    let id = erasure_id(request_erasure(&mut world, Some(ID), None));
+    assert_eq!(crm(&mut world, erase_batch(id, &[], true)), Reply::More);
+    let repeated = request_erasure(&mut world, Some(ID), None);
+    assert_eq!(erasure_id(repeated), id, "same erasure, although a former id is already deleted");
+    finish_erasure(&mut world, id);
+    assert_not_mentioned(&world, &[ID.as_bytes(), b"C-quill", b"13800138000"]);
 }
 
 #[test]
-fn held_recording_stays_until_it_is_released() {
+fn recording_on_legal_hold_is_erased_on_release() {
     let mut world = world();
-    let call = talk(&mut world);
+    let call = completed_call(&mut world);
     let recording = world.cdr(call).recording.expect("a recording");
     let change = |world: &mut World, change| world.propose(Command::Recording { tenant: tenant(), recording, change });
     let row = |world: &World, id: RecordingId| -> Option<RecordingRow> {
-        let row = world.copy.rows.get(Table::Recording, &id.0.to_be_bytes());
+        let row = world.replica.rows.get(Table::Recording, &id.0.to_be_bytes());
         decode_row(&row?)
     };
     assert_eq!(change(&mut world, RecordingChange::Hold(true)), Reply::Done);
-    let id = begun(begins(&mut world, Some(ID), None));
-    goes_on(&mut world, id);
+    let id = erasure_id(request_erasure(&mut world, Some(ID), None));
+    finish_erasure(&mut world, id);
     assert_eq!(erasure(&world, id).held, [recording]);
     assert!(row(&world, recording).is_some());
     assert_eq!(change(&mut world, RecordingChange::Hold(false)), Reply::Done);
@@ -345,45 +345,45 @@ fn held_recording_stays_until_it_is_released() {
 }
 
 #[test]
-fn number_of_two_customers_stays_with_the_other_one() {
+fn shared_number_is_kept_for_the_other_customer() {
     let mut world = world();
     put(&mut world, profile("zoe", &[ANNA]));
-    let called = |world: &mut World, customer: &str| {
+    let call_as = |world: &mut World, customer: &str| {
         let call = world.call(ANNA, "4008");
         let attach = CrmChange::Attach { call, customer: Some(customer.into()) };
         assert_eq!(crm(world, attach), Reply::Done);
-        world.leaves(call);
+        world.caller_hangs_up(call);
         call
     };
-    let (hers, others) = (called(&mut world, ID), called(&mut world, "zoe"));
-    let taken = begins(&mut world, None, Some(ANNA));
-    let words = refusal(&taken).to_string();
-    assert!(words.contains("belongs to the customer"), "{words}");
-    let id = begun(begins(&mut world, Some(ID), None));
-    goes_on(&mut world, id);
-    assert_eq!(world.cdr(hers).from, "");
-    assert_eq!(world.cdr(others).from, ANNA);
-    is_unnamed(&world, &[ID.as_bytes()]);
+    let (annas_call, zoes_call) = (call_as(&mut world, ID), call_as(&mut world, "zoe"));
+    let reply = request_erasure(&mut world, None, Some(ANNA));
+    let reason = expect_rejection(&reply).to_string();
+    assert!(reason.contains("belongs to the customer"), "{reason}");
+    let id = erasure_id(request_erasure(&mut world, Some(ID), None));
+    finish_erasure(&mut world, id);
+    assert_eq!(world.cdr(annas_call).from, "");
+    assert_eq!(world.cdr(zoes_call).from, ANNA);
+    assert_not_mentioned(&world, &[ID.as_bytes()]);
 }
 
 #[test]
-fn somebody_who_is_no_customer_is_erased_by_number() {
+fn non_customer_is_erased_by_number() {
     let mut world = world();
     let call = world.call(LEE, "4008");
-    world.leaves(call);
-    let nobody = begins(&mut world, None, None);
-    assert!(matches!(refusal(&nobody), Rejection::Conflict(_)));
-    let unknown = begins(&mut world, Some("zoe"), None);
-    assert!(matches!(refusal(&unknown), Rejection::NotFound(_)));
-    let id = begun(begins(&mut world, None, Some(LEE)));
-    assert_eq!(begun(begins(&mut world, None, Some(LEE))), id, "the request is idempotent");
-    goes_on(&mut world, id);
-    is_unnamed(&world, &[&LEE.as_bytes()[1..]]);
-    assert!(!naming(&world, &[ID.as_bytes()]).is_empty(), "other customers are untouched");
+    world.caller_hangs_up(call);
+    let no_subject = request_erasure(&mut world, None, None);
+    assert!(matches!(expect_rejection(&no_subject), Rejection::Conflict(_)));
+    let unknown = request_erasure(&mut world, Some("zoe"), None);
+    assert!(matches!(expect_rejection(&unknown), Rejection::NotFound(_)));
+    let id = erasure_id(request_erasure(&mut world, None, Some(LEE)));
+    assert_eq!(erasure_id(request_erasure(&mut world, None, Some(LEE))), id, "the request is idempotent");
+    finish_erasure(&mut world, id);
+    assert_not_mentioned(&world, &[&LEE.as_bytes()[1..]]);
+    assert!(!find_mentions(&world, &[ID.as_bytes()]).is_empty(), "other customers are untouched");
 }
 
 #[test]
-fn cases_and_tasks_for_a_number_go_with_it() {
+fn erasing_a_number_deletes_its_cases_and_tasks() {
     let mut world = world();
     let number = LEE.parse().ok();
     let open = |customer: Option<&str>| {
@@ -402,104 +402,104 @@ fn cases_and_tasks_for_a_number_go_with_it() {
         due: None,
         case: None,
         agent: None,
-        why: String::new(),
+        reason: String::new(),
         data: Default::default(),
     });
     for change in [open(None), open(Some(ID)), CrmChange::Task(task)] {
         let reply = crm(&mut world, change);
         assert!(!matches!(reply, Reply::Refused(_)), "{reply:?}");
     }
-    let id = begun(begins(&mut world, None, Some(LEE)));
-    goes_on(&mut world, id);
+    let id = erasure_id(request_erasure(&mut world, None, Some(LEE)));
+    finish_erasure(&mut world, id);
     let digits: u64 = LEE[1..].parse().expect("digits");
-    is_unnamed(&world, &[&LEE.as_bytes()[1..], &digits.to_be_bytes()]);
-    let left = |table: Table| world.copy.rows.scan(table, &[], None, usize::MAX).len();
-    assert_eq!(left(Table::Case), 1, "Anna's case remains");
-    assert_eq!((left(Table::Task), left(Table::TaskIndex)), (0, 0));
+    assert_not_mentioned(&world, &[&LEE.as_bytes()[1..], &digits.to_be_bytes()]);
+    let row_count = |table: Table| world.replica.rows.scan(table, &[], None, usize::MAX).len();
+    assert_eq!(row_count(Table::Case), 1, "Anna's case remains");
+    assert_eq!((row_count(Table::Task), row_count(Table::TaskIndex)), (0, 0));
 }
 
 #[test]
-fn another_node_goes_on_after_a_death() {
+fn erasure_resumes_on_another_node_after_a_crash() {
     let mut world = world();
-    talk(&mut world);
-    let id = begun(begins(&mut world, Some(ID), None));
-    card_goes(&mut world, id);
-    let calls = found(&world, id, Table::Cdr);
-    assert_eq!(crm(&mut world, portion(id, &calls, false)), Reply::More);
-    let (from, mut copy) = (world.log.len(), Copy::restored(&world.copy.rows));
-    assert_eq!(erasure(&world, id).searched.as_ref(), calls.last());
-    goes_on(&mut world, id);
+    completed_call(&mut world);
+    let id = erasure_id(request_erasure(&mut world, Some(ID), None));
+    erase_customer_record(&mut world, id);
+    let calls = find_matches(&world, id, Table::Cdr);
+    assert_eq!(crm(&mut world, erase_batch(id, &calls, false)), Reply::More);
+    let (from, mut replica) = (world.log.len(), Replica::restored(&world.replica.rows));
+    assert_eq!(erasure(&world, id).cursor.as_ref(), calls.last());
+    finish_erasure(&mut world, id);
     for (meta, batch) in &world.log[from..] {
-        copy.apply(*meta, batch);
+        replica.apply(*meta, batch);
     }
-    assert_eq!(copy.words(), world.copy.words());
-    assert!(copy.rows == world.copy.rows);
+    assert_eq!(replica.dump(), world.replica.dump());
+    assert!(replica.rows == world.replica.rows);
 }
 
 #[test]
-fn erasure_is_over_when_every_node_has_confirmed_it() {
+fn erasure_completes_once_every_node_confirms() {
     let mut world = world();
-    let id = begun(begins(&mut world, Some(ID), None));
-    goes_on(&mut world, id);
+    let id = erasure_id(request_erasure(&mut world, Some(ID), None));
+    finish_erasure(&mut world, id);
     let index = erasure(&world, id).index;
-    assert!(index > 0 && erasure(&world, id).person.is_none());
-    let mut wiped = |node: u64, wiped: u64, awaits_postgres: bool| {
+    assert!(index > 0 && erasure(&world, id).subject.is_none());
+    let mut report_wiped = |node: u64, wiped: u64, awaits_postgres: bool| {
         let host = HostReport { awaits_postgres, wiped, ..HostReport::default() };
-        let told = world.propose(Command::HostTold { node: NodeId(node), incarnation: 1, host });
-        assert_eq!(told, Reply::Done);
-        let rows = &world.copy.rows;
-        let over = rows.scan(Table::Erased, &[], None, usize::MAX).len();
-        (world.state(|state| state.erasures.len()), over)
+        let reply = world.propose(Command::HostStatus { node: NodeId(node), incarnation: 1, host });
+        assert_eq!(reply, Reply::Done);
+        let rows = &world.replica.rows;
+        let completed = rows.scan(Table::Erased, &[], None, usize::MAX).len();
+        (world.state(|state| state.erasures.len()), completed)
     };
-    for (node, upto, awaits_postgres, wanted) in [
+    for (node, wiped, awaits_postgres, expected) in [
         (1, index, false, (1, 0)),
         (2, index - 1, false, (1, 0)),
         (3, index + 9, false, (1, 0)),
         (2, index, true, (1, 0)),
         (2, index, false, (0, 1)),
     ] {
-        assert_eq!(wiped(node, upto, awaits_postgres), wanted, "node {node}");
+        assert_eq!(report_wiped(node, wiped, awaits_postgres), expected, "node {node}");
     }
 }
 
 #[test]
-fn help_requests_and_command_errors_lose_the_name_and_id() {
+fn help_requests_and_command_errors_are_redacted() {
     let mut world = world();
     let (agent, text) = (agent_key("amy").1, "ANNA QUILL is shouting".to_owned());
     assert_eq!(world.act(Action::Help { agent, text }), Reply::Done);
     let change = CrmChange::Put { profile: profile(ID, &[]), expected: Some(9) };
     let reply = world.propose(Command::Crm { id: "stale".to_owned(), tenant: tenant(), change });
-    assert!(refusal(&reply).to_string().contains(ID));
+    assert!(expect_rejection(&reply).to_string().contains(ID));
     erase_as_previewed(&mut world, ID);
-    is_unnamed(&world, &[b"QUILL", ID.as_bytes()]);
+    assert_not_mentioned(&world, &[b"QUILL", ID.as_bytes()]);
 }
 
 #[test]
 fn reapplied_erasure_keeps_its_id_requester_and_client() {
     let mut world = world();
     let original =
-        OriginalErasure { id: ErasureId(7), asked_at: TimeMs(5), by: "sue".to_owned(), client: Some("acme".into()) };
-    let wish = EraseRequest {
+        OriginalErasure { id: ErasureId(7), requested_at: TimeMs(5), by: "sue".to_owned(), client: Some("acme".into()) };
+    let request = EraseRequest {
         number: LEE.parse().ok(),
-        marks: vec![[7; 16]],
+        tombstones: vec![[7; 16]],
         key: vec![1],
         original: Some(Box::new(original.clone())),
         ..EraseRequest::default()
     };
-    let id = begun(crm(&mut world, CrmChange::Erase(wish)));
+    let id = erasure_id(crm(&mut world, CrmChange::Erase(request)));
     let row = erasure(&world, id);
     assert_eq!(
-        (row.original_id, row.asked_at, row.by, row.client),
-        (Some(original.id), original.asked_at, original.by, original.client)
+        (row.original_id, row.requested_at, row.by, row.client),
+        (Some(original.id), original.requested_at, original.by, original.client)
     );
 }
 
 #[test]
-fn confirmation_waits_only_for_the_persons_archive_objects() {
+fn confirmation_waits_only_for_the_subjects_archive_objects() {
     let mut world = world();
-    let call = talk(&mut world);
-    let own = world.cdr(call).recording.expect("a recording");
-    for (recording, name) in [(own, "own"), (RecordingId(1), "earlier")] {
+    let call = completed_call(&mut world);
+    let annas_recording = world.cdr(call).recording.expect("a recording");
+    for (recording, name) in [(annas_recording, "own"), (RecordingId(1), "earlier")] {
         let object = ArchiveObject {
             name: name.to_owned(),
             blake3: String::new(),
@@ -510,16 +510,16 @@ fn confirmation_waits_only_for_the_persons_archive_objects() {
         };
         world.propose(Command::RecordingArchived { recording, object });
     }
-    let id = begun(begins(&mut world, Some(ID), None));
-    goes_on(&mut world, id);
+    let id = erasure_id(request_erasure(&mut world, Some(ID), None));
+    finish_erasure(&mut world, id);
     let wiped = erasure(&world, id).index;
     for node in [1, 2, 3].map(NodeId) {
         let host = HostReport { wiped, ..HostReport::default() };
-        world.propose(Command::HostTold { node, incarnation: 1, host });
+        world.propose(Command::HostStatus { node, incarnation: 1, host });
     }
     assert_eq!(erasure(&world, id).archive_objects, ["own"]);
     world.propose(Command::ArchivePurged(vec!["own".to_owned()]));
-    let receipts = world.copy.rows.scan(Table::Erased, &[], None, 1);
+    let receipts = world.replica.rows.scan(Table::Erased, &[], None, 1);
     let receipt: ErasureRow = decode_row(&receipts[0].1).expect("a receipt");
     assert_eq!(receipt.manual_actions, [ManualAction::ArchiveBacklog]);
 }

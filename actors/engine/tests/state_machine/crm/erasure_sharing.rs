@@ -14,17 +14,17 @@ use strowger_model::time::TimeMs;
 use strowger_state::crm::personal_data::SubjectScanner;
 
 use crate::crm::customers::{LEE, crm, profile, put};
-use crate::crm::erasure::{begins, begun, card_goes, erase_as_previewed, goes_on};
+use crate::crm::erasure::{request_erasure, erasure_id, erase_customer_record, erase_as_previewed, finish_erasure};
 use crate::harness::{World, tenant};
 use crate::outbound::tasks;
 
 fn call(world: &mut World, to: &str) -> CallId {
     let call = world.call(LEE, to);
-    world.leaves(call);
+    world.caller_hangs_up(call);
     call
 }
 
-fn holder(world: &mut World, id: &str, client: Option<&str>) {
+fn add_customer(world: &mut World, id: &str, client: Option<&str>) {
     let mut customer = profile(id, &[LEE]);
     customer.client = client.map(Into::into);
     put(world, customer);
@@ -51,30 +51,30 @@ fn erased(world: &World, calls: [CallId; 3]) -> [bool; 3] {
 }
 
 fn has_task(world: &World) -> bool {
-    !world.copy.rows.scan(Table::Task, &[], None, 1).is_empty()
+    !world.replica.rows.scan(Table::Task, &[], None, 1).is_empty()
 }
 
 fn erase(world: &mut World, request: EraseRequest) {
-    let request = EraseRequest { marks: vec![[7; 16]], key: vec![1], ..request };
-    let id = begun(crm(world, CrmChange::Erase(request)));
-    goes_on(world, id);
+    let request = EraseRequest { tombstones: vec![[7; 16]], key: vec![1], ..request };
+    let id = erasure_id(crm(world, CrmChange::Erase(request)));
+    finish_erasure(world, id);
 }
 
 /// The events in a customer's export.
-fn events(world: &World, customer: &str) -> String {
-    let (tenant, rows) = (tenant(), &world.copy.rows);
+fn exported_events(world: &World, customer: &str) -> String {
+    let (tenant, rows) = (tenant(), &world.replica.rows);
     let site = world.state(|state| Arc::clone(&state.sites[&tenant].site));
-    let known = read_customer(rows, &tenant, &customer.into()).expect("a customer");
-    let person = DataSubject::scoped(rows, &known, shared_addresses(rows, &site, &known, SharedAddresses::new()));
-    let traces = SubjectScanner::new(&tenant, &site, &person);
-    let all = rows.scan(Table::Event, &[], None, usize::MAX);
-    let disclosed = all.iter().filter_map(|(key, value)| traces.disclosed_event(rows, key, value));
+    let stored = read_customer(rows, &tenant, &customer.into()).expect("a customer");
+    let subject = DataSubject::scoped(rows, &stored, shared_addresses(rows, &site, &stored, SharedAddresses::new()));
+    let scanner = SubjectScanner::new(&tenant, &site, &subject);
+    let event_rows = rows.scan(Table::Event, &[], None, usize::MAX);
+    let disclosed = event_rows.iter().filter_map(|(key, value)| scanner.disclosed_event(rows, key, value));
     format!("{:?}", Vec::from_iter(disclosed))
 }
 
 #[test]
-fn a_number_is_shared_only_among_those_who_could_own_the_row() {
-    for (own, other, expected) in [
+fn number_is_shared_only_within_the_rows_client_scope() {
+    for (client, other_client, expected) in [
         (Some("acme"), Some("beta"), [true, false, false]),
         (Some("beta"), Some("acme"), [false, true, false]),
         (None, Some("beta"), [true, false, false]),
@@ -82,38 +82,38 @@ fn a_number_is_shared_only_among_those_who_could_own_the_row() {
         (Some("acme"), None, [false; 3]),
     ] {
         let (mut world, calls) = world();
-        holder(&mut world, "C-1", own);
-        holder(&mut world, "C-2", other);
+        add_customer(&mut world, "C-1", client);
+        add_customer(&mut world, "C-2", other_client);
         erase_as_previewed(&mut world, "C-1");
-        assert_eq!(erased(&world, calls), expected, "{own:?} {other:?}");
+        assert_eq!(erased(&world, calls), expected, "{client:?} {other_client:?}");
         assert_eq!(has_task(&world), !expected[0]);
     }
 }
 
 #[test]
-fn tasks_go_before_the_search_which_finds_calls_linked_across_clients() {
+fn erasure_deletes_tasks_first_and_finds_cross_client_calls() {
     let (mut world, _) = world();
-    holder(&mut world, "C-2", None);
-    let crossed = call(&mut world, "4101");
-    assert_eq!(world.cdr(crossed).customer, Some("C-2".into()));
-    holder(&mut world, "C-2", Some("beta"));
-    holder(&mut world, "C-1", Some("acme"));
-    let id = begun(begins(&mut world, Some("C-1"), None));
-    card_goes(&mut world, id);
+    add_customer(&mut world, "C-2", None);
+    let cross_client = call(&mut world, "4101");
+    assert_eq!(world.cdr(cross_client).customer, Some("C-2".into()));
+    add_customer(&mut world, "C-2", Some("beta"));
+    add_customer(&mut world, "C-1", Some("acme"));
+    let id = erasure_id(request_erasure(&mut world, Some("C-1"), None));
+    erase_customer_record(&mut world, id);
     assert!(!has_task(&world));
-    goes_on(&mut world, id);
-    assert!(world.cdr(crossed).is_erased);
+    finish_erasure(&mut world, id);
+    assert!(world.cdr(cross_client).is_erased);
 }
 
 #[test]
-fn an_unlinked_erasure_leaves_the_customers_rows_intact() {
+fn unlinked_erasure_leaves_customer_rows_intact() {
     for (client, expected) in [(None, [true; 3]), (Some("beta"), [false, true, false])] {
         let (mut world, calls) = world();
-        holder(&mut world, "C-2", Some("beta"));
+        add_customer(&mut world, "C-2", Some("beta"));
         let linked = call(&mut world, "4102");
-        let stored = |world: &World| (world.cdr(linked), events(world, "C-2").matches(&linked.to_string()).count());
+        let stored = |world: &World| (world.cdr(linked), exported_events(world, "C-2").matches(&linked.to_string()).count());
         let before = stored(&world);
-        assert!(events(&world, "C-2").contains(&calls[1].to_string()));
+        assert!(exported_events(&world, "C-2").contains(&calls[1].to_string()));
         let request = EraseRequest {
             number: LEE.parse().ok(),
             is_unlinked: true,
@@ -124,22 +124,22 @@ fn an_unlinked_erasure_leaves_the_customers_rows_intact() {
         assert_eq!(erased(&world, calls), expected);
         assert_eq!(has_task(&world), !expected[0]);
         assert_eq!(stored(&world), before);
-        assert!(!events(&world, "C-2").contains(&calls[1].to_string()));
+        assert!(!exported_events(&world, "C-2").contains(&calls[1].to_string()));
     }
 }
 
 #[test]
-fn a_reapplied_erasure_keeps_its_scope_whoever_has_the_number_now() {
-    let partly = SharedAddresses::from([(LEE.to_owned(), ["acme".into()].into())]);
-    for (shared, expected) in [(partly, [true, false, false]), (SharedAddresses::new(), [true, false, true])] {
+fn reapplied_erasure_keeps_its_original_scope() {
+    let partly_shared = SharedAddresses::from([(LEE.to_owned(), ["acme".into()].into())]);
+    for (shared, expected) in [(partly_shared, [true, false, false]), (SharedAddresses::new(), [true, false, true])] {
         let (mut world, calls) = world();
-        holder(&mut world, "C-1", Some("acme"));
+        add_customer(&mut world, "C-1", Some("acme"));
         if shared.is_empty() {
-            holder(&mut world, "C-2", Some("acme"));
+            add_customer(&mut world, "C-2", Some("acme"));
         }
         let original = OriginalErasure {
             id: ErasureId(7),
-            asked_at: TimeMs(5),
+            requested_at: TimeMs(5),
             by: "sue".to_owned(),
             client: Some("acme".into()),
         };
@@ -155,21 +155,21 @@ fn a_reapplied_erasure_keeps_its_scope_whoever_has_the_number_now() {
 }
 
 #[test]
-fn an_export_has_no_event_of_a_relative() {
+fn export_omits_events_of_others_sharing_the_number() {
     let (mut world, _) = world();
     let ids = ["C-1", "C-2"];
     for id in ids {
-        holder(&mut world, id, Some("acme"));
+        add_customer(&mut world, id, Some("acme"));
     }
     let calls = ids.map(|id| {
         let (call, customer) = (world.call(LEE, "4101"), Some(id.into()));
         assert_eq!(crm(&mut world, CrmChange::Attach { call, customer }), Reply::Done);
-        world.leaves(call);
+        world.caller_hangs_up(call);
         call.to_string()
     });
-    for (own, other) in [(0, 1), (1, 0)] {
-        let events = events(&world, ids[own]);
-        assert!(events.contains(&calls[own]), "{events}");
+    for (subject, other) in [(0, 1), (1, 0)] {
+        let events = exported_events(&world, ids[subject]);
+        assert!(events.contains(&calls[subject]), "{events}");
         assert!(!events.contains(&calls[other]) && !events.contains(ids[other]), "{events}");
     }
 }

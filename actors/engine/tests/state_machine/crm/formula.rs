@@ -20,13 +20,13 @@ const FORMULAS: [&str; 5] = [
 ];
 
 /// A customer or record with string fields, as stored in rows.
-struct Texts {
-    happened: Option<Date>,
+struct RawRecord {
+    occurred_at: Option<Date>,
     fields: BTreeMap<&'static str, String>,
-    records: BTreeMap<&'static str, Vec<Texts>>,
+    records: BTreeMap<&'static str, Vec<RawRecord>>,
 }
 
-impl FormulaSource for Texts {
+impl FormulaSource for RawRecord {
     fn field(&self, name: &str) -> Value<'_> {
         let Some(text) = self.fields.get(name) else {
             return Value::Missing;
@@ -39,30 +39,30 @@ impl FormulaSource for Texts {
     }
 
     fn occurred_at(&self) -> Option<Date> {
-        self.happened
+        self.occurred_at
     }
 
-    fn for_each_record(&self, kind: &str, most: usize, take: &mut dyn FnMut(&dyn FormulaSource)) {
+    fn for_each_record(&self, kind: &str, limit: usize, visit: &mut dyn FnMut(&dyn FormulaSource)) {
         let records = self.records.get(kind).into_iter().flatten();
-        records.take(most).for_each(|record| take(record));
+        records.take(limit).for_each(|record| visit(record));
     }
 }
 
 /// A record dated `days_ago`.
-fn record(days_ago: u64, fields: [(&'static str, String); 2]) -> Texts {
-    Texts {
-        happened: Some(Date::Time(NOW.before(days_ago * 86_400_000))),
+fn record(days_ago: u64, fields: [(&'static str, String); 2]) -> RawRecord {
+    RawRecord {
+        occurred_at: Some(Date::Time(NOW.before(days_ago * 86_400_000))),
         fields: BTreeMap::from(fields),
         records: BTreeMap::new(),
     }
 }
 
 /// A synthetic customer whose attributes vary with `number`.
-fn customer(number: u64) -> Texts {
+fn customer(number: u64) -> RawRecord {
     let one_of = |texts: &[&str]| {
         let count = u64::try_from(texts.len()).expect("fits in u64");
-        let place = usize::try_from(number % count).expect("fits in usize");
-        texts[place].to_owned()
+        let index = usize::try_from(number % count).expect("fits in usize");
+        texts[index].to_owned()
     };
     let purchases = (0..number % 6).map(|nth| {
         let product = one_of(&["washing machine", "fridge", "lamp"]);
@@ -73,8 +73,8 @@ fn customer(number: u64) -> Texts {
         let outcome = one_of(&["complaint", "enquiry"]);
         record(nth * 25, [("outcome", outcome), ("agent", "a1001".to_owned())])
     });
-    Texts {
-        happened: None,
+    RawRecord {
+        occurred_at: None,
         fields: BTreeMap::from([
             ("tier", one_of(&["gold", "silver", "basic", "basic"])),
             ("region", one_of(&["Berlin", "Kiel", "Ulm", "Trier", "Bremen"])),
@@ -85,35 +85,35 @@ fn customer(number: u64) -> Texts {
 }
 
 /// Evaluates the formulas for `count` customers. Returns how often each was neither missing nor false.
-fn sort(count: u64) -> [u64; 5] {
+fn evaluate(count: u64) -> [u64; 5] {
     let formulas = FORMULAS.map(|text| Formula::parse(text).expect(text));
     let clock = ZonedClock::utc(NOW);
     // Reuses 1,000 customers, since loading rows is not part of this benchmark.
-    let customers: Vec<Texts> = (0..1_000).map(customer).collect();
-    let mut found = [0; 5];
+    let customers: Vec<RawRecord> = (0..1_000).map(customer).collect();
+    let mut hits = [0; 5];
     for customer in customers.iter().cycle().zip(0..count).map(|(customer, _)| customer) {
-        for (formula, found) in formulas.iter().zip(&mut found) {
+        for (formula, hits) in formulas.iter().zip(&mut hits) {
             let value = formula.eval(customer, &clock);
-            let is_something = !matches!(value, Value::Missing | Value::YesNo(false));
-            *found += u64::from(is_something);
+            let is_hit = !matches!(value, Value::Missing | Value::Bool(false));
+            *hits += u64::from(is_hit);
         }
     }
-    found
+    hits
 }
 
 #[test]
-fn customers_are_sorted_alike_each_time() {
-    let found = sort(1_000);
-    assert_eq!(found, sort(1_000));
-    assert!(found.iter().all(|count| *count > 0), "{found:?}");
+fn formula_evaluation_is_deterministic() {
+    let hits = evaluate(1_000);
+    assert_eq!(hits, evaluate(1_000));
+    assert!(hits.iter().all(|count| *count > 0), "{hits:?}");
 }
 
 #[test]
 #[ignore = "make test-long PART=core"]
-fn a_million_customers_are_sorted_within_a_minute() {
-    let begun = Instant::now();
-    let found = sort(1_000_000);
-    let seconds = begun.elapsed().as_secs_f64();
-    println!("five formulas for a million customers: {seconds:.1} s, {found:?}");
+fn million_customers_are_evaluated_within_a_minute() {
+    let started = Instant::now();
+    let hits = evaluate(1_000_000);
+    let seconds = started.elapsed().as_secs_f64();
+    println!("five formulas for a million customers: {seconds:.1} s, {hits:?}");
     assert!(seconds < 60.0, "{seconds:.1} s");
 }

@@ -7,11 +7,11 @@ use strowger_model::demo::{DOMAIN, SyntheticCall, SyntheticDay};
 use strowger_model::site::Site;
 use strowger_model::time::TimeMs;
 
-use crate::harness::{BEGIN, World, site};
+use crate::harness::{START_MS, World, site};
 
 #[test]
 fn synthetic_history_loads_once_and_only_into_the_demo() {
-    let at = TimeMs(BEGIN - 3_600_000);
+    let at = TimeMs(START_MS - 3_600_000);
     let call = SyntheticCall {
         number: NonZeroU16::MIN,
         from: "+4930555001".to_owned(),
@@ -36,7 +36,7 @@ fn synthetic_history_loads_once_and_only_into_the_demo() {
         cases: Vec::new(),
         leads: Vec::new(),
         states: Vec::new(),
-        tallies: Vec::new(),
+        interval_counters: Vec::new(),
     }));
     for (domain, cdrs) in [("example.org", 0), (DOMAIN, 1)] {
         let mut world = World::with_site(Site { domain: domain.to_owned(), ..site() });

@@ -14,14 +14,14 @@ use strowger_model::site::{
     AfterHoursAction, CallerId, ExtensionSpec, MailboxOwner, MailboxSpec, RouteSpec, Site, TrunkSpec, WeightedEntry,
 };
 
-use crate::harness::{Phone, World, caller, refused_by_one_address, says_nothing, site, tenant};
-use crate::trunk::channels::restarts_equal;
+use crate::harness::{Phone, World, caller, refused_by_one_address, no_response, site, tenant};
+use crate::trunk::channels::assert_restart_preserves_state;
 
-const A: &str = "sip:112@127.0.0.81:5060";
-const B: &str = "sip:112@127.0.0.82:5060";
+const URI_A: &str = "sip:112@127.0.0.81:5060";
+const URI_B: &str = "sip:112@127.0.0.82:5060";
 
 /// Trunks `a` and `b` with `channels` channels each, and no routes.
-fn no_route(channels: u32) -> Site {
+fn site_without_routes(channels: u32) -> Site {
     let mut site = site();
     let trunk = |host: &str| TrunkSpec {
         destinations: vec![WeightedEntry::unweighted(format!("sip:{host}:5060"))],
@@ -40,35 +40,35 @@ fn no_route(channels: u32) -> Site {
 }
 
 /// The extension's usage anomaly alarm, if any.
-fn unusual(world: &World, extension: &str) -> Option<UsageAnomaly> {
+fn usage_anomaly(world: &World, extension: &str) -> Option<UsageAnomaly> {
     let key = (tenant(), Extension::from(extension));
     let row = world.state(|state| state.usage.get(&key).cloned());
-    row?.unusual.map(|(what, _)| what)
+    row?.anomaly.map(|(anomaly, _)| anomaly)
 }
 
-fn in_use(world: &World, name: &str) -> usize {
+fn channels_in_use(world: &World, name: &str) -> usize {
     world.state(|state| state.channels_in_use(&(tenant(), TrunkName::from(name))))
 }
 
 /// The URIs of the call's trunk legs, in dialling order.
-fn rung(world: &World, call: CallId) -> Vec<String> {
+fn dialled_uris(world: &World, call: CallId) -> Vec<String> {
     let legs = world.row(call).legs;
     let legs = legs.iter().filter(|leg| matches!(leg.role, LegRole::Trunk(..)));
     legs.filter_map(|leg| Some(leg.target.as_ref()?.uri.clone())).collect()
 }
 
 #[test]
-fn an_emergency_number_needs_no_route_and_wins_over_extensions() {
-    let mut site = no_route(1);
-    let line = ExtensionSpec { contact: None, qualify_s: Some(0), calls_out: Some(0), ..ExtensionSpec::default() };
-    site.extensions.insert(Extension::from("112"), line.clone());
-    site.extensions.insert(Extension::from("1001"), line);
+fn emergency_number_needs_no_route_and_overrides_extensions() {
+    let mut site = site_without_routes(1);
+    let spec = ExtensionSpec { contact: None, qualify_s: Some(0), calls_out: Some(0), ..ExtensionSpec::default() };
+    site.extensions.insert(Extension::from("112"), spec.clone());
+    site.extensions.insert(Extension::from("1001"), spec);
     let mut world = World::with_site(site.clone());
     world.register("112", "desk", 3_600);
     for to in ["112", "0112"] {
         let call = world.call("1001", to);
-        assert_eq!(rung(&world, call), [A], "{to}");
-        world.leaves(call);
+        assert_eq!(dialled_uris(&world, call), [URI_A], "{to}");
+        world.caller_hangs_up(call);
     }
     // Anonymous callers cannot place emergency calls through the PBX.
     let reply = world.invite_at(1, "anonymous", "112");
@@ -76,50 +76,50 @@ fn an_emergency_number_needs_no_route_and_wins_over_extensions() {
 
     // With no trunk at all, fall back to the extension with that number.
     site.trunks.clear();
-    let mut alone = World::with_site(site);
-    alone.register("112", "desk", 3_600);
-    let call = alone.call("1001", "112");
-    assert_eq!(alone.word(call), "ringing");
-    assert!(rung(&alone, call).is_empty());
+    let mut trunkless = World::with_site(site);
+    trunkless.register("112", "desk", 3_600);
+    let call = trunkless.call("1001", "112");
+    assert_eq!(trunkless.call_state(call), "ringing");
+    assert!(dialled_uris(&trunkless, call).is_empty());
 }
 
 #[test]
-fn number_of_the_site_takes_emergencies_only_if_it_may() {
-    let mut site = no_route(1);
+fn local_number_takes_emergency_calls_only_if_declared() {
+    let mut site = site_without_routes(1);
     let desk = site.numbers["4010"].clone();
     site.numbers.insert("112".to_string(), desk);
     let mut world = World::with_site(site.clone());
     world.register("1008", "desk", 3_600);
     let call = world.call("1001", "112");
-    assert_eq!(rung(&world, call), [A]);
+    assert_eq!(dialled_uris(&world, call), [URI_A]);
 
     // An industrial plant with its own fire brigade.
-    site.emergency_here.insert("112".to_string());
+    site.local_emergency.insert("112".to_string());
     let mut plant = World::with_site(site);
     plant.register("1008", "desk", 3_600);
     let call = plant.call("1001", "112");
-    assert_eq!(plant.word(call), "ringing");
-    assert!(rung(&plant, call).is_empty());
-    let outside = plant.call("1001", "0112");
-    assert_eq!(rung(&plant, outside), [A], "the trunk prefix reaches the public service");
+    assert_eq!(plant.call_state(call), "ringing");
+    assert!(dialled_uris(&plant, call).is_empty());
+    let external = plant.call("1001", "0112");
+    assert_eq!(dialled_uris(&plant, external), [URI_A], "the trunk prefix reaches the public service");
 }
 
 #[test]
-fn house_answers_emergencies_only_while_it_is_open() {
-    let mut site = no_route(1);
+fn local_emergency_number_applies_only_in_business_hours() {
+    let mut site = site_without_routes(1);
     let mut desk = site.numbers["4010"].clone();
-    desk.hours = Some(("office".into(), AfterHoursAction::Told(Language::default())));
+    desk.hours = Some(("office".into(), AfterHoursAction::Announce(Language::default())));
     site.numbers.insert("112".to_string(), desk);
-    site.emergency_here.insert("112".to_string());
-    let leads_to = |is_open: bool| route(&site, |_| is_open, &caller("1001"), "112");
-    assert_eq!(leads_to(true), Destination::Extension("1008".into()));
+    site.local_emergency.insert("112".to_string());
+    let destination = |is_open: bool| route(&site, |_| is_open, &caller("1001"), "112");
+    assert_eq!(destination(true), Destination::Extension("1008".into()));
     let number = "112".to_string();
-    assert_eq!(leads_to(false), Destination::Emergency { number });
+    assert_eq!(destination(false), Destination::Emergency { number });
 }
 
 #[test]
-fn extension_1911_is_no_emergency_in_north_america() {
-    let mut site = no_route(1);
+fn extension_1911_is_not_an_emergency_in_north_america() {
+    let mut site = site_without_routes(1);
     site.emergency = ["911".to_string()].into();
     for (trunk_prefix, to, service) in [("1", "911", Some("911")), ("1", "1911", None), ("0", "0911", Some("911"))] {
         site.numbering.trunk_prefix = trunk_prefix.to_string();
@@ -128,27 +128,27 @@ fn extension_1911_is_no_emergency_in_north_america() {
 }
 
 #[test]
-fn the_prefix_of_a_route_may_stand_before_an_emergency_number() {
+fn emergency_number_accepts_a_route_prefix() {
     let mut site = site();
     site.routes[0].prefix = "9".to_string();
     let mut world = World::with_site(site);
     for to in ["112", "9112"] {
         let call = world.call("1001", to);
-        assert_eq!(rung(&world, call), ["sip:112@127.0.0.80:5080"], "{to}");
-        world.leaves(call);
+        assert_eq!(dialled_uris(&world, call), ["sip:112@127.0.0.80:5080"], "{to}");
+        world.caller_hangs_up(call);
     }
     let reply = world.invite_at(1, "1001", "8112");
     assert_eq!(reply, Reply::CallRefused(Cause::UNKNOWN_NUMBER));
 }
 
 /// One route to trunk `a`, then the access code 9 to the carrier `b`.
-fn beside_carrier(prefix: &str, pattern: Option<&str>) -> Site {
+fn site_with_two_routes(prefix: &str, pattern: Option<&str>) -> Site {
     let via = |trunk: &str, prefix: &str| RouteSpec {
         prefix: prefix.to_owned(),
         trunks: vec![WeightedEntry::unweighted(trunk.into())],
         ..RouteSpec::default()
     };
-    let mut site = no_route(1);
+    let mut site = site_without_routes(1);
     site.routes = vec![via("a", prefix), via("b", "9")];
     site.routes[0].pattern = pattern.map(|text| DialPattern::parse(text).expect("valid"));
     site.routes[1].strip = 1;
@@ -156,92 +156,92 @@ fn beside_carrier(prefix: &str, pattern: Option<&str>) -> Site {
 }
 
 #[test]
-fn the_callers_carrier_precedes_tie_trunks_and_other_branches() {
-    let mut other_branch = beside_carrier("0", None);
+fn carrier_trunk_precedes_tie_trunks_and_other_branches() {
+    let mut other_branch = site_with_two_routes("0", None);
     other_branch.routes[0].extensions.insert("1002".into());
-    let mut behind_us = beside_carrier("1", None);
-    let pbx = behind_us.trunks.get_mut(&"a".into()).expect("a trunk");
+    let mut downstream_pbx = site_with_two_routes("1", None);
+    let pbx = downstream_pbx.trunks.get_mut(&"a".into()).expect("a trunk");
     pbx.may_dial_out = true;
     for (site, order) in [
-        (beside_carrier("", Some("2XXX")), [B, A]),
-        (beside_carrier("", Some("[1-35-7]XX")), [B, A]),
-        (beside_carrier("2", None), [B, A]),
-        (other_branch, [B, A]),
-        (behind_us, [B, A]),
-        (beside_carrier("", Some("11[02]")), [A, B]),
-        (beside_carrier("", Some("NXXXXXX")), [A, B]),
-        (beside_carrier("1", None), [A, B]),
+        (site_with_two_routes("", Some("2XXX")), [URI_B, URI_A]),
+        (site_with_two_routes("", Some("[1-35-7]XX")), [URI_B, URI_A]),
+        (site_with_two_routes("2", None), [URI_B, URI_A]),
+        (other_branch, [URI_B, URI_A]),
+        (downstream_pbx, [URI_B, URI_A]),
+        (site_with_two_routes("", Some("11[02]")), [URI_A, URI_B]),
+        (site_with_two_routes("", Some("NXXXXXX")), [URI_A, URI_B]),
+        (site_with_two_routes("1", None), [URI_A, URI_B]),
     ] {
         let label = site.routes[0].label();
         let mut world = World::with_site(site);
         world.phones.insert(order[0].into(), Phone::Silent);
         let call = world.call("1001", "112");
         let leg = world.far_leg(call);
-        world.observe(call, vec![says_nothing(leg)]);
+        world.observe(call, vec![no_response(leg)]);
         world.run();
-        assert_eq!(rung(&world, call), order, "{label}");
+        assert_eq!(dialled_uris(&world, call), order, "{label}");
     }
 }
 
 #[test]
-fn a_full_carrier_is_preempted_although_a_tie_trunk_is_free() {
-    let mut world = World::with_site(beside_carrier("", Some("2XXX")));
+fn full_carrier_is_preempted_despite_a_free_tie_trunk() {
+    let mut world = World::with_site(site_with_two_routes("", Some("2XXX")));
     let first = world.call("via-b", "4008");
     let call = world.call("1001", "112");
     assert_eq!(world.cdr(first).cause, Cause::PREEMPTED);
-    assert_eq!(rung(&world, call), [B]);
+    assert_eq!(dialled_uris(&world, call), [URI_B]);
 }
 
 #[test]
-fn on_full_trunks_the_youngest_other_call_makes_room() {
-    let mut site = no_route(1);
+fn emergency_preempts_the_newest_call_on_a_full_trunk() {
+    let mut site = site_without_routes(1);
     site.trunks.remove(&TrunkName::from("b"));
     let mut world = World::with_site(site);
     let first = world.call("via-a", "4008");
     let call = world.call("1001", "112");
     let cdr = world.cdr(first);
     assert_eq!(cdr.cause, Cause::PREEMPTED);
-    assert_eq!(rung(&world, call), [A]);
-    assert_eq!(in_use(&world, "a"), 1, "the channel limit is never exceeded");
+    assert_eq!(dialled_uris(&world, call), [URI_A]);
+    assert_eq!(channels_in_use(&world, "a"), 1, "the channel limit is never exceeded");
 
     // An emergency call never preempts another: it is sent anyway, and the carrier decides.
     let second = world.call("1002", "112");
     world.advance(limits::EMERGENCY_WAIT_MS);
     assert!(world.is_live(call));
-    assert_eq!(rung(&world, second), [A]);
+    assert_eq!(dialled_uris(&world, second), [URI_A]);
 }
 
 #[test]
-fn an_emergency_does_not_wait_for_the_call_that_makes_room() {
-    let mut site = no_route(2);
+fn emergency_waits_only_briefly_for_the_preempted_call() {
+    let mut site = site_without_routes(2);
     site.trunks.remove(&TrunkName::from("b"));
     site.trunks.get_mut(&TrunkName::from("a")).expect("a configured trunk").cps = 0;
     let mut world = World::with_site(site);
     world.register("1008", "desk", 3_600);
     world.phones.insert("sip:1008@desk".into(), Phone::Answers);
-    let old = world.call("via-a", "4010");
+    let older = world.call("via-a", "4010");
     world.advance(5_000);
-    let young = world.call("via-a", "4010");
-    assert_eq!(world.word(young), "bridged");
+    let newer = world.call("via-a", "4010");
+    assert_eq!(world.call_state(newer), "bridged");
     // The preempted call's owner is stalled.
     let reply = world.invite_at(1, "1001", "112");
     let Reply::Call { call, .. } = reply else { panic!("{reply:?}") };
-    assert_eq!(world.row(young).stage, Stage::Clearing);
-    assert!(rung(&world, call).is_empty());
+    assert_eq!(world.row(newer).stage, Stage::Clearing);
+    assert!(dialled_uris(&world, call).is_empty());
     world.now += limits::EMERGENCY_WAIT_MS;
     world.propose(strowger_model::command::Command::Tick);
-    assert_eq!(rung(&world, call), [A]);
+    assert_eq!(dialled_uris(&world, call), [URI_A]);
     world.run();
-    assert!(world.is_live(old));
-    let cdr = world.cdr(young);
+    assert!(world.is_live(older));
+    let cdr = world.cdr(newer);
     assert_eq!(cdr.disposition, Disposition::Answered);
     assert_eq!((cdr.cause.status, cdr.cause.q850), (200, 8));
 }
 
 #[test]
-fn without_ports_the_youngest_call_at_the_address_makes_room() {
-    let mut world = World::with_site(no_route(5));
-    let [old, young, youngest] = ["1002", "1003", "1005"].map(|from| world.call(from, "4008"));
+fn port_exhaustion_preempts_the_newest_calls_at_the_address() {
+    let mut world = World::with_site(site_without_routes(5));
+    let [oldest, newer, newest] = ["1002", "1003", "1005"].map(|from| world.call(from, "4008"));
     let Reply::Call { call: elsewhere, .. } = world.invite_at(2, "1004", "4008") else {
         panic!("not admitted");
     };
@@ -255,53 +255,53 @@ fn without_ports_the_youngest_call_at_the_address_makes_room() {
         sip_call_id: String::new(),
         cause: Cause::CONGESTION,
         forward: Vec::new(),
-        other_than: None,
+        failed_address: None,
         quality: None,
     };
     world.observe(call, vec![ended]);
     world.run();
     // Each queued call has one leg, and the emergency call needs ports for two.
-    for ended in [young, youngest] {
+    for ended in [newer, newest] {
         assert_eq!(world.cdr(ended).cause.q850, Cause::PREEMPTED.q850);
     }
-    assert!(world.is_live(old) && world.is_live(elsewhere));
+    assert!(world.is_live(oldest) && world.is_live(elsewhere));
     world.advance(limits::EMERGENCY_WAIT_MS);
-    assert_eq!(rung(&world, call), [A, B]);
-    assert!(world.is_live(old), "no more calls are preempted than necessary");
+    assert_eq!(dialled_uris(&world, call), [URI_A, URI_B]);
+    assert!(world.is_live(oldest), "no more calls are preempted than necessary");
 }
 
 #[test]
-fn an_emergency_call_tries_every_way_and_begins_again() {
-    let mut world = World::with_site(no_route(5));
-    world.phones.insert(A.into(), Phone::Refuses(404));
-    world.phones.insert(B.into(), Phone::Refuses(486));
+fn emergency_call_cycles_through_all_trunks_with_backoff() {
+    let mut world = World::with_site(site_without_routes(5));
+    world.phones.insert(URI_A.into(), Phone::Refuses(404));
+    world.phones.insert(URI_B.into(), Phone::Refuses(486));
     let call = world.call("1001", "112");
-    assert_eq!(rung(&world, call), [A, B]);
-    world.advance(limits::EMERGENCY_AGAIN_MS);
-    assert_eq!(rung(&world, call), [A, B, A, B]);
-    world.advance(limits::EMERGENCY_AGAIN_MS);
-    assert_eq!(rung(&world, call).len(), 4, "the backoff has grown");
-    world.phones.insert(B.into(), Phone::Answers);
-    world.advance(limits::EMERGENCY_AGAIN_MS);
-    assert_eq!(world.word(call), "bridged");
+    assert_eq!(dialled_uris(&world, call), [URI_A, URI_B]);
+    world.advance(limits::EMERGENCY_RETRY_MS);
+    assert_eq!(dialled_uris(&world, call), [URI_A, URI_B, URI_A, URI_B]);
+    world.advance(limits::EMERGENCY_RETRY_MS);
+    assert_eq!(dialled_uris(&world, call).len(), 4, "the backoff has grown");
+    world.phones.insert(URI_B.into(), Phone::Answers);
+    world.advance(limits::EMERGENCY_RETRY_MS);
+    assert_eq!(world.call_state(call), "bridged");
 }
 
 #[test]
-fn a_refused_emergency_call_goes_on_with_few_attempts() {
-    let mut site = no_route(5);
+fn refused_emergency_call_is_retried_at_a_bounded_rate() {
+    let mut site = site_without_routes(5);
     site.trunks.remove(&TrunkName::from("b"));
     let mut world = World::with_site(site);
-    world.phones.insert(A.into(), Phone::Refuses(503));
+    world.phones.insert(URI_A.into(), Phone::Refuses(503));
     let call = world.call("1001", "112");
     world.advance(limits::EMERGENCY_RING_MS - 1);
     assert!(world.is_live(call), "still retrying");
-    let attempts = rung(&world, call).len();
+    let attempts = dialled_uris(&world, call).len();
     assert!((50..70).contains(&attempts), "{attempts}");
 }
 
 /// A site whose only outbound trunk is `a`, with `channels` channels.
-fn one_way_out(channels: u32) -> Site {
-    let mut site = no_route(channels);
+fn single_trunk_site(channels: u32) -> Site {
+    let mut site = site_without_routes(channels);
     for (name, trunk) in &mut site.trunks {
         trunk.cps = 0;
         if name.as_str() == "b" {
@@ -312,112 +312,112 @@ fn one_way_out(channels: u32) -> Site {
 }
 
 #[test]
-fn no_emergency_call_is_refused_but_only_the_first_end_others() {
-    let mut world = World::with_site(one_way_out(4));
-    let talks: Vec<CallId> = (0..4).map(|_| world.call("via-a", "4008")).collect();
-    let live = |world: &World| talks.iter().filter(|talk| world.is_live(**talk)).count();
-    let own: Vec<CallId> = (0..6).map(|_| world.call("1001", "112")).collect();
-    for help in &own {
-        assert_eq!(rung(&world, *help), [A]);
+fn emergency_flood_is_admitted_but_preemption_is_capped() {
+    let mut world = World::with_site(single_trunk_site(4));
+    let ordinary: Vec<CallId> = (0..4).map(|_| world.call("via-a", "4008")).collect();
+    let live = |world: &World| ordinary.iter().filter(|call| world.is_live(**call)).count();
+    let flood: Vec<CallId> = (0..6).map(|_| world.call("1001", "112")).collect();
+    for emergency in &flood {
+        assert_eq!(dialled_uris(&world, *emergency), [URI_A]);
     }
-    assert_eq!(live(&world), talks.len() - limits::EMERGENCY_CALLS);
-    assert_eq!(unusual(&world, "1001"), Some(UsageAnomaly::Emergencies));
+    assert_eq!(live(&world), ordinary.len() - limits::EMERGENCY_CALLS);
+    assert_eq!(usage_anomaly(&world, "1001"), Some(UsageAnomaly::Emergencies));
 
     // Other extensions can still preempt, even when only emergency calls remain.
     let others = ["1002", "1003"].map(|from| {
-        let help = world.call(from, "112");
+        let emergency = world.call(from, "112");
         world.advance(limits::EMERGENCY_WAIT_MS);
-        assert_eq!(rung(&world, help), [A], "{from}");
-        help
+        assert_eq!(dialled_uris(&world, emergency), [URI_A], "{from}");
+        emergency
     });
     assert_eq!(live(&world), 0);
-    let (last, first) = own.split_last().expect("six calls");
+    let (last, first) = flood.split_last().expect("six calls");
     assert_eq!(world.cdr(*last).cause, Cause::PREEMPTED);
-    let mut stay = first.iter().chain(&others);
-    assert!(stay.all(|help| world.is_live(*help)));
+    let mut survivors = first.iter().chain(&others);
+    assert!(survivors.all(|emergency| world.is_live(*emergency)));
     world.advance(limits::USAGE_WINDOW_MS);
-    assert_eq!(unusual(&world, "1001"), None, "the alarm clears");
+    assert_eq!(usage_anomaly(&world, "1001"), None, "the alarm clears");
 }
 
 #[test]
-fn nobody_is_cut_off_who_talks_with_an_emergency_service() {
-    let mut world = World::with_site(one_way_out(4));
-    world.phones.insert(A.into(), Phone::Answers);
-    let talks: Vec<CallId> = (0..4).map(|_| world.call("1001", "112")).collect();
-    let help = world.call("1002", "112");
-    assert_eq!(rung(&world, help), [A], "sent anyway; the carrier decides");
-    assert!(talks.iter().all(|talk| world.word(*talk) == "bridged"));
+fn connected_emergency_calls_are_never_preempted() {
+    let mut world = World::with_site(single_trunk_site(4));
+    world.phones.insert(URI_A.into(), Phone::Answers);
+    let connected: Vec<CallId> = (0..4).map(|_| world.call("1001", "112")).collect();
+    let emergency = world.call("1002", "112");
+    assert_eq!(dialled_uris(&world, emergency), [URI_A], "sent anyway; the carrier decides");
+    assert!(connected.iter().all(|call| world.call_state(*call) == "bridged"));
 }
 
 #[test]
-fn stolen_password_does_not_occupy_the_whole_emergency_service() {
-    let most = limits::EMERGENCY_CALLS_OUT;
-    let mut world = World::with_site(one_way_out(100));
-    let calls: Vec<CallId> = (0..=most).map(|_| world.call("1001", "112")).collect();
-    let is_out = |world: &World, call: &CallId| !rung(world, *call).is_empty();
-    assert_eq!(calls.iter().filter(|call| is_out(&world, call)).count(), most);
-    let others = world.call("1002", "112");
-    assert!(is_out(&world, &others));
+fn one_extension_cannot_flood_the_emergency_service() {
+    let max = limits::EMERGENCY_CALLS_OUT;
+    let mut world = World::with_site(single_trunk_site(100));
+    let calls: Vec<CallId> = (0..=max).map(|_| world.call("1001", "112")).collect();
+    let is_dialled = |world: &World, call: &CallId| !dialled_uris(world, *call).is_empty();
+    assert_eq!(calls.iter().filter(|call| is_dialled(&world, call)).count(), max);
+    let other_call = world.call("1002", "112");
+    assert!(is_dialled(&world, &other_call));
     // The excess call is not refused: it is dialled once one of the others ends.
-    world.leaves(calls[0]);
-    world.advance(limits::EMERGENCY_AGAIN_MS);
-    assert!(is_out(&world, &calls[most]));
+    world.caller_hangs_up(calls[0]);
+    world.advance(limits::EMERGENCY_RETRY_MS);
+    assert!(is_dialled(&world, &calls[max]));
 }
 
 #[test]
-fn callers_of_another_exchange_find_room_for_help_too() {
-    let mut site = one_way_out(1);
-    let old = site.trunks.get_mut(&TrunkName::from("b"));
-    old.expect("a configured trunk").may_dial_out = true;
+fn downstream_pbx_emergencies_preempt_within_a_budget() {
+    let mut site = single_trunk_site(1);
+    let downstream = site.trunks.get_mut(&TrunkName::from("b"));
+    downstream.expect("a configured trunk").may_dial_out = true;
     let mut world = World::with_site(site);
-    let finds_room = |world: &mut World| {
-        let talk = world.call("via-a", "4008");
-        let help = world.call("via-b", "112");
-        let ended = !world.is_live(talk);
-        world.leaves(help);
+    let preempts = |world: &mut World| {
+        let ordinary = world.call("via-a", "4008");
+        let emergency = world.call("via-b", "112");
+        let ended = !world.is_live(ordinary);
+        world.caller_hangs_up(emergency);
         if !ended {
-            world.leaves(talk);
+            world.caller_hangs_up(ordinary);
         }
         ended
     };
-    let found = (0..10).filter(|_| finds_room(&mut world)).count();
-    assert_eq!(found, limits::EMERGENCY_ROOM as usize);
-    restarts_equal(&world);
+    let preemptions = (0..10).filter(|_| preempts(&mut world)).count();
+    assert_eq!(preemptions, limits::EMERGENCY_PREEMPTIONS as usize);
+    assert_restart_preserves_state(&world);
     world.advance(limits::USAGE_WINDOW_MS);
-    assert!(finds_room(&mut world), "after an hour");
+    assert!(preempts(&mut world), "after an hour");
 }
 
 #[test]
-fn emergencies_one_after_the_other_end_few_calls() {
-    let mut site = no_route(1);
+fn sequential_emergencies_have_a_preemption_budget() {
+    let mut site = site_without_routes(1);
     let device = site.extensions.get(&Extension::from("1090")).cloned();
     let device = device.expect("a fixed device");
     site.extensions.insert("1003".into(), device);
     site.trunks.remove(&TrunkName::from("b"));
     site.trunks.get_mut(&TrunkName::from("a")).expect("a configured trunk").cps = 0;
     let mut world = World::with_site(site);
-    let ended = |world: &mut World, from: &str| {
-        let talk = world.call("via-a", "4008");
-        let help = world.call(from, "112");
-        let ended = !world.is_live(talk);
-        world.leaves(help);
+    let preempts = |world: &mut World, from: &str| {
+        let ordinary = world.call("via-a", "4008");
+        let emergency = world.call(from, "112");
+        let ended = !world.is_live(ordinary);
+        world.caller_hangs_up(emergency);
         if !ended {
-            world.leaves(talk);
+            world.caller_hangs_up(ordinary);
         }
         ended
     };
-    let by_one = (0..10).filter(|_| ended(&mut world, "1001")).count();
-    assert_eq!(by_one, limits::EMERGENCY_ROOM as usize);
-    assert!(ended(&mut world, "1002"), "other extensions have their own budget");
+    let by_extension = (0..10).filter(|_| preempts(&mut world, "1001")).count();
+    assert_eq!(by_extension, limits::EMERGENCY_PREEMPTIONS as usize);
+    assert!(preempts(&mut world, "1002"), "other extensions have their own budget");
     let devices = ["1090", "1003"].into_iter().cycle().take(10);
-    let by_devices = devices.filter(|device| ended(&mut world, device)).count();
-    assert_eq!(by_devices, limits::EMERGENCY_ROOM as usize, "fixed devices share one budget");
+    let by_devices = devices.filter(|device| preempts(&mut world, device)).count();
+    assert_eq!(by_devices, limits::EMERGENCY_PREEMPTIONS as usize, "fixed devices share one budget");
     world.advance(limits::USAGE_WINDOW_MS);
-    assert!(ended(&mut world, "1001"), "after an hour");
+    assert!(preempts(&mut world, "1001"), "after an hour");
 }
 
 #[test]
-fn refusals_are_foreseen_so_that_they_need_no_record() {
+fn rejections_can_be_predicted_without_a_proposal() {
     let mut site = site();
     let spec = site.extensions.get_mut(&Extension::from("1001"));
     spec.expect("a configured extension").calls_out = Some(1);
@@ -425,11 +425,11 @@ fn refusals_are_foreseen_so_that_they_need_no_record() {
     out.expect("a configured trunk").channels = 2;
     let mut world = World::with_site(site);
     world.register("1001", "desk", 3_600);
-    let foreseen = |world: &World, from: &str, to: &str| {
+    let predicted = |world: &World, from: &str, to: &str| {
         world.state(|state| state.predict_rejection(&tenant(), &caller(from), to))
     };
     for to in ["05550", "4008", "1090", "112"] {
-        assert_eq!(foreseen(&world, "1001", to), None, "{to}");
+        assert_eq!(predicted(&world, "1001", to), None, "{to}");
     }
     world.call("1001", "05550");
     world.call("1002", "05550");
@@ -437,103 +437,103 @@ fn refusals_are_foreseen_so_that_they_need_no_record() {
         ("1001", "7777", Cause::UNKNOWN_NUMBER),
         ("1001", "1005", Cause::NOT_REGISTERED),
         ("1001", "1001", Cause::BUSY),
-        ("1001", "05550", Cause::CALLS_OUT),
+        ("1001", "05550", Cause::OUTBOUND_CALL_LIMIT),
         ("1003", "05550", Cause::CONGESTION),
     ] {
-        assert_eq!(foreseen(&world, from, to), Some(cause), "{from} to {to}");
+        assert_eq!(predicted(&world, from, to), Some(cause), "{from} to {to}");
         let reply = world.invite_at(1, from, to);
         assert_eq!(reply, Reply::CallRefused(cause), "{from} to {to}");
     }
 }
 
 #[test]
-fn a_silent_address_is_left_ringing_while_the_next_is_tried() {
-    let mut site = no_route(5);
+fn leg_to_unresponsive_address_stays_open_during_failover() {
+    let mut site = site_without_routes(5);
     site.trunks.remove(&TrunkName::from("b"));
     let mut world = World::with_site(site);
-    world.phones.insert(A.into(), Phone::Silent);
+    world.phones.insert(URI_A.into(), Phone::Silent);
     let call = world.call("1001", "112");
     let leg = world.far_leg(call);
-    let other_than = Some(([192, 0, 2, 1], 5_060).into());
-    world.observe(call, vec![Observation::LegSilent { leg, other_than }]);
+    let failed_address = Some(([192, 0, 2, 1], 5_060).into());
+    world.observe(call, vec![Observation::LegTimedOut { leg, failed_address }]);
     world.run();
-    assert_eq!(rung(&world, call), [A, A]);
-    let first = world.row(call).leg(leg).map(|leg| leg.seen);
+    assert_eq!(dialled_uris(&world, call), [URI_A, URI_A]);
+    let first = world.row(call).leg(leg).map(|leg| leg.observed);
     assert_eq!(first, Some(ObservedLegState::Fresh));
 }
 
 #[test]
-fn emergency_call_goes_on_over_its_own_channel() {
-    let mut site = no_route(2);
+fn emergency_retry_reuses_its_own_channel() {
+    let mut site = site_without_routes(2);
     site.trunks.remove(&TrunkName::from("b"));
     let mut world = World::with_site(site);
-    world.phones.insert(A.into(), Phone::Silent);
+    world.phones.insert(URI_A.into(), Phone::Silent);
     let other = world.call("via-a", "4008");
     let call = world.call("1001", "112");
     let leg = world.far_leg(call);
     world.set_phase(call, leg, LegPhase::Gone);
     world.observe(call, vec![refused_by_one_address(leg)]);
     world.run();
-    assert_eq!(rung(&world, call), [A, A], "the host's next address");
+    assert_eq!(dialled_uris(&world, call), [URI_A, URI_A], "the host's next address");
     assert!(world.is_live(other), "no call is preempted");
 }
 
 #[test]
-fn a_silent_way_is_left_ringing_while_the_next_is_tried() {
-    let mut world = World::with_site(no_route(5));
-    world.phones.insert(A.into(), Phone::Silent);
+fn leg_to_unresponsive_trunk_stays_open_during_failover() {
+    let mut world = World::with_site(site_without_routes(5));
+    world.phones.insert(URI_A.into(), Phone::Silent);
     let call = world.call("1001", "112");
     let silent = world.far_leg(call);
-    world.observe(call, vec![says_nothing(silent)]);
+    world.observe(call, vec![no_response(silent)]);
     world.run();
-    assert_eq!(rung(&world, call), [A, B]);
-    assert_eq!(world.row(call).leg(silent).map(|leg| leg.seen), Some(ObservedLegState::Fresh));
+    assert_eq!(dialled_uris(&world, call), [URI_A, URI_B]);
+    assert_eq!(world.row(call).leg(silent).map(|leg| leg.observed), Some(ObservedLegState::Fresh));
     world.set_phase(call, silent, LegPhase::Proposed);
-    world.answers(call, silent);
-    assert_eq!(world.word(call), "bridged");
+    world.answer_leg(call, silent);
+    assert_eq!(world.call_state(call), "bridged");
 }
 
 #[test]
-fn emergency_service_that_calls_back_rings_through_for_an_hour() {
+fn emergency_callback_bypasses_dnd_and_voicemail() {
     let mut site = site();
     let mailbox = MailboxSpec::for_owner(MailboxOwner::Extension("1001".into()));
     site.mailboxes.all.insert("1001".into(), mailbox);
     let mut world = World::with_site(site);
     world.register("1001", "desk", 36_000);
-    let is_rung = |world: &mut World, from: &str| {
+    let keeps_ringing = |world: &mut World, from: &str| {
         let call = world.call(from, "1001");
         world.advance(limits::NO_ANSWER_MS + 1_000);
-        let is_rung = world.word(call) == "ringing";
-        world.leaves(call);
-        is_rung
+        let is_ringing = world.call_state(call) == "ringing";
+        world.caller_hangs_up(call);
+        is_ringing
     };
-    assert!(!is_rung(&mut world, "+4930555"), "the call goes to voicemail");
-    let help = world.call("1001", "112");
-    world.leaves(help);
+    assert!(!keeps_ringing(&mut world, "+4930555"), "the call goes to voicemail");
+    let emergency = world.call("1001", "112");
+    world.caller_hangs_up(emergency);
     for on in [false, true] {
         let extension = Extension::from("1001");
         world.act(Action::DoNotDisturb { extension, on });
-        assert!(is_rung(&mut world, "+4930555"), "do not disturb: {on}");
-        assert!(!is_rung(&mut world, "1002"), "internal calls are not exempt");
+        assert!(keeps_ringing(&mut world, "+4930555"), "do not disturb: {on}");
+        assert!(!keeps_ringing(&mut world, "1002"), "internal calls are not exempt");
     }
-    world.advance(limits::EMERGENCY_CALLED_BACK_MS);
-    assert!(!is_rung(&mut world, "+4930555"), "after an hour");
+    world.advance(limits::EMERGENCY_CALLBACK_WINDOW_MS);
+    assert!(!keeps_ringing(&mut world, "+4930555"), "after an hour");
 }
 
 #[test]
-fn an_emergency_call_goes_on_when_its_node_dies() {
-    let mut world = World::with_site(no_route(1));
+fn emergency_call_survives_failover() {
+    let mut world = World::with_site(site_without_routes(1));
     let call = world.call("1001", "112");
     let owner = world.row(call).owner;
     world.node_down(owner.0, 1);
     world.run();
-    assert_eq!(world.word(call), "ringing");
+    assert_eq!(world.call_state(call), "ringing");
     let row = world.row(call);
     assert!(row.legs.iter().skip(1).any(|leg| leg.is_live()), "{row:?}");
 }
 
 #[test]
-fn the_limit_of_calls_outside_holds_for_the_whole_cluster() {
+fn outbound_call_limit_is_cluster_wide() {
     let mut site = site();
     let spec = site.extensions.get_mut(&Extension::from("1001"));
     spec.expect("a configured extension").calls_out = Some(2);
@@ -547,25 +547,25 @@ fn the_limit_of_calls_outside_holds_for_the_whole_cluster() {
         })
         .collect();
     let third = world.invite_at(5, "1001", "05550");
-    assert_eq!(third, Reply::CallRefused(Cause::CALLS_OUT));
+    assert_eq!(third, Reply::CallRefused(Cause::OUTBOUND_CALL_LIMIT));
     let colleague = world.call("1002", "05550");
     assert!(world.is_live(colleague), "others have their own limit");
-    let help = world.call("1001", "0112");
-    assert!(world.is_live(help), "emergency calls have no limit");
-    world.leaves(help);
-    world.leaves(calls[0]);
-    let again = world.call("1001", "05550");
-    assert!(world.is_live(again));
+    let emergency = world.call("1001", "0112");
+    assert!(world.is_live(emergency), "emergency calls have no limit");
+    world.caller_hangs_up(emergency);
+    world.caller_hangs_up(calls[0]);
+    let retry = world.call("1001", "05550");
+    assert!(world.is_live(retry));
     // Whether a failed node's calls are lost or fail over, the count matches the live calls.
     world.node_down(1, 1);
     world.run();
     let key = (tenant(), Extension::from("1001"));
-    let live = [calls[1], again].iter().filter(|call| world.is_live(**call)).count();
+    let live = [calls[1], retry].iter().filter(|call| world.is_live(**call)).count();
     assert_eq!(world.state(|state| state.outbound_call_count(&key)), live);
 }
 
 #[test]
-fn live_calls_have_a_limit_and_refusals_fill_no_disk() {
+fn live_call_limit_applies_and_refusal_cdrs_are_capped() {
     let mut world = World::new();
     world.register("1007", "desk", 3_600);
     let invite = |world: &mut World, from: &str, to: &str| {
@@ -583,34 +583,34 @@ fn live_calls_have_a_limit_and_refusals_fill_no_disk() {
         world.in_bulk(|world| {
             for _ in 0..times {
                 let reply = invite(world, "1001", "1007");
-                assert_eq!(reply, Reply::CallRefused(Cause::CROWDED));
+                assert_eq!(reply, Reply::CallRefused(Cause::CALL_LIMIT));
             }
         });
         (world.cdrs().len(), world.events().len())
     };
-    let recorded = refused(&mut world, limits::CROWDED_RECORDED);
-    assert_eq!(recorded.0, limits::CROWDED_RECORDED as usize);
+    let recorded = refused(&mut world, limits::OVER_LIMIT_CDRS);
+    assert_eq!(recorded.0, limits::OVER_LIMIT_CDRS as usize);
     assert_eq!(refused(&mut world, 50), recorded, "further refusals are only counted");
-    let told = world.events().into_iter();
-    let told = told.filter(|event| event.kind == "extension.unusual" && event.entity == "1001");
-    assert_eq!(told.count(), 1);
-    assert_eq!(unusual(&world, "1001"), Some(UsageAnomaly::Crowded));
+    let alarms = world.events().into_iter();
+    let alarms = alarms.filter(|event| event.kind == "extension.unusual" && event.entity == "1001");
+    assert_eq!(alarms.count(), 1);
+    assert_eq!(usage_anomaly(&world, "1001"), Some(UsageAnomaly::LiveCallLimit));
 
-    let help = invite(&mut world, "1001", "112");
-    assert!(matches!(help, Reply::Call { .. }), "emergency calls are exempt");
+    let emergency = invite(&mut world, "1001", "112");
+    assert!(matches!(emergency, Reply::Call { .. }), "emergency calls are exempt");
     let colleague = invite(&mut world, "1002", "4008");
     assert!(matches!(colleague, Reply::Call { .. }), "the limit is per extension");
     world.in_bulk(|world| {
         for _ in 0..=limits::CALLS_PER_EXTENSION {
             let reply = invite(world, "1090", "4008");
-            let is_taken = matches!(reply, Reply::Call { .. });
-            assert!(is_taken, "a fixed device has no limit: {reply:?}");
+            let is_admitted = matches!(reply, Reply::Call { .. });
+            assert!(is_admitted, "a fixed device has no limit: {reply:?}");
         }
     });
     let first = world.arrived[0];
-    world.leaves(first);
+    world.caller_hangs_up(first);
     let emergency = world.arrived[limits::CALLS_PER_EXTENSION];
-    world.leaves(emergency);
-    let again = invite(&mut world, "1001", "1007");
-    assert!(matches!(again, Reply::Call { .. }), "{again:?}");
+    world.caller_hangs_up(emergency);
+    let retry = invite(&mut world, "1001", "1007");
+    assert!(matches!(retry, Reply::Call { .. }), "{retry:?}");
 }

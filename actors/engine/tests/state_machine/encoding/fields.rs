@@ -16,7 +16,7 @@ use strowger_model::site::Site;
 
 use crate::harness::{World, site};
 
-fn decoded(bytes: &[u8]) -> Value {
+fn decode_value(bytes: &[u8]) -> Value {
     let mut rest = bytes;
     let value = rmpv::decode::read_value(&mut rest).expect("MessagePack");
     assert!(rest.is_empty(), "no trailing bytes");
@@ -38,9 +38,9 @@ fn fields<'v>(value: &'v mut Value, path: &[&str]) -> &'v mut Vec<(Value, Value)
 }
 
 /// Encodes `record`, applies `change` to the encoded form, and decodes the result.
-fn changed<T: Serialize + DeserializeOwned>(record: &T, change: impl FnOnce(&mut Value)) -> T {
+fn decode_modified<T: Serialize + DeserializeOwned>(record: &T, change: impl FnOnce(&mut Value)) -> T {
     let before = encode_row(record);
-    let mut value = decoded(&before);
+    let mut value = decode_value(&before);
     change(&mut value);
     let mut bytes = Vec::new();
     rmpv::encode::write_value(&mut bytes, &value).expect("writing to a Vec succeeds");
@@ -72,9 +72,9 @@ fn waiting_call() -> CallRow {
 }
 
 #[test]
-fn unknown_fields_of_a_call_are_passed_over() {
+fn unknown_call_fields_are_ignored() {
     let row = waiting_call();
-    let read = changed(&row, |row| {
+    let read = decode_modified(&row, |row| {
         add_unknown(fields(row, &[]));
         add_unknown(fields(row, &["from"]));
         add_unknown(fields(row, &["legs"]));
@@ -83,19 +83,19 @@ fn unknown_fields_of_a_call_are_passed_over() {
 }
 
 #[test]
-fn a_missing_field_of_a_call_has_its_default() {
+fn missing_call_fields_get_their_defaults() {
     let mut row = waiting_call();
-    let read = changed(&row, |row| {
+    let read = decode_modified(&row, |row| {
         remove(fields(row, &[]), "greeting");
         remove(fields(row, &["visit"]), "music");
     });
     assert!(row.greeting.take().is_some());
-    let visit = row.visit.as_mut().expect("a queue entry");
-    assert!(visit.music.take().is_some());
+    let queue_entry = row.queue_entry.as_mut().expect("a queue entry");
+    assert!(queue_entry.music.take().is_some());
     assert_eq!(read, row);
 }
 
-fn apply_site() -> SiteApply {
+fn site_apply() -> SiteApply {
     SiteApply {
         site: Arc::new(site()),
         text: "[tenant]".to_owned(),
@@ -106,10 +106,10 @@ fn apply_site() -> SiteApply {
 }
 
 #[test]
-fn commands_and_the_site_may_have_other_fields() {
-    let apply = apply_site();
+fn commands_and_site_tolerate_added_and_missing_fields() {
+    let apply = site_apply();
     let command = Command::SiteApply(apply.clone());
-    let read = changed(&command, |command| {
+    let read = decode_modified(&command, |command| {
         add_unknown(fields(command, &["SiteApply"]));
         add_unknown(fields(command, &["SiteApply", "site"]));
         add_unknown(fields(command, &["SiteApply", "site", "queues", "sales"]));
@@ -117,10 +117,10 @@ fn commands_and_the_site_may_have_other_fields() {
         remove(fields(command, &["SiteApply", "site"]), "music");
         remove(fields(command, &["SiteApply", "site", "queues", "sales"]), "music");
     });
-    let mut without: Site = (*apply.site).clone();
-    without.music = None;
-    let sales = without.queues.get_mut(&QueueName::from("sales"));
+    let mut without_music: Site = (*apply.site).clone();
+    without_music.music = None;
+    let sales = without_music.queues.get_mut(&QueueName::from("sales"));
     sales.expect("a queue").music = None;
-    let expected = Command::SiteApply(SiteApply { site: Arc::new(without), ..apply_site() });
+    let expected = Command::SiteApply(SiteApply { site: Arc::new(without_music), ..site_apply() });
     assert_eq!(read, expected);
 }

@@ -30,7 +30,7 @@ impl Visitor for RowType {
     fn table<R: Serialize + DeserializeOwned, K: RowKey>(&mut self, table: &'static Declaration<R, K>) {
         if table.table == self.0 && !matches!(table.key, Key::Raw(_)) {
             let name = strowger_kit::frozen::stored_name::<R>();
-            self.1 = std::mem::take(&mut self.1).of::<R>(&name, encode_row, decode_row);
+            self.1 = std::mem::take(&mut self.1).with_type::<R>(&name, encode_row, decode_row);
         }
     }
 }
@@ -39,20 +39,20 @@ impl Visitor for RowType {
 fn table(listing: Listing, table: Table) -> Listing {
     macro_rules! rows {
         ($($row:ty),*) => {{
-            listing$(.of::<$row>(&strowger_kit::frozen::stored_name::<$row>(), encode_row, decode_row))*
+            listing$(.with_type::<$row>(&strowger_kit::frozen::stored_name::<$row>(), encode_row, decode_row))*
         }};
     }
     match table {
         Table::Meta => rows!(MetaRow, CompareRow),
-        Table::ConversationDraft => listing.of::<MessageContent>("Body", encode_row, decode_row),
+        Table::ConversationDraft => listing.with_type::<MessageContent>("Body", encode_row, decode_row),
         Table::ConversationIndex => rows!(MessageId),
         Table::Timer => rows!(Deadline),
         Table::Reply => rows!(Reply),
         Table::Event => rows!(EventRow),
-        Table::Progress => rows!(ClusterJob, JobCursor),
+        Table::JobCursor => rows!(ClusterJob, JobCursor),
         Table::CustomerImport => rows!(ImportRow, RejectedRow, ImportRun, JournalEntry),
         Table::Merged => rows!(MergedRow),
-        Table::Standing => rows!(SegmentationRow, ProfileCounts),
+        Table::Segmentation => rows!(SegmentationRow, ProfileCounts),
         // Their row type is listed under another table.
         Table::ClosedConversation | Table::Erased => listing,
         _ => {
@@ -64,15 +64,15 @@ fn table(listing: Listing, table: Table) -> Listing {
 }
 
 #[test]
-fn commands_and_rows_keep_their_encodings() {
-    let commands = Listing::default().of::<Command>("Command", encode_row, decode_row);
-    let all = Table::ALL.into_iter().fold(commands, table);
-    let all = all.in_order::<Register>("RegisterInOrder", 29, encode_positional, decode_row);
-    let all = all.in_order::<Binding>("BindingInOrder", 25, encode_positional, decode_row);
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/state_machine/encoding/frozen");
-    all.check(&folder, FEATURE_LEVEL);
+fn command_and_row_encodings_are_frozen() {
+    let commands = Listing::default().with_type::<Command>("Command", encode_row, decode_row);
+    let listing = Table::ALL.into_iter().fold(commands, table);
+    let listing = listing.with_positional_type::<Register>("RegisterInOrder", 29, encode_positional, decode_row);
+    let listing = listing.with_positional_type::<Binding>("BindingInOrder", 25, encode_positional, decode_row);
+    let dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/state_machine/encoding/frozen");
+    listing.check(&dir, FEATURE_LEVEL);
 
-    let mut recorded = strowger_kit::frozen::recorded_levels(&folder, levels::FIRST_DERIVED);
+    let mut recorded = strowger_kit::frozen::recorded_levels(&dir, levels::FIRST_DERIVED);
     // Skip the address types defined in other crates.
     recorded.retain(|name, _| !name.ends_with("::V4") && !name.ends_with("::V6"));
     let declared = levels::DECLARED.keys().copied();
@@ -86,9 +86,9 @@ fn commands_and_rows_keep_their_encodings() {
 }
 
 #[test]
-fn tables_keep_their_numbers() {
+fn table_numbers_are_frozen() {
     let numbers = Table::ALL.map(|table| (table as u8, table.name()));
-    let kept = [
+    let frozen = [
         (1, "meta"),
         (2, "node"),
         (3, "address"),
@@ -163,7 +163,7 @@ fn tables_keep_their_numbers() {
         (112, "erased"),
         (113, "tombstone"),
     ];
-    for one in kept {
-        assert!(numbers.contains(&one), "{one:?} is part of keys on disk");
+    for entry in frozen {
+        assert!(numbers.contains(&entry), "{entry:?} is part of keys on disk");
     }
 }

@@ -17,7 +17,7 @@ use strowger_model::encoding::names::visit_names;
 use strowger_model::levels::DECLARED;
 use strowger_model::ports::{FEATURE_LEVEL, Machine};
 
-use crate::rows::Copy;
+use crate::rows::Replica;
 
 /// Name suffixes of the enums whose variants are commands or subcommands.
 const COMMAND_ENUMS: [&str; 4] = ["Command::", "Action::", "Change::", "Observation::"];
@@ -42,10 +42,10 @@ fn write(level: u32, text: &str) -> io::Result<()> {
 }
 
 /// Applies an entry. Returns the variants and fields of its accepted commands.
-fn apply(copy: &mut Copy, line: &str) -> BTreeSet<String> {
+fn apply(replica: &mut Replica, line: &str) -> BTreeSet<String> {
     let (meta, batch) = log_text::parse(line);
     let mut names = BTreeSet::new();
-    for (proposal, reply) in batch.iter().zip(copy.apply(meta, &batch)) {
+    for (proposal, reply) in batch.iter().zip(replica.apply(meta, &batch)) {
         if !matches!(decode_reply(&reply), Some(Reply::Refused(_))) {
             let command = decode_command(&proposal.command);
             visit_names(&command, &mut |name| names.extend([name.to_string()]));
@@ -56,21 +56,21 @@ fn apply(copy: &mut Copy, line: &str) -> BTreeSet<String> {
 
 /// Checks the hashes of a golden log, and that each command which its level adds succeeds in it.
 fn verify(text: &str, level: u32) {
-    let (mut copy, mut covered, mut title) = (Copy::new(), BTreeSet::new(), "the first run");
+    let (mut replica, mut covered, mut title) = (Replica::new(), BTreeSet::new(), "the first run");
     assert!(text.lines().last().is_some_and(|line| line.starts_with("hash ")));
     for line in text.lines() {
         if let Some(name) = line.strip_prefix("run ") {
-            (copy, title) = (Copy::new(), name);
+            (replica, title) = (Replica::new(), name);
         } else if let Some(golden) = line.strip_prefix("hash ") {
-            crate::encoding::tables::assert_as_declared(&copy, title);
-            assert_eq!(copy.state.read().meta.feature_level, level, "{title}");
+            crate::encoding::tables::assert_as_declared(&replica, title);
+            assert_eq!(replica.state.read().meta.feature_level, level, "{title}");
             assert_eq!(
-                hex(&copy.machine.state_hash()),
+                hex(&replica.machine.state_hash()),
                 golden,
                 "a decision of level {level} has changed in {title}: gate it with has_level({FEATURE_LEVEL})"
             );
         } else {
-            covered.extend(apply(&mut copy, line));
+            covered.extend(apply(&mut replica, line));
         }
     }
     let added = DECLARED.iter().filter(|(_, since)| level > 1 && **since == level);
@@ -91,12 +91,12 @@ fn sealed_levels_replay_to_their_golden_hashes() {
 }
 
 #[test]
-fn an_ignored_dtmf_digit_keeps_its_level_2_hash() {
-    let (text, mut copy) = (include_str!("ignored-dtmf.log"), Copy::new());
+fn ignored_dtmf_digit_keeps_its_level_2_hash() {
+    let (text, mut replica) = (include_str!("ignored-dtmf.log"), Replica::new());
     for line in text.lines().filter(|line| line.starts_with("entry ")) {
-        apply(&mut copy, line);
+        apply(&mut replica, line);
     }
-    let hash = format!("hash {}", hex(&copy.machine.state_hash()));
+    let hash = format!("hash {}", hex(&replica.machine.state_hash()));
     assert_eq!(text.lines().last(), Some(hash.as_str()));
 }
 
@@ -112,15 +112,15 @@ fn captured_runs(path: &Path, level: u32) -> Vec<Run> {
     let module = test.splitn(3, "::").take(2).collect::<Vec<_>>().join("::");
     let text = std::fs::read_to_string(path).expect("a captured log");
     let lines: Vec<&str> = text.lines().collect();
-    let runs = lines.chunk_by(|one, next| log_text::parse(one).0.index < log_text::parse(next).0.index);
+    let runs = lines.chunk_by(|line, next| log_text::parse(line).0.index < log_text::parse(next).0.index);
     runs.filter(|lines| lines[0].starts_with("entry 1 "))
         .filter_map(|lines| {
-            let mut copy = Copy::new();
-            let names = lines.iter().flat_map(|line| apply(&mut copy, line));
+            let mut replica = Replica::new();
+            let names = lines.iter().flat_map(|line| apply(&mut replica, line));
             let covers = names.chain([module.clone()]).collect();
-            let hash = hex(&copy.machine.state_hash());
+            let hash = hex(&replica.machine.state_hash());
             let text = format!("run {test}\n{}\nhash {hash}\n", lines.join("\n"));
-            (copy.state.read().meta.feature_level == level).then_some(Run { text, covers })
+            (replica.state.read().meta.feature_level == level).then_some(Run { text, covers })
         })
         .collect()
 }

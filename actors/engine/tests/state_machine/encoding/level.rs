@@ -1,6 +1,6 @@
 //! Feature levels: a level is raised once every node supports it, and a binary that does not support it stops.
 
-use strowger_engine::ExchangeMachine;
+use strowger_engine::PbxMachine;
 use strowger_model::cluster::meta::{META_KEY, MetaRow};
 use strowger_model::command::codec::encode_command;
 use strowger_model::command::{Action, Command, Rejection, Reply};
@@ -10,11 +10,11 @@ use strowger_model::ports::{FEATURE_LEVEL, Machine, Proposal, RequestId, Table};
 use strowger_state::SharedState;
 
 use crate::harness::World;
-use crate::rows::{Copy, MemRows, Recorder};
+use crate::rows::{Replica, MemRows, WakeRecorder};
 
 const NEXT: u32 = FEATURE_LEVEL + 1;
 
-fn up(world: &mut World, node: u64, incarnation: u64, level: u32) -> Reply {
+fn node_up_at_level(world: &mut World, node: u64, incarnation: u64, level: u32) -> Reply {
     let address = world.state(|state| state.nodes[&NodeId(1)].address);
     world.propose(Command::NodeUp {
         node: NodeId(node),
@@ -26,7 +26,7 @@ fn up(world: &mut World, node: u64, incarnation: u64, level: u32) -> Reply {
     })
 }
 
-fn in_force(world: &World) -> u32 {
+fn active_level(world: &World) -> u32 {
     world.state(|state| state.meta.feature_level)
 }
 
@@ -35,23 +35,23 @@ fn is_conflict(reply: &Reply) -> bool {
 }
 
 fn raise() -> Command {
-    Command::Raise { level: NEXT }
+    Command::RaiseLevel { level: NEXT }
 }
 
 /// Three nodes that support the next level, after it was activated.
-fn raised() -> World {
+fn raised_world() -> World {
     let mut world = World::new();
     for node in 1..=3 {
-        assert_eq!(up(&mut world, node, 2, NEXT), Reply::Done);
+        assert_eq!(node_up_at_level(&mut world, node, 2, NEXT), Reply::Done);
     }
     assert_eq!(world.propose(raise()), Reply::Done);
     world
 }
 
 /// The state machine of a binary that supports `level`, restored from `rows`.
-fn reading(level: u32, rows: &MemRows) -> ExchangeMachine {
-    let sink = Box::new(Recorder::default());
-    let mut machine = ExchangeMachine::new(SharedState::default(), sink).with_feature_level(level);
+fn machine_at_level(level: u32, rows: &MemRows) -> PbxMachine {
+    let sink = Box::new(WakeRecorder::default());
+    let mut machine = PbxMachine::new(SharedState::default(), sink).with_feature_level(level);
     machine.restore(rows);
     machine
 }
@@ -63,81 +63,81 @@ fn batch(commands: &[Command]) -> Vec<Proposal> {
 }
 
 #[test]
-fn a_level_comes_into_force_when_every_node_reads_it() {
+fn level_is_raised_only_when_every_node_supports_it() {
     let mut world = World::new();
-    assert_eq!(in_force(&world), FEATURE_LEVEL);
-    up(&mut world, 1, 2, NEXT);
-    up(&mut world, 2, 2, NEXT);
+    assert_eq!(active_level(&world), FEATURE_LEVEL);
+    node_up_at_level(&mut world, 1, 2, NEXT);
+    node_up_at_level(&mut world, 2, 2, NEXT);
     assert!(is_conflict(&world.propose(raise())));
     world.node_down(3, 1);
     assert!(is_conflict(&world.propose(raise())), "a down node may rejoin");
-    assert_eq!(in_force(&world), FEATURE_LEVEL);
-    world.act(Action::Forget { node: NodeId(3) });
+    assert_eq!(active_level(&world), FEATURE_LEVEL);
+    world.act(Action::ForgetNode { node: NodeId(3) });
     assert_eq!(world.propose(raise()), Reply::Done);
-    assert_eq!(in_force(&world), NEXT);
+    assert_eq!(active_level(&world), NEXT);
     assert_eq!(world.propose(raise()), Reply::Done, "raising again is a no-op");
-    let told = world.events();
-    let told = told.iter().filter(|event| event.kind == "cluster.raised");
-    assert_eq!(told.count(), 2, "once for each level");
+    let events = world.events();
+    let raises = events.iter().filter(|event| event.kind == "cluster.raised");
+    assert_eq!(raises.count(), 2, "once for each level");
 }
 
 #[test]
-fn a_node_that_does_not_read_the_level_in_force_stays_down() {
-    let mut world = raised();
+fn node_below_the_active_level_cannot_join() {
+    let mut world = raised_world();
     world.node_down(2, 2);
-    assert!(is_conflict(&up(&mut world, 2, 3, FEATURE_LEVEL)));
-    let still = world.state(|state| state.nodes[&NodeId(2)].up);
-    assert!(!still);
-    assert_eq!(up(&mut world, 2, 4, NEXT), Reply::Done);
+    assert!(is_conflict(&node_up_at_level(&mut world, 2, 3, FEATURE_LEVEL)));
+    let is_up = world.state(|state| state.nodes[&NodeId(2)].up);
+    assert!(!is_up);
+    assert_eq!(node_up_at_level(&mut world, 2, 4, NEXT), Reply::Done);
 }
 
 #[test]
-fn a_level_outlives_a_restart() {
-    let world = raised();
-    let restarted = Copy::restored(&world.copy.rows);
-    assert_eq!(restarted.words(), world.copy.words());
+fn level_survives_a_restart() {
+    let world = raised_world();
+    let restarted = Replica::restored(&world.replica.rows);
+    assert_eq!(restarted.dump(), world.replica.dump());
 }
 
 #[test]
-fn a_program_stops_before_a_level_it_does_not_read() {
+fn old_binary_stops_before_an_unsupported_level() {
     let world = World::new();
-    let old = reading(FEATURE_LEVEL, &world.copy.rows);
-    assert_eq!(old.unsupported_level(&batch(&[Command::Tick, Command::Compare])), None);
+    let old = machine_at_level(FEATURE_LEVEL, &world.replica.rows);
+    assert_eq!(old.unsupported_level(&batch(&[Command::Tick, Command::CompareHashes])), None);
     assert_eq!(old.unsupported_level(&batch(&[Command::Tick, raise()])), Some(NEXT));
     assert_eq!(old.unsupported_level(&[]), None);
-    let new = reading(NEXT, &world.copy.rows);
+    let new = machine_at_level(NEXT, &world.replica.rows);
     assert_eq!(new.unsupported_level(&batch(&[Command::Tick, raise()])), None);
     // Rows written after the raise: from a snapshot, or local rows that a newer binary has run on.
-    let world = raised();
-    let old = reading(FEATURE_LEVEL, &world.copy.rows);
+    let world = raised_world();
+    let old = machine_at_level(FEATURE_LEVEL, &world.replica.rows);
     assert_eq!(old.unsupported_level(&[]), Some(NEXT));
-    assert_eq!(reading(NEXT, &world.copy.rows).unsupported_level(&[]), None);
+    assert_eq!(machine_at_level(NEXT, &world.replica.rows).unsupported_level(&[]), None);
 }
 
 #[test]
-fn rows_without_a_readable_level_are_of_a_later_one() {
-    let mut rows = World::new().copy.rows;
+fn unreadable_meta_row_counts_as_a_newer_level() {
+    let mut rows = World::new().replica.rows;
     rows.replace(Table::Meta, META_KEY, vec![u8::MAX, 1, 2]);
-    let machine = reading(FEATURE_LEVEL, &rows);
+    let machine = machine_at_level(FEATURE_LEVEL, &rows);
     assert_eq!(machine.unsupported_level(&[]), Some(u32::MAX));
 }
 
 #[test]
-fn a_command_of_a_later_level_is_refused_as_unreadable() {
+fn command_above_the_active_level_is_refused() {
     let mut world = World::new();
-    let mut rows = world.copy.rows.clone();
+    let mut rows = world.replica.rows.clone();
     let meta = strowger_model::ports::RowsRead::get(&rows, Table::Meta, META_KEY);
     let meta: MetaRow = decode_row(&meta.expect("a meta row")).expect("a valid row");
     let below = MetaRow { feature_level: Command::Tick.feature_level() - 1, ..meta };
     rows.replace(Table::Meta, META_KEY, encode_row(&below));
     assert_eq!(world.propose(Command::Tick), Reply::Done);
-    world.copy = Copy::restored(&rows);
+    world.replica = Replica::restored(&rows);
     let refused = Reply::Refused(Rejection::Unreadable);
     assert_eq!(world.propose(Command::Tick), refused);
 }
 
 #[test]
-fn the_level_of_a_command_follows_from_its_nested_variants() {
+fn command_level_depends_on_nested_variants() {
     use strowger_model::command::LegAction;
     use strowger_model::ids::{CallId, LegId};
     use strowger_model::levels::required_by;

@@ -11,23 +11,23 @@ use strowger_state::tables::{
     self, AnyTable, Client, Context, Declaration, Erasure, Key, PersonalData, Retention, Subject, Visitor,
 };
 
-use crate::rows::Copy;
+use crate::rows::Replica;
 
 /// Checks every stored row's type, key and level, and that none has outlived its parent.
-pub fn assert_as_declared(copy: &Copy, title: &str) {
-    tables::visit(&mut StoredRows(copy, title));
+pub fn assert_as_declared(replica: &Replica, title: &str) {
+    tables::visit(&mut StoredRows(replica, title));
 }
 
-struct StoredRows<'a>(&'a Copy, &'a str);
+struct StoredRows<'a>(&'a Replica, &'a str);
 
 impl Visitor for StoredRows<'_> {
     fn table<R: Serialize + DeserializeOwned, K: RowKey>(&mut self, table: &'static Declaration<R, K>) {
         let (rows, state) = (&self.0.rows, self.0.state.read());
         for (key, value) in &rows.scan(table.table, &[], None, usize::MAX) {
-            let place = format!("{}: {:?} {}", self.1, table.table, key.escape_ascii());
-            let row = table.decode(key, value).expect(&place);
-            assert!(state.has_level(table.level), "{place} predates its level");
-            assert!(table.key_of(&row).is_none_or(|own| own.bytes() == *key), "{place} declares another key");
+            let location = format!("{}: {:?} {}", self.1, table.table, key.escape_ascii());
+            let row = table.decode(key, value).expect(&location);
+            assert!(state.has_level(table.level), "{location} predates its level");
+            assert!(table.key_of(&row).is_none_or(|declared| declared.bytes() == *key), "{location} declares another key");
             if matches!(table.retention, Retention::Cascade(_) | Retention::WithParent) {
                 let mut parents = state
                     .sites
@@ -35,7 +35,7 @@ impl Visitor for StoredRows<'_> {
                     .map(|current| table.parent_of(&Context { site: &current.site, rows, key }, &row));
                 assert!(
                     parents.any(|parent| parent.is_none_or(|(table, key)| rows.get(table, &key).is_some())),
-                    "{place} is an orphan"
+                    "{location} is an orphan"
                 );
             }
         }
@@ -81,9 +81,9 @@ fn summary() -> Vec<(Table, u32, String)> {
 }
 
 #[test]
-fn every_table_is_declared_once_with_the_level_of_its_release() {
+fn each_table_is_declared_once_with_its_release_level() {
     let (declared, sealed) = (summary(), releases::sealed_level());
-    assert_eq!(declared.len(), tables::all().map(|one| one.table()).collect::<std::collections::BTreeSet<_>>().len());
+    assert_eq!(declared.len(), tables::all().map(|declaration| declaration.table()).collect::<std::collections::BTreeSet<_>>().len());
     let file = format!("../../tests/fixtures/level-{sealed}/tables.txt");
     let released = std::fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join(file)).expect("a fixture");
     for (table, level, _) in declared {

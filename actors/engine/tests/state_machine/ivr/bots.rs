@@ -8,7 +8,7 @@ use strowger_model::ivr::flow::bot::{BotFailure, BotReport, BotStatus};
 use strowger_model::site::{BotStep, FlowSpec, FlowStep, IvrTarget, Site, StreamSpec};
 
 use crate::harness::World;
-use crate::ivr::menu::{extension, flow, number, place, queue, sound, world};
+use crate::ivr::menu::{extension, flow, number, destination, queue, audio_prompt, world};
 
 fn site() -> Site {
     let mut site = crate::site::site();
@@ -24,7 +24,7 @@ fn site() -> Site {
     site
 }
 
-fn connected() -> (World, CallId) {
+fn call_to_bot() -> (World, CallId) {
     let mut world = world(site());
     let call = world.call("+4930555", "5001");
     (world, call)
@@ -44,17 +44,17 @@ fn result_routes_the_call_with_the_declared_fields() {
         (BotStatus::Handover("extension:1002".into()), "queue sales"),
         (BotStatus::Failed(BotFailure::Timeout), "queue sales"),
     ] {
-        let (mut world, call) = connected();
+        let (mut world, call) = call_to_bot();
         report(&mut world, call, 0, BotStatus::Completed);
         report(&mut world, call, 1, status);
-        assert_eq!(place(&world, call), expected);
+        assert_eq!(destination(&world, call), expected);
         assert_eq!(Vec::from_iter(world.row(call).data.variables.keys()), ["intent"]);
     }
 }
 
 #[test]
 fn session_survives_failover_and_an_edit_of_its_flow() {
-    let (mut world, call) = connected();
+    let (mut world, call) = call_to_bot();
     report(&mut world, call, 1, BotStatus::Active);
     let owner = world.row(call).owner;
     world.node_down(owner.0, 1);
@@ -65,12 +65,12 @@ fn session_survives_failover_and_an_edit_of_its_flow() {
     assert_eq!(row.ivr().expect("in the flow").run.values["intent"], "billing");
     let mut edited = site();
     for flow in edited.flows.values_mut() {
-        flow.steps.insert(0, FlowStep::Play(sound(21)));
+        flow.steps.insert(0, FlowStep::Play(audio_prompt(21)));
     }
     world.apply_site(edited.clone(), 1);
     world.state(|state| assert_eq!(state.site(&row.tenant).expect("a site").flows, edited.flows));
     report(&mut world, call, 1, BotStatus::Completed);
-    assert_eq!(place(&world, call), "extension 1001");
+    assert_eq!(destination(&world, call), "extension 1001");
 }
 
 #[test]
@@ -78,27 +78,27 @@ fn hangup_is_self_service_only_after_the_bot_responded() {
     for (status, expected) in
         [(BotStatus::Connecting, Disposition::Abandoned), (BotStatus::Active, Disposition::SelfService)]
     {
-        let (mut world, call) = connected();
+        let (mut world, call) = call_to_bot();
         report(&mut world, call, 1, status);
-        world.leaves(call);
+        world.caller_hangs_up(call);
         assert_eq!(world.cdr(call).disposition, expected);
     }
 }
 
 #[test]
-fn commands_transfer_and_hang_up_a_bots_caller() {
+fn bot_call_can_be_transferred_or_hung_up() {
     for (to, expected) in [("support", "queue support"), ("queue:sales", "queue sales"), ("1001", "extension 1001")] {
-        let (mut world, call) = connected();
+        let (mut world, call) = call_to_bot();
         let transfer = |to: &str| Action::Transfer { call, to: to.to_owned(), by: None };
         assert_ne!(world.act(transfer("0123456")), Reply::Done);
         assert_eq!(world.act(transfer(to)), Reply::Done);
-        assert_eq!(place(&world, call), expected);
-        let (mut world, call) = connected();
+        assert_eq!(destination(&world, call), expected);
+        let (mut world, call) = call_to_bot();
         let to = to.to_owned();
         assert_eq!(world.act(Action::Redirect { call, to }), Reply::Done);
-        assert_eq!(place(&world, call), expected);
+        assert_eq!(destination(&world, call), expected);
     }
-    let (mut world, call) = connected();
+    let (mut world, call) = call_to_bot();
     report(&mut world, call, 1, BotStatus::Active);
     world.act(Action::Hangup { call });
     world.run();

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use strowger_model::call::ObservedLegState;
 use strowger_model::command::{Command, Reply, SiteApply};
-use strowger_model::ids::{CallId, FlowName, LookUpName};
+use strowger_model::ids::{CallId, FlowName, LookupName};
 use strowger_model::ivr::flow::MenuAnswer;
 use strowger_model::ivr::flow::lookup::LookupRequest;
 use strowger_model::keys::{lookup_secret, secret_key};
@@ -15,10 +15,10 @@ use strowger_model::site::{
 };
 
 use crate::harness::{World, tenant};
-use crate::ivr::menu::{answers, extension, flow, number, place, queue, sound, types, world};
+use crate::ivr::menu::{answer_prompt, extension, flow, number, destination, queue, audio_prompt, enter_digits, world};
 use crate::site::site;
 
-fn orders(host: &str) -> LookupSpec {
+fn orders_lookup(host: &str) -> LookupSpec {
     LookupSpec {
         from: LookupSource::Url(format!("https://{host}.example/{{key}}")),
         fields: vec!["state".to_owned(), "total".to_owned()],
@@ -27,9 +27,9 @@ fn orders(host: &str) -> LookupSpec {
     }
 }
 
-fn look_up(key: &str) -> FlowStep {
-    FlowStep::LookUp(LookupStep {
-        look_up: LookUpName::from("orders"),
+fn lookup_step(key: &str) -> FlowStep {
+    FlowStep::Lookup(LookupStep {
+        lookup: LookupName::from("orders"),
         key: key.to_owned(),
         timeout_ms: 800,
         otherwise: IvrTarget::To(queue("sales")),
@@ -42,21 +42,21 @@ fn if_sent() -> FlowStep {
 }
 
 /// The flow `order` at 5001 collects an order number and looks it up; `known` at 5002 looks up the caller ID.
-fn house() -> Site {
+fn lookup_site() -> Site {
     let mut site = site();
-    site.look_ups.insert("orders".into(), orders("crm"));
-    let ask = FlowStep::Ask(CollectSpec {
+    site.lookups.insert("orders".into(), orders_lookup("crm"));
+    let collect = FlowStep::Collect(CollectSpec {
         accept: Vec::new(),
-        prompt: sound(21),
-        digits: DigitRule::Any { least: 2, most: 4, into: "order".to_owned() },
+        prompt: audio_prompt(21),
+        digits: DigitRule::Any { min: 2, max: 4, into: "order".to_owned() },
         wait_ms: 5_000,
         tries: 2,
         otherwise: IvrTarget::HangUp,
     });
-    let leave = FlowStep::Go(IvrTarget::To(extension("1001")));
-    let steps = vec![ask, look_up("{order}"), if_sent(), leave.clone()];
+    let exit = FlowStep::Go(IvrTarget::To(extension("1001")));
+    let steps = vec![collect, lookup_step("{order}"), if_sent(), exit.clone()];
     site.flows.insert("order".into(), FlowSpec::new(steps));
-    let steps = vec![look_up("{caller}"), if_sent(), leave];
+    let steps = vec![lookup_step("{caller}"), if_sent(), exit];
     site.flows.insert("known".into(), FlowSpec::new(steps));
     site.numbers.insert("5001".into(), number(flow("order")));
     site.numbers.insert("5002".into(), number(flow("known")));
@@ -70,88 +70,88 @@ fn found(state: &str) -> MenuAnswer {
 }
 
 /// The call's pending lookup request, and the prompt number that its answer must carry.
-fn asked(world: &World, call: CallId) -> (LookupRequest, u32) {
+fn pending_lookup(world: &World, call: CallId) -> (LookupRequest, u32) {
     let row = world.row(call);
-    let guided = row.ivr().expect("the caller is in a flow");
-    let question = guided.asks.clone().expect("a lookup is pending");
-    (question, guided.run.prompt)
+    let ivr = row.ivr().expect("the caller is in a flow");
+    let request = ivr.lookup.clone().expect("a lookup is pending");
+    (request, ivr.run.prompt)
 }
 
 #[test]
-fn what_is_found_decides_where_the_call_goes() {
-    for (answer, wanted) in [
+fn lookup_result_routes_the_call() {
+    for (answer, expected) in [
         (found("sent"), "queue support"),
         (found("lost"), "extension 1001"),
-        (MenuAnswer::Unknown, "extension 1002"),
-        (MenuAnswer::Silence, "queue sales"),
+        (MenuAnswer::NotFound, "extension 1002"),
+        (MenuAnswer::NoInput, "queue sales"),
     ] {
-        let mut world = world(house());
+        let mut world = world(lookup_site());
         let call = world.call("+4930555", "5002");
-        let (question, prompt) = asked(&world, call);
-        assert_eq!(question.key, "+4930555");
-        let caller = world.row(call).caller().map(|leg| leg.seen);
+        let (request, prompt) = pending_lookup(&world, call);
+        assert_eq!(request.key, "+4930555");
+        let caller = world.row(call).caller().map(|leg| leg.observed);
         assert_eq!(caller, Some(ObservedLegState::Fresh), "nothing was played yet");
-        answers(&mut world, call, prompt, answer.clone());
-        assert_eq!(place(&world, call), wanted, "{answer:?}");
+        answer_prompt(&mut world, call, prompt, answer.clone());
+        assert_eq!(destination(&world, call), expected, "{answer:?}");
         let events = world.events();
-        let told = events.iter().filter(|one| one.kind == "call.looked_up");
-        assert_eq!(told.count(), 1);
+        let lookup_events = events.iter().filter(|event| event.kind == "call.looked_up");
+        assert_eq!(lookup_events.count(), 1);
     }
 }
 
 #[test]
-fn nobody_is_asked_about_callers_who_prove_no_number() {
-    let mut world = world(house());
+fn anonymous_caller_skips_the_lookup() {
+    let mut world = world(lookup_site());
     let call = world.call("anonymous", "5002");
-    assert_eq!(place(&world, call), "extension 1002");
+    assert_eq!(destination(&world, call), "extension 1002");
 }
 
 #[test]
-fn another_node_asks_again_after_a_death() {
-    let mut world = world(house());
+fn lookup_is_retried_after_failover() {
+    let mut world = world(lookup_site());
     let call = world.call("+4930555", "5001");
-    types(&mut world, call, "4711");
+    enter_digits(&mut world, call, "4711");
     let before = world.row(call);
-    let (question, prompt) = asked(&world, call);
-    assert_eq!(question.key, "4711");
+    let (request, prompt) = pending_lookup(&world, call);
+    assert_eq!(request.key, "4711");
     world.node_down(before.owner.0, 1);
     world.reconcile();
     assert_ne!(world.row(call).owner, before.owner);
-    assert_eq!(asked(&world, call), (question, prompt));
-    answers(&mut world, call, prompt, found("sent"));
-    assert_eq!(place(&world, call), "queue support");
+    assert_eq!(pending_lookup(&world, call), (request, prompt));
+    answer_prompt(&mut world, call, prompt, found("sent"));
+    assert_eq!(destination(&world, call), "queue support");
 }
 
 #[test]
-fn only_wanted_values_stay_with_the_call() {
-    let mut site = house();
+fn only_configured_fields_are_stored_on_the_call() {
+    let mut site = lookup_site();
     let order = site.flows.get_mut(&FlowName::from("order"));
     let order = order.expect("configured flow");
-    order.steps.insert(2, look_up("{state}"));
+    order.steps.insert(2, lookup_step("{state}"));
     let mut world = world(site);
     let call = world.call("+4930555", "5001");
-    types(&mut world, call, "4711");
-    let (_, prompt) = asked(&world, call);
-    answers(&mut world, call, prompt, found("lost"));
-    let values = world.row(call).ivr().map(|own| own.run.values.clone());
+    enter_digits(&mut world, call, "4711");
+    let (_, prompt) = pending_lookup(&world, call);
+    answer_prompt(&mut world, call, prompt, found("lost"));
+    let values = world.row(call).ivr().map(|ivr| ivr.run.values.clone());
     let values = values.expect("the second lookup is pending");
     assert!(!values.contains_key("password"), "{values:?}");
-    assert_eq!(asked(&world, call).0.key, "lost");
+    assert_eq!(pending_lookup(&world, call).0.key, "lost");
     // A result that lacks a field clears the value from the previous lookup.
-    let (_, prompt) = asked(&world, call);
-    answers(&mut world, call, prompt, MenuAnswer::Found(BTreeMap::new()));
-    assert_eq!(place(&world, call), "extension 1001");
+    let (_, prompt) = pending_lookup(&world, call);
+    answer_prompt(&mut world, call, prompt, MenuAnswer::Found(BTreeMap::new()));
+    assert_eq!(destination(&world, call), "extension 1001");
 }
 
 #[test]
-fn values_of_an_earlier_key_are_not_taken_for_another() {
-    for nothing in [MenuAnswer::Unknown, MenuAnswer::Silence] {
-        let mut site = house();
-        let leave = FlowStep::Go(IvrTarget::To(extension("1001")));
-        let steps = vec![if_sent(), leave];
+fn failed_lookup_clears_previous_values() {
+    for failure in [MenuAnswer::NotFound, MenuAnswer::NoInput] {
+        let mut site = lookup_site();
+        let exit = FlowStep::Go(IvrTarget::To(extension("1001")));
+        let steps = vec![if_sent(), exit];
         site.flows.insert("compare".into(), FlowSpec::new(steps));
-        let mut second = look_up("{state}");
-        if let FlowStep::LookUp(step) = &mut second {
+        let mut second = lookup_step("{state}");
+        if let FlowStep::Lookup(step) = &mut second {
             step.otherwise = IvrTarget::To(flow("compare"));
             step.unknown = None;
         }
@@ -159,21 +159,21 @@ fn values_of_an_earlier_key_are_not_taken_for_another() {
         known.expect("configured flow").steps.insert(1, second);
         let mut world = world(site);
         let call = world.call("+4930555", "5002");
-        let (_, prompt) = asked(&world, call);
-        answers(&mut world, call, prompt, found("sent"));
-        let (question, prompt) = asked(&world, call);
-        assert_eq!(question.key, "sent");
-        answers(&mut world, call, prompt, nothing);
-        assert_eq!(place(&world, call), "extension 1001");
+        let (_, prompt) = pending_lookup(&world, call);
+        answer_prompt(&mut world, call, prompt, found("sent"));
+        let (request, prompt) = pending_lookup(&world, call);
+        assert_eq!(request.key, "sent");
+        answer_prompt(&mut world, call, prompt, failure);
+        assert_eq!(destination(&world, call), "extension 1001");
     }
 }
 
 #[test]
-fn a_secret_leaves_with_its_look_up_and_goes_to_no_other_host() {
+fn lookup_secret_is_dropped_when_the_host_changes() {
     let mut world = World::new();
     let secret = lookup_secret(&"orders".into());
     let key = secret_key(&tenant(), &secret);
-    let is_kept = |world: &World| world.copy.rows.get(Table::Secret, &key).is_some();
+    let is_stored = |world: &World| world.replica.rows.get(Table::Secret, &key).is_some();
     let apply = |site: Site, base: u64, secrets| SiteApply {
         site: site.into(),
         text: String::new(),
@@ -181,24 +181,24 @@ fn a_secret_leaves_with_its_look_up_and_goes_to_no_other_host() {
         secrets,
         times: Vec::new(),
     };
-    let first = apply(house(), 1, vec![(secret, vec![7])]);
+    let first = apply(lookup_site(), 1, vec![(secret, vec![7])]);
     world.propose(Command::SiteApply(first));
-    assert_eq!(world.apply_site(house(), 2), Reply::Site { version: 3 });
-    assert!(is_kept(&world));
-    let mut other = house();
-    other.look_ups.insert("orders".into(), orders("elsewhere"));
-    let returned = apply(other, 3, Vec::new());
-    world.propose(Command::SiteReturned(returned));
-    assert!(!is_kept(&world));
+    assert_eq!(world.apply_site(lookup_site(), 2), Reply::Site { version: 3 });
+    assert!(is_stored(&world));
+    let mut other = lookup_site();
+    other.lookups.insert("orders".into(), orders_lookup("elsewhere"));
+    let revert = apply(other, 3, Vec::new());
+    world.propose(Command::SiteRevert(revert));
+    assert!(!is_stored(&world));
 }
 
 #[test]
-fn a_look_up_that_leads_back_to_itself_is_found() {
-    let mut site = house();
+fn routing_loop_through_a_lookup_is_detected() {
+    let mut site = lookup_site();
     assert_eq!(find_routing_loop(&site), None);
     let known = site.flows.get_mut(&FlowName::from("known"));
     let first = known.and_then(|flow| flow.steps.first_mut());
-    if let Some(FlowStep::LookUp(step)) = first {
+    if let Some(FlowStep::Lookup(step)) = first {
         step.unknown = Some(IvrTarget::To(flow("known")));
     }
     assert!(find_routing_loop(&site).is_some());

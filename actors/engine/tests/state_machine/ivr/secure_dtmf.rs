@@ -6,30 +6,30 @@ use strowger_model::call::segment::SegmentKind;
 use strowger_model::command::{Action, Command, Observation, Rejection, Reply};
 use strowger_model::desktop::notes::{SecureDtmfOutcome, WrapUpSummary};
 use strowger_model::ids::{AgentId, BlobId, CallId, LegId, QueueName};
-use strowger_model::ivr::flow::secure_dtmf::SecretVerdict;
+use strowger_model::ivr::flow::secure_dtmf::SecureDtmfVerdict;
 use strowger_model::ivr::flow::{ExpectedInput, MenuAnswer};
 use strowger_model::ivr::speech::DtmfDigit;
 use strowger_model::limits;
 use strowger_model::site::{RecordRule, SecureDtmfCheck, SecureDtmfLookup, SecureDtmfSpec, Site};
 
-use crate::harness::{World, held, refusal, site};
-use crate::pbx::consult::dials;
-use crate::pbx::transfer::{hangs_up, hears, phones, talk};
+use crate::harness::{World, held, expect_rejection, site};
+use crate::pbx::consult::dial_in_call;
+use crate::pbx::transfer::{hang_up, leg_audio, phones, establish_call};
 
 /// The feature code that starts card number capture.
 pub const CODE: &str = "*6";
 
-const QUESTION: BlobId = BlobId([60; 32]);
+const CARD_PROMPT: BlobId = BlobId([60; 32]);
 
 /// The last digit is a Luhn check digit.
-const RIGHT: &str = "79927398713";
-const WRONG: &str = "79927398710";
+const VALID_CARD: &str = "79927398713";
+const INVALID_CARD: &str = "79927398710";
 
-fn card() -> SecureDtmfSpec {
+fn card_spec() -> SecureDtmfSpec {
     SecureDtmfSpec {
         title: "Card number".to_string(),
-        sound: QUESTION,
-        check: SecureDtmfCheck { least: 8, most: 19, has_check_digit: true, look_up: None },
+        prompt: CARD_PROMPT,
+        check: SecureDtmfCheck { min: 8, max: 19, has_check_digit: true, lookup: None },
         tries: 2,
         code: CODE.to_string(),
         ..SecureDtmfSpec::default()
@@ -37,12 +37,12 @@ fn card() -> SecureDtmfSpec {
 }
 
 /// Enables card number capture.
-pub fn add_card(site: &mut Site) {
-    site.workplace.secrets.insert("card".to_string(), card());
+pub fn add_card_capture(site: &mut Site) {
+    site.desktop.secrets.insert("card".to_string(), card_spec());
 }
 
 /// Dials the feature code from one of the call's legs.
-pub fn asks(world: &mut World, call: CallId, leg: u8) {
+pub fn dial_capture_code(world: &mut World, call: CallId, leg: u8) {
     let legs = world.row(call).legs;
     if let Some(leg) = legs.get(usize::from(leg) % legs.len().max(1)) {
         let (leg, digits) = (leg.id, CODE.to_string());
@@ -51,13 +51,13 @@ pub fn asks(world: &mut World, call: CallId, leg: u8) {
 }
 
 /// Sets up a recorded call between a caller and Amy. Returns the call, the caller's leg and Amy's leg.
-fn served(spec: SecureDtmfSpec) -> (World, CallId, LegId, LegId) {
+fn connected_call(spec: SecureDtmfSpec) -> (World, CallId, LegId, LegId) {
     let mut site = site();
-    site.workplace.secrets.insert("card".to_string(), spec);
-    served_at(site)
+    site.desktop.secrets.insert("card".to_string(), spec);
+    connected_call_with_site(site)
 }
 
-fn served_at(mut site: Site) -> (World, CallId, LegId, LegId) {
+fn connected_call_with_site(mut site: Site) -> (World, CallId, LegId, LegId) {
     let support = site.queues.get_mut(&QueueName::from("support"));
     support.expect("configured queue").record = Some(RecordRule::Always);
     let mut world = World::with_site(site);
@@ -70,11 +70,11 @@ fn served_at(mut site: Site) -> (World, CallId, LegId, LegId) {
     (world, call, caller, amy)
 }
 
-fn by_command(call: CallId, secret: Option<&str>) -> Action {
-    Action::AskForSecret { call, secret: secret.map(str::to_string), agent: Some(AgentId::from("amy")) }
+fn capture_action(call: CallId, capture: Option<&str>) -> Action {
+    Action::CaptureSecureDtmf { call, secret: capture.map(str::to_string), agent: Some(AgentId::from("amy")) }
 }
 
-fn answers(world: &mut World, call: CallId, answer: MenuAnswer) {
+fn answer_prompt(world: &mut World, call: CallId, answer: MenuAnswer) {
     let row = world.row(call);
     let (prompt, _) = row.prompt().expect("a prompt is active");
     let answered = Observation::MenuAnswered { leg: row.prompted_leg().expect("a prompt is active"), prompt, answer };
@@ -83,207 +83,207 @@ fn answers(world: &mut World, call: CallId, answer: MenuAnswer) {
 }
 
 /// Validates `digits` against the active capture.
-fn judged(world: &World, call: CallId, digits: &str) -> SecretVerdict {
-    let expects = world.state(|state| state.expected_input(&state.calls[&call]));
-    match expects {
-        Some(ExpectedInput::Secret(asked)) => asked.validate(&digits.to_string().into()),
+fn verdict(world: &World, call: CallId, digits: &str) -> SecureDtmfVerdict {
+    let expected = world.state(|state| state.expected_input(&state.calls[&call]));
+    match expected {
+        Some(ExpectedInput::SecureDtmf(check)) => check.validate(&digits.to_string().into()),
         other => panic!("expected secret input, got {other:?}"),
     }
 }
 
-fn types(world: &mut World, call: CallId, digits: &str) {
-    let answer = match judged(world, call, digits) {
-        _ if digits.is_empty() => MenuAnswer::Silence,
-        SecretVerdict::Known(answer) => answer,
-        SecretVerdict::Asks(question) => panic!("unexpected lookup {question:?}"),
+fn enter_digits(world: &mut World, call: CallId, digits: &str) {
+    let answer = match verdict(world, call, digits) {
+        _ if digits.is_empty() => MenuAnswer::NoInput,
+        SecureDtmfVerdict::Final(answer) => answer,
+        SecureDtmfVerdict::NeedsLookup(request) => panic!("unexpected lookup {request:?}"),
     };
-    answers(world, call, answer);
+    answer_prompt(world, call, answer);
 }
 
 #[test]
-fn agents_learn_only_whether_secret_digits_are_right() {
-    let ways: [(&[&str], SecureDtmfOutcome); 4] = [
-        (&[RIGHT], SecureDtmfOutcome::Valid),
-        (&[WRONG, RIGHT], SecureDtmfOutcome::Valid),
-        (&["", WRONG], SecureDtmfOutcome::Invalid),
+fn agent_learns_only_whether_secure_digits_are_valid() {
+    let cases: [(&[&str], SecureDtmfOutcome); 4] = [
+        (&[VALID_CARD], SecureDtmfOutcome::Valid),
+        (&[INVALID_CARD, VALID_CARD], SecureDtmfOutcome::Valid),
+        (&["", INVALID_CARD], SecureDtmfOutcome::Invalid),
         (&["", ""], SecureDtmfOutcome::Missing),
     ];
-    for (typed, outcome) in ways {
+    for (attempts, outcome) in cases {
         for by_phone in [true, false] {
-            let (mut world, call, caller, amy) = served(card());
-            let tape = world.seen[&call].tape.clone();
-            assert!(tape.is_some(), "the call is recorded");
+            let (mut world, call, caller, amy) = connected_call(card_spec());
+            let recorded = world.observed[&call].recorded_legs.clone();
+            assert!(recorded.is_some(), "the call is recorded");
             if by_phone {
-                dials(&mut world, call, amy, CODE);
+                dial_in_call(&mut world, call, amy, CODE);
             } else {
-                assert_eq!(world.act(by_command(call, None)), Reply::Done);
+                assert_eq!(world.act(capture_action(call, None)), Reply::Done);
                 world.run();
             }
-            for digits in typed {
+            for digits in attempts {
                 let (prompt, _) = world.row(call).prompt().expect("the caller is prompted");
-                let question = Audio::MenuPrompt(QUESTION, prompt);
-                assert_eq!(hears(&world, call, caller), question);
-                assert!(matches!(hears(&world, call, amy), Audio::Music(_)));
-                assert_eq!(world.seen[&call].tape, None, "nothing is recorded");
+                let prompt_audio = Audio::MenuPrompt(CARD_PROMPT, prompt);
+                assert_eq!(leg_audio(&world, call, caller), prompt_audio);
+                assert!(matches!(leg_audio(&world, call, amy), Audio::Music(_)));
+                assert_eq!(world.observed[&call].recorded_legs, None, "nothing is recorded");
                 world.advance(5_000);
-                types(&mut world, call, digits);
+                enter_digits(&mut world, call, digits);
             }
-            assert_eq!(hears(&world, call, caller), Audio::Bridge(amy));
-            assert_eq!(hears(&world, call, amy), Audio::Bridge(caller));
-            assert_eq!(world.seen[&call].tape, tape, "recording resumes automatically");
-            hangs_up(&mut world, call, caller);
+            assert_eq!(leg_audio(&world, call, caller), Audio::Bridge(amy));
+            assert_eq!(leg_audio(&world, call, amy), Audio::Bridge(caller));
+            assert_eq!(world.observed[&call].recorded_legs, recorded, "recording resumes automatically");
+            hang_up(&mut world, call, caller);
             let cdr = world.cdr(call);
-            let given = cdr.summary.secrets.iter();
-            let given = given.map(|one| (one.secret.as_str(), one.outcome, one.agent.as_ref()));
+            let captures = cdr.summary.secure_captures.iter();
+            let captures = captures.map(|capture| (capture.secret.as_str(), capture.outcome, capture.agent.as_ref()));
             let amy = AgentId::from("amy");
-            let wanted = [("Card number", outcome, Some(&amy))];
-            assert_eq!(given.collect::<Vec<_>>(), wanted);
-            let talks = cdr.segments.iter();
-            let talks = talks.filter(|one| one.kind == SegmentKind::Talk).count();
-            assert_eq!(talks, 1, "a single talk segment: {:?}", cdr.segments);
+            let expected = [("Card number", outcome, Some(&amy))];
+            assert_eq!(captures.collect::<Vec<_>>(), expected);
+            let talk_segments = cdr.segments.iter();
+            let talk_segments = talk_segments.filter(|segment| segment.kind == SegmentKind::Talk).count();
+            assert_eq!(talk_segments, 1, "a single talk segment: {:?}", cdr.segments);
         }
     }
 }
 
 #[test]
-fn a_place_that_knows_the_customer_is_asked() {
-    let mut spec = card();
-    spec.check.look_up =
-        Some(SecureDtmfLookup { look_up: "pins".into(), key: "{caller}/{digits}".to_string(), timeout_ms: 3_000 });
-    let (mut world, call, _, amy) = served(spec);
+fn secure_digits_are_verified_by_lookup() {
+    let mut spec = card_spec();
+    spec.check.lookup =
+        Some(SecureDtmfLookup { lookup: "pins".into(), key: "{caller}/{digits}".to_string(), timeout_ms: 3_000 });
+    let (mut world, call, _, amy) = connected_call(spec);
     for (answer, outcome) in [
-        (MenuAnswer::Code { is_right: true }, SecureDtmfOutcome::Valid),
+        (MenuAnswer::Code { is_valid: true }, SecureDtmfOutcome::Valid),
         // No retry, since the lookup would time out again.
         (MenuAnswer::Unchecked, SecureDtmfOutcome::Unchecked),
     ] {
-        dials(&mut world, call, amy, CODE);
-        let wrong = SecretVerdict::Known(MenuAnswer::Code { is_right: false });
-        assert_eq!(judged(&world, call, WRONG), wrong, "rejected without a lookup");
-        match judged(&world, call, RIGHT) {
-            SecretVerdict::Asks(question) => {
-                assert_eq!(question.key.reveal(), format!("+4930555/{RIGHT}"));
+        dial_in_call(&mut world, call, amy, CODE);
+        let wrong = SecureDtmfVerdict::Final(MenuAnswer::Code { is_valid: false });
+        assert_eq!(verdict(&world, call, INVALID_CARD), wrong, "rejected without a lookup");
+        match verdict(&world, call, VALID_CARD) {
+            SecureDtmfVerdict::NeedsLookup(request) => {
+                assert_eq!(request.key.reveal(), format!("+4930555/{VALID_CARD}"));
             }
-            known @ SecretVerdict::Known(_) => panic!("{known:?}"),
+            unexpected @ SecureDtmfVerdict::Final(_) => panic!("{unexpected:?}"),
         }
-        answers(&mut world, call, answer);
-        assert_eq!(world.word(call), "bridged");
-        let last = world.row(call).summary.secrets.pop();
-        assert_eq!(last.map(|one| one.outcome), Some(outcome));
+        answer_prompt(&mut world, call, answer);
+        assert_eq!(world.call_state(call), "bridged");
+        let last = world.row(call).summary.secure_captures.pop();
+        assert_eq!(last.map(|capture| capture.outcome), Some(outcome));
     }
 }
 
 fn outcomes(summary: &WrapUpSummary) -> Vec<SecureDtmfOutcome> {
-    summary.secrets.iter().map(|one| one.outcome).collect()
+    summary.secure_captures.iter().map(|capture| capture.outcome).collect()
 }
 
 #[test]
-fn the_question_ends_when_it_is_taken_back_or_a_party_leaves() {
+fn capture_ends_on_cancel_or_hangup() {
     let unfinished = [SecureDtmfOutcome::Unfinished];
-    for way in ["code", "command", "caller", "agent"] {
-        let (mut world, call, caller, amy) = served(card());
-        dials(&mut world, call, amy, CODE);
+    for ended_by in ["code", "command", "caller", "agent"] {
+        let (mut world, call, caller, amy) = connected_call(card_spec());
+        dial_in_call(&mut world, call, amy, CODE);
         let prompt = world.row(call).prompt();
-        match way {
-            "code" => dials(&mut world, call, amy, CODE),
+        match ended_by {
+            "code" => dial_in_call(&mut world, call, amy, CODE),
             "command" => {
                 assert_eq!(world.act(Action::Reconnect { call }), Reply::Done);
                 world.run();
             }
-            "caller" => hangs_up(&mut world, call, caller),
-            _ => hangs_up(&mut world, call, amy),
+            "caller" => hang_up(&mut world, call, caller),
+            _ => hang_up(&mut world, call, amy),
         }
-        if matches!(way, "caller" | "agent") {
-            assert!(!world.is_live(call), "{way}");
+        if matches!(ended_by, "caller" | "agent") {
+            assert!(!world.is_live(call), "{ended_by}");
             let cdr = world.cdr(call);
-            assert_eq!(cdr.disposition, Disposition::Answered, "{way}");
-            assert_eq!(cdr.talk_ms, 10_000, "{way}");
-            assert_eq!(outcomes(&cdr.summary), unfinished, "{way}");
+            assert_eq!(cdr.disposition, Disposition::Answered, "{ended_by}");
+            assert_eq!(cdr.talk_ms, 10_000, "{ended_by}");
+            assert_eq!(outcomes(&cdr.summary), unfinished, "{ended_by}");
             continue;
         }
-        assert_eq!(hears(&world, call, caller), Audio::Bridge(amy), "{way}");
+        assert_eq!(leg_audio(&world, call, caller), Audio::Bridge(amy), "{ended_by}");
         // Digits still in flight are ignored.
         let late = Observation::MenuAnswered {
             leg: caller,
             prompt: prompt.expect("the caller was prompted").0,
-            answer: MenuAnswer::Code { is_right: true },
+            answer: MenuAnswer::Code { is_valid: true },
         };
         world.observe(call, vec![late]);
-        assert_eq!(world.word(call), "bridged", "{way}");
-        assert_eq!(outcomes(&world.row(call).summary), unfinished, "{way}");
-        dials(&mut world, call, amy, CODE);
-        types(&mut world, call, RIGHT);
+        assert_eq!(world.call_state(call), "bridged", "{ended_by}");
+        assert_eq!(outcomes(&world.row(call).summary), unfinished, "{ended_by}");
+        dial_in_call(&mut world, call, amy, CODE);
+        enter_digits(&mut world, call, VALID_CARD);
         let both = [SecureDtmfOutcome::Unfinished, SecureDtmfOutcome::Valid];
-        assert_eq!(outcomes(&world.row(call).summary), both, "{way}");
+        assert_eq!(outcomes(&world.row(call).summary), both, "{ended_by}");
     }
 }
 
 #[test]
-fn only_people_of_the_house_ask_for_secret_digits() {
-    let (mut world, call, caller, amy) = served(card());
-    dials(&mut world, call, caller, CODE);
-    assert_eq!(world.word(call), "bridged", "the caller cannot start a capture");
-    let reply = world.act(by_command(call, Some("pin")));
-    assert!(matches!(refusal(&reply), Rejection::NotFound(_)));
+fn only_internal_parties_can_start_a_capture() {
+    let (mut world, call, caller, amy) = connected_call(card_spec());
+    dial_in_call(&mut world, call, caller, CODE);
+    assert_eq!(world.call_state(call), "bridged", "the caller cannot start a capture");
+    let reply = world.act(capture_action(call, Some("pin")));
+    assert!(matches!(expect_rejection(&reply), Rejection::NotFound(_)));
     world.observe(call, vec![held(caller, true)]);
     world.run();
-    let reply = world.act(by_command(call, None));
-    let is_refused = matches!(refusal(&reply), Rejection::Conflict(_));
+    let reply = world.act(capture_action(call, None));
+    let is_refused = matches!(expect_rejection(&reply), Rejection::Conflict(_));
     assert!(is_refused, "a caller on hold cannot hear the prompt");
     world.observe(call, vec![held(caller, false)]);
     world.run();
-    dials(&mut world, call, amy, CODE);
-    let reply = world.act(by_command(call, None));
-    assert!(matches!(refusal(&reply), Rejection::Conflict(_)), "a capture is already running");
+    dial_in_call(&mut world, call, amy, CODE);
+    let reply = world.act(capture_action(call, None));
+    assert!(matches!(expect_rejection(&reply), Rejection::Conflict(_)), "a capture is already running");
     // The feature code is ignored unless the site configures a capture.
     let mut world = phones();
-    let (call, _, called) = talk(&mut world, "1001", "1002");
-    dials(&mut world, call, called, CODE);
-    assert_eq!(world.word(call), "bridged");
-    let reply = world.act(Action::AskForSecret { call, secret: None, agent: None });
-    assert!(matches!(refusal(&reply), Rejection::Conflict(_)));
+    let (call, _, callee) = establish_call(&mut world, "1001", "1002");
+    dial_in_call(&mut world, call, callee, CODE);
+    assert_eq!(world.call_state(call), "bridged");
+    let reply = world.act(Action::CaptureSecureDtmf { call, secret: None, agent: None });
+    assert!(matches!(expect_rejection(&reply), Rejection::Conflict(_)));
 }
 
 #[test]
-fn the_result_is_told_by_a_tone_that_ends() {
-    let (mut world, call, _, amy) = served(card());
-    dials(&mut world, call, amy, CODE);
+fn result_tone_ends_after_a_timeout() {
+    let (mut world, call, _, amy) = connected_call(card_spec());
+    dial_in_call(&mut world, call, amy, CODE);
     let row = world.row(call);
     let answered = Observation::MenuAnswered {
         leg: row.prompted_leg().expect("the caller is prompted"),
         prompt: row.prompt().expect("the caller is prompted").0,
-        answer: MenuAnswer::Code { is_right: true },
+        answer: MenuAnswer::Code { is_valid: true },
     };
     // The owner never reports the end of the tone.
     world.observe(call, vec![answered]);
-    assert_eq!(world.word(call), "held");
-    world.now += limits::SECRET_TOLD_MS;
+    assert_eq!(world.call_state(call), "held");
+    world.now += limits::SECURE_DTMF_TONE_MS;
     world.propose(Command::Tick);
-    assert_eq!(world.word(call), "bridged");
+    assert_eq!(world.call_state(call), "bridged");
 }
 
 #[test]
-fn secret_digits_do_not_refuse_the_recording() {
+fn secure_digits_do_not_opt_out_of_recording() {
     let mut site = site();
-    add_card(&mut site);
+    add_card_capture(&mut site);
     site.recordings.notice = Some(BlobId([9; 32]));
-    site.recordings.refuse_key = DtmfDigit::parse('9');
-    let (mut world, call, _, amy) = served_at(site);
+    site.recordings.opt_out_digit = DtmfDigit::parse('9');
+    let (mut world, call, _, amy) = connected_call_with_site(site);
     let nine = DtmfDigit::parse('9').expect("valid DTMF digit");
-    let means = |world: &World| world.state(|state| state.accepts_dtmf(&state.calls[&call], nine));
-    assert!(means(&world), "while bridged");
-    dials(&mut world, call, amy, CODE);
-    assert!(!means(&world));
+    let accepts_opt_out = |world: &World| world.state(|state| state.accepts_dtmf(&state.calls[&call], nine));
+    assert!(accepts_opt_out(&world), "while bridged");
+    dial_in_call(&mut world, call, amy, CODE);
+    assert!(!accepts_opt_out(&world));
 }
 
 #[test]
-fn a_hold_that_begins_meanwhile_counts_afterwards() {
-    let (mut world, call, _, amy) = served(card());
-    dials(&mut world, call, amy, CODE);
+fn hold_during_capture_takes_effect_afterwards() {
+    let (mut world, call, _, amy) = connected_call(card_spec());
+    dial_in_call(&mut world, call, amy, CODE);
     world.observe(call, vec![held(amy, true)]);
     world.run();
-    types(&mut world, call, RIGHT);
+    enter_digits(&mut world, call, VALID_CARD);
     // No tone is played to Amy's phone, so wait for the timeout.
-    world.advance(limits::SECRET_TOLD_MS);
+    world.advance(limits::SECURE_DTMF_TONE_MS);
     let row = world.row(call);
     assert_eq!(row.secure_dtmf_requester(), None, "the capture is over");
     assert!(row.held_since.is_some(), "the caller is on hold");

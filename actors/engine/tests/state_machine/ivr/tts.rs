@@ -13,10 +13,10 @@ use strowger_model::site::{
 };
 
 use crate::harness::{World, tenant};
-use crate::pbx::transfer::hears;
+use crate::pbx::transfer::leg_audio;
 use crate::site::site;
 
-const BEFORE: BlobId = BlobId([1; 32]);
+const PREFIX_AUDIO: BlobId = BlobId([1; 32]);
 
 /// "Your order is {order}. {gift}"
 fn text() -> TextSpec {
@@ -24,29 +24,29 @@ fn text() -> TextSpec {
     TextSpec {
         voice: None,
         language: Some(Language::En),
-        own_words: None,
+        prompt_set: None,
         parts: vec![
-            TextPart::Fixed { words: "Your order is ".to_string(), sound: Some(BEFORE) },
+            TextPart::Fixed { text: "Your order is ".to_string(), audio: Some(PREFIX_AUDIO) },
             value("order", ValueKind::Digits),
-            TextPart::Fixed { words: ". ".to_string(), sound: None },
+            TextPart::Fixed { text: ". ".to_string(), audio: None },
             value("gift", ValueKind::Text),
         ],
     }
 }
 
 /// The flow at 5001 collects an order number and reads it back.
-fn house() -> Site {
+fn tts_site() -> Site {
     let mut site = site();
-    let prompt = |byte: u8, text: Option<TextSpec>| Prompt { sound: BlobId([byte; 32]), file: String::new(), text };
-    let question = CollectSpec {
+    let prompt = |byte: u8, text: Option<TextSpec>| Prompt { audio: BlobId([byte; 32]), file: String::new(), text };
+    let collect = CollectSpec {
         accept: Vec::new(),
         prompt: prompt(2, None),
-        digits: DigitRule::Any { least: 2, most: 4, into: "order".to_string() },
+        digits: DigitRule::Any { min: 2, max: 4, into: "order".to_string() },
         wait_ms: 5_000,
         tries: 2,
         otherwise: IvrTarget::HangUp,
     };
-    let steps = vec![FlowStep::Ask(question), FlowStep::Play(prompt(3, Some(text()))), FlowStep::Go(IvrTarget::HangUp)];
+    let steps = vec![FlowStep::Collect(collect), FlowStep::Play(prompt(3, Some(text()))), FlowStep::Go(IvrTarget::HangUp)];
     site.flows.insert("order".into(), FlowSpec::new(steps));
     let number = NumberSpec {
         target: Target::Script(Script::Flow("order".into())),
@@ -61,17 +61,17 @@ fn house() -> Site {
 }
 
 /// The text being played to the caller, and its prompt number.
-fn said(world: &World, call: CallId) -> (Vec<SpokenPart>, u32) {
+fn spoken_text(world: &World, call: CallId) -> (Vec<SpokenPart>, u32) {
     let caller = world.row(call).caller().expect("there is a caller").id;
-    match hears(world, call, caller) {
+    match leg_audio(world, call, caller) {
         Audio::Text(text, prompt) => (text.parts, prompt),
         other => panic!("{other:?}"),
     }
 }
 
 #[test]
-fn caller_hears_what_was_typed_also_from_another_node() {
-    let mut world = World::with_site(house());
+fn entered_digits_are_read_back_across_failover() {
+    let mut world = World::with_site(tts_site());
     let call = world.call("+4930555", "5001");
     let leg = world.row(call).caller().expect("there is a caller").id;
     let answer = MenuAnswer::Digits("0815".to_string());
@@ -79,35 +79,35 @@ fn caller_hears_what_was_typed_also_from_another_node() {
     world.observe(call, vec![answered]);
     world.run();
     // No step sets `gift`, so it is omitted.
-    let parts = vec![SpokenPart::Sound(BEFORE), SpokenPart::Value(ValueKind::Digits, "0815".to_string())];
-    assert_eq!(said(&world, call), (parts.clone(), 2));
+    let parts = vec![SpokenPart::Audio(PREFIX_AUDIO), SpokenPart::Value(ValueKind::Digits, "0815".to_string())];
+    assert_eq!(spoken_text(&world, call), (parts.clone(), 2));
     let owner = world.row(call).owner;
     world.node_down(owner.0, 1);
     world.reconcile();
     assert_ne!(world.row(call).owner, owner);
-    assert_eq!(said(&world, call), (parts, 2));
+    assert_eq!(spoken_text(&world, call), (parts, 2));
 }
 
 #[test]
-fn a_text_is_spoken_at_a_phone_and_the_call_ends() {
+fn tts_preview_plays_on_a_phone_and_hangs_up() {
     let mut world = World::with_site(site());
     world.register("1001", "desk", 3_600);
     let text = SpokenText {
         voice: None,
         language: None,
-        own_words: None,
+        prompt_set: None,
         parts: vec![SpokenPart::Value(ValueKind::Text, "Welcome".to_string())],
     };
     let reply = world.propose(Command::Dial {
         id: String::new(),
         tenant: tenant(),
-        wish: Dial {
+        request: Dial {
             extension: Extension::from("1001"),
             to: "say".to_string(),
             called: None,
             auto_answer: false,
-            plays: None,
-            says: Some(text.clone()),
+            recording: None,
+            text: Some(text.clone()),
             data: Default::default(),
             options: Default::default(),
         },
@@ -116,8 +116,8 @@ fn a_text_is_spoken_at_a_phone_and_the_call_ends() {
         panic!("{reply:?}");
     };
     world.run();
-    world.answers(call, leg);
-    assert_eq!(said(&world, call), (text.parts, 0));
+    world.answer_leg(call, leg);
+    assert_eq!(spoken_text(&world, call), (text.parts, 0));
     world.observe(call, vec![Observation::Confirmed { leg }]);
     world.run();
     assert_eq!(world.cdr(call).disposition, Disposition::Answered);

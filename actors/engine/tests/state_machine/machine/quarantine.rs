@@ -16,13 +16,13 @@ use strowger_state::step::{BlockedCalls, CALL_TEARDOWN, ENTRY_FINISH, ENTRY_STAR
 use strowger_state::wake::{Changes, Observer};
 
 use crate::harness::{World, tenant};
-use crate::rows::Copy;
+use crate::rows::Replica;
 
 /// Makes the matching steps panic, and counts the panics.
-fn poison(copy: &mut Copy, panics: impl Fn(&Step) -> bool + Send + Sync + 'static) -> Arc<AtomicUsize> {
+fn inject_panic(replica: &mut Replica, panics: impl Fn(&Step) -> bool + Send + Sync + 'static) -> Arc<AtomicUsize> {
     let count = Arc::new(AtomicUsize::new(0));
     let counter = Arc::clone(&count);
-    copy.machine.set_failpoint(Some(Arc::new(move |step: &Step| {
+    replica.machine.set_failpoint(Some(Arc::new(move |step: &Step| {
         if panics(step) {
             counter.fetch_add(1, Relaxed);
             resume_unwind(Box::new("injected panic"));
@@ -32,15 +32,15 @@ fn poison(copy: &mut Copy, panics: impl Fn(&Step) -> bool + Send + Sync + 'stati
 }
 
 /// Lets a step of this kind succeed, then panics in the final write of its entry.
-fn poison_finish(copy: &mut Copy, kind: &'static str) {
+fn inject_panic_at_finish(replica: &mut Replica, kind: &'static str) {
     let has_run = AtomicBool::new(false);
-    poison(copy, move |step| {
+    inject_panic(replica, move |step| {
         has_run.fetch_or(step.kind == kind, Relaxed);
         step.kind == ENTRY_FINISH && has_run.swap(false, Relaxed)
     });
 }
 
-fn kinds(world: &World) -> Vec<String> {
+fn quarantined_kinds(world: &World) -> Vec<String> {
     world.state(|state| state.quarantine.keys().cloned().collect())
 }
 
@@ -59,64 +59,64 @@ fn drain(node: u64) -> Command {
 const SIGN_OUT: &str = "command Act.SignOut";
 
 #[test]
-fn only_the_culprit_is_dropped_and_a_restarted_node_agrees() {
-    let in_step: fn(&mut Copy) = |copy| drop(poison(copy, |step| step.kind == SIGN_OUT));
-    for inject in [in_step, |copy| poison_finish(copy, SIGN_OUT)] {
-        let mut world = World::at_work(&["eve"]);
-        let mut peer = Copy::restored(&world.copy.rows);
-        inject(&mut world.copy);
+fn only_the_panicking_command_is_dropped_on_every_replica() {
+    let in_step: fn(&mut Replica) = |replica| drop(inject_panic(replica, |step| step.kind == SIGN_OUT));
+    for inject in [in_step, |replica| inject_panic_at_finish(replica, SIGN_OUT)] {
+        let mut world = World::with_agents(&["eve"]);
+        let mut peer = Replica::restored(&world.replica.rows);
+        inject(&mut world.replica);
         inject(&mut peer);
         let replies = world.propose_all(&[drain(2), sign_out("eve"), drain(3)]);
         let refused = Reply::Refused(Rejection::Quarantined(world.index));
         assert_eq!(replies, [Reply::Done, refused, Reply::Done]);
-        assert_eq!(kinds(&world), [SIGN_OUT]);
+        assert_eq!(quarantined_kinds(&world), [SIGN_OUT]);
         assert_eq!(world.agent("eve"), AgentState::Ready);
         let events = world.events().into_iter();
-        assert_eq!(events.filter(|one| one.kind == "node.draining").count(), 2);
+        assert_eq!(events.filter(|event| event.kind == "node.draining").count(), 2);
 
         let (meta, batch) = world.log.last().cloned().expect("an entry");
         peer.apply(meta, &batch);
-        assert!(peer.rows == world.copy.rows);
-        assert_eq!(Copy::restored(&peer.rows).words(), world.copy.words());
+        assert!(peer.rows == world.replica.rows);
+        assert_eq!(Replica::restored(&peer.rows).dump(), world.replica.dump());
         assert_eq!(world.commit(batch), replies, "a retransmission");
     }
 }
 
 #[test]
-fn a_panic_that_a_reload_cures_leaves_no_trace() {
-    let (mut world, mut healthy) = (World::at_work(&["eve"]), World::at_work(&["eve"]));
+fn transient_panic_leaves_no_trace() {
+    let (mut world, mut healthy) = (World::with_agents(&["eve"]), World::with_agents(&["eve"]));
     let is_first = AtomicBool::new(true);
-    let panics = poison(&mut world.copy, move |step| step.kind == ENTRY_FINISH && is_first.swap(false, Relaxed));
+    let panics = inject_panic(&mut world.replica, move |step| step.kind == ENTRY_FINISH && is_first.swap(false, Relaxed));
     world.call("1001", "4008");
     healthy.call("1001", "4008");
     assert_eq!(panics.load(Relaxed), 1);
-    assert!(world.copy.rows == healthy.copy.rows);
+    assert!(world.replica.rows == healthy.replica.rows);
 }
 
 #[test]
 fn retries_back_off_until_the_alarm_is_acknowledged() {
-    let mut world = World::at_work(&["eve"]);
-    let panics = poison(&mut world.copy, |step| step.kind == SIGN_OUT);
+    let mut world = World::with_agents(&["eve"]);
+    let panics = inject_panic(&mut world.replica, |step| step.kind == SIGN_OUT);
     for _ in 0..50 {
         assert_ne!(world.propose(sign_out("eve")), Reply::Done);
         world.now += 200;
     }
     assert_eq!(panics.load(Relaxed), 8, "twice each at 0, 1, 3 and 7 s");
-    world.copy.machine.set_failpoint(None);
+    world.replica.machine.set_failpoint(None);
     world.propose(Command::Acknowledge(AcknowledgementRow {
         code: QUARANTINE_ALARM.to_owned(),
         by: String::new(),
         at: TimeMs(world.now),
         faults: Default::default(),
     }));
-    assert!(kinds(&world).is_empty());
+    assert!(quarantined_kinds(&world).is_empty());
     assert_eq!(world.propose(sign_out("eve")), Reply::Done);
 }
 
 #[test]
 fn reloads_per_entry_and_subjects_per_kind_are_bounded() {
     let mut world = World::new();
-    let panics = poison(&mut world.copy, |step| step.kind == SIGN_OUT);
+    let panics = inject_panic(&mut world.replica, |step| step.kind == SIGN_OUT);
     let commands: Vec<_> = (0..250).map(|n| sign_out(&format!("a{n}"))).collect();
     for entry in commands.chunks(10) {
         world.propose_all(entry);
@@ -127,30 +127,30 @@ fn reloads_per_entry_and_subjects_per_kind_are_bounded() {
 }
 
 #[test]
-fn a_periodic_deadline_is_deferred_while_the_others_fire() {
+fn panicking_deadline_is_deferred_while_others_fire() {
     let mut world = World::new();
     world.register("1001", "desk", 60);
-    poison_finish(&mut world.copy, "deadline Events");
-    world.now += limits::EVENTS_PRUNE_EVERY_MS + 120_000;
+    inject_panic_at_finish(&mut world.replica, "deadline Events");
+    world.now += limits::EVENTS_PRUNE_INTERVAL_MS + 120_000;
     assert_eq!(world.propose(Command::Tick), Reply::Done);
-    assert_eq!(kinds(&world), ["deadline Events"]);
+    assert_eq!(quarantined_kinds(&world), ["deadline Events"]);
     assert!(world.state(|state| state.registrations.is_empty()));
-    world.copy.machine.set_failpoint(None);
+    world.replica.machine.set_failpoint(None);
     world.advance(limits::QUARANTINE_MS_MIN);
-    let next = TimeMs(world.now + limits::EVENTS_PRUNE_EVERY_MS);
+    let next = TimeMs(world.now + limits::EVENTS_PRUNE_INTERVAL_MS);
     assert_eq!(world.state(State::next_deadline), Some(next));
 }
 
 #[test]
-fn a_stuck_call_ends_with_a_cdr_even_if_its_hangup_panics() {
-    let mut world = World::at_work(&[]);
+fn stuck_call_ends_with_a_cdr_even_if_its_hangup_panics() {
+    let mut world = World::with_agents(&[]);
     let [stuck, other] = [("1001", "1002"), ("1003", "1004")].map(|(from, to)| {
         let call = world.call(from, to);
         world.agent_answers(call);
         call
     });
     let is_hangup = AtomicBool::new(true);
-    poison(&mut world.copy, move |step| {
+    inject_panic(&mut world.replica, move |step| {
         step.blocks == Some(BlockedCalls::Call(stuck)) || step.kind == CALL_TEARDOWN && is_hangup.swap(false, Relaxed)
     });
     for backoff_ms in [0, 1_000, 2_000, 4_000] {
@@ -163,11 +163,11 @@ fn a_stuck_call_ends_with_a_cdr_even_if_its_hangup_panics() {
 }
 
 #[test]
-fn a_failover_that_keeps_panicking_gives_up_its_calls() {
-    let mut world = World::at_work(&[]);
+fn repeatedly_panicking_failover_drops_its_calls() {
+    let mut world = World::with_agents(&[]);
     let call = world.call("1001", "1002");
     let owner = world.row(call).owner.0;
-    poison(&mut world.copy, |step| step.kind == "command NodeDown");
+    inject_panic(&mut world.replica, |step| step.kind == "command NodeDown");
     for backoff_ms in [0, 1_000, 2_000] {
         assert!(!world.row(call).is_over());
         world.now += backoff_ms;
@@ -177,31 +177,31 @@ fn a_failover_that_keeps_panicking_gives_up_its_calls() {
 }
 
 #[test]
-fn a_node_on_which_every_step_panics_still_learns_that_it_diverged() {
+fn divergence_is_detected_even_if_every_step_panics() {
     let mut world = World::new();
-    poison(&mut world.copy, |step| step.kind != ENTRY_FINISH);
+    inject_panic(&mut world.replica, |step| step.kind != ENTRY_FINISH);
     world.now += 500;
     world.node_up(2, 2);
-    assert_eq!(kinds(&world), ["command NodeUp", ENTRY_START]);
+    assert_eq!(quarantined_kinds(&world), ["command NodeUp", ENTRY_START]);
     assert_eq!(world.state(|state| state.meta.now), TimeMs(world.now));
-    world.propose(Command::Compare);
-    let (index, own) = (world.index, world.state(|state| state.compare.hash));
-    for (node, incarnation, hash) in [(1, 1, own), (2, 2, [7; 16]), (3, 1, [7; 16])] {
-        world.propose(Command::HashTold { node: NodeId(node), incarnation, index, hash });
+    world.propose(Command::CompareHashes);
+    let (index, local_hash) = (world.index, world.state(|state| state.compare.hash));
+    for (node, incarnation, hash) in [(1, 1, local_hash), (2, 2, [7; 16]), (3, 1, [7; 16])] {
+        world.propose(Command::HashReport { node: NodeId(node), incarnation, index, hash });
     }
     assert_eq!(world.state(|state| state.diverged_at(NodeId(1))), Some(index));
 }
 
 #[test]
-fn a_fatal_panic_leaves_readers_the_previous_state() {
+fn fatal_panic_keeps_the_previous_state_readable() {
     for (level, kind) in [(2, "command Act.Drain"), (3, ENTRY_FINISH)] {
         let mut world = World::empty();
         world.node_up(1, 1);
-        world.propose(Command::Raise { level });
-        let before = world.copy.words();
-        poison(&mut world.copy, move |step| step.kind == kind);
+        world.propose(Command::RaiseLevel { level });
+        let before = world.replica.dump();
+        inject_panic(&mut world.replica, move |step| step.kind == kind);
         assert!(catch_unwind(AssertUnwindSafe(|| world.propose(drain(1)))).is_err());
-        assert_eq!(world.copy.words(), before);
+        assert_eq!(world.replica.dump(), before);
     }
 }
 
@@ -229,10 +229,10 @@ impl Observer for PanickingObserver {
 }
 
 #[test]
-fn the_observer_sees_no_failed_attempt_and_cannot_fail_an_entry() {
-    let (mut world, observer) = (World::at_work(&["eve"]), Arc::new(PanickingObserver::default()));
-    world.copy.machine = world.copy.machine.with_observer(observer.clone());
-    poison_finish(&mut world.copy, SIGN_OUT);
+fn observer_sees_no_failed_attempt_and_cannot_fail_an_entry() {
+    let (mut world, observer) = (World::with_agents(&["eve"]), Arc::new(PanickingObserver::default()));
+    world.replica.machine = world.replica.machine.with_observer(observer.clone());
+    inject_panic_at_finish(&mut world.replica, SIGN_OUT);
     assert_eq!(world.propose_all(&[sign_out("eve"), drain(2)])[1], Reply::Done);
     let counts = [&observer.entries, &observer.agents, &observer.resyncs];
     assert_eq!(counts.map(|count| count.load(Relaxed)), [1, 0, 1]);

@@ -28,8 +28,8 @@ use strowger_model::site::{
 use strowger_model::time::TimeMs;
 
 use crate::effort::cases;
-use crate::harness::{BEGIN, Phone, World, address, answered, ended, held, site};
-use crate::rows::Copy;
+use crate::harness::{START_MS, Phone, World, address, answered, ended, held, site};
+use crate::rows::Replica;
 use crate::statistics::sums::check;
 
 /// A random event. Its numeric fields index into the existing calls, legs and agents.
@@ -78,15 +78,15 @@ enum Step {
         call: u8,
     },
     /// The caller presses a digit, to request a callback or select a menu option.
-    Key {
+    Dtmf {
         call: u8,
     },
-    Withdraw {
+    CancelCallback {
         callback: u8,
     },
     Agent {
         agent: u8,
-        what: u8,
+        action: u8,
     },
     Register {
         extension: u8,
@@ -96,7 +96,7 @@ enum Step {
     Phone {
         extension: u8,
         name: u8,
-        does: Phone,
+        behaviour: Phone,
     },
     Node {
         node: u8,
@@ -107,22 +107,22 @@ enum Step {
         on: bool,
     },
     /// A node turns out to be unable to host a service address.
-    Bar {
+    BarAddress {
         node: u8,
         at: u8,
     },
     Site {
         wrap_ms: u64,
-        without: u8,
+        removed_agent: u8,
         /// Fail over by re-INVITE, moving calls to the addresses of other nodes.
-        leaves: bool,
+        reinvite: bool,
     },
     /// Overrides the business hours, or clears the override.
     Hours {
         open: Option<bool>,
         ms: u64,
     },
-    Pass {
+    Advance {
         ms: u64,
     },
     /// Click-to-call through the API.
@@ -139,12 +139,12 @@ enum Step {
         to: u8,
     },
     /// Conferences in the consulted party or a newly dialled one.
-    Add {
+    Conference {
         call: u8,
         to: u8,
     },
     /// A supervisor monitors a call in one of the monitor modes.
-    Listen {
+    Monitor {
         call: u8,
         at: u8,
         mode: u8,
@@ -160,7 +160,7 @@ enum Step {
         ms: u64,
     },
     /// The owners reconcile the woken calls.
-    Owners,
+    RunOwners,
 }
 
 const CALLERS: [&str; 6] = ["anonymous", "1001", "1002", "1005", "1006", "1007"];
@@ -169,14 +169,14 @@ const DIALLED: [&str; 25] = [
     "5001", "5002", "*97", "*161", "*162", "700", "7001", "7001", "*43", "*280",
 ];
 const AGENTS: [&str; 5] = ["amy", "bob", "cat", "dan", "eve"];
-const NAMES: [&str; 2] = ["desk", "mobile"];
+const DEVICES: [&str; 2] = ["desk", "mobile"];
 
 fn step() -> impl Strategy<Value = Step> {
     let phone = prop_oneof![
         3 => Just(Phone::Rings),
         3 => Just(Phone::Answers),
         1 => Just(Phone::Silent),
-        1 => Just(Phone::Crosses),
+        1 => Just(Phone::RacesCancel),
         1 => prop_oneof![Just(486), Just(503), Just(603)].prop_map(Phone::Refuses),
     ];
     let status = prop_oneof![Just(200u16), Just(486), Just(487), Just(503), Just(404), Just(603)];
@@ -193,41 +193,41 @@ fn step() -> impl Strategy<Value = Step> {
         1 => any::<u8>().prop_map(|party| Step::Replace { party }),
         1 => any::<u8>().prop_map(|call| Step::Confirm { call }),
         1 => any::<u8>().prop_map(|call| Step::Hangup { call }),
-        3 => any::<u8>().prop_map(|call| Step::Key { call }),
-        1 => any::<u8>().prop_map(|callback| Step::Withdraw { callback }),
-        7 => (0..5u8, prop_oneof![5 => 0..6u8, 2 => 6..16u8]).prop_map(|(agent, what)| Step::Agent { agent, what }),
+        3 => any::<u8>().prop_map(|call| Step::Dtmf { call }),
+        1 => any::<u8>().prop_map(|callback| Step::CancelCallback { callback }),
+        7 => (0..5u8, prop_oneof![5 => 0..6u8, 2 => 6..16u8]).prop_map(|(agent, action)| Step::Agent { agent, action }),
         3 => (1..=8u8, 0..2u8, prop_oneof![Just(0u32), Just(60), Just(600)])
             .prop_map(|(extension, name, expires_s)| Step::Register { extension, name, expires_s }),
         2 => (1..=8u8, 0..2u8, phone)
-            .prop_map(|(extension, name, does)| Step::Phone { extension, name, does }),
+            .prop_map(|(extension, name, behaviour)| Step::Phone { extension, name, behaviour }),
         1 => (1..=3u8, any::<bool>()).prop_map(|(node, up)| Step::Node { node, up }),
         1 => (1..=3u8, any::<bool>()).prop_map(|(node, on)| Step::Drain { node, on }),
-        1 => (1..=3u8, 1..=6u8).prop_map(|(node, at)| Step::Bar { node, at }),
+        1 => (1..=3u8, 1..=6u8).prop_map(|(node, at)| Step::BarAddress { node, at }),
         1 => (prop_oneof![Just(0u64), Just(5_000)], 0..6u8, any::<bool>())
-            .prop_map(|(wrap_ms, without, leaves)| Step::Site { wrap_ms, without, leaves }),
+            .prop_map(|(wrap_ms, removed_agent, reinvite)| Step::Site { wrap_ms, removed_agent, reinvite }),
         1 => (any::<Option<bool>>(), 1..600_000u64)
             .prop_map(|(open, ms)| Step::Hours { open, ms }),
         2 => (1..=8u8, 0..12u8).prop_map(|(extension, to)| Step::Dial { extension, to }),
         2 => (0..9u8).prop_map(|to| Step::CustomerFirst { to }),
         3 => (any::<u8>(), 0..25u8).prop_map(|(call, to)| Step::Redirect { call, to }),
-        2 => (any::<u8>(), 0..25u8).prop_map(|(call, to)| Step::Add { call, to }),
+        2 => (any::<u8>(), 0..25u8).prop_map(|(call, to)| Step::Conference { call, to }),
         2 => (any::<u8>(), 5..=8u8, 0..4u8)
-            .prop_map(|(call, at, mode)| Step::Listen { call, at, mode }),
+            .prop_map(|(call, at, mode)| Step::Monitor { call, at, mode }),
         3 => (1..=8u8, 0..6u8, 0..12u8)
             .prop_map(|(extension, when, to)| Step::Forward { extension, when, to }),
-        4 => (0..20_000u64).prop_map(|ms| Step::Pass { ms }),
-        1 => (0..2_000_000u64).prop_map(|ms| Step::Pass { ms }),
+        4 => (0..20_000u64).prop_map(|ms| Step::Advance { ms }),
+        1 => (0..2_000_000u64).prop_map(|ms| Step::Advance { ms }),
         1 => (0..90_000u64).prop_map(|ms| Step::LateTick { ms }),
-        6 => Just(Step::Owners),
+        6 => Just(Step::RunOwners),
     ]
 }
 
 /// A contact centre with registered phones and two signed-in agents.
-fn centre() -> World {
-    let mut world = World::at_work(&["amy", "bob"]);
-    put_in_force(&mut world, busy_site());
-    crate::pbx::follow_me::set(&mut world, "1003", &["0882", "1004"], 0);
-    crate::pbx::follow_me::set(&mut world, "1002", &["0883"], 3_000);
+fn contact_centre() -> World {
+    let mut world = World::with_agents(&["amy", "bob"]);
+    apply_with_hours(&mut world, busy_site());
+    crate::pbx::follow_me::set_follow_me(&mut world, "1003", &["0882", "1004"], 0);
+    crate::pbx::follow_me::set_follow_me(&mut world, "1002", &["0883"], 3_000);
     world
 }
 
@@ -251,9 +251,9 @@ fn add_office_features(site: &mut Site) {
 /// Extends the default site. Sales callbacks ring the agent first, and only during business hours.
 fn busy_site() -> Site {
     let mut site = site();
-    crate::ivr::secure_dtmf::add_card(&mut site);
-    site.agents.get_mut(&AgentId::from("bob")).expect("an agent").outside.number = Some("0884".to_owned());
-    site.workplace.outcomes = ["order", "question"].map(str::to_owned).to_vec();
+    crate::ivr::secure_dtmf::add_card_capture(&mut site);
+    site.agents.get_mut(&AgentId::from("bob")).expect("an agent").external.number = Some("0884".to_owned());
+    site.desktop.outcomes = ["order", "question"].map(str::to_owned).to_vec();
     let spec = HoursSpec {
         timezone: "UTC".to_string(),
         week: std::array::from_fn(|_| vec![Span { from: 0, to: 5 }]),
@@ -264,8 +264,8 @@ fn busy_site() -> Site {
     let members = (1_003..=1_006).map(|n: u32| Extension::from(n.to_string()));
     let group = RingGroupSpec {
         members: members.collect(),
-        ring: RingOrder::InTurn,
-        outside: vec![(1, "0881".to_owned())],
+        ring: RingOrder::Sequential,
+        external: vec![(1, "0881".to_owned())],
         confirm: true,
         ring_ms: 5_000,
         otherwise: Some(Target::Queue(QueueName::from("sales"))),
@@ -309,9 +309,9 @@ fn add_menus(site: &mut Site) {
     let menu = Target::Script(Script::Menu("main".into()));
     let flow = Target::Script(Script::Flow("office".into()));
     let support = IvrTarget::To(Target::Queue(QueueName::from("support")));
-    let key = strowger_model::ivr::speech::DtmfDigit::parse('1').expect("valid DTMF digit");
+    let digit = strowger_model::ivr::speech::DtmfDigit::parse('1').expect("valid DTMF digit");
     let main = MenuSpec {
-        keys: [(key, support.clone())].into(),
+        keys: [(digit, support.clone())].into(),
         tries: 2,
         otherwise: IvrTarget::To(Target::Group(GroupName::from("office"))),
         ..MenuSpec::default()
@@ -338,18 +338,18 @@ fn add_menus(site: &mut Site) {
 }
 
 /// Answers the call's active prompt, or returns `fallback` if there is none.
-fn by_caller(world: &World, call: CallId, answer: MenuAnswer, other: Observation) -> Observation {
+fn answer_prompt_or(world: &World, call: CallId, answer: MenuAnswer, fallback: Observation) -> Observation {
     let row = world.row(call);
     match (row.prompt(), row.prompted_leg()) {
         (Some((prompt, _)), Some(leg)) => Observation::MenuAnswered { leg, prompt, answer },
-        _ => other,
+        _ => fallback,
     }
 }
 
 /// Applies a site whose hours are open five minutes of every ten on the first day.
-fn put_in_force(world: &mut World, site: Site) {
+fn apply_with_hours(world: &mut World, site: Site) {
     let base = world.state(|state| state.sites[&crate::harness::tenant()].version);
-    let begin = |n: u64| TimeMs(BEGIN + n * 600_000);
+    let begin = |n: u64| TimeMs(START_MS + n * 600_000);
     let open = (0..144).map(|n| (begin(n), begin(n).plus(300_000)));
     world.propose(Command::SiteApply(SiteApply {
         site: site.into(),
@@ -392,7 +392,7 @@ fn incarnation(world: &World, node: u8) -> Option<(u64, bool)> {
 }
 
 /// Executes one step, skipping it if it does not apply to the current state.
-fn play(world: &mut World, step: &Step) {
+fn apply_step(world: &mut World, step: &Step) {
     match *step {
         Step::Call { at, from, to } => {
             let from = CALLERS[usize::from(from)];
@@ -413,67 +413,67 @@ fn play(world: &mut World, step: &Step) {
             if let Some(call) = live_call(world, call).filter(|_| request.is_multiple_of(3)) {
                 // Use a DTMF feature code instead of REFER.
                 return match to % 4 {
-                    0 => crate::ivr::secure_dtmf::asks(world, call, leg),
-                    _ => crate::pbx::consult::asks(world, call, leg, DIALLED[usize::from(to)]),
+                    0 => crate::ivr::secure_dtmf::dial_capture_code(world, call, leg),
+                    _ => crate::pbx::consult::dial_consultation(world, call, leg, DIALLED[usize::from(to)]),
                 };
             }
             report(world, call, leg, LegPhase::Up, |leg| Observation::Referred {
                 leg,
                 request,
                 to: DIALLED[usize::from(to)].to_string(),
-                joins: None,
+                replaces: None,
             });
         }
         Step::Join { party } => {
-            let pairs = parties(world).into_iter().flat_map(|(of, legs)| {
+            let pairs = parties(world).into_iter().flat_map(|(extension, legs)| {
                 let others = legs.clone();
                 let pairs =
-                    legs.into_iter().flat_map(move |one| others.clone().into_iter().map(move |other| (one, other)));
-                pairs.map(move |pair| (of.clone(), pair))
+                    legs.into_iter().flat_map(move |leg| others.clone().into_iter().map(move |other| (leg, other)));
+                pairs.map(move |pair| (extension.clone(), pair))
             });
-            let pairs: Vec<_> = pairs.filter(|(_, (one, two))| one.call != two.call).collect();
-            let Some((_, (own, other))) = pick(&pairs, party) else {
+            let pairs: Vec<_> = pairs.filter(|(_, (leg, other))| leg.call != other.call).collect();
+            let Some((_, (transferor, other))) = pick(&pairs, party) else {
                 return;
             };
             world.advance(1);
             let request = u32::try_from(world.index).unwrap_or(u32::MAX);
             world.observe(
-                own.call,
-                vec![Observation::Referred { leg: own.leg, request, to: String::new(), joins: Some(other) }],
+                transferor.call,
+                vec![Observation::Referred { leg: transferor.leg, request, to: String::new(), replaces: Some(other) }],
             );
         }
         Step::Replace { party } => {
             let legs = parties(world).into_iter();
-            let legs = legs.flat_map(|(of, legs)| legs.into_iter().map(move |leg| (of.clone(), leg)));
+            let legs = legs.flat_map(|(extension, legs)| legs.into_iter().map(move |leg| (extension.clone(), leg)));
             let legs: Vec<_> = legs.collect();
-            if let Some((of, leg)) = pick(&legs, party) {
-                world.invite(2, &of, "1003", Some(leg));
+            if let Some((extension, leg)) = pick(&legs, party) {
+                world.invite(2, &extension, "1003", Some(leg));
             }
         }
         Step::Confirm { call } => {
             if let Some(call) = live_call(world, call) {
                 let leg = world.row(call).legs[0].id;
-                let told = Observation::Confirmed { leg };
-                let told = by_caller(world, call, MenuAnswer::Silence, told);
-                world.observe(call, vec![told]);
+                let observation = Observation::Confirmed { leg };
+                let observation = answer_prompt_or(world, call, MenuAnswer::NoInput, observation);
+                world.observe(call, vec![observation]);
             }
         }
-        Step::Key { call } => {
+        Step::Dtmf { call } => {
             if let Some(call) = live_call(world, call) {
                 let legs = world.row(call).legs;
                 let leg = legs.iter().find(|leg| leg.is_confirming()).unwrap_or(&legs[0]).id;
-                let key = strowger_model::ivr::speech::DtmfDigit::parse('1').expect("valid DTMF digit");
-                let pressed = Observation::KeyPressed { leg, key };
-                let pressed = by_caller(world, call, MenuAnswer::Key(key), pressed);
+                let digit = strowger_model::ivr::speech::DtmfDigit::parse('1').expect("valid DTMF digit");
+                let pressed = Observation::Dtmf { leg, digit };
+                let pressed = answer_prompt_or(world, call, MenuAnswer::Digit(digit), pressed);
                 let digits = format!("*{}", 1 + world.index % 5);
                 let control = world.row(call).moderation().map(|_| Observation::Dialled { leg, digits });
-                world.observe(call, vec![pressed, control.unwrap_or(Observation::ModeratorPinTyped { leg })]);
+                world.observe(call, vec![pressed, control.unwrap_or(Observation::ModeratorPinEntered { leg })]);
             }
         }
-        Step::Withdraw { callback } => {
+        Step::CancelCallback { callback } => {
             let all: Vec<CallId> = world.state(|state| state.callbacks.keys().copied().collect());
             if let Some(callback) = pick(&all, callback) {
-                world.act(Action::Withdraw { callback });
+                world.act(Action::CancelCallback { callback });
             }
         }
         Step::Hangup { call } => {
@@ -481,18 +481,18 @@ fn play(world: &mut World, step: &Step) {
                 world.act(Action::Hangup { call });
             }
         }
-        Step::Agent { agent, what } => {
-            world.act(agent_action(AGENTS[usize::from(agent)], what));
+        Step::Agent { agent, action } => {
+            world.act(agent_action(AGENTS[usize::from(agent)], action));
         }
         Step::Register { extension, name, expires_s } => {
             let extension = (1_000 + u32::from(extension)).to_string();
-            world.register(&extension, NAMES[usize::from(name)], expires_s);
+            world.register(&extension, DEVICES[usize::from(name)], expires_s);
         }
-        Step::Phone { extension, name, does } => {
-            let uri = format!("sip:{}@{}", 1_000 + u32::from(extension), NAMES[usize::from(name)]);
-            world.phones.insert(uri, does);
+        Step::Phone { extension, name, behaviour } => {
+            let uri = format!("sip:{}@{}", 1_000 + u32::from(extension), DEVICES[usize::from(name)]);
+            world.phones.insert(uri, behaviour);
         }
-        Step::Node { node, up } => node_turns(world, node, up),
+        Step::Node { node, up } => set_node_up(world, node, up),
         Step::Drain { node, on } => {
             let node = NodeId(u64::from(node));
             world.act(Action::Drain { node, on });
@@ -501,13 +501,13 @@ fn play(world: &mut World, step: &Step) {
             let reply = world.propose(Command::Dial {
                 id: String::new(),
                 tenant: crate::harness::tenant(),
-                wish: Dial {
+                request: Dial {
                     extension: Extension::from((1_000 + u32::from(extension)).to_string()),
                     to: DIALLED[usize::from(to)].to_string(),
                     called: None,
                     auto_answer: false,
-                    plays: None,
-                    says: None,
+                    recording: None,
+                    text: None,
                     data: Default::default(),
                     options: Default::default(),
                 },
@@ -518,8 +518,8 @@ fn play(world: &mut World, step: &Step) {
         }
         Step::CustomerFirst { to } => {
             let before = world.cdrs().len();
-            let wish = crate::call::call_control::customer_first(DIALLED[usize::from(to)]);
-            let reply = world.propose(Command::Dial { id: String::new(), tenant: crate::harness::tenant(), wish });
+            let request = crate::call::call_control::customer_first(DIALLED[usize::from(to)]);
+            let reply = world.propose(Command::Dial { id: String::new(), tenant: crate::harness::tenant(), request });
             if let Reply::Call { call, .. } = reply {
                 world.arrived.push(call);
             } else {
@@ -534,17 +534,17 @@ fn play(world: &mut World, step: &Step) {
                 world.act(Action::Redirect { call, to });
             }
         }
-        Step::Add { call, to } => {
+        Step::Conference { call, to } => {
             if let Some(call) = live_call(world, call) {
                 let to = DIALLED[usize::from(to)].to_string();
-                world.act(Action::Join { call, to: Some(to).filter(|to| !to.starts_with('*')), by: None });
+                world.act(Action::Conference { call, to: Some(to).filter(|to| !to.starts_with('*')), by: None });
             }
         }
-        Step::Listen { call, at, mode } => {
+        Step::Monitor { call, at, mode } => {
             if let Some(call) = live_call(world, call) {
-                let at = Extension::from((1_000 + u32::from(at)).to_string());
+                let extension = Extension::from((1_000 + u32::from(at)).to_string());
                 let mode = MonitorMode::ALL[usize::from(mode)];
-                world.act(Action::Listen { call, at, mode, whisper_to: None });
+                world.act(Action::Monitor { call, extension, mode, whisper_to: None });
             }
         }
         Step::Forward { extension, when, to } => {
@@ -554,32 +554,32 @@ fn play(world: &mut World, step: &Step) {
                 None => Action::DoNotDisturb { extension, on: when == 4 },
                 Some(when) => Action::Forward {
                     extension,
-                    wish: ForwardRequest { anew: false, changes: vec![ForwardChange { when, to }], no_answer_ms: None },
+                    request: ForwardRequest { replace_all: false, changes: vec![ForwardChange { when, to }], no_answer_ms: None },
                 },
             });
         }
-        Step::Bar { node, at } => world.bar(address(at), &[u64::from(node)]),
-        Step::Site { wrap_ms, without, leaves } => {
+        Step::BarAddress { node, at } => world.bar_address(address(at), &[u64::from(node)]),
+        Step::Site { wrap_ms, removed_agent, reinvite } => {
             let mut next = busy_site();
-            if leaves {
-                next.takeover = FailoverMode::Reinvite;
+            if reinvite {
+                next.failover = FailoverMode::Reinvite;
             }
             next.queues.values_mut().for_each(|queue| queue.wrap_ms = wrap_ms);
-            if let Some(name) = AGENTS.get(usize::from(without)) {
+            if let Some(name) = AGENTS.get(usize::from(removed_agent)) {
                 next.agents.remove(&AgentId::from(*name));
             }
-            put_in_force(world, next);
+            apply_with_hours(world, next);
         }
         Step::Hours { open, ms } => {
             let until = TimeMs(world.now + ms);
-            world.act(Action::Override { hours: HoursName::from("office"), open, until });
+            world.act(Action::OverrideHours { hours: HoursName::from("office"), open, until });
         }
-        Step::Pass { ms } => world.advance(ms),
+        Step::Advance { ms } => world.advance(ms),
         Step::LateTick { ms } => {
             world.now += ms;
             world.propose(Command::Tick);
         }
-        Step::Owners => world.run(),
+        Step::RunOwners => world.run(),
     }
 }
 
@@ -588,7 +588,7 @@ fn report(
     call: u8,
     leg: u8,
     phase: LegPhase,
-    told: impl Fn(strowger_model::ids::LegId) -> strowger_model::command::Observation,
+    observation: impl Fn(strowger_model::ids::LegId) -> strowger_model::command::Observation,
 ) {
     let Some(call) = live_call(world, call) else {
         return;
@@ -596,22 +596,22 @@ fn report(
     let legs: Vec<_> = world.row(call).legs.iter().map(|leg| leg.id).collect();
     if let Some(leg) = pick(&legs, leg) {
         world.set_phase(call, leg, phase);
-        world.observe(call, vec![told(leg)]);
+        world.observe(call, vec![observation(leg)]);
     }
 }
 
-fn agent_action(name: &str, what: u8) -> Action {
+fn agent_action(name: &str, action: u8) -> Action {
     let agent = AgentId::from(name);
-    let elsewhere = |extension: &str| Action::SignIn { agent: agent.clone(), extension: Some(extension.into()) };
-    match what {
+    let sign_in_at = |extension: &str| Action::SignIn { agent: agent.clone(), extension: Some(extension.into()) };
+    match action {
         0 | 1 => Action::SignIn { agent, extension: None },
         2 => Action::SignOut { agent },
         3 => Action::Pause { agent, reason: "lunch".to_string() },
         4 => Action::Ready { agent },
-        5 => elsewhere("1005"),
+        5 => sign_in_at("1005"),
         _ => {
-            let queue = QueueName::from(["support", "sales"][usize::from(what % 2)]);
-            let change = match what / 2 {
+            let queue = QueueName::from(["support", "sales"][usize::from(action % 2)]);
+            let change = match action / 2 {
                 3 => MembershipChange::Join(queue, Box::default()),
                 4 => MembershipChange::Leave(queue),
                 5 => MembershipChange::Pause(Some(queue), "lunch".into()),
@@ -624,28 +624,28 @@ fn agent_action(name: &str, what: u8) -> Action {
 }
 
 /// Brings a node up or down. The last one stays up, since no node would be left to report anything.
-fn node_turns(world: &mut World, node: u8, up: bool) {
+fn set_node_up(world: &mut World, node: u8, up: bool) {
     let others = (1..=3).filter(|other| *other != node);
     let others_up = others.filter_map(|other| incarnation(world, other)).any(|(_, up)| up);
-    let Some((life, is_up)) = incarnation(world, node) else {
+    let Some((current, is_up)) = incarnation(world, node) else {
         return;
     };
     if up {
-        world.node_up(u64::from(node), if is_up { life } else { life + 1 });
+        world.node_up(u64::from(node), if is_up { current } else { current + 1 });
     } else if others_up {
-        world.node_down(u64::from(node), life);
+        world.node_down(u64::from(node), current);
     }
 }
 
 /// Hangs up all remaining calls and lets the owners finish.
-fn close_down(world: &mut World) {
+fn hang_up_all(world: &mut World) {
     world.reconcile();
     // Callbacks keep dialling while agents are signed in.
     for agent in AGENTS {
         world.act(Action::SignOut { agent: AgentId::from(agent) });
     }
-    let left: Vec<CallId> = world.state(|state| state.calls.keys().copied().collect());
-    for call in left {
+    let remaining: Vec<CallId> = world.state(|state| state.calls.keys().copied().collect());
+    for call in remaining {
         world.act(Action::Hangup { call });
     }
     world.reconcile();
@@ -653,38 +653,38 @@ fn close_down(world: &mut World) {
 }
 
 /// Excerpts around the first difference, since the full texts run to pages.
-fn difference(one: &str, other: &str) -> Option<[String; 2]> {
-    (one != other).then(|| {
-        let pairs = one.chars().zip(other.chars());
-        let equal = pairs.take_while(|(one, other)| one == other).count();
-        let from = equal.saturating_sub(200);
-        [one, other].map(|text| text.chars().skip(from).take(400).collect())
+fn first_difference(left: &str, right: &str) -> Option<[String; 2]> {
+    (left != right).then(|| {
+        let pairs = left.chars().zip(right.chars());
+        let common_prefix = pairs.take_while(|(a, b)| a == b).count();
+        let from = common_prefix.saturating_sub(200);
+        [left, right].map(|text| text.chars().skip(from).take(400).collect())
     })
 }
 
 #[test]
-fn a_queue_pickup_at_a_plain_extension_keeps_the_invariants() {
-    let mut world = centre();
+fn queue_pickup_by_a_non_agent_preserves_invariants() {
+    let mut world = contact_centre();
     let call = |at, from, to| Step::Call { at, from, to };
-    for one in [
-        Step::Agent { agent: 2, what: 0 },
-        Step::Agent { agent: 0, what: 7 },
+    for step in [
+        Step::Agent { agent: 2, action: 0 },
+        Step::Agent { agent: 0, action: 7 },
         call(5, 1, 21),
         call(6, 5, 3),
         call(4, 1, 10),
-        Step::Pass { ms: 19_997 },
+        Step::Advance { ms: 19_997 },
         Step::CustomerFirst { to: 0 },
-        Step::Pass { ms: 17_229 },
-        Step::Pass { ms: 18_966 },
-        Step::Pass { ms: 8_424 },
+        Step::Advance { ms: 17_229 },
+        Step::Advance { ms: 18_966 },
+        Step::Advance { ms: 8_424 },
         call(6, 3, 12),
-        Step::Owners,
+        Step::RunOwners,
     ] {
         world.now += 1;
-        play(&mut world, &one);
+        apply_step(&mut world, &step);
         check(&world);
     }
-    close_down(&mut world);
+    hang_up_all(&mut world);
     check(&world);
     let mut cdrs = world.cdrs();
     cdrs.retain(|cdr| cdr.queue.is_some() && cdr.answered_at.is_some());
@@ -695,15 +695,15 @@ proptest! {
     #![proptest_config(cases(30))]
 
     #[test]
-    fn every_day_keeps_the_invariants(steps in prop::collection::vec(step(), 1..80)) {
-        let mut world = centre();
-        for one in &steps {
+    fn random_workload_preserves_invariants(steps in prop::collection::vec(step(), 1..80)) {
+        let mut world = contact_centre();
+        for step in &steps {
             // The check distinguishes a call's queue entries by their start time.
             world.now += 1;
-            play(&mut world, one);
+            apply_step(&mut world, step);
             check(&world);
         }
-        close_down(&mut world);
+        hang_up_all(&mut world);
         check(&world);
         prop_assert!(world.state(|state| state.calls.is_empty()));
         let busy = world.state(|state| {
@@ -714,42 +714,42 @@ proptest! {
     }
 
     #[test]
-    fn a_restart_at_any_time_gives_an_equal_state(
+    fn restart_at_any_step_yields_the_same_state(
         steps in prop::collection::vec(step(), 1..60),
     ) {
-        let mut world = centre();
-        for one in &steps {
-            play(&mut world, one);
-            let restarted = Copy::restored(&world.copy.rows);
-            prop_assert_eq!(difference(&restarted.words(), &world.copy.words()), None);
+        let mut world = contact_centre();
+        for step in &steps {
+            apply_step(&mut world, step);
+            let restarted = Replica::restored(&world.replica.rows);
+            prop_assert_eq!(first_difference(&restarted.dump(), &world.replica.dump()), None);
         }
-        let mut other = Copy::new();
+        let mut other = Replica::new();
         for (meta, batch) in &world.log {
             other.apply(*meta, batch);
         }
-        prop_assert_eq!(other.machine.state_hash(), world.copy.machine.state_hash());
-        prop_assert!(other.rows == world.copy.rows);
+        prop_assert_eq!(other.machine.state_hash(), world.replica.machine.state_hash());
+        prop_assert!(other.rows == world.replica.rows);
     }
 
     #[test]
-    fn wake_ups_lost_or_repeated_leave_no_trace(
+    fn lost_or_duplicated_wakeups_have_no_effect(
         steps in prop::collection::vec(step(), 1..60),
         faults in prop::collection::vec(0..3u8, 60),
     ) {
-        let plain = day(&steps, &[]);
-        let faulty = day(&steps, &faults);
-        prop_assert_eq!(plain, faulty);
+        let baseline = run_with_faults(&steps, &[]);
+        let faulty = run_with_faults(&steps, &faults);
+        prop_assert_eq!(baseline, faulty);
     }
 }
 
 /// Runs the steps, reconciling after each, and returns a summary of the final state. `faults` says whether each step's
 /// wake-ups are delivered (0), lost (1) or duplicated (2).
-fn day(steps: &[Step], faults: &[u8]) -> String {
-    let mut world = centre();
-    for (n, one) in steps.iter().enumerate() {
-        play(&mut world, one);
+fn run_with_faults(steps: &[Step], faults: &[u8]) -> String {
+    let mut world = contact_centre();
+    for (n, step) in steps.iter().enumerate() {
+        apply_step(&mut world, step);
         match faults.get(n) {
-            Some(1) => drop(world.copy.wakes.take()),
+            Some(1) => drop(world.replica.wakes.take()),
             Some(2) => {
                 let all: Vec<CallId> = world.state(|state| state.calls.keys().copied().collect());
                 for call in all {
@@ -765,13 +765,13 @@ fn day(steps: &[Step], faults: &[u8]) -> String {
     let records: Vec<_> =
         cdrs.map(|cdr| (cdr.from, cdr.to, cdr.disposition, cdr.cause, cdr.agent, cdr.legs.len())).collect();
     world.state(|state| {
-        let figures: Vec<_> = state.figures.values().collect();
+        let stats: Vec<_> = state.stats.values().collect();
         let calls: Vec<_> = state
             .calls
             .values()
-            .map(|call| (call.state().as_str(), call.visit.as_ref().map(|v| v.offers.clone())))
+            .map(|call| (call.state().as_str(), call.queue_entry.as_ref().map(|v| v.offers.clone())))
             .collect();
-        let agents: Vec<_> = state.agents.values().map(|agent| agent.shown).collect();
-        format!("{records:#?} {figures:#?} {calls:#?} {agents:#?}")
+        let agents: Vec<_> = state.agents.values().map(|agent| agent.reported_state).collect();
+        format!("{records:#?} {stats:#?} {calls:#?} {agents:#?}")
     })
 }

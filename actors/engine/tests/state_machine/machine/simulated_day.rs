@@ -11,9 +11,9 @@ use strowger_model::site::{NumberSpec, QueueSpec, Site, Strategy, Target};
 use crate::harness::{World, agent_spec, site};
 
 /// Seeded PRNG (splitmix64).
-pub struct Chance(u64);
+pub struct SplitMix64(u64);
 
-impl Chance {
+impl SplitMix64 {
     pub fn new(seed: u64) -> Self {
         Self(seed)
     }
@@ -32,11 +32,11 @@ impl Chance {
     }
 
     /// Samples a duration, in ms.
-    pub fn time(&mut self, spread: Spread) -> u64 {
-        let ms = match spread {
-            Spread::Constant(mean) => mean,
-            Spread::Exponential(mean) => -mean * self.unit().ln(),
-            Spread::Lognormal(mean, variation) => {
+    pub fn sample_ms(&mut self, distribution: Distribution) -> u64 {
+        let ms = match distribution {
+            Distribution::Constant(mean) => mean,
+            Distribution::Exponential(mean) => -mean * self.unit().ln(),
+            Distribution::Lognormal(mean, variation) => {
                 let sigma2 = (1.0 + variation * variation).ln();
                 let (a, b) = (self.unit(), self.unit());
                 let normal = (-2.0 * a.ln()).sqrt() * (std::f64::consts::TAU * b).cos();
@@ -49,7 +49,7 @@ impl Chance {
 
 /// A distribution of durations, given by its mean in ms.
 #[derive(Clone, Copy, Debug)]
-pub enum Spread {
+pub enum Distribution {
     Constant(f64),
     Exponential(f64),
     /// Mean and coefficient of variation.
@@ -67,25 +67,25 @@ enum Event {
 
 /// Configuration and traffic of a simulated queue.
 #[derive(Clone, Copy, Debug)]
-pub struct Line {
+pub struct SimulatedQueue {
     pub strategy: Strategy,
     /// Inter-arrival time.
-    pub arrivals: Spread,
-    pub talk: Spread,
+    pub arrivals: Distribution,
+    pub talk_time: Distribution,
     pub wrap_s: u64,
     /// How long callers wait before abandoning; unlimited if `None`.
-    pub patience: Option<Spread>,
+    pub patience: Option<Distribution>,
 }
 
 /// For each agent, the indexes of the queues served.
 pub type Staff<'s> = &'s [&'s [usize]];
 
 #[derive(Clone, Debug)]
-pub struct Told {
+pub struct SimulatedCall {
     pub queue: usize,
     pub entered: u64,
     /// Queue position on entry.
-    pub place: u64,
+    pub position: u64,
     /// Estimated wait on entry.
     pub expected_ms: Option<u64>,
     /// Actual wait, if the call was answered.
@@ -97,15 +97,15 @@ pub struct Told {
 /// A `World` driven by an event queue.
 pub struct Rehearsal {
     pub world: World,
-    pub chance: Chance,
-    lines: Vec<Line>,
-    ring: Spread,
+    pub rng: SplitMix64,
+    queues: Vec<SimulatedQueue>,
+    ring: Distribution,
     due: BinaryHeap<Reverse<(u64, u64, Event)>>,
-    number: u64,
+    sequence: u64,
     scheduled: BTreeSet<LegId>,
     /// Live calls, in arrival order.
     pub live: BTreeSet<CallId>,
-    pub calls: BTreeMap<CallId, Told>,
+    pub calls: BTreeMap<CallId, SimulatedCall>,
 }
 
 fn queue_name(n: usize) -> String {
@@ -116,13 +116,13 @@ pub fn agent_name(n: usize) -> String {
     format!("a{n:02}")
 }
 
-pub fn rehearsal_site(lines: &[Line], staff: Staff<'_>) -> Site {
+pub fn rehearsal_site(queue_models: &[SimulatedQueue], staff: Staff<'_>) -> Site {
     let mut site = site();
     site.queues.clear();
     site.numbers.clear();
-    for (n, line) in lines.iter().enumerate() {
+    for (n, model) in queue_models.iter().enumerate() {
         let queue = QueueName::from(queue_name(n));
-        let spec = QueueSpec::basic(line.strategy, 60_000, line.wrap_s * 1_000, 0);
+        let spec = QueueSpec::basic(model.strategy, 60_000, model.wrap_s * 1_000, 0);
         site.queues.insert(queue.clone(), spec);
         let number = NumberSpec {
             target: Target::Queue(queue),
@@ -135,14 +135,14 @@ pub fn rehearsal_site(lines: &[Line], staff: Staff<'_>) -> Site {
         site.numbers.insert(format!("40{n}"), number);
     }
     site.agents.clear();
-    for ((place, own), n) in (0u32..).zip(staff).zip(0..) {
-        let queues: Vec<String> = own.iter().map(|n| queue_name(*n)).collect();
+    for ((index, queue_indexes), n) in (0u32..).zip(staff).zip(0..) {
+        let queues: Vec<String> = queue_indexes.iter().map(|n| queue_name(*n)).collect();
         let queues: Vec<&str> = queues.iter().map(String::as_str).collect();
         let name = agent_name(n);
         let mut spec = agent_spec(None, &queues, true);
         spec.contact = Some(format!("sip:{name}@127.0.0.91"));
         // Reverse of name order, to expose tie-breaking by name.
-        spec.place = staff.len() as u32 - place;
+        spec.position = staff.len() as u32 - index;
         site.agents.insert(AgentId::from(name), spec);
     }
     site
@@ -150,30 +150,30 @@ pub fn rehearsal_site(lines: &[Line], staff: Staff<'_>) -> Site {
 
 impl Rehearsal {
     /// `ring` is how long agents take to answer.
-    pub fn new(seed: u64, lines: &[Line], staff: Staff<'_>, ring: Spread) -> Self {
-        let mut chance = Chance::new(seed);
-        let world = World::with_site_unchecked(rehearsal_site(lines, staff));
+    pub fn new(seed: u64, queue_models: &[SimulatedQueue], staff: Staff<'_>, ring: Distribution) -> Self {
+        let mut rng = SplitMix64::new(seed);
+        let world = World::with_site_unchecked(rehearsal_site(queue_models, staff));
         let mut due = BinaryHeap::new();
-        for (n, line) in lines.iter().enumerate() {
-            let at = world.now + chance.time(line.arrivals);
+        for (n, model) in queue_models.iter().enumerate() {
+            let at = world.now + rng.sample_ms(model.arrivals);
             due.push(Reverse((at, n as u64, Event::Arrival(n))));
         }
         Self {
             world,
-            chance,
-            lines: lines.to_vec(),
+            rng,
+            queues: queue_models.to_vec(),
             ring,
             due,
-            number: lines.len() as u64,
+            sequence: queue_models.len() as u64,
             scheduled: BTreeSet::new(),
             live: BTreeSet::new(),
             calls: BTreeMap::new(),
         }
     }
 
-    fn at(&mut self, at: u64, event: Event) {
-        self.number += 1;
-        self.due.push(Reverse((at, self.number, event)));
+    fn schedule(&mut self, at: u64, event: Event) {
+        self.sequence += 1;
+        self.due.push(Reverse((at, self.sequence, event)));
     }
 
     /// Time of the next event, ignoring the engine's own deadlines.
@@ -182,8 +182,8 @@ impl Rehearsal {
     }
 
     /// Changes a queue's inter-arrival distribution.
-    pub fn set_arrivals(&mut self, queue: usize, arrivals: Spread) {
-        self.lines[queue].arrivals = arrivals;
+    pub fn set_arrivals(&mut self, queue: usize, arrivals: Distribution) {
+        self.queues[queue].arrivals = arrivals;
     }
 
     /// Processes the next event.
@@ -191,56 +191,56 @@ impl Rehearsal {
         let Some(Reverse((at, _, event))) = self.due.pop() else {
             return;
         };
-        self.pass_to(at);
+        self.advance_to(at);
         match event {
             Event::Arrival(queue) => self.arrive(queue),
             Event::Answer(call, leg) => self.answer(call, leg),
             Event::End(call) => {
                 if self.world.is_live(call) {
-                    self.world.leaves(call);
+                    self.world.caller_hangs_up(call);
                 }
             }
         }
-        self.look();
+        self.poll_calls();
         self.world.log.clear();
     }
 
     /// Advances to `at`, polling the calls after each engine deadline.
-    pub fn pass_to(&mut self, at: u64) {
+    pub fn advance_to(&mut self, at: u64) {
         while let Some(due) = self.world.state(|state| state.next_deadline()) {
             if due.0 > at {
                 break;
             }
             let ms = due.0.saturating_sub(self.world.now);
             self.world.advance(ms);
-            self.look();
+            self.poll_calls();
         }
         self.world.advance(at.saturating_sub(self.world.now));
     }
 
     fn arrive(&mut self, queue: usize) {
-        let line = self.lines[queue];
-        let next = self.world.now + self.chance.time(line.arrivals);
-        self.at(next, Event::Arrival(queue));
+        let model = self.queues[queue];
+        let next = self.world.now + self.rng.sample_ms(model.arrivals);
+        self.schedule(next, Event::Arrival(queue));
         let reply = self.world.invite_at(1, "anonymous", &format!("40{queue}"));
         let Reply::Call { call, .. } = reply else {
             panic!("not admitted: {reply:?}");
         };
         let row = self.world.row(call);
-        let told = Told {
+        let simulated = SimulatedCall {
             queue,
             entered: self.world.now,
-            place: self.world.state(|state| state.queue_position(&row)).unwrap_or_default(),
-            expected_ms: row.visit.and_then(|visit| visit.expected_ms),
+            position: self.world.state(|state| state.queue_position(&row)).unwrap_or_default(),
+            expected_ms: row.queue_entry.and_then(|entry| entry.expected_ms),
             waited_ms: None,
             agent: None,
         };
         self.world.run();
-        self.calls.insert(call, told);
+        self.calls.insert(call, simulated);
         self.live.insert(call);
-        if let Some(patience) = line.patience {
-            let at = self.world.now + self.chance.time(patience);
-            self.at(at, Event::End(call));
+        if let Some(patience) = model.patience {
+            let at = self.world.now + self.rng.sample_ms(patience);
+            self.schedule(at, Event::End(call));
         }
     }
 
@@ -249,23 +249,23 @@ impl Rehearsal {
         if !live {
             return;
         }
-        self.world.answers(call, leg);
+        self.world.answer_leg(call, leg);
         let row = self.world.row(call);
         let now = self.world.now;
-        let Some(told) = self.calls.get_mut(&call) else {
+        let Some(simulated) = self.calls.get_mut(&call) else {
             return;
         };
-        told.waited_ms = Some(now - told.entered);
-        told.agent = row.agent.clone();
-        let talk = self.lines[told.queue].talk;
+        simulated.waited_ms = Some(now - simulated.entered);
+        simulated.agent = row.agent.clone();
+        let talk_time = self.queues[simulated.queue].talk_time;
         // Replace the pending abandonment with a hangup after the talk time.
         self.due.retain(|Reverse((_, _, event))| *event != Event::End(call));
-        let ends = now + self.chance.time(talk);
-        self.at(ends, Event::End(call));
+        let ends_at = now + self.rng.sample_ms(talk_time);
+        self.schedule(ends_at, Event::End(call));
     }
 
     /// Schedules answers for new offers and drops ended calls.
-    fn look(&mut self) {
+    fn poll_calls(&mut self) {
         let live: Vec<CallId> = self.live.iter().copied().collect();
         for call in live {
             if !self.world.is_live(call) {
@@ -273,7 +273,7 @@ impl Rehearsal {
                 continue;
             }
             let row = self.world.row(call);
-            if row.visit.is_none() || row.agent.is_some() {
+            if row.queue_entry.is_none() || row.agent.is_some() {
                 continue;
             }
             let ringing: Vec<LegId> = row
@@ -284,8 +284,8 @@ impl Rehearsal {
                 .collect();
             for leg in ringing {
                 if self.scheduled.insert(leg) {
-                    let at = self.world.now + self.chance.time(self.ring);
-                    self.at(at, Event::Answer(call, leg));
+                    let at = self.world.now + self.rng.sample_ms(self.ring);
+                    self.schedule(at, Event::Answer(call, leg));
                 }
             }
         }

@@ -7,7 +7,7 @@ use strowger_model::site::WebhookSpec;
 use crate::harness::{World, site, tenant};
 
 #[test]
-fn a_rejected_event_is_listed_once_until_it_is_removed() {
+fn rejected_event_is_listed_once_until_removed() {
     let mut site = site();
     site.webhooks.insert("crm".into(), WebhookSpec::default());
     let mut world = World::with_site(site);

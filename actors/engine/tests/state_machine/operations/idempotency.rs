@@ -1,13 +1,13 @@
 //! Idempotency keys: the journal of steps, its limits and its erasure.
 
 use strowger_model::command::{AuthoredCommand, Command, CrmChange, Dial, Reply};
-use strowger_model::limits::{EVENTS_PRUNE_EVERY_MS, IDEMPOTENCY_KEYS, IDEMPOTENCY_MS};
+use strowger_model::limits::{EVENTS_PRUNE_INTERVAL_MS, IDEMPOTENCY_KEYS, IDEMPOTENCY_MS};
 use strowger_model::operations::idempotency::{IdempotencyRow, KeyedRequest, KeyedResponse, KeyedStep, SealedPayload};
 use strowger_model::ports::{RowsRead, Table};
 use strowger_model::security::access::Author;
 
 use crate::crm::customers::{customer, profile};
-use crate::crm::erasure::{erase_as_previewed, is_unnamed};
+use crate::crm::erasure::{erase_as_previewed, assert_not_mentioned};
 use crate::harness::{World, tenant};
 
 const ADMIN: Author = Author::Admin { renewals: 0 };
@@ -17,10 +17,10 @@ fn request(key: u32) -> KeyedRequest {
 }
 
 fn step(request: KeyedRequest, id: u64, command: Command) -> Command {
-    Command::Given(AuthoredCommand {
+    Command::Authored(AuthoredCommand {
         author: ADMIN,
-        what: "customer create".to_owned(),
-        on: String::new(),
+        operation: "customer create".to_owned(),
+        target: String::new(),
         command: Box::new(command),
         reason: None,
         idempotency: Some(Box::new(KeyedStep { request, id, checkpoint: None })),
@@ -33,14 +33,14 @@ fn complete(author: Author, key: u32, steps: u64, is_personal: bool) -> Command 
 }
 
 fn dial() -> Command {
-    Command::Dial { id: String::new(), tenant: tenant(), wish: Dial::new("1001".into(), "1002".to_owned()) }
+    Command::Dial { id: String::new(), tenant: tenant(), request: Dial::new("1001".into(), "1002".to_owned()) }
 }
 
 fn row(world: &World, key: u32) -> Option<IdempotencyRow> {
-    IdempotencyRow::by_key(&world.copy.rows, &request(key).key)
+    IdempotencyRow::by_key(&world.replica.rows, &request(key).key)
 }
 
-fn is_taken(world: &mut World, command: Command) -> bool {
+fn is_key_taken(world: &mut World, command: Command) -> bool {
     matches!(world.propose(command), Reply::KeyTaken { .. })
 }
 
@@ -53,12 +53,12 @@ fn step_runs_once_and_other_executions_are_fenced() {
     assert!(matches!(replies[0], Reply::Call { .. }), "{replies:?}");
     assert_eq!(replies[0], replies[1]);
     for other in [KeyedRequest { execution: 2, ..request(1) }, KeyedRequest { fingerprint: [1; 16], ..request(1) }] {
-        assert!(is_taken(&mut world, step(other, 0, dial())));
+        assert!(is_key_taken(&mut world, step(other, 0, dial())));
     }
-    assert!(is_taken(&mut world, complete(ADMIN, 1, 0, false)), "the step count does not match");
+    assert!(is_key_taken(&mut world, complete(ADMIN, 1, 0, false)), "the step count does not match");
     assert_eq!(world.propose(complete(ADMIN, 1, 1, false)), Reply::Done);
-    assert!(is_taken(&mut world, complete(ADMIN, 1, 1, false)));
-    assert!(is_taken(&mut world, step(request(1), 1, dial())));
+    assert!(is_key_taken(&mut world, complete(ADMIN, 1, 1, false)));
+    assert!(is_key_taken(&mut world, step(request(1), 1, dial())));
     assert_eq!(world.propose(first), replies[0]);
     assert_eq!(world.state(|state| state.calls.len()), 1);
 }
@@ -69,9 +69,9 @@ fn keys_expire_with_their_index() {
     world.propose_all(&[complete(ADMIN, 1, 0, false), complete(ADMIN, 2, 0, false)]);
     world.advance(IDEMPOTENCY_MS - 1);
     assert!(row(&world, 1).is_some());
-    world.advance(2 * EVENTS_PRUNE_EVERY_MS);
+    world.advance(2 * EVENTS_PRUNE_INTERVAL_MS);
     for table in [Table::Idempotency, Table::IdempotencyIndex] {
-        assert!(world.copy.rows.scan(table, &[], None, 1).is_empty(), "{table:?}");
+        assert!(world.replica.rows.scan(table, &[], None, 1).is_empty(), "{table:?}");
     }
 }
 
@@ -96,8 +96,8 @@ fn erasure_drops_the_response_but_keeps_the_key() {
     let create = step(request(1), 0, Command::crm(tenant(), put));
     world.propose_all(&[create.clone(), complete(ADMIN, 1, 1, true), complete(ADMIN, 2, 0, false)]);
     erase_as_previewed(&mut world, "C-anna-7");
-    is_unnamed(&world, &[b"C-anna-7"]);
+    assert_not_mentioned(&world, &[b"C-anna-7"]);
     assert_eq!([1, 2].map(|key| row(&world, key).expect("retained").response.is_some()), [false, true]);
-    assert!(is_taken(&mut world, create));
+    assert!(is_key_taken(&mut world, create));
     assert!(customer(&world, "C-anna-7").is_none());
 }

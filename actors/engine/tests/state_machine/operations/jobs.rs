@@ -22,10 +22,10 @@ fn integrated_site() -> Site {
 }
 
 /// One ended call, not yet delivered to the webhook or the CRM.
-fn backlog() -> World {
+fn world_with_backlog() -> World {
     let mut world = World::with_site_unchecked(integrated_site());
     let call = world.call("+861062345678", "4008");
-    world.leaves(call);
+    world.caller_hangs_up(call);
     world
 }
 
@@ -35,9 +35,9 @@ fn sweep_after(world: &mut World, ms: u64) {
     world.advance(180_000);
 }
 
-fn rows(world: &World, kind: JobKind) -> Vec<JobRow> {
+fn job_rows(world: &World, kind: JobKind) -> Vec<JobRow> {
     let queue = QueueId::new(kind, "shop");
-    [true, false].into_iter().flat_map(|is_open| queue.rows(&world.copy.rows, is_open)).collect()
+    [true, false].into_iter().flat_map(|is_open| queue.rows(&world.replica.rows, is_open)).collect()
 }
 
 fn change(world: &mut World, change: JobChange) -> Reply {
@@ -50,33 +50,33 @@ fn dead_letters(world: &World) -> u64 {
 
 #[test]
 fn event_stays_queued_beyond_the_log_and_then_fails() {
-    let mut world = backlog();
+    let mut world = world_with_backlog();
     sweep_after(&mut world, DAY_MS * 11 / 10);
     assert!(world.events().iter().all(|event| event.kind != "call.ended"));
-    let row = rows(&world, JobKind::Webhook).remove(0);
+    let row = job_rows(&world, JobKind::Webhook).remove(0);
     assert_eq!((row.status.state, row.event.expect("the job holds a copy of the event").kind.as_str()), (JobState::Pending, "call.ended"));
     sweep_after(&mut world, DAY_MS * 21 / 10);
-    let row = rows(&world, JobKind::Webhook).remove(0);
+    let row = job_rows(&world, JobKind::Webhook).remove(0);
     assert_eq!((row.status.error.as_str(), row.event), (EXPIRED, None));
     assert!(matches!(change(&mut world, JobChange::Retry(vec![row.status.job])), Reply::Jobs { changed: 0, .. }));
 }
 
 #[test]
 fn write_back_fails_when_its_cdr_expires() {
-    let mut world = backlog();
+    let mut world = world_with_backlog();
     sweep_after(&mut world, DAY_MS * 21 / 10);
-    assert_eq!(rows(&world, JobKind::Crm)[0].status.error, EXPIRED);
-    assert!(world.copy.rows.scan(Table::Owed, &[], None, 1).is_empty());
+    assert_eq!(job_rows(&world, JobKind::Crm)[0].status.error, EXPIRED);
+    assert!(world.replica.rows.scan(Table::WriteBack, &[], None, 1).is_empty());
     sweep_after(&mut world, DAY_MS * 21 / 10);
-    assert_eq!(rows(&world, JobKind::Crm), []);
+    assert_eq!(job_rows(&world, JobKind::Crm), []);
 }
 
 #[test]
 fn removed_targets_keep_their_jobs() {
-    let mut world = backlog();
+    let mut world = world_with_backlog();
     let orphaned = |world: &World| world.state(|state| state.job_queues.values().filter(|row| row.is_orphaned).count());
     world.apply_site(site(), 1);
-    let status = rows(&world, JobKind::Webhook).remove(0).status;
+    let status = job_rows(&world, JobKind::Webhook).remove(0).status;
     assert_eq!((status.error.as_str(), dead_letters(&world), orphaned(&world)), (TARGET_REMOVED, 1, 1));
     let retry = JobChange::Retry(vec![status.job.clone()]);
     assert!(matches!(change(&mut world, retry.clone()), Reply::Jobs { changed: 0, .. }));
@@ -85,14 +85,14 @@ fn removed_targets_keep_their_jobs() {
     assert_eq!((dead_letters(&world), orphaned(&world)), (0, 0));
     let claim = JobStatus::new(status.job.clone(), JobState::Running, "");
     assert_eq!(change(&mut world, JobChange::Record(claim)), Reply::Done);
-    assert_eq!(rows(&world, JobKind::Webhook)[0].status.state, JobState::Running);
+    assert_eq!(job_rows(&world, JobKind::Webhook)[0].status.state, JobState::Running);
     change(&mut world, JobChange::Done(status.job.item));
-    assert_eq!(rows(&world, JobKind::Webhook), []);
+    assert_eq!(job_rows(&world, JobKind::Webhook), []);
 }
 
 #[test]
 fn open_uploads_of_a_lost_node_are_swept() {
-    let mut world = backlog();
+    let mut world = world_with_backlog();
     let jobs = [
         ("node_1", "live", JobState::Retrying),
         (DELETIONS_TARGET, "deletion", JobState::Retrying),
@@ -109,7 +109,7 @@ fn open_uploads_of_a_lost_node_are_swept() {
     world.propose(Command::Jobs(queue("node_2"), retry));
     let stored = |world: &World| -> Vec<String> {
         jobs.into_iter()
-            .filter_map(|(target, item, _)| queue(target).row(&world.copy.rows, item))
+            .filter_map(|(target, item, _)| queue(target).row(&world.replica.rows, item))
             .map(|row| row.status.job.item)
             .collect()
     };
@@ -117,18 +117,18 @@ fn open_uploads_of_a_lost_node_are_swept() {
     world.run();
     sweep_after(&mut world, 0);
     assert_eq!(stored(&world), ["live", "deletion", "failed", "retried"]);
-    world.act(Action::Forget { node: NodeId(2) });
+    world.act(Action::ForgetNode { node: NodeId(2) });
     sweep_after(&mut world, 0);
     assert_eq!(stored(&world), ["live", "deletion", "failed"]);
 }
 
 #[test]
 fn discarded_job_cannot_be_claimed() {
-    let mut world = backlog();
+    let mut world = world_with_backlog();
     world.apply_site(site(), 1);
-    let job = rows(&world, JobKind::Webhook).remove(0).status.job;
+    let job = job_rows(&world, JobKind::Webhook).remove(0).status.job;
     change(&mut world, JobChange::Discard(vec![job.clone()]));
     let claim = JobChange::Record(JobStatus::new(job, JobState::Running, ""));
     assert!(matches!(change(&mut world, claim), Reply::Refused(_)));
-    assert_eq!((dead_letters(&world), rows(&world, JobKind::Webhook).remove(0).event), (0, None));
+    assert_eq!((dead_letters(&world), job_rows(&world, JobKind::Webhook).remove(0).event), (0, None));
 }

@@ -17,22 +17,22 @@ use crate::security::access;
 use crate::voicemail::mailbox;
 
 /// A world with voicemail, a callback, a campaign list, a phone, a token and settings, in site version 2.
-fn populated() -> (World, Site) {
+fn populated_world() -> (World, Site) {
     let mut world = tasks::world_with(|site, _| {
-        let house = mailbox::house();
-        (site.mailboxes, site.numbers) = (house.mailboxes, house.numbers);
+        let voicemail_site = mailbox::voicemail_site();
+        (site.mailboxes, site.numbers) = (voicemail_site.mailboxes, voicemail_site.numbers);
     });
     for agent in ["amy", "bob"] {
         world.act(Action::SignOut { agent: agent.into() });
     }
     world.act(Action::DoNotDisturb { extension: "1001".into(), on: true });
     let until = TimeMs(world.now + limits::DAY_MS);
-    world.act(Action::Override { hours: "office".into(), open: Some(false), until });
-    mailbox::leaves_message(&mut world, "+4930111", "1001", 5_000);
-    mailbox::leaves_message(&mut world, "+4930222", "5000", 5_000);
-    callback::taken(&mut world, "+4930333");
+    world.act(Action::OverrideHours { hours: "office".into(), open: Some(false), until });
+    mailbox::leave_message(&mut world, "+4930111", "1001", 5_000);
+    mailbox::leave_message(&mut world, "+4930222", "5000", 5_000);
+    callback::request_callback(&mut world, "+4930333");
     tasks::add(&mut world, "+861062345678");
-    access::made(&mut world, access::spec(Role::Agent, "amy"), None);
+    access::create_token(&mut world, access::spec(Role::Agent, "amy"), None);
     let phone = provisioning::spec(provisioning::mac(1), "1001");
     world.propose(provisioning::add(vec![phone]));
     provisioning::fetch(&mut world, 1, 9);
@@ -55,7 +55,7 @@ pub fn roll_back(world: &mut World, site: &Site, version: u64) {
 
 fn all_rows(world: &World) -> BTreeMap<(Table, Vec<u8>), Vec<u8>> {
     let rows = Table::ALL.into_iter().flat_map(|table| {
-        let rows = world.copy.rows.scan(table, &[], None, usize::MAX);
+        let rows = world.replica.rows.scan(table, &[], None, usize::MAX);
         rows.into_iter().map(move |(key, value)| ((table, key), value))
     });
     rows.collect()
@@ -63,10 +63,10 @@ fn all_rows(world: &World) -> BTreeMap<(Table, Vec<u8>), Vec<u8>> {
 
 #[test]
 fn rollback_restores_every_kind_of_row() {
-    let (mut world, site) = populated();
+    let (mut world, site) = populated_world();
     let before = all_rows(&world);
-    let overridden = |world: &World| world.state(|state| state.hours.values().any(|row| row.spoken.is_some()));
-    assert!(overridden(&world) && provisioning::stored(&world).is_some());
+    let overridden = |world: &World| world.state(|state| state.hours.values().any(|row| row.manual_override.is_some()));
+    assert!(overridden(&world) && provisioning::stored_password(&world).is_some());
     remove_everything(&mut world, &site);
     assert!(world.state(|state| state.tokens.is_empty() && state.phones.is_empty()));
     roll_back(&mut world, &site, 2);
@@ -83,8 +83,8 @@ fn rollback_restores_every_kind_of_row() {
 }
 
 #[test]
-fn next_owner_of_a_name_inherits_nothing() {
-    let (mut world, site) = populated();
+fn reused_name_inherits_no_data() {
+    let (mut world, site) = populated_world();
     remove_everything(&mut world, &site);
     world.apply_site(site.clone(), 3);
     roll_back(&mut world, &site, 4);
@@ -97,13 +97,13 @@ fn next_owner_of_a_name_inherits_nothing() {
 
 #[test]
 fn retained_data_expires() {
-    let (mut world, site) = populated();
+    let (mut world, site) = populated_world();
     remove_everything(&mut world, &site);
     let mut retained_after = |ms| {
         world.now += ms;
         world.propose(Command::Tick);
         world.state(|state| (state.messages.len(), state.callbacks.len(), state.removed.len()))
     };
-    assert_eq!(retained_after(limits::REMOVED_KEPT_MS - limits::DAY_MS), (2, 2, 4));
+    assert_eq!(retained_after(limits::REMOVED_RETENTION_MS - limits::DAY_MS), (2, 2, 4));
     assert_eq!(retained_after(2 * limits::DAY_MS), (0, 0, 0));
 }

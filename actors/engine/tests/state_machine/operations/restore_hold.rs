@@ -8,11 +8,11 @@ use strowger_model::time::TimeMs;
 use strowger_state::operations::restore_commands;
 
 use crate::acd::callback;
-use crate::acd::callback::{attempt, bob_works, taken};
+use crate::acd::callback::{attempt, sign_in_bob, request_callback};
 use crate::crm::customers::LEE;
 use crate::harness::{World, tenant};
 use crate::outbound::{agentless, tasks};
-use crate::voicemail::mailbox::{house, leaves_message};
+use crate::voicemail::mailbox::{voicemail_site, leave_message};
 
 /// Continues as a restored cluster of one node.
 pub fn restore(world: &mut World) {
@@ -23,32 +23,32 @@ pub fn restore(world: &mut World) {
     world.run();
 }
 
-fn held(world: &World) -> Vec<HeldWork> {
+fn held_work(world: &World) -> Vec<HeldWork> {
     world.state(|state| state.meta.restore_hold.work.iter().cloned().collect())
 }
 
 pub fn resume_all(world: &mut World) {
-    let change = RestoreHoldChange::Resume(held(world));
+    let change = RestoreHoldChange::Resume(held_work(world));
     world.propose(Command::RestoreHold(change));
     assert!(world.state(|state| state.meta.restore_hold == RestoreHold::default()));
 }
 
 #[test]
-fn a_campaign_calls_only_after_resuming() {
-    let mut world = agentless::ivr(|_| {});
+fn campaign_dials_only_after_resuming() {
+    let mut world = agentless::ivr_campaign(|_| {});
     tasks::add(&mut world, LEE);
     // The second backup was taken during the hold.
     for _ in 0..2 {
         restore(&mut world);
-        assert_eq!(agentless::round(&mut world), []);
+        assert_eq!(agentless::dial_round(&mut world), []);
     }
     resume_all(&mut world);
-    assert_eq!(agentless::round(&mut world).len(), 1);
+    assert_eq!(agentless::dial_round(&mut world).len(), 1);
 }
 
 #[test]
-fn a_campaign_paused_by_a_user_stays_paused() {
-    let mut world = agentless::ivr(|_| {});
+fn campaign_paused_by_a_user_stays_paused() {
+    let mut world = agentless::ivr_campaign(|_| {});
     tasks::add(&mut world, LEE);
     restore(&mut world);
     let campaign = "check".into();
@@ -56,7 +56,7 @@ fn a_campaign_paused_by_a_user_stays_paused() {
     restore(&mut world);
     assert_eq!(world.state(|state| state.meta.restore_hold.work.len()), 1, "it is listed for review");
     resume_all(&mut world);
-    assert_eq!(agentless::round(&mut world), []);
+    assert_eq!(agentless::dial_round(&mut world), []);
 }
 
 #[test]
@@ -65,15 +65,15 @@ fn callbacks_of_every_level_are_held_from_the_start() {
     for (level, is_dialling) in (1..=FEATURE_LEVEL).flat_map(|level| [(level, false), (level, true)]) {
         let mut world = World::empty();
         world.node_up(1, 1);
-        world.propose(Command::Raise { level });
+        world.propose(Command::RaiseLevel { level });
         assert_eq!(world.apply_site(site.clone(), 0), Reply::Site { version: 1 });
         world.register("1005", "desk", 36_000);
-        let origin = taken(&mut world, "1005");
+        let origin = request_callback(&mut world, "1005");
         if is_dialling {
-            bob_works(&mut world);
+            sign_in_bob(&mut world);
         }
         restore(&mut world);
-        bob_works(&mut world);
+        sign_in_bob(&mut world);
         world.advance(300_000);
         let attempts = world.state(|state| state.callbacks[&origin].attempts);
         assert_eq!(attempts, u32::from(is_dialling), "level {level}");
@@ -87,14 +87,14 @@ fn new_callbacks_are_neither_held_nor_discarded() {
     let mut world = callback::world();
     world.register("1005", "desk", 36_000);
     world.register("1006", "desk", 36_000);
-    taken(&mut world, "1005");
+    request_callback(&mut world, "1005");
     restore(&mut world);
-    let new = taken(&mut world, "1006");
-    bob_works(&mut world);
+    let new = request_callback(&mut world, "1006");
+    sign_in_bob(&mut world);
     assert!(attempt(&world, new).is_some());
     world.propose(Command::RestoreHold(RestoreHoldChange::DiscardCallbacks));
-    let left: Vec<_> = world.state(|state| state.callbacks.keys().copied().collect());
-    assert_eq!((left, held(&world)), (vec![new], vec![]));
+    let remaining: Vec<_> = world.state(|state| state.callbacks.keys().copied().collect());
+    assert_eq!((remaining, held_work(&world)), (vec![new], vec![]));
 }
 
 #[test]
@@ -102,25 +102,25 @@ fn only_voicemail_from_the_backup_is_held() {
     for (change, mailed) in
         [(RestoreHoldChange::Resume(vec![HeldWork::Notifications]), 2), (RestoreHoldChange::DiscardNotifications, 1)]
     {
-        let mut site = house();
+        let mut site = voicemail_site();
         let mailbox = site.mailboxes.all.get_mut(&MailboxName::from("1002"));
         mailbox.expect("1002 has a mailbox").email = Some("anna@example.com".to_owned());
         let mut world = World::with_site(site);
         let due = |world: &World| world.state(|state| state.voicemails_to_email().count());
         world.register("1002", "desk", 36_000);
-        leaves_message(&mut world, "1005", "1002", 2_500);
+        leave_message(&mut world, "1005", "1002", 2_500);
         restore(&mut world);
         assert_eq!(due(&world), 0);
-        leaves_message(&mut world, "1005", "1002", 2_500);
+        leave_message(&mut world, "1005", "1002", 2_500);
         assert_eq!(due(&world), 1);
         world.propose(Command::RestoreHold(change));
-        assert_eq!((due(&world), held(&world)), (mailed, vec![]));
+        assert_eq!((due(&world), held_work(&world)), (mailed, vec![]));
     }
 }
 
 #[test]
-fn a_site_without_outbound_work_has_no_hold() {
+fn site_without_outbound_work_has_no_hold() {
     let mut world = World::new();
     restore(&mut world);
-    assert_eq!(held(&world), []);
+    assert_eq!(held_work(&world), []);
 }

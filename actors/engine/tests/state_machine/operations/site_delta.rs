@@ -9,25 +9,25 @@ use strowger_model::site::row::SiteRow;
 
 use crate::harness::{World, tenant};
 
-fn active(world: &World) -> Arc<SiteRow> {
+fn active_site(world: &World) -> Arc<SiteRow> {
     world.state(|state| Arc::clone(&state.sites[&tenant()]))
 }
 
 fn edited(world: &World, text: &str, edit: impl FnOnce(&mut Site)) -> SiteApply {
-    let base = active(world);
+    let base = active_site(world);
     let mut site = Site::clone(&base.site);
     edit(&mut site);
     SiteApply { site: site.into(), text: text.to_owned(), base: base.version, secrets: Vec::new(), times: Vec::new() }
 }
 
 fn delta(world: &World, apply: SiteApply) -> Command {
-    Command::SiteDelta(Box::new(SiteDelta::new(&active(world), apply)))
+    Command::SiteDelta(Box::new(SiteDelta::new(&active_site(world), apply)))
 }
 
 #[test]
-fn a_delta_writes_the_same_rows_as_the_whole_site() {
-    let [mut whole, mut reduced] = [World::new(), World::new()];
-    let apply = edited(&whole, "next", |site| {
+fn delta_writes_the_same_rows_as_a_full_apply() {
+    let [mut via_full, mut via_delta] = [World::new(), World::new()];
+    let apply = edited(&via_full, "next", |site| {
         let dan = site.agents.remove(&"dan".into()).expect("an agent");
         site.agents.insert("don".into(), dan);
         site.queues.remove(&"sales".into());
@@ -38,24 +38,24 @@ fn a_delta_writes_the_same_rows_as_the_whole_site() {
         site.extensions.remove(&"1007".into());
         site.records_days = 90;
     });
-    assert_eq!(reduced.propose(delta(&reduced, apply.clone())), Reply::Site { version: 2 });
-    whole.propose(Command::SiteApply(apply));
-    assert_eq!(active(&reduced), active(&whole));
-    assert_eq!(reduced.state(|state| state.meta.hash), whole.state(|state| state.meta.hash));
+    assert_eq!(via_delta.propose(delta(&via_delta, apply.clone())), Reply::Site { version: 2 });
+    via_full.propose(Command::SiteApply(apply));
+    assert_eq!(active_site(&via_delta), active_site(&via_full));
+    assert_eq!(via_delta.state(|state| state.meta.hash), via_full.state(|state| state.meta.hash));
 }
 
 #[test]
-fn a_delta_restores_any_text() {
+fn delta_reconstructs_any_source_text() {
     let mut world = World::new();
     // Prefix and suffix overlap, and characters share their first or last byte.
     for text in ["aa", "aaa", "a", "a", "", "xäy", "xöy", "xĶy", "客服"] {
         world.propose(delta(&world, edited(&world, text, |_| {})));
-        assert_eq!(active(&world).text, text);
+        assert_eq!(active_site(&world).text, text);
     }
 }
 
 #[test]
-fn a_delta_of_a_replaced_version_is_stale() {
+fn delta_against_a_replaced_version_is_stale() {
     let mut world = World::new();
     let [first, second] = ["one", "two"].map(|text| delta(&world, edited(&world, text, |_| {})));
     assert_eq!(world.propose(first), Reply::Site { version: 2 });
@@ -63,7 +63,7 @@ fn a_delta_of_a_replaced_version_is_stale() {
 }
 
 #[test]
-fn a_delta_does_not_grow_with_the_site() {
+fn delta_size_is_independent_of_site_size() {
     let [small, large] = [10, 200].map(|agents| {
         let (mut world, text) = (World::new(), "[[agent]]\n".repeat(agents));
         world.propose(Command::SiteApply(edited(&world, &text, |site| {
@@ -77,7 +77,7 @@ fn a_delta_does_not_grow_with_the_site() {
 }
 
 #[test]
-fn kept_pools_rank_waiting_callers_by_the_new_weights() {
+fn reused_pools_rank_waiting_callers_by_new_weights() {
     for heavy in ["support", "sales"] {
         let mut world = World::new();
         let calls = [("support", world.call("1005", "4008")), ("sales", world.call("1006", "4009"))];

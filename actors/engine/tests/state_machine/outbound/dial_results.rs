@@ -19,7 +19,7 @@ use crate::crm::customers::{crm, profile, put};
 use crate::crm::erasure;
 use crate::harness::{World, ended, tenant};
 use crate::outbound::tasks::{
-    add, begun, change, check_counts, choose, customer, office, picks_up, talked, task, wish, world_with,
+    add, start_task, change, check_counts, set_outcome, customer_leg, office_hours, answer_agent_leg, complete_call, task, new_task, world_with,
 };
 
 const NUMBERS: [&str; 3] = ["+861062345670", "+861062345671", "+861062345672"];
@@ -30,32 +30,32 @@ fn number(text: &str) -> E164 {
 }
 
 fn add_lead(world: &mut World, campaign: &str, numbers: &[&str]) -> TaskId {
-    let mut new = NewLead::from(wish(numbers[0]));
+    let mut new = NewLead::from(new_task(numbers[0]));
     new.lead.alternates = numbers[1..].iter().copied().map(number).collect();
     match change(world, TaskChange::Import(LeadBatch::new(campaign.into(), "all", vec![new]))) {
-        Reply::Task(TaskReply::Imported(done)) => done.task.expect("a lead"),
+        Reply::Task(TaskReply::Imported(imported)) => imported.task.expect("a lead"),
         other => panic!("{other:?}"),
     }
 }
 
 /// Starts the next campaign call and lets it ring at the callee.
-fn ring(world: &mut World) -> CallId {
-    let call = begun(world, "amy");
-    picks_up(world, call, "1001");
-    let leg = customer(world, call);
+fn ring_next_call(world: &mut World) -> CallId {
+    let call = start_task(world, "amy");
+    answer_agent_leg(world, call, "1001");
+    let leg = customer_leg(world, call);
     world.observe(call, vec![Observation::Carrier { leg, response: CarrierResponse::Ringing }]);
     call
 }
 
 /// Fails the next campaign call with `cause`. Returns the number dialled.
-fn fail(world: &mut World, cause: Cause) -> String {
-    let call = ring(world);
-    world.ends(call, customer(world, call), cause);
+fn fail_next_call(world: &mut World, cause: Cause) -> String {
+    let call = ring_next_call(world);
+    world.end_leg(call, customer_leg(world, call), cause);
     world.cdr(call).to
 }
 
-fn is_nobody_due(world: &mut World) -> bool {
-    let next = TaskChange::Next { agent: "amy".into(), campaign: None, is_paced: false };
+fn is_no_task_due(world: &mut World) -> bool {
+    let next = TaskChange::Next { agent: "amy".into(), campaign: None, is_auto_dialled: false };
     matches!(change(world, next), Reply::Refused(_))
 }
 
@@ -68,36 +68,36 @@ fn each_result_has_its_retry_rule() {
         (Cause::UNKNOWN_NUMBER, DialResult::InvalidNumber, None),
         (Cause::from_status(410), DialResult::InvalidNumber, None),
         (Cause { status: 503, q850: 1 }, DialResult::InvalidNumber, None),
-        (Cause::NOT_HERE, DialResult::Failed, Some(5)),
+        (Cause::NO_ROUTE, DialResult::Failed, Some(5)),
     ] {
         let mut world = world_with(|_, spec| {
             spec.has_default_delays = true;
-            spec.redial = [(DialResult::Rejected, Retry::Done), (DialResult::Failed, Retry::Again(5 * MINUTE))].into();
+            spec.redial = [(DialResult::Rejected, Retry::Done), (DialResult::Failed, Retry::After(5 * MINUTE))].into();
         });
         let id = add(&mut world, NUMBERS[0]);
-        fail(&mut world, cause);
+        fail_next_call(&mut world, cause);
         let task = task(&world, id);
         let delay = task.state.is_open().then(|| (task.due.0 - world.now) / MINUTE);
         assert_eq!((task.dial_result(), delay), (Some(result), minutes), "{cause:?}");
-        let stored_earlier = Attempt { result: None, ..task.attempts[0].clone() };
-        assert_eq!(stored_earlier.resolve_result(&world.copy.rows), Some(result));
+        let legacy_attempt = Attempt { result: None, ..task.attempts[0].clone() };
+        assert_eq!(legacy_attempt.resolve_result(&world.replica.rows), Some(result));
     }
 }
 
 #[test]
-fn a_reserved_call_rings_out_or_is_cancelled() {
+fn reserved_call_rings_out_or_is_cancelled() {
     let mut world = world_with(|_, spec| spec.dialer.ring_ms = 15_000);
     let ids = NUMBERS.map(|number| add(&mut world, number));
-    let call = ring(&mut world);
+    let call = ring_next_call(&mut world);
     world.advance(14_999);
     assert!(world.is_live(call));
     world.advance(1);
-    let call = ring(&mut world);
-    world.leaves(call);
-    ring(&mut world);
+    let call = ring_next_call(&mut world);
+    world.caller_hangs_up(call);
+    ring_next_call(&mut world);
     change(
         &mut world,
-        TaskChange::OptOut(vec![NewOptOut { number: number(NUMBERS[2]), why: String::new(), call: None }]),
+        TaskChange::OptOut(vec![NewOptOut { number: number(NUMBERS[2]), reason: String::new(), call: None }]),
     );
     assert_eq!(
         ids.map(|id| task(&world, id).dial_result()),
@@ -106,50 +106,50 @@ fn a_reserved_call_rings_out_or_is_cancelled() {
 }
 
 #[test]
-fn ringing_out_on_a_silent_trunk_spends_no_attempt() {
+fn timeout_on_an_unresponsive_trunk_consumes_no_attempt() {
     let mut world = world_with(|_, _| {});
     let id = add(&mut world, NUMBERS[0]);
-    let call = begun(&mut world, "amy");
-    picks_up(&mut world, call, "1001");
-    let leg = customer(&world, call);
+    let call = start_task(&mut world, "amy");
+    answer_agent_leg(&mut world, call, "1001");
+    let leg = customer_leg(&world, call);
     world.now += 25_000;
     world.propose(Command::Tick);
-    world.observe(call, vec![ended(leg, Cause::SILENCE)]);
+    world.observe(call, vec![ended(leg, Cause::NO_RESPONSE)]);
     world.run();
     let task = task(&world, id);
     assert_eq!((task.state, task.tries), (TaskState::Due, 0));
 }
 
 #[test]
-fn a_machine_mark_corrects_the_counts_both_ways() {
+fn machine_outcome_and_its_reversal_adjust_the_counts() {
     let mut world = world_with(|_, spec| {
-        spec.pace = DiallingMode::Predictive;
+        spec.dialling_mode = DiallingMode::Predictive;
         spec.dialer.abandon_max_percent = 50;
     });
     let (id, key) = (add(&mut world, NUMBERS[0]), (tenant(), "check".into()));
-    let call = talked(&mut world);
-    assert_eq!(world.state(|state| state.surplus_allowance(&key)), 0);
-    for (outcome, people, state) in
-        [(MACHINE_OUTCOME, 0, TaskState::Again), (MACHINE_OUTCOME, 0, TaskState::Again), ("order", 1, TaskState::Done)]
+    let call = complete_call(&mut world);
+    assert_eq!(world.state(|state| state.surplus_budget(&key)), 0);
+    for (outcome, live_answers, state) in
+        [(MACHINE_OUTCOME, 0, TaskState::Retry), (MACHINE_OUTCOME, 0, TaskState::Retry), ("order", 1, TaskState::Done)]
     {
-        choose(&mut world, call, outcome);
-        let day = read_compliance(&world.copy.rows, &key)[0];
+        set_outcome(&mut world, call, outcome);
+        let day = read_compliance(&world.replica.rows, &key)[0];
         let period = world.state(|state| state.campaigns[&key].dialer.answered);
-        assert_eq!([day.answered, 1 - day.machines, period, check_counts(&world).reached], [people; 4]);
+        assert_eq!([day.answered, 1 - day.machines, period, check_counts(&world).reached], [live_answers; 4]);
         assert_eq!(task(&world, id).state, state);
     }
     world.advance(MINUTE);
-    assert_eq!(world.state(|state| state.surplus_allowance(&key)), 1);
+    assert_eq!(world.state(|state| state.surplus_budget(&key)), 1);
 }
 
 #[test]
-fn only_a_campaign_call_can_be_marked() {
-    let mut world = world_with(|site, _| site.workplace.outcomes.clear());
+fn machine_outcome_applies_only_to_campaign_calls() {
+    let mut world = world_with(|site, _| site.desktop.outcomes.clear());
     let id = add(&mut world, NUMBERS[0]);
-    let call = ring(&mut world);
-    world.answers(call, customer(&world, call));
-    choose(&mut world, call, MACHINE_OUTCOME);
-    world.leaves(call);
+    let call = ring_next_call(&mut world);
+    world.answer_leg(call, customer_leg(&world, call));
+    set_outcome(&mut world, call, MACHINE_OUTCOME);
+    world.caller_hangs_up(call);
     let task = task(&world, id);
     assert_eq!((task.dial_result(), task.is_reached, task.tries), (Some(DialResult::Machine), false, 1));
     let call = world.call("anonymous", "4008");
@@ -158,93 +158,93 @@ fn only_a_campaign_call_can_be_marked() {
 }
 
 #[test]
-fn retries_rotate_over_valid_numbers_and_never_covers_all() {
+fn retries_rotate_valid_numbers_and_opt_out_covers_all() {
     let mut world = world_with(|_, spec| (spec.attempts, spec.calls_per_customer, spec.pause_ms) = (9, 9, MINUTE));
     add_lead(&mut world, "check", &NUMBERS);
-    assert!(fail(&mut world, Cause::UNKNOWN_NUMBER).ends_with('0'));
+    assert!(fail_next_call(&mut world, Cause::UNKNOWN_NUMBER).ends_with('0'));
     for digit in ['1', '2', '1'] {
-        assert!(fail(&mut world, Cause::BUSY).ends_with(digit));
-        assert!(is_nobody_due(&mut world));
+        assert!(fail_next_call(&mut world, Cause::BUSY).ends_with(digit));
+        assert!(is_no_task_due(&mut world));
         world.advance(MINUTE);
     }
-    let call = talked(&mut world);
-    choose(&mut world, call, "no interest");
+    let call = complete_call(&mut world);
+    set_outcome(&mut world, call, "no interest");
     for text in NUMBERS {
-        assert!(read_opt_out(&world.copy.rows, &tenant(), number(text)).is_some(), "{text}");
+        assert!(read_opt_out(&world.replica.rows, &tenant(), number(text)).is_some(), "{text}");
     }
 }
 
 #[test]
-fn an_alternate_number_has_its_own_calling_hours() {
+fn alternate_number_has_its_own_calling_hours() {
     let mut world = world_with(|site, spec| {
         site.hours.insert("closed".into(), Default::default());
         spec.abroad.insert(NUMBERS[1].to_owned(), "closed".into());
     });
     let id = add_lead(&mut world, "check", &NUMBERS[..2]);
-    fail(&mut world, Cause::UNKNOWN_NUMBER);
-    assert!(is_nobody_due(&mut world));
-    assert_eq!(task(&world, id).state, TaskState::Again);
+    fail_next_call(&mut world, Cause::UNKNOWN_NUMBER);
+    assert!(is_no_task_due(&mut world));
+    assert_eq!(task(&world, id).state, TaskState::Retry);
 }
 
 #[test]
-fn an_outage_of_404s_leaves_no_number_invalid() {
+fn trunk_outage_with_404s_marks_no_number_invalid() {
     let mut world = world_with(|_, _| {});
     let mut ids = Vec::new();
     for n in 0..IDENTICAL_RESULTS / 2 {
         let [first, second] = [1, 2].map(|phone| format!("+86106234{phone}{n:03}"));
         ids.push(add_lead(&mut world, "check", &[&first, &second]));
-        fail(&mut world, Cause::UNKNOWN_NUMBER);
-        fail(&mut world, Cause::UNKNOWN_NUMBER);
+        fail_next_call(&mut world, Cause::UNKNOWN_NUMBER);
+        fail_next_call(&mut world, Cause::UNKNOWN_NUMBER);
     }
     for id in ids {
         let task = task(&world, id);
         let results: Vec<_> = task.attempts.iter().filter_map(Attempt::dial_result).collect();
-        assert_eq!((task.state, task.tries, results), (TaskState::Again, 0, vec![DialResult::Failed; 2]));
+        assert_eq!((task.state, task.tries, results), (TaskState::Retry, 0, vec![DialResult::Failed; 2]));
     }
     check_counts(&world);
 }
 
 #[test]
-fn the_weekly_cap_outlives_tasks_and_spans_campaigns_and_numbers() {
+fn weekly_cap_outlives_tasks_and_spans_campaigns_and_numbers() {
     let mut world = world_with(|site, spec| {
         (spec.pause_ms, spec.calls_per_customer) = (MINUTE, 9);
         site.records.attempts_per_week = Some(2);
         site.records.campaigns.insert("other".into(), spec.clone());
     });
     put(&mut world, profile("lee", &[NUMBERS[2]]));
-    change(&mut world, TaskChange::Add(NewTask { customer: Some("lee".into()), ..wish(NUMBERS[2]) }));
+    change(&mut world, TaskChange::Add(NewTask { customer: Some("lee".into()), ..new_task(NUMBERS[2]) }));
     // The agent declines, so this call does not count as an attempt.
-    let call = begun(&mut world, "amy");
-    world.ends(call, world.leg_at(call, "sip:1001@desk"), Cause::BUSY);
-    let frees_at = world.now + 7 * DAY_MS;
-    fail(&mut world, Cause::BUSY);
+    let call = start_task(&mut world, "amy");
+    world.end_leg(call, world.leg_at(call, "sip:1001@desk"), Cause::BUSY);
+    let cap_resets_at = world.now + 7 * DAY_MS;
+    fail_next_call(&mut world, Cause::BUSY);
     while crm(&mut world, CrmChange::Delete { customer: "lee".into() }) == Reply::More {}
     world.advance(MINUTE);
     let id = add_lead(&mut world, "other", &NUMBERS);
-    fail(&mut world, Cause::BUSY);
+    fail_next_call(&mut world, Cause::BUSY);
     world.advance(MINUTE);
-    assert!(is_nobody_due(&mut world));
-    assert_eq!(task(&world, id).due.0, frees_at);
-    world.now = frees_at;
+    assert!(is_no_task_due(&mut world));
+    assert_eq!(task(&world, id).due.0, cap_resets_at);
+    world.now = cap_resets_at;
     world.propose(Command::Tick);
     world.register("1001", "desk", 3_600);
-    assert!(fail(&mut world, Cause::BUSY).ends_with('1'));
+    assert!(fail_next_call(&mut world, Cause::BUSY).ends_with('1'));
 }
 
 #[test]
-fn an_erasure_removes_only_its_person_from_the_attempt_log() {
+fn erasure_removes_only_the_subject_from_the_attempt_log() {
     let mut world = world_with(|_, _| {});
     for number in NUMBERS {
         add(&mut world, number);
-        fail(&mut world, Cause::BUSY);
+        fail_next_call(&mut world, Cause::BUSY);
     }
-    let id = erasure::begun(erasure::begins(&mut world, None, Some(NUMBERS[0])));
-    erasure::goes_on(&mut world, id);
-    assert_eq!(world.copy.rows.scan(Table::AttemptLog, &[], None, 9).len(), 2);
+    let id = erasure::erasure_id(erasure::request_erasure(&mut world, None, Some(NUMBERS[0])));
+    erasure::finish_erasure(&mut world, id);
+    assert_eq!(world.replica.rows.scan(Table::AttemptLog, &[], None, 9).len(), 2);
 }
 
 #[test]
-fn a_dnc_outcome_needs_no_retry_rule() {
+fn dnc_outcome_needs_no_retry_rule() {
     for (outcome, is_listed) in [
         ("do not call", true),
         ("Don't call again", true),
@@ -256,28 +256,28 @@ fn a_dnc_outcome_needs_no_retry_rule() {
         ("blacklist", false),
     ] {
         let mut world = world_with(|site, spec| {
-            site.workplace.outcomes.push(outcome.to_owned());
+            site.desktop.outcomes.push(outcome.to_owned());
             spec.retry.insert("blacklist".to_owned(), Retry::Done);
         });
         let id = add(&mut world, NUMBERS[0]);
-        let call = talked(&mut world);
-        choose(&mut world, call, outcome);
-        let entry = read_opt_out(&world.copy.rows, &tenant(), number(NUMBERS[0]));
-        assert_eq!([entry.is_some(), task(&world, id).state == TaskState::Never], [is_listed; 2], "{outcome}");
+        let call = complete_call(&mut world);
+        set_outcome(&mut world, call, outcome);
+        let entry = read_opt_out(&world.replica.rows, &tenant(), number(NUMBERS[0]));
+        assert_eq!([entry.is_some(), task(&world, id).state == TaskState::DoNotCall], [is_listed; 2], "{outcome}");
     }
 }
 
 #[test]
-fn a_reserved_call_presents_the_queues_number_instead_of_an_extension() {
+fn reserved_call_presents_the_queue_number_as_caller_id() {
     for (caller_id, expected) in [(None, "4008"), (Some("4009"), "4009")] {
         let mut world = world_with(|site, spec| {
             site.numbers.retain(|number, _| number == "4008");
             spec.caller_id = caller_id.map(str::to_owned);
         });
         add(&mut world, NUMBERS[0]);
-        let call = ring(&mut world);
+        let call = ring_next_call(&mut world);
         let row = world.row(call);
-        let role = &row.leg(customer(&world, call)).expect("ringing").role;
+        let role = &row.leg(customer_leg(&world, call)).expect("ringing").role;
         assert_eq!(world.state(|state| state.presented_caller_id(&row, role).number), expected);
     }
 }
@@ -291,14 +291,14 @@ fn relaxing_a_cap_releases_only_its_leads() {
             spec.pause_ms = MINUTE;
         });
         add_lead(&mut world, "check", &NUMBERS[..1]);
-        fail(&mut world, Cause::BUSY);
+        fail_next_call(&mut world, Cause::BUSY);
         // These fill the first batch of the scan.
         for n in 0..LEADS_PER_STEP {
-            let scheduled = NewTask { due: Some(TimeMs(world.now + DAY_MS)), ..wish(&format!("+86106235{n:04}")) };
+            let scheduled = NewTask { due: Some(TimeMs(world.now + DAY_MS)), ..new_task(&format!("+86106235{n:04}")) };
             change(&mut world, TaskChange::Add(scheduled));
         }
         world.advance(MINUTE);
-        assert!(is_nobody_due(&mut world));
+        assert!(is_no_task_due(&mut world));
         let mut site = world.state(|state| Site::clone(state.site(&tenant()).expect("applied")));
         site.records.attempts_per_week = None;
         for spec in site.records.campaigns.values_mut() {
@@ -309,10 +309,10 @@ fn relaxing_a_cap_releases_only_its_leads() {
             text: String::new(),
             base: 2,
             secrets: Vec::new(),
-            times: vec![office()],
+            times: vec![office_hours()],
         }));
         world.advance(1_000);
-        assert!(fail(&mut world, Cause::BUSY).ends_with("5670"));
-        assert!(is_nobody_due(&mut world));
+        assert!(fail_next_call(&mut world, Cause::BUSY).ends_with("5670"));
+        assert!(is_no_task_due(&mut world));
     }
 }

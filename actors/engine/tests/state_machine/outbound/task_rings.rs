@@ -10,20 +10,20 @@ use strowger_model::site::DiallingMode;
 
 use crate::crm::customers::{LEE, profile, put};
 use crate::harness::{World, tenant};
-use crate::outbound::tasks::{add, begun, customer, talked, world_with};
+use crate::outbound::tasks::{add, start_task, customer_leg, complete_call, world_with};
 
 /// The command that assigns amy the next task.
-fn next(is_paced: bool) -> Command {
+fn next_task_command(is_auto_dialled: bool) -> Command {
     Command::Crm {
         id: String::new(),
         tenant: tenant(),
-        change: CrmChange::Task(TaskChange::Next { agent: AgentId::from("amy"), campaign: None, is_paced }),
+        change: CrmChange::Task(TaskChange::Next { agent: AgentId::from("amy"), campaign: None, is_auto_dialled }),
     }
 }
 
 fn call_of(reply: &Reply) -> CallId {
     match reply {
-        Reply::Task(TaskReply::Begun { call, .. }) => *call,
+        Reply::Task(TaskReply::Started { call, .. }) => *call,
         other => panic!("no call: {other:?}"),
     }
 }
@@ -45,8 +45,8 @@ fn preview_without_confirmation_only_suppresses_auto_answer() {
 }
 
 #[test]
-fn only_the_agent_who_asks_need_not_pick_up() {
-    for (role, answers) in [(Role::Agent, true), (Role::Supervisor, false)] {
+fn auto_answer_applies_only_to_the_agents_own_request() {
+    for (role, auto_answers) in [(Role::Agent, true), (Role::Supervisor, false)] {
         let mut world = world_with(|_, _| {});
         add(&mut world, LEE);
         let spec = TokenSpec {
@@ -61,64 +61,64 @@ fn only_the_agent_who_asks_need_not_pick_up() {
             is_client_admin: false,
             extension: None,
         };
-        let made = world.propose(Command::TokenCreate { spec, lasts_ms: None, options: Default::default() });
-        let Reply::Token { token, .. } = made else {
-            panic!("no token: {made:?}");
+        let created = world.propose(Command::TokenCreate { spec, ttl_ms: None, options: Default::default() });
+        let Reply::Token { token, .. } = created else {
+            panic!("no token: {created:?}");
         };
-        let reply = world.propose(Command::Given(AuthoredCommand {
+        let reply = world.propose(Command::Authored(AuthoredCommand {
             author: Author::Token(token),
-            what: "task next".to_owned(),
-            on: String::new(),
-            command: Box::new(next(false)),
+            operation: "task next".to_owned(),
+            target: String::new(),
+            command: Box::new(next_task_command(false)),
             reason: None,
             idempotency: None,
         }));
         let call = world.row(call_of(&reply));
-        assert_eq!(call.requests_auto_answer(), answers, "{role:?}");
+        assert_eq!(call.requests_auto_answer(), auto_answers, "{role:?}");
     }
 }
 
 #[test]
-fn phone_that_rings_for_a_campaign_answers_by_command() {
+fn campaign_call_can_be_answered_by_command() {
     let mut world = world_with(|_, _| {});
     add(&mut world, LEE);
-    let call = begun(&mut world, "amy");
-    let rings = world.leg_at(call, "sip:1001@desk");
+    let call = start_task(&mut world, "amy");
+    let ringing = world.leg_at(call, "sip:1001@desk");
     let answer = Action::Answer { call, agent: Some(AgentId::from("amy")) };
     assert_eq!(world.act(answer), Reply::Done);
     world.run();
-    let anew = world.leg_at(call, "sip:1001@desk");
-    assert_ne!(anew, rings);
-    world.answers(call, anew);
+    let replacement = world.leg_at(call, "sip:1001@desk");
+    assert_ne!(replacement, ringing);
+    world.answer_leg(call, replacement);
     // Panics unless the customer has been dialled.
-    customer(&world, call);
+    customer_leg(&world, call);
 }
 
 #[test]
-fn customer_whose_phone_never_rang_has_had_no_contact() {
+fn undialled_customer_gets_no_interaction() {
     let mut world = world_with(|_, _| {});
     put(&mut world, profile("lee", &[LEE]));
     add(&mut world, LEE);
-    let contacts = |world: &World| {
-        let rows = &world.copy.rows;
+    let interactions = |world: &World| {
+        let rows = &world.replica.rows;
         rows.scan(Table::Interaction, &[], None, usize::MAX).len()
     };
-    let call = begun(&mut world, "amy");
-    let own = world.leg_at(call, "sip:1001@desk");
-    world.ends(call, own, Cause::from_status(486));
+    let call = start_task(&mut world, "amy");
+    let agent_leg = world.leg_at(call, "sip:1001@desk");
+    world.end_leg(call, agent_leg, Cause::from_status(486));
     assert!(world.cdr(call).customer.is_some());
-    assert_eq!(contacts(&world), 0);
-    talked(&mut world);
-    assert_eq!(contacts(&world), 1);
+    assert_eq!(interactions(&world), 0);
+    complete_call(&mut world);
+    assert_eq!(interactions(&world), 1);
 }
 
 #[test]
-fn agent_who_hangs_up_given_calls_is_paused() {
-    let mut world = world_with(|_, campaign| campaign.pace = DiallingMode::Progressive);
+fn agent_who_rejects_auto_dialled_calls_is_paused() {
+    let mut world = world_with(|_, campaign| campaign.dialling_mode = DiallingMode::Progressive);
     add(&mut world, LEE);
     for _ in 0..3 {
         assert_eq!(world.agent("amy"), AgentState::Ready);
-        let reply = world.propose(next(true));
+        let reply = world.propose(next_task_command(true));
         world.run();
         let leave = Action::Leave { call: call_of(&reply), agent: AgentId::from("amy") };
         assert_eq!(world.act(leave), Reply::Done);

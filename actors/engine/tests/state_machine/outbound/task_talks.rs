@@ -10,17 +10,17 @@ use strowger_model::outbound::task::read_opt_out;
 
 use crate::crm::customers::LEE;
 use crate::harness::{ended, tenant};
-use crate::outbound::tasks::{add, begun, check_counts, choose, customer, picks_up, talked, task, world_with};
+use crate::outbound::tasks::{add, start_task, check_counts, set_outcome, customer_leg, answer_agent_leg, complete_call, task, world_with};
 
 #[test]
-fn outcome_is_owed_though_a_node_dies_as_the_talk_ends() {
+fn outcome_is_required_despite_failover_at_hangup() {
     for signs_out in [false, true] {
         let mut world = world_with(|_, _| {});
         let id = add(&mut world, LEE);
-        let call = begun(&mut world, "amy");
-        picks_up(&mut world, call, "1001");
-        let leg = customer(&world, call);
-        world.answers(call, leg);
+        let call = start_task(&mut world, "amy");
+        answer_agent_leg(&mut world, call, "1001");
+        let leg = customer_leg(&world, call);
+        world.answer_leg(call, leg);
         world.advance(60_000);
         if signs_out {
             let agent = AgentId::from("amy");
@@ -38,7 +38,7 @@ fn outcome_is_owed_though_a_node_dies_as_the_talk_ends() {
             NONE_GIVEN
         } else {
             assert_eq!(world.agent("amy"), AgentState::WrapUp);
-            choose(&mut world, call, "order");
+            set_outcome(&mut world, call, "order");
             "order"
         };
         assert_eq!(world.cdr(call).summary.outcome(), Some(outcome));
@@ -49,20 +49,20 @@ fn outcome_is_owed_though_a_node_dies_as_the_talk_ends() {
 }
 
 #[test]
-fn refusal_counts_though_somebody_calls_again_already() {
+fn late_opt_out_cancels_a_retry_in_progress() {
     let mut world = world_with(|_, _| {});
     let id = add(&mut world, LEE);
-    let first = talked(&mut world);
-    choose(&mut world, first, "later");
+    let first = complete_call(&mut world);
+    set_outcome(&mut world, first, "later");
     world.now += 2 * DAY_MS + 1_000;
     world.propose(Command::Tick);
     world.register("1002", "desk", 3_600);
-    let second = begun(&mut world, "bob");
-    choose(&mut world, first, "no interest");
+    let second = start_task(&mut world, "bob");
+    set_outcome(&mut world, first, "no interest");
     world.run();
     assert!(!world.is_live(second), "the phone stops ringing");
     assert_eq!(task(&world, id).state.as_str(), "never");
     let number = LEE.parse().expect("a number");
-    assert!(read_opt_out(&world.copy.rows, &tenant(), number).is_some());
+    assert!(read_opt_out(&world.replica.rows, &tenant(), number).is_some());
     check_counts(&world);
 }

@@ -23,8 +23,8 @@ use strowger_state::outbound::dialer::next_task_due;
 
 use crate::crm::customers::{crm, profile, put};
 use crate::effort::cases;
-use crate::harness::{BEGIN, World, refusal, site, tenant};
-use crate::rows::Copy;
+use crate::harness::{START_MS, World, expect_rejection, site, tenant};
+use crate::rows::Replica;
 
 const LEE: &str = "+861062345678";
 const MINUTE: u64 = 60_000;
@@ -32,17 +32,17 @@ const HOUR: u64 = 60 * MINUTE;
 const DAY: u64 = 24 * HOUR;
 
 /// The first ten hours of each day from `START_MS`.
-pub fn office() -> OpenTimes {
-    let days = (0..60).map(|day| TimeMs(BEGIN + day * DAY));
+pub fn office_hours() -> OpenTimes {
+    let days = (0..60).map(|day| TimeMs(START_MS + day * DAY));
     OpenTimes {
         name: HoursName::from("office"),
-        until: TimeMs(BEGIN + 60 * DAY),
+        until: TimeMs(START_MS + 60 * DAY),
         open: days.map(|begin| (begin, begin.plus(10 * HOUR))).collect(),
     }
 }
 
 fn campaign() -> CampaignSpec {
-    let retry = [("later", Retry::Again(2 * DAY)), ("no interest", Retry::Never)];
+    let retry = [("later", Retry::After(2 * DAY)), ("no interest", Retry::Never)];
     CampaignSpec {
         queue: Some("support".into()),
         hours: "office".into(),
@@ -57,7 +57,7 @@ pub fn world_with(change: impl FnOnce(&mut Site, &mut CampaignSpec)) -> World {
     let (mut site, mut campaign) = (site(), campaign());
     site.hours.insert("office".into(), HoursSpec::default());
     let outcomes = ["order", "later", "no interest"];
-    site.workplace.outcomes = outcomes.map(str::to_owned).to_vec();
+    site.desktop.outcomes = outcomes.map(str::to_owned).to_vec();
     change(&mut site, &mut campaign);
     site.records.campaigns.insert("check".into(), campaign);
     let mut world = World::new();
@@ -66,7 +66,7 @@ pub fn world_with(change: impl FnOnce(&mut Site, &mut CampaignSpec)) -> World {
         text: String::new(),
         base: 1,
         secrets: Vec::new(),
-        times: vec![office()],
+        times: vec![office_hours()],
     }));
     assert_eq!(reply, Reply::Site { version: 2 });
     for (extension, agent) in [("1001", "amy"), ("1002", "bob")] {
@@ -86,7 +86,7 @@ pub fn change(world: &mut World, change: TaskChange) -> Reply {
     reply
 }
 
-pub fn wish(number: &str) -> NewTask {
+pub fn new_task(number: &str) -> NewTask {
     NewTask {
         campaign: CampaignName::from("check"),
         customer: None,
@@ -94,83 +94,83 @@ pub fn wish(number: &str) -> NewTask {
         due: None,
         case: None,
         agent: None,
-        why: "two years old".to_owned(),
+        reason: "two years old".to_owned(),
         data: Default::default(),
     }
 }
 
 pub fn add(world: &mut World, number: &str) -> TaskId {
-    made(world, wish(number))
+    add_task(world, new_task(number))
 }
 
-fn made(world: &mut World, wish: NewTask) -> TaskId {
-    match change(world, TaskChange::Add(wish)) {
-        Reply::Task(TaskReply::Made { task, .. }) => task,
+fn add_task(world: &mut World, request: NewTask) -> TaskId {
+    match change(world, TaskChange::Add(request)) {
+        Reply::Task(TaskReply::Created { task, .. }) => task,
         other => panic!("{other:?}"),
     }
 }
 
 /// The change by which the dialer assigns a task to an idle agent.
-fn given(agent: &str) -> TaskChange {
-    TaskChange::Next { agent: AgentId::from(agent), campaign: None, is_paced: true }
+fn auto_dial_next(agent: &str) -> TaskChange {
+    TaskChange::Next { agent: AgentId::from(agent), campaign: None, is_auto_dialled: true }
 }
 
-fn next(world: &mut World, agent: &str) -> Reply {
-    let next = TaskChange::Next { agent: AgentId::from(agent), campaign: None, is_paced: false };
+fn request_next_task(world: &mut World, agent: &str) -> Reply {
+    let next = TaskChange::Next { agent: AgentId::from(agent), campaign: None, is_auto_dialled: false };
     change(world, next)
 }
 
-pub fn begun(world: &mut World, agent: &str) -> CallId {
-    match next(world, agent) {
-        Reply::Task(TaskReply::Begun { call, .. }) => call,
+pub fn start_task(world: &mut World, agent: &str) -> CallId {
+    match request_next_task(world, agent) {
+        Reply::Task(TaskReply::Started { call, .. }) => call,
         other => panic!("{agent}: {other:?}"),
     }
 }
 
 fn opt_out(world: &mut World, number: &str) {
-    let wish = NewOptOut { number: number.parse().expect("a number"), why: String::new(), call: None };
-    assert_eq!(change(world, TaskChange::OptOut(vec![wish])), Reply::Done);
+    let request = NewOptOut { number: number.parse().expect("a number"), reason: String::new(), call: None };
+    assert_eq!(change(world, TaskChange::OptOut(vec![request])), Reply::Done);
 }
 
 pub fn task(world: &World, id: TaskId) -> Task {
-    read_task(&world.copy.rows, &tenant(), id).expect("stored task")
+    read_task(&world.replica.rows, &tenant(), id).expect("stored task")
 }
 
-fn word(world: &World, id: TaskId) -> &'static str {
+fn task_state(world: &World, id: TaskId) -> &'static str {
     task(world, id).state.as_str()
 }
 
 /// Answers the agent's leg at `extension`.
-pub fn picks_up(world: &mut World, call: CallId, extension: &str) {
+pub fn answer_agent_leg(world: &mut World, call: CallId, extension: &str) {
     let leg = world.leg_at(call, &format!("sip:{extension}@desk"));
-    world.answers(call, leg);
+    world.answer_leg(call, leg);
 }
 
-pub fn customer(world: &World, call: CallId) -> LegId {
+pub fn customer_leg(world: &World, call: CallId) -> LegId {
     world.leg(call, |role| matches!(role, LegRole::Trunk(..))).id
 }
 
 /// Runs Amy's next task as an answered one-minute call.
-pub fn talked(world: &mut World) -> CallId {
-    let call = begun(world, "amy");
-    picks_up(world, call, "1001");
-    let leg = customer(world, call);
-    world.answers(call, leg);
+pub fn complete_call(world: &mut World) -> CallId {
+    let call = start_task(world, "amy");
+    answer_agent_leg(world, call, "1001");
+    let leg = customer_leg(world, call);
+    world.answer_leg(call, leg);
     world.advance(MINUTE);
-    world.ends(call, leg, Cause::NORMAL);
+    world.end_leg(call, leg, Cause::NORMAL);
     assert!(!world.is_live(call));
     call
 }
 
-pub fn choose(world: &mut World, call: CallId, outcome: &str) {
+pub fn set_outcome(world: &mut World, call: CallId, outcome: &str) {
     let reply =
         world.act(Action::Outcome { call, agent: Some(AgentId::from("amy")), outcome: outcome.to_owned(), note: None });
     assert_eq!(reply, Reply::Done);
 }
 
 /// Recomputes the counts from the task rows, and asserts that the index matches those rows exactly.
-fn counted(world: &World) -> TaskCounts {
-    let rows = &world.copy.rows;
+fn recount(world: &World) -> TaskCounts {
+    let rows = &world.replica.rows;
     let tasks = rows.scan(Table::Task, &keys::tasks(&tenant()), None, usize::MAX);
     let tasks = tasks.iter().map(|(_, row)| decode_row::<Task>(row).expect("a task"));
     let tasks: Vec<Task> = tasks.collect();
@@ -190,12 +190,12 @@ pub fn check_counts(world: &World) -> TaskCounts {
     let key = (tenant(), CampaignName::from("check"));
     let row = world.state(|state| state.campaigns.get(&key).cloned());
     let counts = row.map(|row| row.counts).unwrap_or_default();
-    assert_eq!(counts, counted(world));
+    assert_eq!(counts, recount(world));
     counts
 }
 
 #[test]
-fn the_outcome_of_a_talk_decides_what_follows() {
+fn outcome_determines_the_next_task_state() {
     for (outcome, state, due) in [
         (None, "done", None),
         (Some("order"), "done", None),
@@ -204,11 +204,11 @@ fn the_outcome_of_a_talk_decides_what_follows() {
     ] {
         let mut world = world();
         let id = add(&mut world, LEE);
-        let call = talked(&mut world);
+        let call = complete_call(&mut world);
         assert_eq!(world.agent("amy"), AgentState::WrapUp);
         let ended = world.now;
         if let Some(outcome) = outcome {
-            choose(&mut world, call, outcome);
+            set_outcome(&mut world, call, outcome);
         }
         let task = task(&world, id);
         assert_eq!(task.state.as_str(), state, "{outcome:?}");
@@ -220,98 +220,98 @@ fn the_outcome_of_a_talk_decides_what_follows() {
         assert_eq!(attempt.disposition, Some(Disposition::Answered));
         assert_eq!(attempt.outcome.as_deref(), outcome);
         let number = LEE.parse().expect("a number");
-        let refuses = read_opt_out(&world.copy.rows, &tenant(), number).is_some();
-        assert_eq!(refuses, state == "never");
+        let is_opted_out = read_opt_out(&world.replica.rows, &tenant(), number).is_some();
+        assert_eq!(is_opted_out, state == "never");
         assert_eq!(check_counts(&world).reached, 1);
         assert_eq!(world.cdr(call).agent, Some(AgentId::from("amy")));
     }
 }
 
 #[test]
-fn a_customer_who_does_not_answer_is_called_so_often() {
+fn unanswered_task_stops_at_the_attempt_limit() {
     let mut world = world();
     let id = add(&mut world, LEE);
     for attempt in 1..=2 {
-        let call = begun(&mut world, "amy");
-        picks_up(&mut world, call, "1001");
-        let leg = customer(&world, call);
-        world.ends(call, leg, Cause::from_status(486));
+        let call = start_task(&mut world, "amy");
+        answer_agent_leg(&mut world, call, "1001");
+        let leg = customer_leg(&world, call);
+        world.end_leg(call, leg, Cause::from_status(486));
         assert_eq!(task(&world, id).attempts.len(), attempt);
-        let reply = next(&mut world, "amy");
-        assert!(matches!(refusal(&reply), Rejection::NobodyDue(_)), "{reply:?}");
+        let reply = request_next_task(&mut world, "amy");
+        assert!(matches!(expect_rejection(&reply), Rejection::NoTaskDue(_)), "{reply:?}");
         world.register("1001", "desk", 3_600);
         world.advance(HOUR);
         world.register("1001", "desk", 3_600);
     }
-    assert_eq!(word(&world, id), "done");
+    assert_eq!(task_state(&world, id), "done");
     assert_eq!(check_counts(&world).remaining(), 0);
 }
 
 #[test]
-fn a_dead_node_neither_loses_a_task_nor_dials_twice() {
+fn failover_neither_loses_a_task_nor_dials_twice() {
     // Before the agent answers, while the customer's phone rings, and while bridged.
-    for moment in 0..3 {
+    for phase in 0..3 {
         let mut world = world();
         let id = add(&mut world, LEE);
-        let call = begun(&mut world, "amy");
-        if moment > 0 {
-            picks_up(&mut world, call, "1001");
+        let call = start_task(&mut world, "amy");
+        if phase > 0 {
+            answer_agent_leg(&mut world, call, "1001");
         }
-        if moment > 1 {
-            let leg = customer(&world, call);
-            world.answers(call, leg);
+        if phase > 1 {
+            let leg = customer_leg(&world, call);
+            world.answer_leg(call, leg);
         }
         world.node_down(world.row(call).owner.0, 1);
         world.reconcile();
-        match moment {
+        match phase {
             0 => {
-                assert_eq!(word(&world, id), "dialling");
-                picks_up(&mut world, call, "1001");
-                customer(&world, call);
+                assert_eq!(task_state(&world, id), "dialling");
+                answer_agent_leg(&mut world, call, "1001");
+                customer_leg(&world, call);
             }
             1 => {
                 assert!(!world.is_live(call));
                 assert_eq!(world.cdr(call).disposition, Disposition::NodeLost);
-                assert_eq!(word(&world, id), "again");
-                let reply = next(&mut world, "amy");
-                assert!(matches!(refusal(&reply), Rejection::NobodyDue(_)), "{reply:?}");
+                assert_eq!(task_state(&world, id), "again");
+                let reply = request_next_task(&mut world, "amy");
+                assert!(matches!(expect_rejection(&reply), Rejection::NoTaskDue(_)), "{reply:?}");
             }
             _ => {
-                assert_eq!(world.word(call), "bridged");
-                world.leaves(call);
-                assert_eq!(word(&world, id), "done");
+                assert_eq!(world.call_state(call), "bridged");
+                world.caller_hangs_up(call);
+                assert_eq!(task_state(&world, id), "done");
             }
         }
         check_counts(&world);
-        let restored = Copy::restored(&world.copy.rows);
+        let restored = Replica::restored(&world.replica.rows);
         assert_eq!(restored.state.read().campaigns.len(), 1);
     }
 }
 
 #[test]
-fn an_agent_who_does_not_pick_up_costs_no_attempt() {
+fn agent_rejection_does_not_count_as_an_attempt() {
     let mut world = world();
     let id = add(&mut world, LEE);
-    let call = begun(&mut world, "amy");
-    let own = world.leg_at(call, "sip:1001@desk");
-    world.ends(call, own, Cause::from_status(486));
+    let call = start_task(&mut world, "amy");
+    let agent_leg = world.leg_at(call, "sip:1001@desk");
+    world.end_leg(call, agent_leg, Cause::from_status(486));
     let task = task(&world, id);
     assert_eq!((task.state, task.attempts.len(), task.tries), (TaskState::Due, 0, 0));
-    begun(&mut world, "bob");
+    start_task(&mut world, "bob");
     check_counts(&world);
 }
 
 #[test]
-fn nobody_is_dialled_after_an_opt_out() {
+fn opt_out_stops_dialling() {
     let mut world = world();
     let id = add(&mut world, LEE);
-    let call = begun(&mut world, "amy");
-    picks_up(&mut world, call, "1001");
+    let call = start_task(&mut world, "amy");
+    answer_agent_leg(&mut world, call, "1001");
     opt_out(&mut world, LEE);
     assert!(!world.is_live(call), "the customer's phone stops ringing");
-    assert_eq!(word(&world, id), "never");
-    let reply = change(&mut world, TaskChange::Add(wish(LEE)));
-    assert!(matches!(refusal(&reply), Rejection::Conflict(_)));
+    assert_eq!(task_state(&world, id), "never");
+    let reply = change(&mut world, TaskChange::Add(new_task(LEE)));
+    assert!(matches!(expect_rejection(&reply), Rejection::Conflict(_)));
     let number = LEE.parse().expect("a number");
     assert_eq!(change(&mut world, TaskChange::OptIn { number }), Reply::Done);
     add(&mut world, LEE);
@@ -319,29 +319,29 @@ fn nobody_is_dialled_after_an_opt_out() {
 }
 
 #[test]
-fn callers_who_wait_come_before_tasks() {
+fn waiting_callers_take_priority_over_tasks() {
     let mut world = world();
     add(&mut world, LEE);
-    talked(&mut world);
+    complete_call(&mut world);
     add(&mut world, "+861062345679");
     // Bob has the first caller, and Amy is in wrap-up.
     let first = world.call("anonymous", "4008");
     world.agent_answers(first);
     world.call("anonymous", "4008");
-    let reply = next(&mut world, "amy");
-    assert_eq!(refusal(&reply), &Rejection::CallersWait(1));
+    let reply = request_next_task(&mut world, "amy");
+    assert_eq!(expect_rejection(&reply), &Rejection::CallersWaiting(1));
 }
 
 #[test]
-fn a_phone_takes_the_next_task_without_a_screen() {
+fn feature_code_dials_the_next_task() {
     let mut world = world();
     let id = add(&mut world, LEE);
     let call = world.call("1001", "*10");
-    assert_eq!(word(&world, id), "dialling");
-    let leg = customer(&world, call);
-    world.answers(call, leg);
-    world.leaves(call);
-    assert_eq!(word(&world, id), "done");
+    assert_eq!(task_state(&world, id), "dialling");
+    let leg = customer_leg(&world, call);
+    world.answer_leg(call, leg);
+    world.caller_hangs_up(call);
+    assert_eq!(task_state(&world, id), "done");
     // No task is left, so the call ends after the result announcement.
     let call = world.call("1002", "*10");
     assert!(!world.is_live(call));
@@ -349,139 +349,139 @@ fn a_phone_takes_the_next_task_without_a_screen() {
 }
 
 #[test]
-fn a_promised_call_waits_for_its_agent_first() {
+fn personal_callback_is_reserved_for_its_agent_at_first() {
     let mut world = world();
-    let promised = NewTask { agent: Some(AgentId::from("amy")), case: Some(CaseId(1)), ..wish(LEE) };
-    change(&mut world, TaskChange::Add(promised));
-    let reply = next(&mut world, "bob");
-    assert!(matches!(refusal(&reply), Rejection::NobodyDue(_)));
+    let callback = NewTask { agent: Some(AgentId::from("amy")), case: Some(CaseId(1)), ..new_task(LEE) };
+    change(&mut world, TaskChange::Add(callback));
+    let reply = request_next_task(&mut world, "bob");
+    assert!(matches!(expect_rejection(&reply), Rejection::NoTaskDue(_)));
     world.advance(HOUR);
     world.register("1002", "desk", 3_600);
-    begun(&mut world, "bob");
+    start_task(&mut world, "bob");
 }
 
 #[test]
-fn free_agents_get_the_calls_of_a_progressive_campaign() {
-    let mut world = world_with(|_, campaign| campaign.pace = DiallingMode::Progressive);
+fn progressive_campaign_assigns_tasks_to_idle_agents() {
+    let mut world = world_with(|_, campaign| campaign.dialling_mode = DiallingMode::Progressive);
     let id = add(&mut world, LEE);
-    let free = |world: &World| {
+    let eligible_agents = |world: &World| {
         let agents = world.state(|state| state.agents.keys().cloned().collect::<Vec<_>>());
         let due = agents.iter().filter(|agent| {
             let campaigns = world.state(|state| state.dialable_campaigns(agent));
-            next_task_due(&world.copy.rows, agent, &campaigns).is_some_and(|due| due <= TimeMs(world.now))
+            next_task_due(&world.replica.rows, agent, &campaigns).is_some_and(|due| due <= TimeMs(world.now))
         });
         due.map(|(_, agent)| agent.to_string()).collect::<Vec<_>>()
     };
-    assert_eq!(free(&world), ["amy", "bob"]);
-    let reply = change(&mut world, given("amy"));
-    assert!(matches!(reply, Reply::Task(TaskReply::Begun { .. })));
+    assert_eq!(eligible_agents(&world), ["amy", "bob"]);
+    let reply = change(&mut world, auto_dial_next("amy"));
+    assert!(matches!(reply, Reply::Task(TaskReply::Started { .. })));
     // A duplicate from a node that has not yet seen the first command.
-    assert!(matches!(refusal(&change(&mut world, given("amy"))), Rejection::Conflict(_)));
-    assert_eq!(word(&world, id), "dialling");
-    assert_eq!(free(&world), Vec::<String>::new());
+    assert!(matches!(expect_rejection(&change(&mut world, auto_dial_next("amy"))), Rejection::Conflict(_)));
+    assert_eq!(task_state(&world, id), "dialling");
+    assert_eq!(eligible_agents(&world), Vec::<String>::new());
 }
 
 #[test]
-fn an_agent_who_leaves_given_calls_alone_is_paused() {
-    let mut world = world_with(|_, campaign| campaign.pace = DiallingMode::Progressive);
+fn agent_is_paused_after_consecutive_missed_dialler_calls() {
+    let mut world = world_with(|_, campaign| campaign.dialling_mode = DiallingMode::Progressive);
     add(&mut world, LEE);
     // Answering the third call resets the count of consecutive misses.
     for is_answered in [false, false, true, false, false, false] {
         assert_eq!(world.agent("amy"), AgentState::Ready);
-        let reply = change(&mut world, given("amy"));
-        let Reply::Task(TaskReply::Begun { call, .. }) = reply else {
+        let reply = change(&mut world, auto_dial_next("amy"));
+        let Reply::Task(TaskReply::Started { call, .. }) = reply else {
             panic!("{reply:?}");
         };
         if is_answered {
-            picks_up(&mut world, call, "1001");
-            world.leaves(call);
+            answer_agent_leg(&mut world, call, "1001");
+            world.caller_hangs_up(call);
             add(&mut world, "+861062345679");
         } else {
-            let own = world.leg_at(call, "sip:1001@desk");
-            world.ends(call, own, Cause::from_status(486));
+            let agent_leg = world.leg_at(call, "sip:1001@desk");
+            world.end_leg(call, agent_leg, Cause::from_status(486));
         }
     }
     assert_eq!(world.agent("amy"), AgentState::Paused);
 }
 
 #[test]
-fn a_task_that_was_taken_off_the_list_stays_so() {
+fn late_outcome_does_not_reopen_a_dropped_task() {
     let mut world = world();
     let id = add(&mut world, LEE);
-    let call = talked(&mut world);
-    let why = "a mistake".to_owned();
-    assert_eq!(change(&mut world, TaskChange::Drop { task: id, why }), Reply::Done);
-    choose(&mut world, call, "later");
-    assert_eq!(word(&world, id), "done");
+    let call = complete_call(&mut world);
+    let reason = "a mistake".to_owned();
+    assert_eq!(change(&mut world, TaskChange::Drop { task: id, reason }), Reply::Done);
+    set_outcome(&mut world, call, "later");
+    assert_eq!(task_state(&world, id), "done");
     check_counts(&world);
 }
 
 #[test]
-fn each_case_has_a_call_of_its_own() {
+fn each_case_gets_its_own_task() {
     let mut world = world();
-    let of_case = |case: u64, hours: u64| NewTask {
+    let case_task = |case: u64, hours: u64| NewTask {
         case: Some(CaseId(case)),
-        due: Some(TimeMs(BEGIN + hours * HOUR)),
-        ..wish(LEE)
+        due: Some(TimeMs(START_MS + hours * HOUR)),
+        ..new_task(LEE)
     };
     let plain = add(&mut world, LEE);
-    assert_eq!(made(&mut world, of_case(1, 1)), plain);
-    let second = made(&mut world, of_case(2, 2));
+    assert_eq!(add_task(&mut world, case_task(1, 1)), plain);
+    let second = add_task(&mut world, case_task(2, 2));
     assert_ne!(second, plain);
     // Reschedule the callback for the first case.
-    assert_eq!(made(&mut world, of_case(1, 3)), plain);
-    assert_eq!(task(&world, plain).due, TimeMs(BEGIN + 3 * HOUR));
+    assert_eq!(add_task(&mut world, case_task(1, 3)), plain);
+    assert_eq!(task(&world, plain).due, TimeMs(START_MS + 3 * HOUR));
     assert_eq!(add(&mut world, LEE), second, "the newest open task is reused");
     check_counts(&world);
 }
 
 #[test]
-fn a_case_of_a_talk_gets_a_call_after_it() {
+fn callback_added_during_a_call_gets_a_new_task() {
     let mut world = world();
     let id = add(&mut world, LEE);
-    begun(&mut world, "amy");
-    let promised = NewTask { case: Some(CaseId(1)), ..wish(LEE) };
-    assert_ne!(made(&mut world, promised), id);
+    start_task(&mut world, "amy");
+    let callback = NewTask { case: Some(CaseId(1)), ..new_task(LEE) };
+    assert_ne!(add_task(&mut world, callback), id);
     // No other agent may dial the customer meanwhile.
-    assert!(matches!(refusal(&next(&mut world, "bob")), Rejection::NobodyDue(_)));
+    assert!(matches!(expect_rejection(&request_next_task(&mut world, "bob")), Rejection::NoTaskDue(_)));
 }
 
 #[test]
-fn a_rule_puts_a_customer_on_the_list_once() {
+fn list_rule_adds_a_customer_only_once() {
     let mut world = world();
-    let mut looked_at = 0;
-    let mut listed = |world: &mut World| {
-        looked_at += 1;
-        let wish = NewTask { customer: Some("lee".into()), number: None, ..wish(LEE) };
-        let round = ListScan { begun_at: TimeMs(BEGIN), looked_at, ..ListScan::default() };
+    let mut scanned = 0;
+    let mut run_scan = |world: &mut World| {
+        scanned += 1;
+        let request = NewTask { customer: Some("lee".into()), number: None, ..new_task(LEE) };
+        let scan = ListScan { started_at: TimeMs(START_MS), scanned, ..ListScan::default() };
         let batch = TaskBatch {
             campaign: CampaignName::from("check"),
-            tasks: vec![wish],
-            round: Some(round),
+            tasks: vec![request],
+            scan: Some(scan),
             skip_reached: false,
         };
         match change(world, TaskChange::List(batch)) {
-            Reply::Task(TaskReply::Listed { made, known, refused, .. }) => (made, known, refused.len()),
+            Reply::Task(TaskReply::Listed { created, known, refused, .. }) => (created, known, refused.len()),
             other => panic!("{other:?}"),
         }
     };
     put(&mut world, profile("lee", &[]));
-    assert_eq!(listed(&mut world), (0, 0, 1), "there is no number");
+    assert_eq!(run_scan(&mut world), (0, 0, 1), "there is no number");
     put(&mut world, profile("lee", &[LEE]));
-    assert_eq!(listed(&mut world), (1, 0, 0));
-    talked(&mut world);
-    assert_eq!(listed(&mut world), (0, 1, 0));
+    assert_eq!(run_scan(&mut world), (1, 0, 0));
+    complete_call(&mut world);
+    assert_eq!(run_scan(&mut world), (0, 1, 0));
     let key = (tenant(), CampaignName::from("check"));
-    let round = world.state(|state| state.campaigns[&key].round.clone());
-    assert_eq!(round.map(|round| round.made), Some(1));
+    let scan = world.state(|state| state.campaigns[&key].scan.clone());
+    assert_eq!(scan.map(|scan| scan.created), Some(1));
     // Deleting the customer removes the tasks; only the counts remain.
     let delete = || CrmChange::Delete { customer: "lee".into() };
     while crm(&mut world, delete()) == Reply::More {}
-    assert_eq!(counted(&world).total(), 0);
+    assert_eq!(recount(&world).total(), 0);
 }
 
 #[test]
-fn a_limit_for_one_customer_holds_up_nobody_else() {
+fn spend_limit_on_one_number_does_not_block_others() {
     // A spending limit applies, and there is no rate for Germany.
     let mut world = world_with(|site, _| {
         for phone in site.extensions.values_mut() {
@@ -490,45 +490,45 @@ fn a_limit_for_one_customer_holds_up_nobody_else() {
         let prefix = "+86".to_owned();
         site.tariff.rates = vec![RateSpec { prefix, per_minute: 1 }];
     });
-    let dear = add(&mut world, "+4930123456");
-    let cheap = add(&mut world, LEE);
-    begun(&mut world, "amy");
-    assert_eq!((word(&world, dear), word(&world, cheap)), ("due", "dialling"));
+    let unrated = add(&mut world, "+4930123456");
+    let rated = add(&mut world, LEE);
+    start_task(&mut world, "amy");
+    assert_eq!((task_state(&world, unrated), task_state(&world, rated)), ("due", "dialling"));
     check_counts(&world);
 }
 
 #[test]
-fn a_client_at_its_limit_holds_up_no_other_campaign() {
+fn client_at_its_limit_does_not_block_other_campaigns() {
     let mut world = world_with(|site, campaign| {
         let mut acme = ClientSpec::default();
         acme.limits.calls = Some(0);
         site.clients.insert("acme".into(), acme);
-        let other = CampaignSpec { place: 1, ..campaign.clone() };
+        let other = CampaignSpec { position: 1, ..campaign.clone() };
         site.records.campaigns.insert("other".into(), other);
         campaign.client = Some("acme".into());
     });
     add(&mut world, LEE);
-    let reply = next(&mut world, "amy");
-    assert!(matches!(refusal(&reply), Rejection::Conflict(_)), "{reply:?}");
-    let other = NewTask { campaign: CampaignName::from("other"), ..wish("+861062345679") };
-    let other = made(&mut world, other);
-    begun(&mut world, "amy");
-    assert_eq!(word(&world, other), "dialling");
+    let reply = request_next_task(&mut world, "amy");
+    assert!(matches!(expect_rejection(&reply), Rejection::Conflict(_)), "{reply:?}");
+    let other = NewTask { campaign: CampaignName::from("other"), ..new_task("+861062345679") };
+    let other = add_task(&mut world, other);
+    start_task(&mut world, "amy");
+    assert_eq!(task_state(&world, other), "dialling");
 }
 
 #[test]
-fn old_tasks_go_and_their_figures_stay() {
+fn old_tasks_are_pruned_but_counts_remain() {
     let mut world = world();
     let old = add(&mut world, LEE);
     add(&mut world, "+861062345679");
-    let why = String::new();
-    change(&mut world, TaskChange::Drop { task: old, why });
+    let reason = String::new();
+    change(&mut world, TaskChange::Drop { task: old, reason });
     world.now += 179 * DAY;
     world.propose(Command::Tick);
-    assert_eq!(counted(&world).total(), 2, "nothing is pruned early");
+    assert_eq!(recount(&world).total(), 2, "nothing is pruned early");
     world.now += 2 * DAY;
     world.propose(Command::Tick);
-    assert_eq!(counted(&world).total(), 1);
+    assert_eq!(recount(&world).total(), 1);
     let key = (tenant(), CampaignName::from("check"));
     let counts = world.state(|state| state.campaigns[&key].counts);
     assert_eq!((counts.due, counts.done), (1, 1));
@@ -539,33 +539,33 @@ const NUMBERS: [&str; 4] = ["+861062345678", "+861062345679", "+861062345680", "
 
 /// Drives the property test and tracks the calls placed so far.
 #[derive(Default)]
-struct Seen {
+struct DialChecker {
     /// Campaign calls by customer leg.
     dialled: BTreeMap<LegId, CallId>,
     attempts: BTreeMap<TaskId, BTreeSet<CallId>>,
     incarnations: BTreeMap<u64, u64>,
 }
 
-impl Seen {
+impl DialChecker {
     /// Checks the invariants for legs dialled since the last check.
-    fn look(&mut self, world: &World) {
+    fn check(&mut self, world: &World) {
         let calls = world.state(|state| state.calls.values().cloned().collect::<Vec<_>>());
         let mut ringing: BTreeSet<E164> = BTreeSet::new();
         for call in calls {
             let Some(task) = call.task.clone() else {
                 continue;
             };
-            let outside = call.legs.iter().filter(|leg| matches!(leg.role, LegRole::Trunk(..)));
-            for leg in outside {
+            let trunk_legs = call.legs.iter().filter(|leg| matches!(leg.role, LegRole::Trunk(..)));
+            for leg in trunk_legs {
                 assert!(!leg.is_live() || ringing.insert(task.number), "{} is dialled twice", task.number);
                 if self.dialled.insert(leg.id, call.id).is_some() {
                     continue;
                 }
-                let into_day = (leg.started_at.0 - BEGIN) % DAY;
-                assert!(into_day < 10 * HOUR, "dialled outside calling hours");
-                let refuses = read_opt_out(&world.copy.rows, &tenant(), task.number);
-                let refuses = refuses.is_some_and(|row| row.at < leg.started_at);
-                assert!(!refuses, "{} has opted out", task.number);
+                let time_of_day = (leg.started_at.0 - START_MS) % DAY;
+                assert!(time_of_day < 10 * HOUR, "dialled outside calling hours");
+                let opted_out = read_opt_out(&world.replica.rows, &tenant(), task.number);
+                let opted_out = opted_out.is_some_and(|row| row.at < leg.started_at);
+                assert!(!opted_out, "{} has opted out", task.number);
                 let attempts = self.attempts.entry(task.id).or_default();
                 attempts.insert(call.id);
                 assert!(attempts.len() <= 2, "{} is called too often", task.id);
@@ -574,25 +574,25 @@ impl Seen {
     }
 
     fn act(&mut self, world: &mut World, step: u8) {
-        let (what, which) = (step / 8, usize::from(step % 8));
-        let number = NUMBERS[which % NUMBERS.len()];
-        let (agent, extension) = [("amy", "1001"), ("bob", "1002")][which % 2];
+        let (action, index) = (step / 8, usize::from(step % 8));
+        let number = NUMBERS[index % NUMBERS.len()];
+        let (agent, extension) = [("amy", "1001"), ("bob", "1002")][index % 2];
         let call = world.state(|state| {
-            let mut own = state.calls.values().filter(|call| call.task.is_some());
-            own.nth(which % 2).map(|call| call.id)
+            let mut campaign_calls = state.calls.values().filter(|call| call.task.is_some());
+            campaign_calls.nth(index % 2).map(|call| call.id)
         });
-        match (what, call) {
-            (0..=3, _) => drop(change(world, TaskChange::Add(wish(number)))),
+        match (action, call) {
+            (0..=3, _) => drop(change(world, TaskChange::Add(new_task(number)))),
             (4..=11, _) => {
                 world.register(extension, "desk", 3_600);
-                next(world, agent);
+                request_next_task(world, agent);
             }
             (12..=17, Some(call)) => {
                 // Answer the ringing leg: first the agent's, then the customer's.
                 let row = world.row(call);
-                let rings = row.legs.iter().find(|leg| leg.is_live() && leg.answered_at.is_none());
-                if let Some(leg) = rings.map(|leg| leg.id) {
-                    world.answers(call, leg);
+                let ringing = row.legs.iter().find(|leg| leg.is_live() && leg.answered_at.is_none());
+                if let Some(leg) = ringing.map(|leg| leg.id) {
+                    world.answer_leg(call, leg);
                 }
             }
             (18..=20, Some(call)) => {
@@ -600,7 +600,7 @@ impl Seen {
                 if let Some(leg) = row.legs.iter().rev().find(|leg| leg.is_live()) {
                     let is_up = leg.answered_at.is_some();
                     let cause = if is_up { Cause::NORMAL } else { Cause::BUSY };
-                    world.ends(call, leg.id, cause);
+                    world.end_leg(call, leg.id, cause);
                 }
             }
             (21..=22, Some(call)) => {
@@ -611,12 +611,12 @@ impl Seen {
                 *incarnation += 1;
                 world.node_up(node, *incarnation);
             }
-            (23, _) if which == 0 => opt_out(world, number),
+            (23, _) if index == 0 => opt_out(world, number),
             (24..=27, _) => world.advance(20 * MINUTE),
             (28..=29, _) => world.advance(3 * HOUR),
             _ => world.advance(10_000),
         }
-        self.look(world);
+        self.check(world);
     }
 }
 
@@ -625,11 +625,11 @@ proptest! {
 
     #[test]
     fn customers_are_dialled_only_as_the_campaign_allows(steps in prop::collection::vec(any::<u8>(), 1..120)) {
-        let mut world = world_with(|site, _| site.workplace.outcomes.clear());
+        let mut world = world_with(|site, _| site.desktop.outcomes.clear());
         world.check_every = 16;
-        let mut seen = Seen::default();
+        let mut checker = DialChecker::default();
         for step in steps {
-            seen.act(&mut world, step);
+            checker.act(&mut world, step);
         }
         check_counts(&world);
     }

@@ -28,7 +28,7 @@ fn is_blocked(world: &mut World, from: &str) -> bool {
 fn numbers_prefixes_and_anonymous_callers_are_rejected() {
     let mut world = World::new();
     block(&mut world, &["+4930555001", "+49900*", "anonymous", "1001"]);
-    for (from, wanted) in [
+    for (from, expected) in [
         ("+4930555001", true),
         ("+49305550011", false),
         ("+499001234", true),
@@ -37,7 +37,7 @@ fn numbers_prefixes_and_anonymous_callers_are_rejected() {
         ("anonymous", true),
         ("1001", false),
     ] {
-        assert_eq!(is_blocked(&mut world, from), wanted, "{from}");
+        assert_eq!(is_blocked(&mut world, from), expected, "{from}");
     }
     assert_eq!(world.cdrs().len(), 3, "guests leave no CDR");
     world.propose(Command::Unblock(tenant(), "+49900*".into()));
@@ -45,7 +45,7 @@ fn numbers_prefixes_and_anonymous_callers_are_rejected() {
 }
 
 #[test]
-fn withholding_a_number_does_not_evade_its_entry() {
+fn withheld_number_still_matches_the_blocklist() {
     let mut from = caller("+4930555001");
     from.hidden = true;
     let patterns = patterns_of(&site(), &from);
@@ -63,8 +63,8 @@ fn emergency_callbacks_are_never_blocked() {
         block(&mut world, &["+49*", "anonymous"]);
         let emergency = world.call(from, "112");
         assert!(!is_blocked(&mut world, "+4930555001"));
-        world.leaves(emergency);
-        world.advance(limits::EMERGENCY_CALLED_BACK_MS - 1_000);
+        world.caller_hangs_up(emergency);
+        world.advance(limits::EMERGENCY_CALLBACK_WINDOW_MS - 1_000);
         assert!(!is_blocked(&mut world, "+4930555002"));
         world.advance(2_000);
         assert!(is_blocked(&mut world, "+4930555003"));

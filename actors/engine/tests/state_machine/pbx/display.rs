@@ -10,14 +10,14 @@ use strowger_model::ids::{CallId, CustomerId, Extension, LegId};
 use strowger_model::limits;
 use strowger_state::call::connected_party::PresentedParty;
 
-use crate::call::join::connect;
-use crate::harness::{World, forwards, site, tenant};
-use crate::pbx::transfer::{refer, talk};
+use crate::call::join::attended_transfer;
+use crate::harness::{World, redirected, site, tenant};
+use crate::pbx::transfer::{refer, establish_call};
 
 const LEE: &str = "+861062345678";
 
 /// Phones at 1001 to 1003, each with a name.
-fn named() -> World {
+fn world_with_names() -> World {
     let mut site = site();
     let names = [("1001", "陈晓明"), ("1002", "Bo"), ("1003", "Cy")];
     for (extension, name) in names {
@@ -32,11 +32,11 @@ fn named() -> World {
 }
 
 /// The connected party shown to a leg, as number and name.
-fn shown(world: &World, call: CallId, leg: LegId) -> Option<(String, String)> {
+fn displayed(world: &World, call: CallId, leg: LegId) -> Option<(String, String)> {
     let row = world.row(call);
     let leg = row.leg(leg).expect("the leg is in the call");
     let party = world.state(|state| state.connected_party(&row, leg));
-    party.map(|party| (party.shown.number, party.shown.display))
+    party.map(|party| (party.caller_id.number, party.caller_id.display))
 }
 
 fn party(number: &str, name: &str) -> Option<(String, String)> {
@@ -44,32 +44,32 @@ fn party(number: &str, name: &str) -> Option<(String, String)> {
 }
 
 #[test]
-fn phones_show_the_party_that_rings_talks_or_took_over() {
-    let mut world = named();
+fn display_follows_ringing_answer_and_transfer() {
+    let mut world = world_with_names();
     let call = world.call("1001", "1002");
-    let (caller, called) = (world.caller_leg(call), world.far_leg(call));
-    assert_eq!(shown(&world, call, caller), party("1002", "Bo"));
-    let role = world.row(call).leg(called).expect("ringing leg").role.clone();
-    let rung = world.state(|state| state.ringing_party_id(&state.calls[&call], &role));
-    assert_eq!(rung.shown.display, "陈晓明");
-    world.answers(call, called);
-    assert_eq!(shown(&world, call, caller), party("1002", "Bo"));
-    let talks = world.state(|state| {
+    let (caller, callee) = (world.caller_leg(call), world.far_leg(call));
+    assert_eq!(displayed(&world, call, caller), party("1002", "Bo"));
+    let role = world.row(call).leg(callee).expect("ringing leg").role.clone();
+    let ringing_id = world.state(|state| state.ringing_party_id(&state.calls[&call], &role));
+    assert_eq!(ringing_id.caller_id.display, "陈晓明");
+    world.answer_leg(call, callee);
+    assert_eq!(displayed(&world, call, caller), party("1002", "Bo"));
+    let connected_id = world.state(|state| {
         let row = &state.calls[&call];
-        state.connected_party(row, row.leg(called)?)
+        state.connected_party(row, row.leg(callee)?)
     });
-    assert_eq!(talks, Some(rung), "no display update is needed");
+    assert_eq!(connected_id, Some(ringing_id), "no display update is needed");
     world.advance(1_000);
-    refer(&mut world, call, called, "1003");
+    refer(&mut world, call, callee, "1003");
     let third = world.leg_at(call, "sip:1003@desk");
-    world.answers(call, third);
-    assert_eq!(shown(&world, call, caller), party("1003", "Cy"));
-    assert_eq!(shown(&world, call, third), party("1001", "陈晓明"));
+    world.answer_leg(call, third);
+    assert_eq!(displayed(&world, call, caller), party("1003", "Cy"));
+    assert_eq!(displayed(&world, call, third), party("1001", "陈晓明"));
 }
 
 #[test]
-fn customers_have_names_and_trunks_are_told_none() {
-    let mut world = named();
+fn customer_identity_is_shown_to_phones_but_not_trunks() {
+    let mut world = world_with_names();
     let profile = Profile {
         id: CustomerId::from("lee"),
         name: "Lee".to_string(),
@@ -86,81 +86,81 @@ fn customers_have_names_and_trunks_are_told_none() {
     world.register("1008", "desk", 3_600);
     let call = world.call(LEE, "4010");
     let role = LegRole::Extension(Extension::from("1008"));
-    let to_phone = |world: &World, call: CallId, role: &LegRole| -> PresentedParty {
+    let presented_to = |world: &World, call: CallId, role: &LegRole| -> PresentedParty {
         world.state(|state| state.ringing_party_id(&state.calls[&call], role))
     };
-    assert_eq!(to_phone(&world, call, &role).customer, lee);
+    assert_eq!(presented_to(&world, call, &role).customer, lee);
     // The caller sees the customer's number as dialled.
     let dialled = format!("0{LEE}");
     let call = world.call("1001", &dialled);
-    let (caller, out) = (world.caller_leg(call), world.far_leg(call));
-    let outside = world.leg(call, |role| matches!(role, LegRole::Trunk(..)));
-    let told = to_phone(&world, call, &outside.role);
-    assert_eq!((&*told.shown.display, &told.customer), ("", &None));
-    assert_eq!(shown(&world, call, caller), party(&dialled, ""));
-    assert_eq!(shown(&world, call, out), None);
-    let stranger = world.call("1001", "0+861062345679");
-    let caller = world.caller_leg(stranger);
-    assert_eq!(shown(&world, stranger, caller), None, "unknown number");
+    let (caller, outbound) = (world.caller_leg(call), world.far_leg(call));
+    let trunk_leg = world.leg(call, |role| matches!(role, LegRole::Trunk(..)));
+    let presented = presented_to(&world, call, &trunk_leg.role);
+    assert_eq!((&*presented.caller_id.display, &presented.customer), ("", &None));
+    assert_eq!(displayed(&world, call, caller), party(&dialled, ""));
+    assert_eq!(displayed(&world, call, outbound), None);
+    let unknown_call = world.call("1001", "0+861062345679");
+    let caller = world.caller_leg(unknown_call);
+    assert_eq!(displayed(&world, unknown_call, caller), None, "unknown number");
 }
 
 #[test]
-fn next_node_names_the_party_that_a_phone_may_not_know() {
-    let mut world = named();
+fn connected_id_is_assumed_delivered_only_once_settled() {
+    let mut world = world_with_names();
     let call = world.call("1001", "1002");
-    let (caller, called) = (world.caller_leg(call), world.far_leg(call));
-    let known = |world: &mut World| {
+    let (caller, callee) = (world.caller_leg(call), world.far_leg(call));
+    let settled_id = |world: &mut World| {
         world.propose(Command::Tick);
         let row = world.row(call);
         let leg = row.leg(caller).expect("the leg is in the call");
         let party = world.state(|state| state.connected_party_before_resume(&row, leg));
-        party.map(|party| party.shown.number)
+        party.map(|party| party.caller_id.number)
     };
-    assert_eq!(known(&mut world), None, "still ringing");
-    world.answers(call, called);
-    assert_eq!(known(&mut world), None, "just answered");
-    world.advance(limits::PARTY_KNOWN_MS);
-    assert_eq!(known(&mut world).as_deref(), Some("1002"));
-    refer(&mut world, call, called, "1003");
-    assert_eq!(known(&mut world), None, "the colleague's phone rings");
-    world.advance(limits::PARTY_KNOWN_MS);
+    assert_eq!(settled_id(&mut world), None, "still ringing");
+    world.answer_leg(call, callee);
+    assert_eq!(settled_id(&mut world), None, "just answered");
+    world.advance(limits::CONNECTED_ID_SETTLE_MS);
+    assert_eq!(settled_id(&mut world).as_deref(), Some("1002"));
+    refer(&mut world, call, callee, "1003");
+    assert_eq!(settled_id(&mut world), None, "the colleague's phone rings");
+    world.advance(limits::CONNECTED_ID_SETTLE_MS);
     let third = world.leg_at(call, "sip:1003@desk");
-    world.answers(call, third);
-    assert_eq!(known(&mut world), None, "the colleague has just answered");
+    world.answer_leg(call, third);
+    assert_eq!(settled_id(&mut world), None, "the colleague has just answered");
 }
 
 /// 1001 calls 1002, whose phone forwards to an external number that answers. Returns the call, the caller's leg and the
 /// external leg.
-fn forwarded_outside(world: &mut World) -> (CallId, LegId, LegId) {
+fn call_forwarded_externally(world: &mut World) -> (CallId, LegId, LegId) {
     let call = world.call("1001", "1002");
-    let (caller, called) = (world.caller_leg(call), world.leg_at(call, "sip:1002@desk"));
-    world.set_phase(call, called, LegPhase::Gone);
-    world.observe(call, vec![forwards(called, &["05550"])]);
+    let (caller, callee) = (world.caller_leg(call), world.leg_at(call, "sip:1002@desk"));
+    world.set_phase(call, callee, LegPhase::Gone);
+    world.observe(call, vec![redirected(callee, &["05550"])]);
     world.run();
-    let outside = world.leg_at(call, "sip:5550@127.0.0.80:5080");
-    world.answers(call, outside);
-    (call, caller, outside)
+    let external = world.leg_at(call, "sip:5550@127.0.0.80:5080");
+    world.answer_leg(call, external);
+    (call, caller, external)
 }
 
 #[test]
-fn number_to_which_a_colleague_forwards_is_not_shown() {
+fn external_forward_target_is_not_disclosed() {
     // Blind transfer to a third phone.
-    let mut world = named();
-    let (call, caller, _) = forwarded_outside(&mut world);
-    assert_eq!(shown(&world, call, caller), None, "the display keeps the dialled number");
+    let mut world = world_with_names();
+    let (call, caller, _) = call_forwarded_externally(&mut world);
+    assert_eq!(displayed(&world, call, caller), None, "the display keeps the dialled number");
     refer(&mut world, call, caller, "1003");
     let third = world.leg_at(call, "sip:1003@desk");
     let role = LegRole::Extension(Extension::from("1003"));
-    let rung = world.state(|state| state.ringing_party_id(&state.calls[&call], &role));
-    let rung = Some((rung.shown.number, rung.shown.display));
-    assert_eq!(rung, party("1002", "Bo"));
-    world.answers(call, third);
-    assert_eq!(shown(&world, call, third), party("1002", "Bo"));
+    let ringing_id = world.state(|state| state.ringing_party_id(&state.calls[&call], &role));
+    let ringing_id = Some((ringing_id.caller_id.number, ringing_id.caller_id.display));
+    assert_eq!(ringing_id, party("1002", "Bo"));
+    world.answer_leg(call, third);
+    assert_eq!(displayed(&world, call, third), party("1002", "Bo"));
     // Attended transfer to a third phone.
-    let mut world = named();
-    let (call, third, asks) = talk(&mut world, "1003", "1001");
-    let (consult, own, outside) = forwarded_outside(&mut world);
-    connect(&mut world, (call, asks), (consult, own));
-    assert!(world.row(call).leg(outside).is_some(), "the leg moved to this call");
-    assert_eq!(shown(&world, call, third), party("1002", "Bo"));
+    let mut world = world_with_names();
+    let (call, third, transferor) = establish_call(&mut world, "1003", "1001");
+    let (consult, consult_leg, external) = call_forwarded_externally(&mut world);
+    attended_transfer(&mut world, (call, transferor), (consult, consult_leg));
+    assert!(world.row(call).leg(external).is_some(), "the leg moved to this call");
+    assert_eq!(displayed(&world, call, third), party("1002", "Bo"));
 }

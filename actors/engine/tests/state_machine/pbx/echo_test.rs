@@ -6,25 +6,25 @@ use strowger_model::limits;
 use strowger_model::site::{NumberSpec, Target};
 
 use crate::harness::{World, site};
-use crate::pbx::transfer::hears;
+use crate::pbx::transfer::leg_audio;
 
 #[test]
-fn the_echo_survives_failover_and_times_out() {
+fn echo_test_survives_failover_and_times_out() {
     let mut world = World::new();
     let call = world.call("1001", "*43");
     let leg = world.caller_leg(call);
-    assert_eq!(hears(&world, call, leg), Audio::Mix([leg].into()));
+    assert_eq!(leg_audio(&world, call, leg), Audio::Mix([leg].into()));
     world.node_down(world.row(call).owner.0, 1);
     world.run();
     assert!(world.row(call).moved);
-    assert_eq!(hears(&world, call, leg), Audio::Mix([leg].into()));
+    assert_eq!(leg_audio(&world, call, leg), Audio::Mix([leg].into()));
     world.advance(limits::ECHO_TEST_MS);
     assert!(!world.is_live(call));
     assert!(matches!(world.invite_at(1, "+4930123", "*43"), Reply::CallRefused(_)));
 }
 
 #[test]
-fn the_default_code_yields_to_a_number_of_the_site() {
+fn configured_number_overrides_the_default_code() {
     let mut site = site();
     site.numbers.insert("*43".into(), NumberSpec::new(Target::Queue("sales".into())));
     let mut world = World::with_site(site);

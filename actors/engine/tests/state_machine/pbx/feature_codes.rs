@@ -13,9 +13,9 @@ use crate::harness::{World, agent_key, site, tenant};
 fn world() -> World {
     let mut site = site();
     site.pauses = vec![PauseSpec { reason: "lunch".to_string(), limit_ms: None, productive: false }];
-    site.workplace.outcomes = vec!["order".to_string(), "complaint/late".to_string()];
+    site.desktop.outcomes = vec!["order".to_string(), "complaint/late".to_string()];
     for queue in site.queues.values_mut() {
-        queue.outcome = OutcomeRule::Forced;
+        queue.outcome = OutcomeRule::Required;
         queue.treatment.language = Language::Zh;
     }
     let mut world = World::with_site(site);
@@ -24,7 +24,7 @@ fn world() -> World {
 }
 
 /// Dials `code` from Amy's phone and returns the announced result.
-fn dials(world: &mut World, code: &str) -> FeatureCodeReport {
+fn dial_code(world: &mut World, code: &str) -> FeatureCodeReport {
     let reply = world.invite_at(1, "1001", code);
     let Reply::Call { call, .. } = reply else {
         panic!("{code}: {reply:?}");
@@ -33,17 +33,17 @@ fn dials(world: &mut World, code: &str) -> FeatureCodeReport {
     world.run();
     assert!(!world.is_live(call), "{code} hangs up after the announcement");
     match stage {
-        Stage::Reporting(report) => report,
+        Stage::FeatureCodeResult(report) => report,
         other => panic!("{code}: {other:?}"),
     }
 }
 
-fn name(text: &str, place: u16) -> ReportPhrase {
-    ReportPhrase::Name { text: text.to_string(), place }
+fn name(text: &str, position: u16) -> ReportPhrase {
+    ReportPhrase::Name { text: text.to_string(), position }
 }
 
 #[test]
-fn codes_say_what_holds_now() {
+fn feature_codes_announce_the_current_state() {
     let mut world = world();
     let table = [
         ("*14", false, vec![ReportPhrase::Refused, ReportPhrase::SignedOut]),
@@ -53,49 +53,49 @@ fn codes_say_what_holds_now() {
         ("*132", false, vec![ReportPhrase::Refused, ReportPhrase::Paused, name("lunch", 1)]),
         ("*14", true, vec![ReportPhrase::Ready]),
         ("*17", false, vec![ReportPhrase::NoLastCaller]),
-        ("*18", true, vec![ReportPhrase::HelpCalled]),
-        ("*78", true, vec![ReportPhrase::Silent]),
+        ("*18", true, vec![ReportPhrase::HelpRequested]),
+        ("*78", true, vec![ReportPhrase::DndOn]),
         ("*711002", true, vec![ReportPhrase::ForwardsTo, ReportPhrase::Digits("1002".to_string())]),
         ("*71777", false, vec![ReportPhrase::Refused]),
         ("*70", true, vec![ReportPhrase::ForwardsEnded]),
         ("*12", true, vec![ReportPhrase::SignedOut]),
     ];
-    for (code, is_done, said) in table {
-        let report = dials(&mut world, code);
-        let result = match is_done {
-            true => ConfirmationTone::Done,
-            false => ConfirmationTone::Refused,
+    for (code, succeeds, phrases) in table {
+        let report = dial_code(&mut world, code);
+        let result = match succeeds {
+            true => ConfirmationTone::Success,
+            false => ConfirmationTone::Error,
         };
-        assert_eq!((report.result, report.said), (result, said), "{code}");
+        assert_eq!((report.result, report.phrases), (result, phrases), "{code}");
         assert_eq!(report.language, Language::Zh);
     }
 }
 
 #[test]
-fn phone_alone_leads_through_wrap_up() {
+fn wrap_up_can_be_completed_by_feature_codes() {
     let mut world = world();
-    dials(&mut world, "*11");
+    dial_code(&mut world, "*11");
     let call = world.call("+861062345678", "4008");
     world.agent_answers(call);
     world.advance(10_000);
-    world.leaves(call);
-    let amy = world.state(|state| state.agents[&agent_key("amy")].workplace.last.clone());
-    assert_eq!(amy.map(|last| last.number), Some("+861062345678".to_string()));
+    world.caller_hangs_up(call);
+    let last_call = world.state(|state| state.agents[&agent_key("amy")].desktop.last.clone());
+    assert_eq!(last_call.map(|last| last.number), Some("+861062345678".to_string()));
     let station = (tenant(), "1001".into());
-    let again = world.state(|state| state.last_caller(&station).map(str::to_string));
-    assert_eq!(again.as_deref(), Some("+861062345678"), "*17 dials this number");
+    let last_caller = world.state(|state| state.last_caller(&station).map(str::to_string));
+    assert_eq!(last_caller.as_deref(), Some("+861062345678"), "*17 dials this number");
 
     let wrap_up = [ReportPhrase::WrapUp, ReportPhrase::ChooseOutcome];
-    assert_eq!(dials(&mut world, "*19").said, wrap_up);
-    let refused = dials(&mut world, "*14").said;
+    assert_eq!(dial_code(&mut world, "*19").phrases, wrap_up);
+    let refused = dial_code(&mut world, "*14").phrases;
     assert_eq!(refused, [ReportPhrase::Refused, ReportPhrase::WrapUp, ReportPhrase::ChooseOutcome]);
-    let chosen = dials(&mut world, "*162").said;
+    let chosen = dial_code(&mut world, "*162").phrases;
     let late = name("complaint, late", 2);
     assert_eq!(chosen, [ReportPhrase::Outcome, late, ReportPhrase::WrapUp]);
     let waiting = world.call("+861062345679", "4008");
     assert!(world.row(waiting).is_waiting());
-    let said = dials(&mut world, "*19").said;
-    assert_eq!(said, [ReportPhrase::Waiting(1), ReportPhrase::WrapUp]);
-    assert_eq!(dials(&mut world, "*14").said, [ReportPhrase::Ready]);
+    let phrases = dial_code(&mut world, "*19").phrases;
+    assert_eq!(phrases, [ReportPhrase::Waiting(1), ReportPhrase::WrapUp]);
+    assert_eq!(dial_code(&mut world, "*14").phrases, [ReportPhrase::Ready]);
     assert_eq!(world.offered_to(waiting).as_deref(), Some("amy"));
 }

@@ -8,18 +8,18 @@ use strowger_model::security::access::AuditRow;
 use strowger_model::site::{AfterHoursAction, Target};
 
 use crate::harness::{World, tenant};
-use crate::pbx::blf::{subscribe, woken};
-use crate::pbx::hours::{apply, led_to, say, site_with, times};
+use crate::pbx::blf::{subscribe, was_woken};
+use crate::pbx::hours::{apply, routed_queue, override_hours, site_with, open_times};
 
 const HOUR: u64 = 3_600_000;
 
 /// Open in hours 1 to 4 and 5 to 10; it is hour 2.
-fn office(is_sticky: bool) -> World {
+fn world_with_night_mode(is_sticky: bool) -> World {
     let mut site = site_with(AfterHoursAction::To(Target::Queue("sales".into())));
     site.hours.values_mut().next().expect("hours").night =
         NightModeSpec { code: "*280".into(), extensions: ["1001".into()].into(), is_sticky };
     let mut world = World::new();
-    apply(&mut world, site, 1, vec![times(15)]);
+    apply(&mut world, site, 1, vec![open_times(15)]);
     world.advance(2 * HOUR);
     world
 }
@@ -30,33 +30,33 @@ fn is_lit(world: &World) -> bool {
 
 #[test]
 fn only_listed_extensions_toggle_and_every_attempt_is_audited() {
-    let mut world = office(false);
-    for (by, what, queue) in [
+    let mut world = world_with_night_mode(false);
+    for (by, operation, queue) in [
         ("1002", "night mode on", "support"),
         ("1001", "night mode on", "sales"),
         ("1001", "night mode off", "support"),
     ] {
         world.call(by, "*280");
-        assert_eq!(led_to(&mut world), queue);
-        let trail = world.copy.rows.scan(Table::Audit, &[], None, usize::MAX);
+        assert_eq!(routed_queue(&mut world), queue);
+        let trail = world.replica.rows.scan(Table::Audit, &[], None, usize::MAX);
         let last: AuditRow = decode_row(&trail.last().expect("an entry").1).expect("a row");
-        assert_eq!((last.by, last.what.as_str()), (format!("extension {by}"), what));
+        assert_eq!((last.by, last.operation.as_str()), (format!("extension {by}"), operation));
         assert_eq!(last.refused.is_some(), by == "1002");
     }
     assert!(matches!(world.invite_at(1, "+4930123", "*280"), Reply::CallRefused(_)));
 }
 
 #[test]
-fn the_lamp_follows_the_code_the_api_and_expiry() {
-    let mut world = office(false);
+fn blf_follows_feature_code_api_and_expiry() {
+    let mut world = world_with_night_mode(false);
     assert_eq!(subscribe(&mut world, "key", "*280"), Reply::Done);
-    assert!(woken(&world, "*280") && !is_lit(&world));
+    assert!(was_woken(&world, "*280") && !is_lit(&world));
     world.invite_at(1, "1001", "*280");
-    assert!(woken(&world, "*280") && is_lit(&world));
-    say(&mut world, None, 0);
-    assert!(woken(&world, "*280") && !is_lit(&world));
-    say(&mut world, Some(false), 1_000);
-    assert!(woken(&world, "*280") && is_lit(&world));
+    assert!(was_woken(&world, "*280") && is_lit(&world));
+    override_hours(&mut world, None, 0);
+    assert!(was_woken(&world, "*280") && !is_lit(&world));
+    override_hours(&mut world, Some(false), 1_000);
+    assert!(was_woken(&world, "*280") && is_lit(&world));
     world.advance(1_000);
     assert!(!is_lit(&world));
 }
@@ -64,7 +64,7 @@ fn the_lamp_follows_the_code_the_api_and_expiry() {
 #[test]
 fn only_a_sticky_closure_outlasts_the_schedule() {
     for is_sticky in [false, true] {
-        let mut world = office(is_sticky);
+        let mut world = world_with_night_mode(is_sticky);
         world.call("1001", "*280");
         world.advance(4 * HOUR);
         assert_eq!(is_lit(&world), is_sticky);

@@ -8,10 +8,10 @@ use strowger_model::limits;
 use strowger_model::site::PageSpec;
 
 use crate::harness::{World, site};
-use crate::pbx::transfer::{hears, talk};
+use crate::pbx::transfer::{leg_audio, establish_call};
 
 /// 1004 is on DND, 1005 is in a call, and 1003 opts out of intercom.
-fn office() -> World {
+fn world_with_paging() -> World {
     let members = ["1001", "1002", "1003", "1004", "1005"];
     let mut site = site();
     let mut page = PageSpec { members: members.map(Extension::from).into(), ..PageSpec::default() };
@@ -25,21 +25,21 @@ fn office() -> World {
         world.register(extension, "desk", 3_600);
     }
     world.call("1004", "*78");
-    talk(&mut world, "+4930555001", "1005");
+    establish_call(&mut world, "+4930555001", "1005");
     world
 }
 
 #[test]
-fn a_page_is_one_way_and_skips_busy_phones() {
-    let mut world = office();
+fn page_is_one_way_and_skips_busy_phones() {
+    let mut world = world_with_paging();
     let call = world.call("1001", "650");
     assert_eq!(world.row(call).legs.len(), 3);
     let (pager, phone) = (world.caller_leg(call), world.leg_at(call, "sip:1002@desk"));
-    world.answers(call, phone);
-    assert_eq!(world.word(call), "ringing", "still waiting for 1003");
+    world.answer_leg(call, phone);
+    assert_eq!(world.call_state(call), "ringing", "still waiting for 1003");
     world.advance(limits::PAGE_RING_MS);
-    assert_eq!(hears(&world, call, phone), Audio::Mix([pager].into()));
-    assert_eq!(hears(&world, call, pager), Audio::Mix([].into()));
+    assert_eq!(leg_audio(&world, call, phone), Audio::Mix([pager].into()));
+    assert_eq!(leg_audio(&world, call, pager), Audio::Mix([].into()));
     assert!(!world.row(call).legs[2].is_live());
     world.advance(limits::PAGE_MS);
     assert_eq!(world.cdr(call).disposition, Disposition::Answered);
@@ -50,7 +50,7 @@ fn a_page_is_one_way_and_skips_busy_phones() {
 
 #[test]
 fn auto_answer_needs_permission_and_an_idle_phone() {
-    let mut world = office();
+    let mut world = world_with_paging();
     for (from, to, cause) in [
         ("1001", "651", Cause::FORBIDDEN),
         ("1090", "650", Cause::FORBIDDEN),
@@ -64,6 +64,6 @@ fn auto_answer_needs_permission_and_an_idle_phone() {
     }
     for (to, is_automatic) in [("*601002", true), ("*601003", false)] {
         let call = world.call("1001", to);
-        assert_eq!(world.row(call).legs[1].answers, is_automatic);
+        assert_eq!(world.row(call).legs[1].auto_answer, is_automatic);
     }
 }

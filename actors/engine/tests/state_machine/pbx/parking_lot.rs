@@ -9,12 +9,12 @@ use strowger_model::ivr::speech::Language;
 use strowger_model::limits;
 use strowger_model::pbx::parking::ParkSpec;
 
-use crate::call::join::connect;
+use crate::call::join::attended_transfer;
 use crate::harness::{World, answered, ended, held, site};
-use crate::pbx::blf::{subscribe, woken};
-use crate::pbx::transfer::{hangs_up, hears, refer, talk, told};
+use crate::pbx::blf::{subscribe, was_woken};
+use crate::pbx::transfer::{hang_up, leg_audio, refer, establish_call, transfer_status};
 
-fn office(announce_call: bool) -> World {
+fn world_with_parking_lot(announce_call: bool) -> World {
     let mut site = site();
     for slot in ["701", "702"] {
         let spec = ParkSpec { lot: Some("700".into()), announce_call, ..ParkSpec::default() };
@@ -37,43 +37,43 @@ fn audio(world: &World, call: CallId, leg: LegId) -> Audio {
 }
 
 #[test]
-fn a_blind_transfer_completes_after_the_announcement_even_across_failover() {
-    let mut world = office(false);
-    let (call, caller, leg) = talk(&mut world, "1004", "1001");
-    world.observe(call, vec![Observation::Referred { leg, request: 1, to: "700".into(), joins: None }]);
+fn blind_transfer_completes_after_slot_announcement_across_failover() {
+    let mut world = world_with_parking_lot(false);
+    let (call, caller, leg) = establish_call(&mut world, "1004", "1001");
+    world.observe(call, vec![Observation::Referred { leg, request: 1, to: "700".into(), replaces: None }]);
     world.node_down(world.row(call).owner.0, 1);
     assert_eq!(audio(&world, call, leg), announcement("701"));
     assert_eq!(world.row(call).transfer_report_for(leg).map(|report| report.status), Some(100));
     world.run();
-    assert_eq!(told(&world, call, leg), Some(200));
-    world.advance(limits::TRANSFER_LEFT_MS);
+    assert_eq!(transfer_status(&world, call, leg), Some(200));
+    world.advance(limits::TRANSFER_GRACE_MS);
     assert!(world.row(call).leg(leg).is_some_and(|leg| !leg.is_live()));
     subscribe(&mut world, "key", "701");
-    assert!(woken(&world, "701"));
+    assert!(was_woken(&world, "701"));
     world.observe(call, vec![ended(caller, Cause::NORMAL)]);
-    assert!(woken(&world, "701"), "the BLF clears when the caller hangs up");
+    assert!(was_woken(&world, "701"), "the BLF clears when the caller hangs up");
 }
 
 #[test]
-fn an_attended_transfer_keeps_its_slot_and_a_full_lot_keeps_the_call() {
-    let mut world = office(false);
-    let (first, _, parker) = talk(&mut world, "1004", "1001");
+fn attended_transfer_keeps_its_slot_and_full_lot_refuses_parking() {
+    let mut world = world_with_parking_lot(false);
+    let (first, _, parker) = establish_call(&mut world, "1004", "1001");
     world.observe(first, vec![held(parker, true)]);
     let consult = world.call("1001", "700");
     let line = world.caller_leg(consult);
-    assert_eq!(hears(&world, consult, line), announcement("701"));
-    let (second, _, leg) = talk(&mut world, "1005", "1002");
+    assert_eq!(leg_audio(&world, consult, line), announcement("701"));
+    let (second, _, leg) = establish_call(&mut world, "1005", "1002");
     refer(&mut world, second, leg, "700");
     assert_eq!(world.row(second).parked_slot(), Some("702"));
-    let (third, caller, leg) = talk(&mut world, "1006", "1003");
+    let (third, caller, leg) = establish_call(&mut world, "1006", "1003");
     for number in ["700", "701"] {
         refer(&mut world, third, leg, number);
-        assert_eq!(told(&world, third, leg), Some(486));
-        assert_eq!(hears(&world, third, caller), Audio::Bridge(leg));
+        assert_eq!(transfer_status(&world, third, leg), Some(486));
+        assert_eq!(leg_audio(&world, third, caller), Audio::Bridge(leg));
     }
     world.observe(third, vec![held(leg, true)]);
-    assert_eq!(world.invite_at(1, "1003", "700"), Reply::CallRefused(Cause::PLACE_TAKEN));
-    connect(&mut world, (first, parker), (consult, line));
+    assert_eq!(world.invite_at(1, "1003", "700"), Reply::CallRefused(Cause::SLOT_OCCUPIED));
+    attended_transfer(&mut world, (first, parker), (consult, line));
     assert_eq!(world.row(first).parked_slot(), Some("701"));
     assert!(!world.is_live(consult));
     world.advance(ParkSpec::default().return_ms);
@@ -81,14 +81,14 @@ fn an_attended_transfer_keeps_its_slot_and_a_full_lot_keeps_the_call() {
 }
 
 #[test]
-fn a_parker_on_hold_is_released_at_once_and_called_with_the_slot() {
+fn holding_parker_is_released_and_called_back_with_the_slot() {
     for announce_call in [false, true] {
-        let mut world = office(announce_call);
-        let (call, _, leg) = talk(&mut world, "1004", "1001");
+        let mut world = world_with_parking_lot(announce_call);
+        let (call, _, leg) = establish_call(&mut world, "1004", "1001");
         world.observe(call, vec![held(leg, true)]);
         refer(&mut world, call, leg, "700");
-        assert_eq!(told(&world, call, leg), Some(200));
-        hangs_up(&mut world, call, leg);
+        assert_eq!(transfer_status(&world, call, leg), Some(200));
+        hang_up(&mut world, call, leg);
         let other = world.state(|state| state.calls.keys().copied().find(|id| *id != call));
         assert_eq!(other.is_some(), announce_call);
         if let Some(other) = other {

@@ -10,15 +10,15 @@ use strowger_model::limits;
 use strowger_model::pbx::parking::ParkSpec;
 use strowger_model::site::Site;
 
-use crate::call::join::connect;
-use crate::harness::{World, answered, ended, held, refusal, site};
-use crate::pbx::transfer::{hangs_up, hears, refer, talk, told, transfers};
+use crate::call::join::attended_transfer;
+use crate::harness::{World, answered, ended, held, expect_rejection, site};
+use crate::pbx::transfer::{hang_up, leg_audio, refer, establish_call, transfer_status, transfers};
 
 /// Parking slots 701 and 702, and a pickup group of 1001 to 1003.
-fn office() -> Site {
+fn pickup_site() -> Site {
     let mut site = site();
-    for place in ["701", "702"] {
-        site.parking.insert(place.to_string(), ParkSpec::default());
+    for slot in ["701", "702"] {
+        site.parking.insert(slot.to_string(), ParkSpec::default());
     }
     for extension in ["1001", "1002", "1003"] {
         let spec = site.extensions.get_mut(&Extension::from(extension));
@@ -28,7 +28,7 @@ fn office() -> Site {
 }
 
 fn phones() -> World {
-    let mut world = World::with_site(office());
+    let mut world = World::with_site(pickup_site());
     for extension in ["1001", "1002", "1003", "1004", "1005", "1006"] {
         world.register(extension, "desk", 3_600);
     }
@@ -36,7 +36,7 @@ fn phones() -> World {
 }
 
 /// Dials a pickup code or parking slot, and returns the new leg.
-fn takes_up(world: &mut World, from: &str, to: &str) -> LegId {
+fn pick_up(world: &mut World, from: &str, to: &str) -> LegId {
     let Reply::Call { leg, .. } = world.invite_at(2, from, to) else {
         panic!("{from} found no call at {to}");
     };
@@ -44,33 +44,33 @@ fn takes_up(world: &mut World, from: &str, to: &str) -> LegId {
     leg
 }
 
-fn hear_each_other(world: &World, call: CallId, one: LegId, other: LegId) {
-    assert_eq!(world.word(call), "bridged");
-    assert_eq!(hears(world, call, one), Audio::Bridge(other));
-    assert_eq!(hears(world, call, other), Audio::Bridge(one));
+fn assert_bridged(world: &World, call: CallId, id: LegId, other: LegId) {
+    assert_eq!(world.call_state(call), "bridged");
+    assert_eq!(leg_audio(world, call, id), Audio::Bridge(other));
+    assert_eq!(leg_audio(world, call, other), Audio::Bridge(id));
 }
 
 #[test]
-fn ringing_call_of_the_group_is_picked_up() {
+fn group_and_directed_pickup_answer_a_ringing_call() {
     for code in ["*8", "*81002"] {
         let mut world = phones();
         let call = world.call("1005", "1002");
-        let (caller, rung) = (world.caller_leg(call), world.far_leg(call));
+        let (caller, ringing) = (world.caller_leg(call), world.far_leg(call));
         world.advance(4_000);
-        let picker = takes_up(&mut world, "1003", code);
-        hear_each_other(&world, call, caller, picker);
+        let picker = pick_up(&mut world, "1003", code);
+        assert_bridged(&world, call, caller, picker);
         let row = world.row(call);
-        let rung = row.leg(rung).expect("the leg is in the row");
-        assert_eq!(rung.want, DesiredLegState::End(Cause::ELSEWHERE));
+        let ringing = row.leg(ringing).expect("the leg is in the row");
+        assert_eq!(ringing.desired, DesiredLegState::End(Cause::ANSWERED_ELSEWHERE));
         world.advance(10_000);
-        hangs_up(&mut world, call, picker);
+        hang_up(&mut world, call, picker);
         let cdr = world.cdr(call);
         assert_eq!((cdr.talk_ms, cdr.to.as_str()), (10_000, "1002"));
-        let with = cdr.segments.last().and_then(|talk| talk.with.clone());
+        let peer = cdr.segments.last().and_then(|segment| segment.with.clone());
         let picker = strowger_model::call::LegRole::Extension(Extension::from("1003"));
-        assert_eq!(with, Some(picker), "the CDR names the picker");
-        let own = world.cdrs().into_iter().find(|cdr| cdr.to == code);
-        assert_eq!(own.map(|cdr| cdr.joined), Some(Some(call)));
+        assert_eq!(peer, Some(picker), "the CDR names the picker");
+        let pickup_cdr = world.cdrs().into_iter().find(|cdr| cdr.to == code);
+        assert_eq!(pickup_cdr.map(|cdr| cdr.joined), Some(Some(call)));
     }
 }
 
@@ -80,17 +80,17 @@ fn calls_of_other_groups_are_not_picked_up() {
     world.call("1005", "1002");
     world.call("1006", "1004");
     world.advance(limits::PICKUP_AFTER_MS);
-    let refused = Reply::CallRefused(Cause::NOTHING_THERE);
+    let refused = Reply::CallRefused(Cause::NO_CALL_TO_PICK_UP);
     // 1005 is in no group, so the bare code matches nothing.
     for (from, to) in [("1005", "*8"), ("1006", "*81002"), ("1003", "*81001")] {
         assert_eq!(world.invite_at(1, from, to), refused, "{from} {to}");
     }
     // Anyone can pick up an extension that has no group.
-    takes_up(&mut world, "1003", "*81004");
+    pick_up(&mut world, "1003", "*81004");
 }
 
 #[test]
-fn only_the_first_gets_a_call_that_two_pick_up() {
+fn first_of_two_concurrent_pickups_wins() {
     let mut world = phones();
     let call = world.call("1005", "1002");
     world.advance(limits::PICKUP_AFTER_MS);
@@ -100,14 +100,14 @@ fn only_the_first_gets_a_call_that_two_pick_up() {
     });
     world.run();
     let [first, second] = arrived;
-    hear_each_other(&world, call, world.caller_leg(call), first.1);
+    assert_bridged(&world, call, world.caller_leg(call), first.1);
     assert!(!world.is_live(second.0), "the second pickup ends after a tone");
     assert_eq!(world.cdr(second.0).disposition, Disposition::Answered);
     assert_eq!(world.cdr(second.0).joined, None);
 }
 
 /// Sends an INVITE with Replaces.
-fn replaces(world: &mut World, from: &str, other: (CallId, LegId)) -> Reply {
+fn invite_replacing(world: &mut World, from: &str, other: (CallId, LegId)) -> Reply {
     let (call, leg) = other;
     let reply = world.invite(3, from, "1004", Some(OtherLeg { call, leg }));
     world.run();
@@ -115,245 +115,245 @@ fn replaces(world: &mut World, from: &str, other: (CallId, LegId)) -> Reply {
 }
 
 #[test]
-fn talk_goes_on_at_another_phone_of_the_same_party() {
+fn replaces_moves_a_call_to_the_same_partys_other_phone() {
     for is_caller in [true, false] {
         let mut world = phones();
-        let (call, caller, called) = talk(&mut world, "1001", "1002");
-        let (own, other, from) = if is_caller { (caller, called, "1001") } else { (called, caller, "1002") };
-        assert_eq!(replaces(&mut world, "1003", (call, own)), Reply::CallRefused(Cause::FORBIDDEN));
-        let Reply::Call { leg, .. } = replaces(&mut world, from, (call, own)) else {
+        let (call, caller, callee) = establish_call(&mut world, "1001", "1002");
+        let (replaced, other, from) = if is_caller { (caller, callee, "1001") } else { (callee, caller, "1002") };
+        assert_eq!(invite_replacing(&mut world, "1003", (call, replaced)), Reply::CallRefused(Cause::FORBIDDEN));
+        let Reply::Call { leg, .. } = invite_replacing(&mut world, from, (call, replaced)) else {
             panic!("{from} may replace its own leg");
         };
-        hear_each_other(&world, call, leg, other);
-        assert!(world.row(call).leg(own).is_some_and(|leg| !leg.is_live()));
+        assert_bridged(&world, call, leg, other);
+        assert!(world.row(call).leg(replaced).is_some_and(|leg| !leg.is_live()));
         world.advance(5_000);
-        hangs_up(&mut world, call, leg);
+        hang_up(&mut world, call, leg);
         let cdr = world.cdr(call);
         assert_eq!((cdr.talk_ms, cdr.transfers.len()), (15_000, 0));
     }
 }
 
 #[test]
-fn lamp_key_picks_up_the_leg_that_it_names() {
+fn blf_pickup_replaces_the_named_leg() {
     let mut world = phones();
     let call = world.call("1005", "1002");
-    let (caller, rung) = (world.caller_leg(call), world.far_leg(call));
+    let (caller, ringing) = (world.caller_leg(call), world.far_leg(call));
     world.advance(limits::PICKUP_AFTER_MS);
-    let refused = replaces(&mut world, "1006", (call, rung));
+    let refused = invite_replacing(&mut world, "1006", (call, ringing));
     assert_eq!(refused, Reply::CallRefused(Cause::FORBIDDEN));
-    let Reply::Call { leg, .. } = replaces(&mut world, "1003", (call, rung)) else {
+    let Reply::Call { leg, .. } = invite_replacing(&mut world, "1003", (call, ringing)) else {
         panic!("1003 is in the same group");
     };
-    hear_each_other(&world, call, caller, leg);
-    let gone = replaces(&mut world, "1003", (call, LegId(3)));
+    assert_bridged(&world, call, caller, leg);
+    let gone = invite_replacing(&mut world, "1003", (call, LegId(3)));
     assert_eq!(gone, Reply::CallRefused(Cause::from_status(481)));
 }
 
 #[test]
-fn call_rings_for_a_second_before_others_pick_it_up() {
+fn pickup_requires_a_minimum_ring_time() {
     let mut world = phones();
     let call = world.call("1005", "1002");
-    let (caller, rung) = (world.caller_leg(call), world.far_leg(call));
+    let (caller, ringing) = (world.caller_leg(call), world.far_leg(call));
     world.advance(limits::PICKUP_AFTER_MS - 1);
-    let refused = Reply::CallRefused(Cause::NOTHING_THERE);
+    let refused = Reply::CallRefused(Cause::NO_CALL_TO_PICK_UP);
     assert_eq!(world.invite_at(2, "1003", "*8"), refused);
     assert_eq!(world.invite_at(2, "1003", "*81002"), refused);
-    assert_eq!(replaces(&mut world, "1003", (call, rung)), refused);
+    assert_eq!(invite_replacing(&mut world, "1003", (call, ringing)), refused);
     world.advance(1);
-    let picker = takes_up(&mut world, "1003", "*8");
-    hear_each_other(&world, call, caller, picker);
+    let picker = pick_up(&mut world, "1003", "*8");
+    assert_bridged(&world, call, caller, picker);
 }
 
 #[test]
-fn parked_party_hears_music_until_somebody_dials_the_place() {
+fn parked_call_plays_music_until_retrieved() {
     let mut world = phones();
-    let (call, caller, called) = talk(&mut world, "1005", "1002");
-    refer(&mut world, call, called, "701");
-    assert_eq!(world.word(call), "parked");
-    assert_eq!(told(&world, call, called), Some(200));
-    assert!(matches!(hears(&world, call, caller), Audio::Music(_)));
+    let (call, caller, callee) = establish_call(&mut world, "1005", "1002");
+    refer(&mut world, call, callee, "701");
+    assert_eq!(world.call_state(call), "parked");
+    assert_eq!(transfer_status(&world, call, callee), Some(200));
+    assert!(matches!(leg_audio(&world, call, caller), Audio::Music(_)));
     world.advance(60_000);
     // The call stays parked across failover.
     let owner = world.row(call).owner;
     world.node_down(owner.0, 1);
     world.run();
-    assert!(matches!(hears(&world, call, caller), Audio::Music(_)));
+    assert!(matches!(leg_audio(&world, call, caller), Audio::Music(_)));
     let other = world.invite_at(2, "1006", "702");
-    assert_eq!(other, Reply::CallRefused(Cause::NOTHING_THERE));
-    let taker = takes_up(&mut world, "1006", "701");
-    hear_each_other(&world, call, caller, taker);
+    assert_eq!(other, Reply::CallRefused(Cause::NO_CALL_TO_PICK_UP));
+    let retriever = pick_up(&mut world, "1006", "701");
+    assert_bridged(&world, call, caller, retriever);
     world.advance(5_000);
-    hangs_up(&mut world, call, taker);
-    let passed = [("1002".to_string(), "701".to_string(), 200)];
-    assert_eq!(transfers(&world, call), passed);
+    hang_up(&mut world, call, retriever);
+    let expected = [("1002".to_string(), "701".to_string(), 200)];
+    assert_eq!(transfers(&world, call), expected);
     assert_eq!(world.cdr(call).talk_ms, 15_000);
 }
 
 #[test]
-fn phone_that_dials_the_place_first_parks_its_party() {
-    for (at, presses) in [(1, true), (2, true), (1, false)] {
+fn attended_transfer_to_a_slot_parks_the_call() {
+    for (at, completes) in [(1, true), (2, true), (1, false)] {
         let mut world = phones();
-        let (call, caller, called) = talk(&mut world, "1005", "1002");
-        world.observe(call, vec![held(called, true)]);
-        let Reply::Call { call: asking, leg } = world.invite_at(at, "1002", "701") else {
+        let (call, caller, callee) = establish_call(&mut world, "1005", "1002");
+        world.observe(call, vec![held(callee, true)]);
+        let Reply::Call { call: consult, leg } = world.invite_at(at, "1002", "701") else {
             panic!("the slot is free");
         };
         world.run();
-        assert!(matches!(hears(&world, asking, leg), Audio::Music(_)));
-        if !presses {
+        assert!(matches!(leg_audio(&world, consult, leg), Audio::Music(_)));
+        if !completes {
             world.advance(limits::TRANSFER_RING_MS);
             world.run();
-            assert_eq!(world.cdr(asking).disposition, Disposition::NoAnswer);
-            assert_eq!(world.word(call), "held");
+            assert_eq!(world.cdr(consult).disposition, Disposition::NoAnswer);
+            assert_eq!(world.call_state(call), "held");
             continue;
         }
-        connect(&mut world, (call, called), (asking, leg));
-        assert_eq!(world.word(call), "parked");
-        assert_eq!(told(&world, call, called), Some(200));
-        let taker = takes_up(&mut world, "1006", "701");
-        hear_each_other(&world, call, caller, taker);
+        attended_transfer(&mut world, (call, callee), (consult, leg));
+        assert_eq!(world.call_state(call), "parked");
+        assert_eq!(transfer_status(&world, call, callee), Some(200));
+        let retriever = pick_up(&mut world, "1006", "701");
+        assert_bridged(&world, call, caller, retriever);
     }
 }
 
 #[test]
-fn parked_party_comes_back_again_and_again() {
+fn parked_call_recalls_the_parker_repeatedly() {
     let mut world = phones();
-    let (call, caller, called) = talk(&mut world, "1005", "1002");
-    refer(&mut world, call, called, "701");
-    hangs_up(&mut world, call, called);
+    let (call, caller, callee) = establish_call(&mut world, "1005", "1002");
+    refer(&mut world, call, callee, "701");
+    hang_up(&mut world, call, callee);
     for _ in 0..3 {
         world.advance(ParkSpec::default().return_ms);
-        assert_eq!(world.word(call), "transferring");
+        assert_eq!(world.call_state(call), "transferring");
         world.leg_at(call, "sip:1002@desk");
         world.advance(limits::TRANSFER_RING_MS);
-        assert_eq!(world.word(call), "parked");
+        assert_eq!(world.call_state(call), "parked");
     }
     // The call can still be retrieved from its slot during the recall.
     world.advance(ParkSpec::default().return_ms);
-    let rung = world.leg_at(call, "sip:1002@desk");
-    let taker = takes_up(&mut world, "1003", "701");
-    hear_each_other(&world, call, caller, taker);
-    assert!(world.row(call).leg(rung).is_some_and(|leg| !leg.is_live()));
-    hangs_up(&mut world, call, caller);
+    let ringing = world.leg_at(call, "sip:1002@desk");
+    let retriever = pick_up(&mut world, "1003", "701");
+    assert_bridged(&world, call, caller, retriever);
+    assert!(world.row(call).leg(ringing).is_some_and(|leg| !leg.is_live()));
+    hang_up(&mut world, call, caller);
     assert_eq!(transfers(&world, call)[0].2, 200);
 }
 
 #[test]
-fn parked_caller_of_a_queue_waits_there_again() {
+fn parked_queue_caller_is_requeued_after_a_failed_recall() {
     let mut world = phones();
     world.sign_in("amy");
     let call = world.call("anonymous", "4008");
     world.agent_answers(call);
     let amy = world.far_leg(call);
     refer(&mut world, call, amy, "701");
-    hangs_up(&mut world, call, amy);
+    hang_up(&mut world, call, amy);
     assert_eq!(world.agent("amy"), AgentState::WrapUp);
     world.advance(ParkSpec::default().return_ms + limits::TRANSFER_RING_MS);
     assert_eq!(world.offered_to(call).as_deref(), Some("amy"));
 }
 
 #[test]
-fn taken_place_is_told_and_the_talk_goes_on() {
+fn parking_in_an_occupied_slot_fails_and_keeps_the_call() {
     let mut world = phones();
-    let (first, _, asks) = talk(&mut world, "1005", "1002");
-    refer(&mut world, first, asks, "701");
-    let (call, caller, called) = talk(&mut world, "1006", "1003");
-    refer(&mut world, call, called, "701");
-    assert_eq!(told(&world, call, called), Some(486));
-    hear_each_other(&world, call, caller, called);
+    let (first, _, parker) = establish_call(&mut world, "1005", "1002");
+    refer(&mut world, first, parker, "701");
+    let (call, caller, callee) = establish_call(&mut world, "1006", "1003");
+    refer(&mut world, call, callee, "701");
+    assert_eq!(transfer_status(&world, call, callee), Some(486));
+    assert_bridged(&world, call, caller, callee);
 }
 
 #[test]
-fn party_refused_at_a_taken_place_is_not_parked_later() {
+fn call_refused_at_an_occupied_slot_is_not_parked_later() {
     let mut world = phones();
-    let (first, _, asks) = talk(&mut world, "1005", "1002");
-    refer(&mut world, first, asks, "701");
-    let (call, _, called) = talk(&mut world, "1006", "1003");
-    refer(&mut world, call, called, "701");
-    hangs_up(&mut world, call, called);
-    assert_eq!(world.word(call), "transferring");
+    let (first, _, parker) = establish_call(&mut world, "1005", "1002");
+    refer(&mut world, first, parker, "701");
+    let (call, _, callee) = establish_call(&mut world, "1006", "1003");
+    refer(&mut world, call, callee, "701");
+    hang_up(&mut world, call, callee);
+    assert_eq!(world.call_state(call), "transferring");
     world.advance(limits::TRANSFER_RING_MS);
     assert!(!world.is_live(call), "the recall was not answered");
-    assert_eq!(world.word(first), "parked");
+    assert_eq!(world.call_state(first), "parked");
 }
 
 #[test]
-fn one_party_cannot_take_all_parking_places() {
-    let mut site = office();
-    for place in 703..=706 {
-        site.parking.insert(place.to_string(), ParkSpec::default());
+fn one_party_cannot_fill_all_parking_slots() {
+    let mut site = pickup_site();
+    for slot in 703..=706 {
+        site.parking.insert(slot.to_string(), ParkSpec::default());
     }
     let mut world = World::with_site(site);
     for extension in ["1002", "1003", "1005"] {
         world.register(extension, "desk", 3_600);
     }
-    for place in ["701", "702", "703", "704"] {
-        let (call, _, called) = talk(&mut world, "1005", "1002");
-        refer(&mut world, call, called, place);
-        assert_eq!(told(&world, call, called), Some(200), "{place}");
+    for slot in ["701", "702", "703", "704"] {
+        let (call, _, callee) = establish_call(&mut world, "1005", "1002");
+        refer(&mut world, call, callee, slot);
+        assert_eq!(transfer_status(&world, call, callee), Some(200), "{slot}");
     }
-    let (call, caller, called) = talk(&mut world, "1005", "1002");
-    refer(&mut world, call, called, "705");
-    assert_eq!(told(&world, call, called), Some(486));
-    hear_each_other(&world, call, caller, called);
-    let words = "the party that passes it on has too many others parked";
-    let refused = Rejection::Conflict(format!("705 does not take {call}: {words}"));
-    assert_eq!(refusal(&park(&mut world, call, None)), &refused);
+    let (call, caller, callee) = establish_call(&mut world, "1005", "1002");
+    refer(&mut world, call, callee, "705");
+    assert_eq!(transfer_status(&world, call, callee), Some(486));
+    assert_bridged(&world, call, caller, callee);
+    let reason = "the party that passes it on has too many others parked";
+    let refused = Rejection::Conflict(format!("705 does not take {call}: {reason}"));
+    assert_eq!(expect_rejection(&park(&mut world, call, None)), &refused);
     // Other parties can still park, and retrieving a call frees quota.
-    let (other, _, asks) = talk(&mut world, "1005", "1003");
-    refer(&mut world, other, asks, "706");
-    assert_eq!(told(&world, other, asks), Some(200));
-    takes_up(&mut world, "1003", "701");
-    refer(&mut world, call, called, "705");
-    assert_eq!(told(&world, call, called), Some(200));
+    let (other, _, parker) = establish_call(&mut world, "1005", "1003");
+    refer(&mut world, other, parker, "706");
+    assert_eq!(transfer_status(&world, other, parker), Some(200));
+    pick_up(&mut world, "1003", "701");
+    refer(&mut world, call, callee, "705");
+    assert_eq!(transfer_status(&world, call, callee), Some(200));
 }
 
-fn park(world: &mut World, call: CallId, place: Option<&str>) -> Reply {
-    world.act(Action::Park { call, place: place.map(ToString::to_string), by: None })
+fn park(world: &mut World, call: CallId, slot: Option<&str>) -> Reply {
+    world.act(Action::Park { call, slot: slot.map(ToString::to_string), by: None })
 }
 
 #[test]
-fn command_parks_at_the_first_free_place() {
+fn park_action_uses_the_first_free_slot() {
     let mut world = phones();
-    let talks: Vec<_> = [("1005", "1001"), ("1006", "1002"), ("1004", "1003")]
+    let calls: Vec<_> = [("1005", "1001"), ("1006", "1002"), ("1004", "1003")]
         .into_iter()
-        .map(|(from, to)| talk(&mut world, from, to))
+        .map(|(from, to)| establish_call(&mut world, from, to))
         .collect();
-    for ((call, _, called), place) in talks.iter().zip(["701", "702"]) {
+    for ((call, _, callee), slot) in calls.iter().zip(["701", "702"]) {
         assert_eq!(park(&mut world, *call, None), Reply::Done);
-        let at = world.row(*call).parked_slot().map(ToString::to_string);
-        assert_eq!(at.as_deref(), Some(place));
+        let parked_slot = world.row(*call).parked_slot().map(ToString::to_string);
+        assert_eq!(parked_slot.as_deref(), Some(slot));
         // The phone sent no REFER, so it is released immediately and gets no transfer status.
         world.advance(1);
-        assert!(world.row(*call).leg(*called).is_some_and(|leg| !leg.is_live()));
-        assert_eq!(told(&world, *call, *called), None);
+        assert!(world.row(*call).leg(*callee).is_some_and(|leg| !leg.is_live()));
+        assert_eq!(transfer_status(&world, *call, *callee), None);
     }
-    let (call, caller, called) = talks[2];
+    let (call, caller, callee) = calls[2];
     let full = Rejection::Conflict("all 2 parking places are taken".to_string());
-    assert_eq!(refusal(&park(&mut world, call, None)), &full);
-    let taken = format!("701 does not take {call}: another call is parked there");
+    assert_eq!(expect_rejection(&park(&mut world, call, None)), &full);
+    let occupied = format!("701 does not take {call}: another call is parked there");
     let reply = park(&mut world, call, Some("701"));
-    assert_eq!(refusal(&reply), &Rejection::Conflict(taken));
+    assert_eq!(expect_rejection(&reply), &Rejection::Conflict(occupied));
     let unknown = Rejection::NotFound("parking place 799".to_string());
-    assert_eq!(refusal(&park(&mut world, call, Some("799"))), &unknown);
+    assert_eq!(expect_rejection(&park(&mut world, call, Some("799"))), &unknown);
     world.run();
-    hear_each_other(&world, call, caller, called);
+    assert_bridged(&world, call, caller, callee);
 }
 
 #[test]
-fn command_passes_a_party_on() {
-    for (by, stays) in [(None, "1005"), (Some("1005"), "1002")] {
+fn transfer_action_transfers_either_party() {
+    for (by, transferee) in [(None, "1005"), (Some("1005"), "1002")] {
         let mut world = phones();
-        let (call, caller, called) = talk(&mut world, "1005", "1002");
+        let (call, caller, callee) = establish_call(&mut world, "1005", "1002");
         let transfer = |to: &str| Action::Transfer { call, to: to.to_string(), by: by.map(Extension::from) };
-        let nobody = world.act(transfer("1999"));
-        assert!(matches!(nobody, Reply::Refused(Rejection::Conflict(_))), "{nobody:?}");
+        let unknown = world.act(transfer("1999"));
+        assert!(matches!(unknown, Reply::Refused(Rejection::Conflict(_))), "{unknown:?}");
         assert_eq!(world.act(transfer("1003")), Reply::Done);
         world.run();
         let third = world.leg_at(call, "sip:1003@desk");
-        world.answers(call, third);
-        let stays = if stays == "1005" { caller } else { called };
-        hear_each_other(&world, call, stays, third);
+        world.answer_leg(call, third);
+        let transferee = if transferee == "1005" { caller } else { callee };
+        assert_bridged(&world, call, transferee, third);
         world.advance(1);
         let live = world.row(call).legs.iter().filter(|leg| leg.is_live()).count();
         assert_eq!(live, 2);
@@ -365,39 +365,39 @@ fn command_passes_a_party_on() {
 }
 
 #[test]
-fn command_passes_on_to_every_kind_of_number() {
-    for (to, word) in [("1003", "transferring"), ("05550", "transferring"), ("4009", "queued"), ("701", "parked")] {
+fn transfer_action_reaches_every_kind_of_destination() {
+    for (to, expected_state) in [("1003", "transferring"), ("05550", "transferring"), ("4009", "queued"), ("701", "parked")] {
         let mut world = phones();
-        let (call, caller, _) = talk(&mut world, "1005", "1002");
+        let (call, caller, _) = establish_call(&mut world, "1005", "1002");
         let transfer = Action::Transfer { call, to: to.to_string(), by: None };
         assert_eq!(world.act(transfer), Reply::Done, "{to}");
         world.run();
-        assert_eq!(world.word(call), word, "{to}");
-        let hears = hears(&world, call, caller);
-        assert!(matches!(hears, Audio::Music(_)), "{to}: {hears:?}");
+        assert_eq!(world.call_state(call), expected_state, "{to}");
+        let audio = leg_audio(&world, call, caller);
+        assert!(matches!(audio, Audio::Music(_)), "{to}: {audio:?}");
     }
 }
 
 #[test]
-fn phone_that_picks_up_and_hangs_up_at_once_ends_the_call() {
+fn immediate_hangup_after_pickup_ends_the_call() {
     let mut world = phones();
     let call = world.call("1005", "1002");
     world.advance(limits::PICKUP_AFTER_MS);
-    let Reply::Call { call: own, leg } = world.invite_at(2, "1003", "*8") else {
+    let Reply::Call { call: pickup_call, leg } = world.invite_at(2, "1003", "*8") else {
         panic!("a call is ringing");
     };
-    world.observe(own, vec![answered(leg), ended(leg, Cause::NORMAL)]);
+    world.observe(pickup_call, vec![answered(leg), ended(leg, Cause::NORMAL)]);
     world.run();
     assert!(!world.is_live(call));
-    assert!(!world.is_live(own));
+    assert!(!world.is_live(pickup_call));
 }
 
 #[test]
-fn nobody_picks_up_the_own_call() {
+fn caller_cannot_pick_up_their_own_call() {
     let mut world = phones();
     let call = world.call("1003", "1002");
     let leg = world.far_leg(call);
     let reply = world.invite(2, "1003", "1002", Some(OtherLeg { call, leg }));
     assert!(matches!(reply, Reply::CallRefused(Cause::FORBIDDEN)));
-    assert_eq!(world.word(call), "ringing");
+    assert_eq!(world.call_state(call), "ringing");
 }

@@ -8,18 +8,18 @@ use strowger_model::limits;
 use strowger_model::pbx::registration::{ContactRequest, Register};
 use strowger_model::ports::{FEATURE_LEVEL, RowsRead, Table};
 
-use crate::harness::{World, flow, refusal, tenant};
+use crate::harness::{World, flow, expect_rejection, tenant};
 
 fn bindings(reply: &Reply) -> Vec<(String, u64)> {
     match reply {
         Reply::Registered { now, bindings } => {
-            bindings.iter().map(|one| (one.contact.clone(), one.expires_at.since(*now) / 1_000)).collect()
+            bindings.iter().map(|binding| (binding.contact.clone(), binding.expires_at.since(*now) / 1_000)).collect()
         }
         other => panic!("not registered: {other:?}"),
     }
 }
 
-fn wish(cseq: u32, contacts: Vec<ContactRequest>) -> Register {
+fn register_request(cseq: u32, contacts: Vec<ContactRequest>) -> Register {
     Register {
         tenant: tenant(),
         extension: Extension::from("1001"),
@@ -32,7 +32,7 @@ fn wish(cseq: u32, contacts: Vec<ContactRequest>) -> Register {
 }
 
 #[test]
-fn contacts_come_refresh_and_run_out_one_by_one() {
+fn contacts_refresh_and_expire_independently() {
     let mut world = World::new();
     world.register("1001", "desk", 60);
     let both = world.register("1001", "mobile", 120);
@@ -42,15 +42,15 @@ fn contacts_come_refresh_and_run_out_one_by_one() {
     world.advance(50_000);
     world.register("1001", "desk", 60);
     world.advance(70_000);
-    let asked = world.propose(Command::Register(wish(1, Vec::new())));
-    assert_eq!(bindings(&asked), [], "both have expired after 120 s");
+    let query = world.propose(Command::Register(register_request(1, Vec::new())));
+    assert_eq!(bindings(&query), [], "both have expired after 120 s");
     assert!(world.state(|state| state.registrations.is_empty()));
     let expired = world.events().into_iter().filter(|event| event.kind == "phone.expired");
     assert_eq!(expired.count(), 1, "the extension became unreachable once");
 }
 
 #[test]
-fn a_refresh_before_the_end_keeps_the_binding() {
+fn refresh_before_expiry_keeps_the_binding() {
     let mut world = World::new();
     world.register("1001", "desk", 60);
     for _ in 0..20 {
@@ -64,7 +64,7 @@ fn a_refresh_before_the_end_keeps_the_binding() {
 }
 
 #[test]
-fn a_binding_past_its_end_is_not_rung_even_before_the_tick() {
+fn expired_binding_is_not_rung_even_before_the_tick() {
     let mut world = World::new();
     world.register("1001", "desk", 60);
     world.register("1002", "desk", 3_600);
@@ -85,7 +85,7 @@ fn invalid_registrations_are_refused() {
     let mut world = World::new();
     for unknown in ["9999", "1090"] {
         let reply = world.register(unknown, "desk", 60);
-        assert!(matches!(refusal(&reply), Rejection::NotFound(_)), "{unknown}");
+        assert!(matches!(expect_rejection(&reply), Rejection::NotFound(_)), "{unknown}");
     }
     let contact = |n: usize| ContactRequest {
         contact: format!("sip:{n}@desk"),
@@ -94,62 +94,62 @@ fn invalid_registrations_are_refused() {
         ..ContactRequest::default()
     };
     let many = (0..=limits::BINDINGS_PER_EXTENSION).map(contact).collect();
-    let reply = world.propose(Command::Register(wish(5, many)));
-    assert_eq!(refusal(&reply), &Rejection::TooManyContacts);
-    world.propose(Command::Register(wish(5, vec![contact(1)])));
-    let late = world.propose(Command::Register(wish(4, vec![contact(1)])));
-    assert_eq!(refusal(&late), &Rejection::OutOfOrder);
-    let again = world.propose(Command::Register(wish(5, vec![contact(1)])));
-    assert_eq!(bindings(&again).len(), 1, "a retransmission is answered");
+    let reply = world.propose(Command::Register(register_request(5, many)));
+    assert_eq!(expect_rejection(&reply), &Rejection::TooManyContacts);
+    world.propose(Command::Register(register_request(5, vec![contact(1)])));
+    let late = world.propose(Command::Register(register_request(4, vec![contact(1)])));
+    assert_eq!(expect_rejection(&late), &Rejection::OutOfOrder);
+    let retransmitted = world.propose(Command::Register(register_request(5, vec![contact(1)])));
+    assert_eq!(bindings(&retransmitted).len(), 1, "a retransmission is answered");
 }
 
 #[test]
-fn removing_all_leaves_nothing_and_a_long_wish_is_shortened() {
+fn expiry_is_capped_and_wildcard_removes_all_bindings() {
     let mut world = World::new();
     let long = world.register("1001", "desk", 1_000_000);
-    let most = u64::from(limits::REGISTRATION_S_MAX);
-    assert_eq!(bindings(&long), [("sip:1001@desk".to_string(), most)]);
-    let mut all = wish(900, Vec::new());
+    let max = u64::from(limits::REGISTRATION_S_MAX);
+    assert_eq!(bindings(&long), [("sip:1001@desk".to_string(), max)]);
+    let mut all = register_request(900, Vec::new());
     all.remove_all = true;
     let none = world.propose(Command::Register(all));
     assert_eq!(bindings(&none), []);
     let kinds: Vec<String> = world.events().into_iter().map(|event| event.kind).collect();
-    let phone: Vec<&String> = kinds.iter().filter(|kind| kind.starts_with("phone.")).collect();
-    assert_eq!(phone, ["phone.registered", "phone.left"]);
+    let phone_events: Vec<&String> = kinds.iter().filter(|kind| kind.starts_with("phone.")).collect();
+    assert_eq!(phone_events, ["phone.registered", "phone.left"]);
 }
 
 #[test]
-fn a_restart_of_a_phone_replaces_its_binding_by_instance() {
+fn rebooted_phone_replaces_its_binding_by_instance_id() {
     let mut world = World::new();
-    let at = |contact: &str| ContactRequest {
+    let contact_at = |contact: &str| ContactRequest {
         contact: contact.to_string(),
         expires_s: 60,
         q: 500,
         instance: Some(("urn:uuid:1".to_string(), 1)),
         ..ContactRequest::default()
     };
-    world.propose(Command::Register(wish(1, vec![at("sip:a@desk:1")])));
-    let moved = world.propose(Command::Register(wish(2, vec![at("sip:a@desk:2")])));
+    world.propose(Command::Register(register_request(1, vec![contact_at("sip:a@desk:1")])));
+    let moved = world.propose(Command::Register(register_request(2, vec![contact_at("sip:a@desk:2")])));
     assert_eq!(bindings(&moved), [("sip:a@desk:2".to_string(), 60)]);
 }
 
 #[test]
-fn a_phone_that_has_forgotten_its_instance_is_still_one_phone() {
+fn new_instance_id_on_the_same_flow_replaces_the_binding() {
     let mut world = World::new();
-    let with = |instance: &str| ContactRequest {
+    let with_instance = |instance: &str| ContactRequest {
         contact: "sip:a@192.168.1.2".to_string(),
         expires_s: 60,
         q: 500,
         instance: Some((instance.to_string(), 1)),
         ..ContactRequest::default()
     };
-    world.propose(Command::Register(wish(1, vec![with("urn:uuid:1")])));
-    let mut reset = wish(1, vec![with("urn:uuid:2")]);
+    world.propose(Command::Register(register_request(1, vec![with_instance("urn:uuid:1")])));
+    let mut reset = register_request(1, vec![with_instance("urn:uuid:2")]);
     reset.call_id = "after the reset".to_string();
-    let known = world.propose(Command::Register(reset.clone()));
-    assert_eq!(bindings(&known).len(), 1);
+    let replaced = world.propose(Command::Register(reset.clone()));
+    assert_eq!(bindings(&replaced).len(), 1);
     // The same private address behind another NAT.
-    reset.contacts = vec![with("urn:uuid:3")];
+    reset.contacts = vec![with_instance("urn:uuid:3")];
     reset.flow.remote = "203.0.113.9:5060".parse().expect("an address");
     let both = world.propose(Command::Register(reset));
     assert_eq!(bindings(&both).len(), 2);
@@ -158,7 +158,7 @@ fn a_phone_that_has_forgotten_its_instance_is_still_one_phone() {
 #[test]
 fn phones_behind_one_proxy_do_not_displace_each_other() {
     let mut world = World::new();
-    let register = |cseq: u32, instance: (&str, u32), home: &str| {
+    let register = |cseq: u32, instance: (&str, u32), proxy_user: &str| {
         let contact = ContactRequest {
             contact: "sip:a@192.168.1.2".to_string(),
             expires_s: 60,
@@ -166,9 +166,9 @@ fn phones_behind_one_proxy_do_not_displace_each_other() {
             instance: Some((instance.0.to_string(), instance.1)),
             ..ContactRequest::default()
         };
-        let mut register = wish(cseq, vec![contact]);
-        register.call_id = home.to_string();
-        register.flow.path = vec![format!("<sip:{home}@192.0.2.5;lr>")];
+        let mut register = register_request(cseq, vec![contact]);
+        register.call_id = proxy_user.to_string();
+        register.flow.path = vec![format!("<sip:{proxy_user}@192.0.2.5;lr>")];
         Command::Register(register)
     };
     world.propose(register(1, ("urn:uuid:1", 1), "one"));
@@ -180,16 +180,16 @@ fn phones_behind_one_proxy_do_not_displace_each_other() {
 }
 
 #[test]
-fn the_preferred_contact_is_rung_first() {
+fn highest_q_contact_is_rung_first() {
     let mut world = World::new();
-    let at = |contact: &str, q: u16| ContactRequest {
+    let contact_at = |contact: &str, q: u16| ContactRequest {
         contact: contact.to_string(),
         expires_s: 60,
         q,
         ..ContactRequest::default()
     };
-    let contacts = vec![at("sip:low@desk", 100), at("sip:high@desk", 900)];
-    world.propose(Command::Register(wish(1, contacts)));
+    let contacts = vec![contact_at("sip:low@desk", 100), contact_at("sip:high@desk", 900)];
+    world.propose(Command::Register(register_request(1, contacts)));
     let call = world.call("1002", "1001");
     let uris: Vec<String> =
         world.row(call).legs.iter().filter_map(|leg| leg.target.as_ref().map(|to| to.uri.clone())).collect();
@@ -197,13 +197,13 @@ fn the_preferred_contact_is_rung_first() {
 }
 
 #[test]
-fn one_deadline_stands_however_often_a_phone_refreshes() {
+fn refreshes_do_not_accumulate_deadlines() {
     let mut world = World::new();
     let deadlines = |world: &World| {
-        let rows = world.copy.rows.scan(Table::Timer, &[], None, usize::MAX);
+        let rows = world.replica.rows.scan(Table::Timer, &[], None, usize::MAX);
         rows.len()
     };
-    world.propose(Command::Raise { level: FEATURE_LEVEL });
+    world.propose(Command::RaiseLevel { level: FEATURE_LEVEL });
     let before = deadlines(&world);
     for _ in 0..200 {
         world.register("1001", "desk", 3_600);
@@ -224,7 +224,7 @@ fn one_deadline_stands_however_often_a_phone_refreshes() {
 }
 
 #[test]
-fn eleventh_contact_takes_the_place_of_one_that_does_not_answer() {
+fn full_extension_evicts_an_unresponsive_contact_first() {
     let mut world = World::new();
     for phone in 1..=limits::BINDINGS_PER_EXTENSION {
         world.register("1001", &format!("phone{phone}"), 3_600);
@@ -232,8 +232,8 @@ fn eleventh_contact_takes_the_place_of_one_that_does_not_answer() {
     }
     let call = world.call("1002", "1001");
     let silent = world.leg_at(call, "sip:1001@phone7");
-    world.ends(call, silent, Cause::SILENCE);
-    world.leaves(call);
+    world.end_leg(call, silent, Cause::NO_RESPONSE);
+    world.caller_hangs_up(call);
     let contacts = |world: &mut World, name: &str| {
         let reply = world.register("1001", name, 3_600);
         let contacts = bindings(&reply).into_iter().map(|(contact, _)| contact);
@@ -245,7 +245,7 @@ fn eleventh_contact_takes_the_place_of_one_that_does_not_answer() {
     assert!(!after.contains(&"sip:1001@phone7".to_string()), "{after:?}");
     let after = contacts(&mut world, "phone12");
     assert!(!after.contains(&"sip:1001@phone1".to_string()), "{after:?}");
-    let told = world.events();
-    let told = told.iter().filter(|event| event.kind == "phone.displaced");
-    assert_eq!(told.count(), 1, "once, not for each contact");
+    let events = world.events();
+    let events = events.iter().filter(|event| event.kind == "phone.displaced");
+    assert_eq!(events.count(), 1, "once, not for each contact");
 }

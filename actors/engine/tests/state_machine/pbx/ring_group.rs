@@ -8,10 +8,10 @@ use strowger_model::pbx::forwarding::{ForwardChange, ForwardRequest, ForwardWhen
 use strowger_model::pbx::phone::PhoneName;
 use strowger_model::site::{NumberSpec, RingGroupSpec, RingOrder, Site, Target, find_group_loop};
 
-use crate::harness::{Phone, World, forwards, site, tenant};
+use crate::harness::{Phone, World, redirected, site, tenant};
 
 /// The group `office` at 600: 1002, 1003, 1004.
-fn group(ring: RingOrder, otherwise: Option<Target>) -> Site {
+fn site_with_group(ring: RingOrder, otherwise: Option<Target>) -> Site {
     let mut site = site();
     let members = ["1002", "1003", "1004"].map(Extension::from);
     let spec =
@@ -38,7 +38,7 @@ fn phones(site: Site) -> World {
     world
 }
 
-fn rings(world: &World, call: CallId) -> Vec<String> {
+fn ringing_extensions(world: &World, call: CallId) -> Vec<String> {
     let row = world.row(call);
     let legs = row.legs.iter().skip(1).filter(|leg| leg.is_live());
     let names = legs.filter_map(|leg| match &leg.role {
@@ -54,20 +54,20 @@ fn extension(number: &str) -> Option<Target> {
 
 #[test]
 fn all_members_ring_and_the_first_answer_wins() {
-    let mut world = phones(group(RingOrder::All, None));
+    let mut world = phones(site_with_group(RingOrder::All, None));
     let call = world.call("+4930555", "600");
-    assert_eq!(rings(&world, call), ["1002", "1003", "1004"]);
+    assert_eq!(ringing_extensions(&world, call), ["1002", "1003", "1004"]);
     let leg = world.leg_at(call, "sip:1003@desk");
-    world.answers(call, leg);
-    assert_eq!(world.word(call), "bridged");
-    assert_eq!(rings(&world, call), ["1003"]);
-    world.leaves(call);
+    world.answer_leg(call, leg);
+    assert_eq!(world.call_state(call), "bridged");
+    assert_eq!(ringing_extensions(&world, call), ["1003"]);
+    world.caller_hangs_up(call);
     assert_eq!(world.cdr(call).disposition, Disposition::Answered);
 }
 
 #[test]
-fn phone_that_may_be_off_rings_beside_the_next_one() {
-    let mut site = group(RingOrder::InTurn, None);
+fn unresponsive_phone_rings_together_with_the_next_member() {
+    let mut site = site_with_group(RingOrder::Sequential, None);
     for spec in site.extensions.values_mut() {
         spec.qualify_s = None;
     }
@@ -75,53 +75,53 @@ fn phone_that_may_be_off_rings_beside_the_next_one() {
     for answers_call in [true, false] {
         let call = world.call("1001", "600");
         let leg = world.leg_at(call, "sip:1002@desk");
-        world.ends(call, leg, Cause::SILENCE);
-        assert_eq!(rings(&world, call), ["1003"]);
-        world.leaves(call);
+        world.end_leg(call, leg, Cause::NO_RESPONSE);
+        assert_eq!(ringing_extensions(&world, call), ["1003"]);
+        world.caller_hangs_up(call);
 
         let call = world.call("1001", "600");
         let both = ["1002", "1003"];
-        assert_eq!(rings(&world, call), both, "the caller does not wait on the unresponsive phone alone");
+        assert_eq!(ringing_extensions(&world, call), both, "the caller does not wait on the unresponsive phone alone");
         if answers_call {
             let leg = world.leg_at(call, "sip:1002@desk");
-            world.answers(call, leg);
+            world.answer_leg(call, leg);
         } else {
-            let heard = world.propose(Command::PhoneSeen(PhoneProbeResult {
+            let reply = world.propose(Command::PhoneStatus(PhoneProbeResult {
                 tenant: tenant(),
                 phone: PhoneName::Extension(Extension::from("1002")),
                 failed: None,
                 contact: Some("sip:1002@desk".to_owned()),
             }));
-            assert_eq!(heard, Reply::Done);
+            assert_eq!(reply, Reply::Done);
         }
-        world.leaves(call);
+        world.caller_hangs_up(call);
         let call = world.call("1001", "600");
-        assert_eq!(rings(&world, call), ["1002"], "the phone is responsive again");
-        world.leaves(call);
+        assert_eq!(ringing_extensions(&world, call), ["1002"], "the phone is responsive again");
+        world.caller_hangs_up(call);
     }
 }
 
 #[test]
-fn members_ring_in_turn_until_the_call_goes_on() {
-    let mut world = phones(group(RingOrder::InTurn, extension("1005")));
+fn members_ring_in_sequence_then_the_fallback() {
+    let mut world = phones(site_with_group(RingOrder::Sequential, extension("1005")));
     let call = world.call("1001", "600");
     for member in ["1002", "1003"] {
-        assert_eq!(rings(&world, call), [member]);
+        assert_eq!(ringing_extensions(&world, call), [member]);
         world.advance(10_000);
     }
     // A rejection advances to the next target immediately.
-    assert_eq!(rings(&world, call), ["1004"]);
+    assert_eq!(ringing_extensions(&world, call), ["1004"]);
     let leg = world.leg_at(call, "sip:1004@desk");
-    world.ends(call, leg, Cause::BUSY);
-    assert_eq!(rings(&world, call), ["1005"]);
+    world.end_leg(call, leg, Cause::BUSY);
+    assert_eq!(ringing_extensions(&world, call), ["1005"]);
     let leg = world.leg_at(call, "sip:1005@desk");
-    world.answers(call, leg);
-    assert_eq!(world.word(call), "bridged");
+    world.answer_leg(call, leg);
+    assert_eq!(world.call_state(call), "bridged");
 }
 
 #[test]
-fn call_ends_when_nobody_answers_and_nothing_follows() {
-    let mut world = phones(group(RingOrder::All, None));
+fn unanswered_call_ends_without_a_fallback() {
+    let mut world = phones(site_with_group(RingOrder::All, None));
     let call = world.call("1001", "600");
     world.advance(10_000);
     let cdr = world.cdr(call);
@@ -129,31 +129,31 @@ fn call_ends_when_nobody_answers_and_nothing_follows() {
 }
 
 #[test]
-fn members_who_are_away_are_passed_over() {
-    let mut world = phones(group(RingOrder::All, None));
+fn forwarded_and_dnd_members_are_skipped() {
+    let mut world = phones(site_with_group(RingOrder::All, None));
     let forward = |when, to: &str| ForwardRequest {
         changes: vec![ForwardChange { when, to: Some(to.to_owned()) }],
         ..ForwardRequest::default()
     };
-    world.act(Action::Forward { extension: Extension::from("1002"), wish: forward(ForwardWhen::Always, "1005") });
+    world.act(Action::Forward { extension: Extension::from("1002"), request: forward(ForwardWhen::Always, "1005") });
     world.act(Action::DoNotDisturb { extension: Extension::from("1003"), on: true });
     // Forward-on-busy does not apply to group calls.
-    world.act(Action::Forward { extension: Extension::from("1004"), wish: forward(ForwardWhen::Busy, "1005") });
+    world.act(Action::Forward { extension: Extension::from("1004"), request: forward(ForwardWhen::Busy, "1005") });
     let call = world.call("1001", "600");
-    assert_eq!(rings(&world, call), ["1004"]);
+    assert_eq!(ringing_extensions(&world, call), ["1004"]);
     let leg = world.leg_at(call, "sip:1004@desk");
-    world.observe(call, vec![forwards(leg, &["1005"])]);
+    world.observe(call, vec![redirected(leg, &["1005"])]);
     world.run();
     assert_eq!(world.cdr(call).disposition, Disposition::NoAnswer);
     // The calling member is skipped, and no other is available.
-    let alone = world.invite_at(1, "1004", "600");
-    assert_eq!(alone, Reply::CallRefused(Cause::NO_ANSWER));
+    let reply = world.invite_at(1, "1004", "600");
+    assert_eq!(reply, Reply::CallRefused(Cause::NO_ANSWER));
 }
 
 #[test]
-fn a_queue_follows_the_group() {
+fn group_falls_back_to_a_queue() {
     let queue = Target::Queue(QueueName::from("support"));
-    let mut world = phones(group(RingOrder::All, Some(queue)));
+    let mut world = phones(site_with_group(RingOrder::All, Some(queue)));
     world.sign_in("amy");
     for member in ["1002", "1003", "1004"] {
         let uri = format!("sip:{member}@desk");
@@ -164,74 +164,74 @@ fn a_queue_follows_the_group() {
 }
 
 #[test]
-fn a_forward_leads_to_a_group_and_names_the_forwarder() {
-    let mut world = phones(group(RingOrder::All, None));
+fn forward_to_a_group_records_the_forwarder() {
+    let mut world = phones(site_with_group(RingOrder::All, None));
     let change = ForwardChange { when: ForwardWhen::Always, to: Some("600".to_owned()) };
-    let wish = ForwardRequest { changes: vec![change], ..ForwardRequest::default() };
+    let request = ForwardRequest { changes: vec![change], ..ForwardRequest::default() };
     let extension = Extension::from("1005");
-    assert_eq!(world.act(Action::Forward { extension, wish }), Reply::Done);
+    assert_eq!(world.act(Action::Forward { extension, request }), Reply::Done);
     let call = world.call("1001", "1005");
-    assert_eq!(rings(&world, call).len(), 3);
-    world.leaves(call);
+    assert_eq!(ringing_extensions(&world, call).len(), 3);
+    world.caller_hangs_up(call);
     let segments = world.cdr(call).segments;
-    let by = |one: &strowger_model::call::segment::Segment| one.forwarded_by == [Extension::from("1005")];
-    assert!(segments.iter().all(by), "{segments:#?}");
+    let is_forwarded = |segment: &strowger_model::call::segment::Segment| segment.forwarded_by == [Extension::from("1005")];
+    assert!(segments.iter().all(is_forwarded), "{segments:#?}");
 }
 
 #[test]
-fn the_turn_of_a_group_outlives_its_node() {
-    let mut world = phones(group(RingOrder::InTurn, None));
+fn ring_sequence_survives_failover() {
+    let mut world = phones(site_with_group(RingOrder::Sequential, None));
     let call = world.call("1001", "600");
     world.advance(10_000);
-    assert_eq!(rings(&world, call), ["1003"]);
+    assert_eq!(ringing_extensions(&world, call), ["1003"]);
     let owner = world.row(call).owner;
     world.node_down(owner.0, 1);
     world.reconcile();
-    assert_eq!(rings(&world, call), ["1003"]);
+    assert_eq!(ringing_extensions(&world, call), ["1003"]);
     world.advance(10_000);
-    assert_eq!(rings(&world, call), ["1004"]);
+    assert_eq!(ringing_extensions(&world, call), ["1004"]);
     world.advance(10_000);
     assert!(!world.is_live(call));
 }
 
 #[test]
-fn next_member_rings_when_a_phone_is_gone_with_its_node() {
-    let mut world = phones(group(RingOrder::InTurn, None));
+fn failover_skips_a_member_that_has_unregistered() {
+    let mut world = phones(site_with_group(RingOrder::Sequential, None));
     let call = world.call("1001", "600");
     world.register("1002", "desk", 0);
     let owner = world.row(call).owner;
     world.node_down(owner.0, 1);
     world.reconcile();
-    assert_eq!(rings(&world, call), ["1003"]);
+    assert_eq!(ringing_extensions(&world, call), ["1003"]);
 }
 
 #[test]
-fn a_forward_to_a_group_without_anybody_lets_the_phone_ring_on() {
-    let mut world = World::with_site(group(RingOrder::All, extension("1008")));
+fn forward_to_an_unreachable_group_keeps_the_phone_ringing() {
+    let mut world = World::with_site(site_with_group(RingOrder::All, extension("1008")));
     for extension in ["1001", "1005"] {
         world.register(extension, "desk", 3_600);
     }
     let change = ForwardChange { when: ForwardWhen::NoAnswer, to: Some("600".to_owned()) };
-    let wish = ForwardRequest { changes: vec![change], ..ForwardRequest::default() };
+    let request = ForwardRequest { changes: vec![change], ..ForwardRequest::default() };
     let extension = Extension::from("1005");
-    assert_eq!(world.act(Action::Forward { extension, wish }), Reply::Done);
+    assert_eq!(world.act(Action::Forward { extension, request }), Reply::Done);
     let call = world.call("1001", "1005");
     world.advance(limits::EXTENSION_RING_MS - 1);
-    assert_eq!(rings(&world, call), ["1005"]);
+    assert_eq!(ringing_extensions(&world, call), ["1005"]);
     world.advance(1);
     assert_eq!(world.cdr(call).disposition, Disposition::NoAnswer);
 }
 
 #[test]
-fn groups_that_lead_round_are_found() {
-    let mut site = group(RingOrder::All, None);
-    let mut lead = |from: &str, to: &str| {
+fn group_fallback_loop_is_detected() {
+    let mut site = site_with_group(RingOrder::All, None);
+    let mut link = |from: &str, to: &str| {
         let spec = RingGroupSpec { otherwise: Some(Target::Group(GroupName::from(to))), ..RingGroupSpec::default() };
         site.ring_groups.insert(GroupName::from(from), spec);
         find_group_loop(&site.ring_groups)
     };
-    assert_eq!(lead("a", "office"), None);
-    assert_eq!(lead("b", "a"), None);
-    let way = lead("a", "b").expect("a and b form a loop");
-    assert_eq!(way.len(), limits::RING_GROUPS_PER_CALL + 1);
+    assert_eq!(link("a", "office"), None);
+    assert_eq!(link("b", "a"), None);
+    let path = link("a", "b").expect("a and b form a loop");
+    assert_eq!(path.len(), limits::RING_GROUPS_PER_CALL + 1);
 }

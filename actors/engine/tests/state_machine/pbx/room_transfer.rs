@@ -5,21 +5,21 @@ use strowger_model::ids::{CallId, Extension, LegId};
 use strowger_model::limits;
 use strowger_model::site::RoomSpec;
 
-use crate::call::join::connect;
+use crate::call::join::attended_transfer;
 use crate::harness::{World, site};
-use crate::pbx::conference::all_talk;
-use crate::pbx::consult::dials;
-use crate::pbx::moderator::enters;
-use crate::pbx::transfer::{hangs_up, talk, told, transfers};
+use crate::pbx::conference::assert_all_connected;
+use crate::pbx::consult::dial_in_call;
+use crate::pbx::moderator::join_room;
+use crate::pbx::transfer::{hang_up, establish_call, transfer_status, transfers};
 
-fn office(is_moderated: bool) -> World {
+fn world_with_room(is_moderated: bool) -> World {
     let mut site = site();
     let room = RoomSpec {
         pin: Some("1234".into()),
         moderator_pin: is_moderated.then(|| "99".into()),
         wait_for_moderator: is_moderated,
         end_with_moderator: is_moderated,
-        people: 3,
+        max_participants: 3,
         ..RoomSpec::default()
     };
     site.rooms.insert("7000".into(), room);
@@ -29,7 +29,7 @@ fn office(is_moderated: bool) -> World {
 }
 
 fn enter_pin(world: &mut World, call: CallId, leg: LegId) {
-    world.observe(call, vec![Observation::PinTyped { leg, is_right: true }]);
+    world.observe(call, vec![Observation::PinEntered { leg, is_correct: true }]);
     world.run();
 }
 
@@ -43,11 +43,11 @@ fn participants(world: &World, room: CallId) -> Vec<LegId> {
 }
 
 #[test]
-fn the_transferee_takes_the_seat_by_refer_or_api_in_either_direction() {
+fn transferee_takes_the_seat_via_refer_or_api_in_either_order() {
     for (at, waiting) in [(1, 0), (1, 1), (1, 2), (2, 0), (2, 1), (2, 2)] {
         for (is_reversed, by_api) in [(false, false), (true, false), (false, true), (true, true)] {
-            let mut world = office(false);
-            let (call, guest, own) = talk(&mut world, "1001", "1002");
+            let mut world = world_with_room(false);
+            let (call, guest, transferor) = establish_call(&mut world, "1001", "1002");
             let mut entered = Vec::new();
             for from in ["1003", "1004"].into_iter().take(waiting).chain(["1002"]) {
                 let Reply::Call { call, leg } = world.invite_at(at, from, "7000") else {
@@ -59,7 +59,7 @@ fn the_transferee_takes_the_seat_by_refer_or_api_in_either_direction() {
             }
             let room = entered[0].0;
             let (_, seat) = entered.pop().expect("the transferor has entered");
-            let mut pair = [(call, own), (room, seat)];
+            let mut pair = [(call, transferor), (room, seat)];
             if is_reversed {
                 pair.reverse();
             }
@@ -68,27 +68,27 @@ fn the_transferee_takes_the_seat_by_refer_or_api_in_either_direction() {
                 assert_eq!(world.act(action), Reply::Done);
                 world.run();
             } else {
-                connect(&mut world, pair[0], pair[1]);
+                attended_transfer(&mut world, pair[0], pair[1]);
             }
             assert_eq!(world.cdr(call).joined, Some(room));
             assert_eq!(transfers(&world, call), [("1002".to_string(), "7000".to_string(), 200)]);
             world.node_down(world.row(room).owner.0, 1);
             world.run();
-            let expected: Vec<LegId> = entered.iter().map(|one| one.1).chain([guest]).collect();
+            let expected: Vec<LegId> = entered.iter().map(|entry| entry.1).chain([guest]).collect();
             assert_eq!(participants(&world, room), expected);
             if waiting > 0 {
-                all_talk(&world, room, &expected);
+                assert_all_connected(&world, room, &expected);
             }
         }
     }
 }
 
 #[test]
-fn a_moderators_transferee_waits_as_a_participant() {
-    let mut world = office(true);
-    let (call, guest, own) = talk(&mut world, "1001", "1002");
-    let (room, seat) = enters(&mut world, "1002", true);
-    connect(&mut world, (call, own), (room, seat));
+fn moderators_transferee_waits_as_a_participant() {
+    let mut world = world_with_room(true);
+    let (call, guest, transferor) = establish_call(&mut world, "1001", "1002");
+    let (room, seat) = join_room(&mut world, "1002", true);
+    attended_transfer(&mut world, (call, transferor), (room, seat));
     world.advance(limits::FINAL_PROMPT_MS);
     assert_eq!(participants(&world, room), [guest]);
     let row = world.row(room);
@@ -97,32 +97,32 @@ fn a_moderators_transferee_waits_as_a_participant() {
 }
 
 #[test]
-fn a_rejected_transfer_keeps_both_calls() {
-    let mut world = office(true);
-    let (call, guest, own) = talk(&mut world, "1001", "1002");
-    let (room, seat) = enters(&mut world, "1002", true);
-    let (_, one) = enters(&mut world, "1003", false);
-    let (_, two) = enters(&mut world, "1004", false);
-    connect(&mut world, (room, one), (call, own));
-    assert_eq!(told(&world, room, one), Some(603), "another party's call");
-    connect(&mut world, (call, own), (room, seat));
-    assert_eq!(told(&world, call, own), Some(486), "the reserved seat");
-    hangs_up(&mut world, room, two);
-    dials(&mut world, room, seat, "*2");
-    connect(&mut world, (room, seat), (call, own));
-    assert_eq!(told(&world, room, seat), Some(486), "locked");
-    assert_eq!(participants(&world, room), [seat, one]);
-    all_talk(&world, call, &[guest, own]);
+fn rejected_transfer_keeps_both_calls() {
+    let mut world = world_with_room(true);
+    let (call, guest, transferor) = establish_call(&mut world, "1001", "1002");
+    let (room, seat) = join_room(&mut world, "1002", true);
+    let (_, participant) = join_room(&mut world, "1003", false);
+    let (_, second_participant) = join_room(&mut world, "1004", false);
+    attended_transfer(&mut world, (room, participant), (call, transferor));
+    assert_eq!(transfer_status(&world, room, participant), Some(603), "another party's call");
+    attended_transfer(&mut world, (call, transferor), (room, seat));
+    assert_eq!(transfer_status(&world, call, transferor), Some(486), "the reserved seat");
+    hang_up(&mut world, room, second_participant);
+    dial_in_call(&mut world, room, seat, "*2");
+    attended_transfer(&mut world, (room, seat), (call, transferor));
+    assert_eq!(transfer_status(&world, room, seat), Some(486), "locked");
+    assert_eq!(participants(&world, room), [seat, participant]);
+    assert_all_connected(&world, call, &[guest, transferor]);
 }
 
 #[test]
-fn the_feature_code_sends_the_transferee_to_the_pin_prompt() {
-    let mut world = office(false);
-    let (room, first) = enters(&mut world, "1003", false);
-    let (call, guest, own) = talk(&mut world, "1001", "1002");
-    dials(&mut world, call, own, "*2");
-    dials(&mut world, call, own, "7000");
+fn feature_code_sends_the_transferee_to_the_pin_prompt() {
+    let mut world = world_with_room(false);
+    let (room, first) = join_room(&mut world, "1003", false);
+    let (call, guest, transferor) = establish_call(&mut world, "1001", "1002");
+    dial_in_call(&mut world, call, transferor, "*2");
+    dial_in_call(&mut world, call, transferor, "7000");
     assert_eq!(participants(&world, room), [first]);
     enter_pin(&mut world, call, guest);
-    all_talk(&world, room, &[first, guest]);
+    assert_all_connected(&world, room, &[first, guest]);
 }

@@ -13,14 +13,14 @@ use strowger_model::site::RecordRule::{Always, Never, OnDemand};
 use strowger_model::site::{NumberSpec, RecordRule, RingGroupSpec, RoomSpec, Target};
 
 use crate::harness::{World, site};
-use crate::pbx::consult::dials;
-use crate::pbx::moderator::enters;
-use crate::pbx::transfer::{hangs_up, refer, talk};
+use crate::pbx::consult::dial_in_call;
+use crate::pbx::moderator::join_room;
+use crate::pbx::transfer::{hang_up, refer, establish_call};
 
 /// Extension 1001 has `caller_rule`; 1002, the group at 600, the route and the room at 7000 have `record`.
-fn office(own: Option<RecordRule>, record: Option<RecordRule>) -> World {
+fn world_with_rules(caller_rule: Option<RecordRule>, record: Option<RecordRule>) -> World {
     let mut site = site();
-    for (extension, rule) in [("1001", own), ("1002", record)] {
+    for (extension, rule) in [("1001", caller_rule), ("1002", record)] {
         site.extensions.get_mut(&Extension::from(extension)).expect("known").record = rule;
     }
     site.routes[0].record = record;
@@ -30,7 +30,7 @@ fn office(own: Option<RecordRule>, record: Option<RecordRule>) -> World {
     let room = RoomSpec { moderator_pin: Some("99".into()), record, ..RoomSpec::default() };
     site.rooms.insert("7000".into(), room);
     site.recordings.notice = Some(BlobId([9; 32]));
-    site.recordings.refuse_key = DtmfDigit::parse('9');
+    site.recordings.opt_out_digit = DtmfDigit::parse('9');
     let mut world = World::with_site(site);
     for extension in ["1001", "1002", "1003", "1004"] {
         world.register(extension, "desk", 3_600);
@@ -39,19 +39,19 @@ fn office(own: Option<RecordRule>, record: Option<RecordRule>) -> World {
 }
 
 fn recorded(world: &World, call: CallId) -> BTreeSet<LegId> {
-    let tape = world.seen[&call].tape.as_ref();
-    tape.map(|tape| &tape.customers | &tape.others).unwrap_or_default()
+    let legs = world.observed[&call].recorded_legs.as_ref();
+    legs.map(|legs| &legs.customers | &legs.others).unwrap_or_default()
 }
 
 fn recordings(world: &World) -> Vec<RecordingRow> {
-    let rows = world.copy.rows.scan(Table::Recording, &[], None, usize::MAX);
+    let rows = world.replica.rows.scan(Table::Recording, &[], None, usize::MAX);
     rows.iter().map(|(_, row)| decode_row(row).expect("a row")).collect()
 }
 
 #[test]
-fn never_beats_always_beats_on_demand_from_any_source() {
+fn rule_precedence_is_never_then_always_then_on_demand() {
     for to in ["1002", "600", "05550123"] {
-        for (own, other, before, after_code) in [
+        for (caller_rule, other, before, after_code) in [
             (None, None, 0, 0),
             (None, Some(OnDemand), 0, 2),
             (Some(OnDemand), Some(Always), 2, 0),
@@ -59,57 +59,57 @@ fn never_beats_always_beats_on_demand_from_any_source() {
             (Some(Always), Some(Never), 0, 0),
             (Some(Never), Some(Always), 0, 0),
         ] {
-            let mut world = office(own, other);
-            let (call, caller, _) = talk(&mut world, "1001", to);
-            assert_eq!(recorded(&world, call).len(), before, "{to} {own:?} {other:?}");
-            dials(&mut world, call, caller, "*4");
-            assert_eq!(recorded(&world, call).len(), after_code, "{to} {own:?} {other:?}");
+            let mut world = world_with_rules(caller_rule, other);
+            let (call, caller, _) = establish_call(&mut world, "1001", to);
+            assert_eq!(recorded(&world, call).len(), before, "{to} {caller_rule:?} {other:?}");
+            dial_in_call(&mut world, call, caller, "*4");
+            assert_eq!(recorded(&world, call).len(), after_code, "{to} {caller_rule:?} {other:?}");
         }
     }
 }
 
 #[test]
-fn an_extensions_rule_covers_its_forwarding_but_no_emergency_call() {
-    let mut world = office(Some(Always), None);
+fn extension_rule_covers_forwarded_but_not_emergency_calls() {
+    let mut world = world_with_rules(Some(Always), None);
     world.call("1001", "*7105550123");
-    let (call, ..) = talk(&mut world, "1004", "1001");
+    let (call, ..) = establish_call(&mut world, "1004", "1001");
     assert_eq!(recorded(&world, call).len(), 2);
-    let (call, ..) = talk(&mut world, "1001", "112");
+    let (call, ..) = establish_call(&mut world, "1001", "112");
     assert!(recorded(&world, call).is_empty());
 }
 
 #[test]
-fn a_room_records_only_audible_participants_who_consent() {
-    let mut world = office(Some(Never), Some(Always));
-    let (room, guest) = enters(&mut world, "+4930123", false);
-    let (_, moderator) = enters(&mut world, "1003", true);
+fn room_records_only_audible_consenting_participants() {
+    let mut world = world_with_rules(Some(Never), Some(Always));
+    let (room, guest) = join_room(&mut world, "+4930123", false);
+    let (_, moderator) = join_room(&mut world, "1003", true);
     assert_eq!(recorded(&world, room), [guest, moderator].into());
-    let (_, unrecorded) = enters(&mut world, "1001", false);
+    let (_, unrecorded) = join_room(&mut world, "1001", false);
     assert!(recorded(&world, room).is_empty());
-    hangs_up(&mut world, room, unrecorded);
-    world.advance(limits::RECORDING_REFUSED_MS + 1);
+    hang_up(&mut world, room, unrecorded);
+    world.advance(limits::RECORDING_OPT_OUT_MS + 1);
     for digits in ["9", "*4", "*1"] {
-        dials(&mut world, room, guest, digits);
+        dial_in_call(&mut world, room, guest, digits);
     }
     assert_eq!(recorded(&world, room), [moderator].into());
-    let (_, late) = enters(&mut world, "+4930124", false);
-    assert!(world.seen[&room].legs[&late].informed);
-    dials(&mut world, room, late, "9");
+    let (_, late) = join_room(&mut world, "+4930124", false);
+    assert!(world.observed[&room].legs[&late].played_recording_notice);
+    dial_in_call(&mut world, room, late, "9");
     assert!(recorded(&world, room).is_empty() && recordings(&world).is_empty());
 }
 
 #[test]
-fn a_rooms_recording_is_separate_from_its_first_callers() {
+fn room_recording_is_separate_from_its_first_callers() {
     for rule in [None, Some(Always)] {
-        let mut world = office(Some(Always), rule);
+        let mut world = world_with_rules(Some(Always), rule);
         world.sign_in("amy");
-        let (room, leg, agent) = talk(&mut world, "+4930123", "4008");
+        let (room, leg, agent) = establish_call(&mut world, "+4930123", "4008");
         refer(&mut world, room, agent, "7000");
-        hangs_up(&mut world, room, agent);
-        world.observe(room, vec![Observation::PinTyped { leg, is_right: true }]);
-        let (_, moderator) = enters(&mut world, "1001", true);
-        hangs_up(&mut world, room, moderator);
-        hangs_up(&mut world, room, leg);
+        hang_up(&mut world, room, agent);
+        world.observe(room, vec![Observation::PinEntered { leg, is_correct: true }]);
+        let (_, moderator) = join_room(&mut world, "1001", true);
+        hang_up(&mut world, room, moderator);
+        hang_up(&mut world, room, leg);
         let rows = recordings(&world);
         assert_eq!(rows.len(), 1 + usize::from(rule.is_some()));
         assert_eq!(world.cdr(room).recording, Some(rows[0].id));

@@ -18,7 +18,7 @@ use crate::pbx::transfer::refer;
 const CUSTOMER: &str = "+861062345678";
 
 #[derive(Clone, Copy, Debug, PartialEq)]
-enum Source {
+enum RuleSource {
     Agent,
     Queue,
     Number,
@@ -27,7 +27,7 @@ enum Source {
 }
 
 #[derive(Clone, Copy, Debug)]
-enum Start {
+enum CallSetup {
     Queue,
     Ivr,
     Forward,
@@ -38,7 +38,7 @@ enum Start {
 }
 
 #[derive(Clone, Copy, Debug)]
-enum Move {
+enum Handover {
     Stay,
     Blind(&'static str),
     Attended(&'static str),
@@ -48,40 +48,40 @@ enum Move {
 }
 
 /// Each kind of call setup, with the rule sources that apply to it.
-const STARTS: [(Start, &[Source]); 7] = {
-    use Source::{Agent, Campaign, Client, Number, Queue};
+const SETUPS: [(CallSetup, &[RuleSource]); 7] = {
+    use RuleSource::{Agent, Campaign, Client, Number, Queue};
     [
-        (Start::Queue, &[Agent, Queue, Number, Client]),
-        (Start::Ivr, &[Agent, Queue, Number, Client]),
-        (Start::Forward, &[Agent, Queue, Number, Client]),
-        (Start::Callback, &[Agent, Queue, Number, Client]),
-        (Start::Campaign, &[Agent, Queue, Campaign, Client]),
-        (Start::Case, &[Agent, Client]),
-        (Start::Manual, &[Agent, Client]),
+        (CallSetup::Queue, &[Agent, Queue, Number, Client]),
+        (CallSetup::Ivr, &[Agent, Queue, Number, Client]),
+        (CallSetup::Forward, &[Agent, Queue, Number, Client]),
+        (CallSetup::Callback, &[Agent, Queue, Number, Client]),
+        (CallSetup::Campaign, &[Agent, Queue, Campaign, Client]),
+        (CallSetup::Case, &[Agent, Client]),
+        (CallSetup::Manual, &[Agent, Client]),
     ]
 };
 
 /// Dan is at extension 1004, and serves the queue at 4009. Neither has a rule.
-const MOVES: [Move; 9] = [
-    Move::Stay,
-    Move::Blind("1004"),
-    Move::Blind("4009"),
-    Move::Attended("1004"),
-    Move::Attended("4009"),
-    Move::Consult("1004"),
-    Move::Consult("4009"),
-    Move::Conference,
-    Move::Park,
+const HANDOVERS: [Handover; 9] = [
+    Handover::Stay,
+    Handover::Blind("1004"),
+    Handover::Blind("4009"),
+    Handover::Attended("1004"),
+    Handover::Attended("4009"),
+    Handover::Consult("1004"),
+    Handover::Consult("4009"),
+    Handover::Conference,
+    Handover::Park,
 ];
 
-fn set_rule(site: &mut Site, campaign: &mut CampaignSpec, source: Source, rule: RecordRule) {
+fn set_rule(site: &mut Site, campaign: &mut CampaignSpec, source: RuleSource, rule: RecordRule) {
     let rule = Some(rule);
     match source {
-        Source::Agent => site.agents.get_mut(&"amy".into()).expect("configured agent").record = rule,
-        Source::Queue => site.queues.get_mut(&"support".into()).expect("configured queue").record = rule,
-        Source::Client => site.clients.get_mut(&"acme".into()).expect("configured client").record = rule,
-        Source::Campaign => campaign.record = rule,
-        Source::Number => {
+        RuleSource::Agent => site.agents.get_mut(&"amy".into()).expect("configured agent").record = rule,
+        RuleSource::Queue => site.queues.get_mut(&"support".into()).expect("configured queue").record = rule,
+        RuleSource::Client => site.clients.get_mut(&"acme".into()).expect("configured client").record = rule,
+        RuleSource::Campaign => campaign.record = rule,
+        RuleSource::Number => {
             for number in ["4008", "4010", "5000"] {
                 site.numbers.get_mut(number).expect("configured number").record = rule;
             }
@@ -91,7 +91,7 @@ fn set_rule(site: &mut Site, campaign: &mut CampaignSpec, source: Source, rule: 
 
 fn world(change: impl FnOnce(&mut Site, &mut CampaignSpec)) -> World {
     let mut world = tasks::world_with(|site, campaign| {
-        let ivr = menu::house();
+        let ivr = menu::menu_site();
         (site.menus, site.flows, site.numbers) = (ivr.menus, ivr.flows, ivr.numbers);
         let acme = ClientSpec { queues: ["support".into()].into(), ..ClientSpec::default() };
         site.clients.insert("acme".into(), acme);
@@ -112,41 +112,41 @@ pub fn answer_all(world: &mut World, call: CallId) {
         world.run();
         let mut legs = world.row(call).legs.into_iter();
         match legs.find(|leg| leg.is_live() && leg.target.is_some() && leg.answered_at.is_none()) {
-            Some(leg) => world.answers(call, leg.id),
+            Some(leg) => world.answer_leg(call, leg.id),
             None => return,
         }
     }
 }
 
 /// Connects Amy with the customer.
-fn start(world: &mut World, how: Start) -> CallId {
-    match how {
-        Start::Queue => _ = world.call(CUSTOMER, "4008"),
-        Start::Ivr => {
+fn start(world: &mut World, setup: CallSetup) -> CallId {
+    match setup {
+        CallSetup::Queue => _ = world.call(CUSTOMER, "4008"),
+        CallSetup::Ivr => {
             let call = world.call(CUSTOMER, "5000");
-            menu::types(world, call, "1");
+            menu::enter_digits(world, call, "1");
         }
-        Start::Forward => {
+        CallSetup::Forward => {
             let change = ForwardChange { when: ForwardWhen::Always, to: Some("4008".into()) };
-            let wish = ForwardRequest { changes: vec![change], ..ForwardRequest::default() };
-            world.act(Action::Forward { extension: "1008".into(), wish });
+            let request = ForwardRequest { changes: vec![change], ..ForwardRequest::default() };
+            world.act(Action::Forward { extension: "1008".into(), request });
             world.call(CUSTOMER, "4010");
         }
-        Start::Callback => {
+        CallSetup::Callback => {
             world.act(Action::SignOut { agent: "amy".into() });
-            callback::taken(world, CUSTOMER);
+            callback::request_callback(world, CUSTOMER);
             world.sign_in("amy");
         }
-        Start::Campaign => {
+        CallSetup::Campaign => {
             tasks::add(world, CUSTOMER);
-            tasks::begun(world, "amy");
+            tasks::start_task(world, "amy");
         }
-        Start::Case => {
+        CallSetup::Case => {
             customers::put(world, customers::profile("lee", &[CUSTOMER]));
-            let case = cases::open(world, cases::for_lee("repair"));
-            customers::crm(world, CrmChange::CallFor("amy".into(), case));
+            let case = cases::open(world, cases::case_for_lee("repair"));
+            customers::crm(world, CrmChange::CallForCase("amy".into(), case));
         }
-        Start::Manual => _ = world.call("1001", "062345678"),
+        CallSetup::Manual => _ = world.call("1001", "062345678"),
     }
     let call = world.state(|state| *state.calls.keys().last().expect("a call was started"));
     answer_all(world, call);
@@ -154,30 +154,30 @@ fn start(world: &mut World, how: Start) -> CallId {
 }
 
 /// Transfers the customer from Amy to Dan. Returns the customer's resulting call.
-fn hand_over(world: &mut World, call: CallId, how: Move) -> CallId {
+fn hand_over(world: &mut World, call: CallId, handover: Handover) -> CallId {
     let row = world.row(call);
-    let own = if row.from.extension.is_some() { LegRole::Caller } else { LegRole::Agent("amy".into()) };
+    let amy_role = if row.from.extension.is_some() { LegRole::Caller } else { LegRole::Agent("amy".into()) };
     let leg = |is_amy: bool| -> LegId {
-        row.connected_legs().find(|leg| (leg.role == own) == is_amy).expect("a connected leg").id
+        row.connected_legs().find(|leg| (leg.role == amy_role) == is_amy).expect("a connected leg").id
     };
     let (amy, customer, by) = (leg(true), leg(false), Some("1001".into()));
-    match how {
-        Move::Stay => return call,
-        Move::Blind(to) => refer(world, call, amy, to),
-        Move::Attended(to) => {
+    match handover {
+        Handover::Stay => return call,
+        Handover::Blind(to) => refer(world, call, amy, to),
+        Handover::Attended(to) => {
             let consult = world.call("1001", to);
             answer_all(world, consult);
             let other = (consult, world.caller_leg(consult));
-            join::connect(world, (call, amy), other);
+            join::attended_transfer(world, (call, amy), other);
         }
-        Move::Consult(to) => {
+        Handover::Consult(to) => {
             world.act(Action::Consult { call, to: to.into(), by });
             answer_all(world, call);
-            world.act(Action::Complete { call });
+            world.act(Action::CompleteTransfer { call });
         }
-        Move::Conference => _ = world.act(Action::Join { call, to: Some("1004".into()), by }),
-        Move::Park => {
-            world.act(Action::Park { call, place: None, by });
+        Handover::Conference => _ = world.act(Action::Conference { call, to: Some("1004".into()), by }),
+        Handover::Park => {
+            world.act(Action::Park { call, slot: None, by });
             world.run();
             world.call("1004", "701");
         }
@@ -185,74 +185,74 @@ fn hand_over(world: &mut World, call: CallId, how: Move) -> CallId {
     let call = world.state(|state| state.call_of_leg(customer).expect("the customer is in a call").id);
     answer_all(world, call);
     let dan = [LegRole::Agent("dan".into()), LegRole::Extension("1004".into())];
-    assert!(world.row(call).peers(customer).any(|leg| dan.contains(&leg.role)), "{how:?}");
+    assert!(world.row(call).peers(customer).any(|leg| dan.contains(&leg.role)), "{handover:?}");
     call
 }
 
 fn is_recorded(world: &World, call: CallId) -> bool {
-    world.seen[&call].tape.is_some()
+    world.observed[&call].recorded_legs.is_some()
 }
 
-fn for_each_case(check: impl Fn(Source, Start, Move)) {
-    for (start, sources) in STARTS {
-        for (source, how) in sources.iter().flat_map(|source| MOVES.map(|how| (*source, how))) {
-            println!("{source:?} {start:?} {how:?}");
-            check(source, start, how);
+fn for_each_case(check: impl Fn(RuleSource, CallSetup, Handover)) {
+    for (start, sources) in SETUPS {
+        for (source, handover) in sources.iter().flat_map(|source| HANDOVERS.map(|handover| (*source, handover))) {
+            println!("{source:?} {start:?} {handover:?}");
+            check(source, start, handover);
         }
     }
 }
 
 #[test]
-fn always_follows_the_customer() {
-    for_each_case(|source, begin, how| {
+fn always_rule_follows_the_customer() {
+    for_each_case(|source, setup, handover| {
         let mut world = world(|site, campaign| set_rule(site, campaign, source, RecordRule::Always));
-        let call = start(&mut world, begin);
+        let call = start(&mut world, setup);
         assert!(is_recorded(&world, call));
-        let call = hand_over(&mut world, call, how);
+        let call = hand_over(&mut world, call, handover);
         assert!(is_recorded(&world, call));
     });
 }
 
 #[test]
-fn never_follows_the_customer() {
-    for_each_case(|source, begin, how| {
+fn never_rule_follows_the_customer() {
+    for_each_case(|source, setup, handover| {
         let mut world = world(|site, campaign| {
             for agent in site.agents.values_mut() {
                 agent.record = Some(RecordRule::Always);
             }
             set_rule(site, campaign, source, RecordRule::Never);
         });
-        let call = start(&mut world, begin);
+        let call = start(&mut world, setup);
         assert!(!is_recorded(&world, call));
-        let call = hand_over(&mut world, call, how);
+        let call = hand_over(&mut world, call, handover);
         // An agent's rule protects that agent alone.
-        let has_left = !matches!(how, Move::Stay | Move::Conference);
-        assert_eq!(is_recorded(&world, call), source == Source::Agent && has_left);
+        let has_left = !matches!(handover, Handover::Stay | Handover::Conference);
+        assert_eq!(is_recorded(&world, call), source == RuleSource::Agent && has_left);
     });
 }
 
 #[test]
 fn on_demand_starts_by_command_and_follows_the_customer() {
-    for_each_case(|source, begin, how| {
+    for_each_case(|source, setup, handover| {
         let mut world = world(|site, campaign| set_rule(site, campaign, source, RecordRule::OnDemand));
-        let call = start(&mut world, begin);
+        let call = start(&mut world, setup);
         assert!(!is_recorded(&world, call));
         assert_eq!(world.act(Action::Record { call, on: true }), Reply::Done);
         world.run();
-        let call = hand_over(&mut world, call, how);
+        let call = hand_over(&mut world, call, handover);
         assert!(is_recorded(&world, call));
     });
 }
 
 #[test]
 fn pause_survives_every_transfer() {
-    for how in MOVES {
-        let mut world = world(|site, campaign| set_rule(site, campaign, Source::Queue, RecordRule::Always));
-        let call = start(&mut world, Start::Queue);
+    for handover in HANDOVERS {
+        let mut world = world(|site, campaign| set_rule(site, campaign, RuleSource::Queue, RecordRule::Always));
+        let call = start(&mut world, CallSetup::Queue);
         world.act(Action::Record { call, on: false });
         world.run();
-        let call = hand_over(&mut world, call, how);
-        assert!(!is_recorded(&world, call), "{how:?}");
-        assert_eq!(world.act(Action::Record { call, on: true }), Reply::Done, "{how:?}");
+        let call = hand_over(&mut world, call, handover);
+        assert!(!is_recorded(&world, call), "{handover:?}");
+        assert_eq!(world.act(Action::Record { call, on: true }), Reply::Done, "{handover:?}");
     }
 }

@@ -9,8 +9,8 @@ use strowger_model::operations::event::Value;
 use strowger_model::ports::{RowsRead, Table};
 use strowger_model::security::access::{AuditRow, Author, Role, TokenOptions, TokenSpec};
 
-use crate::harness::{World, refusal, site, tenant};
-use crate::rows::Copy;
+use crate::harness::{World, expect_rejection, site, tenant};
+use crate::rows::Replica;
 
 pub fn spec(role: Role, name: &str) -> TokenSpec {
     TokenSpec {
@@ -27,13 +27,13 @@ pub fn spec(role: Role, name: &str) -> TokenSpec {
     }
 }
 
-fn create(spec: TokenSpec, lasts_ms: Option<u64>) -> Command {
-    Command::TokenCreate { spec, lasts_ms, options: Default::default() }
+fn create(spec: TokenSpec, ttl_ms: Option<u64>) -> Command {
+    Command::TokenCreate { spec, ttl_ms, options: Default::default() }
 }
 
 /// Creates a token as the admin.
-pub fn made(world: &mut World, spec: TokenSpec, lasts_ms: Option<u64>) -> TokenId {
-    match give(world, ADMIN, create(spec, lasts_ms)) {
+pub fn create_token(world: &mut World, spec: TokenSpec, ttl_ms: Option<u64>) -> TokenId {
+    match propose_as(world, ADMIN, create(spec, ttl_ms)) {
         Reply::Token { token, .. } => token,
         other => panic!("no token: {other:?}"),
     }
@@ -41,11 +41,11 @@ pub fn made(world: &mut World, spec: TokenSpec, lasts_ms: Option<u64>) -> TokenI
 
 const ADMIN: Author = Author::Admin { renewals: 0 };
 
-fn give(world: &mut World, author: Author, command: Command) -> Reply {
-    world.propose(Command::Given(AuthoredCommand {
+fn propose_as(world: &mut World, author: Author, command: Command) -> Reply {
+    world.propose(Command::Authored(AuthoredCommand {
         author,
-        what: "agent pause".to_string(),
-        on: String::new(),
+        operation: "agent pause".to_string(),
+        target: String::new(),
         command: Box::new(command),
         reason: None,
         idempotency: None,
@@ -60,71 +60,71 @@ fn pause(agent: &str) -> Command {
     }
 }
 
-fn trail(world: &World) -> Vec<AuditRow> {
-    let rows = world.copy.rows.scan(Table::Audit, &[], None, usize::MAX);
+fn audit_trail(world: &World) -> Vec<AuditRow> {
+    let rows = world.replica.rows.scan(Table::Audit, &[], None, usize::MAX);
     let rows = rows.iter().map(|(_, value)| decode_row(value));
     rows.map(|row| row.expect("decodable audit row")).collect()
 }
 
 fn conflict(reply: &Reply) -> &str {
-    match refusal(reply) {
-        Rejection::Conflict(why) => why,
+    match expect_rejection(reply) {
+        Rejection::Conflict(reason) => reason,
         other => panic!("expected a conflict: {other:?}"),
     }
 }
 
 #[test]
-fn a_command_names_its_author_in_events_and_audit_trail() {
-    let mut world = World::at_work(&["amy"]);
-    let sue = made(&mut world, spec(Role::Supervisor, "sue"), None);
-    assert_eq!(give(&mut world, Author::Token(sue), pause("amy")), Reply::Done);
+fn author_appears_in_events_and_audit_trail() {
+    let mut world = World::with_agents(&["amy"]);
+    let sue = create_token(&mut world, spec(Role::Supervisor, "sue"), None);
+    assert_eq!(propose_as(&mut world, Author::Token(sue), pause("amy")), Reply::Done);
     let events = world.events();
-    let told = events.iter().find(|event| event.kind == "agent.state" && event.fields[0].1 == Value::from("paused"));
-    let author = told.expect("amy's pause event").fields.last().cloned();
+    let paused = events.iter().find(|event| event.kind == "agent.state" && event.fields[0].1 == Value::from("paused"));
+    let author = paused.expect("amy's pause event").fields.last().cloned();
     assert_eq!(author, Some(("author".to_string(), Value::from("sue"))));
-    let reply = give(&mut world, Author::Token(sue), pause("nobody"));
-    assert!(matches!(refusal(&reply), Rejection::NotFound(_)));
+    let reply = propose_as(&mut world, Author::Token(sue), pause("nobody"));
+    assert!(matches!(expect_rejection(&reply), Rejection::NotFound(_)));
     world.sign_in("bob");
     let last = world.events().pop().expect("bob's sign-in event");
     assert!(last.fields.iter().all(|(name, _)| name != "author"));
 
-    let trail = trail(&world);
+    let trail = audit_trail(&world);
     let [created, done, refused] = trail.as_slice() else {
         panic!("one entry per authored command: {trail:?}");
     };
     assert_eq!((created.by.as_str(), created.token), ("admin", None));
-    assert_eq!(created.on, sue.to_string());
+    assert_eq!(created.target, sue.to_string());
     assert_eq!((done.by.as_str(), done.token), ("sue", Some(sue)));
-    assert_eq!((done.what.as_str(), &done.refused), ("agent pause", &None));
+    assert_eq!((done.operation.as_str(), &done.refused), ("agent pause", &None));
     assert_eq!(refused.refused.as_deref(), Some("no such agent nobody"));
 }
 
 #[test]
-fn removal_of_a_node_is_noted_once() {
+fn node_removal_is_audited_once() {
     let mut world = World::new();
     world.node_down(2, 1);
-    let remove = Command::Act { id: String::new(), tenant: tenant(), action: Action::Forget { node: NodeId(2) } };
+    let remove = Command::Act { id: String::new(), tenant: tenant(), action: Action::ForgetNode { node: NodeId(2) } };
     // The first command audits the request, before the node leaves the Raft group.
     for command in [Command::Tick, remove.clone()] {
-        assert_eq!(give(&mut world, ADMIN, command), Reply::Done);
+        assert_eq!(propose_as(&mut world, ADMIN, command), Reply::Done);
     }
-    assert_eq!(trail(&world).len(), 1);
-    let again = give(&mut world, ADMIN, remove);
-    assert!(matches!(refusal(&again), Rejection::NotFound(_)));
-    assert_eq!(trail(&world).len(), 2, "a refusal is audited");
+    assert_eq!(audit_trail(&world).len(), 1);
+    let repeated = propose_as(&mut world, ADMIN, remove);
+    assert!(matches!(expect_rejection(&repeated), Rejection::NotFound(_)));
+    assert_eq!(audit_trail(&world).len(), 2, "a refusal is audited");
 }
 
 #[test]
-fn revoked_token_gives_no_command_from_its_revocation_on() {
-    let mut world = World::at_work(&["amy"]);
-    let token = made(&mut world, spec(Role::Supervisor, ""), None);
+fn revocation_takes_effect_within_the_same_entry() {
+    let mut world = World::with_agents(&["amy"]);
+    let token = create_token(&mut world, spec(Role::Supervisor, ""), None);
     let author = Author::Token(token);
     let revoke = Command::TokenRevoke { token };
     // Both land in one entry, as if proposed concurrently by two nodes.
-    let late = Command::Given(AuthoredCommand {
+    let late = Command::Authored(AuthoredCommand {
         author,
-        what: String::new(),
-        on: String::new(),
+        operation: String::new(),
+        target: String::new(),
         command: Box::new(pause("amy")),
         reason: None,
         idempotency: None,
@@ -132,61 +132,61 @@ fn revoked_token_gives_no_command_from_its_revocation_on() {
     let replies = world.propose_all(&[revoke.clone(), late]);
     assert_eq!(replies, [Reply::Done, Reply::Refused(Rejection::Unauthorized)]);
     assert_eq!(world.agent("amy").as_str(), "ready");
-    assert!(matches!(refusal(&world.propose(revoke)), Rejection::NotFound(_)));
-    assert_eq!(trail(&world).len(), 1, "only the creation is audited");
+    assert!(matches!(expect_rejection(&world.propose(revoke)), Rejection::NotFound(_)));
+    assert_eq!(audit_trail(&world).len(), 1, "only the creation is audited");
 }
 
 #[test]
-fn a_token_ends_by_itself() {
+fn token_expires() {
     let mut world = World::new();
-    let token = made(&mut world, spec(Role::Reader, "board"), Some(DAY_MS));
+    let token = create_token(&mut world, spec(Role::Reader, "board"), Some(DAY_MS));
     let author = Author::Token(token);
     world.advance(DAY_MS - 1);
     assert_eq!(world.state(|state| state.author_name(author)), Some("board".into()));
     world.advance(1);
     assert_eq!(world.state(|state| state.author_name(author)), None);
     assert!(world.state(|state| state.tokens.is_empty()));
-    let ended = world.events();
-    assert!(ended.iter().any(|event| event.kind == "token.ended"));
+    let events = world.events();
+    assert!(events.iter().any(|event| event.kind == "token.ended"));
 }
 
 #[test]
-fn renewed_admin_token_is_the_only_one() {
+fn renewal_invalidates_the_old_admin_token() {
     let mut world = World::new();
-    let renewed = give(&mut world, ADMIN, Command::AdminRenew);
+    let renewed = propose_as(&mut world, ADMIN, Command::AdminRenew);
     assert_eq!(renewed, Reply::AdminRenewed { renewals: 1 });
-    let old = give(&mut world, ADMIN, Command::Tick);
+    let old = propose_as(&mut world, ADMIN, Command::Tick);
     assert_eq!(old, Reply::Refused(Rejection::Unauthorized));
     let new = Author::Admin { renewals: 1 };
-    assert_eq!(give(&mut world, new, Command::Tick), Reply::Done);
-    let restarted = Copy::restored(&world.copy.rows);
-    assert_eq!(restarted.words(), world.copy.words());
-    world.propose(Command::Refounded);
+    assert_eq!(propose_as(&mut world, new, Command::Tick), Reply::Done);
+    let restarted = Replica::restored(&world.replica.rows);
+    assert_eq!(restarted.dump(), world.replica.dump());
+    world.propose(Command::Restored);
     assert_eq!(world.state(|state| state.meta.admin_renewals), 0);
 }
 
 #[test]
-fn a_level_cannot_be_raised_by_a_person() {
+fn internal_commands_cannot_be_authored() {
     let mut world = World::new();
-    let inner = Command::Given(AuthoredCommand {
+    let inner = Command::Authored(AuthoredCommand {
         author: ADMIN,
-        what: String::new(),
-        on: String::new(),
+        operation: String::new(),
+        target: String::new(),
         command: Box::new(Command::Tick),
         reason: None,
         idempotency: None,
     });
-    for command in [Command::Raise { level: 1 }, inner] {
-        let reply = give(&mut world, ADMIN, command);
+    for command in [Command::RaiseLevel { level: 1 }, inner] {
+        let reply = propose_as(&mut world, ADMIN, command);
         assert_eq!(reply, Reply::Refused(Rejection::Unreadable));
     }
 }
 
 #[test]
-fn tokens_that_make_no_sense_are_refused() {
+fn invalid_token_specs_are_refused() {
     let mut world = World::new();
-    made(&mut world, spec(Role::Reader, "board"), None);
-    let with = |change: fn(&mut TokenSpec)| {
+    create_token(&mut world, spec(Role::Reader, "board"), None);
+    let create_with = |change: fn(&mut TokenSpec)| {
         let mut spec = spec(Role::Reader, "other");
         change(&mut spec);
         create(spec, None)
@@ -206,7 +206,7 @@ fn tokens_that_make_no_sense_are_refused() {
         },
     ];
     for (n, change) in conflicts.into_iter().enumerate() {
-        let reply = world.propose(with(change));
+        let reply = world.propose(create_with(change));
         assert!(!conflict(&reply).is_empty(), "{n}");
     }
     let unknown: [fn(&mut TokenSpec); 3] = [
@@ -218,68 +218,68 @@ fn tokens_that_make_no_sense_are_refused() {
         },
     ];
     for (n, change) in unknown.into_iter().enumerate() {
-        let reply = world.propose(with(change));
-        assert!(matches!(refusal(&reply), Rejection::NotFound(_)), "{n}");
+        let reply = world.propose(create_with(change));
+        assert!(matches!(expect_rejection(&reply), Rejection::NotFound(_)), "{n}");
     }
     assert_eq!(world.state(|state| state.tokens.len()), 1);
 }
 
 #[test]
-fn there_is_a_most_of_tokens() {
+fn token_count_is_bounded() {
     let mut world = World::new();
     for n in 0..TOKENS {
-        made(&mut world, spec(Role::Reader, &format!("board {n}")), None);
+        create_token(&mut world, spec(Role::Reader, &format!("board {n}")), None);
     }
     let reply = world.propose(create(spec(Role::Reader, "one more"), None));
     assert!(conflict(&reply).contains("revoke some"), "{reply:?}");
 }
 
 #[test]
-fn tokens_of_agents_go_with_their_agents() {
+fn agent_tokens_are_removed_with_the_agent() {
     let mut world = World::new();
-    let token = made(&mut world, spec(Role::Agent, "amy's"), None);
-    let other = made(&mut world, spec(Role::Reader, "board"), None);
-    let mut without = site();
-    without.agents.remove(&AgentId::from("amy"));
-    world.apply_site(without, 1);
+    let token = create_token(&mut world, spec(Role::Agent, "amy's"), None);
+    let other = create_token(&mut world, spec(Role::Reader, "board"), None);
+    let mut reduced = site();
+    reduced.agents.remove(&AgentId::from("amy"));
+    world.apply_site(reduced, 1);
     world.apply_site(site(), 2);
-    let left: Vec<TokenId> = world.state(|state| state.tokens.keys().copied().collect());
-    assert!(left == [other], "{token} must not pass to a new agent of the same name");
+    let remaining: Vec<TokenId> = world.state(|state| state.tokens.keys().copied().collect());
+    assert!(remaining == [other], "{token} must not pass to a new agent of the same name");
 }
 
 #[test]
-fn audit_trail_is_kept_as_long_as_records() {
+fn audit_trail_has_the_same_retention_as_cdrs() {
     let mut site = site();
     site.records_days = 2;
     let mut world = World::with_site(site);
-    let long = Command::Given(AuthoredCommand {
+    let long = Command::Authored(AuthoredCommand {
         author: ADMIN,
-        what: "ü".repeat(AUDIT_TEXT_BYTES),
-        on: "x".repeat(10 * AUDIT_TEXT_BYTES),
+        operation: "ü".repeat(AUDIT_TEXT_BYTES),
+        target: "x".repeat(10 * AUDIT_TEXT_BYTES),
         command: Box::new(Command::Tick),
         reason: None,
         idempotency: None,
     });
     world.propose(long);
-    let entry = trail(&world).pop().expect("an audit entry");
-    assert_eq!((entry.what.len(), entry.on.len()), (AUDIT_TEXT_BYTES, AUDIT_TEXT_BYTES));
+    let entry = audit_trail(&world).pop().expect("an audit entry");
+    assert_eq!((entry.operation.len(), entry.target.len()), (AUDIT_TEXT_BYTES, AUDIT_TEXT_BYTES));
     world.advance(2 * DAY_MS - 60_000);
-    give(&mut world, ADMIN, pause("nobody"));
-    assert_eq!(trail(&world).len(), 2, "nothing is pruned early");
+    propose_as(&mut world, ADMIN, pause("nobody"));
+    assert_eq!(audit_trail(&world).len(), 2, "nothing is pruned early");
     world.advance(200_000);
-    assert_eq!(trail(&world).len(), 1);
-    assert!(trail(&world)[0].refused.is_some(), "the newer one stays");
+    assert_eq!(audit_trail(&world).len(), 1);
+    assert!(audit_trail(&world)[0].refused.is_some(), "the newer one stays");
 }
 
 #[test]
-fn tokens_and_the_audit_log_outlast_a_wrong_date() {
+fn tokens_and_audit_trail_survive_a_wrong_clock() {
     let mut world = World::new();
-    let author = Author::Token(made(&mut world, spec(Role::Reader, "board"), Some(DAY_MS)));
+    let author = Author::Token(create_token(&mut world, spec(Role::Reader, "board"), Some(DAY_MS)));
     crate::cluster::clock::boot_a_year_ahead(&mut world);
     assert_eq!(world.state(|state| state.author_name(author)), None);
     crate::cluster::clock::step_back_a_year(&mut world);
     assert!(world.state(|state| state.author_name(author)).is_some());
-    assert_eq!(trail(&world).len(), 1);
+    assert_eq!(audit_trail(&world).len(), 1);
     world.advance(DAY_MS);
     assert!(world.state(|state| state.tokens.is_empty()));
 }
@@ -289,10 +289,10 @@ fn revoking_an_ami_token_deletes_its_secret() {
     let (mut world, spec) = (World::new(), spec(Role::Supervisor, "crm"));
     let key = secret_key(&tenant(), &spec.ami_secret_name());
     let options = TokenOptions { ami_secret: Some(vec![1]), auto_answer: false };
-    let command = Command::TokenCreate { spec, lasts_ms: None, options };
+    let command = Command::TokenCreate { spec, ttl_ms: None, options };
     assert_eq!(command.feature_level(), 3);
     let Reply::Token { token, .. } = world.propose(command) else { panic!("no token") };
-    assert_eq!(world.copy.rows.get(Table::Secret, &key), Some(vec![1]));
+    assert_eq!(world.replica.rows.get(Table::Secret, &key), Some(vec![1]));
     world.propose(Command::TokenRevoke { token });
-    assert_eq!(world.copy.rows.get(Table::Secret, &key), None);
+    assert_eq!(world.replica.rows.get(Table::Secret, &key), None);
 }

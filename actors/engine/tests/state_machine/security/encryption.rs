@@ -7,7 +7,7 @@ use strowger_model::pbx::registration::{ContactRequest, Register};
 use strowger_model::site::{EncryptionPolicy, ExtensionSpec, Site, TrunkSpec, WeightedEntry};
 use strowger_model::trunk::TrunkReachability;
 
-use crate::harness::{World, caller, flow, refusal, site, tenant};
+use crate::harness::{World, caller, flow, expect_rejection, site, tenant};
 
 fn register(world: &mut World, transport: Transport, cseq: u32) -> Reply {
     let flow = flow(1, 5_062);
@@ -26,7 +26,7 @@ fn register(world: &mut World, transport: Transport, cseq: u32) -> Reply {
     }))
 }
 
-fn with(secure: EncryptionPolicy) -> Site {
+fn site_with_policy(secure: EncryptionPolicy) -> Site {
     let mut site = site();
     let spec = ExtensionSpec { secure, ..ExtensionSpec::default() };
     site.extensions.insert(Extension::from("1001"), spec);
@@ -43,35 +43,35 @@ fn contacts(world: &World) -> Vec<String> {
 }
 
 #[test]
-fn a_phone_in_the_clear_leaves_once_that_is_not_allowed() {
-    let mut world = World::with_site(with(EncryptionPolicy::Wanted));
+fn requiring_encryption_drops_and_refuses_plaintext_registrations() {
+    let mut world = World::with_site(site_with_policy(EncryptionPolicy::Preferred));
     register(&mut world, Transport::Udp, 1);
     register(&mut world, Transport::Tls, 1);
     assert_eq!(contacts(&world), ["sip:1001@udp", "sip:1001@tls"]);
-    world.apply_site(with(EncryptionPolicy::Required), 1);
+    world.apply_site(site_with_policy(EncryptionPolicy::Required), 1);
     assert_eq!(contacts(&world), ["sip:1001@tls"]);
     for transport in [Transport::Udp, Transport::Tcp, Transport::Ws] {
         let reply = register(&mut world, transport, 2);
-        assert!(matches!(refusal(&reply), Rejection::Conflict(_)), "{reply:?}");
+        assert!(matches!(expect_rejection(&reply), Rejection::Conflict(_)), "{reply:?}");
     }
     register(&mut world, Transport::Wss, 2);
     assert_eq!(contacts(&world), ["sip:1001@tls", "sip:1001@wss"]);
 }
 
 #[test]
-fn the_site_says_whose_calls_have_to_be_encrypted() {
-    let mut site = with(EncryptionPolicy::Required);
-    let trunk = TrunkSpec { secure: EncryptionPolicy::Wanted, ..TrunkSpec::default() };
+fn encryption_policy_follows_the_caller() {
+    let mut site = site_with_policy(EncryptionPolicy::Required);
+    let trunk = TrunkSpec { secure: EncryptionPolicy::Preferred, ..TrunkSpec::default() };
     site.trunks.insert(TrunkName::from("out"), trunk);
     assert_eq!(site.encryption_for(&caller("1001")), EncryptionPolicy::Required);
     assert_eq!(site.encryption_for(&caller("1002")), EncryptionPolicy::Off);
-    assert_eq!(site.encryption_for(&caller("via-out")), EncryptionPolicy::Wanted);
+    assert_eq!(site.encryption_for(&caller("via-out")), EncryptionPolicy::Preferred);
     assert_eq!(site.encryption_for(&caller("anonymous")), EncryptionPolicy::Off);
     assert_eq!(Cause::NOT_SECURE.status, 403);
 }
 
 #[test]
-fn a_call_to_a_secure_destination_stays_secure() {
+fn call_to_a_sips_destination_keeps_its_scheme() {
     let (to, out) = ("sips:sbc.example:5071", TrunkName::from("out"));
     let mut site = site();
     let spec = site.trunks.get_mut(&out).expect("configured trunk");
@@ -79,7 +79,7 @@ fn a_call_to_a_secure_destination_stays_secure() {
     let mut world = World::with_site(site);
     let call = world.call("1001", "05550");
     let leg = world.leg_at(call, "sips:5550@sbc.example:5071");
-    world.answers(call, leg);
-    let reach = world.state(|state| state.destination_reachability(&(tenant(), out), to));
-    assert_eq!(reach, TrunkReachability::Up, "the answer counts for this destination");
+    world.answer_leg(call, leg);
+    let reachability = world.state(|state| state.destination_reachability(&(tenant(), out), to));
+    assert_eq!(reachability, TrunkReachability::Up, "the answer counts for this destination");
 }

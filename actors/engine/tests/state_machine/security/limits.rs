@@ -14,13 +14,13 @@ use strowger_model::site::{ClientSpec, ExtensionSpec, LimitSpec, NumberRule, Rat
 use strowger_model::time::TimeMs;
 
 use crate::effort::cases;
-use crate::harness::{Phone, World, caller, forwards, refusal};
-use crate::pbx::transfer::{refer, talk};
+use crate::harness::{Phone, World, caller, redirected, expect_rejection};
+use crate::pbx::transfer::{refer, establish_call};
 use crate::site::{address, site, tenant};
-use crate::trunk::channels::{A1, Step, is_out, play, refused_with, restarts_equal, rung, step, two_trunks};
+use crate::trunk::channels::{A1, Step, is_trunk_leg, apply_step, refused_with, assert_restart_preserves_state, last_target, step, two_trunks};
 
 /// A world with trunks `a` and `b`; `change` sets the limits.
-fn limited(change: impl FnOnce(&mut Site)) -> World {
+fn world_with_limits(change: impl FnOnce(&mut Site)) -> World {
     let mut site = two_trunks(60);
     change(&mut site);
     World::with_site(site)
@@ -32,11 +32,11 @@ fn extension<'s>(site: &'s mut Site, name: &str) -> &'s mut ExtensionSpec {
 }
 
 /// The limits of extension 1001.
-fn own(site: &mut Site) -> &mut LimitSpec {
+fn caller_limits(site: &mut Site) -> &mut LimitSpec {
     &mut extension(site, "1001").limits
 }
 
-fn of_trunk<'s>(site: &'s mut Site, name: &str) -> &'s mut LimitSpec {
+fn trunk_limits<'s>(site: &'s mut Site, name: &str) -> &'s mut LimitSpec {
     let spec = site.trunks.get_mut(&TrunkName::from(name));
     &mut spec.expect("configured trunk").limits
 }
@@ -64,18 +64,18 @@ fn hits(world: &World) -> Vec<(Payer, Limit)> {
 }
 
 /// A configuration change, the payer it limits, and the limit.
-type Limited = (fn(&mut Site), Payer, Limit);
+type LimitCase = (fn(&mut Site), Payer, Limit);
 
 #[test]
 fn each_limit_refuses_the_third_call() {
-    let cases: [Limited; 8] = [
-        (|site| of_trunk(site, "a").calls = Some(2), Payer::Trunk("a".into()), Limit::Calls),
-        (|site| of_trunk(site, "a").minutes_per_day = Some(2), Payer::Trunk("a".into()), Limit::MinutesPerDay),
-        (|site| own(site).calls_per_hour = Some(2), payer("1001"), Limit::CallsPerHour),
-        (|site| own(site).minutes_per_day = Some(2), payer("1001"), Limit::MinutesPerDay),
-        (|site| own(site).minutes_per_month = Some(2), payer("1001"), Limit::MinutesPerMonth),
-        (|site| own(site).cost_per_day = Some(89), payer("1001"), Limit::CostPerDay),
-        (|site| own(site).cost_per_month = Some(89), payer("1001"), Limit::CostPerMonth),
+    let cases: [LimitCase; 8] = [
+        (|site| trunk_limits(site, "a").calls = Some(2), Payer::Trunk("a".into()), Limit::Calls),
+        (|site| trunk_limits(site, "a").minutes_per_day = Some(2), Payer::Trunk("a".into()), Limit::MinutesPerDay),
+        (|site| caller_limits(site).calls_per_hour = Some(2), payer("1001"), Limit::CallsPerHour),
+        (|site| caller_limits(site).minutes_per_day = Some(2), payer("1001"), Limit::MinutesPerDay),
+        (|site| caller_limits(site).minutes_per_month = Some(2), payer("1001"), Limit::MinutesPerMonth),
+        (|site| caller_limits(site).cost_per_day = Some(89), payer("1001"), Limit::CostPerDay),
+        (|site| caller_limits(site).cost_per_month = Some(89), payer("1001"), Limit::CostPerMonth),
         (
             |site| {
                 let mut spec = ClientSpec::default();
@@ -88,7 +88,7 @@ fn each_limit_refuses_the_third_call() {
         ),
     ];
     for (change, payer, limit) in cases {
-        let mut world = limited(|site| {
+        let mut world = world_with_limits(|site| {
             site.tariff.rates = vec![RateSpec { prefix: String::new(), per_minute: 30 }];
             change(site);
         });
@@ -97,26 +97,26 @@ fn each_limit_refuses_the_third_call() {
         let third = world.invite_at(2, "1001", "85550");
         assert_eq!(refused_with(&third), limit.cause(), "{limit:?}");
         assert_eq!(hits(&world), [(payer.clone(), limit)]);
-        let foreseen = world.state(|state| state.predict_rejection(&tenant(), &caller("1001"), "85550"));
-        assert!(foreseen.is_some(), "{limit:?}");
+        let predicted = world.state(|state| state.predict_rejection(&tenant(), &caller("1001"), "85550"));
+        assert!(predicted.is_some(), "{limit:?}");
         if matches!(payer, Payer::Extension(_)) {
             world.call("1002", "85550");
         }
         // The first call was never answered.
-        world.leaves(first);
-        let again = world.invite_at(2, "1001", "85550");
-        let is_open = matches!(again, Reply::Call { .. });
-        assert_eq!(is_open, limit != Limit::CallsPerHour, "{limit:?}");
-        restarts_equal(&world);
+        world.caller_hangs_up(first);
+        let retry = world.invite_at(2, "1001", "85550");
+        let is_admitted = matches!(retry, Reply::Call { .. });
+        assert_eq!(is_admitted, limit != Limit::CallsPerHour, "{limit:?}");
+        assert_restart_preserves_state(&world);
     }
 }
 
 #[test]
-fn closed_numbers_hours_and_unknown_prices_refuse_a_call() {
-    let mut world = limited(|site| {
+fn barred_numbers_closed_hours_and_unknown_rates_refuse_calls() {
+    let mut world = world_with_limits(|site| {
         site.tariff.numbers = vec![NumberRule::deny("+"), NumberRule::deny("118")];
         extension(site, "1002").limits.numbers = vec![NumberRule::allow("+44")];
-        extension(site, "1090").limits.is_free = true;
+        extension(site, "1090").limits.is_exempt = true;
         extension(site, "1003").limits.cost_per_day = Some(1_000);
         extension(site, "1004").limits.hours = Some(HoursName::from("office"));
         let spec = HoursSpec {
@@ -127,22 +127,22 @@ fn closed_numbers_hours_and_unknown_prices_refuse_a_call() {
         };
         site.hours.insert(HoursName::from("office"), spec);
     });
-    let by_hand = |open| Action::Override {
+    let override_hours = |open| Action::OverrideHours {
         hours: HoursName::from("office"),
         open: Some(open),
-        until: TimeMs(crate::harness::BEGIN + 3_600_000),
+        until: TimeMs(crate::harness::START_MS + 3_600_000),
     };
-    world.act(by_hand(false));
+    world.act(override_hours(false));
     for (from, to, cause) in [
-        ("1001", "800442071234567", Some(Cause::NUMBER_CLOSED)),
-        ("1001", "8+442071234567", Some(Cause::NUMBER_CLOSED)),
-        ("1001", "811833", Some(Cause::NUMBER_CLOSED)),
+        ("1001", "800442071234567", Some(Cause::NUMBER_BARRED)),
+        ("1001", "8+442071234567", Some(Cause::NUMBER_BARRED)),
+        ("1001", "811833", Some(Cause::NUMBER_BARRED)),
         ("1001", "85550", None),
         ("1002", "800442071234567", None),
-        ("1002", "80033142345678", Some(Cause::NUMBER_CLOSED)),
+        ("1002", "80033142345678", Some(Cause::NUMBER_BARRED)),
         ("1090", "80033142345678", None),
         ("1003", "85550", Some(Cause::LIMIT)),
-        ("1004", "85550", Some(Cause::HOURS_CLOSED)),
+        ("1004", "85550", Some(Cause::HOURS_BARRED)),
     ] {
         let reply = world.invite_at(1, from, to);
         let refused = match reply {
@@ -151,16 +151,16 @@ fn closed_numbers_hours_and_unknown_prices_refuse_a_call() {
         };
         assert_eq!(refused, cause, "{from} {to}");
     }
-    world.act(by_hand(true));
+    world.act(override_hours(true));
     world.call("1004", "85550");
 }
 
 #[test]
-fn talk_ends_within_its_last_minute_after_a_tone() {
-    let mut world = limited(|site| own(site).minutes_per_day = Some(2));
+fn call_is_cut_after_a_warning_tone_when_minutes_run_out() {
+    let mut world = world_with_limits(|site| caller_limits(site).minutes_per_day = Some(2));
     let call = world.call("1001", "85550");
     let leg = world.far_leg(call);
-    world.answers(call, leg);
+    world.answer_leg(call, leg);
     let mut tones = Vec::new();
     for step in 1..240_u64 {
         world.advance(500);
@@ -169,7 +169,7 @@ fn talk_ends_within_its_last_minute_after_a_tone() {
         }
         let row = world.row(call);
         let caller = row.caller().expect("the caller's leg");
-        if row.steady_audio(caller) == Audio::Tone(ConfirmationTone::Refused) {
+        if row.steady_audio(caller) == Audio::Tone(ConfirmationTone::Error) {
             tones.push(step * 500);
         }
     }
@@ -184,41 +184,41 @@ fn talk_ends_within_its_last_minute_after_a_tone() {
 }
 
 #[test]
-fn minutes_that_did_not_begin_are_given_back() {
-    let mut world = limited(|site| own(site).minutes_per_day = Some(100));
-    let mut all = 0;
+fn unused_reserved_minutes_are_refunded() {
+    let mut world = world_with_limits(|site| caller_limits(site).minutes_per_day = Some(100));
+    let mut total = 0;
     for (talk_ms, minutes) in [(None, 0), (Some(1_000), 1), (Some(55_000), 1), (Some(61_000), 2), (Some(200_000), 4)] {
         let call = world.call("1001", "85550");
         if let Some(talk_ms) = talk_ms {
             let leg = world.far_leg(call);
-            world.answers(call, leg);
+            world.answer_leg(call, leg);
             world.advance(talk_ms);
         }
-        world.leaves(call);
-        all += minutes;
+        world.caller_hangs_up(call);
+        total += minutes;
         let row = spending(&world, payer("1001"));
-        assert_eq!((row.day.minutes, row.month.minutes), (all, all));
+        assert_eq!((row.day.minutes, row.month.minutes), (total, total));
         assert_eq!(row.calls, 0, "after {talk_ms:?}");
     }
 }
 
 #[test]
-fn limits_hold_while_nodes_die() {
-    let mut world = limited(|site| {
-        of_trunk(site, "a").calls = Some(1);
-        own(site).minutes_per_day = Some(3);
-        own(site).calls_per_hour = Some(2);
+fn limits_hold_across_failover() {
+    let mut world = world_with_limits(|site| {
+        trunk_limits(site, "a").calls = Some(1);
+        caller_limits(site).minutes_per_day = Some(3);
+        caller_limits(site).calls_per_hour = Some(2);
     });
     let call = world.call("1001", "85550");
     let owner = world.row(call).owner;
     world.node_down(owner.0, 1);
     world.run();
     // The redial counts as the same concurrent call, but the lost attempt has used one minute.
-    let leg = world.leg(call, is_out).id;
+    let leg = world.leg(call, is_trunk_leg).id;
     assert_eq!(spending(&world, payer("1001")).calls, 1);
     let other = world.invite_at(2, "1002", "85550");
     assert_eq!(refused_with(&other), Cause::LIMIT);
-    world.answers(call, leg);
+    world.answer_leg(call, leg);
     world.advance(30_000);
     let owner = world.row(call).owner;
     world.node_down(owner.0, 1);
@@ -230,11 +230,11 @@ fn limits_hold_while_nodes_die() {
     world.advance(2_000);
     assert!(!world.is_live(call), "the two minutes are used up");
     world.call("1002", "85550");
-    restarts_equal(&world);
+    assert_restart_preserves_state(&world);
 }
 
 /// An outbound call from 1001, arriving at service address `at`.
-fn arrives(world: &World, at: u8) -> Command {
+fn outbound_arrival(world: &World, at: u8) -> Command {
     let row = world.state(|state| state.addresses[&address(at)].clone());
     Command::CallArrived(CallArrived {
         tenant: tenant(),
@@ -248,9 +248,9 @@ fn arrives(world: &World, at: u8) -> Command {
         called: None,
         checkpoint: Some(b"invite".to_vec()),
         replaces: None,
-        known_as: Vec::new(),
+        external_numbers: Vec::new(),
         data: Default::default(),
-        is_stranger: false,
+        is_guest: false,
         received_at: None,
         source: None,
         ack: Default::default(),
@@ -258,8 +258,8 @@ fn arrives(world: &World, at: u8) -> Command {
 }
 
 #[test]
-fn numbers_that_can_be_read_in_two_ways_do_not_go_out() {
-    for (number, goes_out) in [
+fn ambiguous_numbers_are_not_routed() {
+    for (number, is_routed) in [
         ("85550", true),
         ("8*31#5550#", true),
         ("800442071234567;x=+4930", false),
@@ -270,129 +270,129 @@ fn numbers_that_can_be_read_in_two_ways_do_not_go_out() {
         ("80#0442071234567", false),
     ] {
         let site = two_trunks(60);
-        let way = strowger_model::pbx::dial_plan::outbound_route(&site, number);
-        assert_eq!(way.is_some(), goes_out, "{number}");
+        let route = strowger_model::pbx::dial_plan::outbound_route(&site, number);
+        assert_eq!(route.is_some(), is_routed, "{number}");
     }
 }
 
 #[test]
-fn attempt_lost_with_its_node_counts_as_a_call() {
+fn attempt_lost_in_failover_counts_as_a_call() {
     let cases: [fn(&mut Site); 2] =
-        [|site| own(site).calls_per_hour = Some(1), |site| own(site).minutes_per_day = Some(1)];
+        [|site| caller_limits(site).calls_per_hour = Some(1), |site| caller_limits(site).minutes_per_day = Some(1)];
     for change in cases {
-        let mut world = limited(change);
+        let mut world = world_with_limits(change);
         let call = world.call("1001", "85550");
         let owner = world.row(call).owner;
         world.node_down(owner.0, 1);
         world.run();
         assert!(!world.is_live(call), "the carrier gets no second call");
         let row = spending(&world, payer("1001"));
-        let begun = row.calls_last_hour(TimeMs(world.now));
-        assert_eq!((row.calls, begun, row.day.minutes), (0, 1, 1));
-        restarts_equal(&world);
+        let started = row.calls_last_hour(TimeMs(world.now));
+        assert_eq!((row.calls, started, row.day.minutes), (0, 1, 1));
+        assert_restart_preserves_state(&world);
     }
 }
 
 #[test]
-fn many_calls_in_one_entry_get_no_more_than_is_left() {
+fn calls_batched_in_one_entry_respect_limits() {
     let changes: [fn(&mut Site); 4] = [
-        |site| own(site).calls_per_hour = Some(5),
-        |site| own(site).minutes_per_day = Some(5),
-        |site| of_trunk(site, "a").calls = Some(5),
+        |site| caller_limits(site).calls_per_hour = Some(5),
+        |site| caller_limits(site).minutes_per_day = Some(5),
+        |site| trunk_limits(site, "a").calls = Some(5),
         |site| extension(site, "1001").calls_out = Some(5),
     ];
     for change in changes {
-        let mut world = limited(change);
-        let calls: Vec<Command> = (0..20).map(|n| arrives(&world, n % 6 + 1)).collect();
+        let mut world = world_with_limits(change);
+        let calls: Vec<Command> = (0..20).map(|n| outbound_arrival(&world, n % 6 + 1)).collect();
         let replies = world.propose_all(&calls);
-        let taken = replies.iter();
-        let taken = taken.filter(|reply| matches!(reply, Reply::Call { .. }));
-        assert_eq!(taken.count(), 5);
+        let admitted = replies.iter();
+        let admitted = admitted.filter(|reply| matches!(reply, Reply::Call { .. }));
+        assert_eq!(admitted.count(), 5);
     }
 }
 
 #[test]
-fn passed_on_forwarded_and_added_calls_have_limits() {
-    let mut world = limited(|site| extension(site, "1002").limits.calls_per_hour = Some(0));
+fn limits_apply_to_transfers_forwards_and_conferences() {
+    let mut world = world_with_limits(|site| extension(site, "1002").limits.calls_per_hour = Some(0));
     for extension in ["1001", "1002"] {
         world.register(extension, "desk", 3_600);
     }
-    let refused = |world: &World| spending(world, payer("1002")).hits.len();
-    let (call, _, called) = talk(&mut world, "1001", "1002");
-    refer(&mut world, call, called, "85550");
-    let passed_on = refused(&world);
-    assert!(passed_on > 0);
+    let hit_count = |world: &World| spending(world, payer("1002")).hits.len();
+    let (call, _, callee) = establish_call(&mut world, "1001", "1002");
+    refer(&mut world, call, callee, "85550");
+    let after_transfer = hit_count(&world);
+    assert!(after_transfer > 0);
     let by = Some(Extension::from("1002"));
     let to = Some("85550".to_string());
-    let added = world.act(Action::Join { call, to, by });
-    let why = format!("{:?}", refusal(&added));
-    assert!(why.contains("a limit for calls outside"), "{why}");
-    let added = refused(&world);
-    assert!(added > passed_on);
+    let reply = world.act(Action::Conference { call, to, by });
+    let reason = format!("{:?}", expect_rejection(&reply));
+    assert!(reason.contains("a limit for calls outside"), "{reason}");
+    let after_conference = hit_count(&world);
+    assert!(after_conference > after_transfer);
     let legs = world.row(call).legs;
-    assert!(legs.iter().all(|leg| !is_out(&leg.role)));
-    world.leaves(call);
+    assert!(legs.iter().all(|leg| !is_trunk_leg(&leg.role)));
+    world.caller_hangs_up(call);
     let call = world.call("1001", "1002");
     let leg = world.leg_at(call, "sip:1002@desk");
-    world.observe(call, vec![forwards(leg, &["85550"])]);
-    assert!(refused(&world) > added);
+    world.observe(call, vec![redirected(leg, &["85550"])]);
+    assert!(hit_count(&world) > after_conference);
 }
 
 #[test]
-fn callback_counts_for_the_agent_who_makes_it() {
-    for most in [0, 1] {
+fn callback_counts_against_the_agent() {
+    for max in [0, 1] {
         let mut site = site();
-        extension(&mut site, "1002").limits.calls_per_hour = Some(most);
+        extension(&mut site, "1002").limits.calls_per_hour = Some(max);
         let mut world = World::with_site(site);
         let call = world.call("+4930123456", "4008");
         let leg = world.caller_leg(call);
-        let key = DtmfDigit::parse('1').expect("valid DTMF digit");
-        world.observe(call, vec![Observation::KeyPressed { leg, key }]);
+        let digit = DtmfDigit::parse('1').expect("valid DTMF digit");
+        world.observe(call, vec![Observation::Dtmf { leg, digit }]);
         world.run();
         world.register("1002", "desk", 3_600);
         world.sign_in("bob");
         world.run();
         let row = spending(&world, payer("1002"));
-        let most = usize::try_from(most).expect("a small number");
-        assert_eq!((row.calls > 0, row.hits.is_empty()), (most > 0, most > 0));
+        let max = usize::try_from(max).expect("a small number");
+        assert_eq!((row.calls > 0, row.hits.is_empty()), (max > 0, max > 0));
     }
 }
 
 #[test]
-fn emergency_calls_pass_every_limit() {
-    let closed = |site: &mut Site| {
+fn emergency_calls_bypass_every_limit() {
+    let bar_all = |site: &mut Site| {
         site.tariff.numbers = vec![NumberRule::deny("")];
-        own(site).calls_per_hour = Some(0);
-        own(site).minutes_per_day = Some(0);
+        caller_limits(site).calls_per_hour = Some(0);
+        caller_limits(site).minutes_per_day = Some(0);
         for name in ["a", "b"] {
-            of_trunk(site, name).calls = Some(0);
+            trunk_limits(site, name).calls = Some(0);
         }
     };
-    let mut world = limited(closed);
-    let usual = world.invite_at(1, "1001", "85550");
-    assert_eq!(refused_with(&usual), Cause::NUMBER_CLOSED);
+    let mut world = world_with_limits(bar_all);
+    let regular = world.invite_at(1, "1001", "85550");
+    assert_eq!(refused_with(&regular), Cause::NUMBER_BARRED);
     let call = world.call("1001", "112");
-    let leg = world.leg(call, is_out).id;
-    world.answers(call, leg);
+    let leg = world.leg(call, is_trunk_leg).id;
+    world.answer_leg(call, leg);
     let mut site = two_trunks(60);
-    closed(&mut site);
+    bar_all(&mut site);
     world.apply_site(site, 1);
     world.advance(600_000);
     assert!(world.is_live(call));
 }
 
 #[test]
-fn new_limits_hold_for_talks_under_way() {
+fn new_limits_apply_to_calls_in_progress() {
     // The trunk may have counted the call already.
     for before in [None, Some(5)] {
-        let mut world = limited(|site| of_trunk(site, "a").calls = before);
+        let mut world = world_with_limits(|site| trunk_limits(site, "a").calls = before);
         let call = world.call("1001", "85550");
         let leg = world.far_leg(call);
-        world.answers(call, leg);
+        world.answer_leg(call, leg);
         world.advance(300_000);
         let mut site = two_trunks(60);
-        own(&mut site).minutes_per_day = Some(2);
-        of_trunk(&mut site, "a").calls = Some(1);
+        caller_limits(&mut site).minutes_per_day = Some(2);
+        trunk_limits(&mut site, "a").calls = Some(1);
         world.apply_site(site, 1);
         let other = world.invite_at(2, "1002", "85550");
         assert_eq!(refused_with(&other), Cause::LIMIT);
@@ -405,35 +405,35 @@ fn new_limits_hold_for_talks_under_way() {
 }
 
 #[test]
-fn busy_party_outside_makes_room_for_the_next_one() {
-    let mut world = limited(|site| of_trunk(site, "a").calls = Some(1));
+fn busy_external_target_frees_the_channel_for_the_next() {
+    let mut world = world_with_limits(|site| trunk_limits(site, "a").calls = Some(1));
     world.register("1002", "desk", 3_600);
     world.phones.insert(A1.into(), Phone::Refuses(486));
     let call = world.call("1001", "1002");
     let leg = world.leg_at(call, "sip:1002@desk");
-    world.observe(call, vec![forwards(leg, &["85550", "85551"])]);
+    world.observe(call, vec![redirected(leg, &["85550", "85551"])]);
     world.run();
-    let rung = rung(&world, call);
-    assert!(rung.starts_with("sip:5551@"), "{rung}");
+    let target = last_target(&world, call);
+    assert!(target.starts_with("sip:5551@"), "{target}");
     assert!(hits(&world).is_empty());
 }
 
 #[test]
-fn next_attempt_of_a_call_is_no_further_call() {
-    let mut world = limited(|site| {
-        own(site).calls_per_hour = Some(1);
-        own(site).minutes_per_day = Some(1);
+fn trunk_failover_does_not_count_as_another_call() {
+    let mut world = world_with_limits(|site| {
+        caller_limits(site).calls_per_hour = Some(1);
+        caller_limits(site).minutes_per_day = Some(1);
     });
     world.phones.insert(A1.into(), Phone::Refuses(503));
     let call = world.call("1001", "95550");
-    assert_ne!(rung(&world, call), A1);
+    assert_ne!(last_target(&world, call), A1);
     let row = spending(&world, payer("1001"));
-    let begun = row.calls_last_hour(TimeMs(world.now));
-    assert_eq!((row.calls, begun, row.day.minutes), (1, 1, 1));
+    let started = row.calls_last_hour(TimeMs(world.now));
+    assert_eq!((row.calls, started, row.day.minutes), (1, 1, 1));
     // The next destination does not respond.
-    let leg = world.leg(call, is_out).id;
-    world.observe(call, vec![crate::harness::says_nothing(leg)]);
-    assert_ne!(world.leg(call, is_out).id, leg);
+    let leg = world.leg(call, is_trunk_leg).id;
+    world.observe(call, vec![crate::harness::no_response(leg)]);
+    assert_ne!(world.leg(call, is_trunk_leg).id, leg);
     let row = spending(&world, payer("1001"));
     assert_eq!((row.calls, row.day.minutes), (1, 1));
 }
@@ -443,52 +443,52 @@ fn next_attempt_of_a_call_is_no_further_call() {
 enum Event {
     Step(Step),
     Talk { ms: u64 },
-    Many { calls: u8 },
+    Burst { calls: u8 },
 }
 
 fn event() -> impl Strategy<Value = Event> {
     prop_oneof![
         8 => step().prop_map(Event::Step),
         2 => (1_000..90_000_u64).prop_map(|ms| Event::Talk { ms }),
-        1 => (2..9_u8).prop_map(|calls| Event::Many { calls }),
+        1 => (2..9_u8).prop_map(|calls| Event::Burst { calls }),
     ]
 }
 
 /// The carriers' billing view: each answered leg's call, and its start, answer and end (or current) time.
 #[derive(Default)]
-struct Carriers(BTreeMap<LegId, (CallId, TimeMs, TimeMs, TimeMs)>);
+struct CarrierBill(BTreeMap<LegId, (CallId, TimeMs, TimeMs, TimeMs)>);
 
-impl Carriers {
+impl CarrierBill {
     /// Records all trunk legs. Returns whether no trunk has more than `max` live ones.
-    fn look(&mut self, world: &World, most: usize) -> bool {
+    fn observe(&mut self, world: &World, max: usize) -> bool {
         world.state(|state| {
             let mut calls: BTreeMap<String, usize> = BTreeMap::new();
             for call in state.calls.values() {
-                for leg in call.legs.iter().filter(|leg| is_out(&leg.role)) {
-                    if leg.is_live() && !matches!(leg.want, DesiredLegState::End(_)) {
+                for leg in call.legs.iter().filter(|leg| is_trunk_leg(&leg.role)) {
+                    if leg.is_live() && !matches!(leg.desired, DesiredLegState::End(_)) {
                         *calls.entry(format!("{:?}", leg.role)).or_default() += 1;
                     }
-                    if let Some(answered_at) = leg.answered_at.filter(|_| !leg.late) {
+                    if let Some(answered_at) = leg.answered_at.filter(|_| !leg.answered_late) {
                         let until = leg.ended_at.unwrap_or(TimeMs(world.now));
-                        let talk = (call.id, leg.started_at, answered_at, until);
-                        self.0.insert(leg.id, talk);
+                        let entry = (call.id, leg.started_at, answered_at, until);
+                        self.0.insert(leg.id, entry);
                     }
                 }
             }
-            calls.values().all(|count| *count <= most)
+            calls.values().all(|count| *count <= max)
         })
     }
 
     fn minutes(&self) -> u64 {
-        let talks = self.0.values();
-        let minutes = talks.map(|(.., from, until)| until.since(*from).div_ceil(60_000).max(1));
+        let entries = self.0.values();
+        let minutes = entries.map(|(.., from, until)| until.since(*from).div_ceil(60_000).max(1));
         minutes.sum()
     }
 
-    fn begun_lately(&self, now: TimeMs) -> usize {
-        let talks = self.0.values();
-        let lately = talks.filter(|(_, begun, ..)| now.since(*begun) < 3_600_000);
-        lately.count()
+    fn calls_last_hour(&self, now: TimeMs) -> usize {
+        let entries = self.0.values();
+        let recent = entries.filter(|(_, started, ..)| now.since(*started) < 3_600_000);
+        recent.count()
     }
 }
 
@@ -496,34 +496,34 @@ proptest! {
     #![proptest_config(cases(25))]
 
     #[test]
-    fn never_one_more_than_allowed_whatever_happens(
+    fn limits_are_never_exceeded(
         events in prop::collection::vec(event(), 1..100),
         (calls, per_hour, minutes) in (1..4_u32, 2..12_u32, 2..12_u64),
     ) {
-        let mut world = limited(|site| {
-            own(site).calls_per_hour = Some(per_hour);
-            own(site).minutes_per_day = Some(minutes);
+        let mut world = world_with_limits(|site| {
+            caller_limits(site).calls_per_hour = Some(per_hour);
+            caller_limits(site).minutes_per_day = Some(minutes);
             for name in ["a", "b"] {
-                of_trunk(site, name).calls = Some(calls);
+                trunk_limits(site, name).calls = Some(calls);
             }
         });
-        let mut carriers = Carriers::default();
-        let most = |most: u32| usize::try_from(most).unwrap_or(0);
+        let mut bill = CarrierBill::default();
+        let to_usize = |max: u32| usize::try_from(max).unwrap_or(0);
         for event in &events {
             match event {
-                Event::Step(step) => play(&mut world, step),
+                Event::Step(step) => apply_step(&mut world, step),
                 Event::Talk { ms } => world.advance(*ms),
-                Event::Many { calls } => {
-                    let calls = (0..*calls).map(|n| arrives(&world, n % 6 + 1));
+                Event::Burst { calls } => {
+                    let calls = (0..*calls).map(|n| outbound_arrival(&world, n % 6 + 1));
                     let calls: Vec<Command> = calls.collect();
                     world.propose_all(&calls);
                 }
             }
-            prop_assert!(carriers.look(&world, most(calls)), "concurrent calls");
-            prop_assert!(carriers.minutes() <= minutes, "{} minutes", carriers.minutes());
-            let begun = carriers.begun_lately(TimeMs(world.now));
-            prop_assert!(begun <= most(per_hour), "{begun} calls within an hour");
+            prop_assert!(bill.observe(&world, to_usize(calls)), "concurrent calls");
+            prop_assert!(bill.minutes() <= minutes, "{} minutes", bill.minutes());
+            let started = bill.calls_last_hour(TimeMs(world.now));
+            prop_assert!(started <= to_usize(per_hour), "{started} calls within an hour");
         }
-        restarts_equal(&world);
+        assert_restart_preserves_state(&world);
     }
 }

@@ -12,15 +12,15 @@ use crate::cluster::clock;
 use crate::harness::{World, tenant};
 use crate::operations::removed::roll_back;
 use crate::security::access;
-use crate::voicemail::mailbox::{counts, house, leaves_message};
+use crate::voicemail::mailbox::{counts, voicemail_site, leave_message};
 
 fn apply(world: &mut World, site: Site) {
     let base = world.state(|state| state.sites[&tenant()].version);
     assert_eq!(world.apply_site(site, base), Reply::Site { version: base + 1 });
 }
 
-fn without_amy() -> Site {
-    let mut site = house();
+fn site_without_amy() -> Site {
+    let mut site = voicemail_site();
     site.agents.remove(&"amy".into());
     site.extensions.remove(&"1001".into());
     site.mailboxes.all.remove(&"1001".into());
@@ -28,9 +28,9 @@ fn without_amy() -> Site {
 }
 
 /// Gives Amy a token and a voicemail that are both labelled with `caller`, and sets DND.
-fn settle_in(world: &mut World, caller: &str) {
-    leaves_message(world, caller, "1001", 5_000);
-    access::made(world, access::spec(Role::Agent, caller), None);
+fn populate(world: &mut World, caller: &str) {
+    leave_message(world, caller, "1001", 5_000);
+    access::create_token(world, access::spec(Role::Agent, caller), None);
     world.act(Action::DoNotDisturb { extension: "1001".into(), on: true });
 }
 
@@ -44,38 +44,38 @@ fn labels(world: &World) -> Vec<String> {
 }
 
 #[test]
-fn rollbacks_switch_between_the_holders_of_a_name() {
-    let mut world = World::with_site(house());
-    settle_in(&mut world, "+4930111");
-    apply(&mut world, without_amy());
-    apply(&mut world, house());
-    settle_in(&mut world, "+4930222");
+fn rollback_restores_each_owners_data_for_a_reused_name() {
+    let mut world = World::with_site(voicemail_site());
+    populate(&mut world, "+4930111");
+    apply(&mut world, site_without_amy());
+    apply(&mut world, voicemail_site());
+    populate(&mut world, "+4930222");
     for (version, label) in [(1, "+4930111"), (3, "+4930222"), (4, "+4930111")] {
         world.register("1001", "desk", 600);
-        roll_back(&mut world, &house(), version);
+        roll_back(&mut world, &voicemail_site(), version);
         assert_eq!(labels(&world), [label; 2], "version {version}");
         assert!(world.state(|state| state.registrations.is_empty() && state.forwarding.len() == 1));
     }
 }
 
 #[test]
-fn a_name_that_a_rollback_frees_passes_nothing_on() {
-    let mut world = World::with_site(without_amy());
-    apply(&mut world, house());
-    settle_in(&mut world, "+4930111");
-    roll_back(&mut world, &without_amy(), 1);
-    apply(&mut world, house());
+fn name_reused_after_rollback_inherits_no_data() {
+    let mut world = World::with_site(site_without_amy());
+    apply(&mut world, voicemail_site());
+    populate(&mut world, "+4930111");
+    roll_back(&mut world, &site_without_amy(), 1);
+    apply(&mut world, voicemail_site());
     assert!(labels(&world).is_empty() && world.state(|state| state.forwarding.is_empty()));
-    roll_back(&mut world, &house(), 2);
+    roll_back(&mut world, &voicemail_site(), 2);
     assert_eq!(labels(&world), ["+4930111"; 2]);
 }
 
 #[test]
-fn the_next_agent_at_an_extension_gets_its_phone_but_no_voicemail() {
-    let mut world = World::with_site(house());
-    settle_in(&mut world, "+4930111");
+fn next_agent_at_an_extension_inherits_phone_but_no_voicemail() {
+    let mut world = World::with_site(voicemail_site());
+    populate(&mut world, "+4930111");
     world.register("1001", "desk", 600);
-    let mut site = house();
+    let mut site = voicemail_site();
     let amy = site.agents.remove(&"amy".into()).expect("an agent");
     apply(&mut world, site.clone());
     assert_eq!(counts(&world, "1001"), (1, 0));
@@ -83,52 +83,52 @@ fn the_next_agent_at_an_extension_gets_its_phone_but_no_voicemail() {
     apply(&mut world, site);
     assert_eq!(counts(&world, "1001"), (0, 0));
     assert!(world.state(|state| state.forwarding.is_empty() && state.registrations.len() == 1));
-    roll_back(&mut world, &house(), 1);
+    roll_back(&mut world, &voicemail_site(), 1);
     assert_eq!(labels(&world), ["+4930111"; 2]);
 }
 
 fn support_for(client: &str) -> Site {
-    let mut site = house();
+    let mut site = voicemail_site();
     site.clients = ["acme", "zeta"].map(|name| (name.into(), ClientSpec::default())).into();
     site.clients.entry(client.into()).or_default().queues.insert("support".into());
     site
 }
 
 #[test]
-fn a_queue_leaves_voicemail_and_callbacks_with_its_previous_client() {
-    let mut world = World::with_site(house());
-    leaves_message(&mut world, "+4930222", "5000", 5_000);
-    callback::taken(&mut world, "+4930333");
+fn reassigned_queue_inherits_no_voicemail_or_callbacks() {
+    let mut world = World::with_site(voicemail_site());
+    leave_message(&mut world, "+4930222", "5000", 5_000);
+    callback::request_callback(&mut world, "+4930333");
     let in_use = |world: &World| {
         let callbacks = world.state(|state| {
             state.callbacks.values().filter(|row| !matches!(row.state, CallbackState::Suspended { .. })).count()
         });
         (counts(world, "support").0, callbacks)
     };
-    for (site, wanted) in [(support_for("zeta"), (1, 2)), (house(), (1, 2)), (support_for("acme"), (0, 0))] {
+    for (site, expected) in [(support_for("zeta"), (1, 2)), (voicemail_site(), (1, 2)), (support_for("acme"), (0, 0))] {
         apply(&mut world, site);
-        assert_eq!(in_use(&world), wanted);
+        assert_eq!(in_use(&world), expected);
     }
     roll_back(&mut world, &support_for("zeta"), 2);
     assert_eq!(in_use(&world), (1, 2));
 }
 
 #[test]
-fn a_predecessors_rows_stay_its_own_when_the_date_steps_back_or_terms_merge() {
-    let mut world = World::with_site(house());
-    let (old, date) = (leaves_message(&mut world, "+4930111", "1001", 5_000), TimeMs(world.now));
+fn ownership_history_survives_clock_reversal_and_period_merging() {
+    let mut world = World::with_site(voicemail_site());
+    let (old, date) = (leave_message(&mut world, "+4930111", "1001", 5_000), TimeMs(world.now));
     clock::step_back_a_year(&mut world);
     for _ in 0..20 {
-        apply(&mut world, without_amy());
-        apply(&mut world, house());
+        apply(&mut world, site_without_amy());
+        apply(&mut world, voicemail_site());
     }
     let new = world.call("1003", "1001");
     world.state(|state| {
-        let tenures = state.tenures(&tenant());
-        let is_own = [old, new].map(|call| tenures.has_holder_of(NameKind::Agent, "amy", call.0));
-        assert_eq!(is_own, [false, true]);
-        let terms = tenures.terms(NameKind::Agent, "amy");
-        assert!(terms.len() < 20 && terms[0].date_range(&state.meta.clock.reversals).contains(&date));
-        assert!(tenures.terms(NameKind::Agent, "bob").is_empty());
+        let ownership_history = state.ownership_history(&tenant());
+        let is_current = [old, new].map(|call| ownership_history.is_same_entity(NameKind::Agent, "amy", call.0));
+        assert_eq!(is_current, [false, true]);
+        let periods = ownership_history.periods(NameKind::Agent, "amy");
+        assert!(periods.len() < 20 && periods[0].date_range(&state.meta.clock.reversals).contains(&date));
+        assert!(ownership_history.periods(NameKind::Agent, "bob").is_empty());
     });
 }

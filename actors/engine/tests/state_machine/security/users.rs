@@ -68,7 +68,7 @@ fn sessions_are_limited_and_expire_like_invitations() {
 }
 
 #[test]
-fn a_login_loses_the_race_with_a_reset_or_the_same_totp_code() {
+fn login_is_refused_after_a_reset_or_totp_replay() {
     let mut world = world();
     let verified = command(&world, login(None, None));
     change(&mut world, UserChange::Reset([3; 32]));
@@ -82,9 +82,9 @@ fn a_login_loses_the_race_with_a_reset_or_the_same_totp_code() {
 fn rollback_restores_the_user_but_no_session() {
     let mut world = world();
     change(&mut world, login(None, None));
-    let (before, mut without) = (user(&world), site());
-    without.agents.clear();
-    world.apply_site(without, 1);
+    let (before, mut reduced) = (user(&world), site());
+    reduced.agents.clear();
+    world.apply_site(reduced, 1);
     assert!(world.state(|state| state.users.is_empty() && state.tokens.is_empty()));
     roll_back(&mut world, &site(), 1);
     assert_eq!((user(&world), sessions(&world)), (before, 0));
@@ -97,8 +97,8 @@ fn hot_desk(world: &mut World, pins: &[bool]) -> bool {
     };
     let is_prompted = matches!(world.row(call).stage, Stage::HotDesk(_));
     world.run();
-    for &is_right in pins.iter().filter(|_| is_prompted) {
-        world.observe(call, vec![Observation::PinTyped { leg, is_right }]);
+    for &is_correct in pins.iter().filter(|_| is_prompted) {
+        world.observe(call, vec![Observation::PinEntered { leg, is_correct }]);
     }
     world.run();
     assert!(!world.is_live(call));
@@ -129,28 +129,28 @@ fn hot_desking_locks_after_wrong_pins_and_replaces_the_previous_agent() {
 }
 
 #[test]
-fn a_logout_or_new_password_ends_sessions_but_a_failed_login_does_not() {
+fn logout_and_password_change_end_sessions_but_failed_login_does_not() {
     let mut world = world();
-    for (next, left) in [
+    for (next, remaining) in [
         (UserChange::LoginFailed("192.0.2.9".to_owned()), 1),
         (UserChange::Logout, 0),
         (UserChange::Password("hash".to_owned()), 0),
     ] {
         change(&mut world, login(None, None));
         assert_eq!(change(&mut world, next), Reply::Done);
-        assert_eq!(sessions(&world), left);
+        assert_eq!(sessions(&world), remaining);
     }
 }
 
 #[test]
-fn a_secret_is_stored_and_deleted() {
+fn secret_is_stored_and_deleted() {
     use strowger_model::ports::{RowsRead, Table};
 
     let mut world = world();
     for sealed in [Some(b"sealed".to_vec()), None] {
         let is_set = sealed.is_some();
         world.propose(Command::SecretSet { tenant: tenant(), name: "oauth".into(), sealed });
-        let secrets = world.copy.rows.scan(Table::Secret, &[], None, 9);
+        let secrets = world.replica.rows.scan(Table::Secret, &[], None, 9);
         assert_eq!(secrets.iter().any(|(_, value)| value.ends_with(b"sealed")), is_set);
     }
 }
@@ -183,12 +183,12 @@ fn register_both(world: &mut World) -> Command {
 
 fn contacts(world: &World) -> Vec<String> {
     world.state(|state| {
-        state.registrations.values().flat_map(|row| &row.bindings).map(|one| one.contact.clone()).collect()
+        state.registrations.values().flat_map(|row| &row.bindings).map(|binding| binding.contact.clone()).collect()
     })
 }
 
 #[test]
-fn a_softphone_registration_ends_with_its_session() {
+fn softphone_registration_ends_with_its_session() {
     for end in [UserChange::Disable, UserChange::Remove, UserChange::Logout, UserChange::Reset([3; 32])] {
         let mut world = world();
         let in_flight = register_both(&mut world);
@@ -199,7 +199,7 @@ fn a_softphone_registration_ends_with_its_session() {
 }
 
 #[test]
-fn a_disabled_user_can_neither_log_in_nor_hot_desk() {
+fn disabled_user_cannot_log_in_or_hot_desk() {
     let mut world = world();
     world.register("1002", "desk", 3_600);
     change(&mut world, UserChange::Pin(PinHash::new("4711", [4; 32])));
@@ -212,7 +212,7 @@ fn a_disabled_user_can_neither_log_in_nor_hot_desk() {
 }
 
 #[test]
-fn a_sip_password_reset_drops_the_phones_but_not_the_softphone() {
+fn sip_password_reset_drops_phones_but_not_the_softphone() {
     let mut world = world();
     register_both(&mut world);
     for (extension, reply) in [("1001", Reply::Done), ("1090", STALE), ("7", STALE)] {
@@ -224,7 +224,7 @@ fn a_sip_password_reset_drops_the_phones_but_not_the_softphone() {
 }
 
 /// Extension 1001 without its agent, for a client.
-fn office(client: &str) -> Site {
+fn site_for_client(client: &str) -> Site {
     let mut site = site();
     site.agents.remove(&"amy".into());
     site.clients = ["acme", "zeta"].map(|name| (name.into(), ClientSpec::default())).into();
@@ -239,8 +239,8 @@ fn add_portal_user(world: &mut World, name: &str, extension: &str) -> Reply {
 }
 
 #[test]
-fn a_portal_user_needs_a_vacant_extension_and_loses_the_softphone_when_disabled() {
-    let mut world = World::with_site(office("acme"));
+fn portal_user_needs_a_vacant_extension_and_loses_softphone_when_disabled() {
+    let mut world = World::with_site(site_for_client("acme"));
     assert_eq!(add_portal_user(&mut world, "amy", "1001"), Reply::Done);
     for unavailable in ["1001", "1002", "7"] {
         assert_eq!(add_portal_user(&mut world, "ben", unavailable), STALE);
@@ -252,24 +252,24 @@ fn a_portal_user_needs_a_vacant_extension_and_loses_the_softphone_when_disabled(
 }
 
 #[test]
-fn a_portal_user_leaves_with_the_extension_and_returns_with_a_rollback() {
-    let mut removed = office("acme");
+fn portal_user_is_removed_with_extension_and_restored_by_rollback() {
+    let mut removed = site_for_client("acme");
     removed.extensions.remove(&"1001".into());
-    for next in [removed, office("zeta"), site()] {
-        let mut world = World::with_site(office("acme"));
+    for next in [removed, site_for_client("zeta"), site()] {
+        let mut world = World::with_site(site_for_client("acme"));
         add_portal_user(&mut world, "amy", "1001");
         register_both(&mut world);
         assert_eq!(world.apply_site(next, 1), Reply::Site { version: 2 });
         assert!(world.state(|state| state.users.is_empty() && state.tokens.is_empty()));
         assert!(!contacts(&world).concat().contains("browser"));
-        roll_back(&mut world, &office("acme"), 1);
+        roll_back(&mut world, &site_for_client("acme"), 1);
         assert_eq!(user(&world).access.extension, Some("1001".into()));
     }
 }
 
 #[test]
 fn only_the_first_portal_user_inherits_the_extensions_settings() {
-    let mut world = World::with_site(office("acme"));
+    let mut world = World::with_site(site_for_client("acme"));
     world.act(Action::DoNotDisturb { extension: "1001".into(), on: true });
     for is_successor in [false, true] {
         add_portal_user(&mut world, "amy", "1001");
@@ -279,7 +279,7 @@ fn only_the_first_portal_user_inherits_the_extensions_settings() {
 }
 
 #[test]
-fn a_new_role_fences_logins_and_keeps_credentials() {
+fn role_change_fences_logins_and_keeps_credentials() {
     let mut world = world();
     let password = Some(Credential::Password("hash".to_owned()));
     change(&mut world, login(None, password.clone()));

@@ -24,7 +24,7 @@ use crate::clients::statements;
 use crate::crm::cases;
 use crate::harness::{World, tenant};
 use crate::outbound::{agentless, tasks};
-use crate::pbx::transfer::{hangs_up, refer, talk};
+use crate::pbx::transfer::{hang_up, refer, establish_call};
 use crate::quality::reviews;
 use crate::recording::policy::answer_all;
 use crate::statistics::mixed_days::set_outcome;
@@ -34,20 +34,20 @@ const CUSTOMER: &str = "+861062345678";
 /// Amy and Bob serve Acme's queue `support` and its campaign. Dan serves only Zeta's `sales`.
 pub fn world_with(change: impl FnOnce(&mut Site, &mut CampaignSpec)) -> World {
     let mut world = tasks::world_with(|site, campaign| {
-        let outcomes = site.workplace.outcomes.clone();
+        let outcomes = site.desktop.outcomes.clone();
         *site = statements::outsourced(site.clone());
-        site.workplace.outcomes = outcomes;
+        site.desktop.outcomes = outcomes;
         let zeta = ClientSpec { queues: ["sales".into()].into(), ..ClientSpec::default() };
         site.clients.insert("zeta".into(), zeta);
         let support = site.queues.get_mut(&"support".into()).expect("configured");
-        (support.outcome, support.record) = (OutcomeRule::Forced, Some(RecordRule::Always));
+        (support.outcome, support.record) = (OutcomeRule::Required, Some(RecordRule::Always));
         (campaign.record, campaign.wrap_ms) = (Some(RecordRule::Always), 10_000);
         site.transcription.insert("default".into(), TranscriptionSpec::default());
         for (name, queue) in [("acme", "support"), ("zeta", "sales")] {
             let spec = TranscriptionSpec { queues: [queue.into()].into(), ..TranscriptionSpec::default() };
             site.transcription.insert(name.into(), spec);
         }
-        site.quality.scorecards.insert("service".into(), reviews::card());
+        site.quality.scorecards.insert("service".into(), reviews::scorecard());
         let rule =
             SamplingRule { scorecard: "service".into(), queues: ["support".into()].into(), ..SamplingRule::default() };
         site.quality.sampling.insert("all".into(), rule);
@@ -62,7 +62,7 @@ pub fn world_with(change: impl FnOnce(&mut Site, &mut CampaignSpec)) -> World {
 pub fn connect(world: &mut World, is_campaign: bool) -> (CallId, LegId, LegId) {
     let call = if is_campaign {
         tasks::add(world, CUSTOMER);
-        tasks::begun(world, "amy")
+        tasks::start_task(world, "amy")
     } else {
         world.call(CUSTOMER, "4008")
     };
@@ -80,8 +80,8 @@ fn act(world: &mut World, call: CallId, action: Action) {
 /// Acme's order count, according to its statistics and to its statement.
 fn orders(world: &World) -> (u64, u64) {
     let subjects = [Subject::Queue("support".into()), Subject::Client("acme".into())];
-    let quarters = subjects.iter().flat_map(|subject| world.outcomes(subject));
-    let counted = quarters.filter_map(|(_, tally)| tally.calls.get("order").copied());
+    let intervals = subjects.iter().flat_map(|subject| world.outcomes(subject));
+    let counted = intervals.filter_map(|(_, counters)| counters.calls.get("order").copied());
     let terms = world.state(|state| statements::terms(0, state.site(&tenant()).expect("applied")));
     let billed = statements::statement(world, &[terms]).outcomes;
     (counted.sum(), billed.get("order").copied().unwrap_or(0))
@@ -89,12 +89,12 @@ fn orders(world: &World) -> (u64, u64) {
 
 fn recording(world: &World, call: CallId) -> RecordingRow {
     let id = world.cdr(call).recording.expect("recorded");
-    let row = world.copy.rows.get(Table::Recording, &id.0.to_be_bytes());
+    let row = world.replica.rows.get(Table::Recording, &id.0.to_be_bytes());
     decode_row(&row.expect("stored")).expect("a recording")
 }
 
-fn reviewed(world: &World, call: CallId) -> Vec<String> {
-    let reviews = reviews_of(&world.copy.rows, Contact::Call(call));
+fn reviewed_agents(world: &World, call: CallId) -> Vec<String> {
+    let reviews = reviews_of(&world.replica.rows, Contact::Call(call));
     let agents: BTreeSet<_> = reviews.iter().map(|review| review.work.agent.to_string()).collect();
     agents.into_iter().collect()
 }
@@ -111,7 +111,7 @@ fn campaign_calls_reach_their_queue_and_client() {
             campaign.agents.insert("amy".into());
         });
         let (call, customer, _) = connect(&mut world, true);
-        hangs_up(&mut world, call, customer);
+        hang_up(&mut world, call, customer);
         set_outcome(&mut world, call, Some("amy"), "order");
         world.advance(10_000);
         let (cdr, recording) = (world.cdr(call), recording(&world, call));
@@ -119,11 +119,11 @@ fn campaign_calls_reach_their_queue_and_client() {
             assert_eq!(attribution.queue().map(|queue| queue.as_str()), attributed);
             assert_eq!(attribution.routed_queues().count(), 0, "not shared");
         }
-        let transcript = TranscriptRow::read(&world.copy.rows, recording.id).expect("queued");
+        let transcript = TranscriptRow::read(&world.replica.rows, recording.id).expect("queued");
         assert_eq!(transcript.pending_at.as_deref(), Some("acme"), "{queue:?}");
-        assert_eq!(reviewed(&world, call).len(), usize::from(queue == Some("support")));
+        assert_eq!(reviewed_agents(&world, call).len(), usize::from(queue == Some("support")));
         assert_eq!(orders(&world), (1, 1), "{queue:?}");
-        assert_eq!(world.figure("support"), StatsCounters::default());
+        assert_eq!(world.queue_stats("support"), StatsCounters::default());
         set_outcome(&mut world, call, None, "later");
         assert_eq!(orders(&world), (0, 0), "{queue:?}");
     }
@@ -131,12 +131,12 @@ fn campaign_calls_reach_their_queue_and_client() {
 
 #[test]
 fn agentless_calls_belong_to_the_campaigns_queue() {
-    let mut world = agentless::ivr(|_| {});
+    let mut world = agentless::ivr_campaign(|_| {});
     tasks::add(&mut world, CUSTOMER);
-    let call = agentless::round(&mut world)[0];
-    let customer = tasks::customer(&world, call);
-    world.answers(call, customer);
-    hangs_up(&mut world, call, customer);
+    let call = agentless::dial_round(&mut world)[0];
+    let customer = tasks::customer_leg(&world, call);
+    world.answer_leg(call, customer);
+    hang_up(&mut world, call, customer);
     assert!(world.cdr(call).attribution().has_queue("support"));
 }
 
@@ -152,9 +152,9 @@ enum Handover {
     AddAndStay,
 }
 
-fn hand_to_dan(world: &mut World, call: CallId, amy: LegId, how: Handover) {
+fn hand_to_dan(world: &mut World, call: CallId, amy: LegId, handover: Handover) {
     let (to, by) = ("1004".to_owned(), Some("1001".into()));
-    match how {
+    match handover {
         Handover::Refer => {
             refer(world, call, amy, &to);
             answer_all(world, call);
@@ -162,33 +162,33 @@ fn hand_to_dan(world: &mut World, call: CallId, amy: LegId, how: Handover) {
         Handover::Desktop => act(world, call, Action::Transfer { call, to, by }),
         Handover::Consult => {
             act(world, call, Action::Consult { call, to, by });
-            act(world, call, Action::Complete { call });
+            act(world, call, Action::CompleteTransfer { call });
         }
         Handover::SecondLine => {
-            let (other, line, _) = talk(world, "1001", &to);
-            join::connect(world, (call, amy), (other, line));
+            let (other, line, _) = establish_call(world, "1001", &to);
+            join::attended_transfer(world, (call, amy), (other, line));
         }
         Handover::SecondLineReversed => {
-            let (other, line, _) = talk(world, "1001", &to);
-            join::connect(world, (other, line), (call, amy));
+            let (other, line, _) = establish_call(world, "1001", &to);
+            join::attended_transfer(world, (other, line), (call, amy));
         }
         Handover::MergeAndLeave => {
             act(world, call, Action::Consult { call, to, by });
-            act(world, call, Action::Join { call, to: None, by: None });
+            act(world, call, Action::Conference { call, to: None, by: None });
         }
-        Handover::AddAndLeave | Handover::AddAndStay => act(world, call, Action::Join { call, to: Some(to), by }),
+        Handover::AddAndLeave | Handover::AddAndStay => act(world, call, Action::Conference { call, to: Some(to), by }),
     }
     world.advance(5_000);
-    if matches!(how, Handover::MergeAndLeave | Handover::AddAndLeave) {
-        hangs_up(world, call, amy);
+    if matches!(handover, Handover::MergeAndLeave | Handover::AddAndLeave) {
+        hang_up(world, call, amy);
     }
     world.advance(15_000);
 }
 
 #[test]
-fn any_receiver_gets_wrap_up_statistics_and_a_review() {
+fn transfer_recipient_gets_wrap_up_statistics_and_a_review() {
     use Handover as H;
-    for how in [
+    for handover in [
         H::Refer,
         H::Desktop,
         H::Consult,
@@ -199,13 +199,13 @@ fn any_receiver_gets_wrap_up_statistics_and_a_review() {
         H::AddAndStay,
     ] {
         for is_campaign in [false, true] {
-            println!("{how:?}, campaign: {is_campaign}");
+            println!("{handover:?}, campaign: {is_campaign}");
             let mut world = world_with(|_, _| {});
             let (call, customer, amy) = connect(&mut world, is_campaign);
-            hand_to_dan(&mut world, call, amy, how);
-            hangs_up(&mut world, call, customer);
-            if how == H::AddAndStay {
-                hangs_up(&mut world, call, amy);
+            hand_to_dan(&mut world, call, amy, handover);
+            hang_up(&mut world, call, customer);
+            if handover == H::AddAndStay {
+                hang_up(&mut world, call, amy);
             }
             world.advance(30_000);
             for (agent, outcome) in [("dan", "order"), ("amy", "later")] {
@@ -213,14 +213,14 @@ fn any_receiver_gets_wrap_up_statistics_and_a_review() {
                 set_outcome(&mut world, call, Some(agent), outcome);
                 assert_eq!(world.agent(agent), AgentState::Ready, "{agent}");
             }
-            let dan = world.agent_figure("dan");
+            let dan = world.agent_stats("dan");
             assert_eq!((dan.answered, dan.talk_ms, dan.wrap_ms + dan.outbound_wrap_ms), (1, 20_000, 30_000));
             assert!(world.cdr(call).attribution().has_agent("dan"));
             assert!(recording(&world, call).attribution().has_agent("dan"));
-            assert_eq!(reviewed(&world, call), ["amy", "dan"]);
+            assert_eq!(reviewed_agents(&world, call), ["amy", "dan"]);
             assert_eq!(orders(&world), (1, 1));
             assert!(!world.cdr(call).attribution().has_queue("sales"));
-            let support = world.figure("support");
+            let support = world.queue_stats("support");
             assert_eq!(support.answered, u64::from(!is_campaign));
             assert_eq!(support == StatsCounters::default(), is_campaign);
         }
@@ -228,7 +228,7 @@ fn any_receiver_gets_wrap_up_statistics_and_a_review() {
 }
 
 #[test]
-fn each_agent_of_a_chain_is_billed() {
+fn each_agent_of_a_transfer_chain_is_billed() {
     for is_campaign in [false, true] {
         let mut world = world_with(|_, _| {});
         let (call, customer, amy) = connect(&mut world, is_campaign);
@@ -237,39 +237,39 @@ fn each_agent_of_a_chain_is_billed() {
         refer(&mut world, call, dan.id, "1002");
         answer_all(&mut world, call);
         world.advance(20_000);
-        hangs_up(&mut world, call, customer);
+        hang_up(&mut world, call, customer);
         for agent in ["amy", "dan", "bob"] {
             assert_eq!(world.agent(agent), AgentState::WrapUp, "{agent}");
             set_outcome(&mut world, call, Some(agent), "order");
         }
         assert_eq!(orders(&world), (3, 3));
-        assert_eq!(reviewed(&world, call), ["amy", "bob", "dan"]);
+        assert_eq!(reviewed_agents(&world, call), ["amy", "bob", "dan"]);
     }
 }
 
 #[test]
-fn a_busy_receiver_is_attributed_too() {
+fn busy_transfer_recipient_is_attributed() {
     let mut world = world_with(|_, _| {});
     let (call, customer, amy) = connect(&mut world, false);
     let other = world.call("1005", "4009");
     world.agent_answers(other);
     hand_to_dan(&mut world, call, amy, Handover::Desktop);
-    world.leaves(other);
-    hangs_up(&mut world, call, customer);
+    world.caller_hangs_up(other);
+    hang_up(&mut world, call, customer);
     assert_eq!(world.agent("dan"), AgentState::WrapUp);
-    assert_eq!(world.agent_figure("dan").answered, 2);
-    assert_eq!(reviewed(&world, call), ["amy", "dan"]);
+    assert_eq!(world.agent_stats("dan").answered, 2);
+    assert_eq!(reviewed_agents(&world, call), ["amy", "dan"]);
 }
 
 #[test]
-fn an_api_outcome_is_kept_and_ends_forced_wrap_up() {
+fn api_outcome_is_kept_and_ends_forced_wrap_up() {
     for (is_campaign, is_live) in [(false, false), (false, true), (true, false), (true, true)] {
         let mut world = world_with(|_, _| {});
         let (call, customer, _) = connect(&mut world, is_campaign);
         if is_live {
             set_outcome(&mut world, call, None, "order");
         }
-        hangs_up(&mut world, call, customer);
+        hang_up(&mut world, call, customer);
         world.advance(10_000);
         if !is_live {
             set_outcome(&mut world, call, None, "order");
@@ -280,12 +280,12 @@ fn an_api_outcome_is_kept_and_ends_forced_wrap_up() {
 }
 
 #[test]
-fn an_api_outcome_survives_a_transfer() {
+fn api_outcome_survives_a_transfer() {
     let mut world = world_with(|_, _| {});
     let (call, customer, amy) = connect(&mut world, false);
     set_outcome(&mut world, call, None, "order");
     hand_to_dan(&mut world, call, amy, Handover::Desktop);
-    hangs_up(&mut world, call, customer);
+    hang_up(&mut world, call, customer);
     world.advance(20_000);
     assert_eq!((world.agent("amy"), world.agent("dan")), (AgentState::Ready, AgentState::WrapUp));
     world.advance(OUTCOME_WAIT_MS);
@@ -295,41 +295,41 @@ fn an_api_outcome_survives_a_transfer() {
 }
 
 #[test]
-fn a_receivers_opt_out_outranks_a_later_outcome() {
+fn recipients_opt_out_overrides_a_later_outcome() {
     let mut world = world_with(|_, _| {});
     let (call, customer, amy) = connect(&mut world, true);
     hand_to_dan(&mut world, call, amy, Handover::Desktop);
     set_outcome(&mut world, call, Some("dan"), "no interest");
     set_outcome(&mut world, call, Some("amy"), "later");
-    hangs_up(&mut world, call, customer);
+    hang_up(&mut world, call, customer);
     let number = CUSTOMER.parse().expect("a number");
-    assert!(read_opt_out(&world.copy.rows, &tenant(), number).is_some());
+    assert!(read_opt_out(&world.replica.rows, &tenant(), number).is_some());
 }
 
 #[test]
-fn a_transfer_does_not_cost_a_campaign_call_its_wrap_up() {
+fn incoming_transfer_preserves_campaign_wrap_up() {
     for campaign_ends_first in [false, true] {
         let mut world = world_with(|_, _| {});
         let (campaign, customer, _) = connect(&mut world, true);
-        let (inbound, _, bob) = talk(&mut world, "1005", "4008");
+        let (inbound, _, bob) = establish_call(&mut world, "1005", "4008");
         refer(&mut world, inbound, bob, "1001");
         answer_all(&mut world, inbound);
         if !campaign_ends_first {
-            world.leaves(inbound);
+            world.caller_hangs_up(inbound);
         }
-        hangs_up(&mut world, campaign, customer);
+        hang_up(&mut world, campaign, customer);
         world.advance(OUTCOME_WAIT_MS + 10_000);
         assert_eq!(world.cdr(campaign).summary.outcome(), Some("none given"));
     }
 }
 
 #[test]
-fn a_call_keeps_its_outcome_when_its_queue_moves() {
+fn outcome_stays_with_the_client_when_its_queue_is_reassigned() {
     for (is_live, owner) in [(true, Some("zeta")), (true, None), (false, Some("zeta"))] {
         let mut world = world_with(|_, _| {});
         let (call, customer, _) = connect(&mut world, false);
         if !is_live {
-            hangs_up(&mut world, call, customer);
+            hang_up(&mut world, call, customer);
         }
         let row = world.state(|state| state.sites[&tenant()].clone());
         let mut site = Site::clone(&row.site);
@@ -338,26 +338,26 @@ fn a_call_keeps_its_outcome_when_its_queue_moves() {
         }
         world.apply_site(site.clone(), row.version);
         if is_live {
-            hangs_up(&mut world, call, customer);
+            hang_up(&mut world, call, customer);
         }
         set_outcome(&mut world, call, Some("amy"), "order");
         // The queue began without a client, so Acme has share 1 and Zeta share 2.
-        let shares = |world: &World| {
-            [1, 2].map(|share| {
-                let quarters = world.outcomes(&Subject::Queue("support".into()).share_subject(share));
-                quarters.iter().map(|(_, tally)| tally.calls["order"]).sum::<u64>()
+        let per_client_counters = |world: &World| {
+            [1, 2].map(|owner_index| {
+                let intervals = world.outcomes(&Subject::Queue("support".into()).per_client_subject(owner_index));
+                intervals.iter().map(|(_, counters)| counters.calls["order"]).sum::<u64>()
             })
         };
-        assert_eq!(shares(&world), [1, 0]);
+        assert_eq!(per_client_counters(&world), [1, 0]);
         assert_eq!(orders(&world).0, 1);
         if is_live {
             let terms = statements::terms(0, &site).excluding(site.clients.values().cloned());
             assert_eq!(statements::statement(&world, &[terms]).outcomes["order"], 1);
         }
         let (next, customer, _) = connect(&mut world, false);
-        hangs_up(&mut world, next, customer);
+        hang_up(&mut world, next, customer);
         set_outcome(&mut world, next, None, "order");
-        assert_eq!(shares(&world), [1, u64::from(owner.is_some())]);
+        assert_eq!(per_client_counters(&world), [1, u64::from(owner.is_some())]);
     }
 }
 
@@ -369,7 +369,7 @@ fn repeating_an_api_outcome_is_not_billed_twice() {
         hand_to_dan(&mut world, call, amy, Handover::Desktop);
         set_outcome(&mut world, call, None, "order");
         set_outcome(&mut world, call, Some("amy"), "order");
-        hangs_up(&mut world, call, customer);
+        hang_up(&mut world, call, customer);
         assert_eq!(orders(&world), (1, 1));
         set_outcome(&mut world, call, Some("dan"), "later");
         assert_eq!(orders(&world), (1, 1));
@@ -377,12 +377,12 @@ fn repeating_an_api_outcome_is_not_billed_twice() {
 }
 
 #[test]
-fn a_case_taken_by_another_clients_agent_goes_to_the_calls_queue() {
+fn case_opened_by_another_clients_agent_goes_to_the_calls_queue() {
     for is_campaign in [false, true] {
         let mut world = world_with(|_, _| {});
         let (call, customer, amy) = connect(&mut world, is_campaign);
         hand_to_dan(&mut world, call, amy, Handover::Desktop);
-        hangs_up(&mut world, call, customer);
+        hang_up(&mut world, call, customer);
         for (agent, owner) in [("dan", CaseOwner::Queue("support".into())), ("amy", CaseOwner::Agent("amy".into()))] {
             let new = NewCase { call: Some(call), agent: Some(agent.into()), ..NewCase::new("complaint".into()) };
             let id = cases::open(&mut world, new);
@@ -392,7 +392,7 @@ fn a_case_taken_by_another_clients_agent_goes_to_the_calls_queue() {
 }
 
 #[test]
-fn an_opt_out_in_another_clients_queue_follows_the_campaign() {
+fn opt_out_in_another_clients_queue_follows_the_campaign() {
     let mut world = world_with(|site, _| {
         for client in site.clients.values_mut() {
             client.own_dnc = true;
@@ -401,10 +401,10 @@ fn an_opt_out_in_another_clients_queue_follows_the_campaign() {
     let (call, customer, amy) = connect(&mut world, true);
     refer(&mut world, call, amy, "4009");
     answer_all(&mut world, call);
-    hangs_up(&mut world, call, customer);
+    hang_up(&mut world, call, customer);
     assert!(world.cdr(call).attribution().has_queue("sales"));
     set_outcome(&mut world, call, Some("dan"), "no interest");
-    let entries = dnc_entries(&world.copy.rows, &tenant(), CUSTOMER.parse().expect("a number"));
+    let entries = dnc_entries(&world.replica.rows, &tenant(), CUSTOMER.parse().expect("a number"));
     let lists: Vec<_> = entries.into_iter().map(|entry| entry.client).collect();
     assert_eq!(lists, [Some("acme".into())]);
 }

@@ -25,9 +25,9 @@ const GREETING: BlobId = BlobId([77; 32]);
 fn world() -> World {
     let mut world = tasks::world_with(|site, campaign| {
         let hours = std::mem::take(&mut site.hours);
-        *site = statements::outsourced(menu::house());
+        *site = statements::outsourced(menu::menu_site());
         site.hours = hours;
-        site.workplace.outcomes.push("question".into());
+        site.desktop.outcomes.push("question".into());
         let acme = site.clients.get_mut(&"acme".into()).expect("configured client");
         acme.numbers.insert("5000".into());
         acme.greeting = Some(GREETING);
@@ -39,7 +39,7 @@ fn world() -> World {
     world
 }
 
-fn talk(world: &mut World, call: CallId, (wait_ms, talk_ms): (u64, u64)) {
+fn wait_and_talk(world: &mut World, call: CallId, (wait_ms, talk_ms): (u64, u64)) {
     world.advance(wait_ms);
     answer_all(world, call);
     world.advance(talk_ms);
@@ -51,14 +51,14 @@ pub fn set_outcome(world: &mut World, call: CallId, agent: Option<&str>, outcome
 }
 
 /// Amy takes an order, and transfers the caller to Dan, who answers a question after 2 s.
-fn transferred(world: &mut World, from: &str, times: (u64, u64)) -> CallId {
+fn transferred_call(world: &mut World, from: &str, times: (u64, u64)) -> CallId {
     let call = world.call(from, "4008");
-    talk(world, call, times);
+    wait_and_talk(world, call, times);
     set_outcome(world, call, Some("amy"), "order");
     world.act(Action::Transfer { call, to: "4009".into(), by: None });
     world.run();
-    talk(world, call, (2_000, 5_000));
-    world.leaves(call);
+    wait_and_talk(world, call, (2_000, 5_000));
+    world.caller_hangs_up(call);
     set_outcome(world, call, Some("dan"), "question");
     call
 }
@@ -72,48 +72,48 @@ struct Expected {
     orders: u64,
 }
 
-fn play(world: &mut World, expected: &mut Expected, from: &str, (kind, wait_ms, ms): (u8, u64, u64)) {
+fn apply_step(world: &mut World, expected: &mut Expected, from: &str, (kind, wait_ms, ms): (u8, u64, u64)) {
     let Expected { amy, ivr, .. } = expected;
     match kind {
         0 => {
-            transferred(world, from, (wait_ms, ms));
+            transferred_call(world, from, (wait_ms, ms));
             expected.orders += 1;
         }
         1 => {
             let call = world.call(from, "5000");
-            menu::types(world, call, "1");
-            talk(world, call, (wait_ms, ms));
-            world.leaves(call);
+            menu::enter_digits(world, call, "1");
+            wait_and_talk(world, call, (wait_ms, ms));
+            world.caller_hangs_up(call);
         }
         2 => {
             let call = world.call(from, "5000");
-            menu::types(world, call, "3");
-            world.leaves(call);
+            menu::enter_digits(world, call, "3");
+            world.caller_hangs_up(call);
             ivr.self_service += 1;
         }
         3 => {
             let call = world.call(from, "4008");
             world.advance(wait_ms);
-            world.leaves(call);
+            world.caller_hangs_up(call);
         }
         4 => {
             tasks::add(world, from);
-            let call = tasks::begun(world, "amy");
-            talk(world, call, (wait_ms, ms));
+            let call = tasks::start_task(world, "amy");
+            wait_and_talk(world, call, (wait_ms, ms));
             set_outcome(world, call, Some("amy"), "order");
-            world.leaves(call);
+            world.caller_hangs_up(call);
             amy.outbound_wrap_ms += OUTBOUND_WRAP_MS;
             expected.campaign_calls += 1;
             expected.orders += 1;
         }
         5 => {
             let call = world.call("1001", "062345678");
-            talk(world, call, (wait_ms, ms));
-            world.leaves(call);
+            wait_and_talk(world, call, (wait_ms, ms));
+            world.caller_hangs_up(call);
         }
         6 => {
             let call = world.call("1001", "062345678");
-            world.ends(call, world.far_leg(call), Cause::BUSY);
+            world.end_leg(call, world.far_leg(call), Cause::BUSY);
         }
         _ => {
             let reason = if kind == 7 { "lunch" } else { "培训" };
@@ -138,37 +138,37 @@ fn play(world: &mut World, expected: &mut Expected, from: &str, (kind, wait_ms, 
 }
 
 /// The counters that derive from calls.
-fn of_calls(tally: &StatsCounters) -> [u64; 11] {
+fn call_counters(counters: &StatsCounters) -> [u64; 11] {
     [
-        tally.answered,
-        tally.abandoned,
-        tally.answered_wait_ms,
-        tally.talk_ms,
-        tally.wrap_ms,
-        tally.outbound,
-        tally.outbound_connected,
-        tally.outbound_talk_ms,
-        tally.outbound_wrap_ms,
-        tally.ivr_calls,
-        tally.self_service,
+        counters.answered,
+        counters.abandoned,
+        counters.answered_wait_ms,
+        counters.talk_ms,
+        counters.wrap_ms,
+        counters.outbound,
+        counters.outbound_connected,
+        counters.outbound_talk_ms,
+        counters.outbound_wrap_ms,
+        counters.ivr_calls,
+        counters.self_service,
     ]
 }
 
 fn recomputed(cdrs: &[CdrRow], subject: &Subject) -> StatsCounters {
-    let mut tally = StatsCounters::default();
+    let mut counters = StatsCounters::default();
     for cdr in cdrs {
-        let facts = cdr.counted.iter().filter(|one| match subject {
-            Subject::Client(client) => cdr.client.as_ref() == Some(client) && one.queue.is_none(),
-            Subject::Ivr(_) => one.queue.is_none() && one.agent.is_none(),
+        let events = cdr.counted.iter().filter(|event| match subject {
+            Subject::Client(client) => cdr.client.as_ref() == Some(client) && event.queue.is_none(),
+            Subject::Ivr(_) => event.queue.is_none() && event.agent.is_none(),
             // Acme got its queue before the first call.
-            Subject::QueueShare(_) => {
-                one.queue.clone().is_some_and(|queue| Subject::Queue(queue).share_subject(1) == *subject)
+            Subject::PerClient(_) => {
+                event.queue.clone().is_some_and(|queue| Subject::Queue(queue).per_client_subject(1) == *subject)
             }
-            _ => one.has_subject(subject),
+            _ => event.has_subject(subject),
         });
-        facts.for_each(|one| tally.record(one.fact));
+        events.for_each(|event| counters.record(event.event));
     }
-    tally
+    counters
 }
 
 proptest! {
@@ -177,42 +177,42 @@ proptest! {
     #[test]
     fn mixed_days_add_up(day in prop::collection::vec((0..9u8, 1..2_500u64, 1..90_000u64), 1..30)) {
         let (mut world, mut expected) = (world(), Expected::default());
-        let began = world.now;
+        let started = world.now;
         for (n, step) in day.into_iter().enumerate() {
-            play(&mut world, &mut expected, &format!("+8610623400{n:02}"), step);
+            apply_step(&mut world, &mut expected, &format!("+8610623400{n:02}"), step);
         }
         for agent in ["amy", "dan"] {
             world.act(Action::SignOut { agent: agent.into() });
             let states: u64 = world.state(|state| state.agents[&agent_key(agent)].times.iter().sum());
-            prop_assert_eq!(states, world.now - began);
-            prop_assert_eq!(world.agent_figure(agent).staffed_ms, states);
+            prop_assert_eq!(states, world.now - started);
+            prop_assert_eq!(world.agent_stats(agent).staffed_ms, states);
         }
-        let (cdrs, amy) = (world.cdrs(), world.agent_figure("amy"));
-        prop_assert_eq!(of_calls(&amy), of_calls(&expected.amy));
+        let (cdrs, amy) = (world.cdrs(), world.agent_stats("amy"));
+        prop_assert_eq!(call_counters(&amy), call_counters(&expected.amy));
         prop_assert_eq!(&amy.pauses, &expected.amy.pauses);
         prop_assert_eq!(amy.paused_ms, amy.pauses.values().sum::<u64>());
-        let named = cdrs.iter().filter(|cdr| cdr.attribution().has_agent("amy"));
-        prop_assert_eq!(named.count() as u64, amy.answered + amy.outbound);
+        let attributed = cdrs.iter().filter(|cdr| cdr.attribution().has_agent("amy"));
+        prop_assert_eq!(attributed.count() as u64, amy.answered + amy.outbound);
 
         let live: BTreeMap<Subject, StatsCounters> = world.state(|state| {
-            state.figures.values().map(|row| (row.subject.clone(), row.tally.clone())).collect()
+            state.stats.values().map(|row| (row.subject.clone(), row.counters.clone())).collect()
         });
-        for (subject, tally) in &live {
-            prop_assert_eq!(of_calls(tally), of_calls(&recomputed(&cdrs, subject)), "{}", subject);
-            let mut quarters = StatsCounters::default();
-            world.quarters(subject).iter().for_each(|(_, one)| quarters.add(one));
-            prop_assert_eq!(tally, &quarters);
+        for (subject, counters) in &live {
+            prop_assert_eq!(call_counters(counters), call_counters(&recomputed(&cdrs, subject)), "{}", subject);
+            let mut intervals = StatsCounters::default();
+            world.intervals(subject).iter().for_each(|(_, counters)| intervals.add(counters));
+            prop_assert_eq!(counters, &intervals);
         }
-        let of = |subject| live.get(&subject).cloned().unwrap_or_default();
-        prop_assert_eq!(of(Subject::Ivr("menu:main".into())), expected.ivr);
-        prop_assert_eq!(of(Subject::Client("acme".into())).outbound, expected.campaign_calls);
+        let stats_of = |subject| live.get(&subject).cloned().unwrap_or_default();
+        prop_assert_eq!(stats_of(Subject::Ivr("menu:main".into())), expected.ivr);
+        prop_assert_eq!(stats_of(Subject::Client("acme".into())).outbound, expected.campaign_calls);
 
         let terms = world.state(|state| statements::terms(0, state.site(&tenant()).expect("applied site")));
         let statement = statements::statement(&world, &[terms]);
-        let support = world.figure("support");
-        prop_assert_eq!(statement.handling_ms(), support.mean_handling_ms());
-        prop_assert_eq!(&of_calls(&statement.counters())[..3], &of_calls(&support)[..3]);
-        let orders = statement.charges.iter().find(|one| matches!(one.per, PricedUnit::Outcome(_)));
+        let support = world.queue_stats("support");
+        prop_assert_eq!(statement.handling_ms(), support.aht_ms());
+        prop_assert_eq!(&call_counters(&statement.counters())[..3], &call_counters(&support)[..3]);
+        let orders = statement.charges.iter().find(|charge| matches!(charge.per, PricedUnit::Outcome(_)));
         prop_assert_eq!(orders.expect("an outcome charge").units, expected.orders);
     }
 }
@@ -220,7 +220,7 @@ proptest! {
 #[test]
 fn transfer_keeps_first_wait_and_each_outcome() {
     let mut world = world();
-    let call = transferred(&mut world, "+4930555", (12_000, 30_000));
+    let call = transferred_call(&mut world, "+4930555", (12_000, 30_000));
     let cdr = world.cdr(call);
     assert_eq!((cdr.first_wait().expect("the call was queued").ms, cdr.total_wait_ms()), (12_000, 14_000));
     assert_eq!(cdr.first_answered_at(), Some(cdr.started_at.plus(12_000)));
@@ -232,8 +232,8 @@ fn transfer_keeps_first_wait_and_each_outcome() {
             Subject::Queue("sales".into()),
         ];
         subjects.map(|subject| {
-            let quarters = world.outcomes(&subject).into_iter();
-            quarters.flat_map(|(_, tally)| tally.calls.into_keys()).collect::<String>()
+            let intervals = world.outcomes(&subject).into_iter();
+            intervals.flat_map(|(_, counters)| counters.calls.into_keys()).collect::<String>()
         })
     };
     assert_eq!(outcomes(&world), ["order", "order", "question", "question"]);
@@ -244,15 +244,15 @@ fn transfer_keeps_first_wait_and_each_outcome() {
 #[test]
 fn self_service_needs_an_input_and_no_queue() {
     let mut world = world();
-    for (keys, disposition) in
+    for (digits, disposition) in
         [("", Disposition::Abandoned), ("1", Disposition::Abandoned), ("3", Disposition::SelfService)]
     {
         let call = world.call("+4930555", "5000");
-        if !keys.is_empty() {
-            menu::types(&mut world, call, keys);
+        if !digits.is_empty() {
+            menu::enter_digits(&mut world, call, digits);
         }
-        world.leaves(call);
-        assert_eq!(world.cdr(call).disposition, disposition, "{keys}");
+        world.caller_hangs_up(call);
+        assert_eq!(world.cdr(call).disposition, disposition, "{digits}");
     }
 }
 
@@ -260,8 +260,8 @@ fn self_service_needs_an_input_and_no_queue() {
 fn direct_call_names_the_agent_who_answered() {
     let mut world = world();
     let call = world.call("+4930555", "1001");
-    talk(&mut world, call, (0, 1_000));
-    world.leaves(call);
+    wait_and_talk(&mut world, call, (0, 1_000));
+    world.caller_hangs_up(call);
     assert_eq!(world.cdr(call).agent, Some("amy".into()));
 }
 
@@ -269,6 +269,6 @@ fn direct_call_names_the_agent_who_answered() {
 fn client_greeting_is_played_after_the_ivr() {
     let mut world = world();
     let call = world.call("+4930555", "5000");
-    menu::types(&mut world, call, "1");
+    menu::enter_digits(&mut world, call, "1");
     assert_eq!(world.row(call).greeting, Some(GREETING));
 }

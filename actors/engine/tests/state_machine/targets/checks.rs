@@ -4,13 +4,13 @@ use strowger_model::command::{Command, Observation, Rejection, Reply};
 use strowger_model::ids::CallId;
 use strowger_model::ivr::flow::MenuAnswer;
 use strowger_model::site::{FlowSpec, FlowStep, IvrTarget, Script, Site, Target, find_routing_loop};
-use strowger_model::statistics::tally::{Fact, Formula};
+use strowger_model::statistics::tally::{StatsEvent, Formula};
 use strowger_model::targets::canary::{CanaryRow, CanarySpec};
 use strowger_model::targets::metric::{Measurement, Metric, Sample};
 use strowger_model::targets::{Goal, TargetChange, TargetCheck, TargetSpec};
 use strowger_model::time::TimeMs;
 
-use crate::acd::survey::ask;
+use crate::acd::survey::question;
 use crate::harness::{World, site};
 
 fn flow(name: &str) -> Script {
@@ -30,7 +30,7 @@ fn canary_site(percent: u64, is_sticky: bool) -> Site {
     let mut site = site();
     let queue = FlowStep::Go(IvrTarget::To(Target::Queue("support".into())));
     for (name, next) in [("old", queue), ("new", go("old")), ("front", go("old"))] {
-        site.flows.insert(name.into(), FlowSpec::new(vec![ask(name), next]));
+        site.flows.insert(name.into(), FlowSpec::new(vec![question(name), next]));
     }
     for (number, name) in [("4008", "old"), ("4077", "front")] {
         let mut spec = site.numbers["4008"].clone();
@@ -62,13 +62,13 @@ fn press(world: &mut World, call: CallId) {
 }
 
 /// Runs a whole IVR call. Returns whether it got the candidate.
-fn visit(world: &mut World, from: &str, gives_input: bool) -> bool {
+fn run_call(world: &mut World, from: &str, gives_input: bool) -> bool {
     let call = world.call(from, "4008");
     let is_candidate = script(world, call) == flow("new");
     if gives_input {
         press(world, call);
     }
-    world.leaves(call);
+    world.caller_hangs_up(call);
     is_candidate
 }
 
@@ -82,10 +82,10 @@ fn apply(world: &mut World, site: Site) {
 }
 
 #[test]
-fn the_split_is_exact_and_the_baseline_is_not_judged() {
+fn split_is_exact_and_the_baseline_triggers_no_rollback() {
     let mut world = World::with_site(canary_site(30, false));
-    let taken: Vec<u32> = (0..20).filter(|_| visit(&mut world, "+4930555", true)).collect();
-    assert_eq!(taken, [0, 4, 7, 10, 14, 17]);
+    let candidate_calls: Vec<u32> = (0..20).filter(|_| run_call(&mut world, "+4930555", true)).collect();
+    assert_eq!(candidate_calls, [0, 4, 7, 10, 14, 17]);
     let row = canary(&world);
     assert_eq!(row.candidate.sample("abandons"), Sample { misses: 0, size: 6 });
     assert_eq!(row.baseline.sample("abandons"), Sample { misses: 14, size: 14 });
@@ -93,20 +93,20 @@ fn the_split_is_exact_and_the_baseline_is_not_judged() {
 }
 
 #[test]
-fn a_sticky_canary_gives_a_caller_one_version() {
+fn sticky_canary_pins_a_caller_to_one_version() {
     let mut world = World::with_site(canary_site(50, true));
     for from in ["1001", "1002", "1003"] {
-        let versions = [(); 3].map(|()| visit(&mut world, from, true));
+        let versions = [(); 3].map(|()| run_call(&mut world, from, true));
         assert_eq!(versions, [versions[0]; 3], "{from}");
     }
 }
 
 #[test]
-fn a_rollback_needs_the_minimum_sample_and_holds_until_a_restart() {
+fn rollback_needs_minimum_sample_and_holds_until_restarted() {
     let mut world = World::with_site(canary_site(100, false));
     let early = world.call("+4930556", "4077");
     for _ in 0..3 {
-        assert!(visit(&mut world, "+4930555", false));
+        assert!(run_call(&mut world, "+4930555", false));
         apply(&mut world, canary_site(100, false));
     }
     let reason = canary(&world).rollback.expect("rolled back").reason;
@@ -115,9 +115,9 @@ fn a_rollback_needs_the_minimum_sample_and_holds_until_a_restart() {
     assert_eq!(script(&world, early), flow("old"));
     apply(&mut world, site());
     apply(&mut world, canary_site(99, false));
-    assert!(!visit(&mut world, "+4930555", false));
+    assert!(!run_call(&mut world, "+4930555", false));
     change(&mut world, "trial", TargetChange::Restart);
-    assert!(visit(&mut world, "+4930555", false));
+    assert!(run_call(&mut world, "+4930555", false));
     assert_eq!(canary(&world).candidate.sample("abandons"), Sample { misses: 1, size: 1 });
 }
 
@@ -126,13 +126,13 @@ fn early_abandons_are_weighed_against_active_calls() {
     let mut world = World::with_site(canary_site(100, false));
     let calls: Vec<CallId> = (0..10).map(|n| world.call(&format!("+493055{n}"), "4008")).collect();
     for (ended, call) in (1..=5).zip(calls) {
-        world.leaves(call);
+        world.caller_hangs_up(call);
         assert_eq!(canary(&world).rollback.is_some(), ended == 5, "{ended} of 10");
     }
 }
 
 #[test]
-fn a_nested_flow_is_split_and_an_edit_resets_its_sample() {
+fn nested_flow_is_split_and_an_edit_resets_its_sample() {
     let mut world = World::with_site(canary_site(100, false));
     let calls = ["+4930555", "+4930556"].map(|from| world.call(from, "4077"));
     assert_eq!(canary(&world).candidate.calls, 0);
@@ -140,17 +140,17 @@ fn a_nested_flow_is_split_and_an_edit_resets_its_sample() {
         press(&mut world, call);
         assert_eq!(script(&world, call), flow("new"));
     }
-    world.leaves(calls[0]);
+    world.caller_hangs_up(calls[0]);
     assert_eq!(canary(&world).candidate.sample("abandons"), Sample { misses: 1, size: 1 });
     let mut edited = canary_site(100, false);
     edited.flows.insert("new".into(), FlowSpec::new(vec![go("old")]));
     apply(&mut world, edited);
-    world.leaves(calls[1]);
+    world.caller_hangs_up(calls[1]);
     assert_eq!(canary(&world).candidate.sample("abandons"), Sample::default());
 }
 
 #[test]
-fn a_loop_through_the_candidate_is_found() {
+fn loop_through_the_candidate_is_detected() {
     let mut site = canary_site(10, false);
     for (name, next, loops) in [("front", "old", false), ("new", "old", false), ("new", "front", true)] {
         site.flows.insert(name.into(), FlowSpec::new(vec![go(next)]));
@@ -188,26 +188,26 @@ fn each_day_counts_once_and_a_quiet_day_keeps_the_breach() {
 
 #[test]
 fn service_level_misses_follow_the_formula() {
-    for (fact, misses) in [
-        (Fact::Answered { wait_ms: 1, in_target: true }, [0, 0, 0, 0]),
-        (Fact::Answered { wait_ms: 1, in_target: false }, [1, 1, 1, 1]),
-        (Fact::Abandoned { in_target: true, short: true }, [0, 0, 0, 1]),
-        (Fact::Abandoned { in_target: false, short: false }, [0, 1, 1, 1]),
-        (Fact::Overflowed, [0, 0, 1, 1]),
+    for (event, misses) in [
+        (StatsEvent::Answered { wait_ms: 1, in_target: true }, [0, 0, 0, 0]),
+        (StatsEvent::Answered { wait_ms: 1, in_target: false }, [1, 1, 1, 1]),
+        (StatsEvent::Abandoned { in_target: true, short: true }, [0, 0, 0, 1]),
+        (StatsEvent::Abandoned { in_target: false, short: false }, [0, 1, 1, 1]),
+        (StatsEvent::Overflowed, [0, 0, 1, 1]),
     ] {
         assert_eq!(
-            Formula::ALL.map(|formula| Metric::ServiceLevel.sample_of_fact(fact, formula).misses),
+            Formula::ALL.map(|formula| Metric::ServiceLevel.sample_of_event(event, formula).misses),
             misses,
-            "{fact:?}"
+            "{event:?}"
         );
     }
 }
 
 #[test]
-fn a_manual_rollback_stops_the_candidate() {
+fn manual_rollback_stops_the_candidate() {
     let mut world = World::with_site(canary_site(100, false));
     assert_eq!(change(&mut world, "trial", TargetChange::RollbackMailed), Reply::Refused(Rejection::Stale));
     change(&mut world, "trial", TargetChange::RollBack);
-    assert!(!visit(&mut world, "+4930555", true));
+    assert!(!run_call(&mut world, "+4930555", true));
     assert_eq!(change(&mut world, "trial", TargetChange::RollbackMailed), Reply::Done);
 }

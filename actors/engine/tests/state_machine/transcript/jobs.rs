@@ -9,7 +9,7 @@ use strowger_model::transcript::card::mask_card_data;
 use strowger_model::transcript::text::{Phrase, TranscriptTokens, mask_digits};
 use strowger_model::transcript::{KeywordHits, Speaker, TranscriptChange, TranscriptRow, Utterance};
 
-use crate::crm::erasure::{begins, begun, goes_on};
+use crate::crm::erasure::{request_erasure, erasure_id, finish_erasure};
 use crate::harness::{World, site};
 
 /// Customer and agent take turns at each `|`.
@@ -28,7 +28,7 @@ fn finish(world: &mut World, id: RecordingId, text: &str) -> Reply {
 }
 
 #[test]
-fn transcripts_and_jobs_go_with_their_recordings() {
+fn transcripts_and_jobs_are_deleted_with_their_recordings() {
     let mut site = site();
     site.recordings.days = 1;
     site.queues.get_mut(&QueueName::from("support")).expect("the queue").record = Some(RecordRule::Always);
@@ -39,12 +39,12 @@ fn transcripts_and_jobs_go_with_their_recordings() {
     let [erased, other, _] = ["+8613912345678", "+4930555002", "+4930555003"].map(|number| {
         let call = world.call(number, "4008");
         world.agent_answers(call);
-        world.leaves(call);
+        world.caller_hangs_up(call);
         world.advance(60_000);
         world.cdr(call).recording.expect("the call is recorded")
     });
     let counts = |world: &World| {
-        [Table::Transcript, Table::TranscriptQueue].map(|table| world.copy.rows.scan(table, &[], None, 9).len())
+        [Table::Transcript, Table::TranscriptQueue].map(|table| world.replica.rows.scan(table, &[], None, 9).len())
     };
     assert_eq!(counts(&world), [3, 3]);
     for (change, pending) in [(TranscriptChange::Failed("HTTP 400".to_owned()), 2), (TranscriptChange::Request, 3)] {
@@ -54,11 +54,11 @@ fn transcripts_and_jobs_go_with_their_recordings() {
     finish(&mut world, erased, "This is Anna");
     finish(&mut world, other, "Ring her on 139 1234 5678");
     assert_eq!(finish(&mut world, other, "late"), Reply::Refused(Rejection::Stale));
-    let erasure = begun(begins(&mut world, None, Some("+8613912345678")));
-    goes_on(&mut world, erasure);
+    let erasure = erasure_id(request_erasure(&mut world, None, Some("+8613912345678")));
+    finish_erasure(&mut world, erasure);
     finish(&mut world, erased, "This is Anna");
     assert_eq!(counts(&world), [2, 1]);
-    let row = TranscriptRow::read(&world.copy.rows, other).expect("the other transcript remains");
+    let row = TranscriptRow::read(&world.replica.rows, other).expect("the other transcript remains");
     assert_eq!(row.utterances[0].text, "Ring her on [erased]");
     world.advance(2 * DAY_MS);
     world.propose(Command::Tick);
@@ -67,8 +67,8 @@ fn transcripts_and_jobs_go_with_their_recordings() {
 
 #[test]
 fn phrases_match_words_and_chinese_characters() {
-    let said = dialogue("Cancellation! I'll call my|Sorry|LAWYER.|您的ＶＩＰ退 款到了");
-    let words = TranscriptTokens::from_utterances(&said, None);
+    let utterances = dialogue("Cancellation! I'll call my|Sorry|LAWYER.|您的ＶＩＰ退 款到了");
+    let tokens = TranscriptTokens::from_utterances(&utterances, None);
     for (query, turn) in [
         ("cancel", None),
         ("cancel*", Some(0)),
@@ -78,14 +78,14 @@ fn phrases_match_words_and_chinese_characters() {
         ("vip退款", Some(3)),
         ("款退", None),
     ] {
-        assert_eq!(words.find(&Phrase::terms(query)[0]).map(|one| one.start_ms), turn, "{query}");
+        assert_eq!(tokens.find(&Phrase::terms(query)[0]).map(|utterance| utterance.start_ms), turn, "{query}");
     }
     assert!(Phrase::terms("* ?").is_empty());
 }
 
 #[test]
 fn card_numbers_are_masked_however_they_are_spoken() {
-    for (said, stored) in [
+    for (spoken, stored) in [
         ("It is 4111-1111-1111-1111, order 52", "It is ****-****-****-****, order 52"),
         ("4111 1111|Go on|and forty two, oh nine", "**** ****|Go on|and ** *, * *"),
         ("卡号六二二二，零二幺幺３４５６。", "卡号****，********。"),
@@ -93,15 +93,15 @@ fn card_numbers_are_masked_however_they_are_spoken() {
         ("4111, yeah, 1111, 2 o 22", "****, yeah, ****, * * **"),
         ("one order of 2026 for 49.90", "one order of 2026 for 49.90"),
     ] {
-        let mut said = dialogue(said);
-        mask_digits(&mut said, 12);
-        assert_eq!(said, dialogue(stored));
+        let mut utterances = dialogue(spoken);
+        mask_digits(&mut utterances, 12);
+        assert_eq!(utterances, dialogue(stored));
     }
 }
 
 #[test]
 fn expiry_dates_and_security_codes_are_masked() {
-    for (said, stored) in [
+    for (spoken, stored) in [
         (
             "4111 1111 1111 1111, expiry 12/29, security code 737",
             "**** **** **** ****, expiry **/**, security code ***",
@@ -115,9 +115,9 @@ fn expiry_dates_and_security_codes_are_masked() {
         ("信用卡有效期？|二九年十二月|背面后三位？|七三七", "信用卡有效期？|**年**月|背面后三位？|***"),
         ("安全码是７３７，请在3月15日送货", "安全码是***，请在3月15日送货"),
     ] {
-        let mut said = dialogue(said);
-        mask_card_data(&mut said, 12);
-        assert_eq!(said, dialogue(stored));
+        let mut utterances = dialogue(spoken);
+        mask_card_data(&mut utterances, 12);
+        assert_eq!(utterances, dialogue(stored));
     }
 }
 
@@ -131,9 +131,9 @@ fn ordinary_dates_and_numbers_are_not_masked() {
         ("我刷卡。|合同有效期到2027年3月", 12),
         ("security code 737", 0),
     ] {
-        let mut said = dialogue(text);
-        mask_card_data(&mut said, digits_min);
-        assert_eq!(said, dialogue(text));
+        let mut utterances = dialogue(text);
+        mask_card_data(&mut utterances, digits_min);
+        assert_eq!(utterances, dialogue(text));
     }
 }
 

@@ -6,19 +6,19 @@ use strowger_model::call::Cause;
 use strowger_model::call::reconcile::LegPhase;
 use strowger_model::command::{Action, Command, DestinationProbeResult, Observation, Reply};
 use strowger_model::ids::TrunkName;
-use strowger_model::limits::{DESTINATION_REST_MS, TRUNK_DOWN_MS, TRUNK_SILENT_MS};
+use strowger_model::limits::{DESTINATION_COOLDOWN_MS, TRUNK_DOWN_TIMEOUT_MS, TRUNK_TIMEOUT_MS};
 use strowger_model::site::Site;
 use strowger_model::trunk::TrunkReachability;
 use strowger_state::State;
 
-use crate::harness::{World, refused_by_one_address, says_nothing, tenant};
-use crate::rows::Copy;
-use crate::trunk::channels::{A1, A2, B1, is_out, rung, two_trunks};
+use crate::harness::{World, refused_by_one_address, no_response, tenant};
+use crate::rows::Replica;
+use crate::trunk::channels::{A1, A2, B1, is_trunk_leg, last_target, two_trunks};
 
 const FIRST: &str = "sip:127.0.0.81:5060";
 const SECOND: &str = "sip:127.0.0.82:5060";
 
-fn checked_every(seconds: u32) -> Site {
+fn site_with_qualify(seconds: u32) -> Site {
     let mut site = two_trunks(5);
     for spec in site.trunks.values_mut() {
         spec.qualify_s = seconds;
@@ -26,8 +26,8 @@ fn checked_every(seconds: u32) -> Site {
     site
 }
 
-fn see(world: &mut World, destination: &str, failed: Option<u16>) -> Reply {
-    world.propose(Command::DestinationSeen(DestinationProbeResult {
+fn report_probe(world: &mut World, destination: &str, failed: Option<u16>) -> Reply {
+    world.propose(Command::DestinationStatus(DestinationProbeResult {
         tenant: tenant(),
         trunk: TrunkName::from("a"),
         destination: destination.to_owned(),
@@ -35,98 +35,98 @@ fn see(world: &mut World, destination: &str, failed: Option<u16>) -> Reply {
     }))
 }
 
-fn reach(world: &World) -> TrunkReachability {
+fn reachability(world: &World) -> TrunkReachability {
     world.state(|state| state.trunk_reachability(&(tenant(), "a".into())))
 }
 
 /// The first destination that a call tries.
-fn way(world: &mut World, number: &str) -> String {
+fn first_target(world: &mut World, number: &str) -> String {
     let call = world.call("1001", number);
-    let way = rung(world, call);
-    world.leaves(call);
-    way
+    let target = last_target(world, call);
+    world.caller_hangs_up(call);
+    target
 }
 
-fn told(world: &World, kind: &str) -> usize {
+fn event_count(world: &World, kind: &str) -> usize {
     let events = world.events();
     events.iter().filter(|event| event.kind == kind).count()
 }
 
 #[test]
-fn a_destination_that_is_down_is_tried_last() {
-    let mut world = World::with_site(checked_every(30));
-    assert_eq!(reach(&world), TrunkReachability::Unknown);
-    see(&mut world, FIRST, Some(408));
-    assert_eq!(reach(&world), TrunkReachability::Unknown, "the second may answer");
-    assert_eq!(way(&mut world, "95550"), A2);
-    see(&mut world, SECOND, Some(503));
-    assert_eq!(reach(&world), TrunkReachability::Down);
-    assert_eq!(way(&mut world, "95550"), B1, "the other trunk");
-    assert_eq!(way(&mut world, "85550"), A1, "the only route is still tried");
-    let again = Copy::restored(&world.copy.rows);
-    assert_eq!(again.words(), world.copy.words());
-    see(&mut world, FIRST, None);
-    see(&mut world, FIRST, None);
-    assert_eq!(reach(&world), TrunkReachability::Up);
-    assert_eq!(way(&mut world, "95550"), A1);
-    assert_eq!((told(&world, "trunk.down"), told(&world, "trunk.up")), (2, 1));
+fn down_destination_is_tried_last() {
+    let mut world = World::with_site(site_with_qualify(30));
+    assert_eq!(reachability(&world), TrunkReachability::Unknown);
+    report_probe(&mut world, FIRST, Some(408));
+    assert_eq!(reachability(&world), TrunkReachability::Unknown, "the second may answer");
+    assert_eq!(first_target(&mut world, "95550"), A2);
+    report_probe(&mut world, SECOND, Some(503));
+    assert_eq!(reachability(&world), TrunkReachability::Down);
+    assert_eq!(first_target(&mut world, "95550"), B1, "the other trunk");
+    assert_eq!(first_target(&mut world, "85550"), A1, "the only route is still tried");
+    let restored = Replica::restored(&world.replica.rows);
+    assert_eq!(restored.dump(), world.replica.dump());
+    report_probe(&mut world, FIRST, None);
+    report_probe(&mut world, FIRST, None);
+    assert_eq!(reachability(&world), TrunkReachability::Up);
+    assert_eq!(first_target(&mut world, "95550"), A1);
+    assert_eq!((event_count(&world, "trunk.down"), event_count(&world, "trunk.up")), (2, 1));
 }
 
 #[test]
-fn no_call_goes_out_over_a_trunk_out_of_use() {
+fn disabled_trunk_takes_no_outbound_calls() {
     let mut world = World::with_site(two_trunks(5));
-    let using = |on| Action::UseTrunk { trunk: TrunkName::from("a"), on };
-    assert_eq!(world.act(using(false)), Reply::Done);
-    assert_eq!(way(&mut world, "95550"), B1, "the other trunk");
-    let coming = world.call("via-a", "4008");
-    assert!(world.is_live(coming), "inbound calls are still accepted");
-    assert_eq!(world.act(using(true)), Reply::Done);
-    assert_eq!(way(&mut world, "95550"), A1);
+    let enable = |on| Action::EnableTrunk { trunk: TrunkName::from("a"), on };
+    assert_eq!(world.act(enable(false)), Reply::Done);
+    assert_eq!(first_target(&mut world, "95550"), B1, "the other trunk");
+    let inbound = world.call("via-a", "4008");
+    assert!(world.is_live(inbound), "inbound calls are still accepted");
+    assert_eq!(world.act(enable(true)), Reply::Done);
+    assert_eq!(first_target(&mut world, "95550"), A1);
 }
 
 #[test]
-fn without_checks_calls_show_whether_a_destination_answers() {
-    let mut world = World::with_site(checked_every(0));
-    let refused = see(&mut world, FIRST, Some(408));
+fn reachability_is_learnt_from_calls_without_qualify() {
+    let mut world = World::with_site(site_with_qualify(0));
+    let refused = report_probe(&mut world, FIRST, Some(408));
     assert!(matches!(refused, Reply::Refused(_)), "{refused:?}");
     for _ in 0..2 {
-        assert_eq!(reach(&world), TrunkReachability::Unknown);
+        assert_eq!(reachability(&world), TrunkReachability::Unknown);
         let call = world.call("1001", "95550");
-        let leg = world.leg(call, is_out).id;
-        world.observe(call, vec![says_nothing(leg)]);
-        assert_eq!(rung(&world, call), A2);
-        world.leaves(call);
+        let leg = world.leg(call, is_trunk_leg).id;
+        world.observe(call, vec![no_response(leg)]);
+        assert_eq!(last_target(&world, call), A2);
+        world.caller_hangs_up(call);
     }
-    assert_eq!(told(&world, "trunk.down"), 1);
-    assert_eq!(way(&mut world, "95550"), A2);
-    world.advance(DESTINATION_REST_MS);
+    assert_eq!(event_count(&world, "trunk.down"), 1);
+    assert_eq!(first_target(&mut world, "95550"), A2);
+    world.advance(DESTINATION_COOLDOWN_MS);
     let call = world.call("1001", "95550");
-    assert_eq!(rung(&world, call), A1, "retried after the cooldown");
-    let leg = world.leg(call, is_out).id;
-    world.ends(call, leg, Cause::BUSY);
-    assert_eq!(reach(&world), TrunkReachability::Up, "a busy far end has answered");
-    assert_eq!(told(&world, "trunk.up"), 1);
+    assert_eq!(last_target(&world, call), A1, "retried after the cooldown");
+    let leg = world.leg(call, is_trunk_leg).id;
+    world.end_leg(call, leg, Cause::BUSY);
+    assert_eq!(reachability(&world), TrunkReachability::Up, "a busy far end has answered");
+    assert_eq!(event_count(&world, "trunk.up"), 1);
 }
 
 #[test]
-fn a_host_is_called_at_all_its_addresses_in_one_turn() {
-    let mut world = World::with_site(checked_every(0));
+fn all_addresses_of_a_host_are_tried_before_the_next() {
+    let mut world = World::with_site(site_with_qualify(0));
     let call = world.call("1001", "95550");
-    let addresses = ["192.0.2.1:5060", "192.0.2.2:5060"].map(|one| one.parse().expect("a socket address"));
+    let addresses = ["192.0.2.1:5060", "192.0.2.2:5060"].map(|address| address.parse().expect("a socket address"));
     for tried in 1..=addresses.len() {
-        let leg = world.leg(call, is_out).id;
-        let other_than = Some(addresses[tried - 1]);
-        world.observe(call, vec![Observation::LegSilent { leg, other_than }]);
+        let leg = world.leg(call, is_trunk_leg).id;
+        let failed_address = Some(addresses[tried - 1]);
+        world.observe(call, vec![Observation::LegTimedOut { leg, failed_address }]);
         world.run();
-        assert_eq!(rung(&world, call), A1, "the same host");
-        let leg = world.leg(call, is_out).id;
-        let known: Vec<SocketAddr> = addresses[..tried].iter().rev().copied().collect();
-        assert_eq!(world.row(call).addresses_tried(leg), known);
+        assert_eq!(last_target(&world, call), A1, "the same host");
+        let leg = world.leg(call, is_trunk_leg).id;
+        let expected: Vec<SocketAddr> = addresses[..tried].iter().rev().copied().collect();
+        assert_eq!(world.row(call).addresses_tried(leg), expected);
     }
-    let leg = world.leg(call, is_out).id;
-    world.observe(call, vec![says_nothing(leg)]);
-    assert_eq!(rung(&world, call), A2, "no addresses are left");
-    let leg = world.leg(call, is_out).id;
+    let leg = world.leg(call, is_trunk_leg).id;
+    world.observe(call, vec![no_response(leg)]);
+    assert_eq!(last_target(&world, call), A2, "no addresses are left");
+    let leg = world.leg(call, is_trunk_leg).id;
     assert_eq!(world.row(call).addresses_tried(leg), []);
     let failures = |state: &State| {
         let row = &state.trunks[&(tenant(), TrunkName::from("a"))];
@@ -139,57 +139,57 @@ fn a_host_is_called_at_all_its_addresses_in_one_turn() {
 fn next_address_gets_the_last_channel_of_a_trunk() {
     let mut world = World::with_site(two_trunks(1));
     let call = world.call("1001", "95550");
-    let leg = world.leg(call, is_out).id;
+    let leg = world.leg(call, is_trunk_leg).id;
     world.set_phase(call, leg, LegPhase::Gone);
     world.observe(call, vec![refused_by_one_address(leg)]);
     world.run();
-    assert_eq!(rung(&world, call), A1);
-    assert_ne!(world.leg(call, is_out).id, leg, "a second attempt");
+    assert_eq!(last_target(&world, call), A1);
+    assert_ne!(world.leg(call, is_trunk_leg).id, leg, "a second attempt");
 }
 
 /// The response timeouts of a call's first trunk leg: until failover, and in total.
-fn patience(world: &mut World, number: &str) -> (u64, Option<u64>) {
+fn timeouts(world: &mut World, number: &str) -> (u64, Option<u64>) {
     let call = world.call("1001", number);
-    let leg = world.leg(call, is_out);
-    let patience = world.state(|state| state.trunk_timeout(&state.calls[&call], &leg));
-    world.leaves(call);
-    let patience = patience.expect("a leg over a trunk");
-    (patience.next_ms, patience.end_ms)
+    let leg = world.leg(call, is_trunk_leg);
+    let timeout = world.state(|state| state.trunk_timeout(&state.calls[&call], &leg));
+    world.caller_hangs_up(call);
+    let timeout = timeout.expect("a leg over a trunk");
+    (timeout.failover_ms, timeout.end_ms)
 }
 
 #[test]
-fn caller_never_waits_long_for_a_dead_carrier() {
-    let mut world = World::with_site(checked_every(30));
-    let silent = (3_000, Some(TRUNK_SILENT_MS));
-    assert_eq!(patience(&mut world, "85550"), silent);
-    see(&mut world, FIRST, Some(408));
-    assert_eq!(patience(&mut world, "85550"), silent, "the second may answer");
-    see(&mut world, SECOND, Some(408));
-    let down = (TRUNK_DOWN_MS, Some(TRUNK_DOWN_MS));
-    assert_eq!(patience(&mut world, "85550"), down);
+fn down_destination_gets_a_short_timeout() {
+    let mut world = World::with_site(site_with_qualify(30));
+    let silent = (3_000, Some(TRUNK_TIMEOUT_MS));
+    assert_eq!(timeouts(&mut world, "85550"), silent);
+    report_probe(&mut world, FIRST, Some(408));
+    assert_eq!(timeouts(&mut world, "85550"), silent, "the second may answer");
+    report_probe(&mut world, SECOND, Some(408));
+    let down = (TRUNK_DOWN_TIMEOUT_MS, Some(TRUNK_DOWN_TIMEOUT_MS));
+    assert_eq!(timeouts(&mut world, "85550"), down);
 
     let call = world.call("1001", "85550");
     for _ in 0..2 {
-        let leg = world.leg(call, is_out).id;
-        world.ends(call, leg, Cause::SILENCE);
+        let leg = world.leg(call, is_trunk_leg).id;
+        world.end_leg(call, leg, Cause::NO_RESPONSE);
     }
     let cause = world.cdr(call).cause;
     assert!(cause.status >= 400, "the caller gets a final response: {cause:?}");
 }
 
 #[test]
-fn destinations_that_leave_the_site_are_forgotten() {
-    let mut world = World::with_site(checked_every(30));
-    see(&mut world, FIRST, Some(408));
-    see(&mut world, SECOND, Some(408));
-    let mut site = checked_every(30);
+fn removed_destinations_lose_their_status() {
+    let mut world = World::with_site(site_with_qualify(30));
+    report_probe(&mut world, FIRST, Some(408));
+    report_probe(&mut world, SECOND, Some(408));
+    let mut site = site_with_qualify(30);
     let trunk = site.trunks.get_mut(&TrunkName::from("a")).expect("configured trunk");
     trunk.destinations.remove(0);
     world.apply_site(site, 1);
-    assert_eq!(reach(&world), TrunkReachability::Down);
-    world.apply_site(checked_every(30), 2);
-    assert_eq!(reach(&world), TrunkReachability::Unknown);
-    world.apply_site(checked_every(0), 3);
-    see(&mut world, SECOND, Some(408));
-    assert_eq!(reach(&world), TrunkReachability::Unknown);
+    assert_eq!(reachability(&world), TrunkReachability::Down);
+    world.apply_site(site_with_qualify(30), 2);
+    assert_eq!(reachability(&world), TrunkReachability::Unknown);
+    world.apply_site(site_with_qualify(0), 3);
+    report_probe(&mut world, SECOND, Some(408));
+    assert_eq!(reachability(&world), TrunkReachability::Unknown);
 }

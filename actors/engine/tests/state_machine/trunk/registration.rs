@@ -11,18 +11,18 @@ use strowger_model::site::{Account, NatSpec, Site, TrunkAuth};
 use strowger_model::trunk::TrunkState;
 use strowger_state::State;
 
-use crate::harness::{World, refusal, tenant};
-use crate::rows::Copy;
-use crate::trunk::channels::{A1, B1, rung, two_trunks};
+use crate::harness::{World, expect_rejection, tenant};
+use crate::rows::Replica;
+use crate::trunk::channels::{A1, B1, last_target, two_trunks};
 
-fn telco() -> TenantKey<TrunkName> {
+fn trunk_key() -> TenantKey<TrunkName> {
     (tenant(), TrunkName::from("a"))
 }
 
 /// Trunk `a` registers, trunk `b` does not.
-fn registering(auth: TrunkAuth) -> Site {
+fn site_with_registration(auth: TrunkAuth) -> Site {
     let mut site = two_trunks(5);
-    let trunk = site.trunks.get_mut(&telco().1).expect("configured trunk");
+    let trunk = site.trunks.get_mut(&trunk_key().1).expect("configured trunk");
     trunk.auth = auth;
     trunk.account = Some(Account {
         user: "co1".to_owned(),
@@ -33,17 +33,17 @@ fn registering(auth: TrunkAuth) -> Site {
 }
 
 /// A status report from the node that maintains the registration.
-fn seen(world: &World, is_up: bool, is_failing: bool) -> RegistrarReport {
-    let address = world.state(|state| state.registration_address(&telco()));
+fn registrar_report(world: &World, is_up: bool, is_failing: bool) -> RegistrarReport {
+    let address = world.state(|state| state.registration_address(&trunk_key()));
     let address = address.expect("a registration address");
     RegistrarReport {
         tenant: tenant(),
-        trunk: telco().1,
+        trunk: trunk_key().1,
         address,
         epoch: world.state(|state| state.addresses[&address].epoch),
         is_up,
         is_failing,
-        answer: if is_up { "200 OK" } else { "403 Forbidden" }.to_owned(),
+        response: if is_up { "200 OK" } else { "403 Forbidden" }.to_owned(),
         realm: None,
         route: Vec::new(),
         server: is_up.then(|| ([127, 0, 0, 81], 5_060).into()),
@@ -51,54 +51,54 @@ fn seen(world: &World, is_up: bool, is_failing: bool) -> RegistrarReport {
 }
 
 fn report(world: &mut World, is_up: bool, is_failing: bool) -> Reply {
-    let seen = seen(world, is_up, is_failing);
-    world.propose(Command::RegistrarSeen(seen))
+    let status = registrar_report(world, is_up, is_failing);
+    world.propose(Command::RegistrarStatus(status))
 }
 
 fn trunk_state(world: &World) -> TrunkState {
-    world.state(|state| state.trunk_state(&telco()))
+    world.state(|state| state.trunk_state(&trunk_key()))
 }
 
-fn told(world: &World, kind: &str) -> usize {
+fn event_count(world: &World, kind: &str) -> usize {
     let events = world.events();
     events.iter().filter(|event| event.kind == kind).count()
 }
 
 /// The first destination that a call tries.
-fn way(world: &mut World) -> String {
+fn first_target(world: &mut World) -> String {
     let call = world.call("1001", "95550");
-    let way = rung(world, call);
-    world.leaves(call);
-    way
+    let target = last_target(world, call);
+    world.caller_hangs_up(call);
+    target
 }
 
 #[test]
-fn calls_use_a_trunk_last_that_is_not_registered() {
-    for (auth, way_without) in [(TrunkAuth::Register, B1), (TrunkAuth::Both, A1)] {
-        let mut world = World::with_site(registering(auth));
+fn unregistered_trunk_is_tried_last() {
+    for (auth, unregistered_target) in [(TrunkAuth::Register, B1), (TrunkAuth::Both, A1)] {
+        let mut world = World::with_site(site_with_registration(auth));
         assert_eq!(trunk_state(&world), TrunkState::Registering);
         assert_eq!(report(&mut world, false, true), Reply::Done);
         assert_eq!(trunk_state(&world), TrunkState::Down);
-        assert_eq!(way(&mut world), way_without);
+        assert_eq!(first_target(&mut world), unregistered_target);
         report(&mut world, true, false);
         assert_eq!(trunk_state(&world), TrunkState::Up);
-        let server = |state: &State| state.trunks[&telco()].registration.as_ref()?.server;
+        let server = |state: &State| state.trunks[&trunk_key()].registration.as_ref()?.server;
         let server = world.state(server).map(|server| server.to_string());
         assert_eq!(server.as_deref(), Some("127.0.0.81:5060"));
-        assert_eq!(way(&mut world), A1);
-        let again = Copy::restored(&world.copy.rows);
-        assert_eq!(again.words(), world.copy.words());
+        assert_eq!(first_target(&mut world), A1);
+        let restored = Replica::restored(&world.replica.rows);
+        assert_eq!(restored.dump(), world.replica.dump());
         // A failed refresh emits no event while the registration is still valid.
         report(&mut world, true, true);
-        assert_eq!(told(&world, "trunk.registered"), 1);
-        assert_eq!(told(&world, "trunk.unregistered"), 1);
+        assert_eq!(event_count(&world, "trunk.registered"), 1);
+        assert_eq!(event_count(&world, "trunk.unregistered"), 1);
     }
 }
 
 #[test]
-fn failures_count_from_the_first_one() {
-    let mut world = World::with_site(registering(TrunkAuth::Register));
-    let since = |world: &World| world.state(|state| state.trunks[&telco()].registration.as_ref()?.failing_since);
+fn failing_since_is_the_time_of_the_first_failure() {
+    let mut world = World::with_site(site_with_registration(TrunkAuth::Register));
+    let since = |world: &World| world.state(|state| state.trunks[&trunk_key()].registration.as_ref()?.failing_since);
     report(&mut world, false, true);
     let first = since(&world);
     assert!(first.is_some());
@@ -110,27 +110,27 @@ fn failures_count_from_the_first_one() {
 }
 
 #[test]
-fn the_registered_address_outlives_its_holder() {
-    let mut world = World::with_site(registering(TrunkAuth::Register));
-    let address = |world: &World| world.state(|state| state.registration_address(&telco()));
+fn registered_address_survives_failover() {
+    let mut world = World::with_site(site_with_registration(TrunkAuth::Register));
+    let address = |world: &World| world.state(|state| state.registration_address(&trunk_key()));
     let before = address(&world).expect("a registration address");
-    let old = seen(&world, true, false);
+    let old = registrar_report(&world, true, false);
     let holder = world.state(|state| state.holder(before)).expect("held");
     world.node_down(holder.0, 1);
     assert_eq!(address(&world), Some(before));
     assert_ne!(world.state(|state| state.holder(before)), Some(holder));
-    let late = world.propose(Command::RegistrarSeen(old));
-    assert_eq!(refusal(&late), &Rejection::Stale);
+    let late = world.propose(Command::RegistrarStatus(old));
+    assert_eq!(expect_rejection(&late), &Rejection::Stale);
     assert_eq!(report(&mut world, true, false), Reply::Done);
 }
 
 #[test]
-fn an_account_leaves_with_its_password_and_registration() {
+fn password_and_registration_follow_the_account() {
     let mut world = World::with_site(two_trunks(5));
-    let secret = account_secret(&telco().1);
+    let secret = account_secret(&trunk_key().1);
     let key = secret_key(&tenant(), &secret);
     let apply = SiteApply {
-        site: registering(TrunkAuth::Register).into(),
+        site: site_with_registration(TrunkAuth::Register).into(),
         text: String::new(),
         base: 1,
         secrets: vec![(secret, vec![7])],
@@ -138,34 +138,34 @@ fn an_account_leaves_with_its_password_and_registration() {
     };
     world.propose(Command::SiteApply(apply));
     report(&mut world, true, false);
-    assert_eq!(world.copy.rows.get(Table::Secret, &key), Some(vec![7]));
+    assert_eq!(world.replica.rows.get(Table::Secret, &key), Some(vec![7]));
     // A new channel limit keeps the registration; a new user name resets it.
-    let mut site = registering(TrunkAuth::Register);
-    let trunk = |site: &mut Site| site.trunks.remove(&telco().1).expect("configured trunk");
+    let mut site = site_with_registration(TrunkAuth::Register);
+    let trunk = |site: &mut Site| site.trunks.remove(&trunk_key().1).expect("configured trunk");
     let mut spec = trunk(&mut site);
     spec.channels = 9;
-    site.trunks.insert(telco().1, spec);
+    site.trunks.insert(trunk_key().1, spec);
     world.apply_site(site.clone(), 2);
     assert_eq!(trunk_state(&world), TrunkState::Up);
     let mut spec = trunk(&mut site);
     spec.account.get_or_insert_default().user = "co2".to_owned();
-    site.trunks.insert(telco().1, spec);
+    site.trunks.insert(trunk_key().1, spec);
     world.apply_site(site, 3);
     assert_eq!(trunk_state(&world), TrunkState::Registering);
-    assert_eq!(told(&world, "trunk.unregistered"), 1);
-    assert!(world.copy.rows.get(Table::Secret, &key).is_some());
+    assert_eq!(event_count(&world, "trunk.unregistered"), 1);
+    assert!(world.replica.rows.get(Table::Secret, &key).is_some());
     world.apply_site(two_trunks(5), 4);
-    assert_eq!(world.copy.rows.get(Table::Secret, &key), None);
+    assert_eq!(world.replica.rows.get(Table::Secret, &key), None);
 }
 
 #[test]
-fn public_address_belongs_to_the_site_that_names_it() {
+fn public_address_resolves_to_its_tenant() {
     let mut world = World::new();
-    let mut behind = two_trunks(5);
-    behind.public = Some(NatSpec { address: IpAddr::from([203, 0, 113, 5]), ..NatSpec::default() });
-    let second = behind.public_ports().nth(1);
-    assert_eq!(second, Some((behind.service_addresses[1], 5_061)));
-    world.apply_site(behind, 1);
+    let mut nat_site = two_trunks(5);
+    nat_site.public = Some(NatSpec { address: IpAddr::from([203, 0, 113, 5]), ..NatSpec::default() });
+    let second = nat_site.public_ports().nth(1);
+    assert_eq!(second, Some((nat_site.service_addresses[1], 5_061)));
+    world.apply_site(nat_site, 1);
     let is_known = |domain| world.state(|state| state.tenant_of(domain).is_some());
     let known = ["203.0.113.5", "203.0.113.6"].map(is_known);
     assert_eq!(known, [true, false]);

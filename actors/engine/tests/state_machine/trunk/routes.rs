@@ -7,10 +7,10 @@ use strowger_model::pbx::dial_pattern::DialPattern;
 use strowger_model::site::{NumberRule, RouteSpec, WeightedEntry};
 
 use crate::harness::{World, site};
-use crate::pbx::transfer::{refer, talk};
+use crate::pbx::transfer::{refer, establish_call};
 
 /// Extension 1001 dials out over its own trunk, which needs a leading 9.
-fn office() -> World {
+fn world_with_private_trunk() -> World {
     let mut site = site();
     let trunk = site.trunks.values().next().expect("a trunk").clone();
     site.trunks.insert("private".into(), trunk);
@@ -30,7 +30,7 @@ fn office() -> World {
     world
 }
 
-fn sent(world: &World, call: CallId) -> String {
+fn dialled_target(world: &World, call: CallId) -> String {
     match world.row(call).legs.pop().map(|leg| leg.role) {
         Some(LegRole::Trunk(trunk, number)) => format!("{number}@{trunk}"),
         other => panic!("no trunk leg: {other:?}"),
@@ -38,33 +38,33 @@ fn sent(world: &World, call: CallId) -> String {
 }
 
 #[test]
-fn the_route_is_that_of_whoever_dials_forwards_or_transfers() {
+fn route_follows_the_dialling_forwarding_or_transferring_extension() {
     for (by, other, expected) in [("1001", "1002", "95550123@private"), ("1002", "1001", "5550123@out")] {
-        let mut world = office();
+        let mut world = world_with_private_trunk();
         let call = world.call(by, "05550123");
-        assert_eq!(sent(&world, call), expected);
-        world.leaves(call);
-        let (call, _, called) = talk(&mut world, other, by);
-        refer(&mut world, call, called, "05550123");
-        assert_eq!(sent(&world, call), expected);
+        assert_eq!(dialled_target(&world, call), expected);
+        world.caller_hangs_up(call);
+        let (call, _, callee) = establish_call(&mut world, other, by);
+        refer(&mut world, call, callee, "05550123");
+        assert_eq!(dialled_target(&world, call), expected);
         world.call(by, "*7105550123");
         let call = world.call(other, by);
-        assert_eq!(sent(&world, call), expected);
+        assert_eq!(dialled_target(&world, call), expected);
     }
 }
 
 #[test]
 fn barring_applies_with_and_without_the_prepended_digits() {
     for dialled in ["06660123", "000442079460123"] {
-        assert_eq!(office().invite_at(1, "1001", dialled), Reply::CallRefused(Cause::NUMBER_CLOSED));
+        assert_eq!(world_with_private_trunk().invite_at(1, "1001", dialled), Reply::CallRefused(Cause::NUMBER_BARRED));
     }
 }
 
 #[test]
-fn emergency_calls_prefer_the_own_route_and_are_not_rewritten() {
+fn emergency_calls_prefer_the_extensions_route_unmodified() {
     for (by, expected) in [("1001", "112@private"), ("1002", "112@out")] {
-        let mut world = office();
+        let mut world = world_with_private_trunk();
         let call = world.call(by, "0112");
-        assert_eq!(sent(&world, call), expected);
+        assert_eq!(dialled_target(&world, call), expected);
     }
 }

@@ -20,12 +20,12 @@ use strowger_model::voicemail::mailbox::{MailboxAudio, VoicemailCounts};
 use strowger_model::voicemail::prompts::VoicemailPrompt;
 
 use crate::harness::World;
-use crate::pbx::consult::dials;
-use crate::pbx::transfer::{hears, refer, talk};
+use crate::pbx::consult::dial_in_call;
+use crate::pbx::transfer::{leg_audio, refer, establish_call};
 use crate::site::{site, tenant};
 
 /// Mailboxes for 1001, 1002 and the queue `support`, which has the number 5000.
-pub fn house() -> Site {
+pub fn voicemail_site() -> Site {
     let mut site = site();
     let owners = [
         MailboxOwner::Extension(Extension::from("1001")),
@@ -50,7 +50,7 @@ pub fn house() -> Site {
 }
 
 fn world() -> World {
-    let mut world = World::with_site(house());
+    let mut world = World::with_site(voicemail_site());
     world.register("1002", "desk", 36_000);
     world
 }
@@ -61,28 +61,28 @@ fn mailbox(name: &str) -> (TenantId, MailboxName) {
 
 pub fn counts(world: &World, name: &str) -> (usize, usize) {
     let counts = world.state(|state| state.voicemail_counts(&mailbox(name)));
-    let VoicemailCounts { new, heard } = counts;
-    (new, heard)
+    let VoicemailCounts { new, old } = counts;
+    (new, old)
 }
 
 /// The mailbox audio being played to the caller.
-pub fn heard(world: &World, call: CallId) -> MailboxAudio {
+pub fn mailbox_audio(world: &World, call: CallId) -> MailboxAudio {
     let row = world.row(call);
     let caller = row.caller().expect("there is a caller").id;
-    match hears(world, call, caller) {
-        Audio::Mailbox(sound, prompt) => {
+    match leg_audio(world, call, caller) {
+        Audio::Mailbox(audio, prompt) => {
             assert_eq!(row.prompt().map(|(number, _)| number), Some(prompt));
-            sound
+            audio
         }
         other => panic!("expected mailbox audio, got {other:?}"),
     }
 }
 
-fn words<const N: usize>(words: [VoicemailPrompt; N]) -> MailboxAudio {
-    MailboxAudio::Words(Language::En, words.to_vec())
+fn prompts<const N: usize>(list: [VoicemailPrompt; N]) -> MailboxAudio {
+    MailboxAudio::Prompts(Language::En, list.to_vec())
 }
 
-fn answers(world: &mut World, call: CallId, answer: MenuAnswer) {
+fn answer_prompt(world: &mut World, call: CallId, answer: MenuAnswer) {
     let row = world.row(call);
     let (prompt, _) = row.prompt().expect("the caller is in a mailbox");
     let leg = row.caller().expect("there is a caller").id;
@@ -91,187 +91,187 @@ fn answers(world: &mut World, call: CallId, answer: MenuAnswer) {
     world.run();
 }
 
-fn press(world: &mut World, call: CallId, key: char) {
-    let key = DtmfDigit::parse(key).expect("valid DTMF digit");
-    answers(world, call, MenuAnswer::Key(key));
+fn press(world: &mut World, call: CallId, digit: char) {
+    let digit = DtmfDigit::parse(digit).expect("valid DTMF digit");
+    answer_prompt(world, call, MenuAnswer::Digit(digit));
 }
 
 /// Reports the recording as stored, with or without a second replica.
-fn saved(world: &mut World, call: CallId, is_safe: bool) {
+fn confirm_stored(world: &mut World, call: CallId, is_replicated: bool) {
     let row = world.row(call);
     let recording = row.replicating_recording().expect("a recording awaits replication").recording;
     let leg = row.caller().expect("there is a caller").id;
-    let kept = Observation::SoundKept { leg, recording, is_safe, is_silent: false };
-    world.observe(call, vec![kept]);
+    let stored = Observation::AudioStored { leg, recording, is_replicated, is_silent: false };
+    world.observe(call, vec![stored]);
     world.run();
 }
 
 /// Records a message of `ms` after the greeting, and hangs up.
-pub fn leaves_message(world: &mut World, from: &str, to: &str, ms: u64) -> CallId {
+pub fn leave_message(world: &mut World, from: &str, to: &str, ms: u64) -> CallId {
     let call = world.call(from, to);
-    if world.word(call) == "ringing" {
+    if world.call_state(call) == "ringing" {
         world.advance(limits::NO_ANSWER_MS);
     }
-    answers(world, call, MenuAnswer::Silence);
+    answer_prompt(world, call, MenuAnswer::NoInput);
     world.advance(ms);
-    world.leaves(call);
-    screen(world, false);
+    world.caller_hangs_up(call);
+    report_silence_check(world, false);
     call
 }
 
 /// Reports the result of every pending silence check.
-pub fn screen(world: &mut World, is_silent: bool) {
+pub fn report_silence_check(world: &mut World, is_silent: bool) {
     let pending: Vec<_> =
-        world.state(|state| state.messages.values().filter(|row| row.is_unscreened).map(|row| row.id).collect());
+        world.state(|state| state.messages.values().filter(|row| row.awaits_silence_check).map(|row| row.id).collect());
     for message in pending {
-        world.propose(Command::VoicemailScreened { message, is_silent });
+        world.propose(Command::VoicemailSilenceChecked { message, is_silent });
     }
     world.run();
 }
 
-fn sounds(world: &World) -> usize {
-    let rows = &world.copy.rows;
+fn recording_count(world: &World) -> usize {
+    let rows = &world.replica.rows;
     rows.scan(Table::Recording, &[], None, usize::MAX).len()
 }
 
 #[test]
-fn a_message_is_saved_once_two_nodes_have_it() {
-    for (is_safe, told) in [(true, VoicemailPrompt::Saved), (false, VoicemailPrompt::Unsaved)] {
+fn message_is_confirmed_only_once_replicated() {
+    for (is_replicated, expected) in [(true, VoicemailPrompt::Saved), (false, VoicemailPrompt::Unsaved)] {
         let mut world = world();
         let call = world.call("1005", "1002");
-        assert_eq!(world.word(call), "ringing");
+        assert_eq!(world.call_state(call), "ringing");
         world.advance(limits::NO_ANSWER_MS);
-        assert_eq!(heard(&world, call), words([VoicemailPrompt::Greeting]));
-        assert_eq!(world.seen[&call].tape, None);
-        answers(&mut world, call, MenuAnswer::Silence);
-        assert_eq!(heard(&world, call), MailboxAudio::Tone);
-        let tape = world.seen[&call].tape.clone().expect("recording has started");
-        assert_eq!(tape.customers.len() + tape.others.len(), 1);
+        assert_eq!(mailbox_audio(&world, call), prompts([VoicemailPrompt::Greeting]));
+        assert_eq!(world.observed[&call].recorded_legs, None);
+        answer_prompt(&mut world, call, MenuAnswer::NoInput);
+        assert_eq!(mailbox_audio(&world, call), MailboxAudio::Tone);
+        let recorded = world.observed[&call].recorded_legs.clone().expect("recording has started");
+        assert_eq!(recorded.customers.len() + recorded.others.len(), 1);
         world.advance(5_000);
         // Only # ends the message.
         press(&mut world, call, '5');
         assert!(world.row(call).caller_recording().is_some());
         press(&mut world, call, '#');
-        assert_eq!(world.seen[&call].tape, None);
+        assert_eq!(world.observed[&call].recorded_legs, None);
         let caller = world.caller_leg(call);
-        assert_eq!(hears(&world, call, caller), Audio::Silence);
-        saved(&mut world, call, is_safe);
+        assert_eq!(leg_audio(&world, call, caller), Audio::Silence);
+        confirm_stored(&mut world, call, is_replicated);
         assert_eq!(counts(&world, "1002"), (1, 0));
-        assert_eq!(heard(&world, call), words([told]));
-        answers(&mut world, call, MenuAnswer::Silence);
+        assert_eq!(mailbox_audio(&world, call), prompts([expected]));
+        answer_prompt(&mut world, call, MenuAnswer::NoInput);
         assert_eq!(world.cdr(call).disposition, Disposition::Answered);
     }
 }
 
 #[test]
-fn messages_end_by_themselves_and_short_ones_are_none() {
+fn message_length_and_retention_are_bounded() {
     let mut world = world();
-    leaves_message(&mut world, "1005", "1002", 200);
-    assert_eq!((counts(&world, "1002"), sounds(&world)), ((0, 0), 0));
-    leaves_message(&mut world, "1005", "1002", 3_000);
-    assert_eq!((counts(&world, "1002"), sounds(&world)), ((1, 0), 1));
+    leave_message(&mut world, "1005", "1002", 200);
+    assert_eq!((counts(&world, "1002"), recording_count(&world)), ((0, 0), 0));
+    leave_message(&mut world, "1005", "1002", 3_000);
+    assert_eq!((counts(&world, "1002"), recording_count(&world)), ((1, 0), 1));
     let call = world.call("1005", "1002");
     world.advance(limits::NO_ANSWER_MS);
-    answers(&mut world, call, MenuAnswer::Silence);
+    answer_prompt(&mut world, call, MenuAnswer::NoInput);
     world.advance(limits::MESSAGE_MS_MAX);
     assert!(world.row(call).replicating_recording().is_some(), "the maximum length was reached");
-    world.advance(limits::MESSAGE_SAVED_MS);
-    assert_eq!(heard(&world, call), words([VoicemailPrompt::Unsaved]));
-    world.leaves(call);
-    world.advance(limits::DAY_MS + 2 * limits::EVENTS_PRUNE_EVERY_MS);
-    assert_eq!((counts(&world, "1002"), sounds(&world)), ((0, 0), 0));
+    world.advance(limits::MESSAGE_SAVE_TIMEOUT_MS);
+    assert_eq!(mailbox_audio(&world, call), prompts([VoicemailPrompt::Unsaved]));
+    world.caller_hangs_up(call);
+    world.advance(limits::DAY_MS + 2 * limits::EVENTS_PRUNE_INTERVAL_MS);
+    assert_eq!((counts(&world, "1002"), recording_count(&world)), ((0, 0), 0));
 }
 
 #[test]
-fn the_owner_hears_messages_deletes_them_and_passes_them_on() {
+fn owner_plays_deletes_and_forwards_messages() {
     let mut world = world();
-    leaves_message(&mut world, "1005", "1002", 3_000);
-    leaves_message(&mut world, "1006", "1002", 3_000);
+    leave_message(&mut world, "1005", "1002", 3_000);
+    leave_message(&mut world, "1006", "1002", 3_000);
     let call = world.call("1002", "*97");
-    let count = VoicemailPrompt::Count { new: 2, heard: 0 };
-    assert_eq!(heard(&world, call), words([count]));
-    answers(&mut world, call, MenuAnswer::Silence);
+    let count = VoicemailPrompt::Count { new: 2, old: 0 };
+    assert_eq!(mailbox_audio(&world, call), prompts([count]));
+    answer_prompt(&mut world, call, MenuAnswer::NoInput);
     let from = |number: &str| VoicemailPrompt::From(number.to_string());
-    assert_eq!(heard(&world, call), words([from("1005")]));
-    answers(&mut world, call, MenuAnswer::Silence);
-    assert!(matches!(heard(&world, call), MailboxAudio::Spoken(_)));
-    answers(&mut world, call, MenuAnswer::Silence);
-    assert_eq!(heard(&world, call), words([VoicemailPrompt::Choices, VoicemailPrompt::KeepChoice]));
+    assert_eq!(mailbox_audio(&world, call), prompts([from("1005")]));
+    answer_prompt(&mut world, call, MenuAnswer::NoInput);
+    assert!(matches!(mailbox_audio(&world, call), MailboxAudio::Recorded(_)));
+    answer_prompt(&mut world, call, MenuAnswer::NoInput);
+    assert_eq!(mailbox_audio(&world, call), prompts([VoicemailPrompt::Choices, VoicemailPrompt::KeepChoice]));
     assert_eq!(counts(&world, "1002"), (1, 1));
     press(&mut world, call, '3');
-    let next = words([VoicemailPrompt::Deleted, from("1006")]);
-    assert_eq!(heard(&world, call), next);
+    let next = prompts([VoicemailPrompt::Deleted, from("1006")]);
+    assert_eq!(mailbox_audio(&world, call), next);
     press(&mut world, call, '5');
-    answers(&mut world, call, MenuAnswer::Digits("1001".to_string()));
-    let end = words([VoicemailPrompt::PassedOn, VoicemailPrompt::NoMore, VoicemailPrompt::OptionsChoice]);
-    assert_eq!(heard(&world, call), end);
+    answer_prompt(&mut world, call, MenuAnswer::Digits("1001".to_string()));
+    let end = prompts([VoicemailPrompt::Forwarded, VoicemailPrompt::NoMore, VoicemailPrompt::OptionsChoice]);
+    assert_eq!(mailbox_audio(&world, call), end);
     assert_eq!((counts(&world, "1002"), counts(&world, "1001")), ((0, 0), (1, 0)));
-    answers(&mut world, call, MenuAnswer::Silence);
+    answer_prompt(&mut world, call, MenuAnswer::NoInput);
     assert_eq!(world.cdr(call).disposition, Disposition::Answered);
 }
 
 #[test]
-fn an_owner_speaks_a_greeting_that_callers_hear() {
+fn recorded_greeting_is_played_to_callers() {
     let mut world = world();
     let call = world.call("1002", "*97");
-    let mut spoken = Vec::new();
+    let mut greetings = Vec::new();
     // The second greeting is not replicated, so the first one stays.
-    for (is_safe, told) in [(true, VoicemailPrompt::GreetingSaved), (false, VoicemailPrompt::Refused)] {
+    for (is_replicated, expected) in [(true, VoicemailPrompt::GreetingSaved), (false, VoicemailPrompt::Refused)] {
         press(&mut world, call, '9');
-        assert_eq!(heard(&world, call), words([VoicemailPrompt::Speak]));
-        answers(&mut world, call, MenuAnswer::Silence);
+        assert_eq!(mailbox_audio(&world, call), prompts([VoicemailPrompt::RecordGreeting]));
+        answer_prompt(&mut world, call, MenuAnswer::NoInput);
         world.advance(4_000);
         press(&mut world, call, '#');
-        let saves = world.row(call).replicating_recording().expect("a recording awaits replication");
-        spoken.push(saves.recording);
-        saved(&mut world, call, is_safe);
-        assert_eq!(heard(&world, call), words([told, VoicemailPrompt::NoMore, VoicemailPrompt::OptionsChoice]));
+        let pending = world.row(call).replicating_recording().expect("a recording awaits replication");
+        greetings.push(pending.recording);
+        confirm_stored(&mut world, call, is_replicated);
+        assert_eq!(mailbox_audio(&world, call), prompts([expected, VoicemailPrompt::NoMore, VoicemailPrompt::OptionsChoice]));
     }
-    world.leaves(call);
+    world.caller_hangs_up(call);
     assert_eq!(counts(&world, "1002"), (0, 0), "a greeting is not a message");
-    assert_eq!(sounds(&world), 1);
+    assert_eq!(recording_count(&world), 1);
     let call = world.call("1005", "1002");
     world.advance(limits::NO_ANSWER_MS);
-    assert_eq!(heard(&world, call), MailboxAudio::Spoken(spoken[0]));
-    world.leaves(call);
+    assert_eq!(mailbox_audio(&world, call), MailboxAudio::Recorded(greetings[0]));
+    world.caller_hangs_up(call);
     // Removing it restores the default greeting.
-    let change = |change| Command::Message { tenant: tenant(), message: spoken[0], change };
-    let passed_on = change(VoicemailChange::PassOn("1001".into()));
-    assert!(matches!(world.propose(passed_on), Reply::Refused(_)));
+    let change = |change| Command::Voicemail { tenant: tenant(), message: greetings[0], change };
+    let forward = change(VoicemailChange::Forward("1001".into()));
+    assert!(matches!(world.propose(forward), Reply::Refused(_)));
     let removed = change(VoicemailChange::Remove);
     assert_eq!(world.propose(removed), Reply::Done);
-    assert_eq!(sounds(&world), 0);
+    assert_eq!(recording_count(&world), 0);
     let call = world.call("1005", "1002");
     world.advance(limits::NO_ANSWER_MS);
-    assert_eq!(heard(&world, call), words([VoicemailPrompt::Greeting]));
+    assert_eq!(mailbox_audio(&world, call), prompts([VoicemailPrompt::Greeting]));
 }
 
 #[test]
-fn at_another_phone_the_owner_needs_the_pin() {
+fn access_from_another_phone_requires_the_pin() {
     let mut world = world();
-    let code = |is_right| MenuAnswer::Code { is_right };
+    let code = |is_valid| MenuAnswer::Code { is_valid };
     let call = world.call("1005", "*971002");
-    assert_eq!(heard(&world, call), words([VoicemailPrompt::Pin]));
-    answers(&mut world, call, code(false));
-    answers(&mut world, call, code(true));
-    let nothing = VoicemailPrompt::Count { new: 0, heard: 0 };
-    assert_eq!(heard(&world, call), words([nothing]));
-    world.leaves(call);
+    assert_eq!(mailbox_audio(&world, call), prompts([VoicemailPrompt::Pin]));
+    answer_prompt(&mut world, call, code(false));
+    answer_prompt(&mut world, call, code(true));
+    let no_messages = VoicemailPrompt::Count { new: 0, old: 0 };
+    assert_eq!(mailbox_audio(&world, call), prompts([no_messages]));
+    world.caller_hangs_up(call);
     let call = world.call("1005", "*971002");
-    for _ in 0..limits::MAILBOX_TRIES {
-        answers(&mut world, call, code(false));
+    for _ in 0..limits::MAILBOX_ATTEMPTS {
+        answer_prompt(&mut world, call, code(false));
     }
     assert_eq!(world.cdr(call).disposition, Disposition::Rejected);
 }
 
 #[test]
-fn wrong_pins_close_a_mailbox_at_other_phones_for_an_hour() {
+fn wrong_pins_lock_remote_access_for_an_hour() {
     let mut world = world();
-    for _ in 0..limits::MAILBOX_PINS {
+    for _ in 0..limits::MAILBOX_PIN_FAILURES {
         let call = world.call("1005", "*971002");
-        answers(&mut world, call, MenuAnswer::Code { is_right: false });
+        answer_prompt(&mut world, call, MenuAnswer::Code { is_valid: false });
         if world.is_live(call) {
-            world.leaves(call);
+            world.caller_hangs_up(call);
         }
     }
     // The mailbox is locked for other phones, and the guessing phone for other mailboxes.
@@ -280,35 +280,35 @@ fn wrong_pins_close_a_mailbox_at_other_phones_for_an_hour() {
         assert!(!world.is_live(call), "{from} to {to}");
     }
     let call = world.call("1002", "*97");
-    let nothing = VoicemailPrompt::Count { new: 0, heard: 0 };
-    assert_eq!(heard(&world, call), words([nothing]));
-    world.leaves(call);
+    let no_messages = VoicemailPrompt::Count { new: 0, old: 0 };
+    assert_eq!(mailbox_audio(&world, call), prompts([no_messages]));
+    world.caller_hangs_up(call);
     world.advance(limits::USAGE_WINDOW_MS);
     let call = world.call("1006", "*971002");
-    assert_eq!(heard(&world, call), words([VoicemailPrompt::Pin]));
+    assert_eq!(mailbox_audio(&world, call), prompts([VoicemailPrompt::Pin]));
 }
 
 #[test]
-fn a_caller_who_is_passed_on_comes_back_instead() {
-    for asks_first in [false, true] {
+fn unanswered_transfer_returns_instead_of_going_to_voicemail() {
+    for is_attended in [false, true] {
         let mut world = world();
         for extension in ["1001", "1003"] {
             world.register(extension, "desk", 3_600);
         }
-        let (call, _, called) = talk(&mut world, "1001", "1003");
-        if asks_first {
-            dials(&mut world, call, called, "*2");
-            dials(&mut world, call, called, "1002");
+        let (call, _, callee) = establish_call(&mut world, "1001", "1003");
+        if is_attended {
+            dial_in_call(&mut world, call, callee, "*2");
+            dial_in_call(&mut world, call, callee, "1002");
         } else {
-            refer(&mut world, call, called, "1002");
+            refer(&mut world, call, callee, "1002");
         }
         world.advance(limits::TRANSFER_RING_MS);
-        assert_eq!(world.word(call), "bridged", "attended: {asks_first}");
+        assert_eq!(world.call_state(call), "bridged", "attended: {is_attended}");
     }
 }
 
 #[test]
-fn the_sender_is_called_back_as_phones_dial() {
+fn calling_the_sender_back_follows_the_dial_plan() {
     let country = Numbering {
         country: "49".to_string(),
         trunk_prefix: "0".to_string(),
@@ -317,14 +317,14 @@ fn the_sender_is_called_back_as_phones_dial() {
     };
     // With an outside-line prefix, and in national format.
     for (strip, numbering, dialled) in [(1, Numbering::default(), "+4930555"), (0, country, "030555")] {
-        let mut site = house();
+        let mut site = voicemail_site();
         site.numbering = numbering;
         site.routes[0].strip = strip;
         let mut world = World::with_site(site);
         world.register("1002", "desk", 36_000);
-        leaves_message(&mut world, "+4930555", "1002", 3_000);
+        leave_message(&mut world, "+4930555", "1002", 3_000);
         let call = world.call("1002", "*97");
-        answers(&mut world, call, MenuAnswer::Silence);
+        answer_prompt(&mut world, call, MenuAnswer::NoInput);
         press(&mut world, call, '4');
         let role = world.leg(call, |role| *role != LegRole::Caller).role;
         assert_eq!(role, LegRole::Trunk("out".into(), dialled.to_string()));
@@ -332,10 +332,10 @@ fn the_sender_is_called_back_as_phones_dial() {
 }
 
 #[test]
-fn messages_stay_until_their_extension_leaves_the_site() {
+fn messages_remain_until_their_extension_is_removed() {
     let mut world = world();
-    leaves_message(&mut world, "1005", "1002", 3_000);
-    let mut next = house();
+    leave_message(&mut world, "1005", "1002", 3_000);
+    let mut next = voicemail_site();
     next.mailboxes.all.clear();
     world.apply_site(next.clone(), 1);
     assert_eq!(counts(&world, "1002"), (1, 0));
@@ -343,14 +343,14 @@ fn messages_stay_until_their_extension_leaves_the_site() {
     next.agents.clear();
     world.apply_site(next, 2);
     // The audio is retained for a rollback.
-    assert_eq!((counts(&world, "1002"), sounds(&world)), ((0, 0), 1));
+    assert_eq!((counts(&world, "1002"), recording_count(&world)), ((0, 0), 1));
 }
 
 #[test]
-fn an_agent_hears_a_message_and_then_the_customer_rings() {
+fn callback_plays_the_message_before_dialling() {
     let mut world = world();
     world.register("1005", "desk", 36_000);
-    let origin = leaves_message(&mut world, "1005", "5000", 3_000);
+    let origin = leave_message(&mut world, "1005", "5000", 3_000);
     assert_eq!(counts(&world, "support"), (1, 0));
     world.sign_in("bob");
     world.run();
@@ -360,24 +360,24 @@ fn an_agent_hears_a_message_and_then_the_customer_rings() {
     });
     let offer = offer.expect("an offer to bob");
     let leg = world.leg_at(offer, "sip:1002@desk");
-    world.answers(offer, leg);
-    assert!(matches!(hears(&world, offer, leg), Audio::Replay(_, 0, 0)));
-    let key = DtmfDigit::parse('1').expect("valid DTMF digit");
-    world.observe(offer, vec![Observation::KeyPressed { leg, key }]);
+    world.answer_leg(offer, leg);
+    assert!(matches!(leg_audio(&world, offer, leg), Audio::Replay(_, 0, 0)));
+    let digit = DtmfDigit::parse('1').expect("valid DTMF digit");
+    world.observe(offer, vec![Observation::Dtmf { leg, digit }]);
     world.run();
-    assert_eq!(world.word(offer), "dialling");
+    assert_eq!(world.call_state(offer), "dialling");
     assert_eq!(counts(&world, "support"), (0, 1));
     let customer = world.leg_at(offer, "sip:1005@desk");
-    world.answers(offer, customer);
-    assert_eq!(world.word(offer), "bridged");
+    world.answer_leg(offer, customer);
+    assert_eq!(world.call_state(offer), "bridged");
 }
 
 #[test]
-fn all_messages_of_a_caller_are_heard_before_one_call() {
+fn callback_plays_all_of_a_callers_messages() {
     let mut world = world();
     world.register("1005", "desk", 36_000);
     for _ in 0..2 {
-        leaves_message(&mut world, "1005", "5000", 3_000);
+        leave_message(&mut world, "1005", "5000", 3_000);
     }
     world.sign_in("bob");
     world.run();
@@ -387,31 +387,31 @@ fn all_messages_of_a_caller_are_heard_before_one_call() {
     });
     let offer = offer.expect("an offer to bob");
     let leg = world.leg_at(offer, "sip:1002@desk");
-    world.answers(offer, leg);
-    for heard in 1..=2 {
-        assert!(matches!(hears(&world, offer, leg), Audio::Replay(..)));
+    world.answer_leg(offer, leg);
+    for played in 1..=2 {
+        assert!(matches!(leg_audio(&world, offer, leg), Audio::Replay(..)));
         world.observe(offer, vec![Observation::Confirmed { leg }]);
         world.run();
-        assert_eq!(counts(&world, "support"), (2 - heard, heard));
+        assert_eq!(counts(&world, "support"), (2 - played, played));
     }
-    assert_eq!(world.word(offer), "dialling");
+    assert_eq!(world.call_state(offer), "dialling");
 }
 
 #[test]
-fn a_mailbox_is_enough_for_agents_to_call_back() {
-    let mut site = house();
+fn voicemail_only_callbacks_cannot_be_requested_by_dtmf() {
+    let mut site = voicemail_site();
     site.routes[0].strip = 1;
     let support = site.queues.get_mut(&QueueName::from("support"));
     support.expect("configured queue").treatment.callback = Some(Callback::for_voicemail());
     let mut world = World::with_site(site);
     world.register("1002", "desk", 36_000);
     let waiting = world.call("+4930555", "4008");
-    for key in ['0', '1'].into_iter().filter_map(DtmfDigit::parse) {
-        let means = world.state(|state| state.accepts_dtmf(&state.calls[&waiting], key));
-        assert!(!means, "callers cannot request a callback");
+    for digit in ['0', '1'].into_iter().filter_map(DtmfDigit::parse) {
+        let is_accepted = world.state(|state| state.accepts_dtmf(&state.calls[&waiting], digit));
+        assert!(!is_accepted, "callers cannot request a callback");
     }
-    world.leaves(waiting);
-    leaves_message(&mut world, "+4930556", "5000", 3_000);
+    world.caller_hangs_up(waiting);
+    leave_message(&mut world, "+4930556", "5000", 3_000);
     world.sign_in("bob");
     world.run();
     let offer = world.state(|state| {
@@ -420,80 +420,80 @@ fn a_mailbox_is_enough_for_agents_to_call_back() {
     });
     let offer = offer.expect("an offer to bob");
     let leg = world.leg_at(offer, "sip:1002@desk");
-    world.answers(offer, leg);
-    let key = DtmfDigit::parse('1').expect("valid DTMF digit");
-    world.observe(offer, vec![Observation::KeyPressed { leg, key }]);
+    world.answer_leg(offer, leg);
+    let digit = DtmfDigit::parse('1').expect("valid DTMF digit");
+    world.observe(offer, vec![Observation::Dtmf { leg, digit }]);
     world.run();
     let dialled = world.leg(offer, |role| matches!(role, LegRole::Trunk(..)));
-    let wanted = LegRole::Trunk("out".into(), "+4930556".to_string());
-    assert_eq!(dialled.role, wanted);
+    let expected = LegRole::Trunk("out".into(), "+4930556".to_string());
+    assert_eq!(dialled.role, expected);
 }
 
 #[test]
-fn a_full_mailbox_takes_none_and_strangers_fill_half_of_it() {
+fn mailbox_capacity_is_bounded_and_guests_get_half() {
     let mut world = world();
-    let (stranger, customer) = ("claims +4930555", "+4930555");
+    let (guest, customer) = ("claims +4930555", "+4930555");
     let half = limits::MESSAGES_PER_MAILBOX / 2;
     for _ in 1..half {
-        leaves_message(&mut world, stranger, "5000", 2_500);
+        leave_message(&mut world, guest, "5000", 2_500);
     }
     // Two concurrent callers, with room for one message.
-    let [last, late] = [(); 2].map(|()| world.call(stranger, "5000"));
-    answers(&mut world, last, MenuAnswer::Silence);
-    assert_eq!(heard(&world, last), MailboxAudio::Tone);
-    answers(&mut world, late, MenuAnswer::Silence);
-    assert_eq!(heard(&world, late), words([VoicemailPrompt::Full]));
+    let [last, late] = [(); 2].map(|()| world.call(guest, "5000"));
+    answer_prompt(&mut world, last, MenuAnswer::NoInput);
+    assert_eq!(mailbox_audio(&world, last), MailboxAudio::Tone);
+    answer_prompt(&mut world, late, MenuAnswer::NoInput);
+    assert_eq!(mailbox_audio(&world, late), prompts([VoicemailPrompt::Full]));
     world.advance(2_500);
-    world.leaves(last);
-    world.leaves(late);
+    world.caller_hangs_up(last);
+    world.caller_hangs_up(late);
     for _ in half..limits::MESSAGES_PER_MAILBOX {
-        leaves_message(&mut world, customer, "5000", 2_500);
+        leave_message(&mut world, customer, "5000", 2_500);
     }
     let call = world.call(customer, "5000");
-    assert_eq!(heard(&world, call), words([VoicemailPrompt::Full]));
-    world.leaves(call);
+    assert_eq!(mailbox_audio(&world, call), prompts([VoicemailPrompt::Full]));
+    world.caller_hangs_up(call);
     let first = world.state(|state| {
         let mailbox = mailbox("support");
         let first = state.voicemails_in(&mailbox).next();
         first.map(|row| row.id)
     });
-    let remove = |message: RecordingId| Command::Message { tenant: tenant(), message, change: VoicemailChange::Remove };
+    let remove = |message: RecordingId| Command::Voicemail { tenant: tenant(), message, change: VoicemailChange::Remove };
     let first = first.expect("the mailbox has messages");
     assert_eq!(world.propose(remove(first)), Reply::Done);
     assert!(matches!(world.propose(remove(first)), Reply::Refused(_)));
-    for (from, hears) in [(stranger, VoicemailPrompt::Full), (customer, VoicemailPrompt::Greeting)] {
+    for (from, expected) in [(guest, VoicemailPrompt::Full), (customer, VoicemailPrompt::Greeting)] {
         let call = world.call(from, "5000");
-        assert_eq!(heard(&world, call), words([hears]));
+        assert_eq!(mailbox_audio(&world, call), prompts([expected]));
     }
 }
 
 #[test]
-fn one_extension_fills_a_quarter_of_a_mailbox() {
+fn one_extension_gets_a_quarter_of_a_mailbox() {
     let mut world = world();
     for _ in 0..limits::MESSAGES_PER_MAILBOX / 4 {
-        leaves_message(&mut world, "1003", "5000", 2_500);
+        leave_message(&mut world, "1003", "5000", 2_500);
     }
-    for (from, hears) in [("1003", VoicemailPrompt::Full), ("1004", VoicemailPrompt::Greeting)] {
+    for (from, expected) in [("1003", VoicemailPrompt::Full), ("1004", VoicemailPrompt::Greeting)] {
         let call = world.call(from, "5000");
-        assert_eq!(heard(&world, call), words([hears]));
+        assert_eq!(mailbox_audio(&world, call), prompts([expected]));
     }
     // Forwarding from another mailbox does not bypass the quota.
-    leaves_message(&mut world, "1003", "1001", 2_500);
-    let own = mailbox("1001");
-    let left = world.state(|state| state.voicemails_in(&own).next().map(|row| row.id));
-    let pass_on = Command::Message {
+    leave_message(&mut world, "1003", "1001", 2_500);
+    let other_mailbox = mailbox("1001");
+    let stored = world.state(|state| state.voicemails_in(&other_mailbox).next().map(|row| row.id));
+    let forward = Command::Voicemail {
         tenant: tenant(),
-        message: left.expect("that mailbox has room"),
-        change: VoicemailChange::PassOn("support".into()),
+        message: stored.expect("that mailbox has room"),
+        change: VoicemailChange::Forward("support".into()),
     };
-    assert!(matches!(world.propose(pass_on), Reply::Refused(_)));
+    assert!(matches!(world.propose(forward), Reply::Refused(_)));
 }
 
 #[test]
-fn a_message_is_mailed_once_if_the_site_names_an_address() {
-    let mut site = house();
-    let own = site.mailboxes.all.get_mut(&MailboxName::from("1002"));
-    own.expect("1002 has a mailbox").email = Some("anna@example.com".to_owned());
+fn message_is_emailed_once_to_the_configured_address() {
+    let mut site = voicemail_site();
+    let spec = site.mailboxes.all.get_mut(&MailboxName::from("1002"));
+    spec.expect("1002 has a mailbox").email = Some("anna@example.com".to_owned());
     let mut world = World::with_site(site);
     world.register("1002", "desk", 36_000);
     let due = |world: &World| {
@@ -503,10 +503,10 @@ fn a_message_is_mailed_once_if_the_site_names_an_address() {
             due.collect::<Vec<_>>()
         })
     };
-    let change = |message, change| Command::Message { tenant: tenant(), message, change };
-    leaves_message(&mut world, "1005", "5000", 2_500);
+    let change = |message, change| Command::Voicemail { tenant: tenant(), message, change };
+    leave_message(&mut world, "1005", "5000", 2_500);
     assert!(due(&world).is_empty(), "the queue has no address");
-    leaves_message(&mut world, "1005", "1002", 2_500);
+    leave_message(&mut world, "1005", "1002", 2_500);
     let found = due(&world);
     let [(message, to)] = &found[..] else {
         panic!("{found:?}");
@@ -520,8 +520,8 @@ fn a_message_is_mailed_once_if_the_site_names_an_address() {
         other.map(|row| row.id)
     });
     let other = other.expect("stored message");
-    let passed_on = change(other, VoicemailChange::PassOn("1002".into()));
-    assert_eq!(world.propose(passed_on), Reply::Done);
+    let forward = change(other, VoicemailChange::Forward("1002".into()));
+    assert_eq!(world.propose(forward), Reply::Done);
     let still_due = [(other, "anna@example.com".to_owned())];
     assert_eq!(due(&world), still_due);
     // A late confirmation for the previous mailbox does not count.
@@ -533,7 +533,7 @@ fn a_message_is_mailed_once_if_the_site_names_an_address() {
 }
 
 /// The number of messages in a mailbox whose audio is lost.
-fn lost(world: &World, name: &str) -> usize {
+fn lost_count(world: &World, name: &str) -> usize {
     let mailbox = mailbox(name);
     world.state(|state| {
         let all = state.voicemails_in(&mailbox);
@@ -551,65 +551,65 @@ fn offer(world: &World) -> CallId {
 }
 
 /// The announcement to be played to the agent in this call.
-fn told(world: &World, call: CallId) -> Option<Announcement> {
+fn announcement(world: &World, call: CallId) -> Option<Announcement> {
     let row = world.row(call);
     match row.steady_audio(row.caller()?) {
-        Audio::Say(_, told) => Some(told),
+        Audio::Say(_, announcement) => Some(announcement),
         _ => None,
     }
 }
 
 #[test]
-fn message_without_sound_stays_new_and_its_owner_is_told() {
+fn missing_audio_is_announced_and_the_message_stays_new() {
     let mut world = world();
-    leaves_message(&mut world, "1005", "1002", 3_000);
+    leave_message(&mut world, "1005", "1002", 3_000);
     let call = world.call("1002", "*97");
-    answers(&mut world, call, MenuAnswer::Silence);
-    let mut sounds = Vec::new();
+    answer_prompt(&mut world, call, MenuAnswer::NoInput);
+    let mut recordings = Vec::new();
     // First the replica nodes are down, then they are removed.
     for is_lost in [false, true] {
         press(&mut world, call, '1');
-        let MailboxAudio::Spoken(sound) = heard(&world, call) else {
+        let MailboxAudio::Recorded(recording) = mailbox_audio(&world, call) else {
             panic!("the message is played");
         };
-        sounds.push(sound);
-        let missing = Observation::SoundMissing { leg: world.caller_leg(call), sound, is_lost };
+        recordings.push(recording);
+        let missing = Observation::AudioMissing { leg: world.caller_leg(call), recording, is_lost };
         world.observe(call, vec![missing]);
         world.run();
-        let told = words([VoicemailPrompt::Missing, VoicemailPrompt::Choices, VoicemailPrompt::KeepChoice]);
-        assert_eq!(heard(&world, call), told);
+        let expected = prompts([VoicemailPrompt::Missing, VoicemailPrompt::Choices, VoicemailPrompt::KeepChoice]);
+        assert_eq!(mailbox_audio(&world, call), expected);
         assert_eq!(counts(&world, "1002"), (1, 0));
-        assert_eq!(lost(&world, "1002"), usize::from(is_lost));
+        assert_eq!(lost_count(&world, "1002"), usize::from(is_lost));
     }
     // Skipping ahead does not mark it as played either.
     press(&mut world, call, '1');
     press(&mut world, call, '2');
     assert_eq!(counts(&world, "1002"), (1, 0));
-    world.leaves(call);
+    world.caller_hangs_up(call);
     // An old node's data directory is restored.
-    let copy = AudioReplica { recording: sounds[0], samples: Some(24_000) };
-    let found = Command::RecordingCopies { node: NodeId(1), copies: vec![copy] };
-    assert_eq!(world.propose(found), Reply::Done);
-    assert_eq!((counts(&world, "1002"), lost(&world, "1002")), ((1, 0), 0));
+    let replica = AudioReplica { recording: recordings[0], samples: Some(24_000) };
+    let report = Command::RecordingCopies { node: NodeId(1), copies: vec![replica] };
+    assert_eq!(world.propose(report), Reply::Done);
+    assert_eq!((counts(&world, "1002"), lost_count(&world, "1002")), ((1, 0), 0));
 }
 
 #[test]
-fn message_that_a_phone_could_not_play_is_new_again() {
+fn failed_playback_marks_the_message_new_again() {
     let mut world = world();
-    leaves_message(&mut world, "1005", "1002", 3_000);
+    leave_message(&mut world, "1005", "1002", 3_000);
     let mailbox = mailbox("1002");
-    let sound = world.state(|state| state.voicemails_in(&mailbox).next().map(|row| row.id));
-    let sound = sound.expect("stored message");
+    let message = world.state(|state| state.voicemails_in(&mailbox).next().map(|row| row.id));
+    let recording = message.expect("stored message");
     let reply = world.propose(Command::Dial {
         id: String::new(),
         tenant: tenant(),
-        wish: Dial {
+        request: Dial {
             extension: Extension::from("1002"),
-            to: sound.to_string(),
+            to: recording.to_string(),
             called: None,
             auto_answer: false,
-            plays: Some(sound),
-            says: None,
+            recording: Some(recording),
+            text: None,
             data: Default::default(),
             options: Default::default(),
         },
@@ -618,87 +618,87 @@ fn message_that_a_phone_could_not_play_is_new_again() {
         panic!("{reply:?}");
     };
     world.run();
-    world.answers(call, leg);
+    world.answer_leg(call, leg);
     assert_eq!(counts(&world, "1002"), (0, 1));
-    let missing = Observation::SoundMissing { leg, sound, is_lost: false };
+    let missing = Observation::AudioMissing { leg, recording, is_lost: false };
     world.observe(call, vec![missing]);
-    assert_eq!(told(&world, call), Some(Announcement::SoundMissing));
+    assert_eq!(announcement(&world, call), Some(Announcement::AudioMissing));
     world.run();
     assert!(!world.is_live(call));
     assert_eq!(counts(&world, "1002"), (1, 0));
 }
 
 #[test]
-fn agent_hears_that_no_sound_is_there_before_the_customer_rings() {
+fn callback_announces_missing_audio_before_dialling() {
     for is_lost in [false, true] {
         let mut world = world();
         world.register("1005", "desk", 36_000);
-        leaves_message(&mut world, "1005", "5000", 3_000);
+        leave_message(&mut world, "1005", "5000", 3_000);
         world.sign_in("bob");
         world.run();
         let offer = offer(&world);
         let leg = world.leg_at(offer, "sip:1002@desk");
-        world.answers(offer, leg);
-        let Audio::Replay(sound, ..) = hears(&world, offer, leg) else {
+        world.answer_leg(offer, leg);
+        let Audio::Replay(recording, ..) = leg_audio(&world, offer, leg) else {
             panic!("the message is played");
         };
-        let missing = Observation::SoundMissing { leg, sound, is_lost };
+        let missing = Observation::AudioMissing { leg, recording, is_lost };
         world.observe(offer, vec![missing]);
-        assert_eq!(told(&world, offer), Some(Announcement::SoundMissing));
+        assert_eq!(announcement(&world, offer), Some(Announcement::AudioMissing));
         world.run();
-        assert_eq!(world.word(offer), "dialling");
+        assert_eq!(world.call_state(offer), "dialling");
         assert_eq!(counts(&world, "support"), (1, 0), "the message is still new");
-        assert_eq!(lost(&world, "support"), usize::from(is_lost));
+        assert_eq!(lost_count(&world, "support"), usize::from(is_lost));
     }
 }
 
 /// Plays Bob a message whose caller cannot be called back. Returns the offer's call and his leg.
-fn hears_uncalled(from: &str) -> (World, CallId, LegId) {
-    let mut site = house();
+fn play_undiallable_message(from: &str) -> (World, CallId, LegId) {
+    let mut site = voicemail_site();
     site.routes[0].strip = 1;
     site.tariff.numbers = vec![NumberRule::deny("+33")];
     let support = site.queues.get_mut(&QueueName::from("support"));
     support.expect("configured queue").treatment.callback = Some(Callback::for_voicemail());
     let mut world = World::with_site(site);
     world.register("1002", "desk", 36_000);
-    leaves_message(&mut world, from, "5000", 3_000);
+    leave_message(&mut world, from, "5000", 3_000);
     world.sign_in("bob");
     world.run();
     let offer = offer(&world);
     let leg = world.leg_at(offer, "sip:1002@desk");
-    world.answers(offer, leg);
-    assert!(matches!(hears(&world, offer, leg), Audio::Replay(..)), "{from}");
+    world.answer_leg(offer, leg);
+    assert!(matches!(leg_audio(&world, offer, leg), Audio::Replay(..)), "{from}");
     (world, offer, leg)
 }
 
 #[test]
 fn message_is_done_when_an_agent_hangs_up_near_its_end() {
-    for (heard_ms, is_done) in [(1_500, false), (2_700, true)] {
-        let (mut world, offer, leg) = hears_uncalled("+33555");
+    for (played_ms, is_done) in [(1_500, false), (2_700, true)] {
+        let (mut world, offer, leg) = play_undiallable_message("+33555");
         world.register("1003", "desk", 36_000);
         world.sign_in("cat");
-        world.advance(heard_ms);
-        world.ends(offer, leg, Cause::NORMAL);
-        let counted = if is_done { (0, 1) } else { (1, 0) };
-        assert_eq!(counts(&world, "support"), counted, "{heard_ms} ms");
+        world.advance(played_ms);
+        world.end_leg(offer, leg, Cause::NORMAL);
+        let expected = if is_done { (0, 1) } else { (1, 0) };
+        assert_eq!(counts(&world, "support"), expected, "{played_ms} ms");
         // Otherwise the next agent gets the offer.
-        let asked = world.state(|state| {
+        let offered_to = world.state(|state| {
             let rows = state.callbacks.values();
             let agents = rows.map(|row| row.state.agent().cloned());
             agents.collect::<Vec<_>>()
         });
         let next = (!is_done).then(|| Some(AgentId::from("cat")));
-        assert_eq!(asked, Vec::from_iter(next), "{heard_ms} ms");
+        assert_eq!(offered_to, Vec::from_iter(next), "{played_ms} ms");
     }
 }
 
 #[test]
-fn agent_hears_a_message_whose_caller_cannot_be_called() {
+fn message_from_an_undiallable_number_is_only_played() {
     // A barred number, and an unverified one.
     for from in ["+33555", "claims +4930555"] {
-        let (mut world, offer, leg) = hears_uncalled(from);
+        let (mut world, offer, leg) = play_undiallable_message(from);
         world.observe(offer, vec![Observation::Confirmed { leg }]);
-        assert_eq!(told(&world, offer), Some(Announcement::NotCalled), "{from}");
+        assert_eq!(announcement(&world, offer), Some(Announcement::CallbackSkipped), "{from}");
         assert_eq!(world.row(offer).legs.len(), 1, "the caller is not dialled");
         assert_eq!(counts(&world, "support"), (0, 1), "{from}");
         assert!(world.state(|state| state.callbacks.is_empty()), "{from}");
@@ -708,33 +708,33 @@ fn agent_hears_a_message_whose_caller_cannot_be_called() {
 }
 
 #[test]
-fn record_says_who_has_answered_and_where_the_call_went() {
+fn cdr_reports_answered_by_and_direction() {
     let mut world = world();
     for extension in ["1001", "1003"] {
         world.register(extension, "desk", 3_600);
     }
-    let inside = leaves_message(&mut world, "1005", "1002", 3_000);
-    let outside = leaves_message(&mut world, "+4930555", "5000", 3_000);
-    let collected = world.call("1002", "*97");
-    world.leaves(collected);
-    let (talked, ..) = talk(&mut world, "1001", "1003");
-    world.leaves(talked);
-    for (call, answered_by, course) in [
-        (inside, AnsweredBy::Mailbox, CdrDirection::Internal),
-        (outside, AnsweredBy::Mailbox, CdrDirection::In),
-        (collected, AnsweredBy::Exchange, CdrDirection::Internal),
-        (talked, AnsweredBy::Person, CdrDirection::Internal),
+    let internal = leave_message(&mut world, "1005", "1002", 3_000);
+    let inbound = leave_message(&mut world, "+4930555", "5000", 3_000);
+    let retrieval = world.call("1002", "*97");
+    world.caller_hangs_up(retrieval);
+    let (answered_call, ..) = establish_call(&mut world, "1001", "1003");
+    world.caller_hangs_up(answered_call);
+    for (call, answered_by, direction) in [
+        (internal, AnsweredBy::Mailbox, CdrDirection::Internal),
+        (inbound, AnsweredBy::Mailbox, CdrDirection::In),
+        (retrieval, AnsweredBy::System, CdrDirection::Internal),
+        (answered_call, AnsweredBy::Person, CdrDirection::Internal),
     ] {
         let cdr = world.cdr(call);
         assert_eq!(cdr.disposition, Disposition::Answered);
-        assert_eq!((cdr.answered_by(), cdr.direction()), (Some(answered_by), course));
+        assert_eq!((cdr.answered_by(), cdr.direction()), (Some(answered_by), direction));
     }
 }
 
 #[test]
-fn voicemail_outlasts_a_wrong_date() {
+fn voicemail_survives_a_wrong_clock() {
     let mut world = world();
-    leaves_message(&mut world, "1005", "1002", 3_000);
+    leave_message(&mut world, "1005", "1002", 3_000);
     crate::cluster::clock::boot_a_year_ahead(&mut world);
-    assert_eq!((counts(&world, "1002"), sounds(&world)), ((1, 0), 1));
+    assert_eq!((counts(&world, "1002"), recording_count(&world)), ((1, 0), 1));
 }

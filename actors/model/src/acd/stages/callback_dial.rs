@@ -19,15 +19,15 @@ impl StageView for CallbackDial {
     }
 
     fn audio(&self, call: &CallRow, leg: &LegRow, observed: &CallObserved) -> Audio {
-        if self.near == Some(leg.id) {
+        if self.agent_leg == Some(leg.id) {
             // The customer's early media is played to the agent, but not that of the agent's own
             // phone.
             let early = observed.early.filter(|early| *early != leg.id);
-            let dials = early.map_or(Audio::Ringing, Audio::Bridge);
-            return whisper_to_play(call, observed).map_or(dials, Audio::Whisper);
+            let progress = early.map_or(Audio::Ringing, Audio::Bridge);
+            return whisper_to_play(call, observed).map_or(progress, Audio::Whisper);
         }
-        let near = self.near.filter(|_| observed.early == Some(leg.id));
-        near.map_or(Audio::Silence, Audio::Bridge)
+        let agent_leg = self.agent_leg.filter(|_| observed.early == Some(leg.id));
+        agent_leg.map_or(Audio::Silence, Audio::Bridge)
     }
 
     /// The callback is retried instead.

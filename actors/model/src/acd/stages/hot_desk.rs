@@ -9,7 +9,7 @@ use crate::ivr::speech::Announcement;
 impl PlaybackAudio for HotDesk {
     fn playback_audio(&self, _call: &CallRow, _observed: &CallObserved) -> Audio {
         match self.failures {
-            0 => Audio::Say(self.language, Announcement::PinAsked),
+            0 => Audio::Say(self.language, Announcement::PinPrompt),
             failures => Audio::Say(self.language, Announcement::PinWrong(failures)),
         }
     }

@@ -37,7 +37,7 @@ impl CallRow {
     }
 
     /// True if this digit requests a callback now. It also works during the notice.
-    pub fn accepts_outage_callback(&self, key: DtmfDigit) -> bool {
-        key.as_char() == CALLBACK_DIGIT && matches!(&self.stage, Stage::Outage(stage) if stage.offer.is_some())
+    pub fn accepts_outage_callback(&self, digit: DtmfDigit) -> bool {
+        digit.as_char() == CALLBACK_DIGIT && matches!(&self.stage, Stage::Outage(stage) if stage.offer.is_some())
     }
 }

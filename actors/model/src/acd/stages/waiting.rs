@@ -10,8 +10,8 @@ pub struct Waiting;
 
 impl StageView for Waiting {
     fn state(&self, call: &CallRow) -> CallState {
-        let visit = call.visit.as_ref();
-        if visit.is_some_and(|visit| !visit.offers.is_empty()) { CallState::Offered } else { CallState::Queued }
+        let entry = call.queue_entry.as_ref();
+        if entry.is_some_and(|entry| !entry.offers.is_empty()) { CallState::Offered } else { CallState::Queued }
     }
 
     fn audio(&self, call: &CallRow, leg: &LegRow, observed: &CallObserved) -> Audio {
@@ -25,23 +25,23 @@ impl StageView for Waiting {
 
 /// The audio for a waiting caller: the greeting, then the queue's audio.
 pub(crate) fn waiting_audio(row: &CallRow, observed: &CallObserved) -> Audio {
-    match (row.greeting, &row.visit) {
+    match (row.greeting, &row.queue_entry) {
         (Some(greeting), _) if !observed.greeted => Audio::Prompt(greeting),
-        (_, Some(visit)) => queue_audio(row, visit, observed),
+        (_, Some(entry)) => queue_audio(row, entry, observed),
         (_, None) => Audio::Silence,
     }
 }
 
 /// A queue's audio for a caller: a requested advert, an announcement, or music. A queue without music is silent until
 /// an agent rings, except for a transferred caller.
-fn queue_audio(row: &CallRow, visit: &QueueEntry, observed: &CallObserved) -> Audio {
-    match (visit.advert, observed.say) {
-        (Some(advert), _) if observed.adverts < visit.adverts => Audio::Advert(advert),
+fn queue_audio(row: &CallRow, entry: &QueueEntry, observed: &CallObserved) -> Audio {
+    match (entry.advert, observed.announcement) {
+        (Some(advert), _) if observed.adverts < entry.adverts => Audio::Advert(advert),
         (_, Some((language, announcement))) => Audio::Say(language, announcement),
-        _ => match visit.music {
+        _ => match entry.music {
             Some(music) => Audio::Music(music),
             None if !row.transfers.is_empty() => row.hold_audio(),
-            None if visit.offers.is_empty() => Audio::Silence,
+            None if entry.offers.is_empty() => Audio::Silence,
             None => Audio::Ringing,
         },
     }

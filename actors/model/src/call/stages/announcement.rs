@@ -7,6 +7,6 @@ use crate::call::stages::playback::PlaybackAudio;
 
 impl PlaybackAudio for FinalAnnouncement {
     fn playback_audio(&self, _call: &CallRow, _observed: &CallObserved) -> Audio {
-        Audio::Say(self.language, self.what)
+        Audio::Say(self.language, self.announcement)
     }
 }

@@ -19,24 +19,24 @@ impl StageView for AwaitingAck {
 impl CallRow {
     /// The leg of a caller who enters a queue when the ACK arrives.
     pub fn leg_awaiting_ack(&self) -> Option<LegId> {
-        let first = self.caller();
-        let first = first.filter(|_| matches!(self.stage, Stage::Arriving(_)));
-        first.map(|first| first.id)
+        let caller = self.caller();
+        let caller = caller.filter(|_| matches!(self.stage, Stage::AwaitingAck(_)));
+        caller.map(|caller| caller.id)
     }
 
     /// Answers the caller, who enters the queue in `next` when the ACK arrives.
-    pub fn await_ack(&mut self, to: AwaitingAck) {
-        self.stage = Stage::Arriving(to);
+    pub fn await_ack(&mut self, next: AwaitingAck) {
+        self.stage = Stage::AwaitingAck(next);
         self.answer_first_leg();
     }
 
-    pub fn set_forwarders(&mut self, by: Vec<Extension>) {
-        if let Stage::Arriving(arriving) = &mut self.stage {
-            arriving.forwarded_by = by;
+    pub fn set_forwarders(&mut self, forwarders: Vec<Extension>) {
+        if let Stage::AwaitingAck(awaiting) = &mut self.stage {
+            awaiting.forwarded_by = forwarders;
         } else if let Stage::Outage(OutageNotice { next: Some(next), .. }) = &mut self.stage {
-            next.forwarded_by = by;
-        } else if let Some(visit) = &mut self.visit {
-            visit.forwarded_by = by;
+            next.forwarded_by = forwarders;
+        } else if let Some(entry) = &mut self.queue_entry {
+            entry.forwarded_by = forwarders;
         }
     }
 }

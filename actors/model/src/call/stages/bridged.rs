@@ -36,8 +36,8 @@ impl StageView for Bridged {
         if !call.caller().is_some_and(LegRow::is_live) {
             return Some("caller");
         }
-        let here = call.connected_legs().filter(|leg| leg.is_live()).count();
-        (here < 2).then_some("far end")
+        let live = call.connected_legs().filter(|leg| leg.is_live()).count();
+        (live < 2).then_some("far end")
     }
 }
 

@@ -16,7 +16,7 @@ impl CallRow {
     pub fn failure_language(&self, site: &Site) -> Language {
         let menu = self.menus.last();
         let exit = self.exits.last().filter(|exit| menu.is_none_or(|menu| menu.from < exit.at));
-        let queue = self.visit.as_ref().map(|visit| &visit.queue).or(exit.map(|exit| &exit.queue));
+        let queue = self.queue_entry.as_ref().map(|entry| &entry.queue).or(exit.map(|exit| &exit.queue));
         match queue.and_then(|queue| site.queues.get(queue)) {
             Some(queue) => queue.treatment.language,
             None => site.ivr_language(menu.map(|menu| &menu.script)),

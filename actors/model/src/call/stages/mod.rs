@@ -33,8 +33,8 @@ pub trait StageView {
 
     /// The name of a party that this stage requires, if it has left.
     fn missing_party(&self, call: &CallRow) -> Option<&'static str> {
-        let is_here = call.caller().is_some_and(LegRow::is_live);
-        (!is_here).then_some("caller")
+        let is_live = call.caller().is_some_and(LegRow::is_live);
+        (!is_live).then_some("caller")
     }
 }
 
@@ -45,9 +45,9 @@ impl Stage {
             Self::Ringing(stage) => stage,
             Self::Waiting => &waiting::Waiting,
             Self::Bridged(stage) => stage,
-            Self::Confirming(stage) => stage,
+            Self::ErrorTone(stage) => stage,
             Self::Clearing => &clearing::Clearing,
-            Self::Telling(stage) => stage,
+            Self::Announcement(stage) => stage,
             Self::Dialling(stage) => stage,
             Self::Offering(stage) => stage,
             Self::Originating(stage) => stage,
@@ -73,10 +73,10 @@ impl Stage {
             Self::VoicemailDeposit(stage) => stage,
             Self::VoicemailRetrieval(stage) => stage,
             Self::VoicemailPreview(stage) => stage,
-            Self::Reporting(stage) => stage,
+            Self::FeatureCodeResult(stage) => stage,
             Self::HotDesk(stage) => stage,
             Self::SecureDtmf(stage) => stage,
-            Self::Arriving(stage) => stage,
+            Self::AwaitingAck(stage) => stage,
         }
     }
 }

@@ -21,7 +21,7 @@ impl Stage {
 
 impl Ringing {
     /// True for a ring group or Follow Me, whose phones' own forwarding and timeouts do not apply.
-    pub fn is_list(&self) -> bool {
+    pub fn is_group_or_follow_me(&self) -> bool {
         self.group.is_some() || self.follow_me.is_some()
     }
 }
@@ -43,7 +43,7 @@ impl CallRow {
 
     /// True while phones ring that may forward the call.
     pub fn may_forward(&self) -> bool {
-        self.ringing().is_some_and(|ringing| !ringing.is_list())
+        self.ringing().is_some_and(|ringing| !ringing.is_group_or_follow_me())
     }
 
     /// True while an external leg waits to be redialled after a node failure.
@@ -60,21 +60,21 @@ impl StageView for Ringing {
     fn audio(&self, call: &CallRow, leg: &LegRow, observed: &CallObserved) -> Audio {
         let consulting = call.consulting_leg();
         let early = observed.early.and_then(|early| call.leg(early));
-        let early = early.filter(|early| early.seen == ObservedLegState::Fresh && early.id != leg.id);
+        let early = early.filter(|early| early.observed == ObservedLegState::Fresh && early.id != leg.id);
         let progress = early.map_or(Audio::Ringing, |early| Audio::Bridge(early.id));
-        let has_early_session = observed.legs.get(&leg.id).is_some_and(|seen| seen.told_early);
+        let has_early_session = observed.legs.get(&leg.id).is_some_and(|local| local.sent_early_media);
         match call.caller() {
             // Attended transfer: the consulting party hears ringback or early media.
             _ if consulting == Some(leg.id) => progress,
             // Click-to-dial: the caller has answered, and now hears ringback or early media.
             Some(caller) if caller.id == leg.id && call.was_originated() => progress,
             // After an overflow or transfer, the caller is already answered, and hears hold music.
-            Some(caller) if caller.id == leg.id && leg.seen == ObservedLegState::Answered => call.hold_audio(),
+            Some(caller) if caller.id == leg.id && leg.observed == ObservedLegState::Answered => call.hold_audio(),
             // After our 183, the phone generates no local ringback, even if the early media has ended.
             Some(caller) if caller.id == leg.id && has_early_session => progress,
             Some(caller) if caller.id == leg.id => observed.early.map_or(Audio::Silence, Audio::Bridge),
             // The new leg with early media is bridged. The transferor gets silence.
-            Some(caller) if observed.early == Some(leg.id) && leg.seen == ObservedLegState::Fresh => {
+            Some(caller) if observed.early == Some(leg.id) && leg.observed == ObservedLegState::Fresh => {
                 Audio::Bridge(consulting.unwrap_or(caller.id))
             }
             _ => Audio::Silence,

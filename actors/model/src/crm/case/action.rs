@@ -13,7 +13,7 @@ use crate::crm::field::FieldType;
 use crate::crm::formula::Date;
 use crate::crm::ownership::own_emails;
 use crate::crm::record::read_record;
-use crate::ids::{AccountId, CampaignName, LookUpName, RecordId, WebhookName};
+use crate::ids::{AccountId, CampaignName, LookupName, RecordId, WebhookName};
 use crate::ivr::flow::lookup::placeholders;
 use crate::operations::job::{Job, JobKind, QueueId};
 use crate::outbound::recipient::render_template;
@@ -87,7 +87,7 @@ pub enum CaseEffect {
     Message(AccountId),
     /// Adds a campaign task.
     Task(CampaignName),
-    Lookup(LookUpName),
+    Lookup(LookupName),
     Webhook(WebhookName),
 }
 
@@ -186,10 +186,10 @@ impl CaseAction {
     /// True if the case meets its conditions. An empty value matches an unset field.
     pub fn applies_to(&self, case: &Case) -> bool {
         let built_in = case.content.built_in_fields();
-        self.when.iter().all(|(name, wanted)| {
-            let own = built_in.iter().find(|(own, _)| *own == name.as_str());
-            let value = own.map(|(_, value)| value).or_else(|| case.content.fields.get(name));
-            value.map_or("", String::as_str) == wanted.as_str()
+        self.when.iter().all(|(name, expected)| {
+            let field = built_in.iter().find(|(field, _)| *field == name.as_str());
+            let value = field.map(|(_, value)| value).or_else(|| case.content.fields.get(name));
+            value.map_or("", String::as_str) == expected.as_str()
         })
     }
 }
@@ -202,10 +202,10 @@ impl CaseSpec {
 
     /// The trigger at the head of an action's `after` chain.
     pub fn root_trigger(&self, action: &str) -> Option<CaseTrigger> {
-        let named = |name: &str| self.actions.iter().find(|one| one.name == name);
-        std::iter::successors(named(action), |one| named(one.after.as_deref()?))
+        let find_action = |name: &str| self.actions.iter().find(|action| action.name == name);
+        std::iter::successors(find_action(action), |action| find_action(action.after.as_deref()?))
             .take(self.actions.len())
-            .find_map(|one| one.on)
+            .find_map(|action| action.on)
     }
 
     /// The action that a job runs, unless the site has removed it or changed its target.
@@ -267,8 +267,8 @@ pub fn case_variables(rows: &dyn RowsRead, site: &Site, case: &Case) -> Variable
         ("name", profile.map(|profile| profile.name.clone())),
         ("number", number.map(|number| number.to_string())),
         ("email", profile.and_then(|profile| own_emails(profile).pop_first())),
-        ("appointment", case.appointment().map(|one| one.local_start.clone())),
-        ("station", case.appointment().map(|one| one.station.to_string())),
+        ("appointment", case.appointment().map(|appointment| appointment.local_start.clone())),
+        ("station", case.appointment().map(|appointment| appointment.station.to_string())),
     ];
     let derived = derived.map(|(name, value)| (name, value.unwrap_or_default()));
     for (name, value) in content.built_in_fields().into_iter().chain(derived) {
@@ -278,7 +278,7 @@ pub fn case_variables(rows: &dyn RowsRead, site: &Site, case: &Case) -> Variable
     }
     values.extend(content.fields.clone());
     for field in site.case_kind(&content.kind).into_iter().flat_map(|spec| &spec.fields) {
-        if let FieldType::Link(kind) = &field.form
+        if let FieldType::Link(kind) = &field.field_type
             && let Some(id) = content.fields.get(&field.name)
             && let Some(record) = read_record(rows, &case.tenant, kind, &RecordId::from(id.as_str()))
         {

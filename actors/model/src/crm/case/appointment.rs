@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use smart_default::SmartDefault;
 use strowger_types::named_enum;
 
-use super::index::{at, id_of};
+use super::index::{timed_key, id_of};
 use super::{Case, CaseTrigger, SlaDuration, read_case};
 use crate::ids::{CaseId, ClientName, HoursName, TenantId};
 use crate::keys::{append, index_prefix, time_of};
@@ -143,12 +143,12 @@ impl Case {
     }
 
     pub fn booking(&self) -> Option<&Appointment> {
-        self.appointment().filter(|one| one.is_booked())
+        self.appointment().filter(|appointment| appointment.is_booked())
     }
 
     /// Identifies its upcoming booking. It changes with every new slot.
     pub fn booking_tag(&self, now: TimeMs) -> Option<String> {
-        let booking = self.booking().filter(|one| one.start > now)?;
+        let booking = self.booking().filter(|appointment| appointment.start > now)?;
         Some(format!("{} {}.{}", self.id, self.appointments.len(), booking.rescheduled))
     }
 
@@ -179,18 +179,18 @@ impl Case {
     /// The extra fields of appointment events.
     pub fn appointment_fields(&self) -> [(&'static str, Value); 2] {
         let last = self.appointment();
-        [("station", last.map(|one| one.station.clone()).into()), ("start", last.map(|one| one.start.rfc3339()).into())]
+        [("station", last.map(|appointment| appointment.station.clone()).into()), ("start", last.map(|appointment| appointment.start.rfc3339()).into())]
     }
 
     /// Its index keys: every appointment by start, and the booked one by station, start and end.
     pub(super) fn appointment_keys(&self) -> Vec<Vec<u8>> {
-        let booked = self.booking().map(|one| {
-            let prefix = bookings_from(&self.tenant, &one.station, one.start);
-            at(prefix, one.end, self.id)
+        let booked = self.booking().map(|appointment| {
+            let prefix = bookings_from(&self.tenant, &appointment.station, appointment.start);
+            timed_key(prefix, appointment.end, self.id)
         });
         self.appointments
             .iter()
-            .map(|one| at(index_prefix(&self.tenant, b'v', ""), one.start, self.id))
+            .map(|appointment| timed_key(index_prefix(&self.tenant, b'v', ""), appointment.start, self.id))
             .chain(booked)
             .collect()
     }
@@ -234,11 +234,11 @@ pub fn appointments_after(
     rows: &(impl RowsRead + ?Sized),
     tenant: &TenantId,
     (start, case): (TimeMs, CaseId),
-    most: usize,
+    max: usize,
 ) -> Vec<(TimeMs, CaseId)> {
     let prefix = index_prefix(tenant, b'v', "");
-    let after = at(prefix.clone(), start, case);
-    rows.scan(Table::CaseIndex, &prefix, Some(after.as_slice()), most)
+    let after = timed_key(prefix.clone(), start, case);
+    rows.scan(Table::CaseIndex, &prefix, Some(after.as_slice()), max)
         .iter()
         .filter_map(|(key, _)| time_of(key).zip(id_of(key)))
         .collect()

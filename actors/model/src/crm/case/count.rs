@@ -6,7 +6,7 @@ use jiff::civil;
 use strowger_types::named_enum;
 
 use super::index::{CaseSubset, for_each_case};
-use super::{Case, NOBODY};
+use super::{Case, UNASSIGNED};
 use crate::crm::customer::text_of;
 use crate::ports::RowsRead;
 use crate::site::Site;
@@ -27,7 +27,7 @@ named_enum! {
 
 impl CountBy {
     /// The group that a case is counted in; empty if it has none.
-    fn name(self, site: &Site, case: &Case) -> String {
+    fn group_key(self, site: &Site, case: &Case) -> String {
         let content = &case.content;
         match self {
             Self::Kind => content.kind.to_string(),
@@ -38,7 +38,7 @@ impl CountBy {
             }
             Self::Owner => {
                 let owner = content.owner.as_ref();
-                owner.map_or_else(|| NOBODY.to_owned(), ToString::to_string)
+                owner.map_or_else(|| UNASSIGNED.to_owned(), ToString::to_string)
             }
             Self::Client => text_of(content.client.as_ref()),
         }
@@ -67,22 +67,22 @@ pub fn count_cases(
     site: &Site,
     by: CountBy,
     (from, to): (TimeMs, TimeMs),
-    most: usize,
-    is_meant: impl Fn(&Case) -> bool,
+    max: usize,
+    predicate: impl Fn(&Case) -> bool,
 ) -> Option<BTreeMap<String, CaseCount>> {
-    let mut all: BTreeMap<String, CaseCount> = BTreeMap::new();
+    let mut groups: BTreeMap<String, CaseCount> = BTreeMap::new();
     let clock = site.clock(to);
-    let mut left = most;
-    for part in [CaseSubset::Open, CaseSubset::Opened(from, to), CaseSubset::Closed(from, to)] {
-        let mut is_whole = true;
-        for_each_case(rows, &site.tenant, part, |case| {
-            is_whole = left > 0;
-            left = left.saturating_sub(1);
-            if !is_whole || !is_meant(case) {
-                return is_whole;
+    let mut budget = max;
+    for subset in [CaseSubset::Open, CaseSubset::Opened(from, to), CaseSubset::Closed(from, to)] {
+        let mut is_within_budget = true;
+        for_each_case(rows, &site.tenant, subset, |case| {
+            is_within_budget = budget > 0;
+            budget = budget.saturating_sub(1);
+            if !is_within_budget || !predicate(case) {
+                return is_within_budget;
             }
-            let counts = all.entry(by.name(site, case)).or_default();
-            let time = match part {
+            let counts = groups.entry(by.group_key(site, case)).or_default();
+            let time = match subset {
                 CaseSubset::Open => {
                     counts.open += 1;
                     counts.overdue += u64::from(case.is_overdue());
@@ -93,16 +93,16 @@ pub fn count_cases(
             };
             if let Some(day) = time.and_then(|time| clock.calendar_day(time)) {
                 let count = counts.days.entry(day).or_default();
-                match part {
+                match subset {
                     CaseSubset::Closed(..) => count.closed += 1,
                     CaseSubset::Open | CaseSubset::Opened(..) => count.opened += 1,
                 }
             }
             true
         });
-        if !is_whole {
+        if !is_within_budget {
             return None;
         }
     }
-    Some(all)
+    Some(groups)
 }

@@ -6,7 +6,7 @@
 
 use std::collections::BTreeSet;
 
-use super::{Case, CaseOwner, NOBODY};
+use super::{Case, CaseOwner, UNASSIGNED};
 use crate::encoding::decode_row;
 use crate::ids::{CallId, CaseId, ClientName, CustomerId, KindName, QueueName, TenantId};
 use crate::keys::{append, index_prefix, time_of, trailing_u64};
@@ -16,7 +16,7 @@ use crate::scan::scan_all;
 use crate::time::TimeMs;
 
 /// The length of a sort key: a state byte, a time and the id.
-pub const PLACE_BYTES: usize = 17;
+pub const SORT_KEY_BYTES: usize = 17;
 /// Index keys read per scan.
 const PAGE: usize = 256;
 
@@ -37,12 +37,12 @@ pub enum CaseList {
 
 impl CaseList {
     fn prefix(&self, tenant: &TenantId) -> Vec<u8> {
-        let (letter, name) = match self {
+        let (byte, name) = match self {
             Self::All => (b'a', String::new()),
             Self::Customer(customer) => (b'c', customer.to_string()),
             Self::Owner(owner) => {
                 let owner = owner.as_ref().map(ToString::to_string);
-                (b'o', owner.unwrap_or_else(|| NOBODY.to_owned()))
+                (b'o', owner.unwrap_or_else(|| UNASSIGNED.to_owned()))
             }
             Self::Kind(kind) => (b'k', kind.to_string()),
             Self::Client(client) => (b'i', client.to_string()),
@@ -50,17 +50,17 @@ impl CaseList {
             Self::Number(number) => (b'p', number.to_string()),
             Self::External(id) => (b'x', id.clone()),
         };
-        index_prefix(tenant, letter, &name)
+        index_prefix(tenant, byte, &name)
     }
 
     /// The lists that contain a case.
-    fn of(case: &Case) -> Vec<Self> {
+    fn for_case(case: &Case) -> Vec<Self> {
         let content = &case.content;
         let customer = content.customer.clone().map(Self::Customer);
         let client = content.client.clone().map(Self::Client);
         let queue = case.queue.clone().map(Self::Queue);
-        let is_unknown = content.customer.is_none() && case.is_proven;
-        let number = content.number.filter(|_| is_unknown);
+        let is_unknown_caller = content.customer.is_none() && case.is_number_verified;
+        let number = content.number.filter(|_| is_unknown_caller);
         let number = number.map(Self::Number);
         let always = [Self::All, Self::Owner(content.owner.clone()), Self::Kind(content.kind.clone())];
         let external = case.external_id.clone().map(Self::External);
@@ -69,7 +69,7 @@ impl CaseList {
     }
 }
 
-pub(super) fn at(mut prefix: Vec<u8>, time: TimeMs, id: CaseId) -> Vec<u8> {
+pub(super) fn timed_key(mut prefix: Vec<u8>, time: TimeMs, id: CaseId) -> Vec<u8> {
     prefix.extend_from_slice(&time.0.to_be_bytes());
     prefix.extend_from_slice(&id.0.to_be_bytes());
     prefix
@@ -90,37 +90,37 @@ pub fn read_case(rows: &(impl RowsRead + ?Sized), tenant: &TenantId, id: CaseId)
 }
 
 /// A case's sort key within its lists.
-fn place(case: &Case) -> Vec<u8> {
-    let (is_over, time) = match case.closed_at {
+fn sort_key(case: &Case) -> Vec<u8> {
+    let (is_closed, time) = match case.closed_at {
         Some(closed) => (1, TimeMs(!closed.0)),
         None => (0, case.content.due.unwrap_or(TimeMs(u64::MAX))),
     };
-    at(vec![is_over], time, case.id)
+    timed_key(vec![is_closed], time, case.id)
 }
 
 /// The prefix of a case type's timer index, which is ordered by next notification time.
-fn timers(tenant: &TenantId, kind: &KindName) -> Vec<u8> {
+fn timer_prefix(tenant: &TenantId, kind: &KindName) -> Vec<u8> {
     index_prefix(tenant, b't', kind.as_str())
 }
 
 /// All index keys of a case.
 pub fn index_rows(case: &Case) -> Vec<Vec<u8>> {
-    let (tenant, place) = (&case.tenant, place(case));
-    let lists = CaseList::of(case).into_iter();
-    let lists = lists.map(|list| [list.prefix(tenant), place.clone()].concat());
-    let opened = at(index_prefix(tenant, b'n', ""), case.opened_at, case.id);
+    let (tenant, suffix) = (&case.tenant, sort_key(case));
+    let lists = CaseList::for_case(case).into_iter();
+    let lists = lists.map(|list| [list.prefix(tenant), suffix.clone()].concat());
+    let opened = timed_key(index_prefix(tenant, b'n', ""), case.opened_at, case.id);
     let kind = &case.content.kind;
-    let timer = case.next_date().map(|date| at(timers(tenant, kind), date, case.id));
-    let calls = case.calls.iter().map(|call| append(of_call(tenant, *call), case.id.0.to_be_bytes()));
+    let timer = case.next_date().map(|date| timed_key(timer_prefix(tenant, kind), date, case.id));
+    let calls = case.calls.iter().map(|call| append(call_prefix(tenant, *call), case.id.0.to_be_bytes()));
     lists.chain([opened]).chain(timer).chain(calls).chain(case.appointment_keys()).collect()
 }
 
-fn of_call(tenant: &TenantId, call: CallId) -> Vec<u8> {
+fn call_prefix(tenant: &TenantId, call: CallId) -> Vec<u8> {
     index_prefix(tenant, b'l', &call.to_string())
 }
 
 pub fn cases_of_call(rows: &(impl RowsRead + ?Sized), tenant: &TenantId, call: CallId) -> Vec<Case> {
-    let page = rows.scan(Table::CaseIndex, &of_call(tenant, call), None, PAGE);
+    let page = rows.scan(Table::CaseIndex, &call_prefix(tenant, call), None, PAGE);
     let ids = page.iter().filter_map(|(key, _)| id_of(key));
     ids.filter_map(|id| read_case(rows, tenant, id)).collect()
 }
@@ -139,9 +139,9 @@ pub fn due_cases(
     rows: &(impl RowsRead + ?Sized),
     tenant: &TenantId,
     kind: &KindName,
-    (now, most): (TimeMs, usize),
+    (now, max): (TimeMs, usize),
 ) -> Vec<Case> {
-    let page = rows.scan(Table::CaseIndex, &timers(tenant, kind), None, most);
+    let page = rows.scan(Table::CaseIndex, &timer_prefix(tenant, kind), None, max);
     let due = page.iter().filter(|(key, _)| time_of(key).is_some_and(|time| time <= now));
     let ids = due.filter_map(|(key, _)| id_of(key));
     ids.filter_map(|id| read_case(rows, tenant, id)).collect()
@@ -149,7 +149,7 @@ pub fn due_cases(
 
 /// The earliest notification time among the cases of a type.
 pub fn next_timer(rows: &(impl RowsRead + ?Sized), tenant: &TenantId, kind: &KindName) -> Option<TimeMs> {
-    let page = rows.scan(Table::CaseIndex, &timers(tenant, kind), None, 1);
+    let page = rows.scan(Table::CaseIndex, &timer_prefix(tenant, kind), None, 1);
     page.first().and_then(|(key, _)| time_of(key))
 }
 
@@ -167,21 +167,21 @@ pub(super) enum CaseSubset {
 pub(super) fn for_each_case(
     rows: &(impl RowsRead + ?Sized),
     tenant: &TenantId,
-    part: CaseSubset,
-    mut take: impl FnMut(&Case) -> bool,
+    subset: CaseSubset,
+    mut visit: impl FnMut(&Case) -> bool,
 ) {
     let all = CaseList::All.prefix(tenant);
-    let (prefix, after, end) = match part {
+    let (prefix, after, end) = match subset {
         CaseSubset::Open => ([all.as_slice(), &[0]].concat(), None, TimeMs(u64::MAX)),
         CaseSubset::Opened(from, to) => {
             let prefix = index_prefix(tenant, b'n', "");
-            let after = at(prefix.clone(), from, CaseId(0));
+            let after = timed_key(prefix.clone(), from, CaseId(0));
             (prefix, Some(after), to.before(1))
         }
         CaseSubset::Closed(from, to) => {
             // Closing times are stored inverted, so that the newest sorts first.
             let prefix = [all.as_slice(), &[1]].concat();
-            let after = at(prefix.clone(), TimeMs(!to.0), CaseId(u64::MAX));
+            let after = timed_key(prefix.clone(), TimeMs(!to.0), CaseId(u64::MAX));
             (prefix, Some(after), TimeMs(!from.0))
         }
     };
@@ -190,7 +190,7 @@ pub(super) fn for_each_case(
             return;
         }
         let case = id_of(&key).and_then(|id| read_case(rows, tenant, id));
-        if case.is_some_and(|case| !take(&case)) {
+        if case.is_some_and(|case| !visit(&case)) {
             return;
         }
     }
@@ -201,13 +201,13 @@ pub struct CaseSearch {
     /// The lists to merge. A case in several of them is returned once.
     pub lists: Vec<CaseList>,
     /// Restricts the search to closed or to open cases.
-    pub is_over: Option<bool>,
+    pub is_closed: Option<bool>,
     /// The cursor from [`CaseMatches::next`].
     pub after: Option<Vec<u8>>,
     /// The maximum number of results.
-    pub most: usize,
+    pub limit: usize,
     /// The maximum number of cases to scan.
-    pub look_at: usize,
+    pub scan_limit: usize,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -220,22 +220,22 @@ pub struct CaseMatches {
 
 impl CaseSearch {
     /// The next page of sort keys, merged across all lists.
-    fn places(&self, rows: &(impl RowsRead + ?Sized), tenant: &TenantId, after: Option<&[u8]>) -> Vec<Vec<u8>> {
-        let first: Vec<u8> = self.is_over.map(u8::from).into_iter().collect();
+    fn next_keys(&self, rows: &(impl RowsRead + ?Sized), tenant: &TenantId, after: Option<&[u8]>) -> Vec<Vec<u8>> {
+        let state_prefix: Vec<u8> = self.is_closed.map(u8::from).into_iter().collect();
         // Ignore a cursor that precedes the requested range.
-        let after = after.filter(|after| *after > first.as_slice());
-        let mut all = BTreeSet::new();
+        let after = after.filter(|after| *after > state_prefix.as_slice());
+        let mut merged = BTreeSet::new();
         for list in &self.lists {
-            let own = list.prefix(tenant);
-            let prefix = [own.as_slice(), &first].concat();
-            let after = after.map(|after| [own.as_slice(), after].concat());
+            let list_prefix = list.prefix(tenant);
+            let prefix = [list_prefix.as_slice(), &state_prefix].concat();
+            let after = after.map(|after| [list_prefix.as_slice(), after].concat());
             let page = rows.scan(Table::CaseIndex, &prefix, after.as_deref(), PAGE);
-            all.extend(page.into_iter().filter_map(|(mut key, _)| {
-                let place = key.split_off(own.len().min(key.len()));
-                (place.len() == PLACE_BYTES).then_some(place)
+            merged.extend(page.into_iter().filter_map(|(mut key, _)| {
+                let sort_key = key.split_off(list_prefix.len().min(key.len()));
+                (sort_key.len() == SORT_KEY_BYTES).then_some(sort_key)
             }));
         }
-        all.into_iter().take(PAGE).collect()
+        merged.into_iter().take(PAGE).collect()
     }
 }
 
@@ -243,22 +243,22 @@ pub fn find_cases(
     rows: &(impl RowsRead + ?Sized),
     tenant: &TenantId,
     search: &CaseSearch,
-    is_meant: impl Fn(&Case) -> bool,
+    predicate: impl Fn(&Case) -> bool,
 ) -> CaseMatches {
     let mut found = CaseMatches::default();
-    let (mut after, mut left) = (search.after.clone(), search.look_at);
+    let (mut after, mut budget) = (search.after.clone(), search.scan_limit);
     loop {
-        let places = search.places(rows, tenant, after.as_deref());
-        let is_last = places.len() < PAGE;
-        for place in places {
-            if found.cases.len() >= search.most || left == 0 {
+        let sort_keys = search.next_keys(rows, tenant, after.as_deref());
+        let is_last = sort_keys.len() < PAGE;
+        for sort_key in sort_keys {
+            if found.cases.len() >= search.limit || budget == 0 {
                 found.next = after;
                 return found;
             }
-            left -= 1;
-            let case = id_of(&place).and_then(|id| read_case(rows, tenant, id));
-            found.cases.extend(case.filter(&is_meant));
-            after = Some(place);
+            budget -= 1;
+            let case = id_of(&sort_key).and_then(|id| read_case(rows, tenant, id));
+            found.cases.extend(case.filter(&predicate));
+            after = Some(sort_key);
         }
         if is_last {
             return found;

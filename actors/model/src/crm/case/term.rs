@@ -11,7 +11,7 @@ use crate::pbx::business_hours::OpenTimes;
 use crate::time::TimeMs;
 
 /// How many weeks beyond the precomputed business hours are searched for a deadline.
-const WEEKS: u64 = 104;
+const LOOKAHEAD_WEEKS: u64 = 104;
 
 named_enum! {
     /// The unit of an SLA duration.
@@ -48,8 +48,8 @@ pub struct SlaDuration {
 
 impl fmt::Display for SlaDuration {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let end = if self.count == 1 { "" } else { "s" };
-        write!(out, "{} {}{end}", self.count, self.unit.as_str())
+        let plural = if self.count == 1 { "" } else { "s" };
+        write!(out, "{} {}{plural}", self.count, self.unit.as_str())
     }
 }
 
@@ -65,15 +65,15 @@ impl SlaDuration {
     }
 
     /// Parses a duration such as `30 minutes`, `4 hours` or `1 day`; `None` if it is malformed or exceeds
-    /// [`limits::CASE_TERM_MS`].
+    /// [`limits::CASE_SLA_MAX_MS`].
     pub fn parse(text: &str) -> Option<Self> {
-        let (count, word) = text.trim().split_once(' ')?;
-        let word = word.trim_start();
-        let word = word.strip_suffix('s').unwrap_or(word);
-        let unit = SlaUnit::from_name(word)?;
+        let (count, unit_name) = text.trim().split_once(' ')?;
+        let unit_name = unit_name.trim_start();
+        let unit_name = unit_name.strip_suffix('s').unwrap_or(unit_name);
+        let unit = SlaUnit::from_name(unit_name)?;
         let count = count.parse::<u32>().ok().filter(|count| *count > 0)?;
-        let term = Self { count, unit };
-        (term.as_ms() <= limits::CASE_TERM_MS).then_some(term)
+        let duration = Self { count, unit };
+        (duration.as_ms() <= limits::CASE_SLA_MAX_MS).then_some(duration)
     }
 
     pub fn as_ms(self) -> u64 {
@@ -84,41 +84,41 @@ impl SlaDuration {
     /// `2 days` ends at closing time on the second business day after `from`. Falls back to wall-clock time if the
     /// hours are almost never open.
     pub fn deadline(self, from: TimeMs, open: Option<&OpenTimes>, clock: &ZonedClock<'_>) -> TimeMs {
-        let plain = from.plus(self.as_ms());
+        let wall_clock = from.plus(self.as_ms());
         let Some(open) = open else {
-            return plain;
+            return wall_clock;
         };
         let end = match self.unit {
-            SlaUnit::Day => self.last_day(from, open, clock),
-            SlaUnit::Minute | SlaUnit::Hour => self.last_hour(from, open),
+            SlaUnit::Day => self.business_day_deadline(from, open, clock),
+            SlaUnit::Minute | SlaUnit::Hour => self.business_time_deadline(from, open),
         };
-        end.unwrap_or(plain)
+        end.unwrap_or(wall_clock)
     }
 
-    fn last_hour(self, from: TimeMs, open: &OpenTimes) -> Option<TimeMs> {
-        let mut left = self.as_ms();
-        for (opens, closes) in open.spans(from, WEEKS) {
-            let begins = opens.max(from);
-            let length = closes.since(begins);
-            if left <= length {
-                return Some(begins.plus(left));
+    fn business_time_deadline(self, from: TimeMs, open: &OpenTimes) -> Option<TimeMs> {
+        let mut remaining = self.as_ms();
+        for (opens, closes) in open.spans(from, LOOKAHEAD_WEEKS) {
+            let start = opens.max(from);
+            let length = closes.since(start);
+            if remaining <= length {
+                return Some(start.plus(remaining));
             }
-            left -= length;
+            remaining -= length;
         }
         None
     }
 
-    fn last_day(self, from: TimeMs, open: &OpenTimes, clock: &ZonedClock<'_>) -> Option<TimeMs> {
+    fn business_day_deadline(self, from: TimeMs, open: &OpenTimes, clock: &ZonedClock<'_>) -> Option<TimeMs> {
         let today = clock.day(Date::Time(from));
         // The last day that was counted, and when it closes.
         let mut last = (today, from);
         let mut days = 0;
-        for (opens, closes) in open.spans(from, WEEKS) {
+        for (opens, closes) in open.spans(from, LOOKAHEAD_WEEKS) {
             // A span may cross midnight, so split it by day.
-            let mut begins = opens.max(from);
-            while begins < closes {
-                let day = clock.day(Date::Time(begins));
-                let ends = clock.end_of_day(begins).min(closes);
+            let mut start = opens.max(from);
+            while start < closes {
+                let day = clock.day(Date::Time(start));
+                let end = clock.end_of_day(start).min(closes);
                 if day > today {
                     if day != last.0 {
                         if days == self.count {
@@ -126,9 +126,9 @@ impl SlaDuration {
                         }
                         days += 1;
                     }
-                    last = (day, ends);
+                    last = (day, end);
                 }
-                begins = ends;
+                start = end;
             }
         }
         (days == self.count).then_some(last.1)
@@ -147,19 +147,19 @@ mod tests {
     fn office() -> OpenTimes {
         let days = 0..5;
         let open = days.map(|day| {
-            let begins = day * limits::DAY_MS;
-            (TimeMs(begins + 9 * HOUR), TimeMs(begins + 17 * HOUR))
+            let midnight = day * limits::DAY_MS;
+            (TimeMs(midnight + 9 * HOUR), TimeMs(midnight + 17 * HOUR))
         });
         OpenTimes { name: HoursName::from("office"), until: TimeMs(WEEK_MS), open: open.collect() }
     }
 
     #[test]
-    fn terms_are_read_as_people_write_them() {
-        for (text, shown) in
+    fn parses_human_readable_durations() {
+        for (text, expected) in
             [("2 days", "2 days"), ("1 day", "1 day"), (" 90  minutes ", "90 minutes"), ("1 hours", "1 hour")]
         {
-            let term = SlaDuration::parse(text).unwrap_or_else(|| panic!("{text} should parse"));
-            assert_eq!(term.to_string(), shown);
+            let duration = SlaDuration::parse(text).unwrap_or_else(|| panic!("{text} should parse"));
+            assert_eq!(duration.to_string(), expected);
         }
         for text in ["", "2", "days", "0 days", "-1 day", "2 months", "9999 days"] {
             assert_eq!(SlaDuration::parse(text), None, "{text}");
@@ -167,10 +167,10 @@ mod tests {
     }
 
     #[test]
-    fn only_open_time_counts_where_hours_are_given() {
+    fn deadline_counts_only_business_hours() {
         let (open, clock) = (office(), ZonedClock::utc(TimeMs(0)));
         let at = |day: u64, hour: u64| TimeMs(day * limits::DAY_MS + hour * HOUR);
-        for (text, from, wanted) in [
+        for (text, from, expected) in [
             ("4 hours", at(0, 10), at(0, 14)),
             ("4 hours", at(0, 15), at(1, 11)),
             ("4 hours", at(0, 3), at(0, 13)),
@@ -180,14 +180,14 @@ mod tests {
             ("2 days", at(5, 10), at(8, 17)),
             ("10 days", at(700, 10), at(714, 17)),
         ] {
-            let term = SlaDuration::parse(text).expect("valid duration");
-            let end = term.deadline(from, Some(&open), &clock);
-            assert_eq!(end, wanted, "{text} from {from}");
+            let duration = SlaDuration::parse(text).expect("valid duration");
+            let end = duration.deadline(from, Some(&open), &clock);
+            assert_eq!(end, expected, "{text} from {from}");
         }
     }
 
     #[test]
-    fn days_end_at_midnight_where_nobody_closes() {
+    fn round_the_clock_business_days_end_at_midnight() {
         let midnight = |day: u64| TimeMs(day * limits::DAY_MS);
         let open = OpenTimes {
             // Open around the clock on the first five days of each week.
@@ -195,20 +195,20 @@ mod tests {
             ..office()
         };
         let clock = ZonedClock::utc(TimeMs(0));
-        for (days, from, wanted) in [(1, 0, 2), (2, 4, 9), (6, 0, 9)] {
+        for (days, from, expected) in [(1, 0, 2), (2, 4, 9), (6, 0, 9)] {
             let end = SlaDuration::days(days).deadline(midnight(from).plus(HOUR), Some(&open), &clock);
-            assert_eq!(end, midnight(wanted), "{days} days from day {from}");
+            assert_eq!(end, midnight(expected), "{days} days from day {from}");
         }
     }
 
     #[test]
-    fn hours_that_never_open_leave_the_clock() {
+    fn never_open_hours_fall_back_to_wall_clock() {
         let clock = ZonedClock::utc(TimeMs(0));
         let closed = OpenTimes { open: Vec::new(), ..office() };
-        for term in [SlaDuration::days(2), SlaDuration::hours(3)] {
-            let wanted = TimeMs(term.as_ms());
-            assert_eq!(term.deadline(TimeMs(0), Some(&closed), &clock), wanted);
-            assert_eq!(term.deadline(TimeMs(0), None, &clock), wanted);
+        for duration in [SlaDuration::days(2), SlaDuration::hours(3)] {
+            let expected = TimeMs(duration.as_ms());
+            assert_eq!(duration.deadline(TimeMs(0), Some(&closed), &clock), expected);
+            assert_eq!(duration.deadline(TimeMs(0), None, &clock), expected);
         }
     }
 }

@@ -7,13 +7,13 @@
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
-use super::{CASE, CONTACT, CustomerFacts, NEWEST, TASK, fields_of, happened, newest_of};
+use super::{CASE, CONTACT, CustomerFacts, LAST_PREFIX, TASK, fields_of, event_date, last_field_kind};
 use crate::conversation::Medium;
 use crate::crm::case::{Case, CaseState};
 use crate::crm::customer::text_of;
 use crate::crm::field::{FieldSpec, FieldType, FieldValue, find_spec};
 use crate::crm::formula::{Date, FormulaSchema, FormulaSource, Number, Span, Type, Value, ZonedClock};
-use crate::crm::record::OWN_FIELDS;
+use crate::crm::record::BUILT_IN_FIELDS;
 use crate::crm::segmentation::{add_derived_names, derived_value};
 use crate::crm::{Channel, Direction, Interaction, OfferResult, Record};
 use crate::ids::{AgentId, CampaignName, KindName, QueueName};
@@ -27,7 +27,7 @@ impl<'t> From<FieldValue<'t>> for Value<'t> {
             FieldValue::Text(text) => Self::Text(Cow::Borrowed(text)),
             FieldValue::Number(number) => Self::Number(Number(number.millionths())),
             FieldValue::Date(day) => Date::from_civil(day).map_or(Self::Missing, Self::Date),
-            FieldValue::Yes(is_so) => Self::YesNo(is_so),
+            FieldValue::Bool(flag) => Self::Bool(flag),
         }
     }
 }
@@ -35,26 +35,26 @@ impl<'t> From<FieldValue<'t>> for Value<'t> {
 impl FormulaSource for CustomerFacts<'_> {
     fn field(&self, name: &str) -> Value<'_> {
         if name == "tags" {
-            return Value::Texts(Cow::Borrowed(&self.customer.profile.tags));
+            return Value::List(Cow::Borrowed(&self.customer.profile.tags));
         }
         if let Some(value) = derived_value(self.site, &self.customer, name) {
             return value;
         }
-        if let Some(kind) = newest_of(self.site, name) {
+        if let Some(kind) = last_field_kind(self.site, name) {
             let newest = match kind.as_str() {
                 CONTACT => self.customer.last_contact_at.map(Date::Time),
                 CASE => self.cases.first().map(|case| Date::Time(case.opened_at)),
-                TASK => self.tasks.first().map(|task| Date::Time(task.made_at)),
+                TASK => self.tasks.first().map(|task| Date::Time(task.created_at)),
                 _ => {
                     let newest = self.records(&kind).last();
-                    newest.map(|record| happened(fields_of(self.site, &kind), record))
+                    newest.map(|record| event_date(fields_of(self.site, &kind), record))
                 }
             };
             return newest.map_or(Value::Missing, Value::Date);
         }
         let value = match name.split_once('.') {
             Some((link, name)) => {
-                let record = self.linked_of_customer(link);
+                let record = self.linked_from_customer(link);
                 record.and_then(|record| self.value(record, name))
             }
             None => CustomerFacts::field(self, name),
@@ -66,21 +66,21 @@ impl FormulaSource for CustomerFacts<'_> {
         None
     }
 
-    fn for_each_record(&self, kind: &str, most: usize, take: &mut dyn FnMut(&dyn FormulaSource)) {
+    fn for_each_record(&self, kind: &str, max: usize, visit: &mut dyn FnMut(&dyn FormulaSource)) {
         if kind == CONTACT {
-            let contacts = self.contacts.iter().take(most);
-            return contacts.for_each(|contact| take(contact));
+            let contacts = self.contacts.iter().take(max);
+            return contacts.for_each(|contact| visit(contact));
         }
         if kind == CASE {
-            let cases = self.cases.iter().take(most);
-            return cases.for_each(|case| take(&CaseFacts { facts: self, case }));
+            let cases = self.cases.iter().take(max);
+            return cases.for_each(|case| visit(&CaseFacts { facts: self, case }));
         }
         if kind == TASK {
-            return self.tasks.iter().take(most).for_each(|task| take(task));
+            return self.tasks.iter().take(max).for_each(|task| visit(task));
         }
         let records = self.records(&KindName::from(kind)).iter().rev();
-        for record in records.take(most) {
-            take(&RecordFacts { facts: self, record });
+        for record in records.take(max) {
+            visit(&RecordFacts { facts: self, record });
         }
     }
 }
@@ -104,7 +104,7 @@ impl FormulaSource for RecordFacts<'_> {
 
     fn occurred_at(&self) -> Option<Date> {
         let fields = fields_of(self.facts.site, &self.record.content.kind);
-        Some(happened(fields, self.record))
+        Some(event_date(fields, self.record))
     }
 }
 
@@ -130,11 +130,11 @@ impl FormulaSource for CaseFacts<'_> {
             "customer" => text_of(content.customer.as_ref()),
             "client" => text_of(content.client.as_ref()),
             "number" => text_of(content.number.as_ref()),
-            "open" => return Value::YesNo(case.is_open()),
+            "open" => return Value::Bool(case.is_open()),
             "due" => return time(content.due),
             "call_back" => return time(content.call_back),
             "reopened" => return Value::Number(Number(i64::from(case.reopened) * 1_000_000)),
-            name => return self.own_field(name).map_or(Value::Missing, Value::from),
+            name => return self.custom_field(name).map_or(Value::Missing, Value::from),
         };
         if text.is_empty() {
             return Value::Missing;
@@ -149,15 +149,15 @@ impl FormulaSource for CaseFacts<'_> {
 
 impl CaseFacts<'_> {
     /// The value of a custom field, or of a field of the record that it links to.
-    fn own_field(&self, name: &str) -> Option<FieldValue<'_>> {
+    fn custom_field(&self, name: &str) -> Option<FieldValue<'_>> {
         if let Some((link, name)) = name.split_once('.') {
-            let record = self.facts.linked_of_case(self.case, link)?;
+            let record = self.facts.linked_from_case(self.case, link)?;
             return self.facts.value(record, name);
         }
         let content = &self.case.content;
         let spec = self.facts.site.case_kind(&content.kind)?;
         let field = find_spec(&spec.fields, name)?;
-        field.form.parse(content.fields.get(name)?)
+        field.field_type.parse(content.fields.get(name)?)
     }
 }
 
@@ -170,8 +170,8 @@ impl FormulaSource for Task {
             "number" => self.number.to_string(),
             "agent" => text_of(self.attempts.last().map(|last| &last.agent)),
             "outcome" => self.outcome().unwrap_or_default().to_owned(),
-            "open" => return Value::YesNo(self.state.is_open()),
-            "reached" => return Value::YesNo(self.is_reached),
+            "open" => return Value::Bool(self.state.is_open()),
+            "reached" => return Value::Bool(self.is_reached),
             "calls" => {
                 let calls = i64::try_from(self.attempts.len()).unwrap_or(i64::MAX);
                 return Value::Number(Number(calls.saturating_mul(1_000_000)));
@@ -185,13 +185,13 @@ impl FormulaSource for Task {
     }
 
     fn occurred_at(&self) -> Option<Date> {
-        Some(Date::Time(self.made_at))
+        Some(Date::Time(self.created_at))
     }
 }
 
 impl FormulaSource for Interaction {
     fn field(&self, name: &str) -> Value<'_> {
-        let span = |ms: u64| Value::Span(Span::Ms(i64::try_from(ms).unwrap_or(i64::MAX)));
+        let duration = |ms: u64| Value::Span(Span::Ms(i64::try_from(ms).unwrap_or(i64::MAX)));
         let text = match name {
             "channel" => Some(self.channel.as_str()),
             "campaign" => self.campaign.as_ref().map(CampaignName::as_str),
@@ -202,8 +202,8 @@ impl FormulaSource for Interaction {
             "outcome" => self.outcome.as_deref(),
             "offer" => self.offer.map(OfferResult::as_str),
             "note" => Some(self.note.as_str()),
-            "wait" => return span(self.wait_ms),
-            "talk" => return span(self.talk_ms),
+            "wait" => return duration(self.wait_ms),
+            "talk" => return duration(self.talk_ms),
             _ => None,
         };
         text.map_or(Value::Missing, |text| Value::Text(Cow::Borrowed(text)))
@@ -216,55 +216,55 @@ impl FormulaSource for Interaction {
 
 impl FormulaSchema for Site {
     fn fields(&self, kind: Option<&str>) -> Option<BTreeMap<String, Type>> {
-        let own = |name: &str, is: Type| (name.to_owned(), is);
+        let entry = |name: &str, ty: Type| (name.to_owned(), ty);
         let Some(kind) = kind else {
             let newest = FormulaSchema::kinds(self).into_iter();
-            let newest = newest.map(|kind| (format!("{NEWEST}{kind}"), Type::Date));
-            let mut all: BTreeMap<String, Type> = newest.collect();
-            all.extend(typed(self, &self.records.customer_fields));
-            let texts = ["id", "name", "number", "owner"];
-            all.extend(texts.map(|name| own(name, Type::Text)));
-            all.extend([
-                own("tags", Type::Texts),
-                own("tier", one_of(self.tiers.keys())),
-                own("client", one_of(self.clients.keys())),
+            let newest = newest.map(|kind| (format!("{LAST_PREFIX}{kind}"), Type::Date));
+            let mut fields: BTreeMap<String, Type> = newest.collect();
+            fields.extend(field_types(self, &self.records.customer_fields));
+            let strings = ["id", "name", "number", "owner"];
+            fields.extend(strings.map(|name| entry(name, Type::Text)));
+            fields.extend([
+                entry("tags", Type::List),
+                entry("tier", one_of(self.tiers.keys())),
+                entry("client", one_of(self.clients.keys())),
             ]);
-            add_derived_names(self, &mut all);
-            return Some(all);
+            add_derived_names(self, &mut fields);
+            return Some(fields);
         };
         if kind == CONTACT {
-            let texts = ["disposition", "queue", "agent", "outcome", "note", "campaign"];
-            let mut all = BTreeMap::from(texts.map(|name| own(name, Type::Text)));
+            let strings = ["disposition", "queue", "agent", "outcome", "note", "campaign"];
+            let mut fields = BTreeMap::from(strings.map(|name| entry(name, Type::Text)));
             let channels = Channel::ALL.into_iter().chain(Medium::ALL.map(Channel::Digital)).map(Channel::as_str);
             let directions = [Direction::In, Direction::Out].map(Direction::as_str);
             let results = OfferResult::ALL.map(OfferResult::as_str);
-            all.extend([
-                own("offer", one_of(results)),
-                own("direction", one_of(directions)),
-                own("channel", one_of(channels)),
-                own("wait", Type::Span),
-                own("talk", Type::Span),
+            fields.extend([
+                entry("offer", one_of(results)),
+                entry("direction", one_of(directions)),
+                entry("channel", one_of(channels)),
+                entry("wait", Type::Span),
+                entry("talk", Type::Span),
             ]);
-            return Some(all);
+            return Some(fields);
         }
         if kind == CASE {
-            return Some(fields_of_cases(self));
+            return Some(case_field_types(self));
         }
         if kind == TASK {
-            let texts = ["id", "campaign", "number", "agent", "outcome"];
-            let mut all = BTreeMap::from(texts.map(|name| own(name, Type::Text)));
-            all.extend([
-                own("state", one_of(TaskState::WORDS)),
-                own("open", Type::YesNo),
-                own("reached", Type::YesNo),
-                own("calls", Type::Number),
+            let strings = ["id", "campaign", "number", "agent", "outcome"];
+            let mut fields = BTreeMap::from(strings.map(|name| entry(name, Type::Text)));
+            fields.extend([
+                entry("state", one_of(TaskState::NAMES)),
+                entry("open", Type::Bool),
+                entry("reached", Type::Bool),
+                entry("calls", Type::Number),
             ]);
-            return Some(all);
+            return Some(fields);
         }
         let spec = self.kind(&KindName::from(kind))?;
-        let mut all = typed(self, &spec.fields);
-        all.extend(OWN_FIELDS.map(|name| own(name, Type::Text)));
-        Some(all)
+        let mut fields = field_types(self, &spec.fields);
+        fields.extend(BUILT_IN_FIELDS.map(|name| entry(name, Type::Text)));
+        Some(fields)
     }
 
     fn kinds(&self) -> Vec<String> {
@@ -282,51 +282,51 @@ impl Site {
 }
 
 /// The fields of cases, across all case types.
-fn fields_of_cases(site: &Site) -> BTreeMap<String, Type> {
+fn case_field_types(site: &Site) -> BTreeMap<String, Type> {
     let kinds = site.case_kinds();
-    let fields = kinds.values().flat_map(|kind| typed(site, &kind.fields));
-    let mut all: BTreeMap<String, Type> = fields.collect();
-    let texts = ["id", "subject", "owner", "step", "customer", "number"];
-    let own = texts.map(|name| (name, Type::Text)).into_iter().chain([
+    let fields = kinds.values().flat_map(|kind| field_types(site, &kind.fields));
+    let mut types: BTreeMap<String, Type> = fields.collect();
+    let strings = ["id", "subject", "owner", "step", "customer", "number"];
+    let built_in = strings.map(|name| (name, Type::Text)).into_iter().chain([
         ("kind", one_of(kinds.keys())),
         ("state", one_of(CaseState::ALL.map(CaseState::as_str))),
         ("client", one_of(site.clients.keys())),
-        ("open", Type::YesNo),
+        ("open", Type::Bool),
         ("due", Type::Date),
         ("call_back", Type::Date),
         ("reopened", Type::Number),
     ]);
-    all.extend(own.map(|(name, is)| (name.to_owned(), is)));
-    all
+    types.extend(built_in.map(|(name, ty)| (name.to_owned(), ty)));
+    types
 }
 
 /// A choice type, or plain text if there are no choices.
-fn one_of(texts: impl IntoIterator<Item = impl ToString>) -> Type {
-    let texts: Vec<String> = texts.into_iter().map(|text| text.to_string()).collect();
-    if texts.is_empty() { Type::Text } else { Type::Choice(texts) }
+fn one_of(choices: impl IntoIterator<Item = impl ToString>) -> Type {
+    let choices: Vec<String> = choices.into_iter().map(|text| text.to_string()).collect();
+    if choices.is_empty() { Type::Text } else { Type::Choice(choices) }
 }
 
 /// The type of each field, including the fields of linked records.
-fn typed(site: &Site, fields: &[FieldSpec]) -> BTreeMap<String, Type> {
-    let mut all = BTreeMap::new();
+fn field_types(site: &Site, fields: &[FieldSpec]) -> BTreeMap<String, Type> {
+    let mut types = BTreeMap::new();
     for field in fields {
-        if let FieldType::Link(kind) = &field.form {
-            for behind in fields_of(site, kind) {
-                let name = format!("{}.{}", field.name, behind.name);
-                all.insert(name, type_of(&behind.form));
+        if let FieldType::Link(kind) = &field.field_type {
+            for linked in fields_of(site, kind) {
+                let name = format!("{}.{}", field.name, linked.name);
+                types.insert(name, type_of(&linked.field_type));
             }
         }
-        all.insert(field.name.clone(), type_of(&field.form));
+        types.insert(field.name.clone(), type_of(&field.field_type));
     }
-    all
+    types
 }
 
-fn type_of(form: &FieldType) -> Type {
-    match form {
+fn type_of(field_type: &FieldType) -> Type {
+    match field_type {
         FieldType::Text | FieldType::Phone | FieldType::Email | FieldType::Link(_) => Type::Text,
         FieldType::Number | FieldType::Money => Type::Number,
         FieldType::Date => Type::Date,
-        FieldType::Yes => Type::YesNo,
-        FieldType::Choice(words) => Type::Choice(words.clone()),
+        FieldType::Bool => Type::Bool,
+        FieldType::Choice(choices) => Type::Choice(choices.clone()),
     }
 }

@@ -17,7 +17,7 @@ pub(super) struct ExprNode {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Expr {
-    Known(Value<'static>),
+    Literal(Value<'static>),
     Today,
     Now,
     /// A field of the customer or, inside an aggregate, of the current record.
@@ -25,26 +25,26 @@ pub(super) enum Expr {
     /// The time since the record's event date.
     Age,
     Not(Box<ExprNode>),
-    All(Vec<ExprNode>),
-    Either(Vec<ExprNode>),
+    And(Vec<ExprNode>),
+    Or(Vec<ExprNode>),
     Compare(Box<Comparison>),
-    Among(Box<InList>),
+    In(Box<InList>),
     /// `… is [not] missing`
-    Missing {
-        of: Box<ExprNode>,
-        is_not: bool,
+    IsMissing {
+        operand: Box<ExprNode>,
+        is_negated: bool,
     },
     /// A left-associative chain of operators of equal precedence.
-    Reckon(Box<ExprNode>, Vec<ArithStep>),
-    Choose(Box<IfExpr>),
+    Arith(Box<ExprNode>, Vec<ArithStep>),
+    If(Box<IfExpr>),
     Call(Function, Vec<ExprNode>),
-    Records(Box<AggregateExpr>),
+    Aggregate(Box<AggregateExpr>),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Comparison {
     pub left: ExprNode,
-    pub test: CompareOp,
+    pub op: CompareOp,
     pub right: ExprNode,
 }
 
@@ -52,11 +52,11 @@ named_enum! {
     #[derive(Clone, Copy, Debug, PartialEq, Eq)]
     pub(super) enum CompareOp {
         Equal = "==",
-        Unequal = "!=",
+        NotEqual = "!=",
         Less = "<",
-        AtMost = "<=",
-        More = ">",
-        AtLeast = ">=",
+        LessOrEqual = "<=",
+        Greater = ">",
+        GreaterOrEqual = ">=",
         Contains = "contains",
         BeginsWith = "begins with",
     }
@@ -71,23 +71,23 @@ impl fmt::Display for CompareOp {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct InList {
     pub value: ExprNode,
-    pub is_not: bool,
+    pub is_negated: bool,
     pub list: Vec<ExprNode>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct ArithStep {
-    pub sign: ArithOp,
-    pub part: ExprNode,
+    pub op: ArithOp,
+    pub operand: ExprNode,
 }
 
 named_enum! {
     #[derive(Clone, Copy, Debug, PartialEq, Eq)]
     pub(super) enum ArithOp {
-        Plus = "+",
-        Minus = "-",
-        Times = "*",
-        Over = "/",
+        Add = "+",
+        Sub = "-",
+        Mul = "*",
+        Div = "/",
     }
 }
 
@@ -100,7 +100,7 @@ impl fmt::Display for ArithOp {
 /// `if … then … else …`
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct IfExpr {
-    pub when: ExprNode,
+    pub condition: ExprNode,
     pub then: ExprNode,
     pub otherwise: ExprNode,
 }
@@ -137,11 +137,11 @@ impl Function {
 /// An aggregate over the records of a kind.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct AggregateExpr {
-    pub fold: AggregateFn,
+    pub function: AggregateFn,
     pub kind: String,
     /// The aggregated field; empty for `count`.
     pub field: String,
-    pub only: Option<ExprNode>,
+    pub filter: Option<ExprNode>,
 }
 
 named_enum! {
@@ -156,99 +156,99 @@ named_enum! {
 
 /// Operator precedence, lowest first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Bond {
-    Choice,
-    Either,
-    All,
+enum Precedence {
+    If,
+    Or,
+    And,
     Not,
     Comparison,
     Sum,
     Product,
-    Single,
+    Atom,
 }
 
 impl ExprNode {
-    fn bond(&self) -> Bond {
+    fn precedence(&self) -> Precedence {
         match &self.expr {
-            Expr::Choose(_) => Bond::Choice,
-            Expr::Either(_) => Bond::Either,
-            Expr::All(_) => Bond::All,
-            Expr::Not(_) => Bond::Not,
-            Expr::Compare(_) | Expr::Among(_) | Expr::Missing { .. } => Bond::Comparison,
-            Expr::Reckon(_, steps) => match steps.first().map(|step| step.sign) {
-                Some(ArithOp::Times | ArithOp::Over) => Bond::Product,
-                Some(ArithOp::Plus | ArithOp::Minus) | None => Bond::Sum,
+            Expr::If(_) => Precedence::If,
+            Expr::Or(_) => Precedence::Or,
+            Expr::And(_) => Precedence::And,
+            Expr::Not(_) => Precedence::Not,
+            Expr::Compare(_) | Expr::In(_) | Expr::IsMissing { .. } => Precedence::Comparison,
+            Expr::Arith(_, steps) => match steps.first().map(|step| step.op) {
+                Some(ArithOp::Mul | ArithOp::Div) => Precedence::Product,
+                Some(ArithOp::Add | ArithOp::Sub) | None => Precedence::Sum,
             },
-            Expr::Known(_)
+            Expr::Literal(_)
             | Expr::Today
             | Expr::Now
             | Expr::Field(_)
             | Expr::Age
             | Expr::Call(..)
-            | Expr::Records(_) => Bond::Single,
+            | Expr::Aggregate(_) => Precedence::Atom,
         }
     }
 
     /// Prints this node, in parentheses if it binds more loosely than `precedence`.
-    fn within(&self, bond: Bond) -> String {
-        if self.bond() < bond { format!("({self})") } else { self.to_string() }
+    fn to_operand(&self, precedence: Precedence) -> String {
+        if self.precedence() < precedence { format!("({self})") } else { self.to_string() }
     }
 }
 
 /// Prints nodes with a separator between them.
-fn row(parts: &[ExprNode], bond: Bond, between: &str) -> String {
-    let parts: Vec<String> = parts.iter().map(|part| part.within(bond)).collect();
-    parts.join(between)
+fn join_operands(nodes: &[ExprNode], precedence: Precedence, separator: &str) -> String {
+    let nodes: Vec<String> = nodes.iter().map(|node| node.to_operand(precedence)).collect();
+    nodes.join(separator)
 }
 
 /// Prints source text that parses back to the same tree.
 impl fmt::Display for ExprNode {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.expr {
-            Expr::Known(Value::Text(text)) => out.write_str(&quoted(text)),
+            Expr::Literal(Value::Text(text)) => out.write_str(&quoted(text)),
             // Literals do not depend on the clock.
-            Expr::Known(value) => out.write_str(&value.display(&ZonedClock::utc(TimeMs(0)))),
+            Expr::Literal(value) => out.write_str(&value.display(&ZonedClock::utc(TimeMs(0)))),
             Expr::Today => out.write_str("today"),
             Expr::Now => out.write_str("now"),
             Expr::Field(name) => out.write_str(&quote_identifier(name)),
             Expr::Age => out.write_str("age"),
-            Expr::Not(part) => write!(out, "not {}", part.within(Bond::Not)),
-            Expr::All(parts) => out.write_str(&row(parts, Bond::Not, " and ")),
-            Expr::Either(parts) => out.write_str(&row(parts, Bond::All, " or ")),
+            Expr::Not(node) => write!(out, "not {}", node.to_operand(Precedence::Not)),
+            Expr::And(nodes) => out.write_str(&join_operands(nodes, Precedence::Not, " and ")),
+            Expr::Or(nodes) => out.write_str(&join_operands(nodes, Precedence::And, " or ")),
             Expr::Compare(comparison) => {
-                let Comparison { left, test, right } = &**comparison;
-                let (left, right) = (left.within(Bond::Sum), right.within(Bond::Sum));
-                write!(out, "{left} {test} {right}")
+                let Comparison { left, op, right } = &**comparison;
+                let (left, right) = (left.to_operand(Precedence::Sum), right.to_operand(Precedence::Sum));
+                write!(out, "{left} {op} {right}")
             }
-            Expr::Among(among) => {
-                let value = among.value.within(Bond::Sum);
-                let not = if among.is_not { "not " } else { "" };
-                write!(out, "{value} {not}in [{}]", row(&among.list, Bond::Sum, ", "))
+            Expr::In(in_list) => {
+                let value = in_list.value.to_operand(Precedence::Sum);
+                let not = if in_list.is_negated { "not " } else { "" };
+                write!(out, "{value} {not}in [{}]", join_operands(&in_list.list, Precedence::Sum, ", "))
             }
-            Expr::Missing { of, is_not } => {
-                let not = if *is_not { "not " } else { "" };
-                write!(out, "{} is {not}missing", of.within(Bond::Sum))
+            Expr::IsMissing { operand, is_negated } => {
+                let not = if *is_negated { "not " } else { "" };
+                write!(out, "{} is {not}missing", operand.to_operand(Precedence::Sum))
             }
-            Expr::Reckon(first, steps) => {
-                let is_product = self.bond() == Bond::Product;
-                let bond = if is_product { Bond::Single } else { Bond::Product };
-                out.write_str(&first.within(bond))?;
-                steps.iter().try_for_each(|step| write!(out, " {} {}", step.sign, step.part.within(bond)))
+            Expr::Arith(first, steps) => {
+                let is_product = self.precedence() == Precedence::Product;
+                let precedence = if is_product { Precedence::Atom } else { Precedence::Product };
+                out.write_str(&first.to_operand(precedence))?;
+                steps.iter().try_for_each(|step| write!(out, " {} {}", step.op, step.operand.to_operand(precedence)))
             }
-            Expr::Choose(choice) => {
-                let IfExpr { when, then, otherwise } = &**choice;
-                let (when, then) = (when.within(Bond::Either), then.within(Bond::Either));
-                write!(out, "if {when} then {then} else {otherwise}")
+            Expr::If(if_expr) => {
+                let IfExpr { condition, then, otherwise } = &**if_expr;
+                let (condition, then) = (condition.to_operand(Precedence::Or), then.to_operand(Precedence::Or));
+                write!(out, "if {condition} then {then} else {otherwise}")
             }
-            Expr::Call(function, given) => {
+            Expr::Call(function, args) => {
                 let found = Function::ALL.into_iter().find(|(_, known)| known == function);
                 let name = found.map_or("", |(name, _)| name);
-                write!(out, "{name}({})", row(given, Bond::Choice, ", "))
+                write!(out, "{name}({})", join_operands(args, Precedence::If, ", "))
             }
-            Expr::Records(records) => {
-                write!(out, "{}({}", records.fold.as_str(), records.qualified_name())?;
-                if let Some(only) = &records.only {
-                    write!(out, ", {only}")?;
+            Expr::Aggregate(aggregate) => {
+                write!(out, "{}({}", aggregate.function.as_str(), aggregate.qualified_name())?;
+                if let Some(filter) = &aggregate.filter {
+                    write!(out, ", {filter}")?;
                 }
                 out.write_str(")")
             }

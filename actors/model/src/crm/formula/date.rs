@@ -15,7 +15,7 @@ const HOUR_MS: i64 = 60 * MINUTE_MS;
 const DAY_MS: i64 = 24 * HOUR_MS;
 
 /// Day 0.
-const FIRST: civil::Date = civil::date(1970, 1, 1);
+const EPOCH: civil::Date = civil::date(1970, 1, 1);
 
 /// The evaluation time, and the site's UTC offsets.
 #[derive(Clone, Copy, Debug)]
@@ -41,7 +41,7 @@ impl Date {
     }
 
     pub fn from_civil(day: civil::Date) -> Option<Self> {
-        day_of(day).map(Self::Day)
+        day_number(day).map(Self::Day)
     }
 }
 
@@ -67,10 +67,10 @@ const UNITS: [(&str, Span); 6] = [
 
 impl Span {
     /// The length of a unit such as `day` or `days`.
-    pub(super) fn from_unit(word: &str) -> Option<Self> {
-        let word = word.to_ascii_lowercase();
-        let one = word.strip_suffix('s').unwrap_or(&word);
-        let found = UNITS.into_iter().find(|(unit, _)| *unit == one);
+    pub(super) fn from_unit(name: &str) -> Option<Self> {
+        let name = name.to_ascii_lowercase();
+        let singular = name.strip_suffix('s').unwrap_or(&name);
+        let found = UNITS.into_iter().find(|(unit, _)| *unit == singular);
         found.map(|(_, span)| span)
     }
 
@@ -118,13 +118,13 @@ impl ZonedClock<'_> {
 
     /// The local calendar date of a timestamp; `None` beyond the year 9999.
     pub fn calendar_day(&self, time: TimeMs) -> Option<civil::Date> {
-        calendar(self.day(Date::Time(time)))
+        civil_date(self.day(Date::Time(time)))
     }
 
     /// The end of the local day that contains `time`. May be off by an hour on the day of a DST transition.
     pub(in crate::crm) fn end_of_day(&self, time: TimeMs) -> TimeMs {
-        let gone = local_ms(self.offsets, time).rem_euclid(DAY_MS);
-        time.plus((DAY_MS - gone).unsigned_abs())
+        let elapsed = local_ms(self.offsets, time).rem_euclid(DAY_MS);
+        time.plus((DAY_MS - elapsed).unsigned_abs())
     }
 
     /// Days from a date until today; negative for a future date.
@@ -134,7 +134,7 @@ impl ZonedClock<'_> {
 
     /// The year, month or day of a date; `None` if it is out of range.
     pub(super) fn part(&self, date: Date, part: DatePart) -> Option<i64> {
-        let date = calendar(self.day(date))?;
+        let date = civil_date(self.day(date))?;
         Some(match part {
             DatePart::Year => date.year().into(),
             DatePart::Month => date.month().into(),
@@ -191,8 +191,8 @@ impl ZonedClock<'_> {
             (_, Span::Between(from, to)) => self.add_span(date, Span::Ms(self.ms_between(from, to))),
             (_, Span::Months(months)) => {
                 let by = jiff::Span::new().try_months(months).ok()?;
-                let end = calendar(self.day(date))?.checked_add(by).ok()?;
-                day_of(end).map(Date::Day)
+                let end = civil_date(self.day(date))?.checked_add(by).ok()?;
+                day_number(end).map(Date::Day)
             }
             (Date::Day(day), Span::Ms(ms)) => {
                 let days = i32::try_from(ms.div_euclid(DAY_MS)).ok()?;
@@ -207,16 +207,16 @@ impl ZonedClock<'_> {
 
     /// Subtracts a span; `None` if the result is out of range.
     pub(super) fn sub_span(&self, date: Date, by: Span) -> Option<Date> {
-        let back = match by {
+        let negated = match by {
             Span::Between(from, to) => Span::Between(to, from),
             Span::Months(_) | Span::Ms(_) => by.checked_mul(-1)?,
         };
-        self.add_span(date, back)
+        self.add_span(date, negated)
     }
 
     /// Formats a date for explanations: `2026-12-24` or `2026-12-24 15:30`.
     pub(in crate::crm) fn format_date(&self, date: Date) -> String {
-        let day = calendar(self.day(date));
+        let day = civil_date(self.day(date));
         let day = day.map_or_else(|| String::from("a distant day"), |day| day.to_string());
         match date {
             Date::Day(_) => day,
@@ -252,14 +252,14 @@ fn in_units(ms: i64, fits: impl Fn(i64) -> bool) -> (i64, &'static str) {
 }
 
 /// The calendar date of a day number; `None` beyond the year 9999.
-fn calendar(day: i32) -> Option<civil::Date> {
+fn civil_date(day: i32) -> Option<civil::Date> {
     let hours = SignedDuration::from_hours(24 * i64::from(day));
-    FIRST.checked_add(hours).ok()
+    EPOCH.checked_add(hours).ok()
 }
 
 /// Days since 1970-01-01.
-fn day_of(date: civil::Date) -> Option<i32> {
-    i32::try_from(FIRST.duration_until(date).as_hours() / 24).ok()
+fn day_number(date: civil::Date) -> Option<i32> {
+    i32::try_from(EPOCH.duration_until(date).as_hours() / 24).ok()
 }
 
 #[cfg(test)]
@@ -271,20 +271,20 @@ mod tests {
     }
 
     #[test]
-    fn days_are_those_of_the_companys_clock() {
+    fn days_follow_site_time_zone() {
         // 17:30 UTC is 01:30 on the next day in Shanghai.
         let now = TimeMs(1_789_925_400_000);
         let shanghai = [(TimeMs(0), 8 * 3_600)];
-        let here = ZonedClock { now, offsets: &shanghai };
-        for (clock, today) in [(ZonedClock::utc(now), "2026-09-20"), (here, "2026-09-21")] {
+        let local = ZonedClock { now, offsets: &shanghai };
+        for (clock, today) in [(ZonedClock::utc(now), "2026-09-20"), (local, "2026-09-21")] {
             assert_eq!(clock.today(), day(today));
             assert_eq!(
                 clock.days_since(day("2026-09-01")),
                 clock.part(clock.today(), DatePart::Day).expect("valid date") - 1
             );
         }
-        assert_eq!(here.format_date(Date::Time(now)), "2026-09-21 01:30");
-        assert_eq!(here.compare_dates(Date::Time(now), day("2026-09-21")), Ordering::Equal);
+        assert_eq!(local.format_date(Date::Time(now)), "2026-09-21 01:30");
+        assert_eq!(local.compare_dates(Date::Time(now), day("2026-09-21")), Ordering::Equal);
     }
 
     #[test]
@@ -299,10 +299,10 @@ mod tests {
             let end = clock.add_span(day(from), Span::Months(months));
             assert_eq!(end, Some(day(to)), "{from}");
         }
-        let grown = Span::Between(day("2008-09-20"), clock.today());
+        let age = Span::Between(day("2008-09-20"), clock.today());
         let years = |years| Span::Months(12 * years);
-        assert_eq!(clock.compare_spans(grown, years(18)), Ordering::Equal);
-        assert_eq!(clock.compare_spans(years(19), grown), Ordering::Greater);
+        assert_eq!(clock.compare_spans(age, years(18)), Ordering::Equal);
+        assert_eq!(clock.compare_spans(years(19), age), Ordering::Greater);
         assert_eq!(clock.compare_spans(years(1), Span::Ms(365 * DAY_MS)), Ordering::Equal);
         let one_day = Span::Between(day("2026-01-01"), day("2026-01-02"));
         let hours = Span::Ms(36 * HOUR_MS);
@@ -312,7 +312,7 @@ mod tests {
     }
 
     #[test]
-    fn lengths_of_time_are_told_in_fitting_units() {
+    fn spans_are_formatted_in_the_largest_suitable_unit() {
         let clock = ZonedClock::utc(TimeMs(0));
         let (begin, hour) = (Date::Time(TimeMs(0)), |hours: u64| Date::Time(TimeMs(hours * 3_600_000 + 1)));
         for (span, text) in [

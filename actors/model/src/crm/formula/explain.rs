@@ -18,12 +18,13 @@ pub struct ExplanationLine {
     /// A subexpression, with the customer's values filled in.
     pub text: String,
     /// The result, if the subexpression is a condition.
-    pub holds: Option<bool>,
+    #[serde(rename = "holds")]
+    pub result: Option<bool>,
 }
 
 impl fmt::Display for ExplanationLine {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let answer = match self.holds {
+        let answer = match self.result {
             Some(true) => ": yes",
             Some(false) => ": no",
             None => "",
@@ -32,142 +33,142 @@ impl fmt::Display for ExplanationLine {
     }
 }
 
-pub(super) fn explain(root: &ExprNode, work: &Evaluator<'_>, source: &dyn FormulaSource) -> Vec<ExplanationLine> {
-    let mut story = Story { work, source, reasons: Vec::new() };
-    match work.eval(root, source) {
-        Value::YesNo(_) => story.condition(root, 0),
-        Value::Missing | Value::Number(_) | Value::Text(_) | Value::Texts(_) | Value::Date(_) | Value::Span(_) => {
-            story.value(root, 0)
+pub(super) fn explain(root: &ExprNode, evaluator: &Evaluator<'_>, source: &dyn FormulaSource) -> Vec<ExplanationLine> {
+    let mut explainer = Explainer { evaluator, source, lines: Vec::new() };
+    match evaluator.eval(root, source) {
+        Value::Bool(_) => explainer.condition(root, 0),
+        Value::Missing | Value::Number(_) | Value::Text(_) | Value::List(_) | Value::Date(_) | Value::Span(_) => {
+            explainer.value(root, 0)
         }
     }
-    story.reasons
+    explainer.lines
 }
 
-struct Story<'s> {
-    work: &'s Evaluator<'s>,
+struct Explainer<'s> {
+    evaluator: &'s Evaluator<'s>,
     source: &'s dyn FormulaSource,
-    reasons: Vec<ExplanationLine>,
+    lines: Vec<ExplanationLine>,
 }
 
-impl Story<'_> {
-    fn say(&mut self, depth: usize, text: String, holds: Option<bool>) {
-        self.reasons.push(ExplanationLine { depth, text, holds });
+impl Explainer<'_> {
+    fn push_line(&mut self, depth: usize, text: String, result: Option<bool>) {
+        self.lines.push(ExplanationLine { depth, text, result });
     }
 
     /// Explains a condition. A missing value is false.
-    fn condition(&mut self, part: &ExprNode, depth: usize) {
-        let (text, parts) = match &part.expr {
-            Expr::All(parts) => ("all of these", parts.as_slice()),
-            Expr::Either(parts) => ("one of these", parts.as_slice()),
-            Expr::Not(part) => ("not this", slice::from_ref(&**part)),
-            Expr::Choose(choice) => {
-                let chosen = self.chosen(choice, depth);
-                return self.condition(chosen, depth);
+    fn condition(&mut self, node: &ExprNode, depth: usize) {
+        let (text, operands) = match &node.expr {
+            Expr::And(operands) => ("all of these", operands.as_slice()),
+            Expr::Or(operands) => ("one of these", operands.as_slice()),
+            Expr::Not(node) => ("not this", slice::from_ref(&**node)),
+            Expr::If(if_expr) => {
+                let branch = self.take_branch(if_expr, depth);
+                return self.condition(branch, depth);
             }
-            Expr::Known(_)
+            Expr::Literal(_)
             | Expr::Today
             | Expr::Now
             | Expr::Field(_)
             | Expr::Age
             | Expr::Compare(_)
-            | Expr::Among(_)
-            | Expr::Missing { .. }
-            | Expr::Reckon(..)
+            | Expr::In(_)
+            | Expr::IsMissing { .. }
+            | Expr::Arith(..)
             | Expr::Call(..)
-            | Expr::Records(_) => {
-                let holds = self.work.eval_condition(part, self.source);
-                return self.say(depth, self.compared(part), Some(holds));
+            | Expr::Aggregate(_) => {
+                let result = self.evaluator.eval_condition(node, self.source);
+                return self.push_line(depth, self.describe_condition(node), Some(result));
             }
         };
-        let holds = self.work.eval_condition(part, self.source);
-        self.say(depth, String::from(text), Some(holds));
-        for part in parts {
-            self.condition(part, depth + 1);
+        let result = self.evaluator.eval_condition(node, self.source);
+        self.push_line(depth, String::from(text), Some(result));
+        for node in operands {
+            self.condition(node, depth + 1);
         }
     }
 
     /// Explains a non-boolean value.
-    fn value(&mut self, part: &ExprNode, depth: usize) {
-        if let Expr::Choose(choice) = &part.expr {
-            let chosen = self.chosen(choice, depth);
-            return self.value(chosen, depth);
+    fn value(&mut self, node: &ExprNode, depth: usize) {
+        if let Expr::If(if_expr) = &node.expr {
+            let branch = self.take_branch(if_expr, depth);
+            return self.value(branch, depth);
         }
-        self.say(depth, self.told(part), None);
+        self.push_line(depth, self.describe(node), None);
     }
 
     /// Explains the condition of an `if`, and returns the branch taken.
-    fn chosen<'p>(&mut self, choice: &'p IfExpr, depth: usize) -> &'p ExprNode {
-        let first = self.reasons.len();
-        self.condition(&choice.when, depth);
-        if let Some(reason) = self.reasons.get_mut(first) {
-            reason.text.insert_str(0, "if ");
+    fn take_branch<'p>(&mut self, if_expr: &'p IfExpr, depth: usize) -> &'p ExprNode {
+        let first = self.lines.len();
+        self.condition(&if_expr.condition, depth);
+        if let Some(line) = self.lines.get_mut(first) {
+            line.text.insert_str(0, "if ");
         }
-        if self.work.eval_condition(&choice.when, self.source) { &choice.then } else { &choice.otherwise }
+        if self.evaluator.eval_condition(&if_expr.condition, self.source) { &if_expr.then } else { &if_expr.otherwise }
     }
 
     /// Formats a condition with its operand values.
-    fn compared(&self, part: &ExprNode) -> String {
-        match &part.expr {
+    fn describe_condition(&self, node: &ExprNode) -> String {
+        match &node.expr {
             Expr::Compare(comparison) => {
                 let (left, right) = (&comparison.left, &comparison.right);
-                let test = comparison.test;
-                format!("{} {test} {}", self.side(left, right), self.side(right, left))
+                let op = comparison.op;
+                format!("{} {op} {}", self.describe_operand(left, right), self.describe_operand(right, left))
             }
-            Expr::Among(among) => {
-                let list: Vec<String> = among.list.iter().map(|part| self.told(part)).collect();
-                let not = if among.is_not { "not " } else { "" };
+            Expr::In(in_list) => {
+                let list: Vec<String> = in_list.list.iter().map(|node| self.describe(node)).collect();
+                let not = if in_list.is_negated { "not " } else { "" };
                 let list = truncate(&list.join(", "));
-                format!("{} {not}in [{list}]", self.told(&among.value))
+                format!("{} {not}in [{list}]", self.describe(&in_list.value))
             }
-            Expr::Missing { of, is_not } => {
-                let not = if *is_not { "not " } else { "" };
-                let is_missing = self.work.eval(of, self.source).is_missing();
-                let of = if is_missing { label(of) } else { self.told(of) };
-                format!("{of} is {not}missing")
+            Expr::IsMissing { operand, is_negated } => {
+                let not = if *is_negated { "not " } else { "" };
+                let is_missing = self.evaluator.eval(operand, self.source).is_missing();
+                let operand = if is_missing { label(operand) } else { self.describe(operand) };
+                format!("{operand} is {not}missing")
             }
-            _ => label(part),
+            _ => label(node),
         }
     }
 
     /// Formats one operand of a comparison. A number compared with `days_since(…)` is shown in days.
-    fn side(&self, part: &ExprNode, other: &ExprNode) -> String {
-        match (&part.expr, &other.expr) {
-            (Expr::Known(Value::Number(number)), Expr::Call(Function::DaysSince, _)) => days(*number),
-            _ => self.told(part),
+    fn describe_operand(&self, node: &ExprNode, other: &ExprNode) -> String {
+        match (&node.expr, &other.expr) {
+            (Expr::Literal(Value::Number(number)), Expr::Call(Function::DaysSince, _)) => days(*number),
+            _ => self.describe(node),
         }
     }
 
     /// Formats a subexpression with its value.
-    fn told(&self, part: &ExprNode) -> String {
-        let value = self.work.eval(part, self.source);
-        match (&part.expr, &value) {
-            (Expr::Known(_), _) => part.to_string(),
-            (Expr::Call(Function::DaysSince, given), Value::Number(number)) => {
-                let of = given.first().map(label).unwrap_or_default();
+    fn describe(&self, node: &ExprNode) -> String {
+        let value = self.evaluator.eval(node, self.source);
+        match (&node.expr, &value) {
+            (Expr::Literal(_), _) => node.to_string(),
+            (Expr::Call(Function::DaysSince, args), Value::Number(number)) => {
+                let name = args.first().map(label).unwrap_or_default();
                 match number.0 {
-                    0 => format!("{of} today"),
-                    1.. => format!("{of} {} ago", days(*number)),
-                    _ => format!("{of} in {}", days(Number(number.0.saturating_neg()))),
+                    0 => format!("{name} today"),
+                    1.. => format!("{name} {} ago", days(*number)),
+                    _ => format!("{name} in {}", days(Number(number.0.saturating_neg()))),
                 }
             }
-            (Expr::Reckon(first, steps), _) => {
-                let mut text = self.told(first);
+            (Expr::Arith(first, steps), _) => {
+                let mut text = self.describe(first);
                 for step in steps {
-                    text += &format!(" {} {}", step.sign, self.told(&step.part));
+                    text += &format!(" {} {}", step.op, self.describe(&step.operand));
                 }
-                format!("{text} = {}", value.display(self.work.clock))
+                format!("{text} = {}", value.display(self.evaluator.clock))
             }
-            _ => format!("{} {}", label(part), value.display(self.work.clock)),
+            _ => format!("{} {}", label(node), value.display(self.evaluator.clock)),
         }
     }
 }
 
 /// A field's human-readable name, or the source text of any other node.
-fn label(part: &ExprNode) -> String {
-    if let Expr::Field(name) = &part.expr {
+fn label(node: &ExprNode) -> String {
+    if let Expr::Field(name) = &node.expr {
         return name.replace('_', " ");
     }
-    part.to_string()
+    node.to_string()
 }
 
 fn days(number: Number) -> String {

@@ -57,7 +57,7 @@ pub trait FormulaSource {
 
     /// Visits up to `max` related records of a kind, newest first. Older ones are ignored, since reading them for every
     /// aggregate of a formula could take minutes.
-    fn for_each_record(&self, _kind: &str, _most: usize, _take: &mut dyn FnMut(&dyn FormulaSource)) {}
+    fn for_each_record(&self, _kind: &str, _max: usize, _visit: &mut dyn FnMut(&dyn FormulaSource)) {}
 }
 
 /// The names available to a site's formulas.
@@ -71,7 +71,7 @@ pub trait FormulaSchema {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Type {
-    YesNo,
+    Bool,
     /// A number, or an amount of money.
     Number,
     /// Free text, including phone numbers, addresses and ids.
@@ -79,7 +79,7 @@ pub enum Type {
     /// One of these strings.
     Choice(Vec<String>),
     /// A list of strings, such as tags.
-    Texts,
+    List,
     /// A date or a timestamp.
     Date,
     Span,
@@ -102,8 +102,8 @@ pub struct FormulaError {
 
 impl FormulaError {
     /// An error at a 0-based character offset.
-    fn new(before: usize, what: impl Into<String>, next: impl Into<String>) -> Self {
-        Self { at: before + 1, what: what.into(), next: next.into() }
+    fn new(offset: usize, what: impl Into<String>, next: impl Into<String>) -> Self {
+        Self { at: offset + 1, what: what.into(), next: next.into() }
     }
 }
 
@@ -113,13 +113,13 @@ pub struct Formula {
     text: String,
     root: ExprNode,
     /// The maximum number of records that each aggregate scans.
-    records_max: usize,
+    max_records: usize,
 }
 
 /// The empty formula, which never matches and has no value.
 impl Default for Formula {
     fn default() -> Self {
-        Self { text: String::new(), root: ExprNode { at: 0, expr: Expr::Known(Value::Missing) }, records_max: 0 }
+        Self { text: String::new(), root: ExprNode { at: 0, expr: Expr::Literal(Value::Missing) }, max_records: 0 }
     }
 }
 
@@ -134,7 +134,7 @@ impl Formula {
             text: text.to_owned(),
             root: parsed.root,
             // Each token costs at most one step per record, so all aggregates together stay within the limit.
-            records_max: limits::FORMULA_STEPS / parsed.repeated.max(1),
+            max_records: limits::FORMULA_STEPS / parsed.aggregate_tokens.max(1),
         })
     }
 
@@ -144,41 +144,41 @@ impl Formula {
 
     /// Evaluates it for a customer; `Missing` if it has no defined value.
     pub fn eval<'v>(&'v self, source: &'v dyn FormulaSource, clock: &ZonedClock<'_>) -> Value<'v> {
-        self.work(clock).eval(&self.root, source)
+        self.evaluator(clock).eval(&self.root, source)
     }
 
     pub fn matches(&self, source: &dyn FormulaSource, clock: &ZonedClock<'_>) -> bool {
-        self.work(clock).eval_condition(&self.root, source)
+        self.evaluator(clock).eval_condition(&self.root, source)
     }
 
     /// Traces the evaluation: each condition's result and operand values. These are customer data, so callers must
     /// check access first.
     pub fn explain(&self, source: &dyn FormulaSource, clock: &ZonedClock<'_>) -> Vec<ExplanationLine> {
-        explain::explain(&self.root, &self.work(clock), source)
+        explain::explain(&self.root, &self.evaluator(clock), source)
     }
 
     /// Reports unknown names and type errors, in source order.
-    pub fn check(&self, names: &dyn FormulaSchema) -> Vec<FormulaError> {
-        check::check_value(&self.root, names)
+    pub fn check(&self, schema: &dyn FormulaSchema) -> Vec<FormulaError> {
+        check::check_value(&self.root, schema)
     }
 
-    pub fn check_condition(&self, names: &dyn FormulaSchema) -> Vec<FormulaError> {
-        check::check_condition(&self.root, names)
+    pub fn check_condition(&self, schema: &dyn FormulaSchema) -> Vec<FormulaError> {
+        check::check_condition(&self.root, schema)
     }
 
     /// The result type; `None` if an error prevents inferring it.
-    pub fn result_type(&self, names: &dyn FormulaSchema) -> Option<Type> {
-        check::infer_type(&self.root, names)
+    pub fn result_type(&self, schema: &dyn FormulaSchema) -> Option<Type> {
+        check::infer_type(&self.root, schema)
     }
 
     pub fn references(&self) -> FormulaRefs<'_> {
-        let mut uses = FormulaRefs::default();
-        uses.add(&self.root, None);
-        uses
+        let mut references = FormulaRefs::default();
+        references.add(&self.root, None);
+        references
     }
 
-    fn work<'c>(&self, clock: &'c ZonedClock<'c>) -> Evaluator<'c> {
-        Evaluator { clock, records_max: self.records_max }
+    fn evaluator<'c>(&self, clock: &'c ZonedClock<'c>) -> Evaluator<'c> {
+        Evaluator { clock, max_records: self.max_records }
     }
 }
 
@@ -189,17 +189,17 @@ impl fmt::Display for Formula {
 }
 
 impl Serialize for Formula {
-    fn serialize<S: Serializer>(&self, writer: S) -> Result<S::Ok, S::Error> {
-        writer.serialize_str(&self.text)
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.serialize_str(&self.text)
     }
 }
 
 /// A formula that this version cannot parse deserialises to one that never matches, so that the rest of the site still
 /// loads. It was validated when the site was applied.
 impl<'de> Deserialize<'de> for Formula {
-    fn deserialize<D: Deserializer<'de>>(reader: D) -> Result<Self, D::Error> {
-        let text = String::deserialize(reader)?;
-        let read = Self::parse(&text);
-        Ok(read.unwrap_or_else(|_| Self { text, ..Self::default() }))
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let text = String::deserialize(deserializer)?;
+        let parsed = Self::parse(&text);
+        Ok(parsed.unwrap_or_else(|_| Self { text, ..Self::default() }))
     }
 }

@@ -6,9 +6,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::ivr::value::{parse_decimal, split_currency, split_sign};
 
-const PLACES: u32 = 6;
+const DECIMAL_PLACES: u32 = 6;
 /// One, in millionths.
-const ONE: i64 = 10_i64.pow(PLACES);
+const ONE: i64 = 10_i64.pow(DECIMAL_PLACES);
 
 /// A number or an amount of money, in millionths. Its largest value is about nine trillion.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -24,23 +24,23 @@ impl Number {
     /// Parses a number or an amount in common notations: `1,234.50`, `12,5`, `€ 20`, `-3`. Announcements use the same
     /// parser.
     pub fn parse(text: &str) -> Option<Self> {
-        let (before, rest) = split_sign(text.trim());
+        let (outer_minus, rest) = split_sign(text.trim());
         let (rest, _) = split_currency(rest);
         // Accept both "$-5" and "-$5".
-        let (within, digits) = split_sign(rest);
-        let (whole, decimals) = parse_decimal(digits)?;
-        let size = Self::from_parts(whole, decimals)?;
-        let is_negative = before || within;
-        Some(if is_negative { Self(-size.0) } else { size })
+        let (inner_minus, digits) = split_sign(rest);
+        let (integer, decimals) = parse_decimal(digits)?;
+        let magnitude = Self::from_parts(integer, decimals)?;
+        let is_negative = outer_minus || inner_minus;
+        Some(if is_negative { Self(-magnitude.0) } else { magnitude })
     }
 
     /// Builds a number from its integer part and decimals, truncated to six places.
-    pub(super) fn from_parts(whole: u64, decimals: &str) -> Option<Self> {
+    pub(super) fn from_parts(integer: u64, decimals: &str) -> Option<Self> {
         let digits = decimals.bytes().chain(std::iter::repeat(b'0'));
         let millionths =
-            digits.take(PLACES as usize).fold(0, |sum, digit| sum * 10 + i64::from(digit.saturating_sub(b'0')));
-        let whole = i64::try_from(whole).ok()?.checked_mul(ONE)?;
-        whole.checked_add(millionths).map(Self)
+            digits.take(DECIMAL_PLACES as usize).fold(0, |sum, digit| sum * 10 + i64::from(digit.saturating_sub(b'0')));
+        let integer = i64::try_from(integer).ok()?.checked_mul(ONE)?;
+        integer.checked_add(millionths).map(Self)
     }
 
     pub fn checked_add(self, other: Self) -> Option<Self> {
@@ -52,17 +52,17 @@ impl Number {
     }
 
     pub fn checked_mul(self, other: Self) -> Option<Self> {
-        quotient(i128::from(self.0) * i128::from(other.0), ONE.into()).map(Self)
+        div_round(i128::from(self.0) * i128::from(other.0), ONE.into()).map(Self)
     }
 
     pub fn checked_div(self, other: Self) -> Option<Self> {
-        quotient(i128::from(self.0) * i128::from(ONE), other.0.into()).map(Self)
+        div_round(i128::from(self.0) * i128::from(ONE), other.0.into()).map(Self)
     }
 
     /// Rounds to `places` decimal places; `None` on overflow.
     pub fn rounded(self, places: u32) -> Option<Self> {
-        let step = 10_i64.pow(PLACES.saturating_sub(places));
-        let steps = quotient(self.0.into(), step.into())?;
+        let step = 10_i64.pow(DECIMAL_PLACES.saturating_sub(places));
+        let steps = div_round(self.0.into(), step.into())?;
         steps.checked_mul(step).map(Self)
     }
 
@@ -72,23 +72,23 @@ impl Number {
 }
 
 /// Integer division that rounds half away from zero, as is usual for money.
-fn quotient(number: i128, by: i128) -> Option<i64> {
-    let (whole, rest) = (number.checked_div(by)?, number.checked_rem(by)?);
-    let is_half = rest.unsigned_abs() * 2 >= by.unsigned_abs();
-    let away = if is_half { number.signum() * by.signum() } else { 0 };
-    i64::try_from(whole + away).ok()
+fn div_round(dividend: i128, divisor: i128) -> Option<i64> {
+    let (quotient, remainder) = (dividend.checked_div(divisor)?, dividend.checked_rem(divisor)?);
+    let rounds_away = remainder.unsigned_abs() * 2 >= divisor.unsigned_abs();
+    let adjustment = if rounds_away { dividend.signum() * divisor.signum() } else { 0 };
+    i64::try_from(quotient + adjustment).ok()
 }
 
 impl fmt::Display for Number {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let one = ONE.unsigned_abs();
-        let (whole, rest) = (self.0.unsigned_abs() / one, self.0.unsigned_abs() % one);
+        let scale = ONE.unsigned_abs();
+        let (integer, fraction) = (self.0.unsigned_abs() / scale, self.0.unsigned_abs() % scale);
         let sign = if self.0 < 0 { "-" } else { "" };
-        write!(out, "{sign}{whole}")?;
-        if rest == 0 {
+        write!(out, "{sign}{integer}")?;
+        if fraction == 0 {
             return Ok(());
         }
-        let decimals = format!("{rest:06}");
+        let decimals = format!("{fraction:06}");
         write!(out, ".{}", decimals.trim_end_matches('0'))
     }
 }
@@ -100,8 +100,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn numbers_are_read_as_announcements_say_them() {
-        for (text, shown) in [
+    fn parses_common_number_and_money_notations() {
+        for (text, expected) in [
             ("0", "0"),
             (" 1,234.50 ", "1234.5"),
             ("1,234", "1234"),
@@ -113,8 +113,8 @@ mod tests {
             ("0.1234567", "0.123456"),
             ("999999999999", "999999999999"),
         ] {
-            let read = Number::parse(text).map(|number| number.to_string());
-            assert_eq!(read.as_deref(), Some(shown), "{text}");
+            let parsed = Number::parse(text).map(|number| number.to_string());
+            assert_eq!(parsed.as_deref(), Some(expected), "{text}");
         }
         for text in ["", "twelve", "1.2.3", "1,23,4", "9999999999999", "-"] {
             assert_eq!(Number::parse(text), None, "{text}");
@@ -122,7 +122,7 @@ mod tests {
     }
 
     #[test]
-    fn money_is_rounded_as_people_do_it() {
+    fn rounds_half_away_from_zero() {
         let number = |text: &str| Number::parse(text).expect(text);
         for (from, places, to) in
             [("2.5", 0, "3"), ("-2.5", 0, "-3"), ("2.49", 0, "2"), ("0.125", 2, "0.13"), ("0.125", 9, "0.125")]
@@ -139,13 +139,13 @@ mod tests {
 
     proptest! {
         #[test]
-        fn a_number_shown_reads_the_same(millionths in -999_999_999_999_i64..999_999_999_999) {
+        fn display_round_trips(millionths in -999_999_999_999_i64..999_999_999_999) {
             let number = Number(millionths);
             prop_assert_eq!(Number::parse(&number.to_string()), Some(number));
         }
 
         #[test]
-        fn any_two_numbers_are_reckoned_without_harm(left: i64, right: i64, places: u32) {
+        fn arithmetic_never_panics(left: i64, right: i64, places: u32) {
             let (left, right) = (Number(left), Number(right));
             if let Some(sum) = left.checked_add(right) {
                 prop_assert_eq!(sum.checked_sub(right), Some(left));

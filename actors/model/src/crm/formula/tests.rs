@@ -10,36 +10,36 @@ use super::*;
 use crate::encoding::{decode, encode};
 use crate::time::TimeMs;
 
-const PAGE: &str = include_str!("../../../../../docs/reference/formulas.md");
+const REFERENCE: &str = include_str!("../../../../../docs/reference/formulas.md");
 /// The afternoon of 2026-09-21, the date that the reference assumes.
 const NOW: TimeMs = TimeMs(1_790_000_000_000);
 
 /// An in-memory customer or record.
 #[derive(Debug, Default)]
-struct Made {
-    happened: Option<Date>,
+struct Fixture {
+    occurred_at: Option<Date>,
     fields: BTreeMap<String, Value<'static>>,
     types: BTreeMap<String, Type>,
-    records: BTreeMap<String, Vec<Made>>,
+    records: BTreeMap<String, Vec<Fixture>>,
 }
 
-impl FormulaSource for Made {
+impl FormulaSource for Fixture {
     fn field(&self, name: &str) -> Value<'_> {
         let value = self.fields.get(name);
         value.map_or(Value::Missing, |value| value.borrowed())
     }
 
     fn occurred_at(&self) -> Option<Date> {
-        self.happened
+        self.occurred_at
     }
 
-    fn for_each_record(&self, kind: &str, most: usize, take: &mut dyn FnMut(&dyn FormulaSource)) {
+    fn for_each_record(&self, kind: &str, max: usize, visit: &mut dyn FnMut(&dyn FormulaSource)) {
         let records = self.records.get(kind).into_iter().flatten();
-        records.take(most).for_each(|record| take(record));
+        records.take(max).for_each(|record| visit(record));
     }
 }
 
-impl FormulaSchema for Made {
+impl FormulaSchema for Fixture {
     fn fields(&self, kind: Option<&str>) -> Option<BTreeMap<String, Type>> {
         match kind {
             None => Some(self.types.clone()),
@@ -57,7 +57,7 @@ fn clock() -> ZonedClock<'static> {
 }
 
 fn formula(text: &str) -> Formula {
-    Formula::parse(text).unwrap_or_else(|fault| panic!("{text}: {fault}"))
+    Formula::parse(text).unwrap_or_else(|error| panic!("{text}: {error}"))
 }
 
 /// Parses a table cell into a value, by evaluating it against an empty fixture.
@@ -65,20 +65,20 @@ fn literal(text: &str) -> Value<'static> {
     match text {
         "missing" => Value::Missing,
         _ if text.contains("\", \"") => {
-            let texts = text.split(", ").map(|one| one.trim_matches('"').to_owned());
-            Value::Texts(Cow::Owned(texts.collect()))
+            let items = text.split(", ").map(|item| item.trim_matches('"').to_owned());
+            Value::List(Cow::Owned(items.collect()))
         }
-        _ => formula(text).eval(&Made::default(), &clock()).into_owned(),
+        _ => formula(text).eval(&Fixture::default(), &clock()).into_owned(),
     }
 }
 
 fn type_of(value: &Value<'_>) -> Type {
     match value {
-        Value::YesNo(_) => Type::YesNo,
+        Value::Bool(_) => Type::Bool,
         Value::Number(_) => Type::Number,
         Value::Text(_) => Type::Text,
         Value::Date(_) => Type::Date,
-        Value::Missing | Value::Texts(_) | Value::Span(_) => {
+        Value::Missing | Value::List(_) | Value::Span(_) => {
             panic!("unsupported field value: {value:?}")
         }
     }
@@ -92,29 +92,29 @@ fn cells(line: &'static str) -> Vec<&'static str> {
 }
 
 /// The rows of all tables in the reference that have this header.
-fn rows<const CELLS: usize>(head: [&str; CELLS]) -> Vec<[&'static str; CELLS]> {
-    let mut is_in = false;
+fn rows<const CELLS: usize>(header: [&str; CELLS]) -> Vec<[&'static str; CELLS]> {
+    let mut in_table = false;
     let mut rows = Vec::new();
-    for line in PAGE.lines() {
+    for line in REFERENCE.lines() {
         let cells = cells(line);
         if !line.starts_with('|') {
-            is_in = false;
-        } else if cells == head {
-            is_in = true;
-        } else if is_in && !line.starts_with("|---") {
+            in_table = false;
+        } else if cells == header {
+            in_table = true;
+        } else if in_table && !line.starts_with("|---") {
             rows.push(cells.try_into().expect("row width matches the header"));
         }
     }
-    assert!(!rows.is_empty(), "no table with header {head:?}");
+    assert!(!rows.is_empty(), "no table with header {header:?}");
     rows
 }
 
 /// Builds a record from a table row whose first cell is its event date.
-fn record(names: &[&str], values: &[&'static str]) -> Made {
-    let Value::Date(happened) = literal(values[0]) else {
+fn record(names: &[&str], values: &[&'static str]) -> Fixture {
+    let Value::Date(occurred_at) = literal(values[0]) else {
         panic!("{} is not a date", values[0]);
     };
-    let mut record = Made { happened: Some(happened), ..Made::default() };
+    let mut record = Fixture { occurred_at: Some(occurred_at), ..Fixture::default() };
     for (name, value) in names.iter().zip(values).skip(1) {
         let value = literal(value);
         record.types.insert((*name).to_owned(), type_of(&value));
@@ -124,24 +124,24 @@ fn record(names: &[&str], values: &[&'static str]) -> Made {
 }
 
 /// The reference's example customer.
-static CUSTOMER: LazyLock<Made> = LazyLock::new(|| {
-    let mut customer = Made::default();
-    for [name, holds, value] in rows(["Field", "Type", "Value"]) {
-        let holds = match holds {
+static CUSTOMER: LazyLock<Fixture> = LazyLock::new(|| {
+    let mut customer = Fixture::default();
+    for [name, ty, value] in rows(["Field", "Type", "Value"]) {
+        let ty = match ty {
             "string" => Type::Text,
             "number" => Type::Number,
             "date" => Type::Date,
-            "boolean" => Type::YesNo,
-            "list" => Type::Texts,
+            "boolean" => Type::Bool,
+            "list" => Type::List,
             _ => {
-                let choices = holds.strip_prefix("one of ").expect(holds);
+                let choices = ty.strip_prefix("one of ").expect(ty);
                 Type::Choice(choices.split(", ").map(ToOwned::to_owned).collect())
             }
         };
-        customer.types.insert(name.to_owned(), holds);
+        customer.types.insert(name.to_owned(), ty);
         customer.fields.insert(name.to_owned(), literal(value));
     }
-    let mut add = |kind: &str, records: Vec<Made>| {
+    let mut add = |kind: &str, records: Vec<Fixture>| {
         customer.records.insert(kind.to_owned(), records);
     };
     let purchase = ["purchase", "product", "price"];
@@ -154,41 +154,41 @@ static CUSTOMER: LazyLock<Made> = LazyLock::new(|| {
 });
 
 #[test]
-fn examples_of_the_page_are_true() {
-    for [text, answer] in rows(["Formula", "For this customer"]) {
+fn documented_examples_evaluate_as_stated() {
+    for [text, expected] in rows(["Formula", "For this customer"]) {
         let formula = formula(text);
         assert_eq!(formula.check(&*CUSTOMER), Vec::<FormulaError>::new(), "{text}");
         let value = formula.eval(&*CUSTOMER, &clock());
-        assert_eq!(value.display(&clock()), answer, "{text}");
+        assert_eq!(value.display(&clock()), expected, "{text}");
     }
 }
 
 #[test]
-fn mistakes_of_the_page_get_their_answer() {
-    for [text, answer] in rows(["Formula", "Error"]) {
-        let fault = match Formula::parse(text) {
+fn documented_errors_are_reported_verbatim() {
+    for [text, expected] in rows(["Formula", "Error"]) {
+        let error = match Formula::parse(text) {
             Ok(formula) => formula.check(&*CUSTOMER).into_iter().next(),
-            Err(fault) => Some(fault),
+            Err(error) => Some(error),
         };
-        let fault = fault.unwrap_or_else(|| panic!("{text} should fail"));
-        assert_eq!(fault.to_string(), answer, "{text}");
+        let error = error.unwrap_or_else(|| panic!("{text} should fail"));
+        assert_eq!(error.to_string(), expected, "{text}");
     }
 }
 
 #[test]
-fn the_explanation_of_the_page_is_given() {
-    let (_, behind) = PAGE.split_once("## Why").expect("a heading");
-    let example = behind.split("```").nth(1).expect("an example");
+fn documented_explanation_matches_output() {
+    let (_, section) = REFERENCE.split_once("## Why").expect("a heading");
+    let example = section.split("```").nth(1).expect("an example");
     let example = example.strip_prefix("text\n").expect("plain text");
-    let (text, wanted) = example.split_once("\n\n").expect("the expected output");
-    let reasons = formula(text).explain(&*CUSTOMER, &clock());
-    let lines: Vec<String> = reasons.iter().map(ToString::to_string).collect();
-    assert_eq!(lines.join("\n"), wanted.trim_end());
+    let (text, expected) = example.split_once("\n\n").expect("the expected output");
+    let explanation = formula(text).explain(&*CUSTOMER, &clock());
+    let lines: Vec<String> = explanation.iter().map(ToString::to_string).collect();
+    assert_eq!(lines.join("\n"), expected.trim_end());
 }
 
 #[test]
-fn explanations_read_like_sentences() {
-    for (text, wanted) in [
+fn explanations_show_operand_values() {
+    for (text, expected) in [
         ("newsletter", &["newsletter: yes"][..]),
         ("email is missing", &["email is missing: yes"]),
         ("email == \"a\"", &["email missing == \"a\": no"]),
@@ -198,14 +198,14 @@ fn explanations_read_like_sentences() {
         ("count(case) * 2", &["count(case) 2 * 2 = 4"]),
         ("if tier == \"gold\" then discount else 0", &["if tier \"gold\" == \"gold\": yes", "discount 0.05"]),
     ] {
-        let reasons = formula(text).explain(&*CUSTOMER, &clock());
-        let lines: Vec<String> = reasons.iter().map(ToString::to_string).collect();
-        assert_eq!(lines, wanted, "{text}");
+        let explanation = formula(text).explain(&*CUSTOMER, &clock());
+        let lines: Vec<String> = explanation.iter().map(ToString::to_string).collect();
+        assert_eq!(lines, expected, "{text}");
     }
 }
 
 #[test]
-fn other_ways_to_write_the_same_are_understood() {
+fn alternative_syntax_is_accepted() {
     for text in [
         "tier = 'gold'",
         "TIER is missing Or tier Is not \"silver\"",
@@ -229,7 +229,7 @@ fn other_ways_to_write_the_same_are_understood() {
 }
 
 #[test]
-fn what_cannot_be_worked_out_is_missing() {
+fn invalid_operations_evaluate_to_missing() {
     for text in [
         "1 / 0",
         "9000000000000 * 2",
@@ -256,7 +256,7 @@ fn what_cannot_be_worked_out_is_missing() {
 }
 
 #[test]
-fn formulas_that_cannot_be_read_say_where() {
+fn syntax_errors_report_their_position() {
     let deep = format!("{}1", "(".repeat(40));
     let long = "1 + ".repeat(2_000);
     for (text, at) in [
@@ -298,13 +298,13 @@ fn formulas_that_cannot_be_read_say_where() {
         (deep.as_str(), 33),
         (long.as_str(), 1),
     ] {
-        let fault = Formula::parse(text).expect_err(text);
-        assert_eq!(fault.at, at, "{text}: {fault}");
+        let error = Formula::parse(text).expect_err(text);
+        assert_eq!(error.at, at, "{text}: {error}");
     }
 }
 
 #[test]
-fn values_that_do_not_fit_are_found() {
+fn checker_reports_type_and_name_errors() {
     for (text, count) in [
         ("tier", 1),
         ("name and last_purchase", 2),
@@ -331,14 +331,14 @@ fn values_that_do_not_fit_are_found() {
         ("count(contact, age > 5 days and tier == \"gold\") > 0", 1),
         ("tier == \"GOLD\" and tier in [\"silver\"]", 0),
     ] {
-        let faults = formula(text).check_condition(&*CUSTOMER);
-        assert_eq!(faults.len(), count, "{text}: {faults:?}");
+        let errors = formula(text).check_condition(&*CUSTOMER);
+        assert_eq!(errors.len(), count, "{text}: {errors:?}");
     }
 }
 
 #[test]
-fn advice_leads_to_what_was_meant() {
-    for (text, advice) in [
+fn type_errors_suggest_a_fix() {
+    for (text, hint) in [
         ("TIER == \"gold\"", "did you mean `tier`?"),
         ("days_since(last_purchase) > 1 year", "use `today - last_purchase` instead of `days_since(last_purchase)`"),
         ("1 year < days_since(last_purchase)", "use `today - last_purchase` instead of `days_since(last_purchase)`"),
@@ -347,40 +347,40 @@ fn advice_leads_to_what_was_meant() {
         ("tier != \"gold\" and \"silver\"", "write the full comparison: `… == \"silver\"`"),
         ("today + discount > now", "use numbers, or a date and a duration such as `30 days`"),
     ] {
-        let faults = formula(text).check_condition(&*CUSTOMER);
-        let next: Vec<&str> = faults.iter().map(|fault| fault.next.as_str()).collect();
-        assert_eq!(next, [advice], "{text}");
+        let errors = formula(text).check_condition(&*CUSTOMER);
+        let hints: Vec<&str> = errors.iter().map(|error| error.next.as_str()).collect();
+        assert_eq!(hints, [hint], "{text}");
     }
 }
 
 #[test]
-fn messages_stay_short_however_long_the_formula_is() {
+fn error_message_length_is_bounded() {
     let long = format!("name == \"{}\"{}", "x".repeat(2_000), " or 1".repeat(300));
-    let faults = formula(&long).check_condition(&*CUSTOMER);
-    assert_eq!(faults.len(), 300);
-    assert!(faults.iter().all(|fault| fault.to_string().len() < 500));
-    let fault = Formula::parse(&format!("name \"{}\"", "x".repeat(2_000)));
-    assert!(fault.expect_err("missing operator").to_string().len() < 500);
+    let errors = formula(&long).check_condition(&*CUSTOMER);
+    assert_eq!(errors.len(), 300);
+    assert!(errors.iter().all(|error| error.to_string().len() < 500));
+    let error = Formula::parse(&format!("name \"{}\"", "x".repeat(2_000)));
+    assert!(error.expect_err("missing operator").to_string().len() < 500);
 }
 
 #[test]
-fn a_time_lies_in_the_day_of_the_companys_clock() {
+fn timestamps_compare_by_local_day() {
     let offsets = [(TimeMs(0), 10 * 3_600)];
-    let ahead = ZonedClock { now: NOW, offsets: &offsets };
-    let mut customer = Made::default();
+    let local = ZonedClock { now: NOW, offsets: &offsets };
+    let mut customer = Fixture::default();
     customer.fields.insert("seen".to_owned(), Value::Date(Date::Time(NOW)));
-    let seen = formula("seen == 2026-09-22 and days_since(seen) == 0 and seen <= now");
-    assert!(seen.matches(&customer, &ahead));
-    assert!(!seen.matches(&customer, &clock()));
+    let condition = formula("seen == 2026-09-22 and days_since(seen) == 0 and seen <= now");
+    assert!(condition.matches(&customer, &local));
+    assert!(!condition.matches(&customer, &clock()));
 }
 
 /// A source with unlimited records, which counts how many were visited.
 #[derive(Default)]
-struct Dealer {
-    shown: Cell<usize>,
+struct EndlessSource {
+    visited: Cell<usize>,
 }
 
-impl FormulaSource for Dealer {
+impl FormulaSource for EndlessSource {
     fn field(&self, _name: &str) -> Value<'_> {
         Value::Number(Number::from_int(1))
     }
@@ -389,49 +389,49 @@ impl FormulaSource for Dealer {
         None
     }
 
-    fn for_each_record(&self, _kind: &str, most: usize, take: &mut dyn FnMut(&dyn FormulaSource)) {
-        self.shown.set(self.shown.get() + most);
-        (0..most).for_each(|_| take(self));
+    fn for_each_record(&self, _kind: &str, max: usize, visit: &mut dyn FnMut(&dyn FormulaSource)) {
+        self.visited.set(self.visited.get() + max);
+        (0..max).for_each(|_| visit(self));
     }
 }
 
 #[test]
-fn a_formula_ends_however_many_records_there_are() {
+fn evaluation_is_bounded_for_unlimited_records() {
     let codes = "price in [1, 2, 3, 4, 5, 6, 7, 8, 9] and ".repeat(20);
     let long = format!("count(purchase, {codes} yes)");
     let many = ["count(purchase)"; 200].join(" + ");
-    for (text, least) in [
+    for (text, min) in [
         ("count(purchase)", 10_000),
         ("sum(purchase.price, price > 0) + count(case)", 10_000),
         (long.as_str(), 100),
         (many.as_str(), 10_000),
     ] {
-        let (formula, dealer) = (formula(text), Dealer::default());
-        let value = formula.eval(&dealer, &clock());
-        let most = limits::FORMULA_STEPS;
+        let (formula, source) = (formula(text), EndlessSource::default());
+        let value = formula.eval(&source, &clock());
+        let max = limits::FORMULA_STEPS;
         let Value::Number(Number(millionths)) = value else {
             panic!("{text} is {value:?}");
         };
-        let seen = usize::try_from(millionths / 1_000_000).expect("a count");
-        assert!((least..=most).contains(&seen), "{text} counted {seen} records");
-        assert!(dealer.shown.get() <= most, "{text} read too many records");
+        let counted = usize::try_from(millionths / 1_000_000).expect("a count");
+        assert!((min..=max).contains(&counted), "{text} counted {counted} records");
+        assert!(source.visited.get() <= max, "{text} read too many records");
     }
 }
 
 #[test]
-fn a_formula_is_kept_as_its_text() {
+fn formula_serialises_as_source_text() {
     for text in ["tier  ==  'gold'", "written by a newer program ???", ""] {
-        let written = encode(text);
-        let read: Formula = decode(&written).expect("any text decodes");
-        assert_eq!((read.text(), encode(&read)), (text, written));
+        let encoded = encode(text);
+        let decoded: Formula = decode(&encoded).expect("any text decodes");
+        assert_eq!((decoded.text(), encode(&decoded)), (text, encoded));
     }
-    let unread = decode::<Formula>(&encode("")).expect("any text decodes");
-    assert_eq!(unread, Formula::default());
-    assert!(!unread.matches(&*CUSTOMER, &clock()));
+    let empty = decode::<Formula>(&encode("")).expect("any text decodes");
+    assert_eq!(empty, Formula::default());
+    assert!(!empty.matches(&*CUSTOMER, &clock()));
 }
 
 /// Fragments that often combine into a valid formula.
-const WORDS: [&str; 44] = [
+const FRAGMENTS: [&str; 44] = [
     "tier",
     "discount",
     "last_purchase",
@@ -479,10 +479,10 @@ const WORDS: [&str; 44] = [
 ];
 
 /// Generates syntactically valid formulas.
-fn written() -> impl Strategy<Value = String> {
-    let value = prop::sample::select(WORDS[..19].to_vec()).prop_map(String::from);
+fn valid_formula() -> impl Strategy<Value = String> {
+    let value = prop::sample::select(FRAGMENTS[..19].to_vec()).prop_map(String::from);
     value.prop_recursive(5, 40, 3, |inner| {
-        let joined = prop::sample::select(vec![
+        let operator = prop::sample::select(vec![
             "and",
             "or",
             "==",
@@ -496,56 +496,56 @@ fn written() -> impl Strategy<Value = String> {
             "*",
             "/",
         ]);
-        let pair = (inner.clone(), joined, inner.clone());
+        let pair = (inner.clone(), operator, inner.clone());
         prop_oneof![
-            pair.prop_map(|(left, sign, right)| format!("({left}) {sign} ({right})")),
-            inner.clone().prop_map(|part| format!("not ({part})")),
-            inner.clone().prop_map(|part| format!("-({part})")),
-            inner.clone().prop_map(|part| format!("({part}) is not missing")),
-            inner.clone().prop_map(|part| format!("({part}) not in [1, {part}]")),
-            inner.clone().prop_map(|part| format!("max({part}, days_since({part}))")),
+            pair.prop_map(|(left, op, right)| format!("({left}) {op} ({right})")),
+            inner.clone().prop_map(|expr| format!("not ({expr})")),
+            inner.clone().prop_map(|expr| format!("-({expr})")),
+            inner.clone().prop_map(|expr| format!("({expr}) is not missing")),
+            inner.clone().prop_map(|expr| format!("({expr}) not in [1, {expr}]")),
+            inner.clone().prop_map(|expr| format!("max({expr}, days_since({expr}))")),
             (inner.clone(), inner.clone()).prop_map(|(when, then)| format!("if {when} then {then} else 1")),
         ]
     })
 }
 
 /// Checks, evaluates and explains a formula, and verifies that printing it round-trips.
-fn try_all(text: &str) -> Result<(), TestCaseError> {
+fn exercise(text: &str) -> Result<(), TestCaseError> {
     let customer = &*CUSTOMER;
     let Ok(formula) = Formula::parse(text) else {
         return Ok(());
     };
     formula.check_condition(customer);
     let value = formula.eval(customer, &clock());
-    prop_assert_eq!(formula.matches(customer, &clock()), value == Value::YesNo(true));
-    let reasons = formula.explain(customer, &clock());
-    if let (Value::YesNo(is_so), false) = (&value, text.contains("if")) {
-        prop_assert_eq!(reasons.first().and_then(|reason| reason.holds), Some(*is_so));
+    prop_assert_eq!(formula.matches(customer, &clock()), value == Value::Bool(true));
+    let explanation = formula.explain(customer, &clock());
+    if let (Value::Bool(is_true), false) = (&value, text.contains("if")) {
+        prop_assert_eq!(explanation.first().and_then(|line| line.result), Some(*is_true));
     }
-    let shown = formula.root.to_string();
-    let again = Formula::parse(&shown);
-    let again = again.map_err(|fault| TestCaseError::fail(format!("{shown}: {fault}")))?;
-    prop_assert_eq!(again.root.to_string(), shown);
-    prop_assert_eq!(again.eval(customer, &clock()), value);
+    let printed = formula.root.to_string();
+    let reparsed = Formula::parse(&printed);
+    let reparsed = reparsed.map_err(|error| TestCaseError::fail(format!("{printed}: {error}")))?;
+    prop_assert_eq!(reparsed.root.to_string(), printed);
+    prop_assert_eq!(reparsed.eval(customer, &clock()), value);
     Ok(())
 }
 
 proptest! {
     #[test]
-    fn a_formula_shown_means_the_same(text in written()) {
+    fn printed_formula_round_trips(text in valid_formula()) {
         prop_assert!(Formula::parse(&text).is_ok(), "{}", text);
-        try_all(&text)?;
+        exercise(&text)?;
     }
 
     #[test]
-    fn any_row_of_words_is_read_without_harm(
-        words in prop::collection::vec(prop::sample::select(WORDS.to_vec()), 0..16),
+    fn arbitrary_token_sequences_never_panic(
+        fragments in prop::collection::vec(prop::sample::select(FRAGMENTS.to_vec()), 0..16),
     ) {
-        try_all(&words.join(" "))?;
+        exercise(&fragments.join(" "))?;
     }
 
     #[test]
-    fn any_text_is_read_without_harm(text in ".{0,40}") {
-        try_all(&text)?;
+    fn arbitrary_text_never_panics(text in ".{0,40}") {
+        exercise(&text)?;
     }
 }

@@ -15,36 +15,36 @@ pub struct FormulaRefs<'f> {
 
 impl<'f> FormulaRefs<'f> {
     /// Adds the names in `node`. `kind` is the record kind of the enclosing aggregate, if any.
-    pub(super) fn add(&mut self, part: &'f ExprNode, kind: Option<&'f str>) {
-        match &part.expr {
-            Expr::Known(_) | Expr::Today | Expr::Now => {}
+    pub(super) fn add(&mut self, node: &'f ExprNode, kind: Option<&'f str>) {
+        match &node.expr {
+            Expr::Literal(_) | Expr::Today | Expr::Now => {}
             Expr::Age => self.field("age", kind),
             Expr::Field(name) => self.field(name, kind),
-            Expr::Not(part) | Expr::Missing { of: part, .. } => self.add(part, kind),
-            Expr::All(parts) | Expr::Either(parts) | Expr::Call(_, parts) => {
-                parts.iter().for_each(|part| self.add(part, kind));
+            Expr::Not(node) | Expr::IsMissing { operand: node, .. } => self.add(node, kind),
+            Expr::And(nodes) | Expr::Or(nodes) | Expr::Call(_, nodes) => {
+                nodes.iter().for_each(|node| self.add(node, kind));
             }
             Expr::Compare(comparison) => {
                 self.add(&comparison.left, kind);
                 self.add(&comparison.right, kind);
             }
-            Expr::Among(among) => {
-                self.add(&among.value, kind);
-                among.list.iter().for_each(|part| self.add(part, kind));
+            Expr::In(in_list) => {
+                self.add(&in_list.value, kind);
+                in_list.list.iter().for_each(|node| self.add(node, kind));
             }
-            Expr::Reckon(first, steps) => {
+            Expr::Arith(first, steps) => {
                 self.add(first, kind);
-                steps.iter().for_each(|step| self.add(&step.part, kind));
+                steps.iter().for_each(|step| self.add(&step.operand, kind));
             }
-            Expr::Choose(choice) => {
-                let parts = [&choice.when, &choice.then, &choice.otherwise];
-                parts.into_iter().for_each(|part| self.add(part, kind));
+            Expr::If(if_expr) => {
+                let nodes = [&if_expr.condition, &if_expr.then, &if_expr.otherwise];
+                nodes.into_iter().for_each(|node| self.add(node, kind));
             }
-            Expr::Records(records) => {
-                let kind = records.kind.as_str();
-                self.field(&records.field, Some(kind));
-                if let Some(only) = &records.only {
-                    self.add(only, Some(kind));
+            Expr::Aggregate(aggregate) => {
+                let kind = aggregate.kind.as_str();
+                self.field(&aggregate.field, Some(kind));
+                if let Some(filter) = &aggregate.filter {
+                    self.add(filter, Some(kind));
                 }
             }
         }

@@ -17,13 +17,13 @@ pub enum Value<'a> {
     /// Unset or undefined.
     #[default]
     Missing,
-    YesNo(bool),
+    Bool(bool),
     /// A number, or an amount of money in the company's currency.
     Number(Number),
     /// An empty string counts as missing.
     Text(Cow<'a, str>),
     /// A list of strings, such as a customer's tags. An empty list counts as missing.
-    Texts(Cow<'a, BTreeSet<String>>),
+    List(Cow<'a, BTreeSet<String>>),
     /// A date or a timestamp.
     Date(Date),
     Span(Span),
@@ -33,10 +33,10 @@ impl Value<'_> {
     pub(super) fn borrowed(&self) -> Value<'_> {
         match self {
             Self::Missing => Value::Missing,
-            Self::YesNo(is_so) => Value::YesNo(*is_so),
+            Self::Bool(flag) => Value::Bool(*flag),
             Self::Number(number) => Value::Number(*number),
             Self::Text(text) => Value::Text(Cow::Borrowed(text)),
-            Self::Texts(texts) => Value::Texts(Cow::Borrowed(texts)),
+            Self::List(items) => Value::List(Cow::Borrowed(items)),
             Self::Date(date) => Value::Date(*date),
             Self::Span(span) => Value::Span(*span),
         }
@@ -45,10 +45,10 @@ impl Value<'_> {
     pub fn into_owned(self) -> Value<'static> {
         match self {
             Self::Missing => Value::Missing,
-            Self::YesNo(is_so) => Value::YesNo(is_so),
+            Self::Bool(flag) => Value::Bool(flag),
             Self::Number(number) => Value::Number(number),
             Self::Text(text) => Value::Text(Cow::Owned(text.into_owned())),
-            Self::Texts(texts) => Value::Texts(Cow::Owned(texts.into_owned())),
+            Self::List(items) => Value::List(Cow::Owned(items.into_owned())),
             Self::Date(date) => Value::Date(date),
             Self::Span(span) => Value::Span(span),
         }
@@ -58,8 +58,8 @@ impl Value<'_> {
     pub(super) fn empty_as_missing(self) -> Self {
         let is_empty = match &self {
             Self::Text(text) => text.is_empty(),
-            Self::Texts(texts) => texts.is_empty(),
-            Self::Missing | Self::YesNo(_) | Self::Number(_) | Self::Date(_) | Self::Span(_) => false,
+            Self::List(items) => items.is_empty(),
+            Self::Missing | Self::Bool(_) | Self::Number(_) | Self::Date(_) | Self::Span(_) => false,
         };
         if is_empty { Self::Missing } else { self }
     }
@@ -71,20 +71,20 @@ impl Value<'_> {
     /// Orders two values; `None` if they are not comparable.
     pub(super) fn compare(&self, other: &Value<'_>, clock: &ZonedClock<'_>) -> Option<Ordering> {
         match (self, other) {
-            (Self::YesNo(left), Value::YesNo(right)) => Some(left.cmp(right)),
+            (Self::Bool(left), Value::Bool(right)) => Some(left.cmp(right)),
             (Self::Number(left), Value::Number(right)) => Some(left.cmp(right)),
             (Self::Text(left), Value::Text(right)) => {
-                let small = |letter: u8| letter.to_ascii_lowercase();
-                Some(left.bytes().map(small).cmp(right.bytes().map(small)))
+                let lowercase = |byte: u8| byte.to_ascii_lowercase();
+                Some(left.bytes().map(lowercase).cmp(right.bytes().map(lowercase)))
             }
             (Self::Date(left), Value::Date(right)) => Some(clock.compare_dates(*left, *right)),
             (Self::Span(left), Value::Span(right)) => Some(clock.compare_spans(*left, *right)),
             (
                 Self::Missing
-                | Self::YesNo(_)
+                | Self::Bool(_)
                 | Self::Number(_)
                 | Self::Text(_)
-                | Self::Texts(_)
+                | Self::List(_)
                 | Self::Date(_)
                 | Self::Span(_),
                 _,
@@ -93,27 +93,27 @@ impl Value<'_> {
     }
 
     /// True if a string contains `needle`, or a list has it as an item.
-    pub(super) fn contains(&self, part: &Value<'_>) -> bool {
-        self.has(part, |text, part| text.contains(part), |one, part| one == part)
+    pub(super) fn contains(&self, needle: &Value<'_>) -> bool {
+        self.matches_with(needle, |text, needle| text.contains(needle), |item, needle| item == needle)
     }
 
     /// True if a string, or any item of a list, starts with `prefix`.
-    pub(super) fn starts_with(&self, start: &Value<'_>) -> bool {
-        let begins = |text: &str, start: &str| text.starts_with(start);
-        self.has(start, begins, begins)
+    pub(super) fn starts_with(&self, prefix: &Value<'_>) -> bool {
+        let has_prefix = |text: &str, prefix: &str| text.starts_with(prefix);
+        self.matches_with(prefix, has_prefix, has_prefix)
     }
 
     /// Matches `needle` against a string with `on_text`, or against each list item with `on_item`. Both receive
     /// lower-case arguments.
-    fn has(&self, part: &Value<'_>, whole: impl Fn(&str, &str) -> bool, each: impl Fn(&str, &str) -> bool) -> bool {
-        let Value::Text(part) = part else {
+    fn matches_with(&self, needle: &Value<'_>, on_text: impl Fn(&str, &str) -> bool, on_item: impl Fn(&str, &str) -> bool) -> bool {
+        let Value::Text(needle) = needle else {
             return false;
         };
-        let part = part.to_ascii_lowercase();
+        let needle = needle.to_ascii_lowercase();
         match self {
-            Self::Text(text) => whole(&text.to_ascii_lowercase(), &part),
-            Self::Texts(texts) => texts.iter().any(|text| each(&text.to_ascii_lowercase(), &part)),
-            Self::Missing | Self::YesNo(_) | Self::Number(_) | Self::Date(_) | Self::Span(_) => false,
+            Self::Text(text) => on_text(&text.to_ascii_lowercase(), &needle),
+            Self::List(items) => items.iter().any(|text| on_item(&text.to_ascii_lowercase(), &needle)),
+            Self::Missing | Self::Bool(_) | Self::Number(_) | Self::Date(_) | Self::Span(_) => false,
         }
     }
 
@@ -121,12 +121,12 @@ impl Value<'_> {
     pub fn display(&self, clock: &ZonedClock<'_>) -> String {
         match self {
             Self::Missing => String::from("missing"),
-            Self::YesNo(is_so) => String::from(if *is_so { "yes" } else { "no" }),
+            Self::Bool(flag) => String::from(if *flag { "yes" } else { "no" }),
             Self::Number(number) => number.to_string(),
             Self::Text(text) => quoted(&truncate(text)),
-            Self::Texts(texts) => {
-                let texts: Vec<String> = texts.iter().map(|text| quoted(text)).collect();
-                truncate(&texts.join(", "))
+            Self::List(items) => {
+                let items: Vec<String> = items.iter().map(|text| quoted(text)).collect();
+                truncate(&items.join(", "))
             }
             Self::Date(date) => clock.format_date(*date),
             Self::Span(span) => clock.format_span(*span),
@@ -141,11 +141,11 @@ pub(super) fn quoted(text: &str) -> String {
 
 /// Truncates text for display on a single line.
 pub(super) fn truncate(text: &str) -> String {
-    let in_line = |letter: char| if letter.is_control() { ' ' } else { letter };
-    let letters = text.chars().take(limits::FORMULA_SHOWN);
-    let mut shown: String = letters.map(in_line).collect();
-    if text.chars().nth(limits::FORMULA_SHOWN).is_some() {
-        shown.push('…');
+    let sanitize = |c: char| if c.is_control() { ' ' } else { c };
+    let chars = text.chars().take(limits::FORMULA_EXCERPT_CHARS);
+    let mut truncated: String = chars.map(sanitize).collect();
+    if text.chars().nth(limits::FORMULA_EXCERPT_CHARS).is_some() {
+        truncated.push('…');
     }
-    shown
+    truncated
 }

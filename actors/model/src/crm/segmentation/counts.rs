@@ -26,8 +26,8 @@ pub struct ProfileCounts {
     /// All customers.
     pub customers: i64,
     /// Customers whose key fields are all populated, and confirmed where required.
-    #[serde(skip_serializing_if = "crate::encoding::is_default")]
-    pub effective: i64,
+    #[serde(rename = "effective", skip_serializing_if = "crate::encoding::is_default")]
+    pub complete: i64,
     /// Customers missing each key field. A customer may be missing several.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub missing: BTreeMap<String, i64>,
@@ -41,14 +41,14 @@ pub struct ProfileCounts {
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub segments: BTreeMap<String, i64>,
     /// Customers with at least one truthy computed value.
-    #[serde(skip_serializing_if = "crate::encoding::is_default")]
-    pub valued: i64,
+    #[serde(rename = "valued", skip_serializing_if = "crate::encoding::is_default")]
+    pub with_value: i64,
     /// Customers with an offer in their screen pop.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub with_offer: i64,
     /// Calls in which the offer was accepted, by segment.
-    #[serde(skip_serializing_if = "crate::encoding::is_default")]
-    pub taken: BTreeMap<String, i64>,
+    #[serde(rename = "taken", skip_serializing_if = "crate::encoding::is_default")]
+    pub accepted: BTreeMap<String, i64>,
     /// Calls in which the offer was declined, by segment.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub declined: BTreeMap<String, i64>,
@@ -56,64 +56,64 @@ pub struct ProfileCounts {
 
 impl ProfileCounts {
     pub fn for_customer(customer: &Customer) -> Self {
-        let standing = &customer.standing;
-        let one = |name: &String| (name.clone(), 1);
+        let derived = &customer.derived;
+        let count_once = |name: &String| (name.clone(), 1);
         Self {
             customers: 1,
-            effective: i64::from(standing.is_complete()),
-            missing: standing.missing.iter().map(one).collect(),
-            unconfirmed: standing.unconfirmed.iter().map(one).collect(),
-            in_segments: i64::from(!standing.segments.is_empty()),
-            segments: standing.segments.iter().map(one).collect(),
-            valued: i64::from(standing.values.values().any(|worth| worth.is_truthy())),
-            with_offer: i64::from(standing.strategy.is_some()),
+            complete: i64::from(derived.is_complete()),
+            missing: derived.missing.iter().map(count_once).collect(),
+            unconfirmed: derived.unconfirmed.iter().map(count_once).collect(),
+            in_segments: i64::from(!derived.segments.is_empty()),
+            segments: derived.segments.iter().map(count_once).collect(),
+            with_value: i64::from(derived.values.values().any(|computed| computed.is_truthy())),
+            with_offer: i64::from(derived.offer_segment.is_some()),
             ..Self::default()
         }
     }
 
     pub fn for_offer_result(segment: &str, result: OfferResult) -> Self {
-        let one = BTreeMap::from([(segment.to_owned(), 1)]);
+        let map = BTreeMap::from([(segment.to_owned(), 1)]);
         match result {
-            OfferResult::Taken => Self { taken: one, ..Self::default() },
-            OfferResult::Declined => Self { declined: one, ..Self::default() },
+            OfferResult::Accepted => Self { accepted: map, ..Self::default() },
+            OfferResult::Declined => Self { declined: map, ..Self::default() },
         }
     }
 
     /// Adds `other` multiplied by `factor`; -1 subtracts it.
-    pub fn add(&mut self, other: &Self, times: i64) {
+    pub fn add(&mut self, other: &Self, factor: i64) {
         let Self {
             customers,
-            effective,
+            complete,
             missing,
             unconfirmed,
             in_segments,
             segments,
-            valued,
+            with_value,
             with_offer,
-            taken,
+            accepted,
             declined,
         } = other;
-        let numbers = [
+        let totals = [
             (&mut self.customers, customers),
-            (&mut self.effective, effective),
+            (&mut self.complete, complete),
             (&mut self.in_segments, in_segments),
-            (&mut self.valued, valued),
+            (&mut self.with_value, with_value),
             (&mut self.with_offer, with_offer),
         ];
-        for (sum, part) in numbers {
-            *sum = sum.saturating_add(part.saturating_mul(times));
+        for (sum, part) in totals {
+            *sum = sum.saturating_add(part.saturating_mul(factor));
         }
         let by_name = [
             (&mut self.missing, missing),
             (&mut self.unconfirmed, unconfirmed),
             (&mut self.segments, segments),
-            (&mut self.taken, taken),
+            (&mut self.accepted, accepted),
             (&mut self.declined, declined),
         ];
         for (sums, parts) in by_name {
             for (name, part) in parts {
                 let sum = sums.entry(name.clone()).or_default();
-                *sum = sum.saturating_add(part.saturating_mul(times));
+                *sum = sum.saturating_add(part.saturating_mul(factor));
             }
             sums.retain(|_, sum| *sum != 0);
         }
@@ -126,13 +126,13 @@ pub fn counts_key(tenant: &TenantId, client: Option<&ClientName>) -> Vec<u8> {
 }
 
 pub fn client_counts(rows: &(impl RowsRead + ?Sized), tenant: &TenantId, client: &ClientName) -> ProfileCounts {
-    let row = rows.get(Table::Standing, &counts_key(tenant, Some(client)));
+    let row = rows.get(Table::Segmentation, &counts_key(tenant, Some(client)));
     row.and_then(|row| decode_row(&row)).unwrap_or_default()
 }
 
 pub fn total_counts(rows: &(impl RowsRead + ?Sized), tenant: &TenantId) -> ProfileCounts {
     let mut sum = ProfileCounts::default();
-    let all = scan_all(rows, Table::Standing, counts_key(tenant, None), None);
+    let all = scan_all(rows, Table::Segmentation, counts_key(tenant, None), None);
     for counts in all.filter_map(|(_, row)| decode_row(&row)) {
         sum.add(&counts, 1);
     }
@@ -144,15 +144,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_added_and_taken_away_leaves_nothing() {
-        let mut one = ProfileCounts::for_offer_result("best", OfferResult::Taken);
-        one.add(&ProfileCounts::for_offer_result("best", OfferResult::Declined), 2);
-        one.customers = 1;
-        one.missing.insert("region".to_owned(), 1);
+    fn subtracting_added_counts_restores_zero() {
+        let mut counts = ProfileCounts::for_offer_result("best", OfferResult::Accepted);
+        counts.add(&ProfileCounts::for_offer_result("best", OfferResult::Declined), 2);
+        counts.customers = 1;
+        counts.missing.insert("region".to_owned(), 1);
         let mut sum = ProfileCounts::default();
-        sum.add(&one, 3);
+        sum.add(&counts, 3);
         assert_eq!((sum.customers, sum.declined["best"]), (3, 6));
-        sum.add(&one, -3);
+        sum.add(&counts, -3);
         assert_eq!(sum, ProfileCounts::default());
     }
 }

@@ -26,7 +26,7 @@ pub use self::names::{BaseSchema, SEGMENTS};
 pub(in crate::crm) use self::names::{add_derived_names, derived_value};
 pub use self::sorting::{
     SegmentationBatch, SegmentationRound, SegmentationRow, SegmentationStep, SegmentedCustomer, ThresholdScan,
-    applied_index, customers_in, read_segmentation, segment_key, segmentation_key,
+    applied_index, customers_in_segment, read_segmentation, segment_key, segmentation_key,
 };
 use self::spread::ValueDistributions;
 pub use self::spread::{Threshold, Thresholds};
@@ -58,8 +58,8 @@ pub struct DerivedProfile {
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub tier: Option<String>,
     /// The segment whose offer is shown in the screen pop.
-    #[serde(skip_serializing_if = "crate::encoding::is_default")]
-    pub strategy: Option<String>,
+    #[serde(rename = "strategy", skip_serializing_if = "crate::encoding::is_default")]
+    pub offer_segment: Option<String>,
 }
 
 impl DerivedProfile {
@@ -77,18 +77,19 @@ pub enum DerivedValue {
     Text(String),
     /// Days since 1970-01-01.
     Day(i32),
-    Yes(bool),
+    #[serde(rename = "Yes")]
+    Bool(bool),
 }
 
 impl DerivedValue {
     /// Converts a formula's result; `None` if it is missing or of a type that is not stored.
-    fn of(value: &Value<'_>, clock: &ZonedClock<'_>) -> Option<Self> {
+    fn from_value(value: &Value<'_>, clock: &ZonedClock<'_>) -> Option<Self> {
         Some(match value {
             Value::Number(number) => Self::Number(*number),
-            Value::Text(text) => Self::Text(text.chars().take(limits::WORTH_LETTERS).collect()),
+            Value::Text(text) => Self::Text(text.chars().take(limits::DERIVED_VALUE_CHARS).collect()),
             Value::Date(date) => Self::Day(clock.day(*date)),
-            Value::YesNo(is_so) => Self::Yes(*is_so),
-            Value::Missing | Value::Texts(_) | Value::Span(_) => return None,
+            Value::Bool(flag) => Self::Bool(*flag),
+            Value::Missing | Value::List(_) | Value::Span(_) => return None,
         })
     }
 
@@ -98,7 +99,7 @@ impl DerivedValue {
             Self::Number(number) => Value::Number(*number),
             Self::Text(text) => Value::Text(text.as_str().into()),
             Self::Day(day) => Value::Date(Date::Day(*day)),
-            Self::Yes(is_so) => Value::YesNo(*is_so),
+            Self::Bool(flag) => Value::Bool(*flag),
         }
     }
 
@@ -106,7 +107,7 @@ impl DerivedValue {
     pub fn is_truthy(&self) -> bool {
         match self {
             Self::Number(number) => *number != Number::default(),
-            Self::Yes(is_so) => *is_so,
+            Self::Bool(flag) => *flag,
             Self::Text(_) | Self::Day(_) => true,
         }
     }
@@ -115,7 +116,7 @@ impl DerivedValue {
         match self {
             Self::Text(text) => text.clone(),
             // A calendar day does not depend on the time zone.
-            Self::Number(_) | Self::Day(_) | Self::Yes(_) => self.value().display(&ZonedClock::utc(TimeMs(0))),
+            Self::Number(_) | Self::Day(_) | Self::Bool(_) => self.value().display(&ZonedClock::utc(TimeMs(0))),
         }
     }
 }
@@ -124,7 +125,8 @@ named_enum! {
     /// A customer's response to an offer.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
     pub enum OfferResult {
-        Taken = "taken",
+        #[serde(rename = "Taken")]
+        Accepted = "taken",
         Declined = "declined",
     }
 }
@@ -142,8 +144,8 @@ pub struct LastOffer {
 impl Customer {
     /// The manually set tier, or else the one derived from the segments.
     pub fn tier(&self) -> Option<&str> {
-        let written = self.profile.tier.as_deref();
-        written.or(self.standing.tier.as_deref())
+        let manual = self.profile.tier.as_deref();
+        manual.or(self.derived.tier.as_deref())
     }
 }
 
@@ -151,43 +153,43 @@ impl Customer {
 pub struct SegmentationRules<'s> {
     site: &'s Site,
     values: Vec<&'s ValueSpec>,
-    needs: RequiredFacts,
+    required: RequiredFacts,
     /// The minimum value for each percentile segment, by segment name.
-    least: BTreeMap<&'s str, Number>,
+    cutoffs: BTreeMap<&'s str, Number>,
 }
 
 impl<'s> SegmentationRules<'s> {
     /// A site's rules, with the thresholds from the last full scan.
     pub fn new(site: &'s Site, thresholds: &Thresholds) -> Self {
-        let (values, segments) = (site.computed_values(), &site.standing.segments);
-        let rules = segments.iter().filter_map(|one| one.when.as_ref());
-        let formulas = values.iter().map(|one| &one.formula);
-        let needs = RequiredFacts::for_formulas(site, formulas.chain(rules));
-        let least = segments.iter().filter_map(|one| {
-            let known = thresholds.get(&one.name)?;
+        let (values, segments) = (site.computed_values(), &site.segmentation.segments);
+        let rules = segments.iter().filter_map(|segment| segment.when.as_ref());
+        let formulas = values.iter().map(|value| &value.formula);
+        let required = RequiredFacts::for_formulas(site, formulas.chain(rules));
+        let cutoffs = segments.iter().filter_map(|segment| {
+            let threshold = thresholds.get(&segment.name)?;
             // The value's formula may have changed since the threshold was computed.
-            let same = values.iter().find(|value| value.name == one.by)?;
-            (known.formula == same.formula.text()).then_some((one.name.as_str(), known.least))
+            let value_spec = values.iter().find(|value| value.name == segment.by)?;
+            (threshold.formula == value_spec.formula.text()).then_some((segment.name.as_str(), threshold.min))
         });
-        Self { site, needs, least: least.collect(), values }
+        Self { site, required, cutoffs: cutoffs.collect(), values }
     }
 
     /// Skips loading records, contacts, cases and tasks, which a new customer cannot have yet.
     #[must_use]
     pub fn for_new_customers(self) -> Self {
-        let needs = RequiredFacts { links: self.needs.links, ..RequiredFacts::default() };
-        Self { needs, ..self }
+        let required = RequiredFacts { links: self.required.links, ..RequiredFacts::default() };
+        Self { required, ..self }
     }
 
     /// Also loads the facts that `formula` requires.
     #[must_use]
     pub fn with_formula(mut self, formula: &Formula) -> Self {
         let RequiredFacts { kinds, contacts, cases, tasks, links } = RequiredFacts::for_formulas(self.site, [formula]);
-        self.needs.kinds.extend(kinds);
-        self.needs.contacts |= contacts;
-        self.needs.cases |= cases;
-        self.needs.tasks |= tasks;
-        self.needs.links |= links;
+        self.required.kinds.extend(kinds);
+        self.required.contacts |= contacts;
+        self.required.cases |= cases;
+        self.required.tasks |= tasks;
+        self.required.links |= links;
         self
     }
 
@@ -197,29 +199,29 @@ impl<'s> SegmentationRules<'s> {
 
     /// True if any segment is limited to a top percentile.
     pub fn has_percentile_segments(&self) -> bool {
-        let mut segments = self.site.standing.segments.iter();
-        segments.any(|one| one.top_percent.is_some())
+        let mut segments = self.site.segmentation.segments.iter();
+        segments.any(|segment| segment.top_percent.is_some())
     }
 
     /// Loads a customer's facts, and recomputes the values and segments from scratch.
     pub fn facts(&self, rows: &(impl RowsRead + ?Sized), mut customer: Customer, now: TimeMs) -> CustomerFacts<'s> {
         let fields = &self.site.records.customer_fields;
-        customer.standing = DerivedProfile {
+        customer.derived = DerivedProfile {
             missing: names_of(customer.profile.missing_fields(fields)),
             unconfirmed: names_of(customer.unconfirmed_fields(fields, now)),
             ..DerivedProfile::default()
         };
         let clock = self.site.clock(now);
-        let mut facts = CustomerFacts::load(rows, self.site, customer, &self.needs);
+        let mut facts = CustomerFacts::load(rows, self.site, customer, &self.required);
         let mut values = BTreeMap::new();
         for spec in &self.values {
-            let worth = DerivedValue::of(&spec.formula.eval(&facts, &clock), &clock);
-            values.extend(worth.map(|worth| (spec.name.clone(), worth)));
+            let computed = DerivedValue::from_value(&spec.formula.eval(&facts, &clock), &clock);
+            values.extend(computed.map(|computed| (spec.name.clone(), computed)));
         }
-        facts.customer.standing.values = values;
-        for spec in &self.site.standing.segments {
-            if meets(spec, &facts, &clock) && self.is_best(spec, &facts) {
-                let segments = &mut facts.customer.standing.segments;
+        facts.customer.derived.values = values;
+        for spec in &self.site.segmentation.segments {
+            if meets_condition(spec, &facts, &clock) && self.meets_threshold(spec, &facts) {
+                let segments = &mut facts.customer.derived.segments;
                 segments.insert(spec.name.clone());
             }
         }
@@ -227,76 +229,76 @@ impl<'s> SegmentationRules<'s> {
     }
 
     pub fn derive_profile(&self, rows: &(impl RowsRead + ?Sized), customer: Customer, now: TimeMs) -> DerivedProfile {
-        self.segmented(rows, customer, now).standing
+        self.segmented(rows, customer, now).derived
     }
 
     /// Returns the customer with a recomputed derived profile.
     pub fn segmented(&self, rows: &(impl RowsRead + ?Sized), customer: Customer, now: TimeMs) -> Customer {
         let mut customer = self.facts(rows, customer, now).customer;
-        let standing = &mut customer.standing;
-        let own = self.site.standing.segments.iter();
-        let own: Vec<&SegmentSpec> = own.filter(|one| standing.segments.contains(&one.name)).collect();
-        standing.tier = own.iter().find_map(|one| one.tier.clone());
-        let offer = own.iter().find(|one| !one.offer.is_empty());
-        standing.strategy = offer.map(|one| one.name.clone());
+        let derived = &mut customer.derived;
+        let segments = self.site.segmentation.segments.iter();
+        let segments: Vec<&SegmentSpec> = segments.filter(|segment| derived.segments.contains(&segment.name)).collect();
+        derived.tier = segments.iter().find_map(|segment| segment.tier.clone());
+        let offer = segments.iter().find(|segment| !segment.offer.is_empty());
+        derived.offer_segment = offer.map(|segment| segment.name.clone());
         customer
     }
 
     /// True unless this is a percentile segment and the customer is below its threshold.
-    fn is_best(&self, spec: &SegmentSpec, facts: &CustomerFacts<'_>) -> bool {
+    fn meets_threshold(&self, spec: &SegmentSpec, facts: &CustomerFacts<'_>) -> bool {
         if spec.top_percent.is_none() {
             return true;
         }
-        let least = self.least.get(spec.name.as_str());
-        number_of(facts, &spec.by).zip(least.copied()).is_some_and(|(own, least)| own >= least)
+        let min = self.cutoffs.get(spec.name.as_str());
+        numeric_value(facts, &spec.by).zip(min.copied()).is_some_and(|(value, min)| value >= min)
     }
 
     /// Adds a customer's value to the distribution of each percentile segment whose condition the customer meets.
-    fn weigh(
+    fn sample(
         &self,
         rows: &(impl RowsRead + ?Sized),
         customer: Customer,
         now: TimeMs,
-        spreads: &mut ValueDistributions,
+        distributions: &mut ValueDistributions,
     ) {
         let facts = self.facts(rows, customer, now);
         let clock = self.site.clock(now);
-        let segments = self.site.standing.segments.iter();
-        for spec in segments.filter(|one| one.top_percent.is_some()) {
-            if meets(spec, &facts, &clock) {
-                spreads.add(&spec.name, number_of(&facts, &spec.by));
+        let segments = self.site.segmentation.segments.iter();
+        for spec in segments.filter(|segment| segment.top_percent.is_some()) {
+            if meets_condition(spec, &facts, &clock) {
+                distributions.add(&spec.name, numeric_value(&facts, &spec.by));
             }
         }
     }
 
     /// Computes thresholds from the distributions. A threshold from `before` that is still close enough is kept, so
     /// that customers do not flap between segments from day to day.
-    fn thresholds(&self, spreads: &ValueDistributions, before: &Thresholds) -> Thresholds {
-        let segments = self.site.standing.segments.iter();
-        let all = segments.filter_map(|one| {
-            let percent = one.top_percent?;
-            let value = self.values.iter().find(|value| value.name == one.by)?;
+    fn thresholds(&self, distributions: &ValueDistributions, before: &Thresholds) -> Thresholds {
+        let segments = self.site.segmentation.segments.iter();
+        let thresholds = segments.filter_map(|segment| {
+            let percent = segment.top_percent?;
+            let value = self.values.iter().find(|value| value.name == segment.by)?;
             let formula = value.formula.text().to_owned();
-            let before = before.get(&one.name);
+            let before = before.get(&segment.name);
             let before = before.filter(|before| before.formula == formula);
-            let least = spreads.cutoff(&one.name, percent, before.map(|before| before.least))?;
-            Some((one.name.clone(), Threshold { formula, least }))
+            let cutoff = distributions.cutoff(&segment.name, percent, before.map(|before| before.min))?;
+            Some((segment.name.clone(), Threshold { formula, min: cutoff }))
         });
-        all.collect()
+        thresholds.collect()
     }
 }
 
 /// True if a customer meets a segment's condition.
-fn meets(spec: &SegmentSpec, facts: &CustomerFacts<'_>, clock: &ZonedClock<'_>) -> bool {
-    let when = spec.when.as_ref();
-    when.is_none_or(|when| when.matches(facts, clock))
+fn meets_condition(spec: &SegmentSpec, facts: &CustomerFacts<'_>, clock: &ZonedClock<'_>) -> bool {
+    let condition = spec.when.as_ref();
+    condition.is_none_or(|condition| condition.matches(facts, clock))
 }
 
 /// A customer's computed value, if it is numeric.
-fn number_of(facts: &CustomerFacts<'_>, name: &str) -> Option<Number> {
-    match facts.customer.standing.values.get(name)? {
+fn numeric_value(facts: &CustomerFacts<'_>, name: &str) -> Option<Number> {
+    match facts.customer.derived.values.get(name)? {
         DerivedValue::Number(number) => Some(*number),
-        DerivedValue::Text(_) | DerivedValue::Day(_) | DerivedValue::Yes(_) => None,
+        DerivedValue::Text(_) | DerivedValue::Day(_) | DerivedValue::Bool(_) => None,
     }
 }
 

@@ -14,26 +14,26 @@ use crate::site::Site;
 /// The formula name of a customer's segments.
 pub const SEGMENTS: &str = "segments";
 
-pub(in crate::crm) fn add_derived_names(site: &Site, all: &mut BTreeMap<String, Type>) {
+pub(in crate::crm) fn add_derived_names(site: &Site, types: &mut BTreeMap<String, Type>) {
     for value in site.computed_values() {
-        let name = all.entry(value.name.clone());
-        name.or_insert_with(|| value.form.formula_type());
+        let entry = types.entry(value.name.clone());
+        entry.or_insert_with(|| value.form.formula_type());
     }
-    all.entry(SEGMENTS.to_owned()).or_insert(Type::Texts);
+    types.entry(SEGMENTS.to_owned()).or_insert(Type::List);
 }
 
 /// True if `name` refers to derived data.
-fn is_worked_out(site: &Site, name: &str) -> bool {
+fn is_derived(site: &Site, name: &str) -> bool {
     let is_declared = find_spec(&site.records.customer_fields, name).is_some();
     !is_declared && (name == SEGMENTS || site.has_computed_value(name))
 }
 
 /// A customer's derived value; `None` if `name` does not refer to one.
 pub(in crate::crm) fn derived_value<'c>(site: &Site, customer: &'c Customer, name: &str) -> Option<Value<'c>> {
-    let standing = &customer.standing;
-    let value = match standing.values.get(name) {
-        Some(worth) => worth.value(),
-        None if name == SEGMENTS => Value::Texts(Cow::Borrowed(&standing.segments)),
+    let derived = &customer.derived;
+    let value = match derived.values.get(name) {
+        Some(computed) => computed.value(),
+        None if name == SEGMENTS => Value::List(Cow::Borrowed(&derived.segments)),
         // Do not fall through to a string that an import may have left under this name.
         None if site.has_computed_value(name) => Value::Missing,
         None => return None,
@@ -47,11 +47,11 @@ pub struct BaseSchema<'s>(pub &'s Site);
 
 impl FormulaSchema for BaseSchema<'_> {
     fn fields(&self, kind: Option<&str>) -> Option<BTreeMap<String, Type>> {
-        let mut all = FormulaSchema::fields(self.0, kind)?;
+        let mut types = FormulaSchema::fields(self.0, kind)?;
         if kind.is_none() {
-            all.retain(|name, _| !is_worked_out(self.0, name));
+            types.retain(|name, _| !is_derived(self.0, name));
         }
-        Some(all)
+        Some(types)
     }
 
     fn kinds(&self) -> Vec<String> {

@@ -5,7 +5,7 @@
 //!
 //! A customer may change after the node has read it. `apply` has then re-segmented that customer itself, and the batch
 //! must not overwrite the result. To detect this, each customer row carries the log index of its last change
-//! ([`Customer::touched`]), and each batch the index that its node had read up to.
+//! ([`Customer::modified_index`]), and each batch the index that its node had read up to.
 
 use serde::{Deserialize, Serialize};
 
@@ -24,7 +24,7 @@ use crate::site::Site;
 use crate::time::TimeMs;
 
 /// The key tag of the progress row, after the tenant.
-const SORTING: u8 = b's';
+const PROGRESS_TAG: u8 = b's';
 
 /// Identifies a pass over all customers by its rules and day.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -43,28 +43,28 @@ impl SegmentationRound {
     /// The round that a site needs at this time. `imported_at` is the end of the last import: the imported customers
     /// are already segmented, but the percentile thresholds may have moved for the others.
     pub fn for_site(site: &Site, now: TimeMs, imported_at: Option<TimeMs>) -> Self {
-        let (records, standing) = (&site.records, &site.standing);
-        let mut segments = standing.segments.iter();
-        let has_best = segments.any(|one| one.top_percent.is_some());
+        let (records, segmentation) = (&site.records, &site.segmentation);
+        let mut segments = segmentation.segments.iter();
+        let has_percentiles = segments.any(|segment| segment.top_percent.is_some());
         // Campaigns do not affect segmentation, so they are left out of the hash.
         let rules = encode(&(
             (&records.customer_fields, &records.kinds, &records.cases),
-            &standing.values,
-            &standing.segments,
+            &segmentation.values,
+            &segmentation.segments,
             &site.timezone,
         ));
         Self {
             rules: hash_u64(&rules),
             day: site.clock(now).day(Date::Time(now)),
-            imported_at: imported_at.filter(|_| has_best),
+            imported_at: imported_at.filter(|_| has_percentiles),
         }
     }
 
     /// True if completing this round also satisfies `required`. Re-importing a file resets its import row, so
     /// `required` may refer to an older import.
-    pub fn covers(&self, wanted: &Self) -> bool {
-        let is_same = self.rules == wanted.rules && self.day == wanted.day;
-        is_same && self.imported_at >= wanted.imported_at
+    pub fn covers(&self, required: &Self) -> bool {
+        let is_same = self.rules == required.rules && self.day == required.day;
+        is_same && self.imported_at >= required.imported_at
     }
 }
 
@@ -77,12 +77,14 @@ pub struct SegmentationRow {
     pub index: u64,
     /// The last customer scanned; `None` before the first.
     pub after: Option<CustomerId>,
-    pub looked: u64,
+    #[serde(rename = "looked")]
+    pub scanned: u64,
     /// Customers whose derived profile changed.
     pub changed: u64,
     /// The thresholds of the percentile segments.
     pub thresholds: Thresholds,
-    pub began_at: TimeMs,
+    #[serde(rename = "began_at")]
+    pub started_at: TimeMs,
     /// When the last batch was committed.
     pub updated_at: TimeMs,
     /// When the scan completed.
@@ -94,7 +96,8 @@ pub struct SegmentationRow {
 #[serde(rename = "Sorted")]
 pub struct SegmentedCustomer {
     pub customer: CustomerId,
-    pub standing: DerivedProfile,
+    #[serde(rename = "standing")]
+    pub derived: DerivedProfile,
 }
 
 /// The results for a range of customers in a round.
@@ -106,22 +109,24 @@ pub struct SegmentationBatch {
     /// The last customer in the batch.
     pub until: Option<CustomerId>,
     /// The log index that the node had applied when it read these customers.
-    pub seen: u64,
-    pub looked: u64,
-    /// Customers whose derived profile has changed or is not counted yet, at most [`limits::SORTED_AT_ONCE`].
+    #[serde(rename = "seen")]
+    pub read_index: u64,
+    #[serde(rename = "looked")]
+    pub scanned: u64,
+    /// Customers whose derived profile has changed or is not counted yet, at most [`limits::SEGMENTATION_BATCH`].
     pub changes: Vec<SegmentedCustomer>,
     /// It completes the round.
     pub is_last: bool,
     /// The log index at which the round began. Only the node that computes the batch needs it.
     #[serde(skip)]
-    since: u64,
+    round_index: u64,
 }
 
 /// A partial decode of a customer row, enough to decide whether to decode the rest.
 #[derive(Deserialize)]
-struct LastTouched {
-    #[serde(default)]
-    touched: u64,
+struct CustomerModifiedIndex {
+    #[serde(rename = "touched", default)]
+    modified_index: u64,
 }
 
 /// A re-segmentation step, proposed by the leader.
@@ -134,7 +139,8 @@ pub enum SegmentationStep {
         /// The thresholds of the percentile segments.
         thresholds: Thresholds,
     },
-    Portion(SegmentationBatch),
+    #[serde(rename = "Portion")]
+    Batch(SegmentationBatch),
 }
 
 impl SegmentationBatch {
@@ -143,11 +149,11 @@ impl SegmentationBatch {
         Self {
             after: row.after.clone(),
             until: row.after.clone(),
-            seen: applied.max(row.index),
-            looked: 0,
+            read_index: applied.max(row.index),
+            scanned: 0,
             changes: Vec::new(),
             is_last: false,
-            since: row.index,
+            round_index: row.index,
         }
     }
 
@@ -157,11 +163,11 @@ impl SegmentationBatch {
         Self {
             after: self.until.clone(),
             until: self.until.clone(),
-            seen: applied.max(self.seen),
-            looked: 0,
+            read_index: applied.max(self.read_index),
+            scanned: 0,
             changes: Vec::new(),
             is_last: false,
-            since: self.since,
+            round_index: self.round_index,
         }
     }
 
@@ -173,32 +179,32 @@ impl SegmentationBatch {
         rows: &(impl RowsRead + ?Sized),
         rules: &SegmentationRules<'_>,
         now: TimeMs,
-        most: usize,
+        max: usize,
     ) -> bool {
-        let page = customers_behind(rows, &rules.site().tenant, self.until.as_ref(), most);
-        let is_end = page.len() < most;
+        let page = customers_after(rows, &rules.site().tenant, self.until.as_ref(), max);
+        let is_end = page.len() < max;
         for (id, row) in page {
-            if self.changes.len() >= limits::SORTED_AT_ONCE {
+            if self.changes.len() >= limits::SEGMENTATION_BATCH {
                 return true;
             }
-            self.looked += 1;
+            self.scanned += 1;
             self.until = Some(id.clone());
-            let last = decode_row::<LastTouched>(&row);
-            if last.is_some_and(|last| last.touched > self.since) {
+            let partial = decode_row::<CustomerModifiedIndex>(&row);
+            if partial.is_some_and(|partial| partial.modified_index > self.round_index) {
                 continue;
             }
             let Some(mut customer) = decode_row::<Customer>(&row) else {
                 continue;
             };
-            let before = std::mem::take(&mut customer.standing);
-            let is_counted = customer.touched > 0;
-            let standing = rules.derive_profile(rows, customer, now);
-            if standing != before || !is_counted {
-                self.changes.push(SegmentedCustomer { customer: id, standing });
+            let before = std::mem::take(&mut customer.derived);
+            let is_counted = customer.modified_index > 0;
+            let derived = rules.derive_profile(rows, customer, now);
+            if derived != before || !is_counted {
+                self.changes.push(SegmentedCustomer { customer: id, derived });
             }
         }
         self.is_last = is_end;
-        is_end || self.changes.len() >= limits::SORTED_AT_ONCE
+        is_end || self.changes.len() >= limits::SEGMENTATION_BATCH
     }
 }
 
@@ -206,7 +212,7 @@ impl SegmentationBatch {
 #[derive(Clone, Debug, Default)]
 pub struct ThresholdScan {
     after: Option<CustomerId>,
-    spreads: ValueDistributions,
+    distributions: ValueDistributions,
 }
 
 impl ThresholdScan {
@@ -216,14 +222,14 @@ impl ThresholdScan {
         rows: &(impl RowsRead + ?Sized),
         rules: &SegmentationRules<'_>,
         now: TimeMs,
-        most: usize,
+        max: usize,
     ) -> bool {
-        let page = customers_behind(rows, &rules.site().tenant, self.after.as_ref(), most);
-        let is_end = page.len() < most;
+        let page = customers_after(rows, &rules.site().tenant, self.after.as_ref(), max);
+        let is_end = page.len() < max;
         for (id, row) in page {
             self.after = Some(id);
             if let Some(customer) = decode_row(&row) {
-                rules.weigh(rows, customer, now, &mut self.spreads);
+                rules.sample(rows, customer, now, &mut self.distributions);
             }
         }
         is_end
@@ -231,20 +237,20 @@ impl ThresholdScan {
 
     /// The resulting thresholds. Those in `before` that are still close enough are kept.
     pub fn thresholds(&self, rules: &SegmentationRules<'_>, before: &Thresholds) -> Thresholds {
-        rules.thresholds(&self.spreads, before)
+        rules.thresholds(&self.distributions, before)
     }
 }
 
 /// A page of customer ids with their encoded rows.
-fn customers_behind(
+fn customers_after(
     rows: &(impl RowsRead + ?Sized),
     tenant: &TenantId,
     after: Option<&CustomerId>,
-    most: usize,
+    max: usize,
 ) -> Vec<(CustomerId, Vec<u8>)> {
     let prefix = keys::customers(tenant);
     let after = after.map(|id| keys::customer(tenant, id));
-    let page = rows.scan(Table::Customer, &prefix, after.as_deref(), most);
+    let page = rows.scan(Table::Customer, &prefix, after.as_deref(), max);
     let ids = page.into_iter().filter_map(|(key, row)| {
         let id = keys::id_after(&key, prefix.len())?;
         Some((id, row))
@@ -253,12 +259,12 @@ fn customers_behind(
 }
 
 pub fn segmentation_key(tenant: &TenantId) -> Vec<u8> {
-    tagged_key(tenant, SORTING, "")
+    tagged_key(tenant, PROGRESS_TAG, "")
 }
 
 /// The progress of the latest round; `None` before the first.
 pub fn read_segmentation(rows: &(impl RowsRead + ?Sized), tenant: &TenantId) -> Option<SegmentationRow> {
-    decode_row(&rows.get(Table::Standing, &segmentation_key(tenant))?)
+    decode_row(&rows.get(Table::Segmentation, &segmentation_key(tenant))?)
 }
 
 /// The log index up to which rows have been written. Any entries applied since have changed no customer.
@@ -269,25 +275,25 @@ pub fn applied_index(rows: &(impl RowsRead + ?Sized)) -> u64 {
 }
 
 /// Prefix of a segment's index rows.
-fn segment_members(tenant: &TenantId, segment: &str) -> Vec<u8> {
+fn segment_prefix(tenant: &TenantId, segment: &str) -> Vec<u8> {
     terminated(&[tenant.as_str(), segment])
 }
 
 pub fn segment_key(tenant: &TenantId, segment: &str, id: &CustomerId) -> Vec<u8> {
-    append(segment_members(tenant, segment), id.as_str())
+    append(segment_prefix(tenant, segment), id.as_str())
 }
 
 /// Up to `max` customers of a segment in id order, starting after the id `after`.
-pub fn customers_in(
+pub fn customers_in_segment(
     rows: &(impl RowsRead + ?Sized),
     tenant: &TenantId,
     segment: &str,
     after: Option<&CustomerId>,
-    most: usize,
+    max: usize,
 ) -> Vec<Customer> {
-    let prefix = segment_members(tenant, segment);
+    let prefix = segment_prefix(tenant, segment);
     let after = after.map(|id| segment_key(tenant, segment, id));
-    let page = rows.scan(Table::CustomerBySegment, &prefix, after.as_deref(), most);
+    let page = rows.scan(Table::CustomerBySegment, &prefix, after.as_deref(), max);
     let ids = page.iter().filter_map(|(key, _)| keys::id_after(key, prefix.len()));
     ids.filter_map(|id| read_customer(rows, tenant, &id)).collect()
 }

@@ -4,7 +4,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use super::{By, IsOpen, IvrAction, MenuVisit, Present, ScriptRun};
+use super::{Trigger, IsOpen, IvrAction, IvrSession, Position, ScriptRun};
 use crate::call::data::Variables;
 use crate::site::{BotStep, FlowStep, Script, Site};
 
@@ -60,10 +60,10 @@ pub enum BotFailure {
 
 impl BotStatus {
     pub fn as_str(&self) -> &'static str {
-        self.texts().0
+        self.name_and_description().0
     }
 
-    fn texts(&self) -> (&'static str, &'static str) {
+    fn name_and_description(&self) -> (&'static str, &'static str) {
         match self {
             Self::Connecting => ("connecting", "had not responded yet"),
             Self::Active => ("active", "took the call"),
@@ -85,7 +85,7 @@ impl BotStatus {
 /// A phrase that follows the bot's name, such as "timed out".
 impl fmt::Display for BotStatus {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        out.write_str(self.texts().1)?;
+        out.write_str(self.name_and_description().1)?;
         if let Self::Handover(to) = self {
             write!(out, " {to}")?;
         }
@@ -93,19 +93,19 @@ impl fmt::Display for BotStatus {
     }
 }
 
-impl MenuVisit {
+impl IvrSession {
     /// Whether the caller entered DTMF or talked to a working bot.
     pub fn has_input(&self) -> bool {
-        let worked = |session: &BotSession| !matches!(session.status, BotStatus::Connecting | BotStatus::Failed(_));
-        !self.keys.is_empty() || self.bots.iter().any(worked)
+        let is_successful = |session: &BotSession| !matches!(session.status, BotStatus::Connecting | BotStatus::Failed(_));
+        !self.inputs.is_empty() || self.bots.iter().any(is_successful)
     }
 }
 
 impl ScriptRun {
     pub fn bot_step<'s>(&self, site: &'s Site) -> Option<&'s BotStep> {
-        match self.present(site)? {
-            Present::Step(FlowStep::Bot(step)) => Some(step),
-            Present::Step(_) | Present::Menu(_) => None,
+        match self.position(site)? {
+            Position::Step(FlowStep::Bot(step)) => Some(step),
+            Position::Step(_) | Position::Menu(_) => None,
         }
     }
 
@@ -124,7 +124,7 @@ impl ScriptRun {
         let mut chosen = None;
         if let BotStatus::Handover(to) = &status {
             let mut allowed = step.into_iter().flat_map(|step| step.handover.iter().chain([&step.otherwise]));
-            chosen = allowed.find(|way| way.to_string() == *to);
+            chosen = allowed.find(|target| target.to_string() == *to);
             if chosen.is_none() {
                 status = BotStatus::Failed(BotFailure::InvalidHandover);
             }
@@ -132,9 +132,9 @@ impl ScriptRun {
         let next = match (&status, step) {
             (BotStatus::Connecting | BotStatus::Active, _) => None,
             (_, None) => Some(self.restart(site, is_open).next),
-            (BotStatus::Completed, Some(_)) => Some(self.pass(site, is_open)),
+            (BotStatus::Completed, Some(_)) => Some(self.advance(site, is_open)),
             (BotStatus::Handover(_) | BotStatus::Failed(_), Some(step)) => {
-                Some(self.lead(chosen.unwrap_or(&step.otherwise), By::Rule, site, is_open))
+                Some(self.go_to(chosen.unwrap_or(&step.otherwise), Trigger::Automatic, site, is_open))
             }
         };
         (status, next)
@@ -146,8 +146,8 @@ impl ScriptRun {
             return None;
         };
         let steps = site.flows.get(name)?.steps.iter().enumerate();
-        let own = steps.filter(|(_, step)| matches!(step, FlowStep::Bot(step) if step.bot == bot));
-        self.step = own.map(|(index, _)| index).min_by_key(|index| index.abs_diff(self.step))?;
+        let bot_steps = steps.filter(|(_, step)| matches!(step, FlowStep::Bot(step) if step.bot == bot));
+        self.step = bot_steps.map(|(index, _)| index).min_by_key(|index| index.abs_diff(self.step))?;
         self.bot_step(site)
     }
 }

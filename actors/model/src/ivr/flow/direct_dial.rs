@@ -4,7 +4,7 @@
 
 use std::collections::BTreeSet;
 
-use super::{IsOpen, IvrAction, IvrTransition, MenuAnswer, Present, ScriptRun};
+use super::{IsOpen, IvrAction, IvrTransition, MenuAnswer, Position, ScriptRun};
 use crate::ids::Extension;
 use crate::ivr::speech::{Announcement, DtmfDigit};
 use crate::limits;
@@ -23,7 +23,7 @@ enum DialPrompt {
     /// A menu's options, and those that lead to another menu or flow.
     Menu { options: String, submenus: String },
     /// A flow's single-digit input step.
-    Question,
+    Collect,
     /// A flow's `play` or `say` step.
     Playback,
 }
@@ -49,23 +49,23 @@ impl DirectDial {
         self.is_option(digits)
             || self.is_extension(digits)
             || is_overlong && self.is_type_ahead(digits)
-            || digits.len() >= limits::ANSWER_DIGITS
+            || digits.len() >= limits::INPUT_DIGITS
     }
 
     /// Splits complete input into the answer and the type-ahead for the next prompt.
     pub fn interpret<'d>(&self, digits: &'d str) -> (MenuAnswer, &'d str) {
         let mut rest = digits.chars();
         let Some(first) = rest.next().and_then(DtmfDigit::parse) else {
-            return (MenuAnswer::Silence, "");
+            return (MenuAnswer::NoInput, "");
         };
         let is_single = digits.len() == 1 && !self.is_extension(digits);
         match self.prompt {
             DialPrompt::Menu { .. } if is_single || self.is_option(digits) || self.is_type_ahead(digits) => {
-                (MenuAnswer::Key(first), rest.as_str())
+                (MenuAnswer::Digit(first), rest.as_str())
             }
-            DialPrompt::Question if !first.as_char().is_ascii_digit() => (MenuAnswer::Silence, ""),
-            DialPrompt::Playback if is_single => (MenuAnswer::Silence, digits),
-            DialPrompt::Menu { .. } | DialPrompt::Question | DialPrompt::Playback => {
+            DialPrompt::Collect if !first.as_char().is_ascii_digit() => (MenuAnswer::NoInput, ""),
+            DialPrompt::Playback if is_single => (MenuAnswer::NoInput, digits),
+            DialPrompt::Menu { .. } | DialPrompt::Collect | DialPrompt::Playback => {
                 (MenuAnswer::Digits(digits.to_owned()), "")
             }
         }
@@ -75,7 +75,7 @@ impl DirectDial {
         digits.len() == 1
             && match &self.prompt {
                 DialPrompt::Menu { options, .. } => options.contains(digits),
-                DialPrompt::Question => true,
+                DialPrompt::Collect => true,
                 DialPrompt::Playback => false,
             }
     }
@@ -93,7 +93,7 @@ impl DirectDial {
 
 impl IvrTransition {
     pub(super) fn for_extension(extension: Extension) -> Self {
-        Self { chosen: Some(extension.to_string()), next: IvrAction::Leaves(Target::Extension(extension)) }
+        Self { chosen: Some(extension.to_string()), next: IvrAction::Exit(Target::Extension(extension)) }
     }
 }
 
@@ -120,19 +120,19 @@ impl ScriptRun {
 
     pub(super) fn direct_dial(&self, site: &Site) -> Option<DirectDial> {
         let timeout_ms = self.direct_dial_spec(site)?.digit_timeout_ms;
-        let prompt = match self.present(site)? {
-            Present::Menu(menu) => {
+        let prompt = match self.position(site)? {
+            Position::Menu(menu) => {
                 let submenus = menu
                     .keys
                     .iter()
-                    .filter(|(_, way)| matches!(way, IvrTarget::To(Target::Script(script)) if script.is_ivr()));
+                    .filter(|(_, target)| matches!(target, IvrTarget::To(Target::Script(script)) if script.is_ivr()));
                 DialPrompt::Menu {
-                    options: menu.keys.keys().map(|key| key.as_char()).collect(),
-                    submenus: submenus.map(|(key, _)| key.as_char()).collect(),
+                    options: menu.keys.keys().map(|digit| digit.as_char()).collect(),
+                    submenus: submenus.map(|(digit, _)| digit.as_char()).collect(),
                 }
             }
-            Present::Step(FlowStep::Ask(_)) => DialPrompt::Question,
-            Present::Step(_) => DialPrompt::Playback,
+            Position::Step(FlowStep::Collect(_)) => DialPrompt::Collect,
+            Position::Step(_) => DialPrompt::Playback,
         };
         let dialable = site.extensions.iter().filter(|(_, spec)| spec.is_dialable_for(self.client.as_ref()));
         Some(DirectDial { extensions: dialable.map(|(number, _)| number.to_string()).collect(), prompt, timeout_ms })
@@ -148,22 +148,22 @@ impl ScriptRun {
         let MenuAnswer::Digits(digits) = answer else {
             return None;
         };
-        let retry = match self.present(site)? {
-            Present::Menu(menu) => Some((menu.tries, &menu.otherwise)),
-            Present::Step(FlowStep::Ask(_)) if digits.len() == 1 => return None,
-            Present::Step(FlowStep::Ask(ask)) => Some((ask.tries, &ask.otherwise)),
-            Present::Step(_) => None,
+        let retry = match self.position(site)? {
+            Position::Menu(menu) => Some((menu.tries, &menu.otherwise)),
+            Position::Step(FlowStep::Collect(_)) if digits.len() == 1 => return None,
+            Position::Step(FlowStep::Collect(collect)) => Some((collect.tries, &collect.otherwise)),
+            Position::Step(_) => None,
         };
         if let Some(extension) = site.dialable_extension(digits, self.client.as_ref()) {
             return Some(IvrTransition::for_extension(extension));
         }
         self.notice = Some(Announcement::InvalidExtension);
         let next = match retry {
-            Some((tries, otherwise)) => self.fail(tries, otherwise, site, is_open),
-            None if self.failed + 1 >= limits::ANSWER_TRIES => self.pass(site, is_open),
+            Some((tries, otherwise)) => self.retry_or_fall_back(tries, otherwise, site, is_open),
+            None if self.failed_attempts + 1 >= limits::INPUT_ATTEMPTS => self.advance(site, is_open),
             None => {
-                self.failed += 1;
-                self.stop(IvrAction::Hears)
+                self.failed_attempts += 1;
+                self.await_input(IvrAction::Play)
             }
         };
         Some(IvrTransition { chosen: None, next })

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{ExpectedInput, IsOpen, IvrAction, IvrTransition, MenuAnswer, Present, ScriptRun};
+use super::{ExpectedInput, IsOpen, IvrAction, IvrTransition, MenuAnswer, Position, ScriptRun};
 use crate::ids::Extension;
 use crate::ivr::keypad::{name_matches, spelling};
 use crate::ivr::speech::Announcement;
@@ -32,17 +32,17 @@ impl ExtensionSpec {
 
 impl ScriptRun {
     pub fn directory_step<'s>(&self, site: &'s Site) -> Option<&'s DirectoryStep> {
-        match self.present(site)? {
-            Present::Step(FlowStep::Directory(step)) => Some(step),
-            Present::Step(_) | Present::Menu(_) => None,
+        match self.position(site)? {
+            Position::Step(FlowStep::Directory(step)) => Some(step),
+            Position::Step(_) | Position::Menu(_) => None,
         }
     }
 
     /// A search takes any number of letters, so that surplus ones cannot answer the confirmation.
     pub(super) fn directory_input(&self) -> ExpectedInput {
         match self.offered {
-            Some(_) => ExpectedInput::Key,
-            None => ExpectedInput::Digits(limits::ANSWER_DIGITS),
+            Some(_) => ExpectedInput::Digit,
+            None => ExpectedInput::Digits(limits::INPUT_DIGITS),
         }
     }
 
@@ -69,15 +69,15 @@ impl ScriptRun {
         answer: &MenuAnswer,
         (site, is_open): (&Site, IsOpen<'_>),
     ) -> IvrTransition {
-        let is_key = |wanted: char| matches!(answer, MenuAnswer::Key(key) if key.as_char() == wanted);
+        let is_digit = |expected: char| matches!(answer, MenuAnswer::Digit(digit) if digit.as_char() == expected);
         let mut is_new_match = false;
         if let Some(offered) = self.offered.take() {
             // The extension may have been removed, unlisted or reassigned meanwhile.
             let spec = site.extensions.get(&offered.extension);
             let is_current = spec.is_some_and(|spec| self.is_directory_match(spec, step, &offered.digits));
-            if is_key(NEXT) || !is_current {
+            if is_digit(NEXT) || !is_current {
                 is_new_match = self.offer_next_match(site, step, offered.digits, Some(&offered.extension));
-            } else if is_key(ACCEPT) {
+            } else if is_digit(ACCEPT) {
                 return IvrTransition::for_extension(offered.extension);
             } else {
                 self.offered = Some(offered);
@@ -87,9 +87,9 @@ impl ScriptRun {
             is_new_match = self.offer_next_match(site, step, digits.replace(['0', '1'], ""), None);
         }
         let next = if is_new_match {
-            self.stop(IvrAction::Hears)
+            self.await_input(IvrAction::Play)
         } else {
-            self.fail(step.tries, &step.otherwise, site, is_open)
+            self.retry_or_fall_back(step.tries, &step.otherwise, site, is_open)
         };
         IvrTransition { chosen: None, next }
     }

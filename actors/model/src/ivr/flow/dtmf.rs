@@ -13,7 +13,7 @@ use crate::ivr::speech::DtmfDigit;
 use crate::limits;
 
 /// Ends multi-digit input before the inter-digit timeout, and ends a recording.
-pub(crate) const COMPLETE: char = '#';
+pub(crate) const TERMINATOR: char = '#';
 
 /// A code that no input matches.
 const NO_CODE: &str = "";
@@ -23,7 +23,7 @@ pub enum CollectedInput {
     /// An answer, which is committed.
     Answer(MenuAnswer),
     /// The digits are verified, and only the result is committed.
-    Secret(SecretDigits),
+    SecureDtmf(SecretDigits),
 }
 
 impl From<MenuAnswer> for CollectedInput {
@@ -34,13 +34,13 @@ impl From<MenuAnswer> for CollectedInput {
 
 /// How multi-digit input is used.
 #[derive(Clone, Copy)]
-enum Use<'c> {
+enum InputMode<'c> {
     /// Stored in a variable.
     Value,
     /// Compared with this code.
     Code(&'c str),
     /// Verified elsewhere.
-    Secret,
+    SecureDtmf,
 }
 
 /// A caller's DTMF digits that do not form an answer yet.
@@ -51,26 +51,26 @@ pub struct DigitCollector {
     /// The digits of the answer so far.
     digits: String,
     /// Digits of the same answer that were entered before a failover.
-    kept: String,
+    restored: String,
     /// The last digit filled the input. Many callers still press # after it, which is then discarded.
     is_full: bool,
     /// Digits that arrived before their prompt.
-    early: VecDeque<DtmfDigit>,
+    type_ahead: VecDeque<DtmfDigit>,
     /// The answer was secure DTMF. Further digits may be part of it, so they are discarded rather than passed to a
     /// later prompt.
-    hides_more: bool,
+    discards_input: bool,
 }
 
 impl DigitCollector {
     pub fn next_prompt(&mut self) {
-        (self.is_done, self.hides_more) = (false, false);
+        (self.is_done, self.discards_input) = (false, false);
         self.digits.clear();
-        self.kept.clear();
+        self.restored.clear();
     }
 
     /// Restores the digits entered before a failover. The prompt is then replayed.
-    pub fn resume(&mut self, kept: &str) {
-        kept.clone_into(&mut self.kept);
+    pub fn resume(&mut self, restored: &str) {
+        restored.clone_into(&mut self.restored);
     }
 
     /// True if multi-digit input is in progress.
@@ -85,12 +85,12 @@ impl DigitCollector {
     /// The digits so far, which may be secret. After a replayed prompt, the caller either continues or starts over, in
     /// which case the new digits repeat the restored ones. If both together total exactly `max` digits, the caller is
     /// assumed to have continued.
-    pub fn digits(&self, most: usize) -> String {
-        let is_whole = self.kept.len() + self.digits.len() == most;
-        if !is_whole && self.digits.starts_with(&self.kept) {
+    pub fn digits(&self, max: usize) -> String {
+        let has_full_length = self.restored.len() + self.digits.len() == max;
+        if !has_full_length && self.digits.starts_with(&self.restored) {
             self.digits.clone()
         } else {
-            format!("{}{}", self.kept, self.digits)
+            format!("{}{}", self.restored, self.digits)
         }
     }
 
@@ -101,49 +101,49 @@ impl DigitCollector {
 
     /// Adds a digit, and returns the answer that it completes. `expected_input` is `None` while the next prompt is
     /// unknown.
-    pub fn push_digit(&mut self, key: DtmfDigit, expects: Option<&ExpectedInput>) -> Option<CollectedInput> {
-        let is_surplus = std::mem::take(&mut self.is_full) && key.as_char() == COMPLETE;
-        if is_surplus || self.hides_more {
+    pub fn push_digit(&mut self, digit: DtmfDigit, expected_input: Option<&ExpectedInput>) -> Option<CollectedInput> {
+        let is_surplus = std::mem::take(&mut self.is_full) && digit.as_char() == TERMINATOR;
+        if is_surplus || self.discards_input {
             return None;
         }
-        match expects.filter(|_| !self.is_done) {
-            None | Some(ExpectedInput::LookUp) => {
-                self.keep(key);
+        match expected_input.filter(|_| !self.is_done) {
+            None | Some(ExpectedInput::Lookup) => {
+                self.buffer(digit);
                 None
             }
             // The digit interrupts playback, and is type-ahead for the next prompt.
             Some(ExpectedInput::Nothing) => {
-                self.keep(key);
-                Some(self.done(MenuAnswer::Silence))
+                self.buffer(digit);
+                Some(self.finish(MenuAnswer::NoInput))
             }
-            Some(ExpectedInput::Key) => Some(self.done(MenuAnswer::Key(key))),
-            Some(ExpectedInput::Only(wanted)) => (*wanted == Some(key)).then(|| self.done(MenuAnswer::Key(key))),
+            Some(ExpectedInput::Digit) => Some(self.finish(MenuAnswer::Digit(digit))),
+            Some(ExpectedInput::Only(allowed)) => (*allowed == Some(digit)).then(|| self.finish(MenuAnswer::Digit(digit))),
             Some(ExpectedInput::AnyOf(digits)) => {
-                digits.contains(key.as_char()).then(|| self.done(MenuAnswer::Key(key)))
+                digits.contains(digit.as_char()).then(|| self.finish(MenuAnswer::Digit(digit)))
             }
-            Some(ExpectedInput::Pin(_)) => self.type_digit(key, limits::ANSWER_DIGITS, Use::Secret),
-            Some(ExpectedInput::Digits(most)) => self.type_digit(key, *most, Use::Value),
-            Some(ExpectedInput::Code(code)) => self.type_digit(key, code.len(), Use::Code(code)),
-            Some(ExpectedInput::Secret(asked)) => self.type_digit(key, asked.check.most, Use::Secret),
-            Some(ExpectedInput::DirectDial(dial)) => self.dial_digit(key.as_char(), dial),
-            Some(ExpectedInput::Outdated) => self.type_digit(key, limits::ANSWER_DIGITS, Use::Code(NO_CODE)),
+            Some(ExpectedInput::Pin(_)) => self.collect_digit(digit, limits::INPUT_DIGITS, InputMode::SecureDtmf),
+            Some(ExpectedInput::Digits(max)) => self.collect_digit(digit, *max, InputMode::Value),
+            Some(ExpectedInput::Code(code)) => self.collect_digit(digit, code.len(), InputMode::Code(code)),
+            Some(ExpectedInput::SecureDtmf(prompt)) => self.collect_digit(digit, prompt.check.max, InputMode::SecureDtmf),
+            Some(ExpectedInput::DirectDial(dial)) => self.dial_digit(digit.as_char(), dial),
+            Some(ExpectedInput::Outdated) => self.collect_digit(digit, limits::INPUT_DIGITS, InputMode::Code(NO_CODE)),
         }
     }
 
     /// Applies the buffered type-ahead to a new prompt, and returns the answer if it completes one.
-    pub fn drain_type_ahead(&mut self, expects: &ExpectedInput) -> Option<CollectedInput> {
-        if *expects == ExpectedInput::Nothing {
-            let skips = !self.early.is_empty();
-            return skips.then(|| self.done(MenuAnswer::Silence));
+    pub fn drain_type_ahead(&mut self, expected_input: &ExpectedInput) -> Option<CollectedInput> {
+        if *expected_input == ExpectedInput::Nothing {
+            let skips = !self.type_ahead.is_empty();
+            return skips.then(|| self.finish(MenuAnswer::NoInput));
         }
-        if *expects == ExpectedInput::LookUp {
+        if *expected_input == ExpectedInput::Lookup {
             return None;
         }
-        if let ExpectedInput::Only(_) | ExpectedInput::AnyOf(_) = expects {
-            self.early.clear();
+        if let ExpectedInput::Only(_) | ExpectedInput::AnyOf(_) = expected_input {
+            self.type_ahead.clear();
         }
-        while let Some(key) = self.early.pop_front() {
-            let answer = self.push_digit(key, Some(expects));
+        while let Some(digit) = self.type_ahead.pop_front() {
+            let answer = self.push_digit(digit, Some(expected_input));
             if answer.is_some() {
                 return answer;
             }
@@ -152,44 +152,44 @@ impl DigitCollector {
     }
 
     /// Handles the input timeout. Returns `None` if the current prompt has already been answered.
-    pub fn on_timeout(&mut self, expects: &ExpectedInput) -> Option<CollectedInput> {
-        let (most, used) = match expects {
+    pub fn on_timeout(&mut self, expected_input: &ExpectedInput) -> Option<CollectedInput> {
+        let (max, mode) = match expected_input {
             ExpectedInput::DirectDial(dial) => {
                 return (!self.is_done).then(|| self.complete_dialling(dial));
             }
-            ExpectedInput::Digits(most) => (*most, Use::Value),
-            ExpectedInput::Code(code) => (code.len(), Use::Code(code)),
-            ExpectedInput::Secret(asked) => (asked.check.most, Use::Secret),
-            ExpectedInput::Pin(_) => (limits::ANSWER_DIGITS, Use::Secret),
+            ExpectedInput::Digits(max) => (*max, InputMode::Value),
+            ExpectedInput::Code(code) => (code.len(), InputMode::Code(code)),
+            ExpectedInput::SecureDtmf(prompt) => (prompt.check.max, InputMode::SecureDtmf),
+            ExpectedInput::Pin(_) => (limits::INPUT_DIGITS, InputMode::SecureDtmf),
             // Any digits were entered for another prompt, and may be secret.
             ExpectedInput::Nothing
-            | ExpectedInput::Key
+            | ExpectedInput::Digit
             | ExpectedInput::Only(_)
             | ExpectedInput::AnyOf(_)
             | ExpectedInput::Outdated
-            | ExpectedInput::LookUp => (limits::ANSWER_DIGITS, Use::Code(NO_CODE)),
+            | ExpectedInput::Lookup => (limits::INPUT_DIGITS, InputMode::Code(NO_CODE)),
         };
-        (!self.is_done).then(|| self.complete(most, used))
+        (!self.is_done).then(|| self.complete(max, mode))
     }
 
     /// The direct-dial digits so far. After a failover, the caller may have continued or started again.
     pub fn dialled(&self, dial: &DirectDial) -> String {
-        let continued = format!("{}{}", self.kept, self.digits);
+        let continued = format!("{}{}", self.restored, self.digits);
         let has_continued = self.digits.is_empty() || dial.is_extension(&continued) && !dial.is_extension(&self.digits);
         if has_continued { continued } else { self.digits.clone() }
     }
 
-    fn dial_digit(&mut self, key: char, dial: &DirectDial) -> Option<CollectedInput> {
-        if key.is_ascii_digit() {
-            self.digits.push(key);
-            let may_continue = !self.kept.is_empty() && dial.is_prefix(&format!("{}{}", self.kept, self.digits));
+    fn dial_digit(&mut self, digit: char, dial: &DirectDial) -> Option<CollectedInput> {
+        if digit.is_ascii_digit() {
+            self.digits.push(digit);
+            let may_continue = !self.restored.is_empty() && dial.is_prefix(&format!("{}{}", self.restored, self.digits));
             if may_continue || !dial.is_complete(&self.digits) {
                 return None;
             }
             self.is_full = dial.is_extension(&self.digits);
-        } else if self.digits.is_empty() && (self.kept.is_empty() || key != COMPLETE) {
-            self.digits.push(key);
-        } else if key != COMPLETE {
+        } else if self.digits.is_empty() && (self.restored.is_empty() || digit != TERMINATOR) {
+            self.digits.push(digit);
+        } else if digit != TERMINATOR {
             return None;
         }
         Some(self.complete_dialling(dial))
@@ -198,60 +198,60 @@ impl DigitCollector {
     fn complete_dialling(&mut self, dial: &DirectDial) -> CollectedInput {
         let digits = self.dialled(dial);
         self.digits.clear();
-        self.kept.clear();
+        self.restored.clear();
         let (answer, type_ahead) = dial.interpret(&digits);
-        for key in type_ahead.chars().rev().filter_map(DtmfDigit::parse) {
-            self.early.push_front(key);
+        for digit in type_ahead.chars().rev().filter_map(DtmfDigit::parse) {
+            self.type_ahead.push_front(digit);
         }
-        self.early.truncate(limits::EARLY_KEYS);
-        self.done(answer)
+        self.type_ahead.truncate(limits::TYPE_AHEAD_DIGITS);
+        self.finish(answer)
     }
 
-    fn keep(&mut self, key: DtmfDigit) {
-        if self.early.len() < limits::EARLY_KEYS {
-            self.early.push_back(key);
+    fn buffer(&mut self, digit: DtmfDigit) {
+        if self.type_ahead.len() < limits::TYPE_AHEAD_DIGITS {
+            self.type_ahead.push_back(digit);
         }
     }
 
-    fn type_digit(&mut self, key: DtmfDigit, most: usize, used: Use<'_>) -> Option<CollectedInput> {
-        let key = key.as_char();
-        if key == COMPLETE {
-            return Some(self.complete(most, used));
+    fn collect_digit(&mut self, digit: DtmfDigit, max: usize, mode: InputMode<'_>) -> Option<CollectedInput> {
+        let digit = digit.as_char();
+        if digit == TERMINATOR {
+            return Some(self.complete(max, mode));
         }
-        if key.is_ascii_digit() {
-            self.digits.push(key);
+        if digit.is_ascii_digit() {
+            self.digits.push(digit);
         }
-        if self.kept.len() + self.digits.len() > most {
+        if self.restored.len() + self.digits.len() > max {
             // Too many digits for one answer, so the caller has started over.
-            self.kept.clear();
+            self.restored.clear();
         }
         // While the new digits match the restored ones, only another digit or a timeout shows whether the caller has
         // started over.
-        let (kept, digits) = (&self.kept, &self.digits);
-        let is_same = kept.starts_with(digits.as_str()) || digits.starts_with(kept.as_str());
-        let is_open = !kept.is_empty() && is_same;
-        self.is_full = !is_open && self.digits(most).len() >= most;
-        self.is_full.then(|| self.complete(most, used))
+        let (restored, digits) = (&self.restored, &self.digits);
+        let overlaps = restored.starts_with(digits.as_str()) || digits.starts_with(restored.as_str());
+        let is_ambiguous = !restored.is_empty() && overlaps;
+        self.is_full = !is_ambiguous && self.digits(max).len() >= max;
+        self.is_full.then(|| self.complete(max, mode))
     }
 
     /// Turns the digits so far into the answer.
-    fn complete(&mut self, most: usize, used: Use<'_>) -> CollectedInput {
-        let digits = self.digits(most);
+    fn complete(&mut self, max: usize, mode: InputMode<'_>) -> CollectedInput {
+        let digits = self.digits(max);
         self.digits.clear();
-        self.kept.clear();
-        let answer = match used {
-            _ if digits.is_empty() => MenuAnswer::Silence,
-            Use::Secret => {
-                (self.is_done, self.hides_more) = (true, true);
-                return CollectedInput::Secret(digits.into());
+        self.restored.clear();
+        let answer = match mode {
+            _ if digits.is_empty() => MenuAnswer::NoInput,
+            InputMode::SecureDtmf => {
+                (self.is_done, self.discards_input) = (true, true);
+                return CollectedInput::SecureDtmf(digits.into());
             }
-            Use::Code(code) => MenuAnswer::Code { is_right: digits == code },
-            Use::Value => MenuAnswer::Digits(digits),
+            InputMode::Code(code) => MenuAnswer::Code { is_valid: digits == code },
+            InputMode::Value => MenuAnswer::Digits(digits),
         };
-        self.done(answer)
+        self.finish(answer)
     }
 
-    fn done(&mut self, answer: MenuAnswer) -> CollectedInput {
+    fn finish(&mut self, answer: MenuAnswer) -> CollectedInput {
         self.is_done = true;
         answer.into()
     }
@@ -266,9 +266,9 @@ mod tests {
     use crate::site::SecureDtmfCheck;
 
     /// Sends these digits, and returns the answers that they complete.
-    fn press(answering: &mut DigitCollector, keys: &str, expects: &ExpectedInput) -> Vec<CollectedInput> {
-        let keys = keys.chars().filter_map(DtmfDigit::parse);
-        let answers = keys.filter_map(|key| answering.push_digit(key, Some(expects)));
+    fn press(collector: &mut DigitCollector, digits: &str, expected_input: &ExpectedInput) -> Vec<CollectedInput> {
+        let digits = digits.chars().filter_map(DtmfDigit::parse);
+        let answers = digits.filter_map(|digit| collector.push_digit(digit, Some(expected_input)));
         answers.collect()
     }
 
@@ -276,30 +276,30 @@ mod tests {
         MenuAnswer::Digits(text.to_owned()).into()
     }
 
-    fn silence() -> Option<CollectedInput> {
-        Some(MenuAnswer::Silence.into())
+    fn no_input() -> Option<CollectedInput> {
+        Some(MenuAnswer::NoInput.into())
     }
 
     #[test]
-    fn digits_are_complete_when_full_by_hash_or_a_pause() {
-        let expects = ExpectedInput::Digits(4);
-        let mut answering = DigitCollector::default();
-        assert_eq!(press(&mut answering, "12*34#", &expects), [digits("1234")]);
-        answering.next_prompt();
-        assert_eq!(answering.drain_type_ahead(&expects), None, "the trailing # is discarded");
-        assert_eq!(press(&mut answering, "56#", &expects), [digits("56")]);
-        answering.next_prompt();
-        assert!(press(&mut answering, "7", &expects).is_empty() && answering.has_partial_input());
-        assert_eq!(answering.on_timeout(&expects), Some(digits("7")));
-        assert_eq!(answering.on_timeout(&expects), None, "one answer per prompt");
-        answering.next_prompt();
-        assert_eq!(answering.on_timeout(&expects), silence());
+    fn input_ends_on_max_length_hash_or_timeout() {
+        let expected_input = ExpectedInput::Digits(4);
+        let mut collector = DigitCollector::default();
+        assert_eq!(press(&mut collector, "12*34#", &expected_input), [digits("1234")]);
+        collector.next_prompt();
+        assert_eq!(collector.drain_type_ahead(&expected_input), None, "the trailing # is discarded");
+        assert_eq!(press(&mut collector, "56#", &expected_input), [digits("56")]);
+        collector.next_prompt();
+        assert!(press(&mut collector, "7", &expected_input).is_empty() && collector.has_partial_input());
+        assert_eq!(collector.on_timeout(&expected_input), Some(digits("7")));
+        assert_eq!(collector.on_timeout(&expected_input), None, "one answer per prompt");
+        collector.next_prompt();
+        assert_eq!(collector.on_timeout(&expected_input), no_input());
     }
 
     #[test]
-    fn callers_go_on_after_a_takeover_or_begin_again() {
-        let expects = ExpectedInput::Digits(4);
-        for (kept, keys, wanted) in [
+    fn input_continues_or_restarts_after_failover() {
+        let expected_input = ExpectedInput::Digits(4);
+        for (restored, input, expected) in [
             ("12", "34", "1234"),
             ("12", "1234", "1234"),
             ("123", "1", "1231"),
@@ -312,110 +312,110 @@ mod tests {
             ("123", "1245", "1245"),
             ("1231", "4", "4"),
         ] {
-            let mut answering = DigitCollector::default();
-            answering.resume(kept);
-            let answers = press(&mut answering, keys, &expects);
-            let paused = answering.on_timeout(&expects);
-            let answers: Vec<_> = answers.into_iter().chain(paused).collect();
-            assert_eq!(answers, [digits(wanted)], "{kept} {keys}");
+            let mut collector = DigitCollector::default();
+            collector.resume(restored);
+            let answers = press(&mut collector, input, &expected_input);
+            let on_timeout = collector.on_timeout(&expected_input);
+            let answers: Vec<_> = answers.into_iter().chain(on_timeout).collect();
+            assert_eq!(answers, [digits(expected)], "{restored} {input}");
         }
     }
 
     #[test]
-    fn of_a_code_it_is_told_only_whether_it_was_right() {
-        let expects = ExpectedInput::Code("4711".to_owned());
-        for (keys, is_right) in [("4711", true), ("4712", false), ("47#", false)] {
-            let answers = press(&mut DigitCollector::default(), keys, &expects);
-            assert_eq!(answers, [CollectedInput::from(MenuAnswer::Code { is_right })], "{keys}");
+    fn access_code_entry_returns_validity_not_digits() {
+        let expected_input = ExpectedInput::Code("4711".to_owned());
+        for (input, is_valid) in [("4711", true), ("4712", false), ("47#", false)] {
+            let answers = press(&mut DigitCollector::default(), input, &expected_input);
+            assert_eq!(answers, [CollectedInput::from(MenuAnswer::Code { is_valid })], "{input}");
         }
     }
 
     #[test]
-    fn secret_digits_are_given_whole_to_be_checked() {
-        let expects = ExpectedInput::Secret(SecureDtmfPrompt {
-            check: SecureDtmfCheck { least: 4, most: 6, ..SecureDtmfCheck::default() },
+    fn secure_digits_are_returned_for_verification() {
+        let expected_input = ExpectedInput::SecureDtmf(SecureDtmfPrompt {
+            check: SecureDtmfCheck { min: 4, max: 6, ..SecureDtmfCheck::default() },
             values: BTreeMap::new(),
-            wants_values: false,
+            needs_values: false,
         });
-        let secret = |digits: &str| CollectedInput::Secret(digits.to_owned().into());
-        for (keys, wanted) in [("4711#", "4711"), ("471100", "471100")] {
-            let given = press(&mut DigitCollector::default(), keys, &expects);
-            assert_eq!(given, [secret(wanted)], "{keys}");
+        let secure = |digits: &str| CollectedInput::SecureDtmf(digits.to_owned().into());
+        for (input, expected) in [("4711#", "4711"), ("471100", "471100")] {
+            let inputs = press(&mut DigitCollector::default(), input, &expected_input);
+            assert_eq!(inputs, [secure(expected)], "{input}");
         }
-        let mut answering = DigitCollector::default();
-        assert!(press(&mut answering, "47", &expects).is_empty());
-        assert_eq!(answering.on_timeout(&expects), Some(secret("47")));
+        let mut collector = DigitCollector::default();
+        assert!(press(&mut collector, "47", &expected_input).is_empty());
+        assert_eq!(collector.on_timeout(&expected_input), Some(secure("47")));
         // The remaining digits arrive during verification.
-        assert!(press(&mut answering, "11", &expects).is_empty());
-        answering.next_prompt();
-        assert_eq!(answering.drain_type_ahead(&ExpectedInput::Digits(2)), None);
-        assert_eq!(answering.on_timeout(&expects), silence());
+        assert!(press(&mut collector, "11", &expected_input).is_empty());
+        collector.next_prompt();
+        assert_eq!(collector.drain_type_ahead(&ExpectedInput::Digits(2)), None);
+        assert_eq!(collector.on_timeout(&expected_input), no_input());
     }
 
     #[test]
-    fn digits_for_a_question_that_is_gone_are_not_told() {
-        let mut answering = DigitCollector::default();
-        assert!(press(&mut answering, "47", &ExpectedInput::Code("4711".to_owned())).is_empty());
-        for expects in [ExpectedInput::Outdated, ExpectedInput::Nothing] {
-            answering.next_prompt();
-            assert!(press(&mut answering, "47", &ExpectedInput::Outdated).is_empty());
-            let told = answering.on_timeout(&expects);
-            assert_eq!(told, Some(MenuAnswer::Code { is_right: false }.into()));
+    fn digits_for_a_removed_prompt_are_not_revealed() {
+        let mut collector = DigitCollector::default();
+        assert!(press(&mut collector, "47", &ExpectedInput::Code("4711".to_owned())).is_empty());
+        for expected_input in [ExpectedInput::Outdated, ExpectedInput::Nothing] {
+            collector.next_prompt();
+            assert!(press(&mut collector, "47", &ExpectedInput::Outdated).is_empty());
+            let answer = collector.on_timeout(&expected_input);
+            assert_eq!(answer, Some(MenuAnswer::Code { is_valid: false }.into()));
         }
     }
 
     #[test]
-    fn hash_is_an_answer_once_a_prompt_was_heard() {
-        let hash = DtmfDigit::parse('#').map(MenuAnswer::Key).expect("valid digit");
+    fn hash_counts_as_input_after_prompt_finishes() {
+        let hash = DtmfDigit::parse('#').map(MenuAnswer::Digit).expect("valid digit");
         let hash = CollectedInput::from(hash);
-        let mut answering = DigitCollector::default();
-        assert_eq!(press(&mut answering, "12", &ExpectedInput::Digits(2)), [digits("12")]);
-        answering.next_prompt();
-        answering.prompt_finished();
-        assert_eq!(press(&mut answering, "#", &ExpectedInput::Key), [hash]);
+        let mut collector = DigitCollector::default();
+        assert_eq!(press(&mut collector, "12", &ExpectedInput::Digits(2)), [digits("12")]);
+        collector.next_prompt();
+        collector.prompt_finished();
+        assert_eq!(press(&mut collector, "#", &ExpectedInput::Digit), [hash]);
     }
 
     #[test]
-    fn a_caller_who_speaks_ends_with_one_key_alone() {
+    fn only_hash_ends_a_recording() {
         let hash = DtmfDigit::parse('#').expect("valid digit");
-        let speaks = ExpectedInput::Only(Some(hash));
-        let mut answering = DigitCollector::default();
-        assert_eq!(press(&mut answering, "1#", &ExpectedInput::Key).len(), 1);
-        answering.next_prompt();
-        let early = answering.drain_type_ahead(&speaks);
-        assert_eq!(early, None, "# came before the tone");
-        assert!(press(&mut answering, "123*", &speaks).is_empty());
-        let ends = press(&mut answering, "#1", &speaks);
-        assert_eq!(ends, [CollectedInput::from(MenuAnswer::Key(hash))]);
-        answering.next_prompt();
-        let told = ExpectedInput::Only(None);
-        assert_eq!(answering.drain_type_ahead(&told), None);
-        assert!(press(&mut answering, "1#", &told).is_empty());
-        assert_eq!(answering.on_timeout(&told), silence());
+        let recording = ExpectedInput::Only(Some(hash));
+        let mut collector = DigitCollector::default();
+        assert_eq!(press(&mut collector, "1#", &ExpectedInput::Digit).len(), 1);
+        collector.next_prompt();
+        let buffered = collector.drain_type_ahead(&recording);
+        assert_eq!(buffered, None, "# came before the tone");
+        assert!(press(&mut collector, "123*", &recording).is_empty());
+        let answers = press(&mut collector, "#1", &recording);
+        assert_eq!(answers, [CollectedInput::from(MenuAnswer::Digit(hash))]);
+        collector.next_prompt();
+        let saving = ExpectedInput::Only(None);
+        assert_eq!(collector.drain_type_ahead(&saving), None);
+        assert!(press(&mut collector, "1#", &saving).is_empty());
+        assert_eq!(collector.on_timeout(&saving), no_input());
     }
 
     #[test]
-    fn early_keys_answer_the_questions_that_follow() {
-        let mut answering = DigitCollector::default();
-        let one = CollectedInput::from(MenuAnswer::Key(DtmfDigit::parse('1').expect("valid digit")));
-        assert_eq!(press(&mut answering, "1234", &ExpectedInput::Key), [one]);
-        answering.next_prompt();
-        let skipped = answering.drain_type_ahead(&ExpectedInput::Nothing);
-        assert_eq!(skipped, silence(), "type-ahead skips an announcement");
-        answering.next_prompt();
-        let next = answering.drain_type_ahead(&ExpectedInput::Digits(3));
+    fn type_ahead_answers_later_prompts() {
+        let mut collector = DigitCollector::default();
+        let input = CollectedInput::from(MenuAnswer::Digit(DtmfDigit::parse('1').expect("valid digit")));
+        assert_eq!(press(&mut collector, "1234", &ExpectedInput::Digit), [input]);
+        collector.next_prompt();
+        let skipped = collector.drain_type_ahead(&ExpectedInput::Nothing);
+        assert_eq!(skipped, no_input(), "type-ahead skips an announcement");
+        collector.next_prompt();
+        let next = collector.drain_type_ahead(&ExpectedInput::Digits(3));
         assert_eq!(next, Some(digits("234")));
-        answering.next_prompt();
-        assert_eq!(answering.drain_type_ahead(&ExpectedInput::Key), None, "the buffer is empty");
+        collector.next_prompt();
+        assert_eq!(collector.drain_type_ahead(&ExpectedInput::Digit), None, "the buffer is empty");
     }
 
     #[test]
-    fn keys_wait_while_something_is_looked_up() {
-        let mut answering = DigitCollector::default();
-        assert!(press(&mut answering, "12", &ExpectedInput::LookUp).is_empty());
-        assert_eq!(answering.drain_type_ahead(&ExpectedInput::LookUp), None);
-        answering.next_prompt();
-        let next = answering.drain_type_ahead(&ExpectedInput::Digits(2));
+    fn digits_are_buffered_during_a_lookup() {
+        let mut collector = DigitCollector::default();
+        assert!(press(&mut collector, "12", &ExpectedInput::Lookup).is_empty());
+        assert_eq!(collector.drain_type_ahead(&ExpectedInput::Lookup), None);
+        collector.next_prompt();
+        let next = collector.drain_type_ahead(&ExpectedInput::Digits(2));
         assert_eq!(next, Some(digits("12")));
     }
 }

@@ -7,8 +7,8 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::{MenuAnswer, Present, ScriptRun};
-use crate::ids::LookUpName;
+use super::{MenuAnswer, Position, ScriptRun};
+use crate::ids::LookupName;
 use crate::limits;
 use crate::site::{FlowStep, IvrTarget, LookupStep, SecureDtmfCheck, Site};
 
@@ -22,7 +22,8 @@ pub const CUSTOMER: &str = "customer";
 #[serde(rename = "Question")]
 pub struct LookupRequest {
     /// The lookup's name in the site.
-    pub look_up: LookUpName,
+    #[serde(rename = "look_up")]
+    pub lookup: LookupName,
     /// The key, such as an order number.
     pub key: String,
     /// The maximum time that the caller waits for the response, ms.
@@ -37,33 +38,33 @@ pub fn placeholders(text: &str) -> impl Iterator<Item = Option<&str>> {
 
 /// Expands a template; `None` if a variable is unset or the result is too long.
 pub(super) fn expand_bounded(text: &str, values: &BTreeMap<String, String>) -> Option<String> {
-    expand(text, values).filter(|full| full.len() <= limits::LOOK_UP_KEY_BYTES)
+    expand(text, values).filter(|expanded| expanded.len() <= limits::LOOKUP_KEY_BYTES)
 }
 
 /// Like [`expand_bounded`], without a length limit.
 pub(super) fn expand(text: &str, values: &BTreeMap<String, String>) -> Option<String> {
     let mut pieces = text.split('{');
-    let mut full = pieces.next().unwrap_or_default().to_owned();
+    let mut expanded = pieces.next().unwrap_or_default().to_owned();
     for piece in pieces {
         let (name, rest) = piece.split_once('}')?;
-        full.push_str(values.get(name).filter(|value| !value.is_empty())?);
-        full.push_str(rest);
+        expanded.push_str(values.get(name).filter(|value| !value.is_empty())?);
+        expanded.push_str(rest);
     }
-    Some(full)
+    Some(expanded)
 }
 
 impl ScriptRun {
     pub fn pending_lookup(&self, site: &Site) -> Option<LookupRequest> {
-        match self.present(site)? {
-            Present::Step(FlowStep::LookUp(step)) => self.lookup_request(step),
-            Present::Step(_) | Present::Menu(_) => None,
+        match self.position(site)? {
+            Position::Step(FlowStep::Lookup(step)) => self.lookup_request(step),
+            Position::Step(_) | Position::Menu(_) => None,
         }
     }
 
     /// The request of this step; `None` if a variable in its key is unset.
     pub(super) fn lookup_request(&self, step: &LookupStep) -> Option<LookupRequest> {
         Some(LookupRequest {
-            look_up: step.look_up.clone(),
+            lookup: step.lookup.clone(),
             key: expand_bounded(&step.key, &self.values)?,
             timeout_ms: step.timeout_ms,
         })
@@ -76,41 +77,41 @@ impl ScriptRun {
         step: &'s LookupStep,
         answer: &MenuAnswer,
     ) -> Option<&'s IvrTarget> {
-        self.clear_lookup_values(site, &step.look_up);
+        self.clear_lookup_values(site, &step.lookup);
         let found = match answer {
             MenuAnswer::Found(found) => found,
-            MenuAnswer::Unknown => return Some(step.not_found_target()),
-            MenuAnswer::Silence
-            | MenuAnswer::Key(_)
+            MenuAnswer::NotFound => return Some(step.not_found_target()),
+            MenuAnswer::NoInput
+            | MenuAnswer::Digit(_)
             | MenuAnswer::Digits(_)
             | MenuAnswer::Code { .. }
             | MenuAnswer::Unchecked => return Some(&step.otherwise),
         };
-        if let Some(spec) = site.look_ups.get(&step.look_up) {
+        if let Some(spec) = site.lookups.get(&step.lookup) {
             self.values.extend(spec.values(found));
         }
         None
     }
 
     /// Stores the values returned by a secure DTMF lookup.
-    pub(super) fn apply_secret_check(
+    pub(super) fn apply_secure_dtmf_lookup(
         &mut self,
         site: &Site,
         check: &SecureDtmfCheck,
         found: &BTreeMap<String, String>,
     ) {
-        let place = check.look_up.as_ref().map(|place| &place.look_up);
-        let spec = place.and_then(|place| site.look_ups.get(place));
-        if let Some((place, spec)) = place.zip(spec) {
-            self.clear_lookup_values(site, place);
+        let lookup = check.lookup.as_ref().map(|lookup| &lookup.lookup);
+        let spec = lookup.and_then(|lookup| site.lookups.get(lookup));
+        if let Some((lookup, spec)) = lookup.zip(spec) {
+            self.clear_lookup_values(site, lookup);
             self.values.extend(spec.values(found));
         }
     }
 
     /// Clears a lookup's previous values, so that those of an earlier key are never mistaken for the new key's,
     /// whatever its result.
-    pub(super) fn clear_lookup_values(&mut self, site: &Site, place: &LookUpName) {
-        if let Some(spec) = site.look_ups.get(place) {
+    pub(super) fn clear_lookup_values(&mut self, site: &Site, lookup: &LookupName) {
+        if let Some(spec) = site.lookups.get(lookup) {
             self.values.retain(|name, _| !spec.fields.contains(name));
         }
     }
@@ -121,12 +122,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_key_has_the_values_of_the_caller() {
+    fn key_template_expands_flow_variables() {
         let values = [("order", "471100"), ("year", "2026"), ("none", "")];
         let values = values.map(|(name, value)| (name.to_owned(), value.to_owned()));
         let values = BTreeMap::from(values);
-        let long = format!("{{order}}{}", "x".repeat(limits::LOOK_UP_KEY_BYTES));
-        for (text, wanted) in [
+        let long = format!("{{order}}{}", "x".repeat(limits::LOOKUP_KEY_BYTES));
+        for (text, expected) in [
             ("{order}", Some("471100")),
             ("{year}-{order}", Some("2026-471100")),
             ("fixed", Some("fixed")),
@@ -135,7 +136,7 @@ mod tests {
             ("{order", None),
             (long.as_str(), None),
         ] {
-            assert_eq!(expand_bounded(text, &values).as_deref(), wanted, "{text}");
+            assert_eq!(expand_bounded(text, &values).as_deref(), expected, "{text}");
         }
         let names: Vec<_> = placeholders("{year}-{order").collect();
         assert_eq!(names, [Some("year"), None]);

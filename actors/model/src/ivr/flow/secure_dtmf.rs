@@ -8,7 +8,7 @@ use std::fmt;
 
 use super::MenuAnswer;
 use super::lookup::expand_bounded;
-use crate::ids::LookUpName;
+use crate::ids::LookupName;
 use crate::site::SecureDtmfCheck;
 
 /// The placeholder for the digits in a lookup key.
@@ -44,13 +44,13 @@ pub struct SecureDtmfPrompt {
     /// Variables for the lookup key, such as the caller's account number.
     pub values: BTreeMap<String, String>,
     /// Whether the values that the lookup returns are needed.
-    pub wants_values: bool,
+    pub needs_values: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct SecretCheckRequest {
+pub struct SecureDtmfLookupRequest {
     /// The lookup's name in the site.
-    pub look_up: LookUpName,
+    pub lookup: LookupName,
     /// The lookup key, which contains the digits.
     pub key: SecretDigits,
     pub timeout_ms: u64,
@@ -58,58 +58,58 @@ pub struct SecretCheckRequest {
 
 /// The result of validating the digits locally.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum SecretVerdict {
+pub enum SecureDtmfVerdict {
     /// The final verdict.
-    Known(MenuAnswer),
+    Final(MenuAnswer),
     /// An external system must verify them.
-    Asks(SecretCheckRequest),
+    NeedsLookup(SecureDtmfLookupRequest),
 }
 
 impl SecureDtmfPrompt {
     /// Checks the length and check digit, and builds the lookup request if one is configured.
-    pub fn validate(&self, digits: &SecretDigits) -> SecretVerdict {
-        let (check, typed) = (&self.check, digits.reveal());
-        let has_length = (check.least..=check.most).contains(&typed.len());
-        let fits = has_length && (!check.has_check_digit || ends_rightly(typed));
-        let Some(place) = check.look_up.as_ref().filter(|_| fits) else {
-            return SecretVerdict::Known(MenuAnswer::Code { is_right: fits });
+    pub fn validate(&self, digits: &SecretDigits) -> SecureDtmfVerdict {
+        let (check, entered) = (&self.check, digits.reveal());
+        let has_length = (check.min..=check.max).contains(&entered.len());
+        let is_well_formed = has_length && (!check.has_check_digit || passes_luhn(entered));
+        let Some(lookup) = check.lookup.as_ref().filter(|_| is_well_formed) else {
+            return SecureDtmfVerdict::Final(MenuAnswer::Code { is_valid: is_well_formed });
         };
         let mut values = self.values.clone();
-        values.insert(DIGITS.to_owned(), typed.to_owned());
-        match expand_bounded(&place.key, &values) {
-            Some(key) => SecretVerdict::Asks(SecretCheckRequest {
-                look_up: place.look_up.clone(),
+        values.insert(DIGITS.to_owned(), entered.to_owned());
+        match expand_bounded(&lookup.key, &values) {
+            Some(key) => SecureDtmfVerdict::NeedsLookup(SecureDtmfLookupRequest {
+                lookup: lookup.lookup.clone(),
                 key: key.into(),
-                timeout_ms: place.timeout_ms,
+                timeout_ms: lookup.timeout_ms,
             }),
             // A variable in the key is unset, such as the number of an anonymous caller.
-            None => SecretVerdict::Known(MenuAnswer::Unchecked),
+            None => SecureDtmfVerdict::Final(MenuAnswer::Unchecked),
         }
     }
 
     /// Reduces a lookup response to what is committed, dropping values that are not needed.
     pub fn filter_response(&self, answer: MenuAnswer) -> MenuAnswer {
         match answer {
-            MenuAnswer::Found(_) if !self.wants_values => MenuAnswer::Code { is_right: true },
-            MenuAnswer::Unknown => MenuAnswer::Code { is_right: false },
+            MenuAnswer::Found(_) if !self.needs_values => MenuAnswer::Code { is_valid: true },
+            MenuAnswer::NotFound => MenuAnswer::Code { is_valid: false },
             MenuAnswer::Found(_) | MenuAnswer::Code { .. } | MenuAnswer::Unchecked => answer,
-            MenuAnswer::Silence | MenuAnswer::Key(_) | MenuAnswer::Digits(_) => MenuAnswer::Unchecked,
+            MenuAnswer::NoInput | MenuAnswer::Digit(_) | MenuAnswer::Digits(_) => MenuAnswer::Unchecked,
         }
     }
 }
 
 /// The Luhn check (ISO/IEC 7812-1, annex B).
-fn ends_rightly(digits: &str) -> bool {
-    let backwards = digits.chars().rev().filter_map(|one| one.to_digit(10));
-    let parts = backwards.enumerate().map(|(place, digit)| {
+fn passes_luhn(digits: &str) -> bool {
+    let reversed = digits.chars().rev().filter_map(|c| c.to_digit(10));
+    let terms = reversed.enumerate().map(|(index, digit)| {
         let doubled = digit * 2;
-        match place % 2 {
+        match index % 2 {
             0 => digit,
             _ if doubled > 9 => doubled - 9,
             _ => doubled,
         }
     });
-    let sum: u32 = parts.sum();
+    let sum: u32 = terms.sum();
     sum > 0 && sum.is_multiple_of(10)
 }
 
@@ -118,31 +118,31 @@ mod tests {
     use super::*;
     use crate::site::SecureDtmfLookup;
 
-    fn asked(has_check_digit: bool, key: Option<&str>) -> SecureDtmfPrompt {
+    fn secure_prompt(has_check_digit: bool, key: Option<&str>) -> SecureDtmfPrompt {
         SecureDtmfPrompt {
             check: SecureDtmfCheck {
-                least: 4,
-                most: 19,
+                min: 4,
+                max: 19,
                 has_check_digit,
-                look_up: key.map(|key| SecureDtmfLookup {
-                    look_up: "pins".into(),
+                lookup: key.map(|key| SecureDtmfLookup {
+                    lookup: "pins".into(),
                     key: key.to_owned(),
                     timeout_ms: 800,
                 }),
             },
             values: [("account".to_owned(), "C7".to_owned())].into(),
-            wants_values: false,
+            needs_values: false,
         }
     }
 
-    fn judged(asked: &SecureDtmfPrompt, digits: &str) -> SecretVerdict {
-        asked.validate(&digits.to_owned().into())
+    fn verdict(prompt: &SecureDtmfPrompt, digits: &str) -> SecureDtmfVerdict {
+        prompt.validate(&digits.to_owned().into())
     }
 
     #[test]
-    fn card_numbers_are_checked_by_their_last_digit() {
-        let card = asked(true, None);
-        for (digits, is_right) in [
+    fn card_numbers_must_pass_the_luhn_check() {
+        let card = secure_prompt(true, None);
+        for (digits, is_valid) in [
             ("4111111111111111", true),
             ("4111111111111112", false),
             ("1411111111111111", false),
@@ -150,35 +150,35 @@ mod tests {
             ("0000000000000000", false),
             ("411", false),
         ] {
-            let wanted = SecretVerdict::Known(MenuAnswer::Code { is_right });
-            assert_eq!(judged(&card, digits), wanted, "{digits}");
+            let expected = SecureDtmfVerdict::Final(MenuAnswer::Code { is_valid });
+            assert_eq!(verdict(&card, digits), expected, "{digits}");
         }
     }
 
     #[test]
-    fn another_system_is_asked_only_about_possible_digits() {
-        let pin = asked(false, Some("{account}/{digits}"));
-        let SecretVerdict::Asks(question) = judged(&pin, "4711") else {
+    fn lookup_is_requested_only_for_well_formed_digits() {
+        let pin = secure_prompt(false, Some("{account}/{digits}"));
+        let SecureDtmfVerdict::NeedsLookup(request) = verdict(&pin, "4711") else {
             panic!("expected a lookup request");
         };
-        assert_eq!(question.key.reveal(), "C7/4711");
-        let wrong = SecretVerdict::Known(MenuAnswer::Code { is_right: false });
-        assert_eq!(judged(&pin, "47"), wrong);
-        let unknown = asked(false, Some("{caller}/{digits}"));
-        let nobody = SecretVerdict::Known(MenuAnswer::Unchecked);
-        assert_eq!(judged(&unknown, "4711"), nobody, "anonymous caller");
+        assert_eq!(request.key.reveal(), "C7/4711");
+        let invalid = SecureDtmfVerdict::Final(MenuAnswer::Code { is_valid: false });
+        assert_eq!(verdict(&pin, "47"), invalid);
+        let by_caller = secure_prompt(false, Some("{caller}/{digits}"));
+        let unchecked = SecureDtmfVerdict::Final(MenuAnswer::Unchecked);
+        assert_eq!(verdict(&by_caller, "4711"), unchecked, "anonymous caller");
     }
 
     #[test]
-    fn neither_digits_nor_needless_values_are_shown_or_kept() {
-        let pin = asked(false, Some("{digits}"));
-        let shown = format!("{:?} {:?}", judged(&pin, "4711"), SecretDigits::from("4711".to_owned()));
-        assert!(!shown.contains("4711"), "{shown}");
+    fn digits_are_redacted_and_unneeded_values_dropped() {
+        let pin = secure_prompt(false, Some("{digits}"));
+        let debug = format!("{:?} {:?}", verdict(&pin, "4711"), SecretDigits::from("4711".to_owned()));
+        assert!(!debug.contains("4711"), "{debug}");
         let found = MenuAnswer::Found([("state".to_owned(), "open".to_owned())].into());
-        let right = MenuAnswer::Code { is_right: true };
-        assert_eq!(pin.filter_response(found.clone()), right);
-        assert_eq!(pin.filter_response(MenuAnswer::Silence), MenuAnswer::Unchecked);
-        let flow = SecureDtmfPrompt { wants_values: true, ..pin };
+        let valid = MenuAnswer::Code { is_valid: true };
+        assert_eq!(pin.filter_response(found.clone()), valid);
+        assert_eq!(pin.filter_response(MenuAnswer::NoInput), MenuAnswer::Unchecked);
+        let flow = SecureDtmfPrompt { needs_values: true, ..pin };
         assert_eq!(flow.filter_response(found.clone()), found);
     }
 }

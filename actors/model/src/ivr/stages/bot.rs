@@ -14,9 +14,9 @@ impl CallRow {
     /// Records the start of a session, if the caller has just reached a bot step.
     pub fn open_bot_session(&mut self) {
         let bot = self.ivr().and_then(|ivr| ivr.bot.clone());
-        if let Some((bot, visit)) = bot.zip(self.menus.last_mut()) {
+        if let Some((bot, session)) = bot.zip(self.menus.last_mut()) {
             let status = BotStatus::Connecting;
-            push_bounded(&mut visit.bots, limits::ANSWERS_PER_MENU, BotSession { bot, status });
+            push_bounded(&mut session.bots, limits::ANSWERS_PER_MENU, BotSession { bot, status });
         }
     }
 }

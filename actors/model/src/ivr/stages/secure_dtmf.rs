@@ -19,12 +19,12 @@ impl StageView for SecureDtmf {
         match self.outcome {
             _ if leg.held || !is_party => Audio::Silence,
             // The first digit interrupts the prompt.
-            None if leg.id == self.types && observed.answering == Some(prompt) => Audio::Silence,
-            None if leg.id == self.types => Audio::MenuPrompt(self.sound, prompt),
+            None if leg.id == self.input_leg && observed.interrupted_prompt == Some(prompt) => Audio::Silence,
+            None if leg.id == self.input_leg => Audio::MenuPrompt(self.prompt, prompt),
             None => music(),
-            Some(_) if leg.id == self.types => Audio::Silence,
-            Some(SecureDtmfOutcome::Valid) => Audio::Tone(ConfirmationTone::Done),
-            Some(_) => Audio::Tone(ConfirmationTone::Refused),
+            Some(_) if leg.id == self.input_leg => Audio::Silence,
+            Some(SecureDtmfOutcome::Valid) => Audio::Tone(ConfirmationTone::Success),
+            Some(_) => Audio::Tone(ConfirmationTone::Error),
         }
     }
 
@@ -33,14 +33,14 @@ impl StageView for SecureDtmf {
     }
 
     fn missing_party(&self, call: &CallRow) -> Option<&'static str> {
-        let here = call.secure_dtmf_legs().filter(|leg| leg.is_live()).count();
-        (here < 2).then_some("party of the talk")
+        let live = call.secure_dtmf_legs().filter(|leg| leg.is_live()).count();
+        (live < 2).then_some("party of the talk")
     }
 }
 
 impl SecureDtmf {
     pub fn is_party(&self, call: &CallRow, leg: LegId) -> bool {
-        leg == self.far || call.is_first(leg)
+        leg == self.far || call.is_first_leg(leg)
     }
 
     /// Digit timeout after the prompt, ms. `None` once there is an outcome.
@@ -50,35 +50,35 @@ impl SecureDtmf {
 }
 
 impl CallRow {
-    pub fn confiding(&self) -> Option<&SecureDtmf> {
+    pub fn secure_dtmf(&self) -> Option<&SecureDtmf> {
         match &self.stage {
-            Stage::SecureDtmf(confiding) => Some(confiding),
+            Stage::SecureDtmf(capture) => Some(capture),
             _ => None,
         }
     }
 
     /// The two legs whose conversation resumes after secure DTMF entry.
     pub fn secure_dtmf_legs(&self) -> impl Iterator<Item = &LegRow> {
-        let far = self.confiding().map(|confiding| confiding.far);
-        let first = self.caller().filter(|_| far.is_some());
-        first.into_iter().chain(far.and_then(|far| self.leg(far)))
+        let far = self.secure_dtmf().map(|capture| capture.far);
+        let caller = self.caller().filter(|_| far.is_some());
+        caller.into_iter().chain(far.and_then(|far| self.leg(far)))
     }
 
     pub fn secure_dtmf_requester(&self) -> Option<LegId> {
-        let confiding = self.confiding()?;
-        let mut both = self.secure_dtmf_legs().map(|leg| leg.id);
-        both.find(|leg| *leg != confiding.types)
+        let capture = self.secure_dtmf()?;
+        let mut legs = self.secure_dtmf_legs().map(|leg| leg.id);
+        legs.find(|leg| *leg != capture.input_leg)
     }
 
     pub fn secure_dtmf_name(&self) -> Option<&str> {
-        let confiding = self.confiding()?;
-        let is_typed = confiding.outcome.is_none();
-        is_typed.then_some(confiding.secret.as_str())
+        let capture = self.secure_dtmf()?;
+        let is_pending = capture.outcome.is_none();
+        is_pending.then_some(capture.secret.as_str())
     }
 
     /// The leg whose DTMF answers the current prompt: the caller, or the party entering secure digits.
     pub fn prompted_leg(&self) -> Option<LegId> {
-        let types = self.confiding().map(|confiding| confiding.types);
-        types.or_else(|| self.caller().map(|first| first.id))
+        let input_leg = self.secure_dtmf().map(|capture| capture.input_leg);
+        input_leg.or_else(|| self.caller().map(|caller| caller.id))
     }
 }

@@ -1,7 +1,7 @@
 //! [`CallRow`] methods for answers recorded in an IVR.
 
 use crate::call::CallRow;
-use crate::call::stage::{Ivr, SpokenAnswer, VoiceCapture};
+use crate::call::stage::{Ivr, RecordedAnswer, VoiceCapture};
 use crate::ids::RecordingId;
 use crate::ivr::flow::record::RecordPhase;
 use crate::limits;
@@ -9,9 +9,9 @@ use crate::recording::RecordingRow;
 use crate::site::{RecordStep, RecordingOwner};
 use crate::time::TimeMs;
 
-impl SpokenAnswer {
+impl RecordedAnswer {
     pub fn recording(&self) -> RecordingId {
-        self.speaking.spoken.recording
+        self.capture.recording.recording
     }
 
     pub(crate) fn is_for_step(&self, step: &RecordStep) -> bool {
@@ -32,8 +32,8 @@ impl SpokenAnswer {
             queue: queue.cloned(),
             queues: queue.cloned().into_iter().collect(),
             campaign_queue: campaign_queue.cloned(),
-            answers: Some(self.into.clone()),
-            ..RecordingRow::new(self.speaking.spoken, call, ended_at)
+            variable: Some(self.into.clone()),
+            ..RecordingRow::new(self.capture.recording, call, ended_at)
         }
     }
 }
@@ -41,16 +41,16 @@ impl SpokenAnswer {
 impl Ivr {
     /// The answer being recorded, or one that is not yet replicated to two nodes.
     pub(crate) fn voice_capture(&self) -> Option<&VoiceCapture> {
-        let speaks = matches!(self.run.take, RecordPhase::Speaks | RecordPhase::Saves);
-        let spoken = self.spoken.as_ref().filter(|_| speaks);
-        spoken.map(|spoken| &spoken.speaking)
+        let is_capturing = matches!(self.run.record_phase, RecordPhase::Recording | RecordPhase::Saving);
+        let recorded = self.recording.as_ref().filter(|_| is_capturing);
+        recorded.map(|recorded| &recorded.capture)
     }
 }
 
 impl CallRow {
     /// Silence timeout for a voicemail message or a recorded IVR answer, ms.
     pub(crate) fn silence_timeout_ms(&self) -> u64 {
-        let spoken = self.ivr().and_then(|guided| guided.spoken.as_ref());
-        spoken.map_or(limits::MESSAGE_SILENCE_MS, |spoken| spoken.silence_ms)
+        let recorded = self.ivr().and_then(|ivr| ivr.recording.as_ref());
+        recorded.map_or(limits::MESSAGE_SILENCE_MS, |recorded| recorded.silence_ms)
     }
 }

@@ -28,8 +28,8 @@ impl CallRow {
     }
 
     /// True if this digit adds the callee to the do-not-call list.
-    pub fn accepts_opt_out(&self, key: DtmfDigit) -> bool {
-        key.as_char() == OPT_OUT_DIGIT && matches!(self.stage, Stage::AbandonMessage(_))
+    pub fn accepts_opt_out(&self, digit: DtmfDigit) -> bool {
+        digit.as_char() == OPT_OUT_DIGIT && matches!(self.stage, Stage::AbandonMessage(_))
     }
 }
 

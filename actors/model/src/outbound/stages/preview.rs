@@ -14,8 +14,8 @@ impl CallRow {
         self.task.as_ref().is_some_and(|task| task.is_preview) && !self.is_over()
     }
 
-    pub fn is_preview_dial_digit(&self, key: DtmfDigit) -> bool {
-        key.as_char() == DIAL_DIGIT && self.is_preview()
+    pub fn is_preview_dial_digit(&self, digit: DtmfDigit) -> bool {
+        digit.as_char() == DIAL_DIGIT && self.is_preview()
     }
 }
 

@@ -8,7 +8,7 @@ use crate::keys::{append, index_prefix, tagged_key, terminated, trailing_u64};
 use crate::number::E164;
 use crate::time::TimeMs;
 
-fn then(key: Vec<u8>, number: u64) -> Vec<u8> {
+fn append_u64(key: Vec<u8>, number: u64) -> Vec<u8> {
     append(key, number.to_be_bytes())
 }
 
@@ -18,7 +18,7 @@ pub fn tasks(tenant: &TenantId) -> Vec<u8> {
 }
 
 pub fn task(tenant: &TenantId, id: TaskId) -> Vec<u8> {
-    then(tasks(tenant), id.0)
+    append_u64(tasks(tenant), id.0)
 }
 
 /// Key prefix of a tenant's opt-outs.
@@ -55,17 +55,17 @@ pub fn lists(tenant: &TenantId, campaign: &CampaignName) -> Vec<u8> {
 }
 
 pub fn list(tenant: &TenantId, campaign: &CampaignName, id: ListId) -> Vec<u8> {
-    then(lists(tenant, campaign), id.0)
+    append_u64(lists(tenant, campaign), id.0)
 }
 
 /// Prefix of the index of a list's leads, in file order.
 pub fn by_list(tenant: &TenantId, list: ListId) -> Vec<u8> {
-    then(index_prefix(tenant, b'm', ""), list.0)
+    append_u64(index_prefix(tenant, b'm', ""), list.0)
 }
 
 /// The [`by_list`] index key for a lead's line and id.
 pub fn list_member(tenant: &TenantId, list: ListId, (line, id): (u64, TaskId)) -> Vec<u8> {
-    then(then(by_list(tenant, list), line), id.0)
+    append_u64(append_u64(by_list(tenant, list), line), id.0)
 }
 
 /// The line and id in a [`list_member`] key.
@@ -74,14 +74,14 @@ pub fn position_of(key: &[u8]) -> Option<(u64, TaskId)> {
 }
 
 /// Prefix of the index of a partition's leads, by due time.
-pub fn lane(tenant: &TenantId, list: ListId, zone: u32, is_priority: bool) -> Vec<u8> {
-    let of_list = then(index_prefix(tenant, b'q', ""), list.0);
-    then(of_list, (u64::from(zone) << 1) | u64::from(is_priority))
+pub fn lead_partition(tenant: &TenantId, list: ListId, zone: u32, is_priority: bool) -> Vec<u8> {
+    let prefix = append_u64(index_prefix(tenant, b'q', ""), list.0);
+    append_u64(prefix, (u64::from(zone) << 1) | u64::from(is_priority))
 }
 
 /// Prefix of the index of a campaign's leads with one ID, newest first.
 pub fn by_external_id(tenant: &TenantId, campaign: &CampaignName, hash: u64) -> Vec<u8> {
-    then(index_prefix(tenant, b'i', campaign.as_str()), hash)
+    append_u64(index_prefix(tenant, b'i', campaign.as_str()), hash)
 }
 
 /// Prefix of the index of a campaign's waiting tasks that are on no list, ordered by when any agent may take them.
@@ -90,7 +90,7 @@ pub fn waiting(tenant: &TenantId, campaign: &CampaignName) -> Vec<u8> {
 }
 
 /// Prefix of the index of waiting tasks reserved for an agent, by due time.
-pub fn promised(tenant: &TenantId, agent: &AgentId) -> Vec<u8> {
+pub fn reserved_for(tenant: &TenantId, agent: &AgentId) -> Vec<u8> {
     index_prefix(tenant, b'a', agent.as_str())
 }
 
@@ -131,12 +131,12 @@ pub fn last_listed(tenant: &TenantId, customer: &CustomerId, campaign: &Campaign
 
 /// Index key that sorts by time, then by task id.
 pub fn by_time(prefix: Vec<u8>, time: TimeMs, id: TaskId) -> Vec<u8> {
-    then(then(prefix, time.0), id.0)
+    append_u64(append_u64(prefix, time.0), id.0)
 }
 
 /// Index key that sorts the newest task first.
 pub fn newest_first(prefix: Vec<u8>, id: TaskId) -> Vec<u8> {
-    then(then(prefix, !id.0), id.0)
+    append_u64(append_u64(prefix, !id.0), id.0)
 }
 
 /// The task id at the end of an index key.
@@ -152,8 +152,8 @@ pub fn index_rows(task: &Task) -> Vec<Vec<u8>> {
         rows.push(newest_first(by_number(tenant, number), id));
     }
     rows.extend(lead.list.map(|list| list_member(tenant, list, (lead.line, id))));
-    for one in &lead.memberships {
-        rows.push(list_member(tenant, one.list, (one.line, id)));
+    for membership in &lead.memberships {
+        rows.push(list_member(tenant, membership.list, (membership.line, id)));
     }
     for hash in lead.id_hashes() {
         rows.push(newest_first(by_external_id(tenant, &task.campaign, hash), id));
@@ -165,17 +165,17 @@ pub fn index_rows(task: &Task) -> Vec<Vec<u8>> {
         rows.push(newest_first(by_case(tenant, case), id));
     }
     match task.state {
-        TaskState::Due | TaskState::Again => {
-            let waits = match lead.list {
-                Some(list) => lane(tenant, list, lead.zone, lead.is_priority),
+        TaskState::Due | TaskState::Retry => {
+            let prefix = match lead.list {
+                Some(list) => lead_partition(tenant, list, lead.zone, lead.is_priority),
                 None => waiting(tenant, &task.campaign),
             };
-            rows.push(by_time(waits, task.open_to_all_at(), id));
+            rows.push(by_time(prefix, task.claimable_at(), id));
             if let Some(agent) = &task.agent {
-                rows.push(by_time(promised(tenant, agent), task.due, id));
+                rows.push(by_time(reserved_for(tenant, agent), task.due, id));
             }
         }
-        TaskState::Done | TaskState::Never => {
+        TaskState::Done | TaskState::DoNotCall => {
             rows.push(by_time(ended(tenant), task.changed_at, id));
         }
         TaskState::Dialling { .. } | TaskState::Sending => {}
@@ -188,7 +188,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn index_rows_lead_to_their_tasks_in_order() {
+    fn index_keys_sort_and_decode() {
         let (tenant, campaign) = (TenantId::from("t"), CampaignName::from("check"));
         let key = |time, id| by_time(waiting(&tenant, &campaign), TimeMs(time), TaskId(id));
         assert!(key(1, 9) < key(2, 1) && key(2, 1) < key(2, 2));

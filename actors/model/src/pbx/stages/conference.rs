@@ -36,10 +36,10 @@ impl StageView for Conference {
                 return call.hold_music.map_or(Audio::Silence, Audio::Music);
             }
         }
-        let seen = observed.legs.get(&leg.id);
-        if seen.is_some_and(|seen| seen.noticed < self.notices) {
-            let tone = if self.last_has_gone { ConfirmationTone::Refused } else { ConfirmationTone::Done };
-            return Audio::Notice(tone, self.notices);
+        let observed_leg = observed.legs.get(&leg.id);
+        if observed_leg.is_some_and(|observed_leg| observed_leg.last_conference_tone < self.tone_count) {
+            let tone = if self.is_exit_tone { ConfirmationTone::Error } else { ConfirmationTone::Success };
+            return Audio::ConferenceTone(tone, self.tone_count);
         }
         let mut others = self.others(call, leg.id);
         // A bridge cannot be muted in one direction.
@@ -61,22 +61,22 @@ impl StageView for Conference {
 
     fn missing_party(&self, call: &CallRow) -> Option<&'static str> {
         let is_live = |leg: &LegId| call.leg(*leg).is_some_and(LegRow::is_live);
-        let is_first_here = call.caller().is_some_and(|first| self.parties.contains(&first.id));
-        let fewest = if self.room.is_some() { 1 } else { 2 };
-        let are_here = self.parties.iter().all(is_live) && self.parties.len() >= fewest;
-        (!(are_here && is_first_here)).then_some("parties")
+        let has_caller = call.caller().is_some_and(|caller| self.parties.contains(&caller.id));
+        let min_parties = if self.room.is_some() { 1 } else { 2 };
+        let all_live = self.parties.iter().all(is_live) && self.parties.len() >= min_parties;
+        (!(all_live && has_caller)).then_some("parties")
     }
 }
 
 impl Conference {
     /// The other parties whose audio this leg receives.
     pub fn others(&self, call: &CallRow, leg: LegId) -> BTreeSet<LegId> {
-        let others = self.parties.iter().filter(|one| **one != leg);
-        let is_heard = |one: &&LegId| {
-            let row = call.leg(**one);
+        let others = self.parties.iter().filter(|id| **id != leg);
+        let is_audible = |id: &&LegId| {
+            let row = call.leg(**id);
             row.is_some_and(|row| row.is_live() && !row.held)
         };
-        others.filter(is_heard).copied().collect()
+        others.filter(is_audible).copied().collect()
     }
 }
 
@@ -98,7 +98,7 @@ impl CallRow {
     /// True for a call with more than two parties, or in a conference room.
     pub fn is_multiparty(&self) -> bool {
         let conference = self.conference();
-        conference.is_some_and(|one| one.room.is_some() || one.parties.len() > 2)
+        conference.is_some_and(|conference| conference.room.is_some() || conference.parties.len() > 2)
     }
 
     /// The name of this call's conference room, if any.
@@ -108,17 +108,17 @@ impl CallRow {
 
     /// The number of join and leave tones triggered in the room.
     pub fn join_leave_tones(&self) -> u32 {
-        self.conference().map_or(0, |one| one.notices)
+        self.conference().map_or(0, |conference| conference.tone_count)
     }
 
     /// Turns a connected call into a conference, so that a party can be added. `None` if the call is not connected, is
     /// full, is an emergency call, or the agent's whisper announcement is still playing.
-    pub fn open_up(&mut self) -> Option<&mut Conference> {
-        let are_up = self.connected_legs().all(|leg| leg.answered_at.is_some());
-        let is_free = self.whisper_leg().is_none() && self.emergency.is_none();
+    pub fn ensure_conference(&mut self) -> Option<&mut Conference> {
+        let all_answered = self.connected_legs().all(|leg| leg.answered_at.is_some());
+        let is_eligible = self.whisper_leg().is_none() && self.emergency.is_none();
         let parties: Vec<LegId> = self.connected_legs().map(|leg| leg.id).collect();
-        let has_room = (1..limits::CONFERENCE_PARTIES).contains(&parties.len());
-        if !(are_up && is_free && has_room) {
+        let has_capacity = (1..limits::CONFERENCE_PARTIES).contains(&parties.len());
+        if !(all_answered && is_eligible && has_capacity) {
             return None;
         }
         if self.conference().is_none() {
@@ -129,14 +129,14 @@ impl CallRow {
 
     /// Replaces a party's leg when it moves to another phone.
     pub fn replace_party_leg(&mut self, old: LegId, new: LegId) {
-        if self.is_first(old) {
+        if self.is_first_leg(old) {
             self.move_leg_first(new);
         } else if self.conference().is_none() {
             self.stage = Stage::bridged(new);
         }
         if let Stage::Conference(conference) = &mut self.stage {
-            let own = conference.parties.iter_mut().filter(|one| **one == old);
-            own.for_each(|one| *one = new);
+            let matching = conference.parties.iter_mut().filter(|id| **id == old);
+            matching.for_each(|id| *id = new);
         }
         if let Some(room) = self.moderation_mut()
             && let Some(seat) = room.seats.remove(&old)
@@ -145,7 +145,7 @@ impl CallRow {
         }
     }
 
-    pub fn is_first(&self, leg: LegId) -> bool {
+    pub fn is_first_leg(&self, leg: LegId) -> bool {
         self.caller().is_some_and(|first| first.id == leg)
     }
 }

@@ -16,12 +16,12 @@ impl StageView for ConferencePin {
     fn audio(&self, call: &CallRow, leg: &LegRow, observed: &CallObserved) -> Audio {
         match call.greeting {
             _ if !call.is_caller_leg(leg) => Audio::Silence,
-            _ if self.is_told => Audio::Say(self.language, Announcement::PinWrong(self.wrong)),
+            _ if self.announces_failure => Audio::Say(self.language, Announcement::PinWrong(self.failures)),
             Some(greeting) if !observed.greeted => Audio::Prompt(greeting),
             // The greeting has already prompted for the PIN.
-            Some(_) => Audio::Tone(ConfirmationTone::Done),
-            None if self.is_optional => Audio::Say(self.language, Announcement::ModeratorPinAsked),
-            None => Audio::Say(self.language, Announcement::PinAsked),
+            Some(_) => Audio::Tone(ConfirmationTone::Success),
+            None if self.is_optional => Audio::Say(self.language, Announcement::ModeratorPinPrompt),
+            None => Audio::Say(self.language, Announcement::PinPrompt),
         }
     }
 
@@ -50,8 +50,8 @@ impl CallRow {
 
 impl Conference {
     /// Triggers a join or leave tone.
-    pub fn note(&mut self, has_gone: bool) {
-        self.notices = self.notices.saturating_add(1);
-        self.last_has_gone = has_gone;
+    pub fn trigger_tone(&mut self, is_leave: bool) {
+        self.tone_count = self.tone_count.saturating_add(1);
+        self.is_exit_tone = is_leave;
     }
 }

@@ -20,13 +20,13 @@ impl StageView for Consulting {
             Some(other) if other.held => call.hold_audio(),
             Some(other) => Audio::Bridge(other.id),
             // Signals that the consultation target can be dialled.
-            None if leg.id == self.asks => Audio::Tone(ConfirmationTone::Done),
+            None if leg.id == self.initiator => Audio::Tone(ConfirmationTone::Success),
             None => Audio::Silence,
         }
     }
 
     fn survives_failover(&self, call: &CallRow) -> bool {
-        let mut others = [Some(self.asks), self.asked].into_iter().flatten();
+        let mut others = [Some(self.initiator), self.consulted].into_iter().flatten();
         others.all(|leg| call.leg(leg).is_some_and(LegRow::is_resumable))
     }
 
@@ -34,9 +34,9 @@ impl StageView for Consulting {
         if !call.caller().is_some_and(LegRow::is_live) {
             return Some("party on hold");
         }
-        let mut others = [Some(self.asks), self.asked].into_iter().flatten();
-        let are_here = others.all(|leg| call.leg(leg).is_some_and(LegRow::is_live));
-        (!are_here).then_some("party that asks or is asked")
+        let mut others = [Some(self.initiator), self.consulted].into_iter().flatten();
+        let all_live = others.all(|leg| call.leg(leg).is_some_and(LegRow::is_live));
+        (!all_live).then_some("party that asks or is asked")
     }
 }
 
@@ -44,30 +44,30 @@ impl CallRow {
     /// The transferor's leg during an attended transfer, whether it is dialling, hearing ringback or consulting.
     pub fn consulting_leg(&self) -> Option<LegId> {
         if let Stage::Consulting(consulting) = &self.stage {
-            return Some(consulting.asks);
+            return Some(consulting.initiator);
         }
-        let asks = self.transfers.last().is_some_and(|last| last.asks_first);
-        self.transferor_leg().filter(|_| asks)
+        let is_attended = self.transfers.last().is_some_and(|last| last.is_attended);
+        self.transferor_leg().filter(|_| is_attended)
     }
 
     /// The transferor's leg while the transfer target rings. Until it hangs up, it can still retrieve the call.
     pub fn transferor_leg(&self) -> Option<LegId> {
         let last = self.transfers.last().filter(|_| self.is_ringing())?;
-        let rings = last.progress == TransferProgress::Rings;
-        let leg = self.leg(last.leg).filter(|_| rings)?;
-        (leg.is_live() && leg.want == DesiredLegState::Answer).then_some(leg.id)
+        let is_ringing = last.progress == TransferProgress::Ringing;
+        let leg = self.leg(last.leg).filter(|_| is_ringing)?;
+        (leg.is_live() && leg.desired == DesiredLegState::Answer).then_some(leg.id)
     }
 
     /// The other leg of an answered consultation.
     pub fn consult_peer(&self, leg: LegId) -> Option<&LegRow> {
-        let Stage::Consulting(Consulting { asks, asked, .. }) = &self.stage else {
+        let Stage::Consulting(Consulting { initiator, consulted: target, .. }) = &self.stage else {
             return None;
         };
-        let asked = (*asked)?;
-        let other = if leg == *asks {
-            asked
-        } else if leg == asked {
-            *asks
+        let target = (*target)?;
+        let other = if leg == *initiator {
+            target
+        } else if leg == target {
+            *initiator
         } else {
             return None;
         };
@@ -76,6 +76,6 @@ impl CallRow {
 
     /// True while this leg is dialling a consultation target.
     pub fn is_dialling_consult(&self, leg: LegId) -> bool {
-        matches!(&self.stage, Stage::Consulting(one) if one.asks == leg && one.asked.is_none())
+        matches!(&self.stage, Stage::Consulting(consulting) if consulting.initiator == leg && consulting.consulted.is_none())
     }
 }

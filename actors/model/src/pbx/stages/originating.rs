@@ -8,13 +8,13 @@ use crate::command::Dial;
 use crate::time::TimeMs;
 
 impl Stage {
-    pub fn originating(until: TimeMs, wish: &Dial) -> Self {
+    pub fn originating(until: TimeMs, request: &Dial) -> Self {
         Self::Originating(Originating {
             until,
-            auto_answer: wish.auto_answer,
-            called: wish.called,
-            plays: wish.plays,
-            says: wish.says.clone(),
+            auto_answer: request.auto_answer,
+            called: request.called,
+            recording: request.recording,
+            text: request.text.clone(),
             report: None,
         })
     }

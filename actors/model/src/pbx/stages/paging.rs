@@ -17,8 +17,8 @@ impl StageView for Paging {
         let Some(pager) = call.caller().filter(|pager| pager.answered_at.is_some()) else {
             return Audio::Silence;
         };
-        if observed.legs.get(&leg.id).is_none_or(|seen| seen.noticed == 0) {
-            return Audio::Notice(ConfirmationTone::Done, 1);
+        if observed.legs.get(&leg.id).is_none_or(|observed_leg| observed_leg.last_conference_tone == 0) {
+            return Audio::ConferenceTone(ConfirmationTone::Success, 1);
         }
         // The pager's mix is empty, which keeps RTP flowing to that phone.
         let source = (leg.id != pager.id && !pager.held).then_some(pager.id);

@@ -11,8 +11,8 @@ use crate::time::TimeMs;
 
 impl Stage {
     /// Parks the call in `slot`, with a timeout at `until`.
-    pub fn parked(place: String, until: TimeMs) -> Self {
-        Self::Parked(Parked { place, until, announcement: None })
+    pub fn parked(slot: String, until: TimeMs) -> Self {
+        Self::Parked(Parked { slot, until, announcement: None })
     }
 }
 
@@ -25,7 +25,7 @@ impl StageView for Parked {
         if call.is_caller_leg(leg) {
             call.hold_audio()
         } else if let Some(announcement) = self.announcement.filter(|_| call.is_announcing_slot_to(leg.id)) {
-            Audio::Report(FeatureCodeReport::parking_slot(announcement.language, &self.place))
+            Audio::Report(FeatureCodeReport::parking_slot(announcement.language, &self.slot))
         } else {
             Audio::Silence
         }
@@ -39,14 +39,14 @@ impl StageView for Parked {
 impl CallRow {
     pub fn parked_slot(&self) -> Option<&str> {
         match &self.stage {
-            Stage::Parked(parked) => Some(&parked.place),
+            Stage::Parked(parked) => Some(&parked.slot),
             _ => None,
         }
     }
 
     /// True while the parking slot is announced to this leg, the parker. Nothing plays while the leg is on hold.
     pub fn is_announcing_slot_to(&self, leg: LegId) -> bool {
-        matches!(&self.stage, Stage::Parked(parked) if parked.announcement.is_some_and(|one| one.leg == leg))
+        matches!(&self.stage, Stage::Parked(parked) if parked.announcement.is_some_and(|announcement| announcement.leg == leg))
             && self.leg(leg).is_some_and(|leg| !leg.held)
     }
 
@@ -62,8 +62,8 @@ impl CallRow {
     pub fn prune_unanswered_legs(&mut self) {
         let mut is_first = true;
         self.legs.retain(|leg| {
-            let rang_in_vain = leg.seen == ObservedLegState::Ended && leg.connected_at().is_none();
-            std::mem::take(&mut is_first) || !rang_in_vain
+            let is_unanswered = leg.observed == ObservedLegState::Ended && leg.connected_at().is_none();
+            std::mem::take(&mut is_first) || !is_unanswered
         });
     }
 }

@@ -30,8 +30,8 @@ impl StageView for TrainingTurn {
 }
 
 impl CallRow {
-    pub fn ends_training_reply(&self, key: DtmfDigit) -> bool {
-        key.as_char() == '#' && matches!(&self.stage, Stage::Training(turn) if turn.prompt.is_none())
+    pub fn ends_training_reply(&self, digit: DtmfDigit) -> bool {
+        digit.as_char() == '#' && matches!(&self.stage, Stage::Training(turn) if turn.prompt.is_none())
     }
 
     /// The script is recorded on the customer's channel, and the trainee on the other.
@@ -43,7 +43,7 @@ impl CallRow {
         (observed.legs.get(&trainee.id)?.phase == LegPhase::Up).then_some(RecordedLegs {
             recording: self.recording.id?,
             epoch: self.epoch,
-            began_at: self.recording.began_at,
+            started_at: self.recording.started_at,
             customers: BTreeSet::new(),
             others: BTreeSet::from([trainee.id]),
             silence_ms: turn.prompt.is_none().then_some(turn.silence_ms),

@@ -19,10 +19,10 @@ impl VoiceCapture {
 }
 
 /// The audio played to a caller in voicemail. The first DTMF digit interrupts it.
-pub(crate) fn mailbox_audio(call: &CallRow, observed: &CallObserved, hears: Option<&MailboxAudio>) -> Audio {
-    let is_answered = observed.answering == Some(call.prompts);
-    match hears.filter(|_| !is_answered) {
-        Some(sound) => Audio::Mailbox(sound.clone(), call.prompts),
+pub(crate) fn mailbox_audio(call: &CallRow, observed: &CallObserved, playing: Option<&MailboxAudio>) -> Audio {
+    let is_interrupted = observed.interrupted_prompt == Some(call.prompts);
+    match playing.filter(|_| !is_interrupted) {
+        Some(audio) => Audio::Mailbox(audio.clone(), call.prompts),
         None => Audio::Silence,
     }
 }
@@ -30,35 +30,35 @@ pub(crate) fn mailbox_audio(call: &CallRow, observed: &CallObserved, hears: Opti
 impl CallRow {
     pub fn record_phase(&self) -> Option<&VoiceCapture> {
         match &self.stage {
-            Stage::VoicemailDeposit(leaving) => leaving.record_phase(),
-            Stage::VoicemailRetrieval(collecting) => collecting.record_phase(),
-            Stage::Ivr(guided) => guided.voice_capture(),
+            Stage::VoicemailDeposit(deposit) => deposit.record_phase(),
+            Stage::VoicemailRetrieval(retrieval) => retrieval.record_phase(),
+            Stage::Ivr(ivr) => ivr.voice_capture(),
             _ => None,
         }
     }
 
     /// The caller's recording in progress, for a mailbox or a flow.
     pub fn caller_recording(&self) -> Option<CallerRecording> {
-        let speaking = self.record_phase().filter(|speaking| !speaking.is_done);
-        speaking.map(|speaking| speaking.spoken)
+        let capture = self.record_phase().filter(|capture| !capture.is_done);
+        capture.map(|capture| capture.recording)
     }
 
     /// The caller's finished recording. The caller waits until it is on two nodes.
     pub fn replicating_recording(&self) -> Option<CallerRecording> {
-        let speaking = self.record_phase().filter(|speaking| speaking.is_done);
-        speaking.map(|speaking| speaking.spoken)
+        let capture = self.record_phase().filter(|capture| capture.is_done);
+        capture.map(|capture| capture.recording)
     }
 
     /// The key of the message or greeting for this recording.
-    pub fn message_of(&self, spoken: CallerRecording) -> Option<VoicemailKey> {
+    pub fn message_of(&self, recording: CallerRecording) -> Option<VoicemailKey> {
         let mailbox = self.mailbox()?.clone();
-        Some((self.tenant.clone(), mailbox, spoken.recording))
+        Some((self.tenant.clone(), mailbox, recording.recording))
     }
 
     pub fn mailbox(&self) -> Option<&MailboxName> {
         match &self.stage {
-            Stage::VoicemailDeposit(leaving) => Some(&leaving.mailbox),
-            Stage::VoicemailRetrieval(collecting) => Some(&collecting.mailbox),
+            Stage::VoicemailDeposit(deposit) => Some(&deposit.mailbox),
+            Stage::VoicemailRetrieval(retrieval) => Some(&retrieval.mailbox),
             _ => None,
         }
     }
@@ -66,10 +66,10 @@ impl CallRow {
     /// The sequence number of the current IVR, voicemail or secure DTMF prompt, and the input timeout after it in ms.
     pub fn prompt(&self) -> Option<(u32, u64)> {
         let wait_ms = match &self.stage {
-            Stage::Ivr(guided) => return Some((guided.run.prompt, guided.wait_ms)),
-            Stage::VoicemailDeposit(leaving) => leaving.input_timeout_ms(),
-            Stage::VoicemailRetrieval(collecting) => collecting.input_timeout_ms(),
-            Stage::SecureDtmf(confiding) => confiding.digit_timeout_ms()?,
+            Stage::Ivr(ivr) => return Some((ivr.run.prompt, ivr.wait_ms)),
+            Stage::VoicemailDeposit(deposit) => deposit.input_timeout_ms(),
+            Stage::VoicemailRetrieval(retrieval) => retrieval.input_timeout_ms(),
+            Stage::SecureDtmf(secure) => secure.digit_timeout_ms()?,
             _ => return None,
         };
         Some((self.prompts, wait_ms))

@@ -10,33 +10,33 @@ use crate::limits;
 
 impl PlaybackAudio for VoicemailDeposit {
     fn playback_audio(&self, call: &CallRow, observed: &CallObserved) -> Audio {
-        mailbox_audio(call, observed, self.hears.as_ref())
+        mailbox_audio(call, observed, self.audio.as_ref())
     }
 }
 
 impl VoicemailDeposit {
     pub fn record_phase(&self) -> Option<&VoiceCapture> {
         match &self.step {
-            DepositStep::Speaks(speaking) => Some(speaking),
-            DepositStep::Greeted | DepositStep::Told => None,
+            DepositStep::Recording(capture) => Some(capture),
+            DepositStep::Greeting | DepositStep::Confirmation => None,
         }
     }
 
     /// The DTMF timeout after the current prompt, in ms.
     pub(crate) fn input_timeout_ms(&self) -> u64 {
         match self.step {
-            DepositStep::Speaks(_) => limits::MESSAGE_MS_MAX,
-            DepositStep::Greeted | DepositStep::Told => 0,
+            DepositStep::Recording(_) => limits::MESSAGE_MS_MAX,
+            DepositStep::Greeting | DepositStep::Confirmation => 0,
         }
     }
 
     /// The DTMF digits that have an effect in this step.
     pub fn expected_digits(&self) -> ExpectedInput {
         match &self.step {
-            DepositStep::Greeted => ExpectedInput::Key,
-            DepositStep::Speaks(speaking) => speaking.expected_digits(),
+            DepositStep::Greeting => ExpectedInput::Digit,
+            DepositStep::Recording(capture) => capture.expected_digits(),
             // Callers often press # twice; that must not cut off the confirmation.
-            DepositStep::Told => ExpectedInput::Only(None),
+            DepositStep::Confirmation => ExpectedInput::Only(None),
         }
     }
 }

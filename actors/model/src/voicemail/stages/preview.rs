@@ -15,7 +15,7 @@ impl StageView for VoicemailPreview {
     fn audio(&self, call: &CallRow, leg: &LegRow, _observed: &CallObserved) -> Audio {
         match self.missing {
             _ if !call.is_caller_leg(leg) => Audio::Silence,
-            Some(language) => Audio::Say(language, Announcement::SoundMissing),
+            Some(language) => Audio::Say(language, Announcement::AudioMissing),
             None => Audio::Replay(self.message, 0, 0),
         }
     }

@@ -12,19 +12,19 @@ use crate::voicemail::prompts::VoicemailPrompt;
 
 impl PlaybackAudio for VoicemailRetrieval {
     fn playback_audio(&self, call: &CallRow, observed: &CallObserved) -> Audio {
-        mailbox_audio(call, observed, self.hears.as_ref())
+        mailbox_audio(call, observed, self.audio.as_ref())
     }
 }
 
 impl VoicemailRetrieval {
     /// The boxes whose messages are played.
-    pub fn boxes(&self) -> impl Iterator<Item = &MailboxName> {
+    pub fn mailboxes(&self) -> impl Iterator<Item = &MailboxName> {
         std::iter::once(&self.mailbox).chain(&self.shared)
     }
 
     pub fn record_phase(&self) -> Option<&VoiceCapture> {
         match &self.step {
-            RetrievalStep::Speaks(speaking) => Some(speaking),
+            RetrievalStep::Recording(capture) => Some(capture),
             _ => None,
         }
     }
@@ -33,18 +33,18 @@ impl VoicemailRetrieval {
     pub(crate) fn input_timeout_ms(&self) -> u64 {
         match self.step {
             RetrievalStep::Pin
-            | RetrievalStep::Choices
-            | RetrievalStep::Dials
+            | RetrievalStep::MessageMenu
+            | RetrievalStep::ForwardTarget
             | RetrievalStep::Options
             | RetrievalStep::NewPin
-            | RetrievalStep::NoMore => limits::ANSWER_WAIT_MS,
-            RetrievalStep::Counted | RetrievalStep::Announced | RetrievalStep::Played | RetrievalStep::Asked => 0,
-            RetrievalStep::Speaks(_) => limits::GREETING_MS_MAX,
+            | RetrievalStep::NoMoreMessages => limits::INPUT_TIMEOUT_MS,
+            RetrievalStep::MessageCount | RetrievalStep::Envelope | RetrievalStep::Playback | RetrievalStep::GreetingPrompt => 0,
+            RetrievalStep::Recording(_) => limits::GREETING_MS_MAX,
         }
     }
 
-    pub fn with_prompts(self, step: RetrievalStep, words: Vec<VoicemailPrompt>) -> Self {
-        let hears = Some(MailboxAudio::Words(self.language, words));
-        Self { step, hears, ..self }
+    pub fn with_prompts(self, step: RetrievalStep, prompts: Vec<VoicemailPrompt>) -> Self {
+        let audio = Some(MailboxAudio::Prompts(self.language, prompts));
+        Self { step, audio, ..self }
     }
 }

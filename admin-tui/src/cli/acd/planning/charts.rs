@@ -13,11 +13,11 @@ const WEEKS_MAX: usize = 5;
 /// Charts the daily totals after their history, each week by interval, and any backtest.
 pub fn forecast(file: &Path, subject: &str, forecast: &Forecast) -> Result<(), Failure> {
     let days: Vec<&[CallVolume]> =
-        forecast.intervals.chunk_by(|one, other| day(&one.start) == day(&other.start)).collect();
+        forecast.intervals.chunk_by(|volume, other| day(&volume.start) == day(&other.start)).collect();
     let dates = forecast.history.iter().chain(days.iter().filter_map(|day| day.first()));
-    let labels: Vec<String> = dates.map(|one| label(day(&one.start))).collect();
+    let labels: Vec<String> = dates.map(|volume| label(day(&volume.start))).collect();
     let actual = forecast.history.iter().map(|day| Some(day.calls));
-    let totals = days.iter().map(|day| Some(day.iter().map(|one| one.calls).sum::<f64>()));
+    let totals = days.iter().map(|day| Some(day.iter().map(|volume| volume.calls).sum::<f64>()));
     let series = vec![
         Series::new("Actual", Mark::Bar, Colour::Grey, actual.clone()),
         Series::new("Forecast", Mark::Bar, Colour::Blue, actual.map(|_| None).chain(totals)),
@@ -26,21 +26,21 @@ pub fn forecast(file: &Path, subject: &str, forecast: &Forecast) -> Result<(), F
     if forecast.intervals.len() > days.len() {
         let weeks = days.chunks(7).take(WEEKS_MAX).map(|week| {
             let week: Vec<CallVolume> = week.concat();
-            let labels: Vec<String> = week.iter().map(|one| label(&one.start)).collect();
-            let calls = Series::new("Forecast", Mark::Line, Colour::Blue, week.iter().map(|one| Some(one.calls)));
+            let labels: Vec<String> = week.iter().map(|volume| label(&volume.start)).collect();
+            let calls = Series::new("Forecast", Mark::Line, Colour::Blue, week.iter().map(|volume| Some(volume.calls)));
             Chart::new(&format!("Calls per {} minutes", forecast.interval_min), &labels, vec![calls])
         });
         sections.push(section("Intraday volume", weeks.collect()));
     }
     if let Some((_total, origins)) = forecast.backtest.split_last() {
-        let labels: Vec<String> = origins.iter().map(|one| label(&one.origin)).collect();
+        let labels: Vec<String> = origins.iter().map(|backtest| label(&backtest.origin)).collect();
         let series = vec![
-            Series::new("Forecast", Mark::Line, Colour::Blue, origins.iter().map(|one| Some(100.0 * one.wape))),
+            Series::new("Forecast", Mark::Line, Colour::Blue, origins.iter().map(|backtest| Some(100.0 * backtest.wape))),
             Series::new(
                 "Four-week mean",
                 Mark::Line,
                 Colour::Orange,
-                origins.iter().map(|one| Some(100.0 * one.baseline_wape)),
+                origins.iter().map(|backtest| Some(100.0 * backtest.baseline_wape)),
             ),
         ];
         sections.push(section("Backtest", vec![Chart::new("WAPE in % by origin", &labels, series)]));
@@ -52,21 +52,21 @@ pub fn forecast(file: &Path, subject: &str, forecast: &Forecast) -> Result<(), F
 pub fn coverage(file: &Path, period: &str, coverage: &Coverage) -> Result<(), Failure> {
     let chart = |intervals: &[CoverageInterval]| {
         let labels: Vec<String> =
-            intervals.iter().map(|one| one.start.get(11..).unwrap_or_default().to_owned()).collect();
+            intervals.iter().map(|interval| interval.start.get(11..).unwrap_or_default().to_owned()).collect();
         let series = vec![
-            Series::new("Scheduled", Mark::Bar, Colour::Blue, intervals.iter().map(|one| Some(one.scheduled))),
+            Series::new("Scheduled", Mark::Bar, Colour::Blue, intervals.iter().map(|interval| Some(interval.scheduled))),
             Series::new(
                 "Shortfall",
                 Mark::Bar,
                 Colour::Orange,
-                intervals.iter().map(|one| one.surplus.filter(|surplus| *surplus < 0.0).map(f64::abs)),
+                intervals.iter().map(|interval| interval.surplus.filter(|surplus| *surplus < 0.0).map(f64::abs)),
             ),
-            Series::new("Needed", Mark::Line, Colour::Black, intervals.iter().map(|one| one.needed.map(f64::from))),
+            Series::new("Needed", Mark::Line, Colour::Black, intervals.iter().map(|interval| interval.needed.map(f64::from))),
         ];
         Chart::new(&format!("Agents on {}", day(&intervals[0].start)), &labels, series)
     };
-    let pools = coverage.intervals.chunk_by(|one, other| one.queues == other.queues).map(|pool| {
-        let days = pool.chunk_by(|one, other| day(&one.start) == day(&other.start));
+    let pools = coverage.intervals.chunk_by(|interval, other| interval.queues == other.queues).map(|pool| {
+        let days = pool.chunk_by(|interval, other| day(&interval.start) == day(&other.start));
         section(&pool[0].queues.join(", "), days.map(chart).collect())
     });
     write(file, ("Shift coverage", period), pools.collect(), &coverage.notes)
@@ -100,5 +100,5 @@ fn write(
         ..Document::default()
     };
     let written = document.html().and_then(|html| std::fs::write(file, html).map_err(|error| error.to_string()));
-    written.map_err(|why| Failure::unwritten(file, why))
+    written.map_err(|reason| Failure::write(file, reason))
 }

@@ -146,7 +146,7 @@ pub(in crate::cli) fn run(
     args: &ForecastArgs,
     session: impl Fn() -> Result<Session, Failure>,
 ) -> Result<Exit, Failure> {
-    let holidays = holidays(args, &session)?;
+    let holidays = load_holidays(args, &session)?;
     let (from, days) = args.horizon(|| {
         let zone = match args.history {
             Some(_) => args.timezone.clone().unwrap_or(TimeZone::UTC),
@@ -155,7 +155,7 @@ pub(in crate::cli) fn run(
         Ok(jiff::Timestamp::now().to_zoned(zone).date())
     })?;
     let (forecast, subject): (Forecast, String) = if let Some(file) = &args.history {
-        let from = from.as_deref().map(date).transpose()?;
+        let from = from.as_deref().map(parse_date).transpose()?;
         let request = Request { from, days, backtest: args.backtest, zone: args.timezone.clone() };
         let series = args.format.read(file, args.timezone.as_ref(), args.queue.as_deref())?;
         let forecast =
@@ -188,18 +188,18 @@ pub(in crate::cli) fn run(
     }
 }
 
-fn date(text: &str) -> Result<Date, Failure> {
+fn parse_date(text: &str) -> Result<Date, Failure> {
     let time =
         local_time::parse(text.trim(), None).map_err(|error| Failure::usage(error.what, "write it like 2026-03-02"))?;
     Ok(time.date())
 }
 
-fn holidays(args: &ForecastArgs, session: impl Fn() -> Result<Session, Failure>) -> Result<Holidays, Failure> {
+fn load_holidays(args: &ForecastArgs, session: impl Fn() -> Result<Session, Failure>) -> Result<Holidays, Failure> {
     let mut holidays = Holidays::new();
     for value in &args.holidays {
         if !value.contains(char::is_alphabetic) {
             for text in value.split(',') {
-                holidays.insert(date(text)?, None);
+                holidays.insert(parse_date(text)?, None);
             }
             continue;
         }
@@ -227,7 +227,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_period_sets_the_horizon() {
+    fn period_sets_the_horizon() {
         let horizon = |line: &str| {
             let command = ForecastArgs::augment_args(clap::Command::new("forecast").no_binary_name(true));
             let args = ForecastArgs::from_arg_matches(&command.get_matches_from(line.split(' '))).expect("arguments");

@@ -8,7 +8,7 @@ use strowger_api::ops::{self, Request};
 use strowger_api::{NewShift, ShiftImport};
 use strowger_planning::shifts;
 
-use super::{charts, print_list, print_notes, share};
+use super::{charts, print_list, print_notes, parse_fraction};
 use crate::cli::Session;
 use crate::cli::table::{self, NotationArgs, TableArgs};
 use crate::error::{Exit, Failure};
@@ -37,7 +37,7 @@ pub enum ShiftVerb {
         #[arg(long, value_name = "NAME")]
         queue: Option<String>,
         /// Scheduled time lost to absence and unscheduled breaks, such as 15%
-        #[arg(long, value_name = "PERCENT", value_parser = share)]
+        #[arg(long, value_name = "PERCENT", value_parser = parse_fraction)]
         shrinkage: Option<f64>,
         /// Also write an HTML page with charts
         #[arg(long, value_name = "FILE")]
@@ -74,13 +74,13 @@ pub(in crate::cli) fn run(session: &Session, verb: ShiftVerb) -> Result<Exit, Fa
         ShiftVerb::Adherence(selection) => session.list(selection.filter(ops::shift_adherence()), &shape::ADHERENCE),
         ShiftVerb::Remove(selection) => {
             let removed = session.client.call(selection.filter(ops::shift_remove()))?;
-            session.one(&shape::SHIFTS_REMOVED, &removed)
+            session.print_item(&shape::SHIFTS_REMOVED, &removed)
         }
         ShiftVerb::Coverage { period, queue, shrinkage, chart } => {
             let query = [
                 ("period", Some(period.clone())),
                 ("queue", queue),
-                ("shrinkage", shrinkage.map(|share| share.to_string())),
+                ("shrinkage", shrinkage.map(|fraction| fraction.to_string())),
             ];
             let mut coverage = session.client.call(ops::shift_coverage().params(&query))?;
             if let Some(file) = chart {
@@ -88,7 +88,7 @@ pub(in crate::cli) fn run(session: &Session, verb: ShiftVerb) -> Result<Exit, Fa
             }
             print_notes(&coverage.notes);
             if session.output == Output::Table {
-                coverage.intervals.retain(|one| one.needed > Some(0) || one.scheduled > 0.0);
+                coverage.intervals.retain(|interval| interval.needed > Some(0) || interval.scheduled > 0.0);
             }
             print_list(session.output, &shape::COVERAGE, &coverage.intervals)
         }
@@ -113,15 +113,15 @@ fn import(session: &Session, args: &TableArgs, notation: &NotationArgs) -> Resul
         &ops::shift_import().json(),
         &ShiftImport { shifts: shifts.collect(), dry_run: args.dry_run },
     )
-    .map_err(|failure| in_file(args, failure))?;
+    .map_err(|failure| as_file_error(args, failure))?;
     table::print_result(session, &table, &shape::SHIFTS_IMPORTED, summary)
 }
 
 /// Reports a line that the node has rejected like any other error in the file.
-fn in_file(args: &TableArgs, mut failure: Failure) -> Failure {
-    if let Failure::Answered { exit, status: Some(422), problem } = &mut failure {
-        let line = problem.place.take().unwrap_or_default().replace("line ", ":");
-        problem.place = Some(format!("{}{line}", args.file.display()));
+fn as_file_error(args: &TableArgs, mut failure: Failure) -> Failure {
+    if let Failure::Api { exit, status: Some(422), problem } = &mut failure {
+        let line = problem.location.take().unwrap_or_default().replace("line ", ":");
+        problem.location = Some(format!("{}{line}", args.file.display()));
         *exit = Exit::InvalidFile;
     }
     failure

@@ -21,9 +21,9 @@ pub(super) fn check_recording_audio(cluster: &Cluster) -> Check {
              directory if you have a copy; otherwise they expire with the retention period"
         ));
     }
-    let weight = if messages > 0 { Outcome::Warning } else { Outcome::Note };
-    let fine = "no audio files missing".to_owned();
-    check("recordings have their sound", &lost, fine).counts_as(weight)
+    let severity = if messages > 0 { Outcome::Warning } else { Outcome::Note };
+    let ok_detail = "no audio files missing".to_owned();
+    check("recordings have their sound", &lost, ok_detail).with_severity(severity)
 }
 
 #[cfg(test)]
@@ -32,17 +32,17 @@ mod tests {
     use crate::cli::operations::doctor::tests::cluster;
 
     #[test]
-    fn lost_sound_is_told_and_weighs_more_for_a_message() {
-        for (calls, messages, outcome, words) in [
-            (0, 0, Outcome::Fine, "no audio files missing"),
+    fn lost_voicemail_is_more_severe_than_lost_recordings() {
+        for (calls, messages, outcome, prefix) in [
+            (0, 0, Outcome::Passed, "no audio files missing"),
             (340, 0, Outcome::Note, "340 recordings"),
             (340, 2, Outcome::Warning, "2 voicemail messages"),
         ] {
             let mut cluster = cluster(None);
             (cluster.recordings_lost, cluster.messages_lost) = (calls, messages);
-            let found = check_recording_audio(&cluster);
-            assert_eq!(found.outcome, outcome, "{calls}, {messages}");
-            assert!(found.detail.starts_with(words), "{}", found.detail);
+            let result = check_recording_audio(&cluster);
+            assert_eq!(result.outcome, outcome, "{calls}, {messages}");
+            assert!(result.detail.starts_with(prefix), "{}", result.detail);
         }
     }
 }

@@ -11,18 +11,18 @@ use crate::text;
 pub(super) fn run(session: &Session, alarms: &[Alarm], zone: &TimeZone) -> Option<Check> {
     let status = session.client.call(ops::ca_show()).ok()?;
     let expiry = match &status.certificates.first()?.expires_at {
-        Some(end) => format!("valid until {}", text::local(end, zone)),
+        Some(expires_at) => format!("valid until {}", text::local(expires_at, zone)),
         None => "never expires".to_owned(),
     };
     let alarm = alarms.iter().find(|alarm| alarm.code == "SW1252");
     let outcome = match alarm {
-        Some(alarm) if alarm.severity == "critical" => Outcome::Wrong,
+        Some(alarm) if alarm.severity == "critical" => Outcome::Failed,
         Some(_) => Outcome::Warning,
         None => Outcome::Note,
     };
-    let found = match &status.next {
+    let finding = match &status.next {
         Some(next) => Some(format!("{expiry}; a new CA is {}: {next}", status.stage)),
         None => alarm.map(|alarm| format!("{expiry}; {}", alarm.next)),
     };
-    Some(check("cluster CA", found.as_slice(), expiry).counts_as(outcome))
+    Some(check("cluster CA", finding.as_slice(), expiry).with_severity(outcome))
 }

@@ -24,6 +24,6 @@ pub(super) fn run(session: &Session, alarms: &[Alarm]) -> Result<Option<Check>, 
     }
     let pending = actors.iter().filter(|actor| actor.state != "running");
     let pending: Vec<String> = pending.map(|actor| format!("{} is {}", actor.id, actor.state)).collect();
-    let fine = format!("{} running, no failures reported", actors.len());
-    Ok(Some(check(NAME, &pending, fine).counts_as(Outcome::Unknown).needs_quorum(alarms)))
+    let ok_detail = format!("{} running, no failures reported", actors.len());
+    Ok(Some(check(NAME, &pending, ok_detail).with_severity(Outcome::Unknown).needs_quorum(alarms)))
 }

@@ -3,26 +3,26 @@
 use jiff::tz::TimeZone;
 use strowger_api::{Alarm, Cluster};
 
-use super::{Check, Outcome, check, with_remedy};
+use super::{Check, Outcome, check, alarms_with_remedy};
 use crate::text;
 
 /// `None` if continuous backup is not configured.
 pub(super) fn run(cluster: &Cluster, alarms: &[Alarm], zone: &TimeZone) -> Option<Check> {
     let name = "continuous backup";
-    let found = |text: &str, outcome| check(name, &[text.to_owned()], String::new()).counts_as(outcome);
-    for (code, outcome) in [("SW0470", Outcome::Wrong), ("SW0471", Outcome::Warning)] {
-        if let Some(alarm) = with_remedy(alarms, code).first() {
-            return Some(found(alarm, outcome));
+    let finding = |text: &str, outcome| check(name, &[text.to_owned()], String::new()).with_severity(outcome);
+    for (code, outcome) in [("SW0470", Outcome::Failed), ("SW0471", Outcome::Warning)] {
+        if let Some(alarm) = alarms_with_remedy(alarms, code).first() {
+            return Some(finding(alarm, outcome));
         }
     }
     let backup = cluster.continuous_backup.as_ref()?;
     let (Some(from), Some(to)) = (&backup.earliest_at, &backup.latest_at) else {
-        return Some(found("no base backup is confirmed yet", Outcome::Unknown));
+        return Some(finding("no base backup is confirmed yet", Outcome::Unknown));
     };
     if !cluster.key_saved {
         let advice = "the archive cannot be restored without the backup key, which has not been exported: run \
                       `strowgerd backup --to DIR --key-to FILE` and store FILE separately";
-        return Some(found(advice, Outcome::Warning));
+        return Some(finding(advice, Outcome::Warning));
     }
     let (from, to) = (text::local(from, zone), text::local(to, zone));
     let lag = backup.lag_ms.div_ceil(1_000);

@@ -13,5 +13,5 @@ pub(super) fn run(session: &Session) -> Option<Check> {
         .filter_map(|index| session.client.get_from::<Vec<Trunk>>(index, ops::trunk_list().target()).ok());
     let warnings: BTreeSet<String> = lists.flatten().filter_map(|trunk| trunk.unreachable).collect();
     let warnings: Vec<String> = warnings.into_iter().collect();
-    (!warnings.is_empty()).then(|| check("trunk routes", &warnings, String::new()).counts_as(Outcome::Warning))
+    (!warnings.is_empty()).then(|| check("trunk routes", &warnings, String::new()).with_severity(Outcome::Warning))
 }

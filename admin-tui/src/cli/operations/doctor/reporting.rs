@@ -17,16 +17,16 @@ pub(super) fn run(session: &Session) -> Option<Check> {
     } else {
         Outcome::Note
     };
-    let found: Vec<String> = copies.iter().filter_map(finding).collect();
-    Some(check("reporting database", &found, "at most 10 s behind".to_owned()).counts_as(outcome))
+    let findings: Vec<String> = copies.iter().filter_map(finding).collect();
+    Some(check("reporting database", &findings, "at most 10 s behind".to_owned()).with_severity(outcome))
 }
 
 fn finding(copy: &ReportingCopy) -> Option<String> {
-    let what = match copy.state.as_str() {
+    let status = match copy.state.as_str() {
         "current" | "standby" => return None,
         "backfilling" => format!("backfilling, {}% done", copy.backfill_percent?),
         "behind" => format!("{} s behind", copy.lag_ms? / 1_000),
         other => copy.detail.as_deref().unwrap_or(other).to_owned(),
     };
-    Some(format!("{} on {}: {what}", copy.database, copy.node))
+    Some(format!("{} on {}: {status}", copy.database, copy.node))
 }

@@ -2,24 +2,24 @@
 
 use strowger_api::{Alarm, Cluster, Node};
 
-use super::{Check, Outcome, check, with_remedy};
+use super::{Check, Outcome, check, alarms_with_remedy};
 
 const NAME: &str = "address routing";
 
 /// `None` without routed addresses or a failing hook.
 pub(super) fn run(cluster: &Cluster, nodes: &[Node], alarms: &[Alarm]) -> Option<Check> {
     let addresses = cluster.service_addresses.iter();
-    let mut faults = ["SW1233", "SW1234"].map(|code| with_remedy(alarms, code)).concat();
+    let mut problems = ["SW1233", "SW1234"].map(|code| alarms_with_remedy(alarms, code)).concat();
     let routed: Vec<_> = addresses.filter(|address| address.routed).collect();
-    if faults.is_empty() {
-        for one in &routed {
-            faults.extend(one.refused_by.iter().map(|why| format!("{} on {why}", one.address)));
+    if problems.is_empty() {
+        for address in &routed {
+            problems.extend(address.refused_by.iter().map(|reason| format!("{} on {reason}", address.address)));
         }
     }
-    if !faults.is_empty() {
-        return Some(check(NAME, &faults, String::new()));
+    if !problems.is_empty() {
+        return Some(check(NAME, &problems, String::new()));
     }
-    let fine = "every server has a BGP session or an address hook; router policy is not checked";
-    let result = check(NAME, &with_remedy(alarms, "SW1235"), fine.to_owned()).counts_as(Outcome::Unknown);
-    (!routed.is_empty()).then(|| result.needs_quorum(alarms).needs_all(nodes))
+    let ok_detail = "every server has a BGP session or an address hook; router policy is not checked";
+    let result = check(NAME, &alarms_with_remedy(alarms, "SW1235"), ok_detail.to_owned()).with_severity(Outcome::Unknown);
+    (!routed.is_empty()).then(|| result.needs_quorum(alarms).needs_all_nodes(nodes))
 }

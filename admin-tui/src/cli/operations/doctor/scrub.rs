@@ -4,18 +4,18 @@ use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp};
 use strowger_api::{Alarm, Node};
 
-use super::{Check, Outcome, check, with_remedy};
+use super::{Check, Outcome, check, alarms_with_remedy};
 use crate::text;
 
 const NAME: &str = "scrub";
 /// Enough for a pass over several terabytes.
 const OVERDUE: SignedDuration = SignedDuration::from_hours(30 * 24);
 
-pub(super) fn last_completed(nodes: &[Node], alarms: &[Alarm], now: Timestamp, zone: &TimeZone) -> Check {
-    for (code, outcome) in [("SW0465", Outcome::Wrong), ("SW0462", Outcome::Warning), ("SW0466", Outcome::Warning)] {
-        let faults = with_remedy(alarms, code);
-        if !faults.is_empty() {
-            return check(NAME, &faults, String::new()).counts_as(outcome);
+pub(super) fn check_scrub(nodes: &[Node], alarms: &[Alarm], now: Timestamp, zone: &TimeZone) -> Check {
+    for (code, outcome) in [("SW0465", Outcome::Failed), ("SW0462", Outcome::Warning), ("SW0466", Outcome::Warning)] {
+        let problems = alarms_with_remedy(alarms, code);
+        if !problems.is_empty() {
+            return check(NAME, &problems, String::new()).with_severity(outcome);
         }
     }
     let describe = |node: &Node| match (&node.scrubbed_at, node.applied) {
@@ -31,7 +31,7 @@ pub(super) fn last_completed(nodes: &[Node], alarms: &[Alarm], now: Timestamp, z
     } else if nodes.iter().any(|node| node.scrubbed_at.is_none()) {
         Outcome::Note
     } else {
-        Outcome::Fine
+        Outcome::Passed
     };
-    check(NAME, &nodes.iter().map(describe).collect::<Vec<_>>(), String::new()).counts_as(outcome)
+    check(NAME, &nodes.iter().map(describe).collect::<Vec<_>>(), String::new()).with_severity(outcome)
 }

@@ -2,7 +2,7 @@
 
 use strowger_api::{Alarm, Node, Zone, ops};
 
-use super::{Check, Outcome, check, visible, with_remedy};
+use super::{Check, Outcome, check, list_if_permitted, alarms_with_remedy};
 use crate::cli::Session;
 
 const NAME: &str = "zones";
@@ -14,39 +14,39 @@ pub(super) fn run(session: &Session, nodes: &[Node], alarms: &[Alarm]) -> Option
     if problems.len() == nodes.len() {
         return None;
     }
-    problems.extend(with_remedy(alarms, "SW1239"));
-    Some(match visible(session, ops::zone_list()) {
+    problems.extend(alarms_with_remedy(alarms, "SW1239"));
+    Some(match list_if_permitted(session, ops::zone_list()) {
         Ok(zones) => assess(&zones?, problems).needs_leader(nodes).needs_quorum(alarms),
         Err(failure) => unknown(failure.to_string()),
     })
 }
 
 fn assess(zones: &[Zone], problems: Vec<String>) -> Check {
-    let found: Vec<String> = zones.iter().filter_map(loss).chain(problems).collect();
-    if !found.is_empty() {
-        return check(NAME, &[found.join("; ")], String::new()).counts_as(Outcome::Warning);
+    let findings: Vec<String> = zones.iter().filter_map(loss_impact).chain(problems).collect();
+    if !findings.is_empty() {
+        return check(NAME, &[findings.join("; ")], String::new()).with_severity(Outcome::Warning);
     }
     if zones.iter().any(|zone| zone.recordings_at_risk.is_none() || zone.attachments_at_risk.is_none()) {
-        let why = "quorum and service survive the loss of any one zone; counting the copies timed out";
-        return unknown(why.to_owned());
+        let reason = "quorum and service survive the loss of any one zone; counting the copies timed out";
+        return unknown(reason.to_owned());
     }
     let names: Vec<&str> = zones.iter().map(|zone| zone.name.as_str()).collect();
     let names = names.join(", ");
     check(NAME, &[], format!("the cluster survives the loss of any one of {names}"))
 }
 
-fn unknown(why: String) -> Check {
-    check(NAME, &[why], String::new()).counts_as(Outcome::Unknown)
+fn unknown(reason: String) -> Check {
+    check(NAME, &[reason], String::new()).with_severity(Outcome::Unknown)
 }
 
 /// Describes the impact of losing a zone, if any.
-fn loss(zone: &Zone) -> Option<String> {
-    let mut costs = Vec::new();
+fn loss_impact(zone: &Zone) -> Option<String> {
+    let mut losses = Vec::new();
     if zone.loses_quorum {
-        costs.push(format!("quorum ({} of {} voters left)", zone.voters_left, zone.voters));
+        losses.push(format!("quorum ({} of {} voters left)", zone.voters_left, zone.voters));
     }
     if !zone.addresses_at_risk.is_empty() {
-        costs.push(format!("service ({})", zone.addresses_at_risk.join(", ")));
+        losses.push(format!("service ({})", zone.addresses_at_risk.join(", ")));
     }
     let files = [
         ("recordings", zone.recordings_at_risk),
@@ -58,9 +58,9 @@ fn loss(zone: &Zone) -> Option<String> {
         .filter_map(|(kind, count)| Some(format!("{kind}: {}", count.filter(|count| *count > 0)?)))
         .collect();
     if !files.is_empty() {
-        costs.push(format!("data ({})", files.join(", ")));
+        losses.push(format!("data ({})", files.join(", ")));
     }
-    (!costs.is_empty()).then(|| format!("losing {} would cost {}", zone.name, costs.join(" and ")))
+    (!losses.is_empty()).then(|| format!("losing {} would cost {}", zone.name, losses.join(" and ")))
 }
 
 #[cfg(test)]
@@ -68,25 +68,25 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_zones_whose_loss_costs_something_are_named() {
+    fn only_zones_at_risk_are_reported() {
         let safe = |name: &str| Zone {
             name: name.to_owned(),
             recordings_at_risk: Some(0),
             attachments_at_risk: Some(0),
             ..Zone::default()
         };
-        let beside_south = |north| assess(&[north, safe("south")], Vec::new());
-        assert_eq!(beside_south(safe("north")).outcome, Outcome::Fine);
+        let assess_with_south = |north| assess(&[north, safe("south")], Vec::new());
+        assert_eq!(assess_with_south(safe("north")).outcome, Outcome::Passed);
         let uncounted = Zone { recordings_at_risk: None, ..safe("north") };
-        assert_eq!(beside_south(uncounted).outcome, Outcome::Unknown);
-        let found = beside_south(Zone {
+        assert_eq!(assess_with_south(uncounted).outcome, Outcome::Unknown);
+        let result = assess_with_south(Zone {
             voters: 3,
             voters_left: 1,
             loses_quorum: true,
             voicemails_at_risk: Some(4),
             ..safe("north")
         });
-        assert_eq!(found.outcome, Outcome::Warning);
-        assert_eq!(found.detail, "losing north would cost quorum (1 of 3 voters left) and data (voicemails: 4)");
+        assert_eq!(result.outcome, Outcome::Warning);
+        assert_eq!(result.detail, "losing north would cost quorum (1 of 3 voters left) and data (voicemails: 4)");
     }
 }

@@ -20,11 +20,11 @@ pub(super) struct Carrier {
 
 impl Carrier {
     pub(super) fn parse_all(hosts: &[String]) -> Result<Vec<Self>, Failure> {
-        hosts.iter().map(|host| Self::of(host)).collect()
+        hosts.iter().map(|host| Self::parse(host)).collect()
     }
 
     /// Parses a preset, `HOST`, or `USER@HOST` for a carrier that requires registration.
-    fn of(text: &str) -> Result<Self, Failure> {
+    fn parse(text: &str) -> Result<Self, Failure> {
         let text = text.trim();
         if let Some(keys) = presets::keys(text)? {
             let account = text.split(':').nth(1).filter(|_| keys.contains(presets::SECRET));
@@ -40,10 +40,10 @@ impl Carrier {
             return Self::by_address(text);
         };
         let (name, port) = host.split_once(':').unwrap_or((host, "5060"));
-        let letters = |byte: u8| byte.is_ascii_alphanumeric() || b".-".contains(&byte);
-        let is_host = !name.is_empty() && name.bytes().all(letters) && port.parse::<u16>().is_ok();
-        let fits = |one: char| !one.is_control() && !"\"\\<> ".contains(one);
-        if account.is_empty() || !account.chars().all(fits) || !is_host {
+        let is_host_char = |byte: u8| byte.is_ascii_alphanumeric() || b".-".contains(&byte);
+        let is_host = !name.is_empty() && name.bytes().all(is_host_char) && port.parse::<u16>().is_ok();
+        let is_account_char = |c: char| !c.is_control() && !"\"\\<> ".contains(c);
+        if account.is_empty() || !account.chars().all(is_account_char) || !is_host {
             let what = format!("invalid trunk account \"{text}\"");
             let next = "use USER@SERVER, such as 4930555010@sip.telco.example";
             return Err(Failure::usage(what, next));
@@ -59,10 +59,10 @@ impl Carrier {
     /// A carrier with IP authentication. Outbound calls use the host name, if one is given.
     fn by_address(host: &str) -> Result<Self, Failure> {
         let with_port = if host.contains(':') { host.to_owned() } else { format!("{host}:5060") };
-        let found = with_port.to_socket_addrs().into_iter().flatten();
-        let mut found: Vec<SocketAddr> = found.filter(SocketAddr::is_ipv4).collect();
-        found.dedup();
-        if found.is_empty() {
+        let resolved = with_port.to_socket_addrs().into_iter().flatten();
+        let mut resolved: Vec<SocketAddr> = resolved.filter(SocketAddr::is_ipv4).collect();
+        resolved.dedup();
+        if resolved.is_empty() {
             let what = format!("cannot resolve the carrier's server \"{host}\" to an IPv4 address");
             return Err(Failure::usage(what, "use its IP address, such as 192.0.2.50"));
         }
@@ -73,9 +73,9 @@ impl Carrier {
             servers: if is_name {
                 vec![format!("sip:{host}")]
             } else {
-                found.iter().map(|one| format!("sip:{one}")).collect()
+                resolved.iter().map(|address| format!("sip:{address}")).collect()
             },
-            sources: found.iter().map(|one| format!("{}/32", one.ip())).collect(),
+            sources: resolved.iter().map(|address| format!("{}/32", address.ip())).collect(),
         })
     }
 
@@ -91,9 +91,9 @@ impl Carrier {
 }
 
 pub(super) fn with_trunk_names(carriers: &[Carrier]) -> impl Iterator<Item = (String, &Carrier)> {
-    (1..).zip(carriers).map(|(place, carrier)| match place {
+    (1..).zip(carriers).map(|(position, carrier)| match position {
         1 => ("carrier".to_owned(), carrier),
-        _ => (format!("carrier{place}"), carrier),
+        _ => (format!("carrier{position}"), carrier),
     })
 }
 

@@ -12,9 +12,9 @@ pub(super) struct Country {
     /// Time zone, if it is known.
     pub(super) zone: Option<&'static str>,
     /// National trunk prefix, dialled before an area code.
-    pub(super) trunk: &'static str,
+    pub(super) trunk_prefix: &'static str,
     /// Dialled before a country calling code.
-    pub(super) abroad: &'static str,
+    pub(super) international_prefix: &'static str,
 }
 
 impl Country {
@@ -24,8 +24,8 @@ impl Country {
             return Ok(Self {
                 code: known.code.to_owned(),
                 zone: Some(known.zone),
-                trunk: known.trunk,
-                abroad: known.abroad,
+                trunk_prefix: known.trunk,
+                international_prefix: known.international_prefix,
             });
         }
         let code = text.trim().trim_start_matches('+').trim_start_matches("00");
@@ -33,6 +33,6 @@ impl Country {
         if !is_code {
             return Err(Failure::usage(format!("unknown country \"{text}\""), "use its calling code, such as 49"));
         }
-        Ok(Self { code: code.to_owned(), zone: None, trunk: "0", abroad: "00" })
+        Ok(Self { code: code.to_owned(), zone: None, trunk_prefix: "0", international_prefix: "00" })
     }
 }

@@ -40,14 +40,14 @@ impl<'r> ExtensionRange<'r> {
     /// Parses a range or a single extension.
     pub(super) fn parse(range: &'r str) -> Option<Self> {
         let (first, last) = range.split_once('-').unwrap_or((range, range));
-        let (prefix, from) = split(first)?;
-        let (other, to) = split(last)?;
+        let (prefix, from) = split_trailing_digits(first)?;
+        let (other, to) = split_trailing_digits(last)?;
         let run = Self { prefix, width: from.len(), first: from.parse().ok()?, last: to.parse().ok()? };
-        let fits = prefix == other && from.len() == to.len() && run.first <= run.last;
-        fits.then_some(run)
+        let is_valid = prefix == other && from.len() == to.len() && run.first <= run.last;
+        is_valid.then_some(run)
     }
 
-    fn has(self, name: &str) -> bool {
+    fn contains(self, name: &str) -> bool {
         let digits = name.strip_prefix(self.prefix);
         let digits = digits.filter(|digits| digits.len() == self.width);
         let number = digits.and_then(|digits| digits.parse::<u64>().ok());
@@ -61,10 +61,10 @@ impl<'r> ExtensionRange<'r> {
 }
 
 /// Splits a name into its prefix and trailing digits.
-fn split(name: &str) -> Option<(&str, &str)> {
+fn split_trailing_digits(name: &str) -> Option<(&str, &str)> {
     let name = name.trim();
     let digits = name.bytes().rev().take_while(u8::is_ascii_digit).count();
-    let plain = |one: char| one.is_alphanumeric() || "._".contains(one);
+    let plain = |c: char| c.is_alphanumeric() || "._".contains(c);
     (digits > 0 && name.chars().all(plain)).then(|| name.split_at(name.len() - digits))
 }
 
@@ -72,11 +72,11 @@ impl ExtensionRoster {
     /// Parses comma-separated ranges, or the path of a table.
     pub(super) fn parse(text: &str, options: &Options) -> Result<Self, Failure> {
         let path = Path::new(text.trim());
-        let ending = path.extension().unwrap_or_default();
-        if ["csv", "tsv", "txt", "xlsx"].iter().any(|known| ending.eq_ignore_ascii_case(known)) {
+        let extension = path.extension().unwrap_or_default();
+        if ["csv", "tsv", "txt", "xlsx"].iter().any(|known| extension.eq_ignore_ascii_case(known)) {
             return Self::read(path, options);
         }
-        Self::ranges(&super::parts(text))
+        Self::ranges(&super::split_list(text))
     }
 
     fn ranges(ranges: &[String]) -> Result<Self, Failure> {
@@ -95,7 +95,7 @@ impl ExtensionRoster {
         let failure = |error| table::failure("SW0904", path, error);
         let table = Table::open(&atomic_import::source(path)?, &pbx::extensions(), options).map_err(failure)?;
         table.require(&["extension"]).map_err(failure)?;
-        let (mut listed, mut known) = (Vec::new(), BTreeSet::new());
+        let (mut listed, mut seen) = (Vec::new(), BTreeSet::new());
         let (file, mut columns) = (path.display().to_string(), table.report());
         for row in atomic_import::rows(&table).map_err(failure)? {
             let mut user = User::read(&table, &row).map_err(failure)?;
@@ -104,8 +104,8 @@ impl ExtensionRoster {
                 continue;
             }
             user.defer_follow_me();
-            check(&user.extension, &known).map_err(|error| failure(error.at(row.line)))?;
-            known.insert(user.extension.clone());
+            validate_extension(&user.extension, &seen).map_err(|error| failure(error.at(row.line)))?;
+            seen.insert(user.extension.clone());
             listed.push(user);
         }
         if listed.is_empty() {
@@ -118,14 +118,14 @@ impl ExtensionRoster {
     pub(super) fn assign_dids(&mut self, main: &str) {
         let extensions: BTreeSet<String> = self.listed.iter().map(|user| user.extension.clone()).collect();
         for user in &mut self.listed {
-            let Some(written) = user.caller_id.take() else {
+            let Some(caller_id) = user.caller_id.take() else {
                 continue;
             };
-            let number = super::number(Some(&written.replace("(0)", "")), &Self::default()).ok();
+            let number = super::main_number(Some(&caller_id.replace("(0)", "")), &Self::default()).ok();
             let Some(number) =
-                number.filter(|number| significant(number).len() >= DID_DIGITS && !extensions.contains(number))
+                number.filter(|number| significant_digits(number).len() >= DID_DIGITS && !extensions.contains(number))
             else {
-                user.notes.push(format!("caller ID \"{written}\" ignored: it is not an external number"));
+                user.notes.push(format!("caller ID \"{caller_id}\" ignored: it is not an external number"));
                 continue;
             };
             let mut known = std::iter::once(main).chain(self.dids.keys().map(String::as_str));
@@ -150,12 +150,12 @@ impl ExtensionRoster {
 
     /// The extensions that are written to the site file instead of the table.
     pub(super) fn inline_ranges(&self) -> Vec<String> {
-        [self.ranges.clone(), runs(self.listed.iter().filter(|user| !needs_table(user)))].concat()
+        [self.ranges.clone(), collapse_into_ranges(self.listed.iter().filter(|user| !needs_table(user)))].concat()
     }
 
     pub(super) fn contains(&self, number: &str) -> bool {
-        let in_range = |range: &String| ExtensionRange::parse(range).is_some_and(|run| run.has(number));
-        self.listed.iter().any(|person| person.extension == number) || self.ranges.iter().any(in_range)
+        let in_range = |range: &String| ExtensionRange::parse(range).is_some_and(|run| run.contains(number));
+        self.listed.iter().any(|user| user.extension == number) || self.ranges.iter().any(in_range)
     }
 
     /// True if the site needs an extension table.
@@ -166,9 +166,9 @@ impl ExtensionRoster {
     /// The first `count` extensions, each with its display name if known.
     pub(super) fn first(&self, count: usize) -> Vec<(String, &str)> {
         if !self.listed.is_empty() {
-            let people = self.listed.iter().take(count);
-            return people
-                .map(|person| (person.extension.clone(), person.name.as_deref().unwrap_or_default()))
+            let users = self.listed.iter().take(count);
+            return users
+                .map(|user| (user.extension.clone(), user.name.as_deref().unwrap_or_default()))
                 .collect();
         }
         let runs = self.ranges.iter().filter_map(|range| ExtensionRange::parse(range));
@@ -178,9 +178,9 @@ impl ExtensionRoster {
 
     /// The display name of an extension from the table, if any.
     pub(super) fn name_of(&self, extension: &str) -> Option<&str> {
-        let mut people = self.listed.iter();
-        let person = people.find(|person| person.extension == extension)?;
-        person.name.as_deref()
+        let mut users = self.listed.iter();
+        let user = users.find(|user| user.extension == extension)?;
+        user.name.as_deref()
     }
 
     /// The site's extension table, if it needs one.
@@ -209,25 +209,25 @@ fn needs_table(user: &User) -> bool {
     user.password.is_some() || has_settings || user.extension.contains(['-', '.'])
 }
 
-fn significant(number: &str) -> &str {
+fn significant_digits(number: &str) -> &str {
     number.trim_start_matches(['+', '0'])
 }
 
 /// Whether two numbers differ only in their prefixes and country code.
-fn is_same_did(one: &str, other: &str) -> bool {
+fn is_same_did(number: &str, other: &str) -> bool {
     let extends = |long: &str, short: &str| {
-        let code = significant(long).strip_suffix(significant(short));
+        let code = significant_digits(long).strip_suffix(significant_digits(short));
         // A number in national format has no country code, and one in E.164 cannot gain another.
         let is_national = long.starts_with('0') && !long.starts_with("00");
         let may_differ = !is_national && !short.starts_with('+') && short.len() > DID_DIGITS;
         code.is_some_and(|code| code.is_empty() || may_differ && code.len() <= 3)
     };
-    extends(one, other) || extends(other, one)
+    extends(number, other) || extends(other, number)
 }
 
-fn check(extension: &str, before: &BTreeSet<String>) -> Result<(), Error> {
+fn validate_extension(extension: &str, seen: &BTreeSet<String>) -> Result<(), Error> {
     let invalid = |next: &str| Err(Error::new(format!("invalid extension \"{extension}\""), next));
-    if super::named("extension", extension).is_err() {
+    if super::validate_name("extension", extension).is_err() {
         return invalid("use letters, digits and . - _ + * #");
     }
     let looks_numeric = extension.starts_with(char::is_numeric)
@@ -235,26 +235,26 @@ fn check(extension: &str, before: &BTreeSet<String>) -> Result<(), Error> {
     if looks_numeric && !extension.bytes().all(|byte| byte.is_ascii_digit()) {
         return invalid("replace look-alike characters with the digits 0 to 9");
     }
-    if before.contains(extension) {
+    if seen.contains(extension) {
         return Err(Error::new(format!("duplicate extension {extension}"), "remove one of the rows"));
     }
     pbx::check_new_extension(extension)
 }
 
 /// Collapses consecutive extensions into ranges. Named extensions stay separate.
-fn runs<'p>(people: impl Iterator<Item = &'p User>) -> Vec<String> {
+fn collapse_into_ranges<'p>(users: impl Iterator<Item = &'p User>) -> Vec<String> {
     let mut runs: Vec<(String, String)> = Vec::new();
     let mut was_named = false;
-    for person in people {
-        let extension = &person.extension;
-        let is_alone = was_named || person.name.is_some();
-        was_named = person.name.is_some();
+    for user in users {
+        let extension = &user.extension;
+        let is_standalone = was_named || user.name.is_some();
+        was_named = user.name.is_some();
         let follows = |last: &str| {
             let range = format!("{last}-{extension}");
             ExtensionRange::parse(&range).is_some_and(|run| run.last == run.first + 1)
         };
         match runs.last_mut() {
-            Some((_, last)) if !is_alone && follows(last) => last.clone_from(extension),
+            Some((_, last)) if !is_standalone && follows(last) => last.clone_from(extension),
             _ => runs.push((extension.clone(), extension.clone())),
         }
     }

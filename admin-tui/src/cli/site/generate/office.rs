@@ -6,14 +6,14 @@ const PARKING_SLOTS: u64 = 8;
 
 /// The first extension.
 pub(super) fn reception(plan: &Plan) -> String {
-    let first = plan.people.first(1).pop();
+    let first = plan.roster.first(1).pop();
     first.map(|(extension, _)| extension).unwrap_or_default()
 }
 
 pub(super) fn text(plan: &Plan) -> String {
     let is_taken = |number: u64| {
         let number = number.to_string();
-        plan.people.contains(&number) || plan.people.dids.contains_key(&number) || plan.number == number
+        plan.roster.contains(&number) || plan.roster.dids.contains_key(&number) || plan.number == number
     };
     // The parking number, its slots and the conference room are consecutive.
     let room = |park| park + PARKING_SLOTS + 1;
@@ -28,7 +28,7 @@ pub(super) fn text(plan: &Plan) -> String {
         .replace("$room", &room(park).to_string())
         .replace("$queue", &plan.queue);
     // An extension table has its own voicemail settings.
-    for range in plan.people.inline_ranges() {
+    for range in plan.roster.inline_ranges() {
         text.push_str(&format!("\n[[mailbox]]\nextension = \"{range}\"\n"));
     }
     text

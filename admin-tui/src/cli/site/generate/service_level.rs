@@ -19,10 +19,10 @@ named_enum! {
 }
 
 impl ServiceLevel {
-    pub fn parse(word: &str) -> Result<Self, Failure> {
-        let known = Self::from_name(word);
-        known.ok_or_else(|| {
-            let what = format!("unknown service level formula \"{word}\"");
+    pub fn parse(name: &str) -> Result<Self, Failure> {
+        let level = Self::from_name(name);
+        level.ok_or_else(|| {
+            let what = format!("unknown service level formula \"{name}\"");
             Failure::usage(what, "use patient, offered or answered")
         })
     }

@@ -34,7 +34,7 @@ pub enum Template {
 
 impl Template {
     pub(super) fn text(self, plan: &Plan) -> String {
-        let own = match self {
+        let fragment = match self {
             Self::Office => return office::text(plan),
             Self::Support => include_str!("templates/support.toml"),
             Self::Orders => include_str!("templates/orders.toml"),
@@ -46,6 +46,6 @@ impl Template {
             Self::InsuranceClaim => include_str!("templates/insurance-claim.toml"),
             Self::UtilityOutage => include_str!("templates/utility-outage.toml"),
         };
-        format!("{own}\n{}", include_str!("templates/common.toml")).replace("$queue", &plan.queue)
+        format!("{fragment}\n{}", include_str!("templates/common.toml")).replace("$queue", &plan.queue)
     }
 }

@@ -1,7 +1,7 @@
 //! Renders a new site file, with comments for first-time users.
 
 use super::carrier::{self, Carrier};
-use super::{Plan, Template, USUAL_NUMBERS, office};
+use super::{Plan, Template, DEFAULT_NUMBERS, office};
 use crate::text::sanitise;
 
 /// Number of initial agents. The file explains how to add more.
@@ -9,7 +9,7 @@ const AGENTS: usize = 3;
 
 pub(super) fn render_site(plan: &Plan) -> String {
     let parts = [
-        head(plan),
+        header(plan),
         cluster(plan),
         tenant(plan),
         extensions(plan),
@@ -25,7 +25,7 @@ fn is_office(plan: &Plan) -> bool {
     plan.template == Some(Template::Office)
 }
 
-fn head(plan: &Plan) -> String {
+fn header(plan: &Plan) -> String {
     let file = &plan.file;
     format!(
         "\
@@ -43,14 +43,14 @@ fn head(plan: &Plan) -> String {
 }
 
 /// Formats a TOML array of strings.
-fn list(texts: impl Iterator<Item = String>) -> String {
+fn toml_array(texts: impl Iterator<Item = String>) -> String {
     let texts: Vec<String> = texts.map(|text| format!("\"{text}\"")).collect();
     format!("[{}]", texts.join(", "))
 }
 
 fn cluster(plan: &Plan) -> String {
-    let place = &plan.place;
-    let meaning = if place.takeover == "address" {
+    let addressing = &plan.addressing;
+    let comment = if addressing.takeover == "address" {
         "\
 # Service addresses (floating IPs) for phones and trunks. They fail over between nodes, so no other
 # host may use them.
@@ -61,9 +61,9 @@ fn cluster(plan: &Plan) -> String {
 # floating IPs give better failover: see docs/operators/high-availability.md.
 "
     };
-    let addresses = list(place.addresses.iter().cloned());
-    let takeover = &place.takeover;
-    format!("{meaning}[cluster]\nservice_addresses = {addresses}\ntakeover = \"{takeover}\"\n")
+    let addresses = toml_array(addressing.addresses.iter().cloned());
+    let takeover = &addressing.takeover;
+    format!("{comment}[cluster]\nservice_addresses = {addresses}\ntakeover = \"{takeover}\"\n")
 }
 
 fn tenant(plan: &Plan) -> String {
@@ -89,11 +89,11 @@ domain = \"{domain}\"
         return text;
     };
     text.push_str(&format!("country = \"{}\"\n", country.code));
-    if country.trunk != "0" {
-        text.push_str(&format!("trunk_prefix = \"{}\"\n", country.trunk));
+    if country.trunk_prefix != "0" {
+        text.push_str(&format!("trunk_prefix = \"{}\"\n", country.trunk_prefix));
     }
-    if country.abroad != "00" {
-        text.push_str(&format!("international_prefix = \"{}\"\n", country.abroad));
+    if country.international_prefix != "00" {
+        text.push_str(&format!("international_prefix = \"{}\"\n", country.international_prefix));
     }
     text.push_str("# area = \"30\"       # your area code, for numbers dialled without one\n");
     text
@@ -101,9 +101,9 @@ domain = \"{domain}\"
 
 fn extensions(plan: &Plan) -> String {
     let mut text = String::new();
-    let ranges = &plan.people.inline_ranges();
-    if plan.people.has_table() {
-        let file = plan.people_file();
+    let ranges = &plan.roster.inline_ranges();
+    if plan.roster.has_table() {
+        let file = plan.extensions_file();
         text.push_str(&format!(
             "# Extensions with their existing passwords and settings.\n[[extension]]\nfile = \"{file}\"\n"
         ));
@@ -113,7 +113,7 @@ fn extensions(plan: &Plan) -> String {
     }
     for range in ranges {
         text.push_str(&format!("[[extension]]\nrange = \"{range}\"\n"));
-        if let Some(name) = plan.people.name_of(range) {
+        if let Some(name) = plan.roster.name_of(range) {
             text.push_str(&format!("name = {}\n", toml::Value::from(name)));
         }
     }
@@ -144,7 +144,7 @@ public = true
 }
 
 fn dids(plan: &Plan) -> String {
-    let sections = plan.people.dids.iter().map(|(number, extensions)| {
+    let sections = plan.roster.dids.iter().map(|(number, extensions)| {
         let target = match extensions.as_slice() {
             [only] => format!("extension:{only}"),
             _ => format!("queue:{}", plan.queue),
@@ -156,7 +156,7 @@ fn dids(plan: &Plan) -> String {
 
 fn queue(plan: &Plan) -> String {
     let queue = &plan.queue;
-    let first = plan.people.first(1);
+    let first = plan.roster.first(1);
     let first = first.first().map(|(extension, _)| extension);
     let (formula, meaning) = plan.service_level.formula();
     let unstaffed = first.map_or_else(String::new, |extension| {
@@ -182,7 +182,7 @@ fn agents(plan: &Plan) -> String {
 # Agents, one section each. Feature codes: *11 sign in, *12 sign out, *13 Not ready, *14 Ready.
 ",
     );
-    for (extension, name) in plan.people.first(AGENTS) {
+    for (extension, name) in plan.roster.first(AGENTS) {
         let name = if name.is_empty() { String::new() } else { format!("    # {}", sanitise(name)) };
         text.push_str(&format!(
             "\n[[agent]]\nid = \"a{extension}\"{name}\nextension = \"{extension}\"\n\
@@ -207,29 +207,29 @@ fn hours() -> String {
 }
 
 fn trunk(plan: &Plan) -> String {
-    let is_there = !plan.trunks.is_empty();
-    let trunks = if is_there { plan.trunks.clone() } else { vec![Carrier::example()] };
-    let lines = match trunks.len() {
+    let has_trunks = !plan.trunks.is_empty();
+    let trunks = if has_trunks { plan.trunks.clone() } else { vec![Carrier::example()] };
+    let noun = match trunks.len() {
         1 => "SIP trunk",
         _ => "SIP trunks",
     };
-    let meaning = if trunks.iter().all(|one| one.account.is_some()) {
+    let comment = if trunks.iter().all(|carrier| carrier.account.is_some()) {
         format!(
             "\
-# The {lines}, with outbound registration. Dial external numbers with the prefix 9, or in full.
+# The {noun}, with outbound registration. Dial external numbers with the prefix 9, or in full.
 "
         )
     } else {
         format!(
             "\
-# The {lines}. The carrier must accept calls from the addresses in [cluster]. Dial external
+# The {noun}. The carrier must accept calls from the addresses in [cluster]. Dial external
 # numbers with the prefix 9, or in full.
 "
         )
     };
     // An internal number is useless as an outbound caller ID.
-    let is_inside = USUAL_NUMBERS.contains(&plan.number.as_str());
-    let (mark, number) = match (is_inside, is_there) {
+    let is_internal = DEFAULT_NUMBERS.contains(&plan.number.as_str());
+    let (comment_prefix, number) = match (is_internal, has_trunks) {
         (false, _) => ("", plan.number.as_str()),
         (true, true) => ("# ", "+4930123450"),
         (true, false) => ("", "+4930123450"),
@@ -240,36 +240,36 @@ fn trunk(plan: &Plan) -> String {
             "\
 [[trunk]]
 name = \"{name}\"
-{way}channels = 30
-{mark}caller_id = \"fixed:{number}\"    # outbound caller ID
+{peer_keys}channels = 30
+{comment_prefix}caller_id = \"fixed:{number}\"    # outbound caller ID
 
 ",
-            way = way_to(&name, carrier)
+            peer_keys = connection_keys(&name, carrier)
         ));
     }
     let names: Vec<String> = carrier::with_trunk_names(&trunks).map(|(name, _)| name).collect();
-    let way = match names.as_slice() {
+    let trunk_key = match names.as_slice() {
         [only] => format!("trunk = \"{only}\""),
-        _ => format!("trunks = {}    # failover order", list(names.iter().cloned())),
+        _ => format!("trunks = {}    # failover order", toml_array(names.iter().cloned())),
     };
-    text.push_str(&format!("[[route]]\nprefix = \"9\"\nstrip = 1\n{way}\n"));
-    if is_there {
-        return format!("{meaning}{text}");
+    text.push_str(&format!("[[route]]\nprefix = \"9\"\nstrip = 1\n{trunk_key}\n"));
+    if has_trunks {
+        return format!("{comment}{text}");
     }
-    let lines = text.lines().filter(|line| !line.is_empty());
-    let lines: String = lines.map(|line| format!("# {line}\n")).collect();
-    format!("{meaning}{lines}")
+    let noun = text.lines().filter(|line| !line.is_empty());
+    let noun: String = noun.map(|line| format!("# {line}\n")).collect();
+    format!("{comment}{noun}")
 }
 
 /// A trunk's addressing and authentication keys.
-fn way_to(name: &str, carrier: &Carrier) -> String {
+fn connection_keys(name: &str, carrier: &Carrier) -> String {
     if let Some(keys) = &carrier.preset {
         return keys.replace(super::presets::SECRET, &carrier::secret_file(name));
     }
     let servers = &carrier.servers;
     let Some(account) = &carrier.account else {
         let (servers, sources) = (servers.iter().cloned(), carrier.sources.iter().cloned());
-        return format!("destinations = {}\nsources = {}\n", list(servers), list(sources));
+        return format!("destinations = {}\nsources = {}\n", toml_array(servers), toml_array(sources));
     };
     let (registrar, secret) = (servers.concat(), carrier::secret_file(name));
     format!(

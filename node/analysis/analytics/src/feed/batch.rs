@@ -10,7 +10,7 @@ use strowger_model::encoding::decode;
 use strowger_model::ports::{RowsRead, Table};
 use strowger_model::site::Site;
 
-use super::{Change, Checkpoint, CopyError, Projected, Selection, Sink, SourceKey, limits, sources};
+use super::{Change, Checkpoint, ReportingDbError, Projected, Selection, Sink, SourceKey, limits, sources};
 use crate::tables::{self, Projector};
 
 /// Advances a replica towards `view`, which must continue its checkpoint. False if only the cursor moved and nothing
@@ -21,7 +21,7 @@ pub(crate) fn advance(
     view: &JournalView<'_>,
     site: Option<&Site>,
     may_backfill: bool,
-) -> Result<bool, CopyError> {
+) -> Result<bool, ReportingDbError> {
     let (changed, cursor) = view.changes(checkpoint.cursor, limits::BATCH_ROWS);
     (checkpoint.cursor, checkpoint.seen) = (cursor, view.position());
     let mut has_written = !changed.is_empty();
@@ -63,12 +63,12 @@ impl<'a> Batch<'a> {
     }
 
     /// Scans one batch of rows. True once all scans have finished.
-    pub fn backfill(&mut self) -> Result<bool, CopyError> {
+    pub fn backfill(&mut self) -> Result<bool, ReportingDbError> {
         let (mut count, mut bytes) = (0, 0);
         let has_room = |count, bytes| count < limits::BATCH_ROWS && bytes < limits::BATCH_BYTES;
-        let began = Instant::now();
+        let started = Instant::now();
         while has_room(count, bytes)
-            && began.elapsed() < limits::BATCH_TIME
+            && started.elapsed() < limits::BATCH_TIME
             && let Some((number, mut after)) = self.checkpoint.scans.pop_first()
         {
             let Some(table) = Table::from_number(number) else {
@@ -100,7 +100,7 @@ impl<'a> Batch<'a> {
         Ok(self.checkpoint.scans.is_empty())
     }
 
-    fn apply(&mut self, mut changed: ChangedKeys) -> Result<(), CopyError> {
+    fn apply(&mut self, mut changed: ChangedKeys) -> Result<(), ReportingDbError> {
         self.add_dependents(&mut changed)?;
         for (table, mut keys) in changed {
             if !self.sink.indexed().contains(&table) {
@@ -125,13 +125,13 @@ impl<'a> Batch<'a> {
     }
 
     /// Adds the source rows whose projection reads a changed row, such as the conversations of a merged customer.
-    fn add_dependents(&mut self, changed: &mut ChangedKeys) -> Result<(), CopyError> {
+    fn add_dependents(&mut self, changed: &mut ChangedKeys) -> Result<(), ReportingDbError> {
         let mut lookups = BTreeMap::new();
         for (table, keys) in &*changed {
-            for found in keys.iter().flat_map(|key| tables::dependents(*table, key)) {
-                let lookup = lookups.entry((found.table.name, found.column));
-                let (_, values) = lookup.or_insert((found.table, Vec::new()));
-                values.push(found.value);
+            for dependent in keys.iter().flat_map(|key| tables::dependents(*table, key)) {
+                let lookup = lookups.entry((dependent.table.name, dependent.column));
+                let (_, values) = lookup.or_insert((dependent.table, Vec::new()));
+                values.push(dependent.value);
             }
         }
         for ((_, column), (table, values)) in lookups {
@@ -146,7 +146,7 @@ impl<'a> Batch<'a> {
         Ok(())
     }
 
-    fn write(&mut self, source: Table, old: &Selection, changes: &[Change]) -> Result<(), CopyError> {
+    fn write(&mut self, source: Table, old: &Selection, changes: &[Change]) -> Result<(), ReportingDbError> {
         let mut new = BTreeMap::<&str, Vec<Projected>>::new();
         let (is_cdr, is_indexed) = (source == Table::Cdr, self.sink.indexed().contains(&source));
         for change @ (key, value) in changes {
@@ -155,14 +155,14 @@ impl<'a> Batch<'a> {
             self.checkpoint.unreadable.remove(&id);
             // CDRs dominate the feed, so the index and the projection share one decode.
             let cdr = value.as_deref().filter(|_| is_cdr);
-            let cdr = cdr.and_then(|value| guarded(|| decode::<CdrRow>(value))?.ok());
+            let cdr = cdr.and_then(|value| catch_panic(|| decode::<CdrRow>(value))?.ok());
             if is_cdr && is_indexed {
                 self.index(source, std::slice::from_ref(change), cdr.as_ref())?;
             }
             let Some(value) = value.as_ref().filter(|_| is_projected(source, key)) else {
                 continue;
             };
-            let projected = guarded(|| match &cdr {
+            let projected = catch_panic(|| match &cdr {
                 Some(cdr) => Ok(self.projector.project_cdr(self.rows, cdr)),
                 None => self.projector.project(self.rows, source, key, value),
             });
@@ -183,28 +183,28 @@ impl<'a> Batch<'a> {
         Ok(())
     }
 
-    fn index(&mut self, source: Table, changes: &[Change], cdr: Option<&CdrRow>) -> Result<(), CopyError> {
-        match (guarded(|| self.sink.index(self.rows, source, changes, cdr)), changes) {
+    fn index(&mut self, source: Table, changes: &[Change], cdr: Option<&CdrRow>) -> Result<(), ReportingDbError> {
+        match (catch_panic(|| self.sink.index(self.rows, source, changes, cdr)), changes) {
             (Some(result), _) => result,
             (None, [(key, _)]) => {
                 self.skip(source, key)?;
                 self.sink.index(self.rows, source, &[(key.clone(), None)], None)
             }
-            (None, _) => changes.chunks(1).try_for_each(|one| self.index(source, one, None)),
+            (None, _) => changes.chunks(1).try_for_each(|change| self.index(source, change, None)),
         }
     }
 
-    fn skip(&mut self, source: Table, key: &[u8]) -> Result<(), CopyError> {
+    fn skip(&mut self, source: Table, key: &[u8]) -> Result<(), ReportingDbError> {
         self.checkpoint.unreadable.insert(source_key(source, key));
         match self.checkpoint.unreadable.len() {
-            count if count > limits::UNREADABLE_MAX => Err(CopyError::Unreadable(count)),
+            count if count > limits::UNREADABLE_MAX => Err(ReportingDbError::Unreadable(count)),
             _ => Ok(()),
         }
     }
 }
 
 /// `None` after a panic or a failed strict read, so that one row cannot stop the feed.
-fn guarded<T>(work: impl FnOnce() -> T) -> Option<T> {
+fn catch_panic<T>(work: impl FnOnce() -> T) -> Option<T> {
     catch_unwind(AssertUnwindSafe(work)).ok()
 }
 

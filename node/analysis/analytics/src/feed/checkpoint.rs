@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use strowger_cluster::journal::{JournalView, Position};
 use strowger_model::ports::Table;
 
-use super::{CopyError, SourceKey};
+use super::{ReportingDbError, SourceKey};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Checkpoint {
@@ -81,13 +81,13 @@ impl Progress {
     }
 
     /// Like [`Self::is_complete`], but returns the reason as an error.
-    pub fn require_complete(&self) -> Result<(), CopyError> {
+    pub fn require_complete(&self) -> Result<(), ReportingDbError> {
         if !self.pending.is_empty() {
-            Err(CopyError::Backfilling(self.percent))
+            Err(ReportingDbError::Backfilling(self.percent))
         } else if !self.is_current {
-            Err(CopyError::Behind)
+            Err(ReportingDbError::Behind)
         } else if self.skipped > 0 {
-            Err(CopyError::Unreadable(self.skipped))
+            Err(ReportingDbError::Unreadable(self.skipped))
         } else {
             Ok(())
         }

@@ -6,7 +6,7 @@ use strowger_platform::fault::{OperatorError, code};
 
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
-pub enum CopyError {
+pub enum ReportingDbError {
     /// The backfill has reached this percentage.
     #[error("the reporting database is still backfilling ({0}% done)")]
     Backfilling(u8),
@@ -39,7 +39,7 @@ pub enum CopyError {
     OtherCluster(String),
 }
 
-impl CopyError {
+impl ReportingDbError {
     pub(crate) fn is_corruption(&self) -> bool {
         let Self::Sqlite(error) = self else {
             return false;
@@ -48,20 +48,20 @@ impl CopyError {
     }
 }
 
-impl From<CopyError> for OperatorError {
-    fn from(error: CopyError) -> Self {
+impl From<ReportingDbError> for OperatorError {
+    fn from(error: ReportingDbError) -> Self {
         let (code, next) = match error {
-            CopyError::Backfilling(_) | CopyError::Behind => {
+            ReportingDbError::Backfilling(_) | ReportingDbError::Behind => {
                 (code::REPORTING_INCOMPLETE, "try again later; `strowger reporting status` shows the progress")
             }
-            CopyError::Unreadable(_)
-            | CopyError::LowDisk
-            | CopyError::WalFull
-            | CopyError::Store(_)
-            | CopyError::Io(_)
-            | CopyError::Sqlite(_)
-            | CopyError::Postgres(_)
-            | CopyError::OtherCluster(_) => {
+            ReportingDbError::Unreadable(_)
+            | ReportingDbError::LowDisk
+            | ReportingDbError::WalFull
+            | ReportingDbError::Store(_)
+            | ReportingDbError::Io(_)
+            | ReportingDbError::Sqlite(_)
+            | ReportingDbError::Postgres(_)
+            | ReportingDbError::OtherCluster(_) => {
                 (code::REPORTING_FAILED, "check `strowger reporting status`, or use another node")
             }
         };

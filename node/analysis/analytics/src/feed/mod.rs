@@ -19,7 +19,7 @@ use strowger_state::SharedState;
 pub(crate) use self::batch::{Batch, advance};
 pub(crate) use self::checkpoint::Checkpoint;
 pub use self::checkpoint::Progress;
-pub use self::error::CopyError;
+pub use self::error::ReportingDbError;
 use crate::tables::{self, TableDecl, Value};
 
 /// The value of the column `_source`: the number of a source table, then a key.
@@ -46,12 +46,12 @@ pub(crate) trait Sink {
         table: &TableDecl,
         column: &str,
         values: &[String],
-    ) -> Result<Vec<SourceKey>, CopyError>;
+    ) -> Result<Vec<SourceKey>, ReportingDbError>;
 
-    fn replace(&mut self, table: &TableDecl, old: &Selection, new: &[Projected]) -> Result<(), CopyError>;
+    fn replace(&mut self, table: &TableDecl, old: &Selection, new: &[Projected]) -> Result<(), ReportingDbError>;
 
     /// Called between rows, so that the server does not mistake a slow batch for a frozen node.
-    fn keep_alive(&mut self) -> Result<(), CopyError> {
+    fn keep_alive(&mut self) -> Result<(), ReportingDbError> {
         Ok(())
     }
 
@@ -61,7 +61,7 @@ pub(crate) trait Sink {
     }
 
     /// Updates that index. A single CDR may come already decoded.
-    fn index(&mut self, _: &dyn RowsRead, _: Table, _: &[Change], _: Option<&CdrRow>) -> Result<(), CopyError> {
+    fn index(&mut self, _: &dyn RowsRead, _: Table, _: &[Change], _: Option<&CdrRow>) -> Result<(), ReportingDbError> {
         Ok(())
     }
 }

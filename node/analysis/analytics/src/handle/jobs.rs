@@ -11,8 +11,8 @@ use tokio::runtime::Handle;
 use tokio::time::{sleep, sleep_until};
 
 use super::{Analytics, join};
-use crate::feed::{CopyError, limits};
-use crate::postgres::PostgresCopy;
+use crate::feed::{ReportingDbError, limits};
+use crate::postgres::PostgresReplica;
 
 impl Analytics {
     /// Runs the SQLite feed loop.
@@ -39,7 +39,7 @@ impl Analytics {
     pub async fn run_maintenance(self: Arc<Self>) {
         loop {
             sleep(limits::MAINTENANCE_INTERVAL).await;
-            if let Err(error) = self.blocking(|own| own.sqlite.maintain()).await {
+            if let Err(error) = self.blocking(|this| this.sqlite.maintain()).await {
                 tracing::warn!(%error, "cannot maintain the reporting database");
             }
         }
@@ -48,12 +48,12 @@ impl Analytics {
     /// Runs the PostgreSQL feed loop, as the writer or a standby.
     pub async fn run_postgres(self: Arc<Self>, alarms: NodeAlarms) {
         while let Some(postgres) = self.postgres.get() {
-            let began = Instant::now();
-            let has_more = self.blocking(|own| own.postgres.get().is_some_and(PostgresCopy::step)).await;
+            let started = Instant::now();
+            let has_more = self.blocking(|this| this.postgres.get().is_some_and(PostgresReplica::step)).await;
             let alarm = postgres.health.lock().alarm("PostgreSQL's reporting database");
             set_alarm(&alarms, code::REPORTING_POSTGRES, alarm, "check the database, and [reporting] in the node file");
             if has_more {
-                self.yield_to_calls(began).await;
+                self.yield_to_calls(started).await;
             } else {
                 sleep_until(aligned_deadline(limits::BATCH_INTERVAL)).await;
             }
@@ -63,26 +63,26 @@ impl Analytics {
     /// Feeds batches until none is left. False after an error.
     async fn drain_sqlite(self: &Arc<Self>, runtime: &Handle, alarms: &NodeAlarms) -> bool {
         loop {
-            let began = Instant::now();
-            let own = Arc::clone(self);
-            let result = join(runtime.spawn(async move { own.sqlite.step() })).await;
+            let started = Instant::now();
+            let this = Arc::clone(self);
+            let result = join(runtime.spawn(async move { this.sqlite.step() })).await;
             let alarm = self.sqlite.health.lock().alarm("the reporting database");
             // The disk and the store have their own alarms.
-            let alarm = alarm.filter(|_| !matches!(result, Err(CopyError::LowDisk | CopyError::Store(_))));
+            let alarm = alarm.filter(|_| !matches!(result, Err(ReportingDbError::LowDisk | ReportingDbError::Store(_))));
             set_alarm(alarms, code::REPORTING_FAILED, alarm, "check `strowger reporting status`");
             match result {
                 Ok(progress) if !progress.is_current => {}
-                Ok(progress) if progress.has_work() => self.yield_to_calls(began).await,
-                done => return done.is_ok(),
+                Ok(progress) if progress.has_work() => self.yield_to_calls(started).await,
+                result => return result.is_ok(),
             }
         }
     }
 
     /// Limits a backfill to a third of a core while there are calls.
-    async fn yield_to_calls(&self, began: Instant) {
+    async fn yield_to_calls(&self, started: Instant) {
         let has_calls = !self.state.read().calls.is_empty();
         if has_calls {
-            sleep((began.elapsed() * 2).min(limits::BATCH_INTERVAL)).await;
+            sleep((started.elapsed() * 2).min(limits::BATCH_INTERVAL)).await;
         }
     }
 }

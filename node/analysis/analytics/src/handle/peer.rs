@@ -53,7 +53,7 @@ impl Analytics {
             PeerRequest::Status => Ok(()),
             PeerRequest::Rebuild => self.blocking(Self::rebuild).await,
             PeerRequest::Resync { take_over } => self
-                .blocking(move |own| own.postgres.get().map(|copy| copy.resync(take_over)))
+                .blocking(move |this| this.postgres.get().map(|replica| replica.resync(take_over)))
                 .await
                 .ok_or("its node file has no `postgres` in [reporting]")?,
         };

@@ -19,10 +19,10 @@ use tokio_util::sync::CancellationToken;
 
 use self::schema::Catalog;
 use self::session::Session;
-use crate::feed::{self, Checkpoint, CopyError, Progress, limits};
+use crate::feed::{self, Checkpoint, ReportingDbError, Progress, limits};
 use crate::health::Health;
 
-pub(crate) struct PostgresCopy {
+pub(crate) struct PostgresReplica {
     cluster: Cluster,
     state: SharedState,
     config: PostgresConfig,
@@ -41,34 +41,34 @@ struct Control {
     checkpoint: Option<Checkpoint>,
 }
 
-impl PostgresCopy {
+impl PostgresReplica {
     pub fn new(cluster: Cluster, state: SharedState, config: PostgresConfig, stop: CancellationToken) -> Self {
         Self { cluster, state, config, stop, session: FairMutex::default(), health: Mutex::default() }
     }
 
     /// Feeds one batch, or observes the node that does. True if this node has more to write.
     pub fn step(&self) -> bool {
-        let began = Instant::now();
+        let started = Instant::now();
         let outcome = self.transaction(|session| self.feed(session));
         let mut health = self.health.lock();
         match outcome {
             Ok((control, has_more)) => {
-                let progress = control.checkpoint.map_or_else(Progress::default, |at| at.progress(0));
-                health.record(began, &Ok(progress));
-                health.behind_since = began.checked_sub(control.since_sync);
+                let progress = control.checkpoint.map_or_else(Progress::default, |checkpoint| checkpoint.progress(0));
+                health.record(started, &Ok(progress));
+                health.behind_since = started.checked_sub(control.since_sync);
                 health.other_writer =
                     Some(control.writer).filter(|writer| !writer.is_empty() && *writer != self.node());
                 has_more
             }
             Err(error) => {
-                health.record(began, &Err(error));
+                health.record(started, &Err(error));
                 false
             }
         }
     }
 
     /// Makes the writer rewrite all rows in place. With `take_over`, they may be another cluster's.
-    pub fn resync(&self, take_over: bool) -> Result<(), CopyError> {
+    pub fn resync(&self, take_over: bool) -> Result<(), ReportingDbError> {
         let cluster = self.cluster.cluster_id().to_string();
         self.transaction(|session| {
             schema::bootstrap(session, &cluster)?;
@@ -82,7 +82,7 @@ impl PostgresCopy {
         Ok(())
     }
 
-    fn transaction<T>(&self, work: impl FnOnce(&mut Session) -> Result<T, CopyError>) -> Result<T, CopyError> {
+    fn transaction<T>(&self, work: impl FnOnce(&mut Session) -> Result<T, ReportingDbError>) -> Result<T, ReportingDbError> {
         let mut slot = self.session.lock();
         let mut session = match slot.take() {
             Some(session) => session,
@@ -90,15 +90,15 @@ impl PostgresCopy {
         };
         session.begin()?;
         let result = work(&mut session)?;
-        session.script("COMMIT")?;
+        session.execute_batch("COMMIT")?;
         *slot = Some(session);
         Ok(result)
     }
 
-    fn feed(&self, session: &mut Session) -> Result<(Control, bool), CopyError> {
+    fn feed(&self, session: &mut Session) -> Result<(Control, bool), ReportingDbError> {
         let cluster = self.cluster.cluster_id().to_string();
         schema::bootstrap(session, &cluster)?;
-        let deleted = || CopyError::Postgres("the row of strowger._feed was deleted".to_owned());
+        let deleted = || ReportingDbError::Postgres("the row of strowger._feed was deleted".to_owned());
         let observed = Control::read(session, "")?.ok_or_else(deleted)?;
         observed.check_cluster(&cluster)?;
         if self.may_write(&observed)
@@ -119,7 +119,7 @@ impl PostgresCopy {
             && self.cluster.unavailable().is_none()
     }
 
-    fn write(&self, session: &mut Session, control: &mut Control) -> Result<bool, CopyError> {
+    fn write(&self, session: &mut Session, control: &mut Control) -> Result<bool, ReportingDbError> {
         let catalog = Catalog::read(session)?;
         if catalog.fingerprint() != control.layout {
             catalog.migrate(session)?;
@@ -129,9 +129,9 @@ impl PostgresCopy {
         let view = self.cluster.journal()?;
         let index = view.position().index;
         let mut checkpoint = match &control.checkpoint {
-            Some(at) if view.continues(at.cursor, at.seen) => at.clone(),
+            Some(stored) if view.can_resume(stored.cursor, stored.seen) => stored.clone(),
             // The last writer was ahead of this node, or had written rows that this one still holds back.
-            Some(at) if at.seen.index > index && !self.is_lost(at.seen.index, control) => {
+            Some(stored) if stored.seen.index > index && !self.is_lost(stored.seen.index, control) => {
                 return Ok(false);
             }
             _ => {
@@ -173,7 +173,7 @@ impl PostgresCopy {
 }
 
 impl Control {
-    fn read(session: &mut Session, lock: &str) -> Result<Option<Self>, CopyError> {
+    fn read(session: &mut Session, lock: &str) -> Result<Option<Self>, ReportingDbError> {
         let sql = format!(
             "SELECT cluster, writer, layout, checkpoint,
                  (extract(epoch FROM clock_timestamp() - written_at) * 1000)::bigint,
@@ -195,10 +195,10 @@ impl Control {
         }))
     }
 
-    fn check_cluster(&self, own: &str) -> Result<(), CopyError> {
-        if self.cluster == own {
+    fn check_cluster(&self, cluster_id: &str) -> Result<(), ReportingDbError> {
+        if self.cluster == cluster_id {
             return Ok(());
         }
-        Err(CopyError::OtherCluster(self.cluster.clone()))
+        Err(ReportingDbError::OtherCluster(self.cluster.clone()))
     }
 }

@@ -6,29 +6,29 @@ use std::sync::LazyLock;
 use tokio_postgres::types::Type;
 
 use super::session::Session;
-use crate::feed::{CopyError, index_ddl};
+use crate::feed::{ReportingDbError, index_ddl};
 use crate::tables::{self, Column, TableDecl};
 
 /// The `relfilenode` and the columns of each existing reporting table.
 pub(super) struct Catalog(BTreeMap<String, (u32, Vec<String>)>);
 
 /// Creates the feed's own table and row, if they are missing.
-pub(super) fn bootstrap(session: &mut Session, cluster: &str) -> Result<(), CopyError> {
+pub(super) fn bootstrap(session: &mut Session, cluster: &str) -> Result<(), ReportingDbError> {
     // Unlike `to_regclass`, the catalog tables reflect what another node has just committed.
     let exists = "EXISTS (SELECT FROM pg_tables WHERE schemaname = 'strowger' AND tablename = '_feed')";
-    if session.holds(exists)? && session.holds("EXISTS (SELECT FROM strowger._feed)")? {
+    if session.is_true(exists)? && session.is_true("EXISTS (SELECT FROM strowger._feed)")? {
         return Ok(());
     }
-    if !session.holds("current_setting('server_encoding') = 'UTF8'")? {
-        return Err(CopyError::Postgres("the database's encoding must be UTF8".to_owned()));
+    if !session.is_true("current_setting('server_encoding') = 'UTF8'")? {
+        return Err(ReportingDbError::Postgres("the database's encoding must be UTF8".to_owned()));
     }
-    session.script("SELECT pg_advisory_xact_lock(hashtext('strowger'))")?;
+    session.execute_batch("SELECT pg_advisory_xact_lock(hashtext('strowger'))")?;
     // IF NOT EXISTS would need the privilege even where an administrator has created the schema.
-    if !session.holds("EXISTS (SELECT FROM pg_namespace WHERE nspname = 'strowger')")? {
-        session.script("CREATE SCHEMA strowger")?;
+    if !session.is_true("EXISTS (SELECT FROM pg_namespace WHERE nspname = 'strowger')")? {
+        session.execute_batch("CREATE SCHEMA strowger")?;
     }
-    if !session.holds(exists)? {
-        session.script(
+    if !session.is_true(exists)? {
+        session.execute_batch(
             "CREATE TABLE strowger._feed (
                  id boolean PRIMARY KEY DEFAULT true CHECK (id),
                  cluster text NOT NULL,
@@ -54,7 +54,7 @@ pub(super) fn columns(table: &TableDecl) -> impl Iterator<Item = (usize, &Column
 }
 
 impl Catalog {
-    pub fn read(session: &mut Session) -> Result<Self, CopyError> {
+    pub fn read(session: &mut Session) -> Result<Self, ReportingDbError> {
         let sql = "SELECT relname::text, relfilenode, ARRAY(
                        SELECT attname::text FROM pg_attribute
                        WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped ORDER BY attname)
@@ -77,12 +77,12 @@ impl Catalog {
     }
 
     /// Adds the missing tables, columns and indexes.
-    pub fn migrate(&self, session: &mut Session) -> Result<(), CopyError> {
+    pub fn migrate(&self, session: &mut Session) -> Result<(), ReportingDbError> {
         for table in tables::ALL {
             let existing = self.0.get(table.name).map(|(_, columns)| columns.as_slice());
             if existing.is_some_and(|columns| !columns.iter().any(|name| name == "_source")) {
-                let why = format!("table strowger.{} has no column _source: rename or drop it", table.name);
-                return Err(CopyError::Postgres(why));
+                let reason = format!("table strowger.{} has no column _source: rename or drop it", table.name);
+                return Err(ReportingDbError::Postgres(reason));
             }
             session.ddl(&ddl(table, existing))?;
         }
@@ -94,7 +94,7 @@ impl Catalog {
 fn ddl(table: &TableDecl, existing: Option<&[String]>) -> String {
     let name = qualified(table);
     let missing: Vec<String> = columns(table)
-        .filter(|(_, column)| !existing.unwrap_or_default().iter().any(|has| has == column.name))
+        .filter(|(_, column)| !existing.unwrap_or_default().iter().any(|existing_name| existing_name == column.name))
         .map(|(_, column)| format!("\"{}\" {}", column.name, column.kind.postgres()))
         .collect();
     let comment = |on: String, doc: &str| format!("COMMENT ON {on} IS $doc${doc}$doc$;");

@@ -13,7 +13,7 @@ use tokio_postgres::{Client, Config, Error, Row};
 use tokio_postgres_rustls::MakeRustlsConnect;
 use tokio_util::sync::CancellationToken;
 
-use crate::feed::{CopyError, limits};
+use crate::feed::{ReportingDbError, limits};
 
 pub(super) type Parameter<'a> = (&'a (dyn ToSql + Sync), Type);
 
@@ -31,7 +31,7 @@ struct Driver {
 }
 
 impl Session {
-    pub fn connect(settings: &PostgresConfig, stop: &CancellationToken) -> Result<Self, CopyError> {
+    pub fn connect(settings: &PostgresConfig, stop: &CancellationToken) -> Result<Self, ReportingDbError> {
         let mut config = Config::new();
         config
             .host(&settings.host)
@@ -46,7 +46,7 @@ impl Session {
         if let Some(password) = &settings.password {
             config.password(password);
         }
-        let tls = tls_config(&settings.authorities).map_err(CopyError::Postgres)?;
+        let tls = tls_config(&settings.authorities).map_err(ReportingDbError::Postgres)?;
         let mut driver =
             Driver { connection: Box::pin(std::future::pending()), stop: stop.clone(), last_request: Instant::now() };
         let (client, connection) = driver.run(limits::CONNECT_TIMEOUT, config.connect(MakeRustlsConnect::new(tls)))?;
@@ -55,8 +55,8 @@ impl Session {
     }
 
     /// Begins a transaction. The server aborts it if this node freezes, which releases its locks.
-    pub fn begin(&mut self) -> Result<(), CopyError> {
-        self.script(&format!(
+    pub fn begin(&mut self) -> Result<(), ReportingDbError> {
+        self.execute_batch(&format!(
             "BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL idle_in_transaction_session_timeout = {0};
              SET LOCAL lock_timeout = {0}; SET LOCAL statement_timeout = {1}",
             limits::WRITER_LEASE.as_millis(),
@@ -64,16 +64,16 @@ impl Session {
         ))
     }
 
-    pub fn script(&mut self, sql: &str) -> Result<(), CopyError> {
+    pub fn execute_batch(&mut self, sql: &str) -> Result<(), ReportingDbError> {
         self.driver.run(limits::STATEMENT_TIMEOUT, self.client.batch_execute(sql))
     }
 
-    pub fn ddl(&mut self, sql: &str) -> Result<(), CopyError> {
+    pub fn ddl(&mut self, sql: &str) -> Result<(), ReportingDbError> {
         let sql = format!("SET LOCAL statement_timeout = {}; {sql}", limits::DDL_TIMEOUT.as_millis());
         self.driver.run(limits::DDL_TIMEOUT, self.client.batch_execute(&sql))
     }
 
-    pub fn query(&mut self, sql: &str, parameters: &[Parameter<'_>]) -> Result<Vec<Row>, CopyError> {
+    pub fn query(&mut self, sql: &str, parameters: &[Parameter<'_>]) -> Result<Vec<Row>, ReportingDbError> {
         self.driver.run(limits::STATEMENT_TIMEOUT, self.client.query_typed(sql, parameters))
     }
 
@@ -82,22 +82,22 @@ impl Session {
     }
 
     /// Evaluates a boolean expression.
-    pub fn holds(&mut self, condition: &str) -> Result<bool, CopyError> {
+    pub fn is_true(&mut self, condition: &str) -> Result<bool, ReportingDbError> {
         Ok(!self.query(&format!("SELECT 1 WHERE {condition}"), &[])?.is_empty())
     }
 }
 
 impl Driver {
-    fn run<T>(&mut self, timeout: Duration, request: impl Future<Output = Result<T, Error>>) -> Result<T, CopyError> {
+    fn run<T>(&mut self, timeout: Duration, request: impl Future<Output = Result<T, Error>>) -> Result<T, ReportingDbError> {
         self.last_request = Instant::now();
-        let failed = |why: &str| CopyError::Postgres(why.to_owned());
+        let failed = |reason: &str| ReportingDbError::Postgres(reason.to_owned());
         Handle::current().block_on(async {
             tokio::select! {
                 biased;
                 () = self.stop.cancelled() => Err(failed("the node is shutting down")),
-                result = request => result.map_err(CopyError::from),
+                result = request => result.map_err(ReportingDbError::from),
                 closed = &mut self.connection => {
-                    Err(closed.map_or_else(CopyError::from, |()| failed("connection closed")))
+                    Err(closed.map_or_else(ReportingDbError::from, |()| failed("connection closed")))
                 }
                 () = tokio::time::sleep(timeout) => Err(failed("timed out")),
             }
@@ -105,7 +105,7 @@ impl Driver {
     }
 }
 
-impl From<Error> for CopyError {
+impl From<Error> for ReportingDbError {
     fn from(error: Error) -> Self {
         Self::Postgres(match (error.as_db_error(), error.source()) {
             // Data exceptions and the details of other errors quote values, which may be personal.

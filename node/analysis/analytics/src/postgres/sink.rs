@@ -4,13 +4,13 @@ use tokio_postgres::types::Type;
 
 use super::schema::{columns, qualified};
 use super::session::{Parameter, Session};
-use crate::feed::{CopyError, Projected, Selection, Sink, SourceKey, limits};
+use crate::feed::{ReportingDbError, Projected, Selection, Sink, SourceKey, limits};
 use crate::tables::{TableDecl, Value};
 
 impl Sink for Session {
-    fn keep_alive(&mut self) -> Result<(), CopyError> {
+    fn keep_alive(&mut self) -> Result<(), ReportingDbError> {
         if self.idle_time() > limits::WRITER_LEASE / 5 {
-            self.script("SELECT 1")?;
+            self.execute_batch("SELECT 1")?;
         }
         Ok(())
     }
@@ -20,14 +20,14 @@ impl Sink for Session {
         table: &TableDecl,
         column: &str,
         values: &[String],
-    ) -> Result<Vec<SourceKey>, CopyError> {
+    ) -> Result<Vec<SourceKey>, ReportingDbError> {
         let sql = format!("SELECT DISTINCT _source FROM {} WHERE \"{column}\" = ANY($1)", qualified(table));
         let values: Vec<_> = values.iter().map(|value| without_nul(value)).collect();
         let rows = self.query(&sql, &[(&values, Type::TEXT_ARRAY)])?;
         rows.iter().map(|row| Ok(row.try_get(0)?)).collect()
     }
 
-    fn replace(&mut self, table: &TableDecl, old: &Selection, new: &[Projected]) -> Result<(), CopyError> {
+    fn replace(&mut self, table: &TableDecl, old: &Selection, new: &[Projected]) -> Result<(), ReportingDbError> {
         let name = qualified(table);
         match old {
             Selection::Keys(keys) => {

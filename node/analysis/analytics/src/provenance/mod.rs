@@ -15,7 +15,7 @@ use rusqlite::Connection;
 use serde::{Deserialize, Serialize};
 
 pub use self::trace::trace;
-use crate::CopyError;
+use crate::ReportingDbError;
 use crate::query::{columns, tables};
 
 /// The personal data in a result. The default has none.
@@ -51,16 +51,16 @@ impl Provenance {
     }
 
     /// The fingerprints that still exist in the database.
-    pub fn current_facts(&self, db: &Connection) -> Result<BTreeSet<u64>, CopyError> {
-        let wanted: BTreeSet<u64> = self.values.iter().flatten().copied().collect();
+    pub fn current_fingerprints(&self, db: &Connection) -> Result<BTreeSet<u64>, ReportingDbError> {
+        let fingerprints: BTreeSet<u64> = self.values.iter().flatten().copied().collect();
         let mut found = BTreeSet::new();
         for table in tables() {
             let Some(names) = self.columns.get(table.name) else {
                 continue;
             };
-            let read: Vec<_> = columns(table).filter(|column| names.contains(column.name)).collect();
-            scan::values(db, table, &read, &mut |one| {
-                found.extend(one.fact().filter(|fact| wanted.contains(fact)));
+            let selected: Vec<_> = columns(table).filter(|column| names.contains(column.name)).collect();
+            scan::values(db, table, &selected, &mut |value| {
+                found.extend(value.fingerprint().filter(|fingerprint| fingerprints.contains(fingerprint)));
             })?;
         }
         Ok(found)
@@ -68,7 +68,7 @@ impl Provenance {
 
     /// Drops the fingerprints that are not in `current`.
     pub fn retain(&mut self, current: &BTreeSet<u64>) {
-        self.values = self.values.iter().map(|facts| facts & current).collect();
+        self.values = self.values.iter().map(|fingerprints| fingerprints & current).collect();
     }
 }
 

@@ -11,20 +11,20 @@ pub(super) struct SourceValue<'a> {
     pub text: String,
     pub column: &'a Column,
     /// The customer, else the address, else the row. `None` if the value is not personal.
-    pub holder: Option<&'a [u8]>,
+    pub owner: Option<&'a [u8]>,
 }
 
 impl SourceValue<'_> {
-    pub fn fact(&self) -> Option<u64> {
+    pub fn fingerprint(&self) -> Option<u64> {
         let mut hasher = blake3::Hasher::new();
-        hasher.update(self.text.as_bytes()).update(&[0]).update(self.holder?);
+        hasher.update(self.text.as_bytes()).update(&[0]).update(self.owner?);
         hasher.finalize().as_bytes().first_chunk().copied().map(u64::from_be_bytes)
     }
 }
 
 /// The words of a text in lower case, separated by single spaces.
 pub(super) fn normalise(text: &str) -> String {
-    let words = text.split(|letter: char| !letter.is_alphanumeric());
+    let words = text.split(|c: char| !c.is_alphanumeric());
     words.filter(|word| !word.is_empty()).collect::<Vec<_>>().join(" ").to_lowercase()
 }
 
@@ -38,25 +38,25 @@ pub(super) fn values(
         return Ok(());
     }
     let names: Vec<&str> = columns.iter().map(|column| column.name).collect();
-    let mut holders = vec!["customer_id", "customer_number", "customer_address", "number"];
-    holders.retain(|name| table.position(name).is_some());
-    holders.push("_source");
+    let mut owners = vec!["customer_id", "customer_number", "customer_address", "number"];
+    owners.retain(|name| table.position(name).is_some());
+    owners.push("_source");
     let mut statement = db.prepare(&format!(
         "SELECT coalesce({}, ''), \"{}\" FROM \"{}\"",
-        holders.join(", "),
+        owners.join(", "),
         names.join("\", \""),
         table.name
     ))?;
     let mut rows = statement.query(())?;
     while let Some(row) = rows.next()? {
-        let holder = row.get_ref(0)?.as_bytes().unwrap_or_default();
+        let owner = row.get_ref(0)?.as_bytes().unwrap_or_default();
         for (index, column) in (1_usize..).zip(columns) {
             let Ok(text) = row.get_ref(index)?.as_str() else {
                 continue;
             };
-            parts(text, column.kind, &mut |part, is_key| {
+            visit_parts(text, column.kind, &mut |part, is_key| {
                 let is_personal = !is_key && column.sensitivity != Sensitivity::Plain;
-                visit(SourceValue { text: normalise(part), column, holder: is_personal.then_some(holder) });
+                visit(SourceValue { text: normalise(part), column, owner: is_personal.then_some(owner) });
             });
         }
     }
@@ -70,16 +70,16 @@ pub(super) fn master_data(db: &Connection, visit: &mut dyn FnMut(&str)) -> rusql
     while let Some(row) = rows.next()? {
         for (index, kind) in [Type::Text, Type::Json].into_iter().enumerate() {
             let text = row.get_ref(index)?.as_str().unwrap_or_default();
-            parts(text, kind, &mut |part, _| visit(&normalise(part)));
+            visit_parts(text, kind, &mut |part, _| visit(&normalise(part)));
         }
     }
     Ok(())
 }
 
 /// The callback's flag marks the keys of JSON objects.
-fn parts(text: &str, kind: Type, visit: &mut dyn FnMut(&str, bool)) {
+fn visit_parts(text: &str, kind: Type, visit: &mut dyn FnMut(&str, bool)) {
     if kind == Type::Json {
-        return json_parts(&serde_json::from_str(text).unwrap_or_default(), visit);
+        return visit_json_parts(&serde_json::from_str(text).unwrap_or_default(), visit);
     }
     visit(text, false);
     // A masked e-mail address keeps its domain.
@@ -88,15 +88,15 @@ fn parts(text: &str, kind: Type, visit: &mut dyn FnMut(&str, bool)) {
     }
 }
 
-fn json_parts(value: &Value, visit: &mut dyn FnMut(&str, bool)) {
+fn visit_json_parts(value: &Value, visit: &mut dyn FnMut(&str, bool)) {
     match value {
-        Value::String(text) => parts(text, Type::Text, visit),
+        Value::String(text) => visit_parts(text, Type::Text, visit),
         Value::Number(number) => visit(&number.to_string(), false),
-        Value::Array(items) => items.iter().for_each(|item| json_parts(item, visit)),
+        Value::Array(items) => items.iter().for_each(|item| visit_json_parts(item, visit)),
         Value::Object(fields) => {
             for (key, item) in fields {
                 visit(key, true);
-                json_parts(item, visit);
+                visit_json_parts(item, visit);
             }
         }
         Value::Bool(_) | Value::Null => {}

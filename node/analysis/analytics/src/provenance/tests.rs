@@ -32,15 +32,15 @@ fn database(erased: &[&str]) -> Connection {
 /// Whether the result is stale after erasing an unrelated person, Ann, Ben, and both.
 fn staleness(sql: &str) -> [bool; 4] {
     let mut job = Job::new("", sql);
-    job.viewer.masking.numbers = PrivacyLevel::Nothing;
-    job.viewer.masking.hides_names = true;
+    job.viewer.masking.numbers = PrivacyLevel::Hidden;
+    job.viewer.masking.redacts_names = true;
     let rows = execute_on(database(&[]), &job).expect(sql).rows;
     let traced = trace(&database(&[]), sql, &rows).expect(sql);
     let erasures: [&[&str]; 4] = [&[], &["ann"], &["ben"], &["ann", "ben"]];
     erasures.map(|erased| {
-        let mut left = traced.clone();
-        left.retain(&traced.current_facts(&database(erased)).expect(sql));
-        left.is_stale()
+        let mut remaining = traced.clone();
+        remaining.retain(&traced.current_fingerprints(&database(erased)).expect(sql));
+        remaining.is_stale()
     })
 }
 
@@ -57,7 +57,7 @@ fn aggregates_survive_any_erasure() {
 }
 
 #[test]
-fn a_result_is_stale_without_the_person_it_shows() {
+fn result_is_stale_once_its_subject_is_erased() {
     for sql in [
         "select/**/* from [Customers] WHERE tier = 'gold'",
         "SELECT customer_id AS x, count(*) FROM records GROUP BY 1",
@@ -70,7 +70,7 @@ fn a_result_is_stale_without_the_person_it_shows() {
 }
 
 #[test]
-fn a_shared_value_needs_one_holder_in_an_aggregate_and_all_in_a_list() {
+fn shared_value_staleness_differs_for_lists_and_aggregates() {
     let list = "SELECT fields ->> 'region' FROM customers";
     assert_eq!(staleness(list), [false, true, true, true]);
     assert_eq!(staleness(&format!("{list} GROUP BY 1")), [false, false, false, true]);

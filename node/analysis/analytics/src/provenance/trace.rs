@@ -9,14 +9,14 @@ use serde_json::Value;
 
 use super::Provenance;
 use super::scan::{self, SourceValue, normalise};
-use crate::CopyError;
+use crate::ReportingDbError;
 use crate::query::{columns_in, is_aggregate, tables_in};
 use crate::tables::{Column, Sensitivity, Type};
 
 /// A value with more owners than this is a category, such as a region.
-const HOLDERS_MAX: usize = 10;
+const OWNERS_MAX: usize = 10;
 /// A number with more digits than this may be an identifier, as in number masking.
-const FIGURE_DIGITS_MAX: usize = 6;
+const STATISTIC_DIGITS_MAX: usize = 6;
 /// The longest value that is recognised within a cell.
 const PHRASE_WORDS_MAX: usize = 6;
 /// Bounds the memory to about 40 MB. A larger result is not traced.
@@ -25,7 +25,7 @@ const PHRASES_MAX: usize = 100_000;
 /// Where a phrase occurs in the database.
 #[derive(Default)]
 struct Origin {
-    facts: BTreeSet<u64>,
+    fingerprints: BTreeSet<u64>,
     /// The fingerprints in which the phrase is a customer ID, regardless of other values with the same text.
     ids: BTreeSet<u64>,
     is_plain: bool,
@@ -40,7 +40,7 @@ struct Tracer {
 }
 
 /// The provenance of a result that was read with names and free text hidden.
-pub fn trace(db: &Connection, sql: &str, rows: &[Vec<Value>]) -> Result<Provenance, CopyError> {
+pub fn trace(db: &Connection, sql: &str, rows: &[Vec<Value>]) -> Result<Provenance, ReportingDbError> {
     let (mut provenance, mut reads) = (Provenance::default(), Vec::new());
     for table in tables_in(sql) {
         let mut columns = columns_in(sql, table);
@@ -60,7 +60,7 @@ pub fn trace(db: &Connection, sql: &str, rows: &[Vec<Value>]) -> Result<Provenan
         return Ok(provenance);
     }
     for (table, columns) in reads {
-        scan::values(db, table, &columns, &mut |one| tracer.observe(&one))?;
+        scan::values(db, table, &columns, &mut |value| tracer.observe(&value))?;
     }
     scan::master_data(db, &mut |text| {
         if let Some(origin) = tracer.origins.get_mut(text) {
@@ -87,7 +87,7 @@ impl Tracer {
             let Some(text) = tracer.text(cell) else {
                 continue;
             };
-            let words: Vec<&str> = text.split(' ').filter(|_| !is_figure(cell)).collect();
+            let words: Vec<&str> = text.split(' ').filter(|_| !is_number_or_date(cell)).collect();
             for phrase in phrases(&words).map(|(_, phrase)| phrase).chain([text.clone()]) {
                 tracer.origins.entry(phrase).or_default();
                 if tracer.origins.len() > PHRASES_MAX {
@@ -100,7 +100,7 @@ impl Tracer {
 
     /// A cell's normalised text, unless it is masked, or is a count or sum.
     fn text(&self, cell: &Value) -> Option<String> {
-        let is_long = cell.as_u64().is_some_and(|number| number.to_string().len() > FIGURE_DIGITS_MAX);
+        let is_long = cell.as_u64().is_some_and(|number| number.to_string().len() > STATISTIC_DIGITS_MAX);
         let text = match cell {
             Value::String(text) => normalise(text),
             Value::Number(number) if is_long || !self.is_aggregate => {
@@ -115,11 +115,11 @@ impl Tracer {
         let Some(origin) = self.origins.get_mut(&value.text) else {
             return;
         };
-        origin.is_plain |= value.holder.is_none();
+        origin.is_plain |= value.owner.is_none();
         if ["customer_id", "merged_from"].contains(&value.column.name) {
-            origin.ids.extend(value.fact());
-        } else if origin.facts.len() <= HOLDERS_MAX {
-            origin.facts.extend(value.fact());
+            origin.ids.extend(value.fingerprint());
+        } else if origin.fingerprints.len() <= OWNERS_MAX {
+            origin.fingerprints.extend(value.fingerprint());
         }
     }
 
@@ -129,24 +129,24 @@ impl Tracer {
         for cell in row {
             for origin in self.origins_of(cell)? {
                 ids.extend(&origin.ids);
-                if origin.is_master_data || origin.facts.is_empty() {
+                if origin.is_master_data || origin.fingerprints.is_empty() {
                     continue;
                 }
-                texts.extend(cell.is_string().then_some(&origin.facts));
-                values.extend((origin.facts.len() <= HOLDERS_MAX).then(|| origin.facts.clone()));
+                texts.extend(cell.is_string().then_some(&origin.fingerprints));
+                values.extend((origin.fingerprints.len() <= OWNERS_MAX).then(|| origin.fingerprints.clone()));
             }
         }
         // A row of a list can identify a person by a combination of shared values.
         if !self.is_aggregate
             && ids.is_empty()
-            && let Some(rarest) = texts.into_iter().min_by_key(|facts| facts.len())
+            && let Some(rarest) = texts.into_iter().min_by_key(|fingerprints| fingerprints.len())
         {
-            if rarest.len() > HOLDERS_MAX {
+            if rarest.len() > OWNERS_MAX {
                 return None;
             }
             ids.extend(rarest);
         }
-        values.extend(ids.into_iter().map(|fact| BTreeSet::from([fact])));
+        values.extend(ids.into_iter().map(|fingerprint| BTreeSet::from([fingerprint])));
         Some(values)
     }
 
@@ -155,9 +155,9 @@ impl Tracer {
         let Some(text) = self.text(cell) else {
             return Some(Vec::new());
         };
-        let whole = self.origin(&text);
-        if whole.is_some() || is_figure(cell) {
-            return Some(Vec::from_iter(whole));
+        let exact = self.origin(&text);
+        if exact.is_some() || is_number_or_date(cell) {
+            return Some(Vec::from_iter(exact));
         }
         let words: Vec<&str> = text.split(' ').collect();
         let (mut origins, mut matched) = (Vec::new(), BTreeSet::<usize>::new());
@@ -173,13 +173,13 @@ impl Tracer {
             .filter(|(index, word)| !matched.contains(index) && !self.words.contains(**word))
             .map(|(_, word)| *word)
             .collect();
-        (rest.len() <= FIGURE_DIGITS_MAX && rest.bytes().all(|byte| byte.is_ascii_digit())).then_some(origins)
+        (rest.len() <= STATISTIC_DIGITS_MAX && rest.bytes().all(|byte| byte.is_ascii_digit())).then_some(origins)
     }
 
     fn origin(&self, phrase: &str) -> Option<&Origin> {
         self.origins
             .get(phrase)
-            .filter(|one| one.is_plain || one.is_master_data || !one.facts.is_empty() || !one.ids.is_empty())
+            .filter(|origin| origin.is_plain || origin.is_master_data || !origin.fingerprints.is_empty() || !origin.ids.is_empty())
     }
 }
 
@@ -189,7 +189,7 @@ fn is_visible_text(column: &Column) -> bool {
 }
 
 /// True for a number, month, date or time, which is personal only if an owner has exactly that value.
-fn is_figure(cell: &Value) -> bool {
+fn is_number_or_date(cell: &Value) -> bool {
     cell.as_str().is_none_or(|text| text.parse::<Date>().is_ok() || format!("{text}-01").parse::<Date>().is_ok())
 }
 

@@ -7,7 +7,7 @@ use super::text::tokens;
 const DATE_TYPES: [&str; 5] = ["date", "time", "datetime", "timestamp", "timestamptz"];
 
 /// Suggests the SQLite equivalent of the syntax that a failed statement used.
-pub(super) fn equivalent(error: &str, sql: &str) -> Option<&'static str> {
+pub(super) fn sqlite_equivalent(error: &str, sql: &str) -> Option<&'static str> {
     let error = error.to_ascii_lowercase();
     match error.strip_prefix("no such function: ") {
         Some("date_trunc") => {

@@ -53,7 +53,7 @@ impl QueryError {
                 let position = offset.or_else(table).and_then(|offset| text::position(&job.sql, offset));
                 let next = match suggestion(&what, &job.sql) {
                     Some(name) => format!("did you mean {name}?"),
-                    None => dialect::equivalent(&what, &job.sql)
+                    None => dialect::sqlite_equivalent(&what, &job.sql)
                         .unwrap_or("correct the SQL; `strowger query --schema [TABLE]` lists tables and columns")
                         .to_owned(),
                 };
@@ -82,16 +82,16 @@ fn suggestion(what: &str, sql: &str) -> Option<String> {
 impl From<QueryError> for OperatorError {
     fn from(error: QueryError) -> Self {
         let limit = |what: String, next: &str| Self::new(code::QUERY_LIMIT, what, next);
-        let unavailable = |why: &str| {
+        let unavailable = |reason: &str| {
             Self::new(
                 code::QUERY_UNAVAILABLE,
-                format!("cannot run the query: {why}"),
+                format!("cannot run the query: {reason}"),
                 "try again, or check `strowger reporting status`",
             )
         };
         match error {
             QueryError::Invalid { what, position, next } => {
-                Self { place: position, ..Self::new(code::QUERY_INVALID, what, next) }
+                Self { location: position, ..Self::new(code::QUERY_INVALID, what, next) }
             }
             QueryError::Timeout(seconds) => limit(
                 format!("the query exceeded its time limit of {seconds} s"),
@@ -114,7 +114,7 @@ impl From<QueryError> for OperatorError {
                 limit(format!("a value exceeds the limit of {} MB", limits::VALUE_MB), "build shorter strings")
             }
             QueryError::Corrupt => unavailable("the reporting database is corrupt and will be rebuilt"),
-            QueryError::Unavailable(why) => unavailable(&why),
+            QueryError::Unavailable(reason) => unavailable(&reason),
         }
     }
 }

@@ -39,20 +39,20 @@ pub(super) fn add_internal(db: &Connection, sets: Vec<NameRanges>, masking: &Mas
             name,
             -1,
             flags(),
-            move |call| Ok(is_in_scope(call, &sets, needs_all) == Some(true)),
+            move |context| Ok(is_in_scope(context, &sets, needs_all) == Some(true)),
         )?;
     }
     let key = RandomState::new();
-    for (name, json_name, hides_all) in [("_mask", "_mask_json", false), ("_hide", "_hide_json", true)] {
-        let masker = Masker { masking: masking.clone(), hides_all };
-        let (of_json, key) = (masker.clone(), key.clone());
+    for (name, json_name, redacts_all) in [("_mask", "_mask_json", false), ("_hide", "_hide_json", true)] {
+        let masker = Masker { masking: masking.clone(), redacts_all };
+        let (json_masker, key) = (masker.clone(), key.clone());
         add_text_function(db, name, move |text| {
-            let shown = masker.text(text);
-            Some(if shown == text { shown } else { format!("{shown}{TAG}{:0TAG_DIGITS$x}", key.hash_one(text)) })
+            let masked = masker.text(text);
+            Some(if masked == text { masked } else { format!("{masked}{TAG}{:0TAG_DIGITS$x}", key.hash_one(text)) })
         })?;
         add_text_function(db, json_name, move |text| {
             let mut value = serde_json::from_str(text).ok()?;
-            of_json.json(&mut value);
+            json_masker.json(&mut value);
             Some(value.to_string())
         })?;
     }
@@ -75,15 +75,15 @@ fn add_text_function(
     name: &str,
     function: impl Fn(&str) -> Option<String> + Send + 'static,
 ) -> Result<()> {
-    db.create_scalar_function(name, 1, flags(), move |call| Ok(call.get_raw(0).as_str().ok().and_then(&function)))
+    db.create_scalar_function(name, 1, flags(), move |context| Ok(context.get_raw(0).as_str().ok().and_then(&function)))
 }
 
 /// The arguments are a set's index, comma-separated names, an id or time, and optionally the last time of a span.
-fn is_in_scope(call: &Context<'_>, sets: &[NameRanges], needs_all: bool) -> Option<bool> {
-    let number = |index| u64::try_from(call.get_raw(index).as_i64().ok()?).ok();
+fn is_in_scope(context: &Context<'_>, sets: &[NameRanges], needs_all: bool) -> Option<bool> {
+    let number = |index| u64::try_from(context.get_raw(index).as_i64().ok()?).ok();
     let set = sets.get(usize::try_from(number(0)?).ok()?)?;
-    let (first, last) = (number(2)?, number(call.len() - 1)?);
-    let mut names = call.get_raw(1).as_str().unwrap_or_default().split_terminator(',');
+    let (first, last) = (number(2)?, number(context.len() - 1)?);
+    let mut names = context.get_raw(1).as_str().unwrap_or_default().split_terminator(',');
     let is_covered = |name: &str| set.covers(name, first, last);
     Some(if needs_all { names.all(is_covered) } else { names.any(is_covered) })
 }
@@ -91,23 +91,23 @@ fn is_in_scope(call: &Context<'_>, sets: &[NameRanges], needs_all: bool) -> Opti
 #[derive(Clone)]
 struct Masker {
     masking: Masking,
-    hides_all: bool,
+    redacts_all: bool,
 }
 
 impl Masker {
     fn text(&self, text: &str) -> String {
-        if self.hides_all && !text.is_empty() {
+        if self.redacts_all && !text.is_empty() {
             return HIDDEN.to_owned();
         }
         if self.masking.own_numbers.contains(text) {
             return text.to_owned();
         }
         let without_numbers = Mask::new(self.masking.numbers, None).redact_text(text);
-        let without_mailbox = |word: &str| match word.rsplit_once('@') {
+        let mask_local_part = |word: &str| match word.rsplit_once('@') {
             Some((_, domain)) => format!("{HIDDEN}@{domain}"),
             None => word.to_owned(),
         };
-        without_numbers.split_inclusive(' ').map(without_mailbox).collect()
+        without_numbers.split_inclusive(' ').map(mask_local_part).collect()
     }
 
     fn json(&self, value: &mut Value) {
@@ -115,7 +115,7 @@ impl Masker {
             Value::String(text) => *text = self.text(text),
             Value::Array(items) => items.iter_mut().for_each(|item| self.json(item)),
             Value::Object(fields) => fields.values_mut().for_each(|item| self.json(item)),
-            Value::Number(_) | Value::Bool(_) if self.hides_all => *value = HIDDEN.into(),
+            Value::Number(_) | Value::Bool(_) if self.redacts_all => *value = HIDDEN.into(),
             Value::Number(_) | Value::Bool(_) | Value::Null => {}
         }
     }

@@ -30,7 +30,7 @@ pub const RESULT_MB: usize = 16;
 pub const VALUE_MB: i32 = 4;
 
 /// Concurrent queries per node. Saved reports have a separate pool of the same size.
-pub const AT_ONCE: usize = 2;
+pub const CONCURRENCY: usize = 2;
 
 pub const SLOT_WAIT: Duration = Duration::from_secs(10);
 

@@ -113,5 +113,5 @@ pub fn validate(sql: &str) -> Result<Vec<String>, QueryError> {
 /// True for the unchanged SQL of a standard report, which is safe to compile without a process.
 fn is_standard(sql: &str) -> bool {
     let parts = include_str!("../../../../../docs/reports.toml").split(r#"""""#);
-    parts.skip(1).step_by(2).any(|own| own.trim_start() == sql)
+    parts.skip(1).step_by(2).any(|standard| standard.trim_start() == sql)
 }

@@ -18,7 +18,7 @@ use rustix::process::{Resource, Rlimit, getrlimit, setpriority_process, setrlimi
 use super::{Job, QueryError, Rows, execute, limits};
 
 /// How often the parent checks for a timeout or cancellation.
-const POLL: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 static IS_ENABLED: AtomicBool = AtomicBool::new(false);
 
@@ -40,8 +40,8 @@ pub fn run(job: &Job, is_cancelled: &dyn Fn() -> bool) -> Result<Rows, QueryErro
 /// Runs a job in a child process of the `strowgerd` at `program`. The child has exited on return.
 pub fn run_in(program: &Path, job: &Job, is_cancelled: &dyn Fn() -> bool) -> Result<Rows, QueryError> {
     let failed = |error: io::Error| QueryError::Unavailable(format!("query process: {error}"));
-    let (mut child, mut link) = spawn(program).map_err(failed)?;
-    let output = exchange(&mut link, job, is_cancelled);
+    let (mut child, mut socket) = spawn(program).map_err(failed)?;
+    let output = round_trip(&mut socket, job, is_cancelled);
     // It may have exited already.
     let _ = child.kill();
     let status = child.wait().map_err(failed)?;
@@ -51,7 +51,7 @@ pub fn run_in(program: &Path, job: &Job, is_cancelled: &dyn Fn() -> bool) -> Res
 }
 
 fn spawn(program: &Path) -> io::Result<(Child, UnixStream)> {
-    let (ours, theirs) = UnixStream::pair()?;
+    let (parent_end, child_end) = UnixStream::pair()?;
     // The child must not inherit the daemon's network capabilities.
     let _ = rustix::thread::clear_ambient_capability_set();
     let child = Command::new(program)
@@ -59,23 +59,23 @@ fn spawn(program: &Path) -> io::Result<(Child, UnixStream)> {
         .arg("sql-query")
         .env_clear()
         .envs(std::env::var_os("LD_LIBRARY_PATH").map(|path| ("LD_LIBRARY_PATH", path)))
-        .stdin(OwnedFd::from(theirs.try_clone()?))
-        .stdout(OwnedFd::from(theirs))
+        .stdin(OwnedFd::from(child_end.try_clone()?))
+        .stdout(OwnedFd::from(child_end))
         .stderr(Stdio::null())
         .spawn()?;
-    Ok((child, ours))
+    Ok((child, parent_end))
 }
 
 /// The child's output; `None` after a timeout or cancellation.
-fn exchange(link: &mut UnixStream, job: &Job, is_cancelled: &dyn Fn() -> bool) -> io::Result<Option<Vec<u8>>> {
+fn round_trip(socket: &mut UnixStream, job: &Job, is_cancelled: &dyn Fn() -> bool) -> io::Result<Option<Vec<u8>>> {
     let deadline = Instant::now() + job.timeout;
-    link.set_write_timeout(Some(job.timeout.max(POLL)))?;
-    link.set_read_timeout(Some(POLL))?;
-    link.write_all(&serde_json::to_vec(job)?)?;
-    link.shutdown(Shutdown::Write)?;
+    socket.set_write_timeout(Some(job.timeout.max(POLL_INTERVAL)))?;
+    socket.set_read_timeout(Some(POLL_INTERVAL))?;
+    socket.write_all(&serde_json::to_vec(job)?)?;
+    socket.shutdown(Shutdown::Write)?;
     let mut output = Vec::new();
     while Instant::now() < deadline && !is_cancelled() {
-        match link.read_to_end(&mut output) {
+        match socket.read_to_end(&mut output) {
             Ok(_) => return Ok(Some(output)),
             Err(error) if error.kind() == ErrorKind::WouldBlock => {}
             Err(error) => return Err(error),

@@ -83,7 +83,7 @@ fn periods_follow_the_time_zone_and_columns_are_unique() {
 }
 
 #[test]
-fn a_reused_name_shows_only_its_own_term() {
+fn reused_name_sees_only_rows_of_its_ownership_period() {
     let mut filter = RowFilter::default();
     filter.queues.add("a", [10, 12], |id| id >= 10);
     filter.agents = filter.queues.clone();
@@ -97,14 +97,14 @@ fn a_reused_name_shows_only_its_own_term() {
 
 #[test]
 fn masking_precedes_the_sql_and_keeps_values_distinct() {
-    let masking = Masking { numbers: PrivacyLevel::LastFour, hides_fields: true, ..Masking::default() };
+    let masking = Masking { numbers: PrivacyLevel::LastFour, redacts_fields: true, ..Masking::default() };
     let viewer = Viewer { masking, ..Viewer::default() };
     let sql = "SELECT count(*), from_number || 'a', from_number LIKE '+49%', call_data ->> 'pin' FROM calls GROUP BY 2 ORDER BY 1";
     assert_eq!(rows(&viewer, sql), json!([[1, "****5678a", 0, "****"], [2, "****5678a", 0, null]]));
 }
 
 #[test]
-fn the_audit_text_has_no_literals_and_names_all_tables() {
+fn audit_text_omits_literals_and_lists_tables() {
     let sql =
         "SELECT \"name\" -- Anna\nFROM customers WHERE name IN ('Anna', \"Anna\", 王) OR number = +4930123456 LIMIT 10";
     assert_eq!(audit_text(sql), "SELECT \"name\" FROM customers WHERE name IN (?, ?, ?) OR number = +? LIMIT 10");
@@ -129,7 +129,7 @@ fn scoped(client: Option<&str>) -> Viewer {
 }
 
 #[test]
-fn each_part_of_a_transferred_call_counts_for_its_own_queue() {
+fn transferred_call_segments_count_for_their_own_queue() {
     for client in [None, Some("beta")] {
         for table in ["queue_visits", "outcomes"] {
             let sql = format!("SELECT queue, count(*) FROM {table} GROUP BY 1");

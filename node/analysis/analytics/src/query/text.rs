@@ -104,8 +104,8 @@ pub(super) fn position(sql: &str, offset: usize) -> Option<String> {
 
 /// The tokens with their offsets, without whitespace and comments.
 pub(super) fn tokens(sql: &str) -> impl Iterator<Item = (usize, &str)> {
-    let is_space = |letter: char| letter.is_whitespace() || letter == '\u{feff}';
-    let is_word = |letter: char| letter.is_alphanumeric() || letter == '_';
+    let is_space = |c: char| c.is_whitespace() || c == '\u{feff}';
+    let is_word = |c: char| c.is_alphanumeric() || c == '_';
     let mut offset = 0;
     let all = std::iter::from_fn(move || {
         let rest = sql[offset..].trim_start_matches(is_space);

@@ -14,7 +14,8 @@ pub struct Viewer {
     /// Tables that appear empty.
     pub hidden_tables: BTreeSet<String>,
     /// Hides customers, and the records of a customer or client.
-    pub hides_customers: bool,
+    #[serde(rename = "hides_customers")]
+    pub redacts_customers: bool,
     pub masking: Masking,
 }
 
@@ -47,11 +48,15 @@ pub struct Masking {
     pub numbers: PrivacyLevel,
     /// The site's own numbers, which stay visible.
     pub own_numbers: BTreeSet<String>,
-    pub hides_names: bool,
-    pub hides_ids: bool,
-    pub hides_text: bool,
+    #[serde(rename = "hides_names")]
+    pub redacts_names: bool,
+    #[serde(rename = "hides_ids")]
+    pub redacts_ids: bool,
+    #[serde(rename = "hides_text")]
+    pub redacts_text: bool,
     /// The values of custom fields, call data and answers.
-    pub hides_fields: bool,
+    #[serde(rename = "hides_fields")]
+    pub redacts_fields: bool,
 }
 
 impl RowFilter {
@@ -65,7 +70,7 @@ impl RowFilter {
     ) -> bool {
         let has_queue = |queue: &&str| self.queues.covers(queue, id, id);
         match &self.client {
-            Some(own) => client.is_some_and(|name| own.covers(name, id, id)) && routed_queues.iter().all(has_queue),
+            Some(clients) => client.is_some_and(|name| clients.covers(name, id, id)) && routed_queues.iter().all(has_queue),
             None => routed_queues.iter().chain(&campaign_queue).any(has_queue),
         }
     }

@@ -36,7 +36,7 @@ pub(super) fn for_viewer(viewer: &Viewer) -> (String, Vec<NameRanges>) {
             continue;
         }
         let mut conditions = Vec::new();
-        if viewer.hides_customers && table.scope == Scope::Customer {
+        if viewer.redacts_customers && table.scope == Scope::Customer {
             conditions.push("t.customer_id IS NULL AND t.client IS NULL".to_owned());
         }
         conditions.extend(viewer.filters.iter().filter_map(|filter| sets.condition(table.scope, filter)));
@@ -46,8 +46,8 @@ pub(super) fn for_viewer(viewer: &Viewer) -> (String, Vec<NameRanges>) {
             false => format!("WHERE ({})", conditions.join(") AND (")),
         };
         let value = |column: &Column| {
-            let shown = masked(column, &viewer.masking);
-            viewer.filters.iter().fold(shown, |shown, filter| sets.for_client(table.scope, column, filter, shown))
+            let expression = masked(column, &viewer.masking);
+            viewer.filters.iter().fold(expression, |expression, filter| sets.mask_for_client(table.scope, column, filter, expression))
         };
         sql += &view(table, value, &format!("FROM main.\"{}\" t {filter}", table.name));
     }
@@ -62,10 +62,10 @@ fn view(table: &'static TableDecl, mut value: impl FnMut(&Column) -> String, sou
 fn masked(column: &Column, masking: &Masking) -> String {
     let (masks_numbers, is_json) = (masking.numbers != PrivacyLevel::Full, column.kind == Type::Json);
     let function = match column.sensitivity {
-        Sensitivity::Content if is_json && masking.hides_fields => "_hide_json",
-        Sensitivity::Content if !is_json && masking.hides_text => "_hide",
-        Sensitivity::Name if masking.hides_names => "_hide",
-        Sensitivity::Customer if masking.hides_ids => "_hide",
+        Sensitivity::Content if is_json && masking.redacts_fields => "_hide_json",
+        Sensitivity::Content if !is_json && masking.redacts_text => "_hide",
+        Sensitivity::Name if masking.redacts_names => "_hide",
+        Sensitivity::Customer if masking.redacts_ids => "_hide",
         Sensitivity::Number | Sensitivity::Name | Sensitivity::Content if masks_numbers => {
             if is_json {
                 "_mask_json"
@@ -131,11 +131,11 @@ impl Sets {
     }
 
     /// Hides other clients' values in a row that this client can see.
-    fn for_client(&mut self, scope: Scope, column: &Column, filter: &RowFilter, value: String) -> String {
+    fn mask_for_client(&mut self, scope: Scope, column: &Column, filter: &RowFilter, value: String) -> String {
         let Some(client) = &filter.client else {
             return value;
         };
-        let is_shown = match (scope, column.name) {
+        let is_visible = match (scope, column.name) {
             // A client's agent may once have been temporarily assigned to another client's queue.
             (Scope::AgentTime, "queue") => self.any(&filter.queues, "t.queue", NOW),
             // A client does not see the customer's record.
@@ -149,7 +149,7 @@ impl Sets {
             }
             _ => return value,
         };
-        format!("iif({is_shown}, {value}, NULL)")
+        format!("iif({is_visible}, {value}, NULL)")
     }
 
     fn owned(&mut self, client: &NameRanges, queues: &NameRanges, column: &str) -> String {

@@ -41,11 +41,11 @@ pub fn case_texts(row: &Case, number: Option<E164>) -> Vec<String> {
 
 /// One text per speaker, so that a phrase may span a pause.
 pub fn transcript_texts(row: &TranscriptRow) -> Vec<String> {
-    let said = |speaker| {
-        let own = row.utterances.iter().filter(|one| one.speaker == speaker);
-        own.map(|one| one.text.as_str()).collect::<Vec<_>>().join(" ")
+    let speaker_text = |speaker| {
+        let utterances = row.utterances.iter().filter(|utterance| utterance.speaker == speaker);
+        utterances.map(|utterance| utterance.text.as_str()).collect::<Vec<_>>().join(" ")
     };
-    Speaker::ALL.map(said).into()
+    Speaker::ALL.map(speaker_text).into()
 }
 
 impl Document {
@@ -82,8 +82,8 @@ impl Document {
         for counted in &row.counted {
             self.add_names(Field::Queue, &counted.queue);
             self.add_names(Field::Agent, &counted.agent);
-            let figures = DrillDownStat::ALL.into_iter().filter(|figure| figure.counts(counted.fact));
-            self.add_all(Field::Counted, figures.map(DrillDownStat::as_str));
+            let stats = DrillDownStat::ALL.into_iter().filter(|stat| stat.counts(counted.event));
+            self.add_all(Field::Counted, stats.map(DrillDownStat::as_str));
         }
         for outcome in row.counted_outcomes() {
             self.add(Field::Counted, DrillDownStat::Outcomes.as_str());
@@ -94,7 +94,7 @@ impl Document {
         self.add_names(Field::Disposition, [row.disposition.as_str()]);
         self.add_all(Field::Trunk, &row.trunk);
         self.add_all(Field::Ivr, row.menus.first().map(|visit| &visit.script));
-        self.add_all(Field::Canary, row.canaries.iter().filter_map(|mark| mark.run));
+        self.add_all(Field::Canary, row.canaries.iter().filter_map(|canary| canary.run));
         self.add_all(Field::Abandoned, row.is_abandoned().then_some(""));
         self.add_all(Field::HasCustomer, row.customer.as_ref().map(|_| ""));
         self.add_pairs();
@@ -144,7 +144,7 @@ impl Document {
     pub(super) fn add_customer(&mut self, row: &Customer) {
         self.add_substrings(&row.profile.name);
         self.add_all(Field::Email, own_emails(&row.profile));
-        self.add_all(Field::Segment, &row.standing.segments);
+        self.add_all(Field::Segment, &row.derived.segments);
     }
 
     pub(super) fn add_contact(&mut self, row: &Interaction) {

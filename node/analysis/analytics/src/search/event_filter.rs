@@ -9,7 +9,7 @@ use super::terms::last_digits;
 /// The substrings that an encoded event must contain to mention a subject.
 pub(super) struct EventFilter<'a> {
     /// The last digits of each number.
-    endings: Vec<String>,
+    number_suffixes: Vec<String>,
     /// IDs, addresses and the name.
     words: Vec<&'a str>,
 }
@@ -17,11 +17,11 @@ pub(super) struct EventFilter<'a> {
 impl<'a> EventFilter<'a> {
     pub fn new(person: &'a DataSubject) -> Self {
         let numbers = person.numbers.iter().chain(&person.shared);
-        let texts = person.emails.iter().chain(person.claimed()).chain([&person.name]);
+        let texts = person.emails.iter().chain(person.attributable_addresses()).chain([&person.name]);
         let words = texts.map(String::as_str).chain(person.ids().map(CustomerId::as_str));
         Self {
             // In a text, a leading `+` counts towards the minimum length.
-            endings: numbers.map(|number| last_digits(&number.to_string(), DIGITS_MIN - 1)).collect(),
+            number_suffixes: numbers.map(|number| last_digits(&number.to_string(), DIGITS_MIN - 1)).collect(),
             words: words.filter(|word| !word.is_empty()).collect(),
         }
     }
@@ -43,7 +43,7 @@ impl<'a> EventFilter<'a> {
             };
         }
         let has_word = |word: &&str| event.windows(word.len()).any(|part| part.eq_ignore_ascii_case(word.as_bytes()));
-        self.endings.iter().any(|ending| digits.contains(ending.as_str())) || self.words.iter().any(has_word)
+        self.number_suffixes.iter().any(|suffix| digits.contains(suffix.as_str())) || self.words.iter().any(has_word)
     }
 }
 
@@ -54,7 +54,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn mentions_pass_in_any_format() {
+    fn mentions_match_in_any_format() {
         let person = DataSubject {
             customer: Some(CustomerId::from("C-7")),
             name: "Anna Meyer".to_owned(),

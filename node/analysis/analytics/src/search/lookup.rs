@@ -59,14 +59,14 @@ impl<'a> SearchIndex<'a> {
 
     /// The keys of all candidates in a table with personal data; `None` also if there are more than `limit`.
     pub fn keys(&self, table: Table, query: &Query, limit: usize) -> Option<Vec<Vec<u8>>> {
-        let wanted = limit.saturating_add(1);
+        let probe_limit = limit.saturating_add(1);
         let keys = if *query == Query::Everything {
             return None;
         } else if table == Table::Cdr {
-            let ids = self.ids(Collection::Calls, query, 0..u64::MAX, false, wanted)?;
+            let ids = self.ids(Collection::Calls, query, 0..u64::MAX, false, probe_limit)?;
             ids.iter().map(|id| id.to_be_bytes().to_vec()).collect()
         } else {
-            self.read(|db| store::keys(db, table, query, wanted))?
+            self.read(|db| store::keys(db, table, query, probe_limit))?
         };
         (keys.len() <= limit).then_some(keys)
     }
@@ -94,7 +94,7 @@ impl<'a> SearchIndex<'a> {
             .map_err(|error| {
                 self.has_failed.set(true);
                 if let Some(analytics) = self.analytics {
-                    analytics.report(&error.into());
+                    analytics.report_error(&error.into());
                 }
             })
             .ok()

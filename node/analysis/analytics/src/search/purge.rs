@@ -21,7 +21,7 @@ impl Purge {
     }
 
     fn merge(&mut self, db: &Connection, pages: i32) -> Result<bool> {
-        let Some(table) = COLLECTIONS.get(self.collection).map(|one| one.name()) else {
+        let Some(table) = COLLECTIONS.get(self.collection).map(|collection| collection.name()) else {
             return Ok(true);
         };
         let merge = format!("INSERT INTO {table} ({table}, rank) VALUES ('merge', ?)");
@@ -53,37 +53,37 @@ mod tests {
     use crate::search::{Collection, Zone, schema};
 
     #[test]
-    fn deleted_words_leave_the_file_despite_other_writes() -> Result<()> {
+    fn deleted_terms_are_purged_despite_concurrent_writes() -> Result<()> {
         let directory = tempfile::tempdir().expect("a directory");
         let path = directory.path().join("index");
         let db = Connection::open(&path)?;
         db.execute_batch(&format!("PRAGMA secure_delete = ON; PRAGMA synchronous = OFF; {}", schema()))?;
-        let put = |id, text: &str| {
+        let index_text = |id, text: &str| {
             let mut document = Document::default();
             document.add_text(Zone::Text, text);
             Collection::Calls.replace(&db, id, Some(&document))
         };
         // Terms are prefix-compressed, so only a word's suffix is certain to be stored verbatim.
-        let has = |end: &str| String::from_utf8_lossy(&std::fs::read(&path).expect("the file")).contains(end);
+        let file_contains = |suffix: &str| String::from_utf8_lossy(&std::fs::read(&path).expect("the file")).contains(suffix);
         for (id, word) in [(1, "acornfeather"), (2, "zinniaflower")] {
-            put(id, word)?;
+            index_text(id, word)?;
         }
         for id in 10..60 {
-            put(id, &Vec::from_iter((0..60).map(|n| format!("filler{id}x{n}padding"))).join(" "))?;
+            index_text(id, &Vec::from_iter((0..60).map(|n| format!("filler{id}x{n}padding"))).join(" "))?;
         }
         // An interrupted purge has already copied the first word.
         Purge::default().merge(&db, 2)?;
-        for (id, end) in [(1, "feather"), (2, "flower")] {
-            assert!(has(end));
+        for (id, suffix) in [(1, "feather"), (2, "flower")] {
+            assert!(file_contains(suffix));
             Collection::Calls.replace(&db, id, None)?;
             let (mut purge, mut steps) = (Purge::default(), 0);
             while !purge.merge(&db, 1)? {
                 steps += 1;
                 if steps % 4 == 1 {
-                    put(100 + steps, "new")?;
+                    index_text(100 + steps, "new")?;
                 }
             }
-            assert!(!has(end), "{end}");
+            assert!(!file_contains(suffix), "{suffix}");
         }
         Ok(())
     }

@@ -27,7 +27,7 @@ pub(super) const COLLECTIONS: [Collection; 5] =
 
 pub(super) fn schema() -> String {
     let options = "content='', contentless_delete=1, detail=none, tokenize=ascii";
-    COLLECTIONS.map(|one| format!("CREATE VIRTUAL TABLE {} USING fts5(terms, {options});", one.name())).concat()
+    COLLECTIONS.map(|collection| format!("CREATE VIRTUAL TABLE {} USING fts5(terms, {options});", collection.name())).concat()
         + "CREATE TABLE _search_keys (id INTEGER PRIMARY KEY, source INTEGER, key BLOB, hash INTEGER, UNIQUE (source, key));
            CREATE TABLE _search_names (field INTEGER, name TEXT, PRIMARY KEY (field, name)) WITHOUT ROWID;"
 }
@@ -111,7 +111,7 @@ pub(super) fn replace_row(db: &Connection, table: Table, key: &[u8], document: O
 const MATCHING_ROWS: &str = "_search_rows (?) CROSS JOIN _search_keys ON id = _search_rows.rowid";
 
 /// The expression for a table's matching rows; `None` if there are none.
-fn within(table: Table, query: &Query) -> Option<String> {
+fn table_expression(table: Table, query: &Query) -> Option<String> {
     match Query::all([query.clone(), Query::is(Field::Table, table.name())]) {
         Query::Match(expression) => Some(expression),
         Query::Everything | Query::Nothing => None,
@@ -120,7 +120,7 @@ fn within(table: Table, query: &Query) -> Option<String> {
 
 /// The keys of a table's matching rows, in no particular order.
 pub(super) fn keys(db: &Connection, table: Table, query: &Query, limit: usize) -> Result<Vec<Vec<u8>>> {
-    let Some(expression) = within(table, query) else {
+    let Some(expression) = table_expression(table, query) else {
         return Ok(Vec::new());
     };
     db.prepare_cached(&format!("SELECT key FROM {MATCHING_ROWS}"))?
@@ -131,7 +131,7 @@ pub(super) fn keys(db: &Connection, table: Table, query: &Query, limit: usize) -
 
 /// The keys of the newest matching contacts. A contact's key ends in its inverted time and id.
 pub(super) fn contacts(db: &Connection, query: &Query, before: u128, limit: u16) -> Result<Vec<Vec<u8>>> {
-    let Some(expression) = within(Table::Interaction, query) else {
+    let Some(expression) = table_expression(Table::Interaction, query) else {
         return Ok(Vec::new());
     };
     db.prepare_cached(&format!(
@@ -154,7 +154,7 @@ mod tests {
     use super::*;
     use crate::search::Zone;
 
-    fn put(db: &Connection, collection: Collection, id: u64, text: &str) {
+    fn index_text(db: &Connection, collection: Collection, id: u64, text: &str) {
         let mut document = Document::default();
         document.add_text(Zone::Text, text);
         collection.replace(db, id, Some(&document)).expect("a write");
@@ -166,12 +166,12 @@ mod tests {
         let collection = Collection::Calls;
         let db = Connection::open_in_memory().expect("SQLite");
         db.execute_batch(&schema()).expect("the schema");
-        put(&db, collection, 1, "replaced");
-        put(&db, collection, 1, "Refunds: call 030 / 1234-567, room 815");
-        put(&db, collection, 2, "我要退款 ＡＮＤ Lee@a.example");
-        put(&db, collection, 3, "退货的款 refund");
-        put(&db, collection, 4, "refund, out of range");
-        for (query, wanted) in [
+        index_text(&db, collection, 1, "replaced");
+        index_text(&db, collection, 1, "Refunds: call 030 / 1234-567, room 815");
+        index_text(&db, collection, 2, "我要退款 ＡＮＤ Lee@a.example");
+        index_text(&db, collection, 3, "退货的款 refund");
+        index_text(&db, collection, 4, "refund, out of range");
+        for (query, expected) in [
             (phrase("replaced"), vec![]),
             (phrase("refund"), vec![3]),
             (phrase("REFUND*"), vec![3, 1]),
@@ -185,7 +185,7 @@ mod tests {
             (Query::digits("7815"), vec![]),
         ] {
             let Query::Match(expression) = query else { panic!("{query:?}") };
-            assert_eq!(collection.ids(&db, &expression, 1..4, true, 9).expect("ids"), wanted, "{expression}");
+            assert_eq!(collection.ids(&db, &expression, 1..4, true, 9).expect("ids"), expected, "{expression}");
         }
     }
 }

@@ -19,7 +19,7 @@ use super::subjects::{self, TABLES, audit_words, call_link, link};
 use super::terms::{Field, Query};
 
 /// Parents per lookup. FTS5 compares all operands of an OR for each result.
-const LINKS_AT_ONCE: usize = 100;
+const LINKS_PER_LOOKUP: usize = 100;
 
 type Candidates = BTreeMap<Table, BTreeSet<Vec<u8>>>;
 
@@ -51,7 +51,7 @@ impl<'a> SubjectRows<'a> {
 
     fn find_direct(&self) -> Option<Candidates> {
         let person = self.person;
-        let addresses = || person.emails.iter().chain(person.claimed());
+        let addresses = || person.emails.iter().chain(person.attributable_addresses());
         let numbers = person.numbers.iter().chain(&person.shared);
         let identity = Query::any([
             Query::one_of(Field::Customer, person.ids()),
@@ -60,12 +60,12 @@ impl<'a> SubjectRows<'a> {
             Query::is(Field::Erased, ""),
         ]);
         let names = addresses().chain([&person.name]).map(String::as_str).chain(person.ids().map(CustomerId::as_str));
-        let named = names
+        let name_queries = names
             .filter(|name| !name.is_empty())
             .map(|name| Query::all(audit_words(name).map(|word| Query::is(Field::Word, word))));
-        let audited = Query::any(named.chain([identity.clone()]));
+        let audited = Query::any(name_queries.chain([identity.clone()]));
         let mut found = Candidates::new();
-        for table in TABLES.iter().map(|one| one.table) {
+        for table in TABLES.iter().map(|table| table.table) {
             let query = if table == Table::Audit { &audited } else { &identity };
             // A name may consist of punctuation.
             if *query != Query::Everything {
@@ -89,9 +89,9 @@ impl<'a> SubjectRows<'a> {
             links.extend(keys.iter().filter_map(|key| self.link_to(*table, key)));
         }
         while !links.is_empty() {
-            let batch = links.split_off(links.len().saturating_sub(LINKS_AT_ONCE));
+            let batch = links.split_off(links.len().saturating_sub(LINKS_PER_LOOKUP));
             let query = Query::any(batch.iter().map(|link| Query::is(Field::Parent, link)));
-            for table in TABLES.iter().filter(|one| one.inherits).map(|one| one.table) {
+            for table in TABLES.iter().filter(|table| table.inherits).map(|table| table.table) {
                 for key in self.index.keys(table, &query, usize::MAX)? {
                     if found.get_mut(&table)?.insert(key.clone()) {
                         links.extend(self.link_to(table, &key));

@@ -48,13 +48,13 @@ pub(super) struct SubjectTable {
 }
 
 pub(super) static TABLES: LazyLock<Vec<SubjectTable>> = LazyLock::new(|| {
-    let mut found = Collector(Vec::new());
-    tables::visit(&mut found);
-    found.0
+    let mut collector = Collector(Vec::new());
+    tables::visit(&mut collector);
+    collector.0
 });
 
 pub(super) fn find(table: Table) -> Option<&'static SubjectTable> {
-    TABLES.iter().find(|one| one.table == table)
+    TABLES.iter().find(|subject_table| subject_table.table == table)
 }
 
 struct Collector(Vec<SubjectTable>);
@@ -100,18 +100,18 @@ pub(super) fn describe_row<R: Serialize + DeserializeOwned + 'static, K: RowKey>
     row: &R,
 ) -> Document {
     let mut document = mentions(value);
-    let at = Context {
+    let context = Context {
         site: &NO_SITE,
         // Without other rows, a parent never changes: a call counts as live, a conversation as closed, a customer as unmerged.
         rows: &NoRows,
         key,
     };
     if let Subject::Own(identity, _) = declared.subject {
-        let identity = identity(&at, row);
+        let identity = identity(&context, row);
         document.add_all(Field::Customer, identity.customer);
         document.add_all(Field::Address, identity.emails.iter().map(|address| address.to_lowercase()));
         identity.numbers.iter().for_each(|number| document.add_number(number));
-    } else if let Some((table, key)) = declared.parent_of(&at, row) {
+    } else if let Some((table, key)) = declared.parent_of(&context, row) {
         document.add(Field::Parent, link(table, &key));
     }
     if matches!(declared.table, Table::ConversationMessage | Table::ConversationDraft) {
@@ -150,7 +150,7 @@ fn add_custom(document: &mut Document, rows: &dyn RowsRead, row: &dyn Any) {
             document.add_number(&attempt.number.to_string());
         }
     } else if let Some(row) = row.downcast_ref::<AuditRow>() {
-        for text in row.refused.iter().chain(&row.reason).chain([&row.on]) {
+        for text in row.refused.iter().chain(&row.reason).chain([&row.target]) {
             document.add_all(Field::Word, audit_words(text));
         }
     } else if let Some(row) = row.downcast_ref::<Version>() {
@@ -181,8 +181,8 @@ fn add_searchable(document: &mut Document, row: &dyn Any) {
 
 /// Splits a text wherever an erasure may see a word boundary, which includes each non-ASCII character.
 pub(super) fn audit_words(text: &str) -> impl Iterator<Item = String> {
-    let words = text.split(|letter: char| !letter.is_ascii_alphanumeric()).filter(|word| !word.is_empty());
-    words.map(str::to_ascii_lowercase).chain(text.chars().filter(|letter| !letter.is_ascii()).map(String::from))
+    let words = text.split(|c: char| !c.is_ascii_alphanumeric()).filter(|word| !word.is_empty());
+    words.map(str::to_ascii_lowercase).chain(text.chars().filter(|c| !c.is_ascii()).map(String::from))
 }
 
 /// The value of [`Field::Parent`] in a row's children.

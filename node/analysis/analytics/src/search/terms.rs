@@ -48,7 +48,7 @@ pub enum Field {
     /// A customer's own e-mail address.
     Email,
     /// The last [`GRAM`] digits of a party's number.
-    Ending,
+    NumberSuffix,
     /// The recording's CDR is erased.
     Erased,
     HasCustomer,
@@ -114,9 +114,9 @@ impl Document {
     /// Adds the pairs of the attributes so far.
     pub fn add_pairs(&mut self) {
         let mut rest = std::mem::take(&mut self.paired);
-        while let Some((field, one)) = rest.pop() {
-            for (_, other) in rest.iter().filter(|(own, _)| *own != field) {
-                self.push(one.and(*other));
+        while let Some((field, attribute)) = rest.pop() {
+            for (_, other) in rest.iter().filter(|(other_field, _)| *other_field != field) {
+                self.push(attribute.and(*other));
             }
         }
     }
@@ -145,7 +145,7 @@ impl Document {
     /// Adds a call party's number, whole and in parts.
     pub fn add_party(&mut self, number: &str) {
         self.add_number(number);
-        self.add(Field::Ending, last_digits(number, GRAM));
+        self.add(Field::NumberSuffix, last_digits(number, GRAM));
         self.add_digits(&last_digits(number, usize::MAX));
     }
 
@@ -158,8 +158,8 @@ impl Document {
     pub fn add_text(&mut self, zone: Zone, text: &str) {
         let normalised = normalise(text);
         let words: Vec<&str> = normalised.split_terminator(' ').collect();
-        for one in &words {
-            self.push(word(zone, one));
+        for token in &words {
+            self.push(word(zone, token));
         }
         bigrams(&words).for_each(|pair| self.push(word(zone, &pair)));
         for (_, digits) in digit_runs(text) {
@@ -204,23 +204,23 @@ impl Query {
     /// Calls that have one of the listed values for each attribute.
     pub fn call_attributes(conditions: &[(Field, Vec<String>)]) -> Self {
         let (mut parts, mut covered) = (Vec::new(), Vec::new());
-        for (at, (field, values)) in conditions.iter().enumerate() {
-            for (other_at, (other_field, others)) in conditions.iter().enumerate().take(at) {
+        for (index, (field, values)) in conditions.iter().enumerate() {
+            for (other_index, (other_field, others)) in conditions.iter().enumerate().take(index) {
                 let is_paired = field != other_field && PAIRED.contains(field) && PAIRED.contains(other_field);
                 if !is_paired || values.len() * others.len() > PAIRS_MAX {
                     continue;
                 }
                 let mut pairs = Vec::new();
-                for one in values.iter().map(|value| attribute(*field, value.as_bytes())) {
-                    pairs.extend(others.iter().map(|other| one.and(attribute(*other_field, other.as_bytes()))));
+                for term in values.iter().map(|value| attribute(*field, value.as_bytes())) {
+                    pairs.extend(others.iter().map(|other| term.and(attribute(*other_field, other.as_bytes()))));
                 }
                 parts.push(Self::any(pairs.into_iter().map(Self::term)));
-                covered.extend([at, other_at]);
+                covered.extend([index, other_index]);
             }
         }
         // A pair implies both of its attributes, whose posting lists are far longer.
-        for (at, (field, values)) in conditions.iter().enumerate() {
-            if !covered.contains(&at) {
+        for (index, (field, values)) in conditions.iter().enumerate() {
+            if !covered.contains(&index) {
                 parts.push(Self::one_of(*field, values));
             }
         }
@@ -241,7 +241,7 @@ impl Query {
             0 => Self::all(grams(&digits).map(gram)),
             1 => {
                 let longer = (0..10).flat_map(|n| [format!("{n}{digits}"), format!("{digits}{n}")]);
-                Self::any(longer.map(|one| gram(&one)).chain([gram(&digits)]))
+                Self::any(longer.map(|digits| gram(&digits)).chain([gram(&digits)]))
             }
             _ => Self::Everything,
         }
@@ -253,7 +253,7 @@ impl Query {
         let prefix = words.pop_if(|_| phrase.is_prefix());
         let prefix = prefix.map(|prefix| Self::Match(format!("\"{}\"*", word(zone, prefix))));
         let pairs = bigrams(&words).map(|pair| Self::term(word(zone, &pair)));
-        Self::all(pairs.chain(words.iter().map(|one| Self::term(word(zone, one)))).chain(prefix))
+        Self::all(pairs.chain(words.iter().map(|token| Self::term(word(zone, token)))).chain(prefix))
     }
 
     /// Customers whose name contains this lower-case text.
@@ -287,7 +287,7 @@ impl Query {
 /// Up to `count` digits from the end of a text, without its other characters.
 pub fn last_digits(text: &str, count: usize) -> String {
     let mut digits = text.to_owned();
-    digits.retain(|letter| letter.is_ascii_digit());
+    digits.retain(|c| c.is_ascii_digit());
     digits.drain(..digits.len().saturating_sub(count));
     digits
 }
@@ -295,13 +295,13 @@ pub fn last_digits(text: &str, count: usize) -> String {
 /// The numbers in a text, each with its byte offset and without separators.
 pub fn digit_runs(text: &str) -> Vec<(usize, String)> {
     let (mut runs, mut gap) = (Vec::<(usize, String)>::new(), usize::MAX);
-    for (at, letter) in text.char_indices() {
-        let digit = match letter {
-            '０'..='９' => char::from_digit(u32::from(letter) - u32::from('０'), 10),
-            _ => Some(letter).filter(char::is_ascii_digit),
+    for (at, c) in text.char_indices() {
+        let digit = match c {
+            '０'..='９' => char::from_digit(u32::from(c) - u32::from('０'), 10),
+            _ => Some(c).filter(char::is_ascii_digit),
         };
         let Some(digit) = digit else {
-            gap = if " -/().".contains(letter) { gap.saturating_add(1) } else { usize::MAX };
+            gap = if " -/().".contains(c) { gap.saturating_add(1) } else { usize::MAX };
             continue;
         };
         match runs.last_mut().filter(|_| gap <= SEPARATORS_MAX) {
@@ -356,7 +356,7 @@ fn bigrams(words: &[&str]) -> impl Iterator<Item = String> {
 
 /// Trigrams, and each non-ASCII character, since a Chinese name may have only two.
 fn name_grams(name: &str) -> Vec<String> {
-    let letters: Vec<char> = name.chars().collect();
-    let singles = letters.iter().filter(|letter| !letter.is_ascii()).map(char::to_string);
-    letters.windows(3).map(String::from_iter).chain(singles).collect()
+    let chars: Vec<char> = name.chars().collect();
+    let singles = chars.iter().filter(|c| !c.is_ascii()).map(char::to_string);
+    chars.windows(3).map(String::from_iter).chain(singles).collect()
 }

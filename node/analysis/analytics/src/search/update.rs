@@ -25,7 +25,7 @@ pub(crate) fn schema() -> String {
 
 /// The indexed source tables. All searchable text is personal data.
 pub(crate) fn sources() -> &'static [Table] {
-    static SOURCES: LazyLock<Vec<Table>> = LazyLock::new(|| subjects::TABLES.iter().map(|one| one.table).collect());
+    static SOURCES: LazyLock<Vec<Table>> = LazyLock::new(|| subjects::TABLES.iter().map(|table| table.table).collect());
     &SOURCES
 }
 

@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 
 use rusqlite::{Connection, OpenFlags};
 
-use crate::feed::{CopyError, limits};
+use crate::feed::{ReportingDbError, limits};
 
 /// Detects whether another process has changed, replaced or deleted a file.
 #[derive(Default, PartialEq, Eq)]
@@ -41,7 +41,7 @@ impl Files {
     }
 
     /// Opens the database for the feed, creating an empty one if necessary.
-    pub fn open(&self) -> Result<Connection, CopyError> {
+    pub fn open(&self) -> Result<Connection, ReportingDbError> {
         if !self.database.exists() {
             self.remove()?;
             // SQLite gives the WAL the same mode.
@@ -89,11 +89,11 @@ impl Files {
     }
 
     pub fn bytes(&self) -> u64 {
-        length(&self.database) + self.wal_bytes()
+        file_size(&self.database) + self.wal_bytes()
     }
 
     pub fn wal_bytes(&self) -> u64 {
-        length(&self.wal)
+        file_size(&self.wal)
     }
 
     pub fn stamp(&self) -> Stamp {
@@ -106,7 +106,7 @@ impl Files {
     }
 }
 
-fn length(path: &Path) -> u64 {
+fn file_size(path: &Path) -> u64 {
     fs::metadata(path).map_or(0, |file| file.len())
 }
 

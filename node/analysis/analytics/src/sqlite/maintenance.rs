@@ -5,17 +5,17 @@ use std::io;
 
 use strowger_platform::disk::DiskSpace;
 
-use super::{SqliteCopy, has_room, truncate_wal};
-use crate::feed::{CopyError, limits};
+use super::{SqliteReplica, has_disk_space, truncate_wal};
+use crate::feed::{ReportingDbError, limits};
 use crate::search;
 
-impl SqliteCopy {
+impl SqliteReplica {
     /// Removes all on-disk traces of the rows deleted up to the applied entry `upto`.
-    pub fn purge(&self, upto: u64) -> Result<(), CopyError> {
+    pub fn purge(&self, upto: u64) -> Result<(), ReportingDbError> {
         let mut purged = self.purged.lock();
         if *purged < upto {
             match self.vacuum() {
-                result @ (Ok(()) | Err(CopyError::Behind | CopyError::WalFull | CopyError::Store(_))) => result?,
+                result @ (Ok(()) | Err(ReportingDbError::Behind | ReportingDbError::WalFull | ReportingDbError::Store(_))) => result?,
                 Err(error) => self.rebuild(&format!("it cannot be purged: {error}"))?,
             }
             *purged = upto;
@@ -24,13 +24,13 @@ impl SqliteCopy {
     }
 
     /// The daily maintenance.
-    pub fn maintain(&self) -> Result<(), CopyError> {
-        let verdict = self.purge_index().and_then(|()| {
+    pub fn maintain(&self) -> Result<(), ReportingDbError> {
+        let check_result = self.purge_index().and_then(|()| {
             let (db, _) = self.read()?;
             Ok(db.query_row("PRAGMA quick_check(1)", (), |row| row.get::<_, String>(0))?)
         });
-        match verdict {
-            Ok(verdict) if verdict == "ok" => Ok(()),
+        match check_result {
+            Ok(status) if status == "ok" => Ok(()),
             Err(error) if !error.is_corruption() => Err(error),
             _ => self.rebuild("it failed its integrity check"),
         }
@@ -38,12 +38,12 @@ impl SqliteCopy {
 
     /// `secure_delete` misses the stale cells that page splits leave behind, so the file is rewritten. The new one has
     /// its own cursor, from which the feed repeats the changes that were made meanwhile.
-    fn vacuum(&self) -> Result<(), CopyError> {
+    fn vacuum(&self) -> Result<(), ReportingDbError> {
         if !self.catch_up(limits::PURGE_WAIT)?.is_current {
-            return Err(CopyError::Behind);
+            return Err(ReportingDbError::Behind);
         }
         self.purge_index()?;
-        self.require_room(self.files.bytes())?;
+        self.require_disk_space(self.files.bytes())?;
         let target = &self.files.vacuumed;
         self.files.create(target)?;
         let (reader, _) = self.read()?;
@@ -64,13 +64,13 @@ impl SqliteCopy {
         self.step_locked(&mut slot).map(drop)
     }
 
-    fn purge_index(&self) -> Result<(), CopyError> {
+    fn purge_index(&self) -> Result<(), ReportingDbError> {
         let mut purge = search::Purge::default();
         loop {
-            self.require_room(0)?;
+            self.require_disk_space(0)?;
             let mut slot = self.writer.lock();
-            self.discard_if_touched(&mut slot)?;
-            let writer = slot.as_mut().ok_or(CopyError::Behind)?;
+            self.discard_if_modified(&mut slot)?;
+            let writer = slot.as_mut().ok_or(ReportingDbError::Behind)?;
             let purged = purge.step(&writer.db);
             let truncated = truncate_wal(&writer.db);
             writer.stamp = self.files.stamp();
@@ -78,13 +78,13 @@ impl SqliteCopy {
                 return Ok(());
             }
             if self.files.wal_bytes() > limits::WAL_BACKFILL_BYTES {
-                return Err(CopyError::Behind);
+                return Err(ReportingDbError::Behind);
             }
         }
     }
 
-    fn require_room(&self, bytes: u64) -> Result<(), CopyError> {
+    fn require_disk_space(&self, bytes: u64) -> Result<(), ReportingDbError> {
         let space = DiskSpace::measure(self.cluster.data_dir())?;
-        has_room(space, bytes).then_some(()).ok_or(CopyError::LowDisk)
+        has_disk_space(space, bytes).then_some(()).ok_or(ReportingDbError::LowDisk)
     }
 }

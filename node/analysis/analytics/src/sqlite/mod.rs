@@ -24,11 +24,11 @@ use strowger_state::SharedState;
 
 use self::files::{Files, Stamp};
 use self::sink::SqliteSink;
-use crate::feed::{self, Batch, Checkpoint, CopyError, Progress, limits};
+use crate::feed::{self, Batch, Checkpoint, ReportingDbError, Progress, limits};
 use crate::health::Health;
 
 /// Builds a complete in-memory replica of `rows`.
-pub fn backfill(rows: &dyn RowsRead, site: &Site) -> Result<Connection, CopyError> {
+pub fn backfill(rows: &dyn RowsRead, site: &Site) -> Result<Connection, ReportingDbError> {
     let (mut db, mut checkpoint) = (Connection::open_in_memory()?, Checkpoint::default());
     let transaction = db.transaction()?;
     transaction.execute_batch(&sink::schema())?;
@@ -39,7 +39,7 @@ pub fn backfill(rows: &dyn RowsRead, site: &Site) -> Result<Connection, CopyErro
     Ok(db)
 }
 
-pub(crate) struct SqliteCopy {
+pub(crate) struct SqliteReplica {
     cluster: Cluster,
     state: SharedState,
     files: Files,
@@ -60,7 +60,7 @@ struct Writer {
     stamp: Stamp,
 }
 
-impl SqliteCopy {
+impl SqliteReplica {
     /// Performs no I/O; the file is opened on first use.
     pub fn new(cluster: Cluster, state: SharedState) -> Self {
         Self {
@@ -79,7 +79,7 @@ impl SqliteCopy {
         &self.files.database
     }
 
-    pub fn catch_up(&self, timeout: Duration) -> Result<Progress, CopyError> {
+    pub fn catch_up(&self, timeout: Duration) -> Result<Progress, ReportingDbError> {
         let deadline = Instant::now() + timeout;
         let target = self.cluster.journal()?.position().index;
         loop {
@@ -95,25 +95,25 @@ impl SqliteCopy {
     }
 
     /// Feeds one batch.
-    pub fn step(&self) -> Result<Progress, CopyError> {
+    pub fn step(&self) -> Result<Progress, ReportingDbError> {
         self.step_locked(&mut self.writer.lock())
     }
 
     /// Begins a read transaction.
-    pub fn read(&self) -> Result<(Connection, Checkpoint), CopyError> {
-        let _stable = self.replacing.read();
+    pub fn read(&self) -> Result<(Connection, Checkpoint), ReportingDbError> {
+        let _guard = self.replacing.read();
         let db = self.files.open_read_only()?;
         db.execute_batch("BEGIN")?;
         let checkpoint = sink::load(&db, self.identity())?;
-        Ok((db, checkpoint.ok_or(CopyError::Backfilling(0))?))
+        Ok((db, checkpoint.ok_or(ReportingDbError::Backfilling(0))?))
     }
 
-    pub fn rebuild(&self, reason: &str) -> Result<(), CopyError> {
+    pub fn rebuild(&self, reason: &str) -> Result<(), ReportingDbError> {
         self.discard(&mut self.writer.lock(), reason)
     }
 
-    fn step_locked(&self, slot: &mut Option<Writer>) -> Result<Progress, CopyError> {
-        let began = Instant::now();
+    fn step_locked(&self, slot: &mut Option<Writer>) -> Result<Progress, ReportingDbError> {
+        let started = Instant::now();
         let result = match self.feed(slot) {
             Err(error) if error.is_corruption() => self.discard(slot, "it is corrupt").and_then(|()| self.feed(slot)),
             result => result,
@@ -124,33 +124,33 @@ impl SqliteCopy {
         let bytes = self.files.bytes();
         let mut health = self.health.lock();
         health.bytes = Some(bytes);
-        health.record(began, &result);
+        health.record(started, &result);
         result
     }
 
-    fn feed(&self, slot: &mut Option<Writer>) -> Result<Progress, CopyError> {
-        self.discard_if_touched(slot)?;
+    fn feed(&self, slot: &mut Option<Writer>) -> Result<Progress, ReportingDbError> {
+        self.discard_if_modified(slot)?;
         let space = DiskSpace::measure(self.cluster.data_dir())?;
         if is_full(space) && self.files.bytes() >= limits::EVICT_BYTES_MIN {
             self.discard(slot, "the disk is full")?;
         }
         let head = *self.cluster.journal_head().borrow();
         let is_idle = slot.as_ref().is_some_and(|writer| !writer.checkpoint.progress(head).has_work());
-        if !is_idle && !has_room(space, 0) {
-            return Err(CopyError::LowDisk);
+        if !is_idle && !has_disk_space(space, 0) {
+            return Err(ReportingDbError::LowDisk);
         }
         let view = self.cluster.journal()?;
         let (writer, index) = (self.open(slot, &view)?, view.position().index);
         if writer.checkpoint.seen.index > index {
             let progress = writer.checkpoint.progress(index);
-            return if progress.has_work() { Err(CopyError::Behind) } else { Ok(progress) };
+            return if progress.has_work() { Err(ReportingDbError::Behind) } else { Ok(progress) };
         }
         if self.files.wal_bytes() > limits::WAL_BACKFILL_BYTES {
             truncate_wal(&writer.db)?;
         }
         let wal_bytes = self.files.wal_bytes();
         if wal_bytes > limits::WAL_BYTES_MAX {
-            return Err(CopyError::WalFull);
+            return Err(ReportingDbError::WalFull);
         }
         let (site, mut checkpoint) = (feed::current_site(&self.state), writer.checkpoint.clone());
         let may_backfill = wal_bytes <= limits::WAL_BACKFILL_BYTES;
@@ -164,7 +164,7 @@ impl SqliteCopy {
     }
 
     /// Opens the existing file if the journal can resume from its checkpoint, or else creates a new one.
-    fn open<'s>(&self, slot: &'s mut Option<Writer>, view: &JournalView<'_>) -> Result<&'s mut Writer, CopyError> {
+    fn open<'s>(&self, slot: &'s mut Option<Writer>, view: &JournalView<'_>) -> Result<&'s mut Writer, ReportingDbError> {
         let existed = self.files.database.exists();
         if slot.is_none() && existed {
             let db = self.files.open()?;
@@ -175,7 +175,7 @@ impl SqliteCopy {
             let Checkpoint { cursor, seen, .. } = writer.checkpoint;
             // A power loss can undo applied entries, which the node then applies again.
             let awaits_replay = || seen.index > view.position().index && seen.index <= self.cluster.stats().last_log;
-            view.continues(cursor, seen) || awaits_replay()
+            view.can_resume(cursor, seen) || awaits_replay()
         });
         if let Some(writer) = usable {
             return Ok(slot.insert(writer));
@@ -197,14 +197,14 @@ impl SqliteCopy {
     }
 
     /// The writer's cache would hide external modifications of the files.
-    fn discard_if_touched(&self, slot: &mut Option<Writer>) -> Result<(), CopyError> {
+    fn discard_if_modified(&self, slot: &mut Option<Writer>) -> Result<(), ReportingDbError> {
         if slot.as_ref().is_none_or(|writer| writer.stamp == self.files.stamp()) {
             return Ok(());
         }
         self.discard(slot, "another program changed or deleted its files")
     }
 
-    fn discard(&self, slot: &mut Option<Writer>, reason: &str) -> Result<(), CopyError> {
+    fn discard(&self, slot: &mut Option<Writer>, reason: &str) -> Result<(), ReportingDbError> {
         tracing::info!(reason, "rebuilding the reporting database");
         let _replacing = self.replacing.write();
         *slot = None;
@@ -226,11 +226,11 @@ fn truncate_wal(db: &Connection) -> rusqlite::Result<()> {
 }
 
 fn is_full(space: DiskSpace) -> bool {
-    space.classify(DiskStatus::Fine) == DiskStatus::Full
+    space.classify(DiskStatus::Normal) == DiskStatus::Full
 }
 
 /// True if writing `bytes` leaves twice the space below which the node refuses calls.
-fn has_room(space: DiskSpace, bytes: u64) -> bool {
+fn has_disk_space(space: DiskSpace, bytes: u64) -> bool {
     let free = space.free.saturating_sub(bytes) / 2;
     !is_full(DiskSpace { free, ..space })
 }

@@ -4,7 +4,7 @@ use rusqlite::{Connection, ToSql, params_from_iter};
 use strowger_model::call::cdr::CdrRow;
 use strowger_model::ports::{RowsRead, Table};
 
-use crate::feed::{Change, Checkpoint, CopyError, Projected, Selection, Sink, SourceKey, index_ddl};
+use crate::feed::{Change, Checkpoint, ReportingDbError, Projected, Selection, Sink, SourceKey, index_ddl};
 use crate::search;
 use crate::tables::{self, TableDecl};
 
@@ -59,7 +59,7 @@ impl Sink for SqliteSink<'_> {
         table: &TableDecl,
         column: &str,
         values: &[String],
-    ) -> Result<Vec<SourceKey>, CopyError> {
+    ) -> Result<Vec<SourceKey>, ReportingDbError> {
         let sql = format!("SELECT _source FROM \"{}\" WHERE \"{column}\" = ?", table.name);
         let (mut select, mut sources) = (self.0.prepare_cached(&sql)?, Vec::new());
         for value in values {
@@ -70,7 +70,7 @@ impl Sink for SqliteSink<'_> {
         Ok(sources)
     }
 
-    fn replace(&mut self, table: &TableDecl, old: &Selection, new: &[Projected]) -> Result<(), CopyError> {
+    fn replace(&mut self, table: &TableDecl, old: &Selection, new: &[Projected]) -> Result<(), ReportingDbError> {
         let name = table.name;
         let delete = |condition: &str| self.0.prepare_cached(&format!("DELETE FROM \"{name}\" WHERE {condition}"));
         match old {
@@ -89,8 +89,8 @@ impl Sink for SqliteSink<'_> {
         if new.is_empty() {
             return Ok(());
         }
-        let places = "?, ".repeat(table.columns.len());
-        let mut insert = self.0.prepare_cached(&format!("INSERT INTO \"{name}\" VALUES ({places}?)"))?;
+        let placeholders = "?, ".repeat(table.columns.len());
+        let mut insert = self.0.prepare_cached(&format!("INSERT INTO \"{name}\" VALUES ({placeholders}?)"))?;
         for (source, values) in new {
             let cells = values.iter().map(|value| value as &dyn ToSql);
             insert.execute(params_from_iter(cells.chain([source as &dyn ToSql])))?;
@@ -108,7 +108,7 @@ impl Sink for SqliteSink<'_> {
         table: Table,
         changes: &[Change],
         cdr: Option<&CdrRow>,
-    ) -> Result<(), CopyError> {
+    ) -> Result<(), ReportingDbError> {
         Ok(search::update(self.0, rows, table, changes, cdr)?)
     }
 }
@@ -120,7 +120,7 @@ mod tests {
     #[test]
     fn replace_deletes_exactly_the_selected_keys() {
         let table = tables::find("calls").expect("declared");
-        for (keys, left) in
+        for (keys, remaining) in
             [(vec![], 2), (vec![5, 6], 2), (vec![1, 5], 2), (vec![4, 5], 1), (vec![2, 1], 1), (vec![2], 1)]
         {
             let db = Connection::open_in_memory().expect("opened");
@@ -129,7 +129,7 @@ mod tests {
             let old = Selection::Keys(keys.iter().map(|key| vec![*key]).collect());
             SqliteSink(&db).replace(table, &old, &[]).expect("replaced");
             let count = db.query_row("SELECT count(*) FROM calls", (), |row| row.get::<_, i64>(0));
-            assert_eq!(count.expect("counted"), left, "{keys:?}");
+            assert_eq!(count.expect("counted"), remaining, "{keys:?}");
         }
     }
 }

@@ -2,19 +2,19 @@
 
 use std::collections::BTreeSet;
 
-use strowger_api::{BoardChannel, BoardService, CallStats};
+use strowger_api::{DashboardChannel, DashboardStats, CallStats};
 use strowger_model::acd::agent::AgentRow;
 use strowger_model::conversation::{ConversationRow, Medium};
 use strowger_model::ids::{QueueName, TenantId};
 use strowger_model::limits::SL_PERCENT;
 use strowger_model::ports::{RowsRead, Table};
 use strowger_model::site::{AccountSpec, Site};
-use strowger_model::statistics::tally::{QUARTER_MS, StatsCounters, Subject, permille, quarter_of};
+use strowger_model::statistics::tally::{STATS_INTERVAL_MS, StatsCounters, Subject, permille, interval_start};
 use strowger_model::time::TimeMs;
 use strowger_state::State;
 
 use super::{
-    Group, Rule, StatsGrouping, StatsInterval, StatsSource, Waiting, period_bounds, scan, source, tenant_zone,
+    Group, ServiceLevelRule, StatsGrouping, StatsInterval, StatsSource, WaitingCounts, period_bounds, scan, source, tenant_zone,
 };
 use crate::statistics::visibility::Visibility;
 
@@ -27,27 +27,27 @@ pub fn owner(name: &str) -> &str {
 pub fn source_of_agent(state: &State, agent: &AgentRow, now: TimeMs) -> StatsSource {
     let mut source = super::source_of_agent(state, agent, now);
     let subjects = Medium::ALL.map(|medium| Subject::ChannelAgent(medium, agent.id.clone()));
-    source.running.clear();
+    source.in_progress.clear();
     source.group.parts = subjects
         .into_iter()
-        .filter(|subject| state.figures.contains_key(&(agent.tenant.clone(), subject.clone())))
+        .filter(|subject| state.stats.contains_key(&(agent.tenant.clone(), subject.clone())))
         .map(|subject| (subject, false))
         .collect();
     source
 }
 
 /// Every channel that has counters or an account.
-pub(super) fn groups(state: &State, of: StatsGrouping) -> Vec<Group> {
+pub(super) fn groups(state: &State, grouping: StatsGrouping) -> Vec<Group> {
     let is_channel =
         |key: &&(TenantId, Subject)| matches!(key.1, Subject::ChannelQueue(..) | Subject::ChannelAgent(..));
-    let mut subjects: BTreeSet<(TenantId, Subject)> = state.figures.keys().filter(is_channel).cloned().collect();
+    let mut subjects: BTreeSet<(TenantId, Subject)> = state.stats.keys().filter(is_channel).cloned().collect();
     for row in state.sites.values() {
         for (id, spec) in &row.site.accounts {
             subjects.insert((row.site.tenant.clone(), Subject::ChannelQueue(id.medium(), spec.queue.clone())));
         }
     }
     let groups = subjects.into_iter().filter_map(|(tenant, subject)| {
-        let (medium, owner, queue) = match (&subject, of) {
+        let (medium, owner, queue) = match (&subject, grouping) {
             (Subject::ChannelQueue(medium, queue), StatsGrouping::Channel) => (*medium, queue.as_str(), Some(queue)),
             (Subject::ChannelAgent(medium, agent), StatsGrouping::AgentChannel) => (*medium, agent.as_str(), None),
             _ => return None,
@@ -60,81 +60,81 @@ pub(super) fn groups(state: &State, of: StatsGrouping) -> Vec<Group> {
 }
 
 /// The queue's formula with its accounts' threshold. A queue without an account gets transfers from all of them.
-fn rule(site: &Site, medium: Medium, queue: Option<&QueueName>) -> Rule {
+fn rule(site: &Site, medium: Medium, queue: Option<&QueueName>) -> ServiceLevelRule {
     let accounts = || site.accounts.iter().filter(|(id, _)| id.medium() == medium).map(|(_, spec)| spec);
     let has_own = accounts().any(|spec| Some(&spec.queue) == queue);
     let mut targets = accounts().filter(|spec| !has_own || Some(&spec.queue) == queue).map(|spec| spec.sl_ms);
     let first = targets.next().unwrap_or_else(|| AccountSpec::new(medium).sl_ms);
-    Rule {
+    ServiceLevelRule {
         target_ms: targets.all(|target| target == first).then_some(first),
-        ..queue.map_or_else(|| Rule::shared(Some(site)), |queue| Rule::of(Some(site), queue))
+        ..queue.map_or_else(|| ServiceLevelRule::shared(Some(site)), |queue| ServiceLevelRule::for_queue(Some(site), queue))
     }
 }
 
 /// When each waiting conversation entered the queue, and how it counts.
-pub(super) fn waiting(state: &State, group: &Group, now: TimeMs) -> Vec<(TimeMs, Waiting)> {
+pub(super) fn waiting(state: &State, group: &Group, now: TimeMs) -> Vec<(TimeMs, WaitingCounts)> {
     let [(Subject::ChannelQueue(medium, queue), _)] = group.parts.as_slice() else {
         return Vec::new();
     };
     let count = state.conversations_waiting(&(group.tenant.clone(), queue.clone()), *medium);
     let entry = |row: &ConversationRow| {
-        let visit = row.queue_entry().filter(|_| row.is_in_line() && row.queue == *queue && row.medium() == *medium)?;
+        let queue_entry = row.queue_entry().filter(|_| row.counts_as_queued() && row.queue == *queue && row.medium() == *medium)?;
         let spec = state.site(&group.tenant)?.accounts.get(&row.account);
         let target_ms = spec.map_or_else(|| AccountSpec::new(*medium).sl_ms, |spec| spec.sl_ms);
         // A requeued conversation was not counted as offered again, so the service level must not deduct it.
-        let is_undecided = !row.counts.is_revisit && now.since(visit.entered_at) <= target_ms;
-        let one = Waiting { all: 1, in_time: u64::from(is_undecided), returned: u64::from(row.counts.is_revisit) };
-        Some((visit.entered_at, one))
+        let is_undecided = !row.counts.is_revisit && now.since(queue_entry.entered_at) <= target_ms;
+        let waiting = WaitingCounts { all: 1, within_target: u64::from(is_undecided), requeued: u64::from(row.counts.is_revisit) };
+        Some((queue_entry.entered_at, waiting))
     };
     state.conversations.values().filter_map(entry).take(count).collect()
 }
 
 /// Adds the fields that only channels have.
-pub(super) fn add_channel_stats(figures: &mut CallStats, group: &Group, tally: &StatsCounters) {
+pub(super) fn add_channel_stats(stats: &mut CallStats, group: &Group, counters: &StatsCounters) {
     let (medium, queue) = match group.parts.as_slice() {
         [(Subject::ChannelQueue(medium, queue), _)] => (*medium, Some(queue.to_string())),
         [(Subject::ChannelAgent(medium, _), _)] => (*medium, None),
         _ => return,
     };
-    figures.queue = queue;
-    figures.channel = Some(medium.as_str().to_owned());
-    figures.handled = Some(tally.handled);
-    figures.aht_ms = tally.talk_ms.checked_div(tally.handled);
-    figures.first_response_ms = tally.first_response_ms.checked_div(tally.first_responses);
-    figures.messages_in = Some(tally.messages_in);
-    figures.messages_out = Some(tally.messages_out);
-    figures.sms_parts = (medium == Medium::Sms).then_some(tally.message_parts);
+    stats.queue = queue;
+    stats.channel = Some(medium.as_str().to_owned());
+    stats.handled = Some(counters.handled);
+    stats.aht_ms = counters.talk_ms.checked_div(counters.handled);
+    stats.first_response_ms = counters.first_response_ms.checked_div(counters.first_responses);
+    stats.messages_in = Some(counters.messages_in);
+    stats.messages_out = Some(counters.messages_out);
+    stats.sms_parts = (medium == Medium::Sms).then_some(counters.message_parts);
     // Repeat contacts are tracked only for calls.
-    figures.resolved_permille = None;
+    stats.resolved_permille = None;
 }
 
 /// A dashboard row whose intervals are still to be read, outside the state's lock.
-pub struct BoardSource {
+pub struct DashboardSource {
     source: StatsSource,
     goal_permille: u64,
 }
 
 /// The channels of the configured queues that `is_visible` selects.
-pub fn board_sources(
+pub fn dashboard_sources(
     state: &State,
     now: TimeMs,
     reader: &dyn Visibility,
     is_visible: impl Fn(&str) -> bool,
-) -> Vec<BoardSource> {
+) -> Vec<DashboardSource> {
     let groups = groups(state, StatsGrouping::Channel).into_iter().filter(|group| is_visible(&group.name));
     let sources = groups.filter_map(|group| {
         let spec = state.site(&group.tenant)?.queues.get(&QueueName::from(owner(&group.name)))?;
         let zone = tenant_zone(state, &group.tenant);
         let source = source(state, StatsGrouping::Channel, group, zone, now, reader);
-        Some(BoardSource { source, goal_permille: spec.sl_percent.unwrap_or(SL_PERCENT) * 10 })
+        Some(DashboardSource { source, goal_permille: spec.sl_percent.unwrap_or(SL_PERCENT) * 10 })
     });
     sources.collect()
 }
 
-impl BoardSource {
+impl DashboardSource {
     /// Reads today's intervals.
-    pub fn read(&self, rows: &dyn RowsRead, now: TimeMs) -> BoardChannel {
-        let StatsSource { group, zone, waiting, in_time, .. } = &self.source;
+    pub fn read(&self, rows: &dyn RowsRead, now: TimeMs) -> DashboardChannel {
+        let StatsSource { group, zone, waiting, within_target, .. } = &self.source;
         let service = |from: TimeMs| {
             let mut sum = StatsCounters::default();
             for (subject, _) in &group.parts {
@@ -142,15 +142,15 @@ impl BoardSource {
                     rows,
                     (Table::Interval, &group.tenant, subject),
                     (from, now.plus(1)),
-                    |at, tally: StatsCounters| {
-                        if let Some(tally) = self.source.visible(rows, subject, at, tally) {
-                            sum.add(&tally);
+                    |at, counters: StatsCounters| {
+                        if let Some(counters) = self.source.visible(rows, subject, at, counters) {
+                            sum.add(&counters);
                         }
                     },
                 );
             }
-            let undecided: u64 = in_time.iter().map(|entered| u64::from(*entered >= from)).sum();
-            BoardService {
+            let undecided: u64 = within_target.iter().map(|entered| u64::from(*entered >= from)).sum();
+            DashboardStats {
                 offered: sum.entered,
                 answered: sum.answered,
                 abandoned: sum.abandoned,
@@ -161,13 +161,13 @@ impl BoardSource {
             }
         };
         let (channel, queue) = group.name.split_once(':').unwrap_or_default();
-        BoardChannel {
+        DashboardChannel {
             queue: queue.to_owned(),
             channel: channel.to_owned(),
             waiting: u64::try_from(waiting.len()).unwrap_or(u64::MAX),
             waiting_since_at: waiting.iter().copied().min().map(Into::into),
             today: service(period_bounds(now, StatsInterval::Day, zone).0),
-            half_hour: service(quarter_of(now).before(2 * QUARTER_MS)),
+            half_hour: service(interval_start(now).before(2 * STATS_INTERVAL_MS)),
             sl_target_ms: group.rule.target_ms,
             sl_goal_permille: self.goal_permille,
         }
@@ -177,10 +177,10 @@ impl BoardSource {
 /// Scans a calendar-bounded range, so the query limit does not apply.
 pub(super) fn for_each_row<T: serde::de::DeserializeOwned>(
     rows: &dyn RowsRead,
-    of: (Table, &TenantId, &Subject),
+    key: (Table, &TenantId, &Subject),
     range: (TimeMs, TimeMs),
-    take: impl FnMut(TimeMs, T),
+    visit: impl FnMut(TimeMs, T),
 ) {
     let mut unlimited = usize::MAX;
-    let _ = scan(rows, of, range, &mut unlimited, take);
+    let _ = scan(rows, key, range, &mut unlimited, visit);
 }

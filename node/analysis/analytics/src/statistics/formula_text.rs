@@ -3,7 +3,7 @@
 
 use strowger_model::statistics::tally::Formula;
 
-use super::Rule;
+use super::ServiceLevelRule;
 
 /// Formats as seconds, with a fraction only if needed.
 fn seconds(ms: u64) -> String {
@@ -14,7 +14,7 @@ fn seconds(ms: u64) -> String {
 }
 
 /// Describes the numerator and denominator.
-pub(super) fn service_level(rule: Rule) -> String {
+pub(super) fn service_level(rule: ServiceLevelRule) -> String {
     let within = rule
         .target_ms
         .map_or_else(|| "within the queue's target".to_owned(), |target| format!("within {}", seconds(target)));
@@ -38,9 +38,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_formula_says_what_is_divided_by_what() {
-        let rule = |formula, target_ms, short_ms| Rule { formula, target_ms, short_ms };
-        for (rule, words) in [
+    fn description_names_numerator_and_denominator() {
+        let rule = |formula, target_ms, short_ms| ServiceLevelRule { formula, target_ms, short_ms };
+        for (rule, expected) in [
             (
                 rule(Formula::C, Some(20_000), Some(5_000)),
                 "answered within 20 s, divided by all offered except those abandoned within 5 s",
@@ -48,7 +48,7 @@ mod tests {
             (rule(Formula::D, None, None), "answered within the queue's target, divided by all offered"),
             (rule(Formula::A, Some(1_500), None), "answered within 1.500 s, divided by all answered"),
         ] {
-            assert_eq!(service_level(rule), words);
+            assert_eq!(service_level(rule), expected);
         }
     }
 }

@@ -9,7 +9,7 @@ pub const SCORE_BOUNDS: [u16; 5] = [260, 310, 360, 400, 430];
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct MosHistogram {
     /// Intervals per bucket.
-    pub classes: [u64; SCORE_BOUNDS.len() + 1],
+    pub buckets: [u64; SCORE_BOUNDS.len() + 1],
     /// Sum of the scores, in hundredths.
     pub sum: u64,
     /// Expected packets.
@@ -25,17 +25,17 @@ pub struct MosHistogram {
 }
 
 impl MosHistogram {
-    pub fn add(&mut self, stretch: &QualityInterval, score: u16) {
-        let class = SCORE_BOUNDS.iter().position(|bound| score <= *bound);
-        let class = class.unwrap_or(SCORE_BOUNDS.len());
-        if let Some(class) = self.classes.get_mut(class) {
-            *class += 1;
+    pub fn add(&mut self, interval: &QualityInterval, score: u16) {
+        let bucket = SCORE_BOUNDS.iter().position(|bound| score <= *bound);
+        let bucket = bucket.unwrap_or(SCORE_BOUNDS.len());
+        if let Some(bucket) = self.buckets.get_mut(bucket) {
+            *bucket += 1;
         }
         self.sum += u64::from(score);
-        self.packets += u64::from(stretch.packets);
-        self.lost += u64::from(stretch.lost);
-        self.jitter_us += u64::from(stretch.jitter_us);
-        if let Some(round_trip_us) = stretch.round_trip_us {
+        self.packets += u64::from(interval.packets);
+        self.lost += u64::from(interval.lost);
+        self.jitter_us += u64::from(interval.jitter_us);
+        if let Some(round_trip_us) = interval.round_trip_us {
             self.round_trips += 1;
             self.round_trips_us += u64::from(round_trip_us);
         }

@@ -27,7 +27,7 @@ mod tests {
         let zone = TimeZone::get("Europe/Berlin").expect("known");
         // The Monday after daylight saving time began; still Sunday in UTC.
         let now = parse_time("2026-03-30 00:30", &zone).expect("a time");
-        for (text, wanted) in [
+        for (text, expected) in [
             ("today", ["2026-03-30", "2026-03-31"]),
             ("Yesterday", ["2026-03-29", "2026-03-30"]),
             ("this-week", ["2026-03-30", "2026-04-06"]),
@@ -40,7 +40,7 @@ mod tests {
         ] {
             let (from, to) = parse(text, now, &zone).expect(text);
             let local = [from, to].map(|at| format_time(at, &zone, "%Y-%m-%d %H:%M"));
-            assert_eq!(local, wanted.map(|day| format!("{day} 00:00")), "{text}");
+            assert_eq!(local, expected.map(|day| format!("{day} 00:00")), "{text}");
         }
         for text in ["", "0d", "2026-02-30", "2026-W54", "today..yesterday", "1900-01", "昨天"] {
             assert_eq!(parse(text, now, &zone), None, "{text}");

@@ -56,20 +56,20 @@ pub fn totals_by_group(
 }
 
 /// Loads quality scores for [`crate::statistics::intervals`] to include. Live views skip this read.
-pub fn with_scores(rows: &dyn RowsRead, mut sources: Vec<StatsSource>, wanted: &IntervalSelection) -> Vec<StatsSource> {
-    let Some(from) = sources.first().map(|first| period_bounds(wanted.from, wanted.by, &first.zone).0) else {
+pub fn with_scores(rows: &dyn RowsRead, mut sources: Vec<StatsSource>, selection: &IntervalSelection) -> Vec<StatsSource> {
+    let Some(from) = sources.first().map(|first| period_bounds(selection.from, selection.by, &first.zone).0) else {
         return sources;
     };
-    for score in scores(rows, from, wanted.to) {
+    for score in scores(rows, from, selection.to) {
         for source in &mut sources {
-            if wanted.of == StatsGrouping::Tenant
+            if selection.of == StatsGrouping::Tenant
                 || source.group.parts.iter().any(|(subject, _)| {
                     counts_for(&score, subject)
-                        && source.shares.get(subject).is_none_or(|share| {
-                            share.number == Some(share.owners.share_at(scored_contact(rows, &score)))
+                        && source.client_counters.get(subject).is_none_or(|per_client| {
+                            per_client.owner_index == Some(per_client.owners.owner_index_at(scored_contact(rows, &score)))
                         })
-                        && !source.hides(subject, score.at)
-                        && !source.hidden.get(subject).is_some_and(|hidden| hidden.hides_score(rows, &score))
+                        && !source.is_hidden(subject, score.at)
+                        && !source.hidden.get(subject).is_some_and(|hidden| hidden.is_score_hidden(rows, &score))
                 })
             {
                 source.grades.push((score.at, score.grade));
@@ -86,7 +86,7 @@ fn counts_for(score: &ScoreRow, subject: &Subject) -> bool {
         Subject::Client(client) => score.client.as_ref() == Some(client),
         Subject::ChannelQueue(medium, queue) => score.channel == medium.as_str() && score.queue.as_ref() == Some(queue),
         Subject::ChannelAgent(medium, agent) => score.channel == medium.as_str() && score.agent == *agent,
-        Subject::Tier(_) | Subject::Ivr(_) | Subject::QueueShare(_) => false,
+        Subject::Tier(_) | Subject::Ivr(_) | Subject::PerClient(_) => false,
     }
 }
 

@@ -4,7 +4,7 @@ use serde::de::DeserializeOwned;
 use strowger_model::encoding::decode_row;
 use strowger_model::ids::{ClientName, TenantId};
 use strowger_model::ports::{RowsRead, Table};
-use strowger_model::security::tenure::Tenures;
+use strowger_model::security::tenure::OwnershipHistory;
 use strowger_model::statistics::counted::OutcomeCounters;
 use strowger_model::statistics::shares::QueueOwners;
 use strowger_model::statistics::tally::{StatsCounters, Subject, interval_key};
@@ -14,27 +14,27 @@ use crate::statistics::visibility::{HiddenStatistics, Visibility};
 
 /// Selects one client's counters for a queue that was moved or removed.
 #[derive(Clone, Debug)]
-pub struct ClientShare {
+pub struct PerClientCounters {
     pub(crate) owners: QueueOwners,
     /// `None` if the client never owned the queue.
-    pub(crate) number: Option<usize>,
+    pub(crate) owner_index: Option<usize>,
 }
 
-impl ClientShare {
+impl PerClientCounters {
     /// `None` unless the subject's queue was moved or removed.
-    pub fn for_subject(tenures: &Tenures, client: &ClientName, subject: &Subject) -> Option<Self> {
-        let owners = tenures.queue_owners.get(subject.counted_queue()?)?.clone();
-        let number = owners.share_of(&tenures.as_queue_owner(Some(client)));
-        Some(Self { owners, number })
+    pub fn for_subject(ownership_history: &OwnershipHistory, client: &ClientName, subject: &Subject) -> Option<Self> {
+        let owners = ownership_history.queue_owners.get(subject.counted_queue()?)?.clone();
+        let owner_index = owners.owner_index(&ownership_history.as_queue_owner(Some(client)));
+        Some(Self { owners, owner_index })
     }
 
     /// True if the client has ever owned the queue.
     pub fn has_history(&self) -> bool {
-        self.number.is_some()
+        self.owner_index.is_some()
     }
 
     pub(crate) fn is_current(&self) -> bool {
-        self.number == Some(self.owners.current_share())
+        self.owner_index == Some(self.owners.current_owner_index())
     }
 
     /// The client's part of a subject's `total`. `read` returns the matching counters of a per-client subject.
@@ -44,15 +44,15 @@ impl ClientShare {
         mut total: T,
         read: impl Fn(&Subject) -> Option<T>,
     ) -> Option<T> {
-        let stored = |share| read(&subject.share_subject(share));
-        match self.number? {
+        let stored = |owner_index| read(&subject.per_client_subject(owner_index));
+        match self.owner_index? {
             0 => {
-                for other in self.owners.stored_shares().filter_map(stored) {
+                for other in self.owners.stored_owner_indexes().filter_map(stored) {
                     total.deduct(&other);
                 }
                 (total != T::default()).then_some(total)
             }
-            own => stored(own),
+            number => stored(number),
         }
     }
 
@@ -61,10 +61,10 @@ impl ClientShare {
         &self,
         rows: &dyn RowsRead,
         (tenant, subject): (&TenantId, &Subject),
-        quarter: TimeMs,
+        interval: TimeMs,
         total: T,
     ) -> Option<T> {
-        self.part_of(subject, total, |share| decode_row(&rows.get(T::TABLE, &interval_key(tenant, share, quarter))?))
+        self.part_of(subject, total, |client_subject| decode_row(&rows.get(T::TABLE, &interval_key(tenant, client_subject, interval))?))
     }
 }
 
@@ -73,7 +73,7 @@ pub struct ClientFilter<'a> {
     /// The reader, whose restrictions take precedence.
     pub reader: &'a dyn Visibility,
     /// The owners of the queues.
-    pub tenures: &'a Tenures,
+    pub ownership_history: &'a OwnershipHistory,
     /// The client; `None` filters nothing.
     pub client: Option<ClientName>,
 }
@@ -83,13 +83,13 @@ impl Visibility for ClientFilter<'_> {
         self.reader.hidden_statistics(subject)
     }
 
-    fn client_share(&self, subject: &Subject) -> Option<ClientShare> {
-        let selected = || ClientShare::for_subject(self.tenures, self.client.as_ref()?, subject);
-        self.reader.client_share(subject).or_else(selected)
+    fn client_counters(&self, subject: &Subject) -> Option<PerClientCounters> {
+        let selected = || PerClientCounters::for_subject(self.ownership_history, self.client.as_ref()?, subject);
+        self.reader.client_counters(subject).or_else(selected)
     }
 
-    fn hidden_in_share(&self, subject: &Subject) -> Option<HiddenStatistics> {
-        self.reader.hidden_in_share(subject)
+    fn hidden_in_client_counters(&self, subject: &Subject) -> Option<HiddenStatistics> {
+        self.reader.hidden_in_client_counters(subject)
     }
 }
 

@@ -28,7 +28,7 @@ pub struct TargetMeasurement {
     /// The calls, surveys or reviews that counted against the target.
     pub misses: u64,
     /// The statistics of its queues.
-    pub tally: StatsCounters,
+    pub counters: StatsCounters,
 }
 
 /// Reads each queue's days once, however many windows and targets cover them.
@@ -81,16 +81,16 @@ impl TargetMeter {
     /// The result over `days` days, of which the last contains `at`.
     pub fn window(&mut self, rows: &dyn RowsRead, goal: &Goal, at: TimeMs, days: u32) -> TargetMeasurement {
         let to = period_bounds(at, StatsInterval::Day, &self.zone).1;
-        let (mut from, mut tally, mut sample) = (to, StatsCounters::default(), Sample::default());
+        let (mut from, mut stats, mut sample) = (to, StatsCounters::default(), Sample::default());
         for _ in 0..days {
             let day = period_bounds(from.before(1), StatsInterval::Day, &self.zone);
             for queue in self.queues.iter().filter(|queue| goal.covers(Some(queue))) {
                 let cached = self.days.entry((queue.clone(), day.0));
-                let own = cached.or_insert_with(|| read_day(rows, &self.site, queue, day, self.hidden.get(queue)));
+                let counters = cached.or_insert_with(|| read_day(rows, &self.site, queue, day, self.hidden.get(queue)));
                 // Callers who are still waiting have missed nothing yet.
-                let offered = if day.1 > self.now { own.departures() } else { own.entered };
-                sample = sample.plus(goal.metric.sample(own, self.site.sl_formula(queue), offered));
-                tally.add(own);
+                let offered = if day.1 > self.now { counters.departures() } else { counters.entered };
+                sample = sample.plus(goal.metric.sample(counters, self.site.sl_formula(queue), offered));
+                stats.add(counters);
             }
             from = day.0;
         }
@@ -99,7 +99,7 @@ impl TargetMeter {
             metric => (metric.measure(sample), sample.misses),
         };
         let day = format_time(at, &self.zone, "%Y-%m-%d");
-        TargetMeasurement { check: TargetCheck { day, from, to, measured }, misses, tally }
+        TargetMeasurement { check: TargetCheck { day, from, to, measured }, misses, counters: stats }
     }
 }
 
@@ -110,12 +110,12 @@ fn read_day(
     day: Span,
     hidden: Option<&HiddenStatistics>,
 ) -> StatsCounters {
-    let (mut sum, mut left) = (StatsCounters::default(), limits::QUARTERS_READ_MAX);
-    let of = (Table::Interval, &site.tenant, &Subject::Queue(queue.clone()));
+    let (mut sum, mut budget) = (StatsCounters::default(), limits::INTERVALS_READ_MAX);
+    let key = (Table::Interval, &site.tenant, &Subject::Queue(queue.clone()));
     // One day cannot reach the limit.
-    let _ = scan(rows, of, day, &mut left, |quarter, tally: StatsCounters| {
-        if !hidden.is_some_and(|hidden| hidden.hides_quarter(quarter)) {
-            sum.add(&tally);
+    let _ = scan(rows, key, day, &mut budget, |interval, counters: StatsCounters| {
+        if !hidden.is_some_and(|hidden| hidden.is_quarter_hidden(interval)) {
+            sum.add(&counters);
         }
     });
     sum
@@ -128,10 +128,10 @@ fn quality(
     hidden: &BTreeMap<QueueName, HiddenStatistics>,
 ) -> (Measurement, u64) {
     let mut misses = 0;
-    let own = scores(rows, from, to).filter(|row| {
+    let matching = scores(rows, from, to).filter(|row| {
         let hidden = row.queue.as_ref().and_then(|queue| hidden.get(queue));
-        goal.covers(row.queue.as_ref()) && !hidden.is_some_and(|one| one.hides_score(rows, row))
+        goal.covers(row.queue.as_ref()) && !hidden.is_some_and(|hidden| hidden.is_score_hidden(rows, row))
     });
-    let sum: ScoreSum = own.inspect(|row| misses += u64::from(row.grade.permille < goal.permille)).collect();
+    let sum: ScoreSum = matching.inspect(|row| misses += u64::from(row.grade.permille < goal.permille)).collect();
     (Measurement { permille: sum.mean(), sample: sum.reviews }, misses)
 }

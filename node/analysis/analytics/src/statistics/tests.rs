@@ -8,21 +8,21 @@ fn at(text: &str) -> TimeMs {
 
 #[test]
 fn callers_within_target_do_not_lower_service_level() {
-    let rule = Rule { formula: Formula::C, target_ms: Some(20_000), short_ms: Some(5_000) };
-    let tally = StatsCounters { answered: 3, answered_in_target: 3, ..StatsCounters::default() };
-    for (all, in_time, level) in [(0, 0, 1_000), (2, 2, 1_000), (2, 1, 750), (3, 0, 500)] {
-        let figures = shown(&tally, Waiting { all, in_time, returned: 0 }, rule);
-        assert_eq!(figures.sl_permille, Some(level), "{all} waiting");
-        assert_eq!((figures.offered, figures.waiting), (3 + all, all));
+    let rule = ServiceLevelRule { formula: Formula::C, target_ms: Some(20_000), short_ms: Some(5_000) };
+    let counters = StatsCounters { answered: 3, answered_in_target: 3, ..StatsCounters::default() };
+    for (all, within_target, level) in [(0, 0, 1_000), (2, 2, 1_000), (2, 1, 750), (3, 0, 500)] {
+        let stats = to_call_stats(&counters, WaitingCounts { all, within_target, requeued: 0 }, rule);
+        assert_eq!(stats.sl_permille, Some(level), "{all} waiting");
+        assert_eq!((stats.offered, stats.waiting), (3 + all, all));
     }
-    let rush = Waiting { all: 9, in_time: 9, returned: 0 };
-    assert_eq!(shown(&StatsCounters::default(), rush, rule).sl_permille, None);
+    let burst = WaitingCounts { all: 9, within_target: 9, requeued: 0 };
+    assert_eq!(to_call_stats(&StatsCounters::default(), burst, rule).sl_permille, None);
 }
 
 #[test]
-fn intervals_begin_and_end_by_the_clock_of_the_tenant() {
+fn interval_bounds_follow_tenant_time_zone() {
     let table = [
-        ("UTC", StatsInterval::Quarter, "2026-11-22T04:44:59Z", "2026-11-22T04:30:00Z", "2026-11-22T04:45:00Z"),
+        ("UTC", StatsInterval::QuarterHour, "2026-11-22T04:44:59Z", "2026-11-22T04:30:00Z", "2026-11-22T04:45:00Z"),
         ("Asia/Shanghai", StatsInterval::Day, "2026-11-22T15:59:59Z", "2026-11-21T16:00:00Z", "2026-11-22T16:00:00Z"),
         ("Asia/Shanghai", StatsInterval::Day, "2026-11-22T16:00:00Z", "2026-11-22T16:00:00Z", "2026-11-23T16:00:00Z"),
         ("Asia/Kolkata", StatsInterval::Hour, "2026-11-22T04:40:00Z", "2026-11-22T04:30:00Z", "2026-11-22T05:30:00Z"),
@@ -35,14 +35,14 @@ fn intervals_begin_and_end_by_the_clock_of_the_tenant() {
         ("Europe/Berlin", StatsInterval::Month, "2026-03-29T12:00:00Z", "2026-02-28T23:00:00Z", "2026-03-31T22:00:00Z"),
         ("Asia/Shanghai", StatsInterval::Month, "2026-12-31T16:00:00Z", "2026-12-31T16:00:00Z", "2027-01-31T16:00:00Z"),
     ];
-    for (zone, by, moment, from, to) in table {
-        let found = period_bounds(at(moment), by, &TimeZone::get(zone).expect("known"));
-        assert_eq!(found, (at(from), at(to)), "{zone} {by:?} {moment}");
+    for (zone, interval, time, from, to) in table {
+        let bounds = period_bounds(at(time), interval, &TimeZone::get(zone).expect("known"));
+        assert_eq!(bounds, (at(from), at(to)), "{zone} {interval:?} {time}");
     }
 }
 
 #[test]
-fn a_moment_is_a_time_or_a_day_of_the_zone() {
+fn parses_timestamps_and_local_dates() {
     let zone = TimeZone::get("Asia/Shanghai").expect("known");
     assert_eq!(parse_time("2026-11-22", &zone), Some(at("2026-11-21T16:00:00Z")));
     let local = parse_time("2026-11-22 08:00", &zone);

@@ -6,10 +6,10 @@ use strowger_model::ports::RowsRead;
 use strowger_model::quality::Contact;
 use strowger_model::quality::score::ScoreRow;
 use strowger_model::quality::store::read_review;
-use strowger_model::statistics::tally::{QUARTER_MS, StatsCounters, Subject};
+use strowger_model::statistics::tally::{STATS_INTERVAL_MS, StatsCounters, Subject};
 use strowger_model::time::TimeMs;
 
-use crate::statistics::shares::ClientShare;
+use crate::statistics::shares::PerClientCounters;
 
 /// The part of one subject's statistics that a reader may not see.
 #[derive(Clone, Debug, Default)]
@@ -26,19 +26,19 @@ pub struct HiddenStatistics {
 
 impl HiddenStatistics {
     /// True if a hidden period overlaps the 15-minute interval that begins at `start`.
-    pub fn hides_quarter(&self, quarter: TimeMs) -> bool {
-        let end = quarter.plus(QUARTER_MS);
-        self.periods.iter().any(|period| period.start < end && quarter < period.end)
+    pub fn is_quarter_hidden(&self, start: TimeMs) -> bool {
+        let end = start.plus(STATS_INTERVAL_MS);
+        self.periods.iter().any(|period| period.start < end && start < period.end)
     }
 
     /// True if a score is for another owner's work.
-    pub fn hides_score(&self, rows: &dyn RowsRead, score: &ScoreRow) -> bool {
+    pub fn is_score_hidden(&self, rows: &dyn RowsRead, score: &ScoreRow) -> bool {
         let id = scored_contact(rows, score);
         self.ids.iter().any(|ids| ids.contains(&id))
     }
 
     /// True if a hidden period ends after `at`.
-    pub fn reaches_past(&self, at: TimeMs) -> bool {
+    pub fn ends_after(&self, at: TimeMs) -> bool {
         self.periods.iter().any(|period| at < period.end)
     }
 }
@@ -49,13 +49,13 @@ pub trait Visibility {
     fn hidden_statistics(&self, subject: &Subject) -> Option<HiddenStatistics>;
 
     /// The per-client counters that a moved or removed queue is restricted to; `None` if unrestricted.
-    fn client_share(&self, _subject: &Subject) -> Option<ClientShare> {
+    fn client_counters(&self, _subject: &Subject) -> Option<PerClientCounters> {
         None
     }
 
     /// What remains hidden once [`Self::client_counters`] is applied. A client sees all of its own counters.
-    fn hidden_in_share(&self, subject: &Subject) -> Option<HiddenStatistics> {
-        self.hidden_statistics(subject).filter(|_| self.client_share(subject).is_none())
+    fn hidden_in_client_counters(&self, subject: &Subject) -> Option<HiddenStatistics> {
+        self.hidden_statistics(subject).filter(|_| self.client_counters(subject).is_none())
     }
 }
 

@@ -11,11 +11,11 @@ use strowger_model::number::{DIGITS_MIN, E164};
 use strowger_model::ports::RowsRead;
 use strowger_model::quality::review::VOICE;
 use strowger_model::site::Script;
-use strowger_model::statistics::tally::Fact;
+use strowger_model::statistics::tally::StatsEvent;
 use strowger_model::time::TimeMs;
 
 use super::contacts::{Contact, current_customer, outcome_row, survey_row};
-use super::value::{divided, json_object, seconds};
+use super::value::{divide, json_object, seconds};
 use super::{Projector, Row, queue_visits};
 use crate::periods::period_key;
 
@@ -71,9 +71,9 @@ contact_table! {
         /// The last outcome (disposition code).
         outcome: Text = cdr.summary.outcome(),
         /// The required customer fields that were last skipped, separated by commas.
-        skipped_fields: Text = cdr.summary.skipped_fields.last().map(|one| one.fields.join(",")),
+        skipped_fields: Text = cdr.summary.skipped_fields.last().map(|fields| fields.fields.join(",")),
         /// The reason for that, or `none_given`.
-        skip_reason: Text = cdr.summary.skipped_fields.last().map(|one| one.reason.as_str()),
+        skip_reason: Text = cdr.summary.skipped_fields.last().map(|fields| fields.reason.as_str()),
         /// From start to end.
         duration_s: Real = seconds(cdr.ended_at.since(cdr.started_at)),
         /// The wait in all queues, including ring time; NULL without a queue.
@@ -184,8 +184,8 @@ pub(super) fn project(projector: &Projector, rows: &dyn RowsRead, cdr: &CdrRow) 
     }
     out.extend(queue_visits::project(projector, &contact, cdr));
     let outcomes = cdr.counted_outcomes();
-    for (count, one) in (1..).zip(&outcomes) {
-        out.push(outcome_row(&contact, &one.name, Some(&one.agent), one.queue.as_ref(), outcomes.len() == count));
+    for (count, outcome) in (1..).zip(&outcomes) {
+        out.push(outcome_row(&contact, &outcome.name, Some(&outcome.agent), outcome.queue.as_ref(), outcomes.len() == count));
     }
     let survey = cdr.survey.as_ref().filter(|survey| !survey.answers.is_empty());
     out.extend(survey.map(|survey| survey_row(&contact, survey)));
@@ -193,15 +193,15 @@ pub(super) fn project(projector: &Projector, rows: &dyn RowsRead, cdr: &CdrRow) 
 }
 
 fn timeline(cdr: &CdrRow) -> Vec<TimelineSegment<'_>> {
-    let visits = cdr.menus.iter().map(|visit| TimelineSegment {
-        kind: if matches!(visit.script, Script::Mailbox(_)) { "voicemail" } else { "ivr" },
-        from: visit.from,
-        to: visit.to.unwrap_or(cdr.ended_at),
-        party: &visit.party,
+    let ivr_sessions = cdr.menus.iter().map(|session| TimelineSegment {
+        kind: if matches!(session.script, Script::Mailbox(_)) { "voicemail" } else { "ivr" },
+        from: session.from,
+        to: session.to.unwrap_or(cdr.ended_at),
+        party: &session.party,
         with: None,
         ended_by: None,
         queue: None,
-        script: Some(&visit.script),
+        script: Some(&session.script),
     });
     let segments = cdr.segments.iter().map(|segment| TimelineSegment {
         kind: segment.kind.as_str(),
@@ -213,7 +213,7 @@ fn timeline(cdr: &CdrRow) -> Vec<TimelineSegment<'_>> {
         queue: segment.queue.as_ref(),
         script: None,
     });
-    let mut all: Vec<_> = visits.chain(segments).collect();
+    let mut all: Vec<_> = ivr_sessions.chain(segments).collect();
     all.sort_by_key(|segment| segment.from);
     all
 }
@@ -221,7 +221,7 @@ fn timeline(cdr: &CdrRow) -> Vec<TimelineSegment<'_>> {
 fn agent_of<'r>(cdr: &'r CdrRow, role: &'r LegRole) -> Option<&'r AgentId> {
     match role {
         LegRole::Agent(agent) => Some(agent),
-        LegRole::Caller => cdr.counted.iter().find(|one| matches!(one.fact, Fact::Outbound { .. }))?.agent.as_ref(),
+        LegRole::Caller => cdr.counted.iter().find(|event| matches!(event.event, StatsEvent::Outbound { .. }))?.agent.as_ref(),
         LegRole::Extension(_) | LegRole::Trunk(..) | LegRole::Supervisor(_) => None,
     }
 }
@@ -245,15 +245,15 @@ fn hold_ms(cdr: &CdrRow) -> u64 {
 }
 
 fn wrap_up_ms(cdr: &CdrRow) -> u64 {
-    let times = cdr.counted.iter().map(|counted| match counted.fact {
-        Fact::Wrapped(ms) | Fact::OutboundWrapped(ms) => ms,
+    let times = cdr.counted.iter().map(|counted| match counted.event {
+        StatsEvent::WrapUpTime(ms) | StatsEvent::OutboundWrapUpTime(ms) => ms,
         _ => 0,
     });
     times.sum()
 }
 
 fn mos(cdr: &CdrRow) -> Option<f64> {
-    let measured = cdr.legs.iter().filter_map(|leg| leg.quality.as_ref()).filter(|quality| quality.from.is_known());
-    let worst = measured.map(|quality| quality.from.mos.0).min()?;
-    Some(divided(worst.into(), 100))
+    let measured = cdr.legs.iter().filter_map(|leg| leg.quality.as_ref()).filter(|quality| quality.received.is_known());
+    let worst = measured.map(|quality| quality.received.mos.0).min()?;
+    Some(divide(worst.into(), 100))
 }

@@ -103,7 +103,7 @@ pub(super) fn current_customer(
     stored.map(|id| canonical_id(rows, tenant, id.clone()))
 }
 
-pub(super) fn joined<'q>(queues: impl Iterator<Item = &'q QueueName>) -> String {
+pub(super) fn joined_queues<'q>(queues: impl Iterator<Item = &'q QueueName>) -> String {
     let distinct: BTreeSet<&str> = queues.map(QueueName::as_str).collect();
     Vec::from_iter(distinct).join(",")
 }

@@ -33,9 +33,9 @@ table! {
         /// The custom fields.
         fields: Json as Content = row.profile.fields,
         /// The computed values, such as `recency`, `frequency` and `money`.
-        computed_values: Json as Content = json_object(row.standing.values.iter().map(|(name, one)| (name, one.display()))),
+        computed_values: Json as Content = json_object(row.derived.values.iter().map(|(name, value)| (name, value.display()))),
         /// All key fields are filled in and, where required, confirmed.
-        is_complete: Boolean = row.standing.is_complete(),
+        is_complete: Boolean = row.derived.is_complete(),
         /// When the customer was added.
         created_at: Time = row.created_at,
         /// The last edit.
@@ -151,23 +151,23 @@ table! {
 table! {
     /// One row per appointment. Rescheduling updates it.
     APPOINTMENTS "appointments" from [Case], Case, [on ["case_id"], on ["start_at"]];
-    fn appointment_row(row: &Case, one: &Appointment) {
+    fn appointment_row(row: &Case, appointment: &Appointment) {
         /// The case.
         case_id: Text = row.id,
         /// The station.
-        station: Text = one.station,
+        station: Text = appointment.station,
         /// `booked`, `completed`, `no_show` or `cancelled`.
-        state: Text = one.state.as_str(),
+        state: Text = appointment.state.as_str(),
         /// The start of its slot.
-        start_at: Time = one.start,
+        start_at: Time = appointment.start,
         /// The end of its slot.
-        end_at: Time = one.end,
+        end_at: Time = appointment.end,
         /// The start in the station's time zone, such as `2027-01-04 09:00`.
-        local_start: Text = one.local_start,
+        local_start: Text = appointment.local_start,
         /// When it was first booked.
-        booked_at: Time = one.booked_at,
+        booked_at: Time = appointment.booked_at,
         /// The number of times it was rescheduled.
-        rescheduled: Integer = one.rescheduled,
+        rescheduled: Integer = appointment.rescheduled,
         /// The case's owner.
         owner: Text = owner(row),
         /// The case's queue.
@@ -199,7 +199,7 @@ table! {
         /// The outcome.
         outcome: Text = row.outcome,
         /// The customer's client.
-        client: Text = read_customer(rows, &row.tenant, &row.customer).and_then(|one| one.profile.client),
+        client: Text = read_customer(rows, &row.tenant, &row.customer).and_then(|customer| customer.profile.client),
     }
 }
 
@@ -208,13 +208,13 @@ pub(super) fn project_visit(projector: &Projector, rows: &dyn RowsRead, row: &In
 }
 
 pub(super) fn project_customer(row: &Customer) -> Vec<Row> {
-    let segments = row.standing.segments.iter().map(|segment| membership_row(row, segment));
+    let segments = row.derived.segments.iter().map(|segment| membership_row(row, segment));
     once(customer_row(row)).chain(segments).collect()
 }
 
 pub(super) fn project_case(projector: &Projector, rows: &dyn RowsRead, row: &Case) -> Vec<Row> {
     let calls = row.calls.iter().map(|call| case_call_row(row, *call));
-    let appointments = row.appointments.iter().map(|one| appointment_row(row, one));
+    let appointments = row.appointments.iter().map(|appointment| appointment_row(row, appointment));
     once(case_row(projector, rows, row)).chain(calls).chain(appointments).collect()
 }
 

@@ -95,7 +95,7 @@ pub enum Scope {
 
 impl TableDecl {
     pub fn position(&self, column: &str) -> Option<usize> {
-        self.columns.iter().position(|one| one.name == column)
+        self.columns.iter().position(|candidate| candidate.name == column)
     }
 }
 

@@ -63,7 +63,7 @@ table! {
         /// The e-mail address.
         email: Text as Number = task.data.values.get(EMAIL).or(task.lead.emails.first()),
         /// The lead file's columns by heading, and the task's variables.
-        fields: Json as Content = json_object(task.data.values.iter().chain(task.lead.columns.iter().map(|one| (&one.0, &one.1)))),
+        fields: Json as Content = json_object(task.data.values.iter().chain(task.lead.columns.iter().map(|column| (&column.0, &column.1)))),
         /// `due`, `dialling`, `again`, `done` or `never`.
         state: Text = task.state.as_str(),
         /// The last attempt's result, or `new`, `dnc`, `finished`, `expired`, `sent` or `dropped`.
@@ -91,9 +91,9 @@ table! {
         /// The case for which it is called.
         case_id: Text = task.case,
         /// When it was added.
-        created_at: Time = task.made_at,
+        created_at: Time = task.created_at,
         /// The local day of `created_at`.
-        local_date: Date = projector.local(task.made_at).date(),
+        local_date: Date = projector.local(task.created_at).date(),
         /// The earliest time of its next attempt.
         due_at: Time = task.is_waiting().then_some(task.due),
         /// Its last change.

@@ -49,8 +49,8 @@ macro_rules! contact_table {
                 client: Text = $contact.attribution.client,
                 _id: Integer = $contact.serial,
                 _agents: Text = super::contacts::joined_agents($contact.attribution.agents()),
-                _queues: Text = super::contacts::joined($contact.attribution.queues()),
-                _routed_queues: Text = super::contacts::joined($contact.attribution.routed_queues()),
+                _queues: Text = super::contacts::joined_queues($contact.attribution.queues()),
+                _routed_queues: Text = super::contacts::joined_queues($contact.attribution.routed_queues()),
             }
         }
     };

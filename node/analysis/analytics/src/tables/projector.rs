@@ -8,7 +8,7 @@ use jiff::civil::DateTime;
 use jiff::tz::TimeZone;
 use serde::de::DeserializeOwned;
 use strowger_model::call::cdr::CdrRow;
-use strowger_model::crm::PastContact;
+use strowger_model::crm::HistoricalContact;
 use strowger_model::crm::merge::merged_id_of;
 use strowger_model::encoding::decode;
 use strowger_model::ids::ReviewId;
@@ -101,21 +101,21 @@ impl Projector {
         value: &[u8],
     ) -> Result<Vec<Row>, UnreadableRow> {
         Ok(match table {
-            Table::Cdr => self.project_cdr(rows, &read(value)?),
-            Table::Conversation | Table::ClosedConversation => conversations::project(self, rows, &read(value)?),
-            Table::QualityScore => vec![reviews::project(self, rows, &read(value)?)],
-            Table::AgentSpan => vec![agents::state_row(self, &read(value)?)],
-            Table::Interval => match agents::interval_of(key) {
-                Some((agent, at)) => vec![agents::interval_row(self, agent, at, &read(value)?)],
+            Table::Cdr => self.project_cdr(rows, &decode_source(value)?),
+            Table::Conversation | Table::ClosedConversation => conversations::project(self, rows, &decode_source(value)?),
+            Table::QualityScore => vec![reviews::project(self, rows, &decode_source(value)?)],
+            Table::AgentSpan => vec![agents::state_row(self, &decode_source(value)?)],
+            Table::Interval => match agents::parse_interval_key(key) {
+                Some((agent, at)) => vec![agents::interval_row(self, agent, at, &decode_source(value)?)],
                 None => Vec::new(),
             },
-            Table::LeadList => vec![leads::list_row(&read(value)?)],
-            Table::Task => leads::project(self, &read(value)?),
-            Table::Customer => crm::project_customer(&read(value)?),
-            Table::Record => vec![crm::record_row(self, &read(value)?)],
-            Table::Case => crm::project_case(self, rows, &read(value)?),
-            Table::Interaction => crm::project_visit(self, rows, &read(value)?),
-            Table::Site if site::is_current(rows, key) => site::project(&read(value)?),
+            Table::LeadList => vec![leads::list_row(&decode_source(value)?)],
+            Table::Task => leads::project(self, &decode_source(value)?),
+            Table::Customer => crm::project_customer(&decode_source(value)?),
+            Table::Record => vec![crm::record_row(self, &decode_source(value)?)],
+            Table::Case => crm::project_case(self, rows, &decode_source(value)?),
+            Table::Interaction => crm::project_visit(self, rows, &decode_source(value)?),
+            Table::Site if site::is_current(rows, key) => site::project(&decode_source(value)?),
             _ => Vec::new(),
         })
     }
@@ -133,10 +133,10 @@ impl Projector {
 /// False for a key that never has rows or dependents.
 pub fn is_projected(table: Table, key: &[u8]) -> bool {
     match table {
-        Table::Interval => agents::interval_of(key).is_some(),
+        Table::Interval => agents::parse_interval_key(key).is_some(),
         Table::Merged => merged_id_of(key).is_some(),
         // The key ends with the inverted ID, which rules out calls and conversations.
-        Table::Interaction => key.last_chunk().is_some_and(|id| !u64::from_be_bytes(*id) & PastContact::FROM_FILE != 0),
+        Table::Interaction => key.last_chunk().is_some_and(|id| !u64::from_be_bytes(*id) & HistoricalContact::IMPORTED_BIT != 0),
         _ => SOURCES.contains(&table),
     }
 }
@@ -173,7 +173,7 @@ pub fn dependents(table: Table, key: &[u8]) -> Vec<Dependency> {
         .collect()
 }
 
-fn read<T: DeserializeOwned>(value: &[u8]) -> Result<T, UnreadableRow> {
+fn decode_source<T: DeserializeOwned>(value: &[u8]) -> Result<T, UnreadableRow> {
     decode(value).map_err(|_| UnreadableRow)
 }
 

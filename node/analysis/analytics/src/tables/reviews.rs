@@ -5,7 +5,7 @@ use strowger_model::quality::score::ScoreRow;
 use strowger_model::quality::store::read_review;
 use strowger_model::quality::{Contact, ReviewRow};
 
-use super::value::{divided, json_object};
+use super::value::{divide, json_object};
 use super::{Projector, Row};
 
 table! {
@@ -33,13 +33,13 @@ table! {
         /// `scored`, `acknowledged` or `disputed`; NULL once the contact has been deleted.
         state: Text = review.map(|review| review.state.as_str()),
         /// The score, 0 to 100.
-        score_percent: Real = divided(score.grade.permille, 10),
+        score_percent: Real = divide(score.grade.permille, 10),
         /// It reached the scorecard's pass mark.
         is_passed: Boolean = score.grade.passed,
         /// It failed a critical criterion.
         is_critical: Boolean = score.grade.critical,
         /// The percentage of each criterion that applied.
-        criteria: Json = json_object(score.criteria.iter().map(|(name, one)| (name, divided(one.permille, 10).to_string()))),
+        criteria: Json = json_object(score.criteria.iter().map(|(name, grade)| (name, divide(grade.permille, 10).to_string()))),
         /// The client.
         client: Text = score.client,
         _id: Integer = contact.map_or(score.review.0, Contact::number),

@@ -49,7 +49,7 @@ table! {
         /// The title.
         title: Text = spec.title,
         /// `preview`, `progressive`, `predictive` or `agentless`.
-        dial_mode: Text = spec.pace.as_str(),
+        dial_mode: Text = spec.dialling_mode.as_str(),
         /// The queue.
         queue: Text = spec.queue,
         /// The client.
@@ -83,7 +83,7 @@ table! {
         /// The title.
         title: Text = spec.title,
         /// The type, such as `text`, `money` or `date`.
-        form: Text = spec.form.as_str(),
+        form: Text = spec.field_type.as_str(),
         /// Whether it is a key field.
         is_key: Boolean = spec.key,
     }

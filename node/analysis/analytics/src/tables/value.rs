@@ -82,10 +82,10 @@ impl<T: ToValue> ToValue for Option<T> {
 }
 
 macro_rules! convert {
-    ($($($type:ty),+ => |$one:ident| $value:expr;)+) => {$($(
+    ($($($type:ty),+ => |$this:ident| $value:expr;)+) => {$($(
         impl ToValue for $type {
             fn to_value(&self) -> Value {
-                let $one = self;
+                let $this = self;
                 $value
             }
         }
@@ -124,12 +124,12 @@ pub(super) fn json_array<T: ToString>(items: impl IntoIterator<Item = T>) -> Val
 }
 
 pub(super) fn seconds(ms: u64) -> f64 {
-    divided(ms, 1_000)
+    divide(ms, 1_000)
 }
 
 #[allow(clippy::cast_precision_loss, reason = "exact below 2^53")]
-pub(super) fn divided(number: u64, by: u32) -> f64 {
-    number as f64 / f64::from(by)
+pub(super) fn divide(number: u64, divisor: u32) -> f64 {
+    number as f64 / f64::from(divisor)
 }
 
 fn without_nul(text: &str) -> String {

@@ -99,7 +99,7 @@ impl Layout {
 
 pub(super) fn read(table: &RawTable, layout: &Layout, options: &Options, zone: &TimeZone) -> Result<CallLog, Error> {
     let mut log = CallLog::default();
-    let mut known: BTreeMap<(String, i64), usize> = BTreeMap::new();
+    let mut call_index: BTreeMap<(String, i64), usize> = BTreeMap::new();
     let mut order: Option<DateOrder> = None;
     let mut pre_answered = 0;
     let titles = table.head().filter(|row| row.line < layout.first.line);
@@ -121,16 +121,16 @@ pub(super) fn read(table: &RawTable, layout: &Layout, options: &Options, zone: &
         let row = layout.parse(&row, options.decimal_mark)?;
         // Rotated files may overlap or be out of order, so the channel's latest call may be the wrong one.
         let until = (row.key.clone(), at.as_second() + ROW_GAP_S);
-        let nearest = known.range(..=until).next_back().filter(|((key, _), _)| *key == row.key);
-        let same = nearest.map(|(_, index)| *index).filter(|index| {
+        let nearest = call_index.range(..=until).next_back().filter(|((key, _), _)| *key == row.key);
+        let existing = nearest.map(|(_, index)| *index).filter(|index| {
             let call = &log.calls[*index];
             (at.as_second() - call.at.as_second()).abs() <= call.wait_s.unwrap_or(0) + ROW_GAP_S
         });
-        let index = same.unwrap_or(log.calls.len());
-        if same.is_none() {
+        let index = existing.unwrap_or(log.calls.len());
+        if existing.is_none() {
             check_size(index)?;
             pre_answered += usize::from(row.is_pre_answered);
-            known.insert((row.key.clone(), at.as_second()), index);
+            call_index.insert((row.key.clone(), at.as_second()), index);
             log.calls.push(LoggedCall {
                 at,
                 queue: row.queue.clone().unwrap_or_default(),

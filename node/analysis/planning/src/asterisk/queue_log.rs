@@ -70,12 +70,12 @@ pub(super) fn read(table: &RawTable) -> Result<CallLog, Error> {
         }
         last = entry.at;
         if this_second.insert(text.as_str()) {
-            reader.follow_call(&entry);
+            reader.track_call(&entry);
         } else {
             duplicates += usize::from(entry.event == "ENTERQUEUE");
         }
         // A member may pause twice in a second, and repeating that second changes nothing.
-        reader.follow_member(&entry, *first.get_or_insert(entry.at));
+        reader.track_member(&entry, *first.get_or_insert(entry.at));
         check_size(reader.log.calls.len().max(reader.log.presence.len() + reader.members.len()))?;
     }
     let mut log = reader.log;
@@ -115,7 +115,7 @@ fn sorted_lines(table: &RawTable, log: &mut CallLog) -> Result<Vec<(i64, String)
 }
 
 impl LogReader {
-    fn follow_call(&mut self, entry: &Entry<'_>) {
+    fn track_call(&mut self, entry: &Entry<'_>) {
         let key = (entry.call.to_owned(), entry.queue.to_owned());
         // The result, and the data field with the wait or the talk time.
         let (result, field) = match entry.event {
@@ -153,7 +153,7 @@ impl LogReader {
         }
     }
 
-    fn follow_member(&mut self, entry: &Entry<'_>, log_start: Timestamp) {
+    fn track_member(&mut self, entry: &Entry<'_>, log_start: Timestamp) {
         if matches!(entry.member, "" | "NONE") {
             return;
         }

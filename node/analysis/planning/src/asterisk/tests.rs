@@ -36,7 +36,7 @@ fn queue_log_and_cdrs_give_the_same_calls() {
 }
 
 #[test]
-fn other_tables_pass_and_damaged_lines_are_named() {
+fn other_formats_are_ignored_and_corrupt_lines_reported() {
     assert!(read("start,calls\n2027-01-15 08:00,3\n").expect("valid").is_none());
     for (text, line) in [(QUEUE_LOG, 9), (MASTER, 5)] {
         assert_eq!(read(&format!("{text}18000")).expect_err("damaged").line, Some(line));
@@ -82,7 +82,7 @@ fn rotated_logs_may_overlap_and_be_in_any_order() {
 }
 
 #[test]
-fn one_queues_series_spans_the_whole_log() {
+fn single_queue_series_spans_whole_log() {
     let text = format!("{QUEUE_LOG}1800001900|2.1|help|NONE|ENTERQUEUE||557|1\n");
     let log = read(&text).expect("valid").expect("a log");
     let calls: Vec<f64> = log.series(None, Some("sales")).points().map(|(_, calls)| calls).collect();

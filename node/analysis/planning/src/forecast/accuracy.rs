@@ -11,13 +11,13 @@ use crate::series::Series;
 
 /// A half-hour slot, `day` days after the forecast origin.
 #[derive(Clone, Copy)]
-struct At {
+struct Slot {
     date: Date,
     day: i64,
     hour: f64,
 }
 
-impl At {
+impl Slot {
     /// Mean calls when open on the first `weekdays` days of the week, from 08:00 until `close`.
     fn open(self, weekdays: usize, close: f64) -> f64 {
         let index = weekday(self.date);
@@ -31,7 +31,7 @@ impl At {
         self.open(5, 18.0)
     }
 
-    fn times(self, factor: f64, applies: bool) -> f64 {
+    fn scaled(self, factor: f64, applies: bool) -> f64 {
         self.office() * if applies { factor } else { 1.0 }
     }
 
@@ -66,7 +66,7 @@ impl Random {
     }
 }
 
-type Mean = fn(At) -> f64;
+type Mean = fn(Slot) -> f64;
 
 /// Poisson counts with 5 % daily noise, and the origin.
 fn generate(mean: Mean, weeks: i64, seed: u16) -> (Series, Date) {
@@ -75,8 +75,8 @@ fn generate(mean: Mean, weeks: i64, seed: u16) -> (Series, Date) {
     for day in -7 * weeks..28 {
         let (date, noise) = (add_days(origin, day), 1.0 + 0.05 * random.normal());
         for slot in 0..48 {
-            let at = At { date, day, hour: f64::from(slot) / 2.0 };
-            calls.insert(at_minute(date, 30 * slot), random.poisson(noise * mean(at)));
+            let sample = Slot { date, day, hour: f64::from(slot) / 2.0 };
+            calls.insert(at_minute(date, 30 * slot), random.poisson(noise * mean(sample)));
         }
     }
     (Series::new(30, calls), origin)
@@ -114,39 +114,39 @@ fn assert_ratios(limit: f64, weeks: i64, kinds: &[(&str, Mean)]) {
 }
 
 #[test]
-fn new_opening_hours_are_followed() {
+fn forecast_adapts_to_new_opening_hours() {
     assert_ratios(
         1.05,
         26,
         &[
-            ("evenings open for four weeks", |at| at.open(5, at.since(28, 18.0, 21.0))),
-            ("evenings open for a week", |at| at.open(5, at.since(7, 18.0, 21.0))),
-            ("evenings open, small queue", |at| at.open(5, at.since(28, 18.0, 21.0)) / 20.0),
-            ("evenings closed for four weeks", |at| at.open(5, at.since(28, 21.0, 18.0))),
-            ("evenings closed, stray calls", |at| 2.0 + at.open(5, at.since(24, 21.0, 18.0))),
-            ("Saturdays open for three weeks", |at| at.open(at.since(21, 5, 6), 18.0)),
-            ("Saturdays closed for two weeks", |at| at.open(at.since(14, 6, 5), 18.0)),
-            ("busier afternoons", |at| at.times(1.5, at.day >= -28 && at.hour >= 14.0)),
-            ("busier Fridays", |at| at.times(1.5, at.day >= -35 && weekday(at.date) == 4)),
+            ("evenings open for four weeks", |slot| slot.open(5, slot.since(28, 18.0, 21.0))),
+            ("evenings open for a week", |slot| slot.open(5, slot.since(7, 18.0, 21.0))),
+            ("evenings open, small queue", |slot| slot.open(5, slot.since(28, 18.0, 21.0)) / 20.0),
+            ("evenings closed for four weeks", |slot| slot.open(5, slot.since(28, 21.0, 18.0))),
+            ("evenings closed, stray calls", |slot| 2.0 + slot.open(5, slot.since(24, 21.0, 18.0))),
+            ("Saturdays open for three weeks", |slot| slot.open(slot.since(21, 5, 6), 18.0)),
+            ("Saturdays closed for two weeks", |slot| slot.open(slot.since(14, 6, 5), 18.0)),
+            ("busier afternoons", |slot| slot.scaled(1.5, slot.day >= -28 && slot.hour >= 14.0)),
+            ("busier Fridays", |slot| slot.scaled(1.5, slot.day >= -35 && weekday(slot.date) == 4)),
         ],
     );
 }
 
 #[test]
-fn level_shifts_are_followed() {
+fn forecast_adapts_to_level_shifts() {
     assert_ratios(
         1.05,
         26,
         &[
-            ("steady", At::office),
-            ("down 80 % for three weeks", |at| at.times(0.2, at.day >= -21)),
-            ("down 80 % for five weeks", |at| at.times(0.2, at.day >= -35)),
-            ("down 80 %, small queue", |at| at.times(0.2, at.day >= -28) / 20.0),
-            ("doubled for a week", |at| at.times(2.0, at.day >= -7)),
-            ("up 15 % for four weeks", |at| at.times(1.15, at.day >= -28)),
-            ("growing 2 % a week", |at| at.office() * 1.02_f64.powf(at.day as f64 / 7.0)),
-            ("a surge that has ended", |at| at.times(2.0, (-25..-4).contains(&at.day))),
-            ("closed for the last two weeks", |at| at.times(0.01, (-14..0).contains(&at.day))),
+            ("steady", Slot::office),
+            ("down 80 % for three weeks", |slot| slot.scaled(0.2, slot.day >= -21)),
+            ("down 80 % for five weeks", |slot| slot.scaled(0.2, slot.day >= -35)),
+            ("down 80 %, small queue", |slot| slot.scaled(0.2, slot.day >= -28) / 20.0),
+            ("doubled for a week", |slot| slot.scaled(2.0, slot.day >= -7)),
+            ("up 15 % for four weeks", |slot| slot.scaled(1.15, slot.day >= -28)),
+            ("growing 2 % a week", |slot| slot.office() * 1.02_f64.powf(slot.day as f64 / 7.0)),
+            ("a surge that has ended", |slot| slot.scaled(2.0, (-25..-4).contains(&slot.day))),
+            ("closed for the last two weeks", |slot| slot.scaled(0.01, (-14..0).contains(&slot.day))),
         ],
     );
 }
@@ -157,10 +157,10 @@ fn monthly_peaks_are_predicted() {
         0.8,
         26,
         &[
-            ("the 15th doubles", |at| at.times(2.0, at.date.day() == 15)),
-            ("last two days × 1.8", |at| at.times(1.8, at.date.days_in_month() - at.date.day() < 2)),
-            ("first Monday doubles", |at| at.times(2.0, at.date.day() <= 7 && weekday(at.date) == 0)),
-            ("decay after the 1st", |at| at.office() * (1.0 + 1.5 * 0.7_f64.powi(at.date.day().into()))),
+            ("the 15th doubles", |slot| slot.scaled(2.0, slot.date.day() == 15)),
+            ("last two days × 1.8", |slot| slot.scaled(1.8, slot.date.days_in_month() - slot.date.day() < 2)),
+            ("first Monday doubles", |slot| slot.scaled(2.0, slot.date.day() <= 7 && weekday(slot.date) == 0)),
+            ("decay after the 1st", |slot| slot.office() * (1.0 + 1.5 * 0.7_f64.powi(slot.date.day().into()))),
         ],
     );
 }
@@ -171,18 +171,18 @@ fn yearly_seasons_are_predicted_from_two_years() {
         0.8,
         104,
         &[
-            ("yearly wave of ±40 %", |at| at.office() * at.season()),
-            ("the same, with a level shift", |at| at.times(0.6, at.day >= -100) * at.season()),
-            ("December × 1.8", |at| at.times(1.8, at.date.month() == 12)),
+            ("yearly wave of ±40 %", |slot| slot.office() * slot.season()),
+            ("the same, with a level shift", |slot| slot.scaled(0.6, slot.day >= -100) * slot.season()),
+            ("December × 1.8", |slot| slot.scaled(1.8, slot.date.month() == 12)),
         ],
     );
-    assert_ratios(1.05, 104, &[("one surge last year", |at| at.times(2.0, (-360..-330).contains(&at.day)))]);
+    assert_ratios(1.05, 104, &[("one surge last year", |slot| slot.scaled(2.0, (-360..-330).contains(&slot.day)))]);
 }
 
 #[test]
-fn the_four_week_mean_replaces_a_model_that_keeps_losing() {
-    let drifting_peak: Mean = |at| at.office() * (0.5 + 2.0 * gaussian(at.hour - 16.0 - at.day as f64 / 25.0, 1.0));
-    for (mean, choice) in [(drifting_peak, "using the four-week mean"), (At::office, "using the model")] {
+fn falls_back_to_four_week_mean_when_consistently_better() {
+    let drifting_peak: Mean = |slot| slot.office() * (0.5 + 2.0 * gaussian(slot.hour - 16.0 - slot.day as f64 / 25.0, 1.0));
+    for (mean, choice) in [(drifting_peak, "using the four-week mean"), (Slot::office, "using the model")] {
         let (series, origin) = generate(mean, 26, 0);
         let mut model = Model::fit(&series, &Holidays::new(), origin).expect("enough history");
         let note = model.validate(&series);
@@ -193,8 +193,8 @@ fn the_four_week_mean_replaces_a_model_that_keeps_losing() {
 }
 
 #[test]
-fn a_day_that_was_closed_every_year_is_forecast_as_closed() {
-    let (series, origin) = generate(|at| at.times(0.0, (at.date.month(), at.date.day()) == (12, 25)), 104, 0);
+fn annual_closure_is_forecast_as_closed() {
+    let (series, origin) = generate(|slot| slot.scaled(0.0, (slot.date.month(), slot.date.day()) == (12, 25)), 104, 0);
     let model = Model::fit(&series, &Holidays::new(), origin).expect("enough history");
     let calls = |day| model.day(date(2025, 12, day)).iter().sum::<f64>();
     assert!(calls(25) < 1.0 && calls(23) > 1_000.0);

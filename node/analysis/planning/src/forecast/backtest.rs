@@ -27,11 +27,11 @@ struct Errors {
 
 impl std::iter::Sum for Errors {
     fn sum<I: Iterator<Item = Self>>(errors: I) -> Self {
-        errors.fold(Self::default(), |sum, one| Self {
-            calls: sum.calls + one.calls,
-            model: sum.model + one.model,
-            fallback: sum.fallback + one.fallback,
-            baseline: sum.baseline + one.baseline,
+        errors.fold(Self::default(), |sum, errors| Self {
+            calls: sum.calls + errors.calls,
+            model: sum.model + errors.model,
+            fallback: sum.fallback + errors.fallback,
+            baseline: sum.baseline + errors.baseline,
         })
     }
 }
@@ -67,7 +67,7 @@ impl Fold {
         let day = |offset| {
             let date = add_days(origin, offset);
             let (forecast, baseline) = (model.day(date), &baselines[weekday(date)]);
-            let fallback = model.on_calendar(date, &fallbacks[weekday(date)]);
+            let fallback = model.apply_calendar(date, &fallbacks[weekday(date)]);
             let slots = series.day(date).into_iter().enumerate();
             let errors = slots.filter_map(|(slot, calls)| {
                 calls.map(|calls| Errors {
@@ -100,11 +100,11 @@ impl Validation {
         let fold =
             |week: i64| Fold::new(series, &model.holidays, add_days(end, -7 * week), VALIDATION_DAYS.min(7 * week));
         let folds: Vec<Fold> = (1..=VALIDATION_WEEKS).rev().filter_map(fold).collect();
-        Self::of(&folds, end, model.has_changed_recently())
+        Self::from_folds(&folds, end, model.has_changed_recently())
     }
 
     /// Uses only what was known before `end`. After a recent change, the baseline mixes old and new weeks.
-    fn of(folds: &[Fold], end: Date, has_changed: bool) -> Self {
+    fn from_folds(folds: &[Fold], end: Date, has_changed: bool) -> Self {
         let latest = folds.iter().rev().take(VALIDATION_WEEKS as usize);
         let errors: Vec<Errors> =
             latest.map(|fold| fold.first_days(days_between(fold.origin, end).min(VALIDATION_DAYS))).collect();
@@ -148,7 +148,7 @@ pub fn run(series: &Series, holidays: &Holidays, before: Date, days: Option<u16>
             continue;
         };
         let mut errors = fold.first_days(horizon);
-        if Validation::of(&folds, origin, fold.has_changed).prefers_baseline {
+        if Validation::from_folds(&folds, origin, fold.has_changed).prefers_baseline {
             errors.model = errors.fallback;
         }
         folds.push(fold);

@@ -9,7 +9,7 @@ use crate::local_time::{add_days, days_between};
 use crate::series::Series;
 
 /// Below this fraction of its weekday's volume, a day is a closure or an outage.
-pub const CLOSED_SHARE: f64 = 0.25;
+pub const CLOSED_RATIO: f64 = 0.25;
 /// Minimum daily calls for a weekday to be modelled. Below this, noise hides all effects and the mean is used.
 const REGULAR_CALLS: f64 = 20.0;
 /// Exports often omit zeros, so missing intervals are a gap only where this many calls are typical.
@@ -19,7 +19,7 @@ pub const YEAR_DAYS: f64 = 364.0;
 /// Low volume on most of this many open days is a level shift. Volume below `STRAY_RATIO` counts as stray calls
 /// instead.
 const SUSTAINED_DAYS: usize = 11;
-const STRAY_SHARE: f64 = 0.04;
+const STRAY_RATIO: f64 = 0.04;
 /// The recent weeks that define what is typical.
 const TYPICAL_WEEKS: usize = 7;
 const WEEKDAYS: [&str; 7] = ["Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday", "Sunday"];
@@ -105,11 +105,11 @@ impl History {
         let ratios: Vec<(usize, f64)> =
             regular.map(|(index, day)| (index, day.total / self.typical[weekday(day.date)].total)).collect();
         let open: Vec<&(usize, f64)> =
-            ratios.iter().filter(|(index, ratio)| *ratio > STRAY_SHARE && !self.days[*index].is_holiday).collect();
+            ratios.iter().filter(|(index, ratio)| *ratio > STRAY_RATIO && !self.days[*index].is_holiday).collect();
         for (index, ratio) in &ratios {
             let near = window(&open, open.partition_point(|day| day.0 < *index), SUSTAINED_DAYS);
             let level = median(near.iter().map(|day| day.1)).unwrap_or(1.0);
-            self.days[*index].is_low = *ratio < CLOSED_SHARE * level.min(1.0);
+            self.days[*index].is_low = *ratio < CLOSED_RATIO * level.min(1.0);
         }
     }
 
@@ -175,10 +175,10 @@ impl TypicalDay {
     fn new(raw: &[RawDay], holidays: &Holidays, index: usize) -> Self {
         let total = |day: &RawDay| day.1.iter().flatten().sum::<f64>();
         let weeks: Vec<(&[RawDay], f64)> = raw.rchunks(7).map(|week| (week, week.iter().map(total).sum())).collect();
-        let usual = median(weeks.iter().take(52).map(|week| week.1)).unwrap_or(0.0);
-        let open = weeks.iter().filter(|week| week.1 > STRAY_SHARE * usual);
+        let typical = median(weeks.iter().take(52).map(|week| week.1)).unwrap_or(0.0);
+        let open = weeks.iter().filter(|week| week.1 > STRAY_RATIO * typical);
         let weekly = median(open.clone().filter(|week| week.0.len() == 7).take(TYPICAL_WEEKS).map(|week| week.1))
-            .unwrap_or(usual);
+            .unwrap_or(typical);
         // Normalise each day's total to a week of typical volume, so that a level shift scales all weekdays alike.
         let days = open.filter_map(|(week, sum)| {
             let day = week.iter().find(|day| weekday(day.0) == index && !holidays.contains_key(&day.0))?;
@@ -205,7 +205,7 @@ impl TypicalDay {
     /// The missing intervals that cannot plausibly have been without calls.
     fn gaps(&self, values: &[Option<f64>]) -> Vec<usize> {
         let missing: Vec<usize> = (0..values.len()).filter(|slot| values[*slot].is_none()).collect();
-        let runs = missing.chunk_by(|one, next| one + 1 == *next);
+        let runs = missing.chunk_by(|slot, next| slot + 1 == *next);
         runs.filter(|run| self.calls_in(run) >= GAP_CALLS).flatten().copied().collect()
     }
 

@@ -8,9 +8,9 @@ use super::history::{GAP_CALLS, RawDay};
 use super::{Holidays, median, weekday};
 
 /// Below this fraction of the volume while open, an interval is closed. Some callers always try out of hours.
-const CLOSED_SHARE: f64 = 0.15;
+const CLOSED_RATIO: f64 = 0.15;
 /// A span with a smaller fraction of its day's calls is noise.
-const SPAN_SHARE: f64 = 0.015;
+const SPAN_RATIO: f64 = 0.015;
 /// A change needs three weeks of evidence, since holidays can shorten a weekday twice in a row. Two weeks suffice if it
 /// shows on two weekdays, and one week if on four.
 const WEEKS: usize = 3;
@@ -19,7 +19,7 @@ const FEWER_WEEKS: [(usize, usize); 2] = [(1, 4), (2, 2)];
 /// Returns the last day before the opening hours changed.
 pub fn restate(raw: &mut [RawDay], holidays: &Holidays) -> Option<Date> {
     let weekdays: [Vec<usize>; 7] = std::array::from_fn(|index| open_days(raw, holidays, index));
-    let is_widespread = |(weeks, least): &(usize, usize)| {
+    let is_widespread = |(weeks, min): &(usize, usize)| {
         let mut counts = vec![0; raw.first().map_or(0, |day| day.1.len())];
         for days in weekdays.iter().filter(|days| days.len() > weeks + 1) {
             let latest: Vec<Vec<f64>> = days[..*weeks].iter().map(|day| calls(&raw[*day])).collect();
@@ -32,7 +32,7 @@ pub fn restate(raw: &mut [RawDay], holidays: &Holidays) -> Option<Date> {
                 counts[slot] += usize::from((value - old[slot]).abs() >= 1.0);
             }
         }
-        counts.iter().any(|count| count >= least)
+        counts.iter().any(|count| count >= min)
     };
     let weeks = FEWER_WEEKS.into_iter().find(is_widespread).map_or(WEEKS, |(weeks, _)| weeks);
     weekdays.iter().filter_map(|days| restate_weekday(raw, days, weeks)).max()
@@ -79,29 +79,29 @@ fn restate_weekday(raw: &mut [RawDay], days: &[usize], weeks: usize) -> Option<D
 /// New values for the intervals of an `old` day that have opened or closed on each of the `latest` days. They follow the
 /// shape of `newer`.
 fn changes(old: &[f64], newer: &[f64], latest: &[Vec<f64>]) -> Vec<(usize, f64)> {
-    let busy = |day: &[f64]| CLOSED_SHARE * day.iter().copied().fold(0.0, f64::max);
+    let busy = |day: &[f64]| CLOSED_RATIO * day.iter().copied().fold(0.0, f64::max);
     let (old_busy, newer_busy) = (busy(old), busy(newer));
     let shared = old.iter().zip(newer).filter(|(old, new)| **old > old_busy && **new > newer_busy);
     let Some(scale) = median(shared.map(|(old, new)| old / new)) else {
         return Vec::new();
     };
     let expected: Vec<f64> = newer.iter().map(|calls| scale * calls).collect();
-    let share = |day: &[f64], span: &Range<usize>| sum(&day[span.clone()]) / sum(day);
+    let fraction = |day: &[f64], span: &Range<usize>| sum(&day[span.clone()]) / sum(day);
     let opened = closed_spans(old, &expected)
         .into_iter()
-        .filter(|span| latest.iter().all(|day| share(day, span) > share(newer, span) / 3.0));
+        .filter(|span| latest.iter().all(|day| fraction(day, span) > fraction(newer, span) / 3.0));
     let spans = opened.chain(closed_spans(&expected, old));
     spans.flatten().map(|slot| (slot, expected[slot])).collect()
 }
 
 /// The spans in which `day` is closed and `other` is open.
 fn closed_spans(day: &[f64], other: &[f64]) -> Vec<Range<usize>> {
-    let least = GAP_CALLS.max(SPAN_SHARE * sum(other));
-    let closed: Vec<usize> = (0..day.len()).filter(|slot| day[*slot] <= CLOSED_SHARE * other[*slot]).collect();
+    let min = GAP_CALLS.max(SPAN_RATIO * sum(other));
+    let closed: Vec<usize> = (0..day.len()).filter(|slot| day[*slot] <= CLOSED_RATIO * other[*slot]).collect();
     closed
-        .chunk_by(|one, next| one + 1 == *next)
+        .chunk_by(|slot, next| slot + 1 == *next)
         .map(|run| run[0]..run[0] + run.len())
-        .filter(|span| sum(&other[span.clone()]) >= least)
+        .filter(|span| sum(&other[span.clone()]) >= min)
         .collect()
 }
 

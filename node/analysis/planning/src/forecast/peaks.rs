@@ -8,27 +8,27 @@ use jiff::civil::Date;
 use super::{median, weekday};
 
 /// The number of day-of-month numbering schemes; see [`Peaks::position`].
-const COUNTS: usize = 8;
+const SCHEMES: usize = 8;
 /// The leading schemes, which allow peaks of up to a week.
-const CONSECUTIVE: usize = 4;
+const CONSECUTIVE_SCHEMES: usize = 4;
 const RULES_MAX: usize = 8;
 /// The minimum effect, in daily standard deviations and in standard errors. It is high because hundreds of rules are
 /// tested.
-const DEVIATIONS: f64 = 2.0;
-const ERRORS: f64 = 6.0;
+const DEVIATIONS_MIN: f64 = 2.0;
+const STANDARD_ERRORS_MIN: f64 = 6.0;
 
 /// A day's number in each scheme. It is a range if the day substitutes for closed days.
-type Position = [RangeInclusive<i8>; COUNTS];
+type Position = [RangeInclusive<i8>; SCHEMES];
 
 struct Rule {
-    count: usize,
+    scheme: usize,
     days: RangeInclusive<i8>,
 }
 
 impl Rule {
     fn matches(&self, position: &Position) -> bool {
-        let own = &position[self.count];
-        own.start() <= self.days.end() && self.days.start() <= own.end()
+        let range = &position[self.scheme];
+        range.start() <= self.days.end() && self.days.start() <= range.end()
     }
 }
 
@@ -51,7 +51,7 @@ impl Peaks {
                 Some((score(&matching, noise)?, rule))
             });
             // On a tie, the first and simplest rule wins.
-            let Some(((_, effect), rule)) = scored.min_by(|one, other| other.0.0.total_cmp(&one.0.0)) else {
+            let Some(((_, effect), rule)) = scored.min_by(|left, right| right.0.0.total_cmp(&left.0.0)) else {
                 break;
             };
             for day in days.iter_mut().filter(|day| rule.matches(&day.0)) {
@@ -90,10 +90,10 @@ impl Peaks {
 
 fn candidates() -> impl Iterator<Item = Rule> {
     (0..7).flat_map(|extra| {
-        (0..if extra == 0 { COUNTS } else { CONSECUTIVE }).flat_map(move |count| {
+        (0..if extra == 0 { SCHEMES } else { CONSECUTIVE_SCHEMES }).flat_map(move |scheme| {
             // Business-day and end-of-month schemes cover only ten days.
-            let last = if (1..CONSECUTIVE).contains(&count) { 10 } else { 31 };
-            (1..=last - extra).map(move |first| Rule { count, days: first..=first + extra })
+            let last = if (1..CONSECUTIVE_SCHEMES).contains(&scheme) { 10 } else { 31 };
+            (1..=last - extra).map(move |first| Rule { scheme, days: first..=first + extra })
         })
     })
 }
@@ -102,12 +102,12 @@ fn candidates() -> impl Iterator<Item = Rule> {
 fn score(days: &[(i8, f64)], noise: f64) -> Option<(f64, f64)> {
     let effect = median(days.iter().map(|day| day.1))?;
     let deviations = effect.abs() / noise;
-    if deviations < DEVIATIONS.max(ERRORS / (days.len() as f64).sqrt()) {
+    if deviations < DEVIATIONS_MIN.max(STANDARD_ERRORS_MIN / (days.len() as f64).sqrt()) {
         return None;
     }
     let agreeing = || days.iter().filter(|day| day.1 / effect > 0.5);
     let months: BTreeSet<i8> = agreeing().map(|day| day.0).collect();
-    let months_min = if effect / noise > ERRORS { 2 } else { 3 };
+    let months_min = if effect / noise > STANDARD_ERRORS_MIN { 2 } else { 3 };
     let gain = days.iter().map(|day| day.1.abs() - (day.1 - effect).abs());
     (months.len() >= months_min && 5 * agreeing().count() >= 4 * days.len()).then(|| (gain.sum(), effect))
 }

@@ -23,7 +23,7 @@ const CHANGE_DISTANCES: f64 = 2.2;
 
 /// One weekday's observed profile, before pooling.
 struct Observed {
-    shares: Vec<f64>,
+    fractions: Vec<f64>,
     smoothed: Vec<f64>,
     /// The sum of its days' weights.
     days: f64,
@@ -34,22 +34,22 @@ struct Observed {
 pub fn fit(history: &History, volume: &Volume, interval_min: u16) -> [Vec<f64>; 7] {
     let age_max = shape_age(history, interval_min).unwrap_or(YEAR_DAYS);
     let all: [Observed; 7] = std::array::from_fn(|index| observe(history, volume, index, interval_min, age_max));
-    all.each_ref().map(|own| {
-        if own.days <= 0.0 {
-            return own.shares.clone();
+    all.each_ref().map(|observed| {
+        if observed.days <= 0.0 {
+            return observed.fractions.clone();
         }
         let weights =
-            all.each_ref().map(|other| other.days * gaussian(distance(&own.smoothed, &other.smoothed), SIMILARITY));
+            all.each_ref().map(|other| other.days * gaussian(distance(&observed.smoothed, &other.smoothed), SIMILARITY));
         let pool = |slot: usize| {
-            let share = weighted_mean(weights.into_iter().zip(all.iter().map(|other| other.shares[slot])), 0.0);
-            let is_closed = own.shares[slot] <= 0.0 && share * own.days * own.daily_calls > CLOSED_CALLS;
-            if is_closed { 0.0 } else { share }
+            let fraction = weighted_mean(weights.into_iter().zip(all.iter().map(|other| other.fractions[slot])), 0.0);
+            let is_closed = observed.fractions[slot] <= 0.0 && fraction * observed.days * observed.daily_calls > CLOSED_CALLS;
+            if is_closed { 0.0 } else { fraction }
         };
-        let pooled: Vec<f64> = (0..own.shares.len()).map(pool).collect();
-        let trust = own.days / (own.days + PRIOR_DAYS + PRIOR_CALLS / own.daily_calls);
+        let pooled: Vec<f64> = (0..observed.fractions.len()).map(pool).collect();
+        let credibility = observed.days / (observed.days + PRIOR_DAYS + PRIOR_CALLS / observed.daily_calls);
         let ratios =
-            own.smoothed.iter().zip(smooth(&pooled, interval_min)).map(|(own, pooled)| own / pooled.max(1e-12));
-        normalised(pooled.iter().zip(ratios).map(|(share, ratio)| share * (1.0 + trust * (ratio - 1.0))).collect())
+            observed.smoothed.iter().zip(smooth(&pooled, interval_min)).map(|(observed, pooled)| observed / pooled.max(1e-12));
+        normalised(pooled.iter().zip(ratios).map(|(fraction, ratio)| fraction * (1.0 + credibility * (ratio - 1.0))).collect())
     })
 }
 
@@ -61,18 +61,18 @@ fn shape_age(history: &History, interval_min: u16) -> Option<f64> {
         Some((week[0].age + 1.0, smooth(&normalised(sums.collect()), interval_min)))
     };
     let weeks: Vec<(f64, Vec<f64>)> = history.days.rchunks_exact(7).take(26).filter_map(shape).collect();
-    let usual = median(weeks.windows(2).map(|pair| distance(&pair[0].1, &pair[1].1)))?;
+    let typical = median(weeks.windows(2).map(|pair| distance(&pair[0].1, &pair[1].1)))?;
     // The middle week may contain the change.
-    let changed = weeks.windows(5).find(|five| {
-        let least = CHANGE_DISTANCES * usual.max(distance(&five[0].1, &five[1].1)).max(0.01);
-        five[..2].iter().all(|new| five[3..].iter().all(|old| distance(&new.1, &old.1) > least))
+    let changed = weeks.windows(5).find(|window| {
+        let min = CHANGE_DISTANCES * typical.max(distance(&window[0].1, &window[1].1)).max(0.01);
+        window[..2].iter().all(|new| window[3..].iter().all(|old| distance(&new.1, &old.1) > min))
     })?;
     let is_new = 4.0 * distance(&changed[2].1, &changed[1].1) < distance(&changed[2].1, &changed[3].1);
     Some(changed[1 + usize::from(is_new)].0)
 }
 
-fn distance(one: &[f64], other: &[f64]) -> f64 {
-    one.iter().zip(other).map(|(one, other)| (one - other).abs()).sum()
+fn distance(left: &[f64], right: &[f64]) -> f64 {
+    left.iter().zip(right).map(|(a, b)| (a - b).abs()).sum()
 }
 
 fn observe(history: &History, volume: &Volume, index: usize, interval_min: u16, age_max: f64) -> Observed {
@@ -81,31 +81,31 @@ fn observe(history: &History, volume: &Volume, index: usize, interval_min: u16, 
     days.drain(..days.partition_point(|day| day.age >= age_max).min(days.len().saturating_sub(1)));
     let weights: Vec<f64> = days.iter().map(|day| volume.weight(day.date) * decay(day.age, HALF_LIFE_DAYS)).collect();
     let daily_calls = history.typical[index].total.max(1.0);
-    let share = |slot: usize| {
-        let shares = || days.iter().map(move |day| day.calls[slot] / day.total);
-        let recent = || shares().rev().take(12);
+    let fraction = |slot: usize| {
+        let fractions = || days.iter().map(move |day| day.calls[slot] / day.total);
+        let recent = || fractions().rev().take(12);
         let centre = median(recent()).unwrap_or(0.0);
         let poisson = (centre * daily_calls + 1.0).sqrt() / daily_calls;
-        let reach = CLIP * robust_deviation(recent().map(|share| share - centre)).max(poisson);
-        let clipped = shares().map(|share| share.clamp(centre - reach, centre + reach));
+        let radius = CLIP * robust_deviation(recent().map(|fraction| fraction - centre)).max(poisson);
+        let clipped = fractions().map(|fraction| fraction.clamp(centre - radius, centre + radius));
         weighted_mean(weights.iter().copied().zip(clipped), 0.0)
     };
     let slots = history.days.first().map_or(0, |day| day.calls.len());
-    let shares = normalised((0..slots).map(share).collect());
-    Observed { smoothed: smooth(&shares, interval_min), shares, days: weights.iter().sum(), daily_calls }
+    let fractions = normalised((0..slots).map(fraction).collect());
+    Observed { smoothed: smooth(&fractions, interval_min), fractions, days: weights.iter().sum(), daily_calls }
 }
 
-fn smooth(shares: &[f64], interval_min: u16) -> Vec<f64> {
+fn smooth(fractions: &[f64], interval_min: u16) -> Vec<f64> {
     let width = SMOOTHING_MIN / f64::from(interval_min);
-    let reach = (4.0 * width) as usize;
+    let radius = (4.0 * width) as usize;
     let around = |slot: usize| {
-        let near = slot.saturating_sub(reach)..shares.len().min(slot + reach + 1);
-        weighted_mean(near.map(|other| (gaussian(slot.abs_diff(other) as f64, width), shares[other])), 0.0)
+        let near = slot.saturating_sub(radius)..fractions.len().min(slot + radius + 1);
+        weighted_mean(near.map(|other| (gaussian(slot.abs_diff(other) as f64, width), fractions[other])), 0.0)
     };
-    (0..shares.len()).map(around).collect()
+    (0..fractions.len()).map(around).collect()
 }
 
-fn normalised(shares: Vec<f64>) -> Vec<f64> {
-    let sum = shares.iter().sum::<f64>().max(f64::MIN_POSITIVE);
-    shares.into_iter().map(|share| share / sum).collect()
+fn normalised(fractions: Vec<f64>) -> Vec<f64> {
+    let sum = fractions.iter().sum::<f64>().max(f64::MIN_POSITIVE);
+    fractions.into_iter().map(|fraction| fraction / sum).collect()
 }

@@ -20,7 +20,7 @@ const WIDTHS: [f64; 5] = [0.6, 1.5, 3.0, 6.0, 12.0];
 const STRENGTHS: [f64; 3] = [0.5, 0.75, 1.0];
 /// Candidates predict changes over this many open days, and must cut the error to this fraction.
 const LAG: usize = 20;
-const ERROR_SHARE_MAX: f64 = 0.97;
+const ERROR_RATIO_MAX: f64 = 0.97;
 /// Standard deviations by which an annual event differs from a normal day.
 const EVENT_DEVIATIONS: f64 = 2.5;
 
@@ -39,10 +39,10 @@ impl Season {
         }
         let dates: Vec<usize> = (0..=span).map(|day| day_of_year(add_days(first, day as i64))).collect();
         let error = |path: &[f64], strength: f64| -> f64 {
-            let rest = |(day, value): &(usize, f64)| value - strength * path[*day];
-            values.iter().zip(values.iter().skip(LAG)).map(|(one, later)| (rest(later) - rest(one)).abs()).sum()
+            let residual = |(day, value): &(usize, f64)| value - strength * path[*day];
+            values.iter().zip(values.iter().skip(LAG)).map(|(earlier, later)| (residual(later) - residual(earlier)).abs()).sum()
         };
-        let mut best = (ERROR_SHARE_MAX * error(&vec![0.0; span + 1], 0.0), None);
+        let mut best = (ERROR_RATIO_MAX * error(&vec![0.0; span + 1], 0.0), None);
         for width in WIDTHS {
             let changes = daily_changes(&values, span - RECENT_DAYS, width);
             let mut by_date = vec![Vec::new(); YEAR];
@@ -95,13 +95,13 @@ pub fn annual_event(ratios: &BTreeMap<Date, f64>, noise: f64, date: Date) -> Opt
 fn daily_changes(values: &[(usize, f64)], days: usize, width: f64) -> Vec<f64> {
     let cleaned = values
         .windows(3)
-        .filter(|three| three[1].0 < days)
-        .filter_map(|three| Some((three[1].0, median(three.iter().map(|one| one.1))?)));
+        .filter(|window| window[1].0 < days)
+        .filter_map(|window| Some((window[1].0, median(window.iter().map(|point| point.1))?)));
     let cleaned: Vec<(usize, f64)> = cleaned.collect();
-    let reach = (3.0 * width) as usize + 1;
+    let radius = (3.0 * width) as usize + 1;
     let smoothed = (0..days).map(|day| {
-        let at = cleaned.partition_point(|one| one.0 < day);
-        let near = &cleaned[at.saturating_sub(reach)..cleaned.len().min(at + reach)];
+        let at = cleaned.partition_point(|point| point.0 < day);
+        let near = &cleaned[at.saturating_sub(radius)..cleaned.len().min(at + radius)];
         // The floor bridges closures.
         weighted_mean(
             near.iter().map(|(other, value)| (gaussian(day.abs_diff(*other) as f64, width).max(1e-9), *value)),

@@ -38,14 +38,14 @@ impl Structure {
         let values = history.modelled_days().map(|day| (day.date, (day.total / totals[weekday(day.date)]).ln()));
         let mut values: Values = values.collect();
         let last_year = history.modelled_days().filter(|day| day.age >= YEAR_DAYS).count()..;
-        let rest = residuals(&values[last_year.clone()]);
+        let detrended = residuals(&values[last_year.clone()]);
         let weekdays: [f64; 7] = std::array::from_fn(|index| {
-            median(rest.iter().filter(|day| weekday(day.0) == index).map(|day| day.1)).unwrap_or(0.0)
+            median(detrended.iter().filter(|day| weekday(day.0) == index).map(|day| day.1)).unwrap_or(0.0)
         });
         subtract(&mut values, |date| weekdays[weekday(date)]);
 
-        let rest = residuals(&values[last_year.clone()]);
-        let peaks = Peaks::fit(&rest, noise(&rest), business_days(totals));
+        let detrended = residuals(&values[last_year.clone()]);
+        let peaks = Peaks::fit(&detrended, noise(&detrended), business_days(totals));
         subtract(&mut values, |date| peaks.effect(date));
         let season = Season::fit(&values);
         if let Some(season) = &season {
@@ -57,7 +57,7 @@ impl Structure {
         let mut structure = Self { peaks, season, shifts, ratios: BTreeMap::new(), noise };
         if history.days.len() >= season::SPAN_DAYS_MIN {
             for day in history.days.iter().filter(|day| history.is_regular(day.date)) {
-                let (at, index) = (values.partition_point(|one| one.0 < day.date), weekday(day.date));
+                let (at, index) = (values.partition_point(|point| point.0 < day.date), weekday(day.date));
                 let log = level(window(&values, at, LEVEL_DAYS)) + weekdays[index] + structure.recurring(day.date);
                 structure.ratios.insert(day.date, day.total / totals[index] / log.exp());
             }
@@ -83,7 +83,7 @@ impl Structure {
 
 /// The five busiest weekdays, if they are open.
 fn business_days(totals: [f64; 7]) -> [bool; 7] {
-    totals.map(|own| own > 0.0 && totals.iter().filter(|other| **other > own).count() < 5)
+    totals.map(|total| total > 0.0 && totals.iter().filter(|other| **other > total).count() < 5)
 }
 
 fn subtract(values: &mut Values, effect: impl Fn(Date) -> f64) {
@@ -120,7 +120,7 @@ fn shifts(values: &[(Date, f64)], noise: f64) -> Values {
         (size.abs() > SHIFT_MIN.max(SHIFT_DEVIATIONS * noise) && 6 * agreeing >= 5 * after.len())
             .then(|| (cost(&values[from..to]) - cost(before) - cost(after), at, size))
     });
-    let Some((_, at, size)) = splits.max_by(|one, other| one.0.total_cmp(&other.0)) else {
+    let Some((_, at, size)) = splits.max_by(|left, right| left.0.total_cmp(&right.0)) else {
         return Vec::new();
     };
     [shifts(&values[..at], noise), vec![(values[at].0, size)], shifts(&values[at..], noise)].concat()

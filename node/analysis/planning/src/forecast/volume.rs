@@ -122,11 +122,11 @@ impl Volume {
             // A return to the level before the previous shift needs no confirmation.
             let previous = self.structure.shifts.iter().rev().nth(1);
             let is_return = previous.is_some_and(|(_, other)| (other + size).abs() < size.abs() / 2.0);
-            let trust = ((days_between(*since, self.last) + 1) as f64 / CONFIRMED_DAYS).powi(2);
-            if !is_return && trust < 1.0 {
-                let doubt = (trust + (1.0 - trust) * (-size).exp()).ln();
-                self.level += doubt;
-                self.deviation -= doubt / 2.0;
+            let credibility = ((days_between(*since, self.last) + 1) as f64 / CONFIRMED_DAYS).powi(2);
+            if !is_return && credibility < 1.0 {
+                let discount = (credibility + (1.0 - credibility) * (-size).exp()).ln();
+                self.level += discount;
+                self.deviation -= discount / 2.0;
             }
         }
     }

@@ -25,7 +25,7 @@ pub(super) enum BreakStep {
 pub(super) struct Breaks<'r> {
     run: usize,
     /// Remaining break time of each agent who is on a break or about to start one.
-    owed_ms: BTreeMap<&'r AgentId, u64>,
+    remaining_ms: BTreeMap<&'r AgentId, u64>,
 }
 
 impl<'r> Engine<'r> {
@@ -48,37 +48,37 @@ impl<'r> Engine<'r> {
         let offset = (cycles * BREAK_MS as f64 / rehearsal.shrinkage) as u64;
         let at = rehearsal.traffic.start.saturating_add(offset);
         if at < rehearsal.traffic.end {
-            self.agenda.add(at, Event::Break(agent, BreakStep::Due(cycle)));
+            self.events.add(at, Event::Break(agent, BreakStep::Due(cycle)));
         }
     }
 
     pub(super) fn advance_break(&mut self, agent: &'r AgentId, step: BreakStep) {
         if let BreakStep::Due(cycle) = step {
             self.schedule_break(agent, cycle + 1);
-            if let Some(owed) = self.breaks.owed_ms.get_mut(agent) {
-                *owed += BREAK_MS;
+            if let Some(remaining) = self.breaks.remaining_ms.get_mut(agent) {
+                *remaining += BREAK_MS;
                 return;
             }
         }
-        let owed = self.breaks.owed_ms.remove(agent).unwrap_or(BREAK_MS);
+        let remaining = self.breaks.remaining_ms.remove(agent).unwrap_or(BREAK_MS);
         let row = self.state.agents.get(&(self.site.tenant.clone(), agent.clone()));
         let Some(row) = row.filter(|row| row.signed_in) else {
             return;
         };
         let (is_requested, has_begun) = (row.paused.is_some(), self.state.agent_state(row) == AgentState::Paused);
-        let (wait_ms, left_ms) = match (owed, is_requested) {
+        let (wait_ms, next_remaining_ms) = match (remaining, is_requested) {
             (0, false) => return,
             (0, true) => {
                 return self.handle(Event::Act(Action::Ready { agent: agent.clone() }));
             }
             (_, false) => {
                 self.handle(Event::Act(Action::Pause { agent: agent.clone(), reason: String::new() }));
-                (1, owed)
+                (1, remaining)
             }
-            (_, true) if has_begun => (owed, 0),
-            (_, true) => (POLL_MS, owed),
+            (_, true) if has_begun => (remaining, 0),
+            (_, true) => (POLL_MS, remaining),
         };
-        self.breaks.owed_ms.insert(agent, left_ms);
-        self.agenda.add(self.now + wait_ms, Event::Break(agent, BreakStep::Check));
+        self.breaks.remaining_ms.insert(agent, next_remaining_ms);
+        self.events.add(self.now + wait_ms, Event::Break(agent, BreakStep::Check));
     }
 }

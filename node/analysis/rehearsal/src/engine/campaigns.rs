@@ -38,7 +38,7 @@ pub struct Dialer<'r> {
 /// Tracks the events already scheduled for a campaign call.
 #[derive(Default)]
 pub struct OutboundCall {
-    rung: Vec<LegId>,
+    scheduled_legs: Vec<LegId>,
     is_connected: bool,
 }
 
@@ -53,7 +53,7 @@ impl<'r> Engine<'r> {
                 self.dialers.push(Dialer { key, spec, leads_left: *leads, resumes_at: 0, samples: VecDeque::new() });
             }
         }
-        self.dialers.sort_by_key(|dialer| dialer.spec.place);
+        self.dialers.sort_by_key(|dialer| dialer.spec.position);
     }
 
     pub(super) fn pace_campaigns(&mut self) {
@@ -69,22 +69,22 @@ impl<'r> Engine<'r> {
     }
 
     fn dial(&mut self, dialer: &mut Dialer<'r>) {
-        let (key, is_paced) = (&dialer.key, dialer.spec.pace == DiallingMode::Progressive);
-        let changes: Vec<TaskChange> = if dialer.spec.pace == DiallingMode::Predictive {
-            Vec::from_iter(self.state.plan_pace(key, TimeMs(self.now)).map(TaskChange::Pace))
+        let (key, is_progressive) = (&dialer.key, dialer.spec.dialling_mode == DiallingMode::Progressive);
+        let changes: Vec<TaskChange> = if dialer.spec.dialling_mode == DiallingMode::Predictive {
+            Vec::from_iter(self.state.plan_pacing(key, TimeMs(self.now)).map(TaskChange::Pacing))
         } else {
             let ready = self.state.ready_for_campaign(key).into_iter();
             ready
-                .map(|(_, agent)| TaskChange::Next { agent, campaign: (!is_paced).then(|| key.1.clone()), is_paced })
+                .map(|(_, agent)| TaskChange::Next { agent, campaign: (!is_progressive).then(|| key.1.clone()), is_auto_dialled: is_progressive })
                 .collect()
         };
         for change in changes {
-            if let Reply::Refused(why) = self.change_tasks(change) {
-                if !matches!(why, Rejection::DialHeld(_)) {
+            if let Reply::Refused(cause) = self.change_tasks(change) {
+                if !matches!(cause, Rejection::DialHeld(_)) {
                     dialer.resumes_at = self.now + REFUSAL_BACKOFF_MS;
                 }
                 if let Some(reason) = self.run.idle_campaigns.get_mut(&key.1) {
-                    *reason = why.to_string();
+                    *reason = cause.to_string();
                 }
                 return;
             }
@@ -105,20 +105,20 @@ impl<'r> Engine<'r> {
             due: None,
             case: None,
             agent: None,
-            why: String::new(),
+            reason: String::new(),
             data: Default::default(),
         };
         let tasks: Vec<NewTask> = (self.leads..self.leads + count).map(lead).collect();
         self.leads += count;
         dialer.leads_left -= count;
-        self.change_tasks(TaskChange::List(TaskBatch { campaign, tasks, round: None, skip_reached: false }));
+        self.change_tasks(TaskChange::List(TaskBatch { campaign, tasks, scan: None, skip_reached: false }));
     }
 
     fn blend(&mut self, dialer: &mut Dialer<'r>) -> Option<()> {
         let (spec, now) = (dialer.spec, self.now);
         let queue = spec.dialer.blend_below_percent.and(spec.queue.as_ref())?;
-        let row = self.state.figures.get(&(dialer.key.0.clone(), Subject::Queue(queue.clone())));
-        let mut recent = row.map(|row| row.tally.clone()).unwrap_or_default();
+        let row = self.state.stats.get(&(dialer.key.0.clone(), Subject::Queue(queue.clone())));
+        let mut recent = row.map(|row| row.counters.clone()).unwrap_or_default();
         if dialer.samples.back().is_none_or(|(at, _)| at + MINUTE <= now) {
             dialer.samples.retain(|(at, _)| at + BLEND_WINDOW_MS >= now);
             dialer.samples.push_back((now, recent.clone()));
@@ -143,9 +143,9 @@ impl<'r> Engine<'r> {
         let (workload, now) = (&self.rehearsal.options.workload, self.now);
         let (mut call, mut ended) = (self.outbound.remove(&id).unwrap_or_default(), Vec::new());
         for leg in row.legs.iter().filter(|leg| leg.is_live()) {
-            match (leg.want, &leg.role) {
+            match (leg.desired, &leg.role) {
                 (DesiredLegState::End(cause), _) => ended.push(Observation::leg_ended(leg.id, cause)),
-                _ if call.rung.contains(&leg.id) => continue,
+                _ if call.scheduled_legs.contains(&leg.id) => continue,
                 (_, LegRole::Trunk(trunk, _)) if !self.is_reachable(trunk) => {
                     ended.push(Observation::leg_ended(leg.id, Cause::FAILURE))
                 }
@@ -154,26 +154,26 @@ impl<'r> Engine<'r> {
                     self.run
                         .idle_campaigns
                         .retain(|name, _| row.task.as_ref().is_none_or(|task| task.campaign != *name));
-                    let [answer, ring] = self.dice.roll("dial", self.run.dials);
+                    let [answer, ring] = self.rng.sample("dial", self.run.dials);
                     if answer * 100.0 < f64::from(workload.answer_percent) {
                         let at = now + RING_MS.0 + (ring * (RING_MS.1 - RING_MS.0) as f64) as u64;
-                        self.agenda.add(at, Event::Answer(id, leg.id));
-                        self.agenda.add(at + CALLEE_PATIENCE_MS, Event::CalleeGivesUp(id, leg.id));
+                        self.events.add(at, Event::Answer(id, leg.id));
+                        self.events.add(at + CALLEE_PATIENCE_MS, Event::CalleeTimeout(id, leg.id));
                     } else {
-                        self.agenda.add(now + RING_MS.1, Event::CalleeGivesUp(id, leg.id));
+                        self.events.add(now + RING_MS.1, Event::CalleeTimeout(id, leg.id));
                     }
                 }
                 _ => {
                     let ring_ms = if row.requests_auto_answer() { 0 } else { self.rehearsal.options.ring };
-                    self.agenda.add(now + ring_ms, Event::Answer(id, leg.id));
+                    self.events.add(now + ring_ms, Event::Answer(id, leg.id));
                 }
             }
-            call.rung.push(leg.id);
+            call.scheduled_legs.push(leg.id);
         }
         if row.answered_at.is_some() && !std::mem::replace(&mut call.is_connected, true) {
             self.run.connects += 1;
-            let [talk] = self.dice.roll("connect", self.run.connects);
-            self.agenda.add(now + exponential(workload.outbound_talk, talk), Event::EndCall(id));
+            let [talk_time_draw] = self.rng.sample("connect", self.run.connects);
+            self.events.add(now + exponential(workload.outbound_talk, talk_time_draw), Event::EndCall(id));
         }
         self.outbound.insert(id, call);
         if !ended.is_empty() {
@@ -182,7 +182,7 @@ impl<'r> Engine<'r> {
     }
 
     /// Ends a campaign call that has not connected.
-    pub(super) fn give_up(&mut self, id: CallId, leg: LegId) {
+    pub(super) fn end_unconnected(&mut self, id: CallId, leg: LegId) {
         let row = self.state.calls.get(&id).filter(|row| row.answered_at.is_none());
         if let Some(callee) = row.and_then(|row| row.leg(leg)).filter(|leg| leg.is_live()) {
             let cause = if callee.answered_at.is_some() { Cause::NORMAL } else { Cause::from_status(480) };

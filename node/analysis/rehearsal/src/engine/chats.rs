@@ -29,17 +29,17 @@ impl Engine<'_> {
                 continue;
             }
             for index in 0..*count {
-                let [pick, within, handle] = self.dice.roll(account.as_str(), index as u64);
-                let like = &callers[(pick * callers.len() as f64) as usize];
-                let window = like.at - like.at % SPREAD_MS;
+                let [pick, within, handle] = self.rng.sample(account.as_str(), index as u64);
+                let template = &callers[(pick * callers.len() as f64) as usize];
+                let window = template.at - template.at % SPREAD_MS;
                 let (from, to) = (window.max(traffic.start), (window + SPREAD_MS).min(traffic.end));
                 let at = from + (within * to.saturating_sub(from) as f64) as u64;
                 let visitor = Visitor {
                     account: account.clone(),
-                    leaves_at: at + like.patience_ms,
+                    leaves_at: at + template.patience_ms,
                     handle_ms: exponential(workload.chat_handle, handle),
                 };
-                self.agenda.add(at, Event::Chat(visitor));
+                self.events.add(at, Event::Chat(visitor));
             }
         }
     }
@@ -58,12 +58,12 @@ impl Engine<'_> {
     }
 
     /// Schedules the end of each chat that has reached an agent. Visitors whose patience has expired abandon.
-    pub(super) fn review_visitors(&mut self) {
+    pub(super) fn poll_visitors(&mut self) {
         for (id, visitor) in std::mem::take(&mut self.visitors) {
             match self.state.conversations.get(&id).map(|row| &row.phase) {
                 None => {}
                 Some(ConversationPhase::Active(since)) => {
-                    self.agenda.add(since.0 + visitor.handle_ms, Event::CloseChat(id))
+                    self.events.add(since.0 + visitor.handle_ms, Event::CloseChat(id))
                 }
                 Some(_) if visitor.leaves_at <= self.now => {
                     self.change_chat(ConversationChange::Act { id, agent: None, action: ConversationAction::Leave });

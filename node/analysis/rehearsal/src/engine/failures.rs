@@ -29,12 +29,12 @@ impl<'r> Engine<'r> {
 
     pub(super) fn fail(&mut self, component: &'r Component) {
         self.down.push(component);
-        let is_cut = |row: &&CallRow| {
+        let is_dropped = |row: &&CallRow| {
             let mut trunks = row.legs.iter().filter(|leg| leg.is_live()).filter_map(|leg| State::trunk_of(row, leg));
             trunks.any(|(_, trunk)| !self.is_reachable(&trunk))
         };
-        let cut: Vec<CallId> = self.state.calls.values().filter(is_cut).map(|row| row.id).collect();
-        for id in cut {
+        let dropped: Vec<CallId> = self.state.calls.values().filter(is_dropped).map(|row| row.id).collect();
+        for id in dropped {
             if self.live.get_mut(&id).is_some_and(|call| !std::mem::replace(&mut call.is_counted, true)) {
                 self.run.count(Outcome::Dropped);
                 self.run.lost[totals::interval(&self.rehearsal.intervals, self.now)] += 1;

@@ -6,12 +6,12 @@ use strowger_model::command::{Action, Observation};
 use strowger_model::ids::{CallId, LegId, QueueName};
 use strowger_model::ivr::flow::{ExpectedInput, MenuAnswer};
 
-use super::{Agenda, Engine, Event};
+use super::{EventQueue, Engine, Event};
 use crate::RehearseOptions;
 use crate::ivr::take_dtmf;
 use crate::routes::Route;
 use crate::site::ModelSite;
-use crate::traffic::{Caller, Dice};
+use crate::traffic::{Caller, KeyedRng};
 
 /// Modelled durations. Keep in sync with `report::MODELLED`.
 const DIGIT_MS: u64 = 500;
@@ -50,7 +50,7 @@ enum Phase {
 }
 
 impl Phase {
-    fn of(row: &CallRow) -> Self {
+    fn from_row(row: &CallRow) -> Self {
         match row.state() {
             _ if row.mailbox().is_some() => Self::Voicemail,
             _ if row.is_switch_originated() => Self::Idle,
@@ -58,7 +58,7 @@ impl Phase {
             CallState::Clearing | CallState::Dialling => Self::Idle,
             CallState::Menu if row.ivr().is_some() => Self::Prompt(row.prompts),
             CallState::Queued | CallState::Offered | CallState::Ringing => {
-                Self::Waiting(row.visit.as_ref().map(|visit| visit.queue.clone()))
+                Self::Waiting(row.queue_entry.as_ref().map(|queue_entry| queue_entry.queue.clone()))
             }
             CallState::Announcing => Self::Announcement,
             _ => row.whisper_leg().map_or(Self::Talking, Self::Whisper),
@@ -75,7 +75,7 @@ pub struct LiveCall<'r> {
     /// Incremented on each phase change, to invalidate stale events.
     pub serial: u32,
     /// The newest leg whose answer is scheduled.
-    rung: LegId,
+    last_scheduled_leg: LegId,
     /// Patience runs from the first wait, across overflows.
     abandons_at: Option<u64>,
     dtmf_left: &'r str,
@@ -89,15 +89,15 @@ impl<'r> LiveCall<'r> {
             is_transferred: false,
             phase: Phase::Idle,
             serial: 0,
-            rung: LegId::default(),
+            last_scheduled_leg: LegId::default(),
             abandons_at: None,
             dtmf_left: party.dtmf,
         }
     }
 
     /// Schedules the caller's next action, if the call has entered another phase.
-    fn plan(&mut self, row: &CallRow, now: u64, model: &ModelSite, options: &RehearseOptions, agenda: &mut Agenda<'r>) {
-        let phase = Phase::of(row);
+    fn plan(&mut self, row: &CallRow, now: u64, model: &ModelSite, options: &RehearseOptions, events: &mut EventQueue<'r>) {
+        let phase = Phase::from_row(row);
         let Some(leg) = row.caller().map(|leg| leg.id).filter(|_| phase != self.phase) else {
             return;
         };
@@ -107,30 +107,30 @@ impl<'r> LiveCall<'r> {
         let observe = |observation| Event::Observe(row.id, serial, observation);
         match self.phase {
             Phase::Idle => {}
-            Phase::Talking if self.is_transferred => agenda.add(now + caller.talk_ms.div_ceil(2), hang_up),
+            Phase::Talking if self.is_transferred => events.add(now + caller.talk_ms.div_ceil(2), hang_up),
             Phase::Talking => {
                 // Applies if the transfer is refused or answered immediately.
-                agenda.add(now + caller.talk_ms, hang_up);
+                events.add(now + caller.talk_ms, hang_up);
                 if let Some(to) = self.transfer_target(row, options) {
                     (self.is_transferred, self.abandons_at) = (true, None);
-                    agenda.add(now + caller.talk_ms / 2, Event::Act(Action::Transfer { call: row.id, to, by: None }));
+                    events.add(now + caller.talk_ms / 2, Event::Act(Action::Transfer { call: row.id, to, by: None }));
                 }
             }
-            Phase::Voicemail => agenda.add(now + VOICEMAIL_MS, hang_up),
-            Phase::Announcement => agenda.add(now + ANNOUNCEMENT_MS, hang_up),
+            Phase::Voicemail => events.add(now + VOICEMAIL_MS, hang_up),
+            Phase::Announcement => events.add(now + ANNOUNCEMENT_MS, hang_up),
             Phase::Whisper(leg) => {
                 let length = row.announcement.and_then(|id| model.audio_ms.get(&id).copied());
-                agenda.add(now + length.unwrap_or(ANNOUNCEMENT_MS), observe(Observation::Introduced { leg }));
+                events.add(now + length.unwrap_or(ANNOUNCEMENT_MS), observe(Observation::WhisperEnded { leg }));
             }
             Phase::Saving => {
                 let recording = row.replicating_recording().map(|spoken| spoken.recording).unwrap_or_default();
-                agenda.add(now, observe(Observation::SoundKept { leg, recording, is_safe: true, is_silent: false }));
+                events.add(now, observe(Observation::AudioStored { leg, recording, is_replicated: true, is_silent: false }));
             }
             Phase::Prompt(prompt) => match self.respond(row, (leg, prompt), now, model) {
-                (at, Some(response)) => agenda.add(at, observe(response)),
-                (at, None) => agenda.add(at, hang_up),
+                (at, Some(response)) => events.add(at, observe(response)),
+                (at, None) => events.add(at, hang_up),
             },
-            Phase::Waiting(_) => self.plan_wait(row, now, model, options, agenda),
+            Phase::Waiting(_) => self.plan_wait(row, now, model, options, events),
         }
     }
 
@@ -138,8 +138,8 @@ impl<'r> LiveCall<'r> {
         let queue = match self.party.transfer_to {
             "" if options.workload.transfer.is_empty() => return None,
             "" => {
-                let [draw] = Dice::of(self.party.caller).roll("transfer", 0);
-                options.workload.transfer_target(&row.visit.as_ref()?.queue, draw)?
+                let [draw] = KeyedRng::for_caller(self.party.caller).sample("transfer", 0);
+                options.workload.transfer_target(&row.queue_entry.as_ref()?.queue, draw)?
             }
             recorded => recorded,
         };
@@ -152,27 +152,27 @@ impl<'r> LiveCall<'r> {
         now: u64,
         model: &ModelSite,
         options: &RehearseOptions,
-        agenda: &mut Agenda<'r>,
+        events: &mut EventQueue<'r>,
     ) {
         let caller = self.party.caller;
         let abandons_at = *self.abandons_at.get_or_insert(now + caller.patience_ms);
-        agenda.add(now.max(abandons_at), Event::HangUp(row.id, self.serial));
-        let Some(visit) = row.visit.as_ref().filter(|_| row.callback.is_none()) else {
+        events.add(now.max(abandons_at), Event::HangUp(row.id, self.serial));
+        let Some(queue_entry) = row.queue_entry.as_ref().filter(|_| row.callback.is_none()) else {
             return;
         };
         if self.party.priority != 0 {
-            let weight = visit.priority.saturating_add(self.party.priority);
-            agenda.add(now, Event::Act(Action::Prioritize { call: row.id, weight }));
+            let weight = queue_entry.priority.saturating_add(self.party.priority);
+            events.add(now, Event::Act(Action::Prioritize { call: row.id, weight }));
         }
         if caller.callback_draw * 100.0 < f64::from(options.callback_percent)
-            && let Some(queue) = model.site.queues.get(&visit.queue)
+            && let Some(queue) = model.site.queues.get(&queue_entry.queue)
             && let Some(offer) = &queue.treatment.callback
             && !offer.messages_only
             && let Some(leg) = row.caller()
         {
-            let press = Observation::KeyPressed { leg: leg.id, key: offer.key };
+            let press = Observation::Dtmf { leg: leg.id, digit: offer.key };
             let at = now + offer.after_ms + CALLBACK_DECISION_MS;
-            agenda.add(at, Event::Observe(row.id, self.serial, press));
+            events.add(at, Event::Observe(row.id, self.serial, press));
         }
     }
 
@@ -188,31 +188,31 @@ impl<'r> LiveCall<'r> {
             return (now, None);
         };
         let Party { caller, route, dtmf, .. } = self.party;
-        let expects = ivr.run.expected_input(&model.site);
-        let heard = now + model.audio_ms.get(&ivr.sound).copied().unwrap_or(ANNOUNCEMENT_MS);
-        let is_question =
-            matches!(expects, ExpectedInput::Key | ExpectedInput::Digits(_) | ExpectedInput::DirectDial(_));
-        let answer = match (take_dtmf(&mut self.dtmf_left, &expects), caller.unqueued_ms) {
+        let expected = ivr.run.expected_input(&model.site);
+        let prompt_end = now + model.audio_ms.get(&ivr.prompt).copied().unwrap_or(ANNOUNCEMENT_MS);
+        let expects_dtmf =
+            matches!(expected, ExpectedInput::Digit | ExpectedInput::Digits(_) | ExpectedInput::DirectDial(_));
+        let answer = match (take_dtmf(&mut self.dtmf_left, &expected), caller.unqueued_ms) {
             (Some(answer), _) => answer,
-            (None, Some(length)) if is_question || ivr.bot.is_some() => {
+            (None, Some(length)) if expects_dtmf || ivr.bot.is_some() => {
                 return (now.max(caller.at + length), None);
             }
             (None, _) if ivr.bot.is_some() => {
                 let report = route.navigator.bot_report(&model.site, &ivr.run);
                 return (now + BOT_MS, Some(Observation::Bot { leg, prompt, report }));
             }
-            (None, _) if is_question && !dtmf.is_empty() && route.navigator.queue.is_none() => {
-                return (heard, None);
+            (None, _) if expects_dtmf && !dtmf.is_empty() && route.navigator.queue.is_none() => {
+                return (prompt_end, None);
             }
             (None, _) => route.navigator.answer(&model.site, &ivr.run),
         };
         let at = match &answer {
-            _ if expects == ExpectedInput::LookUp => now + LOOKUP_MS,
-            MenuAnswer::Key(_) => heard + DIGIT_MS,
-            MenuAnswer::Digits(digits) => heard + DIGIT_MS * digits.len() as u64,
-            MenuAnswer::Code { .. } => heard + 4 * DIGIT_MS,
-            _ if is_question => heard + ivr.wait_ms,
-            _ => heard,
+            _ if expected == ExpectedInput::Lookup => now + LOOKUP_MS,
+            MenuAnswer::Digit(_) => prompt_end + DIGIT_MS,
+            MenuAnswer::Digits(digits) => prompt_end + DIGIT_MS * digits.len() as u64,
+            MenuAnswer::Code { .. } => prompt_end + 4 * DIGIT_MS,
+            _ if expects_dtmf => prompt_end + ivr.wait_ms,
+            _ => prompt_end,
         };
         (at, Some(Observation::MenuAnswered { leg, prompt, answer }))
     }
@@ -232,24 +232,24 @@ impl Engine<'_> {
         if let Some(party) = row.callback.and_then(|origin| self.callbacks.get(&origin)) {
             self.live.entry(id).or_insert_with(|| LiveCall::new(*party, true));
         }
-        let Some(rung) = self.live.get(&id).map(|call| call.rung) else {
+        let Some(last_scheduled) = self.live.get(&id).map(|call| call.last_scheduled_leg) else {
             return self.hang_up(id);
         };
-        let (mut observations, mut is_picked_up) = (Vec::new(), false);
+        let (mut observations, mut is_answered) = (Vec::new(), false);
         for leg in row.legs.iter().filter(|leg| leg.is_live()) {
-            match (leg.want, &leg.role) {
+            match (leg.desired, &leg.role) {
                 (DesiredLegState::End(cause), _) => {
                     observations.push(Observation::leg_ended(leg.id, cause));
                 }
-                _ if leg.seen != ObservedLegState::Fresh => {}
+                _ if leg.observed != ObservedLegState::Fresh => {}
                 (DesiredLegState::Answer, LegRole::Caller) => observations.push(answered(leg.id)),
                 (_, LegRole::Caller) => {}
                 (_, LegRole::Trunk(trunk, _)) if !self.is_reachable(trunk) => {
                     observations.push(Observation::leg_ended(leg.id, Cause::FAILURE))
                 }
                 _ => match self.ring_ms(leg) {
-                    0 if !std::mem::replace(&mut is_picked_up, true) => observations.push(answered(leg.id)),
-                    ms if leg.id > rung => self.agenda.add(self.now + ms, Event::Answer(id, leg.id)),
+                    0 if !std::mem::replace(&mut is_answered, true) => observations.push(answered(leg.id)),
+                    ms if leg.id > last_scheduled => self.events.add(self.now + ms, Event::Answer(id, leg.id)),
                     _ => {}
                 },
             }
@@ -257,12 +257,12 @@ impl Engine<'_> {
         let Some(call) = self.live.get_mut(&id) else {
             return;
         };
-        call.rung = row.legs.iter().map(|leg| leg.id).fold(rung, LegId::max);
+        call.last_scheduled_leg = row.legs.iter().map(|leg| leg.id).fold(last_scheduled, LegId::max);
         if self.state.callbacks.contains_key(&id) {
             self.callbacks.insert(id, call.party);
         }
         if observations.is_empty() {
-            call.plan(row, self.now, &self.centre.model, self.rehearsal.options, &mut self.agenda);
+            call.plan(row, self.now, &self.centre.model, self.rehearsal.options, &mut self.events);
         } else {
             self.observe(id, observations);
         }
@@ -278,7 +278,7 @@ impl Engine<'_> {
 
     pub(super) fn answer(&mut self, id: CallId, leg: LegId) {
         let row = self.state.calls.get(&id).and_then(|row| row.leg(leg));
-        if row.is_some_and(|row| row.seen == ObservedLegState::Fresh) {
+        if row.is_some_and(|row| row.observed == ObservedLegState::Fresh) {
             self.observe(id, vec![answered(leg)]);
         }
     }

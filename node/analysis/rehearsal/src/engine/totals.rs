@@ -41,7 +41,7 @@ impl Outcome {
         (Self::Unfinished, "unfinished", "Unfinished"),
     ];
 
-    pub(super) fn of(cdr: &CdrRow) -> Self {
+    pub(super) fn from_cdr(cdr: &CdrRow) -> Self {
         let last_script = cdr.menus.last().filter(|visit| visit.to == Some(cdr.ended_at) && cdr.queue.is_none());
         match cdr.disposition {
             Disposition::NodeLost => Self::Dropped,
@@ -106,36 +106,36 @@ impl Run {
     }
 
     pub(super) fn count_cdr(&mut self, cdr: &CdrRow) {
-        self.count(Outcome::of(cdr));
+        self.count(Outcome::from_cdr(cdr));
         if cdr.attribution().routed_queues().next().is_some() {
             self.queued += 1;
-            self.delayed += u64::from(cdr.hindrance.is_some() || !cdr.exits.is_empty());
+            self.delayed += u64::from(cdr.wait_reason.is_some() || !cdr.exits.is_empty());
             self.wait_ms += cdr.total_wait_ms();
         }
     }
 
-    pub(super) fn count_interval(&mut self, interval: usize, subject: &Subject, tally: &StatsCounters) {
+    pub(super) fn count_interval(&mut self, interval: usize, subject: &Subject, counters: &StatsCounters) {
         if matches!(subject, Subject::Queue(_)) {
-            self.intervals[interval].add(tally);
+            self.intervals[interval].add(counters);
         }
     }
 
     pub(super) fn count_agents(&mut self, state: &State, now: TimeMs) {
-        for row in state.figures.values().filter(|row| matches!(row.subject, Subject::Agent(_))) {
-            self.agents.add(&row.tally);
+        for row in state.stats.values().filter(|row| matches!(row.subject, Subject::Agent(_))) {
+            self.agents.add(&row.counters);
         }
-        for (_, tally) in state.agents.values().flat_map(|agent| uncounted_time(agent, now)) {
-            self.agents.add(&tally);
+        for (_, counters) in state.agents.values().flat_map(|agent| uncounted_time(agent, now)) {
+            self.agents.add(&counters);
         }
     }
 
     pub(super) fn count_queues(&mut self, state: &State) {
-        for row in state.figures.values() {
+        for row in state.stats.values() {
             if let Subject::Queue(name) = &row.subject {
-                self.total.add(&row.tally);
-                self.queues.insert(name.clone(), row.tally.clone());
+                self.total.add(&row.counters);
+                self.queues.insert(name.clone(), row.counters.clone());
             } else if matches!(row.subject, Subject::ChannelQueue(..)) {
-                self.chat_queues.add(&row.tally);
+                self.chat_queues.add(&row.counters);
             }
         }
     }

@@ -8,10 +8,10 @@ use crate::channels::connector::Session;
 
 /// The `To` and `Cc` of an inbound e-mail.
 pub(super) fn envelope(header: &mail_parser::Message<'_>) -> Box<MailEnvelope> {
-    let addresses = |field: Option<&mail_parser::Address<'_>>, max: usize| -> Vec<String> {
+    let addresses = |field: Option<&mail_parser::Address<'_>>, limit: usize| -> Vec<String> {
         let mailboxes = field.into_iter().flat_map(|field| field.iter());
         let all = mailboxes.filter_map(|mailbox| mailbox.address()).map(str::to_lowercase);
-        all.filter(|one| one.len() <= LABEL_BYTES && is_address(one)).take(max).collect()
+        all.filter(|address| address.len() <= LABEL_BYTES && is_address(address)).take(limit).collect()
     };
     let to = addresses(header.to(), MAIL_RECIPIENTS);
     let cc = addresses(header.cc(), MAIL_RECIPIENTS - to.len());
@@ -26,7 +26,7 @@ pub(super) fn match_spelling(session: &Session, message: &mut InboundMessage) ->
         .into_iter()
         .chain(&mut envelope.to)
         .chain(&mut envelope.cc);
-    let mut international = all.filter(|one| !one.is_ascii() || one.contains("xn--")).peekable();
+    let mut international = all.filter(|address| !address.is_ascii() || address.contains("xn--")).peekable();
     international.peek()?;
     let rows = session.context.cluster.rows();
     let mut known = vec![session.spec.email.address.clone()];
@@ -45,7 +45,7 @@ pub(super) fn match_spelling(session: &Session, message: &mut InboundMessage) ->
 /// Finds the candidate that equals this address, in Unicode or Punycode.
 pub(super) fn find<'a>(mut candidates: impl Iterator<Item = &'a String>, address: &str) -> Option<String> {
     let address = to_punycode(address);
-    candidates.find(|one| is_same_address(&to_punycode(one), &address)).cloned()
+    candidates.find(|candidate| is_same_address(&to_punycode(candidate), &address)).cloned()
 }
 
 /// Encodes the domain. Only a non-ASCII local part then needs SMTPUTF8.
@@ -60,7 +60,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn both_spellings_of_a_domain_are_one_address() {
+    fn unicode_and_punycode_domains_match() {
         let known = "Info@bücher.example".to_owned();
         assert_eq!(to_punycode(&known), "Info@xn--bcher-kva.example");
         assert_eq!(find([&known].into_iter(), "info@xn--bcher-kva.example").as_ref(), Some(&known));

@@ -17,10 +17,10 @@ impl Origin {
             let found = header.headers_raw().find(|(field, _)| field.eq_ignore_ascii_case(name));
             found.map(|(_, value)| value.trim().to_ascii_lowercase())
         };
-        let is = |name: &str, prefixes: &[&str]| {
+        let starts_with_any = |name: &str, prefixes: &[&str]| {
             value(name).is_some_and(|value| prefixes.iter().any(|prefix| value.starts_with(prefix)))
         };
-        let has = |names: &[&str]| names.iter().any(|name| value(name).is_some());
+        let has_any = |names: &[&str]| names.iter().any(|name| value(name).is_some());
         let local = address.split('@').next().unwrap_or_default().replace(['-', '_', '.'], "");
         let report = header.content_type().and_then(|media| media.attribute("report-type"));
         if report == Some("delivery-status") || ["mailerdaemon", "postmaster"].contains(&local.as_str()) {
@@ -28,19 +28,19 @@ impl Origin {
         }
         // Microsoft Exchange marks out-of-office notices as auto-generated, but so do ticket systems that relay a
         // person's reply.
-        let is_generated = has(&["Auto-Submitted"]) && !is("Auto-Submitted", &["no"]);
-        if is("Auto-Submitted", &["auto-replied"])
-            || is("Precedence", &["auto_reply"])
-            || has(&["X-Autoreply", "X-Autorespond"])
-            || (is_generated && is("Return-Path", &["<>"]) && has(&["In-Reply-To"]))
+        let is_generated = has_any(&["Auto-Submitted"]) && !starts_with_any("Auto-Submitted", &["no"]);
+        if starts_with_any("Auto-Submitted", &["auto-replied"])
+            || starts_with_any("Precedence", &["auto_reply"])
+            || has_any(&["X-Autoreply", "X-Autorespond"])
+            || (is_generated && starts_with_any("Return-Path", &["<>"]) && has_any(&["In-Reply-To"]))
             || report == Some("disposition-notification")
         {
             return Self::AutoReply;
         }
         let is_machine = is_generated
-            || is("Precedence", &["bulk", "list", "junk"])
-            || is("Return-Path", &["<>"])
-            || has(&["List-Id", "List-Unsubscribe", "X-Auto-Response-Suppress"])
+            || starts_with_any("Precedence", &["bulk", "list", "junk"])
+            || starts_with_any("Return-Path", &["<>"])
+            || has_any(&["List-Id", "List-Unsubscribe", "X-Auto-Response-Suppress"])
             || !address.contains('@')
             || local.contains("noreply")
             || local.contains("donotreply");

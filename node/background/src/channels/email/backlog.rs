@@ -59,8 +59,8 @@ impl Backlog {
 
     /// Merges a listing that started at UID `first`.
     pub fn update(&mut self, first: u32, listing: Listing) {
-        let cut = listing.messages.keys().next_back().filter(|_| listing.is_truncated);
-        self.listed_to = cut.copied().unwrap_or(u32::MAX);
+        let truncated_at = listing.messages.keys().next_back().filter(|_| listing.is_truncated);
+        self.listed_to = truncated_at.copied().unwrap_or(u32::MAX);
         self.pending.retain(|uid, _| *uid < first || listing.messages.contains_key(uid));
         for (uid, listed) in listing.messages {
             self.pending.entry(uid).or_default().listed = listed;
@@ -68,7 +68,7 @@ impl Backlog {
         if first <= self.cursor.last {
             self.schedule_reconciliation(self.reconciliations.saturating_add(1));
             if self.horizon.1.elapsed() >= limits::GAP_LIFETIME {
-                while self.forget_empty_gap(self.horizon.0) {}
+                while self.drop_empty_gap(self.horizon.0) {}
                 self.horizon = (self.cursor.last, Instant::now());
             }
         }
@@ -81,14 +81,14 @@ impl Backlog {
     /// The UIDs to download now. Those that keep failing come last, since they may break the connection.
     pub fn due(&self) -> Vec<u32> {
         let now = Some(Instant::now());
-        let mut due: Vec<_> = self.pending.iter().filter(|(_, one)| one.retry_at <= now).collect();
-        due.sort_by_key(|(_, one)| one.retry_at.filter(|_| one.failures >= limits::FAILURES_BEFORE_ALARM));
+        let mut due: Vec<_> = self.pending.iter().filter(|(_, pending)| pending.retry_at <= now).collect();
+        due.sort_by_key(|(_, pending)| pending.retry_at.filter(|_| pending.failures >= limits::FAILURES_BEFORE_ALARM));
         due.into_iter().map(|(uid, _)| *uid).collect()
     }
 
     /// The time until the next retry or reconciliation.
-    pub fn next_in(&self) -> Duration {
-        let retries = self.pending.values().filter_map(|one| one.retry_at);
+    pub fn time_until_due(&self) -> Duration {
+        let retries = self.pending.values().filter_map(|pending| pending.retry_at);
         let reconciliation = self.cursor.gaps.first().map(|_| self.reconcile_at);
         let next = retries.chain(reconciliation).min();
         next.map_or(Duration::MAX, |at| at.duration_since(Instant::now()))
@@ -104,12 +104,12 @@ impl Backlog {
     }
 
     /// Records a failed download. Returns true if it is the message's first failure.
-    pub fn fail(&mut self, uid: u32, error: &str, spent: Duration) -> bool {
+    pub fn fail(&mut self, uid: u32, error: &str, elapsed: Duration) -> bool {
         let is_new = uid > self.cursor.last;
-        self.cursor.remember(uid);
+        self.cursor.defer(uid);
         let pending = self.pending.entry(uid).or_default();
         // A hanging download may use at most a fifth of the connector's time.
-        let delay = DOWNLOAD_BACKOFF.delay(pending.failures).max(spent * 4);
+        let delay = DOWNLOAD_BACKOFF.delay(pending.failures).max(elapsed * 4);
         pending.retry_at = Some(Instant::now() + delay);
         pending.failures = pending.failures.saturating_add(1);
         error.clone_into(&mut pending.error);
@@ -120,9 +120,9 @@ impl Backlog {
     }
 
     /// Enforces the gap limit. If every gap holds a pending message, returns the UID to give up on.
-    pub fn make_room(&mut self) -> Option<u32> {
+    pub fn enforce_gap_limit(&mut self) -> Option<u32> {
         while self.cursor.gaps.len() > limits::CURSOR_GAPS {
-            if !self.forget_empty_gap(u32::MAX) {
+            if !self.drop_empty_gap(u32::MAX) {
                 let oldest = *self.pending.keys().next()?;
                 // Nothing was listed below it, so trim the gap: dropping the message must not split it.
                 let gap = self.cursor.gaps.first_mut()?;
@@ -148,13 +148,13 @@ impl Backlog {
         cursor.encode()
     }
 
-    fn schedule_reconciliation(&mut self, earlier: u32) {
-        self.reconciliations = earlier;
-        self.reconcile_at = Instant::now() + RECONCILE_BACKOFF.delay(earlier);
+    fn schedule_reconciliation(&mut self, attempts: u32) {
+        self.reconciliations = attempts;
+        self.reconcile_at = Instant::now() + RECONCILE_BACKOFF.delay(attempts);
     }
 
     /// Drops the oldest gap up to `up_to` in which the server lists no message; false if there is none.
-    fn forget_empty_gap(&mut self, up_to: u32) -> bool {
+    fn drop_empty_gap(&mut self, up_to: u32) -> bool {
         let empty = self.cursor.gaps.iter().position(|gap| {
             *gap.end() <= up_to.min(self.listed_to) && self.pending.range(gap.clone()).next().is_none()
         });
@@ -171,7 +171,7 @@ mod tests {
     }
 
     #[test]
-    fn an_earlier_level_gets_a_cursor_before_the_failed_message() {
+    fn level_2_cursor_stops_before_the_failed_message() {
         let mut backlog = backlog();
         backlog.complete(1);
         backlog.fail(2, "NO", Duration::ZERO);
@@ -180,17 +180,17 @@ mod tests {
     }
 
     #[test]
-    fn expunged_uids_make_room_before_failed_messages() {
+    fn expunged_gaps_are_evicted_before_failed_messages() {
         let mut backlog = backlog();
         backlog.fail(1, "NO", Duration::ZERO);
         for uid in (2..=200).step_by(2) {
             backlog.complete(uid);
-            assert_eq!(backlog.make_room(), None);
+            assert_eq!(backlog.enforce_gap_limit(), None);
         }
         for uid in (201..999).step_by(2).take(limits::CURSOR_GAPS) {
             backlog.fail(uid, "NO", Duration::ZERO);
             backlog.complete(uid + 1);
         }
-        assert_eq!(backlog.make_room(), Some(1));
+        assert_eq!(backlog.enforce_gap_limit(), Some(1));
     }
 }

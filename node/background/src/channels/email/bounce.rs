@@ -64,24 +64,24 @@ impl DsnReport {
 
     /// Commits the failure. False if the report concerns no message of this account.
     pub async fn record(self, session: &Session) -> Result<bool, ApiError> {
-        session.until_settled().await;
+        session.wait_settled().await;
         let (context, account) = (&session.context, &session.id);
         let Some((message, recipients)) = self.find_message(session) else {
             // The conversation was deleted, and the report would bring its text back.
             let mut texts = self.ids.iter().chain([&self.returned_text]);
-            let id = texts.find_map(|text| thread::token_in(&context.vault, text));
+            let id = texts.find_map(|text| thread::find_token(&context.vault, text));
             return Ok(id.is_some_and(|id| read::conversation(&*context.cluster.rows(), id).is_none()));
         };
         let mut failed = Vec::new();
         for bounce in self.bounces {
-            let named = bounce.recipients.iter().find_map(|one| address::find(recipients.iter(), one));
+            let matched = bounce.recipients.iter().find_map(|address| address::find(recipients.iter(), address));
             // If no recipient matches, only a forwarding target or list member has bounced.
             let recipient = match (recipients.as_slice(), bounce.recipients.is_empty()) {
                 ([only], true) => Some(only.clone()),
-                _ => named,
+                _ => matched,
             };
             if bounce.is_hard
-                && let Some(subscriber) = recipient.as_ref().and_then(|one| Subscriber::of(session, one))
+                && let Some(subscriber) = recipient.as_ref().and_then(|address| Subscriber::for_recipient(session, address))
             {
                 subscriber.suppress(context, "hard bounce").await?;
             }
@@ -91,7 +91,7 @@ impl DsnReport {
                 error: bounce.failure,
             });
         }
-        let Some(failure) = failed.first().map(|one| one.error.clone()) else {
+        let Some(failure) = failed.first().map(|recipient| recipient.error.clone()) else {
             return Ok(true);
         };
         if recipients.len() > 1 {
@@ -108,7 +108,7 @@ impl DsnReport {
     fn find_message(&self, session: &Session) -> Option<(Message, Vec<String>)> {
         let rows = session.context.cluster.rows();
         let id = self.ids.iter().find_map(|id| thread::find_sent(session, id));
-        let quoted = || thread::token_in(&session.context.vault, &self.returned_text);
+        let quoted = || thread::find_token(&session.context.vault, &self.returned_text);
         let conversation = id.map(|id| id.conversation).or_else(quoted)?;
         let row = read::conversation(&*rows, conversation).filter(|row| row.account == session.id)?;
         let message = match id {

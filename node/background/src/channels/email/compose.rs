@@ -25,37 +25,37 @@ pub(super) fn compose(
     let token = thread::token(&session.context.vault, row.id);
     let mut blocks = vec![message.content.text.trim_end().to_owned()];
     blocks.extend((!envelope.signature.is_empty()).then(|| format!("-- \n{}", envelope.signature)));
-    if let Some(mut cited) = parent.and_then(|parent| citation(session, row, &envelope, &parent)) {
+    if let Some(mut quoted) = parent.and_then(|parent| quoted_text(session, row, &envelope, &parent)) {
         let mut mask = ParticipantMask::new(&*session.context.cluster.rows(), row, envelope.masking);
         // These addresses are visible in the header anyway.
         for address in envelope.recipients().chain([&envelope.from]) {
             mask.exempt(address);
         }
-        mask.redact(&mut cited);
-        blocks.push(cited);
+        mask.redact(&mut quoted);
+        blocks.push(quoted);
     }
     blocks.retain(|block| !block.is_empty());
     // Servers disagree on whether a bare CR ends a line.
     let text = blocks.join("\n\n").replace("\r\n", "\n").replace('\r', "\n");
     let text = SinglePart::plain(format!("{}\n\n[ref:{token}]", text.trim_end()));
     if files.is_empty() {
-        return header.singlepart(text).map_err(|why| why.to_string());
+        return header.singlepart(text).map_err(|error| error.to_string());
     }
     let mut body = MultiPart::mixed().singlepart(text);
     for (file, bytes) in files {
         // Composite types must not be encoded in base64 (RFC 2045 §6.4).
         let is_composite = ["message/", "multipart/"].iter().any(|prefix| file.media_type.starts_with(prefix));
-        let claimed = ContentType::parse(&file.media_type).ok().filter(|_| !is_composite);
-        let media_type = claimed.map_or_else(|| ContentType::parse("application/octet-stream"), Ok);
+        let declared = ContentType::parse(&file.media_type).ok().filter(|_| !is_composite);
+        let media_type = declared.map_or_else(|| ContentType::parse("application/octet-stream"), Ok);
         let content = bytes.into_body(Some(ContentTransferEncoding::Base64));
         body = body
-            .singlepart(Attachment::new(label(&file.name)).body(content, media_type.map_err(|why| why.to_string())?));
+            .singlepart(Attachment::new(label(&file.name)).body(content, media_type.map_err(|error| error.to_string())?));
     }
-    header.multipart(body).map_err(|why| why.to_string())
+    header.multipart(body).map_err(|error| error.to_string())
 }
 
 /// The forwarded or quoted message.
-fn citation(session: &Session, row: &ConversationRow, envelope: &MailEnvelope, parent: &Message) -> Option<String> {
+fn quoted_text(session: &Session, row: &ConversationRow, envelope: &MailEnvelope, parent: &Message) -> Option<String> {
     let original = participants::envelope_of(row, parent);
     let from = match (original.from.as_str(), original.from_name.as_str()) {
         ("", _) => session.spec.email.address.clone(),
@@ -79,19 +79,19 @@ fn citation(session: &Session, row: &ConversationRow, envelope: &MailEnvelope, p
 
 /// Sets `From`, `To` and `Cc`, and the SMTP envelope, which omits recipients that already have the message.
 fn addressing(session: &Session, envelope: &MailEnvelope, message: &Message) -> Result<MessageBuilder, String> {
-    let parse = |one: &str| address::to_punycode(one).parse::<Address>().map_err(|_| format!("invalid address {one}"));
+    let parse = |text: &str| address::to_punycode(text).parse::<Address>().map_err(|_| format!("invalid address {text}"));
     let (spec, mut pending) = (&session.spec.email, Vec::new());
     let from = parse(&spec.address)?;
     let alias = spec.aliases.iter().find(|alias| **alias == envelope.from);
     let author = parse(alias.unwrap_or(&spec.address))?;
     let mut header = lettre::Message::builder().from(Mailbox::new(spec.display_name.clone(), author));
     // An erased recipient has no address.
-    for one in envelope.recipients().filter(|one| one.contains('@')) {
-        let (parsed, failed) = (parse(one)?, &message.undelivered);
-        if failed.is_empty() || failed.iter().any(|failed| is_same_address(&failed.address, one)) {
+    for recipient in envelope.recipients().filter(|recipient| recipient.contains('@')) {
+        let (parsed, failed) = (parse(recipient)?, &message.undelivered);
+        if failed.is_empty() || failed.iter().any(|failed| is_same_address(&failed.address, recipient)) {
             pending.push(parsed.clone());
         }
-        header = match envelope.to.contains(one) {
+        header = match envelope.to.contains(recipient) {
             true => header.to(Mailbox::new(None, parsed)),
             false => header.cc(Mailbox::new(None, parsed)),
         };

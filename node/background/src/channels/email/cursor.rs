@@ -59,7 +59,7 @@ impl Cursor {
     }
 
     /// True if a message is still to be imported.
-    pub fn wants(&self, uid: u32, is_seen: bool) -> bool {
+    pub fn should_import(&self, uid: u32, is_seen: bool) -> bool {
         if uid > self.last {
             return uid > self.baseline || !is_seen;
         }
@@ -67,7 +67,7 @@ impl Cursor {
     }
 
     /// Advances past a message, recording it and any skipped UIDs as a gap.
-    pub fn remember(&mut self, uid: u32) {
+    pub fn defer(&mut self, uid: u32) {
         if uid <= self.last {
             return;
         }
@@ -81,7 +81,7 @@ impl Cursor {
 
     /// Advances past a message and removes it from the gaps.
     pub fn complete(&mut self, uid: u32) {
-        self.remember(uid);
+        self.defer(uid);
         if let Some(index) = self.gaps.iter().position(|gap| gap.contains(&uid)) {
             let (first, last) = self.gaps.remove(index).into_inner();
             if uid < last {
@@ -102,21 +102,21 @@ mod tests {
     use crate::channels::limits::CURSOR_GAPS;
 
     #[test]
-    fn only_skipped_and_failed_uids_stay_wanted() {
+    fn only_skipped_and_failed_uids_remain_in_gaps() {
         let mut cursor = Cursor::parse("f/1 5 0").expect("valid");
-        cursor.remember(3);
+        cursor.defer(3);
         cursor.complete(9);
         cursor.complete(7);
-        cursor.remember(10);
-        cursor.remember(11);
+        cursor.defer(10);
+        cursor.defer(11);
         assert_eq!(cursor.encode(), "f/1 5 11 0 3:3 6:6 8:8 10:11");
         let cursor = Cursor::parse(&cursor.encode()).expect("valid");
-        let wanted: Vec<u32> = (1..13).filter(|uid| cursor.wants(*uid, false)).collect();
-        assert_eq!(wanted, [3, 6, 8, 10, 11, 12]);
+        let importable: Vec<u32> = (1..13).filter(|uid| cursor.should_import(*uid, false)).collect();
+        assert_eq!(importable, [3, 6, 8, 10, 11, 12]);
     }
 
     #[test]
-    fn the_largest_cursor_can_be_committed() {
+    fn largest_cursor_fits_the_size_limit() {
         let cursor = Cursor {
             folder: format!("{:016}/{}", 0, u32::MAX),
             baseline: u32::MAX,

@@ -19,7 +19,7 @@ pub(super) struct MailDates {
     /// The topmost `Received`, which the recipient's server wrote.
     received: Option<TimeMs>,
     /// `Date`.
-    written: Option<TimeMs>,
+    sent: Option<TimeMs>,
 }
 
 impl MailDates {
@@ -28,7 +28,7 @@ impl MailDates {
         let header = raw.get(..limits::HEADER_BYTES).unwrap_or(raw).to_vec();
         let arrived = download.listed.arrived_at.map_or(now, |at| at.min(now));
         let parsed = blocking(move || Self::parse(&header, arrived)).await;
-        parsed.unwrap_or(Self { arrived, received: None, written: None })
+        parsed.unwrap_or(Self { arrived, received: None, sent: None })
     }
 
     /// The delivery time, which decides whether the mail is queued, so it ignores the sender's clock.
@@ -38,12 +38,12 @@ impl MailDates {
 
     /// The date shown in the history. Sent mail has no `Received`.
     pub fn original(self) -> TimeMs {
-        self.received.or(self.written).unwrap_or(self.arrived)
+        self.received.or(self.sent).unwrap_or(self.arrived)
     }
 
     /// The earliest date, since any sign of age suppresses the auto-reply.
     pub fn earliest(self) -> TimeMs {
-        self.delivered().min(self.written.unwrap_or(self.arrived))
+        self.delivered().min(self.sent.unwrap_or(self.arrived))
     }
 
     fn parse(raw: &[u8], arrived: TimeMs) -> Result<Self, String> {
@@ -53,8 +53,8 @@ impl MailDates {
             (seconds >= EARLIEST_DATE_S).then_some(arrived.min(TimeMs(seconds * 1_000)))
         };
         let received = header.received_all().find_map(Received::date).and_then(plausible);
-        let written = header.date().copied().and_then(plausible);
-        Ok(Self { arrived, received, written })
+        let sent = header.date().copied().and_then(plausible);
+        Ok(Self { arrived, received, sent })
     }
 }
 
@@ -63,7 +63,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_wrong_date_header_does_not_age_a_delivery() {
+    fn delivery_time_ignores_a_wrong_date_header() {
         let [y2001, y2020, now] = [978_307_200_000, 1_577_836_800_000, 1_800_000_000_000].map(TimeMs);
         let hops = "Received: by mx.example.com; Wed, 1 Jan 2020 00:00:00 +0000\n\
             Received: by pc.example.org; Mon, 1 Jan 2001 00:00:00 +0000\n";

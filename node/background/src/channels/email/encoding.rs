@@ -62,16 +62,16 @@ fn join_encoded_words(mut rest: &str) -> String {
             continue;
         };
         let errors = |bytes: &[u8]| decode_text(bytes, Some(charset)).matches(char::REPLACEMENT_CHARACTER).count();
-        let mut separate = errors(&joined);
+        let mut separate_errors = errors(&joined);
         rest = after;
         while let Some((next, bytes, after)) = encoded_word(rest.trim_start())
             && next.eq_ignore_ascii_case(charset)
         {
-            separate += errors(&bytes);
+            separate_errors += errors(&bytes);
             joined.extend(bytes);
             rest = after;
         }
-        if errors(&joined) < separate {
+        if errors(&joined) < separate_errors {
             output += &format!("=?{charset}?B?{}?=", STANDARD.encode(joined));
         } else {
             output.push_str(run.split_at(run.len() - rest.len()).0);
@@ -132,5 +132,5 @@ pub(super) fn decode_text(bytes: &[u8], charset: Option<&str>) -> String {
 
 /// ISO-2022-JP is 7-bit and thus valid UTF-8, so it is detected by its JIS X 0208 escape sequences.
 fn is_iso_2022_jp(bytes: &[u8]) -> bool {
-    bytes.is_ascii() && bytes.contains(&0x1b) && bytes.windows(3).any(|three| matches!(three, b"\x1b$B" | b"\x1b$@"))
+    bytes.is_ascii() && bytes.contains(&0x1b) && bytes.windows(3).any(|window| matches!(window, b"\x1b$B" | b"\x1b$@"))
 }

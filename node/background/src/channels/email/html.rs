@@ -75,8 +75,8 @@ pub(crate) fn escape(text: &str) -> String {
 
 impl Output {
     fn start(&mut self, name: &str, tag: &StartTag<()>, image_name: &mut impl FnMut(&str) -> Option<String>) {
-        let attribute = |wanted: &str| {
-            let (_, value) = tag.attributes.iter().find(|(key, _)| key.as_slice() == wanted.as_bytes())?;
+        let attribute = |attr_name: &str| {
+            let (_, value) = tag.attributes.iter().find(|(key, _)| key.as_slice() == attr_name.as_bytes())?;
             Some(String::from_utf8_lossy(&value.value).trim().to_owned()).filter(|value| !value.is_empty())
         };
         match name {
@@ -126,16 +126,16 @@ impl Output {
         let text = text.replace('\0', "");
         self.html += &escape(&text);
         let [is_preformatted, is_quoted] =
-            ["pre", "blockquote"].map(|wanted| self.open.iter().any(|(name, _)| *name == wanted));
-        for letter in text.chars() {
-            if letter.is_ascii_whitespace() && !is_preformatted {
+            ["pre", "blockquote"].map(|tag| self.open.iter().any(|(name, _)| *name == tag));
+        for c in text.chars() {
+            if c.is_ascii_whitespace() && !is_preformatted {
                 self.space();
                 continue;
             }
             if is_quoted && (self.text.is_empty() || self.text.ends_with('\n')) {
                 self.text.push_str("> ");
             }
-            self.text.push(letter);
+            self.text.push(c);
         }
     }
 

@@ -38,7 +38,7 @@ pub(super) struct Imap {
     connection: async_imap::Session<Stream>,
     has_idle: bool,
     /// `EXISTS` was received since the last listing began. It may come with any command, and is not repeated.
-    pub has_news: bool,
+    pub has_new_mail: bool,
     pub uid_validity: u32,
     /// The highest assigned UID at `SELECT` time; 0 if the server sent no `UIDNEXT`.
     pub highest_uid: u32,
@@ -78,7 +78,7 @@ pub(super) struct Listing {
 impl Listing {
     fn add(&mut self, cursor: &Cursor, uid: u32, listed: Option<ListedMessage>) {
         self.highest = self.highest.max(uid);
-        if cursor.wants(uid, listed.is_some_and(|listed| listed.is_seen)) {
+        if cursor.should_import(uid, listed.is_some_and(|listed| listed.is_seen)) {
             self.messages.insert(uid, listed);
         } else {
             self.messages.remove(&uid);
@@ -118,9 +118,9 @@ impl Authenticator for Xoauth2 {
 impl Imap {
     pub async fn open(session: &Session) -> Result<Self, String> {
         let spec = &session.spec.email;
-        let login = secret(session, None).await?.ok_or("no password or OAuth credential")?;
+        let credential = secret(session, None).await?.ok_or("no password or OAuth credential")?;
         let client = connect(session).await?;
-        let authenticated = match &login {
+        let authenticated = match &credential {
             Secret::Password(password) => client.login(spec.user(), password).await,
             Secret::Token(token) => {
                 let response = format!("user={}\x01auth=Bearer {token}\x01\x01", spec.user());
@@ -129,11 +129,11 @@ impl Imap {
         };
         let mut connection = match authenticated.map_err(|(error, _)| describe(error)) {
             Ok(connection) => connection,
-            Err(why) => {
-                if let Secret::Token(token) = login {
+            Err(error) => {
+                if let Secret::Token(token) = credential {
                     secret(session, Some(token)).await?;
                 }
-                return Err(format!("authentication failed: {why}"));
+                return Err(format!("authentication failed: {error}"));
             }
         };
         let capabilities = connection.capabilities().await.map_err(describe)?;
@@ -147,7 +147,7 @@ impl Imap {
         Ok(Self {
             connection,
             has_idle: capabilities.has_str("IDLE"),
-            has_news: false,
+            has_new_mail: false,
             highest_uid: selected.uid_next.unwrap_or(0).saturating_sub(1),
             uid_validity: selected.uid_validity.ok_or("the server sent no UIDVALIDITY")?,
         })
@@ -156,8 +156,8 @@ impl Imap {
     /// Lists the messages to download from UID `first` onwards. Exchange omits messages from `FETCH`, so `SEARCH` is
     /// issued too.
     pub async fn list(&mut self, first: u32, cursor: &Cursor) -> Result<Listing, String> {
-        self.has_news = false;
-        let (mut listing, limit) = (Listing::default(), limits::RESPONSE_TIMEOUT);
+        self.has_new_mail = false;
+        let (mut listing, timeout) = (Listing::default(), limits::RESPONSE_TIMEOUT);
         // A range up to `*` always includes the last message, which the cursor filters out.
         let mut collect = |reply: Reply| match reply {
             Reply::Found(uids) => {
@@ -171,8 +171,8 @@ impl Imap {
         };
         let is_history = cursor.last < cursor.baseline;
         let unseen = if is_history { " UNSEEN" } else { "" };
-        let searched = self.execute(&format!("UID SEARCH UID {first}:*{unseen}"), limit, &mut collect).await?;
-        let fetched = self.execute(&format!("UID FETCH {first}:* {METADATA}"), limit, &mut collect).await?;
+        let searched = self.execute(&format!("UID SEARCH UID {first}:*{unseen}"), timeout, &mut collect).await?;
+        let fetched = self.execute(&format!("UID FETCH {first}:* {METADATA}"), timeout, &mut collect).await?;
         // One corrupt message fails a `FETCH` that lists the others.
         if searched.is_err() {
             fetched?;
@@ -212,8 +212,8 @@ impl Imap {
     }
 
     pub async fn metadata(&mut self, uid: u32) -> Refusable<ListedMessage> {
-        let pick = |fetched: Fetched| fetched.metadata().filter(|_| fetched.uid == uid);
-        self.fetch(uid, METADATA, pick).await
+        let extract = |fetched: Fetched| fetched.metadata().filter(|_| fetched.uid == uid);
+        self.fetch(uid, METADATA, extract).await
     }
 
     /// Downloads a message, or only the beginning of an oversized one.
@@ -222,28 +222,28 @@ impl Imap {
             true => format!("(UID BODY.PEEK[]<0.{}>)", limits::EMAIL_PREFIX_BYTES),
             false => "(UID BODY.PEEK[])".to_owned(),
         };
-        let pick = |fetched: Fetched| fetched.body.filter(|body| !body.is_empty() || size == 0);
-        self.fetch(uid, &items, pick).await
+        let extract = |fetched: Fetched| fetched.body.filter(|body| !body.is_empty() || size == 0);
+        self.fetch(uid, &items, extract).await
     }
 
     /// An `OK` without data is a refusal: it does not prove that the message was expunged.
-    async fn fetch<T>(&mut self, uid: u32, items: &str, pick: impl Fn(Fetched) -> Option<T>) -> Refusable<T> {
+    async fn fetch<T>(&mut self, uid: u32, items: &str, extract: impl Fn(Fetched) -> Option<T>) -> Refusable<T> {
         let mut found = None;
         let collect = |reply: Reply| {
             if let Reply::Fetched(fetched) = reply
                 && found.is_none()
             {
-                found = pick(fetched);
+                found = extract(fetched);
             }
         };
         let status = self.execute(&format!("UID FETCH {uid} {items}"), limits::TRANSFER_TIMEOUT, collect).await?;
         Ok(status.and(found.ok_or_else(|| "the server sent no content".to_owned())))
     }
 
-    async fn execute(&mut self, command: &str, limit: Duration, mut collect: impl FnMut(Reply)) -> Refusable<()> {
+    async fn execute(&mut self, command: &str, timeout: Duration, mut collect: impl FnMut(Reply)) -> Refusable<()> {
         let tag = self.send(command).await?;
         loop {
-            match with_timeout(limit, self.read(&tag)).await? {
+            match with_timeout(timeout, self.read(&tag)).await? {
                 Reply::Done(status) => return Ok(status),
                 reply => collect(reply),
             }
@@ -257,19 +257,19 @@ impl Imap {
     }
 
     /// Waits for new mail, up to the given timeout.
-    pub async fn wait(&mut self, limit: Duration) -> Result<(), String> {
-        if self.has_news {
+    pub async fn wait(&mut self, timeout: Duration) -> Result<(), String> {
+        if self.has_new_mail {
             return Ok(());
         }
         // Some servers announce new mail only after NOOP or IDLE.
-        if !self.has_idle || limit.is_zero() {
-            tokio::time::sleep(limit.min(limits::POLL_INTERVAL)).await;
+        if !self.has_idle || timeout.is_zero() {
+            tokio::time::sleep(timeout.min(limits::POLL_INTERVAL)).await;
             let tag = self.send("NOOP").await?;
             return self.finish(&tag).await;
         }
         let tag = self.send("IDLE").await?;
         // One deadline for all responses, so that the server's keepalives cannot postpone the renewal.
-        let renewal = tokio::time::Instant::now() + limit.min(limits::IDLE_RENEWAL);
+        let renewal = tokio::time::Instant::now() + timeout.min(limits::IDLE_RENEWAL);
         loop {
             match with_timeout(limits::RESPONSE_TIMEOUT, self.read(&tag)).await? {
                 Reply::Continue => break,
@@ -280,7 +280,7 @@ impl Imap {
                 Reply::Fetched(_) | Reply::Found(_) | Reply::Other => {}
             }
         }
-        while !self.has_news
+        while !self.has_new_mail
             && let Ok(reply) = tokio::time::timeout_at(renewal, self.read(&tag)).await
         {
             if let Reply::Done(_) = reply? {
@@ -305,7 +305,7 @@ impl Imap {
     async fn read(&mut self, expected: &RequestId) -> Result<Reply, String> {
         let response = self.connection.read_response().await.map_err(describe)?.ok_or(CLOSED)?;
         Ok(match response.parsed() {
-            Response::Fetch(_, items) => Reply::Fetched(Fetched::of(items)),
+            Response::Fetch(_, items) => Reply::Fetched(Fetched::from_attributes(items)),
             Response::Done { tag, status: Status::Ok, .. } if tag == expected => Reply::Done(Ok(())),
             Response::Done { tag, outcome, .. } if tag == expected => {
                 let text = outcome.information.as_deref().unwrap_or("command rejected").to_owned();
@@ -321,7 +321,7 @@ impl Imap {
             }
             Response::Continue(_) => Reply::Continue,
             other => {
-                self.has_news |= matches!(other, Response::MailboxData(MailboxDatum::Exists(_)));
+                self.has_new_mail |= matches!(other, Response::MailboxData(MailboxDatum::Exists(_)));
                 Reply::Other
             }
         })
@@ -338,7 +338,7 @@ impl Fetched {
         })
     }
 
-    fn of(items: &[AttributeValue<'_>]) -> Self {
+    fn from_attributes(items: &[AttributeValue<'_>]) -> Self {
         let mut fetched = Self::default();
         for item in items {
             match item {
@@ -374,20 +374,20 @@ fn internal_date(text: &str) -> Option<TimeMs> {
 async fn connect(session: &Session) -> Result<Client<Stream>, String> {
     let url = session.spec.email.imap.as_deref().unwrap_or_default();
     let Endpoint { host, port, encryption } = Endpoint::imap(url).ok_or("invalid IMAP URL")?;
-    let failed = |why: std::io::Error| format!("cannot connect to {host}:{port}: {why}");
+    let failed = |error: std::io::Error| format!("cannot connect to {host}:{port}: {error}");
     let mut socket = TcpStream::connect((host.as_str(), port)).await.map_err(failed)?;
     socket.set_nodelay(true).map_err(failed)?;
     if encryption == Encryption::StartTls {
         let mut client = Client::new(socket);
         client.read_response().await.map_err(describe)?;
-        let agreed = client.run_command_and_check_ok("STARTTLS", None).await;
-        agreed.map_err(|error| format!("STARTTLS failed: {}", describe(error)))?;
+        let upgraded = client.run_command_and_check_ok("STARTTLS", None).await;
+        upgraded.map_err(|error| format!("STARTTLS failed: {}", describe(error)))?;
         socket = client.into_inner();
     }
     let mut client = Client::new(if encryption == Encryption::None {
         Either::Left(socket)
     } else {
-        let name = ServerName::try_from(host.clone()).map_err(|why| why.to_string())?;
+        let name = ServerName::try_from(host.clone()).map_err(|error| error.to_string())?;
         let tls = TlsConnector::from(Arc::new(tls_config(&roots(session)?)?));
         Either::Right(tls.connect(name, socket).await.map_err(failed)?)
     });

@@ -21,7 +21,7 @@ use super::replay::{self, ReplayStatus};
 use super::rules::{self, Verdict};
 use super::{address, mime, thread, unsubscribe};
 use crate::channels::attachment::File;
-use crate::channels::connector::{Session, blocking, reason};
+use crate::channels::connector::{Session, blocking, error_text};
 use crate::channels::{inbound, limits};
 
 const RFC822: &str = "message/rfc822";
@@ -90,31 +90,31 @@ pub(super) async fn import(
     download: Download,
     position: &Position,
     purpose: Purpose,
-    novelty: ReplayStatus,
+    replay_status: ReplayStatus,
 ) -> Result<Outcome, String> {
     let download = Arc::new(download);
-    let (shared, own_rules) = (Arc::clone(&download), session.spec.email.rules.clone());
+    let (shared, account_rules) = (Arc::clone(&download), session.spec.email.rules.clone());
     let parsed = blocking(move || {
-        let verdict = rules::evaluate(&own_rules, &mime::split(&shared.raw)?.0);
+        let verdict = rules::evaluate(&account_rules, &mime::split(&shared.raw)?.0);
         Ok((parse::parse(&shared.raw)?, verdict))
     });
-    let why = match parsed.await {
+    let reason = match parsed.await {
         Ok((mut email, verdict)) => {
             let is_report = email.report.is_some();
             classify(session, &mut email, verdict, position, purpose);
-            match Box::pin(commit(session, email, &download, purpose, novelty)).await {
+            match Box::pin(commit(session, email, &download, purpose, replay_status)).await {
                 // The overflow pass skips bounces, so that none is recorded twice.
                 Ok(Outcome::Full) if is_report => "too many open conversations".to_owned(),
-                Err(refused) if refused.0.code == code::MESSAGE_LIMIT => reason(refused),
-                other => return other.map_err(reason),
+                Err(error) if error.0.code == code::MESSAGE_LIMIT => error_text(error),
+                other => return other.map_err(error_text),
             }
         }
-        Err(why) => why,
+        Err(reason) => reason,
     };
     if matches!(purpose, Purpose::History(_)) {
-        tracing::warn!(account = %session.id, uid = position.uid, why, "skipped an unreadable e-mail in the history import");
+        tracing::warn!(account = %session.id, uid = position.uid, reason, "skipped an unreadable e-mail in the history import");
     } else {
-        set_aside(session, download.raw.clone(), position, format!("{why} (UID {})", position.uid)).await?;
+        set_aside(session, download.raw.clone(), position, format!("{reason} (UID {})", position.uid)).await?;
     }
     Ok(Outcome::Unreadable)
 }
@@ -144,7 +144,7 @@ fn classify(session: &Session, email: &mut Email, verdict: Verdict, position: &P
         message.routing = InboundRouting::Spam;
     } else if let Purpose::History(at) = purpose {
         // Erasure finds a conversation by its party, so our own mail is filed under its recipient.
-        let recipient = email.recipient.take().filter(|_| is_own(session, message));
+        let recipient = email.recipient.take().filter(|_| is_from_own_address(session, message));
         message.routing = InboundRouting::History { at, is_sent: recipient.is_some() };
         if let Some(recipient) = recipient {
             message.from = recipient;
@@ -160,7 +160,7 @@ fn arrival_notice(session: &Session, at: TimeMs) -> Option<String> {
     Some(format!("This e-mail arrived on {date}, before the mailbox was connected."))
 }
 
-fn is_own(session: &Session, message: &InboundMessage) -> bool {
+fn is_from_own_address(session: &Session, message: &InboundMessage) -> bool {
     message.from.address.eq_ignore_ascii_case(&session.spec.email.address)
 }
 
@@ -169,7 +169,7 @@ async fn commit(
     email: Email,
     download: &Download,
     purpose: Purpose,
-    novelty: ReplayStatus,
+    replay_status: ReplayStatus,
 ) -> Result<Outcome, ApiError> {
     let (context, mut message) = (&session.context, email.message);
     let is_history = matches!(purpose, Purpose::History(_));
@@ -201,21 +201,21 @@ async fn commit(
     }
     let may_acknowledge = is_queued
         && email.origin == Origin::Person
-        && novelty == ReplayStatus::New
+        && replay_status == ReplayStatus::New
         && !matches!(purpose, Purpose::Backlog(_))
-        && !is_own(session, &message)
+        && !is_from_own_address(session, &message)
         && !is_recent_sender(session, &message);
     let is_atomic = context.has_level(3);
     message.acknowledge = may_acknowledge && is_atomic;
     upload(session, &mut message, email.files, download).await?;
     match conversation::receive(context, message).await {
-        Ok(reply) if novelty == ReplayStatus::Read && !reply.duplicate => {
+        Ok(reply) if replay_status == ReplayStatus::Read && !reply.duplicate => {
             replay::warn_agent(session, reply.message).await
         }
         Ok(reply) if may_acknowledge && !is_atomic => auto_reply(session, reply.message).await,
         Ok(_) => {}
         Err(_) if is_full() => return Ok(Outcome::Full),
-        Err(refused) => return Err(refused),
+        Err(error) => return Err(error),
     }
     Ok(match download.note.is_some() || download.is_oversized() {
         true => Outcome::Incomplete,
@@ -255,7 +255,7 @@ async fn upload(
 }
 
 /// Sets a message aside as an import problem, with the sender and subject if its header is parseable.
-pub(super) async fn set_aside(session: &Session, raw: Vec<u8>, position: &Position, why: String) -> Result<(), String> {
+pub(super) async fn set_aside(session: &Session, raw: Vec<u8>, position: &Position, cause: String) -> Result<(), String> {
     let header = raw.get(..limits::HEADER_BYTES).unwrap_or(&raw).to_vec();
     let (mut from, subject) = blocking(move || parse::summary(&header)).await.unwrap_or_default();
     if from.address.is_empty() {
@@ -268,14 +268,14 @@ pub(super) async fn set_aside(session: &Session, raw: Vec<u8>, position: &Positi
         content: MessageContent::text("[This e-mail could not be imported. The original remains in the mailbox.]"),
         dedup: Some(position.id.clone()),
         cursor: Some(position.cursor.clone()),
-        routing: InboundRouting::SetAside(mime::label(&why)),
+        routing: InboundRouting::SetAside(mime::label(&cause)),
         ..InboundMessage::default()
     };
     if (1..=ATTACHMENT_BYTES).contains(&raw.len()) {
         let original = File::new(Attachment::ORIGINAL, RFC822, raw);
-        inbound::attach(&session.context, &mut message.content, vec![original]).await.map_err(reason)?;
+        inbound::attach(&session.context, &mut message.content, vec![original]).await.map_err(error_text)?;
     }
-    conversation::receive(&session.context, message).await.map(drop).map_err(reason)
+    conversation::receive(&session.context, message).await.map(drop).map_err(error_text)
 }
 
 /// Recent senders get no auto-reply, which breaks loops with autoresponders that do not identify themselves.
@@ -294,7 +294,7 @@ async fn auto_reply(session: &Session, received: MessageId) {
     let dedup = Some(format!("auto-reply {received}"));
     let action =
         ConversationAction::Send { sender: MessageSender::Automatic, content: MessageContent::text(text), dedup };
-    if let Err(refused) = conversation::act(&session.context, received.conversation, None, action).await {
-        tracing::warn!(%received, error = refused.0.what, "cannot queue an auto-reply");
+    if let Err(error) = conversation::act(&session.context, received.conversation, None, action).await {
+        tracing::warn!(%received, error = error.0.what, "cannot queue an auto-reply");
     }
 }

@@ -15,10 +15,10 @@ use super::cursor::{Cursor, Position};
 use super::dates::MailDates;
 use super::imap::{Imap, ListedMessage, suggested_backoff};
 use super::import::{self, Download, Outcome, Purpose};
-use super::passes::{self, Passes};
+use super::passes::{self, CatchUp};
 use super::replay::{ErasedSenders, ReplayStatus};
 use super::truncation::SizeCheck;
-use crate::channels::connector::{Connector, Session, reason, with_timeout};
+use crate::channels::connector::{Connector, Session, error_text, with_timeout};
 use crate::channels::limits;
 
 /// Backoff for relisting after a new-mail notification, since the server may not list the message yet.
@@ -37,19 +37,19 @@ impl Connector for Receiver {
     async fn run(&self, session: &Session) -> Result<Infallible, String> {
         let mut imap = with_timeout(limits::RESPONSE_TIMEOUT, Box::pin(Imap::open(session))).await?;
         let cursor = resume(session, &mut imap).await?;
-        let (mut known, committed) = (self.folder.lock().await, cursor.encode());
-        known.take_if(|folder| folder.committed != committed);
-        let folder = known.get_or_insert_with(|| Folder {
+        let (mut cached, committed) = (self.folder.lock().await, cursor.encode());
+        cached.take_if(|folder| folder.committed != committed);
+        let folder = cached.get_or_insert_with(|| Folder {
             session: session.clone(),
             backlog: Backlog::new(cursor),
             sizes: SizeCheck::default(),
-            passes: Passes::load(session),
+            catch_up: CatchUp::load(session),
             committed,
         });
-        let mut quiet_listings = 0_u32;
+        let mut idle_listings = 0_u32;
         loop {
             if session.context.has_level(3) {
-                folder.passes.follow_settings(&folder.backlog.cursor).await?;
+                folder.catch_up.apply_settings(&folder.backlog.cursor).await?;
             }
             let first = folder.backlog.list_from();
             let listing = imap.list(first, &folder.backlog.cursor).await?;
@@ -58,14 +58,14 @@ impl Connector for Receiver {
             Box::pin(folder.receive_all(&mut imap, &due)).await?;
             folder.commit_cursor().await?;
             folder.update_alarm();
-            let next_pass = folder.passes.run(&mut imap, &folder.backlog.cursor).await?;
+            let next_pass = folder.catch_up.run(&mut imap, &folder.backlog.cursor).await?;
             if due.is_empty() {
                 session.report_success();
-                imap.wait(folder.backlog.next_in().min(next_pass).min(RELIST_BACKOFF.delay(quiet_listings))).await?;
-                quiet_listings = quiet_listings.saturating_add(1);
+                imap.wait(folder.backlog.time_until_due().min(next_pass).min(RELIST_BACKOFF.delay(idle_listings))).await?;
+                idle_listings = idle_listings.saturating_add(1);
             }
-            if imap.has_news {
-                quiet_listings = 0;
+            if imap.has_new_mail {
+                idle_listings = 0;
             }
         }
     }
@@ -99,7 +99,7 @@ async fn resume(session: &Session, imap: &mut Imap) -> Result<Cursor, String> {
     if is_rewound {
         cursor.replay_to = highest;
     }
-    conversation::set_cursor(context, &session.id, cursor.encode()).await.map_err(reason)?;
+    conversation::set_cursor(context, &session.id, cursor.encode()).await.map_err(error_text)?;
     Ok(cursor)
 }
 
@@ -107,7 +107,7 @@ struct Folder {
     session: Session,
     backlog: Backlog,
     sizes: SizeCheck,
-    passes: Passes,
+    catch_up: CatchUp,
     /// The cursor that this node last committed or loaded.
     committed: String,
 }
@@ -116,11 +116,11 @@ impl Folder {
     async fn receive_all(&mut self, imap: &mut Imap, due: &[u32]) -> Result<(), String> {
         let (mut erased, mut streak) = (ErasedSenders::default(), 0);
         for &uid in due {
-            while let Some(oldest) = self.backlog.make_room() {
+            while let Some(oldest) = self.backlog.enforce_gap_limit() {
                 self.give_up(oldest).await?;
             }
-            let listed = self.backlog.pending.get(&uid).and_then(|one| one.listed);
-            if listed.is_some_and(|listed| self.is_unwanted(listed)) {
+            let listed = self.backlog.pending.get(&uid).and_then(|pending| pending.listed);
+            if listed.is_some_and(|listed| self.should_skip(listed)) {
                 self.backlog.complete(uid);
                 continue;
             }
@@ -152,17 +152,17 @@ impl Folder {
         Ok(())
     }
 
-    fn is_unwanted(&self, listed: ListedMessage) -> bool {
-        listed.is_deleted || self.passes.is_old(listed) && !self.session.spec.email.import_history
+    fn should_skip(&self, listed: ListedMessage) -> bool {
+        listed.is_deleted || self.catch_up.is_old(listed) && !self.session.spec.email.import_history
     }
 
     /// Commits a message with the cursor. Returns true if it should be marked as read.
     async fn store(&mut self, uid: u32, download: Download, erased: &mut ErasedSenders) -> Result<bool, String> {
         let (session, cursor, position) = (&self.session, &self.backlog.cursor, self.position(uid));
-        let (listed, is_old) = (download.listed, self.passes.is_old(download.listed));
-        let novelty = ReplayStatus::classify(!is_old && uid <= cursor.replay_to, listed);
+        let (listed, is_old) = (download.listed, self.catch_up.is_old(download.listed));
+        let replay_status = ReplayStatus::classify(!is_old && uid <= cursor.replay_to, listed);
         let is_late = is_old || uid <= cursor.replay_to.max(cursor.last);
-        if self.is_unwanted(listed) || is_late && erased.covers(session, &download.raw, listed).await? {
+        if self.should_skip(listed) || is_late && erased.is_erased(session, &download.raw, listed).await? {
             tracing::info!(account = %session.id, uid, "skipped an e-mail that is deleted, too old, or from an erased person");
             self.backlog.complete(uid);
             return Ok(false);
@@ -171,15 +171,15 @@ impl Folder {
             true => Purpose::History(MailDates::read(session, &download).await.original()),
             false => Purpose::New,
         };
-        let outcome = import::import(session, download, &position, purpose, novelty).await?;
+        let outcome = import::import(session, download, &position, purpose, replay_status).await?;
         match outcome {
             Outcome::Full if !session.context.has_level(3) => {
                 return Err("too many open conversations; close some to continue".to_owned());
             }
             Outcome::Full => {
                 // The level may have been raised since the listing.
-                self.passes.follow_settings(cursor).await?;
-                self.passes.defer(uid).await?;
+                self.catch_up.apply_settings(cursor).await?;
+                self.catch_up.defer(uid).await?;
             }
             Outcome::Stored | Outcome::Incomplete => self.committed = position.cursor,
             Outcome::Duplicate | Outcome::Unreadable | Outcome::Skipped | Outcome::TooOld => {}
@@ -189,9 +189,9 @@ impl Folder {
     }
 
     async fn give_up(&mut self, uid: u32) -> Result<(), String> {
-        let error = self.backlog.pending.get(&uid).map_or("", |one| &one.error);
-        let (position, why) = (self.position(uid), format!("cannot download UID {uid}: {error}"));
-        import::set_aside(&self.session, Vec::new(), &position, why).await?;
+        let error = self.backlog.pending.get(&uid).map_or("", |pending| &pending.error);
+        let (position, reason) = (self.position(uid), format!("cannot download UID {uid}: {error}"));
+        import::set_aside(&self.session, Vec::new(), &position, reason).await?;
         self.backlog.complete(uid);
         self.committed = position.cursor;
         Ok(())
@@ -200,7 +200,7 @@ impl Folder {
     async fn commit_cursor(&mut self) -> Result<(), String> {
         let (session, cursor) = (&self.session, self.encode(None));
         if cursor != self.committed {
-            conversation::set_cursor(&session.context, &session.id, cursor.clone()).await.map_err(reason)?;
+            conversation::set_cursor(&session.context, &session.id, cursor.clone()).await.map_err(error_text)?;
             self.committed = cursor;
         }
         Ok(())
@@ -216,8 +216,8 @@ impl Folder {
     }
 
     fn update_alarm(&self) {
-        let (alarms, account) = (&self.session.context.conditions, self.session.id.as_str());
-        let mut stuck = self.backlog.pending.iter().filter(|(_, one)| one.failures >= limits::FAILURES_BEFORE_ALARM);
+        let (alarms, account) = (&self.session.context.alarms, self.session.id.as_str());
+        let mut stuck = self.backlog.pending.iter().filter(|(_, pending)| pending.failures >= limits::FAILURES_BEFORE_ALARM);
         let Some((uid, first)) = stuck.next() else {
             return alarms.clear(code::MAIL_UNFETCHED, account);
         };
@@ -230,7 +230,7 @@ impl Folder {
 
 impl Drop for Folder {
     fn drop(&mut self) {
-        let alarms = &self.session.context.conditions;
+        let alarms = &self.session.context.alarms;
         alarms.clear(code::MAIL_UNFETCHED, self.session.id.as_str());
     }
 }

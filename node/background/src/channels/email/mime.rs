@@ -128,7 +128,7 @@ impl Walk {
             return self.leaf(header, &media_type, body, depth);
         }
         let boundary = media.and_then(|media| media.attribute("boundary"));
-        let Some(parts) = boundary.and_then(|boundary| sections(body, boundary)) else {
+        let Some(parts) = boundary.and_then(|boundary| split_multipart(body, boundary)) else {
             self.notice("A MIME boundary is missing, so the source text is shown.");
             return Node::Text(decode_text(body, None));
         };
@@ -136,7 +136,7 @@ impl Walk {
         for raw in parts {
             match split(raw) {
                 Ok((header, body)) => children.push(self.part(&header, body, depth + 1)),
-                Err(why) => self.notice(&format!("A MIME part was left out: {why}.")),
+                Err(reason) => self.notice(&format!("A MIME part was left out: {reason}.")),
             }
         }
         match media_type.as_str() {
@@ -212,8 +212,8 @@ impl Walk {
 
     /// Adds an embedded image, and returns its unique name. A long thread repeats its logos, so copies are dropped.
     fn embed(&mut self, mut image: File) -> String {
-        if let Some((_, same)) = self.files.iter().find(|(_, file)| file.bytes == image.bytes) {
-            return same.name.clone();
+        if let Some((_, duplicate)) = self.files.iter().find(|(_, file)| file.bytes == image.bytes) {
+            return duplicate.name.clone();
         }
         if self.files.iter().any(|(_, file)| file.name == image.name) {
             image.name = label(&format!("{}-{}", self.files.len() + 1, image.name));
@@ -266,7 +266,7 @@ impl Walk {
                 }
                 html::sanitise(&source, |url| self.image_name(url))
             }
-            Node::Alternatives(children) => choose(self.render_all(children)),
+            Node::Alternatives(children) => select_alternative(self.render_all(children)),
             Node::Sequence(children) => join(&self.render_all(children)),
         }
     }
@@ -321,9 +321,9 @@ fn markup_bytes(source: &str) -> usize {
 fn forward_heading(header: &Message<'_>) -> String {
     let mailboxes = |field: Option<&Address<'_>>| {
         let all = field.into_iter().flat_map(|field| field.iter());
-        let all = all.map(|one| {
-            let address = one.address().unwrap_or_default();
-            one.name().map_or_else(|| address.to_owned(), |name| format!("{name} <{address}>"))
+        let all = all.map(|addr| {
+            let address = addr.address().unwrap_or_default();
+            addr.name().map_or_else(|| address.to_owned(), |name| format!("{name} <{address}>"))
         });
         all.collect::<Vec<_>>().join(", ")
     };
@@ -343,7 +343,7 @@ fn forward_heading(header: &Message<'_>) -> String {
 }
 
 /// Alternatives are ordered from plainest to richest.
-fn choose(mut alternatives: Vec<Body>) -> Body {
+fn select_alternative(mut alternatives: Vec<Body>) -> Body {
     let html = alternatives.iter_mut().rev().find_map(|body| body.html.take());
     // Only the text will be stored, and the plain part may say just "Please view as HTML".
     if html.as_ref().is_some_and(|html| html.len() > limits::BODY_BYTES) {
@@ -361,7 +361,7 @@ fn join(parts: &[Body]) -> Body {
 }
 
 /// Splits a multipart body, stopping one part beyond the limit. The closing boundary may be missing.
-fn sections<'a>(body: &'a [u8], boundary: &str) -> Option<Vec<&'a [u8]>> {
+fn split_multipart<'a>(body: &'a [u8], boundary: &str) -> Option<Vec<&'a [u8]>> {
     let delimiter = format!("--{boundary}");
     let (mut parts, mut start, mut offset) = (Vec::new(), None::<usize>, 0);
     for line in lines(body) {

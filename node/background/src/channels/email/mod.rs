@@ -33,7 +33,7 @@ use crate::delivery::smtp::{Client, Secret};
 
 /// Receiving and sending fail independently, each with its own alarm.
 pub(crate) async fn run(session: &Session) {
-    let receiving = async {
+    let inbound = async {
         if session.spec.email.imap.is_none() {
             return;
         }
@@ -47,8 +47,8 @@ pub(crate) async fn run(session: &Session) {
             }
         }
     };
-    let sending = session.run_outbox(Client::new(limits::SMTP_IDLE_TIMEOUT));
-    tokio::join!(receiving, sending);
+    let outbound = session.run_outbox(Client::new(limits::SMTP_IDLE_TIMEOUT));
+    tokio::join!(inbound, outbound);
 }
 
 /// The password or access token; `None` if the account only sends through a relay. A `rejected` token is replaced.
@@ -62,7 +62,7 @@ async fn secret(session: &Session, rejected: Option<String>) -> Result<Option<Se
 }
 
 fn roots(session: &Session) -> Result<Vec<CertificateDer<'static>>, String> {
-    parse_ca_certificates(session.spec.email.authorities.as_deref().unwrap_or_default())
+    parse_ca_certificates(session.spec.email.ca_certs.as_deref().unwrap_or_default())
 }
 
 #[cfg(test)]

@@ -57,7 +57,7 @@ pub(super) fn parse(raw: &[u8]) -> Result<Email, String> {
         }
     };
     let thread = thread_keys(&header);
-    let (mut content, files) = fit(decoded);
+    let (mut content, files) = truncate_to_limits(decoded);
     content.headers = metadata(&header, &thread);
     content.envelope = super::address::envelope(&header);
     // Some devices reuse one Message-ID, so a duplicate must also have the same date, subject and body.
@@ -76,7 +76,7 @@ pub(super) fn parse(raw: &[u8]) -> Result<Email, String> {
 }
 
 /// Truncates decoded content to the message limits, with a notice for each omission.
-fn fit(decoded: mime::Content) -> (MessageContent, Vec<File>) {
+fn truncate_to_limits(decoded: mime::Content) -> (MessageContent, Vec<File>) {
     let mime::Content { mut body, mut files, mut notices } = decoded;
     let mut text = body.text.trim().to_owned();
     if text.len() > BODY_BYTES - NOTICES_BYTES {
@@ -87,10 +87,10 @@ fn fit(decoded: mime::Content) -> (MessageContent, Vec<File>) {
     if body.html.take_if(|html| html.len() > BODY_BYTES).is_some() {
         notices.push("The HTML is too large, and is shown as plain text.".to_owned());
     }
-    let (mut kept, mut omitted, mut room) = (Vec::new(), Vec::new(), ATTACHMENT_BYTES);
+    let (mut kept, mut omitted, mut remaining) = (Vec::new(), Vec::new(), ATTACHMENT_BYTES);
     for mut file in files {
-        if kept.len() < ATTACHMENTS && file.bytes.len() <= room {
-            room -= file.bytes.len();
+        if kept.len() < ATTACHMENTS && file.bytes.len() <= remaining {
+            remaining -= file.bytes.len();
             file.media_type = sniffed_type(&file.media_type, &file.bytes).to_owned();
             kept.push(file);
         } else {

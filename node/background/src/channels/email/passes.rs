@@ -22,7 +22,7 @@ use super::imap::{Imap, ListedMessage, Refusable, suggested_backoff};
 use super::import::{self, Download, Outcome, Purpose};
 use super::replay::{ErasedSenders, ReplayStatus};
 use super::truncation::SizeCheck;
-use crate::channels::connector::{Session, reason};
+use crate::channels::connector::{Session, error_text};
 use crate::channels::limits;
 
 const RETRY_BACKOFF: Backoff = Backoff::from_secs(1, 60);
@@ -38,26 +38,26 @@ enum Kind {
 
 /// The node-local, unreplicated state of a pass.
 #[derive(Default)]
-struct Work {
+struct PassState {
     /// UIDs still to process.
     uids: VecDeque<u32>,
     failures: u32,
     retry_at: Option<Instant>,
 }
 
-pub(super) struct Passes {
+pub(super) struct CatchUp {
     session: Session,
     state: MailImport,
     committed: MailImport,
-    work: BTreeMap<Kind, Work>,
+    work: BTreeMap<Kind, PassState>,
     sizes: SizeCheck,
     erased: ErasedSenders,
 }
 
 /// Starts catching up on a folder's existing mail. If only UIDVALIDITY has changed, the start date is kept.
 pub(super) async fn begin(session: &Session, cursor: &mut Cursor, is_same_mailbox: bool) -> Result<(), String> {
-    let mut passes = Passes::load(session);
-    let (state, now) = (&mut passes.state, session.context.now());
+    let mut catch_up = CatchUp::load(session);
+    let (state, now) = (&mut catch_up.state, session.context.now());
     if !is_same_mailbox {
         state.connected_at = now;
         state.default_start = TimeMs(now.0.saturating_sub(limits::DEFAULT_START_MS));
@@ -66,10 +66,10 @@ pub(super) async fn begin(session: &Session, cursor: &mut Cursor, is_same_mailbo
     state.backlog = MailPass::up_to(cursor.baseline);
     (state.history, state.overflow) = (None, MailPass::default());
     cursor.last = cursor.baseline;
-    passes.follow_settings(cursor).await
+    catch_up.apply_settings(cursor).await
 }
 
-impl Passes {
+impl CatchUp {
     pub fn load(session: &Session) -> Self {
         let state = conversation::mail_import(&session.context, &session.id).unwrap_or_default();
         Self {
@@ -83,21 +83,21 @@ impl Passes {
     }
 
     /// Applies `start_date`, `import_history` and the retention period, after any commit by another connector.
-    pub async fn follow_settings(&mut self, cursor: &Cursor) -> Result<(), String> {
+    pub async fn apply_settings(&mut self, cursor: &Cursor) -> Result<(), String> {
         let latest = Self::load(&self.session);
         if latest.state.revision > self.state.revision {
             *self = latest;
         }
-        let (state, all) = (&mut self.state, MailPass::up_to(cursor.baseline));
+        let (state, full_pass) = (&mut self.state, MailPass::up_to(cursor.baseline));
         if state.folder != cursor.folder {
             // The account was connected at level 2, so its cursor covers the backlog.
             state.folder.clone_from(&cursor.folder);
             state.connected_at = self.session.context.now();
-            state.backlog = MailPass { position: all.end, ..all };
+            state.backlog = MailPass { position: full_pass.end, ..full_pass };
         }
         let start = start_date(&self.session).unwrap_or(state.default_start);
         if start < state.start {
-            state.backlog = all;
+            state.backlog = full_pass;
             self.work.clear();
         }
         let retention_ms = retention_ms(&self.session);
@@ -105,7 +105,7 @@ impl Passes {
             self.work.clear();
         }
         (state.start, state.retention_ms) = (start, retention_ms);
-        state.history = self.session.spec.email.import_history.then_some(state.history.unwrap_or(all));
+        state.history = self.session.spec.email.import_history.then_some(state.history.unwrap_or(full_pass));
         self.commit().await
     }
 
@@ -140,12 +140,12 @@ impl Passes {
         let (mut pass, started) = (self.pass(kind), Instant::now());
         let mut work = self.work.remove(&kind).unwrap_or_default();
         self.erased = ErasedSenders::default();
-        let result = Box::pin(self.slice(imap, cursor, kind, (&mut pass, &mut work))).await;
+        let result = Box::pin(self.run_slice(imap, cursor, kind, (&mut pass, &mut work))).await;
         if let Ok(Err(error)) | Err(error) = &result {
             tracing::info!(account = %self.session.id, error = redact(error), "cannot import older e-mail yet");
             // Limits a hanging download to a fifth of the connector's time.
-            let spent = started.elapsed().saturating_sub(limits::PASS_SLICE);
-            work.retry_at = Some(Instant::now() + RETRY_BACKOFF.delay(work.failures).max(spent * 4));
+            let overrun = started.elapsed().saturating_sub(limits::PASS_SLICE);
+            work.retry_at = Some(Instant::now() + RETRY_BACKOFF.delay(work.failures).max(overrun * 4));
             // The message may have been expunged.
             work.uids.clear();
         }
@@ -168,7 +168,7 @@ impl Passes {
     }
 
     fn due_in(&self, kind: Kind, cursor: &Cursor) -> Duration {
-        if self.pass(kind).position >= self.bound(kind, cursor) {
+        if self.pass(kind).position >= self.upper_bound(kind, cursor) {
             return Duration::MAX;
         }
         if self.is_paused(kind) {
@@ -179,13 +179,13 @@ impl Passes {
     }
 
     /// The highest UID that a pass may process now. The history pass never overtakes mail that may still be queued.
-    fn bound(&self, kind: Kind, cursor: &Cursor) -> u32 {
+    fn upper_bound(&self, kind: Kind, cursor: &Cursor) -> u32 {
         if kind != Kind::History {
             return self.pass(kind).end;
         }
-        let queueing = [self.state.backlog, self.state.overflow].into_iter().filter(|pass| !pass.is_done());
+        let active_passes = [self.state.backlog, self.state.overflow].into_iter().filter(|pass| !pass.is_done());
         let gap = cursor.gaps.first().map(|gap| gap.start().saturating_sub(1));
-        queueing.map(|pass| pass.position).chain(gap).fold(self.pass(kind).end.min(cursor.last), u32::min)
+        active_passes.map(|pass| pass.position).chain(gap).fold(self.pass(kind).end.min(cursor.last), u32::min)
     }
 
     fn is_paused(&self, kind: Kind) -> bool {
@@ -201,19 +201,19 @@ impl Passes {
         }
     }
 
-    async fn slice(
+    async fn run_slice(
         &mut self,
         imap: &mut Imap,
         cursor: &Cursor,
         kind: Kind,
-        (pass, work): (&mut MailPass, &mut Work),
+        (pass, work): (&mut MailPass, &mut PassState),
     ) -> Refusable<()> {
         if work.uids.is_empty() {
             let uids = imap.search(pass.position + 1..=pass.end, kind == Kind::Backlog).await?;
             pass.remaining = uids.len() as u64;
             work.uids.extend(uids.into_iter().take(limits::LISTED_MESSAGES));
         }
-        let bound = self.bound(kind, cursor);
+        let bound = self.upper_bound(kind, cursor);
         let batch = work.uids.iter().copied().take_while(|uid| *uid <= bound);
         let batch: Vec<u32> = batch.take(limits::PASS_BATCH).collect();
         if batch.is_empty() {
@@ -221,12 +221,12 @@ impl Passes {
             return Ok(Ok(()));
         }
         let metadata = imap.metadata_of(&batch).await?;
-        let (started, oldest) = (Instant::now(), self.oldest(kind));
+        let (started, cutoff) = (Instant::now(), self.cutoff(kind));
         for uid in batch {
             let listed = metadata.get(&uid).copied();
-            if listed.is_some_and(|listed| !self.wants(kind, listed, uid <= cursor.baseline)) {
+            if listed.is_some_and(|listed| !self.should_import(kind, listed, uid <= cursor.baseline)) {
                 tracing::debug!(account = %self.session.id, uid, "skipped an e-mail that was handled elsewhere");
-            } else if listed.and_then(|listed| listed.arrived_at).is_some_and(|at| at < oldest) {
+            } else if listed.and_then(|listed| listed.arrived_at).is_some_and(|at| at < cutoff) {
                 pass.skipped += 1;
             } else if work.failures >= limits::PASS_ATTEMPTS {
                 self.give_up(kind, cursor, uid).await?;
@@ -253,7 +253,7 @@ impl Passes {
         Ok(Ok(()))
     }
 
-    fn wants(&self, kind: Kind, listed: ListedMessage, predates_account: bool) -> bool {
+    fn should_import(&self, kind: Kind, listed: ListedMessage, predates_account: bool) -> bool {
         let is_handled = predates_account && listed.is_seen;
         !listed.is_deleted
             && match kind {
@@ -264,7 +264,7 @@ impl Passes {
     }
 
     /// The earliest date that a pass imports.
-    fn oldest(&self, kind: Kind) -> TimeMs {
+    fn cutoff(&self, kind: Kind) -> TimeMs {
         match kind {
             Kind::Overflow => TimeMs(0),
             Kind::Backlog => self.state.start,
@@ -278,7 +278,7 @@ impl Passes {
         imap: &mut Imap,
         uid: u32,
         listed: Option<ListedMessage>,
-        work: &mut Work,
+        work: &mut PassState,
     ) -> Refusable<Download> {
         let is_last = work.failures + 1 >= limits::PASS_ATTEMPTS;
         let check = |raw: &[u8], size| match self.sizes.check(raw, size, &mut None) {
@@ -298,10 +298,10 @@ impl Passes {
             Kind::History => dates.original(),
             Kind::Backlog | Kind::Overflow => dates.delivered(),
         };
-        if at < self.oldest(kind) {
+        if at < self.cutoff(kind) {
             return Ok(Outcome::TooOld);
         }
-        if self.erased.covers(&self.session, &download.raw, download.listed).await? {
+        if self.erased.is_erased(&self.session, &download.raw, download.listed).await? {
             return Ok(Outcome::Skipped);
         }
         let purpose = match kind {
@@ -310,8 +310,8 @@ impl Passes {
             Kind::Backlog => Purpose::New,
             Kind::Overflow => Purpose::Overflow,
         };
-        let novelty = ReplayStatus::classify(kind != Kind::History && uid <= cursor.replay_to, download.listed);
-        import::import(&self.session, download, &position(cursor, uid), purpose, novelty).await
+        let replay_status = ReplayStatus::classify(kind != Kind::History && uid <= cursor.replay_to, download.listed);
+        import::import(&self.session, download, &position(cursor, uid), purpose, replay_status).await
     }
 
     async fn give_up(&self, kind: Kind, cursor: &Cursor, uid: u32) -> Result<(), String> {
@@ -327,7 +327,7 @@ impl Passes {
             let next = MailImport { revision: self.state.revision + 1, ..self.state.clone() };
             conversation::set_mail_import(&self.session.context, &self.session.id, next.clone())
                 .await
-                .map_err(reason)?;
+                .map_err(error_text)?;
             (self.state, self.committed) = (next.clone(), next);
         }
         Ok(())

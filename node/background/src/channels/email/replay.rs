@@ -14,7 +14,7 @@ use strowger_service::crm::customers::read_blocking;
 
 use super::imap::ListedMessage;
 use super::parse;
-use crate::channels::connector::{Session, blocking, reason};
+use crate::channels::connector::{Session, blocking, error_text};
 use crate::channels::limits;
 
 /// Tolerated skew of the mail server's clock when read mail is compared with an erasure time.
@@ -53,26 +53,26 @@ pub(super) struct ErasedSenders {
 
 impl ErasedSenders {
     /// True if the message arrived before its sender was erased. Later mail is a new contact.
-    pub async fn covers(&mut self, session: &Session, raw: &[u8], listed: ListedMessage) -> Result<bool, String> {
+    pub async fn is_erased(&mut self, session: &Session, raw: &[u8], listed: ListedMessage) -> Result<bool, String> {
         self.refresh(session).await?;
         let context = &session.context;
         let key = context.vault.tombstone_key(&*context.cluster.rows(), &session.tenant);
         let Some(key) = key.filter(|_| !self.times.is_empty()) else {
             return Ok(false);
         };
-        let (raw, own) = (raw.to_vec(), session.spec.email.address.clone());
+        let (raw, own_address) = (raw.to_vec(), session.spec.email.address.clone());
         // A message that breaks the parser is set aside afterwards.
-        let addresses = blocking(move || Ok(addresses(&raw, &own))).await.unwrap_or_default();
+        let addresses = blocking(move || Ok(addresses(&raw, &own_address))).await.unwrap_or_default();
         let client = session.site.client_of_queue(&session.spec.queue);
-        let mut marks = Vec::new();
+        let mut tombstones = Vec::new();
         for address in addresses {
-            marks.push(key.hash_email(&address));
+            tombstones.push(key.hash_email(&address));
             let unlinked = [None, client].map(|client| key.hash_unlinked(&address, client));
-            if unlinked.iter().any(|mark| self.times.contains_key(mark)) && !is_linked(session, address).await? {
-                marks.extend(unlinked);
+            if unlinked.iter().any(|tombstone| self.times.contains_key(tombstone)) && !is_linked(session, address).await? {
+                tombstones.extend(unlinked);
             }
         }
-        let times = marks.iter().filter_map(|mark| self.times.get(mark));
+        let times = tombstones.iter().filter_map(|tombstone| self.times.get(tombstone));
         let skew_ms = if listed.is_seen { CLOCK_SKEW_MS } else { 0 };
         Ok(times.max().is_some_and(|erased| listed.arrived_at.is_none_or(|at| at <= erased.plus(skew_ms))))
     }
@@ -87,18 +87,18 @@ impl ErasedSenders {
             conversation::wait_readable(context, index).await;
             let prefix = keys::completed_erasures(&session.tenant);
             let confirmed = read_blocking(context, move |rows| rows.scan(Table::Erased, &prefix, None, usize::MAX));
-            let confirmed = confirmed.await.map_err(reason)?;
+            let confirmed = confirmed.await.map_err(error_text)?;
             erasures.extend(confirmed.iter().filter_map(|(_, row)| decode_row::<ErasureRow>(row)));
             self.is_loaded = true;
         }
         if let Some(client) = session.site.client_of_queue(&session.spec.queue) {
-            erasures.retain(|row| row.client.as_ref().is_none_or(|own| own == client));
+            erasures.retain(|row| row.client.as_ref().is_none_or(|row_client| row_client == client));
         }
         for row in erasures {
-            let at = row.gone_at.unwrap_or_else(|| context.now());
-            for mark in row.marks {
-                let known = self.times.entry(mark).or_insert(at);
-                *known = at.max(*known);
+            let at = row.erased_at.unwrap_or_else(|| context.now());
+            for tombstone in row.tombstones {
+                let latest = self.times.entry(tombstone).or_insert(at);
+                *latest = at.max(*latest);
             }
         }
         Ok(())
@@ -108,27 +108,27 @@ impl ErasedSenders {
 /// True if mail from this address would be linked to a customer who is not being erased.
 async fn is_linked(session: &Session, address: String) -> Result<bool, String> {
     let tenant = session.tenant.clone();
-    let holders = read_blocking(&session.context, move |rows| customers_at(rows, &tenant, &address));
-    let mut holders = holders.await.map_err(reason)?;
+    let customers = read_blocking(&session.context, move |rows| customers_at(rows, &tenant, &address));
+    let mut customers = customers.await.map_err(error_text)?;
     let state = session.context.state.read();
-    holders.retain(|holder| {
-        let mut erased = state.erasures.values().filter_map(|row| row.person.as_ref());
-        holder.is_visible_to(session.site.client_of_queue(&session.spec.queue))
-            && !erased.any(|person| person.is_customer(Some(&holder.profile.id)))
+    customers.retain(|customer| {
+        let mut erased = state.erasures.values().filter_map(|row| row.subject.as_ref());
+        customer.is_visible_to(session.site.client_of_queue(&session.spec.queue))
+            && !erased.any(|person| person.is_customer(Some(&customer.profile.id)))
     });
-    Ok(holders.len() == 1)
+    Ok(customers.len() == 1)
 }
 
 /// The sender's address. For our own mail and for bounces, which quote it, also every address in the message.
-fn addresses(raw: &[u8], own: &str) -> Vec<String> {
+fn addresses(raw: &[u8], own_address: &str) -> Vec<String> {
     let head = raw.get(..limits::HEADER_BYTES).unwrap_or(raw);
     let (from, _) = parse::summary(head).unwrap_or_default();
-    let is_own = from.address.eq_ignore_ascii_case(own);
+    let is_own = from.address.eq_ignore_ascii_case(own_address);
     let mut found = vec![from.address, from.claimed];
     if is_own || parse::parse(raw).is_ok_and(|email| email.report.is_some()) {
         let text = String::from_utf8_lossy(head);
-        let words = text.split(|letter: char| letter.is_whitespace() || "<>()\",;:".contains(letter));
-        found.extend(words.filter(|word| word.contains('@')).map(str::to_owned));
+        let tokens = text.split(|c: char| c.is_whitespace() || "<>()\",;:".contains(c));
+        found.extend(tokens.filter(|token| token.contains('@')).map(str::to_owned));
     }
     found
 }
@@ -140,7 +140,7 @@ pub(super) async fn warn_agent(session: &Session, received: MessageId) {
         content: MessageContent::text(WARNING),
         dedup: Some(format!("restore {received}")),
     };
-    if let Err(refused) = conversation::act(&session.context, received.conversation, None, action).await {
-        tracing::warn!(%received, error = refused.0.what, "cannot add a note to a reimported e-mail");
+    if let Err(error) = conversation::act(&session.context, received.conversation, None, action).await {
+        tracing::warn!(%received, error = error.0.what, "cannot add a note to a reimported e-mail");
     }
 }

@@ -27,15 +27,15 @@ pub(super) fn evaluate(rules: &[EmailRule], header: &Message<'_>) -> Verdict {
             (name.to_ascii_lowercase(), value.as_text().unwrap_or_default().to_lowercase())
         })
         .collect();
-    let has = |wanted: &str, text: &str| fields.iter().any(|(name, value)| name == wanted && value.contains(text));
+    let has = |header_name: &str, text: &str| fields.iter().any(|(name, value)| name == header_name && value.contains(text));
     let (to, from) = (addresses(header, &RECIPIENT_HEADERS), addresses(header, &SENDER_HEADERS));
     let matching: Vec<&EmailRule> = rules
         .iter()
         .filter(|rule| {
-            holds(&rule.to, |pattern| to.iter().any(|one| matches_glob(pattern, one)))
-                && holds(&rule.from, |pattern| from.iter().any(|one| matches_glob(pattern, one)))
-                && holds(&rule.subject, |text| has("subject", text))
-                && holds(&rule.headers, |(name, text)| has(name, text))
+            matches_any(&rule.to, |pattern| to.iter().any(|address| matches_glob(pattern, address)))
+                && matches_any(&rule.from, |pattern| from.iter().any(|address| matches_glob(pattern, address)))
+                && matches_any(&rule.subject, |text| has("subject", text))
+                && matches_any(&rule.headers, |(name, text)| has(name, text))
         })
         .collect();
     Verdict {
@@ -46,17 +46,17 @@ pub(super) fn evaluate(rules: &[EmailRule], header: &Message<'_>) -> Verdict {
     }
 }
 
-fn holds<T>(patterns: &[T], matches: impl Fn(&T) -> bool) -> bool {
+fn matches_any<T>(patterns: &[T], matches: impl Fn(&T) -> bool) -> bool {
     patterns.is_empty() || patterns.iter().any(matches)
 }
 
 fn addresses(header: &Message<'_>, names: &[&str]) -> Vec<String> {
     let mut found = Vec::new();
     for (name, raw) in header.headers_raw() {
-        if names.iter().any(|wanted| name.eq_ignore_ascii_case(wanted)) {
+        if names.iter().any(|candidate| name.eq_ignore_ascii_case(candidate)) {
             let value = MessageStream::new(raw.as_bytes()).parse_address();
             let mailboxes = value.as_address().into_iter().flat_map(|list| list.iter());
-            found.extend(mailboxes.filter_map(|one| one.address()).map(str::to_lowercase));
+            found.extend(mailboxes.filter_map(|addr| addr.address()).map(str::to_lowercase));
         }
     }
     found
@@ -79,7 +79,7 @@ mod tests {
     use crate::channels::email::mime;
 
     #[test]
-    fn each_action_comes_from_the_first_rule_that_matches_and_sets_it() {
+    fn first_matching_rule_wins_per_action() {
         let rules = [
             EmailRule {
                 to: vec!["billing*@example.com".into()],

@@ -24,8 +24,8 @@ impl Transport for Client {
     async fn send(&self, session: &Session, row: &ConversationRow, message: &Message) -> Result<Vec<String>, Failure> {
         let files = session.attachments(message).await?;
         let own_id = thread::message_id(session, message.id);
-        let (account, row, copy) = (session.clone(), row.clone(), message.clone());
-        let email = blocking(move || compose(&account, &row, &copy, files)).await;
+        let (account, row, owned_message) = (session.clone(), row.clone(), message.clone());
+        let email = blocking(move || compose(&account, &row, &owned_message, files)).await;
         let email = email.map_err(Failure::permanent)?;
         let accepted = Box::pin(self.send_partially(session, &email)).await?;
         // Earlier levels would bill a second id as a second part.

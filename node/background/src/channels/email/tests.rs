@@ -27,7 +27,7 @@ fn names(email: &Email) -> Vec<&str> {
 }
 
 #[test]
-fn broken_mail_keeps_its_text_and_says_what_is_missing() {
+fn malformed_mail_keeps_its_text_and_gets_a_notice() {
     let nested: String = (0..50).map(|n| format!("Content-Type: multipart/mixed; boundary={n}\n\n--{n}\n")).collect();
     let files = ["Content-Type: application/pdf\n\nx"; 51].join("\n--b\n");
     let parts = "--b\n\nx\n".repeat(500);
@@ -50,7 +50,7 @@ fn broken_mail_keeps_its_text_and_says_what_is_missing() {
 }
 
 #[test]
-fn a_footer_after_base64_stays_text() {
+fn plain_text_footer_after_base64_body_is_not_decoded() {
     for footer in ["-- \nScanned.", "Scanned by Gateway", "Scanned"] {
         let text = message(&format!("Content-Transfer-Encoding: base64\n\naGVsbG8h\n\n{footer}\n")).content.text;
         assert_eq!(text, format!("hello!\n{footer}"));
@@ -81,7 +81,7 @@ fn oversized_html_replaces_its_plain_stub() {
 }
 
 #[test]
-fn a_forwarded_message_is_shown_in_place() {
+fn forwarded_message_is_rendered_inline() {
     let inner = "Content-Type: message/rfc822\n\nFrom: Bob <b@example.org>\nContent-Type: multipart/mixed; boundary=c\n\n\
         --c\n\nYour invoice\n--c\nContent-Type: application/pdf; name=7.pdf\n\nx\n--c--";
     let email = multipart("mixed", &["\nSee below", inner]);
@@ -108,14 +108,14 @@ fn winmail_is_unpacked_and_kept_only_if_damaged() {
     }
     let head = format!("{FROM}Content-Type: application/ms-tnef; name=winmail.dat\n\n");
     let raw = [head.as_bytes(), &tnef].concat();
-    let [whole, cut] = [0, 5].map(|missing| parse(&raw[..raw.len() - missing]).expect("readable"));
-    assert_eq!(names(&whole), ["订单"]);
-    assert_eq!(whole.files[0].bytes, b"content");
-    assert_eq!(names(&cut), ["A~1", "winmail.dat"]);
+    let [intact, truncated] = [0, 5].map(|missing| parse(&raw[..raw.len() - missing]).expect("readable"));
+    assert_eq!(names(&intact), ["订单"]);
+    assert_eq!(intact.files[0].bytes, b"content");
+    assert_eq!(names(&truncated), ["A~1", "winmail.dat"]);
 }
 
 #[test]
-fn sloppy_encodings_are_repaired() {
+fn malformed_encodings_are_repaired() {
     assert_eq!(message("\n\x1b$BF|K\\\x1b(B").content.text, "日本");
     for subject in ["=?UTF-8?B?6K6i5Q==?=\n =?utf-8?Q?=8D=95?=", "=?gbk?Q?=B6=A9=B5?= =?gbk?Q?=A5?="] {
         assert_eq!(message(&format!("Subject: Re: {subject} 7\n\nx")).subject, "Re: 订单 7");
@@ -127,7 +127,7 @@ fn sloppy_encodings_are_repaired() {
 }
 
 #[test]
-fn html_loses_its_active_content() {
+fn active_content_is_stripped_from_html() {
     let content = message(&format!("Content-Type: text/html\n\n{}", HTML.replace('\n', ""))).content;
     assert_eq!(content.text, "Markup <b> [image: logo]\nbad good <https://shop.invalid/?a=\"b\">");
     assert_eq!(
@@ -138,15 +138,15 @@ fn html_loses_its_active_content() {
 }
 
 #[test]
-fn a_body_needs_no_blank_line() {
+fn body_without_blank_line_is_parsed() {
     assert_eq!(message("no blank line\n").content.text, "no blank line");
 }
 
 #[test]
-fn a_reused_message_id_is_not_a_duplicate() {
-    let [first, again, second] =
+fn reused_message_id_is_not_a_duplicate() {
+    let [first, duplicate, second] =
         [1, 1, 2].map(|page| message(&format!("Message-ID: <scan@example.org>\n\nscan\n{page}\n")));
-    assert_eq!(first.dedup, again.dedup);
+    assert_eq!(first.dedup, duplicate.dedup);
     assert_ne!(first.dedup, second.dedup);
     assert_eq!(second.content.text, "scan\n2");
 }

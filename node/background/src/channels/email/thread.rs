@@ -8,11 +8,11 @@ use crate::channels::connector::Session;
 
 /// A copy of our Message-ID, which survives a server that rewrites the original.
 pub(super) const ID_HEADER: &str = "X-Strowger-ID";
-const SIGNATURE_LETTERS: usize = 10;
+const SIGNATURE_CHARS: usize = 10;
 
 /// A conversation's token, such as `int_0000000001A2B-k3x9q2m7ab`.
 pub(super) fn token(vault: &Vault, id: InteractionId) -> String {
-    format!("{id}-{:.SIGNATURE_LETTERS$}", vault.derive_name(&format!("e-mail thread {id}")))
+    format!("{id}-{:.SIGNATURE_CHARS$}", vault.derive_name(&format!("e-mail thread {id}")))
 }
 
 /// The Message-ID of an outbound message, without angle brackets. A resent message keeps it.
@@ -29,7 +29,7 @@ pub(super) fn find_sent(session: &Session, message_id: &str) -> Option<MessageId
     let known = [message_id, local].into_iter().find_map(|id| read::sent_message(&*rows, account, id));
     known.or_else(|| {
         Some(MessageId {
-            conversation: token_in(&session.context.vault, local)?,
+            conversation: find_token(&session.context.vault, local)?,
             seq: local.rsplit_once('.')?.1.parse().ok()?,
         })
     })
@@ -37,16 +37,16 @@ pub(super) fn find_sent(session: &Session, message_id: &str) -> Option<MessageId
 
 /// The conversation whose message or token an e-mail quotes.
 pub(super) fn find_conversation(session: &Session, message: &InboundMessage) -> Option<InteractionId> {
-    let mut places = message.thread.iter().chain([&message.subject, &message.content.text]);
-    let by_token = places.find_map(|text| token_in(&session.context.vault, text));
+    let mut candidates = message.thread.iter().chain([&message.subject, &message.content.text]);
+    let by_token = candidates.find_map(|text| find_token(&session.context.vault, text));
     by_token.or_else(|| message.thread.iter().find_map(|id| Some(find_sent(session, id)?.conversation)))
 }
 
 /// The conversation of the first valid token in a text.
-pub(super) fn token_in(vault: &Vault, text: &str) -> Option<InteractionId> {
-    let mut words = text.split(|letter: char| !letter.is_ascii_alphanumeric() && !matches!(letter, '_' | '-'));
-    words.find_map(|word| {
-        let id: InteractionId = word.split_once('-')?.0.parse().ok()?;
-        (word == token(vault, id)).then_some(id)
+pub(super) fn find_token(vault: &Vault, text: &str) -> Option<InteractionId> {
+    let mut candidates = text.split(|c: char| !c.is_ascii_alphanumeric() && !matches!(c, '_' | '-'));
+    candidates.find_map(|candidate| {
+        let id: InteractionId = candidate.split_once('-')?.0.parse().ok()?;
+        (candidate == token(vault, id)).then_some(id)
     })
 }

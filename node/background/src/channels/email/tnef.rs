@@ -49,16 +49,16 @@ pub(super) fn unpack(bytes: &[u8]) -> Option<Tnef> {
 
 impl Tnef {
     fn read_attributes(&mut self, mut input: Input<'_>) -> Option<()> {
-        let _key = input.short()?;
+        let _key = input.read_u16()?;
         while !input.0.trim_ascii().is_empty() {
-            let (_level, id, _type) = (input.take(1)?, input.short()?, input.short()?);
-            let length = input.long()?;
-            let (value, _checksum) = (input.take(length)?, input.short()?);
+            let (_level, id, _type) = (input.take(1)?, input.read_u16()?, input.read_u16()?);
+            let length = input.read_u32()?;
+            let (value, _checksum) = (input.take(length)?, input.read_u16()?);
             match id {
-                ATT_BODY => self.text = Some(string(PT_STRING8, value)),
+                ATT_BODY => self.text = Some(decode_string(PT_STRING8, value)),
                 ATT_ATTACH_REND_DATA if self.files.len() >= limits::MIME_PARTS => return None,
                 ATT_ATTACH_REND_DATA => self.files.push(File::new("", "application/octet-stream", Vec::new())),
-                ATT_ATTACH_TITLE => self.files.last_mut()?.name = string(PT_STRING8, value),
+                ATT_ATTACH_TITLE => self.files.last_mut()?.name = decode_string(PT_STRING8, value),
                 ATT_ATTACH_DATA => self.files.last_mut()?.bytes = value.to_vec(),
                 ATT_MSG_PROPS | ATT_ATTACHMENT => {
                     let is_damaged = self.read_properties(Input(value)).is_none();
@@ -71,10 +71,10 @@ impl Tnef {
     }
 
     fn read_properties(&mut self, mut input: Input<'_>) -> Option<()> {
-        for _ in 0..input.long()? {
-            let (kind, id) = (input.short()?, input.short()?);
+        for _ in 0..input.read_u32()? {
+            let (kind, id) = (input.read_u16()?, input.read_u16()?);
             if id >= FIRST_NAMED_PROPERTY {
-                let (_guid, is_string) = (input.take(16)?, input.long()? == 1);
+                let (_guid, is_string) = (input.take(16)?, input.read_u32()? == 1);
                 input.value((!is_string).then_some(4))?;
             }
             let size = match kind & !MULTI_VALUED {
@@ -86,15 +86,15 @@ impl Tnef {
                 _ => return None,
             };
             let has_count = size.is_none() || kind & MULTI_VALUED != 0;
-            let count = if has_count { input.long()? } else { 1 };
+            let count = if has_count { input.read_u32()? } else { 1 };
             for _ in 0..count {
                 let value = input.value(size)?;
                 match id {
-                    PR_BODY => self.text = Some(string(kind, value)),
-                    PR_HTML => self.html = Some(string(kind, value)),
+                    PR_BODY => self.text = Some(decode_string(kind, value)),
+                    PR_HTML => self.html = Some(decode_string(kind, value)),
                     PR_ATTACH_DATA if kind == PT_OBJECT => self.is_partial = true,
                     PR_ATTACH_DATA => self.files.last_mut()?.bytes = value.to_vec(),
-                    PR_ATTACH_LONG_FILENAME => self.files.last_mut()?.name = string(kind, value),
+                    PR_ATTACH_LONG_FILENAME => self.files.last_mut()?.name = decode_string(kind, value),
                     _ => {}
                 }
             }
@@ -103,7 +103,7 @@ impl Tnef {
     }
 }
 
-fn string(kind: u16, bytes: &[u8]) -> String {
+fn decode_string(kind: u16, bytes: &[u8]) -> String {
     decode_text(bytes, (kind == PT_UNICODE).then_some("utf-16le")).replace('\0', "")
 }
 
@@ -117,17 +117,17 @@ impl<'a> Input<'a> {
         Some(head)
     }
 
-    fn short(&mut self) -> Option<u16> {
+    fn read_u16(&mut self) -> Option<u16> {
         Some(u16::from_le_bytes(self.take(2)?.try_into().ok()?))
     }
 
-    fn long(&mut self) -> Option<usize> {
+    fn read_u32(&mut self) -> Option<usize> {
         usize::try_from(u32::from_le_bytes(self.take(4)?.try_into().ok()?)).ok()
     }
 
     /// A value of a fixed size, or else one with a length prefix. Both are padded to four bytes.
     fn value(&mut self, size: Option<usize>) -> Option<&'a [u8]> {
-        let length = size.or_else(|| self.long())?;
+        let length = size.or_else(|| self.read_u32())?;
         self.take(length.checked_next_multiple_of(4)?)?.get(..length)
     }
 }

@@ -19,20 +19,20 @@ pub(super) type ShortDownload = Option<(usize, Instant)>;
 impl SizeCheck {
     /// Fails if the download must be retried. One that stays truncated is eventually accepted, with a notice for the
     /// agent.
-    pub fn check(&mut self, raw: &[u8], size: u32, earlier: &mut ShortDownload) -> Result<Option<String>, String> {
+    pub fn check(&mut self, raw: &[u8], size: u32, previous: &mut ShortDownload) -> Result<Option<String>, String> {
         if size > limits::EMAIL_BYTES {
             // Only its beginning was requested.
             return Ok(None);
         }
         let (length, size) = (raw.len(), size as usize);
         // The margin allows for line endings.
-        let is_far_short = length < size - size / 10;
-        let is_cut = is_far_short && (self.exact >= EXACT_STREAK || !has_body(raw))
+        let is_undersized = length < size - size / 10;
+        let is_truncated = is_undersized && (self.exact >= EXACT_STREAK || !has_body(raw))
             || length + "\r\n".len() < size && !raw.ends_with(b"\n");
-        let error = is_cut.then(|| format!("the server sent only {length} of {size} bytes"));
+        let error = is_truncated.then(|| format!("the server sent only {length} of {size} bytes"));
         if let Some(error) = &error {
-            earlier.take_if(|(known, _)| *known != length);
-            let (_, since) = earlier.get_or_insert((length, Instant::now()));
+            previous.take_if(|(previous_length, _)| *previous_length != length);
+            let (_, since) = previous.get_or_insert((length, Instant::now()));
             if since.elapsed() < limits::TRUNCATION_TIMEOUT {
                 return Err(error.clone());
             }
@@ -55,7 +55,7 @@ mod tests {
     const MAIL: &[u8] = b"To: a\r\n\r\none\r\ntwo\r\n";
 
     #[test]
-    fn estimates_are_not_truncations() {
+    fn estimated_sizes_do_not_count_as_truncation() {
         let mut sizes = SizeCheck::default();
         for size in [900, 10, 19, 19, 19] {
             assert!(sizes.check(&MAIL[..11], 19, &mut None).is_err());
@@ -65,12 +65,12 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_stable_short_download_is_accepted_with_a_note() {
-        let (mut sizes, mut earlier) = (SizeCheck::default(), None);
+    async fn stable_short_download_is_accepted_with_a_notice() {
+        let (mut sizes, mut previous) = (SizeCheck::default(), None);
         for length in [7, 9] {
-            assert!(sizes.check(&MAIL[..length], 19, &mut earlier).is_err());
+            assert!(sizes.check(&MAIL[..length], 19, &mut previous).is_err());
             tokio::time::advance(limits::TRUNCATION_TIMEOUT).await;
         }
-        assert!(matches!(sizes.check(&MAIL[..9], 19, &mut earlier), Ok(Some(_))));
+        assert!(matches!(sizes.check(&MAIL[..9], 19, &mut previous), Ok(Some(_))));
     }
 }

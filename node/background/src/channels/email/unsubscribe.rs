@@ -43,7 +43,7 @@ impl Subscriber {
         Ok(())
     }
 
-    pub(super) fn of(session: &Session, address: &str) -> Option<Self> {
+    pub(super) fn for_recipient(session: &Session, address: &str) -> Option<Self> {
         let site = session.context.site().ok()?;
         Some(Self { key: address_key(address)?, client: site.client_of_queue(&session.spec.queue).cloned() })
     }
@@ -59,7 +59,7 @@ impl Subscriber {
 pub(super) fn headers(session: &Session, recipient: &str) -> Vec<(&'static str, String)> {
     let (context, spec) = (&session.context, &session.spec.email);
     // Nodes below feature level 3 cannot verify tokens.
-    let token = Subscriber::of(session, recipient)
+    let token = Subscriber::for_recipient(session, recipient)
         .filter(|_| context.state.read().has_level(3))
         .map(|subscriber| subscriber.token(&context.vault));
     let public = || context.site().ok()?.web.as_ref().map(Web::origin);

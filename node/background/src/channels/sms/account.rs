@@ -21,7 +21,7 @@ use crate::channels::connector::Session;
 use crate::channels::inbound::store;
 
 /// Carriers also treat YES as an opt-in, but on its own it may answer any question.
-const START_WORDS: [&str; 2] = ["START", "UNSTOP"];
+const START_KEYWORDS: [&str; 2] = ["START", "UNSTOP"];
 
 /// An SMS account, on any node.
 #[derive(Clone, Copy)]
@@ -38,9 +38,9 @@ impl<'a> Account<'a> {
     }
 
     /// A sender in E.164 form, unless it is a short code or a name. Carriers often omit the `+`.
-    pub fn address(self, sender: &str, is_national: bool) -> String {
+    pub fn normalise_address(self, sender: &str, is_national: bool) -> String {
         let sender = sender.trim();
-        let mut readings = [numbering::e164(&self.site.numbering, sender), E164::from_digits(sender)];
+        let mut candidates = [numbering::e164(&self.site.numbering, sender), E164::from_digits(sender)];
         // Where national numbers are written with a trunk prefix, digits without one are international.
         let numbering = &self.site.numbering;
         if !is_national
@@ -48,9 +48,9 @@ impl<'a> Account<'a> {
             && !matches!(numbering.country.as_str(), "1" | "86")
             && !sender.starts_with(&numbering.trunk_prefix)
         {
-            readings.reverse();
+            candidates.reverse();
         }
-        match readings.into_iter().flatten().find(|number| sender.len() > 7 && phone::is_possible(*number)) {
+        match candidates.into_iter().flatten().find(|number| sender.len() > 7 && phone::is_possible(*number)) {
             Some(number) => number.to_string(),
             None if sender.is_empty() => "anonymous".to_owned(),
             None => sender.chars().take(limits::ID_CHARACTERS).collect(),
@@ -59,11 +59,11 @@ impl<'a> Account<'a> {
 
     /// The destination number of an inbound text, if it differs from the account's `from`.
     pub fn other_number(self, to: &str) -> Option<String> {
-        let address = self.address(to, false);
-        let [own, other] = [&self.spec.sms.from, &address].map(|one| one.trim_start_matches(['+', '0']));
-        let are_numbers = own.bytes().chain(other.bytes()).all(|byte| byte.is_ascii_digit());
+        let address = self.normalise_address(to, false);
+        let [configured, other] = [&self.spec.sms.from, &address].map(|number| number.trim_start_matches(['+', '0']));
+        let are_numbers = configured.bytes().chain(other.bytes()).all(|byte| byte.is_ascii_digit());
         // Carriers add or drop prefixes.
-        let is_other = are_numbers && !own.ends_with(other) && !other.ends_with(own);
+        let is_other = are_numbers && !configured.ends_with(other) && !other.ends_with(configured);
         is_other.then_some(address)
     }
 
@@ -72,8 +72,8 @@ impl<'a> Account<'a> {
     pub fn sender(self, row: &ConversationRow, message: &Message) -> String {
         let rows = self.context.cluster.rows();
         let last =
-            participants::recent(&*rows, row).find(|one| one.id < message.id && one.sender == MessageSender::Customer);
-        last.and_then(|mut one| one.content.headers.remove(TO_HEADER)).unwrap_or_else(|| self.spec.sms.from.clone())
+            participants::recent(&*rows, row).find(|earlier| earlier.id < message.id && earlier.sender == MessageSender::Customer);
+        last.and_then(|mut message| message.content.headers.remove(TO_HEADER)).unwrap_or_else(|| self.spec.sms.from.clone())
     }
 
     /// Stores a text, given its sender and [`Self::other_number`].
@@ -104,12 +104,12 @@ impl<'a> Account<'a> {
             return Ok(None);
         }
         let is_signal = |word: &str| signal.is_some_and(|signal| signal.eq_ignore_ascii_case(word));
-        let keyword = text.trim_matches(|letter: char| !letter.is_alphanumeric());
-        let is_start = is_signal("START") || START_WORDS.iter().any(|word| keyword.eq_ignore_ascii_case(word));
+        let keyword = text.trim_matches(|c: char| !c.is_alphanumeric());
+        let is_start = is_signal("START") || START_KEYWORDS.iter().any(|word| keyword.eq_ignore_ascii_case(word));
         let (is_stop, is_flagged) = (self.spec.sms.is_stop(&text), is_signal("STOP"));
         let is_answer = keywords::is_ambiguous_stop(&text) && self.awaits_answer(from);
         // The carrier may recognise keywords that the account does not.
-        let is_keyword = is_stop || keyword.chars().all(|letter| letter.is_lowercase() || letter.is_uppercase());
+        let is_keyword = is_stop || keyword.chars().all(|c| c.is_lowercase() || c.is_uppercase());
         inbound.content = MessageContent::text(text);
         let headers = &mut inbound.content.headers;
         headers.extend(to.map(|to| (TO_HEADER.to_owned(), to)));

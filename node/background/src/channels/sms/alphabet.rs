@@ -112,7 +112,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn texts_split_at_characters() {
+    fn texts_split_at_character_boundaries() {
         for (text, coding, sizes) in [
             ("a".repeat(160), DEFAULT, vec![160]),
             ("a".repeat(161), DEFAULT, vec![153, 8]),
@@ -131,7 +131,7 @@ mod tests {
     }
 
     #[test]
-    fn the_default_alphabet_is_the_carriers() {
+    fn default_alphabet_follows_carrier_setting() {
         assert_eq!(encode("@_à[", SmsAlphabet::Gsm).parts, [b"\x00\x11\x7f\x1b\x3c"]);
         assert_eq!(encode("@_à[", SmsAlphabet::Latin1).parts, [b"@_\xe0["]);
         assert_eq!(encode("€", SmsAlphabet::Latin1).coding, UCS2);

@@ -100,7 +100,7 @@ impl Callback<'_> {
 
     async fn receive(&self, account: Account<'_>, fields: &Value) -> Result<(), ApiError> {
         let sms = &account.spec.sms;
-        let (from, id) = (account.address(&required(sms, fields, "from")?, false), field(sms, fields, "id"));
+        let (from, id) = (account.normalise_address(&required(sms, fields, "from")?, false), field(sms, fields, "id"));
         let mut text = match required(sms, fields, "text") {
             Err(_) if fields["MediaUrl0"].is_string() => String::new(),
             text => text?,
@@ -133,13 +133,13 @@ async fn record_receipt(account: Account<'_>, fields: &Value) -> Result<(), ApiE
         (SmsProtocol::Kannel, "16") => "rejected",
         (_, status) => status,
     };
-    let own = fields["strowger_id"].as_str().filter(|_| !sms.fields.contains_key("sent_id"));
-    let id = own.map_or_else(|| required(sms, fields, "id"), |id| Ok(id.to_owned()))?;
+    let local_id = fields["strowger_id"].as_str().filter(|_| !sms.fields.contains_key("sent_id"));
+    let id = local_id.map_or_else(|| required(sms, fields, "id"), |id| Ok(id.to_owned()))?;
     let error = field(sms, fields, "error");
     if gateway_errors::is_unsubscribed(sms, error.as_deref())
         && let Some(to) = fields["To"].as_str()
     {
-        account.opt_out(&account.address(to, false)).await?;
+        account.opt_out(&account.normalise_address(to, false)).await?;
     }
     let Some(Receipt { id, failure }) = Receipt::new(id, status, error.as_deref()) else {
         return Ok(());
@@ -153,7 +153,7 @@ async fn record_receipt(account: Account<'_>, fields: &Value) -> Result<(), ApiE
             return Ok(());
         }
         // The receipt may have overtaken the gateway's response to the connector's node.
-        tokio::time::sleep(limits::RETRY_PAUSE).await;
+        tokio::time::sleep(limits::RETRY_DELAY).await;
     }
     Err(ApiError::not_found(format!("SMS with the ID {id:.64}")))
 }

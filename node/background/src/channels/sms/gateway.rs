@@ -28,7 +28,7 @@ pub struct Gateway {
     client: OnceLock<Result<Client, String>>,
     pacer: Pacer,
     /// Health checks remaining before the next text, after a send with an unknown outcome.
-    checks: AtomicU32,
+    health_checks_left: AtomicU32,
 }
 
 impl Transport for Gateway {
@@ -44,7 +44,7 @@ impl Transport for Gateway {
         if session.spec.sms.protocol == SmsProtocol::Twilio
             && result.as_ref().is_err_and(|failure| failure.scope == Scope::UnknownOutcome)
         {
-            self.checks.store(limits::HEALTH_CHECKS, Ordering::Relaxed);
+            self.health_checks_left.store(limits::HEALTH_CHECKS, Ordering::Relaxed);
         }
         result
     }
@@ -58,17 +58,17 @@ impl Gateway {
         message: &Message,
     ) -> Result<Vec<String>, Failure> {
         let (account, sms) = (Account::from_session(session), &session.spec.sms);
-        let max = if sms.protocol == SmsProtocol::Twilio { limits::TWILIO_VALIDITY } else { limits::VALIDITY };
-        let validity = account.validity(row, message, max)?;
+        let max_validity = if sms.protocol == SmsProtocol::Twilio { limits::TWILIO_VALIDITY } else { limits::VALIDITY };
+        let validity = account.validity(row, message, max_validity)?;
         let password = session.secret().map_err(Failure::provider)?;
         let request = Request::new(account, &password, row, message, validity);
         let parts = request.parts;
-        self.pacer.count(session, parts);
+        self.pacer.consume(session, parts);
         let (response, text) = self.execute(session, request).await?;
         let body = parse_json(text.as_bytes()).unwrap_or_default();
         if gateway_errors::is_unsubscribed(sms, gateway_errors::error_code(sms, &body).as_deref()) {
             let added = account.opt_out(&row.party.address).await;
-            added.map_err(|refused| Failure::temporary(refused.0.what))?;
+            added.map_err(|error| Failure::temporary(error.0.what))?;
         }
         let redact = |quote: &str| {
             match message.content.text.as_str() {
@@ -85,10 +85,10 @@ impl Gateway {
 
     /// Probes Twilio's message list, so that an outage does not give every text an unknown outcome.
     async fn check_health(&self, session: &Session) -> Result<(), Failure> {
-        let Some(left) = self.checks.load(Ordering::Relaxed).checked_sub(1) else {
+        let Some(left) = self.health_checks_left.load(Ordering::Relaxed).checked_sub(1) else {
             return Ok(());
         };
-        self.checks.store(left, Ordering::Relaxed);
+        self.health_checks_left.store(left, Ordering::Relaxed);
         let password = session.secret().map_err(Failure::provider)?;
         let request = Request {
             url: with_query(&session.spec.endpoint, "PageSize=1"),
@@ -101,7 +101,7 @@ impl Gateway {
                 Failure::from_http(&response, &text)
             }
             Ok(_) => {
-                self.checks.store(0, Ordering::Relaxed);
+                self.health_checks_left.store(0, Ordering::Relaxed);
                 return Ok(());
             }
             Err(failure) => failure,
@@ -119,8 +119,8 @@ impl Gateway {
 
 /// A client with the account's trust store and egress rule, but without its credential.
 pub fn client(sms: &SmsSpec) -> Result<Client, String> {
-    let destinations = if sms.inside { Destinations::Any } else { Destinations::Public };
-    let roots = parse_ca_certificates(sms.authorities.as_deref().unwrap_or_default())?;
+    let destinations = if sms.allow_private { Destinations::Any } else { Destinations::Public };
+    let roots = parse_ca_certificates(sms.ca_certs.as_deref().unwrap_or_default())?;
     Ok(Client::new(&roots, destinations))
 }
 

@@ -9,11 +9,11 @@ use super::callback::field;
 use super::limits;
 
 /// Keywords that indicate an account error, for gateways without standard error codes.
-const ACCOUNT_WORDS: &str = "balance|credit|funds|quota|throttl|rate limit|too many requests|unauthori|authenticat|\
+const ACCOUNT_KEYWORDS: &str = "balance|credit|funds|quota|throttl|rate limit|too many requests|unauthori|authenticat|\
     credential|api key|account suspended|account is suspended|account disabled|account barred";
 /// A recipient error mentions one of these keywords and none of `SENDER_KEYWORDS`.
-const RECIPIENT_WORDS: &str = "recipient|receiver|destination|msisdn|number|phone";
-const SENDER_WORDS: &str = "sender|source|originator|from|account|verif|permi|enabled|allowed|missing";
+const RECIPIENT_KEYWORDS: &str = "recipient|receiver|destination|msisdn|number|phone";
+const SENDER_KEYWORDS: &str = "sender|source|originator|from|account|verif|permi|enabled|allowed|missing";
 
 /// Returns the gateway's id of an accepted text, if it assigns one. `text` is the raw body, and `redact` removes
 /// what it echoes of the request.
@@ -29,8 +29,8 @@ pub fn classify(
     let id = field(sms, body, "sent_id").filter(|id| has_ids && (1..=limits::ID_CHARACTERS).contains(&id.len()));
     let is_rejected = !status.is_success() || code.is_some() || id.is_none() && reports_error(body);
     let is_confirmed = id.is_some() || !has_ids && (sms.protocol != SmsProtocol::Kannel || !text.trim().is_empty());
-    let is_doubtful = id.is_none() && field(sms, body, "error").is_some_and(|error| is_error_text(&error));
-    if is_confirmed && !is_rejected && !is_doubtful {
+    let is_ambiguous = id.is_none() && field(sms, body, "error").is_some_and(|error| is_error_text(&error));
+    if is_confirmed && !is_rejected && !is_ambiguous {
         return Ok(id);
     }
     let description = describe(sms, body, text);
@@ -38,12 +38,12 @@ pub fn classify(
     if let Some(code) = &code {
         failure.message = format!("{failure} (Twilio error {code:.10})");
     }
-    let words = failure.message.to_lowercase().replace('_', " ");
-    let mentions = |list: &str| list.split('|').any(|word| words.contains(word));
-    let blames_recipient = code.is_none() && mentions(RECIPIENT_WORDS) && !mentions(SENDER_WORDS);
+    let lowercase = failure.message.to_lowercase().replace('_', " ");
+    let mentions = |list: &str| list.split('|').any(|keyword| lowercase.contains(keyword));
+    let is_recipient_error = code.is_none() && mentions(RECIPIENT_KEYWORDS) && !mentions(SENDER_KEYWORDS);
     failure.scope = match (code.as_deref().and_then(twilio_scope), status.as_u16()) {
         (Some(scope), _) => scope,
-        (_, 200..=299 | 400..=499) if (is_rejected || is_doubtful) && code.is_none() && mentions(ACCOUNT_WORDS) => {
+        (_, 200..=299 | 400..=499) if (is_rejected || is_ambiguous) && code.is_none() && mentions(ACCOUNT_KEYWORDS) => {
             Scope::Provider
         }
         (_, 200..=299) if !is_rejected => {
@@ -51,8 +51,8 @@ pub fn classify(
             Scope::UnknownOutcome
         }
         // Kannel uses this status for wrong passwords too.
-        (_, 403) if words.contains("not routable") => Scope::Unclassified,
-        _ if failure.scope == Scope::Permanent && !blames_recipient => Scope::Unclassified,
+        (_, 403) if lowercase.contains("not routable") => Scope::Unclassified,
+        _ if failure.scope == Scope::Permanent && !is_recipient_error => Scope::Unclassified,
         // The gateway may have failed after sending the text, and it does not deduplicate retries.
         (_, 500..=502 | 504..) if failure.retry_after.is_none() => Scope::UnknownOutcome,
         _ => failure.scope,

@@ -12,7 +12,7 @@ pub const TIMEOUT: Duration = Duration::from_secs(20);
 pub const KEEPALIVE: Duration = Duration::from_secs(25);
 pub const UNBIND_TIMEOUT: Duration = Duration::from_secs(1);
 /// The delay after throttling, a failed commit, or a receipt that overtook the gateway's response.
-pub const RETRY_PAUSE: Duration = Duration::from_secs(1);
+pub const RETRY_DELAY: Duration = Duration::from_secs(1);
 pub const RECEIPT_ATTEMPTS: u32 = 4;
 /// Maximum size of a gateway response.
 pub const RESPONSE_BYTES: u64 = 64 << 10;

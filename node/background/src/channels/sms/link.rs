@@ -41,8 +41,8 @@ impl Link {
 
     /// Fails all pending and future requests, which ends the bind.
     pub fn close(&self, reason: &str) {
-        self.closed.send_modify(|first| {
-            first.get_or_insert_with(|| reason.to_owned());
+        self.closed.send_modify(|stored_reason| {
+            stored_reason.get_or_insert_with(|| reason.to_owned());
         });
     }
 
@@ -90,12 +90,12 @@ impl Link {
     }
 
     pub async fn write(&self, pdu: Pdu) -> Result<(), String> {
-        let writing = async {
+        let write = async {
             let mut writer = self.writer.lock().await;
             writer.write_all(&pdu.to_bytes()).await?;
             writer.flush().await
         };
-        let written = timeout(limits::TIMEOUT, writing).await.map_err(|_| "the SMSC stopped reading")?;
+        let written = timeout(limits::TIMEOUT, write).await.map_err(|_| "the SMSC stopped reading")?;
         written.map_err(|error| format!("connection to the SMSC lost: {error}"))
     }
 
@@ -110,9 +110,9 @@ impl Link {
             let pdu = Pdu::read(&mut *reader).await.map_err(|error| format!("connection to the SMSC lost: {error}"))?;
             match pdu.command {
                 pdu::RESPONSE.. => {
-                    let waiting = self.pending.lock().remove(&pdu.sequence);
-                    if let Some(waiting) = waiting {
-                        let _ = waiting.send(pdu);
+                    let waiter = self.pending.lock().remove(&pdu.sequence);
+                    if let Some(waiter) = waiter {
+                        let _ = waiter.send(pdu);
                     }
                 }
                 pdu::DELIVER_SM | pdu::DATA_SM => {

@@ -47,12 +47,12 @@ async fn store_with_media(account: Account<'_>, mut inbound: InboundMessage, lin
     let _permit = tokio::time::timeout(limits::MMS_TIMEOUT, DOWNLOADS.acquire())
         .await
         .map_err(|_| "too many concurrent downloads")?;
-    let (mut files, mut room) = (Vec::new(), limits::MMS_BYTES);
+    let (mut files, mut remaining_bytes) = (Vec::new(), limits::MMS_BYTES);
     for (index, link) in links.iter().enumerate() {
         let (downloader, url) = (downloader.clone(), (*link).to_owned());
-        match blocking(move || read_file(downloader.fetch(&url)?, index + 1, room)).await {
+        match blocking(move || read_file(downloader.fetch(&url)?, index + 1, remaining_bytes)).await {
             Ok(file) => {
-                room = room.saturating_sub(file.bytes.len() as u64);
+                remaining_bytes = remaining_bytes.saturating_sub(file.bytes.len() as u64);
                 files.push(file);
             }
             Err(reason) => {
@@ -61,7 +61,7 @@ async fn store_with_media(account: Account<'_>, mut inbound: InboundMessage, lin
             }
         }
     }
-    store(account.context, inbound, files).await.map(drop).map_err(|refused| refused.0.what)
+    store(account.context, inbound, files).await.map(drop).map_err(|error| error.0.what)
 }
 
 #[derive(Clone)]
@@ -81,7 +81,7 @@ impl Downloader {
         let mut authenticated = anonymous.clone();
         authenticated.authenticate(account.context.credential(&account.site.tenant, account.id.to_string()));
         Ok(Self {
-            api: Url::parse(&account.spec.endpoint).map_err(|why| why.to_string())?,
+            api: Url::parse(&account.spec.endpoint).map_err(|reason| reason.to_string())?,
             authenticated,
             authorization: gateway::basic_auth(account, &secret(account.context, account.site, account.id)?),
             anonymous,
@@ -101,7 +101,7 @@ impl Downloader {
                 (200, _) => return Ok(response),
                 (300..=399, Some(location)) => url = location,
                 // The callback can precede its media.
-                (404 | 429 | 500.., _) => std::thread::sleep(limits::RETRY_PAUSE / 2),
+                (404 | 429 | 500.., _) => std::thread::sleep(limits::RETRY_DELAY / 2),
                 _ => break,
             }
         }
@@ -123,10 +123,10 @@ impl Downloader {
     }
 }
 
-fn read_file(mut response: Response, number: usize, room: u64) -> Result<File, String> {
+fn read_file(mut response: Response, number: usize, remaining_bytes: u64) -> Result<File, String> {
     let body = response.body_mut();
     let media_type = format!("{:.100}", body.mime_type().unwrap_or("application/octet-stream"));
-    let bytes = body.with_config().limit(room).read_to_vec().map_err(|why| describe_error(&why))?;
+    let bytes = body.with_config().limit(remaining_bytes).read_to_vec().map_err(|reason| describe_error(&reason))?;
     if bytes.is_empty() {
         return Err("empty response".to_owned());
     }

@@ -18,8 +18,8 @@ impl Pacer {
     }
 
     /// Charges `parts` against the rate limit.
-    pub fn count(&self, session: &Session, parts: u8) {
-        let pause = Duration::from_secs(parts.into()) / session.spec.sms.per_second.max(1);
-        *self.0.lock() = Some(Instant::now() + pause);
+    pub fn consume(&self, session: &Session, parts: u8) {
+        let interval = Duration::from_secs(parts.into()) / session.spec.sms.per_second.max(1);
+        *self.0.lock() = Some(Instant::now() + interval);
     }
 }

@@ -186,7 +186,7 @@ impl Delivery {
             (coding, fields.prefixed()?)
         };
         let mut tlvs = BTreeMap::new();
-        while let Some((tag, length)) = fields.word().zip(fields.word()) {
+        while let Some((tag, length)) = fields.read_u16().zip(fields.read_u16()) {
             tlvs.insert(tag, fields.take(length.into())?);
         }
         let tlv = |tag: u16| tlvs.get(&tag).copied().filter(|value| !value.is_empty());
@@ -242,7 +242,7 @@ impl<'a> Fields<'a> {
         self.take(1)?.first().copied()
     }
 
-    fn word(&mut self) -> Option<u16> {
+    fn read_u16(&mut self) -> Option<u16> {
         Some(u16::from_be_bytes([self.byte()?, self.byte()?]))
     }
 
@@ -273,9 +273,9 @@ mod tests {
         let body = submit("+4915112345678", "Acme", 8, segment, b"\x4e\x2d", Some(limits::VALIDITY));
         let parse =
             |body: &[u8]| Delivery::parse(&Pdu { command: DELIVER_SM, status: OK, sequence: 1, body: body.to_vec() });
-        let whole = parse(&body).expect("same layout as submit_sm");
-        assert_eq!((whole.from.as_str(), whole.segment), ("+4915112345678", Some(segment)));
-        assert_eq!(whole.data, b"\x4e\x2d");
+        let complete = parse(&body).expect("same layout as submit_sm");
+        assert_eq!((complete.from.as_str(), complete.segment), ("+4915112345678", Some(segment)));
+        assert_eq!(complete.data, b"\x4e\x2d");
         assert!((0..body.len()).all(|length| parse(&body[..length]).is_none()));
     }
 }

@@ -38,7 +38,7 @@ pub async fn flush(account: Account<'_>, bound_at: TimeMs) -> Result<(), ApiErro
 /// Adjacent parts are decoded together, because senders split surrogate pairs and escape sequences.
 fn join(row: &SmsPartsRow, alphabet: SmsAlphabet) -> Option<String> {
     let parts: Vec<_> = (1..=row.envelope.total).map(|number| row.parts.get(&number)).collect();
-    let runs = parts.chunk_by(|one, next| one.map(|part| part.coding) == next.map(|part| part.coding));
+    let runs = parts.chunk_by(|previous, next| previous.map(|part| part.coding) == next.map(|part| part.coding));
     runs.map(|run| {
         let Some(Some(first)) = run.first() else {
             return Some(GAP.to_owned());

@@ -31,15 +31,15 @@ impl Receipt {
     }
 
     /// The TLV repeats the id of `submit_sm_resp`, so only an id in the text is converted.
-    pub fn from_smpp(delivery: &Delivery, form: ReceiptIds) -> Option<Self> {
+    pub fn from_smpp(delivery: &Delivery, id_format: ReceiptIds) -> Option<Self> {
         // Many SMSCs write ASCII but echo the coding of the original message.
         let coding = if delivery.data.first() == Some(&0) { alphabet::UCS2 } else { alphabet::DEFAULT };
         let text = alphabet::decode(&delivery.data, coding, SmsAlphabet::Latin1)?.to_ascii_lowercase();
         let field = |name: &str| {
-            let mut words = text.split([' ', '\0', '\r', '\n']).take_while(|word| !word.starts_with("text:"));
-            words.find_map(|word| word.strip_prefix(name))
+            let mut tokens = text.split([' ', '\0', '\r', '\n']).take_while(|token| !token.starts_with("text:"));
+            tokens.find_map(|token| token.strip_prefix(name))
         };
-        let converted = field("id:").and_then(|id| match form {
+        let converted = field("id:").and_then(|id| match id_format {
             ReceiptIds::Same => None,
             ReceiptIds::Decimal => id.parse::<u128>().ok().map(|id| format!("{id:x}")),
             ReceiptIds::Hex => u128::from_str_radix(id, 16).ok().map(|id| id.to_string()),
@@ -66,14 +66,14 @@ pub fn normalise(id: &str) -> String {
 mod tests {
     use super::*;
 
-    fn parse(text: &str, form: ReceiptIds) -> Option<Receipt> {
-        Receipt::from_smpp(&Delivery { data: text.into(), coding: alphabet::UCS2, ..Delivery::default() }, form)
+    fn parse(text: &str, id_format: ReceiptIds) -> Option<Receipt> {
+        Receipt::from_smpp(&Delivery { data: text.into(), coding: alphabet::UCS2, ..Delivery::default() }, id_format)
     }
 
     #[test]
-    fn receipts_match_in_every_id_form() {
+    fn receipts_match_in_every_id_format() {
         let uuid = "0B6E8C1A-52f4-4b7e-9d55-1f0c3a7e9b21";
-        for (submitted, receipted, form) in [
+        for (submitted, receipted, id_format) in [
             ("00AB12", "ab12", ReceiptIds::Same),
             ("77", "0000000077", ReceiptIds::Same),
             ("0000FF", "0000000255", ReceiptIds::Decimal),
@@ -82,13 +82,13 @@ mod tests {
             (uuid, uuid, ReceiptIds::Same),
             (uuid, uuid, ReceiptIds::Hex),
         ] {
-            let receipt = parse(&format!("id:{receipted} sub:001 stat:DELIVRD err:000 Text:"), form);
+            let receipt = parse(&format!("id:{receipted} sub:001 stat:DELIVRD err:000 Text:"), id_format);
             assert_eq!(receipt, Some(Receipt { id: normalise(submitted), failure: None }));
         }
     }
 
     #[test]
-    fn only_final_states_count() {
+    fn only_final_states_yield_a_receipt() {
         assert_eq!(parse("id:1 stat:ENROUTE text: stat:DELIVRD", ReceiptIds::Same), None);
         let failed = parse("id:1 stat:UNDELIV err:011", ReceiptIds::Same).expect("final");
         assert_eq!(failed.failure.as_deref(), Some("undeliverable (carrier error 011)"));

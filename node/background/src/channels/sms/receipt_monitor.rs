@@ -18,7 +18,7 @@ pub(crate) struct ReceiptMonitor {
     /// In send order, since failures are reported sooner than deliveries.
     watched: Vec<(MessageId, Instant)>,
     /// The error, and the number of failed probes.
-    fault: Option<(String, u32)>,
+    account_error: Option<(String, u32)>,
 }
 
 impl ReceiptMonitor {
@@ -30,7 +30,7 @@ impl ReceiptMonitor {
         if self.watched.len() < limits::WATCHED_TEXTS {
             self.watched.push((id, Instant::now()));
         }
-        self.fault.is_some()
+        self.account_error.is_some()
     }
 
     /// Fails while the next text must wait. `read` returns a message's status and error.
@@ -43,7 +43,7 @@ impl ReceiptMonitor {
         for (id, _) in self.watched.iter().rev() {
             match read(*id) {
                 Some((MessageStatus::Delivered, _)) => {
-                    self.fault = None;
+                    self.account_error = None;
                     break;
                 }
                 Some((MessageStatus::Failed, error)) => errors.push(error),
@@ -55,23 +55,23 @@ impl ReceiptMonitor {
         errors.retain(|error| error.as_ref().is_none_or(|error| streak_limit(protocol, error).is_some()));
         let error = errors.chunk_by(|a, b| a == b).find_map(|run| {
             let error = run.first()?.as_ref()?;
-            (self.fault.is_some() || run.len() >= streak_limit(protocol, error)?).then_some(error)
+            (self.account_error.is_some() || run.len() >= streak_limit(protocol, error)?).then_some(error)
         });
         let pause = match error {
             Some(error) => self.trip(error),
-            None if self.fault.is_none() => Duration::ZERO,
+            None if self.account_error.is_none() => Duration::ZERO,
             // No probe yet, or one with a bad recipient.
             None if errors.is_empty() => {
                 self.watched.clear();
                 Duration::ZERO
             }
             None if self.has_timed_out() => {
-                self.fault = None;
+                self.account_error = None;
                 Duration::ZERO
             }
-            None => limits::RETRY_PAUSE,
+            None => limits::RETRY_DELAY,
         };
-        match &self.fault {
+        match &self.account_error {
             Some((error, _)) if !pause.is_zero() => Err(Failure::provider(error.as_str()).with_retry_after(pause)),
             _ => Ok(()),
         }
@@ -79,9 +79,9 @@ impl ReceiptMonitor {
 
     /// Returns the pause, which counts from the last watched text.
     fn trip(&mut self, error: &str) -> Duration {
-        let probes = self.fault.as_ref().map_or(0, |(_, probes)| probes + 1);
+        let probes = self.account_error.as_ref().map_or(0, |(_, probes)| probes + 1);
         let elapsed = self.watched.last().map_or(Duration::ZERO, |(_, sent)| sent.elapsed());
-        self.fault = Some((error.to_owned(), probes));
+        self.account_error = Some((error.to_owned(), probes));
         self.watched.clear();
         PROBE_BACKOFF.delay(probes).saturating_sub(elapsed)
     }
@@ -112,7 +112,7 @@ mod tests {
     use super::*;
 
     /// The send times, in seconds, over 100 s. Texts sent before second 80 fail with `code`; a receipt takes 2 s.
-    async fn sent_at(code: u32) -> Vec<u32> {
+    async fn send_times(code: u32) -> Vec<u32> {
         let (mut monitor, mut sent, mut due) = (ReceiptMonitor::default(), Vec::new(), Instant::now());
         for now in 0..100 {
             let read = |id: MessageId| {
@@ -133,9 +133,9 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn account_faults_admit_single_probes() {
-        assert_eq!(sent_at(30_034).await[..6], [0, 1, 31, 91, 93, 94]);
-        assert_eq!(sent_at(30_007).await[..8], [0, 1, 2, 3, 33, 93, 95, 96]);
-        assert_eq!(sent_at(30_005).await.len(), 100);
+    async fn account_errors_admit_one_probe_at_a_time() {
+        assert_eq!(send_times(30_034).await[..6], [0, 1, 31, 91, 93, 94]);
+        assert_eq!(send_times(30_007).await[..8], [0, 1, 2, 3, 33, 93, 95, 96]);
+        assert_eq!(send_times(30_005).await.len(), 100);
     }
 }

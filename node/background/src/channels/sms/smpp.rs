@@ -38,13 +38,13 @@ impl Connector for Smpp {
         let link = Arc::new(Link::new(with_timeout(limits::TIMEOUT, connect(session)).await?));
         let (texts, queued_texts) = mpsc::channel(limits::WINDOW);
         let (receipts, queued_receipts) = mpsc::channel(limits::WINDOW);
-        let reading = async {
+        let read_loop = async {
             let Err(reason) = link.read(&texts, &receipts).await;
             link.close(&reason);
             // The other branch reports it, unless a rejected bind comes first.
             std::future::pending::<Infallible>().await
         };
-        let working = async {
+        let bind_task = async {
             let response = link.request(pdu::BIND_TRANSCEIVER, bind).await;
             let response = response.map_err(|failure| link.close_reason().unwrap_or(failure.message))?;
             if !response.is_success() {
@@ -56,18 +56,18 @@ impl Connector for Smpp {
                 account: Account::from_session(session),
                 link: &link,
                 published: &self.bound,
-                is_refusing: AtomicBool::new(false),
+                is_store_failing: AtomicBool::new(false),
             };
             self.bound.send_replace(Some(Arc::clone(&link)));
             tokio::select! {
-                failed = bound.keep_alive() => failed,
-                failed = bound.receive_texts(queued_texts) => failed,
-                failed = bound.receive_receipts(queued_receipts) => failed,
+                result = bound.keep_alive() => result,
+                result = bound.receive_texts(queued_texts) => result,
+                result = bound.receive_receipts(queued_receipts) => result,
             }
         };
         tokio::select! {
-            never = reading => match never {},
-            failed = working => failed,
+            never = read_loop => match never {},
+            result = bind_task => result,
         }
     }
 }
@@ -83,7 +83,7 @@ async fn connect(session: &Session) -> Result<Either<TcpStream, TlsStream<TcpStr
     }
     let host = address.rsplit_once(':').unwrap_or_default().0.trim_matches(['[', ']']);
     let name = ServerName::try_from(host.to_owned()).map_err(|error| error.to_string())?;
-    let config = tls_config(&parse_ca_certificates(session.spec.sms.authorities.as_deref().unwrap_or_default())?)?;
+    let config = tls_config(&parse_ca_certificates(session.spec.sms.ca_certs.as_deref().unwrap_or_default())?)?;
     TlsConnector::from(Arc::new(config)).connect(name, socket).await.map(Either::Right).map_err(failed)
 }
 
@@ -93,7 +93,7 @@ struct Bind<'a> {
     link: &'a Arc<Link>,
     published: &'a watch::Sender<Option<Arc<Link>>>,
     /// The last text could not be stored, so a keepalive does not count as a success.
-    is_refusing: AtomicBool,
+    is_store_failing: AtomicBool,
 }
 
 /// A connector is stopped by dropping it. Without `unbind`, an SMSC may refuse the successor as already bound.
@@ -117,7 +117,7 @@ impl Bind<'_> {
             if ![pdu::OK, pdu::THROTTLED, pdu::INVALID_COMMAND].contains(&status) {
                 return Err(format!("the SMSC refused a keepalive: {}", smpp_status::classify(status)));
             }
-            if !self.is_refusing.load(Ordering::Relaxed) {
+            if !self.is_store_failing.load(Ordering::Relaxed) {
                 self.session.report_success();
             }
             sleep(limits::KEEPALIVE).await;
@@ -127,12 +127,12 @@ impl Bind<'_> {
     async fn receive_texts(&self, mut queue: mpsc::Receiver<UnackedPdu>) -> Result<Infallible, String> {
         let bound_at: TimeMs = self.account.context.now();
         loop {
-            if let Err(ApiError(fault)) = reassembly::flush(self.account, bound_at).await {
-                tracing::warn!(account = %self.account.id, reason = %fault.what, "cannot store a long SMS yet");
+            if let Err(ApiError(error)) = reassembly::flush(self.account, bound_at).await {
+                tracing::warn!(account = %self.account.id, reason = %error.what, "cannot store a long SMS yet");
             }
             if let Ok(Some((pdu, delivery))) = timeout(limits::KEEPALIVE, queue.recv()).await {
                 let stored = self.store(&pdu, delivery).await;
-                self.is_refusing.store(stored.is_err(), Ordering::Relaxed);
+                self.is_store_failing.store(stored.is_err(), Ordering::Relaxed);
                 self.acknowledge(&pdu, stored).await?;
             }
         }
@@ -141,9 +141,9 @@ impl Bind<'_> {
     async fn store(&self, pdu: &Pdu, delivery: Option<Delivery>) -> Result<(), ApiError> {
         let account = self.account;
         let Some(Delivery { is_national, from, to, coding, data, segment, id, .. }) = delivery else {
-            return account.set_aside(&account.address("", false), &pdu.body, None, "malformed SMPP PDU").await;
+            return account.set_aside(&account.normalise_address("", false), &pdu.body, None, "malformed SMPP PDU").await;
         };
-        let from = account.address(&from, is_national);
+        let from = account.normalise_address(&from, is_national);
         let to = account.other_number(&to);
         if let Some(Segment { reference, total, number }) = segment.filter(|_| data.len() <= SMS_PART_BYTES) {
             let envelope = SmsEnvelope {
@@ -187,7 +187,7 @@ impl Bind<'_> {
             return Ok(());
         }
         // The receipt of a part may arrive while the next is being sent, whose result must still be recorded.
-        self.session.until_settled().await;
+        self.session.wait_settled().await;
         if !self.account.receipt(&id, failure).await? {
             tracing::warn!(account = %self.account.id, ?id, "SMS receipt matches no message; check `receipt_ids`");
         }
@@ -195,8 +195,8 @@ impl Bind<'_> {
     }
 
     async fn acknowledge(&self, pdu: &Pdu, committed: Result<(), ApiError>) -> Result<(), String> {
-        if let Err(ApiError(fault)) = &committed {
-            tracing::warn!(account = %self.account.id, reason = %fault.what, "asking the SMSC to redeliver");
+        if let Err(ApiError(error)) = &committed {
+            tracing::warn!(account = %self.account.id, reason = %error.what, "asking the SMSC to redeliver");
         }
         self.link.write(pdu.response(if committed.is_ok() { pdu::OK } else { pdu::TEMPORARY_ERROR })).await
     }

@@ -36,7 +36,7 @@ pub fn classify(status: u32) -> Failure {
         _ => (Unclassified, "rejected"),
     };
     Failure::new(scope, format!("{meaning} (SMPP status {status:#04x})"))
-        .with_retry_after((status == pdu::THROTTLED).then_some(limits::RETRY_PAUSE))
+        .with_retry_after((status == pdu::THROTTLED).then_some(limits::RETRY_DELAY))
 }
 
 /// True if the SMSC no longer recognises the session.

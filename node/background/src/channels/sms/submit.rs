@@ -46,8 +46,8 @@ impl Transport for Submitter {
         let total = u8::try_from(encoded.parts.len()).unwrap_or(u8::MAX);
         // Stable across attempts, so that the handset can join their parts.
         let reference = u16::try_from((message.id.conversation.0 % 251 + u64::from(message.id.seq)) % 256).unwrap_or(0);
-        let remembered = self.accepted.lock().remove(&message.id);
-        let mut ids = remembered.unwrap_or_else(|| message.accepted.clone());
+        let cached = self.accepted.lock().remove(&message.id);
+        let mut ids = cached.unwrap_or_else(|| message.accepted.clone());
         if ids.len() >= encoded.parts.len() {
             // The account's alphabet has changed, and with it the split.
             ids.clear();
@@ -65,7 +65,7 @@ impl Transport for Submitter {
                 Err(failure) if number == 1 => return Err(failure),
                 Err(mut failure) => {
                     failure.message = format!("part {number} of {total}: {failure}");
-                    if !self.remember(session, message.id, ids) {
+                    if !self.save_progress(session, message.id, ids) {
                         failure.scope = Scope::Permanent;
                     }
                     return Err(failure);
@@ -92,7 +92,7 @@ impl Submitter {
         body: impl Fn(Option<Duration>) -> Vec<u8> + Send + Sync,
     ) -> Result<String, Failure> {
         self.pacer.wait().await;
-        self.pacer.count(session, 1);
+        self.pacer.consume(session, 1);
         let link = Option::clone(&self.link.borrow());
         let link = link.ok_or_else(|| Failure::provider("not bound to the SMSC"))?;
         let mut response = link.request(pdu::SUBMIT_SM, body(Some(validity))).await?;
@@ -112,7 +112,7 @@ impl Submitter {
     }
 
     /// False if another attempt would repeat these parts.
-    fn remember(&self, session: &Session, id: MessageId, ids: Vec<String>) -> bool {
+    fn save_progress(&self, session: &Session, id: MessageId, ids: Vec<String>) -> bool {
         if session.context.has_level(3) {
             return true;
         }
@@ -124,11 +124,11 @@ impl Submitter {
 /// Retries through a loss of quorum, since only this node knows the ids.
 async fn commit_progress(account: Account<'_>, id: MessageId, ids: &[String]) -> Result<(), Failure> {
     let change = SmsChange::Accepted(account.id.clone(), id, ids.to_vec());
-    while let Err(refused) = account.commit(change.clone()).await {
-        if ![code::NO_QUORUM, code::OUTCOME_UNKNOWN, code::BUSY].contains(&&*refused.0.code) {
-            return Err(Failure::unknown_outcome(refused.0.what));
+    while let Err(error) = account.commit(change.clone()).await {
+        if ![code::NO_QUORUM, code::OUTCOME_UNKNOWN, code::BUSY].contains(&&*error.0.code) {
+            return Err(Failure::unknown_outcome(error.0.what));
         }
-        tokio::time::sleep(limits::RETRY_PAUSE).await;
+        tokio::time::sleep(limits::RETRY_DELAY).await;
     }
     Ok(())
 }

@@ -22,15 +22,15 @@ pub fn id(record: &CdrRow) -> String {
 }
 
 /// True if this CRM may access the call's recording. A CRM limited to some queues gets none that involves other queues.
-fn may_hear(site: &Site, spec: &CrmSpec, record: &CdrRow) -> bool {
-    let is_own = |queue: &QueueName| {
+fn may_access_recording(site: &Site, spec: &CrmSpec, record: &CdrRow) -> bool {
+    let is_in_scope = |queue: &QueueName| {
         let client = site.client_of_queue(queue);
         spec.queues.contains(queue) || client.is_some() && client == spec.client.as_ref()
     };
     let attribution = record.attribution();
-    let is_clients = spec.client.is_some() && spec.client.as_ref() == attribution.client;
-    let campaign_queue = attribution.campaign_queue.filter(|_| !is_clients);
-    spec.queues.is_empty() || attribution.inbound_queues().chain(campaign_queue).all(is_own)
+    let is_same_client = spec.client.is_some() && spec.client.as_ref() == attribution.client;
+    let campaign_queue = attribution.campaign_queue.filter(|_| !is_same_client);
+    spec.queues.is_empty() || attribution.inbound_queues().chain(campaign_queue).all(is_in_scope)
 }
 
 /// Builds the write-back message for a CDR. `link` creates the recording URL.
@@ -40,12 +40,12 @@ pub fn message(
     record: &CdrRow,
     link: impl FnOnce(RecordingId, &str) -> Link,
 ) -> Value {
-    let outside = record.external_number();
-    let number = to_e164(site, outside).map(|number| number.to_string());
+    let external_number = record.external_number();
+    let number = to_e164(site, external_number).map(|number| number.to_string());
     let mut note = record.summary.joined_notes();
-    note.truncate(note.floor_char_boundary(limits::OWED_NOTE_BYTES));
+    note.truncate(note.floor_char_boundary(limits::WRITE_BACK_NOTE_BYTES));
     let survey = record.survey.as_ref().map(|survey| &survey.answers);
-    let recording = record.recording.filter(|_| may_hear(site, spec, record));
+    let recording = record.recording.filter(|_| may_access_recording(site, spec, record));
     let recording = recording.map(|id| {
         let link = spec.links.as_ref().map(|links| link(id, links));
         json!({
@@ -60,7 +60,7 @@ pub fn message(
         "id": id(record),
         "call": record.call.to_string(),
         "direction": record.direction.as_str(),
-        "number": number.unwrap_or_else(|| outside.to_owned()),
+        "number": number.unwrap_or_else(|| external_number.to_owned()),
         "customer": customer.and_then(|id| site.external_id(Some(name), id)),
         "client": record.client.as_ref().map(ToString::to_string),
         "queue": record.attribution().queue().map(ToString::to_string),
@@ -84,8 +84,8 @@ mod tests {
 
     use super::*;
 
-    /// The message to the CRM `own` for a call to the queue `sales` from a customer of the CRM `staff`.
-    fn told(own: CrmSpec, transfers: &Value) -> Value {
+    /// The message to the CRM `spec` for a call to the queue `sales` from a customer of the CRM `staff`.
+    fn build_message(spec: CrmSpec, transfers: &Value) -> Value {
         let row = json!({
             "id": 1, "call": 1, "tenant": "t", "from": "1", "to": "4008", "direction": "In",
             "customer": "staff:7", "started_at": 0, "ended_at": 9, "talk_ms": 5, "queue": "sales",
@@ -97,25 +97,25 @@ mod tests {
         let name = CrmName::from("own");
         let mut site = Site::default();
         site.crms.insert("staff".into(), staff);
-        site.crms.insert(name.clone(), own.clone());
+        site.crms.insert(name.clone(), spec.clone());
         let link = |_: RecordingId, _: &str| (String::new(), TimeMs(0));
-        message(&site, (&name, &own), &record, link)
+        message(&site, (&name, &spec), &record, link)
     }
 
     #[test]
-    fn a_system_hears_and_knows_only_its_own() {
-        let passed_on = json!([{
+    fn message_omits_out_of_scope_recordings_and_customers() {
+        let transferred = json!([{
             "leg": 1, "request": 0, "by": "a1", "to": "4009", "at": 1, "since": 1,
             "progress": {"Over": {"status": 200, "q850": 16}},
             "talk": {"queue": "staff", "queued_at": 0, "agent": "a1", "answered_at": 1, "talk_ms": 1},
         }]);
-        for (queue, transfers, hears) in
-            [(Some("sales"), &json!([]), true), (Some("sales"), &passed_on, false), (None, &passed_on, true)]
+        for (queue, transfers, has_recording) in
+            [(Some("sales"), &json!([]), true), (Some("sales"), &transferred, false), (None, &transferred, true)]
         {
-            let own = CrmSpec { queues: queue.into_iter().map(QueueName::from).collect(), ..CrmSpec::default() };
-            let told = told(own, transfers);
-            assert_eq!(told["recording"].is_null(), !hears, "{queue:?}: {told}");
-            assert!(told["customer"].is_null(), "{told}");
+            let spec = CrmSpec { queues: queue.into_iter().map(QueueName::from).collect(), ..CrmSpec::default() };
+            let body = build_message(spec, transfers);
+            assert_eq!(body["recording"].is_null(), !has_recording, "{queue:?}: {body}");
+            assert!(body["customer"].is_null(), "{body}");
         }
     }
 }

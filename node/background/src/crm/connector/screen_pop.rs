@@ -29,20 +29,20 @@ pub struct ScreenPopLookup {
     pub node: NodeId,
     pub state: SharedState,
     pub commands: CommandClient,
-    pub look_ups: Arc<Lookups>,
+    pub lookups: Arc<Lookups>,
 }
 
 struct PopRequest {
     tenant: TenantId,
     site: Arc<Site>,
     call: CallId,
-    card: ScreenPop,
+    screen_pop: ScreenPop,
 }
 
 /// Runs the lookups for this node's calls.
-pub async fn run(cards: ScreenPopLookup, wakes: WakeHub) {
+pub async fn run(service: ScreenPopLookup, wakes: WakeHub) {
     let (mut reader, mut cluster) = (wakes.screen_pops(), wakes.cluster());
-    let mut asked = BTreeSet::new();
+    let mut requested = BTreeSet::new();
     loop {
         let woken = tokio::select! {
             woken = reader.next() => woken,
@@ -52,20 +52,20 @@ pub async fn run(cards: ScreenPopLookup, wakes: WakeHub) {
                 Err(_) => return,
             },
         };
-        for question in cards.wanted(&woken, &mut asked) {
-            task::spawn(cards.clone().ask(question));
+        for request in service.pending_requests(&woken, &mut requested) {
+            task::spawn(service.clone().process(request));
         }
     }
 }
 
 impl ScreenPopLookup {
     /// The lookups to start now. `requested` holds those already started, until their calls end.
-    fn wanted(&self, woken: &BTreeSet<Wake>, asked: &mut BTreeSet<(CallId, CrmName)>) -> Vec<PopRequest> {
+    fn pending_requests(&self, woken: &BTreeSet<Wake>, requested: &mut BTreeSet<(CallId, CrmName)>) -> Vec<PopRequest> {
         let state = self.state.read();
-        asked.retain(|(call, _)| state.calls.contains_key(call));
+        requested.retain(|(call, _)| state.calls.contains_key(call));
         let mut calls: Vec<&CallRow> = Vec::new();
         for wake in woken {
-            if let Wake::Card(call) = wake {
+            if let Wake::CrmLookup(call) = wake {
                 calls.extend(state.calls.get(call));
             }
         }
@@ -73,46 +73,46 @@ impl ScreenPopLookup {
             calls.extend(state.calls_of(self.node));
         }
         calls.retain(|call| call.owner == self.node && !call.is_over());
-        let question = |call: &CallRow| {
-            let card = call.card.clone().filter(|card| card.is_wanted)?;
+        let to_request = |call: &CallRow| {
+            let screen_pop = call.screen_pop.clone().filter(|screen_pop| screen_pop.is_pending)?;
             let site = state.site(&call.tenant).cloned()?;
-            let is_new = asked.insert((call.id, card.from.clone()));
-            is_new.then(|| PopRequest { tenant: call.tenant.clone(), site, call: call.id, card })
+            let is_new = requested.insert((call.id, screen_pop.from.clone()));
+            is_new.then(|| PopRequest { tenant: call.tenant.clone(), site, call: call.id, screen_pop })
         };
-        calls.into_iter().filter_map(question).collect()
+        calls.into_iter().filter_map(to_request).collect()
     }
 
-    async fn ask(self, asked: PopRequest) {
-        let card = self.answer(&asked).await;
-        if card.is_none() && asked.card.until.is_none() {
+    async fn process(self, request: PopRequest) {
+        let contact = self.fetch_contact(&request).await;
+        if contact.is_none() && request.screen_pop.until.is_none() {
             return;
         }
-        let answer = ScreenPopResponse { crm: asked.card.from, number: asked.card.number, call: asked.call, card };
-        let command = Command::crm(asked.tenant, CrmChange::Card(answer));
+        let response = ScreenPopResponse { crm: request.screen_pop.from, number: request.screen_pop.number, call: request.call, contact };
+        let command = Command::crm(request.tenant, CrmChange::ScreenPop(response));
         // If this is lost, the call proceeds anyway, and the next call triggers another lookup.
-        if let Err(why) = self.commands.propose(&command, limits::COMMIT_DEADLINE).await {
-            tracing::debug!(%why, call = %asked.call, "cannot commit screen pop data");
+        if let Err(error) = self.commands.propose(&command, limits::COMMIT_DEADLINE).await {
+            tracing::debug!(%error, call = %request.call, "cannot commit screen pop data");
         }
     }
 
     /// Queries the CRM; `None` if the customer is unknown or the lookup fails.
-    async fn answer(&self, asked: &PopRequest) -> Option<ExternalContact> {
-        let name = &asked.card.from;
-        let spec = asked.site.crms.get(name)?;
-        let question = LookupRequest {
-            look_up: spec.card.clone()?,
-            key: asked.card.number.to_string(),
-            timeout_ms: limits::CARD_MS,
+    async fn fetch_contact(&self, request: &PopRequest) -> Option<ExternalContact> {
+        let name = &request.screen_pop.from;
+        let spec = request.site.crms.get(name)?;
+        let query = LookupRequest {
+            lookup: spec.customer_lookup.clone()?,
+            key: request.screen_pop.number.to_string(),
+            timeout_ms: limits::SCREEN_POP_TIMEOUT_MS,
         };
-        let look_ups = Arc::clone(&self.look_ups);
-        let MenuAnswer::Found(found) = look_ups.query(asked.tenant.clone(), question).await else {
+        let lookups = Arc::clone(&self.lookups);
+        let MenuAnswer::Found(fields) = lookups.query(request.tenant.clone(), query).await else {
             return None;
         };
-        match map_customer(&asked.site, (name, spec), &found) {
-            Ok(mapped) => Some(mapped.card),
-            Err(why) => {
+        match map_customer(&request.site, (name, spec), &fields) {
+            Ok(mapped) => Some(mapped.contact),
+            Err(reason) => {
                 let crm = name.as_str();
-                tracing::warn!(crm, why, "CRM response is not a valid customer: try `strowger customer fetch`");
+                tracing::warn!(crm, reason, "CRM response is not a valid customer: try `strowger customer fetch`");
                 None
             }
         }

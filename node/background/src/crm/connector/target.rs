@@ -8,8 +8,8 @@ use serde_json::{Value, json};
 use strowger_model::ids::CrmName;
 use strowger_model::site::{CallLogTarget, CrmSpec, LookupSpec};
 use strowger_platform::egress::signing_key;
-use strowger_platform::http_client::{Credential, LATE, parse_ca_certificates};
-use strowger_platform::lookup::line::{LineConnection, LineLookup, STRANGE, read_reply};
+use strowger_platform::http_client::{Credential, TIMED_OUT, parse_ca_certificates};
+use strowger_platform::lookup::line::{LineConnection, LineLookup, MALFORMED_RESPONSE, read_reply};
 use tokio::sync::Mutex;
 use tokio::time::timeout;
 
@@ -19,16 +19,16 @@ use crate::jobs::{Failure, Scope};
 
 pub(super) enum WriteBackTarget {
     Http(Arc<WebhookClient>),
-    Line(Box<Mutex<ProgramWriter>>),
+    Line(Box<Mutex<LineWriter>>),
 }
 
 /// A line-protocol client, with its cached connection.
-pub(super) struct ProgramWriter {
+pub(super) struct LineWriter {
     host: LineLookup,
     name: CrmName,
-    lines: Option<LineConnection>,
+    connection: Option<LineConnection>,
     /// The id of the last request.
-    last: u64,
+    last_id: u64,
 }
 
 impl WriteBackTarget {
@@ -39,18 +39,18 @@ impl WriteBackTarget {
         credential: Credential,
     ) -> Result<Self, String> {
         let secret = secret.ok_or("secret missing; reapply the site file with its secret files")?;
-        let vouching: Vec<CertificateDer<'_>> = parse_ca_certificates(spec.authorities.as_deref().unwrap_or_default())?;
+        let authorities: Vec<CertificateDer<'_>> = parse_ca_certificates(spec.ca_certs.as_deref().unwrap_or_default())?;
         match &spec.calls {
             None => Err("no write-back destination (`calls`) is configured".to_owned()),
             Some(CallLogTarget::Url(url)) => {
                 let key = signing_key(secret).ok_or("invalid signing secret")?;
-                let post = WebhookClient::new(url, key, spec.inside, &vouching).with_credential(credential);
-                Ok(Self::Http(Arc::new(post)))
+                let client = WebhookClient::new(url, key, spec.allow_private, &authorities).with_credential(credential);
+                Ok(Self::Http(Arc::new(client)))
             }
             Some(CallLogTarget::Line(address)) => {
-                let asks = LookupSpec::default();
-                let host = LineLookup::new(address, &name.secret(), &asks, secret, &vouching)?;
-                Ok(Self::Line(Box::new(Mutex::new(ProgramWriter { host, name: name.clone(), lines: None, last: 0 }))))
+                let lookup_spec = LookupSpec::default();
+                let host = LineLookup::new(address, &name.secret(), &lookup_spec, secret, &authorities)?;
+                Ok(Self::Line(Box::new(Mutex::new(LineWriter { host, name: name.clone(), connection: None, last_id: 0 }))))
             }
         }
     }
@@ -66,22 +66,22 @@ impl WriteBackTarget {
     /// Writes a call, and waits for the acknowledgement.
     pub(super) async fn write(&self, message: WebhookMessage) -> Result<(), Failure> {
         match self {
-            Self::Http(post) => {
-                let post = Arc::clone(post);
-                strowger_supervisor::blocking(move || post.send(&message)).await
+            Self::Http(client) => {
+                let client = Arc::clone(client);
+                strowger_supervisor::blocking(move || client.send(&message)).await
             }
             Self::Line(writer) => {
                 let mut writer = writer.lock().await;
-                let written = timeout(limits::WEBHOOK_ANSWER, writer.write(&message.body)).await;
-                written.unwrap_or_else(|_| Err(Failure::unknown_outcome(LATE)))
+                let written = timeout(limits::WEBHOOK_TIMEOUT, writer.write(&message.body)).await;
+                written.unwrap_or_else(|_| Err(Failure::unknown_outcome(TIMED_OUT)))
             }
         }
     }
 }
 
-impl ProgramWriter {
+impl LineWriter {
     async fn write(&mut self, call: &str) -> Result<(), Failure> {
-        let was_open = self.lines.is_some();
+        let was_open = self.connection.is_some();
         match self.write_once(call).await {
             // The server may have restarted since the last write.
             Err(failure) if was_open && failure.scope != Scope::Permanent => self.write_once(call).await,
@@ -91,24 +91,24 @@ impl ProgramWriter {
 
     async fn write_once(&mut self, call: &str) -> Result<(), Failure> {
         // The connection is reused only after a well-formed reply.
-        let mut lines = match self.lines.take() {
-            Some(lines) => lines,
+        let mut connection = match self.connection.take() {
+            Some(connection) => connection,
             None => self.host.connect().await.map_err(Failure::provider)?,
         };
-        self.last += 1;
-        let (number, name) = (self.last, json!(self.name.as_str()));
-        let line = format!("{{\"id\": {number}, \"write\": {name}, \"call\": {call}}}");
-        let sent = lines.send(line).await;
-        sent.map_err(|why| Failure::provider(why.to_string()))?;
-        let said = read_reply(&mut lines).await.map_err(Failure::unclassified)?;
-        let is_meant = said.get("id").and_then(Value::as_u64) == Some(number);
-        let refused = said.get("refused").and_then(Value::as_str);
-        let answer = match (said.get("written"), refused) {
-            (Some(Value::Bool(true)), _) if is_meant => Ok(()),
-            (_, Some(why)) if is_meant => Err(Failure::permanent(why)),
-            _ => return Err(Failure::unclassified(STRANGE)),
+        self.last_id += 1;
+        let (id, name) = (self.last_id, json!(self.name.as_str()));
+        let line = format!("{{\"id\": {id}, \"write\": {name}, \"call\": {call}}}");
+        let sent = connection.send(line).await;
+        sent.map_err(|reason| Failure::provider(reason.to_string()))?;
+        let reply = read_reply(&mut connection).await.map_err(Failure::unclassified)?;
+        let id_matches = reply.get("id").and_then(Value::as_u64) == Some(id);
+        let refused = reply.get("refused").and_then(Value::as_str);
+        let result = match (reply.get("written"), refused) {
+            (Some(Value::Bool(true)), _) if id_matches => Ok(()),
+            (_, Some(reason)) if id_matches => Err(Failure::permanent(reason)),
+            _ => return Err(Failure::unclassified(MALFORMED_RESPONSE)),
         };
-        self.lines = Some(lines);
-        answer
+        self.connection = Some(connection);
+        result
     }
 }

@@ -48,13 +48,13 @@ fn crms(context: &NodeContext) -> Vec<Crm> {
         return Vec::new();
     };
     let crms = site.crms.iter().filter_map(|(name, spec)| {
-        let (host, own) = (spec.calls.as_ref()?.host(), name.secret());
-        let sealed = context.cluster.rows().get(Table::Secret, &secret_key(&site.tenant, &lookup_secret(&own)));
+        let (host, secret_name) = (spec.calls.as_ref()?.host(), name.secret());
+        let sealed = context.cluster.rows().get(Table::Secret, &secret_key(&site.tenant, &lookup_secret(&secret_name)));
         Some(Crm {
             tenant: site.tenant.clone(),
             name: name.clone(),
             spec: spec.clone(),
-            secret: sealed.and_then(|sealed| context.vault.open_lookup(&site.tenant, (&own, &host), &sealed)),
+            secret: sealed.and_then(|sealed| context.vault.open_lookup(&site.tenant, (&secret_name, &host), &sealed)),
         })
     });
     crms.collect()
@@ -65,7 +65,7 @@ struct WriteBackQueue {
     crm: Crm,
     target: Result<WriteBackTarget, String>,
     /// The key of the last fetched row.
-    read_to: Mutex<Option<Vec<u8>>>,
+    cursor: Mutex<Option<Vec<u8>>>,
 }
 
 impl Queue for WriteBackQueue {
@@ -80,19 +80,19 @@ impl Queue for WriteBackQueue {
 
     async fn fetch(&self, fetch: Fetch<'_>) -> Result<Batch, Failure> {
         let (rows, now) = (self.context.cluster.rows(), self.context.now());
-        let (mut batch, mut read_to) = (Batch::default(), self.read_to.lock());
+        let (mut batch, mut cursor) = (Batch::default(), self.cursor.lock());
         let prefix = keys::write_backs(&self.crm.tenant, &self.crm.name);
-        for (key, value) in scan_all(&*rows, Table::Owed, prefix, read_to.clone()).take(fetch.limit) {
+        for (key, value) in scan_all(&*rows, Table::WriteBack, prefix, cursor.clone()).take(fetch.limit) {
             if let Some(((.., number), row)) = keys::parse_write_back(&key).zip(decode_row::<WriteBack>(&value)) {
                 // A timestamp far in the future means that the clock has stepped back since the row was written.
-                let wait_ms = row.since.plus(limits::OWED_AFTER_MS).since(now);
-                if (1..=2 * limits::OWED_AFTER_MS).contains(&wait_ms) {
-                    batch.again_in = Some(Duration::from_millis(wait_ms));
+                let wait_ms = row.since.plus(limits::WRITE_BACK_DELAY_MS).since(now);
+                if (1..=2 * limits::WRITE_BACK_DELAY_MS).contains(&wait_ms) {
+                    batch.next_fetch_in = Some(Duration::from_millis(wait_ms));
                     break;
                 }
                 batch.jobs.push(Job::for_write_back(number, &row));
             }
-            *read_to = Some(key);
+            *cursor = Some(key);
         }
         Ok(batch)
     }
@@ -120,7 +120,7 @@ impl Queue for WriteBackQueue {
                 return false;
             }
         }
-        let change = CrmChange::Written { crm: name.clone(), calls: Vec::from_iter(job.write_back_number()) };
+        let change = CrmChange::AckWriteBacks { crm: name.clone(), calls: Vec::from_iter(job.write_back_number()) };
         commit(&self.context, &Command::crm(tenant.clone(), change)).await
     }
 }
@@ -132,7 +132,7 @@ impl WriteBackQueue {
             target: WriteBackTarget::from_spec(&crm.name, &crm.spec, crm.secret.as_deref(), credential),
             context,
             crm,
-            read_to: Mutex::default(),
+            cursor: Mutex::default(),
         }
     }
 

@@ -13,7 +13,7 @@ use strowger_platform::lookup::answers::field;
 use url::Url;
 
 use super::import::{SyncAbort, SyncImporter};
-use super::pagination::{check_last, items, next_link, next_page, resolve};
+use super::pagination::{check_last_page, items, next_link, next_page, resolve};
 use super::sources::{JsonRows, download, import_file};
 use crate::crm::limits;
 
@@ -21,35 +21,35 @@ const PAGE_BACKOFF: Backoff = Backoff::from_millis(500, 32_000);
 
 /// Imports all pages. A single file is requested only if it has changed (RFC 9110 §13.1).
 pub(super) fn sync(
-    mut taking: SyncImporter<'_>,
+    mut importer: SyncImporter<'_>,
     url: &str,
     secret: Option<&str>,
     authorities: &[CertificateDer<'_>],
 ) -> Result<(), SyncAbort> {
-    let (job, deadline) = (taking.job, Instant::now() + limits::COPY_TIME);
+    let (job, deadline) = (importer.job, Instant::now() + limits::SYNC_TIMEOUT);
     let (source, is_json) = (&job.spec.json, job.spec.json.items.is_some());
     let mut client = Client::new(authorities, Destinations::Any);
-    client.authenticate(taking.context.credential(&job.tenant, format!("copy:{}", job.name)));
+    client.authenticate(importer.context.credential(&job.tenant, format!("copy:{}", job.name)));
     let bearer = secret.map(|secret| format!("Bearer {secret}"));
     let accept = if is_json { "application/json" } else { "text/csv, */*;q=0.1" };
-    let mut url = Url::parse(url).map_err(|why| SyncAbort::Failed(format!("invalid URL: {why}")))?;
+    let mut url = Url::parse(url).map_err(|reason| SyncAbort::Failed(format!("invalid URL: {reason}")))?;
     let (mut rows, mut count, mut visited) = (JsonRows::new(), 0, HashSet::new());
-    for page in 1..=limits::COPY_PAGES {
-        let failed = |why: String| SyncAbort::Failed(if page == 1 { why } else { format!("page {page}: {why}") });
+    for page in 1..=limits::SYNC_MAX_PAGES {
+        let failed = |reason: String| SyncAbort::Failed(if page == 1 { reason } else { format!("page {page}: {reason}") });
         if !visited.insert(blake3::hash(url.as_str().as_bytes())) {
             return Err(failed("the pagination leads back to an earlier page".to_owned()));
         }
         let is_whole_file = page == 1 && !is_json;
-        let previous = job.mark().filter(|_| is_whole_file);
+        let previous = job.watermark().filter(|_| is_whole_file);
         let mut headers = vec![("Accept", accept)];
         headers.extend(bearer.as_deref().map(|bearer| ("Authorization", bearer)));
-        headers.extend(previous.and_then(|mark| mark.split_once(' ')));
+        headers.extend(previous.and_then(|watermark| watermark.split_once(' ')));
         let is_numbered = source.page_parameter.is_some() && source.next_page.is_none();
-        let (response, body) = fetch(&taking, page, || {
+        let (response, body) = fetch(&importer, page, || {
             let timeout = deadline.saturating_duration_since(Instant::now());
             let mut response = client.send_as(url.as_str(), &headers, None, timeout)?;
             let body = match response.status().as_u16() {
-                200 => read_body(&taking, &mut response, is_json)?,
+                200 => read_body(&importer, &mut response, is_json)?,
                 // A page that the previous page links to must have content.
                 204 if is_json && (page == 1 || is_numbered) => Body::None,
                 304 if previous.is_some() => Body::None,
@@ -59,33 +59,33 @@ pub(super) fn sync(
         })?
         .map_err(failed)?;
         // One page's validator says nothing about the others.
-        let mark = validator(&response).filter(|_| is_whole_file);
+        let watermark = validator(&response).filter(|_| is_whole_file);
         let mut next = response
             .headers()
             .get_all("link")
             .iter()
             .find_map(|header| next_link(&String::from_utf8_lossy(header.as_bytes())));
         match body {
-            Body::None => return taking.finish(previous.unwrap_or_default(), None),
-            Body::File(file) => import_file(&mut taking, file)?,
+            Body::None => return importer.finish(previous.unwrap_or_default(), None),
+            Body::File(file) => import_file(&mut importer, file)?,
             Body::Json(body) => {
                 let items = items(source, &body).map_err(failed)?;
                 for item in items {
                     count += 1;
-                    rows.import(&mut taking, count, &columns(source, item))?;
+                    rows.import(&mut importer, count, &columns(source, item))?;
                 }
                 next = next_page(source, &url, &body, next).map_err(failed)?;
                 if next.is_none() {
-                    check_last(&body, items.len(), page == 1).map_err(failed)?;
+                    check_last_page(&body, items.len(), page == 1).map_err(failed)?;
                 }
             }
         }
         match next {
             Some(next) => url = resolve(&url, &next).map_err(failed)?,
-            None => return taking.finish(&mark.unwrap_or_default(), None),
+            None => return importer.finish(&watermark.unwrap_or_default(), None),
         }
     }
-    Err(SyncAbort::Failed(format!("the source has more than {} pages", limits::COPY_PAGES)))
+    Err(SyncAbort::Failed(format!("the source has more than {} pages", limits::SYNC_MAX_PAGES)))
 }
 
 /// A page, read completely before any of it is imported.
@@ -98,32 +98,32 @@ enum Body {
 /// Retries transient errors, since a sync that restarted instead might never get past a rate limit or a flaky proxy.
 /// The inner error is the source's.
 fn fetch<T>(
-    taking: &SyncImporter<'_>,
+    importer: &SyncImporter<'_>,
     page: usize,
     attempt: impl Fn() -> Result<T, Failure>,
 ) -> Result<Result<T, String>, SyncAbort> {
     let mut retries = 0;
-    while !taking.context.stop.is_cancelled() {
+    while !importer.context.stop.is_cancelled() {
         let failure = match attempt() {
             Ok(fetched) => return Ok(Ok(fetched)),
             Err(failure) => failure,
         };
-        let allowed = match failure.scope {
+        let max_retries = match failure.scope {
             Scope::Permanent => 0,
-            scope if page > 1 || scope == Scope::Temporary => limits::COPY_PAGE_RETRIES,
-            _ => limits::COPY_FIRST_PAGE_RETRIES,
+            scope if page > 1 || scope == Scope::Temporary => limits::SYNC_PAGE_RETRIES,
+            _ => limits::SYNC_FIRST_PAGE_RETRIES,
         };
         let pause = failure.retry_after.unwrap_or(PAGE_BACKOFF.delay(retries));
-        if retries >= allowed || pause >= limits::COPY_SILENCE {
+        if retries >= max_retries || pause >= limits::SYNC_IDLE_TIMEOUT {
             return Ok(Err(failure.message));
         }
-        taking.block_on_source(limits::COPY_SILENCE, async {
+        importer.block_on_source(limits::SYNC_IDLE_TIMEOUT, async {
             tokio::time::sleep(pause).await;
             Ok(())
         })?;
         retries += 1;
     }
-    Err(SyncAbort::Left)
+    Err(SyncAbort::Interrupted)
 }
 
 /// A rate limit is temporary. Errors that an operator has to correct are permanent for this sync.
@@ -149,14 +149,14 @@ fn validator(response: &Response) -> Option<String> {
         .find_map(|(name, condition)| Some(format!("{condition} {}", header(response, name)?)))
 }
 
-fn read_body(taking: &SyncImporter<'_>, response: &mut Response, is_json: bool) -> Result<Body, Failure> {
+fn read_body(importer: &SyncImporter<'_>, response: &mut Response, is_json: bool) -> Result<Body, Failure> {
     if !is_json {
-        return download(taking.context, response.body_mut().as_reader())
+        return download(importer.context, response.body_mut().as_reader())
             .map(Body::File)
-            .map_err(|why| Failure::provider(why.to_string()));
+            .map_err(|reason| Failure::provider(reason.to_string()));
     }
-    let body = response.body_mut().with_config().limit(limits::COPY_PAGE_BYTES).read_to_vec();
-    body.map_err(|why| describe_error(&why))
+    let body = response.body_mut().with_config().limit(limits::SYNC_MAX_PAGE_BYTES).read_to_vec();
+    body.map_err(|reason| describe_error(&reason))
         .and_then(|body| parse_json(&body))
         .map(Body::Json)
         .map_err(Failure::provider)

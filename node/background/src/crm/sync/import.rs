@@ -26,7 +26,7 @@ use crate::crm::{limits, propose_paced};
 pub enum SyncAbort {
     Failed(String),
     /// This node or the next leader runs the sync again.
-    Left,
+    Interrupted,
 }
 
 pub struct SyncImporter<'o> {
@@ -34,11 +34,11 @@ pub struct SyncImporter<'o> {
     pub job: &'o SyncJob,
     runtime: Handle,
     rows: Arc<dyn RowsRead + Send + Sync>,
-    until: Instant,
+    deadline: Instant,
     /// Hashes of the ids received so far.
     seen: HashSet<u64>,
     hasher: RandomState,
-    refused: u64,
+    rejected: u64,
     /// Numbers to put on the DNC list before the batch.
     opt_outs: Vec<E164>,
     /// The rows that are not committed yet.
@@ -52,10 +52,10 @@ impl<'o> SyncImporter<'o> {
             job,
             runtime: Handle::current(),
             rows: context.cluster.rows(),
-            until: Instant::now() + limits::COPY_TIME,
+            deadline: Instant::now() + limits::SYNC_TIMEOUT,
             seen: HashSet::new(),
             hasher: RandomState::new(),
-            refused: 0,
+            rejected: 0,
             opt_outs: Vec::new(),
             batch: ImportBatch { import: job.name.import_id(), restart: true, ..ImportBatch::default() },
         }
@@ -65,19 +65,19 @@ impl<'o> SyncImporter<'o> {
     /// other syncs.
     pub fn block_on_source<T>(
         &self,
-        most: Duration,
-        doing: impl Future<Output = Result<T, String>>,
+        timeout: Duration,
+        operation: impl Future<Output = Result<T, String>>,
     ) -> Result<T, SyncAbort> {
         let stop = &self.context.stop;
-        let most = most.min(self.until.saturating_duration_since(Instant::now()));
-        let waiting = async {
-            let doing = tokio::time::timeout(most, doing);
-            stop.run_until_cancelled(doing).await
+        let timeout = timeout.min(self.deadline.saturating_duration_since(Instant::now()));
+        let cancellable = async {
+            let operation = tokio::time::timeout(timeout, operation);
+            stop.run_until_cancelled(operation).await
         };
-        match self.runtime.block_on(waiting) {
-            None => Err(SyncAbort::Left),
+        match self.runtime.block_on(cancellable) {
+            None => Err(SyncAbort::Interrupted),
             Some(Err(_)) => Err(SyncAbort::Failed("the source timed out".to_owned())),
-            Some(Ok(done)) => done.map_err(SyncAbort::Failed),
+            Some(Ok(result)) => result.map_err(SyncAbort::Failed),
         }
     }
 
@@ -98,26 +98,26 @@ impl<'o> SyncImporter<'o> {
             }
             self.batch.columns.clone_from(columns);
         }
-        match row.and_then(|row| self.changed(row)) {
+        match row.and_then(|row| self.parse_if_changed(row)) {
             Ok(Some(profile)) => self.batch.rows.push(profile),
             Ok(None) => self.batch.unchanged += 1,
             Err(reason) => {
                 let mut reason = reason.replace(char::is_control, " ");
                 reason.truncate(reason.floor_char_boundary(IMPORT_TEXT_BYTES));
                 self.batch.rejects.push(RejectedRow { line, reason });
-                self.refused += 1;
+                self.rejected += 1;
             }
         }
         self.batch.count += 1;
         let changes = self.batch.rows.len() + self.batch.rejects.len();
-        let is_full = changes >= limits::IMPORT_COMMAND_ROWS || self.batch.unchanged >= limits::COPY_NOTED_ROWS;
+        let is_full = changes >= limits::IMPORT_COMMAND_ROWS || self.batch.unchanged >= limits::SYNC_CHECKPOINT_ROWS;
         if is_full {
             self.commit(None)?;
         }
-        let what = if self.refused > limits::COPY_REFUSED {
-            format!("more than {} rows were rejected", limits::COPY_REFUSED)
-        } else if self.batch.offset + self.batch.count > limits::COPY_ROWS {
-            format!("the source has more than {} rows", limits::COPY_ROWS)
+        let what = if self.rejected > limits::SYNC_MAX_REJECTED_ROWS {
+            format!("more than {} rows were rejected", limits::SYNC_MAX_REJECTED_ROWS)
+        } else if self.batch.offset + self.batch.count > limits::SYNC_MAX_ROWS {
+            format!("the source has more than {} rows", limits::SYNC_MAX_ROWS)
         } else {
             return Ok(());
         };
@@ -126,27 +126,27 @@ impl<'o> SyncImporter<'o> {
 
     /// Parses a row; `None` if it is unchanged, or if its customer was merged into another, in which case every sync
     /// would commit it to no effect.
-    fn changed(&mut self, row: CustomerLine) -> Result<Option<Profile>, String> {
+    fn parse_if_changed(&mut self, row: CustomerLine) -> Result<Option<Profile>, String> {
         let id = row.id.trim().to_owned();
-        let about = |why: String| {
+        let with_id = |reason: String| {
             if id.is_empty() {
-                return why;
+                return reason;
             }
             let id: String = id.chars().take(40).collect();
-            format!("customer {id}: {why}")
+            format!("customer {id}: {reason}")
         };
         if !self.seen.insert(self.hasher.hash_one(&id)) && !id.is_empty() {
-            return Err(about("duplicate ID".to_owned()));
+            return Err(with_id("duplicate ID".to_owned()));
         }
-        let profile = profile_from_line(&self.job.site, row).map_err(about)?;
+        let profile = profile_from_line(&self.job.site, row).map_err(with_id)?;
         self.opt_outs.extend(do_not_call::unlisted_numbers(&*self.rows, &self.job.tenant, &profile));
-        let known = read_customer(&*self.rows, &self.job.tenant, &profile.id);
-        if let Some(known) = known {
-            if known.copied.get(&self.batch.import) == Some(&profile.digest()) {
+        let existing = read_customer(&*self.rows, &self.job.tenant, &profile.id);
+        if let Some(existing) = existing {
+            if existing.source_hashes.get(&self.batch.import) == Some(&profile.digest()) {
                 return Ok(None);
             }
-            let whole = profile.clone().overlay(&known.profile, &self.batch.columns);
-            whole.check().map_err(about)?;
+            let merged = profile.clone().overlay(&existing.profile, &self.batch.columns);
+            merged.check().map_err(with_id)?;
         } else if read_merged(&*self.rows, &self.job.tenant, &profile.id).is_some() {
             return Ok(None);
         }
@@ -157,23 +157,23 @@ impl<'o> SyncImporter<'o> {
     ///
     /// The watermark does not advance while any row is rejected. Otherwise the row would drop out of the reject list,
     /// and would not be fetched again once it became acceptable.
-    pub fn finish(mut self, mark: &str, before: Option<&str>) -> Result<(), SyncAbort> {
-        let mark = if self.refused == 0 { mark } else { before.unwrap_or_default() };
-        self.commit(Some(self.job.kept(mark)))
+    pub fn finish(mut self, watermark: &str, previous: Option<&str>) -> Result<(), SyncAbort> {
+        let watermark = if self.rejected == 0 { watermark } else { previous.unwrap_or_default() };
+        self.commit(Some(self.job.encode_watermark(watermark)))
     }
 
     /// Commits the pending rows. The last batch carries the watermark.
-    fn commit(&mut self, mark: Option<String>) -> Result<(), SyncAbort> {
+    fn commit(&mut self, watermark: Option<String>) -> Result<(), SyncAbort> {
         let context = self.context;
         if context.stop.is_cancelled() || !is_active_leader(context) {
-            return Err(SyncAbort::Left);
+            return Err(SyncAbort::Interrupted);
         }
-        if Instant::now() > self.until {
+        if Instant::now() > self.deadline {
             return Err(SyncAbort::Failed("the sync timed out".to_owned()));
         }
-        if !context.gauges.has_disk_space() {
-            let why = "the nodes' disks are nearly full, so writes are rejected";
-            return Err(SyncAbort::Failed(why.to_owned()));
+        if !context.facade.has_disk_space() {
+            let reason = "the nodes' disks are nearly full, so writes are rejected";
+            return Err(SyncAbort::Failed(reason.to_owned()));
         }
         let next = ImportBatch {
             import: self.batch.import.clone(),
@@ -182,8 +182,8 @@ impl<'o> SyncImporter<'o> {
             ..ImportBatch::default()
         };
         let mut batch = std::mem::replace(&mut self.batch, next);
-        batch.last = mark.is_some();
-        batch.mark = mark.unwrap_or_default();
+        batch.last = watermark.is_some();
+        batch.watermark = watermark.unwrap_or_default();
         for change in do_not_call::global_list_changes(&std::mem::take(&mut self.opt_outs), do_not_call::FLAGGED) {
             self.propose(change)?;
         }
@@ -193,14 +193,14 @@ impl<'o> SyncImporter<'o> {
     fn propose(&self, change: CrmChange) -> Result<(), SyncAbort> {
         let context = self.context;
         let command = Command::crm(self.job.tenant.clone(), change);
-        let committing = propose_paced(context, &command, limits::IMPORT_COMMIT_DEADLINE);
-        let committing = context.stop.run_until_cancelled(committing);
-        match self.runtime.block_on(committing) {
-            Some(Ok(Reply::Refused(why))) => Err(SyncAbort::Failed(why.to_string())),
+        let proposal = propose_paced(context, &command, limits::IMPORT_COMMIT_DEADLINE);
+        let proposal = context.stop.run_until_cancelled(proposal);
+        match self.runtime.block_on(proposal) {
+            Some(Ok(Reply::Refused(reason))) => Err(SyncAbort::Failed(reason.to_string())),
             // The cluster is busy, so fail and back off rather than query the source again immediately.
-            Some(Err(why)) => Err(SyncAbort::Failed(why.to_string())),
+            Some(Err(reason)) => Err(SyncAbort::Failed(reason.to_string())),
             Some(Ok(_)) => Ok(()),
-            None => Err(SyncAbort::Left),
+            None => Err(SyncAbort::Interrupted),
         }
     }
 }

@@ -15,9 +15,9 @@ const CURSOR_FIELDS: [(&str, &str); 2] = [("paging.next.after", "after"), ("next
 /// Field names, in lower case and without punctuation, that indicate further pages.
 const MORE_FLAGS: &str = "hasmore more morerecords hasnext hasnextpage moreitemsincollection";
 const LAST_FLAGS: &str = "done last islast endofstream";
-const SUCCESSORS: &str = "next nextcursor nextpage nextpagetoken nexttoken nextlink nexturl nextpageurl nextoffset \
+const NEXT_PAGE_HINTS: &str = "next nextcursor nextpage nextpagetoken nexttoken nextlink nexturl nextpageurl nextoffset \
     nextrecordsurl odatanextlink";
-const TOTALS: &str = "total totalsize totalcount totalresults totalitems odatacount count";
+const TOTAL_FIELDS: &str = "total totalsize totalcount totalresults totalitems odatacount count";
 
 /// The customers on a page.
 pub(super) fn items<'b>(source: &JsonSource, body: &'b Value) -> Result<&'b Vec<Value>, String> {
@@ -43,7 +43,7 @@ pub(super) fn next_page(
     body: &Value,
     link: Option<String>,
 ) -> Result<Option<String>, String> {
-    let at = |path: &str| match field(body, path)? {
+    let value_at = |path: &str| match field(body, path)? {
         Value::Null | Value::Bool(false) => None,
         Value::String(text) => (!text.is_empty()).then(|| Ok(text.clone())),
         Value::Number(number) => Some(Ok(number.to_string())),
@@ -51,17 +51,17 @@ pub(super) fn next_page(
     };
     let Some(parameter) = source.page_parameter.as_deref() else {
         return match &source.next_page {
-            Some(path) => at(path).or(link.map(Ok)),
-            None => link.map(Ok).or_else(|| NEXT_URL_FIELDS.into_iter().find_map(at)).or_else(|| {
+            Some(path) => value_at(path).or(link.map(Ok)),
+            None => link.map(Ok).or_else(|| NEXT_URL_FIELDS.into_iter().find_map(value_at)).or_else(|| {
                 CURSOR_FIELDS
                     .into_iter()
-                    .find_map(|(path, parameter)| Some(at(path)?.map(|cursor| with_parameter(url, parameter, &cursor))))
+                    .find_map(|(path, parameter)| Some(value_at(path)?.map(|cursor| with_parameter(url, parameter, &cursor))))
             }),
         }
         .transpose();
     };
     let value = match &source.next_page {
-        Some(path) => at(path).transpose()?,
+        Some(path) => value_at(path).transpose()?,
         None if items(source, body)?.is_empty() => None,
         None => {
             let current = url.query_pairs().find(|(name, _)| name == parameter);
@@ -80,13 +80,13 @@ fn with_parameter(url: &Url, parameter: &str, value: &str) -> String {
 }
 
 /// Fails if no next page was found, but the response indicates more rows.
-pub(super) fn check_last(body: &Value, rows: usize, is_first: bool) -> Result<(), String> {
+pub(super) fn check_last_page(body: &Value, rows: usize, is_first: bool) -> Result<(), String> {
     let mut fields = Vec::new();
     collect_metadata(body, &mut fields);
     let find = |names: &str, matches: &dyn Fn(&Value) -> bool| {
         fields.iter().find_map(|&(name, value)| {
-            let plain = name.replace(|letter: char| !letter.is_alphabetic(), "");
-            let is_known = names.split(' ').any(|known| known.eq_ignore_ascii_case(&plain));
+            let normalised = name.replace(|c: char| !c.is_alphabetic(), "");
+            let is_known = names.split(' ').any(|known| known.eq_ignore_ascii_case(&normalised));
             (is_known && matches(value)).then_some(name)
         })
     };
@@ -100,9 +100,9 @@ pub(super) fn check_last(body: &Value, rows: usize, is_first: bool) -> Result<()
             || value.as_object().is_some_and(|fields| fields.values().any(Value::is_string))
     };
     // Once pages have been followed, a total may have changed meanwhile, and some APIs always return a cursor.
-    let hint = find(SUCCESSORS, &is_set)
+    let hint = find(NEXT_PAGE_HINTS, &is_set)
         .filter(|_| rows > 0)
-        .or_else(|| find(TOTALS, &|value| value.as_u64() > Some(rows as u64)))
+        .or_else(|| find(TOTAL_FIELDS, &|value| value.as_u64() > Some(rows as u64)))
         .filter(|_| is_first && flag(false).is_none());
     match flag(true).or(hint) {
         Some(name) => Err(format!(
@@ -122,7 +122,7 @@ fn collect_metadata<'b>(value: &'b Value, fields: &mut Vec<(&'b str, &'b Value)>
 
 /// Resolves a reference. It must keep the origin, because requests carry credentials.
 pub(super) fn resolve(base: &Url, reference: &str) -> Result<Url, String> {
-    let next = base.join(reference).map_err(|why| format!("invalid URL of the next page: {why}"))?;
+    let next = base.join(reference).map_err(|reason| format!("invalid URL of the next page: {reason}"))?;
     if next.origin() != base.origin() {
         return Err("the next page is on another host, port or scheme".to_owned());
     }
@@ -136,7 +136,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_style_leads_to_the_next_page() {
+    fn every_pagination_style_finds_the_next_page() {
         let url = Url::parse("https://crm.example/c?n=2").expect("a URL");
         for (path, parameter, body, expected) in [
             (None, None, json!({"@odata.nextLink": "https://crm.example/c?s=2"}), Some("/c?s=2")),

@@ -14,7 +14,7 @@ use strowger_formats::table::number::canonical;
 use strowger_formats::table::{Options, Row, Source};
 use strowger_model::site::{LookupSpec, SyncSource};
 use strowger_platform::http_client::parse_ca_certificates;
-use strowger_platform::lookup::line::{LineLookup, STRANGE, read_reply};
+use strowger_platform::lookup::line::{LineLookup, MALFORMED_RESPONSE, read_reply};
 use strowger_service::NodeContext;
 use strowger_service::crm::fields::locale;
 use strowger_site::record_kind::customer_kind;
@@ -24,22 +24,22 @@ use super::import::{SyncAbort, SyncImporter};
 use crate::crm::limits;
 
 /// The subdirectory of the data directory that holds local sync files.
-pub const FOLDER: &str = "copies";
+pub const SYNC_DIR: &str = "copies";
 
 /// Runs one sync. Blocking.
 pub fn sync_table(context: &NodeContext, job: &SyncJob) -> Result<(), SyncAbort> {
     let secret = secret(context, job)?;
-    let vouching = job.spec.authorities.as_deref().unwrap_or_default();
-    let vouching = parse_ca_certificates(vouching).map_err(SyncAbort::Failed)?;
-    let taking = SyncImporter::new(context, job);
+    let authorities = job.spec.ca_certs.as_deref().unwrap_or_default();
+    let authorities = parse_ca_certificates(authorities).map_err(SyncAbort::Failed)?;
+    let importer = SyncImporter::new(context, job);
     match &job.spec.from {
-        SyncSource::Url(url) => super::http::sync(taking, url, secret.as_deref(), &vouching),
-        SyncSource::File(name) => from_file(taking, name),
+        SyncSource::Url(url) => super::http::sync(importer, url, secret.as_deref(), &authorities),
+        SyncSource::File(name) => sync_file(importer, name),
         SyncSource::Line(address) => {
             let (name, spec) = (job.name.secret(), LookupSpec::default());
             let secret = secret.unwrap_or_default();
-            let line = LineLookup::new(address, &name, &spec, &secret, &vouching);
-            from_line(taking, &line.map_err(SyncAbort::Failed)?)
+            let line = LineLookup::new(address, &name, &spec, &secret, &authorities);
+            sync_line_protocol(importer, &line.map_err(SyncAbort::Failed)?)
         }
     }
 }
@@ -57,34 +57,34 @@ fn secret(context: &NodeContext, job: &SyncJob) -> Result<Option<String>, SyncAb
 }
 
 /// Syncs a local file if it has changed.
-fn from_file(mut taking: SyncImporter<'_>, name: &str) -> Result<(), SyncAbort> {
-    let folder = taking.context.gauges.data_dir().unwrap_or_default();
-    let path = folder.join(FOLDER).join(name);
-    let node = taking.context.cluster.node();
-    let missing = |why: Error| {
+fn sync_file(mut importer: SyncImporter<'_>, name: &str) -> Result<(), SyncAbort> {
+    let dir = importer.context.facade.data_dir().unwrap_or_default();
+    let path = dir.join(SYNC_DIR).join(name);
+    let node = importer.context.cluster.node();
+    let io_error = |error: Error| {
         let path = path.display();
-        SyncAbort::Failed(format!("{path} on node {node}: {why}"))
+        SyncAbort::Failed(format!("{path} on node {node}: {error}"))
     };
-    let about = std::fs::metadata(&path).map_err(missing)?;
-    if !about.is_file() {
-        return Err(missing(Error::other("not a regular file")));
+    let metadata = std::fs::metadata(&path).map_err(io_error)?;
+    if !metadata.is_file() {
+        return Err(io_error(Error::other("not a regular file")));
     }
-    let changed = about.modified().map_err(missing)?;
-    let changed = changed.duration_since(UNIX_EPOCH).unwrap_or_default();
-    let mark = format!("{} {}", about.len(), changed.as_nanos());
-    if taking.job.mark() != Some(mark.as_str()) {
-        import_file(&mut taking, File::open(&path).map_err(missing)?)?;
+    let modified = metadata.modified().map_err(io_error)?;
+    let modified = modified.duration_since(UNIX_EPOCH).unwrap_or_default();
+    let watermark = format!("{} {}", metadata.len(), modified.as_nanos());
+    if importer.job.watermark() != Some(watermark.as_str()) {
+        import_file(&mut importer, File::open(&path).map_err(io_error)?)?;
     }
-    taking.finish(&mark, None)
+    importer.finish(&watermark, None)
 }
 
 /// Spools a response to an unnamed file, because the reader makes several passes.
 pub(super) fn download(context: &NodeContext, mut body: impl Read) -> Result<File, Error> {
-    let mut file = tempfile::tempfile_in(context.gauges.data_dir().unwrap_or_else(std::env::temp_dir))?;
+    let mut file = tempfile::tempfile_in(context.facade.data_dir().unwrap_or_else(std::env::temp_dir))?;
     while std::io::copy(&mut body.by_ref().take(1 << 20), &mut file)? > 0
-        && file.metadata()?.len() <= limits::COPY_BYTES
+        && file.metadata()?.len() <= limits::SYNC_MAX_BYTES
     {
-        if context.stop.is_cancelled() || !context.gauges.has_disk_space() {
+        if context.stop.is_cancelled() || !context.facade.has_disk_space() {
             return Err(Error::other("the node is stopping, or the disks are nearly full"));
         }
     }
@@ -92,49 +92,49 @@ pub(super) fn download(context: &NodeContext, mut body: impl Read) -> Result<Fil
 }
 
 /// Imports the rows of a CSV file or workbook.
-pub(super) fn import_file(taking: &mut SyncImporter<'_>, file: File) -> Result<(), SyncAbort> {
-    if file.metadata().is_ok_and(|file| file.len() > limits::COPY_BYTES) {
+pub(super) fn import_file(importer: &mut SyncImporter<'_>, file: File) -> Result<(), SyncAbort> {
+    if file.metadata().is_ok_and(|file| file.len() > limits::SYNC_MAX_BYTES) {
         return Err(SyncAbort::Failed("the source exceeds the size limit".to_owned()));
     }
     let failed = |error: strowger_formats::table::Error| SyncAbort::Failed(error.to_string());
-    let options = Options { locale: locale(&taking.job.site), ..Options::default() };
-    let schema = customer_schema(&customer_kind(&taking.job.site));
+    let options = Options { locale: locale(&importer.job.site), ..Options::default() };
+    let schema = customer_schema(&customer_kind(&importer.job.site));
     let table =
         strowger_formats::table::Table::open(&Source::File(Arc::new(file)), &schema, &options).map_err(failed)?;
     table.require(&["id"]).map_err(|_| SyncAbort::Failed("missing column id".to_owned()))?;
     for note in &table.notes {
-        tracing::info!(copy = taking.job.name.as_str(), note, "CRM sync file notice");
+        tracing::info!(copy = importer.job.name.as_str(), note, "CRM sync file notice");
     }
     let columns = CustomerColumns::from_table(&table, &options.locale);
     let names = columns.names();
     for row in table.rows() {
         let row = row.map_err(failed)?;
-        taking.add_row(&names, row.line, columns.line(&row))?;
+        importer.add_row(&names, row.line, columns.parse_row(&row))?;
     }
     Ok(())
 }
 
 /// Syncs from a line-protocol server, incrementally if the server supports it.
-fn from_line(mut taking: SyncImporter<'_>, host: &LineLookup) -> Result<(), SyncAbort> {
-    let before = taking.job.mark();
-    let question = json!({"id": 1, "copy": taking.job.name.as_str(), "since": before}).to_string();
-    let asking = async {
-        let mut lines = host.connect().await?;
-        let asked = lines.send(question).await;
-        asked.map(|()| lines).map_err(|why| why.to_string())
+fn sync_line_protocol(mut importer: SyncImporter<'_>, host: &LineLookup) -> Result<(), SyncAbort> {
+    let previous = importer.job.watermark();
+    let request = json!({"id": 1, "copy": importer.job.name.as_str(), "since": previous}).to_string();
+    let connect = async {
+        let mut connection = host.connect().await?;
+        let sent = connection.send(request).await;
+        sent.map(|()| connection).map_err(|reason| reason.to_string())
     };
-    let mut lines = taking.block_on_source(limits::COPY_REACHED, asking)?;
+    let mut connection = importer.block_on_source(limits::SYNC_CONNECT_TIMEOUT, connect)?;
     let mut rows = JsonRows::new();
     for number in 1.. {
-        let said = taking.block_on_source(limits::COPY_SILENCE, read_reply(&mut lines))?;
-        if let Some(end) = said.get("end").and_then(Value::as_str) {
-            return taking.finish(end, before);
+        let reply = importer.block_on_source(limits::SYNC_IDLE_TIMEOUT, read_reply(&mut connection))?;
+        if let Some(end) = reply.get("end").and_then(Value::as_str) {
+            return importer.finish(end, previous);
         }
-        let refused = said.get("refused").and_then(Value::as_str);
-        match (said.get("row").and_then(Value::as_object), refused) {
-            (Some(row), _) => rows.import(&mut taking, number, row)?,
-            (None, Some(why)) => taking.add_row(&rows.names, number, Err(why.to_owned()))?,
-            (None, None) => return Err(SyncAbort::Failed(STRANGE.to_owned())),
+        let refused = reply.get("refused").and_then(Value::as_str);
+        match (reply.get("row").and_then(Value::as_object), refused) {
+            (Some(row), _) => rows.import(&mut importer, number, row)?,
+            (None, Some(reason)) => importer.add_row(&rows.names, number, Err(reason.to_owned()))?,
+            (None, None) => return Err(SyncAbort::Failed(MALFORMED_RESPONSE.to_owned())),
         }
     }
     Ok(())
@@ -154,7 +154,7 @@ impl JsonRows {
 
     pub(super) fn import(
         &mut self,
-        taking: &mut SyncImporter<'_>,
+        importer: &mut SyncImporter<'_>,
         number: u64,
         row: &Map<String, Value>,
     ) -> Result<(), SyncAbort> {
@@ -163,29 +163,29 @@ impl JsonRows {
         let columns = self
             .layouts
             .entry(keys)
-            .or_insert_with(|| CustomerColumns::from_names(row.keys(), &customer_kind(&taking.job.site)));
+            .or_insert_with(|| CustomerColumns::from_names(row.keys(), &customer_kind(&importer.job.site)));
         let columns = columns.clone().map_err(SyncAbort::Failed)?;
         self.names.extend(columns.names());
-        taking.add_row(&self.names, number, line_of(&columns, number, row))
+        importer.add_row(&self.names, number, parse_json_row(&columns, number, row))
     }
 }
 
 /// Parses a JSON row like a row of a CSV file.
-fn line_of(columns: &CustomerColumns, number: u64, row: &Map<String, Value>) -> Result<CustomerLine, String> {
-    let texts = row.iter().map(|(name, value)| text(value).ok_or_else(|| format!("{name} contains nested values")));
+fn parse_json_row(columns: &CustomerColumns, number: u64, row: &Map<String, Value>) -> Result<CustomerLine, String> {
+    let texts = row.iter().map(|(name, value)| cell_text(value).ok_or_else(|| format!("{name} contains nested values")));
     let texts: Vec<String> = texts.collect::<Result<_, _>>()?;
-    columns.line(&Row { line: number, cells: texts, ..Row::default() })
+    columns.parse_row(&Row { line: number, cells: texts, ..Row::default() })
 }
 
 /// A JSON value as cell text; arrays are comma-separated.
-fn text(value: &Value) -> Option<String> {
+fn cell_text(value: &Value) -> Option<String> {
     match value {
         Value::Null => Some(String::new()),
-        Value::Bool(is_so) => Some(is_so.to_string()),
+        Value::Bool(flag) => Some(flag.to_string()),
         Value::Number(number) => Some(canonical(&number.to_string())),
         Value::String(text) => Some(text.clone()),
         Value::Array(values) => {
-            let texts = values.iter().map(text).collect::<Option<Vec<String>>>()?;
+            let texts = values.iter().map(cell_text).collect::<Option<Vec<String>>>()?;
             Some(texts.join(","))
         }
         Value::Object(_) => None,

@@ -43,7 +43,7 @@ pub(super) struct Connection {
 impl Connection {
     /// Connects and logs in.
     pub async fn open(account: &impl Account) -> Result<Self, Failure> {
-        let opened = timeout(limits::SMTP_REPLY_TIMEOUT, Box::pin(log_in(account))).await;
+        let opened = timeout(limits::SMTP_REPLY_TIMEOUT, Box::pin(connect_and_authenticate(account))).await;
         let smtp = opened.unwrap_or_else(|_| Err("the SMTP login timed out".to_owned()));
         Ok(Self { smtp: Box::new(smtp.map_err(Failure::provider)?), opened_at: Instant::now(), has_delivered: false })
     }
@@ -61,7 +61,7 @@ impl Connection {
     }
 
     pub async fn quit(mut self) {
-        let _ = timeout(limits::MAIL_GOODBYE, self.smtp.quit()).await;
+        let _ = timeout(limits::SMTP_QUIT_TIMEOUT, self.smtp.quit()).await;
     }
 
     /// Skips a refused recipient if `may_skip` allows it for the refusal's scope.
@@ -166,14 +166,14 @@ fn describe(error: &Error) -> String {
     }
 }
 
-async fn log_in(account: &impl Account) -> Result<AsyncSmtpConnection, String> {
+async fn connect_and_authenticate(account: &impl Account) -> Result<AsyncSmtpConnection, String> {
     let (server, login) = (account.server()?, account.login(None).await?);
     let endpoint = Endpoint::smtp(&server.url).ok_or("invalid SMTP URL")?;
     let mut smtp =
         connect(&server, &endpoint).await.map_err(|error| format!("cannot connect to {}: {error}", server.url))?;
     // A relay that trusts our address offers no AUTH.
-    let known = [Mechanism::Plain, Mechanism::Login, Mechanism::Xoauth2];
-    let offered = smtp.server_info().get_auth_mechanism(&known);
+    let supported = [Mechanism::Plain, Mechanism::Login, Mechanism::Xoauth2];
+    let offered = smtp.server_info().get_auth_mechanism(&supported);
     let Some((user, secret)) = offered.and(login) else {
         return Ok(smtp);
     };

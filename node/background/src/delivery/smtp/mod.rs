@@ -138,8 +138,8 @@ impl Client {
     }
 
     fn park(&self, connection: Connection) -> Idle {
-        let closing = quit_at(Instant::now() + self.idle_timeout, Arc::downgrade(&self.idle));
-        let timer = AbortOnDropHandle::new(tokio::spawn(closing));
+        let quit_task = quit_at(Instant::now() + self.idle_timeout, Arc::downgrade(&self.idle));
+        let timer = AbortOnDropHandle::new(tokio::spawn(quit_task));
         Idle { connection, timer }
     }
 }

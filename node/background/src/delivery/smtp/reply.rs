@@ -5,7 +5,7 @@ use std::ops::RangeInclusive;
 use strowger_platform::failure::{Failure, Scope};
 
 /// Postfix reports sender errors only at `RCPT`, and Exchange reports them with recipient mailbox status codes.
-const SENDER_FAULTS: &[&str] = &[
+const SENDER_ERRORS: &[&str] = &[
     "sender address rejected",
     "client host rejected",
     "relay access denied",
@@ -20,7 +20,7 @@ const SENDER_FAULTS: &[&str] = &[
 /// These concern the account, unless the reply also mentions the recipient's mailbox.
 const RATE_LIMITS: &[&str] =
     &["quota", "throttl", "rate limit", "ratelimit", "limit exceeded", "limit reached", "too many m", "too much mail"];
-const RECIPIENT_FAULTS: &[&str] = &["mailbox", "over quota", "greylist", "graylist"];
+const RECIPIENT_ERRORS: &[&str] = &["mailbox", "over quota", "greylist", "graylist"];
 /// Without these phrases or an enhanced status code, a 550 could also mean that the account is suspended.
 const BAD_ADDRESS: &[&str] = &["no such", "unknown", "invalid", "not found", "not exist", "unrouteable"];
 /// A shorter id could be guessed to forge a bounce, and a longer one would not fit on a header line.
@@ -74,29 +74,29 @@ impl Refusal {
         let mentions = |phrases: &[&str]| phrases.iter().any(|phrase| text.contains(phrase));
         let status = enhanced_status(&text).map(|[_, subject, detail]| (subject, detail));
         let (is_rcpt, is_transient) = (self.phase == Phase::Rcpt, code < 500);
-        let item = if is_transient { Scope::Temporary } else { Scope::Permanent };
+        let message_scope = if is_transient { Scope::Temporary } else { Scope::Permanent };
         if self.phase == Phase::Mail
             || matches!(code, 421 | 432 | 454 | 530 | 534 | 535 | 538)
             || status.is_some_and(is_account_status)
-            || mentions(SENDER_FAULTS)
+            || mentions(SENDER_ERRORS)
         {
             return Scope::Provider;
         }
         match status {
             // The address, mailbox or size.
-            Some((1, _) | (2, 1..=4) | (3, 4) | (6, 7)) => item,
-            _ if code == 552 && mentions(&["size"]) => item,
+            Some((1, _) | (2, 1..=4) | (3, 4) | (6, 7)) => message_scope,
+            _ if code == 552 && mentions(&["size"]) => message_scope,
             _ if !is_transient && mentions(&["sender"]) => Scope::Unclassified,
-            _ if mentions(RECIPIENT_FAULTS) && (is_rcpt || is_transient) => item,
+            _ if mentions(RECIPIENT_ERRORS) && (is_rcpt || is_transient) => message_scope,
             _ if mentions(RATE_LIMITS) => Scope::Provider,
             Some((2 | 6, _) | (7, 1)) if is_transient => Scope::UnclassifiedTemporary,
             Some((3, _)) if is_transient => Scope::Provider,
             _ if is_transient && (is_rcpt || code == 450) => Scope::UnclassifiedTemporary,
             _ if is_transient => Scope::Provider,
-            _ if code == 552 && is_rcpt => item,
+            _ if code == 552 && is_rcpt => message_scope,
             // A policy or content filter may concern this message or all of them.
             Some((3 | 6 | 7, _)) => Scope::Unclassified,
-            _ if is_rcpt && (matches!(code, 501 | 551 | 556) || mentions(BAD_ADDRESS)) => item,
+            _ if is_rcpt && (matches!(code, 501 | 551 | 556) || mentions(BAD_ADDRESS)) => message_scope,
             _ => Scope::Unclassified,
         }
     }
@@ -131,7 +131,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn replies_are_charged_to_the_item_or_the_provider() {
+    fn replies_are_classified_by_scope() {
         for (phase, text, scope) in [
             (Mail, "550 Not allowed", Provider),
             (Rcpt, "550 5.1.1 <quota@example.org> unknown", Permanent),
@@ -161,7 +161,7 @@ mod tests {
     }
 
     #[test]
-    fn the_servers_id_is_found() {
+    fn assigned_id_is_parsed_from_the_reply() {
         for (line, id) in [
             ("2.0.0 OK <AB12@mx.example> [Hostname=mx1]", Some("AB12@mx.example")),
             ("Ok 0100018c-000000", Some("0100018c-000000")),

@@ -13,8 +13,8 @@ impl Report<'_> {
         let mut agents = Planner::new(self.context, &self.request.scope)
             .map(|planner| planner.scheduled_in(self.request.period))
             .and_then(|planner| planner.adherence(self.request.period))
-            .map_err(|refused| refused.0.what)?;
-        agents.retain(|one| one.scheduled_ms > 0 && self.has_agent(&one.agent));
+            .map_err(|error| error.0.what)?;
+        agents.retain(|adherence| adherence.scheduled_ms > 0 && self.has_agent(&adherence.agent));
         let row = |label: &str, [scheduled, adherent, worked]: [u64; 3]| {
             let conformance = (worked * 1_000 + scheduled / 2).checked_div(scheduled);
             [
@@ -27,11 +27,11 @@ impl Report<'_> {
             ]
         };
         let (mut rows, mut total) = (Vec::new(), [0_u64; 3]);
-        for one in &agents {
-            let times = [one.scheduled_ms, one.adherent_ms, one.worked_ms];
+        for adherence in &agents {
+            let times = [adherence.scheduled_ms, adherence.adherent_ms, adherence.worked_ms];
             total = std::array::from_fn(|index| total[index] + times[index]);
-            let label = one.name.as_ref().map(|name| format!("{name} ({})", one.agent));
-            rows.push(row(label.as_deref().unwrap_or(&one.agent), times));
+            let label = adherence.name.as_ref().map(|name| format!("{name} ({})", adherence.agent));
+            rows.push(row(label.as_deref().unwrap_or(&adherence.agent), times));
         }
         if rows.len() > 1 {
             rows.push(row(t("Total", "合计"), total));

@@ -16,7 +16,7 @@ use crate::reporting::format::{NONE, duration, labelled_table, percent, translat
 impl Report<'_> {
     pub(super) fn breakdowns(&self, totals: &CdrTotals) -> Vec<Section> {
         // Only campaign calls have a queue among outbound calls.
-        let has_outbound = !self.is_by_queue() || !totals.campaigns.is_empty();
+        let has_outbound = !self.is_queue_filtered() || !totals.campaigns.is_empty();
         let sections = [
             has_outbound.then(|| self.outbound_section(totals)),
             Some(self.outcome_section(totals)),
@@ -27,37 +27,37 @@ impl Report<'_> {
 
     fn outbound_section(&self, totals: &CdrTotals) -> Section {
         let t = translator(self.request.language);
-        let row = |title: &str, campaign: &str, tally: &StatsCounters| {
+        let row = |title: &str, campaign: &str, counters: &StatsCounters| {
             let filters = [("counted", "outbound"), ("campaign", campaign)];
-            let calls = self.selected_calls(tally.outbound, self.request.period, &filters);
-            let rate = permille(tally.outbound_connected, tally.outbound);
+            let calls = self.selected_calls_link(counters.outbound, self.request.period, &filters);
+            let rate = permille(counters.outbound_connected, counters.outbound);
             [
                 (t("Campaign", "外呼活动"), Cell::new(title)),
                 (t("Calls", "外呼"), calls),
-                (t("Connected", "接通"), Cell::new(tally.outbound_connected)),
+                (t("Connected", "接通"), Cell::new(counters.outbound_connected)),
                 (t("Connect rate", "接通率"), percent(rate)),
-                (t("Talk", "通话"), duration(tally.outbound_talk_ms)),
-                (t("Wrap-up", "话后整理"), duration(tally.outbound_wrap_ms)),
+                (t("Talk", "通话"), duration(counters.outbound_talk_ms)),
+                (t("Wrap-up", "话后整理"), duration(counters.outbound_wrap_ms)),
             ]
         };
-        let campaigns = totals.campaigns.iter().map(|(name, tally)| row(name, name, tally));
+        let campaigns = totals.campaigns.iter().map(|(name, counters)| row(name, name, counters));
         let title = t("Total, including manual and case calls", "合计（含手动和工单外呼）");
-        let total = (totals.outbound.outbound > 0 && !self.is_by_queue()).then(|| row(title, "", &totals.outbound));
+        let total = (totals.outbound.outbound > 0 && !self.is_queue_filtered()).then(|| row(title, "", &totals.outbound));
         self.section(labelled_table(t("Outbound", "外呼"), campaigns.chain(total)), "")
     }
 
     fn outcome_section(&self, totals: &CdrTotals) -> Section {
         let t = translator(self.request.language);
-        let all: u64 = totals.outcomes.values().sum();
+        let total: u64 = totals.outcomes.values().sum();
         let mut outcomes: Vec<_> = totals.outcomes.iter().collect();
         outcomes.sort_by_key(|(_, count)| Reverse(**count));
         let rows = outcomes.into_iter().map(|(name, count)| {
             let filters = [("counted", "outcomes"), ("outcome", name.as_str())];
-            let calls = self.selected_calls(*count, self.request.period, &filters);
+            let calls = self.selected_calls_link(*count, self.request.period, &filters);
             [
                 (t("Outcome", "服务小结"), Cell::new(name)),
                 (t("Calls", "通话"), calls),
-                (t("Share", "占比"), percent(permille(*count, all))),
+                (t("Share", "占比"), percent(permille(*count, total))),
             ]
         });
         let note = t(
@@ -78,26 +78,26 @@ impl Report<'_> {
 
     fn cross_table(
         &self,
-        [title, head]: [&str; 2],
+        [title, heading]: [&str; 2],
         filter: &str,
         groups: &BTreeMap<String, Outcomes>,
         title_of: impl Fn(&str) -> Option<String>,
     ) -> Table {
         let t = translator(self.request.language);
         let columns: BTreeSet<&str> = groups.values().flat_map(Outcomes::keys).map(String::as_str).collect();
-        let mut heads = vec![head, t("Total", "合计")];
-        heads.extend(columns.iter().copied());
+        let mut headings = vec![heading, t("Total", "合计")];
+        headings.extend(columns.iter().copied());
         let rows = groups.iter().map(|(name, outcomes)| {
             let calls = |count: u64, outcome: &str| {
                 let filters = [("counted", "outcomes"), ("outcome", outcome), (filter, name.as_str())];
-                self.selected_calls(count, self.request.period, &filters)
+                self.selected_calls_link(count, self.request.period, &filters)
             };
             let title = title_of(name).filter(|title| !title.is_empty());
             let mut row = vec![Cell::new(title.as_ref().unwrap_or(name)), calls(outcomes.values().sum(), "")];
             row.extend(columns.iter().map(|outcome| calls(outcomes.get(*outcome).copied().unwrap_or(0), outcome)));
             row
         });
-        Table::new(title, &heads, rows)
+        Table::new(title, &headings, rows)
     }
 
     fn trunk_section(&self, totals: &CdrTotals) -> Section {
@@ -106,7 +106,7 @@ impl Report<'_> {
         let rows = totals.trunks.iter().map(|(name, trunk)| {
             let spec = self.site.trunks.get(&TrunkName::from(name.as_str()));
             let channels = spec.map_or_else(|| Cell::new(NONE), |spec| Cell::new(spec.channels));
-            let calls = self.calls(trunk.calls, self.request.period, &[("trunk", name.as_str())]);
+            let calls = self.calls_link(trunk.calls, self.request.period, &[("trunk", name.as_str())]);
             let peak = peaks(&trunk.legs, &[self.request.period]).pop();
             let mut row = vec![
                 (t("Trunk", "中继"), Cell::new(name)),
@@ -117,7 +117,7 @@ impl Report<'_> {
                 (t("Outbound time", "呼出时长"), duration(trunk.outbound_ms)),
                 (t("Billable minutes", "计费分钟"), Cell::new(trunk.billed_minutes)),
             ];
-            if self.request.sees_costs {
+            if self.request.include_costs {
                 let costs = [
                     (t("Outbound cost", "呼出费用"), trunk.outbound_cost),
                     (t("Toll-free cost", "被叫付费"), trunk.inbound_cost),
@@ -125,7 +125,7 @@ impl Report<'_> {
                 ];
                 let total = costs.iter().map(|(_, amount)| *amount).fold(0, u64::saturating_add);
                 let costs = costs.into_iter().chain([(cost.trim_end(), total)]);
-                row.extend(costs.map(|(head, amount)| (head, Cell::new(format_amount(amount)))));
+                row.extend(costs.map(|(heading, amount)| (heading, Cell::new(format_amount(amount)))));
             }
             row
         });

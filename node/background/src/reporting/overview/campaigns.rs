@@ -13,7 +13,7 @@ use crate::reporting::format::{NONE, duration, labelled_table, percent, translat
 const HOUR_MS: f64 = 3_600_000.0;
 
 /// The English and Chinese headings of [`stat_cells`].
-const HEADS: [(&str, &str); 7] = [
+const HEADINGS: [(&str, &str); 7] = [
     ("Dials", "拨号"),
     ("Contacts", "有效接通"),
     ("Contact rate", "有效接通率"),
@@ -30,7 +30,7 @@ impl Report<'_> {
             return None;
         }
         let t = translator(self.request.language);
-        let tiles = HEADS.into_iter().zip(figures(&totals.all)).map(|((english, chinese), value)| Tile {
+        let tiles = HEADINGS.into_iter().zip(stat_cells(&totals.all)).map(|((english, chinese), value)| Tile {
             label: t(english, chinese).to_owned(),
             value,
             detail: String::new(),
@@ -39,7 +39,7 @@ impl Report<'_> {
         let hours = totals.hours.iter().map(|(hour, counts)| (Cell::new(hour), counts));
         let agents = totals.agents.iter().filter(|(id, _)| {
             self.has_agent(id.as_str())
-                && self.request.scope.sees_intervals(&self.context.state.read(), StatsGrouping::Agent, id.as_str())
+                && self.request.scope.can_view_intervals(&self.context.state.read(), StatsGrouping::Agent, id.as_str())
         });
         let agents = agents.map(|(id, counts)| (self.agent_label(id.as_str()), counts));
         let note = t(
@@ -51,12 +51,12 @@ impl Report<'_> {
             tiles: tiles.collect(),
             charts: self.hourly_charts(totals),
             tables: vec![
-                self.figure_table([t("By campaign", "按活动"), t("Campaign", "外呼活动")], campaigns),
+                self.stats_table([t("By campaign", "按活动"), t("Campaign", "外呼活动")], campaigns),
                 self.result_table(totals),
-                self.figure_table([t("By agent", "按坐席"), t("Agent", "坐席")], agents),
+                self.stats_table([t("By agent", "按坐席"), t("Agent", "坐席")], agents),
                 Table {
                     is_collapsed: true,
-                    ..self.figure_table([t("By hour of day", "按小时"), t("Hour", "小时")], hours)
+                    ..self.stats_table([t("By hour of day", "按小时"), t("Hour", "小时")], hours)
                 },
                 self.penetration_table(),
             ],
@@ -69,21 +69,21 @@ impl Report<'_> {
         let Some(name) = name else {
             return Cell::new(translator(self.request.language)("(erased)", "（已删除）"));
         };
-        let calls = self.selected_calls(1, self.request.period, &[("campaign", name.as_str())]);
+        let calls = self.selected_calls_link(1, self.request.period, &[("campaign", name.as_str())]);
         Cell::link(name, calls.href)
     }
 
-    fn figure_table<'t>(&self, [title, head]: [&str; 2], rows: impl Iterator<Item = (Cell, &'t DialCounts)>) -> Table {
+    fn stats_table<'t>(&self, [title, heading]: [&str; 2], rows: impl Iterator<Item = (Cell, &'t DialCounts)>) -> Table {
         let t = translator(self.request.language);
-        let heads = HEADS.map(|(english, chinese)| t(english, chinese));
-        let rows = rows.map(|(name, counts)| [(head, name)].into_iter().chain(heads.into_iter().zip(figures(counts))));
+        let headings = HEADINGS.map(|(english, chinese)| t(english, chinese));
+        let rows = rows.map(|(name, counts)| [(heading, name)].into_iter().chain(headings.into_iter().zip(stat_cells(counts))));
         labelled_table(title, rows)
     }
 
     fn result_table(&self, totals: &DialTotals) -> Table {
         let t = translator(self.request.language);
-        let mut heads = vec![t("Campaign", "外呼活动")];
-        heads.extend(DialResult::ALL.map(|result| match result {
+        let mut headings = vec![t("Campaign", "外呼活动")];
+        headings.extend(DialResult::ALL.map(|result| match result {
             DialResult::Answered => t("Contacts", "有效接通"),
             DialResult::Busy => t("Busy", "占线"),
             DialResult::NoAnswer => t("No answer", "无人接听"),
@@ -94,14 +94,14 @@ impl Report<'_> {
             DialResult::Rejected => t("Rejected", "拒接"),
             DialResult::Failed => t("Failed", "失败"),
         }));
-        heads.push(t("Rerouted", "重选路由"));
+        headings.push(t("Rerouted", "重选路由"));
         let rows = totals.campaigns.iter().map(|(name, counts)| {
             let mut row = vec![self.campaign_cell(name.as_ref())];
             row.extend(DialResult::ALL.map(|result| Cell::new(counts.count(result))));
             row.push(Cell::new(counts.dials - counts.calls()));
             row
         });
-        Table::new(t("Dial results", "拨号结果"), &heads, rows)
+        Table::new(t("Dial results", "拨号结果"), &headings, rows)
     }
 
     fn hourly_charts(&self, totals: &DialTotals) -> Vec<Chart> {
@@ -127,13 +127,13 @@ impl Report<'_> {
         let (t, client) = (translator(self.request.language), self.client());
         let campaigns = self.site.records.campaigns.iter().filter(|(_, spec)| {
             let has_queue = spec.queue.as_ref().is_some_and(|queue| self.queues.contains(queue));
-            (has_queue || !self.is_by_queue())
+            (has_queue || !self.is_queue_filtered())
                 && (client.is_none() || self.site.client_of_campaign(spec) == client.as_ref())
         });
         let (state, mut rows) = (self.context.state.read(), Vec::new());
         for (name, _) in campaigns {
             let lists = state.lists_of(&self.site.tenant, name);
-            for list in lists.filter(|list| !list.is_deleted() && self.request.scope.sees_list(&self.site, list)) {
+            for list in lists.filter(|list| !list.is_deleted() && self.request.scope.can_view_list(&self.site, list)) {
                 let (counts, leads) = (&list.counts, list.counts.tasks.total());
                 let penetration = permille(counts.attempted, leads);
                 rows.push([
@@ -154,7 +154,7 @@ impl Report<'_> {
     }
 }
 
-fn figures(counts: &DialCounts) -> [Cell; HEADS.len()] {
+fn stat_cells(counts: &DialCounts) -> [Cell; HEADINGS.len()] {
     let per_hour = match counts.agent_ms {
         0 => NONE.to_owned(),
         ms => format!("{:.2}", counts.sales as f64 * HOUR_MS / ms as f64),
@@ -183,7 +183,7 @@ mod tests {
             sales: 3,
             agent_ms: 7_200_000,
         };
-        let rates = |counts: &DialCounts| [2, 4, 6].map(|at: usize| figures(counts)[at].text.clone());
+        let rates = |counts: &DialCounts| [2, 4, 6].map(|at: usize| stat_cells(counts)[at].text.clone());
         assert_eq!(rates(&counts), ["25.0%", "40.0%", "1.50"]);
         assert_eq!(rates(&DialCounts::default()), [NONE; 3]);
     }

@@ -36,11 +36,11 @@ pub(super) struct CdrTotals {
     pub outcomes: Outcomes,
     pub segments: BTreeMap<String, Outcomes>,
     pub products: BTreeMap<String, Outcomes>,
-    pub trunks: BTreeMap<String, TrunkUse>,
+    pub trunks: BTreeMap<String, TrunkUsage>,
 }
 
 #[derive(Default)]
-pub(super) struct TrunkUse {
+pub(super) struct TrunkUsage {
     pub calls: u64,
     pub inbound_ms: u64,
     pub outbound_ms: u64,
@@ -74,7 +74,7 @@ impl Report<'_> {
     /// `None` if the period has too many calls.
     pub(super) fn cdr_totals(&self) -> Option<CdrTotals> {
         let rows = self.context.cluster.rows();
-        let pass = Pass::new(self, &*rows).read_copy().unwrap_or_else(|error| {
+        let pass = Pass::new(self, &*rows).read_reporting_db().unwrap_or_else(|error| {
             tracing::debug!(%error, "the report reads CDRs instead of the reporting database");
             Pass::new(self, &*rows).read_cdrs()
         });
@@ -82,7 +82,7 @@ impl Report<'_> {
     }
 
     /// True if the selection or the scope limits the report to some queues.
-    pub(super) fn is_by_queue(&self) -> bool {
+    pub(super) fn is_queue_filtered(&self) -> bool {
         let scope = &self.request.scope;
         self.request.queue.is_some() || !(scope.is_unrestricted() || scope.is_client_scope())
     }
@@ -116,12 +116,12 @@ impl<'r> Pass<'r> {
     }
 
     /// Outcomes count when a call ends, which may be the day after it started.
-    fn starts(&self) -> Range<TimeMs> {
+    fn start_range(&self) -> Range<TimeMs> {
         let (from, to) = self.report.request.period;
         from.before(strowger_model::limits::DAY_MS)..to
     }
 
-    fn read_copy(mut self) -> Result<Self, Box<dyn Error>> {
+    fn read_reporting_db(mut self) -> Result<Self, Box<dyn Error>> {
         let analytics = &self.report.context.analytics;
         // The report does not wait for a backfill.
         if !analytics.progress().pending.is_empty() {
@@ -129,8 +129,8 @@ impl<'r> Pass<'r> {
         }
         analytics.catch_up(limits::OVERVIEW_CATCH_UP)?.require_complete()?;
         let db = analytics.read()?;
-        digest::scan(&db, self.starts(), |call| self.add_call(&call))?;
-        let calls = self.categories.values().flat_map(|one| &one.calls);
+        digest::scan(&db, self.start_range(), |call| self.add_call(&call))?;
+        let calls = self.categories.values().flat_map(|category| &category.calls);
         if let Some((&first, &last)) = calls.clone().min().zip(calls.max()) {
             let candidates = digest::calls_with_records(&db, first, last)?;
             self.add_products(|call| candidates.contains(call));
@@ -140,7 +140,7 @@ impl<'r> Pass<'r> {
     }
 
     fn read_cdrs(mut self) -> Self {
-        let (rows, tenant, starts) = (self.rows, &self.report.site.tenant, self.starts());
+        let (rows, tenant, starts) = (self.rows, &self.report.site.tenant, self.start_range());
         let filter = CdrSearchFilter { from: Some(starts.start), to: Some(starts.end), ..CdrSearchFilter::default() };
         let mut scan = CdrScan::begin(filter, Order::OldestFirst(None), rows);
         loop {
@@ -153,7 +153,7 @@ impl<'r> Pass<'r> {
         }
         self.add_products(|_| true);
         let Ok(()) = self.add_segments::<Infallible>(|id| {
-            Ok(read_customer(rows, tenant, id).map(|one| one.standing.segments).unwrap_or_default())
+            Ok(read_customer(rows, tenant, id).map(|customer| customer.derived.segments).unwrap_or_default())
         });
         self
     }
@@ -172,7 +172,7 @@ impl<'r> Pass<'r> {
             return ControlFlow::Break(());
         }
         if (from..to).contains(&call.ended_at) {
-            if !report.is_by_queue()
+            if !report.is_queue_filtered()
                 || call.campaign_queue.is_some_and(|queue| report.queues.contains(&QueueName::from(queue)))
             {
                 self.add_outbound(call);
@@ -186,10 +186,10 @@ impl<'r> Pass<'r> {
     }
 
     fn add_outbound(&mut self, call: &CallDigest<'_>) {
-        for fact in &call.outbound {
-            self.totals.outbound.record(*fact);
+        for event in &call.outbound {
+            self.totals.outbound.record(*event);
             if let Some(campaign) = call.campaign {
-                entry(&mut self.totals.campaigns, campaign).record(*fact);
+                entry(&mut self.totals.campaigns, campaign).record(*event);
             }
         }
         if call.dials > 0
@@ -203,7 +203,7 @@ impl<'r> Pass<'r> {
         let (report, request) = (self.report, &self.report.request);
         let is_for_client = request.client.is_some() || request.scope.is_client_scope();
         let selected = call.outcomes.iter().filter(|outcome| match &outcome.queue {
-            _ if is_for_client && !report.is_by_queue() && outcome.is_direct => true,
+            _ if is_for_client && !report.is_queue_filtered() && outcome.is_direct => true,
             Some(queue) => report.queues.contains(queue),
             None => request.queue.is_none() && request.client.is_none(),
         });
@@ -211,15 +211,15 @@ impl<'r> Pass<'r> {
             *entry(&mut self.totals.outcomes, &outcome.name) += 1;
             let category = entry(&mut self.categories, outcome.name.split('/').next().unwrap_or_default());
             category.calls.push(CallId(call.call));
-            if let Some(customer) = call.customer.as_ref().filter(|_| request.sees_segments) {
+            if let Some(customer) = call.customer.as_ref().filter(|_| request.include_segments) {
                 *category.customers.entry(customer.clone()).or_default() += 1;
             }
         }
     }
 
-    fn add_products(&mut self, may_have_one: impl Fn(&CallId) -> bool) {
+    fn add_products(&mut self, may_have_products: impl Fn(&CallId) -> bool) {
         for (name, category) in &self.categories {
-            for call in category.calls.iter().copied().filter(&may_have_one) {
+            for call in category.calls.iter().copied().filter(&may_have_products) {
                 for product in facets::products(self.rows, &self.report.site, call) {
                     *entry(self.totals.products.entry(product).or_default(), name) += 1;
                 }
@@ -256,7 +256,7 @@ impl<'r> Pass<'r> {
             *time += ms;
             if let Some(charge) = terms.and_then(|terms| terms.minute_charge(&leg.rated_number, leg.is_outbound, ms)) {
                 trunk.billed_minutes += charge.units;
-                *cost = cost.saturating_add(charge.sum());
+                *cost = cost.saturating_add(charge.amount());
             }
         }
     }
@@ -275,12 +275,12 @@ pub(super) fn peaks<'l>(legs: impl IntoIterator<Item = &'l Span>, intervals: &[S
     let changes = legs.into_iter().flat_map(|(from, to)| [(*from, 1), (*to, -1)]);
     let mut changes: Vec<(TimeMs, i64)> = changes.collect();
     changes.sort_unstable();
-    let (mut changes, mut level) = (changes.into_iter().peekable(), 0_i64);
+    let (mut changes, mut concurrent) = (changes.into_iter().peekable(), 0_i64);
     let peak = |(from, to): &Span| {
-        let mut peak = level;
+        let mut peak = concurrent;
         while let Some((at, change)) = changes.next_if(|(at, _)| at < to) {
-            level += change;
-            peak = if at <= *from { level } else { peak.max(level) };
+            concurrent += change;
+            peak = if at <= *from { concurrent } else { peak.max(concurrent) };
         }
         peak
     };

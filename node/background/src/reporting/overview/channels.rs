@@ -16,22 +16,22 @@ impl Report<'_> {
         let t = translator(self.request.language);
         let queues = self.totals(StatsGrouping::Channel, |name| self.queues.contains(&QueueName::from(owner(name))))?;
         let count = |messages: Option<u64>| Cell::new(messages.unwrap_or(0));
-        let rows = queues.iter().map(|one| {
-            let goal = self.goal(&QueueName::from(owner(&one.name)));
+        let rows = queues.iter().map(|stats| {
+            let goal = self.goal(&QueueName::from(owner(&stats.name)));
             [
-                (t("Queue", "技能组"), Cell::new(owner(&one.name))),
-                (t("Channel", "渠道"), self.channel_title(one)),
-                (t("Offered", "进入排队"), Cell::new(one.offered)),
-                (t("Accepted", "受理"), Cell::new(one.answered)),
-                (t("Abandoned", "放弃"), Cell::new(one.abandoned)),
-                (t("Service level", "服务水平"), service_level(one, goal)),
-                (t("Threshold", "时限"), duration(one.sl_target_ms)),
-                (t("ASA", "平均应答速度"), duration(one.asa_ms)),
-                (t("First response", "首次响应"), duration(one.first_response_ms)),
-                (t("AHT", "平均处理时长"), duration(one.aht_ms)),
-                (t("Messages in", "收到消息"), count(one.messages_in)),
-                (t("Messages out", "发出消息"), count(one.messages_out)),
-                (t("CSAT", "满意度"), percent(one.satisfied_permille)),
+                (t("Queue", "技能组"), Cell::new(owner(&stats.name))),
+                (t("Channel", "渠道"), self.channel_title(stats)),
+                (t("Offered", "进入排队"), Cell::new(stats.offered)),
+                (t("Accepted", "受理"), Cell::new(stats.answered)),
+                (t("Abandoned", "放弃"), Cell::new(stats.abandoned)),
+                (t("Service level", "服务水平"), service_level(stats, goal)),
+                (t("Threshold", "时限"), duration(stats.sl_target_ms)),
+                (t("ASA", "平均应答速度"), duration(stats.asa_ms)),
+                (t("First response", "首次响应"), duration(stats.first_response_ms)),
+                (t("AHT", "平均处理时长"), duration(stats.aht_ms)),
+                (t("Messages in", "收到消息"), count(stats.messages_in)),
+                (t("Messages out", "发出消息"), count(stats.messages_out)),
+                (t("CSAT", "满意度"), percent(stats.satisfied_permille)),
             ]
         });
         let mut section = Section::from_table(labelled_table(t("Digital channels", "数字渠道"), rows), "");
@@ -44,24 +44,24 @@ impl Report<'_> {
     fn agent_channel_table(&self) -> Result<Table, String> {
         let t = translator(self.request.language);
         let mut agents = self.totals(StatsGrouping::AgentChannel, |name| self.has_agent(owner(name)))?;
-        agents.retain(|one| one.offers + one.answered + one.talk_ms > 0);
-        let rows = agents.iter().map(|one| {
+        agents.retain(|stats| stats.offers + stats.answered + stats.talk_ms > 0);
+        let rows = agents.iter().map(|stats| {
             [
-                (t("Agent", "坐席"), self.agent_label(owner(&one.name))),
-                (t("Channel", "渠道"), self.channel_title(one)),
-                (t("Accepted", "受理"), Cell::new(one.answered)),
-                (t("Missed", "未接"), Cell::new(one.missed)),
-                (t("Transfers", "转接"), Cell::new(one.transfers)),
-                (t("Handled", "办结"), Cell::new(one.handled.unwrap_or(0))),
-                (t("AHT", "平均处理时长"), duration(one.aht_ms)),
-                (t("CSAT", "满意度"), percent(one.satisfied_permille)),
+                (t("Agent", "坐席"), self.agent_label(owner(&stats.name))),
+                (t("Channel", "渠道"), self.channel_title(stats)),
+                (t("Accepted", "受理"), Cell::new(stats.answered)),
+                (t("Missed", "未接"), Cell::new(stats.missed)),
+                (t("Transfers", "转接"), Cell::new(stats.transfers)),
+                (t("Handled", "办结"), Cell::new(stats.handled.unwrap_or(0))),
+                (t("AHT", "平均处理时长"), duration(stats.aht_ms)),
+                (t("CSAT", "满意度"), percent(stats.satisfied_permille)),
             ]
         });
         Ok(labelled_table(t("Conversations by agent", "坐席会话"), rows))
     }
 
-    fn channel_title(&self, figures: &CallStats) -> Cell {
-        let medium = figures.channel.as_deref().and_then(Medium::from_name);
+    fn channel_title(&self, stats: &CallStats) -> Cell {
+        let medium = stats.channel.as_deref().and_then(Medium::from_name);
         Cell::new(medium.map_or("", |medium| channel(medium, self.request.language)))
     }
 }

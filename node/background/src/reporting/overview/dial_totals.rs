@@ -85,13 +85,13 @@ impl Report<'_> {
 
     /// A conversion that was reported through the API counts for the lead's last contact.
     fn is_conversion(&self, rows: &dyn RowsRead, row: &CdrRow) -> bool {
-        let Some(own) = &row.task else {
+        let Some(task_ref) = &row.task else {
             return false;
         };
         let outcomes = row.final_outcomes();
         let names = outcomes.iter().map(|outcome| outcome.name.as_str());
-        self.site.campaign(&own.campaign).is_some_and(|spec| spec.content.meets_goal(names, &row.data))
-            || read_task(rows, &row.tenant, own.id).is_some_and(|task| {
+        self.site.campaign(&task_ref.campaign).is_some_and(|spec| spec.content.meets_goal(names, &row.data))
+            || read_task(rows, &row.tenant, task_ref.id).is_some_and(|task| {
                 let last = task.attempts.iter().rfind(|attempt| attempt.dial_result() == Some(DialResult::Answered));
                 task.response.is_reported
                     && !task.response.meets_goal

@@ -29,7 +29,7 @@ use strowger_model::clients::storage::read_storage;
 use strowger_model::ids::{ClientName, QueueName};
 use strowger_model::ivr::speech::Language;
 use strowger_model::limits::{DAY_MS, SL_PERCENT};
-use strowger_model::security::tenure::Tenures;
+use strowger_model::security::tenure::OwnershipHistory;
 use strowger_model::site::Site;
 use strowger_model::time::TimeMs;
 use strowger_platform::runtime::at_low_priority;
@@ -42,7 +42,7 @@ use tokio::sync::Semaphore;
 use crate::reporting::format::{translator, url};
 use crate::reporting::{limits, staffing};
 
-static RUNNING: Semaphore = Semaphore::const_new(limits::OVERVIEWS_AT_ONCE);
+static RUNNING: Semaphore = Semaphore::const_new(limits::CONCURRENT_OVERVIEWS);
 
 /// A start and an exclusive end.
 type Span = (TimeMs, TimeMs);
@@ -61,9 +61,9 @@ pub struct Request {
     /// What the reader may see.
     pub scope: AccessScope,
     /// The reader may see trunk costs.
-    pub sees_costs: bool,
+    pub include_costs: bool,
     /// The reader may see customers' segments.
-    pub sees_segments: bool,
+    pub include_segments: bool,
     pub language: Language,
     /// The origin of links to calls: empty for relative links, `None` for no links.
     pub origin: Option<String>,
@@ -74,13 +74,13 @@ pub struct Request {
 /// # Errors
 /// There is no site, or the period exceeds a limit.
 pub async fn build(context: &Arc<NodeContext>, request: Request) -> Result<Document, String> {
-    let permit = RUNNING.acquire().await.map_err(|why| why.to_string())?;
+    let permit = RUNNING.acquire().await.map_err(|error| error.to_string())?;
     let context = Arc::clone(context);
-    let building = task::spawn_blocking(move || {
+    let handle = task::spawn_blocking(move || {
         let _permit = permit;
         at_low_priority(|| Report::new(&context, request)?.document())
     });
-    building.await.map_err(|why| why.to_string())?
+    handle.await.map_err(|error| error.to_string())?
 }
 
 /// The origin of links in files, if the site has a public name.
@@ -94,7 +94,7 @@ struct Report<'c> {
     request: Request,
     site: Arc<Site>,
     site_version: u64,
-    tenures: Arc<Tenures>,
+    ownership_history: Arc<OwnershipHistory>,
     zone: TimeZone,
     now: TimeMs,
     by: StatsInterval,
@@ -111,20 +111,20 @@ impl<'c> Report<'c> {
         let zone = statistics::tenant_zone(&state, &site.tenant);
         let counted = statistics::subjects(&state, StatsGrouping::Queue).into_iter();
         let counted = counted.map(|(_, name)| QueueName::from(name.as_str()));
-        let tenures = Arc::clone(&row.tenures);
-        let owner = tenures.as_queue_owner(request.client.as_deref().map(ClientName::from).as_ref());
+        let ownership_history = Arc::clone(&row.ownership_history);
+        let owner = ownership_history.as_queue_owner(request.client.as_deref().map(ClientName::from).as_ref());
         let queues = counted.chain(site.queues.keys().cloned()).filter(|queue| {
             let client = site.client_of_queue(queue).map(ClientName::as_str);
-            let owners = tenures.queue_owners.get(queue);
-            let has_share = owners.is_some_and(|owners| owners.share_of(&owner).is_some());
-            request.scope.sees_intervals(&state, StatsGrouping::Queue, queue.as_str())
+            let owners = ownership_history.queue_owners.get(queue);
+            let has_counters = owners.is_some_and(|owners| owners.owner_index(&owner).is_some());
+            request.scope.can_view_intervals(&state, StatsGrouping::Queue, queue.as_str())
                 && request.queue.as_deref().is_none_or(|name| name == queue.as_str())
-                && (request.client.is_none() || request.client.as_deref() == client || has_share)
+                && (request.client.is_none() || request.client.as_deref() == client || has_counters)
         });
         let queues = queues.collect();
         drop(state);
         let (by, intervals) = intervals(request.period, request.by, &zone)?;
-        Ok(Self { context, request, site, site_version, tenures, zone, now, by, intervals, queues })
+        Ok(Self { context, request, site, site_version, ownership_history, zone, now, by, intervals, queues })
     }
 
     fn document(&self) -> Result<Document, String> {
@@ -212,38 +212,38 @@ impl<'c> Report<'c> {
     }
 
     fn visibility(&self) -> ClientFilter<'_> {
-        ClientFilter { reader: &self.request.scope, tenures: &self.tenures, client: self.client() }
+        ClientFilter { reader: &self.request.scope, ownership_history: &self.ownership_history, client: self.client() }
     }
 
     /// The end of the newest call that retention may have removed from this report.
     fn records_deleted_to(&self) -> TimeMs {
-        let (rows, only) = (self.context.cluster.rows(), self.client());
+        let (rows, selected) = (self.context.cluster.rows(), self.client());
         let tenant_wide = self.context.state.read().meta.records_deleted_to;
         self.site
             .clients
             .keys()
-            .filter(|name| only.as_ref().is_none_or(|only| only == *name))
+            .filter(|name| selected.as_ref().is_none_or(|selected| selected == *name))
             .map(|name| read_storage(&*rows, &self.site.tenant, name).records_deleted_to)
             .fold(tenant_wide, Ord::max)
     }
 
-    fn wanted(&self, of: StatsGrouping, by: StatsInterval) -> IntervalSelection {
+    fn selection(&self, grouping: StatsGrouping, by: StatsInterval) -> IntervalSelection {
         let (from, to) = self.request.period;
-        IntervalSelection { of, name: None, by, from, to }
+        IntervalSelection { of: grouping, name: None, by, from, to }
     }
 
     /// The period's totals for each selected subject that the reader may see.
-    fn totals(&self, of: StatsGrouping, is_wanted: impl Fn(&str) -> bool) -> Result<Vec<CallStats>, String> {
+    fn totals(&self, grouping: StatsGrouping, predicate: impl Fn(&str) -> bool) -> Result<Vec<CallStats>, String> {
         let mut list = Vec::new();
-        staffing::each_interval(
+        staffing::for_each_interval(
             self.context,
-            &self.wanted(of, StatsInterval::Whole),
+            &self.selection(grouping, StatsInterval::Whole),
             &self.visibility(),
-            is_wanted,
-            |one| list.push(one),
+            predicate,
+            |stats| list.push(stats),
         )?;
         let state = self.context.state.read();
-        list.retain(|one| self.request.scope.sees_intervals(&state, of, &one.name));
+        list.retain(|stats| self.request.scope.can_view_intervals(&state, grouping, &stats.name));
         Ok(list)
     }
 
@@ -254,7 +254,7 @@ impl<'c> Report<'c> {
     }
 
     /// A count that links to the calls in `span` that match `filters`.
-    fn calls(&self, count: u64, (from, to): Span, filters: &[(&str, &str)]) -> Cell {
+    fn calls_link(&self, count: u64, (from, to): Span, filters: &[(&str, &str)]) -> Cell {
         let (from, to) = (from.rfc3339(), to.rfc3339());
         let common = [("from", from.as_str()), ("to", to.as_str()), ("language", self.request.language.as_str())];
         let link =
@@ -263,21 +263,21 @@ impl<'c> Report<'c> {
     }
 
     /// Like [`Self::calls_link`], within the selected queue and client.
-    fn selected_calls(&self, count: u64, span: Span, filters: &[(&str, &str)]) -> Cell {
+    fn selected_calls_link(&self, count: u64, span: Span, filters: &[(&str, &str)]) -> Cell {
         let selection = [
             ("queue", self.request.queue.as_deref().unwrap_or_default()),
             ("client", self.request.client.as_deref().unwrap_or_default()),
         ];
-        self.calls(count, span, &[filters, &selection[..]].concat())
+        self.calls_link(count, span, &[filters, &selection[..]].concat())
     }
 
     fn labels(&self) -> Vec<String> {
-        let form = match self.by {
+        let pattern = match self.by {
             StatsInterval::Day => "%m-%d",
             _ if days(self.request.period) > 1 => "%m-%d %H:%M",
             _ => "%H:%M",
         };
-        self.intervals.iter().map(|(from, _)| format_time(*from, &self.zone, form)).collect()
+        self.intervals.iter().map(|(from, _)| format_time(*from, &self.zone, pattern)).collect()
     }
 }
 
@@ -288,12 +288,12 @@ fn days((from, to): Span) -> u64 {
 
 fn intervals(period: Span, by: Option<StatsInterval>, zone: &TimeZone) -> Result<(StatsInterval, Vec<Span>), String> {
     let by = by.unwrap_or(if days(period) <= 3 { StatsInterval::Hour } else { StatsInterval::Day });
-    let most = match by {
+    let max_days = match by {
         StatsInterval::Day => limits::OVERVIEW_DAYS_MAX,
         _ => limits::OVERVIEW_INTRADAY_DAYS_MAX,
     };
-    if days(period) > most {
-        return Err(format!("the period has {} days; the limit at this interval is {most}", days(period)));
+    if days(period) > max_days {
+        return Err(format!("the period has {} days; the limit at this interval is {max_days}", days(period)));
     }
     let (mut at, mut all) = (period.0, Vec::new());
     while at < period.1 {
@@ -309,13 +309,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn intervals_follow_the_period_and_the_local_clock() {
+    fn intervals_follow_the_period_and_dst() {
         let zone = TimeZone::get("Europe/Berlin").expect("valid time zone");
         for (text, by, count) in [
             ("2026-03-29", None, Some(23)),
             ("2026-10-25", None, Some(25)),
             ("2026-W43", None, Some(7)),
-            ("2026-10", Some(StatsInterval::Quarter), Some(31 * 96 + 4)),
+            ("2026-10", Some(StatsInterval::QuarterHour), Some(31 * 96 + 4)),
             ("2026-10..2026-11", Some(StatsInterval::Hour), None),
             ("2025-01..2026-01", None, None),
         ] {

@@ -14,18 +14,18 @@ impl Report<'_> {
         let (request, rows) = (&self.request, self.context.cluster.rows());
         let (t, client) = (translator(request.language), self.client());
         let is_selected = |score: &ScoreRow| {
-            request.scope.sees_score(&*rows, score)
+            request.scope.can_view_score(&*rows, score)
                 && (client.is_none() || client == score.client)
                 && request
                     .queue
                     .as_deref()
-                    .is_none_or(|name| score.queue.as_ref().is_some_and(|own| own.as_str() == name))
+                    .is_none_or(|name| score.queue.as_ref().is_some_and(|queue| queue.as_str() == name))
         };
         let selected: Vec<ScoreRow> = scores(&*rows, request.period.0, request.period.1).filter(is_selected).collect();
-        let table = |title: &str, head: &str, by: ScoresBy| {
+        let table = |title: &str, heading: &str, by: ScoresBy| {
             let mut groups = totals_by_group(selected.iter().cloned(), by, &self.site, &self.zone);
             groups.retain(|group| by != ScoresBy::Agent || self.has_agent(&group.name));
-            let lines = groups.iter().map(|group| {
+            let rows = groups.iter().map(|group| {
                 let label = match group.name.as_str() {
                     "" => Cell::new(NONE),
                     id if by == ScoresBy::Agent => self.agent_label(id),
@@ -33,14 +33,14 @@ impl Report<'_> {
                 };
                 let link = self.reviews_link(by, &group.name);
                 [
-                    (head, label),
+                    (heading, label),
                     (t("Reviews", "质检数"), Cell::link(group.reviews, link)),
                     (t("Score", "质检得分"), percent(group.score_permille)),
                     (t("Passed", "合格率"), percent(group.passed_permille)),
                     (t("Critical errors", "致命错误"), Cell::new(group.critical_errors)),
                 ]
             });
-            labelled_table(title, lines)
+            labelled_table(title, rows)
         };
         let note = t(
             "By the date of scoring, without calibrations and training calls.",

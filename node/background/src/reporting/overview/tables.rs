@@ -16,33 +16,33 @@ impl Report<'_> {
     pub(super) fn queue_section(&self) -> Result<Option<Section>, String> {
         let t = translator(self.request.language);
         let queues = self.totals(StatsGrouping::Queue, |name| self.queues.contains(&QueueName::from(name)))?;
-        let rows = queues.iter().filter_map(|one| {
-            let calls = |count, name| self.counted_calls(count, name, ("queue", &one.name));
-            let goal = self.goal(&QueueName::from(one.name.as_str()));
-            let target = goal.zip(one.sl_target_ms);
+        let rows = queues.iter().filter_map(|stats| {
+            let calls = |count, name| self.counted_calls(count, name, ("queue", &stats.name));
+            let goal = self.goal(&QueueName::from(stats.name.as_str()));
+            let target = goal.zip(stats.sl_target_ms);
             let target = target.map_or_else(
                 || NONE.to_owned(),
                 |(goal, ms)| format!("{}% / {} {}", goal / 10, ms / 1_000, t("s", "秒")),
             );
-            let late = one.answered.saturating_sub(one.answered_in_target);
+            let late = stats.answered.saturating_sub(stats.answered_in_target);
             let row = [
-                (t("Queue", "技能组"), Cell::new(&one.name)),
-                (t("Offered", "呼入"), calls(one.offered, "offered")),
-                (t("Answered", "接听"), calls(one.answered, "answered")),
+                (t("Queue", "技能组"), Cell::new(&stats.name)),
+                (t("Offered", "呼入"), calls(stats.offered, "offered")),
+                (t("Answered", "接听"), calls(stats.answered, "answered")),
                 (t("Answered late", "超时接听"), calls(late, "answered_late")),
-                (t("Abandoned", "放弃"), calls(one.abandoned, "abandoned")),
-                (t("Overflowed", "溢出"), calls(one.overflowed, "overflowed")),
-                (t("Callbacks", "预约回呼"), calls(one.callback_taken, "callback_taken")),
-                (t("Transfers", "转接"), calls(one.transfers, "transfers")),
-                (t("Service level", "服务水平"), service_level(one, goal)),
+                (t("Abandoned", "放弃"), calls(stats.abandoned, "abandoned")),
+                (t("Overflowed", "溢出"), calls(stats.overflowed, "overflowed")),
+                (t("Callbacks", "预约回呼"), calls(stats.callback_taken, "callback_taken")),
+                (t("Transfers", "转接"), calls(stats.transfers, "transfers")),
+                (t("Service level", "服务水平"), service_level(stats, goal)),
                 (t("Goal", "目标"), Cell::new(target)),
-                (t("ASA", "平均应答速度"), duration(one.asa_ms)),
-                (t("Slowest answer", "最慢应答"), duration(one.wait_max_ms)),
-                (t("AHT", "平均处理时长"), duration(one.aht_ms)),
-                (t("CSAT", "满意度"), percent(one.satisfied_permille)),
+                (t("ASA", "平均应答速度"), duration(stats.asa_ms)),
+                (t("Slowest answer", "最慢应答"), duration(stats.wait_max_ms)),
+                (t("AHT", "平均处理时长"), duration(stats.aht_ms)),
+                (t("CSAT", "满意度"), percent(stats.satisfied_permille)),
             ];
             // A removed queue is listed only while it has calls.
-            (goal.is_some() || one.offered > 0).then_some(row)
+            (goal.is_some() || stats.offered > 0).then_some(row)
         });
         Ok(Section::from_table(labelled_table(t("Queues", "技能组"), rows), ""))
     }
@@ -50,24 +50,24 @@ impl Report<'_> {
     pub(super) fn agent_section(&self) -> Result<Option<Section>, String> {
         let t = translator(self.request.language);
         let mut agents = self.totals(StatsGrouping::Agent, |id| self.has_agent(id))?;
-        agents.retain(|one| one.staffed_ms + one.answered + one.outbound > 0);
-        agents.sort_by_cached_key(|one| self.agent_label(&one.name).text);
-        let rows = agents.iter().map(|one| {
-            let calls = |count, name| self.counted_calls(count, name, ("agent", &one.name));
+        agents.retain(|stats| stats.staffed_ms + stats.answered + stats.outbound > 0);
+        agents.sort_by_cached_key(|stats| self.agent_label(&stats.name).text);
+        let rows = agents.iter().map(|stats| {
+            let calls = |count, name| self.counted_calls(count, name, ("agent", &stats.name));
             [
-                (t("Agent", "坐席"), self.agent_label(&one.name)),
-                (t("Answered", "接听"), calls(one.answered, "answered")),
-                (t("Missed", "未接"), calls(one.missed, "missed")),
-                (t("Transfers", "转接"), calls(one.transfers, "transfers")),
-                (t("Talk", "通话"), duration(one.talk_ms)),
-                (t("Hold", "保持"), duration(one.hold_ms)),
-                (t("Wrap-up", "话后整理"), duration(one.wrap_ms)),
-                (t("AHT", "平均处理时长"), duration(one.aht_ms)),
-                (t("Outbound", "外呼"), calls(one.outbound, "outbound")),
-                (t("Outbound talk", "外呼通话"), duration(one.outbound_talk_ms)),
-                (t("Signed in", "签入"), duration(one.staffed_ms)),
-                (t("Not ready", "示忙"), duration(one.paused_ms)),
-                (t("Occupancy", "占用率"), percent(one.occupancy_permille)),
+                (t("Agent", "坐席"), self.agent_label(&stats.name)),
+                (t("Answered", "接听"), calls(stats.answered, "answered")),
+                (t("Missed", "未接"), calls(stats.missed, "missed")),
+                (t("Transfers", "转接"), calls(stats.transfers, "transfers")),
+                (t("Talk", "通话"), duration(stats.talk_ms)),
+                (t("Hold", "保持"), duration(stats.hold_ms)),
+                (t("Wrap-up", "话后整理"), duration(stats.wrap_ms)),
+                (t("AHT", "平均处理时长"), duration(stats.aht_ms)),
+                (t("Outbound", "外呼"), calls(stats.outbound, "outbound")),
+                (t("Outbound talk", "外呼通话"), duration(stats.outbound_talk_ms)),
+                (t("Signed in", "签入"), duration(stats.staffed_ms)),
+                (t("Not ready", "示忙"), duration(stats.paused_ms)),
+                (t("Occupancy", "占用率"), percent(stats.occupancy_permille)),
             ]
         });
         let note = match self.is_whole_site() {
@@ -91,34 +91,34 @@ impl Report<'_> {
 
     fn reason_table(&self, agents: &[CallStats]) -> Table {
         let t = translator(self.request.language);
-        let pauses = agents.iter().flat_map(|one| &one.pauses);
+        let pauses = agents.iter().flat_map(|stats| &stats.pauses);
         let reasons: BTreeSet<&str> = pauses.map(|pause| pause.reason.as_str()).collect();
-        let mut heads = vec![t("Agent", "坐席")];
-        heads.extend(reasons.iter().map(|reason| match *reason {
+        let mut headings = vec![t("Agent", "坐席")];
+        headings.extend(reasons.iter().map(|reason| match *reason {
             "" => t("No reason", "无原因"),
             reason => reason,
         }));
-        let rows = agents.iter().filter(|one| !one.pauses.is_empty()).map(|one| {
-            let mut row = vec![self.agent_label(&one.name)];
+        let rows = agents.iter().filter(|stats| !stats.pauses.is_empty()).map(|stats| {
+            let mut row = vec![self.agent_label(&stats.name)];
             row.extend(reasons.iter().map(|reason| {
-                let pause = one.pauses.iter().find(|pause| pause.reason == *reason);
+                let pause = stats.pauses.iter().find(|pause| pause.reason == *reason);
                 duration(pause.map(|pause| pause.paused_ms))
             }));
             row
         });
-        Table::new(t("Not ready time by reason", "示忙原因"), &heads, rows)
+        Table::new(t("Not ready time by reason", "示忙原因"), &headings, rows)
     }
 
     pub(super) fn ivr_section(&self) -> Result<Option<Section>, String> {
         let t = translator(self.request.language);
         let entries = self.totals(StatsGrouping::Ivr, |_| self.is_whole_site())?;
-        let rows = entries.iter().filter(|one| one.ivr_calls > 0).map(|one| {
-            let calls = |count, name| self.counted_calls(count, name, ("ivr", &one.name));
+        let rows = entries.iter().filter(|stats| stats.ivr_calls > 0).map(|stats| {
+            let calls = |count, name| self.counted_calls(count, name, ("ivr", &stats.name));
             [
-                (t("Entry point", "入口"), Cell::new(&one.name)),
-                (t("Calls", "通话"), calls(one.ivr_calls, "")),
-                (t("Self-service", "自助服务"), calls(one.self_service, "self_service")),
-                (t("Containment", "自助率"), percent(one.containment_permille)),
+                (t("Entry point", "入口"), Cell::new(&stats.name)),
+                (t("Calls", "通话"), calls(stats.ivr_calls, "")),
+                (t("Self-service", "自助服务"), calls(stats.self_service, "self_service")),
+                (t("Containment", "自助率"), percent(stats.containment_permille)),
             ]
         });
         Ok(self.is_whole_site().then(|| self.section(labelled_table("IVR", rows), "")))
@@ -137,6 +137,6 @@ impl Report<'_> {
 
     /// Links a counter to the calls that it counted for one queue, agent or entry point.
     fn counted_calls(&self, count: u64, counter: &str, subject: (&str, &str)) -> Cell {
-        self.calls(count, self.request.period, &[("counted", counter), subject])
+        self.calls_link(count, self.request.period, &[("counted", counter), subject])
     }
 }

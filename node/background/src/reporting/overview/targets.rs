@@ -15,18 +15,18 @@ impl Report<'_> {
         let (mut summary, mut breaches) = (Vec::new(), Vec::new());
         for (name, spec) in self.site.targets.iter().filter(|(_, spec)| self.has_target(spec)) {
             let goal = &spec.goal;
-            let mut judged = meter.daily(&*rows, goal, period);
-            judged.retain(|day| day.check.to <= self.now && goal.is_met(day.check.measured).is_some());
-            let count = judged.len();
-            judged.retain(|day| goal.is_met(day.check.measured) == Some(false));
-            let whole = meter.window(&*rows, goal, period.1.before(1), u32::try_from(days(period)).ok()?);
+            let mut evaluated = meter.daily(&*rows, goal, period);
+            evaluated.retain(|day| day.check.to <= self.now && goal.is_met(day.check.measured).is_some());
+            let count = evaluated.len();
+            evaluated.retain(|day| goal.is_met(day.check.measured) == Some(false));
+            let overall = meter.window(&*rows, goal, period.1.before(1), u32::try_from(days(period)).ok()?);
             let mut row = vec![Cell::new(name), Cell::new(&spec.owner), Cell::new(self.goal_label(goal))];
-            row.extend(self.result_cells(name, goal, &whole));
+            row.extend(self.result_cells(name, goal, &overall));
             row.push(Cell::new(goal.days));
-            row.push(Cell::new(format!("{} / {count}", count - judged.len())));
+            row.push(Cell::new(format!("{} / {count}", count - evaluated.len())));
             summary.push(row);
-            for day in &judged {
-                let mut row = vec![Cell::new(name), Cell::new(&day.check.day), Cell::new(self.influences(spec, day))];
+            for day in &evaluated {
+                let mut row = vec![Cell::new(name), Cell::new(&day.check.day), Cell::new(self.drivers_label(spec, day))];
                 row.extend(self.result_cells(name, goal, day));
                 breaches.push(row);
             }
@@ -38,7 +38,7 @@ impl Report<'_> {
         let t = translator(self.request.language);
         let (target, result) = (t("Target", "目标"), t("Result", "结果"));
         let (sample, misses) = (t("Sample", "样本"), t("Misses", "未达标"));
-        let heads = [
+        let headings = [
             target,
             t("Owner", "负责人"),
             t("Goal", "目标值"),
@@ -49,17 +49,17 @@ impl Report<'_> {
             t("Days met", "达标天数"),
         ];
         let mut section = Section::from_table(
-            Table { text_columns: 3, ..Table::new(t("Targets", "目标"), &heads, summary) },
+            Table { text_columns: 3, ..Table::new(t("Targets", "目标"), &headings, summary) },
             t(
                 "The result covers this report's period. Each day is judged over the window that ends with it.",
                 "结果按本报表周期计算；每天是否达标，按截至当天的考核窗口判定。",
             ),
         )?;
-        let heads = [target, t("Day", "日期"), t("Drivers and process steps", "影响因素"), result, sample, misses];
+        let headings = [target, t("Day", "日期"), t("Drivers and process steps", "影响因素"), result, sample, misses];
         section.tables.push(Table {
             text_columns: 3,
             is_collapsed: breaches.len() > 10,
-            ..Table::new(t("Breaches", "未达标记录"), &heads, breaches)
+            ..Table::new(t("Breaches", "未达标记录"), &headings, breaches)
         });
         Some(section)
     }
@@ -78,7 +78,7 @@ impl Report<'_> {
         [
             Cell { is_below_goal: goal.is_met(check.measured) == Some(false), ..percent(check.measured.permille) },
             Cell::new(check.measured.sample),
-            self.calls(*misses, (check.from, check.to), &[("target", name)]),
+            self.calls_link(*misses, (check.from, check.to), &[("target", name)]),
         ]
     }
 
@@ -95,10 +95,10 @@ impl Report<'_> {
         format!("{metric} {bound} {}", percent(Some(goal.permille)).text)
     }
 
-    fn influences(&self, spec: &TargetSpec, day: &TargetMeasurement) -> String {
+    fn drivers_label(&self, spec: &TargetSpec, day: &TargetMeasurement) -> String {
         let t = translator(self.request.language);
         let drivers = spec.drivers.iter().filter_map(|driver| {
-            let value = driver.value(&day.tally)?;
+            let value = driver.value(&day.counters)?;
             let (label, cell) = match driver {
                 Driver::Offered => (t("Offered", "呼入"), Cell::new(value)),
                 Driver::Asa => (t("ASA", "平均应答速度"), duration(value)),

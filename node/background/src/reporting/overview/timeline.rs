@@ -16,21 +16,21 @@ struct Interval {
     span: Span,
     /// Less than its length for the current interval, and 0 for a future one.
     elapsed_ms: u64,
-    figures: CallStats,
+    stats: CallStats,
 }
 
 impl Interval {
     /// The average number of concurrent agents that `ms` of agent time represents.
-    fn agents(&self, ms: u64) -> f64 {
+    fn mean_agents(&self, ms: u64) -> f64 {
         ms as f64 / self.elapsed_ms.max(1) as f64
     }
 }
 
 /// A service level, marked if it misses the goal.
-pub(super) fn service_level(figures: &CallStats, goal: Option<u64>) -> Cell {
+pub(super) fn service_level(stats: &CallStats, goal: Option<u64>) -> Cell {
     Cell {
-        is_below_goal: figures.sl_permille.zip(goal).is_some_and(|(level, goal)| level < goal),
-        ..percent(figures.sl_permille)
+        is_below_goal: stats.sl_permille.zip(goal).is_some_and(|(level, goal)| level < goal),
+        ..percent(stats.sl_permille)
     }
 }
 
@@ -40,9 +40,9 @@ impl Report<'_> {
         let t = translator(self.request.language);
         let mut total = self.queue_sum(StatsInterval::Whole)?.pop().unwrap_or_default();
         let counted = self.queue_sum(self.by)?.into_iter();
-        let mut by_start: BTreeMap<_, _> = counted.map(|one| (one.from_at.clone(), one)).collect();
-        let agents = self.wanted(StatsGrouping::Agent, self.by);
-        staffing::each_interval(
+        let mut by_start: BTreeMap<_, _> = counted.map(|stats| (stats.from_at.clone(), stats)).collect();
+        let agents = self.selection(StatsGrouping::Agent, self.by);
+        staffing::for_each_interval(
             self.context,
             &agents,
             &self.request.scope,
@@ -55,7 +55,7 @@ impl Report<'_> {
         let interval = |span: &Span| Interval {
             span: *span,
             elapsed_ms: span.1.min(self.now).since(span.0),
-            figures: by_start.remove(&Some(span.0.into())).unwrap_or_default(),
+            stats: by_start.remove(&Some(span.0.into())).unwrap_or_default(),
         };
         let intervals: Vec<Interval> = self.intervals.iter().map(interval).collect();
         let goals: BTreeSet<u64> = self.queues.iter().filter_map(|queue| self.goal(queue)).collect();
@@ -89,29 +89,29 @@ impl Report<'_> {
         );
         let rows = self.context.cluster.rows();
         let list =
-            statistics::intervals(&*rows, vec![source.without_outcomes()], &self.wanted(StatsGrouping::Queue, by));
-        list.map_err(|why| why.to_string())
+            statistics::intervals(&*rows, vec![source.without_outcomes()], &self.selection(StatsGrouping::Queue, by));
+        list.map_err(|error| error.to_string())
     }
 
     fn summary(&self, total: &CallStats, goal: Option<u64>) -> Section {
         let t = translator(self.request.language);
-        let calls = |count, name| self.selected_calls(count, self.request.period, &[("counted", name)]);
-        let share = |count| percent(permille(count, total.offered)).text;
+        let calls = |count, name| self.selected_calls_link(count, self.request.period, &[("counted", name)]);
+        let rate = |count| percent(permille(count, total.offered)).text;
         let detail = |label: &str, value: Cell| format!("{label} {}", value.text);
         let target = match goal.zip(total.sl_target_ms) {
             Some((goal, ms)) => format!("{} {}% / {} {}", t("Goal", "目标"), goal / 10, ms / 1_000, t("s", "秒")),
             None => t("Goals are per queue", "目标见各技能组").to_owned(),
         };
         let longest = detail(t("Slowest answer", "最慢应答"), duration(total.wait_max_ms));
-        let talk = detail(t("Talk time", "通话时长"), duration(total.talk_ms));
+        let talk_time = detail(t("Talk time", "通话时长"), duration(total.talk_ms));
         let staffed = detail(t("Signed in", "签入时长"), duration(total.staffed_ms));
         let tiles = [
             (t("Offered", "呼入"), calls(total.offered, "offered"), String::new()),
-            (t("Answered", "接听"), calls(total.answered, "answered"), share(total.answered)),
-            (t("Abandoned", "放弃"), calls(total.abandoned, "abandoned"), share(total.abandoned)),
+            (t("Answered", "接听"), calls(total.answered, "answered"), rate(total.answered)),
+            (t("Abandoned", "放弃"), calls(total.abandoned, "abandoned"), rate(total.abandoned)),
             (t("Service level", "服务水平"), service_level(total, goal), target),
             (t("ASA", "平均应答速度"), duration(total.asa_ms), longest),
-            (t("AHT", "平均处理时长"), duration(total.aht_ms), talk),
+            (t("AHT", "平均处理时长"), duration(total.aht_ms), talk_time),
             (t("Occupancy", "占用率"), percent(total.occupancy_permille), staffed),
         ];
         let terms = t(
@@ -120,7 +120,7 @@ impl Report<'_> {
         );
         let formula = match self.request.language {
             Language::Zh => total.sl_formula.clone(),
-            _ => format!("{}, {}.", total.sl_formula, total.sl_words),
+            _ => format!("{}, {}.", total.sl_formula, total.sl_description),
         };
         Section {
             title: t("Summary", "概览").to_owned(),
@@ -132,34 +132,34 @@ impl Report<'_> {
 
     fn charts(&self, intervals: &[Interval], goal: Option<u64>) -> [Chart; 3] {
         let (t, labels) = (translator(self.request.language), self.labels());
-        let past = || intervals.iter().take_while(|one| one.elapsed_ms > 0);
+        let past = || intervals.iter().take_while(|interval| interval.elapsed_ms > 0);
         let calls = |name, mark, colour, count: fn(&CallStats) -> u64| {
-            Series::new(name, mark, colour, past().map(|one| Some(count(&one.figures) as f64)))
+            Series::new(name, mark, colour, past().map(|interval| Some(count(&interval.stats) as f64)))
         };
         let agents = |name, colour, ms: fn(&CallStats) -> u64| {
-            Series::new(name, Mark::Bar, colour, past().map(|one| Some(one.agents(ms(&one.figures)))))
+            Series::new(name, Mark::Bar, colour, past().map(|interval| Some(interval.mean_agents(ms(&interval.stats)))))
         };
         let volume = vec![
-            calls(t("Answered", "接听"), Mark::Bar, Colour::Blue, |one| one.answered),
-            calls(t("Abandoned", "放弃"), Mark::Bar, Colour::Orange, |one| one.abandoned),
-            calls(t("Other", "其他"), Mark::Bar, Colour::Grey, |one| {
-                one.overflowed + one.callback_taken + one.node_lost
+            calls(t("Answered", "接听"), Mark::Bar, Colour::Blue, |stats| stats.answered),
+            calls(t("Abandoned", "放弃"), Mark::Bar, Colour::Orange, |stats| stats.abandoned),
+            calls(t("Other", "其他"), Mark::Bar, Colour::Grey, |stats| {
+                stats.overflowed + stats.callback_taken + stats.node_lost
             }),
-            calls(t("Offered", "呼入"), Mark::Line, Colour::Black, |one| one.offered),
+            calls(t("Offered", "呼入"), Mark::Line, Colour::Black, |stats| stats.offered),
         ];
         let scaled = |permille: u64| permille as f64 / 10.0;
-        let levels = past().map(|one| one.figures.sl_permille.map(scaled));
+        let levels = past().map(|interval| interval.stats.sl_permille.map(scaled));
         let mut service = vec![Series::new(t("Achieved", "实际"), Mark::Line, Colour::Blue, levels)];
         service.extend(goal.map(|goal| {
             let values = intervals.iter().map(|_| Some(scaled(goal)));
             Series::new(t("Goal", "目标"), Mark::Dashed, Colour::Black, values)
         }));
         let staff = vec![
-            agents(t("Handling calls", "处理通话"), Colour::Blue, |one| one.busy_ms),
-            agents(t("Ready or other work", "示闲或其他工作"), Colour::Green, |one| {
-                one.staffed_ms.saturating_sub(one.busy_ms + one.paused_ms)
+            agents(t("Handling calls", "处理通话"), Colour::Blue, |stats| stats.busy_ms),
+            agents(t("Ready or other work", "示闲或其他工作"), Colour::Green, |stats| {
+                stats.staffed_ms.saturating_sub(stats.busy_ms + stats.paused_ms)
             }),
-            agents(t("Not ready", "示忙"), Colour::Grey, |one| one.paused_ms),
+            agents(t("Not ready", "示忙"), Colour::Grey, |stats| stats.paused_ms),
         ];
         [
             Chart::new(t("Call volume", "话务量"), &labels, volume),
@@ -171,21 +171,21 @@ impl Report<'_> {
     fn interval_table(&self, intervals: &[Interval], goal: Option<u64>) -> Table {
         let t = translator(self.request.language);
         let empty = CallStats::default();
-        let active = intervals.iter().zip(self.labels()).filter(|(one, _)| one.figures != empty);
+        let active = intervals.iter().zip(self.labels()).filter(|(interval, _)| interval.stats != empty);
         let rows = active.map(|(interval, label)| {
-            let one = &interval.figures;
-            let calls = |count, name| self.selected_calls(count, interval.span, &[("counted", name)]);
-            let agents = format!("{:.1}", interval.agents(one.staffed_ms));
+            let stats = &interval.stats;
+            let calls = |count, name| self.selected_calls_link(count, interval.span, &[("counted", name)]);
+            let agents = format!("{:.1}", interval.mean_agents(stats.staffed_ms));
             [
                 (t("Interval", "时段"), Cell::new(label)),
-                (t("Offered", "呼入"), calls(one.offered, "offered")),
-                (t("Answered", "接听"), calls(one.answered, "answered")),
-                (t("Abandoned", "放弃"), calls(one.abandoned, "abandoned")),
-                (t("Service level", "服务水平"), service_level(one, goal)),
-                (t("ASA", "平均应答速度"), duration(one.asa_ms)),
-                (t("AHT", "平均处理时长"), duration(one.aht_ms)),
+                (t("Offered", "呼入"), calls(stats.offered, "offered")),
+                (t("Answered", "接听"), calls(stats.answered, "answered")),
+                (t("Abandoned", "放弃"), calls(stats.abandoned, "abandoned")),
+                (t("Service level", "服务水平"), service_level(stats, goal)),
+                (t("ASA", "平均应答速度"), duration(stats.asa_ms)),
+                (t("AHT", "平均处理时长"), duration(stats.aht_ms)),
                 (t("Agents signed in", "签入坐席"), Cell::new(agents)),
-                (t("Occupancy", "占用率"), percent(one.occupancy_permille)),
+                (t("Occupancy", "占用率"), percent(stats.occupancy_permille)),
             ]
         });
         Table {

@@ -13,17 +13,17 @@ impl Report<'_> {
             return None;
         }
         let (t, (from, to)) = (translator(self.request.language), self.request.period);
-        let calls = calls(&*self.context.cluster.rows(), from..to, |call, one| {
-            self.request.scope.sees_training(call, one) && self.has_agent(one.agent.as_str())
+        let calls = calls(&*self.context.cluster.rows(), from..to, |call, training| {
+            self.request.scope.can_view_training(call, training) && self.has_agent(training.agent.as_str())
         });
-        let rows = totals(&calls).into_iter().map(|line| {
+        let rows = totals(&calls).into_iter().map(|totals| {
             [
-                (t("Agent", "坐席"), self.agent_label(line.agent.as_str())),
-                (t("Training calls", "培训通话"), Cell::new(line.calls)),
-                (t("Missed", "未接"), Cell::new(line.missed)),
-                (t("Training time", "培训时长"), duration(Some(line.duration_ms))),
-                (t("Scored", "已评分"), Cell::new(line.scored)),
-                (t("Mean score", "平均得分"), percent(line.score_permille)),
+                (t("Agent", "坐席"), self.agent_label(totals.agent.as_str())),
+                (t("Training calls", "培训通话"), Cell::new(totals.calls)),
+                (t("Missed", "未接"), Cell::new(totals.missed)),
+                (t("Training time", "培训时长"), duration(Some(totals.duration_ms))),
+                (t("Scored", "已评分"), Cell::new(totals.scored)),
+                (t("Mean score", "平均得分"), percent(totals.score_permille)),
             ]
         });
         Section::from_table(labelled_table(t("Training", "培训"), rows), "")

@@ -13,7 +13,7 @@ use jiff::tz::TimeZone;
 use strowger_analytics::statistics::{self, IntervalSelection, StatsGrouping, StatsInterval};
 use strowger_model::ids::{AgentId, ReportName, TenantId};
 use strowger_model::ports::RowsRead;
-use strowger_model::site::{ReportBy, ReportEvery, ReportFormat, ReportOf, ReportSpec};
+use strowger_model::site::{ReportInterval, ReportSchedule, ReportFormat, ReportSubject, ReportSpec};
 use strowger_model::time::TimeMs;
 use strowger_platform::masking::Mask;
 use strowger_service::call::cdr_search::{CdrScan, CdrSearchFilter, Order};
@@ -23,14 +23,14 @@ use strowger_supervisor::task;
 
 pub use self::queue::run;
 use crate::delivery::report_columns;
-use crate::delivery::report_files::{TempReport, UNFINISHED, report_dir};
+use crate::delivery::report_files::{TempReport, TEMP_PREFIX, report_dir};
 use crate::delivery::spreadsheet::Sheet;
 use crate::reporting::limits;
 
 #[derive(Clone, Debug)]
 pub enum ExportContents {
     /// Interval statistics.
-    Figures(IntervalSelection),
+    Stats(IntervalSelection),
     /// CDRs of calls that started in this half-open range.
     Calls(TimeMs, TimeMs),
 }
@@ -50,7 +50,7 @@ impl ExportTable {
     /// Writes the file. Blocking.
     pub fn write(&self, context: &NodeContext, path: &Path) -> Result<(), String> {
         match &self.contents {
-            ExportContents::Figures(wanted) => self.write_figures(context, wanted, path),
+            ExportContents::Stats(selection) => self.write_stats(context, selection, path),
             ExportContents::Calls(from, to) => {
                 let rows = context.cluster.rows();
                 self.write_calls(&*rows, (*from, *to), path)
@@ -58,24 +58,24 @@ impl ExportTable {
         }
     }
 
-    fn write_figures(&self, context: &NodeContext, wanted: &IntervalSelection, path: &Path) -> Result<(), String> {
+    fn write_stats(&self, context: &NodeContext, selection: &IntervalSelection, path: &Path) -> Result<(), String> {
         let now = context.now();
-        let sources = statistics::sources(&context.state.read(), wanted, now, &self.scope);
-        let sources = statistics::quality::with_scores(&*context.cluster.rows(), sources, wanted);
-        let list = statistics::intervals(&*context.cluster.rows(), sources, wanted);
-        let mut list = list.map_err(|why| why.to_string())?;
+        let sources = statistics::sources(&context.state.read(), selection, now, &self.scope);
+        let sources = statistics::quality::with_scores(&*context.cluster.rows(), sources, selection);
+        let list = statistics::intervals(&*context.cluster.rows(), sources, selection);
+        let mut list = list.map_err(|error| error.to_string())?;
         let state = context.state.read();
-        list.retain(|one| self.scope.sees_intervals(&state, wanted.of, &one.name));
+        list.retain(|stats| self.scope.can_view_intervals(&state, selection.of, &stats.name));
         let site = state.first_site().map(|row| Arc::clone(&row.site));
         drop(state);
-        if wanted.of == StatsGrouping::Queue {
-            crate::reporting::staffing::fill_queues(context, wanted, &self.scope, &mut list)?;
+        if selection.of == StatsGrouping::Queue {
+            crate::reporting::staffing::fill_queues(context, selection, &self.scope, &mut list)?;
         }
         let columns = ("Figures", report_columns::stats_columns(&list));
         let mut sheet = Sheet::create(path, self.format, columns, &self.zone)?;
-        for one in &list {
-            let mut row = report_columns::row(one).map_err(|why| why.to_string())?;
-            let agent = AgentId::from(one.name.as_str());
+        for stats in &list {
+            let mut row = report_columns::row(stats).map_err(|error| error.to_string())?;
+            let agent = AgentId::from(stats.name.as_str());
             row["agent_name"] = site.as_ref().and_then(|site| view::acd::agent_name(site, &agent)).into();
             sheet.add(&row)?;
         }
@@ -86,18 +86,18 @@ impl ExportTable {
         let filter =
             CdrSearchFilter { scope: self.scope.clone(), from: Some(from), to: Some(to), ..CdrSearchFilter::default() };
         let mut sheet = Sheet::create(path, self.format, ("Calls", report_columns::cdr_columns()), &self.zone)?;
-        let mut search = CdrScan::begin(filter, Order::OldestFirst(None), rows);
-        let mut left = limits::REPORT_ROWS_MAX;
-        while left > 0 {
-            let found = search.next_batch(rows, left.min(limits::PAGE_MAX));
-            left -= found.len();
-            for (key, row) in &found {
+        let mut scan = CdrScan::begin(filter, Order::OldestFirst(None), rows);
+        let mut remaining = limits::REPORT_ROWS_MAX;
+        while remaining > 0 {
+            let batch = scan.next_batch(rows, remaining.min(limits::PAGE_MAX));
+            remaining -= batch.len();
+            for (key, row) in &batch {
                 let record = serde_json::to_string(&view::call::cdr(key, row));
                 let record = record.map(|record| self.mask.redact_json(record));
                 let record = record.and_then(|record| serde_json::from_str::<serde_json::Value>(&record));
-                sheet.add(&record.map_err(|why| why.to_string())?)?;
+                sheet.add(&record.map_err(|error| error.to_string())?)?;
             }
-            if search.next_cursor().is_none() {
+            if scan.next_cursor().is_none() {
                 break;
             }
         }
@@ -114,16 +114,16 @@ pub async fn export_with(
     context: Arc<NodeContext>,
     write: impl FnOnce(&NodeContext, &Path) -> Result<(), String> + Send + 'static,
 ) -> Result<TempReport, String> {
-    if !context.gauges.has_disk_space() {
+    if !context.facade.has_disk_space() {
         return Err("the disk is full".to_owned());
     }
-    let making = task::spawn_blocking(move || {
-        let folder = report_dir(&context);
-        std::fs::create_dir_all(&folder).map_err(|why| why.to_string())?;
-        let made = TempReport(folder.join(format!("{UNFINISHED}{:016x}", rand::random::<u64>())));
-        write(&context, made.path()).map(|()| made)
+    let handle = task::spawn_blocking(move || {
+        let dir = report_dir(&context);
+        std::fs::create_dir_all(&dir).map_err(|error| error.to_string())?;
+        let temp = TempReport(dir.join(format!("{TEMP_PREFIX}{:016x}", rand::random::<u64>())));
+        write(&context, temp.path()).map(|()| temp)
     });
-    making.await.unwrap_or_else(|why| Err(why.to_string()))
+    handle.await.unwrap_or_else(|error| Err(error.to_string()))
 }
 
 pub fn content_type(format: ReportFormat) -> &'static str {
@@ -136,7 +136,7 @@ pub fn content_type(format: ReportFormat) -> &'static str {
 
 /// One period of a scheduled report.
 #[derive(Clone, Debug)]
-struct Due {
+struct ReportRun {
     tenant: TenantId,
     name: ReportName,
     spec: ReportSpec,
@@ -146,13 +146,13 @@ struct Due {
     to: TimeMs,
 }
 
-impl Due {
+impl ReportRun {
     /// The report's day, week or month that contains `at`.
     fn containing(self, at: TimeMs) -> Option<Self> {
-        let period = match self.spec.every {
-            ReportEvery::Day => "today",
-            ReportEvery::Week => "this-week",
-            ReportEvery::Month => "this-month",
+        let period = match self.spec.schedule {
+            ReportSchedule::Day => "today",
+            ReportSchedule::Week => "this-week",
+            ReportSchedule::Month => "this-month",
         };
         let (from, to) = statistics::period::parse(period, at, &self.zone)?;
         Some(Self { from, to, ..self })
@@ -160,43 +160,43 @@ impl Due {
 
     /// The period label: `2026-11-22`, `2026-W47` or `2026-11`.
     fn period(&self) -> String {
-        let form = match self.spec.every {
-            ReportEvery::Day => "%Y-%m-%d",
-            ReportEvery::Week => "%G-W%V",
-            ReportEvery::Month => "%Y-%m",
+        let pattern = match self.spec.schedule {
+            ReportSchedule::Day => "%Y-%m-%d",
+            ReportSchedule::Week => "%G-W%V",
+            ReportSchedule::Month => "%Y-%m",
         };
-        statistics::format_time(self.from, &self.zone, form)
+        statistics::format_time(self.from, &self.zone, pattern)
     }
 
-    fn file(&self) -> String {
-        let ending = self.spec.format.as_str();
-        format!("{} {}.{ending}", self.name, self.period())
+    fn file_name(&self) -> String {
+        let extension = self.spec.format.as_str();
+        format!("{} {}.{extension}", self.name, self.period())
     }
 
     fn interval(&self) -> StatsInterval {
-        match self.spec.by {
-            ReportBy::Quarter => StatsInterval::Quarter,
-            ReportBy::Hour => StatsInterval::Hour,
-            ReportBy::Day => StatsInterval::Day,
-            ReportBy::Whole => StatsInterval::Whole,
+        match self.spec.interval {
+            ReportInterval::QuarterHour => StatsInterval::QuarterHour,
+            ReportInterval::Hour => StatsInterval::Hour,
+            ReportInterval::Day => StatsInterval::Day,
+            ReportInterval::Whole => StatsInterval::Whole,
         }
     }
 
     fn table(&self, scope: AccessScope, mask: Mask) -> ExportTable {
-        let of = match self.spec.of {
-            ReportOf::Queue => Some(StatsGrouping::Queue),
-            ReportOf::Agent => Some(StatsGrouping::Agent),
-            ReportOf::Team => Some(StatsGrouping::Team),
-            ReportOf::Channel => Some(StatsGrouping::Channel),
-            ReportOf::Client => Some(StatsGrouping::Client),
-            ReportOf::Tenant => Some(StatsGrouping::Tenant),
+        let grouping = match self.spec.subject {
+            ReportSubject::Queue => Some(StatsGrouping::Queue),
+            ReportSubject::Agent => Some(StatsGrouping::Agent),
+            ReportSubject::Team => Some(StatsGrouping::Team),
+            ReportSubject::Channel => Some(StatsGrouping::Channel),
+            ReportSubject::Client => Some(StatsGrouping::Client),
+            ReportSubject::Tenant => Some(StatsGrouping::Tenant),
             // Statements are rendered separately.
-            ReportOf::Calls | ReportOf::Statement => None,
+            ReportSubject::Calls | ReportSubject::Statement => None,
         };
-        let figures =
-            of.map(|of| IntervalSelection { of, name: None, by: self.interval(), from: self.from, to: self.to });
+        let stats =
+            grouping.map(|grouping| IntervalSelection { of: grouping, name: None, by: self.interval(), from: self.from, to: self.to });
         ExportTable {
-            contents: figures.map_or(ExportContents::Calls(self.from, self.to), ExportContents::Figures),
+            contents: stats.map_or(ExportContents::Calls(self.from, self.to), ExportContents::Stats),
             scope,
             mask,
             format: self.spec.format,
@@ -206,17 +206,17 @@ impl Due {
 }
 
 /// A rendered report, with its file name and media type.
-struct Ready {
-    made: TempReport,
+struct RenderedFile {
+    temp: TempReport,
     name: String,
-    kind: &'static str,
+    media_type: &'static str,
 }
 
 /// Removes temporary files left by a previous run.
-fn clear(folder: &Path) {
-    let entries = std::fs::read_dir(folder);
+fn remove_temp_files(dir: &Path) {
+    let entries = std::fs::read_dir(dir);
     for entry in entries.into_iter().flatten().flatten() {
-        if entry.file_name().to_string_lossy().starts_with(UNFINISHED) {
+        if entry.file_name().to_string_lossy().starts_with(TEMP_PREFIX) {
             // A leftover file is harmless.
             let _ = std::fs::remove_file(entry.path());
         }
@@ -224,18 +224,18 @@ fn clear(folder: &Path) {
 }
 
 /// Moves a report into `dir` under its final name, and rotates out the oldest files with the same prefix.
-fn place(from: &Path, folder: &Path, file: &str, begins: &str) -> io::Result<()> {
-    std::fs::create_dir_all(folder)?;
-    std::fs::rename(from, folder.join(file))?;
-    let entries = std::fs::read_dir(folder)?.flatten();
+fn store_file(from: &Path, dir: &Path, file: &str, prefix: &str) -> io::Result<()> {
+    std::fs::create_dir_all(dir)?;
+    std::fs::rename(from, dir.join(file))?;
+    let entries = std::fs::read_dir(dir)?.flatten();
     let names = entries.map(|entry| entry.file_name().to_string_lossy().into_owned());
     // The names end with the period, so they sort oldest first.
-    let mut own: Vec<String> = names.filter(|name| name.starts_with(begins)).collect();
-    own.sort();
-    let gone = own.len().saturating_sub(limits::REPORT_FILES_KEPT);
-    for name in own.iter().take(gone) {
-        std::fs::remove_file(folder.join(name))?;
-        crate::delivery::personal_reports::unmark(folder, name);
+    let mut existing: Vec<String> = names.filter(|name| name.starts_with(prefix)).collect();
+    existing.sort();
+    let excess = existing.len().saturating_sub(limits::REPORT_FILES_MAX);
+    for name in existing.iter().take(excess) {
+        std::fs::remove_file(dir.join(name))?;
+        crate::delivery::personal_reports::unmark(dir, name);
     }
     Ok(())
 }
@@ -273,15 +273,15 @@ mod tests {
     }
 
     #[test]
-    fn records_tell_no_more_of_callers_than_the_report_may() {
+    fn cdr_export_applies_the_privacy_mask() {
         let root = tempfile::tempdir().expect("temporary directory");
         let path = root.path().join("calls.csv");
         let period = (TimeMs(1), TimeMs(60_000));
-        for (shows, number) in [(PrivacyLevel::Full, "+4915112345678"), (PrivacyLevel::LastFour, "****5678")] {
+        for (privacy, number) in [(PrivacyLevel::Full, "+4915112345678"), (PrivacyLevel::LastFour, "****5678")] {
             let table = ExportTable {
                 contents: ExportContents::Calls(period.0, period.1),
                 scope: AccessScope::Everything,
-                mask: Mask::new(shows, None),
+                mask: Mask::new(privacy, None),
                 format: ReportFormat::Csv,
                 zone: TimeZone::UTC,
             };
@@ -292,50 +292,50 @@ mod tests {
     }
 
     #[test]
-    fn a_file_is_named_by_report_and_period() {
+    fn file_name_has_report_and_period() {
         let zone = TimeZone::get("Asia/Shanghai").expect("valid time zone");
-        let due = |every| Due {
+        let report_run = |schedule| ReportRun {
             tenant: "t".into(),
             name: "acme".into(),
-            spec: ReportSpec { every, ..ReportSpec::default() },
+            spec: ReportSpec { schedule, ..ReportSpec::default() },
             zone: zone.clone(),
             // Local midnight.
             from: TimeMs(1_793_462_400_000),
             to: TimeMs(1_793_548_800_000),
         };
-        assert_eq!(due(ReportEvery::Day).file(), "acme 2026-11-01.xlsx");
-        assert_eq!(due(ReportEvery::Week).file(), "acme 2026-W44.xlsx");
-        assert_eq!(due(ReportEvery::Month).file(), "acme 2026-11.xlsx");
+        assert_eq!(report_run(ReportSchedule::Day).file_name(), "acme 2026-11-01.xlsx");
+        assert_eq!(report_run(ReportSchedule::Week).file_name(), "acme 2026-W44.xlsx");
+        assert_eq!(report_run(ReportSchedule::Month).file_name(), "acme 2026-11.xlsx");
     }
 
     #[test]
-    fn a_file_stays_only_if_it_gets_a_name() {
+    fn temp_report_is_deleted_unless_stored() {
         let root = tempfile::tempdir().expect("temporary directory");
-        let made = |name: &str| {
-            let made = TempReport(root.path().join(name));
-            std::fs::write(made.path(), "x").expect("written");
-            made
+        let create = |name: &str| {
+            let temp = TempReport(root.path().join(name));
+            std::fs::write(temp.path(), "x").expect("written");
+            temp
         };
-        drop(made("left"));
-        place(made("read").path(), root.path(), "daily 1.csv", "daily ").expect("stored");
+        drop(create("left"));
+        store_file(create("read").path(), root.path(), "daily 1.csv", "daily ").expect("stored");
         let files = std::fs::read_dir(root.path()).expect("readable directory").flatten();
         let names: Vec<_> = files.map(|file| file.file_name()).collect();
         assert_eq!(names, ["daily 1.csv"]);
     }
 
     #[test]
-    fn the_oldest_files_of_a_report_make_room() {
+    fn oldest_report_files_are_rotated_out() {
         let root = tempfile::tempdir().expect("temporary directory");
-        let folder = root.path().join("acme");
-        for day in 0..limits::REPORT_FILES_KEPT + 3 {
+        let dir = root.path().join("acme");
+        for day in 0..limits::REPORT_FILES_MAX + 3 {
             let from = root.path().join("made");
             std::fs::write(&from, "x").expect("written");
-            place(&from, &folder, &format!("daily {day:05}.csv"), "daily ").expect("stored");
+            store_file(&from, &dir, &format!("daily {day:05}.csv"), "daily ").expect("stored");
         }
-        std::fs::write(folder.join("other 00000.csv"), "x").expect("written");
-        let files = std::fs::read_dir(&folder).expect("readable directory").flatten();
+        std::fs::write(dir.join("other 00000.csv"), "x").expect("written");
+        let files = std::fs::read_dir(&dir).expect("readable directory").flatten();
         let names: Vec<String> = files.map(|file| file.file_name().to_string_lossy().into_owned()).collect();
-        assert_eq!(names.len(), limits::REPORT_FILES_KEPT + 1);
+        assert_eq!(names.len(), limits::REPORT_FILES_MAX + 1);
         assert!(!names.contains(&"daily 00002.csv".to_owned()));
     }
 }

@@ -12,7 +12,7 @@ use strowger_model::ids::{NodeId, ReportName, TenantId};
 use strowger_model::limits::DAY_MS;
 use strowger_model::operations::job::QueueId;
 use strowger_model::operations::progress::{ClusterJob, JobCursor};
-use strowger_model::site::{ReportEvery, ReportFormat, ReportOf};
+use strowger_model::site::{ReportSchedule, ReportFormat, ReportSubject};
 use strowger_model::time::TimeMs;
 use strowger_platform::config::MailConfig;
 use strowger_platform::masking::Mask;
@@ -21,7 +21,7 @@ use strowger_service::security::access_scope::AccessScope;
 use strowger_state::State;
 use strowger_supervisor::task;
 
-use super::{Due, Ready, clear, content_type, export_table, html, place, saved, statement};
+use super::{ReportRun, RenderedFile, remove_temp_files, content_type, export_table, html, store_file, saved, statement};
 use crate::delivery::email::{EmailAttachment, OutboundEmail, SmtpSender, connect};
 use crate::delivery::report_files::report_dir;
 use crate::jobs::{Attempt, Batch, Failure, Fetch, Job, JobKind, Outcome, Queue, Spec, Verdict, commit};
@@ -29,16 +29,16 @@ use crate::reporting::limits;
 
 /// Delivers the site's reports while this node leads.
 pub async fn run(context: Arc<NodeContext>, mail: Option<MailConfig>) {
-    clear(&report_dir(&context));
+    remove_temp_files(&report_dir(&context));
     let sender = mail.as_ref().and_then(SmtpSender::from_config);
-    let rendering = Arc::new(tokio::sync::Mutex::new(()));
+    let render_lock = Arc::new(tokio::sync::Mutex::new(()));
     let open = move |context, (tenant, name)| ReportQueue {
         context,
         tenant,
         name,
         sender: sender.clone(),
-        rendering: Arc::clone(&rendering),
-        placed: Mutex::default(),
+        render_lock: Arc::clone(&render_lock),
+        stored: Mutex::default(),
     };
     crate::jobs::run_on_leader(context, reports, open).await;
 }
@@ -58,9 +58,9 @@ struct ReportQueue {
     name: ReportName,
     sender: Option<SmtpSender>,
     /// Serialises rendering, since all reports fall due together.
-    rendering: Arc<tokio::sync::Mutex<()>>,
+    render_lock: Arc<tokio::sync::Mutex<()>>,
     /// The ends of the periods that are stored but not yet e-mailed.
-    placed: Mutex<BTreeSet<TimeMs>>,
+    stored: Mutex<BTreeSet<TimeMs>>,
 }
 
 impl Queue for ReportQueue {
@@ -74,83 +74,83 @@ impl Queue for ReportQueue {
         let (now, rows) = (self.context.confirmed_now(), self.context.cluster.rows());
         let id = QueueId::new(JobKind::Report, self.name.as_str());
         let mut next = next_period(&self.context.state.read(), &self.tenant, &self.name);
-        let (mut jobs, mut again_in) = (Vec::new(), None);
-        while let Some(due) = next.take().filter(|due| !is_held(&self.context.state.read(), due)) {
-            let (job, end) = (job_of(&due), due.to);
-            let wait = Duration::from_millis(end.plus(limits::REPORT_AFTER_MS).since(now));
+        let (mut jobs, mut next_fetch_in) = (Vec::new(), None);
+        while let Some(report_run) = next.take().filter(|report_run| !is_held(&self.context.state.read(), report_run)) {
+            let (job, end) = (job_of(&report_run), report_run.to);
+            let wait = Duration::from_millis(end.plus(limits::REPORT_DELAY_MS).since(now));
             if !wait.is_zero() {
-                again_in = Some(wait.min(limits::REPORT_RECHECK));
+                next_fetch_in = Some(wait.min(limits::REPORT_RECHECK));
                 break;
             }
             // The cursor may pass a failing period once a job row tracks it.
-            next = id.row(&*rows, &job.item).and_then(|_| due.containing(end));
+            next = id.row(&*rows, &job.item).and_then(|_| report_run.containing(end));
             jobs.push(job);
         }
-        Ok(Batch { again_in, ..fetch.batch(jobs) })
+        Ok(Batch { next_fetch_in, ..fetch.batch(jobs) })
     }
 
     async fn run(&self, job: &Job, attempt: &Attempt) -> Result<Outcome, Failure> {
         let now = self.context.confirmed_now();
-        let due = {
+        let report_run = {
             let state = self.context.state.read();
             let next = next_period(&state, &self.tenant, &self.name);
-            let due = next.as_ref().and_then(|next| period_of(job, next));
-            let (next, due) =
-                next.zip(due).ok_or_else(|| Failure::permanent("the report or its period no longer exists"))?;
-            if is_held(&state, &due) {
+            let report_run = next.as_ref().and_then(|next| period_of(job, next));
+            let (next, report_run) =
+                next.zip(report_run).ok_or_else(|| Failure::permanent("the report or its period no longer exists"))?;
+            if is_held(&state, &report_run) {
                 return Ok(Outcome::Postponed(limits::REPORT_RECHECK));
             }
             // A retried dead letter lies behind the cursor.
-            if due.to >= next.to && now.since(due.to) > limits::REPORTS_LATE_MS && state.has_level(3) {
+            if report_run.to >= next.to && now.since(report_run.to) > limits::REPORTS_LATE_MS && state.has_level(3) {
                 let days = limits::REPORTS_LATE_MS / DAY_MS;
                 return Err(Failure::permanent(format!("more than {days} days late, so its data may have expired")));
             }
-            due
+            report_run
         };
-        Box::pin(self.deliver(&due, job, attempt)).await?;
-        self.placed.lock().remove(&due.to);
+        Box::pin(self.deliver(&report_run, job, attempt)).await?;
+        self.stored.lock().remove(&report_run.to);
         Ok(Outcome::Delivered)
     }
 
     async fn settle(&self, job: &Job, _: &Verdict) -> bool {
         let cursor = JobCursor {
             tenant: self.tenant.clone(),
-            duty: ClusterJob::Report(self.name.clone()),
+            job: ClusterJob::Report(self.name.clone()),
             done: job.item.parse().unwrap_or_default(),
             part: 0,
             node: NodeId(self.context.cluster.node()),
         };
-        commit(&self.context, &Command::Progress(cursor)).await
+        commit(&self.context, &Command::JobProgress(cursor)).await
     }
 }
 
 impl ReportQueue {
-    async fn deliver(&self, due: &Due, job: &Job, attempt: &Attempt) -> Result<(), Failure> {
-        let folder = due.spec.folder.as_ref().filter(|_| !self.placed.lock().contains(&due.to));
-        let is_mailed = !due.spec.email.is_empty();
-        if is_mailed && folder.is_none() {
+    async fn deliver(&self, report_run: &ReportRun, job: &Job, attempt: &Attempt) -> Result<(), Failure> {
+        let dir = report_run.spec.dir.as_ref().filter(|_| !self.stored.lock().contains(&report_run.to));
+        let is_mailed = !report_run.spec.email.is_empty();
+        if is_mailed && dir.is_none() {
             // Connect first, so that probing a server that is down does not render a report.
             connect(self.sender.as_ref()).await?;
         }
-        let files = self.render(due, job).await?;
+        let files = self.render(report_run, job).await?;
         // Read them first, because storing moves the files.
         let attachments = if is_mailed { Some(attachments(&files).await) } else { None };
-        if let Some(folder) = folder {
-            let (folder, prefix) = (report_dir(&self.context).join(folder), format!("{} ", due.name));
-            let placing = task::spawn_blocking(move || {
-                files.iter().try_for_each(|file| place(file.made.path(), &folder, &file.name, &prefix))
+        if let Some(dir) = dir {
+            let (dir, prefix) = (report_dir(&self.context).join(dir), format!("{} ", report_run.name));
+            let handle = task::spawn_blocking(move || {
+                files.iter().try_for_each(|file| store_file(file.temp.path(), &dir, &file.name, &prefix))
             });
-            placing.await.map_err(disk_failure)?.map_err(disk_failure)?;
-            self.placed.lock().insert(due.to);
+            handle.await.map_err(disk_failure)?.map_err(disk_failure)?;
+            self.stored.lock().insert(report_run.to);
         }
         let Some(attachments) = attachments.transpose()? else {
             return Ok(());
         };
-        let subject = format!("{} {}", due.name, due.period());
+        let subject = format!("{} {}", report_run.name, report_run.period());
         // Names may have characters that a Message-ID cannot have.
-        let id = blake3::hash(format!("{} {subject}", due.tenant).as_bytes());
+        let id = blake3::hash(format!("{} {subject}", report_run.tenant).as_bytes());
         let email = OutboundEmail {
-            to: &due.spec.email,
+            to: &report_run.spec.email,
             id: format!("report.{}", id.to_hex()),
             subject,
             text: attachments.iter().flat_map(|file| [file.name.as_str(), "\n"]).collect(),
@@ -160,50 +160,50 @@ impl ReportQueue {
         sender.send(email, attachments).await
     }
 
-    async fn render(&self, due: &Due, job: &Job) -> Result<Vec<Ready>, Failure> {
-        let _turn = self.rendering.lock().await;
-        self.render_files(due).await.map_err(|why| {
-            let is_backfilling = due.spec.saved.is_some() && !self.context.analytics.progress().pending.is_empty();
-            if is_backfilling || !self.context.gauges.has_disk_space() {
-                Failure::provider(why)
+    async fn render(&self, report_run: &ReportRun, job: &Job) -> Result<Vec<RenderedFile>, Failure> {
+        let _guard = self.render_lock.lock().await;
+        self.render_files(report_run).await.map_err(|reason| {
+            let is_backfilling = report_run.spec.saved.is_some() && !self.context.analytics.progress().pending.is_empty();
+            if is_backfilling || !self.context.facade.has_disk_space() {
+                Failure::provider(reason)
             } else if job.attempts + 1 < limits::RENDER_ATTEMPTS {
-                Failure::temporary(why)
+                Failure::temporary(reason)
             } else {
-                Failure::permanent(why)
+                Failure::permanent(reason)
             }
         })
     }
 
-    async fn render_files(&self, due: &Due) -> Result<Vec<Ready>, String> {
-        if due.spec.of == ReportOf::Statement {
-            return statement::render_files(&self.context, due).await;
+    async fn render_files(&self, report_run: &ReportRun) -> Result<Vec<RenderedFile>, String> {
+        if report_run.spec.subject == ReportSubject::Statement {
+            return statement::render_files(&self.context, report_run).await;
         }
         let (scope, mask) = {
             let state = self.context.state.read();
-            let scope = match &due.spec.client {
+            let scope = match &report_run.spec.client {
                 Some(client) => AccessScope::for_client(&state, client),
                 None => AccessScope::Everything,
             };
-            let site = state.site(&due.tenant).cloned();
-            (scope, Mask::new(due.spec.shows, site))
+            let site = state.site(&report_run.tenant).cloned();
+            (scope, Mask::new(report_run.spec.privacy, site))
         };
-        if let Some(name) = &due.spec.saved {
-            return Ok(vec![saved::render_file(&self.context, due, name, &scope, &mask).await?]);
+        if let Some(name) = &report_run.spec.saved {
+            return Ok(vec![saved::render_file(&self.context, report_run, name, &scope, &mask).await?]);
         }
-        if due.spec.format == ReportFormat::Html {
-            return Ok(vec![html::render_file(&self.context, due, scope).await?]);
+        if report_run.spec.format == ReportFormat::Html {
+            return Ok(vec![html::render_file(&self.context, report_run, scope).await?]);
         }
-        let made = export_table(Arc::clone(&self.context), due.table(scope, mask)).await?;
-        let (name, kind) = (due.file(), content_type(due.spec.format));
-        Ok(vec![Ready { made, name, kind }])
+        let temp = export_table(Arc::clone(&self.context), report_run.table(scope, mask)).await?;
+        let (name, media_type) = (report_run.file_name(), content_type(report_run.spec.format));
+        Ok(vec![RenderedFile { temp, name, media_type }])
     }
 }
 
 /// The period at a report's cursor.
-fn next_period(state: &State, tenant: &TenantId, name: &ReportName) -> Option<Due> {
+fn next_period(state: &State, tenant: &TenantId, name: &ReportName) -> Option<ReportRun> {
     let cursor = state.progress.get(&(tenant.clone(), ClusterJob::Report(name.clone())))?;
     let at = TimeMs(cursor.done);
-    let report = Due {
+    let report = ReportRun {
         tenant: tenant.clone(),
         name: name.clone(),
         spec: state.site(tenant)?.reports.get(name)?.clone(),
@@ -214,35 +214,35 @@ fn next_period(state: &State, tenant: &TenantId, name: &ReportName) -> Option<Du
     report.containing(at)
 }
 
-fn job_of(due: &Due) -> Job {
-    Job::new(format!("{:013}", due.to.0), due.period())
+fn job_of(report_run: &ReportRun) -> Job {
+    Job::new(format!("{:013}", report_run.to.0), report_run.period())
 }
 
-/// A job keeps its period, even if `every` or the time zone has changed since.
-fn period_of(job: &Job, report: &Due) -> Option<Due> {
+/// A job keeps its period, even if `schedule` or the time zone has changed since.
+fn period_of(job: &Job, report: &ReportRun) -> Option<ReportRun> {
     let last_noon = TimeMs(job.item.parse().ok()?).before(DAY_MS / 2);
-    [ReportEvery::Day, ReportEvery::Week, ReportEvery::Month].into_iter().find_map(|every| {
+    [ReportSchedule::Day, ReportSchedule::Week, ReportSchedule::Month].into_iter().find_map(|schedule| {
         let mut report = report.clone();
-        report.spec.every = every;
-        report.containing(last_noon).filter(|due| due.period() == job.entity)
+        report.spec.schedule = schedule;
+        report.containing(last_noon).filter(|report_run| report_run.period() == job.entity)
     })
 }
 
-fn is_held(state: &State, due: &Due) -> bool {
-    !due.spec.email.is_empty() && state.meta.restore_hold.covers_report(due.to)
+fn is_held(state: &State, report_run: &ReportRun) -> bool {
+    !report_run.spec.email.is_empty() && state.meta.restore_hold.covers_report(report_run.to)
 }
 
-async fn attachments(files: &[Ready]) -> Result<Vec<EmailAttachment>, Failure> {
+async fn attachments(files: &[RenderedFile]) -> Result<Vec<EmailAttachment>, Failure> {
     let (mut attachments, mut size) = (Vec::new(), 0);
     for file in files {
-        size += std::fs::metadata(file.made.path()).map_err(disk_failure)?.len();
+        size += std::fs::metadata(file.temp.path()).map_err(disk_failure)?.len();
         if size > limits::REPORT_MAIL_BYTES {
             return Err(Failure::permanent("too large to send by e-mail; set `folder` or use longer intervals"));
         }
         attachments.push(EmailAttachment {
             name: file.name.clone(),
-            kind: file.kind,
-            bytes: tokio::fs::read(file.made.path()).await.map_err(disk_failure)?,
+            media_type: file.media_type,
+            bytes: tokio::fs::read(file.temp.path()).await.map_err(disk_failure)?,
         });
     }
     Ok(attachments)
@@ -260,12 +260,12 @@ mod tests {
     use super::*;
 
     /// 1 November 2026, which has 25 hours in New York.
-    fn day() -> Due {
-        let report = Due {
+    fn day() -> ReportRun {
+        let report = ReportRun {
             tenant: "t".into(),
             name: "daily".into(),
             spec: ReportSpec {
-                every: ReportEvery::Day,
+                schedule: ReportSchedule::Day,
                 email: vec!["boss@example.com".to_owned()],
                 ..ReportSpec::default()
             },
@@ -279,7 +279,7 @@ mod tests {
     #[test]
     fn a_job_keeps_its_period_when_the_schedule_changes() {
         let (day, mut changed) = (day(), day());
-        changed.spec.every = ReportEvery::Week;
+        changed.spec.schedule = ReportSchedule::Week;
         let found = period_of(&job_of(&day), &changed).expect("a period");
         assert_eq!((found.from, found.to), (day.from, day.to));
         changed.zone = TimeZone::UTC;

@@ -18,7 +18,7 @@ use strowger_service::security::access_scope::AccessScope;
 use strowger_service::statistics::sql::{QueryKind, viewer};
 use strowger_supervisor::task;
 
-use super::{Due, Ready, content_type, export_with};
+use super::{ReportRun, RenderedFile, content_type, export_with};
 use crate::delivery::personal_reports;
 use crate::delivery::report_files::report_dir;
 use crate::delivery::spreadsheet::{Column, Kind, Sheet};
@@ -29,11 +29,11 @@ use crate::reporting::statements::site_language;
 /// Writes the file with a supervisor's visibility in this scope.
 pub(super) async fn render_file(
     context: &Arc<NodeContext>,
-    due: &Due,
+    report_run: &ReportRun,
     name: &ReportName,
     scope: &AccessScope,
     mask: &Mask,
-) -> Result<Ready, String> {
+) -> Result<RenderedFile, String> {
     let site = context.site().map_err(|error| error.0.what)?;
     let spec = site.saved_reports.get(name).ok_or("the saved report no longer exists")?;
     let report = SavedReport { name: name.as_str(), spec };
@@ -43,46 +43,46 @@ pub(super) async fn render_file(
     };
     let erasure = personal_reports::last_erasure(&context.state.read());
     // A stored file outlives the retention of its source rows.
-    let is_stored = due.spec.folder.is_some();
+    let is_stored = report_run.spec.dir.is_some();
     if is_stored {
-        viewer.masking.numbers = PrivacyLevel::Nothing;
-        (viewer.masking.hides_names, viewer.masking.hides_text) = (true, true);
+        viewer.masking.numbers = PrivacyLevel::Hidden;
+        (viewer.masking.redacts_names, viewer.masking.redacts_text) = (true, true);
     }
-    let mut job = report.job(context, viewer, (due.from, due.to));
+    let mut job = report.job(context, viewer, (report_run.from, report_run.to));
     job.timeout = TIMEOUT_MAX;
     let mut result = context.run_sql(job, QueryKind::Saved, false).await.map_err(|error| error.0.what)?;
-    if let Some(folder) = &due.spec.folder {
+    if let Some(dir) = &report_run.spec.dir {
         hide_customer_ids(&mut result);
-        let (folder, file) = (report_dir(context).join(folder), due.file());
+        let (dir, file) = (report_dir(context).join(dir), report_run.file_name());
         let (analytics, sql) = (Arc::clone(&context.analytics), spec.sql.clone());
-        let marking = task::spawn_blocking(move || -> Result<QueryResult, String> {
+        let handle = task::spawn_blocking(move || -> Result<QueryResult, String> {
             let (sql, rows) = (sql.as_str(), result.rows.as_slice());
             let traced =
                 analytics.read_complete().and_then(|db| at_low_priority(move || provenance::trace(&db, sql, rows)));
-            personal_reports::mark(&folder, &file, erasure, traced.map_err(|why| why.to_string())?)
-                .map_err(|why| format!("report directory: {why}"))?;
+            personal_reports::mark(&dir, &file, erasure, traced.map_err(|error| error.to_string())?)
+                .map_err(|error| format!("report directory: {error}"))?;
             Ok(result)
         });
-        result = marking.await.map_err(|why| why.to_string())??;
+        result = handle.await.map_err(|error| error.to_string())??;
     }
-    let format = due.spec.format;
-    let made = if format == ReportFormat::Html {
+    let format = report_run.spec.format;
+    let temp = if format == ReportFormat::Html {
         let document = Document {
             language: translator(language)("en", "zh-CN"),
             title: report.title(language).to_owned(),
-            subtitle: format!("{} · {}", due.period(), site.timezone),
+            subtitle: format!("{} · {}", report_run.period(), site.timezone),
             sections: vec![report.section(&result, language, usize::MAX)],
             ..Document::default()
         };
         export_with(Arc::clone(context), move |_, path| {
-            std::fs::write(path, document.html()?).map_err(|why| why.to_string())
+            std::fs::write(path, document.html()?).map_err(|error| error.to_string())
         })
         .await
     } else {
-        let due = due.clone();
-        export_with(Arc::clone(context), move |_, path| write_sheet(path, &due, result)).await
+        let report_run = report_run.clone();
+        export_with(Arc::clone(context), move |_, path| write_sheet(path, &report_run, result)).await
     };
-    Ok(Ready { made: made?, name: due.file(), kind: content_type(format) })
+    Ok(RenderedFile { temp: temp?, name: report_run.file_name(), media_type: content_type(format) })
 }
 
 /// Masks the result instead of the query, because joins on a masked ID could not use an index.
@@ -96,13 +96,13 @@ fn hide_customer_ids(result: &mut QueryResult) {
     }
 }
 
-fn write_sheet(path: &Path, due: &Due, result: QueryResult) -> Result<(), String> {
-    if due.spec.format == ReportFormat::Csv && !result.warnings.is_empty() {
+fn write_sheet(path: &Path, report_run: &ReportRun, result: QueryResult) -> Result<(), String> {
+    if report_run.spec.format == ReportFormat::Csv && !result.warnings.is_empty() {
         return Err(format!("{}; use xlsx or html, which can show this warning", result.warnings.join("; ")));
     }
     let columns =
         result.columns.iter().map(|name| Column { title: name.clone(), field: name.clone(), kind: Kind::Any });
-    let mut sheet = Sheet::create(path, due.spec.format, ("Report", columns.collect()), &due.zone)?;
+    let mut sheet = Sheet::create(path, report_run.spec.format, ("Report", columns.collect()), &report_run.zone)?;
     for row in result.rows {
         sheet.add(&Value::Object(result.columns.iter().cloned().zip(row).collect()))?;
     }

@@ -1,15 +1,15 @@
 //! The lines of a statement for each digital channel that was used.
 
-use strowger_api::StatementFigure;
+use strowger_api::StatementMetric;
 use strowger_model::ivr::speech::Language;
 use strowger_model::statistics::statement::Statement;
 
 use crate::reporting::format::translator;
 
-pub(super) fn stats(statement: &Statement, language: Language) -> Vec<StatementFigure> {
-    let (t, mut figures) = (translator(language), Vec::new());
+pub(super) fn metrics(statement: &Statement, language: Language) -> Vec<StatementMetric> {
+    let (t, mut stats) = (translator(language), Vec::new());
     for (medium, sum) in &statement.channels {
-        let level = sum.service_level(statement.agreed.sl_formula, sum.entered);
+        let level = sum.service_level(statement.sla.sl_formula, sum.entered);
         #[rustfmt::skip]
         let lines = [
             ("offered", "count", Some(sum.entered), t("offered", "进入排队"), t("entered a queue; once per conversation and queue", "进入技能组，每个会话在每个技能组计一次")),
@@ -20,15 +20,15 @@ pub(super) fn stats(statement: &Statement, language: Language) -> Vec<StatementF
             ("messages_in", "count", Some(sum.messages_in), t("messages in", "收到消息"), t("from customers", "来自客户")),
             ("messages_out", "count", Some(sum.messages_out), t("messages out", "发出消息"), t("including automatic ones", "含自动消息")),
         ];
-        figures.extend(lines.map(|(name, unit, value, title, words)| StatementFigure {
+        stats.extend(lines.map(|(name, unit, value, title, description)| StatementMetric {
             name: format!("{}_{name}", medium.as_str()),
-            part: medium.as_str().to_owned(),
+            section: medium.as_str().to_owned(),
             title: title.to_owned(),
-            words: words.to_owned(),
+            description: description.to_owned(),
             value,
             unit: unit.to_owned(),
             calls: None,
         }));
     }
-    figures
+    stats
 }

@@ -25,7 +25,7 @@ use strowger_model::ivr::speech::Language;
 use strowger_model::named_enum;
 use strowger_model::ports::{RowsRead, Table};
 use strowger_model::quality::score::scores;
-use strowger_model::security::tenure::Tenures;
+use strowger_model::security::tenure::OwnershipHistory;
 use strowger_model::site::{ReportFormat, Site};
 use strowger_model::statistics::statement::{BillingTerms, Statement, StatementBuilder, StatementRow, statement_key};
 use strowger_model::time::TimeMs;
@@ -41,36 +41,36 @@ use crate::reporting::{limits, reports};
 pub use self::shown::StatementAudience;
 
 /// Limits concurrency, since each statement reads a month of CDRs.
-static MAKING: Semaphore = Semaphore::const_new(limits::STATEMENTS_AT_ONCE);
+static PERMITS: Semaphore = Semaphore::const_new(limits::CONCURRENT_STATEMENTS);
 
 /// Aggregates the selected calls. The result is empty if the client did not exist in that month.
-fn reckon(rows: &dyn RowsRead, tenures: &Tenures, excerpt: StatementCalls) -> Statement {
-    let excerpt = Arc::new(excerpt);
-    let Some(last) = excerpt.terms.last() else {
+fn aggregate(rows: &dyn RowsRead, ownership_history: &OwnershipHistory, calls: StatementCalls) -> Statement {
+    let calls = Arc::new(calls);
+    let Some(last) = calls.terms.last() else {
         return Statement::default();
     };
-    let filter = CdrSearchFilter { statement: Some(Arc::clone(&excerpt)), ..CdrSearchFilter::default() };
-    let mut search = CdrScan::begin(filter, Order::OldestFirst(None), rows);
-    let mut sums = StatementBuilder::default();
+    let filter = CdrSearchFilter { statement: Some(Arc::clone(&calls)), ..CdrSearchFilter::default() };
+    let mut scan = CdrScan::begin(filter, Order::OldestFirst(None), rows);
+    let mut builder = StatementBuilder::default();
     let conversations = ChannelBilling {
         rows,
-        tenures,
-        tenant: &excerpt.tenant,
-        client: &excerpt.client,
-        month: (excerpt.from, excerpt.to),
-        terms: &excerpt.terms,
+        ownership_history,
+        tenant: &calls.tenant,
+        client: &calls.client,
+        month: (calls.from, calls.to),
+        terms: &calls.terms,
     };
-    conversations.add_to(&mut sums);
+    conversations.add_to(&mut builder);
     loop {
-        for (_, row) in search.next_batch(rows, limits::PAGE_MAX) {
-            if let Some(terms) = BillingTerms::effective_at(&excerpt.terms, row.ended_at) {
-                sums.add(&row, terms);
+        for (_, row) in scan.next_batch(rows, limits::PAGE_MAX) {
+            if let Some(terms) = BillingTerms::effective_at(&calls.terms, row.ended_at) {
+                builder.add(&row, terms);
             }
         }
-        if search.next_cursor().is_none() {
-            let own =
-                scores(rows, excerpt.from, excerpt.to).filter(|score| score.client.as_ref() == Some(&excerpt.client));
-            return Statement { quality: own.collect(), ..sums.finish(last) };
+        if scan.next_cursor().is_none() {
+            let client_scores =
+                scores(rows, calls.from, calls.to).filter(|score| score.client.as_ref() == Some(&calls.client));
+            return Statement { quality: client_scores.collect(), ..builder.finish(last) };
         }
     }
 }
@@ -84,7 +84,7 @@ pub struct GeneratedStatement {
     /// The current site, for the addresses.
     site: Arc<Site>,
     /// The generation time and totals; `None` if CDRs of the month were deleted.
-    now: Option<(TimeMs, Statement)>,
+    current: Option<(TimeMs, Statement)>,
     /// The time up to which CDRs were deleted, if that affects this month.
     deleted_to: Option<TimeMs>,
     sent: Option<StatementRow>,
@@ -95,58 +95,58 @@ impl GeneratedStatement {
     ///
     /// # Errors
     /// CDRs of the month were deleted, and a client must not get a partial bill.
-    fn counted(&self) -> Result<(TimeMs, Statement), String> {
-        let gone = "CDRs for this month were deleted by the retention policy";
-        self.now.clone().ok_or_else(|| gone.to_owned())
+    fn totals(&self) -> Result<(TimeMs, Statement), String> {
+        let error = "CDRs for this month were deleted by the retention policy";
+        self.current.clone().ok_or_else(|| error.to_owned())
     }
 
-    pub fn view(&self, reader: StatementAudience) -> api::Statement {
-        shown::statement(self, reader)
+    pub fn view(&self, audience: StatementAudience) -> api::Statement {
+        shown::statement(self, audience)
     }
 
     /// Writes the statement to a file. Blocking.
-    pub fn write(&self, form: StatementFileFormat, reader: StatementAudience, path: &Path) -> Result<(), String> {
-        let (statement, zone) = (self.view(reader), &self.month.zone);
-        match form {
-            StatementFileFormat::Page => {
-                let page = page::render(&statement, reader.language, zone);
-                let page = page.map_err(|why| why.to_string())?;
-                std::fs::write(path, page).map_err(|why| why.to_string())
+    pub fn write(&self, format: StatementFileFormat, audience: StatementAudience, path: &Path) -> Result<(), String> {
+        let (statement, zone) = (self.view(audience), &self.month.zone);
+        match format {
+            StatementFileFormat::Html => {
+                let page = page::render(&statement, audience.language, zone);
+                let page = page.map_err(|error| error.to_string())?;
+                std::fs::write(path, page).map_err(|error| error.to_string())
             }
-            StatementFileFormat::Sheet => {
-                let written = sheet::write(&statement, reader.language, zone, path);
-                written.map_err(|why| why.to_string())
+            StatementFileFormat::Xlsx => {
+                let written = sheet::write(&statement, audience.language, zone, path);
+                written.map_err(|error| error.to_string())
             }
         }
     }
 }
 
 pub async fn generate(context: &Arc<NodeContext>, month: BillingMonth) -> Result<GeneratedStatement, String> {
-    let permit = MAKING.acquire().await.map_err(|why| why.to_string())?;
+    let permit = PERMITS.acquire().await.map_err(|error| error.to_string())?;
     let context = Arc::clone(context);
-    let making = task::spawn_blocking(move || {
-        let made = make_now(&context, month);
+    let handle = task::spawn_blocking(move || {
+        let generated = generate_blocking(&context, month);
         drop(permit);
-        made
+        generated
     });
-    making.await.map_err(|why| why.to_string())
+    handle.await.map_err(|error| error.to_string())
 }
 
-fn make_now(context: &NodeContext, month: BillingMonth) -> GeneratedStatement {
-    let (rows, made_at) = (context.cluster.rows(), context.now());
-    let excerpt = StatementCalls::read(&*rows, &month, None);
-    let tenures = context.state.read().tenures(&month.tenant);
-    let sums = reckon(&*rows, &tenures, excerpt);
-    let sent = kept(&*rows, &month);
+fn generate_blocking(context: &NodeContext, month: BillingMonth) -> GeneratedStatement {
+    let (rows, generated_at) = (context.cluster.rows(), context.now());
+    let calls = StatementCalls::read(&*rows, &month, None);
+    let ownership_history = context.state.read().ownership_history(&month.tenant);
+    let totals = aggregate(&*rows, &ownership_history, calls);
+    let sent = read_sent(&*rows, &month);
     // Checked last, so that a deletion during the scan is detected.
     let state = context.state.read();
-    let own = read_storage(&*rows, &month.tenant, &month.client).records_deleted_to;
-    let deleted_to = state.meta.records_deleted_to.max(own);
+    let client_deleted_to = read_storage(&*rows, &month.tenant, &month.client).records_deleted_to;
+    let deleted_to = state.meta.records_deleted_to.max(client_deleted_to);
     let deleted_to = Some(deleted_to).filter(|deleted_to| *deleted_to >= month.from);
     GeneratedStatement {
         title: month.client_title(&state),
         site: state.site(&month.tenant).cloned().unwrap_or_default(),
-        now: deleted_to.is_none().then_some((made_at, sums)),
+        current: deleted_to.is_none().then_some((generated_at, totals)),
         deleted_to,
         sent,
         month,
@@ -154,19 +154,19 @@ fn make_now(context: &NodeContext, month: BillingMonth) -> GeneratedStatement {
 }
 
 /// The stored statement of a month, if it was sent.
-fn kept(rows: &dyn RowsRead, month: &BillingMonth) -> Option<StatementRow> {
+fn read_sent(rows: &dyn RowsRead, month: &BillingMonth) -> Option<StatementRow> {
     let key = statement_key(&month.tenant, &month.client, month.from);
     decode_row(&rows.get(Table::Statement, &key)?)
 }
 
 /// The stored statement for resending, without recalculation.
-fn again(context: &NodeContext, month: &BillingMonth) -> Option<GeneratedStatement> {
-    let sent = kept(&*context.cluster.rows(), month)?;
+fn load_sent(context: &NodeContext, month: &BillingMonth) -> Option<GeneratedStatement> {
+    let sent = read_sent(&*context.cluster.rows(), month)?;
     let state = context.state.read();
     Some(GeneratedStatement {
         title: month.client_title(&state),
         site: state.site(&month.tenant).cloned().unwrap_or_default(),
-        now: Some((sent.made_at, sent.statement.clone())),
+        current: Some((sent.created_at, sent.statement.clone())),
         deleted_to: None,
         sent: Some(sent),
         month: month.clone(),
@@ -179,30 +179,30 @@ fn again(context: &NodeContext, month: &BillingMonth) -> Option<GeneratedStateme
 /// It cannot be generated or committed, for example because CDRs of the month were deleted.
 pub async fn finalise(context: &Arc<NodeContext>, month: BillingMonth) -> Result<GeneratedStatement, String> {
     // This is retried repeatedly while the mail server is down.
-    if let Some(made) = again(context, &month) {
-        return Ok(made);
+    if let Some(generated) = load_sent(context, &month) {
+        return Ok(generated);
     }
-    let mut made = generate(context, month).await?;
-    if made.sent.is_none() {
-        let (made_at, mut statement) = made.counted()?;
+    let mut generated = generate(context, month).await?;
+    if generated.sent.is_none() {
+        let (created_at, mut statement) = generated.totals()?;
         statement.inbound.take_if(|_| !context.state.read().has_level(2));
         let row = StatementRow {
-            tenant: made.month.tenant.clone(),
-            client: made.month.client.clone(),
-            from: made.month.from,
-            made_at,
+            tenant: generated.month.tenant.clone(),
+            client: generated.month.client.clone(),
+            from: generated.month.from,
+            created_at,
             node: NodeId(context.cluster.node()),
             statement,
         };
         let command = Command::Statement(row.clone());
-        let keeping = context.commands.propose(&command, limits::COMMIT_DEADLINE);
-        keeping.await.map_err(|why| why.to_string())?;
+        let proposal = context.commands.propose(&command, limits::COMMIT_DEADLINE);
+        proposal.await.map_err(|error| error.to_string())?;
         // Another node may have committed first.
-        made.sent = kept(&*context.cluster.rows(), &made.month).or(Some(row));
+        generated.sent = read_sent(&*context.cluster.rows(), &generated.month).or(Some(row));
     }
-    let sent = made.sent.as_ref();
-    made.now = sent.map(|sent| (sent.made_at, sent.statement.clone()));
-    Ok(made)
+    let sent = generated.sent.as_ref();
+    generated.current = sent.map(|sent| (sent.created_at, sent.statement.clone()));
+    Ok(generated)
 }
 
 named_enum! {
@@ -210,17 +210,17 @@ named_enum! {
     #[derive(Clone, Copy, Debug, PartialEq, Eq)]
     pub enum StatementFileFormat {
         /// Printable HTML.
-        Page = "html",
+        Html = "html",
         /// An Excel workbook.
-        Sheet = "xlsx",
+        Xlsx = "xlsx",
     }
 }
 
 impl StatementFileFormat {
     pub fn content_type(self) -> &'static str {
         match self {
-            Self::Page => "text/html; charset=utf-8",
-            Self::Sheet => reports::content_type(ReportFormat::Xlsx),
+            Self::Html => "text/html; charset=utf-8",
+            Self::Xlsx => reports::content_type(ReportFormat::Xlsx),
         }
     }
 }

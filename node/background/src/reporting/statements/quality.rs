@@ -1,12 +1,12 @@
 //! The lines of a statement for quality reviews.
 
-use strowger_api::StatementFigure;
+use strowger_api::StatementMetric;
 use strowger_model::ivr::speech::Language;
 use strowger_model::statistics::statement::Statement;
 
 use crate::reporting::format::translator;
 
-pub(super) fn stats(statement: &Statement, language: Language) -> [StatementFigure; 4] {
+pub(super) fn metrics(statement: &Statement, language: Language) -> [StatementMetric; 4] {
     let (t, sum) = (translator(language), statement.quality);
     #[rustfmt::skip]
     let lines = [
@@ -15,11 +15,11 @@ pub(super) fn stats(statement: &Statement, language: Language) -> [StatementFigu
         ("reviews_passed_permille", "permille", sum.pass_rate(), t("reviews passed", "质检合格率"), t("reached the scorecard's pass mark", "达到评分表的合格线")),
         ("critical_errors", "count", Some(sum.critical), t("critical errors", "致命错误"), t("reviews with a critical error, which score 0", "含致命错误的质检，计 0 分")),
     ];
-    lines.map(|(name, unit, value, title, words)| StatementFigure {
+    lines.map(|(name, unit, value, title, description)| StatementMetric {
         name: name.to_owned(),
-        part: "quality".to_owned(),
+        section: "quality".to_owned(),
         title: title.to_owned(),
-        words: words.to_owned(),
+        description: description.to_owned(),
         value,
         unit: unit.to_owned(),
         calls: None,

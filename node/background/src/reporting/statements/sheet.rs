@@ -4,10 +4,10 @@ use std::path::Path;
 
 use jiff::tz::TimeZone;
 use rust_xlsxwriter::{Format, Workbook, Worksheet, XlsxError};
-use strowger_api::{Statement, StatementCharge, StatementFigure};
+use strowger_api::{Statement, StatementCharge, StatementMetric};
 use strowger_model::ivr::speech::Language;
 
-use super::page::PARTS;
+use super::page::SECTIONS;
 use super::shown::format_time;
 use super::words::label;
 
@@ -15,12 +15,12 @@ use super::words::label;
 const A4: u8 = 9;
 
 /// A worksheet with a row cursor and cell formats.
-struct Rows<'s> {
+struct SheetWriter<'s> {
     sheet: &'s mut Worksheet,
     row: u32,
     language: Language,
     bold: Format,
-    share: Format,
+    percent: Format,
     time: Format,
     money: Format,
 }
@@ -38,28 +38,28 @@ fn fill(sheet: &mut Worksheet, statement: &Statement, language: Language, zone: 
     }
     sheet.set_paper_size(A4);
     sheet.set_print_fit_to_pages(1, 0);
-    let format = |form: &str| Format::new().set_num_format(form);
-    let mut rows = Rows {
+    let format = |pattern: &str| Format::new().set_num_format(pattern);
+    let mut writer = SheetWriter {
         sheet,
         row: 0,
         language,
         bold: Format::new().set_bold(),
-        share: format("0.0%"),
+        percent: format("0.0%"),
         time: format("[h]:mm:ss"),
         money: format("#,##0.00####"),
     };
-    rows.head(statement, zone)?;
-    for part in PARTS {
-        let figures = statement.figures.iter().chain(&statement.outcomes);
-        rows.figures(part, figures.filter(|line| line.part == part))?;
+    writer.header(statement, zone)?;
+    for section in SECTIONS {
+        let stats = statement.metrics.iter().chain(&statement.outcomes);
+        writer.metrics(section, stats.filter(|line| line.section == section))?;
     }
     let total = (&statement.total, &statement.total_per_contact);
-    rows.charges(("prices", &statement.currency), &statement.prices, total)?;
+    writer.charges(("prices", &statement.currency), &statement.prices, total)?;
     let cost = (&statement.cost, &statement.cost_per_contact);
-    rows.charges(("costs", &statement.currency), &statement.costs, cost)?;
+    writer.charges(("costs", &statement.currency), &statement.costs, cost)?;
     for line in std::iter::once(&statement.rounding).chain(&statement.footer) {
-        rows.text(0, line)?;
-        rows.row += 1;
+        writer.text(0, line)?;
+        writer.row += 1;
     }
     Ok(())
 }
@@ -69,7 +69,7 @@ fn number(value: u64) -> f64 {
     f64::from(u32::try_from(value).unwrap_or(u32::MAX))
 }
 
-impl Rows<'_> {
+impl SheetWriter<'_> {
     fn text(&mut self, column: u16, text: &str) -> Result<(), XlsxError> {
         self.sheet.write_string(self.row, column, text)?;
         Ok(())
@@ -88,20 +88,20 @@ impl Rows<'_> {
         Ok(())
     }
 
-    fn head(&mut self, statement: &Statement, zone: &TimeZone) -> Result<(), XlsxError> {
-        let words = |name| label(name, self.language);
-        let (heading, so_far) = (words("heading"), words("so_far"));
-        let (made, deleted) = (words("made"), words("deleted"));
+    fn header(&mut self, statement: &Statement, zone: &TimeZone) -> Result<(), XlsxError> {
+        let text = |name| label(name, self.language);
+        let (heading, so_far) = (text("heading"), text("so_far"));
+        let (generated, deleted) = (text("made"), text("deleted"));
         self.title(0, &statement.title)?;
         self.row += 1;
-        let month = match statement.is_over {
+        let month = match statement.is_complete {
             true => format!("{heading} {}", statement.month),
             false => format!("{heading} {} ({so_far})", statement.month),
         };
         self.text(0, &month)?;
         self.row += 1;
-        if !statement.made_at.is_empty() {
-            self.text(0, &format!("{made} {}", format_time(&statement.made_at, zone)))?;
+        if !statement.generated_at.is_empty() {
+            self.text(0, &format!("{generated} {}", format_time(&statement.generated_at, zone)))?;
             self.row += 1;
         }
         let number = vec![statement.number.clone()];
@@ -120,35 +120,35 @@ impl Rows<'_> {
         Ok(())
     }
 
-    fn figures<'f>(&mut self, part: &str, lines: impl Iterator<Item = &'f StatementFigure>) -> Result<(), XlsxError> {
+    fn metrics<'f>(&mut self, section: &str, lines: impl Iterator<Item = &'f StatementMetric>) -> Result<(), XlsxError> {
         let mut lines = lines.peekable();
         if lines.peek().is_none() {
             return Ok(());
         }
-        self.title(0, &label(part, self.language))?;
+        self.title(0, &label(section, self.language))?;
         self.title(1, &label("value", self.language))?;
         self.title(2, &label("counted", self.language))?;
         self.row += 1;
         for line in lines {
             self.text(0, &line.title)?;
-            let (value, form) = match (line.value, line.unit.as_str()) {
+            let (value, format) = match (line.value, line.unit.as_str()) {
                 (None, _) => (None, None),
-                (Some(share), "permille") => (Some(number(share) / 1_000.0), Some(&self.share)),
+                (Some(permille), "permille") => (Some(number(permille) / 1_000.0), Some(&self.percent)),
                 // Excel counts time in days.
                 (Some(ms), "ms") => (Some(number(ms / 1_000) / 86_400.0), Some(&self.time)),
                 (Some(count), _) => (Some(number(count)), None),
             };
-            match (value, form) {
+            match (value, format) {
                 (None, _) => {}
                 (Some(value), None) => {
                     self.sheet.write_number(self.row, 1, value)?;
                 }
-                (Some(value), Some(form)) => {
+                (Some(value), Some(format)) => {
                     let sheet = &mut self.sheet;
-                    sheet.write_number_with_format(self.row, 1, value, form)?;
+                    sheet.write_number_with_format(self.row, 1, value, format)?;
                 }
             }
-            self.text(2, &line.words)?;
+            self.text(2, &line.description)?;
             self.row += 1;
         }
         self.row += 1;
@@ -159,7 +159,7 @@ impl Rows<'_> {
         &mut self,
         (title, currency): (&str, &str),
         lines: &[StatementCharge],
-        (total, each): (&Option<String>, &Option<String>),
+        (total, per_contact): (&Option<String>, &Option<String>),
     ) -> Result<(), XlsxError> {
         if lines.is_empty() {
             return Ok(());
@@ -178,7 +178,7 @@ impl Rows<'_> {
             self.money(3, &line.sum)?;
             self.row += 1;
         }
-        for (name, amount) in [("total", total), ("per_contact", each)] {
+        for (name, amount) in [("total", total), ("per_contact", per_contact)] {
             if let Some(amount) = amount {
                 self.title(0, &label(name, self.language))?;
                 self.money(3, amount)?;

@@ -5,18 +5,18 @@ use std::collections::BTreeSet;
 
 use jiff::tz::TimeZone;
 use strowger_api as api;
-use strowger_api::{StatementChange, StatementCharge, StatementFigure};
+use strowger_api::{StatementChange, StatementCharge, StatementMetric};
 use strowger_model::desktop::notes::NONE_GIVEN;
 use strowger_model::ivr::speech::Language;
 use strowger_model::site::PricedUnit;
-use strowger_model::statistics::statement::{Charge, Statement, StatementFigure as Figure};
+use strowger_model::statistics::statement::{Charge, Statement, StatementStat as Stat};
 use strowger_service::clients::billing::BillingMonth;
 use strowger_service::view::call::summary::format_duration;
 use strowger_site::limit::format_amount;
 use strowger_site::screen_pop_url::escape;
 
 use super::GeneratedStatement;
-use super::words::{LINES, label, unit};
+use super::words::{LINES, label, unit_label};
 use crate::reporting::limits;
 
 /// One hundredth of a currency unit, in millionths.
@@ -28,11 +28,11 @@ pub struct StatementAudience {
     /// The language of titles and explanations.
     pub language: Language,
     /// True for the outsourcer's own staff, who may see internal costs.
-    pub sees_costs: bool,
+    pub include_costs: bool,
 }
 
 /// Formats an amount, rounded half up to two decimals.
-fn rounded(millionths: u64) -> String {
+fn format_rounded(millionths: u64) -> String {
     let hundredths = millionths.saturating_add(HUNDREDTH / 2) / HUNDREDTH;
     format_amount(hundredths.saturating_mul(HUNDREDTH))
 }
@@ -42,17 +42,17 @@ pub(super) fn format_value(value: Option<u64>, unit: &str) -> String {
     match (value, unit) {
         (None, _) => "–".to_owned(),
         (Some(ms), "ms") => format_duration(ms),
-        (Some(share), "permille") => format!("{}.{} %", share / 10, share % 10),
+        (Some(permille), "permille") => format!("{}.{} %", permille / 10, permille % 10),
         (Some(count), _) => count.to_string(),
     }
 }
 
 /// The API path that lists the calls behind a metric.
-fn list(month: &BillingMonth, figure: Figure, outcome: Option<&str>) -> String {
+fn calls_path(month: &BillingMonth, stat: Stat, outcome: Option<&str>) -> String {
     let mut path = "/v1/cdrs?client=".to_owned();
     escape(month.client.as_str(), &mut path);
-    let (month, figure, most) = (month.name(), figure.as_str(), limits::STATEMENT_CALLS_LISTED);
-    path.push_str(&format!("&month={month}&statement={figure}&limit={most}"));
+    let (month, stat, max) = (month.name(), stat.as_str(), limits::STATEMENT_CALLS_MAX);
+    path.push_str(&format!("&month={month}&statement={stat}&limit={max}"));
     if let Some(outcome) = outcome {
         path.push_str("&outcome=");
         escape(outcome, &mut path);
@@ -60,135 +60,135 @@ fn list(month: &BillingMonth, figure: Figure, outcome: Option<&str>) -> String {
     path
 }
 
-pub(super) fn statement(made: &GeneratedStatement, reader: StatementAudience) -> api::Statement {
-    let (month, language) = (&made.month, reader.language);
-    let sent = made.sent.as_ref();
-    let kept = sent.map(|sent| (sent.made_at, &sent.statement));
-    let now = made.now.as_ref().map(|(at, sums)| (*at, sums));
-    let (made_at, sums) = now.or(kept).unzip();
-    let mut shown = api::Statement {
+pub(super) fn statement(generated: &GeneratedStatement, audience: StatementAudience) -> api::Statement {
+    let (month, language) = (&generated.month, audience.language);
+    let sent = generated.sent.as_ref();
+    let stored = sent.map(|sent| (sent.created_at, &sent.statement));
+    let current = generated.current.as_ref().map(|(at, totals)| (*at, totals));
+    let (generated_at, totals) = current.or(stored).unzip();
+    let mut view = api::Statement {
         client: month.client.to_string(),
-        title: made.title.clone(),
+        title: generated.title.clone(),
         month: month.name(),
         from_at: month.from.into(),
         to_at: month.to.into(),
         // Totals generated after the month's end cover all of it.
-        is_over: made_at.is_none_or(|at| at >= month.to),
-        made_at: made_at.map(Into::into).unwrap_or_default(),
-        deleted_to_at: made.deleted_to.map(|at| at.min(month.to).into()),
+        is_complete: generated_at.is_none_or(|at| at >= month.to),
+        generated_at: generated_at.map(Into::into).unwrap_or_default(),
+        deleted_to_at: generated.deleted_to.map(|at| at.min(month.to).into()),
         rounding: label("rounding", language),
-        sent_at: sent.map(|sent| sent.made_at.into()),
-        ..letterhead(made)
+        sent_at: sent.map(|sent| sent.created_at.into()),
+        ..letterhead(generated)
     };
-    let Some(sums) = sums else {
-        return shown;
+    let Some(totals) = totals else {
+        return view;
     };
     // Without CDRs, there is nothing to link to.
-    let has_records = made.deleted_to.is_none();
-    let calls = |figure: Figure, outcome: Option<&str>| has_records.then(|| list(month, figure, outcome));
-    shown.currency.clone_from(&sums.currency);
-    shown.figures = figures_of(sums, language, calls);
-    shown.outcomes = outcomes_of(sums, language, calls);
+    let has_records = generated.deleted_to.is_none();
+    let calls = |stat: Stat, outcome: Option<&str>| has_records.then(|| calls_path(month, stat, outcome));
+    view.currency.clone_from(&totals.currency);
+    view.metrics = metrics(totals, language, calls);
+    view.outcomes = outcome_metrics(totals, language, calls);
     let charges = |is_cost| {
-        let charges = sums.charges.iter();
+        let charges = totals.charges.iter();
         let charges = charges.filter(|charge| charge.per.is_cost() == is_cost);
-        let charges = charges.map(|charge| charge_of(charge, language, calls));
+        let charges = charges.map(|charge| charge_line(charge, language, calls));
         charges.collect::<Vec<StatementCharge>>()
     };
-    let contacts = sums.count(Figure::Contacts);
+    let contacts = totals.count(Stat::Contacts);
     let total = |is_cost| {
-        let total = sums.total(is_cost);
+        let total = totals.total(is_cost);
         // With conversations, the charges are not those of calls alone.
-        let each = total.checked_div(contacts).filter(|_| is_cost || sums.channels.is_empty());
-        (Some(rounded(total)), each.map(rounded))
+        let per_contact = total.checked_div(contacts).filter(|_| is_cost || totals.channels.is_empty());
+        (Some(format_rounded(total)), per_contact.map(format_rounded))
     };
-    shown.prices = charges(false);
-    if !shown.prices.is_empty() {
-        (shown.total, shown.total_per_contact) = total(false);
+    view.prices = charges(false);
+    if !view.prices.is_empty() {
+        (view.total, view.total_per_contact) = total(false);
     }
-    if reader.sees_costs {
-        shown.costs = charges(true);
+    if audience.include_costs {
+        view.costs = charges(true);
     }
-    if !shown.costs.is_empty() {
-        (shown.cost, shown.cost_per_contact) = total(true);
+    if !view.costs.is_empty() {
+        (view.cost, view.cost_per_contact) = total(true);
     }
-    if let Some((_, before)) = kept {
-        shown.changes = changes(before, sums, language);
+    if let Some((_, before)) = stored {
+        view.changes = changes(before, totals, language);
     }
-    shown
+    view
 }
 
 /// A statement with only its number, addresses and footer.
-fn letterhead(made: &GeneratedStatement) -> api::Statement {
-    let (site, month) = (&made.site, &made.month);
-    let or_name = |lines: &[String], name: &str| match lines {
+fn letterhead(generated: &GeneratedStatement) -> api::Statement {
+    let (site, month) = (&generated.site, &generated.month);
+    let lines_or_name = |lines: &[String], name: &str| match lines {
         [] => vec![name.to_owned()],
         lines => lines.to_vec(),
     };
     let address = site.clients.get(&month.client).map(|spec| spec.address.as_slice());
     api::Statement {
         number: format!("{}-{}", month.name(), month.client),
-        issuer: or_name(&site.issuer, month.tenant.as_str()),
-        address: or_name(address.unwrap_or_default(), &made.title),
+        issuer: lines_or_name(&site.issuer, month.tenant.as_str()),
+        address: lines_or_name(address.unwrap_or_default(), &generated.title),
         footer: site.statement_footer.clone(),
         ..api::Statement::default()
     }
 }
 
-fn figures_of(
-    sums: &Statement,
+fn metrics(
+    totals: &Statement,
     language: Language,
-    calls: impl Fn(Figure, Option<&str>) -> Option<String>,
-) -> Vec<StatementFigure> {
-    let shown = LINES.iter().map(|line| {
-        let [title, words] = line.title_and_method(language, &sums.agreed);
-        let figure = Figure::from_name(line.name());
-        StatementFigure {
+    calls: impl Fn(Stat, Option<&str>) -> Option<String>,
+) -> Vec<StatementMetric> {
+    let lines = LINES.iter().map(|line| {
+        let [title, description] = line.title_and_definition(language, &totals.sla);
+        let stat = Stat::from_name(line.name());
+        StatementMetric {
             name: line.name().to_owned(),
-            part: line.part.to_owned(),
+            section: line.section.to_owned(),
             title,
-            words,
-            value: line.number(sums),
+            description,
+            value: line.value_in(totals),
             unit: line.unit().to_owned(),
-            calls: figure.and_then(|figure| calls(figure, None)),
+            calls: stat.and_then(|stat| calls(stat, None)),
         }
     });
-    shown
-        .chain(super::quality::stats(sums, language).into_iter().filter(|_| sums.quality.reviews > 0))
-        .chain(super::channels::stats(sums, language))
+    lines
+        .chain(super::quality::metrics(totals, language).into_iter().filter(|_| totals.quality.reviews > 0))
+        .chain(super::channels::metrics(totals, language))
         .collect()
 }
 
 /// Outcomes by descending frequency, followed by the contacts without an outcome.
-fn outcomes_of(
-    sums: &Statement,
+fn outcome_metrics(
+    totals: &Statement,
     language: Language,
-    calls: impl Fn(Figure, Option<&str>) -> Option<String>,
-) -> Vec<StatementFigure> {
-    let line = |name: &str, title: String, count: u64, calls: Option<String>| StatementFigure {
+    calls: impl Fn(Stat, Option<&str>) -> Option<String>,
+) -> Vec<StatementMetric> {
+    let line = |name: &str, title: String, count: u64, calls: Option<String>| StatementMetric {
         name: name.to_owned(),
-        part: "outcomes".to_owned(),
+        section: "outcomes".to_owned(),
         title,
-        words: String::new(),
+        description: String::new(),
         value: Some(count),
         unit: "calls".to_owned(),
         calls,
     };
-    let mut all: Vec<(&String, u64)> = sums.outcomes.iter().map(|(name, n)| (name, *n)).collect();
-    all.sort_by_key(|(_, count)| Reverse(*count));
-    let chosen = all.into_iter().map(|(name, count)| {
+    let mut counts: Vec<(&String, u64)> = totals.outcomes.iter().map(|(name, n)| (name, *n)).collect();
+    counts.sort_by_key(|(_, count)| Reverse(*count));
+    let outcomes = counts.into_iter().map(|(name, count)| {
         let title = if name == NONE_GIVEN { label("none_given", language) } else { name.clone() };
-        line(name, title, count, calls(Figure::Contacts, Some(name.as_str())))
+        line(name, title, count, calls(Stat::Contacts, Some(name.as_str())))
     });
-    let without = Figure::WithoutOutcome;
-    let last = line(without.as_str(), label(without.as_str(), language), sums.count(without), calls(without, None));
-    chosen.chain([last]).collect()
+    let without = Stat::WithoutOutcome;
+    let last = line(without.as_str(), label(without.as_str(), language), totals.count(without), calls(without, None));
+    outcomes.chain([last]).collect()
 }
 
-fn charge_of(
+fn charge_line(
     charge: &Charge,
     language: Language,
-    calls: impl Fn(Figure, Option<&str>) -> Option<String>,
+    calls: impl Fn(Stat, Option<&str>) -> Option<String>,
 ) -> StatementCharge {
     let outcome = match &charge.per {
         PricedUnit::Outcome(name) => Some(name.as_str()),
@@ -197,20 +197,20 @@ fn charge_of(
     StatementCharge {
         per: charge.per.as_str().to_owned(),
         outcome: outcome.map(str::to_owned),
-        title: unit(&charge.per, language),
+        title: unit_label(&charge.per, language),
         units: charge.units,
         hours: (charge.per == PricedUnit::AgentHour)
             .then(|| format!("{}.{:03}", charge.units / 1_000, charge.units % 1_000)),
         price: format_amount(charge.price),
-        sum: format_amount(charge.sum()),
+        sum: format_amount(charge.amount()),
         calls: match &charge.per {
             PricedUnit::Month | PricedUnit::TrunkRental(_) => None,
-            PricedUnit::TrunkMinute | PricedUnit::InboundMinute | PricedUnit::AgentHour => calls(Figure::Calls, None),
-            PricedUnit::Dial => calls(Figure::Dialled, None),
-            PricedUnit::AgentlessMinute => calls(Figure::Agentless, None),
-            PricedUnit::Survey => calls(Figure::CompletedSurveys, None),
+            PricedUnit::TrunkMinute | PricedUnit::InboundMinute | PricedUnit::AgentHour => calls(Stat::Calls, None),
+            PricedUnit::Dial => calls(Stat::Dialled, None),
+            PricedUnit::AgentlessMinute => calls(Stat::Agentless, None),
+            PricedUnit::Survey => calls(Stat::CompletedSurveys, None),
             PricedUnit::Conversation(_) | PricedUnit::SmsPart => None,
-            _ => calls(Figure::Contacts, outcome),
+            _ => calls(Stat::Contacts, outcome),
         },
     }
 }
@@ -218,23 +218,23 @@ fn charge_of(
 /// The values that differ between the sent statement and the current totals.
 fn changes(sent: &Statement, now: &Statement, language: Language) -> Vec<StatementChange> {
     let change = |title: String, sent: String, now: String| {
-        let is_other = sent != now;
-        is_other.then_some(StatementChange { title, sent, now })
+        let has_changed = sent != now;
+        has_changed.then_some(StatementChange { title, sent, now })
     };
     let lines = LINES.iter().filter_map(|line| {
-        let [title, _] = line.title_and_method(language, &now.agreed);
-        let told = |sums| format_value(line.number(sums), line.unit());
-        change(title, told(sent), told(now))
+        let [title, _] = line.title_and_definition(language, &now.sla);
+        let formatted = |totals| format_value(line.value_in(totals), line.unit());
+        change(title, formatted(sent), formatted(now))
     });
-    let all = sent.outcomes.keys().chain(now.outcomes.keys());
-    let all: BTreeSet<&String> = all.collect();
-    let outcomes = all.into_iter().filter_map(|name| {
-        let count = |sums: &Statement| sums.outcomes.get(name).copied().unwrap_or(0).to_string();
+    let names = sent.outcomes.keys().chain(now.outcomes.keys());
+    let names: BTreeSet<&String> = names.collect();
+    let outcomes = names.into_iter().filter_map(|name| {
+        let count = |totals: &Statement| totals.outcomes.get(name).copied().unwrap_or(0).to_string();
         change(name.clone(), count(sent), count(now))
     });
-    let total = |sums: &Statement| rounded(sums.total(false));
+    let total = |totals: &Statement| format_rounded(totals.total(false));
     let total = change(label("total", language), total(sent), total(now));
-    let [before, after] = [sent, now].map(|sums| super::quality::stats(sums, language));
+    let [before, after] = [sent, now].map(|totals| super::quality::metrics(totals, language));
     let quality = before.into_iter().zip(after).filter_map(|(sent, now)| {
         change(now.title, format_value(sent.value, &sent.unit), format_value(now.value, &now.unit))
     });
@@ -253,9 +253,9 @@ mod tests {
 
     #[test]
     fn outcome_rows_have_distinct_titles() {
-        let sums = Statement { outcomes: [(NONE_GIVEN.to_owned(), 2)].into(), ..Statement::default() };
+        let totals = Statement { outcomes: [(NONE_GIVEN.to_owned(), 2)].into(), ..Statement::default() };
         for language in Language::ALL {
-            let rows = outcomes_of(&sums, language, |_, _| None);
+            let rows = outcome_metrics(&totals, language, |_, _| None);
             assert_ne!(rows[0].title, rows[1].title);
         }
     }

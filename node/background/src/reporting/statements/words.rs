@@ -1,12 +1,12 @@
 //! The line definitions of a statement, and its English and Chinese labels.
 
-use LineValue::{Calls, Ms, Share};
-use StatementFigure as Figure;
-use strowger_api::MEANINGS;
+use LineValue::{Calls, Ms, Permille};
+use StatementStat as Stat;
+use strowger_api::STAT_DEFINITIONS;
 use strowger_model::conversation::Medium;
 use strowger_model::ivr::speech::Language;
 use strowger_model::site::{PricedUnit, SlaSpec};
-use strowger_model::statistics::statement::{Statement, StatementFigure};
+use strowger_model::statistics::statement::{Statement, StatementStat};
 use strowger_model::statistics::tally::Formula;
 
 use crate::reporting::format::{channel, translator};
@@ -15,11 +15,11 @@ use crate::reporting::format::{channel, translator};
 #[derive(Clone, Copy)]
 pub(super) enum LineValue {
     /// A call count.
-    Calls(StatementFigure),
+    Calls(StatementStat),
     /// A duration in ms, with its API name.
     Ms(&'static str, fn(&Statement) -> Option<u64>),
     /// A per-mille ratio, with its API name.
-    Share(&'static str, fn(&Statement) -> Option<u64>),
+    Permille(&'static str, fn(&Statement) -> Option<u64>),
 }
 
 /// A title and a definition, or a label in both languages.
@@ -27,85 +27,85 @@ type Texts = [&'static str; 2];
 
 pub(super) struct LineDefinition {
     /// The statement section that contains it.
-    pub(super) part: &'static str,
+    pub(super) section: &'static str,
     pub(super) value: LineValue,
     /// `None` to use the text in `STAT_DEFINITIONS`.
     english: Option<Texts>,
     chinese: Texts,
 }
 
-const fn line(part: &'static str, value: LineValue, english: Option<Texts>, chinese: Texts) -> LineDefinition {
-    LineDefinition { part, value, english, chinese }
+const fn line(section: &'static str, value: LineValue, english: Option<Texts>, chinese: Texts) -> LineDefinition {
+    LineDefinition { section, value, english, chinese }
 }
 
 /// All lines, in order. Outcomes and charges are listed separately.
 #[rustfmt::skip]
 pub(super) const LINES: &[LineDefinition] = &[
-    line("volume", Calls(Figure::Calls),
+    line("volume", Calls(Stat::Calls),
         Some(["calls", "inbound and outbound calls on your behalf"]),
         ["通话总数", "呼入，以及为贵公司呼出的通话"]),
-    line("volume", Calls(Figure::Closed),
+    line("volume", Calls(Stat::Closed),
         Some(["after hours", "calls received outside business hours"]),
         ["非工作时间来电", "其中在非工作时间呼入"]),
-    line("volume", Calls(Figure::Offered),
+    line("volume", Calls(Stat::Offered),
         Some(["offered", "entered a queue; the sum of the next five lines"]),
         ["进入排队", "进入技能组，为以下五行之和"]),
-    line("volume", Calls(Figure::Answered), None, ["人工接听", "由坐席接听"]),
-    line("volume", Calls(Figure::Abandoned), None, ["排队放弃", "接听前挂机"]),
-    line("volume", Calls(Figure::Overflowed), None, ["溢出", "按技能组的规则转往别处"]),
-    line("volume", Calls(Figure::CallbackTaken), None, ["预约回呼", "不再等待，改为回呼"]),
-    line("volume", Calls(Figure::NodeLost),
+    line("volume", Calls(Stat::Answered), None, ["人工接听", "由坐席接听"]),
+    line("volume", Calls(Stat::Abandoned), None, ["排队放弃", "接听前挂机"]),
+    line("volume", Calls(Stat::Overflowed), None, ["溢出", "按技能组的规则转往别处"]),
+    line("volume", Calls(Stat::CallbackTaken), None, ["预约回呼", "不再等待，改为回呼"]),
+    line("volume", Calls(Stat::NodeLost),
         Some(["disconnected", "cut off by a technical fault while waiting"]),
         ["故障中断", "等待时因设备故障中断"]),
-    line("volume", Calls(Figure::Shared),
+    line("volume", Calls(Stat::Shared),
         Some(["shared calls", "also handled in a queue other than yours"]),
         ["共享通话", "同时经由贵公司以外的技能组处理"]),
-    line("service", Share("sl_permille", Statement::service_level),
+    line("service", Permille("sl_permille", Statement::service_level),
         Some(["service level", ""]), ["服务水平", ""]),
-    line("service", Share("sl_goal_permille", goal),
+    line("service", Permille("sl_goal_permille", goal),
         Some(["agreed service level", "contractual service level goal"]),
         ["约定服务水平", "合同约定的比例"]),
-    line("service", Calls(Figure::AnsweredInTarget),
+    line("service", Calls(Stat::AnsweredInTarget),
         Some(["answered within target", "answered within the agreed service level threshold"]),
         ["及时接听", "在约定时间内接听"]),
-    line("service", Calls(Figure::AnsweredLate),
+    line("service", Calls(Stat::AnsweredLate),
         Some(["answered late", "answered after the threshold"]),
         ["超时接听", "超过约定时间后接听"]),
-    line("service", Calls(Figure::ShortAbandoned),
+    line("service", Calls(Stat::ShortAbandoned),
         Some(["short abandons", "abandoned too quickly for an agent to answer"]),
         ["短时放弃", "排队放弃中来不及接听的来电"]),
-    line("service", Ms("asa_ms", |one| one.counters().mean_wait_ms()), None,
+    line("service", Ms("asa_ms", |statement| statement.counters().mean_wait_ms()), None,
         ["平均等待时长", "已接听来电的等待时间除以其数量"]),
-    line("work", Calls(Figure::Contacts),
+    line("work", Calls(Stat::Contacts),
         Some(["handled calls", "connected calls handled on your behalf"]),
         ["有效通话", "有人代表贵公司与对方通话"]),
-    line("work", Ms("talk_ms", |one| Some(one.talk_ms)),
+    line("work", Ms("talk_ms", |statement| Some(statement.talk_ms)),
         Some(["talk time", "total for all calls, including hold"]), ["通话时长", "全部通话，含保持"]),
-    line("work", Ms("wrap_ms", |one| Some(one.wrap_ms)),
+    line("work", Ms("wrap_ms", |statement| Some(statement.wrap_ms)),
         Some(["wrap-up time", "agents' after-call work for these calls"]),
         ["话后整理", "坐席在通话后的整理时间"]),
     line("work", Ms("aht_ms", Statement::handling_ms),
         Some(["average handle time (AHT)", "talk, hold and wrap-up time in your queues, divided by answered calls"]),
         ["平均处理时长", "队列中的通话、保持和话后整理除以接听数"]),
-    line("quality", Calls(Figure::Surveys), None, ["满意度评价", "通话后给出 1 至 5 分的来电"]),
-    line("quality", Share("satisfied_permille", |one| one.counters().satisfied_share()), None,
+    line("quality", Calls(Stat::Surveys), None, ["满意度评价", "通话后给出 1 至 5 分的来电"]),
+    line("quality", Permille("satisfied_permille", |statement| statement.counters().satisfaction_rate()), None,
         ["满意度", "其中给出 4 或 5 分的比例"]),
-    line("quality", Calls(Figure::CalledAgain), None,
+    line("quality", Calls(Stat::CalledAgain), None,
         ["重复来电", "接听后 7 天内再次进入同一技能组，计入再次来电之时"]),
-    line("quality", Share("resolved_permille", |one| one.counters().resolved_share()), None,
+    line("quality", Permille("resolved_permille", |statement| statement.counters().resolution_rate()), None,
         ["首次解决率", "未重复来电的接听数除以全部接听数"]),
 ];
 
 fn goal(statement: &Statement) -> Option<u64> {
-    statement.agreed.sl_percent.map(|percent| percent * 10)
+    statement.sla.sl_percent.map(|percent| percent * 10)
 }
 
 impl LineDefinition {
     /// The line's name in the API.
     pub(super) fn name(&self) -> &'static str {
         match self.value {
-            LineValue::Calls(figure) => figure.as_str(),
-            LineValue::Ms(name, _) | LineValue::Share(name, _) => name,
+            LineValue::Calls(stat) => stat.as_str(),
+            LineValue::Ms(name, _) | LineValue::Permille(name, _) => name,
         }
     }
 
@@ -114,40 +114,40 @@ impl LineDefinition {
         match self.value {
             LineValue::Calls(_) => "calls",
             LineValue::Ms(..) => "ms",
-            LineValue::Share(..) => "permille",
+            LineValue::Permille(..) => "permille",
         }
     }
 
-    pub(super) fn number(&self, statement: &Statement) -> Option<u64> {
+    pub(super) fn value_in(&self, statement: &Statement) -> Option<u64> {
         match self.value {
-            LineValue::Calls(figure) => Some(statement.count(figure)),
-            LineValue::Ms(_, worked) | LineValue::Share(_, worked) => worked(statement),
+            LineValue::Calls(stat) => Some(statement.count(stat)),
+            LineValue::Ms(_, compute) | LineValue::Permille(_, compute) => compute(statement),
         }
     }
 
-    pub(super) fn title_and_method(&self, language: Language, agreed: &SlaSpec) -> [String; 2] {
-        let usual = || {
-            let known = MEANINGS.iter().find(|one| one.field == self.name());
-            known.map_or(["", ""], |one| [one.label(), one.words])
+    pub(super) fn title_and_definition(&self, language: Language, sla: &SlaSpec) -> [String; 2] {
+        let default_texts = || {
+            let definition = STAT_DEFINITIONS.iter().find(|definition| definition.field == self.name());
+            definition.map_or(["", ""], |definition| [definition.label(), definition.description])
         };
-        let [title, words] = match language {
-            Language::En | Language::Pack(_) => self.english.unwrap_or_else(usual),
+        let [title, description] = match language {
+            Language::En | Language::Pack(_) => self.english.unwrap_or_else(default_texts),
             Language::Zh => self.chinese,
         };
-        let words = match self.name() {
-            "sl_permille" => level(language, agreed),
-            _ => words.to_owned(),
+        let description = match self.name() {
+            "sl_permille" => describe_formula(language, sla),
+            _ => description.to_owned(),
         };
-        [title.to_owned(), words]
+        [title.to_owned(), description]
     }
 }
 
 /// Describes the service level formula.
-fn level(language: Language, agreed: &SlaSpec) -> String {
-    let seconds = agreed.sl_ms / 1_000;
-    match (language, agreed.sl_formula) {
+fn describe_formula(language: Language, sla: &SlaSpec) -> String {
+    let seconds = sla.sl_ms / 1_000;
+    match (language, sla.sl_formula) {
         (Language::En | Language::Pack(_), formula) => {
-            strowger_analytics::statistics::describe_service_level(formula, agreed.sl_ms)
+            strowger_analytics::statistics::describe_service_level(formula, sla.sl_ms)
         }
         (Language::Zh, Formula::A) => format!("{seconds} 秒内接听，除以全部接听"),
         (Language::Zh, Formula::B) => {
@@ -160,8 +160,8 @@ fn level(language: Language, agreed: &SlaSpec) -> String {
     }
 }
 
-pub(super) fn unit(per: &PricedUnit, language: Language) -> String {
-    let words = match per {
+pub(super) fn unit_label(per: &PricedUnit, language: Language) -> String {
+    let texts = match per {
         PricedUnit::Call => ["handled calls", "有效通话（次）"],
         PricedUnit::Minute => ["billable minutes", "通话（分钟）"],
         PricedUnit::Outcome(name) => return name.clone(),
@@ -181,7 +181,7 @@ pub(super) fn unit(per: &PricedUnit, language: Language) -> String {
         }
         PricedUnit::TrunkMinute => ["outbound minutes", "外线呼出（分钟）"],
     };
-    translate(words, language)
+    translate(texts, language)
 }
 
 pub(super) fn translate([english, chinese]: Texts, language: Language) -> String {
@@ -229,8 +229,8 @@ pub(super) fn label(name: &str, language: Language) -> String {
     if let Some(medium) = Medium::from_name(name) {
         return channel(medium, language).to_owned();
     }
-    let known = LABELS.iter().find(|(own, _)| *own == name);
-    known.map_or_else(|| name.to_owned(), |(_, words)| translate(*words, language))
+    let entry = LABELS.iter().find(|(key, _)| *key == name);
+    entry.map_or_else(|| name.to_owned(), |(_, texts)| translate(*texts, language))
 }
 
 #[cfg(test)]
@@ -238,13 +238,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_line_has_words_in_both_languages() {
-        let agreed = SlaSpec::default();
+    fn every_line_has_text_in_both_languages() {
+        let sla = SlaSpec::default();
         for line in LINES {
             for language in Language::ALL {
-                let texts = line.title_and_method(language, &agreed);
+                let texts = line.title_and_definition(language, &sla);
                 assert!(texts.iter().all(|text| !text.is_empty()), "{}", line.name());
-                assert_ne!(label(line.part, language), line.part);
+                assert_ne!(label(line.section, language), line.section);
             }
         }
     }

@@ -18,7 +18,7 @@ const SLANTED_LABELS_MAX: usize = 60;
 /// The width at which a slanted label is truncated.
 const SLANTED_WIDTH_MAX: f64 = 170.0;
 /// The mean width of a Latin character in a label.
-const LETTER_WIDTH: f64 = 6.5;
+const CHAR_WIDTH: f64 = 6.5;
 
 /// How a series is drawn.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -122,9 +122,9 @@ impl Chart {
 
     /// The width of the longest label, if labels are slanted.
     fn slanted_width(&self) -> Option<f64> {
-        let widths = self.labels.iter().map(|label| label.chars().map(letter_width).sum::<f64>());
+        let widths = self.labels.iter().map(|label| label.chars().map(char_width).sum::<f64>());
         let widest = widths.fold(0.0, f64::max);
-        (self.is_categorical && widest > self.slot()).then_some(widest.min(SLANTED_WIDTH_MAX))
+        (self.is_categorical && widest > self.slot_width()).then_some(widest.min(SLANTED_WIDTH_MAX))
     }
 
     fn html(&self) -> String {
@@ -164,10 +164,10 @@ impl Chart {
         let (below, above) = (self.extent(-1.0), self.extent(1.0));
         // Zero is a grid line, so values on both sides may need one more step.
         let count = STEPS - u8::from(below > 0.0 && above > 0.0);
-        let least = ((below + above) / f64::from(count)).max(1.0);
-        let magnitude = 10_f64.powf(least.log10().floor());
+        let min_step = ((below + above) / f64::from(count)).max(1.0);
+        let magnitude = 10_f64.powf(min_step.log10().floor());
         let steps = [1.0, 1.5, 2.0, 2.5, 3.0, 4.0, 5.0, 8.0, 10.0].map(|factor| (factor * magnitude).ceil());
-        let step = steps.into_iter().find(|step| *step >= least).unwrap_or(least);
+        let step = steps.into_iter().find(|step| *step >= min_step).unwrap_or(min_step);
         let low = -(below / step).ceil() * step;
         Axis { low, high: low + step * f64::from(STEPS) }
     }
@@ -184,12 +184,12 @@ impl Chart {
         if self.is_percent { "%" } else { "" }
     }
 
-    fn slot(&self) -> f64 {
+    fn slot_width(&self) -> f64 {
         WIDTH / self.labels.len().max(1) as f64
     }
 
     fn centre(&self, index: usize) -> f64 {
-        LEFT + self.slot() * (index as f64 + 0.5)
+        LEFT + self.slot_width() * (index as f64 + 0.5)
     }
 
     fn axes(&self, axis: Axis) -> String {
@@ -207,16 +207,16 @@ impl Chart {
 
     fn label_texts(&self) -> String {
         let (mut svg, slanted) = (String::new(), self.slanted_width());
-        let most = if self.is_categorical { SLANTED_LABELS_MAX } else { LABELS_MAX };
-        let every = self.labels.len().div_ceil(most).max(1);
-        for (index, label) in self.labels.iter().enumerate().step_by(every) {
+        let max_labels = if self.is_categorical { SLANTED_LABELS_MAX } else { LABELS_MAX };
+        let stride = self.labels.len().div_ceil(max_labels).max(1);
+        for (index, label) in self.labels.iter().enumerate().step_by(stride) {
             let x = self.centre(index);
             let (width, placement) = match slanted {
                 Some(width) => (
-                    width.min(x * SQRT_2 - 2.0 * LETTER_WIDTH),
+                    width.min(x * SQRT_2 - 2.0 * CHAR_WIDTH),
                     format!(r#"dx="-6" dy="12" text-anchor="end" transform="rotate(-45 {x:.1} {BOTTOM})""#),
                 ),
-                None => (self.slot() * every as f64, r#"dy="20" text-anchor="middle""#.to_owned()),
+                None => (self.slot_width() * stride as f64, r#"dy="20" text-anchor="middle""#.to_owned()),
             };
             let label = escape(&shorten(label, width));
             svg += &format!(r#"<text x="{x:.1}" y="{BOTTOM}" {placement}>{label}</text>"#);
@@ -225,7 +225,7 @@ impl Chart {
     }
 
     fn bars(&self, axis: Axis) -> String {
-        let (mut svg, width) = (String::new(), (self.slot() * 0.72).min(64.0));
+        let (mut svg, width) = (String::new(), (self.slot_width() * 0.72).min(64.0));
         let mut bar = |series: &Series, x: f64, width: f64, base: f64, value: f64| {
             let (start, end) = (axis.y(base), axis.y(base + value));
             let (y, height, fill) = (start.min(end), (start - end).abs(), series.colour.css());
@@ -244,8 +244,8 @@ impl Chart {
                 bar(series, x, width, *base, value);
                 *base += value;
             }
-            for (place, series) in grouped().enumerate() {
-                bar(series, x + share * place as f64, share, 0.0, series.at(index).unwrap_or(0.0));
+            for (position, series) in grouped().enumerate() {
+                bar(series, x + share * position as f64, share, 0.0, series.at(index).unwrap_or(0.0));
             }
         }
         svg
@@ -253,7 +253,7 @@ impl Chart {
 
     fn line(&self, series: &Series, axis: Axis) -> String {
         let (mut path, mut dots, mut pen) = (String::new(), String::new(), 'M');
-        let (colour, radius) = (series.colour.css(), (self.slot() / 4.0).clamp(1.0, 3.5));
+        let (colour, radius) = (series.colour.css(), (self.slot_width() / 4.0).clamp(1.0, 3.5));
         for index in 0..self.labels.len() {
             let Some(value) = series.at(index) else {
                 pen = 'M';
@@ -272,7 +272,7 @@ impl Chart {
 
     /// An invisible column for each interval, whose title browsers show on hover.
     fn tooltips(&self) -> String {
-        let (mut svg, width, y) = (String::new(), self.slot(), BOTTOM - HEIGHT);
+        let (mut svg, width, y) = (String::new(), self.slot_width(), BOTTOM - HEIGHT);
         for (index, label) in self.labels.iter().enumerate() {
             let mut text = label.clone();
             for series in &self.series {
@@ -312,16 +312,16 @@ impl Axis {
 /// Truncates a label to about `width`; its tooltip shows the full text.
 fn shorten(label: &str, width: f64) -> String {
     let mut used = 0.0;
-    let fits = |letter: &char| {
-        used += letter_width(*letter);
+    let fits = |c: &char| {
+        used += char_width(*c);
         used <= width
     };
     let start: String = label.chars().take_while(fits).collect();
     if start == label { start } else { start + "…" }
 }
 
-fn letter_width(letter: char) -> f64 {
-    if letter.is_ascii() { LETTER_WIDTH } else { 2.0 * LETTER_WIDTH }
+fn char_width(c: char) -> f64 {
+    if c.is_ascii() { CHAR_WIDTH } else { 2.0 * CHAR_WIDTH }
 }
 
 fn escape(text: &str) -> String {
@@ -334,8 +334,8 @@ mod tests {
 
     fn chart(mark: Mark, series: &[&[f64]]) -> Chart {
         let labels = vec![String::new(); series[0].len()];
-        let one = |values: &&[f64]| Series::new("", mark, Colour::Blue, values.iter().copied().map(Some));
-        Chart::new("", &labels, series.iter().map(one).collect())
+        let to_series = |values: &&[f64]| Series::new("", mark, Colour::Blue, values.iter().copied().map(Some));
+        Chart::new("", &labels, series.iter().map(to_series).collect())
     }
 
     #[test]

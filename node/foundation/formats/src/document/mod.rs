@@ -84,7 +84,8 @@ pub struct Tile {
 pub struct Table {
     /// Its accessible name, also displayed if it differs from the section's title.
     pub title: String,
-    pub heads: Vec<String>,
+    #[serde(rename = "heads")]
+    pub headers: Vec<String>,
     /// How many leading columns are left-aligned; the others hold numbers.
     pub text_columns: usize,
     pub rows: Vec<Vec<Cell>>,
@@ -94,10 +95,10 @@ pub struct Table {
 
 impl Table {
     /// A table with one text column.
-    pub fn new(title: &str, heads: &[&str], rows: impl IntoIterator<Item = Vec<Cell>>) -> Self {
+    pub fn new(title: &str, headers: &[&str], rows: impl IntoIterator<Item = Vec<Cell>>) -> Self {
         Self {
             title: title.to_owned(),
-            heads: heads.iter().map(|head| (*head).to_owned()).collect(),
+            headers: headers.iter().map(|header| (*header).to_owned()).collect(),
             text_columns: 1,
             rows: rows.into_iter().collect(),
             is_collapsed: false,

@@ -4,7 +4,7 @@ use crate::table::date::{self, DateOrder};
 use crate::table::fold;
 
 /// The fewest digits that make text look like a phone number.
-const PHONE_DIGITS: usize = 7;
+const PHONE_DIGITS_MIN: usize = 7;
 
 /// True for text that a spreadsheet would evaluate, or show without its leading zeros or last digits. Exports prefix
 /// it with an apostrophe.
@@ -68,7 +68,7 @@ pub fn contains_phone(text: &str) -> bool {
     };
     let text = text.split(' ').filter(|word| !is_date(word) && !word.contains('@')).collect::<Vec<_>>().join(" ");
     let mut runs = text.split(|char: char| char.is_alphabetic() || ",;:".contains(char));
-    runs.any(|run| count_digits(run) >= PHONE_DIGITS)
+    runs.any(|run| count_digits(run) >= PHONE_DIGITS_MIN)
 }
 
 /// True if the text consists of phone numbers alone.
@@ -87,7 +87,7 @@ pub fn split_phones(text: &str) -> Vec<String> {
         // These also occur within a number, so they separate only where both sides are long enough.
         let mut pieces = vec![part.to_owned()];
         for separator in [",", "/", " +"] {
-            pieces = pieces.iter().flat_map(|piece| split_long(piece, separator)).collect();
+            pieces = pieces.iter().flat_map(|piece| split_between_numbers(piece, separator)).collect();
         }
         for piece in &pieces {
             let words = piece.split_whitespace();
@@ -101,12 +101,12 @@ pub fn split_phones(text: &str) -> Vec<String> {
     numbers
 }
 
-fn split_long(text: &str, separator: &str) -> Vec<String> {
+fn split_between_numbers(text: &str, separator: &str) -> Vec<String> {
     let mut pieces: Vec<String> = Vec::new();
     let mut last_digits = 0;
     for piece in text.split(separator) {
         match pieces.last_mut() {
-            Some(last) if last_digits.min(count_digits(piece)) < PHONE_DIGITS => last.extend([separator, piece]),
+            Some(last) if last_digits.min(count_digits(piece)) < PHONE_DIGITS_MIN => last.extend([separator, piece]),
             last => {
                 let plus = if last.is_some() && separator == " +" { "+" } else { "" };
                 pieces.push(format!("{plus}{piece}"));

@@ -21,8 +21,8 @@ const AREA_CODE: &str = "areacode npa vorwahl 区号";
 const FULL_NAME: &str = "fullname customername contactname displayname kundenname 姓名 客户姓名 客户名称 名称";
 const LAST_NAME: &str = "lastname surname familyname nachname familienname 姓";
 /// Parts of the name. The dot prevents collisions with a site's custom fields.
-const FIRST: &str = "name.first";
-const MIDDLE: &str = "name.middle";
+const FIRST_NAME: &str = "name.first";
+const MIDDLE_NAME: &str = "name.middle";
 
 /// A phone heading consists of these words, and of any qualifiers. Longer words come before their prefixes.
 const PHONE_WORDS: &str = "telephone téléphone teléfono telefono telefone telefon phones phone mobile mobil móvil cellular celular cell landline \
@@ -51,10 +51,10 @@ fn is_phone_heading(folded: &str) -> bool {
     while !rest.is_empty() {
         let strip = |words: &str| words.split(' ').find_map(|word| rest.strip_prefix(word));
         is_phone |= strip(PHONE_WORDS).is_some();
-        let Some(shorter) = strip(PHONE_WORDS).or_else(|| strip(PHONE_QUALIFIERS)) else {
+        let Some(remainder) = strip(PHONE_WORDS).or_else(|| strip(PHONE_QUALIFIERS)) else {
             return false;
         };
-        rest = shorter;
+        rest = remainder;
     }
     is_phone
 }
@@ -94,22 +94,22 @@ pub fn schema_with<'k>(
     declared: impl IntoIterator<Item = &'k KindField>,
 ) -> Schema {
     let mut schema = Schema::new(built_in);
-    for one in declared {
-        let index = schema.fields.iter().position(|field| field.name == one.name);
-        let synonyms = match one.name.as_str() {
+    for kind_field in declared {
+        let index = schema.fields.iter().position(|field| field.name == kind_field.name);
+        let synonyms = match kind_field.name.as_str() {
             "city" => "town ort stadt wohnort 城市",
             "product" => "produkt artikel 产品",
             "date" => "datum kaufdatum purchasedate orderdate 日期",
             "price" => "preis amount betrag 价格 金额",
             _ => "",
         };
-        let mut field = index.map_or_else(|| Field::new(&one.name, synonyms), |index| schema.fields.remove(index));
-        field.synonyms.insert(0, one.title.clone());
-        field.form = match one.form.as_str() {
+        let mut field = index.map_or_else(|| Field::new(&kind_field.name, synonyms), |index| schema.fields.remove(index));
+        field.synonyms.insert(0, kind_field.title.clone());
+        field.format = match kind_field.value_type.as_str() {
             "number" => CellFormat::Number,
             "money" => CellFormat::Money,
             "date" => CellFormat::Date,
-            _ => field.form,
+            _ => field.format,
         };
         schema.fields.insert(0, field);
     }
@@ -125,8 +125,8 @@ pub fn customer_schema(kind: &Kind) -> Schema {
     let built_in = [
         Field::new("id", &format!("{CUSTOMER_ID} recordid contactid leadid vendorleadcode nr 编号")),
         Field::new("name", &format!("{FULL_NAME} {LAST_NAME}")),
-        Field::new(FIRST, "firstname givenname forename vorname 名"),
-        Field::new(MIDDLE, "middlename"),
+        Field::new(FIRST_NAME, "firstname givenname forename vorname 名"),
+        Field::new(MIDDLE_NAME, "middlename"),
         phone_field(),
         Field::new("tier", "customertier kundenstufe 客户等级 会员等级"),
         Field::new("tags", "tag"),
@@ -139,11 +139,11 @@ pub fn customer_schema(kind: &Kind) -> Schema {
 
 /// If there is both a full and a last name, the former may be a company's, so the name parts remain separate fields.
 fn keep_name_parts(headings: &[String], fields: &mut [Option<String>]) {
-    let is_spare =
+    let is_unmatched_last_name =
         |(heading, field): (&String, &Option<String>)| is_one_of(LAST_NAME, heading) && field.as_ref() == Some(heading);
-    if headings.iter().zip(&*fields).any(is_spare) {
+    if headings.iter().zip(&*fields).any(is_unmatched_last_name) {
         for (heading, field) in headings.iter().zip(fields) {
-            if matches!(field.as_deref(), Some(FIRST | MIDDLE)) {
+            if matches!(field.as_deref(), Some(FIRST_NAME | MIDDLE_NAME)) {
                 *field = Some(heading.clone());
             }
         }
@@ -202,13 +202,13 @@ impl CustomerColumns {
             .fields
             .iter()
             .flatten()
-            .map(|name| if [FIRST, MIDDLE].contains(&name.as_str()) { "name" } else { name });
+            .map(|name| if [FIRST_NAME, MIDDLE_NAME].contains(&name.as_str()) { "name" } else { name });
         names.map(str::to_owned).collect()
     }
 
     /// Parses the customer in a row.
-    pub fn line(&self, row: &Row) -> Result<CustomerLine, String> {
-        check(row, self.fields.len())?;
+    pub fn parse_row(&self, row: &Row) -> Result<CustomerLine, String> {
+        check_row(row, self.fields.len())?;
         let mut line = CustomerLine { line: row.line, ..CustomerLine::default() };
         let [country, area] = self.prefixes.map(|index| Some(row.cells.get(index?)?.as_str()));
         let (mut first, mut middle) = ("", "");
@@ -218,8 +218,8 @@ impl CustomerColumns {
                 None => {}
                 Some("id") => line.id = text.to_owned(),
                 Some("name") => line.name = text.to_owned(),
-                Some(FIRST) => first = text,
-                Some(MIDDLE) => middle = text,
+                Some(FIRST_NAME) => first = text,
+                Some(MIDDLE_NAME) => middle = text,
                 Some("tier") => line.tier = Some(text.to_owned()),
                 Some("owner") => line.owner = Some(text.to_owned()),
                 Some("client") => line.client = Some(text.to_owned()),
@@ -237,7 +237,7 @@ impl CustomerColumns {
 
 /// Parses the record in a row of a table that was opened with [`record_schema`].
 pub fn record_line(table: &Table, row: &Row) -> Result<RecordLine, String> {
-    check(row, table.columns.len())?;
+    check_row(row, table.columns.len())?;
     let mut line = RecordLine { line: row.line, ..RecordLine::default() };
     for (column, text) in table.columns.iter().zip(row.cells.iter().cloned()) {
         match column.field.as_deref().filter(|_| !text.is_empty()) {
@@ -252,7 +252,7 @@ pub fn record_line(table: &Table, row: &Row) -> Result<RecordLine, String> {
 }
 
 /// A short row may be truncated or shifted, and importing it would clear stored values.
-fn check(row: &Row, width: usize) -> Result<(), String> {
+fn check_row(row: &Row, width: usize) -> Result<(), String> {
     match &row.error {
         Some(error) => Err(error.clone()),
         None if row.cells.len() < width => Err(format!("{} fields, but the header has {width}", row.cells.len())),

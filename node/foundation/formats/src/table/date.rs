@@ -37,21 +37,21 @@ const CENTURY_PIVOT: i16 = 50;
 pub fn parse(text: &str, order: DateOrder) -> Option<(Date, &str)> {
     let hour = text.split_once(':').map(|(before, _)| before.trim_end_matches(|char: char| char.is_ascii_digit()));
     let (day, time) = text.split_at(hour.unwrap_or(text).len());
-    let mut named = None;
+    let mut named_month = None;
     for word in day.to_lowercase().split(|char: char| !char.is_alphabetic()) {
         let starts = |names: &str| names.split(' ').any(|name| name.starts_with(word));
         let is_filler = ["", "t", "at", "of", "st", "nd", "rd", "th", "年", "月", "日"].contains(&word);
         if !is_filler && !starts(WEEKDAYS) {
-            named = Some((1..).zip(MONTHS).find(|(_, names)| word.len() >= 3 && starts(names))?.0);
+            named_month = Some((1..).zip(MONTHS).find(|(_, names)| word.len() >= 3 && starts(names))?.0);
         }
     }
     let parts = day.split(|char: char| !char.is_ascii_digit());
     let parts: Vec<&str> = parts.filter(|part| !part.is_empty()).take(4).collect();
     let order = if day.contains('年') { DateOrder::YearFirst } else { order };
-    let (year, month, day) = match (&parts[..], named, order) {
+    let (year, month, day) = match (&parts[..], named_month, order) {
         (&[year, day], Some(_), _) if year.len() == 4 => (year, "", day),
         (&[day, year], Some(_), _) => (year, "", day),
-        (&[all], None, _) if all.len() == 8 => (&all[..4], &all[4..6], &all[6..]),
+        (&[digits], None, _) if digits.len() == 8 => (&digits[..4], &digits[4..6], &digits[6..]),
         (&[year, month, day], None, _) if year.len() == 4 || order == DateOrder::YearFirst => (year, month, day),
         (&[day, month, year], None, DateOrder::DayFirst) | (&[month, day, year], None, DateOrder::MonthFirst) => {
             (year, month, day)
@@ -64,7 +64,7 @@ pub fn parse(text: &str, order: DateOrder) -> Option<(Date, &str)> {
         (4, year @ 1000..) if month.len() <= 2 && day.len() <= 2 => year,
         _ => return None,
     };
-    let month = named.or_else(|| month.parse().ok())?;
+    let month = named_month.or_else(|| month.parse().ok())?;
     Some((Date::new(year, month, day.parse().ok()?).ok()?, time))
 }
 
@@ -75,8 +75,8 @@ pub fn normalize(text: &str, order: DateOrder) -> Option<String> {
         return Some(date.to_string());
     }
     let compact = time.replace(char::is_whitespace, "").replace("Uhr", "");
-    let mut forms = ["%H:%M", "%H:%M:%S", "%I:%M%p", "%I:%M:%S%p"].into_iter();
-    Some(match forms.find_map(|form| Time::strptime(form, &compact).ok()) {
+    let mut formats = ["%H:%M", "%H:%M:%S", "%I:%M%p", "%I:%M:%S%p"].into_iter();
+    Some(match formats.find_map(|format| Time::strptime(format, &compact).ok()) {
         Some(time) => format!("{date} {time}"),
         None => format!("{date} {time}"),
     })

@@ -12,7 +12,7 @@ pub struct Delimited {
     lines: Lines,
     separator: char,
     /// Lookahead lines, read while searching for a closing quote.
-    ahead: VecDeque<(u64, String)>,
+    lookahead: VecDeque<(u64, String)>,
 }
 
 /// What follows an opening quote on one line.
@@ -26,11 +26,11 @@ enum Quoted<'t> {
 
 impl Delimited {
     pub fn new(lines: Lines, separator: char) -> Self {
-        Self { lines, separator, ahead: VecDeque::new() }
+        Self { lines, separator, lookahead: VecDeque::new() }
     }
 
     fn read(&mut self) -> Result<Option<Row>, Error> {
-        let next = match self.ahead.pop_front() {
+        let next = match self.lookahead.pop_front() {
             None => self.lines.read()?,
             line => line,
         };
@@ -41,7 +41,7 @@ impl Delimited {
         let mut start = 0;
         while start <= text.len() {
             let rest = text[start..].trim_start_matches(' ');
-            let (value, left) = match rest.strip_prefix('"').map(|rest| self.quoted(rest)) {
+            let (value, left) = match rest.strip_prefix('"').map(|rest| self.parse_quoted(rest)) {
                 Some(Quoted::Closed(value, left)) => (value.replace("\"\"", "\""), left.len()),
                 quoted => {
                     let plain = rest.split(self.separator).next().unwrap_or_default();
@@ -78,7 +78,7 @@ impl Delimited {
         Ok(Some(row))
     }
 
-    fn quoted<'t>(&self, text: &'t str) -> Quoted<'t> {
+    fn parse_quoted<'t>(&self, text: &'t str) -> Quoted<'t> {
         let mut rest = text;
         while let Some((_, after)) = rest.split_once('"') {
             if let Some(after) = after.strip_prefix('"') {
@@ -98,24 +98,24 @@ impl Delimited {
     fn join_until_closed(&mut self, text: &mut String) -> Result<bool, Error> {
         let mut bytes = text.len();
         for index in 0.. {
-            if index == self.ahead.len() {
-                self.ahead.extend(self.lines.read()?);
+            if index == self.lookahead.len() {
+                self.lookahead.extend(self.lines.read()?);
             }
-            let Some((_, line)) = self.ahead.get(index) else {
+            let Some((_, line)) = self.lookahead.get(index) else {
                 break;
             };
             bytes += line.len() + 1;
             if bytes > limits::ROW_BYTES {
                 // The rest of an oversized cell must not be read as rows.
-                let opened = self.ahead[0].0 - 1;
+                let opened = self.lookahead[0].0 - 1;
                 let what = "a row is too long: the quote on this line is not closed within 1 MiB";
                 return Err(Error::new(what, "close the quote, or shorten the cell").at(opened));
             }
-            match self.quoted(line) {
+            match self.parse_quoted(line) {
                 Quoted::Open => {}
                 Quoted::Stray => break,
                 Quoted::Closed(..) => {
-                    text.extend(self.ahead.drain(..=index).map(|(_, line)| format!("\n{line}")));
+                    text.extend(self.lookahead.drain(..=index).map(|(_, line)| format!("\n{line}")));
                     return Ok(true);
                 }
             }

@@ -110,7 +110,7 @@ pub(crate) fn mark_in(text: &str, is_note: bool) -> Option<Mark> {
 fn clause_mark(clause: &str, is_note: bool) -> Option<Mark> {
     let contains = |parts: &str| parts.split(' ').any(|part| clause.contains(part));
     if !clause.is_ascii() && contains(CHINESE_REQUESTS) {
-        return Some(if contains(CHINESE_QUALIFIERS) { Mark::Doubtful } else { Mark::Dnc });
+        return Some(if contains(CHINESE_QUALIFIERS) { Mark::Ambiguous } else { Mark::Dnc });
     }
     let words = clause.split(|char: char| !char.is_alphanumeric());
     let words: Vec<String> = words.filter(|word| !word.is_empty()).map(fold).collect();
@@ -123,16 +123,16 @@ fn clause_mark(clause: &str, is_note: bool) -> Option<Mark> {
         }
         let is_conditional = has_any(&after[..after.len().min(3)], CONDITIONS);
         match kind {
-            Phrase::Label if !is_note => after.is_empty().then_some(Mark::Doubtful),
+            Phrase::Label if !is_note => after.is_empty().then_some(Mark::Ambiguous),
             Phrase::Label if after.first().is_some_and(|word| is_in(COMPANY_WORDS, word)) => None,
-            Phrase::Label if before.last().is_some_and(|word| is_in("from off at for", word)) => Some(Mark::Doubtful),
+            Phrase::Label if before.last().is_some_and(|word| is_in("from off at for", word)) => Some(Mark::Ambiguous),
             Phrase::Request | Phrase::Hint if is_schedule(after) => None,
             // German word order: "vor 17 Uhr nicht anrufen".
             Phrase::Request if after.is_empty() && has_any(phrase, "anrufen") && is_schedule(before) => None,
-            Phrase::Request if (1..=after.len().min(4)).any(|end| is_schedule(&after[..end])) => Some(Mark::Doubtful),
+            Phrase::Request if (1..=after.len().min(4)).any(|end| is_schedule(&after[..end])) => Some(Mark::Ambiguous),
             // "Could not be contacted" is a dial result.
             Phrase::Request if before.last().is_some_and(|word| is_in("could can konnte", word)) => None,
-            _ if kind == Phrase::Hint || is_conditional => Some(Mark::Doubtful),
+            _ if kind == Phrase::Hint || is_conditional => Some(Mark::Ambiguous),
             _ => Some(Mark::Dnc),
         }
     });
@@ -205,7 +205,7 @@ mod tests {
             ),
             (
                 "do not call at work|do not call after 3 complaints|known litigator|removed from DNC",
-                Some(Mark::Doubtful),
+                Some(Mark::Ambiguous),
             ),
             (
                 "do not call before 5|don't call me after 8:30pm|no calls on Sundays|vor 17 Uhr nicht anrufen|not on DNC|\

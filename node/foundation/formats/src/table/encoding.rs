@@ -12,7 +12,7 @@ use crate::table::{Error, Locale, Source, limits};
 pub const MALFORMED: char = '\u{ffff}';
 
 /// Bytes of non-ASCII text that are sampled for detection.
-const EVIDENCE_BYTES: usize = 1 << 18;
+const SAMPLE_BYTES: usize = 1 << 18;
 
 /// Bytes that are common accented letters in Mac Roman, and rare or unassigned in Windows-1252.
 const MAC_LETTERS: [u8; 8] = [0x87, 0x88, 0x8a, 0x8d, 0x8e, 0x8f, 0x9a, 0x9f];
@@ -29,33 +29,33 @@ pub fn detect(source: &Source, locale: &Locale) -> Result<&'static Encoding, Err
             return Ok(encoding);
         }
     }
-    let evidence = non_ascii_lines(&mut input)?;
-    let lines = evidence.split_inclusive(|byte| *byte == b'\n');
+    let sample = non_ascii_lines(&mut input)?;
+    let lines = sample.split_inclusive(|byte| *byte == b'\n');
     let invalid = lines.clone().filter(|line| str::from_utf8(line).is_err());
     if 2 * invalid.count() <= lines.count() {
         // The invalid rows are rejected individually.
         return Ok(UTF_8);
     }
     let is_mac_letter = |pair: &[u8]| pair[0].is_ascii_alphabetic() && MAC_LETTERS.contains(&pair[1]);
-    if evidence.iter().all(|byte| *byte < 0xe0) && evidence.windows(2).any(is_mac_letter) {
+    if sample.iter().all(|byte| *byte < 0xe0) && sample.windows(2).any(is_mac_letter) {
         return Ok(MACINTOSH);
     }
     let mut detector = EncodingDetector::new(Iso2022JpDetection::Deny);
-    detector.feed(&evidence, true);
+    detector.feed(&sample, true);
     Ok(detector.guess(locale.top_level_domain(), Utf8Detection::Deny))
 }
 
 fn non_ascii_lines(input: &mut impl BufRead) -> Result<Vec<u8>, Error> {
-    let (mut evidence, mut line) = (Vec::new(), Vec::new());
-    while evidence.len() < EVIDENCE_BYTES && line.len() <= limits::ROW_BYTES {
+    let (mut sample, mut line) = (Vec::new(), Vec::new());
+    while sample.len() < SAMPLE_BYTES && line.len() <= limits::ROW_BYTES {
         let buffer = input.fill_buf()?;
         let (end, length) = (memchr::memchr2(b'\n', b'\r', buffer), buffer.len());
         line.extend_from_slice(&buffer[..end.unwrap_or(length)]);
         input.consume(end.map_or(length, |end| end + 1));
         if end.is_some() || length == 0 {
             if !line.is_ascii() {
-                evidence.append(&mut line);
-                evidence.push(b'\n');
+                sample.append(&mut line);
+                sample.push(b'\n');
             }
             line.clear();
         }
@@ -63,7 +63,7 @@ fn non_ascii_lines(input: &mut impl BufRead) -> Result<Vec<u8>, Error> {
             break;
         }
     }
-    Ok(evidence)
+    Ok(sample)
 }
 
 /// Decoded lines with their numbers. LF, CR and CR LF each end a line.

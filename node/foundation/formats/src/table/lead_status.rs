@@ -25,7 +25,7 @@ const DNC: &str = "dncl dncc dncw qdnc dnd dontcall dontcontact donotcallagain d
     robinsonliste sperrliste werbesperre nichtmehranrufen nepasappeler nollamar 黑名单 请勿来电 免打扰";
 
 /// Words that mean do-not-call only as a whole status or heading.
-const DNC_ALONE: &str = "nocall nocalls never stop remove suppress suppressed suppression tps ctps robinson gesperrt";
+const DNC_STANDALONE: &str = "nocall nocalls never stop remove suppress suppressed suppression tps ctps robinson gesperrt";
 
 /// Values of a consent column that mean no consent, besides a plain no.
 const NO_CONSENT: &str =
@@ -36,9 +36,9 @@ const CALLABLE: &str = "callable oktocall cancall maycall callallowed allowcalls
 
 /// Also narrows full-width letters, as a Chinese input method types them.
 pub(crate) fn fold(text: &str) -> String {
-    let narrow = |letter: char| match letter {
-        '\u{ff01}'..='\u{ff5e}' => char::from_u32(u32::from(letter) - 0xfee0).unwrap_or(letter),
-        _ => letter,
+    let narrow = |c: char| match c {
+        '\u{ff01}'..='\u{ff5e}' => char::from_u32(u32::from(c) - 0xfee0).unwrap_or(c),
+        _ => c,
     };
     crate::table::fold(text).chars().map(narrow).collect()
 }
@@ -65,7 +65,7 @@ pub fn mentions_dnc(text: &str) -> bool {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Mark {
     /// Ambiguous: the row is rejected until the user decides.
-    Doubtful,
+    Ambiguous,
     Dnc,
 }
 
@@ -79,7 +79,7 @@ pub fn treatment_of(status: &str) -> Option<LeadTreatment> {
     } else {
         // VICIdial's codes have up to six characters.
         let is_code = folded.len() <= 6 && folded.starts_with("dnc");
-        (is_code || is_in(DNC_ALONE, &folded) || mentions_dnc(status)).then_some(LeadTreatment::Dnc)
+        (is_code || is_in(DNC_STANDALONE, &folded) || mentions_dnc(status)).then_some(LeadTreatment::Dnc)
     }
 }
 
@@ -107,14 +107,14 @@ pub enum DncColumn {
 
 impl DncColumn {
     /// Classifies a column by its heading.
-    pub fn of(heading: &str) -> Self {
+    pub fn from_heading(heading: &str) -> Self {
         let folded = fold(heading);
         let has_any = |words: &str| words.split(' ').any(|word| folded.contains(word));
-        let is_dnc = dnc_phrases().any(|phrase| folded.contains(phrase)) || is_in(DNC_ALONE, &folded);
+        let is_dnc = dnc_phrases().any(|phrase| folded.contains(phrase)) || is_in(DNC_STANDALONE, &folded);
         let is_risk = mentions_dnc(heading)
             || has_any("litigat litigious complainer revoked noconsent consentwithdrawn tcparisk");
         let is_detail = has_any("date time url text language source note proof check scrub")
-            || ["id", "ip", "at"].iter().any(|end| folded.ends_with(end));
+            || ["id", "ip", "at"].iter().any(|suffix| folded.ends_with(suffix));
         if has_any("mail sms fax newsletter") && !has_any("call phone") {
             Self::Unrelated
         } else if is_dnc && !has_any("check scrub wash screen clear verif") {
@@ -156,7 +156,7 @@ impl DncColumn {
     }
 
     /// The reason, if any, why this cell requires the user's review before an unmarked row is dialled.
-    pub fn doubt(self, heading: &str, text: &str) -> Option<String> {
+    pub fn review_reason(self, heading: &str, text: &str) -> Option<String> {
         let lacks_consent = || {
             cell::parse_bool(text).map_or_else(
                 || cell::is_placeholder(text) || is_in(NO_CONSENT, &fold(text)) || mark_in(text, true).is_some(),
@@ -196,7 +196,7 @@ mod tests {
     }
 
     #[test]
-    fn missing_consent_is_doubtful_but_no_mark() {
+    fn missing_consent_needs_review_but_is_not_dnc() {
         for (heading, text, expected) in [
             ("TCPA Consent", "N", true),
             ("phone_opt_in", "", true),
@@ -209,14 +209,14 @@ mod tests {
             ("Company", "DNC Logistics", false),
             ("address3", "take me off your list", true),
         ] {
-            let column = DncColumn::of(heading);
+            let column = DncColumn::from_heading(heading);
             assert!(!column.is_marked(text), "{heading}: {text}");
-            assert_eq!(column.doubt(heading, text).is_some(), expected, "{heading}: {text}");
+            assert_eq!(column.review_reason(heading, text).is_some(), expected, "{heading}: {text}");
         }
     }
 
     #[test]
-    fn a_mark_depends_on_its_column() {
+    fn dnc_detection_depends_on_column_kind() {
         for (heading, text, expected) in [
             ("Name", "Ce Cc DO NOT CALL", true),
             ("is_dnc", "Y", true),
@@ -232,7 +232,7 @@ mod tests {
             ("company", "DNC Holdings", false),
             ("last_name", "Robinson", false),
         ] {
-            assert_eq!(DncColumn::of(heading).is_marked(text), expected, "{heading}: {text}");
+            assert_eq!(DncColumn::from_heading(heading).is_marked(text), expected, "{heading}: {text}");
         }
     }
 }

@@ -45,7 +45,7 @@ pub struct Column {
     pub is_mapped: bool,
     /// Whether any row has a value in it.
     pub has_data: bool,
-    form: CellFormat,
+    format: CellFormat,
     is_verbatim: bool,
     notation: Option<Notation>,
 }
@@ -105,8 +105,8 @@ impl Table {
     /// The file is unreadable, empty, ambiguous or over a limit.
     pub fn open(source: &Source, schema: &Schema, options: &Options) -> Result<Self, Error> {
         let (mut sheets, mut notes) = sheets(source, schema, options)?;
-        let fit = |sheet: &Candidate| (!sheet.is_hidden, sheet.header.known.min(2));
-        sheets.sort_by_key(|sheet| std::cmp::Reverse(fit(sheet)));
+        let score = |sheet: &Candidate| (!sheet.is_hidden, sheet.header.known.min(2));
+        sheets.sort_by_key(|sheet| std::cmp::Reverse(score(sheet)));
         let chosen = sheets.remove(0);
         let headings = |sheet: &Candidate| sheet.header.row.as_ref().map(|row| fold(&row.cells.concat()));
         for other in sheets {
@@ -147,12 +147,12 @@ impl Table {
                 .iter()
                 .any(|(column, _)| fold(column) == fold(&heading) || column.parse() == Ok(number)),
             heading: if heading.is_empty() { format!("column {number}") } else { heading },
-            is_verbatim: schema.fields.iter().any(|one| one.is_verbatim && Some(&one.name) == field.as_ref()),
-            form: schema
+            is_verbatim: schema.fields.iter().any(|item| item.is_verbatim && Some(&item.name) == field.as_ref()),
+            format: schema
                 .fields
                 .iter()
-                .find(|one| Some(&one.name) == field.as_ref())
-                .map_or(CellFormat::Text, |one| one.form),
+                .find(|item| Some(&item.name) == field.as_ref())
+                .map_or(CellFormat::Text, |field| field.format),
             field,
             ..Column::default()
         });
@@ -173,15 +173,15 @@ impl Table {
             last_line: 0,
             written_width,
         };
-        let dialect = table.settle_columns(options)?;
+        let dialect = table.infer_notations(options)?;
         for field in schema.fields.iter().filter(|field| field.has_date_headings) {
-            table.settle_date_headings(&field.name, options, &dialect)?;
+            table.normalize_date_headings(&field.name, options, &dialect)?;
         }
         Ok(table)
     }
 
-    fn settle_columns(&mut self, options: &Options) -> Result<Dialect, Error> {
-        let evidence = self.columns.iter().map(|column| (Evidence::new(column.form, &self.locale), false));
+    fn infer_notations(&mut self, options: &Options) -> Result<Dialect, Error> {
+        let evidence = self.columns.iter().map(|column| (Evidence::new(column.format, &self.locale), false));
         let mut evidence: Vec<(Evidence, bool)> = evidence.collect();
         let (mut count, mut last_line, mut joined) = (0, 0, None);
         for row in self.data_rows() {
@@ -202,7 +202,7 @@ impl Table {
             joined.map(|(line, rows)| format!("line {line}: an unquoted comma was read as text (such rows: {rows})")),
         );
         let separator = self.separator();
-        let dialect = Dialect::new(separator, evidence.iter().map(|(one, _)| one), options);
+        let dialect = Dialect::new(separator, evidence.iter().map(|(evidence, _)| evidence), options);
         for (column, (evidence, has_data)) in self.columns.iter_mut().zip(evidence) {
             column.has_data = has_data;
             column.notation =
@@ -211,7 +211,7 @@ impl Table {
         Ok(dialect)
     }
 
-    fn settle_date_headings(&mut self, field: &str, options: &Options, dialect: &Dialect) -> Result<(), Error> {
+    fn normalize_date_headings(&mut self, field: &str, options: &Options, dialect: &Dialect) -> Result<(), Error> {
         let line = self.header.as_ref().map_or(1, |row| row.line);
         let headings: Vec<&mut String> = self
             .columns
@@ -224,13 +224,13 @@ impl Table {
             evidence.add(line, heading);
         }
         let dates = Column {
-            form: CellFormat::Date,
+            format: CellFormat::Date,
             notation: evidence.resolve("header", options, dialect, &mut self.notes)?,
             ..Column::default()
         };
         for heading in headings {
-            if let Err(why) = dates.normalize(heading, &self.locale) {
-                let what = format!("the heading \"{}\" {why}", cell::excerpt(heading));
+            if let Err(reason) = dates.normalize(heading, &self.locale) {
+                let what = format!("the heading \"{}\" {reason}", cell::excerpt(heading));
                 return Err(Error::new(what, "write it like 2026-03-04").at(line));
             }
         }
@@ -246,11 +246,11 @@ impl Table {
             !self.is_reject_file && self.columns.get(index).is_some_and(|column| column.is_verbatim)
         };
         let rows = self.grid.rows_with(is_verbatim).filter(move |row| !row.as_ref().is_ok_and(is_header));
-        rows.map(|row| Ok(self.fit(row?)))
+        rows.map(|row| Ok(self.fit_to_columns(row?)))
     }
 
     /// Fits a row to the columns. Its `continuations` remain only if they were joined.
-    fn fit(&self, mut row: Row) -> Row {
+    fn fit_to_columns(&self, mut row: Row) -> Row {
         let width = self.columns.len();
         let trim = |row: &mut Row, width| {
             while row.cells.len() > width && row.cells.pop_if(|text| text.is_empty()).is_some() {}
@@ -291,9 +291,9 @@ impl Table {
                 return Ok(row);
             }
             for (column, text) in self.columns.iter().zip(&mut row.cells) {
-                if let Err(why) = column.normalize(text, &self.locale) {
+                if let Err(reason) = column.normalize(text, &self.locale) {
                     row.error.get_or_insert(format!(
-                        "column \"{}\": \"{}\" {why}",
+                        "column \"{}\": \"{}\" {reason}",
                         column.heading,
                         cell::excerpt(text)
                     ));
@@ -305,7 +305,7 @@ impl Table {
                 row.error = Some("this looks like a totals row".to_owned());
             }
             if row.error.is_none()
-                && row.non_empty_cells().all(|text| text.chars().all(|sign| "-=_`|+ ".contains(sign)))
+                && row.non_empty_cells().all(|text| text.chars().all(|symbol| "-=_`|+ ".contains(symbol)))
                 && row.non_empty_cells().next().is_some()
             {
                 row.error = Some("this looks like a separator line".to_owned());
@@ -372,17 +372,17 @@ impl Column {
     /// Text that is not a date or number in any notation is left unchanged, for the caller to validate.
     fn normalize(&self, text: &mut String, locale: &Locale) -> Result<(), String> {
         if let Some(digits) = text.strip_prefix(NUMERIC) {
-            *text = match self.form {
+            *text = match self.format {
                 CellFormat::Number | CellFormat::Money => number::canonical(digits.trim_end_matches('%')),
                 CellFormat::Text | CellFormat::Date => digits.to_owned(),
             };
         } else if self.field.is_some() && !self.is_verbatim && cell::is_error(text) {
             return Err("is a spreadsheet error".to_owned());
-        } else if self.form == CellFormat::Text {
+        } else if self.format == CellFormat::Text {
             return Ok(());
-        } else if let Some(value) = self.notation.and_then(|notation| notation.parse(self.form, text)) {
+        } else if let Some(value) = self.notation.and_then(|notation| notation.parse(self.format, text)) {
             *text = value;
-        } else if let Some(value) = locale.normalize(self.form, text) {
+        } else if let Some(value) = locale.normalize(self.format, text) {
             if let Some(notation) = self.notation {
                 return Err(format!("does not fit {}", notation.flag()));
             }
@@ -421,14 +421,14 @@ fn sheets(source: &Source, schema: &Schema, options: &Options) -> Result<(Vec<Ca
         [b'%', b'P', b'D', b'F', ..] | [b'{', b'\\', b'r', b't', b'f', ..] => {
             return Err(Error::new("the file is a document, not a table", "save it as .xlsx or as CSV"));
         }
-        _ => vec![candidate(None, false, text(source, schema, options, &mut notes)?)],
+        _ => vec![candidate(None, false, text_grid(source, schema, options, &mut notes)?)],
     };
-    if let Some(wanted) = &options.sheet {
+    if let Some(requested) = &options.sheet {
         let names: Vec<String> = sheets.iter().filter_map(|sheet| sheet.name.clone()).collect();
-        sheets.retain(|sheet| sheet.name.as_ref().is_none_or(|name| name.eq_ignore_ascii_case(wanted)));
+        sheets.retain(|sheet| sheet.name.as_ref().is_none_or(|name| name.eq_ignore_ascii_case(requested)));
         if sheets.is_empty() {
             return Err(Error::new(
-                format!("no sheet is named \"{wanted}\""),
+                format!("no sheet is named \"{requested}\""),
                 format!("use one of: {}", names.join(", ")),
             ));
         }
@@ -440,7 +440,7 @@ fn sheets(source: &Source, schema: &Schema, options: &Options) -> Result<(Vec<Ca
     Ok((sheets, notes))
 }
 
-fn text(source: &Source, schema: &Schema, options: &Options, notes: &mut Vec<String>) -> Result<Grid, Error> {
+fn text_grid(source: &Source, schema: &Schema, options: &Options, notes: &mut Vec<String>) -> Result<Grid, Error> {
     let encoding = match &options.encoding {
         Some(label) => Encoding::for_label(label.as_bytes())
             .ok_or_else(|| Error::new(format!("unknown encoding \"{label}\""), "use a name such as gb18030"))?,

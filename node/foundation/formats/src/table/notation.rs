@@ -31,12 +31,12 @@ pub struct Locale {
 
 impl Locale {
     /// Normalises one value that is not part of a column: in the local notation if it fits, else in the other.
-    pub fn normalize(&self, form: CellFormat, text: &str) -> Option<String> {
-        let local = match form {
+    pub fn normalize(&self, format: CellFormat, text: &str) -> Option<String> {
+        let local = match format {
             CellFormat::Date => self.date_order(text).map(Notation::Date),
             _ => Some(Notation::Decimal(self.decimal_mark())),
         };
-        local.into_iter().chain(Notation::candidates(form, self)).find_map(|notation| notation.parse(form, text))
+        local.into_iter().chain(Notation::candidates(format, self)).find_map(|notation| notation.parse(format, text))
     }
 
     fn decimal_mark(&self) -> char {
@@ -96,8 +96,8 @@ pub(crate) enum Notation {
 }
 
 impl Notation {
-    fn candidates(form: CellFormat, locale: &Locale) -> Vec<Self> {
-        match form {
+    fn candidates(format: CellFormat, locale: &Locale) -> Vec<Self> {
+        match format {
             CellFormat::Text => Vec::new(),
             CellFormat::Number | CellFormat::Money => vec![Self::Decimal('.'), Self::Decimal(',')],
             CellFormat::Date => {
@@ -107,7 +107,7 @@ impl Notation {
         }
     }
 
-    pub fn parse(self, form: CellFormat, text: &str) -> Option<String> {
+    pub fn parse(self, format: CellFormat, text: &str) -> Option<String> {
         // Full-width digits and punctuation, as typed with a Chinese or Japanese input method.
         let narrow = |wide: char| match wide {
             '\u{ff01}'..='\u{ff5e}' => char::from_u32(u32::from(wide) - 0xfee0).unwrap_or(wide),
@@ -116,7 +116,7 @@ impl Notation {
         let text = &text.chars().map(narrow).collect::<String>();
         match self {
             Self::Date(order) => date::normalize(text, order),
-            Self::Decimal(mark) if form == CellFormat::Money => number::amount(text, mark),
+            Self::Decimal(mark) if format == CellFormat::Money => number::amount(text, mark),
             Self::Decimal(mark) => number::parse(text.trim_end_matches('%'), mark),
         }
     }
@@ -146,9 +146,9 @@ pub(crate) struct Dialect {
 
 impl Dialect {
     pub fn new<'e>(separator: Option<char>, columns: impl Iterator<Item = &'e Evidence>, options: &Options) -> Self {
-        let chosen = options.decimal_mark.map(|mark| (Notation::Decimal(mark), None));
+        let explicit = options.decimal_mark.map(|mark| (Notation::Decimal(mark), None));
         let proven = columns.flat_map(|column| &column.proven).copied();
-        Self { separator, proven: proven.chain(chosen).collect() }
+        Self { separator, proven: proven.chain(explicit).collect() }
     }
 
     fn has_decimal_mark(&self, mark: char) -> bool {
@@ -158,13 +158,13 @@ impl Dialect {
     /// The notation to assume for `sample`, and the reason.
     fn assume(
         &self,
-        form: CellFormat,
+        format: CellFormat,
         sample: &str,
         possible: &[Notation],
         locale: &Locale,
     ) -> Option<(Notation, &'static str)> {
         let country = "the site's country";
-        if form != CellFormat::Date {
+        if format != CellFormat::Date {
             return match (locale.decimal_mark(), self.separator) {
                 // The separator shows that the file was saved in another locale.
                 (',', Some(',')) | ('.', Some(';')) => None,
@@ -185,7 +185,7 @@ impl Dialect {
 
 /// One column's evidence about its notation.
 pub(crate) struct Evidence {
-    form: CellFormat,
+    format: CellFormat,
     /// Each notation, with the first line that rules it out.
     candidates: Vec<(Notation, Option<u64>)>,
     /// The first cell whose value depends on the notation.
@@ -195,10 +195,10 @@ pub(crate) struct Evidence {
 }
 
 impl Evidence {
-    pub fn new(form: CellFormat, locale: &Locale) -> Self {
-        let candidates = Notation::candidates(form, locale).into_iter();
+    pub fn new(format: CellFormat, locale: &Locale) -> Self {
+        let candidates = Notation::candidates(format, locale).into_iter();
         Self {
-            form,
+            format,
             candidates: candidates.map(|notation| (notation, None)).collect(),
             ambiguous: None,
             proven: Vec::new(),
@@ -206,7 +206,7 @@ impl Evidence {
     }
 
     pub fn add(&mut self, line: u64, text: &str) {
-        let readings = self.candidates.iter().map(|(notation, _)| notation.parse(self.form, text));
+        let readings = self.candidates.iter().map(|(notation, _)| notation.parse(self.format, text));
         let readings: Vec<Option<String>> = readings.collect();
         let Some(first) = readings.iter().flatten().next() else {
             return;
@@ -214,12 +214,12 @@ impl Evidence {
         if readings.iter().flatten().any(|other| other != first) {
             self.ambiguous.get_or_insert_with(|| (line, excerpt(text)));
         }
-        let is_proof = readings.iter().flatten().count() == 1;
+        let is_unambiguous = readings.iter().flatten().count() == 1;
         for ((notation, excluded), reading) in self.candidates.iter_mut().zip(&readings) {
             if reading.is_none() {
                 excluded.get_or_insert(line);
-            } else if is_proof && self.proven.iter().all(|(known, _)| *known != *notation) {
-                let delimiter = date_delimiter(text).filter(|_| self.form == CellFormat::Date);
+            } else if is_unambiguous && self.proven.iter().all(|(known, _)| *known != *notation) {
+                let delimiter = date_delimiter(text).filter(|_| self.format == CellFormat::Date);
                 self.proven.push((*notation, delimiter));
             }
         }
@@ -234,37 +234,37 @@ impl Evidence {
     /// The column's notation; `None` if no cell depends on one. An assumption is added to `notes`.
     pub fn resolve(
         &self,
-        place: &str,
+        location: &str,
         options: &Options,
         dialect: &Dialect,
         notes: &mut Vec<String>,
     ) -> Result<Option<Notation>, Error> {
-        let (chosen, subject) = match self.form {
+        let (explicit, subject) = match self.format {
             CellFormat::Text => return Ok(None),
             CellFormat::Date => (options.date_order.map(Notation::Date), "the order of day and month"),
             CellFormat::Number | CellFormat::Money => (options.decimal_mark.map(Notation::Decimal), "the decimal mark"),
         };
-        let (None, Some((line, sample))) = (chosen, &self.ambiguous) else {
-            return Ok(chosen);
+        let (None, Some((line, sample))) = (explicit, &self.ambiguous) else {
+            return Ok(explicit);
         };
         let possible = self.candidates.iter().filter(|(_, excluded)| excluded.is_none());
         let possible: Vec<Notation> = possible.map(|(notation, _)| *notation).collect();
         if let [only] = possible[..] {
             return Ok(Some(only));
         }
-        let assumed = dialect.assume(self.form, sample, &possible, &options.locale);
-        let mut what = format!("{place}: {subject} in \"{sample}\" is ambiguous");
-        if let Some((notation, reason)) = assumed.filter(|(one, _)| possible.contains(one)) {
+        let assumed = dialect.assume(self.format, sample, &possible, &options.locale);
+        let mut what = format!("{location}: {subject} in \"{sample}\" is ambiguous");
+        if let Some((notation, reason)) = assumed.filter(|(notation, _)| possible.contains(notation)) {
             notes.push(format!("line {line}, {what}; assuming {} from {reason}", notation.flag()));
             return Ok(Some(notation));
         }
-        if let [(_, Some(one)), (_, Some(other)), ..] = self.candidates[..]
-            && one != other
+        if let [(_, Some(first_line)), (_, Some(second_line)), ..] = self.candidates[..]
+            && first_line != second_line
         {
-            what = format!("{what}, because lines {} and {} disagree", one.min(other), one.max(other));
+            what = format!("{what}, because lines {} and {} disagree", first_line.min(second_line), first_line.max(second_line));
         }
         let flags: Vec<&str> = self.candidates.iter().map(|(notation, _)| notation.flag()).collect();
-        let example = if self.form == CellFormat::Date { "2026-03-04" } else { "1299.00" };
+        let example = if self.format == CellFormat::Date { "2026-03-04" } else { "1299.00" };
         Err(Error::new(what, format!("use {}, or write the values like {example}", flags.join(" or "))).at(*line))
     }
 }

@@ -29,8 +29,8 @@ pub fn parse(text: &str, mark: char) -> Option<String> {
             && !first.starts_with('0')
             && groups.all(|group| matches!(group.len(), 2 | 3))
     });
-    let mut all = digits.bytes().chain(fraction.bytes()).peekable();
-    if !is_grouped || all.peek().is_none() || !all.all(|byte| byte.is_ascii_digit()) {
+    let mut all_digits = digits.bytes().chain(fraction.bytes()).peekable();
+    if !is_grouped || all_digits.peek().is_none() || !all_digits.all(|byte| byte.is_ascii_digit()) {
         return None;
     }
     let point = if fraction.is_empty() { "" } else { "." };

@@ -6,7 +6,7 @@ pub use self::call_handling::FollowMeColumns;
 use crate::table::{Error, Field, Row, Schema, Table, cell, fold};
 
 /// Maximum characters of a password, name or pickup group.
-const TEXT_MAX: usize = 64;
+const TEXT_CHARS_MAX: usize = 64;
 
 /// The header that [`records`] writes.
 const COLUMNS: [&str; 11] = [
@@ -49,10 +49,10 @@ pub fn extensions() -> Schema {
         Field::new("enabled", ""),
         Field::new("unlisted", "hideinphonebook dontshowextinphbk"),
     ];
-    Schema { adjust: Some(adjust), ..Schema::new(fields.into_iter().chain(call_handling::fields())) }
+    Schema { adjust: Some(adjust_extension_fields), ..Schema::new(fields.into_iter().chain(call_handling::fields())) }
 }
 
-fn adjust(headings: &[String], fields: &mut [Option<String>]) {
+fn adjust_extension_fields(headings: &[String], fields: &mut [Option<String>]) {
     let is_outbound = |heading: &str| matches!(fold(heading).as_str(), "outboundcid" | "outboundcallerid");
     let has_outbound = headings.iter().any(|heading| is_outbound(heading));
     let has_voicemail = fields.iter().flatten().any(|field| field == "voicemail");
@@ -97,7 +97,7 @@ pub fn require_phones(table: &Table) -> Result<(), Error> {
 
 /// Fails if the reader flagged the row with an error.
 pub fn check_row(row: &Row) -> Result<(), Error> {
-    row.error.as_ref().map_or(Ok(()), |why| Err(Error::new(why, "correct the row").at(row.line)))
+    row.error.as_ref().map_or(Ok(()), |reason| Err(Error::new(reason, "correct the row").at(row.line)))
 }
 
 /// Checks that a new extension is not a spreadsheet's rendering of a number, such as `3.001` or `NaN`.
@@ -209,12 +209,12 @@ impl User {
             name: value("name").map(str::to_owned).or_else(|| (!parts.is_empty()).then(|| parts.join(" "))),
             ..Self::default()
         };
-        let mut cut_off = table.columns.iter().skip(row.cells.len());
-        if user.password.is_none() && cut_off.any(|column| column.field.as_deref() == Some("password")) {
+        let mut missing_columns = table.columns.iter().skip(row.cells.len());
+        if user.password.is_none() && missing_columns.any(|column| column.field.as_deref() == Some("password")) {
             return invalid("the password is missing", "give the row as many fields as the header");
         }
         for (what, text) in [("invalid password", &user.password), ("invalid name", &user.name)] {
-            if text.as_ref().is_some_and(|text| text.chars().count() > TEXT_MAX || text.contains(char::is_control)) {
+            if text.as_ref().is_some_and(|text| text.chars().count() > TEXT_CHARS_MAX || text.contains(char::is_control)) {
                 return invalid(what, "use up to 64 printable characters");
             }
         }
@@ -272,7 +272,7 @@ impl User {
             words.filter(|word| !word.is_empty()).collect::<Vec<_>>().join("-")
         });
         let mut groups: Vec<String> = groups.filter(|group| !group.is_empty()).collect();
-        self.pickup = groups.iter().find(|group| group.chars().count() <= TEXT_MAX).cloned();
+        self.pickup = groups.iter().find(|group| group.chars().count() <= TEXT_CHARS_MAX).cloned();
         groups.retain(|group| Some(group) != self.pickup.as_ref());
         groups.sort();
         groups.dedup();
@@ -290,7 +290,7 @@ impl User {
             })
         };
         let has_settings = pin.or(email).is_some();
-        let flag = table.values(row, "voicemail").map(is_on).reduce(|one, other| one && other);
+        let flag = table.values(row, "voicemail").map(is_on).reduce(|left, right| left && right);
         self.voicemail = flag.unwrap_or(has_settings && !table.has("voicemail"));
         if !self.voicemail {
             self.notes.extend(has_settings.then(|| "PIN and e-mail address ignored: voicemail is off".to_owned()));
@@ -306,17 +306,17 @@ impl User {
             if notifies && self.email.is_none() && is_email(address) {
                 self.email = Some(address.to_owned());
             } else {
-                let why = if notifies { "a voicemail box takes one valid address" } else { "notification is off" };
-                self.notes.push(format!("e-mail address \"{}\" ignored: {why}", cell::excerpt(address)));
+                let reason = if notifies { "a voicemail box takes one valid address" } else { "notification is off" };
+                self.notes.push(format!("e-mail address \"{}\" ignored: {reason}", cell::excerpt(address)));
             }
         }
     }
 }
 
 fn is_email(text: &str) -> bool {
-    let is_dotted = |text: &str, signs: &str| {
+    let is_dotted = |text: &str, symbols: &str| {
         text.split('.').all(|part| {
-            (1..64).contains(&part.len()) && part.chars().all(|char| char.is_alphanumeric() || signs.contains(char))
+            (1..64).contains(&part.len()) && part.chars().all(|char| char.is_alphanumeric() || symbols.contains(char))
         })
     };
     text.len() < 255
@@ -362,7 +362,7 @@ mod tests {
 
     #[test]
     fn pbx_exports_keep_their_settings() {
-        for (text, wanted, note) in [
+        for (text, expected, note) in [
             (
                 "extension,password,name,voicemail,outboundcid,callerid,namedpickupgroup,secret,voicemail_enable,voicemail_vmpwd,voicemail_email\n\
                  31,,Ida,default,Ida <040555031>,Ida <31>,\"desk,yard\",pw,yes,0815,i@example.org\n",
@@ -382,14 +382,14 @@ mod tests {
             ),
         ] {
             let user = user(text).expect(text);
-            assert_eq!(records([&user])[1].join(","), wanted);
+            assert_eq!(records([&user])[1].join(","), expected);
             assert!(user.notes.concat().contains(note), "{:?}", user.notes);
         }
     }
 
     #[test]
-    fn the_disabled_state_is_never_guessed() {
-        for (column, text, wanted) in [
+    fn disabled_state_is_never_guessed() {
+        for (column, text, expected) in [
             ("Disabled", "1", Some(true)),
             ("Disabled", "1.0", Some(true)),
             ("Disabled", "TRUE", Some(true)),
@@ -401,12 +401,12 @@ mod tests {
             ("Disabled", "soon", None),
         ] {
             let user = user(&format!("Number,AuthPassword,{column}\n31,pw,{text}\n"));
-            assert_eq!(user.ok().map(|user| user.is_disabled), wanted, "{column} {text}");
+            assert_eq!(user.ok().map(|user| user.is_disabled), expected, "{column} {text}");
         }
     }
 
     #[test]
-    fn no_more_is_recorded_than_in_the_exporting_pbx() {
+    fn import_never_widens_recording_rules() {
         let freepbx = "recording_in_external,recording_out_external,recording_in_internal,recording_out_internal,recording_ondemand";
         for (columns, cells, rule, notes) in [
             (freepbx, "force,yes,force,yes,disabled", Some("always"), 0),
@@ -432,7 +432,7 @@ mod tests {
     }
 
     #[test]
-    fn a_float_is_never_an_extension() {
+    fn float_extensions_are_normalised_or_rejected() {
         assert_eq!(user("extension,password\n3100.0,a\n").expect("valid").extension, "3100");
         assert_eq!(user("extension,password\n3.1E+03,a\n").expect_err("rounded").line, Some(2));
     }

@@ -24,7 +24,7 @@ pub struct Field {
     /// Other headings, in order of preference.
     pub synonyms: Vec<String>,
     /// How its cells are normalised.
-    pub form: CellFormat,
+    pub format: CellFormat,
     /// Whether several columns may supply it.
     pub repeats: bool,
     /// Whether text that looks like a formula guard or a spreadsheet error is kept, as passwords need.
@@ -52,8 +52,8 @@ impl Field {
     }
 
     #[must_use]
-    pub fn with_format(self, form: CellFormat) -> Self {
-        Self { form, ..self }
+    pub fn with_format(self, format: CellFormat) -> Self {
+        Self { format, ..self }
     }
 
     /// How well a heading matches; lower is better, and 0 is the name itself.
@@ -96,7 +96,7 @@ impl Schema {
 
     /// The field of each column; `None` for ignored ones. `map` is as in [`crate::table::Options::map`].
     pub(crate) fn resolve(&self, headings: &[String], map: &[(String, String)]) -> Result<Vec<Option<String>>, Error> {
-        let mapped = map.iter().map(|(column, field)| Ok((position(headings, column)?, self.target(field)?)));
+        let mapped = map.iter().map(|(column, field)| Ok((column_index(headings, column)?, self.target_field(field)?)));
         let mapped: Vec<(usize, Option<String>)> = mapped.collect::<Result<_, Error>>()?;
         let is_mapped = |name: &str| mapped.iter().any(|(_, target)| target.as_deref() == Some(name));
         let mut fields: Vec<Option<String>> = vec![None; headings.len()];
@@ -109,8 +109,8 @@ impl Schema {
         }
         for (rank, index, field) in &matches {
             // Equally good matches are both assigned, and reported as duplicates below.
-            let is_beaten = matches.iter().any(|(better, _, other)| other.name == field.name && better < rank);
-            if field.repeats || !(is_beaten || is_mapped(&field.name)) {
+            let has_better_match = matches.iter().any(|(better, _, other)| other.name == field.name && better < rank);
+            if field.repeats || !(has_better_match || is_mapped(&field.name)) {
                 fields[*index] = Some(field.name.clone());
             }
         }
@@ -130,7 +130,7 @@ impl Schema {
         Ok(fields)
     }
 
-    fn target(&self, name: &str) -> Result<Option<String>, Error> {
+    fn target_field(&self, name: &str) -> Result<Option<String>, Error> {
         match self.find(name) {
             _ if matches!(name, "" | "-") => Ok(None),
             Some(field) => Ok(Some(field.name.clone())),
@@ -144,7 +144,7 @@ impl Schema {
     }
 }
 
-fn position(headings: &[String], column: &str) -> Result<usize, Error> {
+fn column_index(headings: &[String], column: &str) -> Result<usize, Error> {
     let exact = headings.iter().position(|heading| heading == column);
     let folded = || headings.iter().position(|heading| fold(heading) == fold(column));
     let numbered = || column.parse::<usize>().ok()?.checked_sub(1).filter(|index| *index < headings.len());

@@ -48,11 +48,11 @@ pub fn read(mut lines: Lines) -> Result<(PackedRows, BTreeSet<String>), Error> {
             ("BEGIN", None) => card = Some(Card { line, ..Card::default() }),
             ("BEGIN", Some(_)) => break,
             (_, None) => return Err(invalid("a property is outside any vCard", line)),
-            ("END", Some(done)) => {
-                let names = [&done.cells[0], &done.structured_name, &done.cells[1]];
+            ("END", Some(finished)) => {
+                let names = [&finished.cells[0], &finished.structured_name, &finished.cells[1]];
                 let name = names.into_iter().find(|name| !name.is_empty()).cloned().unwrap_or_default();
-                done.cells[0] = name;
-                rows.push(done.line, &done.cells, &mut budget)?;
+                finished.cells[0] = name;
+                rows.push(finished.line, &finished.cells, &mut budget)?;
                 card = None;
             }
             ("VERSION" | "PRODID" | "REV", _) => {}

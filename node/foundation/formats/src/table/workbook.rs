@@ -22,14 +22,14 @@ pub fn read(source: &Source) -> Result<Vec<Sheet>, Error> {
     let sheets = sheets.into_iter().filter(|sheet| sheet.typ == SheetType::WorkSheet);
     let mut budget = limits::MEMORY_BYTES;
     let sheets = sheets.map(|sheet| {
-        let rows = rows(&mut book, &sheet.name, &mut budget)?;
+        let rows = read_rows(&mut book, &sheet.name, &mut budget)?;
         Ok(Sheet { name: sheet.name, is_hidden: sheet.visible != SheetVisible::Visible, rows })
     });
     sheets.collect()
 }
 
-fn invalid(why: impl Display) -> Error {
-    Error::new(format!("invalid workbook: {why}"), "save it as .xlsx or as CSV")
+fn invalid(reason: impl Display) -> Error {
+    Error::new(format!("invalid workbook: {reason}"), "save it as .xlsx or as CSV")
 }
 
 /// Rejects a decompression bomb before the XML parser allocates for it.
@@ -57,7 +57,7 @@ fn check_sizes(source: &Source) -> Result<(), Error> {
     Ok(())
 }
 
-fn rows(book: &mut Xlsx<impl Read + Seek>, name: &str, budget: &mut usize) -> Result<PackedRows, Error> {
+fn read_rows(book: &mut Xlsx<impl Read + Seek>, name: &str, budget: &mut usize) -> Result<PackedRows, Error> {
     let merged = book.merge_cells_by_sheet_name(name).map_err(invalid)?;
     let merged: BTreeMap<(u32, u32), u32> = merged.iter().map(|area| (area.start, area.end.0)).collect();
     let mut reader = book.worksheet_cells_reader(name).map_err(invalid)?;
@@ -66,7 +66,7 @@ fn rows(book: &mut Xlsx<impl Read + Seek>, name: &str, budget: &mut usize) -> Re
     let (mut rows, mut cells, mut current) = (PackedRows::default(), Vec::new(), 0);
     while let Some((cell, style)) = reader.next_cell_with_style_id().map_err(invalid)? {
         let format = reader.styles().get(style).and_then(|style| style.number_format.as_ref());
-        let text = text(cell.get_value(), format.map_or("", |format| &format.format_code));
+        let text = cell_text(cell.get_value(), format.map_or("", |format| &format.format_code));
         if text.is_empty() {
             continue;
         }
@@ -76,19 +76,19 @@ fn rows(book: &mut Xlsx<impl Read + Seek>, name: &str, budget: &mut usize) -> Re
             current = row;
             spans.retain(|_, (last, _)| *last >= row);
             for (column, (_, text)) in &spans {
-                set(&mut cells, *column, text.clone())?;
+                set_cell(&mut cells, *column, text.clone())?;
             }
         }
         if let Some(last) = merged.get(&(row, column)) {
             spans.insert(column as usize, (*last, text.clone()));
         }
-        set(&mut cells, column as usize, text).map_err(|error| error.at(u64::from(row) + 1))?;
+        set_cell(&mut cells, column as usize, text).map_err(|error| error.at(u64::from(row) + 1))?;
     }
     rows.push(u64::from(current) + 1, &cells, budget)?;
     Ok(rows)
 }
 
-fn set(cells: &mut Vec<String>, column: usize, text: String) -> Result<(), Error> {
+fn set_cell(cells: &mut Vec<String>, column: usize, text: String) -> Result<(), Error> {
     if column >= limits::COLUMNS {
         return Err(limits::too_many_columns());
     }
@@ -100,42 +100,42 @@ fn set(cells: &mut Vec<String>, column: usize, text: String) -> Result<(), Error
     Ok(())
 }
 
-fn text(value: &DataRef<'_>, format: &str) -> String {
+fn cell_text(value: &DataRef<'_>, format: &str) -> String {
     let plain = |text: &str| text.trim().replace("\r\n", "\n");
     match value {
-        DataRef::Int(integer) => number(&integer.to_string(), format),
+        DataRef::Int(integer) => format_number(&integer.to_string(), format),
         DataRef::Float(float) if format.ends_with('%') => {
-            format!("{NUMERIC}{}%", significant(float * 100.0))
+            format!("{NUMERIC}{}%", round_significant(float * 100.0))
         }
-        DataRef::Float(float) => number(&significant(*float), format),
+        DataRef::Float(float) => format_number(&round_significant(*float), format),
         DataRef::String(text) | DataRef::DateTimeIso(text) | DataRef::DurationIso(text) => plain(text),
         DataRef::SharedString(text) => plain(text),
         DataRef::Bool(true) => "yes".to_owned(),
         DataRef::Bool(false) => "no".to_owned(),
         DataRef::DateTime(time) if time.is_datetime() && time.as_f64() >= 1.0 => {
             let (year, month, day, ..) = time.to_ymd_hms_milli();
-            let text = format!("{year:04}-{month:02}-{day:02} {}", clock(time.as_f64().fract()));
+            let text = format!("{year:04}-{month:02}-{day:02} {}", format_time(time.as_f64().fract()));
             text.trim_end_matches(" 00:00").to_owned()
         }
-        DataRef::DateTime(time) => clock(time.as_f64()),
+        DataRef::DateTime(time) => format_time(time.as_f64()),
         DataRef::Error(error) => error.to_string(),
         DataRef::Empty => String::new(),
     }
 }
 
 /// Rounds to Excel's 15 significant digits, which hide binary rounding errors.
-fn significant(float: f64) -> String {
+fn round_significant(float: f64) -> String {
     format!("{float:.14e}").parse().unwrap_or(float).to_string()
 }
 
-fn clock(days: f64) -> String {
+fn format_time(days: f64) -> String {
     let seconds = (days * 86_400.0).round() as u64;
     let text = format!("{:02}:{:02}:{:02}", seconds / 3_600, seconds / 60 % 60, seconds % 60);
     text.strip_suffix(":00").unwrap_or(&text).to_owned()
 }
 
 /// Applies formats that make an integer an identifier, such as `00000`, `\+0` or `"C-"0000`.
-fn number(digits: &str, format: &str) -> String {
+fn format_number(digits: &str, format: &str) -> String {
     let is_mask = !format.contains(['.', ',', ';', '[', '_', '*', '?', '@']) && format.ends_with(['0', '#']);
     if !is_mask || !digits.bytes().all(|byte| byte.is_ascii_digit()) {
         return format!("{NUMERIC}{digits}");

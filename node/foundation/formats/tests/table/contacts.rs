@@ -17,11 +17,11 @@ fn customer(text: &str, declared: &[(&str, &str)]) -> CustomerLine {
         (crm::customer_schema(&Kind { fields: fields.collect(), ..Kind::default() }), options("49"));
     let table = Table::open(&text.as_bytes().into(), &schema, &options).expect(text);
     let row = table.rows().flatten().next().expect(text);
-    CustomerColumns::from_table(&table, &options.locale).line(&row).expect(text)
+    CustomerColumns::from_table(&table, &options.locale).parse_row(&row).expect(text)
 }
 
 #[test]
-fn exports_are_understood() {
+fn third_party_exports_are_parsed() {
     for (text, expected) in [
         ("First Name,Last Name,Phone 1 - Label,Phone 1 - Value\nIda,Roth,Mobile,1 ::: 2", "|Ida Roth|1,2"),
         (
@@ -55,7 +55,7 @@ fn declared_fields_match_by_title_but_names_win() {
 }
 
 #[test]
-fn anything_but_no_forbids_calls() {
+fn any_dnc_value_except_no_forbids_calls() {
     for (value, expected) in [("true", true), ("2025-03-04", true), ("FALSE", false), ("0", false), ("", false)] {
         let found = customer(&format!("id,Do Not Call\n1,{value}"), &[]);
         assert_eq!(crm::forbids_calls(&found.fields), expected, "{value}");

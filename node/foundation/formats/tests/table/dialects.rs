@@ -18,12 +18,12 @@ fn random_rows(rng: &mut StdRng) -> (Vec<[String; 4]>, Vec<[String; 4]>) {
     let format = pick(rng, &["%F", "%d.%m.%Y", "%-m/%-d/%y", "%d/%m/%Y", "%-d-%b-%Y", "%B %-d, %Y"]);
     let (group, mark) = pick(rng, &[(",", "."), (".", ","), (" ", ","), ("", "."), ("'", ".")]);
     let currency = pick(rng, &["", " €", " USD"]);
-    let rows = (0..rng.random_range(1..12)).rev().map(|left| {
+    let rows = (0..rng.random_range(1..12)).rev().map(|remaining| {
         let name: String = (0..4).map(|_| pick(rng, &PIECES)).collect();
-        let (id, name) = (format!("C{left}"), format!("a{name}z"));
-        let date = jiff::civil::date(2025, rng.random_range(1..13), if left == 0 { 28 } else { left });
+        let (id, name) = (format!("C{remaining}"), format!("a{name}z"));
+        let date = jiff::civil::date(2025, rng.random_range(1..13), if remaining == 0 { 28 } else { remaining });
         let (thousands, units) = (rng.random_range(1..999), rng.random_range(0..999));
-        let cents = if left == 0 { ".50" } else { "" };
+        let cents = if remaining == 0 { ".50" } else { "" };
         let price = format!("{thousands}{group}{units:03}{}{currency}", cents.replace('.', mark));
         (
             [id.clone(), name.clone(), date.strftime(format).to_string(), price],
@@ -64,7 +64,7 @@ fn random_file(rng: &mut StdRng, rows: &[[String; 4]]) -> Vec<u8> {
 }
 
 #[test]
-fn any_dialect_reads_like_the_clean_table() {
+fn random_csv_dialects_parse_identically() {
     for seed in 0..500 {
         let rng = &mut StdRng::seed_from_u64(seed);
         let (written, expected) = random_rows(rng);
@@ -104,7 +104,7 @@ fn legacy_encodings_are_detected() {
 }
 
 #[test]
-fn a_bad_row_costs_no_other_row() {
+fn bad_row_does_not_affect_other_rows() {
     let rows = read(b"sep=,\rid,name\r1,\"open\r2,\"two\rlines\"\r3,a,b\r4,\xff\r'007,\"B\xc3\xb6b\" Smith\r=\"08\",#REF!\r--,----\rTotal,5");
     let expected = [
         "3! column 2: the quote",

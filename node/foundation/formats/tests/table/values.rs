@@ -6,12 +6,12 @@ use strowger_formats::table::{CellFormat, Options, cell};
 use super::{open, options, read, rows};
 
 #[test]
-fn one_cell_settles_its_column() {
+fn one_unambiguous_cell_determines_column_notation() {
     assert_eq!(read("date;price\n03/04/2025;1,299\n03/22/2025;12.50"), ["2: 2025-03-04|1299", "3: 2025-03-22|12.50"]);
 }
 
 #[test]
-fn ambiguous_column_names_line_and_flag() {
+fn ambiguous_column_error_reports_line_and_flag() {
     for (text, flag) in [
         ("id,date\n1,03/04/2025", "--date-order"),
         ("id,date\n1,03.04.2025\n2,22.03.2025\n3,03/22/2025", "--date-order"),
@@ -36,7 +36,7 @@ fn local_notation_is_assumed_and_reported() {
 }
 
 #[test]
-fn a_local_file_has_the_date_order_of_its_country() {
+fn local_file_uses_country_date_order() {
     for country in "7 33 40 41 43 46 47 48 49 90 358 359 380 420 421".split(' ') {
         for text in [
             "date;price\n3/4/2025;12,50",
@@ -54,7 +54,7 @@ fn a_local_file_has_the_date_order_of_its_country() {
 }
 
 #[test]
-fn a_file_of_foreign_or_unknown_origin_needs_a_date_order() {
+fn foreign_or_unknown_file_requires_date_order() {
     for (country, text) in [
         ("49", "date;price\n3/4/2025;12.50"),
         ("49", "date;price\n3/4/2025;12,50\n3/4/2025;12.50"),
@@ -89,7 +89,7 @@ fn an_option_or_unambiguous_date_overrides_the_country() {
 #[test]
 fn values_are_normalised_or_refused() {
     let locale = options("49").locale;
-    for (form, text, expected) in [
+    for (format, text, expected) in [
         (CellFormat::Money, "–49,90", "-49.90"),
         (CellFormat::Money, "₹1,00,000.50", "100000.50"),
         (CellFormat::Money, "1.29990E+03", "1299.90"),
@@ -100,7 +100,7 @@ fn values_are_normalised_or_refused() {
         (CellFormat::Date, "Tuesday, March 4th, 2025 1:05 PM", "2025-03-04 13:05:00"),
         (CellFormat::Date, "2025-03-04T10:00:00+02:00", "2025-03-04 10:00:00+02:00"),
     ] {
-        assert_eq!(locale.normalize(form, text).as_deref(), Some(expected), "{text}");
+        assert_eq!(locale.normalize(format, text).as_deref(), Some(expected), "{text}");
     }
     for text in ["#DIV/0!", "1.2万", "5k", "$5M", "2 Mio", "12 ct", "10%", "<5", "10-20", "1 2", "1E+05"] {
         assert_eq!(locale.normalize(CellFormat::Money, text), None, "{text}");
@@ -111,7 +111,7 @@ fn values_are_normalised_or_refused() {
 }
 
 #[test]
-fn cells_are_split_between_numbers_only() {
+fn phone_lists_split_only_between_numbers() {
     for separator in ["; ", ", ", " / ", "\n", "、", " ::: ", " "] {
         assert_eq!(
             cell::split_phones(&format!("030 / 5550101{separator}+49 40 5550102")),

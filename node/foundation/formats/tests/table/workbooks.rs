@@ -42,7 +42,7 @@ fn no_matching_sheet_is_dropped_silently() -> Result<(), XlsxError> {
 }
 
 #[test]
-fn damaged_and_inflated_workbooks_are_refused() -> zip::result::ZipResult<()> {
+fn corrupt_workbooks_and_zip_bombs_are_refused() -> zip::result::ZipResult<()> {
     let mut bomb = zip::ZipWriter::new(Cursor::new(Vec::new()));
     bomb.start_file("xl/sharedStrings.xml", zip::write::SimpleFileOptions::default())?;
     bomb.write_all(&vec![b'x'; 2 * limits::ROW_BYTES])?;

@@ -22,14 +22,14 @@ use crate::peer::{BlobChunk, BlobsPresent, PeerRequest, send_request};
 
 /// How long after startup a node polls faster for missing blobs. A joining node only learns the site then, and soon
 /// receives calls.
-const EARLY: Duration = Duration::from_secs(10);
+const STARTUP_PERIOD: Duration = Duration::from_secs(10);
 /// The poll interval during that period.
-const EARLY_INTERVAL: Duration = Duration::from_millis(50);
+const STARTUP_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// This node's blobs, and their replication between nodes.
 pub struct Blobs {
     store: BlobStore,
-    came: Arc<Notify>,
+    arrivals: Arc<Notify>,
 }
 
 impl Blobs {
@@ -37,7 +37,7 @@ impl Blobs {
     pub fn new(data: &std::path::Path) -> Arc<Self> {
         let store = BlobStore::new(data.join("blobs"));
         store.remove_partial_files();
-        Arc::new(Self { store, came: Arc::default() })
+        Arc::new(Self { store, arrivals: Arc::default() })
     }
 
     /// The local store.
@@ -47,7 +47,7 @@ impl Blobs {
 
     /// Notified when a blob has been fetched.
     pub fn arrivals(&self) -> &Arc<Notify> {
-        &self.came
+        &self.arrivals
     }
 
     /// Fetches a blob from `node` unless it is stored locally. True if it is stored afterwards.
@@ -58,26 +58,26 @@ impl Blobs {
         let mut bytes = Vec::new();
         loop {
             let offset = u64::try_from(bytes.len()).unwrap_or(u64::MAX);
-            let request = PeerRequest::Piece(id, offset);
-            let asked = send_request::<BlobChunk>(cluster, node, &request, limits::BLOB_PIECE_DEADLINE).await;
-            let Some(BlobChunk(Some(piece))) = asked else {
+            let request = PeerRequest::GetBlobChunk(id, offset);
+            let response = send_request::<BlobChunk>(cluster, node, &request, limits::BLOB_CHUNK_DEADLINE).await;
+            let Some(BlobChunk(Some(chunk))) = response else {
                 return false;
             };
-            let last = piece.len() < limits::BLOB_PIECE_BYTES;
-            bytes.extend(piece);
-            if last {
+            let is_last = chunk.len() < limits::BLOB_CHUNK_BYTES;
+            bytes.extend(chunk);
+            if is_last {
                 break;
             }
             if bytes.len() > limits::SITE_ATTACHMENT_BYTES_MAX {
                 return false;
             }
         }
-        let fits = BlobId(*blake3::hash(&bytes).as_bytes()) == id;
-        let kept = fits && self.store.put(&bytes).await.is_ok() && self.store.contains(id).await;
-        if kept {
-            self.came.notify_one();
+        let is_intact = BlobId(*blake3::hash(&bytes).as_bytes()) == id;
+        let is_stored = is_intact && self.store.put(&bytes).await.is_ok() && self.store.contains(id).await;
+        if is_stored {
+            self.arrivals.notify_one();
         }
-        kept
+        is_stored
     }
 
     /// Asks every other voter to fetch these blobs, which must be stored locally. True if a majority of the voters,
@@ -88,48 +88,48 @@ impl Blobs {
         }
         let voters = cluster.members().into_iter().filter(|member| member.role == Role::Voter);
         let voters: Vec<NodeNumber> = voters.map(|member| member.node).collect();
-        let own = cluster.node();
-        let request = PeerRequest::Hold(ids.iter().copied().collect());
-        let mut asking = tokio::task::JoinSet::new();
-        for node in voters.iter().copied().filter(|node| *node != own) {
+        let local = cluster.node();
+        let request = PeerRequest::ReplicateBlobs(ids.iter().copied().collect());
+        let mut requests = tokio::task::JoinSet::new();
+        for node in voters.iter().copied().filter(|node| *node != local) {
             let (cluster, request) = (cluster.clone(), request.clone());
-            asking.spawn(async move {
+            requests.spawn(async move {
                 let deadline = limits::REQUEST_TIMEOUT / 2;
                 send_request::<BlobsPresent>(&cluster, node, &request, deadline).await == Some(BlobsPresent(true))
             });
         }
-        let mut held = usize::from(voters.contains(&own));
-        while held * 2 <= voters.len() {
-            match asking.join_next().await {
-                Some(answer) => held += usize::from(answer.unwrap_or(false)),
+        let mut acks = usize::from(voters.contains(&local));
+        while acks * 2 <= voters.len() {
+            match requests.join_next().await {
+                Some(result) => acks += usize::from(result.unwrap_or(false)),
                 None => return false,
             }
         }
         // The remaining requests continue in the background; `repair` fetches whatever is still missing.
-        asking.detach_all();
+        requests.detach_all();
         true
     }
 
     /// Fetches missing blobs that the active sites reference, until stopped.
     pub async fn repair(self: Arc<Self>, cluster: Cluster, state: SharedState, stop: CancellationToken) {
-        let mut complete: BTreeSet<BlobId> = BTreeSet::new();
-        let began = Instant::now();
+        let mut present: BTreeSet<BlobId> = BTreeSet::new();
+        let started = Instant::now();
         loop {
-            let is_early = began.elapsed() < EARLY;
-            let wanted = state.read().needed_blobs();
+            let is_starting = started.elapsed() < STARTUP_PERIOD;
+            let needed = state.read().needed_blobs();
             // A corrupt blob is deleted when it is read, so check that each still exists.
-            complete.retain(|id| wanted.contains(id) && self.store.path(*id).exists());
-            for id in &wanted - &complete {
+            present.retain(|id| needed.contains(id) && self.store.path(*id).exists());
+            for id in &needed - &present {
                 if self.repair_one(&cluster, id).await {
-                    complete.insert(id);
-                } else if !is_early {
+                    present.insert(id);
+                } else if !is_starting {
                     tracing::warn!(blob = %id, "no reachable node has this audio file");
                 }
             }
-            let pause = if is_early { EARLY_INTERVAL } else { limits::BLOB_REPAIR_INTERVAL };
+            let interval = if is_starting { STARTUP_POLL_INTERVAL } else { limits::BLOB_REPAIR_INTERVAL };
             tokio::select! {
                 () = stop.cancelled() => return,
-                () = tokio::time::sleep(pause) => {}
+                () = tokio::time::sleep(interval) => {}
             }
         }
     }

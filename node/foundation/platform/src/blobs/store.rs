@@ -12,7 +12,7 @@ use crate::limits;
 /// A directory of content-addressed files.
 #[derive(Clone, Debug)]
 pub struct BlobStore {
-    folder: PathBuf,
+    dir: PathBuf,
 }
 
 /// The verification result of one file.
@@ -37,43 +37,43 @@ impl BlobCheck {
 }
 
 /// Name prefix of partially written files.
-const DRAFT: &str = "draft.";
+const TEMP_PREFIX: &str = "draft.";
 /// Keeps the names of concurrent temporary files unique.
-static DRAFTS: AtomicU64 = AtomicU64::new(0);
+static TEMP_COUNTER: AtomicU64 = AtomicU64::new(0);
 
 impl BlobStore {
     /// A store in `dir`, which is created on first use.
-    pub fn new(folder: PathBuf) -> Self {
-        Self { folder }
+    pub fn new(dir: PathBuf) -> Self {
+        Self { dir }
     }
 
     /// The data directory that holds this store.
     pub fn data_dir(&self) -> &Path {
-        self.folder.parent().unwrap_or(&self.folder)
+        self.dir.parent().unwrap_or(&self.dir)
     }
 
     pub fn free_bytes(&self) -> Option<u64> {
-        self.disk_space().map(|room| room.free)
+        self.disk_space().map(|space| space.free)
     }
 
     /// The size and free space of the store's file system.
     pub fn disk_space(&self) -> Option<crate::disk::DiskSpace> {
-        crate::disk::DiskSpace::measure(self.folder.parent()?).ok()
+        crate::disk::DiskSpace::measure(self.dir.parent()?).ok()
     }
 
     /// Removes partial files left by an earlier process. Requires exclusive access to the directory.
     pub fn remove_partial_files(&self) {
-        let list = |folder: &Path| std::fs::read_dir(folder).into_iter().flatten().flatten();
-        for draft in list(&self.folder).flat_map(|folder| list(&folder.path())) {
-            if draft.file_name().to_string_lossy().starts_with(DRAFT) {
-                let _ = std::fs::remove_file(draft.path());
+        let list = |dir: &Path| std::fs::read_dir(dir).into_iter().flatten().flatten();
+        for temp in list(&self.dir).flat_map(|dir| list(&dir.path())) {
+            if temp.file_name().to_string_lossy().starts_with(TEMP_PREFIX) {
+                let _ = std::fs::remove_file(temp.path());
             }
         }
     }
 
     pub fn path(&self, id: BlobId) -> PathBuf {
         let digits = hex::encode(id.0);
-        self.folder.join(digits.get(..2).unwrap_or("00")).join(digits)
+        self.dir.join(digits.get(..2).unwrap_or("00")).join(digits)
     }
 
     /// Stores bytes under their hash and syncs them to disk. Does nothing if they are already stored.
@@ -105,26 +105,26 @@ impl BlobStore {
 
     /// Verifies every file's content against its name. Blocking.
     pub fn verify_all(&self) -> std::io::Result<Vec<BlobCheck>> {
-        let mut examined = Vec::new();
-        let folders = match std::fs::read_dir(&self.folder) {
-            Ok(folders) => folders,
-            Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(examined),
+        let mut checks = Vec::new();
+        let dirs = match std::fs::read_dir(&self.dir) {
+            Ok(dirs) => dirs,
+            Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(checks),
             Err(error) => return Err(error),
         };
-        for folder in folders {
-            for file in std::fs::read_dir(folder?.path())? {
+        for dir in dirs {
+            for file in std::fs::read_dir(dir?.path())? {
                 let path = file?.path();
                 let name = path.file_name().and_then(|name| name.to_str());
                 let mut id = [0; 32];
                 // Incomplete files have other names and are skipped.
-                let named = name.is_some_and(|name| hex::decode_to_slice(name, &mut id).is_ok());
-                if named {
-                    examined.push(BlobCheck::read(path, BlobId(id)));
+                let is_blob = name.is_some_and(|name| hex::decode_to_slice(name, &mut id).is_ok());
+                if is_blob {
+                    checks.push(BlobCheck::read(path, BlobId(id)));
                 }
             }
         }
-        examined.sort_by(|one, other| one.path.cmp(&other.path));
-        Ok(examined)
+        checks.sort_by(|check, other| check.path.cmp(&other.path));
+        Ok(checks)
     }
 
     /// [`BlobStore::read`] without blocking.
@@ -144,7 +144,7 @@ impl BlobStore {
         blocking(move || {
             let mut file = std::fs::File::open(&path).ok()?;
             file.seek(SeekFrom::Start(offset)).ok()?;
-            let limit = u64::try_from(length.min(limits::BLOB_PIECE_BYTES)).ok()?;
+            let limit = u64::try_from(length.min(limits::BLOB_CHUNK_BYTES)).ok()?;
             let mut bytes = Vec::new();
             file.take(limit).read_to_end(&mut bytes).ok()?;
             Some(bytes)
@@ -155,30 +155,30 @@ impl BlobStore {
 
 fn write(path: &Path, bytes: &[u8]) -> std::io::Result<()> {
     // A file that cannot be read or has the wrong content is written again.
-    if std::fs::read(path).is_ok_and(|held| held == bytes) {
+    if std::fs::read(path).is_ok_and(|existing| existing == bytes) {
         return Ok(());
     }
-    let folder = path.parent().unwrap_or(Path::new("."));
-    std::fs::create_dir_all(folder)?;
-    let number = DRAFTS.fetch_add(1, Ordering::Relaxed);
-    let draft = folder.join(format!("{DRAFT}{}.{number}", std::process::id()));
-    let written = std::fs::File::create(&draft).and_then(|mut file| {
+    let dir = path.parent().unwrap_or(Path::new("."));
+    std::fs::create_dir_all(dir)?;
+    let number = TEMP_COUNTER.fetch_add(1, Ordering::Relaxed);
+    let temp = dir.join(format!("{TEMP_PREFIX}{}.{number}", std::process::id()));
+    let written = std::fs::File::create(&temp).and_then(|mut file| {
         file.write_all(bytes)?;
         file.sync_all()?;
-        std::fs::rename(&draft, path)
+        std::fs::rename(&temp, path)
     });
     if written.is_err() {
         // Frees the space of the partial file, in case the disk is full.
-        let _ = std::fs::remove_file(&draft);
+        let _ = std::fs::remove_file(&temp);
     }
     written?;
-    std::fs::File::open(folder)?.sync_all()
+    std::fs::File::open(dir)?.sync_all()
 }
 
 async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> T {
     match task::spawn_blocking(work).await {
         Ok(value) => value,
-        Err(failed) => std::panic::resume_unwind(failed.into_panic()),
+        Err(error) => std::panic::resume_unwind(error.into_panic()),
     }
 }
 
@@ -187,19 +187,19 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn stored_blob_is_read_back_and_damage_is_noticed() {
-        let folder = tempfile::tempdir().expect("temp dir");
-        let store = BlobStore::new(folder.path().join("blobs"));
+    async fn blob_round_trips_and_corruption_is_detected() {
+        let dir = tempfile::tempdir().expect("temp dir");
+        let store = BlobStore::new(dir.path().join("blobs"));
         let id = store.put(b"hello there").await.expect("stored");
         assert_eq!(store.put(b"hello there").await.expect("idempotent put"), id);
         assert_eq!(store.get(id).await.as_deref(), Some(b"hello there".as_slice()));
         assert_eq!(store.read_range(id, 6, 3).await.as_deref(), Some(b"the".as_slice()));
         assert_eq!(store.read_range(id, 99, 3).await.as_deref(), Some(b"".as_slice()));
         assert!(store.get(BlobId([7; 32])).await.is_none());
-        let draft = store.path(id).with_file_name("draft.1.7");
-        std::fs::write(&draft, b"hel").expect("partial file written");
+        let temp = store.path(id).with_file_name("draft.1.7");
+        std::fs::write(&temp, b"hel").expect("partial file written");
         store.remove_partial_files();
-        assert!(!draft.exists() && store.path(id).exists());
+        assert!(!temp.exists() && store.path(id).exists());
         std::fs::write(store.path(id), b"hello xhere").expect("corrupted");
         assert!(store.get(id).await.is_none());
         assert!(!store.path(id).exists(), "the corrupt copy is deleted");

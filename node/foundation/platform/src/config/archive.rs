@@ -20,24 +20,24 @@ const INTERVAL_S: u64 = 10;
 const VIRTUAL_HOST_DOMAINS: [&str; 2] = [".aliyuncs.com", ".myqcloud.com"];
 const S3_KEYS: [&str; 6] = ["bucket", "region", "access_key", "secret_key_file", "ca_file", "addressing_style"];
 
-pub(super) fn read(section: &mut Section<'_, '_>, folder: &Path) -> Result<Option<Archive>, OperatorError> {
+pub(super) fn read(section: &mut Section<'_, '_>, dir: &Path) -> Result<Option<Archive>, OperatorError> {
     let after_days = section.number("after_days", 0..=36_500)?.map_or(AFTER_DAYS, |days| days.value);
-    let backend = read_backend("archive", section, folder, after_days != AFTER_DAYS)?;
+    let backend = read_backend("archive", section, dir, after_days != AFTER_DAYS)?;
     Ok(backend.map(|backend| Archive { backend, after_days }))
 }
 
-pub(super) fn read_backup(section: &mut Section<'_, '_>, folder: &Path) -> Result<Option<Settings>, OperatorError> {
+pub(super) fn read_backup(section: &mut Section<'_, '_>, dir: &Path) -> Result<Option<Settings>, OperatorError> {
     let retain_days = section.number("retain_days", 1..=90)?.map_or(RETAIN_DAYS, |days| days.value);
     let interval_s = section.number("interval_s", 1..=INTERVAL_S)?.map_or(INTERVAL_S, |seconds| seconds.value);
     let is_required = (retain_days, interval_s) != (RETAIN_DAYS, INTERVAL_S);
-    let backend = read_backend("backup", section, folder, is_required)?;
+    let backend = read_backend("backup", section, dir, is_required)?;
     Ok(backend.map(|backend| Settings { backend, retain_days, interval: Duration::from_secs(interval_s) }))
 }
 
 fn read_backend(
     name: &str,
     section: &mut Section<'_, '_>,
-    folder: &Path,
+    dir: &Path,
     is_required: bool,
 ) -> Result<Option<Backend>, OperatorError> {
     let mut text = |key| outbound::text(section, key);
@@ -51,8 +51,8 @@ fn read_backend(
     let has_s3_keys = s3.iter().any(Option::is_some);
     let backend = match (directory, endpoint) {
         (None, None) if !has_s3_keys && !is_required => return Ok(None),
-        (Some(directory), None) if !has_s3_keys => Backend::Directory(folder.join(directory.value)),
-        (None, Some(endpoint)) => Backend::S3(Box::new(read_s3(name, &endpoint, s3, folder)?)),
+        (Some(directory), None) if !has_s3_keys => Backend::Directory(dir.join(directory.value)),
+        (None, Some(endpoint)) => Backend::S3(Box::new(read_s3(name, &endpoint, s3, dir)?)),
         _ => {
             let next = "set either `directory`, or `endpoint` with the S3 keys";
             return Err(invalid(
@@ -70,20 +70,20 @@ fn read_s3(
     name: &str,
     endpoint: &Located<String>,
     keys: [Option<Located<String>>; 6],
-    folder: &Path,
+    dir: &Path,
 ) -> Result<S3, OperatorError> {
-    let invalid = |place: &str, what: &str, next: &str| invalid(name, place, what, next);
+    let invalid = |location: &str, what: &str, next: &str| invalid(name, location, what, next);
     let [Some(bucket), region, Some(access_key), Some(secret_file), ca_file, style] = keys else {
         return Err(invalid(
-            &endpoint.place,
+            &endpoint.location,
             "S3 keys are missing",
             "set `bucket`, `access_key` and `secret_key_file`",
         ));
     };
-    let content = |file: &Located<String>| read_file(name, file, folder);
-    let is_allowed = |letter: char| letter.is_ascii_alphanumeric() || "-._".contains(letter);
+    let content = |file: &Located<String>| read_file(name, file, dir);
+    let is_allowed = |c: char| c.is_ascii_alphanumeric() || "-._".contains(c);
     if !bucket.value.chars().all(is_allowed) {
-        return Err(invalid(&bucket.place, "invalid bucket name", "use the bucket name without a path"));
+        return Err(invalid(&bucket.location, "invalid bucket name", "use the bucket name without a path"));
     }
     let region = region.map_or_else(|| "us-east-1".to_owned(), |region| region.value);
     let url: Option<Url> = format!("{}/", endpoint.value.trim_end_matches('/')).parse().ok();
@@ -93,7 +93,7 @@ fn read_s3(
     Ok(S3 {
         bucket: bucket.ok_or_else(|| {
             invalid(
-                &endpoint.place,
+                &endpoint.location,
                 "`endpoint` is not an HTTP or HTTPS URL",
                 "use a URL such as \"https://s3.example.com\"",
             )
@@ -106,7 +106,7 @@ fn read_s3(
 fn read_style(name: &str, style: Option<Located<String>>, endpoint: Option<&Url>) -> Result<UrlStyle, OperatorError> {
     let domain = endpoint.and_then(Url::domain).unwrap_or_default();
     let Some(style) = style else {
-        let is_virtual = VIRTUAL_HOST_DOMAINS.iter().any(|end| domain.ends_with(end));
+        let is_virtual = VIRTUAL_HOST_DOMAINS.iter().any(|suffix| domain.ends_with(suffix));
         return Ok(if is_virtual { UrlStyle::VirtualHost } else { UrlStyle::Path });
     };
     let (what, next) = match style.value.as_str() {
@@ -118,5 +118,5 @@ fn read_style(name: &str, style: Option<Located<String>>, endpoint: Option<&Url>
         ),
         other => (format!("invalid `addressing_style` {other:?}"), "use \"path\" or \"virtual\""),
     };
-    Err(invalid(name, &style.place, &what, next))
+    Err(invalid(name, &style.location, &what, next))
 }

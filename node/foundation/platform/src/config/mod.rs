@@ -30,11 +30,11 @@ const CODES: TomlErrorCodes = TomlErrorCodes {
     syntax: code::NODE_FILE_SYNTAX,
     unknown: code::NODE_FILE_UNKNOWN_KEY,
     value: code::NODE_FILE_VALUE,
-    foreign: ours,
+    foreign_key_hint,
 };
 
 /// Suggests our equivalent of a `key` that other servers use in this section.
-fn ours(section: &str, key: &str) -> Option<&'static str> {
+fn foreign_key_hint(section: &str, key: &str) -> Option<&'static str> {
     match (section, key) {
         ("[node]", "datadir" | "data_dir" | "path" | "directory") => Some("use `data`"),
         ("[node]", "number" | "node" | "name") => Some("use `id`, an integer"),
@@ -52,7 +52,7 @@ fn ours(section: &str, key: &str) -> Option<&'static str> {
 
 /// Highest node id. Node ids are embedded in other ids and in certificates, and a cluster only ever has a handful of
 /// nodes.
-const NODE_NUMBER_MAX: u64 = 9_999;
+const NODE_ID_MAX: u64 = 9_999;
 
 /// The validated node file.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -70,7 +70,7 @@ pub struct NodeConfig {
     /// DNS servers for resolving trunk hosts; empty = the system's.
     pub name_servers: Vec<SocketAddr>,
     /// The TTS command line.
-    pub voice: String,
+    pub tts_command: String,
     /// BGP peers and the address hook.
     pub routing: routing::RoutingConfig,
     pub listen: ListenConfig,
@@ -183,7 +183,7 @@ pub struct LogConfig {
     /// `HOST:PORT` of a HEP collector, such as Homer.
     pub hep: Option<String>,
     /// Logs full phone numbers instead of their last four digits.
-    pub numbers: bool,
+    pub full_numbers: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -214,19 +214,19 @@ impl LogLevel {
 
 impl NodeConfig {
     /// The node file of the packaged service.
-    pub const OF_SERVICE: &str = "/etc/strowger/node.toml";
+    pub const SERVICE_FILE: &str = "/etc/strowger/node.toml";
     /// The data directory of the packaged service.
     pub const SERVICE_DATA: &str = "/var/lib/strowger/data";
 
     pub fn is_packaged_service(&self) -> bool {
-        self.file == Path::new(Self::OF_SERVICE)
+        self.file == Path::new(Self::SERVICE_FILE)
     }
 
     /// Reads the node file and the environment.
     pub fn load(file: &Path) -> Result<Self, OperatorError> {
-        let unreadable = |why: String| {
+        let unreadable = |reason: String| {
             let next = "specify a node file with --config; `strowgerd init` creates one";
-            OperatorError::new(code::NODE_FILE_UNREADABLE, why, next).at(file.display().to_string())
+            OperatorError::new(code::NODE_FILE_UNREADABLE, reason, next).at(file.display().to_string())
         };
         let length = std::fs::metadata(file).map_err(|error| unreadable(error.to_string()))?.len();
         if length > limits::NODE_FILE_BYTES_MAX {
@@ -243,14 +243,14 @@ impl NodeConfig {
         variables: impl Iterator<Item = (String, String)>,
     ) -> Result<Self, OperatorError> {
         let name = file.display().to_string();
-        let folder = file.parent().filter(|parent| !parent.as_os_str().is_empty());
-        let folder = folder.unwrap_or(Path::new("."));
+        let dir = file.parent().filter(|parent| !parent.as_os_str().is_empty());
+        let dir = dir.unwrap_or(Path::new("."));
         let variables = environment::relevant(variables);
         let overrides = environment::overrides(&variables)?;
         let source = TomlSource::new(&name, text, CODES, &overrides);
         let parsed = source.parse()?;
         let mut root = Section::new(&source, "the node file", Some(parsed.get_ref()), 0);
-        let config = read(&mut root, file, folder, &source)?;
+        let config = read(&mut root, file, dir, &source)?;
         root.finish()?;
         source.finish()?;
         Ok(config)
@@ -260,7 +260,7 @@ impl NodeConfig {
 fn read(
     root: &mut Section<'_, '_>,
     file: &Path,
-    folder: &Path,
+    dir: &Path,
     source: &TomlSource<'_>,
 ) -> Result<NodeConfig, OperatorError> {
     let mut section = |key: &'static str| {
@@ -268,18 +268,18 @@ fn read(
         root.section(key).map(|found| found.unwrap_or_else(empty))
     };
     let mut node = section("node")?;
-    let id = node.number("id", 1..=NODE_NUMBER_MAX)?.map(|id| id.value);
+    let id = node.number("id", 1..=NODE_ID_MAX)?.map(|id| id.value);
     let id = id.ok_or_else(|| {
         OperatorError::new(code::NODE_FILE_VALUE, "[node] is missing `id`", "add id = 1").at(node.location())
     })?;
-    let data = folder.join(node.text("data")?.map_or_else(|| "data".to_owned(), |data| data.value));
+    let data = dir.join(node.text("data")?.map_or_else(|| "data".to_owned(), |data| data.value));
     let witness = node.flag("witness")?.unwrap_or(false);
     let zone = read_zone(&mut node)?;
     let moved = read_moved(&mut node)?;
     let name_servers = read_name_servers(&mut node)?;
-    let voice = read_voice(&mut node)?;
+    let tts_command = read_tts_command(&mut node)?;
     let hook = section("address_hook")?;
-    let routing = routing::read(&mut node, hook, folder)?;
+    let routing = routing::read(&mut node, hook, dir)?;
     node.finish()?;
     let mut listen = section("listen")?;
     let mut limits = section("limits")?;
@@ -299,18 +299,18 @@ fn read(
         zone,
         moved,
         name_servers,
-        voice,
+        tts_command,
         routing,
         listen: read_listen(&mut listen)?,
         limits: read_limits(&mut limits)?,
-        log: read_log(&mut log, folder)?,
-        mail: read_mail(&mut mail, folder)?,
-        tls: read_tls(&mut tls, folder)?,
-        archive: archive::read(&mut archive, folder)?,
-        backup: archive::read_backup(&mut backup, folder)?,
-        proxy: outbound::read_proxy(&mut proxy, folder)?,
-        oidc: oidc::read(oidc, folder)?,
-        postgres: reporting::read(reporting, folder)?,
+        log: read_log(&mut log, dir)?,
+        mail: read_mail(&mut mail, dir)?,
+        tls: read_tls(&mut tls, dir)?,
+        archive: archive::read(&mut archive, dir)?,
+        backup: archive::read_backup(&mut backup, dir)?,
+        proxy: outbound::read_proxy(&mut proxy, dir)?,
+        oidc: oidc::read(oidc, dir)?,
+        postgres: reporting::read(reporting, dir)?,
     };
     listen.finish()?;
     limits.finish()?;
@@ -327,7 +327,7 @@ fn read_zone(node: &mut Section<'_, '_>) -> Result<Option<String>, OperatorError
     match node.text("zone")?.filter(|name| !name.value.is_empty()) {
         Some(name) if !zone::is_valid_name(&name.value) => {
             let what = format!("invalid zone {:?}", name.value);
-            Err(OperatorError::new(code::NODE_FILE_VALUE, what, zone::NAME_RULE).at(name.place))
+            Err(OperatorError::new(code::NODE_FILE_VALUE, what, zone::NAME_RULE).at(name.location))
         }
         name => Ok(name.map(|name| name.value)),
     }
@@ -339,7 +339,7 @@ fn read_moved(section: &mut Section<'_, '_>) -> Result<BTreeMap<IpAddr, IpAddr>,
         parse_address_move(&text.value).ok_or_else(|| {
             let what = format!("invalid entry \"{}\" in `moved`", text.value);
             let next = "use OLD=NEW, such as \"192.0.2.12=198.51.100.12\"";
-            OperatorError::new(code::NODE_FILE_VALUE, what, next).at(text.place.clone())
+            OperatorError::new(code::NODE_FILE_VALUE, what, next).at(text.location.clone())
         })
     });
     pairs.collect()
@@ -355,27 +355,27 @@ fn read_name_servers(section: &mut Section<'_, '_>) -> Result<Vec<SocketAddr>, O
     let texts = section.texts("name_servers")?.unwrap_or_default();
     if let Some(text) = texts.get(limits::NAME_SERVERS_MAX) {
         let next = format!("list at most {}", limits::NAME_SERVERS_MAX);
-        let fault = OperatorError::new(code::NODE_FILE_VALUE, "too many DNS servers", next);
-        return Err(fault.at(text.place.clone()));
+        let error = OperatorError::new(code::NODE_FILE_VALUE, "too many DNS servers", next);
+        return Err(error.at(text.location.clone()));
     }
     let servers = texts.iter().map(|text| {
         // A bare address implies the default port.
         let address = text.value.parse::<IpAddr>();
         match address {
             Ok(address) => Ok(SocketAddr::new(address, 53)),
-            Err(_) => parsed(text, "a DNS server address such as \"192.0.2.53\""),
+            Err(_) => parse_value(text, "a DNS server address such as \"192.0.2.53\""),
         }
     });
     servers.collect()
 }
 
-fn read_voice(section: &mut Section<'_, '_>) -> Result<String, OperatorError> {
+fn read_tts_command(section: &mut Section<'_, '_>) -> Result<String, OperatorError> {
     match section.text("voice")? {
-        None => Ok(USUAL_PROGRAM.to_owned()),
+        None => Ok(DEFAULT_TTS_COMMAND.to_owned()),
         Some(command) if command.value.trim().is_empty() => {
-            let next = format!("use \"{USUAL_PROGRAM}\", or remove the line");
-            let fault = OperatorError::new(code::NODE_FILE_VALUE, "`voice` is empty", next);
-            Err(fault.at(command.place))
+            let next = format!("use \"{DEFAULT_TTS_COMMAND}\", or remove the line");
+            let error = OperatorError::new(code::NODE_FILE_VALUE, "`voice` is empty", next);
+            Err(error.at(command.location))
         }
         Some(command) => Ok(command.value),
     }
@@ -388,14 +388,14 @@ fn read_listen(section: &mut Section<'_, '_>) -> Result<ListenConfig, OperatorEr
         let port = section.number(key, u64::from(default.min(1))..=u64::from(u16::MAX))?;
         Ok(port.and_then(|port| u16::try_from(port.value).ok()).unwrap_or(default))
     };
-    let own: IpAddr = parsed(&address, "an IP address such as \"192.0.2.1\"")?;
-    if own.is_unspecified() || own.is_multicast() {
-        let what = format!("\"{own}\" is not an address that other nodes can reach");
+    let ip: IpAddr = parse_value(&address, "an IP address such as \"192.0.2.1\"")?;
+    if ip.is_unspecified() || ip.is_multicast() {
+        let what = format!("\"{ip}\" is not an address that other nodes can reach");
         let next = "use this host's IP address, such as \"192.0.2.1\"";
-        return Err(OperatorError::new(code::NODE_FILE_VALUE, what, next).at(address.place));
+        return Err(OperatorError::new(code::NODE_FILE_VALUE, what, next).at(address.location));
     }
     Ok(ListenConfig {
-        address: own,
+        address: ip,
         sip_udp: port("sip_udp", 5060)?,
         sip_tcp: port("sip_tcp", 5060)?,
         sip_tls: port("sip_tls", 5061)?,
@@ -422,17 +422,17 @@ fn port_range(text: &Located<String>) -> Result<RangeInclusive<u16>, OperatorErr
     range.ok_or_else(|| {
         let what = format!("invalid `rtp` port range \"{}\"", text.value);
         let next = "use FIRST-LAST with ports above 1023, such as \"20000-29999\"";
-        OperatorError::new(code::NODE_FILE_VALUE, what, next).at(text.place.clone())
+        OperatorError::new(code::NODE_FILE_VALUE, what, next).at(text.location.clone())
     })
 }
 
 fn read_limits(section: &mut Section<'_, '_>) -> Result<LimitsConfig, OperatorError> {
     let per_source_rps = section.number("per_source_rps", 1..=1_000_000)?;
     let trusted = section.texts("trusted_sources")?.unwrap_or_default();
-    let wanted = "a network such as \"192.0.2.0/24\"";
+    let expected = "a network such as \"192.0.2.0/24\"";
     Ok(LimitsConfig {
         per_source_rps: per_source_rps.and_then(|rate| u32::try_from(rate.value).ok()).unwrap_or(200),
-        trusted_sources: trusted.iter().map(|text| parsed(text, wanted)).collect::<Result<_, _>>()?,
+        trusted_sources: trusted.iter().map(|text| parse_value(text, expected)).collect::<Result<_, _>>()?,
     })
 }
 
@@ -444,12 +444,12 @@ fn read_hep(section: &mut Section<'_, '_>) -> Result<Option<String>, OperatorErr
     let Some(uri) = uri.filter(|uri| uri.port != Some(0) && !text.value.contains(['@', ';', '?'])) else {
         let what = format!("invalid HEP collector \"{}\"", text.value);
         let next = "use HOST or HOST:PORT, such as \"homer.example:9060\"";
-        return Err(OperatorError::new(code::NODE_FILE_VALUE, what, next).at(text.place));
+        return Err(OperatorError::new(code::NODE_FILE_VALUE, what, next).at(text.location));
     };
     Ok(Some(format!("{}:{}", uri.host, uri.port.unwrap_or(9_060))))
 }
 
-fn read_log(section: &mut Section<'_, '_>, folder: &Path) -> Result<LogConfig, OperatorError> {
+fn read_log(section: &mut Section<'_, '_>, dir: &Path) -> Result<LogConfig, OperatorError> {
     let file = section.text("file")?.filter(|file| !file.value.is_empty());
     let level = match section.text("level")? {
         None => LogLevel::Info,
@@ -458,60 +458,60 @@ fn read_log(section: &mut Section<'_, '_>, folder: &Path) -> Result<LogConfig, O
             known.map(|(_, level)| *level).ok_or_else(|| {
                 let what = format!("invalid log `level` \"{}\"", text.value);
                 let next = "use error, warn, info, debug or trace";
-                OperatorError::new(code::NODE_FILE_VALUE, what, next).at(text.place)
+                OperatorError::new(code::NODE_FILE_VALUE, what, next).at(text.location)
             })?
         }
     };
     let size_mb = section.number("size_mb", 1..=limits::LOG_MB_MAX)?;
-    let keep = section.number("keep", 0..=limits::LOGS_KEPT_MAX)?;
+    let keep = section.number("keep", 0..=limits::ROTATED_LOGS_MAX)?;
     Ok(LogConfig {
-        file: file.map(|file| folder.join(file.value)),
+        file: file.map(|file| dir.join(file.value)),
         level,
         size_mb: size_mb.map_or(limits::LOG_MB, |size| size.value),
-        keep: keep.and_then(|keep| u32::try_from(keep.value).ok()).unwrap_or(limits::LOGS_KEPT),
+        keep: keep.and_then(|keep| u32::try_from(keep.value).ok()).unwrap_or(limits::ROTATED_LOGS),
         ladder: section.flag("ladder")?.unwrap_or(true),
         hep: read_hep(section)?,
-        numbers: section.flag("numbers")?.unwrap_or(false),
+        full_numbers: section.flag("numbers")?.unwrap_or(false),
     })
 }
 
-fn read_mail(section: &mut Section<'_, '_>, folder: &Path) -> Result<Option<MailConfig>, OperatorError> {
-    let mut written = |key| outbound::text(section, key);
-    let (server, from) = (written("server")?, written("from")?);
-    let (user, file) = (written("user")?, written("password_file")?);
-    let alarms_to = written("alarms_to")?.map(|list| read_recipients(list, server.is_some())).transpose()?;
+fn read_mail(section: &mut Section<'_, '_>, dir: &Path) -> Result<Option<MailConfig>, OperatorError> {
+    let mut optional = |key| outbound::text(section, key);
+    let (server, from) = (optional("server")?, optional("from")?);
+    let (user, file) = (optional("user")?, optional("password_file")?);
+    let alarms_to = optional("alarms_to")?.map(|list| read_recipients(list, server.is_some())).transpose()?;
     let options = outbound::MailOptions::read(section)?;
     let Some(server) = server else {
         return Ok(None);
     };
-    let wrong =
-        |what: String, next: &str, place: String| Err(OperatorError::new(code::NODE_FILE_VALUE, what, next).at(place));
+    let reject =
+        |what: String, next: &str, location: String| Err(OperatorError::new(code::NODE_FILE_VALUE, what, next).at(location));
     if !mail_server::is_server_url(&server.value) {
         let what = "`server` in [mail] is not a valid SMTP URL".to_owned();
         let next = "use a URL such as \"smtps://mail.example\"";
-        return wrong(what, next, server.place);
+        return reject(what, next, server.location);
     }
     let Some(from) = from.filter(|from| mail_server::is_address(&from.value)) else {
         let next = "set an address such as from = \"pbx@example.com\"";
-        return wrong("[mail] requires a valid sender address".to_owned(), next, server.place);
+        return reject("[mail] requires a valid sender address".to_owned(), next, server.location);
     };
     let login = match (user, file) {
         (None, None) => None,
         (Some(user), Some(_)) if !mail_server::can_send_password(&server.value) => {
             let what = "the SMTP password would be sent unencrypted".to_owned();
             let next = "use a URL such as \"smtps://mail.example\" or \"smtp://mail.example?tls=required\"";
-            return wrong(what, next, user.place);
+            return reject(what, next, user.location);
         }
-        (Some(user), Some(file)) => match std::fs::read_to_string(folder.join(&file.value)) {
+        (Some(user), Some(file)) => match std::fs::read_to_string(dir.join(&file.value)) {
             Ok(password) => Some((user.value, password.trim_end().to_owned())),
             Err(error) => {
                 let what = format!("cannot read `password_file`: {error}");
-                return wrong(what, "make it readable by the daemon's user", file.place);
+                return reject(what, "make it readable by the daemon's user", file.location);
             }
         },
-        (Some(one), None) | (None, Some(one)) => {
+        (Some(present), None) | (None, Some(present)) => {
             let what = "SMTP authentication requires `user` and `password_file`".to_owned();
-            return wrong(what, "set both or neither", one.place);
+            return reject(what, "set both or neither", present.location);
         }
     };
     let mail = MailConfig {
@@ -521,41 +521,41 @@ fn read_mail(section: &mut Section<'_, '_>, folder: &Path) -> Result<Option<Mail
         alarms_to: alarms_to.unwrap_or_default(),
         ..MailConfig::default()
     };
-    options.apply(mail, folder).map(Some)
+    options.apply(mail, dir).map(Some)
 }
 
 fn read_recipients(list: Located<String>, has_server: bool) -> Result<Vec<String>, OperatorError> {
-    let recipients: Vec<String> = list.value.split(',').map(|one| one.trim().to_owned()).collect();
-    let (what, next) = match recipients.iter().find(|one| !mail_server::is_address(one)) {
+    let recipients: Vec<String> = list.value.split(',').map(|item| item.trim().to_owned()).collect();
+    let (what, next) = match recipients.iter().find(|item| !mail_server::is_address(item)) {
         Some(invalid) => {
             (format!("invalid e-mail address \"{invalid}\" in `alarms_to`"), "separate addresses with commas")
         }
         None if !has_server => ("`alarms_to` needs a mail server".to_owned(), "set `server` and `from` in [mail]"),
         None => return Ok(recipients),
     };
-    Err(OperatorError::new(code::NODE_FILE_VALUE, what, next).at(list.place))
+    Err(OperatorError::new(code::NODE_FILE_VALUE, what, next).at(list.location))
 }
 
-fn read_tls(section: &mut Section<'_, '_>, folder: &Path) -> Result<Option<TlsFiles>, OperatorError> {
-    let mut written = |key| outbound::text(section, key);
-    match (written("certificate")?, written("key")?) {
+fn read_tls(section: &mut Section<'_, '_>, dir: &Path) -> Result<Option<TlsFiles>, OperatorError> {
+    let mut optional = |key| outbound::text(section, key);
+    match (optional("certificate")?, optional("key")?) {
         (None, None) => Ok(None),
         // Unusable files only raise an alarm, because phones without TLS do not need them.
         (Some(certificate), Some(key)) => {
-            Ok(Some(TlsFiles { certificate: folder.join(certificate.value), key: folder.join(key.value) }))
+            Ok(Some(TlsFiles { certificate: dir.join(certificate.value), key: dir.join(key.value) }))
         }
-        (Some(one), None) | (None, Some(one)) => {
+        (Some(present), None) | (None, Some(present)) => {
             let what = "[tls] needs `certificate` and `key`";
-            let fault = OperatorError::new(code::NODE_FILE_VALUE, what, "set both or neither");
-            Err(fault.at(one.place))
+            let error = OperatorError::new(code::NODE_FILE_VALUE, what, "set both or neither");
+            Err(error.at(present.location))
         }
     }
 }
 
-fn parsed<T: std::str::FromStr>(text: &Located<String>, wanted: &str) -> Result<T, OperatorError> {
+fn parse_value<T: std::str::FromStr>(text: &Located<String>, expected: &str) -> Result<T, OperatorError> {
     text.value.parse().map_err(|_| {
-        let what = format!("\"{}\" is not {wanted}", text.value);
-        OperatorError::new(code::NODE_FILE_VALUE, what, "correct the value").at(text.place.clone())
+        let what = format!("\"{}\" is not {expected}", text.value);
+        OperatorError::new(code::NODE_FILE_VALUE, what, "correct the value").at(text.location.clone())
     })
 }
 
@@ -563,17 +563,17 @@ fn parsed<T: std::str::FromStr>(text: &Located<String>, wanted: &str) -> Result<
 mod tests;
 
 /// The default TTS command.
-pub const USUAL_PROGRAM: &str = "espeak-ng -v {voice} -s 150 --stdin --stdout";
+pub const DEFAULT_TTS_COMMAND: &str = "espeak-ng -v {voice} -s 150 --stdin --stdout";
 
-fn invalid(section: &str, place: &str, what: &str, next: &str) -> OperatorError {
-    OperatorError::new(code::NODE_FILE_VALUE, format!("[{section}]: {what}"), next).at(place.to_owned())
+fn invalid(section: &str, location: &str, what: &str, next: &str) -> OperatorError {
+    OperatorError::new(code::NODE_FILE_VALUE, format!("[{section}]: {what}"), next).at(location.to_owned())
 }
 
-fn read_file(section: &str, file: &Located<String>, folder: &Path) -> Result<String, OperatorError> {
-    std::fs::read_to_string(folder.join(&file.value)).map_err(|why| {
-        let what = format!("cannot read {}: {why}", file.value);
+fn read_file(section: &str, file: &Located<String>, dir: &Path) -> Result<String, OperatorError> {
+    std::fs::read_to_string(dir.join(&file.value)).map_err(|reason| {
+        let what = format!("cannot read {}: {reason}", file.value);
         let next = "make it readable by the daemon's user";
-        invalid(section, &file.place, &what, next)
+        invalid(section, &file.location, &what, next)
     })
 }
 
@@ -585,6 +585,6 @@ fn parse_roots(
     let roots = parse_ca_certificates(pem).ok();
     roots.filter(|roots| !roots.is_empty()).ok_or_else(|| {
         let what = "`ca_file` has no certificate";
-        invalid(section, &file.place, what, "specify a PEM file")
+        invalid(section, &file.location, what, "specify a PEM file")
     })
 }

@@ -45,12 +45,12 @@ pub fn is_loopback_host(host: &str) -> bool {
     host.eq_ignore_ascii_case("localhost") || address.is_ok_and(|address| address.is_loopback())
 }
 
-fn invalid(place: &str, what: &str, next: &str) -> OperatorError {
-    super::invalid("oidc", place, what, next)
+fn invalid(location: &str, what: &str, next: &str) -> OperatorError {
+    super::invalid("oidc", location, what, next)
 }
 
-pub(super) fn read(mut section: Section<'_, '_>, folder: &Path) -> Result<Option<Oidc>, OperatorError> {
-    let place = section.location();
+pub(super) fn read(mut section: Section<'_, '_>, dir: &Path) -> Result<Option<Oidc>, OperatorError> {
+    let location = section.location();
     let mut text = |key| outbound::text(&mut section, key);
     let keys = [text("issuer")?, text("client_id")?, text("client_secret_file")?, text("ca_file")?];
     section.finish()?;
@@ -58,17 +58,17 @@ pub(super) fn read(mut section: Section<'_, '_>, folder: &Path) -> Result<Option
         return Ok(None);
     }
     let [Some(issuer), Some(client_id), secret_file, ca_file] = keys else {
-        return Err(invalid(&place, "keys are missing", "set `issuer` and `client_id`"));
+        return Err(invalid(&location, "keys are missing", "set `issuer` and `client_id`"));
     };
     if !Oidc::is_secure_url(&issuer.value) {
         return Err(invalid(
-            &issuer.place,
+            &issuer.location,
             "`issuer` is not an HTTPS URL",
             "use a URL such as \"https://login.example.com\"",
         ));
     }
     let content = |file: &Located<String>| {
-        let text = read_file("oidc", file, folder);
+        let text = read_file("oidc", file, dir);
         text.map(|text| text.trim_start_matches('\u{feff}').trim().to_owned())
     };
     let roots = ca_file.map(|file| parse_roots("oidc", &file, &content(&file)?));

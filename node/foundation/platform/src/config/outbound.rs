@@ -20,27 +20,27 @@ pub(super) fn text(section: &mut Section<'_, '_>, key: &'static str) -> Result<T
 }
 
 pub(super) fn invalid(at: &Located<String>, what: &str, next: &str) -> OperatorError {
-    OperatorError::new(code::NODE_FILE_VALUE, what, next).at(at.place.clone())
+    OperatorError::new(code::NODE_FILE_VALUE, what, next).at(at.location.clone())
 }
 
-pub(super) fn content(file: &Located<String>, folder: &Path) -> Result<String, OperatorError> {
-    let text = std::fs::read_to_string(folder.join(&file.value)).map_err(|why| {
-        invalid(file, &format!("cannot read {}: {why}", file.value), "make it readable by the daemon's user")
+pub(super) fn read_content(file: &Located<String>, dir: &Path) -> Result<String, OperatorError> {
+    let text = std::fs::read_to_string(dir.join(&file.value)).map_err(|reason| {
+        invalid(file, &format!("cannot read {}: {reason}", file.value), "make it readable by the daemon's user")
     })?;
     Ok(text.trim_start_matches('\u{feff}').trim_end().to_owned())
 }
 
 /// The certificates in a `ca_file`.
-pub(super) fn authorities(
+pub(super) fn read_ca_file(
     file: &Located<String>,
-    folder: &Path,
+    dir: &Path,
 ) -> Result<Vec<rustls_pki_types::CertificateDer<'static>>, OperatorError> {
-    let roots = parse_ca_certificates(&content(file, folder)?).ok();
+    let roots = parse_ca_certificates(&read_content(file, dir)?).ok();
     let roots = roots.filter(|roots| !roots.is_empty());
     roots.ok_or_else(|| invalid(file, "`ca_file` has no certificate", "specify a PEM file"))
 }
 
-pub(super) fn read_proxy(section: &mut Section<'_, '_>, folder: &Path) -> Result<Option<ProxySettings>, OperatorError> {
+pub(super) fn read_proxy(section: &mut Section<'_, '_>, dir: &Path) -> Result<Option<ProxySettings>, OperatorError> {
     let (url, user, file) = (text(section, "url")?, text(section, "user")?, text(section, "password_file")?);
     let rules = section.texts("no_proxy")?.unwrap_or_default();
     section.allow_only([])?;
@@ -49,7 +49,7 @@ pub(super) fn read_proxy(section: &mut Section<'_, '_>, folder: &Path) -> Result
         return stray
             .map_or(Ok(None), |key| Err(invalid(key, "[proxy] is missing `url`", "add it, or remove the section")));
     };
-    if let Some(rule) = rules.iter().find(|rule| !is_exception(&rule.value)) {
+    if let Some(rule) = rules.iter().find(|rule| !is_no_proxy_rule(&rule.value)) {
         let what = format!("invalid entry \"{}\" in `no_proxy`", rule.value);
         return Err(invalid(rule, &what, "use one domain, IP address or network per entry"));
     }
@@ -67,12 +67,12 @@ pub(super) fn read_proxy(section: &mut Section<'_, '_>, folder: &Path) -> Result
             .host(server.host())
             .port(server.port())
             .username(&user.value)
-            .password(&content(&file, folder)?)
+            .password(&read_content(&file, dir)?)
             .build()
             .map_err(|_| bad_url())?,
-        (Some(one), None) | (None, Some(one)) => {
+        (Some(present), None) | (None, Some(present)) => {
             return Err(invalid(
-                &one,
+                &present,
                 "proxy authentication requires `user` and `password_file`",
                 "set both or neither",
             ));
@@ -86,7 +86,7 @@ pub(super) fn read_proxy(section: &mut Section<'_, '_>, folder: &Path) -> Result
     }))
 }
 
-fn is_exception(rule: &str) -> bool {
+fn is_no_proxy_rule(rule: &str) -> bool {
     rule == "*"
         || rule.parse::<IpAddr>().is_ok()
         || rule.parse::<ipnet::IpNet>().is_ok()
@@ -115,8 +115,8 @@ impl MailOptions {
         })
     }
 
-    pub(super) fn apply(self, mut mail: MailConfig, folder: &Path) -> Result<MailConfig, OperatorError> {
-        mail.oauth = self.oauth(&mail, folder)?;
+    pub(super) fn apply(self, mut mail: MailConfig, dir: &Path) -> Result<MailConfig, OperatorError> {
+        mail.oauth = self.oauth(&mail, dir)?;
         if let Some(name) = self.hostname {
             if DnsName::try_from(name.value.as_str()).is_err() {
                 return Err(invalid(
@@ -135,12 +135,12 @@ impl MailOptions {
                     "use smtps://, or append ?tls=required",
                 ));
             }
-            mail.authorities = authorities(&file, folder)?;
+            mail.authorities = read_ca_file(&file, dir)?;
         }
         Ok(mail)
     }
 
-    fn oauth(&self, mail: &MailConfig, folder: &Path) -> Result<Option<OAuth>, OperatorError> {
+    fn oauth(&self, mail: &MailConfig, dir: &Path) -> Result<Option<OAuth>, OperatorError> {
         let keys = [&self.token_url, &self.client_id, &self.scope, &self.refresh_token_file];
         let Some(first) = keys.into_iter().flatten().next() else {
             return Ok(None);
@@ -149,11 +149,11 @@ impl MailOptions {
             let next = "set `token_url`, `client_id`, `user`, and `password_file` with the client secret";
             return Err(invalid(first, "the XOAUTH2 settings in [mail] are incomplete", next));
         };
-        let is_safe = url::Url::parse(&url.value).is_ok_and(|url| {
+        let is_secure = url::Url::parse(&url.value).is_ok_and(|url| {
             let is_loopback = matches!(url.host(), Some(url::Host::Ipv4(address)) if address.is_loopback());
             url.scheme() == "https" || (url.scheme() == "http" && is_loopback)
         });
-        if !is_safe {
+        if !is_secure {
             return Err(invalid(url, "invalid `token_url` in [mail]", "use an https URL"));
         }
         Ok(Some(OAuth {
@@ -161,7 +161,7 @@ impl MailOptions {
             client_id: client_id.value.clone(),
             client_secret: secret.clone(),
             scope: self.scope.as_ref().map(|scope| scope.value.clone()),
-            refresh_token: self.refresh_token_file.as_ref().map(|file| content(file, folder)).transpose()?,
+            refresh_token: self.refresh_token_file.as_ref().map(|file| read_content(file, dir)).transpose()?,
             authorities: Vec::new(),
         }))
     }

@@ -7,7 +7,7 @@ use percent_encoding::percent_decode_str;
 use rustls_pki_types::CertificateDer;
 use url::Url;
 
-use super::outbound::{content, invalid, text};
+use super::outbound::{read_content, invalid, text};
 use crate::fault::OperatorError;
 use crate::toml_reader::{Located, Section};
 
@@ -31,7 +31,7 @@ impl std::fmt::Debug for PostgresConfig {
     }
 }
 
-pub(super) fn read(mut section: Section<'_, '_>, folder: &Path) -> Result<Option<PostgresConfig>, OperatorError> {
+pub(super) fn read(mut section: Section<'_, '_>, dir: &Path) -> Result<Option<PostgresConfig>, OperatorError> {
     let url = text(&mut section, "postgres")?;
     let password_file = text(&mut section, "password_file")?;
     let ca_file = text(&mut section, "ca_file")?;
@@ -42,28 +42,28 @@ pub(super) fn read(mut section: Section<'_, '_>, folder: &Path) -> Result<Option
         });
     };
     let mut config = parse(&url, ca_file.is_some())?;
-    config.password = password_file.map(|file| content(&file, folder)).transpose()?;
+    config.password = password_file.map(|file| read_content(&file, dir)).transpose()?;
     if let Some(file) = ca_file {
         if !config.uses_tls {
             return Err(invalid(&file, "`ca_file` needs TLS", "remove it, or sslmode=disable"));
         }
-        config.authorities = super::outbound::authorities(&file, folder)?;
+        config.authorities = super::outbound::read_ca_file(&file, dir)?;
     }
     Ok(Some(config))
 }
 
 /// Errors do not quote the URL, which may have a password.
-fn parse(written: &Located<String>, has_ca: bool) -> Result<PostgresConfig, OperatorError> {
+fn parse(raw: &Located<String>, has_ca: bool) -> Result<PostgresConfig, OperatorError> {
     let malformed = || {
         let next = "use a URL such as \"postgresql://USER@HOST:5432/DATABASE\"";
-        invalid(written, "invalid `postgres` URL in [reporting]", next)
+        invalid(raw, "invalid `postgres` URL in [reporting]", next)
     };
-    let url = Url::parse(&written.value).map_err(|_| malformed())?;
+    let url = Url::parse(&raw.value).map_err(|_| malformed())?;
     if !matches!(url.scheme(), "postgres" | "postgresql") || url.fragment().is_some() {
         return Err(malformed());
     }
     if url.password().is_some() || url.query_pairs().any(|(key, _)| key == "password") {
-        return Err(invalid(written, "the `postgres` URL has a password", "move it to `password_file`"));
+        return Err(invalid(raw, "the `postgres` URL has a password", "move it to `password_file`"));
     }
     let part = |text: &str| {
         let decoded = percent_decode_str(text).decode_utf8().ok();
@@ -78,7 +78,7 @@ fn parse(written: &Located<String>, has_ca: bool) -> Result<PostgresConfig, Oper
         Some("sslmode=disable") => false,
         Some(_) => {
             let next = "use only sslmode=verify-full or sslmode=disable, with a private CA in `ca_file`";
-            return Err(invalid(written, "unsupported parameter in the `postgres` URL", next));
+            return Err(invalid(raw, "unsupported parameter in the `postgres` URL", next));
         }
     };
     Ok(PostgresConfig {
@@ -97,11 +97,11 @@ mod tests {
     use super::*;
 
     fn parsed(url: &str) -> Result<PostgresConfig, OperatorError> {
-        parse(&Located { value: url.to_owned(), place: String::new() }, false)
+        parse(&Located { value: url.to_owned(), location: String::new() }, false)
     }
 
     #[test]
-    fn tls_is_the_default_beyond_this_machine() {
+    fn tls_is_default_for_remote_hosts() {
         for (url, expected, uses_tls) in [
             ("postgresql://a%40b@db.example/x", "a@b@db.example:5432/x", true),
             ("postgres://a@db.example:6/x?sslmode=disable", "a@db.example:6/x", false),

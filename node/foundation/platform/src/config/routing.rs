@@ -29,14 +29,14 @@ pub struct HookConfig {
 pub(super) fn read(
     node: &mut Section<'_, '_>,
     mut hook: Section<'_, '_>,
-    folder: &Path,
+    dir: &Path,
 ) -> Result<RoutingConfig, OperatorError> {
     let peers = node.texts("bgp_peers")?.unwrap_or_default();
     let peers = peers.iter().map(|text| {
         parse_peer(&text.value).ok_or_else(|| {
             let what = format!("invalid entry \"{}\" in `bgp_peers`", text.value);
             let next = "use NETWORK=ROUTER, such as \"203.0.113.0/24=10.9.0.1\"";
-            OperatorError::new(code::NODE_FILE_VALUE, what, next).at(text.place.clone())
+            OperatorError::new(code::NODE_FILE_VALUE, what, next).at(text.location.clone())
         })
     });
     let command = hook.text("command")?.filter(|text| !text.value.is_empty());
@@ -45,7 +45,7 @@ pub(super) fn read(
     Ok(RoutingConfig {
         bgp_peers: peers.collect::<Result<_, _>>()?,
         hook: command
-            .map(|command| HookConfig { command: folder.join(command.value), timeout: Duration::from_secs(timeout_s) }),
+            .map(|command| HookConfig { command: dir.join(command.value), timeout: Duration::from_secs(timeout_s) }),
     })
 }
 

@@ -30,7 +30,7 @@ fn parse(text: &str, vars: &[(&str, &str)]) -> Result<NodeConfig, OperatorError>
 }
 
 #[test]
-fn the_documented_file_is_read_with_paths_relative_to_it() {
+fn full_file_parses_with_relative_paths() {
     let config = parse(FULL, &[]).expect("valid");
     assert_eq!(config.id, 2);
     assert_eq!(config.data, Path::new("/etc/strowger/data"));
@@ -49,61 +49,61 @@ fn documented_node_file_has_the_default_values() {
     let short = "[node]\nid = 1\n[listen]\naddress = \"192.0.2.11\"\n";
     assert_eq!(documented, parse(short, &[]).expect("valid"));
     // The error for a variable that resembles no key lists all valid keys.
-    let fault = parse(short, &[("STROWGER__ZZZZZZZZ__QQQQQQQQ", "1")]).expect_err("unknown");
-    let names = fault.next.strip_prefix("valid keys: ").expect("all names");
+    let error = parse(short, &[("STROWGER__ZZZZZZZZ__QQQQQQQQ", "1")]).expect_err("unknown");
+    let names = error.next.strip_prefix("valid keys: ").expect("all names");
     let example: toml::Table = format!("[node]{example}").parse().expect("TOML");
     for name in names.split(", ") {
         let (section, key) = name.split_once('.').expect(name);
-        let shown = example.get(section).and_then(toml::Value::as_table);
-        let is_shown = shown.is_some_and(|keys| keys.contains_key(key));
-        assert!(is_shown, "docs/reference/node-file.md lacks `{key}` of [{section}]");
+        let table = example.get(section).and_then(toml::Value::as_table);
+        let is_documented = table.is_some_and(|keys| keys.contains_key(key));
+        assert!(is_documented, "docs/reference/node-file.md lacks `{key}` of [{section}]");
     }
 }
 
 #[test]
-fn name_servers_have_the_usual_port() {
+fn name_servers_default_to_port_53() {
     let servers = "id = 2\nname_servers = [\"192.0.2.53\", \"[::1]:5353\"]";
     let config = parse(&FULL.replace("id = 2", servers), &[]).expect("valid");
-    let written = config.name_servers.iter().map(ToString::to_string);
-    assert_eq!(written.collect::<Vec<_>>(), ["192.0.2.53:53", "[::1]:5353"]);
+    let addresses = config.name_servers.iter().map(ToString::to_string);
+    assert_eq!(addresses.collect::<Vec<_>>(), ["192.0.2.53:53", "[::1]:5353"]);
 }
 
 #[test]
-fn mail_needs_a_server_a_sender_and_a_readable_password() {
-    let folder = tempfile::tempdir().expect("temp dir");
-    std::fs::write(folder.path().join("mail.secret"), "geheim\n").expect("written");
+fn mail_requires_server_sender_and_readable_password() {
+    let dir = tempfile::tempdir().expect("temp dir");
+    std::fs::write(dir.path().join("mail.secret"), "geheim\n").expect("written");
     let read = |lines: &str| {
         let text = format!("{FULL}[mail]\n{lines}");
-        NodeConfig::parse(&folder.path().join("node.toml"), &text, std::iter::empty())
+        NodeConfig::parse(&dir.path().join("node.toml"), &text, std::iter::empty())
     };
-    let both = "server = \"smtps://mail.example\"\nfrom = \"exchange@example.com\"\n";
+    let required = "server = \"smtps://mail.example\"\nfrom = \"exchange@example.com\"\n";
     let login = "user = \"anna\"\npassword_file = \"mail.secret\"\n";
-    let whole = read(&format!("{both}{login}")).expect("valid");
-    let mail = whole.mail.expect("mail is configured");
+    let config = read(&format!("{required}{login}")).expect("valid");
+    let mail = config.mail.expect("mail is configured");
     assert!(!format!("{mail:?}").contains("geheim"));
     assert_eq!(mail.login, Some(("anna".to_owned(), "geheim".to_owned())));
     for lines in [
         "server = \"smtps://mail.example\"",
         "alarms_to = \"ops@example.com\"",
-        &format!("{both}alarms_to = \"ops@example.com; anna\""),
+        &format!("{required}alarms_to = \"ops@example.com; anna\""),
         "server = \"mail.example\"\nfrom = \"exchange@example.com\"",
         "server = \"smtps://mail.example\"\nfrom = \"exchange\"",
-        &format!("{both}{}", login.replace("mail.secret", "none")),
-        &format!("{both}user = \"anna\""),
-        &format!("{}{login}", both.replace("smtps", "smtp")),
+        &format!("{required}{}", login.replace("mail.secret", "none")),
+        &format!("{required}user = \"anna\""),
+        &format!("{}{login}", required.replace("smtps", "smtp")),
     ] {
         assert_eq!(read(lines).expect_err(lines).code, "SW0104", "{lines}");
     }
 }
 
 #[test]
-fn a_certificate_of_ones_own_needs_both_files() {
+fn tls_requires_certificate_and_key() {
     let read = |lines: &str| parse(&format!("{FULL}[tls]\n{lines}"), &[]);
-    let (one, two) = ("certificate = \"sip.pem\"\n", "key = \"/etc/ssl/sip.key\"\n");
-    let tls = read(&format!("{one}{two}")).expect("valid").tls;
+    let (certificate, key) = ("certificate = \"sip.pem\"\n", "key = \"/etc/ssl/sip.key\"\n");
+    let tls = read(&format!("{certificate}{key}")).expect("valid").tls;
     let files = TlsFiles { certificate: "/etc/strowger/sip.pem".into(), key: "/etc/ssl/sip.key".into() };
     assert_eq!(tls, Some(files));
-    for lines in [one, two] {
+    for lines in [certificate, key] {
         assert_eq!(read(lines).expect_err(lines).code, "SW0104");
     }
 }
@@ -116,7 +116,7 @@ fn all_but_id_and_address_have_defaults() {
 }
 
 #[test]
-fn the_environment_wins() {
+fn environment_overrides_file() {
     let vars =
         [("STROWGER__LISTEN__API", "9090"), ("STROWGER__LOG__LEVEL", "debug"), ("STROWGER_API", "http://elsewhere")];
     let config = parse(FULL, &vars).expect("valid");
@@ -124,7 +124,7 @@ fn the_environment_wins() {
 }
 
 #[test]
-fn mistakes_are_named_with_their_place() {
+fn errors_report_their_location() {
     let edit = |from: &str, to: &str| parse(&FULL.replace(from, to), &[]);
     let table = [
         (edit("sip_udp", "sip_upd"), "SW0103", "node.toml:7", "did you mean `sip_udp`?"),
@@ -142,35 +142,35 @@ fn mistakes_are_named_with_their_place() {
         (parse(FULL, &[("STROWGER__LISTEN__APY", "1")]), "SW0103", "STROWGER__LISTEN__APY", "did you mean"),
         (parse(FULL, &[("STROWGER__LISTEN__API", "x")]), "SW0104", "STROWGER__LISTEN__API", "an integer"),
     ];
-    for (result, code, place, words) in table {
-        let fault = result.expect_err(code);
-        let text = fault.to_string();
-        assert_eq!(fault.code, code, "{text}");
-        assert!(text.contains(place), "{text} should contain {place}");
-        assert!(text.contains(words), "{text} should contain {words}");
+    for (result, code, location, expected) in table {
+        let error = result.expect_err(code);
+        let text = error.to_string();
+        assert_eq!(error.code, code, "{text}");
+        assert!(text.contains(location), "{text} should contain {location}");
+        assert!(text.contains(expected), "{text} should contain {expected}");
     }
 }
 
 #[test]
-fn unreachable_own_address_is_refused() {
+fn unroutable_listen_address_is_rejected() {
     for address in ["0.0.0.0", "::", "224.0.0.1"] {
         let text = format!("[node]\nid = 1\n[listen]\naddress = \"{address}\"\n");
-        let fault = parse(&text, &[]).expect_err(address);
-        assert_eq!(fault.code, "SW0104", "{fault}");
+        let error = parse(&text, &[]).expect_err(address);
+        assert_eq!(error.code, "SW0104", "{error}");
     }
 }
 
 #[test]
-fn a_missing_file_is_named() {
-    let fault = NodeConfig::load(Path::new("/nowhere/node.toml")).expect_err("missing");
-    assert_eq!(fault.code, "SW0101");
-    assert!(fault.to_string().contains("/nowhere/node.toml"));
+fn missing_file_error_includes_path() {
+    let error = NodeConfig::load(Path::new("/nowhere/node.toml")).expect_err("missing");
+    assert_eq!(error.code, "SW0101");
+    assert!(error.to_string().contains("/nowhere/node.toml"));
 }
 
 #[test]
 fn incomplete_archive_sections_are_refused() {
     let s3 = "access_key = 'a'\nsecret_key_file = '/dev/null'\n";
-    for (keys, error) in [
+    for (keys, expected) in [
         ("after_days = 7".to_owned(), "exactly one archive destination"),
         ("directory = 'a'\nbucket = 'b'".to_owned(), "exactly one archive destination"),
         ("directroy = 'a'\nafter_days = 7".to_owned(), "directroy"),
@@ -183,7 +183,7 @@ fn incomplete_archive_sections_are_refused() {
             "invalid `addressing_style`",
         ),
     ] {
-        let fault = parse(&format!("{FULL}[archive]\n{keys}"), &[]).expect_err(error).to_string();
-        assert!(fault.contains(error), "{fault}");
+        let error = parse(&format!("{FULL}[archive]\n{keys}"), &[]).expect_err(expected).to_string();
+        assert!(error.contains(expected), "{error}");
     }
 }

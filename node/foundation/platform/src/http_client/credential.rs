@@ -5,7 +5,7 @@ use std::sync::{Arc, mpsc};
 use strowger_actors::command_client::CommandClient;
 use strowger_cluster::Cluster;
 use strowger_model::command::Command;
-use strowger_model::ids::{Extension, LookUpName, TenantId};
+use strowger_model::ids::{Extension, LookupName, TenantId};
 use strowger_model::site::{CredentialSpec, Site};
 use strowger_state::SharedState;
 use strowger_supervisor::task;
@@ -48,7 +48,7 @@ impl Credential {
         }
         let bearer = |token: &str| send(Some((AUTHORIZATION, format!("Bearer {token}").as_str())));
         if spec.token_url.is_none() {
-            let secret = self.open(site, name, &CredentialSpec::secret(name))?;
+            let secret = self.open_secret(site, name, &CredentialSpec::secret(name))?;
             return match spec.header.as_deref() {
                 Some(header) => send(Some((header, secret.as_str()))),
                 None => {
@@ -79,7 +79,7 @@ impl Credential {
         self.access_token(name, &self.oauth(site, name, spec)?, rejected).map(Some)
     }
 
-    fn open(&self, site: &Site, name: &str, secret: &LookUpName) -> Result<String, String> {
+    fn open_secret(&self, site: &Site, name: &str, secret: &LookupName) -> Result<String, String> {
         let secret = self.vault.host_secret(&*self.cluster.rows(), site, secret);
         secret
             .ok_or_else(|| format!("secret of credential {name} missing; reapply the site file with its secret files"))
@@ -89,13 +89,13 @@ impl Credential {
         Ok(OAuth {
             token_url: spec.token_url.clone().unwrap_or_default(),
             client_id: spec.client_id.clone().unwrap_or_default(),
-            client_secret: self.open(site, name, &CredentialSpec::secret(name))?,
+            client_secret: self.open_secret(site, name, &CredentialSpec::secret(name))?,
             scope: spec.scope.clone(),
             refresh_token: spec
                 .has_refresh_token
-                .then(|| self.open(site, name, &CredentialSpec::refresh_token(name)))
+                .then(|| self.open_secret(site, name, &CredentialSpec::refresh_token(name)))
                 .transpose()?,
-            authorities: parse_ca_certificates(spec.authorities.as_deref().unwrap_or_default())?,
+            authorities: parse_ca_certificates(spec.ca_certs.as_deref().unwrap_or_default())?,
         })
     }
 
@@ -117,7 +117,7 @@ impl Credential {
             replication.await;
             let _ = done.send(());
         });
-        if committed.recv_timeout(limits::TOKEN_COMMIT).is_err() {
+        if committed.recv_timeout(limits::TOKEN_COMMIT_TIMEOUT).is_err() {
             let integration = &self.integration;
             tracing::warn!(integration, "OAuth refresh token not replicated yet; retrying");
         }
@@ -138,9 +138,9 @@ impl Credential {
         };
         let commands = CommandClient::new(Arc::new(self.cluster.clone()));
         while self.replicated(&row).is_none_or(|stored| stored.grant != tokens.grant || stored.serial < tokens.serial)
-            && commands.propose(&command, limits::TOKEN_REQUEST).await.is_err()
+            && commands.propose(&command, limits::TOKEN_REQUEST_TIMEOUT).await.is_err()
         {
-            tokio::time::sleep(limits::TOKEN_REQUEST / 10).await;
+            tokio::time::sleep(limits::TOKEN_REQUEST_TIMEOUT / 10).await;
         }
     }
 }

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use url::form_urlencoded::byte_serialize;
 
-use super::{LATE, agent, describe_error, parse_json};
+use super::{TIMED_OUT, agent, describe_error, parse_json};
 use crate::alarms::wall;
 use crate::fault::printable;
 use crate::limits;
@@ -59,15 +59,15 @@ impl OAuth {
         replicated: Option<Tokens>,
         on_renewal: impl FnOnce(&Tokens),
     ) -> Result<String, String> {
-        let failed = |why: &str| format!("OAuth token request failed: {why}");
+        let failed = |reason: &str| format!("OAuth token request failed: {reason}");
         let grant = self.grant();
         let entry = Arc::clone(CACHE.lock().entry(grant.clone()).or_default());
-        let mut tokens = entry.try_lock_for(limits::TOKEN_REQUEST).ok_or_else(|| failed(LATE))?;
+        let mut tokens = entry.try_lock_for(limits::TOKEN_REQUEST_TIMEOUT).ok_or_else(|| failed(TIMED_OUT))?;
         if let Some(newer) = replicated.filter(|other| other.grant == grant && other.serial > tokens.serial) {
             *tokens = newer;
         }
         if wall().0 >= tokens.renew_at_ms || rejected == Some(tokens.access.as_str()) {
-            *tokens = self.renew(&tokens).map_err(|why| failed(&why))?;
+            *tokens = self.renew(&tokens).map_err(|reason| failed(&reason))?;
             on_renewal(&tokens);
         }
         Ok(tokens.access.clone())
@@ -91,8 +91,8 @@ impl OAuth {
         };
         form.extend(self.scope.as_deref().map(|scope| ("scope", scope)));
         let encode = |text: &str| byte_serialize(text.as_bytes()).collect::<String>();
-        let login = basic_auth(&encode(&self.client_id), &encode(&self.client_secret));
-        let (mut status, mut reply) = self.post(&form, Some(&login))?;
+        let authorization = basic_auth(&encode(&self.client_id), &encode(&self.client_secret));
+        let (mut status, mut reply) = self.post(&form, Some(&authorization))?;
         // §2.3.1 requires Basic, but many servers read the client only from the form.
         if status < 429 && !reply["access_token"].is_string() && reply["error"] != "invalid_grant" {
             form.extend([("client_id", self.client_id.as_str()), ("client_secret", self.client_secret.as_str())]);
@@ -114,15 +114,15 @@ impl OAuth {
         })
     }
 
-    fn post(&self, form: &[(&str, &str)], login: Option<&str>) -> Result<(u16, Value), String> {
+    fn post(&self, form: &[(&str, &str)], authorization: Option<&str>) -> Result<(u16, Value), String> {
         let mut request = agent(&self.authorities).post(&self.token_url).header("Accept", "application/json");
-        if let Some(login) = login {
-            request = request.header("Authorization", login);
+        if let Some(authorization) = authorization {
+            request = request.header("Authorization", authorization);
         }
-        let request = request.config().timeout_global(Some(limits::TOKEN_REQUEST)).build();
-        let mut response = request.send_form(form.iter().copied()).map_err(|why| describe_error(&why))?;
+        let request = request.config().timeout_global(Some(limits::TOKEN_REQUEST_TIMEOUT)).build();
+        let mut response = request.send_form(form.iter().copied()).map_err(|reason| describe_error(&reason))?;
         let body = response.body_mut().with_config().limit(limits::TOKEN_RESPONSE_BYTES).read_to_vec();
-        let reply = parse_json(&body.map_err(|why| describe_error(&why))?).unwrap_or_default();
+        let reply = parse_json(&body.map_err(|reason| describe_error(&reason))?).unwrap_or_default();
         Ok((response.status().as_u16(), reply))
     }
 }
@@ -151,7 +151,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_entra_error_code_reaches_the_alarm() {
+    fn rejection_includes_entra_error_code() {
         let reply =
             serde_json::json!({"error": "invalid_client", "error_description": "s3cret", "error_codes": [7_000_222]});
         assert_eq!(

@@ -87,7 +87,7 @@ impl ProxySettings {
         let host = uri.host()?.trim_matches(['[', ']']).to_ascii_lowercase();
         let mut rules = self.no_proxy.iter().map(String::as_str).chain(["localhost", "127.0.0.0/8", "::1"]);
         match uri.scheme_str() {
-            _ if rules.any(|rule| covers(rule, &host)) => None,
+            _ if rules.any(|rule| matches_rule(rule, &host)) => None,
             Some("https") => self.https.as_ref(),
             _ => self.http.as_ref(),
         }
@@ -95,7 +95,7 @@ impl ProxySettings {
 }
 
 /// Matches as curl does: a domain includes its subdomains, and networks match only literal addresses.
-fn covers(rule: &str, host: &str) -> bool {
+fn matches_rule(rule: &str, host: &str) -> bool {
     if rule == "*" {
         return true;
     }
@@ -112,7 +112,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn proxy_follows_scheme_and_exceptions() {
+    fn proxy_is_selected_by_scheme_and_no_proxy() {
         let settings = ProxySettings::from_variables(|name| match name {
             "HTTPS_PROXY" => Some("proxy.example:3128".to_owned()),
             "no_proxy" => Some(".Corp.example, 10.0.0.0/8,2001:db8::1".to_owned()),

@@ -19,14 +19,14 @@ pub enum LookupResult {
 impl LookupResult {
     /// Selects the configured fields from `found`. If there are none, the key is unknown.
     pub fn from_fields(spec: &LookupSpec, found: &Fields) -> Self {
-        let wanted = spec.values(found);
-        if wanted.is_empty() { Self::Unknown } else { Self::Found(wanted) }
+        let selected = spec.values(found);
+        if selected.is_empty() { Self::Unknown } else { Self::Found(selected) }
     }
 
     /// Like [`Self::from_fields`], for a JSON response. A dot in a field name descends into an object or array.
-    pub fn from_json(spec: &LookupSpec, answer: &Value) -> Self {
+    pub fn from_json(spec: &LookupSpec, response: &Value) -> Self {
         let found = spec.fields.iter().filter_map(|name| {
-            let text = text(field(answer, name)?)?;
+            let text = text(field(response, name)?)?;
             Some((name.clone(), text))
         });
         Self::from_fields(spec, &found.collect())
@@ -34,14 +34,14 @@ impl LookupResult {
 }
 
 /// The value at a path of field names and array indexes, joined by dots.
-pub fn field<'v>(answer: &'v Value, name: &str) -> Option<&'v Value> {
-    let within = |outer: &'v Value, part: &str| match outer {
+pub fn field<'v>(response: &'v Value, name: &str) -> Option<&'v Value> {
+    let child = |parent: &'v Value, part: &str| match parent {
         Value::Array(items) => items.get(part.parse::<usize>().ok()?),
         Value::Object(fields) => fields.get(part),
         Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => None,
     };
-    let whole = within(answer, name);
-    whole.or_else(|| name.split('.').try_fold(answer, within))
+    let direct = child(response, name);
+    direct.or_else(|| name.split('.').try_fold(response, child))
 }
 
 /// Formats a value as text, joining array items with `;`. `None` for null and objects.
@@ -49,7 +49,7 @@ fn text(value: &Value) -> Option<String> {
     match value {
         Value::String(text) => Some(single_line(text)),
         Value::Number(number) => Some(number.to_string()),
-        Value::Bool(is_so) => Some(is_so.to_string()),
+        Value::Bool(flag) => Some(flag.to_string()),
         Value::Array(items) => {
             let texts: Vec<String> = items.iter().map(text).collect::<Option<_>>()?;
             (!texts.is_empty()).then(|| texts.join(";"))
@@ -60,9 +60,9 @@ fn text(value: &Value) -> Option<String> {
 
 /// Replaces control characters with spaces, and trims the padding of legacy fixed-width columns.
 pub fn single_line(text: &str) -> String {
-    let letters = text.trim().chars();
-    let blank = |letter: char| if letter.is_control() { ' ' } else { letter };
-    letters.map(blank).collect()
+    let chars = text.trim().chars();
+    let sanitize = |c: char| if c.is_control() { ' ' } else { c };
+    chars.map(sanitize).collect()
 }
 
 #[cfg(test)]
@@ -72,15 +72,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn wanted_fields_are_found_also_within_others() {
+    fn configured_fields_are_extracted_from_nested_json() {
         let fields = ["state", "total", "paid", "customer.name", "items.1.id", "a.b", "phones"];
         let spec = LookupSpec { fields: fields.map(str::to_owned).to_vec(), ..LookupSpec::default() };
-        let answer = json!({
+        let response = json!({
             "state": "sent     ", "total": 12.5, "paid": true, "password": "precious",
             "customer": {"name": "Wang\nWei"}, "items": [{"id": 7}, {"id": 8}], "a.b": "dots",
             "phones": [110, "112"],
         });
-        let wanted = [
+        let expected = [
             ("state", "sent"),
             ("total", "12.5"),
             ("paid", "true"),
@@ -89,12 +89,12 @@ mod tests {
             ("a.b", "dots"),
             ("phones", "110;112"),
         ];
-        let wanted = wanted.map(|(name, text)| (name.to_owned(), text.to_owned()));
-        let found = LookupResult::from_json(&spec, &answer);
-        assert_eq!(found, LookupResult::Found(BTreeMap::from(wanted)));
-        for nothing in [json!(null), json!({}), json!([]), json!({"error": "unknown"})] {
-            let found = LookupResult::from_json(&spec, &nothing);
-            assert_eq!(found, LookupResult::Unknown, "{nothing}");
+        let expected = expected.map(|(name, text)| (name.to_owned(), text.to_owned()));
+        let found = LookupResult::from_json(&spec, &response);
+        assert_eq!(found, LookupResult::Found(BTreeMap::from(expected)));
+        for empty in [json!(null), json!({}), json!([]), json!({"error": "unknown"})] {
+            let found = LookupResult::from_json(&spec, &empty);
+            assert_eq!(found, LookupResult::Unknown, "{empty}");
         }
     }
 }

@@ -14,7 +14,7 @@ use strowger_supervisor::task;
 use tokio::time::Instant;
 
 use super::answers::{Fields, LookupResult};
-use crate::lookup::circuit_breaker::LookupCircuit;
+use crate::lookup::circuit_breaker::LookupBackend;
 
 pub struct CustomerLookup {
     pub cluster: Cluster,
@@ -25,12 +25,12 @@ pub struct CustomerLookup {
 }
 
 #[async_trait]
-impl LookupCircuit for CustomerLookup {
+impl LookupBackend for CustomerLookup {
     async fn query(&self, key: &str, _until: Instant) -> Result<LookupResult, String> {
         let (rows, tenant) = (self.cluster.rows(), self.tenant.clone());
         let (numbering, key) = (self.numbering.clone(), key.to_owned());
-        let reading = task::spawn_blocking(move || find(&*rows, &tenant, &numbering, &key));
-        let found = reading.await.map_err(|why| why.to_string())?;
+        let task = task::spawn_blocking(move || find(&*rows, &tenant, &numbering, &key));
+        let found = task.await.map_err(|reason| reason.to_string())?;
         let fields = found.map(fields).unwrap_or_default();
         Ok(LookupResult::from_fields(&self.spec, &fields))
     }
@@ -38,11 +38,11 @@ impl LookupCircuit for CustomerLookup {
 
 /// Finds the customer with this id or number. If several share the number, picks the most recently contacted.
 fn find(rows: &dyn RowsRead, tenant: &TenantId, numbering: &Numbering, key: &str) -> Option<Customer> {
-    let with_id = read_customer(rows, tenant, &CustomerId::from(key));
-    with_id.or_else(|| {
+    let by_id = read_customer(rows, tenant, &CustomerId::from(key));
+    by_id.or_else(|| {
         let number = numbering::e164(numbering, key)?;
         let found = customers_by_number(rows, tenant, number).into_iter();
-        found.min_by_key(|one| Reverse(one.last_contact_at))
+        found.min_by_key(|customer| Reverse(customer.last_contact_at))
     })
 }
 
@@ -53,7 +53,7 @@ fn fields(customer: Customer) -> Fields {
     let owner = profile.owner.map(|owner| owner.to_string());
     let number = profile.numbers.first().map(ToString::to_string);
     let mut fields = profile.fields;
-    let own = [
+    let builtin = [
         ("id", Some(profile.id.to_string())),
         ("name", Some(profile.name)),
         ("tier", profile.tier),
@@ -61,7 +61,7 @@ fn fields(customer: Customer) -> Fields {
         ("owner", owner),
         ("number", number),
     ];
-    let own = own.into_iter();
-    fields.extend(own.filter_map(|(name, text)| Some((name.to_owned(), text?))));
+    let builtin = builtin.into_iter();
+    fields.extend(builtin.filter_map(|(name, text)| Some((name.to_owned(), text?))));
     fields
 }

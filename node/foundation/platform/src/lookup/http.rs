@@ -16,12 +16,12 @@ use tokio::time::Instant;
 
 use super::answers::LookupResult;
 use crate::alarms::wall;
-use crate::http_client::{Client, Credential, Destinations, LATE, describe_error, parse_json};
-use crate::lookup::circuit_breaker::LookupCircuit;
+use crate::http_client::{Client, Credential, Destinations, TIMED_OUT, describe_error, parse_json};
+use crate::lookup::circuit_breaker::LookupBackend;
 use crate::lookup::limits;
 
 /// The placeholder for the key in a URL.
-pub const KEY: &str = "{key}";
+pub const KEY_PLACEHOLDER: &str = "{key}";
 
 pub struct HttpLookup {
     client: Client,
@@ -30,18 +30,18 @@ pub struct HttpLookup {
     bearer: Option<String>,
     spec: LookupSpec,
     /// The end of the backoff requested by Retry-After.
-    rests_until: Arc<Mutex<Option<Instant>>>,
+    backoff_until: Arc<Mutex<Option<Instant>>>,
 }
 
 /// A failed request, with the server's Retry-After delay.
 struct Failure {
-    why: String,
-    rest: Option<Duration>,
+    reason: String,
+    retry_after: Option<Duration>,
 }
 
 impl From<String> for Failure {
-    fn from(why: String) -> Self {
-        Self { why, rest: None }
+    fn from(reason: String) -> Self {
+        Self { reason, retry_after: None }
     }
 }
 
@@ -53,7 +53,7 @@ impl HttpLookup {
             url: url.to_owned(),
             bearer: secret.map(|secret| format!("Bearer {secret}")),
             spec: spec.clone(),
-            rests_until: Arc::default(),
+            backoff_until: Arc::default(),
         }
     }
 
@@ -64,105 +64,105 @@ impl HttpLookup {
     }
 
     /// Sends a POST if there is a body, otherwise a GET.
-    async fn ask_at(&self, url: String, body: Option<String>, until: Instant) -> Result<LookupResult, String> {
+    async fn request(&self, url: String, body: Option<String>, deadline: Instant) -> Result<LookupResult, String> {
         let client = self.client.clone();
         let (bearer, spec) = (self.bearer.clone(), self.spec.clone());
-        let left = until.saturating_duration_since(Instant::now());
-        let rests_until = Arc::clone(&self.rests_until);
-        let asking = move || {
-            let place = (url.as_str(), body.as_deref());
-            let asked = ask(&client, place, bearer.as_deref(), left, &spec);
-            asked.map_err(|failure| {
-                if let Some(rest) = failure.rest {
-                    *rests_until.lock() = Some(Instant::now() + rest);
+        let timeout = deadline.saturating_duration_since(Instant::now());
+        let backoff_until = Arc::clone(&self.backoff_until);
+        let blocking = move || {
+            let request = (url.as_str(), body.as_deref());
+            let result = fetch(&client, request, bearer.as_deref(), timeout, &spec);
+            result.map_err(|failure| {
+                if let Some(delay) = failure.retry_after {
+                    *backoff_until.lock() = Some(Instant::now() + delay);
                 }
-                failure.why
+                failure.reason
             })
         };
-        let asked = task::spawn_blocking(asking).await;
-        asked.unwrap_or_else(|why| Err(why.to_string()))
+        let result = task::spawn_blocking(blocking).await;
+        result.unwrap_or_else(|reason| Err(reason.to_string()))
     }
 }
 
 #[async_trait]
-impl LookupCircuit for HttpLookup {
+impl LookupBackend for HttpLookup {
     async fn query(&self, key: &str, until: Instant) -> Result<LookupResult, String> {
-        match escaped(key) {
+        match percent_encode(key) {
             Some(key) => {
-                let url = self.url.replace(KEY, &key);
-                self.ask_at(url, None, until).await
+                let url = self.url.replace(KEY_PLACEHOLDER, &key);
+                self.request(url, None, until).await
             }
             None => Ok(LookupResult::Unknown),
         }
     }
 
-    async fn query_secret(&self, key: &str, until: Instant) -> Result<LookupResult, String> {
+    async fn query_sensitive(&self, key: &str, until: Instant) -> Result<LookupResult, String> {
         let body = json!({"key": key}).to_string();
-        self.ask_at(self.url.replace(KEY, ""), Some(body), until).await
+        self.request(self.url.replace(KEY_PLACEHOLDER, ""), Some(body), until).await
     }
 
     fn backoff_until(&self) -> Option<Instant> {
-        *self.rests_until.lock()
+        *self.backoff_until.lock()
     }
 }
 
 /// Parses Retry-After (RFC 9110 §10.2.3), and caps the delay.
-fn rest(retry_after: &str) -> Option<Duration> {
+fn parse_retry_after(retry_after: &str) -> Option<Duration> {
     let seconds = retry_after.trim().parse().ok();
-    let until_then = || {
+    let from_date = || {
         let at = jiff::fmt::rfc2822::parse(retry_after).ok()?.timestamp();
         let at = u64::try_from(at.as_millisecond()).ok()?;
         Some(Duration::from_millis(at.saturating_sub(wall().0)))
     };
-    let rest = seconds.map(Duration::from_secs).or_else(until_then);
-    rest.map(|rest| rest.min(limits::LOOK_UP_LEFT_ALONE))
+    let delay = seconds.map(Duration::from_secs).or_else(from_date);
+    delay.map(|delay| delay.min(limits::LOOKUP_RETRY_AFTER_MAX))
 }
 
-fn ask(
+fn fetch(
     client: &Client,
     (url, body): (&str, Option<&str>),
     bearer: Option<&str>,
-    left: Duration,
+    timeout: Duration,
     spec: &LookupSpec,
 ) -> Result<LookupResult, Failure> {
     let mut headers = vec![("Accept", "application/json")];
     headers.extend(bearer.map(|bearer| ("Authorization", bearer)));
-    let mut answer = client.send(url, &headers, body, left)?;
-    match answer.status().as_u16() {
+    let mut response = client.send(url, &headers, body, timeout)?;
+    match response.status().as_u16() {
         // Servers return 400 and 422 for keys that they consider malformed.
         204 | 400 | 404 | 410 | 422 => return Ok(LookupResult::Unknown),
         200..=299 => {}
         status @ 300..=399 => {
-            let why = format!("redirect not followed (HTTP {status})");
-            return Ok(LookupResult::Refused(why));
+            let reason = format!("redirect not followed (HTTP {status})");
+            return Ok(LookupResult::Refused(reason));
         }
         401 => return Err("authentication failed (HTTP 401)".to_owned().into()),
         status @ (429 | 500..=599) => {
-            let told = answer.headers().get("retry-after");
+            let header = response.headers().get("retry-after");
             return Err(Failure {
-                why: format!("the server returned HTTP {status}"),
-                rest: told.and_then(|told| rest(told.to_str().ok()?)),
+                reason: format!("the server returned HTTP {status}"),
+                retry_after: header.and_then(|header| parse_retry_after(header.to_str().ok()?)),
             });
         }
-        408 => return Err(LATE.to_owned().into()),
+        408 => return Err(TIMED_OUT.to_owned().into()),
         status => {
-            let why = format!("the server returned HTTP {status}");
-            return Ok(LookupResult::Refused(why));
+            let reason = format!("the server returned HTTP {status}");
+            return Ok(LookupResult::Refused(reason));
         }
     }
-    let most = u64::try_from(limits::LOOK_UP_ANSWER_BYTES).unwrap_or(u64::MAX);
-    let body = answer.body_mut().with_config().limit(most).read_to_vec();
+    let max_bytes = u64::try_from(limits::LOOKUP_RESPONSE_BYTES).unwrap_or(u64::MAX);
+    let body = response.body_mut().with_config().limit(max_bytes).read_to_vec();
     let body = match body {
-        Err(why @ ureq::Error::BodyExceedsLimit(_)) => {
-            return Ok(LookupResult::Refused(describe_error(&why)));
+        Err(reason @ ureq::Error::BodyExceedsLimit(_)) => {
+            return Ok(LookupResult::Refused(describe_error(&reason)));
         }
-        body => body.map_err(|why| describe_error(&why))?,
+        body => body.map_err(|reason| describe_error(&reason))?,
     };
     Ok(LookupResult::from_json(spec, &parse_json(&body)?))
 }
 
 /// Percent-encodes a key as one URL component (RFC 3986 §2.3). `None` for `.` and `..`, which would traverse the path.
-fn escaped(key: &str) -> Option<String> {
+fn percent_encode(key: &str) -> Option<String> {
     if key.bytes().all(|byte| byte == b'.') {
         return None;
     }
@@ -182,21 +182,21 @@ mod tests {
     use super::*;
 
     #[test]
-    fn hosts_are_left_alone_for_as_long_as_they_say() {
-        for (told, wanted) in [
+    fn retry_after_is_parsed_and_capped() {
+        for (header, expected) in [
             ("30", Some(Duration::from_secs(30))),
-            ("86400", Some(limits::LOOK_UP_LEFT_ALONE)),
-            ("Thu, 31 Dec 2099 23:59:59 GMT", Some(limits::LOOK_UP_LEFT_ALONE)),
+            ("86400", Some(limits::LOOKUP_RETRY_AFTER_MAX)),
+            ("Thu, 31 Dec 2099 23:59:59 GMT", Some(limits::LOOKUP_RETRY_AFTER_MAX)),
             ("Thu, 31 Dec 2009 23:59:59 GMT", Some(Duration::ZERO)),
             ("soon", None),
         ] {
-            assert_eq!(rest(told), wanted, "{told}");
+            assert_eq!(parse_retry_after(header), expected, "{header}");
         }
     }
 
     #[test]
-    fn a_key_stays_one_piece_of_the_address() {
-        for (key, wanted) in [
+    fn key_is_encoded_as_one_url_component() {
+        for (key, expected) in [
             ("471100", Some("471100")),
             ("+4930555", Some("%2B4930555")),
             ("../admin?x=1&y#z", Some("..%2Fadmin%3Fx%3D1%26y%23z")),
@@ -204,7 +204,7 @@ mod tests {
             ("..", None),
             ("", None),
         ] {
-            assert_eq!(escaped(key).as_deref(), wanted, "{key}");
+            assert_eq!(percent_encode(key).as_deref(), expected, "{key}");
         }
     }
 }

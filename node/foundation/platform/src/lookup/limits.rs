@@ -6,26 +6,26 @@ pub use crate::limits::*;
 
 /// Concurrent remote requests per node, across all lookups; further ones wait until their flow's timeout. Each takes a
 /// connection and a thread.
-pub const LOOK_UPS_UNDER_WAY: usize = 32;
+pub const LOOKUPS_IN_FLIGHT: usize = 32;
 
 /// Maximum response size; a larger response is discarded.
-pub const LOOK_UP_ANSWER_BYTES: usize = 64 << 10;
+pub const LOOKUP_RESPONSE_BYTES: usize = 64 << 10;
 
 /// Cached results per lookup; the oldest is evicted first.
-pub const LOOK_UP_ANSWERS_KEPT: usize = 500;
+pub const LOOKUP_CACHE_ENTRIES: usize = 500;
 
 /// Consecutive failures that open the circuit breaker.
-pub const LOOK_UP_FAILURES: u32 = 5;
+pub const LOOKUP_FAILURES_MAX: u32 = 5;
 
 /// Delay before the first probe of a failed host; it doubles with each probe.
-pub const LOOK_UP_REST: Duration = Duration::from_secs(5);
+pub const LOOKUP_BACKOFF: Duration = Duration::from_secs(5);
 
 /// Maximum delay between probes.
-pub const LOOK_UP_REST_MAX: Duration = Duration::from_secs(60);
+pub const LOOKUP_BACKOFF_MAX: Duration = Duration::from_secs(60);
 
 /// Consecutive rejected keys that raise an alarm, since the keys are then unlikely to be the cause. The breaker stays
 /// closed.
-pub const LOOK_UP_REFUSED: u32 = 10;
+pub const LOOKUP_REJECTIONS_MAX: u32 = 10;
 
 /// The longest Retry-After delay that is honoured.
-pub const LOOK_UP_LEFT_ALONE: Duration = Duration::from_secs(3_600);
+pub const LOOKUP_RETRY_AFTER_MAX: Duration = Duration::from_secs(3_600);

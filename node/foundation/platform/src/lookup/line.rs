@@ -14,7 +14,7 @@ use rustls_pki_types::{CertificateDer, ServerName};
 use serde_json::{Value, json};
 use sha2::Sha256;
 use socket2::{SockRef, TcpKeepalive};
-use strowger_model::ids::LookUpName;
+use strowger_model::ids::LookupName;
 use strowger_model::site::LookupSpec;
 use strowger_supervisor::task;
 use tokio::io::{AsyncRead, AsyncWrite};
@@ -25,19 +25,19 @@ use tokio_rustls::TlsConnector;
 use tokio_util::codec::{Framed, LinesCodec};
 
 use super::answers::{LookupResult, single_line};
-use crate::http_client::LATE;
-use crate::lookup::circuit_breaker::LookupCircuit;
+use crate::http_client::TIMED_OUT;
+use crate::lookup::circuit_breaker::LookupBackend;
 use crate::lookup::limits;
 
 /// TCP keep-alive interval. Firewalls drop idle connections after minutes.
-const PROBE_EVERY: Duration = Duration::from_secs(30);
-const TAKES: Duration = Duration::from_secs(10);
+const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(30);
+const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
 /// Length to which a host's error message is truncated.
-const WORDS: usize = 200;
+const ERROR_CHARS_MAX: usize = 200;
 
-const LOST: &str = "the connection was lost";
+const CONNECTION_LOST: &str = "the connection was lost";
 /// The error for an unparsable response.
-pub const STRANGE: &str = "malformed response";
+pub const MALFORMED_RESPONSE: &str = "malformed response";
 
 /// A TCP or TLS stream.
 pub trait LineTransport: AsyncRead + AsyncWrite + Send + Unpin {}
@@ -49,130 +49,130 @@ type ReplySender = oneshot::Sender<Result<LookupResult, String>>;
 struct LineRequest {
     key: String,
     /// The host must not log the key.
-    is_secret: bool,
-    answer: ReplySender,
+    is_sensitive: bool,
+    reply: ReplySender,
 }
 
 pub struct LineLookup {
     /// `HOST:PORT`.
     address: String,
-    name: LookUpName,
+    name: LookupName,
     secret: String,
     tls: Option<(TlsConnector, ServerName<'static>)>,
     spec: LookupSpec,
-    link: Mutex<Option<mpsc::Sender<LineRequest>>>,
+    connection: Mutex<Option<mpsc::Sender<LineRequest>>>,
 }
 
 impl LineLookup {
     /// With `authorities`, the connection uses TLS, and the server's certificate must be issued by one of them.
     pub fn new(
         address: &str,
-        name: &LookUpName,
+        name: &LookupName,
         spec: &LookupSpec,
         secret: &str,
         authorities: &[CertificateDer<'_>],
     ) -> Result<Self, String> {
         let tls =
-            if authorities.is_empty() { None } else { Some(tls(address, authorities).map_err(|why| why.to_string())?) };
+            if authorities.is_empty() { None } else { Some(tls(address, authorities).map_err(|reason| reason.to_string())?) };
         Ok(Self {
             address: address.to_owned(),
             name: name.clone(),
             secret: secret.to_owned(),
             tls,
             spec: spec.clone(),
-            link: Mutex::new(None),
+            connection: Mutex::new(None),
         })
     }
 
     /// Returns the open connection, or connects.
-    async fn link(&self) -> Result<mpsc::Sender<LineRequest>, String> {
-        let mut link = self.link.lock().await;
-        if let Some(standing) = link.as_ref().filter(|standing| !standing.is_closed()) {
-            return Ok(standing.clone());
+    async fn connection(&self) -> Result<mpsc::Sender<LineRequest>, String> {
+        let mut connection = self.connection.lock().await;
+        if let Some(open) = connection.as_ref().filter(|open| !open.is_closed()) {
+            return Ok(open.clone());
         }
         let lines = self.connect().await?;
-        let (sender, asked) = mpsc::channel(limits::LOOK_UPS_UNDER_WAY);
-        task::spawn(talk(lines, asked, self.name.clone(), self.spec.clone()));
-        *link = Some(sender.clone());
+        let (sender, requests) = mpsc::channel(limits::LOOKUPS_IN_FLIGHT);
+        task::spawn(run_connection(lines, requests, self.name.clone(), self.spec.clone()));
+        *connection = Some(sender.clone());
         Ok(sender)
     }
 
     /// Connects, and authenticates with the shared secret.
     pub async fn connect(&self) -> Result<LineConnection, String> {
         let stream = TcpStream::connect(&self.address).await;
-        let stream = stream.map_err(|why| why.to_string())?;
-        let probes = TcpKeepalive::new().with_time(PROBE_EVERY).with_interval(PROBE_EVERY);
+        let stream = stream.map_err(|reason| reason.to_string())?;
+        let keepalive = TcpKeepalive::new().with_time(KEEPALIVE_INTERVAL).with_interval(KEEPALIVE_INTERVAL);
         // Best effort: these options only affect latency and idle timeouts.
-        let _ = SockRef::from(&stream).set_tcp_keepalive(&probes);
+        let _ = SockRef::from(&stream).set_tcp_keepalive(&keepalive);
         let _ = stream.set_nodelay(true);
         let stream: Box<dyn LineTransport> = match &self.tls {
             None => Box::new(stream),
             Some((connector, name)) => {
                 let secured = connector.connect(name.clone(), stream).await;
-                Box::new(secured.map_err(|why| why.to_string())?)
+                Box::new(secured.map_err(|reason| reason.to_string())?)
             }
         };
-        let codec = LinesCodec::new_with_max_length(limits::LOOK_UP_ANSWER_BYTES);
+        let codec = LinesCodec::new_with_max_length(limits::LOOKUP_RESPONSE_BYTES);
         let mut lines = Framed::new(stream, codec);
         let greeting = read_reply(&mut lines).await?;
         let challenge = greeting.get("challenge").and_then(Value::as_str);
-        let proof = json!({"proof": challenge_response(&self.secret, challenge.ok_or(STRANGE)?)});
+        let proof = json!({"proof": challenge_response(&self.secret, challenge.ok_or(MALFORMED_RESPONSE)?)});
         let sent = lines.send(proof.to_string()).await;
-        sent.map_err(|why| why.to_string())?;
+        sent.map_err(|reason| reason.to_string())?;
         // Any reply other than an error means that the host accepted the proof.
         read_reply(&mut lines).await?;
         Ok(lines)
     }
 
     /// Sends one request. `None` if the connection is lost before the response.
-    async fn ask_once(&self, (key, is_secret): (&str, bool), until: Instant) -> Option<Result<LookupResult, String>> {
-        let link = match timeout_at(until, self.link()).await {
-            Ok(Ok(link)) => link,
-            Ok(Err(why)) => return Some(Err(why)),
-            Err(_) => return Some(Err(LATE.to_owned())),
+    async fn query_once(&self, (key, is_sensitive): (&str, bool), deadline: Instant) -> Option<Result<LookupResult, String>> {
+        let connection = match timeout_at(deadline, self.connection()).await {
+            Ok(Ok(connection)) => connection,
+            Ok(Err(reason)) => return Some(Err(reason)),
+            Err(_) => return Some(Err(TIMED_OUT.to_owned())),
         };
-        let (answer, answered) = oneshot::channel();
-        let asked = LineRequest { key: key.to_owned(), is_secret, answer };
-        let asking = async {
-            link.send(asked).await.ok()?;
-            answered.await.ok()
+        let (reply, response) = oneshot::channel();
+        let request = LineRequest { key: key.to_owned(), is_sensitive, reply };
+        let round_trip = async {
+            connection.send(request).await.ok()?;
+            response.await.ok()
         };
-        if let Ok(answer) = timeout_at(until, asking).await {
-            return answer;
+        if let Ok(result) = timeout_at(deadline, round_trip).await {
+            return result;
         }
         // If it is locked, another request is already reconnecting.
-        if let Ok(mut standing) = self.link.try_lock() {
-            standing.take_if(|standing| standing.same_channel(&link));
+        if let Ok(mut current) = self.connection.try_lock() {
+            current.take_if(|current| current.same_channel(&connection));
         }
-        Some(Err(LATE.to_owned()))
+        Some(Err(TIMED_OUT.to_owned()))
     }
 
-    async fn ask_twice(&self, asked: (&str, bool), until: Instant) -> Result<LookupResult, String> {
+    async fn query_with_retry(&self, request: (&str, bool), deadline: Instant) -> Result<LookupResult, String> {
         // Retry once, because the server may have restarted since the last request.
         for _ in 0..2 {
-            if let Some(answer) = self.ask_once(asked, until).await {
-                return answer;
+            if let Some(result) = self.query_once(request, deadline).await {
+                return result;
             }
         }
-        Err(LOST.to_owned())
+        Err(CONNECTION_LOST.to_owned())
     }
 }
 
 #[async_trait]
-impl LookupCircuit for LineLookup {
+impl LookupBackend for LineLookup {
     async fn query(&self, key: &str, until: Instant) -> Result<LookupResult, String> {
-        self.ask_twice((key, false), until).await
+        self.query_with_retry((key, false), until).await
     }
 
-    async fn query_secret(&self, key: &str, until: Instant) -> Result<LookupResult, String> {
-        let answer = self.ask_twice((key, true), until).await;
+    async fn query_sensitive(&self, key: &str, until: Instant) -> Result<LookupResult, String> {
+        let result = self.query_with_retry((key, true), until).await;
         // The host's error message may echo the key.
-        answer.map_err(|why| without_digits(&why))
+        result.map_err(|reason| mask_digits(&reason))
     }
 }
 
 /// Replaces each digit with `*`.
-fn without_digits(text: &str) -> String {
+fn mask_digits(text: &str) -> String {
     text.replace(char::is_numeric, "*")
 }
 
@@ -196,20 +196,20 @@ fn tls(
 
 /// Reads the host's next message; an `error` field becomes `Err`.
 pub async fn read_reply(lines: &mut LineConnection) -> Result<Value, String> {
-    let line = lines.next().await.ok_or(LOST)?;
-    let line = line.map_err(|why| why.to_string())?;
-    let said: Value = serde_json::from_str(&line).map_err(|_| STRANGE)?;
-    match error_in(&said) {
-        Some(why) => Err(why),
-        None => Ok(said),
+    let line = lines.next().await.ok_or(CONNECTION_LOST)?;
+    let line = line.map_err(|reason| reason.to_string())?;
+    let message: Value = serde_json::from_str(&line).map_err(|_| MALFORMED_RESPONSE)?;
+    match error_message(&message) {
+        Some(reason) => Err(reason),
+        None => Ok(message),
     }
 }
 
 /// The message's `error` field, as one truncated line.
-fn error_in(said: &Value) -> Option<String> {
-    let error = said.get("error").filter(|error| !error.is_null())?;
-    let words = error.as_str().map_or_else(|| error.to_string(), single_line);
-    Some(words.chars().take(WORDS).collect())
+fn error_message(message: &Value) -> Option<String> {
+    let error = message.get("error").filter(|error| !error.is_null())?;
+    let text = error.as_str().map_or_else(|| error.to_string(), single_line);
+    Some(text.chars().take(ERROR_CHARS_MAX).collect())
 }
 
 /// The hex-encoded HMAC-SHA-256 (RFC 2104) of the challenge, which proves knowledge of the secret without revealing it.
@@ -220,27 +220,27 @@ pub fn challenge_response(secret: &str, challenge: &str) -> String {
 }
 
 /// Sends requests and dispatches responses, until the connection is lost, or is dropped with no request still waiting.
-async fn talk(mut lines: LineConnection, mut asked: mpsc::Receiver<LineRequest>, name: LookUpName, spec: LookupSpec) {
-    let mut waiting: BTreeMap<u64, ReplySender> = BTreeMap::new();
-    let mut last = 0;
+async fn run_connection(mut lines: LineConnection, mut requests: mpsc::Receiver<LineRequest>, name: LookupName, spec: LookupSpec) {
+    let mut pending: BTreeMap<u64, ReplySender> = BTreeMap::new();
+    let mut last_id = 0;
     loop {
         tokio::select! {
-            question = asked.recv() => {
-                let Some(question) = question else { return };
-                waiting.retain(|_, answer| !answer.is_closed());
-                last += 1;
-                waiting.insert(last, question.answer);
-                let mut line = json!({"id": last, "look_up": name.as_str(), "key": question.key});
-                if question.is_secret {
+            request = requests.recv() => {
+                let Some(request) = request else { return };
+                pending.retain(|_, reply| !reply.is_closed());
+                last_id += 1;
+                pending.insert(last_id, request.reply);
+                let mut line = json!({"id": last_id, "look_up": name.as_str(), "key": request.key});
+                if request.is_sensitive {
                     line["secret"] = true.into();
                 }
-                let sent = timeout(TAKES, lines.send(line.to_string())).await;
+                let sent = timeout(WRITE_TIMEOUT, lines.send(line.to_string())).await;
                 if !matches!(sent, Ok(Ok(()))) {
                     return;
                 }
             }
             line = lines.next() => match line {
-                Some(Ok(line)) if take(&line, &mut waiting, &spec) => {}
+                Some(Ok(line)) if dispatch(&line, &mut pending, &spec) => {}
                 _ => return,
             }
         }
@@ -248,21 +248,21 @@ async fn talk(mut lines: LineConnection, mut asked: mpsc::Receiver<LineRequest>,
 }
 
 /// Dispatches a response. Returns false on a connection-level error or a malformed line.
-fn take(line: &str, waiting: &mut BTreeMap<u64, ReplySender>, spec: &LookupSpec) -> bool {
-    let said: Value = serde_json::from_str(line).unwrap_or_default();
-    let error = error_in(&said);
-    if let Some(id) = said.get("id").and_then(Value::as_u64) {
-        let found = said.get("found").unwrap_or(&Value::Null);
-        let answer = error.map_or_else(|| Ok(LookupResult::from_json(spec, found)), Err);
+fn dispatch(line: &str, pending: &mut BTreeMap<u64, ReplySender>, spec: &LookupSpec) -> bool {
+    let message: Value = serde_json::from_str(line).unwrap_or_default();
+    let error = error_message(&message);
+    if let Some(id) = message.get("id").and_then(Value::as_u64) {
+        let found = message.get("found").unwrap_or(&Value::Null);
+        let result = error.map_or_else(|| Ok(LookupResult::from_json(spec, found)), Err);
         // The request may have timed out already.
-        if let Some(told) = waiting.remove(&id) {
-            let _ = told.send(answer);
+        if let Some(reply) = pending.remove(&id) {
+            let _ = reply.send(result);
         }
         return true;
     }
-    let why = error.unwrap_or_else(|| STRANGE.to_owned());
-    for told in std::mem::take(waiting).into_values() {
-        let _ = told.send(Err(why.clone()));
+    let reason = error.unwrap_or_else(|| MALFORMED_RESPONSE.to_owned());
+    for reply in std::mem::take(pending).into_values() {
+        let _ = reply.send(Err(reason.clone()));
     }
     false
 }
@@ -272,7 +272,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_proof_is_the_one_of_the_documentation() {
+    fn challenge_response_matches_documentation() {
         let page = include_str!("../../../../../docs/integrators/line-protocol.md");
         assert!(page.contains("\"challenge\": \"9b1f\""));
         let proof = challenge_response("geheim", "9b1f");

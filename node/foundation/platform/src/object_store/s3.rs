@@ -39,7 +39,7 @@ impl S3 {
         let mut action = self.bucket.put_object(Some(&self.credentials), name);
         // Object Lock requires a checksum, and this is the one that older stores support too.
         action.headers_mut().insert("content-md5", STANDARD.encode(Md5::digest(content)));
-        self.request(Method::PUT, action, content, 0)?.confirmation()
+        self.request(Method::PUT, action, content, 0)?.check_success()
     }
 
     pub(super) fn get(&self, name: &str, bytes_max: u64) -> io::Result<Vec<u8>> {
@@ -86,8 +86,8 @@ impl S3 {
             }
             // Markers come last, so that a locked version does not reappear.
             let entries = elements(&page, "Version").chain(elements(&page, "DeleteMarker"));
-            let own = entries.filter(|entry| field(entry, "Key") == name);
-            let versions: Vec<String> = own.map(|entry| field(entry, "VersionId")).collect();
+            let matching = entries.filter(|entry| field(entry, "Key") == name);
+            let versions: Vec<String> = matching.map(|entry| field(entry, "VersionId")).collect();
             if versions.is_empty() {
                 return Ok(());
             }
@@ -100,12 +100,12 @@ impl S3 {
                 if reply.is_refusal() && versions == [UNVERSIONED] {
                     reply = self.delete_version(name, "")?;
                 }
-                match reply.confirmation() {
+                match reply.check_success() {
                     // The listing has just verified the credentials.
-                    Err(why) if reply.is_refusal() && why.kind() != ErrorKind::NotFound => {
-                        return Err(io::Error::new(LOCKED, why));
+                    Err(reason) if reply.is_refusal() && reason.kind() != ErrorKind::NotFound => {
+                        return Err(io::Error::new(LOCKED, reason));
                     }
-                    result => result.or_else(super::unless_missing)?,
+                    result => result.or_else(super::ignore_not_found)?,
                 }
             }
             previous = versions;
@@ -115,7 +115,7 @@ impl S3 {
     /// For stores without ListObjectVersions, and keys that may not use it.
     fn delete_unversioned(&self, name: &str, listing: &Reply) -> io::Result<()> {
         let reply = self.delete_version(name, "")?;
-        reply.confirmation().or_else(super::unless_missing)?;
+        reply.check_success().or_else(super::ignore_not_found)?;
         let marker = reply.response.headers().get("x-amz-delete-marker");
         if marker.is_some_and(|value| value == "true") {
             let what = format!(
@@ -145,7 +145,7 @@ impl S3 {
     }
 
     fn request<'a>(&self, method: Method, mut action: impl S3Action<'a>, body: &[u8], limit: u64) -> io::Result<Reply> {
-        let failed = |why: ureq::Error| io::Error::other(http_client::describe_error(&why));
+        let failed = |reason: ureq::Error| io::Error::other(http_client::describe_error(&reason));
         let mut request = Request::builder().method(method).uri(action.sign(TRANSFER_TIMEOUT).as_str());
         for (name, value) in action.headers_mut().iter() {
             request = request.header(name, value);
@@ -178,7 +178,7 @@ impl Reply {
     }
 
     /// A successful write has no body. A body with status 200 is an S3 error or a proxy's page.
-    fn confirmation(&self) -> io::Result<()> {
+    fn check_success(&self) -> io::Result<()> {
         let text = self.text().to_lowercase();
         if !self.response.status().is_success() || text.contains("<error>") || text.contains("<html") {
             return Err(self.error());

@@ -17,19 +17,19 @@ impl SiteReader<'_> {
         part: &Part<'_, '_>,
     ) -> Result<(), OperatorError> {
         if spec.content.is_agentless() {
-            spec.pace = DiallingMode::Agentless;
+            spec.dialling_mode = DiallingMode::Agentless;
         }
-        let site = &self.read.site;
-        applicable(spec, part)?;
-        variants(spec, part)?;
-        templates(spec, part)?;
-        client(site, spec, part)?;
-        let set: Vec<&str> = steps(site).flat_map(|(_, step)| variables_set(site, step)).collect();
-        let place = part.key_location("questions").unwrap_or_default();
+        let site = &self.parsed.site;
+        check_applicable_keys(spec, part)?;
+        check_variants(spec, part)?;
+        check_templates(spec, part)?;
+        check_client(site, spec, part)?;
+        let assigned: Vec<&str> = steps(site).flat_map(|(_, step)| variables_set(site, step)).collect();
+        let location = part.key_location("questions").unwrap_or_default();
         spec.content
             .questions
             .iter()
-            .try_for_each(|name| check_reference("flow variable", name, &place, set.iter().copied()))
+            .try_for_each(|name| check_reference("flow variable", name, &location, assigned.iter().copied()))
     }
 }
 
@@ -41,17 +41,17 @@ pub(super) fn check_variable_value<'n>(
     let parts = text.value.split_once('=').filter(|(_, value)| !value.is_empty() && value.trim() == *value);
     let (name, _) = parts
         .ok_or_else(|| invalid_value(text, "a question with an answer", "write it as \"score=5\", without spaces"))?;
-    check_reference("question", name, &text.place, known.map(String::as_str))
+    check_reference("question", name, &text.location, known.map(String::as_str))
 }
 
 fn invalid(part: &Part<'_, '_>, key: &str, what: String, next: &str) -> OperatorError {
     value_error(what, next, part.location_of(key))
 }
 
-fn applicable(spec: &CampaignSpec, part: &Part<'_, '_>) -> Result<(), OperatorError> {
+fn check_applicable_keys(spec: &CampaignSpec, part: &Part<'_, '_>) -> Result<(), OperatorError> {
     let content = &spec.content;
     let (is_text, is_email) = (content.account.is_some(), content.medium() == Some(Medium::Email));
-    let can_detect = content.creative.flow.is_some() || spec.pace == DiallingMode::Predictive;
+    let can_detect = content.creative.flow.is_some() || spec.dialling_mode == DiallingMode::Predictive;
     let voice_keys = "flow trunk caller_id record script pop outcome retry redial attempts pause_s ring_s conversion";
     let rules = [
         (content.is_agentless(), "pace agents skills wrap_s weight", "in an agentless campaign"),
@@ -65,28 +65,28 @@ fn applicable(spec: &CampaignSpec, part: &Part<'_, '_>) -> Result<(), OperatorEr
         (!content.amd, "amd_flow", "without `amd = true`"),
         (content.quota.is_none() && content.quotas.is_empty(), "quota_flow", "without a quota"),
     ];
-    for (holds, keys, why) in rules {
-        if let Some(key) = keys.split(' ').find(|key| holds && part.key_location(key).is_some()) {
-            return Err(invalid(part, key, format!("`{key}` cannot be used {why}"), "remove it"));
+    for (applies, keys, reason) in rules {
+        if let Some(key) = keys.split(' ').find(|key| applies && part.key_location(key).is_some()) {
+            return Err(invalid(part, key, format!("`{key}` cannot be used {reason}"), "remove it"));
         }
     }
     Ok(())
 }
 
-fn variants(spec: &CampaignSpec, part: &Part<'_, '_>) -> Result<(), OperatorError> {
+fn check_variants(spec: &CampaignSpec, part: &Part<'_, '_>) -> Result<(), OperatorError> {
     let (content, base) = (&spec.content, &spec.content.creative);
     if let count @ (1 | 5..) = content.variants.len() {
         return Err(invalid(part, "variants", format!("invalid number of variants: {count}"), "use two to four"));
     }
     for variant in &content.variants {
-        let own = &variant.creative;
-        let stray = [
-            ("flow", own.flow.is_some() && base.flow.is_none()),
-            ("text", own.text.is_some() && base.text.is_none()),
-            ("subject", own.subject.is_some() && base.subject.is_none()),
+        let creative = &variant.creative;
+        let overrides = [
+            ("flow", creative.flow.is_some() && base.flow.is_none()),
+            ("text", creative.text.is_some() && base.text.is_none()),
+            ("subject", creative.subject.is_some() && base.subject.is_none()),
             ("script", variant.script.is_some() && content.account.is_some()),
         ];
-        if let Some((key, _)) = stray.iter().find(|(_, is_stray)| *is_stray) {
+        if let Some((key, _)) = overrides.iter().find(|(_, is_invalid)| *is_invalid) {
             let what = format!("variant {} overrides `{key}`, which the campaign does not have", variant.name);
             return Err(invalid(part, "variants", what, "remove it from the variant"));
         }
@@ -94,9 +94,9 @@ fn variants(spec: &CampaignSpec, part: &Part<'_, '_>) -> Result<(), OperatorErro
     Ok(())
 }
 
-fn templates(spec: &CampaignSpec, part: &Part<'_, '_>) -> Result<(), OperatorError> {
+fn check_templates(spec: &CampaignSpec, part: &Part<'_, '_>) -> Result<(), OperatorError> {
     let known = spec.content.variable_names();
-    for (place, creative) in spec.content.creatives().enumerate() {
+    for (index, creative) in spec.content.creatives().enumerate() {
         for (key, template) in [("text", &creative.text), ("subject", &creative.subject)] {
             let what = match placeholders(template.as_deref().unwrap_or_default())
                 .find(|name| !name.is_some_and(|name| known.contains(&name)))
@@ -106,14 +106,14 @@ fn templates(spec: &CampaignSpec, part: &Part<'_, '_>) -> Result<(), OperatorErr
                 Some(Some(name)) => format!("`{key}` uses the unknown variable `{name:.40}`"),
             };
             let next = format!("use {}, or add it to `fields`", known.join(", "));
-            return Err(invalid(part, if place == 0 { key } else { "variants" }, what, &next));
+            return Err(invalid(part, if index == 0 { key } else { "variants" }, what, &next));
         }
     }
     Ok(())
 }
 
 /// Replies and opt-outs belong to the account's client, so a text campaign must have the same one.
-fn client(site: &Site, spec: &CampaignSpec, part: &Part<'_, '_>) -> Result<(), OperatorError> {
+fn check_client(site: &Site, spec: &CampaignSpec, part: &Part<'_, '_>) -> Result<(), OperatorError> {
     let Some((id, account)) = spec.content.account.as_ref().and_then(|id| site.accounts.get_key_value(id)) else {
         return Ok(());
     };

@@ -47,15 +47,15 @@ on="opened", look_up="stock", key="{id}", store={n="count"} => unknown case fiel
 "#;
 
 #[test]
-fn loops_and_mistakes_in_case_actions_are_refused() {
-    for (actions, wanted) in CASES.lines().filter_map(|line| line.split_once(" => ")) {
+fn invalid_and_looping_case_actions_are_rejected() {
+    for (actions, expected) in CASES.lines().filter_map(|line| line.split_once(" => ")) {
         let tables: Vec<String> =
             actions.split('|').enumerate().map(|(index, keys)| format!("{{name=\"a{index}\", {keys}}}")).collect();
         let text = format!("{SITE}actions = [{}]", tables.join(","));
         match crate::read("site.toml", &text, &BTreeMap::new()).map_err(|error| error.to_string()) {
-            Ok(_) => assert_eq!(wanted, "valid", "{actions}"),
+            Ok(_) => assert_eq!(expected, "valid", "{actions}"),
             Err(error) => assert!(
-                wanted != "valid" && error.contains(wanted) && error.contains("site.toml:17"),
+                expected != "valid" && error.contains(expected) && error.contains("site.toml:17"),
                 "{actions}: {error}"
             ),
         }

@@ -14,7 +14,7 @@ fn topic<'r>(report: &'r SiteReport, title: &str) -> &'r [String] {
 }
 
 #[test]
-fn the_site_of_a_small_company_is_complete() {
+fn describes_small_company_site() {
     let site = read("site.toml", SMALL_COMPANY, &BTreeMap::new());
     let report = report(&site.expect("valid").site);
     assert_eq!(topic(&report, "Numbers"), ["+4930123450 routes to queue main; public (guest calls allowed)"]);
@@ -38,7 +38,7 @@ fn the_site_of_a_small_company_is_complete() {
 }
 
 #[test]
-fn phones_outside_are_told_their_servers() {
+fn lists_public_sip_servers() {
     let text = format!("{SMALL_COMPANY}\n[public]\naddress = \"203.0.113.5\"\n");
     let site = read("site.toml", &text, &BTreeMap::new());
     let report = report(&site.expect("valid").site);
@@ -48,9 +48,9 @@ fn phones_outside_are_told_their_servers() {
 }
 
 #[test]
-fn numbers_that_extensions_show_are_named() {
-    let own = "\"1001-1020\"\ncaller_id = \"+4930123450\"";
-    let text = SMALL_COMPANY.replace("\"1001-1020\"", own);
+fn lists_extension_caller_ids() {
+    let with_caller_id = "\"1001-1020\"\ncaller_id = \"+4930123450\"";
+    let text = SMALL_COMPANY.replace("\"1001-1020\"", with_caller_id);
     let site = read("site.toml", &text, &BTreeMap::new());
     let report = report(&site.expect("valid").site);
     let last = topic(&report, "External calls").last().map(String::as_str);
@@ -58,7 +58,7 @@ fn numbers_that_extensions_show_are_named() {
 }
 
 #[test]
-fn trunk_that_shows_extensions_is_named() {
+fn warns_about_trunk_without_caller_id() {
     let text = SMALL_COMPANY.replace("caller_id = ", "# caller_id = ");
     let site = read("site.toml", &text, &BTreeMap::new());
     let missing = report(&site.expect("valid").site).missing.join("\n");
@@ -66,26 +66,26 @@ fn trunk_that_shows_extensions_is_named() {
 }
 
 #[test]
-fn trunk_that_one_extension_can_fill_is_named() {
-    let missing = |channels: &str, more: &str| {
-        let text = SMALL_COMPANY.replace("channels = 30", channels) + more;
+fn warns_if_one_extension_can_saturate_a_trunk() {
+    let missing = |channels: &str, extra: &str| {
+        let text = SMALL_COMPANY.replace("channels = 30", channels) + extra;
         let site = read("site.toml", &text, &BTreeMap::new());
         report(&site.expect("valid").site).missing.join("\n")
     };
-    let told = "trunk carrier has 4 channels, and one extension can use them all (1001-1020): reduce calls_out";
-    let found = missing("channels = 4", "");
-    assert!(found.contains(told), "{found}");
-    for fine in ["channels = 5", "channels = 1"] {
-        let found = missing(fine, "");
-        assert!(!found.contains("calls_out"), "{fine}: {found}");
+    let expected = "trunk carrier has 4 channels, and one extension can use them all (1001-1020): reduce calls_out";
+    let warnings = missing("channels = 4", "");
+    assert!(warnings.contains(expected), "{warnings}");
+    for channels in ["channels = 5", "channels = 1"] {
+        let warnings = missing(channels, "");
+        assert!(!warnings.contains("calls_out"), "{channels}: {warnings}");
     }
-    let one = "\n[[extension]]\nrange = \"1030\"\ncalls_out = 9\n";
-    let found = missing("channels = 8", one);
-    assert!(found.contains("use them all (1030)"), "{found}");
+    let extension = "\n[[extension]]\nrange = \"1030\"\ncalls_out = 9\n";
+    let warnings = missing("channels = 8", extension);
+    assert!(warnings.contains("use them all (1030)"), "{warnings}");
 }
 
 #[test]
-fn oversights_are_named() {
+fn warns_about_missing_and_unused_settings() {
     let text = r#"[cluster]
 service_addresses = ["192.0.2.10"]
 [tenant]
@@ -108,7 +108,7 @@ name = "carrier"
                  Sun closed";
     assert_eq!(topic(&report, "Business hours"), [hours]);
     let missing = report.missing.join("\n");
-    for words in [
+    for expected in [
         "no [[extension]]",
         "no [[route]]",
         "no [[number]]",
@@ -120,13 +120,13 @@ name = "carrier"
         "trunk carrier has no sources",
         "trunk carrier has no destinations",
     ] {
-        assert!(missing.contains(words), "{words}: {missing}");
+        assert!(missing.contains(expected), "{expected}: {missing}");
     }
 }
 
 #[test]
-fn menus_and_flows_are_told_in_words() {
-    let more = r#"
+fn describes_ivr_menus_and_flows() {
+    let extra = r#"
 [[menu]]
 name = "main"
 play = "hello.wav"
@@ -140,9 +140,9 @@ steps = [
   {go = "extension:1001"},
 ]
 "#;
-    let sound = include_bytes!("../../../../demo/hello.wav").to_vec();
-    let sounds = BTreeMap::from([("hello.wav".to_owned(), sound)]);
-    let site = read("site.toml", &format!("{SMALL_COMPANY}{more}"), &sounds);
+    let audio = include_bytes!("../../../../demo/hello.wav").to_vec();
+    let files = BTreeMap::from([("hello.wav".to_owned(), audio)]);
+    let site = read("site.toml", &format!("{SMALL_COMPANY}{extra}"), &files);
     let report = report(&site.expect("valid").site);
     assert_eq!(
         topic(&report, "IVR menus"),
@@ -159,7 +159,7 @@ steps = [
 }
 
 #[test]
-fn all_mistakes_are_named_with_their_lines() {
+fn reports_all_errors_with_line_numbers() {
     let text = r#"[cluster]
 service_addresses = ["192.0.2.10", "192.0.2.300"]
 [tenant]
@@ -188,16 +188,16 @@ mon = "9-17"
 [[hours]]
 name = "night"
 "#;
-    let read = read_collecting_errors("site.toml", text, &BTreeMap::new(), &BTreeMap::new());
-    let mistakes = read.expect_err("invalid site").into_sorted();
-    let told: Vec<String> = mistakes.iter().map(ToString::to_string).collect();
-    let told = told.join("\n");
-    let lines = mistakes.iter().filter_map(|fault| {
-        let place = fault.place.as_deref()?;
-        place.strip_prefix("site.toml:")?.parse::<u32>().ok()
+    let result = read_collecting_errors("site.toml", text, &BTreeMap::new(), &BTreeMap::new());
+    let errors = result.expect_err("invalid site").into_sorted();
+    let messages: Vec<String> = errors.iter().map(ToString::to_string).collect();
+    let messages = messages.join("\n");
+    let lines = errors.iter().filter_map(|error| {
+        let location = error.location.as_deref()?;
+        location.strip_prefix("site.toml:")?.parse::<u32>().ok()
     });
     // Line 16 is not reported: its unknown extension is a follow-on error of line 7.
-    let wanted = [2, 4, 7, 10, 11, 12, 13, 15, 19, 22, 25, 27];
-    assert_eq!(lines.collect::<Vec<_>>(), wanted, "{told}");
-    assert!(told.contains("did you mean `ring_s`?"), "{told}");
+    let expected = [2, 4, 7, 10, 11, 12, 13, 15, 19, 22, 25, 27];
+    assert_eq!(lines.collect::<Vec<_>>(), expected, "{messages}");
+    assert!(messages.contains("did you mean `ring_s`?"), "{messages}");
 }

@@ -23,14 +23,14 @@ pub struct Settings {
 
 /// Lines `+ …`, `- …` and `~ …`, with secrets hidden.
 pub fn changes(old: &Settings, new: &Settings) -> Vec<String> {
-    let (mut lines, none) = (Vec::new(), Objects::new());
+    let (mut lines, empty) = (Vec::new(), Objects::new());
     for (section, old, new) in differences(&old.sections, &new.sections) {
-        for (name, old, new) in differences(old.unwrap_or(&none), new.unwrap_or(&none)) {
+        for (name, old, new) in differences(old.unwrap_or(&empty), new.unwrap_or(&empty)) {
             let object = format!("{section} {name}");
             let object = object.trim_end();
             if let (Some(old), Some(new)) = (old, new) {
                 for (key, old, new) in differences(old, new) {
-                    compare(&mut lines, &format!("~ {object}: {key}"), key, (old, new));
+                    diff_value(&mut lines, &format!("~ {object}: {key}"), key, (old, new));
                 }
             } else if let Some(values) = old.or(new).filter(|values| !(name.is_empty() && values.is_empty())) {
                 let sign = if new.is_some() { '+' } else { '-' };
@@ -48,14 +48,14 @@ pub fn changes(old: &Settings, new: &Settings) -> Vec<String> {
 }
 
 /// For a list of tables, such as the steps of a flow, only the differing items are shown.
-fn compare(lines: &mut Vec<String>, prefix: &str, key: &str, values: (Option<&Value>, Option<&Value>)) {
+fn diff_value(lines: &mut Vec<String>, prefix: &str, key: &str, values: (Option<&Value>, Option<&Value>)) {
     match values {
         (Some(Value::Array(old)), Some(Value::Array(new))) if old.iter().any(Value::is_object) => {
             let tail = old.iter().rev().zip(new.iter().rev()).take_while(|(old, new)| old == new).count();
             for index in 0..old.len().max(new.len()) - tail {
                 let [old, new] = [old, new].map(|items| items.get(index).filter(|_| index + tail < items.len()));
                 if old != new {
-                    compare(lines, &format!("{prefix}[{}]", index + 1), key, (old, new));
+                    diff_value(lines, &format!("{prefix}[{}]", index + 1), key, (old, new));
                 }
             }
         }
@@ -71,11 +71,11 @@ fn summary(values: &Values) -> String {
     if values.is_empty() {
         return String::new();
     }
-    format!(": {}", pairs(values.iter(), false))
+    format!(": {}", format_pairs(values.iter(), false))
 }
 
 /// Hides `is` in a secure DTMF step, where it holds the expected input.
-fn pairs<'v>(entries: impl Iterator<Item = (&'v String, &'v Value)>, is_secure: bool) -> String {
+fn format_pairs<'v>(entries: impl Iterator<Item = (&'v String, &'v Value)>, is_secure: bool) -> String {
     let pairs = entries.map(|(key, value)| match key.as_str() {
         "is" if is_secure => format!("{key}={HIDDEN}"),
         _ => format!("{key}={}", display(key, value)),
@@ -99,7 +99,7 @@ fn display(key: &str, value: &Value) -> String {
             format!("[{}]", items.join(", "))
         }
         Value::Object(table) => {
-            format!("{{{}}}", pairs(table.iter(), table.contains_key("secret")))
+            format!("{{{}}}", format_pairs(table.iter(), table.contains_key("secret")))
         }
         Value::Null | Value::Bool(_) | Value::Number(_) => value.to_string(),
     };

@@ -22,14 +22,14 @@ pub(super) fn to_json(item: &Item) -> Json {
     }
 }
 
-fn toml(value: &Json) -> Value {
+fn to_toml(value: &Json) -> Value {
     match value {
         Json::Null => "".into(),
         Json::Bool(flag) => (*flag).into(),
         Json::Number(number) => number.as_i64().map_or_else(|| number.as_f64().unwrap_or(f64::NAN).into(), Value::from),
         Json::String(text) => text.into(),
-        Json::Array(items) => items.iter().map(toml).collect(),
-        Json::Object(table) => table.iter().map(|(key, value)| (key.as_str(), toml(value))).collect(),
+        Json::Array(items) => items.iter().map(to_toml).collect(),
+        Json::Object(table) => table.iter().map(|(key, value)| (key.as_str(), to_toml(value))).collect(),
     }
 }
 
@@ -110,7 +110,7 @@ pub(super) fn remove(document: &mut DocumentMut, section: &str, index: usize) ->
 
 /// A table with the same keys in the same order, without comments or a position.
 pub(super) fn clone_bare(table: &Table) -> Table {
-    table.iter().map(|(key, item)| (key, toml(&to_json(item)))).collect()
+    table.iter().map(|(key, item)| (key, to_toml(&to_json(item)))).collect()
 }
 
 /// Sets a key, or removes it for `null`. The comments of a removed key move above the table.
@@ -128,7 +128,7 @@ fn update(table: &mut dyn TableLike, key: &str, value: &Json) {
         return;
     }
     let Some(item) = table.get_mut(key) else {
-        table.insert(key, Item::Value(toml(value)));
+        table.insert(key, Item::Value(to_toml(value)));
         return;
     };
     if to_json(item) == *value {
@@ -143,18 +143,18 @@ fn update(table: &mut dyn TableLike, key: &str, value: &Json) {
         }
         return;
     }
-    let mut new = toml(value);
+    let mut new = to_toml(value);
     if let Some(old) = item.as_value() {
         *new.decor_mut() = old.decor().clone();
     }
     if let (Some(old), Some(new)) = (item.as_array(), new.as_array_mut()) {
-        keep_layout(old, new);
+        preserve_layout(old, new);
     }
     *item = Item::Value(new);
 }
 
 /// Carries the line breaks and comments of a multi-line array over, by position.
-fn keep_layout(old: &toml_edit::Array, new: &mut toml_edit::Array) {
+fn preserve_layout(old: &toml_edit::Array, new: &mut toml_edit::Array) {
     if !old.to_string().contains('\n') {
         return;
     }

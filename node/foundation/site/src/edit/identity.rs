@@ -60,8 +60,8 @@ pub(super) fn names(section: &Section, values: &Values) -> Vec<String> {
 pub(super) fn unique_names(section: &Section, entries: &[Values]) -> Vec<String> {
     let mut taken = BTreeSet::from([String::new()]);
     let unique = entries.iter().enumerate().map(|(index, values)| {
-        let own = names(section, values).pop().filter(|name| taken.insert(name.clone()));
-        own.unwrap_or_else(|| format!("#{}", index + 1))
+        let name = names(section, values).pop().filter(|name| taken.insert(name.clone()));
+        name.unwrap_or_else(|| format!("#{}", index + 1))
     });
     unique.collect()
 }
@@ -102,7 +102,7 @@ pub(super) fn split(
     let copy = document::clone_bare(&original);
     let parts = [&names[..member], &names[member..=member], &names[member + 1..]];
     let parts = parts.into_iter().filter(|part| !part.is_empty());
-    let own = index + usize::from(member > 0);
+    let member_index = index + usize::from(member > 0);
     for ((part, mut table), at) in parts.zip([original, copy.clone(), copy]).zip(index..) {
         let range = Value::from(range::collapse(part.iter().map(String::as_str)).concat());
         match (section.name, section.identity_keys()) {
@@ -111,12 +111,12 @@ pub(super) fn split(
                 document::set(&mut table, "date", &dates.collect());
             }
             ("mailbox", _) => document::set(&mut table, "extension", &range),
-            (_, [key, "range"]) if at == own => rename(&mut table, "range", key, &range),
+            (_, [key, "range"]) if at == member_index => rename(&mut table, "range", key, &range),
             _ => document::set(&mut table, "range", &range),
         }
         tables.insert(at, table);
     }
-    own
+    member_index
 }
 
 /// If the holiday `name` lies within a date range of this table, lists that day separately.

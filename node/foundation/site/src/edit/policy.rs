@@ -10,7 +10,7 @@ mod scope;
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
-use strowger_api::{EditOp, SITE_SPOKEN, SiteEdit};
+use strowger_api::{EditOp, SITE_TTS_PREFIX, SiteEdit};
 use strowger_model::ids::{AgentId, ClientName, Extension, QueueName};
 use strowger_model::security::tenure::NameKind;
 use strowger_platform::fault::{OperatorError, code};
@@ -75,11 +75,11 @@ pub struct Editor {
     /// Extensions with a message, even a retained one, that arrived while they had no agent.
     pub with_private_voicemail: BTreeSet<Extension>,
     /// Extensions that are forwarded to an external number.
-    pub forwarded_outside: BTreeSet<Extension>,
+    pub forwarded_externally: BTreeSet<Extension>,
     /// Agents that have a login.
     pub logins: BTreeSet<AgentId>,
     /// Ownership history is recorded, so a reused campaign name cannot expose its predecessor's leads.
-    pub has_tenures: bool,
+    pub has_ownership_history: bool,
 }
 
 impl Editor {
@@ -89,7 +89,7 @@ impl Editor {
         let Some(active) = state.first_site() else {
             return editor;
         };
-        editor.has_tenures = state.has_level(3);
+        editor.has_ownership_history = state.has_level(3);
         let provisioned = state.phones.values().flat_map(|row| &row.spec.extensions);
         editor.registered = state
             .registrations
@@ -101,21 +101,21 @@ impl Editor {
             .collect();
         editor.logins = state.users.values().filter_map(|user| user.access.agent.clone()).collect();
         // A member's extension gives access to the shared mailbox.
-        let boxes = active.site.mailboxes.all.values();
-        editor.with_voicemail.extend(boxes.flat_map(|spec| &spec.members).cloned());
+        let mailboxes = active.site.mailboxes.all.values();
+        editor.with_voicemail.extend(mailboxes.flat_map(|spec| &spec.members).cloned());
         for row in state.messages.values() {
             let number = row.mailbox.as_str();
             if row.removal.is_none() {
                 editor.with_voicemail.insert(number.into());
             }
-            let term = active.tenures.term_at(NameKind::Extension, number, row.id.0);
+            let term = active.ownership_history.period_at(NameKind::Extension, number, row.id.0);
             if term.is_none_or(|term| !term.ownership.has_kind(NameKind::Agent)) {
                 editor.with_private_voicemail.insert(number.into());
             }
         }
         for (_, number) in state.forwarding.keys() {
             if state.forwarding_chain(&active.site, number, number.as_str()).is_external {
-                editor.forwarded_outside.insert(number.clone());
+                editor.forwarded_externally.insert(number.clone());
             }
         }
         editor
@@ -129,7 +129,7 @@ impl Editor {
         if self.is_admin {
             return edits.iter().try_for_each(|edit| {
                 draft.apply(edit, uploads)?;
-                campaign_limits::clear_lowered(draft, edit)
+                campaign_limits::clear_supervisor_limits(draft, edit)
             });
         }
         let scope = Scope::new(self, draft)?;
@@ -180,12 +180,12 @@ impl Editor {
         if self.client.is_some() && (key.starts_with("sl_") || key == "short_abandon_s") {
             return false;
         }
-        let lists = |keys: &str| keys.split_whitespace().any(|one| one == key);
+        let is_listed = |keys: &str| keys.split_whitespace().any(|listed| listed == key);
         self.is_admin
-            || self.manages_outcomes(section) && lists("case client")
+            || self.manages_outcomes(section) && is_listed("case client")
             || self.is_client_admin && client_admin::can_set(section, key)
             || DELEGATED.iter().any(|(name, scoped, unscoped)| {
-                *name == section && (lists(scoped) || self.queues.is_none() && lists(unscoped))
+                *name == section && (is_listed(scoped) || self.queues.is_none() && is_listed(unscoped))
             })
     }
 
@@ -222,8 +222,8 @@ impl Editor {
             if !is_delegated(section) {
                 return Err(forbidden(&format!("change {section} settings")));
             }
-            let none = Objects::new();
-            for (name, old, new) in differences(old.unwrap_or(&none), new.unwrap_or(&none)) {
+            let empty = Objects::new();
+            for (name, old, new) in differences(old.unwrap_or(&empty), new.unwrap_or(&empty)) {
                 if section == "campaign" {
                     self.check_campaign(scope, (draft, &after), name, (old, new))?;
                     continue;
@@ -255,11 +255,11 @@ impl Editor {
         if is_shared && section == "agent" && scope.is_protected(name) {
             return Err(forbidden(&format!("claim unassigned agent {name}, who has a login or voicemail box")));
         }
-        let is_whole = old.is_none() || new.is_none();
-        let none = Values::new();
-        for (key, old, new) in differences(old.unwrap_or(&none), new.unwrap_or(&none)) {
+        let is_create_or_delete = old.is_none() || new.is_none();
+        let empty = Values::new();
+        for (key, old, new) in differences(old.unwrap_or(&empty), new.unwrap_or(&empty)) {
             let client = self.client.as_ref().map(ClientName::as_str);
-            if is_whole && key == "client" && client.is_some() && old.or(new).and_then(Value::as_str) == client {
+            if is_create_or_delete && key == "client" && client.is_some() && old.or(new).and_then(Value::as_str) == client {
                 continue;
             }
             if !self.may_set(section, key) || is_shared && key != "queues" {
@@ -267,10 +267,10 @@ impl Editor {
             }
             let is_audio = schema::section(section)?.key(key)?.0.kind == "audio";
             let (old, new) = (strings(old), strings(new));
-            let added = new.iter().filter(|one| !old.contains(one));
-            let left = old.iter().filter(|one| key == "queues" && !new.contains(one));
-            for value in added.chain(left) {
-                if is_audio && !value.starts_with(SITE_SPOKEN) && !draft.audio.contains(*value) {
+            let added = new.iter().filter(|item| !old.contains(item));
+            let removed = old.iter().filter(|item| key == "queues" && !new.contains(item));
+            for value in added.chain(removed) {
+                if is_audio && !value.starts_with(SITE_TTS_PREFIX) && !draft.audio.contains(*value) {
                     return Err(forbidden(&format!("refer to file {value:?}: upload audio, or enter text for TTS")));
                 }
                 if !scope.can_refer(key, value) {

@@ -40,8 +40,8 @@ mod tests {
     fn redacted_site_has_no_secret() {
         let text = "[[room]]\nname = 'board' # was 4711\nmoderator_pin = '4711'\n\
             [[flow]]\nsteps = [{secret = true, is = '4711'}]\n[[webhook]]\nurl = 'https://a.example/4711'\n";
-        let shown = redact_site_text(text).expect("TOML");
-        assert!(shown.contains("board") && shown.contains("a.example"), "{shown}");
-        assert!(!shown.contains("4711"), "{shown}");
+        let redacted = redact_site_text(text).expect("TOML");
+        assert!(redacted.contains("board") && redacted.contains("a.example"), "{redacted}");
+        assert!(!redacted.contains("4711"), "{redacted}");
     }
 }

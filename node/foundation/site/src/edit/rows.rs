@@ -16,7 +16,7 @@ struct Row {
     source: Option<(usize, String)>,
 }
 
-fn present<const N: usize>(pairs: [(&str, &Option<String>); N]) -> Values {
+fn values_from<const N: usize>(pairs: [(&str, &Option<String>); N]) -> Values {
     let pairs = pairs.into_iter();
     pairs.filter_map(|(key, value)| Some((key.to_owned(), value.clone()?.into()))).collect()
 }
@@ -74,7 +74,7 @@ impl Draft {
     fn rows(&self) -> Result<Vec<Row>, OperatorError> {
         let imported = self.imported.iter().map(|(number, (spec, mailbox))| Row {
             number: number.to_string(),
-            extension: present([
+            extension: values_from([
                 ("name", &spec.name),
                 ("caller_id", &spec.caller_id),
                 ("pickup", &spec.pickup),
@@ -84,7 +84,7 @@ impl Draft {
             .into_iter()
             .chain(unlisted(spec.is_unlisted))
             .collect(),
-            mailbox: mailbox.as_ref().map(|spec| present([("pin", &spec.pin), ("email", &spec.email)])),
+            mailbox: mailbox.as_ref().map(|spec| values_from([("pin", &spec.pin), ("email", &spec.email)])),
             source: None,
         });
         let mut rows: Vec<Row> = imported.collect();
@@ -94,7 +94,7 @@ impl Draft {
             };
             for user in self.users(&path)? {
                 let mut extension = shared.clone();
-                extension.extend(present([
+                extension.extend(values_from([
                     ("name", &user.name),
                     ("caller_id", &user.caller_id),
                     ("pickup", &user.pickup),
@@ -104,7 +104,7 @@ impl Draft {
                 extension.extend(unlisted(user.is_unlisted));
                 rows.push(Row {
                     extension,
-                    mailbox: user.voicemail.then(|| present([("pin", &user.pin), ("email", &user.email)])),
+                    mailbox: user.voicemail.then(|| values_from([("pin", &user.pin), ("email", &user.email)])),
                     number: user.extension,
                     source: Some((index, path.clone())),
                 });

@@ -42,7 +42,7 @@ pub(super) fn sections() -> &'static [Section] {
 pub(super) fn section(name: &str) -> Result<&'static Section, OperatorError> {
     SECTIONS.iter().find(|section| section.name == name).ok_or_else(|| {
         let next = match nearest(name, SECTIONS.iter().map(|section| section.name)) {
-            Some(near) => format!("did you mean `{near}`?"),
+            Some(suggestion) => format!("did you mean `{suggestion}`?"),
             None => "use a site file section, such as agent, queue, number, hours, holiday or menu".to_owned(),
         };
         OperatorError::new(code::SITE_UNKNOWN_KEY, format!("unknown section `{name}`"), next)
@@ -54,11 +54,11 @@ impl Section {
         let keys = tables.iter().copied().flatten().map(|key| Key {
             name: key.name,
             kind: key.describe_type(defaults),
-            default: key.format_value(defaults).filter(|shown| !key.needed && !matches!(shown.as_str(), "" | "none")),
+            default: key.format_value(defaults).filter(|value| !key.is_required && !matches!(value.as_str(), "" | "none")),
             excludes: alternatives(tables, key.name),
             example: key.example,
-            description: key.meaning,
-            is_required: key.needed,
+            description: key.description,
+            is_required: key.is_required,
         });
         Self { name: header.trim_matches(['[', ']']), is_list: header.starts_with("[["), keys: keys.collect() }
     }
@@ -83,7 +83,7 @@ impl Section {
     }
 
     /// True for a key that is derived from the object's name. A named route's `prefix` stays editable.
-    pub(super) fn is_fixed(&self, key: &str) -> bool {
+    pub(super) fn is_identity_key(&self, key: &str) -> bool {
         self.identity_keys().contains(&key) && (self.name, key) != ("route", "prefix")
     }
 
@@ -100,14 +100,14 @@ impl Section {
     /// Resolves `KEY`, or `KEY.ENTRY` of a table.
     pub(super) fn key<'p>(&self, path: &'p str) -> Result<(&Key, Option<&'p str>), OperatorError> {
         let (name, entry) = path.split_once('.').map_or((path, None), |(name, entry)| (name, Some(entry)));
-        if self.is_fixed(name) {
+        if self.is_identity_key(name) {
             let what = format!("`{name}` identifies the {} and cannot be set", self.name);
             return Err(invalid(what, "add a new one, and remove the old one"));
         }
         let key = self.keys.iter().find(|key| key.name == name);
         let key = key.filter(|key| entry.is_none() || key.kind == "table").ok_or_else(|| {
             let next = match nearest(name, self.keys.iter().map(|key| key.name)) {
-                Some(near) => format!("did you mean `{near}`?"),
+                Some(suggestion) => format!("did you mean `{suggestion}`?"),
                 None => format!("see `strowger site explain {}`", self.name),
             };
             OperatorError::new(code::SITE_UNKNOWN_KEY, format!("unknown {} key `{path}`", self.name), next)

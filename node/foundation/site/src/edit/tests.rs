@@ -70,9 +70,9 @@ id = "both"
 queues = ["main", "sales"]
 "#;
 
-fn open(read: &ParsedSite) -> Draft {
-    let mut draft = Draft::new(Arc::new(read.site.clone()), &read.text).expect("TOML");
-    draft.files = read.site.files.iter().map(|(path, id)| (path.clone(), read.blobs[id].clone())).collect();
+fn open_draft(parsed: &ParsedSite) -> Draft {
+    let mut draft = Draft::new(Arc::new(parsed.site.clone()), &parsed.text).expect("TOML");
+    draft.files = parsed.site.files.iter().map(|(path, id)| (path.clone(), parsed.blobs[id].clone())).collect();
     draft
 }
 
@@ -85,26 +85,26 @@ fn original() -> ParsedSite {
 }
 
 /// Applies `OP SECTION NAME KEY=VALUE…`.
-fn run(editor: &Editor, line: &str) -> Result<ParsedSite, OperatorError> {
-    let words: Vec<&str> = line.split(' ').collect();
-    let values: BTreeMap<_, _> = words.iter().filter_map(|word| word.split_once('=')).collect();
-    let edit = json!({ "op": words[0], "section": words[1], "name": words[2], "values": values });
-    let mut draft = open(&original());
+fn apply_edit(editor: &Editor, line: &str) -> Result<ParsedSite, OperatorError> {
+    let tokens: Vec<&str> = line.split(' ').collect();
+    let values: BTreeMap<_, _> = tokens.iter().filter_map(|token| token.split_once('=')).collect();
+    let edit = json!({ "op": tokens[0], "section": tokens[1], "name": tokens[2], "values": values });
+    let mut draft = open_draft(&original());
     let uploads = Files::from([("../new.wav".to_owned(), crate::tests::wav())]);
     editor.edit(&mut draft, &[serde_json::from_value(edit).expect("an edit")], &uploads)?;
     crate::read_with_imports("site.toml", &draft.text(), &draft.files, &draft.imported)
 }
 
-fn admin() -> Editor {
+fn admin_editor() -> Editor {
     Editor { is_admin: true, ..Editor::default() }
 }
 
-fn sales() -> Editor {
+fn sales_supervisor() -> Editor {
     Editor { queues: Some(["sales".into()].into()), ..Editor::default() }
 }
 
 #[test]
-fn an_edit_changes_one_object_and_keeps_all_comments() {
+fn edit_changes_one_object_and_preserves_comments() {
     for (line, diff) in [
         ("update queue main ring_s=", "~ queue main: ring_s 5 → 15"),
         ("add_items agent s1 queues=main", "~ agent s1: queues sales → main,sales"),
@@ -127,14 +127,14 @@ fn an_edit_changes_one_object_and_keeps_all_comments() {
         ),
         ("update tenant  records_days=30", "~ tenant t: records_days 180 → 30"),
     ] {
-        let read = run(&admin(), line).expect(line);
-        assert_eq!(difference(Some(&original().site), &read.site).lines.join("; "), diff);
+        let parsed = apply_edit(&admin_editor(), line).expect(line);
+        assert_eq!(difference(Some(&original().site), &parsed.site).lines.join("; "), diff);
         for (_, comment) in SITE.lines().filter_map(|line| line.split_once('#')) {
-            assert_eq!(read.text.matches(comment).count(), 1, "{line}: {}", read.text);
+            assert_eq!(parsed.text.matches(comment).count(), 1, "{line}: {}", parsed.text);
         }
     }
-    let read = run(&admin(), "update queue main ring_s=20").expect("valid");
-    assert_eq!(read.text, SITE.replace("ring_s = 5", "ring_s = 20"));
+    let parsed = apply_edit(&admin_editor(), "update queue main ring_s=20").expect("valid");
+    assert_eq!(parsed.text, SITE.replace("ring_s = 5", "ring_s = 20"));
 }
 
 #[test]
@@ -147,7 +147,7 @@ fn invalid_edits_are_rejected() {
         ("create extension 3001", code::SITE_DUPLICATE),
         ("delete queue sales", code::SITE_REFERENCE),
     ] {
-        assert_eq!(run(&admin(), line).expect_err(line).code, code, "{line}");
+        assert_eq!(apply_edit(&admin_editor(), line).expect_err(line).code, code, "{line}");
     }
 }
 
@@ -180,20 +180,20 @@ fn supervisors_are_limited_to_their_scope() {
         ("create extension 112", false, false),
         ("update tenant  voice=de", false, false),
     ] {
-        for (editor, is_permitted) in [(Editor::default(), unscoped), (sales(), scoped)] {
-            let fault = run(&editor, line).err();
-            let found = fault.as_ref().map(|fault| &*fault.code);
-            assert_eq!(found, (!is_permitted).then_some(code::FORBIDDEN), "{line}: {editor:?} {fault:?}");
+        for (editor, is_permitted) in [(Editor::default(), unscoped), (sales_supervisor(), scoped)] {
+            let error = apply_edit(&editor, line).err();
+            let found = error.as_ref().map(|error| &*error.code);
+            assert_eq!(found, (!is_permitted).then_some(code::FORBIDDEN), "{line}: {editor:?} {error:?}");
         }
     }
 }
 
 #[test]
-fn supervisors_read_and_roll_back_only_what_they_may_edit() {
-    let draft = open(&original());
-    let boxes = Editor::default().list(&draft, 1, "mailbox", None).expect("permitted");
-    assert_eq!(json!(boxes.objects), json!([{ "name": "2001", "values": {} }]));
-    let queues = sales().list(&draft, 1, "queue", None).expect("permitted");
+fn supervisor_reads_and_rollbacks_are_scoped() {
+    let draft = open_draft(&original());
+    let mailboxes = Editor::default().list(&draft, 1, "mailbox", None).expect("permitted");
+    assert_eq!(json!(mailboxes.objects), json!([{ "name": "2001", "values": {} }]));
+    let queues = sales_supervisor().list(&draft, 1, "queue", None).expect("permitted");
     let choices: Vec<_> = queues.keys.iter().map(|key| &key.choices).collect();
     assert!(!json!([queues.objects, choices]).to_string().contains("main"));
     for (line, is_permitted) in [
@@ -201,26 +201,26 @@ fn supervisors_read_and_roll_back_only_what_they_may_edit() {
         ("update queue main ring_s=9", false),
         ("update tenant  records_days=30", false),
     ] {
-        let active = open(&run(&admin(), line).expect(line));
-        assert_eq!(sales().check_rollback(&active, open(&original())).is_ok(), is_permitted, "{line}");
+        let active = open_draft(&apply_edit(&admin_editor(), line).expect(line));
+        assert_eq!(sales_supervisor().check_rollback(&active, open_draft(&original())).is_ok(), is_permitted, "{line}");
     }
 }
 
 #[test]
-fn an_unassigned_agent_with_voicemail_cannot_be_claimed() {
+fn unassigned_agent_with_voicemail_cannot_be_claimed() {
     for (line, is_permitted) in [("create agent li extension=2001", false), ("create agent li extension=1002", true)] {
-        let mut draft = open(&run(&admin(), line).expect(line));
+        let mut draft = open_draft(&apply_edit(&admin_editor(), line).expect(line));
         let edit = json!({"op": "update", "section": "agent", "name": "li", "values": {"queues": "sales"}});
-        let result = sales().edit(&mut draft, &[serde_json::from_value(edit).expect("an edit")], &Files::new());
+        let result = sales_supervisor().edit(&mut draft, &[serde_json::from_value(edit).expect("an edit")], &Files::new());
         assert_eq!(result.is_ok(), is_permitted, "{line}");
     }
 }
 
 #[test]
 fn outcomes_need_an_unscoped_supervisor() {
-    let read = run(&Editor::default(), "create outcome sale").expect("permitted");
-    assert_eq!(read.site.workplace.outcomes, ["sale"]);
-    let refused = run(&sales(), "create outcome sale").err();
+    let parsed = apply_edit(&Editor::default(), "create outcome sale").expect("permitted");
+    assert_eq!(parsed.site.desktop.outcomes, ["sale"]);
+    let refused = apply_edit(&sales_supervisor(), "create outcome sale").err();
     assert_eq!(refused.expect("refused").code, code::FORBIDDEN);
 }
 
@@ -231,8 +231,8 @@ fn history_shows_only_what_the_editor_may_read() {
         ("update queue main ring_s=9", "~ queue main: ring_s 5 → 9", false),
         ("update mailbox 2001 pin=8642", "~ mailbox 2001: pin *** → ***", false),
     ] {
-        let drafts = [open(&original()), open(&run(&admin(), line).expect("valid"))];
-        let [all, scoped] = [admin(), sales()].map(|editor| {
+        let drafts = [open_draft(&original()), open_draft(&apply_edit(&admin_editor(), line).expect("valid"))];
+        let [all, scoped] = [admin_editor(), sales_supervisor()].map(|editor| {
             let [old, new] = drafts.each_ref().map(|draft| editor.settings(draft).expect("readable"));
             changes::changes(&old, &new)
         });
@@ -247,13 +247,13 @@ fn every_section_can_be_listed_edited_removed_and_added() {
     use crate::reference::tests::{example, files};
     let files = files();
     let parse = |text: &str| crate::read_with_imports("site.toml", text, &files, &ImportedExtensions::new());
-    let read = parse(&example()).expect("valid");
-    let sections = admin().sections();
+    let parsed = parse(&example()).expect("valid");
+    let sections = admin_editor().sections();
     assert_eq!(sections.len(), schema::sections().len());
     for section in sections {
         let kind = section.name.as_str();
-        let list = |draft: &Draft| admin().list(draft, 1, kind, None).expect(kind);
-        let mut draft = open(&read);
+        let list = |draft: &Draft| admin_editor().list(draft, 1, kind, None).expect(kind);
+        let mut draft = open_draft(&parsed);
         let before = list(&draft);
         let object = before.objects.first().expect(kind);
         let edit = |op, name: &str| SiteEdit {

@@ -28,7 +28,7 @@ pub(super) fn dates(bytes: &[u8], since: i16, horizon: i16) -> Result<BTreeSet<D
     if bytes.len() > limits::CALENDAR_BYTES_MAX {
         return Err(Error::new("the calendar is larger than 2 MiB", "export only the holidays"));
     }
-    let events = events(properties(bytes)?)?;
+    let events = parse_events(parse_properties(bytes)?)?;
     let mut rules = events.iter().filter_map(|event| event.find("RRULE"));
     if let Some(rule) = rules.nth(limits::HOLIDAYS_MAX) {
         return Err(too_many(rule.line));
@@ -70,7 +70,7 @@ fn malformed(what: impl Into<String>, line: u64) -> Error {
     Error::new(what, "export the calendar again as an iCalendar (.ics) file").at(line)
 }
 
-fn properties(bytes: &[u8]) -> Result<Vec<Property>, Error> {
+fn parse_properties(bytes: &[u8]) -> Result<Vec<Property>, Error> {
     // Only ASCII is interpreted, so a fold within a UTF-8 sequence is harmless.
     let text = String::from_utf8_lossy(bytes).replace("\r\n", "\n").to_ascii_uppercase();
     let mut lines: Vec<(u64, String)> = Vec::new();
@@ -99,7 +99,7 @@ fn properties(bytes: &[u8]) -> Result<Vec<Property>, Error> {
     lines.into_iter().map(property).collect()
 }
 
-fn events(properties: Vec<Property>) -> Result<Vec<Event>, Error> {
+fn parse_events(properties: Vec<Property>) -> Result<Vec<Event>, Error> {
     let mut open: Vec<Property> = Vec::new();
     let mut events: Vec<Event> = Vec::new();
     for property in properties {
@@ -171,17 +171,17 @@ impl Event {
 
     /// The first day of each occurrence.
     fn starts(&self, start: Date, since: i16, horizon: i16) -> Result<BTreeSet<Date>, Error> {
-        let mut starts = self.listed("RDATE")?;
+        let mut starts = self.date_list("RDATE")?;
         starts.insert(start);
         if let Some(property) = self.find("RRULE") {
             let rule = Rule::parse(&property.value, start).map_err(|error| error.at(property.line))?;
             // A multi-day occurrence may span the year boundary.
             starts.extend(rule.occurrences(horizon).filter(|date| date.year() >= since - 1));
         }
-        Ok(&starts - &self.listed("EXDATE")?)
+        Ok(&starts - &self.date_list("EXDATE")?)
     }
 
-    fn listed(&self, name: &str) -> Result<BTreeSet<Date>, Error> {
+    fn date_list(&self, name: &str) -> Result<BTreeSet<Date>, Error> {
         let lists = self.properties.iter().filter(|property| property.name == name);
         lists.flat_map(|list| list.value.split(',').map(move |text| list.date(text))).collect()
     }

@@ -50,7 +50,7 @@ impl Rule {
     fn set(&mut self, part: &str) -> Option<()> {
         let positive = |text: &str| text.parse::<usize>().ok().filter(|number| *number > 0);
         let list = |text: &str, min: i8, max: i8| {
-            text.split(',').map(|text| ordinal(text, min, max)).collect::<Option<BTreeSet<i8>>>()
+            text.split(',').map(|text| parse_ordinal(text, min, max)).collect::<Option<BTreeSet<i8>>>()
         };
         match part.split_once('=')? {
             ("FREQ", "YEARLY") | ("WKST", _) => {}
@@ -60,7 +60,7 @@ impl Rule {
             ("BYMONTH", text) => self.months = list(text, 1, 12)?,
             ("BYMONTHDAY", text) => self.days = list(text, -31, 31)?,
             ("BYSETPOS", text) => self.positions = list(text, -31, 31)?,
-            ("BYDAY", text) => self.weekdays = text.split(',').map(weekday).collect::<Option<_>>()?,
+            ("BYDAY", text) => self.weekdays = text.split(',').map(parse_weekday).collect::<Option<_>>()?,
             _ => return None,
         }
         Some(())
@@ -88,21 +88,21 @@ impl Rule {
     }
 
     fn matches(&self, date: Date) -> bool {
-        let (day, left) = (date.day(), date.days_in_month() - date.day());
+        let (day, days_left) = (date.day(), date.days_in_month() - date.day());
         let weekday = date.weekday().to_monday_zero_offset();
-        let is_day = self.days.contains(&day) || self.days.contains(&(-1 - left));
+        let is_day = self.days.contains(&day) || self.days.contains(&(-1 - days_left));
         let is_weekday =
-            [0, 1 + (day - 1) / 7, -1 - left / 7].into_iter().any(|nth| self.weekdays.contains(&(nth, weekday)));
+            [0, 1 + (day - 1) / 7, -1 - days_left / 7].into_iter().any(|nth| self.weekdays.contains(&(nth, weekday)));
         (self.days.is_empty() || is_day) && (self.weekdays.is_empty() || is_weekday)
     }
 }
 
-fn ordinal(text: &str, min: i8, max: i8) -> Option<i8> {
+fn parse_ordinal(text: &str, min: i8, max: i8) -> Option<i8> {
     text.parse::<i8>().ok().filter(|number| *number != 0 && (min..=max).contains(number))
 }
 
-fn weekday(text: &str) -> Option<(i8, i8)> {
+fn parse_weekday(text: &str) -> Option<(i8, i8)> {
     let (nth, weekday) =
         WEEKDAYS.into_iter().zip(0..).find_map(|(name, weekday)| Some((text.strip_suffix(name)?, weekday)))?;
-    Some((if nth.is_empty() { 0 } else { ordinal(nth, -5, 5)? }, weekday))
+    Some((if nth.is_empty() { 0 } else { parse_ordinal(nth, -5, 5)? }, weekday))
 }

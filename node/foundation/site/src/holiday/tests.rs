@@ -33,14 +33,14 @@ fn every_notation_gives_the_same_days() {
     let keys = "file = \"h.ics\"\n[[holiday]]\nhours = \"h\"\ndate = 2099-12-24\nopen = \"09:00-12:00\"";
     assert_eq!(holidays(keys).expect(keys), "2099-12-24 09:00-12:00,2099-12-25 closed");
     for date in ["[]", "7", "2099-12-24T10:00:00", "\"2099-12-24..2099-01-01\"", "\"2000-01-01..9999-01-01\""] {
-        let fault = holidays(&format!("date = {date}")).expect_err(date);
-        assert_eq!(fault.place.as_deref(), Some("site.toml:11"));
+        let error = holidays(&format!("date = {date}")).expect_err(date);
+        assert_eq!(error.location.as_deref(), Some("site.toml:11"));
     }
 }
 
 #[test]
 fn events_expand_to_their_days() {
-    for (event, wanted) in [
+    for (event, expected) in [
         ("DTSTART;VALUE=DATE:2030~1231 DTEND;VALUE=DATE:20310102", "2030-12-31 2031-01-01"),
         ("DTSTART;TZID=\"UTC+01:00\":20300501T000000", "2030-05-01"),
         ("DTSTART:20300501 BEGIN:VALARM DURATION:PT5M END:VALARM", "2030-05-01"),
@@ -57,12 +57,12 @@ fn events_expand_to_their_days() {
         ),
     ] {
         let dates = ics::dates(&calendar(event), 2030, 2032).expect(event);
-        assert_eq!(Vec::from_iter(dates.iter().map(Date::to_string)).join(" "), wanted, "{event}");
+        assert_eq!(Vec::from_iter(dates.iter().map(Date::to_string)).join(" "), expected, "{event}");
     }
 }
 
 #[test]
-fn unsupported_content_is_refused_with_its_line() {
+fn unsupported_content_is_rejected_with_line_number() {
     for line in [
         "DTEND:20300501T120000",
         "DTEND:20300401",

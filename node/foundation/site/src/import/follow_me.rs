@@ -9,21 +9,21 @@ use strowger_model::pbx::dial_plan::{Destination, route};
 use strowger_model::pbx::follow_me::{FollowMe, FollowMeChange};
 use strowger_model::site::Site;
 
-pub(super) fn change(site: &Site, directory: &Directory, user: &mut User) -> Option<FollowMeChange> {
+pub(super) fn to_change(site: &Site, directory: &Directory, user: &mut User) -> Option<FollowMeChange> {
     let columns = user.follow_me.take()?;
     let from = Caller::from_extension(user.extension.as_str().into());
     let mut numbers = Vec::new();
-    for written in &columns.numbers {
-        let to = directory.resolve(site, &Subscriber::without_context(written.clone()));
+    for entry in &columns.numbers {
+        let to = directory.resolve(site, &Subscriber::without_context(entry.clone()));
         let destination = route(site, |_| true, &from, &to);
         if !matches!(&destination, Destination::Trunk { .. })
             && !matches!(&destination, Destination::Extension(other) if other.as_str() != user.extension)
         {
             user.notes.push(format!(
-                "Follow Me number \"{written:.40}\" ignored: it matches no other extension and no route"
+                "Follow Me number \"{entry:.40}\" ignored: it matches no other extension and no route"
             ));
         } else if matches!(&destination, Destination::Trunk { number, .. } if is_barred(site, &from, number)) {
-            user.notes.push(format!("Follow Me number \"{written:.40}\" ignored: it is barred"));
+            user.notes.push(format!("Follow Me number \"{entry:.40}\" ignored: it is barred"));
         } else if !numbers.contains(&to) {
             numbers.push(to);
         }
@@ -47,7 +47,7 @@ pub(super) fn change(site: &Site, directory: &Directory, user: &mut User) -> Opt
 }
 
 fn is_barred(site: &Site, from: &Caller, number: &str) -> bool {
-    let Some(spec) = from.extension.as_ref().and_then(|own| site.extensions.get(own)) else {
+    let Some(spec) = from.extension.as_ref().and_then(|extension| site.extensions.get(extension)) else {
         return false;
     };
     let (rules, number) = (&site.tariff.numbers, site.normalize_number(number));

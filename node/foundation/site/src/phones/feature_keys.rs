@@ -17,12 +17,12 @@ pub(crate) fn parse(site: &Site, text: &str) -> Option<Result<Target, String>> {
         _ => return None,
     };
     Some(match label(site, &number) {
-        Some(_) => Ok(Target::Outside(number)),
+        Some(_) => Ok(Target::External(number)),
         None => Err(format!("BLF target {text} does not exist")),
     })
 }
 
-pub(crate) const REMEDY: &str = "add its parking slot, extension or feature code to the site file";
+pub(crate) const HINT: &str = "add its parking slot, extension or feature code to the site file";
 
 pub(super) fn label(site: &Site, number: &str) -> Option<String> {
     if site.is_parking(number) {

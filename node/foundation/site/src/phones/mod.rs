@@ -26,7 +26,7 @@ use self::models::ResolvedModel;
 pub use self::settings::{Settings, blf_target, servers};
 
 /// File name of the cluster CA certificate, which phones need for TLS.
-pub const AUTHORITY: &str = "ca.crt";
+pub const CA_FILE: &str = "ca.crt";
 
 /// The ports that phones use, the same on every node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, SmartDefault)]
@@ -49,6 +49,6 @@ pub fn url(site: &Site, phone: Mac, model: Option<&ResolvedModel>, ports: Ports)
         return None;
     }
     let address = settings::servers(site, phone).next()?;
-    let file = model.map_or("", |known| known.model.maker.url_file_name());
+    let file = model.map_or("", |resolved| resolved.model.vendor.url_file_name());
     Some(format!("http://{}/{file}", SocketAddr::new(address, ports.files)))
 }

@@ -6,7 +6,7 @@ use strowger_model::ids::{BlobId, Mac};
 use strowger_model::site::Site;
 
 /// Length of a MAC address in a file name.
-const MAC_LETTERS: usize = 12;
+const MAC_CHARS: usize = 12;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PhoneVendor {
@@ -32,13 +32,13 @@ pub enum TemplateEscaping {
 
 impl PhoneVendor {
     /// Whether the vendor's phones request their device configuration under this name.
-    fn takes(self, asked: &RequestedFile) -> bool {
-        let (before, ending) = (asked.before.as_str(), asked.ending.as_str());
+    fn matches_config_name(self, request: &RequestedFile) -> bool {
+        let (prefix, suffix) = (request.prefix.as_str(), request.suffix.as_str());
         match self {
-            Self::Yealink | Self::Fanvil => before.is_empty() && ending == "cfg",
-            Self::Grandstream => before == "cfg" && ending == "xml",
-            Self::Poly => ["", "poly"].contains(&before) && ending == "cfg",
-            Self::Snom => (before.is_empty() || before.starts_with("snom")) && ["htm", "xml"].contains(&ending),
+            Self::Yealink | Self::Fanvil => prefix.is_empty() && suffix == "cfg",
+            Self::Grandstream => prefix == "cfg" && suffix == "xml",
+            Self::Poly => ["", "poly"].contains(&prefix) && suffix == "cfg",
+            Self::Snom => (prefix.is_empty() || prefix.starts_with("snom")) && ["htm", "xml"].contains(&suffix),
         }
     }
 
@@ -65,7 +65,7 @@ pub struct Model {
     pub name: &'static str,
     /// The phones that it covers.
     pub phones: &'static str,
-    pub maker: PhoneVendor,
+    pub vendor: PhoneVendor,
     /// Maximum number of SIP accounts.
     pub lines: usize,
     /// Programmable keys usable for BLF, including the line keys.
@@ -83,11 +83,11 @@ const SNOM: &str = include_str!("templates/snom.xml");
 const fn model(
     name: &'static str,
     phones: &'static str,
-    maker: PhoneVendor,
+    vendor: PhoneVendor,
     (lines, keys): (usize, usize),
     template: &'static str,
 ) -> Model {
-    Model { name, phones, maker, lines, keys, template }
+    Model { name, phones, vendor, lines, keys, template }
 }
 
 use PhoneVendor::{Fanvil, Grandstream, Poly, Snom, Yealink};
@@ -118,28 +118,28 @@ pub struct ResolvedModel {
     /// The built-in model, or the one that a custom model is based on.
     pub model: &'static Model,
     /// The site's custom template.
-    pub own: Option<BlobId>,
+    pub custom_template: Option<BlobId>,
 }
 
 impl ResolvedModel {
     /// The template, if it is a built-in one.
     pub fn template(&self) -> Option<&'static str> {
-        self.own.is_none().then_some(self.model.template)
+        self.custom_template.is_none().then_some(self.model.template)
     }
 }
 
 /// Finds a model by name. A custom model may override a built-in one.
 pub fn find_model(site: &Site, name: &str) -> Option<ResolvedModel> {
-    let own = site.provisioning.models.get(name);
-    let model = built_in(own.map_or(name, |own| &own.like))?;
-    Some(ResolvedModel { model, own: own.map(|own| own.template) })
+    let custom = site.provisioning.models.get(name);
+    let model = built_in(custom.map_or(name, |custom| &custom.like))?;
+    Some(ResolvedModel { model, custom_template: custom.map(|custom| custom.template) })
 }
 
 pub fn names(site: &Site) -> Vec<Cow<'_, str>> {
-    let own = site.provisioning.models.keys();
-    let own = own.filter(|name| built_in(name).is_none());
+    let custom = site.provisioning.models.keys();
+    let custom = custom.filter(|name| built_in(name).is_none());
     let built_in = MODELS.iter().map(|model| Cow::Borrowed(model.name));
-    built_in.chain(own.map(|name| name.as_str().into())).collect()
+    built_in.chain(custom.map(|name| name.as_str().into())).collect()
 }
 
 /// A requested file name that contains a MAC address.
@@ -147,39 +147,39 @@ pub fn names(site: &Site) -> Vec<Cow<'_, str>> {
 pub struct RequestedFile {
     pub mac: Mac,
     /// The text before the MAC address, in lower case.
-    before: String,
+    prefix: String,
     /// The file extension, in lower case.
-    ending: String,
+    suffix: String,
 }
 
 impl RequestedFile {
     /// Parses a request path, ignoring directories.
     pub fn from_path(path: &str) -> Option<Self> {
         let name = path.rsplit('/').next()?;
-        let (stem, ending) = name.rsplit_once('.')?;
-        let (before, mac) = stem.split_at_checked(stem.len().checked_sub(MAC_LETTERS)?)?;
-        let is_plain = mac.bytes().all(|byte| byte.is_ascii_hexdigit());
+        let (stem, suffix) = name.rsplit_once('.')?;
+        let (prefix, mac) = stem.split_at_checked(stem.len().checked_sub(MAC_CHARS)?)?;
+        let is_hex = mac.bytes().all(|byte| byte.is_ascii_hexdigit());
         Some(Self {
-            mac: mac.parse().ok().filter(|_| is_plain)?,
-            before: before.to_ascii_lowercase(),
-            ending: ending.to_ascii_lowercase(),
+            mac: mac.parse().ok().filter(|_| is_hex)?,
+            prefix: prefix.to_ascii_lowercase(),
+            suffix: suffix.to_ascii_lowercase(),
         })
     }
 
     /// Whether this is the name of the device configuration for this vendor.
-    pub fn is_device_config(&self, maker: PhoneVendor) -> bool {
-        maker.takes(self)
+    pub fn is_device_config(&self, vendor: PhoneVendor) -> bool {
+        vendor.matches_config_name(self)
     }
 
     /// The master file that points a Poly phone to its settings, if that is the requested file.
-    pub fn master_file(&self, maker: PhoneVendor) -> Option<String> {
-        (maker == Poly && self.before.is_empty())
+    pub fn master_file(&self, vendor: PhoneVendor) -> Option<String> {
+        (vendor == Poly && self.prefix.is_empty())
             .then(|| format!("<?xml version=\"1.0\"?>\n<APPLICATION CONFIG_FILES=\"poly{}.cfg\"/>\n", self.mac))
     }
 
     /// Whether this is a Yealink per-model common configuration, such as `y000000000044.cfg`.
     pub fn is_shared(&self) -> bool {
-        self.before == "y" && self.ending == "cfg" && self.mac.0.starts_with(&[0; 4])
+        self.prefix == "y" && self.suffix == "cfg" && self.mac.0.starts_with(&[0; 4])
     }
 }
 
@@ -188,8 +188,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn phones_ask_by_the_names_of_their_makers() {
-        for (path, maker) in [
+    fn recognises_vendor_config_file_names() {
+        for (path, vendor) in [
             ("/001565abcdef.cfg", Yealink),
             ("/phones/001565abcdef.cfg", Yealink),
             ("/001565ABCDEF.cfg", Fanvil),
@@ -198,14 +198,14 @@ mod tests {
             ("/snom725-001565ABCDEF.xml", Snom),
             ("/001565ABCDEF.htm", Snom),
         ] {
-            let asked = RequestedFile::from_path(path).expect(path);
-            assert_eq!(asked.mac.to_string(), "001565abcdef", "{path}");
-            assert!(asked.is_device_config(maker), "{path}");
+            let request = RequestedFile::from_path(path).expect(path);
+            assert_eq!(request.mac.to_string(), "001565abcdef", "{path}");
+            assert!(request.is_device_config(vendor), "{path}");
         }
     }
 
     #[test]
-    fn poly_master_file_names_the_settings() {
+    fn poly_master_file_references_device_config() {
         let [master, settings] =
             ["/0004f2abcdef.cfg", "/poly0004f2abcdef.cfg"].map(|path| RequestedFile::from_path(path).expect(path));
         assert!(master.is_device_config(Poly) && settings.is_device_config(Poly));
@@ -214,7 +214,7 @@ mod tests {
     }
 
     #[test]
-    fn other_names_are_nobodys_settings() {
+    fn other_file_names_are_not_device_configs() {
         for path in [
             "/",
             "/favicon.ico",
@@ -229,26 +229,26 @@ mod tests {
             assert_eq!(RequestedFile::from_path(path), None, "{path}");
         }
         for path in ["/001565abcdef.boot", "/cfg001565abcdef.bin", "/y000000000044.cfg", "/firmware001565abcdef.rom"] {
-            let asked = RequestedFile::from_path(path).expect(path);
-            let makers = [Yealink, Fanvil, Grandstream, Snom];
-            let own = makers.into_iter().find(|maker| asked.is_device_config(*maker));
-            assert_eq!(own, None, "{path}");
-            assert_eq!(asked.is_shared(), path.starts_with("/y"), "{path}");
+            let request = RequestedFile::from_path(path).expect(path);
+            let vendors = [Yealink, Fanvil, Grandstream, Snom];
+            let matched = vendors.into_iter().find(|vendor| request.is_device_config(*vendor));
+            assert_eq!(matched, None, "{path}");
+            assert_eq!(request.is_shared(), path.starts_with("/y"), "{path}");
         }
     }
 
     #[test]
-    fn a_site_may_replace_a_built_in_model() {
+    fn custom_model_can_override_built_in() {
         let mut site = Site::default();
         let template = BlobId([1; 32]);
         for name in ["snom-d7xx", "reception"] {
-            let own = strowger_model::site::PhoneModel { like: "yealink-t4x".to_owned(), template };
-            site.provisioning.models.insert(name.to_owned(), own);
-            let known = find_model(&site, name).expect(name);
-            assert_eq!((known.model.maker, known.own), (Yealink, Some(template)));
-            assert_eq!(known.template(), None);
+            let custom = strowger_model::site::PhoneModel { like: "yealink-t4x".to_owned(), template };
+            site.provisioning.models.insert(name.to_owned(), custom);
+            let resolved = find_model(&site, name).expect(name);
+            assert_eq!((resolved.model.vendor, resolved.custom_template), (Yealink, Some(template)));
+            assert_eq!(resolved.template(), None);
         }
-        assert!(find_model(&site, "yealink-t4x").is_some_and(|known| known.template().is_some()));
+        assert!(find_model(&site, "yealink-t4x").is_some_and(|resolved| resolved.template().is_some()));
         assert!(find_model(&site, "yealink").is_none());
         let names = names(&site);
         assert_eq!(names.len(), MODELS.len() + 1);

@@ -9,7 +9,7 @@ use strowger_model::pbx::provisioning::PhoneSpec;
 use strowger_model::site::Site;
 
 use super::models::{PhoneVendor, TemplateEscaping};
-use super::template::escaped;
+use super::template::escape;
 use crate::limits::PHONEBOOK_ENTRIES;
 
 /// Grandstream phones append this name to the configured path.
@@ -46,14 +46,14 @@ impl Phonebook {
 }
 
 /// The MAC address in a phonebook path: `MAC/phonebook.xml`, or Poly's `MAC-directory.xml`.
-pub fn requested_by(path: &str) -> Option<Mac> {
+pub fn mac_from_path(path: &str) -> Option<Mac> {
     let stem = path.strip_suffix("-directory.xml").or_else(|| path.strip_suffix(FILE_NAME)?.strip_suffix('/'))?;
     // Every Poly phone also requests the global directory, which must not count as MAC address guessing.
     stem.rsplit('/').next()?.parse().ok().filter(|mac| *mac != Mac([0; 6]))
 }
 
 /// A phone's phonebook in its vendor's XML format; `None` if the site has none.
-pub fn document(site: &Site, phone: &PhoneSpec, vendor: PhoneVendor) -> Option<String> {
+pub fn render(site: &Site, phone: &PhoneSpec, vendor: PhoneVendor) -> Option<String> {
     let (open, close) = match vendor {
         PhoneVendor::Yealink => ("<YealinkIPPhoneDirectory>", "</YealinkIPPhoneDirectory>"),
         PhoneVendor::Fanvil => ("<FanvilIPPhoneDirectory>", "</FanvilIPPhoneDirectory>"),
@@ -62,16 +62,16 @@ pub fn document(site: &Site, phone: &PhoneSpec, vendor: PhoneVendor) -> Option<S
         PhoneVendor::Snom => ("<tbook complete=\"true\" e=\"2\">", "</tbook>"),
     };
     let items: String =
-        entries(site, phone)?.iter().enumerate().map(|(index, entry)| item(vendor, index, entry)).collect();
+        entries(site, phone)?.iter().enumerate().map(|(index, entry)| render_entry(vendor, index, entry)).collect();
     Some(format!("<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n{open}\n{items}{close}\n"))
 }
 
-fn item(vendor: PhoneVendor, index: usize, entry: &PhonebookEntry) -> String {
+fn render_entry(vendor: PhoneVendor, index: usize, entry: &PhonebookEntry) -> String {
     let mut name = entry.name.clone();
     if vendor == PhoneVendor::Poly {
         name.truncate(name.floor_char_boundary(POLY_NAME_BYTES));
     }
-    let [name, number] = [&name, &entry.number].map(|text| escaped(text, TemplateEscaping::Xml));
+    let [name, number] = [&name, &entry.number].map(|text| escape(text, TemplateEscaping::Xml));
     match vendor {
         PhoneVendor::Yealink | PhoneVendor::Fanvil => {
             format!("<DirectoryEntry><Name>{name}</Name><Telephone>{number}</Telephone></DirectoryEntry>\n")
@@ -91,7 +91,7 @@ fn entries(site: &Site, phone: &PhoneSpec) -> Option<Vec<PhonebookEntry>> {
     site.provisioning.has_phonebook.then(|| {
         let lines = phone.extensions.iter().filter_map(|line| site.extensions.get(line));
         let clients: BTreeSet<_> = lines.map(|spec| spec.client.as_ref()).collect();
-        let mut entries: Vec<_> = listed(site)
+        let mut entries: Vec<_> = all_entries(site)
             .filter(|(client, ..)| clients.contains(client))
             .take(PHONEBOOK_ENTRIES)
             .map(|(_, name, number)| PhonebookEntry { name: name.to_owned(), number: number.to_owned() })
@@ -102,7 +102,7 @@ fn entries(site: &Site, phone: &PhoneSpec) -> Option<Vec<PhonebookEntry>> {
 }
 
 /// The client, name and number of every entry, contacts first. An extension without a name takes its agent's.
-fn listed(site: &Site) -> impl Iterator<Item = (Option<&ClientName>, &str, &str)> {
+fn all_entries(site: &Site) -> impl Iterator<Item = (Option<&ClientName>, &str, &str)> {
     let agents: BTreeMap<_, _> =
         site.agents.values().filter_map(|agent| agent.extension.as_ref().zip(agent.name.as_deref())).collect();
     let extensions = site.extensions.iter().filter_map(move |(number, spec)| {
@@ -110,14 +110,14 @@ fn listed(site: &Site) -> impl Iterator<Item = (Option<&ClientName>, &str, &str)
         (!spec.is_unlisted).then_some((spec.client.as_ref(), name, number.as_str()))
     });
     let contacts = site.provisioning.contacts.values();
-    contacts.map(|one| (one.client.as_ref(), one.name.as_str(), one.number.as_str())).chain(extensions)
+    contacts.map(|contact| (contact.client.as_ref(), contact.name.as_str(), contact.number.as_str())).chain(extensions)
 }
 
 /// Warns about each phonebook that exceeds a phone's capacity.
 pub(crate) fn overflow_warnings(site: &Site) -> Vec<String> {
     let mut counts: BTreeMap<_, usize> = BTreeMap::new();
     if site.provisioning.has_phonebook {
-        for (client, ..) in listed(site) {
+        for (client, ..) in all_entries(site) {
             *counts.entry(client).or_default() += 1;
         }
     }
@@ -156,47 +156,47 @@ mod tests {
             extensions: [line.into()].into(),
             model: String::new(),
             label: String::new(),
-            lamps: Vec::new(),
+            blf_keys: Vec::new(),
             auto_answer: false,
         }
     }
 
     fn configuration(site: &Site, model: &str) -> String {
-        let known = find_model(site, model).expect(model);
-        let settings = Settings::for_phone(site, &phone("31"), known.model, Ports::default(), None);
-        let (text, escaping) = (known.template().expect(model), known.model.maker.escaping());
+        let resolved = find_model(site, model).expect(model);
+        let settings = Settings::for_phone(site, &phone("31"), resolved.model, Ports::default(), None);
+        let (text, escaping) = (resolved.template().expect(model), resolved.model.vendor.escaping());
         template::render(text, escaping, &settings.expect("a line")).expect(model)
     }
 
     #[test]
-    fn a_phone_lists_only_its_clients_entries() {
+    fn phonebook_is_scoped_to_the_phones_client() {
         let site = read(SITE).site;
-        for (line, wanted) in [("33", ["+4930123499", "31"]), ("41", ["33", "41"])] {
+        for (line, expected) in [("33", ["+4930123499", "31"]), ("41", ["33", "41"])] {
             let entries = entries(&site, &phone(line)).expect("enabled").into_iter();
-            assert_eq!(entries.map(|one| one.number).collect::<Vec<_>>(), wanted);
+            assert_eq!(entries.map(|entry| entry.number).collect::<Vec<_>>(), expected);
         }
     }
 
     #[test]
     fn names_are_escaped_and_fit_the_vendors_fields() {
         let site = read(SITE).site;
-        for (vendor, line, wanted) in [
+        for (vendor, line, expected) in [
             (PhoneVendor::Yealink, "31", "<Name>Zoë &lt;R&amp;D&gt;</Name><Telephone>31<"),
             (PhoneVendor::Fanvil, "31", "<FanvilIPPhoneDirectory>\n<DirectoryEntry><Name>taxi<"),
             (PhoneVendor::Grandstream, "31", "<FirstName>Zoë &lt;R&amp;D&gt;<"),
             (PhoneVendor::Snom, "31", "index=\"1\"><name>Zoë &lt;R&amp;D&gt;<"),
             (PhoneVendor::Poly, "41", "<fn>北京市朝阳区建国门外大街一</fn><ct>41<"),
         ] {
-            let text = document(&site, &phone(line), vendor).expect("enabled");
-            assert!(text.contains(wanted), "{text}");
+            let text = render(&site, &phone(line), vendor).expect("enabled");
+            assert!(text.contains(expected), "{text}");
         }
     }
 
     #[test]
-    fn phones_keep_their_contacts_unless_the_site_opts_in() {
+    fn phonebook_provisioning_is_opt_in() {
         let off = read(&SITE.replace("phonebook = true", ""));
         assert!(off.ineffective.concat().contains("[[contact]] has no effect"));
-        assert_eq!(document(&off.site, &phone("31"), PhoneVendor::Poly), None);
+        assert_eq!(render(&off.site, &phone("31"), PhoneVendor::Poly), None);
         let on = read(SITE).site;
         for model in MODELS {
             assert!(configuration(&off.site, model.name).len() < configuration(&on, model.name).len());

@@ -12,7 +12,7 @@ use strowger_sip::message::format_host;
 use super::models::Model;
 use super::phonebook::{Phonebook, PhonebookEntry};
 use super::zone::{DstRule, DstTransition, Zone};
-use super::{AUTHORITY, Ports};
+use super::{CA_FILE, Ports};
 use crate::limits;
 
 /// The variables available to templates.
@@ -24,7 +24,8 @@ pub struct Settings {
     /// One line per extension.
     pub lines: Vec<Line>,
     /// The numbers of the model's unused lines, where the phone may still have an account that was since removed.
-    pub spare: Vec<usize>,
+    #[serde(rename = "spare")]
+    pub unused_lines: Vec<usize>,
     /// The SIP authentication user for all lines.
     pub login: String,
     /// The SIP password; absent if the phone already has it. A template that renders it regardless must fail, or the
@@ -37,12 +38,14 @@ pub struct Settings {
     /// the phone uses TLS, and SRTP where the line supports it.
     pub secure: &'static str,
     /// The URL of the cluster CA certificate (PEM).
-    pub authority: String,
+    #[serde(rename = "authority")]
+    pub ca_url: String,
     /// The registration expiry.
     pub expires_s: u32,
     pub auto_answer: bool,
     /// The BLF keys, limited to the model's key count.
-    pub lamps: Vec<BlfKey>,
+    #[serde(rename = "lamps")]
+    pub blf_keys: Vec<BlfKey>,
     /// The directed pickup code, dialled before an extension.
     pub pickup: String,
     /// The voicemail retrieval code.
@@ -89,7 +92,7 @@ impl Settings {
         password: Option<String>,
     ) -> Option<Self> {
         let extensions = phone.extensions.iter();
-        let extensions = extensions.filter(|one| site.extensions.contains_key(one));
+        let extensions = extensions.filter(|extension| site.extensions.contains_key(extension));
         // The label applies to the first line; further lines show their extension.
         let label = |number, extension: &Extension| match phone.label.as_str() {
             label if number == 1 && !label.is_empty() => label.to_owned(),
@@ -104,21 +107,21 @@ impl Settings {
             })
             .collect();
         lines.first()?;
-        let spare = (lines.len() + 1..=model.lines).collect();
-        let wanted = if phone.lamps.is_empty() { &site.provisioning.lamps } else { &phone.lamps };
+        let unused_lines = (lines.len() + 1..=model.lines).collect();
+        let targets = if phone.blf_keys.is_empty() { &site.provisioning.blf_keys } else { &phone.blf_keys };
         let is_other = |target: &&Target| match target {
             Target::Extension(extension) => !phone.extensions.contains(extension),
-            Target::Queue(_) | Target::Group(_) | Target::Outside(_) | Target::Script(_) => true,
+            Target::Queue(_) | Target::Group(_) | Target::External(_) | Target::Script(_) => true,
         };
-        let lamps = wanted.iter().filter(is_other);
-        let lamps = lamps.filter_map(|target| blf_target(site, target));
-        let lamps = (lines.len() + 1..=model.keys).zip(lamps);
+        let blf_keys = targets.iter().filter(is_other);
+        let blf_keys = blf_keys.filter_map(|target| blf_target(site, target));
+        let blf_keys = (lines.len() + 1..=model.keys).zip(blf_keys);
         let secure = phone.extensions.iter();
-        let secure = secure.filter_map(|one| Some(site.extensions.get(one)?.secure));
-        let first = servers(site, phone.mac).next();
-        let authority = first.map(|first| {
-            let first = SocketAddr::new(first, ports.files);
-            format!("http://{first}/{AUTHORITY}")
+        let secure = secure.filter_map(|extension| Some(site.extensions.get(extension)?.secure));
+        let primary = servers(site, phone.mac).next();
+        let ca_url = primary.map(|primary| {
+            let primary = SocketAddr::new(primary, ports.files);
+            format!("http://{primary}/{CA_FILE}")
         });
         Some(Self {
             mac: phone.mac.to_string(),
@@ -129,16 +132,16 @@ impl Settings {
                 .map(|address| Server { address: format_host(address), port: ports.sip, tls_port: ports.tls })
                 .collect(),
             secure: secure.max().unwrap_or(EncryptionPolicy::Off).as_str(),
-            authority: authority.unwrap_or_default(),
+            ca_url: ca_url.unwrap_or_default(),
             expires_s: limits::PHONE_EXPIRES_S,
             auto_answer: phone.auto_answer,
-            lamps: lamps.map(|(key, (number, label))| BlfKey { key, number, label }).collect(),
+            blf_keys: blf_keys.map(|(key, (number, label))| BlfKey { key, number, label }).collect(),
             pickup: site.codes.pickup.clone(),
             messages: site.codes.messages.clone(),
             zone: Zone::from_name(&site.timezone),
-            phonebook: first.and_then(|first| Phonebook::for_phone(site, phone, SocketAddr::new(first, ports.files))),
+            phonebook: primary.and_then(|primary| Phonebook::for_phone(site, phone, SocketAddr::new(primary, ports.files))),
             lines,
-            spare,
+            unused_lines,
         })
     }
 
@@ -148,21 +151,21 @@ impl Settings {
         let line =
             |number, extension: &str, label: &str| Line { number, extension: text(extension), label: text(label) };
         let server = |address: &str| Server { address: text(address), port: 5060, tls_port: 5061 };
-        let lamp = |key, number: &str| BlfKey { key, number: text(number), label: text("Workshop") };
-        let change = |month, hour| DstTransition { month, week: 5, weekday: 0, hour };
+        let blf_key = |key, number: &str| BlfKey { key, number: text(number), label: text("Workshop") };
+        let transition = |month, hour| DstTransition { month, week: 5, weekday: 0, hour };
         Self {
             mac: text("001565abcdef"),
             model: text("yealink-t4x"),
             lines: vec![line(1, "1007", "Reception"), line(2, "1008", "1008")],
-            spare: vec![3, 4],
+            unused_lines: vec![3, 4],
             login: text("phone-001565abcdef"),
             password: Some(text("secret")),
             servers: vec![server("192.0.2.10"), server("192.0.2.20")],
             secure: EncryptionPolicy::Off.as_str(),
-            authority: text("http://192.0.2.10:8088/ca.crt"),
+            ca_url: text("http://192.0.2.10:8088/ca.crt"),
             expires_s: limits::PHONE_EXPIRES_S,
             auto_answer: true,
-            lamps: vec![lamp(3, "1002"), lamp(4, "4008")],
+            blf_keys: vec![blf_key(3, "1002"), blf_key(4, "4008")],
             pickup: text("*8"),
             messages: text("*97"),
             phonebook: Some(Phonebook::new(
@@ -174,7 +177,7 @@ impl Settings {
                 rule: text("CET-1CEST,M3.5.0,M10.5.0/3"),
                 offset_s: 3_600,
                 offset: text("+1"),
-                summer: Some(DstRule { extra_s: 3_600, begins: change(3, 2), ends: change(10, 3) }),
+                dst: Some(DstRule { extra_s: 3_600, begins: transition(3, 2), ends: transition(10, 3) }),
             },
         }
     }
@@ -186,9 +189,9 @@ pub fn servers(site: &Site, phone: Mac) -> impl Iterator<Item = IpAddr> {
     let all = site.addresses_by_network().into_iter().next().unwrap_or_default();
     let has_v4 = all.iter().any(IpAddr::is_ipv4);
     let addresses = all.iter().copied();
-    let addresses: Vec<IpAddr> = addresses.filter(|one| one.is_ipv4() == has_v4).collect();
-    let turn = phone.0.iter().map(|byte| usize::from(*byte)).sum::<usize>();
-    let first = turn.checked_rem(addresses.len()).unwrap_or(0);
+    let addresses: Vec<IpAddr> = addresses.filter(|address| address.is_ipv4() == has_v4).collect();
+    let hash = phone.0.iter().map(|byte| usize::from(*byte)).sum::<usize>();
+    let first = hash.checked_rem(addresses.len()).unwrap_or(0);
     let count = addresses.len();
     addresses.into_iter().cycle().skip(first).take(count)
 }
@@ -199,26 +202,26 @@ pub fn blf_target(site: &Site, target: &Target) -> Option<(String, String)> {
     match target {
         Target::Extension(extension) => {
             let number = extension.to_string();
-            let is_there = site.extensions.contains_key(extension);
-            is_there.then(|| (number.clone(), number))
+            let exists = site.extensions.contains_key(extension);
+            exists.then(|| (number.clone(), number))
         }
         Target::Queue(_) | Target::Group(_) | Target::Script(_) => {
             let mut numbers = site.numbers.iter();
             let number = numbers.find(|(_, spec)| spec.target == *target);
             let number = number.map(|(number, _)| number.clone());
-            let number = number.or_else(|| messages_of(site, target))?;
+            let number = number.or_else(|| voicemail_number(site, target))?;
             let target = target.to_string();
             let (_, name) = target.split_once(':')?;
             Some((number, name.to_owned()))
         }
-        Target::Outside(number) => {
+        Target::External(number) => {
             Some((number.clone(), super::feature_keys::label(site, number).unwrap_or_else(|| number.clone())))
         }
     }
 }
 
 /// The voicemail retrieval number, if the target is an extension's mailbox.
-fn messages_of(site: &Site, target: &Target) -> Option<String> {
+fn voicemail_number(site: &Site, target: &Target) -> Option<String> {
     let Target::Script(script) = target else {
         return None;
     };
@@ -239,8 +242,8 @@ mod tests {
     const PHONE: Mac = Mac([0x00, 0x15, 0x65, 0, 0, 1]);
 
     fn site() -> Site {
-        let extensions = ["1001", "1002", "1003"].map(|one| (one.into(), ExtensionSpec::default()));
-        let leads_to_main = NumberSpec {
+        let extensions = ["1001", "1002", "1003"].map(|number| (number.into(), ExtensionSpec::default()));
+        let queue_number = NumberSpec {
             target: Target::Queue("main".into()),
             public: false,
             greeting: None,
@@ -251,13 +254,13 @@ mod tests {
         let mut site = Site {
             service_addresses: [1, 2, 3].map(|n| IpAddr::from([192, 0, 2, n])).into(),
             extensions: extensions.into(),
-            numbers: [("4008".to_owned(), leads_to_main)].into(),
+            numbers: [("4008".to_owned(), queue_number)].into(),
             ..Site::default()
         };
         let owners = [MailboxOwner::Extension("1002".into()), MailboxOwner::Queue("main".into())];
-        let boxes = owners.map(|owner| (owner.mailbox(), MailboxSpec::for_owner(owner)));
-        site.mailboxes.all = boxes.into();
-        site.provisioning.lamps = vec![
+        let mailboxes = owners.map(|owner| (owner.mailbox(), MailboxSpec::for_owner(owner)));
+        site.mailboxes.all = mailboxes.into();
+        site.provisioning.blf_keys = vec![
             Target::Extension("1001".into()),
             Target::Queue("main".into()),
             Target::Queue("without number".into()),
@@ -271,71 +274,71 @@ mod tests {
         PhoneSpec {
             mac: PHONE,
             tenant: "demo".into(),
-            extensions: extensions.iter().map(|one| Extension::from(*one)).collect(),
+            extensions: extensions.iter().map(|number| Extension::from(*number)).collect(),
             model: "yealink-t4x".to_owned(),
             label: String::new(),
-            lamps: Vec::new(),
+            blf_keys: Vec::new(),
             auto_answer: false,
         }
     }
 
-    fn lamps(phone: &PhoneSpec, model: &str) -> Vec<(usize, String)> {
+    fn blf_keys(phone: &PhoneSpec, model: &str) -> Vec<(usize, String)> {
         let model = built_in(model).expect(model);
         let settings = Settings::for_phone(&site(), phone, model, Ports::default(), None).expect("at least one line");
-        let lamps = settings.lamps.into_iter();
-        lamps.map(|lamp| (lamp.key, lamp.number)).collect()
+        let keys = settings.blf_keys.into_iter();
+        keys.map(|blf_key| (blf_key.key, blf_key.number)).collect()
     }
 
     #[test]
-    fn a_phone_has_the_lamps_of_the_site_or_its_own() {
-        let mut one = phone(&["1001"]);
+    fn phone_blf_keys_override_site_defaults() {
+        let mut phone = phone(&["1001"]);
         let shared = [(2, "4008".to_owned()), (3, "1002".to_owned())];
-        assert_eq!(lamps(&one, "yealink-t4x"), shared);
-        one.lamps = vec![Target::Extension("1003".into())];
-        assert_eq!(lamps(&one, "yealink-t4x"), [(2, "1003".to_owned())]);
+        assert_eq!(blf_keys(&phone, "yealink-t4x"), shared);
+        phone.blf_keys = vec![Target::Extension("1003".into())];
+        assert_eq!(blf_keys(&phone, "yealink-t4x"), [(2, "1003".to_owned())]);
         let mailbox = |name: &str| Target::Script(Script::Mailbox(name.into()));
-        one.lamps = vec![mailbox("1002"), mailbox("main")];
-        assert_eq!(lamps(&one, "yealink-t4x"), [(2, "*971002".to_owned())]);
-        one.lamps = vec![Target::Extension("1003".into()); 100];
-        assert_eq!(lamps(&one, "grandstream-gxp16xx").len(), 7);
+        phone.blf_keys = vec![mailbox("1002"), mailbox("main")];
+        assert_eq!(blf_keys(&phone, "yealink-t4x"), [(2, "*971002".to_owned())]);
+        phone.blf_keys = vec![Target::Extension("1003".into()); 100];
+        assert_eq!(blf_keys(&phone, "grandstream-gxp16xx").len(), 7);
     }
 
     #[test]
-    fn lines_are_the_extensions_that_are_there() {
+    fn lines_skip_removed_extensions() {
         let model = built_in("yealink-t4x").expect("built in");
-        let of = |extensions| Settings::for_phone(&site(), &phone(extensions), model, Ports::default(), None);
-        let settings = of(&["gone", "1002", "1001"]).expect("at least one line");
+        let settings_for = |extensions| Settings::for_phone(&site(), &phone(extensions), model, Ports::default(), None);
+        let settings = settings_for(&["gone", "1002", "1001"]).expect("at least one line");
         let lines = settings.lines.iter();
         let lines: Vec<_> = lines.map(|line| (line.number, &*line.extension)).collect();
         assert_eq!(lines, [(1, "1002"), (2, "1001")]);
-        assert_eq!(settings.spare, (3..=12).collect::<Vec<_>>());
-        assert!(of(&["gone"]).is_none());
+        assert_eq!(settings.unused_lines, (3..=12).collect::<Vec<_>>());
+        assert!(settings_for(&["gone"]).is_none());
     }
 
     #[test]
-    fn a_phone_is_as_careful_as_its_most_careful_extension() {
+    fn phone_uses_strictest_encryption_policy() {
         let mut site = site();
         site.service_addresses.push(IpAddr::from([0xfd00; 8]));
         let secured = site.extensions.get_mut(&Extension::from("1002")).expect("extension 1002");
-        secured.secure = EncryptionPolicy::Wanted;
+        secured.secure = EncryptionPolicy::Preferred;
         let model = built_in("yealink-t4x").expect("built in");
-        let of = |extensions| {
+        let settings_for = |extensions| {
             let phone = phone(extensions);
             Settings::for_phone(&site, &phone, model, Ports::default(), None).expect("at least one line")
         };
-        assert_eq!(of(&["1001"]).secure, "off");
-        let both = of(&["1001", "1002"]);
+        assert_eq!(settings_for(&["1001"]).secure, "off");
+        let both = settings_for(&["1001", "1002"]);
         assert_eq!((both.secure, both.servers.len()), ("wanted", 3));
         let first = &both.servers[0].address;
-        assert_eq!(both.authority, format!("http://{first}:8088/ca.crt"));
+        assert_eq!(both.ca_url, format!("http://{first}:8088/ca.crt"));
     }
 
     #[test]
-    fn phones_begin_with_different_addresses() {
-        let of = |mac| servers(&site(), mac).map(|one| one.to_string()).collect::<Vec<_>>();
-        assert_eq!(of(PHONE).len(), 3);
+    fn server_order_rotates_by_mac() {
+        let servers_for = |mac| servers(&site(), mac).map(|address| address.to_string()).collect::<Vec<_>>();
+        assert_eq!(servers_for(PHONE).len(), 3);
         let next = Mac([0x00, 0x15, 0x65, 0, 0, 2]);
-        assert_eq!(of(PHONE)[1], of(next)[0]);
+        assert_eq!(servers_for(PHONE)[1], servers_for(next)[0]);
         assert_eq!(servers(&Site::default(), PHONE).count(), 0);
     }
 }

@@ -17,60 +17,60 @@ use crate::sheet::{InvalidSheet, Sheet};
 pub type PhoneValidationError = (String, String);
 
 /// Validates a phone request. Everything it references must exist in the site.
-pub fn parse_request(site: &Site, wish: PhoneRequest) -> Result<PhoneSpec, PhoneValidationError> {
-    let mac = wish.mac.parse::<Mac>().map_err(|error| {
+pub fn parse_request(site: &Site, request: PhoneRequest) -> Result<PhoneSpec, PhoneValidationError> {
+    let mac = request.mac.parse::<Mac>().map_err(|error| {
         let next = "use the 12 hex digits from the label on the back of the phone";
         (error.to_string(), next.to_owned())
     })?;
-    let model = models::find_model(site, &wish.model).ok_or_else(|| {
+    let model = models::find_model(site, &request.model).ok_or_else(|| {
         let names = models::names(site);
-        let near = nearest(&wish.model, names.iter().map(AsRef::as_ref));
+        let suggestion = nearest(&request.model, names.iter().map(AsRef::as_ref));
         let names = names.join(", ");
-        let next = match near {
-            Some(near) => format!("did you mean `{near}`? Available models: {names}"),
+        let next = match suggestion {
+            Some(suggestion) => format!("did you mean `{suggestion}`? Available models: {names}"),
             None => format!("use one of {names}"),
         };
-        (format!("unknown phone model \"{}\"", wish.model), next)
+        (format!("unknown phone model \"{}\"", request.model), next)
     })?;
-    let (most, count) = (model.model.lines.min(PHONE_LINES), wish.extensions.len());
-    if count > most {
+    let (max, count) = (model.model.lines.min(PHONE_LINES), request.extensions.len());
+    if count > max {
         let what = format!("too many extensions ({count}) for this phone model");
-        return Err((what, format!("use at most {most}")));
+        return Err((what, format!("use at most {max}")));
     }
-    let lamps = wish.lamps.iter().map(|lamp| target(site, lamp));
+    let blf_keys = request.blf_keys.iter().map(|blf_key| parse_blf_target(site, blf_key));
     let spec = PhoneSpec {
         mac,
         tenant: site.tenant.clone(),
-        extensions: wish.extensions.into_iter().map(Extension::from).collect(),
-        model: wish.model,
-        label: wish.label,
-        lamps: lamps.collect::<Result<_, _>>()?,
-        auto_answer: wish.auto_answer,
+        extensions: request.extensions.into_iter().map(Extension::from).collect(),
+        model: request.model,
+        label: request.label,
+        blf_keys: blf_keys.collect::<Result<_, _>>()?,
+        auto_answer: request.auto_answer,
     };
     spec.validate().map_err(|what| (what, "correct the value".to_owned()))?;
     if let Some(what) = spec.unknown_reference(site) {
         let next = "see `strowger extension list`, or add it to the site file first";
         return Err((format!("{what} does not exist"), next.to_owned()));
     }
-    if let Some(silent) = spec.lamps.iter().find(|one| blf_target(site, one).is_none()) {
-        let next = format!("add a [[number]] with target = \"{silent}\" to the site file first");
-        return Err((format!("no number routes to {silent}"), next));
+    if let Some(unroutable) = spec.blf_keys.iter().find(|target| blf_target(site, target).is_none()) {
+        let next = format!("add a [[number]] with target = \"{unroutable}\" to the site file first");
+        return Err((format!("no number routes to {unroutable}"), next));
     }
-    let is_fixed = |one: &&Extension| {
-        let there = site.extensions.get(*one);
-        there.is_some_and(|there| there.contact.is_some())
+    let is_static = |extension: &&Extension| {
+        let spec = site.extensions.get(*extension);
+        spec.is_some_and(|spec| spec.contact.is_some())
     };
-    if let Some(fixed) = spec.extensions.iter().find(is_fixed) {
-        let what = format!("extension {fixed} is a static device and does not accept registrations");
+    if let Some(device) = spec.extensions.iter().find(is_static) {
+        let what = format!("extension {device} is a static device and does not accept registrations");
         let next = "use another extension, or remove its `contact` from the site file";
         return Err((what, next.to_owned()));
     }
     Ok(spec)
 }
 
-fn target(site: &Site, text: &str) -> Result<Target, PhoneValidationError> {
+fn parse_blf_target(site: &Site, text: &str) -> Result<Target, PhoneValidationError> {
     if let Some(key) = feature_keys::parse(site, text) {
-        return key.map_err(|what| (what, feature_keys::REMEDY.to_owned()));
+        return key.map_err(|what| (what, feature_keys::HINT.to_owned()));
     }
     match text.split_once(':') {
         Some(("queue", name)) => Ok(Target::Queue(QueueName::from(name))),
@@ -79,7 +79,7 @@ fn target(site: &Site, text: &str) -> Result<Target, PhoneValidationError> {
         Some(("menu", name)) => Ok(Target::Script(Script::Menu(MenuName::from(name)))),
         Some(("flow", name)) => Ok(Target::Script(Script::Flow(FlowName::from(name)))),
         Some(("mailbox", name)) => Ok(Target::Script(Script::Mailbox(MailboxName::from(name)))),
-        Some(("outside", number)) if !number.is_empty() => Ok(Target::Outside(number.to_owned())),
+        Some(("outside", number)) if !number.is_empty() => Ok(Target::External(number.to_owned())),
         _ => {
             let next = "use extension:NUMBER, queue:NAME, ring_group:NAME, menu:NAME, flow:NAME, \
              mailbox:NAME, parking:SLOT, night:HOURS, dnd:NUMBER, signed_in:NUMBER, not_ready:NUMBER or outside:NUMBER";
@@ -92,26 +92,26 @@ fn target(site: &Site, text: &str) -> Result<Target, PhoneValidationError> {
 pub fn read_table(site: &Site, sheet: Sheet<'_>) -> Result<(Vec<PhoneSpec>, Vec<String>), InvalidSheet> {
     let mut lines = BTreeMap::new();
     sheet.read(site, &pbx::phones(), pbx::require_phones, PHONES_PER_COMMAND, |table, row| {
-        let phone = parse_request(site, wish_of(table, row)?).map_err(|(what, next)| Error::new(what, next))?;
-        if let Some(before) = lines.insert(phone.mac, row.line) {
-            return Err(Error::new(format!("phone {} is already on line {before}", phone.mac), "remove one of them"));
+        let phone = parse_request(site, request_from_row(table, row)?).map_err(|(what, next)| Error::new(what, next))?;
+        if let Some(first_line) = lines.insert(phone.mac, row.line) {
+            return Err(Error::new(format!("phone {} is already on line {first_line}", phone.mac), "remove one of them"));
         }
         Ok(phone)
     })
 }
 
-fn wish_of(table: &Table, row: &Row) -> Result<PhoneRequest, Error> {
+fn request_from_row(table: &Table, row: &Row) -> Result<PhoneRequest, Error> {
     let text = |field: &str| table.value(row, field).unwrap_or_default();
-    let words = |field: &str| text(field).split_whitespace().map(pbx::integer).map(str::to_owned).collect();
+    let list = |field: &str| text(field).split_whitespace().map(pbx::integer).map(str::to_owned).collect();
     let flag = table.value(row, "auto_answer").unwrap_or("no");
     let auto_answer = cell::parse_bool(flag)
         .ok_or_else(|| Error::new(format!("invalid auto_answer value \"{flag}\""), "use yes or no"))?;
     Ok(PhoneRequest {
         mac: text("mac").to_owned(),
-        extensions: words("extension"),
+        extensions: list("extension"),
         model: text("model").to_owned(),
         label: text("label").to_owned(),
-        lamps: words("lamps"),
+        blf_keys: list("lamps"),
         auto_answer,
     })
 }
@@ -128,14 +128,14 @@ mod tests {
     }
 
     fn site() -> Site {
-        let extensions = ["1001", "1002"].map(|one| (one.into(), ExtensionSpec::default()));
+        let extensions = ["1001", "1002"].map(|number| (number.into(), ExtensionSpec::default()));
         let door = ExtensionSpec { contact: Some("sip:door@192.0.2.60".to_owned()), ..ExtensionSpec::default() };
         let door = ("1003".into(), door);
         Site { extensions: extensions.into_iter().chain([door]).collect(), ..Site::default() }
     }
 
     #[test]
-    fn a_table_has_its_columns_in_any_order() {
+    fn table_columns_may_be_in_any_order() {
         let text = "\u{feff}model,label,mac,extension,lamps,auto_answer\r\n\
             snom-d7xx,\"Hall, left\",00:04:13:AA:BB:CC,1001,,yes\r\n\
             yealink-t4x,,001565abcdef,1002 1001,extension:1001,\r\n";
@@ -144,7 +144,7 @@ mod tests {
             panic!("two phones: {phones:?}");
         };
         assert_eq!((hall.label.as_str(), hall.auto_answer), ("Hall, left", true));
-        assert_eq!((desk.extensions.len(), desk.lamps.len()), (2, 1));
+        assert_eq!((desk.extensions.len(), desk.blf_keys.len()), (2, 1));
         let short = read_table(&site(), "p.csv", "mac,extension,model\n");
         assert_eq!(short.expect("valid"), []);
         let german = "MAC Address;Extension;Model\r\n001565abcdef;1001;yealink-t4x\r\n";
@@ -152,34 +152,34 @@ mod tests {
     }
 
     #[test]
-    fn key_for_a_mailbox_is_taken_as_in_the_site() {
+    fn mailbox_blf_key_needs_no_number() {
         let mut site = site();
         let owner = MailboxOwner::Extension("1001".into());
-        let own = MailboxSpec::for_owner(owner.clone());
-        site.mailboxes.all.insert(owner.mailbox(), own);
+        let mailbox = MailboxSpec::for_owner(owner.clone());
+        site.mailboxes.all.insert(owner.mailbox(), mailbox);
         site.queues.insert("lost".into(), QueueSpec::default());
-        let wish = |lamp: &str| PhoneRequest {
+        let request = |blf_key: &str| PhoneRequest {
             mac: "001565abcdef".to_owned(),
             extensions: vec!["1002".to_owned()],
             model: "yealink-t4x".to_owned(),
             label: String::new(),
-            lamps: vec![lamp.to_owned()],
+            blf_keys: vec![blf_key.to_owned()],
             auto_answer: false,
         };
-        let phone = parse_request(&site, wish("mailbox:1001")).expect("valid");
-        assert_eq!(phone.lamps[0].to_string(), "mailbox:1001");
-        for (lamp, why) in
+        let phone = parse_request(&site, request("mailbox:1001")).expect("valid");
+        assert_eq!(phone.blf_keys[0].to_string(), "mailbox:1001");
+        for (blf_key, reason) in
             [("mailbox:1002", "mailbox:1002 does not exist"), ("queue:lost", "no number routes to queue:lost")]
         {
-            let (what, _) = parse_request(&site, wish(lamp)).expect_err(lamp);
-            assert_eq!(what, why);
+            let (what, _) = parse_request(&site, request(blf_key)).expect_err(blf_key);
+            assert_eq!(what, reason);
         }
     }
 
     #[test]
-    fn each_mistake_names_its_line() {
-        let good = "001565abcdef,1001,yealink-t4x";
-        for (rows, line, why) in [
+    fn invalid_rows_report_their_line() {
+        let valid_row = "001565abcdef,1001,yealink-t4x";
+        for (rows, line, reason) in [
             ("", 1, "empty"),
             ("mac,extension\n", 1, "missing column model"),
             ("001565abcde,1001,yealink-t4x\n", 2, "is not a MAC address"),
@@ -189,20 +189,20 @@ mod tests {
             ("001565abcdef,1001,yealink-t4\n", 2, "did you mean `yealink-t4x`"),
             ("001565abcdef,1001,phone\n", 2, "use one of yealink-t2x"),
             ("001565abcdef,1001 1002,grandstream-gxp16xx\n", 2, "at most 1"),
-            (&*format!("{good}\n{good}\n"), 3, "is already on line 2"),
-            (&*format!("{good}\n001565abcdee,1001\n"), 3, "unknown phone model"),
+            (&*format!("{valid_row}\n{valid_row}\n"), 3, "is already on line 2"),
+            (&*format!("{valid_row}\n001565abcdee,1001\n"), 3, "unknown phone model"),
         ] {
             let text = if line == 1 { rows.to_owned() } else { format!("mac,extension,model\n{rows}") };
-            let fault = read_table(&site(), "p.csv", &text).expect_err(why);
-            let place = format!("p.csv:{line}");
-            assert_eq!(fault.place.as_deref(), Some(&*place), "{fault}");
-            assert!(fault.to_string().contains(why), "{fault}");
+            let error = read_table(&site(), "p.csv", &text).expect_err(reason);
+            let location = format!("p.csv:{line}");
+            assert_eq!(error.location.as_deref(), Some(&*location), "{error}");
+            assert!(error.to_string().contains(reason), "{error}");
         }
-        let odd = "mac,extension,model,lamps,auto_answer\n";
-        for (rest, why) in [(",maybe", "use yes or no"), ("1002,", "use extension:NUMBER")] {
-            let text = format!("{odd}{good},{rest}\n");
-            let fault = read_table(&site(), "p.csv", &text).expect_err(why);
-            assert!(fault.to_string().contains(why), "{fault}");
+        let header = "mac,extension,model,lamps,auto_answer\n";
+        for (rest, reason) in [(",maybe", "use yes or no"), ("1002,", "use extension:NUMBER")] {
+            let text = format!("{header}{valid_row},{rest}\n");
+            let error = read_table(&site(), "p.csv", &text).expect_err(reason);
+            assert!(error.to_string().contains(reason), "{error}");
         }
     }
 }

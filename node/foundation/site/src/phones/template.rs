@@ -17,8 +17,8 @@ use crate::limits;
 ///
 /// # Errors
 /// The template line and the error message.
-pub fn render(template: &str, form: TemplateEscaping, settings: &Settings) -> Result<String, (usize, String)> {
-    let place = |error: &Error| (error.line().unwrap_or(1), words(error));
+pub fn render(template: &str, escaping: TemplateEscaping, settings: &Settings) -> Result<String, (usize, String)> {
+    let locate = |error: &Error| (error.line().unwrap_or(1), error_message(error));
     let mut engine = Environment::new();
     engine.set_undefined_behavior(UndefinedBehavior::SemiStrict);
     engine.set_debug(true);
@@ -27,23 +27,23 @@ pub fn render(template: &str, form: TemplateEscaping, settings: &Settings) -> Re
     engine.set_fuel(Some(limits::TEMPLATE_FUEL + extra as u64));
     engine.set_recursion_limit(limits::TEMPLATE_DEPTH);
     let syntax = SyntaxConfig::builder().trim_blocks(true).lstrip_blocks(true).keep_trailing_newline(true).build();
-    engine.set_syntax(syntax.map_err(|error| place(&error))?);
+    engine.set_syntax(syntax.map_err(|error| locate(&error))?);
     engine.set_formatter(move |out, _, value| {
-        let text = escaped(&value.to_string(), form);
+        let text = escape(&value.to_string(), escaping);
         out.write_str(&text).map_err(Error::from)
     });
     let template = engine.template_from_str(template);
-    let template = template.map_err(|error| place(&error))?;
+    let template = template.map_err(|error| locate(&error))?;
     let text = template.render(Value::from(Serde(settings)));
-    let text = text.map_err(|error| place(&error))?;
-    let most = limits::PHONE_FILE_BYTES + extra;
-    if text.len() > most {
-        return Err((1, format!("output exceeds {most} bytes")));
+    let text = text.map_err(|error| locate(&error))?;
+    let max = limits::PHONE_FILE_BYTES + extra;
+    if text.len() > max {
+        return Err((1, format!("output exceeds {max} bytes")));
     }
     Ok(text)
 }
 
-fn words(error: &Error) -> String {
+fn error_message(error: &Error) -> String {
     match (error.kind(), error.detail()) {
         (ErrorKind::OutOfFuel, _) => "execution limit exceeded".to_owned(),
         (kind, Some(detail)) => format!("{kind}: {detail}"),
@@ -51,13 +51,13 @@ fn words(error: &Error) -> String {
     }
 }
 
-pub(super) fn escaped(value: &str, form: TemplateEscaping) -> String {
+pub(super) fn escape(value: &str, escaping: TemplateEscaping) -> String {
     let mut text = String::with_capacity(value.len());
     // XML 1.0 §2.2 also excludes these two noncharacters.
-    let is_legal = |letter: &char| !letter.is_control() && !matches!(letter, '\u{fffe}' | '\u{ffff}');
-    for letter in value.chars().filter(is_legal) {
-        let name = match letter {
-            _ if form == TemplateEscaping::Lines => None,
+    let is_legal = |c: &char| !c.is_control() && !matches!(c, '\u{fffe}' | '\u{ffff}');
+    for c in value.chars().filter(is_legal) {
+        let name = match c {
+            _ if escaping == TemplateEscaping::Lines => None,
             '&' => Some("amp"),
             '<' => Some("lt"),
             '>' => Some("gt"),
@@ -70,7 +70,7 @@ pub(super) fn escaped(value: &str, form: TemplateEscaping) -> String {
                 // Writing to a `String` cannot fail.
                 let _ = write!(text, "&{name};");
             }
-            None => text.push(letter),
+            None => text.push(c),
         }
     }
     text
@@ -82,7 +82,7 @@ mod tests {
     use super::*;
 
     /// Characters that are special in an output format or to the template engine.
-    const ODD: &str = "a&b<c>\"d\"'e' #;=%{{f}}{% g %}\\ü";
+    const SPECIAL_CHARS: &str = "a&b<c>\"d\"'e' #;=%{{f}}{% g %}\\ü";
 
     fn with_password(password: Option<&str>) -> Settings {
         Settings { password: password.map(str::to_owned), ..Settings::sample() }
@@ -90,14 +90,14 @@ mod tests {
 
     /// Compares each model's output with its golden file.
     #[test]
-    fn each_model_has_the_file_that_its_phones_want() {
-        let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/src/phones/golden");
+    fn templates_match_golden_files() {
+        let dir = concat!(env!("CARGO_MANIFEST_DIR"), "/src/phones/golden");
         for model in MODELS {
-            let known = super::super::models::find_model(&Default::default(), model.name);
-            let template = known.and_then(|known| known.template()).expect("built in");
-            let text = render(template, model.maker.escaping(), &Settings::sample());
-            let text = text.unwrap_or_else(|why| panic!("{}: {why:?}", model.name));
-            let path = format!("{folder}/{}.txt", model.name);
+            let resolved = super::super::models::find_model(&Default::default(), model.name);
+            let template = resolved.and_then(|resolved| resolved.template()).expect("built in");
+            let text = render(template, model.vendor.escaping(), &Settings::sample());
+            let text = text.unwrap_or_else(|reason| panic!("{}: {reason:?}", model.name));
+            let path = format!("{dir}/{}.txt", model.name);
             if std::env::var_os("STROWGER_RECORD").is_some() {
                 std::fs::write(&path, &text).expect("the repository is writable");
             }
@@ -107,32 +107,32 @@ mod tests {
     }
 
     #[test]
-    fn a_password_with_odd_signs_arrives_unharmed() {
+    fn password_with_special_characters_round_trips() {
         for model in MODELS {
-            let known = super::super::models::find_model(&Default::default(), model.name);
-            let template = known.and_then(|known| known.template()).expect("built in");
-            let form = model.maker.escaping();
-            let text = render(template, form, &with_password(Some(ODD))).expect("valid");
-            let found = match form {
-                TemplateEscaping::Lines => text.contains(&format!(".password = {ODD}\n")),
-                TemplateEscaping::Xml => text.split(['<', '>', '"']).any(|value| value == escaped(ODD, form)),
+            let resolved = super::super::models::find_model(&Default::default(), model.name);
+            let template = resolved.and_then(|resolved| resolved.template()).expect("built in");
+            let escaping = model.vendor.escaping();
+            let text = render(template, escaping, &with_password(Some(SPECIAL_CHARS))).expect("valid");
+            let found = match escaping {
+                TemplateEscaping::Lines => text.contains(&format!(".password = {SPECIAL_CHARS}\n")),
+                TemplateEscaping::Xml => text.split(['<', '>', '"']).any(|value| value == escape(SPECIAL_CHARS, escaping)),
             };
             assert!(found, "{}: {text}", model.name);
         }
-        let xml = escaped(ODD, TemplateEscaping::Xml);
-        let read = [("&lt;", "<"), ("&gt;", ">"), ("&quot;", "\""), ("&apos;", "'"), ("&amp;", "&")];
-        let read = read.iter().fold(xml, |text, (from, to)| text.replace(from, to));
-        assert_eq!(read, ODD);
+        let xml = escape(SPECIAL_CHARS, TemplateEscaping::Xml);
+        let entities = [("&lt;", "<"), ("&gt;", ">"), ("&quot;", "\""), ("&apos;", "'"), ("&amp;", "&")];
+        let unescaped = entities.iter().fold(xml, |text, (from, to)| text.replace(from, to));
+        assert_eq!(unescaped, SPECIAL_CHARS);
     }
 
     #[test]
-    fn a_file_without_password_does_not_name_it() {
+    fn password_setting_is_omitted_when_absent() {
         for model in MODELS {
-            let known = super::super::models::find_model(&Default::default(), model.name);
-            let template = known.and_then(|known| known.template()).expect("built in");
+            let resolved = super::super::models::find_model(&Default::default(), model.name);
+            let template = resolved.and_then(|resolved| resolved.template()).expect("built in");
             let file = |password| {
                 let settings = with_password(password);
-                render(template, model.maker.escaping(), &settings).expect("valid")
+                render(template, model.vendor.escaping(), &settings).expect("valid")
             };
             let (with, without) = (file(Some("geheim")), file(None));
             let lines = with.lines().filter(|line| !line.contains("geheim"));
@@ -145,7 +145,7 @@ mod tests {
     }
 
     #[test]
-    fn phones_encrypt_where_the_site_wants_it() {
+    fn templates_enable_tls_and_srtp_when_configured() {
         for (name, expected) in [
             ("yealink-t4x", "account.1.sip_server.1.transport_type = 2\n"),
             ("yealink-t4x", "static.trusted_certificates.url = http://192.0.2.10:8088/ca.crt\n"),
@@ -161,17 +161,17 @@ mod tests {
             ("snom-d7xx", "<user_srtp idx=\"1\" perm=\"\">on</user_srtp>"),
             ("snom-d7xx", "<certificate url=\"http://192.0.2.10:8088/ca.crt\"/>"),
         ] {
-            let known = super::super::models::find_model(&Default::default(), name).expect(name);
+            let resolved = super::super::models::find_model(&Default::default(), name).expect(name);
             let settings = Settings { secure: "wanted", ..Settings::sample() };
-            let template = known.template().expect("built in");
-            let text = render(template, known.model.maker.escaping(), &settings).expect("valid");
+            let template = resolved.template().expect("built in");
+            let text = render(template, resolved.model.vendor.escaping(), &settings).expect("valid");
             assert!(text.contains(expected), "{name} lacks {expected}: {text}");
             assert!(!text.contains("5060"), "{name}: {text}");
         }
     }
 
     #[test]
-    fn a_value_stays_on_its_line() {
+    fn newline_in_value_cannot_inject_a_setting() {
         let mut settings = Settings::sample();
         settings.password = Some("a\r\naccount.1.enable = 0".to_owned());
         let text = render("password = {{ password }}\n", TemplateEscaping::Lines, &settings);
@@ -179,18 +179,18 @@ mod tests {
     }
 
     #[test]
-    fn mistakes_of_a_template_are_named_with_their_line() {
+    fn template_errors_report_their_line() {
         let endless = "{% for a in range(9999) %}{% for b in range(9999) %}x{% endfor %}{% endfor %}";
         let large = "{{ 'x' * 300000 }}";
-        for (template, line, why) in [
+        for (template, line, reason) in [
             ("a\n{{ pasword }}", 2, "pasword"),
             ("a\n\n{% if %}", 3, "syntax"),
             (endless, 1, "execution limit"),
             (large, 1, "bytes"),
         ] {
-            let found = render(template, TemplateEscaping::Xml, &Settings::sample());
-            let (place, what) = found.expect_err(template);
-            assert!(place == line && what.contains(why), "{template}: {place} {what}");
+            let result = render(template, TemplateEscaping::Xml, &Settings::sample());
+            let (error_line, what) = result.expect_err(template);
+            assert!(error_line == line && what.contains(reason), "{template}: {error_line} {what}");
         }
     }
 }

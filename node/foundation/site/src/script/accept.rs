@@ -13,8 +13,8 @@ pub(super) fn parse(text: Option<&Located<String>>, digits: &DigitRule) -> Resul
     let Some(text) = text else {
         return Ok(Vec::new());
     };
-    let DigitRule::Any { most, .. } = digits else {
-        return Err(value_error("`accept` cannot be combined with `secret`", "remove it", text.place.clone()));
+    let DigitRule::Any { max, .. } = digits else {
+        return Err(value_error("`accept` cannot be combined with `secret`", "remove it", text.location.clone()));
     };
     let range = |item: &str| {
         let (low, high) = item.split_once('-').unwrap_or((item, item));
@@ -22,9 +22,9 @@ pub(super) fn parse(text: Option<&Located<String>>, digits: &DigitRule) -> Resul
         let Some((low, high)) = bounds.filter(|(low, high)| low <= high) else {
             return Err(invalid_value(text, "a valid list of answers", "use numbers and ranges, such as \"1-5,9\""));
         };
-        if high.to_string().len() > *most {
+        if high.to_string().len() > *max {
             let what = format!("the answer {high} is longer than `digits` allows");
-            return Err(value_error(what, "raise `digits`, or change `accept`", text.place.clone()));
+            return Err(value_error(what, "raise `digits`, or change `accept`", text.location.clone()));
         }
         Ok((low, high))
     };
@@ -32,12 +32,12 @@ pub(super) fn parse(text: Option<&Located<String>>, digits: &DigitRule) -> Resul
 }
 
 /// The valid answers, to follow the variable's name in a description.
-pub(crate) fn suffix(ask: &CollectSpec) -> String {
-    if ask.accept.is_empty() {
+pub(crate) fn suffix(collect: &CollectSpec) -> String {
+    if collect.accept.is_empty() {
         return String::new();
     }
     let ranges =
-        ask.accept.iter().map(|(low, high)| if low == high { low.to_string() } else { format!("{low}-{high}") });
+        collect.accept.iter().map(|(low, high)| if low == high { low.to_string() } else { format!("{low}-{high}") });
     format!(" (accept {})", ranges.collect::<Vec<_>>().join(","))
 }
 
@@ -45,8 +45,8 @@ pub(crate) fn suffix(ask: &CollectSpec) -> String {
 pub(crate) fn apply_survey_defaults(site: &mut Site) {
     for (name, index, _) in unrestricted_questions(site) {
         let steps = site.flows.get_mut(&name).and_then(|flow| flow.steps.get_mut(index..));
-        if let Some([FlowStep::Ask(ask), rest @ ..]) = steps {
-            ask.accept = super::offered::answers(ask, rest);
+        if let Some([FlowStep::Collect(collect), rest @ ..]) = steps {
+            collect.accept = super::offered::answers(collect, rest);
         }
     }
 }
@@ -68,10 +68,10 @@ fn unrestricted_questions(site: &Site) -> Vec<(FlowName, usize, String)> {
         let is_post_call = site.queues.values().any(|queue| queue.survey.as_ref() == Some(name));
         for (index, step) in flow.steps.iter().enumerate() {
             let mut campaigns = site.records.campaigns.values();
-            if let FlowStep::Ask(ask) = step
-                && let DigitRule::Any { most, into, .. } = &ask.digits
-                && ask.accept.is_empty()
-                && *most <= CHOICE_DIGITS
+            if let FlowStep::Collect(collect) = step
+                && let DigitRule::Any { max, into, .. } = &collect.digits
+                && collect.accept.is_empty()
+                && *max <= CHOICE_DIGITS
                 && (is_post_call || campaigns.any(|spec| spec.content.questions.contains(into)))
             {
                 questions.push((name.clone(), index, into.clone()));

@@ -37,8 +37,8 @@ macro_rules! attendant_keys {
             "language",
             "\"en\"",
             "language of system prompts; defaults to that of the first queue, or else mailbox",
-            |reading, spec, text| {
-                spec.attendant.language = Some(reading.prompt_language(&text)?);
+            |reader, spec, text| {
+                spec.attendant.language = Some(reader.prompt_language(&text)?);
                 Ok(())
             },
         )
@@ -143,15 +143,15 @@ impl SiteReader<'_> {
                 return invalid("start with extension:, mailbox:, queue:, ring_group:, menu: or flow:");
             }
         };
-        self.require_level("go", VARIABLE_TARGET_LEVEL, text.place);
+        self.require_level("go", VARIABLE_TARGET_LEVEL, text.location);
         Ok(VariableTarget { template: text.value, candidates, otherwise })
     }
 
     fn targets_matching(&self, prefix: &str, suffix: &str) -> Vec<IvrTarget> {
-        let site = &self.read.site;
+        let site = &self.parsed.site;
         let queues = site.queues.keys().cloned().map(Target::Queue);
         let groups = site.ring_groups.keys().cloned().map(Target::Group);
-        let mut scripts: Vec<_> = self.scripts.iter().map(|one| one.value.clone()).collect();
+        let mut scripts: Vec<_> = self.scripts.iter().map(|script| script.value.clone()).collect();
         scripts.sort();
         let matches = |target: &Target| {
             let name = target.to_string();

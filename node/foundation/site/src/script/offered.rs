@@ -20,11 +20,11 @@ const QUANTITY: &str = "many old number 少 几";
 const OPEN_ENDED: [&str; 5] = ["so on", "etc.", "other key", "类推", "其他键"];
 
 /// The valid answers to `collect`, which is followed by the steps in `rest`; empty if they cannot be inferred.
-pub(super) fn answers(ask: &CollectSpec, rest: &[FlowStep]) -> Vec<(u32, u32)> {
-    let DigitRule::Any { most, into, .. } = &ask.digits else {
+pub(super) fn answers(collect: &CollectSpec, rest: &[FlowStep]) -> Vec<(u32, u32)> {
+    let DigitRule::Any { max, into, .. } = &collect.digits else {
         return Vec::new();
     };
-    let max = if *most == 1 { 9 } else { 99 };
+    let max = if *max == 1 { 9 } else { 99 };
     let branches: Vec<(u32, &IvrTarget)> = rest
         .iter()
         .filter_map(|step| match step {
@@ -32,8 +32,8 @@ pub(super) fn answers(ask: &CollectSpec, rest: &[FlowStep]) -> Vec<(u32, u32)> {
             _ => None,
         })
         .collect();
-    let stated = ask.prompt.text.as_ref().and_then(|_| stated_choices(&ask.prompt.file, max));
-    let Some(mut choices) = stated.or_else(|| is_menu(ask, &branches, rest).then(BTreeSet::new)) else {
+    let stated = collect.prompt.text.as_ref().and_then(|_| stated_choices(&collect.prompt.file, max));
+    let Some(mut choices) = stated.or_else(|| is_menu(collect, &branches, rest).then(BTreeSet::new)) else {
         return Vec::new();
     };
     choices.extend(branches.iter().map(|(key, _)| *key).filter(|key| *key <= max));
@@ -48,10 +48,10 @@ pub(super) fn answers(ask: &CollectSpec, rest: &[FlowStep]) -> Vec<(u32, u32)> {
 }
 
 /// True if digits 1 and 2 branch to different targets, and other input is treated like no input.
-fn is_menu(ask: &CollectSpec, branches: &[(u32, &IvrTarget)], rest: &[FlowStep]) -> bool {
-    let target = |wanted: u32| branches.iter().find(|(key, _)| *key == wanted).map(|(_, go)| *go);
-    target(1).zip(target(2)).is_some_and(|(one, two)| one != two)
-        && matches!(rest.get(branches.len()), Some(FlowStep::Go(go)) if *go == ask.otherwise || *go == IvrTarget::Repeat)
+fn is_menu(collect: &CollectSpec, branches: &[(u32, &IvrTarget)], rest: &[FlowStep]) -> bool {
+    let target = |digit: u32| branches.iter().find(|(key, _)| *key == digit).map(|(_, go)| *go);
+    target(1).zip(target(2)).is_some_and(|(target, second_target)| target != second_target)
+        && matches!(rest.get(branches.len()), Some(FlowStep::Go(go)) if *go == collect.otherwise || *go == IvrTarget::Repeat)
 }
 
 fn stated_choices(text: &str, max: u32) -> Option<BTreeSet<u32>> {
@@ -60,22 +60,22 @@ fn stated_choices(text: &str, max: u32) -> Option<BTreeSet<u32>> {
         return None;
     }
     let is_quantity = has_any(&tokens(&text), QUANTITY);
-    let (mut choices, mut is_exact, mut is_offering) = (BTreeSet::new(), false, false);
+    let (mut choices, mut is_exact, mut lists_choices) = (BTreeSet::new(), false, false);
     for sentence in text.split(['.', '?', '!', '。', '？', '！']) {
         let words = tokens(sentence);
         let numbers: Vec<(usize, u32)> = (0..words.len()).filter_map(|at| Some((at, number_at(&words, at)?))).collect();
         let (mut found, mut is_explicit) = (BTreeSet::new(), false);
         for (&(start, low), &(end, high)) in numbers.iter().zip(numbers.iter().skip(1)) {
-            let link = &words[end - 1..end];
-            let is_range = has_any(link, RANGE) || has_any(link, "and") && has_any(&words[..start], "between");
+            let connector = &words[end - 1..end];
+            let is_range = has_any(connector, RANGE) || has_any(connector, "and") && has_any(&words[..start], "between");
             if is_range {
                 found.extend(low.min(high)..=low.max(high).min(max));
             }
-            is_explicit |= low <= max && (is_range || end == start + 2 && has_any(link, OR));
+            is_explicit |= low <= max && (is_range || end == start + 2 && has_any(connector, OR));
         }
         let has_label = numbers.iter().any(|(at, _)| is_followed_by(&words, *at, "for is means"));
-        is_offering |= has_any(&words, PRESS) || has_any(&words, "scale") || !is_quantity && (is_explicit || has_label);
-        if is_offering {
+        lists_choices |= has_any(&words, PRESS) || has_any(&words, "scale") || !is_quantity && (is_explicit || has_label);
+        if lists_choices {
             choices.extend(found);
             choices.extend(numbers.iter().map(|(_, key)| *key).filter(|key| *key <= max));
             is_exact |= is_explicit;
@@ -91,8 +91,8 @@ fn stated_choices(text: &str, max: u32) -> Option<BTreeSet<u32>> {
 
 /// Runs of ASCII letters or digits, and every other character alone.
 fn tokens(text: &str) -> Vec<String> {
-    let letters: Vec<char> = text.chars().collect();
-    let runs = letters.chunk_by(|one, next| one.is_ascii_alphanumeric() && next.is_ascii_alphanumeric());
+    let chars: Vec<char> = text.chars().collect();
+    let runs = chars.chunk_by(|c, next| c.is_ascii_alphanumeric() && next.is_ascii_alphanumeric());
     runs.map(String::from_iter).filter(|token| !token.trim().is_empty()).collect()
 }
 
@@ -110,7 +110,7 @@ fn is_followed_by(words: &[String], at: usize, list: &str) -> bool {
 }
 
 fn has_any(words: &[String], list: &str) -> bool {
-    words.iter().any(|word| list.split(' ').any(|one| one == word))
+    words.iter().any(|word| list.split(' ').any(|item| item == word))
 }
 
 #[cfg(test)]
@@ -118,7 +118,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn choices_are_read_from_the_question() {
+    fn choices_are_inferred_from_question_text() {
         for (text, expected) in [
             ("Press 1 or 2.", "12"),
             ("Rate us 1 to 5", "12345"),
@@ -144,9 +144,9 @@ mod tests {
 
     #[test]
     fn branches_count_only_if_they_cover_the_answers() {
-        let ask = CollectSpec {
+        let collect = CollectSpec {
             prompt: Default::default(),
-            digits: DigitRule::Any { least: 1, most: 1, into: "q".to_owned() },
+            digits: DigitRule::Any { min: 1, max: 1, into: "q".to_owned() },
             accept: Vec::new(),
             wait_ms: 1,
             tries: 1,
@@ -154,7 +154,7 @@ mod tests {
         };
         let when = |is: &str, go| FlowStep::When { name: "q".to_owned(), is: is.to_owned(), go };
         let offered =
-            |second, last| answers(&ask, &[when("1", IvrTarget::Back), when("2", second), FlowStep::Go(last)]);
+            |second, last| answers(&collect, &[when("1", IvrTarget::Back), when("2", second), FlowStep::Go(last)]);
         assert_eq!(offered(IvrTarget::Repeat, IvrTarget::HangUp), [(1, 2)]);
         assert!(offered(IvrTarget::Back, IvrTarget::HangUp).is_empty(), "only low scores branch");
         assert!(offered(IvrTarget::Repeat, IvrTarget::Back).is_empty(), "other answers continue the flow");

@@ -1,20 +1,20 @@
 //! The `record` flow step, which records the caller.
 
-use strowger_api::SITE_SPOKEN;
+use strowger_api::SITE_TTS_PREFIX;
 use strowger_model::site::{FlowStep, RecordStep, RecordingOwner, Script, Site, Target};
 use strowger_platform::fault::OperatorError;
 
 use super::super::read::{Part, invalid_value, validate_name};
 use super::super::say;
-use super::{DraftKey, FlowStepDraft, Kind, heard_words, kind};
+use super::{DraftKey, FlowStepDraft, StepKind, format_prompt, step_kind};
 use crate::bind;
 use crate::naming::value_error;
 
 /// Default maximum recording length.
-pub(super) const SPEAK_MS: u64 = 60_000;
+pub(super) const DEFAULT_DURATION_MS: u64 = 60_000;
 
-pub(super) const KIND: Kind =
-    kind("record", &["otherwise"], &["play", "say", "ask", "again", "for", "speak_s", "wait_s", "tries"]);
+pub(super) const KIND: StepKind =
+    step_kind("record", &["otherwise"], &["play", "say", "ask", "again", "for", "speak_s", "wait_s", "tries"]);
 
 pub(crate) const KEYS: &[DraftKey] = &[
     DraftKey::bound(
@@ -30,8 +30,8 @@ pub(crate) const KEYS: &[DraftKey] = &[
         "\"mailbox:main\"",
         "where to deliver the recording in addition to the CDR: `mailbox:NAME` as voicemail, or \
          `queue:NAME` for the queue's supervisors",
-        |reading, step, text| {
-            step.owner = Some(match reading.target(&text)? {
+        |reader, step, text| {
+            step.owner = Some(match reader.target(&text)? {
                 Target::Queue(queue) => RecordingOwner::Queue(queue),
                 Target::Script(Script::Mailbox(mailbox)) => RecordingOwner::Mailbox(mailbox),
                 _ => {
@@ -48,10 +48,10 @@ pub(crate) const KEYS: &[DraftKey] = &[
         "\"say: To hear it press 1, to speak again 2, else hash.\"",
         "review prompt after recording: 1 plays it back, 2 re-records, anything else continues. \
          No review by default",
-        |reading, step, text| {
-            step.again = Some(match text.value.strip_prefix(SITE_SPOKEN) {
-                Some(words) => reading.tts_prompt(&text.with_value(words.trim().to_owned()))?,
-                None => reading.prompt(&text)?,
+        |reader, step, text| {
+            step.review_prompt = Some(match text.value.strip_prefix(SITE_TTS_PREFIX) {
+                Some(tts) => reader.tts_prompt(&text.with_value(tts.trim().to_owned()))?,
+                None => reader.prompt(&text)?,
             });
             Ok(())
         },
@@ -62,9 +62,9 @@ pub(crate) const KEYS: &[DraftKey] = &[
 
 /// Builds the step from a draft whose keys have been checked.
 pub(super) fn build_step(draft: FlowStepDraft, part: &Part<'_, '_>) -> Result<FlowStep, OperatorError> {
-    let questions = ["ask", "say", "play"].into_iter();
-    let questions = questions.filter(|key| part.key_location(key).is_some());
-    let (1, Some(prompt), Some(into)) = (questions.count(), draft.prompt, draft.record) else {
+    let prompts = ["ask", "say", "play"].into_iter();
+    let prompts = prompts.filter(|key| part.key_location(key).is_some());
+    let (1, Some(prompt), Some(into)) = (prompts.count(), draft.prompt, draft.record) else {
         let what = "a step with `record` requires exactly one prompt";
         let next = "add ask = \"Please say your name after the tone.\"";
         return Err(value_error(what, next, part.location()));
@@ -73,8 +73,8 @@ pub(super) fn build_step(draft: FlowStepDraft, part: &Part<'_, '_>) -> Result<Fl
         prompt,
         into,
         owner: draft.owner,
-        again: draft.again,
-        longest_ms: draft.speak_ms,
+        review_prompt: draft.review_prompt,
+        max_duration_ms: draft.speak_ms,
         wait_ms: draft.wait_ms,
         tries: draft.tries,
         otherwise: draft.otherwise.unwrap_or_default(),
@@ -83,15 +83,15 @@ pub(super) fn build_step(draft: FlowStepDraft, part: &Part<'_, '_>) -> Result<Fl
 
 /// Formats the step for diffs.
 pub(super) fn format_step(step: &RecordStep) -> String {
-    let (heard, into) = (heard_words(&step.prompt), &step.into);
+    let (prompt, into) = (format_prompt(&step.prompt), &step.into);
     let owner = step.owner.as_ref().map(|owner| format!(" for {owner}"));
-    let again = step.again.as_ref();
-    let again = again.map(|again| format!(" again {}", heard_words(again)));
-    let (owner, again) = (owner.unwrap_or_default(), again.unwrap_or_default());
-    let (speak, wait) = (step.longest_ms / 1_000, step.wait_ms / 1_000);
+    let review = step.review_prompt.as_ref();
+    let review = review.map(|review| format!(" again {}", format_prompt(review)));
+    let (owner, review) = (owner.unwrap_or_default(), review.unwrap_or_default());
+    let (speak, wait) = (step.max_duration_ms / 1_000, step.wait_ms / 1_000);
     let (tries, otherwise) = (step.tries, &step.otherwise);
     format!(
-        "{heard} record {into}{owner}{again} speak_s {speak} wait_s {wait} tries {tries} otherwise \
+        "{prompt} record {into}{owner}{review} speak_s {speak} wait_s {wait} tries {tries} otherwise \
          {otherwise}"
     )
 }
@@ -100,6 +100,6 @@ pub(super) fn format_step(step: &RecordStep) -> String {
 pub(super) fn find_spoken_recording_id(site: &Site) -> Option<(Script, String)> {
     let steps = || site.flows.values().flat_map(|flow| &flow.steps);
     let is_recorded = |name: &str| steps().any(|step| matches!(step, FlowStep::Record(record) if record.into == name));
-    let mut said = say::spoken_variables(site).filter(|(_, name)| is_recorded(name));
-    said.next().map(|(script, name)| (script, name.to_owned()))
+    let mut spoken = say::spoken_variables(site).filter(|(_, name)| is_recorded(name));
+    spoken.next().map(|(script, name)| (script, name.to_owned()))
 }

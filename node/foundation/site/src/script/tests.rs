@@ -53,8 +53,8 @@ steps = [
 "#;
 
 fn site(scripts: &str) -> Result<ParsedSite, OperatorError> {
-    let sounds = BTreeMap::from([("hello.wav".to_owned(), super::super::tests::wav())]);
-    read("site.toml", &format!("{scripts}{REST}"), &sounds)
+    let files = BTreeMap::from([("hello.wav".to_owned(), super::super::tests::wav())]);
+    read("site.toml", &format!("{scripts}{REST}"), &files)
 }
 
 fn to_extension(number: &str) -> IvrTarget {
@@ -62,7 +62,7 @@ fn to_extension(number: &str) -> IvrTarget {
 }
 
 #[test]
-fn menus_and_flows_are_read_as_they_are_written() {
+fn parses_menus_and_flows() {
     let site = site(&format!("{MENU_MAIN}{FLOW_ORDER}")).expect("valid").site;
     let menu = &site.menus[&MenuName::from("main")];
     let key = |key| DtmfDigit::parse(key).and_then(|key| menu.keys.get(&key));
@@ -76,13 +76,13 @@ fn menus_and_flows_are_read_as_they_are_written() {
         panic!("{flow:?}");
     };
     assert!(matches!(play, FlowStep::Play(prompt) if prompt.file == "hello.wav"));
-    let asked = |step: &FlowStep| match step {
-        FlowStep::Ask(ask) => (ask.digits.clone(), ask.tries),
+    let collected = |step: &FlowStep| match step {
+        FlowStep::Collect(collect) => (collect.digits.clone(), collect.tries),
         _ => panic!("{step:?}"),
     };
-    let any = DigitRule::Any { least: 6, most: 10, into: "order".to_owned() };
-    assert_eq!(asked(order), (any, ANSWER_TRIES));
-    assert_eq!(asked(code), (DigitRule::Code("4711".to_owned()), 1));
+    let any = DigitRule::Any { min: 6, max: 10, into: "order".to_owned() };
+    assert_eq!(collected(order), (any, INPUT_ATTEMPTS));
+    assert_eq!(collected(code), (DigitRule::Code("4711".to_owned()), 1));
     let is_order = |step: &FlowStep| {
         matches!(step, FlowStep::When { name, is, go }
             if name == "order" && is == "123456" && *go == to_extension("1002"))
@@ -95,7 +95,7 @@ fn menus_and_flows_are_read_as_they_are_written() {
 }
 
 #[test]
-fn a_changed_menu_is_listed_with_what_changed() {
+fn diff_shows_changed_menu_options() {
     let before = site(&format!("{MENU_MAIN}{FLOW_ORDER}")).expect("valid").site;
     let changed = MENU_MAIN.replace("9 = \"repeat\"", "9 = \"extension:1003\"");
     let after = site(&format!("{changed}{FLOW_ORDER}")).expect("valid").site;
@@ -105,7 +105,7 @@ fn a_changed_menu_is_listed_with_what_changed() {
 }
 
 /// The text to replace in the menu and flow above, its replacement, the error line, and a substring of the error.
-const MISTAKES: &[(&str, &str, u32, &str)] = &[
+const INVALID_EDITS: &[(&str, &str, u32, &str)] = &[
     ("queue:main", "queue:sales", 4, "unknown queue `sales`"),
     ("flow:order", "flow:ordr", 4, "did you mean `order`?"),
     ("play = \"hello.wav\"\n", "play = \"helo.wav\"\n", 3, "helo.wav"),
@@ -146,77 +146,77 @@ const MISTAKES: &[(&str, &str, u32, &str)] = &[
 ];
 
 #[test]
-fn mistakes_in_menus_and_flows_are_told_with_their_line() {
-    let good = format!("{MENU_MAIN}{FLOW_ORDER}");
-    for (written, instead, line, words) in MISTAKES {
-        let text = good.replacen(written, instead, 1);
-        assert_ne!(text, good, "{written}");
-        let told = site(&text).map(|_| ()).expect_err(instead).to_string();
-        let place = format!("site.toml:{line}:");
-        assert!(told.contains(&place) && told.contains(words), "{instead}: {told}");
+fn ivr_errors_report_their_line() {
+    let valid = format!("{MENU_MAIN}{FLOW_ORDER}");
+    for (from, to, line, expected) in INVALID_EDITS {
+        let text = valid.replacen(from, to, 1);
+        assert_ne!(text, valid, "{from}");
+        let error = site(&text).map(|_| ()).expect_err(to).to_string();
+        let location = format!("site.toml:{line}:");
+        assert!(error.contains(&location) && error.contains(expected), "{to}: {error}");
     }
 }
 
 #[test]
-fn a_step_that_records_names_the_value_and_for_whom() {
-    let written = "{play = \"hello.wav\", record = \"name\", for = \"queue:main\", again = \"hello.wav\", \
+fn parses_record_step_variable_and_owner() {
+    let record_step = "{play = \"hello.wav\", record = \"name\", for = \"queue:main\", again = \"hello.wav\", \
                    speak_s = 20, otherwise = \"hang_up\"}";
-    let flow = FLOW_ORDER.replacen("{play = \"hello.wav\"}", written, 1);
+    let flow = FLOW_ORDER.replacen("{play = \"hello.wav\"}", record_step, 1);
     let site = site(&format!("{MENU_MAIN}{flow}")).expect("valid").site;
     let FlowStep::Record(step) = &site.flows[&FlowName::from("order")].steps[0] else {
         panic!("not a record step");
     };
     assert_eq!(
-        (step.into.as_str(), &step.owner, step.longest_ms),
+        (step.into.as_str(), &step.owner, step.max_duration_ms),
         ("name", &Some(RecordingOwner::Queue("main".into())), 20_000)
     );
-    assert!(step.again.is_some());
+    assert!(step.review_prompt.is_some());
     let lines = difference(None, &site).lines.join("\n");
     assert!(lines.contains("+ flow order"), "{lines}");
 }
 
 /// Parses the site with the flow's first prompt replaced by this TTS text.
-fn saying(text: &str, voice: &str) -> Result<ParsedSite, OperatorError> {
+fn site_with_tts(text: &str, voice: &str) -> Result<ParsedSite, OperatorError> {
     let step = format!("{{say = \"{text}\"}}");
     let flow = FLOW_ORDER.replacen("{play = \"hello.wav\"}", &step, 1);
     let rest = REST.replace("[tenant]", &format!("[tenant]\n{voice}"));
-    let sounds = BTreeMap::from([("hello.wav".to_owned(), super::super::tests::wav())]);
-    read("site.toml", &format!("{MENU_MAIN}{flow}{rest}"), &sounds)
+    let files = BTreeMap::from([("hello.wav".to_owned(), super::super::tests::wav())]);
+    read("site.toml", &format!("{MENU_MAIN}{flow}{rest}"), &files)
 }
 
 #[test]
-fn texts_are_spoken_in_parts_between_their_values() {
-    let read = saying("Order {order:digits}, in {language}.", "").expect("valid");
-    let flow = &read.site.flows[&FlowName::from("order")];
+fn static_tts_parts_are_synthesised_between_variables() {
+    let parsed = site_with_tts("Order {order:digits}, in {language}.", "").expect("valid");
+    let flow = &parsed.site.flows[&FlowName::from("order")];
     let FlowStep::Play(prompt) = &flow.steps[0] else {
         panic!("{flow:?}");
     };
     let text = prompt.text.as_ref().expect("a text");
     assert_eq!(text.language, Some(Language::En));
     let parts = text.parts.iter().map(|part| match part {
-        TextPart::Fixed { words, sound } => {
-            let is_there = sound.is_some_and(|sound| read.blobs.contains_key(&sound));
-            assert_eq!(sound.is_some(), is_there, "{words}");
-            format!("{words}{}", if is_there { "*" } else { "" })
+        TextPart::Fixed { text, audio } => {
+            let is_stored = audio.is_some_and(|id| parsed.blobs.contains_key(&id));
+            assert_eq!(audio.is_some(), is_stored, "{text}");
+            format!("{text}{}", if is_stored { "*" } else { "" })
         }
         TextPart::Value { name, kind } => format!("{name} {kind:?}"),
     });
     let parts: Vec<String> = parts.collect();
-    let wanted = ["Order *", "order Digits", ", in *", "language Text", "."];
-    assert_eq!(parts, wanted);
-    assert_eq!(read.site.spoken.len(), 2);
-    let plain = saying("Hello!", "").expect("valid").site;
-    let lines = difference(Some(&plain), &read.site).lines.join("\n");
+    let expected = ["Order *", "order Digits", ", in *", "language Text", "."];
+    assert_eq!(parts, expected);
+    assert_eq!(parsed.site.tts_cache.len(), 2);
+    let plain = site_with_tts("Hello!", "").expect("valid").site;
+    let lines = difference(Some(&plain), &parsed.site).lines.join("\n");
     assert!(lines.contains("say \"Hello!\""), "{lines}");
-    let again = saying("Hello!", "").expect("valid").site;
-    assert_eq!(plain, again, "the same text yields the same audio");
-    let other = saying("Hello!", "voice = \"en-gb\"").expect("valid").site;
+    let repeated = site_with_tts("Hello!", "").expect("valid").site;
+    assert_eq!(plain, repeated, "the same text yields the same audio");
+    let other = site_with_tts("Hello!", "voice = \"en-gb\"").expect("valid").site;
     assert_ne!(plain.flows, other.flows);
 }
 
 #[test]
-fn mistakes_in_texts_are_told() {
-    for (text, voice, words) in [
+fn invalid_tts_texts_are_rejected() {
+    for (text, voice, expected) in [
         ("Order {ordre}.", "", "did you mean `order`?"),
         ("Order {order:digit}.", "", "did you mean `digits`?"),
         ("Order {order.", "", "unmatched brace"),
@@ -226,61 +226,61 @@ fn mistakes_in_texts_are_told() {
         ("Tilaus {order:date}.", "voice = \"fi\"", "has no prompts"),
         ("Hello.", "voice = \"-x\"", "is not a valid TTS voice"),
     ] {
-        let told = saying(text, voice).map(|_| ()).expect_err(text).to_string();
-        assert!(told.contains(words), "{text}: {told}");
+        let error = site_with_tts(text, voice).map(|_| ()).expect_err(text).to_string();
+        assert!(error.contains(expected), "{text}: {error}");
     }
     for text in ["Tilaus {order}.", "Saldo: {order:money}."] {
-        assert!(saying(text, "voice = \"fi\"").is_ok(), "{text}");
+        assert!(site_with_tts(text, "voice = \"fi\"").is_ok(), "{text}");
     }
 }
 
 #[test]
-fn a_text_can_stand_where_a_sound_file_can() {
+fn tts_text_can_replace_an_audio_file() {
     let number = "greeting = \"say: Welcome\"\n";
     let site = |greeting: &str| {
         let rest = REST.replace("menu:main\"\npublic = true\n", &format!("queue:main\"\n{greeting}"));
-        let sounds = BTreeMap::from([("hello.wav".to_owned(), super::super::tests::wav())]);
-        read("site.toml", &format!("{MENU_MAIN}{FLOW_ORDER}{rest}"), &sounds)
+        let files = BTreeMap::from([("hello.wav".to_owned(), super::super::tests::wav())]);
+        read("site.toml", &format!("{MENU_MAIN}{FLOW_ORDER}{rest}"), &files)
     };
-    let read = site(number).expect("valid");
-    let greeting = read.site.numbers["4000"].greeting.expect("greeting");
-    assert!(read.blobs.contains_key(&greeting));
-    let refused = site(&number.replace("Welcome", "{order}")).map(|_| ());
-    let told = refused.expect_err("no variables outside the IVR").to_string();
-    assert!(told.contains("only allowed in IVR menu and flow prompts"), "{told}");
+    let parsed = site(number).expect("valid");
+    let greeting = parsed.site.numbers["4000"].greeting.expect("greeting");
+    assert!(parsed.blobs.contains_key(&greeting));
+    let result = site(&number.replace("Welcome", "{order}")).map(|_| ());
+    let error = result.expect_err("no variables outside the IVR").to_string();
+    assert!(error.contains("only allowed in IVR menu and flow prompts"), "{error}");
 }
 
 #[test]
-fn a_queue_names_the_flow_that_asks_after_the_talk() {
-    let sounds = BTreeMap::from([("hello.wav".to_owned(), super::super::tests::wav())]);
-    let with = |flow: &str| {
+fn queue_references_post_call_survey_flow() {
+    let files = BTreeMap::from([("hello.wav".to_owned(), super::super::tests::wav())]);
+    let parse = |flow: &str| {
         let text = format!("{MENU_MAIN}{FLOW_ORDER}{REST}survey = \"{flow}\"\n");
-        read("site.toml", &text, &sounds)
+        read("site.toml", &text, &files)
     };
-    let site = with("order").expect("valid").site;
+    let site = parse("order").expect("valid").site;
     let mut queues = site.queues.values();
     let survey = queues.next().and_then(|queue| queue.survey.clone());
     assert_eq!(survey, Some(FlowName::from("order")));
-    let told = with("ordr").map(|_| ()).expect_err("unknown").to_string();
-    assert!(told.contains("did you mean `order`?"), "{told}");
+    let error = parse("ordr").map(|_| ()).expect_err("unknown").to_string();
+    assert!(error.contains("did you mean `order`?"), "{error}");
 }
 
 #[test]
 fn accept_lists_the_valid_answers() {
     let survey = |keys: &str| {
         let flow = FLOW_ORDER.replace("digits = \"6-10\"", &format!("digits = \"1-2\"{keys}"));
-        site(&format!("{MENU_MAIN}{flow}[[queue]]\nname = \"rated\"\nsurvey = \"order\"\n")).map(|read| read.site)
+        site(&format!("{MENU_MAIN}{flow}[[queue]]\nname = \"rated\"\nsurvey = \"order\"\n")).map(|parsed| parsed.site)
     };
     assert_eq!(accept::survey_warnings(&survey("").expect("valid")).len(), 1);
     let strict = survey(", accept = \"1-10, 99\"").expect("valid");
     assert!(accept::survey_warnings(&strict).is_empty());
     let step = &strict.flows[&FlowName::from("order")].steps[1];
-    assert!(step_words(step).contains("accept 1-10,99"));
-    let FlowStep::Ask(ask) = step else {
+    assert!(format_step(step).contains("accept 1-10,99"));
+    let FlowStep::Collect(collect) = step else {
         panic!("{step:?}");
     };
     for (input, stored) in [("0", None), ("05", Some("5")), ("11", None), ("99", Some("99"))] {
-        assert_eq!(ask.accepted_value(input).as_deref(), stored);
+        assert_eq!(collect.accepted_value(input).as_deref(), stored);
     }
     for (value, hint) in [("", "ranges"), ("5-1", "ranges"), ("1,#", "ranges"), ("1-100", "raise `digits`")] {
         let error = survey(&format!(", accept = \"{value}\"")).expect_err(value).to_string();

@@ -1,6 +1,6 @@
 //! Flow variables: which steps set them, and which use them.
 
-use strowger_model::ids::{FlowName, LookUpName};
+use strowger_model::ids::{FlowName, LookupName};
 use strowger_model::ivr::flow::lookup::placeholders;
 use strowger_model::ivr::flow::secure_dtmf::DIGITS;
 use strowger_model::site::{Attribute, DigitRule, FlowStep, Site};
@@ -11,8 +11,8 @@ pub(crate) fn steps(site: &Site) -> impl Iterator<Item = (&FlowName, &FlowStep)>
 }
 
 /// The variables that a lookup returns.
-fn fields<'s>(site: &'s Site, place: &LookUpName) -> Vec<&'s str> {
-    let spec = site.look_ups.get(place);
+fn lookup_fields<'s>(site: &'s Site, lookup: &LookupName) -> Vec<&'s str> {
+    let spec = site.lookups.get(lookup);
     let fields = spec.into_iter().flat_map(|spec| &spec.fields);
     fields.map(String::as_str).collect()
 }
@@ -20,15 +20,15 @@ fn fields<'s>(site: &'s Site, place: &LookUpName) -> Vec<&'s str> {
 pub(crate) fn variables_set<'s>(site: &'s Site, step: &'s FlowStep) -> Vec<&'s str> {
     match step {
         FlowStep::Set { name, .. } => vec![name.as_str()],
-        FlowStep::Ask(ask) => match &ask.digits {
+        FlowStep::Collect(collect) => match &collect.digits {
             DigitRule::Any { into, .. } => vec![into.as_str()],
             DigitRule::Code(_) => Vec::new(),
             DigitRule::Checked(check) => {
-                let place = check.look_up.as_ref();
-                place.map_or_else(Vec::new, |place| fields(site, &place.look_up))
+                let lookup = check.lookup.as_ref();
+                lookup.map_or_else(Vec::new, |lookup| lookup_fields(site, &lookup.lookup))
             }
         },
-        FlowStep::LookUp(step) => fields(site, &step.look_up),
+        FlowStep::Lookup(step) => lookup_fields(site, &step.lookup),
         FlowStep::Bot(step) => {
             let spec = site.bots.get(&step.bot).into_iter();
             spec.flat_map(|spec| &spec.fields).map(String::as_str).collect()
@@ -49,10 +49,10 @@ pub(super) fn variables_used(step: &FlowStep) -> Vec<&str> {
         FlowStep::When { name, .. } => vec![name.as_str()],
         FlowStep::Assign(Attribute::Customer(text) | Attribute::Sms(_, text)) => placeholders(text).flatten().collect(),
         FlowStep::GoVariable(step) => placeholders(&step.template).flatten().collect(),
-        FlowStep::LookUp(step) => placeholders(&step.key).flatten().collect(),
-        FlowStep::Ask(ask) => match &ask.digits {
+        FlowStep::Lookup(step) => placeholders(&step.key).flatten().collect(),
+        FlowStep::Collect(collect) => match &collect.digits {
             DigitRule::Checked(check) => {
-                let keys = check.look_up.iter().map(|place| &place.key);
+                let keys = check.lookup.iter().map(|lookup| &lookup.key);
                 let names = keys.flat_map(|key| placeholders(key)).flatten();
                 names.filter(|name| *name != DIGITS).collect()
             }

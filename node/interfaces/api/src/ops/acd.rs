@@ -22,7 +22,7 @@ operations! {
         "queue show" [Queues, Queues, No], Standard, errors [404];
     /// Temporarily assigns an agent to a queue, or renews the assignment. The queue's skill requirements are waived.
     /// Returns the queue.
-    queue_add_agent(): POST "/v1/loans" body(NewLoan) -> Queue,
+    queue_add_agent(): POST "/v1/loans" body(NewTemporaryAssignment) -> Queue,
         "queue add-agent" [Queues, No, No], Standard, errors [404, 409];
     /// Ends a temporary assignment early; an active call continues. Returns the queue.
     queue_remove_agent(queue = "Queue name", agent = "Agent ID"): DELETE "/v1/loans/{queue}/{agent}" -> Queue,
@@ -56,13 +56,13 @@ operations! {
     overview(): GET "/v1/overview" -> Overview,
         "overview" [Queues, Queues, No], Standard, ui [Hidden];
     /// Returns the supervisor dashboard.
-    board(): GET "/v1/board" query(BoardQuery) -> Board,
+    dashboard(): GET "/v1/board" query(DashboardQuery) -> Dashboard,
         "board" [Queues, Queues, No], Standard, ui [Hidden];
     /// Returns what has changed in the dashboard, the agents or the live calls.
     live(): GET "/v1/live" query(LiveQuery) -> LiveChanges,
         "console updates" [Queues, Queues, No], Standard, errors [400], ui [Hidden];
     /// Lists callers who abandoned a queue and have not been reached since, newest first.
-    callback_unreached(): GET "/v1/unreached" -> [AbandonedCaller],
+    abandoned_caller_list(): GET "/v1/unreached" -> [AbandonedCaller],
         "callback unreached" [Queues, Queues, No], Standard,
         ui [Title("Abandoned"), Fields("from name queue times last_at")];
     /// Lists active outages.
@@ -86,7 +86,7 @@ pub struct AgentQuery {
 
 /// Dashboard parameters.
 #[derive(Debug, Deserialize, IntoParams)]
-pub struct BoardQuery {
+pub struct DashboardQuery {
     /// The queue whose callers are listed. Defaults to the queue most at risk.
     pub queue: Option<String>,
 }

@@ -8,20 +8,20 @@ use crate::*;
 operations! {
     /// Lists the stations that take appointments.
     station_list(): GET "/v1/stations" -> [Station],
-        "appointment stations" [House, No, Own], Standard, ui [Noun("station")];
+        "appointment stations" [Internal, No, Own], Standard, ui [Noun("station")];
     /// Lists a station's upcoming slots, including full ones.
     station_slots(name): GET "/v1/stations/{name}/slots" query(SlotQuery) -> [AppointmentSlot],
-        "appointment slots" [House, No, Own], Standard, errors [400, 404], ui [Fields("local_start booked available")];
+        "appointment slots" [Internal, No, Own], Standard, errors [400, 404], ui [Fields("local_start booked available")];
     /// Lists appointments by start time.
     appointment_list(): GET "/v1/appointments" query(AppointmentQuery) -> AppointmentPage,
         "appointment list" [Queues, Client, Own], Standard, errors [400],
         ui [Fields("local_start station state case customer rescheduled"), Key("case start_at"), Item("/v1/cases/{case}/appointment")];
     /// Books an appointment for a case.
     appointment_book(id): POST "/v1/cases/{id}/appointments" body(NewAppointment) -> Case,
-        "appointment book" [House, No, Own], Standard, errors [400, 404, 409], ui [Fields("station start")];
+        "appointment book" [Internal, No, Own], Standard, errors [400, 404, 409], ui [Fields("station start")];
     /// Reschedules or cancels a case's appointment, or records its outcome.
     appointment_edit(id): PATCH "/v1/cases/{id}/appointment" body(AppointmentEdit) -> Case,
-        "appointment edit" [House, No, Own], Standard, errors [400, 404, 409], ui [Fields("state start station")];
+        "appointment edit" [Internal, No, Own], Standard, errors [400, 404, 409], ui [Fields("state start station")];
 }
 
 /// The days for which slots are listed.

@@ -62,7 +62,7 @@ operations! {
     call_monitor(id): POST "/v1/calls/{id}/monitor" body(CallMonitorRequest) -> CallResult,
         "call listen" [Queues, No, No], Standard + Essential, errors [400, 404, 409, 503], ui [Hidden];
     /// Explains the ACD routing decisions for a call or conversation, oldest first.
-    call_why(id): GET "/v1/calls/{id}/why" -> [Explanation],
+    call_routing_decisions(id): GET "/v1/calls/{id}/why" -> [Explanation],
         "why" [Queues, Queues, No], Standard, errors [404],
         ui [Title("Routing decisions"), Key("index"), Fields("at queue strategy winners waited_ms")];
     /// Returns a one-sentence summary of a call or conversation.
@@ -117,7 +117,8 @@ pub struct CdrQuery {
     /// Filter by disposition, such as `answered` or `no_answer`.
     pub disposition: Option<String>,
     /// Only abandoned calls.
-    pub gave_up: Option<bool>,
+    #[serde(rename = "gave_up")]
+    pub abandoned: Option<bool>,
     /// Inbound and outbound calls on this trunk.
     pub trunk: Option<String>,
     /// Filter by client.

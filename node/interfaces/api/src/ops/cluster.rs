@@ -51,10 +51,10 @@ operations! {
         "zone list" [All, All, No], Standard, ui [Hidden];
     /// Lists nodes, querying each for its status.
     node_list(): GET "/v1/nodes" -> [Node],
-        "node list" [House, House, No], Standard, ui [Fields("id address state role calls version")];
+        "node list" [Internal, Internal, No], Standard, ui [Fields("id address state role calls version")];
     /// Returns a node.
     node_show(id): GET "/v1/nodes/{id}" -> Node,
-        "node show" [House, House, No], Standard, errors [404];
+        "node show" [Internal, Internal, No], Standard, errors [404];
     /// Lists node addresses for API client failover, nodes that are up first. All nodes serve the REST API on the same
     /// port.
     node_addresses(): GET "/v1/nodes/addresses" -> [String],

@@ -1,6 +1,6 @@
 //! `POST /v1/commands`, and the grants of each command.
 
-use super::Grant::{self, All, House, No, Own, Queues, Yes};
+use super::Grant::{self, All, Internal, No, Own, Queues, Yes};
 use super::{Access, Flag, Operation};
 use crate::{Command, CommandOutcome};
 
@@ -33,7 +33,7 @@ pub static COMMANDS: &[Operation] = &[
     action("queue penalty", "queue_penalty", [Queues, No, No]),
     action("queue reset", "queue_reset", [Queues, No, No]),
     action("user event", "user_event", [All, No, No]),
-    action("faq opened", "faq_opened", [House, No, Yes]),
+    action("faq opened", "faq_opened", [Internal, No, Yes]),
     portal(action("call dial", "call_dial", [Queues, No, Own])),
     action("call answer", "answer", [No, No, Own]),
     action("call decline", "decline", [No, No, Own]),
@@ -61,10 +61,10 @@ pub static COMMANDS: &[Operation] = &[
     action("call note", "note", [Queues, No, Own]),
     action("call offer", "offer", [Queues, No, Own]),
     action("call script", "script", [Queues, No, Own]),
-    action("call end-talk", "end_talk", [House, No, Own]),
+    action("call end-talk", "end_talk", [Internal, No, Own]),
     action("call key-field", "key_field", [All, No, Own]),
     action("call confirm", "confirm", [All, No, Own]),
-    action("call lead", "lead", [House, No, Own]),
+    action("call lead", "lead", [Internal, No, Own]),
     action("lead call", "lead_call", [No, No, Own]),
     action("callback cancel", "callback_cancel", [Queues, No, No]),
     action("callback take", "callback_take", [Queues, No, No]),

@@ -43,7 +43,7 @@ operations! {
         ui [Fields("text note")];
     /// Uploads an attachment for a new conversation. It expires after a day unless this token sends it.
     attachment_upload(): POST "/v1/attachments" query(AttachmentQuery) body(FileBody) -> MessageAttachment,
-        "interaction upload" [House, No, Own], Message, errors [400, 413];
+        "interaction upload" [Internal, No, Own], Message, errors [400, 413];
     /// Uploads an attachment for a reply or draft.
     interaction_upload(id): POST "/v1/interactions/{id}/attachments" query(AttachmentQuery) body(FileBody) -> MessageAttachment,
         "interaction upload" [Queues, No, Own], Message, errors [400, 404, 413];

@@ -8,15 +8,15 @@ use crate::*;
 operations! {
     /// Searches products for a lead.
     product_search(): GET "/v1/desk/products" query(ProductQuery) -> [DeskProduct],
-        "products for a lead" [House, No, Own], Standard, errors [403, 404], ui [Hidden];
+        "products for a lead" [Internal, No, Own], Standard, errors [403, 404], ui [Hidden];
     /// Lists the customers that match all filters.
     customer_list(): GET "/v1/customers" query(CustomerQuery) -> [Customer],
         "customer list" [All, No, No], Standard,
         ui [Title("Customer list"), Fields("id name numbers tier tags owner last_contact_at")];
     /// Returns a customer with recent contacts, newest first. The id of a merged customer resolves to the surviving
     /// one.
-    customer_show(id): GET "/v1/customers/{id}" query(PageQuery) -> CustomerCard,
-        "customer show" [House, No, Own], Standard, errors [404];
+    customer_show(id): GET "/v1/customers/{id}" query(PageQuery) -> CustomerDetails,
+        "customer show" [Internal, No, Own], Standard, errors [404];
     /// Records an on-site visit in a customer's contact history.
     customer_visit(id): POST "/v1/customers/{id}/visits" body(NewVisit) -> Interaction,
         "customer visit" [All, No, Own], Standard, errors [400, 404, 409];
@@ -60,7 +60,7 @@ operations! {
     import_show(id): GET "/v1/import-runs/{id}" -> ImportRun,
         "import show" [All, No, No], Standard, errors [404];
     /// Lists the rows that the undo of a run has skipped so far, in import order.
-    import_spared(id): GET "/v1/import-runs/{id}/spared" query(ImportRunQuery) -> [SparedRow],
+    import_skipped(id): GET "/v1/import-runs/{id}/spared" query(ImportRunQuery) -> [SkippedRow],
         "import spared" [All, No, No], Standard, errors [400, 404],
         ui [Title("Rows kept by undo"), Fields("kind id number reason")];
     /// Starts undoing a run in the background; poll it until its state is `undone`. Repeating the request retries the
@@ -75,7 +75,7 @@ operations! {
         "calls not written yet" [All, No, No], Standard,
         ui [Title("CRM write-backs"), Key("crm call"), Fields("crm name number since_at agent")];
     /// Returns a customer's retained history, newest first. Versions of merged customers follow, unless `at` is set.
-    customer_history(id): GET "/v1/customers/{id}/history" query(VersionQuery) -> [PastVersion],
+    customer_history(id): GET "/v1/customers/{id}/history" query(VersionQuery) -> [HistoricalVersion],
         "customer history" [All, No, No], Standard, errors [404],
         ui [Title("Customer history"), Fields("version from_at by texts")];
     /// Lists the configured segments and computed values with their customer counts.
@@ -83,22 +83,22 @@ operations! {
         "segment list" [All, All, No], Standard,
         ui [Title("Segment list"), Rows("segments"), Fields("name title customers tier when")];
     /// Previews a formula by scanning for matching customers for a few seconds. Saves nothing.
-    segment_try(): GET "/v1/segments/try" query(SegmentTestQuery) -> SegmentPreview,
+    segment_preview(): GET "/v1/segments/try" query(SegmentTestQuery) -> SegmentPreview,
         "segment try" [All, No, No], Standard, errors [400, 404];
     /// Returns the sales funnel counts.
-    customer_steps(): GET "/v1/steps" query(FunnelQuery) -> SalesFunnel,
+    sales_funnel(): GET "/v1/steps" query(FunnelQuery) -> SalesFunnel,
         "customer steps" [All, All, No], Standard, errors [400];
     /// Lists record types and their fields, starting with the customer fields.
     record_kinds(): GET "/v1/kinds" -> [Kind],
-        "record kinds" [House, House, Yes], Standard, ui [Title("Record types"), Item("/v1/records/{name}")];
+        "record kinds" [Internal, Internal, Yes], Standard, ui [Title("Record types"), Item("/v1/records/{name}")];
     /// Lists records of one type, by id or by customer.
     ///
     /// The type `contact` lists all customers' contacts, with the fields used for import.
     record_list(kind): GET "/v1/records/{kind}" query(RecordQuery) -> [Record],
-        "record list" [House, No, Own], Standard, errors [400, 404], ui [Fields("id customer fields updated_at")];
+        "record list" [Internal, No, Own], Standard, errors [400, 404], ui [Fields("id customer fields updated_at")];
     /// Returns a record.
     record_show(kind, id): GET "/v1/records/{kind}/{id}" -> Record,
-        "record show" [House, No, Own], Standard, errors [404];
+        "record show" [Internal, No, Own], Standard, errors [404];
     /// Creates a record with a generated id.
     record_create(kind): POST "/v1/records/{kind}" body(RecordRequest) -> Record,
         "record create" [All, No, No], Standard, errors [400, 404];
@@ -118,7 +118,7 @@ operations! {
     record_import(kind): POST "/v1/records/{kind}/import" body(RecordUpload) -> CustomerImport,
         "record import" [All, No, No], Import, errors [400, 404, 409, 503], ui [Hidden];
     /// Returns a record's retained history, newest first.
-    record_history(kind, id): GET "/v1/records/{kind}/{id}/history" query(VersionQuery) -> [PastVersion],
+    record_history(kind, id): GET "/v1/records/{kind}/{id}/history" query(VersionQuery) -> [HistoricalVersion],
         "record history" [All, No, No], Standard, errors [404],
         ui [Title("Record history"), Fields("version from_at by texts")];
     /// Lists open cases by due date, then closed cases, newest first.
@@ -130,15 +130,15 @@ operations! {
         "case show" [Queues, Client, Own], Standard, errors [404];
     /// Opens a case.
     case_open(): POST "/v1/cases" body(CaseRequest) -> Case,
-        "case open" [House, No, Own], Standard, errors [400, 404, 409], ui [Fields("kind subject customer")];
+        "case open" [Internal, No, Own], Standard, errors [400, 404, 409], ui [Fields("kind subject customer")];
     /// Updates a case's owner, step, due date or state, or adds a note.
     case_edit(id): PATCH "/v1/cases/{id}" body(CaseRequest) -> Case,
-        "case edit" [House, No, Own], Standard, errors [400, 404, 409], ui [Fields("subject note state owner due")];
+        "case edit" [Internal, No, Own], Standard, errors [400, 404, 409], ui [Fields("subject note state owner due")];
     /// Deletes a case and its history.
     case_delete(id): DELETE "/v1/cases/{id}" -> _,
         "case delete" [No, No, No], Standard, errors [404];
     /// Returns a case's retained history, newest first.
-    case_history(id): GET "/v1/cases/{id}/history" query(VersionQuery) -> [PastVersion],
+    case_history(id): GET "/v1/cases/{id}/history" query(VersionQuery) -> [HistoricalVersion],
         "case history" [All, No, No], Standard, errors [404],
         ui [Title("Case history"), Fields("version from_at by texts")];
     /// Counts open cases, and cases opened and closed per day, by type, product, owner or client.
@@ -146,7 +146,7 @@ operations! {
         "case count" [Queues, Queues, No], Standard, errors [400];
     /// Lists the configured case types.
     case_kinds(): GET "/v1/cases/kinds" -> [CaseKind],
-        "case kinds" [House, House, Yes], Standard, ui [Title("Case types"), Fields("name title due owner campaign")];
+        "case kinds" [Internal, Internal, Yes], Standard, ui [Title("Case types"), Fields("name title due owner campaign")];
     /// Exports a person's data (GDPR access request) as a ZIP file: a readable page, a machine-readable copy,
     /// recordings and voicemail.
     customer_data(): GET "/v1/person/data" query(PersonQuery) -> ("application/zip"),
@@ -163,11 +163,11 @@ operations! {
     customer_erasures(): GET "/v1/erasures" -> [Erasure],
         "customer erasures" [All, No, No], Standard, ui [Fields("asked_at by state calls recordings messages")];
     /// Lists CRM syncs.
-    customer_copies(): GET "/v1/copies" -> [CustomerSync],
+    crm_sync_list(): GET "/v1/copies" -> [CustomerSync],
         "customer copies" [All, No, No], Standard,
         ui [Title("CRM syncs"), Fields("name state rows rejected next_at why")];
     /// Starts a full CRM sync.
-    customer_copy(name): POST "/v1/copies/{name}/run" -> _,
+    crm_sync_run(name): POST "/v1/copies/{name}/run" -> _,
         "customer copy" [All, No, No], Standard, errors [404], ui [Title("customer sync")];
 }
 
@@ -229,7 +229,8 @@ pub struct CustomerQuery {
     pub name: Option<String>,
     /// Fuzzy search: also matches `name` or `number` against customer ids, and ignores word order and umlaut
     /// spelling. Results are not paginated.
-    pub loose: Option<bool>,
+    #[serde(rename = "loose")]
+    pub fuzzy: Option<bool>,
     /// Filter by segment.
     pub segment: Option<String>,
     /// Cursor: id of the last customer on the previous page.

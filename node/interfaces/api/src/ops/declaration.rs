@@ -97,7 +97,7 @@ pub enum Grant {
     /// Allowed within the token's queue or client scope, if it has one.
     Queues,
     /// As [`Grant::Queues`], but denied to client-scoped tokens.
-    House,
+    Internal,
     /// Client-scoped tokens only, for that client's data.
     Client,
     /// Unscoped tokens for everything, and client-scoped ones for their client.
@@ -116,7 +116,7 @@ impl Grant {
             Self::Yes => "yes",
             Self::All => "all",
             Self::Queues => "queues",
-            Self::House => "internal",
+            Self::Internal => "internal",
             Self::Client => "client",
             Self::OrClient => "all or client",
             Self::ClientAdmin => "client admin",

@@ -11,7 +11,7 @@ operations! {
         "agent skip-fields" [Queues, No, Own], Standard + Essential, errors [400, 404, 409], ui [Hidden];
     /// Returns the full state of an agent's desktop.
     agent_desk(): GET "/v1/desk" query(DeskQuery) -> Desk,
-        "agent desk" [House, No, Own], Standard, errors [400, 404], ui [Hidden];
+        "agent desk" [Internal, No, Own], Standard, errors [400, 404], ui [Hidden];
     /// Returns the calls, forwarding and voicemail counts of a portal user's extension.
     portal_show(): GET "/v1/portal" -> Portal,
         "portal show" [No, No, No], Standard + Portal, errors [400], ui [Hidden];

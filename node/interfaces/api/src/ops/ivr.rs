@@ -26,7 +26,8 @@ pub struct FlowTestQuery {
     /// The IVR menu or flow: `main`, or `menu:main` if a flow has the same name.
     pub name: String,
     /// All DTMF digits that the caller enters, with a comma for each pause.
-    pub keys: Option<String>,
+    #[serde(rename = "keys")]
+    pub digits: Option<String>,
     /// Call time: RFC 3339, or a date or time in the tenant's time zone. Defaults to now.
     pub at: Option<String>,
     /// Caller ID for the flow's lookups. Unknown by default.

@@ -13,7 +13,7 @@ operations! {
     campaign_show(name): GET "/v1/campaigns/{name}" -> Campaign,
         "campaign show" [Queues, Queues, Own], Standard, errors [404];
     /// Previews which customers a campaign's rule matches, and why. Creates no tasks.
-    campaign_try(name): GET "/v1/campaigns/{name}/try" query(CampaignTestQuery) -> CampaignDryRun,
+    campaign_preview(name): GET "/v1/campaigns/{name}/try" query(CampaignTestQuery) -> CampaignDryRun,
         "campaign try" [All, No, No], Standard, errors [400, 404];
     /// Returns the answered and abandoned calls of a predictive campaign, oldest period first.
     campaign_compliance(name): GET "/v1/campaigns/{name}/compliance" query(ComplianceQuery) -> [Compliance],
@@ -144,7 +144,8 @@ pub struct TaskQuery {
 #[derive(Debug, Default, Deserialize, IntoParams)]
 pub struct TaskDropQuery {
     /// Cancellation reason.
-    pub why: Option<String>,
+    #[serde(rename = "why")]
+    pub reason: Option<String>,
 }
 
 /// Do-not-call (DNC) list filters.

@@ -82,7 +82,7 @@ impl<R, B> Display for Request<R, B> {
 fn append(target: &mut String, declared: &[QueryFn], name: &str, value: Option<&str>) {
     // Every operation accepts `numbers`, which masks the response.
     debug_assert!(
-        name == "numbers" || declared.iter().flat_map(|query| query()).any(|one| one.name == name),
+        name == "numbers" || declared.iter().flat_map(|query| query()).any(|parameter| parameter.name == name),
         "{target} has no parameter {name}"
     );
     if let Some(value) = value {

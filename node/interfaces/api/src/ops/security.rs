@@ -143,7 +143,8 @@ pub struct AuditFinding {
     /// The risk.
     pub what: String,
     /// The affected objects.
-    pub about: Vec<String>,
+    #[serde(rename = "about")]
+    pub entities: Vec<String>,
     /// Suggested fix.
     pub next: String,
 }

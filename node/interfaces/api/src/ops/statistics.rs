@@ -114,8 +114,8 @@ pub struct ReportQuery {
 #[derive(Debug, Deserialize, IntoParams)]
 pub struct StatisticsQuery {
     /// Defaults to queues.
-    #[serde(default)]
-    pub of: StatsGrouping,
+    #[serde(rename = "of", default)]
+    pub subject: StatsGrouping,
     /// Filter by queue or agent: id or name, or a prefix of either.
     pub name: Option<String>,
 }
@@ -124,8 +124,8 @@ pub struct StatisticsQuery {
 #[derive(Debug, Deserialize, IntoParams)]
 pub struct IntervalQuery {
     /// Defaults to queues.
-    #[serde(default)]
-    pub of: StatsGrouping,
+    #[serde(rename = "of", default)]
+    pub subject: StatsGrouping,
     /// Filter by queue or agent: id or name, or a prefix of either.
     pub name: Option<String>,
     /// Interval length. Defaults to 15 minutes.
@@ -195,7 +195,8 @@ named_enum! {
 pub enum StatsInterval {
     /// 15 minutes.
     #[default]
-    Quarter,
+    #[serde(rename = "quarter")]
+    QuarterHour,
     /// An hour.
     Hour,
     /// A day in the tenant's time zone.

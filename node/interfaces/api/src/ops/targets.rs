@@ -8,18 +8,18 @@ use crate::*;
 operations! {
     /// Lists targets with their status.
     target_list(): GET "/v1/targets" -> [KpiTarget],
-        "target list" [House, House, No], Standard,
+        "target list" [Internal, Internal, No], Standard,
         ui [Noun(""), Fields("name metric state value_permille goal_permille")];
     /// Returns a target.
     target_show(name): GET "/v1/targets/{name}" -> KpiTarget,
-        "target show" [House, House, No], Standard, errors [404];
+        "target show" [Internal, Internal, No], Standard, errors [404];
     /// Lists a target's daily results, oldest first.
     target_history(name): GET "/v1/targets/{name}/days" query(TargetHistoryQuery) -> [TargetDay],
-        "target history" [House, House, No], Standard, errors [400, 404],
+        "target history" [Internal, Internal, No], Standard, errors [400, 404],
         ui [Title("Target history"), Fields("day state value_permille sample misses")];
     /// Lists IVR canaries. Empty for a token that is limited to queues.
     canary_list(): GET "/v1/canaries" -> [Canary],
-        "canary list" [House, House, No], Standard, ui [Fields("name state baseline candidate percent reason")];
+        "canary list" [Internal, Internal, No], Standard, ui [Fields("name state baseline candidate percent reason")];
     /// Returns a canary.
     canary_show(name): GET "/v1/canaries/{name}" -> Canary,
         "canary show" [All, All, No], Standard, errors [404];

@@ -8,14 +8,14 @@ use crate::*;
 operations! {
     /// Rings a trainee with a scripted caller, and returns the id of the call.
     training_call(): POST "/v1/training/calls" body(NewTrainingCall) -> _,
-        "training call" [House, No, Own], Standard, errors [400, 404, 409, 503];
+        "training call" [Internal, No, Own], Standard, errors [400, 404, 409, 503];
     /// Lists finished training calls, newest first.
     training_list(): GET "/v1/training/calls" query(TrainingQuery) -> [TrainingCall],
-        "training list" [House, House, Own], Standard, errors [400],
+        "training list" [Internal, Internal, Own], Standard, errors [400],
         ui [Title("Training calls"), Key("call"), Fields("started_at agent scenario duration_ms score_permille")];
     /// Returns training time and mean score by agent.
     training_report(): GET "/v1/training/report" query(TrainingQuery) -> [TrainingTotals],
-        "training report" [House, House, Own], Standard, errors [400],
+        "training report" [Internal, Internal, Own], Standard, errors [400],
         ui [Title("Training report"), Fields("agent calls missed duration_ms score_permille")];
 }
 

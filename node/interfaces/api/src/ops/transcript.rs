@@ -15,7 +15,7 @@ operations! {
         "transcript show" [Queues, Client, No], Standard, errors [404, 503];
     /// Queues a recording for transcription. The result replaces an existing transcript.
     transcript_request(id): POST "/v1/recordings/{id}/transcript" -> _,
-        "transcript request" [House, No, No], Standard, errors [404, 409, 503];
+        "transcript request" [Internal, No, No], Standard, errors [404, 409, 503];
 }
 
 /// Search parameters.

@@ -24,50 +24,50 @@ use super::message::Message;
 use crate::view::{Call, Update};
 
 /// Live channels across all calls in an update, since a leg may move between calls.
-type Live<'u> = BTreeMap<LegId, Channel<'u>>;
+type LiveChannels<'u> = BTreeMap<LegId, Channel<'u>>;
 
 struct Transition<'u> {
     at: TimeMs,
     before: Option<&'u Call>,
     after: &'u Call,
-    was_live: &'u Live<'u>,
-    is_live: &'u Live<'u>,
+    live_before: &'u LiveChannels<'u>,
+    live_after: &'u LiveChannels<'u>,
     old_bridge: Vec<Channel<'u>>,
     new_bridge: Vec<Channel<'u>>,
 }
 
 pub(super) fn translate(update: &Update, events: &mut Events) {
-    let was_live = live(update.calls.iter().filter_map(|change| change.before.as_deref()));
-    let is_live = live(update.calls.iter().map(|change| &*change.after));
+    let live_before = live_channel_map(update.calls.iter().filter_map(|change| change.before.as_deref()));
+    let live_after = live_channel_map(update.calls.iter().map(|change| &*change.after));
     let transitions = update.calls.iter().map(|change| Transition {
         at: update.at,
         before: change.before.as_deref(),
         after: &change.after,
-        was_live: &was_live,
-        is_live: &is_live,
+        live_before: &live_before,
+        live_after: &live_after,
         old_bridge: change.before.as_deref().map(bridged).unwrap_or_default(),
         new_bridge: bridged(&change.after),
     });
     let transitions: Vec<Transition<'_>> = transitions.collect();
     // A channel leaves one bridge before it enters another.
     for transition in &transitions {
-        transition.hangup_requests(events);
-        let is_transfer = transition.transfer(events).is_some();
+        transition.emit_hangup_requests(events);
+        let is_transfer = transition.emit_transfer(events).is_some();
         transition.agent_complete(is_transfer, events);
         transition.leave_bridge(events);
-        transition.dial_times(events);
+        transition.emit_dial_times(events);
     }
     for transition in &transitions {
-        transition.proceed(events);
+        transition.emit_progress(events);
     }
 }
 
-fn live<'u>(calls: impl Iterator<Item = &'u Call>) -> Live<'u> {
+fn live_channel_map<'u>(calls: impl Iterator<Item = &'u Call>) -> LiveChannels<'u> {
     calls.flat_map(live_channels).map(|channel| (channel.leg.id, channel)).collect()
 }
 
 impl<'u> Transition<'u> {
-    fn proceed(&self, events: &mut Events) {
+    fn emit_progress(&self, events: &mut Events) {
         let new: Vec<Channel<'u>> = channels(self.after).filter(|channel| self.is_new(*channel)).collect();
         let is_dialled = |channel: &Channel<'_>| {
             channel.leg.is_outgoing && main_channel(self.after).is_none_or(|main| main.leg.id != channel.leg.id)
@@ -76,7 +76,7 @@ impl<'u> Transition<'u> {
             events.begin_call(self.after.id);
             new_channel(*channel, events);
         }
-        self.variables(events);
+        self.emit_variables(events);
         let ended: Vec<Channel<'u>> = self
             .continuing()
             .filter(|channel| !channel.is_ringing() && self.previous(*channel).is_some_and(Channel::is_ringing))
@@ -104,16 +104,16 @@ impl<'u> Transition<'u> {
                 self.end_dials(&[channel], events);
             }
         }
-        self.identities(events);
+        self.emit_identity_changes(events);
         self.agent_connect(events);
         self.enter_bridge(events);
-        self.holds(events);
-        for channel in self.continuing().chain(new).filter(|channel| !self.is_live.contains_key(&channel.leg.id)) {
+        self.emit_holds(events);
+        for channel in self.continuing().chain(new).filter(|channel| !self.live_after.contains_key(&channel.leg.id)) {
             hang_up(channel, events);
         }
     }
 
-    fn hangup_requests(&self, events: &mut Events) {
+    fn emit_hangup_requests(&self, events: &mut Events) {
         for channel in self.continuing().filter(|channel| channel.has_hung_up()) {
             let cause = hangup_cause(channel);
             let mut event = events.add_for(Class::Call, "HangupRequest", channel);
@@ -123,7 +123,7 @@ impl<'u> Transition<'u> {
         }
     }
 
-    fn holds(&self, events: &mut Events) {
+    fn emit_holds(&self, events: &mut Events) {
         for channel in live_channels(self.after) {
             let was_holding = self.previous(channel).is_some_and(Channel::is_holding);
             if channel.is_holding() && !was_holding {
@@ -135,12 +135,12 @@ impl<'u> Transition<'u> {
     }
 
     fn previous(&self, channel: Channel<'_>) -> Option<Channel<'u>> {
-        self.was_live.get(&channel.leg.id).copied()
+        self.live_before.get(&channel.leg.id).copied()
     }
 
     /// The latest state of a channel that belonged to this call before the update.
     fn current(&self, old: Channel<'u>) -> Channel<'u> {
-        self.is_live.get(&old.leg.id).copied().or_else(|| find(self.after, old.leg.id)).unwrap_or(old)
+        self.live_after.get(&old.leg.id).copied().or_else(|| find(self.after, old.leg.id)).unwrap_or(old)
     }
 
     /// The current state of the previously live channels.
@@ -151,13 +151,13 @@ impl<'u> Transition<'u> {
     /// A rejected call begins and ends within one log entry.
     fn is_new(&self, channel: Channel<'_>) -> bool {
         let id = channel.leg.id;
-        let is_brief = channel.row.started_at == self.at
-            && !self.is_live.contains_key(&id)
+        let is_transient = channel.row.started_at == self.at
+            && !self.live_after.contains_key(&id)
             && self.before.is_none_or(|call| call.leg(id).is_none());
-        !self.was_live.contains_key(&id) && (channel.leg.is_live() || is_brief)
+        !self.live_before.contains_key(&id) && (channel.leg.is_live() || is_transient)
     }
 
-    fn variables(&self, events: &mut Events) {
+    fn emit_variables(&self, events: &mut Events) {
         let Some(channel) = main_channel(self.after) else {
             return;
         };
@@ -171,7 +171,7 @@ impl<'u> Transition<'u> {
         }
         for (name, value) in new.iter().filter(|(name, value)| old.get(*name) != Some(*value)) {
             if name == RECORDING && !value.is_empty() {
-                application(channel, "MixMonitor", value, events);
+                emit_application(channel, "MixMonitor", value, events);
             }
             set_variable(channel, name, value, events);
         }
@@ -179,10 +179,10 @@ impl<'u> Transition<'u> {
 
     fn leave_queue(&self, events: &mut Events) -> Option<()> {
         let (before, after) = (self.before?, self.after);
-        let visit = waiting(before).filter(|old| waiting(after).is_none_or(|new| new.order != old.order))?;
+        let queue_entry = active_queue_entry(before).filter(|old| active_queue_entry(after).is_none_or(|new| new.order != old.order))?;
         let caller = self.current(channels(before).next()?);
-        let is_same_visit = after.row.visit.as_ref().is_some_and(|new| new.order == visit.order);
-        let (position, count) = match is_same_visit {
+        let is_same_entry = after.row.queue_entry.as_ref().is_some_and(|new| new.order == queue_entry.order);
+        let (position, count) = match is_same_entry {
             true => (after.position, after.queue_length),
             false => (before.position, before.queue_length.saturating_sub(1)),
         };
@@ -193,34 +193,34 @@ impl<'u> Transition<'u> {
             set_variable(caller, "ABANDONED", "TRUE", events);
             events
                 .add_for(Class::Agent, "QueueCallerAbandon", caller)
-                .put("Queue", &visit.queue)
+                .put("Queue", &queue_entry.queue)
                 .put("Position", position)
                 .put("OriginalPosition", before.first_position)
-                .put("HoldTime", self.at.since(visit.entered_at) / 1_000);
+                .put("HoldTime", self.at.since(queue_entry.entered_at) / 1_000);
         }
         events
             .add_for(Class::Agent, "QueueCallerLeave", caller)
-            .put("Queue", &visit.queue)
+            .put("Queue", &queue_entry.queue)
             .put("Position", position)
             .put("Count", count);
         Some(())
     }
 
     fn join_queue(&self, events: &mut Events) -> Option<()> {
-        let visit =
-            waiting(self.after).filter(|new| self.before.and_then(waiting).is_none_or(|old| old.order != new.order))?;
+        let queue_entry =
+            active_queue_entry(self.after).filter(|new| self.before.and_then(active_queue_entry).is_none_or(|old| old.order != new.order))?;
         let caller = channels(self.after).next()?;
-        application(caller, "Queue", visit.queue.as_str(), events);
+        emit_application(caller, "Queue", queue_entry.queue.as_str(), events);
         events
             .add_for(Class::Agent, "QueueCallerJoin", caller)
-            .put("Queue", &visit.queue)
+            .put("Queue", &queue_entry.queue)
             .put("Position", self.after.position)
             .put("Count", self.after.queue_length);
         Some(())
     }
 
     fn agent_connect(&self, events: &mut Events) {
-        for agent in missing(&self.new_bridge, &self.old_bridge) {
+        for agent in channels_not_in(&self.new_bridge, &self.old_bridge) {
             if let Some(mut event) = agent_event("AgentConnect", agent, events) {
                 let answered_at = agent.row.answered_at.unwrap_or(self.at);
                 event
@@ -238,7 +238,7 @@ impl<'u> Transition<'u> {
             (false, true) => "caller",
             (false, false) => "agent",
         };
-        for agent in missing(&self.old_bridge, &self.new_bridge) {
+        for agent in channels_not_in(&self.old_bridge, &self.new_bridge) {
             if let Some(mut event) = agent_event("AgentComplete", agent, events) {
                 let talk_ms = self.at.since(agent.call.row.answered_at.unwrap_or(self.at));
                 event.put("HoldTime", wait_s(agent.call)).put("TalkTime", talk_ms / 1_000).put("Reason", reason);
@@ -248,7 +248,7 @@ impl<'u> Transition<'u> {
 
     fn leave_bridge(&self, events: &mut Events) {
         let mut size = self.old_bridge.len();
-        for channel in missing(&self.old_bridge, &self.new_bridge) {
+        for channel in channels_not_in(&self.old_bridge, &self.new_bridge) {
             size -= 1;
             events.add(Class::Call, "BridgeLeave").bridge("", self.after, size).channel("", channel);
         }
@@ -261,7 +261,7 @@ impl<'u> Transition<'u> {
         if self.old_bridge.is_empty() && !self.new_bridge.is_empty() {
             events.add(Class::Call, "BridgeCreate").bridge("", self.after, 0);
         }
-        let mut entering = missing(&self.new_bridge, &self.old_bridge);
+        let mut entering = channels_not_in(&self.new_bridge, &self.old_bridge);
         while let Some(channel) = entering.pop() {
             events
                 .add(Class::Call, "BridgeEnter")
@@ -271,13 +271,13 @@ impl<'u> Transition<'u> {
     }
 
     /// Reports a transfer once the transferor has dropped out.
-    fn transfer(&self, events: &mut Events) -> Option<()> {
-        let old = handed_over(self.before?);
+    fn emit_transfer(&self, events: &mut Events) -> Option<()> {
+        let old = committed_transfer(self.before?);
         let transfer =
-            handed_over(self.after).filter(|new| old.is_none_or(|old| (old.leg, old.at) != (new.leg, new.at)))?;
+            committed_transfer(self.after).filter(|new| old.is_none_or(|old| (old.leg, old.at) != (new.leg, new.at)))?;
         let transferor = *self.old_bridge.iter().find(|channel| channel.leg.id == transfer.leg)?;
         let transferee = *self.old_bridge.iter().find(|channel| channel.leg.id != transfer.leg)?;
-        if !transfer.asks_first && transfer.consult.is_none() {
+        if !transfer.is_attended && transfer.consult.is_none() {
             events
                 .add(Class::Call, "BlindTransfer")
                 .put("Result", "Success")
@@ -290,7 +290,7 @@ impl<'u> Transition<'u> {
         } else if !self.after.row.is_over() {
             // Of two merged calls, the one that continues reports it.
             let mut consult =
-                self.was_live.values().copied().filter(|channel| Some(channel.call.id) == transfer.consult);
+                self.live_before.values().copied().filter(|channel| Some(channel.call.id) == transfer.consult);
             let second =
                 consult.find(|channel| channel.leg.extension == transferor.leg.extension).unwrap_or(transferor);
             let target = live_channels(self.after)
@@ -325,7 +325,7 @@ fn new_channel(channel: Channel<'_>, events: &mut Events) {
     }
 }
 
-fn application(channel: Channel<'_>, name: &str, argument: &str, events: &mut Events) {
+fn emit_application(channel: Channel<'_>, name: &str, argument: &str, events: &mut Events) {
     events
         .add_for(Class::Dialplan, "Newexten", channel)
         .put("Extension", channel.exten)
@@ -353,37 +353,37 @@ fn hang_up(channel: Channel<'_>, events: &mut Events) {
 
 /// Starts an agent event, or returns `None` if the channel is not a queue agent's.
 fn agent_event<'e>(name: &str, agent: Channel<'_>, events: &'e mut Events) -> Option<Message<'e>> {
-    let visit = agent.call.row.visit.as_ref().filter(|_| agent.leg.agent.is_some())?;
+    let queue_entry = agent.call.row.queue_entry.as_ref().filter(|_| agent.leg.agent.is_some())?;
     let (member, interface) = member_names(&agent.leg.member, &agent.leg.name, agent.endpoint());
     let mut event = events.add(Class::Agent, name);
     event
         .channel("", agent.dialled_by())
         .channel("Dest", agent)
-        .put("Queue", &visit.queue)
+        .put("Queue", &queue_entry.queue)
         .put("Interface", &interface)
         .put("MemberName", member);
     Some(event)
 }
 
-fn missing<'u>(channels: &[Channel<'u>], from: &[Channel<'_>]) -> Vec<Channel<'u>> {
+fn channels_not_in<'u>(channels: &[Channel<'u>], from: &[Channel<'_>]) -> Vec<Channel<'u>> {
     channels.iter().copied().filter(|channel| from.iter().all(|other| other.leg.id != channel.leg.id)).collect()
 }
 
-fn waiting(call: &Call) -> Option<&QueueEntry> {
-    call.row.visit.as_ref().filter(|_| call.queue.is_some())
+fn active_queue_entry(call: &Call) -> Option<&QueueEntry> {
+    call.row.queue_entry.as_ref().filter(|_| call.queue.is_some())
 }
 
 fn wait_s(call: &Call) -> u64 {
     call.row
         .answered_at
-        .zip(call.row.visit.as_ref())
-        .map_or(0, |(answered_at, visit)| answered_at.since(visit.entered_at) / 1_000)
+        .zip(call.row.queue_entry.as_ref())
+        .map_or(0, |(answered_at, queue_entry)| answered_at.since(queue_entry.entered_at) / 1_000)
 }
 
-fn handed_over(call: &Call) -> Option<&Transfer> {
+fn committed_transfer(call: &Call) -> Option<&Transfer> {
     call.row.transfers.last().filter(|last| {
         call.row.consulting_leg().is_none()
-            && matches!(last.progress, TransferProgress::Rings | TransferProgress::Over(Cause::NORMAL))
+            && matches!(last.progress, TransferProgress::Ringing | TransferProgress::Finished(Cause::NORMAL))
     })
 }
 
@@ -394,10 +394,10 @@ pub(super) fn dial_status(channel: Channel<'_>) -> &'static str {
         .row
         .ending
         .is_some_and(|(disposition, cause)| disposition != Disposition::NoAnswer && cause != Cause::NO_ANSWER);
-    let is_replaced = channel.call.row.legs.iter().any(|other| other.after == Some(channel.leg.id));
+    let is_replaced = channel.call.row.legs.iter().any(|other| other.predecessor == Some(channel.leg.id));
     match (channel.cleared_with(), channel.leg.ended.map(|cause| cause.status)) {
-        (Some(Cause::ELSEWHERE), _) => "CANCEL",
-        _ if channel.leg.is_answered && !channel.row.late => "ANSWER",
+        (Some(Cause::ANSWERED_ELSEWHERE), _) => "CANCEL",
+        _ if channel.leg.is_answered && !channel.row.answered_late => "ANSWER",
         (_, Some(486 | 600 | 603)) => "BUSY",
         (Some(_), _) if has_caller_left || is_replaced => "CANCEL",
         (Some(_), _) | (None, Some(480)) => "NOANSWER",

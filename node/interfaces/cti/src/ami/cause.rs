@@ -10,26 +10,26 @@ pub(super) const UNDEFINED: u16 = 0;
 
 /// The cause of a channel that has ended. The status is 200 unless its INVITE failed.
 pub(super) fn hangup_cause(channel: Channel<'_>) -> Cause {
-    let own = channel.cleared_with().or(channel.leg.ended).unwrap_or(Cause::NORMAL);
+    let leg_cause = channel.cleared_with().or(channel.leg.ended).unwrap_or(Cause::NORMAL);
     let is_up = channel.state == ChannelState::Up;
     let q850 = if channel.has_hung_up() {
         let row = &channel.call.row;
-        let is_abandoned = row.visit.is_some() && matches!(row.ending, Some((Disposition::Abandoned, _)));
-        if is_up && is_abandoned && own == Cause::NORMAL { UNDEFINED } else { from_sip(own, is_up) }
+        let is_abandoned = row.queue_entry.is_some() && matches!(row.ending, Some((Disposition::Abandoned, _)));
+        if is_up && is_abandoned && leg_cause == Cause::NORMAL { UNDEFINED } else { from_sip(leg_cause, is_up) }
     } else {
         // Dial() propagates the caller's CANCEL to the phones, and a phone's rejection back to the caller.
         let other = match channel.state {
             ChannelState::Ringing => channel.dialled_by(),
             ChannelState::Down | ChannelState::Ring | ChannelState::Up => channels(channel.call)
                 .max_by_key(|other| other.leg.id)
-                .filter(|last| own.status >= 400 && last.state == ChannelState::Ringing),
+                .filter(|last| leg_cause.status >= 400 && last.state == ChannelState::Ringing),
         };
         other
-            .filter(|other| other.has_hung_up() && own != Cause::ELSEWHERE)
-            .map_or(own.q850, |other| hangup_cause(other).q850)
+            .filter(|other| other.has_hung_up() && leg_cause != Cause::ANSWERED_ELSEWHERE)
+            .map_or(leg_cause.q850, |other| hangup_cause(other).q850)
     };
     let has_failed = !is_up && ![UNDEFINED, Cause::NORMAL.q850].contains(&q850);
-    let status = match (has_failed, own.status) {
+    let status = match (has_failed, leg_cause.status) {
         (false, _) => Cause::NORMAL.status,
         (true, ..300) => Cause::CANCELLED.status,
         (true, status) => status,
@@ -115,7 +115,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_bye_that_crosses_the_answer_is_normal_clearing() {
+    fn bye_crossing_the_answer_is_normal_clearing() {
         assert_eq!(from_sip(Cause::CANCELLED, true), 16);
         assert_eq!(from_sip(Cause::CANCELLED, false), 127);
     }

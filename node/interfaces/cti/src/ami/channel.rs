@@ -46,7 +46,7 @@ pub(super) struct Channel<'c> {
 pub(super) fn channels(call: &Call) -> impl Iterator<Item = Channel<'_>> {
     let rows = call.row.legs.iter().filter(|row| !row.is_monitor());
     let is_transferred =
-        call.row.transfers.last().is_some_and(|last| last.talk.is_some() || call.row.is_transferring());
+        call.row.transfers.last().is_some_and(|last| last.period.is_some() || call.row.is_transferring());
     let redirected = call
         .row
         .redirected_to
@@ -61,7 +61,7 @@ pub(super) fn channels(call: &Call) -> impl Iterator<Item = Channel<'_>> {
         let state = match leg.is_outgoing {
             _ if leg.is_answered => ChannelState::Up,
             true => ChannelState::Ringing,
-            false if row.want == DesiredLegState::Answer => ChannelState::Up,
+            false if row.desired == DesiredLegState::Answer => ChannelState::Up,
             false => ChannelState::Ring,
         };
         Channel { call, leg, row, state, exten, dial_context: None, is_connected: true }
@@ -81,7 +81,7 @@ pub(super) fn find(call: &Call, leg: LegId) -> Option<Channel<'_>> {
 fn root(call: &Call) -> Option<Channel<'_>> {
     let originating = || channels(call).filter(|channel| channel.is_originating());
     match originating().count() {
-        0 => channels(call).filter(|channel| channel.row.epochs == 0).min_by_key(|channel| channel.leg.id),
+        0 => channels(call).filter(|channel| channel.row.epoch_offset == 0).min_by_key(|channel| channel.leg.id),
         1 => originating().next(),
         _ if call.row.customer_first.is_some() => originating().max_by_key(|channel| channel.leg.id),
         _ => originating().find(|channel| channel.row.role == LegRole::Caller),
@@ -115,7 +115,7 @@ pub(super) fn bridge_id(call: &Call) -> String {
 }
 
 /// The extension or agent in `PJSIP/1001`, `SIP/1001`, `Local/1001@context/n` or `Agent/ann`.
-pub(super) fn endpoint_in(interface: &str) -> &str {
+pub(super) fn parse_endpoint(interface: &str) -> &str {
     let resource = interface.split('/').nth(1).unwrap_or(interface);
     resource.split('@').next().unwrap_or(resource)
 }
@@ -148,15 +148,15 @@ impl<'c> Channel<'c> {
 
     pub(super) fn linked_id(self) -> String {
         channels(self.call)
-            .find(|first| first.leg.assigned_id.is_some() && first.row.epochs == 0)
+            .find(|first| first.leg.assigned_id.is_some() && first.row.epoch_offset == 0)
             .or_else(|| root(self.call).filter(|_| !self.is_originating()))
             .unwrap_or(self)
             .unique_id()
     }
 
     pub(super) fn context(self) -> &'static str {
-        let own = if self.is_internal() { INTERNAL } else { EXTERNAL };
-        self.dial_context.unwrap_or(own)
+        let default = if self.is_internal() { INTERNAL } else { EXTERNAL };
+        self.dial_context.unwrap_or(default)
     }
 
     pub(super) fn is_internal(self) -> bool {
@@ -169,17 +169,17 @@ impl<'c> Channel<'c> {
         if call.customer_first.is_some() {
             return call.is_customer_leg(self.row);
         }
-        let is_own = self.leg.extension.is_some() && self.leg.extension == call.from.extension;
+        let is_originator = self.leg.extension.is_some() && self.leg.extension == call.from.extension;
         let is_first = self.row.role == LegRole::Caller || self.row.started_at == call.started_at;
         self.leg.is_outgoing
-            && is_own
+            && is_originator
             && is_first
             && !call.legs.iter().any(|leg| leg.role == LegRole::Caller && leg.target.is_none())
     }
 
     /// The cause with which we are clearing the channel; `None` if we are not, or the far end hung up first.
     pub(super) fn cleared_with(self) -> Option<Cause> {
-        match self.row.want {
+        match self.row.desired {
             DesiredLegState::End(cause) => Some(cause),
             DesiredLegState::Alert | DesiredLegState::Answer => None,
         }
@@ -200,8 +200,8 @@ impl<'c> Channel<'c> {
 
     /// True for a supervisor who has barged in or taken over.
     pub(super) fn is_supervisor(self) -> bool {
-        let mut listeners = self.call.row.listeners.iter();
-        listeners.any(|one| self.leg.extension.as_ref() == Some(&one.at))
+        let mut monitors = self.call.row.monitors.iter();
+        monitors.any(|monitor| self.leg.extension.as_ref() == Some(&monitor.extension))
     }
 
     /// The channel on whose behalf this one was dialled.
@@ -229,7 +229,7 @@ impl<'c> Channel<'c> {
         match ringing.next() {
             // While different numbers are ringing, there is no connected line yet.
             Some(first) => ringing.all(|other| other.leg.number == first.leg.number).then_some(first),
-            None => others().max_by_key(|other| other.leg.is_answered && !other.row.late),
+            None => others().max_by_key(|other| other.leg.is_answered && !other.row.answered_late),
         }
     }
 
@@ -267,29 +267,29 @@ impl Message<'_> {
             return self;
         };
         let (number, name) = channel.connected_line();
-        self.put_as(prefix, "Channel", channel.name())
-            .put_as(prefix, "ChannelState", channel.state as u8)
-            .put_as(prefix, "ChannelStateDesc", format_args!("{:?}", channel.state))
-            .put_as(prefix, "CallerIDNum", or_unknown(&channel.leg.number))
-            .put_as(prefix, "CallerIDName", or_unknown(&channel.leg.name))
-            .put_as(prefix, "ConnectedLineNum", or_unknown(number))
-            .put_as(prefix, "ConnectedLineName", or_unknown(name))
-            .put_as(prefix, "Language", LANGUAGE)
-            .put_as(prefix, "AccountCode", channel.account_code())
-            .put_as(prefix, "Context", channel.context())
-            .put_as(prefix, "Exten", channel.exten)
-            .put_as(prefix, "Priority", 1)
-            .put_as(prefix, "Uniqueid", channel.unique_id())
-            .put_as(prefix, "Linkedid", channel.linked_id())
+        self.put_prefixed(prefix, "Channel", channel.name())
+            .put_prefixed(prefix, "ChannelState", channel.state as u8)
+            .put_prefixed(prefix, "ChannelStateDesc", format_args!("{:?}", channel.state))
+            .put_prefixed(prefix, "CallerIDNum", or_unknown(&channel.leg.number))
+            .put_prefixed(prefix, "CallerIDName", or_unknown(&channel.leg.name))
+            .put_prefixed(prefix, "ConnectedLineNum", or_unknown(number))
+            .put_prefixed(prefix, "ConnectedLineName", or_unknown(name))
+            .put_prefixed(prefix, "Language", LANGUAGE)
+            .put_prefixed(prefix, "AccountCode", channel.account_code())
+            .put_prefixed(prefix, "Context", channel.context())
+            .put_prefixed(prefix, "Exten", channel.exten)
+            .put_prefixed(prefix, "Priority", 1)
+            .put_prefixed(prefix, "Uniqueid", channel.unique_id())
+            .put_prefixed(prefix, "Linkedid", channel.linked_id())
     }
 
     pub(super) fn bridge(&mut self, prefix: &str, call: &Call, size: usize) -> &mut Self {
-        self.put_as(prefix, "BridgeUniqueid", bridge_id(call))
-            .put_as(prefix, "BridgeType", "basic")
-            .put_as(prefix, "BridgeTechnology", if size > 2 { "softmix" } else { "simple_bridge" })
-            .put_as(prefix, "BridgeCreator", "<unknown>")
-            .put_as(prefix, "BridgeName", "<unknown>")
-            .put_as(prefix, "BridgeNumChannels", size)
-            .put_as(prefix, "BridgeVideoSourceMode", "none")
+        self.put_prefixed(prefix, "BridgeUniqueid", bridge_id(call))
+            .put_prefixed(prefix, "BridgeType", "basic")
+            .put_prefixed(prefix, "BridgeTechnology", if size > 2 { "softmix" } else { "simple_bridge" })
+            .put_prefixed(prefix, "BridgeCreator", "<unknown>")
+            .put_prefixed(prefix, "BridgeName", "<unknown>")
+            .put_prefixed(prefix, "BridgeNumChannels", size)
+            .put_prefixed(prefix, "BridgeVideoSourceMode", "none")
     }
 }

@@ -3,7 +3,7 @@
 use strowger_api::ops;
 
 use super::Manager;
-use super::call_actions::all;
+use super::call_actions::all_channels;
 use super::members::{Member, members};
 use super::message::Request;
 use super::response::{Outcome, Response};
@@ -38,7 +38,7 @@ impl Manager {
             ["core", "show", "version"] => {
                 vec![format!("Asterisk {ASTERISK_VERSION} compatible, Strowger {}", strowger_platform::VERSION)]
             }
-            ["core", "show", "uptime"] => uptime(self.uptimes_s().map(duration)),
+            ["core", "show", "uptime"] => uptime(self.uptimes_s().map(format_duration)),
             ["core", "show", "uptime", "seconds"] => uptime(self.uptimes_s().map(|seconds| seconds.to_string())),
             ["core", "show", "calls"] => self.channel_counts()?.split_off(1),
             ["core", "show", "channels"] => [self.channel_lines(false)?, self.channel_counts()?].concat(),
@@ -53,7 +53,7 @@ impl Manager {
     fn channel_counts(&self) -> Outcome<Vec<String>> {
         let (processed, calls) = (self.processed_calls()?, self.session.calls());
         Ok(vec![
-            plural(all(&calls).count() as u64, "active channel"),
+            plural(all_channels(&calls).count() as u64, "active channel"),
             plural(calls.len() as u64, "active call"),
             format!("{} processed", plural(processed, "call")),
         ])
@@ -62,15 +62,15 @@ impl Manager {
     fn channel_lines(&self, is_concise: bool) -> Outcome<Vec<String>> {
         self.session.authorize(ops::call_list::OPERATION)?;
         let (calls, now) = (self.session.calls(), self.cti.context.now());
-        let columns = |name: &str, location: &str, state: &str, running: &str| {
-            format!("{name:64.64} {location:32.32} {state:7.7} {running:30.30}")
+        let columns = |name: &str, location: &str, state: &str, app: &str| {
+            format!("{name:64.64} {location:32.32} {state:7.7} {app:30.30}")
         };
         let mut lines =
             Vec::from_iter((!is_concise).then(|| columns("Channel", "Location", "State", "Application(Data)")));
-        for channel in all(&calls) {
+        for channel in all_channels(&calls) {
             let (name, state) = (channel.name(), format!("{:?}", channel.state));
-            let (running, argument) = application(channel);
-            let running = if running.is_empty() { "(None)" } else { running };
+            let (app, argument) = application(channel);
+            let app = if app.is_empty() { "(None)" } else { app };
             let (context, exten, account) = (channel.context(), channel.exten, channel.account_code());
             if is_concise {
                 let seconds = (now.since(channel.leg.started_at) / 1_000).to_string();
@@ -81,7 +81,7 @@ impl Manager {
                     exten,
                     "1",
                     &state,
-                    running,
+                    app,
                     &argument,
                     &channel.leg.number,
                     account,
@@ -93,7 +93,7 @@ impl Manager {
                 ];
                 lines.push(fields.map(|field| field.replace('!', " ")).join("!"));
             } else {
-                lines.push(columns(&name, &format!("{exten}@{context}:1"), &state, &format!("{running}({argument})")));
+                lines.push(columns(&name, &format!("{exten}@{context}:1"), &state, &format!("{app}({argument})")));
             }
         }
         Ok(lines)
@@ -119,7 +119,7 @@ impl Manager {
                 queue.totals.abandoned,
                 queue.target_s
             ));
-            let staff: Vec<String> =
+            let member_lines: Vec<String> =
                 members(&agents, &queue.name).iter().map(|member| member_line(member, now_s)).collect();
             let callers: Vec<String> = self
                 .callers(&calls, &queue.name)
@@ -135,7 +135,7 @@ impl Manager {
                     )
                 })
                 .collect();
-            for (title, items) in [("Members", staff), ("Callers", callers)] {
+            for (title, items) in [("Members", member_lines), ("Callers", callers)] {
                 lines.push(match items.is_empty() {
                     true => format!("   No {title}"),
                     false => format!("   {title}: "),
@@ -174,7 +174,7 @@ fn member_line(member: &Member<'_>, now_s: u64) -> String {
     Vec::from_iter(parts.into_iter().flatten()).join(" ")
 }
 
-fn duration(mut seconds: u64) -> String {
+fn format_duration(mut seconds: u64) -> String {
     let mut parts = Vec::new();
     for (unit, length) in [("week", 604_800), ("day", 86_400), ("hour", 3_600), ("minute", 60), ("second", 1)] {
         if seconds >= length || length == 1 && parts.is_empty() {
@@ -193,6 +193,6 @@ fn plural(count: u64, noun: &str) -> String {
 mod tests {
     #[test]
     fn uptime_omits_empty_units() {
-        assert_eq!([0, 60, 86_402].map(super::duration), ["0 seconds", "1 minute", "1 day, 2 seconds"]);
+        assert_eq!([0, 60, 86_402].map(super::format_duration), ["0 seconds", "1 minute", "1 day, 2 seconds"]);
     }
 }

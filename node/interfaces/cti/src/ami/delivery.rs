@@ -27,7 +27,7 @@ pub(crate) struct Rendered {
 
 pub(super) struct Delivery {
     dialplan: Dialplan,
-    second_start: Instant,
+    window_start: Instant,
     /// Setup gaps taken in the current one-second window.
     gaps: usize,
 }
@@ -64,12 +64,12 @@ impl Manager {
 
 impl Delivery {
     pub(super) fn for_user(name: Option<&str>) -> Self {
-        Self { dialplan: name.map(Dialplan::for_user).unwrap_or_default(), second_start: Instant::now(), gaps: 0 }
+        Self { dialplan: name.map(Dialplan::for_user).unwrap_or_default(), window_start: Instant::now(), gaps: 0 }
     }
 
     fn take_gap(&mut self, sessions: usize) -> bool {
-        if self.second_start.elapsed() >= Duration::from_secs(1) {
-            (self.second_start, self.gaps) = (Instant::now(), 0);
+        if self.window_start.elapsed() >= Duration::from_secs(1) {
+            (self.window_start, self.gaps) = (Instant::now(), 0);
         }
         self.gaps += 1;
         let share = limits::SETUP_GAPS_PER_NODE / sessions.max(1);

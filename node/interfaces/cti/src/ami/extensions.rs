@@ -9,8 +9,8 @@ use strowger_service::crm::customers::tenant_and_site;
 use strowger_service::security::access_scope::ScopedResource;
 
 use super::Manager;
-use super::call_actions::all;
-use super::channel::{INTERNAL, endpoint_in};
+use super::call_actions::all_channels;
+use super::channel::{INTERNAL, parse_endpoint};
 use super::message::{Message, Request};
 use super::response::{Failure, Outcome, Response};
 use crate::view::Presence;
@@ -47,14 +47,14 @@ impl Manager {
                 .put("Auths", &number)
                 .put("OutboundAuths", "")
                 .put("Contacts", contact_list(&number, bindings))
-                .put("DeviceState", names(presence).2)
+                .put("DeviceState", status_fields(presence).2)
                 .put("ActiveChannels", active.get(&number).map_or("", String::as_str));
         }
         response.end_list("EndpointListComplete")
     }
 
     pub(super) fn endpoint(&self, request: &Request, response: &mut Response) -> Outcome {
-        let name = endpoint_in(request.get("Endpoint").ok_or("PJSIPShowEndpoint requires an endpoint name")?);
+        let name = parse_endpoint(request.get("Endpoint").ok_or("PJSIPShowEndpoint requires an endpoint name")?);
         let (number, presence) =
             self.presences(Some(name))?.pop().ok_or_else(|| Failure(format!("Unable to retrieve endpoint {name}")))?;
         let bindings = self.contacts(Some(name)).unwrap_or_default().remove(&number).unwrap_or_default();
@@ -69,7 +69,7 @@ impl Manager {
             .put("Callerid", format!("\"{display}\" <{number}>"))
             .put("Aors", &number)
             .put("Auth", &number)
-            .put("DeviceState", names(presence).2)
+            .put("DeviceState", status_fields(presence).2)
             .put("ActiveChannels", self.active_channels().remove(&number).unwrap_or_default());
         response
             .item("AorDetail")
@@ -113,7 +113,7 @@ impl Manager {
     /// Each extension's channel names, separated by commas.
     fn active_channels(&self) -> BTreeMap<Extension, String> {
         let mut active: BTreeMap<Extension, Vec<String>> = BTreeMap::new();
-        for channel in all(&self.session.calls()) {
+        for channel in all_channels(&self.session.calls()) {
             if let Some(number) = &channel.leg.extension {
                 active.entry(number.clone()).or_default().push(channel.name());
             }
@@ -129,7 +129,7 @@ impl Manager {
         for (tenant, row) in state.sites.iter() {
             for number in row.site.extensions.keys() {
                 if only.is_none_or(|only| only == number.as_str())
-                    && scope.sees(&state, ScopedResource::Extension(number.as_str()))
+                    && scope.can_view(&state, ScopedResource::Extension(number.as_str()))
                 {
                     presences
                         .push((number.clone(), Presence::for_extension(&state, &(tenant.clone(), number.clone()))));
@@ -141,7 +141,7 @@ impl Manager {
 }
 
 pub(super) fn put_status(message: &mut Message<'_>, number: &str, context: Option<&str>, presence: Option<Presence>) {
-    let (status, text, _) = presence.map_or((-1, "Unknown", ""), names);
+    let (status, text, _) = presence.map_or((-1, "Unknown", ""), status_fields);
     let hint = presence.map(|_| format!("PJSIP/{number}")).unwrap_or_default();
     message
         .put("Exten", number)
@@ -165,7 +165,7 @@ fn list_contacts(response: &mut Response, number: &Extension, bindings: &[Bindin
             .put("RegExpire", binding.expires_at.0 / 1_000)
             .put("ViaAddress", binding.flow.remote)
             .put("CallID", &binding.call_id)
-            .put("Status", if binding.is_silent { "Unreachable" } else { "Reachable" })
+            .put("Status", if binding.is_unresponsive { "Unreachable" } else { "Reachable" })
             .put("RoundtripUsec", "N/A")
             .put("EndpointName", number)
             .put("ID", format!("{number};@{}", binding.contact))
@@ -179,7 +179,7 @@ fn list_contacts(response: &mut Response, number: &Extension, bindings: &[Bindin
 }
 
 /// `Status`, `StatusText` and `DeviceState`.
-fn names(presence: Presence) -> (i8, &'static str, &'static str) {
+fn status_fields(presence: Presence) -> (i8, &'static str, &'static str) {
     match presence {
         Presence::Idle => (0, "Idle", "Not in use"),
         Presence::InUse => (1, "InUse", "In use"),

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use regex::bytes::{Regex, RegexBuilder};
 
-use super::message::boolean;
+use super::message::parse_bool;
 
 /// Filters per session. Each one scans every event.
 const FILTERS_MAX: usize = 32;
@@ -80,9 +80,9 @@ impl Filters {
     /// Sets the classes from a boolean, a number or a list. Returns whether any is on.
     pub(super) fn set_mask(&mut self, mask: &str) -> bool {
         let is_listed = |class: &Class| {
-            mask.split(',').any(|name| class.privilege().split(',').any(|own| own.eq_ignore_ascii_case(name.trim())))
+            mask.split(',').any(|name| class.privilege().split(',').any(|privilege| privilege.eq_ignore_ascii_case(name.trim())))
         };
-        let bits: u32 = match (mask.parse::<u32>(), boolean(mask)) {
+        let bits: u32 = match (mask.parse::<u32>(), parse_bool(mask)) {
             (Ok(bits), _) => bits,
             (Err(_), Some(true)) => u32::MAX,
             (Err(_), _) => Class::ALL.into_iter().filter(is_listed).map(|class| class as u32).sum(),

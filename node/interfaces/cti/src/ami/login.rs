@@ -31,7 +31,7 @@ pub(super) async fn log_in(
             "login" => {
                 let manager = authenticate(cti, connection, &request, &challenge);
                 match &manager {
-                    Ok(manager) => manager.welcome(connection, &request, &mut response),
+                    Ok(manager) => manager.accept_login(connection, &request, &mut response),
                     Err(Failure(message)) => response.error(message),
                 }
                 connection.write(response.text.as_bytes()).await?;
@@ -60,10 +60,10 @@ fn authenticate(cti: Arc<Cti>, connection: &mut Connection, login: &Request, cha
         Some(key) => cti.login_with_key(connection, user.trim_end_matches(FREEPBX_SUFFIX), (challenge, key)),
         None => cti.login(connection, login.get("Secret").unwrap_or_default()),
     };
-    let session = session.map_err(|refused| match (refused.0.code == code::UNAUTHORIZED, key) {
+    let session = session.map_err(|error| match (error.0.code == code::UNAUTHORIZED, key) {
         (true, None) => Failure::from("Authentication failed"),
         (true, Some(_)) => Failure::from("Authentication failed: MD5 login needs a valid token created with --ami"),
-        (false, _) => Failure(format!("Authentication failed: {}", Failure::from(refused).0)),
+        (false, _) => Failure(format!("Authentication failed: {}", Failure::from(error).0)),
     })?;
     let mut filters = Filters::default();
     filters.set_mask(login.get("Events").unwrap_or("on"));
@@ -71,7 +71,7 @@ fn authenticate(cti: Arc<Cti>, connection: &mut Connection, login: &Request, cha
 }
 
 impl Manager {
-    fn welcome(&self, connection: &Connection, login: &Request, response: &mut Response) {
+    fn accept_login(&self, connection: &Connection, login: &Request, response: &mut Response) {
         response.success().put("Message", "Authentication accepted");
         let mut events = Events::default();
         let [uptime, reload] = self.uptimes_s();

@@ -7,8 +7,8 @@ use strowger_model::ids::QueueName;
 use strowger_service::crm::customers::tenant_and_site;
 
 use super::Manager;
-use super::members::{Member, is_at, memberships};
-use super::message::{Request, boolean};
+use super::members::{Member, matches_interface, memberships};
+use super::message::{Request, parse_bool};
 use super::response::{Failure, Outcome, Response};
 use crate::view::Agent;
 
@@ -30,7 +30,7 @@ impl Manager {
             agent: agent.id.to_string(),
             queue: queue.to_string(),
             penalty: request.get("Penalty").and_then(|penalty| penalty.parse().ok()).unwrap_or(0),
-            paused: request.get("Paused").and_then(boolean) == Some(true),
+            paused: request.get("Paused").and_then(parse_bool) == Some(true),
             reason: text("Reason"),
             interface: text("Interface"),
             state_interface: text("StateInterface"),
@@ -51,7 +51,7 @@ impl Manager {
     }
 
     pub(super) async fn queue_pause(&self, request: &Request, response: &mut Response) -> Outcome {
-        let paused = request.get("Paused").and_then(boolean);
+        let paused = request.get("Paused").and_then(parse_bool);
         let (interface, paused) =
             request.get("Interface").zip(paused).ok_or("Need 'Interface' and 'Paused' parameters.")?;
         let (agent, queue) = self.find_member(interface, request)?.ok_or("Interface not found")?;
@@ -93,14 +93,14 @@ impl Manager {
     /// match wins.
     fn find_queue(&self, name: &str) -> Outcome<Option<QueueName>> {
         let (tenant, site) = tenant_and_site(&self.cti.context)?;
-        let bearer = self.session.principal()?;
+        let principal = self.session.principal()?;
         let state = self.cti.context.state.read();
-        let own = bearer.agent().and_then(|id| state.agents.get(&(tenant, id)));
+        let token_agent = principal.agent().and_then(|id| state.agents.get(&(tenant, id)));
         let found = site.queues.keys().filter(|queue| {
             queue.as_str().eq_ignore_ascii_case(name)
-                && match own {
+                && match token_agent {
                     Some(agent) => agent.queues(site.agents.get(&agent.id)).any(|served| served == *queue),
-                    None => bearer.scope.has_queue(queue),
+                    None => principal.scope.has_queue(queue),
                 }
         });
         Ok(found.max_by_key(|queue| queue.as_str() == name).cloned())
@@ -127,8 +127,8 @@ impl Manager {
             agent.memberships.values().any(|member| member.labels.interface.as_deref() == Some(interface))
         };
         // A label is free text, so it never takes precedence over an extension.
-        match agents.iter().any(|agent| is_at(agent, interface)) {
-            true => agents.retain(|agent| is_at(agent, interface)),
+        match agents.iter().any(|agent| matches_interface(agent, interface)) {
+            true => agents.retain(|agent| matches_interface(agent, interface)),
             false => agents.retain(|agent| is_labelled(agent)),
         }
         if agents.len() < 2 {

@@ -1,6 +1,6 @@
 //! Member actions during an upgrade. Feature level 2 has no per-queue state, so they affect all of an agent's queues.
 
-use strowger_api::{Action, NewLoan};
+use strowger_api::{Action, NewTemporaryAssignment};
 use strowger_model::ids::QueueName;
 use strowger_service::crm::customers::tenant_and_site;
 
@@ -9,14 +9,14 @@ use super::response::Outcome;
 use crate::view::Agent;
 
 /// Longer than any shift.
-const LOAN_S: u64 = 24 * 3_600;
+const TEMPORARY_ASSIGNMENT_S: u64 = 24 * 3_600;
 
 impl Manager {
     pub(super) async fn change_member_at_level_2(&self, current: &Agent, action: Action) -> Outcome {
-        let last = match action {
+        let command = match action {
             Action::QueueJoin { agent, queue, paused, reason, .. } => {
                 if !current.queues.contains(&QueueName::from(queue.as_str())) {
-                    self.session.start_loan(NewLoan { queue, agent: agent.clone(), for_s: LOAN_S }).await?;
+                    self.session.start_temporary_assignment(NewTemporaryAssignment { queue, agent: agent.clone(), for_s: TEMPORARY_ASSIGNMENT_S }).await?;
                 }
                 if !current.signed_in {
                     self.session.command(Action::AgentSignIn { agent: agent.clone(), extension: None }).await?;
@@ -30,7 +30,7 @@ impl Manager {
                 let (_, site) = tenant_and_site(&self.cti.context)?;
                 let name = QueueName::from(queue.as_str());
                 if !site.agents.get(&current.id).is_some_and(|spec| spec.queues.contains(&name)) {
-                    return Ok(self.session.end_loan(queue, agent).await?);
+                    return Ok(self.session.end_temporary_assignment(queue, agent).await?);
                 }
                 Action::AgentSignOut { agent }
             }
@@ -40,7 +40,7 @@ impl Manager {
             Action::QueuePause { agent, .. } => Action::AgentReady { agent },
             other => other,
         };
-        self.session.command(last).await?;
+        self.session.command(command).await?;
         Ok(())
     }
 }

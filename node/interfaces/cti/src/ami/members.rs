@@ -7,7 +7,7 @@ use strowger_model::acd::membership::MemberLabels;
 use strowger_model::ids::QueueName;
 use strowger_model::time::TimeMs;
 
-use super::channel::endpoint_in;
+use super::channel::parse_endpoint;
 use super::events::Events;
 use super::filter::Class;
 use super::message::Message;
@@ -35,26 +35,26 @@ impl<'a> Member<'a> {
         if !agent.signed_in || !agent.queues.contains(queue) {
             return None;
         }
-        let own = agent.memberships.get(queue);
+        let membership = agent.memberships.get(queue);
         let endpoint = agent.extension.as_ref().map_or(agent.id.as_str(), |number| number.as_str());
         let unlabelled = MemberLabels::default();
-        let (name, interface) = member_names(own.map_or(&unlabelled, |own| &own.labels), &agent.name, endpoint);
-        let epoch = |at: Option<TimeMs>| at.map_or(0, |at| at.0 / 1_000);
-        let calls = own.map_or(0, |own| own.calls);
+        let (name, interface) = member_names(membership.map_or(&unlabelled, |membership| &membership.labels), &agent.name, endpoint);
+        let unix_s = |at: Option<TimeMs>| at.map_or(0, |at| at.0 / 1_000);
+        let calls = membership.map_or(0, |membership| membership.calls);
         Some(Self {
             agent,
             queue,
             name,
             interface,
-            state_interface: own.and_then(|own| own.labels.state_interface.as_deref()),
-            penalty: own.map_or(0, |own| own.penalty),
+            state_interface: membership.and_then(|membership| membership.labels.state_interface.as_deref()),
+            penalty: membership.map_or(0, |membership| membership.penalty),
             calls,
-            paused: own.and_then(|own| own.paused.as_deref()).or(agent.paused.as_deref()),
+            paused: membership.and_then(|membership| membership.paused.as_deref()).or(agent.paused.as_deref()),
             is_in_call: matches!(agent.state, AgentState::Talking | AgentState::Held),
             device_state: device_state(agent),
-            last_call_s: epoch(agent.last_call_at.filter(|_| calls > 0)),
-            last_pause_s: epoch(own.and_then(|own| own.paused_at).max(agent.paused_at)),
-            login_s: epoch(agent.signed_in_at),
+            last_call_s: unix_s(agent.last_call_at.filter(|_| calls > 0)),
+            last_pause_s: unix_s(membership.and_then(|membership| membership.paused_at).max(agent.paused_at)),
+            login_s: unix_s(agent.signed_in_at),
         })
     }
 
@@ -132,8 +132,8 @@ pub(super) fn member_names(labels: &MemberLabels, name: &str, endpoint: &str) ->
 }
 
 /// True if the interface or hint names the agent's id or extension.
-pub(super) fn is_at(agent: &Agent, interface: &str) -> bool {
-    let endpoint = endpoint_in(interface.trim_start_matches("hint:"));
+pub(super) fn matches_interface(agent: &Agent, interface: &str) -> bool {
+    let endpoint = parse_endpoint(interface.trim_start_matches("hint:"));
     agent.id.as_str() == endpoint || agent.extension.as_ref().is_some_and(|number| number.as_str() == endpoint)
 }
 

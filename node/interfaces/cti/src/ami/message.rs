@@ -58,7 +58,7 @@ impl Request {
 }
 
 /// Parses a boolean in any spelling that Asterisk accepts.
-pub fn boolean(value: &str) -> Option<bool> {
+pub fn parse_bool(value: &str) -> Option<bool> {
     match value.to_ascii_lowercase().as_str() {
         "yes" | "true" | "y" | "t" | "1" | "on" => Some(true),
         "no" | "false" | "n" | "f" | "0" | "off" => Some(false),
@@ -83,7 +83,7 @@ impl<'b> Message<'b> {
         self.0.push_str(": ");
         let start = self.0.len();
         let _ = write!(self.0, "{value}");
-        let is_break = |letter: char| letter.is_control() || matches!(letter, '\u{2028}' | '\u{2029}');
+        let is_break = |c: char| c.is_control() || matches!(c, '\u{2028}' | '\u{2029}');
         let is_plain = self.0.as_bytes()[start..].iter().all(|byte| matches!(byte, b' '..=b'~'));
         if !is_plain && self.0[start..].contains(is_break) {
             let value = self.0.split_off(start);
@@ -94,7 +94,7 @@ impl<'b> Message<'b> {
     }
 
     /// Adds a header whose name has a prefix, such as `Dest`.
-    pub fn put_as(&mut self, prefix: &str, name: &str, value: impl Display) -> &mut Self {
+    pub fn put_prefixed(&mut self, prefix: &str, name: &str, value: impl Display) -> &mut Self {
         self.0.push_str(prefix);
         self.put(name, value)
     }
@@ -125,7 +125,7 @@ mod tests {
     }
 
     #[test]
-    fn requests_are_complete_pending_or_refused() {
+    fn decoder_handles_partial_oversized_and_non_utf8_requests() {
         let padded = |length: usize| format!("A: {}\n\n", "x".repeat(length - 5)).into_bytes();
         let too_long = Err("Message exceeds 16384 bytes");
         for (wire, expected) in [

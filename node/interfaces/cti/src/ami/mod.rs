@@ -95,7 +95,7 @@ struct Manager {
 }
 
 pub(crate) async fn serve(cti: Arc<Cti>, mut connection: Connection) -> io::Result<()> {
-    let result = converse(cti, &mut connection).await;
+    let result = run_session(cti, &mut connection).await;
     if let Err(error) = &result
         && error.kind() == io::ErrorKind::InvalidData
     {
@@ -106,7 +106,7 @@ pub(crate) async fn serve(cti: Arc<Cti>, mut connection: Connection) -> io::Resu
     result
 }
 
-async fn converse(cti: Arc<Cti>, connection: &mut Connection) -> io::Result<()> {
+async fn run_session(cti: Arc<Cti>, connection: &mut Connection) -> io::Result<()> {
     connection.write(format!("Asterisk Call Manager/{VERSION}\r\n").as_bytes()).await?;
     let mut input = BytesMut::new();
     let Some(mut manager) = login::log_in(cti, connection, &mut input).await? else {
@@ -251,14 +251,14 @@ impl Manager {
         if !request.get("Operation").is_some_and(|operation| operation.eq_ignore_ascii_case("add")) {
             return Err("Unknown operation".into());
         }
-        unsupported(request, &["MatchCriteria"])?;
+        reject_unsupported(request, &["MatchCriteria"])?;
         self.filters.add(request.get("Filter").ok_or("Filter not specified")?).map_err(Failure)?;
         response.done("Success")
     }
 }
 
 /// Rejects headers that would change the meaning of an action.
-fn unsupported(request: &Request, headers: &[&'static str]) -> Outcome {
+fn reject_unsupported(request: &Request, headers: &[&'static str]) -> Outcome {
     let found = headers.iter().copied().find(|&name| request.get(name).is_some());
     found.map_or(Ok(()), |name| Err(Failure(format!("{name} is not supported"))))
 }

@@ -16,11 +16,11 @@ use tokio::time::Instant;
 use self::dial_string::{external_number, second_party};
 use self::hints::{Hints, split_caller_id};
 use super::Manager;
-use super::call_actions::all;
+use super::call_actions::all_channels;
 use super::call_events::dial_status;
-use super::channel::{INTERNAL, channels, endpoint_in, or_unknown};
+use super::channel::{INTERNAL, channels, parse_endpoint, or_unknown};
 use super::filter::Class;
-use super::message::{Request, boolean};
+use super::message::{Request, parse_bool};
 use super::response::{Outcome, Response};
 use crate::view::Call;
 
@@ -57,7 +57,7 @@ impl Manager {
         let timeout: i64 = request.get("Timeout").unwrap_or("30000").parse().map_err(|_| "Invalid timeout")?;
         let timeout_ms = u64::try_from(timeout).ok().filter(|ms| (1..EXTENSION_RING_MS).contains(ms));
         let ringing = if originate.is_spy {
-            self.spy(request, endpoint_in(&originate.channel)).await?
+            self.spy(request, parse_endpoint(&originate.channel)).await?
         } else if self.cti.context.has_level(3) {
             Some(self.dial(request, &originate.channel, timeout_ms).await?)
         } else {
@@ -76,20 +76,20 @@ impl Manager {
 
     /// Returns the id of the new call.
     async fn dial(&self, request: &Request, channel: &str, timeout_ms: Option<u64>) -> Outcome<String> {
-        let (site, bearer) = (self.cti.context.site()?, self.session.principal()?);
-        let is_taken = |id: &str| all(&self.session.calls()).any(|live| live.unique_id() == id);
+        let (site, principal) = (self.cti.context.site()?, self.session.principal()?);
+        let is_taken = |id: &str| all_channels(&self.session.calls()).any(|live| live.unique_id() == id);
         if request.get("ChannelId").is_some_and(is_taken) {
             return Err("Originate failed: a live channel has this ChannelId".into());
         }
         let (customer, second) = (external_number(&site, channel), second_party(&site, request)?);
         let (extension, to) = match customer {
             Some(number) => (second.as_str(), number),
-            None => (endpoint_in(channel), second.as_str()),
+            None => (parse_endpoint(channel), second.as_str()),
         };
         let hints = Hints::parse(request);
         let caller_id = hints.caller_ids.iter().rfind(|number| {
             self.cti.context.has_level(3)
-                && bearer.permitted_caller_id(&site, &Extension::from(extension), number).is_some()
+                && principal.permitted_caller_id(&site, &Extension::from(extension), number).is_some()
         });
         let dial = |auto_answer| Action::CallDial {
             extension: extension.to_owned(),
@@ -102,7 +102,7 @@ impl Manager {
         };
         let outcome = match self.session.command(dial(hints.auto_answer)).await {
             // Without the auto-answer permission, fall back to ringing the phone normally.
-            Err(refused) if hints.auto_answer && refused.0.code == code::FORBIDDEN => {
+            Err(error) if hints.auto_answer && error.0.code == code::FORBIDDEN => {
                 self.session.command(dial(false)).await
             }
             outcome => outcome,
@@ -176,7 +176,7 @@ impl Originate {
         Ok(Self {
             call: String::new(),
             deadline: None,
-            is_async: request.get("Async").and_then(boolean) == Some(true),
+            is_async: request.get("Async").and_then(parse_bool) == Some(true),
             is_spy: application
                 .is_some_and(|name| name.eq_ignore_ascii_case("ChanSpy") || name.eq_ignore_ascii_case("ExtenSpy")),
             channel: request.get("Channel").ok_or("Channel not specified")?.to_owned(),
@@ -209,12 +209,12 @@ impl Originate {
 
     /// `None` while the supervisor's phone rings.
     fn spy_result(&self, call: &Call) -> Option<Reason> {
-        let at = endpoint_in(&self.channel);
-        let has_leg = |want: DesiredLegState| {
+        let supervisor = parse_endpoint(&self.channel);
+        let has_leg = |desired: DesiredLegState| {
             let mut live = call.row.legs.iter().filter(|leg| leg.is_live() && !call.is_over);
             live.any(|leg| {
-                leg.want == want
-                    && matches!(&leg.role, LegRole::Supervisor(own) | LegRole::Extension(own) if own.as_str() == at)
+                leg.desired == desired
+                    && matches!(&leg.role, LegRole::Supervisor(extension) | LegRole::Extension(extension) if extension.as_str() == supervisor)
             })
         };
         if has_leg(DesiredLegState::Answer) {

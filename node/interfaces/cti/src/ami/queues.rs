@@ -12,7 +12,7 @@ use strowger_service::view;
 
 use super::Manager;
 use super::channel::{Channel, channels, or_unknown};
-use super::members::{is_at, members};
+use super::members::{matches_interface, members};
 use super::message::Request;
 use super::response::{Outcome, Response};
 use crate::view::Call;
@@ -57,7 +57,7 @@ impl Manager {
             for member in members(&agents, &queue.name) {
                 if request
                     .get("Member")
-                    .is_none_or(|only| only == member.name || only == member.interface || is_at(member.agent, only))
+                    .is_none_or(|only| only == member.name || only == member.interface || matches_interface(member.agent, only))
                 {
                     member.put(&mut response.item("QueueMember"), ["Name", "Location"]);
                 }
@@ -117,9 +117,9 @@ impl Manager {
                 return None;
             }
             let spec = site.queues.get(&name)?;
-            let row = state.figures.get(&(tenant.clone(), Subject::Queue(name.clone())));
+            let row = state.stats.get(&(tenant.clone(), Subject::Queue(name.clone())));
             Some(Queue {
-                totals: totals(statistics.iter().find(|one| one.name == live.name)?, row),
+                totals: totals(statistics.iter().find(|stats| stats.name == live.name)?, row),
                 max_length: spec.treatment.max_length.as_ref().map(|(length, _)| u64::from(*length)),
                 target_s: spec.sl_ms / 1_000,
                 weight: spec.weight,
@@ -137,12 +137,12 @@ impl Manager {
         let waiting = calls.iter().filter(|call| call.queue.as_ref() == Some(queue));
         let mut callers: Vec<Caller<'c>> = waiting
             .filter_map(|call| {
-                let visit = call.row.visit.as_ref()?;
+                let queue_entry = call.row.queue_entry.as_ref()?;
                 Some(Caller {
                     channel: channels(call).next()?,
                     position: state.queue_position(&call.row).unwrap_or(call.position),
-                    wait_s: now.since(visit.entered_at) / 1_000,
-                    priority: visit.own_priority(),
+                    wait_s: now.since(queue_entry.entered_at) / 1_000,
+                    priority: queue_entry.base_priority(),
                 })
             })
             .collect();
@@ -175,8 +175,8 @@ impl Queue {
             (totals.answered_in_target, totals.answered),
             (totals.answered_in_target + totals.abandoned_in_target, totals.answered + totals.abandoned),
         ]
-        .map(|(part, all)| {
-            let permille = (part * 1_000 + all / 2) / all.max(1);
+        .map(|(part, total)| {
+            let permille = (part * 1_000 + total / 2) / total.max(1);
             format!("{}.{}", permille / 10, permille % 10)
         })
     }
@@ -185,7 +185,7 @@ impl Queue {
 /// The totals since the last reset, or the totals visible to the token if those are lower because the queue has since
 /// changed owner.
 fn totals(visible: &api::CallStats, row: Option<&StatsRow>) -> QueueTotals {
-    row.and_then(|row| Some(QueueTotals::between(row.at_reset.as_ref()?, &row.tally)))
+    row.and_then(|row| Some(QueueTotals::between(row.at_reset.as_ref()?, &row.counters)))
         .filter(|recent| recent.answered <= visible.answered && recent.abandoned <= visible.abandoned)
         .unwrap_or(QueueTotals {
             answered: visible.answered,

@@ -19,10 +19,10 @@ impl From<&str> for Failure {
 }
 
 impl From<ApiError> for Failure {
-    fn from(ApiError(fault): ApiError) -> Self {
-        match fault.code == code::FORBIDDEN {
+    fn from(ApiError(error): ApiError) -> Self {
+        match error.code == code::FORBIDDEN {
             true => "Permission denied".into(),
-            false => Self(format!("{}; {} ({})", fault.what, fault.next, fault.code)),
+            false => Self(format!("{}; {} ({})", error.what, error.next, error.code)),
         }
     }
 }

@@ -5,10 +5,10 @@ use strowger_model::call::Codec;
 use strowger_model::time::TimeMs;
 
 use super::Manager;
-use super::call_actions::{all, named};
+use super::call_actions::{all_channels, requested_channel};
 use super::call_events::dial_status;
 use super::channel::{Channel, LANGUAGE, bridge_id, bridged, channels, live_channels, or_unknown, variables};
-use super::message::{Request, boolean};
+use super::message::{Request, parse_bool};
 use super::response::{Outcome, Response};
 
 impl Manager {
@@ -16,8 +16,8 @@ impl Manager {
         self.session.authorize(ops::call_list::OPERATION)?;
         let (calls, now) = (self.session.calls(), self.cti.context.now());
         let listed = match request.get("Channel") {
-            Some(_) => vec![named(&calls, request)?],
-            None => all(&calls).collect(),
+            Some(_) => vec![requested_channel(&calls, request)?],
+            None => all_channels(&calls).collect(),
         };
         let names: Vec<&str> =
             request.get("Variables").into_iter().flat_map(|names| names.split(',')).map(str::trim).collect();
@@ -48,9 +48,9 @@ impl Manager {
                 .put("Callgroup", 0)
                 .put("Pickupgroup", 0)
                 .put("Seconds", now.since(channel.leg.started_at) / 1_000);
-            let values = match request.get("AllVariables").and_then(boolean) {
+            let values = match request.get("AllVariables").and_then(parse_bool) {
                 Some(true) => variables(channel.call),
-                _ => names.iter().map(|&name| (name.to_owned(), variable(channel, name, now))).collect(),
+                _ => names.iter().map(|&name| (name.to_owned(), read_variable(channel, name, now))).collect(),
             };
             for (name, value) in values {
                 item.put("Variable", format!("{name}={value}"));
@@ -63,7 +63,7 @@ impl Manager {
         self.session.authorize(ops::call_list::OPERATION)?;
         let (calls, now) = (self.session.calls(), self.cti.context.now());
         response.start_list("Channels will follow");
-        for channel in all(&calls) {
+        for channel in all_channels(&calls) {
             let (application, argument) = application(channel);
             let seconds = now.since(channel.leg.started_at) / 1_000;
             let duration = format!("{:02}:{:02}:{:02}", seconds / 3_600, seconds / 60 % 60, seconds % 60);
@@ -81,7 +81,7 @@ impl Manager {
     pub(super) fn get_variable(&self, request: &Request, response: &mut Response) -> Outcome {
         self.session.authorize(ops::call_list::OPERATION)?;
         let name = request.get("Variable").ok_or("No variable specified")?;
-        let value = variable(named(&self.session.calls(), request)?, name, self.cti.context.now());
+        let value = read_variable(requested_channel(&self.session.calls(), request)?, name, self.cti.context.now());
         response.success().put("Variable", name).put("Value", value);
         Ok(())
     }
@@ -109,16 +109,16 @@ pub(super) fn bridge_of(channel: Channel<'_>) -> String {
 pub(super) fn application(channel: Channel<'_>) -> (&'static str, String) {
     let is_first = channels(channel.call).next().is_some_and(|first| first.leg.id == channel.leg.id);
     let callee = live_channels(channel.call).filter(|other| other.leg.id != channel.leg.id).last();
-    match (&channel.call.row.visit, callee) {
+    match (&channel.call.row.queue_entry, callee) {
         _ if channel.leg.agent.is_some() => ("AppQueue", "(Outgoing Line)".to_owned()),
         _ if !is_first || channel.is_ringing() => ("AppDial", "(Outgoing Line)".to_owned()),
-        (Some(visit), _) => ("Queue", visit.queue.to_string()),
+        (Some(queue_entry), _) => ("Queue", queue_entry.queue.to_string()),
         (None, Some(callee)) => ("Dial", format!("PJSIP/{}", callee.dial_string())),
         (None, None) => ("", String::new()),
     }
 }
 
-fn variable(channel: Channel<'_>, name: &str, now: TimeMs) -> String {
+fn read_variable(channel: Channel<'_>, name: &str, now: TimeMs) -> String {
     let seconds = |since: TimeMs| (now.since(since) / 1_000).to_string();
     match name {
         "CDR(duration)" => seconds(channel.leg.started_at),

@@ -3,7 +3,7 @@
 use strowger_analytics::statistics::StatsGrouping;
 use strowger_api::{Action, ops};
 
-use super::call_actions::all;
+use super::call_actions::all_channels;
 use super::message::Request;
 use super::response::{Outcome, Response};
 use super::{Manager, VERSION};
@@ -36,14 +36,14 @@ impl Manager {
         let mut message = response.success();
         for (prefix, age_s) in ["CoreStartup", "CoreReload"].into_iter().zip(self.uptimes_s()) {
             let at = now.before(age_s * 1_000).rfc3339();
-            message.put_as(prefix, "Date", at.get(..10).unwrap_or_default()).put_as(
+            message.put_prefixed(prefix, "Date", at.get(..10).unwrap_or_default()).put_prefixed(
                 prefix,
                 "Time",
                 at.get(11..19).unwrap_or_default(),
             );
         }
         // Asterisk counts channels here.
-        message.put("CoreCurrentCalls", all(&self.session.calls()).count()).put("CoreProcessedCalls", processed);
+        message.put("CoreCurrentCalls", all_channels(&self.session.calls()).count()).put("CoreProcessedCalls", processed);
         Ok(())
     }
 

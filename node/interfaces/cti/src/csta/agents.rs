@@ -32,9 +32,9 @@ impl Services {
             .with_text("loggedOnState", state.is_some())
             .with(
                 Element::leaf("agentState", state.map_or("agentNull", |kind| kind.1))
-                    .inside(&["agentInfo", "agentInfoItem"]),
+                    .wrap_in(&["agentInfo", "agentInfoItem"]),
             );
-        let response = entry.inside(&["GetAgentStateResponse", "agentStateList"]);
+        let response = entry.wrap_in(&["GetAgentStateResponse", "agentStateList"]);
         Ok(response.with_all(agent.as_deref().and_then(reason)))
     }
 
@@ -42,10 +42,10 @@ impl Services {
         reject_unsupported(request, &[("password", "agentPasswordNotSupported"), ("group", "agentGroupNotSupported")])?;
         let device = self.device(request, "device")?;
         let requested = required(request, "requestedAgentState")?;
-        let seated = self.agent_at(device).map(|agent| agent.id.to_string());
+        let current_agent = self.agent_at(device).map(|agent| agent.id.to_string());
         let agent = match request.value("agentID") {
-            Some(named) if requested == "loggedOn" => Some(named.to_owned()),
-            named => seated.filter(|seated| named.is_none_or(|named| named == seated)),
+            Some(id) if requested == "loggedOn" => Some(id.to_owned()),
+            id => current_agent.filter(|current_agent| id.is_none_or(|id| id == current_agent)),
         };
         let agent = agent.ok_or_else(|| {
             Failure::operation("invalidAgentIdentifier", format!("no such agent at {device}: log on with an agentID"))
@@ -68,7 +68,7 @@ impl Services {
         let outcome = self.session.command(action).await?;
         let current = self.agent_at(device).as_deref().and_then(state);
         let pending = match (requested, current) {
-            ("loggedOff", _) if outcome.later => Some("agentNull"),
+            ("loggedOff", _) if outcome.deferred => Some("agentNull"),
             ("notReady", Some(BUSY | WRAP_UP)) => Some(NOT_READY.1),
             ("workingAfterCall", Some(BUSY)) => Some(WRAP_UP.1),
             _ => None,

@@ -33,24 +33,24 @@ impl Application {
         connection: &mut Connection,
         request: &Element,
     ) -> Result<(Element, Self, Session), Element> {
-        let version = version(request).ok_or_else(|| {
+        let version = negotiate_version(request).ok_or_else(|| {
             let detail = format!("request {NAMESPACE}");
-            negative(START, "requestedProtocolVersionNotSupported", &detail)
+            negative_response(START, "requestedProtocolVersionNotSupported", &detail)
         })?;
         if request.value("sessionID").is_some() {
             let detail = "sessions cannot be recovered: start a new one, and restart the monitors";
-            return Err(negative(START, "invalidApplicationInfo", detail));
+            return Err(negative_response(START, "invalidApplicationInfo", detail));
         }
         let login = cti.login(connection, request.value("password").unwrap_or_default());
-        let session = login.map_err(|refused| {
-            let fault = refused.0;
-            let (error, next) = match &*fault.code {
+        let session = login.map_err(|error| {
+            let api_error = error.0;
+            let (error, next) = match &*api_error.code {
                 code::UNAUTHORIZED | code::LOGIN_FAILED | code::FORBIDDEN => {
                     ("invalidApplicationInfo", "send a valid token as the password")
                 }
-                _ => ("serverResourcesBusy", &*fault.next),
+                _ => ("serverResourcesBusy", &*api_error.next),
             };
-            negative(START, error, &format!("{}: {}; {next}", fault.code, fault.what))
+            negative_response(START, error, &format!("{}: {}; {next}", api_error.code, api_error.what))
         })?;
         let mut application = Self {
             id: format!("{:032X}", rand::random::<u128>()),
@@ -58,7 +58,7 @@ impl Application {
             expires: Instant::now(),
             is_stopped: false,
         };
-        let response = positive(START)
+        let response = positive_response(START)
             .with_text("sessionID", &application.id)
             .with_text("actualProtocolVersion", version)
             .with(application.reset(request));
@@ -68,14 +68,14 @@ impl Application {
     /// Handles a session management request; `None` for any other request.
     pub fn respond(&mut self, request: &Element) -> Option<Element> {
         Some(match &*request.name {
-            START => negative(START, "maxNumberSessions", "this connection already has a session"),
+            START => negative_response(START, "maxNumberSessions", "this connection already has a session"),
             name @ (STOP | RESET) if request.value("sessionID") != Some(self.id.as_str()) => {
-                negative(name, "invalidSessionID", "use the sessionID of this connection")
+                negative_response(name, "invalidSessionID", "use the sessionID of this connection")
             }
-            RESET => positive(RESET).with(self.reset(request)),
+            RESET => positive_response(RESET).with(self.reset(request)),
             STOP => {
                 self.is_stopped = true;
-                positive(STOP)
+                positive_response(STOP)
             }
             _ => return None,
         })
@@ -86,7 +86,7 @@ impl Application {
         Element::new("ApplicationSessionTerminated")
             .in_namespace(ECMA_354)
             .with_text("sessionID", &self.id)
-            .with(reason.inside(&["sessionTermReason"]))
+            .with(reason.wrap_in(&["sessionTermReason"]))
     }
 
     fn reset(&mut self, request: &Element) -> Element {
@@ -98,7 +98,7 @@ impl Application {
 }
 
 /// The first requested version that is edition 3. DMCC clients append the version of their private data.
-fn version(request: &Element) -> Option<&str> {
+fn negotiate_version(request: &Element) -> Option<&str> {
     let Some(list) = request.find("requestedProtocolVersions") else {
         return Some(NAMESPACE);
     };
@@ -108,13 +108,13 @@ fn version(request: &Element) -> Option<&str> {
     })
 }
 
-fn positive(service: &str) -> Element {
+fn positive_response(service: &str) -> Element {
     Element::new(format!("{service}PosResponse")).in_namespace(ECMA_354)
 }
 
-fn negative(service: &str, error: &str, detail: &str) -> Element {
+fn negative_response(service: &str, error: &str, detail: &str) -> Element {
     Element::new(format!("{service}NegResponse"))
         .in_namespace(ECMA_354)
-        .with(Element::leaf("definedError", error).inside(&["errorCode"]))
+        .with(Element::leaf("definedError", error).wrap_in(&["errorCode"]))
         .with(Element::comment(detail))
 }

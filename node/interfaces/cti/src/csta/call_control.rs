@@ -20,20 +20,20 @@ const UNSUPPORTED: [(&str, &str); 4] = [
 
 impl Services {
     /// Executes a service, and returns the connection that its response names, if any.
-    pub async fn control(&self, request: &Element) -> Result<Option<Element>, Failure> {
+    pub async fn call_control(&self, request: &Element) -> Result<Option<Element>, Failure> {
         reject_unsupported(request, &UNSUPPORTED)?;
         let (action, result) = match &*request.name {
             "MakeCall" => return self.make_call(request).await.map(Some),
             "ConsultationCall" => return self.consult(request).await.map(Some),
-            "AnswerCall" => (self.on_leg(request, "callToBeAnswered", LegAction::Answer)?, None),
-            "HoldCall" => (self.on_leg(request, "callToBeHeld", LegAction::Hold)?, None),
-            "RetrieveCall" => (self.on_leg(request, "callToBeRetrieved", LegAction::Resume)?, None),
-            "ClearConnection" => (self.on_leg(request, "connectionToBeCleared", LegAction::Hangup)?, None),
+            "AnswerCall" => (self.leg_action(request, "callToBeAnswered", LegAction::Answer)?, None),
+            "HoldCall" => (self.leg_action(request, "callToBeHeld", LegAction::Hold)?, None),
+            "RetrieveCall" => (self.leg_action(request, "callToBeRetrieved", LegAction::Resume)?, None),
+            "ClearConnection" => (self.leg_action(request, "connectionToBeCleared", LegAction::Hangup)?, None),
             "ClearCall" => (clear(&self.call(request, "callToBeCleared")?), None),
             "SingleStepTransferCall" => {
-                let (call, by) = self.transferor(request, "activeCall")?;
+                let (call, requester) = self.transferor(request, "activeCall")?;
                 let to = required(request, "transferredTo")?;
-                (transfer(&call, &by, to, false), Some(connection_id("transferredCall", &call.id, to)))
+                (transfer(&call, &requester, to, false), Some(connection_id("transferredCall", &call.id, to)))
             }
             "SingleStepConferenceCall" => self.add_party(request)?,
             "TransferCall" | "ConferenceCall" | "ReconnectCall" => self.end_consult(request)?,
@@ -75,28 +75,28 @@ impl Services {
     }
 
     async fn consult(&self, request: &Element) -> Response {
-        let (call, by) = self.transferor(request, "existingCall")?;
+        let (call, requester) = self.transferor(request, "existingCall")?;
         let to = required(request, "consultedDevice")?;
         let site = self.context.site()?;
         let dialled = Subscriber::without_context(to.to_owned());
         let resolve = move || Directory::from_site(&site).resolve(&site, &dialled);
         let number = task::spawn_blocking(resolve).await.unwrap_or_else(|_| to.to_owned());
-        if by.leg.is_some_and(|leg| self.context.state.read().is_blind_only(call.source.id, leg, &number)) {
+        if requester.leg.is_some_and(|leg| self.context.state.read().is_blind_only(call.source.id, leg, &number)) {
             return Err(Failure::operation(
                 "requestIncompatibleWithCalledDevice",
                 format!("{to} is a queue, IVR, mailbox, room or parking slot: use SingleStepTransferCall"),
             ));
         }
-        self.session.command(transfer(&call, &by, to, true)).await?;
+        self.session.command(transfer(&call, &requester, to, true)).await?;
         let id = self.context.state.read().calls.get(&call.source.id).map(consult_id);
         let id = id.ok_or_else(|| Failure::state("noActiveCall", format!("{} has ended", call.id)))?;
-        Ok(connection_id("initiatedCall", &id, &by.device))
+        Ok(connection_id("initiatedCall", &id, &requester.device))
     }
 
     /// The connection that transfers or consults.
     fn transferor(&self, request: &Element, name: &str) -> Result<(Call, Connection), Failure> {
-        let (call, by) = self.connection(request, name)?;
-        let leg = by
+        let (call, requester) = self.connection(request, name)?;
+        let leg = requester
             .leg
             .and_then(|leg| call.source.leg(leg))
             .ok_or_else(|| Failure::state("invalidConnectionState", "a queue cannot transfer a call"))?;
@@ -106,10 +106,10 @@ impl Services {
                 format!("{name} must name the agent's own connection"),
             ));
         }
-        Ok((call, by))
+        Ok((call, requester))
     }
 
-    fn on_leg(&self, request: &Element, name: &str, action: LegAction) -> Result<Action, Failure> {
+    fn leg_action(&self, request: &Element, name: &str, action: LegAction) -> Result<Action, Failure> {
         let (call, connection) = self.connection(request, name)?;
         let row = &call.source.row;
         let leg = match (action, connection.leg) {
@@ -131,17 +131,17 @@ impl Services {
         if request.value("participationType").is_some_and(|kind| kind != "active") {
             return Err(Failure::operation("invalidParticipationType", "only active participation is supported"));
         }
-        let (call, by) = self.connection(request, "activeCall")?;
+        let (call, requester) = self.connection(request, "activeCall")?;
         let to = required(request, "deviceToJoin")?;
-        let join = Action::CallJoin { call: call.source.id.to_string(), to: Some(to.to_owned()), by: Some(by.device) };
+        let join = Action::CallJoin { call: call.source.id.to_string(), to: Some(to.to_owned()), by: Some(requester.device) };
         Ok((join, Some(connection_id("conferencedCall", &call.id, to))))
     }
 
     /// Transfers, conferences or reconnects a held call and an active one.
     fn end_consult(&self, request: &Element) -> Result<(Action, Option<Element>), Failure> {
-        let (held, by) = self.connection(request, "heldCall")?;
-        let (active, same) = self.connection(request, "activeCall")?;
-        if by.device != same.device {
+        let (held, requester) = self.connection(request, "heldCall")?;
+        let (active, active_connection) = self.connection(request, "activeCall")?;
+        if requester.device != active_connection.device {
             return Err(Failure::operation("notSameDevice", "heldCall and activeCall must name the same device"));
         }
         if held.is_consult || held.id == active.id {
@@ -150,18 +150,18 @@ impl Services {
                 "heldCall must be the original call, and activeCall the consult",
             ));
         }
-        let target = active.connections.iter().find(|one| one.device != by.device);
+        let target = active.connections.iter().find(|connection| connection.device != requester.device);
         let transferred =
-            Some(connection_id("transferredCall", &held.id, target.map_or(&active.called, |one| &one.device)));
+            Some(connection_id("transferredCall", &held.id, target.map_or(&active.called, |connection| &connection.device)));
         let call = held.id.clone();
         Ok(match (&*request.name, held.source.id == active.source.id) {
             ("TransferCall", true) => (Action::CallComplete { call }, transferred),
             ("TransferCall", false) => {
-                (Action::CallConnect { call, consult: active.id, extension: by.device }, transferred)
+                (Action::CallConnect { call, consult: active.id, extension: requester.device }, transferred)
             }
             ("ConferenceCall", true) => (
                 Action::CallJoin { call, to: None, by: None },
-                Some(connection_id("conferenceCall", &held.id, &by.device)),
+                Some(connection_id("conferenceCall", &held.id, &requester.device)),
             ),
             (_, true) => (Action::CallReconnect { call }, None),
             (_, false) => {
@@ -174,8 +174,8 @@ impl Services {
     }
 }
 
-fn transfer(call: &Call, by: &Connection, to: &str, consult: bool) -> Action {
-    Action::CallTransfer { call: call.source.id.to_string(), to: to.to_owned(), by: Some(by.device.clone()), consult }
+fn transfer(call: &Call, requester: &Connection, to: &str, consult: bool) -> Action {
+    Action::CallTransfer { call: call.source.id.to_string(), to: to.to_owned(), by: Some(requester.device.clone()), consult }
 }
 
 fn clear(cleared: &Call) -> Action {

@@ -63,7 +63,7 @@ pub(super) struct Event {
 impl Event {
     /// The call that a transfer or conference has merged into this one.
     pub fn absorbed(&self) -> Option<&str> {
-        self.head.iter().find(|one| one.name == "secondaryOldCall")?.value("callID")
+        self.head.iter().find(|element| element.name == "secondaryOldCall")?.value("callID")
     }
 }
 
@@ -107,7 +107,7 @@ struct Events(Vec<Event>);
 impl Events {
     /// Reports the end of a call. It has no devices left, so only call-type monitors receive this.
     fn clear(&mut self, call: &Call) {
-        let head = vec![Element::leaf("callID", &call.id).inside(&["clearedCall"])];
+        let head = vec![Element::leaf("callID", &call.id).wrap_in(&["clearedCall"])];
         let tail = vec![Element::leaf("cause", "normalClearing"), call.linkage()];
         self.push(call, CALL_CLEARED, head, tail, Vec::new());
     }
@@ -126,35 +126,35 @@ impl Events {
     ) {
         let row = &target.source.row;
         let has_left = |connection: &&Connection| connection.leg.is_some_and(|leg| has_transferred(row, leg));
-        let by = call.connections.iter().find(has_left).cloned();
-        let Some(by) = by.filter(|_| !target.connections.is_empty()) else {
+        let transferor = call.connections.iter().find(has_left).cloned();
+        let Some(transferor) = transferor.filter(|_| !target.connections.is_empty()) else {
             return;
         };
         let separate = || others.remove(&row.transfers.last()?.consult?.to_string());
         let secondary = consult.take().or_else(separate);
         let to = target.source.transferred_to.clone();
-        self.merge(TRANSFERRED, call, secondary, (&by, &to));
+        self.merge(TRANSFERRED, call, secondary, (&transferor, &to));
     }
 
     /// Reports a consult that ended without a transfer: its parties were merged into the call, or cleared.
     fn end_consult(&mut self, call: &mut Call, mut consult: Call, target: &Call) {
-        let (by, consulted): (Vec<_>, Vec<_>) =
-            consult.connections.iter().cloned().partition(|one| call.connection_at(&one.device).is_some());
-        let added = consulted.iter().find(|one| target.connection_at(&one.device).is_some());
-        if let Some((by, added)) = by.first().zip(added) {
+        let (initiator, consulted): (Vec<_>, Vec<_>) =
+            consult.connections.iter().cloned().partition(|connection| call.connection_at(&connection.device).is_some());
+        let added = consulted.iter().find(|connection| target.connection_at(&connection.device).is_some());
+        if let Some((initiator, added)) = initiator.first().zip(added) {
             self.release(call, target);
-            return self.merge(CONFERENCED, call, Some(consult), (by, &added.number));
+            return self.merge(CONFERENCED, call, Some(consult), (initiator, &added.number));
         }
         let progress = target.source.row.transfers.last().map(|last| last.progress);
-        if let Some(TransferProgress::Over(cause)) = progress {
+        if let Some(TransferProgress::Finished(cause)) = progress {
             self.fail(&mut consult, cause);
         }
-        for connection in consulted.iter().chain(&by) {
-            self.step(&mut consult, connection, CLEARED, "normalClearing");
+        for connection in consulted.iter().chain(&initiator) {
+            self.report_connection(&mut consult, connection, CLEARED, "normalClearing");
         }
     }
 
-    fn merge(&mut self, kind: Kind, call: &mut Call, secondary: Option<Call>, (by, to): (&Connection, &str)) {
+    fn merge(&mut self, kind: Kind, call: &mut Call, secondary: Option<Call>, (initiator, to): (&Connection, &str)) {
         let (names, causes, state) = match kind == TRANSFERRED {
             true => (
                 ["transferringDevice", "transferredToDevice", "transferredConnections"],
@@ -167,20 +167,20 @@ impl Events {
                 State::Connected,
             ),
         };
-        let mut head = vec![connection_id("primaryOldCall", &call.id, &by.device)];
+        let mut head = vec![connection_id("primaryOldCall", &call.id, &initiator.device)];
         if let Some(secondary) = &secondary {
-            head.push(connection_id("secondaryOldCall", &secondary.id, &by.device));
-            call.connections.extend(secondary.connections.iter().filter(|one| one.device != by.device).cloned());
+            head.push(connection_id("secondaryOldCall", &secondary.id, &initiator.device));
+            call.connections.extend(secondary.connections.iter().filter(|connection| connection.device != initiator.device).cloned());
         }
-        let observers = set_state(call, by, state);
-        let items = call.connections.iter().map(|one| {
-            let old = secondary.as_ref().filter(|old| old.connection_at(&one.device).is_some());
+        let observers = set_state(call, initiator, state);
+        let items = call.connections.iter().map(|connection| {
+            let old = secondary.as_ref().filter(|old| old.connection_at(&connection.device).is_some());
             Element::new("connectionListItem")
-                .with(connection_id("newConnection", &call.id, &one.device))
-                .with_all(old.map(|old| connection_id("oldConnection", &old.id, &one.device)))
-                .with(number_or_unknown("deviceID", &one.number).inside(&["endpoint"]))
+                .with(connection_id("newConnection", &call.id, &connection.device))
+                .with_all(old.map(|old| connection_id("oldConnection", &old.id, &connection.device)))
+                .with(number_or_unknown("deviceID", &connection.number).wrap_in(&["endpoint"]))
         });
-        head.extend([subject(names[0], &by.number), subject(names[1], to), Element::new(names[2]).with_all(items)]);
+        head.extend([subject(names[0], &initiator.number), subject(names[1], to), Element::new(names[2]).with_all(items)]);
         let tail = vec![Element::leaf("cause", causes[usize::from(secondary.is_some())])];
         self.push(call, kind, head, tail, observers);
     }
@@ -205,7 +205,7 @@ impl Events {
                 (Some(State::Connected), State::Hold) => (HELD, "normal"),
                 _ => continue,
             };
-            self.step(&mut call, new, kind, cause);
+            self.report_connection(&mut call, new, kind, cause);
         }
         self.release(&mut call, target);
         let is_queued = target.source.queue.is_some();
@@ -214,7 +214,7 @@ impl Events {
                 continue;
             }
             let is_first = old.is_none() && call.connections.is_empty();
-            let returns = old.zip(new.leg).is_some_and(|(old, leg)| has_transferred(&old.source.row, leg));
+            let is_recall = old.zip(new.leg).is_some_and(|(old, leg)| has_transferred(&old.source.row, leg));
             let (kind, cause) = match new.state {
                 State::Initiated => (INITIATED, "makeCall"),
                 State::Queued => (QUEUED, "enteringDistribution"),
@@ -223,16 +223,16 @@ impl Events {
                 State::Alerting => (DELIVERED, "newCall"),
                 State::Connected if is_first && target.is_consult => (ORIGINATED, "consultation"),
                 State::Connected if is_first => (ORIGINATED, "newCall"),
-                State::Connected | State::Hold if returns => (ESTABLISHED, "recall"),
+                State::Connected | State::Hold if is_recall => (ESTABLISHED, "recall"),
                 State::Connected | State::Hold => (ESTABLISHED, "normal"),
                 State::Null | State::Fail => continue,
             };
             if row.conference().is_some() && call.connections.len() > 1 {
                 self.add_party(&mut call, new);
             }
-            self.step(&mut call, new, kind, cause);
+            self.report_connection(&mut call, new, kind, cause);
             if new.state == State::Hold {
-                self.step(&mut call, new, HELD, "normal");
+                self.report_connection(&mut call, new, HELD, "normal");
             }
         }
     }
@@ -240,37 +240,37 @@ impl Events {
     /// Reports a single-step conference. The row does not record the requester, so the last connected extension is
     /// reported.
     fn add_party(&mut self, call: &mut Call, added: &Connection) {
-        let by = call.connections.iter().rfind(|one| one.state == State::Connected && one.device == one.number);
-        if let Some(by) = by.cloned() {
+        let initiator = call.connections.iter().rfind(|connection| connection.state == State::Connected && connection.device == connection.number);
+        if let Some(initiator) = initiator.cloned() {
             set_state(call, added, added.state);
-            self.merge(CONFERENCED, call, None, (&by, &added.number));
+            self.merge(CONFERENCED, call, None, (&initiator, &added.number));
         }
     }
 
     /// Reports the connections missing from `target`, starting with the party that hung up.
     fn release(&mut self, call: &mut Call, target: &Call) {
-        let mut gone = call.connections.clone();
-        gone.retain(|one| target.connection_at(&one.device).is_none());
+        let mut dropped = call.connections.clone();
+        dropped.retain(|connection| target.connection_at(&connection.device).is_none());
         let row = &target.source.row;
-        gone.sort_by_key(|one| {
-            one.leg.is_none_or(|leg| row.leg(leg).is_some_and(|leg| matches!(leg.want, DesiredLegState::End(_))))
+        dropped.sort_by_key(|connection| {
+            connection.leg.is_none_or(|leg| row.leg(leg).is_some_and(|leg| matches!(leg.desired, DesiredLegState::End(_))))
         });
-        for connection in &gone {
+        for connection in &dropped {
             let mut others = target.connections.iter().skip(1);
             let (next, cause) = match connection.state {
                 State::Queued if row.agent.is_some() => (others.next(), "distributed"),
                 State::Queued => (others.next(), "overflow"),
                 State::Alerting => (
-                    others.find(|one| {
-                        matches!(one.state, State::Alerting | State::Queued)
-                            && call.connection_at(&one.device).is_none()
+                    others.find(|connection| {
+                        matches!(connection.state, State::Alerting | State::Queued)
+                            && call.connection_at(&connection.device).is_none()
                     }),
                     "redirected",
                 ),
                 State::Null | State::Initiated | State::Connected | State::Hold | State::Fail => (None, "normal"),
             };
             let Some(next) = next else {
-                self.step(call, connection, CLEARED, "normalClearing");
+                self.report_connection(call, connection, CLEARED, "normalClearing");
                 continue;
             };
             let mut head = vec![
@@ -278,7 +278,7 @@ impl Events {
                 subject("divertingDevice", &connection.number),
                 subject("newDestination", &next.number),
             ];
-            head.extend(route(call, None));
+            head.extend(routing_parameters(call, None));
             let mut observers = set_state(call, connection, State::Null);
             // Clients interpret Diverted as the end of their own connection.
             observers.retain(|(device, _)| *device == connection.device);
@@ -299,14 +299,14 @@ impl Events {
             34 => "networkCongestion",
             _ => "destNotObtainable",
         };
-        let alerting = call.connections.iter().find(|one| one.state == State::Alerting);
+        let alerting = call.connections.iter().find(|connection| connection.state == State::Alerting);
         if let Some(connection) = alerting.or(call.connections.first()).cloned() {
-            self.step(call, &connection, FAILED, cause);
+            self.report_connection(call, &connection, FAILED, cause);
         }
     }
 
     /// Applies and reports an event about one connection.
-    fn step(&mut self, call: &mut Call, connection: &Connection, kind: Kind, cause: &str) {
+    fn report_connection(&mut self, call: &mut Call, connection: &Connection, kind: Kind, cause: &str) {
         let (id, device, state) = match kind {
             INITIATED => ("initiatedConnection", "initiatingDevice", State::Initiated),
             ORIGINATED => ("originatedConnection", "callingDevice", State::Connected),
@@ -324,7 +324,7 @@ impl Events {
             head.push(subject("calledDevice", &call.called));
         } else if matches!(kind, QUEUED | DELIVERED | ESTABLISHED | FAILED) {
             let queue = call.distributing_queue(connection);
-            head.extend(route(call, queue.as_deref()));
+            head.extend(routing_parameters(call, queue.as_deref()));
             let acd = queue.filter(|_| kind != FAILED).map(|queue| {
                 Element::new(format!("{}PrivateData", kind.0)).in_namespace(super::AVAYA).with_text("acdGroup", queue)
             });
@@ -335,10 +335,10 @@ impl Events {
     }
 }
 
-fn route(call: &Call, queue: Option<&str>) -> [Element; 3] {
+fn routing_parameters(call: &Call, queue: Option<&str>) -> [Element; 3] {
     let redirection = queue.map_or_else(|| Element::new("notSpecified"), |queue| Element::leaf("numberDialed", queue));
     let [calling, called] = call.parties();
-    [calling, called, redirection.inside(&["lastRedirectionDevice"])]
+    [calling, called, redirection.wrap_in(&["lastRedirectionDevice"])]
 }
 
 /// True while a failure announcement plays to the caller. Failed is reported when it starts.
@@ -348,11 +348,11 @@ fn is_announcing_failure(call: &Call) -> bool {
 
 /// Changes, adds or removes a connection, and returns the devices that observe it.
 fn set_state(call: &mut Call, connection: &Connection, state: State) -> Observers {
-    match call.connections.iter_mut().find(|one| one.device == connection.device) {
-        Some(known) => known.state = state,
+    match call.connections.iter_mut().find(|existing| existing.device == connection.device) {
+        Some(existing) => existing.state = state,
         None => call.connections.push(Connection { state, ..connection.clone() }),
     }
-    let observers = call.connections.iter().map(|one| (one.device.clone(), Some(one.state))).collect();
-    call.connections.retain(|one| one.state != State::Null);
+    let observers = call.connections.iter().map(|connection| (connection.device.clone(), Some(connection.state))).collect();
+    call.connections.retain(|connection| connection.state != State::Null);
     observers
 }

@@ -47,9 +47,9 @@ impl Failure {
 }
 
 impl From<ApiError> for Failure {
-    fn from(ApiError(fault): ApiError) -> Self {
-        let detail = format!("{}: {}; {}", fault.code, fault.what, fault.next);
-        match &*fault.code {
+    fn from(ApiError(error): ApiError) -> Self {
+        let detail = format!("{}: {}; {}", error.code, error.what, error.next);
+        match &*error.code {
             code::UNAUTHORIZED => Self::operation("securityViolation", detail),
             code::FORBIDDEN => Self::operation("privilegeViolationSpecifiedDevice", detail),
             code::NOT_FOUND => Self::operation("objectNotKnown", detail),

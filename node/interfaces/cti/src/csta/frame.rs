@@ -49,7 +49,7 @@ mod tests {
     const FRAME: &[u8] = b"\0\0\0\x0c0042<a/>";
 
     #[test]
-    fn only_a_complete_frame_is_consumed() {
+    fn only_complete_frames_are_consumed() {
         for length in 0..FRAME.len() {
             let mut input = BytesMut::from(&FRAME[..length]);
             assert_eq!(decode(&mut input).expect("a valid prefix"), None);
@@ -68,7 +68,7 @@ mod tests {
     }
 
     #[test]
-    fn the_length_includes_the_header() {
+    fn length_includes_the_header() {
         let mut output = Vec::new();
         encode(&mut output, *b"0042", b"<a/>").expect("fits");
         assert!(encode(&mut output, EVENT, &[b' '; 65_528]).is_err());

@@ -48,7 +48,7 @@ pub(crate) async fn serve(cti: Arc<Cti>, connection: Connection) -> io::Result<(
             Application::start(&cti, &mut link.connection, &request)
         });
         match started {
-            Err(refusal) => link.respond(invoke, refusal).await?,
+            Err(error_response) => link.respond(invoke, error_response).await?,
             Ok((response, application, session)) => {
                 link.respond(invoke, response).await?;
                 let services = Services {
@@ -76,8 +76,8 @@ async fn run_session(mut link: Link, mut application: Application, mut services:
                 break Element::leaf("definedTermReason", "sessionTimerExpired");
             }
             _ = status_check.tick(), if services.status.is_active() => {
-                let change = services.status.change(&services.context);
-                link.report(Vec::from_iter(change)).await?;
+                let change = services.status.poll_change(&services.context);
+                link.send_events(Vec::from_iter(change)).await?;
             }
             batch = services.session.next() => match batch {
                 Ok(batch) => {
@@ -86,7 +86,7 @@ async fn run_session(mut link: Link, mut application: Application, mut services:
                         reports.extend(services.monitors.reports(update));
                         reports.extend(services.routing.requests(update));
                     }
-                    link.report(reports).await?;
+                    link.send_events(reports).await?;
                 }
                 Err(error) => break Element::leaf("serverTermReason", error),
             },
@@ -98,7 +98,7 @@ async fn run_session(mut link: Link, mut application: Application, mut services:
                     Ok(request) if routing::REPLIES.contains(&&*request.name) => {
                         match services.route(&request).await {
                             Ok(reports) => {
-                                link.report(reports).await?;
+                                link.send_events(reports).await?;
                                 continue;
                             }
                             Err(failure) => failure.element(),
@@ -117,7 +117,7 @@ async fn run_session(mut link: Link, mut application: Application, mut services:
             }
         }
     };
-    link.report(vec![application.terminated(reason)]).await
+    link.send_events(vec![application.terminated(reason)]).await
 }
 
 /// A connection that carries framed XML.
@@ -149,7 +149,7 @@ impl Link {
         self.connection.write(&output).await
     }
 
-    async fn report(&mut self, events: Vec<Element>) -> io::Result<()> {
+    async fn send_events(&mut self, events: Vec<Element>) -> io::Result<()> {
         if events.is_empty() {
             return Ok(());
         }

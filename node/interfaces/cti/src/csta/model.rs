@@ -115,7 +115,7 @@ impl Call {
 
     /// The call's ID in the REST API and the CDR.
     pub fn linkage(&self) -> Element {
-        Element::leaf("globallyUniqueCallLinkageID", self.source.id).inside(&[
+        Element::leaf("globallyUniqueCallLinkageID", self.source.id).wrap_in(&[
             "callLinkageData",
             "globalCallData",
             "globalCallLinkageID",
@@ -125,8 +125,8 @@ impl Call {
     /// The device ID of the queue that offered the call to this connection's agent.
     pub fn distributing_queue(&self, connection: &Connection) -> Option<String> {
         self.source.leg(connection.leg?)?.agent.as_ref()?;
-        let visit = self.source.row.visit.as_ref().filter(|_| !self.is_consult)?;
-        Some(format!("{QUEUE}{}", visit.queue))
+        let queue_entry = self.source.row.queue_entry.as_ref().filter(|_| !self.is_consult)?;
+        Some(format!("{QUEUE}{}", queue_entry.queue))
     }
 
     /// The `extensions` parameter with the call data, if any.
@@ -155,20 +155,20 @@ pub(super) fn consult_id(row: &CallRow) -> String {
 pub(super) fn has_transferred(row: &CallRow, leg: LegId) -> bool {
     let last = row.transfers.iter().rfind(|transfer| transfer.leg == leg);
     last.is_some_and(|transfer| match transfer.progress {
-        TransferProgress::Rings => row.consulting_leg() != Some(leg),
-        TransferProgress::Over(cause) => cause == Cause::NORMAL,
-        TransferProgress::Returns(_) => false,
+        TransferProgress::Ringing => row.consulting_leg() != Some(leg),
+        TransferProgress::Finished(cause) => cause == Cause::NORMAL,
+        TransferProgress::Recalling(_) => false,
     })
 }
 
 fn is_party(row: &CallRow, leg: &Leg) -> bool {
     let is_ending =
-        row.legs.iter().filter(|one| one.id == leg.id).all(|one| matches!(one.want, DesiredLegState::End(_)));
+        row.legs.iter().filter(|leg_row| leg_row.id == leg.id).all(|leg| matches!(leg.desired, DesiredLegState::End(_)));
     // When a leg ends during a consultation, it determines the outcome of both calls, so it is reported together with
     // that outcome.
     let is_held = row.consulting_leg().is_some() && row.caller().is_some_and(|held| held.id == leg.id);
-    let decides = is_held || row.consult_peer(leg.id).is_some();
-    leg.is_live() && (decides || !is_ending) && !has_transferred(row, leg.id)
+    let affects_consult = is_held || row.consult_peer(leg.id).is_some();
+    leg.is_live() && (affects_consult || !is_ending) && !has_transferred(row, leg.id)
 }
 
 fn number(leg: &Leg) -> String {
@@ -196,5 +196,5 @@ pub(super) fn private_data(content: impl IntoIterator<Item = Element>) -> Option
     for element in &mut private.children {
         element.namespace.get_or_insert("urn:strowger:csta");
     }
-    (!private.children.is_empty()).then(|| private.inside(&["extensions", "privateData"]))
+    (!private.children.is_empty()).then(|| private.wrap_in(&["extensions", "privateData"]))
 }

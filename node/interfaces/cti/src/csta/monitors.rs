@@ -33,7 +33,7 @@ pub(super) struct Monitors {
     objects: BTreeMap<String, MonitorObject>,
     /// The call-type monitors that follow each live call.
     followers: BTreeMap<String, BTreeSet<MonitorObject>>,
-    started: u64,
+    last_id: u64,
 }
 
 impl Monitors {
@@ -50,8 +50,8 @@ impl Monitors {
         let filter = request.find("requestedMonitorFilter");
         let passes = |kind: &Kind| filter.is_none_or(|filter| filter.flag(kind.1) == is_inverted);
         let kinds = events::KINDS.into_iter().chain(agents::KINDS).filter(passes).collect();
-        self.started += 1;
-        let id = self.started.to_string();
+        self.last_id += 1;
+        let id = self.last_id.to_string();
         let response = Element::new("MonitorStartResponse").with_text(ID, &id).with_text("monitorExistingCalls", true);
         if let MonitorObject::Call(call) = &object {
             self.follow(call, object.clone());
@@ -80,7 +80,7 @@ impl Monitors {
         let mut reports = Vec::new();
         for event in calls.into_iter().chain(update.agents.iter().flat_map(agents::events)) {
             for (device, state) in &event.observers {
-                reports.extend(self.address(&event, &MonitorObject::Device(device.clone()), *state));
+                reports.extend(self.reports_for(&event, &MonitorObject::Device(device.clone()), *state));
             }
             if let Some(call) = &event.call {
                 self.report_to_followers(call, &event, &mut reports);
@@ -93,7 +93,7 @@ impl Monitors {
         let mut objects = call
             .connections
             .iter()
-            .flat_map(|one| [MonitorObject::Device(one.device.clone()), MonitorObject::CallsVia(one.device.clone())]);
+            .flat_map(|connection| [MonitorObject::Device(connection.device.clone()), MonitorObject::CallsVia(connection.device.clone())]);
         self.followers.contains_key(&call.id) || objects.any(|object| self.by_object.contains_key(&object))
     }
 
@@ -110,13 +110,13 @@ impl Monitors {
             }
         }
         for object in self.followers.get(call).into_iter().flatten() {
-            reports.extend(self.address(event, object, None));
+            reports.extend(self.reports_for(event, object, None));
         }
         if event.kind != CALL_CLEARED {
             return;
         }
         let followers = self.followers.remove(call).unwrap_or_default();
-        for object in followers.iter().filter(|one| matches!(one, MonitorObject::Call(_))) {
+        for object in followers.iter().filter(|object| matches!(object, MonitorObject::Call(_))) {
             for monitor in self.by_object.remove(object).unwrap_or_default() {
                 self.objects.remove(&monitor.id);
                 reports.push(Element::new("MonitorStop").with_text(ID, monitor.id));
@@ -125,7 +125,7 @@ impl Monitors {
     }
 
     /// Builds one event report for each monitor of `object` whose filter passes the event.
-    fn address(&self, event: &Event, object: &MonitorObject, state: Option<State>) -> Vec<Element> {
+    fn reports_for(&self, event: &Event, object: &MonitorObject, state: Option<State>) -> Vec<Element> {
         let monitors = self.by_object.get(object).into_iter().flatten();
         monitors
             .filter(|monitor| monitor.kinds.contains(&event.kind))

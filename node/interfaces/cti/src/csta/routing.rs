@@ -21,13 +21,13 @@ pub(super) const REPLIES: [&str; 3] = ["RouteSelect", "RouteEnd", "RouteReject"]
 const REGISTRATION: &str = "routeRegisterReqID";
 
 /// Identifies a queue entry: the queue's device ID and the time of entry.
-type Visit = (String, TimeMs);
+type QueueEntryKey = (String, TimeMs);
 
 #[derive(Clone)]
 struct Dialog {
     id: String,
     registration: String,
-    visit: Visit,
+    queue_entry: QueueEntryKey,
 }
 
 /// A session's registrations and dialogs: at most one for each queue and each live call.
@@ -42,13 +42,13 @@ pub(super) struct Routing {
 impl Routing {
     pub fn cancel(&mut self, request: &Element) -> Response {
         let id = required(request, REGISTRATION)?;
-        if !self.registrations.values().any(|own| own == id) {
+        if !self.registrations.values().any(|registered| registered == id) {
             return Err(Failure::operation(
                 "invalidRouteRegistrationCrossRefID",
                 format!("this session has no route registration {id}"),
             ));
         }
-        self.registrations.retain(|_, own| own.as_str() != id);
+        self.registrations.retain(|_, registered| registered.as_str() != id);
         self.dialogs.retain(|_, dialog| dialog.registration != id);
         Ok(Element::new("RouteRegisterCancelResponse"))
     }
@@ -60,8 +60,8 @@ impl Routing {
             return requests;
         }
         for change in &update.calls {
-            let current = visit(&change.after);
-            if current == change.before.as_deref().and_then(visit) {
+            let current = queue_entry_key(&change.after);
+            if current == change.before.as_deref().and_then(queue_entry_key) {
                 continue;
             }
             requests.extend(self.dialogs.remove(&change.after.id).map(|dialog| dialog.message("RouteEnd")));
@@ -72,11 +72,11 @@ impl Routing {
         requests
     }
 
-    fn open(&mut self, call: &Call, visit: Visit) -> Option<Element> {
-        let registration = self.registrations.get(&visit.0)?.clone();
+    fn open(&mut self, call: &Call, queue_entry: QueueEntryKey) -> Option<Element> {
+        let registration = self.registrations.get(&queue_entry.0)?.clone();
         self.serial += 1;
-        let dialog = Dialog { id: self.serial.to_string(), registration, visit };
-        let queue = &dialog.visit.0;
+        let dialog = Dialog { id: self.serial.to_string(), registration, queue_entry };
+        let queue = &dialog.queue_entry.0;
         let request = dialog
             .message("RouteRequest")
             .with(subject("currentRoute", &call.called))
@@ -92,9 +92,9 @@ impl Routing {
 
 impl Services {
     pub fn register_route(&mut self, request: &Element) -> Response {
-        let bearer = self.session.principal()?;
+        let principal = self.session.principal()?;
         let command = permissions::for_command("call_distribute");
-        if !command.is_some_and(|command| command.permits(bearer.role, &bearer.scope)) {
+        if !command.is_some_and(|command| command.permits(principal.role, &principal.scope)) {
             return Err(Failure::operation(
                 "privilegeViolationSpecifiedDevice",
                 "routing needs a supervisor or admin token",
@@ -121,14 +121,14 @@ impl Services {
             let to = required(reply, "routeSelected")?;
             let device = self.device_or_queue_number(reply, "routeSelected").ok();
             // Re-entering the same queue would reset the caller's position and open another dialog.
-            target = (device.as_ref() != Some(&dialog.visit.0)).then(|| to.to_owned());
+            target = (device.as_ref() != Some(&dialog.queue_entry.0)).then(|| to.to_owned());
             if reply.flag("routeUsedReq") {
                 messages.push(dialog.message("RouteUsed").with(subject("routeUsed", to)));
             }
             messages.push(dialog.message("RouteEnd"));
         }
-        let entry = self.session.calls().into_iter().find(|one| one.id == id);
-        let is_held = entry.is_some_and(|one| one.row.visit.as_ref().is_some_and(|visit| visit.route_until.is_some()));
+        let live_call = self.session.calls().into_iter().find(|live| live.id == id);
+        let is_held = live_call.is_some_and(|live| live.row.queue_entry.as_ref().is_some_and(|queue_entry| queue_entry.route_until.is_some()));
         let action = match target {
             Some(to) => Some(Action::CallRedirect { call, to }),
             None => is_held.then_some(Action::CallDistribute { call }),
@@ -144,7 +144,7 @@ impl Services {
     fn dialog(&self, id: &str) -> Result<(CallId, Dialog), Failure> {
         let open = self.session.calls().into_iter().find_map(|call| {
             let dialog = self.routing.dialogs.get(&call.id)?;
-            (dialog.id == id && visit(&call).as_ref() == Some(&dialog.visit)).then(|| (call.id, dialog.clone()))
+            (dialog.id == id && queue_entry_key(&call).as_ref() == Some(&dialog.queue_entry)).then(|| (call.id, dialog.clone()))
         });
         open.ok_or_else(|| {
             Failure::operation(
@@ -161,6 +161,6 @@ impl Dialog {
     }
 }
 
-fn visit(call: &view::Call) -> Option<Visit> {
-    Some((format!("{QUEUE}{}", call.queue.as_ref()?), call.row.visit.as_ref()?.entered_at))
+fn queue_entry_key(call: &view::Call) -> Option<QueueEntryKey> {
+    Some((format!("{QUEUE}{}", call.queue.as_ref()?), call.row.queue_entry.as_ref()?.entered_at))
 }

@@ -100,7 +100,7 @@ impl Services {
                 }
                 response.in_namespace(AVAYA).with(linkage)
             }
-            _ => response.with_all(self.control(request).await?),
+            _ => response.with_all(self.call_control(request).await?),
         })
     }
 
@@ -128,12 +128,12 @@ impl Services {
         let device = device.as_str();
         let calls = self.session.calls();
         let items = calls.iter().flat_map(Call::project).filter_map(|call| {
-            let others = call.connections.iter().filter(|one| one.device != device);
+            let others = call.connections.iter().filter(|connection| connection.device != device);
             let states = std::iter::once(call.connection_at(device)?).chain(others);
-            let states = states.map(|one| Element::leaf("localConnectionState", one.state.as_str()));
+            let states = states.map(|connection| Element::leaf("localConnectionState", connection.state.as_str()));
             let item = Element::new("snapshotDeviceResponseInfo")
                 .with(connection_id("connectionIdentifier", &call.id, device))
-                .with(Element::new("compoundCallState").with_all(states).inside(&["localCallState"]));
+                .with(Element::new("compoundCallState").with_all(states).wrap_in(&["localCallState"]));
             Some(item)
         });
         Ok(snapshot(items))
@@ -142,11 +142,11 @@ impl Services {
     fn snapshot_call(&self, request: &Element) -> Result<Vec<Element>, Failure> {
         self.session.authorize(ops::call_list::OPERATION)?;
         let call = self.call(request, "snapshotObject")?;
-        let items = call.connections.iter().map(|one| {
+        let items = call.connections.iter().map(|connection| {
             Element::new("snapshotCallResponseInfo")
-                .with(subject("deviceOnCall", &one.number))
-                .with(connection_id("callIdentifier", &call.id, &one.device))
-                .with_text("localConnectionInfo", one.state.as_str())
+                .with(subject("deviceOnCall", &connection.number))
+                .with(connection_id("callIdentifier", &call.id, &connection.device))
+                .with_text("localConnectionInfo", connection.state.as_str())
         });
         let mut parameters = vec![snapshot(items)];
         parameters.extend(call.parties());
@@ -188,7 +188,7 @@ impl Services {
     fn can_see_queue(&self, queue: &str) -> Result<bool, Failure> {
         let scope = self.session.principal()?.scope;
         let exists = self.context.site()?.queues.contains_key(&QueueName::from(queue));
-        Ok(exists && scope.sees(&self.context.state.read(), ScopedResource::Queue(queue)))
+        Ok(exists && scope.can_view(&self.context.state.read(), ScopedResource::Queue(queue)))
     }
 
     /// The call of a `ConnectionID` parameter.
@@ -204,7 +204,7 @@ impl Services {
     pub fn connection(&self, request: &Element, name: &str) -> Result<(Call, Connection), Failure> {
         let call = self.call(request, name)?;
         let device = required(request.find(name).ok_or_else(|| Failure::missing(name))?, "deviceID")?;
-        let by_number = || call.connections.iter().find(|one| one.number == device);
+        let by_number = || call.connections.iter().find(|connection| connection.number == device);
         match call.connection_at(device).or_else(by_number).cloned() {
             Some(connection) => Ok((call, connection)),
             None => Err(Failure::operation("invalidConnectionID", format!("{device} is not in {}", call.id))),
@@ -213,7 +213,7 @@ impl Services {
 }
 
 fn snapshot(items: impl Iterator<Item = Element>) -> Element {
-    Element::new("snapshotData").with_all(items).inside(&["crossRefIDorSnapshotData"])
+    Element::new("snapshotData").with_all(items).wrap_in(&["crossRefIDorSnapshotData"])
 }
 
 fn features() -> [Element; 2] {

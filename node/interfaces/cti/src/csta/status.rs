@@ -7,13 +7,13 @@ use super::xml::Element;
 
 const ID: &str = "sysStatRegisterID";
 /// A session has at most one registration.
-const ONLY: &str = "1";
+const REGISTRATION_ID: &str = "1";
 
 #[derive(Default)]
 pub(super) struct StatusRegistration {
     /// The status at the last check; `None` unless registered.
     last: Option<&'static str>,
-    wanted: Vec<&'static str>,
+    subscribed: Vec<&'static str>,
 }
 
 impl StatusRegistration {
@@ -25,14 +25,14 @@ impl StatusRegistration {
         }
         let is_inverted = request.flag("invertFilter");
         let filter = request.find("requestedStatusFilter");
-        self.wanted = vec!["normal", "disabled"];
-        self.wanted.retain(|status| filter.is_none_or(|filter| filter.flag(status) == is_inverted));
+        self.subscribed = vec!["normal", "disabled"];
+        self.subscribed.retain(|status| filter.is_none_or(|filter| filter.flag(status) == is_inverted));
         self.last = Some(current(context));
-        Ok(Element::new("SystemRegisterResponse").with_text(ID, ONLY))
+        Ok(Element::new("SystemRegisterResponse").with_text(ID, REGISTRATION_ID))
     }
 
     pub fn cancel(&mut self, request: &Element) -> Response {
-        if required(request, ID)? != ONLY || self.last.take().is_none() {
+        if required(request, ID)? != REGISTRATION_ID || self.last.take().is_none() {
             return Err(Failure::operation("invalidCrossRefID", "this session has no such system registration"));
         }
         Ok(Element::new("SystemRegisterCancelResponse"))
@@ -43,11 +43,11 @@ impl StatusRegistration {
     }
 
     /// A `SystemStatus` request, if the status has changed since the last check.
-    pub fn change(&mut self, context: &NodeContext) -> Option<Element> {
+    pub fn poll_change(&mut self, context: &NodeContext) -> Option<Element> {
         let status = current(context);
         let last = std::mem::replace(self.last.as_mut()?, status);
-        (status != last && self.wanted.contains(&status))
-            .then(|| Element::new("SystemStatus").with_text(ID, ONLY).with_text("systemStatus", status))
+        (status != last && self.subscribed.contains(&status))
+            .then(|| Element::new("SystemStatus").with_text(ID, REGISTRATION_ID).with_text("systemStatus", status))
     }
 }
 

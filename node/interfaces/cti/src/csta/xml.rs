@@ -52,7 +52,7 @@ impl Element {
     }
 
     /// Wraps the element in `parents`, outermost first.
-    pub fn inside(self, parents: &[&'static str]) -> Self {
+    pub fn wrap_in(self, parents: &[&'static str]) -> Self {
         parents.iter().rfold(self, |child, name| Self::new(*name).with(child))
     }
 
@@ -156,7 +156,7 @@ mod tests {
     }
 
     #[test]
-    fn malformed_documents_are_refused_with_the_reason() {
+    fn malformed_documents_are_rejected_with_a_reason() {
         let nested = |depth: usize| "<a>".repeat(depth) + &"</a>".repeat(depth);
         assert!(Element::parse(nested(DEPTH_MAX).as_bytes()).is_ok());
         for (document, reason) in [
@@ -176,8 +176,8 @@ mod tests {
     }
 
     #[test]
-    fn written_text_cannot_become_markup() {
-        let root = Element::leaf("c", "<&\0").inside(&["a", "b"]).in_namespace("u").with(Element::comment("-->"));
+    fn serialised_text_is_escaped() {
+        let root = Element::leaf("c", "<&\0").wrap_in(&["a", "b"]).in_namespace("u").with(Element::comment("-->"));
         assert_eq!(
             root.document(),
             "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\

@@ -25,66 +25,66 @@ use super::listen::{ConnectionAuth, Peer};
 use super::security::login;
 
 /// Middleware that authenticates and authorises a request, and masks its response.
-pub async fn admit(
+pub async fn authorize(
     State(context): State<Arc<NodeContext>>,
     ConnectInfo(peer): ConnectInfo<Peer>,
     mut request: Request,
     next: Next,
 ) -> Response {
-    let open = request.uri().path() == ops::metrics::OPERATION.path
+    let is_public = request.uri().path() == ops::metrics::OPERATION.path
         && peer.0.ip().is_loopback()
-        && is_named_by_address(request.headers());
-    let presented = match token(request.headers()) {
+        && host_is_ip_or_localhost(request.headers());
+    let credential = match bearer_token(request.headers()) {
         Some(token) => Some(token),
         None => match login::cookie::session(&request) {
             Ok(token) => token,
-            Err(refused) => return login::challenge(&request, refused),
+            Err(error) => return login::challenge(&request, error),
         },
     };
-    let is_without = presented.is_none();
-    let bearer = presented.and_then(|token| context.authenticate(token));
-    let secret = presented.unwrap_or_default().to_owned();
-    if let Some(bearer) = &bearer
+    let is_missing = credential.is_none();
+    let principal = credential.and_then(|token| context.authenticate(token));
+    let secret = credential.unwrap_or_default().to_owned();
+    if let Some(principal) = &principal
         && let Some(connection) = request.extensions().get::<ConnectionAuth>()
     {
-        connection.mark_authenticated(match bearer.role {
+        connection.mark_authenticated(match principal.role {
             Role::Agent | Role::User => 1,
-            Role::Admin | Role::Supervisor | Role::Reader | Role::Auditor => ConnectionAuth::KEPT,
+            Role::Admin | Role::Supervisor | Role::Reader | Role::Auditor => ConnectionAuth::PROTECTED,
         });
-        connection.set_token(match bearer.author {
-            Author::Token(id) if bearer.role != Role::Admin => Some(id),
+        connection.set_token(match principal.author {
+            Author::Token(id) if principal.role != Role::Admin => Some(id),
             Author::Token(_) | Author::Admin { .. } => None,
         });
     }
-    if open {
+    if is_public {
         return next.run(request).await;
     }
-    let Some(bearer) = bearer else {
-        let what = if is_without { "missing access token" } else { "invalid, expired or revoked token" };
+    let Some(principal) = principal else {
+        let what = if is_missing { "missing access token" } else { "invalid, expired or revoked token" };
         return login::challenge(&request, unauthorized(what));
     };
     // Every response is masked here, including errors, which may echo the request.
-    let mask = match wanted(request.uri()) {
-        PrivacyLevel::Full => bearer.mask.clone(),
-        less => {
-            Mask::for_role(&context.state.read(), bearer.role).at_most(less).hiding_content(bearer.mask.hides_content())
+    let mask = match requested_privacy(request.uri()) {
+        PrivacyLevel::Full => principal.mask.clone(),
+        level => {
+            Mask::for_role(&context.state.read(), principal.role).at_most(level).hiding_content(principal.mask.redacts_content())
         }
     };
-    let (deed, handler) = match permit(&context, &bearer, &mut request).await {
-        Ok(deed) => (deed, Ok(next)),
-        Err(ApiError(refused)) => (AuditedAction::default(), Err(refused)),
+    let (audited, handler) = match permit(&context, &principal, &mut request).await {
+        Ok(audited) => (audited, Ok(next)),
+        Err(ApiError(error)) => (AuditedAction::default(), Err(error)),
     };
-    let serving = idempotency::serve(&context, (bearer.author, &secret), request, handler);
-    let mut answer = with_principal(bearer, deed, serving).await.into_response();
+    let future = idempotency::serve(&context, (principal.author, &secret), request, handler);
+    let mut response = with_principal(principal, audited, future).await.into_response();
     if let Some(ms) = window_ms(&context) {
-        answer.headers_mut().insert(strowger_api::IDEMPOTENCY_WINDOW_HEADER, ms.into());
+        response.headers_mut().insert(strowger_api::IDEMPOTENCY_WINDOW_HEADER, ms.into());
     }
-    mask.mask_response(answer).await
+    mask.mask_response(response).await
 }
 
 /// The privacy level requested for external parties. A client that forwards the response may ask for less than its
 /// token permits, with `numbers=last4`.
-fn wanted(uri: &Uri) -> PrivacyLevel {
+fn requested_privacy(uri: &Uri) -> PrivacyLevel {
     let mut fields = uri.query().unwrap_or_default().split('&');
     match fields.any(|field| field == "numbers=last4") {
         true => PrivacyLevel::LastFour,
@@ -93,13 +93,13 @@ fn wanted(uri: &Uri) -> PrivacyLevel {
 }
 
 /// Checks that the principal may perform the requested operation.
-async fn permit(context: &NodeContext, bearer: &Principal, request: &mut Request) -> Result<AuditedAction, ApiError> {
-    let named = request.extract_parts::<RawPathParams>().await;
-    let named = named.map_err(|error| ApiError::bad_request(error.to_string(), "send the path as UTF-8"))?;
-    let named: Vec<(String, String)> = named.iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
+async fn permit(context: &NodeContext, principal: &Principal, request: &mut Request) -> Result<AuditedAction, ApiError> {
+    let path_params = request.extract_parts::<RawPathParams>().await;
+    let path_params = path_params.map_err(|error| ApiError::bad_request(error.to_string(), "send the path as UTF-8"))?;
+    let path_params: Vec<(String, String)> = path_params.iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
     let path = request.extensions().get::<MatchedPath>();
     let path = path.map_or(request.uri().path(), MatchedPath::as_str);
-    let action = context.permit(bearer, (request.method().as_str(), path), &named)?;
+    let action = context.permit(principal, (request.method().as_str(), path), &path_params)?;
     let reason = audit_reason(request.headers())?;
     if reason.is_some() {
         context.require_level(3, "a reason in the audit log")?;
@@ -124,7 +124,7 @@ fn audit_reason(headers: &HeaderMap) -> Result<Option<String>, ApiError> {
 
 /// True if the Host header is an IP address or `localhost`. Any other host name could have been pointed at this machine
 /// by another site (DNS rebinding), whose page could then read the response.
-fn is_named_by_address(headers: &HeaderMap) -> bool {
+fn host_is_ip_or_localhost(headers: &HeaderMap) -> bool {
     let Some(host) = headers.get(header::HOST) else {
         // HTTP/1.0, which no browser uses.
         return true;
@@ -138,9 +138,9 @@ fn is_named_by_address(headers: &HeaderMap) -> bool {
 }
 
 /// The bearer token of a request (RFC 6750 §2.1).
-fn token(headers: &HeaderMap) -> Option<&str> {
+fn bearer_token(headers: &HeaderMap) -> Option<&str> {
     let Some(value) = headers.get(header::AUTHORIZATION) else {
-        return offered_token(headers);
+        return subprotocol_token(headers);
     };
     let (scheme, token) = value.to_str().ok()?.split_once(' ')?;
     scheme.eq_ignore_ascii_case("bearer").then(|| token.trim())
@@ -148,7 +148,7 @@ fn token(headers: &HeaderMap) -> Option<&str> {
 
 /// The token of a browser WebSocket handshake. The only header that a page can set is the subprotocol list, so the
 /// token is sent there with the prefix `bearer.`; in the URL it would end up in logs.
-fn offered_token(headers: &HeaderMap) -> Option<&str> {
+fn subprotocol_token(headers: &HeaderMap) -> Option<&str> {
     let lists = headers.get_all(header::SEC_WEBSOCKET_PROTOCOL).iter();
     let lists = lists.filter_map(|list| list.to_str().ok());
     let mut names = lists.flat_map(|list| list.split(','));
@@ -160,7 +160,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_reason_is_one_bounded_line() {
+    fn audit_reason_is_a_single_bounded_line() {
         let parse = |value: &str| {
             let mut headers = HeaderMap::new();
             headers.insert(strowger_api::REASON_HEADER, value.parse().expect("valid header value"));
@@ -173,33 +173,33 @@ mod tests {
     }
 
     #[test]
-    fn token_comes_from_a_header_or_an_offered_protocol() {
-        let found = |name: header::HeaderName, value: &str| {
+    fn token_is_read_from_authorization_or_websocket_subprotocol() {
+        let token_from = |name: header::HeaderName, value: &str| {
             let mut headers = HeaderMap::new();
             headers.insert(name, value.parse().expect("valid header value"));
-            token(&headers).map(str::to_owned)
+            bearer_token(&headers).map(str::to_owned)
         };
         let secret = Some("token_1.abc".to_owned());
-        assert_eq!(found(header::AUTHORIZATION, "Bearer token_1.abc"), secret);
-        let offered = |value| found(header::SEC_WEBSOCKET_PROTOCOL, value);
+        assert_eq!(token_from(header::AUTHORIZATION, "Bearer token_1.abc"), secret);
+        let offered = |value| token_from(header::SEC_WEBSOCKET_PROTOCOL, value);
         assert_eq!(offered("strowger, bearer.token_1.abc"), secret);
         assert_eq!(offered("strowger"), None);
-        assert_eq!(found(header::AUTHORIZATION, "Basic abc"), None);
+        assert_eq!(token_from(header::AUTHORIZATION, "Basic abc"), None);
     }
 
     #[test]
-    fn metrics_are_open_only_to_requests_that_name_an_address() {
-        let named = |host: &str| {
+    fn public_metrics_require_ip_or_localhost_in_host_header() {
+        let accepts = |host: &str| {
             let mut headers = HeaderMap::new();
             headers.insert(header::HOST, host.parse().expect("valid header value"));
-            is_named_by_address(&headers)
+            host_is_ip_or_localhost(&headers)
         };
-        for own in ["127.0.0.1:8080", "127.0.0.2", "[::1]:8080", "LocalHost:8080"] {
-            assert!(named(own), "{own}");
+        for trusted in ["127.0.0.1:8080", "127.0.0.2", "[::1]:8080", "LocalHost:8080"] {
+            assert!(accepts(trusted), "{trusted}");
         }
-        for foreign in ["evil.example", "evil.example:8080", "localhost.evil.example", ""] {
-            assert!(!named(foreign), "{foreign}");
+        for untrusted in ["evil.example", "evil.example:8080", "localhost.evil.example", ""] {
+            assert!(!accepts(untrusted), "{untrusted}");
         }
-        assert!(is_named_by_address(&HeaderMap::new()));
+        assert!(host_is_ip_or_localhost(&HeaderMap::new()));
     }
 }

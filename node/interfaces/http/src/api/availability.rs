@@ -42,23 +42,23 @@ fn guarded(body: Body, guard: CancellationToken) -> Body {
     if HttpBody::size_hint(&body).exact().is_some() {
         return body;
     }
-    Body::from_stream(stream::try_unfold((body.into_data_stream(), guard), |(mut parts, guard)| async move {
-        let part = parts.next().await.transpose().map_err(io::Error::other)?;
+    Body::from_stream(stream::try_unfold((body.into_data_stream(), guard), |(mut chunks, guard)| async move {
+        let chunk = chunks.next().await.transpose().map_err(io::Error::other)?;
         if guard.is_cancelled() {
             return Err(io::Error::other("the node became unavailable"));
         }
-        Ok(part.map(|part| (part, (parts, guard))))
+        Ok(chunk.map(|chunk| (chunk, (chunks, guard))))
     }))
 }
 
 /// A body streamed from the chunks that `producer` sends. It is aborted if the producer unwinds, e.g. after a failed
 /// read.
 pub fn streamed(
-    mut parts: mpsc::Receiver<io::Result<Bytes>>,
+    mut chunks: mpsc::Receiver<io::Result<Bytes>>,
     producer: impl Future<Output = Result<(), JoinError>> + Send + 'static,
 ) -> Body {
-    let failure = stream::once(producer).filter_map(|ended| async move { ended.err().map(|why| Err(why.into())) });
-    Body::from_stream(stream::poll_fn(move |task| parts.poll_recv(task)).chain(failure))
+    let failure = stream::once(producer).filter_map(|result| async move { result.err().map(|error| Err(error.into())) });
+    Body::from_stream(stream::poll_fn(move |cx| chunks.poll_recv(cx)).chain(failure))
 }
 
 #[cfg(test)]
@@ -68,7 +68,7 @@ mod tests {
     #[tokio::test]
     async fn truncated_stream_ends_with_an_error() {
         for (fences, unwinds) in [(false, false), (true, false), (false, true)] {
-            let ((sender, parts), guard) = (mpsc::channel(1), CancellationToken::new());
+            let ((sender, chunks), guard) = (mpsc::channel(1), CancellationToken::new());
             let fence = guard.clone();
             let producer = tokio::spawn(async move {
                 sender.send(Ok(Bytes::from("page"))).await.expect("sent");
@@ -77,8 +77,8 @@ mod tests {
                 }
                 assert!(!unwinds);
             });
-            let read = axum::body::to_bytes(guarded(streamed(parts, producer), guard), 64).await;
-            assert_eq!(read.is_err(), fences || unwinds);
+            let result = axum::body::to_bytes(guarded(streamed(chunks, producer), guard), 64).await;
+            assert_eq!(result.is_err(), fences || unwinds);
         }
     }
 }

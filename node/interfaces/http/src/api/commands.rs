@@ -8,7 +8,7 @@ use strowger_model::call::CallRow;
 use strowger_model::command::{Action, Command, LegAction};
 use strowger_model::ids::{AgentId, CallId, CustomerId, Extension, HoursName, TenantId, TrunkName};
 use strowger_model::pbx::follow_me::FollowMeChange;
-use strowger_service::commit::WORDS_MAX;
+use strowger_service::commit::LABEL_CHARS_MAX;
 use strowger_service::error::{ApiError, Body};
 use strowger_service::idempotency;
 use strowger_service::named::parse_id;
@@ -29,10 +29,10 @@ routes! {
 
 pub async fn command(reader: Reader, Body(command): Body<api::Command>) -> Result<Json<api::CommandOutcome>, ApiError> {
     let api::Command { id, action } = command;
-    if id.is_empty() || id.chars().count() > WORDS_MAX {
+    if id.is_empty() || id.chars().count() > LABEL_CHARS_MAX {
         return Err(ApiError::bad_request("the command id is empty or too long", "use 1 to 128 characters"));
     }
-    idempotency::prepare_response(&outcome(id.clone(), None, begins_later(&reader, &action)).0);
+    idempotency::prepare_response(&outcome(id.clone(), None, is_deferred_action(&reader, &action)).0);
     execute(reader, id, action).await
 }
 
@@ -45,36 +45,36 @@ pub(super) async fn execute(
     reader.permit_command(&action)?;
     reader.count_command(&action)?;
     super::call::data::validate(&reader, &action)?;
-    let given = (id.clone(), reader.tenant());
+    let origin = (id.clone(), reader.tenant());
     let call = match action {
         api::Action::CallCustomer { call, customer } => {
-            let with = (parse_call_id(call)?, customer.map(CustomerId::from));
-            session::attach_customer(&reader, given, with).await?;
+            let attachment = (parse_call_id(call)?, customer.map(CustomerId::from));
+            session::attach_customer(&reader, origin, attachment).await?;
             None
         }
         api::Action::CallDial { extension, to, auto_answer, data, caller_id, customer_first, timeout_ms } => {
             let request =
                 api::NewCall { from: extension, to, auto_answer, data, caller_id, customer_first, timeout_ms };
-            Some(dial::dial(&reader, given, request).await?)
+            Some(dial::dial(&reader, origin, request).await?)
         }
         api::Action::Note { .. }
         | api::Action::Outcome { .. }
         | api::Action::Offer { .. }
         | api::Action::Script { .. }
-        | api::Action::EndTalk { .. } => {
-            session::annotate_call(&reader, given, action).await?;
+        | api::Action::SubmitWrapUp { .. } => {
+            session::annotate_call(&reader, origin, action).await?;
             None
         }
-        api::Action::TaskNext { .. } | api::Action::TaskAgain { .. } | api::Action::OptOut { .. } => {
-            tasks::run_task_command(&reader, given, action).await?
+        api::Action::TaskNext { .. } | api::Action::TaskFollowUp { .. } | api::Action::OptOut { .. } => {
+            tasks::run_task_command(&reader, origin, action).await?
         }
         api::Action::KeyField { .. }
         | api::Action::CaseCall { .. }
         | api::Action::Confirm { .. }
         | api::Action::Lead { .. }
         | api::Action::LeadCall { .. }
-        | api::Action::FaqOpened { .. } => current_customer::execute(&reader, given, action).await?,
-        _ => return act(reader, given, action).await,
+        | api::Action::FaqOpened { .. } => current_customer::execute(&reader, origin, action).await?,
+        _ => return act(reader, origin, action).await,
     };
     Ok(outcome(id, call, false))
 }
@@ -89,7 +89,7 @@ async fn act(
     reader.permit_call_control(&action)?;
     permit_consult_action(&reader, &action)?;
     permit_callback(&reader, &action)?;
-    let later = begins_later(&reader, &action);
+    let is_deferred = is_deferred_action(&reader, &action);
     reader.describe_monitoring(&action);
     let action = forwarding::normalise_action(&reader, action).await;
     reader.permit_forward(&action)?;
@@ -97,9 +97,9 @@ async fn act(
     let force = matches!(action, api::Action::NodeRemove { force: true, .. });
     let action = match membership::to_core_action(&reader, &action)? {
         Some(action) => action,
-        None => wanted(&reader, action)?,
+        None => translate_action(&reader, action)?,
     };
-    if let Action::Forget { node } = action {
+    if let Action::ForgetNode { node } = action {
         // The Raft membership changes before the command below could reject a revoked token, so check it first.
         reader.audit().await?;
         remove(&*Unscoped::from_reader(&reader)?, node, force).await?;
@@ -108,22 +108,22 @@ async fn act(
         Action::Park { call, .. } => Some(*call),
         _ => None,
     };
-    let act = Command::Act { id: id.clone(), tenant, action };
-    reader.commit(&act).await?;
+    let command = Command::Act { id: id.clone(), tenant, action };
+    reader.commit(&command).await?;
     if let Some(call) = parked {
         // Wait until the slot is visible, since clients read it next.
-        let is_there = |row: &CallRow| row.parked_slot().is_some();
-        reader.wait_applied(&call, |row| row.is_none_or(is_there)).await;
+        let is_parked = |row: &CallRow| row.parked_slot().is_some();
+        reader.wait_applied(&call, |row| row.is_none_or(is_parked)).await;
     }
-    Ok(outcome(id, None, later))
+    Ok(outcome(id, None, is_deferred))
 }
 
-fn outcome(id: String, call: Option<CallId>, later: bool) -> Json<api::CommandOutcome> {
-    Json(api::CommandOutcome { id, outcome: "done".to_owned(), error: None, call: call.map(Into::into), later })
+fn outcome(id: String, call: Option<CallId>, deferred: bool) -> Json<api::CommandOutcome> {
+    Json(api::CommandOutcome { id, outcome: "done".to_owned(), error: None, call: call.map(Into::into), deferred })
 }
 
 /// True for a pause, wrap-up or sign-out that is deferred until the agent's call ends.
-fn begins_later(reader: &Reader, action: &api::Action) -> bool {
+fn is_deferred_action(reader: &Reader, action: &api::Action) -> bool {
     let (name, is_pause) = match action {
         api::Action::AgentPause { agent, .. } => (agent, true),
         api::Action::AgentSignOut { agent } | api::Action::AgentWrapUp { agent } => (agent, false),
@@ -142,7 +142,7 @@ pub(super) fn parse_call_id(call: String) -> Result<CallId, ApiError> {
     parse_id("live call", &call)
 }
 
-fn wanted(reader: &Reader, action: api::Action) -> Result<Action, ApiError> {
+fn translate_action(reader: &Reader, action: api::Action) -> Result<Action, ApiError> {
     let now = reader.now();
     Ok(match action {
         api::Action::AgentSignIn { agent, extension } => {
@@ -150,7 +150,7 @@ fn wanted(reader: &Reader, action: api::Action) -> Result<Action, ApiError> {
         }
         api::Action::AgentSignOut { agent } => Action::SignOut { agent: AgentId::from(agent) },
         api::Action::AgentPause { agent, reason } => {
-            Action::Pause { agent: AgentId::from(agent), reason: reason.chars().take(WORDS_MAX).collect() }
+            Action::Pause { agent: AgentId::from(agent), reason: reason.chars().take(LABEL_CHARS_MAX).collect() }
         }
         api::Action::UserEvent { name, headers } => user_event(name, &headers)?,
         api::Action::AgentReady { agent } => Action::Ready { agent: AgentId::from(agent) },
@@ -170,20 +170,20 @@ fn wanted(reader: &Reader, action: api::Action) -> Result<Action, ApiError> {
             sequence: super::call::dtmf::sequence(digits, duration_ms, receive)?,
             agent: reader.agent(),
         },
-        api::Action::CallComplete { call } => Action::Complete { call: parse_call_id(call)? },
+        api::Action::CallComplete { call } => Action::CompleteTransfer { call: parse_call_id(call)? },
         api::Action::CallReconnect { call } => Action::Reconnect { call: parse_call_id(call)? },
-        api::Action::CallListen { call, at, mode, whisper_to } => Action::Listen {
+        api::Action::CallMonitor { call, at, mode, whisper_to } => Action::Monitor {
             call: parse_call_id(call)?,
-            at: Extension::from(at),
+            extension: Extension::from(at),
             mode: monitoring_mode(mode.as_deref())?,
             whisper_to: whisper_to.map(|leg| parse_id("leg", &leg)).transpose()?,
         },
         api::Action::CallJoin { call, to, by } => {
-            Action::Join { call: parse_call_id(call)?, to, by: by.map(Extension::from) }
+            Action::Conference { call: parse_call_id(call)?, to, by: by.map(Extension::from) }
         }
         api::Action::CallRecord { call, on } => Action::Record { call: parse_call_id(call)?, on },
-        api::Action::CallPark { call, place, by } => {
-            Action::Park { call: parse_call_id(call)?, place, by: by.map(Extension::from) }
+        api::Action::CallPark { call, slot, by } => {
+            Action::Park { call: parse_call_id(call)?, slot, by: by.map(Extension::from) }
         }
         api::Action::AgentWrapUp { agent } => Action::StartWrapUp { agent: AgentId::from(agent) },
         api::Action::CallDistribute { call } => Action::Distribute { call: parse_call_id(call)? },
@@ -197,22 +197,22 @@ fn wanted(reader: &Reader, action: api::Action) -> Result<Action, ApiError> {
         }
         api::Action::NodeDrain { node } => Action::Drain { node: parse_id("node", &node)?, on: true },
         api::Action::NodeUndrain { node } => Action::Drain { node: parse_id("node", &node)?, on: false },
-        api::Action::NodeRemove { node, .. } => Action::Forget { node: parse_id("node", &node)? },
+        api::Action::NodeRemove { node, .. } => Action::ForgetNode { node: parse_id("node", &node)? },
         api::Action::HoursOverride { open: Some(_), for_s: None, .. } => {
             return Err(ApiError::bad_request("a business hours override needs a duration", "set for_s, in seconds"));
         }
-        api::Action::HoursOverride { hours, open, for_s } => Action::Override {
+        api::Action::HoursOverride { hours, open, for_s } => Action::OverrideHours {
             hours: HoursName::from(hours),
             open,
             until: now.plus(for_s.unwrap_or(0).saturating_mul(1_000)),
         },
-        api::Action::CallbackCancel { callback } => Action::Withdraw { callback: parse_id("callback", &callback)? },
-        api::Action::CallbackTake { caller } => Action::CallBack { caller: parse_id("caller", &caller)? },
-        api::Action::TrunkUse { trunk, on } => Action::UseTrunk { trunk: TrunkName::from(trunk), on },
-        api::Action::ExtensionForward { extension, anew, always, busy, no_answer, unreachable, no_answer_s } => {
+        api::Action::CallbackCancel { callback } => Action::CancelCallback { callback: parse_id("callback", &callback)? },
+        api::Action::CallbackSchedule { caller } => Action::CallBack { caller: parse_id("caller", &caller)? },
+        api::Action::TrunkEnable { trunk, on } => Action::EnableTrunk { trunk: TrunkName::from(trunk), on },
+        api::Action::ExtensionForward { extension, replace, always, busy, no_answer, unreachable, no_answer_s } => {
             Action::Forward {
                 extension: Extension::from(extension),
-                wish: forwarding::forward_request(anew, [always, busy, no_answer, unreachable], no_answer_s),
+                request: forwarding::forward_request(replace, [always, busy, no_answer, unreachable], no_answer_s),
             }
         }
         api::Action::ExtensionFollowMe { extension, enabled, numbers, delay_s, ring_s, confirm } => Action::FollowMe {
@@ -251,15 +251,15 @@ fn wanted(reader: &Reader, action: api::Action) -> Result<Action, ApiError> {
             },
             agent: reader.agent(),
         },
-        api::Action::CallSecret { call, secret } => {
-            Action::AskForSecret { call: parse_call_id(call)?, secret, agent: reader.agent() }
+        api::Action::CallSecureDtmf { call, secret } => {
+            Action::CaptureSecureDtmf { call: parse_call_id(call)?, secret, agent: reader.agent() }
         }
-        api::Action::WrapUpMore { agent, ms } => Action::ExtendWrapUp { agent: AgentId::from(agent), by_ms: ms },
+        api::Action::WrapUpExtend { agent, ms } => Action::ExtendWrapUp { agent: AgentId::from(agent), by_ms: ms },
         api::Action::WrapUpDone { agent } => Action::EndWrapUp { agent: AgentId::from(agent) },
         api::Action::Help { agent, text } => {
             Action::Help { agent: AgentId::from(agent), text: text.unwrap_or_default().replace('\r', "") }
         }
-        api::Action::HelpSeen { agent } => Action::HelpSeen { agent: AgentId::from(agent) },
+        api::Action::HelpAcknowledge { agent } => Action::AcknowledgeHelp { agent: AgentId::from(agent) },
         api::Action::Message { agent, text } => {
             Action::Message { agent: AgentId::from(agent), text: text.replace('\r', "") }
         }
@@ -270,9 +270,9 @@ fn wanted(reader: &Reader, action: api::Action) -> Result<Action, ApiError> {
         | api::Action::Outcome { .. }
         | api::Action::Offer { .. }
         | api::Action::Script { .. }
-        | api::Action::EndTalk { .. }
+        | api::Action::SubmitWrapUp { .. }
         | api::Action::TaskNext { .. }
-        | api::Action::TaskAgain { .. }
+        | api::Action::TaskFollowUp { .. }
         | api::Action::OptOut { .. }
         | api::Action::KeyField { .. }
         | api::Action::CaseCall { .. }
@@ -308,10 +308,10 @@ fn user_event(name: String, lines: &[String]) -> Result<Action, ApiError> {
     Ok(Action::UserEvent(headers))
 }
 
-fn monitoring_mode(word: Option<&str>) -> Result<MonitorMode, ApiError> {
-    let word = word.unwrap_or(MonitorMode::Hears.as_str());
-    MonitorMode::from_name(word).ok_or_else(|| {
-        let what = format!("invalid monitoring mode \"{word}\"");
+fn monitoring_mode(name: Option<&str>) -> Result<MonitorMode, ApiError> {
+    let name = name.unwrap_or(MonitorMode::Listen.as_str());
+    MonitorMode::from_name(name).ok_or_else(|| {
+        let what = format!("invalid monitoring mode \"{name}\"");
         ApiError::invalid_choice(what, &MonitorMode::ALL.map(MonitorMode::as_str))
     })
 }

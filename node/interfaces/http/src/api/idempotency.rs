@@ -22,7 +22,7 @@ use crate::limits;
 
 /// Resources whose write responses contain no customer data. Stored responses of all other resources are dropped on an
 /// erasure.
-const IMPERSONAL: [&str; 18] = [
+const NON_PERSONAL_RESOURCES: [&str; 18] = [
     "actors",
     "alarms",
     "bans",
@@ -53,15 +53,15 @@ pub async fn serve(
     request: Request,
     handler: Result<Next, OperatorError>,
 ) -> Result<Response, ApiError> {
-    let keyed = key_of(context, token, &request)?;
+    let keyed = idempotency_key(context, token, &request)?;
     let Some((operation, key)) = keyed else {
         return Ok(handler?.run(request).await);
     };
     // A transfer or deletion can take its object out of the principal's scope, and is still replayed.
-    if let Err(refused) = &handler
-        && (refused.code != code::FORBIDDEN || lookup(context, key).await?.is_none())
+    if let Err(error) = &handler
+        && (error.code != code::FORBIDDEN || lookup(context, key).await?.is_none())
     {
-        return Err(ApiError(refused.clone()));
+        return Err(ApiError(error.clone()));
     }
     let (limit, _permit) = match (operation.body, operation.class) {
         (Content::File(..), _) => (ATTACHMENT_BYTES, FILES.acquire().await.ok()),
@@ -72,12 +72,12 @@ pub async fn serve(
     let body =
         body.ok_or_else(|| ApiError::bad_request("the request body is incomplete or timed out", "send it again"))?;
     let resource = operation.path.split('/').nth(2).unwrap_or_default();
-    let is_personal = !IMPERSONAL.contains(&resource);
+    let is_personal = !NON_PERSONAL_RESOURCES.contains(&resource);
     let write = KeyedWrite { context, author, key, is_personal, head, body, handler };
     Box::pin(write.respond()).await
 }
 
-fn key_of(
+fn idempotency_key(
     context: &NodeContext,
     token: &str,
     request: &Request,
@@ -87,7 +87,7 @@ fn key_of(
         return Ok(None);
     };
     let operation = permissions::for_request(request.method().as_str(), path.as_str()).next();
-    let Some(operation) = operation.filter(|one| one.takes_idempotency_key() && context.has_level(3)) else {
+    let Some(operation) = operation.filter(|operation| operation.takes_idempotency_key() && context.has_level(3)) else {
         return Ok(None);
     };
     // Some clients send it as a structured field, in quotes.

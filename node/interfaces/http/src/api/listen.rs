@@ -65,13 +65,13 @@ pub struct Peer(pub SocketAddr);
 pub struct ApiListener {
     listener: TcpListener,
     acceptor: Option<TlsAcceptor>,
-    bounds: Bounds,
+    limits: ListenerLimits,
     pub(super) budget: ConnectionBudget,
 }
 
 /// The connection limits, shared between listeners so that together they stay within the file descriptor limit.
 #[derive(Clone, Default)]
-pub struct ConnectionBudget(Arc<OnceLock<Mutex<Places>>>);
+pub struct ConnectionBudget(Arc<OnceLock<Mutex<SlotTable>>>);
 
 impl ApiListener {
     /// Binds `address`. On loopback no certificate is used.
@@ -83,8 +83,8 @@ impl ApiListener {
         };
         let bound = TcpListener::bind(address).await;
         let listener = bound.map_err(|source| ListenError::Bind { address, source })?;
-        let bounds = Bounds::default();
-        Ok(Self { listener, acceptor, bounds, budget: ConnectionBudget::default() })
+        let limits = ListenerLimits::default();
+        Ok(Self { listener, acceptor, limits, budget: ConnectionBudget::default() })
     }
 
     /// Binds a service address, always with TLS. The address need not be on an interface yet.
@@ -101,7 +101,7 @@ impl ApiListener {
         Ok(Self {
             listener: socket.listen(1_024)?,
             acceptor: Some(acceptor(certificate).map_err(io::Error::other)?),
-            bounds: Bounds::default(),
+            limits: ListenerLimits::default(),
             budget,
         })
     }
@@ -109,17 +109,17 @@ impl ApiListener {
     /// Serves `app` until `stop` is cancelled, then closes the socket and shuts each connection down gracefully after
     /// its current request. WebSockets handle shutdown themselves.
     pub async fn serve(self, app: Router, stop: CancellationToken) {
-        let Self { listener, acceptor, bounds, budget } = self;
-        let places = budget.0.get_or_init(|| Mutex::new(Places::new(bounds)));
-        let host = Host { acceptor, app, bounds, stop: stop.clone() };
-        let open = TaskTracker::new();
+        let Self { listener, acceptor, limits, budget } = self;
+        let slots = budget.0.get_or_init(|| Mutex::new(SlotTable::new(limits)));
+        let server = ConnectionServer { acceptor, app, limits, stop: stop.clone() };
+        let tracker = TaskTracker::new();
         tokio::select! {
             () = stop.cancelled() => {}
-            () = strowger_supervisor::run("http-listener".to_owned(), || accept(&listener, &host, places, &open)) => {}
+            () = strowger_supervisor::run("http-listener".to_owned(), || accept(&listener, &server, slots, &tracker)) => {}
         }
         drop(listener);
-        open.close();
-        open.wait().await;
+        tracker.close();
+        tracker.wait().await;
     }
 }
 
@@ -134,22 +134,22 @@ fn acceptor(certificate: Arc<Certificate>) -> Result<TlsAcceptor, rustls::Error>
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Bounds {
+struct ListenerLimits {
     connections: usize,
     per_source: usize,
     per_token: usize,
-    kept: usize,
+    reserved: usize,
     first_request: Duration,
     idle: Duration,
 }
 
-impl Default for Bounds {
+impl Default for ListenerLimits {
     fn default() -> Self {
         Self {
             connections: descriptors::fd_budget().http,
             per_source: descriptors::fd_budget().http.div_ceil(4),
             per_token: descriptors::fd_budget().http.div_ceil(8),
-            kept: limits::CONNECTIONS_KEPT,
+            reserved: limits::CONNECTIONS_RESERVED,
             first_request: limits::FIRST_REQUEST_TIMEOUT,
             idle: limits::IDLE_TIMEOUT,
         }
@@ -157,8 +157,8 @@ impl Default for Bounds {
 }
 
 /// The accept loop; never returns.
-async fn accept(listener: &TcpListener, host: &Host, places: &Mutex<Places>, open: &TaskTracker) {
-    let mut noted: Option<Instant> = None;
+async fn accept(listener: &TcpListener, server: &ConnectionServer, slots: &Mutex<SlotTable>, tracker: &TaskTracker) {
+    let mut last_warning: Option<Instant> = None;
     loop {
         let (stream, peer) = match listener.accept().await {
             Ok(accepted) => accepted,
@@ -169,20 +169,20 @@ async fn accept(listener: &TcpListener, host: &Host, places: &Mutex<Places>, ope
                 continue;
             }
         };
-        let Some(place) = places.lock().take(&stream, peer) else {
-            if noted.is_none_or(|at| at.elapsed() >= limits::FULL_NOTE_INTERVAL) {
-                noted = Some(Instant::now());
+        let Some(slot) = slots.lock().acquire(&stream, peer) else {
+            if last_warning.is_none_or(|at| at.elapsed() >= limits::OVERLOAD_LOG_INTERVAL) {
+                last_warning = Some(Instant::now());
                 tracing::warn!(%peer, "API connection limit reached, connection closed");
             }
             continue;
         };
-        match watch(&stream) {
+        match configure_socket(&stream) {
             Ok(()) => {
-                let (host, gone) = (host.clone(), place.gone.clone());
-                open.spawn(async move {
+                let (server, evicted) = (server.clone(), slot.evicted.clone());
+                tracker.spawn(async move {
                     tokio::select! {
-                        () = gone.cancelled() => {}
-                        () = host.attend(stream, place, Peer(peer)) => {}
+                        () = evicted.cancelled() => {}
+                        () = server.serve_connection(stream, slot, Peer(peer)) => {}
                     }
                 });
             }
@@ -193,55 +193,55 @@ async fn accept(listener: &TcpListener, host: &Host, places: &Mutex<Places>, ope
 }
 
 /// Disables Nagle's algorithm, and enables TCP keepalive to detect dead peers.
-fn watch(stream: &TcpStream) -> io::Result<()> {
+fn configure_socket(stream: &TcpStream) -> io::Result<()> {
     stream.set_nodelay(true)?;
     let socket = SockRef::from(stream);
     let probes = TcpKeepalive::new()
-        .with_time(limits::PROBE_AFTER)
-        .with_interval(limits::PROBE_INTERVAL)
-        .with_retries(limits::PROBES);
+        .with_time(limits::KEEPALIVE_IDLE)
+        .with_interval(limits::KEEPALIVE_INTERVAL)
+        .with_retries(limits::KEEPALIVE_PROBES);
     socket.set_tcp_keepalive(&probes)?;
-    socket.set_tcp_user_timeout(Some(limits::UNTAKEN_MAX))
+    socket.set_tcp_user_timeout(Some(limits::TCP_USER_TIMEOUT))
 }
 
 /// The connections of one source address, oldest first.
-type Connections = BTreeMap<u64, Held>;
+type Connections = BTreeMap<u64, SlotEntry>;
 
 /// A connection's entry in the slot table.
 #[derive(Debug)]
-struct Held {
+struct SlotEntry {
     permit: OwnedSemaphorePermit,
-    proven: ConnectionAuth,
+    auth: ConnectionAuth,
     /// Cancel to close the connection.
-    gone: CancellationToken,
+    evicted: CancellationToken,
 }
 
-struct Places {
+struct SlotTable {
     /// Slots available to all clients.
-    common: Arc<Semaphore>,
+    shared: Arc<Semaphore>,
     /// The connections holding shared slots, by source address.
-    held: Arc<Mutex<HashMap<IpAddr, Connections>>>,
+    by_source: Arc<Mutex<HashMap<IpAddr, Connections>>>,
     /// Maximum shared slots per source address.
     per_source: usize,
     /// Slots that a token may keep under contention.
     per_token: usize,
     /// Slots reserved for local clients, used when no shared slot is available.
-    kept: Arc<Semaphore>,
+    reserved: Arc<Semaphore>,
     accepted: u64,
 }
 
 /// A connection slot, released on drop.
 #[derive(Debug)]
-struct Place {
-    proven: ConnectionAuth,
+struct Slot {
+    auth: ConnectionAuth,
     /// Cancelled when the connection is evicted.
-    gone: CancellationToken,
-    hold: Hold,
+    evicted: CancellationToken,
+    pool: SlotPool,
 }
 
 /// A connection's share of the connection limits, in the extensions of each request.
 #[derive(Clone, Debug)]
-pub struct ConnectionSlot(Arc<Mutex<Option<Place>>>);
+pub struct ConnectionSlot(Arc<Mutex<Option<Slot>>>);
 
 impl ConnectionSlot {
     /// Stops counting a connection that another limit now covers.
@@ -252,144 +252,144 @@ impl ConnectionSlot {
 
 /// The pool that a slot was taken from.
 #[derive(Debug)]
-enum Hold {
+enum SlotPool {
     /// A slot available to all clients.
-    Common { held: Arc<Mutex<HashMap<IpAddr, Connections>>>, source: IpAddr, number: u64 },
+    Shared { by_source: Arc<Mutex<HashMap<IpAddr, Connections>>>, source: IpAddr, id: u64 },
     /// A slot reserved for local clients.
-    Kept { _permit: OwnedSemaphorePermit },
+    Reserved { _permit: OwnedSemaphorePermit },
 }
 
-impl Drop for Place {
+impl Drop for Slot {
     fn drop(&mut self) {
-        let Hold::Common { held, source, number } = &self.hold else {
+        let SlotPool::Shared { by_source, source, id } = &self.pool else {
             return;
         };
-        let mut held = held.lock();
-        let Some(connections) = held.get_mut(source) else {
+        let mut by_source = by_source.lock();
+        let Some(connections) = by_source.get_mut(source) else {
             return;
         };
-        connections.remove(number);
+        connections.remove(id);
         if connections.is_empty() {
-            held.remove(source);
+            by_source.remove(source);
         }
     }
 }
 
-impl Places {
-    fn new(bounds: Bounds) -> Self {
+impl SlotTable {
+    fn new(listener_limits: ListenerLimits) -> Self {
         Self {
-            common: Arc::new(Semaphore::new(bounds.connections)),
-            held: Arc::default(),
-            per_source: bounds.per_source,
-            per_token: bounds.per_token,
-            kept: Arc::new(Semaphore::new(bounds.kept)),
+            shared: Arc::new(Semaphore::new(listener_limits.connections)),
+            by_source: Arc::default(),
+            per_source: listener_limits.per_source,
+            per_token: listener_limits.per_token,
+            reserved: Arc::new(Semaphore::new(listener_limits.reserved)),
             accepted: 0,
         }
     }
 
-    fn take(&mut self, stream: &TcpStream, peer: SocketAddr) -> Option<Place> {
+    fn acquire(&mut self, stream: &TcpStream, peer: SocketAddr) -> Option<Slot> {
         let source = peer.ip().to_canonical();
-        if let Some(place) = self.take_common(source) {
-            return Some(place);
+        if let Some(slot) = self.acquire_shared(source) {
+            return Some(slot);
         }
         // A client connecting to one of its own host's addresses uses that address as its source.
-        let own = stream.local_addr().is_ok_and(|own| own.ip() == peer.ip());
-        let is_here = own || source.is_loopback();
-        let kept = is_here.then(|| Arc::clone(&self.kept).try_acquire_owned());
-        Some(Place {
-            proven: ConnectionAuth::default(),
-            gone: CancellationToken::new(),
-            hold: Hold::Kept { _permit: kept?.ok()? },
+        let is_same_host = stream.local_addr().is_ok_and(|is_same_host| is_same_host.ip() == peer.ip());
+        let is_local = is_same_host || source.is_loopback();
+        let reserved = is_local.then(|| Arc::clone(&self.reserved).try_acquire_owned());
+        Some(Slot {
+            auth: ConnectionAuth::default(),
+            evicted: CancellationToken::new(),
+            pool: SlotPool::Reserved { _permit: reserved?.ok()? },
         })
     }
 
     /// Takes a shared slot, evicting another connection if this address is at its limit or no slot is free.
-    fn take_common(&mut self, source: IpAddr) -> Option<Place> {
-        let mut held = self.held.lock();
-        let own = held.get(&source).map_or(0, BTreeMap::len);
-        let permit = if own >= self.per_source {
-            evict_over_quota(&mut held, Some(source), self.per_token)?
-        } else if let Ok(permit) = Arc::clone(&self.common).try_acquire_owned() {
+    fn acquire_shared(&mut self, source: IpAddr) -> Option<Slot> {
+        let mut by_source = self.by_source.lock();
+        let source_count = by_source.get(&source).map_or(0, BTreeMap::len);
+        let permit = if source_count >= self.per_source {
+            evict_over_quota(&mut by_source, Some(source), self.per_token)?
+        } else if let Ok(permit) = Arc::clone(&self.shared).try_acquire_owned() {
             permit
         } else {
-            let ended = evict_over_quota(&mut held, None, self.per_token);
-            ended.or_else(|| evict_lowest_rank(&mut held, own))?
+            let freed = evict_over_quota(&mut by_source, None, self.per_token);
+            freed.or_else(|| evict_lowest_rank(&mut by_source, source_count))?
         };
         self.accepted += 1;
-        let number = self.accepted;
-        let (proven, gone) = (ConnectionAuth::default(), CancellationToken::new());
-        let connection = Held { permit, proven: proven.clone(), gone: gone.clone() };
-        held.entry(source).or_default().insert(number, connection);
-        Some(Place { proven, gone, hold: Hold::Common { held: Arc::clone(&self.held), source, number } })
+        let id = self.accepted;
+        let (auth, evicted) = (ConnectionAuth::default(), CancellationToken::new());
+        let connection = SlotEntry { permit, auth: auth.clone(), evicted: evicted.clone() };
+        by_source.entry(source).or_default().insert(id, connection);
+        Some(Slot { auth, evicted, pool: SlotPool::Shared { by_source: Arc::clone(&self.by_source), source, id } })
     }
 }
 
 #[derive(Clone)]
-struct Host {
+struct ConnectionServer {
     acceptor: Option<TlsAcceptor>,
     app: Router,
-    bounds: Bounds,
+    limits: ListenerLimits,
     stop: CancellationToken,
 }
 
-impl Host {
+impl ConnectionServer {
     /// Serves one connection until it closes or times out, or the node shuts down.
-    async fn attend(self, stream: TcpStream, place: Place, peer: Peer) {
-        let Some(kind) = self.shake_hands(stream).await else {
+    async fn serve_connection(self, stream: TcpStream, slot: Slot, peer: Peer) {
+        let Some(inner) = self.handshake(stream).await else {
             return;
         };
-        let proven = place.proven.clone();
-        let slot = ConnectionSlot(Arc::new(Mutex::new(Some(place))));
-        let stream = Stream { kind, _slot: slot.clone() };
-        let Self { app, bounds, stop, .. } = self;
-        let asked = CancellationToken::new();
-        let asks = asked.clone();
+        let auth = slot.auth.clone();
+        let slot = ConnectionSlot(Arc::new(Mutex::new(Some(slot))));
+        let stream = Stream { inner, _slot: slot.clone() };
+        let Self { app, limits, stop, .. } = self;
+        let first_request = CancellationToken::new();
+        let on_request = first_request.clone();
         let router = TowerToHyperService::new(app);
         let service = service_fn(move |mut request: Request<Incoming>| {
-            asks.cancel();
+            on_request.cancel();
             request.extensions_mut().insert(ConnectInfo(peer));
             request.extensions_mut().insert(ConnectInfo(peer.0));
-            request.extensions_mut().insert(proven.clone());
+            request.extensions_mut().insert(auth.clone());
             request.extensions_mut().insert(slot.clone());
-            proven.clone().track_request(router.call(request))
+            auth.clone().track_request(router.call(request))
         });
         let mut http = http1::Builder::new();
         // hyper starts this timer when it has sent a response, not only at the first byte of the
         // next request.
-        http.timer(TokioTimer::new()).header_read_timeout(bounds.idle);
+        http.timer(TokioTimer::new()).header_read_timeout(limits.idle);
         let connection = http.serve_connection(TokioIo::new(stream), service);
         let mut connection = pin!(connection.with_upgrades());
-        let silence = async {
-            if timeout(bounds.first_request, asked.cancelled()).await.is_ok() {
+        let first_request_timeout = async {
+            if timeout(limits.first_request, first_request.cancelled()).await.is_ok() {
                 pending::<()>().await;
             }
         };
-        let ended = tokio::select! {
+        let result = tokio::select! {
             // If a request arrives just as the timeout expires, the request wins.
             biased;
-            ended = connection.as_mut() => ended,
-            () = silence => return,
+            result = connection.as_mut() => result,
+            () = first_request_timeout => return,
             () = stop.cancelled() => {
                 connection.as_mut().graceful_shutdown();
                 connection.await
             }
         };
-        if let Err(error) = ended {
+        if let Err(error) = result {
             tracing::debug!(peer = %peer.0, %error, "API connection aborted");
         }
     }
 
     /// Performs the TLS handshake, if TLS is enabled; `None` on failure.
-    async fn shake_hands(&self, stream: TcpStream) -> Option<PlainOrTls> {
+    async fn handshake(&self, stream: TcpStream) -> Option<PlainOrTls> {
         let Some(acceptor) = &self.acceptor else {
             return Some(Either::Left(stream));
         };
-        let shaking = timeout(limits::HANDSHAKE_TIMEOUT, acceptor.accept(stream));
-        let shaken = tokio::select! {
+        let handshake = timeout(limits::HANDSHAKE_TIMEOUT, acceptor.accept(stream));
+        let result = tokio::select! {
             () = self.stop.cancelled() => return None,
-            shaken = shaking => shaken,
+            result = handshake => result,
         };
-        let stream = shaken.ok()?.ok()?;
+        let stream = result.ok()?.ok()?;
         Some(Either::Right(Box::new(stream)))
     }
 }
@@ -397,7 +397,7 @@ impl Host {
 /// A stream that holds its connection slot.
 #[derive(Debug)]
 struct Stream {
-    kind: PlainOrTls,
+    inner: PlainOrTls,
     _slot: ConnectionSlot,
 }
 
@@ -405,21 +405,21 @@ type PlainOrTls = Either<TcpStream, Box<TlsStream<TcpStream>>>;
 
 impl AsyncRead for Stream {
     fn poll_read(self: Pin<&mut Self>, context: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.get_mut().kind).poll_read(context, buffer)
+        Pin::new(&mut self.get_mut().inner).poll_read(context, buffer)
     }
 }
 
 impl AsyncWrite for Stream {
     fn poll_write(self: Pin<&mut Self>, context: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.get_mut().kind).poll_write(context, bytes)
+        Pin::new(&mut self.get_mut().inner).poll_write(context, bytes)
     }
 
     fn poll_flush(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.get_mut().kind).poll_flush(context)
+        Pin::new(&mut self.get_mut().inner).poll_flush(context)
     }
 
     fn poll_shutdown(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.get_mut().kind).poll_shutdown(context)
+        Pin::new(&mut self.get_mut().inner).poll_shutdown(context)
     }
 }
 
@@ -436,33 +436,33 @@ mod tests {
     use super::*;
 
     /// Long enough for a heavily loaded machine.
-    const PATIENCE: Duration = Duration::from_secs(20);
+    const TEST_TIMEOUT: Duration = Duration::from_secs(20);
     /// A timeout under test.
     const SHORT: Duration = Duration::from_millis(200);
     /// A timeout that must not fire.
     const LONG: Duration = Duration::from_secs(600);
     /// Much longer than [`SHORT`].
-    const LATE: Duration = Duration::from_secs(1);
-    const ROOMY: Bounds =
-        Bounds { connections: 8, per_source: 8, per_token: 8, kept: 0, first_request: LONG, idle: LONG };
-    const ANSWERED: &str = "HTTP/1.1 200 OK\r\n";
+    const MEDIUM: Duration = Duration::from_secs(1);
+    const GENEROUS: ListenerLimits =
+        ListenerLimits { connections: 8, per_source: 8, per_token: 8, reserved: 0, first_request: LONG, idle: LONG };
+    const STATUS_OK: &str = "HTTP/1.1 200 OK\r\n";
 
     /// A server on an ephemeral port.
-    struct Open {
+    struct TestServer {
         address: SocketAddr,
         stop: CancellationToken,
-        serving: JoinHandle<()>,
+        task: JoinHandle<()>,
     }
 
-    impl Open {
-        async fn new(bounds: Bounds, app: Router) -> Self {
-            let free = SocketAddr::from(([127, 0, 0, 1], 0));
-            let mut listening = ApiListener::bind(free, None).await.expect("a free port");
-            listening.bounds = bounds;
-            let address = listening.listener.local_addr().expect("bound");
+    impl TestServer {
+        async fn new(listener_limits: ListenerLimits, app: Router) -> Self {
+            let any_port = SocketAddr::from(([127, 0, 0, 1], 0));
+            let mut listener = ApiListener::bind(any_port, None).await.expect("a free port");
+            listener.limits = listener_limits;
+            let address = listener.listener.local_addr().expect("bound");
             let stop = CancellationToken::new();
-            let serving = tokio::spawn(listening.serve(app, stop.clone()));
-            Self { address, stop, serving }
+            let task = tokio::spawn(listener.serve(app, stop.clone()));
+            Self { address, stop, task }
         }
 
         async fn client(&self) -> TcpStream {
@@ -472,211 +472,211 @@ mod tests {
         /// A client at the address 127.0.0.`host`.
         async fn client_at(&self, host: u8) -> TcpStream {
             let socket = tokio::net::TcpSocket::new_v4().expect("a socket");
-            let own = SocketAddr::from(([127, 0, 0, host], 0));
-            socket.bind(own).expect("bound to the source address");
+            let source = SocketAddr::from(([127, 0, 0, host], 0));
+            socket.bind(source).expect("bound to the source address");
             socket.connect(self.address).await.expect("accepted")
         }
     }
 
     /// Responds with the client's address.
     fn app() -> Router {
-        let who = |ConnectInfo(peer): ConnectInfo<Peer>| async move { peer.0.to_string() };
-        Router::new().route("/", get(who))
+        let echo_peer = |ConnectInfo(peer): ConnectInfo<Peer>| async move { peer.0.to_string() };
+        Router::new().route("/", get(echo_peer))
     }
 
     /// Sends a request and reads the beginning of the response; empty if the connection is closed.
-    async fn ask(stream: &mut TcpStream) -> String {
+    async fn send_request(stream: &mut TcpStream) -> String {
         let _ = stream.write_all(b"GET / HTTP/1.1\r\nHost: x\r\n\r\n").await;
-        let mut answer = [0; 1_024];
-        let read = timeout(PATIENCE, stream.read(&mut answer)).await;
+        let mut response = [0; 1_024];
+        let read = timeout(TEST_TIMEOUT, stream.read(&mut response)).await;
         let length = read.expect("answered or closed").unwrap_or(0);
-        String::from_utf8_lossy(&answer[..length]).into_owned()
+        String::from_utf8_lossy(&response[..length]).into_owned()
     }
 
     /// Reads until the peer closes or resets the connection.
-    async fn rest(stream: &mut TcpStream) -> String {
-        let mut heard = Vec::new();
-        let read = timeout(PATIENCE, stream.read_to_end(&mut heard)).await;
+    async fn read_until_closed(stream: &mut TcpStream) -> String {
+        let mut received = Vec::new();
+        let read = timeout(TEST_TIMEOUT, stream.read_to_end(&mut received)).await;
         let _ = read.expect("closed in time");
-        String::from_utf8_lossy(&heard).into_owned()
+        String::from_utf8_lossy(&received).into_owned()
     }
 
     #[tokio::test]
-    async fn client_without_request_is_cut_off() {
-        let bounds = Bounds { first_request: SHORT, ..ROOMY };
-        let open = Open::new(bounds, app()).await;
-        for begun in ["", "GET / HTTP/1.1\r\nHost:"] {
-            let mut client = open.client().await;
-            client.write_all(begun.as_bytes()).await.expect("sent");
-            assert_eq!(rest(&mut client).await, "", "after {begun:?}");
+    async fn client_without_a_request_times_out() {
+        let listener_limits = ListenerLimits { first_request: SHORT, ..GENEROUS };
+        let server = TestServer::new(listener_limits, app()).await;
+        for partial in ["", "GET / HTTP/1.1\r\nHost:"] {
+            let mut client = server.client().await;
+            client.write_all(partial.as_bytes()).await.expect("sent");
+            assert_eq!(read_until_closed(&mut client).await, "", "after {partial:?}");
         }
     }
 
     #[tokio::test]
-    async fn client_is_cut_off_when_idle_but_not_before() {
-        let bounds = Bounds { first_request: SHORT, idle: LATE, ..ROOMY };
-        let open = Open::new(bounds, app()).await;
-        let mut client = open.client().await;
-        let own = client.local_addr().expect("connected").to_string();
-        let answer = ask(&mut client).await;
-        assert!(answer.starts_with(ANSWERED), "{answer}");
-        let answered = Instant::now();
-        let whole = answer + &rest(&mut client).await;
-        assert!(whole.ends_with(&own), "{whole}");
-        assert!(answered.elapsed() > SHORT * 2, "closed by the first-request timeout");
+    async fn idle_timeout_applies_after_the_first_request() {
+        let listener_limits = ListenerLimits { first_request: SHORT, idle: MEDIUM, ..GENEROUS };
+        let server = TestServer::new(listener_limits, app()).await;
+        let mut client = server.client().await;
+        let client_address = client.local_addr().expect("connected").to_string();
+        let response = send_request(&mut client).await;
+        assert!(response.starts_with(STATUS_OK), "{response}");
+        let responded_at = Instant::now();
+        let full_response = response + &read_until_closed(&mut client).await;
+        assert!(full_response.ends_with(&client_address), "{full_response}");
+        assert!(responded_at.elapsed() > SHORT * 2, "closed by the first-request timeout");
     }
 
     #[tokio::test]
-    async fn websocket_outlives_request_limits_and_keeps_its_place() {
-        let bounds = Bounds { connections: 1, first_request: SHORT, idle: SHORT, ..ROOMY };
-        let go = Arc::new(Notify::new());
-        let wait = Arc::clone(&go);
-        let late = move |upgrade: WebSocketUpgrade| async move {
+    async fn websocket_outlives_request_timeouts_and_holds_its_slot() {
+        let listener_limits = ListenerLimits { connections: 1, first_request: SHORT, idle: SHORT, ..GENEROUS };
+        let release = Arc::new(Notify::new());
+        let wait = Arc::clone(&release);
+        let handler = move |upgrade: WebSocketUpgrade| async move {
             upgrade.on_upgrade(move |mut socket| async move {
                 wait.notified().await;
                 let _ = socket.send(Message::text("late")).await;
             })
         };
-        let open = Open::new(bounds, app().route("/late", get(late))).await;
-        let mut reader = open.client().await;
+        let server = TestServer::new(listener_limits, app().route("/late", get(handler))).await;
+        let mut reader = server.client().await;
         let upgrade = "GET /late HTTP/1.1\r\nHost: x\r\nConnection: Upgrade\r\n\
              Upgrade: websocket\r\nSec-WebSocket-Version: 13\r\n\
              Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r\n";
         reader.write_all(upgrade.as_bytes()).await.expect("sent");
         let mut switched = [0; 12];
         let reading = reader.read_exact(&mut switched);
-        let read = timeout(PATIENCE, reading).await.expect("answered");
+        let read = timeout(TEST_TIMEOUT, reading).await.expect("answered");
         read.expect("read");
         assert_eq!(&switched, b"HTTP/1.1 101");
-        assert_eq!(rest(&mut open.client().await).await, "", "no slot is free");
-        sleep(LATE).await;
-        go.notify_one();
-        let heard = rest(&mut reader).await;
-        assert!(heard.ends_with("late"), "{heard}");
+        assert_eq!(read_until_closed(&mut server.client().await).await, "", "no slot is free");
+        sleep(MEDIUM).await;
+        release.notify_one();
+        let received = read_until_closed(&mut reader).await;
+        assert!(received.ends_with("late"), "{received}");
     }
 
     #[tokio::test]
-    async fn full_interface_closes_next_connection_until_one_leaves() {
-        let bounds = Bounds { connections: 1, ..ROOMY };
-        let open = Open::new(bounds, app()).await;
-        let mut first = open.client().await;
-        assert!(ask(&mut first).await.starts_with(ANSWERED));
+    async fn full_listener_rejects_connections_until_a_slot_is_freed() {
+        let listener_limits = ListenerLimits { connections: 1, ..GENEROUS };
+        let server = TestServer::new(listener_limits, app()).await;
+        let mut first = server.client().await;
+        assert!(send_request(&mut first).await.starts_with(STATUS_OK));
         for _ in 0..3 {
-            assert_eq!(rest(&mut open.client().await).await, "");
+            assert_eq!(read_until_closed(&mut server.client().await).await, "");
         }
-        assert!(ask(&mut first).await.starts_with(ANSWERED));
+        assert!(send_request(&mut first).await.starts_with(STATUS_OK));
         drop(first);
-        let again = async {
-            while !ask(&mut open.client().await).await.starts_with(ANSWERED) {
+        let retry = async {
+            while !send_request(&mut server.client().await).await.starts_with(STATUS_OK) {
                 sleep(Duration::from_millis(10)).await;
             }
         };
-        timeout(PATIENCE, again).await.expect("served again");
+        timeout(TEST_TIMEOUT, retry).await.expect("served again");
     }
 
     #[tokio::test]
-    async fn one_address_does_not_take_every_place() {
-        let bounds = Bounds { per_source: 2, ..ROOMY };
-        let open = Open::new(bounds, app()).await;
-        let mut held = [open.client().await, open.client().await];
+    async fn connections_are_limited_per_source_address() {
+        let listener_limits = ListenerLimits { per_source: 2, ..GENEROUS };
+        let server = TestServer::new(listener_limits, app()).await;
+        let mut held = [server.client().await, server.client().await];
         for client in &mut held {
-            assert!(ask(client).await.starts_with(ANSWERED));
+            assert!(send_request(client).await.starts_with(STATUS_OK));
         }
-        assert_eq!(rest(&mut open.client().await).await, "");
-        let mut other = open.client_at(2).await;
-        assert!(ask(&mut other).await.starts_with(ANSWERED));
+        assert_eq!(read_until_closed(&mut server.client().await).await, "");
+        let mut other = server.client_at(2).await;
+        assert!(send_request(&mut other).await.starts_with(STATUS_OK));
     }
 
     #[tokio::test]
-    async fn strangers_from_many_addresses_keep_nobody_out() {
-        let prove = |Extension(proven): Extension<ConnectionAuth>| async move {
-            proven.mark_authenticated(ConnectionAuth::KEPT)
+    async fn unauthenticated_connections_cannot_lock_out_other_clients() {
+        let authenticate = |Extension(auth): Extension<ConnectionAuth>| async move {
+            auth.mark_authenticated(ConnectionAuth::PROTECTED)
         };
-        let bounds = Bounds { connections: 4, ..ROOMY };
-        let open = Open::new(bounds, Router::new().route("/", get(prove))).await;
-        let mut operator = open.client_at(2).await;
-        assert!(ask(&mut operator).await.starts_with(ANSWERED));
-        let mut strangers = Vec::new();
+        let listener_limits = ListenerLimits { connections: 4, ..GENEROUS };
+        let server = TestServer::new(listener_limits, Router::new().route("/", get(authenticate))).await;
+        let mut operator = server.client_at(2).await;
+        assert!(send_request(&mut operator).await.starts_with(STATUS_OK));
+        let mut anonymous = Vec::new();
         for host in [3, 3, 4, 5, 6] {
-            strangers.push(open.client_at(host).await);
+            anonymous.push(server.client_at(host).await);
         }
-        assert_eq!(rest(&mut strangers[0]).await, "", "127.0.0.3 held two slots");
-        let mut another = open.client_at(7).await;
-        assert!(ask(&mut another).await.starts_with(ANSWERED));
-        assert!(ask(&mut operator).await.starts_with(ANSWERED), "the authenticated connection survives");
+        assert_eq!(read_until_closed(&mut anonymous[0]).await, "", "127.0.0.3 held two slots");
+        let mut another = server.client_at(7).await;
+        assert!(send_request(&mut another).await.starts_with(STATUS_OK));
+        assert!(send_request(&mut operator).await.starts_with(STATUS_OK), "the authenticated connection survives");
     }
 
     #[tokio::test]
-    async fn idle_connections_of_one_token_keep_nobody_out() {
-        let prove = |Extension(proven): Extension<ConnectionAuth>| async move {
-            proven.mark_authenticated(ConnectionAuth::KEPT);
-            proven.set_token(Some(strowger_model::ids::TokenId(1)));
+    async fn token_over_quota_is_evicted_for_new_connections() {
+        let authenticate = |Extension(auth): Extension<ConnectionAuth>| async move {
+            auth.mark_authenticated(ConnectionAuth::PROTECTED);
+            auth.set_token(Some(strowger_model::ids::TokenId(1)));
         };
-        let bounds = Bounds { connections: 4, per_source: 3, per_token: 2, ..ROOMY };
-        let open = Open::new(bounds, Router::new().route("/", get(prove))).await;
+        let listener_limits = ListenerLimits { connections: 4, per_source: 3, per_token: 2, ..GENEROUS };
+        let server = TestServer::new(listener_limits, Router::new().route("/", get(authenticate))).await;
         let mut held = Vec::new();
         // The fifth comes from an address at its limit, and the sixth when all slots are taken.
         for host in [2, 2, 2, 3, 2, 4] {
-            let mut client = open.client_at(host).await;
-            assert!(ask(&mut client).await.starts_with(ANSWERED), "{host}");
+            let mut client = server.client_at(host).await;
+            assert!(send_request(&mut client).await.starts_with(STATUS_OK), "{host}");
             held.push(client);
         }
-        assert_eq!(rest(&mut held[0]).await, "", "the oldest was evicted");
-        assert!(ask(&mut held[5]).await.starts_with(ANSWERED));
+        assert_eq!(read_until_closed(&mut held[0]).await, "", "the oldest was evicted");
+        assert!(send_request(&mut held[5]).await.starts_with(STATUS_OK));
     }
 
     #[tokio::test]
-    async fn places_are_kept_for_clients_on_this_machine() {
-        let bounds = Bounds { connections: 0, kept: 1, ..ROOMY };
-        let open = Open::new(bounds, app()).await;
-        let mut first = open.client().await;
-        assert!(ask(&mut first).await.starts_with(ANSWERED));
-        assert_eq!(rest(&mut open.client().await).await, "");
+    async fn slots_are_reserved_for_local_clients() {
+        let listener_limits = ListenerLimits { connections: 0, reserved: 1, ..GENEROUS };
+        let server = TestServer::new(listener_limits, app()).await;
+        let mut first = server.client().await;
+        assert!(send_request(&mut first).await.starts_with(STATUS_OK));
+        assert_eq!(read_until_closed(&mut server.client().await).await, "");
     }
 
     #[tokio::test]
-    async fn the_end_waits_for_the_answer_and_not_for_the_idle() {
-        let (begun, go) = (Arc::new(Notify::new()), Arc::new(Notify::new()));
-        let (tell, wait) = (Arc::clone(&begun), Arc::clone(&go));
+    async fn shutdown_waits_for_active_requests_but_not_idle_connections() {
+        let (started, release) = (Arc::new(Notify::new()), Arc::new(Notify::new()));
+        let (signal, wait) = (Arc::clone(&started), Arc::clone(&release));
         let slow = move || async move {
-            tell.notify_one();
+            signal.notify_one();
             wait.notified().await;
             "done"
         };
-        let open = Open::new(ROOMY, app().route("/slow", get(slow))).await;
-        let (mut silent, mut idle, mut busy) = (open.client().await, open.client().await, open.client().await);
-        assert!(ask(&mut idle).await.starts_with(ANSWERED));
-        let slowly = b"GET /slow HTTP/1.1\r\nHost: x\r\n\r\n";
-        busy.write_all(slowly).await.expect("sent");
-        timeout(PATIENCE, begun.notified()).await.expect("the handler started");
-        open.stop.cancel();
-        rest(&mut silent).await;
-        rest(&mut idle).await;
-        assert!(!open.serving.is_finished(), "a request is still in flight");
-        go.notify_one();
-        let answer = rest(&mut busy).await;
-        assert!(answer.starts_with(ANSWERED), "{answer}");
-        assert!(answer.ends_with("done"), "{answer}");
-        let ended = timeout(PATIENCE, open.serving).await.expect("ended");
-        ended.expect("clean shutdown");
+        let server = TestServer::new(GENEROUS, app().route("/slow", get(slow))).await;
+        let (mut silent, mut idle, mut busy) = (server.client().await, server.client().await, server.client().await);
+        assert!(send_request(&mut idle).await.starts_with(STATUS_OK));
+        let slow_request = b"GET /slow HTTP/1.1\r\nHost: x\r\n\r\n";
+        busy.write_all(slow_request).await.expect("sent");
+        timeout(TEST_TIMEOUT, started.notified()).await.expect("the handler started");
+        server.stop.cancel();
+        read_until_closed(&mut silent).await;
+        read_until_closed(&mut idle).await;
+        assert!(!server.task.is_finished(), "a request is still in flight");
+        release.notify_one();
+        let response = read_until_closed(&mut busy).await;
+        assert!(response.starts_with(STATUS_OK), "{response}");
+        assert!(response.ends_with("done"), "{response}");
+        let joined = timeout(TEST_TIMEOUT, server.task).await.expect("ended");
+        joined.expect("clean shutdown");
     }
 
     #[tokio::test]
-    async fn the_system_watches_accepted_sockets() {
+    async fn accepted_sockets_have_tcp_keepalive() {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
         let address = listener.local_addr().expect("bound");
         let _client = TcpStream::connect(address).await.expect("connected");
         let (stream, _) = listener.accept().await.expect("accepted");
-        watch(&stream).expect("set");
+        configure_socket(&stream).expect("set");
         let socket = SockRef::from(&stream);
         assert!(socket.keepalive().expect("read"));
-        let after = socket.tcp_keepalive_time().expect("read");
+        let idle_time = socket.tcp_keepalive_time().expect("read");
         let interval = socket.tcp_keepalive_interval().expect("read");
         let probes = socket.tcp_keepalive_retries().expect("read");
-        assert_eq!(after, limits::PROBE_AFTER);
-        assert_eq!(interval, limits::PROBE_INTERVAL);
-        assert_eq!(probes, limits::PROBES);
-        let untaken = socket.tcp_user_timeout().expect("read");
-        assert_eq!(untaken, Some(after + interval * probes));
+        assert_eq!(idle_time, limits::KEEPALIVE_IDLE);
+        assert_eq!(interval, limits::KEEPALIVE_INTERVAL);
+        assert_eq!(probes, limits::KEEPALIVE_PROBES);
+        let user_timeout = socket.tcp_user_timeout().expect("read");
+        assert_eq!(user_timeout, Some(idle_time + interval * probes));
     }
 }

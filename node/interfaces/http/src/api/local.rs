@@ -20,11 +20,11 @@ pub fn command(context: Arc<NodeContext>, command: api::Command) -> Pending<api:
 }
 
 /// `POST /v1/loans`.
-pub fn start_loan(context: Arc<NodeContext>, loan: api::NewLoan) -> Pending<()> {
-    Box::pin(async move { loans::start_loan(Reader::new(context)?, Body(loan)).await.map(drop) })
+pub fn start_temporary_assignment(context: Arc<NodeContext>, assignment: api::NewTemporaryAssignment) -> Pending<()> {
+    Box::pin(async move { loans::start_temporary_assignment(Reader::new(context)?, Body(assignment)).await.map(drop) })
 }
 
 /// `DELETE /v1/loans/{queue}/{agent}`.
-pub fn end_loan(context: Arc<NodeContext>, queue_and_agent: (String, String)) -> Pending<()> {
-    Box::pin(async move { loans::end_loan(Reader::new(context)?, Path(queue_and_agent)).await.map(drop) })
+pub fn end_temporary_assignment(context: Arc<NodeContext>, queue_and_agent: (String, String)) -> Pending<()> {
+    Box::pin(async move { loans::end_temporary_assignment(Reader::new(context)?, Path(queue_and_agent)).await.map(drop) })
 }

@@ -69,70 +69,70 @@ pub async fn serve(
     address: SocketAddr,
 ) -> Result<tokio::task::JoinHandle<()>, ListenError> {
     let certificate = context.certificates.https.clone();
-    let listening = listen::ApiListener::bind(address, certificate).await?;
-    let budget = listening.budget.clone();
+    let listener = listen::ApiListener::bind(address, certificate).await?;
+    let budget = listener.budget.clone();
     context.spawn("web", move |context| web::run(context, budget.clone()));
-    let serving = listening.serve(router(Arc::clone(context)), context.stop.clone());
+    let server = listener.serve(router(Arc::clone(context)), context.stop.clone());
     if !address.ip().is_loopback() {
-        let near = SocketAddr::new(Ipv4Addr::LOCALHOST.into(), address.port());
-        match listen::ApiListener::bind(near, None).await {
-            Ok(near) => {
-                task::spawn(near.serve(router(Arc::clone(context)), context.stop.clone()));
+        let loopback = SocketAddr::new(Ipv4Addr::LOCALHOST.into(), address.port());
+        match listen::ApiListener::bind(loopback, None).await {
+            Ok(loopback) => {
+                task::spawn(loopback.serve(router(Arc::clone(context)), context.stop.clone()));
             }
-            Err(why) => tracing::info!(%why, "REST API not listening on loopback"),
+            Err(error) => tracing::info!(%error, "REST API not listening on loopback"),
         }
     }
     context.spawn("clock-offsets", |context| {
-        strowger_platform::clock::watch_skew(NodeId(context.cluster.node()), context.conditions.clone())
+        strowger_platform::clock::watch_skew(NodeId(context.cluster.node()), context.alarms.clone())
     });
-    context.spawn("invariants", watch_state);
+    context.spawn("invariants", watch_invariants);
     context.spawn("alarms", alarms::log_transitions);
     context.spawn("joining-nodes", alarms::watch_unstarted_nodes);
     context.spawn("quorum", quorum::watch);
     context.spawn("token-file", security::tokens::sync_admin_token_file);
     if let Some(certificate) = context.certificates.https.clone() {
         context.spawn("https-certificate", move |context| {
-            Arc::clone(&certificate).run_renewal(context.conditions.clone())
+            Arc::clone(&certificate).run_renewal(context.alarms.clone())
         });
     }
-    context.spawn("crash-alarms", |context| strowger_platform::alarms::report_crashes(context.conditions.clone()));
+    context.spawn("crash-alarms", |context| strowger_platform::alarms::report_crashes(context.alarms.clone()));
     context.spawn("conditions", |context| {
-        let life = (NodeId(context.cluster.node()), context.cluster.incarnation());
+        let incarnation = (NodeId(context.cluster.node()), context.cluster.incarnation());
         strowger_platform::alarms::run(
-            context.conditions.clone(),
+            context.alarms.clone(),
             context.commands.clone(),
             context.state.clone(),
-            life,
+            incarnation,
         )
     });
-    Ok(task::spawn(serving))
+    Ok(task::spawn(server))
 }
 
 /// Checks the invariants of the committed state after a change, at most once per second. With many calls and agents
 /// only the counters are checked, so that `apply` is never blocked for long.
-async fn watch_state(context: Arc<NodeContext>) {
-    let mut every = beat::aligned_interval(limits::CHECK_INTERVAL);
-    let mut checked = 0;
+async fn watch_invariants(context: Arc<NodeContext>) {
+    let mut interval = beat::aligned_interval(limits::CHECK_INTERVAL);
+    let mut checked_index = 0;
     loop {
-        every.tick().await;
-        context.until(|state| state.meta.index != checked).await;
-        let mut found = {
+        interval.tick().await;
+        context.until(|state| state.meta.index != checked_index).await;
+        let mut violations = {
             let state = context.state.read();
-            checked = state.meta.index;
-            if state.calls.len() + state.agents.len() <= limits::CHECKED_WHOLE_MAX {
+            checked_index = state.meta.index;
+            if state.calls.len() + state.agents.len() <= limits::FULL_CHECK_ROWS_MAX {
                 state.check_invariants()
             } else {
                 state.check_stats()
             }
         };
-        found.truncate(limits::BREACHES_SHOWN_MAX);
-        if !found.is_empty() {
-            context.breaches.fetch_add(1, Ordering::Relaxed);
+        violations.truncate(limits::VIOLATIONS_REPORTED_MAX);
+        if !violations.is_empty() {
+            context.failed_invariant_checks.fetch_add(1, Ordering::Relaxed);
         }
-        let mut broken = context.broken.lock();
-        for what in found.iter().filter(|what| !broken.contains(what)) {
-            tracing::error!(code = code::INVARIANT, what, "invariant violated");
+        let mut reported = context.invariant_violations.lock();
+        for violation in violations.iter().filter(|violation| !reported.contains(violation)) {
+            tracing::error!(code = code::INVARIANT, violation, "invariant violated");
         }
-        *broken = found;
+        *reported = violations;
     }
 }

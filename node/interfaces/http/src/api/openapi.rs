@@ -15,14 +15,14 @@ pub async fn document() -> Json<Value> {
 fn derive() -> Value {
     let mut document = ops::openapi_header();
     let mut components = Components::new();
-    for one in ops::all().filter(|one| !one.flags.contains(&Flag::Unlisted)) {
-        let (path, method) = (one.standard_path(), one.method.to_lowercase());
-        let entry = describe(one, &mut components);
-        if path != one.path {
-            let old = &mut document["paths"][one.path][&method];
+    for operation in ops::all().filter(|operation| !operation.flags.contains(&Flag::Unlisted)) {
+        let (path, method) = (operation.standard_path(), operation.method.to_lowercase());
+        let entry = describe(operation, &mut components);
+        if path != operation.path {
+            let old = &mut document["paths"][operation.path][&method];
             old.clone_from(&entry);
             old["deprecated"] = json!(true);
-            old["description"] = json!(format!("Use `{} {path}`.", one.method));
+            old["description"] = json!(format!("Use `{} {path}`.", operation.method));
         }
         document["paths"][path][method] = entry;
     }
@@ -36,14 +36,14 @@ fn describe(operation: &Operation, components: &mut Components) -> Value {
     let lines: Vec<&str> = operation.doc.iter().map(|line| line.trim()).collect();
     let doc = lines.join("\n");
     let mut entry = match doc.split_once("\n\n") {
-        Some((summary, description)) => json!({"summary": summary, "description": description}),
+        Some((summary, document)) => json!({"summary": summary, "description": document}),
         None => json!({"summary": doc}),
     };
     let mut parameters = Vec::new();
-    for (name, schema, description) in operation.parameters {
+    for (name, schema, document) in operation.parameters {
         let mut parameter = json!({"name": name, "in": "path", "required": true, "schema": schema(components)});
-        if !description.is_empty() {
-            parameter["description"] = json!(description);
+        if !document.is_empty() {
+            parameter["description"] = json!(document);
         }
         parameters.push(parameter);
     }
@@ -58,7 +58,7 @@ fn describe(operation: &Operation, components: &mut Components) -> Value {
     }
     let responses = &mut entry["responses"];
     responses["200"] = match operation.response {
-        Content::File(_, description) => json!({"description": description}),
+        Content::File(_, document) => json!({"description": document}),
         Content::Unspecified | Content::Json(_) | Content::List(_) => json!({}),
     };
     if let Some(content) = content(operation.response, components) {
@@ -108,73 +108,73 @@ mod tests {
     use strowger_service::security::permissions::{self, Permissions};
 
     /// Collects the command types that a schema describes.
-    fn types(schema: &Value, found: &mut Vec<String>) {
+    fn collect_types(schema: &Value, found: &mut Vec<String>) {
         let tag = schema.pointer("/properties/type/enum/0");
         found.extend(tag.and_then(Value::as_str).map(str::to_owned));
         match schema {
-            Value::Object(parts) => parts.values().for_each(|part| types(part, found)),
-            Value::Array(parts) => parts.iter().for_each(|part| types(part, found)),
+            Value::Object(parts) => parts.values().for_each(|part| collect_types(part, found)),
+            Value::Array(parts) => parts.iter().for_each(|part| collect_types(part, found)),
             _ => {}
         }
     }
 
     /// The commands of a conversation, which their route authorises as a whole.
-    fn conversation_commands(description: &Value) -> Vec<String> {
+    fn conversation_commands(document: &Value) -> Vec<String> {
         let mut found = Vec::new();
-        types(&description["components"]["schemas"]["ConversationCommand"], &mut found);
+        collect_types(&document["components"]["schemas"]["ConversationCommand"], &mut found);
         found
     }
 
     #[test]
-    fn every_command_says_which_roles_may_use_it() {
-        let description = derive();
+    fn every_command_declares_its_roles() {
+        let document = derive();
         let mut commands = Vec::new();
-        types(&description["components"]["schemas"], &mut commands);
+        collect_types(&document["components"]["schemas"], &mut commands);
         assert!(commands.len() > 10, "{commands:?}");
         commands.retain(|command| permissions::for_command(command).is_none());
-        commands.retain(|command| !conversation_commands(&description).contains(command));
+        commands.retain(|command| !conversation_commands(&document).contains(command));
         assert!(commands.is_empty(), "add to COMMANDS: {commands:?}");
     }
 
     #[test]
-    fn agents_may_give_every_command_of_their_page() {
-        let description = derive();
+    fn agents_may_send_every_command_used_by_the_web_ui() {
+        let document = derive();
         let mut known = Vec::new();
-        types(&description["components"]["schemas"], &mut known);
+        collect_types(&document["components"]["schemas"], &mut known);
         let agent = Role::Agent;
         let mut sent = 0;
-        let mut wrong = Vec::new();
-        let marks = ["type: '", "needs: '", "Command('", "release('"];
+        let mut violations = Vec::new();
+        let markers = ["type: '", "needs: '", "Command('", "release('"];
         for file in pages::FILES {
-            let uses = marks.iter().flat_map(|mark| file.text.split(*mark).skip(1));
+            let uses = markers.iter().flat_map(|marker| file.text.split(*marker).skip(1));
             for rest in uses {
                 let command = rest.split('\'').next().unwrap_or_default();
                 // The types of an input field, an autosave and a blob.
                 if matches!(command, "date" | "draft") || command.contains('/') {
                     continue;
                 }
-                let operation = if conversation_commands(&description).iter().any(|one| one == command) {
+                let operation = if conversation_commands(&document).iter().any(|name| name == command) {
                     permissions::for_request("POST", "/v1/interactions/{id}/commands").next()
                 } else {
                     permissions::for_command(command)
                 };
-                let may = operation.is_some_and(|one| one.grant(agent) != Grant::No);
-                if !may || !known.iter().any(|one| one == command) {
-                    wrong.push(format!("{}: {command}", file.name));
+                let is_permitted = operation.is_some_and(|operation| operation.grant(agent) != Grant::No);
+                if !is_permitted || !known.iter().any(|name| name == command) {
+                    violations.push(format!("{}: {command}", file.name));
                 }
                 sent += 1;
             }
         }
         assert!(sent > 10, "only {sent} commands found");
-        assert!(wrong.is_empty(), "unknown, or not for agents: {wrong:?}");
+        assert!(violations.is_empty(), "unknown, or not for agents: {violations:?}");
     }
 
     /// Any other media type would need a new override in integrators' generator configurations.
     #[test]
     fn responses_use_only_released_media_types() {
         let released = ["application/json", "application/octet-stream", "application/zip", "audio/wav"];
-        let description = derive();
-        for (path, item) in description["paths"].as_object().expect("paths") {
+        let document = derive();
+        for (path, item) in document["paths"].as_object().expect("paths") {
             let content = item["get"]["responses"]["200"]["content"].as_object();
             for (name, _) in content.into_iter().flatten() {
                 assert!(name.starts_with("text/") || released.contains(&name.as_str()), "{path}: {name}");
@@ -183,9 +183,9 @@ mod tests {
     }
 
     #[test]
-    fn every_object_of_the_interface_is_described() {
+    fn document_covers_the_main_paths_and_schemas() {
         let text = derive().to_string();
-        let wanted = [
+        let expected = [
             "/v1/nodes",
             "/v1/commands",
             "/v1/site/rollback",
@@ -196,7 +196,7 @@ mod tests {
             "\"CustomerCard\"",
             "\"no_new_calls\"",
         ];
-        for name in wanted {
+        for name in expected {
             assert!(text.contains(name), "{name}");
         }
     }

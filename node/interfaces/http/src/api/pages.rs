@@ -153,7 +153,7 @@ static VERSION: LazyLock<String> = LazyLock::new(|| {
 });
 
 impl StaticAsset {
-    fn kind(&self) -> &'static str {
+    fn content_type(&self) -> &'static str {
         match self.name.rsplit('.').next() {
             Some("html") => "text/html; charset=utf-8",
             Some("css") => "text/css; charset=utf-8",
@@ -163,14 +163,14 @@ impl StaticAsset {
 }
 
 pub async fn serve_asset(Bypass(context): Bypass, headers: HeaderMap, Path(name): Path<String>) -> Response {
-    answer(&context, &headers, &name)
+    asset_response(&context, &headers, &name)
 }
 
 pub(super) fn page(name: &'static str) -> MethodRouter<ApiState> {
-    get(move |Bypass(context): Bypass, headers: HeaderMap| async move { answer(&context, &headers, name) })
+    get(move |Bypass(context): Bypass, headers: HeaderMap| async move { asset_response(&context, &headers, name) })
 }
 
-pub(super) fn answer(context: &NodeContext, asked: &HeaderMap, name: &str) -> Response {
+pub(super) fn asset_response(context: &NodeContext, request_headers: &HeaderMap, name: &str) -> Response {
     let caching = match name.starts_with(VERSION.as_str()) {
         true => "max-age=31536000, immutable",
         false => "no-cache",
@@ -182,10 +182,10 @@ pub(super) fn answer(context: &NodeContext, asked: &HeaderMap, name: &str) -> Re
     let Some(file) = files.find(|file| file.name == name) else {
         return ApiError::not_found(format!("file {name}")).into_response();
     };
-    let policy = content_security_policy(&node_addresses(context), request_port(asked), &context.websocket_urls());
+    let policy = content_security_policy(&node_addresses(context), request_port(request_headers), &context.websocket_urls());
     let opener = HeaderName::from_static("cross-origin-opener-policy");
     let headers = [
-        (header::CONTENT_TYPE, file.kind()),
+        (header::CONTENT_TYPE, file.content_type()),
         (header::CACHE_CONTROL, caching),
         (header::CONTENT_SECURITY_POLICY, policy.as_str()),
         (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
@@ -201,29 +201,29 @@ pub(super) fn answer(context: &NodeContext, asked: &HeaderMap, name: &str) -> Re
 }
 
 /// The port on which the browser reached this node. All nodes serve the same port.
-pub(super) fn request_port(asked: &HeaderMap) -> Option<u16> {
-    let host = asked.get(header::HOST)?.to_str().ok()?;
+pub(super) fn request_port(request_headers: &HeaderMap) -> Option<u16> {
+    let host = request_headers.get(header::HOST)?.to_str().ok()?;
     host.parse::<Authority>().ok()?.port_u16()
 }
 
 /// The content security policy (CSP level 3): load resources from this node only, connect to `nodes` and to the
 /// softphone's `sip_servers`, and forbid framing.
-pub(super) fn content_security_policy(nodes: &[IpAddr], port: Option<u16>, phones: &[String]) -> String {
+pub(super) fn content_security_policy(nodes: &[IpAddr], port: Option<u16>, sip_servers: &[String]) -> String {
     let port = port.map(|port| format!(":{port}")).unwrap_or_default();
-    let mut asks = "'self'".to_owned();
+    let mut connect_src = "'self'".to_owned();
     // CSP source expressions cannot contain IPv6 addresses.
     for node in nodes.iter().filter(|node| node.is_ipv4()) {
         let [http, ws] = match node.is_loopback() {
             true => ["http", "ws"],
             false => ["https", "wss"],
         };
-        asks.push_str(&format!(" {http}://{node}{port} {ws}://{node}{port}"));
+        connect_src.push_str(&format!(" {http}://{node}{port} {ws}://{node}{port}"));
     }
-    for server in phones.iter().filter(|server| !server.contains('[')) {
-        asks.push_str(&format!(" {server}"));
+    for server in sip_servers.iter().filter(|server| !server.contains('[')) {
+        connect_src.push_str(&format!(" {server}"));
     }
     format!(
-        "default-src 'self'; connect-src {asks}; base-uri 'none'; form-action 'none'; \
+        "default-src 'self'; connect-src {connect_src}; base-uri 'none'; form-action 'none'; \
          img-src 'self' blob:; media-src 'self' blob:; frame-src blob:; \
          frame-ancestors 'none'; object-src 'none'; require-trusted-types-for 'script'"
     )
@@ -250,25 +250,25 @@ pub async fn cors(request: Request, next: Next) -> Response {
     if !headers.contains_key(header::ORIGIN) || !request.uri().path().starts_with("/v1/") {
         return next.run(request).await;
     }
-    let asks_leave = request.method() == Method::OPTIONS && headers.contains_key(header::ACCESS_CONTROL_REQUEST_METHOD);
-    let mut response = match asks_leave {
+    let is_preflight = request.method() == Method::OPTIONS && headers.contains_key(header::ACCESS_CONTROL_REQUEST_METHOD);
+    let mut response = match is_preflight {
         true => StatusCode::NO_CONTENT.into_response(),
         false => next.run(request).await,
     };
-    let mut say = |name: HeaderName, value: &'static str| {
+    let mut set_header = |name: HeaderName, value: &'static str| {
         let value = HeaderValue::from_static(value);
         response.headers_mut().insert(name, value);
     };
-    say(header::ACCESS_CONTROL_ALLOW_ORIGIN, "*");
-    say(header::ACCESS_CONTROL_EXPOSE_HEADERS, "*");
-    if asks_leave {
-        say(header::ACCESS_CONTROL_ALLOW_METHODS, "GET, POST, PUT, PATCH, DELETE");
-        say(
+    set_header(header::ACCESS_CONTROL_ALLOW_ORIGIN, "*");
+    set_header(header::ACCESS_CONTROL_EXPOSE_HEADERS, "*");
+    if is_preflight {
+        set_header(header::ACCESS_CONTROL_ALLOW_METHODS, "GET, POST, PUT, PATCH, DELETE");
+        set_header(
             header::ACCESS_CONTROL_ALLOW_HEADERS,
             "authorization, content-type, idempotency-key, prefer, strowger-reason",
         );
         // Browsers cache a preflight for at most two hours.
-        say(header::ACCESS_CONTROL_MAX_AGE, "7200");
+        set_header(header::ACCESS_CONTROL_MAX_AGE, "7200");
     }
     response
 }
@@ -279,13 +279,13 @@ mod tests {
 
     use super::*;
 
-    fn text(name: &str) -> &'static str {
+    fn asset_text(name: &str) -> &'static str {
         let file = FILES.iter().find(|file| file.name == name);
         file.expect("the file exists").text
     }
 
     #[test]
-    fn pages_name_no_other_host_and_run_no_text() {
+    fn pages_have_no_external_hosts_or_injection_sinks() {
         for StaticAsset { name, text } in FILES {
             for (at, _) in text.match_indices("://") {
                 let rest = &text[at + 3..];
@@ -310,7 +310,7 @@ mod tests {
     }
 
     #[test]
-    fn files_that_pages_load_are_served() {
+    fn referenced_assets_are_served() {
         let files = FILES.iter().chain(LIBRARIES);
         let known: BTreeSet<&str> = files.map(|file| file.name).collect();
         let mut used = BTreeSet::new();
@@ -318,8 +318,8 @@ mod tests {
             let directory = &name[..name.rfind('/').map_or(0, |slash| slash + 1)];
             let code = text.lines().filter(|line| !line.contains("@import"));
             for line in code {
-                for (mark, base) in [("\"/page/", ""), ("'./", directory), ("'../", "")] {
-                    for rest in line.split(mark).skip(1) {
+                for (marker, base) in [("\"/page/", ""), ("'./", directory), ("'../", "")] {
+                    for rest in line.split(marker).skip(1) {
                         let path = rest.split(['"', '\'']).next().unwrap_or_default();
                         let path = format!("{base}{path}");
                         assert!(known.contains(path.as_str()), "{name} loads {path}");
@@ -334,35 +334,35 @@ mod tests {
     }
 
     /// The message keys in a translation file.
-    fn names(file: &str) -> BTreeSet<&'static str> {
-        let lines = text(file).lines().filter_map(|line| line.split_once(": "));
+    fn message_keys(file: &str) -> BTreeSet<&'static str> {
+        let lines = asset_text(file).lines().filter_map(|line| line.split_once(": "));
         let names = lines.map(|(name, _)| name.trim());
         names.filter(|name| !name.starts_with("//")).collect()
     }
 
     #[test]
-    fn both_languages_have_every_text_that_pages_show() {
-        let known = names("en.js");
+    fn translations_cover_every_message_key() {
+        let known = message_keys("en.js");
         assert!(known.len() > 50, "{known:?}");
-        assert_eq!(known, names("zh.js"));
+        assert_eq!(known, message_keys("zh.js"));
         for StaticAsset { name, text } in FILES {
-            for mark in ["say('", "data-say=\"", "data-hint=\""] {
-                for rest in text.split(mark).skip(1) {
-                    let wanted = rest.split(['"', '\'']).next().unwrap_or_default();
-                    assert!(known.contains(wanted), "{name} shows \"{wanted}\"");
+            for marker in ["say('", "data-say=\"", "data-hint=\""] {
+                for rest in text.split(marker).skip(1) {
+                    let key = rest.split(['"', '\'']).next().unwrap_or_default();
+                    assert!(known.contains(key), "{name} shows \"{key}\"");
                 }
             }
         }
     }
 
     #[test]
-    fn policy_lets_a_page_ask_all_nodes_and_nobody_else() {
+    fn csp_allows_connections_only_to_nodes_and_sip_servers() {
         let nodes: [IpAddr; 2] = [[127, 0, 0, 2].into(), [192, 0, 2, 12].into()];
-        let phones = ["wss://192.0.2.20:5443", "wss://[2001:db8::1]:5443"].map(str::to_owned);
-        let policy = content_security_policy(&nodes, Some(8080), &phones);
-        let wanted = "connect-src 'self' http://127.0.0.2:8080 ws://127.0.0.2:8080 \
+        let sip_servers = ["wss://192.0.2.20:5443", "wss://[2001:db8::1]:5443"].map(str::to_owned);
+        let policy = content_security_policy(&nodes, Some(8080), &sip_servers);
+        let expected = "connect-src 'self' http://127.0.0.2:8080 ws://127.0.0.2:8080 \
                       https://192.0.2.12:8080 wss://192.0.2.12:8080 wss://192.0.2.20:5443;";
-        assert!(policy.contains(wanted), "{policy}");
+        assert!(policy.contains(expected), "{policy}");
         assert!(policy.starts_with("default-src 'self';"), "{policy}");
     }
 }

@@ -45,8 +45,8 @@ fn declared_uri(uri: &Uri) -> Option<Uri> {
 /// If a path matches the template `from`, fills `to` with its parameters.
 fn translate(path: &str, from: &str, to: &str) -> Option<String> {
     // Every request tries every template, and most differ before their first parameter.
-    let mismatch = from.bytes().zip(path.bytes()).find(|(own, other)| own != other || *own == b'{');
-    if mismatch.is_some_and(|(own, _)| own != b'{') {
+    let mismatch = from.bytes().zip(path.bytes()).find(|(expected, actual)| expected != actual || *expected == b'{');
+    if mismatch.is_some_and(|(expected, _)| expected != b'{') {
         return None;
     }
     let pairs = || from.split('/').zip(path.split('/'));
@@ -68,11 +68,11 @@ mod tests {
     fn successors_are_documented_and_shadow_no_route() {
         let page = include_str!("../../../../../docs/integrators/rest-compatibility.md");
         for (old, new) in RENAMED {
-            assert!(ops::all().any(|one| one.path == *old), "{old}");
+            assert!(ops::all().any(|operation| operation.path == *old), "{old}");
             assert!(page.contains(&format!("| `{old}` | `{new}` |")), "{old}");
-            for one in ops::all() {
-                let overlap = translate(new, one.path, "").or(translate(one.path, new, ""));
-                assert_eq!(overlap, None, "{new} shadows {}", one.path);
+            for operation in ops::all() {
+                let overlap = translate(new, operation.path, "").or(translate(operation.path, new, ""));
+                assert_eq!(overlap, None, "{new} shadows {}", operation.path);
             }
         }
     }

@@ -50,7 +50,7 @@ fn routes() -> Vec<Route> {
     .concat();
     for declared in ops::all() {
         let key = (declared.method, declared.path);
-        let is_bound = routes.iter().any(|(one, _)| (one.method, one.path) == key);
+        let is_bound = routes.iter().any(|(operation, _)| (operation.method, operation.path) == key);
         assert!(is_bound, "{key:?} has no handler");
         let is_public = matches!(declared.class, Class::Login | Class::Probe);
         assert_eq!(is_public, declared.access == Access::Public, "{key:?}");
@@ -69,31 +69,31 @@ pub(super) fn body_limit(class: Class) -> usize {
 }
 
 pub(super) fn router(context: Arc<NodeContext>) -> Router {
-    super::renamed::with_successors(declared(context))
+    super::renamed::with_successors(declared_router(context))
 }
 
-fn declared(context: Arc<NodeContext>) -> Router {
+fn declared_router(context: Arc<NodeContext>) -> Router {
     let routes = routes();
-    let of = |class| {
-        let routes = routes.iter().filter(|(one, _)| one.class == class);
-        routes.fold(Router::new(), |router, (one, handler)| {
-            router.route(one.path, super::unknown_inputs::checked(one, handler.clone()))
+    let routes_of = |class| {
+        let routes = routes.iter().filter(|(operation, _)| operation.class == class);
+        routes.fold(Router::new(), |router, (operation, handler)| {
+            router.route(operation.path, super::unknown_inputs::checked(operation, handler.clone()))
         })
     };
     let limit = |class| DefaultBodyLimit::max(body_limit(class));
-    let closed = of(Class::Account)
+    let authenticated = routes_of(Class::Account)
         .route_layer(middleware::map_response(security::login::mark_private))
-        .merge(of(Class::Standard))
+        .merge(routes_of(Class::Standard))
         .layer(limit(Class::Standard))
-        .merge(of(Class::Message).layer(limit(Class::Message)))
-        .merge(of(Class::Import).layer(limit(Class::Import)))
-        .merge(of(Class::Upload).layer(limit(Class::Upload)))
+        .merge(routes_of(Class::Message).layer(limit(Class::Message)))
+        .merge(routes_of(Class::Import).layer(limit(Class::Import)))
+        .merge(routes_of(Class::Upload).layer(limit(Class::Upload)))
         .layer(middleware::from_fn_with_state(Arc::clone(&context), cluster::host_checks::require_disk_space))
         .layer(middleware::from_fn(error::enforce_timeout))
-        .merge(of(Class::Untimed).layer(limit(Class::Untimed)))
+        .merge(routes_of(Class::Untimed).layer(limit(Class::Untimed)))
         .layer(middleware::map_response(error::rejection_to_json))
-        .layer(middleware::from_fn_with_state(Arc::clone(&context), auth::admit));
-    of(Class::Probe)
+        .layer(middleware::from_fn_with_state(Arc::clone(&context), auth::authorize));
+    routes_of(Class::Probe)
         // The path itself is the secret.
         .route("/listen/{pass}", get(recording::link::open))
         .merge(conversation::connectors::public_routes())
@@ -109,8 +109,8 @@ fn declared(context: Arc<NodeContext>) -> Router {
         .merge(conversation::chat::routes())
         .merge(conversation::sms::public_routes())
         .merge(conversation::unsubscribe::public_routes())
-        .merge(security::login::public_routes(of(Class::Login)))
-        .merge(closed)
+        .merge(security::login::public_routes(routes_of(Class::Login)))
+        .merge(authenticated)
         .fallback(error::no_such_path)
         .method_not_allowed_fallback(error::no_such_method)
         .layer(middleware::from_fn_with_state(Arc::clone(&context), availability::gate))

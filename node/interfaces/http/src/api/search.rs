@@ -21,7 +21,7 @@ routes! {
 
 pub(super) const QUERY_BYTES: usize = 256;
 /// Serialises searches, so that scans use at most one core.
-pub(super) static SEARCHING: Semaphore = Semaphore::const_new(1);
+pub(super) static SEARCH_PERMIT: Semaphore = Semaphore::const_new(1);
 
 pub async fn search(reader: Reader, Query(query): Query<FullTextQuery>) -> Result<Json<SearchPage>, ApiError> {
     let reader = reader.with_queue_history();
@@ -29,7 +29,7 @@ pub async fn search(reader: Reader, Query(query): Query<FullTextQuery>) -> Resul
     if request.kinds.contains(&SearchKind::Transcript) && reader.may_search(SearchKind::Transcript) {
         reader.audit_once(format!("{} search", author_key(reader.author))).await?;
     }
-    let permit = SEARCHING.acquire().await;
+    let permit = SEARCH_PERMIT.acquire().await;
     let page = reader.blocking(move |reader| {
         let _permit = permit;
         reader.search(request)
@@ -67,26 +67,26 @@ async fn validate(reader: &Reader, query: FullTextQuery) -> Result<SearchRequest
     });
     Ok(SearchRequest {
         terms,
-        kinds: kinds(reader, non_blank(query.kind))?,
+        kinds: parse_kinds(reader, non_blank(query.kind))?,
         queue: reader.resolve_filter(StatsGrouping::Queue, query.queue.as_deref())?,
         agent: reader.resolve_filter(StatsGrouping::Agent, query.agent.as_deref())?,
-        customer: reader.named_customer(query.customer.as_deref()).await?,
+        customer: reader.resolve_customer_filter(query.customer.as_deref()).await?,
         period,
         cursor: cursor?,
         limit: page_limit(query.last).max(1),
     })
 }
 
-fn kinds(reader: &Reader, list: Option<String>) -> Result<Vec<SearchKind>, ApiError> {
+fn parse_kinds(reader: &Reader, list: Option<String>) -> Result<Vec<SearchKind>, ApiError> {
     let Some(list) = list else {
         return Ok(SearchKind::ALL.map(|(kind, _)| kind).into());
     };
-    let parse = |word: &str| match SearchKind::ALL.into_iter().find(|(_, name)| *name == word.trim()) {
+    let parse = |item: &str| match SearchKind::ALL.into_iter().find(|(_, name)| *name == item.trim()) {
         Some((kind, _)) if reader.may_search(kind) => Ok(kind),
         Some((_, name)) => Err(reader.forbid(&format!("has no access to the text of {name}s"))),
         None => {
             let names = SearchKind::ALL.map(|(_, name)| name).join(", ");
-            Err(ApiError::bad_request(format!("invalid kind {word:?}"), &format!("use {names}")))
+            Err(ApiError::bad_request(format!("invalid kind {item:?}"), &format!("use {names}")))
         }
     };
     list.split(',').map(parse).collect()

@@ -32,7 +32,7 @@ pub fn checked(operation: &'static Operation, handler: MethodRouter<ApiState>) -
     }
     let cache: Arc<OnceLock<Arc<Inputs>>> = Arc::default();
     handler.route_layer(middleware::from_fn(move |request: Request, next: Next| {
-        let inputs = cache.get_or_init(|| Arc::new(Inputs::of(operation)));
+        let inputs = cache.get_or_init(|| Arc::new(Inputs::for_operation(operation)));
         check(Arc::clone(inputs), request, next)
     }))
 }
@@ -45,7 +45,7 @@ async fn check(inputs: Arc<Inputs>, request: Request, next: Next) -> Result<Resp
         false => (request, Bytes::new()),
     };
     let (uri, is_large) = (request.uri().clone(), body.len() > limits::BODY_BYTES_MAX);
-    let find = move || inputs.unknown(&uri, &body);
+    let find = move || inputs.unknown_names(&uri, &body);
     let unknown = match is_large {
         true => task::spawn_blocking(find).await?,
         false => find(),
@@ -96,10 +96,10 @@ struct Inputs {
 }
 
 impl Inputs {
-    fn of(operation: &Operation) -> Self {
+    fn for_operation(operation: &Operation) -> Self {
         let query = operation.query.iter().flat_map(|query| query());
         let body = match operation.body {
-            Content::Json(schema) | Content::List(schema) => Some(Shape::of(schema)),
+            Content::Json(schema) | Content::List(schema) => Some(Shape::from_schema(schema)),
             Content::File(..) => None,
             // Probes and streams have no timeout to end the wait for a body.
             Content::Unspecified
@@ -117,11 +117,11 @@ impl Inputs {
     }
 
     /// The header's value. Malformed input is left to the handler.
-    fn unknown(&self, uri: &Uri, body: &[u8]) -> String {
+    fn unknown_names(&self, uri: &Uri, body: &[u8]) -> String {
         let mut names = BTreeSet::new();
         let mut report = |path: &str, name: &str| {
             if names.len() < limits::UNKNOWN_INPUTS_MAX {
-                let mut name = member(path, name);
+                let mut name = member_path(path, name);
                 name.truncate(limits::UNKNOWN_INPUT_BYTES_MAX);
                 names.insert(name);
             }
@@ -143,7 +143,7 @@ impl Inputs {
 }
 
 /// Appends a name to a path, which stays ASCII.
-fn member(path: &str, name: &str) -> String {
+fn member_path(path: &str, name: &str) -> String {
     let (name, _) = name.split_at(name.floor_char_boundary(limits::UNKNOWN_INPUT_BYTES_MAX));
     format!("{path}.{}", percent_encode(name))
 }
@@ -157,7 +157,7 @@ mod tests {
 
     fn unknown(operation: &Operation, query: &str, body: &Value) -> String {
         let uri = format!("/?{query}").parse().expect("a URI");
-        Inputs::of(operation).unknown(&uri, body.to_string().as_bytes())
+        Inputs::for_operation(operation).unknown_names(&uri, body.to_string().as_bytes())
     }
 
     #[test]
@@ -171,14 +171,14 @@ mod tests {
     }
 
     #[test]
-    fn csv_options_are_unknown_beside_a_json_body() {
+    fn csv_options_are_unknown_with_a_json_body() {
         let import = ops::phone_import::OPERATION;
         assert_eq!(unknown(import, "dry_run=true", &json!("mac")), "");
         assert_eq!(unknown(import, "dry_run=true", &json!({})), "query.dry_run");
     }
 
     #[test]
-    fn the_header_is_escaped_and_bounded() {
+    fn header_is_escaped_and_bounded() {
         let logout = ops::logout::OPERATION;
         assert_eq!(unknown(logout, "", &json!({"a,\r\n": 1})), "body.a%2C%0D%0A");
         let many: Value = (0..99).map(|n| (format!("{n}{}", "王".repeat(99)), n)).collect();
@@ -188,7 +188,7 @@ mod tests {
     }
 
     #[test]
-    fn the_preference_is_found_in_a_list() {
+    fn strict_preference_is_parsed_from_a_list() {
         for (value, is_strict) in [
             ("wait=5, Handling = \"strict\"; x", true),
             ("handling=lenient, handling=strict", false),

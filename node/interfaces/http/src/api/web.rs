@@ -9,7 +9,7 @@ use strowger_model::site::Web;
 use strowger_platform::alarms::{Severity, wall};
 use strowger_platform::certificate::Certificate;
 use strowger_platform::fault::code;
-use strowger_platform::limits::{CERTIFICATE_ENDS_MS, CERTIFICATE_LOOK};
+use strowger_platform::limits::{CERTIFICATE_EXPIRY_WARNING_MS, CERTIFICATE_CHECK_INTERVAL};
 use strowger_service::NodeContext;
 use strowger_supervisor::task;
 use tokio_util::sync::DropGuard;
@@ -52,10 +52,10 @@ pub(super) async fn run(context: Arc<NodeContext>, budget: ConnectionBudget) {
         match load_certificate(&context, &resolver, current.web.as_ref()) {
             Some((severity, what)) => {
                 let next = "renew it, and run `strowger certificate install`";
-                context.conditions.raise(code::PUBLIC_CERTIFICATE, SUBJECT, severity, what, next);
+                context.alarms.raise(code::PUBLIC_CERTIFICATE, SUBJECT, severity, what, next);
             }
             None => {
-                context.conditions.clear(code::PUBLIC_CERTIFICATE, SUBJECT);
+                context.alarms.clear(code::PUBLIC_CERTIFICATE, SUBJECT);
             }
         }
         listeners.retain(|address, _| current.addresses.contains(address));
@@ -65,26 +65,26 @@ pub(super) async fn run(context: Arc<NodeContext>, budget: ConnectionBudget) {
                 continue;
             }
             match ApiListener::bind_floating(*address, Arc::clone(&resolver), budget.clone()) {
-                Ok(listening) => {
+                Ok(listener) => {
                     let stop = context.stop.child_token();
-                    task::spawn(listening.serve(super::router(Arc::clone(&context)), stop.clone()));
+                    task::spawn(listener.serve(super::router(Arc::clone(&context)), stop.clone()));
                     listeners.insert(*address, stop.drop_guard());
                 }
-                Err(why) => failure = Some(format!("cannot serve HTTPS on {address}: {why}")),
+                Err(error) => failure = Some(format!("cannot serve HTTPS on {address}: {error}")),
             }
         }
         if let Some(what) = failure {
             let next = "free the port, grant CAP_NET_BIND_SERVICE, or change `port` under [web]";
-            context.conditions.critical(code::WEB_LISTENER, SUBJECT, what, next);
+            context.alarms.critical(code::WEB_LISTENER, SUBJECT, what, next);
         } else {
-            context.conditions.clear(code::WEB_LISTENER, SUBJECT);
+            context.alarms.clear(code::WEB_LISTENER, SUBJECT);
         }
         if current.web.is_none() {
             context.until_configured(|site| site.web.is_some()).await;
         }
         // The timeout retries failed binds and rechecks the expiry.
         let changed = context.cluster.wait_until(|| desired(&context) != current);
-        let _ = tokio::time::timeout(CERTIFICATE_LOOK, changed).await;
+        let _ = tokio::time::timeout(CERTIFICATE_CHECK_INTERVAL, changed).await;
     }
 }
 
@@ -100,7 +100,7 @@ fn load_certificate(context: &NodeContext, resolver: &Certificate, web: Option<&
     }
     // ACME clients renew with a third of the lifetime left, which may be less than two weeks.
     let expiry = certificate.validity.end;
-    let margin_ms = CERTIFICATE_ENDS_MS.min(expiry.since(certificate.validity.start) / 4);
+    let margin_ms = CERTIFICATE_EXPIRY_WARNING_MS.min(expiry.since(certificate.validity.start) / 4);
     (expiry.since(wall()) < margin_ms)
         .then(|| (Severity::Warning, format!("the certificate for {name} expires {expiry}")))
 }

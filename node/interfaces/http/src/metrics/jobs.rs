@@ -4,33 +4,33 @@ use strowger_model::operations::job::{JobKind, QueueId};
 use strowger_service::view::operations::jobs::dead_letter_counts;
 use strowger_state::State;
 
-use super::{head, line};
+use super::{write_header, write_sample};
 
 /// Appends the job metrics. Dead letters are cluster-wide; the rest come from the runners on this node.
 pub fn append(out: &mut String, state: &State) {
     let queues = strowger_background::jobs::metrics::snapshot();
     let name = "strowger_job_attempts_total";
-    head(out, name, "counter", "Job attempts, by result.");
+    write_header(out, name, "counter", "Job attempts, by result.");
     for (id, queue) in &queues {
         let [kind, target] = labels(id);
         for (result, count) in &queue.attempts {
-            line(out, name, &[kind, target, ("result", result)], count);
+            write_sample(out, name, &[kind, target, ("result", result)], count);
         }
     }
     let name = "strowger_job_breaker_open";
-    head(out, name, "gauge", "1 while delivery is paused.");
+    write_header(out, name, "gauge", "1 while delivery is paused.");
     for (id, queue) in &queues {
-        line(out, name, &labels(id), u8::from(queue.is_open));
+        write_sample(out, name, &labels(id), u8::from(queue.is_open));
     }
     let name = "strowger_jobs_pending";
-    head(out, name, "gauge", "Queued jobs, up to 2,048 per target.");
+    write_header(out, name, "gauge", "Queued jobs, up to 2,048 per target.");
     for (id, queue) in queues.iter().filter(|(id, _)| id.kind != JobKind::Message) {
-        line(out, name, &labels(id), queue.pending);
+        write_sample(out, name, &labels(id), queue.pending);
     }
     let name = "strowger_jobs_failed";
-    head(out, name, "gauge", "Dead letters.");
+    write_header(out, name, "gauge", "Dead letters.");
     for (id, (_, count)) in dead_letter_counts(state) {
-        line(out, name, &labels(&id), count);
+        write_sample(out, name, &labels(&id), count);
     }
 }
 

@@ -2,15 +2,15 @@
 
 use strowger_api::ReportingCopy;
 
-use super::{head, hundredths, line, seconds};
+use super::{write_header, hundredths, write_sample, seconds};
 
 /// Appends the metrics of this node's reporting databases.
 pub fn append(out: &mut String, copies: &[ReportingCopy]) {
     let mut gauge = |name: &str, help: &str, value: fn(&ReportingCopy) -> Option<String>| {
-        head(out, name, "gauge", help);
+        write_header(out, name, "gauge", help);
         for copy in copies {
             if let Some(value) = value(copy) {
-                line(out, name, &[("database", &copy.database)], value);
+                write_sample(out, name, &[("database", &copy.database)], value);
             }
         }
     };

@@ -12,7 +12,7 @@ fn trunk(state: &str) -> api::Trunk {
 
 /// Renders a snapshot with one of everything.
 fn sample() -> String {
-    let figures = [api::CallStats {
+    let stats = [api::CallStats {
         tenant: "a\"b\\c\nd".to_owned(),
         name: "main".to_owned(),
         offered: 3,
@@ -26,19 +26,19 @@ fn sample() -> String {
         term: 4,
         applied: 99,
         clock_offset_ms: -1_250,
-        commits: CommitStats { classes: [3, 2, 0, 0, 0, 0, 0, 0, 0, 0, 1], sum_us: 9_012_345 },
+        commits: CommitStats { buckets: [3, 2, 0, 0, 0, 0, 0, 0, 0, 0, 1], sum_us: 9_012_345 },
         ..ClusterStats::default()
     };
     render(&MetricsSnapshot {
-        figures: &figures,
+        queues: &stats,
         task_restarts: &[("blf".to_owned(), 0)],
         trunks: &["up", "down", "unknown"].map(trunk),
         alarms: &[api::Alarm { severity: "warning".to_owned(), ..api::Alarm::default() }],
         nodes: &BTreeMap::from([("up", 2), ("down", 1)]),
-        leads: true,
+        is_leader: true,
         disk_free: Some(23),
         ca_expires_ms: Some(24_000),
-        cases: &[CaseSumRow { open: 19, overdue: 2, ..CaseSumRow::new("t".into(), "complaint".into()) }],
+        cases: &[CaseSummaryRow { open: 19, overdue: 2, ..CaseSummaryRow::new("t".into(), "complaint".into()) }],
         calls: 5,
         registrations: 6,
         cluster: &cluster,
@@ -51,13 +51,13 @@ fn sample() -> String {
         tasks: 11,
         sip_messages: (8, 9),
         dropped: &[("sip", "malformed", 1)],
-        refused: &[("too_fast", 12)],
+        rejected_calls: &[("too_fast", 12)],
         logins_failed: 13,
         banned_sources: 14,
-        scores: &[(
+        mos: &[(
             "trunk",
             MosHistogram {
-                classes: [1, 0, 0, 0, 2, 4],
+                buckets: [1, 0, 0, 0, 2, 4],
                 sum: 2_875,
                 packets: 1_750,
                 lost: 17,
@@ -67,23 +67,23 @@ fn sample() -> String {
             },
         )],
         one_way_calls: 16,
-        phone_files: &[("password", 15)],
-        look_ups: &[LookupCounts {
+        provisioning_requests: &[("password", 15)],
+        lookups: &[LookupCounts {
             name: "orders".to_owned(),
             outcomes: [("found", 17), ("unknown", 0), ("kept", 18), ("failed", 0), ("spared", 0)],
             took_ms: 1_250,
         }],
         forbidden: &BTreeMap::from([("board".to_owned(), 14)]),
-        event_readers: 0,
-        breaches: 0,
+        event_subscribers: 0,
+        invariant_violations: 0,
         memory: Memory { allocated: 21, resident: 22 },
     })
 }
 
 #[test]
-fn labels_are_escaped_and_names_are_those_of_the_interface() {
+fn exposition_has_expected_samples_and_escaped_labels() {
     let text = sample();
-    let wanted = [
+    let expected = [
         "strowger_queue_offered_total{tenant=\"a\\\"b\\\\c\\nd\",queue=\"main\"} 3\n",
         "strowger_queue_answered_total{tenant=\"a\\\"b\\\\c\\nd\",queue=\"main\"} 2\n",
         "strowger_queue_waiting{tenant=\"a\\\"b\\\\c\\nd\",queue=\"main\"} 1\n",
@@ -146,16 +146,16 @@ fn labels_are_escaped_and_names_are_those_of_the_interface() {
         "strowger_cases_open{kind=\"complaint\"} 19\n",
         "strowger_cases_overdue{kind=\"complaint\"} 2\n",
     ];
-    for line in wanted {
+    for line in expected {
         assert!(text.contains(line), "{line} in\n{text}");
     }
     assert!(!text.contains("strowger_trunk_up{trunk=\"unknown\"}"));
 }
 
 /// The metric names mentioned in a text.
-fn named(text: &str) -> BTreeSet<&str> {
-    let words = text.split(|c: char| !c.is_ascii_alphanumeric() && c != '_');
-    words.filter(|word| word.starts_with("strowger_")).collect()
+fn metric_names(text: &str) -> BTreeSet<&str> {
+    let tokens = text.split(|c: char| !c.is_ascii_alphanumeric() && c != '_');
+    tokens.filter(|token| token.starts_with("strowger_")).collect()
 }
 
 #[test]
@@ -165,14 +165,14 @@ fn alerts_and_dashboard_use_metrics_that_exist() {
     reporting::append(&mut exported, &[]);
     jobs::append(&mut exported, &Default::default());
     channels::append(&mut exported, &Default::default(), Default::default());
-    let exported = named(&exported);
+    let exported = metric_names(&exported);
     let files = [
         include_str!("../../../../../packaging/dist/monitoring/alerts.yml"),
         include_str!("../../../../../packaging/dist/monitoring/dashboard.json"),
         include_str!("../../../../../docs/operators/monitoring.md"),
     ];
     for file in files {
-        let used = named(file);
+        let used = metric_names(file);
         let unknown: Vec<_> = used.difference(&exported).collect();
         assert!(!used.is_empty() && unknown.is_empty(), "{unknown:?}");
     }

@@ -17,34 +17,34 @@ use crate::security::principal::Principal;
 
 /// Cached dashboards, so that twenty supervisor consoles with the same permissions cost little more than one.
 #[derive(SmartDefault)]
-pub struct BoardCache {
+pub struct DashboardCache {
     /// The part common to all responses, keyed by access scope.
-    #[default(ResponseCache::new(limits::BOARD_REST))]
-    pub looks: ResponseCache<AccessScope, Arc<api::Board>>,
+    #[default(ResponseCache::new(limits::DASHBOARD_REFRESH_MIN))]
+    pub snapshots: ResponseCache<AccessScope, Arc<api::Dashboard>>,
     /// Complete responses.
     // A response only adds one queue's callers to the snapshot.
     #[default(ResponseCache::new(Duration::ZERO))]
-    pub answers: ResponseCache<BoardCacheKey, Bytes>,
+    pub responses: ResponseCache<DashboardCacheKey, Bytes>,
     /// Agent lists. Each may need hundreds of customer names.
     #[default(ResponseCache::new(Duration::ZERO))]
-    pub agents: ResponseCache<BoardCacheKey, Bytes>,
+    pub agents: ResponseCache<DashboardCacheKey, Bytes>,
     /// The forecast staffing requirement of each queue.
     pub next_hour: NextHour,
     pub(crate) live: LiveCache,
 }
 
 #[derive(PartialEq)]
-pub struct BoardCacheKey {
+pub struct DashboardCacheKey {
     pub scope: AccessScope,
     pub role: Role,
     /// True if the names of external parties are masked for this principal.
-    pub hides_names: bool,
+    pub redacts_names: bool,
     /// The queue whose callers or agents are shown.
     pub queue: Option<String>,
 }
 
-impl BoardCacheKey {
-    pub fn for_principal(bearer: &Principal, queue: Option<String>) -> Self {
-        Self { scope: bearer.scope.clone(), role: bearer.role, hides_names: bearer.mask.hides_names(), queue }
+impl DashboardCacheKey {
+    pub fn for_principal(principal: &Principal, queue: Option<String>) -> Self {
+        Self { scope: principal.scope.clone(), role: principal.role, redacts_names: principal.mask.redacts_names(), queue }
     }
 }

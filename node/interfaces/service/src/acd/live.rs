@@ -18,7 +18,7 @@ use strowger_state::State;
 use strowger_state::journal::Journal;
 use tokio::time::Instant;
 
-use super::board_cache::BoardCacheKey;
+use super::board_cache::DashboardCacheKey;
 use crate::commit::internal_error;
 use crate::error::ApiError;
 use crate::response_cache::Slots;
@@ -29,9 +29,9 @@ use crate::{NodeContext, limits};
 #[derive(Default)]
 pub(crate) struct LiveCache {
     frame: tokio::sync::Mutex<Option<Arc<Frame>>>,
-    pub boards: Slots<BoardCacheKey, LiveBoard>,
-    pub agents: Slots<BoardCacheKey, LiveTable<TenantKey<AgentId>>>,
-    pub calls: Slots<BoardCacheKey, LiveTable<CallId>>,
+    pub dashboards: Slots<DashboardCacheKey, LiveDashboard>,
+    pub agents: Slots<DashboardCacheKey, LiveTable<TenantKey<AgentId>>>,
+    pub calls: Slots<DashboardCacheKey, LiveTable<CallId>>,
 }
 
 impl LiveCache {
@@ -40,7 +40,7 @@ impl LiveCache {
         let requested = Instant::now();
         let mut latest = self.frame.lock().await;
         let current = latest.clone().filter(|frame| {
-            requested < frame.at + limits::LIVE_FRAME && frame.position.has_site_of(&context.state.read())
+            requested < frame.at + limits::LIVE_FRAME && frame.position.matches_site(&context.state.read())
         });
         match current {
             Some(frame) => frame,
@@ -62,8 +62,8 @@ impl Frame {
         context.recent.load_missing(&context.state, &context.cluster, context.now()).await;
         let (at, now) = (Instant::now(), context.now());
         let position = Position::of(&context.state.read());
-        let (findings, sounds) = (context.all_findings(now), context.gauges.live_quality());
-        let census = Census::take(&context.state.read(), now, sounds);
+        let (findings, quality) = (context.all_findings(now), context.facade.live_quality());
+        let census = Census::take(&context.state.read(), now, quality);
         Self { at, census, findings, position }
     }
 
@@ -96,25 +96,25 @@ impl Position {
     }
 
     /// False after a site change, and after a reload of the state, which restarts the journals.
-    fn has_site_of(&self, state: &State) -> bool {
+    fn matches_site(&self, state: &State) -> bool {
         self.site.as_ref().map(Arc::as_ptr) == state.first_site().map(|row| Arc::as_ptr(&row.site))
     }
 }
 
 /// The dashboard for one permission set.
 #[derive(Default)]
-pub(crate) struct LiveBoard {
+pub(crate) struct LiveDashboard {
     pub refreshed: Option<Instant>,
     /// Without its queues.
-    pub board: api::Board,
+    pub dashboard: api::Dashboard,
     pub queues: JsonRows,
     pub ranks: Vec<u32>,
     pub worst: Option<String>,
 }
 
-impl LiveBoard {
-    pub fn replace(&mut self, mut board: api::Board, at: Instant) -> Result<(), ApiError> {
-        let queues = std::mem::take(&mut board.queues);
+impl LiveDashboard {
+    pub fn replace(&mut self, mut dashboard: api::Dashboard, at: Instant) -> Result<(), ApiError> {
+        let queues = std::mem::take(&mut dashboard.queues);
         let ranks: BTreeMap<&str, u32> = queues.iter().map(|queue| queue.name.as_str()).zip(0..).collect();
         if !self.queues.rows.keys().map(String::as_str).eq(ranks.keys().copied()) {
             self.queues = JsonRows::default();
@@ -124,7 +124,7 @@ impl LiveBoard {
         }
         self.ranks = ranks.into_values().collect();
         self.worst = queues.first().map(|queue| queue.name.clone());
-        (self.board, self.refreshed) = (board, Some(at));
+        (self.dashboard, self.refreshed) = (dashboard, Some(at));
         Ok(())
     }
 }
@@ -152,14 +152,14 @@ impl<K: Clone + Ord> LiveTable<K> {
         changed: Option<BTreeSet<K>>,
         may_drift: impl Fn(&R) -> bool,
     ) -> BTreeSet<K> {
-        let known = self.refreshed.zip(changed).filter(|_| self.position.has_site_of(state));
+        let known = self.refreshed.zip(changed).filter(|_| self.position.matches_site(state));
         let Some((refreshed, mut keys)) = known else {
             *self = Self::default();
             return table.keys().cloned().collect();
         };
         let permille = refreshed.elapsed().as_micros() / limits::LIVE_SWEEP.as_millis();
         let share = table.len().saturating_mul(usize::try_from(permille).unwrap_or(usize::MAX)) / 1_000;
-        let count = if table.len() <= limits::LIVE_ROWS_WHOLE { table.len() } else { (share + 1).min(table.len()) };
+        let count = if table.len() <= limits::LIVE_FULL_SWEEP_ROWS { table.len() } else { (share + 1).min(table.len()) };
         let from = self.swept_to.take().map_or(Bound::Unbounded, Bound::Excluded);
         for (key, row) in table.range((from, Bound::Unbounded)).chain(table).take(count) {
             keys.extend(may_drift(row).then(|| key.clone()));

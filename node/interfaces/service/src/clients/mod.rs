@@ -23,7 +23,7 @@ use crate::security::principal::Principal;
 pub fn current_client(state: &State, agent: &AgentRow) -> Option<ClientName> {
     match (state.current_call_of(agent), &agent.activity) {
         (Some(call), _) => state.served_client(call),
-        (None, AgentActivity::WrapUp(_)) => state.last_client(&agent.tenant, agent.workplace.last.as_ref()?),
+        (None, AgentActivity::WrapUp(_)) => state.last_client(&agent.tenant, agent.desktop.last.as_ref()?),
         (None, _) => None,
     }
 }
@@ -33,7 +33,7 @@ pub fn visible_clients(state: &State, site: &Site, scope: &AccessScope) -> BTree
     let owner = |queue: &QueueName| site.client_of_queue(queue).cloned();
     match scope {
         AccessScope::Everything => site.clients.keys().cloned().collect(),
-        AccessScope::Client(part) => [part.name.clone()].into(),
+        AccessScope::Client(client) => [client.name.clone()].into(),
         AccessScope::Queues(queues, _) => {
             scope.teams().map_or(queues, |teams| &teams.served).iter().filter_map(owner).collect()
         }
@@ -63,13 +63,13 @@ pub fn is_suspended(state: &State, access: &TokenSpec) -> bool {
     };
     let row = state.agents.get(&(access.tenant.clone(), id.clone()));
     let serves = |name: &QueueName| {
-        row.is_some_and(|row| row.loans.contains_key(name))
+        row.is_some_and(|row| row.temporary_assignments.contains_key(name))
             || site.queues.get(name).is_some_and(|queue| queue.admits_agent(name, agent, usize::MAX))
     };
     // An agent who has just moved may still be on a call of the previous client.
     let is_finishing = |row: &AgentRow| {
-        let call = state.current_call_of(row).map(|call| call.id).or(row.workplace.last.as_ref().map(|last| last.call));
-        call.is_some_and(|call| !state.tenures(&access.tenant).has_custody_of(NameKind::Agent, id.as_str(), call.0))
+        let call = state.current_call_of(row).map(|call| call.id).or(row.desktop.last.as_ref().map(|last| last.call));
+        call.is_some_and(|call| !state.ownership_history(&access.tenant).has_same_custody(NameKind::Agent, id.as_str(), call.0))
             && current_client(state, row).is_some_and(|client| client != *employer)
     };
     row.is_some_and(is_finishing)
@@ -97,16 +97,16 @@ impl NodeContext {
         }
     }
 
-    pub(crate) fn check_suspension(&self, bearer: &Principal) -> Result<(), ApiError> {
-        let (Author::Token(id), AccessScope::Agent(..)) = (bearer.author, &bearer.scope) else {
+    pub(crate) fn check_suspension(&self, principal: &Principal) -> Result<(), ApiError> {
+        let (Author::Token(id), AccessScope::Agent(..)) = (principal.author, &principal.scope) else {
             return Ok(());
         };
         let state = self.state.read();
         if state.tokens.get(&id).is_some_and(|row| is_suspended(&state, &row.spec)) {
-            let mut refused =
-                self.forbid(bearer, "belongs to a client, and is suspended while the agent serves another");
-            "ask an administrator for a login without a client".clone_into(&mut refused.0.next);
-            return Err(refused);
+            let mut error =
+                self.forbid(principal, "belongs to a client, and is suspended while the agent serves another");
+            "ask an administrator for a login without a client".clone_into(&mut error.0.next);
+            return Err(error);
         }
         Ok(())
     }

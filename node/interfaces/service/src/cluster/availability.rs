@@ -79,15 +79,15 @@ impl NodeContext {
             let mut job = Box::pin(start(Arc::clone(&self)));
             let work = async {
                 if tokio::time::timeout(RECOVERED_AFTER, &mut job).await.is_err() {
-                    self.conditions.clear(code::UNDECODABLE, name);
+                    self.alarms.clear(code::UNDECODABLE, name);
                     job.await;
                 }
             };
             match self.while_available(work).await {
                 Ok(()) => return,
-                Err(ApiError(fault)) if fault.code == code::UNDECODABLE => {
-                    let what = format!("job {name} is stalled: {}", fault.what);
-                    self.conditions.warning(code::UNDECODABLE, name, what, fault.next);
+                Err(ApiError(error)) if error.code == code::UNDECODABLE => {
+                    let what = format!("job {name} is stalled: {}", error.what);
+                    self.alarms.warning(code::UNDECODABLE, name, what, error.next);
                     sleep(RETRY_INTERVAL).await;
                 }
                 Err(_) => sleep(RESUME_INTERVAL).await,
@@ -107,20 +107,20 @@ impl NodeContext {
     }
 
     /// Adds a finding for each unavailable node, and corrects the findings that report it as down.
-    pub(crate) fn add_unavailable(&self, found: &mut Vec<Finding>) {
+    pub(crate) fn add_unavailable(&self, findings: &mut Vec<Finding>) {
         for (node, state) in self.cluster.unavailable_nodes() {
             let (node, next) = (NodeId(node).to_string(), advice(&state));
-            let is_down = |one: &Finding| one.code == code::NODE_DOWN && one.about == node;
+            let is_down = |finding: &Finding| finding.code == code::NODE_DOWN && finding.about == node;
             if let Unavailable::Fenced { code, cause } = &state {
-                if let Some(down) = found.iter_mut().find(|one| is_down(one)) {
+                if let Some(down) = findings.iter_mut().find(|finding| is_down(finding)) {
                     down.next = next.to_owned();
                 }
-                if !found.iter().any(|one| one.code == *code && one.about == node) {
-                    found.push(Finding::new(code, &node, format!("{node} is fenced off: {cause}"), next));
+                if !findings.iter().any(|finding| finding.code == *code && finding.about == node) {
+                    findings.push(Finding::new(code, &node, format!("{node} is fenced off: {cause}"), next));
                 }
             } else if state != Unavailable::Empty {
-                found.retain(|one| !is_down(one));
-                found.push(Finding {
+                findings.retain(|finding| !is_down(finding));
+                findings.push(Finding {
                     severity: Severity::Warning,
                     ..Finding::new(code::CATCHING_UP, &node, format!("{node} is {state}"), next)
                 });

@@ -27,14 +27,14 @@ pub async fn run(context: Arc<NodeContext>) {
         match expires.and_then(|expires| expiry_alarm(expires, context.now())) {
             Some((severity, what)) => {
                 let next = "replace it with `strowger ca rotate` and `strowger ca activate`";
-                context.conditions.raise(code::CA_EXPIRY, SUBJECT, severity, what, next);
+                context.alarms.raise(code::CA_EXPIRY, SUBJECT, severity, what, next);
             }
-            None => context.conditions.clear(code::CA_EXPIRY, SUBJECT),
+            None => context.alarms.clear(code::CA_EXPIRY, SUBJECT),
         }
         if written != Some(generation)
-            && let Some(data) = context.gauges.data_dir()
+            && let Some(data) = context.facade.data_dir()
         {
-            let write = move || bootstrap::write_authority(&data, &identity);
+            let write = move || bootstrap::write_ca_bundle(&data, &identity);
             match task::spawn_blocking(write).await {
                 Ok(Ok(())) => written = Some(generation),
                 Ok(Err(error)) => tracing::warn!(%error, "cannot write ca.pem"),

@@ -8,11 +8,11 @@ use strowger_cluster::beat;
 
 use crate::NodeContext;
 
-const EVERY: Duration = Duration::from_secs(1);
+const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Heartbeat age at which signalling counts as stalled: load alone never causes such a delay, and phones start to time
 /// out.
-const OLD: Duration = Duration::from_secs(5);
+const STALL_THRESHOLD: Duration = Duration::from_secs(5);
 
 /// The last heartbeat of the call runtime. No stall is reported before the first one.
 #[derive(Default)]
@@ -27,17 +27,17 @@ impl SignallingLiveness {
     pub fn describe_stall(&self) -> Option<String> {
         let last = *self.0.lock();
         let age = last?.elapsed();
-        (age >= OLD).then(|| format!("signalling and call processing have been stalled for {} s", age.as_secs()))
+        (age >= STALL_THRESHOLD).then(|| format!("signalling and call processing have been stalled for {} s", age.as_secs()))
     }
 }
 
 /// Records heartbeats until the node stops. Must run on the call runtime.
 pub async fn run(context: Arc<NodeContext>) {
-    let mut every = beat::aligned_interval(EVERY);
+    let mut interval = beat::aligned_interval(HEARTBEAT_INTERVAL);
     loop {
         tokio::select! {
             () = context.stop.cancelled() => return,
-            _ = every.tick() => context.sign_of_life.record_heartbeat(Instant::now()),
+            _ = interval.tick() => context.liveness.record_heartbeat(Instant::now()),
         }
     }
 }

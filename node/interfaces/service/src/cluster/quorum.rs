@@ -29,19 +29,19 @@ impl NodeContext {
         // A node that is catching up has a leader but no lease yet.
         let has_leader = |state: Unavailable| state.is_catching_up() && state != Unavailable::Empty;
         if self.has_quorum() || self.cluster.unavailable().is_some_and(has_leader) {
-            *self.reached.0.lock() = Instant::now();
+            *self.last_quorum.0.lock() = Instant::now();
             return false;
         }
-        self.reached.0.lock().elapsed() >= limits::MAJORITY_WAIT
+        self.last_quorum.0.lock().elapsed() >= limits::QUORUM_WAIT
     }
 
     /// Reachability from this node. A quarantined node does not participate, even if it can reach others.
     pub fn reachability<'a>(&self, members: &'a [Member]) -> NodeReachability<'a> {
         NodeReachability {
-            own: NodeId(self.cluster.node()),
+            local: NodeId(self.cluster.node()),
             incarnation: self.cluster.incarnation(),
             members,
-            cut_off: self.cluster.fence_reason().is_none() && self.is_partitioned(),
+            is_partitioned: self.cluster.fence_reason().is_none() && self.is_partitioned(),
         }
     }
 
@@ -49,24 +49,24 @@ impl NodeContext {
     pub async fn require_quorum(&self) -> Result<(), ApiError> {
         let wait = async {
             while !self.has_quorum() {
-                tokio::time::sleep(limits::MAJORITY_LOOK).await;
+                tokio::time::sleep(limits::POLL_INTERVAL).await;
             }
         };
-        let reached = tokio::time::timeout(limits::MAJORITY_WAIT, wait).await;
+        let reached = tokio::time::timeout(limits::QUORUM_WAIT, wait).await;
         reached.map_err(|_| ApiError::no_quorum())
     }
 
     /// Resolves once quorum has been lost for `QUORUM_WAIT`.
     pub async fn until_quorum_lost(&self) {
-        let mut reached_at = tokio::time::Instant::now();
+        let mut last_quorum_at = tokio::time::Instant::now();
         loop {
             // Check quorum first: the time may have elapsed only because this task was delayed.
             if self.has_quorum() {
-                reached_at = tokio::time::Instant::now();
-            } else if reached_at.elapsed() >= limits::MAJORITY_WAIT {
+                last_quorum_at = tokio::time::Instant::now();
+            } else if last_quorum_at.elapsed() >= limits::QUORUM_WAIT {
                 return;
             }
-            tokio::time::sleep(limits::MAJORITY_LOOK).await;
+            tokio::time::sleep(limits::POLL_INTERVAL).await;
         }
     }
 }
@@ -75,7 +75,7 @@ impl NodeContext {
 pub async fn watch(context: Arc<NodeContext>) {
     loop {
         context.is_partitioned();
-        let next = beat::aligned_deadline(limits::MAJORITY_WAIT / 4);
+        let next = beat::aligned_deadline(limits::QUORUM_WAIT / 4);
         tokio::select! {
             () = context.stop.cancelled() => return,
             () = tokio::time::sleep_until(next) => {}

@@ -28,7 +28,7 @@ const RETRY: Duration = Duration::from_secs(60);
 /// Recordings between two checkpoints.
 const PAGE: usize = 256;
 /// Maximum number of damaged recordings listed in the alarm.
-const NAMED_MAX: usize = 3;
+const LISTED_MAX: usize = 3;
 
 /// Persisted across restarts. The position in the store is omitted, because keys contain personal data.
 #[derive(Default, Serialize, Deserialize)]
@@ -74,14 +74,14 @@ pub async fn run(context: Arc<NodeContext>, recordings: Arc<Recordings>, data: P
 impl Scrubber {
     /// Returns only once the whole store has been read.
     async fn verify_store(&self) {
-        let conditions = &self.context.conditions;
+        let alarms = &self.context.alarms;
         let mut scrub = Scrub::default();
         loop {
-            let (cluster, began) = (self.context.cluster.clone(), Instant::now());
+            let (cluster, started) = (self.context.cluster.clone(), Instant::now());
             let step;
             (step, scrub) = blocking(move || (scrub.step(&cluster, is_readable), scrub)).await;
             match step {
-                Ok(true) => throttle(began).await,
+                Ok(true) => throttle(started).await,
                 Ok(false) => break,
                 Err(error) => {
                     tracing::error!(%error, "scrub failed");
@@ -91,26 +91,26 @@ impl Scrubber {
                         "part of the store cannot be read"
                     };
                     let next = "check the disk and the log; see `strowger explain SW0465`";
-                    conditions.critical(code::SCRUB_STORE, "", what, next);
+                    alarms.critical(code::SCRUB_STORE, "", what, next);
                     sleep(RETRY).await;
                 }
             }
         }
-        conditions.clear(code::SCRUB_STORE, "");
+        alarms.clear(code::SCRUB_STORE, "");
         let tables = scrub.undecodable.iter().map(|(table, rows)| format!("{rows} in {}", table.name()));
         let tables: Vec<String> = tables.collect();
         if tables.is_empty() {
-            return conditions.clear(code::UNDECODABLE, "");
+            return alarms.clear(code::UNDECODABLE, "");
         }
         let what = format!("undecodable rows: {}", tables.join(", "));
-        conditions.warning(code::UNDECODABLE, "", what, UNDECODABLE_NEXT);
+        alarms.warning(code::UNDECODABLE, "", what, UNDECODABLE_NEXT);
     }
 
     async fn verify_recordings(&mut self) {
         loop {
-            let (rows, after, began) = (self.context.cluster.rows(), self.checkpoint.after.clone(), Instant::now());
+            let (rows, after, started) = (self.context.cluster.rows(), self.checkpoint.after.clone(), Instant::now());
             let page = blocking(move || rows.scan(Table::Recording, &[], after.as_deref(), PAGE)).await;
-            throttle(began).await;
+            throttle(started).await;
             self.checkpoint.after = page.last().map(|(key, _)| key.clone());
             let mut ids = BTreeSet::new();
             // Undecodable rows have their own alarm.
@@ -133,17 +133,17 @@ impl Scrubber {
                 damaged.insert(id);
             }
         }
-        let conditions = &self.context.conditions;
+        let alarms = &self.context.alarms;
         // One alarm per node, since each names its own recordings.
         let key = self.context.cluster.node().to_string();
         if damaged.is_empty() {
-            conditions.clear(code::SCRUB_RECORDINGS, &key);
+            alarms.clear(code::SCRUB_RECORDINGS, &key);
         } else {
-            let named: Vec<String> = damaged.iter().take(NAMED_MAX).map(|id| RecordingId(*id).to_string()).collect();
+            let listed: Vec<String> = damaged.iter().take(LISTED_MAX).map(|id| RecordingId(*id).to_string()).collect();
             let what =
-                format!("damaged recordings without an intact replica: {} ({})", damaged.len(), named.join(", "));
+                format!("damaged recordings without an intact replica: {} ({})", damaged.len(), listed.join(", "));
             let next = "start any node that is down, and check the disk; see `strowger explain SW0466`";
-            conditions.warning(code::SCRUB_RECORDINGS, &key, what, next);
+            alarms.warning(code::SCRUB_RECORDINGS, &key, what, next);
         }
         self.save().await;
     }

@@ -28,7 +28,7 @@ const ARCHIVE_WAIT: Duration = Duration::from_secs(300);
 /// Paces the scrub to 5 MB/s.
 const SCRUB_BYTES_PER_MS: u64 = 5_000;
 /// Maximum number of lost attachments listed in the alarm.
-const NAMED_MAX: usize = 3;
+const LISTED_MAX: usize = 3;
 
 /// Runs on every node.
 pub async fn run(context: Arc<NodeContext>, mut wakes: WakeReader) {
@@ -58,7 +58,7 @@ pub async fn run(context: Arc<NodeContext>, mut wakes: WakeReader) {
             }
         }
         sync.step().await;
-        sync.report();
+        sync.update_alarms();
         woken = timeout_at(sync.next_step_at(), wakes.next()).await.unwrap_or_default();
     }
 }
@@ -91,18 +91,18 @@ struct Orphan {
 impl AttachmentSync {
     /// Compares all rows with the directory, by name and size.
     async fn rescan(&mut self) {
-        let scan = self.context.attachments.on_disk(|own| (own.missing(), own.orphans()));
+        let scan = self.context.attachments.on_disk(|store| (store.missing(), store.orphans()));
         let (missing, orphans) = scan.await;
         self.queue.extend(missing);
         match orphans {
             Ok(ids) => ids.into_iter().for_each(|id| self.add_orphan(id)),
-            Err(why) => tracing::warn!(%why, "cannot list attachments"),
+            Err(error) => tracing::warn!(%error, "cannot list attachments"),
         }
     }
 
     /// Deletions bypass the queue, which can be hours long on a new node.
     async fn enqueue(&mut self, id: AttachmentId) {
-        if self.context.attachments.on_disk(move |own| own.is_deleted(id)).await {
+        if self.context.attachments.on_disk(move |store| store.is_deleted(id)).await {
             self.add_orphan(id);
         } else {
             self.queue.insert(id);
@@ -110,12 +110,12 @@ impl AttachmentSync {
     }
 
     fn add_orphan(&mut self, id: AttachmentId) {
-        self.forget_failure(id);
+        self.clear_failure(id);
         let index = self.context.state.read().meta.index;
         self.orphans.push_back(Orphan { id, index, since: Instant::now() });
     }
 
-    fn forget_failure(&mut self, id: AttachmentId) {
+    fn clear_failure(&mut self, id: AttachmentId) {
         self.failed.remove(&id);
         self.lost.remove(&id);
         if self.failed.is_empty() {
@@ -131,7 +131,7 @@ impl AttachmentSync {
             let row = blocking(move || rows.get(Table::Attachment, &id.0.to_be_bytes())).await;
             match row.as_deref().and_then(AttachmentFile::from_row) {
                 Some(file) => self.ensure_replica(file).await,
-                None => self.forget_failure(id),
+                None => self.clear_failure(id),
             }
         } else if !self.failed.is_empty() && now >= self.retry_at {
             self.queue.clone_from(&self.failed);
@@ -152,15 +152,15 @@ impl AttachmentSync {
     }
 
     async fn ensure_replica(&mut self, file: AttachmentFile) {
-        let Err(fault) = self.context.attachments.ensure_replica(file).await else {
-            return self.forget_failure(file.id);
+        let Err(error) = self.context.attachments.ensure_replica(file).await else {
+            return self.clear_failure(file.id);
         };
         self.failed.insert(file.id);
         self.retry_at = Instant::now() + self.retry_delay;
-        if fault.code == code::ATTACHMENT_LOST {
+        if error.code == code::ATTACHMENT_LOST {
             self.lost.insert(file.id);
         } else {
-            self.last_error = Some(fault.what);
+            self.last_error = Some(error.what);
         }
     }
 
@@ -171,8 +171,8 @@ impl AttachmentSync {
         {
             self.orphans.pop_front();
             // The daily rescan retries it, and an erasure is not confirmed meanwhile.
-            if let Err(why) = self.context.attachments.on_disk(move |own| own.collect(id)).await {
-                tracing::warn!(%id, %why, "cannot delete attachment");
+            if let Err(error) = self.context.attachments.on_disk(move |store| store.delete_if_orphaned(id)).await {
+                tracing::warn!(%id, %error, "cannot delete attachment");
             }
         }
     }
@@ -194,14 +194,14 @@ impl AttachmentSync {
 
     /// `ALARM_DELAY` also avoids a false alarm for a file that other nodes deleted just before this node applies the
     /// deletion.
-    fn report(&mut self) {
+    fn update_alarms(&mut self) {
         let now = Instant::now();
         let has_backlog = !self.queue.is_empty() || !self.failed.is_empty();
         if has_backlog && now < *self.alarm_at.get_or_insert(now + ALARM_DELAY) {
             return;
         }
         self.alarm_at = None;
-        let (alarms, node) = (&self.context.conditions, NodeId(self.context.cluster.node()).to_string());
+        let (alarms, node) = (&self.context.alarms, NodeId(self.context.cluster.node()).to_string());
         match self.queue.union(&self.failed).count() - self.lost.len() {
             0 => alarms.clear(code::ATTACHMENTS_PENDING, &node),
             pending => {
@@ -214,8 +214,8 @@ impl AttachmentSync {
         if self.lost.is_empty() {
             return alarms.clear(code::ATTACHMENT_LOST, "");
         }
-        let named: Vec<String> = self.lost.iter().take(NAMED_MAX).map(ToString::to_string).collect();
-        let what = format!("attachments without an intact replica: {} ({})", self.lost.len(), named.join(", "));
+        let listed: Vec<String> = self.lost.iter().take(LISTED_MAX).map(ToString::to_string).collect();
+        let what = format!("attachments without an intact replica: {} ({})", self.lost.len(), listed.join(", "));
         alarms.warning(code::ATTACHMENT_LOST, "", what, "copy them back; see `strowger explain SW1177`");
     }
 }

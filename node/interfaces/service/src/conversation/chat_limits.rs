@@ -58,11 +58,11 @@ impl ChatLimits {
         if connections.values().sum::<usize>() >= per_node {
             return Err(exceeded(&format!("{per_node} connections per node")));
         }
-        let own = connections.entry(source).or_default();
-        if *own >= per_address {
+        let count = connections.entry(source).or_default();
+        if *count >= per_address {
             return Err(exceeded(&format!("{per_address} connections per address")));
         }
-        *own += 1;
+        *count += 1;
         Ok(ChatPermit(Arc::clone(&self.connections), source))
     }
 
@@ -72,8 +72,8 @@ impl ChatLimits {
     /// The chat, the address or the node has too many.
     pub fn upload(&self, address: IpAddr, chat: InteractionId) -> Result<UploadPermit<'_>, OperatorError> {
         let (mut uploads, source) = (self.uploads.lock(), source_of(address));
-        let own = uploads.values().filter(|other| **other == source).count();
-        if uploads.len() >= UPLOADS_MAX || own >= UPLOADS_PER_ADDRESS || uploads.contains_key(&chat) {
+        let from_source = uploads.values().filter(|other| **other == source).count();
+        if uploads.len() >= UPLOADS_MAX || from_source >= UPLOADS_PER_ADDRESS || uploads.contains_key(&chat) {
             return Err(exceeded("concurrent uploads"));
         }
         uploads.insert(chat, source);

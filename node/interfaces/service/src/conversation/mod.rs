@@ -35,13 +35,13 @@ const PAGE_BYTES: usize = 16 << 20;
 
 /// Stores an inbound message.
 pub async fn receive(context: &NodeContext, message: InboundMessage) -> Result<ConversationReply, ApiError> {
-    require_room(context)?;
+    require_disk_space(context)?;
     propose(context, Change::Receive(message)).await
 }
 
 /// Queues an outbound message that is not a reply.
 pub async fn start(context: &NodeContext, message: OutboundMessage) -> Result<ConversationReply, ApiError> {
-    require_room(context)?;
+    require_disk_space(context)?;
     propose(context, Change::Start(message)).await
 }
 
@@ -63,7 +63,7 @@ pub async fn upload(
     media_type: &str,
     content: Bytes,
 ) -> Result<Attachment, ApiError> {
-    require_room(context)?;
+    require_disk_space(context)?;
     let upload = Upload { conversation, name: name.to_owned(), media_type: media_type.to_owned(), content };
     let commit = move |change: Change| async move {
         let reply = propose(context, change).await;
@@ -106,12 +106,12 @@ pub async fn set_mail_import(context: &NodeContext, account: &AccountId, import:
 pub async fn claim(
     context: &NodeContext,
     account: &AccountId,
-    max: u32,
+    limit: u32,
     lease: Duration,
     resend: bool,
 ) -> Result<Vec<(ConversationRow, Message)>, ApiError> {
     let lease_ms = u64::try_from(lease.as_millis()).unwrap_or(u64::MAX);
-    let ids = propose(context, Change::Claim { account: account.clone(), max, lease_ms, resend }).await?.claimed;
+    let ids = propose(context, Change::Claim { account: account.clone(), max: limit, lease_ms, resend }).await?.claimed;
     read_blocking(context, move |rows| {
         ids.into_iter()
             .filter_map(|id| read::conversation(rows, id.conversation).zip(read::message(rows, id)))
@@ -185,8 +185,8 @@ fn account_row(context: &NodeContext, account: &AccountId) -> Option<AccountRow>
     state.accounts.get(&(tenant(&state)?, account.clone())).cloned()
 }
 
-fn require_room(context: &NodeContext) -> Result<(), ApiError> {
-    if context.gauges.has_disk_space() {
+fn require_disk_space(context: &NodeContext) -> Result<(), ApiError> {
+    if context.facade.has_disk_space() {
         return Ok(());
     }
     let next = "free disk space; `strowger doctor` lists the affected nodes";

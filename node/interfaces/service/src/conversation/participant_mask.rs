@@ -27,7 +27,7 @@ impl ParticipantMask {
         let mut addresses: BTreeSet<String> = participants::addresses(rows, row).into_iter().collect();
         addresses.insert(row.party.claimed.to_lowercase());
         let mut names = BTreeSet::new();
-        if level == PrivacyLevel::Nothing {
+        if level == PrivacyLevel::Hidden {
             names.insert((row.party.name.clone(), row.party.address.to_lowercase()));
             for message in participants::recent(rows, row) {
                 let envelope = *message.content.envelope;
@@ -43,7 +43,7 @@ impl ParticipantMask {
     pub fn exempt(&mut self, address: &str) {
         let address = address.to_lowercase();
         self.addresses.remove(&address);
-        self.names.retain(|(_, own)| *own != address);
+        self.names.retain(|(_, name_address)| *name_address != address);
     }
 
     /// Masks a message. HTML that names a participant is dropped, since editing could break its markup.
@@ -62,9 +62,9 @@ impl ParticipantMask {
             let length = found.rfind('@')?;
             self.addresses.contains(&found.to_lowercase()).then_some((span.start, length))
         });
-        let mut masked = hide(text, local_parts);
+        let mut masked = mask_spans(text, local_parts);
         for (name, _) in &self.names {
-            masked = hide_name(&masked, name);
+            masked = mask_name(&masked, name);
         }
         let is_changed = masked != *text;
         *text = masked;
@@ -72,24 +72,24 @@ impl ParticipantMask {
     }
 }
 
-fn hide_name(text: &str, name: &str) -> String {
+fn mask_name(text: &str, name: &str) -> String {
     // Chinese has neither case nor spaces between words.
-    let is_cased = |letter: char| letter.is_lowercase() || letter.is_uppercase();
+    let is_cased = |c: char| c.is_lowercase() || c.is_uppercase();
     let words = text.match_indices(name).filter_map(|(start, _)| {
         let (before, after) = (text.get(..start)?, text.get(start + name.len()..)?);
         (!before.ends_with(is_cased) && !after.starts_with(is_cased)).then_some((start, name.len()))
     });
-    hide(text, words)
+    mask_spans(text, words)
 }
 
 /// Replaces ascending spans, each a start and a length.
-fn hide(text: &str, spans: impl Iterator<Item = (usize, usize)>) -> String {
-    let (mut masked, mut done) = (String::new(), 0);
+fn mask_spans(text: &str, spans: impl Iterator<Item = (usize, usize)>) -> String {
+    let (mut masked, mut offset) = (String::new(), 0);
     for (start, length) in spans {
-        masked.extend([text.get(done..start).unwrap_or_default(), HIDDEN]);
-        done = start + length;
+        masked.extend([text.get(offset..start).unwrap_or_default(), HIDDEN]);
+        offset = start + length;
     }
-    masked + text.get(done..).unwrap_or_default()
+    masked + text.get(offset..).unwrap_or_default()
 }
 
 #[cfg(test)]
@@ -104,11 +104,11 @@ mod tests {
             names: people.map(|(name, address)| (name.to_owned(), address.to_owned())).into(),
         };
         mask.exempt("Ben@a.example");
-        let kept = "Annual joann@a.example Ben <ben@a.example>";
-        let mut content = MessageContent::text(format!("Ann <ANN@a.example>, 李明写道 {kept}"));
+        let unmasked = "Annual joann@a.example Ben <ben@a.example>";
+        let mut content = MessageContent::text(format!("Ann <ANN@a.example>, 李明写道 {unmasked}"));
         content.html = Some("<a href='mailto:li@a.example'>me</a>".to_owned());
         mask.redact_content(&mut content);
-        assert_eq!(content.text, format!("**** <****@a.example>, ****写道 {kept}"));
+        assert_eq!(content.text, format!("**** <****@a.example>, ****写道 {unmasked}"));
         assert_eq!(content.html, None);
     }
 }

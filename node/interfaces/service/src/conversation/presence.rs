@@ -24,7 +24,7 @@ pub(super) const INTERVAL: Duration = Duration::from_secs(1);
 /// Clients repeat the indicator every 3 s.
 const TYPING_TTL: Duration = Duration::from_secs(6);
 /// An indicator is raised at most this often, which bounds the traffic between nodes.
-const TYPING_GAP: Duration = Duration::from_millis(250);
+const TYPING_INTERVAL_MIN: Duration = Duration::from_millis(250);
 /// Keeps a message full of URLs below the transport's limit.
 const HINTS_PER_MESSAGE: usize = 500;
 
@@ -104,15 +104,15 @@ impl Presence {
             }
             Hint::Typing(id, side, is_typing) => {
                 let mut typing = self.typing.lock();
-                let (shown, raised) = typing.entry((id, side)).or_insert((false, now));
+                let (is_shown, raised_at) = typing.entry((id, side)).or_insert((false, now));
                 if is_typing {
-                    *raised = now;
+                    *raised_at = now;
                 }
-                (std::mem::replace(shown, is_typing) != is_typing).then_some((id, side))
+                (std::mem::replace(is_shown, is_typing) != is_typing).then_some((id, side))
             }
             Hint::Page(id, Page { url, is_repeat }) => {
                 let mut pages = self.pages.lock();
-                if pages.get(&id).is_some_and(|known| is_repeat || *known == url) {
+                if pages.get(&id).is_some_and(|current| is_repeat || *current == url) {
                     return None;
                 }
                 pages.insert(id, url);
@@ -126,8 +126,8 @@ impl Presence {
         self.heartbeats.lock().retain(|_, expiry| now < *expiry);
         self.pages.lock().retain(|id, _| state.conversations.contains_key(id));
         let mut ended = Vec::new();
-        self.typing.lock().retain(|key, (is_shown, raised)| {
-            let is_expired = *raised + TYPING_TTL <= now;
+        self.typing.lock().retain(|key, (is_shown, raised_at)| {
+            let is_expired = *raised_at + TYPING_TTL <= now;
             ended.extend((is_expired && *is_shown).then_some(*key));
             !is_expired
         });
@@ -139,7 +139,7 @@ impl Presence {
 pub fn set_typing(context: &NodeContext, id: InteractionId, side: Side, is_typing: bool) {
     let last = context.presence.typing.lock().get(&(id, side)).copied();
     let is_due = match is_typing {
-        true => last.is_none_or(|(_, raised)| raised.elapsed() >= TYPING_GAP),
+        true => last.is_none_or(|(_, raised_at)| raised_at.elapsed() >= TYPING_INTERVAL_MIN),
         false => matches!(last, Some((true, _))),
     };
     if is_due {
@@ -165,7 +165,7 @@ pub async fn run(context: Arc<NodeContext>) {
         }
         let heartbeats = std::mem::take(&mut *presence.unsent_heartbeats.lock());
         let pages = std::mem::take(&mut *presence.unsent_pages.lock());
-        let mut hints: Vec<Hint> = heartbeats.into_iter().map(|(one, ttl)| Hint::Heartbeat(one, ttl)).collect();
+        let mut hints: Vec<Hint> = heartbeats.into_iter().map(|(participant, ttl)| Hint::Heartbeat(participant, ttl)).collect();
         hints.extend(pages.into_iter().map(|(id, page)| Hint::Page(id, page)));
         publish(&context, hints);
     }
@@ -183,9 +183,9 @@ fn publish(context: &NodeContext, hints: Vec<Hint>) {
         encoding::encode_into(batch, &mut body);
         for (node, _) in live_nodes(context) {
             if node != context.cluster.node()
-                && let Err(why) = context.cluster.send(node, body.clone())
+                && let Err(error) = context.cluster.send(node, body.clone())
             {
-                tracing::debug!(node, %why, "dropped chat presence hints");
+                tracing::debug!(node, %error, "dropped chat presence hints");
             }
         }
     }

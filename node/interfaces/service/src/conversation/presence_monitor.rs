@@ -22,7 +22,7 @@ pub const STREAM_TTL: Duration = Duration::from_secs(15);
 /// The longest interval between an API client's plain polls.
 pub const POLL_TTL: Duration = Duration::from_secs(30);
 /// The time for a heartbeat to reach the leader.
-const TRANSIT: Duration = Duration::from_secs(3);
+const HEARTBEAT_TRANSIT: Duration = Duration::from_secs(3);
 /// The time for the clients of a silent node to notice, back off and reconnect.
 const FAILOVER_GRACE: Duration = Duration::from_secs(30);
 /// A change that times out is retried in the next round.
@@ -104,7 +104,7 @@ impl Monitor {
                 (true, _) if is_failover => presence.keep_alive(participant, now + FAILOVER_GRACE),
                 (true, false) => {
                     let since = silent.get(&participant).copied().unwrap_or(now);
-                    if since + TRANSIT <= now {
+                    if since + HEARTBEAT_TRANSIT <= now {
                         changes.push((participant, false));
                     } else {
                         self.silent.insert(participant, since);

@@ -15,7 +15,7 @@ pub struct Subscriptions(Arc<Mutex<BTreeMap<WakeTopic, watch::Sender<()>>>>);
 
 /// A subscription to one topic. Subscribe first and then read, so that no change is missed.
 pub struct Subscription {
-    all: Subscriptions,
+    subscriptions: Subscriptions,
     topic: WakeTopic,
     /// `None` only while it is dropped.
     changes: Option<watch::Receiver<()>>,
@@ -25,7 +25,7 @@ impl Subscriptions {
     /// Subscribes to the changes from now on.
     pub fn subscribe(&self, topic: WakeTopic) -> Subscription {
         let changes = Some(self.0.lock().entry(topic.clone()).or_default().subscribe());
-        Subscription { all: self.clone(), topic, changes }
+        Subscription { subscriptions: self.clone(), topic, changes }
     }
 
     /// Wakes a topic's subscribers for a change that is not in the log.
@@ -64,7 +64,7 @@ impl Subscription {
 impl Drop for Subscription {
     fn drop(&mut self) {
         self.changes = None;
-        let mut topics = self.all.0.lock();
+        let mut topics = self.subscriptions.0.lock();
         if topics.get(&self.topic).is_some_and(watch::Sender::is_closed) {
             topics.remove(&self.topic);
         }

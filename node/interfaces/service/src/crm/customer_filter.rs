@@ -3,7 +3,7 @@
 use strowger_analytics::search::{Field, Query, SearchIndex};
 use strowger_model::crm::customer::customers_by_number;
 use strowger_model::crm::ownership::own_emails;
-use strowger_model::crm::segmentation::customers_in;
+use strowger_model::crm::segmentation::customers_in_segment;
 use strowger_model::crm::{Customer, keys};
 use strowger_model::encoding::decode_row;
 use strowger_model::ids::{CustomerId, TenantId};
@@ -12,7 +12,7 @@ use strowger_model::ports::{RowsRead, Table};
 use strowger_model::scan::scan_all;
 
 use super::name_search::by_name;
-use super::word_search::fits;
+use super::word_search::name_matches;
 use crate::limits::PAGE_MAX;
 
 /// Conditions that a customer must all meet, and the page to return.
@@ -49,7 +49,7 @@ impl CustomerFilter {
         } else if let Some(segment) = &self.segment {
             let mut cursor = self.after.clone();
             let pages = std::iter::from_fn(|| {
-                let page = customers_in(rows, tenant, segment, cursor.as_ref(), self.limit);
+                let page = customers_in_segment(rows, tenant, segment, cursor.as_ref(), self.limit);
                 cursor = Some(page.last()?.profile.id.clone());
                 Some(page)
             });
@@ -63,17 +63,17 @@ impl CustomerFilter {
     }
 
     fn page(&self, candidates: impl Iterator<Item = Customer>) -> Vec<Customer> {
-        candidates.filter(|one| self.matches(one)).take(self.limit).collect()
+        candidates.filter(|customer| self.matches(customer)).take(self.limit).collect()
     }
 
     fn matches(&self, customer: &Customer) -> bool {
-        let (profile, segments) = (&customer.profile, &customer.standing.segments);
+        let (profile, segments) = (&customer.profile, &customer.derived.segments);
         // Chinese names have no word boundaries.
-        let has_name = |text: &str| fits(&profile.name, text) || !text.is_ascii() && profile.name.contains(text);
+        let has_name = |text: &str| name_matches(&profile.name, text) || !text.is_ascii() && profile.name.contains(text);
         self.after.as_ref().is_none_or(|id| profile.id.as_str() > id.as_str())
-            && self.numbers.iter().all(|one| profile.numbers.contains(one))
-            && self.segment.as_ref().is_none_or(|one| segments.contains(one))
+            && self.numbers.iter().all(|number| profile.numbers.contains(number))
+            && self.segment.as_ref().is_none_or(|segment| segments.contains(segment))
             && self.name.as_deref().is_none_or(has_name)
-            && self.email.as_ref().is_none_or(|one| own_emails(profile).contains(one))
+            && self.email.as_ref().is_none_or(|email| own_emails(profile).contains(email))
     }
 }

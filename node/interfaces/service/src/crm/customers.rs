@@ -23,7 +23,7 @@ use strowger_platform::toml_reader::nearest;
 use strowger_supervisor::task;
 
 use super::fields;
-use crate::commit::{WORDS_MAX, commit};
+use crate::commit::{LABEL_CHARS_MAX, commit};
 use crate::error::ApiError;
 use crate::{NodeContext, limits};
 
@@ -43,8 +43,8 @@ pub async fn read_blocking<T: Send + 'static>(
     read: impl FnOnce(&dyn RowsRead) -> T + Send + 'static,
 ) -> Result<T, ApiError> {
     let rows = context.cluster.rows();
-    let reading = task::spawn_blocking(move || read(&*rows));
-    reading.await.map_err(|error| {
+    let handle = task::spawn_blocking(move || read(&*rows));
+    handle.await.map_err(|error| {
         let what = error.to_string();
         if let Ok(panic) = error.try_into_panic() {
             strict::propagate(panic);
@@ -58,7 +58,7 @@ pub fn parse_number(numbering: &Numbering, text: &str) -> Result<E164, String> {
     let canonical = text.parse::<E164>().ok().filter(|number| number.to_string() == text);
     canonical
         .map_or_else(|| phone::parse(numbering, text), Ok)
-        .or_else(|why| numbering::e164(numbering, text).ok_or(why))
+        .or_else(|reason| numbering::e164(numbering, text).ok_or(reason))
 }
 
 /// Resolves an optional client name. A client that was removed from the site remains valid where it is already set.
@@ -74,9 +74,9 @@ pub fn resolve_client(
         return Ok(Some(name));
     }
     let known = site.clients.keys().map(ClientName::as_str);
-    let meant = nearest(name.as_str(), known).map(|meant| format!(", did you mean {meant}?"));
-    let meant = meant.unwrap_or_default();
-    Err(format!("unknown client {name}{meant}"))
+    let suggestion = nearest(name.as_str(), known).map(|suggestion| format!(", did you mean {suggestion}?"));
+    let suggestion = suggestion.unwrap_or_default();
+    Err(format!("unknown client {name}{suggestion}"))
 }
 
 /// Trims a string; `None` if the result is empty.
@@ -106,37 +106,37 @@ pub struct CustomerInput {
 pub fn normalise_profile(
     site: &Site,
     id: CustomerId,
-    written: CustomerInput,
+    input: CustomerInput,
     before: Option<&Profile>,
 ) -> Result<Profile, String> {
     let mut numbers: Vec<E164> = Vec::new();
-    for text in written.numbers.iter().filter(|text| !text.trim().is_empty()) {
+    for text in input.numbers.iter().filter(|text| !text.trim().is_empty()) {
         if numbers.len() > core_limits::CUSTOMER_NUMBERS {
             // Already over the limit; a row may have thousands more.
             break;
         }
         // An invalid number that is already stored does not prevent other edits.
         let stored = || before?.numbers.iter().copied().find(|number| number.to_string() == *text);
-        let number = phone::parse(&site.numbering, text).or_else(|why| stored().ok_or(why))?;
+        let number = phone::parse(&site.numbering, text).or_else(|reason| stored().ok_or(reason))?;
         if !numbers.contains(&number) {
             numbers.push(number);
         }
     }
-    let tags = written.tags.into_iter().map(|tag| tag.trim().to_owned());
-    let none = BTreeMap::new();
-    let old = before.map_or(&none, |before| &before.fields);
+    let tags = input.tags.into_iter().map(|tag| tag.trim().to_owned());
+    let empty = BTreeMap::new();
+    let old = before.map_or(&empty, |before| &before.fields);
     let client = before.and_then(|before| before.client.as_ref());
     let profile = Profile {
         id,
-        name: written.name.trim().to_owned(),
-        tier: non_blank(written.tier),
+        name: input.name.trim().to_owned(),
+        tier: non_blank(input.tier),
         tags: tags.filter(|tag| !tag.is_empty()).collect(),
-        fields: fields::normalise_fields(site, &site.records.customer_fields, old, written.fields)?,
+        fields: fields::normalise_fields(site, &site.records.customer_fields, old, input.fields)?,
         numbers,
-        owner: non_blank(written.owner).map(AgentId::from),
-        client: resolve_client(site, written.client, client)?,
+        owner: non_blank(input.owner).map(AgentId::from),
+        client: resolve_client(site, input.client, client)?,
     };
-    profile.check().map_err(|why| api::reword(&why))?;
+    profile.check().map_err(|reason| api::reword(&reason))?;
     Ok(profile)
 }
 
@@ -146,7 +146,7 @@ pub fn normalise_profile(
 /// The state machine rejects it, or its outcome is unknown.
 pub async fn propose(context: &NodeContext, id: Option<String>, change: CrmChange) -> Result<Reply, ApiError> {
     let id = id.unwrap_or_default();
-    if id.chars().count() > WORDS_MAX {
+    if id.chars().count() > LABEL_CHARS_MAX {
         return Err(invalid_body("the command id is too long".to_owned()));
     }
     let (tenant, _) = tenant_and_site(context)?;
@@ -156,8 +156,8 @@ pub async fn propose(context: &NodeContext, id: Option<String>, change: CrmChang
 
 /// Builds a normalised profile from an import row.
 pub fn profile_from_line(site: &Site, row: api::CustomerLine) -> Result<Profile, String> {
-    let (id, written) = input_from_line(row)?;
-    normalise_profile(site, id, written, None)
+    let (id, input) = input_from_line(row)?;
+    normalise_profile(site, id, input, None)
 }
 
 /// Splits an import row into the customer id and the input.
@@ -170,7 +170,7 @@ pub fn input_from_line(row: api::CustomerLine) -> Result<(CustomerId, CustomerIn
         return Err("missing id".to_owned());
     }
     let id = CustomerId::from(id);
-    let written = CustomerInput {
+    let input = CustomerInput {
         name: row.name,
         tier: row.tier,
         tags: row.tags,
@@ -179,7 +179,7 @@ pub fn input_from_line(row: api::CustomerLine) -> Result<(CustomerId, CustomerIn
         owner: row.owner,
         client: row.client,
     };
-    Ok((id, written))
+    Ok((id, input))
 }
 
 /// Resolves a customer id, or a phone number or e-mail address that belongs to exactly one customer. Follows merges.

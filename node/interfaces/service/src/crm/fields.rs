@@ -14,7 +14,7 @@ use strowger_model::site::Site;
 use strowger_platform::masking::Mask;
 
 /// Maximum characters of an invalid value quoted in an error.
-const TOLD: usize = 40;
+const EXCERPT_CHARS: usize = 40;
 
 /// Normalises the fields of a customer or record. Values equal to `before` are preserved, even if the field's type has
 /// changed since. Empty declared fields are dropped.
@@ -22,43 +22,43 @@ pub fn normalise_fields(
     site: &Site,
     fields: &[FieldSpec],
     before: &BTreeMap<String, String>,
-    written: BTreeMap<String, String>,
+    input: BTreeMap<String, String>,
 ) -> Result<BTreeMap<String, String>, String> {
-    let mut kept = BTreeMap::new();
-    for (name, text) in written {
+    let mut normalised = BTreeMap::new();
+    for (name, text) in input {
         let declared = field::find_spec(fields, &name);
         let declared = declared.filter(|_| before.get(&name) != Some(&text));
         match declared {
             None => {
-                kept.insert(name, text);
+                normalised.insert(name, text);
             }
             Some(_) if text.trim().is_empty() => {}
             Some(field) => {
-                let text = normalise_value(site, &field.form, &text);
-                let text = text.map_err(|why| format!("{}: {why}", field.title))?;
-                kept.insert(name, text);
+                let text = normalise_value(site, &field.field_type, &text);
+                let text = text.map_err(|reason| format!("{}: {reason}", field.title))?;
+                normalised.insert(name, text);
             }
         }
     }
-    Ok(kept)
+    Ok(normalised)
 }
 
 /// Converts a value to its canonical form.
-pub fn normalise_value(site: &Site, form: &FieldType, text: &str) -> Result<String, String> {
+pub fn normalise_value(site: &Site, field_type: &FieldType, text: &str) -> Result<String, String> {
     let text = text.trim();
-    let kept = match form {
+    let normalised = match field_type {
         FieldType::Text => Some(text.to_owned()),
         FieldType::Number => decimal(site, CellFormat::Number, text),
         FieldType::Money => decimal(site, CellFormat::Money, text),
         FieldType::Date => locale(site)
             .normalize(CellFormat::Date, text)
             .map(|date| date.chars().take_while(|char| *char != ' ').collect()),
-        FieldType::Yes => cell::parse_bool(text).map(|is_set| if is_set { "yes" } else { "no" }.to_owned()),
-        FieldType::Choice(words) => {
-            let wanted = text.to_lowercase();
-            let same = words.iter().find(|word| word.as_str() == text);
-            let like = || words.iter().find(|word| word.to_lowercase() == wanted);
-            same.or_else(like).cloned()
+        FieldType::Bool => cell::parse_bool(text).map(|is_set| if is_set { "yes" } else { "no" }.to_owned()),
+        FieldType::Choice(choices) => {
+            let expected = text.to_lowercase();
+            let exact = choices.iter().find(|choice| choice.as_str() == text);
+            let case_insensitive = || choices.iter().find(|choice| choice.to_lowercase() == expected);
+            exact.or_else(case_insensitive).cloned()
         }
         FieldType::Phone => phone::parse(&site.numbering, text).ok().map(|number| number.to_string()),
         FieldType::Email => text.rsplit_once('@').map(|(user, domain)| {
@@ -70,22 +70,22 @@ pub fn normalise_value(site: &Site, form: &FieldType, text: &str) -> Result<Stri
             Some(text.to_owned()).filter(|_| fits && !text.contains(char::is_control))
         }
     };
-    let kept = kept.filter(|kept| form.parse(kept).is_some());
-    kept.ok_or_else(|| {
-        let wanted = match form {
+    let normalised = normalised.filter(|normalised| field_type.parse(normalised).is_some());
+    normalised.ok_or_else(|| {
+        let expected = match field_type {
             FieldType::Phone => {
                 let example = numbering::example(&site.numbering);
                 format!("a phone number such as {example}")
             }
-            form => form.expected_format(),
+            field_type => field_type.expected_format(),
         };
-        format!("\"{text:.TOLD$}\" is not {wanted}")
+        format!("\"{text:.EXCERPT_CHARS$}\" is not {expected}")
     })
 }
 
 /// Restores what `mask` hid in the fields that a client read and now writes back.
-pub fn restore_masked(mask: &Mask, before: &BTreeMap<String, String>, written: &mut BTreeMap<String, String>) {
-    for (name, text) in written {
+pub fn restore_masked(mask: &Mask, before: &BTreeMap<String, String>, input: &mut BTreeMap<String, String>) {
+    for (name, text) in input {
         *text = mask.restore_masked(text, before.get(name).map_or("", String::as_str));
     }
 }
@@ -102,8 +102,8 @@ pub fn locale(site: &Site) -> Locale {
     Locale { country: site.numbering.country.clone(), timezone: site.timezone.clone() }
 }
 
-fn decimal(site: &Site, form: CellFormat, text: &str) -> Option<String> {
-    let number = locale(site).normalize(form, text)?;
+fn decimal(site: &Site, format: CellFormat, text: &str) -> Option<String> {
+    let number = locale(site).normalize(format, text)?;
     let digits = number.trim_start_matches('-');
     let (whole, fraction) = digits.split_once('.').unwrap_or((digits, ""));
     Some(Decimal::from_digits(number.starts_with('-'), whole, fraction)?.to_string())
@@ -122,7 +122,7 @@ mod tests {
     }
 
     #[test]
-    fn numbers_are_read_as_the_country_writes_them() {
+    fn numbers_are_parsed_by_locale() {
         let (german, chinese) = (site("49", "Europe/Berlin"), site("86", "Asia/Shanghai"));
         for (text, in_germany, in_china) in [
             ("12", Some("12"), Some("12")),
@@ -141,29 +141,29 @@ mod tests {
             ("12 pieces", None, None),
             (".", None, None),
         ] {
-            for (site, wanted) in [(&german, in_germany), (&chinese, in_china)] {
-                let kept = normalise_value(site, &FieldType::Number, text).ok();
-                assert_eq!(kept.as_deref(), wanted, "{text} at {}", site.timezone);
+            for (site, expected) in [(&german, in_germany), (&chinese, in_china)] {
+                let normalised = normalise_value(site, &FieldType::Number, text).ok();
+                assert_eq!(normalised.as_deref(), expected, "{text} at {}", site.timezone);
             }
         }
     }
 
     #[test]
-    fn numbers_of_programs_mean_the_same_everywhere() {
+    fn api_numbers_are_locale_independent() {
         for site in [site("49", "Europe/Berlin"), site("86", "Asia/Shanghai")] {
-            for (number, wanted) in [("1.234", "1.2340"), ("12.5", "12.5"), ("1234", "1234")] {
-                let kept =
+            for (number, expected) in [("1.234", "1.2340"), ("12.5", "12.5"), ("1234", "1234")] {
+                let normalised =
                     normalise_value(&site, &FieldType::Number, &strowger_formats::table::number::canonical(number));
-                assert_eq!(kept.as_deref(), Ok(wanted), "at {}", site.timezone);
+                assert_eq!(normalised.as_deref(), Ok(expected), "at {}", site.timezone);
             }
         }
     }
 
     #[test]
-    fn values_are_kept_in_one_form() {
-        let here = site("49", "Europe/Berlin");
-        let words = FieldType::Choice(vec!["North".to_owned(), "south".to_owned()]);
-        for (form, text, wanted) in [
+    fn values_are_normalised_to_canonical_form() {
+        let german = site("49", "Europe/Berlin");
+        let choice = FieldType::Choice(vec!["North".to_owned(), "south".to_owned()]);
+        for (field_type, text, expected) in [
             (&FieldType::Money, "1.299,00 €", Some("1299")),
             (&FieldType::Money, "EUR -12,50", Some("-12.5")),
             (&FieldType::Money, "Fr. 12.50", Some("12.5")),
@@ -180,18 +180,18 @@ mod tests {
             (&FieldType::Date, "1/2/2026", Some("2026-02-01")),
             (&FieldType::Date, "22.11.26", Some("2026-11-22")),
             (&FieldType::Date, "31.02.2026", None),
-            (&FieldType::Yes, "Ja", Some("yes")),
-            (&FieldType::Yes, "否", Some("no")),
-            (&FieldType::Yes, "perhaps", None),
-            (&words, "NORTH", Some("North")),
-            (&words, "east", None),
+            (&FieldType::Bool, "Ja", Some("yes")),
+            (&FieldType::Bool, "否", Some("no")),
+            (&FieldType::Bool, "perhaps", None),
+            (&choice, "NORTH", Some("North")),
+            (&choice, "east", None),
             (&FieldType::Phone, "030 123456", Some("+4930123456")),
             (&FieldType::Phone, "soon", None),
             (&FieldType::Email, " li@Example.COM ", Some("li@example.com")),
             (&FieldType::Email, "li", None),
         ] {
-            let kept = normalise_value(&here, form, text);
-            assert_eq!(kept.as_deref().ok(), wanted, "{text}: {kept:?}");
+            let normalised = normalise_value(&german, field_type, text);
+            assert_eq!(normalised.as_deref().ok(), expected, "{text}: {normalised:?}");
         }
         let american = site("1", "America/New_York");
         let date = normalise_value(&american, &FieldType::Date, "1/2/2026");
@@ -199,19 +199,19 @@ mod tests {
     }
 
     #[test]
-    fn old_values_stay_and_empty_ones_go() {
+    fn unchanged_values_are_preserved_and_empty_ones_dropped() {
         let fields =
             [FieldSpec::new("age", "Age", FieldType::Number), FieldSpec::new("price", "Price", FieldType::Money)];
-        let texts = |all: &[(&str, &str)]| -> BTreeMap<String, String> {
-            let all = all.iter();
-            all.map(|(name, text)| ((*name).to_owned(), (*text).to_owned())).collect()
+        let to_map = |pairs: &[(&str, &str)]| -> BTreeMap<String, String> {
+            let pairs = pairs.iter();
+            pairs.map(|(name, text)| ((*name).to_owned(), (*text).to_owned())).collect()
         };
         let site = site("86", "Asia/Shanghai");
-        let before = texts(&[("age", "old")]);
-        let written = texts(&[("age", "old"), ("price", " "), ("note", "any")]);
-        let kept_now = normalise_fields(&site, &fields, &before, written);
-        assert_eq!(kept_now, Ok(texts(&[("age", "old"), ("note", "any")])));
-        let why = normalise_fields(&site, &fields, &before, texts(&[("age", "young")]));
-        assert_eq!(why, Err("Age: \"young\" is not a number such as 12.5".to_owned()));
+        let before = to_map(&[("age", "old")]);
+        let input = to_map(&[("age", "old"), ("price", " "), ("note", "any")]);
+        let result = normalise_fields(&site, &fields, &before, input);
+        assert_eq!(result, Ok(to_map(&[("age", "old"), ("note", "any")])));
+        let reason = normalise_fields(&site, &fields, &before, to_map(&[("age", "young")]));
+        assert_eq!(reason, Err("Age: \"young\" is not a number such as 12.5".to_owned()));
     }
 }

@@ -22,9 +22,9 @@ const FOLDED_MAX: char = '\u{ffff}';
 /// The non-ASCII characters that folding changes, by the first character of the result.
 static VARIANTS: LazyLock<BTreeMap<char, Vec<char>>> = LazyLock::new(|| {
     let mut variants: BTreeMap<char, Vec<char>> = BTreeMap::new();
-    for letter in '\u{80}'..=FOLDED_MAX {
-        if let Some(first) = fold(letter).first().copied().filter(|first| *first != letter) {
-            variants.entry(first).or_default().push(letter);
+    for c in '\u{80}'..=FOLDED_MAX {
+        if let Some(first) = fold(c).first().copied().filter(|first| *first != c) {
+            variants.entry(first).or_default().push(c);
         }
     }
     variants
@@ -35,14 +35,14 @@ static VARIANTS: LazyLock<BTreeMap<char, Vec<char>>> = LazyLock::new(|| {
 pub fn by_name(
     rows: &dyn RowsRead,
     tenant: &TenantId,
-    beginning: &str,
+    query: &str,
     after: Option<&CustomerId>,
     limit: usize,
 ) -> Vec<Customer> {
-    let prefixes = stored_spellings(rows, tenant, beginning);
+    let prefixes = stored_spellings(rows, tenant, query);
     // Several words of a name may match: the customer is listed at the first of them.
-    let position = |one: &Customer| {
-        let keys = keys::by_names(tenant, &one.profile.name, &one.profile.id);
+    let position = |customer: &Customer| {
+        let keys = keys::by_names(tenant, &customer.profile.name, &customer.profile.id);
         keys.into_iter().find(|key| prefixes.iter().any(|prefix| key.starts_with(prefix)))
     };
     let last = after.and_then(|id| read_customer(rows, tenant, id));
@@ -56,8 +56,8 @@ pub fn by_name(
         while found.len() < limit {
             let page = rows.scan(Table::CustomerByName, prefix, cursor.as_deref(), limit);
             for (key, _) in &page {
-                let customer = keys::id_of_name(key).and_then(|id| read_customer(rows, tenant, &id));
-                found.extend(customer.filter(|one| position(one).as_ref() == Some(key)));
+                let customer = keys::id_from_name_key(key).and_then(|id| read_customer(rows, tenant, &id));
+                found.extend(customer.filter(|customer| position(customer).as_ref() == Some(key)));
             }
             if page.len() < limit {
                 break;
@@ -85,9 +85,9 @@ fn stored_spellings(rows: &dyn RowsRead, tenant: &TenantId, query: &str) -> Vec<
         }
         // One seek rules out all candidates before the key that it finds.
         let mut next_key: Vec<u8> = Vec::new();
-        for (letter, remainder) in candidates(&rest) {
+        for (c, remainder) in candidates(&rest) {
             let mut longer = prefix.clone();
-            longer.extend_from_slice(letter.encode_utf8(&mut [0; 4]).as_bytes());
+            longer.extend_from_slice(c.encode_utf8(&mut [0; 4]).as_bytes());
             if next_key < longer {
                 let mut page = rows.scan(Table::CustomerByName, &prefix, Some(longer.as_slice()), 1);
                 let Some((key, _)) = page.pop() else { break };
@@ -105,15 +105,15 @@ fn stored_spellings(rows: &dyn RowsRead, tenant: &TenantId, query: &str) -> Vec<
 /// The characters that can start a match of a folded query, each with the rest of the query.
 fn candidates(query: &[char]) -> BTreeMap<char, Vec<char>> {
     let variants = query.first().and_then(|first| VARIANTS.get(first));
-    let letters = leading(query).chain(variants.into_iter().flatten().copied());
-    let letters = letters.chain([DOT_ABOVE]);
-    letters.filter_map(|letter| Some((letter, consume(query, letter)?))).collect()
+    let chars = leading(query).chain(variants.into_iter().flatten().copied());
+    let chars = chars.chain([DOT_ABOVE]);
+    chars.filter_map(|c| Some((c, consume(query, c)?))).collect()
 }
 
 /// The rest of a folded query after a stored character; `None` if that does not match.
-fn consume(query: &[char], letter: char) -> Option<Vec<char>> {
+fn consume(query: &[char], c: char) -> Option<Vec<char>> {
     let mut rest = query.to_vec();
-    for part in fold(letter) {
+    for part in fold(c) {
         // A query may end within ß or a ligature.
         if rest.is_empty() && part.is_ascii() {
             break;
@@ -128,17 +128,17 @@ fn consume(query: &[char], letter: char) -> Option<Vec<char>> {
 fn leading(query: &[char]) -> impl Iterator<Item = char> {
     // No script stacks more marks on a letter; the limit bounds the work for a junk query.
     const MARKS_MAX: usize = 4;
-    let marks = query.iter().take(MARKS_MAX).take_while(|letter| canonical_combining_class(**letter) != 0);
+    let marks = query.iter().take(MARKS_MAX).take_while(|c| canonical_combining_class(**c) != 0);
     query.iter().copied().take(marks.count().max(1))
 }
 
 /// Decomposes and case-folds a character. The round trip through upper case unifies ß and ss,
 /// ς and σ, and ı and i.
-pub(crate) fn fold(letter: char) -> Vec<char> {
-    if letter > FOLDED_MAX {
-        return vec![letter];
+pub(crate) fn fold(c: char) -> Vec<char> {
+    if c > FOLDED_MAX {
+        return vec![c];
     }
-    std::iter::once(letter)
+    std::iter::once(c)
         .nfkd()
         .flat_map(char::to_lowercase)
         .flat_map(char::to_uppercase)
@@ -171,16 +171,16 @@ mod tests {
             }
         }
         let (mut found, mut after) = (Vec::new(), None);
-        while let Some(one) = by_name(&rows, &tenant, query, after.as_ref(), 1).pop() {
-            found.push(one.profile.name);
-            after = Some(one.profile.id);
+        while let Some(customer) = by_name(&rows, &tenant, query, after.as_ref(), 1).pop() {
+            found.push(customer.profile.name);
+            after = Some(customer.profile.id);
         }
         found
     }
 
     #[test]
     fn case_and_unicode_forms_are_folded() {
-        for (one, other) in [
+        for (name, variant) in [
             ("Özdemir", "özdemir"),
             ("MÜLLER", "Mu\u{308}ller"),
             ("Strauß", "STRAUSS"),
@@ -191,8 +191,8 @@ mod tests {
             ("ＡＣＭＥ", "acme"),
             ("김", "\u{1100}\u{1175}\u{11b7}"),
         ] {
-            assert_eq!(search(&[one, "Miller"], other), [one]);
-            assert_eq!(search(&[other, "Miller"], one), [other]);
+            assert_eq!(search(&[name, "Miller"], variant), [name]);
+            assert_eq!(search(&[variant, "Miller"], name), [variant]);
         }
     }
 

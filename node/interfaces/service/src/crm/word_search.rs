@@ -24,22 +24,22 @@ pub fn by_words(rows: &dyn RowsRead, tenant: &TenantId, text: &str, limit: usize
     let Some(longest) = longest.filter(|_| found.len() < limit) else {
         return found;
     };
-    let mut most = limit;
+    let mut scan_limit = limit;
     if typed.len() > 1 {
         // This finds "Meyer, Anna" among any number of Meyers.
-        let turned: Vec<&str> = typed.iter().rev().copied().collect();
-        found.extend(by_name(rows, tenant, &turned.join(" "), None, limit));
-        most = limits::PAGE_MAX;
+        let reversed: Vec<&str> = typed.iter().rev().copied().collect();
+        found.extend(by_name(rows, tenant, &reversed.join(" "), None, limit));
+        scan_limit = limits::PAGE_MAX;
     }
     for spelling in spellings(longest) {
-        let named = by_name(rows, tenant, &spelling, None, most).into_iter();
-        found.extend(named.filter(|one| fits(&one.profile.name, text)));
+        let candidates = by_name(rows, tenant, &spelling, None, scan_limit).into_iter();
+        found.extend(candidates.filter(|customer| name_matches(&customer.profile.name, text)));
     }
     found
 }
 
 fn words(text: &str) -> impl Iterator<Item = &str> {
-    let words = text.split(|letter: char| !letter.is_alphanumeric());
+    let words = text.split(|c: char| !c.is_alphanumeric());
     words.filter(|word| !word.is_empty())
 }
 
@@ -61,7 +61,7 @@ fn spellings(word: &str) -> Vec<String> {
 }
 
 /// Lower-cases a string and reduces each umlaut to its shortest spelling.
-fn plain(text: &str) -> String {
+fn normalise(text: &str) -> String {
     let mut text = to_nfc(text).to_lowercase();
     for (letter, others) in SPELLINGS {
         let shortest = others.last().copied().unwrap_or(letter);
@@ -73,7 +73,7 @@ fn plain(text: &str) -> String {
 }
 
 /// True if every word of `text` is a prefix of a word in the name.
-pub(super) fn fits(name: &str, text: &str) -> bool {
-    let (name, text) = (plain(name), plain(text));
-    words(&text).all(|word| words(&name).any(|own| own.starts_with(word)))
+pub(super) fn name_matches(name: &str, text: &str) -> bool {
+    let (name, text) = (normalise(name), normalise(text));
+    words(&text).all(|word| words(&name).any(|name_word| name_word.starts_with(word)))
 }

@@ -11,13 +11,13 @@ pub fn city_of(site: &DesktopSpec, number: E164) -> Option<String> {
     let number = number.to_string();
     let digits = number.trim_start_matches('+');
     // The longest prefix wins.
-    let mut beginnings = (1..=digits.len()).rev().filter_map(|end| digits.get(..end));
-    let own = beginnings.clone().find_map(|beginning| site.cities.get(beginning));
-    own.cloned().or_else(|| beginnings.find_map(known).map(str::to_owned))
+    let mut prefixes = (1..=digits.len()).rev().filter_map(|end| digits.get(..end));
+    let configured = prefixes.clone().find_map(|prefix| site.cities.get(prefix));
+    configured.cloned().or_else(|| prefixes.find_map(builtin_city).map(str::to_owned))
 }
 
 /// The built-in city for an area code that includes the country code.
-fn known(code: &str) -> Option<&'static str> {
+fn builtin_city(code: &str) -> Option<&'static str> {
     let (area, cities) = match code.split_at_checked(2)? {
         ("86", area) => (area, CHINA),
         ("49", area) => (area, GERMANY),
@@ -77,10 +77,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn longest_code_names_the_city() {
+    fn longest_area_code_prefix_wins() {
         let mut site = DesktopSpec::default();
-        let own = [("49216", "Kreis Viersen"), ("441", "London"), ("861062", "海淀")];
-        site.cities = own.map(|(code, city)| (code.to_owned(), city.to_owned())).into();
+        let configured = [("49216", "Kreis Viersen"), ("441", "London"), ("861062", "海淀")];
+        site.cities = configured.map(|(code, city)| (code.to_owned(), city.to_owned())).into();
         for (number, city) in [
             ("+861082345678", Some("北京")),
             ("+861062345678", Some("海淀")),

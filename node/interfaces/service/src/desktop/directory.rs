@@ -20,20 +20,20 @@ use crate::view::acd::agent_name;
 pub fn search(
     state: &State,
     site: &Site,
-    (own, client): (&AgentId, Option<&ClientName>),
+    (agent, client): (&AgentId, Option<&ClientName>),
     query: &str,
 ) -> DeskDirectory {
     let words: Vec<String> = query.split_whitespace().map(folded).collect();
     let exact = folded(query.trim());
     let ready = ready_agents(state, site);
-    let mut entries = people(state, site, own);
-    entries.extend(site.queues.keys().filter_map(|name| queue(state, site, name, &ready)));
-    entries.extend(services(state, site));
+    let mut entries = extension_entries(state, site, agent);
+    entries.extend(site.queues.keys().filter_map(|name| queue_entry(state, site, name, &ready)));
+    entries.extend(service_entries(state, site));
     if let Some(client) = client {
         let scope = AccessScope::for_client(state, client);
         entries.retain(|entry| match entry.kind.as_str() {
-            "queue" => scope.sees(state, ScopedResource::Queue(&entry.name)),
-            "agent" | "extension" => scope.sees(state, ScopedResource::Extension(&entry.to)),
+            "queue" => scope.can_view(state, ScopedResource::Queue(&entry.name)),
+            "agent" | "extension" => scope.can_view(state, ScopedResource::Extension(&entry.to)),
             _ => site.client_of_number(&entry.to) == Some(client),
         });
     }
@@ -57,8 +57,8 @@ fn folded(text: &str) -> String {
     if text.is_ascii() {
         return text.to_ascii_lowercase();
     }
-    let letters = text.chars().flat_map(fold);
-    letters.filter(|letter| !is_combining_mark(*letter)).collect()
+    let chars = text.chars().flat_map(fold);
+    chars.filter(|c| !is_combining_mark(*c)).collect()
 }
 
 /// Targets that are likely to answer come first.
@@ -74,14 +74,14 @@ fn rank(entry: &DeskDestination) -> u8 {
 }
 
 /// Every extension, listed under the name of the agent who is signed in there.
-fn people(state: &State, site: &Site, own: &AgentId) -> Vec<DeskDestination> {
+fn extension_entries(state: &State, site: &Site, requester: &AgentId) -> Vec<DeskDestination> {
     let signed_in = state.agents.values().filter(|row| row.signed_in);
     let seats: BTreeMap<&Extension, &AgentRow> =
         signed_in.filter_map(|row| Some((row.extension.as_ref()?, row))).collect();
     let mut entries = Vec::with_capacity(site.extensions.len() + site.queues.len());
     for (number, spec) in &site.extensions {
         let agent = seats.get(number).copied();
-        if agent.is_some_and(|agent| agent.id == *own) {
+        if agent.is_some_and(|agent| agent.id == *requester) {
             continue;
         }
         let name = match agent {
@@ -105,11 +105,11 @@ fn presence(state: &State, site: &Site, number: &Extension, agent: Option<&Agent
         return "dnd";
     }
     match (state.activity_of(&key).state(), agent) {
-        (ExtensionState::Talks, _) => "talking",
-        (ExtensionState::Rings, _) => "offered",
-        (ExtensionState::Free, Some(agent)) => state.agent_state(agent).as_str(),
-        (ExtensionState::Free, None) if state.is_reachable(&key) => "available",
-        (ExtensionState::Free, None) => "offline",
+        (ExtensionState::InUse, _) => "talking",
+        (ExtensionState::Ringing, _) => "offered",
+        (ExtensionState::Idle, Some(agent)) => state.agent_state(agent).as_str(),
+        (ExtensionState::Idle, None) if state.is_reachable(&key) => "available",
+        (ExtensionState::Idle, None) => "offline",
     }
 }
 
@@ -128,11 +128,11 @@ fn ready_agents<'s>(state: &'s State, site: &'s Site) -> BTreeMap<&'s QueueName,
 }
 
 /// A queue is reached through its shortest number, so that the number's business hours apply.
-fn queue(state: &State, site: &Site, name: &QueueName, ready: &BTreeMap<&QueueName, u64>) -> Option<DeskDestination> {
+fn queue_entry(state: &State, site: &Site, name: &QueueName, ready: &BTreeMap<&QueueName, u64>) -> Option<DeskDestination> {
     let target = Target::Queue(name.clone());
     let numbers = site.numbers.iter().filter(|(_, spec)| spec.target == target);
     let (to, presence) = match numbers.min_by_key(|(number, _)| number.len()) {
-        Some((number, spec)) => (number.clone(), closed(state, site, spec)),
+        Some((number, spec)) => (number.clone(), closed_presence(state, site, spec)),
         None if state.has_level(2) => (format!("queue:{name}"), None),
         None => return None,
     };
@@ -147,7 +147,7 @@ fn queue(state: &State, site: &Site, name: &QueueName, ready: &BTreeMap<&QueueNa
 }
 
 /// Ring groups, IVRs and conference rooms.
-fn services(state: &State, site: &Site) -> Vec<DeskDestination> {
+fn service_entries(state: &State, site: &Site) -> Vec<DeskDestination> {
     let entry = |kind: &str, name: &str, to: &str, presence: Option<String>| DeskDestination {
         kind: kind.to_owned(),
         name: name.to_owned(),
@@ -162,13 +162,13 @@ fn services(state: &State, site: &Site) -> Vec<DeskDestination> {
             Target::Script(Script::Flow(name)) => ("ivr", name.as_str()),
             _ => return None,
         };
-        Some(entry(kind, name, number, closed(state, site, spec)))
+        Some(entry(kind, name, number, closed_presence(state, site, spec)))
     });
     let rooms = site.rooms.keys().map(|number| entry("room", number, number, None));
     numbers.chain(rooms).collect()
 }
 
-fn closed(state: &State, site: &Site, number: &NumberSpec) -> Option<String> {
+fn closed_presence(state: &State, site: &Site, number: &NumberSpec) -> Option<String> {
     let (hours, _) = number.hours.as_ref()?;
     (!state.is_open(&site.tenant, hours)).then(|| "closed".to_owned())
 }

@@ -19,16 +19,16 @@ impl FaqCache {
     /// The site's FAQ index; `None` if the FAQ file is not on this node. Blocks while building it.
     pub fn index_for(&self, site: &Arc<Site>, store: &BlobStore) -> Option<Arc<FaqIndex>> {
         let mut last = self.last.lock();
-        let own = &site.workplace;
-        if let Some((known, index)) = &*last {
-            let known = &known.workplace;
-            if known.questions == own.questions && known.faq == own.faq {
+        let desktop = &site.desktop;
+        if let Some((cached, index)) = &*last {
+            let cached = &cached.desktop;
+            if cached.faq_file == desktop.faq_file && cached.faq == desktop.faq {
                 return Some(Arc::clone(index));
             }
         }
-        let entries = match own.questions {
+        let entries = match desktop.faq_file {
             Some(file) => serde_json::from_slice(&store.read(file.blob)?).ok()?,
-            None => own.faq.clone(),
+            None => desktop.faq.clone(),
         };
         let index = Arc::new(FaqIndex::new(entries));
         *last = Some((Arc::clone(site), Arc::clone(&index)));

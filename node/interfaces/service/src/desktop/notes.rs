@@ -35,56 +35,56 @@ struct Slot {
     /// The sequence number of the latest version.
     newest: watch::Sender<u64>,
     /// The time of the last commit. Locked while one is in progress.
-    turn: tokio::sync::Mutex<Option<Instant>>,
+    last_commit: tokio::sync::Mutex<Option<Instant>>,
 }
 
 impl DraftDebouncer {
     /// The current principal's slot for one draft of a call.
-    fn slot(&self, (call, typed): (CallId, DraftKind)) -> Result<Arc<Slot>, ApiError> {
-        let place = (call, typed, Principal::current()?.name);
+    fn slot(&self, (call, kind): (CallId, DraftKind)) -> Result<Arc<Slot>, ApiError> {
+        let key = (call, kind, Principal::current()?.name);
         let mut slots = self.0.lock();
-        if !slots.contains_key(&place) {
-            slots.retain(|_, slot| Arc::strong_count(slot) > 1 || slot.is_fresh());
+        if !slots.contains_key(&key) {
+            slots.retain(|_, slot| Arc::strong_count(slot) > 1 || slot.is_debouncing());
         }
-        Ok(Arc::clone(slots.entry(place).or_default()))
+        Ok(Arc::clone(slots.entry(key).or_default()))
     }
 }
 
 impl Slot {
     /// Assigns the next sequence number, which supersedes pending versions.
-    fn next(&self) -> u64 {
-        let mut number = 0;
+    fn next_seq(&self) -> u64 {
+        let mut seq = 0;
         self.newest.send_modify(|newest| {
             *newest += 1;
-            number = *newest;
+            seq = *newest;
         });
-        number
+        seq
     }
 
     /// True within the debounce interval after a commit.
-    fn is_fresh(&self) -> bool {
-        let turn = self.turn.try_lock().map(|turn| *turn);
-        let last = turn.ok().flatten();
-        last.is_some_and(|last| last.elapsed() < limits::NOTE_EVERY)
+    fn is_debouncing(&self) -> bool {
+        let guard = self.last_commit.try_lock().map(|guard| *guard);
+        let last = guard.ok().flatten();
+        last.is_some_and(|last| last.elapsed() < limits::NOTE_DEBOUNCE)
     }
 
     /// Waits until the version with this sequence number is superseded.
-    async fn later_than(&self, number: u64) {
+    async fn superseded(&self, seq: u64) {
         let mut newest = self.newest.subscribe();
         // The slot owns the sender, so the channel cannot close.
-        let _ = newest.wait_for(|newest| *newest > number).await;
+        let _ = newest.wait_for(|newest| *newest > seq).await;
     }
 
     /// Waits until the next version may be committed.
     async fn wait_turn(&self) -> MutexGuard<'_, Option<Instant>> {
         loop {
-            let turn = self.turn.lock().await;
-            let last: Option<Instant> = *turn;
-            let next = last.map(|last| last + limits::NOTE_EVERY);
+            let guard = self.last_commit.lock().await;
+            let last: Option<Instant> = *guard;
+            let next = last.map(|last| last + limits::NOTE_DEBOUNCE);
             let Some(next) = next.filter(|next| *next > Instant::now()) else {
-                return turn;
+                return guard;
             };
-            drop(turn);
+            drop(guard);
             sleep_until(next).await;
         }
     }
@@ -95,8 +95,8 @@ impl Slot {
 /// # Errors
 /// The note is too long. The stored note is left unchanged.
 pub fn sanitise(text: &str) -> Result<String, ApiError> {
-    let is_kept = |letter: &char| !letter.is_control() || matches!(letter, '\n' | '\t');
-    let text: String = text.chars().filter(is_kept).collect();
+    let is_allowed = |c: &char| !c.is_control() || matches!(c, '\n' | '\t');
+    let text: String = text.chars().filter(is_allowed).collect();
     if text.len() > NOTE_BYTES {
         let bytes = text.len();
         let what = format!("the note is {bytes} bytes; the maximum is {NOTE_BYTES}");
@@ -106,39 +106,39 @@ pub fn sanitise(text: &str) -> Result<String, ApiError> {
 }
 
 /// Commits a draft after the debounce interval, unless a later version supersedes it first.
-pub async fn commit_debounced(reader: &Reader, about: (CallId, DraftKind), command: Command) -> Result<(), ApiError> {
-    let slot = reader.context.notes.slot(about)?;
-    let number = slot.next();
+pub async fn commit_debounced(reader: &Reader, draft: (CallId, DraftKind), command: Command) -> Result<(), ApiError> {
+    let slot = reader.context.drafts.slot(draft)?;
+    let seq = slot.next_seq();
     let reader = reader.clone();
     // Spawned, so that the draft is committed even if the page is closed meanwhile.
-    let writing = spawn_with_principal(async move {
-        let mut turn = tokio::select! {
+    let task = spawn_with_principal(async move {
+        let mut guard = tokio::select! {
             biased;
-            () = slot.later_than(number) => return Ok(()),
-            turn = slot.wait_turn() => turn,
+            () = slot.superseded(seq) => return Ok(()),
+            guard = slot.wait_turn() => guard,
         };
-        *turn = Some(Instant::now());
+        *guard = Some(Instant::now());
         reader.commit(&command).await.map(drop)
     });
-    writing.await?
+    task.await?
 }
 
 /// Commits a command that contains the final version of these drafts, and discards pending versions.
 pub async fn commit_final(
     reader: &Reader,
-    (call, texts): (CallId, &[DraftKind]),
+    (call, kinds): (CallId, &[DraftKind]),
     command: &Command,
 ) -> Result<(), ApiError> {
-    let slots = texts.iter().map(|typed| reader.context.notes.slot((call, *typed)));
+    let slots = kinds.iter().map(|kind| reader.context.drafts.slot((call, *kind)));
     let slots = slots.collect::<Result<Vec<Arc<Slot>>, ApiError>>()?;
-    let mut turns = Vec::new();
+    let mut guards = Vec::new();
     for slot in &slots {
-        turns.push(slot.turn.lock().await);
+        guards.push(slot.last_commit.lock().await);
     }
     reader.commit(command).await?;
-    for (slot, mut turn) in slots.iter().zip(turns) {
-        *turn = Some(Instant::now());
-        slot.next();
+    for (slot, mut guard) in slots.iter().zip(guards) {
+        *guard = Some(Instant::now());
+        slot.next_seq();
     }
     Ok(())
 }
@@ -148,23 +148,23 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn later_text_takes_the_place_of_one_that_waits() {
+    async fn newer_draft_supersedes_a_pending_one() {
         let slot = Slot::default();
-        let first = slot.next();
+        let first = slot.next_seq();
         *slot.wait_turn().await = Some(Instant::now());
-        assert!(slot.is_fresh());
-        let began = Instant::now();
-        let second = slot.next();
-        slot.later_than(first).await;
+        assert!(slot.is_debouncing());
+        let started = Instant::now();
+        let second = slot.next_seq();
+        slot.superseded(first).await;
         drop(slot.wait_turn().await);
-        assert!(began.elapsed() >= limits::NOTE_EVERY, "the commit was debounced");
-        assert!(!slot.is_fresh());
-        let waits = tokio::time::timeout(limits::NOTE_EVERY, slot.later_than(second));
-        assert!(waits.await.is_err(), "the second version is the latest");
+        assert!(started.elapsed() >= limits::NOTE_DEBOUNCE, "the commit was debounced");
+        assert!(!slot.is_debouncing());
+        let superseded = tokio::time::timeout(limits::NOTE_DEBOUNCE, slot.superseded(second));
+        assert!(superseded.await.is_err(), "the second version is the latest");
     }
 
     #[test]
-    fn notes_keep_their_lines_and_lose_other_controls() {
+    fn sanitise_strips_controls_except_newline_and_tab() {
         assert_eq!(sanitise("a\r\nb\t\u{7}c").unwrap_or_default(), "a\nb\tc");
         assert!(sanitise(&"x".repeat(NOTE_BYTES + 1)).is_err());
     }

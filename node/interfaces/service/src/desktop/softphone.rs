@@ -13,7 +13,7 @@ use strowger_model::site::{Site, TurnSpec};
 use strowger_platform::fault::code;
 use strowger_platform::masking::MaskExempt;
 use strowger_platform::turn::ice_server;
-use strowger_platform::webrtc_login::{LASTS_MS, SoftphoneLogin};
+use strowger_platform::webrtc_login::{LIFETIME_MS, SoftphoneLogin};
 
 use crate::NodeContext;
 use crate::error::ApiError;
@@ -38,13 +38,13 @@ impl SoftphonePorts {
     }
 
     fn ports(&self) -> WebPorts {
-        let usual = WebPorts { ws: 5_080, wss: 5_443 };
-        self.0.get().copied().unwrap_or(usual)
+        let default = WebPorts { ws: 5_080, wss: 5_443 };
+        self.0.get().copied().unwrap_or(default)
     }
 }
 
 /// The WebSocket URL of a service address. Browsers allow plain `ws` only to loopback.
-fn server(address: IpAddr, ports: WebPorts) -> String {
+fn websocket_url(address: IpAddr, ports: WebPorts) -> String {
     match address.is_loopback() {
         true => format!("ws://{}", SocketAddr::new(address, ports.ws)),
         false => format!("wss://{}", SocketAddr::new(address, ports.wss)),
@@ -53,11 +53,11 @@ fn server(address: IpAddr, ports: WebPorts) -> String {
 
 /// The servers under `host`, if that is a public name or address of the site. Clients behind the NAT
 /// router use the node's own port; the others use the router's forwards.
-fn public_servers(site: &Site, host: &str, is_outside: bool, ports: WebPorts) -> Vec<String> {
+fn public_servers(site: &Site, host: &str, is_external: bool, ports: WebPorts) -> Vec<String> {
     let is_web = site.web.as_ref().is_some_and(|web| web.name == host);
     let url = |port: u16| format!("wss://{host}:{port}");
     match &site.public {
-        Some(public) if is_outside && (is_web || host == site.domain || host == public.address.to_string()) => {
+        Some(public) if is_external && (is_web || host == site.domain || host == public.address.to_string()) => {
             site.public_wss_ports().map(url).collect()
         }
         _ if is_web => vec![url(ports.wss)],
@@ -77,8 +77,8 @@ impl NodeContext {
                 site.public.as_ref().map(|public| public.address.to_string()),
             ];
             for host in hosts.iter().flatten() {
-                for is_outside in [false, true] {
-                    servers.extend(public_servers(site, host, is_outside, self.page_phones.ports()));
+                for is_external in [false, true] {
+                    servers.extend(public_servers(site, host, is_external, self.softphones.ports()));
                 }
             }
         }
@@ -90,9 +90,9 @@ impl NodeContext {
     fn servers_for(&self, site: &Site, client: IpAddr, headers: &HeaderMap) -> Vec<String> {
         let host = headers.get(header::HOST).and_then(|host| Authority::try_from(host.as_bytes()).ok());
         let host = host.map(|host| host.host().to_ascii_lowercase()).unwrap_or_default();
-        let mut inside = site.public.iter().flat_map(|public| &public.inside);
-        let is_outside = client.is_ipv4() && !inside.any(|network| network.contains(&client));
-        let servers = public_servers(site, &host, is_outside, self.page_phones.ports());
+        let mut local_networks = site.public.iter().flat_map(|public| &public.local_networks);
+        let is_external = client.is_ipv4() && !local_networks.any(|network| network.contains(&client));
+        let servers = public_servers(site, &host, is_external, self.softphones.ports());
         if servers.is_empty() { self.internal_servers() } else { servers }
     }
 
@@ -115,9 +115,9 @@ impl NodeContext {
         let state = self.state.read();
         let rows = state.addresses.values().filter(|row| row.address.is_ipv4() || row.lead().is_ipv6());
         let mut rows: Vec<_> = rows.collect();
-        rows.sort_unstable_by_key(|row| (row.network(), row.place, row.address));
-        let ports = self.page_phones.ports();
-        rows.iter().map(|row| server(row.address, ports)).collect()
+        rows.sort_unstable_by_key(|row| (row.network(), row.position, row.address));
+        let ports = self.softphones.ports();
+        rows.iter().map(|row| websocket_url(row.address, ports)).collect()
     }
 }
 
@@ -128,8 +128,8 @@ pub async fn issue_credentials(
     ConnectInfo(client): ConnectInfo<SocketAddr>,
     headers: HeaderMap,
 ) -> Result<(axum::Extension<MaskExempt>, Json<api::DeskPhone>), ApiError> {
-    let (context, bearer) = (&reader.context, &*reader);
-    let (Author::Token(token), AccessScope::Agent(..) | AccessScope::Extension(_)) = (bearer.author, &bearer.scope)
+    let (context, principal) = (&reader.context, &*reader);
+    let (Author::Token(token), AccessScope::Agent(..) | AccessScope::Extension(_)) = (principal.author, &principal.scope)
     else {
         let next = "log in as an agent or portal user";
         return Err(ApiError::bad_request("the softphone requires the role agent or user", next));
@@ -154,7 +154,7 @@ pub async fn issue_credentials(
         password: login.password(&context.vault),
         servers,
         ends_at: login.expires_at().into(),
-        lasts_ms: LASTS_MS,
+        ttl_ms: LIFETIME_MS,
     };
     // The expiry in a SIP or TURN login looks like a phone number.
     Ok((axum::Extension(MaskExempt), Json(phone)))
@@ -165,7 +165,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn page_signals_with_tls_except_on_its_own_machine() {
+    fn signalling_uses_tls_except_on_loopback() {
         let ports = WebPorts { ws: 80, wss: 443 };
         for (address, expected) in [
             ("127.0.0.2", "ws://127.0.0.2:80"),
@@ -173,7 +173,7 @@ mod tests {
             ("2001:db8::1", "wss://[2001:db8::1]:443"),
         ] {
             let address = address.parse().expect("an address");
-            assert_eq!(server(address, ports), expected);
+            assert_eq!(websocket_url(address, ports), expected);
         }
     }
 }

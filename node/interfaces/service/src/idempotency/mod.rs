@@ -74,7 +74,7 @@ impl KeyedWrite<'_> {
         for _ in 0..limits::IDEMPOTENCY_ATTEMPTS {
             let response = match self.settled_row(fresh).await? {
                 None => self.attempt(fresh, None).await?,
-                Some(row) => self.repeat(&row).await?.map(mark_replayed),
+                Some(row) => self.replay_or_resume(&row).await?.map(mark_replayed),
             };
             if let Some(response) = response {
                 return Ok(response);
@@ -85,7 +85,7 @@ impl KeyedWrite<'_> {
 
     /// The key's row, after giving a running execution a grace period to store its response.
     async fn settled_row(&self, request: KeyedRequest) -> Result<Option<IdempotencyRow>, ApiError> {
-        let until = Instant::now() + limits::IDEMPOTENCY_GRACE;
+        let deadline = Instant::now() + limits::IDEMPOTENCY_GRACE;
         loop {
             match lookup(self.context, self.key).await? {
                 Some(row) if row.request.fingerprint != request.fingerprint => {
@@ -95,13 +95,13 @@ impl KeyedWrite<'_> {
                         "use a new key for a new request, and resend a retry unchanged",
                     ));
                 }
-                Some(row) if row.status.is_none() && Instant::now() < until => sleep(limits::MAJORITY_LOOK).await,
+                Some(row) if row.status.is_none() && Instant::now() < deadline => sleep(limits::POLL_INTERVAL).await,
                 row => return Ok(row),
             }
         }
     }
 
-    async fn repeat(&self, row: &IdempotencyRow) -> Result<Option<Response>, ApiError> {
+    async fn replay_or_resume(&self, row: &IdempotencyRow) -> Result<Option<Response>, ApiError> {
         if let Some(stored) = self.key.open::<StoredResponse>(row.response.as_ref()) {
             return Ok(Some(stored.into_response()));
         }
@@ -120,11 +120,11 @@ impl KeyedWrite<'_> {
                 let copy = Request::from_parts(self.head.clone(), Body::from(self.body.clone()));
                 ATTEMPT.scope(Arc::clone(&attempt), next.run(copy)).await
             }
-            Err(refused) => ApiError(refused).into_response(),
+            Err(error) => ApiError(error).into_response(),
         };
         let (steps, is_rejected, is_interrupted, superseded_at) = {
-            let done = attempt.lock();
-            (done.steps.len() as u64, done.is_rejected, done.is_interrupted, done.superseded_at)
+            let finished = attempt.lock();
+            (finished.steps.len() as u64, finished.is_rejected, finished.is_interrupted, finished.superseded_at)
         };
         let status = response.status();
         let is_transient = is_interrupted || matches!(status.as_u16(), 401 | 429 | 503);

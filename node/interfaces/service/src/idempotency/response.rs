@@ -55,7 +55,7 @@ impl IntoResponse for StoredResponse {
 /// The response from a checkpoint, with the caching and masking that the route has given to `rerun`.
 pub(super) fn prepared(mut body: Value, row: &IdempotencyRow, rerun: Response) -> Response {
     if let Some(fields) = body.as_object_mut()
-        && let Some(Reply::Call { call, .. } | Reply::Task(TaskReply::Begun { call, .. })) =
+        && let Some(Reply::Call { call, .. } | Reply::Task(TaskReply::Started { call, .. })) =
             row.steps.last().and_then(|step| step.reply.as_ref())
     {
         fields.insert("call".to_owned(), json!(call.to_string()));

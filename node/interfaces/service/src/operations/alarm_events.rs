@@ -9,7 +9,7 @@ use std::sync::atomic::Ordering;
 
 use strowger_model::command::Command;
 use strowger_model::ids::NodeId;
-use strowger_model::limits::CONDITIONS_MAX;
+use strowger_model::limits::NODE_ALARMS_MAX;
 use strowger_model::operations::condition::NodeAlarm;
 use strowger_model::time::TimeMs;
 use strowger_platform::fault::code;
@@ -28,13 +28,13 @@ fn key(alarm: &NodeAlarm) -> Key {
 
 /// The worst finding of each cause.
 fn by_cause(findings: &[Finding], now: TimeMs) -> BTreeMap<Key, NodeAlarm> {
-    let alarms = findings.iter().map(|one| NodeAlarm {
-        code: one.code.clone(),
-        key: one.cause.clone(),
-        severity: one.severity,
-        what: one.what.clone(),
-        next: one.next.clone(),
-        since: one.since.unwrap_or(now),
+    let alarms = findings.iter().map(|finding| NodeAlarm {
+        code: finding.code.clone(),
+        key: finding.cause.clone(),
+        severity: finding.severity,
+        what: finding.what.clone(),
+        next: finding.next.clone(),
+        since: finding.since.unwrap_or(now),
     });
     let mut alarms: Vec<NodeAlarm> = alarms.map(NodeAlarm::truncated).collect();
     alarms.sort_by_key(|alarm| alarm.severity);
@@ -47,7 +47,7 @@ pub(crate) async fn publish(context: Arc<NodeContext>, mut findings: watch::Rece
     let mut absent_since = BTreeMap::new();
     while findings.changed().await.is_ok() {
         let mut active = by_cause(&findings.borrow_and_update(), context.now());
-        if context.ending.load(Ordering::Relaxed) || !context.state.read().has_level(2) {
+        if context.shutting_down.load(Ordering::Relaxed) || !context.state.read().has_level(2) {
             continue;
         }
         if let Some(alarm) = active.remove(&(code::NO_QUORUM.to_owned(), String::new())) {
@@ -69,10 +69,10 @@ pub(crate) async fn publish(context: Arc<NodeContext>, mut findings: watch::Rece
                 active.remove(key);
             }
         }
-        let cleared = absent_since.iter().filter(|(_, since)| since.elapsed() >= limits::ALARM_GONE);
-        let cleared: Vec<Key> = cleared.map(|(key, _)| key.clone()).take(CONDITIONS_MAX).collect();
+        let cleared = absent_since.iter().filter(|(_, since)| since.elapsed() >= limits::ALARM_CLEAR_DELAY);
+        let cleared: Vec<Key> = cleared.map(|(key, _)| key.clone()).take(NODE_ALARMS_MAX).collect();
         if context.cluster.is_caught_up_leader() && !(active.is_empty() && cleared.is_empty()) {
-            report(&context, active.into_values().take(CONDITIONS_MAX).collect(), cleared).await;
+            report(&context, active.into_values().take(NODE_ALARMS_MAX).collect(), cleared).await;
         }
     }
 }

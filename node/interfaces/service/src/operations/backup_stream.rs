@@ -31,14 +31,14 @@ pub struct ReferencedAudio {
 }
 
 impl ReferencedAudio {
-    pub fn visit_rows(&mut self, some: &CopiedRows) {
-        for table in [Table::Message, Table::Recording] {
-            some.values(table).for_each(|value| self.visit_row(table, value));
+    pub fn visit_rows(&mut self, batch: &CopiedRows) {
+        for table in [Table::Voicemail, Table::Recording] {
+            batch.values(table).for_each(|value| self.visit_row(table, value));
         }
     }
 
     pub fn visit_row(&mut self, table: Table, value: &[u8]) {
-        if table == Table::Message {
+        if table == Table::Voicemail {
             let ended = decode_row::<VoicemailRow>(value).filter(|row| row.ended_at.is_some());
             self.messages.extend(ended.map(|row| row.id));
         } else if table == Table::Recording {
@@ -64,7 +64,7 @@ pub enum BackupFrameKind {
     /// The id of the audio file that starts here.
     Blob = 3,
     /// A chunk of the current audio file or voicemail message.
-    Piece = 4,
+    Chunk = 4,
     /// A [`BackupTrailer`]; the last frame.
     End = 5,
     /// The id of a voicemail message. Its audio follows, if any.
@@ -75,7 +75,7 @@ pub enum BackupFrameKind {
 
 impl BackupFrameKind {
     pub fn from_byte(byte: u8) -> Option<Self> {
-        let all = [Self::Head, Self::Rows, Self::Blob, Self::Piece, Self::End, Self::Message, Self::Attachments];
+        let all = [Self::Head, Self::Rows, Self::Blob, Self::Chunk, Self::End, Self::Message, Self::Attachments];
         all.into_iter().find(|kind| *kind as u8 == byte)
     }
 }
@@ -102,8 +102,8 @@ pub struct BackupTrailer {
     #[serde(default)]
     pub recordings: u64,
     /// Messages whose audio is incomplete on the reachable nodes.
-    #[serde(default)]
-    pub silent: u64,
+    #[serde(rename = "silent", default)]
+    pub incomplete_messages: u64,
     /// Attachments that no reachable node has.
     #[serde(default)]
     pub missing_attachments: u64,
@@ -115,58 +115,58 @@ pub struct BackupTrailer {
 /// # Errors
 /// [`code::BUSY`] while another backup is in progress, [`code::REFUSED`] if the node is fenced or has applied nothing.
 pub async fn stream(context: &Arc<NodeContext>, with_recordings: bool) -> Result<Body, OperatorError> {
-    let place = Arc::clone(&context.backups).try_acquire_owned();
-    let place = place.map_err(|_| {
+    let permit = Arc::clone(&context.backups).try_acquire_owned();
+    let permit = permit.map_err(|_| {
         let next = "wait for it to finish";
         OperatorError::new(code::BUSY, "a backup of this node is already in progress", next)
     })?;
-    if let Some(why) = context.cluster.fence_reason() {
+    if let Some(reason) = context.cluster.fence_reason() {
         let next = "use a healthy node";
-        return Err(OperatorError::from_error(code::REFUSED, &why, next));
+        return Err(OperatorError::from_error(code::REFUSED, &reason, next));
     }
     let blobs = context.referenced_blobs();
     let copy = context.cluster.copy_rows().await;
     let copy = copy.map_err(|error| OperatorError::from_error(code::REFUSED, &error, "try another node"))?;
-    let (give, mut take) = mpsc::channel::<Result<Bytes, std::io::Error>>(4);
+    let (tx, mut rx) = mpsc::channel::<Result<Bytes, std::io::Error>>(4);
     let context = Arc::clone(context);
     task::spawn(async move {
-        let mut sender = Sender { give, hasher: blake3::Hasher::new() };
+        let mut sender = Sender { tx, hasher: blake3::Hasher::new() };
         let sent = tokio::select! {
             sent = send(&context, copy, blobs, with_recordings, &mut sender) => sent,
             () = context.stop.cancelled() => Err("the node is shutting down".to_owned()),
         };
-        if let Err(why) = sent {
-            tracing::warn!(why, "backup aborted");
-            let broken = std::io::Error::other(why);
-            let _ = sender.give.try_send(Err(broken));
+        if let Err(reason) = sent {
+            tracing::warn!(reason, "backup aborted");
+            let error = std::io::Error::other(reason);
+            let _ = sender.tx.try_send(Err(error));
         }
-        drop(place);
+        drop(permit);
     });
-    let frames = futures_util::stream::poll_fn(move |task| take.poll_recv(task));
+    let frames = futures_util::stream::poll_fn(move |cx| rx.poll_recv(cx));
     Ok(Body::from_stream(frames))
 }
 
 struct Sender {
-    give: mpsc::Sender<Result<Bytes, std::io::Error>>,
+    tx: mpsc::Sender<Result<Bytes, std::io::Error>>,
     hasher: blake3::Hasher,
 }
 
 impl Sender {
-    async fn frame(&mut self, kind: BackupFrameKind, content: &[u8]) -> Result<(), String> {
+    async fn send_frame(&mut self, kind: BackupFrameKind, content: &[u8]) -> Result<(), String> {
         let length = u32::try_from(content.len()).map_err(|error| error.to_string())?;
         let mut frame = Vec::with_capacity(5 + content.len());
         frame.push(kind as u8);
         frame.extend_from_slice(&length.to_be_bytes());
         frame.extend_from_slice(content);
         self.hasher.update(&frame);
-        let sending = self.give.send(Ok(frame.into()));
+        let sending = self.tx.send(Ok(frame.into()));
         let sent = tokio::time::timeout(limits::BACKUP_STALL_MAX, sending).await;
         sent.map_err(|_| "the client stalled".to_owned())?.map_err(|_| "the client disconnected".to_owned())
     }
 
-    async fn json(&mut self, kind: BackupFrameKind, content: &impl Serialize) -> Result<(), String> {
+    async fn send_json(&mut self, kind: BackupFrameKind, content: &impl Serialize) -> Result<(), String> {
         let text = serde_json::to_vec(content).map_err(|error| error.to_string())?;
-        self.frame(kind, &text).await
+        self.send_frame(kind, &text).await
     }
 }
 
@@ -185,19 +185,19 @@ async fn send(
         version: context.cluster.build().to_string(),
         taken_at: context.now().rfc3339(),
     };
-    sender.json(BackupFrameKind::Head, &head).await?;
+    sender.send_json(BackupFrameKind::Head, &head).await?;
     let mut rows = 0;
     let mut meta: Option<MetaRow> = None;
     let mut attachments = Vec::new();
-    let mut spoken = ReferencedAudio::default();
-    while let Some(some) = copy.next().await.map_err(|error| error.to_string())? {
-        rows += some.rows();
-        if let Some(found) = some.find(Table::Meta, strowger_model::cluster::meta::META_KEY) {
+    let mut audio = ReferencedAudio::default();
+    while let Some(batch) = copy.next().await.map_err(|error| error.to_string())? {
+        rows += batch.rows();
+        if let Some(found) = batch.find(Table::Meta, strowger_model::cluster::meta::META_KEY) {
             meta = decode_row(found);
         }
-        spoken.visit_rows(&some);
-        attachments.extend(some.values(Table::Attachment).filter_map(AttachmentFile::from_row));
-        sender.frame(BackupFrameKind::Rows, &some.encoded()).await?;
+        audio.visit_rows(&batch);
+        attachments.extend(batch.values(Table::Attachment).filter_map(AttachmentFile::from_row));
+        sender.send_frame(BackupFrameKind::Rows, &batch.encoded()).await?;
     }
     drop(copy);
     let meta = meta.ok_or("the cluster state is not initialised yet")?;
@@ -207,26 +207,26 @@ async fn send(
     for id in blobs {
         let bytes = context.blobs.store().get(id).await;
         let bytes = bytes.ok_or_else(|| format!("audio file {id} is missing on this node"))?;
-        sender.frame(BackupFrameKind::Blob, &id.0).await?;
-        for piece in bytes.chunks(limits::BLOB_PIECE_BYTES) {
-            sender.frame(BackupFrameKind::Piece, piece).await?;
+        sender.send_frame(BackupFrameKind::Blob, &id.0).await?;
+        for chunk in bytes.chunks(limits::BLOB_CHUNK_BYTES) {
+            sender.send_frame(BackupFrameKind::Chunk, chunk).await?;
         }
     }
     let missing_attachments = send_attachments(context, attachments, sender).await?;
     if with_recordings {
-        spoken.messages.append(&mut spoken.recordings);
+        audio.messages.append(&mut audio.recordings);
     }
-    let silent = send_messages(context, &spoken.messages, sender).await?;
+    let incomplete = send_messages(context, &audio.messages, sender).await?;
     let end = BackupTrailer {
         rows,
         state_hash: hex::encode(meta.hash),
         feature_level: meta.feature_level,
         blake3: sender.hasher.finalize().to_hex().to_string(),
-        recordings: spoken.recordings.len() as u64,
-        silent,
+        recordings: audio.recordings.len() as u64,
+        incomplete_messages: incomplete,
         missing_attachments,
     };
-    sender.json(BackupFrameKind::End, &end).await
+    sender.send_json(BackupFrameKind::End, &end).await
 }
 
 /// Returns the number of attachments that no reachable node has.
@@ -236,19 +236,19 @@ async fn send_attachments(
     sender: &mut Sender,
 ) -> Result<u64, String> {
     if !files.is_empty() {
-        sender.frame(BackupFrameKind::Attachments, &[]).await?;
+        sender.send_frame(BackupFrameKind::Attachments, &[]).await?;
     }
     let mut missing = 0;
     for file in files {
         let Ok(content) = context.attachments.read_file(file).await else {
             missing += u64::from(!context.attachments.is_deleted(file.id));
             // Keeps the reader's stall timeout from expiring.
-            sender.frame(BackupFrameKind::Piece, &[]).await?;
+            sender.send_frame(BackupFrameKind::Chunk, &[]).await?;
             continue;
         };
-        sender.frame(BackupFrameKind::Piece, &attachment_header(&file)).await?;
-        for piece in content.chunks(limits::BLOB_PIECE_BYTES) {
-            sender.frame(BackupFrameKind::Piece, piece).await?;
+        sender.send_frame(BackupFrameKind::Chunk, &attachment_header(&file)).await?;
+        for chunk in content.chunks(limits::BLOB_CHUNK_BYTES) {
+            sender.send_frame(BackupFrameKind::Chunk, chunk).await?;
         }
     }
     Ok(missing)
@@ -256,22 +256,22 @@ async fn send_attachments(
 
 /// Streams the audio of these messages chunk by chunk, since it may total gigabytes. Returns how many are incomplete on
 /// the reachable nodes.
-async fn send_messages(context: &NodeContext, all: &[RecordingId], sender: &mut Sender) -> Result<u64, String> {
+async fn send_messages(context: &NodeContext, ids: &[RecordingId], sender: &mut Sender) -> Result<u64, String> {
     let cluster = &context.cluster;
-    let mut silent = 0;
-    for id in all {
+    let mut incomplete = 0;
+    for id in ids {
         if !catalog::row_exists(&*cluster.rows(), *id) {
             // Deleted since the copy. Erased data must not appear in a new backup.
             continue;
         }
         // Sent even if no audio follows, so that the reader does not time out while we wait for an unresponsive node.
-        sender.frame(BackupFrameKind::Message, &id.0.to_be_bytes()).await?;
+        sender.send_frame(BackupFrameKind::Message, &id.0.to_be_bytes()).await?;
         let layout = Layout::find(cluster, *id).await;
-        let (mut sent, count) = (0, layout.parts.len());
-        for part in &layout.parts {
+        let (mut sent, count) = (0, layout.chunks.len());
+        for part in &layout.chunks {
             let fetched = part.fetch(cluster, *id).await;
-            let Some(mut passage) = fetched.passage else {
-                if fetched.is_awaited {
+            let Some(mut audio) = fetched.chunk else {
+                if fetched.has_unreachable_replica {
                     // Every remaining chunk would wait for that node too.
                     break;
                 }
@@ -279,11 +279,11 @@ async fn send_messages(context: &NodeContext, all: &[RecordingId], sender: &mut 
             };
             sent += 1;
             if sent < count {
-                passage.resize(chunk::BYTES, 0);
+                audio.resize(chunk::MAX_BYTES, 0);
             }
-            sender.frame(BackupFrameKind::Piece, &passage).await?;
+            sender.send_frame(BackupFrameKind::Chunk, &audio).await?;
         }
-        silent += u64::from(count == 0 || sent < count || layout.damaged_ms() > 0);
+        incomplete += u64::from(count == 0 || sent < count || layout.damaged_ms() > 0);
     }
-    Ok(silent)
+    Ok(incomplete)
 }

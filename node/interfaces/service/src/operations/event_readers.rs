@@ -15,8 +15,8 @@ pub struct EventSubscribers(pub Mutex<BTreeMap<String, usize>>);
 
 impl EventSubscribers {
     pub fn count(&self) -> u64 {
-        let all: usize = self.0.lock().values().sum();
-        u64::try_from(all).unwrap_or(u64::MAX)
+        let total: usize = self.0.lock().values().sum();
+        u64::try_from(total).unwrap_or(u64::MAX)
     }
 }
 
@@ -31,7 +31,7 @@ pub struct EventPage {
 impl EventPage {
     /// The events after a key, with their keys. An undecodable one is `None`.
     pub fn after(&self, key: &[u8]) -> &[(Vec<u8>, Option<EventRow>)] {
-        let start = self.events.partition_point(|(own, _)| own.as_slice() <= key);
+        let start = self.events.partition_point(|(event_key, _)| event_key.as_slice() <= key);
         self.events.split_at(start).1
     }
 
@@ -89,7 +89,7 @@ mod tests {
         let count = |rows: &MemRows, applied, after| tail.read(rows, applied, &key(after)).after(&key(after)).len();
         assert_eq!(count(&rows, 300, 299), 1);
         assert_eq!(count(&rows, 300, 290), 10);
-        rows.lose(Table::Event, &key(295));
+        rows.remove(Table::Event, &key(295));
         assert_eq!(count(&rows, 301, 290), 9);
     }
 }

@@ -17,7 +17,7 @@ use strowger_model::operations::progress::ClusterJob;
 use strowger_model::ports::{RowsRead, Table};
 use strowger_model::recording::RecordingRow;
 use strowger_model::scan::scan_all;
-use strowger_model::site::{ReportEvery, Site};
+use strowger_model::site::{ReportSchedule, Site};
 use strowger_model::time::TimeMs;
 use strowger_model::transcript::queue_prefix;
 use strowger_state::tables::Context;
@@ -82,7 +82,7 @@ impl JobEntry {
     }
 }
 
-pub(crate) fn queue_of(delivery: &Delivery) -> QueueId {
+pub(crate) fn queue_for(delivery: &Delivery) -> QueueId {
     match delivery {
         Delivery::Event { webhook, .. } => QueueId::new(JobKind::Webhook, webhook.as_str()),
         Delivery::Call { crm, .. } => QueueId::new(JobKind::Crm, crm.as_str()),
@@ -114,10 +114,10 @@ pub async fn read_jobs<T: Default + Send + 'static>(
     context: &Arc<NodeContext>,
     read: impl FnOnce(Inventory<'_>) -> T + Send + 'static,
 ) -> Result<T, ApiError> {
-    let (Ok(site), own) = (context.site(), Arc::clone(context)) else {
+    let (Ok(site), owned_context) = (context.site(), Arc::clone(context)) else {
         return Ok(T::default());
     };
-    crate::crm::customers::read_blocking(context, move |rows| read(Inventory { context: &own, site: &site, rows }))
+    crate::crm::customers::read_blocking(context, move |rows| read(Inventory { context: &owned_context, site: &site, rows }))
         .await
 }
 
@@ -126,7 +126,7 @@ impl<'a> Inventory<'a> {
     pub fn queues(self) -> BTreeSet<QueueId> {
         let (state, site) = (self.context.state.read(), self.site);
         let mut queues: BTreeSet<QueueId> = state.job_queues.keys().cloned().collect();
-        queues.extend(state.dead_letters.values().map(|row| queue_of(&row.delivery)));
+        queues.extend(state.dead_letters.values().map(|row| queue_for(&row.delivery)));
         let mut add = |kind, target: &str| {
             queues.insert(QueueId::new(kind, target));
         };
@@ -176,7 +176,7 @@ impl<'a> Inventory<'a> {
             status: row.status.clone(),
             ..JobEntry::pending(queue, row.status.job, row.updated_at).with_event(row.event.as_ref())
         });
-        self.legacy_letters(queue, is_open).into_iter().chain(entries)
+        self.legacy_dead_letters(queue, is_open).into_iter().chain(entries)
     }
 
     /// Adds the campaign of a job's call, at the cost of a CDR lookup.
@@ -187,12 +187,12 @@ impl<'a> Inventory<'a> {
         entry
     }
 
-    fn legacy_letters(self, queue: &QueueId, is_open: bool) -> Vec<JobEntry> {
+    fn legacy_dead_letters(self, queue: &QueueId, is_open: bool) -> Vec<JobEntry> {
         let state = self.context.state.read();
-        let own = state.dead_letters.values().filter(|row| {
+        let matching = state.dead_letters.values().filter(|row| {
             row.is_resending == is_open && row.delivery.receiver() == (queue.kind.as_str(), queue.target.as_str())
         });
-        own.map(|row| {
+        matching.map(|row| {
             let (job, event) = match &row.delivery {
                 Delivery::Event { position, event, .. } => (Job::for_event(*position, event), Some(event)),
                 Delivery::Call { call, .. } => (Job::new(call, call), None),
@@ -226,7 +226,7 @@ impl<'a> Inventory<'a> {
             let is_foreign = spec.client.is_some()
                 && EVENT
                     .client_of(&Context { site, rows, key: &key }, &event)
-                    .is_some_and(|own| Some(own) != spec.client);
+                    .is_some_and(|client| Some(client) != spec.client);
             let job = Job::for_event(event_position(&key)?, &event);
             (!is_foreign).then(|| JobEntry::pending(queue, job, event.at).with_event(Some(&event)))
         })))
@@ -234,7 +234,7 @@ impl<'a> Inventory<'a> {
 
     fn write_backs(self, queue: &'a QueueId) -> Entries<'a> {
         let prefix = keys::write_backs(&self.site.tenant, &queue.target.as_str().into());
-        Box::new(scan_all(self.rows, Table::Owed, prefix, None).filter_map(move |(key, value)| {
+        Box::new(scan_all(self.rows, Table::WriteBack, prefix, None).filter_map(move |(key, value)| {
             let row: WriteBack = decode_row(&value)?;
             Some(JobEntry::pending(queue, Job::for_write_back(keys::parse_write_back(&key)?.2, &row), row.since))
         }))
@@ -243,7 +243,7 @@ impl<'a> Inventory<'a> {
     fn mail(self, queue: &'a QueueId) -> Entries<'a> {
         let state = self.context.state.read();
         if queue.kind == JobKind::Voicemail {
-            let unsent = state.messages.values().filter(|row| row.is_to_mail);
+            let unsent = state.messages.values().filter(|row| row.is_mail_due);
             let entries: Vec<_> =
                 unsent.map(|row| JobEntry::pending(queue, Job::for_voicemail(row), row.left_at)).collect();
             return Box::new(entries.into_iter());
@@ -257,10 +257,10 @@ impl<'a> Inventory<'a> {
     fn report_periods(self, queue: &'a QueueId) -> Option<Entries<'a>> {
         let (name, spec) = self.site.reports.iter().find(|(name, _)| name.as_str() == queue.target)?;
         let zone = self.context.zone();
-        let period = match spec.every {
-            ReportEvery::Day => "today",
-            ReportEvery::Week => "this-week",
-            ReportEvery::Month => "this-month",
+        let period = match spec.schedule {
+            ReportSchedule::Day => "today",
+            ReportSchedule::Week => "this-week",
+            ReportSchedule::Month => "this-month",
         };
         let (mut end, now) = (TimeMs(self.cursor(ClusterJob::Report(name.clone()))?.0), self.context.confirmed_now());
         Some(Box::new(std::iter::from_fn(move || {
@@ -287,8 +287,8 @@ impl<'a> Inventory<'a> {
         let due = self.context.now().before(self.context.archive.get()?.after_days * DAY_MS);
         let recordings = scan_all(self.rows, Table::Recording, Vec::new(), None)
             .filter_map(|(_, value)| decode_row::<RecordingRow>(&value));
-        Some(Box::new(recordings.take_while(move |row| row.began_at <= due).filter_map(move |row| {
-            let is_pending = !row.is_message && row.archived().is_none() && row.copies.first() == Some(&node);
+        Some(Box::new(recordings.take_while(move |row| row.started_at <= due).filter_map(move |row| {
+            let is_pending = !row.is_message && row.archived().is_none() && row.replicas.first() == Some(&node);
             Some(JobEntry::pending(queue, Job::new(row.id, row.id), row.ended_at.filter(|_| is_pending)?))
         })))
     }

@@ -21,7 +21,7 @@ use strowger_supervisor::task;
 
 use super::alarm_events;
 use crate::commit::wait_applied;
-use crate::crm::customer_names::name_alarms;
+use crate::crm::customer_names::fill_alarm_names;
 use crate::error::ApiError;
 use crate::reader::{Reader, Unscoped};
 use crate::security::access_scope::AccessScope;
@@ -30,11 +30,11 @@ use crate::view::operations::alarms::{Finding, alarms, findings};
 use crate::{NodeContext, limits};
 
 /// The remedy for codes whose explanation does not fit on one line.
-const PAGE: &str = "run `strowger explain` with this error code";
+const SEE_EXPLAIN: &str = "run `strowger explain` with this error code";
 
 /// All nodes detect an alarm condition within this time. Shorter than [`limits::ALARM_CLEAR_DELAY`], so that a
 /// recurrence counts as new.
-const NOTICED_WITHIN_MS: u64 = 5_000;
+const DETECTION_WINDOW_MS: u64 = 5_000;
 
 /// Alarms that only depend on the clock, such as an overdue backup, are noticed within this time.
 const IDLE_INTERVAL: Duration = Duration::from_secs(3);
@@ -49,36 +49,36 @@ pub struct OpenAlarms(parking_lot::Mutex<BTreeMap<Cause, OpenAlarm>>);
 #[derive(Clone, Debug)]
 struct OpenAlarm {
     since: TimeMs,
-    last: TimeMs,
+    last_seen: TimeMs,
     what: String,
 }
 
 impl OpenAlarms {
     /// Records the current findings. Returns those with a new cause, and the causes that have cleared.
-    fn note(&self, found: &[Finding], now: TimeMs) -> (Vec<Finding>, Vec<(Cause, String)>) {
+    fn update(&self, findings: &[Finding], now: TimeMs) -> (Vec<Finding>, Vec<(Cause, String)>) {
         let mut open = self.0.lock();
         let mut new = Vec::new();
-        for one in found {
-            let cause = (one.code.clone(), one.cause.clone());
+        for finding in findings {
+            let cause = (finding.code.clone(), finding.cause.clone());
             match open.get_mut(&cause) {
-                Some(alarm) => alarm.last = now,
+                Some(alarm) => alarm.last_seen = now,
                 None => {
-                    new.push(one.clone());
-                    let alarm = OpenAlarm { since: now, last: now, what: one.what.clone() };
+                    new.push(finding.clone());
+                    let alarm = OpenAlarm { since: now, last_seen: now, what: finding.what.clone() };
                     open.insert(cause, alarm);
                 }
             }
         }
-        let gone = limits::ALARM_GONE.as_millis();
-        let mut over = Vec::new();
+        let clear_delay_ms = limits::ALARM_CLEAR_DELAY.as_millis();
+        let mut cleared = Vec::new();
         open.retain(|cause, alarm| {
-            let stays = u128::from(now.distance(alarm.last)) < gone;
-            if !stays {
-                over.push((cause.clone(), std::mem::take(&mut alarm.what)));
+            let is_active = u128::from(now.distance(alarm.last_seen)) < clear_delay_ms;
+            if !is_active {
+                cleared.push((cause.clone(), std::mem::take(&mut alarm.what)));
             }
-            stays
+            is_active
         });
-        (new, over)
+        (new, cleared)
     }
 
     fn since(&self, code: &str, cause: &str) -> Option<TimeMs> {
@@ -93,18 +93,18 @@ impl OpenAlarms {
 pub struct UnstartedNodes(parking_lot::Mutex<BTreeMap<NodeNumber, TimeMs>>);
 
 impl UnstartedNodes {
-    fn note(&self, awaited: &[NodeNumber], now: TimeMs) {
-        let mut known = self.0.lock();
-        known.retain(|node, _| awaited.contains(node));
-        for node in awaited {
-            known.entry(*node).or_insert(now);
+    fn update(&self, pending: &[NodeNumber], now: TimeMs) {
+        let mut first_seen = self.0.lock();
+        first_seen.retain(|node, _| pending.contains(node));
+        for node in pending {
+            first_seen.entry(*node).or_insert(now);
         }
     }
 
     /// Findings for the nodes whose grace period has expired.
     fn findings(&self, now: TimeMs) -> Vec<Finding> {
-        let known = self.0.lock();
-        let late = known.iter().filter(|(_, since)| now.since(**since) >= limits::NEWCOMER_LATE_MS);
+        let first_seen = self.0.lock();
+        let late = first_seen.iter().filter(|(_, since)| now.since(**since) >= limits::UNSTARTED_NODE_GRACE_MS);
         let finding = |(node, since): (&NodeNumber, &TimeMs)| {
             let node = NodeId(*node);
             let what = format!("{node} joined the cluster but never started");
@@ -112,7 +112,7 @@ impl UnstartedNodes {
             Finding {
                 severity: Severity::Warning,
                 since: Some(*since),
-                ..Finding::new(code::NODE_AWAITED, node, what, next)
+                ..Finding::new(code::NODE_NEVER_STARTED, node, what, next)
             }
         };
         late.map(finding).collect()
@@ -130,16 +130,16 @@ impl NodeContext {
         let now = self.now();
         {
             let state = self.state.read();
-            for one in &mut found {
+            for finding in &mut found {
                 let covers = |row: &&AcknowledgementRow| {
-                    self.began(one, now) <= row.at && row.faults.contains(&fingerprint(one))
+                    self.started_at(finding, now) <= row.at && row.faults.contains(&fingerprint(finding))
                 };
-                one.acknowledged_by = state.acknowledgements.get(&one.code).filter(covers).map(|row| row.by.clone());
+                finding.acknowledged_by = state.acknowledgements.get(&finding.code).filter(covers).map(|row| row.by.clone());
             }
         }
         if !scope.is_unrestricted() {
             let state = self.state.read();
-            found.retain(|one| scope.sees_finding(&state, one));
+            found.retain(|finding| scope.can_view_finding(&state, finding));
         }
         if scope.is_client_scope() {
             found.iter_mut().for_each(Finding::redact_for_client);
@@ -149,47 +149,47 @@ impl NodeContext {
 
     pub(crate) fn all_findings(&self, now: TimeMs) -> Vec<Finding> {
         let mut found = self.findings(now);
-        found.extend(self.peer_conditions());
+        found.extend(self.peer_alarms());
         // This node's own alarms are available before they are committed.
-        let (own, told) = (NodeId(self.cluster.node()), self.conditions.list());
-        found.extend(told.iter().map(|one| Finding::from_node_alarm(own, one)));
+        let (this_node, local_alarms) = (NodeId(self.cluster.node()), self.alarms.list());
+        found.extend(local_alarms.iter().map(|alarm| Finding::from_node_alarm(this_node, alarm)));
         found
     }
 
     /// When the alarm condition began. If the state does not record that, each node detects it at a slightly different
     /// time.
-    fn began(&self, finding: &Finding, now: TimeMs) -> TimeMs {
-        let noticed = || self.open_alarms.since(&finding.code, &finding.cause).unwrap_or(now);
-        finding.since.unwrap_or_else(|| noticed().before(NOTICED_WITHIN_MS))
+    fn started_at(&self, finding: &Finding, now: TimeMs) -> TimeMs {
+        let detected_at = || self.open_alarms.since(&finding.code, &finding.cause).unwrap_or(now);
+        finding.since.unwrap_or_else(|| detected_at().before(DETECTION_WINDOW_MS))
     }
 
-    fn peer_conditions(&self) -> Vec<Finding> {
+    fn peer_alarms(&self) -> Vec<Finding> {
         let state = self.state.read();
         let peers = state.nodes.values().filter(|node| node.up && node.id.0 != self.cluster.node());
-        peers.flat_map(|node| node.conditions.iter().map(|one| Finding::from_node_alarm(node.id, one))).collect()
+        peers.flat_map(|node| node.alarms.iter().map(|alarm| Finding::from_node_alarm(node.id, alarm))).collect()
     }
 
     /// Findings other than the alarms that nodes raise themselves.
     fn findings(&self, now: TimeMs) -> Vec<Finding> {
-        let own = NodeId(self.cluster.node());
-        let mut found = self.agreement(own);
-        found.extend(self.newcomers.findings(now));
-        for what in self.broken.lock().iter() {
-            found.push(Finding::new(code::INVARIANT, what, what.clone(), PAGE));
+        let this_node = NodeId(self.cluster.node());
+        let mut found = self.consensus_findings(this_node);
+        found.extend(self.unstarted_nodes.findings(now));
+        for what in self.invariant_violations.lock().iter() {
+            found.push(Finding::new(code::INVARIANT, what, what.clone(), SEE_EXPLAIN));
         }
         let state = self.state.read();
         for node in state.nodes.values() {
             if let Some(index) = node.diverged {
                 let id = node.id;
                 let what = format!("the state of {id} diverged from the majority at log index {index}");
-                let next = remedy("SW0403").unwrap_or(PAGE);
+                let next = remedy("SW0403").unwrap_or(SEE_EXPLAIN);
                 found.push(Finding::new("SW0403", id, what, next));
             }
         }
         if state.compare.undecided {
             let index = state.compare.index;
             let what = format!("node states diverged at log index {index}, and no state has a majority");
-            found.push(Finding::new(code::INVARIANT, "compare", what, PAGE));
+            found.push(Finding::new(code::INVARIANT, "compare", what, SEE_EXPLAIN));
         }
         found.extend(findings(&state, now));
         found.extend(thresholds::findings(&state, &self.recent, now));
@@ -198,7 +198,7 @@ impl NodeContext {
     }
 
     /// Findings about cluster membership and quorum.
-    fn agreement(&self, own: NodeId) -> Vec<Finding> {
+    fn consensus_findings(&self, this_node: NodeId) -> Vec<Finding> {
         let mut found = Vec::new();
         for (node, theirs) in self.cluster.incompatible_nodes() {
             let (node, ours) = (NodeId(node), self.cluster.build());
@@ -209,16 +209,16 @@ impl NodeContext {
         for node in self.cluster.amnesiac_nodes() {
             let node = NodeId(node);
             let what = format!("{node} restarted with stale data, missing writes it had acknowledged");
-            let next = remedy("SW0407").unwrap_or(PAGE);
+            let next = remedy("SW0407").unwrap_or(SEE_EXPLAIN);
             found.push(Finding::new("SW0407", node, what, next));
         }
         let members = self.cluster.members();
         let reach = self.reachability(&members);
-        if reach.cut_off {
-            let silent: Vec<String> = reach.unreachable_nodes().iter().map(ToString::to_string).collect();
-            let mut what = format!("{own} has no quorum: new calls are rejected");
-            if !silent.is_empty() {
-                what.push_str(&format!("; no response from {}", silent.join(", ")));
+        if reach.is_partitioned {
+            let unreachable: Vec<String> = reach.unreachable_nodes().iter().map(ToString::to_string).collect();
+            let mut what = format!("{this_node} has no quorum: new calls are rejected");
+            if !unreachable.is_empty() {
+                what.push_str(&format!("; no response from {}", unreachable.join(", ")));
             }
             let next = "start the nodes that are down and check the network between them; if all hosts \
              changed IP address, run `strowgerd move` on each";
@@ -232,62 +232,62 @@ impl NodeContext {
 pub async fn log_transitions(context: Arc<NodeContext>) {
     let (latest, findings) = tokio::sync::watch::channel(Vec::new());
     context.spawn("alarm-events", move |context| alarm_events::publish(context, findings.clone()));
-    let mut every = beat::aligned_interval(limits::CHECK_INTERVAL);
+    let mut interval = beat::aligned_interval(limits::CHECK_INTERVAL);
     let (mut events, mut applied) = (context.cluster.events(), context.cluster.applied());
     let (mut found, mut unsettled_at) = (Vec::new(), Instant::now());
     loop {
-        every.tick().await;
+        interval.tick().await;
         // Clearing an alarm and declaring loss of quorum both take several rounds.
-        if unsettled_at.elapsed() > 2 * limits::ALARM_GONE && context.has_quorum() {
+        if unsettled_at.elapsed() > 2 * limits::ALARM_CLEAR_DELAY && context.has_quorum() {
             tokio::select! {
                 _ = applied.changed() => {}
                 _ = events.recv() => unsettled_at = Instant::now(),
                 Some(()) = threshold_exceeded(&context) => {}
                 () = tokio::time::sleep_until(beat::aligned_deadline(IDLE_INTERVAL)) => {}
             }
-            context.open_alarms.note(&found, context.now());
+            context.open_alarms.update(&found, context.now());
         }
         applied.mark_unchanged();
         events = events.resubscribe();
         let (now, count) = (context.now(), found.len());
         found = context.findings(now);
         latest.send_replace(found.clone());
-        found.extend(context.peer_conditions());
-        let (new, over) = context.open_alarms.note(&found, now);
+        found.extend(context.peer_alarms());
+        let (new, cleared) = context.open_alarms.update(&found, now);
         if found.len() != count || !new.is_empty() {
             unsettled_at = Instant::now();
         }
-        if context.ending.load(Ordering::Relaxed) {
+        if context.shutting_down.load(Ordering::Relaxed) {
             continue;
         }
-        for one in new {
-            let (code, what) = (one.code, one.what);
-            tracing::warn!(code, what, next = one.next, "alarm");
+        for finding in new {
+            let (code, what) = (finding.code, finding.what);
+            tracing::warn!(code, what, next = finding.next, "alarm");
         }
-        for ((code, _), what) in over {
+        for ((code, _), what) in cleared {
             tracing::info!(code, what, "alarm cleared");
         }
     }
 }
 
 async fn threshold_exceeded(context: &NodeContext) -> Option<()> {
-    context.gauges.actors()?.context.threshold_exceeded.notified().await;
+    context.facade.actors()?.context.threshold_exceeded.notified().await;
     Some(())
 }
 
 /// Tracks nodes that were admitted but have not started. A separate task, because it blocks on the disk.
 pub async fn watch_unstarted_nodes(context: Arc<NodeContext>) {
-    let mut every = tokio::time::interval(limits::NEWCOMER_LOOK);
-    every.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+    let mut interval = tokio::time::interval(limits::UNSTARTED_NODE_POLL_INTERVAL);
+    interval.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
     loop {
         tokio::select! {
             () = context.stop.cancelled() => return,
-            _ = every.tick() => {}
+            _ = interval.tick() => {}
         }
         let cluster = context.cluster.clone();
         let reading = task::spawn_blocking(move || cluster.pending_joins());
-        if let Ok(awaited) = reading.await {
-            context.newcomers.note(&awaited, context.now());
+        if let Ok(pending) = reading.await {
+            context.unstarted_nodes.update(&pending, context.now());
         }
     }
 }
@@ -295,7 +295,7 @@ pub async fn watch_unstarted_nodes(context: Arc<NodeContext>) {
 /// Lists active alarms, one per cause, most severe first.
 pub async fn list(reader: Reader) -> Result<Json<Vec<api::Alarm>>, ApiError> {
     let mut alarms = reader.context.alarms(&reader.scope);
-    name_alarms(&reader.context, &mut alarms).await?;
+    fill_alarm_names(&reader.context, &mut alarms).await?;
     Ok(Json(alarms))
 }
 
@@ -306,8 +306,8 @@ pub async fn acknowledge(
 ) -> Result<Json<serde_json::Value>, ApiError> {
     let (code, now) = (code.to_uppercase(), context.now());
     let mut found = context.all_findings(now);
-    found.retain(|one| one.code == code);
-    let latest = found.iter().map(|one| context.began(one, now)).max();
+    found.retain(|finding| finding.code == code);
+    let latest = found.iter().map(|finding| context.started_at(finding, now)).max();
     let at = latest.ok_or_else(|| ApiError::not_found(format!("active alarm {code}")))?.max(now);
     let row = AcknowledgementRow {
         code: code.clone(),
@@ -331,16 +331,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn newcomer_that_does_not_start_is_an_alarm_after_a_while() {
-        let newcomers = UnstartedNodes::default();
-        newcomers.note(&[2], TimeMs(1_000));
-        let late = TimeMs(1_000 + limits::NEWCOMER_LATE_MS);
-        newcomers.note(&[2, 3], late);
-        assert!(newcomers.findings(TimeMs(2_000)).is_empty());
-        let found = newcomers.findings(late);
-        let about: Vec<&str> = found.iter().map(|one| one.about.as_str()).collect();
+    fn unstarted_node_raises_alarm_after_grace_period() {
+        let unstarted = UnstartedNodes::default();
+        unstarted.update(&[2], TimeMs(1_000));
+        let late = TimeMs(1_000 + limits::UNSTARTED_NODE_GRACE_MS);
+        unstarted.update(&[2, 3], late);
+        assert!(unstarted.findings(TimeMs(2_000)).is_empty());
+        let found = unstarted.findings(late);
+        let about: Vec<&str> = found.iter().map(|finding| finding.about.as_str()).collect();
         assert_eq!(about, ["node_2"], "node_3 is within its grace period");
-        newcomers.note(&[3], late);
-        assert!(newcomers.findings(late).is_empty(), "node_2 has started");
+        unstarted.update(&[3], late);
+        assert!(unstarted.findings(late).is_empty(), "node_2 has started");
     }
 }

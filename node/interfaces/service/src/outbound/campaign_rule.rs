@@ -8,7 +8,7 @@ use strowger_model::crm::formula::{ExplanationLine, Formula};
 use strowger_model::crm::{Customer, keys};
 use strowger_model::encoding::decode_row;
 use strowger_model::ids::{CampaignName, ClientName, CustomerId};
-use strowger_model::limits::TASKS_OF_ONE;
+use strowger_model::limits::TASKS_SCANNED_PER_CONTACT;
 use strowger_model::outbound::recipient::{address_key, campaign_email};
 use strowger_model::outbound::task::{is_do_not_call, keys as task_keys, tasks_by_index};
 use strowger_model::ports::{FEATURE_LEVEL, RowsRead, Table};
@@ -25,7 +25,7 @@ pub struct CampaignScan<'s> {
     spec: &'s CampaignSpec,
     rule: &'s Formula,
     client: Option<&'s ClientName>,
-    needs: RequiredFacts,
+    required_facts: RequiredFacts,
     now: TimeMs,
 }
 
@@ -35,7 +35,7 @@ pub struct Candidate {
     /// Why the rule matches.
     pub reasons: Vec<ExplanationLine>,
     /// Why no task will be created despite the match.
-    pub hindrance: Option<&'static str>,
+    pub skip_reason: Option<&'static str>,
 }
 
 /// The limits at which a batch ends.
@@ -47,21 +47,21 @@ pub struct ScanLimits {
     /// Time budget, checked after each page.
     pub time: Duration,
     /// Maximum candidates returned; the rest are only counted.
-    pub named: usize,
+    pub listed: usize,
     /// A preview also lists customers who would get no task, and counts those who already have an open one as callable.
-    pub is_trial: bool,
+    pub is_preview: bool,
 }
 
 /// The result of scanning one batch of customers.
 #[derive(Default)]
 pub struct CandidateBatch {
-    pub looked_at: u64,
+    pub scanned: u64,
     /// Customers that match the rule.
-    pub about: u64,
+    pub matched: u64,
     /// Matches that would get a task; in a preview, also those whose task is still open.
     pub callable: u64,
     /// The first matches.
-    pub found: Vec<Candidate>,
+    pub candidates: Vec<Candidate>,
     /// The last customer scanned, if any.
     pub after: Option<CustomerId>,
     pub is_last: bool,
@@ -78,71 +78,71 @@ impl<'s> CampaignScan<'s> {
             spec,
             rule,
             client: site.client_of_campaign(spec),
-            needs: RequiredFacts::for_formulas(site, [rule]),
+            required_facts: RequiredFacts::for_formulas(site, [rule]),
             now,
         })
     }
 
     /// Scans the next batch of customers, starting after `after`.
-    pub fn next_batch(&self, rows: &dyn RowsRead, after: Option<&CustomerId>, most: &ScanLimits) -> CandidateBatch {
-        let (begun, tenant) = (Instant::now(), &self.site.tenant);
+    pub fn next_batch(&self, rows: &dyn RowsRead, after: Option<&CustomerId>, limits: &ScanLimits) -> CandidateBatch {
+        let (started, tenant) = (Instant::now(), &self.site.tenant);
         let prefix = keys::customers(tenant);
         let mut after = after.map(|id| keys::customer(tenant, id));
-        let (mut portion, mut looked_at, mut tasks) = (CandidateBatch::default(), 0, 0);
+        let (mut batch, mut scanned, mut tasks) = (CandidateBatch::default(), 0, 0);
         loop {
-            let wanted = PAGE.min(most.customers - looked_at);
-            let page = rows.scan(Table::Customer, &prefix, after.as_deref(), wanted);
-            let is_full = page.len() == wanted;
+            let page_size = PAGE.min(limits.customers - scanned);
+            let page = rows.scan(Table::Customer, &prefix, after.as_deref(), page_size);
+            let is_full = page.len() == page_size;
             for (key, row) in page {
-                looked_at += 1;
-                portion.looked_at += 1;
+                scanned += 1;
+                batch.scanned += 1;
                 if let Some(customer) = decode_row::<Customer>(&row) {
-                    portion.after = Some(customer.profile.id.clone());
-                    tasks += usize::from(self.note(rows, customer, &mut portion, most));
+                    batch.after = Some(customer.profile.id.clone());
+                    tasks += usize::from(self.collect(rows, customer, &mut batch, limits));
                 }
                 after = Some(key);
-                if tasks >= most.tasks {
+                if tasks >= limits.tasks {
                     break;
                 }
             }
-            portion.is_last = !is_full && tasks < most.tasks;
-            let is_enough = looked_at >= most.customers || tasks >= most.tasks;
-            if !is_full || is_enough || begun.elapsed() >= most.time {
-                return portion;
+            batch.is_last = !is_full && tasks < limits.tasks;
+            let is_at_limit = scanned >= limits.customers || tasks >= limits.tasks;
+            if !is_full || is_at_limit || started.elapsed() >= limits.time {
+                return batch;
             }
         }
     }
 
     /// Adds a matching customer to the batch. Returns true if a task would be created.
-    fn note(&self, rows: &dyn RowsRead, customer: Customer, portion: &mut CandidateBatch, most: &ScanLimits) -> bool {
-        let Some(found) = self.judge(rows, customer, most.is_trial) else {
+    fn collect(&self, rows: &dyn RowsRead, customer: Customer, batch: &mut CandidateBatch, limits: &ScanLimits) -> bool {
+        let Some(candidate) = self.evaluate(rows, customer, limits.is_preview) else {
             return false;
         };
-        let is_callable = found.hindrance.is_none();
-        portion.about += 1;
-        portion.callable += u64::from(is_callable);
-        if (is_callable || most.is_trial) && portion.found.len() < most.named {
-            portion.found.push(found);
+        let is_callable = candidate.skip_reason.is_none();
+        batch.matched += 1;
+        batch.callable += u64::from(is_callable);
+        if (is_callable || limits.is_preview) && batch.candidates.len() < limits.listed {
+            batch.candidates.push(candidate);
         }
         is_callable
     }
 
     /// Returns a candidate if the customer matches the rule.
-    fn judge(&self, rows: &dyn RowsRead, customer: Customer, is_trial: bool) -> Option<Candidate> {
+    fn evaluate(&self, rows: &dyn RowsRead, customer: Customer, is_preview: bool) -> Option<Candidate> {
         if !customer.is_visible_to(self.client) {
             return None;
         }
-        let facts = CustomerFacts::load(rows, self.site, customer, &self.needs);
+        let facts = CustomerFacts::load(rows, self.site, customer, &self.required_facts);
         let clock = self.site.clock(self.now);
         if !self.rule.matches(&facts, &clock) {
             return None;
         }
         let reasons = self.rule.explain(&facts, &clock);
         let customer = facts.customer;
-        Some(Candidate { hindrance: self.hindrance(rows, &customer, is_trial), reasons, customer })
+        Some(Candidate { skip_reason: self.skip_reason(rows, &customer, is_preview), reasons, customer })
     }
 
-    fn hindrance(&self, rows: &dyn RowsRead, customer: &Customer, is_trial: bool) -> Option<&'static str> {
+    fn skip_reason(&self, rows: &dyn RowsRead, customer: &Customer, is_preview: bool) -> Option<&'static str> {
         let (tenant, profile) = (&self.site.tenant, &customer.profile);
         let is_email = self.site.campaign(self.name).and_then(|spec| spec.content.medium()) == Some(Medium::Email);
         let address =
@@ -161,15 +161,15 @@ impl<'s> CampaignScan<'s> {
         let listed = listed.and_then(|at| <[u8; 8]>::try_from(at.as_slice()).ok());
         let at = listed.map(|at| TimeMs(u64::from_be_bytes(at)));
         let is_listed = at.is_some_and(|at| is_recently_listed(self.spec, at, self.now));
-        let is_left_out = is_listed && !(is_trial && self.has_open_task(rows, &profile.id));
-        is_left_out.then_some("previously on the call list")
+        let is_skipped = is_listed && !(is_preview && self.has_open_task(rows, &profile.id));
+        is_skipped.then_some("previously on the call list")
     }
 
     /// True if the customer has an open task in this campaign.
     fn has_open_task(&self, rows: &dyn RowsRead, customer: &CustomerId) -> bool {
         let tenant = &self.site.tenant;
-        let own = task_keys::by_customer(tenant, customer);
-        let tasks = tasks_by_index(rows, tenant, (&own, None), TASKS_OF_ONE);
+        let prefix = task_keys::by_customer(tenant, customer);
+        let tasks = tasks_by_index(rows, tenant, (&prefix, None), TASKS_SCANNED_PER_CONTACT);
         let mut tasks = tasks.iter();
         tasks.any(|task| task.campaign == *self.name && task.state.is_open())
     }

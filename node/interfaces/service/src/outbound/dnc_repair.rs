@@ -38,7 +38,7 @@ pub async fn remove(context: &NodeContext, number: E164) -> Result<(), ApiError>
 /// # Errors
 /// The check is still running.
 pub async fn until_checked(context: &NodeContext) -> Result<(), ApiError> {
-    let Some(host) = context.gauges.actors() else {
+    let Some(host) = context.facade.actors() else {
         return Ok(());
     };
     let checked = tokio::time::timeout(limits::COMMIT_DEADLINE, host.context.until_dnc_checked());
@@ -56,14 +56,14 @@ pub fn missing_entries(rows: &dyn RowsRead, site: &Site, malformed: E164) -> Vec
     let Some(original) = read_opt_out(rows, &site.tenant, malformed) else {
         return Vec::new();
     };
-    let mut why = format!("corrected from {}", abbreviated(malformed));
-    if !original.why.is_empty() {
-        why = format!("{why}: {}", original.why);
+    let mut reason = format!("corrected from {}", abbreviated(malformed));
+    if !original.reason.is_empty() {
+        reason = format!("{reason}: {}", original.reason);
     }
-    while why.len() > TASK_TEXT_BYTES {
-        why.pop();
+    while reason.len() > TASK_TEXT_BYTES {
+        reason.pop();
     }
-    let entry = |number| NewOptOut { number, why: why.clone(), call: original.call };
+    let entry = |number| NewOptOut { number, reason: reason.clone(), call: original.call };
     numbers.into_iter().map(entry).collect()
 }
 
@@ -116,7 +116,7 @@ mod tests {
             number,
             at: TimeMs(1),
             by: Default::default(),
-            why: "letter".to_owned(),
+            reason: "letter".to_owned(),
             call: None,
             sms_stops: BTreeSet::new(),
         };
@@ -124,7 +124,7 @@ mod tests {
     }
 
     #[test]
-    fn the_real_number_is_added_once_and_stays_removed() {
+    fn corrected_number_is_added_once_and_stays_removed() {
         let (site, mut rows) = (Site::default(), MemRows::default());
         let [real, with_zero, with_extension, other] =
             ["+442079460456", "+4402079460456", "+44207946045612", "+4402079460457"]
@@ -132,7 +132,7 @@ mod tests {
         for number in [with_zero, with_extension, other] {
             add(&mut rows, &site, number);
         }
-        let expected = NewOptOut { number: real, why: "corrected from …0456: letter".to_owned(), call: None };
+        let expected = NewOptOut { number: real, reason: "corrected from …0456: letter".to_owned(), call: None };
         assert_eq!(missing_entries(&rows, &site, with_zero), [expected]);
         add(&mut rows, &site, real);
         assert!(missing_entries(&rows, &site, with_zero).is_empty());
@@ -140,7 +140,7 @@ mod tests {
         let malformed = malformed_entries(&rows, &site, real);
         assert_eq!(malformed, BTreeSet::from([with_zero, with_extension]));
         for number in malformed.into_iter().chain([real]) {
-            rows.lose(Table::OptOut, &keys::opt_out(&site.tenant, number));
+            rows.remove(Table::OptOut, &keys::opt_out(&site.tenant, number));
         }
         assert!(missing_entries(&rows, &site, with_zero).is_empty());
     }

@@ -35,13 +35,13 @@ pub fn add_command(client: Option<ClientName>, entries: Vec<NewOptOut>) -> TaskC
 }
 
 /// The commands that add these numbers to the global list.
-pub fn global_list_changes(numbers: &[E164], why: &str) -> Vec<CrmChange> {
-    list_changes(None, numbers, why)
+pub fn global_list_changes(numbers: &[E164], reason: &str) -> Vec<CrmChange> {
+    list_changes(None, numbers, reason)
 }
 
 /// The commands that add these numbers to a client's list, or to the global one.
-pub fn list_changes(client: Option<&ClientName>, numbers: &[E164], why: &str) -> Vec<CrmChange> {
-    let entry = |number: &E164| NewOptOut { number: *number, why: why.to_owned(), call: None };
+pub fn list_changes(client: Option<&ClientName>, numbers: &[E164], reason: &str) -> Vec<CrmChange> {
+    let entry = |number: &E164| NewOptOut { number: *number, reason: reason.to_owned(), call: None };
     let parts = numbers.chunks(OPT_OUTS_PER_COMMAND);
     parts.map(|part| CrmChange::Task(add_command(client.cloned(), part.iter().map(entry).collect()))).collect()
 }

@@ -50,15 +50,15 @@ impl LeadParser<'_> {
     /// A row with its lead data. `headings` gives the order of its columns.
     pub fn lead(&self, mut line: api::TaskLine, headings: &[String]) -> Result<ParsedLead, String> {
         let mut input = line.lead.take().unwrap_or_default();
-        let action = action_of(&input)?;
-        let written = non_blank(line.number.take()).into_iter().chain(std::mem::take(&mut input.alternates));
-        let (numbers, mut warning) = match self.numbers(written) {
+        let action = lead_action(&input)?;
+        let raw_numbers = non_blank(line.number.take()).into_iter().chain(std::mem::take(&mut input.alternates));
+        let (numbers, mut warning) = match self.numbers(raw_numbers) {
             // The ID may still identify the lead to close.
-            Err(why)
+            Err(reason)
                 if matches!(action, LeadAction::Finish | LeadAction::DoNotCall)
                     && (input.external_id.is_some() || line.id.is_some()) =>
             {
-                (Vec::new(), Some(format!("a number is skipped: {why}")))
+                (Vec::new(), Some(format!("a number is skipped: {reason}")))
             }
             parsed => parsed?,
         };
@@ -68,7 +68,7 @@ impl LeadParser<'_> {
             is_priority: line.priority,
             alternates: numbers.iter().take(LEAD_NUMBERS).skip(1).copied().collect(),
             other_numbers: numbers.iter().skip(LEAD_NUMBERS).copied().collect(),
-            ..details(input, line.id.as_deref(), headings)
+            ..lead_details(input, line.id.as_deref(), headings)
         };
         for unusable in self.add_time_zones(&mut lead, primary) {
             warning = Some(match warning {
@@ -91,11 +91,11 @@ impl LeadParser<'_> {
             }),
         };
         let task = match parsed {
-            Err(why) if action != LeadAction::Dial => {
+            Err(reason) if action != LeadAction::Dial => {
                 if is_oversized {
                     lead = lead.without_details();
                     lead.emails.truncate(1);
-                    warning = Some(format!("{why}, so its columns are not stored"));
+                    warning = Some(format!("{reason}, so its columns are not stored"));
                 }
                 self.build(minimal, primary)?
             }
@@ -134,18 +134,18 @@ impl LeadParser<'_> {
     }
 
     /// The distinct valid numbers, and a warning. It is an error if all are invalid.
-    fn numbers(&self, written: impl IntoIterator<Item = String>) -> Result<(Vec<E164>, Option<String>), String> {
+    fn numbers(&self, raw_numbers: impl IntoIterator<Item = String>) -> Result<(Vec<E164>, Option<String>), String> {
         let (mut numbers, mut invalid) = (Vec::new(), None);
-        for text in written.into_iter().take(LEAD_NUMBERS + LEAD_OTHER_NUMBERS) {
+        for text in raw_numbers.into_iter().take(LEAD_NUMBERS + LEAD_OTHER_NUMBERS) {
             match phone::parse(&self.site.numbering, &text) {
                 Ok(number) if numbers.contains(&number) => {}
                 Ok(number) => numbers.push(number),
-                Err(why) => invalid = invalid.or(Some(why)),
+                Err(reason) => invalid = invalid.or(Some(reason)),
             }
         }
         let warning = match invalid {
-            Some(why) if numbers.is_empty() => return Err(why),
-            Some(why) => Some(format!("a number is skipped: {why}")),
+            Some(reason) if numbers.is_empty() => return Err(reason),
+            Some(reason) => Some(format!("a number is skipped: {reason}")),
             None => {
                 (numbers.len() > LEAD_NUMBERS).then(|| format!("only the first {LEAD_NUMBERS} numbers are dialled"))
             }
@@ -160,34 +160,34 @@ impl LeadParser<'_> {
                 .ok_or_else(|| format!("invalid time \"{text:.40}\""))
         });
         let data = task_data(line.data, &zone)?;
-        let (named, agent) = (non_blank(line.customer).map(CustomerId::from), non_blank(line.agent));
+        let (customer_id, agent) = (non_blank(line.customer).map(CustomerId::from), non_blank(line.agent));
         if !self.reader.scope.is_unrestricted() {
             // A task shows its customer's number, so a scoped principal may name only the client's own customers.
             let is_own = |id: &CustomerId| {
                 let client = self.customer(id).and_then(|found| found.profile.client);
                 client.is_some() && client.as_ref() == self.client()
             };
-            if let Some(id) = named.as_ref().filter(|id| !is_own(id)) {
+            if let Some(id) = customer_id.as_ref().filter(|id| !is_own(id)) {
                 return Err(format!("no such customer {id}"));
             }
-            if let Some(id) = agent.as_deref().filter(|id| !self.reader.sees(ScopedResource::Agent(id))) {
+            if let Some(id) = agent.as_deref().filter(|id| !self.reader.can_view(ScopedResource::Agent(id))) {
                 return Err(format!("no such agent {id}"));
             }
         }
         Ok(NewTask {
             campaign: self.campaign.clone(),
-            customer: named.or_else(|| self.matching_customer(line.id.as_deref(), number, &data)),
+            customer: customer_id.or_else(|| self.matching_customer(line.id.as_deref(), number, &data)),
             number,
             due: due.transpose()?,
             case: None,
             agent: agent.map(AgentId::from),
-            why: non_blank(line.why).unwrap_or_default(),
+            reason: non_blank(line.reason).unwrap_or_default(),
             data,
         })
     }
 
     fn check(&self, task: NewTask) -> Result<NewTask, String> {
-        if task.why.len() > TASK_TEXT_BYTES {
+        if task.reason.len() > TASK_TEXT_BYTES {
             return Err(format!("the reason is longer than {TASK_TEXT_BYTES} bytes"));
         }
         if let Some(spec) = self.site.campaign(self.campaign) {
@@ -217,12 +217,12 @@ impl LeadParser<'_> {
             Some(number) => customers_by_number(self.rows, &self.site.tenant, number),
             None => customers_at(self.rows, &self.site.tenant, data.values.get(EMAIL)?),
         };
-        found.retain(|one| {
-            one.is_visible_to(self.client()) && (one.profile.client.is_some() || !self.reader.scope.is_client_scope())
+        found.retain(|customer| {
+            customer.is_visible_to(self.client()) && (customer.profile.client.is_some() || !self.reader.scope.is_client_scope())
         });
         let is_only = found.len() == 1;
-        let mut ids = found.into_iter().map(|one| one.profile.id);
-        ids.find(|own| is_only || Some(own.as_str()) == id)
+        let mut ids = found.into_iter().map(|customer| customer.profile.id);
+        ids.find(|candidate| is_only || Some(candidate.as_str()) == id)
     }
 
     fn customer(&self, id: &CustomerId) -> Option<Customer> {
@@ -235,18 +235,18 @@ impl LeadParser<'_> {
     }
 }
 
-fn action_of(input: &api::LeadRequest) -> Result<LeadAction, String> {
+fn lead_action(input: &api::LeadRequest) -> Result<LeadAction, String> {
     let status = input.status.as_deref().or_else(|| column(&input.columns, "status")).unwrap_or_default();
     let implied = || {
         let mut cells = input.columns.iter();
-        let is_marked = cells.any(|(heading, text)| DncColumn::of(heading).is_marked(text));
+        let is_marked = cells.any(|(heading, text)| DncColumn::from_heading(heading).is_marked(text));
         is_marked.then_some(LeadTreatment::Dnc).or_else(|| treatment_of(status))
     };
     match input.treatment.or_else(implied) {
         Some(LeadTreatment::Dial) if input.treatment.is_none() => {
             let mut cells = input.columns.iter();
-            match cells.find_map(|(heading, text)| DncColumn::of(heading).doubt(heading, text)) {
-                Some(doubt) => Err(format!("{doubt}; omit the column, or set `treatment` to dial, finished or dnc")),
+            match cells.find_map(|(heading, text)| DncColumn::from_heading(heading).review_reason(heading, text)) {
+                Some(warning) => Err(format!("{warning}; omit the column, or set `treatment` to dial, finished or dnc")),
                 None => Ok(LeadAction::Dial),
             }
         }
@@ -264,7 +264,7 @@ fn column<'c>(columns: &'c BTreeMap<String, String>, name: &str) -> Option<&'c s
 }
 
 /// `row_id` may be just a row number, so it identifies a lead only together with the name.
-fn details(input: api::LeadRequest, row_id: Option<&str>, headings: &[String]) -> Lead {
+fn lead_details(input: api::LeadRequest, row_id: Option<&str>, headings: &[String]) -> Lead {
     let part = |name| column(&input.columns, name).unwrap_or_default();
     let name = non_blank(input.name).unwrap_or_else(|| {
         full_name(part("first_name"), "", column(&input.columns, "last_name").unwrap_or(part("name")))
@@ -272,7 +272,7 @@ fn details(input: api::LeadRequest, row_id: Option<&str>, headings: &[String]) -
     let external_id = non_blank(input.external_id);
     let weak_id = row_id.filter(|_| !name.is_empty()).map(|id| format!("{id} {name}"));
     let mut columns: Vec<(String, String)> = input.columns.into_iter().filter(|(_, text)| !text.is_empty()).collect();
-    columns.sort_by_cached_key(|(heading, _)| headings.iter().position(|one| one == heading));
+    columns.sort_by_cached_key(|(heading, _)| headings.iter().position(|candidate| candidate == heading));
     let cells = columns.iter().filter(|(heading, text)| text.contains('@') && is_own_email(heading));
     let texts = cells.map(|(_, text)| text).chain(&input.email);
     let mut emails: Vec<String> = texts
@@ -296,7 +296,7 @@ fn details(input: api::LeadRequest, row_id: Option<&str>, headings: &[String]) -
 /// False for an address such as the sales representative's, whose erasure must not delete the lead.
 fn is_own_email(heading: &str) -> bool {
     let folded = fold(heading);
-    let has_any = |words: &str| words.split(' ').any(|word| folded.contains(word));
+    let has_any = |keywords: &str| keywords.split(' ').any(|keyword| folded.contains(keyword));
     has_any("mail 邮 courriel correo") && !has_any("owner agent dealer rep manager vendor broker referr")
 }
 

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use axum::Json;
 use axum::body::Bytes;
 use strowger_analytics::statistics::StatsGrouping;
-use strowger_analytics::statistics::channels::board_sources;
+use strowger_analytics::statistics::channels::dashboard_sources;
 use strowger_api as api;
 use strowger_model::acd::agent::AgentRow;
 use strowger_model::ids::{BlobId, QueueName};
@@ -15,16 +15,16 @@ use strowger_platform::fault::{OperatorError, code};
 use strowger_state::State;
 
 use super::Reader;
-use crate::acd::board_cache::BoardCacheKey;
+use crate::acd::board_cache::DashboardCacheKey;
 use crate::acd::live::Frame;
 use crate::acd::planning::{NextHour, Planner};
 use crate::commit::internal_error;
-use crate::crm::customer_names::{self, CustomerNames, name_alarms};
+use crate::crm::customer_names::{self, CustomerNames, fill_alarm_names};
 use crate::crm::customers::read_blocking;
 use crate::error::ApiError;
 use crate::named::{JsonResult, find_by_name};
 use crate::security::access_scope::{AccessScope, ScopedResource};
-use crate::view::acd::board::{self, BoardViewer};
+use crate::view::acd::board::{self, DashboardViewer};
 use crate::{NodeContext, view};
 
 impl Reader {
@@ -37,9 +37,9 @@ impl Reader {
     }
 
     /// True for a queue that an agent serves, or that is in another principal's scope.
-    pub fn works_for(&self, site: &Site, queue: &QueueName) -> bool {
+    pub fn serves_queue(&self, site: &Site, queue: &QueueName) -> bool {
         match self.own_agent() {
-            Some(agent) => agent.queues(site.agents.get(&agent.id)).any(|own| own == queue),
+            Some(agent) => agent.queues(site.agents.get(&agent.id)).any(|served| served == queue),
             None => self.scope.has_queue(queue),
         }
     }
@@ -51,21 +51,21 @@ impl Reader {
 
     /// The agent list as JSON, cached for principals with the same permissions.
     pub async fn agent_list(&self, queue: Option<String>) -> Result<Bytes, ApiError> {
-        let asked = BoardCacheKey::for_principal(self, queue.clone());
+        let key = DashboardCacheKey::for_principal(self, queue.clone());
         let index = || self.state().meta.index;
-        let making = async {
+        let render = async {
             let mut list = self.agents();
             list.retain(|agent| queue.as_ref().is_none_or(|queue| agent.queues.contains(queue)));
-            customer_names::name_agents(&self.context, &mut list).await?;
+            customer_names::fill_agent_names(&self.context, &mut list).await?;
             let list = serde_json::to_vec(&list).map_err(|error| internal_error(&error))?;
             Ok::<Bytes, ApiError>(list.into())
         };
-        self.context.boards.agents.get(asked, index, making).await
+        self.context.dashboards.agents.get(key, index, render).await
     }
 
     pub async fn agent_view(&self, id: &str) -> JsonResult<api::Agent> {
         let Json(mut agent) = find_by_name(self.agents(), "agent", id, |agent| &agent.id)?;
-        customer_names::name_agents(&self.context, std::slice::from_mut(&mut agent)).await?;
+        customer_names::fill_agent_names(&self.context, std::slice::from_mut(&mut agent)).await?;
         Ok(Json(agent))
     }
 
@@ -76,7 +76,7 @@ impl Reader {
     }
 
     pub(super) fn visible_agent(&self, state: &State, row: &AgentRow) -> Option<api::Agent> {
-        if !self.scope.sees(state, ScopedResource::Agent(row.id.as_str())) {
+        if !self.scope.can_view(state, ScopedResource::Agent(row.id.as_str())) {
             return None;
         }
         let mut agent = view::acd::agent(state, row);
@@ -104,96 +104,96 @@ impl Reader {
         let mut list = {
             let state = self.state();
             let mut list = view::acd::callbacks(&state);
-            list.retain(|callback| self.scope.sees(&state, ScopedResource::Callback(&callback.id)));
+            list.retain(|callback| self.scope.can_view(&state, ScopedResource::Callback(&callback.id)));
             list
         };
         let ids = list.iter().filter_map(|callback| callback.customer.clone());
-        let people = customer_names::CustomerNames::read(&self.context, ids.collect()).await?;
+        let customer_names = customer_names::CustomerNames::read(&self.context, ids.collect()).await?;
         for callback in &mut list {
-            let told = (callback.number.as_str(), callback.name.take());
-            (callback.name, _) = people.name_and_tier(callback.customer.as_ref(), told);
+            let caller_id = (callback.number.as_str(), callback.name.take());
+            (callback.name, _) = customer_names.name_and_tier(callback.customer.as_ref(), caller_id);
         }
         Ok(Json(list))
     }
 
     /// The dashboard as JSON, cached for principals with the same permissions.
-    pub async fn board(&self, queue: Option<String>) -> Result<Bytes, ApiError> {
+    pub async fn dashboard(&self, queue: Option<String>) -> Result<Bytes, ApiError> {
         NextHour::refresh(&self.context);
-        let asked = BoardCacheKey::for_principal(self, queue.clone());
+        let key = DashboardCacheKey::for_principal(self, queue.clone());
         let index = || self.state().meta.index;
-        let making = self.make_board(queue.as_deref());
-        self.context.boards.answers.get(asked, index, making).await
+        let render = self.render_dashboard(queue.as_deref());
+        self.context.dashboards.responses.get(key, index, render).await
     }
 
-    async fn make_board(&self, queue: Option<&str>) -> Result<Bytes, ApiError> {
+    async fn render_dashboard(&self, queue: Option<&str>) -> Result<Bytes, ApiError> {
         let scope = &self.scope;
         let index = || self.state().meta.index;
-        let looking = async {
+        let build = async {
             let frame = Frame::take(&self.context).await;
-            self.scoped_board(&frame).await.map(Arc::new)
+            self.scoped_dashboard(&frame).await.map(Arc::new)
         };
-        let looked = self.context.boards.looks.get(scope.clone(), index, looking);
-        let board = (*looked.await?).clone();
-        let shown = board.queues.iter().find(|one| Some(one.name.as_str()) == queue);
-        let shown = shown.or(board.queues.first()).map(|one| one.name.clone());
-        let board = self.complete_board(board, shown).await?;
-        let board = serde_json::to_vec(&board).map_err(|error| internal_error(&error))?;
-        Ok(board.into())
+        let snapshot = self.context.dashboards.snapshots.get(scope.clone(), index, build);
+        let dashboard = (*snapshot.await?).clone();
+        let selected = dashboard.queues.iter().find(|dashboard_queue| Some(dashboard_queue.name.as_str()) == queue);
+        let selected = selected.or(dashboard.queues.first()).map(|queue| queue.name.clone());
+        let dashboard = self.complete_dashboard(dashboard, selected).await?;
+        let dashboard = serde_json::to_vec(&dashboard).map_err(|error| internal_error(&error))?;
+        Ok(dashboard.into())
     }
 
-    fn board_viewer(&self) -> BoardViewer<'_> {
-        BoardViewer { scope: &self.scope, recent: &self.context.recent, now: self.now() }
+    fn dashboard_viewer(&self) -> DashboardViewer<'_> {
+        DashboardViewer { scope: &self.scope, recent: &self.context.recent, now: self.now() }
     }
 
     /// The part of the dashboard that depends only on the scope.
-    pub(super) async fn scoped_board(&self, frame: &Frame) -> Result<api::Board, ApiError> {
+    pub(super) async fn scoped_dashboard(&self, frame: &Frame) -> Result<api::Dashboard, ApiError> {
         let channels = channels(&self.context, &self.scope).await?;
         let alarms = self.context.alarms_from(frame.findings.clone(), &self.scope);
-        let by = self.board_viewer();
-        let mut board = board::board(&self.state(), &by, &frame.census, alarms);
-        board.channels = channels;
-        self.context.boards.next_hour.fill(&mut board.queues, by.now);
-        Ok(board)
+        let viewer = self.dashboard_viewer();
+        let mut dashboard = board::dashboard(&self.state(), &viewer, &frame.census, alarms);
+        dashboard.channels = channels;
+        self.context.dashboards.next_hour.fill(&mut dashboard.queues, viewer.now);
+        Ok(dashboard)
     }
 
     /// Adds the callers of a queue in scope, and the names that the principal may see.
-    pub(super) async fn complete_board(
+    pub(super) async fn complete_dashboard(
         &self,
-        mut board: api::Board,
+        mut dashboard: api::Dashboard,
         queue: Option<String>,
-    ) -> Result<api::Board, ApiError> {
-        let by = self.board_viewer();
-        board::show_queue(&self.state(), &by, &mut board, queue);
-        let callers = board.callers.iter().map(|one| &one.customer);
-        let stuck = board.stuck.iter().map(|one| &one.customer);
+    ) -> Result<api::Dashboard, ApiError> {
+        let viewer = self.dashboard_viewer();
+        board::show_queue(&self.state(), &viewer, &mut dashboard, queue);
+        let callers = dashboard.callers.iter().map(|caller| &caller.customer);
+        let stuck = dashboard.stuck.iter().map(|call| &call.customer);
         let ids = callers.chain(stuck).flatten().cloned().collect();
-        let people = CustomerNames::read(&self.context, ids).await?;
-        for caller in &mut board.callers {
-            let told = (caller.from.as_str(), caller.name.take());
-            (caller.name, caller.tier) = people.name_and_tier(caller.customer.as_ref(), told);
+        let customer_names = CustomerNames::read(&self.context, ids).await?;
+        for caller in &mut dashboard.callers {
+            let caller_id = (caller.from.as_str(), caller.name.take());
+            (caller.name, caller.tier) = customer_names.name_and_tier(caller.customer.as_ref(), caller_id);
         }
-        for call in &mut board.stuck {
-            let told = (call.from.as_str(), call.name.take());
-            (call.name, _) = people.name_and_tier(call.customer.as_ref(), told);
+        for call in &mut dashboard.stuck {
+            let caller_id = (call.from.as_str(), call.name.take());
+            (call.name, _) = customer_names.name_and_tier(call.customer.as_ref(), caller_id);
         }
-        for agent in &mut board.notices {
-            agent.reason.take_if(|_| agent.why == "help" && self.hides_customers());
+        for agent in &mut dashboard.notices {
+            agent.reason.take_if(|_| agent.issue == "help" && self.redacts_customers());
         }
-        name_alarms(&self.context, &mut board.alarms).await?;
-        Ok(board)
+        fill_alarm_names(&self.context, &mut dashboard.alarms).await?;
+        Ok(dashboard)
     }
 
     /// The abandoned callers who have not been reached.
     pub async fn abandoned_callers(&self) -> JsonResult<Vec<api::AbandonedCaller>> {
         let mut list = {
-            let by = self.board_viewer();
-            board::abandoned_callers(&self.state(), &by)
+            let viewer = self.dashboard_viewer();
+            board::abandoned_callers(&self.state(), &viewer)
         };
-        let ids = list.iter().filter_map(|one| one.customer.clone());
-        let people = CustomerNames::read(&self.context, ids.collect()).await?;
+        let ids = list.iter().filter_map(|caller| caller.customer.clone());
+        let customer_names = CustomerNames::read(&self.context, ids.collect()).await?;
         for row in &mut list {
-            let told = (row.from.as_str(), row.name.take());
-            (row.name, _) = people.name_and_tier(row.customer.as_ref(), told);
+            let caller_id = (row.from.as_str(), row.name.take());
+            (row.name, _) = customer_names.name_and_tier(row.customer.as_ref(), caller_id);
         }
         Ok(Json(list))
     }
@@ -201,7 +201,7 @@ impl Reader {
     /// The totals and alarms.
     pub async fn overview(&self) -> JsonResult<api::Overview> {
         let (now, mut alarms) = (self.now(), self.context.alarms(&self.scope));
-        customer_names::name_alarms(&self.context, &mut alarms).await?;
+        customer_names::fill_alarm_names(&self.context, &mut alarms).await?;
         let overview = view::acd::overview(&self.state(), now, alarms, &self.scope);
         Ok(Json(overview))
     }
@@ -209,7 +209,7 @@ impl Reader {
     /// Stores the audio of an outage notice on a quorum of nodes.
     pub async fn store_notice(&self, wav: &[u8]) -> Result<BlobId, OperatorError> {
         let stored = self.context.blobs.store().put(wav).await;
-        let id = stored.map_err(|error| OperatorError::new(code::DATA_FOLDER, error.to_string(), "free disk space"))?;
+        let id = stored.map_err(|error| OperatorError::new(code::DATA_DIR, error.to_string(), "free disk space"))?;
         if !self.context.blobs.replicate(&self.context.cluster, &BTreeSet::from([id])).await {
             return Err(OperatorError::new(
                 code::BLOB_MAJORITY,
@@ -221,11 +221,11 @@ impl Reader {
     }
 }
 
-async fn channels(context: &NodeContext, scope: &AccessScope) -> Result<Vec<api::BoardChannel>, ApiError> {
+async fn channels(context: &NodeContext, scope: &AccessScope) -> Result<Vec<api::DashboardChannel>, ApiError> {
     let now = context.now();
     let sources = {
         let state = context.state.read();
-        board_sources(&state, now, scope, |name| scope.sees_stats(&state, StatsGrouping::Channel, name))
+        dashboard_sources(&state, now, scope, |name| scope.can_view_stats(&state, StatsGrouping::Channel, name))
     };
     if sources.is_empty() {
         return Ok(Vec::new());

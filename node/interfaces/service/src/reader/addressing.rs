@@ -17,7 +17,7 @@ impl Reader {
     pub fn masked_addresses(&self, addresses: Vec<String>) -> Vec<String> {
         match self.mask.shows_numbers() {
             true => addresses,
-            false => addresses.iter().map(|one| mask_addresses(one)).collect(),
+            false => addresses.iter().map(|address| mask_addresses(address)).collect(),
         }
     }
 
@@ -55,7 +55,7 @@ impl Reader {
         if new.reply_all {
             let (_, cc) = self.default_recipients(row, &envelope)?;
             let missing: Vec<String> =
-                self.masked_addresses(cc).into_iter().filter(|one| !envelope.is_addressed_to(one)).collect();
+                self.masked_addresses(cc).into_iter().filter(|address| !envelope.is_addressed_to(address)).collect();
             envelope.cc.extend(missing);
         }
         Ok(envelope)
@@ -101,21 +101,21 @@ impl Reader {
         expected: &[String],
     ) -> Result<Vec<String>, ApiError> {
         let mut resolved = Vec::new();
-        for one in typed {
-            if !one.starts_with(HIDDEN) {
-                resolved.push(parse_email_address(one)?);
+        for recipient in typed {
+            if !recipient.starts_with(HIDDEN) {
+                resolved.push(parse_email_address(recipient)?);
                 continue;
             }
             let matching = |known: &[String]| -> Vec<String> {
-                known.iter().filter(|known| mask_addresses(known).eq_ignore_ascii_case(one)).cloned().collect()
+                known.iter().filter(|known| mask_addresses(known).eq_ignore_ascii_case(recipient)).cloned().collect()
             };
             let mut found = matching(expected);
             if found.is_empty() {
                 found = matching(&participants::addresses(self.rows(), row));
             }
-            if found.len() != typed.iter().filter(|other| *other == one).count() {
+            if found.len() != typed.iter().filter(|other| *other == recipient).count() {
                 return Err(ApiError::bad_request(
-                    format!("{one} matches {} participants", found.len()),
+                    format!("{recipient} matches {} participants", found.len()),
                     "keep all masked recipients of a domain or none, or give the full address",
                 ));
             }
@@ -141,7 +141,7 @@ impl Reader {
         self.require_envelopes(row.medium())?;
         let message = read::message(self.rows(), MessageId { conversation: row.id, seq });
         let failed: Vec<String> =
-            message.into_iter().flat_map(|message| message.undelivered).map(|one| one.address).collect();
+            message.into_iter().flat_map(|message| message.undelivered).map(|recipient| recipient.address).collect();
         Ok(ConversationAction::Readdress {
             seq,
             replaces: self.resolve_recipients(row, replaces.as_slice(), &failed)?.pop(),
@@ -197,8 +197,8 @@ impl Reader {
 /// Parses `anna@example.com` or `Anna <anna@example.com>`.
 pub fn parse_email_address(text: &str) -> Result<String, ApiError> {
     let text = text.trim();
-    let named = text.strip_suffix('>').and_then(|rest| rest.split_once('<'));
-    let address = named.filter(|(name, _)| !name.contains('@')).map_or(text, |(_, address)| address);
+    let name_addr = text.strip_suffix('>').and_then(|rest| rest.split_once('<'));
+    let address = name_addr.filter(|(name, _)| !name.contains('@')).map_or(text, |(_, address)| address);
     match is_address(address) && !address.starts_with(HIDDEN) && !text.contains(char::is_control) {
         true => Ok(address.to_owned()),
         false => Err(ApiError::bad_request(

@@ -93,7 +93,7 @@ impl Reader {
         let site = self.site()?;
         let clients = visible_clients(&self.state(), &site, &self.scope);
         let visible =
-            site.records.stations.iter().filter(|(_, spec)| spec.client.iter().all(|own| clients.contains(own)));
+            site.records.stations.iter().filter(|(_, spec)| spec.client.iter().all(|client| clients.contains(client)));
         let stations = visible.filter_map(|(name, spec)| {
             Some(api::Station {
                 name: name.clone(),
@@ -149,17 +149,17 @@ impl Reader {
         is_selected: impl Fn(&Appointment) -> bool,
     ) -> api::AppointmentPage {
         let mut page = api::AppointmentPage::default();
-        let most = limits::APPOINTMENTS_READ;
-        let positions = appointments_after(self.rows(), &self.tenant(), after, most + 1);
+        let scan_limit = limits::APPOINTMENTS_READ;
+        let positions = appointments_after(self.rows(), &self.tenant(), after, scan_limit + 1);
         let mut last = after;
-        for (read, (start, id)) in positions.into_iter().take_while(|(start, _)| *start < to).enumerate() {
-            if read == most || page.appointments.len() >= limit {
+        for (scanned, (start, id)) in positions.into_iter().take_while(|(start, _)| *start < to).enumerate() {
+            if scanned == scan_limit || page.appointments.len() >= limit {
                 page.next = Some(format!("{}-{}", last.0.0, last.1.0));
                 break;
             }
             if let Some(case) = self.row::<Case>(id) {
-                let own = case.appointments.iter().filter(|one| one.start == start && is_selected(one));
-                page.appointments.extend(own.map(|one| view::crm::cases::appointment(&case, one)));
+                let selected = case.appointments.iter().filter(|appointment| appointment.start == start && is_selected(appointment));
+                page.appointments.extend(selected.map(|appointment| view::crm::cases::appointment(&case, appointment)));
             }
             last = (start, id);
         }
@@ -168,8 +168,8 @@ impl Reader {
 
     fn calendar(&self, name: &str) -> Result<Calendar, ApiError> {
         let (site, visible) = (self.site()?, self.stations()?);
-        let known = visible.iter().map(|one| one.name.as_str());
-        let spec = site.records.stations.get(name).filter(|_| visible.iter().any(|one| one.name == name));
+        let known = visible.iter().map(|station| station.name.as_str());
+        let spec = site.records.stations.get(name).filter(|_| visible.iter().any(|station| station.name == name));
         let (spec, hours) = spec
             .and_then(|spec| Some((spec, site.hours.get(&spec.hours)?)))
             .ok_or_else(|| ApiError::unknown_name("station", name, known))?;

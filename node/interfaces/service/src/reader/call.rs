@@ -32,10 +32,10 @@ use crate::{limits, view};
 impl Reader {
     /// Records the monitored parties, the mode and the supervisor's extension in the audit trail.
     pub fn describe_monitoring(&self, action: &Action) {
-        let Action::CallListen { call, at, mode, .. } = action else {
+        let Action::CallMonitor { call, at, mode, .. } = action else {
             return;
         };
-        let heard = {
+        let parties = {
             let state = self.state();
             let row = call.parse().ok();
             let row = row.and_then(|id: CallId| state.calls.get(&id));
@@ -43,44 +43,44 @@ impl Reader {
                 Some(agent) => vec![agent.to_string()],
                 // Without an agent, the monitored parties are the internal extensions.
                 None => {
-                    let heard = state.monitored_parties(row, &Extension::from(at.as_str()));
-                    heard.into_iter().collect()
+                    let parties = state.monitored_parties(row, &Extension::from(at.as_str()));
+                    parties.into_iter().collect()
                 }
             })
         };
-        let heard = if heard.is_empty() { String::new() } else { format!(" with {}", heard.join(" and ")) };
-        let mode = mode.as_deref().unwrap_or(MonitorMode::Hears.as_str());
-        set_audit_target(&format!("{call}{heard}, {mode} at {at}"));
+        let parties = if parties.is_empty() { String::new() } else { format!(" with {}", parties.join(" and ")) };
+        let mode = mode.as_deref().unwrap_or(MonitorMode::Listen.as_str());
+        set_audit_target(&format!("{call}{parties}, {mode} at {at}"));
     }
 
     /// The selected live calls.
     pub async fn calls(&self, is_selected: impl Fn(&api::Call) -> bool) -> Result<Vec<api::Call>, ApiError> {
-        let (now, sounds) = (self.now(), self.context.gauges.live_quality());
+        let (now, quality) = (self.now(), self.context.facade.live_quality());
         let mut list = {
             let state = self.state();
-            let mut list = view::call::calls(&state, now, &sounds);
-            list.retain(|call| self.scope.sees(&state, ScopedResource::Call(&call.id)) && is_selected(call));
+            let mut list = view::call::calls(&state, now, &quality);
+            list.retain(|call| self.scope.can_view(&state, ScopedResource::Call(&call.id)) && is_selected(call));
             for call in &mut list {
-                hide(&state, &self.scope, call);
+                redact_for_agent(&state, &self.scope, call);
             }
             list
         };
-        customer_names::name_calls(&self.context, &mut list).await?;
+        customer_names::fill_call_names(&self.context, &mut list).await?;
         Ok(list)
     }
 
     pub async fn call(&self, id: CallId) -> Result<Option<api::Call>, ApiError> {
-        let (now, sounds) = (self.now(), self.context.gauges.live_quality());
+        let (now, quality) = (self.now(), self.context.facade.live_quality());
         let mut call = {
             let state = self.state();
             let row = state.calls.get(&id);
             row.filter(|row| row.is_visible(self, &state)).map(|row| {
-                let mut call = view::call::call(&state, row, now, &sounds);
-                hide(&state, &self.scope, &mut call);
+                let mut call = view::call::call(&state, row, now, &quality);
+                redact_for_agent(&state, &self.scope, &mut call);
                 call
             })
         };
-        customer_names::name_calls(&self.context, call.as_mut_slice()).await?;
+        customer_names::fill_call_names(&self.context, call.as_mut_slice()).await?;
         Ok(call)
     }
 
@@ -99,7 +99,7 @@ impl Reader {
     }
 
     pub(super) fn customer_name(&self, tenant: &TenantId, id: Option<&CustomerId>) -> Option<String> {
-        let customer = read_customer(self.rows(), tenant, id.filter(|_| self.sees_names())?)?;
+        let customer = read_customer(self.rows(), tenant, id.filter(|_| self.can_view_names())?)?;
         Some(customer.profile.name).filter(|name| !name.is_empty())
     }
 
@@ -118,19 +118,19 @@ impl Reader {
     /// Resolves the number to dial. An agent's last caller can be called back with the redial code, or by the masked
     /// form of the number.
     pub fn resolve_redial(&self, tenant: &TenantId, extension: &str, to: String) -> Result<String, ApiError> {
-        let is_hidden = to.contains(HIDDEN) && !self.mask.shows_numbers();
+        let is_masked = to.contains(HIDDEN) && !self.mask.shows_numbers();
         let state = self.state();
         let code = state.site(tenant).and_then(|site| FeatureCode::for_site(site, &to));
-        if code != Some(FeatureCode::CallAgain) && !is_hidden {
+        if code != Some(FeatureCode::Redial) && !is_masked {
             return Ok(to);
         }
         let station = (tenant.clone(), Extension::from(extension));
         let last = state.last_caller(&station);
         // An agent sees no other number with this suffix, whereas a supervisor might mean a different one.
         let is_agent = matches!(self.scope, AccessScope::Agent(..));
-        let last = last.filter(|last| !is_hidden || is_agent && self.mask.redact_text(last) == to.as_str());
+        let last = last.filter(|last| !is_masked || is_agent && self.mask.redact_text(last) == to.as_str());
         last.map(str::to_owned).ok_or_else(|| {
-            let next = match is_hidden {
+            let next = match is_masked {
                 true => "the number is masked: schedule a callback instead",
                 false => "dial the full number",
             };
@@ -167,13 +167,13 @@ impl Reader {
         if numbers.any(|to| !to.is_empty() && chain(&extension, to).is_external)
             && active.site.extension_routes().iter().any(is_diverted)
         {
-            let why = format!(
+            let reason = format!(
                 "may not forward {extension} to an external number while a queue, number or IVR menu routes calls to it"
             );
-            let mut refused = self.forbid(&why);
+            let mut error = self.forbid(&reason);
             "remove that destination, or ask an administrator for an `outside:` destination"
-                .clone_into(&mut refused.0.next);
-            return Err(refused);
+                .clone_into(&mut error.0.next);
+            return Err(error);
         }
         Ok(())
     }
@@ -205,7 +205,7 @@ impl Reader {
                 called: to.map(|to| person(tenant, customer, to)),
                 agent: &agent,
             };
-        let words = if let Some(row) = record {
+        let summary = if let Some(row) = record {
             let to = Some(row.external_number()).filter(|to| !to.is_empty() && row.is_outbound());
             names(&row.tenant, row.customer.as_ref(), (&row.from, to)).summarise_cdr(&row)
         } else {
@@ -213,10 +213,10 @@ impl Reader {
             let live = live.filter(|row| row.is_visible(self, &state));
             let row = live.ok_or_else(missing)?;
             let to = Some(row.to.as_str()).filter(|to| !to.is_empty() && is_outbound_call(row));
-            let ends = (row.from.number.as_str(), to);
-            names(&row.tenant, row.customer.as_ref(), ends).summarise_live(row, now)
+            let parties = (row.from.number.as_str(), to);
+            names(&row.tenant, row.customer.as_ref(), parties).summarise_live(row, now)
         };
-        Ok(words)
+        Ok(summary)
     }
 
     /// The ACD's explanations of the offers of a call or conversation. Blocks.
@@ -225,17 +225,17 @@ impl Reader {
         if id.starts_with("int_") {
             let id = self.find::<ConversationRow>(id)?.id;
             found = self.all_explanations(id.0);
-            found.retain(|one| self.scope.has_queue(&one.queue.as_str().into()));
-            found.iter_mut().for_each(|one| one.call = id.to_string());
+            found.retain(|explanation| self.scope.has_queue(&explanation.queue.as_str().into()));
+            found.iter_mut().for_each(|explanation| explanation.call = id.to_string());
         } else {
             let call = id.parse().ok().and_then(|id| self.call_explanations(id));
             found = call.ok_or_else(|| ApiError::not_found(format!("call {id}")))?;
         }
         // Shared agents may have been busy with another client's callers.
-        let is_visible = |agent: &str| !self.scope.is_client_scope() || self.sees(ScopedResource::Agent(agent));
-        for one in &mut found {
-            one.candidates.retain(|one| is_visible(&one.agent));
-            one.excluded.retain(|one| is_visible(&one.agent));
+        let is_visible = |agent: &str| !self.scope.is_client_scope() || self.can_view(ScopedResource::Agent(agent));
+        for explanation in &mut found {
+            explanation.candidates.retain(|agent| is_visible(&agent.agent));
+            explanation.excluded.retain(|agent| is_visible(&agent.agent));
         }
         Ok(found)
     }
@@ -247,7 +247,7 @@ impl Reader {
         let is_visible = match (read_cdr(self.rows(), call), live) {
             (Some(row), _) => {
                 view::call::summary::annotate_missed_offers(&mut found, &row.counted, &row.legs);
-                self.scope.sees_cdr(&row)
+                self.scope.can_view_cdr(&row)
             }
             (None, Some(row)) => {
                 view::call::summary::annotate_missed_offers(&mut found, &row.counted, &row.legs);
@@ -256,7 +256,7 @@ impl Reader {
             (None, None) if found.is_empty() => return None,
             (None, None) => false,
         };
-        found.retain(|one| self.scope.had_queue(&one.queue.as_str().into(), call.0));
+        found.retain(|explanation| self.scope.had_queue(&explanation.queue.as_str().into(), call.0));
         (is_visible || !self.scope.is_client_scope()).then_some(found)
     }
 
@@ -269,13 +269,13 @@ impl Reader {
 }
 
 /// Removes what an agent must not see from a call: monitoring supervisors and withheld numbers.
-pub(super) fn hide(state: &State, scope: &AccessScope, call: &mut api::Call) {
+pub(super) fn redact_for_agent(state: &State, scope: &AccessScope, call: &mut api::Call) {
     if !matches!(scope, AccessScope::Agent(..)) {
         return;
     }
     let row = call.id.parse().ok();
     if let Some(row) = row.and_then(|id: CallId| state.calls.get(&id)) {
-        view::call::hide_listeners(call, row);
+        view::call::hide_monitors(call, row);
         *call = scope.withheld_in_call(row).redact(call.clone());
     }
 }

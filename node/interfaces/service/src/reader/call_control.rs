@@ -55,7 +55,7 @@ impl Reader {
                 Err(self.forbid("may not send DTMF with `receive`"))
             }
             Action::CallDtmf { .. } => self.require_level(3, "sending DTMF"),
-            Action::CallListen { whisper_to: Some(_), .. } => self.require_level(3, "whispering to a named leg"),
+            Action::CallMonitor { whisper_to: Some(_), .. } => self.require_level(3, "whispering to a named leg"),
             Action::CallRedirect { .. } => self.require_level(3, "redirecting a call"),
             _ => Ok(()),
         }
@@ -79,7 +79,7 @@ impl Principal {
                 site.agents.get(agent).is_some_and(|spec| spec.queues.contains(queue))
             }
             (scope, Target::Queue(queue)) => scope.has_queue(queue),
-            (_, Target::Group(_) | Target::Outside(_) | Target::Script(_)) => false,
+            (_, Target::Group(_) | Target::External(_) | Target::Script(_)) => false,
         };
         let is_permitted = is_default
             || self.scope.is_unrestricted() && is_own_number(site, number)

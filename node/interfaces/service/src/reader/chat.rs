@@ -31,15 +31,15 @@ impl Reader {
     }
 
     /// Counts a list request as a poll of the principal's own inbox, or else of the named agent's.
-    pub async fn report_list_poll(&self, named: Option<&str>) {
-        if let Some(id) = self.agent().or_else(|| named.map(AgentId::from)) {
+    pub async fn report_list_poll(&self, agent: Option<&str>) {
+        if let Some(id) = self.agent().or_else(|| agent.map(AgentId::from)) {
             self.report_inbox(&id, POLL_TTL).await;
         }
     }
 
     /// Shows or hides the agent's typing indicator, if the principal can reply in this chat.
     pub fn set_typing(&self, row: &ConversationRow, is_typing: bool) {
-        let can_reply = self.agent().is_none_or(|own| row.is_active() && row.assignee() == Some(&own));
+        let can_reply = self.agent().is_none_or(|agent| row.is_active() && row.assignee() == Some(&agent));
         if is_open_chat(row) && can_reply {
             set_typing(&self.context, row.id, Side::Agent, is_typing);
         }
@@ -48,8 +48,8 @@ impl Reader {
     pub(super) fn chat_presence(&self, row: &ConversationRow) -> Option<api::ChatPresence> {
         let presence = &self.context.presence;
         is_open_chat(row).then(|| api::ChatPresence {
-            gone_at: row.gone_at.map(Into::into),
-            page: presence.page(row.id).filter(|_| !self.mask.hides_content()),
+            gone_at: row.disconnected_at.map(Into::into),
+            page: presence.page(row.id).filter(|_| !self.mask.redacts_content()),
             typing: presence.is_typing(row.id, Side::Visitor),
         })
     }

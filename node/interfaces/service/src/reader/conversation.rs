@@ -36,21 +36,21 @@ impl Reader {
     /// Renders a conversation, with names, subject and e-mail addresses masked.
     pub fn conversation(&self, row: &ConversationRow) -> api::Conversation {
         let now = self.now();
-        let mut one = view::conversation::conversation(&self.state(), row, now);
-        one.presence = self.chat_presence(row);
-        one.agent_name = self.colleague_name(one.agent.as_deref());
-        one.owner_name = self.colleague_name(one.owner.as_deref());
-        for (text, is_hidden) in [(&mut one.name, !self.sees_names()), (&mut one.subject, self.mask.hides_content())] {
+        let mut conversation = view::conversation::conversation(&self.state(), row, now);
+        conversation.presence = self.chat_presence(row);
+        conversation.agent_name = self.colleague_name(conversation.agent.as_deref());
+        conversation.owner_name = self.colleague_name(conversation.owner.as_deref());
+        for (text, is_hidden) in [(&mut conversation.name, !self.can_view_names()), (&mut conversation.subject, self.mask.redacts_content())] {
             if is_hidden && !text.is_empty() {
                 HIDDEN.clone_into(text);
             }
         }
-        for address in one.claimed.iter_mut().chain([&mut one.address]) {
+        for address in conversation.claimed.iter_mut().chain([&mut conversation.address]) {
             if let Some(at) = address.rfind('@').filter(|_| !self.mask.shows_numbers()) {
                 address.replace_range(..at, HIDDEN);
             }
         }
-        one
+        conversation
     }
 
     /// Applies an action to a conversation. An agent must be its assignee.
@@ -71,7 +71,7 @@ impl Reader {
             let mut later = (seen.saturating_add(1)..=last)
                 .rev()
                 .filter_map(|seq| read::message(self.rows(), MessageId { conversation: id, seq }));
-            later.any(|one| one.sender == MessageSender::Customer && !one.content.envelope.is_automatic)
+            later.any(|message| message.sender == MessageSender::Customer && !message.content.envelope.is_automatic)
         };
         if !has_unseen(row.messages) {
             let is_reversible = row.medium() != Medium::Chat
@@ -129,12 +129,12 @@ impl Reader {
 
     pub fn render_message(&self, mut message: Message) -> api::ConversationMessage {
         DiskRow::mask(&mut message, &self.mask);
-        let mut one = view::conversation::message(&message);
-        one.headers.retain(|_, _| self.mask.shows_numbers());
-        one.original.take_if(|_| !self.sees_originals());
-        one.author_name = self.colleague_name(one.author.as_deref());
-        one.from_name.take_if(|_| !self.sees_names());
-        one
+        let mut message = view::conversation::message(&message);
+        message.headers.retain(|_, _| self.mask.shows_numbers());
+        message.original.take_if(|_| !self.can_view_originals());
+        message.author_name = self.colleague_name(message.author.as_deref());
+        message.from_name.take_if(|_| !self.can_view_names());
+        message
     }
 
     /// Only agents get display names here, because they cannot list their colleagues.
@@ -144,8 +144,8 @@ impl Reader {
     }
 
     /// The raw source of an e-mail cannot be masked, so it requires unmasked access.
-    fn sees_originals(&self) -> bool {
-        self.mask.shows_numbers() && !self.mask.hides_content()
+    fn can_view_originals(&self) -> bool {
+        self.mask.shows_numbers() && !self.mask.redacts_content()
     }
 
     /// The messages whose delivery failed or is unknown. Blocks.
@@ -166,7 +166,7 @@ impl Reader {
     }
 
     pub async fn download(&self, row: &AttachmentRow) -> Result<Vec<u8>, ApiError> {
-        if row.file.name == Attachment::ORIGINAL && !self.sees_originals() {
+        if row.file.name == Attachment::ORIGINAL && !self.can_view_originals() {
             return Err(self.forbid("may not download an original e-mail, whose addresses are not masked"));
         }
         conversation::download(&self.context, row.file.id).await
@@ -182,7 +182,7 @@ impl Reader {
         closed: Option<Query>,
         is_selected: impl Fn(&ConversationRow) -> bool,
     ) -> Result<Vec<api::Conversation>, ApiError> {
-        let is_wanted = |row: &ConversationRow| {
+        let is_match = |row: &ConversationRow| {
             started.contains(&row.started_at) && self.reads_conversation(row) && is_selected(row)
         };
         let mut found: Vec<ConversationRow> = {
@@ -192,12 +192,12 @@ impl Reader {
                 .range(..before)
                 .rev()
                 .map(|(_, row)| row)
-                .filter(|row| is_wanted(row))
+                .filter(|row| is_match(row))
                 .take(limit)
                 .cloned()
                 .collect()
         };
-        let (enough, deadline) = (found.len() + limit, Instant::now() + TIMEOUT);
+        let (target_len, deadline) = (found.len() + limit, Instant::now() + TIMEOUT);
         let (index, query) =
             (self.index(), Query::all([closed.unwrap_or(Query::Nothing), self.conversation_scope_query()]));
         for id in candidates(self.rows(), &index, Collection::Conversations, query, 0..before.0).map(InteractionId) {
@@ -210,8 +210,8 @@ impl Reader {
             {
                 break;
             }
-            found.extend(row.filter(|row| row.closed().is_some() && is_wanted(row)));
-            if found.len() >= enough {
+            found.extend(row.filter(|row| row.closed().is_some() && is_match(row)));
+            if found.len() >= target_len {
                 break;
             }
             if Instant::now() > deadline {
@@ -261,11 +261,11 @@ impl Reader {
         let (agent, spec) = agent.zip(site.agents.get(id)).ok_or_else(|| ApiError::not_found(format!("agent {id}")))?;
         // The state in memory is ahead of the stored messages, which the desktop fetches next.
         conversation::wait_readable(&self.context, index).await;
-        rows.retain(|row| self.scope.sees_conversation(row));
+        rows.retain(|row| self.scope.can_view_conversation(row));
         let accounts = site
             .accounts
             .iter()
-            .filter(|(_, account)| agent.queues(Some(spec)).any(|queue| account.queues().any(|own| own == queue)));
+            .filter(|(_, account)| agent.queues(Some(spec)).any(|queue| account.queues().any(|account_queue| account_queue == queue)));
         let revisions: Vec<_> = rows.iter().map(|row| (row.id.0, row.revision, self.chat_presence(row))).collect();
         let version = blake3::hash(&strowger_model::encoding::encode(&(revisions, agent.inbox.away)));
         let (rows, owned): (Vec<_>, Vec<_>) = rows.into_iter().partition(|row| row.assignee() == Some(id));

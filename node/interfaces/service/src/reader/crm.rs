@@ -7,7 +7,7 @@ use strowger_model::crm::customer::read_customer;
 use strowger_model::crm::interaction::OnSiteVisit;
 use strowger_model::crm::merge::{canonical_id, merged_into};
 use strowger_model::crm::record::{read_record, records_of, records_of_kind};
-use strowger_model::crm::{Case, Customer, Interaction, PastContact, keys};
+use strowger_model::crm::{Case, Customer, Interaction, HistoricalContact, keys};
 use strowger_model::encoding::decode_row;
 use strowger_model::ids::{ClientName, CustomerId, KindName, RecordId};
 use strowger_model::ports::Table;
@@ -29,11 +29,11 @@ impl Reader {
     }
 
     /// Resolves a customer filter to an id.
-    pub async fn named_customer(&self, word: Option<&str>) -> Result<Option<CustomerId>, ApiError> {
-        if word.is_some() && self.mask.hides_content() {
+    pub async fn resolve_customer_filter(&self, query: Option<&str>) -> Result<Option<CustomerId>, ApiError> {
+        if query.is_some() && self.mask.redacts_content() {
             return Err(self.forbid("may not search by a masked field"));
         }
-        filters::resolve_customer_filter(&self.context, word).await
+        filters::resolve_customer_filter(&self.context, query).await
     }
 
     /// The id of the customer with this id or number.
@@ -43,7 +43,7 @@ impl Reader {
 
     /// A customer, by the current or a former id.
     pub fn customer(&self, id: &str) -> Option<Customer> {
-        self.sees(ScopedResource::Customer(id)).then(|| self.any_customer(id))?
+        self.can_view(ScopedResource::Customer(id)).then(|| self.any_customer(id))?
     }
 
     /// The customer of a visible case.
@@ -58,7 +58,7 @@ impl Reader {
     /// True for a customer in scope, or of the call that an agent is wrapping up.
     pub fn can_refer_to(&self, customer: &str) -> bool {
         let current = self.agent().and_then(|agent| current_customer(&self.state(), &agent));
-        current.is_some_and(|(id, _)| id.as_str() == customer) || self.sees(ScopedResource::Customer(customer))
+        current.is_some_and(|(id, _)| id.as_str() == customer) || self.can_view(ScopedResource::Customer(customer))
     }
 
     /// The customers of an agent's active conversations, each with its client.
@@ -96,7 +96,7 @@ impl Reader {
 
     /// Commits an on-site visit, and renders its contact.
     pub async fn write_visit(&self, visit: OnSiteVisit) -> Result<api::Interaction, ApiError> {
-        let (tenant, id) = (self.tenant(), PastContact::id(&visit.reference));
+        let (tenant, id) = (self.tenant(), HistoricalContact::id(&visit.reference));
         let key = keys::interaction(&tenant, &visit.customer, visit.at, id);
         let prefix = keys::timeline(&tenant, &visit.customer).len();
         self.propose(None, CrmChange::Visit(Box::new(visit))).await?;
@@ -113,18 +113,18 @@ impl Reader {
 
     /// Renders a page of the selected cases. Blocks.
     pub fn cases(&self, site: &Site, search: &CaseSearch, is_selected: impl Fn(&Case) -> bool) -> api::CasePage {
-        let is_listed = |case: &Case| self.case_scope().sees(case) && is_selected(case);
+        let is_listed = |case: &Case| self.case_scope().can_view(case) && is_selected(case);
         let found = find_cases(self.rows(), &site.tenant, search, is_listed);
-        let render = |case| told(self, view::crm::listed_case(self.rows(), site, case));
+        let render = |case| redact_case(self, view::crm::listed_case(self.rows(), site, case));
         api::CasePage { cases: found.cases.iter().map(render).collect(), next: found.next.map(hex::encode) }
     }
 
     /// Counts the cases of a period. Blocks.
     pub fn case_counts(&self, by: CountBy, period: (TimeMs, TimeMs)) -> Result<Vec<api::CaseCount>, ApiError> {
-        let (site, most) = (self.site()?, limits::CASES_COUNTED);
-        let is_visible = |case: &Case| self.case_scope().sees(case);
-        let counts = count_cases(self.rows(), &site, by, period, most, is_visible).ok_or_else(|| {
-            let what = format!("more than {most} cases in this period");
+        let (site, max) = (self.site()?, limits::CASES_COUNT_MAX);
+        let is_visible = |case: &Case| self.case_scope().can_view(case);
+        let counts = count_cases(self.rows(), &site, by, period, max, is_visible).ok_or_else(|| {
+            let what = format!("more than {max} cases in this period");
             ApiError::bad_request(what, "choose a shorter period")
         })?;
         Ok(view::crm::case_counts(self.rows(), &site, by, counts))
@@ -132,41 +132,41 @@ impl Reader {
 
     pub async fn case(&self, case: Case) -> Result<api::Case, ApiError> {
         let site = self.site()?;
-        let possible = view::crm::earliest_call_time(&self.state(), &site, &case);
+        let earliest_call = view::crm::earliest_call_time(&self.state(), &site, &case);
         let render = move |reader: &Self| view::crm::case(reader.rows(), &site, &case);
         let mut case = self.blocking(render).await?;
-        case.call_possible_at = possible.map(Into::into);
-        Ok(told(self, case))
+        case.call_possible_at = earliest_call.map(Into::into);
+        Ok(redact_case(self, case))
     }
 
     /// Renders a customer record, with a page of the timeline. Blocks.
-    pub fn customer_card(&self, id: &str, after: Option<Vec<u8>>, limit: usize) -> Option<api::CustomerCard> {
+    pub fn customer_details(&self, id: &str, after: Option<Vec<u8>>, limit: usize) -> Option<api::CustomerDetails> {
         let (customer, site) = (self.customer(id)?, self.site().ok()?);
         let (rows, tenant, mask) = (self.rows(), self.tenant(), &self.mask);
-        let own = &customer.profile.id;
-        let timeline = keys::timeline(&tenant, own);
+        let customer_id = &customer.profile.id;
+        let timeline = keys::timeline(&tenant, customer_id);
         let mut records = match after {
-            None => view::desktop::records_of_customer(rows, &site, own, None),
+            None => view::desktop::records_of_customer(rows, &site, customer_id, None),
             Some(_) => Vec::new(),
         };
-        if mask.hides_names() {
-            view::desktop::hide_records(&mut records);
+        if mask.redacts_names() {
+            view::desktop::redact_records(&mut records);
         }
-        let merged = merged_into(rows, &tenant, own).into_iter();
-        let after = after.map(|place| [timeline.as_slice(), &place].concat());
+        let merged = merged_into(rows, &tenant, customer_id).into_iter();
+        let after = after.map(|cursor| [timeline.as_slice(), &cursor].concat());
         let contacts = rows.scan(Table::Interaction, &timeline, after.as_deref(), limit);
         let interactions = contacts.iter().filter_map(|(key, row)| {
-            let place = key.get(timeline.len()..).unwrap_or_default();
+            let cursor = key.get(timeline.len()..).unwrap_or_default();
             let contact: Interaction = decode_row(row)?;
-            Some(view::crm::interaction(place, &contact))
+            Some(view::crm::interaction(cursor, &contact))
         });
-        let mut standing = view::crm::customer_profile(&site, &customer);
-        mask.redact_profile(&mut standing);
-        Some(api::CustomerCard {
-            standing,
+        let mut segmentation = view::crm::customer_profile(&site, &customer);
+        mask.redact_profile(&mut segmentation);
+        Some(api::CustomerDetails {
+            segmentation,
             interactions: interactions.collect(),
             records,
-            merged: merged.map(|one| one.from.to_string()).collect(),
+            merged: merged.map(|merged| merged.from.to_string()).collect(),
             customer: mask.redact_customer(view::crm::customer(&customer)),
         })
     }
@@ -190,7 +190,7 @@ impl Reader {
         };
         let found = wait_stored(&self.context, move |rows| {
             let found = read_case(rows, &tenant, id);
-            found.filter(|one| one.version >= version && one.notes.len() >= notes)
+            found.filter(|case| case.version >= version && case.notes.len() >= notes)
         });
         let found = found.await?.ok_or_else(outcome_unknown)?;
         self.case(found).await
@@ -199,7 +199,7 @@ impl Reader {
 
 /// Redacts a case for a principal. The name and primary number come from the customer record, which clients may not see
 /// because the customer may also call other clients.
-fn told(reader: &Principal, mut case: api::Case) -> api::Case {
+fn redact_case(reader: &Principal, mut case: api::Case) -> api::Case {
     if reader.scope.is_client_scope() {
         case.name = None;
         case.call_back_to.clone_from(&case.number);
@@ -221,14 +221,14 @@ mod tests {
     use crate::security::access_scope::{AccessScope, ClientScope};
 
     #[test]
-    fn client_company_learns_no_names_of_customers() {
+    fn client_scope_hides_customer_names() {
         let acme = AccessScope::Client(ClientScope {
             is_admin: false,
             history: Arc::default(),
             name: "acme".into(),
             queues: BTreeSet::new(),
         });
-        for (scope, wanted) in [(AccessScope::Everything, Some("Ann")), (acme, None)] {
+        for (scope, expected) in [(AccessScope::Everything, Some("Ann")), (acme, None)] {
             let reader = Principal {
                 author: Author::Admin { renewals: 0 },
                 name: String::new(),
@@ -237,7 +237,7 @@ mod tests {
                 mask: Mask::default(),
             };
             let case = api::Case { name: Some("Ann".to_owned()), ..api::Case::default() };
-            assert_eq!(told(&reader, case).name.as_deref(), wanted);
+            assert_eq!(redact_case(&reader, case).name.as_deref(), expected);
         }
     }
 }

@@ -32,36 +32,36 @@ impl Reader {
         let Some(customer) = customer else {
             return Ok(());
         };
-        let same = match number {
+        let candidates = match number {
             Some((tenant, number, client)) => {
-                let same = read_blocking(&self.context, move |rows| customers_by_number(rows, &tenant, number));
-                let mut same = same.await?;
-                same.retain(|one| one.is_visible_to(client.as_ref()));
-                same
+                let candidates = read_blocking(&self.context, move |rows| customers_by_number(rows, &tenant, number));
+                let mut candidates = candidates.await?;
+                candidates.retain(|customer| customer.is_visible_to(client.as_ref()));
+                candidates
             }
             None => Vec::new(),
         };
-        if same.iter().any(|one| one.profile.id == *customer) || self.may_attach(call, customer) {
+        if candidates.iter().any(|candidate| candidate.profile.id == *customer) || self.may_attach(call, customer) {
             return Ok(());
         }
-        let why = format!("may only select customers matching the number of {call} or, once connected, its client");
-        Err(self.forbid(&why))
+        let reason = format!("may only select customers matching the number of {call} or, once connected, its client");
+        Err(self.forbid(&reason))
     }
 
     /// True if the agent is connected to `call` and could have found the customer by searching.
     fn may_attach(&self, call: CallId, id: &CustomerId) -> bool {
-        let scope = SearchScope::of(self).filter(|scope| scope.connected == Some(call));
+        let scope = SearchScope::for_reader(self).filter(|scope| scope.connected == Some(call));
         let found = scope.zip(read_customer(self.rows(), &self.tenant(), id));
-        self.sees_names() && found.is_some_and(|(scope, customer)| scope.contains(&customer))
+        self.can_view_names() && found.is_some_and(|(scope, customer)| scope.contains(&customer))
     }
 
     /// The customers that match a name, number or id, and whether the search was truncated.
     pub async fn search_customers(&self, text: String) -> Result<(Vec<Customer>, bool), ApiError> {
         let (tenant, site) = (self.tenant(), self.site()?);
-        let scope = SearchScope::of(self);
+        let scope = SearchScope::for_reader(self);
         let scope = scope.ok_or_else(|| self.forbid("must sign in to search customers"))?;
         self.permit_name_search()?;
-        self.count_change()?;
+        self.check_rate_limit()?;
         // A search by number would reveal masked digits.
         let number = parse_number(&site.numbering, &text).ok().filter(|_| self.mask.shows_numbers());
         let found = read_blocking(&self.context, move |rows| {
@@ -74,10 +74,10 @@ impl Reader {
             found
         });
         let mut found = found.await?;
-        let is_cut = found.len() >= limits::PAGE_MAX;
+        let is_truncated = found.len() >= limits::PAGE_MAX;
         let mut seen = BTreeSet::new();
-        found.retain(|one| scope.contains(one) && seen.insert(one.profile.id.clone()));
-        Ok((found, is_cut))
+        found.retain(|customer| scope.contains(customer) && seen.insert(customer.profile.id.clone()));
+        Ok((found, is_truncated))
     }
 }
 
@@ -92,7 +92,7 @@ struct SearchScope {
 
 impl SearchScope {
     /// `None` for an agent who is signed out.
-    fn of(reader: &Reader) -> Option<Self> {
+    fn for_reader(reader: &Reader) -> Option<Self> {
         let (site, id) = (reader.site().ok()?, &reader.agent()?);
         let employer = reader.scope.employer().cloned();
         let state = reader.state();
@@ -105,8 +105,8 @@ impl SearchScope {
                 employer,
             });
         }
-        let own = site.agents.get(id).filter(|_| agent.signed_in)?;
-        let queues: BTreeSet<_> = agent.queues(Some(own)).cloned().collect();
+        let spec = site.agents.get(id).filter(|_| agent.signed_in)?;
+        let queues: BTreeSet<_> = agent.queues(Some(spec)).cloned().collect();
         let served = site.clients.iter().filter(|(_, spec)| !spec.queues.is_disjoint(&queues));
         Some(Self { clients: served.map(|(name, _)| name.clone()).collect(), connected: None, employer })
     }

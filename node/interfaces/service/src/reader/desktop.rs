@@ -29,10 +29,10 @@ impl Reader {
     /// The desktop of the named agent, by default the principal's own.
     pub async fn desk(&self, agent: Option<String>) -> Result<api::Desk, ApiError> {
         self.context.report_desktop_open(&self.scope);
-        let named = agent.filter(|agent| !agent.is_empty());
-        let agent = match (named, &self.scope) {
+        let requested = agent.filter(|agent| !agent.is_empty());
+        let agent = match (requested, &self.scope) {
             (Some(agent), _) => agent,
-            (None, AccessScope::Agent(own, _)) => own.to_string(),
+            (None, AccessScope::Agent(own_id, _)) => own_id.to_string(),
             (
                 None,
                 AccessScope::Everything | AccessScope::Queues(..) | AccessScope::Client(_) | AccessScope::Extension(_),
@@ -46,20 +46,20 @@ impl Reader {
         let found = {
             let state = self.state();
             let mut found = view::desktop::desk(&state, &self.scope, now, &agent);
-            if let (Some((desk, rest)), AccessScope::Queues(..)) = (&mut found, &self.scope) {
-                let sees = |queue: &str| self.scope.sees(&state, ScopedResource::Queue(queue));
-                view::desktop::retain_visible_queues(desk, rest, sees);
+            if let (Some((desk, pending)), AccessScope::Queues(..)) = (&mut found, &self.scope) {
+                let can_view = |queue: &str| self.scope.can_view(&state, ScopedResource::Queue(queue));
+                view::desktop::retain_visible_queues(desk, pending, can_view);
             }
             found
         };
-        let (mut desk, rest) = found.ok_or_else(|| ApiError::not_found(format!("agent {agent}")))?;
-        let (site, mask) = (rest.site(), self.mask.clone());
-        let completing = read_blocking(&self.context, move |rows| {
-            view::desktop::complete_desk(rows, &mut desk, rest, &mask);
+        let (mut desk, pending) = found.ok_or_else(|| ApiError::not_found(format!("agent {agent}")))?;
+        let (site, mask) = (pending.site(), self.mask.clone());
+        let completion = read_blocking(&self.context, move |rows| {
+            view::desktop::complete_desk(rows, &mut desk, pending, &mask);
             view::desktop::mask_desk(&mut desk, &site, &mask);
             desk
         });
-        let mut desk = completing.await?;
+        let mut desk = completion.await?;
         desk.no_new_calls = self.context.is_partitioned();
         Ok(desk)
     }
@@ -81,22 +81,22 @@ impl Reader {
 
     /// A page of the agent's or portal user's own calls. Blocks.
     pub fn call_history(&self, before: u64) -> Result<api::DeskHistory, ApiError> {
-        if let Some(own) = self.scope.extension() {
+        if let Some(extension) = self.scope.extension() {
             let site = self.site()?;
             return Ok(crate::desktop::history::history_page(
                 self.rows(),
                 &self.index(),
-                &Query::number(own.number.as_str()),
+                &Query::number(extension.number.as_str()),
                 self.now(),
                 before,
-                |cdr| view::desktop::portal::past_call(&site, own, cdr),
+                |cdr| view::desktop::portal::historical_call(&site, extension, cdr),
             ));
         }
         let viewer = Viewer {
             agent: &self.require_agent()?,
             site: &*self.site()?,
             scope: &self.scope,
-            sees_names: self.sees_names(),
+            can_view_names: self.can_view_names(),
         };
         Ok(viewer.history(self.rows(), &self.index(), self.now(), before))
     }
@@ -119,8 +119,8 @@ impl Reader {
             let state = self.state();
             let scope = AccessScope::for_client(&state, client);
             targets.retain(|target| match target.kind.as_str() {
-                "queue" => scope.sees(&state, ScopedResource::Queue(&target.to)),
-                _ => scope.sees(&state, ScopedResource::Agent(&target.to)),
+                "queue" => scope.can_view(&state, ScopedResource::Queue(&target.to)),
+                _ => scope.can_view(&state, ScopedResource::Agent(&target.to)),
             });
         }
         let found = self.blocking(move |reader| screen_pop(reader.rows(), &site, &row, &reader.mask));
@@ -130,10 +130,10 @@ impl Reader {
     /// Restores the phone numbers in script answers, which the principal may have seen masked.
     pub fn unmask_answers(&self, script: &str, answers: Vec<String>) -> Vec<String> {
         let site = self.site().ok().filter(|_| !self.mask.shows_numbers());
-        let spec = site.as_ref().and_then(|site| site.workplace.guides.get(script));
+        let spec = site.as_ref().and_then(|site| site.desktop.agent_scripts.get(script));
         let unmask = |answer: String| {
             let steps = spec.into_iter().flat_map(|spec| &spec.steps);
-            let mut labels = steps.flat_map(|step| &step.choices).map(|one| &one.label);
+            let mut labels = steps.flat_map(|step| &step.choices).map(|choice| &choice.label);
             let label = labels.find(|label| self.mask.redact_text(label) == answer);
             label.cloned().unwrap_or(answer)
         };
@@ -149,8 +149,8 @@ impl Reader {
         limit: usize,
     ) -> Result<Vec<api::Faq>, ApiError> {
         let site = self.site()?;
-        let index = questions(&self.context, &site).await?;
-        let is_visible = visibility(&self.context, &site);
+        let index = faq_index(&self.context, &site).await?;
+        let is_visible = faq_filter(&self.context, &site);
         read_blocking(&self.context, move |rows| {
             let found = match question.trim().is_empty() {
                 true => index.entries().iter().collect(),
@@ -161,7 +161,7 @@ impl Reader {
                 .filter(|entry| is_visible(entry) && (only.is_none() || entry.client == only))
                 .skip(skip)
                 .take(limit)
-                .map(|entry| shown(rows, &site.tenant, entry))
+                .map(|entry| render_faq(rows, &site.tenant, entry))
                 .collect()
         })
         .await
@@ -170,34 +170,34 @@ impl Reader {
     /// Counts a view of an FAQ entry.
     pub async fn count_faq_view(&self, id: String, question: String) -> Result<(), ApiError> {
         let site = self.site()?;
-        let index = questions(&self.context, &site).await?;
-        let mut known = index.entries().iter();
-        let is_visible = visibility(&self.context, &site);
-        let Some(entry) = known.find(|entry| entry.question == question && is_visible(entry)) else {
+        let index = faq_index(&self.context, &site).await?;
+        let mut entries = index.entries().iter();
+        let is_visible = faq_filter(&self.context, &site);
+        let Some(entry) = entries.find(|entry| entry.question == question && is_visible(entry)) else {
             // Otherwise text of any length would be replicated and stored.
             return Err(invalid_body("no such FAQ entry".to_owned()));
         };
-        let counted = self.propose(Some(id), CrmChange::FaqOpened(counter(entry)));
-        counted.await.map(drop)
+        let commit = self.propose(Some(id), CrmChange::FaqOpened(counter_key(entry)));
+        commit.await.map(drop)
     }
 }
 
 /// The site's FAQ index.
-async fn questions(context: &Arc<NodeContext>, site: &Arc<Site>) -> Result<Arc<FaqIndex>, ApiError> {
-    let look = || {
+async fn faq_index(context: &Arc<NodeContext>, site: &Arc<Site>) -> Result<Arc<FaqIndex>, ApiError> {
+    let load = || {
         let (context, site) = (Arc::clone(context), Arc::clone(site));
-        move |_: &dyn RowsRead| context.questions.index_for(&site, context.blobs.store())
+        move |_: &dyn RowsRead| context.faqs.index_for(&site, context.blobs.store())
     };
-    if let Some(known) = read_blocking(context, look()).await? {
-        return Ok(known);
+    if let Some(index) = read_blocking(context, load()).await? {
+        return Ok(index);
     }
     // A new site's FAQ file may not have been replicated to this node yet.
-    if let Some(file) = site.workplace.questions {
-        let _turn = context.questions.fetching.lock().await;
+    if let Some(file) = site.desktop.faq_file {
+        let _guard = context.faqs.fetching.lock().await;
         context.blobs.repair_one(&context.cluster, file.blob).await;
     }
-    let known = read_blocking(context, look()).await?;
-    known.ok_or_else(|| {
+    let index = read_blocking(context, load()).await?;
+    index.ok_or_else(|| {
         let what = "the FAQ is not available on any reachable node";
         let next = "start the nodes that are down, or reapply the site file";
         ApiError::new(code::BLOB_MAJORITY, what, next)
@@ -205,25 +205,25 @@ async fn questions(context: &Arc<NodeContext>, site: &Arc<Site>) -> Result<Arc<F
 }
 
 /// Selects the shared entries, and those of the clients in the principal's scope.
-fn visibility(context: &NodeContext, site: &Site) -> impl Fn(&FaqEntry) -> bool + use<> {
+fn faq_filter(context: &NodeContext, site: &Site) -> impl Fn(&FaqEntry) -> bool + use<> {
     let clients = visible_clients(&context.state.read(), site, &scope());
     move |entry: &FaqEntry| entry.client.as_ref().is_none_or(|client| clients.contains(client))
 }
 
 /// The key of an entry's view count. Clients may have the same question.
-fn counter(entry: &FaqEntry) -> String {
+fn counter_key(entry: &FaqEntry) -> String {
     match &entry.client {
         Some(client) => format!("{client}\0{}", entry.question),
         None => entry.question.clone(),
     }
 }
 
-fn shown(rows: &dyn RowsRead, tenant: &TenantId, entry: &FaqEntry) -> api::Faq {
+fn render_faq(rows: &dyn RowsRead, tenant: &TenantId, entry: &FaqEntry) -> api::Faq {
     api::Faq {
         question: entry.question.clone(),
         answer: entry.answer.clone(),
         keywords: entry.keywords.clone(),
-        opened: read_faq_usage(rows, tenant, &counter(entry)).opened,
+        opened: read_faq_usage(rows, tenant, &counter_key(entry)).opened,
         client: entry.client.as_ref().map(ToString::to_string),
     }
 }

@@ -12,8 +12,8 @@ use strowger_model::ids::{AgentId, CallId, TenantKey};
 use strowger_state::State;
 
 use super::Reader;
-use crate::acd::board_cache::BoardCacheKey;
-use crate::acd::live::{Frame, LiveBoard, LiveTable, Position};
+use crate::acd::board_cache::DashboardCacheKey;
+use crate::acd::live::{Frame, LiveDashboard, LiveTable, Position};
 use crate::acd::planning::NextHour;
 use crate::crm::customer_names;
 use crate::error::ApiError;
@@ -34,30 +34,30 @@ impl Reader {
     }
 
     async fn render_live_changes(&self, query: &LiveQuery) -> Result<Bytes, ApiError> {
-        let cache = &self.context.boards.live;
+        let cache = &self.context.dashboards.live;
         let frame = cache.frame(&self.context).await;
-        let (rights, since) = (BoardCacheKey::for_principal(self, None), query.since.as_deref());
+        let (key, since) = (DashboardCacheKey::for_principal(self, None), query.since.as_deref());
         match query.list {
-            api::LiveList::Board => {
-                let mut live = cache.boards.get(rights).lock_owned().await;
+            api::LiveList::Dashboard => {
+                let mut live = cache.dashboards.get(key).lock_owned().await;
                 if live.refreshed < Some(frame.at) {
                     NextHour::refresh(&self.context);
-                    let board = self.scoped_board(&frame).await?;
-                    live.replace(board, frame.at)?;
+                    let dashboard = self.scoped_dashboard(&frame).await?;
+                    live.replace(dashboard, frame.at)?;
                 }
-                let board = self.live_board(&live, query.queue.clone()).await?;
-                let head = api::LiveChanges { board: Some(board), ranks: live.ranks.clone(), ..self.live_head(&frame) };
+                let dashboard = self.live_dashboard(&live, query.queue.clone()).await?;
+                let head = api::LiveChanges { dashboard: Some(dashboard), ranks: live.ranks.clone(), ..self.live_head(&frame) };
                 live.queues.respond(since, "queues", head)
             }
             api::LiveList::Agents => {
-                let mut live = cache.agents.get(rights).lock_owned().await;
+                let mut live = cache.agents.get(key).lock_owned().await;
                 if live.refreshed < Some(frame.at) {
                     self.refresh_agents(&mut live, &frame).await?;
                 }
                 live.rows.respond(since, "agents", self.live_head(&frame))
             }
             api::LiveList::Calls => {
-                let mut live = cache.calls.get(rights).lock_owned().await;
+                let mut live = cache.calls.get(key).lock_owned().await;
                 if live.refreshed < Some(frame.at) {
                     self.refresh_calls(&mut live, &frame).await?;
                 }
@@ -70,9 +70,9 @@ impl Reader {
         api::LiveChanges { age_ms: frame.age_ms(&self.state()), ..api::LiveChanges::default() }
     }
 
-    async fn live_board(&self, live: &LiveBoard, queue: Option<String>) -> Result<api::Board, ApiError> {
-        let shown = queue.filter(|name| live.queues.contains(name)).or_else(|| live.worst.clone());
-        self.complete_board(live.board.clone(), shown).await
+    async fn live_dashboard(&self, live: &LiveDashboard, queue: Option<String>) -> Result<api::Dashboard, ApiError> {
+        let selected = queue.filter(|name| live.queues.contains(name)).or_else(|| live.worst.clone());
+        self.complete_dashboard(live.dashboard.clone(), selected).await
     }
 
     /// The position advances last, so the next request repeats the work of a cancelled one.
@@ -81,7 +81,7 @@ impl Reader {
         let position = {
             let state = self.state();
             let changed = changed_agents(&state, live);
-            let may_drift = |row: &AgentRow| row.shown == AgentState::NoPhone || state.current_call_of(row).is_some();
+            let may_drift = |row: &AgentRow| row.reported_state == AgentState::NoPhone || state.current_call_of(row).is_some();
             for key in live.stale_keys(&state, &state.agents, changed, may_drift) {
                 let row = state.agents.get(&key);
                 let agent = row.and_then(|row| self.visible_agent(&state, row));
@@ -97,10 +97,10 @@ impl Reader {
             }
             Position::of(&state)
         };
-        customer_names::name_agents(&self.context, &mut agents).await?;
+        customer_names::fill_agent_names(&self.context, &mut agents).await?;
         for mut agent in agents {
             agent.times.clear();
-            agent.at_work_ms = 0;
+            agent.signed_in_ms = 0;
             live.rows.put(&agent.id, &agent)?;
         }
         (live.position, live.refreshed) = (position, Some(frame.at));
@@ -125,13 +125,13 @@ impl Reader {
             }
             volatile.extend(rows.iter().filter(|row| row.is_waiting()).map(|row| row.id));
             live.watched = volatile.into_iter().map(|id| (id, id)).collect();
-            let mut calls = view::call::some_calls(&state, rows, now, &frame.census.sounds);
+            let mut calls = view::call::render_calls(&state, rows, now, &frame.census.quality);
             for call in &mut calls {
-                super::call::hide(&state, &self.scope, call);
+                super::call::redact_for_agent(&state, &self.scope, call);
             }
             (calls, Position::of(&state))
         };
-        customer_names::name_calls(&self.context, &mut calls).await?;
+        customer_names::fill_call_names(&self.context, &mut calls).await?;
         for call in &calls {
             live.rows.put(&call.id, call)?;
         }

@@ -59,7 +59,7 @@ pub use self::talk::WritableCall;
 #[derive(Clone)]
 pub struct Reader {
     pub(crate) context: Arc<NodeContext>,
-    bearer: Arc<Principal>,
+    principal: Arc<Principal>,
     rows: Arc<dyn RowsRead + Send + Sync>,
     /// Computed once per request, because it visits every agent.
     cases: Arc<OnceLock<CaseScope>>,
@@ -71,7 +71,7 @@ impl Deref for Reader {
     type Target = Principal;
 
     fn deref(&self) -> &Principal {
-        &self.bearer
+        &self.principal
     }
 }
 
@@ -89,7 +89,7 @@ impl Reader {
     /// The reader of the current request's principal.
     pub fn new(context: Arc<NodeContext>) -> Result<Self, ApiError> {
         Ok(Self {
-            bearer: Arc::new(Principal::current()?),
+            principal: Arc::new(Principal::current()?),
             rows: context.cluster.rows(),
             cases: Arc::default(),
             served: None,
@@ -108,7 +108,7 @@ impl Reader {
         require_level(level: u32, feature: &str) -> Result<(), ApiError>;
         require_quorum() -> impl Future<Output = Result<(), ApiError>>;
         commit(command: &Command) -> impl Future<Output = Result<Reply, ApiError>>;
-        resolve_filter(of: StatsGrouping, word: Option<&str>) -> Result<Option<String>, ApiError>;
+        resolve_filter(grouping: StatsGrouping, query: Option<&str>) -> Result<Option<String>, ApiError>;
         requested_client(site: &Site, name: Option<&str>) -> Result<Option<ClientName>, ApiError>;
         permit_number_search() -> Result<(), ApiError>;
         permit_name_search() -> Result<(), ApiError>;
@@ -117,23 +117,23 @@ impl Reader {
     }
 
     /// True unless an object is out of scope.
-    pub fn sees(&self, thing: ScopedResource<'_>) -> bool {
-        self.scope.sees(&self.state(), thing)
+    pub fn can_view(&self, resource: ScopedResource<'_>) -> bool {
+        self.scope.can_view(&self.state(), resource)
     }
 
     /// Refuses objects that are out of scope, each given as kind and name.
-    pub fn permit_resources<'a>(&self, things: impl Iterator<Item = (&'a str, &'a str)>) -> Result<(), ApiError> {
-        self.context.permit_resources(self, things)
+    pub fn permit_resources<'a>(&self, resources: impl Iterator<Item = (&'a str, &'a str)>) -> Result<(), ApiError> {
+        self.context.permit_resources(self, resources)
     }
 
     /// Counts and returns a 403.
-    pub fn forbid(&self, why: &str) -> ApiError {
-        self.context.forbid(self, why)
+    pub fn forbid(&self, reason: &str) -> ApiError {
+        self.context.forbid(self, reason)
     }
 
     /// Counts a change against the principal's rate limit.
-    pub fn count_change(&self) -> Result<(), ApiError> {
-        self.context.count_change(self)
+    pub fn check_rate_limit(&self) -> Result<(), ApiError> {
+        self.context.check_rate_limit(self)
     }
 
     /// Commits a CRM change.
@@ -147,7 +147,7 @@ impl Reader {
     }
 
     pub fn tts(&self) -> Arc<TtsEngine> {
-        self.context.gauges.tts()
+        self.context.facade.tts()
     }
 
     /// The lock is not reentrant: while it is held, call no method that takes it.

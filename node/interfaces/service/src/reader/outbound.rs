@@ -23,10 +23,10 @@ impl Reader {
     /// Renders the campaigns in the site's order, or only one.
     pub async fn campaigns(&self, only: Option<&CampaignName>) -> Result<Vec<api::Campaign>, ApiError> {
         let (site, now) = (self.site()?, self.now());
-        let mut all: Vec<_> = site.records.campaigns.iter().collect();
-        all.retain(|(name, _)| only.is_none_or(|only| only == *name) && self.scope.sees_campaign(&site, name));
-        all.sort_by_key(|(_, spec)| spec.place);
-        let mut list: Vec<_> = all.into_iter().map(|one| tasks::campaign(&self.state(), &site, one)).collect();
+        let mut specs: Vec<_> = site.records.campaigns.iter().collect();
+        specs.retain(|(name, _)| only.is_none_or(|only| only == *name) && self.scope.can_view_campaign(&site, name));
+        specs.sort_by_key(|(_, spec)| spec.position);
+        let mut list: Vec<_> = specs.into_iter().map(|campaign| tasks::campaign(&self.state(), &site, campaign)).collect();
         read_blocking(&self.context, move |rows| {
             for campaign in &mut list {
                 tasks::exclude_future_tasks(rows, (&site.tenant, now), campaign);
@@ -48,12 +48,12 @@ impl Reader {
         mut preview: LeadPreview,
         batch: LeadBatch,
     ) -> Result<(LeadPreview, LeadsImported), ApiError> {
-        let import = self.context.gauges.import_leads();
+        let import = self.context.facade.import_leads();
         let result = self.blocking(move |reader| {
-            let done = preview.preview_batch(import, reader.rows(), batch);
-            done.map(|done| (preview, done))
+            let imported = preview.preview_batch(import, reader.rows(), batch);
+            imported.map(|imported| (preview, imported))
         });
-        result.await?.map_err(|refusal| ApiError::from_rejection(&refusal))
+        result.await?.map_err(|rejection| ApiError::from_rejection(&rejection))
     }
 
     /// Renders a campaign's compliance report. Blocks.
@@ -85,13 +85,13 @@ impl Reader {
         let site = self.site().ok()?;
         let state = self.state();
         let lists = state.lists_of(&site.tenant, campaign);
-        lists.filter(|list| list.name == name && self.scope.sees_list(&site, list)).last().cloned()
+        lists.filter(|list| list.name == name && self.scope.can_view_list(&site, list)).last().cloned()
     }
 
     /// True if an import would extend a list from before the campaign came into scope.
     pub fn is_list_name_taken(&self, site: &Site, campaign: &CampaignName, name: &str) -> bool {
         let state = self.state();
-        state.list_named(&site.tenant, campaign, name).is_some_and(|list| !self.scope.sees_list(site, list))
+        state.list_named(&site.tenant, campaign, name).is_some_and(|list| !self.scope.can_view_list(site, list))
     }
 
     /// Renders a list's leads after a (line, id) position. A full page also returns its last position. Blocks.

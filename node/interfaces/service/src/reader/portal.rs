@@ -14,12 +14,12 @@ use crate::view::desktop::portal::live_call;
 impl Reader {
     /// The state of the principal's extension.
     pub fn portal(&self) -> Result<api::Portal, ApiError> {
-        let own = self.scope.extension().ok_or_else(|| {
+        let extension = self.scope.extension().ok_or_else(|| {
             let next = "create a login with `strowger user add NAME --extension NUMBER`";
             ApiError::bad_request("the portal requires the role user", next)
         })?;
         let (site, mailboxes) = (self.site()?, self.mailboxes());
-        let key = (site.tenant.clone(), own.number.clone());
+        let key = (site.tenant.clone(), extension.number.clone());
         let name = site.extensions.get(&key.1).and_then(|spec| spec.name.as_ref());
         let unset = ForwardingRow::new(key.0.clone(), key.1.clone());
         let state = self.state();
@@ -27,9 +27,9 @@ impl Reader {
         let forwards = ForwardWhen::ALL
             .into_iter()
             .filter_map(|when| Some((when.as_str().to_owned(), forwarding.target_for(when)?.to_owned())));
-        let calls = state.calls_at(&key).filter_map(|call| live_call(&state, &site, own, call));
+        let calls = state.calls_at(&key).filter_map(|call| live_call(&state, &site, extension, call));
         Ok(api::Portal {
-            extension: own.number.to_string(),
+            extension: extension.number.to_string(),
             name: name.unwrap_or(&self.name).clone(),
             timezone: site.timezone.clone(),
             reachable: state.is_reachable(&key),
@@ -44,12 +44,12 @@ impl Reader {
 
     /// Refuses a portal user who would control another party's leg.
     pub fn permit_leg(&self, action: &api::Action) -> Result<(), ApiError> {
-        let (Some(own), api::Action::CallLeg { call, leg, .. }) = (self.scope.extension(), action) else {
+        let (Some(extension), api::Action::CallLeg { call, leg, .. }) = (self.scope.extension(), action) else {
             return Ok(());
         };
         let state = self.state();
         let row = call.parse().ok().and_then(|id: CallId| state.calls.get(&id));
-        if row.is_some_and(|row| own.legs(row).any(|one| one.id.to_string() == *leg)) {
+        if row.is_some_and(|row| extension.legs(row).any(|own_leg| own_leg.id.to_string() == *leg)) {
             return Ok(());
         }
         Err(self.forbid(&format!("has no access to {leg:.80}")))
@@ -86,7 +86,7 @@ impl Reader {
             let what = format!("extension {number} already has the user {name}");
             return Err(ApiError::new(code::REFUSED, what, "remove that user first, or choose another extension"));
         }
-        Ok(state.tenures(&access.tenant).succession(number, u64::MAX).map(|_| {
+        Ok(state.ownership_history(&access.tenant).succession(number, u64::MAX).map(|_| {
             format!(
                 "extension {number} had another holder: its forwarding, greetings and any voicemail PIN set by phone are \
                  cleared. Earlier calls and voicemail are hidden from the new user; review the \

@@ -22,14 +22,14 @@ impl Reader {
         let mut detail = view::quality::detail(&self.site().unwrap_or_default(), row);
         detail.playable = self.review_recording(row).is_ok();
         if row.state == ReviewState::Calibrating {
-            detail.evaluations.retain(|one| one.by == self.name);
-            detail.comments.retain(|one| one.by == self.name);
+            detail.evaluations.retain(|evaluation| evaluation.by == self.name);
+            detail.comments.retain(|comment| comment.by == self.name);
         }
         if self.role == Role::Reader {
             detail.replies.clear();
-            if self.mask.hides_names() {
-                let feedback = detail.evaluations.iter_mut().map(|one| &mut one.feedback);
-                let comments = detail.comments.iter_mut().map(|one| &mut one.text);
+            if self.mask.redacts_names() {
+                let feedback = detail.evaluations.iter_mut().map(|evaluation| &mut evaluation.feedback);
+                let comments = detail.comments.iter_mut().map(|comment| &mut comment.text);
                 for text in feedback.chain(comments).filter(|text| !text.is_empty()) {
                     HIDDEN.clone_into(text);
                 }
@@ -44,9 +44,9 @@ impl Reader {
         let agent_may_play = |recording: &RecordingRow| {
             // Access follows the current configuration, unlike the criteria.
             let site = self.site().unwrap_or_default();
-            let card = site.quality.scorecards.get(&review.scorecard).unwrap_or(&review.form);
+            let scorecard = site.quality.scorecards.get(&review.scorecard).unwrap_or(&review.form);
             let cdr = read_cdr(self.rows(), recording.call);
-            card.agent_playback && recording.agents.len() == 1 && cdr.is_none_or(|cdr| cdr.transfers.is_empty())
+            scorecard.agent_playback && recording.agents.len() == 1 && cdr.is_none_or(|cdr| cdr.transfers.is_empty())
         };
         let recording = review.work.recording.and_then(|id| self.row::<RecordingRow>(id));
         recording
@@ -57,9 +57,9 @@ impl Reader {
     /// Refuses a review of work that is out of scope.
     pub fn permit_review(&self, request: &ReviewRequest) -> Result<(), ApiError> {
         let work = self.state().reviewed_work(self.rows(), request);
-        let work = work.map_err(|refusal| ApiError::from_rejection(&refusal))?;
-        let why = "may not review work in another queue: specify an agent in your scope";
-        self.scope.sees_work(&work).then_some(()).ok_or_else(|| self.forbid(why))
+        let work = work.map_err(|rejection| ApiError::from_rejection(&rejection))?;
+        let reason = "may not review work in another queue: specify an agent in your scope";
+        self.scope.can_view_work(&work).then_some(()).ok_or_else(|| self.forbid(reason))
     }
 
     /// The reviews of an index, newest first. Blocks.

@@ -23,7 +23,7 @@ impl Reader {
     pub async fn open_conversation(&self, id: &str) -> Result<(Self, ConversationRow), ApiError> {
         let reader = self.with_queue_history();
         let row = reader.find::<ConversationRow>(id)?;
-        let is_own = self.scope.sees_conversation(&row);
+        let is_own = self.scope.can_view_conversation(&row);
         if self.agent().is_some_and(|agent| !is_own || !row.is_held_by(&agent)) {
             set_audit_target(id);
             let key = format!("{} {}", author_key(self.author), row.id);
@@ -57,12 +57,12 @@ impl Reader {
         if self.served.is_none() || found.is_empty() {
             return Ok(());
         }
-        self.count_change()?;
+        self.check_rate_limit()?;
         self.audit_results(found).await
     }
 
     pub(super) fn reads_conversation(&self, row: &ConversationRow) -> bool {
-        self.scope.sees_conversation(row)
+        self.scope.can_view_conversation(row)
             || self.served.as_ref().is_some_and(|served| self.scope.reads_in_queues(served, row))
     }
 

@@ -15,8 +15,8 @@ impl Reader {
         let site = self.site()?;
         let clients = match owner {
             CaseOwner::Queue(queue) => Vec::from_iter(site.client_of_queue(queue)),
-            CaseOwner::Agent(id) => served(&site, site.agents.get(id)),
-            CaseOwner::Team(team) => served(&site, site.agents.values().filter(|one| one.team.as_ref() == Some(team))),
+            CaseOwner::Agent(id) => served_clients(&site, site.agents.get(id)),
+            CaseOwner::Team(team) => served_clients(&site, site.agents.values().filter(|agent| agent.team.as_ref() == Some(team))),
         };
         self.permit_recipient(&clients, &owner.to_string())
     }
@@ -26,12 +26,12 @@ impl Reader {
         if self.scope.is_unrestricted() {
             return Ok(());
         }
-        let (site, talk) = (self.site()?, call.map(|id| self.writable_call(id)).transpose()?);
+        let (site, writable) = (self.site()?, call.map(|id| self.writable_call(id)).transpose()?);
         let mut clients = visible_clients(&self.state(), &site, &self.scope);
         clients.extend(self.inbox_customers().into_iter().filter_map(|(_, client)| client));
-        let of_call = talk.and_then(|talk| talk.client);
+        let call_client = writable.and_then(|writable| writable.client);
         let name = format!("client {:.40}", client.as_str());
-        if of_call.map_or(!clients.contains(client), |own| own != *client) {
+        if call_client.map_or(!clients.contains(client), |call_client| call_client != *client) {
             return Err(self.forbid(&format!("has no access to {name}")));
         }
         self.permit_recipient(&[client], &name)
@@ -44,9 +44,9 @@ impl Reader {
             None => Vec::new(),
             Some(MailboxOwner::Queue(queue)) => Vec::from_iter(site.client_of_queue(queue)),
             Some(MailboxOwner::Extension(number)) => {
-                let owner = site.extensions.get(number).and_then(|one| one.client.as_ref());
-                let agents = site.agents.values().filter(|one| one.extension.as_ref() == Some(number));
-                owner.map_or_else(|| served(&site, agents), |client| vec![client])
+                let owner = site.extensions.get(number).and_then(|extension| extension.client.as_ref());
+                let agents = site.agents.values().filter(|agent| agent.extension.as_ref() == Some(number));
+                owner.map_or_else(|| served_clients(&site, agents), |client| vec![client])
             }
         };
         self.permit_recipient(&clients, &format!("mailbox {name}"))
@@ -54,7 +54,7 @@ impl Reader {
 
     fn permit_recipient(&self, clients: &[&ClientName], name: &str) -> Result<(), ApiError> {
         match self.scope.employer() {
-            Some(own) if !clients.is_empty() && !clients.contains(&own) => {
+            Some(employer) if !clients.is_empty() && !clients.contains(&employer) => {
                 Err(self.forbid(&format!("has no access to {name}")))
             }
             _ => Ok(()),
@@ -62,7 +62,7 @@ impl Reader {
     }
 }
 
-fn served<'s>(site: &'s Site, agents: impl IntoIterator<Item = &'s AgentSpec>) -> Vec<&'s ClientName> {
+fn served_clients<'s>(site: &'s Site, agents: impl IntoIterator<Item = &'s AgentSpec>) -> Vec<&'s ClientName> {
     let queues = agents.into_iter().flat_map(|agent| &agent.queues);
     queues.filter_map(|queue| site.client_of_queue(queue)).collect()
 }

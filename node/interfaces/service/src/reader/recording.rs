@@ -27,14 +27,14 @@ use crate::view::recording::recording;
 impl Reader {
     /// Finds a visible recording by its id or its call's id.
     pub fn find_recording(&self, id: &str) -> Result<RecordingRow, ApiError> {
-        let of_call = || self.recording_of(id.parse().ok()?);
-        let row = id.parse().ok().or_else(of_call).and_then(|id| self.row::<RecordingRow>(id));
+        let by_call = || self.recording_for_call(id.parse().ok()?);
+        let row = id.parse().ok().or_else(by_call).and_then(|id| self.row::<RecordingRow>(id));
         let row = row.ok_or_else(|| ApiError::not_found(format!("recording {id}")))?;
         set_audit_target(&row.id.to_string());
         Ok(row)
     }
 
-    fn recording_of(&self, call: CallId) -> Option<RecordingId> {
+    fn recording_for_call(&self, call: CallId) -> Option<RecordingId> {
         let live = self.state().calls.get(&call).map(|row| row.recording.id);
         live.unwrap_or_else(|| match read_cdr(self.rows(), call) {
             Some(cdr) => cdr.recording,
@@ -65,10 +65,10 @@ impl Reader {
 
     /// Writes an audit entry, at most once an hour per key.
     pub async fn audit_once(&self, key: String) -> Result<(), ApiError> {
-        let (heard, now) = (&self.context.heard, self.now());
-        if !heard.was_audited(&key, now) {
+        let (audit, now) = (&self.context.playback_audit, self.now());
+        if !audit.was_audited(&key, now) {
             self.audit().await?;
-            heard.record(key, now);
+            audit.record(key, now);
         }
         Ok(())
     }
@@ -76,7 +76,7 @@ impl Reader {
     /// The audio of a visible recording or voicemail.
     pub async fn audio(&self, id: RecordingId, check_damage: bool) -> Result<Wav, ApiError> {
         let mut audio =
-            Wav::find(self.catalog(id)?, id).await.map_err(|why| unavailable(id, &why))?.ok_or_else(|| silent(id))?;
+            Wav::find(self.catalog(id)?, id).await.map_err(|error| archive_error(id, &error))?.ok_or_else(|| audio_missing(id))?;
         if check_damage {
             audio.layout.mark_damage(&self.context.cluster, id).await;
         }
@@ -87,7 +87,7 @@ impl Reader {
     pub fn opus(&self, id: RecordingId, audio: Wav) -> Result<axum::body::Body, ApiError> {
         let (sender, mut parts) = mpsc::channel(4);
         task::spawn(opus::send(self.catalog(id)?, id, audio.layout, sender));
-        let parts = futures_util::stream::poll_fn(move |task| parts.poll_recv(task));
+        let parts = futures_util::stream::poll_fn(move |cx| parts.poll_recv(cx));
         Ok(axum::body::Body::from_stream(parts))
     }
 
@@ -100,7 +100,7 @@ impl Reader {
 
     /// Renders a recording for the principal.
     pub fn recording(&self, row: &RecordingRow) -> api::Recording {
-        let lost = self.state().has_lost_audio(row) || self.context.gauges.is_audio_lost(row.id);
+        let lost = self.state().has_lost_audio(row) || self.context.facade.is_audio_lost(row.id);
         let cdr = self.row(row.call).map(|cdr| self.cdr(&cdr, true));
         let (customer, name, outcome) =
             cdr.map(|cdr| (cdr.customer, cdr.name, cdr.summary.outcome)).unwrap_or_default();
@@ -121,20 +121,20 @@ impl Reader {
             None => Layout::find(&self.context.cluster, row.id).await,
         };
         layout.mark_damage(&self.context.cluster, row.id).await;
-        let lasts = |samples: u64| samples * 1_000 / RATE;
+        let to_ms = |samples: u64| samples * 1_000 / RATE;
         let gaps = layout.gaps.iter().map(|gap| api::RecordingGap {
-            at_ms: lasts(gap.begins),
-            missing_ms: lasts(gap.samples),
-            cause: gap.why.as_str().to_owned(),
+            at_ms: to_ms(gap.offset),
+            missing_ms: to_ms(gap.samples),
+            cause: gap.reason.as_str().to_owned(),
         });
-        let copies = self.state().replica_nodes(&row).len();
-        let shown = self.recording(&row);
+        let replicas = self.state().replica_nodes(&row).len();
+        let rendered = self.recording(&row);
         api::Recording {
-            copies: u64::try_from(copies).ok().filter(|copies| *copies > 0),
-            lost: shown.lost && layout.parts.is_empty(),
-            length_ms: (!layout.parts.is_empty()).then(|| lasts(layout.samples)),
+            replicas: u64::try_from(replicas).ok().filter(|replicas| *replicas > 0),
+            lost: rendered.lost && layout.chunks.is_empty(),
+            length_ms: (!layout.chunks.is_empty()).then(|| to_ms(layout.samples)),
             gaps: gaps.collect(),
-            ..shown
+            ..rendered
         }
     }
 
@@ -143,18 +143,18 @@ impl Reader {
         let row = self.find_recording(id)?;
         self.audit().await?;
         let link = PlaybackLink::new(row.id, self.author, self.now());
-        Ok(api::RecordingLink { path: link.path(&self.context.vault), expires_at: link.ends_at.into() })
+        Ok(api::RecordingLink { path: link.path(&self.context.vault), expires_at: link.expires_at.into() })
     }
 }
 
 /// The error for a recording or message whose audio is unreachable.
-fn silent(id: RecordingId) -> ApiError {
+fn audio_missing(id: RecordingId) -> ApiError {
     let what = format!("the audio of {id} is not available on any reachable node");
     let next = "start the nodes that are down; `strowger doctor` reports whether audio is permanently lost";
     ApiError::new(code::NOT_FOUND, what, next)
 }
 
-fn unavailable(id: RecordingId, why: &std::io::Error) -> ApiError {
-    let what = format!("{id} cannot be read from the archive: {why}");
+fn archive_error(id: RecordingId, error: &std::io::Error) -> ApiError {
+    let what = format!("{id} cannot be read from the archive: {error}");
     ApiError::new(code::ARCHIVE, what, "check the archive storage and [archive] in the node file")
 }

@@ -53,18 +53,18 @@ impl Reader {
             let state = self.state();
             (self.live_floor(&state, at), state.meta.index, state.meta.now)
         };
-        let is_cut_off = applied_to < at && self.require_quorum().await.is_err();
+        let is_partitioned = applied_to < at && self.require_quorum().await.is_err();
         wait_readable(&self.context, index).await;
         self.blocking(move |reader| -> Result<api::Replay, ApiError> {
             let found = reader.context.analytics.in_progress_at(at).map_err(OperatorError::from)?;
             let gaps = [
                 ("catching_up", !found.is_complete),
-                ("no_quorum", is_cut_off),
+                ("no_quorum", is_partitioned),
                 ("expired", reader.is_beyond_retention(&site, at)),
                 ("agent_states", live.needs_spans && reader.predates_spans(&found, at)),
             ];
             Ok(api::Replay {
-                gaps: gaps.iter().filter(|(_, holds)| *holds).map(|(gap, _)| (*gap).to_owned()).collect(),
+                gaps: gaps.iter().filter(|(_, applies)| *applies).map(|(gap, _)| (*gap).to_owned()).collect(),
                 ..reader.render_floor(&reader.with_finished(live, &found), at)
             })
         })
@@ -73,13 +73,13 @@ impl Reader {
 
     fn live_floor(&self, state: &State, at: TimeMs) -> FloorRows {
         let calls =
-            state.calls.values().filter(|call| call.started_at <= at && !call.recorded && call.training.is_none());
+            state.calls.values().filter(|call| call.started_at <= at && !call.is_cdr_written && call.training.is_none());
         let calls = calls.map(|call| CdrRow::from_call(CdrId(0), call, OPEN, (Disposition::Answered, Cause::NORMAL)));
         let chats = state.conversations.values().filter(|row| row.medium() == Medium::Chat && row.started_at <= at);
-        let agents = state.agents.values().filter(|row| row.since <= at && row.shown != AgentState::SignedOut);
+        let agents = state.agents.values().filter(|row| row.since <= at && row.reported_state != AgentState::SignedOut);
         FloorRows {
-            calls: calls.filter(|cdr| self.scope.sees_cdr(cdr)).collect(),
-            chats: chats.filter(|row| self.scope.sees_conversation(row)).cloned().collect(),
+            calls: calls.filter(|cdr| self.scope.can_view_cdr(cdr)).collect(),
+            chats: chats.filter(|row| self.scope.can_view_conversation(row)).cloned().collect(),
             spans: agents.map(|row| (row.id.clone(), open_span(row))).collect(),
             needs_spans: state.agents.values().any(|row| row.since > at),
         }
@@ -147,7 +147,7 @@ impl Reader {
         api::ReplayContact {
             id: row.id.to_string(),
             channel: Medium::Chat.as_str().to_owned(),
-            name: Some(row.party.name.clone()).filter(|name| !name.is_empty() && self.sees_names()),
+            name: Some(row.party.name.clone()).filter(|name| !name.is_empty() && self.can_view_names()),
             ..api::ReplayContact::default()
         }
     }
@@ -155,11 +155,11 @@ impl Reader {
     /// `None` if the agent is out of scope, or was at the time.
     fn replay_agent(&self, state: &State, span: &AgentSpanRow, at: TimeMs) -> Option<api::ReplayAgent> {
         let (kind, id, active) = (NameKind::Agent, span.agent.as_str(), state.first_site()?);
-        if !self.scope.sees(state, ScopedResource::Agent(id)) || !self.scope.sees_name_on(kind, id, at) {
+        if !self.scope.can_view(state, ScopedResource::Agent(id)) || !self.scope.can_view_name_on(kind, id, at) {
             return None;
         }
-        let is_predecessor = active.tenures.terms(kind, id).iter().any(|term| {
-            term.holder != active.tenures.holder_of(kind, id)
+        let is_predecessor = active.ownership_history.periods(kind, id).iter().any(|term| {
+            term.entity_id != active.ownership_history.entity_id_of(kind, id)
                 && term.date_range(&state.meta.clock.reversals).contains(&at)
         });
         let spec = active.site.agents.get(&span.agent).filter(|_| !is_predecessor);
@@ -179,7 +179,7 @@ impl Reader {
     }
 
     fn is_beyond_retention(&self, site: &Site, at: TimeMs) -> bool {
-        let clients = site.clients.keys().filter(|name| self.scope.client().is_none_or(|own| own == *name));
+        let clients = site.clients.keys().filter(|name| self.scope.client().is_none_or(|client| client == *name));
         let mut days = clients.map(Some).chain([None]).map(|client| u64::from(site.records_days_of(client)));
         days.any(|days| days > 0 && self.now().since(at) > days * 86_400_000)
     }
@@ -200,7 +200,7 @@ fn open_span(row: &AgentRow) -> AgentSpanRow {
         id: 0,
         tenant: row.tenant.clone(),
         agent: row.id.clone(),
-        state: row.shown,
+        state: row.reported_state,
         from: row.since,
         to: OPEN,
         reason: row.counted_pause.clone(),

@@ -39,7 +39,7 @@ use crate::security::access_scope::ScopedResource;
 use crate::security::principal::Principal;
 
 pub trait MemoryRow: StateRow + Clone {
-    fn is_visible(&self, bearer: &Principal, state: &State) -> bool;
+    fn is_visible(&self, principal: &Principal, state: &State) -> bool;
 }
 
 pub trait DiskRow: Serialize + DeserializeOwned + 'static {
@@ -69,10 +69,10 @@ pub enum VisibilityRule<R> {
     If(fn(&Reader, &R) -> bool),
 }
 
-macro_rules! resident {
-    ($($type:ty: |$row:ident, $bearer:ident, $state:pat_param| $rule:expr;)+) => {$(
+macro_rules! memory_rules {
+    ($($type:ty: |$row:ident, $principal:ident, $state:pat_param| $rule:expr;)+) => {$(
         impl MemoryRow for $type {
-            fn is_visible(&self, $bearer: &Principal, $state: &State) -> bool {
+            fn is_visible(&self, $principal: &Principal, $state: &State) -> bool {
                 let $row = self;
                 $rule
             }
@@ -80,7 +80,7 @@ macro_rules! resident {
     )+};
 }
 
-macro_rules! stored {
+macro_rules! disk_rules {
     ($($type:ty: $table:expr, $rule:expr $(, $mask:ident)?;)+) => {$(
         impl DiskRow for $type {
             const TABLE: &'static Declaration<Self> = &$table;
@@ -105,43 +105,43 @@ macro_rules! identified {
     )+};
 }
 
-resident! {
-    AgentRow: |row, to, state| to.scope.sees(state, ScopedResource::Agent(row.id.as_str()));
-    CallRow: |row, to, state| to.scope.is_unrestricted() || to.scope.has_call(state, row);
-    CampaignRow: |row, to, state|
-        state.site(&row.tenant).is_some_and(|site| to.scope.sees_campaign(site, &row.name));
-    CanaryRow: |_row, to, _| to.scope.is_unrestricted();
-    ConversationRow: |row, to, _| to.scope.sees_conversation(row);
-    LeadList: |row, to, state| state.site(&row.tenant).is_some_and(|site| to.scope.sees_list(site, row));
-    OutageRow: |row, to, _| to.scope.sees_outage(row);
-    TargetRow: |row, to, state| to.scope.sees_target_check(state, row);
-    TokenRow: |row, to, _| matches!(to.role, Role::Admin | Role::Auditor)
-        || to.scope.is_client_admin() && to.scope.client() == row.spec.client.as_ref();
-    AbandonedCallerRow: |row, to, _| to.scope.sees_abandoned(row);
-    UserRow: |row, to, state| to.role == Role::Auditor || can_manage(state, to, &row.access);
+memory_rules! {
+    AgentRow: |row, viewer, state| viewer.scope.can_view(state, ScopedResource::Agent(row.id.as_str()));
+    CallRow: |row, viewer, state| viewer.scope.is_unrestricted() || viewer.scope.has_call(state, row);
+    CampaignRow: |row, viewer, state|
+        state.site(&row.tenant).is_some_and(|site| viewer.scope.can_view_campaign(site, &row.name));
+    CanaryRow: |_row, viewer, _| viewer.scope.is_unrestricted();
+    ConversationRow: |row, viewer, _| viewer.scope.can_view_conversation(row);
+    LeadList: |row, viewer, state| state.site(&row.tenant).is_some_and(|site| viewer.scope.can_view_list(site, row));
+    OutageRow: |row, viewer, _| viewer.scope.can_view_outage(row);
+    TargetRow: |row, viewer, state| viewer.scope.can_view_target_check(state, row);
+    TokenRow: |row, viewer, _| matches!(viewer.role, Role::Admin | Role::Auditor)
+        || viewer.scope.is_client_admin() && viewer.scope.client() == row.spec.client.as_ref();
+    AbandonedCallerRow: |row, viewer, _| viewer.scope.can_view_abandoned(row);
+    UserRow: |row, viewer, state| viewer.role == Role::Auditor || can_manage(state, viewer, &row.access);
 }
 
-stored! {
+disk_rules! {
     // An upload has no conversation until it is sent.
     AttachmentRow: conversations::ATTACHMENT,
-        VisibilityRule::If(|to, row| row.conversation.is_none_or(|id| to.row::<ConversationRow>(id).is_some()));
-    Case: crm::CASE, VisibilityRule::If(|to, row| to.case_scope().sees(row));
-    CdrRow: calls::CDR, VisibilityRule::If(|to, row| to.scope.sees_cdr(row));
+        VisibilityRule::If(|viewer, row| row.conversation.is_none_or(|id| viewer.row::<ConversationRow>(id).is_some()));
+    Case: crm::CASE, VisibilityRule::If(|viewer, row| viewer.case_scope().can_view(row));
+    CdrRow: calls::CDR, VisibilityRule::If(|viewer, row| viewer.scope.can_view_cdr(row));
     MessageContent: conversations::CONVERSATION_DRAFT, VisibilityRule::Parent;
     ConversationRow: conversations::CLOSED_CONVERSATION,
         VisibilityRule::If(Reader::reads_conversation);
-    Customer: crm::CUSTOMER, VisibilityRule::If(|to, row| to.sees(ScopedResource::Customer(row.profile.id.as_str())));
+    Customer: crm::CUSTOMER, VisibilityRule::If(|viewer, row| viewer.can_view(ScopedResource::Customer(row.profile.id.as_str())));
     Interaction: crm::INTERACTION, VisibilityRule::Parent;
     Message: conversations::CONVERSATION_MESSAGE, VisibilityRule::Parent, mask_message;
     OptOut: acd::OPT_OUT, VisibilityRule::Client;
     Record: crm::RECORD,
-        VisibilityRule::If(|to, row| row.content.customer.iter().all(|id| to.sees(ScopedResource::Customer(id.as_str()))));
-    RecordingRow: calls::RECORDING, VisibilityRule::If(|to, row| to.scope.sees_recording(row));
-    ReviewRow: calls::REVIEW, VisibilityRule::If(|to, row| to.sees_review(row));
-    ScoreRow: calls::QUALITY_SCORE, VisibilityRule::If(|to, row| to.scope.sees_score(to.rows(), row));
-    ShiftRow: acd::SHIFT, VisibilityRule::If(|to, row| to.sees(ScopedResource::Agent(row.agent.as_str())));
-    Task: acd::TASK, VisibilityRule::If(|to, row| to.site().is_ok_and(|site| to.scope.sees_task(&site, row)));
-    TrainingRow: calls::TRAINING, VisibilityRule::If(|to, row| to.scope.sees_training(row.call, &row.training));
+        VisibilityRule::If(|viewer, row| row.content.customer.iter().all(|id| viewer.can_view(ScopedResource::Customer(id.as_str()))));
+    RecordingRow: calls::RECORDING, VisibilityRule::If(|viewer, row| viewer.scope.can_view_recording(row));
+    ReviewRow: calls::REVIEW, VisibilityRule::If(|viewer, row| viewer.can_view_review(row));
+    ScoreRow: calls::QUALITY_SCORE, VisibilityRule::If(|viewer, row| viewer.scope.can_view_score(viewer.rows(), row));
+    ShiftRow: acd::SHIFT, VisibilityRule::If(|viewer, row| viewer.can_view(ScopedResource::Agent(row.agent.as_str())));
+    Task: acd::TASK, VisibilityRule::If(|viewer, row| viewer.site().is_ok_and(|site| viewer.scope.can_view_task(&site, row)));
+    TrainingRow: calls::TRAINING, VisibilityRule::If(|viewer, row| viewer.scope.can_view_training(row.call, &row.training));
     TranscriptRow: calls::TRANSCRIPT, VisibilityRule::Parent, mask_transcript;
 }
 
@@ -161,14 +161,14 @@ impl Reader {
     /// Applies a row's rule and mask.
     pub(super) fn admit_at<R: DiskRow>(&self, key: &[u8], mut row: R) -> Option<R> {
         let is_visible = match R::RULE {
-            VisibilityRule::If(holds) => holds(self, &row),
+            VisibilityRule::If(predicate) => predicate(self, &row),
             VisibilityRule::Parent | VisibilityRule::Client if self.scope.is_unrestricted() => true,
             rule @ (VisibilityRule::Parent | VisibilityRule::Client) => {
                 let (site, rows) = (&*self.site().ok()?, self.rows());
-                let at = Context { site, rows, key };
+                let context = Context { site, rows, key };
                 match rule {
-                    VisibilityRule::Parent => self.sees_parent(R::TABLE.parent_of(&at, &row)?),
-                    _ => R::TABLE.client_of(&at, &row)? == *self.scope.client()?,
+                    VisibilityRule::Parent => self.can_view_parent(R::TABLE.parent_of(&context, &row)?),
+                    _ => R::TABLE.client_of(&context, &row)? == *self.scope.client()?,
                 }
             }
         };
@@ -181,7 +181,7 @@ impl Reader {
         self.admit_at(&R::TABLE.key_of(&row)?, row)
     }
 
-    fn sees_parent(&self, (table, key): tables::RowRef) -> bool {
+    fn can_view_parent(&self, (table, key): tables::RowRef) -> bool {
         match table {
             Table::Conversation => {
                 let id = key.try_into().map(u64::from_be_bytes).map(InteractionId);
@@ -199,7 +199,7 @@ fn mask_message(row: &mut Message, mask: &Mask) {
     if !mask.shows_numbers() {
         row.error = row.error.as_deref().map(mask_addresses);
         let envelope = &mut *row.content.envelope;
-        let failed = row.undelivered.iter_mut().flat_map(|one| [&mut one.address, &mut one.error]);
+        let failed = row.undelivered.iter_mut().flat_map(|recipient| [&mut recipient.address, &mut recipient.error]);
         for text in failed.chain(&mut envelope.to).chain(&mut envelope.cc).chain([&mut envelope.from]) {
             *text = mask_addresses(text);
         }
@@ -210,8 +210,8 @@ fn mask_message(row: &mut Message, mask: &Mask) {
 
 /// Names cannot be distinguished from other words, so a role with masked names sees no text.
 fn mask_transcript(row: &mut TranscriptRow, mask: &Mask) {
-    if mask.hides_names() || mask.hides_content() {
-        row.utterances.iter_mut().for_each(|one| HIDDEN.clone_into(&mut one.text));
+    if mask.redacts_names() || mask.redacts_content() {
+        row.utterances.iter_mut().for_each(|utterance| HIDDEN.clone_into(&mut utterance.text));
     } else if !mask.shows_numbers() {
         mask_digits(&mut row.utterances, DIGITS_MIN);
     }
@@ -231,7 +231,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_bounce_reveals_no_address() {
+    fn bounce_errors_mask_addresses() {
         assert_eq!(
             mask_addresses("550 <Lee@a.example>: 李@b.example is unknown"),
             format!("550 <{HIDDEN}@a.example>: {HIDDEN}@b.example is unknown")

@@ -30,9 +30,9 @@ use crate::search::{candidates, customer_query, scope_query};
 use crate::security::permissions::Permissions;
 
 /// The time budget of a page. When it runs out, partial results are returned with a cursor.
-const PAGE_TIME: Duration = Duration::from_secs(2);
+const PAGE_TIME_BUDGET: Duration = Duration::from_secs(2);
 /// Contacts per lookup. Each lookup sorts all matching ones.
-const CONTACTS_AT_ONCE: u16 = 10_000;
+const CONTACTS_PER_LOOKUP: u16 = 10_000;
 /// Calls, conversations, cases, transcripts and contacts.
 const SOURCES: usize = 5;
 
@@ -80,13 +80,13 @@ impl fmt::Display for SearchCursor {
     }
 }
 
-struct Examined {
+struct Candidate {
     at: TimeMs,
     position: u128,
     hit: Option<SearchHit>,
 }
 
-type Source<'a> = Box<dyn Iterator<Item = Examined> + 'a>;
+type Source<'a> = Box<dyn Iterator<Item = Candidate> + 'a>;
 
 impl Reader {
     pub(super) fn index(&self) -> SearchIndex<'_> {
@@ -107,10 +107,10 @@ impl Reader {
     pub fn may_search(&self, kind: SearchKind) -> bool {
         let (operation, is_hidden) = match kind {
             SearchKind::Call => (ops::cdr_page::OPERATION, false),
-            SearchKind::Note => (ops::cdr_page::OPERATION, self.mask.hides_content()),
-            SearchKind::Conversation => (ops::interaction_transcript::OPERATION, self.mask.hides_content()),
-            SearchKind::Case => (ops::case_show::OPERATION, self.mask.hides_names()),
-            SearchKind::Transcript => (ops::transcript_show::OPERATION, self.mask.hides_names()),
+            SearchKind::Note => (ops::cdr_page::OPERATION, self.mask.redacts_content()),
+            SearchKind::Conversation => (ops::interaction_transcript::OPERATION, self.mask.redacts_content()),
+            SearchKind::Case => (ops::case_show::OPERATION, self.mask.redacts_names()),
+            SearchKind::Transcript => (ops::transcript_show::OPERATION, self.mask.redacts_names()),
         };
         !is_hidden && operation.permits(self.role, &self.scope)
     }
@@ -124,7 +124,7 @@ impl Reader {
             tenant: self.tenant(),
             index: self.index(),
             ids: ids_around(self.rows(), &request.period, self.next_id()),
-            facets: Facets::new(self.site()?, self.sees_names()),
+            facets: Facets::new(self.site()?, self.can_view_names()),
             request,
         };
         Ok(search.page())
@@ -171,7 +171,7 @@ impl Search<'_> {
                 listed.0[source] = row.position;
             }
             examined.0[source] = row.position;
-            if started.get_or_insert_with(Instant::now).elapsed() > PAGE_TIME {
+            if started.get_or_insert_with(Instant::now).elapsed() > PAGE_TIME_BUDGET {
                 break Some(examined);
             }
         };
@@ -207,7 +207,7 @@ impl Search<'_> {
         // The demo backdates cases, so their ids say nothing about their time.
         let range = if collection == Collection::Cases { 0..before } else { self.ids.start..self.ids.end.min(before) };
         let ids = candidates(self.reader.rows(), &self.index, collection, query, range);
-        Box::new(ids.filter_map(move |id| examine(id).map(|(at, hit)| Examined { at, position: id.into(), hit })))
+        Box::new(ids.filter_map(move |id| examine(id).map(|(at, hit)| Candidate { at, position: id.into(), hit })))
     }
 
     fn text_query(&self, zones: &[Zone]) -> Query {
@@ -229,7 +229,7 @@ impl Search<'_> {
     }
 
     /// A result without its text; `None` unless it passes the filters. The first queue and agent are shown.
-    fn filtered(
+    fn filtered_hit(
         &self,
         kind: SearchKind,
         id: String,
@@ -255,18 +255,18 @@ impl Search<'_> {
         })
     }
 
-    fn attributed(
+    fn attributed_hit(
         &self,
         kind: SearchKind,
         id: String,
         attribution: Attribution<'_>,
         customer: Option<&CustomerId>,
     ) -> Option<SearchHit> {
-        self.filtered(kind, id, &Vec::from_iter(attribution.queues()), &Vec::from_iter(attribution.agents()), customer)
+        self.filtered_hit(kind, id, &Vec::from_iter(attribution.queues()), &Vec::from_iter(attribution.agents()), customer)
     }
 
     /// Masks texts as JSON, exactly as in a response.
-    fn masked(&self, texts: Vec<String>) -> Option<Vec<String>> {
+    fn mask_texts(&self, texts: Vec<String>) -> Option<Vec<String>> {
         if self.reader.mask.shows_numbers() {
             return Some(texts);
         }
@@ -274,8 +274,8 @@ impl Search<'_> {
     }
 
     /// The result with its snippet; `None` unless the texts have all terms.
-    fn matched(&self, hit: SearchHit, texts: Vec<String>) -> Option<SearchHit> {
-        let texts = self.masked(texts)?;
+    fn with_snippet(&self, hit: SearchHit, texts: Vec<String>) -> Option<SearchHit> {
+        let texts = self.mask_texts(texts)?;
         let mut snippets = self.request.terms.iter().map(|term| term.snippet(&texts));
         let snippet = snippets.next()??;
         snippets.all(|other| other.is_some()).then_some(SearchHit { snippet, ..hit })
@@ -289,7 +289,7 @@ impl Search<'_> {
         let terms = self.request.terms.iter().map(|term| {
             let notes = reader.may_search(SearchKind::Note).then(|| term.index_query(Zone::Text, &reader.mask));
             let fields =
-                wants_calls.then(|| self.facets.term_query(reader.rows(), &self.index, &reader.scope, &term.in_call));
+                wants_calls.then(|| self.facets.term_query(reader.rows(), &self.index, &reader.scope, &term.cdr_term));
             Query::any(notes.into_iter().chain(fields))
         });
         let query = Query::all(terms.chain([self.attribution_query(reader.scope_query()), self.customer_query()]));
@@ -302,16 +302,16 @@ impl Search<'_> {
     fn call(&self, row: &CdrRow) -> Option<SearchHit> {
         let (reader, withheld) = (self.reader, self.reader.scope.withheld_in_cdr(row));
         let notes = match reader.may_search(SearchKind::Note) {
-            true => self.masked(withheld.redact(call_notes(row)))?,
+            true => self.mask_texts(withheld.redact(call_notes(row)))?,
             false => Vec::new(),
         };
         let (mut snippet, mut is_note) = (None::<(usize, String)>, self.wants(SearchKind::Note));
         for term in &self.request.terms {
-            let mut each = notes.chunks(1).enumerate();
-            if let Some(found) = each.find_map(|(index, note)| Some((index, term.snippet(note)?))) {
+            let mut candidates = notes.chunks(1).enumerate();
+            if let Some(found) = candidates.find_map(|(index, note)| Some((index, term.snippet(note)?))) {
                 snippet.get_or_insert(found);
             } else if self.wants(SearchKind::Call)
-                && self.facets.matches(reader.rows(), &reader.scope, row, &term.in_call)
+                && self.facets.matches(reader.rows(), &reader.scope, row, &term.cdr_term)
             {
                 is_note = false;
             } else {
@@ -319,11 +319,11 @@ impl Search<'_> {
             }
         }
         let kind = if is_note { SearchKind::Note } else { SearchKind::Call };
-        let mut hit = self.attributed(kind, row.call.to_string(), row.attribution(), row.customer.as_ref())?;
+        let mut hit = self.attributed_hit(kind, row.call.to_string(), row.attribution(), row.customer.as_ref())?;
         let (index, snippet) = snippet.unzip();
         // In the order of `call_notes`.
-        let mut written = row.summary.notes.iter().filter(|note| !note.text.is_empty());
-        if let Some(agent) = index.and_then(|index| written.nth(index)?.agent.as_ref()) {
+        let mut non_empty = row.summary.notes.iter().filter(|note| !note.text.is_empty());
+        if let Some(agent) = index.and_then(|index| non_empty.nth(index)?.agent.as_ref()) {
             hit.agent = Some(agent.to_string());
             hit.queue = row.attribution().queue_of(agent).map(ToString::to_string);
         }
@@ -339,7 +339,7 @@ impl Search<'_> {
     fn conversations(&self, before: u128) -> Option<Source<'_>> {
         let reader = self.wants(SearchKind::Conversation).then_some(self.reader)?;
         let mut zones = vec![Zone::Text];
-        zones.extend(reader.sees_names().then_some(Zone::Name));
+        zones.extend(reader.can_view_names().then_some(Zone::Name));
         zones.extend(reader.mask.shows_numbers().then_some(Zone::Address));
         let query = Query::all([
             self.text_query(&zones),
@@ -355,7 +355,7 @@ impl Search<'_> {
     fn conversation(&self, row: &ConversationRow) -> Option<SearchHit> {
         let (reader, party) = (self.reader, &row.party);
         let mut hit =
-            self.attributed(SearchKind::Conversation, row.id.to_string(), row.attribution(), row.customer.as_ref())?;
+            self.attributed_hit(SearchKind::Conversation, row.id.to_string(), row.attribution(), row.customer.as_ref())?;
         hit.channel = Some(row.medium().as_str().to_owned());
         hit.agent_name = reader.colleague_name(hit.agent.as_deref());
         hit.subject = Some(row.subject.clone());
@@ -364,10 +364,10 @@ impl Search<'_> {
         for text in &mut texts {
             mask.redact(text);
         }
-        texts.extend(reader.sees_names().then(|| party.name.clone()));
+        texts.extend(reader.can_view_names().then(|| party.name.clone()));
         let is_shown = |address: &&String| reader.mask.shows_numbers() || !address.contains(char::is_alphabetic);
         texts.extend([&party.address, &party.claimed].into_iter().filter(is_shown).cloned());
-        self.matched(hit, texts)
+        self.with_snippet(hit, texts)
     }
 
     fn cases(&self, before: u128) -> Option<Source<'_>> {
@@ -388,12 +388,12 @@ impl Search<'_> {
             Some(CaseOwner::Team(_)) | None => {}
         }
         let hit =
-            self.filtered(SearchKind::Case, row.id.to_string(), &queues, &agents, row.content.customer.as_ref())?;
+            self.filtered_hit(SearchKind::Case, row.id.to_string(), &queues, &agents, row.content.customer.as_ref())?;
         let number = match self.reader.scope.is_client_scope() {
             true => row.content.number,
             false => callback_number(self.reader.rows(), row),
         };
-        self.matched(hit, case_texts(row, number))
+        self.with_snippet(hit, case_texts(row, number))
     }
 
     fn transcripts(&self, before: u128) -> Option<Source<'_>> {
@@ -403,21 +403,21 @@ impl Search<'_> {
             Query::all([self.text_query(&[Zone::Text]), self.attribution_query(reader.scope_query()), transcribed]);
         Some(self.source(Collection::Recordings, query, before, move |id| {
             let row = RECORDING.read(reader.rows(), &id.to_be_bytes())?;
-            Some((row.began_at, self.transcript(&row)))
+            Some((row.started_at, self.transcript(&row)))
         }))
     }
 
     fn transcript(&self, recording: &RecordingRow) -> Option<SearchHit> {
         let row = self.reader.row::<TranscriptRow>(recording.id);
-        let row = row.filter(|_| recording.training.is_none() && self.reader.scope.sees_recording(recording))?;
+        let row = row.filter(|_| recording.training.is_none() && self.reader.scope.can_view_recording(recording))?;
         let customer = self.reader.row::<CdrRow>(recording.call).and_then(|cdr| cdr.customer);
-        let hit = self.attributed(
+        let hit = self.attributed_hit(
             SearchKind::Transcript,
             recording.id.to_string(),
             recording.attribution(),
             customer.as_ref(),
         )?;
-        self.matched(hit, transcript_texts(&row))
+        self.with_snippet(hit, transcript_texts(&row))
     }
 
     /// The contact history is stored by customer, so only the index can list it by time.
@@ -427,14 +427,14 @@ impl Search<'_> {
         let position = |key: &Vec<u8>| key.last_chunk().map(|end| !u128::from_be_bytes(*end));
         let mut next = Some(before.min(u128::from(self.request.period.end.0) << 64));
         let pages = std::iter::from_fn(move || {
-            let page = self.index.contacts(&query, next?, CONTACTS_AT_ONCE)?;
-            next = page.get(usize::from(CONTACTS_AT_ONCE) - 1).and_then(position);
+            let page = self.index.contacts(&query, next?, CONTACTS_PER_LOOKUP)?;
+            next = page.get(usize::from(CONTACTS_PER_LOOKUP) - 1).and_then(position);
             Some(page)
         });
         let rows = pages.flatten().filter_map(move |key| {
             let position = position(&key)?;
             let hit = reader.row_by_key(&key).and_then(|row| self.contact(row));
-            Some(Examined { at: TimeMs(u64::try_from(position >> 64).ok()?), position, hit })
+            Some(Candidate { at: TimeMs(u64::try_from(position >> 64).ok()?), position, hit })
         });
         Some(Box::new(rows.take_while(|row| row.at >= self.request.period.start)))
     }
@@ -446,7 +446,7 @@ impl Search<'_> {
             None => self.wants(SearchKind::Conversation) && self.reader.row::<ConversationRow>(row.id).is_some(),
         };
         let (queues, agents) = (Vec::from_iter(&row.queue), Vec::from_iter(&row.agent));
-        let hit = self.filtered(SearchKind::Note, row.id.to_string(), &queues, &agents, Some(&row.customer));
-        self.matched(hit.filter(|_| !is_duplicate)?, vec![row.note])
+        let hit = self.filtered_hit(SearchKind::Note, row.id.to_string(), &queues, &agents, Some(&row.customer));
+        self.with_snippet(hit.filter(|_| !is_duplicate)?, vec![row.note])
     }
 }

@@ -75,9 +75,9 @@ impl Reader {
             self.check_succession(access)?;
         }
         let name = user.name();
-        let has_namesake =
+        let has_same_name_token =
             self.state().tokens.values().any(|row| !row.is_session && row.spec.name == name && *access != user.access);
-        if has_namesake {
+        if has_same_name_token {
             let what = format!("the token named {name} would keep its role and scope");
             return Err(ApiError::new(
                 code::REFUSED,
@@ -119,9 +119,9 @@ impl Reader {
         let owned = tokens
             .chain(users.filter(|user| user.agent.is_none()))
             .filter(|other| other.client.as_ref() == Some(client));
-        let most = limits::CLIENT_CREDENTIALS_MAX;
-        if owned.count() >= most {
-            return Err(self.forbid(&format!("may not exceed {most} tokens and non-agent users")));
+        let limit = limits::CLIENT_CREDENTIALS_MAX;
+        if owned.count() >= limit {
+            return Err(self.forbid(&format!("may not exceed {limit} tokens and non-agent users")));
         }
         Ok(())
     }
@@ -130,7 +130,7 @@ impl Reader {
         if !can_manage(&self.state(), self, access) {
             return Err(self.forbid(OUT_OF_SCOPE));
         }
-        self.count_change()
+        self.check_rate_limit()
     }
 
     pub async fn change_user(&self, user: &UserRow, change: UserChange) -> Result<(), ApiError> {
@@ -182,17 +182,17 @@ impl Reader {
 }
 
 /// An invitation lets its holder act as the user, so a shared queue or a temporary assignment is not enough.
-pub(super) fn can_manage(state: &State, bearer: &Principal, access: &TokenSpec) -> bool {
-    if bearer.scope.is_client_scope() && bearer.scope.client() != access.client.as_ref() {
+pub(super) fn can_manage(state: &State, principal: &Principal, access: &TokenSpec) -> bool {
+    if principal.scope.is_client_scope() && principal.scope.client() != access.client.as_ref() {
         return false;
     }
     let Some(agent) = &access.agent else {
-        return bearer.role == Role::Admin || bearer.scope.is_client_admin();
+        return principal.role == Role::Admin || principal.scope.is_client_admin();
     };
     let spec = state.site(&access.tenant).and_then(|site| site.agents.get(agent));
     let row = state.agents.get(&(access.tenant.clone(), agent.clone()));
-    let loans = row.into_iter().flat_map(|row| row.loans.keys());
-    let mut queues = spec.into_iter().flat_map(|spec| &spec.queues).chain(loans);
-    (bearer.scope.is_unrestricted() || spec.is_some_and(|spec| !spec.queues.is_empty()))
-        && queues.all(|queue| bearer.scope.sees(state, ScopedResource::Queue(queue.as_str())))
+    let temporary_assignments = row.into_iter().flat_map(|row| row.temporary_assignments.keys());
+    let mut queues = spec.into_iter().flat_map(|spec| &spec.queues).chain(temporary_assignments);
+    (principal.scope.is_unrestricted() || spec.is_some_and(|spec| !spec.queues.is_empty()))
+        && queues.all(|queue| principal.scope.can_view(state, ScopedResource::Queue(queue.as_str())))
 }

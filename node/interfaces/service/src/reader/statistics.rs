@@ -9,7 +9,7 @@ use strowger_analytics::statistics::{IntervalSelection, StatsGrouping};
 use strowger_api as api;
 use strowger_api::ops::{LogPeriod, StatisticsQuery};
 use strowger_model::ids::{AgentId, ClientName};
-use strowger_model::statistics::statement::StatementFigure;
+use strowger_model::statistics::statement::StatementStat;
 use strowger_model::targets::canary::CanaryRow;
 use strowger_model::targets::{Goal, TargetSpec};
 use strowger_model::time::TimeMs;
@@ -28,62 +28,62 @@ use crate::view::targets;
 impl Reader {
     /// The live statistics of one subject, or of all of a kind.
     pub fn live_statistics(&self, live: &StatisticsQuery) -> JsonResult<Vec<api::CallStats>> {
-        let (now, name) = (self.now(), self.resolve_filter(live.of, live.name.as_deref())?);
+        let (now, name) = (self.now(), self.resolve_filter(live.subject, live.name.as_deref())?);
         let state = self.state();
-        let mut list = strowger_analytics::statistics::live_for(&state, live.of, now, &self.scope);
-        list.retain(|one| self.scope.sees_stats(&state, live.of, &one.name));
+        let mut list = strowger_analytics::statistics::live_for(&state, live.subject, now, &self.scope);
+        list.retain(|stats| self.scope.can_view_stats(&state, live.subject, &stats.name));
         if let Some(name) = &name {
-            if !list.iter().any(|one| one.name == *name) {
-                let known = list.iter().map(|one| one.name.as_str());
+            if !list.iter().any(|stats| stats.name == *name) {
+                let known = list.iter().map(|stats| stats.name.as_str());
                 return Err(ApiError::unknown_name("statistics for", name, known));
             }
-            list.retain(|one| one.name == *name);
+            list.retain(|stats| stats.name == *name);
         }
         Ok(Json(list))
     }
 
-    pub async fn intervals(&self, wanted: IntervalSelection) -> JsonResult<Vec<api::CallStats>> {
-        let of = wanted.of;
+    pub async fn intervals(&self, selection: IntervalSelection) -> JsonResult<Vec<api::CallStats>> {
+        let grouping = selection.of;
         let now = self.now();
         let (sources, is_hidden) = {
             let state = self.state();
-            let is_hidden = |name: &String| !self.scope.sees_intervals(&state, of, name);
-            let is_hidden = wanted.name.as_ref().is_some_and(is_hidden);
-            (strowger_analytics::statistics::sources(&state, &wanted, now, &self.scope), is_hidden)
+            let is_hidden = |name: &String| !self.scope.can_view_intervals(&state, grouping, name);
+            let is_hidden = selection.name.as_ref().is_some_and(is_hidden);
+            (strowger_analytics::statistics::sources(&state, &selection, now, &self.scope), is_hidden)
         };
-        if let (Some(name), true) = (&wanted.name, is_hidden || sources.is_empty()) {
+        if let (Some(name), true) = (&selection.name, is_hidden || sources.is_empty()) {
             return Err(ApiError::not_found(format!("statistics for {name}")));
         }
         let list = read_blocking(&self.context, move |rows| {
-            let sources = strowger_analytics::statistics::quality::with_scores(rows, sources, &wanted);
-            strowger_analytics::statistics::intervals(rows, sources, &wanted)
+            let sources = strowger_analytics::statistics::quality::with_scores(rows, sources, &selection);
+            strowger_analytics::statistics::intervals(rows, sources, &selection)
         })
         .await?;
         let next = "narrow the range, or specify one queue or agent";
         let mut list = list.map_err(|error| ApiError::bad_request(error.to_string(), next))?;
         let state = self.state();
-        list.retain(|one| self.scope.sees_intervals(&state, of, &one.name));
+        list.retain(|stats| self.scope.can_view_intervals(&state, grouping, &stats.name));
         Ok(Json(list))
     }
 
     /// The queues or clients in the principal's scope.
-    pub fn subjects(&self, of: StatsGrouping) -> Vec<String> {
+    pub fn subjects(&self, grouping: StatsGrouping) -> Vec<String> {
         let state = self.state();
-        let names = strowger_analytics::statistics::subjects(&state, of).into_iter().map(|(_, name)| name);
-        names.filter(|name| self.scope.sees_stats(&state, of, name)).collect()
+        let names = strowger_analytics::statistics::subjects(&state, grouping).into_iter().map(|(_, name)| name);
+        names.filter(|name| self.scope.can_view_stats(&state, grouping, name)).collect()
     }
 
     /// The `queue_log` of a period, and the time up to which it is complete.
     pub async fn queue_log(&self, period: Range<TimeMs>, query: &LogPeriod) -> Result<(String, TimeMs), ApiError> {
         let site = self.site()?;
         let snapshot = Snapshot::take(&self.context, &period, query.to.is_none()).await?;
-        let is_visible = |id: &&AgentId| self.sees(ScopedResource::Agent(id.as_str()));
+        let is_visible = |id: &&AgentId| self.can_view(ScopedResource::Agent(id.as_str()));
         let export = Export {
             period: period.start..snapshot.until,
             live: snapshot.calls,
-            has_names: query.names == Some(true),
-            has_whole_calls: query.whole_calls == Some(true),
-            bearer: Principal::clone(self),
+            use_names: query.names == Some(true),
+            whole_calls: query.whole_calls == Some(true),
+            principal: Principal::clone(self),
             agents: site.agents.keys().filter(is_visible).cloned().collect(),
             site,
         };
@@ -101,9 +101,9 @@ impl Reader {
     pub async fn statement_calls(
         &self,
         month: BillingMonth,
-        figure: Option<StatementFigure>,
+        stat: Option<StatementStat>,
     ) -> Result<StatementCalls, ApiError> {
-        read_blocking(&self.context, move |rows| StatementCalls::read(rows, &month, figure)).await
+        read_blocking(&self.context, move |rows| StatementCalls::read(rows, &month, stat)).await
     }
 
     /// Renders the targets, or only one. Blocks.
@@ -115,7 +115,7 @@ impl Reader {
         let selected = site
             .targets
             .iter()
-            .filter(|(name, spec)| self.scope.sees_target(spec) && only.is_none_or(|only| only == *name));
+            .filter(|(name, spec)| self.scope.can_view_target(spec) && only.is_none_or(|only| only == *name));
         let list = selected.map(|(name, spec)| {
             let row = self.get(&(site.tenant.clone(), name.clone()));
             let today = meter.window(self.rows(), &spec.goal, now, 1);
@@ -129,7 +129,7 @@ impl Reader {
 
     /// Renders a target's daily results. Blocks.
     pub fn target_days(&self, spec: &TargetSpec, span: (TimeMs, TimeMs)) -> Vec<api::TargetDay> {
-        let meter = self.meter().filter(|_| self.scope.sees_target(spec));
+        let meter = self.meter().filter(|_| self.scope.can_view_target(spec));
         let days = meter.into_iter().flat_map(|mut meter| meter.daily(self.rows(), &spec.goal, span));
         days.map(|day| targets::day(spec, day, self.now())).collect()
     }

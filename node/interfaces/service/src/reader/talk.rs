@@ -38,32 +38,32 @@ pub struct WritableCall {
 
 impl Reader {
     pub fn permit_call_write(&self, call: CallId) -> Result<(), ApiError> {
-        let is_seen = {
+        let is_permitted = {
             let state = self.state();
             match &self.scope {
                 AccessScope::Everything => true,
                 AccessScope::Extension(_) => false,
-                AccessScope::Agent(own, _) => {
-                    let key = tenant(&state).map(|tenant| (tenant, own.clone()));
+                AccessScope::Agent(agent_id, _) => {
+                    let key = tenant(&state).map(|tenant| (tenant, agent_id.clone()));
                     let agent = key.as_ref().and_then(|key| state.agents.get(key));
                     let is_hidden = agent.is_some_and(|agent| {
-                        agent.workplace.last.as_ref().is_some_and(|last| last.call == call)
-                            && !self.scope.sees_last_call(&state, agent)
+                        agent.desktop.last.as_ref().is_some_and(|last| last.call == call)
+                            && !self.scope.can_view_last_call(&state, agent)
                     });
                     !is_hidden && key.is_some_and(|key| state.is_agents_call(&key, call))
                 }
                 AccessScope::Queues(..) | AccessScope::Client(_) => {
                     let name = call.to_string();
-                    state.calls.contains_key(&call) && self.scope.sees(&state, ScopedResource::Call(&name))
+                    state.calls.contains_key(&call) && self.scope.can_view(&state, ScopedResource::Call(&name))
                 }
             }
         };
-        if is_seen {
+        if is_permitted {
             return Ok(());
         }
         if let AccessScope::Agent(..) = self.scope {
-            let why = format!("may only update the current or previous call, not {call}");
-            return Err(self.forbid(&why));
+            let reason = format!("may only update the current or previous call, not {call}");
+            return Err(self.forbid(&reason));
         }
         if self.row::<CdrRow>(call).is_some() {
             return Ok(());
@@ -77,7 +77,7 @@ impl Reader {
         let (site, live) = (self.site()?, self.state().calls.get(&call).cloned());
         let number = live.as_ref().map(|row| view::desktop::known_number(&site, row));
         // Once the CDR is written, edits go there.
-        if live.as_ref().is_none_or(|row| row.recorded)
+        if live.as_ref().is_none_or(|row| row.is_cdr_written)
             && let Some(row) = read_cdr(self.rows(), call)
         {
             return Ok(WritableCall {
@@ -102,26 +102,26 @@ impl Reader {
         })
     }
 
-    pub fn customer_of(&self, talk: &WritableCall) -> Option<Customer> {
-        self.any_customer(talk.customer.as_ref()?.as_str())
+    pub fn customer_of(&self, call: &WritableCall) -> Option<Customer> {
+        self.any_customer(call.customer.as_ref()?.as_str())
     }
 
     /// The fields of the call's lead. Blocks.
-    pub fn lead_fields(&self, site: &Site, talk: &WritableCall) -> BTreeMap<String, String> {
-        let source = (talk.call, talk.customer.as_ref(), talk.client.as_ref());
-        let lead = lead_for_call(self.rows(), site, source, (talk.started_at, self.now()));
+    pub fn lead_fields(&self, site: &Site, call: &WritableCall) -> BTreeMap<String, String> {
+        let source = (call.call, call.customer.as_ref(), call.client.as_ref());
+        let lead = lead_for_call(self.rows(), site, source, (call.started_at, self.now()));
         lead.map(|lead| lead.content.fields).unwrap_or_default()
     }
 
     /// Searches the products of the call's client. Blocks.
-    pub fn products(&self, site: &Site, talk: &WritableCall, words: &str, limit: usize) -> Vec<api::DeskProduct> {
-        view::crm::products(self.rows(), site, (words, talk.client.as_ref()), limit)
+    pub fn products(&self, site: &Site, call: &WritableCall, query: &str, limit: usize) -> Vec<api::DeskProduct> {
+        view::crm::products(self.rows(), site, (query, call.client.as_ref()), limit)
     }
 
     /// The client whose DNC list gets an opt-out in this call.
-    pub fn dnc_list_of(&self, talk: &WritableCall) -> Option<ClientName> {
+    pub fn dnc_list_of(&self, call: &WritableCall) -> Option<ClientName> {
         let tenant = self.tenant();
-        self.state().dnc_list_of_call(self.rows(), &tenant, talk.call)
+        self.state().dnc_list_of_call(self.rows(), &tenant, call.call)
     }
 }
 

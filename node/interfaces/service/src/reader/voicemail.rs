@@ -19,69 +19,69 @@ use crate::view::recording::has_lost_audio;
 
 impl Reader {
     pub fn mailboxes(&self) -> Vec<api::Mailbox> {
-        let (_, lost) = self.context.gauges.lost_audio();
+        let (_, lost) = self.context.facade.lost_audio();
         let state = self.state();
         let Some(tenant) = tenant(&state) else {
             return Vec::new();
         };
         let site = state.site(&tenant);
-        let all = site.into_iter().flat_map(|site| &site.mailboxes.all);
-        let all = all.filter(|(_, spec)| may_hear(&state, self, spec));
-        let shown = all.map(|(name, spec)| {
+        let mailboxes = site.into_iter().flat_map(|site| &site.mailboxes.all);
+        let mailboxes = mailboxes.filter(|(_, spec)| may_access(&state, self, spec));
+        let rendered = mailboxes.map(|(name, spec)| {
             let key = (tenant.clone(), name.clone());
-            let messages = || state.voicemails_in(&key).filter(|row| !self.scope.hides_voicemail(row));
-            let silent = messages().filter(|row| has_lost_audio(row, &lost));
+            let messages = || state.voicemails_in(&key).filter(|row| !self.scope.is_voicemail_hidden(row));
+            let without_audio = messages().filter(|row| has_lost_audio(row, &lost));
             let count = |messages: usize| u64::try_from(messages).unwrap_or(u64::MAX);
-            let of = match &spec.owner {
+            let owner_kind = match &spec.owner {
                 MailboxOwner::Extension(_) => "extension",
                 MailboxOwner::Queue(_) => "queue",
             };
             let greeting = |kind| {
                 state
                     .personal_greeting(&key, kind)
-                    .filter(|row| !self.scope.hides_voicemail(row))
+                    .filter(|row| !self.scope.is_voicemail_hidden(row))
                     .map(|row| row.id.to_string())
             };
             api::Mailbox {
                 name: name.to_string(),
-                of: of.to_owned(),
-                new: count(messages().filter(|row| row.heard_at.is_none()).count()),
-                heard: count(messages().filter(|row| row.heard_at.is_some()).count()),
-                lost: count(silent.count()),
+                owner_kind: owner_kind.to_owned(),
+                new: count(messages().filter(|row| row.played_at.is_none()).count()),
+                played: count(messages().filter(|row| row.played_at.is_some()).count()),
+                lost: count(without_audio.count()),
                 greeting: greeting(GreetingKind::Unavailable),
                 busy_greeting: greeting(GreetingKind::Busy),
                 temporary_greeting: greeting(GreetingKind::Temporary),
                 pin_changed: state.changed_voicemail_pin(&key).is_some(),
             }
         });
-        shown.collect()
+        rendered.collect()
     }
 
     pub fn mailbox(&self, name: String) -> JsonResult<Vec<api::VoicemailMessage>> {
-        let (_, lost) = self.context.gauges.lost_audio();
+        let (_, lost) = self.context.facade.lost_audio();
         let state = self.state();
         let key = tenant(&state).map(|tenant| (tenant, MailboxName::from(name.as_str())));
         let key = key.filter(|key| {
             let spec = state.mailbox_spec(key);
-            spec.is_some_and(|spec| may_hear(&state, self, spec))
+            spec.is_some_and(|spec| may_access(&state, self, spec))
         });
         let Some(key) = key else {
             let site = tenant(&state).and_then(|tenant| state.site(&tenant));
-            let all = site.into_iter().flat_map(|site| &site.mailboxes.all);
-            let own = all.filter(|(_, spec)| may_hear(&state, self, spec));
-            let own: Vec<&str> = own.map(|(name, _)| name.as_str()).collect();
-            return Err(ApiError::unknown_name("mailbox", &name, own.into_iter()));
+            let mailboxes = site.into_iter().flat_map(|site| &site.mailboxes.all);
+            let accessible = mailboxes.filter(|(_, spec)| may_access(&state, self, spec));
+            let names: Vec<&str> = accessible.map(|(name, _)| name.as_str()).collect();
+            return Err(ApiError::unknown_name("mailbox", &name, names.into_iter()));
         };
-        let all = state.voicemails_in(&key).filter(|row| !self.scope.hides_voicemail(row));
-        let all = all.map(|row| {
-            let mut message = shown(row, has_lost_audio(row, &lost));
-            if row.from.hidden && self.scope.hides_withheld() {
+        let messages = state.voicemails_in(&key).filter(|row| !self.scope.is_voicemail_hidden(row));
+        let messages = messages.map(|row| {
+            let mut message = render_message(row, has_lost_audio(row, &lost));
+            if row.from.hidden && self.scope.redacts_withheld() {
                 ANONYMOUS.clone_into(&mut message.from);
             }
             message.customer.take_if(|_| self.role == Role::User);
             message
         });
-        Ok(Json(all.collect()))
+        Ok(Json(messages.collect()))
     }
 
     /// Finds a message or greeting that the principal may play.
@@ -91,31 +91,31 @@ impl Reader {
         let row = message.and_then(|message| state.voicemail_or_greeting(message));
         let row = row.filter(|row| {
             let spec = state.mailbox_spec(&(row.tenant.clone(), row.mailbox.clone()));
-            !self.scope.hides_voicemail(row) && spec.is_some_and(|spec| may_hear(&state, self, spec))
+            !self.scope.is_voicemail_hidden(row) && spec.is_some_and(|spec| may_access(&state, self, spec))
         });
         row.cloned().ok_or_else(|| ApiError::not_found(format!("voicemail {id}")))
     }
 }
 
 /// True if the principal has access as the mailbox's owner or as a member.
-fn may_hear(state: &State, bearer: &Principal, spec: &MailboxSpec) -> bool {
+fn may_access(state: &State, principal: &Principal, spec: &MailboxSpec) -> bool {
     let mut members = spec.members.iter().cloned().map(MailboxOwner::Extension);
-    acts_for(state, bearer, &spec.owner) || members.any(|member| acts_for(state, bearer, &member))
+    acts_for(state, principal, &spec.owner) || members.any(|member| acts_for(state, principal, &member))
 }
 
 /// True if the principal may play the messages of this extension or queue.
-fn acts_for(state: &State, bearer: &Principal, owner: &MailboxOwner) -> bool {
+fn acts_for(state: &State, principal: &Principal, owner: &MailboxOwner) -> bool {
     match owner {
-        _ if bearer.role == Role::Admin => true,
-        MailboxOwner::Queue(queue) => bearer.scope.sees(state, ScopedResource::Queue(queue.as_str())),
+        _ if principal.role == Role::Admin => true,
+        MailboxOwner::Queue(queue) => principal.scope.can_view(state, ScopedResource::Queue(queue.as_str())),
         MailboxOwner::Extension(extension) => {
-            matches!(bearer.scope, AccessScope::Agent(..) | AccessScope::Extension(_))
-                && bearer.scope.sees(state, ScopedResource::Extension(extension.as_str()))
+            matches!(principal.scope, AccessScope::Agent(..) | AccessScope::Extension(_))
+                && principal.scope.can_view(state, ScopedResource::Extension(extension.as_str()))
         }
     }
 }
 
-fn shown(row: &VoicemailRow, lost: bool) -> api::VoicemailMessage {
+fn render_message(row: &VoicemailRow, lost: bool) -> api::VoicemailMessage {
     api::VoicemailMessage {
         id: row.id.into(),
         mailbox: row.mailbox.to_string(),
@@ -125,7 +125,7 @@ fn shown(row: &VoicemailRow, lost: bool) -> api::VoicemailMessage {
         call: row.call.into(),
         left_at: row.left_at.into(),
         length_ms: row.length_ms(),
-        heard_at: row.heard_at.map(Into::into),
+        played_at: row.played_at.map(Into::into),
         lost,
         kept: row.is_kept,
     }

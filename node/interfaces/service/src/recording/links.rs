@@ -11,7 +11,7 @@ use crate::limits;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PlaybackLink {
     pub recording: RecordingId,
-    pub ends_at: TimeMs,
+    pub expires_at: TimeMs,
     /// The token that issued the link. The link has that token's scope and does not outlive it.
     pub author: Author,
 }
@@ -24,51 +24,51 @@ pub fn author_key(author: Author) -> String {
     }
 }
 
-fn author(word: &str) -> Option<Author> {
-    match word.parse() {
+fn parse_author_key(key: &str) -> Option<Author> {
+    match key.parse() {
         Ok(renewals) => Some(Author::Admin { renewals }),
-        Err(_) => word.parse().ok().map(Author::Token),
+        Err(_) => key.parse().ok().map(Author::Token),
     }
 }
 
 /// The signature that ends a link. It is unguessable, and every node can verify it.
-fn seal(vault: &Vault, words: &str) -> String {
-    vault.derive_name(&format!("link to a recording {words}"))
+fn sign(vault: &Vault, payload: &str) -> String {
+    vault.derive_name(&format!("link to a recording {payload}"))
 }
 
 impl PlaybackLink {
     /// A link for immediate playback, valid for an hour.
     pub fn new(recording: RecordingId, author: Author, now: TimeMs) -> Self {
-        Self { recording, ends_at: now.plus(limits::RECORDING_LINK_MS), author }
+        Self { recording, expires_at: now.plus(limits::RECORDING_LINK_MS), author }
     }
 
     pub fn path(&self, vault: &Vault) -> String {
         let author = author_key(self.author);
-        let words = format!("{}.{}.{author}", self.recording, self.ends_at.0);
-        format!("/listen/{words}.{}", seal(vault, &words))
+        let payload = format!("{}.{}.{author}", self.recording, self.expires_at.0);
+        format!("/listen/{payload}.{}", sign(vault, &payload))
     }
 
     /// Parses and verifies the last segment of a link's path. `None` if the signature is invalid or the link has
     /// expired.
     pub fn verify(vault: &Vault, text: &str, now: TimeMs) -> Option<Self> {
-        let (words, sealed) = text.rsplit_once('.')?;
-        if !verify_secret(sealed, &secret_hash(&seal(vault, words))) {
+        let (payload, signature) = text.rsplit_once('.')?;
+        if !verify_secret(signature, &secret_hash(&sign(vault, payload))) {
             return None;
         }
-        let mut words = words.split('.');
+        let mut fields = payload.split('.');
         let link = Self {
-            recording: words.next()?.parse().ok()?,
-            ends_at: TimeMs(words.next()?.parse().ok()?),
-            author: author(words.next()?)?,
+            recording: fields.next()?.parse().ok()?,
+            expires_at: TimeMs(fields.next()?.parse().ok()?),
+            author: parse_author_key(fields.next()?)?,
         };
-        (now < link.ends_at).then_some(link)
+        (now < link.expires_at).then_some(link)
     }
 }
 
 /// The path of a link for API clients, valid until `expires_at` or until the admin token is renewed.
-pub fn path_until(context: &NodeContext, recording: RecordingId, ends_at: TimeMs) -> String {
+pub fn path_until(context: &NodeContext, recording: RecordingId, expires_at: TimeMs) -> String {
     let renewals = context.state.read().meta.admin_renewals;
-    let link = PlaybackLink { recording, ends_at, author: Author::Admin { renewals } };
+    let link = PlaybackLink { recording, expires_at, author: Author::Admin { renewals } };
     link.path(&context.vault)
 }
 
@@ -86,39 +86,39 @@ mod tests {
     }
 
     #[test]
-    fn a_link_ends_after_an_hour() {
+    fn link_expires_after_an_hour() {
         let (vault, now) = (Vault::new(|_| [7; 32]), TimeMs(1_790_000_000_000));
         for author in [Author::Admin { renewals: 3 }, Author::Token(TokenId(77))] {
             let link = PlaybackLink::new(RecordingId(5), author, now);
             let text = text(&link, &vault);
-            for (minutes, works) in [(0, true), (59, true), (60, false), (6_000, false)] {
-                let then = now.plus(minutes * 60_000);
-                let read = PlaybackLink::verify(&vault, &text, then);
-                assert_eq!(read, works.then_some(link), "after {minutes} minutes");
+            for (minutes, is_valid) in [(0, true), (59, true), (60, false), (6_000, false)] {
+                let at = now.plus(minutes * 60_000);
+                let verified = PlaybackLink::verify(&vault, &text, at);
+                assert_eq!(verified, is_valid.then_some(link), "after {minutes} minutes");
             }
         }
     }
 
     #[test]
-    fn nobody_can_change_a_link_or_make_one() {
+    fn forged_or_tampered_links_are_rejected() {
         let (vault, now) = (Vault::new(|_| [7; 32]), TimeMs(1_790_000_000_000));
         let author = Author::Token(TokenId(77));
         let link = PlaybackLink::new(RecordingId(5), author, now);
         let others = [
             PlaybackLink { recording: RecordingId(6), ..link },
-            PlaybackLink { ends_at: link.ends_at.plus(1), ..link },
+            PlaybackLink { expires_at: link.expires_at.plus(1), ..link },
             PlaybackLink { author: Author::Admin { renewals: 0 }, ..link },
         ];
-        let own = text(&link, &vault);
-        let (_, sealed) = own.rsplit_once('.').expect("a signature");
+        let genuine = text(&link, &vault);
+        let (_, signature) = genuine.rsplit_once('.').expect("a signature");
         for other in others {
             let other = text(&other, &vault);
-            let (words, _) = other.rsplit_once('.').expect("a signature");
-            let forged = format!("{words}.{sealed}");
+            let (payload, _) = other.rsplit_once('.').expect("a signature");
+            let forged = format!("{payload}.{signature}");
             assert_eq!(PlaybackLink::verify(&vault, &forged, now), None, "{forged}");
         }
         let foreign = text(&link, &Vault::new(|_| [8; 32]));
-        for wrong in [&*foreign, "", ".", "rec_1", &own[1..]] {
+        for wrong in [&*foreign, "", ".", "rec_1", &genuine[1..]] {
             assert_eq!(PlaybackLink::verify(&vault, wrong, now), None, "{wrong}");
         }
     }

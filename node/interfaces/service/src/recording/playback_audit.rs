@@ -14,25 +14,25 @@ pub struct PlaybackAudit(Mutex<BTreeMap<String, TimeMs>>);
 
 impl PlaybackAudit {
     /// True if this key was audited within the last hour.
-    pub fn was_audited(&self, listener: &str, now: TimeMs) -> bool {
-        let noted = self.0.lock();
-        noted.get(listener).is_some_and(|at| is_recent(*at, now))
+    pub fn was_audited(&self, key: &str, now: TimeMs) -> bool {
+        let audited = self.0.lock();
+        audited.get(key).is_some_and(|at| is_recent(*at, now))
     }
 
     /// Records that this key has just been audited.
-    pub fn record(&self, listener: String, now: TimeMs) {
-        let mut noted = self.0.lock();
-        noted.retain(|_, at| is_recent(*at, now));
-        if noted.len() >= limits::LISTENERS_NOTED {
+    pub fn record(&self, key: String, now: TimeMs) {
+        let mut audited = self.0.lock();
+        audited.retain(|_, at| is_recent(*at, now));
+        if audited.len() >= limits::PLAYBACK_AUDIT_ENTRIES {
             // Some playbacks are then audited twice within the hour.
-            noted.clear();
+            audited.clear();
         }
-        noted.insert(listener, now);
+        audited.insert(key, now);
     }
 }
 
 fn is_recent(at: TimeMs, now: TimeMs) -> bool {
-    now.since(at) < limits::LISTENER_NOTED_MS
+    now.since(at) < limits::PLAYBACK_AUDIT_WINDOW_MS
 }
 
 #[cfg(test)]
@@ -40,17 +40,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_listener_is_noted_once_an_hour() {
-        let heard = PlaybackAudit::default();
-        let (first, hour) = (TimeMs(5_000), limits::LISTENER_NOTED_MS);
-        assert!(!heard.was_audited("a", first));
-        heard.record("a".to_owned(), first);
-        assert!(heard.was_audited("a", first.plus(hour - 1)));
-        assert!(!heard.was_audited("b", first));
-        assert!(!heard.was_audited("a", first.plus(hour)));
-        for n in 0..=limits::LISTENERS_NOTED {
-            heard.record(n.to_string(), first);
+    fn playback_is_audited_once_an_hour() {
+        let audit = PlaybackAudit::default();
+        let (first, hour) = (TimeMs(5_000), limits::PLAYBACK_AUDIT_WINDOW_MS);
+        assert!(!audit.was_audited("a", first));
+        audit.record("a".to_owned(), first);
+        assert!(audit.was_audited("a", first.plus(hour - 1)));
+        assert!(!audit.was_audited("b", first));
+        assert!(!audit.was_audited("a", first.plus(hour)));
+        for n in 0..=limits::PLAYBACK_AUDIT_ENTRIES {
+            audit.record(n.to_string(), first);
         }
-        assert!(heard.0.lock().len() <= limits::LISTENERS_NOTED);
+        assert!(audit.0.lock().len() <= limits::PLAYBACK_AUDIT_ENTRIES);
     }
 }

@@ -51,12 +51,12 @@ pub(crate) fn candidates<'a>(
     mut range: Range<u64>,
 ) -> Box<dyn Iterator<Item = u64> + 'a> {
     let pages = std::iter::from_fn(move || -> Option<Box<dyn Iterator<Item = u64> + 'a>> {
-        let left = Some(std::mem::take(&mut range)).filter(|left| !left.is_empty())?;
-        let Some(page) = index.ids(collection, &query, left.clone(), true, PAGE) else {
-            return Some(Box::new(stored_ids(rows, collection, left.end).take_while(move |id| *id >= left.start)));
+        let remaining = Some(std::mem::take(&mut range)).filter(|remaining| !remaining.is_empty())?;
+        let Some(page) = index.ids(collection, &query, remaining.clone(), true, PAGE) else {
+            return Some(Box::new(stored_ids(rows, collection, remaining.end).take_while(move |id| *id >= remaining.start)));
         };
         if let Some(last) = page.get(PAGE - 1) {
-            range = left.start..*last;
+            range = remaining.start..*last;
         }
         Some(Box::new(page.into_iter()))
     });

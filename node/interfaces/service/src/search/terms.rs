@@ -25,7 +25,7 @@ pub struct SearchTerm {
     phrase: Phrase,
     digits: Option<String>,
     /// The equivalent term for a CDR search.
-    pub(crate) in_call: facets::Term,
+    pub(crate) cdr_term: facets::Term,
 }
 
 impl SearchTerm {
@@ -35,7 +35,7 @@ impl SearchTerm {
         let mut parts = Vec::new();
         for (part, is_quoted) in text.split(['"', '“', '”']).zip([false, true].into_iter().cycle()) {
             let words: Vec<&str> = part.split_whitespace().collect();
-            let groups = words.chunk_by(|one, next| is_quoted || is_number(one) && is_number(next));
+            let groups = words.chunk_by(|word, next| is_quoted || is_number(word) && is_number(next));
             parts.extend(groups.map(|group| group.join(" ")));
         }
         let term = |part: &String| {
@@ -43,7 +43,7 @@ impl SearchTerm {
             let number = strip_separators(plain);
             Some(Self {
                 phrase: Phrase::new(part)?,
-                in_call: facets::terms(&[number.as_deref().unwrap_or(plain)], site, mask).pop()?,
+                cdr_term: facets::terms(&[number.as_deref().unwrap_or(plain)], site, mask).pop()?,
                 digits: number
                     .map(|number| significant_digits(site, &number))
                     .filter(|digits| digits.len() >= PART_DIGITS_MIN),
@@ -90,7 +90,7 @@ fn may_be_masked(phrase: &Phrase, mask: &Mask) -> bool {
     let text = phrase.words().collect::<Vec<_>>().join(" ");
     let mut spoken = [Utterance { speaker: Speaker::Customer, start_ms: 0, end_ms: 0, text }];
     mask_digits(&mut spoken, 2);
-    spoken[0].text.contains(|letter: char| letter == '*' || letter.is_ascii_digit())
+    spoken[0].text.contains(|c: char| c == '*' || c.is_ascii_digit())
 }
 
 /// The digits that the national and international formats share.
@@ -112,7 +112,7 @@ fn excerpt(text: &str, at: usize) -> String {
     let start = text[..at].char_indices().rev().nth(SNIPPET_LEAD_CHARS).map_or(0, |(start, _)| start);
     let rest = &text[start..];
     let end = rest.char_indices().nth(SNIPPET_CHARS).map_or(rest.len(), |(end, _)| end);
-    let ellipsis = |is_cut| if is_cut { "…" } else { "" };
+    let ellipsis = |is_truncated| if is_truncated { "…" } else { "" };
     let words: Vec<&str> = rest[..end].split_whitespace().collect();
     format!("{}{}{}", ellipsis(start > 0), words.join(" "), ellipsis(end < rest.len()))
 }

@@ -25,7 +25,7 @@ const OWN_LOGIN: &[&str] = &["session", "account", "logout"];
 
 /// Operations that an auditor has in addition to a supervisor's `GET` operations.
 #[rustfmt::skip]
-const AUDITOR_ALSO: &[&str] = &["audit", "site show", "token list", "certificate show", "job status", "query"];
+const AUDITOR_EXTRA: &[&str] = &["audit", "site show", "token list", "certificate show", "job status", "query"];
 
 /// The `GET` operations that an auditor lacks: they report presence, or show drafts, voicemail or PINs.
 #[rustfmt::skip]
@@ -54,7 +54,7 @@ pub trait Permissions {
         match self.grant(role) {
             Grant::No => false,
             Grant::All => scope.is_unrestricted(),
-            Grant::House => !scope.is_client_scope(),
+            Grant::Internal => !scope.is_client_scope(),
             Grant::Client => scope.is_client_scope(),
             Grant::OrClient => scope.is_unrestricted() || scope.is_client_scope(),
             Grant::ClientAdmin => scope.is_client_admin(),
@@ -65,7 +65,7 @@ pub trait Permissions {
 
 impl Permissions for Operation {
     fn is_for_team_leads(&self) -> bool {
-        let is_scoped = matches!(self.grant(Role::Supervisor), Grant::Yes | Grant::Queues | Grant::House);
+        let is_scoped = matches!(self.grant(Role::Supervisor), Grant::Yes | Grant::Queues | Grant::Internal);
         self.access == Access::Public || is_scoped && (is_listed(TEAM_LEAD, self) || is_listed(OWN_LOGIN, self))
     }
 
@@ -78,7 +78,7 @@ impl Permissions for Operation {
             (Role::Auditor, Access::Roles([supervisor, _, _])) => {
                 let is_read = self.method == "GET" && !is_listed(AUDITOR_EXCEPT, self);
                 let is_shared = supervisor != Grant::No && (is_read || is_listed(OWN_LOGIN, self));
-                if is_shared || is_listed(AUDITOR_ALSO, self) { Grant::Yes } else { Grant::No }
+                if is_shared || is_listed(AUDITOR_EXTRA, self) { Grant::Yes } else { Grant::No }
             }
             (Role::User, _) if self.flags.contains(&Flag::Portal) => Grant::Own,
             (Role::User, _) | (_, Access::PerCommand) => Grant::No,
@@ -88,7 +88,7 @@ impl Permissions for Operation {
 
 /// Everything that has grants: the operations that need a token, and each command.
 pub fn all() -> impl Iterator<Item = &'static Operation> {
-    ops::all().filter(|one| matches!(one.access, Access::Roles(_))).chain(ops::COMMANDS)
+    ops::all().filter(|operation| matches!(operation.access, Access::Roles(_))).chain(ops::COMMANDS)
 }
 
 /// The operations of a method and path: several for commands, otherwise one, or none if it is
@@ -96,12 +96,12 @@ pub fn all() -> impl Iterator<Item = &'static Operation> {
 pub fn for_request(method: &str, path: &str) -> impl Iterator<Item = &'static Operation> {
     // A HEAD request is answered like a GET, without the body.
     let method = if method == "HEAD" { "GET" } else { method };
-    all().filter(move |one| one.method == method && one.path == path)
+    all().filter(move |operation| operation.method == method && operation.path == path)
 }
 
 /// The operation of a command, by its type.
 pub fn for_command(command: &str) -> Option<&'static Operation> {
-    ops::COMMANDS.iter().find(|one| one.command == Some(command))
+    ops::COMMANDS.iter().find(|operation| operation.command == Some(command))
 }
 
 #[cfg(test)]
@@ -113,14 +113,14 @@ mod tests {
         let mut text = String::from(
             "| Operation | HTTP | Supervisor | Reader | Agent | User | Team lead | Auditor |\n|---|---|---|---|---|---|---|---|\n",
         );
-        for one in all() {
-            let command = one.command.map(|command| format!(" `{command}`"));
+        for operation in all() {
+            let command = operation.command.map(|command| format!(" `{command}`"));
             let command = command.unwrap_or_default();
             let [supervisor, reader, agent, user, auditor] =
                 [Role::Supervisor, Role::Reader, Role::Agent, Role::User, Role::Auditor]
-                    .map(|role| one.grant(role).label());
-            let (name, method, path) = (one.name, one.method, one.standard_path());
-            let lead = if one.is_for_team_leads() { "teams" } else { "–" };
+                    .map(|role| operation.grant(role).label());
+            let (name, method, path) = (operation.name, operation.method, operation.standard_path());
+            let lead = if operation.is_for_team_leads() { "teams" } else { "–" };
             text.push_str(&format!(
                 "| {name} | `{method} {path}`{command} | {supervisor} | {reader} | {agent} | {user} | {lead} | {auditor} |\n"
             ));
@@ -129,18 +129,18 @@ mod tests {
     }
 
     #[test]
-    fn the_page_shows_the_table() {
+    fn permissions_page_is_up_to_date() {
         let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../docs/reference/permissions.md");
         let page = std::fs::read_to_string(path).expect("readable permissions page");
-        let (before, shown) = page.split_once("| Operation |").expect("the page contains the table");
-        let end = shown.find("\n\n").map_or(shown.len(), |end| end + 1);
+        let (before, documented) = page.split_once("| Operation |").expect("the page contains the table");
+        let end = documented.find("\n\n").map_or(documented.len(), |end| end + 1);
         if std::env::var_os("STROWGER_RECORD").is_some() {
-            let page = format!("{before}{}{}", table(), &shown[end..]);
+            let page = format!("{before}{}{}", table(), &documented[end..]);
             return std::fs::write(path, page).expect("the repository is writable");
         }
-        let shown = format!("| Operation |{}", &shown[..end]);
+        let documented = format!("| Operation |{}", &documented[..end]);
         assert!(
-            shown == table(),
+            documented == table(),
             "docs/reference/permissions.md is out of date: STROWGER_RECORD=1 cargo test -p \
              strowger-service permissions_page"
         );
@@ -148,25 +148,25 @@ mod tests {
 
     #[test]
     fn role_lists_name_existing_operations() {
-        for name in [TEAM_LEAD, OWN_LOGIN, AUDITOR_ALSO, AUDITOR_EXCEPT].concat() {
-            assert!(all().any(|one| is_listed(&[name], one)), "{name}");
+        for name in [TEAM_LEAD, OWN_LOGIN, AUDITOR_EXTRA, AUDITOR_EXCEPT].concat() {
+            assert!(all().any(|operation| is_listed(&[name], operation)), "{name}");
         }
     }
 
     #[test]
-    fn auditor_changes_only_the_own_login() {
-        for one in all().filter(|one| one.method != "GET" && one.grant(Role::Auditor) != Grant::No) {
+    fn auditor_can_change_only_own_login() {
+        for operation in all().filter(|operation| operation.method != "GET" && operation.grant(Role::Auditor) != Grant::No) {
             let harmless = ["/v1/session/", "/v1/logout", "/v1/query"];
-            assert!(harmless.iter().any(|path| one.path.starts_with(path)), "{one:?}");
+            assert!(harmless.iter().any(|path| operation.path.starts_with(path)), "{operation:?}");
         }
     }
 
     #[test]
-    fn an_operation_is_there_once() {
-        let key = |one: &Operation| (one.method, one.path, one.command);
-        for (place, one) in all().enumerate() {
-            let other = all().take(place).find(|other| key(other) == key(one));
-            assert!(other.is_none(), "{one:?}");
+    fn operations_are_unique() {
+        let key = |operation: &Operation| (operation.method, operation.path, operation.command);
+        for (index, operation) in all().enumerate() {
+            let other = all().take(index).find(|other| key(other) == key(operation));
+            assert!(other.is_none(), "{operation:?}");
         }
     }
 }

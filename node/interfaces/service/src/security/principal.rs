@@ -48,33 +48,33 @@ pub struct Principal {
 /// A request's operation, as recorded in the audit trail.
 #[derive(Clone, Debug, Default)]
 pub struct AuditedAction {
-    pub what: String,
-    pub on: String,
+    pub operation: String,
+    pub target: String,
     /// The author's reason.
     pub reason: Option<String>,
 }
 
 /// The request being handled.
-struct Present {
-    bearer: Principal,
-    deed: RefCell<AuditedAction>,
+struct RequestContext {
+    principal: Principal,
+    action: RefCell<AuditedAction>,
 }
 
 tokio::task_local! {
-    static PRESENT: Present;
+    static CURRENT_REQUEST: RequestContext;
 }
 
 /// Runs `handler` on behalf of `principal`.
-pub async fn with_principal<T>(bearer: Principal, deed: AuditedAction, answering: impl Future<Output = T>) -> T {
-    let deed = RefCell::new(deed);
-    PRESENT.scope(Present { bearer, deed }, answering).await
+pub async fn with_principal<T>(principal: Principal, action: AuditedAction, handler: impl Future<Output = T>) -> T {
+    let action = RefCell::new(action);
+    CURRENT_REQUEST.scope(RequestContext { principal, action }, handler).await
 }
 
 impl Principal {
     /// The principal of the current request.
     pub fn current() -> Result<Self, ApiError> {
-        let present = PRESENT.try_with(|present| present.bearer.clone());
-        present.map_err(|_| unauthorized("missing access token"))
+        let principal = CURRENT_REQUEST.try_with(|principal| principal.principal.clone());
+        principal.map_err(|_| unauthorized("missing access token"))
     }
 
     pub fn agent(&self) -> Option<AgentId> {
@@ -85,8 +85,8 @@ impl Principal {
     }
 
     /// True if events about customers, and free text that may name one, are hidden.
-    pub fn hides_customers(&self) -> bool {
-        matches!(self.role, Role::Reader | Role::User) || self.mask.hides_names()
+    pub fn redacts_customers(&self) -> bool {
+        matches!(self.role, Role::Reader | Role::User) || self.mask.redacts_names()
     }
 
     pub fn role_name(&self) -> &'static str {
@@ -98,29 +98,29 @@ impl Principal {
     }
 
     /// True if call lists and summaries may name customers. False for readers, clients and roles with name masking.
-    pub fn sees_names(&self) -> bool {
-        !self.hides_customers() && !self.scope.is_client_scope()
+    pub fn can_view_names(&self) -> bool {
+        !self.redacts_customers() && !self.scope.is_client_scope()
     }
 }
 
 /// The scope of the current request's principal; empty if there is no token.
 pub fn scope() -> AccessScope {
-    let bearer = Principal::current();
-    bearer.map_or(AccessScope::Queues(BTreeSet::new(), std::sync::Arc::default()), |bearer| bearer.scope)
+    let principal = Principal::current();
+    principal.map_or(AccessScope::Queues(BTreeSet::new(), std::sync::Arc::default()), |principal| principal.scope)
 }
 
 /// Spawns work that keeps the current principal and continues even if the request is cancelled.
 pub fn spawn_with_principal<T: Send + 'static>(
     work: impl Future<Output = T> + Send + 'static,
 ) -> tokio::task::JoinHandle<T> {
-    let present = PRESENT.try_with(|present| {
-        let deed = present.deed.borrow().clone();
-        (present.bearer.clone(), deed)
+    let inherited = CURRENT_REQUEST.try_with(|inherited| {
+        let action = inherited.action.borrow().clone();
+        (inherited.principal.clone(), action)
     });
     let work = idempotency::inherit(Box::pin(work));
     task::spawn(async move {
-        match present {
-            Ok((bearer, deed)) => with_principal(bearer, deed, work).await,
+        match inherited {
+            Ok((principal, action)) => with_principal(principal, action, work).await,
             // Outside a request there is no author.
             Err(_) => work.await,
         }
@@ -129,24 +129,24 @@ pub fn spawn_with_principal<T: Send + 'static>(
 
 /// The command with its author, if it is proposed within a request.
 pub fn with_author(command: &Command) -> Cow<'_, Command> {
-    let given = PRESENT.try_with(|present| {
-        let AuditedAction { what, on, reason } = present.deed.borrow().clone();
-        Command::Given(AuthoredCommand {
-            author: present.bearer.author,
-            what,
-            on,
+    let authored = CURRENT_REQUEST.try_with(|request| {
+        let AuditedAction { operation, target, reason } = request.action.borrow().clone();
+        Command::Authored(AuthoredCommand {
+            author: request.principal.author,
+            operation,
+            target,
             command: Box::new(command.clone()),
             reason,
             idempotency: idempotency::step_for(command),
         })
     });
-    given.map_or(Cow::Borrowed(command), Cow::Owned)
+    authored.map_or(Cow::Borrowed(command), Cow::Owned)
 }
 
 /// Sets the audit target of the current request, for operations whose path does not identify it.
-pub fn set_audit_target(thing: &str) {
+pub fn set_audit_target(target: &str) {
     // Outside a request there is no audit entry.
-    let _ = PRESENT.try_with(|present| thing.clone_into(&mut present.deed.borrow_mut().on));
+    let _ = CURRENT_REQUEST.try_with(|request| target.clone_into(&mut request.action.borrow_mut().target));
 }
 
 /// Separates the operation from the error code in the stored audit entry of a failed request.
@@ -154,7 +154,7 @@ pub const AUDIT_FAILURE: &str = " failed with ";
 
 /// Marks the request's audit entry as failed. It gets only the code, since a message may quote personal data.
 pub fn set_audit_failure(code: &str) {
-    let _ = PRESENT.try_with(|present| present.deed.borrow_mut().what.extend([AUDIT_FAILURE, code]));
+    let _ = CURRENT_REQUEST.try_with(|request| request.action.borrow_mut().operation.extend([AUDIT_FAILURE, code]));
 }
 
 pub fn unauthorized(what: &str) -> ApiError {
@@ -188,7 +188,7 @@ impl NodeContext {
             && let Ok(id) = id.parse::<TokenId>()
         {
             let row = state.tokens.get(&id).filter(|row| row.is_valid(now));
-            return row.filter(|row| verify_secret(secret, &row.spec.hash)).map(|row| of_row(&state, row));
+            return row.filter(|row| verify_secret(secret, &row.spec.hash)).map(|row| principal_from_token(&state, row));
         }
         let renewals = state.meta.admin_renewals;
         drop(state);
@@ -204,7 +204,7 @@ impl NodeContext {
             Author::Admin { renewals } => (renewals == state.meta.admin_renewals).then(|| admin(renewals)),
             Author::Token(id) => {
                 let row = state.tokens.get(&id).filter(|row| row.is_valid(now));
-                row.map(|row| of_row(&state, row))
+                row.map(|row| principal_from_token(&state, row))
             }
         }
     }
@@ -214,125 +214,125 @@ impl NodeContext {
     pub fn remaining_validity(&self, author: Author) -> Option<Duration> {
         let now = self.now();
         let state = self.state.read();
-        let ends_at = match author {
+        let expires_at = match author {
             Author::Admin { renewals } if renewals == state.meta.admin_renewals => None,
             Author::Admin { .. } => return None,
             Author::Token(id) => {
                 state.tokens.get(&id).filter(|row| row.is_valid(now) && !is_suspended(&state, &row.spec))?.ends_at
             }
         };
-        let left = ends_at.map(|end| Duration::from_millis(end.since(now)));
-        Some(left.unwrap_or(Duration::MAX))
+        let remaining = expires_at.map(|end| Duration::from_millis(end.since(now)));
+        Some(remaining.unwrap_or(Duration::MAX))
     }
 
     /// Checks that the principal may use the operation at a method and path on the resources in the path parameters.
     pub fn permit(
         &self,
-        bearer: &Principal,
+        principal: &Principal,
         (method, path): (&str, &str),
-        named: &[(String, String)],
+        params: &[(String, String)],
     ) -> Result<AuditedAction, ApiError> {
         if path != ops::logout::OPERATION.path {
-            self.count_request(bearer)?;
-            self.check_suspension(bearer)?;
+            self.count_request(principal)?;
+            self.check_suspension(principal)?;
         }
         let mut operations = permissions::for_request(method, path);
         let first = operations.next();
         let mut all = first.into_iter().chain(operations);
         let is_granted =
-            bearer.role == Role::Admin || path == ops::call_answer::OPERATION.path && self.may_auto_answer(bearer);
-        if !is_granted && !all.any(|one| one.permits(bearer.role, &bearer.scope)) {
-            let what = first.map_or(path, |one| one.name);
-            return Err(self.forbid(bearer, &format!("may not use `{what}`")));
+            principal.role == Role::Admin || path == ops::call_answer::OPERATION.path && self.may_auto_answer(principal);
+        if !is_granted && !all.any(|operation| operation.permits(principal.role, &principal.scope)) {
+            let name = first.map_or(path, |operation| operation.name);
+            return Err(self.forbid(principal, &format!("may not use `{name}`")));
         }
         // Paths start with the version and the resource kind: /v1/agents/{id}.
         let kind = path.split('/').nth(2).unwrap_or_default();
         // For a client, each operation reports other clients' calls as not found. A 403 here would reveal that the call
         // exists.
-        let is_judged_later = bearer.scope.is_client_scope() && kind == "calls";
+        let is_checked_later = principal.scope.is_client_scope() && kind == "calls";
         // `queue show` is a team lead's only operation on a queue, and selects from the monitored ones.
-        let is_monitoring = bearer.scope.teams().is_some() && path == "/v1/queues/{name}";
-        if !is_judged_later && !is_monitoring {
-            let things = named.iter().map(|(_, value)| (kind, value.as_str()));
-            self.permit_resources(bearer, things)?;
+        let is_monitoring = principal.scope.teams().is_some() && path == "/v1/queues/{name}";
+        if !is_checked_later && !is_monitoring {
+            let resources = params.iter().map(|(_, value)| (kind, value.as_str()));
+            self.permit_resources(principal, resources)?;
         }
-        let on: Vec<&str> = named.iter().map(|(_, value)| value.as_str()).collect();
+        let targets: Vec<&str> = params.iter().map(|(_, value)| value.as_str()).collect();
         Ok(AuditedAction {
-            what: first.map_or_else(|| format!("{method} {path}"), |one| one.name.to_owned()),
-            on: on.join(" "),
+            operation: first.map_or_else(|| format!("{method} {path}"), |operation| operation.name.to_owned()),
+            target: targets.join(" "),
             reason: None,
         })
     }
 
     /// Checks that the current principal may issue a command, and records it for the audit trail.
     pub fn permit_command(&self, action: &api::Action) -> Result<(), ApiError> {
-        let bearer = Principal::current()?;
+        let principal = Principal::current()?;
         let fields = serde_json::to_value(action).unwrap_or_default();
         let text = |name: &str| fields.get(name).and_then(Value::as_str);
         let kind = text("type").unwrap_or_default();
         // Auto-answer opens a microphone, so it has its own grants.
-        let answers = kind == "call_leg" && text("action") == Some("answer");
-        let operation = permissions::for_command(if answers { "answer" } else { kind });
-        let permits = |one: &Operation| one.permits(bearer.role, &bearer.scope);
-        let name = operation.map_or(kind, |one| one.name);
-        let is_granted = (answers || kind == "answer") && self.may_answer_leg(&bearer, text("call"), text("leg"));
-        if bearer.role != Role::Admin && !is_granted && !operation.is_some_and(permits) {
-            return Err(self.forbid(&bearer, &format!("may not use `{name}`")));
+        let is_answer = kind == "call_leg" && text("action") == Some("answer");
+        let operation = permissions::for_command(if is_answer { "answer" } else { kind });
+        let permits = |candidate: &Operation| candidate.permits(principal.role, &principal.scope);
+        let name = operation.map_or(kind, |operation| operation.name);
+        let is_granted = (is_answer || kind == "answer") && self.may_answer_leg(&principal, text("call"), text("leg"));
+        if principal.role != Role::Admin && !is_granted && !operation.is_some_and(permits) {
+            return Err(self.forbid(&principal, &format!("may not use `{name}`")));
         }
         // Signing in does not modify the extension, so it need not be in scope. Clients are the exception: the response
         // may name the agent there, who may work for another client.
-        let is_free = text("agent").is_some() && !bearer.scope.is_client_scope();
+        let is_sign_in = text("agent").is_some() && !principal.scope.is_client_scope();
         let dials_from_hot_desk =
-            kind == "call_dial" && text("extension").is_some_and(|extension| self.is_own_hot_desk(&bearer, extension));
-        let is_place = |name: &str| name == "extension" && (is_free || dials_from_hot_desk);
-        if let (AccessScope::Agent(agent, _), Some(extension)) = (&bearer.scope, text("extension"))
+            kind == "call_dial" && text("extension").is_some_and(|extension| self.is_own_hot_desk(&principal, extension));
+        let is_exempt = |name: &str| name == "extension" && (is_sign_in || dials_from_hot_desk);
+        if let (AccessScope::Agent(agent, _), Some(extension)) = (&principal.scope, text("extension"))
             && text("agent").is_some()
-            && !self.works_at(agent, extension)
+            && !self.is_agent_extension(agent, extension)
         {
-            let why = format!(
+            let reason = format!(
                 "may not sign in at {extension}: dial *11 and your agent number on that phone, then enter your PIN"
             );
-            return Err(self.forbid(&bearer, &why));
+            return Err(self.forbid(&principal, &reason));
         }
-        let subjects = SUBJECTS.iter().filter(|name| !is_place(name));
+        let subjects = SUBJECTS.iter().filter(|name| !is_exempt(name));
         let subjects = subjects.filter_map(|name| Some((*name, text(name)?)));
         let consult = text("consult").map(|call| ("call", call));
         let subjects: Vec<(&str, &str)> = subjects.chain(consult).collect();
-        let judged = subjects.iter().filter_map(|(field, value)| {
-            let field = judged_as(kind, &bearer.scope, field)?;
+        let checked = subjects.iter().filter_map(|(field, value)| {
+            let field = resource_kind(kind, &principal.scope, field)?;
             Some((field, *value))
         });
-        self.permit_resources(&bearer, judged)?;
-        let on: Vec<&str> = subjects.iter().map(|(_, value)| *value).collect();
+        self.permit_resources(&principal, checked)?;
+        let targets: Vec<&str> = subjects.iter().map(|(_, value)| *value).collect();
         // Cannot fail: the principal was found above.
-        let _ = PRESENT.try_with(|present| {
-            let mut deed = present.deed.borrow_mut();
-            (deed.what, deed.on) = (name.to_owned(), on.join(" "));
+        let _ = CURRENT_REQUEST.try_with(|request| {
+            let mut action = request.action.borrow_mut();
+            (action.operation, action.target) = (name.to_owned(), targets.join(" "));
         });
         Ok(())
     }
 
     /// True for an administrator, or a token with the auto-answer grant.
-    pub fn may_auto_answer(&self, bearer: &Principal) -> bool {
-        bearer.role == Role::Admin
-            || matches!(bearer.author, Author::Token(id) if self.state.read().tokens.get(&id).is_some_and(|row| row.auto_answer))
+    pub fn may_auto_answer(&self, principal: &Principal) -> bool {
+        principal.role == Role::Admin
+            || matches!(principal.author, Author::Token(id) if self.state.read().tokens.get(&id).is_some_and(|row| row.auto_answer))
     }
 
     /// A call in scope may ring a phone outside it, so a scoped token has to name the leg.
-    fn may_answer_leg(&self, bearer: &Principal, call: Option<&str>, leg: Option<&str>) -> bool {
+    fn may_answer_leg(&self, principal: &Principal, call: Option<&str>, leg: Option<&str>) -> bool {
         let is_in_scope = || {
             let state = self.state.read();
             let (call, leg) = (state.calls.get(&call?.parse::<CallId>().ok()?)?, leg?);
-            let leg = call.legs.iter().find(|one| one.id.to_string() == leg)?;
+            let leg = call.legs.iter().find(|candidate| candidate.id.to_string() == leg)?;
             let extension = state.party_at(call, leg).extension?;
-            Some(bearer.scope.sees(&state, ScopedResource::Extension(extension.as_str())))
+            Some(principal.scope.can_view(&state, ScopedResource::Extension(extension.as_str())))
         };
-        self.may_auto_answer(bearer) && (bearer.scope.is_unrestricted() || is_in_scope() == Some(true))
+        self.may_auto_answer(principal) && (principal.scope.is_unrestricted() || is_in_scope() == Some(true))
     }
 
     /// True if the principal is an agent who has signed in at this extension with a PIN.
-    pub fn is_own_hot_desk(&self, bearer: &Principal, extension: &str) -> bool {
-        let AccessScope::Agent(agent, _) = &bearer.scope else {
+    pub fn is_own_hot_desk(&self, principal: &Principal, extension: &str) -> bool {
+        let AccessScope::Agent(agent, _) = &principal.scope else {
             return false;
         };
         let state = self.state.read();
@@ -340,49 +340,49 @@ impl NodeContext {
     }
 
     /// True for an agent's current or default extension.
-    fn works_at(&self, agent: &AgentId, extension: &str) -> bool {
+    fn is_agent_extension(&self, agent: &AgentId, extension: &str) -> bool {
         let state = self.state.read();
         let mut rows = state.agents.values().filter(|row| row.id == *agent);
-        let now = rows.find_map(|row| row.extension.clone());
+        let current = rows.find_map(|row| row.extension.clone());
         let mut sites = state.sites.values().map(|row| &row.site);
-        let usual = sites.find_map(|site| site.agents.get(agent)?.extension.clone());
-        [now, usual].into_iter().flatten().any(|own| own.as_str() == extension)
+        let default = sites.find_map(|site| site.agents.get(agent)?.extension.clone());
+        [current, default].into_iter().flatten().any(|candidate| candidate.as_str() == extension)
     }
 
     /// Refuses resources outside the principal's scope.
     pub fn permit_resources<'a>(
         &self,
-        bearer: &Principal,
-        mut things: impl Iterator<Item = (&'a str, &'a str)>,
+        principal: &Principal,
+        mut resources: impl Iterator<Item = (&'a str, &'a str)>,
     ) -> Result<(), ApiError> {
-        if bearer.scope.is_unrestricted() {
+        if principal.scope.is_unrestricted() {
             return Ok(());
         }
         let hidden = {
             let state = self.state.read();
-            things.find(|(kind, name)| {
-                let thing = ScopedResource::from_field(kind, name);
-                thing.is_some_and(|thing| !bearer.scope.sees(&state, thing))
-                    || !may_change(&state, &bearer.scope, kind, name)
+            resources.find(|(kind, name)| {
+                let resource = ScopedResource::from_field(kind, name);
+                resource.is_some_and(|resource| !principal.scope.can_view(&state, resource))
+                    || !may_change(&state, &principal.scope, kind, name)
             })
         };
         match hidden {
             None => Ok(()),
-            Some((_, name)) => Err(self.forbid(bearer, &format!("has no access to {name}"))),
+            Some((_, name)) => Err(self.forbid(principal, &format!("has no access to {name}"))),
         }
     }
 
     /// Builds a 403 and counts it.
-    pub fn forbid(&self, bearer: &Principal, why: &str) -> ApiError {
-        self.forbidden.count(&bearer.name);
-        let what = format!("token {} with role {} {why}", bearer.name, bearer.role_name());
+    pub fn forbid(&self, principal: &Principal, reason: &str) -> ApiError {
+        self.forbidden.count(&principal.name);
+        let what = format!("token {} with role {} {reason}", principal.name, principal.role_name());
         let next = "use a token with the required role and scope; see docs/reference/permissions.md";
         ApiError::new(code::FORBIDDEN, what, next)
     }
 }
 
 /// The resource kind under which a command field is authorised; `None` if it is checked later.
-fn judged_as<'f>(command: &str, scope: &AccessScope, field: &'f str) -> Option<&'f str> {
+fn resource_kind<'f>(command: &str, scope: &AccessScope, field: &'f str) -> Option<&'f str> {
     match (command, field) {
         // The call may have ended, in which case its CDR determines ownership.
         (
@@ -428,7 +428,7 @@ fn admin(renewals: u64) -> Principal {
     }
 }
 
-fn of_row(state: &State, row: &TokenRow) -> Principal {
+fn principal_from_token(state: &State, row: &TokenRow) -> Principal {
     Principal {
         author: Author::Token(row.id),
         name: row.label(),

@@ -21,7 +21,7 @@ use crate::error::ApiError;
 /// Maximum command size in bytes. The longest legitimate one is a note, whose size JSON escaping may double.
 const COMMAND_BYTES: usize = 4_500;
 /// Maximum size of a wrap-up: two notes, and a case with its fields. It also fits all answers of an agent script.
-const TALK_BYTES: usize = 30_000;
+const WRAP_UP_BYTES: usize = 30_000;
 /// Burst and refill interval for an agent.
 const AGENT: (u32, Duration) = (50, Duration::from_millis(200));
 /// Burst and refill interval for API clients and supervisors, which act for many agents.
@@ -40,15 +40,15 @@ pub struct TokenRateLimiter {
 
 impl NodeContext {
     /// Counts a request against the API quota of the principal's client.
-    pub(crate) fn count_request(&self, bearer: &Principal) -> Result<(), ApiError> {
-        let Some(client) = bearer.scope.client() else {
+    pub(crate) fn count_request(&self, principal: &Principal) -> Result<(), ApiError> {
+        let Some(client) = principal.scope.client() else {
             return Ok(());
         };
         let quota =
             self.state.read().sites.values().find_map(|row| row.site.clients.get(client)?.quotas.api_per_minute);
         let Some(quota) = quota else { return Ok(()) };
         let fresh = || (quota, Buckets::new(1, Duration::from_secs(60) / quota.max(1)));
-        let mut clients = self.allowance.clients.lock();
+        let mut clients = self.rate_limiter.clients.lock();
         let entry = clients.entry(client.clone()).or_insert_with(fresh);
         if entry.0 != quota {
             *entry = fresh();
@@ -67,25 +67,25 @@ impl NodeContext {
     /// [`code::BUSY`] if the rate limit is exceeded; [`code::BAD_REQUEST`] if the command is too large.
     pub fn count_command(&self, action: &Action) -> Result<(), ApiError> {
         let bytes = serde_json::to_vec(action).map_or(usize::MAX, |text| text.len());
-        let most = match action {
-            Action::EndTalk { .. } | Action::Script { .. } => TALK_BYTES,
+        let max_bytes = match action {
+            Action::SubmitWrapUp { .. } | Action::Script { .. } => WRAP_UP_BYTES,
             _ => COMMAND_BYTES,
         };
-        if bytes > most {
-            let what = format!("the command is {bytes} bytes; the maximum is {most}");
+        if bytes > max_bytes {
+            let what = format!("the command is {bytes} bytes; the maximum is {max_bytes}");
             return Err(ApiError::bad_request(what, "shorten its text fields"));
         }
-        let bearer = Principal::current()?;
+        let principal = Principal::current()?;
         // Typing sends many drafts, but debouncing commits few of them.
-        let is_typed = match action {
+        let is_draft = match action {
             Action::Note { .. } => true,
-            Action::EndTalk { draft, .. } => *draft == Some(true),
+            Action::SubmitWrapUp { draft, .. } => *draft == Some(true),
             _ => false,
         };
-        if is_typed && matches!(bearer.scope, AccessScope::Agent(..)) {
+        if is_draft && matches!(principal.scope, AccessScope::Agent(..)) {
             return Ok(());
         }
-        self.count_change(&bearer)
+        self.check_rate_limit(&principal)
     }
 
     /// Counts a change against the principal's rate limit. Call it directly for changes that are not made through a
@@ -93,20 +93,20 @@ impl NodeContext {
     ///
     /// # Errors
     /// [`code::BUSY`] if the rate limit is exceeded.
-    pub fn count_change(&self, bearer: &Principal) -> Result<(), ApiError> {
-        if bearer.role == Role::Admin {
+    pub fn check_rate_limit(&self, principal: &Principal) -> Result<(), ApiError> {
+        if principal.role == Role::Admin {
             return Ok(());
         }
-        let allowance = &self.allowance;
-        let (given, most) = match bearer.scope {
-            AccessScope::Agent(..) | AccessScope::Extension(_) => (&allowance.agents, AGENT.0),
-            AccessScope::Everything | AccessScope::Queues(..) | AccessScope::Client(_) => (&allowance.others, OTHERS.0),
+        let limiter = &self.rate_limiter;
+        let (buckets, burst) = match principal.scope {
+            AccessScope::Agent(..) | AccessScope::Extension(_) => (&limiter.agents, AGENT.0),
+            AccessScope::Everything | AccessScope::Queues(..) | AccessScope::Client(_) => (&limiter.others, OTHERS.0),
         };
-        let (mut given, now) = (given.lock(), Instant::now());
-        if given.has_capacity(&bearer.name, most, now) && given.add(bearer.name.clone(), most, now) {
+        let (mut buckets, now) = (buckets.lock(), Instant::now());
+        if buckets.has_capacity(&principal.name, burst, now) && buckets.add(principal.name.clone(), burst, now) {
             return Ok(());
         }
-        let what = format!("token {} exceeded the command rate limit", bearer.name);
+        let what = format!("token {} exceeded the command rate limit", principal.name);
         let next = "retry in a second; the rate limit is per token";
         Err(ApiError::new(code::BUSY, what, next))
     }

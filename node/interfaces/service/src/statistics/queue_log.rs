@@ -19,8 +19,8 @@ use strowger_model::operations::event::EventRow;
 use strowger_model::ports::{RowsRead, Table};
 use strowger_model::security::tenure::NameKind;
 use strowger_model::site::Site;
-use strowger_model::statistics::counted::CountedFact;
-use strowger_model::statistics::tally::Fact;
+use strowger_model::statistics::counted::CountedEvent;
+use strowger_model::statistics::tally::StatsEvent;
 use strowger_model::time::TimeMs;
 use strowger_platform::masking::Mask;
 
@@ -50,10 +50,10 @@ pub struct Export {
     /// Provisional CDRs of the calls in progress.
     pub live: Vec<CdrRow>,
     /// Identify members by name instead of by interface.
-    pub has_names: bool,
+    pub use_names: bool,
     /// The period selects calls by their end, with all their lines.
-    pub has_whole_calls: bool,
-    pub bearer: Principal,
+    pub whole_calls: bool,
+    pub principal: Principal,
     pub site: Arc<Site>,
     /// The agents in the principal's scope.
     pub agents: BTreeSet<AgentId>,
@@ -68,7 +68,7 @@ const ENTRY_POSITION: &str = "\x01";
 const EXIT_POSITION: &str = "\x02";
 
 /// One entry of a caller into a queue.
-struct Stay {
+struct QueueEntry {
     queue: QueueName,
     wait: Range<TimeMs>,
     lines: Vec<Line>,
@@ -88,37 +88,37 @@ impl Export {
 
     fn call_lines(&self, rows: &dyn RowsRead) -> Result<Vec<Line>, ApiError> {
         let Range { start, end } = self.period;
-        if self.has_whole_calls {
-            return self.stays(rows, start..end).map(with_positions);
+        if self.whole_calls {
+            return self.entries(rows, start..end).map(with_positions);
         }
         let is_exported = |(at, _): &Line| self.period.contains(at);
-        let mut stays = self.stays(rows, start..end.plus(OVERRUN_MS))?;
-        stays.extend(self.live.iter().flat_map(|cdr| self.stays_of(cdr)));
+        let mut entries = self.entries(rows, start..end.plus(OVERRUN_MS))?;
+        entries.extend(self.live.iter().flat_map(|cdr| self.cdr_entries(cdr)));
         // Callers who were ahead count for the positions, even if their calls ended before the period.
-        let exported = stays.iter().filter(|stay| stay.lines.iter().any(is_exported));
-        if let Some(first) = exported.map(|stay| stay.wait.start).min() {
-            stays.extend(self.stays(rows, first.min(start)..start)?);
+        let exported = entries.iter().filter(|entry| entry.lines.iter().any(is_exported));
+        if let Some(first) = exported.map(|entry| entry.wait.start).min() {
+            entries.extend(self.entries(rows, first.min(start)..start)?);
         }
-        Ok(with_positions(stays).into_iter().filter(is_exported).collect())
+        Ok(with_positions(entries).into_iter().filter(is_exported).collect())
     }
 
     /// The queue entries of the calls that ended within a range.
-    fn stays(&self, rows: &dyn RowsRead, ended: Range<TimeMs>) -> Result<Vec<Stay>, ApiError> {
+    fn entries(&self, rows: &dyn RowsRead, ended: Range<TimeMs>) -> Result<Vec<QueueEntry>, ApiError> {
         let mut next = ended_since(rows, ended.start, 0..u64::MAX);
         let end = ended_before(rows, ended.end, next..u64::MAX);
         // These may have ended since the snapshot.
         let live: BTreeSet<_> = self.live.iter().map(|cdr| cdr.call).collect();
-        let mut stays = Vec::new();
-        while stays.len() <= CALLS_MAX {
+        let mut entries = Vec::new();
+        while entries.len() <= CALLS_MAX {
             let page = scan_from(rows, next, PAGE_MAX);
             let page: Vec<CdrRow> =
                 page.iter().filter_map(|(_, row)| decode_row::<CdrRow>(row)).filter(|cdr| cdr.id.0 < end).collect();
             let Some(last) = page.last() else {
-                return Ok(stays);
+                return Ok(entries);
             };
             next = last.id.0 + 1;
             for cdr in page.iter().filter(|cdr| ended.contains(&cdr.ended_at) && !live.contains(&cdr.call)) {
-                stays.extend(self.stays_of(cdr));
+                entries.extend(self.cdr_entries(cdr));
             }
         }
         Err(ApiError::bad_request(
@@ -127,46 +127,46 @@ impl Export {
         ))
     }
 
-    fn stays_of(&self, cdr: &CdrRow) -> Vec<Stay> {
-        if cdr.started_at >= self.period.end || !self.bearer.scope.sees_cdr(cdr) {
+    fn cdr_entries(&self, cdr: &CdrRow) -> Vec<QueueEntry> {
+        if cdr.started_at >= self.period.end || !self.principal.scope.can_view_cdr(cdr) {
             return Vec::new();
         }
-        let visits = cdr.counted.chunk_by(|_, next| next.fact != Fact::Entered);
-        visits.filter_map(|facts| self.stay(cdr, facts)).collect()
+        let groups = cdr.counted.chunk_by(|_, next| next.event != StatsEvent::Entered);
+        groups.filter_map(|events| self.entry(cdr, events)).collect()
     }
 
     /// The queue entry that starts with the first of these events.
-    fn stay(&self, cdr: &CdrRow, facts: &[CountedFact]) -> Option<Stay> {
-        let entered = facts.first().filter(|first| first.fact == Fact::Entered)?;
-        let queue = entered.queue.as_ref().filter(|queue| self.bearer.scope.had_queue(queue, cdr.call.0))?;
+    fn entry(&self, cdr: &CdrRow, events: &[CountedEvent]) -> Option<QueueEntry> {
+        let entered = events.first().filter(|first| first.event == StatsEvent::Entered)?;
+        let queue = entered.queue.as_ref().filter(|queue| self.principal.scope.had_queue(queue, cdr.call.0))?;
         let (id, number) = caller(cdr);
-        let number = field(&self.bearer.mask.redact_text(number));
+        let number = sanitise_field(&self.principal.mask.redact_text(number));
         let mut lines =
             vec![self.line(entered.at, &id, queue, None, format_args!("ENTERQUEUE||{number}|{ENTRY_POSITION}"))];
-        for counted in facts {
+        for counted in events {
             let (at, agent) = (counted.at, counted.agent.as_ref());
             let exit = format!("{EXIT_POSITION}|{ENTRY_POSITION}|{}", at.since(entered.at) / 1_000);
-            let event = match counted.fact {
-                Fact::Answered { wait_ms, .. } => {
-                    let talk =
-                        talk_events(cdr, counted, entered.at..entered.at.plus(wait_ms).min(at), &self.bearer.mask);
-                    lines.extend(talk.map(|(at, event)| self.line(at, &id, queue, agent, event)));
+            let event = match counted.event {
+                StatsEvent::Answered { wait_ms, .. } => {
+                    let call_events =
+                        connect_and_end_events(cdr, counted, entered.at..entered.at.plus(wait_ms).min(at), &self.principal.mask);
+                    lines.extend(call_events.map(|(at, event)| self.line(at, &id, queue, agent, event)));
                     None
                 }
-                Fact::Abandoned { .. } | Fact::NodeLost => Some(format!("ABANDON|{exit}")),
-                Fact::CallbackTaken => Some(format!("EXITWITHKEY||{exit}")),
-                Fact::Overflowed => Some(format!("{}|{exit}", overflow(cdr, queue, at))),
-                Fact::Missed => {
-                    let rang_ms = offer(cdr, agent, at).map_or(0, |leg| at.since(leg.started_at));
+                StatsEvent::Abandoned { .. } | StatsEvent::NodeLost => Some(format!("ABANDON|{exit}")),
+                StatsEvent::CallbackTaken => Some(format!("EXITWITHKEY||{exit}")),
+                StatsEvent::Overflowed => Some(format!("{}|{exit}", overflow_event(cdr, queue, at))),
+                StatsEvent::Missed => {
+                    let rang_ms = offer_leg(cdr, agent, at).map_or(0, |leg| at.since(leg.started_at));
                     lines.push(self.line(at, &id, queue, agent, format_args!("RINGNOANSWER|{rang_ms}")));
                     continue;
                 }
                 _ => continue,
             };
             lines.extend(event.map(|event| self.line(at, &id, queue, None, event)));
-            return Some(Stay { queue: queue.clone(), wait: entered.at..at, lines });
+            return Some(QueueEntry { queue: queue.clone(), wait: entered.at..at, lines });
         }
-        Some(Stay { queue: queue.clone(), wait: entered.at..cdr.ended_at, lines })
+        Some(QueueEntry { queue: queue.clone(), wait: entered.at..cdr.ended_at, lines })
     }
 
     /// Sign-ins, temporary assignments and pauses. Events name only the new state, so those before the period are read
@@ -197,8 +197,8 @@ impl Export {
                 for (queue, id, text) in members.entry(agent.clone()).or_default().apply(&event, &spec.queues) {
                     if event.at >= self.period.start
                         && self.agents.contains(&agent)
-                        && self.bearer.scope.had_queue(&queue, position)
-                        && self.bearer.scope.sees_name_at(NameKind::Agent, agent.as_str(), position)
+                        && self.principal.scope.had_queue(&queue, position)
+                        && self.principal.scope.can_view_name_at(NameKind::Agent, agent.as_str(), position)
                     {
                         lines.push(self.line(event.at, id, &queue, Some(&agent), text));
                     }
@@ -211,17 +211,17 @@ impl Export {
         let member = agent.map_or_else(
             || "NONE".to_owned(),
             |agent| {
-                if self.has_names
+                if self.use_names
                     && let Some(name) =
                         agent_name(&self.site, agent).filter(|name| !name.is_empty() && self.agents.contains(agent))
                 {
-                    return field(&name);
+                    return sanitise_field(&name);
                 }
                 let extension = self.site.agents.get(agent).and_then(|spec| spec.extension.as_ref());
-                format!("PJSIP/{}", field(extension.map_or(agent.as_str(), |extension| extension.as_str())))
+                format!("PJSIP/{}", sanitise_field(extension.map_or(agent.as_str(), |extension| extension.as_str())))
             },
         );
-        (at, format!("{id}|{}|{member}|{event}", field(queue.as_str())))
+        (at, format!("{id}|{}|{member}|{event}", sanitise_field(queue.as_str())))
     }
 }
 
@@ -238,7 +238,7 @@ pub struct MemberCheckpoint {
 struct Member {
     is_signed_in: bool,
     pause: Option<String>,
-    loans: BTreeSet<QueueName>,
+    temporary_assignments: BTreeSet<QueueName>,
     left: BTreeSet<QueueName>,
     queue_pauses: BTreeMap<QueueName, String>,
 }
@@ -255,14 +255,14 @@ impl Member {
         match event.kind.as_str() {
             "agent.state" => {
                 self.is_signed_in = text("state") != "signed_out";
-                self.pause = (text("state") == "paused").then(|| field(text("reason")));
+                self.pause = (text("state") == "paused").then(|| sanitise_field(text("reason")));
                 if !self.is_signed_in {
                     self.left.clear();
                     self.queue_pauses.clear();
                 }
             }
-            "agent.lent" => self.loans.extend([QueueName::from(text("queue"))]),
-            "agent.loan_ended" => self.loans.retain(|queue| queue.as_str() != text("queue")),
+            "agent.lent" => self.temporary_assignments.extend([QueueName::from(text("queue"))]),
+            "agent.loan_ended" => self.temporary_assignments.retain(|queue| queue.as_str() != text("queue")),
             _ => {}
         }
         let after = self.queues(permanent);
@@ -275,16 +275,16 @@ impl Member {
         }
         let mut lines = Vec::new();
         for queue in before.union(&after) {
-            let (was, is) = (before.contains(queue), after.contains(queue));
+            let (was_member, is_member) = (before.contains(queue), after.contains(queue));
             let (old, new) = (
-                old_queue_pauses.get(queue).or(old_pause.as_ref()).filter(|_| was),
-                self.queue_pauses.get(queue).or(self.pause.as_ref()).filter(|_| is),
+                old_queue_pauses.get(queue).or(old_pause.as_ref()).filter(|_| was_member),
+                self.queue_pauses.get(queue).or(self.pause.as_ref()).filter(|_| is_member),
             );
             if old.is_some() && old != new {
                 lines.push((queue.clone(), "NONE", "UNPAUSE|".to_owned()));
             }
-            if was != is {
-                lines.push((queue.clone(), "MANAGER", if is { "ADDMEMBER|" } else { "REMOVEMEMBER|" }.to_owned()));
+            if was_member != is_member {
+                lines.push((queue.clone(), "MANAGER", if is_member { "ADDMEMBER|" } else { "REMOVEMEMBER|" }.to_owned()));
             }
             if let Some(reason) = new.filter(|_| old != new) {
                 lines.push((queue.clone(), "NONE", format!("PAUSE|{reason}")));
@@ -298,13 +298,13 @@ impl Member {
         self.queue_pauses.remove(&queue);
         match state {
             "left" => self.left.extend([queue]),
-            "paused" => self.queue_pauses.extend([(queue, field(reason))]),
+            "paused" => self.queue_pauses.extend([(queue, sanitise_field(reason))]),
             _ => {}
         }
     }
 
     fn queues(&self, permanent: &BTreeSet<QueueName>) -> BTreeSet<QueueName> {
-        permanent.union(&self.loans).filter(|queue| self.is_signed_in && !self.left.contains(*queue)).cloned().collect()
+        permanent.union(&self.temporary_assignments).filter(|queue| self.is_signed_in && !self.left.contains(*queue)).cloned().collect()
     }
 }
 
@@ -323,43 +323,43 @@ fn caller(cdr: &CdrRow) -> (String, &str) {
 }
 
 /// The event for an overflow. The key of EXITWITHKEY is not stored.
-fn overflow(cdr: &CdrRow, queue: &QueueName, at: TimeMs) -> &'static str {
+fn overflow_event(cdr: &CdrRow, queue: &QueueName, at: TimeMs) -> &'static str {
     let exit = cdr.exits.iter().find(|exit| exit.at == at && exit.queue == *queue);
     match exit.map(|exit| exit.cause) {
-        Some(ExitCause::Key | ExitCause::Redirect) => "EXITWITHKEY|",
+        Some(ExitCause::ExitDigit | ExitCause::Redirect) => "EXITWITHKEY|",
         Some(ExitCause::Unstaffed) => "EXITEMPTY",
         Some(ExitCause::MaxWait | ExitCause::Full) | None => "EXITWITHTIMEOUT",
     }
 }
 
 /// The leg of an agent's last offer up to a time; of several phones, the one that answered.
-fn offer<'c>(cdr: &'c CdrRow, agent: Option<&AgentId>, until: TimeMs) -> Option<&'c LegRow> {
-    let own = cdr
+fn offer_leg<'c>(cdr: &'c CdrRow, agent: Option<&AgentId>, until: TimeMs) -> Option<&'c LegRow> {
+    let legs = cdr
         .legs
         .iter()
         .filter(|leg| matches!(&leg.role, LegRole::Agent(id) if Some(id) == agent) && leg.started_at <= until);
-    own.max_by_key(|leg| (leg.started_at, leg.answered_at.is_some()))
+    legs.max_by_key(|leg| (leg.started_at, leg.answered_at.is_some()))
 }
 
 /// CONNECT, and the event that ends the conversation.
-fn talk_events(cdr: &CdrRow, answer: &CountedFact, wait: Range<TimeMs>, mask: &Mask) -> [(TimeMs, String); 2] {
+fn connect_and_end_events(cdr: &CdrRow, answer: &CountedEvent, wait: Range<TimeMs>, mask: &Mask) -> [(TimeMs, String); 2] {
     let (answered_at, wait_s) = (wait.end, wait.end.since(wait.start) / 1_000);
-    let leg = offer(cdr, answer.agent.as_ref(), answered_at);
+    let leg = offer_leg(cdr, answer.agent.as_ref(), answered_at);
     let id = leg.map(|leg| unique_id(leg.started_at, leg.id)).unwrap_or_default();
     let ring_s = leg.map_or(0, |leg| answered_at.since(leg.started_at) / 1_000);
     let transfer = cdr.transfers.iter().find_map(|transfer| {
-        let talk = transfer.talk.as_ref().filter(|talk| talk.queued_at == Some(wait.start))?;
-        Some((transfer, answered_at.plus(talk.talk_ms)))
+        let period = transfer.period.as_ref().filter(|period| period.queued_at == Some(wait.start))?;
+        Some((transfer, answered_at.plus(period.talk_ms)))
     });
     let left_at = leg.and_then(|leg| leg.ended_at).unwrap_or(cdr.ended_at);
-    let hung_up = cdr.legs.first().filter(|caller| !matches!(caller.want, DesiredLegState::End(_)));
+    let hung_up = cdr.legs.first().filter(|caller| !matches!(caller.desired, DesiredLegState::End(_)));
     let hung_up_at = hung_up.and_then(|caller| caller.ended_at).filter(|at| *at <= left_at);
     let (at, event) = match (transfer, hung_up_at) {
-        (Some((transfer, at)), _) if transfer.asks_first || transfer.consult.is_some() => {
+        (Some((transfer, at)), _) if transfer.is_attended || transfer.consult.is_some() => {
             (at, format!("ATTENDEDTRANSFER|BRIDGE|{}", cdr.call))
         }
         (Some((transfer, at)), _) => {
-            (at, format!("BLINDTRANSFER|{}|from-internal", field(&mask.redact_text(&transfer.to))))
+            (at, format!("BLINDTRANSFER|{}|from-internal", sanitise_field(&mask.redact_text(&transfer.to))))
         }
         (None, Some(at)) => (at, "COMPLETECALLER".to_owned()),
         (None, None) => (left_at, "COMPLETEAGENT".to_owned()),
@@ -367,7 +367,7 @@ fn talk_events(cdr: &CdrRow, answer: &CountedFact, wait: Range<TimeMs>, mask: &M
     [
         (answer.at, format!("CONNECT|{wait_s}|{id}|{ring_s}")),
         (
-            talk_committed_at(cdr, answer, left_at),
+            completion_committed_at(cdr, answer, left_at),
             format!("{event}|{wait_s}|{}|{ENTRY_POSITION}", at.since(answered_at) / 1_000),
         ),
     ]
@@ -375,11 +375,11 @@ fn talk_events(cdr: &CdrRow, answer: &CountedFact, wait: Range<TimeMs>, mask: &M
 
 /// When the end of a conversation was committed; a leg's own end is backdated to its BYE. Talk time is counted at a
 /// transfer or at the end of the call, which a survey postpones.
-fn talk_committed_at(cdr: &CdrRow, answer: &CountedFact, left_at: TimeMs) -> TimeMs {
-    let counted = cdr.counted.iter().filter(|one| matches!(one.fact, Fact::Talked { .. }) && one.agent == answer.agent);
-    let menus = cdr.menus.iter().map(|visit| visit.from);
+fn completion_committed_at(cdr: &CdrRow, answer: &CountedEvent, left_at: TimeMs) -> TimeMs {
+    let counted = cdr.counted.iter().filter(|event| matches!(event.event, StatsEvent::TalkTime { .. }) && event.agent == answer.agent);
+    let menus = cdr.menus.iter().map(|menu| menu.from);
     counted
-        .map(|one| one.at)
+        .map(|event| event.at)
         .chain(menus.filter(|from| *from >= left_at))
         .filter(|at| *at >= answer.at)
         .min()
@@ -387,17 +387,17 @@ fn talk_committed_at(cdr: &CdrRow, answer: &CountedFact, left_at: TimeMs) -> Tim
 }
 
 /// Fills in the positions. CDRs have none, so they follow from the order of arrival.
-fn with_positions(mut stays: Vec<Stay>) -> Vec<Line> {
-    stays.sort_by_key(|stay| stay.wait.start);
+fn with_positions(mut entries: Vec<QueueEntry>) -> Vec<Line> {
+    entries.sort_by_key(|entry| entry.wait.start);
     let (mut lines, mut waiting) = (Vec::new(), BTreeMap::<QueueName, Vec<TimeMs>>::new());
-    for stay in stays {
-        let ahead = waiting.entry(stay.queue).or_default();
-        ahead.retain(|left_at| *left_at > stay.wait.start);
+    for queue_entry in entries {
+        let ahead = waiting.entry(queue_entry.queue).or_default();
+        ahead.retain(|left_at| *left_at > queue_entry.wait.start);
         let entry = (ahead.len() + 1).to_string();
-        let exit = (ahead.iter().filter(|left_at| **left_at > stay.wait.end).count() + 1).to_string();
-        ahead.push(stay.wait.end);
+        let exit = (ahead.iter().filter(|left_at| **left_at > queue_entry.wait.end).count() + 1).to_string();
+        ahead.push(queue_entry.wait.end);
         lines.extend(
-            stay.lines
+            queue_entry.lines
                 .into_iter()
                 .map(|(at, line)| (at, line.replace(ENTRY_POSITION, &entry).replace(EXIT_POSITION, &exit))),
         );
@@ -406,6 +406,6 @@ fn with_positions(mut stays: Vec<Stay>) -> Vec<Line> {
 }
 
 /// Replaces separators and control characters, since the format has no escaping.
-fn field(text: &str) -> String {
-    text.replace(|letter: char| letter == '|' || letter.is_control(), " ")
+fn sanitise_field(text: &str) -> String {
+    text.replace(|c: char| c == '|' || c.is_control(), " ")
 }

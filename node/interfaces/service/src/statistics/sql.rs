@@ -25,9 +25,9 @@ use crate::security::permissions::Permissions;
 /// Separate pools, so that runaway ad hoc queries cannot block reports.
 #[derive(SmartDefault)]
 pub struct QuerySlots {
-    #[default(Arc::new(Semaphore::new(limits::AT_ONCE)))]
+    #[default(Arc::new(Semaphore::new(limits::CONCURRENCY)))]
     ad_hoc: Arc<Semaphore>,
-    #[default(Arc::new(Semaphore::new(limits::AT_ONCE)))]
+    #[default(Arc::new(Semaphore::new(limits::CONCURRENCY)))]
     saved: Arc<Semaphore>,
 }
 
@@ -57,22 +57,22 @@ pub fn viewer(state: &State, role: Role, scope: &AccessScope, mask: &Mask) -> Vi
         let numbers = row.site.numbers.keys().map(ToString::to_string);
         numbers.chain(row.site.extensions.keys().map(ToString::to_string))
     });
-    let hides_content = mask.hides_names() || mask.hides_content();
+    let redacts_content = mask.redacts_names() || mask.redacts_content();
     Viewer {
         filters: Vec::from_iter(scope.row_filter(state)),
         hidden_tables: hidden.map(|table| table.name.to_owned()).collect(),
-        hides_customers: is_scoped,
+        redacts_customers: is_scoped,
         masking: Masking {
-            numbers: match (mask.shows_numbers(), mask.hides_names()) {
+            numbers: match (mask.shows_numbers(), mask.redacts_names()) {
                 (true, _) => PrivacyLevel::Full,
                 (false, false) => PrivacyLevel::LastFour,
-                (false, true) => PrivacyLevel::Nothing,
+                (false, true) => PrivacyLevel::Hidden,
             },
             own_numbers: own_numbers.collect(),
-            hides_names: mask.hides_names() || role == Role::Reader || scope.is_client_scope(),
-            hides_ids: mask.hides_content(),
-            hides_text: hides_content,
-            hides_fields: hides_content,
+            redacts_names: mask.redacts_names() || role == Role::Reader || scope.is_client_scope(),
+            redacts_ids: mask.redacts_content(),
+            redacts_text: redacts_content,
+            redacts_fields: redacts_content,
         },
     }
 }
@@ -91,7 +91,7 @@ impl NodeContext {
             QueryKind::Saved => &self.query_slots.saved,
         };
         let Ok(Ok(slot)) = tokio::time::timeout(limits::SLOT_WAIT, Arc::clone(slots).acquire_owned()).await else {
-            return Err(unavailable(format!("this node is already running {} queries", limits::AT_ONCE)));
+            return Err(unavailable(format!("this node is already running {} queries", limits::CONCURRENCY)));
         };
         let (analytics, cancel) = (Arc::clone(&self.analytics), self.stop.child_token());
         let _on_drop = cancel.clone().drop_guard();
@@ -129,7 +129,7 @@ impl NodeContext {
             if has_period && !rows.uses_period {
                 warnings.push("the period has no effect: the SQL uses neither :from nor :to".to_owned());
             }
-            warnings.extend(query::tables().filter_map(|table| restriction(table, &job.viewer, &rows)));
+            warnings.extend(query::tables().filter_map(|table| restriction_warning(table, &job.viewer, &rows)));
             Ok(QueryResult { columns: rows.columns, rows: rows.rows, complete, warnings })
         });
         running.await?
@@ -137,22 +137,22 @@ impl NodeContext {
 }
 
 /// A warning if a restriction changes a query's results in a way that the viewer would not expect.
-fn restriction(table: &TableDecl, viewer: &Viewer, rows: &Rows) -> Option<String> {
+fn restriction_warning(table: &TableDecl, viewer: &Viewer, rows: &Rows) -> Option<String> {
     let (name, read) = (table.name, rows.reads.get(table.name)?);
     if viewer.hidden_tables.contains(name) {
         return Some(format!("table {name} is hidden from this login"));
     }
-    if viewer.hides_customers && table.scope == Scope::Customer {
+    if viewer.redacts_customers && table.scope == Scope::Customer {
         return Some(format!("customers' {name} are hidden from this login"));
     }
     let masked = table.columns.iter().find(|column| {
-        viewer.masking.hides_fields
+        viewer.masking.redacts_fields
             && (column.kind, column.sensitivity) == (Type::Json, Sensitivity::Content)
             && read.contains(column.name)
     })?;
     Some(format!("{name}.{} is masked for this login", masked.name))
 }
 
-fn unavailable(why: impl Into<String>) -> ApiError {
-    ApiError(QueryError::Unavailable(why.into()).into())
+fn unavailable(reason: impl Into<String>) -> ApiError {
+    ApiError(QueryError::Unavailable(reason.into()).into())
 }

@@ -5,7 +5,7 @@ use strowger_model::call::cdr::CdrRow;
 use strowger_model::call::{Disposition, LegRole};
 use strowger_model::conversation::ConversationRow;
 use strowger_model::ids::{AgentId, QueueName};
-use strowger_model::statistics::tally::{Fact, Subject};
+use strowger_model::statistics::tally::{StatsEvent, Subject};
 use strowger_model::time::TimeMs;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -17,13 +17,13 @@ pub(crate) struct QueueWait<'r> {
 
 /// The waits of a call, in order.
 pub(crate) fn call_waits(cdr: &CdrRow) -> Vec<QueueWait<'_>> {
-    queue_waits(cdr.counted.iter().filter_map(|one| Some((one.at, one.queue.as_ref()?, one.fact))))
+    queue_waits(cdr.counted.iter().filter_map(|event| Some((event.at, event.queue.as_ref()?, event.event))))
 }
 
 /// The waits of a chat. A return to the same queue is not counted, so it is known only while it lasts.
 pub(crate) fn chat_waits(row: &ConversationRow) -> Vec<QueueWait<'_>> {
-    let mut waits = queue_waits(row.counts.facts.iter().filter_map(|(at, subject, fact)| match subject {
-        Subject::ChannelQueue(_, queue) => Some((TimeMs(*at), queue, *fact)),
+    let mut waits = queue_waits(row.counts.counted_events.iter().filter_map(|(at, subject, event)| match subject {
+        Subject::ChannelQueue(_, queue) => Some((TimeMs(*at), queue, *event)),
         _ => None,
     }));
     waits.retain(|wait| wait.end.is_some());
@@ -33,14 +33,14 @@ pub(crate) fn chat_waits(row: &ConversationRow) -> Vec<QueueWait<'_>> {
 
 /// The agents who were ringing or connected in a call.
 pub(crate) fn call_agents(cdr: &CdrRow, at: TimeMs) -> Vec<&AgentId> {
-    let placed = cdr.counted.iter().find(|one| matches!(one.fact, Fact::Outbound { .. }));
+    let placed = cdr.counted.iter().find(|event| matches!(event.event, StatsEvent::Outbound { .. }));
     let dialler = cdr.task.as_ref().filter(|task| task.has_agent()).map(|task| &task.agent);
     let legs = cdr.legs.iter().filter(|leg| (leg.started_at..leg.ended_at.unwrap_or(cdr.ended_at)).contains(&at));
-    let segments = cdr.segments.iter().filter(|one| (one.from..one.to.unwrap_or(cdr.ended_at)).contains(&at));
-    let roles = legs.map(|leg| &leg.role).chain(segments.flat_map(|one| one.with.iter().chain([&one.party])));
+    let segments = cdr.segments.iter().filter(|segment| (segment.from..segment.to.unwrap_or(cdr.ended_at)).contains(&at));
+    let roles = legs.map(|leg| &leg.role).chain(segments.flat_map(|segment| segment.with.iter().chain([&segment.party])));
     let agents = roles.filter_map(|role| match role {
         LegRole::Agent(agent) => Some(agent),
-        LegRole::Caller => placed.and_then(|one| one.agent.as_ref()).or(dialler),
+        LegRole::Caller => placed.and_then(|event| event.agent.as_ref()).or(dialler),
         LegRole::Extension(_) | LegRole::Trunk(..) | LegRole::Supervisor(_) => None,
     });
     agents.collect()
@@ -48,8 +48,8 @@ pub(crate) fn call_agents(cdr: &CdrRow, at: TimeMs) -> Vec<&AgentId> {
 
 /// The agent who had last accepted a chat.
 pub(crate) fn chat_agent(row: &ConversationRow, at: TimeMs) -> Option<&AgentId> {
-    row.counts.facts.iter().rev().find_map(|counted| match counted {
-        (time, Subject::ChannelAgent(_, agent), Fact::Answered { .. }) if *time <= at.0 => Some(agent),
+    row.counts.counted_events.iter().rev().find_map(|counted| match counted {
+        (time, Subject::ChannelAgent(_, agent), StatsEvent::Answered { .. }) if *time <= at.0 => Some(agent),
         _ => None,
     })
 }
@@ -60,19 +60,19 @@ pub(crate) fn last_waiting_instant(cdr: &CdrRow) -> TimeMs {
     TimeMs(end.map_or(cdr.ended_at, |(at, _)| at).0.saturating_sub(1))
 }
 
-fn queue_waits<'r>(facts: impl Iterator<Item = (TimeMs, &'r QueueName, Fact)>) -> Vec<QueueWait<'r>> {
+fn queue_waits<'r>(events: impl Iterator<Item = (TimeMs, &'r QueueName, StatsEvent)>) -> Vec<QueueWait<'r>> {
     let mut waits = Vec::new();
-    for (at, queue, fact) in facts {
-        let result = match fact {
-            Fact::Entered => {
+    for (at, queue, event) in events {
+        let result = match event {
+            StatsEvent::Entered => {
                 waits.push(QueueWait { queue, from: at, end: None });
                 continue;
             }
-            Fact::Answered { .. } => Disposition::Answered,
-            Fact::Abandoned { .. } => Disposition::Abandoned,
-            Fact::Overflowed => Disposition::Overflowed,
-            Fact::CallbackTaken => Disposition::CallbackTaken,
-            Fact::NodeLost => Disposition::NodeLost,
+            StatsEvent::Answered { .. } => Disposition::Answered,
+            StatsEvent::Abandoned { .. } => Disposition::Abandoned,
+            StatsEvent::Overflowed => Disposition::Overflowed,
+            StatsEvent::CallbackTaken => Disposition::CallbackTaken,
+            StatsEvent::NodeLost => Disposition::NodeLost,
             _ => continue,
         };
         if let Some(wait) = waits.iter_mut().rfind(|wait| wait.queue == queue) {

@@ -64,7 +64,7 @@ impl Queue for Deletions {
             sweep.locked.clear();
         }
         if sweep.locked.is_empty() {
-            self.context.conditions.clear(code::ARCHIVE, LOCKED_ALARM);
+            self.context.alarms.clear(code::ARCHIVE, LOCKED_ALARM);
         }
         sweep.cursor = page.get(PAGE - 1).map(|(key, _)| key.clone());
         let names = page.iter().filter_map(|(key, _)| str::from_utf8(key).ok());
@@ -72,9 +72,9 @@ impl Queue for Deletions {
             .filter(|name| sweep.locked.get(*name).is_none_or(|(_, due)| *due <= now))
             .map(Job::for_deletion)
             // The runner loads open rows itself, and a dead letter keeps its tombstone.
-            .filter(|job| !fetch.holds(&job.item) && id.row(&*rows, &job.item).is_none());
+            .filter(|job| !fetch.contains(&job.item) && id.row(&*rows, &job.item).is_none());
         let mut batch = fetch.batch(jobs);
-        batch.again_in = (!is_idle).then_some(PAGE_INTERVAL);
+        batch.next_fetch_in = (!is_idle).then_some(PAGE_INTERVAL);
         Ok(batch)
     }
 
@@ -87,11 +87,11 @@ impl Queue for Deletions {
             self.context.archive.get().ok_or_else(|| Failure::provider("the node file has no [archive] section"))?;
         match archive.delete(name).await {
             Ok(()) => {}
-            Err(why) if why.kind() == LOCKED => {
-                self.defer(name, &why);
+            Err(error) if error.kind() == LOCKED => {
+                self.defer(name, &error);
                 return Ok(Outcome::Obsolete);
             }
-            Err(why) => return Err(object_store::classify(why)),
+            Err(error) => return Err(object_store::classify(error)),
         }
         if !commit(&self.context, &Command::ArchivePurged(vec![name.to_owned()])).await {
             return Err(Failure::temporary("cannot commit the deletion"));
@@ -117,18 +117,18 @@ impl Deletions {
         self.context.cluster.rows().get(Table::Tombstone, name.as_bytes()).is_some()
     }
 
-    fn defer(&self, name: &str, why: &std::io::Error) {
+    fn defer(&self, name: &str, error: &std::io::Error) {
         let locked = &mut self.sweep.lock().locked;
         let attempts = locked.get(name).map_or(0, |(attempts, _)| *attempts);
         locked.insert(name.to_owned(), (attempts + 1, Instant::now() + LOCKED_BACKOFF.delay(attempts)));
-        let what = format!("recording archive: cannot delete {} of its files: {why}", locked.len());
+        let message = format!("recording archive: cannot delete {} of its files: {error}", locked.len());
         let next = "check the bucket's Object Lock and s3:DeleteObjectVersion; deletion is retried";
-        self.context.conditions.warning(code::ARCHIVE, LOCKED_ALARM, what, next);
+        self.context.alarms.warning(code::ARCHIVE, LOCKED_ALARM, message, next);
     }
 }
 
 impl Drop for Deletions {
     fn drop(&mut self) {
-        self.context.conditions.clear(code::ARCHIVE, LOCKED_ALARM);
+        self.context.alarms.clear(code::ARCHIVE, LOCKED_ALARM);
     }
 }

@@ -55,7 +55,7 @@ struct Backlog {
     cursor: Option<Vec<u8>>,
     /// Due recordings that may have audio on this node, with their discovery time.
     pending: BTreeMap<RecordingId, Instant>,
-    reviewed: Option<Instant>,
+    last_scan: Option<Instant>,
     /// The name and Ogg serial of each unfinished upload, so that a retry does not create another object and tombstone.
     unfinished: BTreeMap<RecordingId, (String, u32)>,
 }
@@ -80,9 +80,9 @@ impl Queue for Uploads {
 
     async fn fetch(&self, fetch: Fetch<'_>) -> Result<Batch, Failure> {
         let mut backlog = self.backlog.lock().await;
-        let again_in = backlog.reviewed.and_then(|at| INTERVAL.checked_sub(at.elapsed()));
-        if again_in.is_some() || !self.is_enabled() {
-            return Ok(Batch { jobs: Vec::new(), again_in });
+        let retry_in = backlog.last_scan.and_then(|at| INTERVAL.checked_sub(at.elapsed()));
+        if retry_in.is_some() || !self.is_enabled() {
+            return Ok(Batch { jobs: Vec::new(), next_fetch_in: retry_in });
         }
         let next_due = self.scan(&mut backlog).await;
         let (mut jobs, mut overdue) = (Vec::new(), None);
@@ -95,16 +95,16 @@ impl Queue for Uploads {
             }
             yield_now().await;
         }
-        let alarms = &self.context.conditions;
+        let alarms = &self.context.alarms;
         if let Some(id) = overdue {
             let what = format!("recording archive: {id} is a day overdue");
             alarms.warning(code::ARCHIVE, OVERDUE_ALARM, what, REMEDY);
         } else {
             alarms.clear(code::ARCHIVE, OVERDUE_ALARM);
         }
-        backlog.reviewed = Some(Instant::now());
-        let again_in = if backlog.pending.is_empty() { next_due } else { Some(INTERVAL) };
-        Ok(Batch { again_in, ..fetch.batch(jobs) })
+        backlog.last_scan = Some(Instant::now());
+        let retry_in = if backlog.pending.is_empty() { next_due } else { Some(INTERVAL) };
+        Ok(Batch { next_fetch_in: retry_in, ..fetch.batch(jobs) })
     }
 
     async fn run(&self, job: &Job, _: &Attempt) -> Result<Outcome, Failure> {
@@ -168,7 +168,7 @@ impl Uploads {
             }
             for (key, value) in page {
                 if let Some(row) = decode_row::<RecordingRow>(&value).filter(|row| !row.is_message) {
-                    let began_at = self.context.state.read().meta.clock.written_at(Some(row.id.0), row.began_at);
+                    let began_at = self.context.state.read().meta.clock.written_at(Some(row.id.0), row.started_at);
                     let wait = self.due_in(began_at);
                     if !wait.is_zero() {
                         return Some(wait);
@@ -185,7 +185,7 @@ impl Uploads {
     }
 
     fn has_copy(&self, row: &RecordingRow) -> bool {
-        row.copies.contains(&self.node) || self.store.file_size(row.id).is_some()
+        row.replicas.contains(&self.node) || self.store.file_size(row.id).is_some()
     }
 
     fn step(&self, id: RecordingId) -> Step {
@@ -204,24 +204,24 @@ impl Uploads {
             return Step::Upload(Box::new(row));
         }
         let is_empty = self.context.state.read().replica_nodes(&row).is_empty() && !self.has_copy(&row);
-        if is_empty && self.context.now().since(end) >= limits::RECORDING_SINGLE_MS { Step::Done } else { Step::Wait }
+        if is_empty && self.context.now().since(end) >= limits::RECORDING_REPLICATION_GRACE_MS { Step::Done } else { Step::Wait }
     }
 
     /// `None` while a node that failed during the call is down: it may have audio that no other has.
     fn uploader(&self, row: &RecordingRow, end: TimeMs) -> Option<NodeId> {
         let state = self.context.state.read();
-        let during = row.began_at..=end.plus(SETTLED_MS);
+        let during = row.started_at..=end.plus(SETTLED_MS);
         if state.nodes.values().any(|node| !node.up && !node.witness && during.contains(&node.since)) {
             return None;
         }
-        let mut holders = row.copies.iter().copied();
+        let mut holders = row.replicas.iter().copied();
         holders.find(|node| state.nodes.get(node).is_some_and(NodeRow::is_serving))
     }
 
     /// Returns once the object is committed as verified.
     async fn upload(&self, row: &RecordingRow) -> Result<(), Failure> {
         let layout = Layout::find(&self.context.cluster, row.id).await;
-        if layout.parts.iter().map(|part| part.samples).sum::<u64>() < row.samples {
+        if layout.chunks.iter().map(|part| part.samples).sum::<u64>() < row.samples {
             return Err(Failure::temporary("part of the audio is not on any reachable node"));
         }
         // After a lost reply the object may exist, and Object Lock would keep a duplicate.
@@ -239,7 +239,7 @@ impl Uploads {
             self.archive.get(&object).await.map(drop)
         };
         match stored.await {
-            Err(why) if self.context.recordings().row(row.id).is_some() => Err(classify(why)),
+            Err(error) if self.context.recordings().row(row.id).is_some() => Err(classify(error)),
             // For a recording that was deleted meanwhile, this renews the tombstone.
             stored => self.announce(row.id, &object, stored.is_ok()).await.and(stored.map_err(classify)),
         }
@@ -253,7 +253,7 @@ impl Uploads {
             Some(_) | None => rand::random(),
         };
         let content = opus::encode_file(&self.context.recordings(), row.id, layout, serial).await;
-        let content = content.map_err(|why| Failure::temporary(why.to_string()))?;
+        let content = content.map_err(|error| Failure::temporary(error.to_string()))?;
         let object = describe(row, layout, &content);
         if announced != Some(&object.name) {
             self.announce(row.id, &object, false).await?;
@@ -271,7 +271,7 @@ impl Uploads {
         match self.context.commands.propose(&command, limits::COMMIT_DEADLINE).await {
             Ok(Reply::Done) => Ok(()),
             Ok(_) => Err(Failure::temporary("the recording was deleted, or uploaded by another node")),
-            Err(why) => Err(Failure::temporary(format!("cannot commit: {why}"))),
+            Err(error) => Err(Failure::temporary(format!("cannot commit: {error}"))),
         }
     }
 }
@@ -279,12 +279,12 @@ impl Uploads {
 fn describe(row: &RecordingRow, layout: &Layout, content: &[u8]) -> ArchiveObject {
     let checksum = blake3::hash(content).to_hex().to_string();
     let gaps = layout.gaps.iter().map(|gap| ArchivedGap {
-        begins: gap.begins,
+        offset: gap.offset,
         samples: gap.samples,
-        is_failover: gap.why == GapReason::Takeover,
+        is_failover: gap.reason == GapReason::Failover,
     });
     ArchiveObject {
-        name: format!("{:.10}/{}-{checksum:.12}.opus", row.began_at.rfc3339(), row.id),
+        name: format!("{:.10}/{}-{checksum:.12}.opus", row.started_at.rfc3339(), row.id),
         blake3: checksum,
         bytes: content.len() as u64,
         samples: layout.samples,

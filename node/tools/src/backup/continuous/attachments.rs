@@ -80,8 +80,8 @@ pub(super) fn restore(
                 }
             }
             Ok(_) => losses.push(format!("{}: checksum mismatch", file.id)),
-            Err(why) if is_damage(&why) => losses.push(format!("{}: {why}", file.id)),
-            Err(why) => return Err(unreadable(why)),
+            Err(error) if is_damage(&error) => losses.push(format!("{}: {error}", file.id)),
+            Err(error) => return Err(unreadable(error)),
         }
     }
     Ok(losses)
@@ -94,16 +94,16 @@ fn archive(context: &NodeContext, timeline: &Repository, file: AttachmentFile) -
     match Handle::current().block_on(context.attachments.read_file(file)) {
         Ok(content) => timeline.put(&object_name(&file), &content),
         // It has its own alarm, and must not stall the backup of everything else. The audit retries it.
-        Err(fault) => {
-            tracing::warn!(why = fault.what, "attachment not archived");
+        Err(error) => {
+            tracing::warn!(error = error.what, "attachment not archived");
             Ok(())
         }
     }
 }
 
 fn completed_upload(command: &Command) -> Option<AttachmentFile> {
-    if let Command::Given(given) = command {
-        completed_upload(&given.command)
+    if let Command::Authored(authored) = command {
+        completed_upload(&authored.command)
     } else if let Command::Conversation { change, .. } = command
         && let ConversationChange::CompleteUpload { file, hash, .. } = &**change
     {

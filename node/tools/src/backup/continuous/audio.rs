@@ -16,7 +16,7 @@ use strowger_model::recording::RecordingRow;
 use strowger_platform::fault::code;
 use strowger_service::NodeContext;
 
-use super::monitor::{NEXT, lag_max};
+use super::monitor::{REMEDY, lag_max};
 use super::repository::{Repository, fields};
 use crate::backup::limits;
 
@@ -67,29 +67,29 @@ pub(super) async fn run(context: Arc<NodeContext>, timeline: Repository, interva
     let mut uploader = Uploader {
         context: &context,
         timeline,
-        listed: None,
+        listed_at: None,
         blobs: BTreeSet::new(),
         cursor: None,
         pending: BTreeMap::new(),
     };
-    let mut caught_up = Instant::now();
+    let mut caught_up_at = Instant::now();
     loop {
         let needed = context.referenced_blobs();
         let result = uploader.round(&needed, interval).await;
         let failure = match &result {
             Ok(0) => None,
-            Ok(left) => Some(format!("{left} files await upload")),
-            Err(why) => Some(why.to_string()),
+            Ok(remaining) => Some(format!("{remaining} files await upload")),
+            Err(error) => Some(error.to_string()),
         };
         match failure {
-            Some(why) if caught_up.elapsed() >= lag_max(interval) => {
-                let what = format!("continuous backup of audio is behind: {why}");
-                context.conditions.warning(code::BACKUP_LAGS, ALARM, what, NEXT);
+            Some(error) if caught_up_at.elapsed() >= lag_max(interval) => {
+                let what = format!("continuous backup of audio is behind: {error}");
+                context.alarms.warning(code::BACKUP_LAGS, ALARM, what, REMEDY);
             }
             Some(_) => {}
             None => {
-                caught_up = Instant::now();
-                context.conditions.clear(code::BACKUP_LAGS, ALARM);
+                caught_up_at = Instant::now();
+                context.alarms.clear(code::BACKUP_LAGS, ALARM);
             }
         }
         if matches!(result, Ok(0) | Err(_)) {
@@ -102,7 +102,7 @@ struct Uploader<'a> {
     context: &'a NodeContext,
     timeline: Repository,
     /// When all rows were last compared with the archive.
-    listed: Option<Instant>,
+    listed_at: Option<Instant>,
     blobs: BTreeSet<BlobId>,
     /// The key of the last recording that was scanned.
     cursor: Option<Vec<u8>>,
@@ -114,10 +114,10 @@ impl Uploader<'_> {
     /// Uploads for about one interval. Returns the number of due recordings remaining.
     async fn round(&mut self, needed: &BTreeSet<BlobId>, interval: Duration) -> io::Result<usize> {
         let mut archived = BTreeMap::new();
-        if self.listed.is_none_or(|at| at.elapsed() >= limits::AUDIO_RESCAN) {
+        if self.listed_at.is_none_or(|at| at.elapsed() >= limits::AUDIO_RESCAN) {
             self.blobs = self.timeline.run(list_blobs).await?;
             archived = self.timeline.run(Audio::list).await?;
-            (self.listed, self.cursor) = (Some(Instant::now()), None);
+            (self.listed_at, self.cursor) = (Some(Instant::now()), None);
         }
         while self.scan(&archived) {
             tokio::task::yield_now().await;
@@ -131,17 +131,17 @@ impl Uploader<'_> {
             self.timeline.run(move |timeline| timeline.put(&blob_name(id), &content)).await?;
             self.blobs.insert(id);
         }
-        let began = Instant::now();
+        let started = Instant::now();
         let mut due: Vec<RecordingId> =
-            self.pending.iter().filter(|(_, at)| **at <= began).map(|(id, _)| *id).collect();
-        while began.elapsed() < interval
+            self.pending.iter().filter(|(_, at)| **at <= started).map(|(id, _)| *id).collect();
+        while started.elapsed() < interval
             && let Some(id) = due.pop()
         {
             match self.context.recordings().row(id).filter(|row| self.has_audio(row)) {
                 Some(row) if row.ended_at.is_none() || row.samples == 0 => {}
                 // Its replicas are down, which raises a separate alarm.
                 Some(row) if !self.upload(&row).await? => {
-                    self.pending.insert(id, began + lag_max(interval));
+                    self.pending.insert(id, started + lag_max(interval));
                 }
                 Some(_) | None => {
                     self.pending.remove(&id);
@@ -153,8 +153,8 @@ impl Uploader<'_> {
 
     /// True if the nodes hold audio for the recording, or may still report some.
     fn has_audio(&self, row: &RecordingRow) -> bool {
-        let is_recent = row.ended_at.is_none_or(|end| self.context.now().since(end) < limits::RECORDING_SINGLE_MS);
-        row.archived().is_none() && (is_recent || row.samples > 0 && !row.copies.is_empty())
+        let is_recent = row.ended_at.is_none_or(|end| self.context.now().since(end) < limits::RECORDING_REPLICATION_GRACE_MS);
+        row.archived().is_none() && (is_recent || row.samples > 0 && !row.replicas.is_empty())
     }
 
     /// Reads the next page of recordings, in id (creation) order. Returns true if more may follow.
@@ -177,9 +177,9 @@ impl Uploader<'_> {
     async fn upload(&self, row: &RecordingRow) -> io::Result<bool> {
         let (cluster, id) = (&self.context.cluster, row.id);
         let layout = Layout::find(cluster, id).await;
-        let groups = layout.parts.chunks(limits::PART_BYTES / chunk::BYTES);
+        let groups = layout.chunks.chunks(limits::PART_BYTES / chunk::MAX_BYTES);
         let audio =
-            Audio { id, samples: layout.parts.iter().map(|part| part.samples).sum(), parts: groups.len() as u64 };
+            Audio { id, samples: layout.chunks.iter().map(|part| part.samples).sum(), parts: groups.len() as u64 };
         if audio.samples < row.samples {
             return Ok(false);
         }
@@ -187,12 +187,12 @@ impl Uploader<'_> {
             let mut content = Vec::new();
             for part in group {
                 let fetched = part.fetch(cluster, id).await;
-                match fetched.passage {
-                    Some(passage) => {
-                        content.resize(content.len().next_multiple_of(chunk::BYTES), 0);
-                        content.extend(passage);
+                match fetched.chunk {
+                    Some(bytes) => {
+                        content.resize(content.len().next_multiple_of(chunk::MAX_BYTES), 0);
+                        content.extend(bytes);
                     }
-                    None if fetched.is_awaited => return Ok(false),
+                    None if fetched.has_unreachable_replica => return Ok(false),
                     // It is corrupt on every node. A restore reports the recording as incomplete.
                     None => {}
                 }

@@ -18,7 +18,7 @@ use strowger_state::State;
 use super::attachments;
 use super::catalog::Catalog;
 use super::head::{Base, Checkpoint, Head};
-use super::monitor::NEXT;
+use super::monitor::REMEDY;
 use super::repository::Repository;
 use crate::backup::limits;
 
@@ -45,38 +45,38 @@ pub(super) async fn maintain(
 ) -> Option<Base> {
     let [audit_key, base_key, attachments_key, cleanup_key] = ALARMS;
     let report = |key: &str, failure: Option<String>| match failure {
-        Some(why) => {
-            let what = format!("continuous backup, {key}: {why}");
-            context.conditions.warning(code::BACKUP_ARCHIVE_DAMAGED, key, what, NEXT);
+        Some(reason) => {
+            let what = format!("continuous backup, {key}: {reason}");
+            context.alarms.warning(code::BACKUP_ARCHIVE_DAMAGED, key, what, REMEDY);
         }
-        None => context.conditions.clear(code::BACKUP_ARCHIVE_DAMAGED, key),
+        None => context.alarms.clear(code::BACKUP_ARCHIVE_DAMAGED, key),
     };
-    let own = head.clone();
-    let is_broken = match timeline.run(|timeline| Catalog::load(timeline.clone(), own)).await {
+    let head_copy = head.clone();
+    let is_broken = match timeline.run(|timeline| Catalog::load(timeline.clone(), head_copy)).await {
         Ok(catalog) => {
             report(audit_key, catalog.losses().into_iter().next());
             !catalog.reaches_head()
         }
-        Err(why) => {
-            report(audit_key, Some(why.to_string()));
+        Err(error) => {
+            report(audit_key, Some(error.to_string()));
             false
         }
     };
     if is_due || is_broken {
-        let taken = take(&context, &timeline, head.serial).await;
-        report(base_key, taken.as_ref().err().map(ToString::to_string));
-        if let Ok(base) = taken {
+        let result = take(&context, &timeline, head.serial).await;
+        report(base_key, result.as_ref().err().map(ToString::to_string));
+        if let Ok(base) = result {
             tracing::info!(entry = base.point.index, parts = base.parts, "base backup archived");
             return Some(base);
         }
     }
-    let own = Arc::clone(&context);
-    let audited = timeline.run(move |timeline| attachments::audit(&own, timeline)).await;
-    report(attachments_key, audited.err().map(|why| why.to_string()));
+    let audit_context = Arc::clone(&context);
+    let audited = timeline.run(move |timeline| attachments::audit(&audit_context, timeline)).await;
+    report(attachments_key, audited.err().map(|error| error.to_string()));
     let recordings = context.recordings();
     let is_local = move |id| recordings.row(id).is_some_and(|row| row.archived().is_none());
     let pruned = timeline.run(move |timeline| prune(timeline, &head, is_local)).await;
-    report(cleanup_key, pruned.err().map(|why| why.to_string()));
+    report(cleanup_key, pruned.err().map(|error| error.to_string()));
     None
 }
 

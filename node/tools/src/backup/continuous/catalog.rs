@@ -49,7 +49,7 @@ pub(crate) struct Catalog {
     pub(super) timeline: Repository,
     pub(super) head: Head,
     /// Why the current head is unreadable. `head` is then an older copy, and the end of the log is unknown.
-    pub(super) head_lost: Option<String>,
+    pub(super) head_error: Option<String>,
     /// Ordered by their last entry. They may overlap.
     pub(super) segments: Vec<Segment>,
     pub(super) checkpoints: BTreeMap<u64, Checkpoint>,
@@ -57,15 +57,15 @@ pub(crate) struct Catalog {
     other_timelines: Vec<u64>,
 }
 
-pub(super) fn unreadable(why: io::Error) -> OperatorError {
-    if is_damage(&why) {
-        damaged(why.to_string())
-    } else if why.kind() == io::ErrorKind::Unsupported {
-        OperatorError::new(code::BACKUP_FORMAT, why.to_string(), "restore it with that version")
+pub(super) fn unreadable(error: io::Error) -> OperatorError {
+    if is_damage(&error) {
+        damaged(error.to_string())
+    } else if error.kind() == io::ErrorKind::Unsupported {
+        OperatorError::new(code::BACKUP_FORMAT, error.to_string(), "restore it with that version")
     } else {
         OperatorError::new(
             code::BACKUP_ARCHIVE_UNREACHABLE,
-            why.to_string(),
+            error.to_string(),
             "check the backup storage and [backup] in the node file, and retry",
         )
     }
@@ -78,37 +78,37 @@ pub(super) fn damaged(what: String) -> OperatorError {
 
 impl Catalog {
     /// Opens the `requested` timeline, or the current one.
-    pub(crate) fn open(archive: &Repository, wanted: Option<u64>) -> Result<Self, OperatorError> {
-        let (current, lost) = match archive.head(None) {
+    pub(crate) fn open(archive: &Repository, requested: Option<u64>) -> Result<Self, OperatorError> {
+        let (current, head_error) = match archive.head(None) {
             Ok(head) => (Some(head), None),
-            Err(why) if is_damage(&why) => (None, Some(why.to_string())),
-            Err(why) => return Err(unreadable(why)),
+            Err(error) if is_damage(&error) => (None, Some(error.to_string())),
+            Err(error) => return Err(unreadable(error)),
         };
-        let mut all = archive.timelines().map_err(unreadable)?;
-        all.extend(current.as_ref().map(|head| head.timeline));
-        all.sort_unstable();
-        all.dedup();
-        let Some(&newest) = all.last() else {
+        let mut timelines = archive.timelines().map_err(unreadable)?;
+        timelines.extend(current.as_ref().map(|head| head.timeline));
+        timelines.sort_unstable();
+        timelines.dedup();
+        let Some(&newest) = timelines.last() else {
             let next = "check the destination, and specify the key of the cluster that wrote to it";
             return Err(OperatorError::new(code::BACKUP_KEY, "there is no continuous backup for this key", next)
                 .at(archive.location()));
         };
-        let number = wanted.unwrap_or(newest);
-        if !all.contains(&number) {
+        let number = requested.unwrap_or(newest);
+        if !timelines.contains(&number) {
             return Err(OperatorError::new(
                 code::RESTORE_WINDOW,
                 format!("there is no timeline {number}"),
-                format!("choose one of {all:?}"),
+                format!("choose one of {timelines:?}"),
             ));
         }
         let head = match current.filter(|head| head.timeline == number) {
             Some(head) => head,
             None => archive.head(Some(number)).map_err(unreadable)?,
         };
-        all.retain(|other| *other != number);
+        timelines.retain(|other| *other != number);
         Ok(Self {
-            head_lost: lost.filter(|_| number == newest),
-            other_timelines: all,
+            head_error: head_error.filter(|_| number == newest),
+            other_timelines: timelines,
             ..Self::load(archive.timeline(number), head).map_err(unreadable)?
         })
     }
@@ -125,7 +125,7 @@ impl Catalog {
             base_parts: timeline.list("base")?.iter().map(|name| format!("base/{name}")).collect(),
             timeline,
             head,
-            head_lost: None,
+            head_error: None,
             segments,
             other_timelines: Vec::new(),
         })
@@ -181,7 +181,7 @@ impl Catalog {
     }
 
     /// The last entry reachable from `index` without a hole.
-    fn reach(&self, mut index: u64) -> u64 {
+    fn contiguous_end(&self, mut index: u64) -> u64 {
         while let Some(segment) = self.continuations(index).next() {
             index = segment.end.index;
         }
@@ -190,11 +190,11 @@ impl Catalog {
 
     /// The end and the description of the hole after `index`.
     pub(super) fn hole(&self, index: u64) -> (u64, String) {
-        let (last, place) = match self.after(index).iter().min_by_key(|segment| segment.first) {
+        let (last, location) = match self.after(index).iter().min_by_key(|segment| segment.first) {
             Some(next) => (next.first.saturating_sub(1), format!("before {}", next.name())),
             None => (self.last().index, "at the end of the log".to_owned()),
         };
-        (last, format!("log entries {} to {last} are missing {place}", index + 1))
+        (last, format!("log entries {} to {last} are missing {location}", index + 1))
     }
 
     fn missing_part(&self, base: &Base) -> Option<String> {
@@ -205,13 +205,13 @@ impl Catalog {
     pub(super) fn losses(&self) -> Vec<String> {
         let parts = self.head.bases.iter().filter_map(|base| self.missing_part(base));
         let mut losses: Vec<String> =
-            self.head_lost.iter().cloned().chain(parts.map(|name| format!("{name} is missing"))).collect();
-        let mut index = self.reach(self.head.bases.first().map_or(u64::MAX, |base| base.point.index));
+            self.head_error.iter().cloned().chain(parts.map(|name| format!("{name} is missing"))).collect();
+        let mut index = self.contiguous_end(self.head.bases.first().map_or(u64::MAX, |base| base.point.index));
         while index < self.last().index {
             let gap = self.head.gaps.iter().find(|gap| (gap.0..=gap.1).contains(&(index + 1)));
             let (last, hole) = self.hole(index);
             losses.extend(gap.is_none().then_some(hole));
-            index = self.reach(gap.map_or(last, |gap| gap.1));
+            index = self.contiguous_end(gap.map_or(last, |gap| gap.1));
         }
         losses
     }
@@ -221,7 +221,7 @@ impl Catalog {
         let mut windows: Vec<Span> = Vec::new();
         for base in self.head.bases.iter().filter(|base| self.missing_part(base).is_none()) {
             if windows.last().is_none_or(|(_, end)| end.index < base.point.index) {
-                let end = self.checkpoints.range(..=self.reach(base.point.index)).next_back();
+                let end = self.checkpoints.range(..=self.contiguous_end(base.point.index)).next_back();
                 windows.push((base.point, end.map_or(base.point, |(_, end)| *end)));
             }
         }
@@ -263,21 +263,21 @@ impl Catalog {
         };
         let points = || self.checkpoints.values().copied();
         // Candidate spans, each with its distance from the last known time before the target.
-        let mut found: Vec<(u64, Span)> = Vec::new();
+        let mut candidates: Vec<(u64, Span)> = Vec::new();
         for (from, to) in points().zip(points().skip(1)) {
             if (from.at..to.at).contains(&time) {
-                found.push((time.since(from.at), (from, if from.at == time { from } else { to })));
+                candidates.push((time.since(from.at), (from, if from.at == time { from } else { to })));
             } else if to.at < from.at && (to.at.before(NEAR_MS)..to.at).contains(&time) {
-                found.push((NEAR_MS, (from, to)));
+                candidates.push((NEAR_MS, (from, to)));
             }
         }
         if (last.at..=self.valid_until(last)).contains(&time) {
-            found.push((0, (last, last)));
+            candidates.push((0, (last, last)));
         }
         let is_inside = (points().next().unwrap_or(last).at..=self.valid_until(last)).contains(&time);
-        found.retain(|(distance, _)| is_inside || *distance <= NEAR_MS);
+        candidates.retain(|(distance, _)| is_inside || *distance <= NEAR_MS);
         // The sort is stable, so the later span wins a tie: the corrected clock is more likely to be right.
-        found.sort_by_key(|(distance, _)| std::cmp::Reverse(distance / NEAR_MS));
-        found.into_iter().map(|(_, span)| span).collect()
+        candidates.sort_by_key(|(distance, _)| std::cmp::Reverse(distance / NEAR_MS));
+        candidates.into_iter().map(|(_, span)| span).collect()
     }
 }

@@ -10,7 +10,7 @@ use tokio::sync::watch;
 
 use super::head::Head;
 
-pub(super) const NEXT: &str = "check the backup storage, and that [backup] names the same one in every node file";
+pub(super) const REMEDY: &str = "check the backup storage, and that [backup] names the same one in every node file";
 /// Dropping the oldest samples can only overstate the lag.
 const SAMPLES_MAX: usize = 64;
 
@@ -57,18 +57,18 @@ pub(super) async fn run(context: &NodeContext, interval: Duration, failure: &wat
             return;
         };
         let lag = confirmed.elapsed();
-        let left = lag_max(interval).checked_sub(lag);
-        if left.is_some() {
-            context.conditions.clear(code::BACKUP_LAGS, "log");
+        let remaining = lag_max(interval).checked_sub(lag);
+        if remaining.is_some() {
+            context.alarms.clear(code::BACKUP_LAGS, "log");
         } else {
             let cause = match (failure.borrow().clone(), window) {
-                (Some(why), _) => why,
+                (Some(reason), _) => reason,
                 (None, None) => "the base backup is not complete".to_owned(),
                 (None, Some(_)) => "uploads are stalled".to_owned(),
             };
             let what = format!("continuous backup is {} s behind: {cause}", lag.as_secs());
-            context.conditions.critical(code::BACKUP_LAGS, "log", what, NEXT);
+            context.alarms.critical(code::BACKUP_LAGS, "log", what, REMEDY);
         }
-        let _ = tokio::time::timeout(left.unwrap_or(interval), changes.changed()).await;
+        let _ = tokio::time::timeout(remaining.unwrap_or(interval), changes.changed()).await;
     }
 }

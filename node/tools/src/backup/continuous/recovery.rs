@@ -45,9 +45,9 @@ impl<'a> Recovery<'a> {
     /// Writes the rows as of `target` to the file `rows`.
     pub(crate) fn export_rows(&mut self, target: Target, rows: &Path) -> Result<ExportedState, OperatorError> {
         let catalog = self.catalog;
-        if let (Target::Latest, Some(why)) = (target, &catalog.head_lost) {
+        if let (Target::Latest, Some(reason)) = (target, &catalog.head_error) {
             let next = format!("to restore what is left, add --until {}", catalog.last().at);
-            return Err(OperatorError { next, ..damaged(format!("{why}, so the end of the log is unknown")) });
+            return Err(OperatorError { next, ..damaged(format!("{reason}, so the end of the log is unknown")) });
         }
         let mut spans = catalog.locate(target);
         let (from, to) = spans.pop().ok_or_else(|| catalog.out_of_range(target))?;
@@ -86,12 +86,12 @@ impl<'a> Recovery<'a> {
     pub(crate) fn later_state(&mut self, since: u64) -> Result<LaterState, OperatorError> {
         let (catalog, mut later) = (self.catalog, LaterState::after(since));
         let reached = self.session.as_ref().map(|session| session.index);
-        warn_of_damage(self.load(|base| Some(base) > reached))?;
+        warn_on_damage(self.load(|base| Some(base) > reached))?;
         let Some(mut session) = self.session.take() else {
             return Ok(later);
         };
-        warn_of_damage(session.advance(catalog.last(), |_, _, _| Ok(())))?;
-        warn_of_damage(catalog.head_lost.clone().map_or(Ok(()), |why| Err(damaged(why))))?;
+        warn_on_damage(session.advance(catalog.last(), |_, _, _| Ok(())))?;
+        warn_on_damage(catalog.head_error.clone().map_or(Ok(()), |reason| Err(damaged(reason))))?;
         if session.verified.index >= since {
             later
                 .read_replay(&session.replay, session.verified.index, catalog.valid_until(session.verified))
@@ -101,10 +101,10 @@ impl<'a> Recovery<'a> {
     }
 
     /// Switches to the newest intact base backup whose index satisfies `predicate`, if any.
-    fn load(&mut self, fits: impl Fn(u64) -> bool) -> Result<(), OperatorError> {
+    fn load(&mut self, predicate: impl Fn(u64) -> bool) -> Result<(), OperatorError> {
         let (catalog, mut result) = (self.catalog, Ok(()));
-        for base in catalog.head.bases.iter().rev().filter(|base| fits(base.point.index)) {
-            warn_of_damage(result)?;
+        for base in catalog.head.bases.iter().rev().filter(|base| predicate(base.point.index)) {
+            warn_on_damage(result)?;
             result = Session::load(catalog, base, self.scratch).map(|session| self.session = Some(session));
             if result.is_ok() {
                 break;
@@ -133,11 +133,11 @@ impl<'a> Recovery<'a> {
         let (mut restored, mut losses) = (SampleCounts::new(), Vec::new());
         let get = |name: &str, losses: &mut Vec<String>| match timeline.get(name) {
             Ok(content) => Ok(Some(content)),
-            Err(why) if is_damage(&why) => {
-                losses.push(why.to_string());
+            Err(error) if is_damage(&error) => {
+                losses.push(error.to_string());
                 Ok(None)
             }
-            Err(why) => Err(unreadable(why)),
+            Err(error) => Err(unreadable(error)),
         };
         // A rollback of the site needs the files of earlier versions.
         for id in &audio::list_blobs(timeline).map_err(unreadable)? | blobs {
@@ -147,26 +147,26 @@ impl<'a> Recovery<'a> {
         }
         let (archived, store) = (Audio::list(timeline).map_err(unreadable)?, data.map(Store::new));
         let settled = self.catalog.head.until.before(limits::RPO_MS);
-        let (mut wanted, mut attached) = (Vec::new(), Vec::new());
+        let (mut recordings, mut attachments) = (Vec::new(), Vec::new());
         RowsFile::read(rows, |table, _, value| {
             if table == Table::Attachment {
-                attached.extend(AttachmentFile::from_row(value));
+                attachments.extend(AttachmentFile::from_row(value));
             }
             let row = (table == Table::Recording).then(|| decode_row::<RecordingRow>(value)).flatten();
             if let Some(row) = row.filter(|row| row.archived().is_none()) {
-                let is_expected = !row.copies.is_empty() && row.ended_at.is_some_and(|end| end < settled);
-                wanted.push((row.id, if is_expected { row.samples } else { 0 }));
+                let is_expected = !row.replicas.is_empty() && row.ended_at.is_some_and(|end| end < settled);
+                recordings.push((row.id, if is_expected { row.samples } else { 0 }));
             }
         })
         .map_err(failed)?;
-        losses.extend(super::attachments::restore(timeline, &attached, data)?);
-        for (id, expected) in wanted {
+        losses.extend(super::attachments::restore(timeline, &attachments, data)?);
+        for (id, expected) in recordings {
             let mut samples = 0;
             let names = archived.get(&id).into_iter().flat_map(|audio| (1..=audio.parts).map(|part| audio.part(part)));
             for name in names {
-                for passage in get(&name, &mut losses)?.unwrap_or_default().chunks(chunk::BYTES) {
-                    samples += chunk::ChunkHeader::parse(id, passage).map_or(0, |place| u64::from(place.samples));
-                    store.iter().try_for_each(|store| store.add(id, passage)).map_err(failed)?;
+                for bytes in get(&name, &mut losses)?.unwrap_or_default().chunks(chunk::MAX_BYTES) {
+                    samples += chunk::ChunkHeader::parse(id, bytes).map_or(0, |header| u64::from(header.samples));
+                    store.iter().try_for_each(|store| store.add(id, bytes)).map_err(failed)?;
                 }
             }
             if samples > 0 {
@@ -182,10 +182,10 @@ impl<'a> Recovery<'a> {
 }
 
 /// Reports damage that the restored state does not depend on as a warning, without failing the restore.
-fn warn_of_damage(result: Result<(), OperatorError>) -> Result<(), OperatorError> {
+fn warn_on_damage(result: Result<(), OperatorError>) -> Result<(), OperatorError> {
     match result {
-        Err(fault) if fault.code == code::BACKUP_ARCHIVE_DAMAGED => {
-            eprintln!("warning: {} {}", fault.code, fault.what);
+        Err(error) if error.code == code::BACKUP_ARCHIVE_DAMAGED => {
+            eprintln!("warning: {} {}", error.code, error.what);
             Ok(())
         }
         other => other,
@@ -213,7 +213,7 @@ impl<'a> Session<'a> {
             replay.add_rows(&rows).map_err(failed)?;
         }
         let mut session = Self { catalog, base, replay, state, index: base.point.index, verified: base.point };
-        session.replay.load().map_err(|why| session.mismatch(&why))?;
+        session.replay.load().map_err(|reason| session.mismatch(&reason))?;
         Ok(session)
     }
 
@@ -225,16 +225,16 @@ impl<'a> Session<'a> {
     fn advance(
         &mut self,
         to: Checkpoint,
-        mut applied: impl FnMut(&mut Replay, Checkpoint, Checkpoint) -> Result<(), String>,
+        mut on_applied: impl FnMut(&mut Replay, Checkpoint, Checkpoint) -> Result<(), String>,
     ) -> Result<(), OperatorError> {
         while self.index < to.index {
             let (segment, entries) = self.next_segment()?;
             let range = self.index + 1..=to.index.min(segment.end.index);
             for entry in entries.iter().filter(|entry| range.contains(&entry.index)) {
                 let before = self.point();
-                self.replay.apply(entry).map_err(|why| self.mismatch(&why))?;
+                self.replay.apply(entry).map_err(|reason| self.mismatch(&reason))?;
                 let after = self.point();
-                applied(&mut self.replay, before, after).map_err(failed)?;
+                on_applied(&mut self.replay, before, after).map_err(failed)?;
             }
             self.replay.commit().map_err(failed)?;
             self.index = *range.end();
@@ -252,19 +252,19 @@ impl<'a> Session<'a> {
     fn next_segment(&self) -> Result<(Segment, Vec<LogEntry>), OperatorError> {
         let mut failure: Option<io::Error> = None;
         for segment in self.catalog.continuations(self.index) {
-            warn_of_damage(failure.map_or(Ok(()), |why| Err(unreadable(why))))?;
+            warn_on_damage(failure.map_or(Ok(()), |reason| Err(unreadable(reason))))?;
             failure = match self.catalog.timeline.read(&segment.name()) {
                 Ok(entries) => return Ok((segment, entries)),
-                Err(why) if is_damage(&why) => Some(why),
-                Err(why) => return Err(unreadable(why)),
+                Err(error) if is_damage(&error) => Some(error),
+                Err(error) => return Err(unreadable(error)),
             };
         }
-        let what = failure.map_or_else(|| self.catalog.hole(self.index).1, |why| why.to_string());
+        let what = failure.map_or_else(|| self.catalog.hole(self.index).1, |error| error.to_string());
         Err(self.broken(what, "recover the segment from a copy of the archive"))
     }
 
-    fn mismatch(&self, why: &str) -> OperatorError {
-        self.broken(why.to_owned(), &format!("restore with version {}, which took the base backup", self.base.build))
+    fn mismatch(&self, reason: &str) -> OperatorError {
+        self.broken(reason.to_owned(), &format!("restore with version {}, which took the base backup", self.base.build))
     }
 
     fn broken(&self, what: String, remedy: &str) -> OperatorError {

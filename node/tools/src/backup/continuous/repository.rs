@@ -80,40 +80,40 @@ impl Repository {
         &self,
         work: impl FnOnce(&Self) -> io::Result<T> + Send + 'static,
     ) -> io::Result<T> {
-        let own = self.clone();
-        task::spawn_blocking(move || work(&own)).await?
+        let repository = self.clone();
+        task::spawn_blocking(move || work(&repository)).await?
     }
 
-    fn at<T>(&self, name: &str, work: impl FnOnce(&str) -> io::Result<T>) -> io::Result<T> {
+    fn with_object<T>(&self, name: &str, work: impl FnOnce(&str) -> io::Result<T>) -> io::Result<T> {
         let name = format!("{}/{name}", self.prefix);
-        work(&name).map_err(|why| match why.kind() {
-            ErrorKind::NotFound => io::Error::new(why.kind(), format!("{name} is missing")),
-            kind => io::Error::new(kind, format!("{name}: {why}")),
+        work(&name).map_err(|error| match error.kind() {
+            ErrorKind::NotFound => io::Error::new(error.kind(), format!("{name} is missing")),
+            kind => io::Error::new(kind, format!("{name}: {error}")),
         })
     }
 
     pub(super) fn put(&self, name: &str, content: &[u8]) -> io::Result<()> {
-        self.at(name, |name| self.backend.replace(name, &self.key.seal_secret(name.as_bytes(), content)))
+        self.with_object(name, |name| self.backend.replace(name, &self.key.seal_secret(name.as_bytes(), content)))
     }
 
     pub(super) fn get(&self, name: &str) -> io::Result<Vec<u8>> {
-        self.at(name, |name| {
+        self.with_object(name, |name| {
             let get = || self.backend.get(name, limits::OBJECT_BYTES_MAX);
             // A restore reads thousands of objects, and S3 fails a request now and then.
-            let sealed = get().or_else(|why| if is_damage(&why) { Err(why) } else { get() })?;
-            let why = "truncated, altered or from another archive";
-            self.key.open_secret(name.as_bytes(), &sealed).ok_or_else(|| io::Error::new(ErrorKind::InvalidData, why))
+            let sealed = get().or_else(|error| if is_damage(&error) { Err(error) } else { get() })?;
+            let reason = "truncated, altered or from another archive";
+            self.key.open_secret(name.as_bytes(), &sealed).ok_or_else(|| io::Error::new(ErrorKind::InvalidData, reason))
         })
     }
 
     /// Reads a MessagePack object. It is authentic, so only a newer format can fail to decode.
     pub(super) fn read<T: DeserializeOwned>(&self, name: &str) -> io::Result<T> {
         let content = self.get(name)?;
-        self.at(name, |_| decode(&content).map_err(|_| newer_format()))
+        self.with_object(name, |_| decode(&content).map_err(|_| newer_format()))
     }
 
     pub(super) fn list(&self, directory: &str) -> io::Result<Vec<String>> {
-        self.at(directory, |directory| self.backend.list(directory))
+        self.with_object(directory, |directory| self.backend.list(directory))
     }
 
     /// Deletes the objects in `directory` whose numeric fields match `predicate`, including interrupted writes, oldest
@@ -121,18 +121,18 @@ impl Repository {
     pub(super) fn delete_if<const N: usize>(
         &self,
         directory: &str,
-        unwanted: impl Fn([u64; N]) -> bool,
+        predicate: impl Fn([u64; N]) -> bool,
     ) -> io::Result<()> {
         let numbers = |name: &String| name.split('~').next().and_then(fields::<N>);
         let mut names = self.list(directory)?;
-        names.retain(|name| numbers(name).is_some_and(&unwanted));
+        names.retain(|name| numbers(name).is_some_and(&predicate));
         names.sort_by_cached_key(numbers);
         let (mut result, mut locked) = (Ok(()), 0);
         for name in names {
-            match self.at(&format!("{directory}/{name}"), |name| self.backend.delete(name)) {
-                Err(why) if [LOCKED, HIDDEN].contains(&why.kind()) && locked < LOCKED_MAX => {
-                    locked += usize::from(why.kind() == LOCKED);
-                    result = result.and(Err(why));
+            match self.with_object(&format!("{directory}/{name}"), |name| self.backend.delete(name)) {
+                Err(error) if [LOCKED, HIDDEN].contains(&error.kind()) && locked < LOCKED_MAX => {
+                    locked += usize::from(error.kind() == LOCKED);
+                    result = result.and(Err(error));
                 }
                 other => other?,
             }
@@ -145,7 +145,7 @@ impl Repository {
         let name = saved.map_or_else(|| "head".to_owned(), |number| format!("timelines/{number}"));
         let head: Head = self.read(&name)?;
         if head.format > FORMAT {
-            return self.at(&name, |_| Err(newer_format()));
+            return self.with_object(&name, |_| Err(newer_format()));
         }
         Ok(head)
     }

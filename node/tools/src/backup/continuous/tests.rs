@@ -41,7 +41,7 @@ fn windows(timeline: &Repository, head: &Head) -> (Vec<(u64, u64)>, Vec<String>)
 }
 
 #[test]
-fn pruning_keeps_the_whole_window_whatever_the_clock_says() {
+fn pruning_preserves_recovery_window_despite_clock_skew() {
     let (_directory, timeline, mut head) = timeline(&[1, 2, 3, 4, 5].map(|day| day * DAY_MS), &[10, 20, 30, 40]);
     let [in_base, deleted, local, newer] = [1, 2, 3, 25].map(|index| RecordingId::from_parts(index, 0));
     for id in [in_base, deleted, local, newer] {
@@ -61,7 +61,7 @@ fn pruning_keeps_the_whole_window_whatever_the_clock_says() {
 }
 
 #[test]
-fn a_hole_splits_the_window_and_is_a_loss_unless_the_log_was_purged() {
+fn hole_splits_window_and_is_a_loss_unless_purged() {
     let (_directory, timeline, mut head) = timeline(&[1, 2, 3, 4, 5], &[10, 40]);
     timeline.delete_if("log", |[first, ..]: [u64; 4]| first == 21).expect("deleted");
     let (spans, losses) = windows(&timeline, &head);
@@ -72,7 +72,7 @@ fn a_hole_splits_the_window_and_is_a_loss_unless_the_log_was_purged() {
 }
 
 #[test]
-fn a_new_fingerprint_a_gap_or_a_day_needs_a_base_backup() {
+fn base_backup_is_due_daily_after_gap_or_new_fingerprint() {
     let (_directory, _, head) = timeline(&[1, 2], &[10]);
     let (build, state) = (Build::default(), State::default());
     assert!(!base::is_due(&head, &build, &state));
@@ -82,7 +82,7 @@ fn a_new_fingerprint_a_gap_or_a_day_needs_a_base_backup() {
 }
 
 #[test]
-fn a_time_is_found_where_the_clock_ran_through_it() {
+fn locate_handles_clock_steps() {
     let ahead = [1_000, 1_010, 900_000, 900_010, 2_000, 2_010];
     let behind = [1_000, 1_010, 5, 15, 2_000, 2_010];
     let repeated = [1_000, 1_010, 1_020, 1_001, 1_011, 1_021];

@@ -25,7 +25,7 @@ use super::{attachments, audio, base};
 use crate::backup::limits;
 
 /// The pause between rounds while there is no recovery window.
-const STARTING: Duration = Duration::from_secs(1);
+const STARTUP_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Runs on every node that has a `[backup]` section, until it is fenced.
 pub async fn run(context: Arc<NodeContext>, settings: Settings) {
@@ -45,14 +45,14 @@ pub async fn run(context: Arc<NodeContext>, settings: Settings) {
     let failure = watch::Sender::new(None);
     let rounds = async {
         loop {
-            let (began, written) = (tokio::time::Instant::now(), context.cluster.log_bytes_written());
+            let (started, written) = (tokio::time::Instant::now(), context.cluster.log_bytes_written());
             let result = writer.round().await;
             let has_window = writer.seen.0.as_ref().and_then(Head::window_start).is_some();
-            let pause = if has_window || result.is_err() { interval } else { STARTING };
-            failure.send_replace(result.err().map(|why| why.to_string()));
+            let pause = if has_window || result.is_err() { interval } else { STARTUP_INTERVAL };
+            failure.send_replace(result.err().map(|error| error.to_string()));
             // An import can fill the log, and have it purged, within one interval.
             let is_large = || context.cluster.log_bytes_written() - written >= limits::PART_BYTES as u64;
-            let _ = tokio::time::timeout_at(began + pause, context.cluster.wait_until(is_large)).await;
+            let _ = tokio::time::timeout_at(started + pause, context.cluster.wait_until(is_large)).await;
         }
     };
     tokio::select! {
@@ -78,40 +78,40 @@ struct Jobs {
     audio: JoinSet<()>,
     maintenance: JoinSet<Option<Base>>,
     /// When maintenance last ended.
-    maintained: Option<Instant>,
+    maintained_at: Option<Instant>,
     /// A base backup that is not in the head yet.
     completed: Option<Base>,
 }
 
 impl Writer {
     async fn round(&mut self) -> io::Result<()> {
-        let found = match self.archive.run(|archive| archive.head(None)).await {
+        let archived_head = match self.archive.run(|archive| archive.head(None)).await {
             Ok(head) => Some(head),
-            Err(why) if is_damage(&why) => None,
-            Err(why) => return Err(why),
+            Err(error) if is_damage(&error) => None,
+            Err(error) => return Err(error),
         };
         let context = Arc::clone(&self.context);
         let cluster = &context.cluster;
         // Collected first, so that a completed base backup is never ahead of the checkpoint.
         self.collect_jobs();
-        let (now, figures) = (context.now(), cluster.stats());
-        let is_current = cluster.lease_valid() && figures.applied >= figures.last_log;
+        let (now, stats) = (context.now(), cluster.stats());
+        let is_current = cluster.lease_valid() && stats.applied >= stats.last_log;
         let point = Checkpoint::from_meta(&context.state.read().meta);
         // The state of an entry that fails halfway must not become a checkpoint.
         if point.index == 0 || !cluster.wait_applied(point.index).await {
             return Ok(());
         }
         self.samples.add(point.index);
-        let has_forked = found.as_ref().map_or(Ok(false), |head| self.has_forked(head, point))?;
-        self.observe(found.clone(), has_forked);
-        let is_writer = found.as_ref().is_some_and(|head| head.writer == cluster.node());
+        let has_forked = archived_head.as_ref().map_or(Ok(false), |head| self.has_forked(head, point))?;
+        self.observe(archived_head.clone(), has_forked);
+        let is_writer = archived_head.as_ref().is_some_and(|head| head.writer == cluster.node());
         if !is_writer {
             self.resign();
             if !self.may_take_over(point)? {
                 return Ok(());
             }
         }
-        let mut head = match found {
+        let mut head = match archived_head {
             Some(head) if !has_forked => head,
             ended => self.begin_timeline(ended, point).await?,
         };
@@ -226,9 +226,9 @@ impl Writer {
         let Some(jobs) = &mut self.jobs else { return };
         let audio = jobs.audio.try_join_next().map(|ended| ended.map(|()| None));
         match audio.or_else(|| jobs.maintenance.try_join_next()) {
-            Some(Ok(completed)) => (jobs.completed, jobs.maintained) = (completed, Some(Instant::now())),
+            Some(Ok(completed)) => (jobs.completed, jobs.maintained_at) = (completed, Some(Instant::now())),
             // The supervisor raises the alarm, and restarts the writer.
-            Some(Err(why)) if why.is_panic() => std::panic::resume_unwind(why.into_panic()),
+            Some(Err(error)) if error.is_panic() => std::panic::resume_unwind(error.into_panic()),
             Some(Err(_)) | None => {}
         }
     }
@@ -241,7 +241,7 @@ impl Writer {
         }
         let is_due = base::is_due(head, self.context.cluster.build(), &self.context.state.read());
         let pause = if is_due { interval } else { limits::AUDIT_INTERVALS * interval };
-        if jobs.maintenance.is_empty() && jobs.maintained.is_none_or(|at| at.elapsed() >= pause) {
+        if jobs.maintenance.is_empty() && jobs.maintained_at.is_none_or(|at| at.elapsed() >= pause) {
             jobs.maintenance.spawn(base::maintain(Arc::clone(&self.context), timeline, head.clone(), is_due));
         }
     }
@@ -249,9 +249,9 @@ impl Writer {
     /// Aborts the jobs and clears their alarms. The next writer raises them again if they still apply.
     fn resign(&mut self) {
         self.jobs = None;
-        self.context.conditions.clear(code::BACKUP_LAGS, audio::ALARM);
+        self.context.alarms.clear(code::BACKUP_LAGS, audio::ALARM);
         for key in base::ALARMS {
-            self.context.conditions.clear(code::BACKUP_ARCHIVE_DAMAGED, key);
+            self.context.alarms.clear(code::BACKUP_ARCHIVE_DAMAGED, key);
         }
     }
 }

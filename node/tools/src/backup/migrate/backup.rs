@@ -31,7 +31,7 @@ pub(super) fn migrate(options: &MigrateOptions) -> Result<(Counts, String), Oper
     let rows =
         chunks.flat_map(|chunk| match chunk.map_err(|error| error.to_string()).and_then(|bytes| raft::chunk(&bytes)) {
             Ok(rows) => rows.into_iter().map(Ok).collect(),
-            Err(why) => vec![Err(why)],
+            Err(reason) => vec![Err(reason)],
         });
     let counts = convert_rows(rows, seal.as_ref(), from, &to.join(ROWS))?;
     manifest.rows = counts.values().sum();

@@ -26,10 +26,10 @@ pub(super) fn migrate(options: &MigrateOptions) -> Result<(Counts, String), Oper
     }
     let store = RawStore::open(from).map_err(|error| unreadable(from, &error))?;
     let applied = store.applied().map_err(|error| unreadable(from, &error))?;
-    let (taken, mut members) = raft::applied(&applied).map_err(|why| unreadable(from, &why))?;
-    check_log(&store, taken.index, options)?;
-    let own = members.remove_entry(&identity.node);
-    identity.seeds = vec![own.ok_or_else(|| unreadable(from, &"the node is not a member of its cluster"))?];
+    let (position, mut members) = raft::applied(&applied).map_err(|reason| unreadable(from, &reason))?;
+    check_log(&store, position.index, options)?;
+    let member = members.remove_entry(&identity.node);
+    identity.seeds = vec![member.ok_or_else(|| unreadable(from, &"the node is not a member of its cluster"))?];
     identity.founder = true;
 
     let seal = SealKey::parse(&Vault::new(|context| identity.derive_key(context)).export_key());
@@ -38,16 +38,16 @@ pub(super) fn migrate(options: &MigrateOptions) -> Result<(Counts, String), Oper
     let rows = store.rows().map(|row| row.map_err(|error| error.to_string()));
     let counts = convert_rows(rows, Some(&seal), from, &file)?;
     copy_blobs(from, to)?;
-    let founding = BootstrapSource {
+    let source = BootstrapSource {
         identity: &identity,
         rows: &file,
-        taken,
+        position,
         added: &[],
-        first: &[encode_command(&Command::Refounded)],
+        initial_commands: &[encode_command(&Command::Restored)],
     };
     let mut as_of = TimeMs::default();
     let check = |rows: &dyn RowsRead| check_state(rows, identity.node, to).map(|now| as_of = now);
-    offline::bootstrap_from(to, &founding, |_, _, value| Some(value), check)
+    offline::bootstrap_from(to, &source, |_, _, value| Some(value), check)
         .map_err(|error| unreadable(from, &error))?;
     std::fs::remove_file(&file).map_err(|error| unwritable(&file, &error))?;
     bootstrap::write_access_files(to, &identity)?;
@@ -56,7 +56,7 @@ pub(super) fn migrate(options: &MigrateOptions) -> Result<(Counts, String), Oper
          start it. Then join the other nodes, each with an empty data directory: `strowger node invite`.",
         identity.node,
         as_of.rfc3339(),
-        taken.index
+        position.index
     );
     Ok((counts, next))
 }
@@ -67,7 +67,7 @@ fn read_identity(from: &Path) -> Result<Identity, OperatorError> {
         return Err(failed(from, &"not a data directory or a backup", next));
     }
     match identity::read_encoded(from).map_err(|error| unreadable(from, &error))? {
-        (identity::POSTCARD_VERSION, body) => postcard::identity(&body).map_err(|why| unreadable(from, &why)),
+        (identity::POSTCARD_VERSION, body) => postcard::identity(&body).map_err(|reason| unreadable(from, &reason)),
         _ => Err(already_current(from)),
     }
 }
@@ -78,7 +78,7 @@ fn check_log(store: &RawStore, applied: u64, options: &MigrateOptions) -> Result
     let mut unapplied = 0;
     for entry in store.entries_after(applied) {
         let entry = entry.map_err(|error| unreadable(from, &error))?;
-        unapplied += raft::user_commands(&entry).map_err(|why| unreadable(from, &why))?;
+        unapplied += raft::user_commands(&entry).map_err(|reason| unreadable(from, &reason))?;
     }
     if unapplied == 0 {
         return Ok(());
@@ -97,7 +97,7 @@ fn copy_blobs(from: &Path, to: &Path) -> Result<(), OperatorError> {
     let target = BlobStore::new(to.join("blobs"));
     let files = BlobStore::new(from.join("blobs")).verify_all();
     for file in files.map_err(|error| unreadable(from, &error))? {
-        file.content.map_err(|why| unreadable(&file.path, &why))?;
+        file.content.map_err(|reason| unreadable(&file.path, &reason))?;
         let bytes = std::fs::read(&file.path).map_err(|error| unreadable(&file.path, &error))?;
         target.put_blocking(&bytes).map_err(|error| unwritable(to, &error))?;
     }
@@ -118,7 +118,7 @@ fn check_state(rows: &dyn RowsRead, node: u64, data: &Path) -> Result<TimeMs, St
         return Err(format!("audio file {missing} is missing on this node"));
     }
     match state.check_invariants().first() {
-        Some(broken) => Err(format!("the state is inconsistent: {broken}")),
+        Some(violation) => Err(format!("the state is inconsistent: {violation}")),
         None => Ok(state.meta.now),
     }
 }

@@ -68,7 +68,7 @@ pub fn migrate(options: &MigrateOptions) -> Result<(), OperatorError> {
     println!(
         "CDRs and statistics now have a retention period. Set `records_days` under [tenant] before the next \
          `strowger site apply`: without it, those older than {} days are then deleted.",
-        strowger_model::limits::RECORDS_DAYS
+        strowger_model::limits::CDR_RETENTION_DAYS
     );
     Ok(())
 }
@@ -83,8 +83,8 @@ fn prepare_target(from: &Path, to: &Path) -> Result<(), OperatorError> {
     if existing.is_some_and(|path| path.starts_with(&source)) {
         return Err(failed(to, &"the target is inside the source", next));
     }
-    let found = std::fs::create_dir_all(to).and_then(|()| crate::backup::contents(to));
-    if !found.map_err(|error| unwritable(to, &error))?.is_empty() {
+    let entries = std::fs::create_dir_all(to).and_then(|()| crate::backup::list_dir(to));
+    if !entries.map_err(|error| unwritable(to, &error))?.is_empty() {
         return Err(failed(to, &"the target is not empty", next));
     }
     Ok(())
@@ -92,7 +92,7 @@ fn prepare_target(from: &Path, to: &Path) -> Result<(), OperatorError> {
 
 /// Removes the output of a failed migration. Anything that remains is reported by the next attempt.
 fn clear(target: &Path) {
-    for path in crate::backup::contents(target).unwrap_or_default() {
+    for path in crate::backup::list_dir(target).unwrap_or_default() {
         let _ = std::fs::remove_dir_all(&path).or_else(|_| std::fs::remove_file(&path));
     }
 }
@@ -108,13 +108,13 @@ fn convert_rows(
     let mut writer = RowsWriter::create(file).map_err(write_failed)?;
     let mut counts = Counts::new();
     for row in rows {
-        let (key, value) = row.map_err(|why| unreadable(source, &why))?;
+        let (key, value) = row.map_err(|reason| unreadable(source, &reason))?;
         // Join tokens and node numbers belong to the old membership.
         let Some((table, key)) = split_key(&key) else {
             continue;
         };
-        let converted = postcard::convert(table, key, &value, seal).map_err(|why| {
-            let what = format!("cannot convert {} \"{}\": {why}", table.name(), key.escape_ascii());
+        let converted = postcard::convert(table, key, &value, seal).map_err(|reason| {
+            let what = format!("cannot convert {} \"{}\": {reason}", table.name(), key.escape_ascii());
             unreadable(source, &what)
         })?;
         for (table, key, value) in converted {

@@ -11,7 +11,7 @@ use strowger_platform::config::NodeConfig;
 use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::object_store::Backend;
 
-use super::{RestoreOptions, Restored, failed, found, missing, prepare, print_check, read_key_file, select_later};
+use super::{RestoreOptions, Restored, failed, bootstrap_cluster, missing, prepare_data_dir, print_check, read_key_file, select_later};
 use crate::backup::Manifest;
 use crate::backup::continuous::{Catalog, Recovery, Repository, Target};
 use crate::backup::later::LaterState;
@@ -20,7 +20,7 @@ use crate::backup::later::LaterState;
 pub(super) fn restore(options: &RestoreOptions) -> Result<(), OperatorError> {
     let backend = match &options.from {
         Some(directory) => Some(Backend::Directory(directory.clone())),
-        None => configured(&NodeConfig::load(&options.config)?),
+        None => configured_backend(&NodeConfig::load(&options.config)?),
     };
     let next = "specify a backup with --from, or the destination of a continuous backup in [backup] of the node file";
     let backend = backend.ok_or_else(|| OperatorError::new(code::USAGE, "nothing to restore from", next))?;
@@ -41,7 +41,7 @@ pub(super) fn restore(options: &RestoreOptions) -> Result<(), OperatorError> {
     }
     let config = (!options.check).then(|| NodeConfig::load(&options.config)).transpose()?;
     let data = config.as_ref().map(|config| config.data.as_path());
-    data.map_or(Ok(()), prepare)?;
+    data.map_or(Ok(()), prepare_data_dir)?;
     let scratch = Scratch::create(data)?;
     let (mut recovery, rows) = (Recovery::new(&catalog, &scratch.0), scratch.0.join("rows"));
     if is_audit {
@@ -49,7 +49,7 @@ pub(super) fn restore(options: &RestoreOptions) -> Result<(), OperatorError> {
     }
     let exported = recovery.export_rows(target, &rows)?;
     let manifest = exported.manifest(cluster, name, config.as_ref().map_or(1, |config| config.id));
-    let later = select_later(options, &manifest, recovery.later_state(manifest.taken.index)?)?;
+    let later = select_later(options, &manifest, recovery.later_state(manifest.position.index)?)?;
     // The files are staged, so that a failed download leaves the data directory ready for a retry.
     let (samples, losses) = recovery.fetch_files(&rows, &exported.blobs, data.map(|_| scratch.0.as_path()))?;
     let bytes = rows.metadata().map_err(failed)?.len();
@@ -62,7 +62,7 @@ pub(super) fn restore(options: &RestoreOptions) -> Result<(), OperatorError> {
         std::fs::rename(scratch.0.join(directory), config.data.join(directory)).map_err(failed)?;
     }
     let old_key = Some(read_key_file(key_file)?.0);
-    found(config, Restored { manifest, rows, bytes, samples, later, old_key })
+    bootstrap_cluster(config, Restored { manifest, rows, bytes, samples, later, old_key })
 }
 
 /// For a snapshot restore: reads the state after the entry `since` from the archive configured in the node file.
@@ -71,7 +71,7 @@ pub(super) fn later_state(
     key_file: Option<&Path>,
     since: u64,
 ) -> Result<LaterState, OperatorError> {
-    let Some((backend, key_file)) = configured(config).zip(key_file) else {
+    let Some((backend, key_file)) = configured_backend(config).zip(key_file) else {
         return Ok(LaterState::after(since));
     };
     let (catalog, scratch) = (open(backend, key_file, None)?, Scratch::create(Some(&config.data))?);
@@ -80,7 +80,7 @@ pub(super) fn later_state(
 }
 
 /// Reads the later state from the archive given with `--erased`.
-pub(super) fn named_later_state(
+pub(super) fn later_state_from_dir(
     options: &RestoreOptions,
     directory: &Path,
     restored: &Manifest,
@@ -88,8 +88,8 @@ pub(super) fn named_later_state(
     let catalog = open(Backend::Directory(directory.to_owned()), required_key(options)?, None)?;
     let config = (!options.check).then(|| NodeConfig::load(&options.config)).transpose()?;
     let scratch = Scratch::create(config.as_ref().map(|config| config.data.as_path()))?;
-    let later = Recovery::new(&catalog, &scratch.0).later_state(restored.taken.index)?;
-    if catalog.cluster().0 != restored.cluster || later.known.is_none() {
+    let later = Recovery::new(&catalog, &scratch.0).later_state(restored.position.index)?;
+    if catalog.cluster().0 != restored.cluster || later.position.is_none() {
         let what = "this continuous backup has no newer state of the same cluster";
         let next = "specify another backup with --erased";
         return Err(OperatorError::new(code::USAGE, what, next).at(directory.display().to_string()));
@@ -103,7 +103,7 @@ fn required_key(options: &RestoreOptions) -> Result<&Path, OperatorError> {
     })
 }
 
-fn configured(config: &NodeConfig) -> Option<Backend> {
+fn configured_backend(config: &NodeConfig) -> Option<Backend> {
     strowger_platform::http_client::proxy::install(config.proxy.clone());
     config.backup.as_ref().map(|settings| settings.backend.clone())
 }
@@ -156,7 +156,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_time_has_an_offset_or_is_unambiguous_in_the_site_zone() {
+    fn time_needs_offset_or_unambiguous_local_time() {
         let parse = |text: &str| parse_time(text, "Europe/Berlin").ok().map(TimeMs::rfc3339);
         for text in ["2026-03-01 14:30", "2026-03-01T13:30:00Z", "2026-03-01T21:30:00+08:00"] {
             assert_eq!(parse(text).as_deref(), Some("2026-03-01T13:30:00.000Z"), "{text}");

@@ -15,7 +15,7 @@ use super::RestoreOptions;
 use crate::backup::{Manifest, attachments};
 
 /// The maximum number of losses listed in an error. The rest are only counted.
-const LOSSES_NAMED: usize = 20;
+const LISTED_LOSSES_MAX: usize = 20;
 
 /// Describes the attachments and voicemail that a verified snapshot backup lacks. Call recordings are optional in it.
 pub(super) fn in_snapshot(manifest: &Manifest, from: &Path) -> io::Result<Vec<String>> {
@@ -28,7 +28,7 @@ pub(super) fn in_snapshot(manifest: &Manifest, from: &Path) -> io::Result<Vec<St
             && !packed.contains(&file.id)
         {
             losses.push(format!("attachment {}", file.id));
-        } else if table == Table::Message
+        } else if table == Table::Voicemail
             && let Some(row) = decode_row::<VoicemailRow>(value)
             && row.is_message()
             && !row.is_lost
@@ -46,8 +46,8 @@ pub(super) fn accept(options: &RestoreOptions, code: &'static str, losses: &[Str
         for loss in losses {
             eprintln!("warning: not in this backup: {loss}");
         }
-    } else if let Some(named) = losses.chunks(LOSSES_NAMED).next() {
-        let what = format!("the backup has missing or corrupt files ({}): {}", losses.len(), named.join(", "));
+    } else if let Some(listed) = losses.chunks(LISTED_LOSSES_MAX).next() {
+        let what = format!("the backup has missing or corrupt files ({}): {}", losses.len(), listed.join(", "));
         let next = "use another backup, or add --allow-missing to restore all records without these files";
         return Err(OperatorError::new(code, what, next));
     }

@@ -23,11 +23,11 @@ use crate::recording::limits;
 
 /// The state of a recording's key when audio is to be encrypted.
 pub enum KeyState {
-    Known(AudioKey),
+    Ready(AudioKey),
     /// The recording has no key yet, or its row is temporarily unreadable.
-    Awaited,
+    Pending,
     /// The recording was deleted, or the caller declined it.
-    Gone,
+    Deleted,
 }
 
 /// Recording rows, and the vault that decrypts their keys. Cheap to clone.
@@ -50,9 +50,9 @@ pub(super) fn read_row(rows: &dyn RowsRead, id: RecordingId) -> Option<Recording
 /// The number of snapshots installed on this node. `None` while rows may be missing: during a snapshot install, or
 /// while the node is fenced.
 pub fn snapshot_generation(cluster: &Cluster) -> Option<u64> {
-    let figures = cluster.stats();
-    let is_whole = figures.snapshots_begun == figures.snapshots_installed;
-    (is_whole && cluster.fence_reason().is_none()).then_some(figures.snapshots_installed)
+    let stats = cluster.stats();
+    let is_complete = stats.snapshots_started == stats.snapshots_installed;
+    (is_complete && cluster.fence_reason().is_none()).then_some(stats.snapshots_installed)
 }
 
 impl Catalog {
@@ -88,9 +88,9 @@ impl Catalog {
                 let reader = task::spawn_blocking(move || OpusReader::new(&content)).await??;
                 Ok(Layout { archived: Some(Arc::new(reader)), ..Layout::from_archive(object) })
             }
-            Err(why) => {
-                tracing::warn!(%id, %why, "cannot read archived recording");
-                Some(Layout::find(&self.cluster, id).await).filter(|local| !local.parts.is_empty()).ok_or(why)
+            Err(error) => {
+                tracing::warn!(%id, %error, "cannot read archived recording");
+                Some(Layout::find(&self.cluster, id).await).filter(|local| !local.chunks.is_empty()).ok_or(error)
             }
         }
     }
@@ -107,22 +107,22 @@ impl Catalog {
     /// The key with which to encrypt a recording's audio.
     pub fn key_to_write(&self, id: RecordingId) -> KeyState {
         match self.row(id) {
-            Some(row) if row.key.is_empty() => KeyState::Awaited,
+            Some(row) if row.key.is_empty() => KeyState::Pending,
             Some(row) => match self.vault.open_audio_key(id, &row.key) {
-                Some(key) => KeyState::Known(key),
-                None => KeyState::Gone,
+                Some(key) => KeyState::Ready(key),
+                None => KeyState::Deleted,
             },
-            None if snapshot_generation(&self.cluster).is_none() => KeyState::Awaited,
-            None => KeyState::Gone,
+            None if snapshot_generation(&self.cluster).is_none() => KeyState::Pending,
+            None => KeyState::Deleted,
         }
     }
 
     /// Proposes keys for the recordings that lack one. If two nodes race, the first proposal wins: audio is encrypted
     /// only with a committed key.
     pub async fn propose_keys(&self, recordings: BTreeSet<RecordingId>) {
-        let is_without = |id: &RecordingId| self.row(*id).is_some_and(|row| row.key.is_empty());
-        let without = recordings.into_iter().filter(is_without);
-        let keys = without.map(|recording| SealedKey { recording, key: self.vault.new_audio_key(recording) });
+        let lacks_key = |id: &RecordingId| self.row(*id).is_some_and(|row| row.key.is_empty());
+        let keyless = recordings.into_iter().filter(lacks_key);
+        let keys = keyless.map(|recording| SealedKey { recording, key: self.vault.new_audio_key(recording) });
         let keys: Vec<SealedKey> = keys.collect();
         if !keys.is_empty() {
             self.propose(&Command::RecordingKeys { keys }).await;
@@ -141,7 +141,7 @@ impl Catalog {
     /// Marks a node's replica as damaged, so that the node repairs it.
     pub async fn report_damage(&self, id: RecordingId, node: NodeNumber) {
         let row = self.row(id);
-        if row.is_some_and(|row| row.copies.contains(&NodeId(node))) {
+        if row.is_some_and(|row| row.replicas.contains(&NodeId(node))) {
             let copy = AudioReplica { recording: id, samples: None };
             self.commit_replicas(node, vec![copy]).await;
         }
@@ -149,9 +149,9 @@ impl Catalog {
 
     /// Proposes a command and only logs a failure, since it is retried later.
     async fn propose(&self, command: &Command) {
-        let deadline = limits::RECORDED_DEADLINE;
-        if let Err(why) = self.commands.propose(command, deadline).await {
-            tracing::debug!(%why, "cannot commit recording locations yet");
+        let deadline = limits::CHUNK_REQUEST_TIMEOUT;
+        if let Err(error) = self.commands.propose(command, deadline).await {
+            tracing::debug!(%error, "cannot commit recording locations yet");
         }
     }
 }

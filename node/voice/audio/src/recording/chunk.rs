@@ -4,19 +4,19 @@
 //! Checksums cover the ciphertext, so a node can verify and replicate a chunk without the key.
 
 use serde::{Deserialize, Serialize};
-use strowger_media::PASSAGE_BYTES;
+use strowger_media::CHUNK_BYTES;
 use strowger_model::ids::RecordingId;
 use strowger_platform::secrets::AudioKey;
 
 const MAGIC: [u8; 4] = *b"SWR1";
-const SUM: usize = 16;
+const CHECKSUM_BYTES: usize = 16;
 /// Size of the header fields: magic, epoch, position and sample count.
-const PLACE: usize = 4 + 4 + 8 + 4;
+const FIELD_BYTES: usize = 4 + 4 + 8 + 4;
 /// Size of the header: the fields, their checksum, and a checksum over fields and audio.
-pub const HEAD: usize = PLACE + 2 * SUM;
+pub const HEADER_BYTES: usize = FIELD_BYTES + 2 * CHECKSUM_BYTES;
 pub const SILENCE: u8 = 0xd5;
 /// Maximum size of an encoded chunk.
-pub const BYTES: usize = HEAD + PASSAGE_BYTES + AudioKey::MORE;
+pub const MAX_BYTES: usize = HEADER_BYTES + CHUNK_BYTES + AudioKey::OVERHEAD;
 
 /// The position of a chunk in its recording.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -38,54 +38,54 @@ impl ChunkHeader {
     }
 
     /// Parses a header; `None` if it is corrupt or belongs to another recording.
-    pub fn parse(recording: RecordingId, head: &[u8]) -> Option<Self> {
-        let (place, rest) = head.split_at_checked(PLACE)?;
-        if *rest.first_chunk::<SUM>()? != sum(recording, place, &[]) {
+    pub fn parse(recording: RecordingId, header: &[u8]) -> Option<Self> {
+        let (fields, rest) = header.split_at_checked(FIELD_BYTES)?;
+        if *rest.first_chunk::<CHECKSUM_BYTES>()? != checksum(recording, fields, &[]) {
             return None;
         }
-        let rest = place.strip_prefix(&MAGIC)?;
+        let rest = fields.strip_prefix(&MAGIC)?;
         let (epoch, rest) = rest.split_first_chunk()?;
         let (at, rest) = rest.split_first_chunk()?;
         let (samples, _) = rest.split_first_chunk()?;
-        let place = Self {
+        let parsed = Self {
             epoch: u32::from_be_bytes(*epoch),
             at: u64::from_be_bytes(*at),
             samples: u32::from_be_bytes(*samples),
         };
-        (place.bytes_of_sound() <= PASSAGE_BYTES).then_some(place)
+        (parsed.audio_len() <= CHUNK_BYTES).then_some(parsed)
     }
 
     /// Size of the audio, both channels included.
-    fn bytes_of_sound(self) -> usize {
+    fn audio_len(self) -> usize {
         let samples = usize::try_from(self.samples).unwrap_or(usize::MAX);
         samples.saturating_mul(2)
     }
 }
 
 /// Also covers the recording ID, so that a chunk cannot be mistaken for one from another call.
-fn sum(recording: RecordingId, place: &[u8], sound: &[u8]) -> [u8; SUM] {
+fn checksum(recording: RecordingId, fields: &[u8], audio: &[u8]) -> [u8; CHECKSUM_BYTES] {
     let mut hasher = blake3::Hasher::new();
     hasher.update(&recording.0.to_be_bytes());
-    hasher.update(place);
-    hasher.update(sound);
-    let mut sum = [0; SUM];
-    sum.copy_from_slice(&hasher.finalize().as_bytes()[..SUM]);
+    hasher.update(fields);
+    hasher.update(audio);
+    let mut sum = [0; CHECKSUM_BYTES];
+    sum.copy_from_slice(&hasher.finalize().as_bytes()[..CHECKSUM_BYTES]);
     sum
 }
 
 /// Binds the ciphertext to its recording and position: decryption fails anywhere else.
-fn name(recording: RecordingId, place: &[u8]) -> Vec<u8> {
-    [&recording.0.to_be_bytes()[..], place].concat()
+fn associated_data(recording: RecordingId, fields: &[u8]) -> Vec<u8> {
+    [&recording.0.to_be_bytes()[..], fields].concat()
 }
 
 /// Encrypts and encodes a chunk. `audio` holds two interleaved channels, one byte per sample.
-pub fn seal(key: &AudioKey, recording: RecordingId, epoch: u32, at: u64, sound: &[u8]) -> Vec<u8> {
-    let place = ChunkHeader { epoch, at, samples: u32::try_from(sound.len() / 2).unwrap_or(0) };
-    let place = place.bytes();
-    let sealed = key.seal(&name(recording, &place), sound);
-    let mut bytes = place.clone();
-    bytes.extend(sum(recording, &place, &[]));
-    bytes.extend(sum(recording, &place, &sealed));
+pub fn seal(key: &AudioKey, recording: RecordingId, epoch: u32, at: u64, audio: &[u8]) -> Vec<u8> {
+    let header = ChunkHeader { epoch, at, samples: u32::try_from(audio.len() / 2).unwrap_or(0) };
+    let fields = header.bytes();
+    let sealed = key.seal(&associated_data(recording, &fields), audio);
+    let mut bytes = fields.clone();
+    bytes.extend(checksum(recording, &fields, &[]));
+    bytes.extend(checksum(recording, &fields, &sealed));
     bytes.extend(sealed);
     bytes
 }
@@ -93,18 +93,18 @@ pub fn seal(key: &AudioKey, recording: RecordingId, epoch: u32, at: u64, sound: 
 /// Verifies the chunk at the start of `bytes` and strips any trailing data; `None` if it is corrupt or belongs to
 /// another recording.
 pub fn verified_bytes(recording: RecordingId, bytes: &[u8]) -> Option<&[u8]> {
-    let place = ChunkHeader::parse(recording, bytes)?;
-    let sealed_bytes = place.bytes_of_sound().saturating_add(AudioKey::MORE);
-    let passage = bytes.get(..HEAD.saturating_add(sealed_bytes))?;
-    let (head, sealed) = passage.split_at_checked(HEAD)?;
-    let is_whole = head.ends_with(&sum(recording, &place.bytes(), sealed));
-    is_whole.then_some(passage)
+    let parsed = ChunkHeader::parse(recording, bytes)?;
+    let sealed_bytes = parsed.audio_len().saturating_add(AudioKey::OVERHEAD);
+    let chunk = bytes.get(..HEADER_BYTES.saturating_add(sealed_bytes))?;
+    let (header, sealed) = chunk.split_at_checked(HEADER_BYTES)?;
+    let is_intact = header.ends_with(&checksum(recording, &parsed.bytes(), sealed));
+    is_intact.then_some(chunk)
 }
 
 /// Decrypts a chunk; `None` if it is corrupt, belongs to another recording or was encrypted with another key.
 pub fn open(key: &AudioKey, recording: RecordingId, bytes: &[u8]) -> Option<Vec<u8>> {
-    let (head, sealed) = verified_bytes(recording, bytes)?.split_at_checked(HEAD)?;
-    key.open(&name(recording, head.get(..PLACE)?), sealed)
+    let (header, sealed) = verified_bytes(recording, bytes)?.split_at_checked(HEADER_BYTES)?;
+    key.open(&associated_data(recording, header.get(..FIELD_BYTES)?), sealed)
 }
 
 /// The chunks of a recording that a node stores, each with its slot number in that node's file.
@@ -125,39 +125,39 @@ mod tests {
     }
 
     #[test]
-    fn a_damaged_or_foreign_passage_is_noticed() {
-        let own = RecordingId(7);
-        let (key, other_key) = (key(own), key(own));
-        let mut bytes = seal(&key, own, 3, 12_800, &[1, 2, 3, 4]);
-        assert_eq!(bytes.len(), HEAD + 4 + AudioKey::MORE);
-        let place = ChunkHeader { epoch: 3, at: 12_800, samples: 2 };
-        assert_eq!(ChunkHeader::parse(own, &bytes), Some(place));
+    fn corrupt_or_foreign_chunk_is_rejected() {
+        let id = RecordingId(7);
+        let (key, other_key) = (key(id), key(id));
+        let mut bytes = seal(&key, id, 3, 12_800, &[1, 2, 3, 4]);
+        assert_eq!(bytes.len(), HEADER_BYTES + 4 + AudioKey::OVERHEAD);
+        let header = ChunkHeader { epoch: 3, at: 12_800, samples: 2 };
+        assert_eq!(ChunkHeader::parse(id, &bytes), Some(header));
         assert!(!bytes.windows(4).any(|part| part == [1, 2, 3, 4]), "audio is encrypted");
         // In a file, a short chunk is followed by padding.
-        let passage = bytes.clone();
+        let chunk = bytes.clone();
         bytes.extend([0; 9]);
-        assert_eq!(verified_bytes(own, &bytes), Some(&passage[..]));
-        assert_eq!(open(&key, own, &bytes), Some(vec![1, 2, 3, 4]));
-        assert_eq!(open(&other_key, own, &bytes), None);
+        assert_eq!(verified_bytes(id, &bytes), Some(&chunk[..]));
+        assert_eq!(open(&key, id, &bytes), Some(vec![1, 2, 3, 4]));
+        assert_eq!(open(&other_key, id, &bytes), None);
         assert_eq!(verified_bytes(RecordingId(8), &bytes), None);
-        assert_eq!(verified_bytes(own, &bytes[..HEAD + 2]), None);
-        bytes[HEAD + 1] ^= 1;
-        assert_eq!(verified_bytes(own, &bytes), None);
-        assert_eq!(ChunkHeader::parse(own, &[0; HEAD]), None);
+        assert_eq!(verified_bytes(id, &bytes[..HEADER_BYTES + 2]), None);
+        bytes[HEADER_BYTES + 1] ^= 1;
+        assert_eq!(verified_bytes(id, &bytes), None);
+        assert_eq!(ChunkHeader::parse(id, &[0; HEADER_BYTES]), None);
     }
 
     #[test]
-    fn a_damaged_header_says_nothing() {
-        let own = RecordingId(7);
-        let key = key(own);
-        let whole = seal(&key, own, 3, 12_800, &[1, 2, 3, 4]);
-        assert!(ChunkHeader::parse(own, &whole).is_some());
-        for byte in 0..PLACE + SUM {
-            let mut bytes = whole.clone();
+    fn corrupt_header_is_rejected() {
+        let id = RecordingId(7);
+        let key = key(id);
+        let intact = seal(&key, id, 3, 12_800, &[1, 2, 3, 4]);
+        assert!(ChunkHeader::parse(id, &intact).is_some());
+        for byte in 0..FIELD_BYTES + CHECKSUM_BYTES {
+            let mut bytes = intact.clone();
             bytes[byte] ^= 0x80;
-            assert_eq!(ChunkHeader::parse(own, &bytes), None, "byte {byte}");
+            assert_eq!(ChunkHeader::parse(id, &bytes), None, "byte {byte}");
         }
-        let too_long = seal(&key, own, 3, 0, &[0; PASSAGE_BYTES + 2]);
-        assert_eq!(ChunkHeader::parse(own, &too_long), None);
+        let too_long = seal(&key, id, 3, 0, &[0; CHUNK_BYTES + 2]);
+        assert_eq!(ChunkHeader::parse(id, &too_long), None);
     }
 }

@@ -20,20 +20,20 @@ pub type OpusBodySender = mpsc::Sender<io::Result<Bytes>>;
 /// Formats the gaps as Vorbis comments, which players show as chapters.
 fn chapters(gaps: &[Gap]) -> Vec<String> {
     let chapter = |(number, gap): (usize, &Gap)| {
-        let ms = gap.begins * 1_000 / RATE;
+        let ms = gap.offset * 1_000 / RATE;
         let (hours, minutes, seconds) = (ms / 3_600_000, ms / 60_000 % 60, ms / 1_000 % 60);
-        let place = format!("{hours:02}:{minutes:02}:{seconds:02}.{:03}", ms % 1_000);
-        [format!("CHAPTER{number:03}={place}"), format!("CHAPTER{number:03}NAME={}", gap.label())]
+        let timestamp = format!("{hours:02}:{minutes:02}:{seconds:02}.{:03}", ms % 1_000);
+        [format!("CHAPTER{number:03}={timestamp}"), format!("CHAPTER{number:03}NAME={}", gap.label())]
     };
     (1..).zip(gaps).flat_map(chapter).collect()
 }
 
 /// Streams the file, subject to the client's backpressure.
-pub async fn send(catalog: Catalog, id: RecordingId, layout: Layout, reader: OpusBodySender) {
-    if let Err(why) = encode(&catalog, id, &layout, rand::random(), &reader, |part| Ok(part.silence())).await {
-        tracing::error!(%id, %why, "cannot encode recording");
+pub async fn send(catalog: Catalog, id: RecordingId, layout: Layout, sender: OpusBodySender) {
+    if let Err(error) = encode(&catalog, id, &layout, rand::random(), &sender, |chunk| Ok(chunk.silence())).await {
+        tracing::error!(%id, %error, "cannot encode recording");
         // The client may have disconnected too.
-        let _ = reader.send(Err(why)).await;
+        let _ = sender.send(Err(error)).await;
     }
 }
 
@@ -43,10 +43,10 @@ pub async fn send(catalog: Catalog, id: RecordingId, layout: Layout, reader: Opu
 /// Some audio cannot be read. Unlike playback, this never substitutes silence.
 pub async fn encode_file(catalog: &Catalog, id: RecordingId, layout: &Layout, serial: u32) -> io::Result<Vec<u8>> {
     // Capacity for every chunk, so that the encoder never blocks.
-    let (reader, mut chunks) = mpsc::channel(layout.parts.len() + 1);
+    let (sender, mut chunks) = mpsc::channel(layout.chunks.len() + 1);
     let unreadable =
         |_: &LayoutChunk| Err(io::Error::new(io::ErrorKind::InvalidData, "some of its audio is unreadable"));
-    encode(catalog, id, layout, serial, &reader, unreadable).await?;
+    encode(catalog, id, layout, serial, &sender, unreadable).await?;
     let mut file = Vec::new();
     while let Ok(chunk) = chunks.try_recv() {
         file.extend_from_slice(&chunk?);
@@ -59,32 +59,32 @@ async fn encode(
     id: RecordingId,
     layout: &Layout,
     serial: u32,
-    reader: &OpusBodySender,
+    sender: &OpusBodySender,
     unreadable: fn(&LayoutChunk) -> io::Result<Vec<u8>>,
 ) -> io::Result<()> {
-    let mut file = OpusWriter::with_comments(&chapters(&layout.gaps), serial)?;
+    let mut encoder = OpusWriter::with_comments(&chapters(&layout.gaps), serial)?;
     // Offset of the next sample to encode.
     let mut next = 0;
-    for part in &layout.parts {
-        let silent = usize::try_from(part.begins.saturating_sub(next) * 2).unwrap_or(0);
-        next = part.begins + part.samples;
-        let sound = layout.audio(part, catalog, id).await.map_or_else(|| unreadable(part), Ok)?;
-        let mut samples = vec![0; silent];
-        samples.extend(sound.iter().map(|byte| RecordingChunk::decode_sample(*byte)));
+    for chunk in &layout.chunks {
+        let silence_len = usize::try_from(chunk.offset.saturating_sub(next) * 2).unwrap_or(0);
+        next = chunk.offset + chunk.samples;
+        let audio = layout.audio(chunk, catalog, id).await.map_or_else(|| unreadable(chunk), Ok)?;
+        let mut samples = vec![0; silence_len];
+        samples.extend(audio.iter().map(|byte| RecordingChunk::decode_sample(*byte)));
         // Encoding takes milliseconds, too long for an async worker thread.
         let encoding = task::spawn_blocking(move || {
-            let bytes = file.write(&samples);
-            (file, bytes)
+            let bytes = encoder.write(&samples);
+            (encoder, bytes)
         });
-        let (same, bytes) = encoding.await.map_err(io::Error::other)?;
-        file = same;
-        if reader.send(Ok(bytes?.into())).await.is_err() {
+        let (writer, bytes) = encoding.await.map_err(io::Error::other)?;
+        encoder = writer;
+        if sender.send(Ok(bytes?.into())).await.is_err() {
             return Ok(());
         }
     }
-    let end = file.finish()?;
+    let end = encoder.finish()?;
     // A send error only means that the client has disconnected.
-    let _ = reader.send(Ok(end.into())).await;
+    let _ = sender.send(Ok(end.into())).await;
     Ok(())
 }
 
@@ -95,8 +95,8 @@ mod tests {
 
     #[test]
     fn gaps_are_chapters() {
-        let gap = Gap { begins: 3_725 * RATE + 4, samples: 2 * RATE, why: GapReason::Pause };
-        let wanted = ["CHAPTER001=01:02:05.000", "CHAPTER001NAME=2 s are missing: pause"];
-        assert_eq!(chapters(&[gap]), wanted);
+        let gap = Gap { offset: 3_725 * RATE + 4, samples: 2 * RATE, reason: GapReason::Pause };
+        let expected = ["CHAPTER001=01:02:05.000", "CHAPTER001NAME=2 s are missing: pause"];
+        assert_eq!(chapters(&[gap]), expected);
     }
 }

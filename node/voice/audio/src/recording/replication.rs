@@ -19,7 +19,7 @@ use strowger_actors::wake::WakeReader;
 use strowger_cluster::Cluster;
 use strowger_model::encoding::decode_row;
 use strowger_model::ids::{NodeId, RecordingId};
-use strowger_model::limits::RECORDING_COPIES;
+use strowger_model::limits::RECORDING_REPLICAS;
 use strowger_model::ports::{NodeNumber, Table};
 use strowger_model::recording::{AudioReplica, RecordingRow};
 use strowger_model::time::TimeMs;
@@ -38,7 +38,7 @@ use crate::recording::writer::Recordings;
 /// Whether this node has audio of a recording to reconcile. Each case has its own task, so that bulk re-replication
 /// after a node loss does not delay new recordings.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Care {
+enum LocalAudio {
     /// This node has some of the audio.
     Present,
     /// This node has none of it and must create a replica.
@@ -46,49 +46,49 @@ enum Care {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Duty {
-    Rest,
+enum Action {
+    Skip,
     /// Compare chunks with the other nodes and fetch the missing ones.
-    Compare(Care),
+    Reconcile(LocalAudio),
     /// The registered local replica is missing or truncated, which the other nodes need to know.
-    Report,
+    ReportMissing,
 }
 
 /// Decides what `local_node` must do. `bytes` is the size of its file, if any; `next` is the node selected to create a
 /// replica.
-fn duty(row: &RecordingRow, bytes: Option<u64>, (own, next): (NodeId, Option<NodeId>)) -> Duty {
+fn required_action(row: &RecordingRow, bytes: Option<u64>, (local_node, next): (NodeId, Option<NodeId>)) -> Action {
     if row.archived().is_some() {
-        return Duty::Rest;
+        return Action::Skip;
     }
-    if row.copies.contains(&own) {
+    if row.replicas.contains(&local_node) {
         // Each sample has a byte for each of the two channels.
         let is_short = bytes.unwrap_or(0) < row.samples.saturating_mul(2);
-        return if is_short { Duty::Report } else { Duty::Rest };
+        return if is_short { Action::ReportMissing } else { Action::Skip };
     }
     match bytes {
-        Some(_) => Duty::Compare(Care::Present),
-        None if next == Some(own) => Duty::Compare(Care::Absent),
-        None => Duty::Rest,
+        Some(_) => Action::Reconcile(LocalAudio::Present),
+        None if next == Some(local_node) => Action::Reconcile(LocalAudio::Absent),
+        None => Action::Skip,
     }
 }
 
 /// Nodes that registered a complete replica but now list less audio: a header is corrupt, or more audio was found
 /// later.
-fn short_of(row: &RecordingRow, layout: &Layout) -> Vec<NodeNumber> {
+fn incomplete_replicas(row: &RecordingRow, layout: &Layout) -> Vec<NodeNumber> {
     let is_short = |node: &NodeNumber| {
-        let has = |part: &&LayoutChunk| part.copies.iter().any(|(one, _)| one == node);
-        let parts = layout.parts.iter().filter(has);
-        let samples: u64 = parts.map(|part| part.samples).sum();
+        let is_on_node = |chunk: &&LayoutChunk| chunk.replicas.iter().any(|(holder, _)| holder == node);
+        let chunks = layout.chunks.iter().filter(is_on_node);
+        let samples: u64 = chunks.map(|chunk| chunk.samples).sum();
         // A node that lists nothing is either unreachable or reports the loss itself.
         samples > 0 && samples < row.samples
     };
-    let noted = row.copies.iter().map(|node| node.0);
-    noted.filter(is_short).collect()
+    let registered = row.replicas.iter().map(|node| node.0);
+    registered.filter(is_short).collect()
 }
 
 /// True if the row would accept a new replica with this many samples. It would not if one of the `holders` registered
 /// more: that node is down, and proposing less would only fill the log.
-fn is_news(row: &RecordingRow, holders: &BTreeSet<NodeId>, samples: u64) -> bool {
+fn accepts_replica(row: &RecordingRow, holders: &BTreeSet<NodeId>, samples: u64) -> bool {
     holders.is_empty() || samples >= row.samples
 }
 
@@ -105,17 +105,17 @@ async fn paced<F: Future>(fetches: Vec<F>) -> Vec<F::Output> {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Compared {
+enum ReconcileOutcome {
     /// This node has a complete, durable replica with this many samples.
-    Whole(u64),
+    Complete(u64),
     /// Other nodes have all the audio, so no local replica is needed.
-    Elsewhere,
+    NotNeeded,
 }
 
 /// The result of scanning a batch of recordings.
 #[derive(Debug, Default)]
-struct Seen {
-    found: BTreeMap<RecordingId, ReplicaStatus>,
+struct ScanResult {
+    statuses: BTreeMap<RecordingId, ReplicaStatus>,
     /// Recordings with local audio, to be reconciled.
     present: Vec<RecordingId>,
     /// Recordings that need a new replica on this node.
@@ -127,13 +127,13 @@ struct Seen {
     after: Option<Vec<u8>>,
 }
 
-struct Copier {
+struct Replicator {
     node: NodeNumber,
     cluster: Cluster,
     catalog: Catalog,
     recordings: Arc<Recordings>,
     state: SharedState,
-    conditions: NodeAlarms,
+    alarms: NodeAlarms,
     /// Recordings being reconciled, since both tasks may pick the same one.
     busy: Mutex<BTreeSet<RecordingId>>,
     /// Recordings that need a new replica on this node.
@@ -145,30 +145,30 @@ pub fn start(
     catalog: Catalog,
     recordings: Arc<Recordings>,
     state: SharedState,
-    conditions: &NodeAlarms,
+    alarms: &NodeAlarms,
     wakes: WakeReader,
 ) {
-    let own = Arc::new(Copier {
+    let replicator = Arc::new(Replicator {
         node: catalog.cluster.node(),
         cluster: catalog.cluster.clone(),
         catalog,
         recordings,
         state,
-        conditions: conditions.clone(),
+        alarms: alarms.clone(),
         busy: Mutex::default(),
         absent: Mutex::default(),
     });
-    strowger_supervisor::spawn_consumer("recording-checks", &own, wakes, Copier::keep);
-    strowger_supervisor::spawn("recording-repair", &own, Copier::copy);
+    strowger_supervisor::spawn_consumer("recording-checks", &replicator, wakes, Replicator::run_checks);
+    strowger_supervisor::spawn("recording-repair", &replicator, Replicator::run_repairs);
 }
 
-impl Copier {
-    async fn keep(self: Arc<Self>, wakes: Inbox<WakeReader>) {
-        let mut told = Instant::now();
-        let mut agenda = ReplicationSchedule::new(told);
+impl Replicator {
+    async fn run_checks(self: Arc<Self>, wakes: Inbox<WakeReader>) {
+        let mut alarm_updated_at = Instant::now();
+        let mut schedule = ReplicationSchedule::new(alarm_updated_at);
         let mut zones = self.zones();
         // At startup the node does not serve its own recordings yet.
-        tokio::time::sleep(limits::RECORDINGS_LOOKED).await;
+        tokio::time::sleep(limits::REPLICATION_POLL_INTERVAL).await;
         loop {
             let mut woken = wakes.take();
             if woken.contains(&Wake::All) {
@@ -178,16 +178,16 @@ impl Copier {
             if std::mem::replace(&mut zones, self.zones()) != zones {
                 woken.insert(Wake::All);
             }
-            agenda.update(&woken, self.nodes(), Instant::now());
+            schedule.update(&woken, self.nodes(), Instant::now());
             // Update the alarm between scans, which continue for hours after a node loss.
-            if told.elapsed() >= limits::RECORDINGS_LOOKED {
-                self.tell(agenda.under_replicated());
-                told = Instant::now();
+            if alarm_updated_at.elapsed() >= limits::REPLICATION_POLL_INTERVAL {
+                self.update_alarm(schedule.under_replicated());
+                alarm_updated_at = Instant::now();
             }
-            if let Some(look) = agenda.next_scan(Instant::now()) {
-                self.look(&mut agenda, look).await;
+            if let Some(scan) = schedule.next_scan(Instant::now()) {
+                self.check_batch(&mut schedule, scan).await;
             } else {
-                tokio::time::sleep(limits::RECORDINGS_LOOKED).await;
+                tokio::time::sleep(limits::REPLICATION_POLL_INTERVAL).await;
             }
         }
     }
@@ -207,73 +207,73 @@ impl Copier {
     }
 
     /// Scans a batch of recordings, does the resulting work, then pauses.
-    async fn look(self: &Arc<Self>, agenda: &mut ReplicationSchedule, look: ReplicaScan) {
-        let began = Instant::now();
-        let is_walk = matches!(look, ReplicaScan::After(_));
-        let own = Arc::clone(self);
-        let seen = task::spawn_blocking(move || own.see(look)).await;
-        let Ok(seen) = seen else {
-            return tokio::time::sleep(limits::RECORDINGS_LOOKED).await;
+    async fn check_batch(self: &Arc<Self>, schedule: &mut ReplicationSchedule, scan: ReplicaScan) {
+        let started = Instant::now();
+        let is_sweep = matches!(scan, ReplicaScan::After(_));
+        let this = Arc::clone(self);
+        let result = task::spawn_blocking(move || this.scan(scan)).await;
+        let Ok(result) = result else {
+            return tokio::time::sleep(limits::REPLICATION_POLL_INTERVAL).await;
         };
-        let took = began.elapsed();
-        agenda.record_results(&seen.found, Instant::now());
-        if is_walk {
-            agenda.advance_sweep(seen.after, took, Instant::now());
+        let elapsed = started.elapsed();
+        schedule.record_results(&result.statuses, Instant::now());
+        if is_sweep {
+            schedule.advance_sweep(result.after, elapsed, Instant::now());
         }
-        self.catalog.commit_replicas(self.node, seen.missing).await;
-        self.absent.lock().extend(seen.absent);
-        for row in &seen.unstored {
+        self.catalog.commit_replicas(self.node, result.missing).await;
+        self.absent.lock().extend(result.absent);
+        for row in &result.unstored {
             self.recordings.set_lost(row, Layout::is_missing_everywhere(&self.cluster, row.id).await);
         }
-        let elsewhere = self.compare(Care::Present, seen.present).await;
-        let done = elsewhere.into_iter().map(|id| (id, ReplicaStatus::Done));
-        agenda.record_results(&done.collect(), Instant::now());
+        let not_needed = self.reconcile_all(LocalAudio::Present, result.present).await;
+        let done = not_needed.into_iter().map(|id| (id, ReplicaStatus::Done));
+        schedule.record_results(&done.collect(), Instant::now());
         // Capped, because the machine may have stalled during the scan.
-        let rest = took.saturating_mul(limits::RECORDINGS_REST);
-        tokio::time::sleep(rest.min(limits::RECORDINGS_LOOKED)).await;
+        let pause = elapsed.saturating_mul(limits::SCAN_PAUSE_FACTOR);
+        tokio::time::sleep(pause.min(limits::REPLICATION_POLL_INTERVAL)).await;
     }
 
     /// Creates the new replicas assigned to this node, one at a time.
-    async fn copy(self: Arc<Self>) {
+    async fn run_repairs(self: Arc<Self>) {
         loop {
             let next = self.absent.lock().pop_first();
             let Some(id) = next else {
-                tokio::time::sleep(limits::RECORDINGS_LOOKED).await;
+                tokio::time::sleep(limits::REPLICATION_POLL_INTERVAL).await;
                 continue;
             };
             // Another node may have created the replica while this entry was queued. Many entries may be skipped in a
             // row, so yield.
             tokio::task::yield_now().await;
             let row = self.catalog.row(id);
-            let copier = row.and_then(|row| self.state.read().next_replica_node(&row));
-            if copier == Some(NodeId(self.node)) {
-                self.compare(Care::Absent, vec![id]).await;
+            let target = row.and_then(|row| self.state.read().next_replica_node(&row));
+            if target == Some(NodeId(self.node)) {
+                self.reconcile_all(LocalAudio::Absent, vec![id]).await;
             }
         }
     }
 
     /// Reads the rows to scan. Deleted recordings count as done.
-    fn rows(&self, look: ReplicaScan, seen: &mut Seen) -> Vec<RecordingRow> {
-        match look {
-            ReplicaScan::At(ids) => {
+    fn rows(&self, scan: ReplicaScan, result: &mut ScanResult) -> Vec<RecordingRow> {
+        match scan {
+            ReplicaScan::Ids(ids) => {
                 let done = ids.iter().map(|id| (*id, ReplicaStatus::Done));
-                seen.found.extend(done);
-                let (mut rows, mut gone) = (Vec::new(), Vec::new());
+                result.statuses.extend(done);
+                let (mut rows, mut deleted) = (Vec::new(), Vec::new());
                 for id in ids {
                     match self.catalog.row(id) {
                         Some(row) => rows.push(row),
-                        None => gone.push(id),
+                        None => deleted.push(id),
                     }
                 }
-                self.recordings.forget_lost(gone);
+                self.recordings.forget_lost(deleted);
                 rows
             }
             ReplicaScan::After(after) => {
-                let most = limits::RECORDINGS_PER_STEP;
+                let limit = limits::RECORDINGS_PER_STEP;
                 let rows = self.cluster.rows();
-                let page = rows.scan(Table::Recording, &[], after.as_deref(), most);
-                if page.len() == most {
-                    seen.after = page.last().map(|(key, _)| key.clone());
+                let page = rows.scan(Table::Recording, &[], after.as_deref(), limit);
+                if page.len() == limit {
+                    result.after = page.last().map(|(key, _)| key.clone());
                 }
                 let rows = page.iter();
                 let rows = rows.filter_map(|(_, row)| decode_row::<RecordingRow>(row));
@@ -283,158 +283,158 @@ impl Copier {
     }
 
     /// Scans a batch of recordings. Blocking.
-    fn see(&self, look: ReplicaScan) -> Seen {
-        let mut seen = Seen::default();
-        let rows = self.rows(look, &mut seen);
+    fn scan(&self, scan: ReplicaScan) -> ScanResult {
+        let mut result = ScanResult::default();
+        let rows = self.rows(scan, &mut result);
         let clock = TimeMs(self.cluster.clock_ms());
         // Files are accessed only after the lock is released, because readers of the state block log application.
         let now = self.state.read().meta.now.max(clock);
-        let judged: Vec<(bool, usize, Option<NodeId>)> = {
+        let replication: Vec<(bool, usize, Option<NodeId>)> = {
             let state = self.state.read();
-            let judge = |row: &RecordingRow| {
+            let evaluate = |row: &RecordingRow| {
                 let holders = state.replica_nodes(row).len();
                 if !is_unstored(row, now) {
                     self.recordings.set_lost(row, state.has_lost_audio(row));
                 }
                 (state.is_under_replicated(row), holders, state.next_replica_node(row))
             };
-            rows.iter().map(judge).collect()
+            rows.iter().map(evaluate).collect()
         };
-        for (row, (lacks_copies, holders, next)) in rows.iter().zip(judged) {
+        for (row, (is_under_replicated, holders, next)) in rows.iter().zip(replication) {
             let since_end = row.ended_at.map(|end| now.distance(end));
-            let found = match since_end {
+            let status = match since_end {
                 // The row changes when the call ends, which triggers another check.
                 None => ReplicaStatus::Done,
-                Some(ms) if ms < limits::RECORDING_SETTLED_MS => ReplicaStatus::Early,
+                Some(ms) if ms < limits::RECORDING_SETTLED_MS => ReplicaStatus::Settling,
                 Some(ms) => {
-                    let is_old = ms >= limits::RECORDING_SINGLE_MS;
-                    let has_work = self.assign(row, next, &mut seen);
+                    let is_old = ms >= limits::RECORDING_REPLICATION_GRACE_MS;
+                    let has_work = self.assign(row, next, &mut result);
                     // If no node has registered a replica by then, there is no audio.
-                    let is_awaited = lacks_copies && (holders > 0 || !is_old);
-                    if has_work || is_awaited {
-                        let is_single = lacks_copies && holders == 1 && is_old;
-                        ReplicaStatus::Open { is_single }
+                    let expects_replica = is_under_replicated && (holders > 0 || !is_old);
+                    if has_work || expects_replica {
+                        let is_single = is_under_replicated && holders == 1 && is_old;
+                        ReplicaStatus::Pending { is_single }
                     } else {
                         ReplicaStatus::Done
                     }
                 }
             };
-            seen.found.insert(row.id, found);
+            result.statuses.insert(row.id, status);
             if is_unstored(row, now) {
-                seen.unstored.push(row.clone());
+                result.unstored.push(row.clone());
             }
         }
-        seen
+        result
     }
 
     /// Queues this node's work for a recording, and returns false if there is none. `next` is the node selected to
     /// create a replica.
-    fn assign(&self, row: &RecordingRow, next: Option<NodeId>, seen: &mut Seen) -> bool {
+    fn assign(&self, row: &RecordingRow, next: Option<NodeId>, result: &mut ScanResult) -> bool {
         let bytes = self.recordings.store().file_size(row.id);
-        let duty = duty(row, bytes, (NodeId(self.node), next));
-        match duty {
-            Duty::Rest => {}
-            Duty::Compare(Care::Present) => seen.present.push(row.id),
-            Duty::Compare(Care::Absent) => seen.absent.push(row.id),
-            Duty::Report => seen.missing.push(AudioReplica { recording: row.id, samples: None }),
+        let action = required_action(row, bytes, (NodeId(self.node), next));
+        match action {
+            Action::Skip => {}
+            Action::Reconcile(LocalAudio::Present) => result.present.push(row.id),
+            Action::Reconcile(LocalAudio::Absent) => result.absent.push(row.id),
+            Action::ReportMissing => result.missing.push(AudioReplica { recording: row.id, samples: None }),
         }
-        duty != Duty::Rest
+        action != Action::Skip
     }
 
     /// Reconciles recordings sequentially and registers the completed replicas. Returns those that need no local
     /// replica.
-    async fn compare(&self, care: Care, recordings: Vec<RecordingId>) -> Vec<RecordingId> {
-        let (mut copies, mut elsewhere) = (Vec::new(), Vec::new());
-        let mut committed = Instant::now();
+    async fn reconcile_all(&self, local_audio: LocalAudio, recordings: Vec<RecordingId>) -> Vec<RecordingId> {
+        let (mut replicas, mut not_needed) = (Vec::new(), Vec::new());
+        let mut committed_at = Instant::now();
         for recording in recordings {
             // After an outage, one batch can take many minutes.
-            if committed.elapsed() >= limits::RECORDINGS_LOOKED {
-                let finished = std::mem::take(&mut copies);
+            if committed_at.elapsed() >= limits::REPLICATION_POLL_INTERVAL {
+                let finished = std::mem::take(&mut replicas);
                 self.catalog.commit_replicas(self.node, finished).await;
-                committed = Instant::now();
+                committed_at = Instant::now();
             }
             if !self.busy.lock().insert(recording) {
                 continue;
             }
             tokio::time::sleep(limits::RECORDING_COPY_PAUSE).await;
-            let compared = self.complete(care, recording).await;
+            let outcome = self.reconcile(local_audio, recording).await;
             self.busy.lock().remove(&recording);
-            match compared {
-                Some(Compared::Whole(samples)) => copies.push(AudioReplica { recording, samples: Some(samples) }),
-                Some(Compared::Elsewhere) => elsewhere.push(recording),
+            match outcome {
+                Some(ReconcileOutcome::Complete(samples)) => replicas.push(AudioReplica { recording, samples: Some(samples) }),
+                Some(ReconcileOutcome::NotNeeded) => not_needed.push(recording),
                 None => {}
             }
         }
-        self.catalog.commit_replicas(self.node, copies).await;
-        elsewhere
+        self.catalog.commit_replicas(self.node, replicas).await;
+        not_needed
     }
 
     /// True if other nodes have all the audio, so that this node needs no replica.
-    fn is_safe_elsewhere(&self, care: Care, row: &RecordingRow, layout: &Layout) -> bool {
+    fn is_safe_elsewhere(&self, local_audio: LocalAudio, row: &RecordingRow, layout: &Layout) -> bool {
         let mut others = layout.holders();
         others.remove(&self.node);
         let state = self.state.read();
-        let noted = state.replica_nodes(row);
+        let registered = state.replica_nodes(row);
         // With enough registered replicas, one holder may be down: any other shows whether this node has audio that
         // they lack.
-        let is_noted = others.iter().any(|node| noted.contains(&NodeId(*node)));
-        let will_be_noted = care == Care::Absent
-            && others.len() >= RECORDING_COPIES
+        let is_registered = others.iter().any(|node| registered.contains(&NodeId(*node)));
+        let will_be_registered = local_audio == LocalAudio::Absent
+            && others.len() >= RECORDING_REPLICAS
             && !state.lacks_second_zone(&others.iter().copied().map(NodeId).collect());
-        will_be_noted || (is_noted && !state.is_under_replicated(row))
+        will_be_registered || (is_registered && !state.is_under_replicated(row))
     }
 
     /// Fetches the chunks that this node lacks. `None` if its replica is already registered, or cannot be completed
     /// now: a node with more audio may be down.
-    async fn complete(&self, care: Care, id: RecordingId) -> Option<Compared> {
+    async fn reconcile(&self, local_audio: LocalAudio, id: RecordingId) -> Option<ReconcileOutcome> {
         let row = self.catalog.row(id)?;
-        if row.copies.contains(&NodeId(self.node)) || row.archived().is_some() {
+        if row.replicas.contains(&NodeId(self.node)) || row.archived().is_some() {
             return None;
         }
         let layout = Layout::find(&self.cluster, id).await;
-        for node in short_of(&row, &layout) {
+        for node in incomplete_replicas(&row, &layout) {
             self.catalog.report_damage(id, node).await;
         }
-        if layout.parts.is_empty() {
+        if layout.chunks.is_empty() {
             return None;
         }
-        if self.is_safe_elsewhere(care, &row, &layout) {
-            return Some(Compared::Elsewhere);
+        if self.is_safe_elsewhere(local_audio, &row, &layout) {
+            return Some(ReconcileOutcome::NotNeeded);
         }
-        let is_whole = layout.holders().contains(&self.node);
-        if !is_whole && !self.recordings.has_disk_space() {
+        let is_complete = layout.holders().contains(&self.node);
+        if !is_complete && !self.recordings.has_disk_space() {
             return None;
         }
-        let damaged = self.on_disk(move |own| own.store().damaged_chunks(id)).await?;
+        let damaged = self.run_blocking(move |recordings| recordings.store().damaged_chunks(id)).await?;
         let (mut samples, mut missing) = (0, Vec::new());
-        for part in &layout.parts {
-            let own = part.copies.iter().filter(|(node, _)| *node == self.node);
-            let own: Vec<u64> = own.map(|(_, number)| *number).collect();
-            let bad = own.iter().copied().find(|number| damaged.contains(number));
-            if own.is_empty() || bad.is_some() {
-                missing.push((part, bad));
+        for chunk in &layout.chunks {
+            let local = chunk.replicas.iter().filter(|(node, _)| *node == self.node);
+            let local: Vec<u64> = local.map(|(_, slot)| *slot).collect();
+            let damaged_slot = local.iter().copied().find(|slot| damaged.contains(slot));
+            if local.is_empty() || damaged_slot.is_some() {
+                missing.push((chunk, damaged_slot));
             } else {
-                samples += part.samples;
+                samples += chunk.samples;
             }
         }
         for window in missing.chunks(limits::RECORDING_COPY_WINDOW) {
-            let fetches = window.iter().map(|(part, _)| part.fetch(&self.cluster, id));
-            for ((part, bad), fetched) in window.iter().zip(paced(fetches.collect()).await) {
-                if self.store(id, fetched, *bad).await? {
-                    samples += part.samples;
+            let fetches = window.iter().map(|(chunk, _)| chunk.fetch(&self.cluster, id));
+            for ((chunk, damaged_slot), fetched) in window.iter().zip(paced(fetches.collect()).await) {
+                if self.store(id, fetched, *damaged_slot).await? {
+                    samples += chunk.samples;
                 }
             }
         }
-        let synced = self.on_disk(move |own| own.store().sync(id)).await?;
+        let synced = self.run_blocking(move |recordings| recordings.store().sync(id)).await?;
         let row = self.catalog.row(id)?;
         let holders = self.state.read().replica_nodes(&row);
-        let is_noted = synced.is_ok() && samples > 0 && is_news(&row, &holders, samples);
-        is_noted.then_some(Compared::Whole(samples))
+        let should_register = synced.is_ok() && samples > 0 && accepts_replica(&row, &holders, samples);
+        should_register.then_some(ReconcileOutcome::Complete(samples))
     }
 
     /// Stores a fetched chunk, overwriting the corrupt `slot` if given. Returns whether it was stored, or `None` to
     /// abandon the recording: it was deleted, the disk is full or failing, or a node that has the chunk is unreachable.
-    async fn store(&self, id: RecordingId, fetched: FetchedChunk, number: Option<u64>) -> Option<bool> {
+    async fn store(&self, id: RecordingId, fetched: FetchedChunk, slot: Option<u64>) -> Option<bool> {
         if !self.recordings.has_disk_space() || !catalog::row_exists(&*self.cluster.rows(), id) {
             return None;
         }
@@ -443,31 +443,31 @@ impl Copier {
                 self.catalog.report_damage(id, node).await;
             }
         }
-        let Some(passage) = fetched.passage else {
-            return (!fetched.is_awaited).then_some(false);
+        let Some(chunk) = fetched.chunk else {
+            return (!fetched.has_unreachable_replica).then_some(false);
         };
-        let write = move |own: &Recordings| match number {
-            Some(number) => own.store().replace(id, number, &passage),
-            None => own.store().add(id, &passage),
+        let write = move |recordings: &Recordings| match slot {
+            Some(slot) => recordings.store().replace(id, slot, &chunk),
+            None => recordings.store().add(id, &chunk),
         };
-        self.on_disk(write).await?.ok().map(|()| true)
+        self.run_blocking(write).await?.ok().map(|()| true)
     }
 
-    async fn on_disk<T: Send + 'static>(&self, work: impl FnOnce(&Recordings) -> T + Send + 'static) -> Option<T> {
+    async fn run_blocking<T: Send + 'static>(&self, work: impl FnOnce(&Recordings) -> T + Send + 'static) -> Option<T> {
         let recordings = Arc::clone(&self.recordings);
         let work = task::spawn_blocking(move || work(&recordings));
         work.await.ok()
     }
 
     /// On the leader, raises an alarm with the number of recordings that have only one replica.
-    fn tell(&self, single: usize) {
-        if single == 0 || self.cluster.leader() != Some(self.node) {
-            return self.conditions.clear(code::RECORDINGS_UNCOPIED, "");
+    fn update_alarm(&self, count: usize) {
+        if count == 0 || self.cluster.leader() != Some(self.node) {
+            return self.alarms.clear(code::RECORDINGS_UNDER_REPLICATED, "");
         }
-        self.conditions.warning(
-            code::RECORDINGS_UNCOPIED,
+        self.alarms.warning(
+            code::RECORDINGS_UNDER_REPLICATED,
             "",
-            format!("{single} recordings have only one replica"),
+            format!("{count} recordings have only one replica"),
             "they are re-replicated automatically; check that other nodes are up and have free disk space",
         );
     }
@@ -481,7 +481,7 @@ mod tests {
     use crate::recording::chunk::ChunkHeader;
 
     /// A recording of 100 samples with registered replicas on the given nodes.
-    fn row(copies: &[u64]) -> RecordingRow {
+    fn row(replicas: &[u64]) -> RecordingRow {
         RecordingRow {
             id: RecordingId(1),
             call: CallId(1),
@@ -491,66 +491,66 @@ mod tests {
             queue: None,
             queues: BTreeSet::new(),
             agents: BTreeSet::new(),
-            began_at: TimeMs(0),
+            started_at: TimeMs(0),
             ended_at: Some(TimeMs(9)),
             is_held: false,
             review: None,
             key: vec![1],
-            copies: copies.iter().copied().map(NodeId).collect(),
+            replicas: replicas.iter().copied().map(NodeId).collect(),
             samples: 100,
             is_message: false,
             campaign_queue: None,
             training: None,
             archive: None,
-            answers: None,
+            variable: None,
             client: None,
         }
     }
 
     #[tokio::test(start_paused = true)]
-    async fn the_copy_rate_is_the_same_over_a_wan() {
+    async fn replication_rate_is_independent_of_wan_latency() {
         for round_trip in [0, 40, 150].map(std::time::Duration::from_millis) {
-            let began = tokio::time::Instant::now();
+            let started = tokio::time::Instant::now();
             let fetches =
                 (0..limits::RECORDING_COPY_WINDOW).map(|_| async move { tokio::time::sleep(round_trip).await });
             assert_eq!(paced(fetches.collect()).await.len(), 8);
-            assert_eq!(began.elapsed().as_millis(), 200);
+            assert_eq!(started.elapsed().as_millis(), 200);
         }
     }
 
     #[test]
-    fn a_node_knows_its_duty_for_a_recording() {
-        let own = NodeId(1);
-        let (present, absent) = (Duty::Compare(Care::Present), Duty::Compare(Care::Absent));
+    fn action_depends_on_replicas_and_local_file() {
+        let local_node = NodeId(1);
+        let (present, absent) = (Action::Reconcile(LocalAudio::Present), Action::Reconcile(LocalAudio::Absent));
         // Registered replicas, local file size, next replica node.
-        for (copies, bytes, next, expected) in [
-            (&[1, 2][..], Some(300), None, Duty::Rest),
-            (&[1, 2], None, None, Duty::Report),
-            (&[1, 2], Some(150), None, Duty::Report),
+        for (replicas, bytes, next, expected) in [
+            (&[1, 2][..], Some(300), None, Action::Skip),
+            (&[1, 2], None, None, Action::ReportMissing),
+            (&[1, 2], Some(150), None, Action::ReportMissing),
             (&[], Some(150), None, present),
             (&[2, 3], Some(150), None, present),
-            (&[2], None, Some(own), absent),
-            (&[2], None, Some(NodeId(3)), Duty::Rest),
+            (&[2], None, Some(local_node), absent),
+            (&[2], None, Some(NodeId(3)), Action::Skip),
         ] {
-            let duty = duty(&row(copies), bytes, (own, next));
-            assert_eq!(duty, expected, "{copies:?}, {bytes:?}");
+            let action = required_action(&row(replicas), bytes, (local_node, next));
+            assert_eq!(action, expected, "{replicas:?}, {bytes:?}");
         }
     }
 
     #[test]
-    fn a_copy_that_has_become_shorter_is_found() {
-        let passages = |places: &[u64]| -> Vec<(u64, ChunkHeader)> {
-            let place = |at: &u64| ChunkHeader { epoch: 1, at: *at, samples: 50 };
-            (0..).zip(places.iter().map(place)).collect()
+    fn truncated_replica_is_detected() {
+        let chunks = |offsets: &[u64]| -> Vec<(u64, ChunkHeader)> {
+            let header = |at: &u64| ChunkHeader { epoch: 1, at: *at, samples: 50 };
+            (0..).zip(offsets.iter().map(header)).collect()
         };
-        let found = [(1, passages(&[0, 50])), (2, passages(&[0])), (3, passages(&[50]))];
+        let found = [(1, chunks(&[0, 50])), (2, chunks(&[0])), (3, chunks(&[50]))];
         let layout = Layout::from_chunks(found);
         // Node 3 has no registered replica, and node 4 does not respond.
-        assert_eq!(short_of(&row(&[1, 2, 4]), &layout), [2]);
+        assert_eq!(incomplete_replicas(&row(&[1, 2, 4]), &layout), [2]);
     }
 
     #[test]
-    fn less_sound_than_another_node_has_is_not_proposed() {
+    fn replica_shorter_than_a_registered_one_is_not_proposed() {
         let holder = BTreeSet::from([NodeId(2)]);
         for (holders, samples, expected) in [
             (&holder, 99, false),
@@ -559,8 +559,8 @@ mod tests {
             // The node with more audio was removed from the cluster.
             (&BTreeSet::new(), 99, true),
         ] {
-            let is_news = is_news(&row(&[2]), holders, samples);
-            assert_eq!(is_news, expected, "{holders:?}, {samples}");
+            let is_accepted = accepts_replica(&row(&[2]), holders, samples);
+            assert_eq!(is_accepted, expected, "{holders:?}, {samples}");
         }
     }
 }

@@ -18,7 +18,7 @@ use crate::recording::limits;
 
 /// Delay before a changed row is checked. By then the call has settled and the other nodes have registered their
 /// replicas too.
-const SETTLED: Duration = Duration::from_millis(limits::RECORDING_SETTLED_MS);
+const SETTLE_DELAY: Duration = Duration::from_millis(limits::RECORDING_SETTLED_MS);
 
 /// The cluster's nodes, each with whether it currently accepts new replicas.
 pub type ReplicaTargets = BTreeMap<NodeId, bool>;
@@ -26,7 +26,7 @@ pub type ReplicaTargets = BTreeMap<NodeId, bool>;
 /// The recordings to check in one step.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ReplicaScan {
-    At(Vec<RecordingId>),
+    Ids(Vec<RecordingId>),
     /// The next batch of a sweep, after this key; `None` starts from the beginning.
     After(Option<Vec<u8>>),
 }
@@ -37,23 +37,23 @@ pub enum ReplicaStatus {
     /// Nothing is left to do until its row changes.
     Done,
     /// The call ended too recently.
-    Early,
+    Settling,
     /// Under-replicated, or this node has work to do for it.
-    Open {
+    Pending {
         /// It has had only one replica for longer than the grace period.
         is_single: bool,
     },
 }
 
 #[derive(Debug)]
-struct Turn {
+struct ScheduledCheck {
     at: Instant,
     /// Checks that left it pending, for the backoff.
     retries: u32,
     is_single: bool,
 }
 
-impl Turn {
+impl ScheduledCheck {
     fn new(at: Instant) -> Self {
         Self { at, retries: 0, is_single: false }
     }
@@ -61,7 +61,7 @@ impl Turn {
 
 /// A sweep over all recording rows.
 #[derive(Debug)]
-struct Walk {
+struct Sweep {
     /// The last key that was read.
     after: Option<Vec<u8>>,
     /// The time of the next step.
@@ -72,39 +72,39 @@ struct Walk {
 /// The recordings that a node has to check. Each pending one takes about 70 bytes.
 #[derive(Debug)]
 pub struct ReplicationSchedule {
-    open: BTreeMap<RecordingId, Turn>,
-    walk: Option<Walk>,
-    walked_at: Instant,
+    pending: BTreeMap<RecordingId, ScheduledCheck>,
+    sweep: Option<Sweep>,
+    sweep_started_at: Instant,
     nodes: ReplicaTargets,
 }
 
 impl ReplicationSchedule {
     /// An empty schedule. The first update with a list of nodes triggers a sweep.
     pub fn new(now: Instant) -> Self {
-        Self { open: BTreeMap::new(), walk: None, walked_at: now, nodes: ReplicaTargets::new() }
+        Self { pending: BTreeMap::new(), sweep: None, sweep_started_at: now, nodes: ReplicaTargets::new() }
     }
 
     /// Schedules checks in response to changed rows and the current membership.
     pub fn update(&mut self, woken: &BTreeSet<Wake>, nodes: ReplicaTargets, now: Instant) {
         let is_urgent = woken.contains(&Wake::All) || !nodes.keys().eq(self.nodes.keys());
-        let since = now.duration_since(self.walked_at);
-        let is_due = self.walk.is_none() && since >= limits::RECORDINGS_CHECKED;
+        let since = now.duration_since(self.sweep_started_at);
+        let is_due = self.sweep.is_none() && since >= limits::FULL_CHECK_INTERVAL;
         if is_urgent || is_due {
-            self.walked_at = now;
-            self.walk = Some(Walk { after: None, at: now, is_slow: !is_urgent });
+            self.sweep_started_at = now;
+            self.sweep = Some(Sweep { after: None, at: now, is_slow: !is_urgent });
         }
         if nodes != self.nodes {
             // A node may have recovered, or a disk may have free space again.
-            for turn in self.open.values_mut() {
-                (turn.at, turn.retries) = (now, 0);
+            for check in self.pending.values_mut() {
+                (check.at, check.retries) = (now, 0);
             }
             self.nodes = nodes;
         }
         for wake in woken {
             if let Wake::Recording(id) = wake {
-                let at = now + SETTLED;
-                let turn = self.open.entry(*id).or_insert_with(|| Turn::new(at));
-                turn.at = turn.at.min(at);
+                let at = now + SETTLE_DELAY;
+                let check = self.pending.entry(*id).or_insert_with(|| ScheduledCheck::new(at));
+                check.at = check.at.min(at);
             }
         }
     }
@@ -112,56 +112,56 @@ impl ReplicationSchedule {
     /// The scan that is due, if any. The newest recordings come first and the sweep last. An overdue sweep takes
     /// priority, or it would starve when many recordings are under-replicated.
     pub fn next_scan(&self, now: Instant) -> Option<ReplicaScan> {
-        let walk = self.walk.as_ref().filter(|walk| walk.at <= now);
-        let waits = walk.map(|walk| now.duration_since(walk.at));
-        let step = walk.map(|walk| ReplicaScan::After(walk.after.clone()));
-        if waits >= Some(limits::RECORDINGS_LOOKED) {
+        let sweep = self.sweep.as_ref().filter(|sweep| sweep.at <= now);
+        let overdue = sweep.map(|sweep| now.duration_since(sweep.at));
+        let step = sweep.map(|sweep| ReplicaScan::After(sweep.after.clone()));
+        if overdue >= Some(limits::REPLICATION_POLL_INTERVAL) {
             return step;
         }
-        let due = self.open.iter().rev().filter(|(_, turn)| turn.at <= now);
+        let due = self.pending.iter().rev().filter(|(_, check)| check.at <= now);
         let due = due.map(|(id, _)| *id).take(limits::RECORDINGS_PER_STEP);
         let due: Vec<RecordingId> = due.collect();
-        if due.is_empty() { step } else { Some(ReplicaScan::At(due)) }
+        if due.is_empty() { step } else { Some(ReplicaScan::Ids(due)) }
     }
 
     /// Records the results of a scan. A recording that stays pending is rechecked with exponential backoff.
-    pub fn record_results(&mut self, found: &BTreeMap<RecordingId, ReplicaStatus>, now: Instant) {
-        for (id, found) in found {
-            match *found {
+    pub fn record_results(&mut self, statuses: &BTreeMap<RecordingId, ReplicaStatus>, now: Instant) {
+        for (id, status) in statuses {
+            match *status {
                 ReplicaStatus::Done => {
-                    self.open.remove(id);
+                    self.pending.remove(id);
                 }
-                ReplicaStatus::Early => {
-                    self.open.insert(*id, Turn::new(now + SETTLED));
+                ReplicaStatus::Settling => {
+                    self.pending.insert(*id, ScheduledCheck::new(now + SETTLE_DELAY));
                 }
-                ReplicaStatus::Open { is_single } => {
-                    let turn = self.open.entry(*id).or_insert_with(|| Turn::new(now));
-                    let backoff = Backoff::new(limits::RECORDING_COMPARED, limits::RECORDING_LACKED);
-                    turn.at = now + backoff.delay(turn.retries);
-                    turn.retries += 1;
-                    turn.is_single = is_single;
+                ReplicaStatus::Pending { is_single } => {
+                    let check = self.pending.entry(*id).or_insert_with(|| ScheduledCheck::new(now));
+                    let backoff = Backoff::new(limits::REPLICA_CHECK_BACKOFF_MIN, limits::REPLICA_CHECK_BACKOFF_MAX);
+                    check.at = now + backoff.delay(check.retries);
+                    check.retries += 1;
+                    check.is_single = is_single;
                 }
             }
         }
     }
 
     /// Records a sweep step: the last key read (`None` at the end) and the step's duration.
-    pub fn advance_sweep(&mut self, after: Option<Vec<u8>>, took: Duration, now: Instant) {
+    pub fn advance_sweep(&mut self, after: Option<Vec<u8>>, elapsed: Duration, now: Instant) {
         if after.is_none() {
-            self.walk = None;
+            self.sweep = None;
         }
-        let Some(walk) = &mut self.walk else { return };
-        walk.after = after;
-        walk.at = now;
-        if walk.is_slow {
-            let rest = took.saturating_mul(limits::RECORDINGS_CHECK_REST);
-            walk.at += rest.min(limits::RECORDINGS_CHECK_REST_MAX);
+        let Some(sweep) = &mut self.sweep else { return };
+        sweep.after = after;
+        sweep.at = now;
+        if sweep.is_slow {
+            let pause = elapsed.saturating_mul(limits::FULL_CHECK_PAUSE_FACTOR);
+            sweep.at += pause.min(limits::FULL_CHECK_PAUSE_MAX);
         }
     }
 
     /// The number of recordings that have had only one replica for longer than the grace period.
     pub fn under_replicated(&self) -> usize {
-        self.open.values().filter(|turn| turn.is_single).count()
+        self.pending.values().filter(|check| check.is_single).count()
     }
 }
 
@@ -176,89 +176,89 @@ mod tests {
     }
 
     /// Two nodes; the argument sets whether the second accepts replicas.
-    fn nodes(is_fit: bool) -> ReplicaTargets {
-        ReplicaTargets::from([(NodeId(1), true), (NodeId(2), is_fit)])
+    fn nodes(accepts_replicas: bool) -> ReplicaTargets {
+        ReplicaTargets::from([(NodeId(1), true), (NodeId(2), accepts_replicas)])
     }
 
     /// A schedule whose initial sweep has finished.
-    fn at_rest(now: Instant) -> ReplicationSchedule {
-        let mut agenda = ReplicationSchedule::new(now);
-        agenda.update(&BTreeSet::new(), nodes(true), now);
-        assert_eq!(agenda.next_scan(now), Some(ReplicaScan::After(None)), "startup triggers a sweep");
-        agenda.advance_sweep(Some(vec![1]), seconds(1), now);
-        assert_eq!(agenda.next_scan(now), Some(ReplicaScan::After(Some(vec![1]))));
-        agenda.advance_sweep(None, seconds(1), now);
-        agenda
+    fn idle_schedule(now: Instant) -> ReplicationSchedule {
+        let mut schedule = ReplicationSchedule::new(now);
+        schedule.update(&BTreeSet::new(), nodes(true), now);
+        assert_eq!(schedule.next_scan(now), Some(ReplicaScan::After(None)), "startup triggers a sweep");
+        schedule.advance_sweep(Some(vec![1]), seconds(1), now);
+        assert_eq!(schedule.next_scan(now), Some(ReplicaScan::After(Some(vec![1]))));
+        schedule.advance_sweep(None, seconds(1), now);
+        schedule
     }
 
     #[test]
-    fn an_exchange_at_rest_reads_nothing_for_a_day() {
+    fn idle_system_reads_no_rows_for_a_day() {
         let start = Instant::now();
-        let mut agenda = at_rest(start);
-        let day = limits::RECORDINGS_CHECKED;
+        let mut schedule = idle_schedule(start);
+        let day = limits::FULL_CHECK_INTERVAL;
         for later in [seconds(2), seconds(3_600), day - seconds(1)] {
-            agenda.update(&BTreeSet::new(), nodes(true), start + later);
-            assert_eq!(agenda.next_scan(start + later), None, "{later:?}");
+            schedule.update(&BTreeSet::new(), nodes(true), start + later);
+            assert_eq!(schedule.next_scan(start + later), None, "{later:?}");
         }
         let now = start + day;
-        agenda.update(&BTreeSet::new(), nodes(true), now);
-        assert_eq!(agenda.next_scan(now), Some(ReplicaScan::After(None)));
+        schedule.update(&BTreeSet::new(), nodes(true), now);
+        assert_eq!(schedule.next_scan(now), Some(ReplicaScan::After(None)));
         // The check may use at most 0.1 % of a core.
-        let took = Duration::from_millis(3);
-        agenda.advance_sweep(Some(vec![1]), took, now);
-        assert_eq!(agenda.next_scan(now + took * 1_000), None);
-        let later = now + limits::RECORDINGS_CHECK_REST_MAX;
-        assert_eq!(agenda.next_scan(later), Some(ReplicaScan::After(Some(vec![1]))));
+        let elapsed = Duration::from_millis(3);
+        schedule.advance_sweep(Some(vec![1]), elapsed, now);
+        assert_eq!(schedule.next_scan(now + elapsed * 1_000), None);
+        let later = now + limits::FULL_CHECK_PAUSE_MAX;
+        assert_eq!(schedule.next_scan(later), Some(ReplicaScan::After(Some(vec![1]))));
     }
 
     #[test]
-    fn a_walk_begins_when_nodes_leave_or_rows_are_replaced() {
+    fn sweep_starts_on_node_removal_or_snapshot_install() {
         let now = Instant::now();
-        let mut agenda = at_rest(now);
-        agenda.update(&BTreeSet::new(), nodes(false), now);
-        assert_eq!(agenda.next_scan(now), None, "a node that is merely down triggers no sweep");
-        let left = ReplicaTargets::from([(NodeId(1), true)]);
-        agenda.update(&BTreeSet::new(), left.clone(), now);
-        assert_eq!(agenda.next_scan(now), Some(ReplicaScan::After(None)));
-        agenda.advance_sweep(None, seconds(1), now);
-        agenda.update(&BTreeSet::from([Wake::All]), left, now);
-        assert_eq!(agenda.next_scan(now), Some(ReplicaScan::After(None)));
+        let mut schedule = idle_schedule(now);
+        schedule.update(&BTreeSet::new(), nodes(false), now);
+        assert_eq!(schedule.next_scan(now), None, "a node that is merely down triggers no sweep");
+        let remaining = ReplicaTargets::from([(NodeId(1), true)]);
+        schedule.update(&BTreeSet::new(), remaining.clone(), now);
+        assert_eq!(schedule.next_scan(now), Some(ReplicaScan::After(None)));
+        schedule.advance_sweep(None, seconds(1), now);
+        schedule.update(&BTreeSet::from([Wake::All]), remaining, now);
+        assert_eq!(schedule.next_scan(now), Some(ReplicaScan::After(None)));
     }
 
     #[test]
-    fn a_walk_goes_on_while_recordings_are_always_due() {
+    fn due_recordings_do_not_starve_the_sweep() {
         let start = Instant::now();
-        let mut agenda = at_rest(start);
-        agenda.update(&BTreeSet::from([Wake::Recording(ID)]), nodes(true), start);
-        let now = start + SETTLED;
-        agenda.update(&BTreeSet::from([Wake::All]), nodes(true), now);
-        assert_eq!(agenda.next_scan(now), Some(ReplicaScan::At(vec![ID])));
-        let later = now + limits::RECORDINGS_LOOKED;
-        assert_eq!(agenda.next_scan(later), Some(ReplicaScan::After(None)));
-        agenda.advance_sweep(Some(vec![1]), seconds(1), later);
-        assert_eq!(agenda.next_scan(later), Some(ReplicaScan::At(vec![ID])), "the recording is checked next");
+        let mut schedule = idle_schedule(start);
+        schedule.update(&BTreeSet::from([Wake::Recording(ID)]), nodes(true), start);
+        let now = start + SETTLE_DELAY;
+        schedule.update(&BTreeSet::from([Wake::All]), nodes(true), now);
+        assert_eq!(schedule.next_scan(now), Some(ReplicaScan::Ids(vec![ID])));
+        let later = now + limits::REPLICATION_POLL_INTERVAL;
+        assert_eq!(schedule.next_scan(later), Some(ReplicaScan::After(None)));
+        schedule.advance_sweep(Some(vec![1]), seconds(1), later);
+        assert_eq!(schedule.next_scan(later), Some(ReplicaScan::Ids(vec![ID])), "the recording is checked next");
     }
 
     #[test]
-    fn a_recording_stays_until_nothing_is_left_to_do() {
+    fn recording_stays_scheduled_until_done() {
         let mut now = Instant::now();
-        let mut agenda = at_rest(now);
+        let mut schedule = idle_schedule(now);
         let woken = BTreeSet::from([Wake::Recording(ID)]);
-        agenda.update(&woken, nodes(false), now);
-        assert_eq!(agenda.next_scan(now), None, "the call has just ended");
-        now += SETTLED;
-        let open = BTreeMap::from([(ID, ReplicaStatus::Open { is_single: true })]);
+        schedule.update(&woken, nodes(false), now);
+        assert_eq!(schedule.next_scan(now), None, "the call has just ended");
+        now += SETTLE_DELAY;
+        let pending = BTreeMap::from([(ID, ReplicaStatus::Pending { is_single: true })]);
         for _ in 0..20 {
-            assert_eq!(agenda.next_scan(now), Some(ReplicaScan::At(vec![ID])));
-            agenda.record_results(&open, now);
-            assert_eq!((agenda.next_scan(now), agenda.under_replicated()), (None, 1));
-            now += limits::RECORDING_LACKED;
+            assert_eq!(schedule.next_scan(now), Some(ReplicaScan::Ids(vec![ID])));
+            schedule.record_results(&pending, now);
+            assert_eq!((schedule.next_scan(now), schedule.under_replicated()), (None, 1));
+            now += limits::REPLICA_CHECK_BACKOFF_MAX;
         }
-        agenda.record_results(&open, now);
-        agenda.update(&BTreeSet::new(), nodes(true), now);
-        assert_eq!(agenda.next_scan(now), Some(ReplicaScan::At(vec![ID])), "a node accepts replicas again");
-        agenda.record_results(&BTreeMap::from([(ID, ReplicaStatus::Done)]), now);
-        now += limits::RECORDING_LACKED;
-        assert_eq!((agenda.next_scan(now), agenda.under_replicated()), (None, 0));
+        schedule.record_results(&pending, now);
+        schedule.update(&BTreeSet::new(), nodes(true), now);
+        assert_eq!(schedule.next_scan(now), Some(ReplicaScan::Ids(vec![ID])), "a node accepts replicas again");
+        schedule.record_results(&BTreeMap::from([(ID, ReplicaStatus::Done)]), now);
+        now += limits::REPLICA_CHECK_BACKOFF_MAX;
+        assert_eq!((schedule.next_scan(now), schedule.under_replicated()), (None, 0));
     }
 }

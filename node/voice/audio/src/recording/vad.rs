@@ -38,8 +38,8 @@ pub async fn classify(catalog: &Catalog, id: RecordingId, expected: u64) -> Cont
     let layout = Layout::find(&catalog.cluster, id).await;
     let mut is_complete = is_complete(&layout, expected);
     let mut detector = Detector::default();
-    for part in &layout.parts {
-        match layout.audio(part, catalog, id).await {
+    for chunk in &layout.chunks {
+        match layout.audio(chunk, catalog, id).await {
             Some(audio) => detector.push_chunk(&audio),
             None => is_complete = false,
         }
@@ -126,8 +126,8 @@ mod tests {
 
     fn scaled(samples: &[f64], rms: f64) -> Vec<f64> {
         let count = f64::from(u32::try_from(samples.len()).expect("length fits in u32"));
-        let power = samples.iter().map(|one| one * one).sum::<f64>() / count;
-        samples.iter().map(|one| one * rms / power.sqrt()).collect()
+        let power = samples.iter().map(|value| value * value).sum::<f64>() / count;
+        samples.iter().map(|value| value * rms / power.sqrt()).collect()
     }
 
     /// Six seconds of noise; `colour` is the pole of a low-pass filter.
@@ -183,7 +183,7 @@ mod tests {
         let mut layout = Layout { samples: 5 * RATE, ..Layout::default() };
         assert!(is_complete(&layout, 5 * RATE + 800));
         assert!(!is_complete(&layout, 6 * RATE));
-        layout.gaps.push(Gap { begins: RATE, samples: RATE, why: GapReason::Takeover });
+        layout.gaps.push(Gap { offset: RATE, samples: RATE, reason: GapReason::Failover });
         assert!(!is_complete(&layout, 5 * RATE));
     }
 }

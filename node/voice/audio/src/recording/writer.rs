@@ -37,7 +37,7 @@ use crate::recording::limits;
 use crate::recording::vad::Detector;
 
 /// Mean amplitude above which the silence timeout restarts. Below it, the VAD decides.
-const QUIET: u64 = 100;
+const SILENCE_THRESHOLD: u64 = 100;
 
 /// The key under which the media engine records a call for its current owner.
 pub fn recording_key(recording: RecordingId, epoch: u32) -> RecordingKey {
@@ -45,7 +45,7 @@ pub fn recording_key(recording: RecordingId, epoch: u32) -> RecordingKey {
 }
 
 /// The inverse of [`recording_key`].
-fn read_key(key: RecordingKey) -> (RecordingId, u32) {
+fn split_key(key: RecordingKey) -> (RecordingId, u32) {
     let epoch = u32::try_from(key.0 & u128::from(u32::MAX)).unwrap_or(0);
     let recording = u64::try_from(key.0 >> 32).unwrap_or(0);
     (RecordingId(recording), epoch)
@@ -63,7 +63,7 @@ pub struct Recordings {
     store: Store,
     disk: Arc<DiskWatch>,
     /// Voicemails being recorded, each with its trailing silence.
-    quiet: Mutex<BTreeMap<RecordingId, Duration>>,
+    silence: Mutex<BTreeMap<RecordingId, Duration>>,
     /// Recordings with lost audio across the cluster, as far as this node has scanned.
     lost: Mutex<Lost>,
     /// A witness stores no recordings.
@@ -73,24 +73,24 @@ pub struct Recordings {
 impl Recordings {
     pub fn new(disk: Arc<DiskWatch>, is_witness: bool) -> Arc<Self> {
         let store = Store::new(disk.dir());
-        Arc::new(Self { store, disk, quiet: Mutex::default(), lost: Mutex::default(), is_witness })
+        Arc::new(Self { store, disk, silence: Mutex::default(), lost: Mutex::default(), is_witness })
     }
 
     /// Sets whether the audio of a call recording or voicemail is lost.
     pub fn set_lost(&self, row: &RecordingRow, is_lost: bool) {
         let mut lost = self.lost.lock();
-        let same = if row.is_message { &mut lost.messages } else { &mut lost.calls };
+        let ids = if row.is_message { &mut lost.messages } else { &mut lost.calls };
         if is_lost {
-            same.insert(row.id);
+            ids.insert(row.id);
         } else {
-            same.remove(&row.id);
+            ids.remove(&row.id);
         }
     }
 
     /// Removes deleted recordings from the lost set.
-    pub fn forget_lost(&self, gone: impl IntoIterator<Item = RecordingId>) {
+    pub fn forget_lost(&self, deleted: impl IntoIterator<Item = RecordingId>) {
         let mut lost = self.lost.lock();
-        for id in gone {
+        for id in deleted {
             lost.calls.remove(&id);
             lost.messages.remove(&id);
         }
@@ -123,32 +123,32 @@ impl Recordings {
 
     /// Starts measuring a recording's trailing silence. False if it was already tracked.
     pub fn track_silence(&self, id: RecordingId) -> bool {
-        self.quiet.lock().insert(id, Duration::ZERO).is_none()
+        self.silence.lock().insert(id, Duration::ZERO).is_none()
     }
 
     pub fn untrack_silence(&self, id: RecordingId) {
-        self.quiet.lock().remove(&id);
+        self.silence.lock().remove(&id);
     }
 
     /// The recording's trailing silence; `None` if it is not tracked.
     pub fn silence_duration(&self, id: RecordingId) -> Option<Duration> {
-        self.quiet.lock().get(&id).copied()
+        self.silence.lock().get(&id).copied()
     }
 
-    fn hear(&self, passage: &RecordingChunk) {
-        let (id, _) = read_key(passage.key);
-        if let Some(quiet) = self.quiet.lock().get_mut(&id) {
-            *quiet = silence_behind(*quiet, &passage.sound);
+    fn update_silence(&self, chunk: &RecordingChunk) {
+        let (id, _) = split_key(chunk.key);
+        if let Some(silence) = self.silence.lock().get_mut(&id) {
+            *silence = trailing_silence(*silence, &chunk.audio);
         }
     }
 
     /// Returns false if any chunk could not be written. Blocking.
-    pub fn write_chunks(&self, passages: &[ReplicatedChunk]) -> bool {
+    pub fn write_chunks(&self, chunks: &[ReplicatedChunk]) -> bool {
         self.has_disk_space()
-            && passages.iter().all(|one| {
-                let added = self.store.add(one.recording, &one.passage);
-                if let Err(why) = &added {
-                    tracing::warn!(id = %one.recording, %why, "cannot write recording");
+            && chunks.iter().all(|chunk| {
+                let added = self.store.add(chunk.recording, &chunk.chunk);
+                if let Err(reason) = &added {
+                    tracing::warn!(id = %chunk.recording, %reason, "cannot write recording");
                 }
                 added.is_ok()
             })
@@ -156,18 +156,18 @@ impl Recordings {
 }
 
 /// The trailing silence after `audio`, given the silence `before` it. A signal on either channel resets it.
-fn silence_behind(before: Duration, sound: &[u8]) -> Duration {
-    let count = u64::try_from(sound.len() / 2).unwrap_or(u64::MAX);
+fn trailing_silence(before: Duration, audio: &[u8]) -> Duration {
+    let count = u64::try_from(audio.len() / 2).unwrap_or(u64::MAX);
     let loudness = |channel: usize| -> u64 {
-        let bytes = sound.iter().skip(channel).step_by(2);
+        let bytes = audio.iter().skip(channel).step_by(2);
         bytes.map(|byte| u64::from(RecordingChunk::decode_sample(*byte).unsigned_abs())).sum()
     };
     let has_speech = || {
         let mut detector = Detector::default();
-        detector.push_chunk(sound);
+        detector.push_chunk(audio);
         detector.has_speech()
     };
-    if loudness(0).max(loudness(1)) > count * QUIET || has_speech() {
+    if loudness(0).max(loudness(1)) > count * SILENCE_THRESHOLD || has_speech() {
         return Duration::ZERO;
     }
     before + Duration::from_millis(count * 1_000 / RATE)
@@ -179,102 +179,102 @@ pub fn start(
     recordings: Arc<Recordings>,
     catalog: Catalog,
     state: SharedState,
-    conditions: &NodeAlarms,
+    alarms: &NodeAlarms,
     wakes: WakeReader,
 ) -> io::Result<Recorder> {
-    let (recorder, passages) = Recorder::start(engine)?;
-    let own = Arc::new(Keeper {
+    let (recorder, chunks) = Recorder::start(engine)?;
+    let writer = Arc::new(RecordingWriter {
         recordings,
         cluster: catalog.cluster.clone(),
         catalog,
         state,
-        conditions: conditions.clone(),
-        rowless: Mutex::default(),
-        search: Mutex::default(),
+        alarms: alarms.clone(),
+        orphans: Mutex::default(),
+        dir_scan: Mutex::default(),
     });
-    let (copies, waiting) = mpsc::channel(limits::RECORDED_WAITING);
-    let (keyless, coming) = mpsc::channel(limits::RECORDED_WAITING);
-    strowger_supervisor::spawn_consumer("recording-replication", &own, waiting, Keeper::copy);
+    let (replication_tx, replication_rx) = mpsc::channel(limits::REPLICATION_QUEUE_CHUNKS);
+    let (keyless_tx, keyless_rx) = mpsc::channel(limits::REPLICATION_QUEUE_CHUNKS);
+    strowger_supervisor::spawn_consumer("recording-replication", &writer, replication_rx, RecordingWriter::replicate);
     strowger_supervisor::spawn_consumer(
         "recording-keys",
-        &(Arc::clone(&own), copies.clone()),
-        coming,
-        |(own, copies), coming| own.give_keys(coming, copies),
+        &(Arc::clone(&writer), replication_tx.clone()),
+        keyless_rx,
+        |(writer, replication_tx), keyless_rx| writer.assign_keys(keyless_rx, replication_tx),
     );
-    strowger_supervisor::spawn_consumer("recording-deletion", &own, wakes, Keeper::sweep);
-    strowger_supervisor::spawn_thread("recordings", move || own.write(&passages, &keyless, &copies));
+    strowger_supervisor::spawn_consumer("recording-deletion", &writer, wakes, RecordingWriter::sweep);
+    strowger_supervisor::spawn_thread("recordings", move || writer.write(&chunks, &keyless_tx, &replication_tx));
     Ok(recorder)
 }
 
-struct Keeper {
+struct RecordingWriter {
     recordings: Arc<Recordings>,
     cluster: Cluster,
     /// Recording rows and their encryption keys.
     catalog: Catalog,
     state: SharedState,
-    conditions: NodeAlarms,
-    rowless: Mutex<Rowless>,
-    search: Mutex<Search>,
+    alarms: NodeAlarms,
+    orphans: Mutex<Orphans>,
+    dir_scan: Mutex<DirScan>,
 }
 
 /// Recordings that had no row at the last scan. A row can also be missing transiently, during a snapshot install or a
 /// store failure, so audio is deleted only after two consecutive scans.
 #[derive(Debug, Default)]
-struct Rowless {
+struct Orphans {
     recordings: BTreeSet<RecordingId>,
     /// The number of snapshots installed at that time; `None` if rows could be missing for another reason.
-    installed: Option<u64>,
+    snapshot_generation: Option<u64>,
 }
 
-impl Rowless {
+impl Orphans {
     /// Records the latest scan and returns the recordings to delete.
-    fn look(&mut self, recordings: BTreeSet<RecordingId>, installed: Option<u64>) -> BTreeSet<RecordingId> {
-        let now = Self { recordings, installed };
-        let before = std::mem::replace(self, now);
-        if installed.is_none() || installed != before.installed {
+    fn confirm(&mut self, recordings: BTreeSet<RecordingId>, snapshot_generation: Option<u64>) -> BTreeSet<RecordingId> {
+        let current = Self { recordings, snapshot_generation };
+        let previous = std::mem::replace(self, current);
+        if snapshot_generation.is_none() || snapshot_generation != previous.snapshot_generation {
             return BTreeSet::new();
         }
-        &before.recordings & &self.recordings
+        &previous.recordings & &self.recordings
     }
 }
 
 /// Scans directories for orphaned audio whose row deletion was missed.
 #[derive(Debug, Default)]
-struct Search {
+struct DirScan {
     /// Directories still to be scanned.
-    left: Vec<PathBuf>,
+    remaining: Vec<PathBuf>,
     /// When the last pass started.
-    begun: Option<Instant>,
+    started_at: Option<Instant>,
 }
 
-impl Search {
+impl DirScan {
     /// The directories to scan now: all of them after startup or if urgent; otherwise one per call, with a new pass
     /// once a day.
-    fn next(&mut self, is_urgent: bool, all: impl FnOnce() -> Vec<PathBuf>, now: Instant) -> Vec<PathBuf> {
-        let Some(begun) = self.begun.filter(|_| !is_urgent) else {
-            self.begun = Some(now);
-            self.left.clear();
-            return all();
+    fn next(&mut self, is_urgent: bool, list_dirs: impl FnOnce() -> Vec<PathBuf>, now: Instant) -> Vec<PathBuf> {
+        let Some(started) = self.started_at.filter(|_| !is_urgent) else {
+            self.started_at = Some(now);
+            self.remaining.clear();
+            return list_dirs();
         };
-        if self.left.is_empty() && now.duration_since(begun) >= limits::RECORDINGS_CHECKED {
-            self.begun = Some(now);
-            self.left = all();
+        if self.remaining.is_empty() && now.duration_since(started) >= limits::FULL_CHECK_INTERVAL {
+            self.started_at = Some(now);
+            self.remaining = list_dirs();
         }
-        self.left.pop().into_iter().collect()
+        self.remaining.pop().into_iter().collect()
     }
 }
 
-impl Keeper {
+impl RecordingWriter {
     fn write(
         &self,
-        passages: &ChunkReceiver,
-        keyless: &mpsc::Sender<RecordingChunk>,
-        copies: &mpsc::Sender<ReplicatedChunk>,
+        chunks: &ChunkReceiver,
+        keyless_tx: &mpsc::Sender<RecordingChunk>,
+        replication_tx: &mpsc::Sender<ReplicatedChunk>,
     ) {
-        while let Some(recorded) = passages.recv() {
-            self.recordings.hear(&recorded);
-            let waits = self.record(recorded, copies);
-            if waits.is_some_and(|waits| keyless.try_send(waits).is_err()) {
+        while let Some(recorded) = chunks.recv() {
+            self.recordings.update_silence(&recorded);
+            let pending = self.record(recorded, replication_tx);
+            if pending.is_some_and(|pending| keyless_tx.try_send(pending).is_err()) {
                 tracing::warn!("recording audio lost: no quorum to commit new encryption keys");
             }
         }
@@ -282,56 +282,56 @@ impl Keeper {
 
     /// Encrypts a chunk, writes it and queues it for replication. Returns it if its recording has no key yet. Audio of
     /// a deleted or refused recording is dropped.
-    fn record(&self, recorded: RecordingChunk, copies: &mpsc::Sender<ReplicatedChunk>) -> Option<RecordingChunk> {
-        let (recording, epoch) = read_key(recorded.key);
+    fn record(&self, recorded: RecordingChunk, replication_tx: &mpsc::Sender<ReplicatedChunk>) -> Option<RecordingChunk> {
+        let (recording, epoch) = split_key(recorded.key);
         let key = match self.catalog.key_to_write(recording) {
-            KeyState::Known(key) => key,
-            KeyState::Awaited => return Some(recorded),
-            KeyState::Gone => return None,
+            KeyState::Ready(key) => key,
+            KeyState::Pending => return Some(recorded),
+            KeyState::Deleted => return None,
         };
         let recorded =
-            ReplicatedChunk { recording, passage: chunk::seal(&key, recording, epoch, recorded.at, &recorded.sound) };
+            ReplicatedChunk { recording, chunk: chunk::seal(&key, recording, epoch, recorded.at, &recorded.audio) };
         let is_written = self.recordings.write_chunks(std::slice::from_ref(&recorded));
-        self.tell_stopped(!is_written);
+        self.set_stopped_alarm(!is_written);
         // If the replication queue is full, the chunk stays unreplicated.
-        if copies.try_send(recorded).is_err() {
-            self.tell_single(true);
+        if replication_tx.try_send(recorded).is_err() {
+            self.set_unreplicated_alarm(true);
         }
         None
     }
 
     /// Proposes keys for new recordings, then writes the chunks that were waiting for them.
-    async fn give_keys(
+    async fn assign_keys(
         self: Arc<Self>,
-        mut coming: Inbox<mpsc::Receiver<RecordingChunk>>,
-        copies: mpsc::Sender<ReplicatedChunk>,
+        mut keyless_rx: Inbox<mpsc::Receiver<RecordingChunk>>,
+        replication_tx: mpsc::Sender<ReplicatedChunk>,
     ) {
         let mut waiting: Vec<RecordingChunk> = Vec::new();
-        let most = limits::RECORDED_AT_ONCE;
-        while coming.recv_many(&mut waiting, most).await > 0 {
+        let batch_size = limits::REPLICATION_BATCH_CHUNKS;
+        while keyless_rx.recv_many(&mut waiting, batch_size).await > 0 {
             while !waiting.is_empty() {
-                let recordings = waiting.iter().map(|one| read_key(one.key).0);
+                let recordings = waiting.iter().map(|chunk| split_key(chunk.key).0);
                 self.catalog.propose_keys(recordings.collect()).await;
-                let (own, copies) = (Arc::clone(&self), copies.clone());
-                let passages = std::mem::take(&mut waiting).into_iter();
+                let (this, replication_tx) = (Arc::clone(&self), replication_tx.clone());
+                let chunks = std::mem::take(&mut waiting).into_iter();
                 let record = move || -> Vec<RecordingChunk> {
-                    let left = passages.filter_map(|one| own.record(one, &copies));
-                    left.collect()
+                    let pending = chunks.filter_map(|chunk| this.record(chunk, &replication_tx));
+                    pending.collect()
                 };
-                let left = task::spawn_blocking(record).await;
-                waiting = left.unwrap_or_default();
+                let pending = task::spawn_blocking(record).await;
+                waiting = pending.unwrap_or_default();
                 if !waiting.is_empty() {
-                    tokio::time::sleep(limits::RECORDING_KEY_LOOK).await;
+                    tokio::time::sleep(limits::RECORDING_KEY_POLL_INTERVAL).await;
                 }
             }
         }
     }
 
-    fn tell_stopped(&self, is_stopped: bool) {
+    fn set_stopped_alarm(&self, is_stopped: bool) {
         if !is_stopped {
-            return self.conditions.clear(code::RECORDING_STOPPED, "");
+            return self.alarms.clear(code::RECORDING_STOPPED, "");
         }
-        self.conditions.critical(
+        self.alarms.critical(
             code::RECORDING_STOPPED,
             "",
             "this node cannot store recordings or voicemail",
@@ -339,12 +339,12 @@ impl Keeper {
         );
     }
 
-    fn tell_single(&self, is_single: bool) {
-        if !is_single {
-            return self.conditions.clear(code::RECORDING_SINGLE, "");
+    fn set_unreplicated_alarm(&self, is_unreplicated: bool) {
+        if !is_unreplicated {
+            return self.alarms.clear(code::RECORDING_UNREPLICATED, "");
         }
-        self.conditions.warning(
-            code::RECORDING_SINGLE,
+        self.alarms.warning(
+            code::RECORDING_UNREPLICATED,
             "",
             "this node cannot replicate its recordings to any other node",
             "start the other nodes, or free up disk space on them",
@@ -352,81 +352,81 @@ impl Keeper {
     }
 
     /// Replicates chunks to another node as they arrive.
-    async fn copy(self: Arc<Self>, mut waiting: Inbox<mpsc::Receiver<ReplicatedChunk>>) {
-        let mut passages = Vec::new();
-        let mut last = None;
+    async fn replicate(self: Arc<Self>, mut queue: Inbox<mpsc::Receiver<ReplicatedChunk>>) {
+        let mut chunks = Vec::new();
+        let mut last_peer = None;
         let mut failed: BTreeMap<NodeNumber, Instant> = BTreeMap::new();
-        let most = limits::RECORDED_AT_ONCE;
+        let batch_size = limits::REPLICATION_BATCH_CHUNKS;
         loop {
-            let next = waiting.recv_many(&mut passages, most);
+            let next = queue.recv_many(&mut chunks, batch_size);
             match tokio::time::timeout(limits::REPLICA_RETRY, next).await {
                 Ok(0) => return,
                 Ok(_) => {}
                 // Nothing is being recorded, so no successful copy will clear the alarm.
                 Err(_) => {
                     if self.has_replica_target() {
-                        self.tell_single(false);
+                        self.set_unreplicated_alarm(false);
                     }
                     continue;
                 }
             }
-            let request = PeerRequest::Record(std::mem::take(&mut passages));
-            let mut others = self.others(last);
+            let request = PeerRequest::StoreRecordingChunks(std::mem::take(&mut chunks));
+            let mut peers = self.ranked_peers(last_peer);
             failed.retain(|_, at| at.elapsed() < limits::REPLICA_RETRY);
-            others.sort_by_key(|node| failed.contains_key(node));
-            last = None;
-            for node in &others {
-                let deadline = limits::RECORDED_DEADLINE;
-                let held = send_request::<BlobsPresent>(&self.cluster, *node, &request, deadline).await;
-                if held == Some(BlobsPresent(true)) {
-                    last = Some(*node);
+            peers.sort_by_key(|node| failed.contains_key(node));
+            last_peer = None;
+            for node in &peers {
+                let timeout = limits::CHUNK_REQUEST_TIMEOUT;
+                let response = send_request::<BlobsPresent>(&self.cluster, *node, &request, timeout).await;
+                if response == Some(BlobsPresent(true)) {
+                    last_peer = Some(*node);
                     break;
                 }
                 failed.insert(*node, Instant::now());
             }
             // A single-node cluster has no peer by design, so raise no alarm.
             let is_alone = self.cluster.members().len() < 2;
-            self.tell_single(last.is_none() && !is_alone);
+            self.set_unreplicated_alarm(last_peer.is_none() && !is_alone);
         }
     }
 
     /// True if another live node can store recordings, or the cluster has no other that could.
     fn has_replica_target(&self) -> bool {
-        let (own, alive) = (self.cluster.node(), self.others(None));
+        let (local_node, alive) = (self.cluster.node(), self.ranked_peers(None));
         let state = self.state.read();
-        let mut servers = state.nodes.values().filter(|node| node.id.0 != own && !node.witness).peekable();
+        let mut servers = state.nodes.values().filter(|node| node.id.0 != local_node && !node.witness).peekable();
         servers.peek().is_none() || servers.any(|node| alive.contains(&node.id.0) && node.host.disk != DiskStatus::Full)
     }
 
     /// The other live nodes, with other zones first. Ties go to the node that accepted the last chunks, then to the
     /// nodes after this one in ring order, which spreads the load.
-    fn others(&self, last: Option<NodeNumber>) -> Vec<NodeNumber> {
-        let own = self.cluster.node();
+    fn ranked_peers(&self, last: Option<NodeNumber>) -> Vec<NodeNumber> {
+        let local_node = self.cluster.node();
         let members = self.cluster.members().into_iter();
-        let alive = members.filter(|one| matches!(one.liveness, Liveness::Alive { .. }));
-        let mut others: Vec<NodeNumber> = alive.map(|one| one.node).collect();
-        others.retain(|node| *node != own);
+        let alive = members.filter(|member| matches!(member.liveness, Liveness::Alive { .. }));
+        let mut peers: Vec<NodeNumber> = alive.map(|member| member.node).collect();
+        peers.retain(|node| *node != local_node);
         let state = self.state.read();
         let is_remote = |node: NodeId| {
-            state.in_different_zones(node, NodeId(own)) && state.nodes.get(&node).is_some_and(|row| row.is_serving())
+            state.in_different_zones(node, NodeId(local_node)) && state.nodes.get(&node).is_some_and(|row| row.is_serving())
         };
-        others.sort_by_key(|node| (!is_remote(NodeId(*node)), Some(*node) != last, *node < own, *node));
-        others
+        peers.sort_by_key(|node| (!is_remote(NodeId(*node)), Some(*node) != last, *node < local_node, *node));
+        peers
     }
 
     /// Deletes audio whose row is gone: its retention expired, a user deleted it, or the caller refused the recording.
     async fn sweep(self: Arc<Self>, wakes: Inbox<WakeReader>) {
         loop {
-            tokio::time::sleep(limits::RECORDINGS_SWEPT).await;
+            tokio::time::sleep(limits::ORPHAN_SWEEP_INTERVAL).await;
             if self.recordings.has_disk_space() {
-                self.tell_stopped(false);
+                self.set_stopped_alarm(false);
             }
-            let (own, woken) = (Arc::clone(&self), wakes.take());
-            let swept = task::spawn_blocking(move || own.sweep_now(&woken));
+            let (this, woken) = (Arc::clone(&self), wakes.take());
+            let swept = task::spawn_blocking(move || this.sweep_now(&woken));
             match swept.await {
                 Ok(0) => {}
                 Ok(count) => tracing::info!(count, "deleted the audio of expired recordings"),
-                Err(why) => tracing::error!(%why, "cannot scan for expired recordings"),
+                Err(reason) => tracing::error!(%reason, "cannot scan for expired recordings"),
             }
         }
     }
@@ -436,32 +436,32 @@ impl Keeper {
     fn sweep_now(&self, woken: &BTreeSet<Wake>) -> usize {
         let store = &self.recordings.store;
         let (rows, applied) = (self.cluster.rows(), self.cluster.stats().applied);
-        let is_gone = |id: &RecordingId| {
+        let is_orphan = |id: &RecordingId| {
             // A replica of a new recording may arrive before its row.
             let is_known = id.index() <= applied;
             is_known && !catalog::row_exists(&*rows, *id)
         };
         // Recordings without a local file are checked twice too, since a peer may still send a chunk.
-        let mut rowless = self.rowless.lock().recordings.clone();
+        let mut orphans = self.orphans.lock().recordings.clone();
         for wake in woken {
             if let Wake::Recording(id) = wake {
-                rowless.insert(*id);
+                orphans.insert(*id);
             }
         }
         let is_urgent = woken.contains(&Wake::All);
-        let all = || store.dirs();
-        let folders = self.search.lock().next(is_urgent, all, Instant::now());
-        rowless.extend(folders.iter().flat_map(|folder| Store::list_dir(folder)));
-        rowless.retain(is_gone);
+        let list_dirs = || store.dirs();
+        let dirs = self.dir_scan.lock().next(is_urgent, list_dirs, Instant::now());
+        orphans.extend(dirs.iter().flat_map(|dir| Store::list_dir(dir)));
+        orphans.retain(is_orphan);
         // Read after the rows, so that a snapshot installed in the meantime is detected.
-        let installed = catalog::snapshot_generation(&self.cluster);
-        let gone = self.rowless.lock().look(rowless, installed);
-        let is_here = |id: &RecordingId| store.file_size(*id).is_some();
-        let files: Vec<RecordingId> = gone.iter().copied().filter(is_here).collect();
+        let snapshot_generation = catalog::snapshot_generation(&self.cluster);
+        let confirmed = self.orphans.lock().confirm(orphans, snapshot_generation);
+        let has_file = |id: &RecordingId| store.file_size(*id).is_some();
+        let files: Vec<RecordingId> = confirmed.iter().copied().filter(has_file).collect();
         files.iter().for_each(|id| store.remove(*id));
         // A failed deletion is retried.
-        let is_left = |id: &RecordingId| !gone.contains(id) || is_here(id);
-        self.rowless.lock().recordings.retain(is_left);
+        let should_retain = |id: &RecordingId| !confirmed.contains(id) || has_file(id);
+        self.orphans.lock().recordings.retain(should_retain);
         files.len()
     }
 }
@@ -471,44 +471,44 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_key_names_its_recording_and_epoch() {
+    fn recording_key_round_trips() {
         let parts = (RecordingId(u64::MAX - 5), 4_000_000_000);
-        assert_eq!(read_key(recording_key(parts.0, parts.1)), parts);
+        assert_eq!(split_key(recording_key(parts.0, parts.1)), parts);
     }
 
     #[test]
-    fn a_voice_ends_the_silence_of_a_message() {
+    fn speech_resets_the_voicemail_silence_timer() {
         // A-law: silence, and speech on the first or the second channel.
         let (silence, voice) = ([0xd5, 0xd5], [0x2a, 0xd5]);
         let second = Duration::from_secs(1);
-        let sound = |pair: [u8; 2]| pair.repeat(8_000);
-        assert_eq!(silence_behind(second, &sound(silence)), second * 2);
-        assert_eq!(silence_behind(second, &sound([0xd5, 0x2a])), Duration::ZERO);
-        assert_eq!(silence_behind(second, &sound(voice)), Duration::ZERO);
+        let audio = |pair: [u8; 2]| pair.repeat(8_000);
+        assert_eq!(trailing_silence(second, &audio(silence)), second * 2);
+        assert_eq!(trailing_silence(second, &audio([0xd5, 0x2a])), Duration::ZERO);
+        assert_eq!(trailing_silence(second, &audio(voice)), Duration::ZERO);
     }
 
     #[test]
-    fn all_folders_are_searched_at_once_only_with_a_reason() {
+    fn full_directory_scan_runs_only_at_startup_or_when_urgent() {
         let mut now = Instant::now();
-        let mut search = Search::default();
-        let mut searched = |is_urgent, now| {
-            let all = || vec![PathBuf::from("a"), PathBuf::from("b")];
-            search.next(is_urgent, all, now).len()
+        let mut scan = DirScan::default();
+        let mut dirs_scanned = |is_urgent, now| {
+            let list_dirs = || vec![PathBuf::from("a"), PathBuf::from("b")];
+            scan.next(is_urgent, list_dirs, now).len()
         };
-        assert_eq!(searched(false, now), 2, "node startup");
-        assert_eq!(searched(false, now), 0);
-        assert_eq!(searched(true, now), 2, "rows were replaced");
-        now += limits::RECORDINGS_CHECKED;
-        let daily = [(); 3].map(|()| searched(false, now));
+        assert_eq!(dirs_scanned(false, now), 2, "node startup");
+        assert_eq!(dirs_scanned(false, now), 0);
+        assert_eq!(dirs_scanned(true, now), 2, "rows were replaced");
+        now += limits::FULL_CHECK_INTERVAL;
+        let daily = [(); 3].map(|()| dirs_scanned(false, now));
         assert_eq!(daily, [1, 1, 0]);
     }
 
     #[test]
-    fn sound_is_deleted_only_if_its_row_stays_away() {
+    fn orphaned_audio_is_deleted_after_two_scans() {
         let ids = |ids: &[u64]| -> BTreeSet<RecordingId> { ids.iter().copied().map(RecordingId).collect() };
-        let mut rowless = Rowless::default();
+        let mut orphans = Orphans::default();
         // Per scan: recordings without a row, snapshot generation, and expected deletions.
-        for (missing, installed, gone) in [
+        for (missing, snapshot_generation, expected) in [
             (vec![1], Some(0), vec![]),
             (vec![1, 2], Some(0), vec![1]),
             // All rows are missing during a long snapshot install.
@@ -520,8 +520,8 @@ mod tests {
             (vec![2], Some(2), vec![2]),
             (vec![], Some(2), vec![]),
         ] {
-            let found = rowless.look(ids(&missing), installed);
-            assert_eq!(found, ids(&gone), "{missing:?}, {installed:?}");
+            let deleted = orphans.confirm(ids(&missing), snapshot_generation);
+            assert_eq!(deleted, ids(&expected), "{missing:?}, {snapshot_generation:?}");
         }
     }
 }

@@ -3,14 +3,14 @@
 pub use strowger_platform::limits::*;
 
 /// Maximum concurrent TTS processes, each of which uses a core. Further requests are queued.
-pub const SPEAKING_AT_ONCE: usize = 4;
+pub const TTS_CONCURRENCY: usize = 4;
 
 /// Maximum length of a prompt assembled for a caller: half an hour at 8 kHz. The rest is truncated.
 pub const TEXT_SAMPLES_MAX: usize = 30 * 60 * 8_000;
 
 /// Maximum words in a prompt set; larger sets are rejected. Each word has an audio file, and a language needs a few
 /// hundred.
-pub const FOLDER_WORDS_MAX: usize = 1_000;
+pub const PROMPT_SET_WORDS_MAX: usize = 1_000;
 
 /// Maximum TTS output per text: six minutes at 48 kHz, 16 bits. Beyond that the process is killed and the text
 /// rejected.
@@ -18,16 +18,16 @@ pub const SPEECH_BYTES_MAX: usize = 32 << 20;
 
 /// File size limit of a TTS process. Audio libraries reserve 64 MiB of shared memory, which counts as a file, even if
 /// nothing is played.
-pub const SPEAKER_FILE_BYTES: u64 = 96 << 20;
+pub const TTS_FILE_BYTES: u64 = 96 << 20;
 
 /// Address space limit of a TTS process, in bytes. Voice models are memory-mapped.
-pub const SPEAKER_SPACE: u64 = 8 << 30;
+pub const TTS_ADDRESS_SPACE_BYTES: u64 = 8 << 30;
 
 /// Private memory limit of a TTS process, in bytes. Large models need a few hundred MB.
-pub const SPEAKER_MEMORY: u64 = 1 << 30;
+pub const TTS_MEMORY_BYTES: u64 = 1 << 30;
 
 /// CPU time limit of a TTS process, in seconds. Nothing else would stop one that has left its process group.
-pub const SPEAKER_TIME_S: u64 = 60;
+pub const TTS_CPU_TIME_S: u64 = 60;
 
 /// Open file limit of a TTS process.
-pub const SPEAKER_FILES: u64 = 256;
+pub const TTS_OPEN_FILES: u64 = 256;

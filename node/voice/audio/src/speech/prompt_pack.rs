@@ -27,19 +27,19 @@ impl Phrase<'_> {
     pub fn prompt_names<'t>(self, language: impl Numerals<'t>) -> Vec<&'t str> {
         match self {
             Self::Announcement(announcement) => speech::announcement_prompts(language, announcement),
-            Self::Voicemail(all) => all.iter().flat_map(|one| voicemail_prompt_names(language, one)).collect(),
-            Self::Report(said) => report_prompts(language, said),
+            Self::Voicemail(prompts) => prompts.iter().flat_map(|prompt| voicemail_prompt_names(language, prompt)).collect(),
+            Self::Report(phrase) => report_prompts(language, phrase),
         }
     }
 
     /// Renders the phrase, skipping prompts that the pack omits. `None` if the result is empty or too long, or this
     /// node lacks a recording.
-    pub fn render(self, pack: &CustomPromptSet, sounds: &AudioCache, built_in: &SystemPrompts) -> Option<Vec<i16>> {
+    pub fn render(self, pack: &CustomPromptSet, cache: &AudioCache, built_in: &SystemPrompts) -> Option<Vec<i16>> {
         let rules = NumberRules::parse(&pack.rules).ok()?;
         let mut samples = Vec::new();
         for name in self.prompt_names(&rules) {
             if let Some(word) = pack.words.get(name) {
-                samples.extend_from_slice(sounds.clip(word.sound)?.pcm());
+                samples.extend_from_slice(cache.clip(word.audio)?.pcm());
             } else if let Some(word) = english_fallback(name) {
                 samples.extend(built_in.render_words(Language::En, &[word]));
             }

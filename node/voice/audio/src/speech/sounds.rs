@@ -26,21 +26,21 @@ pub struct AudioCache {
 
 #[derive(Default)]
 struct Clips {
-    held: HashMap<BlobId, Held>,
+    entries: HashMap<BlobId, CacheEntry>,
     bytes: usize,
     /// A logical clock for the LRU order, incremented on every access.
-    asked: AtomicU64,
+    clock: AtomicU64,
     /// Blobs that were accepted as audio but cannot be decoded.
     unreadable: BTreeSet<BlobId>,
 }
 
-struct Held {
+struct CacheEntry {
     clip: Arc<Clip>,
     /// The value of `Clips::clock` at the last access.
-    asked: AtomicU64,
+    last_used: AtomicU64,
 }
 
-impl Held {
+impl CacheEntry {
     fn bytes(&self) -> usize {
         self.clip.pcm().len() * SAMPLE_BYTES
     }
@@ -48,25 +48,25 @@ impl Held {
 
 impl Clips {
     fn get(&self, id: BlobId) -> Option<Arc<Clip>> {
-        let held = self.held.get(&id)?;
-        let now = self.asked.fetch_add(1, Ordering::Relaxed);
-        held.asked.store(now, Ordering::Relaxed);
-        Some(Arc::clone(&held.clip))
+        let entry = self.entries.get(&id)?;
+        let now = self.clock.fetch_add(1, Ordering::Relaxed);
+        entry.last_used.store(now, Ordering::Relaxed);
+        Some(Arc::clone(&entry.clip))
     }
 
-    fn hold(&mut self, id: BlobId, clip: Arc<Clip>, bytes_max: usize) {
-        let asked = AtomicU64::new(self.asked.fetch_add(1, Ordering::Relaxed));
-        let held = Held { clip, asked };
-        self.bytes += held.bytes();
-        let before = self.held.insert(id, held);
-        self.bytes -= before.map_or(0, |held| held.bytes());
-        while self.bytes > bytes_max && self.held.len() > 1 {
-            let asked = |(_, held): &(&BlobId, &Held)| held.asked.load(Ordering::Relaxed);
-            let Some(oldest) = self.held.iter().min_by_key(asked).map(|(id, _)| *id) else {
+    fn insert(&mut self, id: BlobId, clip: Arc<Clip>, bytes_max: usize) {
+        let last_used = AtomicU64::new(self.clock.fetch_add(1, Ordering::Relaxed));
+        let entry = CacheEntry { clip, last_used };
+        self.bytes += entry.bytes();
+        let replaced = self.entries.insert(id, entry);
+        self.bytes -= replaced.map_or(0, |entry| entry.bytes());
+        while self.bytes > bytes_max && self.entries.len() > 1 {
+            let last_used = |(_, entry): &(&BlobId, &CacheEntry)| entry.last_used.load(Ordering::Relaxed);
+            let Some(oldest) = self.entries.iter().min_by_key(last_used).map(|(id, _)| *id) else {
                 return;
             };
-            let gone = self.held.remove(&oldest);
-            self.bytes -= gone.map_or(0, |held| held.bytes());
+            let evicted = self.entries.remove(&oldest);
+            self.bytes -= evicted.map_or(0, |entry| entry.bytes());
         }
     }
 }
@@ -87,7 +87,7 @@ impl AudioCache {
 
     /// Caches a clip that has no backing blob, until it is evicted. `id` must not be a real blob's ID.
     pub fn insert(&self, id: BlobId, clip: Arc<Clip>) {
-        self.clips.write().hold(id, clip, self.bytes_max);
+        self.clips.write().insert(id, clip, self.bytes_max);
     }
 
     /// The decoded audio of a blob; `None` if this node does not have it (yet).
@@ -106,11 +106,11 @@ impl AudioCache {
             Ok(clip) => {
                 let clip = Arc::new(clip);
                 let mut clips = self.clips.write();
-                clips.hold(id, Arc::clone(&clip), self.bytes_max);
+                clips.insert(id, Arc::clone(&clip), self.bytes_max);
                 Some(clip)
             }
-            Err(why) => {
-                warn!(blob = %id, %why, "cannot decode stored audio file");
+            Err(reason) => {
+                warn!(blob = %id, %reason, "cannot decode stored audio file");
                 self.clips.write().unreadable.insert(id);
                 None
             }
@@ -123,21 +123,21 @@ mod tests {
     use super::*;
 
     #[test]
-    fn least_recently_used_sounds_are_dropped_first() {
+    fn least_recently_used_clips_are_evicted_first() {
         let clip = || Arc::new(Clip::from_pcm(vec![0; 100]));
         let id = |n: u8| BlobId([n; 32]);
         let mut clips = Clips::default();
-        let three = 3 * 100 * SAMPLE_BYTES;
+        let capacity = 3 * 100 * SAMPLE_BYTES;
         for n in 1..=3 {
-            clips.hold(id(n), clip(), three);
+            clips.insert(id(n), clip(), capacity);
         }
         assert!(clips.get(id(1)).is_some());
-        clips.hold(id(3), clip(), three);
-        clips.hold(id(4), clip(), three);
-        let held = [1, 2, 3, 4].map(|n| clips.get(id(n)).is_some());
-        assert_eq!(held, [true, false, true, true]);
-        assert_eq!(clips.bytes, three);
-        clips.hold(id(5), Arc::new(Clip::from_pcm(vec![0; 1_000])), three);
-        assert_eq!(clips.held.len(), 1, "an oversized clip evicts all others");
+        clips.insert(id(3), clip(), capacity);
+        clips.insert(id(4), clip(), capacity);
+        let cached = [1, 2, 3, 4].map(|n| clips.get(id(n)).is_some());
+        assert_eq!(cached, [true, false, true, true]);
+        assert_eq!(clips.bytes, capacity);
+        clips.insert(id(5), Arc::new(Clip::from_pcm(vec![0; 1_000])), capacity);
+        assert_eq!(clips.entries.len(), 1, "an oversized clip evicts all others");
     }
 }

@@ -93,27 +93,27 @@ pub(crate) fn optional(name: &str) -> Option<PromptToken> {
     names().skip_while(|word| *word != LAST_REQUIRED).skip(1).find(|word| *word == name)
 }
 
-fn recorded(language: Language) -> &'static [(PromptToken, &'static [u8])] {
+fn recordings_for(language: Language) -> &'static [(PromptToken, &'static [u8])] {
     match language {
         Language::En | Language::Pack(_) => EN,
         Language::Zh => ZH,
     }
 }
 
-fn written(language: Language, word: PromptToken) -> Option<&'static str> {
-    let folder = lexicon::built_in_files(language.as_str())?;
-    let mut words = lexicon::parse_words(folder.words);
+fn prompt_text(language: Language, word: PromptToken) -> Option<&'static str> {
+    let files = lexicon::built_in_files(language.as_str())?;
+    let mut words = lexicon::parse_words(files.words);
     words.find_map(|(name, text)| (name == word).then_some(text))
 }
 
 /// Converts a date or time to `timezone`, since it may carry a different offset.
-fn local<'v>(kind: ValueKind, value: &'v str, timezone: &str) -> Cow<'v, str> {
+fn localize<'v>(kind: ValueKind, value: &'v str, timezone: &str) -> Cow<'v, str> {
     if !matches!(kind, ValueKind::Date | ValueKind::Time) {
         return value.into();
     }
-    let moment: Option<Timestamp> = value.trim().parse().ok();
-    match moment.zip(TimeZone::get(timezone).ok()) {
-        Some((moment, zone)) => moment.to_zoned(zone).datetime().to_string().into(),
+    let timestamp: Option<Timestamp> = value.trim().parse().ok();
+    match timestamp.zip(TimeZone::get(timezone).ok()) {
+        Some((timestamp, zone)) => timestamp.to_zoned(zone).datetime().to_string().into(),
         None => value.into(),
     }
 }
@@ -124,47 +124,47 @@ pub fn value_prompts(
     (kind, value): (ValueKind, &str),
     timezone: &str,
 ) -> Option<Vec<PromptToken>> {
-    value::value_prompts(language?, kind, &local(kind, value, timezone))
+    value::value_prompts(language?, kind, &localize(kind, value, timezone))
 }
 
 /// The audio for a value from a site's prompt set, in this time zone. `None` if it needs TTS.
 pub fn custom_value_prompts(
-    own: &CustomPromptSet,
+    prompt_set: &CustomPromptSet,
     (kind, value): (ValueKind, &str),
     timezone: &str,
 ) -> Option<Vec<BlobId>> {
-    own.audio_for(kind, &local(kind, value, timezone))
+    prompt_set.audio_for(kind, &localize(kind, value, timezone))
 }
 
 /// The transcript of what is played to a caller with these values.
 pub fn render_text(text: &TextSpec, values: &BTreeMap<String, String>, timezone: &str) -> String {
-    written_text(text, values, (timezone, None))
+    transcript(text, values, (timezone, None))
 }
 
 pub fn render_site_text(site: &Site, text: &TextSpec, values: &BTreeMap<String, String>) -> String {
-    let language = text.own_words.as_ref();
-    let own = language.and_then(|language| site.own_words.get(language));
-    written_text(text, values, (&site.timezone, own))
+    let language = text.prompt_set.as_ref();
+    let prompt_set = language.and_then(|language| site.prompt_sets.get(language));
+    transcript(text, values, (&site.timezone, prompt_set))
 }
 
-fn written_text(
+fn transcript(
     text: &TextSpec,
     values: &BTreeMap<String, String>,
-    (timezone, own): (&str, Option<&CustomPromptSet>),
+    (timezone, prompt_set): (&str, Option<&CustomPromptSet>),
 ) -> String {
-    let said = |kind: ValueKind, value: &str| {
-        let own = own.and_then(|own| own.spell_out(kind, &local(kind, value, timezone)));
-        own.or_else(|| {
+    let spell_out = |kind: ValueKind, value: &str| {
+        let custom = prompt_set.and_then(|custom| custom.spell_out(kind, &localize(kind, value, timezone)));
+        custom.or_else(|| {
             let words = value_prompts(text.language, (kind, value), timezone)?.into_iter();
             let language = text.language.unwrap_or_default();
-            Some(join_words(words.map(|word| written(language, word).unwrap_or(word))))
+            Some(join_words(words.map(|word| prompt_text(language, word).unwrap_or(word))))
         })
     };
     let part = |part: &TextPart| match part {
-        TextPart::Fixed { words, .. } => words.clone(),
+        TextPart::Fixed { text, .. } => text.clone(),
         TextPart::Value { name, kind } => {
             let value = values.get(name).map_or("", String::as_str);
-            said(*kind, value).unwrap_or_else(|| value.to_owned())
+            spell_out(*kind, value).unwrap_or_else(|| value.to_owned())
         }
     };
     text.parts.iter().map(part).collect()
@@ -187,7 +187,7 @@ impl SystemPrompts {
     pub fn load() -> Self {
         let mut recordings = HashMap::new();
         for language in Language::ALL {
-            for &(word, wav) in recorded(language) {
+            for &(word, wav) in recordings_for(language) {
                 let decoded = OnceLock::new();
                 recordings.insert((language, word), Recording { wav, decoded });
             }
@@ -199,7 +199,7 @@ impl SystemPrompts {
         let recording = self.recordings.get(&(language, word))?;
         let decode = || {
             Clip::from_wav(recording.wav)
-                .inspect_err(|why| warn!(?language, word, %why, "cannot read system prompt"))
+                .inspect_err(|reason| warn!(?language, word, %reason, "cannot read system prompt"))
                 .ok()
         };
         recording.decoded.get_or_init(decode).as_ref()
@@ -235,12 +235,12 @@ mod tests {
     fn value_at(language: Language, kind: &str, n: i64) -> Vec<PromptToken> {
         let unit = if kind == "date" { 86_400 } else { 60 };
         // The year 2028 has 366 days.
-        let moment = Timestamp::from_second(1_830_297_600 - 86_400 + n * unit);
-        value(language, kind, &moment.expect("valid timestamp").to_string())
+        let timestamp = Timestamp::from_second(1_830_297_600 - 86_400 + n * unit);
+        value(language, kind, &timestamp.expect("valid timestamp").to_string())
     }
 
-    fn of_mailboxes() -> Vec<VoicemailPrompt> {
-        let count = |new, heard| VoicemailPrompt::Count { new, heard };
+    fn voicemail_prompts() -> Vec<VoicemailPrompt> {
+        let count = |new, old| VoicemailPrompt::Count { new, old };
         vec![
             VoicemailPrompt::Greeting,
             VoicemailPrompt::Saved,
@@ -255,16 +255,16 @@ mod tests {
             VoicemailPrompt::Choices,
             VoicemailPrompt::Deleted,
             VoicemailPrompt::Dial,
-            VoicemailPrompt::PassedOn,
+            VoicemailPrompt::Forwarded,
             VoicemailPrompt::Refused,
             VoicemailPrompt::NoMore,
-            VoicemailPrompt::Speak,
+            VoicemailPrompt::RecordGreeting,
             VoicemailPrompt::GreetingSaved,
             VoicemailPrompt::Missing,
         ]
     }
 
-    fn of_codes() -> Vec<ReportPhrase> {
+    fn feature_code_phrases() -> Vec<ReportPhrase> {
         vec![
             ReportPhrase::Refused,
             ReportPhrase::NoAgent,
@@ -277,24 +277,24 @@ mod tests {
             ReportPhrase::InCall,
             ReportPhrase::Afterwards,
             ReportPhrase::Outcome,
-            ReportPhrase::HelpCalled,
+            ReportPhrase::HelpRequested,
             ReportPhrase::NoLastCaller,
             ReportPhrase::Waiting(1),
             ReportPhrase::Waiting(2),
             ReportPhrase::ForwardsTo,
             ReportPhrase::ForwardEnded,
             ReportPhrase::ForwardsEnded,
-            ReportPhrase::Silent,
-            ReportPhrase::Rings,
+            ReportPhrase::DndOn,
+            ReportPhrase::DndOff,
         ]
     }
 
     #[test]
     fn every_word_has_a_recording_in_every_language() {
-        let speech = SystemPrompts::load();
+        let prompts = SystemPrompts::load();
         for language in Language::ALL {
-            for (word, _) in recorded(language) {
-                let ms = speech.clip(language, word).map(Clip::duration_ms);
+            for (word, _) in recordings_for(language) {
+                let ms = prompts.clip(language, word).map(Clip::duration_ms);
                 let is_short = ms.is_some_and(|ms| (100..20_000).contains(&ms));
                 assert!(is_short, "{language:?} {word}: {ms:?}");
             }
@@ -312,15 +312,15 @@ mod tests {
             Announcement::Waiting(full),
             Announcement::Waiting(soon),
             Announcement::Waiting(later),
-            Announcement::CallbackKept,
+            Announcement::CallbackConfirmed,
             Announcement::CallerLeft,
             Announcement::Closed,
-            Announcement::PinAsked,
+            Announcement::PinPrompt,
             Announcement::PinWrong(1),
             Announcement::PinRefused,
-            Announcement::RoomFull,
-            Announcement::SoundMissing,
-            Announcement::NotCalled,
+            Announcement::ConferenceFull,
+            Announcement::AudioMissing,
+            Announcement::CallbackSkipped,
             Announcement::NoAgent,
             Announcement::OptOutOffer,
             Announcement::OptedOut,
@@ -328,43 +328,43 @@ mod tests {
         for language in Language::ALL {
             let numbers = (0..=1_000).map(|n| n * n * n * 999);
             let numbers = (0..=999).chain(numbers).flat_map(|n| number(language, n));
-            let said = announcements.iter().flat_map(|one| announcement_prompts(language, one));
+            let announcement_words = announcements.iter().flat_map(|announcement| announcement_prompts(language, announcement));
             let days = (1..=366).flat_map(|day| value_at(language, "date", day));
             let times = (0..1_440).flat_map(|minute| value_at(language, "time", minute));
             let amounts = ["$1.01", "€2.30", "€1", "¥3.45", "-7.5"];
             let amounts = amounts.into_iter().flat_map(|text| value(language, "money", text));
             let letters = value(language, "digits", "abcdefghijklmnopqrstuvwxyz");
-            let in_mailbox = of_mailboxes();
-            let in_mailbox = in_mailbox.iter().flat_map(|one| voicemail_prompt_names(language, one));
-            let all = numbers.chain(said).chain(days).chain(times);
-            let after_codes = of_codes();
-            let after_codes = after_codes.iter().flat_map(|one| report_prompts(language, one));
-            let all = all.chain(amounts).chain(letters).chain(in_mailbox);
-            let all = all.chain(after_codes);
+            let voicemail = voicemail_prompts();
+            let voicemail = voicemail.iter().flat_map(|prompt| voicemail_prompt_names(language, prompt));
+            let all = numbers.chain(announcement_words).chain(days).chain(times);
+            let feature_codes = feature_code_phrases();
+            let feature_codes = feature_codes.iter().flat_map(|phrase| report_prompts(language, phrase));
+            let all = all.chain(amounts).chain(letters).chain(voicemail);
+            let all = all.chain(feature_codes);
             for word in all.chain([NOT_SPOKEN]) {
-                let is_there = speech.recordings.contains_key(&(language, word));
-                assert!(is_there, "{language:?} {word}");
-                assert!(written(language, word).is_some(), "{language:?} {word}");
+                let is_recorded = prompts.recordings.contains_key(&(language, word));
+                assert!(is_recorded, "{language:?} {word}");
+                assert!(prompt_text(language, word).is_some(), "{language:?} {word}");
             }
         }
-        let whole = speech.render_phrase(Language::En, Phrase::Announcement(&announcements[0])).len() / 8;
-        assert!((3_000..20_000).contains(&whole), "{whole} ms");
+        let duration_ms = prompts.render_phrase(Language::En, Phrase::Announcement(&announcements[0])).len() / 8;
+        assert!((3_000..20_000).contains(&duration_ms), "{duration_ms} ms");
     }
 
     #[test]
     fn each_text_has_a_recording_and_each_prompt_a_translation() {
-        for (code, files) in lexicon::FOLDERS {
+        for (code, files) in lexicon::BUILT_IN_SETS {
             let texts: BTreeMap<_, _> = lexicon::parse_words(files.words).collect();
             assert_eq!(names().find(|name| !texts.contains_key(name)), None, "{code}");
             if let Some(language) = Language::parse(code) {
-                let recordings: BTreeMap<_, _> = recorded(language).iter().copied().collect();
+                let recordings: BTreeMap<_, _> = recordings_for(language).iter().copied().collect();
                 assert!(texts.keys().eq(recordings.keys()), "{code}");
             }
         }
     }
 
     #[test]
-    fn the_outage_callback_offer_leaves_time_to_press_the_digit() {
+    fn outage_callback_offer_leaves_time_for_dtmf() {
         for language in Language::ALL {
             let offer = SystemPrompts::load().render_words(language, &["press", "7", "for-callback"]);
             let ms = Clip::from_pcm(offer).duration_ms();
@@ -373,7 +373,7 @@ mod tests {
     }
 
     /// Kind, value, and its spoken form in English and Chinese.
-    const SAID: &[(&str, &str, &str, &str)] = &[
+    const SPOKEN_FORMS: &[(&str, &str, &str, &str)] = &[
         ("number", "0", "zero", "零"),
         ("number", "2", "two", "二"),
         ("number", "12", "twelve", "十二"),
@@ -410,18 +410,18 @@ mod tests {
     ];
 
     #[test]
-    fn values_are_said_as_people_say_them() {
-        for (kind, value, english, chinese) in SAID {
+    fn values_render_in_natural_spoken_form() {
+        for (kind, value, english, chinese) in SPOKEN_FORMS {
             let values = BTreeMap::from([("it".to_owned(), (*value).to_owned())]);
-            for (language, wanted) in [(Language::En, english), (Language::Zh, chinese)] {
+            for (language, expected) in [(Language::En, english), (Language::Zh, chinese)] {
                 let text = TextSpec {
                     voice: None,
                     language: Some(language),
-                    own_words: None,
+                    prompt_set: None,
                     parts: vec![TextPart::Value { name: "it".to_owned(), kind: ValueKind::parse(kind).expect(kind) }],
                 };
-                let said = render_text(&text, &values, "Asia/Shanghai");
-                assert_eq!(said, *wanted, "{kind} {value}");
+                let rendered = render_text(&text, &values, "Asia/Shanghai");
+                assert_eq!(rendered, *expected, "{kind} {value}");
             }
         }
     }

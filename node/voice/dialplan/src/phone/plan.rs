@@ -42,8 +42,8 @@ impl Plan {
     pub(super) fn is_possible(&self, national: &str) -> bool {
         let (mut subscribers, mut services) = (self.subscribers.iter(), self.services.iter());
         // Bits 0 to 9 are the ranges with a significant leading zero, as in Italy.
-        let starts_well = |starts: u128| !national.starts_with('0') || starts & 0x3ff != 0;
-        subscribers.any(|&(length, starts)| length == national.len() && starts_well(starts))
+        let has_valid_start = |starts: u128| !national.starts_with('0') || starts & 0x3ff != 0;
+        subscribers.any(|&(length, starts)| length == national.len() && has_valid_start(starts))
             || services.any(|&(prefix, length)| length == national.len() && national.starts_with(prefix))
     }
 

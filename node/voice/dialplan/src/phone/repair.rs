@@ -20,18 +20,18 @@ pub fn corrections(numbering: &Numbering, stored: E164) -> Vec<E164> {
         return vec![number];
     }
     let Numbering { country, area, .. } = numbering;
-    let mut readings = Vec::new();
+    let mut candidates = Vec::new();
     if let Some(national) = digits.strip_prefix(country.as_str()) {
-        readings.extend(E164::from_digits(national));
-        readings.extend(E164::from_digits(&format!("{country}{area}{national}")));
-        readings.extend(E164::from_digits(&format!("{country}{digits}")));
+        candidates.extend(E164::from_digits(national));
+        candidates.extend(E164::from_digits(&format!("{country}{area}{national}")));
+        candidates.extend(E164::from_digits(&format!("{country}{digits}")));
     }
     let heads = (1..=EXTENSION_DIGITS_MAX).filter_map(|cut| digits.get(..digits.len().checked_sub(cut)?));
-    readings.extend(heads.filter_map(|head| validate(head).ok()));
-    readings.retain(|number| is_plausible(*number));
-    readings.sort_unstable();
-    readings.dedup();
-    readings
+    candidates.extend(heads.filter_map(|head| validate(head).ok()));
+    candidates.retain(|number| is_plausible(*number));
+    candidates.sort_unstable();
+    candidates.dedup();
+    candidates
 }
 
 /// Ranges that contain every stored number whose [`corrections`] include `real`.

@@ -4,12 +4,12 @@ use super::*;
 
 /// The numbering of a site such as `DE` or, with an area, `DE 30`.
 fn site(name: &str) -> Numbering {
-    let (letters, area) = name.split_once(' ').unwrap_or((name, ""));
-    countries::lookup(letters).map_or_else(Numbering::default, |country| Numbering {
+    let (iso_code, area) = name.split_once(' ').unwrap_or((name, ""));
+    countries::lookup(iso_code).map_or_else(Numbering::default, |country| Numbering {
         country: country.code.to_owned(),
         area: area.to_owned(),
         trunk_prefix: country.trunk.to_owned(),
-        international_prefix: country.abroad.to_owned(),
+        international_prefix: country.international_prefix.to_owned(),
     })
 }
 
@@ -18,7 +18,7 @@ fn number(text: &str) -> E164 {
 }
 
 #[test]
-fn decoration_is_dropped() {
+fn labels_extensions_and_separators_are_stripped() {
     for text in [
         "+49 089 99998123",
         "0049 (089) 99998123",
@@ -45,7 +45,7 @@ fn decoration_is_dropped() {
 }
 
 #[test]
-fn national_conventions_are_understood() {
+fn national_formats_are_parsed() {
     for (name, text, expected) in [
         ("GB", "+44 07700 900456", "+447700900456"),
         ("DE", "+7 8 495 1234567", "+74951234567"),
@@ -66,7 +66,7 @@ fn national_conventions_are_understood() {
 }
 
 #[test]
-fn possible_numbers_agree_with_live_calls() {
+fn parsing_matches_live_call_normalisation() {
     for (name, text) in [
         ("DE", "+39 02 1234 5678"),
         ("DE", "089 99998-123"),
@@ -89,7 +89,7 @@ fn possible_numbers_agree_with_live_calls() {
 }
 
 #[test]
-fn rejections_name_the_cause() {
+fn parse_errors_state_the_cause() {
     for (name, text, cause) in [
         ("CN", "1.39E+10", "scientific"),
         ("DE", "4,98999e11", "scientific"),
@@ -114,7 +114,7 @@ fn rejections_name_the_cause() {
 }
 
 #[test]
-fn malformed_numbers_lead_to_the_real_one_and_back() {
+fn corrections_and_malformed_ranges_agree() {
     for (name, stored, real) in [
         ("DE", "+4908999998123", "+498999998123"),
         ("CN", "+86139001390000", "+8613900139000"),

@@ -4,8 +4,8 @@ use std::time::{Duration, Instant};
 
 use strowger_media::{Codec, Engine, EngineConfig, MediaWorkload};
 
-use crate::load::{Phones, processor_time};
-use crate::{ARRIVAL_INTERVAL, Sounds, open_legs};
+use crate::load::{Phones, cpu_time};
+use crate::{ARRIVAL_INTERVAL, Payloads, open_legs};
 
 /// How long to stay at the limit, counted from the first refusal.
 const HOLD: Duration = Duration::from_secs(60);
@@ -13,7 +13,7 @@ const HOLD: Duration = Duration::from_secs(60);
 const CALLS_MAX: usize = 1_000;
 
 /// Measures and prints the table.
-pub fn measure(sounds: &Sounds, scale: f64) {
+pub fn measure(payloads: &Payloads, scale: f64) {
     let hold = HOLD.mul_f64(scale);
     let (engine, events) = Engine::start(EngineConfig::default()).expect("engine starts");
     let drain = std::thread::spawn(move || while events.recv().is_some() {});
@@ -21,26 +21,26 @@ pub fn measure(sounds: &Sounds, scale: f64) {
     let mut offer_call = || {
         let is_admitted = engine.admit(MediaWorkload::Transcoding);
         if is_admitted {
-            let call = open_legs(&engine, &phones, &[Codec::Opus, Codec::Pcmu], sounds, &mut lines);
+            let call = open_legs(&engine, &phones, &[Codec::Opus, Codec::Pcmu], payloads, &mut lines);
             engine.bridge(call[0], call[1]).expect("legs are bridged");
             legs.extend(call);
         }
-        phones.talk(&lines, ARRIVAL_INTERVAL);
+        phones.send_for(&lines, ARRIVAL_INTERVAL);
         is_admitted
     };
     assert!((0..CALLS_MAX).any(|_| !offer_call()), "admission control refused no call");
-    let (before, began) = (processor_time("self", "media-"), Instant::now());
-    while began.elapsed() < hold {
+    let (before, started) = (cpu_time("self", "media-"), Instant::now());
+    while started.elapsed() < hold {
         offer_call();
     }
-    let percent = 100.0 * (processor_time("self", "media-") - before).div_duration_f64(began.elapsed());
-    let missed = phones.hang_up();
+    let percent = 100.0 * (cpu_time("self", "media-") - before).div_duration_f64(started.elapsed());
+    let loss = phones.hang_up();
     // Loss concealment replaces packets that the engine dropped, so the phones' count alone would hide them.
     let accepted = legs.iter().map(|leg| engine.stats(*leg).expect("leg is open").packets_received);
-    let dropped = missed.sent.saturating_sub(accepted.sum());
+    let dropped = loss.sent.saturating_sub(accepted.sum());
     engine.stop();
     drain.join().expect("event thread finishes");
-    let lost = dropped.max(missed.packets);
+    let lost = dropped.max(loss.lost);
     let verdict = if lost == 0 { "met" } else { "MISSED" };
     eprintln!("target {verdict}: packets lost at the admission limit: {lost}, limit 0");
     println!(
@@ -51,9 +51,9 @@ pub fn measure(sounds: &Sounds, scale: f64) {
         ARRIVAL_INTERVAL.as_millis(),
         hold.as_secs(),
         legs.len() / 2,
-        missed.sent,
-        missed.packets,
-        missed.gaps,
-        missed.longest.as_millis()
+        loss.sent,
+        loss.lost,
+        loss.gaps,
+        loss.max_interval.as_millis()
     );
 }

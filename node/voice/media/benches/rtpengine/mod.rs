@@ -5,12 +5,12 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr, UdpSocket};
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
-use crate::load::processor_time;
+use crate::load::cpu_time;
 
 const HOST: IpAddr = IpAddr::V4(Ipv4Addr::new(127, 0, 77, 3));
-const CONTROL: u16 = 2_223;
+const CONTROL_PORT: u16 = 2_223;
 /// Timeout for startup and for each command.
-const PATIENCE: Duration = Duration::from_secs(10);
+const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A running rtpengine: user space and single-threaded, like the engine under test.
 pub struct Rtpengine {
@@ -34,26 +34,26 @@ impl Rtpengine {
             .args(["--config-file=none", "--foreground", "--log-stderr"])
             .args(["--log-level=1", "--table=-1", "--num-threads=1"])
             .arg(format!("--interface={HOST}"))
-            .arg(format!("--listen-ng={HOST}:{CONTROL}"))
-            .arg(format!("--listen-cli={HOST}:{}", CONTROL + 1))
+            .arg(format!("--listen-ng={HOST}:{CONTROL_PORT}"))
+            .arg(format!("--listen-cli={HOST}:{}", CONTROL_PORT + 1))
             .stdin(Stdio::null())
             .stdout(Stdio::null())
             .stderr(Stdio::null())
             .spawn()
             .expect("rtpengine is installed");
         let control = UdpSocket::bind((HOST, 0)).expect("binds");
-        control.connect((HOST, CONTROL)).expect("connects");
+        control.connect((HOST, CONTROL_PORT)).expect("connects");
         let wait = Duration::from_millis(100);
         control.set_read_timeout(Some(wait)).expect("sets the read timeout");
         let mut engine = Self { process, control, cookie: 0 };
-        let give_up = Instant::now() + PATIENCE;
-        while engine.ask(&[("command", "ping")]).is_none() {
-            assert!(Instant::now() < give_up, "rtpengine does not answer");
+        let deadline = Instant::now() + TIMEOUT;
+        while engine.request(&[("command", "ping")]).is_none() {
+            assert!(Instant::now() < deadline, "rtpengine does not answer");
             std::thread::sleep(wait);
         }
         // It is up, but may reply slowly on a busy machine.
         let control = &engine.control;
-        control.set_read_timeout(Some(PATIENCE)).expect("sets the read timeout");
+        control.set_read_timeout(Some(TIMEOUT)).expect("sets the read timeout");
         engine
     }
 
@@ -69,19 +69,19 @@ impl Rtpengine {
         let offer = [&caller[..], &[("command", "offer")]].concat();
         let answer = [&caller[..], &[("command", "answer"), ("to-tag", "b")]].concat();
         [offer, answer].map(|command| {
-            let reply = self.ask(&command).expect("rtpengine answers");
+            let reply = self.request(&command).expect("rtpengine answers");
             let port = port_of(&reply).unwrap_or_else(|| panic!("no port in {reply}"));
             SocketAddr::new(HOST, port)
         })
     }
 
     /// CPU time used so far by all its threads.
-    pub fn used(&self) -> Duration {
-        processor_time(&self.process.id().to_string(), "")
+    pub fn cpu_time(&self) -> Duration {
+        cpu_time(&self.process.id().to_string(), "")
     }
 
     /// Sends a command and returns the reply; `None` on timeout.
-    fn ask(&mut self, command: &[(&str, &str)]) -> Option<String> {
+    fn request(&mut self, command: &[(&str, &str)]) -> Option<String> {
         self.cookie += 1;
         let cookie = format!("{} ", self.cookie);
         let text = |text: &str| format!("{}:{text}", text.len());

@@ -7,7 +7,7 @@ mod rig;
 
 use std::error::Error;
 
-use rig::{LISTENER, Rig, TALKER, Timed};
+use rig::{LISTENER, Rig, TALKER, TimedPacket};
 use strowger_media::Codec;
 
 const USAGE: &str = "usage: replay recording|bridge|conference TALKER_PAYLOAD_TYPE LISTENER_PAYLOAD_TYPE";
@@ -30,7 +30,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     if path == "recording" {
         rig.media.engine.bridge(TALKER, LISTENER)?;
     }
-    let mut packets: Vec<Timed> = Vec::new();
+    let mut packets: Vec<TimedPacket> = Vec::new();
     for line in std::io::stdin().lines() {
         let line = line?;
         let (ms, bytes) = line.split_once(' ').ok_or("expected a time and a packet")?;

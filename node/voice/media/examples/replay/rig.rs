@@ -14,13 +14,13 @@ pub const TALKER: LegKey = LegKey(0);
 pub const LISTENER: LegKey = LegKey(1);
 
 /// An RTP packet and its time in milliseconds.
-pub type Timed = (u64, Vec<u8>);
+pub type TimedPacket = (u64, Vec<u8>);
 
 pub struct Rig {
     pub media: SimulatedEngine,
     /// Indexed as talker, listener.
     pub sockets: [UdpSocket; 2],
-    pub received: [Vec<Timed>; 2],
+    pub received: [Vec<TimedPacket>; 2],
     pub start: Instant,
     now_ms: u64,
     sent: u64,
@@ -35,8 +35,8 @@ impl Rig {
             let socket = UdpSocket::bind((FAR_ENDS, 0)).expect("binds");
             socket.connect((SERVICE, ports.rtp_port)).expect("connects");
             socket.set_nonblocking(true).expect("sets non-blocking mode");
-            let agreed = LegMedia::new(socket.local_addr().expect("bound"), codec);
-            media.engine.configure(leg, agreed).expect("configures");
+            let negotiated = LegMedia::new(socket.local_addr().expect("bound"), codec);
+            media.engine.configure(leg, negotiated).expect("configures");
             socket
         });
         let mut rig = Self { media, sockets, received: Default::default(), start, now_ms: 0, sent: 0 };
@@ -50,7 +50,7 @@ impl Rig {
     }
 
     /// Runs until `end_ms`. The talker sends the packets that fall into this span; they are sorted by time.
-    pub fn run(&mut self, packets: &[Timed], end_ms: u64) {
+    pub fn run(&mut self, packets: &[TimedPacket], end_ms: u64) {
         let first = packets.partition_point(|(ms, _)| *ms < self.now_ms);
         let mut packets = packets[first..].iter().peekable();
         while self.now_ms < end_ms {
@@ -69,16 +69,16 @@ impl Rig {
         self.media.recorder.stop(RECORDING);
         self.step();
         let mut audio = Vec::new();
-        while let Some(chunk) = self.media.passages.recv_timeout(Duration::ZERO) {
+        while let Some(chunk) = self.media.chunks.recv_timeout(Duration::ZERO) {
             assert_eq!(chunk.at, audio.len() as u64, "the recording has a gap");
-            audio.extend(chunk.sound.iter().step_by(2));
+            audio.extend(chunk.audio.iter().step_by(2));
         }
         audio
     }
 
     /// Reruns the current tick until no packet is in flight.
     fn step(&mut self) {
-        let began = Instant::now();
+        let started = Instant::now();
         loop {
             self.media.run(self.start + Duration::from_millis(self.now_ms));
             let totals = self.media.engine.totals();
@@ -86,7 +86,7 @@ impl Rig {
             if (totals.packets_received, totals.packets_sent) == (self.sent, received) {
                 return;
             }
-            assert!(began.elapsed() < TIMEOUT, "a packet was dropped: {totals:?}");
+            assert!(started.elapsed() < TIMEOUT, "a packet was dropped: {totals:?}");
             let mut bytes = [0; 1_500];
             for (socket, packets) in self.sockets.iter().zip(&mut self.received) {
                 while let Ok(length) = socket.recv(&mut bytes) {

@@ -48,7 +48,7 @@ pub(super) fn container(name: &str, bytes: &[u8]) -> Result<Container, ClipError
         [b'I', b'D', b'3', 0..=4, ..] => return Ok(Container::Mp3),
         _ => {}
     }
-    if let Some((_, format)) = UNSUPPORTED.iter().find(|one| bytes.starts_with(one.0)) {
+    if let Some((_, format)) = UNSUPPORTED.iter().find(|entry| bytes.starts_with(entry.0)) {
         return unsupported(format);
     }
     let extension = Path::new(name).extension().unwrap_or_default();

@@ -17,11 +17,11 @@ pub enum ClipError {
     #[error("unsupported audio format: {0}")]
     UnsupportedFormat(String),
     /// A corrupt or truncated file.
-    #[error("corrupt after {seconds} s of audio: {why}")]
-    Damaged {
+    #[error("corrupt after {seconds} s of audio: {reason}")]
+    Corrupt {
         /// Playback position of the error, in seconds with three decimals.
         seconds: String,
-        why: String,
+        reason: String,
     },
     /// An unsupported value in an Opus header.
     #[error("unsupported Opus stream: {field} is {value} at byte {offset}")]

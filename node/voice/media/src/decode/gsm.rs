@@ -4,7 +4,7 @@ use oxideav_gsm::{
     DecoderState, FRAME_SAMPLES, GSM_BYTE_FRAME_LEN, MSGSM_BLOCK_LEN, MSGSM_BLOCK_SAMPLES, UnpackedFrame,
 };
 
-use super::{ClipError, check_length, check_rate, damaged_error};
+use super::{ClipError, check_length, check_rate, corrupt_error};
 use crate::clip::SAMPLE_RATE;
 use crate::resample::Resampler;
 
@@ -14,7 +14,7 @@ pub(super) fn decode_raw(bytes: &[u8]) -> Result<Vec<i16>, ClipError> {
     let (mut decoder, mut pcm) = (DecoderState::new(), Vec::new());
     for frame in bytes.chunks(GSM_BYTE_FRAME_LEN) {
         let frame = UnpackedFrame::from_gsm_byte_frame(frame)
-            .map_err(|_| damaged_error(pcm.len(), SAMPLE_RATE, "invalid or truncated GSM frame"))?;
+            .map_err(|_| corrupt_error(pcm.len(), SAMPLE_RATE, "invalid or truncated GSM frame"))?;
         pcm.extend(decoder.decode_frame(&frame));
     }
     Ok(pcm)
@@ -25,14 +25,14 @@ pub(super) fn decode_wav49(bytes: &[u8], rate: u32) -> Result<Vec<i16>, ClipErro
     check_rate(rate)?;
     check_length(bytes.len() / MSGSM_BLOCK_LEN * MSGSM_BLOCK_SAMPLES, rate)?;
     if bytes.len() < MSGSM_BLOCK_LEN {
-        return Err(damaged_error(0, rate, "no audio found"));
+        return Err(corrupt_error(0, rate, "no audio found"));
     }
     let (mut decoder, mut mono) = (DecoderState::new(), Resampler::new(rate));
     // Asterisk and SoX may count the RIFF pad byte in the chunk's length.
     let blocks = bytes.chunks(MSGSM_BLOCK_LEN).filter(|block| block.len() > 1);
     for (index, block) in blocks.enumerate() {
         let (first, second) = UnpackedFrame::pair_from_msgsm_block(block)
-            .map_err(|_| damaged_error(index * MSGSM_BLOCK_SAMPLES, rate, "truncated GSM block"))?;
+            .map_err(|_| corrupt_error(index * MSGSM_BLOCK_SAMPLES, rate, "truncated GSM block"))?;
         for frame in [first, second] {
             mono.push(decoder.decode_frame(&frame).into_iter().map(f32::from));
         }

@@ -49,18 +49,18 @@ pub(crate) fn read(name: &str, bytes: &[u8]) -> Result<Vec<i16>, ClipError> {
     }));
     match decoded {
         Ok(Ok(pcm)) if pcm.is_empty() && matches!(container, Container::Raw(_)) => {
-            Err(damaged_error(0, 1, "no audio found"))
+            Err(corrupt_error(0, 1, "no audio found"))
         }
         Ok(result) => result,
-        Err(_) => Err(damaged_error(0, 1, "unreadable")),
+        Err(_) => Err(corrupt_error(0, 1, "unreadable")),
     }
 }
 
 /// A corruption error at the given sample position.
-pub(crate) fn damaged_error(samples: usize, rate: u32, why: &str) -> ClipError {
+pub(crate) fn corrupt_error(samples: usize, rate: u32, reason: &str) -> ClipError {
     let rate = usize::try_from(rate.max(1)).unwrap_or(1);
     let ms = samples % rate * 1_000 / rate;
-    ClipError::Damaged { seconds: format!("{}.{ms:03}", samples / rate), why: why.to_owned() }
+    ClipError::Corrupt { seconds: format!("{}.{ms:03}", samples / rate), reason: reason.to_owned() }
 }
 
 pub(crate) fn check_length(samples: usize, rate: u32) -> Result<(), ClipError> {
@@ -78,7 +78,7 @@ fn check_rate(rate: u32) -> Result<(), ClipError> {
     Err(ClipError::UnsupportedFormat(format!("sample rate {rate} Hz")))
 }
 
-fn reason(error: &Error) -> String {
+fn error_reason(error: &Error) -> String {
     match error {
         Error::IoError(error) if error.kind() == ErrorKind::UnexpectedEof => "unexpected end of file".to_owned(),
         Error::ResetRequired => "chained audio streams are not supported".to_owned(),
@@ -91,7 +91,7 @@ struct Track {
     id: u32,
     rate: u32,
     /// Fewer decoded samples mean that the file is truncated.
-    samples: usize,
+    min_samples: usize,
     is_mp3: bool,
 }
 
@@ -118,7 +118,7 @@ fn probe(container: Container) -> Probe {
 fn decode_container(container: Container, source: Box<dyn MediaSource + '_>) -> Result<Vec<i16>, ClipError> {
     let open_error = |error: Error| match error {
         Error::Unsupported(_) => container.unsupported(),
-        other => damaged_error(0, 1, &reason(&other)),
+        other => corrupt_error(0, 1, &error_reason(&other)),
     };
     let source = MediaSourceStream::new(source, Default::default());
     let (format, metadata) = (FormatOptions::default(), MetadataOptions::default());
@@ -144,14 +144,14 @@ fn decode_container(container: Container, source: Box<dyn MediaSource + '_>) -> 
     let is_comparable = is_exact && params.sample_rate == Some(rate);
     let samples = track.num_frames.filter(|_| is_comparable).unwrap_or(0);
     // Encoders count differently, so tolerate a missing packet or two.
-    let spare = match params.codec {
+    let tolerance = match params.codec {
         CODEC_ID_FLAC => 0,
         _ => u64::from(rate / 5),
     };
     let track = Track {
         id: track.id,
         rate,
-        samples: usize::try_from(samples.saturating_sub(spare)).unwrap_or(usize::MAX),
+        min_samples: usize::try_from(samples.saturating_sub(tolerance)).unwrap_or(usize::MAX),
         is_mp3,
     };
     decode_packets(&mut *format, decoder, &track)
@@ -163,24 +163,24 @@ fn decode_packets(
     track: &Track,
 ) -> Result<Vec<i16>, ClipError> {
     let (mut mono, mut frames) = (Resampler::new(track.rate), Vec::new());
-    let fault = |samples: usize, why: &str| damaged_error(samples, track.rate, why);
+    let error_at = |samples: usize, cause: &str| corrupt_error(samples, track.rate, cause);
     // Samples so far, at the rate of the file.
     let mut samples = 0;
-    let mut broken = None;
+    let mut pending_error = None;
     loop {
         let packet = match format.next_packet() {
             Ok(Some(packet)) if packet.track_id == track.id => packet,
             Ok(Some(_)) => continue,
             Ok(None) => break,
-            Err(error) => return Err(fault(samples, &reason(&error))),
+            Err(error) => return Err(error_at(samples, &error_reason(&error))),
         };
         match decoder.decode(&packet) {
-            Ok(sound) => {
-                if let Some(broken) = broken.take() {
-                    return Err(broken);
+            Ok(decoded) => {
+                if let Some(pending_error) = pending_error.take() {
+                    return Err(pending_error);
                 }
-                let channels = sound.num_planes().max(1);
-                sound.copy_to_vec_interleaved::<f32>(&mut frames);
+                let channels = decoded.num_planes().max(1);
+                decoded.copy_to_vec_interleaved::<f32>(&mut frames);
                 let scale = 32_768.0 / channels as f32;
                 let frames = frames.chunks_exact(channels);
                 samples += frames.len();
@@ -189,16 +189,16 @@ fn decode_packets(
             }
             // Some tools append non-audio data to an MP3. That is an error only if more audio follows.
             Err(error) if track.is_mp3 => {
-                broken.get_or_insert_with(|| fault(samples, &reason(&error)));
+                pending_error.get_or_insert_with(|| error_at(samples, &error_reason(&error)));
             }
-            Err(error) => return Err(fault(samples, &reason(&error))),
+            Err(error) => return Err(error_at(samples, &error_reason(&error))),
         }
     }
     if samples == 0 {
-        return Err(broken.unwrap_or_else(|| fault(0, "no audio found")));
+        return Err(pending_error.unwrap_or_else(|| error_at(0, "no audio found")));
     }
-    if samples < track.samples {
-        return Err(fault(samples, "the file is truncated"));
+    if samples < track.min_samples {
+        return Err(error_at(samples, "the file is truncated"));
     }
     Ok(mono.finish())
 }

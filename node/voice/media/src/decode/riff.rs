@@ -10,7 +10,7 @@ use symphonia::core::io::ReadOnlySource;
 
 use super::detect::Container;
 use super::raw::RawEncoding;
-use super::{ClipError, check_length, check_rate, damaged_error, decode_container, gsm};
+use super::{ClipError, check_length, check_rate, corrupt_error, decode_container, gsm};
 use crate::clip::SAMPLE_RATE;
 use crate::g711::Law;
 use crate::limits;
@@ -48,10 +48,10 @@ impl<'a> Riff<'a> {
             let is_piped = is_data && is_placeholder;
             let length = if is_piped { body.len() } else { length };
             let Some(chunk) = body.get(..length) else {
-                let why = format!("the WAV file is truncated by {} bytes", length - body.len());
+                let reason = format!("the WAV file is truncated by {} bytes", length - body.len());
                 let bytes_per_second = u32::from_le_bytes(field(format, 8));
                 let present = if is_data { body.len() } else { 0 };
-                return Err(damaged_error(present, bytes_per_second, &why));
+                return Err(corrupt_error(present, bytes_per_second, &reason));
             };
             if is_data && format.len() >= 16 {
                 return Ok(Self { format, samples: chunk, is_piped });
@@ -62,7 +62,7 @@ impl<'a> Riff<'a> {
             // Chunks are padded to even lengths.
             rest = body.get(length + length % 2..).unwrap_or_default();
         }
-        Err(damaged_error(0, 1, "the WAV file lacks a `fmt ` or `data` chunk"))
+        Err(corrupt_error(0, 1, "the WAV file lacks a `fmt ` or `data` chunk"))
     }
 
     /// True for integer PCM or G.711 with an exact length.
@@ -82,12 +82,12 @@ impl<'a> Riff<'a> {
         };
         check_rate(rate)?;
         if channels == 0 || block == 0 || (!is_adpcm && block != channels * bits / 8) {
-            let why = format!("invalid WAV header: {channels} channels in blocks of {block} bytes");
-            return Err(damaged_error(0, 1, &why));
+            let reason = format!("invalid WAV header: {channels} channels in blocks of {block} bytes");
+            return Err(corrupt_error(0, 1, &reason));
         }
         let length = self.samples.len();
         if length < block && !is_adpcm {
-            return Err(damaged_error(0, 1, "no audio found"));
+            return Err(corrupt_error(0, 1, "no audio found"));
         }
         check_length(length / block, rate)?;
         // Fast path for system prompts and stored audio, which are decoded while a caller waits.

@@ -22,7 +22,7 @@ fn chunk(name: &[u8; 4], body: &[u8]) -> Vec<u8> {
     bytes
 }
 
-fn file(format: [u16; 3], rate: u32, body: &[u8]) -> Vec<u8> {
+fn wav_file(format: [u16; 3], rate: u32, body: &[u8]) -> Vec<u8> {
     let [tag, channels, bits] = format;
     let align = channels * bits / 8;
     let mut fmt = [tag.to_le_bytes(), channels.to_le_bytes()].concat();
@@ -34,20 +34,20 @@ fn file(format: [u16; 3], rate: u32, body: &[u8]) -> Vec<u8> {
 
 #[test]
 fn pcm_and_g711_mono_and_stereo_are_read() {
-    let sixteen = file([PCM, 1, 16], 8_000, &[1, 0, 0, 0x80]);
+    let sixteen = wav_file([PCM, 1, 16], 8_000, &[1, 0, 0, 0x80]);
     assert_eq!(read(&sixteen), Ok(vec![1, i16::MIN]));
-    let stereo = file([PCM, 2, 16], 8_000, &[10, 0, 30, 0]);
+    let stereo = wav_file([PCM, 2, 16], 8_000, &[10, 0, 30, 0]);
     assert_eq!(read(&stereo), Ok(vec![20]));
-    assert_eq!(read(&file([PCM, 1, 8], 8_000, &[128, 129])), Ok(vec![0, 256]));
-    assert_eq!(read(&file([PCM, 1, 24], 8_000, &[9, 2, 1])), Ok(vec![0x102]));
-    assert_eq!(read(&file([MU_LAW, 1, 8], 8_000, &[0xff, 0x00])), Ok(vec![0, -32_124]));
-    assert_eq!(read(&file([A_LAW, 1, 8], 8_000, &[0xd5])), Ok(vec![8]));
-    let slow = file([PCM, 1, 16], 16_000, &[0; 64]);
-    assert_eq!(read(&slow).map(|pcm| pcm.len()), Ok(16));
+    assert_eq!(read(&wav_file([PCM, 1, 8], 8_000, &[128, 129])), Ok(vec![0, 256]));
+    assert_eq!(read(&wav_file([PCM, 1, 24], 8_000, &[9, 2, 1])), Ok(vec![0x102]));
+    assert_eq!(read(&wav_file([MU_LAW, 1, 8], 8_000, &[0xff, 0x00])), Ok(vec![0, -32_124]));
+    assert_eq!(read(&wav_file([A_LAW, 1, 8], 8_000, &[0xd5])), Ok(vec![8]));
+    let wideband = wav_file([PCM, 1, 16], 16_000, &[0; 64]);
+    assert_eq!(read(&wideband).map(|pcm| pcm.len()), Ok(16));
 }
 
 #[test]
-fn a_file_of_another_writer_is_read() {
+fn wav_from_another_writer_is_decoded() {
     let spec = hound::WavSpec {
         channels: 2,
         sample_rate: 44_100,
@@ -68,17 +68,17 @@ fn a_file_of_another_writer_is_read() {
 
 #[test]
 fn float_and_stereo_g711_are_decoded() {
-    let single = file([FLOAT, 1, 32], 8_000, &0.5_f32.to_le_bytes());
+    let single = wav_file([FLOAT, 1, 32], 8_000, &0.5_f32.to_le_bytes());
     assert_eq!(read(&single), Ok(vec![16_384]));
-    let double = file([FLOAT, 1, 64], 8_000, &(-0.25_f64).to_le_bytes());
+    let double = wav_file([FLOAT, 1, 64], 8_000, &(-0.25_f64).to_le_bytes());
     assert_eq!(read(&double), Ok(vec![-8_192]));
-    assert_eq!(read(&file([MU_LAW, 2, 8], 8_000, &[0, 0])), Ok(vec![-32_124]));
+    assert_eq!(read(&wav_file([MU_LAW, 2, 8], 8_000, &[0, 0])), Ok(vec![-32_124]));
 }
 
 #[test]
 fn piped_wav_is_read_to_its_end() {
     for length in [0_u32, 0x7fff_f000, u32::MAX] {
-        let mut piped = file([PCM, 2, 16], 8_000, &[10, 0, 30, 0]);
+        let mut piped = wav_file([PCM, 2, 16], 8_000, &[10, 0, 30, 0]);
         assert!(crate::wav::is_baseline(&piped));
         piped[4..8].copy_from_slice(&length.to_le_bytes());
         piped[52..56].copy_from_slice(&length.to_le_bytes());
@@ -88,7 +88,7 @@ fn piped_wav_is_read_to_its_end() {
 }
 
 #[test]
-fn a_short_final_adpcm_block_is_decoded() {
+fn short_final_adpcm_block_is_decoded() {
     // IMA ADPCM, mono, 8 kHz, with 505 samples in a block of 256 bytes.
     let format = [0x11_u16, 1, 8_000, 0, 4_055, 0, 256, 4, 2, 505].map(u16::to_le_bytes);
     let chunks = [b"WAVE".to_vec(), chunk(b"fmt ", &format.concat()), chunk(b"data", &[0; 256 + 24])];
@@ -104,23 +104,23 @@ fn headerless_audio_is_identified_by_extension() {
     for (name, rate) in [("a.sln16", 16_000), ("a.sln44", 44_100)] {
         assert_eq!(super::read(name, &vec![0; 2 * rate]), Ok(vec![0; 8_000]));
     }
-    let wav = file([PCM, 1, 16], 8_000, &[7, 0]);
+    let wav = wav_file([PCM, 1, 16], 8_000, &[7, 0]);
     assert_eq!(super::read("a.ulaw", &wav), Ok(vec![7]));
 }
 
 #[test]
-fn rejections_name_the_format_or_fault() {
-    let good = file([PCM, 1, 16], 8_000, &[1, 0, 2, 0]);
+fn errors_name_the_format_or_defect() {
+    let good = wav_file([PCM, 1, 16], 8_000, &[1, 0, 2, 0]);
     for (name, bytes, expected) in [
         ("a.wav", good[..48].to_vec(), "`data` chunk"),
         ("a.wav", good[..58].to_vec(), "truncated by 2 bytes"),
-        ("a.wav", file([PCM, 1, 16], 8_000, &[]), "no audio"),
-        ("a.wav", file([PCM, 0, 16], 8_000, &[0; 2]), "0 channels"),
-        ("a.wav", file([PCM, 1, 64], 8_000, &[0; 8]), "64-bit PCM"),
-        ("a.wav", file([PCM, 1, 16], 44_101, &[0; 2]), "44101 Hz"),
-        ("a.WAV", file([0x31, 2, 0], 8_000, &[0; 130]), "multichannel"),
-        ("a.WAV", file([0x31, 1, 0], 8_000, &[0; 70]), "truncated GSM"),
-        ("a.WAV", file([0x31, 1, 0], 8_000, &[]), "no audio"),
+        ("a.wav", wav_file([PCM, 1, 16], 8_000, &[]), "no audio"),
+        ("a.wav", wav_file([PCM, 0, 16], 8_000, &[0; 2]), "0 channels"),
+        ("a.wav", wav_file([PCM, 1, 64], 8_000, &[0; 8]), "64-bit PCM"),
+        ("a.wav", wav_file([PCM, 1, 16], 44_101, &[0; 2]), "44101 Hz"),
+        ("a.WAV", wav_file([0x31, 2, 0], 8_000, &[0; 130]), "multichannel"),
+        ("a.WAV", wav_file([0x31, 1, 0], 8_000, &[0; 70]), "truncated GSM"),
+        ("a.WAV", wav_file([0x31, 1, 0], 8_000, &[]), "no audio"),
         ("a.gsm", vec![0xd8; 40], "after 0.020 s"),
         ("a.gsm", vec![0; 33], "GSM frame"),
         ("a.gsm", vec![0xd8; 1_650 * 1_802], "1802 s long"),
@@ -137,10 +137,10 @@ fn rejections_name_the_format_or_fault() {
 
 proptest! {
     #[test]
-    fn damaged_files_are_refused_or_read_but_do_no_harm(
+    fn corrupt_files_never_panic(
         at in 0usize..56, value: u8, cut in 0usize..56,
     ) {
-        let mut bytes = file([PCM, 1, 16], 8_000, &[1, 0, 2, 0]);
+        let mut bytes = wav_file([PCM, 1, 16], 8_000, &[1, 0, 2, 0]);
         if let Some(byte) = bytes.get_mut(at) {
             *byte = value;
         }

@@ -35,18 +35,18 @@ pub(crate) enum EventPosition {
 #[derive(Debug, Default)]
 pub(crate) struct DigitReceiver {
     /// The latest press, as far as its packets describe it.
-    latest: Option<Report>,
+    latest: Option<EventPacket>,
     /// The press before it, whose end packets may still be repeated.
-    previous: Option<Report>,
+    previous: Option<EventPacket>,
     /// Duration of the latest press's earlier segments; `None` once it is reported.
     pending: Option<u32>,
     /// Ratio of the event clock rate to 8 kHz.
-    units: u32,
+    rate_ratio: u32,
 }
 
 /// One event packet.
 #[derive(Debug, Clone, Copy)]
-struct Report {
+struct EventPacket {
     event: u8,
     ssrc: u32,
     sequence: u16,
@@ -59,21 +59,21 @@ struct Report {
 
 impl DigitReceiver {
     pub(crate) fn set_clock_rate(&mut self, clock_rate: u32) {
-        self.units = clock::rate_ratio(clock_rate);
+        self.rate_ratio = clock::rate_ratio(clock_rate);
     }
 
     /// Reads an event packet. It can end two digits: the one before, if its end packets were lost, and its own.
     pub(crate) fn receive(&mut self, packet: &Packet<'_>, now: Instant) -> (EventPosition, [Option<ReceivedDigit>; 2]) {
-        let Some(mut report) = Report::parse(packet, now) else {
+        let Some(mut report) = EventPacket::parse(packet, now) else {
             return (EventPosition::Stray, [None, None]);
         };
         let latest = self.latest.unwrap_or(report);
         let position = self.position(&report);
-        let mut before = None;
+        let mut previous = None;
         match position {
             EventPosition::Stray => return (position, [None, None]),
             EventPosition::Start => {
-                before = self.finish();
+                previous = self.finish();
                 (self.previous, self.pending) = (self.latest, Some(0));
             }
             EventPosition::Segment => self.pending = self.pending.map(|sum| sum.saturating_add(SEGMENT)),
@@ -86,8 +86,8 @@ impl DigitReceiver {
             }
         }
         self.latest = Some(report);
-        let own = if report.end { self.finish() } else { None };
-        (position, [before, own])
+        let current = if report.end { self.finish() } else { None };
+        (position, [previous, current])
     }
 
     /// True while a key is pressed. Other events, such as fax tones, do not count.
@@ -109,10 +109,10 @@ impl DigitReceiver {
     }
 
     fn units_per_ms(&self) -> u32 {
-        UNITS_PER_MS * self.units.max(1)
+        UNITS_PER_MS * self.rate_ratio.max(1)
     }
 
-    fn position(&self, report: &Report) -> EventPosition {
+    fn position(&self, report: &EventPacket) -> EventPosition {
         let Some(latest) = &self.latest else {
             return EventPosition::Start;
         };
@@ -121,7 +121,7 @@ impl DigitReceiver {
             return EventPosition::Start;
         }
         if report.identity() == latest.identity() {
-            return if report.presses_again(latest) { EventPosition::Start } else { EventPosition::Within };
+            return if report.is_new_press(latest) { EventPosition::Start } else { EventPosition::Within };
         }
         let step = report.timestamp.wrapping_sub(latest.timestamp);
         let is_previous = self.previous.is_some_and(|previous| previous.identity() == report.identity());
@@ -140,7 +140,7 @@ impl DigitReceiver {
     }
 }
 
-impl Report {
+impl EventPacket {
     fn parse(packet: &Packet<'_>, at: Instant) -> Option<Self> {
         let &[event, flags, high, low] = packet.payload.first_chunk::<4>()?;
         Some(Self {
@@ -170,7 +170,7 @@ impl Report {
     }
 
     /// True if the same digit is repeated with the same timestamp, so that the duration restarts.
-    fn presses_again(&self, latest: &Self) -> bool {
+    fn is_new_press(&self, latest: &Self) -> bool {
         let starts_over = if self.marker {
             latest.end || self.duration < latest.duration
         } else {

@@ -35,7 +35,7 @@ pub(super) enum Register {
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Operand {
     Register(Register),
-    Number(i32),
+    Immediate(i32),
     /// The address in a register plus an offset. Only for arguments.
     Address(Register, i16),
 }
@@ -48,7 +48,7 @@ impl From<Register> for Operand {
 
 impl From<i32> for Operand {
     fn from(number: i32) -> Self {
-        Self::Number(number)
+        Self::Immediate(number)
     }
 }
 
@@ -75,7 +75,7 @@ pub(super) enum Operation {
     And = 0x57,
     ShiftLeft = 0x67,
     ShiftRight = 0x77,
-    Set = 0xb7,
+    Move = 0xb7,
 }
 
 /// Unsigned conditional jump opcodes.
@@ -83,10 +83,10 @@ pub(super) enum Operation {
 #[repr(u8)]
 pub(super) enum Comparison {
     Equal = 0x15,
-    AtLeast = 0x35,
-    Differs = 0x55,
+    GreaterOrEqual = 0x35,
+    NotEqual = 0x55,
     /// Only the lower 32 bits are compared.
-    Differs32 = 0x56,
+    NotEqual32 = 0x56,
 }
 
 /// 64-bit atomic opcodes.
@@ -99,18 +99,18 @@ pub(super) enum Atomic {
 }
 
 /// ALU and jump opcode bit: the source operand is a register.
-const BY_REGISTER: u8 = 0x08;
+const SOURCE_REGISTER: u8 = 0x08;
 
 #[derive(Default)]
 pub(super) struct Assembler {
     instructions: Vec<Instruction>,
     /// Indices of the jumps to the early exit.
-    leaving: Vec<usize>,
+    exit_jumps: Vec<usize>,
 }
 
 impl Assembler {
-    pub(super) fn compute(&mut self, to: Register, how: Operation, operand: impl Into<Operand>) {
-        self.with_operand(how as u8, to, operand.into());
+    pub(super) fn alu(&mut self, to: Register, operation: Operation, operand: impl Into<Operand>) {
+        self.with_operand(operation as u8, to, operand.into());
     }
 
     pub(super) fn load(&mut self, to: Register, MemoryOperand(base, offset, width): MemoryOperand) {
@@ -121,19 +121,19 @@ impl Assembler {
         self.push(0x63 | width as u8, (base, from), offset, 0);
     }
 
-    pub(super) fn load_be(&mut self, to: Register, place: MemoryOperand) {
-        self.load(to, place);
-        self.swap(to, place.2);
+    pub(super) fn load_be(&mut self, to: Register, memory: MemoryOperand) {
+        self.load(to, memory);
+        self.swap(to, memory.2);
     }
 
     /// Stores in network byte order, clobbering the register.
-    pub(super) fn store_be(&mut self, place: MemoryOperand, from: Register) {
-        self.swap(from, place.2);
-        self.store(place, from);
+    pub(super) fn store_be(&mut self, memory: MemoryOperand, from: Register) {
+        self.swap(from, memory.2);
+        self.store(memory, from);
     }
 
-    pub(super) fn atomic(&mut self, how: Atomic, MemoryOperand(base, offset, _): MemoryOperand, with: Register) {
-        self.push(0xdb, (base, with), offset, how as i32);
+    pub(super) fn atomic(&mut self, operation: Atomic, MemoryOperand(base, offset, _): MemoryOperand, source: Register) {
+        self.push(0xdb, (base, source), offset, operation as i32);
     }
 
     pub(super) fn load_map(&mut self, to: Register, map: BorrowedFd<'_>) {
@@ -148,24 +148,24 @@ impl Assembler {
     pub(super) fn call(&mut self, helper: i32, arguments: &[Operand]) {
         use Register::{R0, R1, R2, R3, R4, R5};
         for (to, argument) in [R1, R2, R3, R4, R5].into_iter().zip(arguments) {
-            self.compute(to, Operation::Set, *argument);
+            self.alu(to, Operation::Move, *argument);
         }
         self.push(0x85, (R0, R0), 0, helper);
     }
 
-    pub(super) fn exit_if(&mut self, left: Register, is: Comparison, right: impl Into<Operand>) {
-        self.with_operand(is as u8, left, right.into());
-        self.leaving.push(self.instructions.len() - 1);
+    pub(super) fn exit_if(&mut self, left: Register, comparison: Comparison, right: impl Into<Operand>) {
+        self.with_operand(comparison as u8, left, right.into());
+        self.exit_jumps.push(self.instructions.len() - 1);
     }
 
     /// Ends the program, which returns `R0`, or `early_exit_code` from any jump.
-    pub(super) fn finish(mut self, result_of_leaving: i32) -> Vec<Instruction> {
+    pub(super) fn finish(mut self, early_exit_code: i32) -> Vec<Instruction> {
         self.exit();
-        for at in std::mem::take(&mut self.leaving) {
-            let ahead = i16::try_from(self.instructions.len() - at - 1);
-            self.instructions[at].offset = ahead.expect("the program is short");
+        for at in std::mem::take(&mut self.exit_jumps) {
+            let distance = i16::try_from(self.instructions.len() - at - 1);
+            self.instructions[at].offset = distance.expect("the program is short");
         }
-        self.compute(Register::R0, Operation::Set, result_of_leaving);
+        self.alu(Register::R0, Operation::Move, early_exit_code);
         self.exit();
         self.instructions
     }
@@ -187,11 +187,11 @@ impl Assembler {
 
     fn with_operand(&mut self, code: u8, to: Register, operand: Operand) {
         match operand {
-            Operand::Register(from) => self.push(code | BY_REGISTER, (to, from), 0, 0),
-            Operand::Number(number) => self.push(code, (to, Register::R0), 0, number),
+            Operand::Register(from) => self.push(code | SOURCE_REGISTER, (to, from), 0, 0),
+            Operand::Immediate(number) => self.push(code, (to, Register::R0), 0, number),
             Operand::Address(base, offset) => {
                 self.with_operand(code, to, base.into());
-                self.compute(to, Operation::Add, i32::from(offset));
+                self.alu(to, Operation::Add, i32::from(offset));
             }
         }
     }

@@ -30,7 +30,7 @@ use crate::socket::TOS_VOICE;
 /// Filters run in priority order. An operator's filters usually have lower values and run first.
 const PRIORITY: u32 = 30_000;
 /// Buffer size for a netlink reply: one route, or an error that echoes the request.
-const ANSWER_BYTES: usize = 4_096;
+const REPLY_BYTES: usize = 4_096;
 
 /// The interfaces that the program is attached to.
 pub(super) struct Interfaces {
@@ -39,44 +39,44 @@ pub(super) struct Interfaces {
     /// Our filter handle, unique per process on a host.
     handle: u16,
     /// This abstract socket reserves the handle until the process exits.
-    _claim: UnixDatagram,
+    _reservation: UnixDatagram,
     attached: BTreeSet<u32>,
 }
 
 impl Interfaces {
     pub(super) fn new(program: OwnedFd) -> io::Result<Self> {
-        let claim = |handle: u16| {
+        let reserve = |handle: u16| {
             let name = SocketAddr::from_abstract_name(format!("strowger-kernel-relay-{handle}"));
             Some((handle, UnixDatagram::bind_addr(&name.ok()?).ok()?))
         };
-        let claimed = (1..=limits::KERNEL_RELAYS_MAX).find_map(claim);
-        let (handle, _claim) =
-            claimed.ok_or_else(|| io::Error::other("too many nodes on this host use the kernel relay"))?;
-        Ok(Self { socket: Socket::new(NETLINK_ROUTE)?, program, handle, _claim, attached: BTreeSet::new() })
+        let reserved = (1..=limits::KERNEL_RELAYS_MAX).find_map(reserve);
+        let (handle, _reservation) =
+            reserved.ok_or_else(|| io::Error::other("too many nodes on this host use the kernel relay"))?;
+        Ok(Self { socket: Socket::new(NETLINK_ROUTE)?, program, handle, _reservation, attached: BTreeSet::new() })
     }
 
     /// The egress interface from a leg's socket to its far end.
-    pub(super) fn route(&self, ends: RtpEndpoints) -> io::Result<u32> {
-        let mut question = RouteMessage::default();
-        question.header.address_family = AddressFamily::Inet;
-        question.header.source_prefix_length = 32;
-        question.header.destination_prefix_length = 32;
-        question.header.tos = TOS_VOICE as u8;
-        question.attributes = vec![
-            RouteAttribute::Source(RouteAddress::Inet(*ends.local.ip())),
-            RouteAttribute::Destination(RouteAddress::Inet(*ends.phone.ip())),
+    pub(super) fn route(&self, endpoints: RtpEndpoints) -> io::Result<u32> {
+        let mut request = RouteMessage::default();
+        request.header.address_family = AddressFamily::Inet;
+        request.header.source_prefix_length = 32;
+        request.header.destination_prefix_length = 32;
+        request.header.tos = TOS_VOICE as u8;
+        request.attributes = vec![
+            RouteAttribute::Source(RouteAddress::Inet(*endpoints.local.ip())),
+            RouteAttribute::Destination(RouteAddress::Inet(*endpoints.remote.ip())),
             // The kernel routes the program's packets as UID 0.
             RouteAttribute::Uid(0),
         ];
-        let answer = self.ask(RouteNetlinkMessage::GetRoute(question), 0)?;
-        let Some(RouteNetlinkMessage::NewRoute(route)) = answer else {
+        let reply = self.request(RouteNetlinkMessage::GetRoute(request), 0)?;
+        let Some(RouteNetlinkMessage::NewRoute(route)) = reply else {
             return Err(io::ErrorKind::InvalidData.into());
         };
         let mut is_plain = matches!(route.header.kind, RouteType::Unicast | RouteType::Local);
         let mut interface = None;
         for attribute in &route.attributes {
             match attribute {
-                RouteAttribute::Oif(number) => interface = Some(*number),
+                RouteAttribute::Oif(index) => interface = Some(*index),
                 // The program cannot apply per-route tunnel encapsulation.
                 RouteAttribute::EncapType(_) => is_plain = false,
                 _ => {}
@@ -89,12 +89,12 @@ impl Interfaces {
     /// Adds the `clsact` qdisc that filters need. It queues nothing and is never removed, since others may share it.
     /// Adding it stalls the interface for a few milliseconds.
     pub(super) fn add_qdisc(&self, interface: u32) -> io::Result<()> {
-        let mut discipline = TcMessage::with_index(interface as i32);
-        discipline.header.parent = TcHandle::CLSACT;
-        discipline.header.handle = TcHandle { minor: 0, ..TcHandle::CLSACT };
-        discipline.attributes = vec![TcAttribute::Kind("clsact".to_owned())];
-        let discipline = RouteNetlinkMessage::NewQueueDiscipline(discipline);
-        match self.ask(discipline, NLM_F_ACK | NLM_F_CREATE | NLM_F_EXCL) {
+        let mut qdisc = TcMessage::with_index(interface as i32);
+        qdisc.header.parent = TcHandle::CLSACT;
+        qdisc.header.handle = TcHandle { minor: 0, ..TcHandle::CLSACT };
+        qdisc.attributes = vec![TcAttribute::Kind("clsact".to_owned())];
+        let qdisc = RouteNetlinkMessage::NewQueueDiscipline(qdisc);
+        match self.request(qdisc, NLM_F_ACK | NLM_F_CREATE | NLM_F_EXCL) {
             Err(error) if error.kind() != io::ErrorKind::AlreadyExists => Err(error),
             _ => Ok(()),
         }
@@ -115,7 +115,7 @@ impl Interfaces {
         let options = TcAttribute::Options(options.map(TcOption::Bpf).into());
         filter.attributes.push(options);
         let filter = RouteNetlinkMessage::NewTrafficFilter(filter);
-        self.ask(filter, NLM_F_ACK | NLM_F_CREATE | NLM_F_REPLACE)?;
+        self.request(filter, NLM_F_ACK | NLM_F_CREATE | NLM_F_REPLACE)?;
         self.attached.insert(interface);
         Ok(())
     }
@@ -124,7 +124,7 @@ impl Interfaces {
         for interface in std::mem::take(&mut self.attached) {
             let filter = RouteNetlinkMessage::DelTrafficFilter(self.filter(interface));
             // The interface may be gone, and the filter with it.
-            let _ = self.ask(filter, NLM_F_ACK);
+            let _ = self.request(filter, NLM_F_ACK);
         }
     }
 
@@ -138,7 +138,7 @@ impl Interfaces {
     }
 
     /// Sends a request and reads its single reply; `None` for a plain ACK.
-    fn ask(&self, request: RouteNetlinkMessage, flags: u16) -> io::Result<Option<RouteNetlinkMessage>> {
+    fn request(&self, request: RouteNetlinkMessage, flags: u16) -> io::Result<Option<RouteNetlinkMessage>> {
         let mut request = NetlinkMessage::from(request);
         request.header.flags = NLM_F_REQUEST | flags;
         request.finalize();
@@ -146,24 +146,24 @@ impl Interfaces {
         request.serialize(&mut bytes);
         self.socket.send(&bytes, 0)?;
         // The kernel replies synchronously during the send.
-        let mut bytes = Vec::with_capacity(ANSWER_BYTES);
+        let mut bytes = Vec::with_capacity(REPLY_BYTES);
         self.socket.recv(&mut bytes, libc::MSG_DONTWAIT)?;
-        let answer = NetlinkMessage::deserialize(&bytes).map_err(io::Error::other)?;
-        match answer.payload {
+        let reply = NetlinkMessage::deserialize(&bytes).map_err(io::Error::other)?;
+        match reply.payload {
             NetlinkPayload::InnerMessage(message) => Ok(Some(message)),
-            NetlinkPayload::Error(refusal) if refusal.code.is_some() => Err(refusal.to_io()),
+            NetlinkPayload::Error(error) if error.code.is_some() => Err(error.to_io()),
             _ => Ok(None),
         }
     }
 }
 
 /// The index of the interface with this local IPv4 address.
-pub(super) fn interface_with(address: IpAddr) -> Option<u32> {
-    let has_it = |one: &InterfaceAddress| {
-        let own = one.address.as_ref().and_then(|own| own.as_sockaddr_in());
-        own.is_some_and(|own| own.ip() == address)
+pub(super) fn interface_index_for(address: IpAddr) -> Option<u32> {
+    let has_address = |interface_address: &InterfaceAddress| {
+        let assigned = interface_address.address.as_ref().and_then(|assigned| assigned.as_sockaddr_in());
+        assigned.is_some_and(|assigned| assigned.ip() == address)
     };
-    let name = getifaddrs().ok()?.find(has_it).map(|one| one.interface_name);
+    let name = getifaddrs().ok()?.find(has_address).map(|address| address.interface_name);
     let name = name.or_else(|| address.is_loopback().then(|| "lo".to_owned()))?;
     if_nametoindex(name.as_str()).ok()
 }

@@ -27,11 +27,11 @@ pub(super) struct RelayRecord {
     /// [`OPEN`] and the packet count. The count is monotonic, so no value repeats.
     pub(super) state: AtomicU64,
     /// The kernel stops at this count.
-    pub(super) allowed: AtomicU64,
+    pub(super) limit: AtomicU64,
     /// The egress interface to the far end, or 0. Its packets match only if they arrive on the same one.
     pub(super) interface: AtomicU32,
     /// Set to that interface by the kernel once a packet has arrived on it.
-    pub(super) seen_at: AtomicU32,
+    pub(super) seen_interface: AtomicU32,
     /// Packet length, including the IP header.
     pub(super) length: AtomicU32,
     /// Timestamp increment per packet.
@@ -40,7 +40,7 @@ pub(super) struct RelayRecord {
     pub(super) sent: RtpBase,
     /// Addresses, ports and interface for outbound packets.
     pub(super) sent_key: [AtomicU32; 3],
-    pub(super) sent_by: AtomicU32,
+    pub(super) egress: AtomicU32,
     /// Recent arrival times in nanoseconds, indexed by packet count.
     pub(super) arrivals: [AtomicU64; ARRIVALS],
 }
@@ -49,7 +49,7 @@ pub(super) struct RelayRecord {
 #[repr(C)]
 pub(super) struct RtpBase {
     /// The first two bytes: version 2, no padding, extension, CSRCs or marker, and the payload type.
-    pub(super) kind: AtomicU32,
+    pub(super) first_word: AtomicU32,
     pub(super) sequence: AtomicU32,
     pub(super) timestamp: AtomicU32,
     pub(super) ssrc: AtomicU32,
@@ -60,8 +60,8 @@ impl RtpBase {
         // Sequence numbers and timestamps wrap, so only the lower bits of the count matter.
         let sequence = first.sequence.wrapping_sub(count as u16);
         let timestamp = (count as u32).wrapping_mul(samples);
-        let kind = 0x8000 | u32::from(first.payload_type);
-        self.kind.store(kind, Relaxed);
+        let first_word = 0x8000 | u32::from(first.payload_type);
+        self.first_word.store(first_word, Relaxed);
         self.sequence.store(sequence.into(), Relaxed);
         self.timestamp.store(first.timestamp.wrapping_sub(timestamp), Relaxed);
         self.ssrc.store(first.ssrc, Relaxed);
@@ -76,7 +76,7 @@ impl RelayRecord {
     /// Resets the record for reuse.
     pub(super) fn clear(&self) {
         self.set_interface(None);
-        self.seen_at.store(0, Relaxed);
+        self.seen_interface.store(0, Relaxed);
     }
 }
 
@@ -93,30 +93,30 @@ pub(crate) struct PacketRun {
 #[derive(Debug)]
 pub(crate) struct RelayEntry {
     relay: Arc<KernelRelay>,
-    number: u32,
-    ends: RtpEndpoints,
+    index: u32,
+    endpoints: RtpEndpoints,
     /// The packet count that the worker has accounted for.
-    taken: u64,
+    consumed: u64,
     /// How many packets the kernel may forward beyond that.
     lead: u64,
 }
 
 impl RelayEntry {
-    pub(super) fn new(relay: Arc<KernelRelay>, number: u32, ends: RtpEndpoints) -> Self {
-        Self { relay, number, ends, taken: 0, lead: 0 }
+    pub(super) fn new(relay: Arc<KernelRelay>, index: u32, endpoints: RtpEndpoints) -> Self {
+        Self { relay, index, endpoints, consumed: 0, lead: 0 }
     }
 
     pub(crate) fn endpoints(&self) -> RtpEndpoints {
-        self.ends
+        self.endpoints
     }
 
     /// Starts forwarding these packets to the far end of `to`. False until the kernel has seen a packet from both far
     /// ends, which proves that this host applies neither NAT nor IPsec to them.
     pub(crate) fn open(&mut self, packets: &PacketRun, to: &Self) -> bool {
-        let (Some(_), Some(sent_by)) = (self.proven_interface(), to.proven_interface()) else {
+        let (Some(_), Some(egress)) = (self.verified_interface(), to.verified_interface()) else {
             return false;
         };
-        let record = self.relay.record(self.number);
+        let record = self.relay.record(self.index);
         // Skip one count, so that a packet in flight during the last close fails its compare-and-swap.
         let count = (record.state.load(Acquire) >> 1) + 1;
         let samples = u32::from(packets.samples);
@@ -125,22 +125,22 @@ impl RelayEntry {
         record.samples.store(samples, Relaxed);
         record.received.set(&packets.received, count, samples);
         record.sent.set(&packets.sent, count, samples);
-        let sent_key = key(to.ends.local, to.ends.phone);
+        let sent_key = key(to.endpoints.local, to.endpoints.remote);
         for (word, bytes) in record.sent_key.iter().zip(sent_key.as_chunks().0) {
             word.store(u32::from_ne_bytes(*bytes), Relaxed);
         }
-        record.sent_by.store(sent_by, Relaxed);
-        let lead_samples = limits::LANE_LEAD.as_millis() as u64 * 8;
+        record.egress.store(egress, Relaxed);
+        let lead_samples = limits::KERNEL_RELAY_LEAD.as_millis() as u64 * 8;
         self.lead = (lead_samples / u64::from(samples.max(1))).min(ARRIVALS as u64);
-        self.taken = count;
-        record.allowed.store(count + self.lead, Relaxed);
+        self.consumed = count;
+        record.limit.store(count + self.lead, Relaxed);
         record.state.store(count << 1 | OPEN, Release);
         true
     }
 
     /// True if the open entry still uses the right egress interface for `to`.
     pub(crate) fn routes_to(&self, to: &Self) -> bool {
-        to.proven_interface() == Some(self.record().sent_by.load(Relaxed))
+        to.verified_interface() == Some(self.record().egress.load(Relaxed))
     }
 
     /// Stops forwarding. [`RelayEntry::pop_arrival`] still returns the remaining packets.
@@ -150,36 +150,36 @@ impl RelayEntry {
 
     /// Pops the arrival time of the next forwarded packet. Each pop lets the kernel forward one more.
     pub(crate) fn pop_arrival(&mut self) -> Option<Instant> {
-        let record = self.relay.record(self.number);
-        if record.state.load(Acquire) >> 1 <= self.taken {
+        let record = self.relay.record(self.index);
+        if record.state.load(Acquire) >> 1 <= self.consumed {
             return None;
         }
-        let arrival = record.arrivals[self.taken as usize % ARRIVALS].load(Relaxed);
-        self.taken += 1;
-        record.allowed.store(self.taken + self.lead, Release);
+        let arrival = record.arrivals[self.consumed as usize % ARRIVALS].load(Relaxed);
+        self.consumed += 1;
+        record.limit.store(self.consumed + self.lead, Release);
         Some(self.relay.instant(arrival))
     }
 
     pub(crate) fn refresh_route(&self) {
-        if self.relay.requests.len() < limits::LANES as usize {
-            self.relay.request(Request::Route(self.number, self.ends));
+        if self.relay.requests.len() < limits::KERNEL_RELAY_ENTRIES as usize {
+            self.relay.request(Request::Route(self.index, self.endpoints));
         }
     }
 
-    fn proven_interface(&self) -> Option<u32> {
+    fn verified_interface(&self) -> Option<u32> {
         let record = self.record();
         let interface = record.interface.load(Relaxed);
-        (interface != 0 && interface == record.seen_at.load(Relaxed)).then_some(interface)
+        (interface != 0 && interface == record.seen_interface.load(Relaxed)).then_some(interface)
     }
 
     fn record(&self) -> &RelayRecord {
-        self.relay.record(self.number)
+        self.relay.record(self.index)
     }
 }
 
 impl Drop for RelayEntry {
     fn drop(&mut self) {
         self.close();
-        self.relay.request(Request::Remove(self.number, self.ends));
+        self.relay.request(Request::Remove(self.index, self.endpoints));
     }
 }

@@ -33,7 +33,7 @@ use std::time::{Duration, Instant};
 
 use crossbeam_channel::{Receiver, Sender, bounded, unbounded};
 
-use self::interfaces::{Interfaces, interface_with};
+use self::interfaces::{Interfaces, interface_index_for};
 use self::lane::RelayRecord;
 pub(crate) use self::lane::{PacketRun, RelayEntry};
 use self::program::Maps;
@@ -42,7 +42,7 @@ use crate::limits;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct RtpEndpoints {
-    pub(crate) phone: SocketAddrV4,
+    pub(crate) remote: SocketAddrV4,
     pub(crate) local: SocketAddrV4,
 }
 
@@ -86,8 +86,8 @@ impl KernelRelay {
     /// Loads the program and starts the control thread. The interface with `local_ip` is prepared now, while that
     /// cannot drop audio; others are prepared on demand. Logs the reason and returns `None` if the relay is
     /// unavailable.
-    pub(crate) fn start(own: IpAddr) -> Option<(Arc<Self>, JoinHandle<()>)> {
-        let started = Self::load(own);
+    pub(crate) fn start(local_ip: IpAddr) -> Option<(Arc<Self>, JoinHandle<()>)> {
+        let started = Self::load(local_ip);
         match &started {
             Ok(_) => tracing::info!("kernel RTP relay (eBPF) enabled"),
             Err(error) => tracing::info!(
@@ -98,8 +98,8 @@ impl KernelRelay {
         started.ok()
     }
 
-    fn load(own: IpAddr) -> io::Result<(Arc<Self>, JoinHandle<()>)> {
-        let (table, records) = (RelayIndexMap::new(limits::LANES)?, RelayRecordMap::new(limits::LANES)?);
+    fn load(local_ip: IpAddr) -> io::Result<(Arc<Self>, JoinHandle<()>)> {
+        let (table, records) = (RelayIndexMap::new(limits::KERNEL_RELAY_ENTRIES)?, RelayRecordMap::new(limits::KERNEL_RELAY_ENTRIES)?);
         let scratch = system::create_scratch_map()?;
         let program = system::load_program(&program::assemble(&Maps {
             table: table.descriptor(),
@@ -107,19 +107,19 @@ impl KernelRelay {
             scratch: scratch.as_fd(),
         }))?;
         let interfaces = Interfaces::new(program)?;
-        if let Some(interface) = interface_with(own) {
+        if let Some(interface) = interface_index_for(local_ip) {
             interfaces.add_qdisc(interface)?;
         }
-        let (freed, free) = bounded(limits::LANES as usize);
-        for number in 0..limits::LANES {
+        let (free_tx, free) = bounded(limits::KERNEL_RELAY_ENTRIES as usize);
+        for index in 0..limits::KERNEL_RELAY_ENTRIES {
             // The channel has capacity for every index.
-            let _ = freed.try_send(number);
+            let _ = free_tx.try_send(index);
         }
         let (requests, inbox) = unbounded();
         let relay = Arc::new(Self { records, free, requests, origin: (Instant::now(), system::monotonic_ns()) });
-        let mut keeper = Keeper { relay: Arc::clone(&relay), table, interfaces, refused: BTreeSet::new(), freed };
+        let mut controller = Controller { relay: Arc::clone(&relay), table, interfaces, failed_interfaces: BTreeSet::new(), free_tx };
         let thread = Builder::new().name("media-kernel".to_owned());
-        let run = move || strowger_supervisor::run_blocking("media-kernel", || keeper.run(&inbox));
+        let run = move || strowger_supervisor::run_blocking("media-kernel", || controller.run(&inbox));
         Ok((relay, thread.spawn(run)?))
     }
 
@@ -129,10 +129,10 @@ impl KernelRelay {
     }
 
     /// Allocates a closed entry for a leg's inbound packets. `None` if all are in use.
-    pub(crate) fn allocate_entry(self: &Arc<Self>, ends: RtpEndpoints) -> Option<RelayEntry> {
-        let number = self.free.try_recv().ok()?;
-        self.request(Request::Add(number, ends));
-        Some(RelayEntry::new(Arc::clone(self), number, ends))
+    pub(crate) fn allocate_entry(self: &Arc<Self>, endpoints: RtpEndpoints) -> Option<RelayEntry> {
+        let index = self.free.try_recv().ok()?;
+        self.request(Request::Add(index, endpoints));
+        Some(RelayEntry::new(Arc::clone(self), index, endpoints))
     }
 
     fn request(&self, request: Request) {
@@ -140,41 +140,41 @@ impl KernelRelay {
         let _ = self.requests.send(request);
     }
 
-    fn record(&self, number: u32) -> &RelayRecord {
-        &self.records.all()[number as usize]
+    fn record(&self, index: u32) -> &RelayRecord {
+        &self.records.as_slice()[index as usize]
     }
 
     /// Converts a kernel timestamp to an `Instant`.
     fn instant(&self, kernel_ns: u64) -> Instant {
-        let (ours, theirs) = self.origin;
-        ours + Duration::from_nanos(kernel_ns.saturating_sub(theirs))
+        let (origin, origin_ns) = self.origin;
+        origin + Duration::from_nanos(kernel_ns.saturating_sub(origin_ns))
     }
 }
 
 /// The control thread: makes the system calls for relay entries.
-struct Keeper {
+struct Controller {
     relay: Arc<KernelRelay>,
     table: RelayIndexMap,
     interfaces: Interfaces,
     /// Interfaces where attaching failed. Each is logged once.
-    refused: BTreeSet<u32>,
-    freed: Sender<u32>,
+    failed_interfaces: BTreeSet<u32>,
+    free_tx: Sender<u32>,
 }
 
-impl Keeper {
+impl Controller {
     fn run(&mut self, inbox: &Receiver<Request>) {
         for request in inbox {
             match request {
-                Request::Add(number, ends) => {
+                Request::Add(index, endpoints) => {
                     // If this fails, the kernel matches no packet and the worker relays them all.
-                    let _ = self.table.insert(&key(ends.phone, ends.local), number);
-                    self.route(number, ends);
+                    let _ = self.table.insert(&key(endpoints.remote, endpoints.local), index);
+                    self.route(index, endpoints);
                 }
-                Request::Route(number, ends) => self.route(number, ends),
-                Request::Remove(number, ends) => {
-                    let _ = self.table.remove(&key(ends.phone, ends.local));
-                    self.relay.record(number).clear();
-                    let _ = self.freed.try_send(number);
+                Request::Route(index, endpoints) => self.route(index, endpoints),
+                Request::Remove(index, endpoints) => {
+                    let _ = self.table.remove(&key(endpoints.remote, endpoints.local));
+                    self.relay.record(index).clear();
+                    let _ = self.free_tx.try_send(index);
                 }
                 Request::Stop => break,
             }
@@ -183,16 +183,16 @@ impl Keeper {
     }
 
     /// Looks up the egress interface for the far end and attaches the program to it.
-    fn route(&mut self, number: u32, ends: RtpEndpoints) {
-        let interface = self.interfaces.route(ends).ok();
+    fn route(&mut self, index: u32, endpoints: RtpEndpoints) {
+        let interface = self.interfaces.route(endpoints).ok();
         let interface = interface.filter(|interface| self.attach(*interface));
-        self.relay.record(number).set_interface(interface);
+        self.relay.record(index).set_interface(interface);
     }
 
     fn attach(&mut self, interface: u32) -> bool {
         let attached = self.interfaces.attach(interface);
         if let Err(error) = &attached
-            && self.refused.insert(interface)
+            && self.failed_interfaces.insert(interface)
         {
             tracing::warn!(
                 interface,

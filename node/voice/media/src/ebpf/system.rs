@@ -29,7 +29,7 @@ const F_MMAPABLE: u32 = 1 << 10;
 /// The name that `tc filter` and `bpftool` show.
 const NAME: [u8; 16] = *b"strowger_rtp\0\0\0\0";
 /// Load attempts: the kernel aborts a load when a signal arrives.
-const LOAD_TRIES: usize = 5;
+const LOAD_ATTEMPTS: usize = 5;
 
 /// Prefixes of `union bpf_attr` for each command. The kernel treats the rest as zero.
 #[repr(C)]
@@ -54,7 +54,7 @@ struct ProgramLoad {
     kind: u32,
     length: u32,
     instructions: u64,
-    licence: u64,
+    license: u64,
     /// The verifier's log, a version and flags.
     unused: [u32; 6],
     name: [u8; 16],
@@ -65,22 +65,22 @@ pub(super) struct RelayIndexMap(OwnedFd);
 
 impl RelayIndexMap {
     pub(super) fn new(entries: u32) -> io::Result<Self> {
-        map::<Key, u32>(MAP_TYPE_HASH, entries, F_NO_PREALLOC).map(Self)
+        create_map::<Key, u32>(MAP_TYPE_HASH, entries, F_NO_PREALLOC).map(Self)
     }
 
     pub(super) fn descriptor(&self) -> BorrowedFd<'_> {
         self.0.as_fd()
     }
 
-    pub(super) fn insert(&self, key: &Key, number: u32) -> io::Result<()> {
-        self.change(MAP_UPDATE_ELEM, key, address(&raw const number))
+    pub(super) fn insert(&self, key: &Key, index: u32) -> io::Result<()> {
+        self.element_op(MAP_UPDATE_ELEM, key, address(&raw const index))
     }
 
     pub(super) fn remove(&self, key: &Key) -> io::Result<()> {
-        self.change(MAP_DELETE_ELEM, key, 0)
+        self.element_op(MAP_DELETE_ELEM, key, 0)
     }
 
-    fn change(&self, command: libc::c_int, key: &Key, value: u64) -> io::Result<()> {
+    fn element_op(&self, command: libc::c_int, key: &Key, value: u64) -> io::Result<()> {
         let request = MapElement { map: self.0.as_raw_fd() as u32, padding: 0, key: address(key), value };
         bpf(command, &request).map(drop)
     }
@@ -89,7 +89,7 @@ impl RelayIndexMap {
 /// All relay records, in memory shared with the kernel.
 pub(super) struct RelayRecordMap {
     map: OwnedFd,
-    all: NonNull<[RelayRecord]>,
+    records: NonNull<[RelayRecord]>,
 }
 
 // SAFETY: this value owns the mapping, and a record contains only atomics.
@@ -101,39 +101,39 @@ impl RelayRecordMap {
     pub(super) fn new(entries: u32) -> io::Result<Self> {
         // The kernel aligns array values to eight bytes.
         const { assert!(size_of::<RelayRecord>().is_multiple_of(8)) };
-        let map = map::<u32, RelayRecord>(MAP_TYPE_ARRAY, entries, F_MMAPABLE)?;
+        let map = create_map::<u32, RelayRecord>(MAP_TYPE_ARRAY, entries, F_MMAPABLE)?;
         let (count, descriptor) = (entries as usize, map.as_raw_fd());
         let bytes = count * size_of::<RelayRecord>();
-        let (rights, shared) = (libc::PROT_READ | libc::PROT_WRITE, libc::MAP_SHARED);
+        let (protection, shared) = (libc::PROT_READ | libc::PROT_WRITE, libc::MAP_SHARED);
         // SAFETY: the kernel chooses the address, so no memory of the process is replaced.
-        let start = unsafe { libc::mmap(ptr::null_mut(), bytes, rights, shared, descriptor, 0) };
+        let start = unsafe { libc::mmap(ptr::null_mut(), bytes, protection, shared, descriptor, 0) };
         let first = NonNull::new(start.cast()).filter(|_| start != libc::MAP_FAILED);
-        let all = NonNull::slice_from_raw_parts(first.ok_or_else(io::Error::last_os_error)?, count);
-        Ok(Self { map, all })
+        let records = NonNull::slice_from_raw_parts(first.ok_or_else(io::Error::last_os_error)?, count);
+        Ok(Self { map, records })
     }
 
     pub(super) fn descriptor(&self) -> BorrowedFd<'_> {
         self.map.as_fd()
     }
 
-    pub(super) fn all(&self) -> &[RelayRecord] {
+    pub(super) fn as_slice(&self) -> &[RelayRecord] {
         // SAFETY: the memory stays mapped until this value is dropped. Any bit pattern is a valid record, and atomics
         // may be modified concurrently.
-        unsafe { self.all.as_ref() }
+        unsafe { self.records.as_ref() }
     }
 }
 
 impl Drop for RelayRecordMap {
     fn drop(&mut self) {
-        let bytes = size_of_val(self.all());
+        let bytes = size_of_val(self.as_slice());
         // SAFETY: this is the mapping made in `new`, and no reference to it outlives this value.
-        unsafe { libc::munmap(self.all.as_ptr().cast(), bytes) };
+        unsafe { libc::munmap(self.records.as_ptr().cast(), bytes) };
     }
 }
 
 /// Creates the per-CPU scratch map.
 pub(super) fn create_scratch_map() -> io::Result<OwnedFd> {
-    map::<u32, Scratch>(MAP_TYPE_PERCPU_ARRAY, 1, 0)
+    create_map::<u32, Scratch>(MAP_TYPE_PERCPU_ARRAY, 1, 0)
 }
 
 /// Loads a tc classifier, which the kernel verifies and compiles.
@@ -143,11 +143,11 @@ pub(super) fn load_program(instructions: &[Instruction]) -> io::Result<OwnedFd> 
         length: instructions.len() as u32,
         instructions: address(instructions.as_ptr()),
         // The program uses no GPL-only helper.
-        licence: address(c"".as_ptr()),
+        license: address(c"".as_ptr()),
         unused: [0; 6],
         name: NAME,
     };
-    for _ in 1..LOAD_TRIES {
+    for _ in 1..LOAD_ATTEMPTS {
         match bpf(PROG_LOAD, &request) {
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
             loaded => return owned_fd(loaded?),
@@ -164,14 +164,14 @@ pub(super) fn monotonic_ns() -> u64 {
     time.tv_sec as u64 * 1_000_000_000 + time.tv_nsec as u64
 }
 
-fn map<K, V>(kind: u32, entries: u32, flags: u32) -> io::Result<OwnedFd> {
+fn create_map<K, V>(kind: u32, entries: u32, flags: u32) -> io::Result<OwnedFd> {
     let request =
         MapCreate { kind, key_bytes: size_of::<K>() as u32, value_bytes: size_of::<V>() as u32, entries, flags };
     owned_fd(bpf(MAP_CREATE, &request)?)
 }
 
-fn address<T>(of: *const T) -> u64 {
-    of.expose_provenance() as u64
+fn address<T>(pointer: *const T) -> u64 {
+    pointer.expose_provenance() as u64
 }
 
 fn bpf<R>(command: libc::c_int, request: &R) -> io::Result<libc::c_int> {

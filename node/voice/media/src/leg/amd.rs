@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use super::Leg;
-use crate::amd::{AmdDetector, AmdPhase, AmdResult, FRAME};
+use crate::amd::{AmdDetector, AmdPhase, AmdResult, FRAME_SAMPLES};
 use crate::coder::Decoder;
 use crate::event::Event;
 use crate::types::Codec;
@@ -29,7 +29,7 @@ impl AmdSession {
 
     fn pad_to(&mut self, until: Instant) -> Option<AmdResult> {
         self.samples.clear();
-        self.samples.resize(FRAME, 0);
+        self.samples.resize(FRAME_SAMPLES, 0);
         while self.position < until {
             if let Some(result) = self.analyse() {
                 return Some(result);

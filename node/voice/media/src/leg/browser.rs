@@ -11,16 +11,16 @@ use crate::webrtc::{DemuxResult, WebRtcParams, WebRtcTransport};
 use crate::worker::LegEventSink;
 
 impl Leg {
-    pub(crate) fn connect_webrtc(&mut self, agreed: &WebRtcParams) {
-        self.pin.enable_ice();
-        let link = self.link.as_mut();
-        if !link.is_some_and(|link| link.renegotiate(agreed)) {
+    pub(crate) fn connect_webrtc(&mut self, params: &WebRtcParams) {
+        self.latch.enable_ice();
+        let transport = self.webrtc.as_mut();
+        if !transport.is_some_and(|transport| transport.renegotiate(params)) {
             // A new certificate needs a new DTLS handshake, so the old SRTP keys no longer apply.
-            self.link = Some(Box::new(WebRtcTransport::new(agreed)));
+            self.webrtc = Some(Box::new(WebRtcTransport::new(params)));
             self.srtp = None;
         }
         if self.srtp.is_none()
-            && let Some(keys) = agreed.keys
+            && let Some(keys) = params.keys
         {
             self.set_srtp(Some(Box::new(SrtpSession::new(keys))));
         }
@@ -28,7 +28,7 @@ impl Leg {
 
     /// True if the far end is a browser, which multiplexes everything on the RTP port.
     pub(crate) fn is_webrtc(&self) -> bool {
-        self.link.is_some()
+        self.webrtc.is_some()
     }
 
     /// Demultiplexes a datagram. True for SRTP or SRTCP that still needs decrypting, and always for a non-WebRTC leg.
@@ -39,21 +39,21 @@ impl Leg {
         now: Instant,
         sink: &mut LegEventSink,
     ) -> bool {
-        let Some(link) = &mut self.link else {
+        let Some(transport) = &mut self.webrtc else {
             return true;
         };
-        match link.receive(bytes, source, now, &self.sockets.rtp) {
-            DemuxResult::Sound => return true,
-            DemuxResult::Done => {}
-            DemuxResult::Checked(is_chosen) => self.pin.on_ice_check(source, is_chosen),
-            DemuxResult::Agreed(keys) => {
+        match transport.receive(bytes, source, now, &self.sockets.rtp) {
+            DemuxResult::Media => return true,
+            DemuxResult::Consumed => {}
+            DemuxResult::Checked(is_nominated) => self.latch.on_ice_check(source, is_nominated),
+            DemuxResult::Secured(keys) => {
                 self.set_srtp(Some(Box::new(SrtpSession::new(keys))));
                 let leg = self.key;
                 sink.emit(Event::Secured { leg, keys });
             }
             DemuxResult::Refused => {
-                self.figures.foreign_dropped += 1;
-                sink.tally.foreign_dropped += 1;
+                self.stats.foreign_dropped += 1;
+                sink.totals.foreign_dropped += 1;
             }
         }
         false
@@ -61,13 +61,13 @@ impl Leg {
 
     /// False while a browser has no keys yet or its consent has expired.
     pub(super) fn can_send(&self, now: Instant) -> bool {
-        self.link.as_ref().is_none_or(|link| link.is_open(now))
+        self.webrtc.as_ref().is_none_or(|transport| transport.is_open(now))
     }
 
     /// Drives DTLS retransmissions.
     pub(super) fn tick_dtls(&mut self, now: Instant) {
-        if let Some(link) = &mut self.link {
-            link.tick(now, &self.sockets.rtp);
+        if let Some(transport) = &mut self.webrtc {
+            transport.tick(now, &self.sockets.rtp);
         }
     }
 }

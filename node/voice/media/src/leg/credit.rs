@@ -11,31 +11,31 @@ use crate::limits;
 /// A token bucket for packets to unverified hosts.
 #[derive(Debug)]
 pub(super) struct SendCredit {
-    left: u32,
+    tokens: u32,
     /// When the next token is added.
-    rises_at: Option<Instant>,
+    next_refill: Option<Instant>,
 }
 
 impl Default for SendCredit {
     fn default() -> Self {
-        Self { left: limits::UNHEARD_PACKETS, rises_at: None }
+        Self { tokens: limits::UNVERIFIED_PACKETS, next_refill: None }
     }
 }
 
 impl SendCredit {
     pub(super) fn is_available(&self) -> bool {
-        self.left > 0
+        self.tokens > 0
     }
 
     pub(super) fn spend(&mut self) {
-        self.left = self.left.saturating_sub(1);
+        self.tokens = self.tokens.saturating_sub(1);
     }
 
     pub(super) fn refill(&mut self, now: Instant) {
-        let is_due = self.rises_at.is_none_or(|at| at <= now);
+        let is_due = self.next_refill.is_none_or(|at| at <= now);
         if is_due {
-            let has_begun = self.rises_at.replace(now + limits::UNHEARD_EVERY).is_some();
-            self.left = (self.left + u32::from(has_begun)).min(limits::UNHEARD_PACKETS);
+            let has_started = self.next_refill.replace(now + limits::UNVERIFIED_INTERVAL).is_some();
+            self.tokens = (self.tokens + u32::from(has_started)).min(limits::UNVERIFIED_PACKETS);
         }
     }
 }
@@ -47,7 +47,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_minute_of_sound_for_a_silent_host_is_some_hundred_packets() {
+    fn silent_host_gets_a_few_hundred_packets_in_a_minute() {
         let (mut credit, start) = (SendCredit::default(), Instant::now());
         let mut sent = 0;
         // A packet every 20 ms, and a refill every 60 ms.
@@ -60,7 +60,7 @@ mod tests {
                 sent += 1;
             }
         }
-        let once = limits::UNHEARD_PACKETS;
-        assert!((once + 50..=once + 60).contains(&sent), "{sent}");
+        let burst = limits::UNVERIFIED_PACKETS;
+        assert!((burst + 50..=burst + 60).contains(&sent), "{sent}");
     }
 }

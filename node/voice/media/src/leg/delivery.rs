@@ -8,7 +8,7 @@ use super::{Leg, LegSettings};
 use crate::jitter::JitterBuffer;
 use crate::limits;
 use crate::received::{Arrival, ReceivedPacket};
-use crate::reorder::Verdict;
+use crate::reorder::ReorderVerdict;
 use crate::socket::SendBatch;
 use crate::track::Track;
 use crate::worker::LegEventSink;
@@ -16,17 +16,17 @@ use crate::worker::LegEventSink;
 impl Leg {
     /// Makes this leg a mix source, keeping an existing buffer for the same ring.
     pub(crate) fn attach_jitter_buffer(&mut self, mut jitter: Box<JitterBuffer>, now: Instant) {
-        let present = self.jitter.as_ref();
-        if !present.is_some_and(|present| present.writer.shares_ring_with(&jitter.writer)) {
+        let existing = self.jitter.as_ref();
+        if !existing.is_some_and(|existing| existing.writer.shares_ring_with(&jitter.writer)) {
             // Audio that is still in flight may have been spoken while masked.
-            jitter.since = Some(now);
+            jitter.discard_before = Some(now);
             self.jitter = Some(jitter);
         }
     }
 
     /// Makes this leg a source of a recording, unless it is one already.
     pub(crate) fn attach_track(&mut self, mut track: Track, now: Instant) {
-        if !self.tracks.iter().any(|present| present.writer.shares_ring_with(&track.writer)) {
+        if !self.tracks.iter().any(|existing| existing.writer.shares_ring_with(&track.writer)) {
             track.start(now);
             self.tracks.push(track);
         }
@@ -34,7 +34,7 @@ impl Leg {
 
     /// Passes the packet just received to recordings, mixes and the bot, none of which gets DTMF. `age` is its time in
     /// the socket queue, which is not network delay.
-    pub(crate) fn feed_listeners(&mut self, received: &ReceivedPacket<'_>, age: Duration, now: Instant) {
+    pub(crate) fn feed_consumers(&mut self, received: &ReceivedPacket<'_>, age: Duration, now: Instant) {
         if self.tracks.is_empty() && self.jitter.is_none() && self.stream.is_none() {
             return;
         }
@@ -49,8 +49,8 @@ impl Leg {
             track.receive(received, arrival, mixer.as_deref());
         }
         if let Some(stream) = self.stream.as_mut().filter(|_| is_live) {
-            let restored = received.fec_packet().filter(|_| arrival.step > 1);
-            for packet in restored.iter().chain([received]) {
+            let recovered = received.fec_packet().filter(|_| arrival.step > 1);
+            for packet in recovered.iter().chain([received]) {
                 stream.receive(packet, now);
             }
         }
@@ -62,7 +62,7 @@ impl Leg {
         to: &mut Self,
         received: &ReceivedPacket<'_>,
         now: Instant,
-        rules: &LegSettings,
+        settings: &LegSettings,
         batch: &mut SendBatch,
         sink: &mut LegEventSink,
     ) {
@@ -76,16 +76,16 @@ impl Leg {
         let verdict = if transcodes || self.reorder.len() > 0 {
             self.reorder.push(received, self.arrival(Duration::ZERO, now))
         } else {
-            Verdict::InOrder
+            ReorderVerdict::InOrder
         };
         let is_event = matches!(received, ReceivedPacket::Event(..));
         match verdict {
-            Verdict::Held => self.release_to(to, now, rules, batch, sink),
+            ReorderVerdict::Held => self.release_to(to, now, settings, batch, sink),
             // A late or repeated telephone event is still relayed: it needs no decoder, and may carry the end of a
             // digit.
-            Verdict::Late | Verdict::Duplicate if !is_event => self.stale_dropped += 1,
-            Verdict::InOrder | Verdict::Late | Verdict::Duplicate => {
-                to.send((self, self.continuity.stream_id()), received, now, rules, batch, sink);
+            ReorderVerdict::Late | ReorderVerdict::Duplicate if !is_event => self.stale_dropped += 1,
+            ReorderVerdict::InOrder | ReorderVerdict::Late | ReorderVerdict::Duplicate => {
+                to.send((self, self.continuity.stream_id()), received, now, settings, batch, sink);
             }
         }
     }
@@ -95,7 +95,7 @@ impl Leg {
         &mut self,
         to: &mut Self,
         now: Instant,
-        rules: &LegSettings,
+        settings: &LegSettings,
         batch: &mut SendBatch,
         sink: &mut LegEventSink,
     ) {
@@ -103,7 +103,7 @@ impl Leg {
             // Flush first: the batch may have no room for held and FEC-recovered packets.
             to.flush(batch, sink);
             for received in held.packets() {
-                to.send((self, held.arrival.stream), &received, now, rules, batch, sink);
+                to.send((self, held.arrival.stream), &received, now, settings, batch, sink);
             }
             to.flush(batch, sink);
         }

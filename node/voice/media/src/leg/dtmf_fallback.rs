@@ -43,7 +43,7 @@ impl Leg {
             return InbandDtmf::Absent;
         }
         let detector = self.fallback.detector.get_or_insert_with(|| Box::new(InbandDtmfDetector::new()));
-        detector.feed(codec, packet, now, |press| report(self.key, press, last_event, now, sink));
+        detector.feed(codec, packet, now, |press| report_inband_digit(self.key, press, last_event, now, sink));
         // Muting unconfirmed candidates would leave gaps in voicemail.
         match detector.active_digit() {
             Some(_) => InbandDtmf::Held,
@@ -54,12 +54,12 @@ impl Leg {
     /// Reports a digit after the audio has stopped.
     pub(super) fn expire_fallback_dtmf(&mut self, now: Instant, sink: &mut LegEventSink) {
         if let Some(press) = self.fallback.detector.as_mut().and_then(|detector| detector.expire(now)) {
-            report(self.key, press, self.fallback.last_event, now, sink);
+            report_inband_digit(self.key, press, self.fallback.last_event, now, sink);
         }
     }
 }
 
-fn report(
+fn report_inband_digit(
     leg: LegKey,
     (digit, duration_ms): ReceivedDigit,
     last_event: Option<(Digit, Instant)>,

@@ -11,7 +11,7 @@ use crate::worker::LegEventSink;
 
 /// RTP may still be in flight this long after the switch to fax. A fax machine would read it as UDPTL with a high
 /// sequence number, and drop what follows as old.
-const SOUND_LATE_MAX: Duration = Duration::from_secs(2);
+const LATE_RTP_MAX: Duration = Duration::from_secs(2);
 
 /// Latch on the first datagram: a fax machine behind NAT may wait for a reply before sending more.
 const LATCH_DATAGRAMS: u32 = 1;
@@ -33,23 +33,23 @@ impl Leg {
     ) -> Option<ReceivedPacket<'a>> {
         // An oversized datagram arrives empty.
         if bytes.is_empty() {
-            self.figures.malformed_dropped += 1;
-            sink.tally.malformed_dropped += 1;
+            self.stats.malformed_dropped += 1;
+            sink.totals.malformed_dropped += 1;
             return None;
         }
         let since = self.fax_since.unwrap_or(now);
-        if is_rtp(bytes) && now.saturating_duration_since(since) < SOUND_LATE_MAX {
+        if is_rtp(bytes) && now.saturating_duration_since(since) < LATE_RTP_MAX {
             return None;
         }
-        if !self.is_from_phone(source, LATCH_DATAGRAMS, sink) {
+        if !self.accept_source(source, LATCH_DATAGRAMS, sink) {
             return None;
         }
-        self.figures.packets_received += 1;
-        self.figures.bytes_received += u64::try_from(bytes.len()).unwrap_or(0);
-        sink.tally.packets_received += 1;
+        self.stats.packets_received += 1;
+        self.stats.bytes_received += u64::try_from(bytes.len()).unwrap_or(0);
+        sink.totals.packets_received += 1;
         self.last_received = Some(now);
-        self.steady = 0;
-        self.is_there(now, sink);
+        self.steady_packets = 0;
+        self.on_activity(now, sink);
         Some(ReceivedPacket::Fax(bytes))
     }
 

@@ -17,16 +17,16 @@ use crate::types::Codec;
 use crate::worker::LegEventSink;
 
 /// Stands in for an offloaded payload. Packets longer than this (60 ms) are not offloaded.
-const UNSEEN: [u8; 480] = [0; 480];
+const PLACEHOLDER_PAYLOAD: [u8; 480] = [0; 480];
 
 /// A leg's relay entry and its position in the stream.
 #[derive(Debug)]
 pub(super) struct KernelOffload {
-    lane: RelayEntry,
+    entry: RelayEntry,
     /// The last packet accounted for; `None` while the entry is closed.
     last: Option<OffloadPacket>,
     /// All packets that arrived before this time are accounted for.
-    noted_at: Instant,
+    synced_at: Instant,
 }
 
 /// An audio packet in a codec with one byte per sample.
@@ -44,7 +44,7 @@ impl OffloadPacket {
             return None;
         };
         let samples = packet.payload.len();
-        (1..=UNSEEN.len()).contains(&samples).then_some(Self {
+        (1..=PLACEHOLDER_PAYLOAD.len()).contains(&samples).then_some(Self {
             codec: *codec,
             header: Header {
                 marker: false,
@@ -70,14 +70,14 @@ impl OffloadPacket {
             sequence: self.header.sequence,
             timestamp: self.header.timestamp,
             ssrc: self.header.ssrc,
-            payload: &UNSEEN[..usize::from(self.samples)],
+            payload: &PLACEHOLDER_PAYLOAD[..usize::from(self.samples)],
         }
     }
 }
 
 impl Leg {
     pub(crate) fn is_offloaded(&self) -> bool {
-        self.in_kernel.as_ref().is_some_and(|own| own.last.is_some())
+        self.offload.as_ref().is_some_and(|offload| offload.last.is_some())
     }
 
     /// Tries to offload the packets that follow `last`, which has just been relayed to `to`.
@@ -86,87 +86,87 @@ impl Leg {
         to: &mut Self,
         last: OffloadPacket,
         now: Instant,
-        rules: &LegSettings,
+        settings: &LegSettings,
         sink: &mut LegEventSink,
     ) {
-        if self.steady < limits::LANE_AFTER_PACKETS || !self.may_leave_to_kernel(to, now, rules) {
+        if self.steady_packets < limits::OFFLOAD_AFTER_PACKETS || !self.can_offload(to, now, settings) {
             return;
         }
         let Some(media) = to.media.filter(|media| media.codec == last.codec) else {
             return;
         };
-        self.keep_lane(now, rules);
-        to.keep_lane(now, rules);
+        self.ensure_entry(now, settings);
+        to.ensure_entry(now, settings);
         let relayed = self.relayed_packet(&last.packet(), last.samples.into());
-        let Some(place) = to.outgoing.position_after(&relayed) else {
+        let Some(position) = to.outgoing.position_after(&relayed) else {
             return;
         };
         let packets = PacketRun {
             received: last.next().header,
-            sent: to.header(place, media.payload_type, false),
+            sent: to.header(position, media.payload_type, false),
             samples: last.samples,
         };
-        let (Some(own), Some(other)) = (&mut self.in_kernel, &to.in_kernel) else {
+        let (Some(offload), Some(other)) = (&mut self.offload, &to.offload) else {
             return;
         };
         // The kernel sends to the entry's address, which must be where the worker would send.
-        let is_target = to.target(now) == Some(other.lane.endpoints().phone.into());
-        if is_target && own.lane.open(&packets, &other.lane) {
-            (own.last, own.noted_at) = (Some(last), now);
-            sink.tally.legs_in_kernel += 1;
+        let is_target = to.target(now) == Some(other.entry.endpoints().remote.into());
+        if is_target && offload.entry.open(&packets, &other.entry) {
+            (offload.last, offload.synced_at) = (Some(last), now);
+            sink.totals.legs_in_kernel += 1;
         }
     }
 
     /// Returns relaying to the worker, after accounting for everything that the kernel has sent to `to`.
     pub(crate) fn stop_offload(&mut self, to: &mut Self, now: Instant, sink: &mut LegEventSink) {
-        let Some(own) = self.in_kernel.as_ref().filter(|own| own.last.is_some()) else {
+        let Some(offload) = self.offload.as_ref().filter(|offload| offload.last.is_some()) else {
             return;
         };
         // Close first, so that the kernel cannot send a packet that the sync misses. The worker would reuse its
         // sequence number.
-        own.lane.close();
+        offload.entry.close();
         self.sync_offload(to, now, sink);
-        if let Some(own) = &mut self.in_kernel {
-            own.last = None;
+        if let Some(offload) = &mut self.offload {
+            offload.last = None;
         }
-        sink.tally.legs_in_kernel -= 1;
+        sink.totals.legs_in_kernel -= 1;
     }
 
     /// Accounts for the packets that the kernel has sent to `to`, which lets it send as many more.
     pub(crate) fn sync_offload(&mut self, to: &mut Self, now: Instant, sink: &mut LegEventSink) {
-        while let Some((sound, came)) = self.take_from_lane(now) {
-            let packet = sound.packet();
-            self.count_received(&packet, true, came, sink);
-            let content = PacketContent::Sound(packet.payload.len());
-            self.pauses.observe(&packet, content, came);
-            let relayed = self.relayed_packet(&packet, sound.samples.into());
-            to.outgoing.relay(&relayed, came);
+        while let Some((offloaded, arrival)) = self.pop_offloaded(now) {
+            let packet = offloaded.packet();
+            self.count_received(&packet, true, arrival, sink);
+            let content = PacketContent::Audio(packet.payload.len());
+            self.dtx.observe(&packet, content, arrival);
+            let relayed = self.relayed_packet(&packet, offloaded.samples.into());
+            to.outgoing.relay(&relayed, arrival);
             to.count_sent(true, packet.payload.len(), sink);
-            sink.tally.packets_in_kernel += 1;
+            sink.totals.packets_in_kernel += 1;
         }
     }
 
     /// Housekeeping for an open entry. Closes it if the far end has paused or the route has changed.
-    pub(crate) fn check_offload(&mut self, to: &mut Self, now: Instant, rules: &LegSettings, sink: &mut LegEventSink) {
+    pub(crate) fn check_offload(&mut self, to: &mut Self, now: Instant, settings: &LegSettings, sink: &mut LegEventSink) {
         self.sync_offload(to, now, sink);
         let is_recent = |at: Instant| now.saturating_duration_since(at) < limits::YIELD_AFTER;
-        let goes_on = self.last_received.is_some_and(is_recent)
+        let continues = self.last_received.is_some_and(is_recent)
             && self.poll_dtx(now).is_none()
-            && self.may_leave_to_kernel(to, now, rules);
-        if !goes_on || !self.lane_leads_to(to) {
+            && self.can_offload(to, now, settings);
+        if !continues || !self.is_route_current(to) {
             self.stop_offload(to, now, sink);
         }
     }
 
     pub(crate) fn refresh_route(&self) {
-        if let Some(own) = &self.in_kernel {
-            own.lane.refresh_route();
+        if let Some(offload) = &self.offload {
+            offload.entry.refresh_route();
         }
     }
 
     /// The latched source, if any. An entry that forwards to this leg is closed when it changes.
     pub(crate) fn latched_source(&self) -> Option<SocketAddr> {
-        self.pin.latched_source()
+        self.latch.latched_source()
     }
 
     /// Describes an audio packet just received, for another leg's outgoing stream.
@@ -175,7 +175,7 @@ impl Leg {
             from: self.key,
             // Stale and held packets are excluded, or the peer's stream would treat them as withheld and close their
             // sequence gap.
-            count: self.figures.packets_received - self.stale_dropped - self.reorder.len() as u64,
+            count: self.stats.packets_received - self.stale_dropped - self.reorder.len() as u64,
             stream: self.continuity.stream_id(),
             sequence: packet.sequence,
             timestamp: packet.timestamp,
@@ -185,52 +185,52 @@ impl Leg {
     }
 
     /// False if the route to `to` has changed since the entry was opened.
-    fn lane_leads_to(&self, to: &Self) -> bool {
-        let both = self.in_kernel.as_ref().zip(to.in_kernel.as_ref());
-        both.is_some_and(|(own, other)| own.lane.routes_to(&other.lane))
+    fn is_route_current(&self, to: &Self) -> bool {
+        let both = self.offload.as_ref().zip(to.offload.as_ref());
+        both.is_some_and(|(offload, other)| offload.entry.routes_to(&other.entry))
     }
 
     /// True if nothing else consumes this leg's audio and `to` receives it unmodified.
-    fn may_leave_to_kernel(&self, to: &Self, now: Instant, rules: &LegSettings) -> bool {
-        let is_clear = |leg: &Self| leg.srtp.is_none() && leg.link.is_none();
-        let is_needed =
-            self.jitter.is_some() || !self.tracks.is_empty() || self.ear.is_some() || self.ringing.is_some();
-        let hears = to.media.is_some_and(|media| media.send && !media.fax);
-        rules.kernel.is_some()
-            && is_clear(self)
-            && is_clear(to)
-            && !is_needed
-            && !self.digits_received.is_digit_active()
-            && hears
+    fn can_offload(&self, to: &Self, now: Instant, settings: &LegSettings) -> bool {
+        let is_plain_rtp = |leg: &Self| leg.srtp.is_none() && leg.webrtc.is_none();
+        let has_consumers =
+            self.jitter.is_some() || !self.tracks.is_empty() || self.inband_detector.is_some() || self.ringback_state.is_some();
+        let accepts_audio = to.media.is_some_and(|media| media.send && !media.fax);
+        settings.kernel.is_some()
+            && is_plain_rtp(self)
+            && is_plain_rtp(to)
+            && !has_consumers
+            && !self.dtmf_receiver.is_digit_active()
+            && accepts_audio
             && !to.has_frames()
-            && !to.pin.is_target_unverified()
-            && !to.has_moved(now, rules)
+            && !to.latch.is_target_unverified()
+            && !to.has_moved(now, settings)
     }
 
     /// Allocates an entry for the far end's current address, if it has none and one is free.
-    fn keep_lane(&mut self, now: Instant, rules: &LegSettings) {
-        let (Some(kernel), Some(SocketAddr::V4(phone)), SocketAddr::V4(local)) =
-            (&rules.kernel, self.latched_source(), self.lease.address())
+    fn ensure_entry(&mut self, now: Instant, settings: &LegSettings) {
+        let (Some(kernel), Some(SocketAddr::V4(remote)), SocketAddr::V4(local)) =
+            (&settings.kernel, self.latched_source(), self.lease.address())
         else {
             return;
         };
-        let ends = RtpEndpoints { phone, local };
-        if self.in_kernel.as_ref().map(|own| own.lane.endpoints()) != Some(ends) {
-            self.in_kernel = kernel.allocate_entry(ends).map(|lane| KernelOffload { lane, last: None, noted_at: now });
+        let endpoints = RtpEndpoints { remote, local };
+        if self.offload.as_ref().map(|offload| offload.entry.endpoints()) != Some(endpoints) {
+            self.offload = kernel.allocate_entry(endpoints).map(|entry| KernelOffload { entry, last: None, synced_at: now });
         }
     }
 
     /// The next packet that the kernel has forwarded, and its arrival time.
-    fn take_from_lane(&mut self, now: Instant) -> Option<(OffloadPacket, Instant)> {
-        let own = self.in_kernel.as_mut()?;
-        let sound = own.last?.next();
-        let Some(came) = own.lane.pop_arrival() else {
-            own.noted_at = now;
+    fn pop_offloaded(&mut self, now: Instant) -> Option<(OffloadPacket, Instant)> {
+        let offload = self.offload.as_mut()?;
+        let offloaded = offload.last?.next();
+        let Some(arrival) = offload.entry.pop_arrival() else {
+            offload.synced_at = now;
             return None;
         };
-        own.last = Some(sound);
+        offload.last = Some(offloaded);
         // In a time namespace our clock differs from that of the kernel.
-        let earliest = own.noted_at.checked_sub(limits::TICK);
-        Some((sound, came.max(earliest.unwrap_or(now)).min(now)))
+        let earliest = offload.synced_at.checked_sub(limits::TICK);
+        Some((offloaded, arrival.max(earliest.unwrap_or(now)).min(now)))
     }
 }

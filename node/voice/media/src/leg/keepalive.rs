@@ -22,20 +22,20 @@ pub(super) struct Keepalive {
 
 impl Leg {
     /// True if a burst begins, so that the leg needs ticks.
-    pub(crate) fn poll_keepalive(&mut self, now: Instant, rules: &LegSettings) -> bool {
+    pub(crate) fn poll_keepalive(&mut self, now: Instant, settings: &LegSettings) -> bool {
         let Some(media) = self.media.filter(|_| self.keepalive.is_some()) else {
             return false;
         };
         // Any other leg may be unanswered, and RTP would stop its local ringback.
-        let is_connected = self.peer.is_some() || self.jitter.is_some() || !self.tracks.is_empty() || media.goes_on;
+        let is_connected = self.peer.is_some() || self.jitter.is_some() || !self.tracks.is_empty() || media.is_resumed;
         let is_needed = is_connected
             && media.send
             && media.receive
             && !media.fax
             && !self.is_webrtc()
             && self.target(now).is_some()
-            && !rules.in_doubt.load(Ordering::Relaxed);
-        let packets_sent = self.figures.packets_sent;
+            && !settings.ownership_uncertain.load(Ordering::Relaxed);
+        let packets_sent = self.stats.packets_sent;
         let keepalive = self.keepalive.get_or_insert_default();
         // Any other RTP that was sent serves as a keepalive, so the backoff starts again.
         if !is_needed || packets_sent > keepalive.packets_sent {
@@ -61,13 +61,13 @@ impl Leg {
         let Some(keepalive) = &mut self.keepalive else {
             return false;
         };
-        if keepalive.frames == 0 || self.figures.packets_sent > keepalive.packets_sent {
+        if keepalive.frames == 0 || self.stats.packets_sent > keepalive.packets_sent {
             keepalive.frames = 0;
             return false;
         }
         keepalive.frames -= 1;
         // Count this frame in advance, so that it is not mistaken for other audio.
-        keepalive.packets_sent = self.figures.packets_sent + 1;
+        keepalive.packets_sent = self.stats.packets_sent + 1;
         true
     }
 }

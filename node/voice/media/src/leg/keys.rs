@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 use std::time::Instant;
 
-use super::{Leg, put};
+use super::{Leg, write_packet};
 use crate::clip::SAMPLE_RATE;
 use crate::dtmf::{DtmfFrame, EventPosition, ReceivedDigit};
 use crate::event::Event;
@@ -20,27 +20,27 @@ const STAR: char = '*';
 #[derive(Debug, Default)]
 pub(super) struct FeatureCodeGuard {
     /// The far end may dial feature codes.
-    is_on: bool,
+    enabled: bool,
     /// The current digit sequence is being withheld.
-    holds: bool,
+    is_holding: bool,
     /// When a digit was last active.
     last: Option<Instant>,
     /// The latest press ended before this bridge began, so its repeated end packets are not relayed.
-    is_over: bool,
+    is_stale: bool,
 }
 
 impl FeatureCodeGuard {
     /// True if this digit would be withheld now.
     fn would_hold(&self, digit: Digit, now: Instant) -> bool {
-        let is_near = |last: Instant| now.saturating_duration_since(last) < limits::KEYS_APART;
-        if self.last.is_some_and(is_near) { self.holds } else { self.is_on && digit.as_char() == STAR }
+        let is_recent = |last: Instant| now.saturating_duration_since(last) < limits::DIGIT_SEQUENCE_GAP;
+        if self.last.is_some_and(is_recent) { self.is_holding } else { self.enabled && digit.as_char() == STAR }
     }
 
     /// Records an active digit. True if it is withheld.
-    fn note(&mut self, digit: Digit, now: Instant) -> bool {
-        self.holds = self.would_hold(digit, now);
+    fn observe(&mut self, digit: Digit, now: Instant) -> bool {
+        self.is_holding = self.would_hold(digit, now);
         self.last = Some(now);
-        self.holds
+        self.is_holding
     }
 }
 
@@ -72,28 +72,28 @@ impl EventStart {
 pub(super) enum InbandDtmf {
     Absent,
     /// A digit for the peer.
-    Passes,
+    Forwarded,
     /// A digit that may be part of a feature code.
     Held,
 }
 
 /// The event for a completed digit.
-fn ended(leg: LegKey, (digit, duration_ms): ReceivedDigit, is_held: bool) -> Event {
+fn digit_event(leg: LegKey, (digit, duration_ms): ReceivedDigit, is_held: bool) -> Event {
     if is_held { Event::HeldDigit { leg, digit, duration_ms } } else { Event::Digit { leg, digit, duration_ms } }
 }
 
 impl Leg {
     /// Sets whether the far end may dial feature codes in the conversation that starts now. Earlier digits were for
     /// another party and are forgotten.
-    pub(crate) fn intercept_feature_codes(&mut self, is_on: bool) {
-        self.codes =
-            FeatureCodeGuard { is_on, is_over: !self.digits_received.is_digit_active(), ..FeatureCodeGuard::default() };
+    pub(crate) fn intercept_feature_codes(&mut self, enabled: bool) {
+        self.feature_codes =
+            FeatureCodeGuard { enabled, is_stale: !self.dtmf_receiver.is_digit_active(), ..FeatureCodeGuard::default() };
     }
 
     /// Queues a digit.
     pub(crate) fn send_digit(&mut self, digit: Digit, ms: u32, sink: &mut LegEventSink) {
-        if !self.digits.push(digit, ms) {
-            sink.tally.digits_dropped += 1;
+        if !self.dtmf_sender.push(digit, ms) {
+            sink.totals.digits_dropped += 1;
         }
     }
 
@@ -106,15 +106,15 @@ impl Leg {
         now: Instant,
         sink: &mut LegEventSink,
     ) -> bool {
-        let (position, presses) = self.digits_received.receive(&Packet { timestamp, ..*packet }, now);
+        let (position, presses) = self.dtmf_receiver.receive(&Packet { timestamp, ..*packet }, now);
         match position {
             EventPosition::Stray => return true,
-            EventPosition::Within if self.codes.is_over => return true,
+            EventPosition::Within if self.feature_codes.is_stale => return true,
             EventPosition::Within => {}
             EventPosition::Start | EventPosition::Segment => {
                 let start = EventStart { stream: self.continuity.stream_id(), timestamp: packet.timestamp, at: now };
                 self.event_start = Some(start.after(self.event_start));
-                self.codes.is_over = false;
+                self.feature_codes.is_stale = false;
             }
         }
         // All packets of a digit must carry the same timestamp, or the peer would detect several digits.
@@ -125,9 +125,9 @@ impl Leg {
         if let Some(digit) = digit {
             self.fallback.last_event = Some((digit, now));
         }
-        let is_held = digit.is_some_and(|digit| self.codes.note(digit, now));
+        let is_held = digit.is_some_and(|digit| self.feature_codes.observe(digit, now));
         for press in presses.into_iter().flatten() {
-            sink.emit(ended(self.key, press, is_held));
+            sink.emit(digit_event(self.key, press, is_held));
         }
         is_held
     }
@@ -135,10 +135,10 @@ impl Leg {
     /// Reports a digit whose end was lost.
     pub(super) fn expire_dtmf(&mut self, now: Instant, sink: &mut LegEventSink) {
         self.expire_fallback_dtmf(now, sink);
-        let press = self.digits_received.expire(now);
-        let press = press.or_else(|| self.ear.as_mut()?.expire(now));
+        let press = self.dtmf_receiver.expire(now);
+        let press = press.or_else(|| self.inband_detector.as_mut()?.expire(now));
         if let Some(press) = press {
-            sink.emit(ended(self.key, press, self.codes.holds));
+            sink.emit(digit_event(self.key, press, self.feature_codes.is_holding));
         }
     }
 
@@ -149,21 +149,21 @@ impl Leg {
         now: Instant,
         sink: &mut LegEventSink,
     ) -> InbandDtmf {
-        let Some(ear) = &mut self.ear else {
+        let Some(detector) = &mut self.inband_detector else {
             return self.detect_fallback_dtmf(codec, packet, now, sink);
         };
-        let (leg, is_held) = (self.key, self.codes.holds);
-        ear.feed(codec, packet, now, |press| {
-            sink.emit(ended(leg, press, is_held));
+        let (leg, is_held) = (self.key, self.feature_codes.is_holding);
+        detector.feed(codec, packet, now, |press| {
+            sink.emit(digit_event(leg, press, is_held));
         });
-        let is_held = match (ear.active_digit(), ear.candidate_digit()) {
-            (Some(digit), _) => self.codes.note(digit, now),
+        let is_held = match (detector.active_digit(), detector.candidate_digit()) {
+            (Some(digit), _) => self.feature_codes.observe(digit, now),
             // A candidate is muted so that the start of a withheld tone does not leak to the peer. It may still be
             // speech, so it is not recorded as a digit.
-            (None, Some(digit)) => self.codes.would_hold(digit, now),
+            (None, Some(digit)) => self.feature_codes.would_hold(digit, now),
             (None, None) => return InbandDtmf::Absent,
         };
-        if is_held { InbandDtmf::Held } else { InbandDtmf::Passes }
+        if is_held { InbandDtmf::Held } else { InbandDtmf::Forwarded }
     }
 
     #[allow(clippy::too_many_arguments, reason = "a step of `tick`, extracted for length")]
@@ -188,16 +188,16 @@ impl Leg {
         let (Some(payload_type), true) = (media.dtmf_payload_type, media.send) else {
             return;
         };
-        let mut place = match first {
+        let mut position = match first {
             true => self.outgoing.next_frame(samples, due),
             false => self.outgoing.continue_event(span, due),
         };
         // The marker is set on the first packet of each event (RFC 4733 §2.5.1.2).
-        place.first = first;
+        position.first = first;
         clock::convert_event(&mut payload, SAMPLE_RATE, media.dtmf_clock_rate);
-        let header = self.header(place, payload_type, false);
+        let header = self.header(position, payload_type, false);
         let sent = batch.push(target, |buffer| {
-            let length = put(&header, &payload, buffer)?;
+            let length = write_packet(&header, &payload, buffer)?;
             self.protect_rtp(buffer, length)
         });
         self.count_sent(sent, payload.len(), sink);
@@ -211,19 +211,19 @@ impl Leg {
         batch: &mut SendBatch,
         sink: &mut LegEventSink,
     ) {
-        let mut sound = [0; 480];
-        let length = usize::try_from(samples).unwrap_or(0).min(sound.len());
-        let sound = sound.get_mut(..length).unwrap_or_default();
+        let mut audio = [0; 480];
+        let length = usize::try_from(samples).unwrap_or(0).min(audio.len());
+        let audio = audio.get_mut(..length).unwrap_or_default();
         if let DtmfFrame::Event { payload: [event, _, high, low], span, .. } = frame
             && let Some(digit) = Digit::from_event(event)
         {
-            let pressed = u32::from(u16::from_be_bytes([high, low]));
-            inband_dtmf::write_tone(digit, span - samples, pressed, &mut self.encoder, sound);
+            let duration = u32::from(u16::from_be_bytes([high, low]));
+            inband_dtmf::write_tone(digit, span - samples, duration, &mut self.encoder, audio);
         } else {
-            self.encoder.fill_silence(sound);
+            self.encoder.fill_silence(audio);
         }
         if media.send {
-            self.send_frame(media, sound, (target, due), batch, sink);
+            self.send_frame(media, audio, (target, due), batch, sink);
         } else {
             self.encoder.discard();
         }
@@ -237,22 +237,22 @@ mod tests {
     use super::*;
 
     /// The digits that are withheld, given each digit's delay in ms after the previous one.
-    fn held(is_on: bool, keys: &[(u64, char)]) -> String {
+    fn held(enabled: bool, digits: &[(u64, char)]) -> String {
         let (mut now, mut guard) = (Instant::now(), FeatureCodeGuard::default());
-        guard.is_on = is_on;
-        let held = keys.iter().filter(|(after_ms, key)| {
+        guard.enabled = enabled;
+        let held = digits.iter().filter(|(after_ms, key)| {
             now += Duration::from_millis(*after_ms);
             let digit = Digit::from_char(*key).expect("valid digit");
-            let is_held = guard.note(digit, now);
+            let is_held = guard.observe(digit, now);
             // One digit spans many packets.
-            assert_eq!(guard.note(digit, now), is_held);
+            assert_eq!(guard.observe(digit, now), is_held);
             is_held
         });
         held.map(|(_, key)| *key).collect()
     }
 
     #[test]
-    fn star_after_a_pause_and_the_keys_behind_it_are_held() {
+    fn star_after_a_pause_holds_the_digit_sequence() {
         let menu = [(0, '1'), (300, '*'), (300, '2')];
         assert_eq!(held(true, &menu), "", "input for a remote IVR");
         let code = [(0, '*'), (2_000, '2'), (300, '7'), (2_600, '8')];

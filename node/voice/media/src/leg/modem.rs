@@ -33,7 +33,7 @@ impl Leg {
                 Message::Audio { sequence: packet.sequence, timestamp: packet.timestamp, pcm: pcm.as_flattened() }
                     .send(modem)
             }
-            ReceivedPacket::Lost(_) | ReceivedPacket::Pause(_) | ReceivedPacket::Event(..) => {
+            ReceivedPacket::Lost(_) | ReceivedPacket::ComfortNoise(_) | ReceivedPacket::Event(..) => {
                 return;
             }
         };
@@ -58,8 +58,8 @@ impl Leg {
                     self.send_fax(datagram, target, batch, sink)
                 }
                 (Ok(Message::Audio { pcm, .. }), Some(target)) if !media.fax => {
-                    let mut room = [0; 480];
-                    let Some(frame) = room.get_mut(..pcm.len() / 2) else {
+                    let mut buffer = [0; 480];
+                    let Some(frame) = buffer.get_mut(..pcm.len() / 2) else {
                         continue;
                     };
                     for (byte, sample) in frame.iter_mut().zip(link::samples(pcm)) {

@@ -18,25 +18,25 @@ impl Leg {
         clock: &NtpClock,
         sink: &mut LegEventSink,
     ) {
-        let Some(target) = self.pin.target() else {
+        let Some(target) = self.latch.target() else {
             return;
         };
         // Compare hosts only: RTCP has its own port, which a NAT maps independently.
         if target.ip() != source.ip() {
-            self.figures.foreign_dropped += 1;
-            sink.tally.foreign_dropped += 1;
+            self.stats.foreign_dropped += 1;
+            sink.totals.foreign_dropped += 1;
             return;
         }
-        let known = self.remote_reports.reports;
+        let reports_before = self.remote_reports.reports;
         if !self.remote_reports.read(bytes, self.outgoing.ssrc(), clock, now) {
-            self.figures.malformed_dropped += 1;
-            sink.tally.malformed_dropped += 1;
+            self.stats.malformed_dropped += 1;
+            sink.totals.malformed_dropped += 1;
             return;
         }
-        if self.remote_reports.reports != known {
-            self.figures.sent_when_reported = self.figures.packets_sent;
+        if self.remote_reports.reports != reports_before {
+            self.stats.sent_when_reported = self.stats.packets_sent;
         }
-        self.pin.on_rtcp(source.ip());
+        self.latch.on_rtcp(source.ip());
         // A report on the RTP port does not change where ours go.
         if source != target {
             self.rtcp_source = Some(source);
@@ -52,25 +52,25 @@ impl Leg {
         // plus one (RFC 3550 §11).
         let to =
             self.rtcp_source.or_else(|| target.port().checked_add(1).map(|port| SocketAddr::new(target.ip(), port)));
-        let steps = self.steps();
+        let rate_ratio = self.rate_ratio();
         // Jitter is measured at 8 kHz, but reported in the stream's timestamp units (RFC 3550 §6.4.1).
         let received = self
             .reception
             .report()
-            .map(|report| ReceptionReport { jitter: report.jitter.saturating_mul(steps), ..report });
-        let packets = self.figures.packets_sent;
+            .map(|report| ReceptionReport { jitter: report.jitter.saturating_mul(rate_ratio), ..report });
+        let packets = self.stats.packets_sent;
         let sent = (packets > self.sent_reported).then(|| SenderInfo {
-            timestamp: self.outgoing.timestamp_at(now).wrapping_mul(steps),
+            timestamp: self.outgoing.timestamp_at(now).wrapping_mul(rate_ratio),
             packets,
-            bytes: self.figures.bytes_sent,
+            bytes: self.stats.bytes_sent,
         });
         let (Some(to), true) = (to, sent.is_some() || received.is_some()) else {
             return;
         };
         self.sent_reported = packets;
         let mut buffer = [0; 256];
-        let ours = self.outgoing.ssrc();
-        let written = self.remote_reports.write(&mut buffer, ours, OutgoingReport { sent, received, bye }, clock, now);
+        let ssrc = self.outgoing.ssrc();
+        let written = self.remote_reports.write(&mut buffer, ssrc, OutgoingReport { sent, received, bye }, clock, now);
         let written = written.and_then(|length| self.protect_rtcp(&mut buffer, length));
         // Browsers use rtcp-mux (RFC 5761).
         let (socket, to) = match self.is_webrtc() {

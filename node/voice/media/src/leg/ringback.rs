@@ -11,7 +11,7 @@ use crate::player::Player;
 use crate::types::{Codec, PlayToken, Repeat, Ringback};
 
 /// Audio that peaks below this (−54 dBov) is an idle channel.
-const AUDIBLE: u16 = 64;
+const AUDIBLE_PEAK: u16 = 64;
 
 #[derive(Debug)]
 pub(super) struct RingbackState {
@@ -26,11 +26,11 @@ impl RingbackState {
     /// Records a packet. One without a codec is comfort noise or DTMF.
     pub(super) fn observe(&mut self, codec: Option<Codec>, payload: &[u8], now: Instant) {
         let is_audible = |codec: Codec| match Law::from_codec(codec) {
-            Some(law) => payload.iter().any(|byte| g711::decode(law, *byte).unsigned_abs() >= AUDIBLE),
+            Some(law) => payload.iter().any(|byte| g711::decode(law, *byte).unsigned_abs() >= AUDIBLE_PEAK),
             // A fresh decoder adapts to a signal within milliseconds, and stays quiet without one.
             None if codec == Codec::G722 => {
                 let mut decoder = g722::Decoder::new();
-                payload.iter().flat_map(|byte| decoder.decode(*byte)).any(|sample| sample.unsigned_abs() >= AUDIBLE)
+                payload.iter().flat_map(|byte| decoder.decode(*byte)).any(|sample| sample.unsigned_abs() >= AUDIBLE_PEAK)
             }
             None => !payload.is_empty(),
         };
@@ -43,7 +43,7 @@ impl RingbackState {
 
 impl Leg {
     pub(crate) fn set_ringback(&mut self, mode: Ringback, now: Instant) {
-        self.ringing = (mode != Ringback::Off).then_some(RingbackState {
+        self.ringback_state = (mode != Ringback::Off).then_some(RingbackState {
             mode,
             was_audible: false,
             deadline: now + limits::EARLY_MEDIA_TIMEOUT,
@@ -53,7 +53,7 @@ impl Leg {
     /// Starts or stops the ringback that this leg receives in place of `from`.
     pub(crate) fn update_ringback(&mut self, from: &Self, now: Instant) {
         let due = from
-            .ringing
+            .ringback_state
             .as_ref()
             .filter(|ringing| matches!(ringing.mode, Ringback::Always(_)) || now >= ringing.deadline);
         let Some(tone) = due.and_then(|ringing| ringing.mode.tone()) else {

@@ -12,21 +12,21 @@ use crate::worker::LegEventSink;
 
 impl Leg {
     /// Sets or clears the SRTP session. Stream state is kept for unchanged keys.
-    pub(crate) fn set_srtp(&mut self, protection: Option<Box<SrtpSession>>) {
-        let before = self.srtp.take();
-        let Some(mut protection) = protection else {
+    pub(crate) fn set_srtp(&mut self, session: Option<Box<SrtpSession>>) {
+        let previous = self.srtp.take();
+        let Some(mut session) = session else {
             // The far end may continue its SRTP stream afterwards, which cannot be decrypted without the rollover
             // counter.
-            self.counted = before.map_or_else(Vec::new, |before| before.inbound.rollovers());
+            self.saved_rollovers = previous.map_or_else(Vec::new, |previous| previous.inbound.rollovers());
             return;
         };
-        protection.inbound.restore_rollovers(std::mem::take(&mut self.counted));
-        let goes_on = before.is_some_and(|before| protection.continue_from(*before));
-        if !goes_on {
+        session.inbound.restore_rollovers(std::mem::take(&mut self.saved_rollovers));
+        let continues = previous.is_some_and(|previous| session.continue_from(*previous));
+        if !continues {
             // The key may have been used before with unknown packet indices, so start a new SSRC.
             self.replace_stream();
         }
-        self.srtp = Some(protection);
+        self.srtp = Some(session);
     }
 
     pub(crate) fn restore_rollovers(&mut self, rollovers: Vec<Rollover>) {
@@ -50,28 +50,28 @@ impl Leg {
             return Some(bytes);
         };
         // Check the source first, so that foreign packets cost no decryption and cannot advance the replay window.
-        if !self.pin.is_allowed_source(source) {
-            self.figures.foreign_dropped += 1;
-            sink.tally.foreign_dropped += 1;
+        if !self.latch.is_allowed_source(source) {
+            self.stats.foreign_dropped += 1;
+            sink.totals.foreign_dropped += 1;
             return None;
         }
-        let is_report = bytes.get(1).is_some_and(|kind| RTCP_TYPES.contains(kind));
-        let opened = if is_report { srtp.inbound.unprotect_rtcp(bytes) } else { srtp.inbound.unprotect_rtp(bytes) };
-        match opened {
+        let is_rtcp = bytes.get(1).is_some_and(|kind| RTCP_TYPES.contains(kind));
+        let result = if is_rtcp { srtp.inbound.unprotect_rtcp(bytes) } else { srtp.inbound.unprotect_rtp(bytes) };
+        match result {
             Ok(length) => {
-                if let Some(link) = &mut self.link {
-                    link.on_media_received(now);
+                if let Some(transport) = &mut self.webrtc {
+                    transport.on_media_received(now);
                 }
                 bytes.get(..length)
             }
             Err(UnprotectError::Forged) => {
-                self.figures.forged_dropped += 1;
-                sink.tally.forged_dropped += 1;
+                self.stats.forged_dropped += 1;
+                sink.totals.forged_dropped += 1;
                 None
             }
-            Err(UnprotectError::Repeated) => {
-                self.figures.repeated_dropped += 1;
-                sink.tally.repeated_dropped += 1;
+            Err(UnprotectError::Replayed) => {
+                self.stats.replay_dropped += 1;
+                sink.totals.replay_dropped += 1;
                 None
             }
         }
@@ -82,21 +82,21 @@ impl Leg {
         match &mut self.srtp {
             Some(srtp) => srtp.outbound.protect_rtp(buffer, length),
             // A browser is never sent anything in the clear.
-            None => self.link.is_none().then_some(length),
+            None => self.webrtc.is_none().then_some(length),
         }
     }
 
     pub(super) fn protect_rtcp(&mut self, buffer: &mut [u8], length: usize) -> Option<usize> {
         match &mut self.srtp {
             Some(srtp) => srtp.outbound.protect_rtcp(buffer, length),
-            None => self.link.is_none().then_some(length),
+            None => self.webrtc.is_none().then_some(length),
         }
     }
 
     /// Emits an event when the inbound sequence number has wrapped.
     pub(super) fn report_rollover(&mut self, sink: &mut LegEventSink) {
-        let news = self.srtp.as_mut().and_then(|srtp| srtp.inbound.take_new_rollover());
-        if let Some(rollover) = news {
+        let pending = self.srtp.as_mut().and_then(|srtp| srtp.inbound.take_new_rollover());
+        if let Some(rollover) = pending {
             let leg = self.key;
             sink.emit(Event::RolledOver { leg, rollover });
         }

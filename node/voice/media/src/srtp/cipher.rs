@@ -10,34 +10,34 @@ use hmac::{Hmac, KeyInit, Mac};
 use sha1::Sha1;
 use strowger_types::srtp::{MasterKey, Suite};
 
-use super::REPORT_HEADER;
+use super::RTCP_HEADER;
 
 const GCM_TAG: usize = 16;
 /// The SRTCP trailer: the E flag and the index.
-const WORD: usize = 4;
+const SRTCP_INDEX_BYTES: usize = 4;
 /// The E flag: the packet is encrypted.
 const ENCRYPTED: u32 = 1 << 31;
 
 /// RTP and RTCP use separate session keys, derived from the master key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum CipherPurpose {
-    Packets,
-    Reports,
+    Rtp,
+    Rtcp,
 }
 
 impl CipherPurpose {
     /// The labels of encryption, authentication and salt (RFC 3711 §4.3.1, §4.3.2).
     fn labels(self) -> [u8; 3] {
         match self {
-            Self::Packets => [0, 1, 2],
-            Self::Reports => [3, 4, 5],
+            Self::Rtp => [0, 1, 2],
+            Self::Rtcp => [3, 4, 5],
         }
     }
 }
 
 /// Session keys for RTP or RTCP in one direction.
 pub(super) enum Cipher {
-    Counter(Box<AesCmHmac>),
+    AesCm(Box<AesCmHmac>),
     Gcm(Gcm, [u8; 12]),
 }
 
@@ -50,107 +50,107 @@ pub(super) struct AesCmHmac {
     salt: [u8; 14],
     mac: Hmac<Sha1>,
     /// Tag length in bytes.
-    tag: usize,
+    tag_len: usize,
 }
 
 pub(super) enum Gcm {
-    Short(Box<Aes128Gcm>),
-    Long(Box<Aes256Gcm>),
+    Aes128(Box<Aes128Gcm>),
+    Aes256(Box<Aes256Gcm>),
 }
 
 /// Derives a session key (RFC 3711 §4.3.3, RFC 6188 §3). A short salt is zero-padded.
 fn derive<const N: usize>(master: &MasterKey, label: u8) -> [u8; N] {
-    let mut start = [0; 16];
-    for (byte, salt) in start.iter_mut().zip(master.salt()) {
+    let mut iv = [0; 16];
+    for (byte, salt) in iv.iter_mut().zip(master.salt()) {
         *byte = *salt;
     }
-    start[7] ^= label;
+    iv[7] ^= label;
     let mut key = [0; N];
-    if let Ok(long) = <[u8; 32]>::try_from(master.key()) {
-        Ctr128BE::<Aes256Enc>::new(&long.into(), &start.into()).apply_keystream(&mut key);
+    if let Ok(key_256) = <[u8; 32]>::try_from(master.key()) {
+        Ctr128BE::<Aes256Enc>::new(&key_256.into(), &iv.into()).apply_keystream(&mut key);
     } else {
-        let short = <[u8; 16]>::try_from(master.key());
-        let short = short.expect("a master key has 16 or 32 bytes");
-        Ctr128BE::<Aes128Enc>::new(&short.into(), &start.into()).apply_keystream(&mut key);
+        let key_128 = <[u8; 16]>::try_from(master.key());
+        let key_128 = key_128.expect("a master key has 16 or 32 bytes");
+        Ctr128BE::<Aes128Enc>::new(&key_128.into(), &iv.into()).apply_keystream(&mut key);
     }
     key
 }
 
 /// SSRC and index, laid out for the IV. AES-GCM uses the last 12 bytes.
-fn place((ssrc, index): (u32, u64)) -> [u8; 14] {
+fn iv_input((ssrc, index): (u32, u64)) -> [u8; 14] {
     let [s0, s1, s2, s3] = ssrc.to_be_bytes();
     let [_, _, i0, i1, i2, i3, i4, i5] = index.to_be_bytes();
     [0, 0, 0, 0, s0, s1, s2, s3, i0, i1, i2, i3, i4, i5]
 }
 
 /// The rollover counter (ROC) of a packet index.
-fn rollovers(index: u64) -> [u8; 4] {
+fn roc(index: u64) -> [u8; 4] {
     let [_, _, i0, i1, i2, i3, _, _] = index.to_be_bytes();
     [i0, i1, i2, i3]
 }
 
 impl AesCmHmac {
     /// Encrypts or decrypts.
-    fn apply(&self, place: [u8; 14], bytes: &mut [u8]) {
-        let mut start = [0; 16];
-        for ((byte, salt), place) in start.iter_mut().zip(self.salt).zip(place) {
-            *byte = salt ^ place;
+    fn apply(&self, iv_bytes: [u8; 14], bytes: &mut [u8]) {
+        let mut iv = [0; 16];
+        for ((byte, salt), input) in iv.iter_mut().zip(self.salt).zip(iv_bytes) {
+            *byte = salt ^ input;
         }
-        let stream = Keystream::inner_iv_init(&self.aes, &start.into());
+        let stream = Keystream::inner_iv_init(&self.aes, &iv.into());
         stream.apply_keystream_partial(bytes.into());
     }
 
-    fn mac(&self, signed: &[u8], more: &[u8]) -> Hmac<Sha1> {
+    fn mac(&self, message: &[u8], suffix: &[u8]) -> Hmac<Sha1> {
         let mut mac = self.mac.clone();
-        mac.update(signed);
-        mac.update(more);
+        mac.update(message);
+        mac.update(suffix);
         mac
     }
 
     /// Appends the tag to the first `length` bytes. Returns the new length.
-    fn sign(&self, buffer: &mut [u8], length: usize, more: &[u8]) -> Option<usize> {
-        let mac = self.mac(buffer.get(..length)?, more);
+    fn sign(&self, buffer: &mut [u8], length: usize, suffix: &[u8]) -> Option<usize> {
+        let mac = self.mac(buffer.get(..length)?, suffix);
         let tag = mac.finalize().into_bytes();
-        let end = length + self.tag;
-        let room = buffer.get_mut(length..end)?;
-        room.copy_from_slice(tag.get(..self.tag)?);
+        let end = length + self.tag_len;
+        let tag_out = buffer.get_mut(length..end)?;
+        tag_out.copy_from_slice(tag.get(..self.tag_len)?);
         Some(end)
     }
 
     /// Verifies the tag, and returns the length without MKI and tag.
-    fn check(&self, packet: &[u8], mki: usize, more: &[u8]) -> Option<usize> {
-        let tag_at = packet.len().checked_sub(self.tag)?;
+    fn verify(&self, packet: &[u8], mki: usize, suffix: &[u8]) -> Option<usize> {
+        let tag_at = packet.len().checked_sub(self.tag_len)?;
         let length = tag_at.checked_sub(mki)?;
-        let mac = self.mac(packet.get(..length)?, more);
+        let mac = self.mac(packet.get(..length)?, suffix);
         mac.verify_truncated_left(packet.get(tag_at..)?).ok()?;
         Some(length)
     }
 }
 
 impl Gcm {
-    fn seal(&self, nonce: [u8; 12], signed: &[u8], body: &mut [u8]) -> Option<[u8; GCM_TAG]> {
+    fn seal(&self, nonce: [u8; 12], aad: &[u8], body: &mut [u8]) -> Option<[u8; GCM_TAG]> {
         let nonce = nonce.into();
         let tag = match self {
-            Self::Short(gcm) => gcm.encrypt_inout_detached(&nonce, signed, body.into()),
-            Self::Long(gcm) => gcm.encrypt_inout_detached(&nonce, signed, body.into()),
+            Self::Aes128(gcm) => gcm.encrypt_inout_detached(&nonce, aad, body.into()),
+            Self::Aes256(gcm) => gcm.encrypt_inout_detached(&nonce, aad, body.into()),
         };
         tag.ok().map(Into::into)
     }
 
-    fn open(&self, nonce: [u8; 12], signed: &[u8], body: &mut [u8], tag: [u8; GCM_TAG]) -> bool {
+    fn open(&self, nonce: [u8; 12], aad: &[u8], body: &mut [u8], tag: [u8; GCM_TAG]) -> bool {
         let (nonce, tag) = (nonce.into(), tag.into());
         let opened = match self {
-            Self::Short(gcm) => gcm.decrypt_inout_detached(&nonce, signed, body.into(), &tag),
-            Self::Long(gcm) => gcm.decrypt_inout_detached(&nonce, signed, body.into(), &tag),
+            Self::Aes128(gcm) => gcm.decrypt_inout_detached(&nonce, aad, body.into(), &tag),
+            Self::Aes256(gcm) => gcm.decrypt_inout_detached(&nonce, aad, body.into(), &tag),
         };
         opened.is_ok()
     }
 }
 
-fn nonce(salt: &[u8; 12], place: [u8; 14]) -> [u8; 12] {
+fn nonce(salt: &[u8; 12], iv_bytes: [u8; 14]) -> [u8; 12] {
     let mut nonce = *salt;
-    for (byte, place) in nonce.iter_mut().zip(place.into_iter().skip(2)) {
-        *byte ^= place;
+    for (byte, input) in nonce.iter_mut().zip(iv_bytes.into_iter().skip(2)) {
+        *byte ^= input;
     }
     nonce
 }
@@ -158,28 +158,28 @@ fn nonce(salt: &[u8; 12], place: [u8; 14]) -> [u8; 12] {
 impl Cipher {
     pub(super) fn new(master: &MasterKey, purpose: CipherPurpose) -> Self {
         let [encryption, authentication, salt] = purpose.labels();
-        let tag = match (master.suite(), purpose) {
+        let tag_len = match (master.suite(), purpose) {
             (Suite::Gcm128, _) => {
                 let key: [u8; 16] = derive(master, encryption);
-                let gcm = Gcm::Short(Box::new(Aes128Gcm::new(&key.into())));
+                let gcm = Gcm::Aes128(Box::new(Aes128Gcm::new(&key.into())));
                 return Self::Gcm(gcm, derive(master, salt));
             }
             (Suite::Gcm256, _) => {
                 let key: [u8; 32] = derive(master, encryption);
-                let gcm = Gcm::Long(Box::new(Aes256Gcm::new(&key.into())));
+                let gcm = Gcm::Aes256(Box::new(Aes256Gcm::new(&key.into())));
                 return Self::Gcm(gcm, derive(master, salt));
             }
             // Only SRTP uses short tags (RFC 4568 §6.2.2).
-            (Suite::Counter32, CipherPurpose::Packets) => 4,
-            (Suite::Counter32 | Suite::Counter80, _) => 10,
+            (Suite::AesCm32, CipherPurpose::Rtp) => 4,
+            (Suite::AesCm32 | Suite::AesCm80, _) => 10,
         };
         let key: [u8; 16] = derive(master, encryption);
-        let signing: [u8; 20] = derive(master, authentication);
-        Self::Counter(Box::new(AesCmHmac {
+        let auth_key: [u8; 20] = derive(master, authentication);
+        Self::AesCm(Box::new(AesCmHmac {
             aes: Aes128Enc::new(&key.into()),
             salt: derive(master, salt),
-            mac: Hmac::new_from_slice(&signing).expect("HMAC takes a key of any length"),
-            tag,
+            mac: Hmac::new_from_slice(&auth_key).expect("HMAC takes a key of any length"),
+            tag_len,
         }))
     }
 
@@ -190,17 +190,17 @@ impl Cipher {
         (header, length): (usize, usize),
         (ssrc, index): (u32, u64),
     ) -> Option<usize> {
-        let place = place((ssrc, index));
+        let iv_bytes = iv_input((ssrc, index));
         match self {
-            Self::Counter(own) => {
-                own.apply(place, buffer.get_mut(header..length)?);
-                own.sign(buffer, length, &rollovers(index))
+            Self::AesCm(cipher) => {
+                cipher.apply(iv_bytes, buffer.get_mut(header..length)?);
+                cipher.sign(buffer, length, &roc(index))
             }
             Self::Gcm(gcm, salt) => {
                 let (packet, rest) = buffer.split_at_mut_checked(length)?;
                 let (head, body) = packet.split_at_mut_checked(header)?;
-                let room = rest.first_chunk_mut::<GCM_TAG>()?;
-                *room = gcm.seal(nonce(salt, place), head, body)?;
+                let tag_out = rest.first_chunk_mut::<GCM_TAG>()?;
+                *tag_out = gcm.seal(nonce(salt, iv_bytes), head, body)?;
                 Some(length + GCM_TAG)
             }
         }
@@ -214,11 +214,11 @@ impl Cipher {
         (header, mki): (usize, usize),
         (ssrc, index): (u32, u64),
     ) -> Option<usize> {
-        let place = place((ssrc, index));
+        let iv_bytes = iv_input((ssrc, index));
         match self {
-            Self::Counter(own) => {
-                let length = own.check(packet, mki, &rollovers(index))?;
-                own.apply(place, packet.get_mut(header..length)?);
+            Self::AesCm(cipher) => {
+                let length = cipher.verify(packet, mki, &roc(index))?;
+                cipher.apply(iv_bytes, packet.get_mut(header..length)?);
                 Some(length)
             }
             Self::Gcm(gcm, salt) => {
@@ -226,29 +226,29 @@ impl Cipher {
                 let (packet, rest) = packet.split_at_mut_checked(length)?;
                 let (head, body) = packet.split_at_mut_checked(header)?;
                 let tag = *rest.first_chunk::<GCM_TAG>()?;
-                let is_right = gcm.open(nonce(salt, place), head, body, tag);
-                is_right.then_some(length)
+                let is_authentic = gcm.open(nonce(salt, iv_bytes), head, body, tag);
+                is_authentic.then_some(length)
             }
         }
     }
 
     /// Encrypts an RTCP packet. Returns its length with index and tag.
     pub(super) fn protect_rtcp(&self, buffer: &mut [u8], length: usize, (ssrc, index): (u32, u32)) -> Option<usize> {
-        let place = place((ssrc, u64::from(index)));
-        let word = (index | ENCRYPTED).to_be_bytes();
+        let iv_bytes = iv_input((ssrc, u64::from(index)));
+        let trailer = (index | ENCRYPTED).to_be_bytes();
         match self {
-            Self::Counter(own) => {
-                own.apply(place, buffer.get_mut(REPORT_HEADER..length)?);
-                *buffer.get_mut(length..)?.first_chunk_mut::<WORD>()? = word;
-                own.sign(buffer, length + WORD, &[])
+            Self::AesCm(cipher) => {
+                cipher.apply(iv_bytes, buffer.get_mut(RTCP_HEADER..length)?);
+                *buffer.get_mut(length..)?.first_chunk_mut::<SRTCP_INDEX_BYTES>()? = trailer;
+                cipher.sign(buffer, length + SRTCP_INDEX_BYTES, &[])
             }
             Self::Gcm(gcm, salt) => {
                 let (packet, rest) = buffer.split_at_mut_checked(length)?;
-                let (head, body) = packet.split_at_mut_checked(REPORT_HEADER)?;
+                let (head, body) = packet.split_at_mut_checked(RTCP_HEADER)?;
                 let (tag, rest) = rest.split_first_chunk_mut::<GCM_TAG>()?;
-                *tag = gcm.seal(nonce(salt, place), &signed(head, word), body)?;
-                *rest.first_chunk_mut::<WORD>()? = word;
-                Some(length + GCM_TAG + WORD)
+                *tag = gcm.seal(nonce(salt, iv_bytes), &rtcp_aad(head, trailer), body)?;
+                *rest.first_chunk_mut::<SRTCP_INDEX_BYTES>()? = trailer;
+                Some(length + GCM_TAG + SRTCP_INDEX_BYTES)
             }
         }
     }
@@ -257,44 +257,44 @@ impl Cipher {
     pub(super) fn unprotect_rtcp(&self, packet: &mut [u8], mki: usize, ssrc: u32) -> Option<(usize, u32)> {
         // The index and MKI follow the packet. The tag comes after them with HMAC, and before them with AES-GCM.
         let end = match self {
-            Self::Counter(own) => own.check(packet, mki, &[])?,
+            Self::AesCm(cipher) => cipher.verify(packet, mki, &[])?,
             Self::Gcm(..) => packet.len().checked_sub(mki)?,
         };
-        let word_at = end.checked_sub(WORD)?;
-        let word = *packet.get(word_at..end)?.first_chunk::<WORD>()?;
-        let (is_encrypted, index) = match u32::from_be_bytes(word) {
-            word if word & ENCRYPTED != 0 => (true, word & !ENCRYPTED),
-            word => (false, word),
+        let trailer_at = end.checked_sub(SRTCP_INDEX_BYTES)?;
+        let trailer = *packet.get(trailer_at..end)?.first_chunk::<SRTCP_INDEX_BYTES>()?;
+        let (is_encrypted, index) = match u32::from_be_bytes(trailer) {
+            trailer if trailer & ENCRYPTED != 0 => (true, trailer & !ENCRYPTED),
+            trailer => (false, trailer),
         };
-        let place = place((ssrc, u64::from(index)));
+        let iv_bytes = iv_input((ssrc, u64::from(index)));
         match self {
-            Self::Counter(own) => {
-                let body = packet.get_mut(REPORT_HEADER..word_at)?;
+            Self::AesCm(cipher) => {
+                let body = packet.get_mut(RTCP_HEADER..trailer_at)?;
                 if is_encrypted {
-                    own.apply(place, body);
+                    cipher.apply(iv_bytes, body);
                 }
-                Some((word_at, index))
+                Some((trailer_at, index))
             }
             Self::Gcm(gcm, salt) => {
-                let length = word_at.checked_sub(GCM_TAG)?;
+                let length = trailer_at.checked_sub(GCM_TAG)?;
                 let (packet, rest) = packet.split_at_mut_checked(length)?;
-                let (head, body) = packet.split_at_mut_checked(REPORT_HEADER)?;
+                let (head, body) = packet.split_at_mut_checked(RTCP_HEADER)?;
                 let tag = *rest.first_chunk::<GCM_TAG>()?;
-                let signed = signed(head, word);
-                let is_right = is_encrypted && gcm.open(nonce(salt, place), &signed, body, tag);
-                is_right.then_some((length, index))
+                let aad = rtcp_aad(head, trailer);
+                let is_authentic = is_encrypted && gcm.open(nonce(salt, iv_bytes), &aad, body, tag);
+                is_authentic.then_some((length, index))
             }
         }
     }
 }
 
 /// The associated data of an SRTCP packet under AES-GCM (RFC 7714 §9.2).
-fn signed(head: &[u8], word: [u8; WORD]) -> [u8; REPORT_HEADER + WORD] {
-    let mut signed = [0; REPORT_HEADER + WORD];
-    for (place, byte) in signed.iter_mut().zip(head.iter().chain(&word)) {
-        *place = *byte;
+fn rtcp_aad(head: &[u8], trailer: [u8; SRTCP_INDEX_BYTES]) -> [u8; RTCP_HEADER + SRTCP_INDEX_BYTES] {
+    let mut aad = [0; RTCP_HEADER + SRTCP_INDEX_BYTES];
+    for (slot, byte) in aad.iter_mut().zip(head.iter().chain(&trailer)) {
+        *slot = *byte;
     }
-    signed
+    aad
 }
 
 #[cfg(test)]
@@ -314,44 +314,44 @@ mod tests {
 
     /// RFC 3711 appendix B.3.
     #[test]
-    fn keys_are_derived_as_in_the_standard() {
+    fn key_derivation_matches_rfc_3711() {
         let master = "e1f97a0d3e018be0d64fa32c06de4139 0ec675ad498afeebb6960b3aabe6";
-        let master = MasterKey::new(Suite::Counter80, &bytes(master)).expect("valid key length");
-        let [encryption, authentication, salt] = CipherPurpose::Packets.labels();
+        let master = MasterKey::new(Suite::AesCm80, &bytes(master)).expect("valid key length");
+        let [encryption, authentication, salt] = CipherPurpose::Rtp.labels();
         let key: [u8; 16] = derive(&master, encryption);
         assert_eq!(key, array("c61e7a93744f39ee10734afe3ff7a087"));
         let key: [u8; 14] = derive(&master, salt);
         assert_eq!(key, array("30cbbc08863d8c85d49db34a9ae1"));
         let key: [u8; 94] = derive(&master, authentication);
-        let wanted = "cebe321f6ff7716b6fd4ab49af256a156d38baa48f0a0acf3c34e2359e6cdbcee049646c\
+        let expected = "cebe321f6ff7716b6fd4ab49af256a156d38baa48f0a0acf3c34e2359e6cdbcee049646c\
                       43d9327ad175578ef72270986371c10c9a369ac2f94a8c5fbcdddc256d6e919a48b610ef\
                       17c2041e474035766b68642c59bbfc2f34db60dbdfb2";
-        assert_eq!(key, array(wanted));
+        assert_eq!(key, array(expected));
     }
 
     /// RFC 3711 appendix B.2.
     #[test]
-    fn keystream_is_that_of_the_standard() {
+    fn keystream_matches_rfc_3711() {
         let key: [u8; 16] = array("2b7e151628aed2a6abf7158809cf4f3c");
         let counter = AesCmHmac {
             aes: Aes128Enc::new(&key.into()),
             salt: array("f0f1f2f3f4f5f6f7f8f9fafbfcfd"),
             mac: Hmac::new_from_slice(&[]).expect("any length"),
-            tag: 10,
+            tag_len: 10,
         };
         let mut stream = vec![0; 0xff02 * 16];
-        counter.apply(place((0, 0)), &mut stream);
-        let wanted = "e03ead0935c95e80e166b16dd92b4eb4 d23513162b02d0f72a43a2fe4a5f97ab\
+        counter.apply(iv_input((0, 0)), &mut stream);
+        let expected = "e03ead0935c95e80e166b16dd92b4eb4 d23513162b02d0f72a43a2fe4a5f97ab\
                       41e95b3bb0a2e8dd477901e4fca894c0";
-        assert_eq!(stream[..48], bytes(wanted));
-        let wanted = "ec8cdf7398607cb0f2d21675ea9ea1e4 362b7c3c6773516318a077d7fc5073ae\
+        assert_eq!(stream[..48], bytes(expected));
+        let expected = "ec8cdf7398607cb0f2d21675ea9ea1e4 362b7c3c6773516318a077d7fc5073ae\
                       6a2cc3787889374fbeb4c81b17ba6c44";
-        assert_eq!(stream[0xfeff * 16..], bytes(wanted));
+        assert_eq!(stream[0xfeff * 16..], bytes(expected));
     }
 
     /// RFC 7714 §16.1.1, §16.2.1, §17.1 and §17.3.
     #[test]
-    fn packets_of_aes_gcm_are_those_of_the_standard() {
+    fn aes_gcm_matches_rfc_7714() {
         let packet = "8040f17b8041f8d35501a0b2 47616c6c696120657374206f6d6e697320646976\
                       69736120696e207061727465732074726573";
         let report = "81c8000d4d617273 4e545031 4e545032 52545020 0000042a 0000e930 4c756e61\
@@ -373,25 +373,25 @@ mod tests {
             ),
         ] {
             let gcm = match bytes(key).len() {
-                16 => Gcm::Short(Box::new(Aes128Gcm::new(&array::<16>(key).into()))),
-                _ => Gcm::Long(Box::new(Aes256Gcm::new(&array::<32>(key).into()))),
+                16 => Gcm::Aes128(Box::new(Aes128Gcm::new(&array::<16>(key).into()))),
+                _ => Gcm::Aes256(Box::new(Aes256Gcm::new(&array::<32>(key).into()))),
             };
             let cipher = Cipher::Gcm(gcm, *b"Quid pro quo");
-            let (mut buffer, place) = (bytes(packet), (0x5501_a0b2, 0xf17b));
+            let (mut buffer, packet_id) = (bytes(packet), (0x5501_a0b2, 0xf17b));
             let length = buffer.len();
             buffer.resize(length + GCM_TAG, 0);
-            let sealed_length = cipher.protect_rtp(&mut buffer, (12, length), place);
-            let wanted = bytes(sealed);
-            assert_eq!((sealed_length, &buffer), (Some(wanted.len()), &wanted));
-            assert_eq!(cipher.unprotect_rtp(&mut buffer, (12, 0), place), Some(length));
+            let sealed_length = cipher.protect_rtp(&mut buffer, (12, length), packet_id);
+            let expected = bytes(sealed);
+            assert_eq!((sealed_length, &buffer), (Some(expected.len()), &expected));
+            assert_eq!(cipher.unprotect_rtp(&mut buffer, (12, 0), packet_id), Some(length));
             assert_eq!(buffer[..length], bytes(packet));
 
             let (mut buffer, ssrc) = (bytes(report), 0x4d61_7273);
             let length = buffer.len();
-            buffer.resize(length + GCM_TAG + WORD, 0);
+            buffer.resize(length + GCM_TAG + SRTCP_INDEX_BYTES, 0);
             let sealed_length = cipher.protect_rtcp(&mut buffer, length, (ssrc, 0x5d4));
-            let wanted = bytes(sealed_report);
-            assert_eq!((sealed_length, &buffer), (Some(wanted.len()), &wanted));
+            let expected = bytes(sealed_report);
+            assert_eq!((sealed_length, &buffer), (Some(expected.len()), &expected));
             let opened = cipher.unprotect_rtcp(&mut buffer, 0, ssrc);
             assert_eq!(opened, Some((length, 0x5d4)));
             assert_eq!(buffer[..length], bytes(report));

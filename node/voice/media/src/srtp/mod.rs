@@ -23,9 +23,9 @@ use crate::limits;
 use crate::rtp;
 
 /// The unencrypted RTCP header: the first word and the sender's SSRC.
-const REPORT_HEADER: usize = 8;
+const RTCP_HEADER: usize = 8;
 /// SRTCP packets per key (RFC 3711 §9.2).
-const REPORTS_MAX: u32 = 1 << 31;
+const RTCP_PACKETS_MAX: u32 = 1 << 31;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
@@ -35,28 +35,28 @@ pub enum UnprotectError {
     Forged,
     /// Already received, or older than the replay window.
     #[error("replayed packet")]
-    Repeated,
+    Replayed,
 }
 
 pub struct SrtpSender {
-    packets: Cipher,
-    reports: Cipher,
+    rtp: Cipher,
+    rtcp: Cipher,
     /// The current SSRC and its used indices.
     stream: Option<(u32, ReplayWindow)>,
     /// SSRCs previously used with this key.
-    former: Vec<u32>,
-    reports_sent: u32,
+    used_ssrcs: Vec<u32>,
+    rtcp_index: u32,
 }
 
 impl SrtpSender {
     /// The key must be unused, or used only with other SSRCs.
     pub fn new(key: &MasterKey) -> Self {
         Self {
-            packets: Cipher::new(key, CipherPurpose::Packets),
-            reports: Cipher::new(key, CipherPurpose::Reports),
+            rtp: Cipher::new(key, CipherPurpose::Rtp),
+            rtcp: Cipher::new(key, CipherPurpose::Rtcp),
             stream: None,
-            former: Vec::new(),
-            reports_sent: 0,
+            used_ssrcs: Vec::new(),
+            rtcp_index: 0,
         }
     }
 
@@ -67,13 +67,13 @@ impl SrtpSender {
         let header = rtp::header_length(packet)?;
         let (ssrc, sequence) = rtp::ssrc_and_sequence(packet)?;
         let window = match &mut self.stream {
-            Some((known, window)) if *known == ssrc => window,
+            Some((current, window)) if *current == ssrc => window,
             stream => {
                 // The indices of an earlier SSRC are forgotten, so returning to it could reuse a keystream.
-                if self.former.contains(&ssrc) || self.former.len() >= limits::SRTP_STREAMS_SENT {
+                if self.used_ssrcs.contains(&ssrc) || self.used_ssrcs.len() >= limits::SRTP_STREAMS_SENT {
                     return None;
                 }
-                self.former.extend(stream.take().map(|(before, _)| before));
+                self.used_ssrcs.extend(stream.take().map(|(previous, _)| previous));
                 &mut stream.insert((ssrc, ReplayWindow::default())).1
             }
         };
@@ -82,52 +82,52 @@ impl SrtpSender {
         if !window.is_new(index) {
             return None;
         }
-        let length = self.packets.protect_rtp(buffer, (header, length), (ssrc, index))?;
+        let length = self.rtp.protect_rtp(buffer, (header, length), (ssrc, index))?;
         window.mark_seen(index);
         Some(length)
     }
 
     pub fn protect_rtcp(&mut self, buffer: &mut [u8], length: usize) -> Option<usize> {
         let ssrc = second_word(buffer.get(..length)?)?;
-        let index = self.reports_sent;
-        if index >= REPORTS_MAX {
+        let index = self.rtcp_index;
+        if index >= RTCP_PACKETS_MAX {
             return None;
         }
-        self.reports_sent += 1;
-        self.reports.protect_rtcp(buffer, length, (ssrc, index))
+        self.rtcp_index += 1;
+        self.rtcp.protect_rtcp(buffer, length, (ssrc, index))
     }
 }
 
 pub struct SrtpReceiver {
-    packets: Cipher,
-    reports: Cipher,
+    rtp: Cipher,
+    rtcp: Cipher,
     mki: usize,
     /// Known inbound streams, most recently used last.
     streams: Vec<InboundStream>,
-    recalled: Vec<Rollover>,
+    restored: Vec<Rollover>,
 }
 
 impl SrtpReceiver {
     /// `mki` is the length of each packet's master key identifier, in bytes.
     pub fn new(key: &MasterKey, mki: u8) -> Self {
         Self {
-            packets: Cipher::new(key, CipherPurpose::Packets),
-            reports: Cipher::new(key, CipherPurpose::Reports),
+            rtp: Cipher::new(key, CipherPurpose::Rtp),
+            rtcp: Cipher::new(key, CipherPurpose::Rtcp),
             mki: usize::from(mki),
             streams: Vec::new(),
-            recalled: Vec::new(),
+            restored: Vec::new(),
         }
     }
 
     /// Restores saved rollover counters, possibly from another node.
     pub fn restore_rollovers(&mut self, rollovers: Vec<Rollover>) {
-        self.recalled = rollovers;
+        self.restored = rollovers;
     }
 
     /// The rollover counters, most recently used stream last.
     pub fn rollovers(&self) -> Vec<Rollover> {
-        let heard = self.streams.iter();
-        heard.filter_map(InboundStream::rollover).collect()
+        let streams = self.streams.iter();
+        streams.filter_map(InboundStream::rollover).collect()
     }
 
     /// The current stream's rollover counter, once per change.
@@ -142,70 +142,70 @@ impl SrtpReceiver {
     pub fn unprotect_rtp(&mut self, packet: &mut [u8]) -> Result<usize, UnprotectError> {
         let header = rtp::header_length(packet).ok_or(UnprotectError::Forged)?;
         let (ssrc, sequence) = rtp::ssrc_and_sequence(packet).ok_or(UnprotectError::Forged)?;
-        let at = self.heard(ssrc);
+        let at = self.stream_position(ssrc);
         let timestamp = second_word(packet).ok_or(UnprotectError::Forged)?;
-        let heard = at.and_then(|at| self.streams.get(at));
-        let known = heard.and_then(|heard| heard.packets.as_ref());
-        let recalled = self.recalled.iter().find(|one| one.ssrc == ssrc);
-        let candidates = stream::candidate_indexes(known, recalled, sequence);
+        let inbound = at.and_then(|at| self.streams.get(at));
+        let window = inbound.and_then(|inbound| inbound.rtp.as_ref());
+        let restored = self.restored.iter().find(|rollover| rollover.ssrc == ssrc);
+        let candidates = stream::candidate_indices(window, restored, sequence);
         let [likeliest, ..] = candidates;
-        let is_replay = |index: u64| heard.is_some_and(|heard| heard.is_replay(index, timestamp));
+        let is_replay = |index: u64| inbound.is_some_and(|inbound| inbound.is_replay(index, timestamp));
         // This only selects the error. The other candidates are still tried, since the sender may have restarted or
         // rolled over.
-        let has_passed = likeliest.is_none_or(is_replay);
-        let mut possible = candidates.into_iter().flatten().filter(|index| !is_replay(*index));
-        let cipher = &self.packets;
-        let opened = possible.find_map(|index| {
+        let is_replayed = likeliest.is_none_or(is_replay);
+        let mut fresh_candidates = candidates.into_iter().flatten().filter(|index| !is_replay(*index));
+        let cipher = &self.rtp;
+        let decrypted = fresh_candidates.find_map(|index| {
             let length = cipher.unprotect_rtp(packet, (header, self.mki), (ssrc, index))?;
             Some((index, length))
         });
-        let (index, length) = opened.ok_or(match has_passed {
-            true => UnprotectError::Repeated,
+        let (index, length) = decrypted.ok_or(match is_replayed {
+            true => UnprotectError::Replayed,
             false => UnprotectError::Forged,
         })?;
-        let told = recalled.map_or(0, |one| one.count);
+        let reported = restored.map_or(0, |rollover| rollover.count);
         // Update the state only after authentication, so that forged packets can neither move the replay window nor
         // evict a stream.
-        let heard = self.latest(at, ssrc);
-        heard.resynchronise(index);
-        heard.record_packet(index, told);
-        heard.record_timestamp(index, timestamp);
+        let inbound = self.touch(at, ssrc);
+        inbound.resynchronise(index);
+        inbound.record_packet(index, reported);
+        inbound.record_timestamp(index, timestamp);
         Ok(length)
     }
 
     /// Like [`SrtpReceiver::unprotect_rtp`], for SRTCP.
     pub fn unprotect_rtcp(&mut self, packet: &mut [u8]) -> Result<usize, UnprotectError> {
         let ssrc = second_word(packet).ok_or(UnprotectError::Forged)?;
-        let opened = self.reports.unprotect_rtcp(packet, self.mki, ssrc);
-        let (length, index) = opened.ok_or(UnprotectError::Forged)?;
-        let at = self.heard(ssrc);
-        let window = &mut self.latest(at, ssrc).reports;
+        let decrypted = self.rtcp.unprotect_rtcp(packet, self.mki, ssrc);
+        let (length, index) = decrypted.ok_or(UnprotectError::Forged)?;
+        let at = self.stream_position(ssrc);
+        let window = &mut self.touch(at, ssrc).rtcp;
         let index = u64::from(index);
         if !window.is_new(index) {
-            return Err(UnprotectError::Repeated);
+            return Err(UnprotectError::Replayed);
         }
         window.mark_seen(index);
         Ok(length)
     }
 
-    fn heard(&self, ssrc: u32) -> Option<usize> {
-        self.streams.iter().position(|heard| heard.ssrc == ssrc)
+    fn stream_position(&self, ssrc: u32) -> Option<usize> {
+        self.streams.iter().position(|inbound| inbound.ssrc == ssrc)
     }
 
     /// Marks the stream at `at`, or a new one, as most recently used, evicting the least recently used if full.
-    fn latest(&mut self, at: Option<usize>, ssrc: u32) -> &mut InboundStream {
+    fn touch(&mut self, at: Option<usize>, ssrc: u32) -> &mut InboundStream {
         let count = self.streams.len();
-        let heard = match at {
+        let inbound = match at {
             Some(at) if at + 1 == count => None,
             Some(at) => Some(self.streams.remove(at)),
             None => {
-                if count >= limits::SRTP_STREAMS_HEARD {
+                if count >= limits::SRTP_STREAMS_RECEIVED {
                     self.streams.remove(0);
                 }
                 Some(InboundStream::new(ssrc))
             }
         };
-        self.streams.extend(heard);
+        self.streams.extend(inbound);
         self.streams.last_mut().expect("a stream exists or was just added")
     }
 }
@@ -231,19 +231,19 @@ impl SrtpSession {
 
     /// Takes over the previous session's state for unchanged keys. False if the local key is new, which requires a new
     /// stream.
-    pub(crate) fn continue_from(&mut self, before: Self) -> bool {
-        if (self.keys.theirs, self.keys.mki) == (before.keys.theirs, before.keys.mki) {
-            self.inbound = before.inbound;
+    pub(crate) fn continue_from(&mut self, previous: Self) -> bool {
+        if (self.keys.theirs, self.keys.mki) == (previous.keys.theirs, previous.keys.mki) {
+            self.inbound = previous.inbound;
         } else {
             // After rekeying, some phones keep their rollover counter and others reset it.
-            self.inbound.restore_rollovers(before.inbound.rollovers());
+            self.inbound.restore_rollovers(previous.inbound.rollovers());
         }
-        let goes_on = self.keys.ours == before.keys.ours;
+        let is_same_key = self.keys.ours == previous.keys.ours;
         // A fresh sender would forget the indices already used with this key, and restart the SRTCP index at zero.
-        if goes_on {
-            self.outbound = before.outbound;
+        if is_same_key {
+            self.outbound = previous.outbound;
         }
-        goes_on
+        is_same_key
     }
 }
 

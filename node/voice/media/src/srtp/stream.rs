@@ -6,11 +6,11 @@ use strowger_types::srtp::Rollover;
 use crate::limits;
 
 /// Packet indices per key (RFC 3711 §9.2).
-const NUMBERS: u64 = 1 << 48;
+const INDEX_LIMIT: u64 = 1 << 48;
 /// The index distance between two packets with the same sequence number.
-const ROUND: u64 = 1 << 16;
+const SEQUENCE_CYCLE: u64 = 1 << 16;
 /// The replay window, in packets.
-const LATE: u64 = 128;
+const WINDOW_SIZE: u64 = 128;
 /// Timestamps this far before a stream's first packet count as used, because another node may have received them:
 /// 140 minutes at 8 kHz.
 const UNSEEN_PAST: u32 = 1 << 26;
@@ -21,7 +21,7 @@ pub(super) struct ReplayWindow {
     /// The highest index plus one; 0 if none has been seen.
     next: u64,
     /// Bit n is the index n below the highest.
-    passed: u128,
+    seen: u128,
 }
 
 impl ReplayWindow {
@@ -39,13 +39,13 @@ impl ReplayWindow {
         let low = (highest & 0xffff) as u16;
         let step = sequence.wrapping_sub(low) as i16;
         let index = (highest + missing).checked_add_signed(i64::from(step));
-        index.filter(|index| *index < NUMBERS)
+        index.filter(|index| *index < INDEX_LIMIT)
     }
 
     /// False if the index was seen or is older than the window.
     pub(super) fn is_new(&self, index: u64) -> bool {
         match self.next.checked_sub(index + 1) {
-            Some(back) if back < LATE => (self.passed >> back) & 1 == 0,
+            Some(age) if age < WINDOW_SIZE => (self.seen >> age) & 1 == 0,
             Some(_) => false,
             None => true,
         }
@@ -55,13 +55,13 @@ impl ReplayWindow {
         let ahead = (index + 1).saturating_sub(self.next);
         if ahead > 0 {
             let shift = u32::try_from(ahead).unwrap_or(u32::MAX);
-            self.passed = self.passed.checked_shl(shift).unwrap_or(0) | 1;
+            self.seen = self.seen.checked_shl(shift).unwrap_or(0) | 1;
             self.next = index + 1;
             return;
         }
-        let back = self.next - 1 - index;
-        if back < LATE {
-            self.passed |= 1_u128 << back;
+        let age = self.next - 1 - index;
+        if age < WINDOW_SIZE {
+            self.seen |= 1_u128 << age;
         }
     }
 }
@@ -95,98 +95,98 @@ impl Span {
 pub(super) struct InboundStream {
     pub(super) ssrc: u32,
     /// `None` until the first RTP packet.
-    pub(super) packets: Option<ReplayWindow>,
-    pub(super) reports: ReplayWindow,
+    pub(super) rtp: Option<ReplayWindow>,
+    pub(super) rtcp: ReplayWindow,
     /// The rollover counter last reported or restored.
-    told: u32,
+    reported_roc: u32,
     span: Option<Span>,
     /// The spans before each restart.
-    former: Vec<Span>,
+    previous_spans: Vec<Span>,
 }
 
 impl InboundStream {
     pub(super) fn new(ssrc: u32) -> Self {
-        Self { ssrc, packets: None, reports: ReplayWindow::default(), told: 0, span: None, former: Vec::new() }
+        Self { ssrc, rtp: None, rtcp: ReplayWindow::default(), reported_roc: 0, span: None, previous_spans: Vec::new() }
     }
 
     /// Records a packet. `restored` is the rollover counter stored before the first one.
-    pub(super) fn record_packet(&mut self, index: u64, recalled: u32) {
+    pub(super) fn record_packet(&mut self, index: u64, restored: u32) {
         // The restored counter is already stored, so only a different one needs reporting.
-        if self.packets.is_none() {
-            self.told = recalled;
+        if self.rtp.is_none() {
+            self.reported_roc = restored;
         }
-        self.packets.get_or_insert_default().mark_seen(index);
+        self.rtp.get_or_insert_default().mark_seen(index);
     }
 
     /// Records the timestamp of an authenticated packet.
     pub(super) fn record_timestamp(&mut self, index: u64, timestamp: u32) {
-        let length = if self.former.is_empty() { UNSEEN_PAST } else { 0 };
+        let length = if self.previous_spans.is_empty() { UNSEEN_PAST } else { 0 };
         let first = Span { highest: index, earliest: timestamp.wrapping_sub(length), length };
         self.span.get_or_insert(first).extend(index, timestamp);
     }
 
     /// True if such a packet may have been received before.
     pub(super) fn is_replay(&self, index: u64, timestamp: u32) -> bool {
-        let has_it = |span: &Span| span.contains(index, timestamp);
+        let covers = |span: &Span| span.contains(index, timestamp);
         // Some senders restart their sequence numbers under the same key and SSRC. Only a timestamp outside the used
         // spans distinguishes that from a replay.
-        let may_restart = self.former.len() < limits::SRTP_RESTARTS && !self.span.iter().any(has_it);
-        self.former.iter().any(has_it) || (self.has_passed(index) && !may_restart)
+        let may_restart = self.previous_spans.len() < limits::SRTP_RESTARTS && !self.span.iter().any(covers);
+        self.previous_spans.iter().any(covers) || (self.is_seen(index) && !may_restart)
     }
 
     /// Resets the replay window if a packet that is not a replay has an old index: the sender has restarted.
     pub(super) fn resynchronise(&mut self, index: u64) {
-        if self.has_passed(index) {
-            self.former.extend(self.span.take());
-            self.packets = Some(ReplayWindow::default());
+        if self.is_seen(index) {
+            self.previous_spans.extend(self.span.take());
+            self.rtp = Some(ReplayWindow::default());
         }
     }
 
-    fn has_passed(&self, index: u64) -> bool {
-        self.packets.is_some_and(|window| !window.is_new(index))
+    fn is_seen(&self, index: u64) -> bool {
+        self.rtp.is_some_and(|window| !window.is_new(index))
     }
 
     /// The current rollover counter.
     pub(super) fn rollover(&self) -> Option<Rollover> {
-        let highest = self.packets.as_ref()?.next.checked_sub(1)?;
-        let count = u32::try_from(highest / ROUND).ok()?;
+        let highest = self.rtp.as_ref()?.next.checked_sub(1)?;
+        let count = u32::try_from(highest / SEQUENCE_CYCLE).ok()?;
         let ssrc = self.ssrc;
         Some(Rollover { ssrc, count })
     }
 
     /// The rollover counter, once per change.
     pub(super) fn take_new_rollover(&mut self) -> Option<Rollover> {
-        let now = self.rollover().filter(|now| now.count != self.told)?;
-        self.told = now.count;
-        Some(now)
+        let current = self.rollover().filter(|current| current.count != self.reported_roc)?;
+        self.reported_roc = current.count;
+        Some(current)
     }
 }
 
 /// A packet's candidate indices, likeliest first; authentication decides between them. The rollover counter may have
 /// advanced since it was stored before a failover, or during ten minutes without packets.
-pub(super) fn candidate_indexes(
-    known: Option<&ReplayWindow>,
-    recalled: Option<&Rollover>,
+pub(super) fn candidate_indices(
+    window: Option<&ReplayWindow>,
+    restored: Option<&Rollover>,
     sequence: u16,
 ) -> [Option<u64>; 4] {
     let first = u64::from(sequence);
-    if let Some(known) = known {
-        let later = known.index_after(sequence, ROUND);
-        let nearest = known.index_of(sequence);
+    if let Some(window) = window {
+        let later = window.index_after(sequence, SEQUENCE_CYCLE);
+        let nearest = window.index_of(sequence);
         // A sender that restarts keeps its rollover counter, or resets it.
-        let kept = known.next.saturating_sub(1) / ROUND * ROUND + first;
+        let same_roc = window.next.saturating_sub(1) / SEQUENCE_CYCLE * SEQUENCE_CYCLE + first;
         let is_other = |index: &u64| ![nearest, later].contains(&Some(*index));
         // Candidates are deduplicated, because each costs an authentication attempt.
-        let reset = (first != kept).then_some(first);
-        return [nearest, later, Some(kept).filter(is_other), reset.filter(is_other)];
+        let reset = (first != same_roc).then_some(first);
+        return [nearest, later, Some(same_roc).filter(is_other), reset.filter(is_other)];
     }
-    match recalled {
-        Some(recalled) if recalled.count > 0 => {
-            let then = u64::from(recalled.count) * ROUND + first;
+    match restored {
+        Some(restored) if restored.count > 0 => {
+            let index = u64::from(restored.count) * SEQUENCE_CYCLE + first;
             // The counter may have advanced just before the crash, or the sender may have reset it.
-            [Some(then), Some(then + ROUND), Some(first), None]
+            [Some(index), Some(index + SEQUENCE_CYCLE), Some(first), None]
         }
-        Some(_) => [Some(first), Some(first + ROUND), None, None],
+        Some(_) => [Some(first), Some(first + SEQUENCE_CYCLE), None, None],
         None => [Some(first), None, None, None],
     }
 }
@@ -196,7 +196,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn numbers_go_on_over_the_end_of_a_round() {
+    fn indices_continue_across_rollover() {
         let mut window = ReplayWindow::default();
         for (sequence, index) in [
             (65_000, 65_000),
@@ -216,12 +216,12 @@ mod tests {
         let mut first = ReplayWindow::default();
         first.mark_seen(3);
         assert_eq!(first.index_of(65_535), None, "before the stream began");
-        let last = ReplayWindow { next: NUMBERS, passed: 1 };
+        let last = ReplayWindow { next: INDEX_LIMIT, seen: 1 };
         assert_eq!(last.index_of(0), None, "the key is exhausted");
     }
 
     #[test]
-    fn a_late_packet_passes_once_and_an_old_one_never() {
+    fn late_packet_is_accepted_once_within_the_window() {
         let mut window = ReplayWindow::default();
         for index in [1_000, 1_127] {
             window.mark_seen(index);
@@ -236,16 +236,16 @@ mod tests {
     }
 
     #[test]
-    fn a_count_is_told_when_it_rises() {
-        let mut heard = InboundStream::new(7);
-        assert_eq!(heard.take_new_rollover(), None);
-        heard.record_packet(65_535, 0);
-        assert_eq!(heard.take_new_rollover(), None);
-        heard.record_packet(65_536, 0);
-        let told = Some(Rollover { ssrc: 7, count: 1 });
-        assert_eq!((heard.take_new_rollover(), heard.take_new_rollover()), (told, None));
+    fn rollover_is_reported_once() {
+        let mut inbound = InboundStream::new(7);
+        assert_eq!(inbound.take_new_rollover(), None);
+        inbound.record_packet(65_535, 0);
+        assert_eq!(inbound.take_new_rollover(), None);
+        inbound.record_packet(65_536, 0);
+        let expected = Some(Rollover { ssrc: 7, count: 1 });
+        assert_eq!((inbound.take_new_rollover(), inbound.take_new_rollover()), (expected, None));
         let mut resumed = InboundStream::new(7);
-        resumed.record_packet(3 * ROUND, 3);
+        resumed.record_packet(3 * SEQUENCE_CYCLE, 3);
         assert_eq!(resumed.take_new_rollover(), None, "a restored counter is not reported");
     }
 }

@@ -18,7 +18,7 @@ fn packet(ssrc: u32, sequence: u16) -> Vec<u8> {
 }
 
 /// The encrypted packet.
-fn sealed(outbound: &mut SrtpSender, ssrc: u32, sequence: u16) -> Option<Vec<u8>> {
+fn protect(outbound: &mut SrtpSender, ssrc: u32, sequence: u16) -> Option<Vec<u8>> {
     let mut bytes = packet(ssrc, sequence);
     let length = bytes.len();
     bytes.resize(length + 40, 0);
@@ -27,7 +27,7 @@ fn sealed(outbound: &mut SrtpSender, ssrc: u32, sequence: u16) -> Option<Vec<u8>
     Some(bytes)
 }
 
-fn opened(inbound: &mut SrtpReceiver, bytes: &[u8]) -> Result<Vec<u8>, UnprotectError> {
+fn unprotect(inbound: &mut SrtpReceiver, bytes: &[u8]) -> Result<Vec<u8>, UnprotectError> {
     let mut bytes = bytes.to_vec();
     let length = inbound.unprotect_rtp(&mut bytes)?;
     bytes.truncate(length);
@@ -36,23 +36,23 @@ fn opened(inbound: &mut SrtpReceiver, bytes: &[u8]) -> Result<Vec<u8>, Unprotect
 
 /// Test vectors from libsrtp's test suite.
 #[test]
-fn packets_of_other_programs_are_read_and_written() {
-    let sound = "800f1234decafbadcafebabeabababababababababababababababab";
-    let report = "81c8000bcafebabeabababababababababababababababab";
+fn libsrtp_vectors_match() {
+    let rtp = "800f1234decafbadcafebabeabababababababababababababababab";
+    let rtcp = "81c8000bcafebabeabababababababababababababababab";
     let bytes = |hex: &str| -> Vec<u8> {
         let pairs = (0..hex.len() / 2).map(|n| &hex[2 * n..2 * n + 2]);
         let pairs = pairs.map(|pair| u8::from_str_radix(pair, 16).expect("hexadecimal"));
         pairs.collect()
     };
-    for (suite, master, sealed_sound, sealed_report) in [
+    for (suite, master, srtp, srtcp) in [
         (
-            Suite::Counter80,
+            Suite::AesCm80,
             "e1f97a0d3e018be0d64fa32c06de41390ec675ad498afeebb6960b3aabe6",
             "800f1234decafbadcafebabe4e55dc4ce79978d88ca4d215949d2402b78d6acc99ea179b8dbb",
             "81c8000bcafebabe7128035be487b9bdbef89041f977a5a880000001993e08cd54d6c1230798",
         ),
         (
-            Suite::Counter32,
+            Suite::AesCm32,
             "e1f97a0d3e018be0d64fa32c06de41390ec675ad498afeebb6960b3aabe6",
             "800f1234decafbadcafebabe4e55dc4ce79978d88ca4d215949d2402b78d6acc",
             "81c8000bcafebabe7128035be487b9bdbef89041f977a5a880000001993e08cd54d6c1230798",
@@ -68,37 +68,37 @@ fn packets_of_other_programs_are_read_and_written() {
     ] {
         let master = MasterKey::new(suite, &bytes(master)).expect("valid key length");
         let (mut outbound, mut inbound) = (SrtpSender::new(&master), SrtpReceiver::new(&master, 0));
-        let mut packet = bytes(sound);
+        let mut packet = bytes(rtp);
         let length = packet.len();
         packet.resize(length + 16, 0);
         let written = outbound.protect_rtp(&mut packet, length).expect("fits");
-        assert_eq!(packet[..written], bytes(sealed_sound), "{suite:?}");
-        let read = opened(&mut inbound, &bytes(sealed_sound));
-        assert_eq!(read, Ok(bytes(sound)), "{suite:?}");
-        let mut packet = bytes(sealed_report);
+        assert_eq!(packet[..written], bytes(srtp), "{suite:?}");
+        let read = unprotect(&mut inbound, &bytes(srtp));
+        assert_eq!(read, Ok(bytes(rtp)), "{suite:?}");
+        let mut packet = bytes(srtcp);
         let read = inbound.unprotect_rtcp(&mut packet).expect("authenticates");
-        assert_eq!(packet[..read], bytes(report), "{suite:?}");
+        assert_eq!(packet[..read], bytes(rtcp), "{suite:?}");
     }
 }
 
 #[test]
-fn each_suite_carries_sound_and_reports() {
+fn each_suite_protects_rtp_and_rtcp() {
     for suite in Suite::ALL {
         let mut outbound = SrtpSender::new(&key(suite, 1));
         let mut inbound = SrtpReceiver::new(&key(suite, 1), 0);
-        let wire = sealed(&mut outbound, 5, 10).expect("new");
+        let wire = protect(&mut outbound, 5, 10).expect("new");
         assert!(!wire.windows(4).any(|part| part == [0x55; 4]), "{suite:?}");
-        assert_eq!(opened(&mut inbound, &wire), Ok(packet(5, 10)));
+        assert_eq!(unprotect(&mut inbound, &wire), Ok(packet(5, 10)));
         for count in 0..3_u8 {
             let report = [0x81, 201, 0, 2, 0, 0, 0, 5, count, 7, 7, 7];
             let mut bytes = [0; 60];
             bytes[..12].copy_from_slice(&report);
             let length = outbound.protect_rtcp(&mut bytes, 12).expect("fits");
-            let mut again = bytes;
+            let mut replay = bytes;
             assert_eq!(inbound.unprotect_rtcp(&mut bytes[..length]), Ok(12));
             assert_eq!(bytes[..12], report);
-            let repeated = inbound.unprotect_rtcp(&mut again[..length]);
-            assert_eq!(repeated, Err(UnprotectError::Repeated));
+            let repeated = inbound.unprotect_rtcp(&mut replay[..length]);
+            assert_eq!(repeated, Err(UnprotectError::Replayed));
         }
         let mut small = packet(5, 11);
         let length = small.len();
@@ -107,116 +107,116 @@ fn each_suite_carries_sound_and_reports() {
 }
 
 #[test]
-fn repeated_changed_and_foreign_packets_are_refused() {
+fn replayed_tampered_and_foreign_packets_are_rejected() {
     for suite in Suite::ALL {
         let mut outbound = SrtpSender::new(&key(suite, 1));
         let mut inbound = SrtpReceiver::new(&key(suite, 1), 0);
-        let first = sealed(&mut outbound, 5, 10).expect("new");
-        let second = sealed(&mut outbound, 5, 11).expect("new");
-        assert!(opened(&mut inbound, &second).is_ok());
-        assert!(opened(&mut inbound, &first).is_ok(), "reordered packet");
-        let again = opened(&mut inbound, &first);
-        assert_eq!(again, Err(UnprotectError::Repeated));
-        let third = sealed(&mut outbound, 5, 12).expect("new");
-        for place in [1, 3, 12, third.len() - 1] {
+        let first = protect(&mut outbound, 5, 10).expect("new");
+        let second = protect(&mut outbound, 5, 11).expect("new");
+        assert!(unprotect(&mut inbound, &second).is_ok());
+        assert!(unprotect(&mut inbound, &first).is_ok(), "reordered packet");
+        let replay = unprotect(&mut inbound, &first);
+        assert_eq!(replay, Err(UnprotectError::Replayed));
+        let third = protect(&mut outbound, 5, 12).expect("new");
+        for offset in [1, 3, 12, third.len() - 1] {
             let mut changed = third.clone();
-            changed[place] ^= 1;
-            assert!(opened(&mut inbound, &changed).is_err(), "byte {place}");
+            changed[offset] ^= 1;
+            assert!(unprotect(&mut inbound, &changed).is_err(), "byte {offset}");
         }
         let mut other = SrtpSender::new(&key(suite, 2));
-        let foreign = sealed(&mut other, 5, 12).expect("new");
+        let foreign = protect(&mut other, 5, 12).expect("new");
         for bytes in [&foreign, &packet(5, 12), &third[..11].to_vec(), &Vec::new()] {
-            assert_eq!(opened(&mut inbound, bytes), Err(UnprotectError::Forged));
+            assert_eq!(unprotect(&mut inbound, bytes), Err(UnprotectError::Forged));
         }
-        assert!(opened(&mut inbound, &third).is_ok(), "rejected packets leave the state unchanged");
+        assert!(unprotect(&mut inbound, &third).is_ok(), "rejected packets leave the state unchanged");
     }
 }
 
 #[test]
-fn no_number_is_used_twice_with_a_key() {
-    let mut outbound = SrtpSender::new(&key(Suite::Counter80, 1));
-    let mut uses = |ssrc, sequence| sealed(&mut outbound, ssrc, sequence).is_some();
-    assert!(uses(1, 100) && uses(1, 102) && uses(1, 101));
+fn index_is_never_reused_with_a_key() {
+    let mut outbound = SrtpSender::new(&key(Suite::AesCm80, 1));
+    let mut can_send = |ssrc, sequence| protect(&mut outbound, ssrc, sequence).is_some();
+    assert!(can_send(1, 100) && can_send(1, 102) && can_send(1, 101));
     // A packet that was recovered by FEC arrives late after all.
-    assert!(!uses(1, 101) && !uses(1, 102));
-    assert!(uses(2, 101), "another stream");
-    assert!(!uses(1, 103), "an earlier SSRC is never reused");
-    assert!(uses(2, 102));
+    assert!(!can_send(1, 101) && !can_send(1, 102));
+    assert!(can_send(2, 101), "another stream");
+    assert!(!can_send(1, 103), "an earlier SSRC is never reused");
+    assert!(can_send(2, 102));
 }
 
 #[test]
-fn a_stream_is_read_on_by_another_machine() {
-    let own = key(Suite::Gcm128, 1);
+fn another_node_resumes_an_inbound_stream() {
+    let master = key(Suite::Gcm128, 1);
     // After an hour of audio, the sequence number has wrapped three times.
-    let mut outbound = SrtpSender::new(&own);
+    let mut outbound = SrtpSender::new(&master);
     let mut window = ReplayWindow::default();
     window.mark_seen((3 << 16) | 65_000);
     outbound.stream = Some((5, window));
-    let wire = sealed(&mut outbound, 5, 65_001).expect("new");
-    let known = Rollover { ssrc: 5, count: 3 };
-    for (recalled, is_read) in [
-        (vec![known], true),
+    let wire = protect(&mut outbound, 5, 65_001).expect("new");
+    let actual = Rollover { ssrc: 5, count: 3 };
+    for (restored, should_decrypt) in [
+        (vec![actual], true),
         // The counter advanced just before the node crashed.
-        (vec![Rollover { count: 2, ..known }], true),
-        (vec![Rollover { count: 1, ..known }], false),
-        (vec![Rollover { ssrc: 6, ..known }], false),
+        (vec![Rollover { count: 2, ..actual }], true),
+        (vec![Rollover { count: 1, ..actual }], false),
+        (vec![Rollover { ssrc: 6, ..actual }], false),
         (Vec::new(), false),
     ] {
-        let mut inbound = SrtpReceiver::new(&own, 0);
-        inbound.restore_rollovers(recalled.clone());
-        let read = opened(&mut inbound, &wire).is_ok();
-        assert_eq!(read, is_read, "{recalled:?}");
-        if read {
-            assert_eq!(inbound.rollovers(), [known]);
-            let is_news = recalled != [known];
-            assert_eq!(inbound.take_new_rollover(), is_news.then_some(known));
+        let mut inbound = SrtpReceiver::new(&master, 0);
+        inbound.restore_rollovers(restored.clone());
+        let decrypts = unprotect(&mut inbound, &wire).is_ok();
+        assert_eq!(decrypts, should_decrypt, "{restored:?}");
+        if decrypts {
+            assert_eq!(inbound.rollovers(), [actual]);
+            let is_new = restored != [actual];
+            assert_eq!(inbound.take_new_rollover(), is_new.then_some(actual));
         }
     }
 }
 
 #[test]
-fn a_stream_is_read_on_after_a_long_silence() {
-    let own = key(Suite::Counter80, 1);
+fn stream_resumes_after_a_long_gap() {
+    let master = key(Suite::AesCm80, 1);
     for lost in [10_000, 40_000, 70_000, 90_000_u64] {
-        let mut outbound = SrtpSender::new(&own);
-        let mut inbound = SrtpReceiver::new(&own, 0);
-        let first = sealed(&mut outbound, 5, 1_000).expect("new");
-        assert!(opened(&mut inbound, &first).is_ok());
+        let mut outbound = SrtpSender::new(&master);
+        let mut inbound = SrtpReceiver::new(&master, 0);
+        let first = protect(&mut outbound, 5, 1_000).expect("new");
+        assert!(unprotect(&mut inbound, &first).is_ok());
         let mut window = ReplayWindow::default();
         window.mark_seen(1_000 + lost);
         outbound.stream = Some((5, window));
         let sequence = (1_001 + lost) as u16;
-        let next = sealed(&mut outbound, 5, sequence).expect("new");
-        assert!(opened(&mut inbound, &next).is_ok(), "{lost}");
-        let again = opened(&mut inbound, &next);
-        assert_eq!(again, Err(UnprotectError::Repeated), "{lost}");
+        let next = protect(&mut outbound, 5, sequence).expect("new");
+        assert!(unprotect(&mut inbound, &next).is_ok(), "{lost}");
+        let replay = unprotect(&mut inbound, &next);
+        assert_eq!(replay, Err(UnprotectError::Replayed), "{lost}");
     }
 }
 
 #[test]
-fn a_new_key_keeps_what_belongs_to_the_other_one() {
-    let [a, b, c] = [1, 2, 3].map(|byte| key(Suite::Counter80, byte));
+fn rekeying_one_direction_keeps_the_other() {
+    let [a, b, c] = [1, 2, 3].map(|byte| key(Suite::AesCm80, byte));
     let keys = |ours, theirs| SrtpKeys { ours, theirs, mki: 0 };
     let mut first = SrtpSession::new(keys(a, b));
-    assert!(sealed(&mut first.outbound, 5, 10).is_some());
+    assert!(protect(&mut first.outbound, 5, 10).is_some());
     let mut second = SrtpSession::new(keys(a, c));
     assert!(second.continue_from(first), "the outbound stream continues");
-    assert!(sealed(&mut second.outbound, 5, 10).is_none());
+    assert!(protect(&mut second.outbound, 5, 10).is_none());
     let mut third = SrtpSession::new(keys(b, c));
     assert!(!third.continue_from(second));
 }
 
 #[test]
-fn a_name_of_the_key_is_passed_over() {
-    let own = key(Suite::Counter80, 1);
-    let wire = sealed(&mut SrtpSender::new(&own), 5, 10).expect("new");
+fn mki_is_skipped() {
+    let master = key(Suite::AesCm80, 1);
+    let wire = protect(&mut SrtpSender::new(&master), 5, 10).expect("new");
     let (packet_part, tag) = wire.split_at(wire.len() - 10);
-    let named = [packet_part, &[0, 0, 0, 1], tag].concat();
-    let mut inbound = SrtpReceiver::new(&own, 4);
-    assert_eq!(opened(&mut inbound, &named), Ok(packet(5, 10)));
-    let own = key(Suite::Gcm256, 1);
-    let wire = sealed(&mut SrtpSender::new(&own), 5, 10).expect("new");
-    let named = [&wire[..], &[1]].concat();
-    let mut inbound = SrtpReceiver::new(&own, 1);
-    assert_eq!(opened(&mut inbound, &named), Ok(packet(5, 10)));
+    let with_mki = [packet_part, &[0, 0, 0, 1], tag].concat();
+    let mut inbound = SrtpReceiver::new(&master, 4);
+    assert_eq!(unprotect(&mut inbound, &with_mki), Ok(packet(5, 10)));
+    let master = key(Suite::Gcm256, 1);
+    let wire = protect(&mut SrtpSender::new(&master), 5, 10).expect("new");
+    let with_mki = [&wire[..], &[1]].concat();
+    let mut inbound = SrtpReceiver::new(&master, 1);
+    assert_eq!(unprotect(&mut inbound, &with_mki), Ok(packet(5, 10)));
 }

@@ -51,7 +51,7 @@ impl Capture {
         if offset < 0 && !restarts {
             return;
         }
-        if matches!(received, ReceivedPacket::Pause(_) | ReceivedPacket::Event(..)) {
+        if matches!(received, ReceivedPacket::ComfortNoise(_) | ReceivedPacket::Event(..)) {
             return;
         }
         if offset > 0 && !restarts {
@@ -79,11 +79,11 @@ impl Capture {
     }
 
     /// Delivers held packets up to the next gap, or all of them with silence in the gaps.
-    fn release(&mut self, skips_gaps: bool, now: Instant, emit: &mut Emit) {
+    fn release(&mut self, skip_gaps: bool, now: Instant, emit: &mut Emit) {
         loop {
             let offsets = self.held.iter().map(|(timestamp, _)| self.offset(*timestamp));
             let first = offsets.zip(0..).min();
-            let Some((offset, index)) = first.filter(|(offset, _)| skips_gaps || *offset <= 0) else {
+            let Some((offset, index)) = first.filter(|(offset, _)| skip_gaps || *offset <= 0) else {
                 return;
             };
             let (_, packet) = self.held.swap_remove(index);

@@ -7,12 +7,12 @@ use super::{FRAME, Frame};
 use crate::engine::Engine;
 use crate::error::MediaError;
 use crate::g711::{self, Law};
-use crate::mix::limit_sample;
+use crate::mix::soft_clip;
 use crate::ring::{AudioRing, Gate};
 use crate::types::LegKey;
 
 /// How long a ring retains audio. It holds one second, of which up to 300 ms are ahead of playout.
-const KEPT: Duration = Duration::from_millis(600);
+const RETENTION: Duration = Duration::from_millis(600);
 
 /// The sources of each channel. The default is silent.
 #[derive(Default)]
@@ -27,11 +27,11 @@ impl Tap {
     /// # Errors
     /// `Stopped`; the tap is then silent.
     pub fn connect(&mut self, engine: &Engine, channels: [&[LegKey]; 2], now: Instant) -> Result<(), MediaError> {
-        let before = std::mem::take(&mut self.0);
+        let previous = std::mem::take(&mut self.0);
         let source = |ring: Arc<AudioRing>| {
-            let known = before.iter().flatten().find(|(known, _)| Arc::ptr_eq(known, &ring));
+            let existing = previous.iter().flatten().find(|(existing, _)| Arc::ptr_eq(existing, &ring));
             // A source that stays connected keeps its gate; a new gate would hide its audio that is still in flight.
-            let gate = known.map_or_else(|| ring.new_gate(now), |(_, gate)| Arc::clone(gate));
+            let gate = existing.map_or_else(|| ring.new_gate(now), |(_, gate)| Arc::clone(gate));
             (ring, gate)
         };
         self.0 = engine.rings(channels)?.map(|rings| rings.into_iter().map(source).collect());
@@ -45,8 +45,8 @@ impl Tap {
             for (ring, gate) in sources {
                 ring.add_gated(gate, &mut sums, end);
             }
-            sums.map(|sum| g711::encode(Law::Mu, limit_sample(sum)))
+            sums.map(|sum| g711::encode(Law::Mu, soft_clip(sum)))
         });
-        (now < end + KEPT).then_some(frames)
+        (now < end + RETENTION).then_some(frames)
     }
 }

@@ -11,13 +11,13 @@ use strowger_types::srtp::{MasterKey, SrtpKeys, Suite};
 use crate::limits;
 
 /// The initial retransmission timeout, which doubles on each retry.
-const REPEAT_AFTER: Duration = Duration::from_millis(250);
-const REPETITIONS: usize = 5;
-const HANDSHAKE_MAX: Duration = Duration::from_secs(15);
+const INITIAL_RTO: Duration = Duration::from_millis(250);
+const RETRANSMISSIONS_MAX: usize = 5;
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(15);
 /// Out-of-order datagrams to buffer.
-const WAITING_MAX: usize = 30;
+const RX_QUEUE_MAX: usize = 30;
 /// Fits the longest certificate that the queue can hold. The library panics if a certificate exceeds this buffer.
-const ROOM: usize = WAITING_MAX * limits::DATAGRAM_MAX;
+const OUTPUT_BUFFER_BYTES: usize = RX_QUEUE_MAX * limits::DATAGRAM_MAX;
 
 /// This process's certificate and DTLS configuration.
 struct Identity {
@@ -36,10 +36,10 @@ impl Identity {
         let config = Config::builder()
             // ICE has already verified the browser's address.
             .use_server_cookie(false)
-            .max_queue_rx(WAITING_MAX)
-            .flight_start_rto(REPEAT_AFTER)
-            .flight_retries(REPETITIONS)
-            .handshake_timeout(HANDSHAKE_MAX)
+            .max_queue_rx(RX_QUEUE_MAX)
+            .flight_start_rto(INITIAL_RTO)
+            .flight_retries(RETRANSMISSIONS_MAX)
+            .handshake_timeout(HANDSHAKE_TIMEOUT)
             .build();
         Some(Self {
             fingerprint: hash(&certificate),
@@ -49,9 +49,9 @@ impl Identity {
     }
 
     /// Generated on first use.
-    fn present() -> Option<&'static Self> {
-        static PRESENT: OnceLock<Option<Identity>> = OnceLock::new();
-        PRESENT.get_or_init(Self::new).as_ref()
+    fn get() -> Option<&'static Self> {
+        static IDENTITY: OnceLock<Option<Identity>> = OnceLock::new();
+        IDENTITY.get_or_init(Self::new).as_ref()
     }
 }
 
@@ -62,13 +62,13 @@ pub(super) fn hash(certificate: &[u8]) -> [u8; 32] {
 /// The SHA-256 fingerprint of this process's certificate, for the SDP. The certificate is regenerated on every start.
 /// `None` if the system RNG fails.
 pub fn fingerprint() -> Option<[u8; 32]> {
-    Identity::present().map(|identity| identity.fingerprint)
+    Identity::get().map(|identity| identity.fingerprint)
 }
 
 #[derive(Debug, thiserror::Error)]
 pub(super) enum DtlsError {
     #[error("the certificate does not match the SDP fingerprint")]
-    OtherCertificate,
+    FingerprintMismatch,
     #[error("no usable SRTP keys were negotiated")]
     NoKeys,
     #[error(transparent)]
@@ -80,19 +80,19 @@ pub(super) struct Handshake {
     dtls: Dtls,
     /// The expected SHA-256 fingerprint of the browser's certificate.
     expected: [u8; 32],
-    is_proved: bool,
+    is_verified: bool,
     /// The next retransmission deadline.
     due: Option<Instant>,
 }
 
 impl Handshake {
     pub(super) fn new(expected: [u8; 32], now: Instant) -> Option<Self> {
-        let identity = Identity::present()?;
+        let identity = Identity::get()?;
         let config = Arc::clone(&identity.config);
         Some(Self {
             dtls: Dtls::new_12(config, identity.certificate.clone(), now),
             expected,
-            is_proved: false,
+            is_verified: false,
             due: None,
         })
     }
@@ -106,35 +106,35 @@ impl Handshake {
     ) -> Result<Option<SrtpKeys>, DtlsError> {
         self.dtls.handle_timeout(now)?;
         self.dtls.handle_packet(datagram)?;
-        self.go_on(send)
+        self.drain_output(send)
     }
 
     /// Retransmits if the timer has expired.
     pub(super) fn tick(&mut self, now: Instant, send: &mut dyn FnMut(&[u8])) -> Result<(), DtlsError> {
         if self.due.is_some_and(|due| due <= now) {
             self.dtls.handle_timeout(now)?;
-            self.go_on(send)?;
+            self.drain_output(send)?;
         }
         Ok(())
     }
 
-    fn go_on(&mut self, send: &mut dyn FnMut(&[u8])) -> Result<Option<SrtpKeys>, DtlsError> {
-        let mut room = [0; ROOM];
+    fn drain_output(&mut self, send: &mut dyn FnMut(&[u8])) -> Result<Option<SrtpKeys>, DtlsError> {
+        let mut buffer = [0; OUTPUT_BUFFER_BYTES];
         let mut keys = None;
         loop {
-            match self.dtls.poll_output(&mut room) {
+            match self.dtls.poll_output(&mut buffer) {
                 Output::Packet(datagram) => send(datagram),
                 Output::PeerCert(certificate) => {
-                    self.is_proved = hash(certificate) == self.expected;
-                    if !self.is_proved {
-                        return Err(DtlsError::OtherCertificate);
+                    self.is_verified = hash(certificate) == self.expected;
+                    if !self.is_verified {
+                        return Err(DtlsError::FingerprintMismatch);
                     }
                 }
                 Output::KeyingMaterial(material, profile) => {
                     // The certificate is self-signed, so only the SDP fingerprint authenticates the browser. Keys
                     // without that check must not be used.
-                    let made = derive_srtp_keys(profile, &material).filter(|_| self.is_proved);
-                    keys = Some(made.ok_or(DtlsError::NoKeys)?);
+                    let derived = derive_srtp_keys(profile, &material).filter(|_| self.is_verified);
+                    keys = Some(derived.ok_or(DtlsError::NoKeys)?);
                 }
                 Output::BufferTooSmall { .. } => return Err(DtlsError::NoKeys),
                 Output::Timeout(due) => {
@@ -151,19 +151,19 @@ impl Handshake {
 /// Splits the exported keying material (RFC 5764 §4.2), from the DTLS server's side.
 pub(super) fn derive_srtp_keys(profile: SrtpProfile, material: &[u8]) -> Option<SrtpKeys> {
     let suite = match profile {
-        SrtpProfile::AES128_CM_SHA1_80 => Suite::Counter80,
+        SrtpProfile::AES128_CM_SHA1_80 => Suite::AesCm80,
         SrtpProfile::AEAD_AES_128_GCM => Suite::Gcm128,
         SrtpProfile::AEAD_AES_256_GCM => Suite::Gcm256,
         _ => return None,
     };
-    let salt_bytes = suite.key_bytes() - suite.cipher_bytes();
-    let (their_key, rest) = material.split_at_checked(suite.cipher_bytes())?;
-    let (own_key, rest) = rest.split_at_checked(suite.cipher_bytes())?;
-    let (their_salt, rest) = rest.split_at_checked(salt_bytes)?;
-    let (own_salt, _) = rest.split_at_checked(salt_bytes)?;
+    let salt_bytes = suite.key_bytes() - suite.cipher_key_bytes();
+    let (client_key, rest) = material.split_at_checked(suite.cipher_key_bytes())?;
+    let (server_key, rest) = rest.split_at_checked(suite.cipher_key_bytes())?;
+    let (client_salt, rest) = rest.split_at_checked(salt_bytes)?;
+    let (server_salt, _) = rest.split_at_checked(salt_bytes)?;
     Some(SrtpKeys {
-        ours: MasterKey::new(suite, &[own_key, own_salt].concat())?,
-        theirs: MasterKey::new(suite, &[their_key, their_salt].concat())?,
+        ours: MasterKey::new(suite, &[server_key, server_salt].concat())?,
+        theirs: MasterKey::new(suite, &[client_key, client_salt].concat())?,
         mki: 0,
     })
 }

@@ -10,24 +10,24 @@ use tracing::Dispatch;
 use super::WebRtcParams;
 
 /// Verified addresses kept per browser: one for each of its networks, on IPv4 and IPv6.
-const PROVED_MAX: usize = 8;
+const VERIFIED_MAX: usize = 8;
 
 /// Fits the longest response: header, IPv6 address, MESSAGE-INTEGRITY and FINGERPRINT.
-const ANSWER_MAX: usize = 128;
+const RESPONSE_BYTES_MAX: usize = 128;
 
 pub(super) struct Ice {
-    name: String,
+    local_ufrag: String,
     password: String,
-    their_name: String,
+    remote_ufrag: String,
     /// Sources of authenticated checks, most recent last.
-    proved: Vec<SocketAddr>,
+    verified: Vec<SocketAddr>,
 }
 
 pub(super) struct BindingResponse {
-    buffer: [u8; ANSWER_MAX],
+    buffer: [u8; RESPONSE_BYTES_MAX],
     length: usize,
     /// The check nominates this pair (`USE-CANDIDATE`, RFC 8445 §7.3.1.5).
-    pub(super) is_chosen: bool,
+    pub(super) is_nominated: bool,
 }
 
 impl BindingResponse {
@@ -37,51 +37,51 @@ impl BindingResponse {
 }
 
 impl Ice {
-    pub(super) fn new(agreed: &WebRtcParams) -> Self {
+    pub(super) fn new(params: &WebRtcParams) -> Self {
         Self {
-            name: agreed.name.clone(),
-            password: agreed.password.clone(),
-            their_name: agreed.their_name.clone(),
-            proved: Vec::new(),
+            local_ufrag: params.local_ufrag.clone(),
+            password: params.password.clone(),
+            remote_ufrag: params.remote_ufrag.clone(),
+            verified: Vec::new(),
         }
     }
 
     /// Handles an ICE restart. Verified addresses stay valid until the browser selects a new pair (RFC 8445 §9).
-    pub(super) fn set_credentials(&mut self, agreed: &WebRtcParams) {
-        *self = Self { proved: std::mem::take(&mut self.proved), ..Self::new(agreed) };
+    pub(super) fn set_credentials(&mut self, params: &WebRtcParams) {
+        *self = Self { verified: std::mem::take(&mut self.verified), ..Self::new(params) };
     }
 
     /// True for an address that has sent an authenticated check.
     pub(super) fn is_verified(&self, source: SocketAddr) -> bool {
-        self.proved.contains(&source)
+        self.verified.contains(&source)
     }
 
     /// The source of the latest authenticated check.
     pub(super) fn latest_source(&self) -> Option<SocketAddr> {
-        self.proved.last().copied()
+        self.verified.last().copied()
     }
 
     /// The response to an authenticated binding request. Anything else gets `None`, so that a scanner cannot detect the
     /// leg.
-    pub(super) fn answer(&mut self, datagram: &[u8], source: SocketAddr) -> Option<BindingResponse> {
+    pub(super) fn respond(&mut self, datagram: &[u8], source: SocketAddr) -> Option<BindingResponse> {
         // The library logs malformed messages, which would let an attacker flood the log.
-        let read = || StunMessage::parse(datagram).ok();
-        let check = tracing::dispatcher::with_default(&Dispatch::none(), read)?;
-        let (own, theirs) = check.split_username()?;
-        let is_known = own == self.name && theirs == self.their_name;
+        let parse = || StunMessage::parse(datagram).ok();
+        let check = tracing::dispatcher::with_default(&Dispatch::none(), parse)?;
+        let (local, remote) = check.split_username()?;
+        let ufrags_match = local == self.local_ufrag && remote == self.remote_ufrag;
         let password = self.password.as_bytes();
-        if !check.is_binding_request() || !is_known || !check.verify(password, hmac_sha1) {
+        if !check.is_binding_request() || !ufrags_match || !check.verify(password, hmac_sha1) {
             return None;
         }
-        let mut buffer = [0; ANSWER_MAX];
-        let answer = StunMessage::binding_reply(check.trans_id(), source);
-        let length = answer.to_bytes(Some(password), &mut buffer, hmac_sha1).ok()?;
-        self.proved.retain(|known| *known != source);
-        if self.proved.len() >= PROVED_MAX {
-            self.proved.remove(0);
+        let mut buffer = [0; RESPONSE_BYTES_MAX];
+        let response = StunMessage::binding_reply(check.trans_id(), source);
+        let length = response.to_bytes(Some(password), &mut buffer, hmac_sha1).ok()?;
+        self.verified.retain(|address| *address != source);
+        if self.verified.len() >= VERIFIED_MAX {
+            self.verified.remove(0);
         }
-        self.proved.push(source);
-        Some(BindingResponse { buffer, length, is_chosen: check.use_candidate() })
+        self.verified.push(source);
+        Some(BindingResponse { buffer, length, is_nominated: check.use_candidate() })
     }
 }
 

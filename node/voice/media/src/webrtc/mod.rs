@@ -25,7 +25,7 @@ pub use self::dtls::fingerprint;
 use self::ice::Ice;
 
 /// Consent expires after this long without traffic (RFC 7675 §5.1). Browsers send a check every few seconds.
-const SILENT_MAX: Duration = Duration::from_secs(30);
+const CONSENT_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Handshake attempts per leg; each costs the worker a millisecond. Normally there is one, with retries only after a
 /// failure.
@@ -35,11 +35,11 @@ const HANDSHAKES_MAX: u8 = 5;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct WebRtcParams {
     /// Our `ice-ufrag`.
-    pub name: String,
+    pub local_ufrag: String,
     /// Our `ice-pwd`.
     pub password: String,
     /// The browser's `ice-ufrag`.
-    pub their_name: String,
+    pub remote_ufrag: String,
     /// SHA-256 of the browser's certificate.
     pub fingerprint: [u8; 32],
     /// Keys that another node negotiated with this browser. Without them, a handshake is required.
@@ -53,56 +53,56 @@ pub(crate) struct WebRtcTransport {
     handshakes: u8,
     is_secured: bool,
     /// The latest authenticated check or packet.
-    heard_at: Option<Instant>,
+    consent_at: Option<Instant>,
 }
 
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum DemuxResult {
     /// Handled internally.
-    Done,
+    Consumed,
     /// A successful connectivity check. True if it nominates this candidate pair.
     Checked(bool),
     /// The handshake has completed.
-    Agreed(SrtpKeys),
+    Secured(SrtpKeys),
     /// SRTP or SRTCP.
-    Sound,
+    Media,
     /// From an unauthenticated sender.
     Refused,
 }
 
 impl WebRtcTransport {
-    pub(crate) fn new(agreed: &WebRtcParams) -> Self {
+    pub(crate) fn new(params: &WebRtcParams) -> Self {
         Self {
-            fingerprint: agreed.fingerprint,
-            ice: Ice::new(agreed),
+            fingerprint: params.fingerprint,
+            ice: Ice::new(params),
             handshake: None,
             handshakes: 0,
-            is_secured: agreed.keys.is_some(),
-            heard_at: None,
+            is_secured: params.keys.is_some(),
+            consent_at: None,
         }
     }
 
     /// Applies renegotiated parameters. The keys survive an ICE restart as long as the certificate is unchanged (RFC
     /// 8842 §5.5). False if it has changed, which needs a new transport.
-    pub(crate) fn renegotiate(&mut self, agreed: &WebRtcParams) -> bool {
-        if self.fingerprint != agreed.fingerprint {
+    pub(crate) fn renegotiate(&mut self, params: &WebRtcParams) -> bool {
+        if self.fingerprint != params.fingerprint {
             return false;
         }
-        self.ice.set_credentials(agreed);
-        self.is_secured |= agreed.keys.is_some();
+        self.ice.set_credentials(params);
+        self.is_secured |= params.keys.is_some();
         true
     }
 
     /// True if media may be sent: the keys exist and consent is fresh.
     pub(crate) fn is_open(&self, now: Instant) -> bool {
-        let silent = |at: Instant| now.saturating_duration_since(at);
-        self.is_secured && self.heard_at.is_some_and(|at| silent(at) < SILENT_MAX)
+        let idle = |at: Instant| now.saturating_duration_since(at);
+        self.is_secured && self.consent_at.is_some_and(|at| idle(at) < CONSENT_TIMEOUT)
     }
 
     pub(crate) fn on_media_received(&mut self, now: Instant) {
         // Authenticated media also renews consent, so that audio resumes after a failover without waiting for the next
         // check.
-        self.heard_at = Some(now);
+        self.consent_at = Some(now);
     }
 
     /// Demultiplexes a datagram from the RTP port. Responses are sent immediately.
@@ -114,50 +114,50 @@ impl WebRtcTransport {
         socket: &UdpSocket,
     ) -> DemuxResult {
         match datagram.first().copied() {
-            Some(0..=3) => self.check(datagram, source, now, socket),
-            Some(20..=63) => self.shake(datagram, source, now, socket),
+            Some(0..=3) => self.handle_stun(datagram, source, now, socket),
+            Some(20..=63) => self.handle_dtls(datagram, source, now, socket),
             // The browser may send media before its last handshake flight reaches us.
-            Some(128..=191) if !self.is_secured => DemuxResult::Done,
-            Some(128..=191) => DemuxResult::Sound,
+            Some(128..=191) if !self.is_secured => DemuxResult::Consumed,
+            Some(128..=191) => DemuxResult::Media,
             _ => DemuxResult::Refused,
         }
     }
 
     /// Answers a connectivity check.
-    fn check(&mut self, datagram: &[u8], source: SocketAddr, now: Instant, socket: &UdpSocket) -> DemuxResult {
-        let Some(answer) = self.ice.answer(datagram, source) else {
+    fn handle_stun(&mut self, datagram: &[u8], source: SocketAddr, now: Instant, socket: &UdpSocket) -> DemuxResult {
+        let Some(response) = self.ice.respond(datagram, source) else {
             return DemuxResult::Refused;
         };
         // The browser retransmits if the response is lost.
-        let _ = socket.send_to(answer.bytes(), source);
-        self.heard_at = Some(now);
-        DemuxResult::Checked(answer.is_chosen)
+        let _ = socket.send_to(response.bytes(), source);
+        self.consent_at = Some(now);
+        DemuxResult::Checked(response.is_nominated)
     }
 
     /// Advances the handshake. Only ICE-verified addresses are served, so that an attacker cannot burn our CPU or
     /// reflect our certificate at a victim.
-    fn shake(&mut self, datagram: &[u8], source: SocketAddr, now: Instant, socket: &UdpSocket) -> DemuxResult {
+    fn handle_dtls(&mut self, datagram: &[u8], source: SocketAddr, now: Instant, socket: &UdpSocket) -> DemuxResult {
         if !self.ice.is_verified(source) {
             return DemuxResult::Refused;
         }
         // Put back only on success, so that after a panic in the library this leg starts at most a few more handshakes.
-        let present = self.handshake.take().or_else(|| self.next_handshake(now));
-        let Some(mut handshake) = present else {
+        let current = self.handshake.take().or_else(|| self.next_handshake(now));
+        let Some(mut handshake) = current else {
             return DemuxResult::Refused;
         };
-        let agreed = handshake.receive(datagram, now, &mut |bytes| {
+        let result = handshake.receive(datagram, now, &mut |bytes| {
             // A lost flight is retransmitted.
             let _ = socket.send_to(bytes, source);
         });
-        match agreed {
+        match result {
             Ok(keys) => {
                 self.handshake = Some(handshake);
                 self.is_secured |= keys.is_some();
-                keys.map_or(DemuxResult::Done, DemuxResult::Agreed)
+                keys.map_or(DemuxResult::Consumed, DemuxResult::Secured)
             }
-            Err(why) => {
-                tracing::debug!(%source, %why, "DTLS handshake failed");
-                DemuxResult::Done
+            Err(reason) => {
+                tracing::debug!(%source, %reason, "DTLS handshake failed");
+                DemuxResult::Consumed
             }
         }
     }
@@ -176,11 +176,11 @@ impl WebRtcTransport {
         let (Some(handshake), Some(to)) = (&mut self.handshake, self.ice.latest_source()) else {
             return;
         };
-        let gone_on = handshake.tick(now, &mut |bytes| {
+        let result = handshake.tick(now, &mut |bytes| {
             let _ = socket.send_to(bytes, to);
         });
-        if let Err(why) = gone_on {
-            tracing::debug!(%to, %why, "DTLS handshake stalled");
+        if let Err(reason) = result {
+            tracing::debug!(%to, %reason, "DTLS handshake stalled");
             self.handshake = None;
         }
     }

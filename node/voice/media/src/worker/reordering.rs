@@ -27,7 +27,7 @@ impl Worker {
             if let Some(peer) = leg.peer
                 && let Ok([Some(leg), Some(other)]) = self.legs.get_disjoint_mut([slot, peer])
             {
-                leg.release_to(other, now, &self.rules, &mut self.send, &mut self.sink);
+                leg.release_to(other, now, &self.settings, &mut self.send, &mut self.sink);
                 self.schedule_slot(peer, now);
             }
             self.schedule_release(slot);

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use strowger_media::{Codec, Engine, EngineConfig, Event, EventReceiver, Law, LegKey, LegMedia, Tone};
 
 /// Timeout for expected events, generous for a busy machine.
-pub const PATIENCE: Duration = Duration::from_secs(10);
+pub const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The tones of legs 1, 2 and 3, in Hz. A 20 ms frame holds whole periods of each, so they are separable within a
 /// frame.
@@ -24,7 +24,7 @@ pub fn engine(ports: std::ops::RangeInclusive<u16>, workers: usize) -> (Engine, 
 
 /// A received RTP packet.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Rtp {
+pub struct RtpPacket {
     pub marker: bool,
     pub payload_type: u8,
     pub sequence: u16,
@@ -47,29 +47,29 @@ pub struct Phone {
 
 impl Phone {
     /// Opens a leg for a new phone and configures it with the phone's address.
-    pub fn join(engine: &Engine, key: u128, at: IpAddr, codec: Codec) -> Self {
-        let phone = Self::open(engine, key, at);
+    pub fn join(engine: &Engine, key: u128, ip: IpAddr, codec: Codec) -> Self {
+        let phone = Self::open(engine, key, ip);
         engine.configure(phone.leg, phone.media(codec)).expect("configures");
         phone
     }
 
     /// Opens a leg for a new phone without configuring it.
-    pub fn open(engine: &Engine, key: u128, at: IpAddr) -> Self {
+    pub fn open(engine: &Engine, key: u128, ip: IpAddr) -> Self {
         let leg = LegKey(key);
-        let ports = engine.open(leg, at).expect("opens");
+        let ports = engine.open(leg, ip).expect("opens");
         assert_eq!((ports.rtp_port % 2, ports.rtcp_port), (0, ports.rtp_port + 1));
-        Self::at(leg, SocketAddr::new(at, ports.rtp_port))
+        Self::for_leg(leg, SocketAddr::new(ip, ports.rtp_port))
     }
 
     /// Another socket that sends to the same leg.
-    pub fn at(leg: LegKey, to: SocketAddr) -> Self {
+    pub fn for_leg(leg: LegKey, to: SocketAddr) -> Self {
         Self::from_host(local(1), leg, to)
     }
 
     /// Like `for_leg`, from another host.
     pub fn from_host(host: IpAddr, leg: LegKey, to: SocketAddr) -> Self {
         let socket = UdpSocket::bind((host, 0)).expect("binds");
-        socket.set_read_timeout(Some(PATIENCE)).expect("sets the read timeout");
+        socket.set_read_timeout(Some(TIMEOUT)).expect("sets the read timeout");
         Self { socket, leg, to, sequence: 65_530, timestamp: 90_000, ssrc: 0xabcd }
     }
 
@@ -78,38 +78,38 @@ impl Phone {
     }
 
     /// Sends 20 ms of audio with a constant byte.
-    pub fn talk(&mut self, codec: Codec, byte: u8) {
+    pub fn send_frame(&mut self, codec: Codec, byte: u8) {
         self.sequence = self.sequence.wrapping_add(1);
         self.timestamp = self.timestamp.wrapping_add(160);
-        self.raw(codec.payload_type(), &[byte; 160]);
+        self.send_rtp(codec.payload_type(), &[byte; 160]);
     }
 
     /// Sends a packet with the current sequence number and timestamp.
-    pub fn raw(&self, payload_type: u8, payload: &[u8]) {
+    pub fn send_rtp(&self, payload_type: u8, payload: &[u8]) {
         let mut bytes = vec![0x80, payload_type];
         bytes.extend(self.sequence.to_be_bytes());
         bytes.extend(self.timestamp.to_be_bytes());
         bytes.extend(self.ssrc.to_be_bytes());
         bytes.extend(payload);
-        self.bytes(&bytes);
+        self.send_raw(&bytes);
     }
 
-    pub fn bytes(&self, bytes: &[u8]) {
+    pub fn send_raw(&self, bytes: &[u8]) {
         self.socket.send_to(bytes, self.to).expect("sends");
     }
 
     /// The next packet.
-    pub fn listen(&self) -> Rtp {
-        self.listen_for(PATIENCE).expect("a packet in time")
+    pub fn recv(&self) -> RtpPacket {
+        self.recv_timeout(TIMEOUT).expect("a packet in time")
     }
 
     /// The next packet, if it arrives within `timeout`.
-    pub fn listen_for(&self, wait: Duration) -> Option<Rtp> {
-        self.socket.set_read_timeout(Some(wait)).expect("sets the read timeout");
+    pub fn recv_timeout(&self, timeout: Duration) -> Option<RtpPacket> {
+        self.socket.set_read_timeout(Some(timeout)).expect("sets the read timeout");
         let mut bytes = [0; 2_000];
         let (length, source) = self.socket.recv_from(&mut bytes).ok()?;
         assert!(length >= 12 && bytes[0] == 0x80, "plain RTP");
-        Some(Rtp {
+        Some(RtpPacket {
             marker: bytes[1] & 0x80 != 0,
             payload_type: bytes[1] & 0x7f,
             sequence: u16::from_be_bytes([bytes[2], bytes[3]]),
@@ -124,28 +124,28 @@ impl Phone {
     /// Waits until the engine has received this many packets on the leg. A socket is read in order, so everything sent
     /// earlier has been handled too.
     pub fn wait_until_received(&self, engine: &Engine, packets: u64) {
-        let give_up = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + TIMEOUT;
         while engine.stats(self.leg).expect("open").packets_received < packets {
-            assert!(Instant::now() < give_up, "packets not received");
+            assert!(Instant::now() < deadline, "packets not received");
             std::thread::yield_now();
         }
     }
 }
 
 /// The next event for which `expected` returns a value; other events are skipped.
-pub fn event<T>(events: &EventReceiver, wanted: impl Fn(&Event) -> Option<T>) -> T {
-    let give_up = Instant::now() + PATIENCE;
+pub fn wait_for_event<T>(events: &EventReceiver, expected: impl Fn(&Event) -> Option<T>) -> T {
+    let deadline = Instant::now() + TIMEOUT;
     loop {
-        let left = give_up.saturating_duration_since(Instant::now());
-        let event = events.recv_timeout(left).expect("an event in time").expect("running");
-        if let Some(found) = wanted(&event) {
+        let remaining = deadline.saturating_duration_since(Instant::now());
+        let event = events.recv_timeout(remaining).expect("an event in time").expect("running");
+        if let Some(found) = expected(&event) {
             return found;
         }
     }
 }
 
 /// Sends each phone's tone for `frames` frames of 20 ms.
-pub fn talk(phones: &mut [Phone], frames: u32) {
+pub fn send_tones(phones: &mut [Phone], frames: u32) {
     let clip = |phone: &Phone| Tone::Sine(TONES[phone.leg.0 as usize - 1]).clip();
     let clips: Vec<_> = phones.iter().map(clip).collect();
     let start = Instant::now();
@@ -155,24 +155,24 @@ pub fn talk(phones: &mut [Phone], frames: u32) {
         for (phone, clip) in phones.iter_mut().zip(&clips) {
             phone.sequence = phone.sequence.wrapping_add(1);
             phone.timestamp = phone.timestamp.wrapping_add(160);
-            phone.raw(0, &clip.encoded(Law::Mu)[..160]);
+            phone.send_rtp(0, &clip.encoded(Law::Mu)[..160]);
         }
     }
 }
 
 /// The fraction of a signal's power at one frequency. Frames are measured separately, so a sample slip between them has
 /// no effect.
-pub fn share(sound: &[i16], hz: u16) -> f64 {
-    let (mut found, mut all) = (0.0, 0.0);
-    for frame in sound.chunks_exact(160) {
+pub fn power_ratio(pcm: &[i16], hz: u16) -> f64 {
+    let (mut tone_power, mut total) = (0.0, 0.0);
+    for frame in pcm.chunks_exact(160) {
         let (mut re, mut im) = (0.0, 0.0);
         for (n, sample) in (0u16..).zip(frame) {
             let phase = TAU * f64::from(hz) * f64::from(n) / 8_000.0;
             re += f64::from(*sample) * phase.cos();
             im += f64::from(*sample) * phase.sin();
-            all += f64::from(*sample).powi(2);
+            total += f64::from(*sample).powi(2);
         }
-        found += (re * re + im * im) / 80.0;
+        tone_power += (re * re + im * im) / 80.0;
     }
-    found / f64::max(all, 1.0)
+    tone_power / f64::max(total, 1.0)
 }

@@ -3,15 +3,15 @@
 use std::f64::consts::TAU;
 use std::time::Duration;
 
-use strowger_kit::sound::coder::Coder;
+use strowger_kit::sound::coder::PhoneCodec;
 use strowger_media::{Codec, Event};
 
 use crate::impaired::rtp;
-use crate::rig::{LISTENER, Rig, TALKER, Timed};
+use crate::rig::{LISTENER, Rig, TALKER, TimedPacket};
 
 /// In-band digits 2, 5, 5 and 0, each 120 ms with an equal pause. With `has_event`, the fives are also sent as events.
-fn pin(codec: Codec, has_event: bool) -> Vec<Timed> {
-    let (mut coder, rate) = (Coder::new(codec), Coder::rate(codec));
+fn pin_packets(codec: Codec, has_event: bool) -> Vec<TimedPacket> {
+    let (mut encoder, rate) = (PhoneCodec::new(codec), PhoneCodec::sample_rate(codec));
     let step = u64::from(codec.clock_rate()) / 50;
     let mut packets = Vec::new();
     for n in 0..48 {
@@ -22,7 +22,7 @@ fn pin(codec: Codec, has_event: bool) -> Vec<Timed> {
             (((phase * row).sin() + (phase * 1_336.0).sin()) * level) as i16
         };
         let audio: Vec<i16> = (n * rate / 50..(n + 1) * rate / 50).map(sample).collect();
-        packets.push((n * 20, rtp(codec.payload_type(), packets.len() as u64, n * step, &coder.encode(&audio))));
+        packets.push((n * 20, rtp(codec.payload_type(), packets.len() as u64, n * step, &encoder.encode(&audio))));
         if has_event && [17, 29].contains(&n) {
             packets.push((n * 20, rtp(101, packets.len() as u64, (n - 5) * step, &[5, 0x8a, 3, 192])));
         }
@@ -30,7 +30,7 @@ fn pin(codec: Codec, has_event: bool) -> Vec<Timed> {
     packets
 }
 
-fn digits(rig: &mut Rig, packets: &[Timed]) -> String {
+fn digits(rig: &mut Rig, packets: &[TimedPacket]) -> String {
     rig.run(packets, 1_300);
     let events = std::iter::from_fn(|| rig.media.events.recv_timeout(Duration::ZERO).ok().flatten());
     events
@@ -42,20 +42,20 @@ fn digits(rig: &mut Rig, packets: &[Timed]) -> String {
 }
 
 #[test]
-fn tones_are_digits_in_an_ivr() {
+fn inband_dtmf_is_detected_in_ivr() {
     for codec in Codec::ALL {
-        assert_eq!(digits(&mut Rig::new([codec; 2]), &pin(codec, false)), "2550", "{codec:?}");
+        assert_eq!(digits(&mut Rig::new([codec; 2]), &pin_packets(codec, false)), "2550", "{codec:?}");
     }
 }
 
 #[test]
-fn a_tone_beside_its_event_counts_once() {
-    assert_eq!(digits(&mut Rig::new([Codec::Pcma; 2]), &pin(Codec::Pcma, true)), "2550");
+fn digit_sent_as_tone_and_event_counts_once() {
+    assert_eq!(digits(&mut Rig::new([Codec::Pcma; 2]), &pin_packets(Codec::Pcma, true)), "2550");
 }
 
 #[test]
-fn tones_stay_audio_in_a_conversation() {
-    let (mut rig, packets) = (Rig::new([Codec::Pcma; 2]), pin(Codec::Pcma, false));
+fn inband_dtmf_passes_through_a_bridge_undetected() {
+    let (mut rig, packets) = (Rig::new([Codec::Pcma; 2]), pin_packets(Codec::Pcma, false));
     rig.media.engine.bridge(TALKER, LISTENER).expect("bridges");
     assert_eq!(digits(&mut rig, &packets), "");
     assert_eq!(rig.received[1][3].1[12..], packets[3].1[12..]);

@@ -14,29 +14,29 @@ const FILES: [(&str, &[u8]); 4] = [
 ];
 
 /// The 500 Hz tone's fraction of a signal's power.
-fn share(sound: &[i16]) -> f64 {
-    let (mut re, mut im, mut all) = (0.0, 0.0, 1.0);
-    for (n, sample) in sound.iter().enumerate() {
+fn tone_ratio(pcm: &[i16]) -> f64 {
+    let (mut re, mut im, mut total) = (0.0, 0.0, 1.0);
+    for (n, sample) in pcm.iter().enumerate() {
         let phase = TAU * 500.0 * n as f64 / 8_000.0;
         re += f64::from(*sample) * phase.cos();
         im += f64::from(*sample) * phase.sin();
-        all += f64::from(*sample).powi(2);
+        total += f64::from(*sample).powi(2);
     }
-    2.0 * (re * re + im * im) / sound.len() as f64 / all
+    2.0 * (re * re + im * im) / pcm.len() as f64 / total
 }
 
 #[test]
-fn tones_keep_frequency_and_length_in_every_form() {
+fn every_format_preserves_frequency_and_length() {
     for (name, bytes) in FILES {
         let clip = Clip::from_file(bytes).expect(name);
-        let sound = clip.pcm();
-        assert!(sound.len().abs_diff(8_000) <= 8, "{name}: {}", sound.len());
-        let share = share(sound);
-        assert!(share > 0.95, "{name}: {share}");
-        let loudest = sound.iter().max().expect("samples");
-        assert!((5_000..12_000).contains(loudest), "{name}: {loudest}");
-        let again = Clip::from_wav(&clip.to_wav()).expect(name);
-        assert!(again.pcm() == sound, "{name}: not the same as WAV");
+        let pcm = clip.pcm();
+        assert!(pcm.len().abs_diff(8_000) <= 8, "{name}: {}", pcm.len());
+        let ratio = tone_ratio(pcm);
+        assert!(ratio > 0.95, "{name}: {ratio}");
+        let peak = pcm.iter().max().expect("samples");
+        assert!((5_000..12_000).contains(peak), "{name}: {peak}");
+        let round_trip = Clip::from_wav(&clip.to_wav()).expect(name);
+        assert!(round_trip.pcm() == pcm, "{name}: not the same as WAV");
     }
 }
 
@@ -48,8 +48,8 @@ fn adpcm_aiff_m4a_and_g722_keep_pitch_and_duration() {
         let clip = Clip::from_named_file(name, &bytes).expect(name);
         // AAC and ADPCM are padded to whole blocks.
         assert!((1_000..1_060).contains(&clip.duration_ms()), "{name}: {clip:?}");
-        let share = share(&clip.pcm()[400..7_600]);
-        assert!(share > 0.95, "{name}: {share}");
+        let ratio = tone_ratio(&clip.pcm()[400..7_600]);
+        assert!(ratio > 0.95, "{name}: {ratio}");
     }
 }
 
@@ -67,31 +67,31 @@ fn gsm_and_wav49_decode_exactly_as_sox_does() {
 }
 
 #[test]
-fn music_is_repeated_without_a_gap() {
+fn music_loops_without_a_gap() {
     for (name, bytes) in FILES {
         let clip = Clip::from_file(bytes).expect(name);
-        let (begin, end) = (&clip.pcm()[..160], &clip.pcm()[clip.pcm().len() - 160..]);
+        let (start, end) = (&clip.pcm()[..160], &clip.pcm()[clip.pcm().len() - 160..]);
         // Encoder padding would break the tone's continuity at the loop point.
-        let share = share(&[end, begin].concat());
-        assert!(share > 0.85, "{name}: {share}");
+        let ratio = tone_ratio(&[end, start].concat());
+        assert!(ratio > 0.85, "{name}: {ratio}");
     }
 }
 
 #[test]
-fn damaged_files_are_refused_and_do_no_harm() {
+fn corrupt_files_are_rejected_without_panic() {
     for (name, bytes) in FILES {
-        let cut = Clip::from_file(&bytes[..bytes.len() / 2]);
-        let fault = cut.expect_err(name).to_string();
-        assert!(fault.starts_with("corrupt after 0."), "{name}: {fault}");
-        for place in (0..bytes.len()).step_by(97) {
-            let mut changed = bytes.to_vec();
-            changed[place] ^= 0xff;
-            let _ = Clip::from_file(&changed);
+        let truncated = Clip::from_file(&bytes[..bytes.len() / 2]);
+        let error = truncated.expect_err(name).to_string();
+        assert!(error.starts_with("corrupt after 0."), "{name}: {error}");
+        for offset in (0..bytes.len()).step_by(97) {
+            let mut corrupt = bytes.to_vec();
+            corrupt[offset] ^= 0xff;
+            let _ = Clip::from_file(&corrupt);
         }
     }
     for unknown in [&b"hello"[..], &[0xff, 0xfe, b'a', 0]] {
-        let refused = Clip::from_file(unknown).expect_err("not audio");
-        assert_eq!(refused, ClipError::Unknown);
+        let error = Clip::from_file(unknown).expect_err("not audio");
+        assert_eq!(error, ClipError::Unknown);
     }
     assert_eq!(Clip::from_file(&[]).expect_err("empty"), ClipError::Empty);
 }

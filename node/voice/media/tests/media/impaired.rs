@@ -3,11 +3,11 @@
 use std::ops::Range;
 use std::time::Duration;
 
-use strowger_kit::sound::coder::Coder;
+use strowger_kit::sound::coder::PhoneCodec;
 use strowger_media::stream::Tap;
 use strowger_media::{Codec, RecordingChunk};
 
-use crate::rig::{LISTENER, Rig, TALKER, Timed};
+use crate::rig::{LISTENER, Rig, TALKER, TimedPacket};
 
 const CODECS: [Codec; 3] = [Codec::Pcma, Codec::G722, Codec::Opus];
 const SILENCE: u8 = 0xd5;
@@ -23,56 +23,56 @@ pub fn rtp(payload_type: u8, sequence: u64, timestamp: u64, payload: &[u8]) -> V
 }
 
 /// A rising tone, so that no two packets are alike.
-fn sweep(codec: Codec, count: u64) -> Vec<Timed> {
-    let (mut coder, rate) = (Coder::new(codec), Coder::rate(codec));
+fn sweep(codec: Codec, count: u64) -> Vec<TimedPacket> {
+    let (mut encoder, rate) = (PhoneCodec::new(codec), PhoneCodec::sample_rate(codec));
     let sample = |n: u64| (((n as f64 / rate as f64 + 1.0).powi(2) * 700.0).sin() * 8_000.0) as i16;
     let packet = |n: u64| {
         let audio: Vec<i16> = (n * rate / 50..(n + 1) * rate / 50).map(sample).collect();
         let timestamp = n * u64::from(codec.clock_rate()) / 50;
-        (n * 20, rtp(codec.payload_type(), n, timestamp, &coder.encode(&audio)))
+        (n * 20, rtp(codec.payload_type(), n, timestamp, &encoder.encode(&audio)))
     };
     (0..count).map(packet).collect()
 }
 
-fn levels(count: u64, level: impl Fn(u64) -> u8) -> Vec<Timed> {
+fn levels(count: u64, level: impl Fn(u64) -> u8) -> Vec<TimedPacket> {
     (0..count).map(|n| (n * 20, rtp(8, n, n * 160, &[level(n * 20); 160]))).collect()
 }
 
 /// Maps each packet's time to its arrival time.
-fn delayed(packets: &[Timed], arrival: impl Fn(u64) -> u64) -> Vec<Timed> {
-    let mut packets: Vec<Timed> = packets.iter().map(|(ms, packet)| (arrival(*ms), packet.clone())).collect();
+fn delayed(packets: &[TimedPacket], arrival: impl Fn(u64) -> u64) -> Vec<TimedPacket> {
+    let mut packets: Vec<TimedPacket> = packets.iter().map(|(ms, packet)| (arrival(*ms), packet.clone())).collect();
     packets.sort_by_key(|(ms, _)| *ms);
     packets
 }
 
-fn stalled(packets: &[Timed], span: Range<u64>) -> Vec<Timed> {
+fn stalled(packets: &[TimedPacket], span: Range<u64>) -> Vec<TimedPacket> {
     delayed(packets, |ms| if span.contains(&ms) { span.end } else { ms })
 }
 
 /// Delays every tenth packet.
-fn overtaken(packets: &[Timed], by_ms: u64) -> Vec<Timed> {
+fn with_reordering(packets: &[TimedPacket], by_ms: u64) -> Vec<TimedPacket> {
     delayed(packets, |ms| if ms % 200 == 20 { ms + by_ms } else { ms })
 }
 
-fn record(codec: Codec, packets: &[Timed], end_ms: u64) -> Vec<u8> {
+fn record(codec: Codec, packets: &[TimedPacket], end_ms: u64) -> Vec<u8> {
     let mut rig = Rig::new([codec; 2]);
     rig.record(&[TALKER]);
     rig.run(packets, end_ms);
     rig.stop_recording()
 }
 
-fn bridge(codecs: [Codec; 2], packets: &[Timed]) -> Vec<Timed> {
+fn bridge(codecs: [Codec; 2], packets: &[TimedPacket]) -> Vec<TimedPacket> {
     let mut rig = Rig::new(codecs);
     rig.media.engine.bridge(TALKER, LISTENER).expect("bridges");
     rig.run(packets, packets[packets.len() - 1].0 + 100);
     std::mem::take(&mut rig.received[1])
 }
 
-fn payloads(packets: &[Timed]) -> Vec<&[u8]> {
+fn payloads(packets: &[TimedPacket]) -> Vec<&[u8]> {
     packets.iter().map(|(_, packet)| &packet[12..]).collect()
 }
 
-fn times(packets: &[Timed]) -> Vec<u64> {
+fn times(packets: &[TimedPacket]) -> Vec<u64> {
     packets.iter().map(|(ms, _)| *ms).collect()
 }
 
@@ -91,7 +91,7 @@ fn recording_is_unchanged_by_stalls_reordering_and_duplicates() {
         let doubled = [packets.clone(), delayed(&packets, |ms| ms + 30)].concat();
         for (name, impaired) in [
             ("stall", stalled(&packets, 200..1_200)),
-            ("reordering", overtaken(&packets, 110)),
+            ("reordering", with_reordering(&packets, 110)),
             ("duplicates", delayed(&doubled, |ms| ms)),
         ] {
             assert!(record(codec, &impaired, 1_600) == clean, "{codec:?}, {name}");
@@ -177,25 +177,25 @@ fn masked_audio_of_a_mixed_leg_is_not_streamed() {
 }
 
 #[test]
-fn a_stalled_source_does_not_delay_saving() {
+fn stalled_source_does_not_delay_the_chunk() {
     let mut rig = Rig::new([Codec::Pcma; 2]);
     rig.record(&[TALKER]);
     rig.run(&levels(60, |_| PUBLIC), 1_750);
-    let chunk = rig.media.passages.recv_timeout(Duration::ZERO).expect("saved");
-    assert_eq!(chunk.sound.len(), 2 * 1_200 * 8);
+    let chunk = rig.media.chunks.recv_timeout(Duration::ZERO).expect("saved");
+    assert_eq!(chunk.audio.len(), 2 * 1_200 * 8);
 }
 
 #[test]
-fn transcoding_restores_the_order_and_delays_no_clean_stream() {
+fn transcoding_reorders_without_delaying_a_clean_stream() {
     let [g711, g722, opus] = CODECS;
     for codecs in [[opus, g711], [g722, g711], [g711, g722], [g711, opus]] {
         let packets = sweep(codecs[0], 30);
         let clean = bridge(codecs, &packets);
         assert_eq!(times(&clean), times(&packets));
-        let reordered = bridge(codecs, &overtaken(&packets, 25));
+        let reordered = bridge(codecs, &with_reordering(&packets, 25));
         assert!(payloads(&reordered) == payloads(&clean), "{codecs:?}");
     }
-    let packets = overtaken(&sweep(opus, 30), 25);
+    let packets = with_reordering(&sweep(opus, 30), 25);
     assert_eq!(times(&bridge([opus; 2], &packets)), times(&packets), "a relay holds nothing");
 }
 
@@ -203,20 +203,20 @@ fn transcoding_restores_the_order_and_delays_no_clean_stream() {
 fn transcoding_waits_longer_after_reordering_and_less_after_loss() {
     let codecs = [Codec::G722, Codec::Pcma];
     let mut packets = sweep(Codec::G722, 100);
-    assert_eq!(bridge(codecs, &overtaken(&packets, 70)).len(), 99, "only the first is late");
+    assert_eq!(bridge(codecs, &with_reordering(&packets, 70)).len(), 99, "only the first is late");
     packets.retain(|(ms, _)| ms % 80 != 20);
     let sent = bridge(codecs, &packets);
-    let waits: Vec<u64> = sent.iter().zip(&packets).map(|(sent, came)| sent.0 - came.0).collect();
+    let waits: Vec<u64> = sent.iter().zip(&packets).map(|(sent, arrived)| sent.0 - arrived.0).collect();
     assert_eq!((waits[1], waits[73]), (20, 1));
-    let sequence = |packet: &Timed| u16::from_be_bytes([packet.1[2], packet.1[3]]);
+    let sequence = |packet: &TimedPacket| u16::from_be_bytes([packet.1[2], packet.1[3]]);
     assert_eq!(sequence(&sent[74]) - sequence(&sent[0]), 99, "loss stays visible");
 }
 
 #[test]
-fn a_conference_is_unchanged_by_reordering_within_its_delay() {
+fn mix_is_unaffected_by_reordering_within_the_jitter_buffer() {
     for codec in CODECS {
         let packets = sweep(codec, 30);
-        let swapped = overtaken(&packets, 25);
+        let swapped = with_reordering(&packets, 25);
         let [clean, reordered] = [packets, swapped].map(|packets| {
             let mut rig = Rig::new([codec, Codec::Pcma]);
             rig.media.engine.mix(LISTENER, &[TALKER]).expect("mixes");

@@ -14,7 +14,7 @@ fn media(rig: &Rig, party: usize) -> LegMedia {
 }
 
 #[test]
-fn both_parties_get_silence_until_one_sends() {
+fn keepalives_go_to_both_parties_until_one_sends() {
     let mut rig = Rig::new([Codec::Pcma; 2]);
     rig.media.engine.bridge(TALKER, LISTENER).expect("bridges");
     rig.run(&[], 1_000);
@@ -30,12 +30,12 @@ fn both_parties_get_silence_until_one_sends() {
 }
 
 #[test]
-fn held_and_unconfirmed_legs_get_rtp_only_afterwards() {
+fn keepalives_wait_for_unhold_and_ack() {
     let mut rig = Rig::new([Codec::Pcma; 2]);
     let engine = rig.media.engine.clone();
     engine.bridge(TALKER, LISTENER).expect("bridges");
     engine.configure(TALKER, LegMedia { send: false, ..media(&rig, 0) }).expect("open");
-    engine.configure(LISTENER, LegMedia { reach: AllowedHosts::Unconfirmed, ..media(&rig, 1) }).expect("open");
+    engine.configure(LISTENER, LegMedia { allowed_hosts: AllowedHosts::Unconfirmed, ..media(&rig, 1) }).expect("open");
     rig.run(&[(0, rtp(8, 0, 0, &[7; 160]))], 1_000);
     assert_eq!(counts(&rig), [0, 0]);
     engine.configure(TALKER, media(&rig, 0)).expect("open");
@@ -45,9 +45,9 @@ fn held_and_unconfirmed_legs_get_rtp_only_afterwards() {
 }
 
 #[test]
-fn an_idle_leg_gets_srtp_after_failover_and_an_unanswered_one_nothing() {
+fn failed_over_leg_gets_srtp_keepalives_but_unanswered_leg_does_not() {
     let mut rig = Rig::new([Codec::Pcma; 2]);
-    let resumed = LegMedia { goes_on: true, ..media(&rig, 0) };
+    let resumed = LegMedia { is_resumed: true, ..media(&rig, 0) };
     let keys = crate::srtp::keys(Suite::ALL[0], 1);
     rig.media.engine.configure_with_srtp(TALKER, resumed, Some(keys)).expect("open");
     rig.run(&[], 1_000);

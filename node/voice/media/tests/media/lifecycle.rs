@@ -5,49 +5,49 @@ mod hostile;
 use std::collections::HashSet;
 use std::time::Duration;
 
-use crate::common::{PATIENCE, Phone, engine, event, local};
+use crate::common::{TIMEOUT, Phone, engine, wait_for_event, local};
 use proptest::prelude::*;
 use strowger_media::{
     Codec, Digit, Engine, EngineConfig, Event, EventReceiver, LegKey, LegMedia, MediaError, OpenError, PlayToken,
     Repeat, StartError, Tone,
 };
 
-fn closed(events: &EventReceiver, wanted: LegKey) {
-    event(events, |event| match event {
-        Event::Closed { leg, .. } if *leg == wanted => Some(()),
+fn wait_for_close(events: &EventReceiver, expected: LegKey) {
+    wait_for_event(events, |event| match event {
+        Event::Closed { leg, .. } if *leg == expected => Some(()),
         _ => None,
     });
 }
 
 #[test]
-fn impossible_configurations_are_refused() {
-    let with = |workers, ports| Engine::start(EngineConfig { workers, ports, ..Default::default() });
-    assert!(matches!(with(0, 30_300..=30_309), Err(StartError::Workers(0))));
-    assert!(matches!(with(65, 30_300..=30_309), Err(StartError::Workers(65))));
-    assert!(matches!(with(1, 30_301..=30_302), Err(StartError::Ports { .. })));
+fn invalid_configurations_are_rejected() {
+    let start_with = |workers, ports| Engine::start(EngineConfig { workers, ports, ..Default::default() });
+    assert!(matches!(start_with(0, 30_300..=30_309), Err(StartError::Workers(0))));
+    assert!(matches!(start_with(65, 30_300..=30_309), Err(StartError::Workers(65))));
+    assert!(matches!(start_with(1, 30_301..=30_302), Err(StartError::Ports { .. })));
 }
 
 #[test]
-fn sound_has_priority_where_the_system_allows_it() {
+fn workers_raise_their_priority_if_permitted() {
     use rustix::process::{Pid, getpriority_process, nice};
-    let own = getpriority_process(None).expect("readable priority");
+    let base_priority = getpriority_process(None).expect("readable priority");
     let allowed = std::thread::spawn(|| nice(-10)).join().expect("no panic");
     let (engine, _events) = engine(30_368..=30_369, 1);
     engine.open(LegKey(1), local(2)).expect("free");
     engine.stats(LegKey(1)).expect("the worker runs");
 
     let threads = std::fs::read_dir("/proc/self/task").expect("Linux");
-    let mut of_workers = threads.flatten().filter_map(|thread| {
+    let mut worker_priorities = threads.flatten().filter_map(|thread| {
         let name = std::fs::read_to_string(thread.path().join("comm")).ok()?;
         let id = Pid::from_raw(thread.file_name().to_str()?.parse().ok()?);
         getpriority_process(id).ok().filter(|_| name == "media-0\n")
     });
-    assert!(of_workers.any(|value| value == allowed.unwrap_or(own)));
-    assert_eq!(getpriority_process(None), Ok(own), "only the workers");
+    assert!(worker_priorities.any(|value| value == allowed.unwrap_or(base_priority)));
+    assert_eq!(getpriority_process(None), Ok(base_priority), "only the workers");
 }
 
 #[test]
-fn a_full_pool_says_so_and_a_closed_port_comes_again_last() {
+fn full_pool_is_reported_and_freed_ports_are_reused_round_robin() {
     let (engine, events) = engine(30_300..=30_305, 1);
     let ports: Vec<u16> = (1..=3).map(|key| engine.open(LegKey(key), local(2)).expect("free").rtp_port).collect();
     let mut sorted = ports.clone();
@@ -57,9 +57,9 @@ fn a_full_pool_says_so_and_a_closed_port_comes_again_last() {
     assert!(matches!(refused, Err(OpenError::PortsExhausted { pairs: 3, .. })), "{refused:?}");
     engine.open(LegKey(5), local(3)).expect("another address has its own ports");
     engine.close(LegKey(2)).expect("closes");
-    closed(&events, LegKey(2));
+    wait_for_close(&events, LegKey(2));
     engine.close(LegKey(1)).expect("closes");
-    closed(&events, LegKey(1));
+    wait_for_close(&events, LegKey(1));
     // The search continues after the last allocated port.
     assert_eq!(engine.open(LegKey(6), local(2)).expect("free").rtp_port, ports[0]);
     assert_eq!(engine.open(LegKey(7), local(2)).expect("free").rtp_port, ports[1]);
@@ -68,7 +68,7 @@ fn a_full_pool_says_so_and_a_closed_port_comes_again_last() {
 }
 
 #[test]
-fn ports_of_other_processes_are_passed_over() {
+fn ports_held_by_other_processes_are_skipped() {
     let (engine, _events) = engine(30_310..=30_315, 1);
     let _rtcp = std::net::UdpSocket::bind((local(2), 30_311)).expect("binds");
     let mut ports: Vec<u16> = (1..=2).map(|key| engine.open(LegKey(key), local(2)).expect("free").rtp_port).collect();
@@ -81,7 +81,7 @@ fn ports_of_other_processes_are_passed_over() {
 }
 
 #[test]
-fn a_given_port_is_opened_for_a_call_taken_over() {
+fn specific_port_is_opened_for_failover() {
     let (engine, events) = engine(30_320..=30_325, 1);
     assert_eq!(engine.open_at(LegKey(1).into(), local(2), 30_322).expect("free").rtp_port, 30_322);
     let refused = engine.open_at(LegKey(2).into(), local(2), 30_322);
@@ -89,15 +89,15 @@ fn a_given_port_is_opened_for_a_call_taken_over() {
     let refused = engine.open_at(LegKey(2).into(), local(2), 30_323);
     assert!(matches!(refused, Err(OpenError::PortOutOfRange(30_323))));
     engine.close(LegKey(1)).expect("closes");
-    closed(&events, LegKey(1));
+    wait_for_close(&events, LegKey(1));
     engine.open_at(LegKey(2).into(), local(2), 30_322).expect("free again");
-    let coming = "192.0.2.1".parse().expect("an address");
-    let early = engine.open_at(LegKey(3).into(), coming, 30_322);
+    let unassigned = "192.0.2.1".parse().expect("an address");
+    let early = engine.open_at(LegKey(3).into(), unassigned, 30_322);
     assert!(early.is_ok(), "the address need not be assigned yet: {early:?}");
 }
 
 #[test]
-fn unknown_twice_opened_and_twice_closed_legs_get_clear_answers() {
+fn unknown_duplicate_and_closed_legs_return_specific_errors() {
     let (engine, events) = engine(30_330..=30_339, 1);
     let (leg, other) = (LegKey(1), LegKey(2));
     let unknown = Err(MediaError::UnknownLeg(leg));
@@ -118,37 +118,37 @@ fn unknown_twice_opened_and_twice_closed_legs_get_clear_answers() {
     assert_eq!(engine.configure(leg, wrong), Err(MediaError::PayloadType(128)));
     assert_eq!(engine.close(leg), Ok(()));
     assert_eq!(engine.close(leg), unknown);
-    closed(&events, leg);
+    wait_for_close(&events, leg);
     assert_eq!(engine.ports_in_use(), 0);
     engine.open(other, local(2)).expect("opens");
     engine.stop();
     engine.stop();
-    closed(&events, other);
+    wait_for_close(&events, other);
     assert_eq!(engine.stats(other), Err(MediaError::Stopped));
     assert!(matches!(engine.open(leg, local(2)), Err(OpenError::Stopped)));
     assert_eq!(engine.ports_in_use(), 0);
     drop(engine);
-    assert_eq!(events.recv_timeout(PATIENCE), Ok(None), "the event channel is closed");
+    assert_eq!(events.recv_timeout(TIMEOUT), Ok(None), "the event channel is closed");
 }
 
 #[test]
-fn a_leg_bridged_anew_leaves_its_old_partner_alone() {
+fn rebridging_disconnects_the_old_peer() {
     let (engine, _events) = engine(30_340..=30_359, 2);
     let mut phones: Vec<Phone> = (1..=3).map(|key| Phone::join(&engine, key, local(2), Codec::Pcmu)).collect();
     let legs: Vec<LegKey> = phones.iter().map(|phone| phone.leg).collect();
     engine.bridge(legs[0], legs[1]).expect("bridges");
     engine.bridge(legs[0], legs[2]).expect("bridges");
-    phones[1].talk(Codec::Pcmu, 1);
+    phones[1].send_frame(Codec::Pcmu, 1);
     phones[1].wait_until_received(&engine, 1);
-    phones[2].talk(Codec::Pcmu, 2);
-    assert_eq!(phones[0].listen().payload, vec![2; 160]);
+    phones[2].send_frame(Codec::Pcmu, 2);
+    assert_eq!(phones[0].recv().payload, vec![2; 160]);
     engine.unbridge(legs[2]).expect("unbridges");
     engine.stats(legs[2]).expect("applied");
-    phones[2].talk(Codec::Pcmu, 3);
+    phones[2].send_frame(Codec::Pcmu, 3);
     phones[2].wait_until_received(&engine, 2);
-    assert!(phones[0].listen_for(Duration::from_millis(20)).is_none());
+    assert!(phones[0].recv_timeout(Duration::from_millis(20)).is_none());
     engine.close(legs[0]).expect("closes");
-    phones[2].talk(Codec::Pcmu, 4);
+    phones[2].send_frame(Codec::Pcmu, 4);
     phones[2].wait_until_received(&engine, 3);
 }
 
@@ -185,7 +185,7 @@ fn step() -> impl Strategy<Value = Step> {
 
 fn run(engine: &Engine, open: &mut HashSet<u128>, step: &Step) -> Result<(), TestCaseError> {
     let known = |leg: u128| open.contains(&leg);
-    let (result, wanted) = match *step {
+    let (result, expected) = match *step {
         Step::Open(leg) => {
             let fresh = open.insert(leg);
             match engine.open(LegKey(leg), local(2)) {
@@ -201,8 +201,8 @@ fn run(engine: &Engine, open: &mut HashSet<u128>, step: &Step) -> Result<(), Tes
             return Ok(());
         }
         Step::Close(leg) => {
-            let wanted = open.remove(&leg);
-            (engine.close(LegKey(leg)), wanted)
+            let expected = open.remove(&leg);
+            (engine.close(LegKey(leg)), expected)
         }
         Step::Configure(leg, on) => {
             let media = LegMedia::new((local(1), 9).into(), Codec::Pcma);
@@ -230,7 +230,7 @@ fn run(engine: &Engine, open: &mut HashSet<u128>, step: &Step) -> Result<(), Tes
         }
         Step::Stats(leg) => (engine.stats(LegKey(leg)).map(|_| ()), known(leg)),
     };
-    prop_assert_eq!(result.is_ok(), wanted, "{:?}: {:?}", step, result);
+    prop_assert_eq!(result.is_ok(), expected, "{:?}: {:?}", step, result);
     Ok(())
 }
 
@@ -238,7 +238,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 150, ..ProptestConfig::default() })]
 
     #[test]
-    fn no_life_of_legs_leaks_a_port(steps in proptest::collection::vec(step(), 1..120)) {
+    fn no_command_sequence_leaks_a_port(steps in proptest::collection::vec(step(), 1..120)) {
         // All cases use the same few ports, so a socket left open would disturb the next case.
         let (engine, events) = engine(30_360..=30_367, 2);
         let mut open = HashSet::new();
@@ -248,7 +248,7 @@ proptest! {
         for leg in &open {
             prop_assert_eq!(engine.close(LegKey(*leg)), Ok(()));
         }
-        let deadline = std::time::Instant::now() + PATIENCE;
+        let deadline = std::time::Instant::now() + TIMEOUT;
         while engine.ports_in_use() > 0 {
             prop_assert!(std::time::Instant::now() < deadline, "ports are leaked");
             let _ = events.recv_timeout(Duration::from_millis(10));

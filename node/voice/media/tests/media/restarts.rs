@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use strowger_media::srtp::{SrtpReceiver, SrtpSender};
 use strowger_media::{Codec, EngineConfig, Event, MasterKey, SimulatedEngine, Suite};
 
-use crate::common::{PATIENCE, Phone, Rtp, local};
+use crate::common::{TIMEOUT, Phone, RtpPacket, local};
 
 const EVENT: u8 = 101;
 const SILENCE: u8 = 0xff;
@@ -32,8 +32,8 @@ impl Bridge {
     fn send(&mut self, second_byte: u8, payload: &[u8]) {
         let before = self.simulated.engine.totals().packets_received;
         self.jump(1, 0);
-        self.sender.raw(second_byte, payload);
-        let deadline = Instant::now() + PATIENCE;
+        self.sender.send_rtp(second_byte, payload);
+        let deadline = Instant::now() + TIMEOUT;
         while self.simulated.engine.totals().packets_received == before {
             assert!(Instant::now() < deadline, "packet not received");
             self.simulated.run(self.now);
@@ -49,15 +49,15 @@ impl Bridge {
         self.sender.timestamp = self.sender.timestamp.wrapping_add_signed(samples);
     }
 
-    fn talk(&mut self, byte: u8, packets: usize) {
+    fn send_audio(&mut self, byte: u8, packets: usize) {
         for _ in 0..packets {
             self.send(0, &[byte; 160]);
             self.jump(0, 160);
         }
     }
 
-    fn received(&self) -> Vec<Rtp> {
-        std::iter::from_fn(|| self.listener.listen_for(Duration::from_millis(10))).collect()
+    fn received(&self) -> Vec<RtpPacket> {
+        std::iter::from_fn(|| self.listener.recv_timeout(Duration::from_millis(10))).collect()
     }
 }
 
@@ -71,9 +71,9 @@ fn audio_resumes_after_any_restart() {
                 if is_mixed {
                     bridge.simulated.engine.mix(bridge.listener.leg, &[bridge.sender.leg]).expect("mixes");
                 }
-                bridge.talk(SILENCE, 30);
+                bridge.send_audio(SILENCE, 30);
                 bridge.jump(packets, samples);
-                bridge.talk(LOUD, 30);
+                bridge.send_audio(LOUD, 30);
                 // A phone plays only packets whose sequence number and timestamp both advance.
                 let mut played = bridge.received();
                 played.dedup_by(|next, last| {
@@ -109,7 +109,7 @@ const QUIRKS: [(&str, Quirk); 9] = [
     ("audio restarts before a digit", |bridge, n| {
         if n == 0 {
             bridge.jump(0, -160_000);
-            bridge.talk(SILENCE, 5);
+            bridge.send_audio(SILENCE, 5);
         }
         true
     }),
@@ -121,7 +121,7 @@ fn each_digit_is_reported_and_relayed_once() {
     for (name, quirk) in QUIRKS {
         for marker in [0x80, 0] {
             let mut bridge = Bridge::new();
-            bridge.talk(SILENCE, 5);
+            bridge.send_audio(SILENCE, 5);
             for event in events {
                 for n in 0..6_u16 {
                     let [high, low] = ((n.min(3) + 1) * 160).to_be_bytes();
@@ -132,7 +132,7 @@ fn each_digit_is_reported_and_relayed_once() {
                 }
                 bridge.jump(0, 960);
             }
-            bridge.talk(SILENCE, 15);
+            bridge.send_audio(SILENCE, 15);
             let reported = std::iter::from_fn(|| bridge.simulated.events.try_recv());
             let reported = reported.filter_map(|event| match event {
                 Event::Digit { digit, .. } => Some(digit.as_char()),
@@ -175,8 +175,8 @@ fn srtp_follows_a_restart_but_not_a_replay() {
             let mut inbound = SrtpReceiver::new(&key, 0);
             for expected in [400, 0] {
                 let mut copies = packets.clone();
-                let opened = copies.iter_mut().filter_map(|packet| inbound.unprotect_rtp(packet).ok());
-                assert_eq!(opened.count(), expected, "{first} to {second}");
+                let decrypted = copies.iter_mut().filter_map(|packet| inbound.unprotect_rtp(packet).ok());
+                assert_eq!(decrypted.count(), expected, "{first} to {second}");
             }
         }
     }

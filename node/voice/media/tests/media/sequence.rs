@@ -28,15 +28,15 @@ fn sequence_numbers_never_go_back() {
                 sequence_start: (epoch > 0).then(|| sequence::after_failover(quadrant)),
                 ..LegMedia::new(phone, codec)
             };
-            let keys = key.map(|seed| crate::srtp::keys(Suite::Counter80, seed));
+            let keys = key.map(|seed| crate::srtp::keys(Suite::AesCm80, seed));
             engine.configure_with_srtp(LISTENER, media, keys).expect("open");
             engine.echo(LISTENER).expect("open");
             rig.run(&[], until);
         }
         while let Ok(Some(event)) = rig.media.events.recv_timeout(Duration::ZERO) {
             match event {
-                Event::Measured { leg: TALKER, stats } => assert_eq!(stats.last_sequence, None),
-                Event::Measured { stats, .. } => {
+                Event::Stats { leg: TALKER, stats } => assert_eq!(stats.last_sequence, None),
+                Event::Stats { stats, .. } => {
                     quadrant = sequence::quadrant(stats.last_sequence.expect("sent"));
                 }
                 _ => {}

@@ -7,37 +7,37 @@ const PHONE: IpAddr = IpAddr::V4(std::net::Ipv4Addr::new(192, 0, 2, 7));
 const OTHER: IpAddr = IpAddr::V4(std::net::Ipv4Addr::new(192, 0, 2, 8));
 
 /// The verifier's challenge as parsed by a phone at [`PHONE`].
-fn challenged(verifier: &Verifier, algorithm: Algorithm, now: SystemTime) -> ClientChallenge {
+fn client_challenge(verifier: &Verifier, algorithm: Algorithm, now: SystemTime) -> ClientChallenge {
     let challenge = Challenge { realm: "demo.invalid".to_owned(), algorithms: vec![algorithm] };
     let values = challenge.header_values(verifier, PHONE, now, false);
     ClientChallenge::parse(&values[0]).expect("valid challenge")
 }
 
-fn answer_to(seen: &ClientChallenge, password: &str) -> DigestResponse {
-    let value = authorize(seen, "1001", password, "REGISTER", "sip:demo.invalid");
+fn respond_to(challenge: &ClientChallenge, password: &str) -> DigestResponse {
+    let value = authorize(challenge, "1001", password, "REGISTER", "sip:demo.invalid");
     DigestResponse::parse(&value).expect("valid digest response")
 }
 
-fn answer(verifier: &Verifier, algorithm: Algorithm, password: &str, now: SystemTime) -> DigestResponse {
-    answer_to(&challenged(verifier, algorithm, now), password)
+fn digest_response(verifier: &Verifier, algorithm: Algorithm, password: &str, now: SystemTime) -> DigestResponse {
+    respond_to(&client_challenge(verifier, algorithm, now), password)
 }
 
-fn verdict(verifier: &Verifier, answer: &DigestResponse, now: SystemTime) -> DigestVerdict {
-    verdict_from(verifier, answer, PHONE, now)
+fn verdict(verifier: &Verifier, digest: &DigestResponse, now: SystemTime) -> DigestVerdict {
+    verdict_from(verifier, digest, PHONE, now)
 }
 
-fn verdict_from(verifier: &Verifier, answer: &DigestResponse, source: IpAddr, now: SystemTime) -> DigestVerdict {
-    let secret = ha1(answer.algorithm, "1001", "demo.invalid", "secret");
-    verifier.verify(answer, source, "REGISTER", &secret, now)
+fn verdict_from(verifier: &Verifier, digest: &DigestResponse, source: IpAddr, now: SystemTime) -> DigestVerdict {
+    let secret = ha1(digest.algorithm, "1001", "demo.invalid", "secret");
+    verifier.verify(digest, source, "REGISTER", &secret, now)
 }
 
 #[test]
-fn the_example_of_rfc_7616_section_3_9_1() {
+fn matches_rfc_7616_section_3_9_1_example() {
     for (algorithm, response) in [
         (Algorithm::Md5, "8ca523f5e9506fed4657c9700eebdbec"),
         (Algorithm::Sha256, "753927fa0e85d155564e2e272a28d1802ca10daf4496794697cf8db5856cb6c1"),
     ] {
-        let answer = DigestResponse {
+        let digest = DigestResponse {
             user: "Mufasa".to_owned(),
             realm: "http-auth@example.org".to_owned(),
             algorithm,
@@ -49,14 +49,14 @@ fn the_example_of_rfc_7616_section_3_9_1() {
             cnonce: "f2/wE4q74E6zIJEtWaHKaf5wv/H5QzzpXusqGemxURZJ".to_owned(),
         };
         let secret = ha1(algorithm, "Mufasa", "http-auth@example.org", "Circle of Life");
-        assert_eq!(response_hash(&answer, "GET", &secret).as_str(), response);
+        assert_eq!(response_hash(&digest, "GET", &secret).as_str(), response);
     }
 }
 
 #[test]
-fn the_corrected_example_of_rfc_7616_section_3_9_2() {
+fn matches_corrected_rfc_7616_section_3_9_2_example() {
     // Erratum 4897: the RFC's values were computed with a different truncation of SHA-512.
-    let answer = DigestResponse {
+    let digest = DigestResponse {
         user: "J\u{e4}s\u{f8}n Doe".to_owned(),
         realm: "api@example.org".to_owned(),
         algorithm: Algorithm::Sha512_256,
@@ -67,16 +67,16 @@ fn the_corrected_example_of_rfc_7616_section_3_9_2() {
         nc: "00000001".to_owned(),
         cnonce: "NTg6RKcb9boFIAS3KrFK9BGeh+iDa/sm6jUMp2wds69v".to_owned(),
     };
-    let secret = ha1(answer.algorithm, &answer.user, &answer.realm, "Secret, or not?");
+    let secret = ha1(digest.algorithm, &digest.user, &digest.realm, "Secret, or not?");
     assert_eq!(
-        response_hash(&answer, "GET", &secret).as_str(),
+        response_hash(&digest, "GET", &secret).as_str(),
         "3798d4131c277846293534c3edc11bd8a5e4cdcbff78b05db9d95eeb1cec68a5"
     );
 }
 
 #[test]
-fn the_example_of_rfc_2617_section_3_5() {
-    let answer = DigestResponse {
+fn matches_rfc_2617_section_3_5_example() {
+    let digest = DigestResponse {
         user: "Mufasa".to_owned(),
         realm: "testrealm@host.com".to_owned(),
         algorithm: Algorithm::Md5,
@@ -87,125 +87,125 @@ fn the_example_of_rfc_2617_section_3_5() {
         nc: "00000001".to_owned(),
         cnonce: "0a4f113b".to_owned(),
     };
-    let secret = ha1(answer.algorithm, "Mufasa", &answer.realm, "Circle Of Life");
-    let response = response_hash(&answer, "GET", &secret);
+    let secret = ha1(digest.algorithm, "Mufasa", &digest.realm, "Circle Of Life");
+    let response = response_hash(&digest, "GET", &secret);
     assert_eq!(response.as_str(), "6629fae49393a05397450978507c4ef1");
 }
 
 #[test]
-fn good_and_bad_passwords_with_both_algorithms() {
+fn verifies_passwords_with_md5_and_sha256() {
     let now = SystemTime::now();
     for algorithm in [Algorithm::Md5, Algorithm::Sha256] {
         let verifier = Verifier::new();
-        let good = answer(&verifier, algorithm, "secret", now);
-        assert_eq!(verdict(&verifier, &good, now), DigestVerdict::Good);
-        let bad = answer(&verifier, algorithm, "guess", now);
-        assert_eq!(verdict(&verifier, &bad, now), DigestVerdict::Bad);
+        let good = digest_response(&verifier, algorithm, "secret", now);
+        assert_eq!(verdict(&verifier, &good, now), DigestVerdict::Valid);
+        let bad = digest_response(&verifier, algorithm, "guess", now);
+        assert_eq!(verdict(&verifier, &bad, now), DigestVerdict::Invalid);
     }
 }
 
 #[test]
-fn an_answer_sent_twice_or_late_or_for_a_foreign_nonce_is_stale() {
+fn replayed_or_expired_response_is_stale() {
     let now = SystemTime::now();
     let verifier = Verifier::new();
-    let first = answer(&verifier, Algorithm::Md5, "secret", now);
-    assert_eq!(verdict(&verifier, &first, now), DigestVerdict::Good);
+    let first = digest_response(&verifier, Algorithm::Md5, "secret", now);
+    assert_eq!(verdict(&verifier, &first, now), DigestVerdict::Valid);
     assert_eq!(verdict(&verifier, &first, now), DigestVerdict::Stale);
-    let old = answer(&verifier, Algorithm::Md5, "secret", now);
+    let old = digest_response(&verifier, Algorithm::Md5, "secret", now);
     let late = now + limits::NONCE_AGE_MAX + Duration::from_secs(1);
     assert_eq!(verdict(&verifier, &old, late), DigestVerdict::Stale);
 }
 
 #[test]
-fn answer_is_valid_only_for_its_verifier_and_source() {
+fn response_is_bound_to_verifier_and_source() {
     let now = SystemTime::now();
-    let (here, elsewhere) = (Verifier::new(), Verifier::new());
-    let one = answer(&here, Algorithm::Md5, "secret", now);
-    assert_eq!(verdict(&elsewhere, &one, now), DigestVerdict::Stale);
-    assert_eq!(verdict_from(&here, &one, OTHER, now), DigestVerdict::Stale);
+    let (issuer, other_node) = (Verifier::new(), Verifier::new());
+    let response = digest_response(&issuer, Algorithm::Md5, "secret", now);
+    assert_eq!(verdict(&other_node, &response, now), DigestVerdict::Stale);
+    assert_eq!(verdict_from(&issuer, &response, OTHER, now), DigestVerdict::Stale);
     let mapped = "::ffff:192.0.2.7".parse().expect("valid address");
-    assert_eq!(verdict_from(&here, &one, mapped, now), DigestVerdict::Good);
+    assert_eq!(verdict_from(&issuer, &response, mapped, now), DigestVerdict::Valid);
     // Another node does not check the password at all, so it cannot be used as an oracle.
-    let guess = answer(&here, Algorithm::Md5, "guess", now);
-    assert_eq!(verdict(&elsewhere, &guess, now), DigestVerdict::Stale);
+    let guess = digest_response(&issuer, Algorithm::Md5, "guess", now);
+    assert_eq!(verdict(&other_node, &guess, now), DigestVerdict::Stale);
 }
 
 #[test]
-fn an_answer_without_qop_counts_once_and_uses_its_nonce_up() {
+fn response_without_qop_consumes_its_nonce() {
     let now = SystemTime::now();
     let verifier = Verifier::new();
-    let seen = challenged(&verifier, Algorithm::Md5, now);
-    let old_phone = ClientChallenge { qop: false, ..seen.clone() };
-    let answer = answer_to(&old_phone, "secret");
-    assert_eq!(answer.qop, None);
-    assert_eq!(verdict(&verifier, &answer, now), DigestVerdict::Good);
-    assert_eq!(verdict(&verifier, &answer, now), DigestVerdict::Stale);
-    let counted = answer_to(&seen, "secret");
-    assert_eq!(verdict(&verifier, &counted, now), DigestVerdict::Stale);
+    let challenge = client_challenge(&verifier, Algorithm::Md5, now);
+    let legacy_challenge = ClientChallenge { qop: false, ..challenge.clone() };
+    let digest = respond_to(&legacy_challenge, "secret");
+    assert_eq!(digest.qop, None);
+    assert_eq!(verdict(&verifier, &digest, now), DigestVerdict::Valid);
+    assert_eq!(verdict(&verifier, &digest, now), DigestVerdict::Stale);
+    let with_qop = respond_to(&challenge, "secret");
+    assert_eq!(verdict(&verifier, &with_qop, now), DigestVerdict::Stale);
 }
 
 #[test]
-fn a_phone_goes_on_with_its_nonce_and_rising_counts() {
+fn nonce_is_reusable_with_increasing_counts() {
     let now = SystemTime::now();
     let verifier = Verifier::new();
-    let mut answer = answer(&verifier, Algorithm::Md5, "secret", now);
+    let mut digest = digest_response(&verifier, Algorithm::Md5, "secret", now);
     let secret = ha1(Algorithm::Md5, "1001", "demo.invalid", "secret");
     for count in 1..=20 {
-        answer.nc = format!("{count:08x}");
-        answer.response = response_hash(&answer, "REGISTER", &secret).as_str().to_owned();
-        assert_eq!(verdict(&verifier, &answer, now), DigestVerdict::Good, "{count}");
-        assert_eq!(verdict(&verifier, &answer, now), DigestVerdict::Stale, "{count}");
+        digest.nc = format!("{count:08x}");
+        digest.response = response_hash(&digest, "REGISTER", &secret).as_str().to_owned();
+        assert_eq!(verdict(&verifier, &digest, now), DigestVerdict::Valid, "{count}");
+        assert_eq!(verdict(&verifier, &digest, now), DigestVerdict::Stale, "{count}");
     }
 }
 
-const NONCE: Stamp = Stamp { made_s: 0, chance: 0 };
+const NONCE: NonceId = NonceId { issued_s: 0, salt: 0 };
 
 #[test]
-fn counts_may_come_out_of_order_but_not_twice() {
-    let mut used = Used::default();
+fn nonce_counts_may_be_reordered_but_not_replayed() {
+    let mut cache = ReplayCache::default();
     for (nc, fresh) in [
-        (Count::Of(1), true),
-        (Count::Of(3), true),
-        (Count::Of(2), true),
-        (Count::Of(2), false),
-        (Count::Of(256), true),
-        (Count::Of(3), false),
-        (Count::Only, false),
+        (NonceUse::Count(1), true),
+        (NonceUse::Count(3), true),
+        (NonceUse::Count(2), true),
+        (NonceUse::Count(2), false),
+        (NonceUse::Count(256), true),
+        (NonceUse::Count(3), false),
+        (NonceUse::Once, false),
     ] {
-        assert_eq!(used.take(NONCE, nc, 0), fresh, "{nc:?}");
+        assert_eq!(cache.record(NONCE, nc, 0), fresh, "{nc:?}");
     }
 }
 
 #[test]
-fn forgotten_nonces_are_refused() {
-    let mut used = Used::default();
-    let all = limits::NONCES_MAX as u64 + 10;
-    let nonce = |n: u64| Stamp { made_s: n / 1_000, chance: n as u32 };
-    for n in 0..all {
-        assert!(used.take(nonce(n), Count::Of(1), all / 1_000), "{n}");
+fn evicted_nonces_are_refused() {
+    let mut cache = ReplayCache::default();
+    let total = limits::NONCES_MAX as u64 + 10;
+    let nonce = |n: u64| NonceId { issued_s: n / 1_000, salt: n as u32 };
+    for n in 0..total {
+        assert!(cache.record(nonce(n), NonceUse::Count(1), total / 1_000), "{n}");
     }
-    assert_eq!(used.counts.len(), limits::NONCES_MAX);
-    assert_eq!(used.order.len(), limits::NONCES_MAX);
-    for n in 0..all {
-        assert!(!used.take(nonce(n), Count::Of(1), all / 1_000), "{n} again");
+    assert_eq!(cache.counts.len(), limits::NONCES_MAX);
+    assert_eq!(cache.order.len(), limits::NONCES_MAX);
+    for n in 0..total {
+        assert!(!cache.record(nonce(n), NonceUse::Count(1), total / 1_000), "{n} again");
     }
 }
 
 #[test]
-fn a_nonce_is_forgotten_once_it_is_too_old_to_be_taken() {
-    let mut used = Used::default();
+fn nonce_is_evicted_only_after_expiry() {
+    let mut cache = ReplayCache::default();
     let age = limits::NONCE_AGE_MAX.as_secs();
-    for made_s in 0..10 * age {
-        assert!(used.take(Stamp { made_s, chance: 0 }, Count::Of(1), made_s));
-        assert!(used.order.len() as u64 <= age + 1, "at {made_s} s");
-        assert_eq!(used.counts.len(), used.order.len());
+    for issued_s in 0..10 * age {
+        assert!(cache.record(NonceId { issued_s, salt: 0 }, NonceUse::Count(1), issued_s));
+        assert!(cache.order.len() as u64 <= age + 1, "at {issued_s} s");
+        assert_eq!(cache.counts.len(), cache.order.len());
     }
-    let oldest = Stamp { made_s: 9 * age, chance: 0 };
-    assert!(!used.take(oldest, Count::Of(1), 10 * age - 1), "an unexpired nonce must still be tracked");
+    let oldest = NonceId { issued_s: 9 * age, salt: 0 };
+    assert!(!cache.record(oldest, NonceUse::Count(1), 10 * age - 1), "an unexpired nonce must still be tracked");
 }
 
 #[test]
-fn other_schemes_and_broken_values_are_not_answers() {
+fn rejects_other_schemes_and_malformed_values() {
     for value in [
         "",
         "Digest",
@@ -220,12 +220,12 @@ fn other_schemes_and_broken_values_are_not_answers() {
 }
 
 #[test]
-fn the_uri_of_an_answer_names_what_the_request_names() {
-    let ours = |host: &str| matches!(host, "demo.invalid" | "127.0.0.1" | "127.0.0.2");
-    let named = |uri: &str, target: &str| {
+fn digest_uri_must_match_request_uri() {
+    let is_local = |host: &str| matches!(host, "demo.invalid" | "127.0.0.1" | "127.0.0.2");
+    let uri_matches = |uri: &str, target: &str| {
         let value = format!("Digest username=\"a\", realm=\"r\", nonce=\"n\", uri=\"{uri}\", response=\"x\"");
         let target = Uri::parse(target).expect("valid URI");
-        DigestResponse::parse(&value).expect("valid digest response").matches_uri(&target, ours)
+        DigestResponse::parse(&value).expect("valid digest response").matches_uri(&target, is_local)
     };
     for (uri, target) in [
         ("sip:4008@127.0.0.1", "sip:4008@127.0.0.1"),
@@ -236,7 +236,7 @@ fn the_uri_of_an_answer_names_what_the_request_names() {
         ("sip:demo.invalid", "sip:demo.invalid"),
         ("tel:+44", "tel:+44"),
     ] {
-        assert!(named(uri, target), "{uri} for {target}");
+        assert!(uri_matches(uri, target), "{uri} for {target}");
     }
     for (uri, target) in [
         ("sip:4009@127.0.0.1", "sip:4008@127.0.0.1"),
@@ -247,6 +247,6 @@ fn the_uri_of_an_answer_names_what_the_request_names() {
         ("", "sip:4008@127.0.0.1"),
         ("tel:+44", "sip:4008@127.0.0.1"),
     ] {
-        assert!(!named(uri, target), "{uri} for {target}");
+        assert!(!uri_matches(uri, target), "{uri} for {target}");
     }
 }

@@ -21,7 +21,7 @@ pub struct EndpointConfig {
     /// Defers the 200 to a peer's BYE until [`Leg::confirm_end`](crate::leg::Leg::confirm_end), for at most
     /// [`BYE_DEFER_MAX`](limits::BYE_DEFER_MAX). If this node crashes meanwhile, the peer gets no 200 and retransmits
     /// its BYE to the leg's next owner.
-    pub byes_wait: bool,
+    pub defer_bye_response: bool,
     /// Memory budget for SIP traces of recent calls; 0 disables them.
     pub ladder_bytes: usize,
     /// Receives a copy of every message.
@@ -39,7 +39,7 @@ impl EndpointConfig {
             certificate: None,
             intervals: Intervals::default(),
             product: "Strowger".to_owned(),
-            byes_wait: false,
+            defer_bye_response: false,
             ladder_bytes: 0,
             hep: None,
         }

@@ -24,35 +24,35 @@ const TAG: &str = ";tag=overload";
 /// Larger requests fall back to the full parser.
 const BYTES_MAX: usize = 4_096;
 /// Requests with more Vias below the top one fall back to the full parser.
-const FURTHER_VIAS_MAX: usize = 8;
+const EXTRA_VIAS_MAX: usize = 8;
 
 /// Headers that mark a call that may have priority or continues an earlier request.
-const SPECIAL: [&str; 3] = ["Authorization", "Proxy-Authorization", "Replaces"];
+const BYPASS_HEADERS: [&str; 3] = ["Authorization", "Proxy-Authorization", "Replaces"];
 
 impl EndpointCore {
     /// Rejects a new call under overload, or drops the ACK of such a rejection. Returns false for any other datagram,
     /// which then takes the normal path.
-    pub(super) fn shed_datagram(&self, raw: &[u8], flow: Flow, room: FloodBudget) -> bool {
+    pub(super) fn shed_datagram(&self, raw: &[u8], flow: Flow, budget: FloodBudget) -> bool {
         if raw.starts_with(b"ACK ") {
-            return Head::read(raw).is_some_and(|head| head.to.ends_with(TAG));
+            return Head::parse(raw).is_some_and(|head| head.to.ends_with(TAG));
         }
-        let invite = raw.starts_with(b"INVITE ").then(|| Head::read(raw));
-        let refusal = invite.flatten().and_then(|head| {
-            let via = TopVia::read(head.via, flow.remote).filter(|_| head.is_new())?;
+        let invite = raw.starts_with(b"INVITE ").then(|| Head::parse(raw));
+        let rejection = invite.flatten().and_then(|head| {
+            let via = TopVia::parse(head.via, flow.remote).filter(|_| head.is_new())?;
             let is_known = self.table.is_known(&TransactionKey::for_invite(via.branch, via.sent_by)?);
             // A retransmitted INVITE may belong to a call that is already admitted, here or on a failed node.
-            let is_refused = !is_known
+            let should_reject = !is_known
                 && !self.handler.is_failover_pending(head.call_id)
-                && self.handler.should_shed(&Uri::parse(head.uri)?, room);
-            is_refused.then(|| head.refusal(&via, flow.remote))
+                && self.handler.should_shed(&Uri::parse(head.uri)?, budget);
+            should_reject.then(|| head.build_rejection(&via, flow.remote))
         });
-        let (Some(refusal), Some(me)) = (refusal, self.me.upgrade()) else {
+        let (Some(rejection), Some(me)) = (rejection, self.weak_self.upgrade()) else {
             return false;
         };
         self.stats.count_dropped(DropReason::Overload);
-        if !self.transport.is_quiet() {
+        if !self.transport.is_fenced() {
             let receiver: std::sync::Arc<dyn TransportHandler> = me;
-            self.transport.send(&receiver, &flow, &refusal);
+            self.transport.send(&receiver, &flow, &rejection);
         }
         true
     }
@@ -63,7 +63,7 @@ impl EndpointCore {
 struct Head<'a> {
     uri: &'a str,
     via: &'a str,
-    further_vias: Vec<&'a str>,
+    extra_vias: Vec<&'a str>,
     from: &'a str,
     to: &'a str,
     call_id: &'a str,
@@ -72,7 +72,7 @@ struct Head<'a> {
 
 impl<'a> Head<'a> {
     /// `None` if the request has a bypass header or an unusual form.
-    fn read(raw: &'a [u8]) -> Option<Self> {
+    fn parse(raw: &'a [u8]) -> Option<Self> {
         if raw.len() > BYTES_MAX {
             return None;
         }
@@ -85,37 +85,37 @@ impl<'a> Head<'a> {
                 break;
             }
             let (name, value) = line.split_once(':')?;
-            let is = |known: &str| name.eq_ignore_ascii_case(known);
-            if name.contains([' ', '\t']) || SPECIAL.into_iter().any(is) {
+            let is_named = |known: &str| name.eq_ignore_ascii_case(known);
+            if name.contains([' ', '\t']) || BYPASS_HEADERS.into_iter().any(is_named) {
                 return None;
             }
-            let place = if is("Via") || is("v") {
+            let field = if is_named("Via") || is_named("v") {
                 if head.via.is_empty() {
                     &mut head.via
-                } else if head.further_vias.len() >= FURTHER_VIAS_MAX {
+                } else if head.extra_vias.len() >= EXTRA_VIAS_MAX {
                     return None;
                 } else {
-                    head.further_vias.push("");
-                    head.further_vias.last_mut()?
+                    head.extra_vias.push("");
+                    head.extra_vias.last_mut()?
                 }
-            } else if is("From") || is("f") {
+            } else if is_named("From") || is_named("f") {
                 &mut head.from
-            } else if is("To") || is("t") {
+            } else if is_named("To") || is_named("t") {
                 &mut head.to
-            } else if is("Call-ID") || is("i") {
+            } else if is_named("Call-ID") || is_named("i") {
                 &mut head.call_id
-            } else if is("CSeq") {
+            } else if is_named("CSeq") {
                 &mut head.cseq
             } else {
                 continue;
             };
-            if !place.is_empty() || value.bytes().any(|byte| byte.is_ascii_control()) {
+            if !field.is_empty() || value.bytes().any(|byte| byte.is_ascii_control()) {
                 return None;
             }
-            *place = value.trim_ascii();
+            *field = value.trim_ascii();
         }
-        let needed = [head.via, head.from, head.to, head.call_id, head.cseq];
-        needed.iter().all(|one| !one.is_empty()).then_some(head)
+        let required = [head.via, head.from, head.to, head.call_id, head.cseq];
+        required.iter().all(|value| !value.is_empty()).then_some(head)
     }
 
     /// True if To has no parameters, and so no tag.
@@ -123,7 +123,7 @@ impl<'a> Head<'a> {
         self.to.ends_with('>') || !self.to.contains(';')
     }
 
-    fn refusal(&self, via: &TopVia<'_>, source: SocketAddr) -> Bytes {
+    fn build_rejection(&self, via: &TopVia<'_>, source: SocketAddr) -> Bytes {
         let mut text = String::with_capacity(512);
         text.extend(["SIP/2.0 503 Service Unavailable\r\nVia: SIP/2.0/UDP ", via.sent_by]);
         for param in via.params.split(';') {
@@ -133,8 +133,8 @@ impl<'a> Head<'a> {
                 let _ = write!(text, "={};received={}", source.port(), source.ip());
             }
         }
-        for further in &self.further_vias {
-            text.extend(["\r\nVia: ", further]);
+        for extra_via in &self.extra_vias {
+            text.extend(["\r\nVia: ", extra_via]);
         }
         text.extend(["\r\nFrom: ", self.from, "\r\nTo: ", self.to, TAG]);
         text.extend(["\r\nCall-ID: ", self.call_id, "\r\nCSeq: ", self.cseq]);
@@ -152,18 +152,18 @@ struct TopVia<'a> {
 }
 
 impl<'a> TopVia<'a> {
-    fn read(value: &'a str, source: SocketAddr) -> Option<Self> {
+    fn parse(value: &'a str, source: SocketAddr) -> Option<Self> {
         let rest = value.strip_prefix("SIP/2.0/UDP ")?;
         let (sent_by, params) = rest.split_once(';')?;
         let is_plain = !rest.bytes().any(|byte| matches!(byte, b' ' | b',' | b'"'));
-        let all = params.split(';');
-        let branch = all.clone().find_map(|one| one.strip_prefix("branch="))?;
+        let param_list = params.split(';');
+        let branch = param_list.clone().find_map(|param| param.strip_prefix("branch="))?;
         // Each `rport` is expanded in the response, so duplicates would amplify traffic to a spoofed source.
-        let goes_back = match all.filter(|one| *one == "rport").count() {
+        let replies_to_source = match param_list.filter(|param| *param == "rport").count() {
             0 => sent_by.parse() == Ok(source),
             count => count == 1,
         };
-        (is_plain && goes_back).then_some(Self { sent_by, params, branch })
+        (is_plain && replies_to_source).then_some(Self { sent_by, params, branch })
     }
 }
 
@@ -177,16 +177,16 @@ mod tests {
         v: SIP/2.0/TCP far;branch=z9hG4bKb\r\nf: <sip:a@h>;tag=1\r\nTO: <sip:4008@h;user=phone>\r\n\
         Call-ID: one\r\nCSeq: 1 INVITE\r\nMax-Forwards: 70\r\nContent-Length: 0\r\n\r\n";
 
-    fn refusal(text: &str) -> Option<(TransactionKey, Bytes)> {
+    fn rejection(text: &str) -> Option<(TransactionKey, Bytes)> {
         let source = "192.0.2.9:6000".parse().expect("valid address");
-        let head = Head::read(text.as_bytes()).filter(Head::is_new)?;
-        let via = TopVia::read(head.via, source)?;
+        let head = Head::parse(text.as_bytes()).filter(Head::is_new)?;
+        let via = TopVia::parse(head.via, source)?;
         let key = TransactionKey::for_invite(via.branch, via.sent_by)?;
-        Some((key, head.refusal(&via, source)))
+        Some((key, head.build_rejection(&via, source)))
     }
 
     #[test]
-    fn refusal_is_a_response_to_the_transaction_of_the_invite() {
+    fn rejection_matches_the_invite_transaction() {
         for (old, new) in [
             ("", ""),
             ("10.0.0.9:5070", "phone.example"),
@@ -195,7 +195,7 @@ mod tests {
             ("10.0.0.9:5070;rport", "192.0.2.9:6000"),
         ] {
             let text = INVITE.replacen(old, new, 1);
-            let (key, bytes) = refusal(&text).expect(new);
+            let (key, bytes) = rejection(&text).expect(new);
             let parsed = (parse(text.as_bytes()), parse(&bytes));
             let (Ok(Message::Request(invite)), Ok(Message::Response(response))) = parsed else {
                 panic!("{new}: {bytes:?}");
@@ -213,7 +213,7 @@ mod tests {
     }
 
     #[test]
-    fn special_and_unusual_invites_are_left_to_the_parser() {
+    fn unusual_invites_fall_back_to_the_parser() {
         for (old, new) in [
             ("phone>", "phone>;tag=2"),
             ("<sip:4008@h;user=phone>", "sip:4008@h ; TAG = 2"),
@@ -226,12 +226,12 @@ mod tests {
             (";rport", ""),
             (";rport", ";rport;rport"),
             ("one", &"long".repeat(BYTES_MAX)),
-            ("f: ", &format!("{}f: ", "v: a\r\n".repeat(FURTHER_VIAS_MAX))),
+            ("f: ", &format!("{}f: ", "v: a\r\n".repeat(EXTRA_VIAS_MAX))),
             ("z9hG4bKa", "old"),
             ("z9hG4bKa", "z9hG4bKa, SIP/2.0/UDP other"),
             ("\r\n\r\n", "\r\n"),
         ] {
-            assert_eq!(refusal(&INVITE.replacen(old, new, 1)), None, "{new:?}");
+            assert_eq!(rejection(&INVITE.replacen(old, new, 1)), None, "{new:?}");
         }
     }
 }

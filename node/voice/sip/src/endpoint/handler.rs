@@ -34,13 +34,13 @@ pub trait Handler: Send + Sync + 'static {
 
     /// Whether to reject this new call with 503 before doing any work. Called for every INVITE that is not a
     /// retransmission, so it must be fast.
-    fn is_too_busy(&self, _invite: &Request) -> bool {
+    fn is_overloaded(&self, _invite: &Request) -> bool {
         false
     }
 
     /// Whether to shed a new call without credentials to this Request-URI while the socket is flooded.
-    fn should_shed(&self, _to: &Uri, room: FloodBudget) -> bool {
-        room == FloodBudget::UsedUp
+    fn should_shed(&self, _uri: &Uri, budget: FloodBudget) -> bool {
+        budget == FloodBudget::Exhausted
     }
 
     /// This source never acknowledged an INVITE rejection that was retransmitted over UDP for 64·T1.
@@ -126,7 +126,7 @@ pub struct IncomingRequest {
     pub(super) key: TransactionKey,
     pub(super) request: Arc<Request>,
     pub(super) flow: Flow,
-    pub(super) settled: bool,
+    pub(super) responded: bool,
 }
 
 impl std::fmt::Debug for IncomingRequest {
@@ -160,7 +160,7 @@ impl IncomingRequest {
 
     /// Sends the final response.
     pub fn respond(mut self, response: &Response) {
-        self.settled = true;
+        self.responded = true;
         self.core.respond(&self.key, response);
     }
 }
@@ -173,7 +173,7 @@ pub struct IncomingInvite {
     pub(super) flow: Flow,
     /// Forwarded by another node.
     pub(super) injected: bool,
-    pub(super) settled: bool,
+    pub(super) handled: bool,
 }
 
 impl std::fmt::Debug for IncomingInvite {
@@ -228,10 +228,10 @@ impl IncomingInvite {
     /// Rejects the call before it has a leg (challenge, overload). The returned flag is set when the caller
     /// acknowledges the rejection; until then it may still be waiting for a response.
     pub fn reject(mut self, response: &Response) -> Arc<AtomicBool> {
-        self.settled = true;
-        let known = self.core.table.rejection_ack_flag(&self.key);
+        self.handled = true;
+        let acked = self.core.table.rejection_ack_flag(&self.key);
         self.core.respond(&self.key, response);
-        known
+        acked
     }
 
     /// Rejects a call from an unknown source. The response is resent only when the INVITE is retransmitted, so a
@@ -243,14 +243,14 @@ impl IncomingInvite {
 
     /// Rejects a call statelessly: a retransmission is treated as a new INVITE.
     pub fn reject_stateless(mut self, response: &Response) {
-        self.settled = true;
+        self.handled = true;
         let bytes = response.to_bytes();
         self.core.table.respond_once(&*self.core, &self.key, &bytes);
     }
 
     /// Drops the INVITE without a response. A UDP caller will retransmit it.
     pub fn discard(mut self) {
-        self.settled = true;
+        self.handled = true;
         self.core.table.abandon(&self.key);
     }
 
@@ -259,7 +259,7 @@ impl IncomingInvite {
     /// # Errors
     /// [`StartError`]; the INVITE is answered with 503 if its transaction is still open.
     pub fn accept(mut self, token: LegToken, sink: LegSink) -> Result<Leg, StartError> {
-        self.settled = true;
+        self.handled = true;
         let core = &self.core;
         let (key, request) = (self.key.clone(), Arc::clone(&self.request));
         let machine = LegMachine::incoming(core, token, key, request, self.flow, sink);
@@ -278,7 +278,7 @@ impl IncomingInvite {
                 return Err(StartError::Gone);
             }
             Some(true) => cell.lock().on_cancel(core),
-            Some(false) => core.transport.retain_flow(&self.flow, limits::CALL_FLOW_KEPT),
+            Some(false) => core.transport.retain_flow(&self.flow, limits::CALL_FLOW_TTL),
         }
         Ok(Leg { token, core: Arc::clone(core) })
     }
@@ -286,7 +286,7 @@ impl IncomingInvite {
 
 impl Drop for IncomingRequest {
     fn drop(&mut self) {
-        if !self.settled {
+        if !self.responded {
             self.core.respond(&self.key, &self.response(500));
         }
     }
@@ -294,7 +294,7 @@ impl Drop for IncomingRequest {
 
 impl Drop for IncomingInvite {
     fn drop(&mut self) {
-        if !self.settled {
+        if !self.handled {
             self.core.respond(&self.key, &self.response(500));
         }
     }

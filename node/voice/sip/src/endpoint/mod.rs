@@ -88,7 +88,7 @@ impl std::fmt::Debug for Endpoint {
 
 /// State shared by the endpoint, its legs and its transactions.
 pub(crate) struct EndpointCore {
-    me: Weak<EndpointCore>,
+    weak_self: Weak<EndpointCore>,
     pub(crate) transport: Arc<Transport>,
     lease: Mutex<wire::SendLease>,
     pub(crate) table: TransactionTable,
@@ -101,7 +101,7 @@ pub(crate) struct EndpointCore {
     product: String,
     /// Defers the 200 to a BYE until the end of the call is committed. This also applies to a fenced endpoint, whose
     /// node may be about to crash or lose its calls to another node.
-    pub(crate) byes_wait: bool,
+    pub(crate) defer_bye_response: bool,
     /// Our public address, when behind NAT.
     public: RwLock<Option<PublicAddress>>,
     tracer: Tracer,
@@ -115,7 +115,7 @@ impl Endpoint {
     pub fn start(config: EndpointConfig, handler: Arc<dyn Handler>) -> Self {
         let stats = Arc::new(Stats::default());
         let core = Arc::new_cyclic(|me| EndpointCore {
-            me: me.clone(),
+            weak_self: me.clone(),
             transport: Arc::new(Transport::new(
                 config.rate,
                 config.connections_max,
@@ -131,7 +131,7 @@ impl Endpoint {
             handler,
             intervals: config.intervals,
             product: config.product,
-            byes_wait: config.byes_wait,
+            defer_bye_response: config.defer_bye_response,
             public: RwLock::default(),
             tracer: Tracer::new(config.ladder_bytes, config.hep, &stats),
             stats,
@@ -139,7 +139,7 @@ impl Endpoint {
         });
         let tasks = [
             strowger_supervisor::spawn("sip-timers", &core, run_timers),
-            strowger_supervisor::spawn("sip-flows", &core, keep_flows),
+            strowger_supervisor::spawn("sip-flows", &core, maintain_flows),
         ];
         core.tasks.lock().extend(tasks);
         Self { core }
@@ -154,8 +154,8 @@ impl Endpoint {
     /// Binds a service address on every transport that has a port. If the TLS or WebSocket port is in use by another
     /// process, the address is served without that transport until the port is free.
     pub fn bind_ports(&self, ip: IpAddr, ports: &Ports) -> Result<BoundAddresses, BindError> {
-        let receiver: Arc<dyn TransportHandler> = Arc::clone(&self.core) as Arc<dyn TransportHandler>;
-        self.core.transport.bind(&receiver, ip, ports)
+        let handler: Arc<dyn TransportHandler> = Arc::clone(&self.core) as Arc<dyn TransportHandler>;
+        self.core.transport.bind(&handler, ip, ports)
     }
 
     /// Local ports that we cannot listen on because another process holds them.
@@ -183,8 +183,8 @@ impl Endpoint {
 
     /// Marks a flow as used by a registration for `ttl`: it gets its own rate limit and its connection is kept open.
     /// Call flows are retained automatically.
-    pub fn retain_flow(&self, flow: &Flow, lasts: Duration) {
-        self.core.transport.retain_flow(flow, lasts);
+    pub fn retain_flow(&self, flow: &Flow, ttl: Duration) {
+        self.core.transport.retain_flow(flow, ttl);
     }
 
     /// Replaces the static peers: trunks and fixed devices that do not register.
@@ -193,8 +193,8 @@ impl Endpoint {
     }
 
     /// Replaces the ban list. Known flows and peers in those networks are exempt.
-    pub fn set_bans(&self, held: impl IntoIterator<Item = (Network, SourceRestriction)>) {
-        self.core.transport.set_bans(held);
+    pub fn set_bans(&self, bans: impl IntoIterator<Item = (Network, SourceRestriction)>) {
+        self.core.transport.set_bans(bans);
     }
 
     /// Sets the address advertised to peers outside our NAT; `None` if all peers reach us directly.
@@ -209,22 +209,22 @@ impl Endpoint {
 
     /// The address to advertise to the peer at `host` for a local address.
     #[must_use]
-    pub fn advertised_address(&self, host: IpAddr, ours: SocketAddr) -> SocketAddr {
-        self.core.seen_from(host, ours)
+    pub fn advertised_address(&self, host: IpAddr, local: SocketAddr) -> SocketAddr {
+        self.core.advertised_address(host, local)
     }
 
     /// Fences the endpoint while this node has no lease. A fenced endpoint sends only responses to BYE, 503 to new
     /// requests, and whatever [`Handler::sends_without_lease`] allows.
-    pub fn set_quiet(&self, quiet: bool) {
-        self.core.transport.set_quiet(quiet);
+    pub fn set_fenced(&self, fenced: bool) {
+        self.core.transport.set_fenced(fenced);
         // Without a lease, another node may take over the calls that the held messages belong to.
-        if quiet {
+        if fenced {
             self.core.drop_held();
         }
     }
 
-    pub fn is_quiet(&self) -> bool {
-        self.core.transport.is_quiet()
+    pub fn is_fenced(&self) -> bool {
+        self.core.transport.is_fenced()
     }
 
     /// Whether a flow is usable. All transports except UDP need an open connection.
@@ -254,8 +254,8 @@ impl Endpoint {
     /// Opens a plain TCP connection to the peer unless one exists, and returns whether it is connected. Bounded only by
     /// the OS connect timeout; drop the future to cancel.
     pub async fn connect(&self, flow: &Flow) -> bool {
-        let receiver: Arc<dyn TransportHandler> = Arc::clone(&self.core) as Arc<dyn TransportHandler>;
-        self.core.transport.connect(&receiver, flow).await
+        let handler: Arc<dyn TransportHandler> = Arc::clone(&self.core) as Arc<dyn TransportHandler>;
+        self.core.transport.connect(&handler, flow).await
     }
 
     /// Starts an outgoing call. Its events go to the sink.
@@ -278,7 +278,7 @@ impl Endpoint {
         self.core.add_leg(token, Arc::clone(&cell))?;
         let flow = spec.flow;
         cell.lock().start_invite(&self.core, spec);
-        self.retain_flow(&flow, limits::CALL_FLOW_KEPT);
+        self.retain_flow(&flow, limits::CALL_FLOW_TTL);
         Ok(self.leg_handle(token))
     }
 
@@ -305,7 +305,7 @@ impl Endpoint {
         let core = &self.core;
         let key = TransactionKey::for_request(&request);
         let request = Arc::new(request);
-        core.table.forget_answered(&key);
+        core.table.remove_answered(&key);
         if matches!(core.table.on_request(&**core, &key, &request, reply), Arrival::Full) {
             return Err(StartError::Gone);
         }
@@ -344,10 +344,10 @@ impl Endpoint {
     }
 
     /// The messages this node sent and received, oldest first, selected by Call-ID or by the keys from
-    /// [`crate::ladder::leg_thread`] and [`crate::trace`].
+    /// [`crate::ladder::leg_trace_key`] and [`crate::trace`].
     #[must_use]
-    pub fn traced_messages(&self, threads: &[String]) -> Vec<TracedMessage> {
-        self.core.tracer.traced_messages(threads)
+    pub fn traced_messages(&self, keys: &[String]) -> Vec<TracedMessage> {
+        self.core.tracer.traced_messages(keys)
     }
 
     #[must_use]
@@ -356,9 +356,9 @@ impl Endpoint {
     }
 
     /// Erases the trace of every call in which a message's text matches `predicate`.
-    pub fn erase_traces(&self, is_written: impl Fn(&str) -> bool) {
+    pub fn erase_traces(&self, predicate: impl Fn(&str) -> bool) {
         for ladder in self.core.tracer.ladders() {
-            ladder.erase_matching(&is_written);
+            ladder.erase_matching(&predicate);
         }
     }
 
@@ -370,15 +370,15 @@ impl Endpoint {
     /// Sends another node's message from a locally bound address. Returns false if it is not bound.
     #[must_use]
     pub fn send_raw(&self, flow: &Flow, bytes: &Bytes) -> bool {
-        let receiver: Arc<dyn TransportHandler> = Arc::clone(&self.core) as Arc<dyn TransportHandler>;
-        self.core.transport.send(&receiver, flow, bytes) != SendStatus::Elsewhere
+        let handler: Arc<dyn TransportHandler> = Arc::clone(&self.core) as Arc<dyn TransportHandler>;
+        self.core.transport.send(&handler, flow, bytes) != SendStatus::NotBound
     }
 
     /// Sends a request outside any leg (REGISTER, OPTIONS …) and waits for its final response.
     ///
     /// Adds Via, Call-ID, CSeq and From tag if they are missing.
     pub async fn request(&self, mut request: Request, flow: Flow) -> Result<Response, RequestError> {
-        self.exchange(&mut request, flow).await
+        self.transact(&mut request, flow).await
     }
 
     /// Like [`Self::request`], but answers digest challenges. Without matching credentials, the challenge is returned
@@ -389,21 +389,21 @@ impl Endpoint {
         flow: Flow,
         credentials: Option<&Credentials>,
     ) -> Result<Response, RequestError> {
-        let mut response = self.exchange(&mut request, flow).await?;
+        let mut response = self.transact(&mut request, flow).await?;
         for _ in 0..limits::CHALLENGES_MAX {
-            if !credentials.is_some_and(|own| own.answer_challenge(&mut request, &response)) {
+            if !credentials.is_some_and(|credentials| credentials.answer_challenge(&mut request, &response)) {
                 break;
             }
             let number = request.headers.cseq_number();
             renumber(&mut request, number + 1);
-            response = self.exchange(&mut request, flow).await?;
+            response = self.transact(&mut request, flow).await?;
         }
         Ok(response)
     }
 
-    async fn exchange(&self, request: &mut Request, flow: Flow) -> Result<Response, RequestError> {
+    async fn transact(&self, request: &mut Request, flow: Flow) -> Result<Response, RequestError> {
         let (sender, receiver) = oneshot::channel();
-        let branch = self.core.stamp_plain(request, &flow);
+        let branch = self.core.stamp_out_of_dialog(request, &flow);
         let key = TransactionKey::for_client(&branch, &request.method);
         let owner = ClientOwner::Once(Box::new(move |response| {
             // The caller may have stopped waiting.
@@ -465,14 +465,14 @@ async fn run_timers(core: Arc<EndpointCore>) {
     let mut due = Vec::new();
     loop {
         core.timers.wait_expired(&mut due).await;
-        for one in due.drain(..) {
-            core.fire(one);
+        for event in due.drain(..) {
+            core.fire(event);
         }
     }
 }
 
 /// Periodically retains the flows used by calls and closes idle connections.
-async fn keep_flows(core: Arc<EndpointCore>) {
+async fn maintain_flows(core: Arc<EndpointCore>) {
     loop {
         tokio::time::sleep(limits::SWEEP_INTERVAL).await;
         for shard in &core.legs {
@@ -481,31 +481,31 @@ async fn keep_flows(core: Arc<EndpointCore>) {
             let legs: Vec<Arc<LegCell>> = shard.lock().values().map(Arc::clone).collect();
             for leg in legs {
                 if let Some(flow) = leg.lock().flow_in_use() {
-                    core.transport.retain_flow(&flow, limits::CALL_FLOW_KEPT);
+                    core.transport.retain_flow(&flow, limits::CALL_FLOW_TTL);
                 }
             }
         }
         core.transport.sweep();
-        let has_to_prove = |peer| !core.handler.tls_clients_at(peer).is_empty();
-        core.transport.close_unverified(has_to_prove);
+        let requires_client_cert = |peer| !core.handler.tls_clients_at(peer).is_empty();
+        core.transport.close_unverified(requires_client_cert);
     }
 }
 
 impl EndpointCore {
-    fn fire(&self, due: TimerEvent) {
-        match due {
+    fn fire(&self, event: TimerEvent) {
+        match event {
             TimerEvent::Server(key, kind) => self.on_server_timer(&key, kind),
             TimerEvent::Client(key, kind, generation) => {
-                let stands = |token| self.leg(token).is_some();
-                match self.table.on_client_timer(self, &key, (kind, generation), stands) {
+                let leg_exists = |token| self.leg(token).is_some();
+                match self.table.on_client_timer(self, &key, (kind, generation), leg_exists) {
                     Some(ClientOwner::Leg(token)) => {
                         let method = key.method();
                         if let (Some(cell), Some(method)) = (self.leg(token), method) {
                             cell.lock().on_no_response(self, &method);
                         }
                     }
-                    Some(ClientOwner::Once(tell)) => tell(None),
-                    Some(ClientOwner::Nobody) | None => {}
+                    Some(ClientOwner::Once(callback)) => callback(None),
+                    Some(ClientOwner::Detached) | None => {}
                 }
             }
             TimerEvent::Leg(token, timer, generation) => {
@@ -516,18 +516,18 @@ impl EndpointCore {
         }
     }
 
-    fn legs_of(&self, token: LegToken) -> &Mutex<HashMap<LegToken, Arc<LegCell>>> {
-        let mixed = token.index ^ u64::from(token.n).rotate_left(17);
-        let at = usize::try_from(mixed % limits::SHARDS as u64).unwrap_or(0);
-        &self.legs[at]
+    fn leg_shard(&self, token: LegToken) -> &Mutex<HashMap<LegToken, Arc<LegCell>>> {
+        let hash = token.index ^ u64::from(token.n).rotate_left(17);
+        let shard = usize::try_from(hash % limits::SHARDS as u64).unwrap_or(0);
+        &self.legs[shard]
     }
 
     pub(crate) fn leg(&self, token: LegToken) -> Option<Arc<LegCell>> {
-        self.legs_of(token).lock().get(&token).map(Arc::clone)
+        self.leg_shard(token).lock().get(&token).map(Arc::clone)
     }
 
     fn add_leg(&self, token: LegToken, cell: Arc<LegCell>) -> Result<(), StartError> {
-        let mut legs = self.legs_of(token).lock();
+        let mut legs = self.leg_shard(token).lock();
         if legs.contains_key(&token) {
             return Err(StartError::Exists);
         }
@@ -540,7 +540,7 @@ impl EndpointCore {
     }
 
     pub(crate) fn remove_leg(&self, token: LegToken) {
-        if self.legs_of(token).lock().remove(&token).is_some() {
+        if self.leg_shard(token).lock().remove(&token).is_some() {
             self.leg_count.fetch_sub(1, Ordering::Relaxed);
         }
     }
@@ -581,7 +581,7 @@ impl EndpointCore {
     /// Adds our Via to a leg's request, and our Contact if it is a target refresh request.
     pub(crate) fn stamp_via(&self, request: &mut Request, token: LegToken, flow: &Flow) -> String {
         let branch = self.tokens.branch(token, rand::random());
-        self.put_via(request, &branch, flow);
+        self.add_via(request, &branch, flow);
         branch
     }
 
@@ -590,7 +590,7 @@ impl EndpointCore {
     pub(crate) fn stamp_initial_invite(&self, request: &mut Request, token: LegToken, flow: &Flow) -> String {
         let number = request.headers.cseq().map_or(1, |cseq| cseq.number);
         let branch = self.tokens.branch(token, orphaned::initial_branch_seed(number));
-        self.put_via(request, &branch, flow);
+        self.add_via(request, &branch, flow);
         branch
     }
 
@@ -604,14 +604,14 @@ impl EndpointCore {
         let peer = headers.to_tag().unwrap_or("");
         let parts = [request.method.as_str(), peer, number.as_str()];
         let branch = self.tokens.deterministic_branch(token, &parts);
-        self.put_via(request, &branch, flow);
+        self.add_via(request, &branch, flow);
         branch
     }
 
-    fn seen_from(&self, host: IpAddr, ours: SocketAddr) -> SocketAddr {
+    fn advertised_address(&self, host: IpAddr, local: SocketAddr) -> SocketAddr {
         let public = self.public.read();
         let public = public.as_ref();
-        public.map_or(ours, |public| public.advertised_address(host, ours))
+        public.map_or(local, |public| public.advertised_address(host, local))
     }
 
     /// Whether this is our public (NAT) address.
@@ -622,19 +622,19 @@ impl EndpointCore {
 
     /// Our Contact for a flow whose peer is addressed with this URI scheme.
     pub(crate) fn contact(&self, flow: &Flow, scheme: &Scheme) -> String {
-        let local = self.seen_from(flow.remote.ip(), flow.local);
+        let local = self.advertised_address(flow.remote.ip(), flow.local);
         contact_of(&Flow { local, ..*flow }, scheme)
     }
 
-    fn put_via(&self, request: &mut Request, branch: &str, flow: &Flow) {
+    fn add_via(&self, request: &mut Request, branch: &str, flow: &Flow) {
         let protocol = flow.protocol.as_str();
-        let ours = self.seen_from(flow.remote.ip(), flow.local);
-        let (host, port) = (format_host(ours.ip()), ours.port());
+        let sent_by = self.advertised_address(flow.remote.ip(), flow.local);
+        let (host, port) = (format_host(sent_by.ip()), sent_by.port());
         let via = format!("SIP/2.0/{protocol} {host}:{port};rport;branch={branch}");
         let headers = &mut request.headers;
         headers.push_front(HeaderName::Via, via);
-        let sets_target = matches!(request.method, Method::Invite | Method::Update | Method::Notify);
-        if sets_target && headers.get(&HeaderName::Contact).is_none() {
+        let is_target_refresh = matches!(request.method, Method::Invite | Method::Update | Method::Notify);
+        if is_target_refresh && headers.get(&HeaderName::Contact).is_none() {
             headers.push(HeaderName::Contact, self.contact(flow, &request.uri.scheme));
         }
         if headers.get(&HeaderName::UserAgent).is_none() && request.method != Method::Ack {
@@ -642,7 +642,7 @@ impl EndpointCore {
         }
     }
 
-    fn stamp_plain(&self, request: &mut Request, flow: &Flow) -> String {
+    fn stamp_out_of_dialog(&self, request: &mut Request, flow: &Flow) -> String {
         let branch = format!("{BRANCH_COOKIE}{:032x}", rand::random::<u128>());
         let headers = &mut request.headers;
         if headers.get(&HeaderName::CallId).is_none() {
@@ -657,7 +657,7 @@ impl EndpointCore {
             let tag = rand::random::<u64>();
             headers.replace_first(HeaderName::From, format!("{from};tag={tag:016x}"));
         }
-        self.put_via(request, &branch, flow);
+        self.add_via(request, &branch, flow);
         branch
     }
 

@@ -29,7 +29,7 @@ pub struct OrphanedInvite {
     /// The flow to send the CANCEL on.
     pub flow: Flow,
     /// Other addresses of the same host that the INVITE may have been sent to.
-    pub others: Vec<SocketAddr>,
+    pub alternates: Vec<SocketAddr>,
     /// Our address in its Via, which CANCEL repeats (RFC 3261 §9.1).
     pub sent_by: SocketAddr,
     /// Caller, without tag.
@@ -39,7 +39,7 @@ pub struct OrphanedInvite {
     pub q850: u16,
     /// Upper bound on INVITE attempts: each challenge triggers a resend with the next CSeq. Every one of those CSeq
     /// numbers is cancelled.
-    pub sent_max: u32,
+    pub attempts_max: u32,
 }
 
 impl Endpoint {
@@ -67,33 +67,33 @@ impl Endpoint {
     ) -> Result<u16, RequestError> {
         let mut dialog = dialog.into_resumed(epoch);
         self.core.acknowledge_orphaned(&dialog);
-        let (tell, told) = oneshot::channel();
+        let (sender, receiver) = oneshot::channel();
         self.core.send_orphan_bye(OrphanBye {
-            request: bye_of(&mut dialog, q850),
+            request: build_bye(&mut dialog, q850),
             token: dialog.token,
             flow: dialog.flow,
             sent_by,
             credentials: credentials.cloned(),
             challenges: 0,
-            ended: Box::new(move |status| {
+            on_final: Box::new(move |status| {
                 // The caller may have stopped waiting.
-                let _ = tell.send(status);
+                let _ = sender.send(status);
             }),
         });
         // The sender is dropped if no final response arrives.
-        told.await.map_err(|_| RequestError::Timeout)
+        receiver.await.map_err(|_| RequestError::Timeout)
     }
 
     /// Cancels an INVITE whose owner crashed, and reports success through `on_orphaned_leg_ended`. Success normally
     /// means the INVITE's final response, which goes to the INVITE's source address. If the CANCEL is sent from another
     /// address we cannot see that response, so the CANCEL's response is used instead.
     pub fn cancel_orphaned(&self, invite: &OrphanedInvite) {
-        for number in 1..=invite.sent_max {
-            self.cancel_numbered(invite, number);
+        for number in 1..=invite.attempts_max {
+            self.cancel_attempt(invite, number);
         }
     }
 
-    fn cancel_numbered(&self, invite: &OrphanedInvite, number: u32) {
+    fn cancel_attempt(&self, invite: &OrphanedInvite, number: u32) {
         let core = &self.core;
         let tokens = &core.tokens;
         let mut request = new_request(Method::Cancel, invite.target.clone());
@@ -108,22 +108,22 @@ impl Endpoint {
         headers.push(HeaderName::CSeq, format!("{number} CANCEL"));
         headers.push(HeaderName::Reason, ReasonValue::q850(invite.q850));
         let branch = tokens.branch(invite.token, initial_branch_seed(number));
-        let named = Flow { local: invite.sent_by, ..invite.flow };
-        core.put_via(&mut request, &branch, &named);
+        let via_flow = Flow { local: invite.sent_by, ..invite.flow };
+        core.add_via(&mut request, &branch, &via_flow);
         let key = TransactionKey::for_client(&branch, &Method::Cancel);
-        let owner = if named == invite.flow {
-            ClientOwner::Nobody
+        let owner = if via_flow == invite.flow {
+            ClientOwner::Detached
         } else {
             let (handler, token) = (Arc::clone(&core.handler), invite.token);
-            let is_only = invite.sent_max == 1 && invite.others.is_empty();
-            ClientOwner::Once(Box::new(move |answer| {
+            let is_single_attempt = invite.attempts_max == 1 && invite.alternates.is_empty();
+            ClientOwner::Once(Box::new(move |response| {
                 // A 481 is expected for every CSeq but the last, and from an address that never received the INVITE.
-                if answer.is_some_and(|answer| is_only || answer.status != 481) {
+                if response.is_some_and(|response| is_single_attempt || response.status != 481) {
                     handler.on_orphaned_leg_ended(token);
                 }
             }))
         };
-        for remote in &invite.others {
+        for remote in &invite.alternates {
             // All copies share the INVITE's branch, so only one can have a transaction.
             let flow = Flow { remote: *remote, ..invite.flow };
             core.transmit(&flow, &request.to_bytes());
@@ -186,13 +186,13 @@ impl EndpointCore {
         let handler = Arc::clone(&self.handler);
         // If the transaction table is full, we retry when the far end retransmits its 2xx.
         self.send_orphan_bye(OrphanBye {
-            request: bye_of(&mut dialog, NOBODY_THERE),
+            request: build_bye(&mut dialog, CAUSE_TEMPORARY_FAILURE),
             token,
             flow,
             sent_by: flow.local,
             credentials: None,
             challenges: 0,
-            ended: Box::new(move |_| handler.on_orphaned_leg_ended(token)),
+            on_final: Box::new(move |_| handler.on_orphaned_leg_ended(token)),
         });
         true
     }
@@ -200,22 +200,22 @@ impl EndpointCore {
     /// Sends a BYE for a dialog without a leg. No-op while one is pending, so a retransmitted 2xx does not trigger a
     /// second BYE.
     pub(crate) fn send_orphan_bye(&self, mut bye: OrphanBye) {
-        let named = Flow { local: bye.sent_by, ..bye.flow };
+        let via_flow = Flow { local: bye.sent_by, ..bye.flow };
         // A BYE with credentials needs a new branch, or the far end would treat it as a retransmission and repeat its
         // challenge.
         let branch = if bye.challenges == 0 {
-            self.stamp_deterministic(&mut bye.request, bye.token, &named)
+            self.stamp_deterministic(&mut bye.request, bye.token, &via_flow)
         } else {
-            self.stamp_via(&mut bye.request, bye.token, &named)
+            self.stamp_via(&mut bye.request, bye.token, &via_flow)
         };
         let key = TransactionKey::for_client(&branch, &Method::Bye);
         if self.table.is_pending(&key) {
             return;
         }
-        let (request, flow, core) = (bye.request.clone(), bye.flow, self.me.clone());
-        let owner = ClientOwner::Once(Box::new(move |answer| {
-            if let Some((core, answer)) = core.upgrade().zip(answer) {
-                core.last_bye_answered(bye, &answer);
+        let (request, flow, core) = (bye.request.clone(), bye.flow, self.weak_self.clone());
+        let owner = ClientOwner::Once(Box::new(move |response| {
+            if let Some((core, response)) = core.upgrade().zip(response) {
+                core.on_orphan_bye_response(bye, &response);
             }
         }));
         // If the transaction table is full, the far end's session timer ends the call.
@@ -223,20 +223,20 @@ impl EndpointCore {
     }
 
     /// Resends the BYE with credentials if challenged; otherwise reports the status.
-    fn last_bye_answered(&self, mut bye: OrphanBye, answer: &Response) {
-        let is_challenge = matches!(answer.status, 401 | 407);
+    fn on_orphan_bye_response(&self, mut bye: OrphanBye, response: &Response) {
+        let is_challenge = matches!(response.status, 401 | 407);
         if is_challenge && bye.credentials.is_none() {
             bye.credentials = self.handler.credentials(bye.token);
         }
-        let own = bye.credentials.as_ref();
-        let own = own.filter(|_| is_challenge && bye.challenges < limits::CHALLENGES_MAX);
-        if own.is_some_and(|own| own.answer_challenge(&mut bye.request, answer)) {
+        let credentials = bye.credentials.as_ref();
+        let credentials = credentials.filter(|_| is_challenge && bye.challenges < limits::CHALLENGES_MAX);
+        if credentials.is_some_and(|credentials| credentials.answer_challenge(&mut bye.request, response)) {
             bye.challenges += 1;
             let number = bye.request.headers.cseq_number();
             renumber(&mut bye.request, number + 1);
             return self.send_orphan_bye(bye);
         }
-        (bye.ended)(answer.status);
+        (bye.on_final)(response.status);
     }
 }
 
@@ -252,13 +252,13 @@ pub(crate) struct OrphanBye {
     /// Challenges answered so far.
     pub(crate) challenges: u32,
     /// Called with the final status code.
-    pub(crate) ended: Box<dyn FnOnce(u16) + Send>,
+    pub(crate) on_final: Box<dyn FnOnce(u16) + Send>,
 }
 
 /// Q.850 cause code.
-const NOBODY_THERE: u16 = 41;
+const CAUSE_TEMPORARY_FAILURE: u16 = 41;
 
-fn bye_of(dialog: &mut Dialog, q850: u16) -> Request {
+fn build_bye(dialog: &mut Dialog, q850: u16) -> Request {
     let mut bye = dialog.request(Method::Bye);
     bye.headers.push(HeaderName::Reason, ReasonValue::q850(q850));
     bye

@@ -20,8 +20,8 @@ impl TransportHandler for EndpointCore {
         self.handle_message(bytes, flow, false);
     }
 
-    fn shed(&self, bytes: &[u8], flow: Flow, room: FloodBudget) -> bool {
-        self.shed_datagram(bytes, flow, room)
+    fn shed(&self, bytes: &[u8], flow: Flow, budget: FloodBudget) -> bool {
+        self.shed_datagram(bytes, flow, budget)
     }
 
     fn tls_server_at(&self, remote: SocketAddr) -> Option<TlsServer> {
@@ -42,7 +42,7 @@ impl TransportHandler for EndpointCore {
 }
 
 /// A received message; `injected` if forwarded by another node.
-struct Arrived<'a> {
+struct Inbound<'a> {
     raw: &'a [u8],
     flow: Flow,
     injected: bool,
@@ -50,7 +50,7 @@ struct Arrived<'a> {
 
 impl EndpointCore {
     pub(super) fn handle_message(&self, raw: &[u8], flow: Flow, injected: bool) {
-        let arrived = Arrived { raw, flow, injected };
+        let inbound = Inbound { raw, flow, injected };
         let parsed = message::parse(raw);
         // An injected message was already traced by the forwarding node.
         if let Ok(message) = &parsed
@@ -59,8 +59,8 @@ impl EndpointCore {
             self.tracer.record_received(&flow, raw, message);
         }
         match parsed {
-            Ok(Message::Request(request)) => self.on_request(request, &arrived),
-            Ok(Message::Response(response)) => self.on_response(&response, &arrived),
+            Ok(Message::Request(request)) => self.on_request(request, &inbound),
+            Ok(Message::Response(response)) => self.on_response(&response, &inbound),
             Err(rejected) => {
                 self.stats.count_dropped(DropReason::Malformed);
                 tracing::debug!(source = %flow.remote, error = %rejected.error, "malformed");
@@ -72,12 +72,12 @@ impl EndpointCore {
     }
 
     /// Forwards a message to the node that owns its leg; false if there is none.
-    fn pass_on(&self, token: LegToken, arrived: &Arrived<'_>) -> bool {
+    fn forward_to_owner(&self, token: LegToken, inbound: &Inbound<'_>) -> bool {
         // Forward at most once, so that a message cannot loop between nodes.
-        !arrived.injected && self.handler.on_unrouted(token, arrived.raw, arrived.flow)
+        !inbound.injected && self.handler.on_unrouted(token, inbound.raw, inbound.flow)
     }
 
-    fn on_response(&self, response: &Response, arrived: &Arrived<'_>) {
+    fn on_response(&self, response: &Response, inbound: &Inbound<'_>) {
         let (Some(via), Some(cseq)) = (response.headers.via_ref(), response.headers.cseq()) else {
             return self.stats.count_dropped(DropReason::MisroutedResponse);
         };
@@ -85,9 +85,9 @@ impl EndpointCore {
         // belong to a dead node, in which case the signed branch identifies it.
         let host = via.host.trim_start_matches('[').trim_end_matches(']');
         let branch = via.branch().unwrap_or("");
-        let is_here = |ip: IpAddr| ip == arrived.flow.local.ip() || self.is_public(ip);
-        let ours = host.parse().is_ok_and(is_here) || self.tokens.from_branch(branch).is_some();
-        if !ours {
+        let is_local = |ip: IpAddr| ip == inbound.flow.local.ip() || self.is_public(ip);
+        let is_ours = host.parse().is_ok_and(is_local) || self.tokens.from_branch(branch).is_some();
+        if !is_ours {
             return self.stats.count_dropped(DropReason::MisroutedResponse);
         }
         let key = TransactionKey::for_client(branch, &cseq.method);
@@ -95,42 +95,42 @@ impl EndpointCore {
             Some(ClientOwner::Leg(token)) => match self.leg(token) {
                 Some(cell) => cell.lock().on_response(self, response),
                 // The leg is gone, but its transaction still receives retransmissions.
-                None => self.on_stray_response(branch, response, arrived),
+                None => self.on_stray_response(branch, response, inbound),
             },
-            Some(ClientOwner::Once(tell)) => tell(Some(response.clone())),
-            Some(ClientOwner::Nobody) => {}
-            None => self.on_stray_response(branch, response, arrived),
+            Some(ClientOwner::Once(callback)) => callback(Some(response.clone())),
+            Some(ClientOwner::Detached) => {}
+            None => self.on_stray_response(branch, response, inbound),
         }
     }
 
     /// Handles a response without a transaction. A 2xx to an INVITE goes to its leg, which resends the ACK. A response
     /// for a leg on another node is forwarded. A final INVITE response for an orphaned leg is acknowledged and its
     /// dialog terminated, or the far end would be left in a dead call.
-    fn on_stray_response(&self, branch: &str, response: &Response, arrived: &Arrived<'_>) {
+    fn on_stray_response(&self, branch: &str, response: &Response, inbound: &Inbound<'_>) {
         let Some(token) = self.tokens.from_branch(branch) else {
             return self.stats.count_dropped(DropReason::UnmatchedResponse);
         };
         match self.leg(token) {
             Some(cell) => {
-                let invite = response.headers.cseq().is_some_and(|c| c.method == Method::Invite);
-                if invite && response.is_success() {
+                let is_invite = response.headers.cseq().is_some_and(|c| c.method == Method::Invite);
+                if is_invite && response.is_success() {
                     cell.lock().on_response(self, response);
                 } else {
                     self.stats.count_dropped(DropReason::UnmatchedResponse);
                 }
             }
             None => {
-                if !self.pass_on(token, arrived) && !self.end_orphaned(token, response, arrived.flow) {
+                if !self.forward_to_owner(token, inbound) && !self.end_orphaned(token, response, inbound.flow) {
                     self.stats.count_dropped(DropReason::UnmatchedResponse);
                 }
             }
         }
     }
 
-    fn on_request(&self, mut request: Request, arrived: &Arrived<'_>) {
+    fn on_request(&self, mut request: Request, inbound: &Inbound<'_>) {
         let key = TransactionKey::for_request(&request);
         if request.method == Method::Ack {
-            return self.on_ack(&key, &request, arrived);
+            return self.on_ack(&key, &request, inbound);
         }
         // A SUBSCRIBE's To tag does not identify a leg; any node can answer it.
         let to_tag = request.headers.to_tag();
@@ -140,7 +140,7 @@ impl EndpointCore {
         if let Some(Some(token)) = token
             && self.leg(token).is_none()
             && request.method != Method::Cancel
-            && self.pass_on(token, arrived)
+            && self.forward_to_owner(token, inbound)
         {
             return;
         }
@@ -152,27 +152,27 @@ impl EndpointCore {
         {
             return self.stats.count_dropped(DropReason::TooEarly);
         }
-        let reply = response_flow(&mut request, arrived.flow);
+        let reply = response_flow(&mut request, inbound.flow);
         // Shed only new calls: a 503 to a retransmission would fail a call that is already admitted.
         if token.is_none()
             && request.method == Method::Invite
             && !self.table.is_known(&key)
-            && self.handler.is_too_busy(&request)
+            && self.handler.is_overloaded(&request)
         {
-            return self.put_off(&request, &reply, DropReason::Overload);
+            return self.reject_overloaded(&request, &reply, DropReason::Overload);
         }
         let request = Arc::new(request);
         match self.table.on_request(self, &key, &request, reply) {
             Arrival::Absorbed => return,
-            Arrival::Full => return self.put_off(&request, &reply, DropReason::TableFull),
+            Arrival::Full => return self.reject_overloaded(&request, &reply, DropReason::TableFull),
             Arrival::New => {}
         }
         if request.method == Method::Cancel {
             return self.on_cancel(&key, &request);
         }
         match token {
-            Some(token) => self.on_dialog_request(token, &key, &request, arrived),
-            None => self.on_new_request(key, request, arrived),
+            Some(token) => self.on_dialog_request(token, &key, &request, inbound),
+            None => self.on_new_request(key, request, inbound),
         }
     }
 
@@ -183,16 +183,16 @@ impl EndpointCore {
     }
 
     /// Rejects a request statelessly with 503.
-    fn put_off(&self, request: &Request, reply: &Flow, why: DropReason) {
-        self.stats.count_dropped(why);
+    fn reject_overloaded(&self, request: &Request, reply: &Flow, reason: DropReason) {
+        self.stats.count_dropped(reason);
         let busy = response_to(request, 503, "", None).with_header(HeaderName::RetryAfter, retry_after());
         self.send(reply, &busy.to_bytes(), SendClass::Ordinary);
     }
 
-    fn on_ack(&self, key: &TransactionKey, request: &Request, arrived: &Arrived<'_>) {
+    fn on_ack(&self, key: &TransactionKey, request: &Request, inbound: &Inbound<'_>) {
         let token = request.headers.to_tag().and_then(|tag| self.tokens.from_tag(tag));
         match self.table.on_ack(self, key, token) {
-            AckMatch::Refusal | AckMatch::Over => return,
+            AckMatch::Refusal | AckMatch::Terminated => return,
             AckMatch::RefusedElsewhere(leg) => {
                 if let Some(cell) = leg.and_then(|leg| self.leg(leg)) {
                     cell.lock().on_cancel(self);
@@ -207,7 +207,7 @@ impl EndpointCore {
         match self.leg(token) {
             Some(cell) => cell.lock().on_ack(self, request),
             None => {
-                if !self.pass_on(token, arrived) {
+                if !self.forward_to_owner(token, inbound) {
                     self.stats.count_dropped(DropReason::UnmatchedAck);
                 }
             }
@@ -239,17 +239,17 @@ impl EndpointCore {
         token: Option<LegToken>,
         key: &TransactionKey,
         request: &Arc<Request>,
-        arrived: &Arrived<'_>,
+        inbound: &Inbound<'_>,
     ) {
-        if let Some(response) = Self::refusal(request, |status| response_to(request, status, "", None)) {
+        if let Some(response) = Self::validate_request(request, |status| response_to(request, status, "", None)) {
             return self.respond(key, &response);
         }
         let known = token.and_then(|token| Some((token, self.leg(token)?)));
         let Some((token, cell)) = known else {
             // A phone retransmits its BYE if the node that received it crashed or migrated the call. If the call has
             // ended by then, the BYE has succeeded.
-            let is_over = |token| self.handler.on_orphaned_leg(token);
-            if request.method == Method::Bye && token.is_some_and(is_over) {
+            let has_ended = |token| self.handler.on_orphaned_leg(token);
+            if request.method == Method::Bye && token.is_some_and(has_ended) {
                 return self.respond(key, &response_to(request, 200, "", None));
             }
             return self.refuse(key, request, 481);
@@ -259,26 +259,26 @@ impl EndpointCore {
             self.table.attach_leg(key, token);
         }
         // The leg is locked twice because `may_roam` must be called without locks.
-        let is_new_flow = cell.lock().flow_in_use() != Some(arrived.flow);
+        let is_new_flow = cell.lock().flow_in_use() != Some(inbound.flow);
         let source = RequestSource {
-            flow: arrived.flow,
-            is_relayed: arrived.injected,
+            flow: inbound.flow,
+            is_relayed: inbound.injected,
             may_roam: is_new_flow && self.handler.may_roam(token),
         };
         cell.lock().on_request(self, key, request, source);
     }
 
-    fn on_new_request(&self, key: TransactionKey, request: Arc<Request>, arrived: &Arrived<'_>) {
-        if let Some(response) = Self::refusal(&request, |status| tagged_response(&request, status)) {
+    fn on_new_request(&self, key: TransactionKey, request: Arc<Request>, inbound: &Inbound<'_>) {
+        if let Some(response) = Self::validate_request(&request, |status| tagged_response(&request, status)) {
             return self.respond(&key, &response);
         }
         if self.table.is_merged(&key, &request) {
             return self.refuse(&key, &request, 482);
         }
-        let Some(core) = self.me.upgrade() else {
+        let Some(core) = self.weak_self.upgrade() else {
             return;
         };
-        let flow = arrived.flow;
+        let flow = inbound.flow;
         match request.method {
             Method::Options => self.respond(&key, &self.options_response(&request)),
             Method::Invite => self.handler.on_invite(IncomingInvite {
@@ -286,11 +286,11 @@ impl EndpointCore {
                 key,
                 request,
                 flow,
-                injected: arrived.injected,
-                settled: false,
+                injected: inbound.injected,
+                handled: false,
             }),
             Method::Register | Method::Subscribe => {
-                self.handler.on_request(IncomingRequest { core, key, request, flow, settled: false })
+                self.handler.on_request(IncomingRequest { core, key, request, flow, responded: false })
             }
             // An in-dialog method without a To tag matches no dialog.
             _ => self.refuse(&key, &request, 481),
@@ -302,7 +302,7 @@ impl EndpointCore {
     }
 
     /// Runs the checks of RFC 3261 §8.2.1 to §8.2.3 and returns the error response if one fails.
-    fn refusal(request: &Request, response: impl Fn(u16) -> Response) -> Option<Response> {
+    fn validate_request(request: &Request, response: impl Fn(u16) -> Response) -> Option<Response> {
         let headers = &request.headers;
         if matches!(request.method, Method::Notify | Method::Other(_)) {
             return Some(response(405).with_header(HeaderName::Allow, ALLOW));
@@ -322,23 +322,23 @@ impl EndpointCore {
         if !unknown.is_empty() {
             return Some(response(420).with_header(HeaderName::Unsupported, unknown.join(", ")));
         }
-        if matches!(request.method, Method::Invite | Method::Update) && too_short_session(headers) {
-            let least = limits::SESSION_INTERVAL_MIN_S.to_string();
-            return Some(response(422).with_header(HeaderName::MinSe, least));
+        if matches!(request.method, Method::Invite | Method::Update) && is_session_interval_too_small(headers) {
+            let min_se = limits::SESSION_INTERVAL_MIN_S.to_string();
+            return Some(response(422).with_header(HeaderName::MinSe, min_se));
         }
         if matches!(request.method, Method::Invite | Method::Update | Method::Prack) {
-            if message::classify_body(headers, &request.body) == BodyContent::Foreign {
+            if message::classify_body(headers, &request.body) == BodyContent::Unsupported {
                 let accepted = "application/sdp, multipart/mixed";
                 return Some(response(415).with_header(HeaderName::Accept, accepted));
             }
             let accept = headers.list(&HeaderName::Accept);
-            let takes_sdp = accept.is_empty()
+            let accepts_sdp = accept.is_empty()
                 || accept.iter().any(|range| {
                     // Gateways list their extra body types here, and forget SDP.
                     let kind = range.split('/').next().unwrap_or("").trim();
-                    ["", "*", "application", "multipart"].iter().any(|fits| kind.eq_ignore_ascii_case(fits))
+                    ["", "*", "application", "multipart"].iter().any(|allowed| kind.eq_ignore_ascii_case(allowed))
                 });
-            if !takes_sdp {
+            if !accepts_sdp {
                 return Some(response(406));
             }
         }
@@ -356,7 +356,7 @@ fn is_supported(method: &Method, tag: &str) -> bool {
 }
 
 /// Whether the requested session interval is below our minimum and the sender understands 422 (RFC 4028 §9).
-fn too_short_session(headers: &message::Headers) -> bool {
+fn is_session_interval_too_small(headers: &message::Headers) -> bool {
     headers.has_token(&HeaderName::Supported, "timer")
-        && headers.session_expires().is_some_and(|asked| asked.seconds < limits::SESSION_INTERVAL_MIN_S)
+        && headers.session_expires().is_some_and(|requested| requested.seconds < limits::SESSION_INTERVAL_MIN_S)
 }

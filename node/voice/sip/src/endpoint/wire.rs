@@ -43,7 +43,7 @@ impl Endpoint {
                 return;
             };
             drop(lease);
-            core.put_on_wire(&flow, &bytes);
+            core.send_now(&flow, &bytes);
         }
     }
 }
@@ -58,14 +58,14 @@ impl EndpointCore {
         let branch = via.and_then(|via| via.branch().map(str::to_owned));
         retarget(&mut request);
         request.headers.remove(&HeaderName::Via);
-        self.put_via(&mut request, &branch.unwrap_or_default(), &flow);
+        self.add_via(&mut request, &branch.unwrap_or_default(), &flow);
         self.table.resend(self, key, request, flow);
     }
 
     /// Drops the messages held for a lease renewal.
     pub(super) fn drop_held(&self) {
         for _ in std::mem::take(&mut self.lease.lock().held) {
-            self.stats.count_dropped(DropReason::Quiet);
+            self.stats.count_dropped(DropReason::LeaseLost);
         }
     }
 
@@ -84,7 +84,7 @@ impl EndpointCore {
 
     /// Holds the message if the lease has expired, or drops it if the queue is full. Returns false if it may be sent
     /// now.
-    fn holds_back(&self, flow: &Flow, bytes: &Bytes) -> bool {
+    fn hold_if_lease_expired(&self, flow: &Flow, bytes: &Bytes) -> bool {
         let mut lease = self.lease.lock();
         if lease.until.is_none_or(|until| Instant::now() < until) {
             return false;
@@ -92,20 +92,20 @@ impl EndpointCore {
         if lease.held.len() < limits::HELD_MAX {
             lease.held.push_back((*flow, bytes.clone()));
         } else {
-            self.stats.count_dropped(DropReason::Quiet);
+            self.stats.count_dropped(DropReason::LeaseLost);
         }
         true
     }
 
-    fn put_on_wire(&self, flow: &Flow, bytes: &Bytes) {
-        let Some(me) = self.me.upgrade() else {
+    fn send_now(&self, flow: &Flow, bytes: &Bytes) {
+        let Some(me) = self.weak_self.upgrade() else {
             return;
         };
-        let receiver: Arc<dyn TransportHandler> = me;
+        let handler: Arc<dyn TransportHandler> = me;
         // Trace before sending, so that the response gets a later timestamp.
         self.tracer.record_sent(flow, bytes);
-        let elsewhere = self.transport.send(&receiver, flow, bytes) == SendStatus::Elsewhere;
-        if elsewhere && !self.handler.send_via(*flow, bytes.clone()) {
+        let is_unbound = self.transport.send(&handler, flow, bytes) == SendStatus::NotBound;
+        if is_unbound && !self.handler.send_via(*flow, bytes.clone()) {
             self.stats.count_dropped(DropReason::NotBound);
         }
     }
@@ -113,14 +113,14 @@ impl EndpointCore {
 
 impl TransactionIo for EndpointCore {
     fn send(&self, flow: &Flow, bytes: &Bytes, class: SendClass) {
-        if self.transport.is_quiet() && class == SendClass::Ordinary {
+        if self.transport.is_fenced() && class == SendClass::Ordinary {
             if self.is_exempt(bytes) {
-                return self.put_on_wire(flow, bytes);
+                return self.send_now(flow, bytes);
             }
-            return self.stats.count_dropped(DropReason::Quiet);
+            return self.stats.count_dropped(DropReason::LeaseLost);
         }
-        if class != SendClass::Ordinary || !self.holds_back(flow, bytes) {
-            self.put_on_wire(flow, bytes);
+        if class != SendClass::Ordinary || !self.hold_if_lease_expired(flow, bytes) {
+            self.send_now(flow, bytes);
         }
     }
 
@@ -134,7 +134,7 @@ impl TransactionIo for EndpointCore {
         self.transport.trusts(source)
     }
 
-    fn arm(&self, after: Duration, due: TimerEvent) {
-        self.timers.arm(after, due);
+    fn arm(&self, after: Duration, event: TimerEvent) {
+        self.timers.arm(after, event);
     }
 }

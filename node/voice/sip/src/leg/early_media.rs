@@ -20,8 +20,8 @@ pub(super) fn authorise(invite: &Request, response: &mut Response) {
 }
 
 fn values(headers: &Headers) -> impl Iterator<Item = String> {
-    let named = headers.iter().filter(|(name, _)| name.as_str().eq_ignore_ascii_case(NAME));
-    named.flat_map(|(_, value)| value.split(',')).map(|value| value.trim().to_ascii_lowercase())
+    let matching = headers.iter().filter(|(name, _)| name.as_str().eq_ignore_ascii_case(NAME));
+    matching.flat_map(|(_, value)| value.split(',')).map(|value| value.trim().to_ascii_lowercase())
 }
 
 impl LegMachine {

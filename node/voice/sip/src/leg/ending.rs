@@ -13,26 +13,26 @@ use std::time::Instant;
 
 /// A BYE that has not reached its peer yet.
 pub(super) struct ByeDelivery {
-    ways: FlowResolver,
-    own: Flow,
+    resolver: FlowResolver,
+    dialog_flow: Flow,
     /// The flows already tried, in order.
     tried: Vec<Flow>,
     /// True once the peer has answered, or a proxy on its behalf.
     delivered: bool,
-    until: Instant,
+    deadline: Instant,
 }
 
 impl LegMachine {
     pub(super) fn deliver_bye(&mut self, core: &EndpointCore) {
         if self.dialog.flow.protocol.is_reliable()
-            && let Some(ways) = core.handler.flow_resolver(self.token)
+            && let Some(resolver) = core.handler.flow_resolver(self.token)
         {
             self.bye_delivery = Some(ByeDelivery {
-                ways,
-                own: self.dialog.flow,
+                resolver,
+                dialog_flow: self.dialog.flow,
                 tried: Vec::new(),
                 delivered: false,
-                until: Instant::now() + core.intervals.transaction_timeout(),
+                deadline: Instant::now() + core.intervals.transaction_timeout(),
             });
             return self.try_next_bye_flow(core);
         }
@@ -45,11 +45,11 @@ impl LegMachine {
         if !self.dialog.flow.protocol.is_reliable() || core.transport.is_flow_alive(&self.dialog.flow) {
             return;
         }
-        let ways = core.handler.flow_resolver(self.token).map(|ways| ways());
-        if let Some([way]) = ways.as_deref()
-            && core.transport.is_flow_alive(way)
+        let flows = core.handler.flow_resolver(self.token).map(|flows| flows());
+        if let Some([flow]) = flows.as_deref()
+            && core.transport.is_flow_alive(flow)
         {
-            self.dialog.flow = *way;
+            self.dialog.flow = *flow;
         }
     }
 
@@ -69,23 +69,23 @@ impl LegMachine {
         if bye_delivery.delivered {
             return;
         }
-        if Instant::now() >= bye_delivery.until {
+        if Instant::now() >= bye_delivery.deadline {
             return self.finish_ended(core, self.end_cause);
         }
-        let own = bye_delivery.own;
-        let registered = (bye_delivery.ways)();
-        let is_own = |flow: &Flow| flow.connection == own.connection && flow.remote == own.remote;
-        let mut ways = registered;
-        if ways.iter().any(is_own) && core.transport.is_flow_alive(&own) {
-            ways.retain(|flow| !is_own(flow));
-            ways.insert(0, own);
-        } else if bye_delivery.tried.is_empty() || core.transport.is_flow_alive(&own) {
+        let dialog_flow = bye_delivery.dialog_flow;
+        let registered = (bye_delivery.resolver)();
+        let is_dialog_flow = |flow: &Flow| flow.connection == dialog_flow.connection && flow.remote == dialog_flow.remote;
+        let mut candidates = registered;
+        if candidates.iter().any(is_dialog_flow) && core.transport.is_flow_alive(&dialog_flow) {
+            candidates.retain(|flow| !is_dialog_flow(flow));
+            candidates.insert(0, dialog_flow);
+        } else if bye_delivery.tried.is_empty() || core.transport.is_flow_alive(&dialog_flow) {
             // No phone is registered on this flow, but the peer may still be reachable.
-            ways.push(own);
+            candidates.push(dialog_flow);
         }
-        let next = ways
+        let next = candidates
             .into_iter()
-            .find(|flow| !bye_delivery.tried.contains(flow) && (core.transport.is_flow_alive(flow) || *flow == own));
+            .find(|flow| !bye_delivery.tried.contains(flow) && (core.transport.is_flow_alive(flow) || *flow == dialog_flow));
         if let Some(flow) = next {
             bye_delivery.tried.push(flow);
             self.dialog.flow = flow;
@@ -108,7 +108,7 @@ impl LegMachine {
         };
         // A 481 from another phone of the same extension means that it does not know the dialog.
         // A 481 from the peer itself means that it has ended the dialog too.
-        let is_peer = bye_delivery.tried.last() == Some(&bye_delivery.own);
+        let is_peer = bye_delivery.tried.last() == Some(&bye_delivery.dialog_flow);
         bye_delivery.delivered |= match response.status {
             // Neither proves that the phone got the BYE: a 503 is also synthesised when the connection fails.
             408 | 503 => false,

@@ -20,7 +20,7 @@ pub(super) struct InfoQueue {
     /// Content-Type and body of each unsent request.
     waiting: VecDeque<(String, Bytes)>,
     /// An INFO is awaiting its final response.
-    is_open: bool,
+    in_flight: bool,
     /// The early dialog that has early media: an IVR may ask for digits before it answers.
     early: Option<Box<Dialog>>,
 }
@@ -42,7 +42,7 @@ impl LegMachine {
 
     /// Called when our INFO gets a final response or times out.
     pub(super) fn on_info_finished(&mut self, core: &EndpointCore) {
-        self.infos.is_open = false;
+        self.infos.in_flight = false;
         self.send_next_info(core);
     }
 
@@ -55,28 +55,28 @@ impl LegMachine {
         }
     }
 
-    fn open_info(&mut self) -> Option<Request> {
+    fn new_info_request(&mut self) -> Option<Request> {
         if self.phase != Phase::Outgoing {
             return self.new_dialog_request(Method::Info).ok();
         }
         let mut dialog = self.infos.early.clone()?;
         dialog.local_cseq = self.advance_early_cseq(&dialog.remote_tag)?;
-        self.requests_open += 1;
+        self.pending_requests += 1;
         Some(dialog.request(Method::Info))
     }
 
     fn send_next_info(&mut self, core: &EndpointCore) {
-        if self.infos.is_open || self.infos.waiting.is_empty() {
+        if self.infos.in_flight || self.infos.waiting.is_empty() {
             return;
         }
         // Fails only if the call has ended or the peer has too many unanswered requests.
-        let Some(mut request) = self.open_info() else {
+        let Some(mut request) = self.new_info_request() else {
             return;
         };
         if let Some((content_type, body)) = self.infos.waiting.pop_front() {
             request.headers.push(HeaderName::ContentType, content_type);
             request.body = body;
-            self.infos.is_open = true;
+            self.infos.in_flight = true;
             match self.infos.early.as_ref().filter(|_| self.phase == Phase::Outgoing && self.router.is_some()) {
                 Some(early) => {
                     let flow = early.request_flow(self.router.as_ref());

@@ -41,7 +41,7 @@ pub(super) enum Phase {
     /// Our BYE is sent and not answered yet.
     Ending,
     /// The leg has ended, and lingers to answer late messages.
-    Over,
+    Terminated,
 }
 
 pub(crate) type LegCell = Mutex<LegMachine>;
@@ -52,14 +52,14 @@ pub(crate) struct LegMachine {
     pub(super) dialog: Dialog,
     pub(super) phase: Phase,
     /// Our INVITE or re-INVITE that has no final response or no ACK yet.
-    pub(super) calling: Option<UacInvite>,
+    pub(super) uac_invite: Option<UacInvite>,
     /// The peer's INVITE or re-INVITE that we have not answered, or whose ACK is missing.
-    pub(super) answering: Option<UasInvite>,
+    pub(super) uas_invite: Option<UasInvite>,
     /// Our last 200, if it can be resent as a liveness probe.
-    pub(super) reminder: Option<OkProbe>,
+    pub(super) ok_probe: Option<OkProbe>,
     /// The peer's UPDATE or PRACK whose offer the owner has not answered.
-    pub(super) offered: Option<PendingOffer>,
-    pub(super) updating: Option<UpdatePurpose>,
+    pub(super) pending_offer: Option<PendingOffer>,
+    pub(super) pending_update: Option<UpdatePurpose>,
     /// Our provisional responses, if the peer requires reliable ones.
     pub(super) reliable: Option<ReliableProvisionals>,
     /// The early dialogs created by our INVITE.
@@ -67,7 +67,7 @@ pub(crate) struct LegMachine {
     /// Connected-party identity headers.
     pub(super) identity: Vec<(HeaderName, String)>,
     /// `identity` has not been sent to the peer yet.
-    pub(super) is_identity_due: bool,
+    pub(super) is_identity_pending: bool,
     /// The escaped user part of the conference focus, if the leg is in a conference.
     pub(super) focus: Option<String>,
     /// The last ACK we sent for a 2xx, and the CSeq it belongs to.
@@ -76,37 +76,37 @@ pub(crate) struct LegMachine {
     /// Other dialogs that our INVITE created through forking, with the ACK each got.
     pub(super) forks: Vec<(String, Bytes)>,
     /// Our SDP and its version before the pending re-INVITE, for rollback.
-    pub(super) sdp_before: Option<(Option<String>, u64)>,
+    pub(super) previous_sdp: Option<(Option<String>, u64)>,
     pub(super) end_cause: Option<u16>,
-    pub(super) requests_open: usize,
+    pub(super) pending_requests: usize,
     /// Our in-dialog requests that may still lack a final response.
     pub(super) in_flight: Vec<TransactionKey>,
     pub(super) infos: InfoQueue,
     /// The peer's BYE and our 200, deferred until the end of the leg is committed.
-    held_bye: Option<(TransactionKey, Response)>,
+    deferred_bye: Option<(TransactionKey, Response)>,
     /// Delivery state of our BYE to a phone that may have reconnected.
     pub(super) bye_delivery: Option<ByeDelivery>,
     /// Use a short ACK timeout, because the INVITE's source may be spoofed.
-    pub(super) ack_hurried: bool,
+    pub(super) short_ack_timeout: bool,
     /// Credentials for the far end's challenges.
     pub(super) credentials: Option<Credentials>,
     /// Set for a leg over a trunk.
     pub(crate) router: Option<TrunkRouter>,
     /// Challenges answered since the far end last accepted or refused a request.
     pub(super) challenges: u32,
-    allowance: Allowance,
-    alarms: [Alarm; LegTimer::COUNT],
+    rate_limiter: TokenBucket,
+    timers: [TimerSlot; LegTimer::COUNT],
 }
 
 #[derive(Clone, Copy, Default)]
-struct Alarm {
+struct TimerSlot {
     due: Option<Instant>,
     /// The only valid entry in the timer queue, and its time.
     queued: Option<(u32, Instant)>,
 }
 
 /// Timer queue entry IDs. Global, so that stale entries never match when a leg moves to another node and back.
-static ENTRIES: AtomicU32 = AtomicU32::new(0);
+static NEXT_TIMER_ID: AtomicU32 = AtomicU32::new(0);
 
 impl LegMachine {
     pub(super) fn new(dialog: Dialog, phase: Phase, sink: LegSink) -> Self {
@@ -115,32 +115,32 @@ impl LegMachine {
             sink,
             dialog,
             phase,
-            calling: None,
-            answering: None,
-            reminder: None,
-            offered: None,
-            updating: None,
+            uac_invite: None,
+            uas_invite: None,
+            ok_probe: None,
+            pending_offer: None,
+            pending_update: None,
             reliable: None,
             early: Vec::new(),
             identity: Vec::new(),
-            is_identity_due: false,
+            is_identity_pending: false,
             focus: None,
             ack: None,
             refer: None,
             forks: Vec::new(),
-            sdp_before: None,
+            previous_sdp: None,
             end_cause: None,
-            requests_open: 0,
+            pending_requests: 0,
             in_flight: Vec::new(),
             infos: InfoQueue::default(),
-            held_bye: None,
+            deferred_bye: None,
             bye_delivery: None,
-            ack_hurried: false,
+            short_ack_timeout: false,
             credentials: None,
             router: None,
             challenges: 0,
-            allowance: Allowance::new(Instant::now()),
-            alarms: [Alarm::default(); LegTimer::COUNT],
+            rate_limiter: TokenBucket::new(Instant::now()),
+            timers: [TimerSlot::default(); LegTimer::COUNT],
         }
     }
 
@@ -150,7 +150,7 @@ impl LegMachine {
         // The previous owner may have crashed before sending the ACK, so this node must be able to send it.
         if !machine.dialog.acked {
             let cseq = machine.dialog.invite_cseq;
-            machine.calling = Some(UacInvite::answered(cseq, true));
+            machine.uac_invite = Some(UacInvite::answered(cseq, true));
         }
         machine.start_session_timer(core);
         machine
@@ -158,23 +158,23 @@ impl LegMachine {
 
     /// The flow to the peer, until the leg is over.
     pub(crate) fn flow_in_use(&self) -> Option<Flow> {
-        (self.phase != Phase::Over).then_some(self.dialog.flow)
+        (self.phase != Phase::Terminated).then_some(self.dialog.flow)
     }
 
     pub(crate) fn snapshot(&self) -> Option<Dialog> {
         let has_dialog = match self.phase {
             Phase::Outgoing => !self.dialog.remote_tag.is_empty(),
-            Phase::Over => false,
+            Phase::Terminated => false,
             _ => true,
         };
         let mut dialog = has_dialog.then(|| self.dialog.clone())?;
-        let answering = self.answering.as_ref().filter(|one| !one.awaits_ack());
-        let update = self.offered.as_ref().map(|(_, request)| request);
-        let open = update.or(answering.map(|invite| &invite.request));
-        if let Some(open) = open.filter(|_| self.phase == Phase::Up) {
+        let uas_invite = self.uas_invite.as_ref().filter(|invite| !invite.awaits_ack());
+        let update = self.pending_offer.as_ref().map(|(_, request)| request);
+        let pending = update.or(uas_invite.map(|invite| &invite.request));
+        if let Some(pending) = pending.filter(|_| self.phase == Phase::Up) {
             // The next owner will not have answered this request, so the peer's retransmission must count as a new
             // CSeq.
-            let number = open.headers.cseq_number();
+            let number = pending.headers.cseq_number();
             dialog.remote_cseq = number.checked_sub(1);
         }
         Some(dialog)
@@ -186,54 +186,54 @@ impl LegMachine {
 
     pub(super) fn arm(&mut self, core: &EndpointCore, timer: LegTimer, after: Duration) {
         let due = Instant::now() + after;
-        let Some(alarm) = self.alarms.get_mut(timer as usize) else {
+        let Some(slot) = self.timers.get_mut(timer as usize) else {
             return;
         };
-        alarm.due = Some(due);
+        slot.due = Some(due);
         // An earlier queued entry is rescheduled when it fires, so a peer that keeps postponing a distant deadline
         // cannot fill the queue.
-        if alarm.queued.is_none_or(|(_, at)| due < at) {
-            let entry = ENTRIES.fetch_add(1, Ordering::Relaxed);
-            alarm.queued = Some((entry, due));
+        if slot.queued.is_none_or(|(_, at)| due < at) {
+            let entry = NEXT_TIMER_ID.fetch_add(1, Ordering::Relaxed);
+            slot.queued = Some((entry, due));
             core.arm_leg(self.token, timer, entry, after);
         }
     }
 
     /// Fires a timer now, if it is armed.
     pub(super) fn expire(&mut self, core: &EndpointCore, timer: LegTimer) {
-        let alarm = self.alarms.get(timer as usize);
-        if alarm.is_some_and(|alarm| alarm.due.is_some()) {
+        let slot = self.timers.get(timer as usize);
+        if slot.is_some_and(|slot| slot.due.is_some()) {
             self.arm(core, timer, Duration::ZERO);
         }
     }
 
     pub(super) fn disarm(&mut self, timer: LegTimer) {
-        if let Some(alarm) = self.alarms.get_mut(timer as usize) {
-            alarm.due = None;
+        if let Some(slot) = self.timers.get_mut(timer as usize) {
+            slot.due = None;
         }
     }
 
     pub(crate) fn on_timer(&mut self, core: &EndpointCore, timer: LegTimer, entry: u32) {
-        let Some(alarm) = self.alarms.get_mut(timer as usize) else {
+        let Some(slot) = self.timers.get_mut(timer as usize) else {
             return;
         };
         // Queue entries cannot be cancelled, so superseded ones still fire.
-        if alarm.queued.is_none_or(|(queued, _)| queued != entry) {
+        if slot.queued.is_none_or(|(queued, _)| queued != entry) {
             return;
         }
-        alarm.queued = None;
-        let Some(due) = alarm.due.take() else { return };
-        let left = due.saturating_duration_since(Instant::now());
-        if !left.is_zero() {
-            return self.arm(core, timer, left);
+        slot.queued = None;
+        let Some(due) = slot.due.take() else { return };
+        let remaining = due.saturating_duration_since(Instant::now());
+        if !remaining.is_zero() {
+            return self.arm(core, timer, remaining);
         }
         match timer {
             LegTimer::RetransmitOk => self.retransmit_ok(core),
-            LegTimer::AckOverdue => self.on_ack_timeout(core),
+            LegTimer::AckTimeout => self.on_ack_timeout(core),
             LegTimer::Provisional => self.repeat_provisional(core),
-            LegTimer::RepeatReliable => self.retransmit_reliable(core),
-            LegTimer::PrackOverdue => self.on_prack_timeout(core),
-            LegTimer::CancelOverdue => self.fail(core, 487, "Request Terminated"),
+            LegTimer::RetransmitReliable => self.retransmit_reliable(core),
+            LegTimer::PrackTimeout => self.on_prack_timeout(core),
+            LegTimer::CancelTimeout => self.fail(core, 487, "Request Terminated"),
             LegTimer::Glare => self.retry_reinvite(core),
             LegTimer::Refresh => self.refresh_session(core),
             LegTimer::Expire => {
@@ -241,9 +241,9 @@ impl LegMachine {
                 self.end_cause = Some(102);
                 self.send_bye(core, LegEndedBy::Lost);
             }
-            LegTimer::Crossed | LegTimer::Unanswered => self.send_bye(core, LegEndedBy::Us),
-            LegTimer::HeldBye => self.confirm_end(core),
-            LegTimer::Unheard => self.abort_if_no_response(core),
+            LegTimer::Crossed | LegTimer::PendingBye => self.send_bye(core, LegEndedBy::Us),
+            LegTimer::DeferredByeOk => self.confirm_end(core),
+            LegTimer::NoResponse => self.abort_if_no_response(core),
             LegTimer::ByeUnanswered => self.try_next_bye_flow(core),
             LegTimer::InviteExpired if self.phase == Phase::Incoming => self.on_cancel(core),
             LegTimer::InviteExpired => {}
@@ -255,8 +255,8 @@ impl LegMachine {
     /// It is the same in every message of the leg: some phones consider the conference ended if a later message lacks
     /// `isfocus`.
     pub(super) fn contact(&self, core: &EndpointCore) -> String {
-        let theirs = &self.dialog.remote_target.scheme;
-        let contact = core.contact(&self.dialog.flow, theirs);
+        let scheme = &self.dialog.remote_target.scheme;
+        let contact = core.contact(&self.dialog.flow, scheme);
         match &self.focus {
             Some(user) => contact.replacen(':', &format!(":{user}@"), 1) + ";isfocus",
             None => contact,
@@ -331,12 +331,12 @@ impl LegMachine {
             Method::Cancel | Method::Ack | Method::Prack => {}
             _ if response.is_provisional() => {}
             // A failed NOTIFY does not end the call (RFC 5057 §5.1).
-            Method::Notify => self.requests_open = self.requests_open.saturating_sub(1),
+            Method::Notify => self.pending_requests = self.pending_requests.saturating_sub(1),
             _ => {
-                self.requests_open = self.requests_open.saturating_sub(1);
+                self.pending_requests = self.pending_requests.saturating_sub(1);
                 // A locally generated 503 does not end the leg, since the peer may reconnect.
-                let is_ours = response.status == 503 && response.reason == UNDELIVERED;
-                let status = if is_ours { 408 } else { response.status };
+                let is_undelivered = response.status == 503 && response.reason == UNDELIVERED;
+                let status = if is_undelivered { 408 } else { response.status };
                 if self.phase == Phase::Up {
                     self.emit(LegEvent::Replied { status });
                 }
@@ -358,9 +358,9 @@ impl LegMachine {
             Method::Bye => self.finish_ended(core, self.end_cause),
             Method::Cancel | Method::Ack | Method::Prack => {}
             Method::Update => self.on_update_timeout(core),
-            Method::Notify => self.requests_open = self.requests_open.saturating_sub(1),
+            Method::Notify => self.pending_requests = self.pending_requests.saturating_sub(1),
             _ => {
-                self.requests_open = self.requests_open.saturating_sub(1);
+                self.pending_requests = self.pending_requests.saturating_sub(1);
                 if self.phase == Phase::Up {
                     self.emit(LegEvent::Replied { status: 408 });
                 }
@@ -404,7 +404,7 @@ impl LegMachine {
             return core.respond(key, &response_to(request, 481, "", None));
         }
         // A PRACK for an earlier provisional response may still arrive after a rejection (RFC 3262 §3).
-        if self.phase == Phase::Over && request.method != Method::Prack {
+        if self.phase == Phase::Terminated && request.method != Method::Prack {
             let status = if request.method == Method::Bye { 200 } else { 481 };
             return core.respond(key, &response_to(request, status, "", None));
         }
@@ -438,33 +438,33 @@ impl LegMachine {
 
     /// Charges one message to the dialog's rate limit. If it is exhausted, counts a drop and returns false.
     pub(super) fn check_rate_limit(&mut self, core: &EndpointCore) -> bool {
-        let left = self.allowance.take(Instant::now());
-        if !left {
+        let allowed = self.rate_limiter.try_take(Instant::now());
+        if !allowed {
             core.stats.count_dropped(DropReason::LegFlooded);
         }
-        left
+        allowed
     }
 
     /// Whether the Call-ID and From tag match this dialog.
     pub(super) fn is_from_peer(&self, request: &Request) -> bool {
         let headers = &request.headers;
-        let known = !self.dialog.remote_tag.is_empty();
+        let has_remote_tag = !self.dialog.remote_tag.is_empty();
         headers.call_id() == self.dialog.call_id
-            && (!known || headers.from_tag() == Some(self.dialog.remote_tag.as_str()))
+            && (!has_remote_tag || headers.from_tag() == Some(self.dialog.remote_tag.as_str()))
     }
 
     /// Abandons the leg's server transactions without notifying the peer.
     pub(super) fn drop_transactions(&mut self, core: &EndpointCore) {
-        if let Some(answering) = self.answering.take() {
-            core.table.abandon(&answering.key);
+        if let Some(uas_invite) = self.uas_invite.take() {
+            core.table.abandon(&uas_invite.key);
         }
-        if let Some((key, _)) = self.offered.take() {
+        if let Some((key, _)) = self.pending_offer.take() {
             core.table.abandon(&key);
         }
-        if let Some((key, _)) = self.refer.take().and_then(|refer| refer.open) {
+        if let Some((key, _)) = self.refer.take().and_then(|refer| refer.pending) {
             core.table.abandon(&key);
         }
-        if let Some((key, _)) = self.held_bye.take() {
+        if let Some((key, _)) = self.deferred_bye.take() {
             core.table.abandon(&key);
         }
     }
@@ -472,9 +472,9 @@ impl LegMachine {
     fn on_bye(&mut self, core: &EndpointCore, key: &TransactionKey, request: &Request) {
         let ok = response_to(request, 200, "", None);
         // If this node crashes before the end is committed, the peer retransmits its unanswered BYE to the next owner.
-        if self.phase == Phase::Up && core.byes_wait {
-            self.held_bye = Some((key.clone(), ok));
-            self.arm(core, LegTimer::HeldBye, core.intervals.scale(limits::BYE_HELD));
+        if self.phase == Phase::Up && core.defer_bye_response {
+            self.deferred_bye = Some((key.clone(), ok));
+            self.arm(core, LegTimer::DeferredByeOk, core.intervals.scale(limits::BYE_DEFER_MAX));
         } else {
             core.respond(key, &ok);
         }
@@ -496,7 +496,7 @@ impl LegMachine {
 
     /// Sends the deferred 200 to the peer's BYE, now that the end of the call is committed.
     pub(super) fn confirm_end(&mut self, core: &EndpointCore) {
-        if let Some((key, ok)) = self.held_bye.take() {
+        if let Some((key, ok)) = self.deferred_bye.take() {
             core.respond(&key, &ok);
         }
     }
@@ -519,10 +519,10 @@ impl LegMachine {
         if self.phase != Phase::Up {
             return Err(LegError::WrongState);
         }
-        if self.requests_open >= limits::LEG_REQUESTS_MAX {
+        if self.pending_requests >= limits::LEG_REQUESTS_MAX {
             return Err(LegError::Busy);
         }
-        self.requests_open += 1;
+        self.pending_requests += 1;
         Ok(self.dialog.request(method))
     }
 
@@ -532,30 +532,30 @@ impl LegMachine {
             Phase::Outgoing => self.cancel(core, q850),
             Phase::Up => {
                 self.end_cause = q850;
-                let initial = self.dialog.is_unused();
-                let awaits_ack = self.answering.as_ref().is_some_and(UasInvite::awaits_ack);
-                if initial && awaits_ack {
+                let is_initial = self.dialog.is_uas_without_requests();
+                let awaits_ack = self.uas_invite.as_ref().is_some_and(UasInvite::awaits_ack);
+                if is_initial && awaits_ack {
                     self.phase = Phase::EndingOnAck;
                 } else if self.awaits_answer() {
                     self.phase = Phase::EndingOnAnswer;
-                    self.arm(core, LegTimer::Unanswered, core.intervals.t1 * 2);
+                    self.arm(core, LegTimer::PendingBye, core.intervals.t1 * 2);
                 } else {
                     self.send_bye(core, LegEndedBy::Us);
                 }
                 Ok(())
             }
             Phase::EndingOnAck | Phase::EndingOnAnswer | Phase::Ending => Ok(()),
-            Phase::Over => Err(LegError::Gone),
+            Phase::Terminated => Err(LegError::Gone),
         }
     }
 
     /// Sends the BYE. If the peer is lost, the end is reported to the owner immediately.
     pub(super) fn send_bye(&mut self, core: &EndpointCore, by: LegEndedBy) {
-        if matches!(self.phase, Phase::Ending | Phase::Over) {
+        if matches!(self.phase, Phase::Ending | Phase::Terminated) {
             return;
         }
         self.reject_pending(core, 487);
-        if self.calling.as_ref().is_some_and(UacInvite::is_answered) {
+        if self.uac_invite.as_ref().is_some_and(UacInvite::is_answered) {
             // Without this ACK the peer would keep retransmitting its 2xx after our BYE.
             self.send_ack(core, None);
         }
@@ -574,31 +574,31 @@ impl LegMachine {
 
     /// Ends the leg and emits its final event. The leg lingers to answer late messages.
     pub(super) fn finish(&mut self, core: &EndpointCore, event: LegEvent) {
-        if self.phase == Phase::Over {
+        if self.phase == Phase::Terminated {
             return;
         }
-        self.phase = Phase::Over;
+        self.phase = Phase::Terminated;
         // No-op unless a REFER is pending.
         let _ = self.answer_refer(core, 481);
         self.reject_pending_offer(core, 487);
-        self.answering = None;
-        self.reminder = None;
+        self.uas_invite = None;
+        self.ok_probe = None;
         self.dialog.local_sdp = None;
         self.dialog.remote_sdp = None;
         // `DeferredByeOk` and `ByeUnanswered` stay armed, because a BYE in either direction can outlast the final
         // event.
         for timer in [
             LegTimer::RetransmitOk,
-            LegTimer::AckOverdue,
+            LegTimer::AckTimeout,
             LegTimer::Provisional,
-            LegTimer::RepeatReliable,
-            LegTimer::PrackOverdue,
-            LegTimer::CancelOverdue,
+            LegTimer::RetransmitReliable,
+            LegTimer::PrackTimeout,
+            LegTimer::CancelTimeout,
             LegTimer::Glare,
             LegTimer::Refresh,
             LegTimer::Expire,
             LegTimer::Crossed,
-            LegTimer::Unanswered,
+            LegTimer::PendingBye,
         ] {
             self.disarm(timer);
         }
@@ -608,27 +608,27 @@ impl LegMachine {
 }
 
 /// Rate-limits a peer's in-dialog messages. Each may become an event for the leg's owner, whose channel is unbounded.
-struct Allowance {
+struct TokenBucket {
     /// In thousandths of a message, so that slow refilling is not rounded away.
-    left: u64,
-    filled_at: Instant,
+    tokens: u64,
+    refilled_at: Instant,
 }
 
-impl Allowance {
-    const FULL: u64 = limits::LEG_BURST_MAX as u64 * 1_000;
+impl TokenBucket {
+    const CAPACITY: u64 = limits::LEG_BURST_MAX as u64 * 1_000;
 
     fn new(now: Instant) -> Self {
-        Self { left: Self::FULL, filled_at: now }
+        Self { tokens: Self::CAPACITY, refilled_at: now }
     }
 
-    fn take(&mut self, now: Instant) -> bool {
-        let idle = now.saturating_duration_since(self.filled_at).as_millis();
-        let gained = u64::try_from(idle).unwrap_or(u64::MAX).saturating_mul(u64::from(limits::LEG_RATE_MAX));
-        self.left = self.left.saturating_add(gained).min(Self::FULL);
-        self.filled_at = now;
-        match self.left.checked_sub(1_000) {
-            Some(left) => {
-                self.left = left;
+    fn try_take(&mut self, now: Instant) -> bool {
+        let idle = now.saturating_duration_since(self.refilled_at).as_millis();
+        let refill = u64::try_from(idle).unwrap_or(u64::MAX).saturating_mul(u64::from(limits::LEG_RATE_MAX));
+        self.tokens = self.tokens.saturating_add(refill).min(Self::CAPACITY);
+        self.refilled_at = now;
+        match self.tokens.checked_sub(1_000) {
+            Some(remaining) => {
+                self.tokens = remaining;
                 true
             }
             None => false,

@@ -197,14 +197,14 @@ impl Leg {
         self.token
     }
 
-    fn with<T>(&self, act: impl FnOnce(&mut LegMachine, &EndpointCore) -> Result<T, LegError>) -> Result<T, LegError> {
-        self.if_present(|machine| act(machine, &self.core)).ok_or(LegError::Gone)?
+    fn with<T>(&self, f: impl FnOnce(&mut LegMachine, &EndpointCore) -> Result<T, LegError>) -> Result<T, LegError> {
+        self.if_present(|machine| f(machine, &self.core)).ok_or(LegError::Gone)?
     }
 
     /// Runs `f` with the leg locked; `None` if the leg is gone.
-    fn if_present<T>(&self, act: impl FnOnce(&mut LegMachine) -> T) -> Option<T> {
+    fn if_present<T>(&self, f: impl FnOnce(&mut LegMachine) -> T) -> Option<T> {
         let cell = self.core.leg(self.token)?;
-        Some(act(&mut cell.lock()))
+        Some(f(&mut cell.lock()))
     }
 
     /// UAS: sends a provisional response, 101 to 199. If the peer requires 100rel, it is retransmitted until PRACKed,
@@ -239,15 +239,15 @@ impl Leg {
     /// UAS: caps the wait for the ACK, or a preceding PRACK, at
     /// [`SHORT_ACK_TIMEOUT`](crate::limits::SHORT_ACK_TIMEOUT). For INVITEs whose source may be spoofed.
     pub fn shorten_ack_timeout(&self) {
-        self.if_present(|machine| machine.ack_hurried = true);
+        self.if_present(|machine| machine.short_ack_timeout = true);
     }
 
     /// UAS: stops waiting for the ACK, or a preceding PRACK, and ends the leg as if it had timed out. No-op if neither
     /// is pending.
     pub fn expire_ack_timeout(&self) {
         self.if_present(|machine| {
-            machine.expire(&self.core, LegTimer::AckOverdue);
-            machine.expire(&self.core, LegTimer::PrackOverdue);
+            machine.expire(&self.core, LegTimer::AckTimeout);
+            machine.expire(&self.core, LegTimer::PrackTimeout);
         });
     }
 
@@ -334,9 +334,9 @@ impl Leg {
     /// As for [`Leg::reinvite`]; the dialog then stays on its old flow.
     pub fn reinvite_over(&self, flow: Flow, sdp: String) -> Result<(), LegError> {
         self.with(|machine, core| {
-            let before = std::mem::replace(&mut machine.dialog.flow, flow);
+            let old_flow = std::mem::replace(&mut machine.dialog.flow, flow);
             let sent = machine.reinvite(core, Some(sdp));
-            sent.inspect_err(|_| machine.dialog.flow = before)
+            sent.inspect_err(|_| machine.dialog.flow = old_flow)
         })
     }
 
@@ -409,7 +409,7 @@ impl Leg {
     /// peers may not expect one: a scripted UA aborts its call on any unexpected message.
     #[must_use]
     pub fn supports_options(&self) -> bool {
-        self.if_present(|machine| machine.dialog.peer_options).unwrap_or(false)
+        self.if_present(|machine| machine.dialog.peer_supports_options).unwrap_or(false)
     }
 
     /// UAS: whether [`Leg::probe_with_ok`] is available: over UDP, for a peer that may not expect OPTIONS. Not after

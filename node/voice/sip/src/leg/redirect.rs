@@ -19,13 +19,13 @@ pub(super) struct Redirects {
 impl LegMachine {
     /// Sends the INVITE to the next target after a redirect or a server failure. False if there is none.
     pub(super) fn follow_redirect(&mut self, core: &EndpointCore, response: &Response) -> bool {
-        let (Some(router), Some(calling)) = (&self.router, &mut self.calling) else {
+        let (Some(router), Some(invite)) = (&self.router, &mut self.uac_invite) else {
             return false;
         };
-        if calling.cancelled || !matches!(response.status, 300..=302 | 408 | 500..=599) {
+        if invite.cancelled || !matches!(response.status, 300..=302 | 408 | 500..=599) {
             return false;
         }
-        let (dialog, redirects) = (&mut self.dialog, &mut calling.redirects);
+        let (dialog, redirects) = (&mut self.dialog, &mut invite.redirects);
         for mut uri in redirect_targets(response) {
             uri.headers.clear();
             uri.user = uri.user.or_else(|| dialog.remote_target.user.clone());
@@ -39,7 +39,7 @@ impl LegMachine {
             }
         }
         let next = redirects.targets.get(redirects.tried).cloned();
-        let Some(((uri, flow), mut request)) = next.zip(calling.request.clone()) else {
+        let Some(((uri, flow), mut request)) = next.zip(invite.request.clone()) else {
             return false;
         };
         redirects.tried += 1;
@@ -59,10 +59,10 @@ impl LegMachine {
 }
 
 /// True if the numbers differ only by a country code, routing prefix or parameters such as `;npdi` (RFC 4694).
-fn is_same_number(one: &Uri, other: &Uri) -> bool {
-    let [one, other] = [one, other].map(|uri| {
+fn is_same_number(uri: &Uri, other: &Uri) -> bool {
+    let [number, other] = [uri, other].map(|uri| {
         let user = uri.user_text().unwrap_or_default();
         user.split(';').next().unwrap_or("").trim_start_matches(['+', '0']).to_owned()
     });
-    one == other || one.len().min(other.len()) >= 7 && (one.ends_with(&other) || other.ends_with(&one))
+    number == other || number.len().min(other.len()) >= 7 && (number.ends_with(&other) || other.ends_with(&number))
 }

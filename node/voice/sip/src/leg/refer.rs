@@ -12,44 +12,44 @@ use std::sync::Arc;
 /// The peer's most recent REFER.
 pub(super) struct Refer {
     /// Its CSeq, used as the event ID in NOTIFYs.
-    number: u32,
+    cseq: u32,
     /// The request, while it is unanswered.
-    pub(super) open: Option<(TransactionKey, Arc<Request>)>,
-    wants_reports: bool,
+    pub(super) pending: Option<(TransactionKey, Arc<Request>)>,
+    is_subscribed: bool,
 }
 
 impl LegMachine {
     pub(super) fn on_refer(&mut self, core: &EndpointCore, key: &TransactionKey, request: &Arc<Request>) {
-        let answer = |status| core.respond(key, &response_to(request, status, "", None));
-        let number = request.headers.cseq_number();
+        let respond = |status| core.respond(key, &response_to(request, status, "", None));
+        let cseq = request.headers.cseq_number();
         if self.phase != Phase::Up {
-            return answer(481);
+            return respond(481);
         }
         match &self.refer {
             // The previous owner accepted it, but crashed before the peer got the 202.
-            Some(last) if last.number == number => return answer(202),
-            Some(last) if last.open.is_some() => return answer(491),
+            Some(last) if last.cseq == cseq => return respond(202),
+            Some(last) if last.pending.is_some() => return respond(491),
             _ => {}
         }
         let targets: Vec<&str> = request.headers.get_all(&HeaderName::ReferTo).collect();
         let [target] = targets[..] else {
-            return answer(400);
+            return respond(400);
         };
         let Some(to) = NameAddr::parse(target).map(|target| target.uri) else {
-            return answer(400);
+            return respond(400);
         };
         let Ok(replaces) = Replaces::from_uri(&to) else {
-            return answer(400);
+            return respond(400);
         };
-        let wants_no_reports = request.headers.has_token(&HeaderName::ReferSub, "false");
+        let no_subscription = request.headers.has_token(&HeaderName::ReferSub, "false");
         self.refer =
-            Some(Refer { number, open: Some((key.clone(), Arc::clone(request))), wants_reports: !wants_no_reports });
-        self.emit(LegEvent::Referred { request: number, to, replaces });
+            Some(Refer { cseq, pending: Some((key.clone(), Arc::clone(request))), is_subscribed: !no_subscription });
+        self.emit(LegEvent::Referred { request: cseq, to, replaces });
     }
 
     pub(super) fn answer_refer(&mut self, core: &EndpointCore, status: u16) -> Result<(), LegError> {
-        let open = self.refer.as_mut().and_then(|refer| refer.open.take());
-        let (key, request) = open.ok_or(LegError::WrongState)?;
+        let pending = self.refer.as_mut().and_then(|refer| refer.pending.take());
+        let (key, request) = pending.ok_or(LegError::WrongState)?;
         let mut response = final_response(&request, status);
         if response.is_success() {
             response = response.with_header(HeaderName::Contact, self.contact(core));
@@ -61,21 +61,21 @@ impl LegMachine {
         Ok(())
     }
 
-    pub(super) fn notify_refer(&mut self, core: &EndpointCore, number: u32, status: u16) -> Result<(), LegError> {
-        let is_open = |refer: &Refer| refer.open.is_some();
-        let is_other = |refer: &Refer| refer.number != number && !is_open(refer);
+    pub(super) fn notify_refer(&mut self, core: &EndpointCore, cseq: u32, status: u16) -> Result<(), LegError> {
+        let is_pending = |refer: &Refer| refer.pending.is_some();
+        let is_other = |refer: &Refer| refer.cseq != cseq && !is_pending(refer);
         if self.refer.as_ref().is_none_or(is_other) {
             // The REFER was sent to the leg's old owner.
-            self.refer = Some(Refer { number, open: None, wants_reports: true });
+            self.refer = Some(Refer { cseq, pending: None, is_subscribed: true });
         }
-        let own = self.refer.as_ref().filter(|refer| refer.number == number);
-        let wants_reports = own.is_none_or(|refer| refer.wants_reports);
-        if own.is_some_and(is_open) {
+        let current = self.refer.as_ref().filter(|refer| refer.cseq == cseq);
+        let is_subscribed = current.is_none_or(|refer| refer.is_subscribed);
+        if current.is_some_and(is_pending) {
             // Without a subscription, the response is the only way to report a failure.
-            let is_refused = !wants_reports && status >= 300;
+            let is_refused = !is_subscribed && status >= 300;
             self.answer_refer(core, if is_refused { status } else { 202 })?;
         }
-        if !wants_reports {
+        if !is_subscribed {
             return Ok(());
         }
         let mut notify = self.new_dialog_request(Method::Notify)?;
@@ -84,7 +84,7 @@ impl LegMachine {
             _ => "terminated;reason=noresource",
         };
         let headers = &mut notify.headers;
-        headers.push(HeaderName::Event, format!("refer;id={number}"));
+        headers.push(HeaderName::Event, format!("refer;id={cseq}"));
         headers.push(HeaderName::SubscriptionState, state);
         headers.push(HeaderName::ContentType, "message/sipfrag;version=2.0");
         notify.body = format!("SIP/2.0 {status} {}\r\n", reason_phrase(status)).into();

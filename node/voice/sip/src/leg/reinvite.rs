@@ -25,14 +25,14 @@ impl LegMachine {
 
     pub(super) fn start_reinvite(&mut self, core: &EndpointCore, sdp: Option<String>, refresh: bool) {
         // The peer would no longer expect a 200 to its own INVITE.
-        self.reminder = None;
-        let before = (self.dialog.local_sdp.clone(), self.dialog.sdp_version);
+        self.ok_probe = None;
+        let previous = (self.dialog.local_sdp.clone(), self.dialog.sdp_version);
         let had_offer = sdp.is_some();
         let request = self.invite_request(sdp);
-        let mut calling = UacInvite::new(request.clone(), had_offer);
-        calling.refresh = refresh;
-        self.calling = Some(calling);
-        self.sdp_before = Some(before);
+        let mut invite = UacInvite::new(request.clone(), had_offer);
+        invite.refresh = refresh;
+        self.uac_invite = Some(invite);
+        self.previous_sdp = Some(previous);
         self.send_invite(core, request);
     }
 
@@ -42,12 +42,12 @@ impl LegMachine {
         if sdp.is_some() {
             self.dialog.remote_sdp.clone_from(&sdp);
         }
-        self.sdp_before = None;
+        self.previous_sdp = None;
         self.accept_session_timer(core, response);
-        let Some(calling) = &self.calling else {
+        let Some(invite) = &self.uac_invite else {
             return;
         };
-        let (had_offer, refresh) = (calling.had_offer, calling.refresh);
+        let (had_offer, refresh) = (invite.had_offer, invite.refresh);
         // Otherwise the 2xx carries the peer's offer, and the ACK must wait for the owner's answer.
         if had_offer || refresh {
             self.send_ack(core, None);
@@ -63,29 +63,29 @@ impl LegMachine {
         if self.answer_challenge(core, response) {
             return;
         }
-        let longer = self.learn_min_se(response);
-        if longer && let Some(mut request) = self.calling.as_mut().and_then(|c| c.request.take()) {
+        let min_se_raised = self.learn_min_se(response);
+        if min_se_raised && let Some(mut request) = self.uac_invite.as_mut().and_then(|c| c.request.take()) {
             self.apply_min_se(&mut request);
-            if let Some(calling) = &mut self.calling {
-                calling.request = Some(request);
+            if let Some(invite) = &mut self.uac_invite {
+                invite.request = Some(request);
             }
         }
-        let Some(calling) = &mut self.calling else {
+        let Some(invite) = &mut self.uac_invite else {
             return;
         };
         // Both are transient: 491 is glare, and 500 may mean that the peer is still processing an earlier INVITE (RFC
         // 3261 §14.2).
-        let retry = (longer || matches!(response.status, 491 | 500)) && calling.attempts < limits::GLARE_RETRIES_MAX;
+        let retry = (min_se_raised || matches!(response.status, 491 | 500)) && invite.attempts < limits::GLARE_RETRIES_MAX;
         if retry {
-            calling.attempts += 1;
-            calling.backing_off = true;
+            invite.attempts += 1;
+            invite.backing_off = true;
             let wait = self.retry_delay(core, response);
             return self.arm(core, LegTimer::Glare, wait);
         }
-        let refresh = calling.refresh;
-        self.calling = None;
+        let refresh = invite.refresh;
+        self.uac_invite = None;
         // A failed re-INVITE leaves the session unchanged (RFC 3261 §14.1).
-        if let Some((sdp, version)) = self.sdp_before.take() {
+        if let Some((sdp, version)) = self.previous_sdp.take() {
             self.dialog.local_sdp = sdp;
             self.dialog.sdp_version = version;
         }
@@ -113,21 +113,21 @@ impl LegMachine {
         if self.phase != Phase::Up {
             return;
         }
-        if self.answering.is_some() || self.offered.is_some() {
+        if self.uas_invite.is_some() || self.pending_offer.is_some() {
             // The peer's offer came first; retry once it completes.
             return self.arm(core, LegTimer::Glare, core.intervals.t1);
         }
-        let Some(calling) = &mut self.calling else {
+        let Some(invite) = &mut self.uac_invite else {
             return;
         };
-        let Some(mut request) = calling.request.take() else {
+        let Some(mut request) = invite.request.take() else {
             return;
         };
-        if calling.had_offer && request.sdp() != self.dialog.local_sdp {
+        if invite.had_offer && request.sdp() != self.dialog.local_sdp {
             // We answered an offer from the peer in the meantime. Ours is now stale and would be ignored (RFC 3264 §8),
             // so the owner must create a new one.
-            let refresh = calling.refresh;
-            (self.calling, self.sdp_before) = (None, None);
+            let refresh = invite.refresh;
+            (self.uac_invite, self.previous_sdp) = (None, None);
             if !refresh {
                 self.emit(LegEvent::ReinviteFailed { status: 491 });
             }
@@ -137,29 +137,29 @@ impl LegMachine {
         self.dialog.local_cseq += 1;
         self.dialog.invite_cseq = self.dialog.local_cseq;
         let cseq = self.dialog.local_cseq;
-        calling.cseq = cseq;
-        calling.backing_off = false;
+        invite.cseq = cseq;
+        invite.backing_off = false;
         renumber(&mut request, cseq);
         self.send_invite(core, request);
     }
 
     /// Whether an INVITE or offer is in progress in either direction.
     pub(super) fn is_busy(&self) -> bool {
-        self.calling.is_some() || self.answering.is_some() || self.offered.is_some()
+        self.uac_invite.is_some() || self.uas_invite.is_some() || self.pending_offer.is_some()
     }
 
     /// True while our re-INVITE awaits its final response.
     pub(super) fn awaits_answer(&self) -> bool {
-        let calling = self.calling.as_ref();
-        calling.is_some_and(|calling| !calling.answered && !calling.backing_off)
+        let invite = self.uac_invite.as_ref();
+        invite.is_some_and(|invite| !invite.answered && !invite.backing_off)
     }
 
     pub(super) fn is_reinvite_unanswered(&self) -> bool {
-        self.calling.as_ref().is_some_and(|calling| !calling.answered && calling.attempts == 0)
+        self.uac_invite.as_ref().is_some_and(|invite| !invite.answered && invite.attempts == 0)
     }
 
     /// Whether our INVITE blocks one from the peer. One that is backing off after glare does not.
     pub(super) fn has_outgoing_invite(&self) -> bool {
-        self.calling.as_ref().is_some_and(|calling| !calling.backing_off)
+        self.uac_invite.as_ref().is_some_and(|invite| !invite.backing_off)
     }
 }

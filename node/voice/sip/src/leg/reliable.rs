@@ -16,15 +16,15 @@ use bytes::Bytes;
 use std::sync::Arc;
 use std::time::Duration;
 
-const TAG: &str = "100rel";
+const OPTION_TAG: &str = "100rel";
 
 /// Delivery state of our SDP in a reliable provisional response.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Told {
-    Nothing,
+enum SdpState {
+    Unsent,
     /// Sent, but not yet acknowledged.
     Sent,
-    Known,
+    Acknowledged,
 }
 
 pub(super) struct ReliableProvisionals {
@@ -33,15 +33,15 @@ pub(super) struct ReliableProvisionals {
     had_offer: bool,
     /// RSeq of our last response.
     rseq: u32,
-    is_open: bool,
+    awaits_prack: bool,
     interval: Duration,
-    told: Told,
+    sdp_state: SdpState,
     /// The peer's answer to our offer, from a PRACK.
     answer: Option<String>,
     /// A provisional response queued until the PRACK arrives.
     next: Option<Response>,
     /// SDP for a 200 that is deferred until the PRACK.
-    ok: Option<String>,
+    deferred_ok: Option<String>,
     /// Another node received the INVITE. The peer may have an early dialog only with that node, so nothing blocks on a
     /// PRACK.
     pub(super) taken_over: bool,
@@ -51,39 +51,39 @@ impl ReliableProvisionals {
     /// `None` unless the INVITE requires 100rel.
     pub(super) fn for_invite(invite: &Request) -> Option<Self> {
         let headers = &invite.headers;
-        headers.has_token(&HeaderName::Require, TAG).then(|| Self {
+        headers.has_token(&HeaderName::Require, OPTION_TAG).then(|| Self {
             cseq: headers.cseq_number(),
             had_offer: invite.sdp().is_some(),
             // The first RSeq must be between 1 and 2^31 (RFC 3262 §3).
             rseq: rand::random_range(0..1_u32 << 30),
-            is_open: false,
+            awaits_prack: false,
             interval: Duration::ZERO,
-            told: Told::Nothing,
+            sdp_state: SdpState::Unsent,
             answer: None,
             next: None,
-            ok: None,
+            deferred_ok: None,
             taken_over: false,
         })
     }
 
     /// True if the first response has to carry our offer (RFC 3261 §13.2.1).
     pub(super) fn needs_offer(&self) -> bool {
-        !self.had_offer && self.told == Told::Nothing
+        !self.had_offer && self.sdp_state == SdpState::Unsent
     }
 
     /// True if the peer has our SDP, so that the 200 carries none.
     pub(super) fn is_sdp_sent(&self) -> bool {
-        self.told == Told::Known
+        self.sdp_state == SdpState::Acknowledged
     }
 
     /// True while the peer has not answered our offer.
     pub(super) fn awaits_answer(&self) -> bool {
-        !self.had_offer && self.told != Told::Nothing && self.answer.is_none()
+        !self.had_offer && self.sdp_state != SdpState::Unsent && self.answer.is_none()
     }
 
     /// True while we have not answered the INVITE's offer.
     pub(super) fn owes_answer(&self) -> bool {
-        self.had_offer && self.told == Told::Nothing
+        self.had_offer && self.sdp_state == SdpState::Unsent
     }
 
     /// The peer's answer to our offer, if it came before the ACK.
@@ -93,25 +93,25 @@ impl ReliableProvisionals {
 }
 
 /// The RSeq and INVITE CSeq from a PRACK's RAck header.
-fn acknowledged(headers: &Headers) -> Option<(u32, u32)> {
-    let mut words = headers.get(&HeaderName::RAck)?.split_ascii_whitespace();
-    let rseq = words.next()?.parse().ok()?;
-    let cseq = words.next()?.parse().ok()?;
-    let is_invite = words.next() == Some("INVITE") && words.next().is_none();
+fn parse_rack(headers: &Headers) -> Option<(u32, u32)> {
+    let mut tokens = headers.get(&HeaderName::RAck)?.split_ascii_whitespace();
+    let rseq = tokens.next()?.parse().ok()?;
+    let cseq = tokens.next()?.parse().ok()?;
+    let is_invite = tokens.next() == Some("INVITE") && tokens.next().is_none();
     is_invite.then_some((rseq, cseq))
 }
 
 fn rseq_of(response: &Response) -> Option<u32> {
     let headers = &response.headers;
-    let is_reliable = headers.has_token(&HeaderName::Require, TAG);
+    let is_reliable = headers.has_token(&HeaderName::Require, OPTION_TAG);
     headers.number(&HeaderName::RSeq).filter(|_| is_reliable)
 }
 
 /// UAS side.
 impl LegMachine {
     pub(super) fn needs_offer(&self) -> bool {
-        let waits = self.phase == Phase::Incoming;
-        waits && self.reliable.as_ref().is_some_and(ReliableProvisionals::needs_offer)
+        let is_pending = self.phase == Phase::Incoming;
+        is_pending && self.reliable.as_ref().is_some_and(ReliableProvisionals::needs_offer)
     }
 
     /// Sends a provisional response reliably, after the PRACK for the last one.
@@ -124,7 +124,7 @@ impl LegMachine {
             return;
         }
         // Keep only one reliable response outstanding, so that they arrive in order (RFC 3262 §3).
-        if reliable.is_open {
+        if reliable.awaits_prack {
             reliable.next = Some(response);
             return;
         }
@@ -136,39 +136,39 @@ impl LegMachine {
             return;
         };
         // The responses to an INVITE cannot start a second offer/answer exchange (RFC 3261 §13.2.1).
-        if reliable.told != Told::Nothing {
+        if reliable.sdp_state != SdpState::Unsent {
             response.body = Bytes::new();
             response.headers.remove(&HeaderName::ContentType);
         }
         let sdp = response.sdp();
         if sdp.is_some() {
-            reliable.told = Told::Sent;
+            reliable.sdp_state = SdpState::Sent;
         }
         reliable.rseq += 1;
-        reliable.is_open = true;
+        reliable.awaits_prack = true;
         reliable.interval = core.intervals.t1;
         let (rseq, interval) = (reliable.rseq, reliable.interval);
-        response.headers.set(HeaderName::Require, TAG);
+        response.headers.set(HeaderName::Require, OPTION_TAG);
         response.headers.set(HeaderName::RSeq, rseq.to_string());
         if sdp.is_some() {
             self.record_local_sdp(sdp);
         }
         self.send_provisional(core, response);
-        self.arm(core, LegTimer::RepeatReliable, interval);
-        self.arm(core, LegTimer::PrackOverdue, core.intervals.transaction_timeout());
+        self.arm(core, LegTimer::RetransmitReliable, interval);
+        self.arm(core, LegTimer::PrackTimeout, core.intervals.transaction_timeout());
     }
 
     /// Retransmits the last response while its PRACK is outstanding.
     pub(super) fn retransmit_reliable(&mut self, core: &EndpointCore) {
-        let waits = self.phase == Phase::Incoming;
-        let Some(reliable) = self.reliable.as_mut().filter(|one| waits && one.is_open) else {
+        let is_pending = self.phase == Phase::Incoming;
+        let Some(reliable) = self.reliable.as_mut().filter(|provisionals| is_pending && provisionals.awaits_prack) else {
             return;
         };
         // T2 does not limit this interval (RFC 3262 §3).
         reliable.interval *= 2;
         let interval = reliable.interval;
         self.resend_provisional(core);
-        self.arm(core, LegTimer::RepeatReliable, interval);
+        self.arm(core, LegTimer::RetransmitReliable, interval);
     }
 
     /// Sends the periodic provisional response that keeps the call ringing (RFC 3261 §13.3.1.1). Returns false if the
@@ -177,8 +177,8 @@ impl LegMachine {
         let Some(reliable) = &self.reliable else {
             return false;
         };
-        let last = self.answering.as_ref().and_then(|invite| invite.provisional.as_ref());
-        let last = last.filter(|_| !reliable.is_open).cloned();
+        let last = self.uas_invite.as_ref().and_then(|invite| invite.provisional.as_ref());
+        let last = last.filter(|_| !reliable.awaits_prack).cloned();
         if let Some(last) = last {
             self.send_reliable(core, last);
         }
@@ -187,19 +187,19 @@ impl LegMachine {
 
     /// PRACK timeout: the peer is considered lost (RFC 3262 §3).
     pub(super) fn on_prack_timeout(&mut self, core: &EndpointCore) {
-        let waits = self.phase == Phase::Incoming;
-        let Some(reliable) = self.reliable.as_mut().filter(|one| waits && one.is_open) else {
+        let is_pending = self.phase == Phase::Incoming;
+        let Some(reliable) = self.reliable.as_mut().filter(|provisionals| is_pending && provisionals.awaits_prack) else {
             return;
         };
         if reliable.taken_over {
-            reliable.is_open = false;
-            self.disarm(LegTimer::RepeatReliable);
+            reliable.awaits_prack = false;
+            self.disarm(LegTimer::RetransmitReliable);
             return self.send_deferred_response(core);
         }
         let tag = self.dialog.local_tag.clone();
-        if let Some(answering) = &self.answering {
-            let refusal = response_to(&answering.request, 504, "", Some(&tag));
-            core.respond(&answering.key, &refusal);
+        if let Some(invite) = &self.uas_invite {
+            let response = response_to(&invite.request, 504, "", Some(&tag));
+            core.respond(&invite.key, &response);
         }
         let (by, q850) = (LegEndedBy::Lost, Some(102));
         self.finish(core, LegEvent::Ended { by, q850 });
@@ -207,56 +207,56 @@ impl LegMachine {
 
     /// Handles the peer's PRACK. It may answer our offer, or make one (RFC 3262 §5).
     pub(super) fn on_prack(&mut self, core: &EndpointCore, key: &TransactionKey, request: &Arc<Request>) {
-        let answer = |status| core.respond(key, &response_to(request, status, "", None));
-        let Some(of) = acknowledged(&request.headers) else {
-            return answer(400);
+        let respond = |status| core.respond(key, &response_to(request, status, "", None));
+        let Some(rack) = parse_rack(&request.headers) else {
+            return respond(400);
         };
-        let fits = |one: &&mut ReliableProvisionals| one.is_open && of == (one.rseq, one.cseq);
-        let Some(reliable) = self.reliable.as_mut().filter(fits) else {
-            return answer(481);
+        let matches_rack = |provisionals: &&mut ReliableProvisionals| provisionals.awaits_prack && rack == (provisionals.rseq, provisionals.cseq);
+        let Some(reliable) = self.reliable.as_mut().filter(matches_rack) else {
+            return respond(481);
         };
-        reliable.is_open = false;
+        reliable.awaits_prack = false;
         let sdp = request.sdp();
         let is_answer = reliable.awaits_answer();
-        if reliable.told == Told::Sent {
-            reliable.told = Told::Known;
+        if reliable.sdp_state == SdpState::Sent {
+            reliable.sdp_state = SdpState::Acknowledged;
         }
         if is_answer {
             reliable.answer.clone_from(&sdp);
         }
-        self.disarm(LegTimer::RepeatReliable);
-        self.disarm(LegTimer::PrackOverdue);
+        self.disarm(LegTimer::RetransmitReliable);
+        self.disarm(LegTimer::PrackTimeout);
         if sdp.is_some() && !is_answer {
             return self.on_update(core, key, request);
         }
-        answer(200);
+        respond(200);
         self.send_deferred_response(core);
     }
 
     /// Defers our 200 while a PRACK, or our answer to an offer, is outstanding, and returns true if so. It is sent with
     /// this SDP afterwards.
     pub(super) fn defer_ok(&mut self, sdp: &str) -> bool {
-        let is_asked = self.offered.is_some();
+        let has_pending_offer = self.pending_offer.is_some();
         let Some(reliable) = &mut self.reliable else {
             return false;
         };
         // A 2xx must not overtake an unacknowledged provisional response with SDP (RFC 3262 §3).
-        let awaits_prack = reliable.is_open && reliable.told == Told::Sent && !reliable.taken_over;
-        if awaits_prack || is_asked {
-            reliable.ok = Some(sdp.to_owned());
+        let awaits_prack = reliable.awaits_prack && reliable.sdp_state == SdpState::Sent && !reliable.taken_over;
+        if awaits_prack || has_pending_offer {
+            reliable.deferred_ok = Some(sdp.to_owned());
         }
-        awaits_prack || is_asked
+        awaits_prack || has_pending_offer
     }
 
     /// Sends the response that was deferred until the PRACK.
     pub(super) fn send_deferred_response(&mut self, core: &EndpointCore) {
-        if self.phase != Phase::Incoming || self.offered.is_some() {
+        if self.phase != Phase::Incoming || self.pending_offer.is_some() {
             return;
         }
-        let Some(reliable) = self.reliable.as_mut().filter(|one| !one.is_open) else {
+        let Some(reliable) = self.reliable.as_mut().filter(|provisionals| !provisionals.awaits_prack) else {
             return;
         };
-        if let Some(sdp) = reliable.ok.take() {
+        if let Some(sdp) = reliable.deferred_ok.take() {
             // Cannot fail: the INVITE is pending in this phase.
             let _ = self.answer(core, sdp);
         } else if let Some(response) = reliable.next.take() {
@@ -275,15 +275,15 @@ pub(super) struct EarlyDialog {
     /// A reliable response has answered our offer.
     is_answered: bool,
     /// The peer's SDP, if the peer has changed the session since.
-    changed: Option<String>,
+    updated_sdp: Option<String>,
 }
 
 /// UAC side.
 impl LegMachine {
     /// Gets or creates the early dialog with this remote tag. `None` beyond the fork limit.
     fn early_dialog(&mut self, tag: &str) -> Option<&mut EarlyDialog> {
-        let place = match self.early.iter().position(|one| one.tag == tag) {
-            Some(place) => place,
+        let index = match self.early.iter().position(|dialog| dialog.tag == tag) {
+            Some(index) => index,
             None if self.early.len() >= limits::FORKS_MAX => return None,
             None => {
                 // After failover, stay above any CSeq that the previous owner used in this dialog.
@@ -294,12 +294,12 @@ impl LegMachine {
                     remote_cseq: None,
                     rseq: None,
                     is_answered: false,
-                    changed: None,
+                    updated_sdp: None,
                 });
                 self.early.len() - 1
             }
         };
-        self.early.get_mut(place)
+        self.early.get_mut(index)
     }
 
     /// Sends the PRACK for a reliable response (RFC 3262 §4). Returns false if the response must be ignored as a
@@ -308,7 +308,7 @@ impl LegMachine {
         let (Some(rseq), Some(tag)) = (rseq_of(response), response.headers.to_tag()) else {
             return true;
         };
-        let invite = self.dialog.invite_cseq;
+        let invite_cseq = self.dialog.invite_cseq;
         let Some(early) = self.early_dialog(tag) else {
             return false;
         };
@@ -317,15 +317,15 @@ impl LegMachine {
             return false;
         }
         early.rseq = Some(rseq);
-        let last = early.local_cseq;
+        let previous_cseq = early.local_cseq;
         early.local_cseq += 1;
         // Use a copy: each fork has its own early dialog, and only a 2xx selects one.
         let mut dialog = self.dialog.clone();
         dialog.establish(response);
-        dialog.local_cseq = last;
+        dialog.local_cseq = previous_cseq;
         let mut prack = dialog.request(Method::Prack);
         let headers = &mut prack.headers;
-        headers.push(HeaderName::RAck, format!("{rseq} {invite} INVITE"));
+        headers.push(HeaderName::RAck, format!("{rseq} {invite_cseq} INVITE"));
         self.follow_reconnect(core);
         dialog.flow = self.dialog.flow;
         self.send_request_over(core, prack, dialog.request_flow(self.router.as_ref()));
@@ -338,9 +338,9 @@ impl LegMachine {
     pub(super) fn early_sdp(&mut self, response: &Response) -> Option<String> {
         let sdp = response.sdp()?;
         let tag = response.headers.to_tag().unwrap_or("");
-        if let Some(early) = self.early.iter_mut().find(|one| one.tag == tag) {
+        if let Some(early) = self.early.iter_mut().find(|dialog| dialog.tag == tag) {
             early.is_answered |= rseq_of(response).is_some();
-            return early.changed.is_none().then_some(sdp);
+            return early.updated_sdp.is_none().then_some(sdp);
         }
         Some(sdp)
     }
@@ -349,11 +349,11 @@ impl LegMachine {
     /// session in that dialog.
     pub(super) fn confirm_early(&mut self, response: &Response) -> Option<String> {
         let tag = response.headers.to_tag().unwrap_or("");
-        let early = self.early.iter_mut().find(|one| one.tag == tag)?;
+        let early = self.early.iter_mut().find(|dialog| dialog.tag == tag)?;
         // PRACK and INFO have already used CSeq numbers in the early dialog.
         self.dialog.local_cseq = self.dialog.local_cseq.max(early.local_cseq);
         self.dialog.remote_cseq = early.remote_cseq;
-        early.changed.take()
+        early.updated_sdp.take()
     }
 
     /// Increments an early dialog's local CSeq and returns the previous value.
@@ -365,7 +365,7 @@ impl LegMachine {
 
     /// Our last CSeq in the early dialog with this remote tag; 0 if there is none.
     pub(super) fn early_cseq(&self, tag: &str) -> u32 {
-        let early = self.early.iter().find(|one| one.tag == tag);
+        let early = self.early.iter().find(|dialog| dialog.tag == tag);
         early.map_or(0, |early| early.local_cseq)
     }
 
@@ -373,8 +373,8 @@ impl LegMachine {
     /// belongs.
     pub(super) fn is_answered_early(&self, request: &Request) -> bool {
         let tag = request.headers.from_tag().unwrap_or("");
-        let mut early = self.early.iter().filter(|one| one.tag == tag);
-        early.any(|one| one.is_answered)
+        let mut early = self.early.iter().filter(|dialog| dialog.tag == tag);
+        early.any(|dialog| dialog.is_answered)
     }
 
     /// Records the peer's offer in this request, accepted before the call is answered.
@@ -382,7 +382,7 @@ impl LegMachine {
         if let Some(tag) = request.headers.from_tag()
             && let Some(early) = self.early_dialog(tag)
         {
-            early.changed = request.sdp();
+            early.updated_sdp = request.sdp();
         }
     }
 

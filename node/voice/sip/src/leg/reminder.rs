@@ -17,20 +17,20 @@ pub(super) struct OkProbe {
     cseq: u32,
     ok: Bytes,
     /// A probe was sent and not yet acknowledged.
-    is_open: bool,
+    awaits_ack: bool,
 }
 
 impl OkProbe {
     /// Stores a 2xx with this CSeq; `None` if this peer is not probed this way.
     pub(super) fn for_dialog(dialog: &Dialog, cseq: u32, ok: Bytes) -> Option<Self> {
-        let is_wanted = dialog.flow.protocol == Protocol::Udp && !dialog.peer_options;
-        is_wanted.then_some(Self { cseq, ok, is_open: false })
+        let is_eligible = dialog.flow.protocol == Protocol::Udp && !dialog.peer_supports_options;
+        is_eligible.then_some(Self { cseq, ok, awaits_ack: false })
     }
 }
 
 impl LegMachine {
     pub(super) fn can_probe_with_ok(&self) -> bool {
-        self.phase == Phase::Up && self.answering.is_none() && self.reminder.is_some()
+        self.phase == Phase::Up && self.uas_invite.is_none() && self.ok_probe.is_some()
     }
 
     pub(super) fn probe_with_ok(&mut self, core: &EndpointCore) -> Result<(), LegError> {
@@ -38,19 +38,19 @@ impl LegMachine {
             return Err(LegError::WrongState);
         }
         let flow = self.dialog.flow;
-        if let Some(reminder) = &mut self.reminder {
-            reminder.is_open = true;
-            core.transmit(&flow, &reminder.ok);
+        if let Some(probe) = &mut self.ok_probe {
+            probe.awaits_ack = true;
+            core.transmit(&flow, &probe.ok);
         }
         Ok(())
     }
 
     /// Handles an ACK that matches no pending 2xx.
     pub(super) fn on_repeated_ack(&mut self, cseq: u32) {
-        let reminder = self.reminder.as_mut();
-        let open = reminder.filter(|one| one.is_open && one.cseq == cseq);
-        if let Some(reminder) = open {
-            reminder.is_open = false;
+        let probe = self.ok_probe.as_mut();
+        let pending = probe.filter(|probe| probe.awaits_ack && probe.cseq == cseq);
+        if let Some(probe) = pending {
+            probe.awaits_ack = false;
             self.emit(LegEvent::Reacknowledged);
         }
     }

@@ -50,7 +50,7 @@ impl LegMachine {
             return Err(LegError::WrongState);
         }
         (self.dialog.flow, self.dialog.remote_target) = (flow, target);
-        core.transport.retain_flow(&flow, limits::CALL_FLOW_KEPT);
+        core.transport.retain_flow(&flow, limits::CALL_FLOW_TTL);
         self.emit(LegEvent::Moved);
         // At the old address these would time out and end the call.
         for key in &self.in_flight {

@@ -13,19 +13,19 @@ use std::time::Duration;
 
 /// Clamps a peer's session interval, in seconds. The UAS may shorten it (RFC 4028 §9), and none of our timers exceeds
 /// the maximum.
-fn interval(named: u32) -> u32 {
-    named.clamp(limits::SESSION_INTERVAL_MIN_S, limits::SESSION_INTERVAL_MAX_S)
+fn clamp_interval(requested: u32) -> u32 {
+    requested.clamp(limits::SESSION_INTERVAL_MIN_S, limits::SESSION_INTERVAL_MAX_S)
 }
 
 impl LegMachine {
     /// Reads the session timer of the peer's INVITE or UPDATE, and writes ours into the 2xx.
     pub(super) fn negotiate_session_timer(&mut self, core: &EndpointCore, request: &Request, ok: &mut Response) {
         let supported = request.headers.has_token(&HeaderName::Supported, "timer");
-        let asked = request.headers.session_expires();
+        let requested = request.headers.session_expires();
         // A peer without timer support would not understand a 422, and a UAS may not raise the interval (RFC 4028 §9),
         // so a too short one is ignored.
-        let is_long_enough = |asked: &SessionExpires| supported || asked.seconds >= limits::SESSION_INTERVAL_MIN_S;
-        let Some(asked) = asked.filter(is_long_enough) else {
+        let is_long_enough = |requested: &SessionExpires| supported || requested.seconds >= limits::SESSION_INTERVAL_MIN_S;
+        let Some(requested) = requested.filter(is_long_enough) else {
             // A request without Session-Expires disables the session timer (RFC 4028 §9), unless we are the refresher.
             if self.dialog.session.is_some_and(|session| !session.we_refresh) {
                 self.dialog.session = None;
@@ -34,8 +34,8 @@ impl LegMachine {
         };
         // The sender of a request is its UAC, whatever its role in the dialog. If a proxy inserted the header for a UAC
         // without timer support, we refresh (RFC 4028 §9, table 2).
-        let peer_refreshes = supported && asked.refresher_uac.unwrap_or(true);
-        let agreed = SessionExpires { seconds: interval(asked.seconds), refresher_uac: Some(peer_refreshes) };
+        let peer_refreshes = supported && requested.refresher_uac.unwrap_or(true);
+        let agreed = SessionExpires { seconds: clamp_interval(requested.seconds), refresher_uac: Some(peer_refreshes) };
         ok.headers.push(HeaderName::SessionExpires, agreed.to_string());
         if supported {
             ok.headers.push(HeaderName::Require, "timer");
@@ -48,7 +48,7 @@ impl LegMachine {
     pub(super) fn accept_session_timer(&mut self, core: &EndpointCore, response: &Response) {
         // A 2xx without Session-Expires disables the session timer (RFC 4028 §7.2).
         self.dialog.session = response.headers.session_expires().map(|agreed| SessionTimer {
-            interval_s: interval(agreed.seconds),
+            interval_s: clamp_interval(agreed.seconds),
             we_refresh: agreed.refresher_uac.unwrap_or(true),
         });
         self.start_session_timer(core);
@@ -79,7 +79,7 @@ impl LegMachine {
         let Some(session) = session else {
             return;
         };
-        if self.is_busy() || self.updating.is_some() {
+        if self.is_busy() || self.pending_update.is_some() {
             // The transaction in progress will either refresh the session or finish soon.
             return self.arm(core, LegTimer::Refresh, core.intervals.t2);
         }
@@ -95,7 +95,7 @@ impl LegMachine {
             return;
         }
         // Except after glare, fall back to re-INVITE: some phones advertise UPDATE but reject it.
-        self.dialog.peer_updates &= response.status == 491;
+        self.dialog.peer_allows_update &= response.status == 491;
         let wait = self.retry_delay(core, response);
         self.arm(core, LegTimer::Refresh, wait);
     }
@@ -107,7 +107,7 @@ impl LegMachine {
         }
         if let Some(session) = self.dialog.session
             && !self.is_busy()
-            && self.updating.is_none()
+            && self.pending_update.is_none()
         {
             self.send_refresh(core, session.interval_s, session.we_refresh);
         }
@@ -115,11 +115,11 @@ impl LegMachine {
     }
 
     fn send_refresh(&mut self, core: &EndpointCore, interval_s: u32, we_refresh: bool) {
-        if self.dialog.peer_updates {
+        if self.dialog.peer_allows_update {
             let mut request = self.dialog.request(Method::Update);
             request.headers.push(HeaderName::Supported, "timer");
-            self.ask_session(&mut request, interval_s, Some(we_refresh));
-            self.updating = Some(UpdatePurpose::Refresh);
+            self.request_session_interval(&mut request, interval_s, Some(we_refresh));
+            self.pending_update = Some(UpdatePurpose::Refresh);
             return self.send_request(core, request);
         }
         // The unchanged `o=` version marks the offer as a pure refresh (RFC 4028 §7.4).
@@ -130,41 +130,41 @@ impl LegMachine {
     /// Adds Session-Expires to our request, so that the session timer stays in effect.
     pub(super) fn add_session_expires(&self, request: &mut Request) {
         if let Some(session) = self.dialog.session {
-            self.ask_session(request, session.interval_s, Some(session.we_refresh));
+            self.request_session_interval(request, session.interval_s, Some(session.we_refresh));
         }
     }
 
     /// Requests a session interval, never below the peer's Min-SE.
-    fn ask_session(&self, request: &mut Request, seconds: u32, refresher_uac: Option<bool>) {
-        let least = self.dialog.min_se_s;
-        let wanted = SessionExpires { seconds: seconds.max(least), refresher_uac };
+    fn request_session_interval(&self, request: &mut Request, seconds: u32, refresher_uac: Option<bool>) {
+        let min_se = self.dialog.min_se_s;
+        let requested = SessionExpires { seconds: seconds.max(min_se), refresher_uac };
         let headers = &mut request.headers;
-        headers.set(HeaderName::SessionExpires, wanted.to_string());
-        if least > 0 {
-            headers.set(HeaderName::MinSe, least.to_string());
+        headers.set(HeaderName::SessionExpires, requested.to_string());
+        if min_se > 0 {
+            headers.set(HeaderName::MinSe, min_se.to_string());
         }
     }
 
     /// Learns the peer's Min-SE from a 422. Returns false if it is nothing new, since a retry would be rejected again
     /// (RFC 4028 §7.4).
     pub(super) fn learn_min_se(&mut self, response: &Response) -> bool {
-        let least = response.headers.number(&HeaderName::MinSe).unwrap_or(0);
-        let new = self.dialog.min_se_s.max(limits::SESSION_INTERVAL_MIN_S - 1) < least
-            && least <= limits::SESSION_INTERVAL_MAX_S;
-        if response.status != 422 || !new {
+        let min_se = response.headers.number(&HeaderName::MinSe).unwrap_or(0);
+        let is_new = self.dialog.min_se_s.max(limits::SESSION_INTERVAL_MIN_S - 1) < min_se
+            && min_se <= limits::SESSION_INTERVAL_MAX_S;
+        if response.status != 422 || !is_new {
             return false;
         }
-        self.dialog.min_se_s = least;
+        self.dialog.min_se_s = min_se;
         if let Some(session) = &mut self.dialog.session {
-            session.interval_s = session.interval_s.max(least);
+            session.interval_s = session.interval_s.max(min_se);
         }
         true
     }
 
     /// Applies the interval from [`LegMachine::learn_min_se`] to a request being retried.
     pub(super) fn apply_min_se(&self, request: &mut Request) {
-        let before = request.headers.session_expires();
-        let seconds = before.map_or(0, |before| before.seconds);
-        self.ask_session(request, seconds, before.and_then(|before| before.refresher_uac));
+        let previous = request.headers.session_expires();
+        let seconds = previous.map_or(0, |previous| previous.seconds);
+        self.request_session_interval(request, seconds, previous.and_then(|previous| previous.refresher_uac));
     }
 }

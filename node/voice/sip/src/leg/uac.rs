@@ -16,7 +16,7 @@ use bytes::Bytes;
 use std::time::Duration;
 
 /// Extensions advertised in a re-INVITE and in an INVITE without SDP.
-const SUPPORTED_WITHIN: &str = "timer, replaces";
+const SUPPORTED_WITHOUT_100REL: &str = "timer, replaces";
 
 #[derive(Debug, Clone)]
 pub struct InviteSpec {
@@ -34,17 +34,17 @@ pub struct InviteSpec {
     /// The SDP offer; `None` for a delayed offer.
     pub sdp: Option<String>,
     /// Alternative offers, tried in order when the callee rejects one (415, 488, 606).
-    pub other_sdps: Vec<String>,
+    pub fallback_sdps: Vec<String>,
     /// Extra headers. A Max-Forwards here overrides the default.
     pub headers: Vec<(HeaderName, String)>,
     /// Credentials for challenges to the INVITE and later requests.
     pub credentials: Option<Credentials>,
     /// If set, a 2xx that crosses our CANCEL is acknowledged and reported as `Crossed`, and the owner ends the leg.
     /// Otherwise the leg sends BYE immediately.
-    pub keeps_crossed: bool,
+    pub reports_crossed: bool,
     /// If the far end sends no response within this time, not even a 100, the leg ends with `Timeout`. `None` means
     /// 64·T1 (RFC 3261 §17.1.1.2).
-    pub heard_within: Option<Duration>,
+    pub response_timeout: Option<Duration>,
     /// Our epoch, if a previous owner may have sent this INVITE. In-dialog CSeqs then start above that owner's.
     pub resumed_epoch: Option<u32>,
 }
@@ -57,7 +57,7 @@ pub(super) struct UacInvite {
     /// In-dialog CSeqs start above this.
     cseq_floor: u32,
     pub(super) had_offer: bool,
-    pub(super) provisional: bool,
+    pub(super) has_provisional: bool,
     pub(super) cancelled: bool,
     /// A 2xx was received and is not yet acknowledged.
     pub(super) answered: bool,
@@ -66,12 +66,12 @@ pub(super) struct UacInvite {
     /// Rejected because of glare, and waiting to retry.
     pub(super) backing_off: bool,
     pub(super) attempts: u32,
-    pub(super) keeps_crossed: bool,
+    pub(super) reports_crossed: bool,
     /// The untried [`InviteSpec::fallback_sdps`].
-    other_sdps: Vec<String>,
+    fallback_sdps: Vec<String>,
     pub(super) redirects: Redirects,
     /// The latest provisional SDP per To tag.
-    early: Vec<(Option<String>, String)>,
+    early_sdps: Vec<(Option<String>, String)>,
 }
 
 impl UacInvite {
@@ -81,7 +81,7 @@ impl UacInvite {
 
     /// An INVITE that another node sent; it is answered but not acknowledged yet.
     pub(super) fn answered(cseq: u32, had_offer: bool) -> Self {
-        Self { cseq, had_offer, provisional: true, answered: true, ..Self::default() }
+        Self { cseq, had_offer, has_provisional: true, answered: true, ..Self::default() }
     }
 
     pub(super) fn is_answered(&self) -> bool {
@@ -90,22 +90,22 @@ impl UacInvite {
 
     /// Stores the SDP of a provisional response, because the same fork's 2xx may omit it. Forks beyond the limit are
     /// not stored and must repeat their SDP in the 2xx.
-    fn note_early(&mut self, response: &Response, sdp: &str) {
+    fn record_early_sdp(&mut self, response: &Response, sdp: &str) {
         let tag = response.headers.to_tag().map(str::to_owned);
-        self.early.retain(|(known, _)| *known != tag);
-        if self.early.len() < limits::FORKS_MAX {
-            self.early.push((tag, sdp.to_owned()));
+        self.early_sdps.retain(|(fork_tag, _)| *fork_tag != tag);
+        if self.early_sdps.len() < limits::FORKS_MAX {
+            self.early_sdps.push((tag, sdp.to_owned()));
         }
     }
 
     /// The answer to our offer: the SDP in the 2xx, or else the same fork's last provisional SDP. RFC 3261 §13.2.1
     /// requires it in the 2xx, but gateways that sent it in a 183 omit it there.
-    fn answer_in(&mut self, response: &Response) -> Option<String> {
-        let early = std::mem::take(&mut self.early);
+    fn take_sdp_answer(&mut self, response: &Response) -> Option<String> {
+        let early = std::mem::take(&mut self.early_sdps);
         let tag = response.headers.to_tag();
-        let same = |(known, _): &(Option<String>, String)| known.is_none() || known.as_deref() == tag;
-        let before = || early.into_iter().rfind(same).map(|(_, sdp)| sdp);
-        response.sdp().or_else(before)
+        let is_same_fork = |(fork_tag, _): &(Option<String>, String)| fork_tag.is_none() || fork_tag.as_deref() == tag;
+        let early_sdp = || early.into_iter().rfind(is_same_fork).map(|(_, sdp)| sdp);
+        response.sdp().or_else(early_sdp)
     }
 }
 
@@ -136,28 +136,28 @@ impl LegMachine {
                 _ => request.headers.push(name, value),
             }
         }
-        let mut calling = UacInvite::new(request.clone(), !request.body.is_empty());
-        calling.keeps_crossed = spec.keeps_crossed;
-        calling.other_sdps = spec.other_sdps;
-        calling.cseq_floor = spec.resumed_epoch.map_or(0, first_cseq);
-        self.calling = Some(calling);
-        if let Some(patience) = spec.heard_within {
-            self.arm(core, LegTimer::Unheard, patience);
+        let mut invite = UacInvite::new(request.clone(), !request.body.is_empty());
+        invite.reports_crossed = spec.reports_crossed;
+        invite.fallback_sdps = spec.fallback_sdps;
+        invite.cseq_floor = spec.resumed_epoch.map_or(0, first_cseq);
+        self.uac_invite = Some(invite);
+        if let Some(timeout) = spec.response_timeout {
+            self.arm(core, LegTimer::NoResponse, timeout);
         }
         self.send_invite(core, request);
     }
 
     /// Gives up on a far end that has not responded. If it responds later, it gets a CANCEL, or a BYE after a 2xx.
     pub(super) fn abort_if_no_response(&mut self, core: &EndpointCore) {
-        let unheard = |calling: &&mut UacInvite| !calling.provisional && !calling.answered;
-        let Some(calling) = self.calling.as_mut().filter(unheard) else {
+        let has_no_response = |invite: &&mut UacInvite| !invite.has_provisional && !invite.answered;
+        let Some(invite) = self.uac_invite.as_mut().filter(has_no_response) else {
             return;
         };
         if self.phase != Phase::Outgoing {
             return;
         }
-        let cancelled = std::mem::replace(&mut calling.cancelled, true);
-        let via = calling.request.as_ref().and_then(|request| request.headers.via());
+        let cancelled = std::mem::replace(&mut invite.cancelled, true);
+        let via = invite.request.as_ref().and_then(|request| request.headers.via());
         // A later retransmission could ring the phone after we have given up on it.
         if let Some(branch) = via.as_ref().and_then(|via| via.branch()) {
             core.table.stop_retransmitting(&TransactionKey::for_client(branch, &Method::Invite));
@@ -174,7 +174,7 @@ impl LegMachine {
         let mut request = self.dialog.request(Method::Invite);
         request.headers.push(HeaderName::Allow, ALLOW);
         // Our PRACK cannot carry an answer, so only advertise 100rel when the INVITE carries the offer.
-        let supported = if self.phase == Phase::Outgoing && sdp.is_some() { SUPPORTED } else { SUPPORTED_WITHIN };
+        let supported = if self.phase == Phase::Outgoing && sdp.is_some() { SUPPORTED } else { SUPPORTED_WITHOUT_100REL };
         request.headers.push(HeaderName::Supported, supported);
         self.add_session_expires(&mut request);
         if let Some(sdp) = sdp {
@@ -186,17 +186,17 @@ impl LegMachine {
     }
 
     pub(super) fn send_invite(&mut self, core: &EndpointCore, mut request: Request) {
-        let first = self.phase == Phase::Outgoing;
+        let is_initial = self.phase == Phase::Outgoing;
         self.set_focus_contact(core, &mut request);
         let flow = self.request_flow();
-        let branch = if first {
+        let branch = if is_initial {
             core.stamp_initial_invite(&mut request, self.token, &flow)
         } else {
             core.stamp_via(&mut request, self.token, &flow)
         };
         let key = TransactionKey::for_client(&branch, &Method::Invite);
-        if let Some(calling) = &mut self.calling {
-            calling.request = Some(request.clone());
+        if let Some(invite) = &mut self.uac_invite {
+            invite.request = Some(request.clone());
         }
         self.track_request(core, &key);
         let owner = ClientOwner::Leg(self.token);
@@ -208,7 +208,7 @@ impl LegMachine {
     pub(super) fn on_invite_response(&mut self, core: &EndpointCore, number: u32, response: &Response) {
         if number != self.dialog.invite_cseq {
             if response.is_success() && self.phase == Phase::Up {
-                self.acknowledge_for_another(core, number, response);
+                self.ack_for_previous_owner(core, number, response);
             }
             return;
         }
@@ -220,22 +220,22 @@ impl LegMachine {
             return self.on_ok(core, number, response);
         }
         match self.phase {
-            Phase::Outgoing => self.on_refusal(core, response),
+            Phase::Outgoing => self.on_invite_rejected(core, response),
             Phase::Up => self.on_reinvite_rejected(core, response),
             Phase::EndingOnAnswer => {
-                self.calling = None;
+                self.uac_invite = None;
                 match response.status {
                     481 => self.finish_ended(core, self.end_cause),
                     _ => self.send_bye(core, LegEndedBy::Us),
                 }
             }
-            _ => self.calling = None,
+            _ => self.uac_invite = None,
         }
     }
 
     /// Acknowledges a 2xx to a re-INVITE whose sender, the leg's previous owner, crashed before the ACK. Otherwise the
     /// peer would end the call (RFC 3261 §14.2).
-    fn acknowledge_for_another(&mut self, core: &EndpointCore, number: u32, response: &Response) {
+    fn ack_for_previous_owner(&mut self, core: &EndpointCore, number: u32, response: &Response) {
         // A higher CSeq belongs to a newer owner, which handles the response itself.
         let is_older = number < self.dialog.local_cseq;
         if is_older && response.headers.to_tag() == Some(self.dialog.remote_tag.as_str()) {
@@ -246,14 +246,14 @@ impl LegMachine {
     }
 
     fn on_provisional(&mut self, core: &EndpointCore, response: &Response) {
-        let Some(calling) = &mut self.calling else {
+        let Some(invite) = &mut self.uac_invite else {
             return;
         };
-        let first = !calling.provisional;
-        calling.provisional = true;
-        if calling.cancelled {
+        let is_first_provisional = !invite.has_provisional;
+        invite.has_provisional = true;
+        if invite.cancelled {
             // The CANCEL was deferred until now (RFC 3261 §9.1).
-            if first {
+            if is_first_provisional {
                 self.send_cancel(core);
             }
             return;
@@ -269,8 +269,8 @@ impl LegMachine {
         if sdp.is_some() {
             self.allow_early_info(response);
         }
-        if let (Some(sdp), Some(calling)) = (&sdp, &mut self.calling) {
-            calling.note_early(response, sdp);
+        if let (Some(sdp), Some(invite)) = (&sdp, &mut self.uac_invite) {
+            invite.record_early_sdp(response, sdp);
         }
         if response.status == 180 && sdp.is_none() {
             self.emit(LegEvent::Ringing);
@@ -282,8 +282,8 @@ impl LegMachine {
 
     fn on_ok(&mut self, core: &EndpointCore, number: u32, response: &Response) {
         let tag = response.headers.to_tag().unwrap_or("");
-        let ours = self.phase == Phase::Outgoing || tag == self.dialog.remote_tag;
-        if !ours {
+        let is_our_dialog = self.phase == Phase::Outgoing || tag == self.dialog.remote_tag;
+        if !is_our_dialog {
             return self.end_fork(core, response);
         }
         // A retransmitted 2xx means that our ACK may have been lost (RFC 3261 §13.2.2.4).
@@ -292,18 +292,18 @@ impl LegMachine {
         {
             return core.transmit(&self.request_flow(), ack);
         }
-        let Some(calling) = &mut self.calling else {
+        let Some(invite) = &mut self.uac_invite else {
             // A 2xx that arrives after we gave up still creates a dialog at the far end, which must be ended.
-            if self.phase == Phase::Over {
+            if self.phase == Phase::Terminated {
                 self.end_fork(core, response);
             }
             return;
         };
         // The peer retransmits its 2xx while the owner delays the ACK; report it only once.
-        if calling.answered || calling.cseq != number {
+        if invite.answered || invite.cseq != number {
             return;
         }
-        calling.answered = true;
+        invite.answered = true;
         // Part of the checkpoint, so that the next owner knows that an ACK may be due.
         self.dialog.acked = false;
         if self.phase == Phase::Outgoing {
@@ -317,24 +317,24 @@ impl LegMachine {
     }
 
     fn on_answer(&mut self, core: &EndpointCore, response: &Response) {
-        let crossed = self.calling.as_ref().filter(|calling| calling.cancelled);
-        let crossed = crossed.map(|calling| calling.keeps_crossed);
-        let changed = self.confirm_early(response);
+        let crossed = self.uac_invite.as_ref().filter(|invite| invite.cancelled);
+        let crossed = crossed.map(|invite| invite.reports_crossed);
+        let updated_sdp = self.confirm_early(response);
         self.dialog.local_cseq = self.dialog.local_cseq.max(self.cseq_floor());
-        let sdp = self.calling.as_mut();
-        let sdp = sdp.and_then(|calling| calling.answer_in(response));
+        let sdp = self.uac_invite.as_mut();
+        let sdp = sdp.and_then(|invite| invite.take_sdp_answer(response));
         // An offer accepted in the early dialog is newer than the answer to our INVITE.
-        let sdp = changed.or(sdp);
+        let sdp = updated_sdp.or(sdp);
         self.dialog.establish(response);
         self.phase = Phase::Up;
-        if let Some(keeps) = crossed {
-            self.disarm(LegTimer::CancelOverdue);
+        if let Some(reports_crossed) = crossed {
+            self.disarm(LegTimer::CancelTimeout);
             self.send_ack(core, None);
-            if keeps {
+            if reports_crossed {
                 self.dialog.remote_sdp.clone_from(&sdp);
                 // Fallback in case the owner does not end the leg.
-                let longest = core.intervals.scale(limits::CROSSED_MAX);
-                self.arm(core, LegTimer::Crossed, longest);
+                let timeout = core.intervals.scale(limits::CROSSED_MAX);
+                self.arm(core, LegTimer::Crossed, timeout);
                 return self.emit(LegEvent::Crossed { sdp });
             }
             let bye = self.dialog.request(Method::Bye);
@@ -351,7 +351,7 @@ impl LegMachine {
     }
 
     pub(super) fn cseq_floor(&self) -> u32 {
-        self.calling.as_ref().map_or(0, |calling| calling.cseq_floor)
+        self.uac_invite.as_ref().map_or(0, |invite| invite.cseq_floor)
     }
 
     /// Sends ACK and BYE for a 2xx from an additional fork (RFC 3261 §13.2.2.4).
@@ -360,7 +360,7 @@ impl LegMachine {
         let mut fork = self.dialog.clone();
         fork.establish(response);
         fork.flow = fork.request_flow(self.router.as_ref());
-        if let Some((_, ack)) = self.forks.iter().find(|(known, _)| *known == tag) {
+        if let Some((_, ack)) = self.forks.iter().find(|(fork_tag, _)| *fork_tag == tag) {
             return core.transmit(&fork.flow, ack);
         }
         if self.forks.len() >= limits::FORKS_MAX || self.dialog.role == Role::Uas {
@@ -380,23 +380,23 @@ impl LegMachine {
             sent_by: fork.flow.local,
             credentials: self.credentials.clone(),
             challenges: 0,
-            ended: Box::new(|_| {}),
+            on_final: Box::new(|_| {}),
         });
     }
 
-    fn on_refusal(&mut self, core: &EndpointCore, response: &Response) {
-        let cancelled = self.calling.as_ref().is_some_and(|calling| calling.cancelled);
-        let is_answered = !cancelled && self.answer_challenge(core, response);
-        if is_answered
-            || self.ask_again(core, response)
-            || self.offer_other(core, response)
+    fn on_invite_rejected(&mut self, core: &EndpointCore, response: &Response) {
+        let cancelled = self.uac_invite.as_ref().is_some_and(|invite| invite.cancelled);
+        let is_retried = !cancelled && self.answer_challenge(core, response);
+        if is_retried
+            || self.retry_with_min_se(core, response)
+            || self.retry_with_fallback_sdp(core, response)
             || self.follow_redirect(core, response)
         {
             return;
         }
         let headers = &response.headers;
         let q850 = headers.q850().or(if cancelled { self.end_cause } else { None });
-        self.calling = None;
+        self.uac_invite = None;
         let contacts = crate::registrar::redirect_targets(response);
         if !contacts.is_empty() {
             let status = response.status;
@@ -414,17 +414,17 @@ impl LegMachine {
     }
 
     /// After a 422, retries the INVITE with a longer session interval; false if that is not possible.
-    fn ask_again(&mut self, core: &EndpointCore, response: &Response) -> bool {
-        let waits = self
-            .calling
+    fn retry_with_min_se(&mut self, core: &EndpointCore, response: &Response) -> bool {
+        let can_retry = self
+            .uac_invite
             .as_ref()
-            .is_some_and(|calling| !calling.cancelled && calling.attempts < limits::SESSION_RETRIES_MAX);
-        if !waits || !self.learn_min_se(response) {
+            .is_some_and(|invite| !invite.cancelled && invite.attempts < limits::SESSION_RETRIES_MAX);
+        if !can_retry || !self.learn_min_se(response) {
             return false;
         }
-        let request = self.calling.as_mut().and_then(|calling| {
-            calling.attempts += 1;
-            calling.request.take()
+        let request = self.uac_invite.as_mut().and_then(|invite| {
+            invite.attempts += 1;
+            invite.request.take()
         });
         let Some(mut request) = request else {
             return false;
@@ -435,17 +435,17 @@ impl LegMachine {
     }
 
     /// After our offer is rejected, retries the INVITE with the next fallback offer; false if none is left.
-    fn offer_other(&mut self, core: &EndpointCore, response: &Response) -> bool {
+    fn retry_with_fallback_sdp(&mut self, core: &EndpointCore, response: &Response) -> bool {
         if !matches!(response.status, 415 | 488 | 606) {
             return false;
         }
-        let calling = self.calling.as_mut().filter(|calling| !calling.cancelled);
-        let calling = calling.filter(|calling| !calling.other_sdps.is_empty());
-        let other = calling.and_then(|calling| {
-            let request = calling.request.take()?;
-            Some((calling.other_sdps.remove(0), request))
+        let invite = self.uac_invite.as_mut().filter(|invite| !invite.cancelled);
+        let invite = invite.filter(|invite| !invite.fallback_sdps.is_empty());
+        let fallback = invite.and_then(|invite| {
+            let request = invite.request.take()?;
+            Some((invite.fallback_sdps.remove(0), request))
         });
-        let Some((sdp, mut request)) = other else {
+        let Some((sdp, mut request)) = fallback else {
             return false;
         };
         request.body = Bytes::from(sdp.clone());
@@ -462,42 +462,42 @@ impl LegMachine {
         renumber(&mut request, cseq);
         // A non-2xx final response terminates all early dialogs (RFC 3261 §12.3).
         self.early.clear();
-        if let Some(calling) = &mut self.calling {
-            calling.cseq = cseq;
-            calling.provisional = false;
+        if let Some(invite) = &mut self.uac_invite {
+            invite.cseq = cseq;
+            invite.has_provisional = false;
         }
         self.send_invite(core, request);
     }
 
     pub(super) fn has_response(&self) -> bool {
-        let waiting = self.calling.as_ref().filter(|_| self.phase == Phase::Outgoing);
-        waiting.is_none_or(|calling| calling.provisional)
+        let pending = self.uac_invite.as_ref().filter(|_| self.phase == Phase::Outgoing);
+        pending.is_none_or(|invite| invite.has_provisional)
     }
 
     pub(super) fn on_invite_timeout(&mut self, core: &EndpointCore) {
         match self.phase {
             Phase::Outgoing => {
-                let calling = self.calling.take();
-                if calling.is_some_and(|calling| calling.cancelled) {
+                let invite = self.uac_invite.take();
+                if invite.is_some_and(|invite| invite.cancelled) {
                     return self.fail(core, 487, "Request Terminated");
                 }
                 self.finish(core, LegEvent::Timeout);
             }
             Phase::Up => {
-                self.calling = None;
+                self.uac_invite = None;
                 self.emit(LegEvent::ReinviteFailed { status: 408 });
                 self.end_if_dialog_gone(core, 408);
             }
             Phase::EndingOnAnswer => {
-                self.calling = None;
+                self.uac_invite = None;
                 self.send_bye(core, LegEndedBy::Us);
             }
-            _ => self.calling = None,
+            _ => self.uac_invite = None,
         }
     }
 
     pub(super) fn fail(&mut self, core: &EndpointCore, status: u16, reason: &str) {
-        self.calling = None;
+        self.uac_invite = None;
         self.finish_failed(core, status, reason);
     }
 
@@ -507,24 +507,24 @@ impl LegMachine {
     }
 
     pub(super) fn cancel(&mut self, core: &EndpointCore, q850: Option<u16>) -> Result<(), LegError> {
-        let calling = match &mut self.calling {
-            Some(calling) if self.phase == Phase::Outgoing => calling,
+        let invite = match &mut self.uac_invite {
+            Some(invite) if self.phase == Phase::Outgoing => invite,
             _ => return Err(LegError::WrongState),
         };
-        if std::mem::replace(&mut calling.cancelled, true) {
+        if std::mem::replace(&mut invite.cancelled, true) {
             return Ok(());
         }
-        let provisional = calling.provisional;
+        let has_provisional = invite.has_provisional;
         self.end_cause = q850;
         // Before a provisional response, a CANCEL could overtake the INVITE (RFC 3261 §9.1).
-        if provisional {
+        if has_provisional {
             self.send_cancel(core);
         }
         Ok(())
     }
 
     fn send_cancel(&mut self, core: &EndpointCore) {
-        let request = self.calling.as_ref().and_then(|calling| calling.request.as_ref());
+        let request = self.uac_invite.as_ref().and_then(|invite| invite.request.as_ref());
         let Some(request) = request else {
             return;
         };
@@ -535,13 +535,13 @@ impl LegMachine {
         let branch = request.headers.via().and_then(|via| via.branch().map(str::to_owned));
         let key = TransactionKey::for_client(&branch.unwrap_or_default(), &Method::Cancel);
         // If the transaction table is full, the timer below still ends the leg.
-        let _ = core.send_request(&key, cancel, self.dialog.flow, ClientOwner::Nobody);
+        let _ = core.send_request(&key, cancel, self.dialog.flow, ClientOwner::Detached);
         // The far end may never send a 487 (RFC 3261 §9.1).
-        self.arm(core, LegTimer::CancelOverdue, core.intervals.transaction_timeout());
+        self.arm(core, LegTimer::CancelTimeout, core.intervals.transaction_timeout());
     }
 
     pub(super) fn ack(&mut self, core: &EndpointCore, sdp: Option<String>) -> Result<(), LegError> {
-        if !self.calling.as_ref().is_some_and(UacInvite::is_answered) {
+        if !self.uac_invite.as_ref().is_some_and(UacInvite::is_answered) {
             return Err(LegError::WrongState);
         }
         self.send_ack(core, sdp);
@@ -550,31 +550,31 @@ impl LegMachine {
     }
 
     pub(super) fn send_ack(&mut self, core: &EndpointCore, sdp: Option<String>) {
-        let bytes = self.make_ack(core, sdp);
+        let bytes = self.prepare_ack(core, sdp);
         core.transmit(&self.request_flow(), &bytes);
     }
 
     /// Like [`Self::ack`], without sending anything. A peer that never got the ACK retransmits its 2xx and gets it
     /// then.
     pub(super) fn restore_acknowledged(&mut self, core: &EndpointCore) -> Result<(), LegError> {
-        if !self.calling.as_ref().is_some_and(UacInvite::is_answered) {
+        if !self.uac_invite.as_ref().is_some_and(UacInvite::is_answered) {
             return Err(LegError::WrongState);
         }
-        self.make_ack(core, None);
+        self.prepare_ack(core, None);
         Ok(())
     }
 
     /// Builds the ACK for the last 2xx, and caches it for 2xx retransmissions.
-    fn make_ack(&mut self, core: &EndpointCore, sdp: Option<String>) -> Bytes {
-        let invite = self.calling.take().and_then(|calling| calling.request);
+    fn prepare_ack(&mut self, core: &EndpointCore, sdp: Option<String>) -> Bytes {
+        let invite = self.uac_invite.take().and_then(|invite| invite.request);
         self.dialog.acked = true;
         let mut ack = self.dialog.ack();
         // An ACK cannot be challenged, so it carries the INVITE's credentials (RFC 3261 §22.1).
         for name in [HeaderName::Authorization, HeaderName::ProxyAuthorization] {
-            let answers = invite.iter().flat_map(|invite| invite.headers.get_all(&name));
-            let answers: Vec<String> = answers.map(str::to_owned).collect();
-            for answer in answers {
-                ack.headers.push(name.clone(), answer);
+            let values = invite.iter().flat_map(|invite| invite.headers.get_all(&name));
+            let values: Vec<String> = values.map(str::to_owned).collect();
+            for value in values {
+                ack.headers.push(name.clone(), value);
             }
         }
         core.stamp_deterministic(&mut ack, self.token, &self.request_flow());

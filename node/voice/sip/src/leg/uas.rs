@@ -62,7 +62,7 @@ impl LegMachine {
         sink: LegSink,
     ) -> Self {
         let dialog = Dialog::from_invite(&request, token, core.tokens.tag(token), flow);
-        Self::of_dialog(core, dialog, key, request, sink)
+        Self::from_dialog(core, dialog, key, request, sink)
     }
 
     pub(crate) fn restored(
@@ -74,14 +74,14 @@ impl LegMachine {
         sink: LegSink,
     ) -> Self {
         let dialog = Dialog::from_invite(&request, token, core.tokens.tag(token), flow);
-        let mut machine = Self::of_dialog(core, adopt_dialog(dialog, epoch, core), key, request, sink);
+        let mut machine = Self::from_dialog(core, adopt_dialog(dialog, epoch, core), key, request, sink);
         if let Some(reliable) = &mut machine.reliable {
             reliable.taken_over = true;
         }
         machine
     }
 
-    fn of_dialog(
+    fn from_dialog(
         core: &EndpointCore,
         dialog: Dialog,
         key: TransactionKey,
@@ -96,13 +96,13 @@ impl LegMachine {
         {
             machine.arm(core, LegTimer::InviteExpired, Duration::from_secs(seconds.into()));
         }
-        machine.answering = Some(UasInvite::new(key, request));
+        machine.uas_invite = Some(UasInvite::new(key, request));
         machine
     }
 
-    fn open_invite(&mut self) -> Result<&mut UasInvite, LegError> {
-        match &mut self.answering {
-            Some(answering) if self.phase == Phase::Incoming => Ok(answering),
+    fn pending_invite(&mut self) -> Result<&mut UasInvite, LegError> {
+        match &mut self.uas_invite {
+            Some(invite) if self.phase == Phase::Incoming => Ok(invite),
             _ => Err(LegError::WrongState),
         }
     }
@@ -113,14 +113,14 @@ impl LegMachine {
         if !(101..200).contains(&status) {
             return Err(LegError::WrongState);
         }
-        let answering = self.open_invite()?;
-        let mut response = response_to(&answering.request, status, "", Some(&tag));
-        copy_routes(&answering.request, &mut response);
+        let invite = self.pending_invite()?;
+        let mut response = response_to(&invite.request, status, "", Some(&tag));
+        copy_routes(&invite.request, &mut response);
         response.headers.push(HeaderName::Contact, contact);
         response.headers.push(HeaderName::Allow, ALLOW);
         if let Some(sdp) = &sdp {
             response = response.with_body("application/sdp", sdp.clone());
-            super::early_media::authorise(&answering.request, &mut response);
+            super::early_media::authorise(&invite.request, &mut response);
         }
         for (name, value) in &self.identity {
             response.headers.push(name.clone(), value.as_str());
@@ -137,18 +137,18 @@ impl LegMachine {
     }
 
     pub(super) fn send_provisional(&mut self, core: &EndpointCore, response: Response) {
-        if let Some(answering) = &mut self.answering {
-            core.respond(&answering.key, &response);
-            answering.provisional = Some(response);
+        if let Some(invite) = &mut self.uas_invite {
+            core.respond(&invite.key, &response);
+            invite.provisional = Some(response);
         }
         self.arm(core, LegTimer::Provisional, PROVISIONAL_INTERVAL);
     }
 
     pub(super) fn resend_provisional(&self, core: &EndpointCore) {
-        if let Some(answering) = &self.answering
-            && let Some(response) = &answering.provisional
+        if let Some(invite) = &self.uas_invite
+            && let Some(response) = &invite.provisional
         {
-            core.respond(&answering.key, response);
+            core.respond(&invite.key, response);
         }
     }
 
@@ -163,21 +163,21 @@ impl LegMachine {
     }
 
     pub(super) fn answer(&mut self, core: &EndpointCore, sdp: String) -> Result<(), LegError> {
-        self.open_invite()?;
+        self.pending_invite()?;
         if self.defer_ok(&sdp) {
-            if self.ack_hurried {
+            if self.short_ack_timeout {
                 // A PRACK verifies the source just as an ACK does.
-                let patience = core.intervals.scale(limits::ACK_HURRIED);
-                self.arm(core, LegTimer::PrackOverdue, patience);
+                let timeout = core.intervals.scale(limits::SHORT_ACK_TIMEOUT);
+                self.arm(core, LegTimer::PrackTimeout, timeout);
             }
             return Ok(());
         }
         self.phase = Phase::Up;
         self.disarm(LegTimer::Provisional);
-        self.disarm(LegTimer::RepeatReliable);
-        self.disarm(LegTimer::PrackOverdue);
-        let is_told = self.reliable.as_ref().is_some_and(ReliableProvisionals::is_sdp_sent);
-        self.send_ok(core, Some(sdp).filter(|_| !is_told));
+        self.disarm(LegTimer::RetransmitReliable);
+        self.disarm(LegTimer::PrackTimeout);
+        let is_sdp_sent = self.reliable.as_ref().is_some_and(ReliableProvisionals::is_sdp_sent);
+        self.send_ok(core, Some(sdp).filter(|_| !is_sdp_sent));
         Ok(())
     }
 
@@ -185,34 +185,34 @@ impl LegMachine {
     /// re-INVITE may follow immediately.
     pub(super) fn answer_once(&mut self, core: &EndpointCore, sdp: String) -> Result<(), LegError> {
         self.answer(core, sdp)?;
-        self.answering = None;
+        self.uas_invite = None;
         self.disarm(LegTimer::RetransmitOk);
-        self.disarm(LegTimer::AckOverdue);
+        self.disarm(LegTimer::AckTimeout);
         Ok(())
     }
 
     /// Brings the leg into the state after [`Self::answer`] and its ACK, without sending
     /// anything.
     pub(super) fn restore_answered(&mut self, core: &EndpointCore, sdp: String) -> Result<(), LegError> {
-        self.open_invite()?;
+        self.pending_invite()?;
         self.phase = Phase::Up;
-        if let Some(answering) = self.answering.take() {
-            core.table.abandon(&answering.key);
+        if let Some(invite) = self.uas_invite.take() {
+            core.table.abandon(&invite.key);
             // The response is discarded; repeating the negotiation only restores the session timer.
-            let mut unsent = response_to(&answering.request, 200, "", None);
-            self.negotiate_session_timer(core, &answering.request, &mut unsent);
+            let mut unsent = response_to(&invite.request, 200, "", None);
+            self.negotiate_session_timer(core, &invite.request, &mut unsent);
         }
         self.record_local_sdp(Some(sdp));
         Ok(())
     }
 
     fn send_ok(&mut self, core: &EndpointCore, sdp: Option<String>) {
-        let Some(mut answering) = self.answering.take() else {
+        let Some(mut invite) = self.uas_invite.take() else {
             return;
         };
         let tag = self.dialog.local_tag.clone();
-        let mut response = response_to(&answering.request, 200, "", Some(&tag));
-        copy_routes(&answering.request, &mut response);
+        let mut response = response_to(&invite.request, 200, "", Some(&tag));
+        copy_routes(&invite.request, &mut response);
         let headers = &mut response.headers;
         headers.push(HeaderName::Contact, self.contact(core));
         headers.push(HeaderName::Allow, ALLOW);
@@ -220,41 +220,41 @@ impl LegMachine {
         for (name, value) in &self.identity {
             headers.push(name.clone(), value.as_str());
         }
-        self.is_identity_due = false;
-        self.negotiate_session_timer(core, &answering.request, &mut response);
+        self.is_identity_pending = false;
+        self.negotiate_session_timer(core, &invite.request, &mut response);
         if let Some(sdp) = &sdp {
             response = response.with_body("application/sdp", sdp.clone());
             self.record_local_sdp(Some(sdp.clone()));
         }
-        core.respond(&answering.key, &response);
-        answering.ok = Some(response.to_bytes());
-        answering.interval = core.intervals.t1;
+        core.respond(&invite.key, &response);
+        invite.ok = Some(response.to_bytes());
+        invite.interval = core.intervals.t1;
         // A 2xx is retransmitted end to end, so even over a reliable transport (RFC 3261 §13.3.1.4).
-        self.arm(core, LegTimer::RetransmitOk, answering.interval);
-        let patience = match self.ack_hurried {
-            true => core.intervals.scale(limits::ACK_HURRIED),
+        self.arm(core, LegTimer::RetransmitOk, invite.interval);
+        let timeout = match self.short_ack_timeout {
+            true => core.intervals.scale(limits::SHORT_ACK_TIMEOUT),
             false => core.intervals.transaction_timeout(),
         };
-        self.arm(core, LegTimer::AckOverdue, patience);
-        self.answering = Some(answering);
+        self.arm(core, LegTimer::AckTimeout, timeout);
+        self.uas_invite = Some(invite);
     }
 
     pub(super) fn retransmit_ok(&mut self, core: &EndpointCore) {
         let flow = self.dialog.flow;
-        let Some(answering) = &mut self.answering else {
+        let Some(invite) = &mut self.uas_invite else {
             return;
         };
-        let Some(ok) = &answering.ok else {
+        let Some(ok) = &invite.ok else {
             return;
         };
         core.transmit(&flow, ok);
-        answering.interval = core.intervals.backoff(answering.interval);
-        let interval = answering.interval;
+        invite.interval = core.intervals.backoff(invite.interval);
+        let interval = invite.interval;
         self.arm(core, LegTimer::RetransmitOk, interval);
     }
 
     pub(super) fn on_ack_timeout(&mut self, core: &EndpointCore) {
-        self.answering = None;
+        self.uas_invite = None;
         self.disarm(LegTimer::RetransmitOk);
         self.emit(LegEvent::AckTimeout);
         if self.phase == Phase::EndingOnAck {
@@ -269,25 +269,25 @@ impl LegMachine {
     /// Handles the ACK for our 2xx.
     pub(crate) fn on_ack(&mut self, core: &EndpointCore, request: &Request) {
         let cseq = request.headers.cseq_number();
-        let matches = self.answering.as_ref().is_some_and(|answering| answering.awaits_ack() && answering.cseq == cseq);
+        let is_expected = self.uas_invite.as_ref().is_some_and(|invite| invite.awaits_ack() && invite.cseq == cseq);
         if !self.is_from_peer(request) {
             return;
         }
-        if !matches {
+        if !is_expected {
             return self.on_repeated_ack(cseq);
         }
-        self.acknowledged(core, request.sdp());
+        self.on_acknowledged(core, request.sdp());
     }
 
-    fn acknowledged(&mut self, core: &EndpointCore, sdp: Option<String>) {
-        let answered = self.answering.take();
-        let answer = answered.and_then(|one| Some((one.cseq, one.ok?)));
-        self.reminder = answer.and_then(|(cseq, ok)| OkProbe::for_dialog(&self.dialog, cseq, ok));
+    fn on_acknowledged(&mut self, core: &EndpointCore, sdp: Option<String>) {
+        let answered = self.uas_invite.take();
+        let ok = answered.and_then(|invite| Some((invite.cseq, invite.ok?)));
+        self.ok_probe = ok.and_then(|(cseq, ok)| OkProbe::for_dialog(&self.dialog, cseq, ok));
         self.disarm(LegTimer::RetransmitOk);
-        self.disarm(LegTimer::AckOverdue);
+        self.disarm(LegTimer::AckTimeout);
         // If our offer went in a reliable provisional response, its answer came in the PRACK rather than the ACK.
-        let early = self.reliable.as_mut().and_then(ReliableProvisionals::take_answer);
-        let sdp = sdp.or(early);
+        let prack_answer = self.reliable.as_mut().and_then(ReliableProvisionals::take_answer);
+        let sdp = sdp.or(prack_answer);
         if sdp.is_some() {
             self.dialog.remote_sdp.clone_from(&sdp);
         }
@@ -307,13 +307,13 @@ impl LegMachine {
         headers: &[(HeaderName, String)],
     ) -> Result<(), LegError> {
         let tag = self.dialog.local_tag.clone();
-        let answering = self.open_invite()?;
+        let invite = self.pending_invite()?;
         let status = if (300..700).contains(&status) { status } else { 500 };
-        let mut response = response_to(&answering.request, status, reason, Some(&tag));
+        let mut response = response_to(&invite.request, status, reason, Some(&tag));
         for (name, value) in headers {
             response.headers.push(name.clone(), value.as_str());
         }
-        core.respond(&answering.key, &response);
+        core.respond(&invite.key, &response);
         let (by, q850) = (LegEndedBy::Us, None);
         self.finish(core, LegEvent::Ended { by, q850 });
         Ok(())
@@ -323,17 +323,17 @@ impl LegMachine {
     pub(crate) fn on_cancel(&mut self, core: &EndpointCore) {
         let tag = self.dialog.local_tag.clone();
         // A CANCEL has no effect once our 2xx is sent (RFC 3261 §9.2).
-        match &self.answering {
-            Some(answering) if !answering.awaits_ack() => {
-                let response = response_to(&answering.request, 487, "", Some(&tag));
-                core.respond(&answering.key, &response);
+        match &self.uas_invite {
+            Some(invite) if !invite.awaits_ack() => {
+                let response = response_to(&invite.request, 487, "", Some(&tag));
+                core.respond(&invite.key, &response);
             }
             _ => return,
         }
         if self.phase == Phase::Incoming {
             self.finish(core, LegEvent::Cancelled);
         } else {
-            self.answering = None;
+            self.uas_invite = None;
         }
     }
 
@@ -342,11 +342,11 @@ impl LegMachine {
         // A peer that sends a re-INVITE has received our 2xx, even if its ACK was lost or went to the previous owner
         // (RFC 5407 §3.1.4). Treat it as an implicit ACK, unless our 2xx carried the offer, which only the ACK can
         // answer.
-        let answered = |answering: &UasInvite| answering.awaits_ack() && answering.has_offer();
-        if self.phase == Phase::Up && self.answering.as_ref().is_some_and(answered) {
-            self.acknowledged(core, None);
+        let is_implicitly_acked = |invite: &UasInvite| invite.awaits_ack() && invite.has_offer();
+        if self.phase == Phase::Up && self.uas_invite.as_ref().is_some_and(is_implicitly_acked) {
+            self.on_acknowledged(core, None);
         }
-        if self.phase == Phase::Incoming || self.answering.is_some() || self.offered.is_some() {
+        if self.phase == Phase::Incoming || self.uas_invite.is_some() || self.pending_offer.is_some() {
             return core.respond(key, &retry_later_response(request));
         }
         // Glare: both sides back off and retry (RFC 3261 §14.1).
@@ -358,34 +358,34 @@ impl LegMachine {
         }
         self.dialog.refresh_target(&request.headers);
         let sdp = request.sdp();
-        self.answering = Some(UasInvite::new(key.clone(), Arc::clone(request)));
+        self.uas_invite = Some(UasInvite::new(key.clone(), Arc::clone(request)));
         // A session refresh changes nothing, so it bypasses the owner (RFC 4028 §7.4). While our own offer awaits a
         // retry, only the owner knows which SDP is in effect.
-        if sdp.is_some() && sdp == self.dialog.remote_sdp && self.calling.is_none() {
-            let ours = self.dialog.local_sdp.clone();
-            return self.send_ok(core, ours);
+        if sdp.is_some() && sdp == self.dialog.remote_sdp && self.uac_invite.is_none() {
+            let local_sdp = self.dialog.local_sdp.clone();
+            return self.send_ok(core, local_sdp);
         }
         core.respond(key, &response_to(request, 100, "", None));
         self.emit(LegEvent::Reinvited { sdp });
     }
 
-    fn open_offer(&self) -> Result<&UasInvite, LegError> {
-        match &self.answering {
-            Some(answering) if self.phase == Phase::Up && !answering.awaits_ack() => Ok(answering),
+    fn pending_reinvite(&self) -> Result<&UasInvite, LegError> {
+        match &self.uas_invite {
+            Some(invite) if self.phase == Phase::Up && !invite.awaits_ack() => Ok(invite),
             _ => Err(LegError::WrongState),
         }
     }
 
     pub(super) fn has_pending_reinvite(&self) -> bool {
-        self.offered.is_some() || self.open_offer().is_ok()
+        self.pending_offer.is_some() || self.pending_reinvite().is_ok()
     }
 
     pub(super) fn accept_reinvite(&mut self, core: &EndpointCore, sdp: Option<String>) -> Result<(), LegError> {
-        if self.offered.is_some() {
+        if self.pending_offer.is_some() {
             self.accept_pending_offer(core, sdp);
             return Ok(());
         }
-        let offer = self.open_offer()?.request.sdp();
+        let offer = self.pending_reinvite()?.request.sdp();
         if offer.is_some() {
             self.dialog.remote_sdp = offer;
         }
@@ -394,9 +394,9 @@ impl LegMachine {
     }
 
     pub(super) fn reject_reinvite(&mut self, core: &EndpointCore, status: u16) -> Result<(), LegError> {
-        let is_update = self.offered.is_some();
+        let is_update = self.pending_offer.is_some();
         if !is_update {
-            self.open_offer()?;
+            self.pending_reinvite()?;
         }
         let status = if (300..700).contains(&status) { status } else { 488 };
         if is_update {
@@ -413,13 +413,13 @@ impl LegMachine {
         if self.phase == Phase::Incoming {
             return;
         }
-        if let Some(answering) = self.answering.take()
-            && !answering.awaits_ack()
+        if let Some(invite) = self.uas_invite.take()
+            && !invite.awaits_ack()
         {
-            core.respond(&answering.key, &final_response(&answering.request, status));
+            core.respond(&invite.key, &final_response(&invite.request, status));
         }
         self.disarm(LegTimer::RetransmitOk);
-        self.disarm(LegTimer::AckOverdue);
+        self.disarm(LegTimer::AckTimeout);
     }
 
     pub(super) fn record_local_sdp(&mut self, sdp: Option<String>) {

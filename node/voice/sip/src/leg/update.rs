@@ -28,10 +28,10 @@ impl LegMachine {
         }
         let offer = request.sdp();
         // Glare: only one offer may be outstanding in a dialog (RFC 3311 §5.2).
-        if offer.is_some() && self.awaits_their_answer(request) {
+        if offer.is_some() && self.awaits_remote_answer(request) {
             return core.respond(key, &response_to(request, 491, "", None));
         }
-        if self.offered.is_some() || offer.is_some() && self.owes_answer() {
+        if self.pending_offer.is_some() || offer.is_some() && self.owes_answer() {
             return core.respond(key, &retry_later_response(request));
         }
         // Until our INVITE is answered, the request may come from any fork, so it must not change the remote target.
@@ -44,13 +44,13 @@ impl LegMachine {
         }
         // An unchanged offer can bypass the owner, except while our own offer is pending: `local_sdp` is then not the
         // SDP in effect.
-        let is_settled = self.phase != Phase::Outgoing && self.calling.is_none();
-        if is_settled && offer == self.dialog.remote_sdp {
-            let ours = self.dialog.local_sdp.clone();
-            self.accept_update(core, key, request, ours);
+        let is_stable = self.phase != Phase::Outgoing && self.uac_invite.is_none();
+        if is_stable && offer == self.dialog.remote_sdp {
+            let local_sdp = self.dialog.local_sdp.clone();
+            self.accept_update(core, key, request, local_sdp);
             return self.send_deferred_response(core);
         }
-        self.offered = Some((key.clone(), Arc::clone(request)));
+        self.pending_offer = Some((key.clone(), Arc::clone(request)));
         match offer {
             Some(sdp) if self.phase != Phase::Up => self.emit(LegEvent::EarlyOffer { sdp }),
             sdp => self.emit(LegEvent::Reinvited { sdp }),
@@ -58,13 +58,13 @@ impl LegMachine {
     }
 
     /// True while our offer is unanswered in this request's dialog.
-    fn awaits_their_answer(&self, request: &Request) -> bool {
+    fn awaits_remote_answer(&self, request: &Request) -> bool {
         match self.phase {
             Phase::Outgoing => !self.is_answered_early(request),
             Phase::Incoming => self.reliable.as_ref().is_some_and(ReliableProvisionals::awaits_answer),
             _ => {
-                let offers = |one: &UasInvite| one.awaits_ack() && !one.has_offer();
-                self.has_outgoing_invite() || self.answering.as_ref().is_some_and(offers)
+                let has_offer_in_ok = |invite: &UasInvite| invite.awaits_ack() && !invite.has_offer();
+                self.has_outgoing_invite() || self.uas_invite.as_ref().is_some_and(has_offer_in_ok)
             }
         }
     }
@@ -76,8 +76,8 @@ impl LegMachine {
             // An answer in an unreliable provisional response may not have arrived.
             Phase::Incoming => self.reliable.as_ref().is_none_or(ReliableProvisionals::owes_answer),
             _ => {
-                let answering = self.answering.as_ref();
-                answering.is_some_and(|one| !one.awaits_ack())
+                let invite = self.uas_invite.as_ref();
+                invite.is_some_and(|invite| !invite.awaits_ack())
             }
         }
     }
@@ -102,7 +102,7 @@ impl LegMachine {
     }
 
     pub(super) fn accept_pending_offer(&mut self, core: &EndpointCore, sdp: Option<String>) {
-        let Some((key, request)) = self.offered.take() else {
+        let Some((key, request)) = self.pending_offer.take() else {
             return;
         };
         if self.phase == Phase::Outgoing {
@@ -116,7 +116,7 @@ impl LegMachine {
     }
 
     pub(super) fn reject_pending_offer(&mut self, core: &EndpointCore, status: u16) {
-        let Some((key, request)) = self.offered.take() else {
+        let Some((key, request)) = self.pending_offer.take() else {
             return;
         };
         core.respond(&key, &final_response(&request, status));
@@ -126,18 +126,18 @@ impl LegMachine {
     /// Sets the connected-party identity headers for our responses to the peer's INVITE. In an established call they
     /// are sent immediately in an UPDATE, if the peer supports it.
     pub(super) fn set_connected_identity(&mut self, core: &EndpointCore, identity: Vec<(HeaderName, String)>) {
-        self.is_identity_due |= self.identity != identity;
+        self.is_identity_pending |= self.identity != identity;
         self.identity = identity;
         self.send_identity_update(core);
     }
 
     /// Sends a pending identity UPDATE, unless another transaction is in progress.
     pub(super) fn send_identity_update(&mut self, core: &EndpointCore) {
-        let may = self.phase == Phase::Up && self.dialog.peer_updates;
-        if !self.is_identity_due || !may || self.is_busy() || self.updating.is_some() {
+        let can_update = self.phase == Phase::Up && self.dialog.peer_allows_update;
+        if !self.is_identity_pending || !can_update || self.is_busy() || self.pending_update.is_some() {
             return;
         }
-        self.is_identity_due = false;
+        self.is_identity_pending = false;
         let mut update = self.dialog.request(Method::Update);
         update.headers.push(HeaderName::Supported, "timer");
         // Every UPDATE is also a session refresh, and one without Session-Expires could disable the timer.
@@ -145,19 +145,19 @@ impl LegMachine {
         for (name, value) in &self.identity {
             update.headers.push(name.clone(), value.as_str());
         }
-        self.updating = Some(UpdatePurpose::Identity);
+        self.pending_update = Some(UpdatePurpose::Identity);
         self.send_request(core, update);
     }
 
     pub(super) fn on_update_response(&mut self, core: &EndpointCore, response: &Response) {
-        let for_identity = self.updating.take() == Some(UpdatePurpose::Identity);
+        let for_identity = self.pending_update.take() == Some(UpdatePurpose::Identity);
         if response.is_success() {
             self.dialog.refresh_target(&response.headers);
             // Some phones omit the session timer from this response. If we are the refresher, keep refreshing so that
             // the call does not expire.
             let session = self.dialog.session;
-            let is_ours = session.is_some_and(|session| session.we_refresh);
-            if !for_identity || !is_ours || response.headers.session_expires().is_some() {
+            let we_refresh = session.is_some_and(|session| session.we_refresh);
+            if !for_identity || !we_refresh || response.headers.session_expires().is_some() {
                 self.accept_session_timer(core, response);
             }
         } else if for_identity {
@@ -174,8 +174,8 @@ impl LegMachine {
     pub(super) fn on_update_timeout(&mut self, core: &EndpointCore) {
         // An unanswered identity UPDATE must not end the call. Later refreshes use re-INVITE, because their timeout
         // would.
-        if self.updating.take() == Some(UpdatePurpose::Identity) {
-            self.dialog.peer_updates = false;
+        if self.pending_update.take() == Some(UpdatePurpose::Identity) {
+            self.dialog.peer_allows_update = false;
         } else {
             self.end_if_dialog_gone(core, 408);
         }

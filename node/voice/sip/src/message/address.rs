@@ -39,11 +39,11 @@ impl NameAddr {
         Some(Self {
             display: match parts.display {
                 Display::None => None,
-                Display::Words(words) => Some(cut(words.to_owned())),
-                Display::Quoted(inner) => Some(cut(unquote(inner))),
+                Display::Tokens(tokens) => Some(truncate_display_name(tokens.to_owned())),
+                Display::Quoted(inner) => Some(truncate_display_name(unquote(inner))),
             },
             uri: Uri::parse(parts.uri)?,
-            params: tidy_params(parts.params),
+            params: normalise_params(parts.params),
         })
     }
 
@@ -84,14 +84,14 @@ impl fmt::Display for NameAddr {
 }
 
 /// Truncates a display name to [`limits::DISPLAY_BYTES_MAX`] bytes at a character boundary.
-fn cut(mut name: String) -> String {
+fn truncate_display_name(mut name: String) -> String {
     name.truncate(name.floor_char_boundary(limits::DISPLAY_BYTES_MAX));
     name
 }
 
 enum Display<'a> {
     None,
-    Words(&'a str),
+    Tokens(&'a str),
     Quoted(&'a str),
 }
 
@@ -118,8 +118,8 @@ impl<'a> NameAddrRef<'a> {
             if !name.bytes().all(|byte| TOKEN.contains(byte) || BLANK.contains(byte)) {
                 return None;
             }
-            let words = if name.is_empty() { Display::None } else { Display::Words(name) };
-            (words, rest)
+            let display = if name.is_empty() { Display::None } else { Display::Tokens(name) };
+            (display, rest)
         };
         let (uri, tail) = split_once(rest.strip_prefix('<')?, b'>')?;
         let params = trim(tail);
@@ -131,8 +131,8 @@ impl<'a> NameAddrRef<'a> {
     fn parse_bare(text: &'a str) -> Option<Self> {
         let (uri, params) = split_before(text, b';');
         let uri = uri.trim_end();
-        let fits = !uri.contains(['?', ',']) && (params.is_empty() || valid_params(params));
-        fits.then_some(Self { display: Display::None, uri, params })
+        let is_valid = !uri.contains(['?', ',']) && (params.is_empty() || valid_params(params));
+        is_valid.then_some(Self { display: Display::None, uri, params })
     }
 }
 
@@ -158,7 +158,7 @@ impl Via {
             transport: via.transport.to_ascii_uppercase(),
             host: via.host.into_owned(),
             port: via.port,
-            params: tidy_params(via.params),
+            params: normalise_params(via.params),
         })
     }
 
@@ -262,10 +262,10 @@ impl CSeq {
     /// Parses a CSeq value; `None` if it is malformed or the number is too large.
     #[must_use]
     pub fn parse(text: &str) -> Option<Self> {
-        let mut words = text.split_ascii_whitespace();
-        let number = words.next()?;
-        let method = words.next()?;
-        if words.next().is_some() || !number.bytes().all(|b| b.is_ascii_digit()) {
+        let mut tokens = text.split_ascii_whitespace();
+        let number = tokens.next()?;
+        let method = tokens.next()?;
+        if tokens.next().is_some() || !number.bytes().all(|b| b.is_ascii_digit()) {
             return None;
         }
         let number: u32 = number.parse().ok()?;
@@ -315,7 +315,7 @@ impl SessionExpires {
     #[must_use]
     pub fn parse(text: &str) -> Option<Self> {
         let (seconds, params) = split_before(text, b';');
-        let refresher_uac = param_of(params, "refresher").flatten().map(|who| who.eq_ignore_ascii_case("uac"));
+        let refresher_uac = param_of(params, "refresher").flatten().map(|refresher| refresher.eq_ignore_ascii_case("uac"));
         Some(Self { seconds: seconds.trim().parse().ok()?, refresher_uac })
     }
 }
@@ -344,13 +344,13 @@ pub fn split_list(value: &str) -> impl Iterator<Item = &str> {
 }
 
 fn list_end(text: &str) -> usize {
-    const MARKS: AsciiSet = AsciiSet::new(",<>\"");
+    const DELIMITERS: AsciiSet = AsciiSet::new(",<>\"");
     let (mut rest, mut depth) = (text, 0_u32);
     if memchr::memchr(b',', text.as_bytes()).is_none() {
         return text.len();
     }
     loop {
-        rest = MARKS.split_before(rest).1;
+        rest = DELIMITERS.split_before(rest).1;
         match rest.as_bytes().first() {
             Some(b'<') => depth += 1,
             Some(b'>') => depth = depth.saturating_sub(1),
@@ -358,21 +358,21 @@ fn list_end(text: &str) -> usize {
             Some(_) => {}
             None => return text.len(),
         }
-        rest = behind_mark(rest).unwrap_or("");
+        rest = skip_delimiter(rest).unwrap_or("");
     }
 }
 
 /// Skips the first character, or a leading quoted string. `None` if the quote is unterminated.
-fn behind_mark(text: &str) -> Option<&str> {
+fn skip_delimiter(text: &str) -> Option<&str> {
     if text.starts_with('"') { text.get(quoted_end(text)?..) } else { text.get(1..) }
 }
 
 /// Splits `a=b;c` into the first parameter and the rest, starting at `;`. `None` on an unterminated quote.
 fn first_param(text: &str) -> Option<(&str, &str)> {
-    const MARKS: AsciiSet = AsciiSet::new(";\"");
-    let mut rest = MARKS.split_before(text).1;
+    const DELIMITERS: AsciiSet = AsciiSet::new(";\"");
+    let mut rest = DELIMITERS.split_before(text).1;
     while rest.starts_with('"') {
-        rest = MARKS.split_before(behind_mark(rest)?).1;
+        rest = DELIMITERS.split_before(skip_delimiter(rest)?).1;
     }
     text.split_at_checked(text.len() - rest.len())
 }
@@ -448,7 +448,7 @@ pub(super) fn push_param(out: &mut String, name: &str, value: Option<&str>) {
 }
 
 /// Parameters without the white space around `;` and `=`.
-fn tidy_params(params: &str) -> String {
+fn normalise_params(params: &str) -> String {
     if !BLANK.matches_any(params) {
         return params.to_owned();
     }
@@ -477,6 +477,6 @@ pub(super) fn valid_params(params: &str) -> bool {
 fn valid_param(param: &str) -> bool {
     const QUOTED_ONLY: AsciiSet = AsciiSet::new(" \t,<>\"");
     let (name, value) = name_and_value(param);
-    let value_fits = value.is_none_or(|v| !v.is_empty() && (v.starts_with('"') || !QUOTED_ONLY.matches_any(v)));
-    !name.is_empty() && TOKEN.matches_all(name) && value_fits
+    let is_valid_value = value.is_none_or(|v| !v.is_empty() && (v.starts_with('"') || !QUOTED_ONLY.matches_any(v)));
+    !name.is_empty() && TOKEN.matches_all(name) && is_valid_value
 }

@@ -15,15 +15,15 @@ const PARTS_MAX: usize = 32;
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum BodyContent<'a> {
     /// No SDP, and no part that we must understand.
-    Nothing,
-    Description(&'a [u8]),
+    NoSdp,
+    Sdp(&'a [u8]),
     /// A required part that we do not understand: respond with 415.
-    Foreign,
+    Unsupported,
 }
 
 pub(crate) fn classify_body<'a>(headers: &Headers, body: &'a [u8]) -> BodyContent<'a> {
     if body.trim_ascii().is_empty() {
-        return BodyContent::Nothing;
+        return BodyContent::NoSdp;
     }
     let disposition = headers.get(&HeaderName::ContentDisposition);
     let encoding = headers.get(&HeaderName::ContentEncoding);
@@ -37,7 +37,7 @@ pub(crate) fn classify_body<'a>(headers: &Headers, body: &'a [u8]) -> BodyConten
     };
     // A single-part body is required unless it is marked as optional.
     match part.content(0) {
-        BodyContent::Nothing if !part.is_optional() && !part.is_multipart() => BodyContent::Foreign,
+        BodyContent::NoSdp if !part.is_optional() && !part.is_multipart() => BodyContent::Unsupported,
         content => content,
     }
 }
@@ -51,7 +51,7 @@ struct Part<'a, 'h> {
 }
 
 impl<'a> Part<'a, '_> {
-    fn kind(&self) -> &str {
+    fn media_type(&self) -> &str {
         let kind = self.content_type.as_deref().unwrap_or("application/sdp");
         kind.split(';').next().unwrap_or_default().trim()
     }
@@ -65,7 +65,7 @@ impl<'a> Part<'a, '_> {
     }
 
     fn is_multipart(&self) -> bool {
-        let kind = self.kind();
+        let kind = self.media_type();
         kind.get(..10).is_some_and(|start| start.eq_ignore_ascii_case("multipart/"))
     }
 
@@ -86,68 +86,68 @@ impl<'a> Part<'a, '_> {
 
     /// True unless the part describes something other than the session, for example early media
     /// (RFC 3959).
-    fn is_of_session(&self) -> bool {
+    fn has_session_disposition(&self) -> bool {
         let disposition = self.disposition.as_deref().unwrap_or("session");
         let kind = disposition.split(';').next().unwrap_or_default().trim();
-        ["", "session", "render", "inline"].iter().any(|one| kind.eq_ignore_ascii_case(one))
+        ["", "session", "render", "inline"].iter().any(|allowed| kind.eq_ignore_ascii_case(allowed))
     }
 
     fn content(&self, depth: usize) -> BodyContent<'a> {
         if self.is_multipart() && depth < DEPTH_MAX {
-            return self.content_of_parts(depth);
+            return self.multipart_content(depth);
         }
-        let is_description = self.kind().eq_ignore_ascii_case("application/sdp");
-        if is_description && self.is_of_session() && !self.encoded {
-            return BodyContent::Description(self.body);
+        let is_sdp = self.media_type().eq_ignore_ascii_case("application/sdp");
+        if is_sdp && self.has_session_disposition() && !self.encoded {
+            return BodyContent::Sdp(self.body);
         }
-        if self.is_required() { BodyContent::Foreign } else { BodyContent::Nothing }
+        if self.is_required() { BodyContent::Unsupported } else { BodyContent::NoSdp }
     }
 
-    fn content_of_parts(&self, depth: usize) -> BodyContent<'a> {
+    fn multipart_content(&self, depth: usize) -> BodyContent<'a> {
         let Some(boundary) = self.param("boundary").filter(|text| !text.is_empty()) else {
-            return BodyContent::Nothing;
+            return BodyContent::NoSdp;
         };
         let contents =
-            parts(self.body, boundary.trim_end()).into_iter().take(PARTS_MAX).map(|body| part(body).content(depth + 1));
+            split_parts(self.body, boundary.trim_end()).into_iter().take(PARTS_MAX).map(|body| parse_part(body).content(depth + 1));
         let contents: Vec<BodyContent<'a>> = contents.collect();
-        let alternative = self.kind().eq_ignore_ascii_case("multipart/alternative");
-        if !alternative && contents.contains(&BodyContent::Foreign) && !self.is_optional() {
-            return BodyContent::Foreign;
+        let alternative = self.media_type().eq_ignore_ascii_case("multipart/alternative");
+        if !alternative && contents.contains(&BodyContent::Unsupported) && !self.is_optional() {
+            return BodyContent::Unsupported;
         }
-        let is_description = |content: &BodyContent<'_>| matches!(content, BodyContent::Description(_));
-        let mut descriptions = contents.into_iter().filter(is_description);
+        let is_sdp = |content: &BodyContent<'_>| matches!(content, BodyContent::Sdp(_));
+        let mut descriptions = contents.into_iter().filter(is_sdp);
         // Among alternatives the sender prefers the last one (RFC 2046 §5.1.4).
         let chosen = if alternative { descriptions.next_back() } else { descriptions.next() };
-        chosen.unwrap_or(BodyContent::Nothing)
+        chosen.unwrap_or(BodyContent::NoSdp)
     }
 }
 
 /// Splits a body at its boundary lines. Text before the first and after the last boundary is
 /// ignored.
-fn parts<'a>(body: &'a [u8], boundary: &str) -> Vec<&'a [u8]> {
+fn split_parts<'a>(body: &'a [u8], boundary: &str) -> Vec<&'a [u8]> {
     let mut parts = Vec::new();
-    let (mut begun, mut at) = (None, 0);
+    let (mut part_start, mut at) = (None, 0);
     while at < body.len() && parts.len() < PARTS_MAX {
         let rest = body.get(at..).unwrap_or_default();
         let length = rest.iter().position(|byte| *byte == b'\n');
         let length = length.map_or(rest.len(), |end| end + 1);
         let line = rest.get(..length).unwrap_or_default().trim_ascii_end();
-        let mark = line.strip_prefix(b"--").and_then(|line| line.strip_prefix(boundary.as_bytes()));
-        if matches!(mark, Some(b"" | b"--")) {
-            if let Some(start) = begun.take() {
+        let suffix = line.strip_prefix(b"--").and_then(|line| line.strip_prefix(boundary.as_bytes()));
+        if matches!(suffix, Some(b"" | b"--")) {
+            if let Some(start) = part_start.take() {
                 // The line break before a boundary belongs to the boundary.
                 let part = body.get(start..at).unwrap_or_default();
                 let part = part.strip_suffix(b"\n").unwrap_or(part);
                 parts.push(part.strip_suffix(b"\r").unwrap_or(part));
             }
-            if mark == Some(b"--") {
+            if suffix == Some(b"--") {
                 return parts;
             }
-            begun = Some(at + length);
+            part_start = Some(at + length);
         }
         at += length;
     }
-    if let Some(start) = begun.filter(|_| parts.len() < PARTS_MAX) {
+    if let Some(start) = part_start.filter(|_| parts.len() < PARTS_MAX) {
         // The closing boundary is missing: take everything that follows as the last part.
         parts.push(body.get(start..).unwrap_or_default());
     }
@@ -155,7 +155,7 @@ fn parts<'a>(body: &'a [u8], boundary: &str) -> Vec<&'a [u8]> {
 }
 
 /// Parses a part's headers and body.
-fn part(text: &[u8]) -> Part<'_, 'static> {
+fn parse_part(text: &[u8]) -> Part<'_, 'static> {
     let mut part = Part {
         // RFC 2046 §5.1: without a type it is plain text.
         content_type: Some(Cow::Borrowed("text/plain")),
@@ -218,18 +218,18 @@ mod tests {
             headers.push(name.clone(), *value);
         }
         match classify_body(&headers, body.as_bytes()) {
-            BodyContent::Nothing => Ok(None),
-            BodyContent::Description(sdp) => Ok(Some(String::from_utf8_lossy(sdp).into_owned())),
-            BodyContent::Foreign => Err(()),
+            BodyContent::NoSdp => Ok(None),
+            BodyContent::Sdp(sdp) => Ok(Some(String::from_utf8_lossy(sdp).into_owned())),
+            BodyContent::Unsupported => Err(()),
         }
     }
 
-    fn mixed(content_type: &str, body: &str) -> Result<Option<String>, ()> {
+    fn content_of_type(content_type: &str, body: &str) -> Result<Option<String>, ()> {
         content(&[(HeaderName::ContentType, content_type)], body)
     }
 
     #[test]
-    fn the_description_is_found_beside_other_parts() {
+    fn finds_sdp_among_other_parts() {
         let isup = "--b\r\nContent-Type: application/isup;version=itu-t92+\r\n\
                     Content-Disposition: signal;handling=optional\r\n\r\n01 00\r\n";
         let sdp = format!("--b\r\nContent-Type: application/sdp\r\n\r\n{SDP}\r\n");
@@ -241,14 +241,14 @@ mod tests {
             format!("{isup}{sdp}"),
             format!("{isup}{sdp}--b--").replace("\r\n", "\n"),
         ] {
-            let found = mixed(kind, &body).expect("supported body").expect("found");
+            let found = content_of_type(kind, &body).expect("supported body").expect("found");
             assert_eq!(found.trim_end().replace("\r\n", "\n"), SDP.replace("\r\n", "\n"));
         }
-        assert_eq!(mixed(kind, &format!("{isup}--b--")), Ok(None));
+        assert_eq!(content_of_type(kind, &format!("{isup}--b--")), Ok(None));
     }
 
     #[test]
-    fn boundaries_and_part_headers_come_in_odd_forms() {
+    fn accepts_unusual_boundaries_and_part_headers() {
         for (kind, boundary) in [
             ("Multipart/Mixed; charset=x; BOUNDARY=\"a;b c?=\"", "a;b c?="),
             ("multipart/related ; boundary = \"=_1:2/3\"", "=_1:2/3"),
@@ -262,29 +262,29 @@ mod tests {
                 "Content-Type: application/sdp\r\nContent-Transfer-Encoding: binary",
             ] {
                 let body = format!("--{boundary}  \r\n{head}\r\n\r\n{SDP}\r\n--{boundary}--\r\n");
-                assert_eq!(mixed(kind, &body), Ok(Some(SDP.to_owned())), "{kind} {head}");
+                assert_eq!(content_of_type(kind, &body), Ok(Some(SDP.to_owned())), "{kind} {head}");
             }
         }
     }
 
     #[test]
-    fn parts_within_parts_are_followed() {
+    fn nested_parts_are_searched_to_a_depth_limit() {
         let inner = format!("--ab\r\nContent-Type: application/sdp\r\n\r\n{SDP}\r\n--ab--\r\n");
         let body = format!(
             "--a\r\nContent-Type: application/pidf+xml\r\n\r\n<x/>\r\n\
              --a\r\nContent-Type: multipart/alternative;boundary=ab\r\n\r\n{inner}--a--"
         );
-        let found = mixed("multipart/mixed;boundary=a", &body);
+        let found = content_of_type("multipart/mixed;boundary=a", &body);
         assert_eq!(found, Ok(Some(SDP.to_owned())));
         let mut deep = inner;
         for _ in 0..100 {
             deep = format!("--a\r\nc: multipart/mixed;boundary=ab\r\n\r\n{deep}\r\n--a--");
         }
-        assert_eq!(mixed("multipart/mixed;boundary=a", &deep), Ok(None));
+        assert_eq!(content_of_type("multipart/mixed;boundary=a", &deep), Ok(None));
     }
 
     #[test]
-    fn only_what_must_be_understood_is_refused() {
+    fn only_required_unknown_parts_are_rejected() {
         let part = |handling: &str| {
             format!(
                 "--b\r\nContent-Type: application/isup\r\nContent-Disposition: signal{handling}\r\n\
@@ -292,11 +292,11 @@ mod tests {
             )
         };
         let kind = "multipart/mixed;boundary=b";
-        assert!(matches!(mixed(kind, &part("")), Ok(Some(_))));
-        assert!(matches!(mixed(kind, &part(";handling=optional")), Ok(Some(_))));
-        assert_eq!(mixed(kind, &part(";handling=REQUIRED")), Err(()));
+        assert!(matches!(content_of_type(kind, &part("")), Ok(Some(_))));
+        assert!(matches!(content_of_type(kind, &part(";handling=optional")), Ok(Some(_))));
+        assert_eq!(content_of_type(kind, &part(";handling=REQUIRED")), Err(()));
         // The same for single-part bodies.
-        assert_eq!(mixed("text/plain", "x"), Err(()));
+        assert_eq!(content_of_type("text/plain", "x"), Err(()));
         let optional = (HeaderName::ContentDisposition, "render;handling=optional");
         let plain = (HeaderName::ContentType, "text/plain");
         assert_eq!(content(&[plain, optional], "x"), Ok(None));
@@ -304,12 +304,12 @@ mod tests {
     }
 
     #[test]
-    fn a_description_of_early_media_is_not_that_of_the_session() {
+    fn early_session_sdp_is_skipped() {
         let body = format!(
             "--b\r\nContent-Type: application/sdp\r\nContent-Disposition: early-session\r\n\r\n\
              v=1\r\n--b\r\nContent-Type: application/sdp\r\n\r\n{SDP}\r\n--b--"
         );
-        let found = mixed("multipart/mixed;boundary=b", &body);
+        let found = content_of_type("multipart/mixed;boundary=b", &body);
         assert_eq!(found, Ok(Some(SDP.to_owned())));
     }
 }

@@ -9,9 +9,9 @@ use std::fmt;
 use std::ops::Range;
 
 /// Initial field capacity, enough for a typical message.
-const USUAL_FIELDS: usize = 16;
+const TYPICAL_FIELDS: usize = 16;
 /// Initial value capacity, enough for a typical message.
-const USUAL_VALUE_BYTES: usize = 512;
+const TYPICAL_VALUE_BYTES: usize = 512;
 
 macro_rules! header_names {
     ($($variant:ident $name:literal $($compact:literal)?),* $(,)?) => {
@@ -82,11 +82,11 @@ impl Headers {
     /// An empty list with capacity for a typical message.
     #[must_use]
     pub fn new() -> Self {
-        Self::with_capacity(USUAL_VALUE_BYTES)
+        Self::with_capacity(TYPICAL_VALUE_BYTES)
     }
 
     pub(super) fn with_capacity(bytes: usize) -> Self {
-        Self { fields: Vec::with_capacity(USUAL_FIELDS), values: String::with_capacity(bytes) }
+        Self { fields: Vec::with_capacity(TYPICAL_FIELDS), values: String::with_capacity(bytes) }
     }
 
     #[must_use]
@@ -101,14 +101,14 @@ impl Headers {
 
     /// Appends a field; line breaks in the value become spaces.
     pub fn push(&mut self, name: HeaderName, value: impl AsRef<str>) {
-        let place = self.store(value.as_ref());
-        self.fields.push((name, place));
+        let range = self.store(value.as_ref());
+        self.fields.push((name, range));
     }
 
     /// Prepends a field (Via, Route).
     pub fn push_front(&mut self, name: HeaderName, value: impl AsRef<str>) {
-        let place = self.store(value.as_ref());
-        self.fields.insert(0, (name, place));
+        let range = self.store(value.as_ref());
+        self.fields.insert(0, (name, range));
     }
 
     /// Replaces all fields of this name with a single one.
@@ -120,8 +120,8 @@ impl Headers {
     /// Replaces the first value of this name in place; appends when there is none.
     pub fn replace_first(&mut self, name: HeaderName, value: impl AsRef<str>) {
         let at = self.remove_first(&name).unwrap_or(self.fields.len());
-        let place = self.store(value.as_ref());
-        self.fields.insert(at, (name, place));
+        let range = self.store(value.as_ref());
+        self.fields.insert(at, (name, range));
     }
 
     pub fn remove(&mut self, name: &HeaderName) {
@@ -131,13 +131,13 @@ impl Headers {
     /// Removes the first field of this name with its value, and returns its position.
     fn remove_first(&mut self, name: &HeaderName) -> Option<usize> {
         let at = self.fields.iter().position(|(n, _)| n == name)?;
-        let (_, gone) = self.fields.remove(at);
-        for (_, place) in &mut self.fields {
-            if place.start >= gone.end {
-                *place = place.start - gone.len()..place.end - gone.len();
+        let (_, removed) = self.fields.remove(at);
+        for (_, range) in &mut self.fields {
+            if range.start >= removed.end {
+                *range = range.start - removed.len()..range.end - removed.len();
             }
         }
-        self.values.drain(gone);
+        self.values.drain(removed);
         Some(at)
     }
 
@@ -152,22 +152,22 @@ impl Headers {
         start..self.values.len()
     }
 
-    fn value(&self, place: &Range<usize>) -> &str {
-        self.values.get(place.clone()).unwrap_or("")
+    fn value(&self, range: &Range<usize>) -> &str {
+        self.values.get(range.clone()).unwrap_or("")
     }
 
     /// The first value of this name.
     #[must_use]
     #[inline]
     pub fn get(&self, name: &HeaderName) -> Option<&str> {
-        let (_, place) = self.fields.iter().find(|(n, _)| n == name)?;
-        Some(self.value(place))
+        let (_, range) = self.fields.iter().find(|(n, _)| n == name)?;
+        Some(self.value(range))
     }
 
     /// Every value of this name, one per field.
     pub fn get_all<'a>(&'a self, name: &HeaderName) -> impl Iterator<Item = &'a str> {
-        let named = self.fields.iter().filter(move |(n, _)| n == name);
-        named.map(|(_, place)| self.value(place))
+        let matching = self.fields.iter().filter(move |(n, _)| n == name);
+        matching.map(|(_, range)| self.value(range))
     }
 
     /// Every value of this name, with comma-separated lists split.
@@ -183,7 +183,7 @@ impl Headers {
     }
 
     pub fn iter(&self) -> impl Iterator<Item = (&HeaderName, &str)> {
-        self.fields.iter().map(|(n, place)| (n, self.value(place)))
+        self.fields.iter().map(|(n, range)| (n, self.value(range)))
     }
 
     /// Call-ID; empty only in messages built without one.
@@ -329,7 +329,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn changes_leave_other_values_alone_and_nothing_behind(
+        fn edits_match_a_model_and_leak_no_bytes(
             changes in prop::collection::vec((0..5_u8, "[vft]", "[aä\r]{0,3}"), 0..24),
         ) {
             let (mut headers, mut expected) = (Headers::new(), Vec::new());

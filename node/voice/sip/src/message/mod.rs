@@ -151,7 +151,7 @@ impl Request {
     /// Serialises the message; Content-Length is derived from the body.
     #[must_use]
     pub fn to_bytes(&self) -> Bytes {
-        let mut out = room_for(&self.headers, &self.body);
+        let mut out = buffer_for(&self.headers, &self.body);
         out.push_str(self.method.as_str());
         out.push(' ');
         self.uri.write_to(&mut out);
@@ -171,7 +171,7 @@ impl Response {
     /// Serialises the message; Content-Length is derived from the body.
     #[must_use]
     pub fn to_bytes(&self) -> Bytes {
-        let mut out = room_for(&self.headers, &self.body);
+        let mut out = buffer_for(&self.headers, &self.body);
         // Writing to a string cannot fail.
         let _ = write!(out, "SIP/2.0 {} ", self.status);
         out.push_str(&self.reason);
@@ -211,12 +211,12 @@ impl Response {
 }
 
 /// A buffer sized to serialise the message without reallocating.
-fn room_for(headers: &Headers, body: &Bytes) -> String {
+fn buffer_for(headers: &Headers, body: &Bytes) -> String {
     // A typical start line, plus Content-Length.
-    const REST_BYTES: usize = 96;
+    const EXTRA_BYTES: usize = 96;
     let lines = headers.iter();
     let lines = lines.map(|(name, value)| name.as_str().len() + value.len() + ": \r\n".len());
-    String::with_capacity(lines.sum::<usize>() + body.len() + REST_BYTES)
+    String::with_capacity(lines.sum::<usize>() + body.len() + EXTRA_BYTES)
 }
 
 fn finish(mut out: String, headers: &Headers, body: &Bytes) -> Bytes {
@@ -230,8 +230,8 @@ fn finish(mut out: String, headers: &Headers, body: &Bytes) -> Bytes {
 
 fn sdp_of(headers: &Headers, body: &Bytes) -> Option<String> {
     match classify_body(headers, body) {
-        BodyContent::Description(sdp) => Some(String::from_utf8_lossy(sdp).into_owned()),
-        BodyContent::Nothing | BodyContent::Foreign => None,
+        BodyContent::Sdp(sdp) => Some(String::from_utf8_lossy(sdp).into_owned()),
+        BodyContent::NoSdp | BodyContent::Unsupported => None,
     }
 }
 
@@ -249,7 +249,7 @@ mod tests {
     }
 
     #[test]
-    fn a_line_break_in_a_value_never_makes_a_header() {
+    fn line_break_in_value_cannot_inject_a_header() {
         let message = request("From: <sip:a@b>;tag=1\r\nTo: <sip:a@b>\r\nSubject: x\nEvil: y").expect("valid");
         assert_eq!(message.headers().get(&HeaderName::Subject), Some("x Evil: y"));
         let mut headers = Headers::new();
@@ -265,7 +265,7 @@ mod tests {
     }
 
     #[test]
-    fn addresses_are_read_and_written_back() {
+    fn addresses_round_trip() {
         for (text, display, tag) in [
             ("\"A. \\\"B\\\" <C>\" <sip:a@b;x=y>;tag=1", Some("A. \"B\" <C>"), Some("1")),
             ("Bob <sips:bob@[::1]:5061>;tag=2", Some("Bob"), Some("2")),
@@ -283,7 +283,7 @@ mod tests {
     }
 
     #[test]
-    fn uris_compare_as_bindings_do() {
+    fn uri_equivalence_follows_binding_rules() {
         let uri = |text: &str| Uri::parse(text).expect("valid");
         assert!(uri("sip:%61lice@Host").equivalent(&uri("sip:alice@host;x=y")));
         assert!(!uri("sip:alice@host").equivalent(&uri("sip:alice@host:5060")));

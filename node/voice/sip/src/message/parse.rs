@@ -62,17 +62,17 @@ pub fn parse(bytes: &[u8]) -> Result<Message, RejectedMessage> {
     if may_be_folded(&rest) {
         rest = Cow::Owned(unfold(&rest));
     }
-    let (headers, mut fault) = header_lines(&rest);
+    let (headers, mut first_error) = header_lines(&rest);
     if end.is_none() {
-        fault.get_or_insert(ParseError::new("no end of headers", None));
+        first_error.get_or_insert(ParseError::new("no end of headers", None));
     }
     if let Some(line) = start.strip_prefix("SIP/") {
-        if let Some(error) = fault {
+        if let Some(error) = first_error {
             return Err(error.into());
         }
-        return response(line, headers, body).map(Message::Response);
+        return parse_response(line, headers, body).map(Message::Response);
     }
-    request(start, headers, body, fault).map(Message::Request)
+    parse_request(start, headers, body, first_error).map(Message::Request)
 }
 
 /// The declared Content-Length of a head (everything up to the blank line), for stream framing.
@@ -89,7 +89,7 @@ pub fn parse_length(head: &[u8]) -> Result<usize, ParseError> {
             continue;
         };
         if HeaderName::from_text(name.trim()) == HeaderName::ContentLength {
-            let length = length_of(value)?;
+            let length = parse_content_length(value)?;
             // Conflicting lengths would make the frame boundary ambiguous.
             if found.is_some_and(|other| other != length) {
                 return Err(length_error("repeated with another value"));
@@ -104,7 +104,7 @@ fn length_error(reason: &'static str) -> ParseError {
     ParseError::new(reason, Some(&HeaderName::ContentLength))
 }
 
-fn length_of(value: &str) -> Result<usize, ParseError> {
+fn parse_content_length(value: &str) -> Result<usize, ParseError> {
     let value = value.trim();
     if value.is_empty() || !value.bytes().all(|b| b.is_ascii_digit()) {
         return Err(length_error("not a number"));
@@ -170,22 +170,22 @@ fn unfold(text: &str) -> String {
 fn header_lines(text: &str) -> (Headers, Option<ParseError>) {
     // Header names are not stored here, which leaves spare capacity for the source address added to Via.
     let mut headers = Headers::with_capacity(text.len());
-    let mut fault = None;
+    let mut first_error = None;
     for line in lines(text) {
         let Some((name, value)) = header_line(line) else {
             continue;
         };
         if headers.len() >= limits::HEADERS_MAX {
-            fault.get_or_insert(ParseError::new("too many headers", None));
+            first_error.get_or_insert(ParseError::new("too many headers", None));
             break;
         }
         if value.len() > limits::HEADER_BYTES_MAX {
-            fault.get_or_insert(ParseError::new("value too long", Some(&name)));
+            first_error.get_or_insert(ParseError::new("value too long", Some(&name)));
         } else {
             headers.push(name, trim(value));
         }
     }
-    (headers, fault)
+    (headers, first_error)
 }
 
 fn header_line(line: &str) -> Option<(HeaderName, &str)> {
@@ -194,7 +194,7 @@ fn header_line(line: &str) -> Option<(HeaderName, &str)> {
     (!name.is_empty() && TOKEN.matches_all(name)).then(|| (HeaderName::from_text(name), value))
 }
 
-fn response(line: &str, mut headers: Headers, body: &[u8]) -> Result<Response, RejectedMessage> {
+fn parse_response(line: &str, mut headers: Headers, body: &[u8]) -> Result<Response, RejectedMessage> {
     let (version, rest) = line.split_once(' ').unwrap_or((line, ""));
     if version != "2.0" {
         return Err(ParseError::new("unknown protocol version", None).into());
@@ -212,25 +212,25 @@ fn response(line: &str, mut headers: Headers, body: &[u8]) -> Result<Response, R
     Ok(Response { status, reason: reason.to_owned(), headers, body })
 }
 
-fn request(start: &str, headers: Headers, body: &[u8], fault: Option<ParseError>) -> Result<Request, RejectedMessage> {
-    let version_at = start.as_bytes().windows(4).rposition(|four| four == b"SIP/");
+fn parse_request(start: &str, headers: Headers, body: &[u8], first_error: Option<ParseError>) -> Result<Request, RejectedMessage> {
+    let version_at = start.as_bytes().windows(4).rposition(|window| window == b"SIP/");
     let version_at = version_at.ok_or(ParseError::new("not SIP", None))?;
     let version = start.get(version_at..).unwrap_or("");
     let method = Method::from_name(split_before(start, b' ').0);
     let mut request = Request { method, uri: Uri::sip(None, "", None), headers, body: Bytes::new() };
-    let method_fits = TOKEN.matches_all(request.method.as_str());
-    if request.method.as_str().is_empty() || !method_fits {
+    let is_valid_method = TOKEN.matches_all(request.method.as_str());
+    if request.method.as_str().is_empty() || !is_valid_method {
         return Err(ParseError::new("malformed method", None).into());
     }
     let digits = version.strip_prefix("SIP/").unwrap_or("").trim_end();
     if digits != "2.0" {
-        return Err(refuse(&request, 505, ParseError::new("unknown protocol version", None)));
+        return Err(reject(&request, 505, ParseError::new("unknown protocol version", None)));
     }
     if start.len() > limits::URI_BYTES_MAX + request.method.as_str().len() + "  SIP/2.0".len() {
         let error = ParseError::new("Request-URI too long", None);
-        return Err(refuse(&request, 414, error));
+        return Err(reject(&request, 414, error));
     }
-    match fault.map_or(Ok(()), Err).and_then(|()| request_uri(start)).and_then(|uri| {
+    match first_error.map_or(Ok(()), Err).and_then(|()| request_uri(start)).and_then(|uri| {
         request.uri = uri;
         checked_body(&mut request, body)
     }) {
@@ -238,7 +238,7 @@ fn request(start: &str, headers: Headers, body: &[u8], fault: Option<ParseError>
             request.body = body;
             Ok(request)
         }
-        Err(error) => Err(refuse(&request, 400, error)),
+        Err(error) => Err(reject(&request, 400, error)),
     }
 }
 
@@ -255,8 +255,8 @@ fn checked_body(request: &mut Request, body: &[u8]) -> Result<Bytes, ParseError>
 }
 
 fn request_uri(start: &str) -> Result<Uri, ParseError> {
-    let behind_method = split_once(start, b' ').map(|(_, rest)| rest);
-    let Some((uri, "SIP/2.0")) = behind_method.and_then(|rest| split_once(rest, b' ')) else {
+    let after_method = split_once(start, b' ').map(|(_, rest)| rest);
+    let Some((uri, "SIP/2.0")) = after_method.and_then(|rest| split_once(rest, b' ')) else {
         return Err(ParseError::new("malformed request line", None));
     };
     let uri = repair::uri(uri).ok_or(ParseError::new("malformed Request-URI", None))?;
@@ -264,7 +264,7 @@ fn request_uri(start: &str) -> Result<Uri, ParseError> {
 }
 
 /// Rejects an invalid request, with an error response if it has a usable return address.
-fn refuse(request: &Request, status: u16, error: ParseError) -> RejectedMessage {
+fn reject(request: &Request, status: u16, error: ParseError) -> RejectedMessage {
     let headers = &request.headers;
     let answerable = request.method != Method::Ack
         && headers.get(&HeaderName::Via).is_some()
@@ -288,8 +288,8 @@ fn check_request(request: &Request) -> Result<(), ParseError> {
     let single = [HeaderName::MaxForwards, HeaderName::Expires, HeaderName::ContentType];
     check_single(headers, &single)?;
     if let Some(value) = headers.get(&HeaderName::MaxForwards) {
-        let fits = value.parse::<u32>().is_ok_and(|n| n <= 255);
-        if !fits {
+        let in_range = value.parse::<u32>().is_ok_and(|n| n <= 255);
+        if !in_range {
             return Err(ParseError::new("out of range", Some(&HeaderName::MaxForwards)));
         }
     }
@@ -301,7 +301,7 @@ fn check_request(request: &Request) -> Result<(), ParseError> {
 
 fn check_addresses(request: &Request) -> Result<(), ParseError> {
     let headers = &request.headers;
-    for (name, most) in [
+    for (name, max_values) in [
         (HeaderName::Contact, limits::CONTACTS_MAX),
         (HeaderName::Route, limits::ROUTES_MAX),
         (HeaderName::RecordRoute, limits::ROUTES_MAX),
@@ -310,7 +310,7 @@ fn check_addresses(request: &Request) -> Result<(), ParseError> {
             continue;
         }
         let values = headers.list(&name);
-        if values.len() > most {
+        if values.len() > max_values {
             return Err(ParseError::new("too many values", Some(&name)));
         }
         let bytes: usize = values.iter().map(|value| value.len()).sum();
@@ -318,8 +318,8 @@ fn check_addresses(request: &Request) -> Result<(), ParseError> {
             return Err(ParseError::new("value too long", Some(&name)));
         }
         for value in values {
-            let star = value == "*" && request.method == Method::Register;
-            if star && name == HeaderName::Contact {
+            let is_wildcard = value == "*" && request.method == Method::Register;
+            if is_wildcard && name == HeaderName::Contact {
                 continue;
             }
             check_address(value, &name)?;
@@ -345,9 +345,9 @@ fn check_address(value: &str, name: &HeaderName) -> Result<(), ParseError> {
 
 /// Checks the headers that every message must have exactly once and well formed.
 fn check_common(headers: &Headers) -> Result<(), ParseError> {
-    let once = [HeaderName::From, HeaderName::To, HeaderName::CallId, HeaderName::CSeq];
-    check_single(headers, &once)?;
-    for name in &once {
+    let required = [HeaderName::From, HeaderName::To, HeaderName::CallId, HeaderName::CSeq];
+    check_single(headers, &required)?;
+    for name in &required {
         if headers.get(name).is_none_or(str::is_empty) {
             return Err(ParseError::new("missing", Some(name)));
         }
@@ -393,7 +393,7 @@ fn check_single(headers: &Headers, names: &[HeaderName]) -> Result<(), ParseErro
 fn body_of(headers: &Headers, body: &[u8]) -> Result<Bytes, ParseError> {
     let mut declared = None;
     for value in headers.get_all(&HeaderName::ContentLength) {
-        let length = length_of(value)?;
+        let length = parse_content_length(value)?;
         if declared.is_some() {
             return Err(length_error("more than one"));
         }

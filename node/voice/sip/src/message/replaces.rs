@@ -20,8 +20,8 @@ impl Replaces {
     /// Parses the header value; `None` if malformed.
     #[must_use]
     pub fn parse(value: &str) -> Option<Self> {
-        let cut = value.find(';')?;
-        let (call_id, params) = value.split_at_checked(cut)?;
+        let split_at = value.find(';')?;
+        let (call_id, params) = value.split_at_checked(split_at)?;
         let tag = |name| param_of(params, name).flatten();
         let call_id = call_id.trim();
         (!call_id.is_empty()).then_some(())?;
@@ -36,8 +36,8 @@ impl Replaces {
     /// Extracts the header embedded in a URI; `None` if there is none.
     pub fn from_uri(uri: &Uri) -> Result<Option<Self>, ParseError> {
         let headers = uri.headers.trim_start_matches('?').split('&');
-        let mut named = headers.filter_map(|header| header.split_once('='));
-        let found = named.find(|(name, _)| name.eq_ignore_ascii_case("Replaces"));
+        let mut pairs = headers.filter_map(|header| header.split_once('='));
+        let found = pairs.find(|(name, _)| name.eq_ignore_ascii_case("Replaces"));
         let Some((_, value)) = found else {
             return Ok(None);
         };
@@ -51,7 +51,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn dialogs_are_read_from_headers_and_addresses() {
+    fn parses_replaces_from_header_and_uri() {
         let dialog = Replaces {
             call_id: "98732@sip.example.com".to_owned(),
             to_tag: "r33th4x0r".to_owned(),
@@ -74,7 +74,7 @@ mod tests {
     }
 
     #[test]
-    fn half_a_dialog_is_refused() {
+    fn rejects_incomplete_dialog_id() {
         for value in ["", "a", "a;to-tag=1", ";to-tag=1;from-tag=2", "a;to-tag;from-tag=2"] {
             assert_eq!(Replaces::parse(value), None, "{value}");
         }

@@ -12,10 +12,10 @@ pub(crate) const BLANK: AsciiSet = AsciiSet::new(" \t");
 
 impl AsciiSet {
     pub(crate) const fn new(members: &str) -> Self {
-        let (mut set, mut left) = (Self([false; 256]), members.as_bytes());
-        while let [first, rest @ ..] = left {
+        let (mut set, mut remaining) = (Self([false; 256]), members.as_bytes());
+        while let [first, rest @ ..] = remaining {
             set = set.and_range(*first, *first);
-            left = rest;
+            remaining = rest;
         }
         set
     }
@@ -87,7 +87,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn results_are_those_of_the_standard_library(text in "[ \t\r\u{b}\u{a0}\u{2003}ä;=a]{0,8}") {
+        fn matches_std_str_methods(text in "[ \t\r\u{b}\u{a0}\u{2003}ä;=a]{0,8}") {
             prop_assert_eq!(trim(&text), text.trim());
             prop_assert_eq!(split_once(&text, b'='), text.split_once('='));
             let blank = text.find([' ', '\t']);

@@ -10,11 +10,11 @@ use std::fmt::{self, Write};
 /// Characters not allowed anywhere in a URI.
 const FORBIDDEN: AsciiSet = AsciiSet::new("<>\"\x7f").and_range(0, b' ');
 /// Characters not allowed in the user part.
-const NOT_IN_USER: AsciiSet = AsciiSet::new("@[]\\^");
+const FORBIDDEN_IN_USER: AsciiSet = AsciiSet::new("@[]\\^");
 /// The characters of a host name or an IPv4 address.
 const HOST: AsciiSet = AsciiSet::new(".-_").and_alphanumerics();
 /// Characters that start the parameters or headers.
-const BEHIND_PORT: AsciiSet = AsciiSet::new(";?");
+const HOSTPORT_END: AsciiSet = AsciiSet::new(";?");
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Scheme {
@@ -76,13 +76,13 @@ impl<'a> UriRef<'a> {
         }
         let (scheme, rest) = split_once(text, b':')?;
         let scheme = parse_scheme(scheme)?;
-        let cut = match scheme {
+        let user_end = match scheme {
             SchemeRef::Sip | SchemeRef::Sips => return Self::parse_sip(scheme, rest),
             SchemeRef::Tel => rest.find(';').unwrap_or(rest.len()),
             SchemeRef::Other(_) => rest.len(),
         };
         (!rest.is_empty()).then_some(())?;
-        Some(Self { scheme, user: Some(rest.get(..cut)?), host: "", port: None, params: rest.get(cut..)?, headers: "" })
+        Some(Self { scheme, user: Some(rest.get(..user_end)?), host: "", port: None, params: rest.get(user_end..)?, headers: "" })
     }
 
     fn parse_sip(scheme: SchemeRef<'a>, rest: &'a str) -> Option<Self> {
@@ -93,7 +93,7 @@ impl<'a> UriRef<'a> {
             Some(_) => return None,
             None => (None, rest),
         };
-        let (hostport, tail) = BEHIND_PORT.split_before(rest);
+        let (hostport, tail) = HOSTPORT_END.split_before(rest);
         let (params, headers) = split_before(tail, b'?');
         let (host, port) = parse_hostport(hostport)?;
         let is_malformed = || params.contains(";;") || params.contains('@') || params.ends_with(';');
@@ -169,8 +169,8 @@ impl Uri {
     #[must_use]
     pub fn socket_address(&self) -> Option<std::net::SocketAddr> {
         let host = self.host.trim_start_matches('[').trim_end_matches(']');
-        let wanted = self.transport();
-        let is_tls = wanted.is_some_and(|wanted| wanted.eq_ignore_ascii_case("tls"));
+        let transport = self.transport();
+        let is_tls = transport.is_some_and(|transport| transport.eq_ignore_ascii_case("tls"));
         let default = if is_tls || self.scheme == Scheme::Sips { 5061 } else { 5060 };
         let ip: std::net::IpAddr = host.parse().ok()?;
         Some(std::net::SocketAddr::new(ip, self.port.unwrap_or(default)))
@@ -299,7 +299,7 @@ fn parse_scheme(text: &str) -> Option<SchemeRef<'_>> {
 }
 
 fn valid_user(user: &str) -> bool {
-    !user.is_empty() && !NOT_IN_USER.matches_any(user) && valid_escapes(user)
+    !user.is_empty() && !FORBIDDEN_IN_USER.matches_any(user) && valid_escapes(user)
 }
 
 fn valid_escapes(text: &str) -> bool {

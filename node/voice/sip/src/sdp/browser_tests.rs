@@ -3,7 +3,7 @@
 use super::*;
 
 const PASSWORD: &str = "4Kh0u3F9xQm1tZ7cVb2nWe5r";
-const HASH: &str = "12:DF:3E:5D:49:6B:19:E5:7C:AB:4A:AD:B9:B1:3F:82:18:3B:54:02:12:DF:3E:5D:49:6B:19:E5:7C:AB:4A:AD";
+const FINGERPRINT: &str = "12:DF:3E:5D:49:6B:19:E5:7C:AB:4A:AD:B9:B1:3F:82:18:3B:54:02:12:DF:3E:5D:49:6B:19:E5:7C:AB:4A:AD";
 
 /// A Chromium offer, trimmed to the audio-related lines.
 fn chromium() -> String {
@@ -22,7 +22,7 @@ fn chromium() -> String {
         "a=ice-ufrag:Vx+7",
         &format!("a=ice-pwd:{PASSWORD}"),
         "a=ice-options:trickle",
-        &format!("a=fingerprint:sha-256 {HASH}"),
+        &format!("a=fingerprint:sha-256 {FINGERPRINT}"),
         "a=setup:actpass",
         "a=mid:0",
         "a=sendrecv",
@@ -41,9 +41,9 @@ fn chromium() -> String {
 /// A Firefox offer, which has the fingerprint at session level.
 fn firefox() -> String {
     let text = chromium().replace("0.0.0.0", "192.0.2.9");
-    let (common, own) = text.split_once("m=audio").expect("audio section");
-    let hash = format!("a=fingerprint:sha-256 {HASH}\r\n");
-    format!("{common}{hash}m=audio{}", own.replace(&hash, ""))
+    let (session_level, media_level) = text.split_once("m=audio").expect("audio section");
+    let hash = format!("a=fingerprint:sha-256 {FINGERPRINT}\r\n");
+    format!("{session_level}{hash}m=audio{}", media_level.replace(&hash, ""))
 }
 
 fn local() -> LocalMedia {
@@ -52,18 +52,18 @@ fn local() -> LocalMedia {
         ip: "192.0.2.1".parse().expect("valid"),
         port: 20_000,
         codecs: vec![Codec::Opus, Codec::Pcmu],
-        events: true,
+        telephone_events: true,
         direction: Direction::SendRecv,
         session: 77,
         previous: None,
         fax: None,
-        protection: SrtpPolicy::Off,
-        web: Some(ours),
+        srtp_policy: SrtpPolicy::Off,
+        webrtc: Some(ours),
     }
 }
 
 #[test]
-fn offer_of_a_browser_is_answered_as_it_needs() {
+fn answers_browser_offer_with_ice_and_dtls() {
     for offer in [chromium(), firefox()] {
         let answered = answer(&offer, &local()).expect("negotiation succeeds");
         let sdp = &answered.sdp;
@@ -82,10 +82,10 @@ fn offer_of_a_browser_is_answered_as_it_needs() {
         ] {
             assert!(sdp.contains(&format!("{line}\r\n")), "{line}\n{sdp}");
         }
-        let (common, _) = sdp.split_once("m=audio").expect("audio section");
-        assert!(common.contains("a=ice-lite"), "ice-lite is a session-level attribute");
-        let theirs = answered.web.expect("WebRTC session").theirs;
-        assert_eq!((&*theirs.name, &*theirs.password), ("Vx+7", PASSWORD));
+        let (session_level, _) = sdp.split_once("m=audio").expect("audio section");
+        assert!(session_level.contains("a=ice-lite"), "ice-lite is a session-level attribute");
+        let theirs = answered.webrtc.expect("WebRTC session").remote;
+        assert_eq!((&*theirs.ufrag, &*theirs.password), ("Vx+7", PASSWORD));
         assert_eq!(theirs.fingerprint.map(|hash| hash[..2] == [0x12, 0xdf]), Some(true));
         // The address comes from ICE, and an all-zero address does not mean hold.
         assert_eq!(answered.remote, None);
@@ -95,7 +95,7 @@ fn offer_of_a_browser_is_answered_as_it_needs() {
 }
 
 #[test]
-fn browser_answers_our_offer_and_offers_go_on() {
+fn accepts_browser_answer_and_renegotiates() {
     let mut ours = local();
     let first = offer(&ours);
     assert!(first.contains("a=setup:actpass\r\n") && first.contains("a=mid:0\r\n"));
@@ -103,12 +103,12 @@ fn browser_answers_our_offer_and_offers_go_on() {
     ours.previous = Some(first.clone());
     let agreed = accept_answer(&theirs, &ours).expect("negotiation succeeds");
     assert_eq!((agreed.codec, agreed.payload_type), (Codec::Opus, 111));
-    assert_eq!(agreed.web.map(|web| web.ours), ours.web);
+    assert_eq!(agreed.webrtc.map(|webrtc| webrtc.local), ours.webrtc);
 
     // Another node recovers our attributes from our last SDP.
-    let read = parse_webrtc(&first).expect("our SDP parses");
-    assert!(read.has_same_ice_credentials(ours.web.as_ref().expect("local WebRTC attributes")));
-    ours.web = Some(read);
+    let restored = parse_webrtc(&first).expect("our SDP parses");
+    assert!(restored.has_same_ice_credentials(ours.webrtc.as_ref().expect("local WebRTC attributes")));
+    ours.webrtc = Some(restored);
     assert_eq!(offer(&ours), first, "nothing has changed");
 
     // The browser puts the call on hold, with a different `mid`.
@@ -120,8 +120,8 @@ fn browser_answers_our_offer_and_offers_go_on() {
 }
 
 #[test]
-fn session_with_a_browser_is_the_same_until_way_or_key_change() {
-    let agreed = |offer: &str| answer(offer, &local()).expect("negotiation succeeds").web.expect("WebRTC session");
+fn transport_changes_only_with_ice_credentials_or_fingerprint() {
+    let agreed = |offer: &str| answer(offer, &local()).expect("negotiation succeeds").webrtc.expect("WebRTC session");
     let before = agreed(&chromium());
     for (from, to, is_same) in [
         ("sendrecv", "sendonly", true),
@@ -135,25 +135,25 @@ fn session_with_a_browser_is_the_same_until_way_or_key_change() {
 }
 
 #[test]
-fn sound_is_never_sealed_by_one_side_only() {
+fn rejects_one_sided_or_incomplete_webrtc() {
     let plain = "v=0\r\no=- 1 1 IN IP4 192.0.2.9\r\ns=-\r\nc=IN IP4 192.0.2.9\r\nt=0 0\r\n\
                  m=audio 4000 RTP/AVP 0\r\n";
-    let phone = LocalMedia { web: None, ..local() };
-    let hash = format!("a=fingerprint:sha-256 {HASH}\r\n");
+    let phone = LocalMedia { webrtc: None, ..local() };
+    let hash = format!("a=fingerprint:sha-256 {FINGERPRINT}\r\n");
     let without = |line: &str| chromium().replace(line, "");
     let changed = |from: &str, to: &str| chromium().replace(from, to);
     for (offer, local, expected) in [
         (chromium(), &phone, OfferRejection::NoAudio),
         (plain.to_owned(), &local(), OfferRejection::NoAudio),
         (changed("UDP/TLS/RTP/SAVPF", "RTP/SAVPF"), &local(), OfferRejection::NoAudio),
-        (without(&hash), &local(), OfferRejection::NotWhole),
-        (without("a=rtcp-mux\r\n"), &local(), OfferRejection::NotWhole),
-        (without("a=ice-ufrag:Vx+7\r\n"), &local(), OfferRejection::NotWhole),
-        (changed(PASSWORD, "short"), &local(), OfferRejection::NotWhole),
-        (changed("Vx+7", "a b c"), &local(), OfferRejection::NotWhole),
-        (changed("sha-256", "sha-1"), &local(), OfferRejection::NotWhole),
-        (changed("12:DF", "12DF"), &local(), OfferRejection::NotWhole),
-        (changed("actpass", "passive"), &local(), OfferRejection::NotWhole),
+        (without(&hash), &local(), OfferRejection::IncompleteWebRtc),
+        (without("a=rtcp-mux\r\n"), &local(), OfferRejection::IncompleteWebRtc),
+        (without("a=ice-ufrag:Vx+7\r\n"), &local(), OfferRejection::IncompleteWebRtc),
+        (changed(PASSWORD, "short"), &local(), OfferRejection::IncompleteWebRtc),
+        (changed("Vx+7", "a b c"), &local(), OfferRejection::IncompleteWebRtc),
+        (changed("sha-256", "sha-1"), &local(), OfferRejection::IncompleteWebRtc),
+        (changed("12:DF", "12DF"), &local(), OfferRejection::IncompleteWebRtc),
+        (changed("actpass", "passive"), &local(), OfferRejection::IncompleteWebRtc),
     ] {
         let refused = Err(NegotiateError::Refused(expected));
         assert_eq!(answer(&offer, local), refused, "{offer}");
@@ -162,21 +162,21 @@ fn sound_is_never_sealed_by_one_side_only() {
 }
 
 #[test]
-fn browser_needs_no_keys_in_messages_on_any_line() {
-    for protection in
-        [SrtpPolicy::Off, SrtpPolicy::Wanted(LocalSrtpKeys::draw()), SrtpPolicy::Required(LocalSrtpKeys::draw())]
+fn webrtc_ignores_sdes_policy() {
+    for srtp_policy in
+        [SrtpPolicy::Off, SrtpPolicy::Optional(LocalSrtpKeys::generate()), SrtpPolicy::Required(LocalSrtpKeys::generate())]
     {
-        assert_eq!(check_srtp_policy(&chromium(), &protection), Ok(()));
-        let mut ours = LocalMedia { protection, ..local() };
+        assert_eq!(check_srtp_policy(&chromium(), &srtp_policy), Ok(()));
+        let mut ours = LocalMedia { srtp_policy, ..local() };
         let answered = answer(&chromium(), &ours).expect("negotiation succeeds");
         assert!(!answered.sdp.contains("a=crypto"), "{}", answered.sdp);
-        assert!(answered.web.is_some() && answered.srtp.is_none());
+        assert!(answered.webrtc.is_some() && answered.srtp.is_none());
 
         let first = offer(&ours);
         assert!(!first.contains("a=crypto"), "{first}");
         ours.previous = Some(first);
         let agreed = accept_answer(&chromium().replace("actpass", "active"), &ours);
         let agreed = agreed.expect("negotiation succeeds");
-        assert!(agreed.web.is_some() && agreed.srtp.is_none());
+        assert!(agreed.webrtc.is_some() && agreed.srtp.is_none());
     }
 }

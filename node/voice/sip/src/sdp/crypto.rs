@@ -24,7 +24,7 @@ static BASE64: GeneralPurpose = GeneralPurpose::new(
 
 /// The suites we offer, in order of preference. Every SRTP phone supports the last. More lines would make the initial
 /// INVITE fragment over UDP.
-const OFFERED: [Suite; 3] = [Suite::Gcm256, Suite::Gcm128, Suite::Counter80];
+const OFFERED_SUITES: [Suite; 3] = [Suite::Gcm256, Suite::Gcm128, Suite::AesCm80];
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct CryptoAttribute {
@@ -39,13 +39,13 @@ pub struct CryptoAttribute {
 impl CryptoAttribute {
     /// Parses the attribute value. `None` if unsupported: an unknown suite, multiple keys, or session parameters.
     pub(super) fn parse(value: &str) -> Option<Self> {
-        let mut words = value.split_ascii_whitespace();
-        let tag = words.next()?.parse().ok()?;
-        let suite = Suite::from_name(words.next()?)?;
-        let (method, key) = words.next()?.split_once(':')?;
+        let mut tokens = value.split_ascii_whitespace();
+        let tag = tokens.next()?.parse().ok()?;
+        let suite = Suite::from_name(tokens.next()?)?;
+        let (method, key) = tokens.next()?.split_once(':')?;
         // The window size hint is only advisory (RFC 4568 §6.3.6).
-        let fits = words.all(|term| term.starts_with("WSH="));
-        if !fits || !method.eq_ignore_ascii_case("inline") || key.contains(';') {
+        let is_supported = tokens.all(|param| param.starts_with("WSH="));
+        if !is_supported || !method.eq_ignore_ascii_case("inline") || key.contains(';') {
             return None;
         }
         // The key is followed by its lifetime and the MKI value and length.
@@ -74,12 +74,12 @@ pub struct LocalSrtpKeys(Vec<MasterKey>);
 
 impl LocalSrtpKeys {
     #[must_use]
-    pub fn draw() -> Self {
-        let draw = |suite: Suite| {
+    pub fn generate() -> Self {
+        let generate = |suite: Suite| {
             let bytes: [u8; KEY_BYTES_MAX] = rand::random();
             MasterKey::new(suite, bytes.get(..suite.key_bytes())?)
         };
-        Self(Suite::ALL.into_iter().filter_map(draw).collect())
+        Self(Suite::ALL.into_iter().filter_map(generate).collect())
     }
 }
 
@@ -88,7 +88,7 @@ pub enum SrtpPolicy {
     #[default]
     Off,
     /// Use SRTP if the peer supports it.
-    Wanted(LocalSrtpKeys),
+    Optional(LocalSrtpKeys),
     Required(LocalSrtpKeys),
 }
 
@@ -100,7 +100,7 @@ impl SrtpPolicy {
 
     /// Makes optional SRTP mandatory, to prevent a downgrade to cleartext.
     pub fn require(&mut self) {
-        if let Self::Wanted(keys) = self {
+        if let Self::Optional(keys) = self {
             *self = Self::Required(std::mem::take(keys));
         }
     }
@@ -108,7 +108,7 @@ impl SrtpPolicy {
     fn keys(&self) -> Option<&LocalSrtpKeys> {
         match self {
             Self::Off => None,
-            Self::Wanted(keys) | Self::Required(keys) => Some(keys),
+            Self::Optional(keys) | Self::Required(keys) => Some(keys),
         }
     }
 }
@@ -119,48 +119,48 @@ pub(super) struct SelectedMedia<'a> {
     /// Our `a=crypto` line for the answer, and both sides' keys.
     pub(super) srtp: Option<(CryptoAttribute, SrtpKeys)>,
     /// ICE and DTLS parameters, if the peer is a browser.
-    pub(super) web: Option<NegotiatedWebRtc>,
+    pub(super) webrtc: Option<NegotiatedWebRtc>,
 }
 
 /// Checks whether an offer is acceptable under this SRTP policy.
-pub fn check_srtp_policy(offer: &str, protection: &SrtpPolicy) -> Result<(), NegotiateError> {
+pub fn check_srtp_policy(offer: &str, srtp_policy: &SrtpPolicy) -> Result<(), NegotiateError> {
     let offer = super::parse(offer)?;
     // WebRTC audio is always encrypted.
-    let is_browser = offer.audio().is_some_and(|audio| audio.web.is_some());
+    let is_browser = offer.audio().is_some_and(|audio| audio.webrtc.is_some());
     if !is_browser {
-        choose(&offer, protection, None)?;
+        select_crypto(&offer, srtp_policy, None)?;
     }
     Ok(())
 }
 
 /// Selects an offer's audio section and its best crypto line, preferring the suite currently in use.
-fn choose<'a>(
+fn select_crypto<'a>(
     offer: &'a Sdp,
-    protection: &SrtpPolicy,
-    in_force: Option<Suite>,
+    srtp_policy: &SrtpPolicy,
+    current_suite: Option<Suite>,
 ) -> Result<(&'a Media, Option<&'a CryptoAttribute>), OfferRejection> {
-    let sound = || {
+    let audio_sections = || {
         let sections = offer.media.iter();
-        sections.filter(|media| media.is_audio() && media.port != 0 && media.web.is_none())
+        sections.filter(|media| media.is_audio() && media.port != 0 && media.webrtc.is_none())
     };
-    if sound().next().is_none() {
+    if audio_sections().next().is_none() {
         return Err(OfferRejection::NoAudio);
     }
-    let plain = || sound().find(|media| !media.is_secured());
-    if *protection == SrtpPolicy::Off {
-        return plain().map(|media| (media, None)).ok_or(OfferRejection::Encrypted);
+    let plain = || audio_sections().find(|media| !media.is_savp());
+    if *srtp_policy == SrtpPolicy::Off {
+        return plain().map(|media| (media, None)).ok_or(OfferRejection::SrtpDisabled);
     }
-    for suite in in_force.into_iter().chain(Suite::ALL) {
-        let with_it = |media: &'a Media| {
+    for suite in current_suite.into_iter().chain(Suite::ALL) {
+        let with_suite = |media: &'a Media| {
             let line = media.crypto.iter().find(|line| line.key.suite() == suite)?;
             Some((media, Some(line)))
         };
-        if let Some(found) = sound().find_map(with_it) {
+        if let Some(found) = audio_sections().find_map(with_suite) {
             return Ok(found);
         }
     }
     match plain() {
-        _ if protection.is_required() => Err(OfferRejection::InTheClear),
+        _ if srtp_policy.is_required() => Err(OfferRejection::SrtpRequired),
         Some(media) => Ok((media, None)),
         None => Err(OfferRejection::NoCommonSuite),
     }
@@ -168,62 +168,62 @@ fn choose<'a>(
 
 /// Selects the section and crypto line for our answer, and our key for that suite.
 pub(super) fn select_for_answer<'a>(offer: &'a Sdp, local: &LocalMedia) -> Result<SelectedMedia<'a>, OfferRejection> {
-    let last = last_lines(local);
+    let last = previous_crypto(local);
     // Several lines mean that our last SDP was an offer, which does not show the suite that the peer chose.
-    let in_force = match last.as_slice() {
+    let current_suite = match last.as_slice() {
         [only] => Some(only.key.suite()),
         _ => None,
     };
-    let (section, line) = choose(offer, &local.protection, in_force)?;
+    let (section, line) = select_crypto(offer, &local.srtp_policy, current_suite)?;
     let Some(line) = line else {
-        let (srtp, web) = (None, None);
-        return Ok(SelectedMedia { section, srtp, web });
+        let (srtp, webrtc) = (None, None);
+        return Ok(SelectedMedia { section, srtp, webrtc });
     };
     let suite = line.key.suite();
-    let drawn = local.protection.keys().into_iter().flat_map(|keys| &keys.0);
+    let generated = local.srtp_policy.keys().into_iter().flat_map(|keys| &keys.0);
     // Prefer the key in our last SDP: a new owner generates different keys, and ours must not change mid-call.
-    let mut own = last.iter().map(|line| &line.key).chain(drawn);
-    let own = own.find(|key| key.suite() == suite);
-    let ours = *own.ok_or(OfferRejection::NoCommonSuite)?;
+    let mut candidates = last.iter().map(|line| &line.key).chain(generated);
+    let local_key = candidates.find(|key| key.suite() == suite);
+    let ours = *local_key.ok_or(OfferRejection::NoCommonSuite)?;
     let answer = CryptoAttribute { tag: line.tag, key: ours, mki: 0 };
     let keys = SrtpKeys { ours, theirs: line.key, mki: line.mki };
-    Ok(SelectedMedia { section, srtp: Some((answer, keys)), web: None })
+    Ok(SelectedMedia { section, srtp: Some((answer, keys)), webrtc: None })
 }
 
 /// The keys negotiated by an answer to our offer; `None` for unencrypted audio.
 pub(super) fn keys_from_answer(theirs: &Media, local: &LocalMedia) -> Result<Option<SrtpKeys>, OfferRejection> {
-    let ours = last_lines(local);
-    let agreed = |has_tag: bool| {
-        ours.iter().find_map(|own| {
-            let fits =
-                |line: &&CryptoAttribute| line.key.suite() == own.key.suite() && (line.tag == own.tag || !has_tag);
-            let line = theirs.crypto.iter().find(fits)?;
-            Some(SrtpKeys { ours: own.key, theirs: line.key, mki: line.mki })
+    let ours = previous_crypto(local);
+    let find_keys = |match_tag: bool| {
+        ours.iter().find_map(|offered| {
+            let is_match =
+                |line: &&CryptoAttribute| line.key.suite() == offered.key.suite() && (line.tag == offered.tag || !match_tag);
+            let line = theirs.crypto.iter().find(is_match)?;
+            Some(SrtpKeys { ours: offered.key, theirs: line.key, mki: line.mki })
         })
     };
     // Some phones renumber the tags.
-    match agreed(true).or_else(|| agreed(false)) {
+    match find_keys(true).or_else(|| find_keys(false)) {
         Some(keys) => Ok(Some(keys)),
-        None if local.protection.is_required() => Err(OfferRejection::InTheClear),
-        None if theirs.is_secured() => Err(OfferRejection::NoCommonSuite),
+        None if local.srtp_policy.is_required() => Err(OfferRejection::SrtpRequired),
+        None if theirs.is_savp() => Err(OfferRejection::NoCommonSuite),
         None => Ok(None),
     }
 }
 
 /// Adds our keys to an offer's section. A session negotiated without SRTP stays unencrypted, unless SRTP is required.
 pub(super) fn with_offer_keys(mut ours: Media, local: &LocalMedia) -> Media {
-    let Some(keys) = local.protection.keys() else {
+    let Some(keys) = local.srtp_policy.keys() else {
         return ours;
     };
-    let is_required = local.protection.is_required();
+    let is_required = local.srtp_policy.is_required();
     match super::negotiate::last_audio(local) {
         Some(last) if !last.crypto.is_empty() => {
             (ours.protocol, ours.crypto) = (last.protocol, last.crypto);
         }
         Some(_) if !is_required => {}
         Some(_) | None => {
-            let of = |suite: &Suite| keys.0.iter().find(|key| key.suite() == *suite);
-            let lines = (1..).zip(OFFERED.iter().filter_map(of));
+            let key_for = |suite: &Suite| keys.0.iter().find(|key| key.suite() == *suite);
+            let lines = (1..).zip(OFFERED_SUITES.iter().filter_map(key_for));
             let lines = lines.map(|(tag, key)| CryptoAttribute { tag, key: *key, mki: 0 });
             ours.crypto = lines.collect();
             if is_required {
@@ -235,8 +235,8 @@ pub(super) fn with_offer_keys(mut ours: Media, local: &LocalMedia) -> Media {
 }
 
 /// The crypto attributes of our last SDP.
-fn last_lines(local: &LocalMedia) -> Vec<CryptoAttribute> {
-    if local.protection == SrtpPolicy::Off {
+fn previous_crypto(local: &LocalMedia) -> Vec<CryptoAttribute> {
+    if local.srtp_policy == SrtpPolicy::Off {
         return Vec::new();
     }
     let last = super::negotiate::last_audio(local);

@@ -29,7 +29,8 @@ named_enum! {
         Redundancy = "t38UDPRedundancy",
         /// Each datagram carries parity FEC for earlier packets.
         Parity = "t38UDPFEC",
-        Nothing = "t38UDPNoEC",
+        #[serde(rename = "Nothing")]
+        NoEc = "t38UDPNoEC",
     }
 }
 
@@ -47,9 +48,11 @@ pub struct T38Params {
     pub converts_jbig: bool,
     pub rate_management: Option<RateManagement>,
     /// Receive buffer size, in bytes.
-    pub buffer: Option<u32>,
+    #[serde(rename = "buffer")]
+    pub max_buffer: Option<u32>,
     /// Largest accepted datagram, in bytes.
-    pub datagram: Option<u32>,
+    #[serde(rename = "datagram")]
+    pub max_datagram: Option<u32>,
     pub error_correction: Option<ErrorCorrection>,
 }
 
@@ -59,25 +62,25 @@ impl T38Params {
         let value = value.trim();
         let number: Option<u32> = value.parse().ok();
         // A boolean attribute is true when present, but old gateways append `:0` or `:1`.
-        let can = value != "0";
+        let enabled = value != "0";
         // Spelling and case also vary between gateways.
         match name.to_ascii_lowercase().as_str() {
             "t38faxversion" => self.version = number,
             "t38maxbitrate" | "t38faxmaxbitrate" => self.bit_rate = number,
-            "t38faxfillbitremoval" => self.removes_fill_bits = can,
-            "t38faxtranscodingmmr" => self.converts_mmr = can,
-            "t38faxtranscodingjbig" => self.converts_jbig = can,
+            "t38faxfillbitremoval" => self.removes_fill_bits = enabled,
+            "t38faxtranscodingmmr" => self.converts_mmr = enabled,
+            "t38faxtranscodingjbig" => self.converts_jbig = enabled,
             "t38faxratemanagement" => {
                 let mut all = RateManagement::ALL.into_iter();
-                self.rate_management = all.find(|one| value.eq_ignore_ascii_case(one.as_str()));
+                self.rate_management = all.find(|management| value.eq_ignore_ascii_case(management.as_str()));
             }
-            "t38faxmaxbuffer" => self.buffer = number,
+            "t38faxmaxbuffer" => self.max_buffer = number,
             "t38faxmaxdatagram" => {
-                self.datagram = number.map(|bytes| bytes.min(limits::FAX_DATAGRAM_MAX));
+                self.max_datagram = number.map(|bytes| bytes.min(limits::FAX_DATAGRAM_MAX));
             }
             "t38faxudpec" => {
                 let mut all = ErrorCorrection::ALL.into_iter();
-                self.error_correction = all.find(|one| value.eq_ignore_ascii_case(one.as_str()));
+                self.error_correction = all.find(|correction| value.eq_ignore_ascii_case(correction.as_str()));
             }
             _ => {}
         }
@@ -92,22 +95,22 @@ impl fmt::Display for T38Params {
         };
         number("T38FaxVersion", self.version)?;
         number("T38MaxBitRate", self.bit_rate)?;
-        number("T38FaxMaxBuffer", self.buffer)?;
-        number("T38FaxMaxDatagram", self.datagram)?;
-        for (name, can) in [
+        number("T38FaxMaxBuffer", self.max_buffer)?;
+        number("T38FaxMaxDatagram", self.max_datagram)?;
+        for (name, enabled) in [
             ("T38FaxFillBitRemoval", self.removes_fill_bits),
             ("T38FaxTranscodingMMR", self.converts_mmr),
             ("T38FaxTranscodingJBIG", self.converts_jbig),
         ] {
-            if can {
+            if enabled {
                 write!(f, "a={name}\r\n")?;
             }
         }
-        if let Some(way) = self.rate_management {
-            write!(f, "a=T38FaxRateManagement:{}\r\n", way.as_str())?;
+        if let Some(mode) = self.rate_management {
+            write!(f, "a=T38FaxRateManagement:{}\r\n", mode.as_str())?;
         }
-        if let Some(way) = self.error_correction {
-            write!(f, "a=T38FaxUdpEC:{}\r\n", way.as_str())?;
+        if let Some(mode) = self.error_correction {
+            write!(f, "a=T38FaxUdpEC:{}\r\n", mode.as_str())?;
         }
         Ok(())
     }

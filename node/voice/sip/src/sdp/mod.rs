@@ -95,7 +95,7 @@ pub struct Media {
     /// SDES keys with supported crypto suites.
     pub crypto: Vec<CryptoAttribute>,
     /// ICE and DTLS attributes, for a WebRTC section.
-    pub web: Option<WebRtcAttributes>,
+    pub webrtc: Option<WebRtcAttributes>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -118,7 +118,7 @@ impl Sdp {
     /// The first audio section that is not rejected.
     #[must_use]
     pub fn audio(&self) -> Option<&Media> {
-        self.media.iter().find(|media| media.has_sound())
+        self.media.iter().find(|media| media.is_active_audio())
     }
 
     /// The first fax section that is not rejected. `None` if there is also audio, which takes precedence.
@@ -137,7 +137,7 @@ impl Sdp {
 }
 
 impl Media {
-    fn has_sound(&self) -> bool {
+    fn is_active_audio(&self) -> bool {
         self.is_audio() && self.port != 0
     }
 
@@ -145,14 +145,14 @@ impl Media {
     #[must_use]
     pub fn is_audio(&self) -> bool {
         let is_rtp =
-            matches!(self.protocol.as_str(), "RTP/AVP" | "RTP/AVPF") || self.is_secured() || self.web.is_some();
+            matches!(self.protocol.as_str(), "RTP/AVP" | "RTP/AVPF") || self.is_savp() || self.webrtc.is_some();
         self.kind == "audio" && is_rtp
     }
 
     /// Whether the profile mandates SRTP with SDES keys. `RTP/AVP` may carry optional keys too, and WebRTC negotiates
     /// keys differently.
     #[must_use]
-    pub fn is_secured(&self) -> bool {
+    pub fn is_savp(&self) -> bool {
         matches!(self.protocol.as_str(), "RTP/SAVP" | "RTP/SAVPF")
     }
 }
@@ -163,11 +163,11 @@ impl fmt::Display for Sdp {
         let family = |address: &str| if address.contains(':') { "IP6" } else { "IP4" };
         write!(f, "v=0\r\no={user} {session} {version} IN {} {address}\r\n", family(address))?;
         // Also write the media address at session level, for phones that read only that.
-        let common = self.stream().and_then(|stream| stream.address);
-        let common = common.map_or_else(|| address.clone(), |ip| ip.to_string());
-        write!(f, "s=-\r\nc=IN {} {common}\r\nt=0 0\r\n", family(&common))?;
-        if let Some(web) = self.audio().and_then(|audio| audio.web.as_ref()) {
-            web.write_session_attributes(f)?;
+        let session_address = self.stream().and_then(|stream| stream.address);
+        let session_address = session_address.map_or_else(|| address.clone(), |ip| ip.to_string());
+        write!(f, "s=-\r\nc=IN {} {session_address}\r\nt=0 0\r\n", family(&session_address))?;
+        if let Some(webrtc) = self.audio().and_then(|audio| audio.webrtc.as_ref()) {
+            webrtc.write_session_attributes(f)?;
         }
         for media in &self.media {
             write!(f, "m={} {} {}", media.kind, media.port, media.protocol)?;
@@ -179,7 +179,7 @@ impl fmt::Display for Sdp {
                 continue;
             }
             if let Some(ip) = media.address
-                && ip.to_string() != common
+                && ip.to_string() != session_address
             {
                 let ip = ip.to_string();
                 write!(f, "c=IN {} {ip}\r\n", family(&ip))?;
@@ -204,8 +204,8 @@ impl fmt::Display for Sdp {
                 write!(f, "a=ptime:{ptime}\r\n")?;
             }
             write!(f, "a={}\r\n", media.direction.as_str())?;
-            if let Some(web) = &media.web {
-                web.write_media_attributes(media, f)?;
+            if let Some(webrtc) = &media.webrtc {
+                webrtc.write_media_attributes(media, f)?;
             }
         }
         Ok(())

@@ -14,12 +14,12 @@ use strowger_types::codec::Codec;
 use strowger_types::srtp::SrtpKeys;
 
 /// Initial buffer capacity, enough for most of our SDPs.
-const USUAL_BYTES: usize = 512;
+const TYPICAL_SDP_BYTES: usize = 512;
 
 #[must_use]
 pub fn codec_of(payload: &Payload) -> Option<Codec> {
-    let same = |codec: &Codec| payload.name.eq_ignore_ascii_case(codec.as_str());
-    let codec = Codec::ALL.into_iter().find(same);
+    let has_name = |codec: &Codec| payload.name.eq_ignore_ascii_case(codec.as_str());
+    let codec = Codec::ALL.into_iter().find(has_name);
     codec.filter(|codec| payload.rate == codec.clock_rate())
 }
 
@@ -39,7 +39,8 @@ pub struct LocalMedia {
     /// Accepted codecs, in order of preference.
     pub codecs: Vec<Codec>,
     /// Whether DTMF may be sent as telephone events (RFC 4733).
-    pub events: bool,
+    #[serde(rename = "events")]
+    pub telephone_events: bool,
     pub direction: Direction,
     /// Session id in `o=`; constant for a leg.
     pub session: u64,
@@ -50,10 +51,10 @@ pub struct LocalMedia {
     pub fax: Option<T38Params>,
     /// The SRTP policy and our keys, which never leave this process in this form.
     #[serde(skip)]
-    pub protection: SrtpPolicy,
+    pub srtp_policy: SrtpPolicy,
     /// Our ICE and DTLS attributes, if the peer is a browser.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub web: Option<WebRtcAttributes>,
+    #[serde(rename = "web", default, skip_serializing_if = "Option::is_none")]
+    pub webrtc: Option<WebRtcAttributes>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -65,11 +66,11 @@ pub struct NegotiatedMedia {
     /// The peer's payload type for this codec.
     pub payload_type: u8,
     /// Our payload type for this codec. An answer to our offer may use a different one (RFC 3264 §5.1).
-    pub own_payload_type: u8,
+    pub local_payload_type: u8,
     /// The peer's telephone-event payload type.
     pub telephone_event: Option<u8>,
     /// Our telephone-event payload type, which may also differ.
-    pub own_telephone_event: Option<u8>,
+    pub local_telephone_event: Option<u8>,
     pub event_rate: u32,
     /// Address where the peer receives RTP; `None` if its SDP has a host name, 0.0.0.0 or port 0.
     pub remote: Option<SocketAddr>,
@@ -82,7 +83,7 @@ pub struct NegotiatedMedia {
     /// Both sides' SDES keys; `None` if there are none.
     pub srtp: Option<SrtpKeys>,
     /// ICE and DTLS parameters, if the peer is a browser. `remote` is then `None`.
-    pub web: Option<NegotiatedWebRtc>,
+    pub webrtc: Option<NegotiatedWebRtc>,
 }
 
 /// Why an offer is not acceptable (488).
@@ -94,10 +95,10 @@ pub enum OfferRejection {
     NoAudio,
     /// Only SRTP is offered, but it is disabled for this leg.
     #[error("only SRTP is offered, but it is disabled for this extension or trunk")]
-    Encrypted,
+    SrtpDisabled,
     /// SRTP is required for this leg, but not offered.
     #[error("SRTP (SDES) is required for this extension or trunk")]
-    InTheClear,
+    SrtpRequired,
     /// SRTP is offered without a usable key.
     #[error("no supported SRTP crypto suite")]
     NoCommonSuite,
@@ -105,7 +106,7 @@ pub enum OfferRejection {
     NoCommonCodec,
     /// A WebRTC description lacks ICE credentials, a SHA-256 fingerprint or rtcp-mux.
     #[error("WebRTC requires ICE credentials, a SHA-256 fingerprint and rtcp-mux")]
-    NotWhole,
+    IncompleteWebRtc,
     /// We have offered fax, and the answer has none.
     #[error("no T.38 (UDPTL) in the answer")]
     NoFax,
@@ -124,14 +125,14 @@ pub enum NegotiateError {
 
 #[must_use]
 pub fn offer(local: &LocalMedia) -> String {
-    let previous = previous(local);
+    let previous = previous_sdp(local);
     let ours = match &local.fax {
-        Some(fax) => image(local, fax.clone()),
+        Some(fax) => fax_section(local, fax.clone()),
         None => {
-            let known = previous.as_ref().and_then(Sdp::audio);
-            let known = known.map_or(&[][..], |audio| &audio.payloads);
-            let plain = audio(local, offered(local, known), local.direction);
-            match &local.web {
+            let previous_payloads = previous.as_ref().and_then(Sdp::audio);
+            let previous_payloads = previous_payloads.map_or(&[][..], |audio| &audio.payloads);
+            let plain = audio_section(local, offer_payloads(local, previous_payloads), local.direction);
+            match &local.webrtc {
                 Some(_) => browser::with_webrtc(local, plain, None),
                 None => crypto::with_offer_keys(plain, local),
             }
@@ -143,12 +144,12 @@ pub fn offer(local: &LocalMedia) -> String {
     let kind = ours.kind.clone();
     let mut media = vec![ours];
     if let Some(previous) = previous {
-        let at = place_of(&kind, &previous.media);
+        let at = section_index(&kind, &previous.media);
         for (index, section) in previous.media.into_iter().enumerate() {
             if index < at {
-                media.insert(index, refused(&section));
+                media.insert(index, rejected_section(&section));
             } else if index > at {
-                media.push(refused(&section));
+                media.push(rejected_section(&section));
             }
         }
     }
@@ -163,34 +164,34 @@ pub fn answer(offer: &str, local: &LocalMedia) -> Result<NegotiatedMedia, Negoti
     let offer = super::parse(offer)?;
     // Fax has no encryption of its own.
     if let (Some(fax), Some(theirs)) = (&local.fax, offer.fax())
-        && !local.protection.is_required()
+        && !local.srtp_policy.is_required()
     {
-        let ours = image(local, fax.clone());
-        let sdp = write(local, in_place(&offer, theirs, &ours));
-        return Ok(with_fax(sdp, local, theirs, fax.clone()));
+        let ours = fax_section(local, fax.clone());
+        let sdp = write(local, answer_sections(&offer, theirs, &ours));
+        return Ok(negotiated_fax(sdp, local, theirs, fax.clone()));
     }
-    let chosen = match &local.web {
+    let chosen = match &local.webrtc {
         Some(_) => browser::select_webrtc_media(&offer, local)?,
         None => crypto::select_for_answer(&offer, local)?,
     };
     let theirs = chosen.section;
     // Our preference order selects among the offered codecs.
-    let codec = local
+    let selected = local
         .codecs
         .iter()
-        .find_map(|codec| {
-            let found = theirs.payloads.iter().find(|p| codec_of(p) == Some(*codec));
-            found.map(|payload| (*codec, payload.number))
+        .find_map(|selected| {
+            let found = theirs.payloads.iter().find(|p| codec_of(p) == Some(*selected));
+            found.map(|payload| (*selected, payload.number))
         })
         .ok_or(OfferRejection::NoCommonCodec)?;
-    let (codec, payload_type) = codec;
-    let events = events_of(theirs, codec).filter(|_| local.events);
+    let (codec, payload_type) = selected;
+    let events = telephone_event_for(theirs, codec).filter(|_| local.telephone_events);
     let telephone_event = events.map(|event| event.number);
     let event_rate = events.map_or(codec.clock_rate(), |event| event.rate);
     let direction = agreed_direction(local, theirs);
     let mut payloads = vec![payload(payload_type, codec)];
-    payloads.extend(telephone_event.map(|number| event(number, event_rate)));
-    let mut ours = browser::with_webrtc(local, audio(local, payloads, direction), Some(theirs));
+    payloads.extend(telephone_event.map(|number| telephone_event_payload(number, event_rate)));
+    let mut ours = browser::with_webrtc(local, audio_section(local, payloads, direction), Some(theirs));
     // Peers expect the answer to use the profile of their offer.
     if chosen.srtp.is_some() || theirs.protocol == "RTP/AVPF" {
         ours.protocol.clone_from(&theirs.protocol);
@@ -199,19 +200,19 @@ pub fn answer(offer: &str, local: &LocalMedia) -> Result<NegotiatedMedia, Negoti
         ours.crypto.push(line);
     }
     Ok(NegotiatedMedia {
-        sdp: write(local, in_place(&offer, theirs, &ours)),
+        sdp: write(local, answer_sections(&offer, theirs, &ours)),
         codec,
         payload_type,
-        own_payload_type: payload_type,
+        local_payload_type: payload_type,
         telephone_event,
-        own_telephone_event: telephone_event,
+        local_telephone_event: telephone_event,
         event_rate,
         remote: remote_of(theirs),
         direction,
         ptime_ms: theirs.ptime_ms,
         fax: None,
         srtp: chosen.srtp.map(|(_, keys)| keys),
-        web: chosen.web,
+        webrtc: chosen.webrtc,
     })
 }
 
@@ -224,11 +225,11 @@ pub fn accept_answer(answer: &str, local: &LocalMedia) -> Result<NegotiatedMedia
     if local.fax.is_some() {
         let theirs = answer.fax().ok_or(OfferRejection::NoFax)?;
         let fax = theirs.fax.clone().unwrap_or_default();
-        return Ok(with_fax(String::new(), local, theirs, fax));
+        return Ok(negotiated_fax(String::new(), local, theirs, fax));
     }
     let theirs = answer.audio().ok_or(OfferRejection::NoAudio)?;
-    let web = browser::negotiate_webrtc(local, theirs)?;
-    let srtp = match &web {
+    let webrtc = browser::negotiate_webrtc(local, theirs)?;
+    let srtp = match &webrtc {
         Some(_) => None,
         None => crypto::keys_from_answer(theirs, local)?,
     };
@@ -238,27 +239,27 @@ pub fn accept_answer(answer: &str, local: &LocalMedia) -> Result<NegotiatedMedia
         .filter_map(|payload| Some((codec_of(payload)?, payload.number)))
         .find(|(codec, _)| local.codecs.contains(codec))
         .ok_or(OfferRejection::NoCommonCodec)?;
-    let events = events_of(theirs, codec).filter(|_| local.events);
+    let events = telephone_event_for(theirs, codec).filter(|_| local.telephone_events);
     let event_rate = events.map_or(codec.clock_rate(), |event| event.rate);
     // The peer sends with the payload types of our offer, which may differ from those in its answer (RFC 3264 §5.1).
     let ours = last_audio(local).map_or_else(Vec::new, |audio| audio.payloads);
-    let own = ours.iter().find(|ours| codec_of(ours) == Some(codec));
-    let mut own_events = ours.iter().filter(|ours| is_telephone_event(ours));
-    let own_events = own_events.find(|event| event.rate == event_rate);
+    let local_payload = ours.iter().find(|ours| codec_of(ours) == Some(codec));
+    let mut local_events = ours.iter().filter(|ours| is_telephone_event(ours));
+    let local_events = local_events.find(|event| event.rate == event_rate);
     Ok(NegotiatedMedia {
         sdp: String::new(),
         codec,
         payload_type,
-        own_payload_type: own.map_or(payload_type, |own| own.number),
+        local_payload_type: local_payload.map_or(payload_type, |local_payload| local_payload.number),
         telephone_event: events.map(|event| event.number),
-        own_telephone_event: own_events.map(|event| event.number),
+        local_telephone_event: local_events.map(|event| event.number),
         event_rate,
         remote: remote_of(theirs),
         direction: agreed_direction(local, theirs),
         ptime_ms: theirs.ptime_ms,
         fax: None,
         srtp,
-        web,
+        webrtc,
     })
 }
 
@@ -266,10 +267,10 @@ pub fn accept_answer(answer: &str, local: &LocalMedia) -> Result<NegotiatedMedia
 /// one's. Some peers compare only versions, and would ignore our next change if it reused one they have seen.
 #[must_use]
 pub fn rollback_sdp(ours: &str, refused: &str) -> String {
-    let (Ok(mut sdp), Ok(later)) = (super::parse(ours), super::parse(refused)) else {
+    let (Ok(mut sdp), Ok(rejected)) = (super::parse(ours), super::parse(refused)) else {
         return ours.to_owned();
     };
-    sdp.origin.version = sdp.origin.version.max(later.origin.version);
+    sdp.origin.version = sdp.origin.version.max(rejected.origin.version);
     sdp.to_string()
 }
 
@@ -280,42 +281,42 @@ pub fn is_telephone_event(payload: &Payload) -> bool {
 }
 
 /// The telephone-event payload for a codec: at its clock rate, or else at that of G.711, as some Opus phones offer.
-fn events_of(media: &Media, codec: Codec) -> Option<&Payload> {
-    let at = |rate: u32| {
-        let mut events = media.payloads.iter().filter(|one| is_telephone_event(one));
+fn telephone_event_for(media: &Media, codec: Codec) -> Option<&Payload> {
+    let at_rate = |rate: u32| {
+        let mut events = media.payloads.iter().filter(|payload| is_telephone_event(payload));
         events.find(|event| event.rate == rate)
     };
-    at(codec.clock_rate()).or_else(|| at(Codec::Pcmu.clock_rate()))
+    at_rate(codec.clock_rate()).or_else(|| at_rate(Codec::Pcmu.clock_rate()))
 }
 
-fn previous(local: &LocalMedia) -> Option<Sdp> {
+fn previous_sdp(local: &LocalMedia) -> Option<Sdp> {
     super::parse(local.previous.as_deref()?).ok()
 }
 
 /// The audio section of our last SDP.
 pub(super) fn last_audio(local: &LocalMedia) -> Option<Media> {
-    previous(local)?.media.into_iter().find(Media::has_sound)
+    previous_sdp(local)?.media.into_iter().find(Media::is_active_audio)
 }
 
 /// The payloads to offer. Dynamic payload types keep the mapping that they had in our last SDP, `previous` (RFC 3264
 /// §8.3.2).
-fn offered(local: &LocalMedia, known: &[Payload]) -> Vec<Payload> {
+fn offer_payloads(local: &LocalMedia, previous: &[Payload]) -> Vec<Payload> {
     let codecs = local.codecs.iter();
     let mut payloads: Vec<Payload> = codecs.map(|codec| payload(codec.payload_type(), *codec)).collect();
-    if local.events {
+    if local.telephone_events {
         let rates: Vec<u32> = payloads.iter().map(|payload| payload.rate).collect();
         let events = EVENT_TYPES.into_iter();
         let events = events.filter(|(_, rate)| *rate == 8_000 || rates.contains(rate));
-        payloads.extend(events.map(|(number, rate)| event(number, rate)));
+        payloads.extend(events.map(|(number, rate)| telephone_event_payload(number, rate)));
     }
     // A number must not be remapped within a session, even if its codec is no longer offered.
-    let mut taken: Vec<u8> = known.iter().map(|known| known.number).collect();
+    let mut taken: Vec<u8> = previous.iter().map(|previous| previous.number).collect();
     for payload in &mut payloads {
         if !DYNAMIC.contains(&payload.number) {
             continue;
         }
-        let is_same = |known: &&Payload| known.rate == payload.rate && known.name.eq_ignore_ascii_case(&payload.name);
-        if let Some(same) = known.iter().find(is_same) {
+        let is_same = |previous: &&Payload| previous.rate == payload.rate && previous.name.eq_ignore_ascii_case(&payload.name);
+        if let Some(same) = previous.iter().find(is_same) {
             payload.number = same.number;
             continue;
         }
@@ -334,8 +335,8 @@ fn agreed_direction(local: &LocalMedia, theirs: &Media) -> Direction {
 fn remote_of(media: &Media) -> Option<SocketAddr> {
     let ip = media.address.filter(|ip| !ip.is_unspecified())?;
     // A browser's address is learnt from ICE, not from its SDP.
-    let is_known = media.port != 0 && media.web.is_none();
-    is_known.then(|| SocketAddr::new(ip, media.port))
+    let has_address = media.port != 0 && media.webrtc.is_none();
+    has_address.then(|| SocketAddr::new(ip, media.port))
 }
 
 fn payload(number: u8, codec: Codec) -> Payload {
@@ -348,11 +349,11 @@ fn payload(number: u8, codec: Codec) -> Payload {
     }
 }
 
-fn event(number: u8, rate: u32) -> Payload {
+fn telephone_event_payload(number: u8, rate: u32) -> Payload {
     Payload { number, name: "telephone-event".to_owned(), rate, fmtp: Some("0-16".to_owned()) }
 }
 
-fn audio(local: &LocalMedia, payloads: Vec<Payload>, direction: Direction) -> Media {
+fn audio_section(local: &LocalMedia, payloads: Vec<Payload>, direction: Direction) -> Media {
     Media {
         kind: "audio".to_owned(),
         port: local.port,
@@ -364,11 +365,11 @@ fn audio(local: &LocalMedia, payloads: Vec<Payload>, direction: Direction) -> Me
         ptime_ms: Some(PTIME_MS),
         fax: None,
         crypto: Vec::new(),
-        web: None,
+        webrtc: None,
     }
 }
 
-fn image(local: &LocalMedia, fax: T38Params) -> Media {
+fn fax_section(local: &LocalMedia, fax: T38Params) -> Media {
     Media {
         kind: "image".to_owned(),
         port: local.port,
@@ -380,49 +381,49 @@ fn image(local: &LocalMedia, fax: T38Params) -> Media {
         ptime_ms: None,
         fax: Some(fax),
         crypto: Vec::new(),
-        web: None,
+        webrtc: None,
     }
 }
 
 /// The negotiation result when fax replaces audio.
-fn with_fax(sdp: String, local: &LocalMedia, theirs: &Media, fax: T38Params) -> NegotiatedMedia {
+fn negotiated_fax(sdp: String, local: &LocalMedia, theirs: &Media, fax: T38Params) -> NegotiatedMedia {
     let codec = local.codecs.first().copied().unwrap_or(Codec::Pcmu);
     NegotiatedMedia {
         sdp,
         codec,
         payload_type: codec.payload_type(),
-        own_payload_type: codec.payload_type(),
+        local_payload_type: codec.payload_type(),
         telephone_event: None,
-        own_telephone_event: None,
+        local_telephone_event: None,
         event_rate: codec.clock_rate(),
         remote: remote_of(theirs),
         direction: Direction::SendRecv,
         ptime_ms: None,
         fax: Some(fax),
         srtp: None,
-        web: None,
+        webrtc: None,
     }
 }
 
 /// The index for a section of this kind in our last SDP: one of the same kind, or else the active one.
-fn place_of(kind: &str, before: &[Media]) -> usize {
-    let place = |fits: &dyn Fn(&Media) -> bool| before.iter().position(fits);
-    place(&|media| media.kind == kind && media.port != 0)
-        .or_else(|| place(&|media| media.kind == kind))
-        .or_else(|| place(&|media| media.port != 0))
+fn section_index(kind: &str, previous: &[Media]) -> usize {
+    let position = |predicate: &dyn Fn(&Media) -> bool| previous.iter().position(predicate);
+    position(&|media| media.kind == kind && media.port != 0)
+        .or_else(|| position(&|media| media.kind == kind))
+        .or_else(|| position(&|media| media.port != 0))
         .unwrap_or(0)
 }
 
 /// The answer's sections: `ours` in the position of `theirs`, and all others rejected.
-fn in_place(offer: &Sdp, theirs: &Media, ours: &Media) -> Vec<Media> {
+fn answer_sections(offer: &Sdp, theirs: &Media, ours: &Media) -> Vec<Media> {
     let answer = |section: &Media| {
-        if std::ptr::eq(section, theirs) { ours.clone() } else { refused(section) }
+        if std::ptr::eq(section, theirs) { ours.clone() } else { rejected_section(section) }
     };
     offer.media.iter().map(answer).collect()
 }
 
 /// A rejected section: port 0, at least one format (RFC 3264 §6).
-fn refused(section: &Media) -> Media {
+fn rejected_section(section: &Media) -> Media {
     Media { port: 0, payloads: Vec::new(), crypto: Vec::new(), ..section.clone() }
 }
 
@@ -435,7 +436,7 @@ fn write(local: &LocalMedia, media: Vec<Media>) -> String {
     };
     let mut sdp =
         Sdp { origin: Origin { user: "strowger".to_owned(), session: local.session, version, address }, media };
-    let mut text = String::with_capacity(USUAL_BYTES);
+    let mut text = String::with_capacity(TYPICAL_SDP_BYTES);
     // Writing to a string cannot fail.
     let _ = write!(text, "{sdp}");
     if local.previous.as_ref().is_some_and(|last| *last != text) {

@@ -11,18 +11,18 @@ fn local() -> LocalMedia {
         ip: "127.0.0.1".parse().expect("valid"),
         port: 20_000,
         codecs: vec![Codec::Pcmu, Codec::Pcma],
-        events: true,
+        telephone_events: true,
         direction: Direction::SendRecv,
         session: 77,
         previous: None,
         fax: None,
-        protection: SrtpPolicy::Off,
-        web: None,
+        srtp_policy: SrtpPolicy::Off,
+        webrtc: None,
     }
 }
 
 #[test]
-fn an_answer_picks_our_codec_and_their_event_type() {
+fn answer_uses_our_codec_preference_and_their_dtmf_type() {
     let answered = answer(OFFER, &local()).expect("negotiation succeeds");
     assert_eq!((answered.codec, answered.payload_type), (Codec::Pcmu, 0));
     assert_eq!(answered.telephone_event, Some(96));
@@ -33,8 +33,8 @@ fn an_answer_picks_our_codec_and_their_event_type() {
 }
 
 #[test]
-fn each_side_has_its_own_number_for_telephone_events() {
-    let with = |formats: &str, maps: &[&str]| {
+fn telephone_event_payload_type_is_per_direction() {
+    let sdp_with = |formats: &str, maps: &[&str]| {
         let head = "v=0\r\no=a 1 1 IN IP4 192.0.2.1\r\ns=-\r\nc=IN IP4 192.0.2.1\r\nt=0 0\r\n";
         let maps: String = maps.iter().map(|map| format!("a=rtpmap:{map}\r\n")).collect();
         format!("{head}m=audio 4000 RTP/AVP 0 {formats}\r\n{maps}")
@@ -47,48 +47,48 @@ fn each_side_has_its_own_number_for_telephone_events() {
         ("101", &["101 telephone-event/48000"], None),
         ("", &[], None),
     ] {
-        let theirs = with(formats, maps);
+        let theirs = sdp_with(formats, maps);
         // The peer offers: we answer with the same payload type.
         let answered = answer(&theirs, &local()).expect("negotiation succeeds");
-        let both = (answered.telephone_event, answered.own_telephone_event);
-        assert_eq!(both, (expected, expected), "{formats}");
+        let payload_types = (answered.telephone_event, answered.local_telephone_event);
+        assert_eq!(payload_types, (expected, expected), "{formats}");
         // We offer 101, and the peer answers with its own payload type.
         let offered = LocalMedia { previous: Some(offer(&local())), ..local() };
         let accepted = accept_answer(&theirs, &offered).expect("negotiation succeeds");
-        let both = (accepted.telephone_event, accepted.own_telephone_event);
-        assert_eq!(both, (expected, Some(101)), "{formats}");
+        let payload_types = (accepted.telephone_event, accepted.local_telephone_event);
+        assert_eq!(payload_types, (expected, Some(101)), "{formats}");
         // Our next offer keeps the negotiated payload type.
-        let again = LocalMedia { previous: Some(answered.sdp), ..local() };
+        let reoffer = LocalMedia { previous: Some(answered.sdp), ..local() };
         let number = expected.unwrap_or(101);
         let line = format!("a=rtpmap:{number} telephone-event/8000\r\n");
-        assert!(offer(&again).contains(&line), "{formats}");
+        assert!(offer(&reoffer).contains(&line), "{formats}");
     }
 }
 
 #[test]
-fn only_the_wanted_codecs_are_offered_and_accepted() {
-    let only = LocalMedia { codecs: vec![Codec::Pcma], events: false, ..local() };
-    let ours = offer(&only);
+fn only_configured_codecs_are_offered_and_accepted() {
+    let pcma_only = LocalMedia { codecs: vec![Codec::Pcma], telephone_events: false, ..local() };
+    let ours = offer(&pcma_only);
     assert!(ours.contains("m=audio 20000 RTP/AVP 8\r\n"), "{ours}");
-    let answered = answer(OFFER, &only).expect("negotiation succeeds");
+    let answered = answer(OFFER, &pcma_only).expect("negotiation succeeds");
     let agreed = (answered.codec, answered.telephone_event);
     assert_eq!(agreed, (Codec::Pcma, None));
     assert!(!answered.sdp.contains("telephone-event"));
     // An answer may list more codecs than were offered.
-    let accepted = accept_answer(&OFFER.replace("AVP 8 0", "AVP 0 8"), &only);
+    let accepted = accept_answer(&OFFER.replace("AVP 8 0", "AVP 0 8"), &pcma_only);
     let accepted = accepted.expect("negotiation succeeds");
     assert_eq!((accepted.codec, accepted.payload_type), (Codec::Pcma, 8));
     assert_eq!(accepted.telephone_event, None);
     let other = OFFER.replace("AVP 8 0", "AVP 0");
     let refused = Err(NegotiateError::Refused(OfferRejection::NoCommonCodec));
-    assert_eq!(answer(&other, &only), refused);
-    assert_eq!(accept_answer(&other, &only), refused);
+    assert_eq!(answer(&other, &pcma_only), refused);
+    assert_eq!(accept_answer(&other, &pcma_only), refused);
 }
 
 #[test]
-fn g722_is_offered_and_accepted_with_a_clock_of_8000() {
-    let wide = LocalMedia { codecs: vec![Codec::G722, Codec::Pcmu], ..local() };
-    let ours = offer(&wide);
+fn g722_uses_8000_hz_rtp_clock() {
+    let wideband = LocalMedia { codecs: vec![Codec::G722, Codec::Pcmu], ..local() };
+    let ours = offer(&wideband);
     assert!(ours.contains("m=audio 20000 RTP/AVP 9 0 101\r\n"), "{ours}");
     assert!(ours.contains("a=rtpmap:9 G722/8000\r\n"), "{ours}");
     // With and without an `rtpmap`, and with a dynamic payload type.
@@ -96,18 +96,18 @@ fn g722_is_offered_and_accepted_with_a_clock_of_8000() {
         [("8 9", "", 9), ("9 8", "a=rtpmap:9 G722/8000\r\n", 9), ("8 98", "a=rtpmap:98 g722/8000\r\n", 98)]
     {
         let theirs = OFFER.replace("AVP 8 0", &format!("AVP {formats}")) + map;
-        let answered = answer(&theirs, &wide).expect("negotiation succeeds");
+        let answered = answer(&theirs, &wideband).expect("negotiation succeeds");
         let agreed = (answered.codec, answered.payload_type);
         assert_eq!(agreed, (Codec::G722, number), "{formats}");
-        let narrow = answer(&theirs, &local()).expect("negotiation succeeds");
-        assert_eq!(narrow.codec, Codec::Pcma, "{formats}");
+        let narrowband = answer(&theirs, &local()).expect("negotiation succeeds");
+        assert_eq!(narrowband.codec, Codec::Pcma, "{formats}");
     }
 }
 
 #[test]
-fn opus_has_its_own_clock_and_numbers_that_stay() {
-    let full = LocalMedia { codecs: vec![Codec::Opus, Codec::Pcmu], ..local() };
-    let ours = offer(&full);
+fn opus_uses_48_khz_clock_and_stable_payload_types() {
+    let with_opus = LocalMedia { codecs: vec![Codec::Opus, Codec::Pcmu], ..local() };
+    let ours = offer(&with_opus);
     for line in [
         "m=audio 20000 RTP/AVP 107 0 101 102\r\n",
         "a=rtpmap:107 opus/48000/2\r\n",
@@ -115,8 +115,8 @@ fn opus_has_its_own_clock_and_numbers_that_stay() {
     ] {
         assert!(ours.contains(line), "{ours}");
     }
-    let offered = LocalMedia { previous: Some(ours), ..full.clone() };
-    for (number, map, event, own, again) in [
+    let offered = LocalMedia { previous: Some(ours), ..with_opus.clone() };
+    for (number, map, event, local_event, reoffered) in [
         // DTMF at the Opus clock rate, at that of G.711, and absent.
         (111, "97 telephone-event/48000", (Some(97), 48_000), 102, "111 0 101 97"),
         (111, "97 telephone-event/8000", (Some(97), 8_000), 101, "111 0 97 102"),
@@ -124,25 +124,25 @@ fn opus_has_its_own_clock_and_numbers_that_stay() {
     ] {
         let theirs = OFFER.replace("AVP 8 0 96", &format!("AVP {number} 8 97"));
         let theirs = format!("{theirs}a=rtpmap:{number} OPUS/48000/2\r\na=rtpmap:{map}\r\n");
-        let answered = answer(&theirs, &full).expect("negotiation succeeds");
+        let answered = answer(&theirs, &with_opus).expect("negotiation succeeds");
         let agreed = (answered.codec, answered.payload_type);
         assert_eq!(agreed, (Codec::Opus, number), "{map}");
         assert_eq!((answered.telephone_event, answered.event_rate), event);
         let accepted = accept_answer(&theirs, &offered).expect("negotiation succeeds");
-        let types = (accepted.payload_type, accepted.own_payload_type);
+        let types = (accepted.payload_type, accepted.local_payload_type);
         assert_eq!(types, (number, 107), "{map}");
         assert_eq!((accepted.telephone_event, accepted.event_rate), event);
-        assert_eq!(accepted.own_telephone_event, Some(own), "{map}");
-        let next = LocalMedia { previous: Some(answered.sdp), ..full.clone() };
+        assert_eq!(accepted.local_telephone_event, Some(local_event), "{map}");
+        let next = LocalMedia { previous: Some(answered.sdp), ..with_opus.clone() };
         let next = offer(&next);
-        assert!(next.contains(&format!("RTP/AVP {again}\r\n")), "{next}");
+        assert!(next.contains(&format!("RTP/AVP {reoffered}\r\n")), "{next}");
     }
-    let narrow = answer(&OFFER.replace("a=ptime", "a=rtpmap:8 opus/8000\r\na=ptime"), &full);
+    let narrow = answer(&OFFER.replace("a=ptime", "a=rtpmap:8 opus/8000\r\na=ptime"), &with_opus);
     assert_eq!(narrow.expect("negotiation succeeds").codec, Codec::Pcmu, "Opus with that clock rate is invalid");
 }
 
 #[test]
-fn directions_are_answered_with_their_mirror() {
+fn answer_mirrors_the_offered_direction() {
     for (line, expected) in [
         ("a=sendrecv", Direction::SendRecv),
         ("a=sendonly", Direction::RecvOnly),
@@ -158,7 +158,7 @@ fn directions_are_answered_with_their_mirror() {
 }
 
 #[test]
-fn further_media_are_refused_in_place() {
+fn extra_media_sections_are_rejected_in_order() {
     let offer = OFFER.replace("m=audio", "m=video 5000 RTP/AVP 31\r\nm=audio") + "m=image 6000 udptl t38\r\n";
     let answered = answer(&offer, &local()).expect("negotiation succeeds");
     let sdp = parse(&answered.sdp).expect("our SDP parses");
@@ -167,13 +167,13 @@ fn further_media_are_refused_in_place() {
 }
 
 /// The T.38 parameters of a typical gateway.
-fn terms() -> T38Params {
+fn t38_params() -> T38Params {
     T38Params {
         version: Some(0),
         bit_rate: Some(14_400),
         rate_management: Some(RateManagement::Transferred),
-        buffer: Some(262),
-        datagram: Some(176),
+        max_buffer: Some(262),
+        max_datagram: Some(176),
         error_correction: Some(ErrorCorrection::Redundancy),
         ..T38Params::default()
     }
@@ -187,8 +187,8 @@ fn fax_offer(sections: &str, attributes: &[&str]) -> String {
 }
 
 #[test]
-fn terms_of_fax_are_read_as_gateways_write_them() {
-    let usual = [
+fn parses_t38_attribute_variants() {
+    let typical = [
         "T38FaxVersion:0",
         "T38MaxBitRate:14400",
         "T38FaxRateManagement:transferredTCF",
@@ -196,7 +196,7 @@ fn terms_of_fax_are_read_as_gateways_write_them() {
         "T38FaxMaxDatagram:176",
         "T38FaxUdpEC:t38UDPRedundancy",
     ];
-    let old = [
+    let legacy = [
         "T38FaxVersion:0",
         "T38maxBitRate:14400",
         "T38FaxFillBitRemoval:0",
@@ -208,7 +208,7 @@ fn terms_of_fax_are_read_as_gateways_write_them() {
         "T38FaxUdpEC:t38UDPRedundancy",
         "T38VendorInfo:0 0 0",
     ];
-    let own_words = [
+    let custom = [
         "T38FaxFillBitRemoval",
         "T38FaxTranscodingMMR:1",
         "T38FaxRateManagement:localTCF",
@@ -216,39 +216,39 @@ fn terms_of_fax_are_read_as_gateways_write_them() {
         "T38FaxMaxBuffer:many",
         "T38FaxUdpEC:t38UDPFEC",
     ];
-    let able = T38Params {
+    let custom_params = T38Params {
         removes_fill_bits: true,
         converts_mmr: true,
         rate_management: Some(RateManagement::Local),
-        datagram: Some(1_400),
+        max_datagram: Some(1_400),
         error_correction: Some(ErrorCorrection::Parity),
         ..T38Params::default()
     };
     for (section, attributes, expected) in [
-        ("m=image 4100 udptl t38", &usual[..], terms()),
-        ("m=image 4100 UDPTL T38", &old, terms()),
-        ("m=image 4100 udptl t38", &own_words, able),
+        ("m=image 4100 udptl t38", &typical[..], t38_params()),
+        ("m=image 4100 UDPTL T38", &legacy, t38_params()),
+        ("m=image 4100 udptl t38", &custom, custom_params),
         ("m=image 4100 udptl t38", &[], T38Params::default()),
     ] {
         let offer = parse(&fax_offer(section, attributes)).expect("valid");
         let fax = offer.fax().and_then(|media| media.fax.clone());
         assert_eq!(fax, Some(expected), "{attributes:?}");
         // It round-trips.
-        let again = parse(&offer.to_string()).expect("our SDP parses");
-        assert_eq!(again.fax(), offer.fax(), "{attributes:?}");
+        let reparsed = parse(&offer.to_string()).expect("our SDP parses");
+        assert_eq!(reparsed.fax(), offer.fax(), "{attributes:?}");
     }
 }
 
 #[test]
-fn fax_is_answered_only_when_the_other_side_has_it() {
-    let with_fax = LocalMedia { fax: Some(terms()), ..local() };
+fn fax_is_accepted_only_when_enabled_locally() {
+    let with_fax = LocalMedia { fax: Some(t38_params()), ..local() };
     let image = "m=image 4100 udptl t38";
-    let beside = |sound: &str| format!("{sound}\r\n{image}");
+    let with_audio = |audio: &str| format!("{audio}\r\n{image}");
     for (sections, ports) in [
         (image.to_owned(), &[("image", 20_000)][..]),
-        (beside("m=audio 0 RTP/AVP 0"), &[("audio", 0), ("image", 20_000)]),
+        (with_audio("m=audio 0 RTP/AVP 0"), &[("audio", 0), ("image", 20_000)]),
         // Audio wins when both are offered.
-        (beside("m=audio 4000 RTP/AVP 0"), &[("audio", 20_000), ("image", 0)]),
+        (with_audio("m=audio 4000 RTP/AVP 0"), &[("audio", 20_000), ("image", 0)]),
     ] {
         let offer = fax_offer(&sections, &[]);
         let answered = answer(&offer, &with_fax).expect("negotiation succeeds");
@@ -256,7 +256,7 @@ fn fax_is_answered_only_when_the_other_side_has_it() {
         let found = sdp.media.iter().map(|m| (m.kind.as_str(), m.port));
         assert_eq!(found.collect::<Vec<_>>(), ports, "{sections}");
         let has_fax = ports.last() == Some(&("image", 20_000));
-        assert_eq!(answered.fax, has_fax.then(terms), "{sections}");
+        assert_eq!(answered.fax, has_fax.then(t38_params), "{sections}");
         let remote = answered.remote.map(|remote| remote.port());
         assert_eq!(remote, Some(if has_fax { 4_100 } else { 4_000 }));
         let without = answer(&offer, &local()).map(|answered| answered.fax);
@@ -273,16 +273,16 @@ fn fax_is_answered_only_when_the_other_side_has_it() {
 }
 
 #[test]
-fn fax_takes_the_place_of_sound_and_gives_it_back() {
-    let sound = offer(&local());
-    let with_fax = LocalMedia { fax: Some(terms()), previous: Some(sound.clone()), ..local() };
+fn switches_from_audio_to_fax_and_back() {
+    let audio = offer(&local());
+    let with_fax = LocalMedia { fax: Some(t38_params()), previous: Some(audio.clone()), ..local() };
     let fax = offer(&with_fax);
     let section = "m=image 20000 udptl t38\r\na=T38FaxVersion:0\r\na=T38MaxBitRate:14400\r\n";
     assert!(fax.contains(section) && !fax.contains("m=audio"), "{fax}");
     assert!(fax.contains("o=strowger 77 2 "), "{fax}");
-    let theirs = T38Params { datagram: Some(72), ..terms() };
-    let there = LocalMedia { fax: Some(theirs.clone()), port: 30_000, ..local() };
-    let answered = answer(&fax, &there).expect("negotiation succeeds");
+    let theirs = T38Params { max_datagram: Some(72), ..t38_params() };
+    let peer = LocalMedia { fax: Some(theirs.clone()), port: 30_000, ..local() };
+    let answered = answer(&fax, &peer).expect("negotiation succeeds");
     let agreed = accept_answer(&answered.sdp, &with_fax).expect("negotiation succeeds");
     assert_eq!(agreed.fax, Some(theirs));
     assert_eq!(agreed.remote.map(|remote| remote.port()), Some(30_000));
@@ -290,21 +290,21 @@ fn fax_takes_the_place_of_sound_and_gives_it_back() {
         let refused = accept_answer(&fax_offer(refused, &[]), &with_fax);
         assert_eq!(refused, Err(NegotiateError::Refused(OfferRejection::NoFax)));
     }
-    let back = LocalMedia { previous: Some(fax.clone()), ..local() };
-    let back = offer(&back);
-    assert!(back.contains("m=audio 20000 ") && !back.contains("m=image"));
-    assert!(back.contains("o=strowger 77 3 "), "{back}");
+    let reoffer = LocalMedia { previous: Some(fax.clone()), ..local() };
+    let reoffer = offer(&reoffer);
+    assert!(reoffer.contains("m=audio 20000 ") && !reoffer.contains("m=image"));
+    assert!(reoffer.contains("o=strowger 77 3 "), "{reoffer}");
 
     // The fax offer was rejected: audio continues, and the next change gets a fresh version.
-    let kept = rollback_sdp(&sound, &fax);
-    assert_eq!(kept, sound.replace(" 77 1 ", " 77 2 "));
-    let held = LocalMedia { direction: Direction::SendOnly, previous: Some(kept), ..local() };
+    let rolled_back = rollback_sdp(&audio, &fax);
+    assert_eq!(rolled_back, audio.replace(" 77 1 ", " 77 2 "));
+    let held = LocalMedia { direction: Direction::SendOnly, previous: Some(rolled_back), ..local() };
     assert!(offer(&held).contains("o=strowger 77 3 "));
 }
 
 #[test]
-fn peer_with_sections_for_sound_and_fax_keeps_both() {
-    let with_fax = LocalMedia { fax: Some(terms()), ..local() };
+fn separate_audio_and_fax_sections_are_preserved() {
+    let with_fax = LocalMedia { fax: Some(t38_params()), ..local() };
     let theirs = fax_offer("m=audio 0 RTP/AVP 0\r\nm=image 4100 udptl t38", &[]);
     let mut last = answer(&theirs, &with_fax).expect("negotiation succeeds").sdp;
     for (ours, ports) in [(local(), [("audio", 20_000), ("image", 0)]), (with_fax, [("audio", 0), ("image", 20_000)])] {
@@ -317,21 +317,21 @@ fn peer_with_sections_for_sound_and_fax_keeps_both() {
 }
 
 #[test]
-fn what_does_not_fit_is_refused() {
+fn incompatible_offers_are_rejected() {
     let only_g729 = OFFER.replace("RTP/AVP 8 0 96", "RTP/AVP 18 96");
     let video = OFFER.replace("m=audio", "m=video");
     let secure = OFFER.replace("RTP/AVP", "RTP/SAVP");
     for (offer, expected) in [
         (only_g729, OfferRejection::NoCommonCodec),
         (video, OfferRejection::NoAudio),
-        (secure, OfferRejection::Encrypted),
+        (secure, OfferRejection::SrtpDisabled),
     ] {
         assert_eq!(answer(&offer, &local()), Err(NegotiateError::Refused(expected)));
     }
 }
 
 #[test]
-fn the_version_rises_only_on_a_change() {
+fn version_increments_only_on_change() {
     let mut local = local();
     let first = offer(&local);
     local.previous = Some(first.clone());
@@ -344,7 +344,7 @@ fn the_version_rises_only_on_a_change() {
 }
 
 #[test]
-fn our_offer_is_understood_by_our_answer_and_back() {
+fn offer_answer_round_trip() {
     let ours = local();
     let theirs = LocalMedia { codecs: vec![Codec::Pcma], port: 30_000, ..local() };
     let answered = answer(&offer(&ours), &theirs).expect("negotiation succeeds");
@@ -355,7 +355,7 @@ fn our_offer_is_understood_by_our_answer_and_back() {
 }
 
 #[test]
-fn faults_name_their_line() {
+fn parse_errors_report_the_line() {
     for (text, line) in [
         ("", 0),
         ("x=1\r\n", 1),

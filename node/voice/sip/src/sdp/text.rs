@@ -20,16 +20,16 @@ struct Reader<'t> {
     address: Option<(Option<IpAddr>, bool)>,
     direction: Option<Direction>,
     ptime_ms: Option<u32>,
-    web: WebRtcAttributes,
+    webrtc: WebRtcAttributes,
     sections: Vec<Section<'t>>,
     /// The first reason for which a media section was rejected.
-    fault: Option<&'static str>,
+    first_error: Option<&'static str>,
 }
 
 struct Section<'t> {
     media: Media,
-    own_address: Option<(Option<IpAddr>, bool)>,
-    own_direction: Option<Direction>,
+    address: Option<(Option<IpAddr>, bool)>,
+    direction: Option<Direction>,
     maps: Vec<(u8, &'t str, u32)>,
     fmtps: Vec<(u8, &'t str)>,
 }
@@ -42,23 +42,23 @@ pub fn parse(text: &str) -> Result<Sdp, SdpError> {
         let reason = "too long";
         return Err(SdpError { line: 1, reason });
     }
-    let mut last = 0;
+    let mut line_number = 0;
     for (at, line) in lines(text).enumerate() {
-        last = at + 1;
-        let fault = |reason| SdpError { line: last, reason };
-        if last > limits::SDP_LINES_MAX {
-            return Err(fault("too many lines"));
+        line_number = at + 1;
+        let error = |reason| SdpError { line: line_number, reason };
+        if line_number > limits::SDP_LINES_MAX {
+            return Err(error("too many lines"));
         }
         if let Some((kind, value)) = split_once(line, b'=') {
-            reader.line(kind.trim_ascii_start(), value).map_err(fault)?;
+            reader.parse_line(kind.trim_ascii_start(), value).map_err(error)?;
         }
     }
-    reader.finish().map_err(|reason| SdpError { line: last, reason })
+    reader.finish().map_err(|reason| SdpError { line: line_number, reason })
 }
 
 /// Parses only the `o=` line of an SDP that we generated.
 pub(super) fn parse_origin(text: &str) -> Option<Origin> {
-    origin(lines(text).find_map(|line| line.strip_prefix("o="))?).ok()
+    parse_origin_line(lines(text).find_map(|line| line.strip_prefix("o="))?).ok()
 }
 
 /// Splits text into lines, without line endings.
@@ -79,13 +79,13 @@ fn before_slash(text: &str) -> &str {
 }
 
 impl<'t> Reader<'t> {
-    fn line(&mut self, kind: &str, value: &'t str) -> Result<(), &'static str> {
+    fn parse_line(&mut self, kind: &str, value: &'t str) -> Result<(), &'static str> {
         match kind {
-            "o" => self.origin = origin(value).ok(),
+            "o" => self.origin = parse_origin_line(value).ok(),
             "c" => {
-                let address = connection(value);
+                let address = parse_connection(value);
                 match self.sections.last_mut() {
-                    Some(section) => section.own_address = address.or(section.own_address),
+                    Some(section) => section.address = address.or(section.address),
                     None => self.address = address.or(self.address),
                 }
             }
@@ -93,15 +93,15 @@ impl<'t> Reader<'t> {
                 if self.sections.len() >= limits::SDP_MEDIA_MAX {
                     return Err("too many media sections");
                 }
-                self.sections.push(section(value, &mut self.fault));
+                self.sections.push(parse_section(value, &mut self.first_error));
             }
-            "a" => self.attribute(value),
+            "a" => self.parse_attribute(value),
             _ => {}
         }
         Ok(())
     }
 
-    fn attribute(&mut self, value: &'t str) {
+    fn parse_attribute(&mut self, value: &'t str) {
         let (name, rest) = split_once(value, b':').unwrap_or((value, ""));
         let direction = Direction::parse(name.trim());
         let Some(section) = self.sections.last_mut() else {
@@ -110,17 +110,17 @@ impl<'t> Reader<'t> {
             } else if name == "ptime" {
                 self.ptime_ms = rest.trim().parse().ok();
             } else {
-                self.web.parse_attribute(name, rest);
+                self.webrtc.parse_attribute(name, rest);
             }
             return;
         };
         if direction.is_some() {
-            section.own_direction = direction;
+            section.direction = direction;
             return;
         }
         match name {
             "ptime" => section.media.ptime_ms = rest.trim().parse().ok(),
-            "rtpmap" => section.maps.extend(rtpmap(rest)),
+            "rtpmap" => section.maps.extend(parse_rtpmap(rest)),
             "crypto" => section.media.crypto.extend(CryptoAttribute::parse(rest)),
             "fmtp" => {
                 let (number, params) = split_once(rest.trim(), b' ').unwrap_or((rest.trim(), ""));
@@ -130,8 +130,8 @@ impl<'t> Reader<'t> {
                 if let Some(fax) = &mut section.media.fax {
                     fax.parse_attribute(name.trim(), rest);
                 }
-                if let Some(web) = &mut section.media.web {
-                    web.parse_attribute(name.trim(), rest);
+                if let Some(webrtc) = &mut section.media.webrtc {
+                    webrtc.parse_attribute(name.trim(), rest);
                 }
             }
         }
@@ -144,14 +144,14 @@ impl<'t> Reader<'t> {
         let (address, direction, ptime_ms) = (self.address, self.direction, self.ptime_ms);
         let mut media = Vec::with_capacity(self.sections.len());
         for mut section in self.sections {
-            if section.own_address.or(address).is_none() && section.media.port != 0 {
-                self.fault.get_or_insert("no c= line for a media section");
+            if section.address.or(address).is_none() && section.media.port != 0 {
+                self.first_error.get_or_insert("no c= line for a media section");
                 section.media.port = 0;
             }
             media.push(section.finish(address, direction, ptime_ms));
         }
-        for web in media.iter_mut().filter_map(|media| media.web.as_mut()) {
-            web.inherit(&self.web);
+        for webrtc in media.iter_mut().filter_map(|media| media.webrtc.as_mut()) {
+            webrtc.inherit(&self.webrtc);
         }
         let origin = self.origin.unwrap_or_else(|| Origin {
             user: "-".to_owned(),
@@ -160,8 +160,8 @@ impl<'t> Reader<'t> {
             address: "0.0.0.0".to_owned(),
         });
         let sdp = Sdp { origin, media };
-        match self.fault {
-            Some(fault) if sdp.stream().is_none() => Err(fault),
+        match self.first_error {
+            Some(error) if sdp.stream().is_none() => Err(error),
             _ => Ok(sdp),
         }
     }
@@ -175,17 +175,17 @@ impl Section<'_> {
         ptime_ms: Option<u32>,
     ) -> Media {
         let mut media = self.media;
-        let address = self.own_address.or(address);
+        let address = self.address.or(address);
         let (ip, hold) = address.unwrap_or((None, false));
         media.address = ip;
-        media.direction = self.own_direction.or(direction).unwrap_or(Direction::SendRecv);
+        media.direction = self.direction.or(direction).unwrap_or(Direction::SendRecv);
         // Browsers use an all-zero address as a placeholder for ICE, not to signal hold.
-        if hold && media.web.is_none() {
+        if hold && media.webrtc.is_none() {
             // RFC 2543-style hold: the sender has no address to receive on.
             media.direction = Direction::from_flags(media.direction.sends(), false);
         }
         media.ptime_ms = media.ptime_ms.or(ptime_ms);
-        if media.protocol.starts_with("RTP/") || media.web.is_some() {
+        if media.protocol.starts_with("RTP/") || media.webrtc.is_some() {
             let numbers =
                 media.formats.iter().filter_map(|format| format.parse::<u8>().ok()).filter(|number| *number < 128);
             media.payloads = numbers.filter_map(|number| payload(number, &self.maps, &self.fmtps)).collect();
@@ -208,9 +208,9 @@ fn payload(number: u8, maps: &[(u8, &str, u32)], fmtps: &[(u8, &str)]) -> Option
     Some(Payload { number, name: name.to_owned(), rate, fmtp })
 }
 
-fn origin(value: &str) -> Result<Origin, &'static str> {
-    let mut words = value.split_ascii_whitespace();
-    let mut next = || words.next().ok_or("malformed o= line");
+fn parse_origin_line(value: &str) -> Result<Origin, &'static str> {
+    let mut tokens = value.split_ascii_whitespace();
+    let mut next = || tokens.next().ok_or("malformed o= line");
     let user = next()?.to_owned();
     let (session, version) = (next()?, next()?);
     let (network, _family, address) = (next()?, next()?, next()?);
@@ -227,33 +227,33 @@ fn origin(value: &str) -> Result<Origin, &'static str> {
 }
 
 /// The address, and whether it means hold.
-fn connection(value: &str) -> Option<(Option<IpAddr>, bool)> {
-    let mut words = value.split_ascii_whitespace();
-    let literal = |word: &str| before_slash(word).trim_matches(['[', ']']).parse::<IpAddr>().ok();
-    let ip = words.clone().rev().find_map(literal);
+fn parse_connection(value: &str) -> Option<(Option<IpAddr>, bool)> {
+    let mut tokens = value.split_ascii_whitespace();
+    let literal = |token: &str| before_slash(token).trim_matches(['[', ']']).parse::<IpAddr>().ok();
+    let ip = tokens.clone().rev().find_map(literal);
     if ip.is_none() {
         // A host name.
-        words.nth(2)?;
+        tokens.nth(2)?;
     }
     let hold = ip.is_some_and(|ip| ip.is_unspecified());
     Some((ip, hold))
 }
 
-fn section<'t>(value: &'t str, fault: &mut Option<&'static str>) -> Section<'t> {
-    let mut words = value.split_ascii_whitespace();
-    let kind = words.next().unwrap_or("application").to_ascii_lowercase();
-    let mut port = words.next().and_then(|port| before_slash(port).parse::<u16>().ok());
-    let protocol = words.next().unwrap_or("RTP/AVP");
+fn parse_section<'t>(value: &'t str, error: &mut Option<&'static str>) -> Section<'t> {
+    let mut tokens = value.split_ascii_whitespace();
+    let kind = tokens.next().unwrap_or("application").to_ascii_lowercase();
+    let mut port = tokens.next().and_then(|port| before_slash(port).parse::<u16>().ok());
+    let protocol = tokens.next().unwrap_or("RTP/AVP");
     let mut profiles = ["RTP/AVP", "RTP/AVPF", "RTP/SAVP", "RTP/SAVPF"].into_iter();
     let protocol = profiles.find(|known| protocol.eq_ignore_ascii_case(known)).unwrap_or(protocol);
-    let mut formats: Vec<String> = words.map(str::to_owned).collect();
+    let mut formats: Vec<String> = tokens.map(str::to_owned).collect();
     if formats.is_empty() {
         // Our answer echoes the section, and must be well formed (RFC 3264 §6).
         formats.push("0".to_owned());
         port = port.filter(|port| *port == 0);
     }
     if port.is_none() {
-        fault.get_or_insert("m= line without a valid port and format");
+        error.get_or_insert("m= line without a valid port and format");
     }
     let has_t38 = formats.iter().any(|format| format.eq_ignore_ascii_case("t38"));
     let is_fax = kind == "image" && protocol.eq_ignore_ascii_case("udptl") && has_t38;
@@ -269,16 +269,16 @@ fn section<'t>(value: &'t str, fault: &mut Option<&'static str>) -> Section<'t> 
             ptime_ms: None,
             fax: is_fax.then(T38Params::default),
             crypto: Vec::new(),
-            web: WebRtcAttributes::from_protocol(protocol),
+            webrtc: WebRtcAttributes::from_protocol(protocol),
         },
-        own_address: None,
-        own_direction: None,
+        address: None,
+        direction: None,
         maps: Vec::new(),
         fmtps: Vec::new(),
     }
 }
 
-fn rtpmap(value: &str) -> Option<(u8, &str, u32)> {
+fn parse_rtpmap(value: &str) -> Option<(u8, &str, u32)> {
     let (number, encoding) = value.trim().split_once([' ', '\t'])?;
     let (name, rest) = split_once(encoding, b'/').unwrap_or((encoding, "8000"));
     let name = Some(name.trim()).filter(|name| !name.is_empty())?;

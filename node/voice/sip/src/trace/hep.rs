@@ -83,8 +83,8 @@ async fn run((collector, stats): (HepCollector, Arc<Stats>), mut queue: Inbox<mp
         if resolve_at <= Instant::now() {
             match connect(&collector.address).await {
                 Ok(connected) => socket = Some(connected),
-                Err(why) => {
-                    tracing::warn!(address = %collector.address, %why, "cannot reach the HEP collector; check `hep` in the node file")
+                Err(reason) => {
+                    tracing::warn!(address = %collector.address, %reason, "cannot reach the HEP collector; check `hep` in the node file")
                 }
             }
             resolve_at = Instant::now() + RESOLVE_INTERVAL;
@@ -100,7 +100,7 @@ async fn run((collector, stats): (HepCollector, Arc<Stats>), mut queue: Inbox<mp
 }
 
 async fn connect(address: &str) -> io::Result<UdpSocket> {
-    let remote = lookup_host(address).await?.min_by_key(|one| one.is_ipv6()).ok_or(io::ErrorKind::NotFound)?;
+    let remote = lookup_host(address).await?.min_by_key(|address| address.is_ipv6()).ok_or(io::ErrorKind::NotFound)?;
     let socket = UdpSocket::bind(if remote.is_ipv4() { "0.0.0.0:0" } else { "[::]:0" }).await?;
     socket.connect(remote).await?;
     Ok(socket)

@@ -29,7 +29,7 @@ pub(crate) enum ClientOwner {
     /// The sender of a request outside any leg; called once, with `None` on timeout.
     Once(Box<dyn FnOnce(Option<Response>) + Send>),
     /// The response is ignored (CANCEL).
-    Nobody,
+    Detached,
 }
 
 pub(crate) enum Effect {
@@ -37,7 +37,7 @@ pub(crate) enum Effect {
     Nothing,
     Deliver,
     Timeout,
-    Over,
+    Terminated,
 }
 
 pub(crate) struct ClientTx {
@@ -48,7 +48,7 @@ pub(crate) struct ClientTx {
     state: State,
     interval: Duration,
     /// The owner no longer waits for a response, so the request is not retransmitted.
-    given_up: bool,
+    abandoned: bool,
     pub(super) owner: ClientOwner,
     /// Distinguishes its timers from those of an earlier transaction with the same branch.
     pub(super) generation: u32,
@@ -64,7 +64,7 @@ impl ClientTx {
             flow,
             state: State::Calling,
             interval: Duration::ZERO,
-            given_up: false,
+            abandoned: false,
             owner,
             generation,
         }
@@ -80,71 +80,71 @@ impl ClientTx {
     }
 
     pub(super) fn stop_retransmitting(&mut self) {
-        self.given_up = true;
+        self.abandoned = true;
     }
 
     fn is_invite(&self) -> bool {
         self.request.method == Method::Invite
     }
 
-    pub(super) fn start(&mut self, wire: &dyn TransactionIo, times: &Intervals, key: &TransactionKey) {
-        self.transmit(wire, times, key);
-        wire.arm(
-            times.transaction_timeout(),
-            TimerEvent::Client(key.clone(), TransactionTimer::GiveUp, self.generation),
+    pub(super) fn start(&mut self, io: &dyn TransactionIo, intervals: &Intervals, key: &TransactionKey) {
+        self.transmit(io, intervals, key);
+        io.arm(
+            intervals.transaction_timeout(),
+            TimerEvent::Client(key.clone(), TransactionTimer::Timeout, self.generation),
         );
     }
 
     /// Continues over another flow. The timeout keeps running.
     pub(super) fn resend(
         &mut self,
-        wire: &dyn TransactionIo,
-        times: &Intervals,
+        io: &dyn TransactionIo,
+        intervals: &Intervals,
         key: &TransactionKey,
         request: Request,
         flow: Flow,
     ) {
         self.bytes = request.to_bytes();
         (self.request, self.flow) = (request, flow);
-        self.transmit(wire, times, key);
+        self.transmit(io, intervals, key);
     }
 
     /// Sends the request, and starts the retransmission timer unless it is running.
-    fn transmit(&mut self, wire: &dyn TransactionIo, times: &Intervals, key: &TransactionKey) {
-        wire.send(&self.flow, &self.bytes, SendClass::Ordinary);
-        if self.interval.is_zero() && !wire.is_reliable(&self.flow) {
-            self.interval = times.t1;
-            wire.arm(self.interval, TimerEvent::Client(key.clone(), TransactionTimer::Retransmit, self.generation));
+    fn transmit(&mut self, io: &dyn TransactionIo, intervals: &Intervals, key: &TransactionKey) {
+        io.send(&self.flow, &self.bytes, SendClass::Ordinary);
+        if self.interval.is_zero() && !io.is_reliable(&self.flow) {
+            self.interval = intervals.t1;
+            io.arm(self.interval, TimerEvent::Client(key.clone(), TransactionTimer::Retransmit, self.generation));
         }
     }
 
     pub(super) fn on_response(
         &mut self,
-        wire: &dyn TransactionIo,
-        times: &Intervals,
+        io: &dyn TransactionIo,
+        intervals: &Intervals,
         key: &TransactionKey,
         response: &Response,
     ) -> Effect {
-        let waiting = self.is_pending();
+        let is_pending = self.is_pending();
         if response.is_provisional() {
-            if !waiting {
+            if !is_pending {
                 return Effect::Nothing;
             }
             if self.is_invite() && self.state == State::Calling {
-                wire.arm(RINGING_MAX, TimerEvent::Client(key.clone(), TransactionTimer::GiveUp, self.generation));
+                io.arm(RINGING_MAX, TimerEvent::Client(key.clone(), TransactionTimer::Timeout, self.generation));
             }
             self.state = State::Proceeding;
             return Effect::Deliver;
         }
-        let forget =
-            |after| wire.arm(after, TimerEvent::Client(key.clone(), TransactionTimer::Forget, self.generation));
+        let terminate_after =
+            |after| io.arm(after, TimerEvent::Client(key.clone(), TransactionTimer::Terminate, self.generation));
         if !self.is_invite() {
-            if !waiting {
+            if !is_pending {
                 return Effect::Nothing;
             }
             self.state = State::Completed;
             // Timer K: absorb retransmitted responses (RFC 3261 §17.1.2.2).
-            forget(times.t4);
+            terminate_after(intervals.t4);
             return Effect::Deliver;
         }
         if response.is_success() {
@@ -154,7 +154,7 @@ impl ClientTx {
                 State::Calling | State::Proceeding => {
                     self.state = State::Accepted;
                     self.bytes = Bytes::new();
-                    forget(times.transaction_timeout());
+                    terminate_after(intervals.transaction_timeout());
                 }
             }
             // Every 2xx is delivered, because the leg must acknowledge retransmissions and other forks (RFC 6026).
@@ -162,17 +162,17 @@ impl ClientTx {
         }
         match (self.state, &self.ack) {
             (State::Completed, Some(ack)) => {
-                wire.send(&self.flow, ack, SendClass::Ordinary);
+                io.send(&self.flow, ack, SendClass::Ordinary);
                 Effect::Nothing
             }
             (State::Completed | State::Accepted, _) => Effect::Nothing,
             (State::Calling | State::Proceeding, _) => {
                 let ack = build_ack(&self.request, response).to_bytes();
-                wire.send(&self.flow, &ack, SendClass::Ordinary);
+                io.send(&self.flow, &ack, SendClass::Ordinary);
                 self.ack = Some(ack);
                 self.state = State::Completed;
                 // Timer D: repeat the ACK for as long as the peer may retransmit its response (RFC 3261 §17.1.1.2).
-                forget(times.transaction_timeout());
+                terminate_after(intervals.transaction_timeout());
                 Effect::Deliver
             }
         }
@@ -180,12 +180,12 @@ impl ClientTx {
 
     pub(super) fn on_timer(
         &mut self,
-        wire: &dyn TransactionIo,
-        times: &Intervals,
+        io: &dyn TransactionIo,
+        intervals: &Intervals,
         key: &TransactionKey,
         kind: TransactionTimer,
     ) -> Effect {
-        let repeats = match self.state {
+        let is_retransmitting = match self.state {
             State::Calling => true,
             // A provisional response stops only INVITE retransmissions. For other methods they also recover a lost
             // final response (RFC 3261 §17.1.2.2).
@@ -194,15 +194,15 @@ impl ClientTx {
         };
         match kind {
             TransactionTimer::Retransmit => {
-                if repeats && !self.given_up {
-                    wire.send(&self.flow, &self.bytes, SendClass::Ordinary);
+                if is_retransmitting && !self.abandoned {
+                    io.send(&self.flow, &self.bytes, SendClass::Ordinary);
                     // Timer A doubles without bound, Timer E up to T2 (RFC 3261 §17.1.1.2, .2.2).
                     self.interval = match (self.is_invite(), self.state) {
                         (true, _) => self.interval * 2,
-                        (false, State::Proceeding) => times.t2,
-                        (false, _) => times.backoff(self.interval),
+                        (false, State::Proceeding) => intervals.t2,
+                        (false, _) => intervals.backoff(self.interval),
                     };
-                    wire.arm(
+                    io.arm(
                         self.interval,
                         TimerEvent::Client(key.clone(), TransactionTimer::Retransmit, self.generation),
                     );
@@ -211,16 +211,16 @@ impl ClientTx {
             }
             // A provisional response to an INVITE replaces Timer B with the ringing timeout, but both stay queued.
             // `interval` is set to its maximum when the first fires, so that only the second times out.
-            TransactionTimer::GiveUp if repeats => Effect::Timeout,
-            TransactionTimer::GiveUp if self.state == State::Proceeding => {
+            TransactionTimer::Timeout if is_retransmitting => Effect::Timeout,
+            TransactionTimer::Timeout if self.state == State::Proceeding => {
                 if self.interval == Duration::MAX {
                     return Effect::Timeout;
                 }
                 self.interval = Duration::MAX;
                 Effect::Nothing
             }
-            TransactionTimer::GiveUp => Effect::Nothing,
-            TransactionTimer::Forget => Effect::Over,
+            TransactionTimer::Timeout => Effect::Nothing,
+            TransactionTimer::Terminate => Effect::Terminated,
         }
     }
 }

@@ -24,7 +24,7 @@ use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
 /// Initial capacity, enough for most keys.
-const USUAL_KEY_BYTES: usize = 128;
+const TYPICAL_KEY_BYTES: usize = 128;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TransactionKey {
@@ -56,7 +56,7 @@ pub(crate) trait TransactionIo {
     fn is_reliable(&self, flow: &Flow) -> bool;
     /// Whether the source is exempt from limits.
     fn trusts(&self, source: IpAddr) -> bool;
-    fn arm(&self, after: Duration, due: TimerEvent);
+    fn arm(&self, after: Duration, event: TimerEvent);
 }
 
 impl TransactionKey {
@@ -84,8 +84,8 @@ impl TransactionKey {
     /// The server transaction of an INVITE with this top Via branch and sent-by. `None` for an RFC 2543 branch.
     pub(crate) fn for_invite(branch: &str, sent_by: &str) -> Option<Self> {
         let has_port = !sent_by.ends_with(']') && sent_by.contains(':');
-        let no_port = if has_port { "" } else { ":0" };
-        let text = || [branch, "|", sent_by, no_port, "|INVITE"].concat();
+        let default_port = if has_port { "" } else { ":0" };
+        let text = || [branch, "|", sent_by, default_port, "|INVITE"].concat();
         let is_unique = branch.len() > BRANCH_COOKIE.len() && branch.starts_with(BRANCH_COOKIE);
         is_unique.then(|| Self::new(&text()))
     }
@@ -98,7 +98,7 @@ impl TransactionKey {
         let headers = &request.headers;
         let via = headers.via_ref();
         let branch = via.as_ref().and_then(ViaRef::branch).unwrap_or("");
-        let mut text = String::with_capacity(USUAL_KEY_BYTES);
+        let mut text = String::with_capacity(TYPICAL_KEY_BYTES);
         text.push_str(branch);
         // Writing to a string cannot fail.
         if !(branch.len() > BRANCH_COOKIE.len() && branch.starts_with(BRANCH_COOKIE)) {
@@ -127,7 +127,7 @@ impl TransactionKey {
 
 /// The ACK for a non-2xx final response (RFC 3261 §17.1.1.3).
 pub(crate) fn build_ack(request: &Request, response: &Response) -> Request {
-    let mut ack = derived(request, Method::Ack);
+    let mut ack = derive_request(request, Method::Ack);
     if let Some(to) = response.headers.get(&HeaderName::To) {
         ack.headers.set(HeaderName::To, to);
     }
@@ -143,10 +143,10 @@ pub(crate) fn renumber(request: &mut Request, number: u32) {
 
 /// The CANCEL for an INVITE (RFC 3261 §9.1).
 pub(crate) fn build_cancel(request: &Request) -> Request {
-    derived(request, Method::Cancel)
+    derive_request(request, Method::Cancel)
 }
 
-fn derived(request: &Request, method: Method) -> Request {
+fn derive_request(request: &Request, method: Method) -> Request {
     let mut out = new_request(method.clone(), request.uri.clone());
     if let Some(via) = request.headers.get(&HeaderName::Via) {
         out.headers.push_front(HeaderName::Via, via);
@@ -176,12 +176,12 @@ pub(crate) fn response_flow(request: &mut Request, flow: Flow) -> Flow {
     let symmetric = behind_nat || via.has_rport();
     let port = via.port.unwrap_or(5060);
     let first = request.headers.get(&HeaderName::Via).unwrap_or("");
-    let mut marked = String::with_capacity(first.len() + 64);
-    via.write_with_received(flow.remote, &mut marked);
+    let mut rewritten = String::with_capacity(first.len() + 64);
+    via.write_with_received(flow.remote, &mut rewritten);
     for other in crate::message::split_list(first).skip(1) {
-        marked.extend([", ", other]);
+        rewritten.extend([", ", other]);
     }
-    request.headers.replace_first(HeaderName::Via, marked);
+    request.headers.replace_first(HeaderName::Via, rewritten);
     if flow.protocol.is_reliable() || symmetric {
         return flow;
     }

@@ -40,7 +40,7 @@ pub(crate) enum AckMatch {
     Success,
     Refusal,
     /// Acknowledges our rejection over TCP: no duplicate can follow, so the transaction ends.
-    Over,
+    Terminated,
     /// Acknowledges a rejection that we never sent. The previous holder of the address rejected the INVITE, so the
     /// caller no longer expects our response.
     RefusedElsewhere(Option<LegToken>),
@@ -51,13 +51,13 @@ pub(crate) struct ServerTx {
     invite: bool,
     bye: bool,
     /// Rejecting an out-of-dialog request affects no call.
-    new: bool,
-    refused: bool,
+    out_of_dialog: bool,
+    is_503: bool,
     /// Resend a rejection only when the INVITE is retransmitted, so that one spoofed datagram is not amplified tenfold.
-    pub(super) answers_once: bool,
+    pub(super) no_retransmit: bool,
     flow: Flow,
     state: State,
-    last: Option<Bytes>,
+    last_response: Option<Bytes>,
     interval: Duration,
     /// The INVITE, until it has a final response: a CANCEL needs it.
     pub(super) request: Option<Arc<Request>>,
@@ -68,7 +68,7 @@ pub(crate) struct ServerTx {
     /// Hash of Call-ID, From tag and CSeq, for finding merged requests.
     pub(super) identity: Option<u64>,
     /// Set when our rejection of the INVITE is acknowledged.
-    pub(super) refusal_known: Arc<AtomicBool>,
+    pub(super) rejection_acked: Arc<AtomicBool>,
 }
 
 impl ServerTx {
@@ -77,18 +77,18 @@ impl ServerTx {
         Self {
             invite,
             bye: request.method == crate::message::Method::Bye,
-            new: request.headers.to_tag().is_none(),
-            refused: false,
-            answers_once: false,
+            out_of_dialog: request.headers.to_tag().is_none(),
+            is_503: false,
+            no_retransmit: false,
             flow,
             state: State::Proceeding,
-            last: None,
+            last_response: None,
             interval: Duration::ZERO,
             request: invite.then(|| Arc::clone(request)),
             leg: None,
             cancelled: false,
             identity: None,
-            refusal_known: Arc::default(),
+            rejection_acked: Arc::default(),
         }
     }
 
@@ -102,29 +102,29 @@ impl ServerTx {
 
     /// True for a rejection retransmitted over UDP that is still unacknowledged.
     pub(super) fn lacks_ack(&self) -> bool {
-        let repeats = !self.flow.protocol.is_reliable() && !self.answers_once;
-        self.invite && repeats && self.state == State::Completed
+        let retransmits = !self.flow.protocol.is_reliable() && !self.no_retransmit;
+        self.invite && retransmits && self.state == State::Completed
     }
 
-    pub(super) fn on_retransmission(&self, wire: &dyn TransactionIo) {
+    pub(super) fn on_retransmission(&self, io: &dyn TransactionIo) {
         // In Accepted the leg retransmits the 2xx on its own timer. Responding here too would double the traffic for a
         // lost 200.
         if matches!(self.state, State::Proceeding | State::Completed)
-            && let Some(last) = &self.last
+            && let Some(last) = &self.last_response
         {
-            wire.send(&self.flow, last, self.class());
+            io.send(&self.flow, last, self.class());
         }
     }
 
-    pub(super) fn send_once(&self, wire: &dyn TransactionIo, bytes: &Bytes) {
-        wire.send(&self.flow, bytes, self.class());
+    pub(super) fn send_once(&self, io: &dyn TransactionIo, bytes: &Bytes) {
+        io.send(&self.flow, bytes, self.class());
     }
 
     /// Sends a response. Returns true if the transaction ends immediately.
     pub(super) fn respond(
         &mut self,
-        wire: &dyn TransactionIo,
-        times: &Intervals,
+        io: &dyn TransactionIo,
+        intervals: &Intervals,
         key: &TransactionKey,
         status: u16,
         bytes: Bytes,
@@ -132,63 +132,63 @@ impl ServerTx {
         if self.state != State::Proceeding {
             return false;
         }
-        self.refused = status == 503;
-        wire.send(&self.flow, &bytes, self.class());
+        self.is_503 = status == 503;
+        io.send(&self.flow, &bytes, self.class());
         if status < 200 {
-            self.last = Some(bytes);
+            self.last_response = Some(bytes);
             return false;
         }
         self.request = None;
         let reliable = self.flow.protocol.is_reliable();
-        let arm = |after, kind| wire.arm(after, TimerEvent::Server(key.clone(), kind));
+        let arm = |after, kind| io.arm(after, TimerEvent::Server(key.clone(), kind));
         if !self.invite {
             self.state = State::Completed;
-            self.last = Some(bytes);
+            self.last_response = Some(bytes);
             // Timer J: over UDP, keep the response for retransmitted requests (RFC 3261 §17.2.2).
             if !reliable {
-                arm(times.transaction_timeout(), TransactionTimer::Forget);
+                arm(intervals.transaction_timeout(), TransactionTimer::Terminate);
             }
             return reliable;
         }
         if status < 300 {
             self.state = State::Accepted;
-            self.last = None;
-            arm(times.transaction_timeout(), TransactionTimer::Forget);
+            self.last_response = None;
+            arm(intervals.transaction_timeout(), TransactionTimer::Terminate);
             return false;
         }
         self.state = State::Completed;
-        self.last = Some(bytes);
-        if !reliable && !self.answers_once {
-            self.interval = times.t1;
+        self.last_response = Some(bytes);
+        if !reliable && !self.no_retransmit {
+            self.interval = intervals.t1;
             arm(self.interval, TransactionTimer::Retransmit);
         }
-        arm(times.transaction_timeout(), TransactionTimer::GiveUp);
+        arm(intervals.transaction_timeout(), TransactionTimer::Timeout);
         false
     }
 
     /// Handles an ACK; `tagged_leg` is the leg identified by its To tag.
     pub(super) fn on_ack(
         &mut self,
-        wire: &dyn TransactionIo,
-        times: &Intervals,
+        io: &dyn TransactionIo,
+        intervals: &Intervals,
         key: &TransactionKey,
-        answered: Option<LegToken>,
+        tagged_leg: Option<LegToken>,
     ) -> AckMatch {
-        let same = |(ours, theirs): (LegToken, LegToken)| (ours.index, ours.n) == (theirs.index, theirs.n);
+        let is_same_leg = |(a, b): (LegToken, LegToken)| (a.index, a.n) == (b.index, b.n);
         match self.state {
             State::Accepted => AckMatch::Success,
             State::Completed => {
                 self.state = State::Confirmed;
-                self.refusal_known.store(true, Ordering::Release);
-                self.last = None;
+                self.rejection_acked.store(true, Ordering::Release);
+                self.last_response = None;
                 if self.flow.protocol.is_reliable() {
-                    return AckMatch::Over;
+                    return AckMatch::Terminated;
                 }
-                wire.arm(times.t4, TimerEvent::Server(key.clone(), TransactionTimer::Forget));
+                io.arm(intervals.t4, TimerEvent::Server(key.clone(), TransactionTimer::Terminate));
                 AckMatch::Refusal
             }
             // The ACK is for a response that the leg's previous owner sent with our tag.
-            State::Proceeding if self.leg.zip(answered).is_some_and(same) => AckMatch::Success,
+            State::Proceeding if self.leg.zip(tagged_leg).is_some_and(is_same_leg) => AckMatch::Success,
             State::Proceeding if self.invite => {
                 self.cancelled = true;
                 AckMatch::RefusedElsewhere(self.leg)
@@ -200,32 +200,32 @@ impl ServerTx {
     /// Handles a timer. Returns true if the transaction has ended.
     pub(super) fn on_timer(
         &mut self,
-        wire: &dyn TransactionIo,
-        times: &Intervals,
+        io: &dyn TransactionIo,
+        intervals: &Intervals,
         key: &TransactionKey,
         kind: TransactionTimer,
     ) -> bool {
         match kind {
             TransactionTimer::Retransmit => {
                 if self.state == State::Completed
-                    && let Some(last) = &self.last
+                    && let Some(last) = &self.last_response
                 {
-                    wire.send(&self.flow, last, self.class());
-                    self.interval = times.backoff(self.interval);
-                    wire.arm(self.interval, TimerEvent::Server(key.clone(), TransactionTimer::Retransmit));
+                    io.send(&self.flow, last, self.class());
+                    self.interval = intervals.backoff(self.interval);
+                    io.arm(self.interval, TimerEvent::Server(key.clone(), TransactionTimer::Retransmit));
                 }
                 false
             }
             // Timer H stays queued after the ACK, so it counts only while the rejection is unacknowledged.
-            TransactionTimer::GiveUp => self.state == State::Completed,
-            TransactionTimer::Forget => true,
+            TransactionTimer::Timeout => self.state == State::Completed,
+            TransactionTimer::Terminate => true,
         }
     }
 
     fn class(&self) -> SendClass {
         if self.bye {
             SendClass::ByeOk
-        } else if self.new && self.refused {
+        } else if self.out_of_dialog && self.is_503 {
             SendClass::Refusal
         } else {
             SendClass::Ordinary

@@ -19,13 +19,13 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
 /// A map whose keys carry a precomputed hash.
-type ByHash<K, V> = HashMap<K, V, BuildHasherDefault<Hashed>>;
+type PrehashedMap<K, V> = HashMap<K, V, BuildHasherDefault<IdentityHasher>>;
 
 /// Passes a precomputed hash through unchanged.
 #[derive(Default)]
-struct Hashed(u64);
+struct IdentityHasher(u64);
 
-impl Hasher for Hashed {
+impl Hasher for IdentityHasher {
     fn write(&mut self, bytes: &[u8]) {
         let shift_in = |hash: u64, byte: &u8| hash.rotate_left(8) ^ u64::from(*byte);
         self.0 = bytes.iter().fold(self.0, shift_in);
@@ -48,8 +48,8 @@ fn shard_of(hash: u64) -> usize {
 #[derive(Default)]
 struct Shard {
     /// Boxed, because there are many and a growing map moves them all.
-    servers: ByHash<TransactionKey, Box<ServerTx>>,
-    clients: ByHash<TransactionKey, ClientTx>,
+    servers: PrehashedMap<TransactionKey, Box<ServerTx>>,
+    clients: PrehashedMap<TransactionKey, ClientTx>,
     /// Generation of the latest client transaction.
     generation: u32,
 }
@@ -68,23 +68,23 @@ pub(crate) enum CancelEffect {
 
 pub(crate) struct TransactionTable {
     shards: Vec<Mutex<Shard>>,
-    merged: Vec<Mutex<ByHash<u64, TransactionKey>>>,
+    merged: Vec<Mutex<PrehashedMap<u64, TransactionKey>>>,
     hasher: RandomState,
     live: AtomicUsize,
     /// Live server transactions by the hash of their source.
     by_source: Vec<AtomicUsize>,
-    times: Intervals,
+    intervals: Intervals,
 }
 
 impl TransactionTable {
-    pub(crate) fn new(times: Intervals) -> Self {
+    pub(crate) fn new(intervals: Intervals) -> Self {
         Self {
             shards: (0..limits::SHARDS).map(|_| Mutex::default()).collect(),
             merged: (0..limits::SHARDS).map(|_| Mutex::default()).collect(),
             hasher: RandomState::new(),
             live: AtomicUsize::new(0),
             by_source: (0..limits::SOURCE_COUNTERS).map(|_| AtomicUsize::new(0)).collect(),
-            times,
+            intervals,
         }
     }
 
@@ -96,19 +96,19 @@ impl TransactionTable {
         &self.shards[shard_of(key.hash)]
     }
 
-    fn merged(&self, identity: u64) -> &Mutex<ByHash<u64, TransactionKey>> {
+    fn merged(&self, identity: u64) -> &Mutex<PrehashedMap<u64, TransactionKey>> {
         &self.merged[shard_of(identity)]
     }
 
-    fn count_of(&self, source: IpAddr) -> &AtomicUsize {
+    fn source_counter(&self, source: IpAddr) -> &AtomicUsize {
         let hash = self.hasher.hash_one(source_key(source));
         let at = usize::try_from(hash % limits::SOURCE_COUNTERS as u64).unwrap_or(0);
         &self.by_source[at]
     }
 
-    fn take_place(&self) -> bool {
-        let before = self.live.fetch_add(1, Ordering::Relaxed);
-        if before >= limits::TRANSACTIONS_MAX {
+    fn reserve_slot(&self) -> bool {
+        let previous_count = self.live.fetch_add(1, Ordering::Relaxed);
+        if previous_count >= limits::TRANSACTIONS_MAX {
             self.live.fetch_sub(1, Ordering::Relaxed);
             return false;
         }
@@ -116,11 +116,11 @@ impl TransactionTable {
     }
 
     fn remove_server(&self, shard: &mut Shard, key: &TransactionKey) {
-        if let Some(gone) = shard.servers.remove(key) {
+        if let Some(removed) = shard.servers.remove(key) {
             self.live.fetch_sub(1, Ordering::Relaxed);
-            let of_source = self.count_of(gone.source());
-            of_source.fetch_sub(1, Ordering::Relaxed);
-            if let Some(identity) = gone.identity {
+            let source_count = self.source_counter(removed.source());
+            source_count.fetch_sub(1, Ordering::Relaxed);
+            if let Some(identity) = removed.identity {
                 let mut merged = self.merged(identity).lock();
                 // Remove the entry only if it still belongs to this transaction.
                 if merged.get(&identity) == Some(key) {
@@ -131,9 +131,9 @@ impl TransactionTable {
     }
 
     fn remove_client(&self, shard: &mut Shard, key: &TransactionKey) -> Option<ClientOwner> {
-        let gone = shard.clients.remove(key)?;
+        let removed = shard.clients.remove(key)?;
         self.live.fetch_sub(1, Ordering::Relaxed);
-        Some(gone.owner)
+        Some(removed.owner)
     }
 
     /// Whether a server transaction with this key exists.
@@ -144,25 +144,25 @@ impl TransactionTable {
     /// Finds or creates the server transaction for a request.
     pub(crate) fn on_request(
         &self,
-        wire: &dyn TransactionIo,
+        io: &dyn TransactionIo,
         key: &TransactionKey,
         request: &Arc<Request>,
         flow: Flow,
     ) -> Arrival {
         let mut shard = self.shard(key).lock();
-        if let Some(known) = shard.servers.get(key) {
-            known.on_retransmission(wire);
+        if let Some(existing) = shard.servers.get(key) {
+            existing.on_retransmission(io);
             return Arrival::Absorbed;
         }
         let source = flow.remote.ip();
-        let of_source = self.count_of(source);
-        let is_crowded = self.len() >= limits::TRANSACTIONS_SHARED
-            && of_source.load(Ordering::Relaxed) >= limits::TRANSACTIONS_PER_SOURCE_MAX
-            && !wire.trusts(source);
-        if is_crowded || !self.take_place() {
+        let source_count = self.source_counter(source);
+        let is_over_quota = self.len() >= limits::TRANSACTIONS_SHARED
+            && source_count.load(Ordering::Relaxed) >= limits::TRANSACTIONS_PER_SOURCE_MAX
+            && !io.trusts(source);
+        if is_over_quota || !self.reserve_slot() {
             return Arrival::Full;
         }
-        of_source.fetch_add(1, Ordering::Relaxed);
+        source_count.fetch_add(1, Ordering::Relaxed);
         shard.servers.insert(key.clone(), Box::new(ServerTx::new(request, flow)));
         Arrival::New
     }
@@ -189,22 +189,22 @@ impl TransactionTable {
         false
     }
 
-    pub(crate) fn respond(&self, wire: &dyn TransactionIo, key: &TransactionKey, status: u16, bytes: Bytes) -> bool {
+    pub(crate) fn respond(&self, io: &dyn TransactionIo, key: &TransactionKey, status: u16, bytes: Bytes) -> bool {
         let mut shard = self.shard(key).lock();
         let Some(server) = shard.servers.get_mut(key) else {
             return false;
         };
-        if server.respond(wire, &self.times, key, status, bytes) {
+        if server.respond(io, &self.intervals, key, status, bytes) {
             self.remove_server(&mut shard, key);
         }
         true
     }
 
     /// Sends a response and removes the transaction.
-    pub(crate) fn respond_once(&self, wire: &dyn TransactionIo, key: &TransactionKey, bytes: &Bytes) {
+    pub(crate) fn respond_once(&self, io: &dyn TransactionIo, key: &TransactionKey, bytes: &Bytes) {
         let mut shard = self.shard(key).lock();
         if let Some(server) = shard.servers.get(key) {
-            server.send_once(wire, bytes);
+            server.send_once(io, bytes);
             self.remove_server(&mut shard, key);
         }
     }
@@ -212,7 +212,7 @@ impl TransactionTable {
     /// Resends a rejection of this INVITE only when the INVITE is retransmitted.
     pub(crate) fn disable_retransmit(&self, key: &TransactionKey) {
         if let Some(server) = self.shard(key).lock().servers.get_mut(key) {
-            server.answers_once = true;
+            server.no_retransmit = true;
         }
     }
 
@@ -251,7 +251,7 @@ impl TransactionTable {
     pub(crate) fn rejection_ack_flag(&self, key: &TransactionKey) -> Arc<AtomicBool> {
         let shard = self.shard(key).lock();
         let server = shard.servers.get(key);
-        server.map_or_else(Arc::default, |server| Arc::clone(&server.refusal_known))
+        server.map_or_else(Arc::default, |server| Arc::clone(&server.rejection_acked))
     }
 
     /// Drops a server transaction that will never be answered here.
@@ -264,7 +264,7 @@ impl TransactionTable {
 
     /// Removes a transaction answered by a leg that has since left this node. The response may have been lost, and the
     /// returning leg must be able to send it again.
-    pub(crate) fn forget_answered(&self, key: &TransactionKey) {
+    pub(crate) fn remove_answered(&self, key: &TransactionKey) {
         let mut shard = self.shard(key).lock();
         if shard.servers.get(key).is_some_and(|server| !server.is_open()) {
             self.remove_server(&mut shard, key);
@@ -274,53 +274,53 @@ impl TransactionTable {
     /// Handles an ACK whose To tag identifies `tagged_leg`.
     pub(crate) fn on_ack(
         &self,
-        wire: &dyn TransactionIo,
+        io: &dyn TransactionIo,
         key: &TransactionKey,
-        answered: Option<LegToken>,
+        tagged_leg: Option<LegToken>,
     ) -> AckMatch {
         let mut shard = self.shard(key).lock();
         let Some(server) = shard.servers.get_mut(key) else {
             return AckMatch::Success;
         };
-        let acked = server.on_ack(wire, &self.times, key, answered);
-        if acked == AckMatch::Over {
+        let ack_match = server.on_ack(io, &self.intervals, key, tagged_leg);
+        if ack_match == AckMatch::Terminated {
             self.remove_server(&mut shard, key);
         }
-        acked
+        ack_match
     }
 
     /// Handles a timer. Returns the INVITE's source if our rejection was never acknowledged.
     pub(crate) fn on_server_timer(
         &self,
-        wire: &dyn TransactionIo,
+        io: &dyn TransactionIo,
         key: &TransactionKey,
         kind: TransactionTimer,
     ) -> Option<IpAddr> {
         let mut shard = self.shard(key).lock();
         let server = shard.servers.get_mut(key)?;
-        if !server.on_timer(wire, &self.times, key, kind) {
+        if !server.on_timer(io, &self.intervals, key, kind) {
             return None;
         }
-        let lost = server.lacks_ack().then(|| server.source());
+        let unacked_source = server.lacks_ack().then(|| server.source());
         self.remove_server(&mut shard, key);
-        lost
+        unacked_source
     }
 
     pub(crate) fn send(
         &self,
-        wire: &dyn TransactionIo,
+        io: &dyn TransactionIo,
         key: &TransactionKey,
         request: Request,
         flow: Flow,
         owner: ClientOwner,
     ) -> Result<(), TransactionTableFull> {
-        if !self.take_place() {
+        if !self.reserve_slot() {
             return Err(TransactionTableFull);
         }
         let mut shard = self.shard(key).lock();
         shard.generation = shard.generation.wrapping_add(1);
         let mut client = ClientTx::new(request, flow, owner, shard.generation);
-        client.start(wire, &self.times, key);
+        client.start(io, &self.intervals, key);
         // A deterministic branch can replace an earlier transaction, whose slot must be released.
         if shard.clients.insert(key.clone(), client).is_some() {
             self.live.fetch_sub(1, Ordering::Relaxed);
@@ -329,10 +329,10 @@ impl TransactionTable {
     }
 
     /// Moves a client transaction to another flow, if it is still pending.
-    pub(crate) fn resend(&self, wire: &dyn TransactionIo, key: &TransactionKey, request: Request, flow: Flow) {
+    pub(crate) fn resend(&self, io: &dyn TransactionIo, key: &TransactionKey, request: Request, flow: Flow) {
         let mut shard = self.shard(key).lock();
         if let Some(client) = shard.clients.get_mut(key).filter(|client| client.is_pending()) {
-            client.resend(wire, &self.times, key, request, flow);
+            client.resend(io, &self.intervals, key, request, flow);
         }
     }
 
@@ -357,41 +357,41 @@ impl TransactionTable {
     /// transaction is not known here.
     pub(crate) fn on_response(
         &self,
-        wire: &dyn TransactionIo,
+        io: &dyn TransactionIo,
         key: &TransactionKey,
         response: &Response,
     ) -> Option<ClientOwner> {
         let mut shard = self.shard(key).lock();
         let client = shard.clients.get_mut(key)?;
-        match client.on_response(wire, &self.times, key, response) {
-            Effect::Deliver => Some(client.hand_over(response)),
+        match client.on_response(io, &self.intervals, key, response) {
+            Effect::Deliver => Some(client.take_owner(response)),
             // Not `None`, or an absorbed retransmission would be handled as a stray response.
-            Effect::Nothing | Effect::Timeout | Effect::Over => Some(ClientOwner::Nobody),
+            Effect::Nothing | Effect::Timeout | Effect::Terminated => Some(ClientOwner::Detached),
         }
     }
 
     /// Handles a timer. Returns the owner if it must be notified of a timeout.
     pub(crate) fn on_client_timer(
         &self,
-        wire: &dyn TransactionIo,
+        io: &dyn TransactionIo,
         key: &TransactionKey,
         (kind, generation): (TransactionTimer, u32),
-        stands: impl Fn(LegToken) -> bool,
+        leg_exists: impl Fn(LegToken) -> bool,
     ) -> Option<ClientOwner> {
         let mut shard = self.shard(key).lock();
         let client = shard.clients.get_mut(key).filter(|client| client.generation == generation)?;
         // If the leg was dropped here, it has moved to another node, which handles its timeouts
         // now.
         if let ClientOwner::Leg(token) = client.owner
-            && !stands(token)
+            && !leg_exists(token)
         {
             self.remove_client(&mut shard, key);
             return None;
         }
-        match client.on_timer(wire, &self.times, key, kind) {
+        match client.on_timer(io, &self.intervals, key, kind) {
             Effect::Nothing | Effect::Deliver => None,
             Effect::Timeout => self.remove_client(&mut shard, key),
-            Effect::Over => {
+            Effect::Terminated => {
                 self.remove_client(&mut shard, key);
                 None
             }
@@ -401,12 +401,12 @@ impl TransactionTable {
 
 impl ClientTx {
     /// The owner to deliver to. A one-shot callback is taken only for the final response.
-    fn hand_over(&mut self, response: &Response) -> ClientOwner {
+    fn take_owner(&mut self, response: &Response) -> ClientOwner {
         match &self.owner {
             ClientOwner::Leg(token) => ClientOwner::Leg(*token),
-            ClientOwner::Nobody => ClientOwner::Nobody,
-            ClientOwner::Once(_) if response.is_provisional() => ClientOwner::Nobody,
-            ClientOwner::Once(_) => std::mem::replace(&mut self.owner, ClientOwner::Nobody),
+            ClientOwner::Detached => ClientOwner::Detached,
+            ClientOwner::Once(_) if response.is_provisional() => ClientOwner::Detached,
+            ClientOwner::Once(_) => std::mem::replace(&mut self.owner, ClientOwner::Detached),
         }
     }
 }
@@ -422,13 +422,13 @@ mod tests {
 
     /// Discards all messages, records timers, and trusts one source.
     #[derive(Default)]
-    struct Void {
+    struct MockIo {
         timers: Mutex<Vec<TimerEvent>>,
     }
 
     const TRUSTED: u8 = 200;
 
-    impl TransactionIo for Void {
+    impl TransactionIo for MockIo {
         fn send(&self, _flow: &Flow, _bytes: &Bytes, _class: SendClass) {}
 
         fn is_reliable(&self, _flow: &Flow) -> bool {
@@ -439,31 +439,31 @@ mod tests {
             source == IpAddr::from([10, 0, 0, TRUSTED])
         }
 
-        fn arm(&self, _after: Duration, due: TimerEvent) {
-            self.timers.lock().push(due);
+        fn arm(&self, _after: Duration, event: TimerEvent) {
+            self.timers.lock().push(event);
         }
     }
 
     #[test]
-    fn timers_of_an_earlier_transaction_with_the_same_branch_are_ignored() {
+    fn stale_timers_for_a_reused_branch_are_ignored() {
         let text = "INVITE sip:a@192.0.2.1 SIP/2.0\r\nVia: SIP/2.0/UDP 10.0.0.1;branch=z9hG4bKx\r\n\
                     From: <sip:a@b>;tag=1\r\nTo: <sip:a@b>\r\nCall-ID: x\r\nCSeq: 1 INVITE\r\n\
                     Contact: <sip:a@10.0.0.1>\r\nMax-Forwards: 70\r\n\r\n";
         let Ok(Message::Request(request)) = parse(text.as_bytes()) else {
             panic!("not a request: {text}");
         };
-        let (table, wire) = (TransactionTable::new(Intervals::default()), Void::default());
+        let (table, io) = (TransactionTable::new(Intervals::default()), MockIo::default());
         let key = TransactionKey::for_client("z9hG4bKx", &request.method);
         let address = SocketAddr::from(([192, 0, 2, 1], 5_060));
         let [stale, current] = [request.clone(), request].map(|request| {
             let flow = Flow::udp(address, address);
-            assert!(table.send(&wire, &key, request, flow, ClientOwner::Nobody).is_ok());
-            std::mem::take(&mut *wire.timers.lock())
+            assert!(table.send(&io, &key, request, flow, ClientOwner::Detached).is_ok());
+            std::mem::take(&mut *io.timers.lock())
         });
         for (timers, survives) in [(stale, true), (current, false)] {
             for timer in timers {
                 if let TimerEvent::Client(key, kind, generation) = timer {
-                    table.on_client_timer(&wire, &key, (kind, generation), |_| true);
+                    table.on_client_timer(&io, &key, (kind, generation), |_| true);
                 }
             }
             assert_eq!(table.is_pending(&key), survives);
@@ -471,7 +471,7 @@ mod tests {
     }
 
     #[test]
-    fn one_source_of_garbage_leaves_transactions_to_others() {
+    fn flooding_source_cannot_starve_others() {
         let text = "BYE sip:a@192.0.2.1 SIP/2.0\r\nVia: SIP/2.0/UDP 10.0.0.1;branch=z9hG4bKx\r\n\
                     From: <sip:a@b>;tag=1\r\nTo: <sip:a@b>;tag=2\r\nCall-ID: x\r\nCSeq: 1 BYE\r\n\
                     Max-Forwards: 70\r\n\r\n";
@@ -479,17 +479,17 @@ mod tests {
             panic!("not a request: {text}");
         };
         let (table, request) = (TransactionTable::new(Intervals::default()), Arc::new(request));
-        let is_taken = |last: u8, number: usize| {
-            let at = |address: [u8; 4]| SocketAddr::from((address, 5_060));
-            let flow = Flow::udp(at([192, 0, 2, 1]), at([10, 0, 0, last]));
-            let key = TransactionKey::new(&format!("{last}|{number}"));
-            matches!(table.on_request(&Void::default(), &key, &request, flow), Arrival::New)
+        let is_admitted = |host: u8, number: usize| {
+            let addr = |address: [u8; 4]| SocketAddr::from((address, 5_060));
+            let flow = Flow::udp(addr([192, 0, 2, 1]), addr([10, 0, 0, host]));
+            let key = TransactionKey::new(&format!("{host}|{number}"));
+            matches!(table.on_request(&MockIo::default(), &key, &request, flow), Arrival::New)
         };
-        let garbage = (0..limits::TRANSACTIONS_MAX).take_while(|number| is_taken(1, *number));
-        assert_eq!(garbage.count(), limits::TRANSACTIONS_SHARED);
+        let flood = (0..limits::TRANSACTIONS_MAX).take_while(|number| is_admitted(1, *number));
+        assert_eq!(flood.count(), limits::TRANSACTIONS_SHARED);
         // One of the others may share its counter with that source.
-        let others = (2..100).filter(|last| is_taken(*last, 0));
+        let others = (2..100).filter(|host| is_admitted(*host, 0));
         assert!(others.count() > 90);
-        assert!(is_taken(TRUSTED, 0) && !is_taken(1, limits::TRANSACTIONS_MAX));
+        assert!(is_admitted(TRUSTED, 0) && !is_admitted(1, limits::TRANSACTIONS_MAX));
     }
 }

@@ -21,8 +21,8 @@ pub(super) struct Connection {
     /// True when the peer connected to us.
     accepted: bool,
     /// In use until this time; initially the creation time.
-    needed_at: Instant,
-    pub(super) proof: PeerVerification,
+    in_use_until: Instant,
+    pub(super) verification: PeerVerification,
     /// Dropped with the connection, which wakes its watchers.
     pub(super) open: Option<watch::Sender<()>>,
 }
@@ -32,21 +32,21 @@ pub(super) enum PeerVerification {
     /// The TLS handshake is incomplete, or the connection is not TLS.
     None,
     /// No client certificate was expected from the peer's address.
-    Unasked,
+    NotRequested,
     /// A certificate was requested, and matches these named clients.
-    Asked(Vec<String>),
+    Checked(Vec<String>),
 }
 
 impl Connection {
-    fn is_needed(&self, now: Instant) -> bool {
-        self.needed_at > now
+    fn is_in_use(&self, now: Instant) -> bool {
+        self.in_use_until > now
     }
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum ConnectionInitiator {
-    Peer,
-    Us,
+    Remote,
+    Local,
 }
 
 pub(super) struct ConnectionTable {
@@ -55,11 +55,11 @@ pub(super) struct ConnectionTable {
     pub(super) by_peer: HashMap<(SocketAddr, SocketAddr), u64>,
     per_source: HashMap<IpAddr, usize>,
     next_id: u64,
-    places: usize,
+    capacity: usize,
 }
 
 impl ConnectionTable {
-    pub(super) fn new(places: usize) -> Self {
+    pub(super) fn new(capacity: usize) -> Self {
         Self {
             locals: HashSet::new(),
             by_id: HashMap::new(),
@@ -68,7 +68,7 @@ impl ConnectionTable {
             // IDs start at a random value, so that a flow persisted by another process never matches one of our
             // connections.
             next_id: rand::random::<u64>() >> 1,
-            places,
+            capacity,
         }
     }
 
@@ -76,41 +76,41 @@ impl ConnectionTable {
     /// or `None` if no slot is available.
     pub(super) fn make_room(&mut self, peer: IpAddr, trusted: bool, now: Instant) -> Option<Vec<JoinHandle<()>>> {
         let source = source_key(peer);
-        let held = self.per_source.get(&source).copied().unwrap_or(0);
-        let share = limits::CONNECTIONS_PER_SOURCE_MAX.min(self.places.div_ceil(2));
-        let mut gone = Vec::new();
-        if held >= share && !trusted {
-            gone = self.close_unneeded(Some(source), share.div_ceil(16), now);
+        let count = self.per_source.get(&source).copied().unwrap_or(0);
+        let share = limits::CONNECTIONS_PER_SOURCE_MAX.min(self.capacity.div_ceil(2));
+        let mut evicted = Vec::new();
+        if count >= share && !trusted {
+            evicted = self.evict_unused(Some(source), share.div_ceil(16), now);
             // Many registered phones may be behind one address, but they must not take all
             // connections.
-            let held = self.per_source.get(&source).copied().unwrap_or(0);
-            if held >= self.places.div_ceil(2) {
+            let count = self.per_source.get(&source).copied().unwrap_or(0);
+            if count >= self.capacity.div_ceil(2) {
                 return None;
             }
         }
-        if self.by_id.len() >= self.places {
-            gone.extend(self.close_unneeded(None, self.places.div_ceil(64), now));
+        if self.by_id.len() >= self.capacity {
+            evicted.extend(self.evict_unused(None, self.capacity.div_ceil(64), now));
         }
-        (self.by_id.len() < self.places).then_some(gone)
+        (self.by_id.len() < self.capacity).then_some(evicted)
     }
 
     /// Closes the oldest unused connections of `source`, or of the source that has the most.
-    fn close_unneeded(&mut self, source: Option<IpAddr>, count: usize, now: Instant) -> Vec<JoinHandle<()>> {
-        let mut unneeded: HashMap<IpAddr, Vec<(Instant, u64)>> = HashMap::new();
+    fn evict_unused(&mut self, source: Option<IpAddr>, count: usize, now: Instant) -> Vec<JoinHandle<()>> {
+        let mut unused: HashMap<IpAddr, Vec<(Instant, u64)>> = HashMap::new();
         for (id, connection) in &self.by_id {
-            let from = source_key(connection.remote.ip());
-            if !connection.is_needed(now) && source.is_none_or(|source| source == from) {
-                let of_source = unneeded.entry(from).or_default();
-                of_source.push((connection.needed_at, *id));
+            let key = source_key(connection.remote.ip());
+            if !connection.is_in_use(now) && source.is_none_or(|source| source == key) {
+                let entries = unused.entry(key).or_default();
+                entries.push((connection.in_use_until, *id));
             }
         }
-        let oldest = |held: &Vec<(Instant, u64)>| held.iter().min().copied();
-        let most = unneeded.into_values().max_by_key(|held| (held.len(), std::cmp::Reverse(oldest(held))));
-        let mut most = most.unwrap_or_default();
-        most.sort_unstable();
+        let oldest = |connections: &Vec<(Instant, u64)>| connections.iter().min().copied();
+        let victims = unused.into_values().max_by_key(|connections| (connections.len(), std::cmp::Reverse(oldest(connections))));
+        let mut victims = victims.unwrap_or_default();
+        victims.sort_unstable();
         // Spare at least one of several: it may belong to the phone that is connecting now.
-        let count = count.min(most.len().div_ceil(2));
-        let ids = most.into_iter().take(count).map(|(_, id)| id);
+        let count = count.min(victims.len().div_ceil(2));
+        let ids = victims.into_iter().take(count).map(|(_, id)| id);
         ids.filter_map(|id| self.close(id)).collect()
     }
 
@@ -125,7 +125,7 @@ impl ConnectionTable {
     pub(super) fn sweep(&mut self, now: Instant, is_peer: impl Fn(IpAddr) -> bool) -> usize {
         let idle = |connection: &Connection| {
             connection.accepted
-                && now.saturating_duration_since(connection.needed_at) >= limits::CONNECTION_UNNEEDED_MAX
+                && now.saturating_duration_since(connection.in_use_until) >= limits::CONNECTION_UNUSED_MAX
                 && !is_peer(connection.remote.ip())
         };
         let idle = self.by_id.iter().filter(|(_, connection)| idle(connection));
@@ -139,14 +139,14 @@ impl ConnectionTable {
     /// The connections whose peers were never asked for a client certificate.
     pub(super) fn without_cert_request(&self) -> Vec<(u64, SocketAddr)> {
         let all = self.by_id.iter();
-        let unasked = all.filter(|(_, connection)| connection.proof == PeerVerification::Unasked);
-        unasked.map(|(id, connection)| (*id, connection.remote)).collect()
+        let unverified = all.filter(|(_, connection)| connection.verification == PeerVerification::NotRequested);
+        unverified.map(|(id, connection)| (*id, connection.remote)).collect()
     }
 
     /// Marks a connection as in use for `ttl` from now.
-    pub(super) fn keep_open(&mut self, id: u64, now: Instant, lasts: Duration) {
+    pub(super) fn keep_open(&mut self, id: u64, now: Instant, ttl: Duration) {
         if let Some(connection) = self.by_id.get_mut(&id) {
-            connection.needed_at = connection.needed_at.max(now + lasts);
+            connection.in_use_until = connection.in_use_until.max(now + ttl);
         }
     }
 
@@ -155,7 +155,7 @@ impl ConnectionTable {
         local: SocketAddr,
         remote: SocketAddr,
         writer: mpsc::Sender<Bytes>,
-        (made_by, now): (ConnectionInitiator, Instant),
+        (initiator, now): (ConnectionInitiator, Instant),
     ) -> u64 {
         self.next_id += 1;
         let id = self.next_id;
@@ -166,9 +166,9 @@ impl ConnectionTable {
             remote,
             writer,
             task: None,
-            accepted: made_by == ConnectionInitiator::Peer,
-            needed_at: now,
-            proof: PeerVerification::None,
+            accepted: initiator == ConnectionInitiator::Remote,
+            in_use_until: now,
+            verification: PeerVerification::None,
             open: None,
         };
         self.by_id.insert(id, connection);
@@ -199,21 +199,21 @@ mod tests {
 
     const LOCAL: SocketAddr = SocketAddr::new(IpAddr::V4(std::net::Ipv4Addr::LOCALHOST), 5060);
 
-    fn connect(table: &mut ConnectionTable, last: u8, port: u16, now: Instant) -> Option<u64> {
-        let remote = SocketAddr::from(([10, 0, 0, last], port));
+    fn connect(table: &mut ConnectionTable, host: u8, port: u16, now: Instant) -> Option<u64> {
+        let remote = SocketAddr::from(([10, 0, 0, host], port));
         table.make_room(remote.ip(), false, now)?;
-        let id = table.insert(LOCAL, remote, mpsc::channel(1).0, (ConnectionInitiator::Peer, now));
+        let id = table.insert(LOCAL, remote, mpsc::channel(1).0, (ConnectionInitiator::Remote, now));
         // Without a runtime there is no task to close.
         Some(id)
     }
 
     #[test]
-    fn new_connection_replaces_one_of_the_largest_source() {
+    fn full_table_evicts_from_the_largest_source() {
         let (mut table, now) = (ConnectionTable::new(100), Instant::now());
         let phone = connect(&mut table, 1, 1, now).expect("free slot");
-        for at in 0..1_000_u16 {
-            let last = 2 + u8::try_from(at % 5).expect("fits in u8");
-            connect(&mut table, last, 1_000 + at, now).expect("free slot");
+        for n in 0..1_000_u16 {
+            let host = 2 + u8::try_from(n % 5).expect("fits in u8");
+            connect(&mut table, host, 1_000 + n, now).expect("free slot");
         }
         assert!(table.by_id.len() <= 100);
         assert!(table.by_id.contains_key(&phone), "the phone's only connection survives");
@@ -221,7 +221,7 @@ mod tests {
     }
 
     #[test]
-    fn needed_connections_stay_and_new_ones_are_refused() {
+    fn connections_in_use_are_never_evicted() {
         let (mut table, now) = (ConnectionTable::new(40), Instant::now());
         let hour = Duration::from_secs(3_600);
         let ids: Vec<u64> = (0..40).filter_map(|port| connect(&mut table, 1 + port as u8 / 10, port, now)).collect();
@@ -234,13 +234,13 @@ mod tests {
     }
 
     #[test]
-    fn peers_that_were_never_asked_for_a_proof_are_found() {
+    fn lists_connections_without_certificate_request() {
         let (mut table, now) = (ConnectionTable::new(40), Instant::now());
-        let proofs = [PeerVerification::None, PeerVerification::Unasked, PeerVerification::Asked(Vec::new())];
+        let states = [PeerVerification::None, PeerVerification::NotRequested, PeerVerification::Checked(Vec::new())];
         let mut ids = Vec::new();
-        for (port, proof) in (1..).zip(proofs) {
+        for (port, verification) in (1..).zip(states) {
             let id = connect(&mut table, 1, port, now).expect("free slot");
-            table.by_id.get_mut(&id).expect("connection exists").proof = proof;
+            table.by_id.get_mut(&id).expect("connection exists").verification = verification;
             ids.push(id);
         }
         let peer = SocketAddr::from(([10, 0, 0, 1], 2));
@@ -248,14 +248,14 @@ mod tests {
     }
 
     #[test]
-    fn an_idle_connection_is_closed_soon_and_a_trunk_s_is_not() {
+    fn sweep_closes_idle_connections_except_trunks() {
         let (mut table, now) = (ConnectionTable::new(40), Instant::now());
-        let [idle, registered, trunk] = [1, 2, 3].map(|last| connect(&mut table, last, 1, now).expect("free slot"));
+        let [idle, registered, trunk] = [1, 2, 3].map(|host| connect(&mut table, host, 1, now).expect("free slot"));
         table.keep_open(registered, now, Duration::from_secs(600));
         let is_trunk = |ip: IpAddr| ip.to_string() == "10.0.0.3";
-        table.sweep(now + limits::CONNECTION_UNNEEDED_MAX / 2, is_trunk);
+        table.sweep(now + limits::CONNECTION_UNUSED_MAX / 2, is_trunk);
         assert_eq!(table.by_id.len(), 3);
-        table.sweep(now + limits::CONNECTION_UNNEEDED_MAX * 2, is_trunk);
+        table.sweep(now + limits::CONNECTION_UNUSED_MAX * 2, is_trunk);
         assert!(!table.by_id.contains_key(&idle));
         assert!(table.by_id.contains_key(&registered) && table.by_id.contains_key(&trunk));
     }

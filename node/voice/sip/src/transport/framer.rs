@@ -47,23 +47,23 @@ impl Framer {
         if self.buffer.starts_with(b"\r\n") && self.buffer.len() > 3 {
             self.buffer.drain(..2);
             self.scanned = 0;
-            return self.next_frame_behind_crlf();
+            return self.next_frame_after_crlf();
         }
         // This may be the start of a ping that is split across reads.
         if self.buffer == b"\r\n" || self.buffer == b"\r\n\r" {
             return Ok(None);
         }
-        self.message()
+        self.next_message()
     }
 
-    fn next_frame_behind_crlf(&mut self) -> Result<Option<Frame>, ParseError> {
+    fn next_frame_after_crlf(&mut self) -> Result<Option<Frame>, ParseError> {
         while self.buffer.starts_with(b"\r\n") {
             self.buffer.drain(..2);
         }
-        self.message()
+        self.next_message()
     }
 
-    fn message(&mut self) -> Result<Option<Frame>, ParseError> {
+    fn next_message(&mut self) -> Result<Option<Frame>, ParseError> {
         // Back up three bytes, since the blank line may straddle two reads.
         let from = self.scanned.saturating_sub(3);
         let found = self.buffer.get(from..).and_then(|rest| rest.windows(4).position(|w| w == b"\r\n\r\n"));
@@ -74,10 +74,10 @@ impl Framer {
             }
             return Ok(None);
         };
-        let head = from + found + 4;
+        let head_len = from + found + 4;
         self.scanned = from + found;
-        let length = parse_length(self.buffer.get(..head).unwrap_or_default())?;
-        let end = head + length;
+        let length = parse_length(self.buffer.get(..head_len).unwrap_or_default())?;
+        let end = head_len + length;
         if end > limits::MESSAGE_BYTES_MAX {
             return Err(ParseError::new("message too large", None));
         }
@@ -93,33 +93,33 @@ impl Framer {
 mod tests {
     use super::*;
 
-    const ONE: &[u8] = b"OPTIONS sip:a SIP/2.0\r\nContent-Length: 4\r\n\r\nbody";
+    const MESSAGE: &[u8] = b"OPTIONS sip:a SIP/2.0\r\nContent-Length: 4\r\n\r\nbody";
 
     fn frames(framer: &mut Framer) -> Vec<Frame> {
         std::iter::from_fn(|| framer.next_frame().expect("valid framing")).collect()
     }
 
     #[test]
-    fn messages_come_out_whole_however_the_stream_is_cut() {
+    fn reassembles_messages_for_any_chunk_size() {
         let mut stream = Vec::new();
         stream.extend_from_slice(b"\r\n");
-        stream.extend_from_slice(ONE);
-        stream.extend_from_slice(ONE);
-        for cut in 1..stream.len() {
+        stream.extend_from_slice(MESSAGE);
+        stream.extend_from_slice(MESSAGE);
+        for chunk_size in 1..stream.len() {
             let mut framer = Framer::new();
             let mut out = Vec::new();
-            for part in stream.chunks(cut) {
+            for part in stream.chunks(chunk_size) {
                 framer.push(part);
                 out.extend(frames(&mut framer));
             }
-            assert_eq!(out.len(), 2, "chunk size {cut}");
-            assert!(out.iter().all(|f| *f == Frame::Message(ONE.to_vec())));
+            assert_eq!(out.len(), 2, "chunk size {chunk_size}");
+            assert!(out.iter().all(|f| *f == Frame::Message(MESSAGE.to_vec())));
             assert!(!framer.is_partial());
         }
     }
 
     #[test]
-    fn a_double_crlf_is_a_ping_and_a_missing_length_is_fatal() {
+    fn double_crlf_is_ping_and_bad_length_is_fatal() {
         let mut framer = Framer::new();
         framer.push(b"\r\n\r\n");
         assert_eq!(frames(&mut framer), vec![Frame::Ping]);

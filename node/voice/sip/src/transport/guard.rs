@@ -41,8 +41,8 @@ impl Network {
         };
         let address: IpAddr = address.parse().ok()?;
         let prefix: u8 = prefix.parse().ok()?;
-        let longest = if address.is_ipv4() { 32 } else { 128 };
-        (prefix <= longest).then_some(Self::new(address, prefix))
+        let max_prefix = if address.is_ipv4() { 32 } else { 128 };
+        (prefix <= max_prefix).then_some(Self::new(address, prefix))
     }
 
     /// Whether the block is no larger than a single source; see `source_key`.
@@ -52,13 +52,13 @@ impl Network {
 
     #[must_use]
     pub fn contains(&self, ip: IpAddr) -> bool {
-        let (ours, theirs, width) = match (self.address, ip) {
+        let (network, candidate, width) = match (self.address, ip) {
             (IpAddr::V4(a), IpAddr::V4(b)) => (u128::from(a.to_bits()), u128::from(b.to_bits()), 32),
             (IpAddr::V6(a), IpAddr::V6(b)) => (a.to_bits(), b.to_bits(), 128),
             _ => return false,
         };
         let shift = width - u32::from(self.prefix).min(width);
-        ours.checked_shr(shift).unwrap_or(0) == theirs.checked_shr(shift).unwrap_or(0)
+        network.checked_shr(shift).unwrap_or(0) == candidate.checked_shr(shift).unwrap_or(0)
     }
 }
 
@@ -92,7 +92,7 @@ impl Peers {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum SourceRestriction {
     /// They get only the small reserve for low-volume senders.
-    Slowed,
+    Throttled,
     Banned,
 }
 
@@ -109,7 +109,7 @@ pub(crate) fn source_key(ip: IpAddr) -> IpAddr {
 enum Kind {
     /// Responses, ACK, BYE and CANCEL. An admitted call must be able to end even if its source is starting too many
     /// others.
-    Onward,
+    FollowUp,
     Invite,
     Register,
     Other,
@@ -122,24 +122,24 @@ enum Kind {
 const KINDS: usize = Kind::Junk as usize + 1;
 
 /// A complete SIP message is never shorter: it has a start line and six mandatory headers.
-const SHORTEST_MESSAGE: usize = 100;
+const MESSAGE_BYTES_MIN: usize = 100;
 
 impl Kind {
-    fn of(message: &[u8]) -> Self {
+    fn classify(message: &[u8]) -> Self {
         let end = message.iter().position(|byte| matches!(byte, b'\r' | b'\n'));
         let line = message.get(..end.unwrap_or(0)).unwrap_or_default();
-        if message.len() < SHORTEST_MESSAGE {
+        if message.len() < MESSAGE_BYTES_MIN {
             return Self::Junk;
         }
         if line.starts_with(b"SIP/2.0 ") {
-            return Self::Onward;
+            return Self::FollowUp;
         }
         let version = line.last_chunk::<8>();
         if !version.is_some_and(|end| end.eq_ignore_ascii_case(b" SIP/2.0")) {
             return Self::Junk;
         }
         match line.split(|byte| *byte == b' ').next().unwrap_or_default() {
-            b"ACK" | b"BYE" | b"CANCEL" => Self::Onward,
+            b"ACK" | b"BYE" | b"CANCEL" => Self::FollowUp,
             b"INVITE" => Self::Invite,
             b"REGISTER" => Self::Register,
             _ => Self::Other,
@@ -147,9 +147,9 @@ impl Kind {
     }
 
     /// This kind's rate, relative to that of initial requests.
-    fn share(self) -> f64 {
+    fn rate_factor(self) -> f64 {
         match self {
-            Self::Onward => 8.0,
+            Self::FollowUp => 8.0,
             Self::Invite | Self::Register | Self::Other | Self::Handshake => 1.0,
             Self::Junk => 0.25,
         }
@@ -157,30 +157,30 @@ impl Kind {
 }
 
 /// One token bucket per message kind.
-struct Allowance {
+struct TokenBuckets {
     /// Each bucket's level as a fraction of its burst; 1 is full.
-    left: [f64; KINDS],
-    filled_at: Instant,
+    levels: [f64; KINDS],
+    refilled_at: Instant,
 }
 
-impl Allowance {
+impl TokenBuckets {
     fn new(now: Instant) -> Self {
-        Self { left: [1.0; KINDS], filled_at: now }
+        Self { levels: [1.0; KINDS], refilled_at: now }
     }
 
     /// Charges one message of this kind, at a base `rate` per second.
-    fn take(&mut self, kind: Kind, rate: f64, now: Instant) -> bool {
-        let idle = now.saturating_duration_since(self.filled_at);
-        self.filled_at = now;
+    fn try_consume(&mut self, kind: Kind, rate: f64, now: Instant) -> bool {
+        let idle = now.saturating_duration_since(self.refilled_at);
+        self.refilled_at = now;
         let refilled = idle.as_secs_f64() / BURST_S;
-        for left in &mut self.left {
-            *left = (*left + refilled).min(1.0);
+        for level in &mut self.levels {
+            *level = (*level + refilled).min(1.0);
         }
-        let one = 1.0 / (rate * BURST_S * kind.share()).max(1.0);
-        match self.left.get_mut(kind as usize) {
+        let cost = 1.0 / (rate * BURST_S * kind.rate_factor()).max(1.0);
+        match self.levels.get_mut(kind as usize) {
             // Tolerate rounding error, which would otherwise reject the last message of a burst.
-            Some(left) if *left >= one * 0.999_999 => {
-                *left -= one;
+            Some(level) if *level >= cost * 0.999_999 => {
+                *level -= cost;
                 true
             }
             _ => false,
@@ -201,11 +201,11 @@ const KNOWN_FACTOR: f64 = 8.0;
 /// A reserve for low-volume senders at a source that has exhausted its budget, so that a phone can register despite a
 /// noisy neighbour.
 struct Reserve {
-    allowance: Allowance,
+    buckets: TokenBuckets,
     /// Messages in this period, by port hash. Ports may collide, so each period rehashes them.
     sent: Box<[u8; 256]>,
     since: Instant,
-    mixer: RandomState,
+    hasher: RandomState,
 }
 
 impl Reserve {
@@ -215,47 +215,47 @@ impl Reserve {
     const SENT_MAX: u8 = 16;
 
     fn new(now: Instant) -> Self {
-        Self { allowance: Allowance::new(now), sent: Box::new([0; 256]), since: now, mixer: RandomState::new() }
+        Self { buckets: TokenBuckets::new(now), sent: Box::new([0; 256]), since: now, hasher: RandomState::new() }
     }
 
-    fn take(&mut self, port: u16, kind: Kind, rate: f64, now: Instant) -> bool {
+    fn try_consume(&mut self, port: u16, kind: Kind, rate: f64, now: Instant) -> bool {
         if now.saturating_duration_since(self.since) >= Self::PERIOD {
             self.since = now;
             self.sent.fill(0);
-            self.mixer = RandomState::new();
+            self.hasher = RandomState::new();
         }
-        let [place, ..] = self.mixer.hash_one(port).to_le_bytes();
-        let Some(sent) = self.sent.get_mut(usize::from(place)) else {
+        let [slot, ..] = self.hasher.hash_one(port).to_le_bytes();
+        let Some(sent) = self.sent.get_mut(usize::from(slot)) else {
             return false;
         };
         // Rejected messages count too, so that a noisy port stays out of the reserve for the whole period.
         *sent = sent.saturating_add(1);
-        *sent <= Self::SENT_MAX && self.allowance.take(kind, rate, now)
+        *sent <= Self::SENT_MAX && self.buckets.try_consume(kind, rate, now)
     }
 }
 
 /// Rate limit state of one source.
 struct Source {
-    allowance: Allowance,
+    buckets: TokenBuckets,
     /// The aggregate budget of its known flows.
-    known: Allowance,
+    known_flows: TokenBuckets,
     reserve: Option<Reserve>,
 }
 
 /// A flow that registered or carries a call.
-struct Known {
+struct KnownFlow {
     until: Instant,
-    allowance: Allowance,
+    buckets: TokenBuckets,
 }
 
 #[derive(Default)]
 struct Tables {
     peers: Peers,
-    held: HashMap<IpAddr, SourceRestriction>,
+    restricted: HashMap<IpAddr, SourceRestriction>,
     /// Restrictions on whole networks; few enough for a linear scan.
-    held_networks: Vec<(Network, SourceRestriction)>,
+    restricted_networks: Vec<(Network, SourceRestriction)>,
     sources: HashMap<IpAddr, Source>,
-    flows: HashMap<SocketAddr, Known>,
+    flows: HashMap<SocketAddr, KnownFlow>,
 }
 
 pub(super) struct FloodGuard {
@@ -276,14 +276,14 @@ impl FloodGuard {
         self.tables.lock().peers = peers;
     }
 
-    pub(super) fn set_bans(&self, held: impl IntoIterator<Item = (Network, SourceRestriction)>) {
-        let all = held.into_iter();
-        let (sources, networks): (Vec<_>, Vec<_>) = all.partition(|(own, _)| own.is_one_source());
+    pub(super) fn set_bans(&self, bans: impl IntoIterator<Item = (Network, SourceRestriction)>) {
+        let all = bans.into_iter();
+        let (sources, networks): (Vec<_>, Vec<_>) = all.partition(|(network, _)| network.is_one_source());
         let sources = sources.into_iter();
-        let sources = sources.map(|(own, how)| (source_key(own.address), how));
+        let sources = sources.map(|(network, restriction)| (source_key(network.address), restriction));
         let mut tables = self.tables.lock();
-        tables.held = sources.collect();
-        tables.held_networks = networks;
+        tables.restricted = sources.collect();
+        tables.restricted_networks = networks;
     }
 
     /// True for the address of a trunk or fixed device.
@@ -312,26 +312,26 @@ impl FloodGuard {
             flows.retain(|_, known| known.until > now);
         }
         if flows.len() < limits::KNOWN_FLOWS_MAX {
-            let allowance = Allowance::new(now);
-            flows.insert(remote, Known { until, allowance });
+            let buckets = TokenBuckets::new(now);
+            flows.insert(remote, KnownFlow { until, buckets });
         }
     }
 
     /// Charges a message to its sender's budget; false if that is exhausted.
     pub(super) fn admit(&self, remote: SocketAddr, now: Instant, message: &[u8]) -> bool {
-        self.is_unlimited(remote) || self.takes(remote, now, Kind::of(message))
+        self.is_unlimited(remote) || self.charge(remote, now, Kind::classify(message))
     }
 
     /// Like `admit`, for a TLS handshake, which has its own budget.
     pub(super) fn admit_handshake(&self, remote: SocketAddr, now: Instant) -> bool {
-        self.is_unlimited(remote) || self.takes(remote, now, Kind::Handshake)
+        self.is_unlimited(remote) || self.charge(remote, now, Kind::Handshake)
     }
 
     fn is_unlimited(&self, remote: SocketAddr) -> bool {
         self.limits.per_source_rps == 0 || self.trusts(remote.ip())
     }
 
-    fn takes(&self, remote: SocketAddr, now: Instant, kind: Kind) -> bool {
+    fn charge(&self, remote: SocketAddr, now: Instant, kind: Kind) -> bool {
         let mut rate = f64::from(self.limits.per_source_rps);
         let mut tables = self.tables.lock();
         // Junk is never charged to a known flow, so that spoofed garbage cannot drain its budget.
@@ -339,48 +339,48 @@ impl FloodGuard {
             && let Some(known) = tables.flows.get_mut(&remote)
             && known.until > now
         {
-            return known.allowance.take(kind, rate, now)
-                && (tables.peers.contains(remote.ip()) || tables.has_known_room(remote, (kind, rate), now));
+            return known.buckets.try_consume(kind, rate, now)
+                && (tables.peers.contains(remote.ip()) || tables.charge_aggregate(remote, (kind, rate), now));
         }
         let ip = source_key(remote.ip());
         let is_peer = tables.peers.contains(remote.ip());
-        let held = tables.held_at(ip).filter(|_| !is_peer);
-        if held == Some(SourceRestriction::Banned) {
+        let restriction = tables.restriction(ip).filter(|_| !is_peer);
+        if restriction == Some(SourceRestriction::Banned) {
             return false;
         }
         if is_peer {
             rate *= PEER_FACTOR;
         }
         let source = tables.source(ip, now);
-        if held.is_none() && source.allowance.take(kind, rate, now) {
+        if restriction.is_none() && source.buckets.try_consume(kind, rate, now) {
             return true;
         }
         if kind == Kind::Junk {
             return false;
         }
         let reserve = source.reserve.get_or_insert_with(|| Reserve::new(now));
-        reserve.take(remote.port(), kind, rate, now)
+        reserve.try_consume(remote.port(), kind, rate, now)
     }
 }
 
 impl Tables {
     /// The strictest restriction that applies to this source.
-    fn held_at(&self, source: IpAddr) -> Option<SourceRestriction> {
-        let own = self.held.get(&source).copied();
-        let around = self.held_networks.iter();
-        let around = around.filter(|(network, _)| network.contains(source));
-        own.into_iter().chain(around.map(|(_, how)| *how)).max()
+    fn restriction(&self, source: IpAddr) -> Option<SourceRestriction> {
+        let exact = self.restricted.get(&source).copied();
+        let networks = self.restricted_networks.iter();
+        let networks = networks.filter(|(network, _)| network.contains(source));
+        exact.into_iter().chain(networks.map(|(_, restriction)| *restriction)).max()
     }
 
     /// Charges a known flow's message to its source's aggregate budget, falling back to the reserve for low-volume
     /// senders.
-    fn has_known_room(&mut self, remote: SocketAddr, (kind, rate): (Kind, f64), now: Instant) -> bool {
+    fn charge_aggregate(&mut self, remote: SocketAddr, (kind, rate): (Kind, f64), now: Instant) -> bool {
         let source = self.source(source_key(remote.ip()), now);
-        if source.known.take(kind, rate * KNOWN_FACTOR, now) {
+        if source.known_flows.try_consume(kind, rate * KNOWN_FACTOR, now) {
             return true;
         }
         let reserve = source.reserve.get_or_insert_with(|| Reserve::new(now));
-        reserve.take(remote.port(), kind, rate, now)
+        reserve.try_consume(remote.port(), kind, rate, now)
     }
 
     fn source(&mut self, ip: IpAddr, now: Instant) -> &mut Source {
@@ -389,8 +389,8 @@ impl Tables {
         if !sources.contains_key(&ip) && sources.len() >= limits::RATE_SOURCES_MAX {
             // A source that has been idle this long has full buckets, so evicting it gives it no extra budget.
             sources.retain(|_, source| {
-                let last = source.allowance.filled_at.max(source.known.filled_at);
-                let idle = now.saturating_duration_since(last);
+                let last_seen = source.buckets.refilled_at.max(source.known_flows.refilled_at);
+                let idle = now.saturating_duration_since(last_seen);
                 idle.as_secs_f64() < BURST_S
             });
             if sources.len() >= limits::RATE_SOURCES_MAX {
@@ -398,8 +398,8 @@ impl Tables {
             }
         }
         sources.entry(key).or_insert_with(|| Source {
-            allowance: Allowance::new(now),
-            known: Allowance::new(now),
+            buckets: TokenBuckets::new(now),
+            known_flows: TokenBuckets::new(now),
             reserve: None,
         })
     }
@@ -409,7 +409,7 @@ impl Tables {
 mod tests {
     use super::*;
 
-    fn from(last: u8, port: u16) -> SocketAddr {
+    fn addr(last: u8, port: u16) -> SocketAddr {
         SocketAddr::from(([10, 0, 0, last], port))
     }
 
@@ -424,16 +424,16 @@ mod tests {
     }
 
     fn guard(trusted: &[&str]) -> FloodGuard {
-        guard_of(10, trusted)
+        guard_with_rate(10, trusted)
     }
 
-    fn guard_of(per_source_rps: u32, trusted: &[&str]) -> FloodGuard {
+    fn guard_with_rate(per_source_rps: u32, trusted: &[&str]) -> FloodGuard {
         let trusted = trusted.iter().filter_map(|text| Network::parse(text));
         FloodGuard::new(RateLimits { per_source_rps, trusted: trusted.collect() })
     }
 
     /// How many of a burst of `count` messages are admitted.
-    fn taken(guard: &FloodGuard, from: SocketAddr, at: Instant, method: &str, count: usize) -> usize {
+    fn admitted(guard: &FloodGuard, from: SocketAddr, at: Instant, method: &str, count: usize) -> usize {
         let message = message(method);
         (0..count).filter(|_| guard.admit(from, at, &message)).count()
     }
@@ -443,31 +443,31 @@ mod tests {
         let guard = guard(&["10.0.0.8/29"]);
         let start = Instant::now();
         // The burst of 20, plus the reserve for senders that have sent little.
-        assert_eq!(taken(&guard, from(1, 5060), start, "INVITE", 90), 36);
+        assert_eq!(admitted(&guard, addr(1, 5060), start, "INVITE", 90), 36);
         let later = start + Duration::from_secs(1);
-        assert_eq!(taken(&guard, from(1, 5060), later, "INVITE", 50), 10);
-        assert_eq!(taken(&guard, from(9, 5060), start, "INVITE", 50), 50);
+        assert_eq!(admitted(&guard, addr(1, 5060), later, "INVITE", 50), 10);
+        assert_eq!(admitted(&guard, addr(9, 5060), start, "INVITE", 50), 50);
     }
 
     #[test]
-    fn a_source_that_starts_too_much_can_still_end_what_it_has() {
+    fn flooding_source_can_still_end_its_calls() {
         let (guard, now) = (guard(&[]), Instant::now());
-        taken(&guard, from(1, 5060), now, "INVITE", 100);
+        admitted(&guard, addr(1, 5060), now, "INVITE", 100);
         for method in ["BYE", "ACK", "200"] {
-            assert_eq!(taken(&guard, from(1, 5060), now, method, 1), 1, "{method}");
+            assert_eq!(admitted(&guard, addr(1, 5060), now, method, 1), 1, "{method}");
         }
-        let flood = taken(&guard, from(1, 5060), now, "BYE", 500);
+        let flood = admitted(&guard, addr(1, 5060), now, "BYE", 500);
         assert!(flood < 200, "{flood} BYEs admitted, so there is no limit");
     }
 
     #[test]
-    fn a_noisy_neighbour_locks_out_nobody_behind_the_same_address() {
+    fn noisy_neighbour_cannot_lock_out_other_phones() {
         for noise in ["OPTIONS", "REGISTER", "INVITE"] {
-            let (guard, now) = (guard_of(200, &[]), Instant::now());
-            taken(&guard, from(1, 4000), now, noise, 4_000);
+            let (guard, now) = (guard_with_rate(200, &[]), Instant::now());
+            admitted(&guard, addr(1, 4000), now, noise, 4_000);
             let phones = (5000..5020).filter(|port| {
                 // The first REGISTER is challenged, the second is answered 200.
-                taken(&guard, from(1, *port), now, "REGISTER", 2) == 2
+                admitted(&guard, addr(1, *port), now, "REGISTER", 2) == 2
             });
             // One phone may share its counter with the neighbour, for four seconds.
             assert!(phones.count() >= 18, "{noise}");
@@ -475,97 +475,97 @@ mod tests {
     }
 
     #[test]
-    fn a_registered_phone_has_an_allowance_of_its_own() {
+    fn registered_phone_has_its_own_budget() {
         let (guard, now) = (guard(&[]), Instant::now());
-        guard.mark_known(from(1, 5000), now, now + Duration::from_secs(60));
+        guard.mark_known(addr(1, 5000), now, now + Duration::from_secs(60));
         for port in 1_000..2_000 {
-            taken(&guard, from(1, port), now, "INVITE", 16);
+            admitted(&guard, addr(1, port), now, "INVITE", 16);
         }
-        assert_eq!(taken(&guard, from(1, 5001), now, "INVITE", 1), 0);
-        assert_eq!(taken(&guard, from(1, 5000), now, "INVITE", 50), 20);
+        assert_eq!(admitted(&guard, addr(1, 5001), now, "INVITE", 1), 0);
+        assert_eq!(admitted(&guard, addr(1, 5000), now, "INVITE", 50), 20);
         let later = now + Duration::from_secs(61);
-        assert!(taken(&guard, from(1, 5000), later, "INVITE", 50) > 20, "no longer known");
+        assert!(admitted(&guard, addr(1, 5000), later, "INVITE", 50) > 20, "no longer known");
     }
 
     #[test]
-    fn sources_held_back_keep_their_registered_phones() {
+    fn restrictions_exempt_registered_phones() {
         let (guard, now) = (guard(&[]), Instant::now());
-        guard.mark_known(from(1, 5000), now, now + Duration::from_secs(60));
-        let here = from(1, 1).ip();
-        let source = Network::new(here, 32);
-        guard.set_bans([(source, SourceRestriction::Slowed)]);
-        assert_eq!(taken(&guard, from(1, 4000), now, "REGISTER", 50), 16);
+        guard.mark_known(addr(1, 5000), now, now + Duration::from_secs(60));
+        let ip = addr(1, 1).ip();
+        let source = Network::new(ip, 32);
+        guard.set_bans([(source, SourceRestriction::Throttled)]);
+        assert_eq!(admitted(&guard, addr(1, 4000), now, "REGISTER", 50), 16);
         // One of them may share its counter with the noisy one.
-        let quiet = (5_001..5_005).filter(|port| taken(&guard, from(1, *port), now, "REGISTER", 1) == 1);
-        assert!(quiet.count() >= 3);
-        assert!((5_010..5_014).any(|port| guard.admit_handshake(from(1, port), now)));
+        let admitted_ports = (5_001..5_005).filter(|port| admitted(&guard, addr(1, *port), now, "REGISTER", 1) == 1);
+        assert!(admitted_ports.count() >= 3);
+        assert!((5_010..5_014).any(|port| guard.admit_handshake(addr(1, port), now)));
         guard.set_bans([(source, SourceRestriction::Banned)]);
-        let connects = [5_000, 5_010].map(|port| guard.admit_handshake(from(1, port), now));
+        let connects = [5_000, 5_010].map(|port| guard.admit_handshake(addr(1, port), now));
         assert_eq!(connects, [true, false], "over TLS");
-        assert_eq!(taken(&guard, from(1, 5002), now, "REGISTER", 2), 0);
-        assert_eq!(taken(&guard, from(1, 5000), now, "REGISTER", 50), 20);
-        assert_eq!(taken(&guard, from(2, 5002), now, "REGISTER", 2), 2);
-        guard.set_peers(Peers::new([here], []));
-        assert_eq!(taken(&guard, from(1, 5002), now, "REGISTER", 2), 2);
+        assert_eq!(admitted(&guard, addr(1, 5002), now, "REGISTER", 2), 0);
+        assert_eq!(admitted(&guard, addr(1, 5000), now, "REGISTER", 50), 20);
+        assert_eq!(admitted(&guard, addr(2, 5002), now, "REGISTER", 2), 2);
+        guard.set_peers(Peers::new([ip], []));
+        assert_eq!(admitted(&guard, addr(1, 5002), now, "REGISTER", 2), 2);
     }
 
     #[test]
-    fn nothing_is_taken_from_unknown_senders_of_a_banned_network() {
+    fn network_ban_blocks_unknown_senders() {
         let (guard, now) = (guard(&[]), Instant::now());
         let network = Network::parse("10.0.0.0/29").expect("valid");
-        let slowed = (Network::new(from(3, 1).ip(), 32), SourceRestriction::Slowed);
-        guard.set_bans([(network, SourceRestriction::Banned), slowed]);
-        guard.mark_known(from(2, 5000), now, now + Duration::from_secs(60));
-        let asked = [(1, 5000), (2, 5000), (3, 5000), (8, 5000)];
-        let taken = asked.map(|(last, port)| taken(&guard, from(last, port), now, "REGISTER", 1));
-        assert_eq!(taken, [0, 1, 0, 1]);
+        let throttled = (Network::new(addr(3, 1).ip(), 32), SourceRestriction::Throttled);
+        guard.set_bans([(network, SourceRestriction::Banned), throttled]);
+        guard.mark_known(addr(2, 5000), now, now + Duration::from_secs(60));
+        let senders = [(1, 5000), (2, 5000), (3, 5000), (8, 5000)];
+        let counts = senders.map(|(last, port)| admitted(&guard, addr(last, port), now, "REGISTER", 1));
+        assert_eq!(counts, [0, 1, 0, 1]);
     }
 
     #[test]
-    fn many_ports_of_one_phone_have_a_ceiling_together() {
+    fn known_flows_share_an_aggregate_cap() {
         let (guard, now) = (guard(&[]), Instant::now());
         for port in 1_000..1_200 {
-            guard.mark_known(from(1, port), now, now + Duration::from_secs(60));
+            guard.mark_known(addr(1, port), now, now + Duration::from_secs(60));
         }
-        let flood = (1_000..1_100).map(|port| taken(&guard, from(1, port), now, "REGISTER", 50));
+        let flood = (1_000..1_100).map(|port| admitted(&guard, addr(1, port), now, "REGISTER", 50));
         // Eight bursts of 20, and the reserve of 20.
         assert_eq!(flood.sum::<usize>(), 180);
-        let elsewhere = from(2, 1_000);
-        guard.mark_known(elsewhere, now, now + Duration::from_secs(60));
-        assert_eq!(taken(&guard, elsewhere, now, "REGISTER", 50), 20);
-        guard.set_peers(Peers::new([from(1, 1).ip()], []));
-        assert_eq!(taken(&guard, from(1, 1_199), now, "REGISTER", 50), 20);
+        let other_source = addr(2, 1_000);
+        guard.mark_known(other_source, now, now + Duration::from_secs(60));
+        assert_eq!(admitted(&guard, other_source, now, "REGISTER", 50), 20);
+        guard.set_peers(Peers::new([addr(1, 1).ip()], []));
+        assert_eq!(admitted(&guard, addr(1, 1_199), now, "REGISTER", 50), 20);
     }
 
     #[test]
-    fn junk_with_the_address_of_a_carrier_costs_the_carrier_nothing() {
+    fn spoofed_junk_does_not_drain_carrier_budget() {
         let (guard, now) = (guard(&[]), Instant::now());
         let carrier = Network::parse("10.0.0.0/30").expect("valid");
         guard.set_peers(Peers::new([], [carrier]));
         let junk: [&[u8]; 4] = [b"", b"SIP/2.0 200 OK\r\n\r\n", b"INVITE ", &[b'x'; 400]];
         for junk in junk {
-            let taken = (0..5_000).filter(|_| guard.admit(from(1, 5060), now, junk));
-            assert!(taken.count() < 50);
+            let accepted = (0..5_000).filter(|_| guard.admit(addr(1, 5060), now, junk));
+            assert!(accepted.count() < 50);
         }
-        assert_eq!(taken(&guard, from(1, 5060), now, "INVITE", 80), 80);
-        assert_eq!(taken(&guard, from(1, 5060), now, "200", 80), 80);
+        assert_eq!(admitted(&guard, addr(1, 5060), now, "INVITE", 80), 80);
+        assert_eq!(admitted(&guard, addr(1, 5060), now, "200", 80), 80);
     }
 
     #[test]
-    fn one_ipv6_host_is_one_source_whatever_addresses_it_takes() {
+    fn ipv6_addresses_in_one_prefix_share_a_budget() {
         let (guard, now) = (guard(&[]), Instant::now());
         let message = message("INVITE");
-        let taken = (0..1_000_u32).filter(|at| {
-            let ip = Ipv6Addr::new(0x2001, 0xdb8, 0, 1, 0, 0, 0, 1 + *at as u16);
+        let accepted = (0..1_000_u32).filter(|n| {
+            let ip = Ipv6Addr::new(0x2001, 0xdb8, 0, 1, 0, 0, 0, 1 + *n as u16);
             guard.admit(SocketAddr::from((ip, 5060)), now, &message)
         });
-        assert!(taken.count() < 40);
+        assert!(accepted.count() < 40);
         let mapped: IpAddr = "::ffff:10.0.0.1".parse().expect("valid");
-        assert_eq!(source_key(mapped), from(1, 1).ip());
+        assert_eq!(source_key(mapped), addr(1, 1).ip());
     }
 
     #[test]
-    fn networks_hold_what_their_prefix_says() {
+    fn network_matches_by_prefix() {
         let block = Network::parse("127.0.0.0/8").expect("valid");
         assert!(block.contains("127.9.9.9".parse().expect("valid")));
         assert!(!block.contains("128.0.0.1".parse().expect("valid")));

@@ -116,9 +116,9 @@ pub struct BoundAddresses {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum SendStatus {
     /// The message was sent or queued.
-    Yes,
+    Sent,
     /// The flow's local address is not bound here.
-    Elsewhere,
+    NotBound,
     /// Dropped and counted.
     Dropped,
 }
@@ -130,8 +130,8 @@ pub const UNDELIVERED: &str = "Not Delivered";
 /// The connection error, if this response is a synthetic 503.
 #[must_use]
 pub fn connection_error(response: &Response) -> Option<&str> {
-    let is_ours = response.status == 503 && response.reason == UNDELIVERED;
-    is_ours.then(|| {
+    let is_synthetic = response.status == 503 && response.reason == UNDELIVERED;
+    is_synthetic.then(|| {
         let warning = response.headers.get(&HeaderName::Warning);
         warning.and_then(|text| text.split('"').nth(1)).unwrap_or("connection failed")
     })
@@ -144,7 +144,7 @@ pub(crate) trait TransportHandler: Send + Sync + 'static {
 
     /// Offers a datagram from a flooded socket for load shedding. Returns true if it was consumed as part of a rejected
     /// new call.
-    fn shed(&self, bytes: &[u8], flow: Flow, room: FloodBudget) -> bool;
+    fn shed(&self, bytes: &[u8], flow: Flow, budget: FloodBudget) -> bool;
 
     /// The TLS server we may connect to at this address.
     fn tls_server_at(&self, remote: SocketAddr) -> Option<TlsServer>;
@@ -159,7 +159,7 @@ pub(crate) trait TransportHandler: Send + Sync + 'static {
     fn allows_origin(&self, origin: &str) -> bool;
 }
 
-struct Address {
+struct Binding {
     tasks: Vec<JoinHandle<()>>,
     listeners: Vec<Arc<TcpListener>>,
     udp: SocketAddr,
@@ -167,15 +167,15 @@ struct Address {
 }
 
 pub(crate) struct Transport {
-    addresses: Mutex<HashMap<IpAddr, Address>>,
+    addresses: Mutex<HashMap<IpAddr, Binding>>,
     sockets: RwLock<HashMap<SocketAddr, Arc<udp::Udp>>>,
     tcp: tcp::Connections,
     /// Accepts TLS; `None` without a certificate.
     acceptor: Option<TlsAcceptor>,
     /// Ports on bound addresses that another process holds. Binding them is retried.
-    taken: Mutex<BTreeSet<SocketAddr>>,
+    port_conflicts: Mutex<BTreeSet<SocketAddr>>,
     guard: FloodGuard,
-    quiet: AtomicBool,
+    fenced: AtomicBool,
     stats: Arc<Stats>,
 }
 
@@ -192,9 +192,9 @@ impl Transport {
             sockets: RwLock::default(),
             tcp: tcp::Connections::new(connections_max),
             acceptor: certificate.and_then(secure::acceptor),
-            taken: Mutex::default(),
+            port_conflicts: Mutex::default(),
             guard: FloodGuard::new(limits),
-            quiet: AtomicBool::new(false),
+            fenced: AtomicBool::new(false),
             stats,
         }
     }
@@ -206,7 +206,7 @@ impl Transport {
 
     pub(crate) fn bind(
         self: &Arc<Self>,
-        receiver: &Arc<dyn TransportHandler>,
+        handler: &Arc<dyn TransportHandler>,
         ip: IpAddr,
         ports: &Ports,
     ) -> Result<BoundAddresses, BindError> {
@@ -221,20 +221,20 @@ impl Transport {
             None => None,
         };
         let (udp_address, socket) = udp::open(SocketAddr::new(ip, ports.udp))?;
-        let parts = (Arc::clone(self), Arc::clone(receiver), Arc::clone(&socket));
-        let receiving = strowger_supervisor::spawn("sip-udp", &parts, move |(transport, receiver, socket)| {
-            udp::run(transport, receiver, socket, udp_address)
+        let args = (Arc::clone(self), Arc::clone(handler), Arc::clone(&socket));
+        let udp_task = strowger_supervisor::spawn("sip-udp", &args, move |(transport, handler, socket)| {
+            udp::run(transport, handler, socket, udp_address)
         });
-        let mut served =
-            Address { tasks: vec![receiving], listeners: Vec::new(), udp: udp_address, since: Instant::now() };
+        let mut binding =
+            Binding { tasks: vec![udp_task], listeners: Vec::new(), udp: udp_address, since: Instant::now() };
         let mut tcp_address = None;
         if let Some((address, listener)) = tcp_listener {
             tcp_address = Some(address);
             self.tcp.add_local(address);
-            served.listeners.push(Arc::clone(&listener));
-            served.tasks.push(task::spawn(tcp::accept(
+            binding.listeners.push(Arc::clone(&listener));
+            binding.tasks.push(task::spawn(tcp::accept(
                 Arc::clone(self),
-                Arc::clone(receiver),
+                Arc::clone(handler),
                 listener,
                 (Protocol::Tcp, address),
             )));
@@ -242,59 +242,59 @@ impl Transport {
         self.sockets.write().insert(udp_address, socket);
         let others = [Protocol::Tls, Protocol::Ws, Protocol::Wss].map(|protocol| {
             let port = ports.port(protocol)?;
-            let is_served = !protocol.is_secure() || self.acceptor.is_some();
-            let at = (protocol, SocketAddr::new(ip, port));
-            is_served.then(|| self.serve_also(receiver, at, &mut served))?
+            let is_enabled = !protocol.is_secure() || self.acceptor.is_some();
+            let listen_on = (protocol, SocketAddr::new(ip, port));
+            is_enabled.then(|| self.listen_optional(handler, listen_on, &mut binding))?
         });
-        addresses.insert(ip, served);
+        addresses.insert(ip, binding);
         let [tls, ws, wss] = others;
         Ok(BoundAddresses { udp: udp_address, tcp: tcp_address, tls, ws, wss })
     }
 
     /// Listens on an optional port. If another process holds it, binding is retried in the background, so that UDP
     /// phones are unaffected.
-    fn serve_also(
+    fn listen_optional(
         self: &Arc<Self>,
-        receiver: &Arc<dyn TransportHandler>,
+        handler: &Arc<dyn TransportHandler>,
         (protocol, address): (Protocol, SocketAddr),
-        served: &mut Address,
+        binding: &mut Binding,
     ) -> Option<SocketAddr> {
-        let (own, receiver) = (Arc::clone(self), Arc::clone(receiver));
+        let (transport, handler) = (Arc::clone(self), Arc::clone(handler));
         let (bound, task) = match tcp::listen(address, protocol) {
             Ok((bound, listener)) => {
                 self.tcp.add_local(bound);
-                served.listeners.push(Arc::clone(&listener));
-                let accepting = tcp::accept(own, receiver, listener, (protocol, bound));
+                binding.listeners.push(Arc::clone(&listener));
+                let accepting = tcp::accept(transport, handler, listener, (protocol, bound));
                 (Some(bound), task::spawn(accepting))
             }
-            Err(why) => {
-                tracing::debug!(%why, "retrying port bind");
-                self.taken.lock().insert(address);
+            Err(error) => {
+                tracing::debug!(%error, "retrying port bind");
+                self.port_conflicts.lock().insert(address);
                 // Outbound connections from this address still work without a listener.
                 self.tcp.add_local(address);
-                let waiting = tcp::accept_when_free(own, receiver, (protocol, address));
+                let waiting = tcp::accept_when_free(transport, handler, (protocol, address));
                 (None, task::spawn(waiting))
             }
         };
-        served.tasks.push(task);
+        binding.tasks.push(task);
         bound
     }
 
     /// Ports on bound addresses that another process holds.
     pub(crate) fn conflicting_ports(&self) -> Vec<SocketAddr> {
-        self.taken.lock().iter().copied().collect()
+        self.port_conflicts.lock().iter().copied().collect()
     }
 
     /// Closes an address's connections and UDP socket before returning. The listeners stay open, without accepting,
     /// until the result is dropped. `None` if the address was not bound.
     pub(crate) async fn unbind(&self, ip: IpAddr) -> Option<VacatedListeners> {
-        let address = self.addresses.lock().remove(&ip)?;
+        let binding = self.addresses.lock().remove(&ip)?;
         // Must happen before any phone notices that its connection has closed.
-        let mut vacated = VacatedListeners::blackhole(address.listeners);
-        self.sockets.write().remove(&address.udp);
+        let mut vacated = VacatedListeners::blackhole(binding.listeners);
+        self.sockets.write().remove(&binding.udp);
         let connections = self.tcp.remove_local(ip);
         vacated.connections = connections.len();
-        let mut tasks = address.tasks;
+        let mut tasks = binding.tasks;
         tasks.extend(connections);
         for task in &tasks {
             task.abort();
@@ -304,7 +304,7 @@ impl Transport {
             // An aborted task returns an error, as expected.
             let _ = task.await;
         }
-        self.taken.lock().retain(|address| address.ip() != ip);
+        self.port_conflicts.lock().retain(|address| address.ip() != ip);
         Some(vacated)
     }
 
@@ -314,16 +314,16 @@ impl Transport {
 
     pub(crate) fn bound_for(&self, ip: IpAddr) -> Option<Duration> {
         let addresses = self.addresses.lock();
-        addresses.get(&ip).map(|address| address.since.elapsed())
+        addresses.get(&ip).map(|binding| binding.since.elapsed())
     }
 
     /// Marks a flow as used by a registration or call. For `ttl` it has its own rate limit, separate from others at its
     /// address, and its connection is kept open.
-    pub(crate) fn retain_flow(&self, flow: &Flow, lasts: Duration) {
+    pub(crate) fn retain_flow(&self, flow: &Flow, ttl: Duration) {
         let now = Instant::now();
-        self.guard.mark_known(flow.remote, now, now + lasts);
+        self.guard.mark_known(flow.remote, now, now + ttl);
         if flow.protocol.is_reliable() {
-            self.tcp.keep_open(flow, now, lasts);
+            self.tcp.keep_open(flow, now, ttl);
         }
     }
 
@@ -344,27 +344,27 @@ impl Transport {
 
     /// Closes connections from peers that now need a client certificate but were never asked for one, for example after
     /// a configuration change. They are asked when they reconnect.
-    pub(crate) fn close_unverified(&self, has_to_prove: impl Fn(SocketAddr) -> bool) {
-        let is_asked = |peer: SocketAddr| self.guard.is_peer(peer.ip()) && has_to_prove(peer);
-        let closed = self.tcp.close_unverified(is_asked);
+    pub(crate) fn close_unverified(&self, requires_cert: impl Fn(SocketAddr) -> bool) {
+        let must_verify = |peer: SocketAddr| self.guard.is_peer(peer.ip()) && requires_cert(peer);
+        let closed = self.tcp.close_unverified(must_verify);
         if closed > 0 {
             tracing::debug!(closed, "closed connections so that peers re-authenticate");
         }
     }
 
     /// Connects to a peer over plain TCP. Returns whether it is connected.
-    pub(crate) async fn connect(self: &Arc<Self>, receiver: &Arc<dyn TransportHandler>, flow: &Flow) -> bool {
+    pub(crate) async fn connect(self: &Arc<Self>, handler: &Arc<dyn TransportHandler>, flow: &Flow) -> bool {
         // A fenced endpoint sends nothing, since another node may have the address.
-        let may_connect = flow.protocol == Protocol::Tcp && !self.is_quiet();
-        may_connect && tcp::ensure_connected(self, receiver, flow).await
+        let may_connect = flow.protocol == Protocol::Tcp && !self.is_fenced();
+        may_connect && tcp::ensure_connected(self, handler, flow).await
     }
 
     pub(crate) fn set_peers(&self, peers: Peers) {
         self.guard.set_peers(peers);
     }
 
-    pub(crate) fn set_bans(&self, held: impl IntoIterator<Item = (Network, SourceRestriction)>) {
-        self.guard.set_bans(held);
+    pub(crate) fn set_bans(&self, bans: impl IntoIterator<Item = (Network, SourceRestriction)>) {
+        self.guard.set_bans(bans);
     }
 
     /// Closes connections that have been unused for too long.
@@ -375,36 +375,36 @@ impl Transport {
         }
     }
 
-    pub(crate) fn set_quiet(&self, quiet: bool) {
-        self.quiet.store(quiet, Ordering::Release);
+    pub(crate) fn set_fenced(&self, fenced: bool) {
+        self.fenced.store(fenced, Ordering::Release);
     }
 
-    pub(crate) fn is_quiet(&self) -> bool {
-        self.quiet.load(Ordering::Acquire)
+    pub(crate) fn is_fenced(&self) -> bool {
+        self.fenced.load(Ordering::Acquire)
     }
 
     /// Sends unconditionally: fencing has already been checked, here or on the forwarding node.
     pub(crate) fn send(
         self: &Arc<Self>,
-        receiver: &Arc<dyn TransportHandler>,
+        handler: &Arc<dyn TransportHandler>,
         flow: &Flow,
         bytes: &Bytes,
     ) -> SendStatus {
         match flow.protocol {
             Protocol::Udp => self.send_udp(flow, bytes),
-            Protocol::Tcp | Protocol::Tls | Protocol::Ws | Protocol::Wss => tcp::send(self, receiver, flow, bytes),
+            Protocol::Tcp | Protocol::Tls | Protocol::Ws | Protocol::Wss => tcp::send(self, handler, flow, bytes),
         }
     }
 
     fn send_udp(&self, flow: &Flow, bytes: &Bytes) -> SendStatus {
         let sockets = self.sockets.read();
         let Some(socket) = sockets.get(&flow.local) else {
-            return SendStatus::Elsewhere;
+            return SendStatus::NotBound;
         };
         match socket.get_ref().send_to(bytes, flow.remote) {
             Ok(_) => {
                 self.stats.count_sent();
-                SendStatus::Yes
+                SendStatus::Sent
             }
             Err(_) => {
                 self.stats.count_dropped(DropReason::SendFailed);

@@ -35,12 +35,12 @@ impl Protocol {
     #[must_use]
     pub fn from_uri(uri: &Uri) -> Option<Self> {
         let is_secure = uri.scheme == Scheme::Sips;
-        let wanted = uri.transport();
-        let is = |name: &str| wanted.is_some_and(|wanted| wanted.eq_ignore_ascii_case(name));
+        let transport = uri.transport();
+        let is_transport = |name: &str| transport.is_some_and(|transport| transport.eq_ignore_ascii_case(name));
         match is_secure {
-            true if is("ws") || is("wss") => Some(Self::Wss),
+            true if is_transport("ws") || is_transport("wss") => Some(Self::Wss),
             true => Some(Self::Tls),
-            false => Self::ALL.into_iter().find(|one| is(one.as_str())),
+            false => Self::ALL.into_iter().find(|protocol| is_transport(protocol.as_str())),
         }
     }
 
@@ -91,7 +91,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_uri_says_how_it_is_reached() {
+    fn protocol_is_derived_from_uri() {
         for (uri, expected) in [
             ("sip:1001@192.0.2.1", None),
             ("sip:1001@192.0.2.1;transport=UDP", Some(Protocol::Udp)),

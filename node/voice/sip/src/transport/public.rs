@@ -9,23 +9,23 @@ use std::net::{IpAddr, SocketAddr};
 pub struct PublicAddress {
     pub address: IpAddr,
     /// Networks that reach our addresses directly.
-    pub inside: Vec<Network>,
+    pub local_networks: Vec<Network>,
     /// The public SIP port forwarded to each of our addresses, for UDP and TCP.
     pub ports: BTreeMap<IpAddr, u16>,
     /// Public ports forwarded to our other ports, such as TLS.
-    pub others: BTreeMap<SocketAddr, u16>,
+    pub other_ports: BTreeMap<SocketAddr, u16>,
 }
 
 impl PublicAddress {
     /// The address to advertise to the peer at `host` for a local address.
     #[must_use]
-    pub fn advertised_address(&self, host: IpAddr, ours: SocketAddr) -> SocketAddr {
+    pub fn advertised_address(&self, host: IpAddr, local: SocketAddr) -> SocketAddr {
         let host = host.to_canonical();
-        let is_inside = self.inside.iter().any(|network| network.contains(host));
-        let other = self.others.get(&ours);
-        match other.or_else(|| self.ports.get(&ours.ip())) {
-            Some(port) if !is_inside => SocketAddr::new(self.address, *port),
-            _ => ours,
+        let is_local = self.local_networks.iter().any(|network| network.contains(host));
+        let other_port = self.other_ports.get(&local);
+        match other_port.or_else(|| self.ports.get(&local.ip())) {
+            Some(port) if !is_local => SocketAddr::new(self.address, *port),
+            _ => local,
         }
     }
 }
@@ -35,18 +35,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn far_ends_outside_know_us_by_the_router() {
+    fn external_peers_get_the_public_address() {
         let network = |text: &str| Network::parse(text).expect("valid network");
         let public = PublicAddress {
             address: IpAddr::from([203, 0, 113, 5]),
-            inside: vec![network("192.168.0.0/16"), network("fc00::/7")],
+            local_networks: vec![network("192.168.0.0/16"), network("fc00::/7")],
             ports: BTreeMap::from([(IpAddr::from([192, 168, 1, 10]), 5_060), (IpAddr::from([192, 168, 1, 11]), 5_061)]),
-            others: BTreeMap::from([(([192, 168, 1, 10], 5_061).into(), 5_160)]),
+            other_ports: BTreeMap::from([(([192, 168, 1, 10], 5_061).into(), 5_160)]),
         };
         let over_tls = SocketAddr::from(([192, 168, 1, 10], 5_061));
-        let seen = public.advertised_address(IpAddr::from([198, 51, 100, 7]), over_tls);
-        assert_eq!(seen.port(), 5_160);
-        for (host, ours, seen) in [
+        let advertised = public.advertised_address(IpAddr::from([198, 51, 100, 7]), over_tls);
+        assert_eq!(advertised.port(), 5_160);
+        for (host, local, expected) in [
             ("198.51.100.7", 10, "203.0.113.5:5060"),
             ("198.51.100.7", 11, "203.0.113.5:5061"),
             ("::ffff:198.51.100.7", 11, "203.0.113.5:5061"),
@@ -55,9 +55,9 @@ mod tests {
             // Not a service address, so no port is forwarded.
             ("198.51.100.7", 12, "192.168.1.12:5060"),
         ] {
-            let ours = SocketAddr::from(([192, 168, 1, ours], 5_060));
-            let found = public.advertised_address(host.parse().expect("valid address"), ours);
-            assert_eq!(found.to_string(), seen, "{host} {ours}");
+            let local = SocketAddr::from(([192, 168, 1, local], 5_060));
+            let found = public.advertised_address(host.parse().expect("valid address"), local);
+            assert_eq!(found.to_string(), expected, "{host} {local}");
         }
     }
 }

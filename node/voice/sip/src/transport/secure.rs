@@ -27,12 +27,12 @@ pub(super) fn acceptor(certificate: LocalCertResolver) -> Option<TlsAcceptor> {
     acceptor_with(certificate, None)
 }
 
-fn acceptor_with(certificate: LocalCertResolver, asked: Option<Arc<dyn ClientCertVerifier>>) -> Option<TlsAcceptor> {
+fn acceptor_with(certificate: LocalCertResolver, verifier: Option<Arc<dyn ClientCertVerifier>>) -> Option<TlsAcceptor> {
     let config = ServerConfig::builder_with_provider(provider()).with_safe_default_protocol_versions();
     // Cannot fail: the provider supports all default protocol versions.
     let config = config.ok()?;
-    let config = match asked {
-        Some(asked) => config.with_client_cert_verifier(asked),
+    let config = match verifier {
+        Some(verifier) => config.with_client_cert_verifier(verifier),
         None => config.with_no_client_auth(),
     };
     let config = config.with_cert_resolver(certificate);
@@ -46,36 +46,36 @@ fn provider() -> Arc<CryptoProvider> {
 /// Accepts an inbound TLS connection. If clients are `expected` at that address, a client certificate is requested. It
 /// is optional, because phones may share the address.
 pub(super) async fn accept(
-    usual: &TlsAcceptor,
+    default_acceptor: &TlsAcceptor,
     expected: &[TlsClient],
     stream: TcpStream,
 ) -> std::io::Result<server::TlsStream<TcpStream>> {
-    let asking = expected.first().and_then(|_| {
-        let certificate = Arc::clone(&usual.config().cert_resolver);
-        let asked = OptionalClientCert { authorities: authorities_of(expected) };
-        acceptor_with(certificate, Some(Arc::new(asked)))
+    let with_client_auth = expected.first().and_then(|_| {
+        let certificate = Arc::clone(&default_acceptor.config().cert_resolver);
+        let verifier = OptionalClientCert { authorities: ca_hints(expected) };
+        acceptor_with(certificate, Some(Arc::new(verifier)))
     });
-    asking.as_ref().unwrap_or(usual).accept(stream).await
+    with_client_auth.as_ref().unwrap_or(default_acceptor).accept(stream).await
 }
 
 /// The CA names to send in the certificate request. Empty if any CA will do.
-fn authorities_of(expected: &[TlsClient]) -> Vec<DistinguishedName> {
-    if expected.iter().any(|one| one.authorities.is_empty()) {
+fn ca_hints(expected: &[TlsClient]) -> Vec<DistinguishedName> {
+    if expected.iter().any(|client| client.authorities.is_empty()) {
         return Vec::new();
     }
-    let names: BTreeSet<&Vec<u8>> = expected.iter().flat_map(|one| &one.authorities).collect();
+    let names: BTreeSet<&Vec<u8>> = expected.iter().flat_map(|client| &client.authorities).collect();
     let names = names.into_iter().cloned();
     names.map(DistinguishedName::from).collect()
 }
 
 /// Determines which of the `expected` clients a certificate chain authenticates.
-pub(super) fn verify_peer(expected: &[TlsClient], shown: Option<&[CertificateDer<'_>]>) -> PeerVerification {
+pub(super) fn verify_peer(expected: &[TlsClient], chain: Option<&[CertificateDer<'_>]>) -> PeerVerification {
     if expected.is_empty() {
-        return PeerVerification::Unasked;
+        return PeerVerification::NotRequested;
     }
-    let shown = shown.unwrap_or_default();
-    let proved = expected.iter().filter(|one| one.is_proved_by(shown));
-    PeerVerification::Asked(proved.map(|one| one.name.clone()).collect())
+    let chain = chain.unwrap_or_default();
+    let verified = expected.iter().filter(|client| client.verifies(chain));
+    PeerVerification::Checked(verified.map(|client| client.name.clone()).collect())
 }
 
 /// A TLS server we may connect to, and how to verify it.
@@ -91,17 +91,17 @@ impl TlsServer {
     pub fn new(
         host: &str,
         authorities: RootCertStore,
-        known: Vec<CertificateDer<'static>>,
-        ours: Option<Arc<dyn ResolvesClientCert>>,
+        pinned: Vec<CertificateDer<'static>>,
+        client_cert: Option<Arc<dyn ResolvesClientCert>>,
     ) -> Result<Self, String> {
-        let name = name_of(host)?;
+        let name = server_name(host)?;
         let config = ClientConfig::builder_with_provider(provider())
             .with_safe_default_protocol_versions()
-            .map_err(|why| why.to_string())?
+            .map_err(|error| error.to_string())?
             .dangerous()
-            .with_custom_certificate_verifier(Arc::new(Known::new(authorities, known)?));
-        let config = match ours {
-            Some(ours) => config.with_client_cert_resolver(ours),
+            .with_custom_certificate_verifier(Arc::new(PinningVerifier::new(authorities, pinned)?));
+        let config = match client_cert {
+            Some(client_cert) => config.with_client_cert_resolver(client_cert),
             None => config.with_no_client_auth(),
         };
         Ok(Self { name, config: Arc::new(config) })
@@ -109,7 +109,7 @@ impl TlsServer {
 }
 
 /// Converts a URI host to a TLS server name.
-fn name_of(host: &str) -> Result<ServerName<'static>, String> {
+fn server_name(host: &str) -> Result<ServerName<'static>, String> {
     let host = host.trim_matches(['[', ']']).trim_end_matches('.');
     let name = ServerName::try_from(host.to_owned());
     name.map_err(|_| format!("{host} is not a valid TLS server name"))
@@ -120,7 +120,7 @@ fn name_of(host: &str) -> Result<ServerName<'static>, String> {
 pub struct TlsClient {
     name: String,
     hosts: Vec<ServerName<'static>>,
-    judge: Arc<Known>,
+    verifier: Arc<PinningVerifier>,
     authorities: Vec<Vec<u8>>,
 }
 
@@ -131,13 +131,13 @@ impl TlsClient {
         name: String,
         hosts: &[String],
         authorities: RootCertStore,
-        known: Vec<CertificateDer<'static>>,
+        pinned: Vec<CertificateDer<'static>>,
     ) -> Result<Self, String> {
-        let hosts = hosts.iter().map(|host| name_of(host));
+        let hosts = hosts.iter().map(|host| server_name(host));
         Ok(Self {
             name,
             hosts: hosts.collect::<Result<_, _>>()?,
-            judge: Arc::new(Known::new(authorities, known)?),
+            verifier: Arc::new(PinningVerifier::new(authorities, pinned)?),
             authorities: Vec::new(),
         })
     }
@@ -151,13 +151,13 @@ impl TlsClient {
     }
 
     /// Whether this chain, leaf first, authenticates the peer.
-    fn is_proved_by(&self, shown: &[CertificateDer<'_>]) -> bool {
-        let Some((own, between)) = shown.split_first() else {
+    fn verifies(&self, chain: &[CertificateDer<'_>]) -> bool {
+        let Some((leaf, intermediates)) = chain.split_first() else {
             return false;
         };
         let now = UnixTime::now();
-        let is_for = |host| self.judge.verify_server_cert(own, between, host, &[], now);
-        self.hosts.iter().any(|host| is_for(host).is_ok())
+        let verify = |host| self.verifier.verify_server_cert(leaf, intermediates, host, &[], now);
+        self.hosts.iter().any(|host| verify(host).is_ok())
     }
 }
 
@@ -191,20 +191,20 @@ impl ClientCertVerifier for OptionalClientCert {
 
 /// Accepts pinned certificates, and otherwise falls back to WebPKI verification.
 #[derive(Debug)]
-struct Known {
-    usual: Arc<WebPkiServerVerifier>,
-    known: Vec<CertificateDer<'static>>,
+struct PinningVerifier {
+    webpki: Arc<WebPkiServerVerifier>,
+    pinned: Vec<CertificateDer<'static>>,
 }
 
-impl Known {
-    fn new(authorities: RootCertStore, known: Vec<CertificateDer<'static>>) -> Result<Self, String> {
-        let usual = WebPkiServerVerifier::builder_with_provider(authorities.into(), provider());
-        let usual = usual.build().map_err(|why| why.to_string())?;
-        Ok(Self { usual, known })
+impl PinningVerifier {
+    fn new(authorities: RootCertStore, pinned: Vec<CertificateDer<'static>>) -> Result<Self, String> {
+        let webpki = WebPkiServerVerifier::builder_with_provider(authorities.into(), provider());
+        let webpki = webpki.build().map_err(|error| error.to_string())?;
+        Ok(Self { webpki, pinned })
     }
 }
 
-impl ServerCertVerifier for Known {
+impl ServerCertVerifier for PinningVerifier {
     fn verify_server_cert(
         &self,
         end_entity: &CertificateDer<'_>,
@@ -213,12 +213,12 @@ impl ServerCertVerifier for Known {
         ocsp_response: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, rustls::Error> {
-        let shown: &[u8] = end_entity;
-        if self.known.iter().any(|one| **one == *shown) {
+        let presented: &[u8] = end_entity;
+        if self.pinned.iter().any(|der| **der == *presented) {
             return Ok(ServerCertVerified::assertion());
         }
-        let usual = &self.usual;
-        usual.verify_server_cert(end_entity, intermediates, server_name, ocsp_response, now)
+        let webpki = &self.webpki;
+        webpki.verify_server_cert(end_entity, intermediates, server_name, ocsp_response, now)
     }
 
     strowger_types::tls_signature_checks!();
@@ -227,8 +227,8 @@ impl ServerCertVerifier for Known {
 pub(super) async fn connect_tls(server: TlsServer, stream: TcpStream) -> Result<TlsStream<TcpStream>, String> {
     use rustls::AlertDescription::{HandshakeFailure, InsufficientSecurity, ProtocolVersion};
     let connected = TlsConnector::from(server.config).connect(server.name, stream).await;
-    connected.map_err(|error| match error.get_ref().and_then(|why| why.downcast_ref::<rustls::Error>()) {
-        Some(rustls::Error::InvalidCertificate(why)) => words(why),
+    connected.map_err(|error| match error.get_ref().and_then(|inner| inner.downcast_ref::<rustls::Error>()) {
+        Some(rustls::Error::InvalidCertificate(reason)) => describe_cert_error(reason),
         Some(rustls::Error::AlertReceived(HandshakeFailure | InsufficientSecurity)) => {
             "no common cipher suite, or our certificate was rejected".to_owned()
         }
@@ -241,8 +241,8 @@ pub(super) async fn connect_tls(server: TlsServer, stream: TcpStream) -> Result<
 
 /// Describes a certificate error. The text is used in an alarm, so it omits timestamps, which would change it on every
 /// attempt.
-fn words(why: &CertificateError) -> String {
-    let text = match why {
+fn describe_cert_error(reason: &CertificateError) -> String {
+    let text = match reason {
         CertificateError::Expired | CertificateError::ExpiredContext { .. } => "the certificate has expired",
         CertificateError::NotValidYet | CertificateError::NotValidYetContext { .. } => {
             "the certificate is not yet valid"
@@ -262,12 +262,12 @@ mod tests {
     use std::time::Duration;
 
     #[test]
-    fn an_ended_certificate_is_told_in_the_same_words_each_time() {
+    fn expired_certificate_message_is_stable() {
         let at = |seconds| UnixTime::since_unix_epoch(Duration::from_secs(seconds));
-        let ended = |time| {
+        let expired = |time| {
             let not_after = at(1_000);
-            words(&CertificateError::ExpiredContext { time, not_after })
+            describe_cert_error(&CertificateError::ExpiredContext { time, not_after })
         };
-        assert_eq!(ended(at(2_000)), ended(at(2_030)));
+        assert_eq!(expired(at(2_000)), expired(at(2_030)));
     }
 }

@@ -25,7 +25,7 @@ use tokio::sync::{mpsc, watch};
 use tokio::task::JoinHandle;
 
 /// Retry interval for a port that another process holds.
-const LISTEN_AGAIN: Duration = Duration::from_millis(250);
+const LISTEN_RETRY_INTERVAL: Duration = Duration::from_millis(250);
 
 pub(super) struct Connections {
     table: Mutex<ConnectionTable>,
@@ -33,10 +33,10 @@ pub(super) struct Connections {
 }
 
 impl Connections {
-    pub(super) fn new(places: usize) -> Self {
+    pub(super) fn new(capacity: usize) -> Self {
         Self {
-            table: Mutex::new(ConnectionTable::new(places)),
-            handshakes: HandshakeLimiter::new(limits::HANDSHAKES_AT_ONCE),
+            table: Mutex::new(ConnectionTable::new(capacity)),
+            handshakes: HandshakeLimiter::new(limits::CONCURRENT_HANDSHAKES_MAX),
         }
     }
 
@@ -54,10 +54,10 @@ impl Connections {
     }
 
     /// Marks a flow's connection as in use by a registration or call for `ttl`.
-    pub(super) fn keep_open(&self, flow: &Flow, now: Instant, lasts: Duration) {
+    pub(super) fn keep_open(&self, flow: &Flow, now: Instant, ttl: Duration) {
         let mut table = self.table.lock();
         if let Some(id) = connection_of(&table, flow) {
-            table.keep_open(id, now, lasts);
+            table.keep_open(id, now, ttl);
         }
     }
 
@@ -73,12 +73,12 @@ impl Connections {
         Some(table.by_id.get_mut(&id)?.open.get_or_insert_default().subscribe())
     }
 
-    fn note_proof(&self, flow: &Flow, proof: PeerVerification) {
+    fn set_verification(&self, flow: &Flow, verification: PeerVerification) {
         let Some(id) = flow.connection else {
             return;
         };
         if let Some(connection) = self.table.lock().by_id.get_mut(&id) {
-            connection.proof = proof;
+            connection.verification = verification;
         }
     }
 
@@ -86,20 +86,20 @@ impl Connections {
     pub(super) fn is_peer_verified(&self, flow: &Flow, name: &str) -> bool {
         let table = self.table.lock();
         let connection = flow.connection.and_then(|id| table.by_id.get(&id));
-        connection.is_some_and(|connection| match &connection.proof {
-            PeerVerification::Asked(names) => names.iter().any(|one| one == name),
-            PeerVerification::None | PeerVerification::Unasked => false,
+        connection.is_some_and(|connection| match &connection.verification {
+            PeerVerification::Checked(names) => names.iter().any(|verified| verified == name),
+            PeerVerification::None | PeerVerification::NotRequested => false,
         })
     }
 
     /// Closes connections from peers that now need a client certificate but were never asked for one; they are asked
     /// when they reconnect. Queued messages are still sent. Returns how many were closed.
-    pub(super) fn close_unverified(&self, has_to_prove: impl Fn(SocketAddr) -> bool) -> usize {
-        let unasked = self.table.lock().without_cert_request();
-        let asked = unasked.into_iter().filter(|(_, peer)| has_to_prove(*peer));
-        let asked: Vec<u64> = asked.map(|(id, _)| id).collect();
+    pub(super) fn close_unverified(&self, requires_cert: impl Fn(SocketAddr) -> bool) -> usize {
+        let unverified = self.table.lock().without_cert_request();
+        let to_close = unverified.into_iter().filter(|(_, peer)| requires_cert(*peer));
+        let to_close: Vec<u64> = to_close.map(|(id, _)| id).collect();
         let mut table = self.table.lock();
-        let closed = asked.into_iter().filter_map(|id| table.remove(id));
+        let closed = to_close.into_iter().filter_map(|id| table.remove(id));
         closed.count()
     }
 
@@ -110,7 +110,7 @@ impl Connections {
 }
 
 pub(super) fn listen(address: SocketAddr, protocol: Protocol) -> Result<(SocketAddr, Arc<TcpListener>), BindError> {
-    let system = |source| BindError::System { protocol: protocol.as_str(), address, source };
+    let bind_error = |source| BindError::System { protocol: protocol.as_str(), address, source };
     let open = || {
         let socket = Socket::new(Domain::for_address(address), Type::STREAM, None)?;
         socket.set_reuse_address(true)?;
@@ -120,38 +120,38 @@ pub(super) fn listen(address: SocketAddr, protocol: Protocol) -> Result<(SocketA
         let listener = TcpListener::from_std(socket.into())?;
         Ok((listener.local_addr()?, Arc::new(listener)))
     };
-    open().map_err(system)
+    open().map_err(bind_error)
 }
 
 /// Starts accepting once the other process releases the port.
 pub(super) async fn accept_when_free(
     transport: Arc<Transport>,
-    receiver: Arc<dyn TransportHandler>,
+    handler: Arc<dyn TransportHandler>,
     (protocol, local): (Protocol, SocketAddr),
 ) {
     let listener = loop {
-        tokio::time::sleep(LISTEN_AGAIN).await;
+        tokio::time::sleep(LISTEN_RETRY_INTERVAL).await;
         if let Ok((_, listener)) = listen(local, protocol) {
             break listener;
         }
     };
-    transport.taken.lock().remove(&local);
-    accept(transport, receiver, listener, (protocol, local)).await;
+    transport.port_conflicts.lock().remove(&local);
+    accept(transport, handler, listener, (protocol, local)).await;
 }
 
 pub(super) async fn accept(
     transport: Arc<Transport>,
-    receiver: Arc<dyn TransportHandler>,
+    handler: Arc<dyn TransportHandler>,
     listener: Arc<TcpListener>,
     at: (Protocol, SocketAddr),
 ) {
-    let start = || accept_loop(Arc::clone(&transport), Arc::clone(&receiver), &listener, at);
+    let start = || accept_loop(Arc::clone(&transport), Arc::clone(&handler), &listener, at);
     strowger_supervisor::run("sip-listener".to_owned(), start).await;
 }
 
 async fn accept_loop(
     transport: Arc<Transport>,
-    receiver: Arc<dyn TransportHandler>,
+    handler: Arc<dyn TransportHandler>,
     listener: &TcpListener,
     (protocol, local): (Protocol, SocketAddr),
 ) {
@@ -168,8 +168,8 @@ async fn accept_loop(
             continue;
         }
         let trusted = transport.guard.trusts(remote.ip());
-        let room = transport.tcp.table.lock().make_room(remote.ip(), trusted, now);
-        let Some(closed) = room else {
+        let evicted = transport.tcp.table.lock().make_room(remote.ip(), trusted, now);
+        let Some(closed) = evicted else {
             transport.stats.count_dropped(DropReason::ConnectionLimit);
             continue;
         };
@@ -183,9 +183,9 @@ async fn accept_loop(
             continue;
         }
         let (writer, queue) = mpsc::channel(limits::WRITE_QUEUE_MAX);
-        let id = table.insert(local, remote, writer, (ConnectionInitiator::Peer, now));
+        let id = table.insert(local, remote, writer, (ConnectionInitiator::Remote, now));
         let flow = Flow { connection: Some(id), ..Flow::new(protocol, local, remote) };
-        let task = attend(Arc::clone(&transport), Arc::clone(&receiver), flow, stream, queue);
+        let task = handle_inbound(Arc::clone(&transport), Arc::clone(&handler), flow, stream, queue);
         let task = task::spawn(task);
         if let Some(connection) = table.by_id.get_mut(&id) {
             connection.task = Some(task);
@@ -194,9 +194,9 @@ async fn accept_loop(
 }
 
 /// Serves an inbound connection, after any TLS or WebSocket handshake.
-async fn attend(
+async fn handle_inbound(
     transport: Arc<Transport>,
-    receiver: Arc<dyn TransportHandler>,
+    handler: Arc<dyn TransportHandler>,
     flow: Flow,
     stream: TcpStream,
     queue: mpsc::Receiver<Bytes>,
@@ -206,21 +206,21 @@ async fn attend(
     // Box the TLS and WebSocket futures, so that the more common plain connections stay small.
     match flow.protocol {
         Protocol::Udp | Protocol::Tcp => {
-            serve(transport, receiver, flow, stream.into_split(), queue).await;
+            serve(transport, handler, flow, stream.into_split(), queue).await;
         }
         Protocol::Ws => {
-            Box::pin(web::serve_websocket(transport, receiver, flow, stream, queue)).await;
+            Box::pin(web::serve_websocket(transport, handler, flow, stream, queue)).await;
         }
         Protocol::Tls | Protocol::Wss => {
-            Box::pin(attend_secure(transport, receiver, flow, stream, queue)).await;
+            Box::pin(handle_inbound_tls(transport, handler, flow, stream, queue)).await;
         }
     }
 }
 
 /// Serves an inbound TLS or WSS connection.
-async fn attend_secure(
+async fn handle_inbound_tls(
     transport: Arc<Transport>,
-    receiver: Arc<dyn TransportHandler>,
+    handler: Arc<dyn TransportHandler>,
     flow: Flow,
     stream: TcpStream,
     queue: mpsc::Receiver<Bytes>,
@@ -229,46 +229,46 @@ async fn attend_secure(
         return remove_connection(&transport, &flow);
     };
     // A certificate request would make browsers prompt the user.
-    let expected = if flow.protocol.is_websocket() { Vec::new() } else { receiver.tls_clients_at(flow.remote) };
+    let expected = if flow.protocol.is_websocket() { Vec::new() } else { handler.tls_clients_at(flow.remote) };
     let accepting = secure::accept(&acceptor, &expected, stream);
     let accepting = transport.tcp.handshakes.run(accepting);
-    let agreed = tokio::time::timeout(limits::HANDSHAKE_TIME_MAX, accepting).await;
-    let Ok(Ok(stream)) = agreed else {
+    let handshake = tokio::time::timeout(limits::HANDSHAKE_TIME_MAX, accepting).await;
+    let Ok(Ok(stream)) = handshake else {
         transport.stats.count_dropped(DropReason::HandshakeFailed);
         return remove_connection(&transport, &flow);
     };
     if flow.protocol.is_websocket() {
-        return web::serve_websocket(transport, receiver, flow, stream, queue).await;
+        return web::serve_websocket(transport, handler, flow, stream, queue).await;
     }
-    let proof = secure::verify_peer(&expected, stream.get_ref().1.peer_certificates());
-    transport.tcp.note_proof(&flow, proof);
-    serve(transport, receiver, flow, tokio::io::split(stream), queue).await;
+    let verification = secure::verify_peer(&expected, stream.get_ref().1.peer_certificates());
+    transport.tcp.set_verification(&flow, verification);
+    serve(transport, handler, flow, tokio::io::split(stream), queue).await;
 }
 
 /// The flow's connection, or another one to the same peer if that has closed.
 fn connection_of(table: &ConnectionTable, flow: &Flow) -> Option<u64> {
-    let own = flow.connection.filter(|id| table.by_id.contains_key(id));
-    own.or_else(|| table.by_peer.get(&(flow.local, flow.remote)).copied())
+    let exact = flow.connection.filter(|id| table.by_id.contains_key(id));
+    exact.or_else(|| table.by_peer.get(&(flow.local, flow.remote)).copied())
 }
 
 /// Queues bytes on the flow's connection, on another one to the same peer, or on a new one.
 pub(super) fn send(
     transport: &Arc<Transport>,
-    receiver: &Arc<dyn TransportHandler>,
+    handler: &Arc<dyn TransportHandler>,
     flow: &Flow,
     bytes: &Bytes,
 ) -> SendStatus {
     let mut table = transport.tcp.table.lock();
     if !table.locals.contains(&flow.local) {
-        return SendStatus::Elsewhere;
+        return SendStatus::NotBound;
     }
     let id = match connection_of(&table, flow) {
         Some(id) => id,
         None => {
-            let Some((id, flow, queue)) = enter(transport, &mut table, flow) else {
+            let Some((id, flow, queue)) = insert_outbound(transport, &mut table, flow) else {
                 return SendStatus::Dropped;
             };
-            let task = connect(Arc::clone(transport), Arc::clone(receiver), flow, queue);
+            let task = connect(Arc::clone(transport), Arc::clone(handler), flow, queue);
             let task = task::spawn(task);
             if let Some(connection) = table.by_id.get_mut(&id) {
                 connection.task = Some(task);
@@ -284,11 +284,11 @@ pub(super) fn send(
         return SendStatus::Dropped;
     }
     transport.stats.count_sent();
-    SendStatus::Yes
+    SendStatus::Sent
 }
 
 /// Adds an outbound connection to the table, and returns its ID, flow and write queue. `None` if the table is full.
-fn enter(
+fn insert_outbound(
     transport: &Transport,
     table: &mut ConnectionTable,
     flow: &Flow,
@@ -300,7 +300,7 @@ fn enter(
         return None;
     }
     let (writer, queue) = mpsc::channel(limits::WRITE_QUEUE_MAX);
-    let id = table.insert(flow.local, flow.remote, writer, (ConnectionInitiator::Us, now));
+    let id = table.insert(flow.local, flow.remote, writer, (ConnectionInitiator::Local, now));
     let flow = Flow { connection: Some(id), ..*flow };
     Some((id, flow, queue))
 }
@@ -309,13 +309,13 @@ fn enter(
 /// table slot.
 pub(super) async fn ensure_connected(
     transport: &Arc<Transport>,
-    receiver: &Arc<dyn TransportHandler>,
+    handler: &Arc<dyn TransportHandler>,
     flow: &Flow,
 ) -> bool {
     // `None` when our address is not bound here.
     let is_connected = |table: &ConnectionTable| {
-        let is_ours = table.locals.contains(&flow.local);
-        is_ours.then(|| connection_of(table, flow).is_some())
+        let is_bound = table.locals.contains(&flow.local);
+        is_bound.then(|| connection_of(table, flow).is_some())
     };
     let before = is_connected(&transport.tcp.table.lock());
     if before != Some(false) {
@@ -326,15 +326,15 @@ pub(super) async fn ensure_connected(
     };
     let mut table = transport.tcp.table.lock();
     // The peer may have connected in the meantime, or the address may have been unbound.
-    let meanwhile = is_connected(&table);
-    if meanwhile != Some(false) {
-        return meanwhile.is_some();
+    let after = is_connected(&table);
+    if after != Some(false) {
+        return after.is_some();
     }
-    let Some((id, flow, queue)) = enter(transport, &mut table, flow) else {
+    let Some((id, flow, queue)) = insert_outbound(transport, &mut table, flow) else {
         return false;
     };
-    let (own, receiver) = (Arc::clone(transport), Arc::clone(receiver));
-    let task = task::spawn(serve(own, receiver, flow, stream.into_split(), queue));
+    let (task_transport, handler) = (Arc::clone(transport), Arc::clone(handler));
+    let task = task::spawn(serve(task_transport, handler, flow, stream.into_split(), queue));
     if let Some(connection) = table.by_id.get_mut(&id) {
         connection.task = Some(task);
     }
@@ -343,35 +343,35 @@ pub(super) async fn ensure_connected(
 
 async fn connect(
     transport: Arc<Transport>,
-    receiver: Arc<dyn TransportHandler>,
+    handler: Arc<dyn TransportHandler>,
     flow: Flow,
     queue: mpsc::Receiver<Bytes>,
 ) {
-    let until = tokio::time::Instant::now() + limits::CONNECT_TIME_MAX;
-    let why = match flow.protocol {
-        Protocol::Udp | Protocol::Tcp => match tokio::time::timeout_at(until, dial(&flow)).await {
+    let deadline = tokio::time::Instant::now() + limits::CONNECT_TIME_MAX;
+    let reason = match flow.protocol {
+        Protocol::Udp | Protocol::Tcp => match tokio::time::timeout_at(deadline, dial(&flow)).await {
             Ok(Ok(stream)) => {
-                return serve(transport, receiver, flow, stream.into_split(), queue).await;
+                return serve(transport, handler, flow, stream.into_split(), queue).await;
             }
             Ok(Err(error)) => error.kind().to_string(),
             Err(_) => "connection timed out".to_owned(),
         },
-        Protocol::Tls => match Box::pin(greet(&receiver, &flow, until)).await {
+        Protocol::Tls => match Box::pin(dial_tls(&handler, &flow, deadline)).await {
             Ok(stream) => {
-                let expected = receiver.tls_clients_at(flow.remote);
-                let proof = secure::verify_peer(&expected, stream.get_ref().1.peer_certificates());
-                transport.tcp.note_proof(&flow, proof);
+                let expected = handler.tls_clients_at(flow.remote);
+                let verification = secure::verify_peer(&expected, stream.get_ref().1.peer_certificates());
+                transport.tcp.set_verification(&flow, verification);
                 let halves = tokio::io::split(stream);
-                return Box::pin(serve(transport, receiver, flow, halves, queue)).await;
+                return Box::pin(serve(transport, handler, flow, halves, queue)).await;
             }
-            Err(why) => why,
+            Err(reason) => reason,
         },
         Protocol::Ws | Protocol::Wss => "a browser accepts no connections".to_owned(),
     };
     transport.stats.count_dropped(DropReason::ConnectionFailed);
     // Remove the connection first, so that nothing more is queued.
     remove_connection(&transport, &flow);
-    undelivered(&transport, &receiver, flow, queue, &why);
+    handle_undelivered(&transport, &handler, flow, queue, &reason);
 }
 
 async fn dial(flow: &Flow) -> std::io::Result<TcpStream> {
@@ -382,59 +382,59 @@ async fn dial(flow: &Flow) -> std::io::Result<TcpStream> {
     // Disable Nagle's algorithm. A failure only costs latency.
     let _ = stream.set_nodelay(true);
     // A failure only delays detection of a dead peer.
-    let _ = SockRef::from(&stream).set_tcp_user_timeout(Some(limits::UNTAKEN_MAX));
-    let keepalive = TcpKeepalive::new().with_time(limits::TCP_KEEPALIVE).with_interval(limits::UNTAKEN_MAX);
+    let _ = SockRef::from(&stream).set_tcp_user_timeout(Some(limits::TCP_USER_TIMEOUT));
+    let keepalive = TcpKeepalive::new().with_time(limits::TCP_KEEPALIVE).with_interval(limits::TCP_USER_TIMEOUT);
     let _ = SockRef::from(&stream).set_tcp_keepalive(&keepalive);
     Ok(stream)
 }
 
 /// Connects over TLS to a known server.
-async fn greet(
-    receiver: &Arc<dyn TransportHandler>,
+async fn dial_tls(
+    handler: &Arc<dyn TransportHandler>,
     flow: &Flow,
-    until: tokio::time::Instant,
+    deadline: tokio::time::Instant,
 ) -> Result<tokio_rustls::client::TlsStream<TcpStream>, String> {
-    let server = receiver.tls_server_at(flow.remote).ok_or("not a TLS server of any trunk")?;
-    let stream = tokio::time::timeout_at(until, dial(flow)).await.map_err(|_| "connection timed out")?;
+    let server = handler.tls_server_at(flow.remote).ok_or("not a TLS server of any trunk")?;
+    let stream = tokio::time::timeout_at(deadline, dial(flow)).await.map_err(|_| "connection timed out")?;
     let stream = stream.map_err(|error| error.kind().to_string())?;
-    let outcome = tokio::time::timeout_at(until, secure::connect_tls(server, stream)).await;
+    let outcome = tokio::time::timeout_at(deadline, secure::connect_tls(server, stream)).await;
     let outcome = outcome.unwrap_or_else(|_| Err("no response from the server".to_owned()));
-    receiver.on_tls_handshake(flow.remote, outcome.as_ref().map(|_| ()).map_err(String::clone));
-    outcome.map_err(|why| format!("TLS handshake failed: {why}"))
+    handler.on_tls_handshake(flow.remote, outcome.as_ref().map(|_| ()).map_err(String::clone));
+    outcome.map_err(|reason| format!("TLS handshake failed: {reason}"))
 }
 
 /// Handles the messages queued for a failed connection. A request is retried on the port in its Route or Request-URI,
 /// but never on another host, since the peer controls those values. If that fails too, we synthesise a 503 (RFC 3261
 /// §8.1.3.1), so that the sender need not wait 64·T1. The sender may be on another node; the 503 is routed like a
 /// response from the peer.
-fn undelivered(
+fn handle_undelivered(
     transport: &Arc<Transport>,
-    receiver: &Arc<dyn TransportHandler>,
+    handler: &Arc<dyn TransportHandler>,
     flow: Flow,
     mut queue: mpsc::Receiver<Bytes>,
-    why: &str,
+    reason: &str,
 ) {
     queue.close();
     while let Ok(bytes) = queue.try_recv() {
-        if transport.is_quiet() {
+        if transport.is_fenced() {
             // A fenced endpoint sends nothing: another node may own the call by now.
-            transport.stats.count_dropped(DropReason::Quiet);
+            transport.stats.count_dropped(DropReason::LeaseLost);
             continue;
         }
         let Ok(Message::Request(request)) = message::parse(&bytes) else {
             continue;
         };
-        let listens = |hop: &SocketAddr| {
+        let is_alternate_port = |hop: &SocketAddr| {
             let is_other = hop.ip() == flow.remote.ip() && *hop != flow.remote;
             is_other && !flow.protocol.is_websocket()
         };
-        let said = next_hop(&request).filter(listens);
-        let there = |hop| Flow::new(flow.protocol, flow.local, hop);
-        let sent = said.map(|hop| send(transport, receiver, &there(hop), &bytes));
-        if sent != Some(SendStatus::Yes) && request.method != Method::Ack {
+        let alternate = next_hop(&request).filter(is_alternate_port);
+        let flow_to = |hop| Flow::new(flow.protocol, flow.local, hop);
+        let sent = alternate.map(|hop| send(transport, handler, &flow_to(hop), &bytes));
+        if sent != Some(SendStatus::Sent) && request.method != Method::Ack {
             let response = message::response_to(&request, 503, UNDELIVERED, None)
-                .with_header(HeaderName::Warning, format!("399 strowger \"{}\"", why.replace('"', "'")));
-            receiver.on_message(&response.to_bytes(), flow);
+                .with_header(HeaderName::Warning, format!("399 strowger \"{}\"", reason.replace('"', "'")));
+            handler.on_message(&response.to_bytes(), flow);
         }
     }
 }
@@ -447,7 +447,7 @@ pub(super) fn remove_connection(transport: &Transport, flow: &Flow) {
 
 async fn serve<R, W>(
     transport: Arc<Transport>,
-    receiver: Arc<dyn TransportHandler>,
+    handler: Arc<dyn TransportHandler>,
     flow: Flow,
     (reader, writer): (R, W),
     queue: mpsc::Receiver<Bytes>,
@@ -456,8 +456,8 @@ async fn serve<R, W>(
     W: AsyncWrite + Unpin,
 {
     let reading = async {
-        let broken = read(&transport, &receiver, flow, reader).await;
-        if broken {
+        let framing_error = read(&transport, &handler, flow, reader).await;
+        if framing_error {
             // Allow time to answer the messages received before the framing error.
             tokio::time::sleep(limits::BROKEN_LINGER).await;
         }
@@ -497,13 +497,13 @@ async fn write(mut writer: impl AsyncWrite + Unpin, mut queue: mpsc::Receiver<By
 /// Dispatches a message if the sender is within its rate limit.
 pub(super) fn admit_message(
     transport: &Transport,
-    receiver: &Arc<dyn TransportHandler>,
+    handler: &Arc<dyn TransportHandler>,
     flow: Flow,
     (bytes, now): (&[u8], Instant),
 ) {
     if transport.guard.admit(flow.remote, now, bytes) {
         transport.stats.count_received();
-        receiver.on_message(bytes, flow);
+        handler.on_message(bytes, flow);
     } else {
         transport.stats.count_dropped(DropReason::RateLimited);
     }
@@ -512,7 +512,7 @@ pub(super) fn admit_message(
 /// Reads until the peer closes. Returns true on a framing error.
 async fn read(
     transport: &Arc<Transport>,
-    receiver: &Arc<dyn TransportHandler>,
+    handler: &Arc<dyn TransportHandler>,
     flow: Flow,
     mut reader: impl AsyncRead + Unpin,
 ) -> bool {
@@ -521,12 +521,12 @@ async fn read(
     let mut first = true;
     let mut started = Instant::now();
     loop {
-        let patience = if first || framer.is_partial() {
+        let read_timeout = if first || framer.is_partial() {
             limits::FRAME_TIME_MAX.saturating_sub(started.elapsed())
         } else {
             limits::CONNECTION_IDLE_MAX
         };
-        let length = match tokio::time::timeout(patience, reader.read(&mut chunk)).await {
+        let length = match tokio::time::timeout(read_timeout, reader.read(&mut chunk)).await {
             Ok(Ok(length)) if length > 0 => length,
             _ => return false,
         };
@@ -539,11 +539,11 @@ async fn read(
                 Ok(Some(Frame::Message(bytes))) => {
                     first = false;
                     started = Instant::now();
-                    admit_message(transport, receiver, flow, (&bytes, started));
+                    admit_message(transport, handler, flow, (&bytes, started));
                 }
                 Ok(Some(Frame::Ping)) => {
                     first = false;
-                    send(transport, receiver, &flow, &Bytes::from_static(b"\r\n"));
+                    send(transport, handler, &flow, &Bytes::from_static(b"\r\n"));
                 }
                 Ok(None) => break,
                 Err(_) => {

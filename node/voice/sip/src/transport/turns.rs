@@ -15,20 +15,20 @@ pub(super) struct HandshakeLimiter(Semaphore);
 
 impl HandshakeLimiter {
     /// At most `permits` handshakes are polled per scheduler round.
-    pub(super) fn new(at_once: usize) -> Self {
-        Self(Semaphore::new(at_once))
+    pub(super) fn new(permits: usize) -> Self {
+        Self(Semaphore::new(permits))
     }
 
     /// Runs `work`, acquiring a permit for each poll.
     pub(super) async fn run<T>(&self, work: impl Future<Output = T>) -> T {
         let mut work = pin!(work);
         loop {
-            let turn = self.0.acquire().await;
+            let permit = self.0.acquire().await;
             tokio::task::yield_now().await;
             let step = poll_fn(|context| Poll::Ready(work.as_mut().poll(context))).await;
-            drop(turn);
-            if let Poll::Ready(done) = step {
-                return done;
+            drop(permit);
+            if let Poll::Ready(output) = step {
+                return output;
             }
             // Suspend until `work` wakes this task.
             let mut next = Poll::Pending;
@@ -45,30 +45,30 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn other_tasks_do_not_wait_behind_all_handshakes() {
-        let (turns, done) = (Arc::new(HandshakeLimiter::new(4)), Arc::new(AtomicUsize::new(0)));
+    async fn handshake_flood_does_not_starve_other_tasks() {
+        let (limiter, done) = (Arc::new(HandshakeLimiter::new(4)), Arc::new(AtomicUsize::new(0)));
         let handshakes = (0..1_000).map(|_| {
-            let (turns, done) = (Arc::clone(&turns), Arc::clone(&done));
+            let (limiter, done) = (Arc::clone(&limiter), Arc::clone(&done));
             let work = async move { done.fetch_add(1, Ordering::Relaxed) };
-            tokio::spawn(async move { turns.run(work).await })
+            tokio::spawn(async move { limiter.run(work).await })
         });
         let handshakes: Vec<_> = handshakes.collect();
         let call = tokio::spawn(async move { done.load(Ordering::Relaxed) });
         let before = call.await.expect("task completes");
         assert!(before < 100, "{before} handshakes ran first");
-        for one in handshakes {
-            one.await.expect("handshake completes");
+        for handle in handshakes {
+            handle.await.expect("handshake completes");
         }
     }
 
     #[tokio::test]
-    async fn a_handshake_that_waits_for_its_peer_has_no_turn() {
-        let turns = HandshakeLimiter::new(1);
-        let (tell, told) = tokio::sync::oneshot::channel();
+    async fn pending_handshake_holds_no_permit() {
+        let limiter = HandshakeLimiter::new(1);
+        let (sender, signal) = tokio::sync::oneshot::channel();
         let other = async {
             tokio::task::yield_now().await;
-            turns.run(async { tell.send(7) }).await
+            limiter.run(async { sender.send(7) }).await
         };
-        assert_eq!(tokio::join!(turns.run(told), other), (Ok(7), Ok(())));
+        assert_eq!(tokio::join!(limiter.run(signal), other), (Ok(7), Ok(())));
     }
 }

@@ -23,7 +23,7 @@ pub(super) type Udp = AsyncFd<UdpSocket>;
 
 #[expect(deprecated, reason = "sound, since the socket owns its descriptor")]
 pub(super) fn open(address: SocketAddr) -> Result<(SocketAddr, Arc<Udp>), BindError> {
-    let system = |source| BindError::System { protocol: "UDP", address, source };
+    let bind_error = |source| BindError::System { protocol: "UDP", address, source };
     let open = || {
         let socket = Socket::new(Domain::for_address(address), Type::DGRAM, None)?;
         // On failover, a stopped process may still hold the address.
@@ -39,12 +39,12 @@ pub(super) fn open(address: SocketAddr) -> Result<(SocketAddr, Arc<Udp>), BindEr
         let socket = Udp::with_interest(socket.into(), Interest::READABLE)?;
         Ok((socket.get_ref().local_addr()?, Arc::new(socket)))
     };
-    open().map_err(system)
+    open().map_err(bind_error)
 }
 
 pub(super) async fn run(
     transport: Arc<Transport>,
-    receiver: Arc<dyn TransportHandler>,
+    handler: Arc<dyn TransportHandler>,
     socket: Arc<Udp>,
     local: SocketAddr,
 ) {
@@ -56,10 +56,10 @@ pub(super) async fn run(
         }
         let now = Instant::now();
         let is_flooded = backlog.is_flooded(now);
-        let most = if is_flooded { limits::FLOOD_BATCH_MAX } else { limits::RECEIVE_BATCH_MAX };
-        let (mut read, mut of_known, mut of_strangers) = (0, 0, 0);
+        let max = if is_flooded { limits::FLOOD_BATCH_MAX } else { limits::RECEIVE_BATCH_MAX };
+        let (mut read, mut known_invites, mut unknown_invites) = (0, 0, 0);
         let mut is_empty = false;
-        while read < most {
+        while read < max {
             // An ICMP error for an earlier send appears here as an error. It only ends this
             // batch.
             let next = socket.try_io(Interest::READABLE, |udp| udp.recv_from(&mut buffer));
@@ -81,15 +81,15 @@ pub(super) async fn run(
             let flow = Flow::udp(local, remote);
             if is_flooded {
                 // Unknown sources have a separate budget, so that they cannot use up that of trunks and phones.
-                let invites = if transport.guard.is_known(remote, now) { &mut of_known } else { &mut of_strangers };
-                if receiver.shed(bytes, flow, FloodBudget::after(*invites)) {
+                let invites = if transport.guard.is_known(remote, now) { &mut known_invites } else { &mut unknown_invites };
+                if handler.shed(bytes, flow, FloodBudget::after(*invites)) {
                     continue;
                 }
                 *invites += usize::from(bytes.starts_with(b"INVITE "));
             }
-            receiver.on_message(bytes, flow);
+            handler.on_message(bytes, flow);
         }
-        backlog.note(read, most, now);
+        backlog.record_batch(read, max, now);
         if !is_empty {
             tokio::task::yield_now().await;
         }
@@ -99,13 +99,13 @@ pub(super) async fn run(
 /// Whether a flooded socket's current batch may admit another new call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FloodBudget {
-    Left,
-    UsedUp,
+    Available,
+    Exhausted,
 }
 
 impl FloodBudget {
     fn after(invites: usize) -> Self {
-        if invites < limits::FLOOD_INVITES_MAX { Self::Left } else { Self::UsedUp }
+        if invites < limits::FLOOD_INVITES_MAX { Self::Available } else { Self::Exhausted }
     }
 }
 
@@ -113,22 +113,22 @@ impl FloodBudget {
 #[derive(Default)]
 struct Backlog {
     /// Datagrams read since the socket was last empty.
-    unbroken: usize,
+    consecutive: usize,
     /// Start time of the last batch that indicated a flood.
     flooded_at: Option<Instant>,
 }
 
 impl Backlog {
     fn is_flooded(&self, now: Instant) -> bool {
-        let is_recent = |at: Instant| now.saturating_duration_since(at) < limits::FLOOD_LASTS;
+        let is_recent = |at: Instant| now.saturating_duration_since(at) < limits::FLOOD_COOLDOWN;
         self.flooded_at.is_some_and(is_recent)
     }
 
     /// Records a batch that read `read` of at most `max` datagrams.
-    fn note(&mut self, read: usize, most: usize, began: Instant) {
-        self.unbroken = if read < most { 0 } else { self.unbroken + read };
-        if self.unbroken >= limits::FLOOD_BEGINS_AFTER || read > limits::RECEIVE_BATCH_MAX {
-            self.flooded_at = Some(began);
+    fn record_batch(&mut self, read: usize, max: usize, started: Instant) {
+        self.consecutive = if read < max { 0 } else { self.consecutive + read };
+        if self.consecutive >= limits::FLOOD_THRESHOLD || read > limits::RECEIVE_BATCH_MAX {
+            self.flooded_at = Some(started);
         }
     }
 }
@@ -137,25 +137,25 @@ impl Backlog {
 mod tests {
     use super::*;
 
-    const USUAL: usize = limits::RECEIVE_BATCH_MAX;
+    const BATCH: usize = limits::RECEIVE_BATCH_MAX;
 
     #[test]
-    fn bursts_are_no_flood_but_a_socket_that_never_empties_is() {
+    fn detects_sustained_backlog_but_not_bursts() {
         let (mut backlog, now) = (Backlog::default(), Instant::now());
-        let batches = limits::FLOOD_BEGINS_AFTER / USUAL;
+        let batches = limits::FLOOD_THRESHOLD / BATCH;
         for _ in 0..10 {
-            backlog.note(0, USUAL, now);
-            (1..batches).for_each(|_| backlog.note(USUAL, USUAL, now));
+            backlog.record_batch(0, BATCH, now);
+            (1..batches).for_each(|_| backlog.record_batch(BATCH, BATCH, now));
             assert!(!backlog.is_flooded(now));
         }
-        backlog.note(USUAL, USUAL, now);
+        backlog.record_batch(BATCH, BATCH, now);
         assert!(backlog.is_flooded(now));
 
         // The flood lasts while normal batches would not suffice.
-        let later = now + limits::FLOOD_LASTS / 2;
-        backlog.note(USUAL + 1, limits::FLOOD_BATCH_MAX, later);
-        backlog.note(USUAL, limits::FLOOD_BATCH_MAX, now + limits::FLOOD_LASTS);
-        assert!(backlog.is_flooded(now + limits::FLOOD_LASTS));
-        assert!(!backlog.is_flooded(later + limits::FLOOD_LASTS));
+        let later = now + limits::FLOOD_COOLDOWN / 2;
+        backlog.record_batch(BATCH + 1, limits::FLOOD_BATCH_MAX, later);
+        backlog.record_batch(BATCH, limits::FLOOD_BATCH_MAX, now + limits::FLOOD_COOLDOWN);
+        assert!(backlog.is_flooded(now + limits::FLOOD_COOLDOWN));
+        assert!(!backlog.is_flooded(later + limits::FLOOD_COOLDOWN));
     }
 }

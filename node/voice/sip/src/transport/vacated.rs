@@ -32,8 +32,8 @@ impl VacatedListeners {
         let vacated = Self { listeners, connections: 0 };
         for listener in &vacated.listeners {
             // A filter that drops every segment (BPF_RET with 0).
-            let nothing = SockFilter::new(0x06, 0, 0, 0);
-            if SockRef::from(&**listener).attach_filter(&[nothing]).is_err() {
+            let drop_all = SockFilter::new(0x06, 0, 0, 0);
+            if SockRef::from(&**listener).attach_filter(&[drop_all]).is_err() {
                 // Recent kernels require CAP_NET_ADMIN for socket filters. A minimum TTL needs no privilege, and only
                 // lets through on-link hosts that send the maximum TTL. Those are accepted, and reset shortly after.
                 let _ = setsockopt(listener, MinTtl, &255);

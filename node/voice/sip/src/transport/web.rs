@@ -25,69 +25,69 @@ use tokio_tungstenite::{WebSocketStream, accept_hdr_async_with_config};
 
 /// The SIP subprotocol (RFC 7118 §4.1).
 const SUBPROTOCOL: &str = "sip";
-const PROTOCOLS: &str = "Sec-WebSocket-Protocol";
+const PROTOCOL_HEADER: &str = "Sec-WebSocket-Protocol";
 /// Read buffer size per connection.
 const READ_BYTES: usize = 8_192;
 
 pub(super) async fn serve_websocket<S>(
     transport: Arc<Transport>,
-    receiver: Arc<dyn TransportHandler>,
+    handler: Arc<dyn TransportHandler>,
     flow: Flow,
     stream: S,
     queue: mpsc::Receiver<Bytes>,
 ) where
     S: AsyncRead + AsyncWrite + Unpin,
 {
-    let most = Some(limits::MESSAGE_BYTES_MAX);
+    let max_size = Some(limits::MESSAGE_BYTES_MAX);
     let config = WebSocketConfig::default()
         .read_buffer_size(READ_BYTES)
         .write_buffer_size(0)
         .max_write_buffer_size(4 * limits::MESSAGE_BYTES_MAX)
-        .max_message_size(most)
-        .max_frame_size(most);
-    let judge = Arc::clone(&receiver);
-    let greet = move |request: &Request, response: Response| admit(&*judge, request, response);
-    let agreeing = accept_hdr_async_with_config(stream, greet, Some(config));
-    let Ok(Ok(socket)) = timeout(limits::HANDSHAKE_TIME_MAX, agreeing).await else {
+        .max_message_size(max_size)
+        .max_frame_size(max_size);
+    let origin_policy = Arc::clone(&handler);
+    let on_upgrade = move |request: &Request, response: Response| admit(&*origin_policy, request, response);
+    let handshake = accept_hdr_async_with_config(stream, on_upgrade, Some(config));
+    let Ok(Ok(socket)) = timeout(limits::HANDSHAKE_TIME_MAX, handshake).await else {
         transport.stats.count_dropped(DropReason::HandshakeFailed);
         return remove_connection(&transport, &flow);
     };
     let (writer, reader) = socket.split();
-    let reading = read(&transport, &receiver, flow, reader);
+    let reading = read(&transport, &handler, flow, reader);
     run(&transport, &flow, reading, write(writer, queue)).await;
 }
 
 /// Accepts an upgrade that offers the SIP subprotocol and comes from an allowed origin.
 fn admit(
-    receiver: &dyn TransportHandler,
+    handler: &dyn TransportHandler,
     request: &Request,
     mut response: Response,
 ) -> Result<Response, ErrorResponse> {
     let headers = request.headers();
-    let offered = headers.get_all(PROTOCOLS).into_iter();
+    let offered = headers.get_all(PROTOCOL_HEADER).into_iter();
     let offered = offered.filter_map(|value| value.to_str().ok());
     let mut offered = offered.flat_map(|value| value.split(','));
-    if !offered.any(|one| one.trim().eq_ignore_ascii_case(SUBPROTOCOL)) {
-        let why = "only the sip subprotocol is supported";
-        return Err(refusal(StatusCode::BAD_REQUEST, why));
+    if !offered.any(|protocol| protocol.trim().eq_ignore_ascii_case(SUBPROTOCOL)) {
+        let reason = "only the sip subprotocol is supported";
+        return Err(refusal(StatusCode::BAD_REQUEST, reason));
     }
     let origin = headers.get("Origin").map(|value| value.to_str());
     let is_admitted = match origin {
         None => true,
-        Some(Ok(origin)) => receiver.allows_origin(origin),
+        Some(Ok(origin)) => handler.allows_origin(origin),
         Some(Err(_)) => false,
     };
     if !is_admitted {
-        let why = "origin not allowed; see `origins` in the site file";
-        return Err(refusal(StatusCode::FORBIDDEN, why));
+        let reason = "origin not allowed; see `origins` in the site file";
+        return Err(refusal(StatusCode::FORBIDDEN, reason));
     }
     let chosen = HeaderValue::from_static(SUBPROTOCOL);
-    response.headers_mut().insert(PROTOCOLS, chosen);
+    response.headers_mut().insert(PROTOCOL_HEADER, chosen);
     Ok(response)
 }
 
-fn refusal(status: StatusCode, why: &str) -> ErrorResponse {
-    let mut response = ErrorResponse::new(Some(format!("{why}\n")));
+fn refusal(status: StatusCode, reason: &str) -> ErrorResponse {
+    let mut response = ErrorResponse::new(Some(format!("{reason}\n")));
     *response.status_mut() = status;
     response
 }
@@ -121,15 +121,15 @@ fn message(bytes: Bytes) -> Message {
 /// Reads until the browser closes.
 async fn read<S>(
     transport: &Arc<Transport>,
-    receiver: &Arc<dyn TransportHandler>,
+    handler: &Arc<dyn TransportHandler>,
     flow: Flow,
     mut reader: SplitStream<WebSocketStream<S>>,
 ) where
     S: AsyncRead + AsyncWrite + Unpin,
 {
-    let mut patience = limits::FRAME_TIME_MAX;
+    let mut read_timeout = limits::FRAME_TIME_MAX;
     loop {
-        let message = match timeout(patience, reader.next()).await {
+        let message = match timeout(read_timeout, reader.next()).await {
             Ok(Some(Ok(message))) => message,
             // The browser disconnected without a close handshake.
             Ok(Some(Err(Error::Protocol(ProtocolError::ResetWithoutClosingHandshake)))) => return,
@@ -145,16 +145,16 @@ async fn read<S>(
             Message::Ping(_) | Message::Pong(_) | Message::Frame(_) => continue,
             Message::Close(_) => return,
         };
-        patience = limits::CONNECTION_IDLE_MAX;
+        read_timeout = limits::CONNECTION_IDLE_MAX;
         if bytes.iter().all(u8::is_ascii_whitespace) {
             // Web pages cannot send WebSocket pings, so some use the CRLF keepalive (RFC 5626 §3.5.1). A fenced
             // endpoint does not answer, so that the softphone fails over.
-            if bytes == b"\r\n\r\n" && !transport.is_quiet() {
-                send(transport, receiver, &flow, &Bytes::from_static(b"\r\n"));
+            if bytes == b"\r\n\r\n" && !transport.is_fenced() {
+                send(transport, handler, &flow, &Bytes::from_static(b"\r\n"));
             }
             continue;
         }
-        admit_message(transport, receiver, flow, (bytes, Instant::now()));
+        admit_message(transport, handler, flow, (bytes, Instant::now()));
         tokio::task::yield_now().await;
     }
 }

@@ -2,24 +2,24 @@
 
 use std::time::{Duration, Instant};
 
-use crate::common::{SDP, Script, events, sdp, side, spec};
+use crate::common::{SDP, ScriptedPeer, events, sdp, test_ua, spec};
 use strowger_sip::leg::LegEvent;
 use strowger_sip::message::{HeaderName, response_to};
 use strowger_sip::transport::Flow;
 
 /// Sends responses of `(status, tag, SDP version)` and returns the SDP taken as the answer.
-async fn answer_of(responses: &[(u16, &str, Option<u32>)]) -> Option<String> {
-    let (us, script) = (side(), Script::new().await);
-    let (leg, mut events) = us.call(script.address(), Some(SDP.to_owned()));
-    let (invite, _) = script.request("INVITE").await;
+async fn negotiated_answer(responses: &[(u16, &str, Option<u32>)]) -> Option<String> {
+    let (ua, peer) = (test_ua(), ScriptedPeer::new().await);
+    let (leg, mut events) = ua.call(peer.address(), Some(SDP.to_owned()));
+    let (invite, _) = peer.request("INVITE").await;
     for (status, tag, version) in responses {
-        let contact = format!("<sip:{tag}@{}>", script.address());
+        let contact = format!("<sip:{tag}@{}>", peer.address());
         let mut response = response_to(&invite, *status, "", Some(tag));
         response.headers.push(HeaderName::Contact, contact);
         if let Some(version) = version {
             response = response.with_body("application/sdp", sdp(*version));
         }
-        script.send(response.to_bytes(), us.address).await;
+        peer.send(response.to_bytes(), ua.address).await;
     }
     let answer = loop {
         if let LegEvent::Answered { sdp, .. } = events.next().await {
@@ -27,13 +27,13 @@ async fn answer_of(responses: &[(u16, &str, Option<u32>)]) -> Option<String> {
         }
     };
     leg.ack(None).unwrap();
-    script.request("ACK").await;
+    peer.request("ACK").await;
     assert_eq!(leg.dialog().unwrap().remote_sdp, answer, "the answer is in the checkpoint");
     answer
 }
 
 #[tokio::test]
-async fn answer_given_in_a_183_holds_when_the_200_has_none() {
+async fn early_sdp_is_used_when_the_200_has_none() {
     for (responses, expected) in [
         (&[(183, "one", Some(2)), (200, "one", None)][..], Some(2)),
         (&[(180, "one", Some(2)), (200, "one", None)], Some(2)),
@@ -47,34 +47,34 @@ async fn answer_given_in_a_183_holds_when_the_200_has_none() {
         (&[(183, "one", Some(2)), (200, "two", None)], None),
         (&[(200, "one", None)], None),
     ] {
-        let answer = answer_of(responses).await;
+        let answer = negotiated_answer(responses).await;
         assert_eq!(answer, expected.map(sdp), "{responses:?}");
     }
 }
 
 #[tokio::test]
-async fn refused_offer_is_made_again_in_each_of_its_other_forms() {
+async fn rejected_offer_is_retried_with_fallback_sdps() {
     for last in [200, 488] {
-        let (us, script) = (side(), Script::new().await);
-        let flow = Flow::udp(us.address, script.address());
+        let (ua, peer) = (test_ua(), ScriptedPeer::new().await);
+        let flow = Flow::udp(ua.address, peer.address());
         let mut invite = spec(flow, Some(sdp(1)));
-        invite.other_sdps = vec![sdp(2), sdp(3)];
-        let (sink, mut at_leg) = events();
-        let leg = us.endpoint.invite(invite, sink).unwrap();
+        invite.fallback_sdps = vec![sdp(2), sdp(3)];
+        let (sink, mut leg_events) = events();
+        let leg = ua.endpoint.invite(invite, sink).unwrap();
         for (version, status) in [(1, 488), (2, 606), (3, last)] {
             let (request, from) = loop {
                 // Skip retransmissions of the previous INVITE.
-                let (request, from) = script.request("INVITE").await;
+                let (request, from) = peer.request("INVITE").await;
                 if request.body == sdp(version).into_bytes() {
                     break (request, from);
                 }
             };
-            let contact = format!("<sip:one@{}>", script.address());
+            let contact = format!("<sip:one@{}>", peer.address());
             let response = response_to(&request, status, "", Some("one"));
             let response = response.with_header(HeaderName::Contact, contact);
-            script.send(response.to_bytes(), from).await;
+            peer.send(response.to_bytes(), from).await;
         }
-        let outcome = at_leg.next().await;
+        let outcome = leg_events.next().await;
         if last == 200 {
             assert!(matches!(outcome, LegEvent::Answered { .. }), "{outcome:?}");
             assert_eq!(leg.dialog().unwrap().local_sdp, Some(sdp(3)));
@@ -85,11 +85,11 @@ async fn refused_offer_is_made_again_in_each_of_its_other_forms() {
 }
 
 #[tokio::test]
-async fn hurried_answer_waits_for_its_ack_five_seconds_not_thirty_two() {
-    let (us, script) = (side(), Script::new().await);
-    let invite = script.with_sdp("INVITE", 1, "a", "");
-    script.send(invite, us.address).await;
-    let (leg, mut events) = us.incoming().await;
+async fn short_ack_timeout_expires_early() {
+    let (ua, peer) = (test_ua(), ScriptedPeer::new().await);
+    let invite = peer.with_sdp("INVITE", 1, "a", "");
+    peer.send(invite, ua.address).await;
+    let (leg, mut events) = ua.incoming().await;
     leg.shorten_ack_timeout();
     let start = Instant::now();
     leg.answer(sdp(2)).unwrap();

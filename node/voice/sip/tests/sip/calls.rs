@@ -1,6 +1,6 @@
 //! Calls between two endpoints over loopback, covering every leg code path.
 
-use crate::common::{Events, SDP, Seen, Side, events, heir, next_token, sdp, side, side_with, spec};
+use crate::common::{Events, SDP, HandlerEvent, TestUa, events, fail_over, next_token, sdp, test_ua, test_ua_with, spec};
 use strowger_sip::leg::{Leg, LegEndedBy, LegError, LegEvent};
 use strowger_sip::message::{HeaderName, Method, NameAddr, Uri, new_request};
 use strowger_sip::transport::Flow;
@@ -10,33 +10,33 @@ fn ended(by: LegEndedBy, q850: Option<u16>) -> LegEvent {
 }
 
 /// Establishes a call; returns the caller, its events, the callee and its events.
-async fn up(a: &Side, b: &Side) -> (Leg, Events, Leg, Events) {
-    let (caller, mut at_caller) = a.call(b.address, Some(sdp(1)));
-    let (callee, mut at_callee) = b.incoming().await;
+async fn establish_call(a: &TestUa, b: &TestUa) -> (Leg, Events, Leg, Events) {
+    let (caller, mut caller_events) = a.call(b.address, Some(sdp(1)));
+    let (callee, mut callee_events) = b.incoming().await;
     callee.answer(sdp(2)).unwrap();
-    assert!(matches!(at_caller.next().await, LegEvent::Answered { .. }));
+    assert!(matches!(caller_events.next().await, LegEvent::Answered { .. }));
     caller.ack(None).unwrap();
-    assert_eq!(at_callee.next().await, LegEvent::Acked { sdp: None });
-    (caller, at_caller, callee, at_callee)
+    assert_eq!(callee_events.next().await, LegEvent::Acked { sdp: None });
+    (caller, caller_events, callee, callee_events)
 }
 
 #[tokio::test]
 async fn ring_answer_ack_and_bye_from_either_side() {
-    let (a, b) = (side(), side());
+    let (a, b) = (test_ua(), test_ua());
     for caller_ends in [true, false] {
-        let (caller, mut at_caller) = a.call(b.address, Some(SDP.to_owned()));
+        let (caller, mut caller_events) = a.call(b.address, Some(SDP.to_owned()));
         let invite = b.invite().await;
         assert_eq!(invite.sdp().as_deref(), Some(SDP));
         invite.trying();
-        let (sink, mut at_callee) = events();
+        let (sink, mut callee_events) = events();
         let callee = invite.accept(next_token(), sink).unwrap();
         callee.ring(180, None).unwrap();
-        assert_eq!(at_caller.next().await, LegEvent::Ringing);
+        assert_eq!(caller_events.next().await, LegEvent::Ringing);
         callee.ring(183, Some(sdp(2))).unwrap();
         let early = LegEvent::Progress { status: 183, sdp: Some(sdp(2)) };
-        assert_eq!(at_caller.next().await, early);
+        assert_eq!(caller_events.next().await, early);
         callee.answer(sdp(2)).unwrap();
-        match at_caller.next().await {
+        match caller_events.next().await {
             LegEvent::Answered { sdp: answer, contact, .. } => {
                 assert_eq!(answer, Some(sdp(2)));
                 assert_eq!(contact.socket_address(), Some(b.address));
@@ -44,55 +44,55 @@ async fn ring_answer_ack_and_bye_from_either_side() {
             other => panic!("{other:?}"),
         }
         caller.ack(None).unwrap();
-        assert_eq!(at_callee.next().await, LegEvent::Acked { sdp: None });
-        let ends = if caller_ends { &caller } else { &callee };
-        ends.bye(Some(16)).unwrap();
+        assert_eq!(callee_events.next().await, LegEvent::Acked { sdp: None });
+        let hanging_up = if caller_ends { &caller } else { &callee };
+        hanging_up.bye(Some(16)).unwrap();
         let (first, second) =
-            if caller_ends { (&mut at_callee, &mut at_caller) } else { (&mut at_caller, &mut at_callee) };
+            if caller_ends { (&mut callee_events, &mut caller_events) } else { (&mut caller_events, &mut callee_events) };
         assert_eq!(first.next().await, ended(LegEndedBy::Peer, Some(16)));
         assert_eq!(second.next().await, ended(LegEndedBy::Us, Some(16)));
     }
 }
 
 #[tokio::test]
-async fn busy_unknown_and_other_refusals_reach_the_caller() {
-    let (a, b) = (side(), side());
+async fn rejections_reach_the_caller() {
+    let (a, b) = (test_ua(), test_ua());
     for status in [404, 480, 486, 503, 603] {
-        let (_caller, mut at_caller) = a.call(b.address, Some(SDP.to_owned()));
-        let (callee, mut at_callee) = b.incoming().await;
+        let (_caller, mut caller_events) = a.call(b.address, Some(SDP.to_owned()));
+        let (callee, mut callee_events) = b.incoming().await;
         let headers = [(HeaderName::RetryAfter, "7".to_owned()), (HeaderName::Reason, "Q.850;cause=17".to_owned())];
         callee.reject(status, "Because", &headers).unwrap();
-        assert_eq!(at_callee.next().await, ended(LegEndedBy::Us, None));
+        assert_eq!(callee_events.next().await, ended(LegEndedBy::Us, None));
         let expected =
             LegEvent::Failed { status, reason: "Because".to_owned(), retry_after_s: Some(7), q850: Some(17) };
-        assert_eq!(at_caller.next().await, expected);
+        assert_eq!(caller_events.next().await, expected);
     }
 }
 
 #[tokio::test]
 async fn cancel_before_and_after_a_provisional_response() {
-    let (a, b) = (side(), side());
+    let (a, b) = (test_ua(), test_ua());
     for rings in [true, false] {
-        let (caller, mut at_caller) = a.call(b.address, Some(SDP.to_owned()));
+        let (caller, mut caller_events) = a.call(b.address, Some(SDP.to_owned()));
         if !rings {
             caller.cancel().unwrap();
         }
-        let (callee, mut at_callee) = b.incoming().await;
+        let (callee, mut callee_events) = b.incoming().await;
         callee.ring(180, None).unwrap();
         if rings {
-            assert_eq!(at_caller.next().await, LegEvent::Ringing);
+            assert_eq!(caller_events.next().await, LegEvent::Ringing);
             caller.cancel().unwrap();
         }
-        assert_eq!(at_callee.next().await, LegEvent::Cancelled);
-        assert!(matches!(at_caller.next().await, LegEvent::Failed { status: 487, .. }));
+        assert_eq!(callee_events.next().await, LegEvent::Cancelled);
+        assert!(matches!(caller_events.next().await, LegEvent::Failed { status: 487, .. }));
         assert_eq!(callee.answer(sdp(2)), Err(LegError::WrongState));
     }
 }
 
 #[tokio::test]
 async fn early_cancel_is_reported_to_the_leg() {
-    let (a, b) = (side(), side());
-    let (caller, mut at_caller) = a.call(b.address, Some(SDP.to_owned()));
+    let (a, b) = (test_ua(), test_ua());
+    let (caller, mut caller_events) = a.call(b.address, Some(SDP.to_owned()));
     let invite = b.invite().await;
     invite.trying();
     // 100 is not reported as an event, but the CANCEL waits for it.
@@ -101,16 +101,16 @@ async fn early_cancel_is_reported_to_the_leg() {
     while !invite.is_cancelled() {
         tokio::task::yield_now().await;
     }
-    let (sink, mut at_callee) = events();
+    let (sink, mut callee_events) = events();
     invite.accept(next_token(), sink).unwrap();
-    assert_eq!(at_callee.next().await, LegEvent::Cancelled);
-    assert!(matches!(at_caller.next().await, LegEvent::Failed { status: 487, .. }));
+    assert_eq!(callee_events.next().await, LegEvent::Cancelled);
+    assert!(matches!(caller_events.next().await, LegEvent::Failed { status: 487, .. }));
 }
 
 #[tokio::test]
-async fn invite_that_another_node_received_says_so() {
-    let (a, old, new) = (side(), side(), side());
-    let (_caller, _at_caller) = a.call(old.address, Some(SDP.to_owned()));
+async fn forwarded_invite_is_marked_as_injected() {
+    let (a, old, new) = (test_ua(), test_ua(), test_ua());
+    let (_caller, _caller_events) = a.call(old.address, Some(SDP.to_owned()));
     let invite = old.invite().await;
     assert!(!invite.is_injected());
     let (raw, flow) = (invite.raw(), invite.flow());
@@ -120,57 +120,57 @@ async fn invite_that_another_node_received_says_so() {
 }
 
 #[tokio::test]
-async fn nobody_there_is_a_timeout() {
-    let (a, nobody) = (side(), crate::common::Script::new().await);
-    let (_caller, mut at_caller) = a.call(nobody.address(), Some(SDP.to_owned()));
-    assert_eq!(at_caller.next().await, LegEvent::Timeout);
+async fn unanswered_invite_times_out() {
+    let (a, silent_peer) = (test_ua(), crate::common::ScriptedPeer::new().await);
+    let (_caller, mut caller_events) = a.call(silent_peer.address(), Some(SDP.to_owned()));
+    assert_eq!(caller_events.next().await, LegEvent::Timeout);
 }
 
 #[tokio::test]
-async fn invite_without_offer_gets_it_in_the_200() {
-    let (a, b) = (side(), side());
-    let (caller, mut at_caller) = a.call(b.address, None);
+async fn delayed_offer_is_sent_in_the_200() {
+    let (a, b) = (test_ua(), test_ua());
+    let (caller, mut caller_events) = a.call(b.address, None);
     let invite = b.invite().await;
     assert_eq!(invite.sdp(), None);
-    let (sink, mut at_callee) = events();
+    let (sink, mut callee_events) = events();
     let callee = invite.accept(next_token(), sink).unwrap();
     callee.answer(sdp(1)).unwrap();
-    let LegEvent::Answered { sdp: offer, .. } = at_caller.next().await else {
+    let LegEvent::Answered { sdp: offer, .. } = caller_events.next().await else {
         panic!("expected Answered");
     };
     assert_eq!(offer, Some(sdp(1)));
     caller.ack(Some(sdp(2))).unwrap();
-    assert_eq!(at_callee.next().await, LegEvent::Acked { sdp: Some(sdp(2)) });
+    assert_eq!(callee_events.next().await, LegEvent::Acked { sdp: Some(sdp(2)) });
     assert_eq!(callee.dialog().unwrap().remote_sdp, Some(sdp(2)));
 }
 
 #[tokio::test]
-async fn reinvites_are_accepted_refused_and_refreshes_pass_unseen() {
-    let (a, b) = (side(), side());
-    let (caller, mut at_caller, callee, mut at_callee) = up(&a, &b).await;
+async fn reinvite_accept_reject_and_transparent_refresh() {
+    let (a, b) = (test_ua(), test_ua());
+    let (caller, mut caller_events, callee, mut callee_events) = establish_call(&a, &b).await;
     caller.reinvite(Some(sdp(3))).unwrap();
     assert_eq!(caller.reinvite(Some(sdp(3))), Err(LegError::Busy));
-    assert_eq!(at_callee.next().await, LegEvent::Reinvited { sdp: Some(sdp(3)) });
+    assert_eq!(callee_events.next().await, LegEvent::Reinvited { sdp: Some(sdp(3)) });
     callee.accept_reinvite(Some(sdp(4))).unwrap();
-    assert_eq!(at_caller.next().await, LegEvent::ReinviteAnswered { sdp: Some(sdp(4)) });
-    assert_eq!(at_callee.next().await, LegEvent::Acked { sdp: None });
+    assert_eq!(caller_events.next().await, LegEvent::ReinviteAnswered { sdp: Some(sdp(4)) });
+    assert_eq!(callee_events.next().await, LegEvent::Acked { sdp: None });
     // An offer that repeats the last one changes nothing, and is answered without the owner.
     caller.reinvite(Some(sdp(3))).unwrap();
-    assert_eq!(at_caller.next().await, LegEvent::ReinviteAnswered { sdp: Some(sdp(4)) });
-    assert_eq!(at_callee.next().await, LegEvent::Acked { sdp: None });
+    assert_eq!(caller_events.next().await, LegEvent::ReinviteAnswered { sdp: Some(sdp(4)) });
+    assert_eq!(callee_events.next().await, LegEvent::Acked { sdp: None });
     callee.reinvite(Some(sdp(9))).unwrap();
-    assert_eq!(at_caller.next().await, LegEvent::Reinvited { sdp: Some(sdp(9)) });
+    assert_eq!(caller_events.next().await, LegEvent::Reinvited { sdp: Some(sdp(9)) });
     caller.reject_reinvite(488).unwrap();
-    assert_eq!(at_callee.next().await, LegEvent::ReinviteFailed { status: 488 });
+    assert_eq!(callee_events.next().await, LegEvent::ReinviteFailed { status: 488 });
     assert_eq!(callee.dialog().unwrap().local_sdp, Some(sdp(4)));
     caller.bye(None).unwrap();
-    assert_eq!(at_callee.next().await, ended(LegEndedBy::Peer, None));
+    assert_eq!(callee_events.next().await, ended(LegEndedBy::Peer, None));
 }
 
 #[tokio::test]
 async fn glare_is_resolved_and_both_reinvites_get_through() {
-    let (a, b) = (side(), side());
-    let (caller, mut at_caller, callee, mut at_callee) = up(&a, &b).await;
+    let (a, b) = (test_ua(), test_ua());
+    let (caller, mut caller_events, callee, mut callee_events) = establish_call(&a, &b).await;
     // Both are sent before either side reads, so there is always glare.
     caller.reinvite(Some(sdp(3))).unwrap();
     callee.reinvite(Some(sdp(13))).unwrap();
@@ -178,7 +178,7 @@ async fn glare_is_resolved_and_both_reinvites_get_through() {
     let (mut answered, mut offered) = (0, 0);
     while answered < 2 || offered < 2 {
         tokio::select! {
-            event = at_caller.next() => match event {
+            event = caller_events.next() => match event {
                 LegEvent::Reinvited { .. } => {
                     offered += 1;
                     caller.accept_reinvite(Some(sdp(5))).unwrap();
@@ -190,7 +190,7 @@ async fn glare_is_resolved_and_both_reinvites_get_through() {
                 LegEvent::Acked { .. } => {}
                 other => panic!("caller: {other:?}"),
             },
-            event = at_callee.next() => match event {
+            event = callee_events.next() => match event {
                 LegEvent::Reinvited { .. } => {
                     offered += 1;
                     callee.accept_reinvite(Some(sdp(15))).unwrap();
@@ -205,90 +205,90 @@ async fn glare_is_resolved_and_both_reinvites_get_through() {
 
 #[tokio::test]
 async fn info_and_options_inside_the_dialog() {
-    let (a, b) = (side(), side());
-    let (caller, mut at_caller, _callee, mut at_callee) = up(&a, &b).await;
+    let (a, b) = (test_ua(), test_ua());
+    let (caller, mut caller_events, _callee, mut callee_events) = establish_call(&a, &b).await;
     caller.send_info("application/dtmf-relay", "Signal=5\r\n").unwrap();
     let info = LegEvent::Info { content_type: "application/dtmf-relay".to_owned(), body: "Signal=5\r\n".into() };
-    assert_eq!(at_callee.next().await, info);
-    assert_eq!(at_caller.next().await, LegEvent::Replied { status: 200 });
+    assert_eq!(callee_events.next().await, info);
+    assert_eq!(caller_events.next().await, LegEvent::Replied { status: 200 });
     caller.send_options().unwrap();
-    assert_eq!(at_caller.next().await, LegEvent::Replied { status: 200 });
+    assert_eq!(caller_events.next().await, LegEvent::Replied { status: 200 });
 }
 
 #[tokio::test]
-async fn the_same_calls_work_over_tcp() {
-    let (a, b) = (side(), side());
-    let (sink, mut at_caller) = events();
+async fn basic_call_over_tcp() {
+    let (a, b) = (test_ua(), test_ua());
+    let (sink, mut caller_events) = events();
     let flow = Flow::tcp(a.tcp, b.tcp);
     let caller = a.endpoint.invite(spec(flow, Some(SDP.to_owned())), sink).unwrap();
-    let (callee, mut at_callee) = b.incoming().await;
+    let (callee, mut callee_events) = b.incoming().await;
     callee.ring(180, None).unwrap();
     callee.answer(sdp(2)).unwrap();
-    assert_eq!(at_caller.next().await, LegEvent::Ringing);
-    assert!(matches!(at_caller.next().await, LegEvent::Answered { .. }));
+    assert_eq!(caller_events.next().await, LegEvent::Ringing);
+    assert!(matches!(caller_events.next().await, LegEvent::Answered { .. }));
     caller.ack(None).unwrap();
-    assert_eq!(at_callee.next().await, LegEvent::Acked { sdp: None });
+    assert_eq!(callee_events.next().await, LegEvent::Acked { sdp: None });
     callee.bye(Some(16)).unwrap();
-    assert_eq!(at_caller.next().await, ended(LegEndedBy::Peer, Some(16)));
-    assert_eq!(at_callee.next().await, ended(LegEndedBy::Us, Some(16)));
+    assert_eq!(caller_events.next().await, ended(LegEndedBy::Peer, Some(16)));
+    assert_eq!(callee_events.next().await, ended(LegEndedBy::Us, Some(16)));
 }
 
 #[tokio::test]
-async fn refused_tcp_connection_ends_the_call_at_once() {
-    let a = side();
+async fn refused_tcp_connection_fails_the_call_immediately() {
+    let a = test_ua();
     // A port that was free a moment ago: connections to it are refused.
     let closed = std::net::TcpListener::bind((crate::common::LOOPBACK, 0)).unwrap();
-    let nobody = closed.local_addr().unwrap();
+    let closed_port = closed.local_addr().unwrap();
     drop(closed);
-    let (sink, mut at_caller) = events();
-    let flow = Flow::tcp(a.tcp, nobody);
+    let (sink, mut caller_events) = events();
+    let flow = Flow::tcp(a.tcp, closed_port);
     let _caller = a.endpoint.invite(spec(flow, Some(SDP.to_owned())), sink).unwrap();
-    assert!(matches!(at_caller.next().await, LegEvent::Failed { status: 503, .. }));
+    assert!(matches!(caller_events.next().await, LegEvent::Failed { status: 503, .. }));
 }
 
 #[tokio::test]
-async fn a_leg_taken_over_by_another_endpoint_goes_on() {
-    let (a, b) = (side(), side());
-    let (caller, _at_caller, _callee, mut at_callee) = up(&a, &b).await;
+async fn imported_leg_continues_the_dialog() {
+    let (a, b) = (test_ua(), test_ua());
+    let (caller, _caller_events, _callee, mut callee_events) = establish_call(&a, &b).await;
     let dialog = caller.dialog().unwrap();
     // The old owner crashes; a new one takes over its address and the dialog.
     a.endpoint.shutdown().await;
-    let new = side_with(false, |_| {});
+    let new = test_ua_with(false, |_| {});
     new.endpoint.unbind(crate::common::LOOPBACK).await;
     new.endpoint.bind(crate::common::LOOPBACK, a.address.port(), None).unwrap();
-    let (sink, mut at_new) = events();
+    let (sink, mut new_events) = events();
     let before = dialog.local_cseq;
     let leg = new.endpoint.import(dialog, 2, sink).unwrap();
     leg.send_info("text/plain", "hello").unwrap();
-    assert!(matches!(at_callee.next().await, LegEvent::Info { .. }));
-    assert_eq!(at_new.next().await, LegEvent::Replied { status: 200 });
+    assert!(matches!(callee_events.next().await, LegEvent::Info { .. }));
+    assert_eq!(new_events.next().await, LegEvent::Replied { status: 200 });
     assert!(leg.dialog().unwrap().local_cseq > before + 100);
     leg.bye(None).unwrap();
-    assert_eq!(at_callee.next().await, ended(LegEndedBy::Peer, None));
-    assert_eq!(at_new.next().await, ended(LegEndedBy::Us, None));
+    assert_eq!(callee_events.next().await, ended(LegEndedBy::Peer, None));
+    assert_eq!(new_events.next().await, ended(LegEndedBy::Us, None));
 }
 
 #[tokio::test]
-async fn new_owner_acknowledges_an_answer_after_takeover() {
-    let (a, b) = (side(), side());
-    let (caller, mut at_caller) = a.call(b.address, Some(SDP.to_owned()));
-    let (callee, mut at_callee) = b.incoming().await;
+async fn new_owner_acks_the_2xx_after_failover() {
+    let (a, b) = (test_ua(), test_ua());
+    let (caller, mut caller_events) = a.call(b.address, Some(SDP.to_owned()));
+    let (callee, mut callee_events) = b.incoming().await;
     callee.answer(sdp(2)).unwrap();
-    assert!(matches!(at_caller.next().await, LegEvent::Answered { .. }));
+    assert!(matches!(caller_events.next().await, LegEvent::Answered { .. }));
     let dialog = caller.dialog().unwrap();
     a.endpoint.shutdown().await;
-    let new = side();
+    let new = test_ua();
     new.endpoint.unbind(crate::common::LOOPBACK).await;
     new.endpoint.bind(crate::common::LOOPBACK, a.address.port(), None).unwrap();
-    let (sink, _at_new) = events();
+    let (sink, _new_events) = events();
     let leg = new.endpoint.import(dialog, 2, sink).unwrap();
     leg.ack(None).unwrap();
-    assert_eq!(at_callee.next().await, LegEvent::Acked { sdp: None });
+    assert_eq!(callee_events.next().await, LegEvent::Acked { sdp: None });
 }
 
-async fn over(at: &Side) -> strowger_sip::token::LegToken {
+async fn next_orphan_ended(ua: &TestUa) -> strowger_sip::token::LegToken {
     loop {
-        if let Seen::Over(token) = at.seen().await {
+        if let HandlerEvent::OrphanEnded(token) = ua.next_event().await {
             return token;
         }
     }
@@ -297,23 +297,23 @@ async fn over(at: &Side) -> strowger_sip::token::LegToken {
 #[tokio::test]
 async fn callee_of_orphaned_dialog_gets_bye() {
     for acked in [true, false] {
-        let (a, b) = (side(), side());
-        let (caller, mut at_caller) = a.call(b.address, Some(sdp(1)));
-        let (callee, mut at_callee) = b.incoming().await;
+        let (a, b) = (test_ua(), test_ua());
+        let (caller, mut caller_events) = a.call(b.address, Some(sdp(1)));
+        let (callee, mut callee_events) = b.incoming().await;
         callee.answer(sdp(2)).unwrap();
-        assert!(matches!(at_caller.next().await, LegEvent::Answered { .. }));
+        assert!(matches!(caller_events.next().await, LegEvent::Answered { .. }));
         // The dialog is checkpointed before the ACK, which may never be sent.
         let dialog = caller.dialog().unwrap();
         if acked {
             caller.ack(None).unwrap();
-            assert_eq!(at_callee.next().await, LegEvent::Acked { sdp: None });
+            assert_eq!(callee_events.next().await, LegEvent::Acked { sdp: None });
         }
-        let new = heir(&a).await;
+        let new = fail_over(&a).await;
         assert_eq!(new.endpoint.end_dialog(dialog.clone(), 2, 41, None).await, Ok(200));
         if !acked {
-            assert_eq!(at_callee.next().await, LegEvent::Acked { sdp: None });
+            assert_eq!(callee_events.next().await, LegEvent::Acked { sdp: None });
         }
-        assert_eq!(at_callee.next().await, ended(LegEndedBy::Peer, Some(41)));
+        assert_eq!(callee_events.next().await, ended(LegEndedBy::Peer, Some(41)));
         // The address's next holder sends the BYE again.
         assert!(new.endpoint.end_dialog(dialog, 2, 41, None).await.is_ok());
     }
@@ -321,22 +321,22 @@ async fn callee_of_orphaned_dialog_gets_bye() {
 
 #[tokio::test]
 async fn caller_of_orphaned_dialog_gets_bye() {
-    let (a, b) = (side(), side());
-    let (_caller, mut at_caller, callee, _at_callee) = up(&a, &b).await;
+    let (a, b) = (test_ua(), test_ua());
+    let (_caller, mut caller_events, callee, _callee_events) = establish_call(&a, &b).await;
     let dialog = callee.dialog().unwrap();
-    let new = heir(&b).await;
+    let new = fail_over(&b).await;
     assert_eq!(new.endpoint.end_dialog(dialog, 2, 41, None).await, Ok(200));
-    assert_eq!(at_caller.next().await, ended(LegEndedBy::Peer, Some(41)));
+    assert_eq!(caller_events.next().await, ended(LegEndedBy::Peer, Some(41)));
 }
 
 #[tokio::test]
 async fn orphaned_invite_is_cancelled() {
-    let (a, b) = (side(), side());
-    let (caller, mut at_caller) = a.call(b.address, Some(sdp(1)));
-    let (callee, mut at_callee) = b.incoming().await;
+    let (a, b) = (test_ua(), test_ua());
+    let (caller, mut caller_events) = a.call(b.address, Some(sdp(1)));
+    let (callee, mut callee_events) = b.incoming().await;
     callee.ring(180, None).unwrap();
-    assert_eq!(at_caller.next().await, LegEvent::Ringing);
-    let new = heir(&a).await;
+    assert_eq!(caller_events.next().await, LegEvent::Ringing);
+    let new = fail_over(&a).await;
     let flow = Flow::udp(a.address, b.address);
     let sent = spec(flow, None);
     new.endpoint.cancel_orphaned(&strowger_sip::endpoint::OrphanedInvite {
@@ -345,46 +345,46 @@ async fn orphaned_invite_is_cancelled() {
         route: Vec::new(),
         sent_by: flow.local,
         flow,
-        others: Vec::new(),
+        alternates: Vec::new(),
         from: sent.from,
         to: sent.to,
         q850: 26,
-        sent_max: 1,
+        attempts_max: 1,
     });
-    assert_eq!(at_callee.next().await, LegEvent::Cancelled);
-    assert_eq!(over(&new).await, caller.token());
+    assert_eq!(callee_events.next().await, LegEvent::Cancelled);
+    assert_eq!(next_orphan_ended(&new).await, caller.token());
 }
 
 #[tokio::test]
-async fn answer_to_orphaned_invite_is_ended() {
-    let (a, b) = (side(), side());
-    let (caller, mut at_caller) = a.call(b.address, Some(sdp(1)));
-    let (callee, mut at_callee) = b.incoming().await;
+async fn answer_to_orphaned_invite_gets_ack_and_bye() {
+    let (a, b) = (test_ua(), test_ua());
+    let (caller, mut caller_events) = a.call(b.address, Some(sdp(1)));
+    let (callee, mut callee_events) = b.incoming().await;
     callee.ring(180, None).unwrap();
-    assert_eq!(at_caller.next().await, LegEvent::Ringing);
-    let new = heir(&a).await;
+    assert_eq!(caller_events.next().await, LegEvent::Ringing);
+    let new = fail_over(&a).await;
     callee.answer(sdp(2)).unwrap();
-    assert_eq!(at_callee.next().await, LegEvent::Acked { sdp: None });
-    assert_eq!(at_callee.next().await, ended(LegEndedBy::Peer, Some(41)));
-    assert_eq!(over(&new).await, caller.token());
+    assert_eq!(callee_events.next().await, LegEvent::Acked { sdp: None });
+    assert_eq!(callee_events.next().await, ended(LegEndedBy::Peer, Some(41)));
+    assert_eq!(next_orphan_ended(&new).await, caller.token());
 }
 
 #[tokio::test]
-async fn messages_for_another_nodes_leg_reach_it() {
-    let (front, phone) = (side_with(true, |_| {}), side());
-    let owner = side_with(false, |_| {});
+async fn messages_are_relayed_to_the_owning_node() {
+    let (front, phone) = (test_ua_with(true, |_| {}), test_ua());
+    let owner = test_ua_with(false, |_| {});
     // The owner's leg sends from the front node's address, which the owner has not bound.
-    let (sink, mut at_owner) = events();
+    let (sink, mut owner_events) = events();
     let flow = Flow::udp(front.address, phone.address);
     let leg = owner.endpoint.invite(spec(flow, Some(SDP.to_owned())), sink).unwrap();
     let token = leg.token();
     let relay = async {
         loop {
             tokio::select! {
-                seen = owner.seen() => if let Seen::Via(flow, bytes) = seen {
+                event = owner.next_event() => if let HandlerEvent::SendVia(flow, bytes) = event {
                     assert!(front.endpoint.send_raw(&flow, &bytes));
                 },
-                seen = front.seen() => if let Seen::Unrouted(to, raw, flow) = seen {
+                event = front.next_event() => if let HandlerEvent::Unrouted(to, raw, flow) = event {
                     assert_eq!(to, token);
                     owner.endpoint.inject(&raw, flow);
                 },
@@ -392,14 +392,14 @@ async fn messages_for_another_nodes_leg_reach_it() {
         }
     };
     let call = async {
-        let (callee, mut at_callee) = phone.incoming().await;
+        let (callee, mut callee_events) = phone.incoming().await;
         callee.answer(sdp(2)).unwrap();
-        assert!(matches!(at_owner.next().await, LegEvent::Answered { .. }));
+        assert!(matches!(owner_events.next().await, LegEvent::Answered { .. }));
         leg.ack(None).unwrap();
-        assert_eq!(at_callee.next().await, LegEvent::Acked { sdp: None });
+        assert_eq!(callee_events.next().await, LegEvent::Acked { sdp: None });
         callee.bye(None).unwrap();
-        assert_eq!(at_owner.next().await, ended(LegEndedBy::Peer, None));
-        assert_eq!(at_callee.next().await, ended(LegEndedBy::Us, None));
+        assert_eq!(owner_events.next().await, ended(LegEndedBy::Peer, None));
+        assert_eq!(callee_events.next().await, ended(LegEndedBy::Us, None));
     };
     tokio::select! {
         () = relay => {}
@@ -408,9 +408,9 @@ async fn messages_for_another_nodes_leg_reach_it() {
 }
 
 #[tokio::test]
-async fn messages_wait_for_the_lease_unless_calls_may_have_moved() {
-    let (a, b) = (side(), side());
-    let (caller, _at_caller, _callee, _at_callee) = up(&a, &b).await;
+async fn held_messages_are_flushed_only_in_the_same_era() {
+    let (a, b) = (test_ua(), test_ua());
+    let (caller, _caller_events, _callee, _callee_events) = establish_call(&a, &b).await;
     let sent = || a.endpoint.stats().sent_total();
     let (before, now) = (sent(), std::time::Instant::now());
     let later = now + std::time::Duration::from_secs(600);
@@ -426,21 +426,21 @@ async fn messages_wait_for_the_lease_unless_calls_may_have_moved() {
 }
 
 #[tokio::test]
-async fn a_quiet_node_sends_nothing_but_answers_bye() {
-    let (a, b) = (side(), side());
-    let (caller, mut at_caller, callee, mut at_callee) = up(&a, &b).await;
-    a.endpoint.set_quiet(true);
+async fn fenced_endpoint_sends_only_bye_responses_and_503() {
+    let (a, b) = (test_ua(), test_ua());
+    let (caller, mut caller_events, callee, mut callee_events) = establish_call(&a, &b).await;
+    a.endpoint.set_fenced(true);
     let sent = a.endpoint.stats().sent_total();
     caller.send_info("text/plain", "x").unwrap();
     assert_eq!(a.endpoint.stats().sent_total(), sent);
     callee.bye(Some(16)).unwrap();
-    assert_eq!(at_caller.next().await, ended(LegEndedBy::Peer, Some(16)));
-    assert_eq!(at_callee.next().await, ended(LegEndedBy::Us, Some(16)));
-    let (_late, mut at_late) = b.call(a.address, Some(sdp(1)));
+    assert_eq!(caller_events.next().await, ended(LegEndedBy::Peer, Some(16)));
+    assert_eq!(callee_events.next().await, ended(LegEndedBy::Us, Some(16)));
+    let (_late, mut late_events) = b.call(a.address, Some(sdp(1)));
     let invite = a.invite().await;
     let refusal = invite.response(503).with_header(HeaderName::RetryAfter, "1");
     invite.reject(&refusal);
-    match at_late.next().await {
+    match late_events.next().await {
         LegEvent::Failed { status, retry_after_s, .. } => assert_eq!((status, retry_after_s), (503, Some(1))),
         other => panic!("expected a 503 with Retry-After: {other:?}"),
     }
@@ -448,13 +448,13 @@ async fn a_quiet_node_sends_nothing_but_answers_bye() {
 
 #[tokio::test]
 async fn requests_outside_dialogs_are_answered() {
-    let (a, b) = (side(), side());
+    let (a, b) = (test_ua(), test_ua());
     let flow = Flow::udp(a.address, b.address);
     let request = |method: Method| {
         let mut request = new_request(method, Uri::from_address(None, b.address));
-        let me = NameAddr::new(Uri::sip(Some("1001"), "demo.invalid", None)).to_string();
-        request.headers.push(HeaderName::From, me.clone());
-        request.headers.push(HeaderName::To, me);
+        let aor = NameAddr::new(Uri::sip(Some("1001"), "demo.invalid", None)).to_string();
+        request.headers.push(HeaderName::From, aor.clone());
+        request.headers.push(HeaderName::To, aor);
         request
     };
     let options = a.endpoint.request(request(Method::Options), flow).await.unwrap();
@@ -472,19 +472,19 @@ async fn requests_outside_dialogs_are_answered() {
     let refused = a.endpoint.request(extended, flow).await.unwrap();
     assert_eq!(refused.status, 420);
     assert_eq!(refused.headers.get(&HeaderName::Unsupported), Some("outer-space"));
-    let (answer, ()) = tokio::join!(a.endpoint.request(request(Method::Register), flow), async {
-        if let Seen::Request(incoming) = b.seen().await {
+    let (result, ()) = tokio::join!(a.endpoint.request(request(Method::Register), flow), async {
+        if let HandlerEvent::Request(incoming) = b.next_event().await {
             let response = incoming.response(200);
             incoming.respond(&response);
         }
     });
-    assert_eq!(answer.unwrap().status, 200);
+    assert_eq!(result.unwrap().status, 200);
 }
 
 #[tokio::test]
-async fn an_address_in_use_is_a_clear_error() {
-    let a = side();
-    let b = side_with(false, |_| {});
+async fn address_in_use_gives_a_clear_error() {
+    let a = test_ua();
+    let b = test_ua_with(false, |_| {});
     b.endpoint.unbind(crate::common::LOOPBACK).await;
     let error = b.endpoint.bind(crate::common::LOOPBACK, 0, Some(a.tcp.port())).unwrap_err();
     assert!(error.to_string().starts_with("cannot bind TCP 127.0.0.1:"), "{error}");

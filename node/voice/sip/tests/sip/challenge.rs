@@ -1,19 +1,19 @@
 //! A carrier that challenges every request of a call.
 
-use crate::common::{Events, Script, Seen, account, events, sdp, side, spec};
+use crate::common::{Events, ScriptedPeer, HandlerEvent, account, events, sdp, test_ua, spec};
 use std::net::SocketAddr;
 use strowger_sip::leg::{Leg, LegEndedBy, LegEvent};
 use strowger_sip::message::{HeaderName, Request, Response, response_to};
 use strowger_sip::transport::Flow;
 
-const ANSWER: HeaderName = HeaderName::ProxyAuthorization;
+const AUTH_HEADER: HeaderName = HeaderName::ProxyAuthorization;
 
 /// Calls the carrier with credentials for the realm `lines`.
-async fn call(side: &crate::common::Side, carrier: &Script) -> (Leg, Events) {
-    let (sink, at_leg) = events();
-    let mut invite = spec(Flow::udp(side.address, carrier.address()), Some(sdp(1)));
+async fn call(ua: &crate::common::TestUa, carrier: &ScriptedPeer) -> (Leg, Events) {
+    let (sink, leg_events) = events();
+    let mut invite = spec(Flow::udp(ua.address, carrier.address()), Some(sdp(1)));
     invite.credentials = Some(account());
-    (side.endpoint.invite(invite, sink).unwrap(), at_leg)
+    (ua.endpoint.invite(invite, sink).unwrap(), leg_events)
 }
 
 fn challenge(request: &Request, realm: &str) -> Response {
@@ -23,10 +23,10 @@ fn challenge(request: &Request, realm: &str) -> Response {
 }
 
 /// The next request with this method that carries credentials; others are challenged.
-async fn answered(carrier: &Script, method: &str) -> (Request, SocketAddr) {
+async fn authenticated(carrier: &ScriptedPeer, method: &str) -> (Request, SocketAddr) {
     loop {
         let (request, from) = carrier.request(method).await;
-        if request.headers.get(&ANSWER).is_some() {
+        if request.headers.get(&AUTH_HEADER).is_some() {
             return (request, from);
         }
         let response = challenge(&request, "lines");
@@ -34,11 +34,11 @@ async fn answered(carrier: &Script, method: &str) -> (Request, SocketAddr) {
     }
 }
 
-async fn accept(carrier: &Script, invite: &(Request, SocketAddr)) {
+async fn accept(carrier: &ScriptedPeer, invite: &(Request, SocketAddr)) {
     accept_as(carrier, invite, "carrier").await;
 }
 
-async fn accept_as(carrier: &Script, (request, from): &(Request, SocketAddr), tag: &str) {
+async fn accept_as(carrier: &ScriptedPeer, (request, from): &(Request, SocketAddr), tag: &str) {
     let contact = format!("<sip:carrier@{}>", carrier.address());
     let response = response_to(request, 200, "", Some(tag));
     let response = response.with_header(HeaderName::Contact, contact);
@@ -47,13 +47,13 @@ async fn accept_as(carrier: &Script, (request, from): &(Request, SocketAddr), ta
 }
 
 #[tokio::test]
-async fn every_request_of_a_call_answers_its_challenge() {
-    let (side, carrier) = (side(), Script::new().await);
-    let (leg, mut at_leg) = call(&side, &carrier).await;
-    let invite = answered(&carrier, "INVITE").await;
+async fn every_request_in_a_call_is_authenticated() {
+    let (ua, carrier) = (test_ua(), ScriptedPeer::new().await);
+    let (leg, mut leg_events) = call(&ua, &carrier).await;
+    let invite = authenticated(&carrier, "INVITE").await;
     assert_eq!(invite.0.headers.cseq().unwrap().number, 2);
     accept(&carrier, &invite).await;
-    assert!(matches!(at_leg.next().await, LegEvent::Answered { .. }));
+    assert!(matches!(leg_events.next().await, LegEvent::Answered { .. }));
     leg.ack(None).unwrap();
     let ack = loop {
         let (ack, _) = carrier.request("ACK").await;
@@ -62,62 +62,62 @@ async fn every_request_of_a_call_answers_its_challenge() {
             break ack;
         }
     };
-    assert_eq!(ack.headers.get(&ANSWER), invite.0.headers.get(&ANSWER));
+    assert_eq!(ack.headers.get(&AUTH_HEADER), invite.0.headers.get(&AUTH_HEADER));
 
     leg.reinvite(Some(sdp(2))).unwrap();
-    let change = answered(&carrier, "INVITE").await;
-    accept(&carrier, &change).await;
-    let changed = at_leg.next().await;
-    assert!(matches!(changed, LegEvent::ReinviteAnswered { .. }));
+    let reinvite = authenticated(&carrier, "INVITE").await;
+    accept(&carrier, &reinvite).await;
+    let event = leg_events.next().await;
+    assert!(matches!(event, LegEvent::ReinviteAnswered { .. }));
 
     leg.bye(None).unwrap();
-    let bye = answered(&carrier, "BYE").await;
+    let bye = authenticated(&carrier, "BYE").await;
     let ok = response_to(&bye.0, 200, "", None);
     carrier.send(ok.to_bytes(), bye.1).await;
     let by = LegEndedBy::Us;
-    assert_eq!(at_leg.next().await, LegEvent::Ended { by, q850: None });
+    assert_eq!(leg_events.next().await, LegEvent::Ended { by, q850: None });
 }
 
 #[tokio::test]
-async fn bye_of_a_further_fork_answers_its_challenge() {
-    let (side, carrier) = (side(), Script::new().await);
-    let (_leg, mut at_leg) = call(&side, &carrier).await;
-    let invite = answered(&carrier, "INVITE").await;
+async fn bye_to_extra_fork_is_authenticated() {
+    let (ua, carrier) = (test_ua(), ScriptedPeer::new().await);
+    let (_leg, mut leg_events) = call(&ua, &carrier).await;
+    let invite = authenticated(&carrier, "INVITE").await;
     accept(&carrier, &invite).await;
-    assert!(matches!(at_leg.next().await, LegEvent::Answered { .. }));
+    assert!(matches!(leg_events.next().await, LegEvent::Answered { .. }));
     accept_as(&carrier, &invite, "fork").await;
-    let (bye, from) = answered(&carrier, "BYE").await;
+    let (bye, from) = authenticated(&carrier, "BYE").await;
     assert_eq!(bye.headers.to_tag(), Some("fork"));
     let ok = response_to(&bye, 200, "", None);
     carrier.send(ok.to_bytes(), from).await;
-    assert_eq!(at_leg.try_next(), None);
+    assert_eq!(leg_events.try_next(), None);
 }
 
 #[tokio::test]
-async fn bye_of_an_orphaned_leg_answers_its_challenge() {
-    let (side, carrier) = (side(), Script::new().await);
-    let (leg, _at_leg) = call(&side, &carrier).await;
-    let invite = answered(&carrier, "INVITE").await;
+async fn bye_for_orphaned_leg_is_authenticated() {
+    let (ua, carrier) = (test_ua(), ScriptedPeer::new().await);
+    let (leg, _leg_events) = call(&ua, &carrier).await;
+    let invite = authenticated(&carrier, "INVITE").await;
     leg.detach();
     accept(&carrier, &invite).await;
-    let (bye, from) = answered(&carrier, "BYE").await;
+    let (bye, from) = authenticated(&carrier, "BYE").await;
     let ok = response_to(&bye, 200, "", None);
     carrier.send(ok.to_bytes(), from).await;
-    let over = loop {
-        if let Seen::Over(token) = side.seen().await {
+    let ended = loop {
+        if let HandlerEvent::OrphanEnded(token) = ua.next_event().await {
             break token;
         }
     };
-    assert_eq!(over, leg.token());
+    assert_eq!(ended, leg.token());
 }
 
 #[tokio::test]
-async fn a_foreign_realm_gets_no_answer() {
-    let (side, carrier) = (side(), Script::new().await);
-    let (_leg, mut at_leg) = call(&side, &carrier).await;
+async fn unknown_realm_gets_no_credentials() {
+    let (ua, carrier) = (test_ua(), ScriptedPeer::new().await);
+    let (_leg, mut leg_events) = call(&ua, &carrier).await;
     let (request, from) = carrier.request("INVITE").await;
     let response = challenge(&request, "thief");
     carrier.send(response.to_bytes(), from).await;
-    let failed = at_leg.next().await;
+    let failed = leg_events.next().await;
     assert!(matches!(failed, LegEvent::Failed { status: 407, .. }));
 }

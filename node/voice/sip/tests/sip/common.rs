@@ -18,7 +18,7 @@ use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::time::timeout;
 
 pub const LOOPBACK: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
-pub const PATIENCE: Duration = Duration::from_secs(8);
+pub const TIMEOUT: Duration = Duration::from_secs(8);
 pub const KEY: [u8; 32] = [3; 32];
 pub const SDP: &str = "v=0\r\no=a 1 1 IN IP4 127.0.0.1\r\ns=-\r\nc=IN IP4 127.0.0.1\r\nt=0 0\r\n\
     m=audio 4000 RTP/AVP 0\r\n";
@@ -37,15 +37,15 @@ pub fn next_token() -> LegToken {
     LegToken { index: NEXT.fetch_add(1, Ordering::Relaxed), n: 0, epoch: 1 }
 }
 
-pub enum Seen {
+pub enum HandlerEvent {
     Invite(IncomingInvite),
     Request(IncomingRequest),
     Unrouted(LegToken, Vec<u8>, Flow),
-    Via(Flow, Bytes),
-    Over(LegToken),
+    SendVia(Flow, Bytes),
+    OrphanEnded(LegToken),
 }
 
-pub struct Queue(pub UnboundedSender<Seen>, pub bool);
+pub struct QueueHandler(pub UnboundedSender<HandlerEvent>, pub bool);
 
 /// The current registration flows of each leg's phone.
 pub static REGISTERED: std::sync::Mutex<Vec<(LegToken, Flow)>> = std::sync::Mutex::new(Vec::new());
@@ -54,24 +54,24 @@ pub static REGISTERED: std::sync::Mutex<Vec<(LegToken, Flow)>> = std::sync::Mute
 pub static ROAMING: std::sync::Mutex<Vec<LegToken>> = std::sync::Mutex::new(Vec::new());
 
 /// Call-IDs of calls that are about to fail over.
-pub static AWAITED: std::sync::Mutex<Vec<String>> = std::sync::Mutex::new(Vec::new());
+pub static FAILOVER_PENDING: std::sync::Mutex<Vec<String>> = std::sync::Mutex::new(Vec::new());
 
-impl Handler for Queue {
+impl Handler for QueueHandler {
     fn on_request(&self, request: IncomingRequest) {
-        let _ = self.0.send(Seen::Request(request));
+        let _ = self.0.send(HandlerEvent::Request(request));
     }
 
     fn on_invite(&self, invite: IncomingInvite) {
-        let _ = self.0.send(Seen::Invite(invite));
+        let _ = self.0.send(HandlerEvent::Invite(invite));
     }
 
     fn on_unrouted(&self, token: LegToken, raw: &[u8], flow: Flow) -> bool {
-        let _ = self.0.send(Seen::Unrouted(token, raw.to_vec(), flow));
+        let _ = self.0.send(HandlerEvent::Unrouted(token, raw.to_vec(), flow));
         self.1
     }
 
     fn is_failover_pending(&self, call_id: &str) -> bool {
-        AWAITED.lock().unwrap().iter().any(|one| one == call_id)
+        FAILOVER_PENDING.lock().unwrap().iter().any(|pending| pending == call_id)
     }
 
     fn on_orphaned_leg(&self, _token: LegToken) -> bool {
@@ -79,7 +79,7 @@ impl Handler for Queue {
     }
 
     fn on_orphaned_leg_ended(&self, token: LegToken) {
-        let _ = self.0.send(Seen::Over(token));
+        let _ = self.0.send(HandlerEvent::OrphanEnded(token));
     }
 
     fn credentials(&self, _token: LegToken) -> Option<Credentials> {
@@ -87,12 +87,12 @@ impl Handler for Queue {
     }
 
     fn flow_resolver(&self, token: LegToken) -> Option<FlowResolver> {
-        let own = move || {
+        let resolve = move || {
             let all = REGISTERED.lock().unwrap();
-            let own = all.iter().rev().filter(|(leg, _)| *leg == token);
-            own.map(|(_, flow)| *flow).collect()
+            let entries = all.iter().rev().filter(|(leg, _)| *leg == token);
+            entries.map(|(_, flow)| *flow).collect()
         };
-        Some(Arc::new(own))
+        Some(Arc::new(resolve))
     }
 
     fn may_roam(&self, token: LegToken) -> bool {
@@ -100,7 +100,7 @@ impl Handler for Queue {
     }
 
     fn send_via(&self, flow: Flow, bytes: Bytes) -> bool {
-        let _ = self.0.send(Seen::Via(flow, bytes));
+        let _ = self.0.send(HandlerEvent::SendVia(flow, bytes));
         true
     }
 }
@@ -110,44 +110,44 @@ pub fn account() -> Credentials {
     Credentials { user: "co1".to_owned(), password: "geheim".to_owned(), realms: vec!["lines".to_owned()] }
 }
 
-pub struct Side {
+pub struct TestUa {
     pub endpoint: Endpoint,
     pub address: SocketAddr,
     pub tcp: SocketAddr,
-    pub seen: Mutex<UnboundedReceiver<Seen>>,
+    pub handler_events: Mutex<UnboundedReceiver<HandlerEvent>>,
 }
 
-pub fn side_with(passes_on: bool, adjust: impl FnOnce(&mut EndpointConfig)) -> Side {
+pub fn test_ua_with(forwards: bool, configure: impl FnOnce(&mut EndpointConfig)) -> TestUa {
     let (sender, receiver) = unbounded_channel();
     let mut config = EndpointConfig::new(KEY);
     config.intervals = intervals();
-    adjust(&mut config);
-    let endpoint = Endpoint::start(config, Arc::new(Queue(sender, passes_on)));
+    configure(&mut config);
+    let endpoint = Endpoint::start(config, Arc::new(QueueHandler(sender, forwards)));
     let bound = endpoint.bind(LOOPBACK, 0, Some(0)).unwrap();
-    Side { endpoint, address: bound.udp, tcp: bound.tcp.unwrap(), seen: Mutex::new(receiver) }
+    TestUa { endpoint, address: bound.udp, tcp: bound.tcp.unwrap(), handler_events: Mutex::new(receiver) }
 }
 
-pub fn side() -> Side {
-    side_with(false, |_| {})
+pub fn test_ua() -> TestUa {
+    test_ua_with(false, |_| {})
 }
 
 /// Shuts an endpoint down and starts a new one on its address.
-pub async fn heir(of: &Side) -> Side {
-    of.endpoint.shutdown().await;
-    let new = side();
+pub async fn fail_over(old: &TestUa) -> TestUa {
+    old.endpoint.shutdown().await;
+    let new = test_ua();
     new.endpoint.unbind(LOOPBACK).await;
-    new.endpoint.bind(LOOPBACK, of.address.port(), None).unwrap();
+    new.endpoint.bind(LOOPBACK, old.address.port(), None).unwrap();
     new
 }
 
-impl Side {
-    pub async fn seen(&self) -> Seen {
-        timeout(PATIENCE, self.seen.lock().await.recv()).await.unwrap().unwrap()
+impl TestUa {
+    pub async fn next_event(&self) -> HandlerEvent {
+        timeout(TIMEOUT, self.handler_events.lock().await.recv()).await.unwrap().unwrap()
     }
 
     pub async fn invite(&self) -> IncomingInvite {
-        match self.seen().await {
-            Seen::Invite(invite) => invite,
+        match self.next_event().await {
+            HandlerEvent::Invite(invite) => invite,
             _ => panic!("not an INVITE"),
         }
     }
@@ -175,12 +175,12 @@ pub fn spec(flow: Flow, sdp: Option<String>) -> strowger_sip::leg::InviteSpec {
         from: NameAddr::new(Uri::sip(Some("caller"), "demo.invalid", None)),
         to: NameAddr::new(Uri::sip(Some("callee"), "demo.invalid", None)),
         sdp,
-        other_sdps: Vec::new(),
+        fallback_sdps: Vec::new(),
         headers: Vec::new(),
         credentials: None,
-        keeps_crossed: false,
+        reports_crossed: false,
         resumed_epoch: None,
-        heard_within: None,
+        response_timeout: None,
     }
 }
 
@@ -193,7 +193,7 @@ pub fn events() -> (LegSink, Events) {
 
 impl Events {
     pub async fn next(&mut self) -> LegEvent {
-        timeout(PATIENCE, self.0.recv()).await.expect("timed out waiting for a leg event").unwrap().1
+        timeout(TIMEOUT, self.0.recv()).await.expect("timed out waiting for a leg event").unwrap().1
     }
 
     pub fn try_next(&mut self) -> Option<LegEvent> {
@@ -202,11 +202,11 @@ impl Events {
 }
 
 /// A raw UDP peer driven entirely by the test.
-pub struct Script {
+pub struct ScriptedPeer {
     pub socket: UdpSocket,
 }
 
-impl Script {
+impl ScriptedPeer {
     pub async fn new() -> Self {
         Self { socket: UdpSocket::bind("127.0.0.1:0").await.unwrap() }
     }
@@ -217,7 +217,7 @@ impl Script {
 
     pub async fn next(&self) -> (Message, SocketAddr) {
         let mut buffer = vec![0; 65_535];
-        let (length, from) = timeout(PATIENCE, self.socket.recv_from(&mut buffer)).await.expect("timed out waiting for a message").unwrap();
+        let (length, from) = timeout(TIMEOUT, self.socket.recv_from(&mut buffer)).await.expect("timed out waiting for a message").unwrap();
         (parse(&buffer[..length]).expect("a valid message"), from)
     }
 
@@ -249,16 +249,16 @@ impl Script {
     }
 
     /// The head of a request from this peer.
-    pub fn text(&self, method: &str, cseq: u32, branch: &str, to_tag: &str, extra: &str) -> String {
-        let me = self.address();
+    pub fn request_text(&self, method: &str, cseq: u32, branch: &str, to_tag: &str, extra: &str) -> String {
+        let local = self.address();
         let tag = if to_tag.is_empty() { String::new() } else { format!(";tag={to_tag}") };
         format!(
             "{method} sip:x@127.0.0.1 SIP/2.0\r\n\
-             Via: SIP/2.0/UDP {me};rport;branch=z9hG4bK{branch}\r\n\
+             Via: SIP/2.0/UDP {local};rport;branch=z9hG4bK{branch}\r\n\
              Max-Forwards: 70\r\nFrom: <sip:script@demo.invalid>;tag=script\r\n\
              To: <sip:x@demo.invalid>{tag}\r\nCall-ID: script-{}\r\nCSeq: {cseq} {method}\r\n\
-             Contact: <sip:script@{me}>\r\n{extra}",
-            me.port()
+             Contact: <sip:script@{local}>\r\n{extra}",
+            local.port()
         )
     }
 
@@ -266,8 +266,8 @@ impl Script {
     pub fn with_sdp(&self, method: &str, cseq: u32, branch: &str, to_tag: &str) -> String {
         let text = sdp(cseq);
         let body = format!("Content-Type: application/sdp\r\nContent-Length: {}\r\n\r\n{text}", text.len());
-        self.text(method, cseq, branch, to_tag, &body)
+        self.request_text(method, cseq, branch, to_tag, &body)
     }
 }
 
-pub const END: &str = "Content-Length: 0\r\n\r\n";
+pub const EMPTY_BODY: &str = "Content-Length: 0\r\n\r\n";

@@ -1,19 +1,19 @@
 //! DTMF via INFO over a lossy network: each digit arrives exactly once, in order.
 
-use crate::common::{END, Events, Script, Seen, Side, events, intervals, next_token, sdp, side};
+use crate::common::{EMPTY_BODY, Events, ScriptedPeer, HandlerEvent, TestUa, events, intervals, next_token, sdp, test_ua};
 use strowger_sip::leg::{Leg, LegEvent};
 use strowger_sip::message::{Message, response_to};
 use tokio::time::timeout;
 
-const KIND: &str = "application/dtmf-relay";
+const CONTENT_TYPE: &str = "application/dtmf-relay";
 /// Digits per call in each direction, within a leg's limit on pending requests.
-const KEYS: usize = 30;
+const DIGITS_PER_CALL: usize = 30;
 
 /// Deterministic packet loss of two percent.
 struct Loss(u64);
 
 impl Loss {
-    fn hits(&mut self) -> bool {
+    fn should_drop(&mut self) -> bool {
         // SplitMix64.
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
         let mut mixed = self.0;
@@ -25,18 +25,18 @@ impl Loss {
 
 /// The INFO bodies for a call's digits, including repeated digits.
 fn bodies(call: usize) -> Vec<String> {
-    let key = |n: usize| (call + n / 2) % 10;
-    let body = |n| format!("Signal={}\r\nDuration={}\r\n", key(n), 100 + n);
-    (0..KEYS).map(body).collect()
+    let digit = |n: usize| (call + n / 2) % 10;
+    let body = |n| format!("Signal={}\r\nDuration={}\r\n", digit(n), 100 + n);
+    (0..DIGITS_PER_CALL).map(body).collect()
 }
 
 /// Establishes an inbound call; also returns our tag.
-async fn call(us: &Side, phone: &Script) -> (Leg, Events, String) {
+async fn call(ua: &TestUa, phone: &ScriptedPeer) -> (Leg, Events, String) {
     let invite = phone.with_sdp("INVITE", 1, "a", "");
-    phone.send(invite, us.address).await;
+    phone.send(invite, ua.address).await;
     // Late responses from the previous call may come first.
     let invite = loop {
-        if let Seen::Invite(invite) = us.seen().await {
+        if let HandlerEvent::Invite(invite) = ua.next_event().await {
             break invite;
         }
     };
@@ -45,23 +45,23 @@ async fn call(us: &Side, phone: &Script) -> (Leg, Events, String) {
     leg.answer(sdp(2)).unwrap();
     let answer = phone.response("INVITE", 200).await;
     let tag = answer.headers.to_tag().unwrap().to_owned();
-    let ack = phone.text("ACK", 1, "b", &tag, END);
-    phone.send(ack, us.address).await;
+    let ack = phone.request_text("ACK", 1, "b", &tag, EMPTY_BODY);
+    phone.send(ack, ua.address).await;
     assert_eq!(events.next().await, LegEvent::Acked { sdp: None });
     (leg, events, tag)
 }
 
 /// Sends the digits from the phone, retransmitting each until it is answered.
-async fn press(us: &Side, phone: &Script, tag: &str, keys: &[String], loss: &mut Loss) {
-    for (number, key) in (2..).zip(keys) {
-        let length = key.len();
-        let body = format!("Content-Type: {KIND}\r\nContent-Length: {length}\r\n\r\n{key}");
-        let info = phone.text("INFO", number, &format!("key{number}"), tag, &body);
+async fn send_digits(ua: &TestUa, phone: &ScriptedPeer, tag: &str, digits: &[String], loss: &mut Loss) {
+    for (cseq, digit) in (2..).zip(digits) {
+        let length = digit.len();
+        let body = format!("Content-Type: {CONTENT_TYPE}\r\nContent-Length: {length}\r\n\r\n{digit}");
+        let info = phone.request_text("INFO", cseq, &format!("key{cseq}"), tag, &body);
         loop {
-            if !loss.hits() {
-                phone.send(&info, us.address).await;
+            if !loss.should_drop() {
+                phone.send(&info, ua.address).await;
             }
-            if is_answered(phone, number, loss).await {
+            if is_answered(phone, cseq, loss).await {
                 break;
             }
         }
@@ -69,13 +69,13 @@ async fn press(us: &Side, phone: &Script, tag: &str, keys: &[String], loss: &mut
 }
 
 /// Waits for the 200 to a request until its retransmission is due.
-async fn is_answered(phone: &Script, number: u32, loss: &mut Loss) -> bool {
+async fn is_answered(phone: &ScriptedPeer, cseq: u32, loss: &mut Loss) -> bool {
     while let Ok((message, _)) = timeout(intervals().t1, phone.next()).await {
         let Message::Response(response) = message else {
             continue;
         };
-        let is_own = response.headers.cseq().unwrap().number == number;
-        if is_own && !loss.hits() {
+        let is_match = response.headers.cseq().unwrap().number == cseq;
+        if is_match && !loss.should_drop() {
             assert_eq!(response.status, 200);
             return true;
         }
@@ -84,67 +84,67 @@ async fn is_answered(phone: &Script, number: u32, loss: &mut Loss) -> bool {
 }
 
 /// Receives all digits at the phone, rejecting out-of-order requests as RFC 3261 §12.2.2 requires.
-async fn take(us: &Side, phone: &Script, loss: &mut Loss) -> Vec<String> {
-    let (mut keys, mut last, mut answered) = (Vec::new(), 0, Vec::new());
-    while keys.len() < KEYS {
+async fn receive_digits(ua: &TestUa, phone: &ScriptedPeer, loss: &mut Loss) -> Vec<String> {
+    let (mut digits, mut last, mut answered) = (Vec::new(), 0, Vec::new());
+    while digits.len() < DIGITS_PER_CALL {
         let (message, _) = phone.next().await;
         let Message::Request(request) = message else {
             continue;
         };
-        if request.method.as_str() != "INFO" || loss.hits() {
+        if request.method.as_str() != "INFO" || loss.should_drop() {
             continue;
         }
-        let number = request.headers.cseq().unwrap().number;
-        let is_repeated = answered.contains(&number);
-        let status = if is_repeated || number > last { 200 } else { 500 };
-        if !is_repeated && status == 200 {
-            last = number;
-            keys.push(String::from_utf8(request.body.to_vec()).unwrap());
-            answered.push(number);
+        let cseq = request.headers.cseq().unwrap().number;
+        let is_retransmission = answered.contains(&cseq);
+        let status = if is_retransmission || cseq > last { 200 } else { 500 };
+        if !is_retransmission && status == 200 {
+            last = cseq;
+            digits.push(String::from_utf8(request.body.to_vec()).unwrap());
+            answered.push(cseq);
         }
-        if !loss.hits() {
+        if !loss.should_drop() {
             let response = response_to(&request, status, "", None);
-            phone.send(response.to_bytes(), us.address).await;
+            phone.send(response.to_bytes(), ua.address).await;
         }
     }
-    keys
+    digits
 }
 
 /// Sends `count` digits in each direction.
-async fn each_arrives_once(count: usize) {
+async fn assert_digits_arrive_once(count: usize) {
     let seed = 4_733;
     println!("{count} digits in each direction, seed {seed}");
     let mut loss = Loss(seed);
-    let us = side();
+    let ua = test_ua();
     // Keep the phones' ports bound, so that Call-IDs stay unique.
     let mut phones = Vec::new();
-    for number in 0..count.div_ceil(KEYS) {
-        let phone = Script::new().await;
-        let (leg, mut events, tag) = call(&us, &phone).await;
-        let keys = bodies(number);
-        press(&us, &phone, &tag, &keys, &mut loss).await;
-        for key in &keys {
-            let expected = LegEvent::Info { content_type: KIND.to_owned(), body: key.clone().into() };
+    for number in 0..count.div_ceil(DIGITS_PER_CALL) {
+        let phone = ScriptedPeer::new().await;
+        let (leg, mut events, tag) = call(&ua, &phone).await;
+        let digits = bodies(number);
+        send_digits(&ua, &phone, &tag, &digits, &mut loss).await;
+        for digit in &digits {
+            let expected = LegEvent::Info { content_type: CONTENT_TYPE.to_owned(), body: digit.clone().into() };
             assert_eq!(events.next().await, expected);
         }
         assert_eq!(events.try_next(), None, "no duplicate digits");
         // Send digits faster than they are answered.
-        for key in &keys {
-            leg.send_info(KIND, key.clone()).unwrap();
+        for digit in &digits {
+            leg.send_info(CONTENT_TYPE, digit.clone()).unwrap();
         }
-        assert_eq!(take(&us, &phone, &mut loss).await, keys);
+        assert_eq!(receive_digits(&ua, &phone, &mut loss).await, digits);
         leg.detach();
         phones.push(phone);
     }
 }
 
 #[tokio::test]
-async fn each_key_in_an_info_arrives_once_despite_losses() {
-    each_arrives_once(600).await;
+async fn info_dtmf_arrives_once_despite_packet_loss() {
+    assert_digits_arrive_once(600).await;
 }
 
 #[tokio::test]
 #[ignore = "make test-long PART=crates"]
-async fn ten_thousand_keys_in_infos_arrive_once() {
-    each_arrives_once(10_000).await;
+async fn ten_thousand_info_digits_arrive_once() {
+    assert_digits_arrive_once(10_000).await;
 }

@@ -9,12 +9,12 @@ use strowger_tests::torture;
 /// Input counts for the long fuzz test. The media tests supply the rest of a million inputs: RTP, ICE checks and
 /// handshakes.
 const MESSAGES: usize = 500_000;
-const DESCRIPTIONS: usize = 200_000;
+const SDPS: usize = 200_000;
 /// Allowed memory growth after the first tenth of the messages, in KiB.
 const GROWTH_MAX: u64 = 20_000;
 
 /// An SDP with SRTP, WebRTC and T.38 attributes.
-const DESCRIPTION: &str = "v=0\r\no=- 1 2 IN IP4 192.0.2.20\r\ns=-\r\nc=IN IP6 2001:db8::20\r\nt=0 0\r\n\
+const SAMPLE_SDP: &str = "v=0\r\no=- 1 2 IN IP4 192.0.2.20\r\ns=-\r\nc=IN IP6 2001:db8::20\r\nt=0 0\r\n\
     a=group:BUNDLE 0\r\na=ice-lite\r\nm=audio 40000 UDP/TLS/RTP/SAVPF 111 9 0 101\r\nc=IN IP4 192.0.2.20\r\n\
     a=mid:0\r\na=rtpmap:111 opus/48000/2\r\na=fmtp:111 minptime=10;useinbandfec=1\r\n\
     a=rtpmap:101 telephone-event/8000\r\na=fmtp:101 0-16\r\na=ptime:20\r\na=sendrecv\r\na=rtcp-mux\r\n\
@@ -32,7 +32,7 @@ fn corpus() -> Vec<Vec<u8>> {
 }
 
 /// Calls every accessor that the PBX uses on accepted messages; none may panic.
-fn touch(message: &Message) {
+fn call_accessors(message: &Message) {
     let headers = message.headers();
     let _ = (headers.from(), headers.to(), headers.via(), headers.cseq(), headers.contact_uri());
     let _ = (headers.from_tag(), headers.to_tag(), headers.session_expires(), headers.q850());
@@ -73,7 +73,7 @@ proptest! {
     ) {
         mutate(&mut bytes, &edits);
         match parse(&bytes) {
-            Ok(message) => touch(&message),
+            Ok(message) => call_accessors(&message),
             Err(rejected) => {
                 if let Some(response) = rejected.response {
                     let _ = response.to_bytes();
@@ -96,9 +96,9 @@ proptest! {
     ) {
         mutate(&mut bytes, &edits);
         if let Ok(first) = parse(&bytes) {
-            let again = parse(&first.to_bytes());
-            prop_assert!(again.is_ok(), "{:?}", again.err());
-            prop_assert_eq!(first.to_bytes(), again.unwrap().to_bytes());
+            let reparsed = parse(&first.to_bytes());
+            prop_assert!(reparsed.is_ok(), "{:?}", reparsed.err());
+            prop_assert_eq!(first.to_bytes(), reparsed.unwrap().to_bytes());
         }
     }
 }
@@ -107,8 +107,8 @@ proptest! {
 fn resident_kib() -> u64 {
     let status = std::fs::read_to_string("/proc/self/status").unwrap();
     let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"));
-    let word = line.and_then(|rest| rest.split_whitespace().next());
-    word.unwrap().parse().unwrap()
+    let value = line.and_then(|rest| rest.split_whitespace().next());
+    value.unwrap().parse().unwrap()
 }
 
 /// Up to a dozen deterministic mutations (SplitMix64).
@@ -126,37 +126,37 @@ fn edits(state: &mut u64) -> Vec<(u16, u8, u8)> {
 
 #[test]
 #[ignore = "make test-long PART=crates"]
-fn changed_messages_end_nothing_and_leave_nothing() {
+fn fuzzed_input_neither_panics_nor_leaks() {
     let messages = corpus();
     let (mut state, mut before, mut accepted) = (1, 0, 0);
-    for place in 0..MESSAGES {
-        let mut bytes = messages[place % messages.len()].clone();
+    for i in 0..MESSAGES {
+        let mut bytes = messages[i % messages.len()].clone();
         mutate(&mut bytes, &edits(&mut state));
         match parse(&bytes) {
             Ok(message) => {
-                touch(&message);
+                call_accessors(&message);
                 accepted += 1;
             }
             Err(rejected) => drop(rejected.response.map(|response| response.to_bytes())),
         }
-        if place == MESSAGES / 10 {
+        if i == MESSAGES / 10 {
             before = resident_kib();
         }
     }
     println!("{MESSAGES} messages, {accepted} accepted");
     assert!(accepted > MESSAGES / 100 && accepted < MESSAGES);
-    assert!(sdp::parse(DESCRIPTION).is_ok());
+    assert!(sdp::parse(SAMPLE_SDP).is_ok());
     accepted = 0;
-    for _ in 0..DESCRIPTIONS {
-        let mut bytes = DESCRIPTION.as_bytes().to_vec();
+    for _ in 0..SDPS {
+        let mut bytes = SAMPLE_SDP.as_bytes().to_vec();
         mutate(&mut bytes, &edits(&mut state));
-        let read = sdp::parse(&String::from_utf8_lossy(&bytes));
-        accepted += usize::from(read.is_ok());
+        let parsed = sdp::parse(&String::from_utf8_lossy(&bytes));
+        accepted += usize::from(parsed.is_ok());
     }
-    println!("{DESCRIPTIONS} SDPs, {accepted} accepted");
-    let grown = resident_kib().saturating_sub(before);
-    println!("memory: {before} KiB at first, {grown} KiB more at the end");
-    assert!(grown < GROWTH_MAX, "{grown} KiB");
+    println!("{SDPS} SDPs, {accepted} accepted");
+    let growth = resident_kib().saturating_sub(before);
+    println!("memory: {before} KiB at first, {growth} KiB more at the end");
+    assert!(growth < GROWTH_MAX, "{growth} KiB");
 }
 
 /// We reject some messages that another well-tested parser accepts, but only for errors that it does not check.
@@ -165,17 +165,17 @@ fn agrees_with_another_parser_on_the_corpus() {
     /// Unambiguous errors that only we tolerate.
     const TOLERATED: &[&str] = &["Date in another time zone", "two Max-Forwards", "overflow in optional headers"];
     let limits = sipx_sip::Limits::datagram();
-    let mut differ = Vec::new();
+    let mut mismatches = Vec::new();
     for case in torture::cases() {
         let theirs = sipx_sip::parse_datagram(Bytes::from(case.bytes.clone()), &limits);
         let theirs =
             theirs.is_ok_and(|message| sipx_sip::validate(&message).iter().all(sipx_sip::Finding::is_repairable));
         let ours = parse(&case.bytes).is_ok();
         if theirs != ours && !TOLERATED.contains(&case.name) {
-            differ.push((ours, case.name));
+            mismatches.push((ours, case.name));
         }
     }
     // We are stricter only where RFC 4475 demands 400 and the other parser leaves the check to
     // the code that reads the header.
-    assert!(differ.iter().all(|(ours, _)| !ours), "{differ:#?}");
+    assert!(mismatches.iter().all(|(ours, _)| !ours), "{mismatches:#?}");
 }

@@ -1,6 +1,6 @@
 //! The test phone against a minimal PBX: digest registration and a challenged call.
 
-use crate::common::{LOOPBACK, Seen, Side, events, next_token, sdp, side};
+use crate::common::{LOOPBACK, HandlerEvent, TestUa, events, next_token, sdp, test_ua};
 use std::time::SystemTime;
 use strowger_sip::digest::{Algorithm, Challenge, DigestResponse, DigestVerdict, Verifier, ha1};
 use strowger_sip::leg::{LegEndedBy, LegEvent};
@@ -9,32 +9,32 @@ use strowger_sip::phone::{Phone, PhoneConfig, PhoneError};
 use strowger_sip::registrar::{ExpiryBounds, RegisterRequest, parse_register, with_bindings};
 use strowger_sip::transport::Protocol;
 
-struct Exchange {
-    side: Side,
+struct MockPbx {
+    ua: TestUa,
     challenge: Challenge,
     verifier: Verifier,
 }
 
-impl Exchange {
+impl MockPbx {
     fn new(algorithm: Algorithm) -> Self {
         Self {
-            side: side(),
+            ua: test_ua(),
             challenge: Challenge { realm: "demo.invalid".to_owned(), algorithms: vec![algorithm] },
             verifier: Verifier::new(),
         }
     }
 
-    fn admits(&self, request: &Request) -> bool {
-        let Some(answer) = DigestResponse::from_request(request, "demo.invalid") else {
+    fn is_authorised(&self, request: &Request) -> bool {
+        let Some(digest) = DigestResponse::from_request(request, "demo.invalid") else {
             return false;
         };
-        let secret = ha1(answer.algorithm, "1001", "demo.invalid", "right");
+        let secret = ha1(digest.algorithm, "1001", "demo.invalid", "right");
         let method = request.method.as_str();
-        let verdict = self.verifier.verify(&answer, LOOPBACK, method, &secret, SystemTime::now());
-        verdict == DigestVerdict::Good
+        let verdict = self.verifier.verify(&digest, LOOPBACK, method, &secret, SystemTime::now());
+        verdict == DigestVerdict::Valid
     }
 
-    fn challenged(&self, mut response: Response) -> Response {
+    fn with_challenge(&self, mut response: Response) -> Response {
         let now = SystemTime::now();
         let values = self.challenge.header_values(&self.verifier, LOOPBACK, now, false);
         for value in values {
@@ -47,24 +47,24 @@ impl Exchange {
         let bounds = ExpiryBounds { min_s: 10, max_s: 600, default_s: 300 };
         let mut legs = Vec::new();
         loop {
-            match self.side.seen().await {
-                Seen::Request(incoming) => {
-                    let response = if self.admits(incoming.request()) {
+            match self.ua.next_event().await {
+                HandlerEvent::Request(incoming) => {
+                    let response = if self.is_authorised(incoming.request()) {
                         let Ok(RegisterRequest::Update(list)) = parse_register(incoming.request(), bounds) else {
                             panic!("expected an update");
                         };
                         let listed = list.iter().map(|binding| (binding, binding.expires_s));
                         with_bindings(incoming.response(200), listed)
                     } else {
-                        self.challenged(incoming.response(401))
+                        self.with_challenge(incoming.response(401))
                     };
                     incoming.respond(&response);
                 }
-                Seen::Invite(invite) if !self.admits(invite.request()) => {
-                    let response = self.challenged(invite.response(401));
+                HandlerEvent::Invite(invite) if !self.is_authorised(invite.request()) => {
+                    let response = self.with_challenge(invite.response(401));
                     invite.reject(&response);
                 }
-                Seen::Invite(invite) => {
+                HandlerEvent::Invite(invite) => {
                     let (sink, events) = events();
                     let leg = invite.accept(next_token(), sink).unwrap();
                     leg.answer(sdp(2)).unwrap();
@@ -77,8 +77,8 @@ impl Exchange {
 
     fn phone(&self, protocol: Protocol, password: &str) -> Phone {
         let server = match protocol {
-            Protocol::Tcp => self.side.tcp,
-            _ => self.side.address,
+            Protocol::Tcp => self.ua.tcp,
+            _ => self.ua.address,
         };
         let config = PhoneConfig {
             ip: LOOPBACK,
@@ -97,32 +97,32 @@ impl Exchange {
 async fn phone_registers_and_calls_with_md5_and_sha256() {
     for algorithm in [Algorithm::Md5, Algorithm::Sha256] {
         for protocol in [Protocol::Udp, Protocol::Tcp] {
-            let exchange = Exchange::new(algorithm);
-            let phone = exchange.phone(protocol, "right");
-            let talk = async {
+            let pbx = MockPbx::new(algorithm);
+            let phone = pbx.phone(protocol, "right");
+            let scenario = async {
                 assert_eq!(phone.register(3_600).await.unwrap(), 600);
-                let (sink, mut at_phone) = events();
+                let (sink, mut phone_events) = events();
                 let leg = phone.call("4008", Some(sdp(1)), sink).unwrap();
-                assert!(matches!(at_phone.next().await, LegEvent::Answered { .. }));
+                assert!(matches!(phone_events.next().await, LegEvent::Answered { .. }));
                 leg.ack(None).unwrap();
                 leg.bye(None).unwrap();
                 let by = LegEndedBy::Us;
-                assert_eq!(at_phone.next().await, LegEvent::Ended { by, q850: None });
+                assert_eq!(phone_events.next().await, LegEvent::Ended { by, q850: None });
             };
             tokio::select! {
-                _ = exchange.serve() => {}
-                () = talk => {}
+                _ = pbx.serve() => {}
+                () = scenario => {}
             }
         }
     }
 }
 
 #[tokio::test]
-async fn a_wrong_password_is_refused() {
-    let exchange = Exchange::new(Algorithm::Md5);
-    let phone = exchange.phone(Protocol::Udp, "wrong");
+async fn wrong_password_is_refused() {
+    let pbx = MockPbx::new(Algorithm::Md5);
+    let phone = pbx.phone(Protocol::Udp, "wrong");
     tokio::select! {
-        _ = exchange.serve() => {}
+        _ = pbx.serve() => {}
         result = phone.register(60) => {
             assert!(matches!(result, Err(PhoneError::Refused { status: 401, .. })), "{result:?}");
         }

@@ -5,12 +5,12 @@ use strowger_sip::message::response_to;
 use strowger_sip::transport::{Flow, Protocol};
 use tokio::net::UdpSocket;
 
-use crate::common::{END, Events, ROAMING, Script, Side, side};
-use crate::update::up;
+use crate::common::{EMPTY_BODY, Events, ROAMING, ScriptedPeer, TestUa, test_ua};
+use crate::update::establish_call;
 
 struct Call {
-    us: Side,
-    phone: Script,
+    ua: TestUa,
+    phone: ScriptedPeer,
     leg: Leg,
     events: Events,
     tag: String,
@@ -18,33 +18,33 @@ struct Call {
 
 impl Call {
     async fn new(headers: &str) -> Self {
-        let (us, phone) = (side(), Script::new().await);
-        let (leg, events, ok) = up(&us, &phone, headers).await;
+        let (ua, phone) = (test_ua(), ScriptedPeer::new().await);
+        let (leg, events, ok) = establish_call(&ua, &phone, headers).await;
         ROAMING.lock().unwrap().push(leg.token());
         let tag = ok.headers.to_tag().unwrap().to_owned();
-        Self { us, phone, leg, events, tag }
+        Self { ua, phone, leg, events, tag }
     }
 
     fn request(&self, method: &str, cseq: u32) -> String {
-        self.phone.text(method, cseq, &format!("m{cseq}"), &self.tag, END)
+        self.phone.request_text(method, cseq, &format!("m{cseq}"), &self.tag, EMPTY_BODY)
     }
 
     /// Delivers a request as if another node had received it. True if the dialog follows.
-    fn follows(&self, request: &str, protocol: Protocol, source: &Script) -> bool {
-        let flow = Flow::new(protocol, self.us.address, source.address());
-        self.us.endpoint.inject(request.as_bytes(), flow);
+    fn follows(&self, request: &str, protocol: Protocol, source: &ScriptedPeer) -> bool {
+        let flow = Flow::new(protocol, self.ua.address, source.address());
+        self.ua.endpoint.inject(request.as_bytes(), flow);
         self.leg.flow() == Some(flow)
     }
 }
 
-async fn other_host() -> Script {
+async fn other_host() -> ScriptedPeer {
     let socket = UdpSocket::bind("127.0.0.2:0").await.unwrap();
-    Script { socket }
+    ScriptedPeer { socket }
 }
 
 #[tokio::test]
-async fn new_host_needs_a_target_refresh_and_new_port_any_request() {
-    let (host, port) = (other_host().await, Script::new().await);
+async fn host_change_needs_a_target_refresh_but_port_change_does_not() {
+    let (host, port) = (other_host().await, ScriptedPeer::new().await);
     for (method, refreshes) in [("INVITE", true), ("UPDATE", true), ("INFO", false), ("OPTIONS", false)] {
         for (source, follows) in [(&host, refreshes), (&port, true)] {
             let call = Call::new("").await;
@@ -54,7 +54,7 @@ async fn new_host_needs_a_target_refresh_and_new_port_any_request() {
 }
 
 #[tokio::test]
-async fn stray_and_replayed_requests_move_nothing() {
+async fn stray_and_replayed_requests_do_not_move_the_dialog() {
     let (call, stray) = (Call::new("").await, other_host().await);
     let update = call.request("UPDATE", 5);
     assert!(call.follows(&update, Protocol::Udp, &call.phone));
@@ -67,12 +67,12 @@ async fn stray_and_replayed_requests_move_nothing() {
     ] {
         assert!(!call.follows(&request, Protocol::Udp, &stray), "{request}");
     }
-    let names_another_host = call.request("UPDATE", 9).replace("script@127.0.0.1", "script@127.0.0.2");
-    assert!(call.follows(&names_another_host, Protocol::Udp, &call.phone));
+    let foreign_contact = call.request("UPDATE", 9).replace("script@127.0.0.1", "script@127.0.0.2");
+    assert!(call.follows(&foreign_contact, Protocol::Udp, &call.phone));
 }
 
 #[tokio::test]
-async fn unauthenticated_peers_and_proxies_keep_their_address() {
+async fn unauthenticated_peers_and_proxies_cannot_roam() {
     let (guest, other) = (Call::new("").await, other_host().await);
     ROAMING.lock().unwrap().retain(|token| *token != guest.leg.token());
     for call in [guest, Call::new("Record-Route: <sip:127.0.0.1;lr>\r\n").await] {
@@ -102,7 +102,7 @@ async fn unanswered_probe_is_resent_to_the_new_address() {
     let (mut call, new) = (Call::new("").await, other_host().await);
     call.leg.send_options().unwrap();
     let (lost, _) = call.phone.request("OPTIONS").await;
-    new.send(call.request("UPDATE", 2), call.us.address).await;
+    new.send(call.request("UPDATE", 2), call.ua.address).await;
     let (resent, from) = new.request("OPTIONS").await;
     assert_eq!(resent.headers.cseq(), lost.headers.cseq());
     new.send(response_to(&resent, 200, "", None).to_bytes(), from).await;

@@ -1,11 +1,11 @@
 //! SIPp as an independent phone, in both directions. Skipped where SIPp is not installed.
 
-use crate::common::{Events, SDP, sdp, side, side_with};
+use crate::common::{Events, SDP, sdp, test_ua, test_ua_with};
 use std::process::{Command, Stdio};
 use strowger_sip::leg::{Leg, LegEvent};
 use strowger_sip::timer::Intervals;
 
-fn installed() -> bool {
+fn is_sipp_installed() -> bool {
     Command::new("sipp")
         .arg("-v")
         .stdout(Stdio::null())
@@ -15,7 +15,7 @@ fn installed() -> bool {
         .is_ok()
 }
 
-async fn follow(leg: Leg, mut events: Events) {
+async fn drive_call(leg: Leg, mut events: Events) {
     loop {
         match events.next().await {
             LegEvent::Ended { .. } => return,
@@ -30,17 +30,17 @@ async fn follow(leg: Leg, mut events: Events) {
 }
 
 #[tokio::test]
-async fn sipp_calls_us() {
-    if !installed() {
+async fn inbound_calls_from_sipp() {
+    if !is_sipp_installed() {
         return;
     }
-    let us = side_with(false, |config| config.intervals = Intervals::default());
-    let folder = std::env::temp_dir();
+    let ua = test_ua_with(false, |config| config.intervals = Intervals::default());
+    let dir = std::env::temp_dir();
     let mut sipp = tokio::process::Command::new("sipp")
         .args(["-sn", "uac", "-i", "127.0.0.1", "-m", "60", "-r", "60", "-d", "20"])
         .args(["-timeout", "12s", "-timeout_error", "-nostdin"])
-        .arg(us.address.to_string())
-        .current_dir(folder)
+        .arg(ua.address.to_string())
+        .current_dir(dir)
         .stdin(Stdio::null())
         .stdout(Stdio::null())
         .stderr(Stdio::null())
@@ -49,10 +49,10 @@ async fn sipp_calls_us() {
         .unwrap();
     let serve = async {
         loop {
-            let (leg, events) = us.incoming().await;
+            let (leg, events) = ua.incoming().await;
             leg.ring(180, None).unwrap();
             leg.answer(sdp(2)).unwrap();
-            tokio::spawn(follow(leg, events));
+            tokio::spawn(drive_call(leg, events));
         }
     };
     tokio::select! {
@@ -62,12 +62,12 @@ async fn sipp_calls_us() {
 }
 
 #[tokio::test]
-async fn we_call_sipp() {
-    if !installed() {
+async fn outbound_calls_to_sipp() {
+    if !is_sipp_installed() {
         return;
     }
-    let us = side();
-    let probe = crate::common::Script::new().await;
+    let ua = test_ua();
+    let probe = crate::common::ScriptedPeer::new().await;
     let address = probe.address();
     drop(probe);
     let mut sipp = tokio::process::Command::new("sipp")
@@ -83,8 +83,8 @@ async fn we_call_sipp() {
     let calls = async {
         // SIPp takes a moment to start listening; the INVITE is retransmitted until then.
         for _ in 0..20 {
-            let (leg, events) = us.call(address, Some(SDP.to_owned()));
-            follow(leg, events).await;
+            let (leg, events) = ua.call(address, Some(SDP.to_owned()));
+            drive_call(leg, events).await;
         }
     };
     calls.await;

@@ -1,7 +1,7 @@
 //! Unusual and malformed messages pass through a whole endpoint: valid ones are not refused, and invalid ones
 //! are answered, or dropped with a cause.
 
-use crate::common::{Queue, Seen};
+use crate::common::{QueueHandler, HandlerEvent};
 use std::sync::Arc;
 use strowger_sip::endpoint::{Endpoint, EndpointConfig};
 use strowger_sip::message::{Message, parse};
@@ -14,38 +14,38 @@ use tokio::sync::mpsc::unbounded_channel;
 async fn every_message_has_its_expected_outcome() {
     // The address is not bound, so everything sent comes back through the handler.
     let flow = Flow::udp("127.0.0.1:5060".parse().unwrap(), "127.0.0.2:5060".parse().unwrap());
-    let mut wrong = Vec::new();
+    let mut failures = Vec::new();
     for case in torture::cases() {
         let (name, expected) = (case.name, case.outcome);
-        let (sender, mut seen) = unbounded_channel();
-        let endpoint = Endpoint::start(EndpointConfig::new(crate::common::KEY), Arc::new(Queue(sender, true)));
+        let (sender, mut events) = unbounded_channel();
+        let endpoint = Endpoint::start(EndpointConfig::new(crate::common::KEY), Arc::new(QueueHandler(sender, true)));
         endpoint.inject(&case.bytes, flow);
         let dropped = |cause| endpoint.stats().dropped_total(cause) > 0;
-        let outcome = match seen.try_recv() {
-            Ok(Seen::Invite(_) | Seen::Request(_)) => Outcome::Accepted,
+        let outcome = match events.try_recv() {
+            Ok(HandlerEvent::Invite(_) | HandlerEvent::Request(_)) => Outcome::Accepted,
             // The response to a request that lacks headers cannot be parsed either.
-            Ok(Seen::Via(_, bytes)) => Outcome::Status(status_of(&bytes)),
-            Ok(Seen::Unrouted(..) | Seen::Over(_)) => panic!("{name}: unrouted"),
+            Ok(HandlerEvent::SendVia(_, bytes)) => Outcome::Status(parse_status(&bytes)),
+            Ok(HandlerEvent::Unrouted(..) | HandlerEvent::OrphanEnded(_)) => panic!("{name}: unrouted"),
             Err(_) if dropped(DropReason::MisroutedResponse) => Outcome::Stray,
             Err(_) if dropped(DropReason::Malformed) => Outcome::Malformed,
             Err(_) => panic!("{name}: dropped for another cause, or none"),
         };
         if outcome != expected {
             let error = parse(&case.bytes).err();
-            wrong.push(format!("{name}: {outcome:?}, expected {expected:?}; {error:?}"));
+            failures.push(format!("{name}: {outcome:?}, expected {expected:?}; {error:?}"));
         }
         endpoint.shutdown().await;
     }
-    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+    assert!(failures.is_empty(), "{}", failures.join("\n"));
 }
 
-fn status_of(bytes: &[u8]) -> u16 {
+fn parse_status(bytes: &[u8]) -> u16 {
     let text = String::from_utf8_lossy(bytes);
     text.split(' ').nth(1).and_then(|code| code.parse().ok()).unwrap_or(0)
 }
 
 #[test]
-fn whitespace_and_case_are_read_as_meant() {
+fn parses_folding_case_and_whitespace() {
     let Ok(Message::Request(request)) = parse(&message("folding, case and whitespace")) else {
         panic!("expected a request");
     };
@@ -60,7 +60,7 @@ fn whitespace_and_case_are_read_as_meant() {
 }
 
 #[test]
-fn the_second_request_in_a_datagram_is_ignored() {
+fn second_request_in_a_datagram_is_ignored() {
     let Ok(Message::Request(request)) = parse(&message("two requests in a datagram")) else {
         panic!("expected a request");
     };
@@ -69,7 +69,7 @@ fn the_second_request_in_a_datagram_is_ignored() {
 }
 
 #[test]
-fn an_ipv6_address_and_its_port_are_told_apart() {
+fn splits_ipv6_host_and_port() {
     for (name, host, port) in [
         ("port inside the brackets", "[2001:db8:a::1:5080]", None),
         ("port after the brackets", "[2001:db8:a::1]", Some(5_080)),
@@ -82,7 +82,7 @@ fn an_ipv6_address_and_its_port_are_told_apart() {
 }
 
 #[test]
-fn each_stream_of_a_description_has_its_own_address() {
+fn each_sdp_stream_has_its_own_address() {
     for (name, audio) in [
         ("IPv6 in SDP", "2001:db8:a::7"),
         ("both families in SDP", "198.51.100.7"),

@@ -21,7 +21,7 @@ pub enum FarEndTrust {
     Trunk,
     /// The source address of a static device.
     Device,
-    Nothing,
+    Unauthenticated,
 }
 
 /// Whether the far end has shown that it receives what we send to its address.
@@ -39,10 +39,10 @@ pub enum ReturnRoutability {
 pub struct FarEnd {
     /// The signalling host.
     pub host: IpAddr,
-    pub proof: FarEndTrust,
-    pub contact: ReturnRoutability,
+    pub trust: FarEndTrust,
+    pub routability: ReturnRoutability,
     /// The leg was already answered when this node took it over.
-    pub goes_on: bool,
+    pub is_resumed: bool,
     /// After a failover, the initial RTP sequence number: ahead of any that the far end has received.
     pub sequence_start: Option<u16>,
 }
@@ -51,29 +51,29 @@ impl FarEnd {
     /// The far end is not known yet: no audio is exchanged.
     pub const UNKNOWN: Self = Self {
         host: IpAddr::V4(Ipv4Addr::UNSPECIFIED),
-        proof: FarEndTrust::Nothing,
-        contact: ReturnRoutability::Early,
-        goes_on: false,
+        trust: FarEndTrust::Unauthenticated,
+        routability: ReturnRoutability::Early,
+        is_resumed: false,
         sequence_start: None,
     };
 
     pub fn for_caller(site: &Site, from: &Caller, host: IpAddr) -> Self {
-        let fixed = |extension| {
+        let is_static = |extension| {
             let spec = site.extensions.get(extension);
             spec.is_some_and(|spec| spec.contact.is_some())
         };
-        let proof = match (&from.trunk, &from.extension) {
+        let trust = match (&from.trunk, &from.extension) {
             (Some(_), _) => FarEndTrust::Trunk,
-            (None, Some(extension)) if fixed(extension) => FarEndTrust::Device,
+            (None, Some(extension)) if is_static(extension) => FarEndTrust::Device,
             (None, Some(_)) => FarEndTrust::Digest,
-            (None, None) => FarEndTrust::Nothing,
+            (None, None) => FarEndTrust::Unauthenticated,
         };
-        Self { host, proof, ..Self::UNKNOWN }
+        Self { host, trust, ..Self::UNKNOWN }
     }
 
     /// A far end that we call at `host`. Only registered phones have a flow in their target.
     pub fn for_callee(role: &LegRole, target: &LegTarget, host: IpAddr) -> Self {
-        let proof = match role {
+        let trust = match role {
             LegRole::Trunk(..) | LegRole::Caller => FarEndTrust::Trunk,
             LegRole::Extension(_) | LegRole::Agent(_) | LegRole::Supervisor(_) => {
                 if target.flow.is_some() {
@@ -83,31 +83,31 @@ impl FarEnd {
                 }
             }
         };
-        let contact = match proof {
+        let routability = match trust {
             FarEndTrust::Trunk => ReturnRoutability::Early,
-            FarEndTrust::Digest | FarEndTrust::Device | FarEndTrust::Nothing => ReturnRoutability::Confirmed,
+            FarEndTrust::Digest | FarEndTrust::Device | FarEndTrust::Unauthenticated => ReturnRoutability::Confirmed,
         };
-        Self { host, proof, contact, ..Self::UNKNOWN }
+        Self { host, trust, routability, ..Self::UNKNOWN }
     }
 
     /// The hosts to exchange audio with, if the SDP names `remote`.
     pub fn allowed_hosts(&self, remote: Option<SocketAddr>) -> AllowedHosts {
-        let elsewhere = remote.is_some_and(|remote| remote.ip() != self.host);
-        match (self.proof, self.contact) {
+        let is_other_host = remote.is_some_and(|remote| remote.ip() != self.host);
+        match (self.trust, self.routability) {
             // The INVITE may be forged, and name a victim or an eavesdropper.
-            (FarEndTrust::Trunk, ReturnRoutability::Answered) if elsewhere => AllowedHosts::Unconfirmed,
+            (FarEndTrust::Trunk, ReturnRoutability::Answered) if is_other_host => AllowedHosts::Unconfirmed,
             // Many trunks send no RTP before the answer, but must receive ringback for as long as it rings.
-            (FarEndTrust::Trunk, ReturnRoutability::Early) => AllowedHosts::Described,
-            (FarEndTrust::Digest | FarEndTrust::Trunk, _) if elsewhere => AllowedHosts::Claimed,
-            (FarEndTrust::Digest | FarEndTrust::Trunk, _) => AllowedHosts::Described,
-            (FarEndTrust::Device, _) | (FarEndTrust::Nothing, ReturnRoutability::Confirmed) => AllowedHosts::Signalling,
-            (FarEndTrust::Nothing, ReturnRoutability::Early | ReturnRoutability::Answered) => AllowedHosts::Unconfirmed,
+            (FarEndTrust::Trunk, ReturnRoutability::Early) => AllowedHosts::Sdp,
+            (FarEndTrust::Digest | FarEndTrust::Trunk, _) if is_other_host => AllowedHosts::UnverifiedSdp,
+            (FarEndTrust::Digest | FarEndTrust::Trunk, _) => AllowedHosts::Sdp,
+            (FarEndTrust::Device, _) | (FarEndTrust::Unauthenticated, ReturnRoutability::Confirmed) => AllowedHosts::Signalling,
+            (FarEndTrust::Unauthenticated, ReturnRoutability::Early | ReturnRoutability::Answered) => AllowedHosts::Unconfirmed,
         }
     }
 
     /// True if the caller's ACK must arrive promptly: an INVITE with a spoofed source is never acknowledged.
     pub fn may_be_spoofed(&self) -> bool {
-        self.proof != FarEndTrust::Digest
+        self.trust != FarEndTrust::Digest
     }
 
     /// True if early media may be offered. Without it, the caller generates ringback locally.
@@ -121,26 +121,26 @@ mod tests {
     use super::*;
 
     #[test]
-    fn reach_follows_proof_and_acknowledgement() {
-        use AllowedHosts::{Claimed, Described, Signalling, Unconfirmed};
+    fn allowed_hosts_depend_on_trust_and_routability() {
+        use AllowedHosts::{UnverifiedSdp, Sdp, Signalling, Unconfirmed};
         use ReturnRoutability::{Answered, Confirmed, Early};
         let host = IpAddr::from([127, 0, 0, 1]);
-        let (own, other) = ([127, 0, 0, 1], [127, 0, 0, 9]);
-        for (proof, remote, expected) in [
-            (FarEndTrust::Digest, own, [Described; 3]),
-            (FarEndTrust::Digest, other, [Claimed; 3]),
-            (FarEndTrust::Trunk, own, [Described; 3]),
-            (FarEndTrust::Trunk, other, [Described, Unconfirmed, Claimed]),
-            (FarEndTrust::Device, own, [Signalling; 3]),
+        let (same, other) = ([127, 0, 0, 1], [127, 0, 0, 9]);
+        for (trust, remote, expected) in [
+            (FarEndTrust::Digest, same, [Sdp; 3]),
+            (FarEndTrust::Digest, other, [UnverifiedSdp; 3]),
+            (FarEndTrust::Trunk, same, [Sdp; 3]),
+            (FarEndTrust::Trunk, other, [Sdp, Unconfirmed, UnverifiedSdp]),
+            (FarEndTrust::Device, same, [Signalling; 3]),
             (FarEndTrust::Device, other, [Signalling; 3]),
-            (FarEndTrust::Nothing, own, [Unconfirmed, Unconfirmed, Signalling]),
-            (FarEndTrust::Nothing, other, [Unconfirmed, Unconfirmed, Signalling]),
+            (FarEndTrust::Unauthenticated, same, [Unconfirmed, Unconfirmed, Signalling]),
+            (FarEndTrust::Unauthenticated, other, [Unconfirmed, Unconfirmed, Signalling]),
         ] {
-            let reach = [Early, Answered, Confirmed].map(|contact| {
-                let far = FarEnd { host, proof, contact, goes_on: false, sequence_start: None };
-                far.allowed_hosts(Some(SocketAddr::from((remote, 4_000))))
+            let allowed = [Early, Answered, Confirmed].map(|routability| {
+                let far_end = FarEnd { host, trust, routability, is_resumed: false, sequence_start: None };
+                far_end.allowed_hosts(Some(SocketAddr::from((remote, 4_000))))
             });
-            assert_eq!(reach, expected, "{proof:?} {remote:?}");
+            assert_eq!(allowed, expected, "{trust:?} {remote:?}");
         }
     }
 }

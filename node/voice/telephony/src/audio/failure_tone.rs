@@ -23,7 +23,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_national_tone_follows_the_announcement() {
+    fn national_tone_follows_the_announcement() {
         let zone = ToneZone::from_calling_code("44");
         for (failure, tone, ms) in
             [(CallFailure::Busy, Tone::Busy(zone), 3_250), (CallFailure::Other, Tone::Congestion(zone), 4_000)]

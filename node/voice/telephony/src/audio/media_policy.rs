@@ -18,13 +18,13 @@ pub struct MediaPolicy {
     /// The service address on which the RTP ports are bound.
     pub address: IpAddr,
     /// That address as advertised to the far end.
-    pub seen_as: IpAddr,
+    pub advertised_address: IpAddr,
     /// The trunk's codecs in order of preference; empty if none are configured.
     pub codecs: Vec<Codec>,
     /// The codecs allowed if none are configured.
-    pub usual: &'static [Codec],
-    pub keys: TrunkDtmfMode,
-    pub secure: EncryptionPolicy,
+    pub default_codecs: &'static [Codec],
+    pub dtmf_mode: TrunkDtmfMode,
+    pub encryption: EncryptionPolicy,
 }
 
 impl MediaPolicy {
@@ -36,19 +36,19 @@ impl MediaPolicy {
         (address, host): (IpAddr, IpAddr),
         trunk: Option<&TenantKey<TrunkName>>,
     ) -> Self {
-        let (codecs, keys) = {
+        let (codecs, dtmf_mode) = {
             let state = shared.state.read();
             let spec = trunk.and_then(|(tenant, name)| state.site(tenant)?.trunks.get(name));
-            spec.map_or_else(Default::default, |spec| (spec.codecs.clone(), spec.keys))
+            spec.map_or_else(Default::default, |spec| (spec.codecs.clone(), spec.dtmf_mode))
         };
         Self {
             call,
             address,
-            seen_as: shared.advertised_address(host, address),
+            advertised_address: shared.advertised_address(host, address),
             codecs,
-            usual: usual(trunk.is_some()),
-            keys,
-            secure: EncryptionPolicy::Off,
+            default_codecs: default_codecs(trunk.is_some()),
+            dtmf_mode,
+            encryption: EncryptionPolicy::Off,
         }
     }
 
@@ -59,37 +59,37 @@ impl MediaPolicy {
 
     /// Sets the site's encryption policy.
     #[must_use]
-    pub fn with_srtp(self, secure: EncryptionPolicy) -> Self {
-        Self { secure, ..self }
+    pub fn with_srtp(self, encryption: EncryptionPolicy) -> Self {
+        Self { encryption, ..self }
     }
 
     /// The codecs to offer, given the other party's `peer_codecs`. G.722 and Opus are included only if that party
     /// supports them too, or the trunk has nothing else.
-    pub fn offer_codecs(&self, mut liked: Vec<Codec>) -> Vec<Codec> {
+    pub fn offer_codecs(&self, mut peer_codecs: Vec<Codec>) -> Vec<Codec> {
         if self.codecs.is_empty() {
-            liked.retain(|codec| self.usual.contains(codec));
-            return merge_codecs(liked, &Codec::G711);
+            peer_codecs.retain(|codec| self.default_codecs.contains(codec));
+            return merge_codecs(peer_codecs, &Codec::G711);
         }
-        let fits = |codec: &Codec| !codec.is_wideband() || liked.contains(codec);
-        let fitting: Vec<Codec> = self.codecs.iter().copied().filter(fits).collect();
-        if fitting.is_empty() { self.codecs.clone() } else { fitting }
+        let is_suitable = |codec: &Codec| !codec.is_wideband() || peer_codecs.contains(codec);
+        let suitable: Vec<Codec> = self.codecs.iter().copied().filter(is_suitable).collect();
+        if suitable.is_empty() { self.codecs.clone() } else { suitable }
     }
 
     /// The codecs for a re-offer: those already `negotiated` are retained, even if the site has changed.
-    pub fn reoffer_codecs(&self, before: Vec<Codec>) -> Vec<Codec> {
-        if self.codecs.is_empty() { merge_codecs(before, &Codec::G711) } else { merge_codecs(before, &self.codecs) }
+    pub fn reoffer_codecs(&self, negotiated: Vec<Codec>) -> Vec<Codec> {
+        if self.codecs.is_empty() { merge_codecs(negotiated, &Codec::G711) } else { merge_codecs(negotiated, &self.codecs) }
     }
 
     /// The codecs that the far end may offer.
     pub fn accepted_codecs(&self) -> &[Codec] {
-        if self.codecs.is_empty() { self.usual } else { &self.codecs }
+        if self.codecs.is_empty() { self.default_codecs } else { &self.codecs }
     }
 }
 
 /// The codecs allowed if the site configures none. Phones may use any. Trunks use Opus only if it is configured,
 /// because few carriers support it.
-fn usual(is_trunk: bool) -> &'static [Codec] {
-    if is_trunk { &Codec::UNNAMED } else { &Codec::ALL }
+fn default_codecs(is_trunk: bool) -> &'static [Codec] {
+    if is_trunk { &Codec::TRUNK_DEFAULTS } else { &Codec::ALL }
 }
 
 /// Appends the codecs from `more` that are not yet in `codecs`.
@@ -105,11 +105,11 @@ pub fn merge_codecs(mut codecs: Vec<Codec>, more: &[Codec]) -> Vec<Codec> {
 /// True if the caller's offer includes a codec allowed on the caller's trunk.
 pub fn has_allowed_codec(site: &Site, from: &Caller, offer: &Offer) -> bool {
     let trunk = from.trunk.as_ref().and_then(|name| site.trunks.get(name));
-    let wanted = match trunk {
+    let allowed = match trunk {
         Some(trunk) if !trunk.codecs.is_empty() => &*trunk.codecs,
-        _ => usual(trunk.is_some()),
+        _ => default_codecs(trunk.is_some()),
     };
-    wanted.iter().any(|codec| offer.codecs.contains(codec))
+    allowed.iter().any(|codec| offer.codecs.contains(codec))
 }
 
 #[cfg(test)]
@@ -120,57 +120,57 @@ mod tests {
 
     use super::*;
 
-    const A: Codec = Codec::Pcma;
-    const U: Codec = Codec::Pcmu;
-    const W: Codec = Codec::G722;
-    const O: Codec = Codec::Opus;
+    const PCMA: Codec = Codec::Pcma;
+    const PCMU: Codec = Codec::Pcmu;
+    const G722: Codec = Codec::G722;
+    const OPUS: Codec = Codec::Opus;
 
     #[test]
-    fn codecs_of_a_trunk_come_in_its_order_and_no_others() {
-        for (own, liked, offered, resumed) in [
-            (&[][..], &[A][..], &[A, U][..], &[A, U][..]),
-            (&[], &[U, A], &[U, A], &[U, A]),
-            (&[A, U], &[U, A], &[A, U], &[U, A]),
-            (&[A], &[U], &[A], &[U, A]),
+    fn trunk_is_offered_only_its_codecs_in_order() {
+        for (configured, peer_codecs, offered, reoffered) in [
+            (&[][..], &[PCMA][..], &[PCMA, PCMU][..], &[PCMA, PCMU][..]),
+            (&[], &[PCMU, PCMA], &[PCMU, PCMA], &[PCMU, PCMA]),
+            (&[PCMA, PCMU], &[PCMU, PCMA], &[PCMA, PCMU], &[PCMU, PCMA]),
+            (&[PCMA], &[PCMU], &[PCMA], &[PCMU, PCMA]),
             // G.722 is offered only if the other party supports it.
-            (&[], &[W, A], &[W, A, U], &[W, A, U]),
-            (&[W, A], &[A, U], &[A], &[A, U, W]),
-            (&[A, W], &[W, U], &[A, W], &[W, U, A]),
-            (&[W], &[U], &[W], &[U, W]),
+            (&[], &[G722, PCMA], &[G722, PCMA, PCMU], &[G722, PCMA, PCMU]),
+            (&[G722, PCMA], &[PCMA, PCMU], &[PCMA], &[PCMA, PCMU, G722]),
+            (&[PCMA, G722], &[G722, PCMU], &[PCMA, G722], &[G722, PCMU, PCMA]),
+            (&[G722], &[PCMU], &[G722], &[PCMU, G722]),
             // Likewise Opus, which a trunk must also have configured.
-            (&[], &[O, U], &[U, A], &[O, U, A]),
-            (&[O, A], &[O, U], &[O, A], &[O, U, A]),
-            (&[O, A], &[W, U], &[A], &[W, U, O, A]),
+            (&[], &[OPUS, PCMU], &[PCMU, PCMA], &[OPUS, PCMU, PCMA]),
+            (&[OPUS, PCMA], &[OPUS, PCMU], &[OPUS, PCMA], &[OPUS, PCMU, PCMA]),
+            (&[OPUS, PCMA], &[G722, PCMU], &[PCMA], &[G722, PCMU, OPUS, PCMA]),
         ] {
-            let terms = MediaPolicy {
+            let policy = MediaPolicy {
                 call: CallId(1),
                 address: Ipv4Addr::LOCALHOST.into(),
-                seen_as: Ipv4Addr::LOCALHOST.into(),
-                codecs: own.to_vec(),
-                usual: usual(true),
-                keys: TrunkDtmfMode::Events,
-                secure: EncryptionPolicy::Off,
+                advertised_address: Ipv4Addr::LOCALHOST.into(),
+                codecs: configured.to_vec(),
+                default_codecs: default_codecs(true),
+                dtmf_mode: TrunkDtmfMode::Events,
+                encryption: EncryptionPolicy::Off,
             };
-            assert_eq!(terms.offer_codecs(liked.to_vec()), offered, "{own:?} {liked:?}");
-            assert_eq!(terms.reoffer_codecs(liked.to_vec()), resumed, "{own:?}");
+            assert_eq!(policy.offer_codecs(peer_codecs.to_vec()), offered, "{configured:?} {peer_codecs:?}");
+            assert_eq!(policy.reoffer_codecs(peer_codecs.to_vec()), reoffered, "{configured:?}");
         }
     }
 
     #[test]
-    fn trunk_with_one_codec_takes_only_offers_that_have_it() {
-        let spec = TrunkSpec { codecs: vec![A], ..TrunkSpec::default() };
+    fn trunk_rejects_offers_without_an_allowed_codec() {
+        let spec = TrunkSpec { codecs: vec![PCMA], ..TrunkSpec::default() };
         let mut site = Site::default();
         site.trunks.insert("telco".into(), spec);
         let from =
             |trunk: Option<&str>| Caller { trunk: trunk.map(TrunkName::from), ..Caller::from_extension("1001".into()) };
         let offer = |codecs: &[Codec]| Offer { sdp: None, codecs: codecs.to_vec() };
-        let over = from(Some("telco"));
-        assert!(has_allowed_codec(&site, &over, &offer(&[U, A])));
-        assert!(!has_allowed_codec(&site, &over, &offer(&[U])));
-        assert!(has_allowed_codec(&site, &from(None), &offer(&[U])));
-        assert!(has_allowed_codec(&site, &from(None), &offer(&[O])));
+        let trunk_caller = from(Some("telco"));
+        assert!(has_allowed_codec(&site, &trunk_caller, &offer(&[PCMU, PCMA])));
+        assert!(!has_allowed_codec(&site, &trunk_caller, &offer(&[PCMU])));
+        assert!(has_allowed_codec(&site, &from(None), &offer(&[PCMU])));
+        assert!(has_allowed_codec(&site, &from(None), &offer(&[OPUS])));
         site.trunks.insert("other".into(), TrunkSpec::default());
-        assert!(has_allowed_codec(&site, &from(Some("other")), &offer(&[O, W])));
-        assert!(!has_allowed_codec(&site, &from(Some("other")), &offer(&[O])));
+        assert!(has_allowed_codec(&site, &from(Some("other")), &offer(&[OPUS, G722])));
+        assert!(!has_allowed_codec(&site, &from(Some("other")), &offer(&[OPUS])));
     }
 }

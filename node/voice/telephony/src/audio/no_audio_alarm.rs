@@ -27,118 +27,118 @@ use super::quality;
 use crate::Shared;
 
 /// Short, because people hang up quickly when they hear nothing.
-const LOOK: Duration = Duration::from_secs(2);
+const POLL_INTERVAL: Duration = Duration::from_secs(2);
 /// Silent calls needed to raise the alarm.
-const TALKS_MIN: usize = 3;
+const CALLS_MIN: usize = 3;
 /// Distinct phone hosts needed among those calls. Signalling test tools run on only one or two.
 const HOSTS_MIN: usize = 3;
 /// The calls must fall within this window.
-const WITHIN_MS: u64 = 600_000;
+const WINDOW_MS: u64 = 600_000;
 /// The alarm clears this long after the last silent call, even if no audio has been received.
-const STANDS_MS: u64 = 86_400_000;
+const ALARM_TTL_MS: u64 = 86_400_000;
 /// Only this many of the most recent calls are tracked.
-const TALKS_MAX: usize = 64;
+const CALLS_MAX: usize = 64;
 /// After this long without audio from a carrier, silence from the other party would have been detected too.
-const MISSED_MS: u64 = 3_000;
+const CARRIER_SILENCE_MS: u64 = 3_000;
 /// The key of the cluster-wide alarm.
-const KEY: &str = "talks";
+const ALARM_KEY: &str = "talks";
 
 /// A connected call in which neither far end ever sent audio.
-struct Talk {
+struct SilentCall {
     node: NodeId,
     /// The Contact hosts of its phones.
-    phones: Vec<String>,
-    at: TimeMs,
+    hosts: Vec<String>,
+    last_seen: TimeMs,
 }
 
 /// A snapshot of the calls on all nodes.
 #[derive(Default)]
-struct Seen {
-    silent: BTreeMap<CallId, Talk>,
+struct Snapshot {
+    silent: BTreeMap<CallId, SilentCall>,
     /// Nodes that have received RTP in the last few seconds.
-    heard: BTreeSet<NodeId>,
+    nodes_with_audio: BTreeSet<NodeId>,
     /// Connected trunk calls, each with whether the carrier sends audio. If it does not, the internal party does.
-    over: Vec<(TrunkName, CallId, bool)>,
+    trunk_calls: Vec<(TrunkName, CallId, bool)>,
 }
 
 /// Per trunk, the calls with no audio from the carrier since it last sent any, and when each was seen.
 #[derive(Default)]
-struct Carriers(BTreeMap<TrunkName, BTreeMap<CallId, TimeMs>>);
+struct TrunkTracker(BTreeMap<TrunkName, BTreeMap<CallId, TimeMs>>);
 
-impl Carriers {
-    fn note(&mut self, over: &[(TrunkName, CallId, bool)], now: TimeMs) {
-        for (name, call, _) in over.iter().filter(|(.., is_heard)| !is_heard) {
-            let talks = self.0.entry(name.clone()).or_default();
-            talks.insert(*call, now);
-            if talks.len() > TALKS_MAX {
-                talks.pop_first();
+impl TrunkTracker {
+    fn update(&mut self, trunk_calls: &[(TrunkName, CallId, bool)], now: TimeMs) {
+        for (name, call, _) in trunk_calls.iter().filter(|(.., has_audio)| !has_audio) {
+            let calls = self.0.entry(name.clone()).or_default();
+            calls.insert(*call, now);
+            if calls.len() > CALLS_MAX {
+                calls.pop_first();
             }
         }
-        for (name, ..) in over.iter().filter(|(.., is_heard)| *is_heard) {
+        for (name, ..) in trunk_calls.iter().filter(|(.., has_audio)| *has_audio) {
             // Retain the entry, so that its alarm is cleared.
             self.0.entry(name.clone()).or_default().clear();
         }
-        for talks in self.0.values_mut() {
-            talks.retain(|_, at| now.distance(*at) < STANDS_MS);
+        for calls in self.0.values_mut() {
+            calls.retain(|_, at| now.distance(*at) < ALARM_TTL_MS);
         }
     }
 
-    fn tell(&self, conditions: &NodeAlarms, ports: &str, leads: bool) {
-        for (name, talks) in &self.0 {
-            if !leads || talks.len() < TALKS_MIN {
-                conditions.clear(code::NO_SOUND, name.as_str());
+    fn update_alarms(&self, alarms: &NodeAlarms, ports: &str, is_leader: bool) {
+        for (name, calls) in &self.0 {
+            if !is_leader || calls.len() < CALLS_MIN {
+                alarms.clear(code::NO_AUDIO, name.as_str());
                 continue;
             }
-            let what = format!("the last {} calls on trunk {name} had no audio from the carrier", talks.len());
+            let what = format!("the last {} calls on trunk {name} had no audio from the carrier", calls.len());
             let next = format!(
                 "open {ports} (UDP) to the carrier in the firewall and forward them to the \
                  service addresses; behind NAT, set the public address under `[public]` in the \
                  site file"
             );
-            conditions.critical(code::NO_SOUND, name.as_str(), what, next);
+            alarms.critical(code::NO_AUDIO, name.as_str(), what, next);
         }
     }
 }
 
 /// Silent calls since their node last received audio.
 #[derive(Default)]
-struct Soundless {
-    talks: BTreeMap<CallId, Talk>,
+struct SilentCallTracker {
+    calls: BTreeMap<CallId, SilentCall>,
 }
 
-impl Soundless {
-    fn stands(&self) -> bool {
-        let phones = self.talks.values().flat_map(|talk| &talk.phones);
-        let phones: BTreeSet<&String> = phones.collect();
-        self.talks.len() >= TALKS_MIN && phones.len() >= HOSTS_MIN
+impl SilentCallTracker {
+    fn is_alarming(&self) -> bool {
+        let hosts = self.calls.values().flat_map(|call| &call.hosts);
+        let hosts: BTreeSet<&String> = hosts.collect();
+        self.calls.len() >= CALLS_MIN && hosts.len() >= HOSTS_MIN
     }
 
-    fn note(&mut self, seen: Seen, now: TimeMs) {
-        let kept_ms = if self.stands() { STANDS_MS } else { WITHIN_MS };
-        self.talks.extend(seen.silent);
-        self.talks.retain(|_, talk| !seen.heard.contains(&talk.node) && now.distance(talk.at) < kept_ms);
-        while self.talks.len() > TALKS_MAX {
+    fn update(&mut self, snapshot: Snapshot, now: TimeMs) {
+        let retention_ms = if self.is_alarming() { ALARM_TTL_MS } else { WINDOW_MS };
+        self.calls.extend(snapshot.silent);
+        self.calls.retain(|_, call| !snapshot.nodes_with_audio.contains(&call.node) && now.distance(call.last_seen) < retention_ms);
+        while self.calls.len() > CALLS_MAX {
             // Later calls have higher ids.
-            self.talks.pop_first();
+            self.calls.pop_first();
         }
     }
 
-    fn tell(&self, conditions: &NodeAlarms, ports: &str, leads: bool) {
-        if !leads || !self.stands() {
-            return conditions.clear(code::NO_SOUND, KEY);
+    fn update_alarm(&self, alarms: &NodeAlarms, ports: &str, is_leader: bool) {
+        if !is_leader || !self.is_alarming() {
+            return alarms.clear(code::NO_AUDIO, ALARM_KEY);
         }
-        let nodes: BTreeSet<NodeId> = self.talks.values().map(|talk| talk.node).collect();
+        let nodes: BTreeSet<NodeId> = self.calls.values().map(|call| call.node).collect();
         let nodes: Vec<String> = nodes.iter().map(NodeId::to_string).collect();
         let what =
-            format!("no audio in either direction on the last {} calls on {}", self.talks.len(), nodes.join(", "));
+            format!("no audio in either direction on the last {} calls on {}", self.calls.len(), nodes.join(", "));
         let next =
             format!("open {ports} (UDP) in the firewall, to and from the service addresses, for phones and carriers");
-        conditions.critical(code::NO_SOUND, KEY, what, next);
+        alarms.critical(code::NO_AUDIO, ALARM_KEY, what, next);
     }
 }
 
 /// Describes the RTP port range for an alarm.
-fn named(ports: Option<RangeInclusive<u16>>) -> String {
+fn describe_ports(ports: Option<RangeInclusive<u16>>) -> String {
     ports.map_or_else(
         || "the `[listen] rtp` ports".to_owned(),
         |ports| format!("ports {} to {}", ports.start(), ports.end()),
@@ -154,65 +154,65 @@ fn trunk_of<'c>(call: &'c CallRow, leg: &'c LegRow) -> Option<&'c TrunkName> {
     }
 }
 
-fn host(contact: &str) -> Option<String> {
+fn contact_host(contact: &str) -> Option<String> {
     Uri::parse(contact).map(|uri| uri.host)
 }
 
-fn look(state: &State, sounds: &HashMap<LegId, LiveQuality>) -> Seen {
-    let mut seen = Seen::default();
+fn take_snapshot(state: &State, qualities: &HashMap<LegId, LiveQuality>) -> Snapshot {
+    let mut snapshot = Snapshot::default();
     for call in state.calls.values() {
-        let mut unheard = Vec::new();
-        let (mut carriers, mut house, mut is_quiet) = (Vec::new(), false, false);
+        let mut silent_legs = Vec::new();
+        let (mut carriers, mut has_internal_party, mut is_internal_silent) = (Vec::new(), false, false);
         for leg in call.legs.iter().filter(|leg| leg.ended_at.is_none()) {
             let trunk = trunk_of(call, leg);
-            house |= trunk.is_none() && leg.answered_at.is_some();
-            let Some(sound) = sounds.get(&leg.id) else {
+            has_internal_party |= trunk.is_none() && leg.answered_at.is_some();
+            let Some(quality) = qualities.get(&leg.id) else {
                 continue;
             };
-            let so_far = &sound.so_far;
-            let is_missed = so_far.no_sound && so_far.silent_ms >= MISSED_MS;
+            let cumulative = &quality.cumulative;
+            let is_silent = cumulative.no_audio && cumulative.silent_ms >= CARRIER_SILENCE_MS;
             match trunk {
-                Some(name) if so_far.from.is_known() => carriers.push((name, true)),
-                Some(name) if is_missed => carriers.push((name, false)),
+                Some(name) if cumulative.received.is_known() => carriers.push((name, true)),
+                Some(name) if is_silent => carriers.push((name, false)),
                 Some(_) => {}
-                None => is_quiet |= sound.is_silent,
+                None => is_internal_silent |= quality.is_silent,
             }
-            if sound.mos > 0 {
-                seen.heard.insert(call.owner);
-            } else if sound.is_silent && sound.so_far.no_sound {
-                unheard.push(leg);
+            if quality.mos > 0 {
+                snapshot.nodes_with_audio.insert(call.owner);
+            } else if quality.is_silent && quality.cumulative.no_audio {
+                silent_legs.push(leg);
             }
         }
         // If the internal party is silent too, this may be a signalling test.
-        let is_told = |is_heard: bool| is_heard || house && !is_quiet;
-        let carriers = carriers.into_iter().filter(|(_, is_heard)| is_told(*is_heard));
-        let over = carriers.map(|(name, is_heard)| (name.clone(), call.id, is_heard));
-        seen.over.extend(over);
-        if unheard.len() < 2 {
+        let should_report = |has_audio: bool| has_audio || has_internal_party && !is_internal_silent;
+        let carriers = carriers.into_iter().filter(|(_, has_audio)| should_report(*has_audio));
+        let trunk_calls = carriers.map(|(name, has_audio)| (name.clone(), call.id, has_audio));
+        snapshot.trunk_calls.extend(trunk_calls);
+        if silent_legs.len() < 2 {
             continue;
         }
-        let contacts = unheard.iter().filter_map(|leg| leg.remote.as_deref());
-        let talk = Talk { node: call.owner, phones: contacts.filter_map(host).collect(), at: state.meta.now };
-        seen.silent.insert(call.id, talk);
+        let contacts = silent_legs.iter().filter_map(|leg| leg.remote.as_deref());
+        let silent_call = SilentCall { node: call.owner, hosts: contacts.filter_map(contact_host).collect(), last_seen: state.meta.now };
+        snapshot.silent.insert(call.id, silent_call);
     }
-    seen
+    snapshot
 }
 
 pub async fn run(shared: Arc<Shared>) {
-    let (mut soundless, mut carriers) = (Soundless::default(), Carriers::default());
+    let (mut tracker, mut trunks) = (SilentCallTracker::default(), TrunkTracker::default());
     loop {
-        tokio::time::sleep(LOOK).await;
-        let sounds = quality::live_qualities(&shared);
-        let (seen, now) = {
+        tokio::time::sleep(POLL_INTERVAL).await;
+        let qualities = quality::live_qualities(&shared);
+        let (snapshot, now) = {
             let state = shared.state.read();
-            (look(&state, &sounds), state.meta.now)
+            (take_snapshot(&state, &qualities), state.meta.now)
         };
-        carriers.note(&seen.over, now);
-        soundless.note(seen, now);
-        let ports = named(shared.engine.port_partition(0, 1));
-        let leads = shared.cluster.is_caught_up_leader();
-        soundless.tell(&shared.conditions, &ports, leads);
-        carriers.tell(&shared.conditions, &ports, leads);
+        trunks.update(&snapshot.trunk_calls, now);
+        tracker.update(snapshot, now);
+        let ports = describe_ports(shared.engine.port_partition(0, 1));
+        let is_leader = shared.cluster.is_caught_up_leader();
+        tracker.update_alarm(&shared.alarms, &ports, is_leader);
+        trunks.update_alarms(&shared.alarms, &ports, is_leader);
     }
 }
 
@@ -223,82 +223,82 @@ mod tests {
     const SECOND: u64 = 1_000;
 
     /// A snapshot with one silent call between these hosts on a node.
-    fn silent(call: u64, node: u64, phones: [&str; 2], at: TimeMs) -> Seen {
-        let talk = Talk { node: NodeId(node), phones: phones.map(str::to_owned).to_vec(), at };
-        Seen { silent: [(CallId(call), talk)].into(), ..Seen::default() }
+    fn silent(call: u64, node: u64, hosts: [&str; 2], last_seen: TimeMs) -> Snapshot {
+        let silent_call = SilentCall { node: NodeId(node), hosts: hosts.map(str::to_owned).to_vec(), last_seen };
+        Snapshot { silent: [(CallId(call), silent_call)].into(), ..Snapshot::default() }
     }
 
-    fn heard(node: u64) -> Seen {
-        Seen { heard: [NodeId(node)].into(), ..Seen::default() }
+    fn audio_on(node: u64) -> Snapshot {
+        Snapshot { nodes_with_audio: [NodeId(node)].into(), ..Snapshot::default() }
     }
 
-    fn told(soundless: &Soundless) -> Vec<String> {
-        let conditions = NodeAlarms::default();
-        soundless.tell(&conditions, &named(Some(20_000..=29_999)), true);
-        let list = conditions.list().into_iter();
-        list.map(|one| format!("{} {}; {}", one.code, one.what, one.next)).collect()
+    fn raised_alarms(tracker: &SilentCallTracker) -> Vec<String> {
+        let alarms = NodeAlarms::default();
+        tracker.update_alarm(&alarms, &describe_ports(Some(20_000..=29_999)), true);
+        let list = alarms.list().into_iter();
+        list.map(|alarm| format!("{} {}; {}", alarm.code, alarm.what, alarm.next)).collect()
     }
 
     #[test]
-    fn talks_without_any_sound_are_told_until_somebody_is_heard() {
-        let mut soundless = Soundless::default();
-        for (call, node, phones) in [(1, 1, ["a", "b"]), (2, 2, ["a", "c"]), (3, 1, ["b", "c"])] {
-            assert!(told(&soundless).is_empty(), "before call {call}");
+    fn silent_calls_raise_an_alarm_until_audio_is_received() {
+        let mut tracker = SilentCallTracker::default();
+        for (call, node, hosts) in [(1, 1, ["a", "b"]), (2, 2, ["a", "c"]), (3, 1, ["b", "c"])] {
+            assert!(raised_alarms(&tracker).is_empty(), "before call {call}");
             let at = TimeMs(call * 60 * SECOND);
-            soundless.note(silent(call, node, phones, at), at);
+            tracker.update(silent(call, node, hosts, at), at);
         }
         let night = TimeMs(10 * 3_600 * SECOND);
-        soundless.note(Seen::default(), night);
-        let all = told(&soundless).join("\n");
+        tracker.update(Snapshot::default(), night);
+        let all = raised_alarms(&tracker).join("\n");
         let what = "SW0644 no audio in either direction on the last 3 calls on node_1, node_2;";
         assert!(all.starts_with(what), "{all}");
         assert!(all.contains("ports 20000 to 29999 (UDP)"), "{all}");
-        soundless.note(heard(3), night);
-        assert_eq!(told(&soundless).len(), 1, "audio on another node does not clear the alarm");
-        soundless.note(heard(1), night);
-        assert!(told(&soundless).is_empty());
+        tracker.update(audio_on(3), night);
+        assert_eq!(raised_alarms(&tracker).len(), 1, "audio on another node does not clear the alarm");
+        tracker.update(audio_on(1), night);
+        assert!(raised_alarms(&tracker).is_empty());
     }
 
     #[test]
-    fn silent_carrier_is_told_until_it_is_heard() {
-        let mut carriers = Carriers::default();
-        let conditions = NodeAlarms::default();
-        let mut told = |call: u64, is_heard: bool| {
-            let over = [(TrunkName::from("telco"), CallId(call), is_heard)];
-            carriers.note(&over, TimeMs(call * 60 * SECOND));
+    fn silent_carrier_raises_an_alarm_until_it_sends_audio() {
+        let mut trunks = TrunkTracker::default();
+        let alarms = NodeAlarms::default();
+        let mut alarm_after = |call: u64, has_audio: bool| {
+            let trunk_calls = [(TrunkName::from("telco"), CallId(call), has_audio)];
+            trunks.update(&trunk_calls, TimeMs(call * 60 * SECOND));
             // The call has ended.
-            carriers.note(&[], TimeMs(call * 61 * SECOND));
-            carriers.tell(&conditions, "ports 20000 to 29999", true);
-            conditions.list().into_iter().next().map(|one| one.what)
+            trunks.update(&[], TimeMs(call * 61 * SECOND));
+            trunks.update_alarms(&alarms, "ports 20000 to 29999", true);
+            alarms.list().into_iter().next().map(|alarm| alarm.what)
         };
-        assert_eq!([1, 2].map(|call| told(call, false)), [None, None]);
+        assert_eq!([1, 2].map(|call| alarm_after(call, false)), [None, None]);
         let what = "the last 3 calls on trunk telco had no audio from the carrier";
-        assert_eq!(told(3, false).as_deref(), Some(what));
-        assert_eq!(told(4, true), None);
-        assert_eq!(told(5, false), None, "the count starts over");
+        assert_eq!(alarm_after(3, false).as_deref(), Some(what));
+        assert_eq!(alarm_after(4, true), None);
+        assert_eq!(alarm_after(5, false), None, "the count starts over");
     }
 
     #[test]
-    fn odd_silent_talks_and_tests_of_signalling_are_not_told() {
-        let mut soundless = Soundless::default();
+    fn sporadic_silence_and_signalling_tests_raise_no_alarm() {
+        let mut tracker = SilentCallTracker::default();
         for call in 1..=200 {
             let at = TimeMs(call * SECOND);
-            soundless.note(silent(call, 1, ["caller", "called"], at), at);
+            tracker.update(silent(call, 1, ["caller", "called"], at), at);
         }
-        assert!(told(&soundless).is_empty(), "only two hosts");
-        assert_eq!(soundless.talks.len(), TALKS_MAX);
+        assert!(raised_alarms(&tracker).is_empty(), "only two hosts");
+        assert_eq!(tracker.calls.len(), CALLS_MAX);
 
-        let mut soundless = Soundless::default();
-        for (call, phones) in [(1, ["a", "b"]), (2, ["c", "d"]), (3, ["e", "f"])] {
+        let mut tracker = SilentCallTracker::default();
+        for (call, hosts) in [(1, ["a", "b"]), (2, ["c", "d"]), (3, ["e", "f"])] {
             let at = TimeMs(call * SECOND);
-            soundless.note(silent(call, 1, phones, at), at);
-            soundless.note(heard(1), at);
+            tracker.update(silent(call, 1, hosts, at), at);
+            tracker.update(audio_on(1), at);
         }
-        assert!(told(&soundless).is_empty(), "other calls had audio in between");
-        for (call, phones) in [(4, ["a", "b"]), (5, ["c", "d"]), (6, ["e", "f"])] {
-            let at = TimeMs(call * WITHIN_MS);
-            soundless.note(silent(call, 1, phones, at), at);
+        assert!(raised_alarms(&tracker).is_empty(), "other calls had audio in between");
+        for (call, hosts) in [(4, ["a", "b"]), (5, ["c", "d"]), (6, ["e", "f"])] {
+            let at = TimeMs(call * WINDOW_MS);
+            tracker.update(silent(call, 1, hosts, at), at);
         }
-        assert!(told(&soundless).is_empty(), "the calls are too far apart");
+        assert!(raised_alarms(&tracker).is_empty(), "the calls are too far apart");
     }
 }

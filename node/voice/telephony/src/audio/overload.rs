@@ -30,42 +30,42 @@ pub(crate) fn should_reject_call(shared: &Shared, site: &Site, line: (&Caller, &
 /// Without CPU for transcoding, restricts an outgoing leg to codecs that can be relayed to the caller's.
 pub(crate) fn restrict_codecs(
     shared: &Shared,
-    mut terms: MediaPolicy,
-    callers: &[Codec],
+    mut policy: MediaPolicy,
+    caller_codecs: &[Codec],
 ) -> Result<MediaPolicy, Cause> {
-    if callers.is_empty() || shared.engine.has_capacity(MediaWorkload::Transcoding) || is_exempt(shared, &terms) {
-        return Ok(terms);
+    if caller_codecs.is_empty() || shared.engine.has_capacity(MediaWorkload::Transcoding) || is_exempt(shared, &policy) {
+        return Ok(policy);
     }
-    terms.codecs = terms.offer_codecs(callers.to_vec());
-    terms.codecs.retain(|codec| callers.iter().any(|other| codec.is_relay_compatible(*other)));
-    if terms.codecs.is_empty() {
-        shared.strangers.count_rejection(GuestRejection::Transcoding);
+    policy.codecs = policy.offer_codecs(caller_codecs.to_vec());
+    policy.codecs.retain(|codec| caller_codecs.iter().any(|other| codec.is_relay_compatible(*other)));
+    if policy.codecs.is_empty() {
+        shared.guests.count_rejection(GuestRejection::Transcoding);
         return Err(Cause::CONGESTION);
     }
-    Ok(terms)
+    Ok(policy)
 }
 
 /// Admits a caller with the `offered` codecs, to be bridged to a party with codec `other`, or else to prompts.
 pub(crate) fn admit_answer(
     shared: &Shared,
-    terms: &MediaPolicy,
+    policy: &MediaPolicy,
     offered: &[Codec],
     other: Option<Codec>,
 ) -> Result<(), OpenError> {
     let is_relayed = |codec: &Codec| {
-        terms.accepted_codecs().contains(codec) && codec.is_relay_compatible(other.unwrap_or(Codec::Pcmu))
+        policy.accepted_codecs().contains(codec) && codec.is_relay_compatible(other.unwrap_or(Codec::Pcmu))
     };
-    if offered.iter().any(is_relayed) || shared.engine.admit(MediaWorkload::Transcoding) || is_exempt(shared, terms) {
+    if offered.iter().any(is_relayed) || shared.engine.admit(MediaWorkload::Transcoding) || is_exempt(shared, policy) {
         return Ok(());
     }
-    shared.strangers.count_rejection(GuestRejection::Transcoding);
+    shared.guests.count_rejection(GuestRejection::Transcoding);
     Err(OpenError::CpuLimit)
 }
 
-fn is_exempt(shared: &Shared, terms: &MediaPolicy) -> bool {
+fn is_exempt(shared: &Shared, policy: &MediaPolicy) -> bool {
     let state = shared.state.read();
-    state.calls.get(&terms.call).is_none_or(|call| {
-        let is_answered = call.caller().is_some_and(|leg| leg.seen == ObservedLegState::Answered);
+    state.calls.get(&policy.call).is_none_or(|call| {
+        let is_answered = call.caller().is_some_and(|leg| leg.observed == ObservedLegState::Answered);
         let may_be_callback = call.from.trunk.is_some() && state.recent_emergency_callers(wall()).next().is_some();
         is_answered || call.emergency.is_some() || may_be_callback
     })
@@ -75,30 +75,30 @@ pub async fn run(shared: Arc<Shared>) {
     let mut refused = None;
     loop {
         if refused.is_none() {
-            shared.conditions.clear(code::MEDIA_CPU, MEDIA_CPU_KEY);
+            shared.alarms.clear(code::MEDIA_CPU, MEDIA_CPU_KEY);
             shared.legs.wait_non_empty().await;
         }
         tokio::time::sleep(ALARM_INTERVAL).await;
-        let before = refused;
-        refused = refused_at(shared.engine.load_percent(), before);
-        let Some(work) = refused.filter(|_| refused != before) else {
+        let previous = refused;
+        refused = refused_at(shared.engine.load_percent(), previous);
+        let Some(workload) = refused.filter(|_| refused != previous) else {
             continue;
         };
-        let (severity, calls) = match work {
+        let (severity, calls) = match workload {
             MediaWorkload::Transcoding => (Severity::Warning, "calls that need transcoding"),
             MediaWorkload::Relay => (Severity::Critical, "calls, except emergency calls,"),
         };
-        let what = format!("media CPU load reached {}%: new {calls} are refused", work.limit());
+        let what = format!("media CPU load reached {}%: new {calls} are refused", workload.limit());
         let next = "give phones and trunks a common codec, spread them over more nodes, or add cores";
-        shared.conditions.raise(code::MEDIA_CPU, MEDIA_CPU_KEY, severity, what, next.to_owned());
+        shared.alarms.raise(code::MEDIA_CPU, MEDIA_CPU_KEY, severity, what, next.to_owned());
     }
 }
 
 /// The cheapest workload that the alarm reports as refused.
-fn refused_at(load: u32, before: Option<MediaWorkload>) -> Option<MediaWorkload> {
-    [MediaWorkload::Relay, MediaWorkload::Transcoding].into_iter().find(|work| {
-        let margin = if before == Some(*work) { HYSTERESIS } else { 0 };
-        load + margin >= work.limit()
+fn refused_at(load: u32, previous: Option<MediaWorkload>) -> Option<MediaWorkload> {
+    [MediaWorkload::Relay, MediaWorkload::Transcoding].into_iter().find(|workload| {
+        let margin = if previous == Some(*workload) { HYSTERESIS } else { 0 };
+        load + margin >= workload.limit()
     })
 }
 

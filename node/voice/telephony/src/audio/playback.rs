@@ -19,7 +19,7 @@ use crate::legs::dtmf::{self, DtmfPress};
 use crate::legs::{LegEntry, on_media_received, rtp_sequence, srtp};
 use crate::signalling::late_notice;
 
-const MISSING_LOOK: Duration = Duration::from_secs(1);
+const MISSING_MUSIC_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 pub fn leg_key(leg: LegId) -> LegKey {
     LegKey(u128::from(leg.0))
@@ -32,9 +32,9 @@ pub fn tone_zone(shared: &Shared, leg: LegId) -> ToneZone {
 }
 
 /// Renders an announcement for a leg, with the failure tone if the call failed.
-pub fn announcement(shared: &Shared, leg: LegId, language: Language, what: Announcement) -> Arc<Clip> {
-    let speech = system_prompt(shared, language, Phrase::Announcement(&what));
-    let Announcement::CallFailed(failure) = what else {
+pub fn announcement(shared: &Shared, leg: LegId, language: Language, announcement: Announcement) -> Arc<Clip> {
+    let speech = system_prompt(shared, language, Phrase::Announcement(&announcement));
+    let Announcement::CallFailed(failure) = announcement else {
         return speech;
     };
     Arc::new(failure_tone::append(&speech, failure, tone_zone(shared, leg)))
@@ -43,14 +43,14 @@ pub fn announcement(shared: &Shared, leg: LegId, language: Language, what: Annou
 /// Renders a phrase. Falls back to English if the prompt pack was removed or has not reached this node yet.
 pub fn system_prompt(shared: &Shared, language: Language, phrase: Phrase<'_>) -> Arc<Clip> {
     let samples = match language {
-        Language::En | Language::Zh => shared.speech.render_phrase(language, phrase),
+        Language::En | Language::Zh => shared.system_prompts.render_phrase(language, phrase),
         Language::Pack(_) => {
             let code = language.code();
             let sites = shared.state.read().all_sites();
-            let pack = sites.iter().find_map(|site| site.own_words.get(&code));
-            pack.and_then(|pack| phrase.render(pack, &shared.sounds, &shared.speech)).unwrap_or_else(|| {
+            let pack = sites.iter().find_map(|site| site.prompt_sets.get(&code));
+            pack.and_then(|pack| phrase.render(pack, &shared.audio_cache, &shared.system_prompts)).unwrap_or_else(|| {
                 warn!(language = %code, "prompt unavailable; playing it in English");
-                shared.speech.render_phrase(Language::En, phrase)
+                shared.system_prompts.render_phrase(Language::En, phrase)
             })
         }
     };
@@ -60,22 +60,22 @@ pub fn system_prompt(shared: &Shared, language: Language, phrase: Phrase<'_>) ->
 /// Starts music that could not be played before, because its file had not arrived at this node
 /// or the engine refused it.
 pub async fn run(shared: Arc<Shared>) {
-    let came = shared.sounds.blob_arrived();
+    let arrived = shared.audio_cache.blob_arrived();
     loop {
         shared.legs.wait_non_empty().await;
         // The timeout is only a polling fallback.
-        let _ = tokio::time::timeout(MISSING_LOOK, came.notified()).await;
+        let _ = tokio::time::timeout(MISSING_MUSIC_POLL_INTERVAL, arrived.notified()).await;
         // Read the files on a blocking thread, before locking the leg table.
         let missing = shared.legs.missing_music();
         if missing.is_empty() {
             continue;
         }
-        let sounds = Arc::clone(&shared.sounds);
-        let read = task::spawn_blocking(move || {
-            let clips = missing.into_iter().map(|id| (id, sounds.clip(id)));
+        let cache = Arc::clone(&shared.audio_cache);
+        let loading = task::spawn_blocking(move || {
+            let clips = missing.into_iter().map(|id| (id, cache.clip(id)));
             clips.collect::<HashMap<BlobId, Option<Arc<Clip>>>>()
         });
-        let Ok(clips) = read.await else { continue };
+        let Ok(clips) = loading.await else { continue };
         shared.legs.play_missing_music(|leg, id, token| {
             let clip = clips.get(&id).cloned().flatten();
             let engine = &shared.engine;
@@ -89,17 +89,17 @@ pub fn forward_media_events(shared: Arc<Shared>, events: EventReceiver) {
     let runtime = tokio::runtime::Handle::current();
     let run = move || {
         // Relaying a DTMF digit over SIP may open a connection, which needs the runtime.
-        let _signalling = runtime.enter();
+        let _guard = runtime.enter();
         while let Some(event) = events.recv() {
             if let Some(id) = leg_of(event.leg()) {
-                take(shared.instance_for(id), id, &event);
+                handle_event(shared.instance_for(id), id, &event);
             }
         }
     };
     strowger_supervisor::spawn_thread("media-events", run);
 }
 
-fn take(shared: &Shared, id: LegId, event: &Event) {
+fn handle_event(shared: &Shared, id: LegId, event: &Event) {
     match event {
         Event::PlayEnded { token, complete: true, .. } => play_ended(shared, id, *token),
         Event::FirstPacket { .. } => on_media_received(shared, id),
@@ -108,16 +108,16 @@ fn take(shared: &Shared, id: LegId, event: &Event) {
             rtp_timeout::on_rtp_stopped(shared, id, *packets_received);
         }
         Event::AudioMissing { for_ms, packets_received, .. } => {
-            let (quiet, before) = (Duration::from_millis(*for_ms), *packets_received);
+            let (silence, packets_before) = (Duration::from_millis(*for_ms), *packets_received);
             shared.legs.with_entry(id, |entry| {
-                entry.sound.on_rtp_stopped(quiet, before, Instant::now());
+                entry.monitor.on_rtp_stopped(silence, packets_before, Instant::now());
             });
         }
-        Event::AudioBack { .. } => {
-            let speaks = |entry: &mut LegEntry| entry.sound.on_rtp_resumed(Instant::now());
-            shared.legs.with_entry(id, speaks);
+        Event::AudioResumed { .. } => {
+            let resume = |entry: &mut LegEntry| entry.monitor.on_rtp_resumed(Instant::now());
+            shared.legs.with_entry(id, resume);
         }
-        Event::Measured { stats, .. } => {
+        Event::Stats { stats, .. } => {
             if stats.packets_received > 0 || stats.remote_reports > 0 {
                 on_media_received(shared, id);
             }
@@ -148,8 +148,8 @@ fn take(shared: &Shared, id: LegId, event: &Event) {
 
 /// False if the leg's call has no actor; the event is then dropped.
 fn send_to_actor(shared: &Shared, leg: LegId, event: LegEvent) -> bool {
-    let place = shared.legs.call_of(leg).zip(shared.call_registry());
-    place.is_some_and(|(call, call_registry)| call_registry.send_leg_event(call, leg, event))
+    let target = shared.legs.call_of(leg).zip(shared.call_registry());
+    target.is_some_and(|(call, call_registry)| call_registry.send_leg_event(call, leg, event))
 }
 
 fn play_ended(shared: &Shared, id: LegId, token: PlayToken) {
@@ -162,9 +162,9 @@ fn play_ended(shared: &Shared, id: LegId, token: PlayToken) {
 
 /// Reports a DTMF digit on a leg to its call. False if the call has no actor. Digits are never logged, since they may
 /// be secrets.
-pub fn report_dtmf(shared: &Shared, leg: LegId, key: DtmfDigit) -> bool {
-    crate::streams::bot::send_dtmf(shared, leg, key);
-    send_to_actor(shared, leg, LegEvent::Key(key))
+pub fn report_dtmf(shared: &Shared, leg: LegId, digit: DtmfDigit) -> bool {
+    crate::streams::bot::send_dtmf(shared, leg, digit);
+    send_to_actor(shared, leg, LegEvent::Dtmf(digit))
 }
 
 pub fn report_played(shared: &Shared, call: strowger_model::ids::CallId, leg: LegId, audio: Audio) {

@@ -43,93 +43,93 @@ use crate::{Shared, legs};
 
 /// Delay before probing a far end that has never sent RTP or advertised its methods: it may be a scripted UA that does
 /// not expect the request.
-const NEVER_HEARD_MAX: Duration = Duration::from_secs(300);
+const SCRIPTED_PROBE_DELAY: Duration = Duration::from_secs(300);
 /// If such a far end is the caller, our 200 OK is retransmitted for this long before it is probed.
-const REMINDED_FOR: Duration = Duration::from_secs(5);
+const OK_RETRANSMIT_WINDOW: Duration = Duration::from_secs(5);
 /// How often a silent far end is probed with OPTIONS.
-const ASK_EVERY: Duration = Duration::from_secs(10);
+const OPTIONS_INTERVAL: Duration = Duration::from_secs(10);
 /// Retry delay if there is no connection to the far end, which may reconnect.
-const ASK_AGAIN: Duration = Duration::from_secs(2);
+const OPTIONS_RETRY: Duration = Duration::from_secs(2);
 /// How often a silent far end is probed with a re-INVITE, which a phone may show to its user.
-const OFFER_EVERY: Duration = crate::limits::QUESTION_EVERY;
+const REINVITE_INTERVAL: Duration = crate::limits::DIALOG_PROBE_INTERVAL;
 /// A far end that does not respond within this time is dead. SIP retransmits the request five times in it. The engine
 /// reports silence after 10 s, so the other party is released within half a minute.
-const ANSWER_MAX: Duration = Duration::from_secs(12);
+const PROBE_TIMEOUT: Duration = Duration::from_secs(12);
 /// How often the silent legs are checked.
-const LOOK: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The shortest loss of quorum that counts as an outage. A failover is quicker, and phones retransmit their BYE for
 /// much longer.
 const OUTAGE_MIN: Duration = Duration::from_secs(5);
 /// How long after an outage the affected calls may still be resumed. The last ones follow when the nodes that did not
 /// return are declared dead.
-const AFTER_OUTAGE: Duration = Duration::from_secs(20);
+const POST_OUTAGE_WINDOW: Duration = Duration::from_secs(20);
 
 /// Tracks legs that have stopped sending RTP, or are not expected to send any.
 #[derive(Default)]
 pub struct RtpTimeouts {
-    legs: Mutex<HashMap<LegId, Since>>,
-    majority: Mutex<Majority>,
+    legs: Mutex<HashMap<LegId, ProbeState>>,
+    quorum: Mutex<QuorumTracker>,
 }
 
 /// Tracks losses of quorum.
 #[derive(Debug, Default)]
-struct Majority {
-    is_there: bool,
+struct QuorumTracker {
+    has_quorum: bool,
     /// When quorum was last lost; `None` until this process has had one.
     lost_at: Option<Instant>,
     /// When the last outage ended. The time before process start counts as an outage.
-    outage_over_at: Option<Instant>,
+    outage_ended_at: Option<Instant>,
 }
 
-impl Majority {
-    fn note(&mut self, there: bool, now: Instant) {
-        if self.is_there && !there {
+impl QuorumTracker {
+    fn update(&mut self, has_quorum: bool, now: Instant) {
+        if self.has_quorum && !has_quorum {
             self.lost_at = Some(now);
-        } else if there && !self.is_there {
-            let break_of = |lost| now.saturating_duration_since(lost);
-            if self.lost_at.is_none_or(|lost| break_of(lost) >= OUTAGE_MIN) {
-                self.outage_over_at = Some(now);
+        } else if has_quorum && !self.has_quorum {
+            let downtime = |lost| now.saturating_duration_since(lost);
+            if self.lost_at.is_none_or(|lost| downtime(lost) >= OUTAGE_MIN) {
+                self.outage_ended_at = Some(now);
             }
         }
-        self.is_there = there;
+        self.has_quorum = has_quorum;
     }
 
     fn is_after_outage(&self, now: Instant) -> bool {
-        let over_at = self.outage_over_at;
-        over_at.is_some_and(|at| now.saturating_duration_since(at) < AFTER_OUTAGE)
+        let ended_at = self.outage_ended_at;
+        ended_at.is_some_and(|at| now.saturating_duration_since(at) < POST_OUTAGE_WINDOW)
     }
 }
 
-struct Since {
+struct ProbeState {
     /// Packets received when the leg fell silent.
     packets: u64,
     /// When the next OPTIONS probe is due.
-    ask_at: Instant,
+    options_at: Instant,
     /// When the outstanding probe was first sent; `None` once it is answered.
-    asked_at: Option<Instant>,
+    probed_at: Option<Instant>,
     /// When the next re-INVITE probe is due.
-    offer_at: Instant,
+    reinvite_at: Instant,
     /// Retransmit our 200 OK before resorting to OPTIONS.
-    acknowledges: bool,
+    probe_with_ok: bool,
     /// When the unacknowledged retransmissions started.
-    reminded_at: Option<Instant>,
+    ok_resent_at: Option<Instant>,
     /// The Call-IDs of the extension's registrations; `None` until first read.
     call_ids: Option<Vec<String>>,
 }
 
 /// A leg's receive counter, as reported by the engine.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Heard {
+enum RtpCount {
     Packets(u64),
     /// The engine is too busy to respond.
     Unknown,
-    Over,
+    Closed,
 }
 
 /// Determines how a far end can safely be probed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Manner {
+enum PeerKind {
     /// Has sent RTP, or advertised its supported methods.
     Phone,
     /// A possibly scripted caller, to which our 200 OK can be retransmitted.
@@ -139,58 +139,58 @@ enum Manner {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Due {
+enum ProbeAction {
     /// Retransmit our 200 OK.
-    Remind,
+    ResendOk,
     /// Check that the far end is alive.
-    Ask,
+    Options,
     /// Check that it still knows the dialog.
-    Offer,
+    Reinvite,
     /// The probe timed out, so end the leg.
     GiveUp,
 }
 
-impl Since {
+impl ProbeState {
     /// Schedules OPTIONS at `options_at`, and a re-INVITE at `reinvite_at` or as soon as the OPTIONS is answered.
-    fn new(packets: u64, ask_at: Instant, offer_at: Instant) -> Self {
-        Self { packets, ask_at, asked_at: None, offer_at, acknowledges: false, reminded_at: None, call_ids: None }
+    fn new(packets: u64, options_at: Instant, reinvite_at: Instant) -> Self {
+        Self { packets, options_at, probed_at: None, reinvite_at, probe_with_ok: false, ok_resent_at: None, call_ids: None }
     }
 
     /// The schedule for a far end of this kind that has just fallen silent.
-    fn of(packets: u64, manner: Manner, now: Instant) -> Self {
-        let (ask_at, offer_at) = match manner {
-            Manner::Phone => (now, now),
-            Manner::Caller => (now, now + NEVER_HEARD_MAX),
-            Manner::Unknown => (now + NEVER_HEARD_MAX, now + NEVER_HEARD_MAX),
+    fn for_kind(packets: u64, kind: PeerKind, now: Instant) -> Self {
+        let (options_at, reinvite_at) = match kind {
+            PeerKind::Phone => (now, now),
+            PeerKind::Caller => (now, now + SCRIPTED_PROBE_DELAY),
+            PeerKind::Unknown => (now + SCRIPTED_PROBE_DELAY, now + SCRIPTED_PROBE_DELAY),
         };
-        Self { acknowledges: manner == Manner::Caller, ..Self::new(packets, ask_at, offer_at) }
+        Self { probe_with_ok: kind == PeerKind::Caller, ..Self::new(packets, options_at, reinvite_at) }
     }
 
-    fn due(&self, now: Instant) -> Option<Due> {
-        match self.asked_at {
-            Some(at) if now.saturating_duration_since(at) >= ANSWER_MAX => Some(Due::GiveUp),
-            None if self.ask_at <= now && self.may_acknowledge(now) => Some(Due::Remind),
-            _ if self.ask_at <= now => Some(Due::Ask),
-            None if self.offer_at <= now => Some(Due::Offer),
+    fn due(&self, now: Instant) -> Option<ProbeAction> {
+        match self.probed_at {
+            Some(at) if now.saturating_duration_since(at) >= PROBE_TIMEOUT => Some(ProbeAction::GiveUp),
+            None if self.options_at <= now && self.may_acknowledge(now) => Some(ProbeAction::ResendOk),
+            _ if self.options_at <= now => Some(ProbeAction::Options),
+            None if self.reinvite_at <= now => Some(ProbeAction::Reinvite),
             Some(_) | None => None,
         }
     }
 
     /// True if an ACK for our 200 OK may still arrive.
     fn may_acknowledge(&self, now: Instant) -> bool {
-        let is_over = |at| now.saturating_duration_since(at) >= REMINDED_FOR;
-        self.acknowledges && !self.reminded_at.is_some_and(is_over)
+        let has_expired = |at| now.saturating_duration_since(at) >= OK_RETRANSMIT_WINDOW;
+        self.probe_with_ok && !self.ok_resent_at.is_some_and(has_expired)
     }
 }
 
-impl Manner {
+impl PeerKind {
     /// Classifies a far end that has sent `packets` packets.
-    fn of(shared: &Shared, leg: LegId, packets: u64) -> Self {
+    fn classify(shared: &Shared, leg: LegId, packets: u64) -> Self {
         let sip = shared.legs.sip_leg(leg);
-        let is = |what: fn(&Leg) -> bool| sip.as_ref().is_some_and(what);
-        if packets > 0 || is(Leg::supports_options) {
+        let satisfies = |predicate: fn(&Leg) -> bool| sip.as_ref().is_some_and(predicate);
+        if packets > 0 || satisfies(Leg::supports_options) {
             Self::Phone
-        } else if is(Leg::can_probe_with_ok) {
+        } else if satisfies(Leg::can_probe_with_ok) {
             Self::Caller
         } else {
             Self::Unknown
@@ -199,65 +199,65 @@ impl Manner {
 }
 
 impl RtpTimeouts {
-    pub fn set_quorum(&self, there: bool, now: Instant) {
-        self.majority.lock().note(there, now);
+    pub fn set_quorum(&self, has_quorum: bool, now: Instant) {
+        self.quorum.lock().update(has_quorum, now);
     }
 
     /// True if a call resumed now may have ended during an outage.
     pub fn is_after_outage(&self, now: Instant) -> bool {
-        self.majority.lock().is_after_outage(now)
+        self.quorum.lock().is_after_outage(now)
     }
 
     /// Starts tracking a leg that has fallen silent.
-    fn begins(&self, leg: LegId, (packets, manner): (u64, Manner), now: Instant) {
-        self.note(leg, Since::of(packets, manner, now));
+    fn track_silent(&self, leg: LegId, (packets, kind): (u64, PeerKind), now: Instant) {
+        self.track(leg, ProbeState::for_kind(packets, kind, now));
     }
 
     /// Starts tracking a leg that is on hold, receive-only or in a fax session. It knew the dialog when it negotiated
     /// that, so the re-INVITE is deferred.
-    fn holds(&self, leg: LegId, (packets, manner): (u64, Manner), now: Instant) {
-        let since = Since { offer_at: now + OFFER_EVERY, ..Since::of(packets, manner, now) };
-        self.note(leg, since);
+    fn track_exempt(&self, leg: LegId, (packets, kind): (u64, PeerKind), now: Instant) {
+        let probe = ProbeState { reinvite_at: now + REINVITE_INTERVAL, ..ProbeState::for_kind(packets, kind, now) };
+        self.track(leg, probe);
     }
 
     /// A resumed leg sends no RTP, so probe it immediately. A re-INVITE follows unless it is allowed to be silent.
     pub fn on_resumed(&self, leg: LegId, may_be_silent: bool, now: Instant) {
-        let offer_at = if may_be_silent { now + OFFER_EVERY } else { now };
-        let since = Since::new(0, now, offer_at);
-        self.legs.lock().insert(leg, since);
+        let reinvite_at = if may_be_silent { now + REINVITE_INTERVAL } else { now };
+        let probe = ProbeState::new(0, now, reinvite_at);
+        self.legs.lock().insert(leg, probe);
     }
 
     /// Like `on_resumed`, for a far end that may not expect a probe.
     pub fn on_resumed_without_probe(&self, leg: LegId, now: Instant) {
-        let ask_at = now + NEVER_HEARD_MAX;
-        let since = Since::new(0, ask_at, ask_at);
-        self.legs.lock().insert(leg, since);
+        let options_at = now + SCRIPTED_PROBE_DELAY;
+        let probe = ProbeState::new(0, options_at, options_at);
+        self.legs.lock().insert(leg, probe);
     }
 
-    fn note(&self, leg: LegId, since: Since) {
+    fn track(&self, leg: LegId, probe: ProbeState) {
         let mut legs = self.legs.lock();
         // Restart the schedule only if the far end has sent RTP since it was last tracked.
-        let known = legs.get(&leg).map(|known| known.packets);
-        if known != Some(since.packets) {
-            legs.insert(leg, since);
+        let tracked = legs.get(&leg).map(|tracked| tracked.packets);
+        if tracked != Some(probe.packets) {
+            legs.insert(leg, probe);
         }
     }
 
     pub fn on_probe_answered(&self, leg: LegId, now: Instant) {
-        if let Some(since) = self.legs.lock().get_mut(&leg)
-            && since.asked_at.take().is_some()
+        if let Some(probe) = self.legs.lock().get_mut(&leg)
+            && probe.probed_at.take().is_some()
         {
-            since.ask_at = now + ASK_EVERY;
+            probe.options_at = now + OPTIONS_INTERVAL;
             // It accepts OPTIONS.
-            since.acknowledges = false;
+            probe.probe_with_ok = false;
         }
     }
 
     /// The far end acknowledged our retransmitted 200 OK, so it is alive and needs no OPTIONS.
     pub fn on_repeated_ack(&self, leg: LegId, now: Instant) {
-        if let Some(since) = self.legs.lock().get_mut(&leg) {
-            (since.asked_at, since.reminded_at) = (None, None);
-            since.ask_at = now + ASK_EVERY;
+        if let Some(probe) = self.legs.lock().get_mut(&leg) {
+            (probe.probed_at, probe.ok_resent_at) = (None, None);
+            probe.options_at = now + OPTIONS_INTERVAL;
         }
     }
 
@@ -265,126 +265,126 @@ impl RtpTimeouts {
     /// re-INVITE immediately.
     pub fn on_probe_rejected(&self, leg: LegId, now: Instant) {
         self.on_probe_answered(leg, now);
-        if let Some(since) = self.legs.lock().get_mut(&leg) {
-            since.offer_at = now;
+        if let Some(probe) = self.legs.lock().get_mut(&leg) {
+            probe.reinvite_at = now;
         }
     }
 
     /// The probe could not be delivered. If the far end `may_reconnect`, the probe timeout is cancelled to give it
     /// time.
-    pub fn on_probe_failed(&self, leg: LegId, may_return: bool, now: Instant) {
-        if let Some(since) = self.legs.lock().get_mut(&leg)
-            && since.asked_at.is_some()
+    pub fn on_probe_failed(&self, leg: LegId, may_reconnect: bool, now: Instant) {
+        if let Some(probe) = self.legs.lock().get_mut(&leg)
+            && probe.probed_at.is_some()
         {
-            since.ask_at = now + ASK_AGAIN;
-            if may_return {
+            probe.options_at = now + OPTIONS_RETRY;
+            if may_reconnect {
                 // The re-INVITE is deferred too, since it needs the connection and is due once no OPTIONS is
                 // outstanding.
-                since.asked_at = None;
-                since.offer_at = since.offer_at.max(now + OFFER_EVERY);
+                probe.probed_at = None;
+                probe.reinvite_at = probe.reinvite_at.max(now + REINVITE_INTERVAL);
             }
         }
     }
 
     /// This node may not send without a lease, so cancel the probe timeouts and probe again later.
     fn wait_for_lease(&self, now: Instant) {
-        for since in self.legs.lock().values_mut() {
-            since.reminded_at = None;
-            if since.asked_at.take().is_some() {
-                since.ask_at = now;
+        for probe in self.legs.lock().values_mut() {
+            probe.ok_resent_at = None;
+            if probe.probed_at.take().is_some() {
+                probe.options_at = now;
             }
         }
     }
 
     /// Records the registration Call-IDs of a silent leg's extension. A new one means that a phone has restarted, which
     /// triggers an immediate re-INVITE.
-    fn note_call_ids(&self, leg: LegId, call_ids: &[&str], now: Instant) {
+    fn update_call_ids(&self, leg: LegId, call_ids: &[&str], now: Instant) {
         let mut legs = self.legs.lock();
-        let Some(since) = legs.get_mut(&leg) else {
+        let Some(probe) = legs.get_mut(&leg) else {
             return;
         };
-        let is_new = since.call_ids.as_ref().map(|known| {
-            let is_known = |call_id: &&str| known.iter().any(|one| one == call_id);
+        let is_new = probe.call_ids.as_ref().map(|known| {
+            let is_known = |call_id: &&str| known.iter().any(|known_id| known_id == call_id);
             // Only a new Call-ID counts: one that disappears is just another phone unregistering.
             !call_ids.iter().all(is_known)
         });
         if is_new == Some(true) {
-            since.offer_at = now;
+            probe.reinvite_at = now;
         }
         if is_new != Some(false) {
-            since.call_ids = Some(call_ids.iter().map(|&one| one.to_owned()).collect());
+            probe.call_ids = Some(call_ids.iter().map(|&call_id| call_id.to_owned()).collect());
         }
     }
 
     /// The actions that are due now. Legs that have since sent RTP or ended are removed.
-    fn due(&self, now: Instant, heard: impl Fn(LegId) -> Heard) -> Vec<(LegId, Due)> {
-        let late: Vec<LegId> = {
-            let silent = self.legs.lock();
-            let late = silent.iter().filter(|(_, since)| since.due(now).is_some());
-            late.map(|(leg, _)| *leg).collect()
+    fn due(&self, now: Instant, count_of: impl Fn(LegId) -> RtpCount) -> Vec<(LegId, ProbeAction)> {
+        let due_legs: Vec<LegId> = {
+            let timeouts = self.legs.lock();
+            let due_legs = timeouts.iter().filter(|(_, probe)| probe.due(now).is_some());
+            due_legs.map(|(leg, _)| *leg).collect()
         };
         // The table is unlocked meanwhile, because each engine query blocks for a worker cycle.
-        let heard: HashMap<LegId, Heard> = late.into_iter().map(|leg| (leg, heard(leg))).collect();
-        let mut steps = Vec::new();
-        self.legs.lock().retain(|leg, since| {
-            let Some(heard) = heard.get(leg) else {
+        let counts: HashMap<LegId, RtpCount> = due_legs.into_iter().map(|leg| (leg, count_of(leg))).collect();
+        let mut actions = Vec::new();
+        self.legs.lock().retain(|leg, probe| {
+            let Some(count) = counts.get(leg) else {
                 return true;
             };
-            if !matches!(heard, Heard::Unknown) && *heard != Heard::Packets(since.packets) {
+            if !matches!(count, RtpCount::Unknown) && *count != RtpCount::Packets(probe.packets) {
                 return false;
             }
             // No action is due if it has just responded.
-            let due = since.due(now);
+            let due = probe.due(now);
             // It may have sent RTP, so never give up without the engine's confirmation.
-            let due = due.filter(|due| *due != Due::GiveUp || *heard != Heard::Unknown);
+            let due = due.filter(|due| *due != ProbeAction::GiveUp || *count != RtpCount::Unknown);
             let Some(due) = due else {
                 return true;
             };
-            steps.push((*leg, due));
+            actions.push((*leg, due));
             match due {
-                Due::Remind => {
-                    since.reminded_at.get_or_insert(now);
+                ProbeAction::ResendOk => {
+                    probe.ok_resent_at.get_or_insert(now);
                 }
-                Due::Ask => {
+                ProbeAction::Options => {
                     // The timeout runs from the first attempt, or retries over a broken connection would postpone it
                     // forever.
-                    since.asked_at.get_or_insert(now);
-                    since.ask_at = now + ANSWER_MAX;
+                    probe.probed_at.get_or_insert(now);
+                    probe.options_at = now + PROBE_TIMEOUT;
                 }
-                Due::Offer => since.offer_at = now + OFFER_EVERY,
-                Due::GiveUp => return false,
+                ProbeAction::Reinvite => probe.reinvite_at = now + REINVITE_INTERVAL,
+                ProbeAction::GiveUp => return false,
             }
             true
         });
-        steps
+        actions
     }
 }
 
 pub fn on_rtp_stopped(shared: &Shared, leg: LegId, packets: u64) {
     let now = Instant::now();
-    let heard = (packets, Manner::of(shared, leg, packets));
+    let peer = (packets, PeerKind::classify(shared, leg, packets));
     let has_fax = shared.legs.with_entry(leg, |entry| entry.has_fax()).flatten();
     if has_fax == Some(true) || shared.legs.rtp_exempt_legs().contains(&leg) {
-        shared.silent.holds(leg, heard, now);
+        shared.rtp_timeouts.track_exempt(leg, peer, now);
     } else {
-        shared.silent.begins(leg, heard, now);
+        shared.rtp_timeouts.track_silent(leg, peer, now);
     }
 }
 
 /// Probes the far ends of silent legs. One that does not know the dialog, or does not respond at all, has left the call
 /// (RFC 3261 §12.2.1.2).
 pub async fn run(shared: Arc<Shared>) {
-    let mut every = beat::aligned_interval(LOOK);
+    let mut interval = beat::aligned_interval(POLL_INTERVAL);
     loop {
         shared.legs.wait_non_empty().await;
-        every.tick().await;
-        if shared.endpoint().is_none_or(Endpoint::is_quiet) {
-            shared.silent.wait_for_lease(Instant::now());
+        interval.tick().await;
+        if shared.endpoint().is_none_or(Endpoint::is_fenced) {
+            shared.rtp_timeouts.wait_for_lease(Instant::now());
             continue;
         }
-        let own = Arc::clone(&shared);
+        let task_shared = Arc::clone(&shared);
         // Blocking: the engine is queried per leg, and each query takes one cycle of its workers.
-        let Ok(due) = task::spawn_blocking(move || look(&own)).await else {
+        let Ok(due) = task::spawn_blocking(move || due_actions(&task_shared)).await else {
             continue;
         };
         for (leg, due) in due {
@@ -392,10 +392,10 @@ pub async fn run(shared: Arc<Shared>) {
                 continue;
             };
             match due {
-                Due::Remind => legs::log_leg_error(leg, sip.probe_with_ok()),
-                Due::Ask => legs::log_leg_error(leg, sip.send_options()),
-                Due::Offer => legs::probe_dialog(&shared, leg),
-                Due::GiveUp => {
+                ProbeAction::ResendOk => legs::log_leg_error(leg, sip.probe_with_ok()),
+                ProbeAction::Options => legs::log_leg_error(leg, sip.send_options()),
+                ProbeAction::Reinvite => legs::probe_dialog(&shared, leg),
+                ProbeAction::GiveUp => {
                     info!(%leg, "RTP timeout and no SIP response; ending the leg");
                     legs::log_leg_error(leg, sip.end_as_lost());
                 }
@@ -404,44 +404,44 @@ pub async fn run(shared: Arc<Shared>) {
     }
 }
 
-fn look(shared: &Shared) -> Vec<(LegId, Due)> {
+fn due_actions(shared: &Shared) -> Vec<(LegId, ProbeAction)> {
     // Once the engine is overloaded, skip it for the rest of this round, since there may be many legs.
     let is_busy = Cell::new(false);
-    let heard = |leg| {
+    let count_of = |leg| {
         if is_busy.get() {
-            return Heard::Unknown;
+            return RtpCount::Unknown;
         }
         match shared.engine.stats(leg_key(leg)) {
-            Ok(stats) => Heard::Packets(stats.packets_received),
+            Ok(stats) => RtpCount::Packets(stats.packets_received),
             Err(MediaError::Overloaded) => {
                 is_busy.set(true);
-                Heard::Unknown
+                RtpCount::Unknown
             }
-            Err(_) => Heard::Over,
+            Err(_) => RtpCount::Closed,
         }
     };
     for leg in shared.legs.rtp_exempt_legs() {
         // An exempt far end may send nothing, and the engine does not always report that as silence.
-        let is_noted = shared.silent.legs.lock().contains_key(&leg);
-        if !is_noted && let Heard::Packets(packets) = heard(leg) {
-            let known = (packets, Manner::of(shared, leg, packets));
-            shared.silent.holds(leg, known, Instant::now());
+        let is_tracked = shared.rtp_timeouts.legs.lock().contains_key(&leg);
+        if !is_tracked && let RtpCount::Packets(packets) = count_of(leg) {
+            let peer = (packets, PeerKind::classify(shared, leg, packets));
+            shared.rtp_timeouts.track_exempt(leg, peer, Instant::now());
         }
     }
-    look_for_restarts(shared);
-    shared.silent.due(Instant::now(), heard)
+    detect_restarts(shared);
+    shared.rtp_timeouts.due(Instant::now(), count_of)
 }
 
 /// Detects phone restarts from the registration Call-IDs of silent legs.
-fn look_for_restarts(shared: &Shared) {
-    let legs: Vec<LegId> = shared.silent.legs.lock().keys().copied().collect();
+fn detect_restarts(shared: &Shared) {
+    let legs: Vec<LegId> = shared.rtp_timeouts.legs.lock().keys().copied().collect();
     for leg in legs {
         let Some(call) = shared.legs.call_of(leg) else {
             continue;
         };
         let state = shared.state.read();
         let call_ids = bindings::call_ids(&state, call, leg);
-        shared.silent.note_call_ids(leg, &call_ids, Instant::now());
+        shared.rtp_timeouts.update_call_ids(leg, &call_ids, Instant::now());
     }
 }
 
@@ -450,198 +450,198 @@ mod tests {
     use super::*;
 
     /// A phone that has sent 100 packets.
-    const TALKED: (u64, Manner) = (100, Manner::Phone);
+    const ACTIVE_PHONE: (u64, PeerKind) = (100, PeerKind::Phone);
 
     #[test]
-    fn only_legs_that_stay_silent_are_asked_again() {
-        let silent = RtpTimeouts::default();
-        let began = Instant::now();
-        let [speaks, stays, leaves] = [1, 2, 3].map(LegId);
-        for leg in [speaks, stays, leaves] {
-            silent.begins(leg, TALKED, began);
+    fn only_legs_that_stay_silent_are_probed_again() {
+        let timeouts = RtpTimeouts::default();
+        let started = Instant::now();
+        let [resumed, still_silent, closed] = [1, 2, 3].map(LegId);
+        for leg in [resumed, still_silent, closed] {
+            timeouts.track_silent(leg, ACTIVE_PHONE, started);
         }
-        let heard = |leg| match leg {
-            LegId(1) => Heard::Packets(101),
-            LegId(3) => Heard::Over,
-            _ => Heard::Packets(100),
+        let count_of = |leg| match leg {
+            LegId(1) => RtpCount::Packets(101),
+            LegId(3) => RtpCount::Closed,
+            _ => RtpCount::Packets(100),
         };
-        assert_eq!(silent.due(began, heard), [(stays, Due::Ask)]);
-        assert_eq!(silent.legs.lock().len(), 1, "the other legs are no longer tracked");
-        silent.on_probe_answered(stays, began);
-        assert_eq!(silent.due(began, heard), [(stays, Due::Offer)]);
-        assert_eq!(silent.due(began + ASK_EVERY / 2, heard), []);
-        assert_eq!(silent.due(began + ASK_EVERY, heard), [(stays, Due::Ask)]);
+        assert_eq!(timeouts.due(started, count_of), [(still_silent, ProbeAction::Options)]);
+        assert_eq!(timeouts.legs.lock().len(), 1, "the other legs are no longer tracked");
+        timeouts.on_probe_answered(still_silent, started);
+        assert_eq!(timeouts.due(started, count_of), [(still_silent, ProbeAction::Reinvite)]);
+        assert_eq!(timeouts.due(started + OPTIONS_INTERVAL / 2, count_of), []);
+        assert_eq!(timeouts.due(started + OPTIONS_INTERVAL, count_of), [(still_silent, ProbeAction::Options)]);
     }
 
     #[test]
-    fn phone_that_knows_the_call_is_left_alone_for_minutes() {
-        let silent = RtpTimeouts::default();
-        let (muted, began) = (LegId(1), Instant::now());
-        silent.begins(muted, TALKED, began);
-        let mut offers = Vec::new();
+    fn muted_phone_gets_a_reinvite_only_every_few_minutes() {
+        let timeouts = RtpTimeouts::default();
+        let (muted, started) = (LegId(1), Instant::now());
+        timeouts.track_silent(muted, ACTIVE_PHONE, started);
+        let mut reinvites = Vec::new();
         for second in 0..700 {
-            let now = began + LOOK * second;
-            for (leg, due) in silent.due(now, |_| Heard::Packets(100)) {
+            let now = started + POLL_INTERVAL * second;
+            for (leg, due) in timeouts.due(now, |_| RtpCount::Packets(100)) {
                 match due {
-                    Due::Ask => silent.on_probe_answered(leg, now),
-                    Due::Offer => offers.push(second),
-                    Due::Remind | Due::GiveUp => panic!("the phone responds to probes"),
+                    ProbeAction::Options => timeouts.on_probe_answered(leg, now),
+                    ProbeAction::Reinvite => reinvites.push(second),
+                    ProbeAction::ResendOk | ProbeAction::GiveUp => panic!("the phone responds to probes"),
                 }
             }
         }
-        assert_eq!(offers.len(), 3, "{offers:?}");
-        assert!(offers[0] <= 1, "{offers:?}");
+        assert_eq!(reinvites.len(), 3, "{reinvites:?}");
+        assert!(reinvites[0] <= 1, "{reinvites:?}");
     }
 
     #[test]
-    fn holding_phone_is_asked_for_its_call_when_it_restarts() {
-        let silent = RtpTimeouts::default();
-        let (holds, began) = (LegId(1), Instant::now());
-        silent.holds(holds, TALKED, began);
-        let at = |second: u32| began + LOOK * second;
-        let look = |second: u32, call_ids: &[&str]| {
-            silent.note_call_ids(holds, call_ids, at(second));
-            let due = silent.due(at(second), |_| Heard::Packets(100));
-            silent.on_probe_answered(holds, at(second));
-            due.into_iter().map(|(_, due)| due).collect::<Vec<_>>()
+    fn phone_restart_during_hold_triggers_a_reinvite() {
+        let timeouts = RtpTimeouts::default();
+        let (held, started) = (LegId(1), Instant::now());
+        timeouts.track_exempt(held, ACTIVE_PHONE, started);
+        let at = |second: u32| started + POLL_INTERVAL * second;
+        let poll = |second: u32, call_ids: &[&str]| {
+            timeouts.update_call_ids(held, call_ids, at(second));
+            let due = timeouts.due(at(second), |_| RtpCount::Packets(100));
+            timeouts.on_probe_answered(held, at(second));
+            due.into_iter().map(|(_, action)| action).collect::<Vec<_>>()
         };
-        assert_eq!(look(0, &["one", "other"]), [Due::Ask]);
-        assert_eq!(look(1, &["one", "other"]), []);
-        assert_eq!(look(2, &["one"]), [], "the other phone has unregistered");
-        assert_eq!(look(3, &["one", "new"]), [Due::Offer]);
-        assert_eq!(look(4, &["one", "new"]), []);
+        assert_eq!(poll(0, &["one", "other"]), [ProbeAction::Options]);
+        assert_eq!(poll(1, &["one", "other"]), []);
+        assert_eq!(poll(2, &["one"]), [], "the other phone has unregistered");
+        assert_eq!(poll(3, &["one", "new"]), [ProbeAction::Reinvite]);
+        assert_eq!(poll(4, &["one", "new"]), []);
     }
 
     #[test]
-    fn far_end_without_answer_is_given_up_within_half_a_minute() {
+    fn unresponsive_far_end_times_out_within_half_a_minute() {
         // Over TCP the probe is retried; over UDP, SIP retransmits it.
         for has_connection in [true, false] {
-            let silent = RtpTimeouts::default();
-            let (gone, began) = (LegId(1), Instant::now());
-            silent.begins(gone, TALKED, began);
-            let mut asked = 0;
-            let over = (1..).map(|second: u32| LOOK * second).find(|after| {
-                let due = silent.due(began + *after, |_| Heard::Packets(100));
-                if due == [(gone, Due::Ask)] {
-                    asked += 1;
+            let timeouts = RtpTimeouts::default();
+            let (dead, started) = (LegId(1), Instant::now());
+            timeouts.track_silent(dead, ACTIVE_PHONE, started);
+            let mut probes = 0;
+            let timed_out_after = (1..).map(|second: u32| POLL_INTERVAL * second).find(|after| {
+                let due = timeouts.due(started + *after, |_| RtpCount::Packets(100));
+                if due == [(dead, ProbeAction::Options)] {
+                    probes += 1;
                     if !has_connection {
-                        silent.on_probe_failed(gone, false, began + *after);
+                        timeouts.on_probe_failed(dead, false, started + *after);
                     }
                 }
-                due == [(gone, Due::GiveUp)]
+                due == [(dead, ProbeAction::GiveUp)]
             });
-            let engine_tells_after = Duration::from_secs(10);
-            let over = over.expect("the probe times out");
-            assert!(engine_tells_after + over < Duration::from_secs(30));
-            assert_eq!(asked > 1, !has_connection, "{asked}");
-            assert!(silent.legs.lock().is_empty());
+            let detection_delay = Duration::from_secs(10);
+            let timed_out_after = timed_out_after.expect("the probe times out");
+            assert!(detection_delay + timed_out_after < Duration::from_secs(30));
+            assert_eq!(probes > 1, !has_connection, "{probes}");
+            assert!(timeouts.legs.lock().is_empty());
         }
     }
 
     #[test]
-    fn phone_that_died_before_its_first_packet_is_given_up_too() {
-        let silent = RtpTimeouts::default();
-        let (gone, began) = (LegId(1), Instant::now());
-        silent.begins(gone, (0, Manner::Phone), began);
-        let heard = |_| Heard::Packets(0);
-        assert_eq!(silent.due(began, heard), [(gone, Due::Ask)]);
-        let over = began + ANSWER_MAX;
-        assert_eq!(silent.due(over, heard), [(gone, Due::GiveUp)]);
+    fn phone_that_crashes_before_its_first_packet_times_out() {
+        let timeouts = RtpTimeouts::default();
+        let (dead, started) = (LegId(1), Instant::now());
+        timeouts.track_silent(dead, (0, PeerKind::Phone), started);
+        let count_of = |_| RtpCount::Packets(0);
+        assert_eq!(timeouts.due(started, count_of), [(dead, ProbeAction::Options)]);
+        let deadline = started + PROBE_TIMEOUT;
+        assert_eq!(timeouts.due(deadline, count_of), [(dead, ProbeAction::GiveUp)]);
     }
 
     #[test]
-    fn caller_without_sound_is_asked_once_it_acknowledges_no_more() {
-        let silent = RtpTimeouts::default();
-        let (caller, began) = (LegId(1), Instant::now());
-        silent.begins(caller, (0, Manner::Caller), began);
-        let mut last = began;
-        let mut steps = Vec::new();
-        let over = (0..).map(|second: u32| LOOK * second).find(|after| {
-            let due = silent.due(began + *after, |_| Heard::Packets(0));
+    fn silent_caller_gets_options_only_after_acks_stop() {
+        let timeouts = RtpTimeouts::default();
+        let (caller, started) = (LegId(1), Instant::now());
+        timeouts.track_silent(caller, (0, PeerKind::Caller), started);
+        let mut last_ack = started;
+        let mut actions = Vec::new();
+        let timed_out = (0..).map(|second: u32| POLL_INTERVAL * second).find(|after| {
+            let due = timeouts.due(started + *after, |_| RtpCount::Packets(0));
             // The caller crashes after one minute.
-            if due == [(caller, Due::Remind)] && *after < Duration::from_secs(60) {
-                last = began + *after;
-                silent.on_repeated_ack(caller, last);
-                assert!(steps.is_empty(), "nothing else was sent: {steps:?}");
+            if due == [(caller, ProbeAction::ResendOk)] && *after < Duration::from_secs(60) {
+                last_ack = started + *after;
+                timeouts.on_repeated_ack(caller, last_ack);
+                assert!(actions.is_empty(), "nothing else was sent: {actions:?}");
             } else {
-                steps.extend(due.into_iter().map(|(_, due)| due));
+                actions.extend(due.into_iter().map(|(_, due)| due));
             }
-            steps.contains(&Due::GiveUp)
+            actions.contains(&ProbeAction::GiveUp)
         });
-        let over = began + over.expect("the probe times out");
-        assert!(over - last < Duration::from_secs(30));
-        assert!(steps.contains(&Due::Ask) && !steps.contains(&Due::Offer));
+        let timed_out = started + timed_out.expect("the probe times out");
+        assert!(timed_out - last_ack < Duration::from_secs(30));
+        assert!(actions.contains(&ProbeAction::Options) && !actions.contains(&ProbeAction::Reinvite));
     }
 
     #[test]
-    fn phone_that_denies_its_call_is_asked_for_it_at_once() {
-        let silent = RtpTimeouts::default();
-        let (holds, began) = (LegId(1), Instant::now());
-        silent.holds(holds, TALKED, began);
-        let heard = |_| Heard::Packets(100);
-        assert_eq!(silent.due(began, heard), [(holds, Due::Ask)]);
-        silent.on_probe_rejected(holds, began);
-        assert_eq!(silent.due(began, heard), [(holds, Due::Offer)]);
+    fn rejected_options_triggers_an_immediate_reinvite() {
+        let timeouts = RtpTimeouts::default();
+        let (held, started) = (LegId(1), Instant::now());
+        timeouts.track_exempt(held, ACTIVE_PHONE, started);
+        let count_of = |_| RtpCount::Packets(100);
+        assert_eq!(timeouts.due(started, count_of), [(held, ProbeAction::Options)]);
+        timeouts.on_probe_rejected(held, started);
+        assert_eq!(timeouts.due(started, count_of), [(held, ProbeAction::Reinvite)]);
     }
 
     #[test]
-    fn silent_far_end_is_not_forgotten_while_the_engine_is_busy() {
-        let silent = RtpTimeouts::default();
-        let (gone, began) = (LegId(1), Instant::now());
-        silent.begins(gone, TALKED, began);
-        let busy = |_| Heard::Unknown;
-        assert_eq!(silent.due(began, busy), [(gone, Due::Ask)]);
-        let over = began + ANSWER_MAX;
-        assert_eq!(silent.due(over, busy), [], "it may have sent audio");
-        let heard = |_| Heard::Packets(100);
-        assert_eq!(silent.due(over + LOOK, heard), [(gone, Due::GiveUp)]);
+    fn timeout_is_deferred_while_the_engine_is_busy() {
+        let timeouts = RtpTimeouts::default();
+        let (dead, started) = (LegId(1), Instant::now());
+        timeouts.track_silent(dead, ACTIVE_PHONE, started);
+        let busy = |_| RtpCount::Unknown;
+        assert_eq!(timeouts.due(started, busy), [(dead, ProbeAction::Options)]);
+        let deadline = started + PROBE_TIMEOUT;
+        assert_eq!(timeouts.due(deadline, busy), [], "it may have sent audio");
+        let count_of = |_| RtpCount::Packets(100);
+        assert_eq!(timeouts.due(deadline + POLL_INTERVAL, count_of), [(dead, ProbeAction::GiveUp)]);
     }
 
     #[test]
-    fn no_answer_is_missing_while_this_node_may_not_ask() {
-        let silent = RtpTimeouts::default();
-        let (alive, began) = (LegId(1), Instant::now());
-        silent.begins(alive, TALKED, began);
-        let sent = |_| Heard::Packets(100);
-        assert_eq!(silent.due(began, sent), [(alive, Due::Ask)]);
-        let later = began + ANSWER_MAX * 2;
-        silent.wait_for_lease(later);
-        assert_eq!(silent.due(later, sent), [(alive, Due::Ask)]);
+    fn probe_does_not_time_out_without_a_lease() {
+        let timeouts = RtpTimeouts::default();
+        let (alive, started) = (LegId(1), Instant::now());
+        timeouts.track_silent(alive, ACTIVE_PHONE, started);
+        let count_of = |_| RtpCount::Packets(100);
+        assert_eq!(timeouts.due(started, count_of), [(alive, ProbeAction::Options)]);
+        let later = started + PROBE_TIMEOUT * 2;
+        timeouts.wait_for_lease(later);
+        assert_eq!(timeouts.due(later, count_of), [(alive, ProbeAction::Options)]);
     }
 
     #[test]
-    fn after_an_outage_who_is_not_heard_is_asked_at_once() {
-        let silent = RtpTimeouts::default();
+    fn silent_legs_are_probed_immediately_after_an_outage() {
+        let timeouts = RtpTimeouts::default();
         let started = Instant::now();
         let at = |seconds| started + Duration::from_secs(seconds);
-        silent.set_quorum(false, started);
-        assert!(!silent.is_after_outage(at(1)), "the outage is ongoing");
-        silent.set_quorum(true, at(2));
-        assert!(silent.is_after_outage(at(3)));
-        silent.on_resumed(LegId(1), false, at(6));
-        assert_eq!(silent.due(at(6), |_| Heard::Packets(0)), [(LegId(1), Due::Ask)]);
-        assert_eq!(silent.due(at(18), |_| Heard::Packets(0)), [(LegId(1), Due::GiveUp)]);
-        assert!(!silent.is_after_outage(at(30)));
+        timeouts.set_quorum(false, started);
+        assert!(!timeouts.is_after_outage(at(1)), "the outage is ongoing");
+        timeouts.set_quorum(true, at(2));
+        assert!(timeouts.is_after_outage(at(3)));
+        timeouts.on_resumed(LegId(1), false, at(6));
+        assert_eq!(timeouts.due(at(6), |_| RtpCount::Packets(0)), [(LegId(1), ProbeAction::Options)]);
+        assert_eq!(timeouts.due(at(18), |_| RtpCount::Packets(0)), [(LegId(1), ProbeAction::GiveUp)]);
+        assert!(!timeouts.is_after_outage(at(30)));
         // A leader change is not an outage; ten seconds without a leader is.
-        for (lost, back, felt) in [(40, 41, false), (50, 60, true)] {
-            silent.set_quorum(false, at(lost));
-            silent.set_quorum(true, at(back));
-            assert_eq!(silent.is_after_outage(at(back)), felt);
+        for (lost, regained, is_outage) in [(40, 41, false), (50, 60, true)] {
+            timeouts.set_quorum(false, at(lost));
+            timeouts.set_quorum(true, at(regained));
+            assert_eq!(timeouts.is_after_outage(at(regained)), is_outage);
         }
     }
 
     #[test]
-    fn leg_never_heard_is_asked_late_and_heard_again_is_kept() {
-        let silent = RtpTimeouts::default();
-        let [mute, back] = [1, 2].map(LegId);
-        let began = Instant::now();
-        silent.begins(mute, (0, Manner::Unknown), began);
-        silent.begins(back, TALKED, began);
-        let before = |leg| Heard::Packets(if leg == mute { 0 } else { 100 });
-        assert_eq!(silent.due(began, before), [(back, Due::Ask)]);
+    fn scripted_leg_is_probed_late_and_rtp_cancels_the_timeout() {
+        let timeouts = RtpTimeouts::default();
+        let [scripted, recovered] = [1, 2].map(LegId);
+        let started = Instant::now();
+        timeouts.track_silent(scripted, (0, PeerKind::Unknown), started);
+        timeouts.track_silent(recovered, ACTIVE_PHONE, started);
+        let before = |leg| RtpCount::Packets(if leg == scripted { 0 } else { 100 });
+        assert_eq!(timeouts.due(started, before), [(recovered, ProbeAction::Options)]);
         // It does not answer our request, but sends audio.
-        let after = |leg| Heard::Packets(if leg == mute { 0 } else { 500 });
-        assert_eq!(silent.due(began + ANSWER_MAX, after), []);
-        assert_eq!(silent.due(began + NEVER_HEARD_MAX, after), [(mute, Due::Ask)]);
+        let after = |leg| RtpCount::Packets(if leg == scripted { 0 } else { 500 });
+        assert_eq!(timeouts.due(started + PROBE_TIMEOUT, after), []);
+        assert_eq!(timeouts.due(started + SCRIPTED_PROBE_DELAY, after), [(scripted, ProbeAction::Options)]);
     }
 }

@@ -60,15 +60,15 @@ fn shared_codecs(audio: &sdp::Media) -> Vec<Codec> {
 }
 
 /// True if the negotiated audio or fax session is unchanged.
-fn is_same(agreed: &NegotiatedMedia, answered: &NegotiatedMedia) -> bool {
-    agreed.codec == answered.codec
-        && agreed.fax.is_some() == answered.fax.is_some()
-        && agreed.remote == answered.remote
-        && agreed.direction == answered.direction
-        && agreed.payload_type == answered.payload_type
-        && agreed.telephone_event == answered.telephone_event
-        && agreed.srtp == answered.srtp
-        && match (&agreed.web, &answered.web) {
+fn is_same_session(negotiated: &NegotiatedMedia, answered: &NegotiatedMedia) -> bool {
+    negotiated.codec == answered.codec
+        && negotiated.fax.is_some() == answered.fax.is_some()
+        && negotiated.remote == answered.remote
+        && negotiated.direction == answered.direction
+        && negotiated.payload_type == answered.payload_type
+        && negotiated.telephone_event == answered.telephone_event
+        && negotiated.srtp == answered.srtp
+        && match (&negotiated.webrtc, &answered.webrtc) {
             (Some(before), Some(now)) => before.has_same_transport(now),
             (before, now) => before.is_none() && now.is_none(),
         }
@@ -78,23 +78,23 @@ fn is_same(agreed: &NegotiatedMedia, answered: &NegotiatedMedia) -> bool {
 #[derive(Debug)]
 pub struct MediaSession {
     leg: LegId,
-    far: FarEnd,
-    keys: TrunkDtmfMode,
+    far_end: FarEnd,
+    dtmf_mode: TrunkDtmfMode,
     local: LocalMedia,
     /// All codecs that the far end may offer. We offer only those of `local`.
     accepted: Vec<Codec>,
     /// The active negotiated session.
-    pub agreed: Option<NegotiatedMedia>,
+    pub negotiated: Option<NegotiatedMedia>,
     /// The session that becomes active once the change is committed.
     pending: Option<NegotiatedMedia>,
     /// Our side of an outstanding offer, until the far end answers.
     proposed: Option<LocalMedia>,
     /// The far end's last SDP.
-    theirs: Option<String>,
+    remote_sdp: Option<String>,
     /// The far end's SDP before the staged offer, for rollback.
-    theirs_before: Option<String>,
+    previous_remote_sdp: Option<String>,
     /// The DTLS-SRTP keys, if the far end is a browser that has completed the handshake.
-    browser_keys: Option<SrtpKeys>,
+    dtls_keys: Option<SrtpKeys>,
     modem: Option<modem::ModemLink>,
 }
 
@@ -121,24 +121,24 @@ impl MediaSession {
     pub fn open(
         engine: &Engine,
         leg: LegId,
-        (terms, need): (&MediaPolicy, PortPriority),
-        far: FarEnd,
+        (policy, priority): (&MediaPolicy, PortPriority),
+        far_end: FarEnd,
         codecs: Vec<Codec>,
     ) -> Result<Self, SessionError> {
-        let open = engine.open_with_priority(terms.new_leg(leg), terms.address, need)?;
+        let open = engine.open_with_priority(policy.new_leg(leg), policy.address, priority)?;
         let local = LocalMedia {
-            ip: terms.seen_as,
+            ip: policy.advertised_address,
             port: open.rtp_port,
-            codecs: terms.offer_codecs(codecs),
-            events: terms.keys == TrunkDtmfMode::Events,
+            codecs: policy.offer_codecs(codecs),
+            telephone_events: policy.dtmf_mode == TrunkDtmfMode::Events,
             direction: Direction::SendRecv,
             session: leg.0,
             previous: None,
             fax: None,
-            protection: srtp_policy::for_new_leg(terms.secure),
-            web: None,
+            srtp_policy: srtp_policy::for_new_leg(policy.encryption),
+            webrtc: None,
         };
-        Ok(Self::new(leg, terms, far, terms.keys, local))
+        Ok(Self::new(leg, policy, far_end, policy.dtmf_mode, local))
     }
 
     /// Resumes a session as last negotiated, on its previous ports. If they are in use, it fails if `require_same_port`
@@ -146,64 +146,64 @@ impl MediaSession {
     pub fn resume(
         engine: &Engine,
         leg: LegId,
-        terms: &MediaPolicy,
-        far: FarEnd,
-        heard: &StoredSdp<'_>,
-        patient: bool,
+        policy: &MediaPolicy,
+        far_end: FarEnd,
+        stored: &StoredSdp<'_>,
+        require_same_port: bool,
     ) -> Result<Self, SessionError> {
-        let ours = sdp::parse(heard.ours).map_err(NegotiateError::from)?;
+        let ours = sdp::parse(stored.ours).map_err(NegotiateError::from)?;
         let stream = ours.stream();
         let stream = stream.ok_or(NegotiateError::from(sdp::OfferRejection::NoAudio))?;
-        let address = terms.address;
+        let address = policy.address;
         // Behind NAT, only this service address's own ports are forwarded here.
-        let leads_here = terms.seen_as == address || engine.has_port(address, stream.port);
-        let stays = leads_here && stream.address.is_none_or(|old| old == terms.seen_as);
-        let open = match stays.then(|| engine.open_at(terms.new_leg(leg), address, stream.port)) {
+        let is_reachable = policy.advertised_address == address || engine.has_port(address, stream.port);
+        let is_same_address = is_reachable && stream.address.is_none_or(|old| old == policy.advertised_address);
+        let open = match is_same_address.then(|| engine.open_at(policy.new_leg(leg), address, stream.port)) {
             Some(Ok(open)) => open,
-            Some(Err(why)) if patient => return Err(why.into()),
-            Some(Err(_)) | None => engine.open_with_priority(terms.new_leg(leg), address, PortPriority::Urgent)?,
+            Some(Err(reason)) if require_same_port => return Err(reason.into()),
+            Some(Err(_)) | None => engine.open_with_priority(policy.new_leg(leg), address, PortPriority::Urgent)?,
         };
         // Retain the negotiated DTMF mode, even if the site has changed.
         let mut payloads = stream.payloads.iter();
-        let keys = if payloads.any(sdp::is_telephone_event) { TrunkDtmfMode::Events } else { terms.keys };
-        let before = shared_codecs(stream);
+        let dtmf_mode = if payloads.any(sdp::is_telephone_event) { TrunkDtmfMode::Events } else { policy.dtmf_mode };
+        let previous_codecs = shared_codecs(stream);
         let local = LocalMedia {
-            ip: terms.seen_as,
+            ip: policy.advertised_address,
             port: open.rtp_port,
-            codecs: terms.reoffer_codecs(before.clone()),
-            events: keys == TrunkDtmfMode::Events,
+            codecs: policy.reoffer_codecs(previous_codecs.clone()),
+            telephone_events: dtmf_mode == TrunkDtmfMode::Events,
             direction: Direction::SendRecv,
             // Derived from the leg, so that the `o=` session ID stays the same across a failover (RFC 3264 §8).
             session: leg.0,
-            previous: Some(heard.ours.to_owned()),
+            previous: Some(stored.ours.to_owned()),
             fax: stream.fax.clone(),
-            protection: srtp_policy::for_resumed_leg(terms.secure, stream),
-            web: stream.web.clone(),
+            srtp_policy: srtp_policy::for_resumed_leg(policy.encryption, stream),
+            webrtc: stream.webrtc.clone(),
         };
-        let mut session = Self::new(leg, terms, far, keys, local);
-        let agreed = heard.theirs.map(|theirs| {
-            session.theirs = Some(theirs.to_owned());
-            match heard.role {
+        let mut session = Self::new(leg, policy, far_end, dtmf_mode, local);
+        let negotiated = stored.theirs.map(|theirs| {
+            session.remote_sdp = Some(theirs.to_owned());
+            match stored.role {
                 Role::Uas => sdp::answer(theirs, &session.local),
                 Role::Uac => {
                     // The codec must not change. If their SDP was an offer, only our answer shows which codec was
                     // selected.
-                    let former = LocalMedia { codecs: before, ..session.local.clone() };
-                    sdp::accept_answer(theirs, &former).or_else(|_| sdp::accept_answer(theirs, &session.local))
+                    let previous = LocalMedia { codecs: previous_codecs, ..session.local.clone() };
+                    sdp::accept_answer(theirs, &previous).or_else(|_| sdp::accept_answer(theirs, &session.local))
                 }
             }
         });
-        match agreed {
+        match negotiated {
             Some(Ok(answered)) => {
-                if answered.srtp.is_some() && terms.secure == EncryptionPolicy::Required {
-                    session.local.protection.require();
+                if answered.srtp.is_some() && policy.encryption == EncryptionPolicy::Required {
+                    session.local.srtp_policy.require();
                 }
-                session.put_in_force(engine, answered);
+                session.apply(engine, answered);
             }
-            Some(Err(why)) => {
+            Some(Err(reason)) => {
                 // This fails only if the engine is stopping and has already closed the leg.
                 let _ = engine.close(leg_key(leg));
-                return Err(why.into());
+                return Err(reason.into());
             }
             // The far end's answer comes with the ACK.
             None => {}
@@ -211,59 +211,59 @@ impl MediaSession {
         Ok(session)
     }
 
-    fn new(leg: LegId, terms: &MediaPolicy, far: FarEnd, keys: TrunkDtmfMode, local: LocalMedia) -> Self {
+    fn new(leg: LegId, policy: &MediaPolicy, far_end: FarEnd, dtmf_mode: TrunkDtmfMode, local: LocalMedia) -> Self {
         Self {
             leg,
-            far,
-            keys,
+            far_end,
+            dtmf_mode,
             local,
-            accepted: terms.accepted_codecs().to_vec(),
-            agreed: None,
+            accepted: policy.accepted_codecs().to_vec(),
+            negotiated: None,
             pending: None,
             proposed: None,
-            theirs: None,
-            theirs_before: None,
-            browser_keys: None,
+            remote_sdp: None,
+            previous_remote_sdp: None,
+            dtls_keys: None,
             modem: None,
         }
     }
 
     /// The staged session if there is one, otherwise the active one.
     fn latest(&self) -> Option<&NegotiatedMedia> {
-        self.pending.as_ref().or(self.agreed.as_ref())
+        self.pending.as_ref().or(self.negotiated.as_ref())
     }
 
     /// True if RTP is actually sent to the far end.
     pub fn is_sending(&self) -> bool {
-        let agreed = self.agreed.as_ref();
-        agreed.is_some_and(|agreed| self.far.allowed_hosts(agreed.remote) != AllowedHosts::Unconfirmed)
+        let negotiated = self.negotiated.as_ref();
+        negotiated.is_some_and(|negotiated| self.far_end.allowed_hosts(negotiated.remote) != AllowedHosts::Unconfirmed)
     }
 
     /// Updates the allowed media hosts after the far end's trust or signalling host has changed.
-    pub fn set_far_end(&mut self, engine: &Engine, far: FarEnd) {
-        let before = std::mem::replace(&mut self.far, far);
-        let changes = |agreed: &mut NegotiatedMedia| {
-            let hosts = |far: &FarEnd| (far.host, far.allowed_hosts(agreed.remote));
-            hosts(&before) != hosts(&far)
+    pub fn set_far_end(&mut self, engine: &Engine, far_end: FarEnd) {
+        let previous = std::mem::replace(&mut self.far_end, far_end);
+        let is_affected = |negotiated: &mut NegotiatedMedia| {
+            let hosts = |far_end: &FarEnd| (far_end.host, far_end.allowed_hosts(negotiated.remote));
+            hosts(&previous) != hosts(&far_end)
         };
-        if let Some(agreed) = self.agreed.take_if(changes) {
-            self.put_in_force(engine, agreed);
+        if let Some(negotiated) = self.negotiated.take_if(is_affected) {
+            self.apply(engine, negotiated);
         }
     }
 
     /// True if the session is no longer at the address and port advertised to the far end.
     pub fn is_moved(&self) -> bool {
-        let known = self.local.previous.as_deref().map(sdp::parse);
-        let Some(Ok(known)) = known else { return false };
-        known.stream().is_some_and(|stream| {
-            let elsewhere = stream.address.is_some_and(|old| old != self.local.ip);
-            elsewhere || stream.port != self.local.port || self.needs_ice_restart(stream)
+        let advertised = self.local.previous.as_deref().map(sdp::parse);
+        let Some(Ok(advertised)) = advertised else { return false };
+        advertised.stream().is_some_and(|stream| {
+            let address_changed = stream.address.is_some_and(|old| old != self.local.ip);
+            address_changed || stream.port != self.local.port || self.needs_ice_restart(stream)
         })
     }
 
     /// Our answer to the initial offer, with the current address and ports; our offer if the INVITE had none.
     pub fn rebuild_answer(&mut self) -> String {
-        let answer = self.agreed.as_ref().map(|agreed| agreed.sdp.clone());
+        let answer = self.negotiated.as_ref().map(|negotiated| negotiated.sdp.clone());
         let Some(answer) = answer.filter(|text| !text.is_empty()) else {
             return self.offer();
         };
@@ -274,8 +274,8 @@ impl MediaSession {
     /// Our re-offer for a session that has moved. If the far end has put us on hold, the hold is preserved: the offer
     /// does not exceed the current direction (RFC 6337 §5.3).
     pub fn offer_after_move(&mut self) -> String {
-        let flows = self.agreed.as_ref().map(|agreed| agreed.direction);
-        self.local.direction = flows.unwrap_or(Direction::SendRecv);
+        let direction = self.negotiated.as_ref().map(|negotiated| negotiated.direction);
+        self.local.direction = direction.unwrap_or(Direction::SendRecv);
         let text = self.offer();
         self.local.direction = Direction::SendRecv;
         text
@@ -293,7 +293,7 @@ impl MediaSession {
 
     /// Our last SDP, for re-offering the session unchanged. `None` before negotiation completes.
     pub fn current_sdp(&self) -> Option<String> {
-        self.agreed.as_ref()?;
+        self.negotiated.as_ref()?;
         self.local.previous.clone()
     }
 
@@ -303,7 +303,7 @@ impl MediaSession {
             Some(pending) => Some(pending.sdp.clone()),
             None => self.local.previous.clone(),
         };
-        (ours, self.theirs.clone())
+        (ours, self.remote_sdp.clone())
     }
 
     pub fn offer(&mut self) -> String {
@@ -315,7 +315,7 @@ impl MediaSession {
     /// Our last offer extended to all accepted codecs, if it lacked any. A phone that supports only G.722 or Opus
     /// rejects the first offer and accepts this one; the audio is then transcoded.
     pub fn fallback_offer(&self) -> Option<String> {
-        let all = self.answering();
+        let all = self.local_for_answer();
         (all.codecs != self.local.codecs).then(|| sdp::offer(&all))
     }
 
@@ -332,18 +332,18 @@ impl MediaSession {
 
     /// Answers the initial offer. Audio may flow from now on.
     pub fn answer(&mut self, engine: &Engine, offer: &str) -> Result<String, SessionError> {
-        let answered = sdp::answer(offer, &self.local_media_for(offer, self.answering()))?;
-        self.theirs = Some(offer.to_owned());
+        let answered = sdp::answer(offer, &self.local_media_for(offer, self.local_for_answer()))?;
+        self.remote_sdp = Some(offer.to_owned());
         self.local.previous = Some(answered.sdp.clone());
         let text = answered.sdp.clone();
-        self.put_in_force(engine, answered);
+        self.apply(engine, answered);
         Ok(text)
     }
 
     pub fn accept_answer(&mut self, engine: &Engine, answer: &str) -> Result<(), SessionError> {
         let answered = sdp::accept_answer(answer, &self.local)?;
-        self.theirs = Some(answer.to_owned());
-        self.put_in_force(engine, answered);
+        self.remote_sdp = Some(answer.to_owned());
+        self.apply(engine, answered);
         Ok(())
     }
 
@@ -351,43 +351,43 @@ impl MediaSession {
     pub fn accept_refresh_answer(&mut self, engine: &Engine, answer: &str) -> Result<bool, SessionError> {
         // An answer without a direction does not end a hold.
         let mut offered = self.local.clone();
-        if let Some(agreed) = &self.agreed {
-            offered.direction = agreed.direction;
+        if let Some(negotiated) = &self.negotiated {
+            offered.direction = negotiated.direction;
         }
         let answered = sdp::accept_answer(answer, &offered)?;
-        let agreed = self.agreed.as_ref();
-        let changes = agreed.is_none_or(|agreed| !is_same(agreed, &answered));
-        if changes {
-            self.theirs = Some(answer.to_owned());
-            self.put_in_force(engine, answered);
+        let negotiated = self.negotiated.as_ref();
+        let has_changed = negotiated.is_none_or(|negotiated| !is_same_session(negotiated, &answered));
+        if has_changed {
+            self.remote_sdp = Some(answer.to_owned());
+            self.apply(engine, answered);
         }
-        Ok(changes)
+        Ok(has_changed)
     }
 
     /// Stages a re-offer without applying it. True if it changes nothing.
     pub fn stage_offer(&mut self, offer: &str) -> Result<bool, SessionError> {
         // It may have crossed an offer of ours (glare).
-        self.count_proposal();
-        let ours = self.answering();
-        self.weigh(offer, &ours)
+        self.skip_proposed_version();
+        let ours = self.local_for_answer();
+        self.stage(offer, &ours)
     }
 
     /// Like `stage_offer`, for a T.38 offer that the other party has accepted with these parameters.
     pub fn stage_fax_offer(&mut self, offer: &str, fax: T38Params) -> Result<bool, SessionError> {
-        let ours = LocalMedia { fax: Some(fax), ..self.answering() };
-        self.weigh(offer, &ours)
+        let ours = LocalMedia { fax: Some(fax), ..self.local_for_answer() };
+        self.stage(offer, &ours)
     }
 
-    fn weigh(&mut self, offer: &str, ours: &LocalMedia) -> Result<bool, SessionError> {
+    fn stage(&mut self, offer: &str, ours: &LocalMedia) -> Result<bool, SessionError> {
         let answered = sdp::answer(offer, &self.local_media_for(offer, ours.clone()))?;
-        let agreed = self.agreed.as_ref();
-        let same = agreed.is_some_and(|agreed| is_same(agreed, &answered));
+        let negotiated = self.negotiated.as_ref();
+        let is_unchanged = negotiated.is_some_and(|negotiated| is_same_session(negotiated, &answered));
         // If another offer is already staged, the rollback target remains the SDP of the active session.
         if self.pending.replace(answered).is_none() {
-            self.theirs_before = self.theirs.take();
+            self.previous_remote_sdp = self.remote_sdp.take();
         }
-        self.theirs = Some(offer.to_owned());
-        Ok(same)
+        self.remote_sdp = Some(offer.to_owned());
+        Ok(is_unchanged)
     }
 
     /// Whether the far end has put us on hold, in the staged or active session.
@@ -407,20 +407,20 @@ impl MediaSession {
         let answered = self.pending.take()?;
         let text = answered.sdp.clone();
         self.local.previous = Some(text.clone());
-        self.put_in_force(engine, answered);
+        self.apply(engine, answered);
         Some(text)
     }
 
     /// Discards the staged offer; the previous session stays active.
     pub fn discard_offer(&mut self) {
         if self.pending.take().is_some() {
-            self.theirs = self.theirs_before.take();
+            self.remote_sdp = self.previous_remote_sdp.take();
         }
     }
 
     /// True if the staged or active session is encrypted. `None` before negotiation.
     pub fn is_encrypted(&self) -> Option<bool> {
-        self.latest().map(|answered| answered.srtp.is_some() || answered.web.is_some())
+        self.latest().map(|answered| answered.srtp.is_some() || answered.webrtc.is_some())
     }
 
     /// Our offer to switch from audio to T.38. The current session stays active until the far end accepts.
@@ -450,19 +450,19 @@ impl MediaSession {
         self.local.previous.clone_from(&ours.previous);
         let answered = sdp::accept_answer(answer, &ours)?;
         self.local = ours;
-        self.theirs = Some(answer.to_owned());
-        self.put_in_force(engine, answered);
+        self.remote_sdp = Some(answer.to_owned());
+        self.apply(engine, answered);
         Ok(())
     }
 
     /// Our offer was rejected or never sent; the session continues unchanged.
     pub fn withdraw_proposal(&mut self) {
-        self.count_proposal();
+        self.skip_proposed_version();
         self.proposed = None;
     }
 
     /// The far end has seen our offer, so our next SDP needs a higher version.
-    fn count_proposal(&mut self) {
+    fn skip_proposed_version(&mut self) {
         let proposed = self.proposed.as_ref();
         let proposed = proposed.and_then(|ours| ours.previous.as_deref());
         if let Some((ours, proposed)) = self.local.previous.as_mut().zip(proposed) {
@@ -476,28 +476,28 @@ impl MediaSession {
     }
 
     pub fn dtmf_mode(&self) -> TrunkDtmfMode {
-        let agreed = self.agreed.as_ref();
-        agreed.map_or(self.keys, |agreed| self.keys_with(agreed))
+        let negotiated = self.negotiated.as_ref();
+        negotiated.map_or(self.dtmf_mode, |negotiated| self.dtmf_mode_for(negotiated))
     }
 
     /// True if DTMF is configured as telephone events, but the far end does not support them.
     pub fn lacks_telephone_event(&self) -> bool {
-        self.keys == TrunkDtmfMode::Events && self.dtmf_mode() != TrunkDtmfMode::Events
+        self.dtmf_mode == TrunkDtmfMode::Events && self.dtmf_mode() != TrunkDtmfMode::Events
     }
 
     /// The DTMF mode for a session. A far end without telephone events sends and detects only in-band tones.
-    fn keys_with(&self, agreed: &NegotiatedMedia) -> TrunkDtmfMode {
-        match self.keys {
-            TrunkDtmfMode::Events if agreed.telephone_event.is_none() => TrunkDtmfMode::Sound,
-            keys => keys,
+    fn dtmf_mode_for(&self, negotiated: &NegotiatedMedia) -> TrunkDtmfMode {
+        match self.dtmf_mode {
+            TrunkDtmfMode::Events if negotiated.telephone_event.is_none() => TrunkDtmfMode::Inband,
+            mode => mode,
         }
     }
 
     /// The staged or active codec, or else our preferred one.
     pub fn codec(&self) -> Codec {
-        let best = || self.local.codecs.first().copied();
-        let agreed = self.latest().map(|answered| answered.codec);
-        agreed.or_else(best).unwrap_or(Codec::Pcmu)
+        let preferred = || self.local.codecs.first().copied();
+        let negotiated = self.latest().map(|answered| answered.codec);
+        negotiated.or_else(preferred).unwrap_or(Codec::Pcmu)
     }
 
     /// This leg's codecs, the negotiated one first. They are offered to the other leg.
@@ -506,29 +506,29 @@ impl MediaSession {
     }
 
     pub fn filter_allowed_codecs(&self, codecs: &[Codec]) -> Vec<Codec> {
-        let fits = |codec: &Codec| self.accepted.contains(codec);
-        codecs.iter().copied().filter(fits).collect()
+        let is_accepted = |codec: &Codec| self.accepted.contains(codec);
+        codecs.iter().copied().filter(is_accepted).collect()
     }
 
     /// Prefers codecs that can be relayed to the other party's codec without transcoding. If that is unknown, or this
     /// far end lacks it, G.711 is preferred.
     pub fn prefer_codec(&mut self, other: Option<Codec>) {
-        let suits = |codec: &Codec| other.is_some_and(|other| codec.is_relay_compatible(other));
+        let is_compatible = |codec: &Codec| other.is_some_and(|other| codec.is_relay_compatible(other));
         let codecs = &mut self.local.codecs;
-        codecs.sort_by_key(|codec| (!suits(codec), codec.is_wideband()));
+        codecs.sort_by_key(|codec| (!is_compatible(codec), codec.is_wideband()));
     }
 
     /// Our side for an answer: the codecs that we offer first, then the other accepted ones.
-    fn answering(&self) -> LocalMedia {
+    fn local_for_answer(&self) -> LocalMedia {
         let codecs = media_policy::merge_codecs(self.local.codecs.clone(), &self.accepted);
         LocalMedia { codecs, ..self.local.clone() }
     }
 
-    fn put_in_force(&mut self, engine: &Engine, answered: NegotiatedMedia) {
+    fn apply(&mut self, engine: &Engine, answered: NegotiatedMedia) {
         self.apply_webrtc(engine, &answered);
-        if let Some(terms) = &answered.fax {
+        if let Some(params) = &answered.fax {
             // Retain the parameters that we offered; the far end's are meant for the other party.
-            self.local.fax.get_or_insert_with(|| terms.clone());
+            self.local.fax.get_or_insert_with(|| params.clone());
         } else {
             self.local.fax = None;
             // Later offers start with the negotiated codec, and include G.722 or Opus only if it was negotiated.
@@ -538,30 +538,30 @@ impl MediaSession {
         }
         let media = LegMedia {
             remote: answered.remote,
-            signalling: Some(self.far.host),
-            reach: self.far.allowed_hosts(answered.remote),
+            signalling: Some(self.far_end.host),
+            allowed_hosts: self.far_end.allowed_hosts(answered.remote),
             send: answered.direction.sends(),
             receive: answered.direction.receives(),
             codec: answered.codec,
             payload_type: answered.payload_type,
-            own_payload_type: answered.own_payload_type,
+            local_payload_type: answered.local_payload_type,
             dtmf_payload_type: answered.telephone_event,
-            dtmf_own_type: answered.own_telephone_event,
+            local_dtmf_payload_type: answered.local_telephone_event,
             dtmf_clock_rate: answered.event_rate,
-            keys: match self.keys_with(&answered) {
+            dtmf_transport: match self.dtmf_mode_for(&answered) {
                 TrunkDtmfMode::Events => DtmfTransport::Events,
                 TrunkDtmfMode::Info => DtmfTransport::Signalled,
-                TrunkDtmfMode::Sound => DtmfTransport::Tones,
+                TrunkDtmfMode::Inband => DtmfTransport::Tones,
             },
             ptime_ms: answered.ptime_ms.and_then(|ms| u16::try_from(ms).ok()).unwrap_or(20),
             fax: answered.fax.is_some(),
-            goes_on: self.far.goes_on,
-            sequence_start: self.far.sequence_start,
+            is_resumed: self.far_end.is_resumed,
+            sequence_start: self.far_end.sequence_start,
         };
         // The leg stays open for the lifetime of this session. This fails only if the engine is stopping, in which case
         // the call is ending too.
         let _ = engine.configure_with_srtp(leg_key(self.leg), media, answered.srtp);
-        self.agreed = Some(answered);
+        self.negotiated = Some(answered);
         self.update_modem();
     }
 }

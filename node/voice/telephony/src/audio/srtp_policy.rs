@@ -16,31 +16,31 @@ pub fn is_secure_flow(flow: &Flow) -> bool {
 }
 
 /// The SRTP policy of a new leg, with fresh keys.
-pub fn for_new_leg(secure: EncryptionPolicy) -> SrtpPolicy {
-    match secure {
+pub fn for_new_leg(encryption: EncryptionPolicy) -> SrtpPolicy {
+    match encryption {
         EncryptionPolicy::Off => SrtpPolicy::Off,
-        EncryptionPolicy::Wanted => SrtpPolicy::Wanted(LocalSrtpKeys::draw()),
-        EncryptionPolicy::Required => SrtpPolicy::Required(LocalSrtpKeys::draw()),
+        EncryptionPolicy::Preferred => SrtpPolicy::Optional(LocalSrtpKeys::generate()),
+        EncryptionPolicy::Required => SrtpPolicy::Required(LocalSrtpKeys::generate()),
     }
 }
 
 /// The SRTP policy of a resumed leg, which follows our last SDP even if the site has changed.
-pub fn for_resumed_leg(secure: EncryptionPolicy, ours: &Media) -> SrtpPolicy {
+pub fn for_resumed_leg(encryption: EncryptionPolicy, ours: &Media) -> SrtpPolicy {
     if ours.fax.is_some() {
         // Audio is renegotiated after the fax.
-        return match secure {
+        return match encryption {
             EncryptionPolicy::Off => SrtpPolicy::Off,
-            EncryptionPolicy::Wanted | EncryptionPolicy::Required => for_new_leg(EncryptionPolicy::Wanted),
+            EncryptionPolicy::Preferred | EncryptionPolicy::Required => for_new_leg(EncryptionPolicy::Preferred),
         };
     }
     // Our last SDP had no key, so the far end expects plain RTP whatever the site now requires.
     if ours.crypto.is_empty() {
         return SrtpPolicy::Off;
     }
-    match secure {
-        EncryptionPolicy::Required if ours.is_secured() => for_new_leg(EncryptionPolicy::Required),
-        EncryptionPolicy::Off | EncryptionPolicy::Wanted | EncryptionPolicy::Required => {
-            for_new_leg(EncryptionPolicy::Wanted)
+    match encryption {
+        EncryptionPolicy::Required if ours.is_savp() => for_new_leg(EncryptionPolicy::Required),
+        EncryptionPolicy::Off | EncryptionPolicy::Preferred | EncryptionPolicy::Required => {
+            for_new_leg(EncryptionPolicy::Preferred)
         }
     }
 }
@@ -49,7 +49,7 @@ pub fn for_resumed_leg(secure: EncryptionPolicy, ours: &Media) -> SrtpPolicy {
 pub fn is_encrypted_only(offer: &Offer) -> bool {
     let is_refused = |sdp: &str| {
         let refused = sdp::check_srtp_policy(sdp, &SrtpPolicy::Off);
-        refused == Err(OfferRejection::Encrypted.into())
+        refused == Err(OfferRejection::SrtpDisabled.into())
     };
     let sdp = offer.sdp.as_deref();
     sdp.is_some_and(|sdp| sdp.contains("RTP/SAVP") && is_refused(sdp))
@@ -57,10 +57,10 @@ pub fn is_encrypted_only(offer: &Offer) -> bool {
 
 /// The effective encryption policy for a caller. An emergency call must work from any phone, so an SRTP-only offer is
 /// accepted even if the line has encryption off and the keys are exposed.
-pub fn effective_mode(secure: EncryptionPolicy, is_emergency: bool, insists: bool) -> EncryptionPolicy {
-    match secure {
-        EncryptionPolicy::Off if is_emergency && insists => EncryptionPolicy::Wanted,
-        EncryptionPolicy::Off | EncryptionPolicy::Wanted | EncryptionPolicy::Required => secure,
+pub fn effective_mode(encryption: EncryptionPolicy, is_emergency: bool, is_srtp_only: bool) -> EncryptionPolicy {
+    match encryption {
+        EncryptionPolicy::Off if is_emergency && is_srtp_only => EncryptionPolicy::Preferred,
+        EncryptionPolicy::Off | EncryptionPolicy::Preferred | EncryptionPolicy::Required => encryption,
     }
 }
 
@@ -73,31 +73,31 @@ pub fn rejection_reason(
     flow: &Flow,
 ) -> Option<(Cause, String)> {
     let sdp = offer.sdp.as_deref();
-    let is_usual = sdp.is_none_or(|sdp| !sdp.contains("RTP/SAVP"));
-    if is_usual && media_security(site, from, false) != EncryptionPolicy::Required {
+    let is_plain_rtp = sdp.is_none_or(|sdp| !sdp.contains("RTP/SAVP"));
+    if is_plain_rtp && media_security(site, from, false) != EncryptionPolicy::Required {
         return None;
     }
     let is_emergency = emergency_service(site, to).is_some();
-    let secure = media_security(site, from, is_emergency);
-    let terms = match effective_mode(secure, is_emergency, is_encrypted_only(offer)) {
+    let encryption = media_security(site, from, is_emergency);
+    let policy = match effective_mode(encryption, is_emergency, is_encrypted_only(offer)) {
         EncryptionPolicy::Required if !is_secure_flow(flow) => {
             return Some((Cause::NOT_SECURE, NOT_SECURE.to_owned()));
         }
         EncryptionPolicy::Required => SrtpPolicy::Required(LocalSrtpKeys::default()),
-        EncryptionPolicy::Wanted => SrtpPolicy::Wanted(LocalSrtpKeys::default()),
+        EncryptionPolicy::Preferred => SrtpPolicy::Optional(LocalSrtpKeys::default()),
         EncryptionPolicy::Off => SrtpPolicy::Off,
     };
     // If the caller sent no offer, ours sets the policy.
-    let why = SessionError::from(sdp::check_srtp_policy(sdp?, &terms).err()?);
-    Some((cause_of(&why), why.to_string()))
+    let reason = SessionError::from(sdp::check_srtp_policy(sdp?, &policy).err()?);
+    Some((cause_of(&reason), reason.to_string()))
 }
 
 /// The CDR cause for a leg whose media session failed.
-pub fn cause_of(why: &SessionError) -> Cause {
-    match why {
+pub fn cause_of(reason: &SessionError) -> Cause {
+    match reason {
         SessionError::Open(_) => Cause::CONGESTION,
         SessionError::Negotiate(NegotiateError::Refused(
-            OfferRejection::InTheClear | OfferRejection::NoCommonSuite,
+            OfferRejection::SrtpRequired | OfferRejection::NoCommonSuite,
         )) => Cause::UNENCRYPTED,
         SessionError::Negotiate(_) => Cause::NO_CODEC,
     }
@@ -121,8 +121,8 @@ mod tests {
     use crate::audio::playback::leg_key;
 
     /// The SDP of a phone with an SDES key that repeats this character.
-    fn phone(transport: &str, letter: &str) -> String {
-        let key = letter.repeat(40);
+    fn phone(transport: &str, fill: &str) -> String {
+        let key = fill.repeat(40);
         format!(
             "v=0\r\no=- 1 1 IN IP4 127.0.0.9\r\ns=-\r\nc=IN IP4 127.0.0.9\r\nt=0 0\r\n\
              m=audio 4000 {transport} 8\r\n\
@@ -137,108 +137,108 @@ mod tests {
     }
 
     #[test]
-    fn caller_is_refused_whose_sound_cannot_travel_as_it_must() {
+    fn caller_violating_the_encryption_policy_is_rejected() {
         let mut site = Site::default();
         site.emergency.insert("112".to_owned());
-        for (name, secure) in
-            [("1000", EncryptionPolicy::Off), ("1001", EncryptionPolicy::Wanted), ("1002", EncryptionPolicy::Required)]
+        for (name, encryption) in
+            [("1000", EncryptionPolicy::Off), ("1001", EncryptionPolicy::Preferred), ("1002", EncryptionPolicy::Required)]
         {
-            let spec = ExtensionSpec { secure, ..ExtensionSpec::default() };
+            let spec = ExtensionSpec { secure: encryption, ..ExtensionSpec::default() };
             site.extensions.insert(name.into(), spec);
         }
         let address = |text: &str| text.parse().expect("an address");
-        let over = |protocol| {
+        let flow = |protocol| {
             let (ours, theirs) = (address("192.0.2.10:5060"), address("192.0.2.20:5060"));
             Flow::new(protocol, ours, theirs)
         };
         let (udp, tls, wss) = (Protocol::Udp, Protocol::Tls, Protocol::Wss);
-        let (open, clear, other) = (Cause::NOT_SECURE, Cause::UNENCRYPTED, Cause::NO_CODEC);
+        let (insecure, unencrypted, no_codec) = (Cause::NOT_SECURE, Cause::UNENCRYPTED, Cause::NO_CODEC);
         let (plain, optional) = (plain(), phone("RTP/AVP", "A"));
-        let [only, unknown] = ["A", "?"].map(|letter| phone("RTP/SAVP", letter));
+        let [srtp_only, unknown] = ["A", "?"].map(|fill| phone("RTP/SAVP", fill));
         let browser = phone("UDP/TLS/RTP/SAVPF", "A");
-        for (extension, to, protocol, sdp, refused) in [
+        for (extension, to, protocol, sdp, expected) in [
             ("1000", "1001", udp, &plain, None),
             ("1000", "1001", udp, &optional, None),
-            ("1000", "1001", udp, &only, Some((other, "off"))),
+            ("1000", "1001", udp, &srtp_only, Some((no_codec, "off"))),
             ("1000", "1001", wss, &browser, None),
             ("1001", "1000", udp, &plain, None),
-            ("1001", "1000", udp, &only, None),
-            ("1001", "1000", udp, &unknown, Some((clear, "no supported SRTP crypto suite"))),
+            ("1001", "1000", udp, &srtp_only, None),
+            ("1001", "1000", udp, &unknown, Some((unencrypted, "no supported SRTP crypto suite"))),
             ("1001", "1000", wss, &browser, None),
-            ("1002", "1000", udp, &only, Some((open, "use TLS"))),
-            ("1002", "1000", Protocol::Ws, &browser, Some((open, "use TLS"))),
-            ("1002", "1000", tls, &only, None),
-            ("1002", "1000", tls, &plain, Some((clear, "SRTP"))),
+            ("1002", "1000", udp, &srtp_only, Some((insecure, "use TLS"))),
+            ("1002", "1000", Protocol::Ws, &browser, Some((insecure, "use TLS"))),
+            ("1002", "1000", tls, &srtp_only, None),
+            ("1002", "1000", tls, &plain, Some((unencrypted, "SRTP"))),
             ("1002", "1000", wss, &browser, None),
             ("1002", "112", udp, &plain, None),
-            ("1000", "112", udp, &only, None),
-            ("1001", "112", udp, &only, None),
-            ("1002", "112", udp, &only, None),
+            ("1000", "112", udp, &srtp_only, None),
+            ("1001", "112", udp, &srtp_only, None),
+            ("1002", "112", udp, &srtp_only, None),
         ] {
             let from = Caller::from_extension(extension.into());
             let offer = Offer::parse(Some(sdp)).expect("supported codec");
-            let found = rejection_reason(&site, (&from, to), &offer, &over(protocol));
-            let fits = match (&found, refused) {
-                (Some((own, why)), Some((cause, part))) => *own == cause && why.contains(part),
-                (found, refused) => found.is_none() && refused.is_none(),
+            let actual = rejection_reason(&site, (&from, to), &offer, &flow(protocol));
+            let is_expected = match (&actual, expected) {
+                (Some((actual_cause, reason)), Some((cause, part))) => *actual_cause == cause && reason.contains(part),
+                (actual, expected) => actual.is_none() && expected.is_none(),
             };
-            assert!(fits, "{extension} {to} {protocol:?}: {found:?}, not {refused:?}");
+            assert!(is_expected, "{extension} {to} {protocol:?}: {actual:?}, not {expected:?}");
         }
     }
 
     #[test]
-    fn only_help_is_called_with_encryption_where_the_line_has_none() {
+    fn only_emergency_calls_accept_srtp_when_encryption_is_off() {
         let offer = |transport| Offer::parse(Some(&phone(transport, "A"))).expect("supported codec");
-        for (transport, insists) in [("RTP/AVP", false), ("RTP/SAVP", true)] {
-            assert_eq!(is_encrypted_only(&offer(transport)), insists, "{transport}");
-            assert_eq!(effective_mode(EncryptionPolicy::Off, false, insists), EncryptionPolicy::Off);
+        for (transport, is_srtp_only) in [("RTP/AVP", false), ("RTP/SAVP", true)] {
+            assert_eq!(is_encrypted_only(&offer(transport)), is_srtp_only, "{transport}");
+            assert_eq!(effective_mode(EncryptionPolicy::Off, false, is_srtp_only), EncryptionPolicy::Off);
         }
-        assert_eq!(effective_mode(EncryptionPolicy::Off, true, true), EncryptionPolicy::Wanted);
-        let usual = effective_mode(EncryptionPolicy::Off, true, false);
-        assert_eq!(usual, EncryptionPolicy::Off, "a plain RTP offer stays unencrypted");
+        assert_eq!(effective_mode(EncryptionPolicy::Off, true, true), EncryptionPolicy::Preferred);
+        let plain_offer = effective_mode(EncryptionPolicy::Off, true, false);
+        assert_eq!(plain_offer, EncryptionPolicy::Off, "a plain RTP offer stays unencrypted");
     }
 
     #[test]
-    fn keys_stay_through_a_takeover() {
+    fn srtp_keys_survive_failover() {
         let config = EngineConfig { ports: 31_700..=31_759, ..EngineConfig::default() };
         let engine = Engine::start(config).expect("starts").0;
-        for secure in EncryptionPolicy::ALL {
-            let encrypts = secure != EncryptionPolicy::Off;
-            let terms = |secure| MediaPolicy {
+        for encryption in EncryptionPolicy::ALL {
+            let is_encrypted = encryption != EncryptionPolicy::Off;
+            let policy_for = |encryption| MediaPolicy {
                 call: strowger_model::ids::CallId(1),
                 address: Ipv4Addr::LOCALHOST.into(),
-                seen_as: Ipv4Addr::LOCALHOST.into(),
+                advertised_address: Ipv4Addr::LOCALHOST.into(),
                 codecs: Vec::new(),
-                usual: &Codec::ALL,
-                keys: TrunkDtmfMode::Events,
-                secure,
+                default_codecs: &Codec::ALL,
+                dtmf_mode: TrunkDtmfMode::Events,
+                encryption,
             };
-            let (own, far) = (terms(secure), FarEnd::UNKNOWN);
-            let (place, codecs) = ((&own, PortPriority::Ordinary), vec![Codec::Pcma]);
-            let mut before = MediaSession::open(&engine, LegId(1), place, far, codecs).expect("opens");
-            let transport = match secure {
+            let (original, far_end) = (policy_for(encryption), FarEnd::UNKNOWN);
+            let (allocation, codecs) = ((&original, PortPriority::Normal), vec![Codec::Pcma]);
+            let mut before = MediaSession::open(&engine, LegId(1), allocation, far_end, codecs).expect("opens");
+            let transport = match encryption {
                 EncryptionPolicy::Required => "RTP/SAVP",
-                EncryptionPolicy::Off | EncryptionPolicy::Wanted => "RTP/AVP",
+                EncryptionPolicy::Off | EncryptionPolicy::Preferred => "RTP/AVP",
             };
             assert!(before.offer().contains(transport));
             let answer = phone(transport, "A");
             before.accept_answer(&engine, &answer).expect("compatible SDP");
-            assert_eq!(before.is_encrypted(), Some(encrypts));
+            assert_eq!(before.is_encrypted(), Some(is_encrypted));
             let (ours, theirs) = before.descriptions();
-            let heard =
+            let stored =
                 StoredSdp { ours: ours.as_deref().expect("offered"), theirs: theirs.as_deref(), role: Role::Uac };
             // The leg resumes unchanged even if the site has changed.
             for changed in EncryptionPolicy::ALL {
-                let terms = terms(changed);
-                let after = MediaSession::resume(&engine, LegId(2), &terms, far, &heard, false);
+                let policy = policy_for(changed);
+                let after = MediaSession::resume(&engine, LegId(2), &policy, far_end, &stored, false);
                 let after = after.expect("resumes");
-                let keys = |session: &MediaSession| session.agreed.as_ref().and_then(|one| one.srtp);
-                assert_eq!(keys(&after), keys(&before), "{secure:?} {changed:?}");
-                let insists = encrypts && changed == EncryptionPolicy::Required;
-                assert_eq!(after.must_be_encrypted(), insists, "{secure:?} {changed:?}");
+                let keys = |session: &MediaSession| session.negotiated.as_ref().and_then(|media| media.srtp);
+                assert_eq!(keys(&after), keys(&before), "{encryption:?} {changed:?}");
+                let is_required = is_encrypted && changed == EncryptionPolicy::Required;
+                assert_eq!(after.must_be_encrypted(), is_required, "{encryption:?} {changed:?}");
                 engine.close(leg_key(LegId(2))).expect("open");
             }
-            if encrypts {
+            if is_encrypted {
                 let same = before.stage_offer(&answer).expect("compatible SDP");
                 let other = before.stage_offer(&phone(transport, "B")).expect("compatible SDP");
                 assert_eq!((same, other), (true, false), "a new key is a change");

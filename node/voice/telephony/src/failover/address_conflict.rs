@@ -11,30 +11,30 @@ use super::arp_ndp::Mac;
 
 /// After a failover the previous holder may answer for the address for a few more seconds, so only a claim that lasts
 /// longer is a conflict.
-const LASTING: Duration = Duration::from_secs(8);
+const MIN_DURATION: Duration = Duration::from_secs(8);
 /// A conflict expires after this long without a claim. The address is probed several times in that period; see
 /// [`super::interface::PROBE_INTERVAL`].
-const QUIET: Duration = Duration::from_secs(35);
+const EXPIRY: Duration = Duration::from_secs(35);
 
 /// Recent conflicting claims, by address.
 #[derive(Default)]
-pub(crate) struct AddressConflicts(Mutex<BTreeMap<IpAddr, Rival>>);
+pub(crate) struct AddressConflicts(Mutex<BTreeMap<IpAddr, Conflict>>);
 
-struct Rival {
+struct Conflict {
     mac: Mac,
-    first: Instant,
-    last: Instant,
+    first_seen: Instant,
+    last_seen: Instant,
 }
 
 impl AddressConflicts {
     /// Records that another host has claimed one of our addresses.
     pub fn record_claim(&self, address: IpAddr, mac: Mac, now: Instant) {
-        let mut known = self.0.lock();
-        let rival = known.entry(address).or_insert(Rival { mac, first: now, last: now });
-        if now.duration_since(rival.last) >= QUIET {
-            rival.first = now;
+        let mut conflicts = self.0.lock();
+        let conflict = conflicts.entry(address).or_insert(Conflict { mac, first_seen: now, last_seen: now });
+        if now.duration_since(conflict.last_seen) >= EXPIRY {
+            conflict.first_seen = now;
         }
-        (rival.mac, rival.last) = (mac, now);
+        (conflict.mac, conflict.last_seen) = (mac, now);
     }
 
     /// Called when this node acquires the address, since earlier claims concerned the previous holder.
@@ -44,11 +44,11 @@ impl AddressConflicts {
 
     /// The hosts that persistently use one of our addresses.
     pub fn persistent(&self, now: Instant) -> BTreeMap<IpAddr, Mac> {
-        let mut known = self.0.lock();
-        known.retain(|_, rival| now.duration_since(rival.last) < QUIET);
-        let stay = known.iter();
-        let stay = stay.filter(|(_, rival)| rival.last.duration_since(rival.first) >= LASTING);
-        stay.map(|(address, rival)| (*address, rival.mac)).collect()
+        let mut conflicts = self.0.lock();
+        conflicts.retain(|_, conflict| now.duration_since(conflict.last_seen) < EXPIRY);
+        let persistent = conflicts.iter();
+        let persistent = persistent.filter(|(_, conflict)| conflict.last_seen.duration_since(conflict.first_seen) >= MIN_DURATION);
+        persistent.map(|(address, conflict)| (*address, conflict.mac)).collect()
     }
 }
 
@@ -57,21 +57,21 @@ mod tests {
     use super::*;
 
     #[test]
-    fn machine_with_our_address_is_told_until_it_leaves() {
-        let (rivals, began) = (AddressConflicts::default(), Instant::now());
-        let at = |seconds| began + Duration::from_secs(seconds);
+    fn persistent_conflict_is_reported_until_it_expires() {
+        let (conflicts, started) = (AddressConflicts::default(), Instant::now());
+        let at = |seconds| started + Duration::from_secs(seconds);
         let (ours, other) = (IpAddr::from([192, 0, 2, 10]), [2, 0, 0, 0, 0, 7]);
         for second in [0, 1, 5] {
-            rivals.record_claim(ours, other, at(second));
+            conflicts.record_claim(ours, other, at(second));
         }
-        assert!(rivals.persistent(at(6)).is_empty(), "may be the previous holder");
-        rivals.record_claim(ours, other, at(10));
-        assert_eq!(rivals.persistent(at(11)), BTreeMap::from([(ours, other)]));
-        assert!(rivals.persistent(at(50)).is_empty(), "the conflict has expired");
-        rivals.record_claim(ours, other, at(60));
-        assert!(rivals.persistent(at(61)).is_empty(), "the duration starts over");
-        rivals.forget(ours);
-        rivals.record_claim(ours, other, at(69));
-        assert!(rivals.persistent(at(70)).is_empty(), "the address was reacquired");
+        assert!(conflicts.persistent(at(6)).is_empty(), "may be the previous holder");
+        conflicts.record_claim(ours, other, at(10));
+        assert_eq!(conflicts.persistent(at(11)), BTreeMap::from([(ours, other)]));
+        assert!(conflicts.persistent(at(50)).is_empty(), "the conflict has expired");
+        conflicts.record_claim(ours, other, at(60));
+        assert!(conflicts.persistent(at(61)).is_empty(), "the duration starts over");
+        conflicts.forget(ours);
+        conflicts.record_claim(ours, other, at(69));
+        assert!(conflicts.persistent(at(70)).is_empty(), "the address was reacquired");
     }
 }

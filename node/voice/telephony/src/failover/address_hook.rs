@@ -52,7 +52,7 @@ pub(crate) trait HookOwner: Clone + Send + Sync + 'static {
 
 /// One period of holding an address.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Tenure {
+pub(crate) struct AddressAssignment {
     pub epoch: u32,
     pub med: u32,
 }
@@ -70,10 +70,10 @@ pub struct AddressHook {
 
 #[derive(Default)]
 struct Workers {
-    desired: BTreeMap<IpAddr, watch::Sender<Option<Tenure>>>,
+    desired: BTreeMap<IpAddr, watch::Sender<Option<AddressAssignment>>>,
     tasks: Vec<JoinHandle<()>>,
     /// Addresses that a previous process did not release.
-    unreleased: BTreeMap<IpAddr, Tenure>,
+    unreleased: BTreeMap<IpAddr, AddressAssignment>,
     is_stopped: bool,
 }
 
@@ -89,7 +89,7 @@ impl AddressHook {
     }
 
     /// Acquires these addresses and releases all others, in the background.
-    pub(crate) fn reconcile(self: &Arc<Self>, held: &BTreeMap<IpAddr, Tenure>, owner: &impl HookOwner) {
+    pub(crate) fn reconcile(self: &Arc<Self>, held: &BTreeMap<IpAddr, AddressAssignment>, owner: &impl HookOwner) {
         let mut workers = self.workers.lock();
         let Some(config) = self.config.as_ref().filter(|_| !workers.is_stopped) else {
             return;
@@ -111,8 +111,8 @@ impl AddressHook {
             workers.tasks.push(task::spawn(worker.run(desired, owner.clone())));
         }
         for (address, sender) in &workers.desired {
-            let tenure = held.get(address).copied();
-            if sender.send_if_modified(|old| std::mem::replace(old, tenure) != tenure) && tenure.is_some() {
+            let assignment = held.get(address).copied();
+            if sender.send_if_modified(|old| std::mem::replace(old, assignment) != assignment) && assignment.is_some() {
                 self.hold_downs.lock().remove(address);
             }
         }
@@ -147,11 +147,11 @@ impl AddressHook {
     }
 }
 
-fn read_marker(path: &Path) -> Option<(IpAddr, Tenure)> {
+fn read_marker(path: &Path) -> Option<(IpAddr, AddressAssignment)> {
     let text = std::fs::read_to_string(path).ok()?;
     let (epoch, med) = text.split_once(' ')?;
     let (epoch, med) = (epoch.parse().ok()?, med.parse().ok()?);
-    Some((path.file_name()?.to_str()?.parse().ok()?, Tenure { epoch, med }))
+    Some((path.file_name()?.to_str()?.parse().ok()?, AddressAssignment { epoch, med }))
 }
 
 fn backoff(first: Duration, repeats: u32) -> Duration {
@@ -162,23 +162,23 @@ struct Worker {
     hook: Arc<AddressHook>,
     config: HookConfig,
     address: IpAddr,
-    unreleased: Option<Tenure>,
+    unreleased: Option<AddressAssignment>,
     /// Handovers since the last successful `acquire`.
     handovers: u32,
 }
 
 impl Worker {
-    async fn run(mut self, mut desired: watch::Receiver<Option<Tenure>>, owner: impl HookOwner) {
+    async fn run(mut self, mut desired: watch::Receiver<Option<AddressAssignment>>, owner: impl HookOwner) {
         let mut failures = 0u32;
         while desired.has_changed().is_ok() {
-            let tenure = *desired.borrow_and_update();
-            if let Some(tenure) = tenure {
+            let assignment = *desired.borrow_and_update();
+            if let Some(assignment) = assignment {
                 failures = 0;
                 // A change kills a running `acquire`, which would take the address from its next holder.
                 tokio::select! {
                     biased;
                     _ = desired.changed() => continue,
-                    () = self.acquire(tenure, &owner) => {}
+                    () = self.acquire(assignment, &owner) => {}
                 }
             } else if !self.release().await {
                 let _ = timeout(backoff(RETRY, failures), desired.changed()).await;
@@ -187,8 +187,8 @@ impl Worker {
             } else {
                 // The alarm explains the hold-down, so it lasts as long.
                 let until = self.hook.hold_downs.lock().get(&self.address).copied();
-                let left = until.map_or(Duration::ZERO, |until| until.saturating_duration_since(Instant::now()));
-                if timeout(left, desired.changed()).await.is_ok() {
+                let remaining = until.map_or(Duration::ZERO, |until| until.saturating_duration_since(Instant::now()));
+                if timeout(remaining, desired.changed()).await.is_ok() {
                     continue;
                 }
                 self.hook.alarms.clear(code::ADDRESS_HOOK, &self.address.to_string());
@@ -198,20 +198,20 @@ impl Worker {
         self.release().await;
     }
 
-    async fn acquire(&mut self, tenure: Tenure, owner: &impl HookOwner) {
+    async fn acquire(&mut self, assignment: AddressAssignment, owner: &impl HookOwner) {
         // Recorded before the hook runs: an `acquire` that fails or is killed may still have moved the address.
-        self.unreleased = Some(tenure);
+        self.unreleased = Some(assignment);
         let _ = tokio::fs::create_dir_all(&self.hook.markers).await;
-        let text = format!("{} {}", tenure.epoch, tenure.med);
+        let text = format!("{} {}", assignment.epoch, assignment.med);
         if let Err(error) = tokio::fs::write(self.marker(), text).await {
             warn!(address = %self.address, %error, "cannot record the address for release after a crash");
         }
         for attempt in 1..u32::MAX {
             // Checked before every attempt, because the lease may expire during the backoff.
-            while !owner.holds(self.address, tenure.epoch) {
+            while !owner.holds(self.address, assignment.epoch) {
                 sleep(LEASE_POLL).await;
             }
-            if self.attempt("acquire", tenure, Severity::Critical).await {
+            if self.attempt("acquire", assignment, Severity::Critical).await {
                 break;
             }
             if attempt == ATTEMPTS {
@@ -231,8 +231,8 @@ impl Worker {
 
     /// True if nothing is left to release.
     async fn release(&mut self) -> bool {
-        if let Some(tenure) = self.unreleased
-            && self.attempt("release", tenure, Severity::Warning).await
+        if let Some(assignment) = self.unreleased
+            && self.attempt("release", assignment, Severity::Warning).await
         {
             self.unreleased = None;
             // A leftover marker only causes a redundant release.
@@ -246,22 +246,22 @@ impl Worker {
     }
 
     /// Runs the hook once, and raises the alarm if it fails. True on success.
-    async fn attempt(&self, action: &str, tenure: Tenure, severity: Severity) -> bool {
+    async fn attempt(&self, action: &str, assignment: AddressAssignment, severity: Severity) -> bool {
         let (address, alarms) = (self.address.to_string(), &self.hook.alarms);
         let mut command = Command::new(&self.config.command);
         command
             .arg(action)
             .arg(&address)
-            .arg(tenure.epoch.to_string())
+            .arg(assignment.epoch.to_string())
             .env("STROWGER_HOOK_NODE", self.hook.node.to_string())
-            .env("STROWGER_HOOK_MED", tenure.med.to_string())
+            .env("STROWGER_HOOK_MED", assignment.med.to_string())
             .env_remove("NOTIFY_SOCKET");
-        let Err(why) = execute(command, self.config.timeout).await else {
-            info!(address, action, epoch = tenure.epoch, "address hook succeeded");
+        let Err(reason) = execute(command, self.config.timeout).await else {
+            info!(address, action, epoch = assignment.epoch, "address hook succeeded");
             return true;
         };
-        warn!(code = code::ADDRESS_HOOK, address, action, why, "address hook failed");
-        let what = format!("the address hook failed to {action} {address}: {why}");
+        warn!(code = code::ADDRESS_HOOK, address, action, reason, "address hook failed");
+        let what = format!("the address hook failed to {action} {address}: {reason}");
         let next = format!("check {}; the node retries", self.config.command.display());
         alarms.raise(code::ADDRESS_HOOK, address, severity, what, next);
         false
@@ -302,7 +302,7 @@ async fn execute(mut command: Command, limit: Duration) -> Result<(), String> {
             status = group.0.wait() => status,
         }
     };
-    let why = match timeout(limit, exit).await {
+    let reason = match timeout(limit, exit).await {
         Ok(Ok(status)) if status.success() => return Ok(()),
         Ok(Ok(status)) => status.to_string(),
         Ok(Err(error)) => error.to_string(),
@@ -310,8 +310,8 @@ async fn execute(mut command: Command, limit: Duration) -> Result<(), String> {
     };
     let text = String::from_utf8_lossy(&tail);
     Err(match text.trim().lines().next_back() {
-        Some(line) => format!("{why} ({})", printable(line)),
-        None => why,
+        Some(line) => format!("{reason} ({})", printable(line)),
+        None => reason,
     })
 }
 

@@ -22,119 +22,119 @@ use tokio::net::UdpSocket;
 
 use crate::Shared;
 
-const EVERY: Duration = Duration::from_secs(4);
-const PATIENCE: Duration = Duration::from_secs(1);
+const PROBE_INTERVAL: Duration = Duration::from_secs(4);
+const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
 /// Consecutive failures that raise the alarm. The addresses of a dead node move long before that.
-const SILENCES: u32 = 3;
+const FAILURE_THRESHOLD: u32 = 3;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct Held {
+struct Target {
     address: IpAddr,
     holder: NodeId,
 }
 
 /// Consecutive probe failures per address.
 #[derive(Default)]
-struct Silences(BTreeMap<Held, u32>);
+struct ProbeFailures(BTreeMap<Target, u32>);
 
-impl Silences {
+impl ProbeFailures {
     /// Records one round of probes, each with whether it got a response.
-    fn note(&mut self, round: &[(Held, bool)]) {
-        let is_telling = |silent: &Held| {
-            round.iter().any(|(other, answers)| {
+    fn record_round(&mut self, round: &[(Target, bool)]) {
+        let is_conclusive = |failed: &Target| {
+            round.iter().any(|(other, responded)| {
                 // A response in the other IP family does not show that this host can reach the failed address's family.
-                let is_alike = other.address.is_ipv4() == silent.address.is_ipv4();
-                *answers && is_alike && other.holder != silent.holder
+                let is_same_family = other.address.is_ipv4() == failed.address.is_ipv4();
+                *responded && is_same_family && other.holder != failed.holder
             })
         };
-        let silent = round.iter().filter(|(_, answers)| !answers);
-        let counted = silent.filter(|(held, _)| is_telling(held));
-        let counted = counted.map(|(held, _)| {
-            let before = self.0.get(held).copied().unwrap_or_default();
-            (*held, before.saturating_add(1))
+        let failed = round.iter().filter(|(_, responded)| !responded);
+        let counted = failed.filter(|(target, _)| is_conclusive(target));
+        let counted = counted.map(|(target, _)| {
+            let previous = self.0.get(target).copied().unwrap_or_default();
+            (*target, previous.saturating_add(1))
         });
         self.0 = counted.collect();
     }
 
-    fn closed(&self) -> impl Iterator<Item = Held> {
-        let closed = self.0.iter().filter(|(_, times)| **times >= SILENCES);
-        closed.map(|(held, _)| *held)
+    fn unreachable(&self) -> impl Iterator<Item = Target> {
+        let unreachable = self.0.iter().filter(|(_, count)| **count >= FAILURE_THRESHOLD);
+        unreachable.map(|(target, _)| *target)
     }
 }
 
 pub async fn run(shared: Arc<Shared>) {
-    let (mut silences, mut raised) = (Silences::default(), Vec::new());
+    let (mut failures, mut raised) = (ProbeFailures::default(), Vec::new());
     let port = shared.ports.udp;
     loop {
-        tokio::time::sleep_until(beat::aligned_deadline(EVERY)).await;
-        let asked = held_elsewhere(&shared.state.read(), shared.node);
-        let round = asked.into_iter().map(|held| async move {
-            let answer = tokio::time::timeout(PATIENCE, ask((held.address, port).into())).await;
-            (held, matches!(answer, Ok(Ok(()))))
+        tokio::time::sleep_until(beat::aligned_deadline(PROBE_INTERVAL)).await;
+        let targets = remote_targets(&shared.state.read(), shared.node);
+        let round = targets.into_iter().map(|target| async move {
+            let response = tokio::time::timeout(PROBE_TIMEOUT, probe((target.address, port).into())).await;
+            (target, matches!(response, Ok(Ok(()))))
         });
-        silences.note(&join_all(round).await);
-        let closed: Vec<Held> = {
+        failures.record_round(&join_all(round).await);
+        let unreachable: Vec<Target> = {
             let state = shared.state.read();
-            let is_ours = |held: &Held| teller(&state, held.holder) == Some(shared.node);
-            silences.closed().filter(is_ours).collect()
+            let is_reporter = |target: &Target| reporting_node(&state, target.holder) == Some(shared.node);
+            failures.unreachable().filter(is_reporter).collect()
         };
-        for Held { address, .. } in raised.iter().filter(|held| !closed.contains(held)) {
+        for Target { address, .. } in raised.iter().filter(|target| !unreachable.contains(target)) {
             let key = address.to_string();
-            shared.conditions.clear(code::ADDRESS_SILENT, &key);
+            shared.alarms.clear(code::ADDRESS_UNREACHABLE, &key);
         }
-        for Held { address, holder } in &closed {
-            shared.conditions.critical(
-                code::ADDRESS_SILENT,
+        for Target { address, holder } in &unreachable {
+            shared.alarms.critical(
+                code::ADDRESS_UNREACHABLE,
                 address.to_string(),
                 format!("{address} on {holder} is not responding to SIP: calls to it fail"),
                 format!("open port {port} in the firewall on {holder}; meanwhile, run `strowger node drain {holder}`"),
             );
         }
-        raised = closed;
+        raised = unreachable;
     }
 }
 
 /// The service addresses that other nodes serve.
-fn held_elsewhere(state: &State, own: NodeId) -> Vec<Held> {
+fn remote_targets(state: &State, local_node: NodeId) -> Vec<Target> {
     let mut sites = state.sites.values();
-    if sites.any(|row| row.site.takeover == FailoverMode::Reinvite) {
+    if sites.any(|row| row.site.failover == FailoverMode::Reinvite) {
         return Vec::new();
     }
     let rows = state.addresses.values();
-    let served = rows.filter(|row| row.trouble.is_none() && !row.routed);
-    let held = served.filter_map(|row| {
-        let holder = row.holder.filter(|holder| *holder != own)?;
+    let served = rows.filter(|row| row.holder_error.is_none() && !row.routed);
+    let targets = served.filter_map(|row| {
+        let holder = row.holder.filter(|holder| *holder != local_node)?;
         let address = row.address;
-        Some(Held { address, holder })
+        Some(Target { address, holder })
     });
-    held.collect()
+    targets.collect()
 }
 
 /// The single node that raises the alarm for the addresses of `holder`.
-fn teller(state: &State, holder: NodeId) -> Option<NodeId> {
+fn reporting_node(state: &State, holder: NodeId) -> Option<NodeId> {
     let up = state.nodes.values().filter(|node| node.up);
     up.map(|node| node.id).find(|node| *node != holder)
 }
 
 /// Sends an OPTIONS and waits for any response. It uses an ephemeral port: a stateful firewall admits replies to
 /// outgoing traffic, so probes between SIP ports would open pinholes for each other.
-async fn ask(to: SocketAddr) -> io::Result<()> {
+async fn probe(to: SocketAddr) -> io::Result<()> {
     let any: IpAddr = match to {
         SocketAddr::V4(_) => Ipv4Addr::UNSPECIFIED.into(),
         SocketAddr::V6(_) => Ipv6Addr::UNSPECIFIED.into(),
     };
     let socket = UdpSocket::bind((any, 0)).await?;
     socket.connect(to).await?;
-    let (own, unique) = (socket.local_addr()?, rand::random::<u64>());
-    if own.ip() == Ipv4Addr::LOCALHOST || own.ip() == to.ip() {
+    let (local, nonce) = (socket.local_addr()?, rand::random::<u64>());
+    if local.ip() == Ipv4Addr::LOCALHOST || local.ip() == to.ip() {
         // There is no firewall between nodes on one host.
         return Ok(());
     }
-    let host = format_host(own.ip());
+    let host = format_host(local.ip());
     let request = format!(
-        "OPTIONS sip:{to} SIP/2.0\r\nVia: SIP/2.0/UDP {own};branch=z9hG4bK{unique:x};rport\r\n\
-         Max-Forwards: 70\r\nFrom: <sip:{host}>;tag={unique:x}\r\nTo: <sip:{to}>\r\n\
-         Call-ID: {unique:x}\r\nCSeq: 1 OPTIONS\r\nContent-Length: 0\r\n\r\n"
+        "OPTIONS sip:{to} SIP/2.0\r\nVia: SIP/2.0/UDP {local};branch=z9hG4bK{nonce:x};rport\r\n\
+         Max-Forwards: 70\r\nFrom: <sip:{host}>;tag={nonce:x}\r\nTo: <sip:{to}>\r\n\
+         Call-ID: {nonce:x}\r\nCSeq: 1 OPTIONS\r\nContent-Length: 0\r\n\r\n"
     );
     socket.send(request.as_bytes()).await?;
     socket.recv(&mut [0; 16]).await.map(drop)
@@ -145,29 +145,29 @@ mod tests {
     use super::*;
 
     /// The unreachable addresses after these rounds. Node 2 holds the first address and node 3 the second.
-    fn closed_after(rounds: &[[bool; 2]]) -> Vec<IpAddr> {
-        let mut silences = Silences::default();
-        for answers in rounds {
-            let round = [2, 3].into_iter().zip(answers);
-            let round = round.map(|(node, answers)| {
-                let (address, holder) = (at(node), NodeId(node.into()));
-                (Held { address, holder }, *answers)
+    fn unreachable_after(rounds: &[[bool; 2]]) -> Vec<IpAddr> {
+        let mut failures = ProbeFailures::default();
+        for responses in rounds {
+            let round = [2, 3].into_iter().zip(responses);
+            let round = round.map(|(node, responded)| {
+                let (address, holder) = (ip(node), NodeId(node.into()));
+                (Target { address, holder }, *responded)
             });
-            silences.note(&round.collect::<Vec<_>>());
+            failures.record_round(&round.collect::<Vec<_>>());
         }
-        silences.closed().map(|held| held.address).collect()
+        failures.unreachable().map(|target| target.address).collect()
     }
 
-    fn at(last: u8) -> IpAddr {
+    fn ip(last: u8) -> IpAddr {
         IpAddr::from([192, 0, 2, last])
     }
 
     #[test]
-    fn silence_counts_while_a_third_node_answers() {
+    fn failures_count_only_while_a_third_node_responds() {
         let (silent, both, none) = ([false, true], [true, true], [false, false]);
-        assert_eq!(closed_after(&[silent; 3]), [at(2)]);
-        assert!(closed_after(&[silent, silent, both, silent]).is_empty());
-        assert!(closed_after(&[silent, silent, silent, both]).is_empty());
-        assert!(closed_after(&[none; 5]).is_empty(), "the problem may be local");
+        assert_eq!(unreachable_after(&[silent; 3]), [ip(2)]);
+        assert!(unreachable_after(&[silent, silent, both, silent]).is_empty());
+        assert!(unreachable_after(&[silent, silent, silent, both]).is_empty());
+        assert!(unreachable_after(&[none; 5]).is_empty(), "the problem may be local");
     }
 }

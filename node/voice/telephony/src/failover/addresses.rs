@@ -28,27 +28,27 @@ use strowger_sip::transport::{BindError, VacatedListeners};
 use strowger_supervisor::task;
 use tracing::{debug, info, warn};
 
-use super::address_hook::Tenure;
+use super::address_hook::AddressAssignment;
 use super::checkpoint::Checkpoint;
-use super::interface::{self, AddAddressError, RENEWAL};
+use super::interface::{self, AddAddressError, RENEWAL_INTERVAL};
 use super::{host_routes, stale_connections};
 use crate::network::nat;
 use crate::{Shared, SipPorts, legs};
 
 /// Pause between two attempts to bind an address that is in use.
-const RETRY: Duration = Duration::from_millis(50);
+const RETRY_INTERVAL: Duration = Duration::from_millis(50);
 /// How often the addresses are checked without a wake-up.
-const LOOK: Duration = RENEWAL;
-const PROPOSE: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = RENEWAL_INTERVAL;
+const PROPOSE_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long a transient error may last before the address is given up.
-const PATIENCE: Duration = Duration::from_secs(2);
+const GRACE_PERIOD: Duration = Duration::from_secs(2);
 /// How often barred addresses are rechecked.
-const RECONSIDER: Duration = Duration::from_secs(3);
+const RECHECK_INTERVAL: Duration = Duration::from_secs(3);
 /// If another node has held an address for this long, no foreign host is using it.
-const SETTLED: Duration = Duration::from_secs(10);
+const SETTLE_TIME: Duration = Duration::from_secs(10);
 /// Phones disconnected by an address release either reconnect within this time, or late enough to reach the next
 /// holder.
-const CONNECT_AGAIN: Duration = Duration::from_millis(200);
+const RECONNECT_WINDOW: Duration = Duration::from_millis(200);
 
 pub(crate) async fn watch_conflicts(shared: Arc<Shared>) {
     shared.interfaces.watch_conflicts(|| shared.cluster.can_act()).await;
@@ -58,27 +58,27 @@ pub(crate) async fn watch_conflicts(shared: Arc<Shared>) {
 pub async fn run(shared: Arc<Shared>, wakes: WakeHub) {
     let (mut changed, mut site) = (wakes.cluster(), wakes.site());
     let interfaces = shared.interfaces.clone();
-    let (mut renewed, mut asked) = (Instant::now(), Instant::now());
-    let mut notes = Notes::default();
+    let (mut renewed_at, mut probed_at) = (Instant::now(), Instant::now());
+    let mut progress = ReconcileState::default();
     loop {
         let guard = shared.cluster.read_guard();
         let is_watched = !guard.is_cancelled();
         nat::apply_config(&shared);
-        let done = settle(&shared, &mut notes).await;
-        if renewed.elapsed() >= RENEWAL {
-            renewed = Instant::now();
+        let done = reconcile(&shared, &mut progress).await;
+        if renewed_at.elapsed() >= RENEWAL_INTERVAL {
+            renewed_at = Instant::now();
             interfaces.renew(shared.cluster.can_act()).await;
-            leave_unreachable(&shared, &mut notes).await;
-            leave_vanished(&shared).await;
-            tell_taken(&shared, &mut notes.taken);
-            tell_rivals(&shared, &mut notes.rivals);
+            give_up_unreachable(&shared, &mut progress).await;
+            unbind_vanished(&shared).await;
+            update_port_alarms(&shared, &mut progress.port_conflicts);
+            update_conflict_alarms(&shared, &mut progress.address_conflicts);
         }
-        if asked.elapsed() >= interface::QUESTIONS && shared.cluster.can_act() {
-            asked = Instant::now();
+        if probed_at.elapsed() >= interface::PROBE_INTERVAL && shared.cluster.can_act() {
+            probed_at = Instant::now();
             interfaces.probe_all();
         }
         systemd::report_alive(WatchdogCheck::Addresses);
-        let pause = if done { LOOK } else { RETRY };
+        let pause = if done { POLL_INTERVAL } else { RETRY_INTERVAL };
         tokio::select! {
             // A fenced node applies no entry that would wake it.
             () = guard.cancelled(), if is_watched => {}
@@ -91,23 +91,23 @@ pub async fn run(shared: Arc<Shared>, wakes: WakeHub) {
 
 /// State carried between reconciliation passes.
 #[derive(Default)]
-struct Notes {
+struct ReconcileState {
     /// Addresses that an earlier process left on the interfaces have been removed.
     swept: bool,
     /// Addresses not yet bound whose RTP ports are already reserved.
-    kept: BTreeSet<IpAddr>,
+    ports_reserved: BTreeSet<IpAddr>,
     /// The addresses that are bound, as last published.
-    published: BTreeMap<IpAddr, Tenure>,
+    published: BTreeMap<IpAddr, AddressAssignment>,
     /// When each address started failing, or when the failure was last reported.
-    trouble: BTreeMap<IpAddr, Instant>,
+    failing_since: BTreeMap<IpAddr, Instant>,
     /// Since when another process has occupied a TLS or WebSocket port.
-    taken: BTreeMap<SocketAddr, Instant>,
+    port_conflicts: BTreeMap<SocketAddr, Instant>,
     /// Addresses with an active conflict alarm.
-    rivals: BTreeSet<IpAddr>,
+    address_conflicts: BTreeSet<IpAddr>,
 }
 
 /// Runs one reconciliation pass. True if nothing is left to do.
-async fn settle(shared: &Arc<Shared>, notes: &mut Notes) -> bool {
+async fn reconcile(shared: &Arc<Shared>, progress: &mut ReconcileState) -> bool {
     let Some(endpoint) = shared.endpoint() else {
         return false;
     };
@@ -131,47 +131,47 @@ async fn settle(shared: &Arc<Shared>, notes: &mut Notes) -> bool {
         (held, state.addresses.keys().copied().collect())
     };
     let held: BTreeSet<IpAddr> = rows.keys().copied().collect();
-    if !notes.swept && !all.is_empty() {
-        notes.swept = true;
+    if !progress.swept && !all.is_empty() {
+        progress.swept = true;
         shared.interfaces.remove_stale(&all, &held).await;
         remove_stale_routes(shared, &held).await;
     }
     release_routes(shared, endpoint, &rows).await;
     let bound = release_unheld(shared, endpoint, &held).await;
-    notes.kept.retain(|address| held.contains(address));
-    notes.trouble.retain(|address, _| held.contains(address));
+    progress.ports_reserved.retain(|address| held.contains(address));
+    progress.failing_since.retain(|address, _| held.contains(address));
     let mut done = true;
     for address in shared.interfaces.yielded_addresses() {
         // The address was yielded during a partition, but this node turns out to still hold it.
         if shared.cluster.can_act()
             && held.contains(&address)
-            && let Err(why) = shared.interfaces.add_address(address).await
+            && let Err(reason) = shared.interfaces.add_address(address).await
         {
             done = false;
             // A yielded address is still bound, so the loop below would not report this failure.
-            trouble(shared, notes, address, Trouble::of_lift(&why)).await;
+            handle_acquire_error(shared, progress, address, AcquireError::from_add_error(&reason)).await;
         }
     }
     for (address, row) in rows.iter().filter(|(address, _)| !bound.contains(address)) {
-        if notes.kept.insert(*address) {
+        if progress.ports_reserved.insert(*address) {
             // In parallel: binding must not wait for this.
             let (shared, address) = (Arc::clone(shared), *address);
-            task::spawn_blocking(move || keep_ports(&shared, address));
+            task::spawn_blocking(move || reserve_rtp_ports(&shared, address));
         }
-        match take(shared, row).await {
+        match acquire(shared, row).await {
             Ok(()) => {
                 info!(%address, "service address acquired");
-                notes.kept.remove(address);
-                notes.trouble.remove(address);
-                publish(shared, notes, row);
+                progress.ports_reserved.remove(address);
+                progress.failing_since.remove(address);
+                publish(shared, progress, row);
             }
-            Err(why) => {
+            Err(reason) => {
                 done = false;
-                trouble(shared, notes, *address, why).await;
+                handle_acquire_error(shared, progress, *address, reason).await;
             }
         }
     }
-    republish(shared, notes, &rows, &endpoint.bound_addresses());
+    republish(shared, progress, &rows, &endpoint.bound_addresses());
     done
 }
 
@@ -195,10 +195,10 @@ async fn release_unheld(shared: &Shared, endpoint: &Endpoint, held: &BTreeSet<Ip
 }
 
 /// Announces a bound address once its calls have resumed, and resets the connections to its previous holder.
-fn publish(shared: &Arc<Shared>, notes: &mut Notes, row: &AddressRow) {
+fn publish(shared: &Arc<Shared>, progress: &mut ReconcileState, row: &AddressRow) {
     let (address, epoch, serial) = (row.address, row.epoch, row.serial);
     let med = host_routes::metric(serial);
-    notes.published.insert(address, Tenure { epoch, med });
+    progress.published.insert(address, AddressAssignment { epoch, med });
     let shared = Arc::clone(shared);
     task::spawn(async move {
         // Until the address is announced, phones would reconnect to its previous host and be refused.
@@ -210,16 +210,16 @@ fn publish(shared: &Arc<Shared>, notes: &mut Notes, row: &AddressRow) {
 }
 
 /// Republishes addresses that were lost and reacquired between two passes, and reconciles the address hook.
-fn republish(shared: &Arc<Shared>, notes: &mut Notes, held: &BTreeMap<IpAddr, AddressRow>, bound: &[IpAddr]) {
-    notes.published.retain(|address, _| bound.contains(address));
+fn republish(shared: &Arc<Shared>, progress: &mut ReconcileState, held: &BTreeMap<IpAddr, AddressRow>, bound: &[IpAddr]) {
+    progress.published.retain(|address, _| bound.contains(address));
     for row in bound.iter().filter_map(|address| held.get(address)) {
         // Such an address was never unbound, but another node has announced it in the meantime.
-        if notes.published.get(&row.address).is_none_or(|tenure| tenure.epoch != row.epoch) {
-            publish(shared, notes, row);
+        if progress.published.get(&row.address).is_none_or(|assignment| assignment.epoch != row.epoch) {
+            publish(shared, progress, row);
         }
     }
-    let mut floating = notes.published.clone();
-    floating.retain(|address, _| !shared.state.read().may_be_barred(*address));
+    let mut floating = progress.published.clone();
+    floating.retain(|address, _| !shared.state.read().is_fixed_address(*address));
     shared.address_hook.reconcile(&floating, &Arc::downgrade(shared));
 }
 
@@ -258,98 +258,98 @@ async fn release(shared: &Shared, endpoint: &Endpoint, address: IpAddr) {
     shared.interfaces.remove_address(address).await;
     if let Some(vacated) = vacated.filter(VacatedListeners::had_connections) {
         task::spawn(async move {
-            tokio::time::sleep(CONNECT_AGAIN).await;
+            tokio::time::sleep(RECONNECT_WINDOW).await;
             drop(vacated);
         });
     }
     info!(%address, "service address released");
 }
 
-struct Trouble {
+struct AcquireError {
     bar: AddressBarReason,
     /// The OS error message.
-    why: String,
-    may_pass: bool,
+    reason: String,
+    is_transient: bool,
 }
 
-impl Trouble {
-    fn of_lift(why: &AddAddressError) -> Self {
-        let bar = why.to_bar();
+impl AcquireError {
+    fn from_add_error(reason: &AddAddressError) -> Self {
+        let bar = reason.to_bar();
         Self {
-            may_pass: !matches!(bar, AddressBarReason::NoRights | AddressBarReason::Answers(_)),
-            why: why.to_string(),
+            is_transient: !matches!(bar, AddressBarReason::PermissionDenied | AddressBarReason::Conflict(_)),
+            reason: reason.to_string(),
             bar,
         }
     }
 
-    fn of_bind(why: &BindError) -> Self {
+    fn from_bind_error(reason: &BindError) -> Self {
         Self {
-            bar: if why.is_in_use() { AddressBarReason::PortTaken } else { AddressBarReason::Refused },
-            why: why.to_string(),
-            may_pass: true,
+            bar: if reason.is_in_use() { AddressBarReason::PortInUse } else { AddressBarReason::Refused },
+            reason: reason.to_string(),
+            is_transient: true,
         }
     }
 }
 
 /// Binds an address that this node holds, first adding it to an interface if necessary.
-async fn take(shared: &Arc<Shared>, row: &AddressRow) -> Result<(), Trouble> {
+async fn acquire(shared: &Arc<Shared>, row: &AddressRow) -> Result<(), AcquireError> {
     let address = row.address;
     let Some(endpoint) = shared.endpoint() else {
         return Ok(());
     };
-    let moves = !shared.state.read().may_be_barred(address);
+    let is_floating = !shared.state.read().is_fixed_address(address);
     let bind = || endpoint.bind_ports(address, &shared.ports.for_address(address));
     if row.routed {
         let added = shared.host_routes.add(address).await;
-        added.map_err(|why| Trouble::of_lift(&why))?;
-        return bind().map(drop).map_err(|why| Trouble::of_bind(&why));
+        added.map_err(|reason| AcquireError::from_add_error(&reason))?;
+        return bind().map(drop).map_err(|reason| AcquireError::from_bind_error(&reason));
     }
     shared.host_routes.unblock(address).await;
     match bind() {
-        Ok(_) if moves => {
+        Ok(_) if is_floating => {
             let interfaces = Arc::clone(&shared.interfaces);
             task::spawn(async move { interfaces.adopt(address).await });
             Ok(())
         }
         Ok(_) => Ok(()),
-        Err(why) if why.is_address_unavailable() && moves => {
+        Err(reason) if reason.is_address_unavailable() && is_floating => {
             // If no node has held this address yet, a foreign host may be using it.
             // A failover skips the probe, because the previous holder may still answer for the address.
-            let first = usize::try_from(row.epoch).unwrap_or(usize::MAX) <= 1 + row.barred.len();
-            let answered = row.barred.values().any(|why| matches!(why, AddressBarReason::Answers(_)));
-            if first || answered {
-                let asked = shared.interfaces.probe(address).await;
-                asked.map_err(|why| Trouble::of_lift(&why))?;
+            let is_first_holder = usize::try_from(row.epoch).unwrap_or(usize::MAX) <= 1 + row.barred.len();
+            let had_conflict = row.barred.values().any(|reason| matches!(reason, AddressBarReason::Conflict(_)));
+            if is_first_holder || had_conflict {
+                let probed = shared.interfaces.probe(address).await;
+                probed.map_err(|reason| AcquireError::from_add_error(&reason))?;
             }
-            let connected = legs::wait_resumed(Arc::clone(shared), address, row.epoch);
-            let lifted = shared.interfaces.add_address_deferred(address, connected).await;
-            lifted.map_err(|why| Trouble::of_lift(&why))?;
-            bind().map(drop).map_err(|why| Trouble::of_bind(&why))
+            let resumed = legs::wait_resumed(Arc::clone(shared), address, row.epoch);
+            let result = shared.interfaces.add_address_deferred(address, resumed).await;
+            result.map_err(|reason| AcquireError::from_add_error(&reason))?;
+            bind().map(drop).map_err(|reason| AcquireError::from_bind_error(&reason))
         }
-        Err(why) if why.is_address_unavailable() => {
-            Err(Trouble { bar: AddressBarReason::NotHere, why: why.to_string(), may_pass: false })
+        Err(reason) if reason.is_address_unavailable() => {
+            Err(AcquireError { bar: AddressBarReason::NotLocal, reason: reason.to_string(), is_transient: false })
         }
-        Err(why) => Err(Trouble::of_bind(&why)),
+        Err(reason) => Err(AcquireError::from_bind_error(&reason)),
     }
 }
 
 /// Reports that this node cannot serve an address: immediately, or after the grace period if the error is transient.
-async fn trouble(shared: &Shared, notes: &mut Notes, address: IpAddr, trouble: Trouble) {
-    let Trouble { bar, why, may_pass } = trouble;
+async fn handle_acquire_error(shared: &Shared, progress: &mut ReconcileState, address: IpAddr, error: AcquireError) {
+    let AcquireError { bar, reason, is_transient } = error;
     let now = Instant::now();
-    let since = *notes.trouble.entry(address).or_insert(now);
-    if may_pass && since.elapsed() < PATIENCE {
+    let since = *progress.failing_since.entry(address).or_insert(now);
+    if is_transient && since.elapsed() < GRACE_PERIOD {
         return;
     }
-    notes.trouble.insert(address, now);
-    if bar != AddressBarReason::NotHere {
+    progress.failing_since.insert(address, now);
+    if bar != AddressBarReason::NotLocal {
         let next = bar.remedy();
-        warn!(code = code::BIND, %address, why, next, "cannot acquire service address");
+        warn!(code = code::BIND, %address, reason, next, "cannot acquire service address");
     }
     // Demo nodes share all of 127.0.0.0/8. If the port is in use there, another of them has it and is about to exit.
     let is_shared = address.is_loopback() && !is_on_link(address);
-    if !(is_shared && bar == AddressBarReason::PortTaken) {
-        give_up(shared, address, bar).await;
+    if !(is_shared && bar == AddressBarReason::PortInUse) {
+        report_barred(shared, address, bar).await;
     }
 }
 
@@ -359,37 +359,37 @@ fn is_on_link(address: IpAddr) -> bool {
 }
 
 /// Reports to the cluster that this node cannot serve an address.
-pub(super) async fn give_up(shared: &Shared, address: IpAddr, why: AddressBarReason) {
-    let command = Command::AddressBarred { node: shared.node, incarnation: shared.cluster.incarnation(), address, why };
-    match shared.commands.propose(&command, PROPOSE).await {
+pub(super) async fn report_barred(shared: &Shared, address: IpAddr, reason: AddressBarReason) {
+    let command = Command::AddressBarred { node: shared.node, incarnation: shared.cluster.incarnation(), address, reason };
+    match shared.commands.propose(&command, PROPOSE_TIMEOUT).await {
         Ok(_) => info!(%address, "service address reported as unavailable on this node"),
-        Err(why) => debug!(%address, %why, "cannot report service address as unavailable yet"),
+        Err(reason) => debug!(%address, %reason, "cannot report service address as unavailable yet"),
     }
 }
 
 /// Gives up addresses whose interface has been down for a while, so that a node with a working link takes them. Without
 /// a lease this node does nothing, since the others take over anyway.
-async fn leave_unreachable(shared: &Shared, notes: &mut Notes) {
+async fn give_up_unreachable(shared: &Shared, progress: &mut ReconcileState) {
     for address in shared.interfaces.added_addresses() {
-        let Some(why) = interface::reachability_error(address) else {
-            notes.trouble.remove(&address);
-            let kept = {
+        let Some(reason) = interface::reachability_error(address) else {
+            progress.failing_since.remove(&address);
+            let is_marked_down = {
                 let state = shared.state.read();
                 let row = state.addresses.get(&address);
                 row.is_some_and(|row| {
-                    row.holder == Some(shared.node) && row.trouble == Some(AddressBarReason::LinkDown)
+                    row.holder == Some(shared.node) && row.holder_error == Some(AddressBarReason::LinkDown)
                 })
             };
-            if kept {
-                say_free(shared, address).await;
+            if is_marked_down {
+                report_unbarred(shared, address).await;
             }
             continue;
         };
         let row = shared.state.read().addresses.get(&address).cloned();
-        let known = row.is_some_and(|row| is_last_resort(shared, &row));
-        if shared.cluster.can_act() && !known {
-            let trouble = Trouble { bar: AddressBarReason::LinkDown, why: why.to_string(), may_pass: true };
-            self::trouble(shared, notes, address, trouble).await;
+        let is_reported = row.is_some_and(|row| is_last_resort(shared, &row));
+        if shared.cluster.can_act() && !is_reported {
+            let error = AcquireError { bar: AddressBarReason::LinkDown, reason: reason.to_string(), is_transient: true };
+            self::handle_acquire_error(shared, progress, address, error).await;
         }
     }
 }
@@ -398,12 +398,12 @@ async fn leave_unreachable(shared: &Shared, notes: &mut Notes) {
 pub(super) fn is_last_resort(shared: &Shared, row: &AddressRow) -> bool {
     let state = shared.state.read();
     let mut others = state.nodes.values().filter(|node| node.id != shared.node);
-    row.trouble.is_some() && others.all(|node| !node.is_serving() || row.barred.contains_key(&node.id))
+    row.holder_error.is_some() && others.all(|node| !node.is_serving() || row.barred.contains_key(&node.id))
 }
 
 /// Unbinds addresses that have disappeared from their interface, so that the next pass reacquires them. This happens
 /// when a previous process added them and this one could not renew them.
-async fn leave_vanished(shared: &Shared) {
+async fn unbind_vanished(shared: &Shared) {
     let Some(endpoint) = shared.endpoint() else {
         return;
     };
@@ -417,47 +417,47 @@ async fn leave_vanished(shared: &Shared) {
 
 /// Raises alarms for TLS or WebSocket ports that another process occupies. The address itself is still served, so it
 /// stays on this node.
-fn tell_taken(shared: &Shared, known: &mut BTreeMap<SocketAddr, Instant>) {
-    let taken = shared.endpoint().map(Endpoint::conflicting_ports);
-    let taken = taken.unwrap_or_default();
+fn update_port_alarms(shared: &Shared, first_seen: &mut BTreeMap<SocketAddr, Instant>) {
+    let in_use = shared.endpoint().map(Endpoint::conflicting_ports);
+    let in_use = in_use.unwrap_or_default();
     let key = |port: &SocketAddr| format!("port {port}");
-    known.retain(|port, _| {
-        let stays = taken.contains(port);
-        if !stays {
-            shared.conditions.clear(code::BIND, &key(port));
+    first_seen.retain(|port, _| {
+        let persists = in_use.contains(port);
+        if !persists {
+            shared.alarms.clear(code::BIND, &key(port));
         }
-        stays
+        persists
     });
-    for port in taken {
-        let since = *known.entry(port).or_insert_with(Instant::now);
-        if since.elapsed() >= PATIENCE {
+    for port in in_use {
+        let since = *first_seen.entry(port).or_insert_with(Instant::now);
+        if since.elapsed() >= GRACE_PERIOD {
             let what = format!("{port} is already in use: phones and browsers cannot connect to it");
             let next = "stop the process using it, or set another port in node.toml";
-            shared.conditions.warning(code::BIND, key(&port), what, next);
+            shared.alarms.warning(code::BIND, key(&port), what, next);
         }
     }
 }
 
 /// Raises alarms for other hosts that use this node's service addresses.
-fn tell_rivals(shared: &Shared, known: &mut BTreeSet<IpAddr>) {
-    let rivals = shared.interfaces.conflicts();
-    let conditions = &shared.conditions;
-    known.retain(|address| {
-        let stays = rivals.contains_key(address);
-        if !stays {
-            conditions.clear(code::ADDRESS_USED_TWICE, &address.to_string());
+fn update_conflict_alarms(shared: &Shared, alarmed: &mut BTreeSet<IpAddr>) {
+    let conflicts = shared.interfaces.conflicts();
+    let alarms = &shared.alarms;
+    alarmed.retain(|address| {
+        let persists = conflicts.contains_key(address);
+        if !persists {
+            alarms.clear(code::ADDRESS_CONFLICT, &address.to_string());
         }
-        stays
+        persists
     });
-    for (address, mac) in rivals {
-        known.insert(address);
+    for (address, mac) in conflicts {
+        alarmed.insert(address);
         let mac = mac.map(|byte| format!("{byte:02x}")).join(":");
         let what = format!(
             "IP address conflict: {mac} also uses service address {address}, so phones reach this \
              node only intermittently"
         );
         let next = "change that host's IP address; find it in the network switch's MAC table";
-        conditions.critical(code::ADDRESS_USED_TWICE, address.to_string(), what, next);
+        alarms.critical(code::ADDRESS_CONFLICT, address.to_string(), what, next);
     }
 }
 
@@ -466,97 +466,97 @@ pub(crate) async fn recheck_barred(shared: Arc<Shared>) {
     // For addresses with a conflict: the current holder and epoch, and since when.
     let mut holders: BTreeMap<IpAddr, (Option<NodeId>, u32, Instant)> = BTreeMap::new();
     // Addresses of other nodes that failed the previous readiness check.
-    let mut doubts = BTreeSet::new();
-    let mut every = tokio::time::interval(RECONSIDER);
-    every.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+    let mut failed_once = BTreeSet::new();
+    let mut interval = tokio::time::interval(RECHECK_INTERVAL);
+    interval.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
     loop {
-        every.tick().await;
+        interval.tick().await;
         let barred: Vec<(AddressRow, AddressBarReason)> = {
             let state = shared.state.read();
             let rows = state.addresses.values();
             let barred = rows.filter_map(|row| Some((row, row.barred.get(&shared.node)?)));
-            barred.map(|(row, why)| (row.clone(), why.clone())).collect()
+            barred.map(|(row, reason)| (row.clone(), reason.clone())).collect()
         };
         holders.retain(|address, _| barred.iter().any(|(row, _)| row.address == *address));
-        for (row, why) in barred {
+        for (row, reason) in barred {
             let address = row.address;
             let now = Instant::now();
-            let seen = holders.entry(address).or_insert((row.holder, row.epoch, now));
-            if (seen.0, seen.1) != (row.holder, row.epoch) {
-                *seen = (row.holder, row.epoch, now);
+            let held_since = holders.entry(address).or_insert((row.holder, row.epoch, now));
+            if (held_since.0, held_since.1) != (row.holder, row.epoch) {
+                *held_since = (row.holder, row.epoch, now);
             }
-            let settled = seen.2.elapsed() >= SETTLED;
-            if !can_have(&shared, &row, &why, settled).await {
+            let is_settled = held_since.2.elapsed() >= SETTLE_TIME;
+            if !is_bar_resolved(&shared, &row, &reason, is_settled).await {
                 continue;
             }
-            say_free(&shared, address).await;
+            report_unbarred(&shared, address).await;
         }
-        foresee(&shared, &mut doubts).await;
+        check_failover_readiness(&shared, &mut failed_once).await;
     }
 }
 
 /// Reports other nodes' service addresses that this node could not take over, so that they fail over to nodes that can,
 /// and operators find out before a node fails.
-async fn foresee(shared: &Shared, doubts: &mut BTreeSet<IpAddr>) {
-    let others: BTreeMap<IpAddr, bool> = {
+async fn check_failover_readiness(shared: &Shared, failed_once: &mut BTreeSet<IpAddr>) {
+    let remote: BTreeMap<IpAddr, bool> = {
         let state = shared.state.read();
-        if state.nodes.get(&shared.node).is_some_and(|own| own.witness) {
+        if state.nodes.get(&shared.node).is_some_and(|node| node.witness) {
             return;
         }
         let rows = state.addresses.values().filter(|row| {
             row.holder.is_some_and(|holder| holder != shared.node)
                 && !row.barred.contains_key(&shared.node)
-                && !state.may_be_barred(row.address)
+                && !state.is_fixed_address(row.address)
         });
         rows.map(|row| (row.address, row.routed)).collect()
     };
-    doubts.retain(|address| others.contains_key(address));
-    for (address, is_routed) in others {
+    failed_once.retain(|address| remote.contains_key(address));
+    for (address, is_routed) in remote {
         // Nodes on one host share its addresses, so a local address can always be taken over.
         if address.is_loopback() || interface::is_local_address(address) {
             continue;
         }
         let bar = match interface::reachability_error(address).filter(|_| !is_routed) {
-            Some(why) => Some(why.to_bar()),
-            None if !strowger_platform::networks::can_move_addresses() => Some(AddressBarReason::NoRights),
-            None if !port_is_free(address, shared.ports) => Some(AddressBarReason::PortTaken),
+            Some(reason) => Some(reason.to_bar()),
+            None if !strowger_platform::networks::can_move_addresses() => Some(AddressBarReason::PermissionDenied),
+            None if !port_is_free(address, shared.ports) => Some(AddressBarReason::PortInUse),
             None => None,
         };
         let Some(bar) = bar else {
-            doubts.remove(&address);
+            failed_once.remove(&address);
             continue;
         };
         // Missing capabilities are permanent. Any other cause may be transient, so it must be seen twice.
-        if bar == AddressBarReason::NoRights || !doubts.insert(address) {
-            give_up(shared, address, bar).await;
+        if bar == AddressBarReason::PermissionDenied || !failed_once.insert(address) {
+            report_barred(shared, address, bar).await;
         }
     }
 }
 
 /// Reports to the cluster that this node can serve an address again.
-pub(super) async fn say_free(shared: &Shared, address: IpAddr) {
-    let command = Command::AddressFree { node: shared.node, incarnation: shared.cluster.incarnation(), address };
-    match shared.commands.propose(&command, PROPOSE).await {
+pub(super) async fn report_unbarred(shared: &Shared, address: IpAddr) {
+    let command = Command::AddressUnbarred { node: shared.node, incarnation: shared.cluster.incarnation(), address };
+    match shared.commands.propose(&command, PROPOSE_TIMEOUT).await {
         Ok(_) => info!(%address, "service address available on this node again"),
-        Err(why) => debug!(%address, %why, "cannot report service address as available yet"),
+        Err(reason) => debug!(%address, %reason, "cannot report service address as available yet"),
     }
 }
 
 /// Whether the cause of a bar is gone. `is_settled` means that the address has had the same holder for a while.
-async fn can_have(shared: &Shared, row: &AddressRow, why: &AddressBarReason, settled: bool) -> bool {
+async fn is_bar_resolved(shared: &Shared, row: &AddressRow, reason: &AddressBarReason, is_settled: bool) -> bool {
     let address = row.address;
     let is_reachable = || row.routed || interface::reachability_error(address).is_none();
-    match why {
+    match reason {
         // A running process gains no capabilities.
-        AddressBarReason::NoRights => false,
+        AddressBarReason::PermissionDenied => false,
         // `routed::monitor` lifts these.
         AddressBarReason::NoBgpSession | AddressBarReason::HookFailed => false,
-        AddressBarReason::NotHere => interface::is_local_address(address),
+        AddressBarReason::NotLocal => interface::is_local_address(address),
         AddressBarReason::NoNetwork | AddressBarReason::LinkDown => is_reachable(),
-        AddressBarReason::Refused => settled && is_reachable(),
-        AddressBarReason::PortTaken => port_is_free(address, shared.ports),
-        AddressBarReason::Answers(_) if row.holder.is_some() => settled,
-        AddressBarReason::Answers(_) => shared.interfaces.probe(address).await.is_ok(),
+        AddressBarReason::Refused => is_settled && is_reachable(),
+        AddressBarReason::PortInUse => port_is_free(address, shared.ports),
+        AddressBarReason::Conflict(_) if row.holder.is_some() => is_settled,
+        AddressBarReason::Conflict(_) => shared.interfaces.probe(address).await.is_ok(),
     }
 }
 
@@ -579,7 +579,7 @@ fn port_is_free(address: IpAddr, ports: SipPorts) -> bool {
 /// there is no conflict.
 pub async fn find_conflict(shared: &Shared, addresses: &[IpAddr]) -> Option<(IpAddr, [u8; 6])> {
     for address in addresses {
-        if let Err(AddAddressError::Answers(address, mac)) = shared.interfaces.probe(*address).await {
+        if let Err(AddAddressError::Conflict(address, mac)) = shared.interfaces.probe(*address).await {
             return Some((address, mac));
         }
     }
@@ -588,7 +588,7 @@ pub async fn find_conflict(shared: &Shared, addresses: &[IpAddr]) -> Option<(IpA
 
 /// Reserves the RTP ports of calls that failed over with an address. Their legs are resumed one at a time, and a new
 /// call must not take one of their ports in the meantime.
-fn keep_ports(shared: &Shared, address: IpAddr) {
+fn reserve_rtp_ports(shared: &Shared, address: IpAddr) {
     let checkpoints: Vec<(LegId, Vec<u8>)> = {
         let state = shared.state.read();
         let calls = state.calls.values();
@@ -606,15 +606,15 @@ fn keep_ports(shared: &Shared, address: IpAddr) {
         let checkpoint = Checkpoint::decode(checkpoint, &shared.vault)?;
         let ours = sdp::parse(checkpoint.local_sdp()?).ok()?;
         let port = ours.stream()?.port;
-        let here = shared.audio_address(&ours).is_none_or(|at| at == address);
-        here.then_some(port)
+        let is_local = shared.audio_address(&ours).is_none_or(|at| at == address);
+        is_local.then_some(port)
     };
     let ports: Vec<u16> = checkpoints.iter().filter_map(port).collect();
     if ports.is_empty() {
         return;
     }
     debug!(%address, ports = ports.len(), "RTP ports reserved for failover");
-    if let Err(why) = shared.engine.reserve_ports(address, ports) {
-        debug!(%address, %why, "cannot reserve RTP ports for failover");
+    if let Err(reason) = shared.engine.reserve_ports(address, ports) {
+        debug!(%address, %reason, "cannot reserve RTP ports for failover");
     }
 }

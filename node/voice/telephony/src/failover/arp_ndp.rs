@@ -60,16 +60,16 @@ pub(crate) fn probe_frame(address: IpAddr, mac: Mac) -> Vec<u8> {
 
 /// A broadcast ARP frame.
 fn arp(from: Ipv4Addr, address: Ipv4Addr, mac: Mac, operation: u8) -> Vec<u8> {
-    const EVERYBODY: Mac = [0xff; 6];
+    const BROADCAST: Mac = [0xff; 6];
     let mut frame = Vec::with_capacity(42);
-    frame.extend(EVERYBODY);
+    frame.extend(BROADCAST);
     frame.extend(mac);
     frame.extend(ARP.to_be_bytes());
     // Hardware type Ethernet, protocol IPv4, and their address lengths.
     frame.extend([0, 1, 8, 0, 6, 4, 0, operation]);
     frame.extend(mac);
     frame.extend(from.octets());
-    let target = if operation == 2 { EVERYBODY } else { [0; 6] };
+    let target = if operation == 2 { BROADCAST } else { [0; 6] };
     frame.extend(target);
     frame.extend(address.octets());
     frame
@@ -120,23 +120,23 @@ pub(crate) fn checksum((from, to): (IpAddr, IpAddr), protocol: u8, body: &[u8]) 
 
 /// The MAC and IP address that a frame claims.
 pub(crate) fn parse_claim(frame: &[u8]) -> Option<AddressClaim> {
-    let kind = frame.get(12..14)?;
-    if kind == ARP.to_be_bytes() {
-        let about = frame.get(14..20)?;
+    let ether_type = frame.get(12..14)?;
+    if ether_type == ARP.to_be_bytes() {
+        let arp_header = frame.get(14..20)?;
         let mac = frame.get(22..28)?.try_into().ok()?;
         let address: [u8; 4] = frame.get(28..32)?.try_into().ok()?;
-        return (about == [0, 1, 8, 0, 6, 4]).then(|| (mac, IpAddr::from(address)));
+        return (arp_header == [0, 1, 8, 0, 6, 4]).then(|| (mac, IpAddr::from(address)));
     }
     // A hop limit of 255 proves that the sender is on-link (RFC 4861 §7.1.2).
-    let is_told =
-        kind == IPV6.to_be_bytes() && frame.get(20..22)? == [ICMP, 255] && *frame.get(HEADERS)? == ADVERTISEMENT;
-    if !is_told {
+    let is_advertisement =
+        ether_type == IPV6.to_be_bytes() && frame.get(20..22)? == [ICMP, 255] && *frame.get(HEADERS)? == ADVERTISEMENT;
+    if !is_advertisement {
         return None;
     }
     let address: [u8; 16] = frame.get(HEADERS + 8..HEADERS + 24)?.try_into().ok()?;
     let option = frame.get(HEADERS + 24..HEADERS + 32);
-    let named = option.filter(|option| option.starts_with(&[2, 1]));
-    let mac = named.map_or(frame.get(6..12)?, |named| &named[2..]);
+    let link_layer = option.filter(|option| option.starts_with(&[2, 1]));
+    let mac = link_layer.map_or(frame.get(6..12)?, |link_layer| &link_layer[2..]);
     Some((mac.try_into().ok()?, IpAddr::from(address)))
 }
 
@@ -144,17 +144,17 @@ pub(crate) fn parse_claim(frame: &[u8]) -> Option<AddressClaim> {
 /// twice.
 pub(crate) fn ndp_filter() -> [SockFilter; 8] {
     // Classic BPF opcodes (bpf(4)): load half-word, load byte, jump if equal, return.
-    let (half, byte, is, end) = (0x28, 0x30, 0x15, 0x06);
-    let at = u32::try_from(HEADERS).unwrap_or(u32::MAX);
+    let (ldh, ldb, jeq, ret) = (0x28, 0x30, 0x15, 0x06);
+    let icmp_offset = u32::try_from(HEADERS).unwrap_or(u32::MAX);
     [
-        SockFilter::new(half, 0, 0, 12),
-        SockFilter::new(is, 0, 5, u32::from(IPV6)),
-        SockFilter::new(byte, 0, 0, 20),
-        SockFilter::new(is, 0, 3, u32::from(ICMP)),
-        SockFilter::new(byte, 0, 0, at),
-        SockFilter::new(is, 0, 1, u32::from(ADVERTISEMENT)),
-        SockFilter::new(end, 0, 0, u32::MAX),
-        SockFilter::new(end, 0, 0, 0),
+        SockFilter::new(ldh, 0, 0, 12),
+        SockFilter::new(jeq, 0, 5, u32::from(IPV6)),
+        SockFilter::new(ldb, 0, 0, 20),
+        SockFilter::new(jeq, 0, 3, u32::from(ICMP)),
+        SockFilter::new(ldb, 0, 0, icmp_offset),
+        SockFilter::new(jeq, 0, 1, u32::from(ADVERTISEMENT)),
+        SockFilter::new(ret, 0, 0, u32::MAX),
+        SockFilter::new(ret, 0, 0, 0),
     ]
 }
 
@@ -165,7 +165,7 @@ mod tests {
     const MAC: Mac = [2, 0, 0, 0, 0, 7];
 
     #[test]
-    fn an_announcement_names_the_address_as_sender_and_target() {
+    fn gratuitous_arp_has_the_address_as_sender_and_target() {
         let address = Ipv4Addr::new(192, 0, 2, 10);
         for (frame, operation) in announcements(address.into(), MAC).iter().zip([1, 2]) {
             assert_eq!(parse_claim(frame), Some((MAC, address.into())));
@@ -175,7 +175,7 @@ mod tests {
     }
 
     #[test]
-    fn an_ipv6_address_is_announced_to_all_neighbours() {
+    fn ipv6_address_is_advertised_to_all_nodes() {
         let address: Ipv6Addr = "2001:db8::a:10".parse().expect("an address");
         let frames = announcements(address.into(), MAC);
         let [frame] = frames.as_slice() else {
@@ -184,16 +184,16 @@ mod tests {
         assert_eq!(parse_claim(frame), Some((MAC, address.into())));
         assert_eq!((frame.len(), &frame[..6]), (86, &[0x33, 0x33, 0, 0, 0, 1][..]));
         let body = &frame[HEADERS..];
-        let ends = (address.into(), ALL_NODES.into());
-        assert_eq!(checksum(ends, ICMP, body), u16::MAX);
-        let asked = probe_frame(address.into(), MAC);
-        assert_eq!(asked[..6], [0x33, 0x33, 0xff, 0x0a, 0, 0x10]);
-        assert_eq!(parse_claim(&asked), None, "a probe makes no claim");
-        assert!(frame.len().max(asked.len()) <= FRAME_MAX);
+        let endpoints = (address.into(), ALL_NODES.into());
+        assert_eq!(checksum(endpoints, ICMP, body), u16::MAX);
+        let probe = probe_frame(address.into(), MAC);
+        assert_eq!(probe[..6], [0x33, 0x33, 0xff, 0x0a, 0, 0x10]);
+        assert_eq!(parse_claim(&probe), None, "a probe makes no claim");
+        assert!(frame.len().max(probe.len()) <= FRAME_MAX);
     }
 
     #[test]
-    fn other_frames_have_no_sender() {
+    fn invalid_frames_have_no_claim() {
         let mut frame = arp(Ipv4Addr::LOCALHOST, Ipv4Addr::LOCALHOST, MAC, 1);
         assert_eq!(parse_claim(&frame[..30]), None, "truncated");
         frame[17] = 6;

@@ -52,15 +52,15 @@ impl BgpSessions {
         socket.set_nonblocking(true)?;
         if self.scanned_at.is_none_or(|at| now >= at + SCAN_INTERVAL) {
             let found = scan(&socket, self.port)?;
-            for one in &found {
-                let is_stable = self.scanned_at.is_none() || self.last_scan.contains(one);
-                if is_stable && !self.established.contains(one) {
-                    self.established.push(*one);
+            for connection in &found {
+                let is_stable = self.scanned_at.is_none() || self.last_scan.contains(connection);
+                if is_stable && !self.established.contains(connection) {
+                    self.established.push(*connection);
                 }
             }
             (self.last_scan, self.scanned_at) = (found, Some(now));
         }
-        self.established.retain(|one| query(&socket, *one, 0).is_ok_and(|found| !found.is_empty()));
+        self.established.retain(|connection| query(&socket, *connection, 0).is_ok_and(|found| !found.is_empty()));
         Ok(self.established.iter().filter_map(Connection::peer).collect())
     }
 }

@@ -22,10 +22,10 @@ use strowger_sip::token::LegToken;
 use strowger_sip::transport::Flow;
 
 /// A longer INVITE is not stored: if the node dies before the call is answered, the call ends.
-const INVITE_MAX: usize = 4_096;
+const INVITE_BYTES_MAX: usize = 4_096;
 
 /// Prefixes of SDP lines that contain a secret: an SDES key (RFC 4568) or an ICE password (RFC 8839).
-const SECRETS: [&str; 2] = ["a=crypto:", "a=ice-pwd:"];
+const SECRET_ATTRIBUTES: [&str; 2] = ["a=crypto:", "a=ice-pwd:"];
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename = "KeptInvite")]
@@ -68,14 +68,15 @@ pub struct KeyedCheckpoint {
     rollovers: Vec<Rollover>,
     /// A browser's DTLS-SRTP keys.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    keys: Option<KeptKeys>,
+    keys: Option<StoredKeys>,
     /// The quadrant of our RTP sequence numbers.
     #[serde(default, skip_serializing_if = "encoding::is_default")]
     quadrant: u8,
 }
 
 #[derive(Serialize, Deserialize)]
-struct KeptKeys {
+#[serde(rename = "KeptKeys")]
+struct StoredKeys {
     suite: String,
     /// The master key and salt for the packets that we send.
     ours: Vec<u8>,
@@ -83,14 +84,14 @@ struct KeptKeys {
     theirs: Vec<u8>,
 }
 
-impl fmt::Debug for KeptKeys {
+impl fmt::Debug for StoredKeys {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "StoredKeys({}, …)", self.suite)
     }
 }
 
-impl KeptKeys {
-    fn of(keys: &SrtpKeys) -> Self {
+impl StoredKeys {
+    fn from_keys(keys: &SrtpKeys) -> Self {
         Self {
             suite: keys.ours.suite().as_str().to_owned(),
             ours: keys.ours.as_bytes().to_vec(),
@@ -99,7 +100,7 @@ impl KeptKeys {
     }
 
     /// `None` if this version does not support the crypto suite.
-    fn keys(&self) -> Option<SrtpKeys> {
+    fn to_keys(&self) -> Option<SrtpKeys> {
         let suite = Suite::from_name(&self.suite)?;
         Some(SrtpKeys {
             ours: MasterKey::new(suite, &self.ours)?,
@@ -112,8 +113,8 @@ impl KeptKeys {
 impl StoredInvite {
     /// `None` if the INVITE is too large to store.
     pub fn from_invite(invite: &IncomingInvite, epoch: u32) -> Option<Self> {
-        let raw = without_proof(invite.request().clone());
-        (raw.len() <= INVITE_MAX).then(|| Self { raw, flow: invite.flow(), epoch, answer: None })
+        let raw = strip_credentials(invite.request().clone());
+        (raw.len() <= INVITE_BYTES_MAX).then(|| Self { raw, flow: invite.flow(), epoch, answer: None })
     }
 
     /// The INVITE's Max-Forwards (RFC 7332 §4), if present.
@@ -131,9 +132,9 @@ impl StoredInvite {
 
 /// Serialises a request without its credentials. They are never needed again, and every node would write them several
 /// times.
-fn without_proof(mut request: Request) -> Vec<u8> {
-    for proof in [HeaderName::Authorization, HeaderName::ProxyAuthorization] {
-        request.headers.remove(&proof);
+fn strip_credentials(mut request: Request) -> Vec<u8> {
+    for header in [HeaderName::Authorization, HeaderName::ProxyAuthorization] {
+        request.headers.remove(&header);
     }
     request.to_bytes().to_vec()
 }
@@ -149,55 +150,55 @@ impl Checkpoint {
         let Some(plain) = vault.open_checkpoint(bytes) else {
             return Some((encoding::decode(bytes).ok()?, SrtpCheckpoint::default()));
         };
-        let whole: KeyedCheckpoint = encoding::decode(&plain).ok()?;
-        let encryption = SrtpCheckpoint {
-            rollovers: whole.rollovers,
-            keys: whole.keys.and_then(|kept| kept.keys()),
-            quadrant: whole.quadrant,
+        let keyed: KeyedCheckpoint = encoding::decode(&plain).ok()?;
+        let srtp = SrtpCheckpoint {
+            rollovers: keyed.rollovers,
+            keys: keyed.keys.and_then(|stored| stored.to_keys()),
+            quadrant: keyed.quadrant,
         };
-        Some((whole.checkpoint, encryption))
+        Some((keyed.checkpoint, srtp))
     }
 
     /// Encodes the checkpoint for its row. It is encrypted if it has keys or a quadrant, which the positional format
     /// lacks.
-    pub fn encode(self, encryption: SrtpCheckpoint, vault: &Vault) -> Vec<u8> {
-        if encryption.keys.is_none() && encryption.quadrant == 0 && !self.has_secrets() {
+    pub fn encode(self, srtp: SrtpCheckpoint, vault: &Vault) -> Vec<u8> {
+        if srtp.keys.is_none() && srtp.quadrant == 0 && !self.has_secrets() {
             return encoding::encode_positional(&self);
         }
-        let whole = KeyedCheckpoint {
+        let keyed = KeyedCheckpoint {
             checkpoint: self,
-            rollovers: encryption.rollovers,
-            keys: encryption.keys.as_ref().map(KeptKeys::of),
-            quadrant: encryption.quadrant,
+            rollovers: srtp.rollovers,
+            keys: srtp.keys.as_ref().map(StoredKeys::from_keys),
+            quadrant: srtp.quadrant,
         };
-        vault.seal_checkpoint(&encoding::encode(&whole))
+        vault.seal_checkpoint(&encoding::encode(&keyed))
     }
 
     fn has_secrets(&self) -> bool {
-        let has = |text: &[u8]| {
-            let is_there = |line: &&str| {
-                let mut parts = text.windows(line.len());
-                parts.any(|part| part == line.as_bytes())
+        let has_secret = |text: &[u8]| {
+            let is_present = |attribute: &&str| {
+                let mut parts = text.windows(attribute.len());
+                parts.any(|part| part == attribute.as_bytes())
             };
-            SECRETS.iter().any(is_there)
+            SECRET_ATTRIBUTES.iter().any(is_present)
         };
-        let says = |sdp: &Option<String>| sdp.as_ref().is_some_and(|sdp| has(sdp.as_bytes()));
+        let sdp_has_secret = |sdp: &Option<String>| sdp.as_ref().is_some_and(|sdp| has_secret(sdp.as_bytes()));
         match self {
-            Self::Invite(kept) => has(&kept.raw) || says(&kept.answer),
-            Self::Dialog(dialog) => says(&dialog.local_sdp) || says(&dialog.remote_sdp),
+            Self::Invite(stored) => has_secret(&stored.raw) || sdp_has_secret(&stored.answer),
+            Self::Dialog(dialog) => sdp_has_secret(&dialog.local_sdp) || sdp_has_secret(&dialog.remote_sdp),
         }
     }
 
     pub fn flow(&self) -> Flow {
         match self {
-            Self::Invite(kept) => kept.flow,
+            Self::Invite(stored) => stored.flow,
             Self::Dialog(dialog) => dialog.flow,
         }
     }
 
     pub fn local_sdp(&self) -> Option<&str> {
         match self {
-            Self::Invite(kept) => kept.answer.as_deref(),
+            Self::Invite(stored) => stored.answer.as_deref(),
             Self::Dialog(dialog) => dialog.local_sdp.as_deref(),
         }
     }
@@ -206,9 +207,9 @@ impl Checkpoint {
     pub fn into_dialog(self, endpoint: &Endpoint, leg: LegId) -> Option<Dialog> {
         match self {
             Self::Dialog(dialog) => Some(*dialog),
-            Self::Invite(kept) => {
-                kept.answer.as_ref()?;
-                endpoint.dialog_from_invite(&kept.raw, kept.flow, kept.token(leg))
+            Self::Invite(stored) => {
+                stored.answer.as_ref()?;
+                endpoint.dialog_from_invite(&stored.raw, stored.flow, stored.token(leg))
             }
         }
     }
@@ -219,55 +220,55 @@ mod tests {
     use super::*;
 
     #[test]
-    fn proof_of_a_password_is_not_stored() {
+    fn credentials_are_not_stored() {
         let head = "INVITE sip:1002@demo.invalid SIP/2.0\r\n\
                     Via: SIP/2.0/UDP 192.0.2.9;branch=z9hG4bKx\r\n\
                     From: <sip:1001@demo.invalid>;tag=a\r\nTo: <sip:1002@demo.invalid>\r\n\
                     Call-ID: x\r\nCSeq: 2 INVITE\r\nMax-Forwards: 70\r\n";
-        let read = |text: String| match parse(text.as_bytes()) {
+        let parse_request = |text: String| match parse(text.as_bytes()) {
             Ok(Message::Request(request)) => request,
             _ => panic!("not a request: {text}"),
         };
-        let proof = "Authorization: Digest username=\"1001\", response=\"5ca1ab1e\"\r\n";
-        let proved = read(format!("{head}{proof}Proxy-{proof}\r\n"));
-        let open = read(format!("{head}\r\n"));
-        assert_eq!(without_proof(proved), without_proof(open));
+        let auth = "Authorization: Digest username=\"1001\", response=\"5ca1ab1e\"\r\n";
+        let authenticated = parse_request(format!("{head}{auth}Proxy-{auth}\r\n"));
+        let anonymous = parse_request(format!("{head}\r\n"));
+        assert_eq!(strip_credentials(authenticated), strip_credentials(anonymous));
     }
 
     #[test]
-    fn keys_for_sound_are_stored_only_sealed() {
+    fn srtp_keys_are_only_stored_encrypted() {
         let vault = |seed: u8| Vault::new(move |context| blake3::derive_key(context, &[seed; 32]));
         let address = |text: &str| text.parse().expect("an address");
-        let kept = |raw: &str, answer: Option<&str>| {
+        let invite = |raw: &str, answer: Option<&str>| {
             let flow = Flow::udp(address("192.0.2.10:5060"), address("192.0.2.20:5060"));
             Checkpoint::Invite(StoredInvite { raw: raw.into(), flow, epoch: 1, answer: answer.map(str::to_owned) })
         };
-        let counts = SrtpCheckpoint { rollovers: vec![Rollover { ssrc: 7, count: 2 }], ..SrtpCheckpoint::default() };
+        let with_rollovers = SrtpCheckpoint { rollovers: vec![Rollover { ssrc: 7, count: 2 }], ..SrtpCheckpoint::default() };
         let long_call = SrtpCheckpoint { quadrant: 3, ..SrtpCheckpoint::default() };
         let key = |byte: u8| MasterKey::new(Suite::Gcm128, &[byte; 28]).expect("valid key length");
         let keys = SrtpKeys { ours: key(b'o'), theirs: key(b't'), mki: 0 };
-        let agreed = SrtpCheckpoint { keys: Some(keys), ..counts.clone() };
-        let (own, other) = (vault(1), vault(2));
+        let with_keys = SrtpCheckpoint { keys: Some(keys), ..with_rollovers.clone() };
+        let (own_vault, other_vault) = (vault(1), vault(2));
         let line = "a=crypto:1 AEAD_AES_128_GCM inline:geheim\r\n";
         let password = "a=ice-pwd:geheim\r\n";
-        for (checkpoint, encryption, is_secret) in [
-            (kept("v=0\r\n", None), &counts, false),
-            (kept("v=0\r\n", None), &agreed, true),
-            (kept("v=0\r\n", None), &long_call, true),
-            (kept(line, None), &counts, true),
-            (kept("v=0\r\n", Some(line)), &counts, true),
-            (kept(password, None), &agreed, true),
+        for (checkpoint, srtp, is_secret) in [
+            (invite("v=0\r\n", None), &with_rollovers, false),
+            (invite("v=0\r\n", None), &with_keys, true),
+            (invite("v=0\r\n", None), &long_call, true),
+            (invite(line, None), &with_rollovers, true),
+            (invite("v=0\r\n", Some(line)), &with_rollovers, true),
+            (invite(password, None), &with_keys, true),
         ] {
-            let bytes = checkpoint.encode(encryption.clone(), &own);
-            let shown = String::from_utf8_lossy(&bytes);
+            let bytes = checkpoint.encode(srtp.clone(), &own_vault);
+            let text = String::from_utf8_lossy(&bytes);
             for secret in ["geheim", "oooo", "tttt"] {
-                assert!(!shown.contains(secret), "{shown}");
+                assert!(!text.contains(secret), "{text}");
             }
-            assert_eq!(Checkpoint::decode(&bytes, &other).is_none(), is_secret);
-            let (again, known) = Checkpoint::decode_with_srtp(&bytes, &own).expect("decodable checkpoint");
-            assert_eq!(again.flow().remote, address("192.0.2.20:5060"));
-            let wanted = is_secret.then(|| encryption.clone());
-            assert_eq!(known, wanted.unwrap_or_default());
+            assert_eq!(Checkpoint::decode(&bytes, &other_vault).is_none(), is_secret);
+            let (decoded, decoded_srtp) = Checkpoint::decode_with_srtp(&bytes, &own_vault).expect("decodable checkpoint");
+            assert_eq!(decoded.flow().remote, address("192.0.2.20:5060"));
+            let expected = is_secret.then(|| srtp.clone());
+            assert_eq!(decoded_srtp, expected.unwrap_or_default());
         }
     }
 }

@@ -17,7 +17,7 @@ use strowger_platform::fault::code;
 use tokio::sync::Mutex;
 use tracing::{debug, warn};
 
-use super::interface::{AddAddressError, find, put, whole};
+use super::interface::{AddAddressError, find, add_or_renew, host_prefix_len};
 use super::netlink::Netlink;
 
 /// The index of `lo` in every network namespace.
@@ -38,11 +38,11 @@ const RESTORE_AFTER: Duration = Duration::from_secs(3);
 pub(crate) struct HostRoutes {
     netlink: Netlink,
     /// Locked across kernel requests, so that a renewal cannot undo a removal.
-    held: Mutex<BTreeMap<IpAddr, Held>>,
+    held: Mutex<BTreeMap<IpAddr, HeldRoute>>,
 }
 
 #[derive(Default)]
-struct Held {
+struct HeldRoute {
     /// `None` until the address is announced.
     metric: Option<u32>,
     /// Removed from the kernel, because the routers prefer another holder.
@@ -51,7 +51,7 @@ struct Held {
     vacant_since: Option<Instant>,
 }
 
-impl Held {
+impl HeldRoute {
     /// True once a yielded address has been vacant for [`RESTORE_AFTER`] without interruption.
     fn poll_restore(&mut self, is_vacant: bool, now: Instant) -> bool {
         self.vacant_since = (self.is_yielded && is_vacant).then_some(self.vacant_since.unwrap_or(now));
@@ -68,7 +68,7 @@ impl HostRoutes {
     /// Makes an address local, without announcing it yet.
     pub async fn add(&self, address: IpAddr) -> Result<(), AddAddressError> {
         let (netlink, mut held) = (&self.netlink.handle()?, self.held.lock().await);
-        put(netlink, address, LOOPBACK).await?;
+        add_or_renew(netlink, address, LOOPBACK).await?;
         unblock_source(netlink, address).await;
         held.entry(address).or_default();
         Ok(())
@@ -94,8 +94,8 @@ impl HostRoutes {
         for (address, entry) in self.held.lock().await.iter_mut() {
             let netlink = &match self.netlink.handle() {
                 Ok(handle) => handle,
-                Err(why) => {
-                    warn!(code = code::BIND, %address, %why, "cannot renew service address");
+                Err(reason) => {
+                    warn!(code = code::BIND, %address, %reason, "cannot renew service address");
                     continue;
                 }
             };
@@ -117,10 +117,10 @@ impl HostRoutes {
             return;
         };
         for (address, entry) in self.held.lock().await.iter_mut() {
-            let own = entry.metric.unwrap_or(0);
+            let local_metric = entry.metric.unwrap_or(0);
             let is_superseded = routes
                 .iter()
-                .any(|route| supersedes(route, *address, own) && is_from_own_router(route, *address, bgp_peers));
+                .any(|route| supersedes(route, *address, local_metric) && is_from_own_router(route, *address, bgp_peers));
             // Without a session, a missing route says nothing about the successor.
             let is_vacant = !is_superseded && has_session(*address);
             if entry.poll_restore(is_vacant, Instant::now()) {
@@ -161,17 +161,17 @@ impl HostRoutes {
     }
 }
 
-async fn install(netlink: &Handle, address: IpAddr, entry: &mut Held) {
+async fn install(netlink: &Handle, address: IpAddr, entry: &mut HeldRoute) {
     if std::mem::take(&mut entry.is_yielded) {
         unblock_source(netlink, address).await;
     }
-    if let Err(why) = put(netlink, address, LOOPBACK).await {
-        warn!(code = code::BIND, %address, %why, "cannot renew service address");
+    if let Err(reason) = add_or_renew(netlink, address, LOOPBACK).await {
+        warn!(code = code::BIND, %address, %reason, "cannot renew service address");
     } else if let Some(metric) = entry.metric {
         let mut route = host_route(address);
         route.attributes.extend([RouteAttribute::PrefSource(address.into()), RouteAttribute::Priority(metric)]);
-        if let Err(why) = netlink.route().add(route).replace().execute().await {
-            warn!(code = code::BIND, %address, %why, "cannot add the service address's host route");
+        if let Err(reason) = netlink.route().add(route).replace().execute().await {
+            warn!(code = code::BIND, %address, %reason, "cannot add the service address's host route");
         }
     }
 }
@@ -201,7 +201,7 @@ fn family(address: IpAddr) -> AddressFamily {
 fn host_route(address: IpAddr) -> RouteMessage {
     let mut route = RouteMessage::default();
     route.header.address_family = family(address);
-    route.header.destination_prefix_length = whole(address);
+    route.header.destination_prefix_length = host_prefix_len(address);
     route.header.protocol = PROTOCOL.into();
     route.header.kind = RouteType::Unicast;
     route.attributes = vec![
@@ -227,8 +227,8 @@ async fn learned_routes(netlink: &Handle) -> Result<Vec<RouteMessage>, rtnetlink
     Ok(learned)
 }
 
-fn supersedes(route: &RouteMessage, address: IpAddr, own: u32) -> bool {
-    let is_lower = |one: &RouteAttribute| matches!(one, RouteAttribute::Priority(metric) if *metric < own);
+fn supersedes(route: &RouteMessage, address: IpAddr, local_metric: u32) -> bool {
+    let is_lower = |attribute: &RouteAttribute| matches!(attribute, RouteAttribute::Priority(metric) if *metric < local_metric);
     route.attributes.contains(&RouteAttribute::Destination(address.into())) && route.attributes.iter().any(is_lower)
 }
 
@@ -241,20 +241,20 @@ fn is_from_own_router(route: &RouteMessage, address: IpAddr, bgp_peers: &[(IpNet
             gateways.extend(hops.iter().flat_map(|hop| &hop.attributes));
         }
     }
-    gateways.retain(|one| matches!(one, RouteAttribute::Gateway(_)));
-    let own: Vec<RouteAttribute> = bgp_peers
+    gateways.retain(|attribute| matches!(attribute, RouteAttribute::Gateway(_)));
+    let own_routers: Vec<RouteAttribute> = bgp_peers
         .iter()
         .filter(|(network, _)| network.contains(&address))
         .map(|(_, router)| RouteAttribute::Gateway((*router).into()))
         .collect();
-    own.is_empty() || gateways.is_empty() || gateways.into_iter().any(|one| own.contains(one))
+    own_routers.is_empty() || gateways.is_empty() || gateways.into_iter().any(|attribute| own_routers.contains(attribute))
 }
 
 /// An IPv6 socket keeps sending from a removed address, so a policy rule has to drop its packets.
 fn source_rule(address: IpAddr) -> Option<RuleMessage> {
     let mut rule = RuleMessage::default();
     rule.header.family = AddressFamily::Inet6;
-    rule.header.src_len = whole(address);
+    rule.header.src_len = host_prefix_len(address);
     rule.header.action = RuleAction::Blackhole;
     rule.attributes = vec![RuleAttribute::Source(address)];
     address.is_ipv6().then_some(rule)
@@ -283,7 +283,7 @@ mod tests {
 
     #[test]
     fn route_flap_restarts_the_restore_delay() {
-        let mut entry = Held { is_yielded: true, ..Held::default() };
+        let mut entry = HeldRoute { is_yielded: true, ..HeldRoute::default() };
         let start = Instant::now();
         assert!(!entry.poll_restore(true, start));
         assert!(!entry.poll_restore(false, start + RESTORE_AFTER));

@@ -11,7 +11,7 @@ use strowger_model::cluster::host::{BackupStatus, DiskStatus, HostReport};
 use strowger_model::command::Command;
 use strowger_platform::alarms::Severity;
 use strowger_platform::backup_status;
-use strowger_platform::disk::STORE_NEEDS;
+use strowger_platform::disk::STORE_HEADROOM;
 use strowger_platform::erasure_marks::AWAITS_POSTGRES;
 use strowger_platform::fault::code;
 use strowger_supervisor::task;
@@ -23,13 +23,13 @@ use crate::survivability::Survivability;
 
 /// How often the disk is checked. A flood of requests or a large copy fills a disk within
 /// seconds.
-const LOOK: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// The interval while at least [`AMPLE_FREE_BYTES`] are free: nothing writes that much between two checks.
-const LOOK_IN_PEACE: Duration = Duration::from_millis(500);
-const PLENTY: u64 = 16 << 30;
+const IDLE_POLL_INTERVAL: Duration = Duration::from_millis(500);
+const AMPLE_FREE_BYTES: u64 = 16 << 30;
 /// How often the networks and the backup status are read.
-const REST_LOOK: Duration = Duration::from_secs(2);
-const PROPOSE: Duration = Duration::from_secs(1);
+const REFRESH_INTERVAL: Duration = Duration::from_secs(2);
+const PROPOSE_TIMEOUT: Duration = Duration::from_secs(1);
 
 impl Shared {
     /// True while this node may accept new work: its own disk and those of a majority have free space.
@@ -38,51 +38,51 @@ impl Shared {
     }
 }
 
-fn tell(shared: &Shared, disk: DiskStatus) {
-    let conditions = &shared.conditions;
+fn update_disk_alarms(shared: &Shared, disk: DiskStatus) {
+    let alarms = &shared.alarms;
     let free = shared.disk.free_bytes().unwrap_or_default();
     let free_mb = free >> 20;
     if disk == DiskStatus::Full {
         let what = format!("the disk is nearly full ({free_mb} MB left): the node is rejecting new calls and writes");
         let next = "free up disk space; the node resumes automatically";
-        conditions.critical(code::DISK_FULL, "disk", what, next);
+        alarms.critical(code::DISK_FULL, "disk", what, next);
     } else {
-        conditions.clear(code::DISK_FULL, "disk");
+        alarms.clear(code::DISK_FULL, "disk");
     }
     if disk == DiskStatus::Low {
         let what = format!("low disk space ({free_mb} MB left)");
         let next = "free up disk space before new calls are rejected";
-        let severity = if free < STORE_NEEDS { Severity::Critical } else { Severity::Warning };
-        conditions.raise(code::DISK_LOW, "disk", severity, what, next);
+        let severity = if free < STORE_HEADROOM { Severity::Critical } else { Severity::Warning };
+        alarms.raise(code::DISK_LOW, "disk", severity, what, next);
     } else {
-        conditions.clear(code::DISK_LOW, "disk");
+        alarms.clear(code::DISK_LOW, "disk");
     }
 }
 
 pub async fn run(shared: Arc<Shared>, zone: Option<String>) {
     let (mut networks, mut backups) = (Vec::new(), BackupStatus::default());
-    let mut rest_read: Option<Instant> = None;
+    let mut refreshed_at: Option<Instant> = None;
     loop {
         let disk = Arc::clone(&shared.disk);
         // Read before the flag file, which is created before the wipe.
         let wiped = shared.cluster.wiped_index();
-        let looking = task::spawn_blocking(move || (disk.check(), disk.dir().join(AWAITS_POSTGRES).exists()));
-        let (looked, awaits_postgres) = looking.await.unwrap_or((DiskStatus::default(), true));
-        tell(&shared, looked);
-        if rest_read.is_none_or(|at| at.elapsed() >= REST_LOOK) {
-            rest_read = Some(Instant::now());
+        let check = task::spawn_blocking(move || (disk.check(), disk.dir().join(AWAITS_POSTGRES).exists()));
+        let (disk_status, awaits_postgres) = check.await.unwrap_or((DiskStatus::default(), true));
+        update_disk_alarms(&shared, disk_status);
+        if refreshed_at.is_none_or(|at| at.elapsed() >= REFRESH_INTERVAL) {
+            refreshed_at = Some(Instant::now());
             networks = strowger_platform::networks::networks();
             networks.truncate(strowger_model::limits::NETWORKS_PER_NODE);
             let disk = Arc::clone(&shared.disk);
-            let noted = task::spawn_blocking(move || backup_status::read(disk.dir()));
-            backups = noted.await.unwrap_or_default().truncated();
+            let status = task::spawn_blocking(move || backup_status::read(disk.dir()));
+            backups = status.await.unwrap_or_default().truncated();
         }
         // Pinned addresses need feature level 2, and the zone level 3: older binaries cannot read them.
-        let survivor = shared.survivability().filter(|_| shared.state.read().has_level(2));
-        let pinned = survivor.map(Survivability::pinned_addresses);
+        let survivability = shared.survivability().filter(|_| shared.state.read().has_level(2));
+        let pinned = survivability.map(Survivability::pinned_addresses);
         let host = HostReport {
             networks: networks.clone(),
-            disk: looked,
+            disk: disk_status,
             backups: backups.clone(),
             wiped,
             awaits_postgres,
@@ -90,33 +90,33 @@ pub async fn run(shared: Arc<Shared>, zone: Option<String>) {
             pinned: pinned.unwrap_or_default(),
         };
         let incarnation = shared.cluster.incarnation();
-        let (is_up, is_known) = {
+        let (is_up, is_reported) = {
             let state = shared.state.read();
-            let own = state.nodes.get(&shared.node);
-            let own = own.filter(|node| node.up && node.incarnation == incarnation);
-            (own.is_some(), own.is_some_and(|node| node.host == host))
+            let row = state.nodes.get(&shared.node);
+            let row = row.filter(|node| node.up && node.incarnation == incarnation);
+            (row.is_some(), row.is_some_and(|node| node.host == host))
         };
-        if is_up && !is_known {
-            let command = Command::HostTold { node: shared.node, incarnation, host };
-            if let Err(why) = shared.commands.propose(&command, PROPOSE).await {
-                debug!(%why, "cannot commit host status yet");
+        if is_up && !is_reported {
+            let command = Command::HostStatus { node: shared.node, incarnation, host };
+            if let Err(reason) = shared.commands.propose(&command, PROPOSE_TIMEOUT).await {
+                debug!(%reason, "cannot commit host status yet");
             }
         }
-        let has_plenty = shared.disk.free_bytes().is_some_and(|free| free >= PLENTY);
-        let pause = if is_known && has_plenty { LOOK_IN_PEACE } else { LOOK };
+        let has_ample_space = shared.disk.free_bytes().is_some_and(|free| free >= AMPLE_FREE_BYTES);
+        let pause = if is_reported && has_ample_space { IDLE_POLL_INTERVAL } else { POLL_INTERVAL };
         tokio::time::sleep_until(beat::aligned_deadline(pause)).await;
     }
 }
 
 /// Waits until this host's networks are committed, for at most `PROPOSE_TIMEOUT` plus one `POLL_INTERVAL`.
 pub async fn wait_reported(shared: &Shared) {
-    let known = || {
+    let is_reported = || {
         let state = shared.state.read();
-        let own = state.nodes.get(&shared.node).filter(|node| node.up);
-        own.is_some_and(|own| !own.host.networks.is_empty())
+        let row = state.nodes.get(&shared.node).filter(|node| node.up);
+        row.is_some_and(|row| !row.host.networks.is_empty())
     };
-    let until = tokio::time::Instant::now() + PROPOSE + LOOK;
-    while !known() && !strowger_platform::networks::networks().is_empty() && tokio::time::Instant::now() < until {
-        tokio::time::sleep(LOOK / 4).await;
+    let deadline = tokio::time::Instant::now() + PROPOSE_TIMEOUT + POLL_INTERVAL;
+    while !is_reported() && !strowger_platform::networks::networks().is_empty() && tokio::time::Instant::now() < deadline {
+        tokio::time::sleep(POLL_INTERVAL / 4).await;
     }
 }

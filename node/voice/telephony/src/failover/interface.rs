@@ -44,10 +44,10 @@ use super::netlink::Netlink;
 /// The kernel lifetime of an address, in seconds. It is renewed every [`RENEWAL_INTERVAL`]; the difference is headroom
 /// for a busy host.
 const LIFETIME_S: u32 = 5;
-pub const RENEWAL: Duration = Duration::from_secs(1);
+pub const RENEWAL_INTERVAL: Duration = Duration::from_secs(1);
 /// When a new address is announced. The later announcements correct neighbours that have since heard from the previous
 /// holder, which may answer for the address until its lifetime expires.
-const ANNOUNCED: [Duration; 5] = [
+const ANNOUNCE_SCHEDULE: [Duration; 5] = [
     Duration::ZERO,
     Duration::from_millis(100),
     Duration::from_secs(1),
@@ -55,7 +55,7 @@ const ANNOUNCED: [Duration; 5] = [
     Duration::from_secs(LIFETIME_S as u64 + 1),
 ];
 /// How often held addresses are probed for conflicts.
-pub const QUESTIONS: Duration = Duration::from_secs(10);
+pub const PROBE_INTERVAL: Duration = Duration::from_secs(10);
 
 #[derive(Debug, thiserror::Error)]
 pub enum AddAddressError {
@@ -70,31 +70,31 @@ pub enum AddAddressError {
     LinkDown(IpAddr),
     /// Another host answers for the address.
     #[error("IP address conflict: {0} is in use by {1:02x?}")]
-    Answers(IpAddr, Mac),
+    Conflict(IpAddr, Mac),
     /// The daemon lacks the required capabilities.
     #[error(
         "{0} is not permitted; the daemon needs the capabilities CAP_NET_ADMIN and CAP_NET_RAW \
          to move addresses"
     )]
-    NoRights(&'static str),
+    PermissionDenied(&'static str),
     /// The interfaces cannot be read or changed.
-    #[error("{what}: {why}")]
-    Refused { what: &'static str, why: String },
+    #[error("{what}: {reason}")]
+    Refused { what: &'static str, reason: String },
 }
 
 impl AddAddressError {
-    pub(super) fn of(what: &'static str, error: &io::Error) -> Self {
+    pub(super) fn from_io(what: &'static str, error: &io::Error) -> Self {
         if error.kind() == io::ErrorKind::PermissionDenied {
-            return Self::NoRights(what);
+            return Self::PermissionDenied(what);
         }
-        let why = error.to_string();
-        Self::Refused { what, why }
+        let reason = error.to_string();
+        Self::Refused { what, reason }
     }
 
-    fn of_netlink(what: &'static str, error: &rtnetlink::Error) -> Self {
+    fn from_netlink(what: &'static str, error: &rtnetlink::Error) -> Self {
         match error {
-            rtnetlink::Error::NetlinkError(message) => Self::of(what, &message.to_io()),
-            error => Self::Refused { what, why: error.to_string() },
+            rtnetlink::Error::NetlinkError(message) => Self::from_io(what, &message.to_io()),
+            error => Self::Refused { what, reason: error.to_string() },
         }
     }
 
@@ -103,8 +103,8 @@ impl AddAddressError {
         match self {
             Self::NoNetwork(_) => AddressBarReason::NoNetwork,
             Self::LinkDown(_) => AddressBarReason::LinkDown,
-            Self::Answers(_, mac) => AddressBarReason::Answers(*mac),
-            Self::NoRights(_) => AddressBarReason::NoRights,
+            Self::Conflict(_, mac) => AddressBarReason::Conflict(*mac),
+            Self::PermissionDenied(_) => AddressBarReason::PermissionDenied,
             Self::Refused { .. } => AddressBarReason::Refused,
         }
     }
@@ -122,7 +122,7 @@ type NeighbourProbes = Arc<Mutex<BTreeMap<IpAddr, Option<Mac>>>>;
 
 /// The number of conflict probes, and the pause after each. RFC 5227 waits for seconds, but a running host answers
 /// within milliseconds.
-const PROBES: u32 = 4;
+const PROBE_COUNT: u32 = 4;
 const PROBE_PAUSE: Duration = Duration::from_millis(75);
 
 /// Capacity of the queue of unprocessed claims. Overflow is dropped, since claims are repeated.
@@ -130,48 +130,48 @@ const CLAIMS_MAX: usize = 64;
 
 /// The service addresses that this process added to interfaces.
 pub struct Interfaces {
-    lifted: Mutex<BTreeMap<IpAddr, Nic>>,
+    added: Mutex<BTreeMap<IpAddr, Nic>>,
     /// Addresses given up because another host announced them.
     yielded: Mutex<BTreeSet<IpAddr>>,
     kernel: tokio::sync::OnceCell<Kernel>,
-    heard: mpsc::Sender<AddressClaim>,
-    claims: tokio::sync::Mutex<mpsc::Receiver<AddressClaim>>,
-    asked: NeighbourProbes,
-    rivals: AddressConflicts,
+    claims_tx: mpsc::Sender<AddressClaim>,
+    claims_rx: tokio::sync::Mutex<mpsc::Receiver<AddressClaim>>,
+    probes: NeighbourProbes,
+    conflicts: AddressConflicts,
 }
 
 struct Kernel {
     netlink: Netlink,
     /// A packet socket for sending raw Ethernet frames.
-    wire: Arc<Socket>,
+    socket: Arc<Socket>,
 }
 
 impl Kernel {
     fn send(&self, nic: &Nic, frame: &[u8]) -> nix::Result<usize> {
-        sendto(self.wire.as_raw_fd(), frame, &nic.link, MsgFlags::MSG_DONTWAIT)
+        sendto(self.socket.as_raw_fd(), frame, &nic.link, MsgFlags::MSG_DONTWAIT)
     }
 
-    async fn put(&self, address: IpAddr, index: u32) -> Result<(), AddAddressError> {
-        put(&self.netlink.handle()?, address, index).await
+    async fn add_or_renew(&self, address: IpAddr, index: u32) -> Result<(), AddAddressError> {
+        add_or_renew(&self.netlink.handle()?, address, index).await
     }
 
     async fn find(&self, address: IpAddr, index: u32) -> Result<Option<AddressMessage>, AddAddressError> {
         let found = find(&self.netlink.handle()?, address, index).await;
-        found.map_err(|error| AddAddressError::of_netlink("listing addresses", &error))
+        found.map_err(|error| AddAddressError::from_netlink("listing addresses", &error))
     }
 }
 
 impl Default for Interfaces {
     fn default() -> Self {
-        let (heard, claims) = mpsc::channel(CLAIMS_MAX);
+        let (claims_tx, claims_rx) = mpsc::channel(CLAIMS_MAX);
         Self {
-            lifted: Mutex::default(),
+            added: Mutex::default(),
             yielded: Mutex::default(),
             kernel: tokio::sync::OnceCell::new(),
-            heard,
-            claims: tokio::sync::Mutex::new(claims),
-            asked: NeighbourProbes::default(),
-            rivals: AddressConflicts::default(),
+            claims_tx,
+            claims_rx: tokio::sync::Mutex::new(claims_rx),
+            probes: NeighbourProbes::default(),
+            conflicts: AddressConflicts::default(),
         }
     }
 }
@@ -186,19 +186,19 @@ impl Interfaces {
     pub async fn add_address_deferred(
         self: &Arc<Self>,
         address: IpAddr,
-        is_ready: impl Future<Output = ()> + Send + 'static,
+        ready: impl Future<Output = ()> + Send + 'static,
     ) -> Result<(), AddAddressError> {
         let nic = nic_of(address)?;
         let kernel = self.kernel().await?;
-        kernel.put(address, nic.index).await?;
+        kernel.add_or_renew(address, nic.index).await?;
         self.yielded.lock().remove(&address);
-        if self.lifted.lock().insert(address, nic).is_none() {
-            self.rivals.forget(address);
+        if self.added.lock().insert(address, nic).is_none() {
+            self.conflicts.forget(address);
             info!(%address, interface = nic.index, "service address added to interface");
         }
         let interfaces = Arc::clone(self);
         task::spawn(async move {
-            is_ready.await;
+            ready.await;
             interfaces.announce(address).await;
         });
         Ok(())
@@ -211,21 +211,21 @@ impl Interfaces {
     pub async fn probe(&self, address: IpAddr) -> Result<(), AddAddressError> {
         let nic = nic_of(address)?;
         let kernel = self.kernel().await?;
-        self.asked.lock().insert(address, None);
-        let mut answered = None;
-        for _ in 0..PROBES {
+        self.probes.lock().insert(address, None);
+        let mut responder = None;
+        for _ in 0..PROBE_COUNT {
             if let Err(error) = kernel.send(&nic, &probe_frame(address, nic.mac)) {
                 debug!(%address, %error, "cannot send address probe");
             }
             tokio::time::sleep(PROBE_PAUSE).await;
-            answered = self.asked.lock().get(&address).copied().flatten();
-            if answered.is_some() {
+            responder = self.probes.lock().get(&address).copied().flatten();
+            if responder.is_some() {
                 break;
             }
         }
-        self.asked.lock().remove(&address);
-        match answered.filter(|mac| *mac != nic.mac) {
-            Some(mac) => Err(AddAddressError::Answers(address, mac)),
+        self.probes.lock().remove(&address);
+        match responder.filter(|mac| *mac != nic.mac) {
+            Some(mac) => Err(AddAddressError::Conflict(address, mac)),
             None => Ok(()),
         }
     }
@@ -235,7 +235,7 @@ impl Interfaces {
         let Some(kernel) = self.kernel.get() else {
             return;
         };
-        for (address, nic) in &*self.lifted.lock() {
+        for (address, nic) in &*self.added.lock() {
             if let Err(error) = kernel.send(nic, &probe_frame(*address, nic.mac)) {
                 debug!(%address, %error, "cannot send ARP/NDP request");
             }
@@ -244,10 +244,10 @@ impl Interfaces {
 
     /// The MAC addresses of hosts that persistently use one of our addresses.
     pub fn conflicts(&self) -> BTreeMap<IpAddr, Mac> {
-        let mut rivals = self.rivals.persistent(Instant::now());
-        let lifted = self.lifted.lock();
-        rivals.retain(|address, _| lifted.contains_key(address));
-        rivals
+        let mut conflicts = self.conflicts.persistent(Instant::now());
+        let added = self.added.lock();
+        conflicts.retain(|address, _| added.contains_key(address));
+        conflicts
     }
 
     /// Takes over renewing an address that a previous process of this node added, and that this process has bound.
@@ -258,30 +258,30 @@ impl Interfaces {
         };
         if let Ok(Some(message)) = kernel.find(address, nic.index).await
             && has_lifetime(&message)
-            && let Err(why) = self.add_address(address).await
+            && let Err(reason) = self.add_address(address).await
         {
-            warn!(code = "SW0107", %address, %why, "cannot renew service address");
+            warn!(code = "SW0107", %address, %reason, "cannot renew service address");
         }
     }
 
     /// Removes `address` from its interface, if this process added it.
     pub async fn remove_address(&self, address: IpAddr) {
         self.yielded.lock().remove(&address);
-        let Some(nic) = self.lifted.lock().remove(&address) else {
+        let Some(nic) = self.added.lock().remove(&address) else {
             return;
         };
         self.remove(address, nic).await;
     }
 
     pub async fn remove_all(&self) {
-        let all = std::mem::take(&mut *self.lifted.lock());
+        let all = std::mem::take(&mut *self.added.lock());
         for (address, nic) in all {
             self.remove(address, nic).await;
         }
     }
 
     pub fn added_addresses(&self) -> Vec<IpAddr> {
-        self.lifted.lock().keys().copied().collect()
+        self.added.lock().keys().copied().collect()
     }
 
     pub fn yielded_addresses(&self) -> Vec<IpAddr> {
@@ -290,30 +290,30 @@ impl Interfaces {
 
     /// Renews the address lifetimes. An address that has expired, for example after a long process pause, is restored
     /// only if the node `has_lease`.
-    pub async fn renew(&self, sure: bool) {
+    pub async fn renew(&self, has_lease: bool) {
         let Some(kernel) = self.kernel.get() else {
             return;
         };
-        let lifted: Vec<(IpAddr, Nic)> = {
-            let lifted = self.lifted.lock();
-            lifted.iter().map(|(at, nic)| (*at, *nic)).collect()
+        let added: Vec<(IpAddr, Nic)> = {
+            let added = self.added.lock();
+            added.iter().map(|(address, nic)| (*address, *nic)).collect()
         };
-        for (address, nic) in lifted {
+        for (address, nic) in added {
             // An address that has expired may have a new holder by now.
-            if !sure && !matches!(kernel.find(address, nic.index).await, Ok(Some(_))) {
+            if !has_lease && !matches!(kernel.find(address, nic.index).await, Ok(Some(_))) {
                 continue;
             }
-            if let Err(why) = kernel.put(address, nic.index).await {
-                warn!(code = "SW0107", %address, %why, "cannot renew service address");
+            if let Err(reason) = kernel.add_or_renew(address, nic.index).await {
+                warn!(code = "SW0107", %address, %reason, "cannot renew service address");
             }
         }
     }
 
     /// Removes addresses that a previous process of this node added and that it no longer holds: those in
     /// `service_addresses` that have a finite lifetime.
-    pub async fn remove_stale(&self, ours: &BTreeSet<IpAddr>, held: &BTreeSet<IpAddr>) {
+    pub async fn remove_stale(&self, service_addresses: &BTreeSet<IpAddr>, held: &BTreeSet<IpAddr>) {
         let stale: Vec<(IpAddr, Nic)> =
-            ours.difference(held).filter_map(|address| Some((*address, nic_of(*address).ok()?))).collect();
+            service_addresses.difference(held).filter_map(|address| Some((*address, nic_of(*address).ok()?))).collect();
         if stale.is_empty() {
             return;
         }
@@ -356,20 +356,20 @@ impl Interfaces {
 
     /// Announces the address repeatedly, for as long as it remains on the interface.
     async fn announce(self: Arc<Self>, address: IpAddr) {
-        let began = tokio::time::Instant::now();
-        for after in ANNOUNCED {
+        let started = tokio::time::Instant::now();
+        for delay in ANNOUNCE_SCHEDULE {
             // Even an expired timer would delay the calls' audio by a millisecond or two.
-            if !after.is_zero() {
-                tokio::time::sleep_until(began + after).await;
+            if !delay.is_zero() {
+                tokio::time::sleep_until(started + delay).await;
             }
-            let Some(nic) = self.lifted.lock().get(&address).copied() else {
+            let Some(nic) = self.added.lock().get(&address).copied() else {
                 return;
             };
-            self.say(address, nic);
+            self.send_announcement(address, nic);
         }
     }
 
-    fn say(&self, address: IpAddr, nic: Nic) {
+    fn send_announcement(&self, address: IpAddr, nic: Nic) {
         let Some(kernel) = self.kernel.get() else {
             return;
         };
@@ -382,7 +382,7 @@ impl Interfaces {
 
     async fn kernel(&self) -> Result<&Kernel, AddAddressError> {
         let open = async || {
-            let refused = |what| move |error: io::Error| AddAddressError::of(what, &error);
+            let io_error = |what| move |error: io::Error| AddAddressError::from_io(what, &error);
             let netlink = Netlink::default();
             netlink.handle()?;
             let socket = |kind: u16| {
@@ -390,42 +390,42 @@ impl Interfaces {
                 let socket = Socket::new(Domain::PACKET, Type::RAW, Some(protocol));
                 let socket = socket.map(|socket| Socket::from(move_to_low_fd(socket.into())));
                 let socket = socket.map(Arc::new);
-                socket.map_err(refused("opening an ARP/NDP socket"))
+                socket.map_err(io_error("opening an ARP/NDP socket"))
             };
-            let (four, six) = (socket(ARP)?, socket(IPV6)?);
-            six.attach_filter(&ndp_filter()).map_err(refused("listening for ARP/NDP"))?;
-            let wire = Arc::clone(&four);
+            let (arp, ndp) = (socket(ARP)?, socket(IPV6)?);
+            ndp.attach_filter(&ndp_filter()).map_err(io_error("listening for ARP/NDP"))?;
+            let send_socket = Arc::clone(&arp);
             // Dedicated threads, because tokio has no async wrapper for packet sockets.
-            for (name, ear) in [("arp", four), ("neighbours", six)] {
-                let (heard, asked) = (self.heard.clone(), Arc::clone(&self.asked));
+            for (name, listener) in [("arp", arp), ("neighbours", ndp)] {
+                let (claims_tx, probes) = (self.claims_tx.clone(), Arc::clone(&self.probes));
                 std::thread::Builder::new()
                     .name(name.to_owned())
-                    .spawn(move || listen_on(&ear, &heard, &asked))
-                    .map_err(refused("starting the ARP/NDP thread"))?;
+                    .spawn(move || listen_on(&listener, &claims_tx, &probes))
+                    .map_err(io_error("starting the ARP/NDP thread"))?;
             }
-            Ok(Kernel { netlink, wire })
+            Ok(Kernel { netlink, socket: send_socket })
         };
         self.kernel.get_or_try_init(open).await
     }
 
     /// Handles other hosts' claims to our addresses: defends the address with a valid lease, and yields it otherwise.
-    pub async fn watch_conflicts(&self, sure: impl Fn() -> bool) {
-        let mut claims = self.claims.lock().await;
-        while let Some((mac, address)) = claims.recv().await {
-            let Some(nic) = self.lifted.lock().get(&address).copied() else {
+    pub async fn watch_conflicts(&self, has_lease: impl Fn() -> bool) {
+        let mut claims_rx = self.claims_rx.lock().await;
+        while let Some((mac, address)) = claims_rx.recv().await {
+            let Some(nic) = self.added.lock().get(&address).copied() else {
                 continue;
             };
             // A host with two interfaces on one network answers on both.
-            if nic.mac == mac || is_own(mac) {
+            if nic.mac == mac || is_local_mac(mac) {
                 continue;
             }
-            if sure() {
+            if has_lease() {
                 debug!(%address, "another host announced a service address held by this node");
-                self.rivals.record_claim(address, mac, Instant::now());
-                self.say(address, nic);
+                self.conflicts.record_claim(address, mac, Instant::now());
+                self.send_announcement(address, nic);
                 // Rate-limited, in case both hosts defend the address.
                 tokio::time::sleep(Duration::from_millis(100)).await;
-            } else if self.lifted.lock().remove(&address).is_some() {
+            } else if self.added.lock().remove(&address).is_some() {
                 warn!(%address, "another node announced this service address; releasing it");
                 self.yielded.lock().insert(address);
                 self.remove(address, nic).await;
@@ -435,30 +435,30 @@ impl Interfaces {
 }
 
 /// Reads ARP and NDP frames from all interfaces until the claims channel closes.
-fn listen_on(mut socket: &Socket, heard: &mpsc::Sender<AddressClaim>, asked: &NeighbourProbes) {
+fn listen_on(mut socket: &Socket, claims_tx: &mpsc::Sender<AddressClaim>, probes: &NeighbourProbes) {
     let mut frame = [0; FRAME_MAX];
-    while !heard.is_closed() {
+    while !claims_tx.is_closed() {
         match socket.read(&mut frame) {
             Ok(length) => {
                 if let Some(claim) = parse_claim(&frame[..length]) {
-                    if let Some(answered) = asked.lock().get_mut(&claim.1) {
-                        *answered = Some(claim.0);
+                    if let Some(responder) = probes.lock().get_mut(&claim.1) {
+                        *responder = Some(claim.0);
                     }
                     // A claim dropped by a full channel will be repeated.
-                    let _ = heard.try_send(claim);
+                    let _ = claims_tx.try_send(claim);
                 }
             }
             // For example, an interface went down. Reading resumes when it is back.
-            Err(_) => std::thread::sleep(RENEWAL),
+            Err(_) => std::thread::sleep(RENEWAL_INTERVAL),
         }
     }
 }
 
 /// True for the MAC address of a local interface.
-fn is_own(mac: Mac) -> bool {
+fn is_local_mac(mac: Mac) -> bool {
     let mut interfaces = getifaddrs().into_iter().flatten();
-    interfaces.any(|one| {
-        let link = one.address.as_ref();
+    interfaces.any(|address| {
+        let link = address.address.as_ref();
         let link = link.and_then(SockaddrStorage::as_link_addr);
         link.and_then(LinkAddr::addr) == Some(mac)
     })
@@ -466,10 +466,10 @@ fn is_own(mac: Mac) -> bool {
 
 pub fn is_local_address(address: IpAddr) -> bool {
     let mut interfaces = getifaddrs().into_iter().flatten();
-    interfaces.any(|one| network_of(&one).is_some_and(|network| network.addr() == address))
+    interfaces.any(|interface_address| network_of(&interface_address).is_some_and(|network| network.addr() == address))
 }
 
-pub fn is_this_machine(source: IpAddr) -> bool {
+pub fn is_local_host(source: IpAddr) -> bool {
     let source = source.to_canonical();
     source.is_loopback() || is_local_address(source)
 }
@@ -481,22 +481,22 @@ pub fn reachability_error(address: IpAddr) -> Option<AddAddressError> {
 
 /// The interface on the network of `address`.
 fn nic_of(address: IpAddr) -> Result<Nic, AddAddressError> {
-    let all = getifaddrs().map_err(|error| AddAddressError::of("listing interfaces", &error.into()))?;
-    let all: Vec<_> = all.collect();
-    let reaches = |interface: &&InterfaceAddress| {
+    let interfaces = getifaddrs().map_err(|error| AddAddressError::from_io("listing interfaces", &error.into()))?;
+    let interfaces: Vec<_> = interfaces.collect();
+    let is_on_link = |interface: &&InterfaceAddress| {
         let network = network_of(interface);
         !interface.flags.contains(InterfaceFlags::IFF_LOOPBACK)
             && network
                 .is_some_and(|network| network.prefix_len() < network.max_prefix_len() && network.contains(&address))
     };
-    let works = InterfaceFlags::IFF_UP | InterfaceFlags::IFF_RUNNING;
-    let mut reaching = all.iter().filter(reaches).peekable();
-    if reaching.peek().is_none() {
+    let up_flags = InterfaceFlags::IFF_UP | InterfaceFlags::IFF_RUNNING;
+    let mut candidates = interfaces.iter().filter(is_on_link).peekable();
+    if candidates.peek().is_none() {
         return Err(AddAddressError::NoNetwork(address));
     }
-    let working = reaching.find(|interface| interface.flags.contains(works));
-    let name = &working.ok_or(AddAddressError::LinkDown(address))?.interface_name;
-    let link = all
+    let active = candidates.find(|interface| interface.flags.contains(up_flags));
+    let name = &active.ok_or(AddAddressError::LinkDown(address))?.interface_name;
+    let link = interfaces
         .iter()
         .filter(|interface| interface.interface_name == *name)
         .find_map(|interface| interface.address.as_ref()?.as_link_addr().copied());
@@ -507,13 +507,13 @@ fn nic_of(address: IpAddr) -> Result<Nic, AddAddressError> {
 }
 
 /// The prefix length of a host route.
-pub(super) fn whole(address: IpAddr) -> u8 {
+pub(super) fn host_prefix_len(address: IpAddr) -> u8 {
     if address.is_ipv4() { 32 } else { 128 }
 }
 
 /// Adds or renews an address on the interface with this index.
-pub(super) async fn put(handle: &Handle, address: IpAddr, index: u32) -> Result<(), AddAddressError> {
-    let request = handle.address().add(index, address, whole(address));
+pub(super) async fn add_or_renew(handle: &Handle, address: IpAddr, index: u32) -> Result<(), AddAddressError> {
+    let request = handle.address().add(index, address, host_prefix_len(address));
     let mut request = request.replace();
     let mut lifetime = CacheInfo::default();
     lifetime.ifa_preferred = LIFETIME_S;
@@ -527,8 +527,8 @@ pub(super) async fn put(handle: &Handle, address: IpAddr, index: u32) -> Result<
     }
     let attributes = &mut message.attributes;
     attributes.push(AddressAttribute::CacheInfo(lifetime));
-    let put = request.execute().await;
-    put.map_err(|error| AddAddressError::of_netlink("adding an address to an interface", &error))
+    let result = request.execute().await;
+    result.map_err(|error| AddAddressError::from_netlink("adding an address to an interface", &error))
 }
 
 pub(super) async fn find(
@@ -540,7 +540,7 @@ pub(super) async fn find(
     request
         .set_link_index_filter(index)
         .set_address_filter(address)
-        .set_prefix_length_filter(whole(address))
+        .set_prefix_length_filter(host_prefix_len(address))
         .execute()
         .try_next()
         .await
@@ -557,22 +557,22 @@ mod tests {
     use strowger_platform::networks::networks;
 
     #[test]
-    fn an_address_of_no_network_here_is_told_so() {
-        for documentation in ["203.0.113.77", "2001:db8::77"] {
-            let documentation = documentation.parse().expect("an address");
-            let why = nic_of(documentation).map(|nic| nic.index);
-            assert!(matches!(why, Err(AddAddressError::NoNetwork(at)) if at == documentation));
-            assert!(!is_this_machine(documentation));
+    fn off_link_address_has_no_interface() {
+        for address in ["203.0.113.77", "2001:db8::77"] {
+            let documentation = address.parse().expect("an address");
+            let result = nic_of(documentation).map(|nic| nic.index);
+            assert!(matches!(result, Err(AddAddressError::NoNetwork(at)) if at == documentation));
+            assert!(!is_local_host(documentation));
         }
     }
 
     #[test]
-    fn this_machine_is_known_by_each_of_its_addresses() {
+    fn all_local_addresses_are_recognized() {
         let loopback = ["127.0.0.1", "127.0.0.77", "::1", "::ffff:127.0.0.1"];
         let loopback = loopback.map(|text| text.parse::<IpAddr>().expect("an address"));
-        let own = networks().into_iter().map(|network| network.addr());
-        for address in own.chain(loopback) {
-            assert!(is_this_machine(address), "{address}");
+        let local = networks().into_iter().map(|network| network.addr());
+        for address in local.chain(loopback) {
+            assert!(is_local_host(address), "{address}");
         }
     }
 }

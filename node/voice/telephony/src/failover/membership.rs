@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use strowger_actors::membership::{ClusterJobs, LOOK, Membership, PROPOSE};
+use strowger_actors::membership::{ClusterJobs, LIVENESS_POLL_INTERVAL, Membership, PROPOSE_TIMEOUT};
 use strowger_actors::wake::WakeHub;
 use strowger_cluster::{Cluster, Liveness, beat};
 use strowger_dialplan::business_hours;
@@ -20,13 +20,13 @@ use crate::Shared;
 use crate::limits;
 
 /// How often to log again why this node cannot enter service.
-const TELL_AGAIN: Duration = Duration::from_secs(60);
+const LOG_INTERVAL: Duration = Duration::from_secs(60);
 /// The poll interval while the node has no lease.
-const LEASE_AWAITED: Duration = Duration::from_millis(20);
+const NO_LEASE_POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// The poll interval while only the voters' lease is missing, which lasts at most a second.
-const ECHO_AWAITED: Duration = Duration::from_millis(2);
+const VOTER_LEASE_POLL_INTERVAL: Duration = Duration::from_millis(2);
 /// The poll interval while the lease is valid.
-const LEASE_LOOK: Duration = Duration::from_millis(50);
+const LEASE_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Implements [`Membership`] for this node's cluster handle.
 struct Member(Cluster);
@@ -61,8 +61,8 @@ impl Membership for Member {
         }
     }
 
-    fn set_declaring_down(&self, node: NodeId, begins: bool) {
-        self.0.set_declaring_down(node.0, begins);
+    fn set_declaring_down(&self, node: NodeId, is_declaring: bool) {
+        self.0.set_declaring_down(node.0, is_declaring);
     }
 
     fn coalesced_deadline(&self, pause: Duration) -> tokio::time::Instant {
@@ -79,7 +79,7 @@ impl Membership for Member {
 }
 
 pub fn start(shared: &Arc<Shared>, wakes: &WakeHub, witness: bool) {
-    let cluster_duties = ClusterJobs {
+    let jobs = ClusterJobs {
         witness,
         node: shared.node,
         address: shared.address,
@@ -88,62 +88,62 @@ pub fn start(shared: &Arc<Shared>, wakes: &WakeHub, witness: bool) {
         commands: shared.commands.clone(),
         cluster: Arc::new(Member(shared.cluster.clone())),
     };
-    let steps = wakes.clone();
-    shared.spawn("business-hours", move |shared| hours(shared, steps.clone()));
+    let hours_wakes = wakes.clone();
+    shared.spawn("business-hours", move |shared| extend_business_hours(shared, hours_wakes.clone()));
     let wakes = wakes.clone();
-    strowger_supervisor::spawn("timers", &cluster_duties, move |duties| duties.run_ticks(wakes.clone()));
-    strowger_supervisor::spawn("state-comparison", &cluster_duties, ClusterJobs::run_hash_comparison);
-    shared.spawn("lease", lease);
+    strowger_supervisor::spawn("timers", &jobs, move |jobs| jobs.run_ticks(wakes.clone()));
+    strowger_supervisor::spawn("state-comparison", &jobs, ClusterJobs::run_hash_comparison);
+    shared.spawn("lease", enforce_lease);
     if witness {
         shared.spawn("witness", yield_leadership);
     }
-    shared.spawn("membership", move |shared| membership(shared, cluster_duties.clone()));
+    shared.spawn("membership", move |shared| run_membership(shared, jobs.clone()));
 }
 
 /// Announces this node, declares others down, and raises the feature level.
-async fn membership(shared: Arc<Shared>, cluster_duties: ClusterJobs) {
+async fn run_membership(shared: Arc<Shared>, jobs: ClusterJobs) {
     let mut events = shared.cluster.events();
     let mut applied = shared.cluster.applied();
-    let mut noted = None;
+    let mut logged_at = None;
     let mut grace = LastServerGrace::default();
     loop {
         applied.mark_unchanged();
         // A new leader declares nodes down as soon as it has applied what earlier leaders
         // committed.
-        let catches_up =
+        let is_catching_up =
             shared.cluster.leader() == Some(shared.cluster.node()) && !shared.cluster.is_caught_up_leader();
-        let taken = shared.state.read().node_address_conflict(shared.address);
-        match &taken {
-            None => cluster_duties.announce_up().await,
-            Some(why) if noted.is_none_or(|at: Instant| at.elapsed() > TELL_AGAIN) => {
-                noted = Some(Instant::now());
-                warn!(code = code::OWN_ADDRESS, why, "node cannot enter service");
+        let conflict = shared.state.read().node_address_conflict(shared.address);
+        match &conflict {
+            None => jobs.announce_up().await,
+            Some(reason) if logged_at.is_none_or(|at: Instant| at.elapsed() > LOG_INTERVAL) => {
+                logged_at = Some(Instant::now());
+                warn!(code = code::NODE_ADDRESS_CONFLICT, reason, "node cannot enter service");
             }
             Some(_) => {}
         }
-        if !(cluster_duties.witness && grace.is_active(has_live_server(&shared), Instant::now())) {
-            cluster_duties.declare_dead_nodes().await;
+        if !(jobs.witness && grace.is_active(has_live_server(&shared), Instant::now())) {
+            jobs.declare_dead_nodes().await;
         }
-        cluster_duties.raise_feature_level().await;
+        jobs.raise_feature_level().await;
         systemd::report_alive(WatchdogCheck::Cluster);
         tokio::select! {
-            _ = applied.changed(), if catches_up => {}
+            _ = applied.changed(), if is_catching_up => {}
             // A lagging receiver loses events but no state, since it rechecks immediately.
             _ = events.recv() => {}
-            () = tokio::time::sleep_until(beat::aligned_deadline(LOOK)) => {}
+            () = tokio::time::sleep_until(beat::aligned_deadline(LIVENESS_POLL_INTERVAL)) => {}
         }
     }
 }
 
 /// On the leader, extends the precomputed business hours before they run out.
-async fn hours(shared: Arc<Shared>, wakes: WakeHub) {
+async fn extend_business_hours(shared: Arc<Shared>, wakes: WakeHub) {
     // A wall-clock step also triggers this.
     let mut changed = wakes.cluster();
-    let mut every = tokio::time::interval(limits::HOURS_LOOK);
-    every.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+    let mut interval = tokio::time::interval(limits::HOURS_POLL_INTERVAL);
+    interval.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
     loop {
         tokio::select! {
-            _ = every.tick() => {}
+            _ = interval.tick() => {}
             Ok(()) = changed.changed() => {}
         }
         if shared.cluster.leader() != Some(shared.node.0) {
@@ -152,13 +152,13 @@ async fn hours(shared: Arc<Shared>, wakes: WakeHub) {
         let (now, sites) = {
             let state = shared.state.read();
             let now = state.meta.now.max(TimeMs(shared.cluster.clock_ms()));
-            let ripe = |tenant: &TenantId| {
-                let mut own = state.hours.values().filter(|row| row.tenant == *tenant);
-                own.any(|row| {
-                    state.meta.clock.has_stale_hours || row.times.until.since(now) < limits::HOURS_LEFT_MIN_MS
+            let is_due = |tenant: &TenantId| {
+                let mut rows = state.hours.values().filter(|row| row.tenant == *tenant);
+                rows.any(|row| {
+                    state.meta.clock.has_stale_hours || row.times.until.since(now) < limits::HOURS_HORIZON_MIN_MS
                 })
             };
-            let sites = state.sites.iter().filter(|(tenant, _)| ripe(tenant));
+            let sites = state.sites.iter().filter(|(tenant, _)| is_due(tenant));
             let sites: Vec<_> = sites.map(|(_, row)| Arc::clone(row)).collect();
             (now, sites)
         };
@@ -168,8 +168,8 @@ async fn hours(shared: Arc<Shared>, wakes: WakeHub) {
                 site_version: row.version,
                 times: business_hours::open_times(&row.site, now),
             };
-            if let Err(why) = shared.commands.propose(&command, PROPOSE).await {
-                debug!(%why, "cannot extend the business hours schedule yet");
+            if let Err(reason) = shared.commands.propose(&command, PROPOSE_TIMEOUT).await {
+                debug!(%reason, "cannot extend the business hours schedule yet");
             }
         }
     }
@@ -177,36 +177,36 @@ async fn hours(shared: Arc<Shared>, wakes: WakeHub) {
 
 /// Suspends SIP sending while the node has no lease. RTP continues, except to phones that now exchange audio with
 /// another node.
-async fn lease(shared: Arc<Shared>) {
-    let mut quiet = false;
+async fn enforce_lease(shared: Arc<Shared>) {
+    let mut is_suspended = false;
     // A node that has just started has had no lease to lose.
-    let mut held = false;
+    let mut had_lease = false;
     loop {
         systemd::report_alive(WatchdogCheck::Lease);
         let now = Instant::now();
-        let left = shared.cluster.lease_remaining();
-        let valid = !left.is_zero() || shared.cluster.lease_valid();
-        let survivor = shared.survivability().inspect(|survivor| survivor.set_lease_valid(valid));
+        let remaining = shared.cluster.lease_remaining();
+        let valid = !remaining.is_zero() || shared.cluster.lease_valid();
+        let survivability = shared.survivability().inspect(|survivability| survivability.set_lease_valid(valid));
         // A silent party of an emergency call has not moved to another node, and must keep receiving audio.
-        let no_emergency = || survivor.is_none_or(|survivor| survivor.pinned_addresses().is_empty());
-        shared.engine.set_ownership_uncertain(left.is_zero() && no_emergency());
+        let no_emergency = || survivability.is_none_or(|survivability| survivability.pinned_addresses().is_empty());
+        shared.engine.set_ownership_uncertain(remaining.is_zero() && no_emergency());
         if let Some(endpoint) = shared.endpoint() {
             // `now` was read before `remaining`, so a pause in between can only shorten the send lease.
-            endpoint.set_send_lease(now + left, shared.cluster.lease_revalidations());
+            endpoint.set_send_lease(now + remaining, shared.cluster.lease_revalidations());
         }
-        shared.silent.set_quorum(valid, std::time::Instant::now());
-        let lost = held && !valid;
-        held |= valid;
+        shared.rtp_timeouts.set_quorum(valid, std::time::Instant::now());
+        let lost = had_lease && !valid;
+        had_lease |= valid;
         if let Some(endpoint) = shared.endpoint()
-            && quiet == valid
+            && is_suspended == valid
         {
-            quiet = !valid;
-            endpoint.set_quiet(quiet);
+            is_suspended = !valid;
+            endpoint.set_fenced(is_suspended);
             if lost && shared.cluster.is_shutting_down() {
                 info!("lease released: shutting down");
             } else if lost {
                 warn!("lease lost: SIP sending suspended, audio continues");
-            } else if quiet {
+            } else if is_suspended {
                 info!("no lease yet: SIP sending suspended");
             } else {
                 info!("lease acquired: SIP sending enabled");
@@ -214,13 +214,13 @@ async fn lease(shared: Arc<Shared>) {
         }
         // If the lease expires before the next poll, wake exactly at its expiry.
         if !valid {
-            tokio::time::sleep(LEASE_AWAITED).await;
-        } else if left.is_zero() {
-            tokio::time::sleep(ECHO_AWAITED).await;
-        } else if left <= LEASE_LOOK {
-            tokio::time::sleep(left).await;
+            tokio::time::sleep(NO_LEASE_POLL_INTERVAL).await;
+        } else if remaining.is_zero() {
+            tokio::time::sleep(VOTER_LEASE_POLL_INTERVAL).await;
+        } else if remaining <= LEASE_POLL_INTERVAL {
+            tokio::time::sleep(remaining).await;
         } else {
-            tokio::time::sleep_until(beat::aligned_deadline(LEASE_LOOK)).await;
+            tokio::time::sleep_until(beat::aligned_deadline(LEASE_POLL_INTERVAL)).await;
         }
     }
 }

@@ -23,7 +23,7 @@ impl Netlink {
             return Ok(handle.clone());
         }
         let (connection, handle, _) =
-            rtnetlink::new_connection().map_err(|error| AddAddressError::of("netlink", &error))?;
+            rtnetlink::new_connection().map_err(|error| AddAddressError::from_io("netlink", &error))?;
         *current = Some((handle.clone(), task::spawn(connection)));
         Ok(handle)
     }
@@ -35,7 +35,7 @@ mod tests {
 
     use super::*;
 
-    async fn lists_links(handle: &Handle) -> bool {
+    async fn can_list_links(handle: &Handle) -> bool {
         let links: Result<Vec<_>, _> = handle.link().get().execute().try_collect().await;
         links.is_ok_and(|links| !links.is_empty())
     }
@@ -44,14 +44,14 @@ mod tests {
     async fn reconnects_after_the_connection_ends() {
         let netlink = Netlink::default();
         let first = netlink.handle().expect("a connection");
-        assert!(lists_links(&first).await);
+        assert!(can_list_links(&first).await);
 
         let task = netlink.0.lock().as_ref().expect("a task").1.abort_handle();
         task.abort();
         while !task.is_finished() {
             tokio::task::yield_now().await;
         }
-        assert!(!lists_links(&first).await);
-        assert!(lists_links(&netlink.handle().expect("a new connection")).await);
+        assert!(!can_list_links(&first).await);
+        assert!(can_list_links(&netlink.handle().expect("a new connection")).await);
     }
 }

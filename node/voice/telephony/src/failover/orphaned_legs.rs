@@ -31,27 +31,27 @@ use crate::trunk::carrier::{self, InviteRoute};
 use crate::trunk::routing;
 
 /// The poll interval without a wake-up.
-const LOOK: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// The poll interval while an address is still being bound.
-const LOOK_SOON: Duration = Duration::from_millis(20);
+const FAST_POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// Legs torn down per batch. The rest follow after [`FAST_POLL_INTERVAL`], which leaves capacity for the responses.
-const TOLD_AT_ONCE: usize = 256;
+const TEARDOWN_BATCH: usize = 256;
 /// Responses that arrive within this window are reported together.
-const GATHER: Duration = Duration::from_millis(10);
+const COALESCE_WINDOW: Duration = Duration::from_millis(10);
 /// Maximum legs per report.
-const REPORTED_AT_ONCE: usize = 1_024;
-const PROPOSE: Duration = Duration::from_secs(1);
-const AGAIN: Duration = Duration::from_millis(100);
+const REPORT_BATCH: usize = 1_024;
+const PROPOSE_TIMEOUT: Duration = Duration::from_secs(1);
+const RETRY_DELAY: Duration = Duration::from_millis(100);
 
 /// Continuously tears down the orphaned legs assigned to this node.
 pub async fn run(shared: Arc<Shared>, wakes: WakeHub) {
     let mut changed = wakes.cluster();
     loop {
-        let more = end_due_legs(&shared);
-        let has_any = !shared.told.lock().is_empty() || !shared.state.read().orphaned_legs.is_empty();
+        let has_more = end_due_legs(&shared);
+        let has_any = !shared.signalled_orphans.lock().is_empty() || !shared.state.read().orphaned_legs.is_empty();
         tokio::select! {
             _ = changed.changed() => {}
-            () = tokio::time::sleep(if more { LOOK_SOON } else { LOOK }), if has_any => {}
+            () = tokio::time::sleep(if has_more { FAST_POLL_INTERVAL } else { POLL_INTERVAL }), if has_any => {}
             () = shared.cluster.wait_until(|| !shared.state.read().orphaned_legs.is_empty()), if !has_any => {}
         }
     }
@@ -59,34 +59,34 @@ pub async fn run(shared: Arc<Shared>, wakes: WakeHub) {
 
 /// Tears down the orphaned legs that are due. True if more are due soon.
 pub fn end_due_legs(shared: &Arc<Shared>) -> bool {
-    let mut told = shared.told.lock();
-    if told.is_empty() && shared.state.read().orphaned_legs.is_empty() {
+    let mut signalled = shared.signalled_orphans.lock();
+    if signalled.is_empty() && shared.state.read().orphaned_legs.is_empty() {
         return false;
     }
     let Some(endpoint) = shared.endpoint() else {
         return true;
     };
     let bound = endpoint.bound_addresses();
-    let mut more = false;
+    let mut has_more = false;
     let rows: Vec<(OrphanedLegRow, IpAddr)> = {
         let state = shared.state.read();
-        told.retain(|leg| state.orphaned_legs.contains_key(leg));
-        let untold = state.orphaned_legs.values();
-        let untold = untold.filter(|row| !told.contains(&row.leg));
-        let mine = untold.filter_map(|row| {
-            let (teller, address) = state.orphaned_leg_owner(row)?;
-            (teller == shared.node).then_some((row, address))
+        signalled.retain(|leg| state.orphaned_legs.contains_key(leg));
+        let pending = state.orphaned_legs.values();
+        let pending = pending.filter(|row| !signalled.contains(&row.leg));
+        let assigned = pending.filter_map(|row| {
+            let (owner, address) = state.orphaned_leg_owner(row)?;
+            (owner == shared.node).then_some((row, address))
         });
         let mut rows = Vec::new();
-        for (row, address) in mine {
+        for (row, address) in assigned {
             let is_bound = bound.contains(&address)
                 && state
                     .group_members(address)
-                    .all(|member| bound.contains(&member.address) || member.trouble.is_some());
-            if is_bound && rows.len() < TOLD_AT_ONCE {
+                    .all(|member| bound.contains(&member.address) || member.holder_error.is_some());
+            if is_bound && rows.len() < TEARDOWN_BATCH {
                 rows.push((row.clone(), address));
             } else {
-                more = true;
+                has_more = true;
             }
         }
         rows
@@ -95,19 +95,19 @@ pub fn end_due_legs(shared: &Arc<Shared>) -> bool {
         info!(legs = rows.len(), "tearing down orphaned legs");
     }
     for (row, address) in rows {
-        told.insert(row.leg);
-        tell(shared, row, address);
+        signalled.insert(row.leg);
+        tear_down(shared, row, address);
     }
-    more
+    has_more
 }
 
-fn tell(shared: &Arc<Shared>, row: OrphanedLegRow, address: IpAddr) {
+fn tear_down(shared: &Arc<Shared>, row: OrphanedLegRow, address: IpAddr) {
     let checkpoint = row.checkpoint.as_deref();
     let checkpoint = checkpoint.and_then(|bytes| Checkpoint::decode(bytes, &shared.vault));
-    if let Some(Checkpoint::Invite(kept)) = &checkpoint
-        && kept.answer.is_none()
+    if let Some(Checkpoint::Invite(stored)) = &checkpoint
+        && stored.answer.is_none()
     {
-        return refuse(shared, &row, kept, address);
+        return reject(shared, &row, stored, address);
     }
     let endpoint = shared.endpoint();
     let dialog = checkpoint.zip(endpoint).and_then(|(checkpoint, endpoint)| checkpoint.into_dialog(endpoint, row.leg));
@@ -130,7 +130,7 @@ fn tell(shared: &Arc<Shared>, row: OrphanedLegRow, address: IpAddr) {
                 let ended = endpoint.end_moved_dialog(moved, epoch, q850, credentials.as_ref());
                 match ended.await {
                     Ok(_) => on_ended(&shared, row.leg),
-                    Err(why) => debug!(leg = %row.leg, %why, "cannot tear down orphaned leg"),
+                    Err(reason) => debug!(leg = %row.leg, %reason, "cannot tear down orphaned leg"),
                 }
             });
         }
@@ -139,21 +139,21 @@ fn tell(shared: &Arc<Shared>, row: OrphanedLegRow, address: IpAddr) {
 }
 
 /// Rejects a caller whose node failed before answering.
-fn refuse(shared: &Arc<Shared>, row: &OrphanedLegRow, kept: &StoredInvite, address: IpAddr) {
+fn reject(shared: &Arc<Shared>, row: &OrphanedLegRow, stored: &StoredInvite, address: IpAddr) {
     let Some(endpoint) = shared.endpoint() else {
         return;
     };
-    let flow = NodeLegs::new(Arc::clone(shared)).flow_after_move(kept.flow, row.address, address);
+    let flow = NodeLegs::new(Arc::clone(shared)).flow_after_move(stored.flow, row.address, address);
     let epoch = row.epoch + 1;
     let token = LegToken { index: row.leg.index(), n: row.leg.n(), epoch };
     let sink = leg_events::sink(shared, row.leg);
-    let invite = RestoredInvite::parse(&kept.raw, flow).ok_or(StartError::Gone);
-    let refused = invite.and_then(|invite| endpoint.restore_invite(invite, (token, epoch), sink));
+    let invite = RestoredInvite::parse(&stored.raw, flow).ok_or(StartError::Gone);
+    let restored = invite.and_then(|invite| endpoint.restore_invite(invite, (token, epoch), sink));
     let headers = [(HeaderName::Reason, ReasonValue::q850(row.cause.q850))];
-    match refused.map(|leg| leg.reject(480, "", &headers)) {
+    match restored.map(|leg| leg.reject(480, "", &headers)) {
         Ok(Ok(())) => {}
-        Ok(Err(why)) => debug!(leg = %row.leg, %why, "too late to reject orphaned INVITE"),
-        Err(why) => debug!(leg = %row.leg, %why, "cannot reject orphaned INVITE"),
+        Ok(Err(reason)) => debug!(leg = %row.leg, %reason, "too late to reject orphaned INVITE"),
+        Err(reason) => debug!(leg = %row.leg, %reason, "cannot reject orphaned INVITE"),
     }
     on_ended(shared, row.leg);
 }
@@ -163,9 +163,9 @@ fn refuse(shared: &Arc<Shared>, row: &OrphanedLegRow, kept: &StoredInvite, addre
 pub fn resend_cancel(shared: &Arc<Shared>, uri: &str, connection: Flow) {
     let rows: Vec<OrphanedLegRow> = {
         let state = shared.state.read();
-        let rings =
-            |row: &&OrphanedLegRow| row.checkpoint.is_none() && row.target.as_ref().is_some_and(|at| at.uri == uri);
-        state.orphaned_legs.values().filter(rings).cloned().collect()
+        let is_ringing =
+            |row: &&OrphanedLegRow| row.checkpoint.is_none() && row.target.as_ref().is_some_and(|target| target.uri == uri);
+        state.orphaned_legs.values().filter(is_ringing).cloned().collect()
     };
     for row in rows {
         cancel(shared, &row, row.address, Some(connection));
@@ -190,39 +190,39 @@ fn cancel(shared: &Arc<Shared>, row: &OrphanedLegRow, address: IpAddr, connectio
     };
     let legs = NodeLegs::new(Arc::clone(shared));
     let trunk = row.trunk.clone().map(|name| (row.tenant.clone(), name));
-    let draw = carrier::draw(shared, trunk.as_ref(), row.call);
+    let srv_seed = carrier::srv_seed(shared, trunk.as_ref(), row.call);
     let flows = match target.flow.as_ref().filter(|_| connection.is_some()) {
         Some(registered) => vec![to_sip_flow(registered)],
-        None => legs.flows((row.address, trunk.as_ref()), target, &uri, draw),
+        None => legs.flows((row.address, trunk.as_ref()), target, &uri, srv_seed),
     };
-    let seen_as = shared.advertised_address_over(&flows, row.address);
-    let mut way = InviteRoute::new(uri, flows, route_set(target), seen_as);
-    let mut shown = row.from.clone();
+    let advertised = shared.advertised_address_over(&flows, row.address);
+    let mut route = InviteRoute::new(uri, flows, route_set(target), advertised);
+    let mut caller_id = row.from.clone();
     if let Some(trunk) = trunk {
-        shown = carrier::trunk_caller_id(shared, &trunk, shown);
-        way = way.via_trunk(shared, &trunk, row.address, draw);
+        caller_id = carrier::trunk_caller_id(shared, &trunk, caller_id);
+        route = route.via_trunk(shared, &trunk, row.address, srv_seed);
     }
     // The flow on which the INVITE was sent. Its node may have skipped an unresponsive first address, so the others are
     // tried too.
-    let Some((flow, others)) = way.flows.split_first() else {
+    let Some((flow, alternates)) = route.flows.split_first() else {
         return;
     };
-    let mut to = way.uri.clone();
+    let mut to = route.uri.clone();
     to.params.clear();
     to.headers.clear();
     endpoint.cancel_orphaned(&OrphanedInvite {
         // The INVITE's own epoch, because a CANCEL must match its Call-ID, tag and branch (RFC 3261 §9.1).
         token: LegToken { index: row.leg.index(), n: row.leg.n(), epoch: row.epoch },
-        target: way.uri,
-        route: way.route,
+        target: route.uri,
+        route: route.route,
         sent_by: flow.local,
         flow: connection.unwrap_or_else(|| legs.flow_after_move(*flow, row.address, address)),
-        others: others.iter().map(|flow| flow.remote).collect(),
-        from: caller_id::outbound_from_header(&shown, &way.host, way.account.as_deref()),
+        alternates: alternates.iter().map(|flow| flow.remote).collect(),
+        from: caller_id::outbound_from_header(&caller_id, &route.host, route.account.as_deref()),
         to: NameAddr::new(to),
         q850: row.cause.q850,
         // A carrier that challenges the first INVITE gets a second one.
-        sent_max: if way.credentials.is_some() { 2 } else { 1 },
+        attempts_max: if route.credentials.is_some() { 2 } else { 1 },
     });
 }
 
@@ -248,9 +248,9 @@ pub fn on_ended(shared: &Shared, leg: LegId) {
 /// Commits the final responses in batches.
 pub async fn report_ended(shared: Arc<Shared>, mut released: Inbox<mpsc::Receiver<LegId>>) {
     while let Some(first) = released.recv().await {
-        tokio::time::sleep(GATHER).await;
+        tokio::time::sleep(COALESCE_WINDOW).await;
         let mut legs = vec![first];
-        while legs.len() < REPORTED_AT_ONCE
+        while legs.len() < REPORT_BATCH
             && let Ok(leg) = released.try_recv()
         {
             legs.push(leg);
@@ -258,14 +258,14 @@ pub async fn report_ended(shared: Arc<Shared>, mut released: Inbox<mpsc::Receive
         let command = Command::Released { legs: legs.clone() };
         loop {
             // Without quorum the report cannot commit, and the rows expire at their deadlines instead.
-            let waited = {
+            let is_pending = {
                 let state = shared.state.read();
                 legs.iter().any(|leg| state.orphaned_legs.contains_key(leg))
             };
-            if !waited || shared.commands.propose(&command, PROPOSE).await.is_ok() {
+            if !is_pending || shared.commands.propose(&command, PROPOSE_TIMEOUT).await.is_ok() {
                 break;
             }
-            tokio::time::sleep(AGAIN).await;
+            tokio::time::sleep(RETRY_DELAY).await;
         }
     }
 }

@@ -22,13 +22,14 @@ use crate::Shared;
 use crate::audio::quality::PeerQualityReport;
 
 /// The first byte of every telephony message between nodes.
-pub const MARK: u8 = b'S';
+pub const TAG: u8 = b'S';
 
 #[derive(Serialize, Deserialize)]
 #[serde(rename = "Forward")]
 pub enum PeerRelayMessage {
     /// A received message for one of the recipient's legs.
-    TakeIn {
+    #[serde(rename = "TakeIn")]
+    Deliver {
         token: LegToken,
         flow: Flow,
         /// The message as received.
@@ -43,7 +44,8 @@ pub enum PeerRelayMessage {
         raw: Vec<u8>,
     },
     /// Audio quality of the sender's legs.
-    Sound { legs: Vec<PeerQualityReport> },
+    #[serde(rename = "Sound")]
+    Quality { legs: Vec<PeerQualityReport> },
 }
 
 pub fn leg_of(token: LegToken) -> LegId {
@@ -51,10 +53,10 @@ pub fn leg_of(token: LegToken) -> LegId {
 }
 
 /// Polls for a leg that this node does not know yet.
-const LOOKS: u32 = 20;
+const UNKNOWN_LEG_POLLS: u32 = 20;
 /// Polls for a leg that is being resumed, if the transport is reliable, and for an address that is being bound.
-const LOOKS_MAX: u32 = 500;
-const LOOK_AGAIN: Duration = Duration::from_millis(10);
+const MAX_POLLS: u32 = 500;
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// Forwards a message for a non-local leg to the node that owns the call.
 ///
@@ -66,7 +68,7 @@ pub fn forward_to_owner(shared: &Arc<Shared>, token: LegToken, raw: &[u8], flow:
     let raw = raw.to_vec();
     match owner_of(shared, leg) {
         Some(owner) if owner != shared.node => {
-            return send(shared, owner, &PeerRelayMessage::TakeIn { token, flow, raw });
+            return send(shared, owner, &PeerRelayMessage::Deliver { token, flow, raw });
         }
         // The leg's log entry is applied and no call has the leg, so there is nothing to wait for.
         None if token.index <= shared.state.read().meta.index => return false,
@@ -86,18 +88,18 @@ async fn wait_for_leg(shared: Arc<Shared>, token: LegToken, (flow, raw): (Flow, 
     let leg = leg_of(token);
     // A phone often responds before this node has applied the call's log entry.
     let applied = shared.cluster.wait_applied(token.index);
-    let _ = tokio::time::timeout(LOOK_AGAIN * LOOKS, applied).await;
-    for look in 1..=LOOKS_MAX {
+    let _ = tokio::time::timeout(POLL_INTERVAL * UNKNOWN_LEG_POLLS, applied).await;
+    for attempt in 1..=MAX_POLLS {
         if endpoint.leg(token).is_some() {
             break;
         }
-        tokio::time::sleep(LOOK_AGAIN).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
         match owner_of(&shared, leg) {
             Some(owner) if owner != shared.node && may_forward => {
-                send(&shared, owner, &PeerRelayMessage::TakeIn { token, flow, raw });
+                send(&shared, owner, &PeerRelayMessage::Deliver { token, flow, raw });
                 return;
             }
-            Some(_) | None if look < LOOKS => {}
+            Some(_) | None if attempt < UNKNOWN_LEG_POLLS => {}
             // Resuming thousands of legs takes time, and no phone may get a 481 meanwhile. UDP messages can be dropped,
             // since they are retransmitted.
             Some(_) if is_live(&shared, leg) => {
@@ -116,11 +118,11 @@ async fn wait_for_leg(shared: Arc<Shared>, token: LegToken, (flow, raw): (Flow, 
 /// node does.
 async fn admit_when_held(shared: Arc<Shared>, endpoint: Endpoint, flow: Flow, raw: Vec<u8>) {
     let address = flow.local.ip();
-    for _ in 0..LOOKS_MAX {
+    for _ in 0..MAX_POLLS {
         if shared.held_epoch(address).is_some() && endpoint.bound_for(address).is_some() {
             break;
         }
-        tokio::time::sleep(LOOK_AGAIN).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
     endpoint.inject(&raw, flow);
 }
@@ -138,8 +140,8 @@ pub fn is_failover_pending(shared: &Shared, call_id: &str) -> bool {
         });
         call.and_then(|call| call.caller()).map(|leg| leg.id)
     };
-    let signals = |leg| shared.legs.with_entry(leg, |entry| entry.sip.is_some());
-    caller.is_some_and(|leg| signals(leg) != Some(true))
+    let has_sip_leg = |leg| shared.legs.with_entry(leg, |entry| entry.sip.is_some());
+    caller.is_some_and(|leg| has_sip_leg(leg) != Some(true))
 }
 
 /// True if this node is certain that the leg's call has ended.
@@ -172,10 +174,10 @@ pub fn forward_to_holder(shared: &Shared, flow: Flow, bytes: Bytes) -> bool {
             send(shared, holder, &PeerRelayMessage::Send { flow, bytes: bytes.to_vec() })
         }
         None if flow.protocol == Protocol::Udp => shared.endpoint().is_some_and(|endpoint| {
-            let mut own = endpoint.bound_addresses().into_iter();
-            let own = own.find(|own| own.is_ipv4() == flow.remote.is_ipv4() && !shared.fallbacks.contains(*own));
-            own.is_some_and(|own| {
-                let local = SocketAddr::new(shared.address_facing(own, &flow), flow.local.port());
+            let mut bound = endpoint.bound_addresses().into_iter();
+            let source = bound.find(|source| source.is_ipv4() == flow.remote.is_ipv4() && !shared.fallbacks.contains(*source));
+            source.is_some_and(|source| {
+                let local = SocketAddr::new(shared.address_facing(source, &flow), flow.local.port());
                 endpoint.send_raw(&Flow { local, ..flow }, &bytes)
             })
         }),
@@ -192,13 +194,13 @@ pub fn forward_to_new_holder(shared: &Shared, flow: Flow, raw: &[u8]) -> bool {
     other.is_some_and(|holder| send(shared, holder, &PeerRelayMessage::Admit { flow, raw }))
 }
 
-pub(crate) fn send(shared: &Shared, to: NodeId, forward: &PeerRelayMessage) -> bool {
-    let mut body = vec![MARK];
-    encoding::encode_into(forward, &mut body);
+pub(crate) fn send(shared: &Shared, to: NodeId, message: &PeerRelayMessage) -> bool {
+    let mut body = vec![TAG];
+    encoding::encode_into(message, &mut body);
     match shared.cluster.send(to.0, body) {
         Ok(()) => true,
-        Err(why) => {
-            debug!(node = %to, %why, "cannot forward SIP message");
+        Err(reason) => {
+            debug!(node = %to, %reason, "cannot forward SIP message");
             false
         }
     }
@@ -206,7 +208,7 @@ pub(crate) fn send(shared: &Shared, to: NodeId, forward: &PeerRelayMessage) -> b
 
 /// Handles a message from another node. False if it is not a telephony message.
 pub fn handle_peer_message(shared: &Arc<Shared>, body: &[u8]) -> bool {
-    let Some((&MARK, body)) = body.split_first() else {
+    let Some((&TAG, body)) = body.split_first() else {
         return false;
     };
     let Some(endpoint) = shared.endpoint() else {
@@ -214,11 +216,11 @@ pub fn handle_peer_message(shared: &Arc<Shared>, body: &[u8]) -> bool {
     };
     match encoding::decode(body) {
         // A leg that has moved here may not be resumed yet.
-        Ok(PeerRelayMessage::TakeIn { token, flow, raw }) if endpoint.leg(token).is_none() => {
+        Ok(PeerRelayMessage::Deliver { token, flow, raw }) if endpoint.leg(token).is_none() => {
             // Never forwarded again: two nodes that disagree about the owner would bounce it between them.
             task::spawn(wait_for_leg(Arc::clone(shared), token, (flow, raw), false));
         }
-        Ok(PeerRelayMessage::TakeIn { flow, raw, .. }) => endpoint.inject(&raw, flow),
+        Ok(PeerRelayMessage::Deliver { flow, raw, .. }) => endpoint.inject(&raw, flow),
         Ok(PeerRelayMessage::Admit { flow, raw }) => {
             task::spawn(admit_when_held(Arc::clone(shared), endpoint.clone(), flow, raw));
         }
@@ -227,8 +229,8 @@ pub fn handle_peer_message(shared: &Arc<Shared>, body: &[u8]) -> bool {
                 debug!(local = %flow.local, "cannot send from an address this node does not hold");
             }
         }
-        Ok(PeerRelayMessage::Sound { legs }) => shared.quality.merge_peer_reports(legs, Instant::now()),
-        Err(why) => debug!(%why, "cannot decode forwarded SIP message"),
+        Ok(PeerRelayMessage::Quality { legs }) => shared.quality.merge_peer_reports(legs, Instant::now()),
+        Err(reason) => debug!(%reason, "cannot decode forwarded SIP message"),
     }
     true
 }

@@ -18,7 +18,7 @@ use tracing::{debug, warn};
 use crate::Shared;
 
 /// The addresses expire after twice this time, so a node that never returns leaves no effective rule.
-const RENEWAL: Duration = Duration::from_secs(60);
+const RENEWAL_INTERVAL: Duration = Duration::from_secs(60);
 /// How long `nft` may run.
 const TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -28,17 +28,17 @@ pub(crate) async fn run(shared: Arc<Shared>, wakes: WakeHub) {
     let (mut installed, mut due, mut has_warned) = (Vec::new(), Instant::now(), false);
     let is_permitted = can_move_addresses();
     while is_permitted && !shared.stopped.load(Ordering::SeqCst) {
-        let wanted: Vec<IpAddr> = {
+        let desired: Vec<IpAddr> = {
             let state = shared.state.read();
-            state.addresses.keys().copied().filter(|address| !state.may_be_barred(*address)).collect()
+            state.addresses.keys().copied().filter(|address| !state.is_fixed_address(*address)).collect()
         };
-        if wanted != installed || !wanted.is_empty() && due <= Instant::now() {
-            if let Err(why) = replace(&shared, &wanted).await
+        if desired != installed || !desired.is_empty() && due <= Instant::now() {
+            if let Err(reason) = replace(&shared, &desired).await
                 && !std::mem::replace(&mut has_warned, true)
             {
-                warn!(%why, "TCP and TLS phones may reconnect late after a crash; check that nftables is installed");
+                warn!(%reason, "TCP and TLS phones may reconnect late after a crash; check that nftables is installed");
             }
-            (installed, due) = (wanted, Instant::now() + RENEWAL);
+            (installed, due) = (desired, Instant::now() + RENEWAL_INTERVAL);
         }
         tokio::select! {
             _ = site.changed() => {}
@@ -52,9 +52,9 @@ pub(crate) async fn run(shared: Arc<Shared>, wakes: WakeHub) {
 /// Removes this node's table.
 pub(crate) async fn remove(shared: &Shared) {
     if can_move_addresses()
-        && let Err(why) = replace(shared, &[]).await
+        && let Err(reason) = replace(shared, &[]).await
     {
-        debug!(%why, "cannot remove the nftables table; its addresses expire");
+        debug!(%reason, "cannot remove the nftables table; its addresses expire");
     }
 }
 
@@ -63,10 +63,10 @@ async fn replace(shared: &Shared, addresses: &[IpAddr]) -> Result<(), String> {
     let table = format!("table inet strowger_{}", shared.node.0);
     // `delete` fails for a missing table, so it is added first.
     let mut script = format!("add {table}\ndelete {table}\n");
-    let (ports, seconds) = (shared.ports, 2 * RENEWAL.as_secs());
+    let (ports, seconds) = (shared.ports, 2 * RENEWAL_INTERVAL.as_secs());
     for (family, kind, is_ipv4) in [("ip", "ipv4_addr", true), ("ip6", "ipv6_addr", false)] {
-        let own = addresses.iter().filter(|address| address.is_ipv4() == is_ipv4);
-        let elements = Vec::from_iter(own.map(IpAddr::to_string)).join(", ");
+        let matching = addresses.iter().filter(|address| address.is_ipv4() == is_ipv4);
+        let elements = Vec::from_iter(matching.map(IpAddr::to_string)).join(", ");
         if !elements.is_empty() {
             script.push_str(&format!(
                 "{table} {{ set service_{family} {{ type {kind}; timeout {seconds}s; elements = {{ {elements} }}; }}; \

@@ -18,11 +18,11 @@ use strowger_supervisor::task;
 
 use super::address_hook::HookOwner;
 use super::bgp_sessions::{BGP_PORT, BgpSessions};
-use super::interface::RENEWAL;
+use super::interface::RENEWAL_INTERVAL;
 use super::{addresses, stale_connections};
 use crate::Shared;
 
-const POLL: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// A holder reports later than the standby nodes, so that nothing moves when all of them lose the same router.
 const HOLDER_DELAY: Duration = Duration::from_millis(250);
 /// The minimum interval between two reports of the same failure.
@@ -43,7 +43,7 @@ impl HookOwner for Weak<Shared> {
 
 /// Renews the addresses, and follows the routers while there is no lease. Never waits for a commit.
 pub(crate) async fn maintain(shared: Arc<Shared>) {
-    let mut renewed = Instant::now();
+    let mut renewed_at = Instant::now();
     let mut sessions = None;
     loop {
         let has_lease = shared.cluster.can_act();
@@ -53,11 +53,11 @@ pub(crate) async fn maintain(shared: Arc<Shared>) {
         } else {
             follow_routers(&shared, sessions.get_or_insert_with(|| BgpSessions::new(BGP_PORT))).await;
         }
-        if renewed.elapsed() >= RENEWAL {
-            renewed = Instant::now();
+        if renewed_at.elapsed() >= RENEWAL_INTERVAL {
+            renewed_at = Instant::now();
             shared.host_routes.renew(has_lease).await;
         }
-        tokio::time::sleep_until(beat::aligned_deadline(if is_idle { RENEWAL } else { POLL })).await;
+        tokio::time::sleep_until(beat::aligned_deadline(if is_idle { RENEWAL_INTERVAL } else { POLL_INTERVAL })).await;
     }
 }
 
@@ -74,22 +74,22 @@ pub(crate) async fn monitor(shared: Arc<Shared>, wakes: WakeHub) {
     let mut sessions = BgpSessions::new(BGP_PORT);
     let mut report_at: BTreeMap<IpAddr, Instant> = BTreeMap::new();
     loop {
-        let rows = monitored(&shared);
+        let rows = monitored_addresses(&shared);
         let unannounced = check_sessions(&shared, &mut sessions, &rows);
         let (now, mut reports) = (Instant::now(), Vec::new());
         let previous = std::mem::take(&mut report_at);
         for row in &rows {
-            let mut causes = rows.iter().filter(|one| one.address == row.address || moves_pair(&shared, row, one));
-            let fault = causes.find_map(|one| fault_of(&shared, one, &unannounced));
-            if !needs_report(&shared, row, fault.is_some()) {
+            let mut causes = rows.iter().filter(|other| other.address == row.address || moves_pair(&shared, row, other));
+            let failure = causes.find_map(|other| failure_reason(&shared, other, &unannounced));
+            if !needs_report(&shared, row, failure.is_some()) {
                 continue;
             }
-            let is_handover = fault.is_some() && row.holder == Some(shared.node);
+            let is_handover = failure.is_some() && row.holder == Some(shared.node);
             let first = if is_handover { now + HOLDER_DELAY } else { now };
             let mut due = previous.get(&row.address).copied().unwrap_or(first);
             if due <= now && shared.cluster.can_act() {
                 due = now + REPORT_INTERVAL;
-                reports.push(report(&shared, row.address, fault));
+                reports.push(report(&shared, row.address, failure));
             }
             report_at.insert(row.address, due);
         }
@@ -101,15 +101,15 @@ pub(crate) async fn monitor(shared: Arc<Shared>, wakes: WakeHub) {
             }
             sessions = BgpSessions::new(BGP_PORT);
         }
-        tokio::time::sleep_until(beat::aligned_deadline(POLL)).await;
+        tokio::time::sleep_until(beat::aligned_deadline(POLL_INTERVAL)).await;
     }
 }
 
-fn monitored(shared: &Shared) -> Vec<AddressRow> {
+fn monitored_addresses(shared: &Shared) -> Vec<AddressRow> {
     let state = shared.state.read();
     let is_active = state.has_level(3)
         && !shared.stopped.load(Ordering::SeqCst)
-        && state.nodes.get(&shared.node).is_some_and(|own| own.is_serving());
+        && state.nodes.get(&shared.node).is_some_and(|node| node.is_serving());
     let rows = state
         .addresses
         .values()
@@ -117,7 +117,7 @@ fn monitored(shared: &Shared) -> Vec<AddressRow> {
     rows.cloned().collect()
 }
 
-fn fault_of(shared: &Shared, row: &AddressRow, unannounced: &[IpAddr]) -> Option<AddressBarReason> {
+fn failure_reason(shared: &Shared, row: &AddressRow, unannounced: &[IpAddr]) -> Option<AddressBarReason> {
     if unannounced.contains(&row.address) {
         return Some(AddressBarReason::NoBgpSession);
     }
@@ -136,7 +136,7 @@ fn moves_pair(shared: &Shared, ipv4: &AddressRow, ipv6: &AddressRow) -> bool {
         return ipv4.barred.contains_key(&shared.node);
     }
     let state = shared.state.read();
-    let has_emergency = state.nodes.get(&shared.node).is_some_and(|own| !own.host.pinned.is_empty());
+    let has_emergency = state.nodes.get(&shared.node).is_some_and(|node| !node.host.pinned.is_empty());
     let mut others =
         state.nodes.values().filter(|node| node.id != shared.node && node.is_serving() && !node.is_leaving());
     !has_emergency && others.any(|node| !ipv4.barred.contains_key(&node.id) && !ipv6.barred.contains_key(&node.id))
@@ -144,12 +144,12 @@ fn moves_pair(shared: &Shared, ipv4: &AddressRow, ipv6: &AddressRow) -> bool {
 
 /// True if the row records that this node lacks a BGP session or a working hook.
 fn is_reported(shared: &Shared, row: &AddressRow) -> bool {
-    let kept = row.trouble.as_ref().filter(|_| row.holder == Some(shared.node));
-    matches!(kept.or(row.barred.get(&shared.node)), Some(AddressBarReason::NoBgpSession | AddressBarReason::HookFailed))
+    let holder_error = row.holder_error.as_ref().filter(|_| row.holder == Some(shared.node));
+    matches!(holder_error.or(row.barred.get(&shared.node)), Some(AddressBarReason::NoBgpSession | AddressBarReason::HookFailed))
 }
 
-fn needs_report(shared: &Shared, row: &AddressRow, has_fault: bool) -> bool {
-    if !has_fault {
+fn needs_report(shared: &Shared, row: &AddressRow, has_failure: bool) -> bool {
+    if !has_failure {
         is_reported(shared, row)
     } else if row.holder == Some(shared.node) {
         !addresses::is_last_resort(shared, row)
@@ -158,16 +158,16 @@ fn needs_report(shared: &Shared, row: &AddressRow, has_fault: bool) -> bool {
     }
 }
 
-async fn report(shared: &Shared, address: IpAddr, fault: Option<AddressBarReason>) {
-    match fault {
-        Some(why) => addresses::give_up(shared, address, why).await,
-        None => addresses::say_free(shared, address).await,
+async fn report(shared: &Shared, address: IpAddr, failure: Option<AddressBarReason>) {
+    match failure {
+        Some(reason) => addresses::report_barred(shared, address, reason).await,
+        None => addresses::report_unbarred(shared, address).await,
     }
 }
 
 /// The routed addresses that no session announces. Raises and clears their alarm.
 fn check_sessions(shared: &Shared, sessions: &mut BgpSessions, rows: &[AddressRow]) -> Vec<IpAddr> {
-    let (alarms, config) = (&shared.conditions, &shared.routing);
+    let (alarms, config) = (&shared.alarms, &shared.routing);
     let routed = rows.iter().filter(|row| row.routed).map(|row| row.address);
     let mut missing: Vec<IpAddr> = routed.filter(|address| lacks_session(config, *address, &[])).collect();
     warn_unassigned(shared, &missing);
@@ -202,9 +202,9 @@ fn warn_unassigned(shared: &Shared, announced: &[IpAddr]) {
         Some(address) => {
             let what = format!("cannot tell which BGP session announces {address}");
             let next = "name each network's router in bgp_peers in the node file";
-            shared.conditions.warning(code::BGP_UNKNOWN, "bgp_peers", what, next);
+            shared.alarms.warning(code::BGP_UNKNOWN, "bgp_peers", what, next);
         }
-        None => shared.conditions.clear(code::BGP_UNKNOWN, "bgp_peers"),
+        None => shared.alarms.clear(code::BGP_UNKNOWN, "bgp_peers"),
     }
 }
 

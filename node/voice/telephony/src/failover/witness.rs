@@ -12,7 +12,7 @@ use tracing::info;
 
 use crate::Shared;
 
-const POLL: Duration = Duration::from_millis(500);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// Allows the failover that made this node leader to finish.
 const SETTLE_TIME: Duration = Duration::from_secs(2);
 /// Every transfer pauses commits, so a server that cannot lead is not tried constantly.
@@ -23,7 +23,7 @@ const LAST_SERVER_GRACE: Duration = Duration::from_secs(30);
 pub(super) async fn yield_leadership(shared: Arc<Shared>) {
     let mut due = Instant::now() + SETTLE_TIME;
     loop {
-        tokio::time::sleep_until(beat::aligned_deadline(POLL)).await;
+        tokio::time::sleep_until(beat::aligned_deadline(POLL_INTERVAL)).await;
         let now = Instant::now();
         if !shared.cluster.is_caught_up_leader() {
             due = due.max(now + SETTLE_TIME);

@@ -21,9 +21,9 @@ pub(crate) async fn run(shared: Arc<Shared>, wakes: WakeHub) {
         let has_lines = shared.state.read().sites.values().any(|row| !row.site.faxes.is_empty());
         if has_lines && let Ok(Err(error)) = task::spawn_blocking(|| Program::current().probe()).await {
             let severity = if error == FaxError::NoGhostscript { Severity::Warning } else { Severity::Critical };
-            shared.conditions.raise(code::FAX_UNAVAILABLE, &key, severity, error.to_string(), error.remedy());
+            shared.alarms.raise(code::FAX_UNAVAILABLE, &key, severity, error.to_string(), error.remedy());
         } else {
-            shared.conditions.clear(code::FAX_UNAVAILABLE, &key);
+            shared.alarms.clear(code::FAX_UNAVAILABLE, &key);
         }
         tokio::select! {
             Ok(()) = site.changed() => {}

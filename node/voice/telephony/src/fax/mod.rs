@@ -52,7 +52,7 @@ impl FaxTransfer {
             settings: Settings {
                 station_id: number
                     .chars()
-                    .filter(|one| one.is_ascii_digit() || *one == '+')
+                    .filter(|c| c.is_ascii_digit() || *c == '+')
                     .take(STATION_ID_MAX)
                     .collect(),
                 header: spec.header.clone(),
@@ -100,7 +100,7 @@ impl FaxTransfer {
             (Err(error), _) => {
                 let what = format!("the fax of {} was not stored: {error}", self.call);
                 let next = "fix the cause; the sender saw a failure and has to resend";
-                shared.conditions.warning(code::FAX_LOST, shared.node.to_string(), what, next);
+                shared.alarms.warning(code::FAX_LOST, shared.node.to_string(), what, next);
             }
         }
     }
@@ -136,9 +136,9 @@ impl FaxTransfer {
             content.headers.insert(header::PARTIAL.to_owned(), error.clone());
         }
         let account = AccountId::new(Medium::Fax, &self.line);
-        let new = InboundMessage { account, from: self.sender.clone(), subject, content, ..InboundMessage::default() };
-        self.commit(shared, FaxChange::Received(Box::new(new)))?;
-        shared.conditions.clear(code::FAX_LOST, &shared.node.to_string());
+        let message = InboundMessage { account, from: self.sender.clone(), subject, content, ..InboundMessage::default() };
+        self.commit(shared, FaxChange::Received(Box::new(message)))?;
+        shared.alarms.clear(code::FAX_LOST, &shared.node.to_string());
         Ok(())
     }
 
@@ -151,15 +151,15 @@ impl FaxTransfer {
         };
         let commit = move |change: ConversationChange| async move {
             let command = Command::Conversation { tenant: self.tenant.clone(), change: Box::new(change) };
-            let why = match propose(shared, &command).await {
+            let reason = match propose(shared, &command).await {
                 Ok(Reply::Conversation(reply)) => return Ok(reply.attachment),
                 Ok(other) => format!("unexpected reply {other:?}"),
-                Err(why) => why,
+                Err(reason) => reason,
             };
-            Err(OperatorError::new(code::FAX_LOST, why, "check quorum"))
+            Err(OperatorError::new(code::FAX_LOST, reason, "check quorum"))
         };
         let stored = shared.runtime.block_on(attachments(shared).upload(&shared.state, upload, commit));
-        stored.map_err(|fault| fault.what)
+        stored.map_err(|error| error.what)
     }
 
     fn details(&self, report: &Report) -> Vec<(String, String)> {
@@ -184,7 +184,7 @@ fn load_tiff(shared: &Shared, attempt: FaxAttempt) -> Result<Vec<u8>, String> {
     let mut files = message.content.attachments.iter();
     let tiff = files.find(|file| file.media_type == "image/tiff").ok_or(DELETED)?;
     let content = shared.runtime.block_on(attachments(shared).read(tiff.id));
-    content.map_err(|fault| fault.what)?.ok_or_else(|| DELETED.to_owned())
+    content.map_err(|error| error.what)?.ok_or_else(|| DELETED.to_owned())
 }
 
 fn attachments(shared: &Shared) -> Attachments {

@@ -14,34 +14,34 @@ use crate::audio::quality::{OneWayAudio, PeerQualityReport};
 
 /// The leg that `leg` is in conversation with. `None` unless both have answered and each receives only the other's
 /// audio.
-fn talks_with(legs: &HashMap<LegId, Box<LegEntry>>, leg: LegId) -> Option<LegId> {
+fn bridged_peer(legs: &HashMap<LegId, Box<LegEntry>>, leg: LegId) -> Option<LegId> {
     let entry = legs.get(&leg)?;
-    let partner = entry.sound.partner()?;
+    let partner = entry.monitor.partner()?;
     let other = legs.get(&partner)?;
-    let is_up = |one: &LegEntry| one.answered && !one.ended;
-    let is_talk = is_up(entry) && is_up(other) && other.sound.partner() == Some(leg);
-    is_talk.then_some(partner)
+    let is_up = |leg_entry: &LegEntry| leg_entry.answered && !leg_entry.ended;
+    let is_bridged = is_up(entry) && is_up(other) && other.monitor.partner() == Some(leg);
+    is_bridged.then_some(partner)
 }
 
 /// Shorter than human reaction time: a hangup this soon after the answer was decided before it, and the two messages
 /// crossed.
-const HEARD_MIN: Duration = Duration::from_millis(100);
+const REACTION_TIME: Duration = Duration::from_millis(100);
 
 /// Handles RTP, DTMF or an RTCP report from a leg's far end. A guest's call may be waiting for this.
 pub(crate) fn on_media_received(shared: &Shared, leg: LegId) {
-    let stranger = shared.legs.with_entry(leg, |entry| {
-        let is_first = !std::mem::replace(&mut entry.is_heard_of, true);
-        (is_first && entry.place.is_some()).then_some(entry.call)
+    let guest_call = shared.legs.with_entry(leg, |entry| {
+        let is_first = !std::mem::replace(&mut entry.has_remote_activity, true);
+        (is_first && entry.guest_permit.is_some()).then_some(entry.call)
     });
-    if let Some((call, call_registry)) = stranger.flatten().zip(shared.call_registry()) {
+    if let Some((call, call_registry)) = guest_call.flatten().zip(shared.call_registry()) {
         call_registry.wake(&Wake::Call(call));
     }
 }
 
 /// Handles the caller's ACK. The call may be waiting for it if the caller is identified only by address.
 pub(super) fn on_ack(shared: &Shared, leg: LegId) {
-    let waits = shared.with_call(leg, |_, call| (call.leg_awaiting_ack() == Some(leg)).then_some(call.id));
-    if let Some((call, call_registry)) = waits.zip(shared.call_registry()) {
+    let waiting_call = shared.with_call(leg, |_, call| (call.leg_awaiting_ack() == Some(leg)).then_some(call.id));
+    if let Some((call, call_registry)) = waiting_call.zip(shared.call_registry()) {
         call_registry.wake(&Wake::Call(call));
     }
 }
@@ -49,13 +49,13 @@ pub(super) fn on_ack(shared: &Shared, leg: LegId) {
 impl LegTable {
     /// True once the far end is confirmed: by any media from an unauthenticated caller, and by the ACK from any other.
     pub(super) fn is_confirmed(&self, leg: LegId) -> bool {
-        let heard = self.with_entry(leg, |entry| match entry.far.proof {
-            FarEndTrust::Nothing => entry.is_heard_of,
+        let is_confirmed = self.with_entry(leg, |entry| match entry.far_end.trust {
+            FarEndTrust::Unauthenticated => entry.has_remote_activity,
             FarEndTrust::Digest | FarEndTrust::Trunk | FarEndTrust::Device => {
-                entry.far.contact == ReturnRoutability::Confirmed
+                entry.far_end.routability == ReturnRoutability::Confirmed
             }
         });
-        heard.unwrap_or_default()
+        is_confirmed.unwrap_or_default()
     }
 
     /// True if the caller hung up just as the only other parties answered. If any of them answered earlier, there was a
@@ -64,19 +64,19 @@ impl LegTable {
         let legs = self.legs.lock();
         let is_caller = legs.get(&caller).is_some_and(|entry| entry.incoming);
         let others = others.iter().filter_map(|leg| legs.get(leg));
-        let there = others.filter(|entry| entry.answered && !entry.ended);
-        let mut there = there.map(Box::as_ref);
-        let is_new = |entry: &LegEntry| {
+        let answered = others.filter(|entry| entry.answered && !entry.ended);
+        let mut answered = answered.map(Box::as_ref);
+        let just_answered = |entry: &LegEntry| {
             let answered_at = entry.answered_at;
-            answered_at.is_some_and(|at| now.saturating_duration_since(at) < HEARD_MIN)
+            answered_at.is_some_and(|at| now.saturating_duration_since(at) < REACTION_TIME)
         };
-        is_caller && there.next().is_some_and(is_new) && there.all(is_new)
+        is_caller && answered.next().is_some_and(just_answered) && answered.all(just_answered)
     }
 
     /// The single leg that this one is relayed to, if neither is in a mix.
     pub(super) fn sole_peer(&self, leg: LegId) -> Option<LegId> {
         let legs = self.legs.lock();
-        let other = talks_with(&legs, leg)?;
+        let other = bridged_peer(&legs, leg)?;
         let is_mixed = |leg: &LegId| legs.get(leg).is_some_and(|entry| entry.mixed);
         (!is_mixed(&leg) && !is_mixed(&other)).then_some(other)
     }
@@ -84,45 +84,45 @@ impl LegTable {
     /// Flags silent far ends, and returns the calls with one-way audio.
     pub fn detect_one_way_audio(&self, now: Instant) -> Vec<OneWayAudio> {
         let mut legs = self.legs.lock();
-        let doubtful = legs.iter().filter(|(_, entry)| entry.sound.needs_check());
-        let doubtful: Vec<LegId> = doubtful.map(|(leg, _)| *leg).collect();
-        let mut talks = Vec::new();
-        for leg in doubtful {
-            let partner = talks_with(&legs, leg);
+        let candidates = legs.iter().filter(|(_, entry)| entry.monitor.needs_check());
+        let candidates: Vec<LegId> = candidates.map(|(leg, _)| *leg).collect();
+        let mut bridges = Vec::new();
+        for leg in candidates {
+            let partner = bridged_peer(&legs, leg);
             if let Some(entry) = legs.get_mut(&leg) {
-                entry.sound.check_no_audio(partner.is_some(), now);
+                entry.monitor.check_no_audio(partner.is_some(), now);
             }
-            talks.extend(partner.map(|partner| (leg, partner)));
+            bridges.extend(partner.map(|partner| (leg, partner)));
         }
-        let one_way = talks.into_iter().filter_map(|(leg, partner)| {
+        let one_way = bridges.into_iter().filter_map(|(leg, partner)| {
             let (entry, other) = (legs.get(&leg)?, legs.get(&partner)?);
             // If neither side sends RTP, the audio is not one-way.
-            if other.sound.is_quiet() {
+            if other.monitor.is_rtp_stopped() {
                 return None;
             }
-            let is_missed = entry.sound.is_no_audio_confirmed(now);
-            let (silent, deaf) = if is_missed { (Some(leg), partner) } else { (None, leg) };
-            let is_one_way = is_missed || entry.sound.reports_no_audio();
-            is_one_way.then_some(OneWayAudio { call: entry.call, silent, deaf })
+            let is_silent = entry.monitor.is_no_audio_confirmed(now);
+            let (silent, affected) = if is_silent { (Some(leg), partner) } else { (None, leg) };
+            let is_one_way = is_silent || entry.monitor.reports_no_audio();
+            is_one_way.then_some(OneWayAudio { call: entry.call, silent, affected })
         });
         one_way.collect()
     }
 
     pub fn live_qualities(&self, now: Instant) -> HashMap<LegId, LiveQuality> {
         let legs = self.legs.lock();
-        let known = legs.iter();
-        let known = known.filter_map(|(leg, entry)| Some((*leg, entry.sound.live_quality(now)?)));
-        known.collect()
+        let qualities = legs.iter();
+        let qualities = qualities.filter_map(|(leg, entry)| Some((*leg, entry.monitor.live_quality(now)?)));
+        qualities.collect()
     }
 
     /// The legs whose statistics have changed since the last call.
     pub fn take_quality_updates(&self, now: Instant) -> Vec<PeerQualityReport> {
         let mut legs = self.legs.lock();
-        let new = legs.iter_mut().filter_map(|(leg, entry)| {
-            let quality = entry.sound.take_update(now)?;
+        let updates = legs.iter_mut().filter_map(|(leg, entry)| {
+            let quality = entry.monitor.take_update(now)?;
             Some(PeerQualityReport { leg: *leg, quality })
         });
-        new.collect()
+        updates.collect()
     }
 }
 
@@ -135,30 +135,30 @@ mod tests {
     use super::*;
 
     #[test]
-    fn bye_that_crosses_the_answer_is_told_from_a_short_talk() {
+    fn bye_crossing_the_answer_is_not_a_short_call() {
         let (table, answered) = (LegTable::default(), Instant::now());
         let leg = |is_caller| {
             let address = IpAddr::V4(Ipv4Addr::LOCALHOST);
             LegEntry::new(CallId(1), address, is_caller)
         };
-        let rung = |answered_at| {
-            let mut rung = leg(false);
-            (rung.answered, rung.answered_at) = (true, Some(answered_at));
-            rung
+        let callee = |answered_at| {
+            let mut callee = leg(false);
+            (callee.answered, callee.answered_at) = (true, Some(answered_at));
+            callee
         };
         let [caller, agent, supervisor] = [1, 2, 3].map(LegId);
         table.insert(caller, leg(true));
-        table.insert(agent, rung(answered));
-        let leaves = |leg, other, ms| {
+        table.insert(agent, callee(answered));
+        let crosses_answer = |leg, other, ms| {
             let now = answered + Duration::from_millis(ms);
             table.hung_up_at_answer(leg, &[other], now)
         };
-        assert!(leaves(caller, agent, 30));
-        assert!(!leaves(caller, agent, 300));
-        assert!(!leaves(agent, caller, 30), "the agent hangs up");
+        assert!(crosses_answer(caller, agent, 30));
+        assert!(!crosses_answer(caller, agent, 300));
+        assert!(!crosses_answer(agent, caller, 30), "the agent hangs up");
         let later = answered + Duration::from_secs(60);
-        table.insert(supervisor, rung(later));
-        let has_talked = !table.hung_up_at_answer(caller, &[agent, supervisor], later);
-        assert!(has_talked, "only the supervisor has just joined");
+        table.insert(supervisor, callee(later));
+        let was_connected = !table.hung_up_at_answer(caller, &[agent, supervisor], later);
+        assert!(was_connected, "only the supervisor has just joined");
     }
 }

@@ -30,18 +30,18 @@ use crate::audio::allowed_hosts::ReturnRoutability;
 use crate::signalling::options;
 
 /// How often the callers are checked.
-const LOOK: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// Delay before the first probe. Many calls are answered or rejected by then.
-const ASK_FIRST: Duration = Duration::from_secs(3);
+const FIRST_PROBE_DELAY: Duration = Duration::from_secs(3);
 /// Longer than the time spent waiting for an unresponsive phone, so that probes do not overlap.
-const ASK_AGAIN: Duration = Duration::from_secs(13);
+const PROBE_INTERVAL: Duration = Duration::from_secs(13);
 /// A phone that does not respond for this long is dead. It is retried meanwhile, so neither packet loss nor a brief
 /// network outage ends a call.
-const GONE_AFTER: Duration = Duration::from_secs(10);
+const PROBE_TIMEOUT: Duration = Duration::from_secs(10);
 /// Delay before an unanswered probe is retried.
-const PAUSE: Duration = Duration::from_millis(500);
+const RETRY_DELAY: Duration = Duration::from_millis(500);
 /// How long to wait for the ACK if no RTP arrives either. Our 200 OK has been sent four times by then.
-const ACK_MAX: Duration = Duration::from_secs(5);
+const ACK_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The next due time of each tracked leg.
 #[derive(Default)]
@@ -54,14 +54,14 @@ impl ProbeSchedule {
         &mut self,
         legs: impl Iterator<Item = LegId>,
         now: Instant,
-        (first, again): (Duration, Duration),
+        (first, interval): (Duration, Duration),
     ) -> Vec<LegId> {
-        let before = std::mem::take(&mut self.0);
+        let previous = std::mem::take(&mut self.0);
         let mut due = Vec::new();
         for leg in legs {
-            let at = before.get(&leg).copied().unwrap_or(now + first);
+            let at = previous.get(&leg).copied().unwrap_or(now + first);
             let is_due = at <= now;
-            self.0.insert(leg, if is_due { now + again } else { at });
+            self.0.insert(leg, if is_due { now + interval } else { at });
             due.extend(is_due.then_some(leg));
         }
         due
@@ -70,12 +70,12 @@ impl ProbeSchedule {
 
 impl LegTable {
     /// The legs of digest-authenticated callers that sent an SDP offer and are in this state.
-    fn callers(&self, contact: ReturnRoutability) -> Vec<(LegId, Leg)> {
+    fn callers(&self, routability: ReturnRoutability) -> Vec<(LegId, Leg)> {
         let legs = self.legs.lock();
         let is_caller = |entry: &LegEntry| {
-            let known = !entry.far.may_be_spoofed() && entry.far.contact == contact;
+            let is_eligible = !entry.far_end.may_be_spoofed() && entry.far_end.routability == routability;
             // With a delayed offer, the SDP answer is in the ACK, so missing RTP is no second sign of failure.
-            entry.incoming && !entry.ended && known && entry.offer.sdp.is_some()
+            entry.incoming && !entry.ended && is_eligible && entry.offer.sdp.is_some()
         };
         let callers = legs.iter().filter(|(_, entry)| is_caller(entry));
         let callers = callers.filter_map(|(leg, entry)| Some((*leg, entry.sip.clone()?)));
@@ -85,14 +85,14 @@ impl LegTable {
 
 /// Continuously checks for callers whose phone is dead.
 pub async fn watch_callers(shared: Arc<Shared>) {
-    let (mut questions, mut acks) = (ProbeSchedule::default(), ProbeSchedule::default());
-    let mut every = beat::aligned_interval(LOOK);
+    let (mut probes, mut acks) = (ProbeSchedule::default(), ProbeSchedule::default());
+    let mut interval = beat::aligned_interval(POLL_INTERVAL);
     loop {
         shared.legs.wait_non_empty().await;
-        every.tick().await;
-        if shared.endpoint().is_none_or(Endpoint::is_quiet) {
+        interval.tick().await;
+        if shared.endpoint().is_none_or(Endpoint::is_fenced) {
             // This node may not send, so a missing response proves nothing.
-            questions = ProbeSchedule::default();
+            probes = ProbeSchedule::default();
             acks = ProbeSchedule::default();
             continue;
         }
@@ -100,16 +100,16 @@ pub async fn watch_callers(shared: Arc<Shared>) {
         let mut ringing = shared.legs.callers(ReturnRoutability::Early);
         ringing.retain(|(_, sip)| sip.supports_options());
         let legs = ringing.iter().map(|(leg, _)| *leg);
-        let due = questions.due(legs, now, (ASK_FIRST, ASK_AGAIN));
+        let due = probes.due(legs, now, (FIRST_PROBE_DELAY, PROBE_INTERVAL));
         ringing.retain(|(leg, _)| due.contains(leg));
         for (leg, sip) in ringing {
             if let Some(dialog) = sip.dialog() {
-                task::spawn(ask(Arc::clone(&shared), leg, dialog));
+                task::spawn(probe_caller(Arc::clone(&shared), leg, dialog));
             }
         }
         let answered = shared.legs.callers(ReturnRoutability::Answered);
         let legs = answered.iter().map(|(leg, _)| *leg);
-        let due = acks.due(legs, now, (ACK_MAX, LOOK));
+        let due = acks.due(legs, now, (ACK_TIMEOUT, POLL_INTERVAL));
         for (leg, sip) in answered {
             // An overloaded engine reports nothing, and the next round retries.
             if due.contains(&leg) && packets_received(&shared, leg).await == Some(0) {
@@ -121,45 +121,45 @@ pub async fn watch_callers(shared: Arc<Shared>) {
 }
 
 /// Probes a ringing caller's phone, and ends the call if it is dead.
-async fn ask(shared: Arc<Shared>, leg: LegId, dialog: Dialog) {
-    let began = Instant::now();
-    while began.elapsed() < GONE_AFTER {
-        if is_there(&shared, &dialog).await {
-            shared.legs.with_entry(leg, |entry| entry.replies = true);
+async fn probe_caller(shared: Arc<Shared>, leg: LegId, dialog: Dialog) {
+    let started = Instant::now();
+    while started.elapsed() < PROBE_TIMEOUT {
+        if is_alive(&shared, &dialog).await {
+            shared.legs.with_entry(leg, |entry| entry.answers_probes = true);
             return;
         }
-        let may_be_gone = shared.legs.with_entry(leg, |entry| entry.replies && !entry.ended);
-        if may_be_gone != Some(true) || !hears_answers(&shared, &dialog) {
+        let may_be_dead = shared.legs.with_entry(leg, |entry| entry.answers_probes && !entry.ended);
+        if may_be_dead != Some(true) || !can_receive_responses(&shared, &dialog) {
             return;
         }
-        tokio::time::sleep(PAUSE).await;
+        tokio::time::sleep(RETRY_DELAY).await;
     }
-    let still_rings = shared.legs.with_entry(leg, |entry| {
-        let rings = !entry.answered && !entry.ended;
-        entry.refused = entry.refused.or(rings.then_some(Cause::SILENCE));
-        rings
+    let is_still_ringing = shared.legs.with_entry(leg, |entry| {
+        let is_ringing = !entry.answered && !entry.ended;
+        entry.failure_cause = entry.failure_cause.or(is_ringing.then_some(Cause::NO_RESPONSE));
+        is_ringing
     });
-    if still_rings == Some(true) {
+    if is_still_ringing == Some(true) {
         info!(%leg, "caller became unreachable while ringing; ending the call");
-        NodeLegs::new(shared).end(leg, Cause::SILENCE);
+        NodeLegs::new(shared).end(leg, Cause::NO_RESPONSE);
     }
 }
 
 /// Sends one OPTIONS, and returns whether the far end responded.
-async fn is_there(shared: &Arc<Shared>, dialog: &Dialog) -> bool {
+async fn is_alive(shared: &Arc<Shared>, dialog: &Dialog) -> bool {
     let (target, flow) = (dialog.remote_target.clone(), dialog.flow);
     let status = options::probe_one(shared, target, &dialog.route_set, flow).await;
     // A busy phone may send 503 itself. We generate one locally only if there is no connection.
-    let stands = || shared.endpoint().is_some_and(|one| one.is_flow_alive(&flow));
-    status.is_some_and(|status| is_reachable(status) || (status == 503 && stands()))
+    let is_connected = || shared.endpoint().is_some_and(|endpoint| endpoint.is_flow_alive(&flow));
+    status.is_some_and(|status| is_reachable(status) || (status == 503 && is_connected()))
 }
 
 /// True if a response to our probe would reach this node. Without a lease it sends nothing, and a response to another
 /// node's address is lost, so a timeout would prove nothing.
-fn hears_answers(shared: &Shared, dialog: &Dialog) -> bool {
-    let ours = dialog.flow.local.ip();
-    let hears = |one: &Endpoint| !one.is_quiet() && one.bound_for(ours).is_some();
-    shared.endpoint().is_some_and(hears) && shared.cluster.lease_valid()
+fn can_receive_responses(shared: &Shared, dialog: &Dialog) -> bool {
+    let local = dialog.flow.local.ip();
+    let is_listening = |endpoint: &Endpoint| !endpoint.is_fenced() && endpoint.bound_for(local).is_some();
+    shared.endpoint().is_some_and(is_listening) && shared.cluster.lease_valid()
 }
 
 #[cfg(test)]
@@ -167,27 +167,27 @@ mod tests {
     use super::*;
 
     #[test]
-    fn caller_is_asked_soon_then_at_intervals_until_answered() {
-        let (mut schedule, began) = (ProbeSchedule::default(), Instant::now());
-        let [stays, leaves] = [1, 2].map(LegId);
-        let mut asked = Vec::new();
+    fn caller_is_probed_early_then_periodically_until_answered() {
+        let (mut schedule, started) = (ProbeSchedule::default(), Instant::now());
+        let [ringing, answered] = [1, 2].map(LegId);
+        let mut probes = Vec::new();
         for second in 0..30 {
-            let here = if second < 5 { vec![stays, leaves] } else { vec![stays] };
-            let now = began + LOOK * second;
-            for leg in schedule.due(here.into_iter(), now, (ASK_FIRST, ASK_AGAIN)) {
-                asked.push((second, leg));
+            let legs = if second < 5 { vec![ringing, answered] } else { vec![ringing] };
+            let now = started + POLL_INTERVAL * second;
+            for leg in schedule.due(legs.into_iter(), now, (FIRST_PROBE_DELAY, PROBE_INTERVAL)) {
+                probes.push((second, leg));
             }
         }
-        assert_eq!(asked, [(3, stays), (3, leaves), (16, stays), (29, stays)]);
+        assert_eq!(probes, [(3, ringing), (3, answered), (16, ringing), (29, ringing)]);
         assert_eq!(schedule.0.len(), 1, "the other leg is forgotten");
     }
 
     #[test]
-    fn dead_phone_of_a_caller_is_noticed_within_half_a_minute() {
+    fn dead_caller_is_detected_within_half_a_minute() {
         // Worst case: the phone fails right after answering a probe.
-        let last_question = Duration::from_millis(1_500) + PAUSE;
-        let waited = GONE_AFTER + last_question;
-        assert!(waited < ASK_AGAIN);
-        assert!(ASK_AGAIN + LOOK + waited < Duration::from_secs(30));
+        let last_probe = Duration::from_millis(1_500) + RETRY_DELAY;
+        let waited = PROBE_TIMEOUT + last_probe;
+        assert!(waited < PROBE_INTERVAL);
+        assert!(PROBE_INTERVAL + POLL_INTERVAL + waited < Duration::from_secs(30));
     }
 }

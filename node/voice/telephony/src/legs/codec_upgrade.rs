@@ -12,7 +12,7 @@ use strowger_model::ids::LegId;
 use strowger_supervisor::task;
 
 use super::LegEntry;
-use super::fax::{self, FaxOfferReason};
+use super::fax::{self, ReofferReason};
 use crate::Shared;
 use crate::audio::media_policy::{self, MediaPolicy};
 use crate::audio::session::MediaSession;
@@ -22,9 +22,9 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(250);
 const ATTEMPTS: u32 = 8;
 
 /// True if a caller who has offered these codecs may be upgraded later. Emergency calls are never upgraded.
-pub(super) fn is_possible(shared: &Shared, terms: &MediaPolicy, offered: &[Codec]) -> bool {
-    offered.iter().any(|codec| codec.is_wideband() && terms.accepted_codecs().contains(codec))
-        && shared.state.read().calls.get(&terms.call).is_some_and(|call| call.emergency.is_none())
+pub(super) fn is_possible(shared: &Shared, policy: &MediaPolicy, offered: &[Codec]) -> bool {
+    offered.iter().any(|codec| codec.is_wideband() && policy.accepted_codecs().contains(codec))
+        && shared.state.read().calls.get(&policy.call).is_some_and(|call| call.emergency.is_none())
 }
 
 /// Starts the upgrade if a leg has just completed a caller's first bridge.
@@ -45,7 +45,7 @@ async fn upgrade(shared: Arc<Shared>, caller: LegId) {
             return;
         };
         let propose = |session: &mut MediaSession| session.propose_audio(codecs);
-        if fax::send_offer(&shared, caller, FaxOfferReason::Upgrade, propose) {
+        if fax::send_offer(&shared, caller, ReofferReason::Upgrade, propose) {
             return;
         }
         tokio::time::sleep(RETRY_INTERVAL).await;

@@ -21,13 +21,13 @@ impl NodeLegs {
             return;
         };
         update_identity(&self.shared, leg);
-        let hears = self.shared.legs.with_entry(leg, |entry| entry.far.allows_early_media());
-        let with_audio = early.is_some() && hears == Some(true);
+        let allows_early_media = self.shared.legs.with_entry(leg, |entry| entry.far_end.allows_early_media());
+        let with_audio = early.is_some() && allows_early_media == Some(true);
         let needs_offer = sip.needs_offer();
-        let made = (with_audio || needs_offer) && self.make_answer(leg).is_ok();
+        let has_sdp = (with_audio || needs_offer) && self.make_answer(leg).is_ok();
         let sdp = self.shared.legs.with_entry(leg, |entry| {
-            let is_sent = made && (entry.offer.sdp.is_some() || needs_offer);
-            entry.answer.clone().filter(|_| is_sent)
+            let should_send = has_sdp && (entry.offer.sdp.is_some() || needs_offer);
+            entry.answer.clone().filter(|_| should_send)
         });
         let sdp = sdp.flatten();
         let status = if sdp.is_some() && !needs_offer { 183 } else { 180 };
@@ -43,16 +43,16 @@ pub(super) fn caller_id_for(shared: &Shared, call: &CallRow, leg: LegId, role: &
         let peer = recovering.and_then(|row| state.connected_party(call, row));
         (peer.unwrap_or_else(|| state.ringing_party_id(call, role)), Mask::for_phone(&state, call, role))
     };
-    let mut shown = named(shared, &call.tenant, &party, &mask);
+    let mut presented = presented_caller_id(shared, &call.tenant, &party, &mask);
     // Carriers do not accept a masked number, so it is withheld from an agent on an external number.
-    shown.hidden |= call.leg(leg).is_some_and(|row| {
+    presented.hidden |= call.leg(leg).is_some_and(|row| {
         row.external.is_some() && !Mask::for_phone(&shared.state.read(), call, &row.role).shows_numbers()
     });
-    shared.legs.with_entry(leg, |entry| entry.connected = Some(party));
+    shared.legs.with_entry(leg, |entry| entry.connected_party = Some(party));
     if let LegRole::Trunk(name, _) = role {
-        return carrier::trunk_caller_id(shared, &(call.tenant.clone(), name.clone()), shown);
+        return carrier::trunk_caller_id(shared, &(call.tenant.clone(), name.clone()), presented);
     }
-    shown
+    presented
 }
 
 /// Sends the connected party's identity to an internal phone if it has changed.
@@ -60,31 +60,31 @@ pub(super) fn update_identity(shared: &Shared, leg: LegId) {
     let Some(call) = shared.legs.call_of(leg) else {
         return;
     };
-    let told = shared.legs.with_entry(leg, |entry| entry.connected.clone());
-    let told = told.flatten();
-    let found = {
+    let last_sent = shared.legs.with_entry(leg, |entry| entry.connected_party.clone());
+    let last_sent = last_sent.flatten();
+    let update = {
         let state = shared.state.read();
         let call = state.calls.get(&call);
         call.and_then(|call| {
             let row = call.leg(leg)?;
-            let party = state.connected_party_update(told.as_ref(), call, row)?;
+            let party = state.connected_party_update(last_sent.as_ref(), call, row)?;
             let mask = Mask::for_phone(&state, call, &row.role);
             Some((call.tenant.clone(), party, mask))
         })
     };
-    let Some((tenant, party, mask)) = found else {
+    let Some((tenant, party, mask)) = update else {
         return;
     };
-    let untold = shared.legs.with_entry(leg, |entry| {
-        let before = entry.connected.replace(party.clone());
-        let is_new = before.as_ref() != Some(&party);
+    let target = shared.legs.with_entry(leg, |entry| {
+        let previous = entry.connected_party.replace(party.clone());
+        let is_new = previous.as_ref() != Some(&party);
         let sip = entry.sip.clone().filter(|_| is_new)?;
-        Some((sip, entry.far.host, entry.address, entry.incoming))
+        Some((sip, entry.far_end.host, entry.address, entry.incoming))
     });
-    if let Some((sip, host, address, incoming)) = untold.flatten() {
-        let shown = named(shared, &tenant, &party, &mask);
-        let ours = shared.advertised_address(host, address);
-        sip.set_connected_identity(caller_id::connected_party_headers(&shown, ours, incoming));
+    if let Some((sip, host, address, incoming)) = target.flatten() {
+        let presented = presented_caller_id(shared, &tenant, &party, &mask);
+        let advertised = shared.advertised_address(host, address);
+        sip.set_connected_identity(caller_id::connected_party_headers(&presented, advertised, incoming));
     }
 }
 
@@ -104,25 +104,25 @@ pub(super) fn set_conference_focus(shared: &Shared, leg: LegId) {
 }
 
 /// A party's masked caller ID, with the customer's name if it is a customer.
-fn named(shared: &Shared, tenant: &TenantId, party: &PresentedParty, mask: &Mask) -> PresentedCallerId {
-    let mut shown = party.shown.clone();
-    let number = mask.redact_text(&party.shown.number).into_owned();
-    let is_outside = number != shown.number;
-    shown.number = number;
+fn presented_caller_id(shared: &Shared, tenant: &TenantId, party: &PresentedParty, mask: &Mask) -> PresentedCallerId {
+    let mut presented = party.caller_id.clone();
+    let number = mask.redact_text(&party.caller_id.number).into_owned();
+    let is_masked = number != presented.number;
+    presented.number = number;
     // Some carriers send the number as the name too.
-    shown.display = mask.redact_text(&party.shown.display).into_owned();
-    if is_outside && mask.hides_names() {
-        shown.display.clear();
+    presented.display = mask.redact_text(&party.caller_id.display).into_owned();
+    if is_masked && mask.redacts_names() {
+        presented.display.clear();
     }
-    let customer = party.customer.as_ref().filter(|_| !mask.hides_names());
+    let customer = party.customer.as_ref().filter(|_| !mask.redacts_names());
     let customer = customer.and_then(|customer| read_customer(&*shared.cluster.rows(), tenant, customer));
     if let Some(customer) = customer.filter(|customer| !customer.profile.name.is_empty()) {
-        shown.display = customer.profile.name;
+        presented.display = customer.profile.name;
     }
-    if !party.before.is_empty() {
-        let named = [&shown.display, &shown.number];
-        let name = named.into_iter().find(|name| !name.is_empty());
-        shown.display = format!("{}{}", party.before, name.map_or("", String::as_str));
+    if !party.prefix.is_empty() {
+        let candidates = [&presented.display, &presented.number];
+        let name = candidates.into_iter().find(|name| !name.is_empty());
+        presented.display = format!("{}{}", party.prefix, name.map_or("", String::as_str));
     }
-    shown
+    presented
 }

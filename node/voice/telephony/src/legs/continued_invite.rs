@@ -22,8 +22,8 @@ impl NodeLegs {
             return self.adopt_ringing(call, row, false);
         }
         let route = row.target.as_ref().and_then(|target| self.invite_route(call, leg, target).ok());
-        let face = route.map_or(call.address, |(_, flow)| shared.address_facing(call.address, &flow));
-        if !self.is_bound(face) {
+        let local_address = route.map_or(call.address, |(_, flow)| shared.address_facing(call.address, &flow));
+        if !self.is_bound(local_address) {
             return false;
         }
         self.send_invite(call, leg);

@@ -27,9 +27,9 @@ use crate::audio::session::MediaSession;
 use crate::signalling::info;
 
 /// The same digit in another mode within this window is a duplicate.
-const SENT_TWICE: Duration = Duration::from_secs(2);
+const DUPLICATE_WINDOW: Duration = Duration::from_secs(2);
 /// Maximum digits tracked per leg; more than a user can dial within the duplicate window.
-const REMEMBERED: usize = 32;
+const TRACKED_DIGITS_MAX: usize = 32;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DtmfPress {
@@ -39,16 +39,16 @@ pub struct DtmfPress {
 
 /// An accepted digit that has not been forwarded yet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Waiting {
+struct PendingDigit {
     press: DtmfPress,
-    came: TrunkDtmfMode,
+    mode: TrunkDtmfMode,
     /// The engine has not relayed it.
     is_held: bool,
 }
 
-impl Waiting {
-    fn held(press: DtmfPress, came: TrunkDtmfMode) -> Self {
-        Self { press, came, is_held: true }
+impl PendingDigit {
+    fn held(press: DtmfPress, mode: TrunkDtmfMode) -> Self {
+        Self { press, mode, is_held: true }
     }
 }
 
@@ -56,213 +56,213 @@ impl Waiting {
 #[derive(Debug, Default)]
 pub struct DtmfState {
     /// A digit has arrived both as a telephone event and as INFO, so INFO digits are redundant.
-    is_doubled: bool,
+    sends_duplicates: bool,
     /// At least one digit arrived as INFO.
-    as_info: bool,
+    uses_info: bool,
     /// Accepted digits that may still be duplicated in another mode, with their mode and arrival time.
-    counted: Vec<(Digit, TrunkDtmfMode, Instant)>,
+    recent: Vec<(Digit, TrunkDtmfMode, Instant)>,
     /// Digits whose recipient is not yet known, oldest first.
-    waiting: VecDeque<Waiting>,
+    pending: VecDeque<PendingDigit>,
 }
 
 impl DtmfState {
     /// Records a digit. Returns false if it is a duplicate, or if its mode is ignored for this far end.
-    fn note(&mut self, digit: Digit, came: TrunkDtmfMode, now: Instant) -> bool {
-        self.as_info |= came == TrunkDtmfMode::Info;
-        match came {
-            TrunkDtmfMode::Info | TrunkDtmfMode::Sound if self.is_doubled => return false,
-            TrunkDtmfMode::Events if self.is_doubled => return true,
-            TrunkDtmfMode::Events | TrunkDtmfMode::Info | TrunkDtmfMode::Sound => {}
+    fn accept(&mut self, digit: Digit, mode: TrunkDtmfMode, now: Instant) -> bool {
+        self.uses_info |= mode == TrunkDtmfMode::Info;
+        match mode {
+            TrunkDtmfMode::Info | TrunkDtmfMode::Inband if self.sends_duplicates => return false,
+            TrunkDtmfMode::Events if self.sends_duplicates => return true,
+            TrunkDtmfMode::Events | TrunkDtmfMode::Info | TrunkDtmfMode::Inband => {}
         }
-        let is_young = |at: Instant| now.saturating_duration_since(at) < SENT_TWICE;
-        self.counted.retain(|(_, _, at)| is_young(*at));
-        let is_same = |(key, way, _): &(Digit, TrunkDtmfMode, Instant)| *key == digit && *way != came;
-        if let Some(place) = self.counted.iter().position(is_same) {
-            let (_, first, _) = self.counted.remove(place);
+        let is_recent = |at: Instant| now.saturating_duration_since(at) < DUPLICATE_WINDOW;
+        self.recent.retain(|(_, _, at)| is_recent(*at));
+        let is_duplicate = |(other_digit, other_mode, _): &(Digit, TrunkDtmfMode, Instant)| *other_digit == digit && *other_mode != mode;
+        if let Some(index) = self.recent.iter().position(is_duplicate) {
+            let (_, first_mode, _) = self.recent.remove(index);
             // An in-band duplicate does not latch: a gateway that converts tones may miss one, and then only the tone
             // arrives.
-            self.is_doubled |= ![first, came].contains(&TrunkDtmfMode::Sound);
+            self.sends_duplicates |= ![first_mode, mode].contains(&TrunkDtmfMode::Inband);
             return false;
         }
-        if self.counted.len() < REMEMBERED {
-            self.counted.push((digit, came, now));
+        if self.recent.len() < TRACKED_DIGITS_MAX {
+            self.recent.push((digit, mode, now));
         }
         true
     }
 
     /// Queues a digit. Evicts and returns the oldest one if the queue is full.
-    fn wait(&mut self, one: Waiting) -> Option<Waiting> {
-        self.waiting.push_back(one);
-        let is_full = self.waiting.len() > REMEMBERED;
-        is_full.then(|| self.waiting.pop_front()).flatten()
+    fn enqueue(&mut self, pending: PendingDigit) -> Option<PendingDigit> {
+        self.pending.push_back(pending);
+        let is_full = self.pending.len() > TRACKED_DIGITS_MAX;
+        is_full.then(|| self.pending.pop_front()).flatten()
     }
 
     /// Dequeues these digits, along with any older ones that a failed actor left unresolved.
-    fn settle(&mut self, keys: &str) -> Vec<Waiting> {
-        let mut settled = Vec::new();
-        for key in keys.chars() {
-            let is_it = |one: &Waiting| one.press.digit.as_char() == key;
-            if let Some(place) = self.waiting.iter().position(is_it) {
-                settled.extend(self.waiting.drain(..=place));
+    fn resolve(&mut self, digits: &str) -> Vec<PendingDigit> {
+        let mut resolved = Vec::new();
+        for digit in digits.chars() {
+            let is_match = |pending: &PendingDigit| pending.press.digit.as_char() == digit;
+            if let Some(index) = self.pending.iter().position(is_match) {
+                resolved.extend(self.pending.drain(..=index));
             }
         }
-        settled
+        resolved
     }
 }
 
 /// How a digit is delivered to a far end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Way {
+enum Delivery {
     /// Relayed with the media. Mixed audio never carries DTMF.
     Relayed,
     /// Regenerated by the RTP engine.
-    Made,
+    Generated,
     /// Sent in a SIP INFO request.
-    Told,
+    SipInfo,
 }
 
-fn way(came: TrunkDtmfMode, goes: TrunkDtmfMode) -> Way {
-    match (came, goes) {
-        (_, TrunkDtmfMode::Info) => Way::Told,
-        (TrunkDtmfMode::Events, TrunkDtmfMode::Events) | (TrunkDtmfMode::Sound, TrunkDtmfMode::Sound) => Way::Relayed,
-        (_, TrunkDtmfMode::Events | TrunkDtmfMode::Sound) => Way::Made,
+fn delivery(source_mode: TrunkDtmfMode, target_mode: TrunkDtmfMode) -> Delivery {
+    match (source_mode, target_mode) {
+        (_, TrunkDtmfMode::Info) => Delivery::SipInfo,
+        (TrunkDtmfMode::Events, TrunkDtmfMode::Events) | (TrunkDtmfMode::Inband, TrunkDtmfMode::Inband) => Delivery::Relayed,
+        (_, TrunkDtmfMode::Events | TrunkDtmfMode::Inband) => Delivery::Generated,
     }
 }
 
 /// Whether a leg may dial in-call feature codes: it is an internal phone, and the site defines such codes.
 pub(super) fn can_dial_feature_codes(shared: &Shared, leg: LegId) -> bool {
     let can_dial = shared.with_call(leg, |state, call| {
-        let is_ours = call.is_extension_or_agent(call.leg(leg)?.transport_role());
+        let is_internal = call.is_extension_or_agent(call.leg(leg)?.transport_role());
         let site = state.site(&call.tenant)?;
-        let in_talk = [&site.codes.transfer, &site.codes.join, &site.codes.record].into_iter();
-        let secrets = site.workplace.secrets.values().map(|spec| &spec.code);
-        Some(is_ours && in_talk.chain(secrets).any(|code| !code.is_empty()))
+        let in_call_codes = [&site.codes.transfer, &site.codes.join, &site.codes.record].into_iter();
+        let secrets = site.desktop.secrets.values().map(|spec| &spec.code);
+        Some(is_internal && in_call_codes.chain(secrets).any(|code| !code.is_empty()))
     });
     can_dial == Some(true)
 }
 
 /// Records a digit from a leg. Returns false if it duplicates one sent in another mode.
-fn counts(shared: &Shared, leg: LegId, digit: Digit, came: TrunkDtmfMode) -> bool {
-    let note = |entry: &mut LegEntry| {
+fn accept_digit(shared: &Shared, leg: LegId, digit: Digit, mode: TrunkDtmfMode) -> bool {
+    let accept = |entry: &mut LegEntry| {
         // A re-INVITE may have removed telephone events.
-        entry.keys_sent.is_doubled &=
+        entry.dtmf.sends_duplicates &=
             entry.session.as_ref().map(MediaSession::dtmf_mode) == Some(TrunkDtmfMode::Events);
-        entry.keys_sent.note(digit, came, Instant::now())
+        entry.dtmf.accept(digit, mode, Instant::now())
     };
-    shared.legs.with_entry(leg, note) != Some(false)
+    shared.legs.with_entry(leg, accept) != Some(false)
 }
 
 /// Handles a digit that the RTP engine received from a leg and either held back or relayed.
 pub fn on_rtp_dtmf(shared: &Shared, leg: LegId, press: DtmfPress, is_held: bool) {
-    let keys = |entry: &mut LegEntry| entry.session.as_ref().map(MediaSession::dtmf_mode);
-    if let Some(came) = shared.legs.with_entry(leg, keys).flatten() {
-        let one = Waiting { press, came, is_held };
-        take(shared, leg, one);
+    let dtmf_mode = |entry: &mut LegEntry| entry.session.as_ref().map(MediaSession::dtmf_mode);
+    if let Some(mode) = shared.legs.with_entry(leg, dtmf_mode).flatten() {
+        let pending = PendingDigit { press, mode, is_held };
+        on_digit(shared, leg, pending);
     }
 }
 
 /// Handles an in-band digit from a leg that negotiated another DTMF mode.
 pub fn on_inband_dtmf(shared: &Shared, leg: LegId, press: DtmfPress) {
-    take(shared, leg, Waiting::held(press, TrunkDtmfMode::Sound));
+    on_digit(shared, leg, PendingDigit::held(press, TrunkDtmfMode::Inband));
 }
 
 pub fn on_info_dtmf(shared: &Shared, leg: LegId, press: DtmfPress) {
     on_media_received(shared, leg);
-    take(shared, leg, Waiting::held(press, TrunkDtmfMode::Info));
+    on_digit(shared, leg, PendingDigit::held(press, TrunkDtmfMode::Info));
 }
 
 /// Sends a digit from an API command to a far end.
 pub(super) fn send(shared: &Shared, leg: LegId, digit: DtmfDigit, ms: u32) {
-    if !generated(digit, ms).is_some_and(|one| pass(shared, leg, one)) {
+    if !generated_digit(digit, ms).is_some_and(|pending| deliver(shared, leg, pending)) {
         debug!(%leg, "cannot send DTMF digit");
     }
 }
 
 /// Handles a digit from an API command as if the far end had sent it.
 pub(super) fn inject(shared: &Shared, leg: LegId, digit: DtmfDigit, ms: u32) {
-    if let Some(one) = generated(digit, ms) {
-        report(shared, leg, one);
+    if let Some(pending) = generated_digit(digit, ms) {
+        report(shared, leg, pending);
     }
 }
 
 /// Like an INFO digit, a generated one is not in the media stream.
-fn generated(digit: DtmfDigit, ms: u32) -> Option<Waiting> {
+fn generated_digit(digit: DtmfDigit, ms: u32) -> Option<PendingDigit> {
     let digit = Digit::from_char(digit.as_char())?;
-    Some(Waiting::held(DtmfPress { digit, ms }, TrunkDtmfMode::Info))
+    Some(PendingDigit::held(DtmfPress { digit, ms }, TrunkDtmfMode::Info))
 }
 
-fn take(shared: &Shared, leg: LegId, one: Waiting) {
-    if counts(shared, leg, one.press.digit, one.came) {
-        report(shared, leg, one);
+fn on_digit(shared: &Shared, leg: LegId, pending: PendingDigit) {
+    if accept_digit(shared, leg, pending.press.digit, pending.mode) {
+        report(shared, leg, pending);
     }
 }
 
 /// Reports a digit to the call actor, which determines its recipient.
-fn report(shared: &Shared, leg: LegId, one: Waiting) {
-    let digit = one.press.digit;
-    let wait = |entry: &mut LegEntry| entry.keys_sent.wait(one);
-    if let Some(oldest) = shared.legs.with_entry(leg, wait).flatten() {
+fn report(shared: &Shared, leg: LegId, pending: PendingDigit) {
+    let digit = pending.press.digit;
+    let enqueue = |entry: &mut LegEntry| entry.dtmf.enqueue(pending);
+    if let Some(oldest) = shared.legs.with_entry(leg, enqueue).flatten() {
         // The queue is full, so the oldest digit is forwarded unresolved instead of being lost.
-        pass_on(shared, leg, oldest);
+        forward(shared, leg, oldest);
     }
-    let key = DtmfDigit::parse(digit.as_char());
-    if !key.is_some_and(|key| playback::report_dtmf(shared, leg, key)) {
+    let parsed = DtmfDigit::parse(digit.as_char());
+    if !parsed.is_some_and(|parsed| playback::report_dtmf(shared, leg, parsed)) {
         resolve_digits(shared, leg, &digit.to_string(), DtmfRecipient::OtherParty);
     }
 }
 
 /// Resolves the recipient of these pending digits, and forwards them if it is the other party.
-pub(super) fn resolve_digits(shared: &Shared, leg: LegId, keys: &str, party: DtmfRecipient) {
-    let settle = |entry: &mut LegEntry| entry.keys_sent.settle(keys);
-    let settled = shared.legs.with_entry(leg, settle).unwrap_or_default();
-    if party == DtmfRecipient::OtherParty {
-        for one in settled {
-            pass_on(shared, leg, one);
+pub(super) fn resolve_digits(shared: &Shared, leg: LegId, digits: &str, recipient: DtmfRecipient) {
+    let resolve = |entry: &mut LegEntry| entry.dtmf.resolve(digits);
+    let resolved = shared.legs.with_entry(leg, resolve).unwrap_or_default();
+    if recipient == DtmfRecipient::OtherParty {
+        for pending in resolved {
+            forward(shared, leg, pending);
         }
     }
 }
 
 /// Forwards a digit to the peers of a leg.
-fn pass_on(shared: &Shared, leg: LegId, one: Waiting) {
+fn forward(shared: &Shared, leg: LegId, pending: PendingDigit) {
     let mut peers = info::peers(shared, leg);
     if peers.is_empty() {
         peers.extend(early_media::source_for(shared, leg));
     }
     for other in peers {
-        if !pass(shared, other, one) {
+        if !deliver(shared, other, pending) {
             debug!(leg = %other, "cannot relay DTMF digit");
         }
     }
 }
 
 /// The DTMF mode for sending to a far end. One that lacks telephone events gets INFO if it sends INFO itself.
-fn taken_as(entry: &LegEntry) -> Option<TrunkDtmfMode> {
+fn outbound_mode(entry: &LegEntry) -> Option<TrunkDtmfMode> {
     let session = entry.session.as_ref()?;
-    let by_info = session.lacks_telephone_event() && entry.keys_sent.as_info;
-    Some(if by_info { TrunkDtmfMode::Info } else { session.dtmf_mode() })
+    let use_info = session.lacks_telephone_event() && entry.dtmf.uses_info;
+    Some(if use_info { TrunkDtmfMode::Info } else { session.dtmf_mode() })
 }
 
 /// Delivers a digit to one far end. Returns false if it cannot be delivered.
-fn pass(shared: &Shared, to: LegId, one: Waiting) -> bool {
-    let Waiting { press, came, is_held } = one;
-    let far = shared.legs.with_entry(to, |entry| {
-        let keys = taken_as(entry)?;
-        Some((entry.sip.clone()?, keys, entry.mixed))
+fn deliver(shared: &Shared, to: LegId, pending: PendingDigit) -> bool {
+    let PendingDigit { press, mode, is_held } = pending;
+    let target = shared.legs.with_entry(to, |entry| {
+        let outbound = outbound_mode(entry)?;
+        Some((entry.sip.clone()?, outbound, entry.mixed))
     });
-    let Some((sip, goes, mixed)) = far.flatten() else {
+    let Some((sip, target_mode, mixed)) = target.flatten() else {
         return false;
     };
-    match way(came, goes) {
-        Way::Relayed if !mixed && !is_held => true,
-        Way::Relayed | Way::Made => {
+    match delivery(mode, target_mode) {
+        Delivery::Relayed if !mixed && !is_held => true,
+        Delivery::Relayed | Delivery::Generated => {
             let engine = &shared.engine;
-            let made = engine.send_digit(leg_key(to), press.digit, press.ms);
-            made.is_ok()
+            let sent = engine.send_digit(leg_key(to), press.digit, press.ms);
+            sent.is_ok()
         }
-        Way::Told => {
-            let told = sip.send_info(info::KEY_TYPE, info::dtmf_body(press));
-            if let Err(why) = told {
-                debug!(leg = %to, %why, "cannot send DTMF digit");
+        Delivery::SipInfo => {
+            let sent = sip.send_info(info::DTMF_CONTENT_TYPE, info::dtmf_body(press));
+            if let Err(reason) = sent {
+                debug!(leg = %to, %reason, "cannot send DTMF digit");
             }
             true
         }
@@ -274,8 +274,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn key_that_comes_in_two_ways_counts_once() {
-        use TrunkDtmfMode::{Events, Info, Sound};
+    fn digit_sent_in_two_modes_counts_once() {
+        use TrunkDtmfMode::{Events, Info, Inband};
         for presses in [
             vec![
                 ('5', Info, 0, true),
@@ -295,67 +295,67 @@ mod tests {
             vec![
                 ('5', Info, 0, true),
                 ('5', Info, 200, true),
-                ('5', Sound, 210, false),
-                ('5', Sound, 400, false),
-                ('7', Sound, 600, true),
+                ('5', Inband, 210, false),
+                ('5', Inband, 400, false),
+                ('7', Inband, 600, true),
                 ('7', Info, 610, false),
-                ('7', Sound, 900, true),
+                ('7', Inband, 900, true),
             ],
             // A gateway converts tones without removing them, and misses one.
             vec![
-                ('5', Sound, 0, true),
+                ('5', Inband, 0, true),
                 ('5', Events, 150, false),
                 ('5', Events, 400, true),
                 ('6', Events, 600, true),
-                ('5', Sound, 700, false),
-                ('7', Sound, 900, true),
+                ('5', Inband, 700, false),
+                ('7', Inband, 900, true),
             ],
-            vec![('5', Info, 0, true), ('5', Events, 50, false), ('6', Sound, 300, false), ('6', Events, 400, true)],
+            vec![('5', Info, 0, true), ('5', Events, 50, false), ('6', Inband, 300, false), ('6', Events, 400, true)],
             // A falsely detected tone does not suppress the next digit.
-            vec![('5', Sound, 0, true), ('6', Info, 100, true)],
-            vec![('5', Sound, 0, true), ('5', Info, 3_000, true)],
+            vec![('5', Inband, 0, true), ('6', Info, 100, true)],
+            vec![('5', Inband, 0, true), ('5', Info, 3_000, true)],
         ] {
-            let (mut sent, start) = (DtmfState::default(), Instant::now());
-            for (key, came, after_ms, counts) in presses {
-                let digit = Digit::from_char(key).expect("valid digit");
+            let (mut state, start) = (DtmfState::default(), Instant::now());
+            for (symbol, mode, after_ms, is_accepted) in presses {
+                let digit = Digit::from_char(symbol).expect("valid digit");
                 let now = start + Duration::from_millis(after_ms);
-                assert_eq!(sent.note(digit, came, now), counts, "{key} {after_ms}");
+                assert_eq!(state.accept(digit, mode, now), is_accepted, "{symbol} {after_ms}");
             }
         }
     }
 
     #[test]
-    fn keys_wait_in_their_order_until_they_are_settled() {
-        let mut sent = DtmfState::default();
-        let wait = |sent: &mut DtmfState, keys: &str| {
-            let overflow = keys.chars().filter_map(|key| {
-                let digit = Digit::from_char(key).expect("valid digit");
-                sent.wait(Waiting { press: DtmfPress { digit, ms: 100 }, came: TrunkDtmfMode::Events, is_held: true })
+    fn digits_are_queued_in_order_until_resolved() {
+        let mut state = DtmfState::default();
+        let enqueue = |state: &mut DtmfState, digits: &str| {
+            let overflow = digits.chars().filter_map(|symbol| {
+                let digit = Digit::from_char(symbol).expect("valid digit");
+                state.enqueue(PendingDigit { press: DtmfPress { digit, ms: 100 }, mode: TrunkDtmfMode::Events, is_held: true })
             });
-            names(&overflow.collect::<Vec<_>>())
+            digit_string(&overflow.collect::<Vec<_>>())
         };
-        assert_eq!(wait(&mut sent, "*275"), "");
-        assert_eq!(names(&sent.settle("*2")), "*2");
+        assert_eq!(enqueue(&mut state, "*275"), "");
+        assert_eq!(digit_string(&state.resolve("*2")), "*2");
         // The 7 was never resolved.
-        assert_eq!(names(&sent.settle("5")), "75");
-        assert_eq!(names(&sent.settle("5")), "");
+        assert_eq!(digit_string(&state.resolve("5")), "75");
+        assert_eq!(digit_string(&state.resolve("5")), "");
         let many = "123456789".repeat(4);
-        assert_eq!(wait(&mut sent, &many), "1234", "the oldest digits are evicted");
+        assert_eq!(enqueue(&mut state, &many), "1234", "the oldest digits are evicted");
     }
 
-    fn names(all: &[Waiting]) -> String {
-        all.iter().map(|one| one.press.digit.as_char()).collect()
+    fn digit_string(digits: &[PendingDigit]) -> String {
+        digits.iter().map(|pending| pending.press.digit.as_char()).collect()
     }
 
     #[test]
-    fn each_far_end_gets_keys_in_its_own_way() {
-        use TrunkDtmfMode::{Events, Info, Sound};
-        use Way::{Made, Relayed, Told};
-        for (came, ways) in
-            [(Events, [Relayed, Told, Made]), (Info, [Made, Told, Made]), (Sound, [Made, Told, Relayed])]
+    fn delivery_depends_on_both_dtmf_modes() {
+        use TrunkDtmfMode::{Events, Info, Inband};
+        use Delivery::{Generated, Relayed, SipInfo};
+        for (mode, expected) in
+            [(Events, [Relayed, SipInfo, Generated]), (Info, [Generated, SipInfo, Generated]), (Inband, [Generated, SipInfo, Relayed])]
         {
-            let found = TrunkDtmfMode::ALL.map(|goes| way(came, goes));
-            assert_eq!(found, ways, "{came:?}");
+            let found = TrunkDtmfMode::ALL.map(|target_mode| delivery(mode, target_mode));
+            assert_eq!(found, expected, "{mode:?}");
         }
     }
 }

@@ -14,7 +14,7 @@ use crate::audio::playback::{leg_key, tone_zone};
 /// What an outgoing leg has signalled before its answer.
 #[derive(Debug, Default)]
 pub(super) struct EarlyMedia {
-    rings: bool,
+    is_ringing: bool,
     is_unauthorised: bool,
     /// The mode last set on the engine.
     ringback: Ringback,
@@ -43,7 +43,7 @@ pub(super) fn on_progress(shared: &Shared, leg: LegId, status: u16, sdp: Option<
         optional_srtp::record_accepted_variant(shared, leg);
         accept_sdp(shared, leg, sdp).is_ok()
     });
-    shared.legs.with_entry(leg, |entry| entry.early.rings |= status == 180);
+    shared.legs.with_entry(leg, |entry| entry.early.is_ringing |= status == 180);
     update_ringback(shared, leg);
     report_event(shared, leg, LegEvent::Alerting { early_media });
 }
@@ -57,7 +57,7 @@ pub(super) fn authorise(shared: &Shared, leg: LegId, authorised: bool) {
 /// The unanswered leg whose early media `listener` hears.
 pub(super) fn source_for(shared: &Shared, listener: LegId) -> Option<LegId> {
     let legs = shared.legs.legs.lock();
-    let source = legs.get(&listener)?.sound.partner()?;
+    let source = legs.get(&listener)?.monitor.partner()?;
     legs.get(&source)?.is_early().then_some(source)
 }
 
@@ -68,7 +68,7 @@ fn update_ringback(shared: &Shared, leg: LegId) {
     let mut forks: Vec<LegId> = forks.unwrap_or_default();
     let mut legs = shared.legs.legs.lock();
     forks.retain(|fork| legs.get(fork).is_some_and(|entry| entry.is_early()));
-    if !forks.iter().filter_map(|fork| legs.get(fork)).any(|entry| entry.early.rings) {
+    if !forks.iter().filter_map(|fork| legs.get(fork)).any(|entry| entry.early.is_ringing) {
         return;
     }
     for fork in forks {

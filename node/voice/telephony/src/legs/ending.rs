@@ -8,14 +8,14 @@ use strowger_model::call::{Cause, LegRole};
 use strowger_model::ids::LegId;
 use strowger_supervisor::task;
 
-use super::{NodeLegs, ended, report_event};
+use super::{NodeLegs, ended_event, report_event};
 use crate::signalling::late_notice;
 
 /// Time after our BYE or CANCEL at which a leg is considered ended.
-const ENDING: Duration = Duration::from_secs(2);
+const TEARDOWN_TIMEOUT: Duration = Duration::from_secs(2);
 /// Teardown timeout for a trunk leg. The carrier may consider the channel busy until it responds, so the channel is not
 /// reused earlier.
-const ENDING_TRUNK: Duration = Duration::from_secs(5);
+const TRUNK_TEARDOWN_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The SIP reason phrase for a cause; empty for the default phrase.
 pub(super) fn reason_phrase(cause: Cause) -> &'static str {
@@ -29,23 +29,23 @@ impl NodeLegs {
     /// Reports a leg as ended if its teardown does not complete in time.
     pub(super) fn force_end_after_timeout(&self, leg: LegId) {
         let shared = Arc::clone(&self.shared);
-        let over_trunk = shared.with_call(leg, |_, call| {
+        let is_trunk = shared.with_call(leg, |_, call| {
             Some(match call.leg(leg)?.transport_role() {
                 LegRole::Caller => call.from.trunk.is_some(),
                 LegRole::Trunk(..) => true,
                 LegRole::Extension(_) | LegRole::Agent(_) | LegRole::Supervisor(_) => false,
             })
         });
-        let (patience, cause) =
-            if over_trunk == Some(true) { (ENDING_TRUNK, Cause::SILENCE) } else { (ENDING, Cause::NORMAL) };
+        let (timeout, cause) =
+            if is_trunk == Some(true) { (TRUNK_TEARDOWN_TIMEOUT, Cause::NO_RESPONSE) } else { (TEARDOWN_TIMEOUT, Cause::NORMAL) };
         task::spawn(async move {
-            tokio::time::sleep_until(beat::aligned_deadline(patience)).await;
-            if let Some(left) = late_notice::time_left(&shared, leg) {
-                tokio::time::sleep(left + patience).await;
+            tokio::time::sleep_until(beat::aligned_deadline(timeout)).await;
+            if let Some(remaining) = late_notice::time_left(&shared, leg) {
+                tokio::time::sleep(remaining + timeout).await;
             }
-            let still = shared.legs.with_entry(leg, |entry| !entry.ended).unwrap_or(false);
-            if still {
-                report_event(&shared, leg, ended(cause));
+            let is_live = shared.legs.with_entry(leg, |entry| !entry.ended).unwrap_or(false);
+            if is_live {
+                report_event(&shared, leg, ended_event(cause));
             }
         });
     }

@@ -16,8 +16,8 @@ use tracing::{debug, info};
 
 use super::super::Shared;
 use super::{
-    LegEntry, accept_sdp, answered, audio_status, declined, early_media, end_sip, ended, fax, on_actor_started,
-    outgoing, redirect, refer, renegotiation, renewed, report_event, resume, roaming, srtp,
+    LegEntry, accept_sdp, on_answered, audio_status, declined, early_media, end_sip, ended_event, fax, on_actor_started,
+    outgoing, redirect, refer, renegotiation, report_session_update, report_event, resume, roaming, srtp,
 };
 use crate::audio::allowed_hosts::ReturnRoutability;
 use crate::signalling::late_notice;
@@ -26,28 +26,28 @@ use crate::trunk::{missing_ack, rejections, responses};
 
 pub async fn run(shared: Arc<Shared>, mut reports: Inbox<mpsc::UnboundedReceiver<QueuedLegEvent>>) {
     while let Some(report) = reports.recv().await {
-        know_sip(&shared, report.leg, report.token);
+        attach_sip_leg(&shared, report.leg, report.token);
         if matches!(report.event, SipEvent::Answered { .. } | SipEvent::Acked { .. }) {
             roaming::follow_registration(&shared, report.leg);
         }
-        take(&shared, report.leg, report.event);
+        dispatch(&shared, report.leg, report.event);
     }
 }
 
 /// Poll interval for buffered events.
-const STORED_LOOK: Duration = Duration::from_secs(1);
+const REDELIVERY_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Redelivers events that were buffered while their call had no actor. A failed actor is restarted, and its replacement
 /// must learn of any hangups in between. Never returns.
-pub async fn redeliver_stored(shared: Arc<Shared>) {
-    let mut every = beat::aligned_interval(STORED_LOOK);
+pub async fn redeliver_buffered(shared: Arc<Shared>) {
+    let mut interval = beat::aligned_interval(REDELIVERY_INTERVAL);
     loop {
         shared.legs.wait_non_empty().await;
-        every.tick().await;
+        interval.tick().await;
         let Some(call_registry) = shared.call_registry() else {
             continue;
         };
-        for (leg, call) in shared.legs.with_stored_events() {
+        for (leg, call) in shared.legs.with_buffered_events() {
             if call_registry.contains(call) {
                 on_actor_started(&shared, leg);
             }
@@ -57,9 +57,9 @@ pub async fn redeliver_stored(shared: Arc<Shared>) {
 
 /// Stores the SIP leg in its entry. If the far end answers immediately, its event can arrive before `try_invite` has
 /// done so, and without the SIP leg the answer would have no checkpoint.
-fn know_sip(shared: &Shared, leg: LegId, token: LegToken) {
-    let unknown = |entry: &mut LegEntry| entry.sip.is_none();
-    if shared.legs.with_entry(leg, unknown) == Some(true)
+fn attach_sip_leg(shared: &Shared, leg: LegId, token: LegToken) {
+    let is_missing = |entry: &mut LegEntry| entry.sip.is_none();
+    if shared.legs.with_entry(leg, is_missing) == Some(true)
         && let Some(sip) = shared.endpoint().and_then(|endpoint| endpoint.leg(token))
     {
         shared.legs.with_entry(leg, |entry| entry.sip = Some(sip));
@@ -68,33 +68,33 @@ fn know_sip(shared: &Shared, leg: LegId, token: LegToken) {
 
 /// Whether a caller's BYE crossed the callee's answer. The CDR then shows a cancelled call that was answered (RFC 3261
 /// §9.1).
-fn leaves_unheard(shared: &Shared, leg: LegId) -> bool {
+fn bye_crossed_answer(shared: &Shared, leg: LegId) -> bool {
     let others: Vec<LegId> = {
         let state = shared.state.read();
         let call = shared.legs.call_of(leg);
         let row = call.and_then(|call| state.calls.get(&call));
         let legs = row.into_iter().flat_map(|row| &row.legs);
-        legs.map(|one| one.id).filter(|one| *one != leg).collect()
+        legs.map(|leg| leg.id).filter(|id| *id != leg).collect()
     };
     shared.legs.hung_up_at_answer(leg, &others, Instant::now())
 }
 
 /// Handles a 481 response to a probe. If the dialog survives, the probe was an OPTIONS: a re-INVITE follows
 /// immediately, unless the far end always responds with 481 and was probed recently.
-fn denied(shared: &Shared, leg: LegId) {
+fn on_unknown_dialog(shared: &Shared, leg: LegId) {
     let sip = shared.legs.sip_leg(leg);
     if sip.is_none_or(|sip| sip.dialog().is_none()) {
         return renegotiation::on_probe_rejected(shared, leg, 481);
     }
     shared.legs.with_entry(leg, |entry| {
-        if !std::mem::replace(&mut entry.denies, true) {
-            entry.questioned = None;
+        if !std::mem::replace(&mut entry.rejected_options, true) {
+            entry.last_probe = None;
         }
     });
-    shared.silent.on_probe_rejected(leg, Instant::now());
+    shared.rtp_timeouts.on_probe_rejected(leg, Instant::now());
 }
 
-fn take(shared: &Arc<Shared>, leg: LegId, event: SipEvent) {
+fn dispatch(shared: &Arc<Shared>, leg: LegId, event: SipEvent) {
     rejections::on_leg_event(shared, leg, &event);
     responses::on_leg_event(shared, leg, &event);
     if matches!(event, SipEvent::Acked { .. } | SipEvent::ReinviteAnswered { .. }) {
@@ -109,14 +109,14 @@ fn take(shared: &Arc<Shared>, leg: LegId, event: SipEvent) {
         SipEvent::Answered { sdp, .. } if late_notice::is_ended(shared, leg) => {
             late_notice::on_crossed_answer(shared, leg, sdp.as_deref());
         }
-        SipEvent::Answered { sdp, .. } => answered(shared, leg, sdp.as_deref()),
+        SipEvent::Answered { sdp, .. } => on_answered(shared, leg, sdp.as_deref()),
         SipEvent::Crossed { sdp } => late_notice::on_crossed_answer(shared, leg, sdp.as_deref()),
         SipEvent::Acked { sdp: Some(sdp) } => {
-            if let Err(why) = accept_sdp(shared, leg, &sdp) {
-                info!(%leg, %why, "unacceptable SDP answer in ACK");
+            if let Err(reason) = accept_sdp(shared, leg, &sdp) {
+                info!(%leg, %reason, "unacceptable SDP answer in ACK");
                 return end_sip(shared, leg, Some(65));
             }
-            renewed(shared, leg);
+            report_session_update(shared, leg);
         }
         SipEvent::Failed { status: 503, reason, .. } if reason == UNDELIVERED => {
             let cause = outgoing::undelivered_cause(shared, leg);
@@ -134,29 +134,29 @@ fn take(shared: &Arc<Shared>, leg: LegId, event: SipEvent) {
                 sip_call_id: String::new(),
                 cause: Cause::from_status(status),
                 forward,
-                other_than: None,
+                failed_address: None,
                 quality: None,
             };
             report_event(shared, leg, ended);
         }
         SipEvent::Timeout => {
-            report_event(shared, leg, outgoing::failure_event(shared, leg, Cause::SILENCE));
+            report_event(shared, leg, outgoing::failure_event(shared, leg, Cause::NO_RESPONSE));
         }
-        SipEvent::Cancelled => report_event(shared, leg, ended(Cause::CANCELLED)),
+        SipEvent::Cancelled => report_event(shared, leg, ended_event(Cause::CANCELLED)),
         // Our timers gave up on this leg. `apply` ignores `Cause::NO_RESPONSE` if another node owns the call by now.
-        SipEvent::Ended { by: LegEndedBy::Lost, .. } => report_event(shared, leg, ended(Cause::SILENCE)),
+        SipEvent::Ended { by: LegEndedBy::Lost, .. } => report_event(shared, leg, ended_event(Cause::NO_RESPONSE)),
         SipEvent::Ended { by, q850 } => {
             let q850 = q850.unwrap_or(Cause::NORMAL.q850);
             if let Some(sip) = shared.legs.sip_leg(leg).filter(|_| by == LegEndedBy::Peer) {
                 // The 200 is sent once the end of the leg is committed; see `end_committed`.
                 shared.legs.unanswered_byes.lock().insert(leg, sip);
             }
-            let cause = if by == LegEndedBy::Peer && leaves_unheard(shared, leg) {
+            let cause = if by == LegEndedBy::Peer && bye_crossed_answer(shared, leg) {
                 Cause::CANCELLED
             } else {
                 Cause { q850, ..Cause::NORMAL }
             };
-            report_event(shared, leg, ended(cause));
+            report_event(shared, leg, ended_event(cause));
         }
         SipEvent::Moved => roaming::on_moved(shared, leg),
         SipEvent::Reinvited { sdp } => renegotiation::on_offer(shared, leg, sdp.as_deref()),
@@ -170,8 +170,8 @@ fn take(shared: &Arc<Shared>, leg: LegId, event: SipEvent) {
         SipEvent::AckTimeout => {
             info!(%leg, "ACK timeout; ending the leg");
             missing_ack::on_answer_ack_timeout(shared, leg);
-            let refuse = |entry: &mut LegEntry| entry.refused = Some(Cause::SILENCE);
-            shared.legs.with_entry(leg, refuse);
+            let set_cause = |entry: &mut LegEntry| entry.failure_cause = Some(Cause::NO_RESPONSE);
+            shared.legs.with_entry(leg, set_cause);
         }
         SipEvent::Acked { sdp: None } => {
             if shared.legs.with_entry(leg, |entry| entry.is_negotiated()) == Some(false) {
@@ -184,13 +184,13 @@ fn take(shared: &Arc<Shared>, leg: LegId, event: SipEvent) {
             resume::reinvite_if_moved(shared, leg);
         }
         SipEvent::Replied { status: 408 } => {
-            let may_return = shared.legs.with_entry(leg, |entry| entry.is_reconnect_pending());
-            let may_return = may_return.unwrap_or_default();
-            shared.silent.on_probe_failed(leg, may_return, Instant::now());
+            let may_reconnect = shared.legs.with_entry(leg, |entry| entry.is_reconnect_pending());
+            let may_reconnect = may_reconnect.unwrap_or_default();
+            shared.rtp_timeouts.on_probe_failed(leg, may_reconnect, Instant::now());
         }
-        SipEvent::Replied { status: 481 } => denied(shared, leg),
-        SipEvent::Replied { .. } => shared.silent.on_probe_answered(leg, Instant::now()),
-        SipEvent::Reacknowledged => shared.silent.on_repeated_ack(leg, Instant::now()),
+        SipEvent::Replied { status: 481 } => on_unknown_dialog(shared, leg),
+        SipEvent::Replied { .. } => shared.rtp_timeouts.on_probe_answered(leg, Instant::now()),
+        SipEvent::Reacknowledged => shared.rtp_timeouts.on_repeated_ack(leg, Instant::now()),
         SipEvent::ReinviteAnswered { sdp: None } => {
             // The empty answer fails to parse, which resolves any outstanding offer as unacceptable.
             fax::on_answer(shared, leg, "");

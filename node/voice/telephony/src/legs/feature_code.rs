@@ -20,35 +20,35 @@ const TONE_SAMPLES: usize = 4_800;
 impl NodeLegs {
     /// Plays the result once all its parts are rendered.
     pub(super) fn play_feature_code_result(&self, play: (LegId, PlayToken), report: FeatureCodeReport) {
-        let own = self.clone();
+        let this = self.clone();
         task::spawn(async move {
-            let clip = put_together(&own.shared, &report).await;
-            own.play_clip(play, clip);
+            let clip = render_report(&this.shared, &report).await;
+            this.play_clip(play, clip);
         });
     }
 }
 
-async fn put_together(shared: &Shared, report: &FeatureCodeReport) -> Clip {
+async fn render_report(shared: &Shared, report: &FeatureCodeReport) -> Clip {
     let tone = match report.result {
-        ConfirmationTone::Done => Tone::Confirmation,
-        ConfirmationTone::Refused => Tone::Refusal,
+        ConfirmationTone::Success => Tone::Confirmation,
+        ConfirmationTone::Error => Tone::Refusal,
     };
     let tone = tone.clip();
     let mut samples: Vec<i16> = tone.pcm().iter().take(TONE_SAMPLES).copied().collect();
-    for said in &report.said {
-        samples.extend(say(shared, report, said).await);
+    for phrase in &report.phrases {
+        samples.extend(render_phrase(shared, report, phrase).await);
     }
     Clip::from_pcm(samples)
 }
 
-async fn say(shared: &Shared, report: &FeatureCodeReport, said: &ReportPhrase) -> Vec<i16> {
-    if let ReportPhrase::Name { text, .. } = said {
+async fn render_phrase(shared: &Shared, report: &FeatureCodeReport, phrase: &ReportPhrase) -> Vec<i16> {
+    if let ReportPhrase::Name { text, .. } = phrase {
         let utterance = Utterance::new(None, text);
-        let spoken = shared.voices.synthesize_and_share(&utterance, limits::VALUE_SPOKEN);
-        match spoken.await {
+        let synthesis = shared.tts.synthesize_and_share(&utterance, limits::TTS_VALUE_TIMEOUT);
+        match synthesis.await {
             Ok(clip) => return clip.pcm().to_vec(),
-            Err(why) => debug!(%why, "TTS failed for a name; announcing its number instead"),
+            Err(reason) => debug!(%reason, "TTS failed for a name; announcing its number instead"),
         }
     }
-    system_prompt(shared, report.language, Phrase::Report(said)).pcm().to_vec()
+    system_prompt(shared, report.language, Phrase::Report(phrase)).pcm().to_vec()
 }

@@ -18,9 +18,9 @@ use super::super::Shared;
 use crate::audio::srtp_policy::is_secure_flow;
 
 /// The SDP transport profile of an opportunistic offer.
-const OPEN: &str = " RTP/AVP ";
+const OPPORTUNISTIC_PROFILE: &str = " RTP/AVP ";
 /// The SDP transport profile of a strict offer.
-const STRICT: &str = " RTP/SAVP ";
+const STRICT_PROFILE: &str = " RTP/SAVP ";
 
 /// Cache capacity. The cache is cleared when it is full.
 const PHONES_MAX: usize = 10_000;
@@ -33,9 +33,9 @@ pub(super) type PhoneContact = (String, IpAddr);
 pub(super) struct OptionalSrtpPhones(Mutex<BTreeSet<PhoneContact>>);
 
 impl OptionalSrtpPhones {
-    fn note(&self, phone: PhoneContact, is_open: bool) {
+    fn record(&self, phone: PhoneContact, is_opportunistic: bool) {
         let mut phones = self.0.lock();
-        if !is_open {
+        if !is_opportunistic {
             phones.remove(&phone);
             return;
         }
@@ -51,7 +51,7 @@ impl OptionalSrtpPhones {
 pub(super) struct OfferVariants {
     pub(super) first: String,
     /// Tried in order if the far end rejects `first`.
-    pub(super) others: Vec<String>,
+    pub(super) fallbacks: Vec<String>,
     /// Set if the phone is offered both the strict and the opportunistic variants.
     pub(super) phone: Option<PhoneContact>,
 }
@@ -61,35 +61,35 @@ pub(super) struct OfferVariants {
 pub(super) fn offer_variants(
     shared: &Shared,
     (target, flow): (&LegTarget, &Flow),
-    secure: EncryptionPolicy,
-    (offer, fuller): (String, Option<String>),
+    encryption: EncryptionPolicy,
+    (offer, extended): (String, Option<String>),
 ) -> OfferVariants {
-    let has_two = target.flow.is_some() && secure == EncryptionPolicy::Wanted && is_secure_flow(flow);
-    if !has_two || !offer.contains(OPEN) {
-        return OfferVariants { first: offer, others: fuller.into_iter().collect(), phone: None };
+    let has_variants = target.flow.is_some() && encryption == EncryptionPolicy::Preferred && is_secure_flow(flow);
+    if !has_variants || !offer.contains(OPPORTUNISTIC_PROFILE) {
+        return OfferVariants { first: offer, fallbacks: extended.into_iter().collect(), phone: None };
     }
     let phone = (target.uri.clone(), flow.remote.ip());
-    let is_open = shared.legs.open.0.lock().contains(&phone);
-    let both = |open: String| {
-        let strict = open.replacen(OPEN, STRICT, 1);
-        if is_open { [open, strict] } else { [strict, open] }
+    let is_opportunistic = shared.legs.unencrypted_phones.0.lock().contains(&phone);
+    let both_variants = |opportunistic: String| {
+        let strict = opportunistic.replacen(OPPORTUNISTIC_PROFILE, STRICT_PROFILE, 1);
+        if is_opportunistic { [opportunistic, strict] } else { [strict, opportunistic] }
     };
-    let [first, second] = both(offer);
-    let fuller = fuller.into_iter().flat_map(both);
-    OfferVariants { first, others: std::iter::once(second).chain(fuller).collect(), phone: Some(phone) }
+    let [first, second] = both_variants(offer);
+    let extended = extended.into_iter().flat_map(both_variants);
+    OfferVariants { first, fallbacks: std::iter::once(second).chain(extended).collect(), phone: Some(phone) }
 }
 
 /// Records which variant of our initial offer was sent last: the far end's answer refers to it, and later offers build
 /// on it.
 pub(super) fn record_accepted_variant(shared: &Shared, leg: LegId) {
-    let taken = shared.legs.with_entry(leg, |entry| {
+    let accepted = shared.legs.with_entry(leg, |entry| {
         let offer = entry.sip.as_ref().and_then(Leg::dialog)?.local_sdp?;
-        let is_open = !offer.contains(STRICT);
+        let is_opportunistic = !offer.contains(STRICT_PROFILE);
         entry.session.as_mut()?.set_sent_offer(offer);
-        Some((entry.insists.clone()?, is_open))
+        Some((entry.srtp_fallback.clone()?, is_opportunistic))
     });
-    if let Some((phone, is_open)) = taken.flatten() {
-        shared.legs.open.note(phone, is_open);
+    if let Some((phone, is_opportunistic)) = accepted.flatten() {
+        shared.legs.unencrypted_phones.record(phone, is_opportunistic);
     }
 }
 
@@ -98,17 +98,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn phones_are_forgotten_when_they_change_or_are_too_many() {
+    fn cache_evicts_changed_phones_and_clears_when_full() {
         let phones = OptionalSrtpPhones::default();
         let phone = |number: usize| (format!("sip:{number}@h"), IpAddr::from([192, 0, 2, 9]));
-        let knows = |number| phones.0.lock().contains(&phone(number));
-        phones.note(phone(1), true);
-        assert!(knows(1) && !knows(2));
-        phones.note(phone(1), false);
-        assert!(!knows(1), "the phone now uses SRTP");
+        let is_cached = |number| phones.0.lock().contains(&phone(number));
+        phones.record(phone(1), true);
+        assert!(is_cached(1) && !is_cached(2));
+        phones.record(phone(1), false);
+        assert!(!is_cached(1), "the phone now uses SRTP");
         for number in 0..=PHONES_MAX {
-            phones.note(phone(number), true);
+            phones.record(phone(number), true);
         }
-        assert!(knows(PHONES_MAX) && !knows(1));
+        assert!(is_cached(PHONES_MAX) && !is_cached(1));
     }
 }

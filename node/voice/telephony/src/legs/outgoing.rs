@@ -18,13 +18,13 @@ use strowger_supervisor::task;
 use tracing::{debug, warn};
 
 use super::super::{Shared, SipPorts};
-use super::{LegEntry, LegTable, NodeLegs, connected_party, ended, optional_srtp, report_event};
+use super::{LegEntry, LegTable, NodeLegs, connected_party, ended_event, optional_srtp, report_event};
 use crate::audio::allowed_hosts::FarEnd;
 use crate::audio::media_policy::MediaPolicy;
 use crate::audio::overload;
 use crate::audio::session::{MediaSession, SessionError};
 use crate::audio::srtp_policy::{effective_mode, is_encrypted_only, is_secure_flow};
-use crate::failover::interface::is_this_machine;
+use crate::failover::interface::is_local_host;
 use crate::failover::orphaned_legs;
 use crate::limits;
 use crate::network::transports;
@@ -37,8 +37,8 @@ use crate::trunk::routing;
 
 /// How long to wait for a phone to release the INVITE of a failed node. If it has just answered, it retransmits its 200
 /// within this time and can be sent a BYE; a new INVITE before that would find it busy.
-const RUNG_MAX: Duration = Duration::from_secs(2);
-const RUNG_LOOK: Duration = Duration::from_millis(10);
+const STALE_CALL_TIMEOUT: Duration = Duration::from_secs(2);
+const STALE_CALL_POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// The call's anchor address and trunk, which select the source address of a request.
 type Origin<'a> = (IpAddr, Option<&'a TenantKey<TrunkName>>);
@@ -64,118 +64,118 @@ pub(crate) fn is_trunk_host(shared: &Shared, host: IpAddr) -> bool {
     let state = shared.state.read();
     let mut trunks = state.sites.values().flat_map(|row| row.site.trunks.values());
     trunks.any(|trunk| {
-        let addresses = dns::hosts(trunk).flat_map(|uri| shared.names.addresses(&uri));
-        addresses.map(|address| address.to_canonical()).any(|one| one == host)
+        let addresses = dns::hosts(trunk).flat_map(|uri| shared.dns_cache.addresses(&uri));
+        addresses.map(|address| address.to_canonical()).any(|address| address == host)
     })
 }
 
 /// Time without a response after which the call fails over to the host's next address.
-const ADDRESS_HEARD_WITHIN: Duration = Duration::from_secs(2);
+const ADDRESS_FAILOVER_TIMEOUT: Duration = Duration::from_secs(2);
 /// Time after which the unresponsive leg ends, so that the next attempt can use its channel if no other is free.
-const ADDRESS_GIVEN_UP: Duration = Duration::from_secs(3);
+const ADDRESS_ABORT_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// A phone that has not sent 100 or 180 by then, after three INVITE retransmissions, is unreachable. The next phone or
 /// agent is tried, or the call fails.
-const PHONE_HEARD_WITHIN: Duration = Duration::from_secs(4);
+const PHONE_RESPONSE_TIMEOUT: Duration = Duration::from_secs(4);
 /// The shorter timeout (two retransmissions) for a phone that did not respond to its last INVITE and has sent nothing
 /// since.
-const SILENT_HEARD_WITHIN: Duration = Duration::from_secs(2);
+const UNRESPONSIVE_PHONE_TIMEOUT: Duration = Duration::from_secs(2);
 
 impl LegTable {
     /// Logs a media setup failure, at most once per [`limits::OVERLOAD_LOG_INTERVAL`], because port exhaustion affects
     /// every call.
-    pub(super) fn log_no_audio(&self, leg: LegId, why: &SessionError) {
-        let mut noted = self.without_audio.lock();
-        let (last, others) = *noted;
-        if last.is_some_and(|last| last.elapsed() < limits::FULL_NOTE_INTERVAL) {
-            noted.1 += 1;
+    pub(super) fn log_no_audio(&self, leg: LegId, reason: &SessionError) {
+        let mut throttle = self.no_audio_log.lock();
+        let (last, suppressed) = *throttle;
+        if last.is_some_and(|last| last.elapsed() < limits::OVERLOAD_LOG_INTERVAL) {
+            throttle.1 += 1;
             return;
         }
-        *noted = (Some(Instant::now()), 0);
-        warn!(code = "SW0301", %leg, %why, others, "cannot set up media; ending the leg");
+        *throttle = (Some(Instant::now()), 0);
+        warn!(code = "SW0301", %leg, %reason, suppressed, "cannot set up media; ending the leg");
     }
 }
 
 /// The RTP port priority of a call's legs. If one extension places many emergency calls, only the first ones get the
 /// last ports.
-fn need(state: &State, call: &CallRow) -> PortPriority {
+fn call_port_priority(state: &State, call: &CallRow) -> PortPriority {
     if call.emergency.is_some() && state.has_emergency_precedence(call) {
         PortPriority::Urgent
     } else {
-        PortPriority::Ordinary
+        PortPriority::Normal
     }
 }
 
 /// How long to wait for a phone's first response to an INVITE.
-fn phone_patience(shared: &Shared, call: &CallRow, leg: LegId) -> Duration {
+fn phone_response_timeout(shared: &Shared, call: &CallRow, leg: LegId) -> Duration {
     let state = shared.state.read();
-    let was_silent = |leg| state.was_unresponsive(&call.tenant, leg);
-    if call.leg(leg).is_some_and(was_silent) { SILENT_HEARD_WITHIN } else { PHONE_HEARD_WITHIN }
+    let was_unresponsive = |leg| state.was_unresponsive(&call.tenant, leg);
+    if call.leg(leg).is_some_and(was_unresponsive) { UNRESPONSIVE_PHONE_TIMEOUT } else { PHONE_RESPONSE_TIMEOUT }
 }
 
 /// Reserves ports from the calling extension's quota for each additional forked phone, so that one extension cannot
 /// exhaust the ports by ringing many phones. The first phone's ports were reserved at call setup. Agents are exempt,
 /// since each is offered one call at a time.
-fn further_ports(shared: &Shared, call: &CallRow, leg: LegId) -> Result<Option<RtpPortPermit>, Cause> {
+fn reserve_fork_ports(shared: &Shared, call: &CallRow, leg: LegId) -> Result<Option<RtpPortPermit>, Cause> {
     let is_phone = |row: &LegRow| matches!(row.role, LegRole::Extension(_));
     let earlier = call.legs.iter().filter(|row| row.id < leg);
     let mut earlier = earlier.filter(|row| row.is_live());
-    let is_further = call.leg(leg).is_some_and(is_phone) && earlier.any(is_phone);
+    let is_additional = call.leg(leg).is_some_and(is_phone) && earlier.any(is_phone);
     let extension = call.from.extension.as_ref();
-    let Some(extension) = extension.filter(|_| is_further && call.emergency.is_none()) else {
+    let Some(extension) = extension.filter(|_| is_additional && call.emergency.is_none()) else {
         return Ok(None);
     };
-    let own = (call.tenant.clone(), extension.clone());
-    if shared.state.read().is_fixed_device(&own) {
+    let caller_key = (call.tenant.clone(), extension.clone());
+    if shared.state.read().is_fixed_device(&caller_key) {
         return Ok(None);
     }
-    let ports = shared.extensions.reserve_ports(&own, 1);
+    let ports = shared.extension_limits.reserve_ports(&caller_key, 1);
     if ports.is_none() {
-        debug!(%leg, caller = %own.1, "not ringing phone: the caller has reached its RTP port limit");
+        debug!(%leg, caller = %caller_key.1, "not ringing phone: the caller has reached its RTP port limit");
     }
     ports.map(Some).ok_or(Cause::CONGESTION)
 }
 
 impl NodeLegs {
     pub(super) fn port_priority(&self, leg: LegId) -> PortPriority {
-        let priority = self.shared.with_call(leg, |state, call| Some(need(state, call)));
-        priority.unwrap_or(PortPriority::Ordinary)
+        let priority = self.shared.with_call(leg, |state, call| Some(call_port_priority(state, call)));
+        priority.unwrap_or(PortPriority::Normal)
     }
 
     /// The media policy for a leg's session; `None` if there is no such leg.
     pub(super) fn media_policy(&self, leg: LegId) -> Option<MediaPolicy> {
         let shared = &self.shared;
-        let known = |entry: &mut LegEntry| {
-            let place = (entry.address, entry.far.host);
-            (entry.call, place, is_encrypted_only(&entry.offer))
+        let read = |entry: &mut LegEntry| {
+            let addresses = (entry.address, entry.far_end.host);
+            (entry.call, addresses, is_encrypted_only(&entry.offer))
         };
-        let (call, place, insists) = shared.legs.with_entry(leg, known)?;
-        let (trunk, secure) = {
+        let (call, addresses, requires_srtp) = shared.legs.with_entry(leg, read)?;
+        let (trunk, encryption) = {
             let state = shared.state.read();
             let call = state.calls.get(&call);
             let row = call.and_then(|call| Some((call, call.leg(leg)?)));
             let trunk = row.and_then(|(call, row)| State::trunk_of(call, row));
-            let secure = row.map(|(call, row)| {
-                let secure = state.leg_security(call, row);
-                effective_mode(secure, state.is_emergency_call(call), insists)
+            let encryption = row.map(|(call, row)| {
+                let encryption = state.leg_security(call, row);
+                effective_mode(encryption, state.is_emergency_call(call), requires_srtp)
             });
-            (trunk, secure.unwrap_or_default())
+            (trunk, encryption.unwrap_or_default())
         };
-        Some(MediaPolicy::new(shared, call, place, trunk.as_ref()).with_srtp(secure))
+        Some(MediaPolicy::new(shared, call, addresses, trunk.as_ref()).with_srtp(encryption))
     }
 
     /// The caller's codecs to offer to another party: those of its session or, while the codec can still change, all
     /// permitted codecs in its offer.
     fn codecs_of(&self, caller: LegId) -> Vec<Codec> {
-        let terms = self.media_policy(caller);
+        let policy = self.media_policy(caller);
         let may_upgrade = self.shared.engine.has_capacity(MediaWorkload::Transcoding);
-        let known = |entry: &mut LegEntry| match &entry.session {
+        let read_codecs = |entry: &mut LegEntry| match &entry.session {
             Some(session) if !(entry.may_upgrade && may_upgrade) => session.codecs(),
             _ => entry.offer.codecs.clone(),
         };
-        let mut codecs = self.shared.legs.with_entry(caller, known).unwrap_or_default();
-        if let Some(terms) = terms {
-            codecs.retain(|codec| terms.accepted_codecs().contains(codec));
+        let mut codecs = self.shared.legs.with_entry(caller, read_codecs).unwrap_or_default();
+        if let Some(policy) = policy {
+            codecs.retain(|codec| policy.accepted_codecs().contains(codec));
         }
         codecs
     }
@@ -187,15 +187,15 @@ impl NodeLegs {
             Some(legs.filter(|leg| *leg != caller).collect())
         })?;
         let legs = self.shared.legs.legs.lock();
-        let agreed = |leg: &LegId| {
+        let negotiated = |leg: &LegId| {
             let entry = legs.get(leg).filter(|entry| !entry.ended)?;
-            let agreed = entry.session.as_ref()?.agreed.as_ref()?;
-            Some((entry.answered, agreed.codec))
+            let negotiated = entry.session.as_ref()?.negotiated.as_ref()?;
+            Some((entry.answered, negotiated.codec))
         };
         // Prefer an answered leg to one with early media.
-        let agreed = others.iter().filter_map(agreed);
-        let agreed = agreed.max_by_key(|(is_answered, _)| *is_answered);
-        agreed.map(|(_, codec)| codec)
+        let negotiated = others.iter().filter_map(negotiated);
+        let negotiated = negotiated.max_by_key(|(is_answered, _)| *is_answered);
+        negotiated.map(|(_, codec)| codec)
     }
 
     /// Whether a leg's phone still has an INVITE or call from a failed node, or from the consultation that preceded a
@@ -208,8 +208,8 @@ impl NodeLegs {
         if state.rings_in_consult(call, target) {
             return true;
         }
-        let mut lost = state.orphaned_legs.values().filter_map(|row| row.target.as_ref());
-        lost.any(|lost| lost.uri == target.uri)
+        let mut orphaned = state.orphaned_legs.values().filter_map(|row| row.target.as_ref());
+        orphaned.any(|orphan| orphan.uri == target.uri)
     }
 
     /// Sends the INVITE as soon as the phone's old call is over.
@@ -217,16 +217,16 @@ impl NodeLegs {
         orphaned_legs::end_due_legs(&self.shared);
         // The entry lets a hangup during the wait end the leg, which `is_invite_pending` then sees.
         self.shared.legs.insert_placeholder(call, leg);
-        let (own, call) = (self.clone(), call.clone());
+        let (this, call) = (self.clone(), call.clone());
         task::spawn(async move {
-            let until = Instant::now() + RUNG_MAX;
+            let deadline = Instant::now() + STALE_CALL_TIMEOUT;
             let mut is_cancelled = false;
-            while own.has_stale_call(&call, leg) && Instant::now() < until {
-                is_cancelled = is_cancelled || own.cancel_if_reconnected(&call, leg).is_some();
-                tokio::time::sleep(RUNG_LOOK).await;
+            while this.has_stale_call(&call, leg) && Instant::now() < deadline {
+                is_cancelled = is_cancelled || this.cancel_if_reconnected(&call, leg).is_some();
+                tokio::time::sleep(STALE_CALL_POLL_INTERVAL).await;
             }
-            if own.is_invite_pending(&call, leg) {
-                own.invite_when_connected(&call, leg);
+            if this.is_invite_pending(&call, leg) {
+                this.invite_when_connected(&call, leg);
             }
         });
     }
@@ -234,8 +234,8 @@ impl NodeLegs {
     /// Sends the INVITE, or reports the leg as ended if that fails.
     pub(super) fn send_invite(&self, call: &CallRow, leg: LegId) {
         if let Err(cause) = self.try_invite(call, leg) {
-            self.shared.legs.ensure(call, leg, false);
-            report_event(&self.shared, leg, ended(cause));
+            self.shared.legs.ensure_entry(call, leg, false);
+            report_event(&self.shared, leg, ended_event(cause));
         }
     }
 
@@ -245,50 +245,50 @@ impl NodeLegs {
         orphaned_legs::end_due_legs(shared);
         let row = call.leg(leg).ok_or(Cause::FAILURE)?;
         let target = row.target.as_ref().ok_or(Cause::FAILURE)?;
-        let (way, flow) = self.invite_route(call, leg, target)?;
+        let (route, flow) = self.invite_route(call, leg, target)?;
         // On a timeout or rejection, the call fails over to another address of this host.
-        let other_than = Some(flow.remote).filter(|_| way.flows.len() > 1);
-        let secure = shared.state.read().leg_security(call, row);
-        if secure == EncryptionPolicy::Required && !is_secure_flow(&flow) {
+        let tried_address = Some(flow.remote).filter(|_| route.flows.len() > 1);
+        let encryption = shared.state.read().leg_security(call, row);
+        if encryption == EncryptionPolicy::Required && !is_secure_flow(&flow) {
             // The SDP would expose the SRTP keys to anyone on the path.
             return Err(Cause::UNENCRYPTED);
         }
         let caller = call.caller().map(|row| row.id);
         let address = shared.address_facing(call.address, &flow);
         let role = row.transport_role();
-        let far = FarEnd::for_callee(role, target, flow.remote.ip());
-        let need = need(&shared.state.read(), call);
+        let far_end = FarEnd::for_callee(role, target, flow.remote.ip());
+        let priority = call_port_priority(&shared.state.read(), call);
         // When an emergency service answers, the caller's ports must be open.
-        let urgent = caller.filter(|_| call.emergency.is_some());
-        if let Some(Err(SessionError::Open(_))) = urgent.map(|caller| self.make_answer(caller)) {
+        let emergency_caller = caller.filter(|_| call.emergency.is_some());
+        if let Some(Err(SessionError::Open(_))) = emergency_caller.map(|caller| self.make_answer(caller)) {
             return Err(Cause::CONGESTION);
         }
         // A supervisor hears a narrowband (4 kHz) mix, so the caller's codecs do not matter.
-        let talks = caller.filter(|_| !matches!(role, LegRole::Supervisor(_)));
-        let codecs = talks.map_or_else(Vec::new, |caller| self.codecs_of(caller));
-        let ports = further_ports(shared, call, leg)?;
+        let codec_source = caller.filter(|_| !matches!(role, LegRole::Supervisor(_)));
+        let codecs = codec_source.map_or_else(Vec::new, |caller| self.codecs_of(caller));
+        let ports = reserve_fork_ports(shared, call, leg)?;
         let trunk = State::trunk_of(call, row);
-        let terms = MediaPolicy::new(shared, call.id, (address, far.host), trunk.as_ref()).with_srtp(secure);
-        let terms = overload::restrict_codecs(shared, terms, &codecs)?;
-        let session = MediaSession::open(&shared.engine, leg, (&terms, need), far, codecs);
-        let mut session = session.map_err(|why| {
-            shared.legs.log_no_audio(leg, &why);
+        let policy = MediaPolicy::new(shared, call.id, (address, far_end.host), trunk.as_ref()).with_srtp(encryption);
+        let policy = overload::restrict_codecs(shared, policy, &codecs)?;
+        let session = MediaSession::open(&shared.engine, leg, (&policy, priority), far_end, codecs);
+        let mut session = session.map_err(|reason| {
+            shared.legs.log_no_audio(leg, &reason);
             Cause::CONGESTION
         })?;
-        if target.flow.is_some() && is_browser(&way.uri) {
+        if target.flow.is_some() && is_browser(&route.uri) {
             session.enable_webrtc();
         }
         let offer = session.offer();
         // A carrier is offered G.722 only if the site lists it explicitly.
-        let may_be_wide = trunk.is_none() || !terms.codecs.is_empty();
-        let fuller = session.fallback_offer().filter(|_| may_be_wide);
-        let offers = optional_srtp::offer_variants(shared, (target, &flow), secure, (offer, fuller));
+        let allows_wideband = trunk.is_none() || !policy.codecs.is_empty();
+        let extended = session.fallback_offer().filter(|_| allows_wideband);
+        let offers = optional_srtp::offer_variants(shared, (target, &flow), encryption, (offer, extended));
         let mut entry = LegEntry::new(call.id, address, false);
         entry.session = Some(session);
-        entry.ports = ports;
-        entry.far = far;
-        entry.other_than = other_than;
-        entry.insists = offers.phone;
+        entry.port_permit = ports;
+        entry.far_end = far_end;
+        entry.tried_address = tried_address;
+        entry.srtp_fallback = offers.phone;
         let recovery = shared.legs.with_entry(leg, |old| old.recovery.clone()).flatten();
         entry.recovery.clone_from(&recovery);
         let continued = row.continued_epoch();
@@ -300,66 +300,66 @@ impl NodeLegs {
         endpoint.correlate(&entry.sip_call_id, call.legs.iter().map(|leg| &leg.sip_call_id));
         // Before the INVITE is sent: events for a leg without an entry are dropped.
         shared.legs.insert(leg, entry);
-        let mut to = way.uri.clone();
+        let mut to = route.uri.clone();
         to.params.clear();
         to.headers.clear();
-        let shown = connected_party::caller_id_for(shared, call, leg, role);
-        let (patience, language) = {
+        let caller_identity = connected_party::caller_id_for(shared, call, leg, role);
+        let (trunk_timeout, language) = {
             let state = shared.state.read();
             let language = late_notice::language(&state, call, role);
             (state.trunk_timeout(call, row), language)
         };
-        let heard_within = phone_patience(shared, call, leg);
-        let parts = |entry: &mut LegEntry| entry.late_notice.language = language;
-        shared.legs.with_entry(leg, parts);
-        let patience = patience.map(|known| {
-            let end = known.end_ms.map(Duration::from_millis);
-            let next = Duration::from_millis(known.next_ms);
-            patience_of(next, end, other_than.is_some())
+        let phone_timeout = phone_response_timeout(shared, call, leg);
+        let set_language = |entry: &mut LegEntry| entry.late_notice.language = language;
+        shared.legs.with_entry(leg, set_language);
+        let timeouts = trunk_timeout.map(|timeouts| {
+            let abort_after = timeouts.end_ms.map(Duration::from_millis);
+            let failover_after = Duration::from_millis(timeouts.failover_ms);
+            address_timeouts(failover_after, abort_after, tried_address.is_some())
         });
-        let mut headers = caller_id::asserted_identity_headers(&shown, role, &way.host, way.account.as_deref());
-        let asked = auto_answer::headers(&shared.state.read(), call, role, &way.host);
+        let mut headers = caller_id::asserted_identity_headers(&caller_identity, role, &route.host, route.account.as_deref());
+        let auto_answer_headers = auto_answer::headers(&shared.state.read(), call, role, &route.host);
         match recovery {
             Some(recovery) => headers.extend(recovery.replaces.map(|dialog| (HeaderName::Replaces, dialog))),
-            None => headers.extend(asked),
+            None => headers.extend(auto_answer_headers),
         }
         headers.extend(trunk.is_some().then(early_media_supported));
-        headers.extend(diversion::headers(shared, call, row, &to, &way.host));
+        headers.extend(diversion::headers(shared, call, row, &to, &route.host));
         // Another PBX may loop the call back to us; a registered phone will not.
         if target.flow.is_none() {
             headers.extend(self.max_forwards(call));
         }
-        let mut from = caller_id::outbound_from_header(&shown, &way.host, way.account.as_deref());
-        if let Some(anonymous) = from.display.as_mut().filter(|_| shown.hidden) {
-            anonymous.insert_str(0, shared.state.read().name_prefix(call, role));
+        let mut from = caller_id::outbound_from_header(&caller_identity, &route.host, route.account.as_deref());
+        if let Some(display_name) = from.display.as_mut().filter(|_| caller_identity.hidden) {
+            display_name.insert_str(0, shared.state.read().name_prefix(call, role));
         }
         let spec = InviteSpec {
             token,
-            target: way.uri,
+            target: route.uri,
             flow,
-            route: way.route,
+            route: route.route,
             from,
             to: NameAddr::new(to),
             sdp: Some(offers.first),
-            other_sdps: offers.others,
+            fallback_sdps: offers.fallbacks,
             headers,
-            credentials: way.credentials,
+            credentials: route.credentials,
             resumed_epoch: continued.map(|_| call.epoch),
             // A carrier bills an answer that crosses our CANCEL, so it must count towards the limits.
-            keeps_crossed: language.is_some() || matches!(role, LegRole::Trunk(..)),
-            heard_within: match patience {
-                Some((_, given_up)) => given_up,
-                None => Some(heard_within),
+            reports_crossed: language.is_some() || matches!(role, LegRole::Trunk(..)),
+            response_timeout: match timeouts {
+                Some((_, abort_after)) => abort_after,
+                None => Some(phone_timeout),
             },
         };
         let sip = endpoint
             .invite_with_router(spec, routing::router(shared, trunk.as_ref()), leg_events::sink(shared, leg))
-            .map_err(|why| {
-                warn!(%leg, %why, "cannot create leg");
+            .map_err(|reason| {
+                warn!(%leg, %reason, "cannot create leg");
                 Cause::CONGESTION
             })?;
-        if let Some((next, _)) = patience {
-            self.watch(leg, sip.clone(), next, (flow.remote, other_than));
+        if let Some((failover_after, _)) = timeouts {
+            self.watch_for_response(leg, sip.clone(), failover_after, (flow.remote, tried_address));
         }
         shared.legs.with_entry(leg, |entry| entry.sip = Some(sip));
         Ok(())
@@ -368,9 +368,9 @@ impl NodeLegs {
     /// Max-Forwards for the outgoing legs of a call: the caller's value minus one.
     fn max_forwards(&self, call: &CallRow) -> Option<(HeaderName, String)> {
         let caller = call.caller()?.id;
-        let kept = self.shared.legs.with_entry(caller, |entry| entry.kept.clone());
-        let left = kept.flatten()?.max_forwards()?.saturating_sub(1);
-        Some((HeaderName::MaxForwards, left.to_string()))
+        let invite = self.shared.legs.with_entry(caller, |entry| entry.stored_invite.clone());
+        let remaining = invite.flatten()?.max_forwards()?.saturating_sub(1);
+        Some((HeaderName::MaxForwards, remaining.to_string()))
     }
 
     /// The route to a leg's far end, and the flow selected from it.
@@ -382,68 +382,68 @@ impl NodeLegs {
     ) -> Result<(InviteRoute, Flow), Cause> {
         let trunk = call.leg(leg).and_then(|row| State::trunk_of(call, row));
         let uri = Uri::parse(&target.uri).ok_or(Cause::UNKNOWN_NUMBER)?;
-        let unreachable = no_way(trunk.is_some(), target);
-        let draw = carrier::draw(&self.shared, trunk.as_ref(), call.id);
-        let place = bindings::current_target(&self.shared.state.read(), call, leg, target);
-        let flows = self.flows((call.address, trunk.as_ref()), &place, &uri, draw);
-        let seen_as = self.shared.advertised_address_over(&flows, call.address);
-        let mut way = InviteRoute::new(uri, flows, route_set(target), seen_as);
+        let unreachable = unreachable_cause(trunk.is_some(), target);
+        let srv_seed = carrier::srv_seed(&self.shared, trunk.as_ref(), call.id);
+        let current_target = bindings::current_target(&self.shared.state.read(), call, leg, target);
+        let flows = self.flows((call.address, trunk.as_ref()), &current_target, &uri, srv_seed);
+        let advertised = self.shared.advertised_address_over(&flows, call.address);
+        let mut route = InviteRoute::new(uri, flows, route_set(target), advertised);
         if let Some(trunk) = trunk {
-            way = way.via_trunk(&self.shared, &trunk, call.address, draw);
+            route = route.via_trunk(&self.shared, &trunk, call.address, srv_seed);
         }
-        way.exclude_tried(&call.addresses_tried(leg));
-        let flow = way.flows.first().ok_or(unreachable)?;
+        route.exclude_tried(&call.addresses_tried(leg));
+        let flow = route.flows.first().ok_or(unreachable)?;
         let flow = self.flow_after_move(*flow, call.address, call.address);
-        Ok((way, flow))
+        Ok((route, flow))
     }
 
     /// Reports an outgoing leg that gets no response within `timeout`.
-    fn watch(&self, leg: LegId, sip: Leg, patience: Duration, (remote, other_than): (SocketAddr, Option<SocketAddr>)) {
+    fn watch_for_response(&self, leg: LegId, sip: Leg, timeout: Duration, (remote, failed_address): (SocketAddr, Option<SocketAddr>)) {
         let shared = Arc::clone(&self.shared);
         task::spawn(async move {
-            tokio::time::sleep(patience).await;
+            tokio::time::sleep(timeout).await;
             if sip.has_response() {
                 return;
             }
             // A node without a lease sends nothing, so a missing response proves nothing.
             if shared.cluster.lease_valid() {
-                shared.names.mark_unresponsive(remote);
+                shared.dns_cache.mark_unresponsive(remote);
             }
-            report_event(&shared, leg, LegEvent::Silent { other_than });
+            report_event(&shared, leg, LegEvent::NoResponse { failed_address });
         });
     }
 
     /// The flows to a phone, static device or trunk, best first. Only a host name yields several, ordered by
     /// `srv_seed`.
-    pub(crate) fn flows(&self, (address, trunk): Origin<'_>, target: &LegTarget, uri: &Uri, draw: u64) -> Vec<Flow> {
+    pub(crate) fn flows(&self, (address, trunk): Origin<'_>, target: &LegTarget, uri: &Uri, srv_seed: u64) -> Vec<Flow> {
         // With a Path, the next hop is its first proxy: the phone may not be directly reachable.
         let proxy = route_set(target).first();
         let proxy = proxy.and_then(|proxy| NameAddr::parse(proxy));
         let hop = Hop { uri: proxy.as_ref().map_or(uri, |proxy| &proxy.uri), is_proxy: proxy.is_some() };
         let Some(registered) = &target.flow else {
-            return flows_to(&self.shared, hop.uri, (address, trunk), draw);
+            return flows_to(&self.shared, hop.uri, (address, trunk), srv_seed);
         };
-        if registered.transport != Transport::Udp && self.connected(registered) {
+        if registered.transport != Transport::Udp && self.is_connected(registered) {
             return vec![to_sip_flow(registered)];
         }
         let host = registered.remote.ip();
-        let listens = hop.uri.socket_address().map(|named| named.ip());
-        let listens = listens.filter(|_| registered.transport == Transport::Tcp);
-        let mut hosts = std::iter::once(host).chain(listens);
+        let contact_host = hop.uri.socket_address().map(|contact| contact.ip());
+        let contact_host = contact_host.filter(|_| registered.transport == Transport::Tcp);
+        let mut hosts = std::iter::once(host).chain(contact_host);
         let is_trunk = hosts.any(|host| is_trunk_host(&self.shared, host));
         let address = self.shared.address_facing(address, &to_sip_flow(registered));
-        let flow = to_registered(registered, &hop, is_trunk, address, self.shared.ports);
+        let flow = registered_flow(registered, &hop, is_trunk, address, self.shared.ports);
         flow.into_iter().collect()
     }
 
     /// Whether the node that accepted a connection still holds its address, and the connection is not known to be lost
     /// (see [`bindings::current_target`]). For a local connection, also checks that it is open.
-    fn connected(&self, flow: &FlowRef) -> bool {
+    fn is_connected(&self, flow: &FlowRef) -> bool {
         let holder = self.shared.state.read().holder(flow.local.ip());
         let endpoint = self.shared.endpoint();
-        let stands = || endpoint.is_none_or(|endpoint| endpoint.is_flow_alive(&to_sip_flow(flow)));
-        let may_stand = flow.connection.is_some() || holder == Some(self.shared.node);
-        holder == Some(flow.node) && may_stand && stands()
+        let is_alive = || endpoint.is_none_or(|endpoint| endpoint.is_flow_alive(&to_sip_flow(flow)));
+        let may_be_alive = flow.connection.is_some() || holder == Some(self.shared.node);
+        holder == Some(flow.node) && may_be_alive && is_alive()
     }
 }
 
@@ -453,7 +453,7 @@ fn is_browser(contact: &Uri) -> bool {
 }
 
 /// The hangup cause for a leg that has no usable flow.
-fn no_way(is_trunk: bool, target: &LegTarget) -> Cause {
+fn unreachable_cause(is_trunk: bool, target: &LegTarget) -> Cause {
     // A trunk's host may not be resolved yet, in which case the next trunk is tried. A disconnected phone will
     // reconnect, so this must not count as a missed call for its agent.
     if is_trunk {
@@ -473,23 +473,23 @@ struct Hop<'a> {
 
 /// The response timeouts for one address: until failover, and until the leg is aborted. The trunk's timeouts are capped
 /// while its host has other addresses.
-fn patience_of(next: Duration, end: Option<Duration>, has_others: bool) -> (Duration, Option<Duration>) {
-    if has_others {
-        let end = end.map(|end| end.min(ADDRESS_GIVEN_UP));
-        return (next.min(ADDRESS_HEARD_WITHIN), end);
+fn address_timeouts(failover_after: Duration, abort_after: Option<Duration>, has_alternatives: bool) -> (Duration, Option<Duration>) {
+    if has_alternatives {
+        let abort_after = abort_after.map(|abort_after| abort_after.min(ADDRESS_ABORT_TIMEOUT));
+        return (failover_after.min(ADDRESS_FAILOVER_TIMEOUT), abort_after);
     }
-    (next, end)
+    (failover_after, abort_after)
 }
 
 /// The `Ended` event for a leg that was rejected or timed out. If the call may fail over to another address of the
 /// host, the event names the address that failed (RFC 3263 §4.3).
 pub(super) fn failure_event(shared: &Shared, leg: LegId, cause: Cause) -> LegEvent {
-    let called = shared.legs.with_entry(leg, |entry| entry.other_than).flatten();
+    let tried = shared.legs.with_entry(leg, |entry| entry.tried_address).flatten();
     LegEvent::Ended {
         sip_call_id: String::new(),
         cause,
         forward: Vec::new(),
-        other_than: called.filter(|_| matches!(cause.status, 408 | 500..=599)),
+        failed_address: tried.filter(|_| matches!(cause.status, 408 | 500..=599)),
         quality: None,
     }
 }
@@ -499,8 +499,8 @@ pub(super) fn undelivered_cause(shared: &Shared, leg: LegId) -> Cause {
 }
 
 /// The flows from a service address to the host of a URI, best first.
-pub(crate) fn flows_to(shared: &Shared, uri: &Uri, (from, trunk): Origin<'_>, draw: u64) -> Vec<Flow> {
-    let remotes = shared.names.remotes(uri, shared.families_at(from), draw);
+pub(crate) fn flows_to(shared: &Shared, uri: &Uri, (from, trunk): Origin<'_>, srv_seed: u64) -> Vec<Flow> {
+    let remotes = shared.dns_cache.remotes(uri, shared.families_at(from), srv_seed);
     let flow = |to: dns::ResolvedAddress| {
         let from = shared.source_address(from, to.address.ip(), trunk)?;
         Some(new_flow(to.protocol, from, to.address, shared.ports))
@@ -519,7 +519,7 @@ fn new_flow(protocol: Protocol, from: IpAddr, to: SocketAddr, ports: SipPorts) -
 /// and only at the source host of its REGISTER. Its Contact and Path may name another port on that host, but never
 /// another host: otherwise a stolen password could make us call a third party, or a carrier that authenticates us by
 /// source address. On a trunk's host they may not even change the port.
-fn to_registered(
+fn registered_flow(
     registered: &FlowRef,
     hop: &Hop<'_>,
     is_trunk: bool,
@@ -527,30 +527,30 @@ fn to_registered(
     ports: SipPorts,
 ) -> Option<Flow> {
     let remote = registered.remote;
-    let named = hop.uri.socket_address();
+    let hop_address = hop.uri.socket_address();
     if !matches!(registered.transport, Transport::Udp | Transport::Tcp) {
         return None;
     }
     // A phone on this host may connect from one local address and listen on another.
-    let is_here = |at: &SocketAddr| at.ip().to_canonical().is_loopback();
-    let is_there = |named: &SocketAddr| {
-        named.ip().to_canonical() == remote.ip().to_canonical() || (is_here(named) && is_here(&remote))
+    let is_loopback = |at: &SocketAddr| at.ip().to_canonical().is_loopback();
+    let is_source_host = |hop_address: &SocketAddr| {
+        hop_address.ip().to_canonical() == remote.ip().to_canonical() || (is_loopback(hop_address) && is_loopback(&remote))
     };
     if registered.transport == Transport::Tcp {
         // A phone on this host may advertise its LAN address and listen only there.
-        let is_ours = |named: &SocketAddr| is_here(&remote) && is_this_machine(named.ip());
+        let is_local = |hop_address: &SocketAddr| is_loopback(&remote) && is_local_host(hop_address.ip());
         // Any other phone whose Contact names another host is behind a NAT, which blocks inbound connections.
-        let named = named.filter(|named| hop.is_proxy || is_there(named) || is_ours(named))?;
+        let hop_address = hop_address.filter(|hop_address| hop.is_proxy || is_source_host(hop_address) || is_local(hop_address))?;
         // The source port of the old connection is not a listening port.
-        let host = if is_ours(&named) { named.ip() } else { remote.ip() };
-        let listens = SocketAddr::new(host, named.port());
-        return (!is_trunk).then(|| new_flow(Protocol::Tcp, address, listens, ports));
+        let host = if is_local(&hop_address) { hop_address.ip() } else { remote.ip() };
+        let listen_address = SocketAddr::new(host, hop_address.port());
+        return (!is_trunk).then(|| new_flow(Protocol::Tcp, address, listen_address, ports));
     }
-    let named = named.filter(|named| hop.is_proxy && is_there(named) && !is_trunk);
-    Some(match named {
-        Some(named) => {
+    let hop_address = hop_address.filter(|hop_address| hop.is_proxy && is_source_host(hop_address) && !is_trunk);
+    Some(match hop_address {
+        Some(hop_address) => {
             let protocol = protocol_of(hop.uri).unwrap_or(Protocol::Udp);
-            new_flow(protocol, registered.local.ip(), named, ports)
+            new_flow(protocol, registered.local.ip(), hop_address, ports)
         }
         None => to_sip_flow(registered),
     })
@@ -563,7 +563,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn registered_phone_is_called_only_where_it_registered() {
+    fn registered_phone_is_called_only_at_its_source_host() {
         let ports = SipPorts::default();
         let (udp, tcp, tls) = (Transport::Udp, Transport::Tcp, Transport::Tls);
         for (transport, uri, is_proxy, is_trunk, expected) in [
@@ -593,8 +593,8 @@ mod tests {
             };
             let next = Uri::parse(uri).expect(uri);
             let hop = Hop { uri: &next, is_proxy };
-            let caller_at = IpAddr::from([10, 0, 0, 21]);
-            let flow = to_registered(&registered, &hop, is_trunk, caller_at, ports);
+            let call_address = IpAddr::from([10, 0, 0, 21]);
+            let flow = registered_flow(&registered, &hop, is_trunk, call_address, ports);
             let to = flow.map(|flow| flow.remote.to_string());
             assert_eq!(to.unwrap_or_default(), expected, "{transport:?} {uri}");
             let from = flow.map(|flow| flow.local.ip());
@@ -605,7 +605,7 @@ mod tests {
     }
 
     #[test]
-    fn phone_on_this_machine_is_called_where_it_listens() {
+    fn local_phone_is_called_at_its_listen_address() {
         let registered = FlowRef {
             transport: Transport::Tcp,
             local: ([127, 0, 0, 1], 5_060).into(),
@@ -614,24 +614,24 @@ mod tests {
             node: NodeId(1),
             path: Vec::new(),
         };
-        let own = strowger_platform::networks::networks().into_iter();
-        let own = own.map(|network| (network.addr(), true));
+        let local_hosts = strowger_platform::networks::networks().into_iter();
+        let local_hosts = local_hosts.map(|network| (network.addr(), true));
         let others = [("127.0.0.72", true), ("203.0.113.5", false)];
         let parsed = |host: &str| host.parse::<IpAddr>().expect("valid address");
-        let others = others.map(|(host, is_ours)| (parsed(host), is_ours));
-        for (host, is_ours) in own.chain(others) {
-            let named = SocketAddr::new(host, 5_062);
-            let uri = Uri::parse(&format!("sip:1@{named};transport=tcp")).expect("valid URI");
+        let others = others.map(|(host, is_local)| (parsed(host), is_local));
+        for (host, is_local) in local_hosts.chain(others) {
+            let contact = SocketAddr::new(host, 5_062);
+            let uri = Uri::parse(&format!("sip:1@{contact};transport=tcp")).expect("valid URI");
             let hop = Hop { uri: &uri, is_proxy: false };
             let from = IpAddr::from([127, 0, 0, 2]);
-            let flow = to_registered(&registered, &hop, false, from, SipPorts::default());
+            let flow = registered_flow(&registered, &hop, false, from, SipPorts::default());
             let to = flow.map(|flow| flow.remote);
-            assert_eq!(to, is_ours.then_some(named), "{host}");
+            assert_eq!(to, is_local.then_some(contact), "{host}");
         }
     }
 
     #[test]
-    fn a_phone_without_its_connection_fails_and_misses_nothing() {
+    fn disconnected_phone_fails_without_a_missed_call() {
         let flow = FlowRef {
             transport: Transport::Wss,
             local: ([10, 0, 0, 22], 5_443).into(),
@@ -642,9 +642,9 @@ mod tests {
         };
         let mut target = LegTarget { uri: "sip:1@browser.invalid;transport=ws".to_owned(), flow: Some(flow) };
         // Any 4xx but 404, 408 and 410 would count as an offer that the agent has missed.
-        assert_eq!(no_way(false, &target).status, 503);
+        assert_eq!(unreachable_cause(false, &target).status, 503);
         target.flow = None;
-        assert_eq!(no_way(false, &target), Cause::UNKNOWN_NUMBER);
-        assert_eq!(no_way(true, &target).status, 503);
+        assert_eq!(unreachable_cause(false, &target), Cause::UNKNOWN_NUMBER);
+        assert_eq!(unreachable_cause(true, &target).status, 503);
     }
 }

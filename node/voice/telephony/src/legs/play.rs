@@ -22,39 +22,39 @@ use crate::streams::bot;
 const CONFIRMATION_MS: u32 = 600;
 /// Grace period for the engine to report the end of a playback. After that the end is reported here, or the call would
 /// wait forever.
-const SLACK: Duration = Duration::from_secs(5);
+const COMPLETION_GRACE: Duration = Duration::from_secs(5);
 
 impl LegTable {
     fn next_token(&self) -> PlayToken {
-        PlayToken(self.plays.fetch_add(1, Ordering::Relaxed) + 1)
+        PlayToken(self.play_counter.fetch_add(1, Ordering::Relaxed) + 1)
     }
 
     /// Completes a playback, and returns its call and audio. `None` if it has been superseded, or if the next chunk of
     /// a recording follows.
     pub fn finish_play(&self, leg: LegId, token: PlayToken) -> Option<(CallId, Audio)> {
         let next = self.next_token();
-        let played = self.with_entry(leg, |entry| {
+        let finished = self.with_entry(leg, |entry| {
             let playing = entry.playing.as_mut();
             let (playing, _) = playing.filter(|(playing, _)| *playing == token)?;
             // Each chunk gets a new token, so that the previous chunk's completion timeout cannot end it.
             *playing = next;
-            let goes_on = entry.goes_on.take();
-            if goes_on.is_some_and(|goes_on| goes_on.send(next).is_ok()) {
+            let continuation = entry.replay_next.take();
+            if continuation.is_some_and(|sender| sender.send(next).is_ok()) {
                 return None;
             }
             let (_, audio) = entry.playing.take()?;
             Some((entry.call, audio))
         });
-        played.flatten()
+        finished.flatten()
     }
 
     /// Registers a new playback and returns its token. `None` if there is no such leg.
-    pub fn next_play(&self, leg: LegId, audio: Audio) -> Option<PlayToken> {
+    pub fn begin_play(&self, leg: LegId, audio: Audio) -> Option<PlayToken> {
         let token = self.next_token();
         self.with_entry(leg, |entry| {
-            entry.missing = matches!(audio, Audio::Music(_));
+            entry.is_music_pending = matches!(audio, Audio::Music(_));
             entry.playing = Some((token, audio));
-            entry.goes_on = None;
+            entry.replay_next = None;
         })?;
         Some(token)
     }
@@ -62,15 +62,15 @@ impl LegTable {
     /// Music on hold that legs are waiting for, but that has not started.
     pub fn missing_music(&self) -> BTreeSet<BlobId> {
         let legs = self.legs.lock();
-        let missing = legs.values().filter_map(|entry| entry.missing());
+        let missing = legs.values().filter_map(|entry| entry.missing_music());
         missing.map(|(_, blob)| blob).collect()
     }
 
     /// Starts the missing music. The table stays locked, so no leg's audio can change in the meantime.
     pub fn play_missing_music(&self, play: impl Fn(LegId, BlobId, PlayToken) -> bool) {
         for (leg, entry) in &mut *self.legs.lock() {
-            if let Some((token, blob)) = entry.missing() {
-                entry.missing = !play(*leg, blob, token);
+            if let Some((token, blob)) = entry.missing_music() {
+                entry.is_music_pending = !play(*leg, blob, token);
             }
         }
     }
@@ -82,9 +82,9 @@ impl LegEntry {
         playing.is_some_and(|(playing, _)| *playing == token)
     }
 
-    fn missing(&self) -> Option<(PlayToken, BlobId)> {
+    fn missing_music(&self) -> Option<(PlayToken, BlobId)> {
         match &self.playing {
-            Some((token, Audio::Music(blob))) if self.missing => Some((*token, *blob)),
+            Some((token, Audio::Music(blob))) if self.is_music_pending => Some((*token, *blob)),
             _ => None,
         }
     }
@@ -94,9 +94,9 @@ impl NodeLegs {
     pub(super) fn on_audio_changed(&self, leg: LegId, audio: &Audio) {
         self.shared.legs.with_entry(leg, |entry| {
             entry.playing = None;
-            entry.goes_on = None;
-            entry.sound.set_audio(audio, Instant::now());
-            if !matches!(audio, Audio::Notice(..)) {
+            entry.replay_next = None;
+            entry.monitor.set_audio(audio, Instant::now());
+            if !matches!(audio, Audio::ConferenceTone(..)) {
                 entry.mixed = matches!(audio, Audio::Mix(_));
             }
         });
@@ -124,7 +124,7 @@ impl NodeLegs {
                 engine.stop_playing(key).and_then(|()| engine.mix(key, &others))
             }
             // The mix resumes after the tone.
-            Audio::Notice(..) => {
+            Audio::ConferenceTone(..) => {
                 self.play(leg, audio.clone());
                 Ok(())
             }
@@ -132,7 +132,7 @@ impl NodeLegs {
             | Audio::Say(..)
             | Audio::Advert(_)
             | Audio::Whisper(_)
-            | Audio::Informs(_)
+            | Audio::RecordingNotice(_)
             | Audio::Replay(..)
             | Audio::MenuPrompt(..)
             | Audio::Text(..)
@@ -146,8 +146,8 @@ impl NodeLegs {
                 unbridged
             }
         };
-        if let Err(why) = changed {
-            debug!(%leg, %why, "cannot change playback");
+        if let Err(reason) = changed {
+            debug!(%leg, %reason, "cannot change playback");
         }
         if matches!(audio, Audio::Bridge(_) | Audio::Mix(_)) {
             connected_party::update_identity(&self.shared, leg);
@@ -161,41 +161,41 @@ impl NodeLegs {
 
     pub(super) fn play(&self, leg: LegId, audio: Audio) {
         let shared = &self.shared;
-        let Some(token) = shared.legs.next_play(leg, audio.clone()) else {
+        let Some(token) = shared.legs.begin_play(leg, audio.clone()) else {
             return;
         };
         let engine = &shared.engine;
         let key = leg_key(leg);
-        let once = |clip: Arc<Clip>| {
+        let play_once = |clip: Arc<Clip>| {
             let length = Duration::from_millis(clip.duration_ms());
-            let begun = engine.play(key, clip, Repeat::Once, token);
-            begun.is_ok().then_some(Some(length))
+            let started = engine.play(key, clip, Repeat::Once, token);
+            started.is_ok().then_some(Some(length))
         };
         let tone = |tone: Tone| {
-            let begun = engine.play_tone(key, tone, Some(CONFIRMATION_MS), token);
+            let started = engine.play_tone(key, tone, Some(CONFIRMATION_MS), token);
             let length = Duration::from_millis(u64::from(CONFIRMATION_MS));
-            begun.is_ok().then_some(Some(length))
+            started.is_ok().then_some(Some(length))
         };
         // `None` if playback did not start; otherwise its duration, if finite.
-        let begun = match audio {
-            Audio::Say(language, announcement) => once(playback::announcement(shared, leg, language, announcement)),
+        let started = match audio {
+            Audio::Say(language, announcement) => play_once(playback::announcement(shared, leg, language, announcement)),
             Audio::Prompt(blob)
             | Audio::Advert(blob)
             | Audio::Whisper(blob)
-            | Audio::Informs(blob)
+            | Audio::RecordingNotice(blob)
             | Audio::MenuPrompt(blob, _)
-            | Audio::Mailbox(MailboxAudio::Site(blob), _) => shared.sounds.clip(blob).and_then(once),
-            Audio::Mailbox(MailboxAudio::Words(language, ref words), _) => {
-                once(system_prompt(shared, language, Phrase::Voicemail(words)))
+            | Audio::Mailbox(MailboxAudio::Site(blob), _) => shared.audio_cache.clip(blob).and_then(play_once),
+            Audio::Mailbox(MailboxAudio::Prompts(language, ref prompts), _) => {
+                play_once(system_prompt(shared, language, Phrase::Voicemail(prompts)))
             }
-            Audio::Music(blob) => shared.sounds.clip(blob).and_then(|clip| {
-                let begun = engine.play(key, clip, Repeat::Loop, token);
-                begun.is_ok().then_some(None)
+            Audio::Music(blob) => shared.audio_cache.clip(blob).and_then(|clip| {
+                let started = engine.play(key, clip, Repeat::Loop, token);
+                started.is_ok().then_some(None)
             }),
-            Audio::Tone(ConfirmationTone::Done)
-            | Audio::Notice(ConfirmationTone::Done, _)
+            Audio::Tone(ConfirmationTone::Success)
+            | Audio::ConferenceTone(ConfirmationTone::Success, _)
             | Audio::Mailbox(MailboxAudio::Tone, _) => tone(Tone::Confirmation),
-            Audio::Tone(ConfirmationTone::Refused) | Audio::Notice(ConfirmationTone::Refused, _) => tone(Tone::Refusal),
+            Audio::Tone(ConfirmationTone::Error) | Audio::ConferenceTone(ConfirmationTone::Error, _) => tone(Tone::Refusal),
             Audio::Ringing => {
                 // A caller without a media session was sent 180, and generates local ringback.
                 let ringback = Tone::Ringback(playback::tone_zone(shared, leg));
@@ -209,17 +209,17 @@ impl NodeLegs {
             Audio::Report(ref report) => {
                 return self.play_feature_code_result((leg, token), report.clone());
             }
-            Audio::Mailbox(MailboxAudio::Spoken(recording), _) => {
+            Audio::Mailbox(MailboxAudio::Recorded(recording), _) => {
                 return self.replay((leg, token), (recording, 0));
             }
             Audio::Silence | Audio::Fax | Audio::Bot(_) | Audio::Amd(_) | Audio::Bridge(_) | Audio::Mix(_) => None,
         };
-        let Some(length) = begun else {
-            warn!(%leg, audio = told(&audio), "audio file missing on this node; skipping it");
+        let Some(length) = started else {
+            warn!(%leg, audio = log_label(&audio), "audio file missing on this node; skipping it");
             return report_event(shared, leg, LegEvent::Played(audio));
         };
-        shared.legs.with_entry(leg, |entry| entry.missing &= !entry.is_playing(token));
-        if audio.may_be_abandon_message() && shared.legs.with_entry(leg, |entry| entry.is_heard()) == Some(true) {
+        shared.legs.with_entry(leg, |entry| entry.is_music_pending &= !entry.is_playing(token));
+        if audio.may_be_abandon_message() && shared.legs.with_entry(leg, |entry| entry.is_sending()) == Some(true) {
             report_event(shared, leg, LegEvent::PlaybackStarted);
         }
         if let Some(length) = length {
@@ -232,11 +232,11 @@ impl NodeLegs {
         let shared = Arc::clone(&self.shared);
         task::spawn(async move {
             // Playback does not advance until the far end has sent its SDP, and any required ACK has arrived.
-            let state = |entry: &mut LegEntry| entry.is_playing(token).then(|| entry.is_heard());
-            while let Some(heard) = shared.legs.with_entry(leg, state).flatten() {
-                tokio::time::sleep(length + SLACK).await;
-                if heard && let Some((call, audio)) = shared.legs.finish_play(leg, token) {
-                    warn!(%leg, audio = told(&audio), "no playback completion event");
+            let is_audible_fn = |entry: &mut LegEntry| entry.is_playing(token).then(|| entry.is_sending());
+            while let Some(is_audible) = shared.legs.with_entry(leg, is_audible_fn).flatten() {
+                tokio::time::sleep(length + COMPLETION_GRACE).await;
+                if is_audible && let Some((call, audio)) = shared.legs.finish_play(leg, token) {
+                    warn!(%leg, audio = log_label(&audio), "no playback completion event");
                     playback::report_played(&shared, call, leg, audio);
                 }
             }
@@ -245,7 +245,7 @@ impl NodeLegs {
 }
 
 /// Describes audio for the log. TTS text is omitted, because it may contain customer data.
-fn told(audio: &Audio) -> String {
+fn log_label(audio: &Audio) -> String {
     match audio {
         Audio::Text(..) => "TTS prompt with variables".to_owned(),
         other => format!("{other:?}"),

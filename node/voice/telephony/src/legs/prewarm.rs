@@ -25,25 +25,25 @@ use super::resume::{ResumeTiming, ResumedLeg};
 use super::{LegTable, NodeLegs};
 
 /// How long pre-warmed ports stay open if the node is not declared down.
-const KEPT: Duration = Duration::from_secs(1);
+const PREWARM_TTL: Duration = Duration::from_secs(1);
 /// Interval for closing pre-warmed ports that are no longer needed. Nodes on one host share a port range, so another
 /// node may be waiting for them.
-const LOOK: Duration = Duration::from_millis(10);
+const SWEEP_INTERVAL: Duration = Duration::from_millis(10);
 
 /// The calls that are expected to fail over to this node.
 #[derive(Default)]
 pub(super) struct Prewarm {
-    talks: Mutex<HashMap<CallId, Box<PrewarmedCall>>>,
+    calls: Mutex<HashMap<CallId, Box<PrewarmedCall>>>,
     /// Read-locked while a call is being pre-warmed.
     opening: RwLock<()>,
     /// When a node was last reported as nearly silent.
-    faded_at: Mutex<Option<Instant>>,
+    heartbeat_lost_at: Mutex<Option<Instant>>,
 }
 
 impl Prewarm {
     /// Whether a node's heartbeats have just stopped, as after a power loss.
     pub(super) fn follows_heartbeat_loss(&self) -> bool {
-        self.faded_at.lock().is_some_and(|at| at.elapsed() < KEPT)
+        self.heartbeat_lost_at.lock().is_some_and(|at| at.elapsed() < PREWARM_TTL)
     }
 }
 
@@ -51,25 +51,25 @@ impl Prewarm {
 pub(super) struct PrewarmedCall {
     /// The predicted row after the failover.
     pub(super) call: CallRow,
-    pub(super) talk: [LegId; 2],
+    pub(super) pair: [LegId; 2],
     /// The legs of the pair that could be opened.
     pub(super) legs: Vec<(LegId, ResumedLeg)>,
     /// The owner and epoch before the failover.
-    before: (NodeId, u32),
-    until: Instant,
+    previous_owner: (NodeId, u32),
+    expires_at: Instant,
 }
 
 impl LegTable {
     /// Whether a call has pre-warmed ports on this node.
     pub(super) fn is_prewarmed(&self, call: CallId) -> bool {
-        self.foresight.talks.lock().contains_key(&call)
+        self.prewarm.calls.lock().contains_key(&call)
     }
 
     /// Whether both legs of a call are pre-warmed for exactly this row.
     pub fn is_prewarm_current(&self, call: &CallRow) -> bool {
-        let talks = self.foresight.talks.lock();
-        let is_ready = |one: &PrewarmedCall| one.legs.len() == one.talk.len() && one.call == *call;
-        talks.get(&call.id).is_some_and(|one| is_ready(one))
+        let prewarmed_calls = self.prewarm.calls.lock();
+        let is_ready = |prewarmed_call: &PrewarmedCall| prewarmed_call.legs.len() == prewarmed_call.pair.len() && prewarmed_call.call == *call;
+        prewarmed_calls.get(&call.id).is_some_and(|prewarmed| is_ready(prewarmed))
     }
 }
 
@@ -80,21 +80,21 @@ pub async fn run_prewarm(shared: Arc<Shared>) {
     // Leave one CPU for Raft, so that pre-warming does not delay the failover decision.
     let threads = cpu_count() - 1;
     loop {
-        let has_talks = !shared.legs.foresight.talks.lock().is_empty();
+        let has_prewarmed = !shared.legs.prewarm.calls.lock().is_empty();
         let event = tokio::select! {
             event = events.recv() => event,
-            () = tokio::time::sleep(LOOK), if has_talks => {
-                legs.close_useless();
+            () = tokio::time::sleep(SWEEP_INTERVAL), if has_prewarmed => {
+                legs.close_stale_prewarmed();
                 continue;
             }
         };
         match event {
-            Ok(ClusterEvent::Fading { node }) => {
-                *shared.legs.foresight.faded_at.lock() = Some(Instant::now());
-                get_ready(&shared, NodeId(node), threads).await;
+            Ok(ClusterEvent::NearlySilent { node }) => {
+                *shared.legs.prewarm.heartbeat_lost_at.lock() = Some(Instant::now());
+                prewarm_calls(&shared, NodeId(node), threads).await;
             }
             Ok(ClusterEvent::Liveness { node, liveness: Liveness::Dead { certain: true, .. } }) => {
-                get_ready(&shared, NodeId(node), threads).await
+                prewarm_calls(&shared, NodeId(node), threads).await
             }
             // A lost event only makes the failover slower.
             Ok(_) | Err(RecvError::Lagged(_)) => {}
@@ -103,95 +103,95 @@ pub async fn run_prewarm(shared: Arc<Shared>) {
     }
 }
 
-async fn get_ready(shared: &Arc<Shared>, node: NodeId, threads: usize) {
-    let began = Instant::now();
+async fn prewarm_calls(shared: &Arc<Shared>, node: NodeId, threads: usize) {
+    let started = Instant::now();
     let calls = shared.state.read().failover_plan(node, shared.node);
     let legs = NodeLegs::new(Arc::clone(shared));
     let opened = in_parallel(calls, threads, move |&(call, anchor)| {
-        let foresight = &legs.shared.legs.foresight;
-        let _opening = foresight.opening.read();
+        let prewarm = &legs.shared.legs.prewarm;
+        let _opening = prewarm.opening.read();
         // Checked under the `opening` lock, which guarantees that nothing is pre-warmed after `await_prewarm` for a
         // call that has already moved.
-        let is_open = |row: &&CallRow| row.owner == node && !legs.shared.legs.is_prewarmed(call);
-        let row = legs.shared.state.read().calls.get(&call).filter(is_open).cloned();
-        let mut row = row.filter(|_| legs.has_ports_to_spare())?;
-        let before = (row.owner, row.epoch);
+        let is_candidate = |row: &&CallRow| row.owner == node && !legs.shared.legs.is_prewarmed(call);
+        let row = legs.shared.state.read().calls.get(&call).filter(is_candidate).cloned();
+        let mut row = row.filter(|_| legs.has_spare_ports())?;
+        let previous_owner = (row.owner, row.epoch);
         row.move_to(anchor);
-        let foreseen = legs.open_talk(row, before)?;
-        foresight.talks.lock().insert(call, foreseen);
+        let prewarmed = legs.prewarm_call(row, previous_owner)?;
+        prewarm.calls.lock().insert(call, prewarmed);
         Some(())
     });
-    let talks = opened.await.len();
-    if talks > 0 {
-        let took_ms = began.elapsed().as_secs_f64() * 1_000.0;
-        info!(%node, talks, took_ms, "RTP ports pre-warmed for the calls of a suspected failed node");
+    let count = opened.await.len();
+    if count > 0 {
+        let took_ms = started.elapsed().as_secs_f64() * 1_000.0;
+        info!(%node, count, took_ms, "RTP ports pre-warmed for the calls of a suspected failed node");
     }
 }
 
 impl NodeLegs {
     /// Waits for pre-warming in progress. No call that this node owns is pre-warmed afterwards.
     pub(super) fn await_prewarm(&self) {
-        drop(self.shared.legs.foresight.opening.write());
+        drop(self.shared.legs.prewarm.opening.write());
     }
 
     /// Takes a pre-warmed call if its row matches the prediction. Otherwise closes its legs.
     pub(super) fn take_prewarmed(&self, call: CallId) -> Option<Box<PrewarmedCall>> {
-        let foreseen = self.shared.legs.foresight.talks.lock().remove(&call)?;
-        if self.shared.state.read().calls.get(&call) == Some(&foreseen.call) {
-            return Some(foreseen);
+        let prewarmed = self.shared.legs.prewarm.calls.lock().remove(&call)?;
+        if self.shared.state.read().calls.get(&call) == Some(&prewarmed.call) {
+            return Some(prewarmed);
         }
-        self.close_foreseen(*foreseen);
+        self.close_prewarmed(*prewarmed);
         None
     }
 
     /// Closes a call's pre-warmed legs, if any, so that its actor can open them.
     pub(super) fn discard_prewarmed(&self, call: CallId) {
-        let foreseen = self.shared.legs.foresight.talks.lock().remove(&call);
-        if let Some(foreseen) = foreseen {
-            self.close_foreseen(*foreseen);
+        let prewarmed = self.shared.legs.prewarm.calls.lock().remove(&call);
+        if let Some(prewarmed) = prewarmed {
+            self.close_prewarmed(*prewarmed);
         }
     }
 
     /// Speculation must not use up ports that real calls need.
-    fn has_ports_to_spare(&self) -> bool {
+    fn has_spare_ports(&self) -> bool {
         let (engine, state) = (&self.shared.engine, self.shared.state.read());
         // Behind a public address, the port range is divided among the service addresses.
-        let is_divided = state.sites.values().any(|row| row.site.public.is_some());
-        let parts = if is_divided { state.addresses.len() } else { 1 };
-        engine.ports_in_use() * parts * 2 < engine.ports_per_address()
+        let is_partitioned = state.sites.values().any(|row| row.site.public.is_some());
+        let partitions = if is_partitioned { state.addresses.len() } else { 1 };
+        engine.ports_in_use() * partitions * 2 < engine.ports_per_address()
     }
 
     /// `None` if this is not a two-party call, or none of its legs can be opened yet.
-    fn open_talk(&self, call: CallRow, before: (NodeId, u32)) -> Option<Box<PrewarmedCall>> {
-        let talk = bridged_pair(&call)?;
-        let when = ResumeTiming::BeforeDeathOf(before.0);
-        let open = |leg| Some((leg, self.resume_media(&call, leg, when).ok()?));
+    fn prewarm_call(&self, call: CallRow, previous_owner: (NodeId, u32)) -> Option<Box<PrewarmedCall>> {
+        let pair = bridged_pair(&call)?;
+        let timing = ResumeTiming::BeforeFailureOf(previous_owner.0);
+        let open = |leg| Some((leg, self.resume_media(&call, leg, timing).ok()?));
         // Stop at the first failure, because `resume_and_bridge` matches the open legs to the pair by position.
-        let legs: Vec<_> = talk.into_iter().map_while(open).collect();
-        (!legs.is_empty()).then(|| Box::new(PrewarmedCall { call, talk, legs, before, until: Instant::now() + KEPT }))
+        let legs: Vec<_> = pair.into_iter().map_while(open).collect();
+        (!legs.is_empty()).then(|| Box::new(PrewarmedCall { call, pair, legs, previous_owner, expires_at: Instant::now() + PREWARM_TTL }))
     }
 
     /// Closes pre-warmed calls that have ended, moved to another node, or expired.
-    fn close_useless(&self) {
+    fn close_stale_prewarmed(&self) {
         let shared = &self.shared;
-        let useless: Vec<Box<PrewarmedCall>> = {
+        let stale: Vec<Box<PrewarmedCall>> = {
             let (state, now) = (shared.state.read(), Instant::now());
-            let is_useless = |call: &CallId, foreseen: &mut Box<PrewarmedCall>| {
+            let is_stale = |call: &CallId, prewarmed: &mut Box<PrewarmedCall>| {
                 // The failover may already be committed while fast resume has not taken the call yet.
-                let expected = [foreseen.before, (shared.node, foreseen.call.epoch)];
+                let expected = [prewarmed.previous_owner, (shared.node, prewarmed.call.epoch)];
                 let row = state.calls.get(call);
-                now >= foreseen.until || row.is_none_or(|row| !expected.contains(&(row.owner, row.epoch)))
+                now >= prewarmed.expires_at || row.is_none_or(|row| !expected.contains(&(row.owner, row.epoch)))
             };
-            let mut talks = shared.legs.foresight.talks.lock();
-            talks.extract_if(is_useless).map(|(_, one)| one).collect()
+            let mut prewarmed_calls = shared.legs.prewarm.calls.lock();
+            prewarmed_calls.extract_if(is_stale).map(|(_, prewarmed)| prewarmed).collect()
         };
-        for foreseen in useless {
-            self.close_foreseen(*foreseen);
+        for prewarmed in stale {
+            self.close_prewarmed(*prewarmed);
         }
     }
 
-    fn close_foreseen(&self, foreseen: PrewarmedCall) {
-        for (leg, resumed) in foreseen.legs {
+    fn close_prewarmed(&self, prewarmed: PrewarmedCall) {
+        for (leg, resumed) in prewarmed.legs {
             self.close(leg, Some(resumed.entry));
         }
         // The same ports may be needed again immediately.

@@ -58,11 +58,11 @@ impl NodeLegs {
             let row = state.calls.get(&call).filter(|row| row.owner == shared.node);
             row.and_then(|row| self.bridge_plan(row, state.meta.now))
         };
-        let is_wanted = plan.is_some_and(|plan| {
+        let is_required = plan.is_some_and(|plan| {
             plan.recording.as_ref() == Some(running)
                 && plan.legs.iter().all(|leg| shared.legs.call_of(*leg) == Some(call))
         });
-        if !is_wanted {
+        if !is_required {
             self.stop_provisional(running);
             calls.remove(&call);
         }
@@ -75,7 +75,7 @@ impl NodeLegs {
 
 /// Stops provisional recordings that their calls no longer require. Idle while there are none.
 pub(crate) async fn watch_provisional_recordings(shared: Arc<Shared>) {
-    let node = NodeLegs::new(Arc::clone(&shared));
+    let node_legs = NodeLegs::new(Arc::clone(&shared));
     let provisional = &shared.legs.provisional;
     loop {
         let is_idle = provisional.calls.lock().is_empty();
@@ -85,7 +85,7 @@ pub(crate) async fn watch_provisional_recordings(shared: Arc<Shared>) {
         tokio::time::sleep(CHECK_INTERVAL).await;
         let calls: Vec<CallId> = provisional.calls.lock().keys().copied().collect();
         for call in calls {
-            node.check_provisional(call);
+            node_legs.check_provisional(call);
         }
     }
 }

@@ -17,18 +17,18 @@ use crate::failover::orphaned_legs;
 use crate::registrar::bindings::{self, PhoneConnection};
 
 /// After this time the INVITE is sent regardless, unless [`bindings::awaits_reconnect`] extends the wait.
-const WAITS_MAX: Duration = Duration::from_secs(3);
+const RECONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 /// Delay before the caller gets ringback. Most phones reconnect sooner, and send their own response.
-const RINGS_AFTER: Duration = Duration::from_millis(500);
-const LOOK: Duration = Duration::from_millis(20);
+const RINGBACK_DELAY: Duration = Duration::from_millis(500);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 impl NodeLegs {
     /// Sends the INVITE, first waiting for the phone to reconnect if it has just lost its connection.
     pub(super) fn invite_when_connected(&self, call: &CallRow, leg: LegId) {
         match self.connection_to(call, leg) {
-            PhoneConnection::Known => self.invite_now(call, leg),
-            PhoneConnection::Renewed(target) => self.invite_now(&sent_to(call, leg, target), leg),
-            PhoneConnection::Lost => self.invite_returned(call, leg),
+            PhoneConnection::Unchanged => self.invite_now(call, leg),
+            PhoneConnection::Reconnected(target) => self.invite_now(&with_target(call, leg, target), leg),
+            PhoneConnection::Lost => self.invite_after_reconnect(call, leg),
         }
     }
 
@@ -38,7 +38,7 @@ impl NodeLegs {
 
     /// Cancels the phone's old INVITE over its new connection. `None` if it has not reconnected.
     pub(super) fn cancel_if_reconnected(&self, call: &CallRow, leg: LegId) -> Option<()> {
-        let PhoneConnection::Renewed(new) = self.connection_to(call, leg) else {
+        let PhoneConnection::Reconnected(new) = self.connection_to(call, leg) else {
             return None;
         };
         let old = call.leg(leg)?.target.as_ref()?;
@@ -46,65 +46,65 @@ impl NodeLegs {
         Some(())
     }
 
-    fn invite_returned(&self, call: &CallRow, leg: LegId) {
+    fn invite_after_reconnect(&self, call: &CallRow, leg: LegId) {
         let new = || LegEntry::new(call.id, call.address, false).into();
         self.shared.legs.legs.lock().entry(leg).or_insert_with(new);
-        let (own, call) = (self.clone(), call.clone());
+        let (this, call) = (self.clone(), call.clone());
         // An outbound connection from an earlier call is reused immediately.
-        let way = own.tcp_flow(&call, leg);
+        let tcp_flow = this.tcp_flow(&call, leg);
         task::spawn(async move {
-            let listens = async {
-                match &way {
-                    Some(flow) => own.try_connect(flow).await,
+            let connect = async {
+                match &tcp_flow {
+                    Some(flow) => this.try_connect(flow).await,
                     None => false,
                 }
             };
             let connection = tokio::select! {
-                connection = own.returned(&call, leg) => connection,
+                connection = this.wait_for_reconnect(&call, leg) => connection,
                 // If the phone does not accept connections, keep waiting for it to reconnect.
-                true = listens => PhoneConnection::Known,
+                true = connect => PhoneConnection::Unchanged,
             };
-            if !own.is_invite_pending(&call, leg) {
+            if !this.is_invite_pending(&call, leg) {
                 return;
             }
             match connection {
-                PhoneConnection::Renewed(target) => own.invite_now(&sent_to(&call, leg, target), leg),
-                PhoneConnection::Known | PhoneConnection::Lost => own.invite_now(&call, leg),
+                PhoneConnection::Reconnected(target) => this.invite_now(&with_target(&call, leg, target), leg),
+                PhoneConnection::Unchanged | PhoneConnection::Lost => this.invite_now(&call, leg),
             }
         });
     }
 
     /// Waits for the phone to reconnect. Gives up early if another phone can take the call, or if the leg is no longer
     /// needed.
-    async fn returned(&self, call: &CallRow, leg: LegId) -> PhoneConnection {
-        let began = Instant::now();
-        let mut is_silent = call.leg(leg).is_some_and(bindings::is_extension_leg);
+    async fn wait_for_reconnect(&self, call: &CallRow, leg: LegId) -> PhoneConnection {
+        let started = Instant::now();
+        let mut needs_ringback = call.leg(leg).is_some_and(bindings::is_extension_leg);
         loop {
-            tokio::time::sleep(LOOK).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
             if !self.is_invite_pending(call, leg) {
                 return PhoneConnection::Lost;
             }
             let connection = self.connection_to(call, leg);
-            let waited = began.elapsed();
-            let is_given_up = waited >= WAITS_MAX && !self.is_awaited(call, leg);
-            if connection != PhoneConnection::Lost || is_given_up {
+            let waited = started.elapsed();
+            let has_timed_out = waited >= RECONNECT_TIMEOUT && !self.awaits_reconnect(call, leg);
+            if connection != PhoneConnection::Lost || has_timed_out {
                 return connection;
             }
-            if is_silent && waited >= RINGS_AFTER {
-                is_silent = false;
+            if needs_ringback && waited >= RINGBACK_DELAY {
+                needs_ringback = false;
                 report_event(&self.shared, leg, LegEvent::Alerting { early_media: false });
             }
         }
     }
 
-    fn is_awaited(&self, call: &CallRow, leg: LegId) -> bool {
+    fn awaits_reconnect(&self, call: &CallRow, leg: LegId) -> bool {
         bindings::awaits_reconnect(&self.shared.state.read(), call, leg)
     }
 
     /// Whether this node still has to send the leg's INVITE.
     pub(super) fn is_invite_pending(&self, call: &CallRow, leg: LegId) -> bool {
-        let waits = |entry: &mut LegEntry| entry.sip.is_none() && !entry.ended;
-        if self.shared.legs.with_entry(leg, waits) != Some(true) {
+        let is_unsent = |entry: &mut LegEntry| entry.sip.is_none() && !entry.ended;
+        if self.shared.legs.with_entry(leg, is_unsent) != Some(true) {
             return false;
         }
         let state = self.shared.state.read();
@@ -116,7 +116,7 @@ impl NodeLegs {
 }
 
 /// A copy of the call with a new target for this leg.
-fn sent_to(call: &CallRow, leg: LegId, target: LegTarget) -> CallRow {
+fn with_target(call: &CallRow, leg: LegId, target: LegTarget) -> CallRow {
     let mut call = call.clone();
     let row = call.legs.iter_mut().find(|row| row.id == leg);
     if let Some(row) = row {

@@ -16,7 +16,7 @@ use strowger_supervisor::task;
 use tokio::sync::mpsc;
 use tracing::info;
 
-use super::{LegEntry, NodeLegs, ended, log_leg_error, report_event};
+use super::{LegEntry, NodeLegs, ended_event, log_leg_error, report_event};
 use crate::Shared;
 use crate::audio::playback::leg_key;
 use crate::audio::session::MediaSession;
@@ -25,7 +25,7 @@ use crate::registrar::bindings;
 /// A failover re-INVITE has been sent four times by then.
 const REINVITE_TIMEOUT: Duration = Duration::from_secs(4);
 /// Registrations are polled, because any node may commit them.
-const POLL: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// After this time, any reachable phone of the extension may be redialled.
 const OTHER_PHONE_AFTER: Duration = Duration::from_millis(LEG_RECOVERY_MS / 2);
 /// Lets a single-line phone process the BYE before the next INVITE.
@@ -50,12 +50,12 @@ impl Recovery {
         let has_ended = matches!(event, LegEvent::Ended { .. });
         self.is_dialling &= !has_ended;
         self.is_undelivered |= matches!(event, LegEvent::Ended { cause, .. } if matches!(cause.status, 408 | 503));
-        has_ended || matches!(event, LegEvent::Alerting { .. } | LegEvent::Renewed { .. })
+        has_ended || matches!(event, LegEvent::Alerting { .. } | LegEvent::SessionUpdated { .. })
     }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Loss {
+pub(super) enum DialogLoss {
     /// The phone is reachable, but rejected the re-INVITE.
     Rejected,
     /// The phone has to register again first.
@@ -76,7 +76,7 @@ pub(super) fn watch_reinvite(shared: &Arc<Shared>, leg: LegId) {
                 break;
             }
             if is_call_unreachable(&shared, leg) != Some(true) {
-                begin(&shared, leg, Loss::Unreachable);
+                begin(&shared, leg, DialogLoss::Unreachable);
                 break;
             }
         }
@@ -94,16 +94,16 @@ fn is_call_unreachable(shared: &Shared, leg: LegId) -> Option<bool> {
 }
 
 /// Gives up the dialog of a leg, and redials its phone. `None` if the leg is not eligible.
-pub(super) fn begin(shared: &Arc<Shared>, leg: LegId, loss: Loss) -> Option<()> {
+pub(super) fn begin(shared: &Arc<Shared>, leg: LegId, loss: DialogLoss) -> Option<()> {
     let (epoch, is_external) = shared.with_call(leg, |state, call| {
         let row = call.leg(leg).filter(|row| row.is_recovering() || state.can_recover_leg(call, row))?;
-        Some((call.epoch.saturating_add(row.epochs), row.external.is_some()))
+        Some((call.epoch.saturating_add(row.epoch_offset), row.external.is_some()))
     })?;
     if is_external {
         // A redial over a trunk would need another channel and be billed separately.
         report_event(shared, leg, LegEvent::DialogLost);
-        shared.legs.with_entry(leg, |entry| entry.refused = Some(Cause::SILENCE));
-        NodeLegs::new(Arc::clone(shared)).end(leg, Cause::SILENCE);
+        shared.legs.with_entry(leg, |entry| entry.failure_cause = Some(Cause::NO_RESPONSE));
+        NodeLegs::new(Arc::clone(shared)).end(leg, Cause::NO_RESPONSE);
         return Some(());
     }
     let (endpoint, sip) = (shared.endpoint()?, shared.legs.sip_leg(leg)?);
@@ -129,7 +129,7 @@ pub(super) fn begin(shared: &Arc<Shared>, leg: LegId, loss: Loss) -> Option<()> 
         log_leg_error(leg, old.restore_acknowledged());
     }
     let redial = Redial {
-        node: NodeLegs::new(Arc::clone(shared)),
+        legs: NodeLegs::new(Arc::clone(shared)),
         leg,
         loss,
         dialog,
@@ -138,9 +138,9 @@ pub(super) fn begin(shared: &Arc<Shared>, leg: LegId, loss: Loss) -> Option<()> 
         has_bye: false,
         last_attempt: None,
         dead_targets: Vec::new(),
-        began: Instant::now(),
+        started_at: Instant::now(),
         // Replacing a held call would open the phone's microphone without the user's consent.
-        next: if was_held { Step::Ring } else { Step::Replace },
+        next: if was_held { RedialStep::Ring } else { RedialStep::Replace },
     };
     report_event(shared, leg, LegEvent::DialogLost);
     task::spawn(redial.run());
@@ -148,24 +148,24 @@ pub(super) fn begin(shared: &Arc<Shared>, leg: LegId, loss: Loss) -> Option<()> 
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Step {
+enum RedialStep {
     Replace,
     Ring,
     GiveUp,
 }
 
 struct Redial {
-    node: NodeLegs,
+    legs: NodeLegs,
     leg: LegId,
-    loss: Loss,
+    loss: DialogLoss,
     /// The old dialog. It stays open, because the phone may hang up in it over a new connection.
     dialog: Dialog,
     old: Option<Leg>,
     requests: mpsc::Receiver<SipEvent>,
     has_bye: bool,
-    began: Instant,
-    next: Step,
-    last_attempt: Option<(LegTarget, Step)>,
+    started_at: Instant,
+    next: RedialStep,
+    last_attempt: Option<(LegTarget, RedialStep)>,
     /// Registrations that look valid, but whose connection is closed.
     dead_targets: Vec<LegTarget>,
 }
@@ -173,10 +173,10 @@ struct Redial {
 impl Redial {
     async fn run(mut self) {
         while self.step().await.is_some() {
-            tokio::time::sleep(POLL).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
         let has_new_owner = {
-            let state = self.node.shared.state.read();
+            let state = self.legs.shared.state.read();
             state.call_of_leg(self.leg).is_some_and(|call| !self.owns(call))
         };
         if !has_new_owner {
@@ -188,7 +188,7 @@ impl Redial {
     }
 
     fn owns(&self, call: &CallRow) -> bool {
-        call.owner == self.node.shared.node
+        call.owner == self.legs.shared.node
     }
 
     /// `None` once the recovery is over.
@@ -208,9 +208,9 @@ impl Redial {
             return Some(());
         };
         // The deadline does not follow a leg that joins another call.
-        let is_overdue = self.node.shared.state.read().meta.now > until;
-        if is_overdue || !is_dialling && self.next == Step::GiveUp {
-            return self.end_leg(Cause::SILENCE);
+        let is_overdue = self.legs.shared.state.read().meta.now > until;
+        if is_overdue || !is_dialling && self.next == RedialStep::GiveUp {
+            return self.end_leg(Cause::NO_RESPONSE);
         }
         if is_dialling {
             return Some(());
@@ -221,24 +221,24 @@ impl Redial {
         self.last_attempt = Some((target.clone(), self.next));
         if is_same_phone
             && let Some(old) = &self.old
-            && let Ok((route, flow)) = self.node.invite_route(&call, self.leg, &target)
+            && let Ok((route, flow)) = self.legs.invite_route(&call, self.leg, &target)
         {
             log_leg_error(self.leg, old.move_to(flow, route.uri));
         }
-        if is_same_phone && self.next == Step::Replace {
-            self.next = Step::Ring;
+        if is_same_phone && self.next == RedialStep::Replace {
+            self.next = RedialStep::Ring;
             let Dialog { call_id, local_tag, remote_tag, .. } = &self.dialog;
             // The tags are from the phone's point of view: `to-tag` is its local tag (RFC 3891 §3).
             return self.invite(target, Some(format!("{call_id};to-tag={remote_tag};from-tag={local_tag}")));
         }
-        self.next = Step::GiveUp;
+        self.next = RedialStep::GiveUp;
         self.end_old_dialog();
         tokio::time::sleep(REDIAL_PAUSE).await;
         self.invite(target, None)
     }
 
     fn current(&self) -> Option<(CallRow, Recovery)> {
-        let shared = &self.node.shared;
+        let shared = &self.legs.shared;
         let read = |entry: &mut LegEntry| Some((entry.call, entry.recovery.clone()?));
         let (call, recovery) = shared.legs.with_entry(self.leg, read)??;
         let call = shared.state.read().calls.get(&call).filter(|call| self.owns(call))?.clone();
@@ -266,10 +266,10 @@ impl Redial {
     }
 
     fn end_leg(&self, cause: Cause) -> Option<()> {
-        let shared = &self.node.shared;
+        let shared = &self.legs.shared;
         shared.legs.with_entry(self.leg, |entry| entry.recovery.take())??;
-        self.node.end(self.leg, cause);
-        report_event(shared, self.leg, ended(cause));
+        self.legs.end(self.leg, cause);
+        report_event(shared, self.leg, ended_event(cause));
         None
     }
 
@@ -279,20 +279,20 @@ impl Redial {
         if let Some(fixed) = row.target.as_ref().filter(|target| target.flow.is_none()) {
             return self.dead_targets.is_empty().then(|| (fixed.clone(), true));
         }
-        let state = self.node.shared.state.read();
-        let all = bindings::of_leg(&state, call, self.leg).iter();
-        let all = all.filter(|binding| !self.dead_targets.contains(&binding.target()));
-        let reachable = all.clone().filter(|binding| bindings::is_reachable(&state, binding));
-        let responsive = all.filter(|_| self.loss == Loss::Rejected);
+        let state = self.legs.shared.state.read();
+        let candidates = bindings::of_leg(&state, call, self.leg).iter();
+        let candidates = candidates.filter(|binding| !self.dead_targets.contains(&binding.target()));
+        let reachable = candidates.clone().filter(|binding| bindings::is_reachable(&state, binding));
+        let responsive = candidates.filter(|_| self.loss == DialogLoss::Rejected);
         let same = bindings::of_dialog(reachable.clone(), &self.dialog)
             .or_else(|| bindings::of_dialog(responsive, &self.dialog));
         let other = reachable.max_by_key(|binding| binding.seen_at);
-        let other = other.filter(|_| self.began.elapsed() >= OTHER_PHONE_AFTER);
+        let other = other.filter(|_| self.started_at.elapsed() >= OTHER_PHONE_AFTER);
         Some((same.or(other)?.target(), same.is_some()))
     }
 
     fn invite(&self, target: LegTarget, replaces: Option<String>) -> Option<()> {
-        let shared = &self.node.shared;
+        let shared = &self.legs.shared;
         // Read again, because the recovery may have ended or the call moved during `REDIAL_PAUSE`.
         let (mut call, _) = self.current()?;
         // Each recovery has a commit of its own, so the log index makes the token unique.
@@ -301,7 +301,7 @@ impl Redial {
         call.epoch = REDIAL_EPOCHS | u32::try_from(serial % u64::from(REDIAL_EPOCHS)).ok()?;
         let caller = call.from.extension.clone();
         let row = call.leg_mut(self.leg)?;
-        (row.target, row.answers) = (Some(target), false);
+        (row.target, row.auto_answer) = (Some(target), false);
         if let Some(extension) = caller.filter(|_| row.role == LegRole::Caller) {
             row.role = LegRole::Extension(extension);
         }
@@ -313,7 +313,7 @@ impl Redial {
             // This fails only if the engine is stopping.
             let _ = shared.engine.close(leg_key(self.leg));
         }
-        self.node.send_invite(&call, self.leg);
+        self.legs.send_invite(&call, self.leg);
         Some(())
     }
 }

@@ -14,9 +14,9 @@ use crate::limits;
 
 /// The numbers among a phone's redirect targets, in order. 305 (Use Proxy) and 380 (Alternative Service) name no number
 /// to ring.
-pub(super) fn redirect_numbers(shared: &Shared, leg: LegId, status: u16, places: &[Uri]) -> Vec<String> {
+pub(super) fn redirect_numbers(shared: &Shared, leg: LegId, status: u16, uris: &[Uri]) -> Vec<String> {
     match status {
-        300..=302 => numbers_from_uris(shared, leg, places),
+        300..=302 => numbers_from_uris(shared, leg, uris),
         _ => Vec::new(),
     }
 }
@@ -33,7 +33,7 @@ pub(super) fn normalize_dialled(shared: &Shared, leg: LegId, text: String) -> St
 /// Whether `host`, in a URI from this extension's phone, refers to this PBX: an IP address, a site domain, or the
 /// server name that the phone registered with. Any other name belongs to another organisation, whose users may have the
 /// same numbers.
-fn is_server(state: &State, phone: Option<&TenantKey<Extension>>, host: &str) -> bool {
+fn is_own_host(state: &State, phone: Option<&TenantKey<Extension>>, host: &str) -> bool {
     let is_address = host.trim_matches(['[', ']']).parse::<IpAddr>().is_ok();
     let registered = phone.and_then(|phone| state.registrations.get(phone));
     is_address
@@ -43,20 +43,20 @@ fn is_server(state: &State, phone: Option<&TenantKey<Extension>>, host: &str) ->
 }
 
 /// Converts URIs from a leg's far end to numbers, skipping those of foreign hosts.
-pub(super) fn numbers_from_uris(shared: &Shared, leg: LegId, places: &[Uri]) -> Vec<String> {
+pub(super) fn numbers_from_uris(shared: &Shared, leg: LegId, uris: &[Uri]) -> Vec<String> {
     let found = shared.with_call(leg, |state, call| {
         let site = Arc::clone(state.site(&call.tenant)?);
         let extension = call.leg(leg).and_then(|row| state.party_at(call, row).extension);
         let phone = extension.map(|extension| (call.tenant.clone(), extension));
-        let leads_here = |place: &&Uri| place.scheme == Scheme::Tel || is_server(state, phone.as_ref(), &place.host);
-        Some((site, places.iter().filter(leads_here).collect::<Vec<_>>()))
+        let is_local = |uri: &&Uri| uri.scheme == Scheme::Tel || is_own_host(state, phone.as_ref(), &uri.host);
+        Some((site, uris.iter().filter(is_local).collect::<Vec<_>>()))
     });
-    let Some((site, places)) = found else {
+    let Some((site, uris)) = found else {
         return Vec::new();
     };
     let directory = shared.directories.for_site(&site);
-    let numbers = places.into_iter().filter_map(Subscriber::from_uri);
-    let numbers = numbers.map(|place| directory.resolve(&site, &place));
+    let numbers = uris.into_iter().filter_map(Subscriber::from_uri);
+    let numbers = numbers.map(|subscriber| directory.resolve(&site, &subscriber));
     numbers.filter(|number| number.len() <= limits::USER_BYTES_MAX).collect()
 }
 
@@ -91,7 +91,7 @@ mod tests {
             q: 1_000,
             instance: None,
             seen_at: TimeMs(1),
-            is_silent: false,
+            is_unresponsive: false,
             server: Some(server.to_owned()),
             token: None,
             user_agent: None,
@@ -100,24 +100,24 @@ mod tests {
             tenant: "t".into(),
             extension: "1001".into(),
             bindings: vec![phone],
-            is_crowded: false,
+            is_overflowing: false,
         });
         state
     }
 
     #[test]
-    fn phone_passes_on_with_the_name_that_its_server_has() {
+    fn registered_server_name_counts_as_own_host() {
         let state = state("pbx.office.example");
         let phone = ("t".into(), "1001".into());
-        for (host, own, others) in [
+        for (host, for_phone, for_others) in [
             ("192.0.2.21", true, true),
             ("[2001:db8::21]", true, true),
             ("localhost", true, true),
             ("PBX.office.example", true, false),
             ("partner.example", false, false),
         ] {
-            assert_eq!(is_server(&state, Some(&phone), host), own, "{host}");
-            assert_eq!(is_server(&state, None, host), others, "{host}");
+            assert_eq!(is_own_host(&state, Some(&phone), host), for_phone, "{host}");
+            assert_eq!(is_own_host(&state, None, host), for_others, "{host}");
         }
     }
 }

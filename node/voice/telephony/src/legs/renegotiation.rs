@@ -13,8 +13,8 @@ use strowger_model::ids::LegId;
 use tracing::{debug, info};
 
 use super::super::Shared;
-use super::recovery::{self, Loss};
-use super::{LegEntry, accept_sdp, end_sip, fax, log_leg_error, renewed, report_event};
+use super::recovery::{self, DialogLoss};
+use super::{LegEntry, accept_sdp, end_sip, fax, log_leg_error, report_session_update, report_event};
 use crate::audio::allowed_hosts::ReturnRoutability;
 use crate::audio::session::MediaSession;
 use crate::limits;
@@ -23,15 +23,15 @@ use crate::registrar::bindings;
 impl LegEntry {
     /// Counts a session change or transfer against the leg's rate limit. Returns false if it is exceeded.
     pub(super) fn check_change_rate_limit(&mut self, now: Instant) -> bool {
-        let (burst, every) = (limits::LEG_CHANGES_BURST, limits::LEG_CHANGE_EVERY);
-        self.changes.try_acquire(burst, every, now)
+        let (burst, interval) = (limits::LEG_CHANGES_BURST, limits::LEG_CHANGE_INTERVAL);
+        self.change_limiter.try_acquire(burst, interval, now)
     }
 
     /// Whether a phone that lost its connection in a failover may still reconnect. It does so at its next registration
     /// at the latest.
     pub(super) fn is_reconnect_pending(&self) -> bool {
         let resumed_at = self.resumed_at;
-        resumed_at.is_some_and(|at| at.elapsed() < limits::TCP_RETURN_MAX)
+        resumed_at.is_some_and(|at| at.elapsed() < limits::TCP_RECONNECT_TIMEOUT)
     }
 }
 
@@ -46,22 +46,22 @@ pub(super) fn on_offer(shared: &Arc<Shared>, leg: LegId, sdp: Option<&str>) {
             let may_change = entry.check_change_rate_limit(Instant::now());
             may_change.then(|| entry.session.as_mut().map(MediaSession::offer))
         });
-        let done = match offer.flatten() {
+        let result = match offer.flatten() {
             Some(offer) => sip.accept_reinvite(offer),
             None => sip.reject_reinvite(500),
         };
-        return log_leg_error(leg, done);
+        return log_leg_error(leg, result);
     };
     if fax::on_offer(shared, leg, sdp) {
         return;
     }
-    let considered = shared.legs.with_entry(leg, |entry| {
+    let staged = shared.legs.with_entry(leg, |entry| {
         entry.update_routability(ReturnRoutability::Confirmed, &shared.engine);
         let session = entry.session.as_mut()?;
-        let same = session.stage_offer(sdp);
-        Some(same.map(|same| (same, session.is_held(), Some(session.codec()))))
+        let unchanged = session.stage_offer(sdp);
+        Some(unchanged.map(|unchanged| (unchanged, session.is_held(), Some(session.codec()))))
     });
-    match considered.flatten() {
+    match staged.flatten() {
         Some(Ok((true, ..))) => {
             // A session refresh changes nothing, so it needs no commit.
             let answer =
@@ -76,19 +76,19 @@ pub(super) fn on_offer(shared: &Arc<Shared>, leg: LegId, sdp: Option<&str>) {
                     return None;
                 }
                 // The stored INVITE has only the initial offer and answer, so the dialog is checkpointed from now on.
-                entry.kept = None;
+                entry.stored_invite = None;
                 Some(entry.checkpoint(&shared.vault))
             });
             match checkpoint.flatten() {
                 Some(checkpoint) => {
-                    let changed = LegEvent::Changed { held, codec, checkpoint };
+                    let changed = LegEvent::Reinvited { held, codec, checkpoint };
                     report_event(shared, leg, changed);
                 }
                 None => log_leg_error(leg, sip.reject_reinvite(500)),
             }
         }
-        Some(Err(why)) => {
-            debug!(%leg, %why, "session renegotiation rejected");
+        Some(Err(reason)) => {
+            debug!(%leg, %reason, "session renegotiation rejected");
             log_leg_error(leg, sip.reject_reinvite(488));
         }
         None => log_leg_error(leg, sip.reject_reinvite(500)),
@@ -102,28 +102,28 @@ pub(super) fn on_early_offer(shared: &Shared, leg: LegId, sdp: &str) {
     };
     let answer = shared.legs.with_entry(leg, |entry| {
         let session = entry.session.as_mut()?;
-        if let Err(why) = session.stage_offer(sdp) {
-            debug!(%leg, %why, "early session renegotiation rejected");
+        if let Err(reason) = session.stage_offer(sdp) {
+            debug!(%leg, %reason, "early session renegotiation rejected");
             return None;
         }
         session.commit_offer(&shared.engine)
     });
-    let done = match answer.flatten() {
+    let result = match answer.flatten() {
         Some(answer) => sip.accept_reinvite(Some(answer)),
         None => sip.reject_reinvite(488),
     };
-    log_leg_error(leg, done);
+    log_leg_error(leg, result);
 }
 
 /// Handles a caller's ACK: checkpoints the session if it was renegotiated in the early dialog.
 pub(super) fn checkpoint_early_session(shared: &Shared, leg: LegId) {
     let has_changed = shared.legs.with_entry(leg, |entry| {
-        let session = entry.session.as_ref().filter(|_| entry.kept.is_some());
-        let theirs = session.and_then(|session| session.descriptions().1);
-        theirs.is_some() && theirs != entry.offer.sdp
+        let session = entry.session.as_ref().filter(|_| entry.stored_invite.is_some());
+        let remote_sdp = session.and_then(|session| session.descriptions().1);
+        remote_sdp.is_some() && remote_sdp != entry.offer.sdp
     });
     if has_changed == Some(true) {
-        renewed(shared, leg);
+        report_session_update(shared, leg);
     }
 }
 
@@ -136,20 +136,20 @@ pub(crate) fn probe_dialog(shared: &Shared, leg: LegId) {
         let ids = call.map(|call| bindings::call_ids(&state, call, leg));
         ids.into_iter().flatten().map(str::to_owned).collect()
     };
-    let asked = shared.legs.with_entry(leg, |entry| {
+    let probe = shared.legs.with_entry(leg, |entry| {
         // Do not probe at every pause in speech, unless the phone has restarted.
-        let is_known = entry.questioned.as_ref().is_some_and(|(at, known)| {
-            at.elapsed() < limits::QUESTION_EVERY && call_ids.iter().all(|id| known.contains(id))
+        let was_probed = entry.last_probe.as_ref().is_some_and(|(at, probed_ids)| {
+            at.elapsed() < limits::DIALOG_PROBE_INTERVAL && call_ids.iter().all(|id| probed_ids.contains(id))
         });
-        if is_known {
+        if was_probed {
             return None;
         }
-        entry.questioned = Some((Instant::now(), call_ids));
+        entry.last_probe = Some((Instant::now(), call_ids));
         // A moved leg already has a re-INVITE pending, which doubles as the probe.
         let sip = entry.sip.clone().filter(|_| entry.is_settled())?;
         Some((sip, entry.session.as_ref()?.current_sdp()?))
     });
-    if let Some((sip, offer)) = asked.flatten() {
+    if let Some((sip, offer)) = probe.flatten() {
         debug!(%leg, "no RTP; probing the dialog");
         log_leg_error(leg, sip.reinvite(Some(offer)));
     }
@@ -169,8 +169,8 @@ pub(super) fn on_probe_rejected(shared: &Shared, leg: LegId, status: u16) {
     };
     if status == 481 && is_called_phone {
         shared.legs.with_entry(leg, |entry| {
-            if !entry.doubted {
-                entry.refused = Some(Cause::SILENCE);
+            if !entry.may_have_hung_up {
+                entry.failure_cause = Some(Cause::NO_RESPONSE);
             }
         });
     }
@@ -179,30 +179,30 @@ pub(super) fn on_probe_rejected(shared: &Shared, leg: LegId, status: u16) {
 /// Handles the answer to our re-INVITE, which either announced a new address or probed the dialog.
 pub(super) fn on_answer(shared: &Arc<Shared>, leg: LegId, sdp: &str) {
     // The dialog is alive, so no BYE was lost.
-    shared.legs.with_entry(leg, |entry| entry.doubted = false);
+    shared.legs.with_entry(leg, |entry| entry.may_have_hung_up = false);
     if fax::on_answer(shared, leg, sdp) {
         return;
     }
     if shared.legs.with_entry(leg, |entry| entry.moved_at.is_some()) == Some(true) {
-        if let Err(why) = accept_sdp(shared, leg, sdp) {
-            info!(%leg, %why, "unacceptable SDP answer to re-INVITE");
-            if recovery::begin(shared, leg, Loss::Rejected).is_none() {
+        if let Err(reason) = accept_sdp(shared, leg, sdp) {
+            info!(%leg, %reason, "unacceptable SDP answer to re-INVITE");
+            if recovery::begin(shared, leg, DialogLoss::Rejected).is_none() {
                 end_sip(shared, leg, Some(65));
             }
             return;
         }
         shared.legs.with_entry(leg, |entry| entry.moved_at = None);
-        return renewed(shared, leg);
+        return report_session_update(shared, leg);
     }
     let confirmed = shared.legs.with_entry(leg, |entry| {
         let session = entry.session.as_mut()?;
         Some(session.accept_refresh_answer(&shared.engine, sdp))
     });
     match confirmed.flatten() {
-        Some(Ok(true)) => renewed(shared, leg),
+        Some(Ok(true)) => report_session_update(shared, leg),
         Some(Ok(false)) | None => {}
         // The previously negotiated session stays in effect.
-        Some(Err(why)) => debug!(%leg, %why, "unacceptable SDP answer to dialog probe"),
+        Some(Err(reason)) => debug!(%leg, %reason, "unacceptable SDP answer to dialog probe"),
     }
 }
 
@@ -216,7 +216,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn leg_has_a_few_changes_at_once_and_then_one_a_second() {
+    fn change_rate_limit_allows_a_burst_then_one_per_second() {
         let address = IpAddr::V4(Ipv4Addr::LOCALHOST);
         let mut entry = LegEntry::new(CallId(1), address, true);
         let start = Instant::now();

@@ -26,54 +26,54 @@ use tracing::debug;
 
 use super::super::Shared;
 use super::caller_probes::ProbeSchedule;
-use super::recovery::{self, Loss};
-use super::{LegEntry, LegTable, NodeLegs, ended, log_leg_error, probe_dialog, report_event, to_sip_flow};
+use super::recovery::{self, DialogLoss};
+use super::{LegEntry, LegTable, NodeLegs, ended_event, log_leg_error, probe_dialog, report_event, to_sip_flow};
 use crate::audio::playback::leg_key;
 use crate::registrar::bindings;
 use crate::signalling::options;
 
-const LOOK: Duration = Duration::from_millis(200);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// Time until the next attempt, if a phone did not answer or its leg was busy.
-const AGAIN: Duration = Duration::from_secs(5);
+const RETRY_DELAY: Duration = Duration::from_secs(5);
 /// A phone with neither signalling nor RTP for this long has lost its call.
 const RTP_TIMEOUT: Duration = Duration::from_secs(4);
 
 impl LegTable {
     /// The selected legs whose signalling uses one of these local addresses.
-    fn by_way_of(&self, addresses: &[IpAddr], is_selected: fn(&LegEntry) -> bool) -> Vec<LegId> {
-        let settled: Vec<_> = {
+    fn routed_via(&self, addresses: &[IpAddr], is_selected: fn(&LegEntry) -> bool) -> Vec<LegId> {
+        let selected: Vec<_> = {
             let legs = self.legs.lock();
-            let settled = legs.iter().filter(|(_, entry)| is_selected(entry));
-            let settled = settled.filter_map(|(leg, entry)| Some((*leg, entry.sip.clone()?)));
-            settled.collect()
+            let selected = legs.iter().filter(|(_, entry)| is_selected(entry));
+            let selected = selected.filter_map(|(leg, entry)| Some((*leg, entry.sip.clone()?)));
+            selected.collect()
         };
         let is_lost = |flow: Flow| addresses.contains(&flow.local.ip());
-        let lost = settled.into_iter();
+        let lost = selected.into_iter();
         let lost = lost.filter(|(_, sip)| sip.flow().is_some_and(is_lost));
         lost.map(|(leg, _)| leg).collect()
     }
 }
 
 pub async fn watch_relayed_legs(shared: Arc<Shared>) {
-    let node = NodeLegs::new(Arc::clone(&shared));
-    let (mut attempts, mut every) = (ProbeSchedule::default(), beat::aligned_interval(LOOK));
+    let node_legs = NodeLegs::new(Arc::clone(&shared));
+    let (mut attempts, mut interval) = (ProbeSchedule::default(), beat::aligned_interval(POLL_INTERVAL));
     loop {
         shared.legs.wait_non_empty().await;
-        every.tick().await;
+        interval.tick().await;
         let mut lost: Vec<IpAddr> = {
             let state = shared.state.read();
-            let is_lost = |one: &IpAddr| !state.is_address_reachable(*one) && state.may_be_barred(*one);
+            let is_lost = |address: &IpAddr| !state.is_address_reachable(*address) && state.is_fixed_address(*address);
             state.addresses.keys().copied().filter(is_lost).collect()
         };
-        lost.retain(|address| !node.is_bound(*address));
-        let legs = if lost.is_empty() || shared.endpoint().is_none_or(Endpoint::is_quiet) {
+        lost.retain(|address| !node_legs.is_bound(*address));
+        let legs = if lost.is_empty() || shared.endpoint().is_none_or(Endpoint::is_fenced) {
             Vec::new()
         } else {
-            withdraw_offers(&node, &lost);
-            shared.legs.by_way_of(&lost, LegEntry::is_settled)
+            withdraw_offers(&node_legs, &lost);
+            shared.legs.routed_via(&lost, LegEntry::is_settled)
         };
-        for leg in attempts.due(legs.into_iter(), Instant::now(), (Duration::ZERO, AGAIN)) {
-            task::spawn(lead_here(Arc::clone(&shared), leg));
+        for leg in attempts.due(legs.into_iter(), Instant::now(), (Duration::ZERO, RETRY_DELAY)) {
+            task::spawn(reroute(Arc::clone(&shared), leg));
             task::spawn(await_registration(Arc::clone(&shared), leg));
         }
     }
@@ -81,22 +81,22 @@ pub async fn watch_relayed_legs(shared: Arc<Shared>) {
 
 /// Fails the agent offers that are ringing via a lost address. Their answer cannot arrive, and a timeout would count as
 /// a missed call.
-fn withdraw_offers(node: &NodeLegs, lost: &[IpAddr]) {
-    let shared = &node.shared;
-    let rings = |entry: &LegEntry| !(entry.incoming || entry.answered || entry.ended) && entry.recovery.is_none();
-    for leg in shared.legs.by_way_of(lost, rings) {
+fn withdraw_offers(node_legs: &NodeLegs, lost: &[IpAddr]) {
+    let shared = &node_legs.shared;
+    let is_ringing = |entry: &LegEntry| !(entry.incoming || entry.answered || entry.ended) && entry.recovery.is_none();
+    for leg in shared.legs.routed_via(lost, is_ringing) {
         let is_offer = shared.with_call(leg, |_, call| Some(matches!(call.leg(leg)?.role, LegRole::Agent(_))));
         if is_offer == Some(true) {
-            node.end(leg, Cause::FAILURE);
-            report_event(shared, leg, ended(Cause::FAILURE));
+            node_legs.end(leg, Cause::FAILURE);
+            report_event(shared, leg, ended_event(Cause::FAILURE));
         }
     }
 }
 
 /// Moves a dialog to its call's address by re-INVITE, if the far end is reachable from there.
-async fn lead_here(shared: Arc<Shared>, leg: LegId) -> Option<()> {
-    let known = |entry: &mut LegEntry| Some((entry.address, entry.sip.clone()?));
-    let (address, sip) = shared.legs.with_entry(leg, known)??;
+async fn reroute(shared: Arc<Shared>, leg: LegId) -> Option<()> {
+    let read = |entry: &mut LegEntry| Some((entry.address, entry.sip.clone()?));
+    let (address, sip) = shared.legs.with_entry(leg, read)??;
     let dialog = sip.dialog()?;
     let flow = NodeLegs::new(Arc::clone(&shared)).flow_after_move(dialog.flow, address, address);
     if flow == dialog.flow || flow.protocol != Protocol::Udp {
@@ -113,22 +113,22 @@ async fn lead_here(shared: Arc<Shared>, leg: LegId) -> Option<()> {
 /// Moves a dialog to its phone's new registration, or starts the leg's recovery after an RTP timeout.
 async fn await_registration(shared: Arc<Shared>, leg: LegId) -> Option<()> {
     let (call, sip) = (shared.legs.call_of(leg)?, shared.legs.sip_leg(leg)?);
-    let (dialog, began) = (sip.dialog()?, Instant::now());
+    let (dialog, started) = (sip.dialog()?, Instant::now());
     let mut packets = None;
-    while began.elapsed() < RTP_TIMEOUT {
-        tokio::time::sleep(LOOK).await;
+    while started.elapsed() < RTP_TIMEOUT {
+        tokio::time::sleep(POLL_INTERVAL).await;
         // Stop if the dialog has moved by other means, such as `reroute`.
         sip.flow().filter(|flow| *flow == dialog.flow)?;
         let binding = {
             let state = shared.state.read();
-            let all = bindings::of_leg(&state, state.calls.get(&call)?, leg).iter();
-            bindings::of_dialog(all.filter(|one| bindings::is_reachable(&state, one)), &dialog).cloned()
+            let candidates = bindings::of_leg(&state, state.calls.get(&call)?, leg).iter();
+            bindings::of_dialog(candidates.filter(|binding| bindings::is_reachable(&state, binding)), &dialog).cloned()
         };
         if let Some(binding) = binding {
             let flow = Some(to_sip_flow(&binding.flow)).filter(|flow| *flow != dialog.flow)?;
             sip.move_to(flow, Uri::parse(&binding.contact)?).ok()?;
             // The probe's re-INVITE carries our new Contact.
-            shared.legs.with_entry(leg, |entry| entry.questioned = None);
+            shared.legs.with_entry(leg, |entry| entry.last_probe = None);
             probe_dialog(&shared, leg);
             return Some(());
         }
@@ -137,7 +137,7 @@ async fn await_registration(shared: Arc<Shared>, leg: LegId) -> Option<()> {
         }
     }
     if packets? == packets_received(&shared, leg).await? {
-        recovery::begin(&shared, leg, Loss::Unreachable)?;
+        recovery::begin(&shared, leg, DialogLoss::Unreachable)?;
     }
     Some(())
 }

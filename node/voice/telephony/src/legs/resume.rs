@@ -12,7 +12,7 @@ use strowger_media::MediaError;
 use strowger_model::call::reconcile::Audio;
 use strowger_model::call::{CallRow, Cause, DesiredLegState, LegRole, LegRow, ObservedLegState};
 use strowger_model::ids::{LegId, NodeId};
-use strowger_model::limits::ACK_MS;
+use strowger_model::limits::ACK_ASSUMED_MS;
 use strowger_sip::dialog::{Dialog, Role};
 use strowger_sip::endpoint::RestoredInvite;
 use strowger_sip::leg::Leg;
@@ -24,9 +24,9 @@ use strowger_supervisor::task;
 use tracing::{debug, warn};
 
 use super::super::Shared;
-use super::recovery::{self, Loss};
+use super::recovery::{self, DialogLoss};
 use super::{
-    LegEntry, NodeLegs, connected_party, ended, fax, log_leg_error, on_actor_started, renegotiation, report_event,
+    LegEntry, NodeLegs, connected_party, ended_event, fax, log_leg_error, on_actor_started, renegotiation, report_event,
 };
 use crate::audio::allowed_hosts::{FarEnd, FarEndTrust, ReturnRoutability};
 use crate::audio::media_policy::MediaPolicy;
@@ -38,17 +38,17 @@ use crate::signalling::leg_events;
 use crate::trunk::carrier;
 
 /// How long the previous holder of a service address may still have its RTP ports bound.
-const PORTS_FOLLOW: Duration = Duration::from_millis(500);
+const PORT_RELEASE_GRACE: Duration = Duration::from_millis(500);
 /// How long after its commit our 200 to a caller may still be unacknowledged (64 · T1).
-const ANSWER_REPEATED_MS: u64 = 32_000;
+const ANSWER_RETRANSMIT_MS: u64 = 32_000;
 /// How long the far end may reject our re-INVITE because one of its own is pending. It sent that one to the old
 /// address, and an INVITE transaction lasts 64 · T1.
-const BUSY_MAX: Duration = Duration::from_secs(40);
+const GLARE_TIMEOUT: Duration = Duration::from_secs(40);
 /// Delay before the re-INVITE is retried. The SIP leg has already retried several times.
-const TELL_AGAIN: Duration = Duration::from_secs(1);
+const REINVITE_RETRY_DELAY: Duration = Duration::from_secs(1);
 
 /// A resumed leg that receives no RTP for this long is probed, because its BYE may have been lost with the old owner.
-const UNHEARD_MAX: Duration = Duration::from_secs(3);
+const NO_RTP_PROBE_DELAY: Duration = Duration::from_secs(3);
 
 pub(super) enum ResumeError {
     /// Its address or ports are still held by its old owner.
@@ -56,8 +56,8 @@ pub(super) enum ResumeError {
     Unusable(String),
 }
 
-fn unusable(why: impl std::fmt::Display) -> ResumeError {
-    ResumeError::Unusable(why.to_string())
+fn unusable(reason: impl std::fmt::Display) -> ResumeError {
+    ResumeError::Unusable(reason.to_string())
 }
 
 /// The signalling state of a leg, which is resumed after its media.
@@ -68,9 +68,9 @@ pub(super) struct StoredDialog {
     /// The epoch under which this node signals for the leg.
     epoch: u32,
     /// The SRTP state in the committed checkpoint.
-    encryption: SrtpCheckpoint,
+    srtp: SrtpCheckpoint,
     /// The service address that faces the far end.
-    pub(super) face: IpAddr,
+    pub(super) local_address: IpAddr,
 }
 
 /// A checkpoint in the form that the SIP endpoint restores.
@@ -89,21 +89,21 @@ pub(super) struct ResumedLeg {
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum ResumeTiming {
     /// Pre-warming: this node expects to own the call once the given node is declared down.
-    BeforeDeathOf(NodeId),
+    BeforeFailureOf(NodeId),
     /// If the ports are in use, the attempt fails and can be retried.
-    Patiently,
+    Retryable,
     /// If the ports are in use, the leg gets new ones.
-    Finally,
+    LastAttempt,
 }
 
 /// The latest local and remote SDP.
-type Descriptions = (Option<String>, Option<String>);
+type SdpPair = (Option<String>, Option<String>);
 
 impl NodeLegs {
     /// Implements [`Legs::resume`].
-    pub(super) fn resume_leg(&self, call: &CallRow, leg: LegId, patient: bool) -> bool {
+    pub(super) fn resume_leg(&self, call: &CallRow, leg: LegId, may_retry: bool) -> bool {
         if let Some(row) = call.leg(leg).filter(|row| row.rings_from_other_call()) {
-            return self.adopt_ringing(call, row, patient);
+            return self.adopt_ringing(call, row, may_retry);
         }
         if let Some(row) = call.leg(leg).filter(|row| row.continued_epoch().is_some()) {
             return self.continue_invite(call, row);
@@ -119,16 +119,16 @@ impl NodeLegs {
             // time for both.
             let endpoint = self.shared.endpoint();
             let since = endpoint.and_then(|endpoint| endpoint.bound_for(call.address));
-            let patient = patient || since.is_some_and(|since| since < PORTS_FOLLOW);
-            self.try_resume(call, leg, patient)
+            let may_retry = may_retry || since.is_some_and(|since| since < PORT_RELEASE_GRACE);
+            self.try_resume(call, leg, may_retry)
         });
         match resumed {
             Ok(()) => true,
             Err(ResumeError::Occupied) => false,
-            Err(ResumeError::Unusable(why)) => {
-                warn!(code = "SW0302", %leg, %why, "cannot resume leg from its checkpoint");
+            Err(ResumeError::Unusable(reason)) => {
+                warn!(code = "SW0302", %leg, %reason, "cannot resume leg from its checkpoint");
                 self.shared.legs.insert_placeholder(call, leg);
-                report_event(&self.shared, leg, ended(Cause::FAILURE));
+                report_event(&self.shared, leg, ended_event(Cause::FAILURE));
                 true
             }
         }
@@ -147,7 +147,7 @@ impl NodeLegs {
         if !incoming {
             // Its answer may be what joined it to this call, in which case it still needs our ACK.
             self.send_ack(leg);
-        } else if !answered && call.leg(leg).is_some_and(|row| row.seen == ObservedLegState::Answered) {
+        } else if !answered && call.leg(leg).is_some_and(|row| row.observed == ObservedLegState::Answered) {
             self.answer(leg);
         }
         on_actor_started(&self.shared, leg);
@@ -155,19 +155,19 @@ impl NodeLegs {
 
     /// Moves a ringing leg from another call on this node into this one. Returns false while that call may still send
     /// the INVITE, or commit the end of the leg.
-    pub(super) fn adopt_ringing(&self, call: &CallRow, row: &LegRow, patient: bool) -> bool {
+    pub(super) fn adopt_ringing(&self, call: &CallRow, row: &LegRow, may_retry: bool) -> bool {
         let (shared, leg) = (&self.shared, row.id);
         let is_sent = shared.legs.with_entry(leg, |entry| entry.sip.is_some() && !entry.ended);
         if is_sent != Some(true) {
-            if patient {
+            if may_retry {
                 return false;
             }
             self.discard(leg);
-            if row.want == DesiredLegState::Alert {
+            if row.desired == DesiredLegState::Alert {
                 self.invite(call, leg);
             } else {
                 shared.legs.insert_placeholder(call, leg);
-                report_event(shared, leg, ended(Cause::CANCELLED));
+                report_event(shared, leg, ended_event(Cause::CANCELLED));
             }
             return true;
         }
@@ -184,9 +184,9 @@ impl NodeLegs {
         true
     }
 
-    fn try_resume(&self, call: &CallRow, leg: LegId, patient: bool) -> Result<(), ResumeError> {
-        let when = if patient { ResumeTiming::Patiently } else { ResumeTiming::Finally };
-        let ResumedLeg { entry, dialog } = self.resume_media(call, leg, when)?;
+    fn try_resume(&self, call: &CallRow, leg: LegId, may_retry: bool) -> Result<(), ResumeError> {
+        let timing = if may_retry { ResumeTiming::Retryable } else { ResumeTiming::LastAttempt };
+        let ResumedLeg { entry, dialog } = self.resume_media(call, leg, timing)?;
         self.shared.legs.insert(leg, entry);
         self.resume_dialog(call, leg, dialog)
     }
@@ -196,67 +196,67 @@ impl NodeLegs {
         &self,
         call: &CallRow,
         leg: LegId,
-        when: ResumeTiming,
+        timing: ResumeTiming,
     ) -> Result<ResumedLeg, ResumeError> {
         let shared = &self.shared;
         let row = call.leg(leg).ok_or_else(|| unusable("the call has no such leg"))?;
         let bytes = row.checkpoint.as_deref().unwrap_or_default();
-        let known = Checkpoint::decode_with_srtp(bytes, &shared.vault);
-        let (mut checkpoint, encryption) = known.ok_or_else(|| unusable("no readable checkpoint"))?;
-        let face = self.resumed_address(call, &checkpoint);
-        let is_doomed = |address: IpAddr| match when {
-            ResumeTiming::BeforeDeathOf(node) => shared.state.read().holder(address) == Some(node),
-            ResumeTiming::Patiently | ResumeTiming::Finally => false,
+        let decoded = Checkpoint::decode_with_srtp(bytes, &shared.vault);
+        let (mut checkpoint, srtp) = decoded.ok_or_else(|| unusable("no readable checkpoint"))?;
+        let local_address = self.resumed_address(call, &checkpoint);
+        let is_failing = |address: IpAddr| match timing {
+            ResumeTiming::BeforeFailureOf(node) => shared.state.read().holder(address) == Some(node),
+            ResumeTiming::Retryable | ResumeTiming::LastAttempt => false,
         };
-        if !self.is_bound(face) && !is_doomed(face) {
+        if !self.is_bound(local_address) && !is_failing(local_address) {
             // Our messages must be sent from that address.
             return Err(ResumeError::Occupied);
         }
         // Evaluate this first, since the node failure may be applied at any moment.
-        let way = checkpoint.flow().local.ip();
-        let is_way_doomed = !shared.moves_with(way, face) && is_doomed(way);
-        let stays = row.epochs > 0 && self.is_served(checkpoint.flow().local.ip());
-        if !stays {
+        let signalling_address = checkpoint.flow().local.ip();
+        let is_signalling_failing = !shared.moves_with(signalling_address, local_address) && is_failing(signalling_address);
+        let keeps_flow = row.epoch_offset > 0 && self.is_served(checkpoint.flow().local.ip());
+        if !keeps_flow {
             self.relocate(&mut checkpoint, call.address);
         }
-        if is_way_doomed && checkpoint.flow().local.ip() == way {
+        if is_signalling_failing && checkpoint.flow().local.ip() == signalling_address {
             // Whether this flow remains usable is known only after the failover.
             return Err(ResumeError::Occupied);
         }
-        if let Checkpoint::Invite(kept) = &mut checkpoint
-            && row.seen != ObservedLegState::Answered
+        if let Checkpoint::Invite(stored_invite) = &mut checkpoint
+            && row.observed != ObservedLegState::Answered
         {
             // Use a new To tag, which starts another early dialog: a caller that was sent early media ignores a second
             // SDP in the first one (RFC 3261 §13.2.1).
-            kept.epoch = call.epoch;
+            stored_invite.epoch = call.epoch;
         }
         let was_redialled = matches!(&checkpoint, Checkpoint::Dialog(dialog) if dialog.role == Role::Uac);
         let incoming = row.target.is_none() && !was_redialled;
         // Above every epoch under which an earlier owner has signalled for the leg.
-        let epoch = call.epoch.saturating_add(row.epochs);
-        let mut entry = Box::new(LegEntry::new(call.id, face, incoming));
+        let epoch = call.epoch.saturating_add(row.epoch_offset);
+        let mut entry = Box::new(LegEntry::new(call.id, local_address, incoming));
         entry.sip_call_id.clone_from(&row.sip_call_id);
         if let Some(endpoint) = shared.endpoint() {
             endpoint.correlate(&row.sip_call_id, call.legs.iter().map(|leg| &leg.sip_call_id));
         }
-        entry.answered = row.seen == ObservedLegState::Answered;
+        entry.answered = row.observed == ObservedLegState::Answered;
         entry.resumed_at = Some(Instant::now());
-        entry.sound = LegAudioMonitor::resumed();
-        entry.connected = shared.state.read().connected_party_before_resume(call, row);
-        entry.far = self.far_end(call, row, &checkpoint);
+        entry.monitor = LegAudioMonitor::resumed();
+        entry.connected_party = shared.state.read().connected_party_before_resume(call, row);
+        entry.far_end = self.far_end(call, row, &checkpoint);
         // Before the session opens, so that the new stream starts ahead of the old owner's sequence numbers.
-        entry.restore_rtp_sequence(encryption.quadrant);
+        entry.restore_rtp_sequence(srtp.quadrant);
         let source = checkpoint.flow().remote.ip();
-        let (signalling, said) = described(&mut entry, checkpoint, leg)?;
+        let (signalling, sdp_pair) = unpack_checkpoint(&mut entry, checkpoint, leg)?;
         let mut moved = None;
         if entry.answered {
             let trunk = State::trunk_of(call, row);
-            let secure = shared.state.read().leg_security(call, row);
-            let terms = MediaPolicy::new(shared, call.id, (face, entry.far.host), trunk.as_ref());
-            let terms = terms.with_srtp(secure);
-            let (place, patient) = ((&terms, entry.far), when != ResumeTiming::Finally);
-            let mut session = self.session_of(place, leg, &signalling, &said, patient)?;
-            session.resume_webrtc(&shared.engine, encryption.keys);
+            let encryption_policy = shared.state.read().leg_security(call, row);
+            let policy = MediaPolicy::new(shared, call.id, (local_address, entry.far_end.host), trunk.as_ref());
+            let policy = policy.with_srtp(encryption_policy);
+            let (media, may_retry) = ((&policy, entry.far_end), timing != ResumeTiming::LastAttempt);
+            let mut session = self.restore_session(media, leg, &signalling, &sdp_pair, may_retry)?;
+            session.resume_webrtc(&shared.engine, srtp.keys);
             // The re-INVITE of a continued leg may have been lost with its node.
             if session.is_moved() || row.invite_epoch.is_some() {
                 entry.moved_at = Some(Instant::now());
@@ -264,13 +264,13 @@ impl NodeLegs {
             }
             entry.session = Some(session);
         }
-        entry.restore_srtp(leg, (row.media, encryption.rollovers), &shared.engine);
+        entry.restore_srtp(leg, (row.media, srtp.rollovers), &shared.engine);
         if row.role == LegRole::Caller && incoming && !call.from.is_authenticated() {
             let limited = !shared.trusts(source);
             // Guest limits are per node, so an inherited guest call must count here too.
-            entry.place = limited.then(|| shared.strangers.adopt(source, call.address));
+            entry.guest_permit = limited.then(|| shared.guests.adopt(source, call.address));
         }
-        let dialog = Box::new(StoredDialog { signalling, moved, epoch, encryption: entry.srtp_checkpoint(), face });
+        let dialog = Box::new(StoredDialog { signalling, moved, epoch, srtp: entry.srtp_checkpoint(), local_address });
         Ok(ResumedLeg { entry, dialog })
     }
 
@@ -279,9 +279,9 @@ impl NodeLegs {
     fn resumed_address(&self, call: &CallRow, checkpoint: &Checkpoint) -> IpAddr {
         let shared = &self.shared;
         let is_grouped = shared.state.read().has_groups();
-        let ours = checkpoint.local_sdp().filter(|_| is_grouped);
-        ours.and_then(|ours| shared.audio_address(&sdp::parse(ours).ok()?))
-            .filter(|known| shared.moves_with(*known, call.address))
+        let local_sdp = checkpoint.local_sdp().filter(|_| is_grouped);
+        local_sdp.and_then(|ours| shared.audio_address(&sdp::parse(ours).ok()?))
+            .filter(|address| shared.moves_with(*address, call.address))
             .unwrap_or_else(|| shared.address_facing(call.address, &checkpoint.flow()))
     }
 
@@ -309,25 +309,25 @@ impl NodeLegs {
             Signalling::Invite(invite, token) => endpoint.restore_invite(*invite, (token, epoch), sink),
             Signalling::Dialog(dialog) => endpoint.import(*dialog, epoch, sink),
         };
-        let sip = sip.map_err(|why| {
+        let sip = sip.map_err(|reason| {
             self.discard(leg);
-            unusable(why)
+            unusable(reason)
         })?;
         carrier::configure_leg(shared, State::trunk_of(call, row).as_ref(), &sip);
-        let renewed = shared.legs.with_entry(leg, |entry| {
+        let event = shared.legs.with_entry(leg, |entry| {
             entry.sip = Some(sip.clone());
             // Media kept flowing in the meantime, but no checkpoint could be made without the dialog.
-            let has_changed = entry.srtp_checkpoint() != stored.encryption;
+            let has_changed = entry.srtp_checkpoint() != stored.srtp;
             has_changed.then(|| entry.checkpoint_event(&shared.vault))?
         });
-        if let Some(renewed) = renewed.flatten() {
-            report_event(shared, leg, renewed);
+        if let Some(event) = event.flatten() {
+            report_event(shared, leg, event);
         }
-        if row.seen == ObservedLegState::Answered {
+        if row.observed == ObservedLegState::Answered {
             if row.target.is_none() {
                 connected_party::set_conference_focus(shared, leg);
             }
-            self.stand_again(call, row, &sip, stored.moved);
+            self.restore_established(call, row, &sip, stored.moved);
         }
         Ok(())
     }
@@ -336,77 +336,77 @@ impl NodeLegs {
     /// the 200 is resent, and the caller acknowledges it again.
     fn far_end(&self, call: &CallRow, row: &LegRow, checkpoint: &Checkpoint) -> FarEnd {
         let host = checkpoint.flow().remote.ip();
-        let is_kept = matches!(checkpoint, Checkpoint::Invite(_));
+        let is_stored_invite = matches!(checkpoint, Checkpoint::Invite(_));
         let state = self.shared.state.read();
-        let mut far = match (&row.target, state.site(&call.tenant)) {
+        let mut far_end = match (&row.target, state.site(&call.tenant)) {
             (Some(target), _) => FarEnd::for_callee(row.transport_role(), target, host),
             (None, Some(site)) => FarEnd::for_caller(site, &state.party_at(call, row), host),
             (None, None) => FarEnd::UNKNOWN,
         };
-        let answered = row.seen == ObservedLegState::Answered;
-        if answered && !(is_kept && far.proof == FarEndTrust::Nothing) {
-            far.contact = ReturnRoutability::Confirmed;
+        let answered = row.observed == ObservedLegState::Answered;
+        if answered && !(is_stored_invite && far_end.trust == FarEndTrust::Unauthenticated) {
+            far_end.routability = ReturnRoutability::Confirmed;
         }
-        far.goes_on = answered;
-        far
+        far_end.is_resumed = answered;
+        far_end
     }
 
     /// Restores the negotiated media session of an established leg.
-    fn session_of(
+    fn restore_session(
         &self,
-        (terms, far): (&MediaPolicy, FarEnd),
+        (policy, far_end): (&MediaPolicy, FarEnd),
         leg: LegId,
         signalling: &Signalling,
-        (ours, theirs): &Descriptions,
-        patient: bool,
+        (local_sdp, remote_sdp): &SdpPair,
+        may_retry: bool,
     ) -> Result<MediaSession, ResumeError> {
-        let ours = ours.as_deref().ok_or_else(|| unusable("no local SDP"))?;
+        let local_sdp = local_sdp.as_deref().ok_or_else(|| unusable("no local SDP"))?;
         let role = match signalling {
             Signalling::Invite(..) => Role::Uas,
             Signalling::Dialog(dialog) => dialog.role,
         };
-        let heard = StoredSdp { ours, theirs: theirs.as_deref(), role };
-        let session = MediaSession::resume(&self.shared.engine, leg, terms, far, &heard, patient);
-        session.map_err(|why| match why {
-            SessionError::Open(_) if patient => {
-                debug!(%leg, %why, "cannot bind the leg's RTP ports yet");
+        let stored = StoredSdp { ours: local_sdp, theirs: remote_sdp.as_deref(), role };
+        let session = MediaSession::resume(&self.shared.engine, leg, policy, far_end, &stored, may_retry);
+        session.map_err(|reason| match reason {
+            SessionError::Open(_) if may_retry => {
+                debug!(%leg, %reason, "cannot bind the leg's RTP ports yet");
                 ResumeError::Occupied
             }
-            SessionError::Open(_) | SessionError::Negotiate(_) => unusable(why),
+            SessionError::Open(_) | SessionError::Negotiate(_) => unusable(reason),
         })
     }
 
     /// Restores an established dialog to the answered and acknowledged state, and sends a re-INVITE if the leg has
     /// moved.
-    fn stand_again(&self, call: &CallRow, row: &LegRow, sip: &Leg, moved: Option<(String, String)>) {
+    fn restore_established(&self, call: &CallRow, row: &LegRow, sip: &Leg, moved: Option<(String, String)>) {
         let (shared, leg) = (&self.shared, row.id);
         let now = shared.state.read().meta.now;
         let age_ms = now.since(row.connected_at().unwrap_or_default());
-        let recent = age_ms < ANSWER_REPEATED_MS;
+        let recent = age_ms < ANSWER_RETRANSMIT_MS;
         let lacks_ack = call.leg_awaiting_ack() == Some(leg);
         // ACKs are not committed, but the old owner would have ended the leg by now, given a quorum.
-        let was_acked = age_ms >= ACK_MS && !lacks_ack && !shared.silent.is_after_outage(Instant::now());
+        let was_acked = age_ms >= ACK_ASSUMED_MS && !lacks_ack && !shared.rtp_timeouts.is_after_outage(Instant::now());
         let prepared = shared.legs.with_entry(leg, |entry| {
-            let kept = entry.kept.as_ref();
-            let over_tcp = kept.is_some_and(|kept| kept.flow.protocol.is_reliable());
+            let stored_invite = entry.stored_invite.as_ref();
+            let over_tcp = stored_invite.is_some_and(|stored_invite| stored_invite.flow.protocol.is_reliable());
             // A TCP connection was lost with its node, so a missing ACK proves nothing.
             let skips_ack = moved.is_none() && (over_tcp || was_acked && entry.is_negotiated());
             if !recent || skips_ack {
                 entry.update_routability(ReturnRoutability::Confirmed, &shared.engine);
             }
-            (entry.incoming, entry.answer.clone(), entry.far, over_tcp, skips_ack)
+            (entry.incoming, entry.answer.clone(), entry.far_end, over_tcp, skips_ack)
         });
-        let Some((incoming, answer, far, over_tcp, skips_ack)) = prepared else {
+        let Some((incoming, answer, far_end, over_tcp, skips_ack)) = prepared else {
             return;
         };
-        if far.may_be_spoofed() && (lacks_ack || moved.is_some()) {
+        if far_end.may_be_spoofed() && (lacks_ack || moved.is_some()) {
             sip.shorten_ack_timeout();
         }
         // A caller that joined from another call may never have received a 200. Retransmit this one until the ACK, and
         // send the re-INVITE after that.
-        let is_first = incoming && row.epochs > 0 && recent && !over_tcp;
-        let is_first = is_first && answer.is_some() && moved.is_some();
-        let stood = match (incoming, answer, &moved) {
+        let is_first_answer = incoming && row.epoch_offset > 0 && recent && !over_tcp;
+        let is_first_answer = is_first_answer && answer.is_some() && moved.is_some();
+        let restored = match (incoming, answer, &moved) {
             // Our ACK may have been lost with the node. If not, the far end treats this one as a retransmission.
             (false, _, None) if recent && is_over_udp(sip) => sip.ack(None),
             // Without our ACK the far end would retransmit its 200 to an address that is gone.
@@ -416,18 +416,18 @@ impl NodeLegs {
             (true, Some(answer), None) if recent && skips_ack => sip.answer_once(answer),
             // The full 64 · T1 applies: the fault behind the failover may still cut the caller off.
             (true, Some(answer), None) if recent => sip.answer(answer),
-            (true, Some(_), Some((again, _))) if is_first => sip.answer(again.clone()),
+            (true, Some(_), Some((rebuilt, _))) if is_first_answer => sip.answer(rebuilt.clone()),
             // A caller who has received the first answer ignores this one. Either way there is a
             // dialog for the re-INVITE that follows.
-            (true, Some(_), Some((again, _))) if recent => sip.answer_once(again.clone()),
+            (true, Some(_), Some((rebuilt, _))) if recent => sip.answer_once(rebuilt.clone()),
             (true, Some(answer), _) => sip.restore_answered(answer),
         };
-        log_leg_error(leg, stood);
-        if far.may_be_spoofed() {
+        log_leg_error(leg, restored);
+        if far_end.may_be_spoofed() {
             // For later re-INVITEs; a running timer is unaffected.
             sip.shorten_ack_timeout();
         }
-        if is_first || row.is_recovering() && recovery::begin(shared, leg, Loss::Unreachable).is_some() {
+        if is_first_answer || row.is_recovering() && recovery::begin(shared, leg, DialogLoss::Unreachable).is_some() {
             return;
         }
         if let Some((_, offer)) = moved {
@@ -435,7 +435,7 @@ impl NodeLegs {
             log_leg_error(leg, sip.reinvite(Some(offer)));
             recovery::watch_reinvite(shared, leg);
         } else {
-            ask_when_unheard(shared, leg);
+            probe_if_no_rtp(shared, leg);
         }
     }
 
@@ -449,9 +449,9 @@ impl NodeLegs {
     /// then reached on a new connection to its Contact.
     fn relocate(&self, checkpoint: &mut Checkpoint, address: IpAddr) {
         match checkpoint {
-            Checkpoint::Invite(kept) => {
-                let old = kept.flow.local.ip();
-                kept.flow = self.flow_after_move(kept.flow, old, address);
+            Checkpoint::Invite(stored_invite) => {
+                let old = stored_invite.flow.local.ip();
+                stored_invite.flow = self.flow_after_move(stored_invite.flow, old, address);
             }
             Checkpoint::Dialog(dialog) => {
                 let ours = dialog.local_sdp.as_deref().map(sdp::parse);
@@ -483,14 +483,14 @@ fn is_over_udp(sip: &Leg) -> bool {
 }
 
 /// Probes the dialog if the far end sends no RTP after a failover.
-fn ask_when_unheard(shared: &Arc<Shared>, leg: LegId) {
+fn probe_if_no_rtp(shared: &Arc<Shared>, leg: LegId) {
     let shared = Arc::clone(shared);
-    let doubted = shared.silent.is_after_outage(Instant::now());
+    let is_after_outage = shared.rtp_timeouts.is_after_outage(Instant::now());
     task::spawn(async move {
-        tokio::time::sleep(UNHEARD_MAX).await;
+        tokio::time::sleep(NO_RTP_PROBE_DELAY).await;
         // All legs of a failed node are checked together, and each query blocks for an engine cycle.
-        let own = Arc::clone(&shared);
-        let stats = task::spawn_blocking(move || own.engine.stats(leg_key(leg)));
+        let handle = Arc::clone(&shared);
+        let stats = task::spawn_blocking(move || handle.engine.stats(leg_key(leg)));
         let packets = match stats.await {
             Ok(Ok(stats)) => stats.packets_received,
             // Unknown, but a probe is harmless.
@@ -504,51 +504,51 @@ fn ask_when_unheard(shared: &Arc<Shared>, leg: LegId) {
         debug!(%leg, "no RTP after failover; probing the remote party");
         let may_be_silent = shared.legs.with_entry(leg, |entry| {
             // Its BYE may have been lost with the node.
-            entry.doubted = true;
+            entry.may_have_hung_up = true;
             let session = entry.session.as_ref();
             let may_be_silent = session.is_some_and(MediaSession::may_be_silent);
             // An offer could disturb a fax page.
             may_be_silent || entry.has_fax() == Some(true)
         });
-        let may_be_silent = !doubted && may_be_silent == Some(true);
+        let may_be_silent = !is_after_outage && may_be_silent == Some(true);
         let now = Instant::now();
-        if doubted || sip.supports_options() {
-            return shared.silent.on_resumed(leg, may_be_silent, now);
+        if is_after_outage || sip.supports_options() {
+            return shared.rtp_timeouts.on_resumed(leg, may_be_silent, now);
         }
         log_leg_error(leg, sip.probe());
-        shared.silent.on_resumed_without_probe(leg, now);
+        shared.rtp_timeouts.on_resumed_without_probe(leg, now);
     });
 }
 
 /// Extracts the signalling state and the latest SDP from a checkpoint, and stores a caller's INVITE in the entry.
-fn described(
+fn unpack_checkpoint(
     entry: &mut LegEntry,
     checkpoint: Checkpoint,
     leg: LegId,
-) -> Result<(Signalling, Descriptions), ResumeError> {
+) -> Result<(Signalling, SdpPair), ResumeError> {
     Ok(match checkpoint {
-        Checkpoint::Invite(mut kept) => {
-            let invite = RestoredInvite::parse(&kept.raw, kept.flow);
+        Checkpoint::Invite(mut stored_invite) => {
+            let invite = RestoredInvite::parse(&stored_invite.raw, stored_invite.flow);
             let invite = invite.ok_or_else(|| unusable("the stored request is not an INVITE"))?;
-            let (theirs, token) = (invite.sdp(), kept.token(leg));
-            entry.offer = Offer::parse(theirs.as_deref()).map_err(unusable)?;
-            entry.answer = kept.answer.take();
-            entry.kept = Some(kept);
-            (Signalling::Invite(Box::new(invite), token), (entry.answer.clone(), theirs))
+            let (remote_sdp, token) = (invite.sdp(), stored_invite.token(leg));
+            entry.offer = Offer::parse(remote_sdp.as_deref()).map_err(unusable)?;
+            entry.answer = stored_invite.answer.take();
+            entry.stored_invite = Some(stored_invite);
+            (Signalling::Invite(Box::new(invite), token), (entry.answer.clone(), remote_sdp))
         }
         Checkpoint::Dialog(dialog) => {
-            let said = (dialog.local_sdp.clone(), dialog.remote_sdp.clone());
-            (Signalling::Dialog(dialog), said)
+            let sdp_pair = (dialog.local_sdp.clone(), dialog.remote_sdp.clone());
+            (Signalling::Dialog(dialog), sdp_pair)
         }
     })
 }
 
 pub(super) fn reinvite_if_moved(shared: &Shared, leg: LegId) {
-    let told = shared.legs.with_entry(leg, |entry| {
+    let pending = shared.legs.with_entry(leg, |entry| {
         let sip = entry.sip.clone().filter(|_| entry.moved_at.is_some())?;
         Some((sip, entry.session.as_mut()?.offer_after_move()))
     });
-    if let Some((sip, offer)) = told.flatten() {
+    if let Some((sip, offer)) = pending.flatten() {
         log_leg_error(leg, sip.reinvite(Some(offer)));
     }
 }
@@ -564,23 +564,23 @@ pub(super) fn on_move_rejected(shared: &Arc<Shared>, leg: LegId, status: u16) {
     match status {
         // The dialog is gone, and the SIP stack has ended it.
         408 | 481 => {}
-        491 | 500 if moved_at.elapsed() < BUSY_MAX => {
+        491 | 500 if moved_at.elapsed() < GLARE_TIMEOUT => {
             let shared = Arc::clone(shared);
             task::spawn(async move {
-                tokio::time::sleep(TELL_AGAIN).await;
+                tokio::time::sleep(REINVITE_RETRY_DELAY).await;
                 reinvite_if_moved(&shared, leg);
             });
         }
         _ => {
             warn!(code = "SW0303", %leg, status, "remote party did not accept the leg's new address");
             // The transport reports a failed connection as 503.
-            let loss = if status == 503 { Loss::Unreachable } else { Loss::Rejected };
+            let loss = if status == 503 { DialogLoss::Unreachable } else { DialogLoss::Rejected };
             if recovery::begin(shared, leg, loss).is_some() {
                 return;
             }
             let cause = Cause::from_status(status);
-            let refuse = |entry: &mut LegEntry| entry.refused = Some(cause);
-            shared.legs.with_entry(leg, refuse);
+            let set_cause = |entry: &mut LegEntry| entry.failure_cause = Some(cause);
+            shared.legs.with_entry(leg, set_cause);
             NodeLegs::new(Arc::clone(shared)).end(leg, cause);
         }
     }

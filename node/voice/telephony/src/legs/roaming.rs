@@ -44,16 +44,16 @@ struct Registration {
 impl LegEntry {
     /// Trunks, static devices and guests are identified by their address, so they may not change it.
     pub(crate) fn may_roam(&self) -> bool {
-        self.far.proof == FarEndTrust::Digest && !self.ended
+        self.far_end.trust == FarEndTrust::Digest && !self.ended
     }
 }
 
 /// Follows re-registrations, and commits the checkpoints that were deferred.
 pub async fn watch_roaming(shared: Arc<Shared>) {
-    let mut every = beat::aligned_interval(INTERVAL);
+    let mut interval = beat::aligned_interval(INTERVAL);
     loop {
         shared.legs.wait_non_empty().await;
-        every.tick().await;
+        interval.tick().await;
         let phones: Vec<LegId> = {
             let legs = shared.legs.legs.lock();
             let phones = legs.iter().filter(|(_, entry)| entry.answered && entry.may_roam());
@@ -69,7 +69,7 @@ pub async fn watch_roaming(shared: Arc<Shared>) {
 pub(super) fn on_moved(shared: &Shared, leg: LegId) {
     debug!(%leg, "phone changed its address");
     shared.legs.with_entry(leg, |entry| {
-        entry.update_routability(entry.far.contact, &shared.engine);
+        entry.update_routability(entry.far_end.routability, &shared.engine);
         entry.roaming.needs_checkpoint = true;
     });
     checkpoint_move(shared, leg);
@@ -100,27 +100,27 @@ pub(super) fn follow_registration(shared: &Shared, leg: LegId) -> Option<()> {
 /// Updates `known`, and returns the binding to which the phone at `flow` has moved since the last update.
 fn moved_binding<'b>(known: &mut Option<Registration>, bindings: &'b [Binding], flow: Flow) -> Option<&'b Binding> {
     // An additional registration at a backup server is not a move, but a browser has only one connection.
-    let direct = bindings.iter().filter(|one| {
-        (flow.protocol.is_websocket() || one.flow.local.ip() == flow.local.ip()) && one.flow.path.is_empty()
+    let direct = bindings.iter().filter(|binding| {
+        (flow.protocol.is_websocket() || binding.flow.local.ip() == flow.local.ip()) && binding.flow.path.is_empty()
     });
-    let is_here = |one: &&Binding| one.flow.remote == flow.remote && to_sip_flow(&one.flow).protocol == flow.protocol;
+    let is_on_flow = |binding: &&Binding| binding.flow.remote == flow.remote && to_sip_flow(&binding.flow).protocol == flow.protocol;
     let latest = |call_id: &str| {
-        let own = direct.clone().filter(|one| one.call_id == call_id);
-        own.max_by_key(|one| (one.cseq, is_here(one)))
+        let same_phone = direct.clone().filter(|binding| binding.call_id == call_id);
+        same_phone.max_by_key(|binding| (binding.cseq, is_on_flow(binding)))
     };
     // The dialog has moved on its own, and a refresh from its old address must not move it back.
     known.take_if(|known| known.remote != flow.remote);
     if let Some(known) = known.as_mut()
-        && let Some(binding) = latest(&known.call_id).filter(|one| one.cseq > known.cseq && !is_here(one))
+        && let Some(binding) = latest(&known.call_id).filter(|binding| binding.cseq > known.cseq && !is_on_flow(binding))
     {
         known.cseq = binding.cseq;
         return Some(binding);
     }
-    let here = direct.clone().filter(is_here).max_by_key(|one| one.seen_at)?;
+    let current = direct.clone().filter(is_on_flow).max_by_key(|binding| binding.seen_at)?;
     *known =
         // Start from the phone's highest CSeq on any flow, so that a binding that already exists is not taken for a
         // move.
-        Some(Registration { call_id: here.call_id.clone(), cseq: latest(&here.call_id)?.cseq, remote: flow.remote });
+        Some(Registration { call_id: current.call_id.clone(), cseq: latest(&current.call_id)?.cseq, remote: flow.remote });
     None
 }
 
@@ -132,7 +132,7 @@ fn checkpoint_move(shared: &Shared, leg: LegId) {
             return None;
         }
         // The stored INVITE names the old address.
-        entry.kept = None;
+        entry.stored_invite = None;
         let event = entry.checkpoint_event(&shared.vault)?;
         entry.roaming.needs_checkpoint = false;
         entry.roaming.checkpointed_at = Some(Instant::now());
@@ -168,7 +168,7 @@ mod tests {
             q: 1_000,
             instance: None,
             seen_at: TimeMs::default(),
-            is_silent: false,
+            is_unresponsive: false,
             server: None,
             token: None,
             user_agent: None,
@@ -177,19 +177,19 @@ mod tests {
 
     #[test]
     fn only_a_later_register_of_the_same_phone_moves_its_call() {
-        let here = binding(1, "a", 5);
+        let current = binding(1, "a", 5);
         let mut backup = binding(2, "a", 8);
         backup.flow.local = ([192, 0, 2, 2], 5060).into();
-        let before = [here.clone(), binding(3, "a", 7)];
+        let before = [current.clone(), binding(3, "a", 7)];
         for (case, after, moves) in [
             ("replaced", vec![binding(2, "a", 8)], true),
-            ("added", vec![here.clone(), binding(2, "a", 8)], true),
+            ("added", vec![current.clone(), binding(2, "a", 8)], true),
             ("older than the call", before.to_vec(), false),
             ("refreshed", vec![binding(1, "a", 8)], false),
             ("second phone", vec![binding(2, "b", 8)], false),
-            ("backup server", vec![here.clone(), backup], false),
+            ("backup server", vec![current.clone(), backup], false),
         ] {
-            let (mut known, flow) = (None, to_sip_flow(&here.flow));
+            let (mut known, flow) = (None, to_sip_flow(&current.flow));
             assert_eq!(moved_binding(&mut known, &before, flow), None);
             assert_eq!(moved_binding(&mut known, &after, flow), after.last().filter(|_| moves), "{case}");
         }

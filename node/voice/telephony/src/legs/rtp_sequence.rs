@@ -12,7 +12,7 @@ impl LegEntry {
     /// Must be called before the media session opens.
     pub(super) fn restore_rtp_sequence(&mut self, quadrant: u8) {
         self.rtp_quadrant = quadrant;
-        self.far.sequence_start = Some(sequence::after_failover(quadrant));
+        self.far_end.sequence_start = Some(sequence::after_failover(quadrant));
     }
 
     /// The event that commits a new quadrant. If the dialog is not ready, the next stats report retries.
@@ -25,7 +25,7 @@ impl LegEntry {
         // After a lost connection, the flow may name a private Contact. The next owner needs the NAT's address.
         let flow = self.sip.as_ref()?.dialog()?.flow;
         let is_unconnected = flow.protocol.is_reliable() && flow.connection.is_none();
-        if is_unconnected && self.kept.is_none() && flow.remote.ip() != self.far.host {
+        if is_unconnected && self.stored_invite.is_none() && flow.remote.ip() != self.far_end.host {
             return None;
         }
         let previous = std::mem::replace(&mut self.rtp_quadrant, quadrant);

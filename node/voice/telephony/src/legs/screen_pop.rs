@@ -13,13 +13,13 @@ use strowger_supervisor::task;
 use super::NodeLegs;
 
 /// The screen pop's head start on the INVITE. Other nodes learn of a commit within 50 ms.
-const CARD_AHEAD: Duration = Duration::from_millis(150);
+const SCREEN_POP_LEAD: Duration = Duration::from_millis(150);
 
 impl NodeLegs {
     /// Whether this leg rings an agent who may have a desktop open. An agent who answered from the desktop has already
     /// seen the screen pop.
     pub(super) fn needs_screen_pop(&self, call: &CallRow, leg: LegId) -> bool {
-        let row = call.leg(leg).filter(|row| !row.answers);
+        let row = call.leg(leg).filter(|row| !row.auto_answer);
         let Some(LegRole::Agent(agent)) = row.map(|row| &row.role) else {
             return false;
         };
@@ -31,11 +31,11 @@ impl NodeLegs {
     /// Sends the INVITE after [`SCREEN_POP_LEAD`].
     pub(super) fn invite_after_screen_pop(&self, call: &CallRow, leg: LegId) {
         self.shared.legs.insert_placeholder(call, leg);
-        let (own, call) = (self.clone(), call.clone());
+        let (this, call) = (self.clone(), call.clone());
         task::spawn(async move {
-            tokio::time::sleep(CARD_AHEAD).await;
-            if own.is_invite_pending(&call, leg) {
-                own.invite_when_connected(&call, leg);
+            tokio::time::sleep(SCREEN_POP_LEAD).await;
+            if this.is_invite_pending(&call, leg) {
+                this.invite_when_connected(&call, leg);
             }
         });
     }

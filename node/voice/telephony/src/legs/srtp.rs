@@ -27,47 +27,47 @@ use crate::failover::checkpoint::SrtpCheckpoint;
 use crate::trunk::rejections;
 
 /// SSRCs whose rollover counters are stored: the current and the previous one.
-const STREAMS: usize = 2;
+const ROLLOVER_STREAMS_MAX: usize = 2;
 /// Authentication failures in five seconds that indicate a key mismatch. Rekeying causes fewer.
-const UNREADABLE_MIN: u64 = 50;
-const LOOK: Duration = Duration::from_secs(2);
+const DECRYPT_FAILURES_MIN: u64 = 50;
+const POLL_INTERVAL: Duration = Duration::from_secs(2);
 /// Maximum concurrent per-call alarms. A node's alarm count is limited, and other alarms matter more.
-const TOLD: usize = 8;
+const ALARMS_MAX: usize = 8;
 
 #[derive(Debug, Default)]
 pub(super) struct LegSrtpState {
     /// The media kind last reported to the call.
-    told: MediaKind,
+    reported: MediaKind,
     /// Part of the call was exposed to eavesdropping.
-    was_open: bool,
+    was_insecure: bool,
     /// The rollover counters of the far end's streams, most recent last.
     rollovers: Vec<Rollover>,
     /// Rejected and accepted packet counts at the last measurement.
-    counted: (u64, u64),
+    last_counts: (u64, u64),
     /// All recent packets failed SRTP authentication.
-    is_unreadable: bool,
+    has_key_mismatch: bool,
 }
 
 impl LegSrtpState {
-    fn note(&mut self, rollover: Rollover) {
+    fn record_rollover(&mut self, rollover: Rollover) {
         self.rollovers.retain(|known| known.ssrc != rollover.ssrc);
         self.rollovers.push(rollover);
-        let old = self.rollovers.len().saturating_sub(STREAMS);
-        self.rollovers.drain(..old);
+        let excess = self.rollovers.len().saturating_sub(ROLLOVER_STREAMS_MAX);
+        self.rollovers.drain(..excess);
     }
 
     fn measure(&mut self, stats: &LegStats) {
-        let now = (stats.forged_dropped, stats.packets_received);
-        let before = std::mem::replace(&mut self.counted, now);
-        let unreadable = now.0.saturating_sub(before.0);
-        self.is_unreadable = unreadable >= UNREADABLE_MIN && now.1 <= before.1;
+        let counts = (stats.forged_dropped, stats.packets_received);
+        let previous = std::mem::replace(&mut self.last_counts, counts);
+        let failures = counts.0.saturating_sub(previous.0);
+        self.has_key_mismatch = failures >= DECRYPT_FAILURES_MIN && counts.1 <= previous.1;
     }
 
     /// Updates the media kind, and returns it if it has changed since the last report.
-    fn news(&mut self, is_secure: bool) -> Option<MediaKind> {
-        self.was_open |= !is_secure;
-        let media = if self.was_open { MediaKind::Rtp } else { MediaKind::Srtp };
-        (std::mem::replace(&mut self.told, media) != media).then_some(media)
+    fn update_kind(&mut self, is_secure: bool) -> Option<MediaKind> {
+        self.was_insecure |= !is_secure;
+        let media = if self.was_insecure { MediaKind::Rtp } else { MediaKind::Srtp };
+        (std::mem::replace(&mut self.reported, media) != media).then_some(media)
     }
 }
 
@@ -76,7 +76,7 @@ impl LegEntry {
     pub(super) fn srtp_checkpoint(&self) -> SrtpCheckpoint {
         let session = self.session.as_ref();
         SrtpCheckpoint {
-            rollovers: self.secured.rollovers.clone(),
+            rollovers: self.srtp.rollovers.clone(),
             keys: session.and_then(MediaSession::dtls_keys),
             quadrant: self.rtp_quadrant,
         }
@@ -87,7 +87,7 @@ impl LegEntry {
     pub(super) fn checkpoint_event(&self, vault: &Vault) -> Option<LegEvent> {
         let is_up = self.answered && !self.ended && self.is_negotiated() && self.sip.is_some();
         let session = self.session.as_ref().filter(|_| is_up)?;
-        Some(LegEvent::Renewed {
+        Some(LegEvent::SessionUpdated {
             held: session.is_held(),
             codec: Some(session.codec()),
             checkpoint: self.checkpoint(vault),
@@ -98,7 +98,7 @@ impl LegEntry {
     pub(super) fn media_kind_update(&mut self) -> Option<MediaKind> {
         let is_encrypted = self.session.as_ref()?.is_encrypted()?;
         let is_secure = is_encrypted && is_secure_flow(&self.sip.as_ref()?.dialog()?.flow);
-        self.secured.news(is_secure)
+        self.srtp.update_kind(is_secure)
     }
 
     pub(super) fn must_be_encrypted(&self) -> bool {
@@ -107,15 +107,15 @@ impl LegEntry {
     }
 
     /// Restores the SRTP state that the previous owner checkpointed. Call it once the session exists.
-    pub(super) fn restore_srtp(&mut self, leg: LegId, (told, rollovers): (MediaKind, Vec<Rollover>), engine: &Engine) {
+    pub(super) fn restore_srtp(&mut self, leg: LegId, (reported, rollovers): (MediaKind, Vec<Rollover>), engine: &Engine) {
         if !rollovers.is_empty() {
             // This fails only if the engine is stopping, and then the leg ends.
             let _ = engine.restore_rollovers(leg_key(leg), rollovers.clone());
         }
-        self.secured = LegSrtpState {
-            told,
+        self.srtp = LegSrtpState {
+            reported,
             // An unanswered leg has not reported its media kind yet, so `Rtp` says nothing about it.
-            was_open: self.is_negotiated() && told == MediaKind::Rtp,
+            was_insecure: self.is_negotiated() && reported == MediaKind::Rtp,
             rollovers,
             ..LegSrtpState::default()
         };
@@ -124,42 +124,42 @@ impl LegEntry {
 
 impl LegTable {
     /// The legs with an SRTP key mismatch, and their calls.
-    fn unreadable(&self) -> Vec<(CallId, LegId)> {
+    fn key_mismatches(&self) -> Vec<(CallId, LegId)> {
         let legs = self.legs.lock();
-        let unreadable = legs.iter().filter(|(_, entry)| entry.secured.is_unreadable && !entry.ended);
-        unreadable.map(|(leg, entry)| (entry.call, *leg)).collect()
+        let mismatches = legs.iter().filter(|(_, entry)| entry.srtp.has_key_mismatch && !entry.ended);
+        mismatches.map(|(leg, entry)| (entry.call, *leg)).collect()
     }
 }
 
 /// Checkpoints the rollover counter when a far end's sequence numbers wrap, as they do every 22 minutes. The next owner
 /// can recover from one missed commit, but not from two.
 pub(crate) fn on_rollover(shared: &Shared, leg: LegId, rollover: Rollover) {
-    let renewed = shared.legs.with_entry(leg, |entry| {
-        entry.secured.note(rollover);
-        let renewed = entry.checkpoint_event(&shared.vault)?;
+    let event = shared.legs.with_entry(leg, |entry| {
+        entry.srtp.record_rollover(rollover);
+        let event = entry.checkpoint_event(&shared.vault)?;
         // The far end controls its sequence numbers, so it could otherwise flood the Raft log with rollovers.
-        entry.check_change_rate_limit(Instant::now()).then_some(renewed)
+        entry.check_change_rate_limit(Instant::now()).then_some(event)
     });
-    if let Some(renewed) = renewed.flatten() {
-        report_event(shared, leg, renewed);
+    if let Some(event) = event.flatten() {
+        report_event(shared, leg, event);
     }
 }
 
 /// Checkpoints the DTLS-SRTP keys of a browser leg. The next owner reuses them: a new handshake would need signalling,
 /// and the browser's WebSocket is lost with the node.
 pub(crate) fn on_dtls_keys(shared: &Shared, leg: LegId, keys: SrtpKeys) {
-    let renewed = shared.legs.with_entry(leg, |entry| {
+    let event = shared.legs.with_entry(leg, |entry| {
         entry.session.as_mut()?.set_dtls_keys(keys);
         entry.checkpoint_event(&shared.vault)
     });
-    if let Some(renewed) = renewed.flatten() {
-        report_event(shared, leg, renewed);
+    if let Some(event) = event.flatten() {
+        report_event(shared, leg, event);
     }
 }
 
 pub(crate) fn on_leg_stats(shared: &Shared, leg: LegId, stats: &LegStats) {
     if stats.forged_dropped > 0 {
-        let measure = |entry: &mut LegEntry| entry.secured.measure(stats);
+        let measure = |entry: &mut LegEntry| entry.srtp.measure(stats);
         shared.legs.with_entry(leg, measure);
     }
 }
@@ -170,11 +170,11 @@ pub(super) fn rejection_cause(shared: &Shared, leg: LegId, (status, q850): (u16,
     let mut cause = Cause::from_status(status);
     if status == Cause::UNENCRYPTED.status {
         // A phone that was offered both variants rejected them for another reason.
-        let offered = |entry: &mut LegEntry| (entry.must_be_encrypted(), entry.insists.is_some());
+        let offered = |entry: &mut LegEntry| (entry.must_be_encrypted(), entry.srtp_fallback.is_some());
         match shared.legs.with_entry(leg, offered) {
             Some((true, _)) => cause = Cause::UNENCRYPTED,
             Some((false, false)) if rejections::report_srtp_required(shared, leg) => {
-                return Cause::CLEAR_REFUSED;
+                return Cause::PLAIN_RTP_REFUSED;
             }
             Some((false, _)) | None => {}
         }
@@ -185,33 +185,33 @@ pub(super) fn rejection_cause(shared: &Shared, leg: LegId, (status, q850): (u16,
 
 /// Raises alarms for legs whose packets cannot be decrypted. Never returns.
 pub async fn watch_decrypt_failures(shared: Arc<Shared>) {
-    let mut every = tokio::time::interval(LOOK);
-    every.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    let mut told = BTreeSet::new();
+    let mut interval = tokio::time::interval(POLL_INTERVAL);
+    interval.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    let mut alarmed = BTreeSet::new();
     loop {
-        if told.is_empty() {
+        if alarmed.is_empty() {
             shared.legs.wait_non_empty().await;
         }
-        every.tick().await;
-        let unreadable = shared.legs.unreadable();
-        alarm(&shared, &unreadable, &mut told);
+        interval.tick().await;
+        let mismatches = shared.legs.key_mismatches();
+        update_alarms(&shared, &mismatches, &mut alarmed);
     }
 }
 
-fn alarm(shared: &Shared, unreadable: &[(CallId, LegId)], told: &mut BTreeSet<CallId>) {
-    let conditions = &shared.conditions;
-    told.retain(|call| {
-        let stands = unreadable.iter().any(|(one, _)| one == call);
-        if !stands {
-            conditions.clear(code::WRONG_KEY, &call.to_string());
+fn update_alarms(shared: &Shared, mismatches: &[(CallId, LegId)], alarmed: &mut BTreeSet<CallId>) {
+    let alarms = &shared.alarms;
+    alarmed.retain(|call| {
+        let persists = mismatches.iter().any(|(id, _)| id == call);
+        if !persists {
+            alarms.clear(code::SRTP_KEY_MISMATCH, &call.to_string());
         }
-        stands
+        persists
     });
-    for (call, leg) in unreadable {
-        if told.len() >= TOLD {
+    for (call, leg) in mismatches {
+        if alarmed.len() >= ALARMS_MAX {
             return;
         }
-        if told.contains(call) {
+        if alarmed.contains(call) {
             continue;
         }
         let party = {
@@ -221,11 +221,11 @@ fn alarm(shared: &Shared, unreadable: &[(CallId, LegId)], told: &mut BTreeSet<Ca
             leg.map(|(row, leg)| printable(&party(&row.from.number, &leg.role)))
         };
         let Some(party) = party else { continue };
-        told.insert(*call);
+        alarmed.insert(*call);
         let call = call.to_string();
         let what = format!("cannot decrypt audio from {party}: SRTP key mismatch");
         let next = format!("hang up and restart the phone; `strowger call show {call}`");
-        conditions.warning(code::WRONG_KEY, call, what, next);
+        alarms.warning(code::SRTP_KEY_MISMATCH, call, what, next);
     }
 }
 
@@ -234,35 +234,35 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_talk_that_was_encrypted_throughout_is_secure() {
+    fn call_is_secure_only_if_encrypted_throughout() {
         let mut leg = LegSrtpState::default();
-        assert_eq!(leg.news(true), Some(MediaKind::Srtp));
-        assert_eq!(leg.news(true), None);
-        assert_eq!(leg.news(false), Some(MediaKind::Rtp));
-        assert_eq!(leg.news(true), None, "part of the call was unencrypted");
+        assert_eq!(leg.update_kind(true), Some(MediaKind::Srtp));
+        assert_eq!(leg.update_kind(true), None);
+        assert_eq!(leg.update_kind(false), Some(MediaKind::Rtp));
+        assert_eq!(leg.update_kind(true), None, "part of the call was unencrypted");
     }
 
     #[test]
-    fn counts_of_the_latest_streams_are_stored() {
+    fn only_latest_rollover_counters_are_kept() {
         let mut leg = LegSrtpState::default();
-        let at = |ssrc, count| Rollover { ssrc, count };
-        for rollover in [at(1, 1), at(2, 1), at(1, 2), at(3, 1)] {
-            leg.note(rollover);
+        let rollover_of = |ssrc, count| Rollover { ssrc, count };
+        for rollover in [rollover_of(1, 1), rollover_of(2, 1), rollover_of(1, 2), rollover_of(3, 1)] {
+            leg.record_rollover(rollover);
         }
-        assert_eq!(leg.rollovers, [at(1, 2), at(3, 1)]);
+        assert_eq!(leg.rollovers, [rollover_of(1, 2), rollover_of(3, 1)]);
     }
 
     #[test]
-    fn leg_is_unreadable_while_only_foreign_packets_come() {
+    fn key_mismatch_requires_all_packets_to_fail() {
         let mut leg = LegSrtpState::default();
         let mut stats = LegStats::default();
-        for (forged, received, wanted) in
+        for (forged, received, expected) in
             [(10, 240, false), (250, 0, true), (250, 0, true), (0, 0, false), (250, 1, false)]
         {
             stats.forged_dropped += forged;
             stats.packets_received += received;
             leg.measure(&stats);
-            assert_eq!(leg.is_unreadable, wanted, "{forged} {received}");
+            assert_eq!(leg.has_key_mismatch, expected, "{forged} {received}");
         }
     }
 }

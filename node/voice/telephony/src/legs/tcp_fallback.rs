@@ -9,10 +9,10 @@ use strowger_sip::transport::{Flow, Protocol};
 use strowger_supervisor::task;
 use tracing::debug;
 
-use super::{LegEntry, NodeLegs, ended, report_event};
+use super::{LegEntry, NodeLegs, ended_event, report_event};
 
 /// A listening phone accepts within this time. Firewalls drop the SYN instead of rejecting it.
-const CONNECTED_WITHIN: Duration = Duration::from_secs(1);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 
 impl NodeLegs {
     /// Sends the INVITE, first connecting to the phone if necessary, or reports the leg as ended.
@@ -22,26 +22,26 @@ impl NodeLegs {
         };
         let new = || LegEntry::new(call.id, call.address, false).into();
         self.shared.legs.legs.lock().entry(leg).or_insert_with(new);
-        let (own, call) = (self.clone(), call.clone());
+        let (this, call) = (self.clone(), call.clone());
         task::spawn(async move {
-            let is_connected = own.try_connect(&flow).await;
-            if !own.is_invite_pending(&call, leg) {
+            let is_connected = this.try_connect(&flow).await;
+            if !this.is_invite_pending(&call, leg) {
                 return;
             }
             if is_connected {
-                return own.send_invite(&call, leg);
+                return this.send_invite(&call, leg);
             }
             debug!(%leg, phone = %flow.remote, "phone has no open connection and does not accept one");
             // The phone will reconnect, so this must not count as a missed call for its agent.
-            report_event(&own.shared, leg, ended(Cause::FAILURE));
+            report_event(&this.shared, leg, ended_event(Cause::FAILURE));
         });
     }
 
     /// The flow to a phone's listening address, if it registered over TCP and has no connection.
     pub(super) fn listener_flow(&self, call: &CallRow, leg: LegId) -> Option<Flow> {
         let flow = self.tcp_flow(call, leg)?;
-        let stands = self.shared.endpoint()?.is_flow_alive(&flow);
-        (!stands).then_some(flow)
+        let is_alive = self.shared.endpoint()?.is_flow_alive(&flow);
+        (!is_alive).then_some(flow)
     }
 
     /// The flow to a phone that registered over TCP and is called over TCP. It may already be connected, for example
@@ -60,7 +60,7 @@ impl NodeLegs {
         let Some(endpoint) = self.shared.endpoint() else {
             return false;
         };
-        let connected = tokio::time::timeout(CONNECTED_WITHIN, endpoint.connect(flow)).await;
+        let connected = tokio::time::timeout(CONNECT_TIMEOUT, endpoint.connect(flow)).await;
         connected.unwrap_or(false)
     }
 }

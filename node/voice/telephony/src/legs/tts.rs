@@ -15,18 +15,18 @@ use crate::audio::playback::{self, leg_key};
 impl NodeLegs {
     /// Plays a text once it is fully rendered.
     pub(super) fn play_tts(&self, play: (LegId, PlayToken), text: SpokenText) {
-        let own = self.clone();
-        task::spawn(async move { own.speak_whole(play, &text).await });
+        let this = self.clone();
+        task::spawn(async move { this.render_and_play(play, &text).await });
     }
 
-    async fn speak_whole(&self, (leg, token): (LegId, PlayToken), text: &SpokenText) {
-        let voice = TtsRenderer {
-            speech: &self.shared.speech,
-            sounds: &self.shared.sounds,
-            voices: &self.shared.voices,
+    async fn render_and_play(&self, (leg, token): (LegId, PlayToken), text: &SpokenText) {
+        let renderer = TtsRenderer {
+            system_prompts: &self.shared.system_prompts,
+            cache: &self.shared.audio_cache,
+            engine: &self.shared.tts,
             site: self.shared.site_of(leg).unwrap_or_default(),
         };
-        let clip = voice.render(text).await;
+        let clip = renderer.render(text).await;
         self.play_clip((leg, token), clip);
     }
 
@@ -34,11 +34,11 @@ impl NodeLegs {
     pub(super) fn play_clip(&self, (leg, token): (LegId, PlayToken), clip: Clip) {
         let (shared, clip) = (&self.shared, Arc::new(clip));
         let length = Duration::from_millis(clip.duration_ms());
-        let begins = |entry: &mut LegEntry| {
+        let start = |entry: &mut LegEntry| {
             let engine = &shared.engine;
             entry.is_playing(token) && engine.play(leg_key(leg), clip, Repeat::Once, token).is_ok()
         };
-        if shared.legs.with_entry(leg, begins) == Some(true) {
+        if shared.legs.with_entry(leg, start) == Some(true) {
             return self.arm_play_timeout(leg, token, length);
         }
         // A no-op if the playback has been superseded.

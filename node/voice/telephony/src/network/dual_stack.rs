@@ -11,15 +11,15 @@ use crate::Shared;
 /// The IP families that we can reach.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct IpFamilies {
-    pub four: bool,
-    pub six: bool,
+    pub ipv4: bool,
+    pub ipv6: bool,
 }
 
 impl IpFamilies {
     pub fn contains(self, host: IpAddr) -> bool {
         match host.to_canonical() {
-            IpAddr::V4(_) => self.four,
-            IpAddr::V6(_) => self.six,
+            IpAddr::V4(_) => self.ipv4,
+            IpAddr::V6(_) => self.ipv6,
         }
     }
 }
@@ -28,16 +28,16 @@ impl Shared {
     /// The IP families reachable from calls anchored at this address.
     pub fn families_at(&self, address: IpAddr) -> IpFamilies {
         let state = self.state.read();
-        let has = |host: IpAddr| state.local_address_for(address, host).is_some();
-        IpFamilies { four: has(Ipv4Addr::UNSPECIFIED.into()), six: has(Ipv6Addr::UNSPECIFIED.into()) }
+        let has_family = |host: IpAddr| state.local_address_for(address, host).is_some();
+        IpFamilies { ipv4: has_family(Ipv4Addr::UNSPECIFIED.into()), ipv6: has_family(Ipv6Addr::UNSPECIFIED.into()) }
     }
 
     /// The families of all service addresses.
     pub fn families(&self) -> IpFamilies {
         let state = self.state.read();
         IpFamilies {
-            four: state.addresses.keys().any(IpAddr::is_ipv4),
-            six: state.addresses.keys().any(IpAddr::is_ipv6),
+            ipv4: state.addresses.keys().any(IpAddr::is_ipv4),
+            ipv6: state.addresses.keys().any(IpAddr::is_ipv6),
         }
     }
 }

@@ -28,25 +28,25 @@ impl Shared {
     pub fn unreachable_trunks(&self, site: &Site) -> BTreeMap<TrunkName, String> {
         let topology = {
             let state = self.state.read();
-            let Some(own) = state.nodes.get(&self.node).filter(|own| !own.witness) else {
+            let Some(this_node) = state.nodes.get(&self.node).filter(|this_node| !this_node.witness) else {
                 return BTreeMap::new();
             };
             Topology {
                 site,
                 plan: HostSubnets::new(&state.nodes).plan(site),
-                subnets: own.host.networks.clone(),
+                subnets: this_node.host.networks.clone(),
                 bgp_peers: &self.routing.bgp_peers,
             }
         };
         let warnings = site.trunks.iter().filter_map(|(name, trunk)| {
-            let why = self.trunk_fault(&topology, name, trunk)?;
-            let warning = format!("no service address reaches trunk {name} from {}: {why}", self.node);
+            let reason = self.diagnose_trunk(&topology, name, trunk)?;
+            let warning = format!("no service address reaches trunk {name} from {}: {reason}", self.node);
             Some((name.clone(), warning))
         });
         warnings.collect()
     }
 
-    fn trunk_fault(&self, topology: &Topology<'_>, name: &TrunkName, trunk: &TrunkSpec) -> Option<String> {
+    fn diagnose_trunk(&self, topology: &Topology<'_>, name: &TrunkName, trunk: &TrunkSpec) -> Option<String> {
         let site = topology.site;
         let responds = {
             let state = self.state.read();
@@ -57,19 +57,19 @@ impl Shared {
         };
         let hops = routing::outbound_proxy(trunk).map_or_else(|| dns::domains(trunk).collect(), |proxy| vec![proxy]);
         hops.iter().find_map(|hop| {
-            let peers = self.names.addresses(hop).into_iter();
-            let faults: Option<Vec<String>> = peers.map(|peer| topology.fault(trunk, peer, responds)).collect();
-            faults?.into_iter().next()
+            let peers = self.dns_cache.addresses(hop).into_iter();
+            let problems: Option<Vec<String>> = peers.map(|peer| topology.diagnose(trunk, peer, responds)).collect();
+            problems?.into_iter().next()
         })
     }
 }
 
 impl Topology<'_> {
     /// A trunk that `responds` has a return route, however asymmetric.
-    fn fault(&self, trunk: &TrunkSpec, peer: IpAddr, responds: bool) -> Option<String> {
+    fn diagnose(&self, trunk: &TrunkSpec, peer: IpAddr, responds: bool) -> Option<String> {
         let declared = self.site.trunk_network(trunk).or_else(|| self.site.peer_network(peer));
         let mut candidates = declared.map_or(&self.site.service_addresses, |network| &network.addresses).clone();
-        candidates.retain(|one| one.is_ipv4() == peer.is_ipv4());
+        candidates.retain(|address| address.is_ipv4() == peer.is_ipv4());
         let Some(first) = candidates.first().copied() else {
             return Some(format!("none is in the IP family of {peer}; add one"));
         };
@@ -79,8 +79,8 @@ impl Topology<'_> {
         let no_route = || format!("there is no route to {peer}; add one on the host");
         if declared.is_some() && subnet_of(&self.subnets, peer).is_none() {
             // Policy routing may depend on the source address, which only its holder can test.
-            let mut errors = candidates.iter().filter_map(|one| route_source(Some(*one), peer).err());
-            let is_unroutable = errors.any(|why| why.kind() != ErrorKind::AddrNotAvailable);
+            let mut errors = candidates.iter().filter_map(|address| route_source(Some(*address), peer).err());
+            let is_unroutable = errors.any(|reason| reason.kind() != ErrorKind::AddrNotAvailable);
             return is_unroutable
                 .then(no_route)
                 .or_else(|| self.wrong_egress(&candidates, peer))
@@ -90,11 +90,11 @@ impl Topology<'_> {
             return Some(no_route());
         };
         let egress = subnet_of(&self.subnets, source)?;
-        let is_elsewhere = |one: &IpAddr| subnet_of(&self.subnets, *one).is_some_and(|own| own != egress);
+        let is_elsewhere = |address: &IpAddr| subnet_of(&self.subnets, *address).is_some_and(|subnet| subnet != egress);
         let is_suspect = !responds && candidates.iter().any(is_elsewhere);
-        match candidates.iter().find(|one| egress.contains(*one)) {
+        match candidates.iter().find(|address| egress.contains(*address)) {
             Some(facing) if self.plan.values().any(|member| member.network > 0) => self.incomplete_group(*facing),
-            Some(_) => (!responds && !candidates.iter().all(|one| egress.contains(one))).then(|| {
+            Some(_) => (!responds && !candidates.iter().all(|address| egress.contains(address))).then(|| {
                 format!("calls to {peer} may use addresses outside {egress}; declare that subnet as a [[network]]")
             }),
             None if !responds && declared.is_none() && !self.site.networks.is_empty() => Some(format!(
@@ -108,17 +108,17 @@ impl Topology<'_> {
 
     /// A default route can hide a missing one. The trunk may still respond, because another node probes it.
     fn wrong_egress(&self, addresses: &[IpAddr], peer: IpAddr) -> Option<String> {
-        let routers = self.bgp_peers.iter().filter(|(routed, _)| addresses.iter().any(|one| routed.contains(one)));
+        let routers = self.bgp_peers.iter().filter(|(routed, _)| addresses.iter().any(|address| routed.contains(address)));
         let on_link = routers.map(|(_, router)| router).chain(addresses);
-        let own: Vec<IpNet> = on_link
-            .filter(|one| one.is_ipv4() == peer.is_ipv4())
-            .filter_map(|one| subnet_of(&self.subnets, *one))
+        let own_subnets: Vec<IpNet> = on_link
+            .filter(|address| address.is_ipv4() == peer.is_ipv4())
+            .filter_map(|address| subnet_of(&self.subnets, *address))
             .collect();
-        let expected = own.first()?;
+        let expected = own_subnets.first()?;
         let Ok(source) = route_source(None, peer) else {
             return Some(format!("there is no route to {peer}; add one through {expected}"));
         };
-        let egress = subnet_of(&self.subnets, source).filter(|egress| !own.contains(egress))?;
+        let egress = subnet_of(&self.subnets, source).filter(|egress| !own_subnets.contains(egress))?;
         Some(format!(
             "{peer} is routed through {egress}; add a route through {expected}, unless policy routing covers it"
         ))
@@ -126,11 +126,11 @@ impl Topology<'_> {
 
     /// Addresses that cannot move may leave a node without one on the network of `facing`.
     fn incomplete_group(&self, facing: IpAddr) -> Option<String> {
-        let network = self.plan.get(&facing).filter(|_| self.site.takeover == FailoverMode::Reinvite)?.network;
-        let lead = |(address, member): (&IpAddr, &GroupMembership)| member.lead.unwrap_or(*address);
+        let network = self.plan.get(&facing).filter(|_| self.site.failover == FailoverMode::Reinvite)?.network;
+        let primary = |(address, member): (&IpAddr, &GroupMembership)| member.lead.unwrap_or(*address);
         let complete = self.plan.iter().filter(|(_, member)| member.network == network);
-        let complete: BTreeSet<IpAddr> = complete.map(lead).collect();
-        let lacking = self.plan.iter().map(lead).find(|one| !complete.contains(one))?;
+        let complete: BTreeSet<IpAddr> = complete.map(primary).collect();
+        let lacking = self.plan.iter().map(primary).find(|address| !complete.contains(address))?;
         Some(format!(
             "calls at {lacking} have no address on the network of {facing}; give each node one, or use takeover = \"address\""
         ))

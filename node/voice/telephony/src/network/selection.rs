@@ -66,7 +66,7 @@ impl Shared {
         state
             .group_members(anchor)
             .filter(|row| subnet_of(subnets, row.address) == Some(egress))
-            .min_by_key(|row| row.place)
+            .min_by_key(|row| row.position)
             .map(|row| row.address)
     }
 
@@ -99,7 +99,7 @@ impl Shared {
     }
 
     /// True if two addresses are on one node and fail over together.
-    pub fn moves_with(&self, one: IpAddr, other: IpAddr) -> bool {
-        self.state.read().moves_with(one, other)
+    pub fn moves_with(&self, address: IpAddr, other: IpAddr) -> bool {
+        self.state.read().moves_with(address, other)
     }
 }

@@ -79,12 +79,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn websockets_in_the_clear_stay_on_the_machine() {
+    fn plain_websocket_is_loopback_only_by_default() {
         let ports = SipPorts::default();
-        let (here, wire) = (IpAddr::from([127, 0, 0, 2]), IpAddr::from([192, 0, 2, 10]));
-        assert_eq!(ports.for_address(here).ws, Some(5_080));
-        assert_eq!((ports.for_address(wire).ws, ports.for_address(wire).wss), (None, Some(5_443)));
+        let (loopback, lan) = (IpAddr::from([127, 0, 0, 2]), IpAddr::from([192, 0, 2, 10]));
+        assert_eq!(ports.for_address(loopback).ws, Some(5_080));
+        assert_eq!((ports.for_address(lan).ws, ports.for_address(lan).wss), (None, Some(5_443)));
         let open = SipPorts { ws_open: true, ..ports };
-        assert_eq!(open.for_address(wire).ws, Some(5_080));
+        assert_eq!(open.for_address(lan).ws, Some(5_080));
     }
 }

@@ -38,19 +38,19 @@ use crate::legs::{self, NodeLegs};
 use crate::registrar::bindings;
 
 /// Reconciliation interval without a wake-up. It also paces retries to phones that lost their connection.
-const LOOK: Duration = Duration::from_secs(2);
+const POLL_INTERVAL: Duration = Duration::from_secs(2);
 /// The interval while notifications are pending, or an address is still being bound.
-const LOOK_SOON: Duration = Duration::from_millis(20);
+const BACKLOG_POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// Notifications per batch. The rest follow after [`BACKLOG_POLL_INTERVAL`].
-const TOLD_AT_ONCE: usize = 256;
+const NOTIFY_BATCH_SIZE: usize = 256;
 /// Minimum interval between NOTIFYs of a subscription (RFC 4235 §3.10). Changes in between are coalesced.
-const PAUSE: Duration = Duration::from_secs(1);
+const NOTIFY_INTERVAL_MIN: Duration = Duration::from_secs(1);
 /// Timeout for committing the loss of a subscription. On failure, the NOTIFY is retried.
-const PROPOSE: Duration = Duration::from_secs(2);
+const PROPOSE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The state of an extension as shown to a subscriber.
 #[derive(Clone, Debug, PartialEq, Eq)]
-struct LampState {
+struct NotifyState {
     activity: ExtensionActivity,
     /// No phone of the extension is reachable.
     is_away: bool,
@@ -61,107 +61,107 @@ struct LampState {
 }
 
 /// A subscription that this node serves.
-struct Told {
+struct ServedSubscription {
     /// The row at the time of the last NOTIFY.
     row: SubscriptionRow,
     /// The content of the last NOTIFY; `None` if the phone did not accept it.
-    sight: Option<LampState>,
+    content: Option<NotifyState>,
     /// The CSeq of the last NOTIFY.
-    number: u32,
+    cseq: u32,
     /// A NOTIFY is in flight, or was sent within the minimum interval.
-    rests: bool,
+    is_throttled: bool,
     /// The phone has dropped the subscription, or does not respond.
     is_lost: bool,
 }
 
-struct Report {
+struct Notification {
     row: SubscriptionRow,
     /// The service address from which it is sent.
     address: IpAddr,
     /// `None` if the dialog's CSeq space is exhausted.
-    number: Option<u32>,
+    cseq: Option<u32>,
     state: SubscriptionState,
-    sight: LampState,
+    content: NotifyState,
     /// The phone may not have received the response to its SUBSCRIBE yet.
     is_first: bool,
 }
 
 /// The subscriptions to one extension.
-type Watchers = BTreeMap<SubscriptionKey, Told>;
+type Watchers = BTreeMap<SubscriptionKey, ServedSubscription>;
 
 /// The subscriptions that this node serves, by watched extension.
 struct Notifier {
     shared: Arc<Shared>,
-    told: Mutex<BTreeMap<TenantKey<Extension>, Watchers>>,
+    served: Mutex<BTreeMap<TenantKey<Extension>, Watchers>>,
 }
 
 /// Sends the notifications that this node is responsible for. Never returns.
 pub async fn run(shared: Arc<Shared>, wakes: WakeHub) {
-    let told = Mutex::default();
-    let lamps = Arc::new(Notifier { shared, told });
+    let served = Mutex::default();
+    let notifier = Arc::new(Notifier { shared, served });
     let (mut watched, mut cluster) = (wakes.watched_extensions(), wakes.cluster());
     loop {
-        let mut more = lamps.look_at_all();
-        let looked = Instant::now();
+        let mut has_more = notifier.reconcile_all();
+        let reconciled_at = Instant::now();
         loop {
-            let pause = if more { LOOK_SOON } else { LOOK };
-            let has_any = !lamps.told.lock().is_empty() || !lamps.shared.state.read().subscriptions.is_empty();
+            let interval = if has_more { BACKLOG_POLL_INTERVAL } else { POLL_INTERVAL };
+            let has_any = !notifier.served.lock().is_empty() || !notifier.shared.state.read().subscriptions.is_empty();
             tokio::select! {
                 woken = watched.next() => {
                     if woken.contains(&Wake::All) {
                         break;
                     }
-                    let mut room = TOLD_AT_ONCE;
+                    let mut budget = NOTIFY_BATCH_SIZE;
                     for wake in woken {
-                        if let Wake::Watched(tenant, extension) = wake {
-                            more |= lamps.look(&(tenant, extension), None, &mut room);
+                        if let Wake::Presence(tenant, extension) = wake {
+                            has_more |= notifier.reconcile(&(tenant, extension), None, &mut budget);
                         }
                     }
                 }
                 _ = cluster.changed() => break,
-                () = tokio::time::sleep_until((looked + pause).into()), if has_any => break,
+                () = tokio::time::sleep_until((reconciled_at + interval).into()), if has_any => break,
             }
         }
     }
 }
 
 /// Sends the single NOTIFY of a state fetch (RFC 6665 §4.4.3).
-pub async fn notify_once(shared: Arc<Shared>, wish: Subscribe) {
+pub async fn notify_once(shared: Arc<Shared>, request: Subscribe) {
     let Some(endpoint) = shared.endpoint() else {
         return;
     };
-    let row = SubscriptionRow::new(wish, 0, TimeMs::default());
+    let row = SubscriptionRow::new(request, 0, TimeMs::default());
     let watched = (row.tenant.clone(), row.watched.clone());
-    let sight = Look::at(&shared.state.read(), &watched, shared.node).sight(&row);
-    let report =
-        Report { address: row.address, row, number: Some(1), state: SubscriptionState::Ended, sight, is_first: true };
-    send(&shared, endpoint, &report).await;
+    let content = ExtensionView::new(&shared.state.read(), &watched, shared.node).content(&row);
+    let notification =
+        Notification { address: row.address, row, cseq: Some(1), state: SubscriptionState::Ended, content, is_first: true };
+    send(&shared, endpoint, &notification).await;
 }
 
 impl Notifier {
     /// Reconciles every watched extension. Returns true if notifications remain pending.
-    fn look_at_all(self: &Arc<Self>) -> bool {
+    fn reconcile_all(self: &Arc<Self>) -> bool {
         if !self.shared.cluster.lease_valid() {
             return true;
         }
-        let mut watched: Vec<_> = self.told.lock().keys().cloned().collect();
+        let mut watched: Vec<_> = self.served.lock().keys().cloned().collect();
         watched.extend(self.shared.state.read().watched_extensions().cloned());
         watched.sort_unstable();
         watched.dedup();
-        let (mut room, mut more) = (TOLD_AT_ONCE, false);
+        let (mut budget, mut has_more) = (NOTIFY_BATCH_SIZE, false);
         for extension in &watched {
-            more |= self.look(extension, None, &mut room);
+            has_more |= self.reconcile(extension, None, &mut budget);
         }
-        more
+        has_more
     }
 
     /// Notifies an extension's subscribers, or `only` one, of any change, within `budget`. Returns true if
     /// notifications remain pending.
-    fn look(
+    fn reconcile(
         self: &Arc<Self>,
         watched: &TenantKey<Extension>,
         only: Option<&SubscriptionKey>,
-        room: &mut usize,
+        budget: &mut usize,
     ) -> bool {
         let Some(endpoint) = self.shared.endpoint() else {
             return true;
@@ -170,131 +170,131 @@ impl Notifier {
             return true;
         }
         let bound = endpoint.bound_addresses();
-        let mut reports = Vec::new();
-        let mut more = false;
+        let mut notifications = Vec::new();
+        let mut has_more = false;
         {
-            let mut all = self.told.lock();
+            let mut by_extension = self.served.lock();
             let state = self.shared.state.read();
-            let look = Look::at(&state, watched, self.shared.node);
-            let told = all.entry(watched.clone()).or_default();
-            let one = only.and_then(|key| state.subscriptions.get(key));
+            let view = ExtensionView::new(&state, watched, self.shared.node);
+            let served = by_extension.entry(watched.clone()).or_default();
+            let selected = only.and_then(|key| state.subscriptions.get(key));
             let others = state.watchers(watched).take_while(|_| only.is_none());
-            for row in one.into_iter().chain(others) {
-                let Some(report) = look.due(row, told) else {
+            for row in selected.into_iter().chain(others) {
+                let Some(notification) = view.due_notification(row, served) else {
                     continue;
                 };
-                if *room == 0 || !bound.contains(&report.address) {
-                    more = true;
+                if *budget == 0 || !bound.contains(&notification.address) {
+                    has_more = true;
                     continue;
                 }
-                *room -= 1;
-                told.insert(row.key(), Told::with(&report));
-                reports.push(report);
+                *budget -= 1;
+                served.insert(row.key(), ServedSubscription::after_sending(&notification));
+                notifications.push(notification);
             }
-            let is_over = |key: &SubscriptionKey, known: &Told| !known.rests && !state.subscriptions.contains_key(key);
-            let meant = match only {
+            let is_terminated = |key: &SubscriptionKey, entry: &ServedSubscription| !entry.is_throttled && !state.subscriptions.contains_key(key);
+            let range = match only {
                 Some(only) => (Bound::Included(only.clone()), Bound::Included(only.clone())),
                 None => (Bound::Unbounded, Bound::Unbounded),
             };
-            for (_, known) in told.extract_if(meant, |key, known| is_over(key, known)) {
-                reports.extend(look.last(known));
+            for (_, entry) in served.extract_if(range, |key, entry| is_terminated(key, entry)) {
+                notifications.extend(view.final_notification(entry));
             }
-            if told.is_empty() {
-                all.remove(watched);
+            if served.is_empty() {
+                by_extension.remove(watched);
             }
         }
-        for report in reports {
-            task::spawn(Arc::clone(self).tell(watched.clone(), report));
+        for notification in notifications {
+            task::spawn(Arc::clone(self).deliver(watched.clone(), notification));
         }
-        more
+        has_more
     }
 
     /// Sends a NOTIFY, and reconciles the subscription again after the minimum interval.
-    async fn tell(self: Arc<Self>, watched: TenantKey<Extension>, report: Report) {
+    async fn deliver(self: Arc<Self>, watched: TenantKey<Extension>, notification: Notification) {
         let Some(endpoint) = self.shared.endpoint() else {
             return;
         };
-        let begun = Instant::now();
-        let outcome = send(&self.shared, endpoint, &report).await;
-        if !matches!(report.state, SubscriptionState::Active(_)) {
+        let started = Instant::now();
+        let outcome = send(&self.shared, endpoint, &notification).await;
+        if !matches!(notification.state, SubscriptionState::Active(_)) {
             return;
         }
         // A node sends nothing without its lease, and receives nothing without the address, so a timeout then proves
         // nothing. The first NOTIFY can overtake the response to the SUBSCRIBE, so it is retried if rejected.
         let is_lost = outcome == Outcome::Lost
-            && !report.is_first
+            && !notification.is_first
             && self.shared.cluster.lease_valid()
-            && endpoint.bound_addresses().contains(&report.address);
+            && endpoint.bound_addresses().contains(&notification.address);
         if is_lost {
-            self.give_up(&report.row).await;
+            self.terminate(&notification.row).await;
         }
-        let pause = match outcome {
-            Outcome::Taken => PAUSE,
-            Outcome::Busy | Outcome::Lost => LOOK,
+        let delay = match outcome {
+            Outcome::Accepted => NOTIFY_INTERVAL_MIN,
+            Outcome::Busy | Outcome::Lost => POLL_INTERVAL,
         };
-        tokio::time::sleep_until((begun + pause).into()).await;
-        let key = report.row.key();
-        if let Some(known) = self.told.lock().get_mut(&watched)
-            && let Some(known) = known.get_mut(&key)
+        tokio::time::sleep_until((started + delay).into()).await;
+        let key = notification.row.key();
+        if let Some(entry) = self.served.lock().get_mut(&watched)
+            && let Some(entry) = entry.get_mut(&key)
         {
-            (known.rests, known.is_lost) = (false, is_lost);
+            (entry.is_throttled, entry.is_lost) = (false, is_lost);
             // Forgetting the content makes the next reconciliation resend it.
-            known.sight.take_if(|_| outcome != Outcome::Taken);
+            entry.content.take_if(|_| outcome != Outcome::Accepted);
         }
-        self.look(&watched, Some(&key), &mut 1);
+        self.reconcile(&watched, Some(&key), &mut 1);
     }
 
     /// Terminates a subscription that the phone has dropped.
-    async fn give_up(&self, row: &SubscriptionRow) {
+    async fn terminate(&self, row: &SubscriptionRow) {
         let command = Command::SubscriptionLost {
             tenant: row.tenant.clone(),
-            by: row.by.clone(),
+            by: row.subscriber.clone(),
             tag: row.tag.clone(),
             // Identifies the refresh that was notified, so that a later one is not terminated by this command.
-            renewed: row.renewed,
+            renewed: row.refreshed_index,
         };
-        if let Err(why) = self.shared.commands.propose(&command, PROPOSE).await {
-            debug!(extension = %row.by, %why, "cannot terminate orphaned subscription yet");
+        if let Err(reason) = self.shared.commands.propose(&command, PROPOSE_TIMEOUT).await {
+            debug!(extension = %row.subscriber, %reason, "cannot terminate orphaned subscription yet");
         }
     }
 }
 
-impl Told {
+impl ServedSubscription {
     /// The state after sending a notification.
-    fn with(report: &Report) -> Self {
+    fn after_sending(notification: &Notification) -> Self {
         Self {
-            row: report.row.clone(),
-            sight: Some(report.sight.clone()),
-            number: report.number.unwrap_or_default(),
-            rests: true,
+            row: notification.row.clone(),
+            content: Some(notification.content.clone()),
+            cseq: notification.cseq.unwrap_or_default(),
+            is_throttled: true,
             is_lost: false,
         }
     }
 }
 
 /// A watched extension in the current replicated state.
-struct Look<'l> {
+struct ExtensionView<'l> {
     state: &'l State,
     watched: &'l TenantKey<Extension>,
     activity: ExtensionActivity,
     node: NodeId,
 }
 
-impl<'l> Look<'l> {
-    fn at(state: &'l State, watched: &'l TenantKey<Extension>, node: NodeId) -> Self {
+impl<'l> ExtensionView<'l> {
+    fn new(state: &'l State, watched: &'l TenantKey<Extension>, node: NodeId) -> Self {
         let mut activity = state.activity_of(watched);
         if state.is_feature_lit(watched) {
             // Phones light a BLF key for a confirmed dialog, and dial its number when it is pressed.
-            activity.talks = Some(ExtensionCall { leg: LegId::default(), was_begun_there: false });
+            activity.active = Some(ExtensionCall { leg: LegId::default(), is_initiator: false });
         }
         Self { activity, state, watched, node }
     }
 
     /// The state to send for this subscription.
-    fn sight(&self, row: &SubscriptionRow) -> LampState {
+    fn content(&self, row: &SubscriptionRow) -> NotifyState {
         let package = EventPackage::from_event(&row.event);
-        if package == Some(EventPackage::Messages) {
-            return LampState {
+        if package == Some(EventPackage::MessageSummary) {
+            return NotifyState {
                 activity: ExtensionActivity::default(),
                 is_away: false,
                 is_dnd: false,
@@ -302,13 +302,13 @@ impl<'l> Look<'l> {
             };
         }
         // Only the presence package reports reachability and DND.
-        let shows_phones = package == Some(EventPackage::Presence);
-        let is_free = self.activity.state() == ExtensionState::Free;
+        let is_presence = package == Some(EventPackage::Presence);
+        let is_idle = self.activity.state() == ExtensionState::Idle;
         let is_extension =
             self.state.site(&self.watched.0).is_some_and(|site| site.extensions.contains_key(&self.watched.1));
-        LampState {
-            is_dnd: shows_phones && self.state.is_toggled(BlfToggle::Dnd, self.watched),
-            is_away: shows_phones && is_extension && is_free && !self.state.is_reachable(self.watched),
+        NotifyState {
+            is_dnd: is_presence && self.state.is_toggled(BlfToggle::Dnd, self.watched),
+            is_away: is_presence && is_extension && is_idle && !self.state.is_reachable(self.watched),
             activity: self.activity.clone(),
             messages: VoicemailCounts::default(),
         }
@@ -316,59 +316,59 @@ impl<'l> Look<'l> {
 
     /// The NOTIFY that is due, if the state has changed or the subscription was refreshed. Drops a subscription that
     /// another node serves.
-    fn due(&self, row: &SubscriptionRow, told: &mut Watchers) -> Option<Report> {
+    fn due_notification(&self, row: &SubscriptionRow, served: &mut Watchers) -> Option<Notification> {
         let key = row.key();
         let notifier = self.state.notifier(row);
         let Some((_, address)) = notifier.filter(|(node, _)| *node == self.node) else {
-            told.remove(&key);
+            served.remove(&key);
             return None;
         };
-        let sight = self.sight(row);
-        let number = row.cseq_at(self.state.meta.index);
+        let content = self.content(row);
+        let cseq = row.cseq_at(self.state.meta.index);
         // A phone may end its subscription and create a new one with the same IDs.
-        let known = told.get(&key);
-        let known = known.filter(|known| known.row.begun == row.begun);
-        let is_first = known.is_none_or(|known| known.row.renewed != row.renewed);
-        if let Some(known) = known {
-            let is_same = known.sight.as_ref() == Some(&sight);
+        let entry = served.get(&key);
+        let entry = entry.filter(|entry| entry.row.created_index == row.created_index);
+        let is_first = entry.is_none_or(|entry| entry.row.refreshed_index != row.refreshed_index);
+        if let Some(entry) = entry {
+            let is_same = entry.content.as_ref() == Some(&content);
             // Wait for the next log entry, which provides a new CSeq.
-            let is_used = number.is_some_and(|number| number <= known.number);
-            if known.rests || is_used || is_same && known.row.renewed == row.renewed {
+            let is_used = cseq.is_some_and(|cseq| cseq <= entry.cseq);
+            if entry.is_throttled || is_used || is_same && entry.row.refreshed_index == row.refreshed_index {
                 return None;
             }
         }
-        let left_s = row.until.since(self.state.meta.now) / 1_000;
-        Some(Report {
+        let remaining_s = row.until.since(self.state.meta.now) / 1_000;
+        Some(Notification {
             row: row.clone(),
             address,
-            number,
-            state: SubscriptionState::Active(u32::try_from(left_s).unwrap_or(u32::MAX)),
-            sight,
+            cseq,
+            state: SubscriptionState::Active(u32::try_from(remaining_s).unwrap_or(u32::MAX)),
+            content,
             is_first,
         })
     }
 
     /// The terminating NOTIFY; `None` if the phone has dropped the subscription, or another node holds its address.
-    fn last(&self, told: Told) -> Option<Report> {
-        let (node, address) = self.state.notifier(&told.row)?;
+    fn final_notification(&self, served: ServedSubscription) -> Option<Notification> {
+        let (node, address) = self.state.notifier(&served.row)?;
         let site = self.state.site(&self.watched.0);
-        let is_there = site.is_some_and(|site| self.state.is_watchable(site, &self.watched.1));
-        let report = Report {
+        let exists = site.is_some_and(|site| self.state.is_watchable(site, &self.watched.1));
+        let notification = Notification {
             address,
-            number: Some(told.row.cseq_at(self.state.meta.index)?),
-            state: if is_there { SubscriptionState::Ended } else { SubscriptionState::Gone },
+            cseq: Some(served.row.cseq_at(self.state.meta.index)?),
+            state: if exists { SubscriptionState::Ended } else { SubscriptionState::NoResource },
             is_first: false,
-            sight: self.sight(&told.row),
-            row: told.row,
+            content: self.content(&served.row),
+            row: served.row,
         };
-        (node == self.node && !told.is_lost).then_some(report)
+        (node == self.node && !served.is_lost).then_some(notification)
     }
 }
 
 /// The result of a NOTIFY.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Outcome {
-    Taken,
+    Accepted,
     /// A transient failure, or the phone is not connected.
     Busy,
     /// The phone has dropped the subscription, or does not respond.
@@ -376,9 +376,9 @@ enum Outcome {
 }
 
 impl Outcome {
-    fn of(answer: &Result<Response, RequestError>) -> Self {
-        match answer {
-            Ok(response) if response.is_success() => Self::Taken,
+    fn from_response(result: &Result<Response, RequestError>) -> Self {
+        match result {
+            Ok(response) if response.is_success() => Self::Accepted,
             // These affect only the transaction (RFC 5057 §5.1).
             Ok(response) if matches!(response.status, 491 | 500 | 503) => Self::Busy,
             Err(RequestError::TooManyTransactions) => Self::Busy,
@@ -387,39 +387,39 @@ impl Outcome {
     }
 }
 
-async fn send(shared: &Arc<Shared>, endpoint: &Endpoint, report: &Report) -> Outcome {
-    let (Some(number), Some(mut dialog)) = (report.number, dialog_of(&report.row)) else {
+async fn send(shared: &Arc<Shared>, endpoint: &Endpoint, notification: &Notification) -> Outcome {
+    let (Some(cseq), Some(mut dialog)) = (notification.cseq, dialog_of(&notification.row)) else {
         return Outcome::Lost;
     };
-    take_way(shared, &mut dialog, report);
+    select_flow(shared, &mut dialog, notification);
     if !endpoint.is_flow_alive(&dialog.flow) {
         return Outcome::Busy;
     }
-    let document = document(&dialog, report);
-    let event = &report.row.event;
-    let request = notify(&mut dialog, number, event, report.state, document);
-    Outcome::of(&endpoint.request(request, dialog.flow).await)
+    let document = notify_body(&dialog, notification);
+    let event = &notification.row.event;
+    let request = notify(&mut dialog, cseq, event, notification.state, document);
+    Outcome::from_response(&endpoint.request(request, dialog.flow).await)
 }
 
 /// Selects the flow for a NOTIFY. A registered phone is reached over its registration's flow, which tracks NAT
 /// rebinding and reconnects.
-fn take_way(shared: &Arc<Shared>, dialog: &mut Dialog, report: &Report) {
+fn select_flow(shared: &Arc<Shared>, dialog: &mut Dialog, notification: &Notification) {
     let registered = {
         let state = shared.state.read();
-        let key = (report.row.tenant.clone(), report.row.by.clone());
+        let key = (notification.row.tenant.clone(), notification.row.subscriber.clone());
         let bindings = bindings::of_extension(&state, &key).iter();
         let target = &dialog.remote_target;
-        let is_tcp = dialog.flow.protocol.is_reliable();
-        let own = bindings.filter(|binding| {
+        let is_reliable = dialog.flow.protocol.is_reliable();
+        let matching = bindings.filter(|binding| {
             let contact = Uri::parse(&binding.contact);
             let is_same = |contact: Uri| {
                 // Over TCP or TLS many phones put their ephemeral source port in the Contact.
                 let is_same_host = contact.user == target.user && contact.host == target.host;
-                contact.equivalent(target) || (is_tcp && is_same_host)
+                contact.equivalent(target) || (is_reliable && is_same_host)
             };
-            binding.flow.local.ip() == report.address && contact.is_some_and(is_same)
+            binding.flow.local.ip() == notification.address && contact.is_some_and(is_same)
         });
-        let latest = own.max_by_key(|binding| binding.seen_at);
+        let latest = matching.max_by_key(|binding| binding.seen_at);
         latest.map(|binding| binding.flow.clone())
     };
     if let Some(registered) = registered {
@@ -429,43 +429,43 @@ fn take_way(shared: &Arc<Shared>, dialog: &mut Dialog, report: &Report) {
         }
     }
     let legs = NodeLegs::new(Arc::clone(shared));
-    dialog.flow = legs.flow_after_move(dialog.flow, report.row.address, report.address);
+    dialog.flow = legs.flow_after_move(dialog.flow, notification.row.address, notification.address);
 }
 
-fn document(dialog: &Dialog, report: &Report) -> (EventPackage, String) {
-    let package = EventPackage::from_event(&report.row.event).unwrap_or(EventPackage::Dialog);
+fn notify_body(dialog: &Dialog, notification: &Notification) -> (EventPackage, String) {
+    let package = EventPackage::from_event(&notification.row.event).unwrap_or(EventPackage::Dialog);
     let mut entity = dialog.local.uri.clone();
     entity.params.clear();
     entity.headers.clear();
-    let activity = &report.sight.activity;
+    let activity = &notification.content.activity;
     let document = match package {
         EventPackage::Presence => {
             let presence = match activity.state() {
-                ExtensionState::Free if report.sight.is_away => Presence::Away,
-                ExtensionState::Free if report.sight.is_dnd => Presence::Dnd,
-                ExtensionState::Free => Presence::Free,
-                ExtensionState::Rings => Presence::Rings,
-                ExtensionState::Talks => Presence::Talks,
+                ExtensionState::Idle if notification.content.is_away => Presence::Away,
+                ExtensionState::Idle if notification.content.is_dnd => Presence::Dnd,
+                ExtensionState::Idle => Presence::Available,
+                ExtensionState::Ringing => Presence::Ringing,
+                ExtensionState::InUse => Presence::OnThePhone,
             };
             presence_info(&entity, presence)
         }
-        EventPackage::Messages => {
-            let VoicemailCounts { new, heard } = report.sight.messages;
-            message_summary(&entity, new, heard)
+        EventPackage::MessageSummary => {
+            let VoicemailCounts { new, old } = notification.content.messages;
+            message_summary(&entity, new, old)
         }
         EventPackage::Dialog => {
-            let rings =
-                activity.rings.map(|leg| WatchedDialog { id: leg.to_string(), is_initiator: false, is_ringing: true });
+            let ringing =
+                activity.ringing.map(|leg| WatchedDialog { id: leg.to_string(), is_initiator: false, is_ringing: true });
             // An outgoing call that is still ringing is reported as confirmed. Otherwise many phones would flash the
             // BLF key and offer to pick it up.
-            let talks = activity.talks.map(|call| WatchedDialog {
+            let active = activity.active.map(|call| WatchedDialog {
                 id: call.leg.to_string(),
-                is_initiator: call.was_begun_there,
+                is_initiator: call.is_initiator,
                 is_ringing: false,
             });
-            let dialogs: Vec<_> = rings.into_iter().chain(talks).collect();
+            let dialogs: Vec<_> = ringing.into_iter().chain(active).collect();
             // The document version must keep increasing across a failover, so it is derived from the CSeq.
-            let version = report.number.unwrap_or_default().saturating_sub(1);
+            let version = notification.cseq.unwrap_or_default().saturating_sub(1);
             dialog_info(&entity, version, &dialogs)
         }
     };

@@ -24,7 +24,7 @@ use crate::security::auth;
 use crate::security::extension_limits::RateLimitedRequest;
 
 /// Commit timeout for a SUBSCRIBE. The phone retries on failure.
-const DEADLINE: Duration = Duration::from_millis(900);
+const COMMIT_TIMEOUT: Duration = Duration::from_millis(900);
 
 /// The expiry range that we grant.
 const BOUNDS: ExpiryBounds = ExpiryBounds {
@@ -38,17 +38,17 @@ const BOUNDS: ExpiryBounds = ExpiryBounds {
 const PHONE_BOUNDS: ExpiryBounds = ExpiryBounds { max_s: PHONE_EXPIRES_S, default_s: PHONE_EXPIRES_S, ..BOUNDS };
 
 pub async fn serve(shared: Arc<Shared>, request: IncomingRequest) {
-    let response = answer(&shared, &request).await;
+    let response = handle_subscribe(&shared, &request).await;
     request.respond(&response);
 }
 
-async fn answer(shared: &Arc<Shared>, incoming: &IncomingRequest) -> Response {
+async fn handle_subscribe(shared: &Arc<Shared>, incoming: &IncomingRequest) -> Response {
     let request = incoming.request();
     let flow = incoming.flow();
     let event = request.headers.get(&HeaderName::Event).unwrap_or_default();
     let Some(package) = EventPackage::from_event(event) else {
-        let refused = incoming.response(489);
-        return refused.with_header(HeaderName::AllowEvents, EventPackage::allow_events());
+        let rejection = incoming.response(489);
+        return rejection.with_header(HeaderName::AllowEvents, EventPackage::allow_events());
     };
     if !shared.cluster.lease_valid() {
         return busy_response(incoming);
@@ -59,35 +59,35 @@ async fn answer(shared: &Arc<Shared>, incoming: &IncomingRequest) -> Response {
     // Unknown extensions are challenged too, to prevent enumeration.
     let sender = match auth::authenticate(shared, &site, None, incoming) {
         Ok(sender) => sender,
-        Err(refused) => return refused,
+        Err(rejection) => return rejection,
     };
-    let (own, source) = ((tenant, sender.extension), flow.remote.ip());
-    let begins = RateLimitedRequest::Subscription;
-    let extensions = &shared.extensions;
-    if !shared.trusts(source) && !extensions.admit_request(begins, &own, source, Instant::now()) {
+    let (subscriber_key, source) = ((tenant, sender.extension), flow.remote.ip());
+    let kind = RateLimitedRequest::Subscription;
+    let extensions = &shared.extension_limits;
+    if !shared.trusts(source) && !extensions.admit_request(kind, &subscriber_key, source, Instant::now()) {
         return busy_response(incoming);
     }
     if !package.is_accepted(request) {
         return incoming.response(406);
     }
-    let bounds = if sender.is_of_phone { PHONE_BOUNDS } else { BOUNDS };
+    let bounds = if sender.is_provisioned { PHONE_BOUNDS } else { BOUNDS };
     let expires_s = match bounds.grant(request.headers.expires()) {
         Ok(expires_s) => expires_s,
-        Err(why) => return why.add_headers(incoming.response(why.status())),
+        Err(reason) => return reason.add_headers(incoming.response(reason.status())),
     };
-    let Some(wish) = wish(shared, own, incoming, expires_s) else {
+    let Some(params) = subscribe_params(shared, subscriber_key, incoming, expires_s) else {
         return incoming.response(481);
     };
-    let is_known = shared.state.read().is_watchable(&site, &wish.watched);
-    let (tag, is_renewal) = (wish.tag.clone(), wish.is_renewal);
-    let reply = if !is_known {
+    let is_watchable = shared.state.read().is_watchable(&site, &params.watched);
+    let (tag, is_renewal) = (params.tag.clone(), params.is_renewal);
+    let reply = if !is_watchable {
         return incoming.response(404);
     } else if expires_s == 0 && !is_renewal {
         // A one-off state fetch.
-        task::spawn(blf_mwi::notify_once(Arc::clone(shared), wish));
+        task::spawn(blf_mwi::notify_once(Arc::clone(shared), params));
         Ok(Reply::Done)
     } else {
-        shared.commands.propose(&Command::Subscribe(wish), DEADLINE).await
+        shared.commands.propose(&Command::Subscribe(params), COMMIT_TIMEOUT).await
     };
     match reply {
         Ok(Reply::Done) => {
@@ -110,27 +110,27 @@ async fn answer(shared: &Arc<Shared>, incoming: &IncomingRequest) -> Response {
 }
 
 /// Builds the subscribe command; `None` if the request refreshes an unknown subscription.
-fn wish(
+fn subscribe_params(
     shared: &Shared,
-    (tenant, by): (TenantId, Extension),
+    (tenant, subscriber): (TenantId, Extension),
     incoming: &IncomingRequest,
     expires_s: u32,
 ) -> Option<Subscribe> {
     let (request, flow) = (incoming.request(), incoming.flow());
     let headers = &request.headers;
     let event = headers.get(&HeaderName::Event).unwrap_or_default();
-    let (tag, watched, kept) = match headers.to_tag() {
+    let (tag, watched, stored) = match headers.to_tag() {
         Some(tag) => {
-            let key = (tenant.clone(), by.clone(), tag.to_owned());
+            let key = (tenant.clone(), subscriber.clone(), tag.to_owned());
             let row = shared.state.read().subscriptions.get(&key).cloned()?;
-            let kept = dialog_of(&row).filter(|kept| is_within(kept, request))?;
-            (key.2, row.watched, Some(kept))
+            let stored = dialog_of(&row).filter(|stored| is_in_dialog(stored, request))?;
+            (key.2, row.watched, Some(stored))
         }
         None => {
-            let named = request.uri.user_text().unwrap_or_default();
+            let target_user = request.uri.user_text().unwrap_or_default();
             // Some phones put the voicemail access code in the URI. MWI always covers the subscriber's own mailbox.
-            let is_own = EventPackage::from_event(event) == Some(EventPackage::Messages);
-            let watched = if is_own { by.to_string() } else { named };
+            let is_mwi = EventPackage::from_event(event) == Some(EventPackage::MessageSummary);
+            let watched = if is_mwi { subscriber.to_string() } else { target_user };
             let from_tag = headers.from_tag().unwrap_or_default();
             let parts = [headers.call_id(), from_tag, &watched, event];
             // Derived from the request, so that a SUBSCRIBE retransmitted to another node finds the same subscription.
@@ -139,17 +139,17 @@ fn wish(
         }
     };
     let mut dialog = Dialog::from_invite(request, NO_LEG, tag.clone(), flow);
-    let is_renewal = kept.is_some();
-    if let Some(kept) = kept {
+    let is_renewal = stored.is_some();
+    if let Some(stored) = stored {
         // The route set is fixed when the dialog is created (RFC 3261 §12.2).
-        dialog.route_set = kept.route_set;
+        dialog.route_set = stored.route_set;
         if headers.contact_uri().is_none() {
-            dialog.remote_target = kept.remote_target;
+            dialog.remote_target = stored.remote_target;
         }
     }
     Some(Subscribe {
         tenant,
-        by,
+        subscriber,
         tag,
         watched,
         event: event.to_owned(),
@@ -169,7 +169,7 @@ pub(crate) fn dialog_of(row: &SubscriptionRow) -> Option<Dialog> {
 }
 
 /// Whether a request belongs to this dialog. The To tag has already been matched.
-fn is_within(dialog: &Dialog, request: &Request) -> bool {
+fn is_in_dialog(dialog: &Dialog, request: &Request) -> bool {
     let from_tag = request.headers.from_tag().unwrap_or_default();
     dialog.call_id == request.headers.call_id() && dialog.remote_tag == from_tag
 }

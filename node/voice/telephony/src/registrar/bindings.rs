@@ -16,74 +16,74 @@ use strowger_state::State;
 use crate::{Shared, legs};
 
 /// How long after a node failure or restart its phones are expected to reconnect.
-const EXPECTED_BACK_MS: u64 = 10_000;
+const RECONNECT_WINDOW_MS: u64 = 10_000;
 
 /// The state of the connection over which a phone is to be called.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum PhoneConnection {
     /// The connection in the leg's target is presumed usable.
-    Known,
+    Unchanged,
     /// It was just lost in a node failure or address move, and the phone has not reconnected.
     Lost,
     /// It was lost, and the phone has reconnected at this target.
-    Renewed(LegTarget),
+    Reconnected(LegTarget),
 }
 
 /// Whether the connection to the phone of a leg has just been lost with its node or service address.
 pub fn connection_status(state: &State, call: &CallRow, leg: LegId) -> PhoneConnection {
     let target = call.leg(leg).and_then(|row| row.target.as_ref());
     let Some((phone, target)) = leg_extension(state, call, leg).zip(target) else {
-        return PhoneConnection::Known;
+        return PhoneConnection::Unchanged;
     };
     let others = call.legs.iter();
     let others = others.filter(|row| row.id != leg && row.is_live());
     let others = others.filter_map(|row| Some(row.target.as_ref()?.uri.as_str()));
     let others: Vec<&str> = others.collect();
-    match connection_of(state, &phone, target, &others) {
-        PhoneConnection::Known if awaits_reconnect(state, call, leg) => renewed(state, &phone, target, &others),
+    match target_status(state, &phone, target, &others) {
+        PhoneConnection::Unchanged if awaits_reconnect(state, call, leg) => find_reconnected(state, &phone, target, &others),
         found => found,
     }
 }
 
 /// [`connection_status`] for an extension's phone at `target`. `others` are the other contacts that the call is
 /// ringing.
-fn connection_of(state: &State, phone: &(TenantId, Extension), target: &LegTarget, others: &[&str]) -> PhoneConnection {
+fn target_status(state: &State, phone: &(TenantId, Extension), target: &LegTarget, others: &[&str]) -> PhoneConnection {
     let flow = target.flow.as_ref();
     let Some(flow) = flow.filter(|flow| flow.transport != Transport::Udp) else {
-        return PhoneConnection::Known;
+        return PhoneConnection::Unchanged;
     };
     let old = binding_at(state, phone, target);
-    if let Some(same) = old.filter(|old| may_stand(state, old)) {
+    if let Some(same) = old.filter(|old| may_be_connected(state, old)) {
         // Some phones reconnect from the same port, so the leg may still refer to the old connection.
-        return if same.flow == *flow { PhoneConnection::Known } else { PhoneConnection::Renewed(same.target()) };
+        return if same.flow == *flow { PhoneConnection::Unchanged } else { PhoneConnection::Reconnected(same.target()) };
     }
     // An address move between two live nodes has no timestamp. Its phones are therefore expected to reconnect until
     // their registrations expire, except those cut off by an earlier node failure. A phone that is no longer registered
     // at this target has probably re-registered since the leg was created.
-    let died_at = died_at(state, flow);
-    let is_expected = || old.is_none_or(|old| old.seen_at > died_at);
-    let is_lost_lately = state.meta.now.since(died_at) < EXPECTED_BACK_MS;
-    if is_lost_lately || has_moved(state, flow) && is_expected() {
-        return renewed(state, phone, target, others);
+    let failed_at = last_failure_at(state, flow);
+    let is_expected = || old.is_none_or(|old| old.seen_at > failed_at);
+    let is_recent_loss = state.meta.now.since(failed_at) < RECONNECT_WINDOW_MS;
+    if is_recent_loss || has_moved(state, flow) && is_expected() {
+        return find_reconnected(state, phone, target, others);
     }
-    PhoneConnection::Known
+    PhoneConnection::Unchanged
 }
 
 /// Finds the phone's new connection after it lost the one at `target`.
-fn renewed(state: &State, phone: &(TenantId, Extension), target: &LegTarget, others: &[&str]) -> PhoneConnection {
+fn find_reconnected(state: &State, phone: &(TenantId, Extension), target: &LegTarget, others: &[&str]) -> PhoneConnection {
     let Some(flow) = &target.flow else {
-        return PhoneConnection::Known;
+        return PhoneConnection::Unchanged;
     };
-    let is_back = |binding: &&Binding| {
-        let now = &binding.flow;
-        now.transport != Transport::Udp && now.remote.ip() == flow.remote.ip() && may_stand(state, binding)
+    let is_reconnected = |binding: &&Binding| {
+        let new_flow = &binding.flow;
+        new_flow.transport != Transport::Udp && new_flow.remote.ip() == flow.remote.ip() && may_be_connected(state, binding)
     };
-    let back: Vec<&Binding> = of_extension(state, phone).iter().filter(is_back).collect();
+    let reconnected: Vec<&Binding> = of_extension(state, phone).iter().filter(is_reconnected).collect();
     // Some phones put their new port in the Contact, and so appear as a different phone.
-    let same = back.iter().find(|binding| binding.contact == target.uri);
-    let free = |binding: &&&Binding| !others.contains(&binding.contact.as_str());
-    match same.or_else(|| back.iter().find(free)) {
-        Some(binding) => PhoneConnection::Renewed(binding.target()),
+    let same = reconnected.iter().find(|binding| binding.contact == target.uri);
+    let is_unused = |binding: &&&Binding| !others.contains(&binding.contact.as_str());
+    match same.or_else(|| reconnected.iter().find(is_unused)) {
+        Some(binding) => PhoneConnection::Reconnected(binding.target()),
         None => PhoneConnection::Lost,
     }
 }
@@ -95,11 +95,11 @@ fn renewed(state: &State, phone: &(TenantId, Extension), target: &LegTarget, oth
 pub fn awaits_reconnect(state: &State, call: &CallRow, leg: LegId) -> bool {
     let is_other = |row: &LegRow| row.id != leg && row.is_live() && row.role != LegRole::Caller;
     let is_alone = call.is_ringing() && call.ring_group().is_none() && !call.legs.iter().any(is_other);
-    let own = call.leg(leg).filter(|row| is_alone && is_extension_leg(row));
-    let target = own.and_then(|row| row.target.as_ref());
+    let sole_leg = call.leg(leg).filter(|row| is_alone && is_extension_leg(row));
+    let target = sole_leg.and_then(|row| row.target.as_ref());
     let phone = leg_extension(state, call, leg).zip(target);
     phone.is_some_and(|(phone, target)| {
-        is_cut_off(state, &phone, target) && !state.has_unreachable_fallback(call, &phone.1)
+        is_disconnected(state, &phone, target) && !state.has_unreachable_fallback(call, &phone.1)
     })
 }
 
@@ -109,10 +109,10 @@ pub fn is_extension_leg(leg: &LegRow) -> bool {
 }
 
 /// Whether a phone is still registered at `target`, but over a connection that is known to be lost.
-fn is_cut_off(state: &State, phone: &(TenantId, Extension), target: &LegTarget) -> bool {
+fn is_disconnected(state: &State, phone: &(TenantId, Extension), target: &LegTarget) -> bool {
     let old = binding_at(state, phone, target);
     old.is_some_and(|old| {
-        old.flow.transport != Transport::Udp && old.expires_at > state.meta.now && !may_stand(state, old)
+        old.flow.transport != Transport::Udp && old.expires_at > state.meta.now && !may_be_connected(state, old)
     })
 }
 
@@ -120,20 +120,20 @@ fn is_cut_off(state: &State, phone: &(TenantId, Extension), target: &LegTarget) 
 /// phone may be listening at its Contact.
 pub fn current_target(state: &State, call: &CallRow, leg: LegId, target: &LegTarget) -> LegTarget {
     match leg_extension(state, call, leg) {
-        Some(phone) => place_of(state, &phone, target),
+        Some(phone) => phone_target(state, &phone, target),
         None => target.clone(),
     }
 }
 
 /// [`current_target`] for an extension's phone.
-fn place_of(state: &State, phone: &(TenantId, Extension), target: &LegTarget) -> LegTarget {
-    let mut place = target.clone();
-    let is_lost = binding_at(state, phone, target).is_some_and(|old| !may_stand(state, old));
-    let flow = place.flow.as_mut();
+fn phone_target(state: &State, phone: &(TenantId, Extension), target: &LegTarget) -> LegTarget {
+    let mut current = target.clone();
+    let is_lost = binding_at(state, phone, target).is_some_and(|old| !may_be_connected(state, old));
+    let flow = current.flow.as_mut();
     if let Some(flow) = flow.filter(|flow| flow.transport == Transport::Tcp && is_lost) {
         flow.connection = None;
     }
-    place
+    current
 }
 
 pub(crate) fn of_extension<'a>(state: &'a State, phone: &(TenantId, Extension)) -> &'a [Binding] {
@@ -149,7 +149,7 @@ pub(crate) fn of_leg<'a>(state: &'a State, call: &CallRow, leg: LegId) -> &'a [B
 /// True unless a failover has broken the flow of a binding.
 pub(crate) fn is_reachable(state: &State, binding: &Binding) -> bool {
     let flow = &binding.flow;
-    may_stand(state, binding) || flow.transport == Transport::Udp && state.is_address_reachable(flow.local.ip())
+    may_be_connected(state, binding) || flow.transport == Transport::Udp && state.is_address_reachable(flow.local.ip())
 }
 
 /// The binding of a dialog's phone: by its Contact, else by host and transport, since a reconnect may change the Contact.
@@ -177,8 +177,8 @@ fn binding_at<'a>(state: &'a State, phone: &(TenantId, Extension), target: &LegT
 
 /// False if a binding's connection is known to be lost. That happens when its service address moves or its node fails,
 /// even if the node has since regained the address.
-fn may_stand(state: &State, binding: &Binding) -> bool {
-    !has_moved(state, &binding.flow) && binding.seen_at > died_at(state, &binding.flow)
+fn may_be_connected(state: &State, binding: &Binding) -> bool {
+    !has_moved(state, &binding.flow) && binding.seen_at > last_failure_at(state, &binding.flow)
 }
 
 /// Whether the flow's service address is no longer held by the node that accepted the connection.
@@ -189,7 +189,7 @@ fn has_moved(state: &State, flow: &FlowRef) -> bool {
 
 /// When a node failure last closed connections like this one. A node that restarts quickly may never be declared dead,
 /// so its start time counts too.
-fn died_at(state: &State, flow: &FlowRef) -> TimeMs {
+fn last_failure_at(state: &State, flow: &FlowRef) -> TimeMs {
     let address = state.addresses.get(&flow.local.ip());
     let node = state.nodes.get(&flow.node);
     let lost_at = address.map(|row| row.lost_at);
@@ -200,7 +200,7 @@ fn died_at(state: &State, flow: &FlowRef) -> TimeMs {
 pub fn flow_resolver(shared: &Shared, leg: LegId) -> Option<FlowResolver> {
     let phone = phone_of(&shared.state.read(), leg)?;
     let state = shared.state.clone();
-    Some(Arc::new(move || registered(&state.read(), &phone)))
+    Some(Arc::new(move || registered_connections(&state.read(), &phone)))
 }
 
 /// The registration Call-IDs of all phones of a leg's extension. A phone keeps its Call-ID until it restarts (RFC 3261
@@ -229,7 +229,7 @@ pub(crate) fn leg_extension(state: &State, call: &CallRow, leg: LegId) -> Option
 }
 
 /// The connections over which an extension is registered, newest first.
-fn registered(state: &State, phone: &(TenantId, Extension)) -> Vec<Flow> {
+fn registered_connections(state: &State, phone: &(TenantId, Extension)) -> Vec<Flow> {
     let mut flows: Vec<Flow> = of_extension(state, phone)
         .iter()
         .filter(|binding| binding.flow.transport != Transport::Udp)
@@ -271,7 +271,7 @@ mod tests {
             q: 1_000,
             instance: None,
             seen_at,
-            is_silent: false,
+            is_unresponsive: false,
             server: None,
             token: None,
             user_agent: None,
@@ -289,9 +289,9 @@ mod tests {
             serial: 0,
             routed: false,
             lost_at: LOST_AT,
-            place: 0,
+            position: 0,
             barred: BTreeMap::new(),
-            trouble: None,
+            holder_error: None,
             follows: None,
             membership: None,
         });
@@ -299,38 +299,38 @@ mod tests {
             tenant: "t".into(),
             extension: "1001".into(),
             bindings,
-            is_crowded: false,
+            is_overflowing: false,
         });
         state
     }
 
     #[test]
-    fn phone_is_expected_back_after_its_node_died() {
+    fn reconnect_is_expected_after_node_failure() {
         let (tls, before, after) = (Transport::Tls, LOST_AT.before(9), LOST_AT.plus(900));
         let old = binding("sip:a@h", tls, 40_001, before);
         let same = binding("sip:a@h", tls, 40_002, after);
         let other = binding("sip:b@h", tls, 40_003, after);
-        let renewed = |binding: &Binding| PhoneConnection::Renewed(binding.target());
+        let reconnected = |binding: &Binding| PhoneConnection::Reconnected(binding.target());
         let soon = LOST_AT.plus(1_000);
         for (what, now, bindings, others, expected) in [
             ("not yet", soon, vec![&old], vec![], PhoneConnection::Lost),
-            ("came back", soon, vec![&same], vec![], renewed(&same)),
-            ("new contact", soon, vec![&old, &other], vec![], renewed(&other)),
+            ("came back", soon, vec![&same], vec![], reconnected(&same)),
+            ("new contact", soon, vec![&old, &other], vec![], reconnected(&other)),
             ("another one", soon, vec![&old, &other], vec!["sip:b@h"], PhoneConnection::Lost),
-            ("long ago", LOST_AT.plus(20_000), vec![&old], vec![], PhoneConnection::Known),
+            ("long ago", LOST_AT.plus(20_000), vec![&old], vec![], PhoneConnection::Unchanged),
         ] {
             let state = state(now, bindings.into_iter().cloned().collect());
             let phone = ("t".into(), "1001".into());
-            let found = connection_of(&state, &phone, &old.target(), &others);
+            let found = target_status(&state, &phone, &old.target(), &others);
             assert_eq!(found, expected, "{what}");
         }
         let state = state(soon, vec![same.clone()]);
-        let found = connection_of(&state, &("t".into(), "1001".into()), &same.target(), &[]);
-        assert_eq!(found, PhoneConnection::Known, "the leg targets the new connection");
+        let found = target_status(&state, &("t".into(), "1001".into()), &same.target(), &[]);
+        assert_eq!(found, PhoneConnection::Unchanged, "the leg targets the new connection");
     }
 
     #[test]
-    fn phone_is_expected_back_after_its_address_moved() {
+    fn reconnect_is_expected_after_address_move() {
         // Node 1 has rejoined and holds its address again.
         let at_node_1 = |port: u16| {
             let mut new = binding("sip:a@h", Transport::Tls, port, LOST_AT.plus(29_000));
@@ -339,26 +339,26 @@ mod tests {
         };
         let old = binding("sip:a@h", Transport::Tls, 40_001, LOST_AT.plus(900));
         let (new, same_port) = (at_node_1(40_002), at_node_1(40_001));
-        let renewed = |binding: &Binding| PhoneConnection::Renewed(binding.target());
-        for (what, named, registered, expected) in [
+        let reconnected = |binding: &Binding| PhoneConnection::Reconnected(binding.target());
+        for (what, targeted, registered, expected) in [
             ("not yet", &old, &old, PhoneConnection::Lost),
-            ("came back", &old, &new, renewed(&new)),
-            ("same port", &old, &same_port, renewed(&same_port)),
-            ("the leg names the new one", &new, &new, PhoneConnection::Known),
+            ("came back", &old, &new, reconnected(&new)),
+            ("same port", &old, &same_port, reconnected(&same_port)),
+            ("the leg names the new one", &new, &new, PhoneConnection::Unchanged),
         ] {
             let mut state = state(LOST_AT.plus(30_000), vec![registered.clone()]);
             let mut address = state.addresses.values().next().cloned().expect("one address");
             address.holder = Some(NodeId(1));
             state.addresses.insert(address);
             let phone = ("t".into(), "1001".into());
-            let found = connection_of(&state, &phone, &named.target(), &[]);
+            let found = target_status(&state, &phone, &targeted.target(), &[]);
             assert_eq!(found, expected, "{what}");
         }
     }
 
     /// A state in which node 1 restarted at 104,000 ms and holds its address again.
-    fn returned(now: TimeMs, known: &Binding) -> State {
-        let mut state = state(now, vec![known.clone()]);
+    fn state_after_restart(now: TimeMs, binding: &Binding) -> State {
+        let mut state = state(now, vec![binding.clone()]);
         state.nodes.insert(NodeRow {
             id: NodeId(1),
             incarnation: 2,
@@ -370,7 +370,7 @@ mod tests {
             since: LOST_AT.plus(4_000),
             diverged: None,
             witness: false,
-            conditions: Vec::new(),
+            alarms: Vec::new(),
             host: HostReport::default(),
         });
         let mut address = state.addresses.values().next().cloned().expect("one");
@@ -380,34 +380,34 @@ mod tests {
     }
 
     #[test]
-    fn connection_is_lost_though_its_node_is_back() {
+    fn connection_stays_lost_after_node_restart() {
         let phone = ("t".into(), "1001".into());
         let (before, after) = (LOST_AT.before(9), LOST_AT.plus(5_000));
         let (soon, late) = (LOST_AT.plus(12_000), LOST_AT.plus(30_000));
-        for (seen_at, now, expected, stands) in [
+        for (seen_at, now, expected, is_alive) in [
             (before, soon, PhoneConnection::Lost, false),
             // The reconnect window has passed.
-            (before, late, PhoneConnection::Known, false),
-            (after, soon, PhoneConnection::Known, true),
+            (before, late, PhoneConnection::Unchanged, false),
+            (after, soon, PhoneConnection::Unchanged, true),
         ] {
             for transport in [Transport::Tcp, Transport::Tls] {
                 let what = format!("{transport:?}, seen at {seen_at:?}, now {now:?}");
                 let mut binding = binding("sip:a@h", transport, 40_001, seen_at);
                 binding.flow.node = NodeId(1);
-                let (state, target) = (returned(now, &binding), binding.target());
-                let found = connection_of(&state, &phone, &target, &[]);
+                let (state, target) = (state_after_restart(now, &binding), binding.target());
+                let found = target_status(&state, &phone, &target, &[]);
                 assert_eq!(found, expected, "{what}");
-                let place = place_of(&state, &phone, &target);
-                let connection = place.flow.and_then(|flow| flow.connection);
+                let current = phone_target(&state, &phone, &target);
+                let connection = current.flow.and_then(|flow| flow.connection);
                 // TLS phones do not accept connections, so the old one is the only option.
-                let is_named = stands || transport == Transport::Tls;
-                assert_eq!(connection.is_some(), is_named, "{what}");
+                let keeps_connection = is_alive || transport == Transport::Tls;
+                assert_eq!(connection.is_some(), keeps_connection, "{what}");
             }
         }
     }
 
     #[test]
-    fn phone_is_cut_off_until_it_registers_or_lapses() {
+    fn phone_is_disconnected_until_it_registers_or_expires() {
         let phone = ("t".into(), "1001".into());
         let (before, after) = (LOST_AT.before(9), LOST_AT.plus(5_000));
         let late = LOST_AT.plus(30_000);
@@ -420,15 +420,15 @@ mod tests {
         ] {
             let mut binding = binding("sip:a@h", transport, 40_001, seen_at);
             binding.flow.node = NodeId(1);
-            let (state, target) = (returned(now, &binding), binding.target());
-            assert_eq!(is_cut_off(&state, &phone, &target), expected, "{what}");
+            let (state, target) = (state_after_restart(now, &binding), binding.target());
+            assert_eq!(is_disconnected(&state, &phone, &target), expected, "{what}");
         }
         // The phone registers with another Contact, long after its node rejoined.
         let old = binding("sip:a@h", Transport::Tls, 40_001, before);
         let new = binding("sip:b@h", Transport::Tls, 40_002, LOST_AT.plus(29_000));
         let state = state(late, vec![old.clone(), new.clone()]);
-        let found = renewed(&state, &phone, &old.target(), &[]);
-        assert_eq!(found, PhoneConnection::Renewed(new.target()));
+        let found = find_reconnected(&state, &phone, &old.target(), &[]);
+        assert_eq!(found, PhoneConnection::Reconnected(new.target()));
     }
 
     #[test]
@@ -436,7 +436,7 @@ mod tests {
         let udp = binding("sip:a@h", Transport::Udp, 5_060, LOST_AT.before(9));
         let state = state(LOST_AT.plus(1), vec![udp.clone()]);
         let phone = ("t".into(), "1001".into());
-        let found = connection_of(&state, &phone, &udp.target(), &[]);
-        assert_eq!(found, PhoneConnection::Known);
+        let found = target_status(&state, &phone, &udp.target(), &[]);
+        assert_eq!(found, PhoneConnection::Unchanged);
     }
 }

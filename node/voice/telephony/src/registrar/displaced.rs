@@ -25,24 +25,24 @@ use crate::signalling::options;
 /// Maximum extensions tracked; further ones are not reported.
 const EXTENSIONS_MAX: usize = 256;
 /// A phone refreshes its registration within this time.
-const REFRESHED_MS: u64 = 7_200_000;
+const REFRESH_WINDOW_MS: u64 = 7_200_000;
 /// The alarm clears this long after the last displacement.
-const STANDS_MS: u64 = 3_600_000;
+const ALARM_TTL_MS: u64 = 3_600_000;
 
 /// A registration that another host removed.
 #[derive(Clone, Debug, PartialEq, Eq)]
-struct Ended {
-    phone: IpAddr,
+struct Displacement {
+    phone_host: IpAddr,
     call_id: String,
-    by: IpAddr,
+    removed_by: IpAddr,
     at: TimeMs,
     /// The phone is confirmed online, and the alarm is raised.
-    is_told: bool,
+    is_alarmed: bool,
 }
 
 /// Each extension's most recent displacement on this node.
 #[derive(Default)]
-pub struct DisplacedRegistrations(Mutex<BTreeMap<TenantKey<Extension>, Ended>>);
+pub struct DisplacedRegistrations(Mutex<BTreeMap<TenantKey<Extension>, Displacement>>);
 
 #[derive(Clone, Copy)]
 pub(crate) struct RegisterSender<'r> {
@@ -50,91 +50,92 @@ pub(crate) struct RegisterSender<'r> {
     pub call_id: &'r str,
 }
 
-fn host(phone: &Binding) -> IpAddr {
+fn source_host(phone: &Binding) -> IpAddr {
     phone.flow.remote.ip().to_canonical()
 }
 
 /// The live binding of another phone that this REGISTER removed or took over.
-fn pushed_out<'b>(
+fn displaced_binding<'b>(
     before: &'b [Binding],
     after: &[Binding],
-    by: RegisterSender<'_>,
+    sender: RegisterSender<'_>,
     now: TimeMs,
 ) -> Option<&'b Binding> {
     // A phone that restarted in the meantime has a new Call-ID.
-    let stays = |phone: &Binding| {
-        let mut left = after.iter().filter(|one| one.contact == phone.contact);
-        left.any(|one| one.call_id == phone.call_id || host(one) == host(phone))
+    let survives = |phone: &Binding| {
+        let mut remaining = after.iter().filter(|binding| binding.contact == phone.contact);
+        remaining.any(|binding| binding.call_id == phone.call_id || source_host(binding) == source_host(phone))
     };
     let mut others = before.iter().filter(|phone| {
-        let is_other = phone.call_id != by.call_id && host(phone) != by.host.to_canonical();
+        let is_other = phone.call_id != sender.call_id && source_host(phone) != sender.host.to_canonical();
         is_other && phone.expires_at > now
     });
-    others.find(|phone| !stays(phone))
+    others.find(|phone| !survives(phone))
 }
 
 /// Whether the same phone, identified by `+sip.instance`, has re-registered from elsewhere.
-fn has_moved(phone: &Binding, after: &[Binding], by: RegisterSender<'_>) -> bool {
-    let instance = |one: &Binding| one.instance.as_ref().map(|(name, _)| name.clone());
-    let own = instance(phone).filter(|name| !name.is_empty());
-    let mut new = after.iter().filter(|one| one.call_id == by.call_id);
-    own.is_some() && new.any(|one| instance(one) == own)
+fn has_moved(phone: &Binding, after: &[Binding], sender: RegisterSender<'_>) -> bool {
+    let instance = |binding: &Binding| binding.instance.as_ref().map(|(name, _)| name.clone());
+    let instance_id = instance(phone).filter(|name| !name.is_empty());
+    let mut new = after.iter().filter(|binding| binding.call_id == sender.call_id);
+    instance_id.is_some() && new.any(|binding| instance(binding) == instance_id)
 }
 
 impl DisplacedRegistrations {
-    fn note(&self, extension: &TenantKey<Extension>, phone: &Binding, by: IpAddr, at: TimeMs) {
-        let mut all = self.0.lock();
-        let known = all.get(extension);
-        if known.is_none() && all.len() >= EXTENSIONS_MAX {
+    fn record(&self, extension: &TenantKey<Extension>, phone: &Binding, removed_by: IpAddr, at: TimeMs) {
+        let mut displacements = self.0.lock();
+        let previous = displacements.get(extension);
+        if previous.is_none() && displacements.len() >= EXTENSIONS_MAX {
             return;
         }
-        let ended = Ended {
-            phone: host(phone),
+        let displacement = Displacement {
+            phone_host: source_host(phone),
             call_id: phone.call_id.clone(),
-            by: by.to_canonical(),
+            removed_by: removed_by.to_canonical(),
             at,
-            is_told: known.is_some_and(|known| known.is_told),
+            is_alarmed: previous.is_some_and(|previous| previous.is_alarmed),
         };
-        all.insert(extension.clone(), ended);
+        displacements.insert(extension.clone(), displacement);
     }
 
     /// Raises the alarm, since the displaced phone with this Call-ID has responded.
-    fn is_there(&self, conditions: &NodeAlarms, extension: &TenantKey<Extension>, call_id: &str) {
-        let mut all = self.0.lock();
-        let ended = all.get_mut(extension);
-        if let Some(ended) = ended.filter(|ended| ended.call_id == call_id) {
-            tell(conditions, &extension.1, ended);
+    fn confirm_online(&self, alarms: &NodeAlarms, extension: &TenantKey<Extension>, call_id: &str) {
+        let mut displacements = self.0.lock();
+        let displacement = displacements.get_mut(extension);
+        if let Some(displacement) = displacement.filter(|displacement| displacement.call_id == call_id) {
+            raise_alarm(alarms, &extension.1, displacement);
         }
     }
 
     /// Raises alarms for displaced phones that have refreshed their registration, and clears expired alarms.
-    pub(crate) fn update_alarms(&self, conditions: &NodeAlarms, state: &State, now: TimeMs) {
-        self.0.lock().retain(|extension, ended| {
+    pub(crate) fn update_alarms(&self, alarms: &NodeAlarms, state: &State, now: TimeMs) {
+        self.0.lock().retain(|extension, displacement| {
             let mut phones = bindings::of_extension(state, extension).iter();
-            let is_back = phones.any(|phone| {
-                let is_same = phone.call_id == ended.call_id && host(phone) == ended.phone;
-                is_same && phone.seen_at > ended.at
+            let has_refreshed = phones.any(|phone| {
+                let is_same = phone.call_id == displacement.call_id && source_host(phone) == displacement.phone_host;
+                is_same && phone.seen_at > displacement.at
             });
-            if is_back && !ended.is_told {
-                tell(conditions, &extension.1, ended);
+            if has_refreshed && !displacement.is_alarmed {
+                raise_alarm(alarms, &extension.1, displacement);
             }
-            let kept_ms = if ended.is_told { STANDS_MS } else { REFRESHED_MS };
-            let stays = now.distance(ended.at) < kept_ms;
-            if !stays {
-                conditions.clear(code::PHONE_PUSHED_OUT, extension.1.as_str());
+            let ttl_ms = if displacement.is_alarmed { ALARM_TTL_MS } else { REFRESH_WINDOW_MS };
+            let is_current = now.distance(displacement.at) < ttl_ms;
+            if !is_current {
+                alarms.clear(code::REGISTRATION_DISPLACED, extension.1.as_str());
             }
-            stays
+            is_current
         });
     }
 }
 
-fn tell(conditions: &NodeAlarms, extension: &Extension, ended: &mut Ended) {
-    ended.is_told = true;
-    let Ended { phone, by, .. } = ended;
+fn raise_alarm(alarms: &NodeAlarms, extension: &Extension, displacement: &mut Displacement) {
+    displacement.is_alarmed = true;
+    let Displacement { phone_host, removed_by, .. } = displacement;
     let what =
-        format!("the registration of {extension} at {phone} was removed by {by}, but the phone is still reachable");
-    let next = format!("if {extension} has no phone at {by}, its password is compromised: change it");
-    conditions.warning(code::PHONE_PUSHED_OUT, extension.as_str(), what, next);
+        format!("the registration of {extension} at {phone_host} was removed by {removed_by}, but the phone is \
+         still reachable");
+    let next = format!("if {extension} has no phone at {removed_by}, its password is compromised: change it");
+    alarms.warning(code::REGISTRATION_DISPLACED, extension.as_str(), what, next);
 }
 
 /// Compares an extension's bindings `before` and `after` a REGISTER committed at `at`, and probes any phone that it
@@ -143,16 +144,16 @@ pub(crate) fn detect_displacement(
     shared: &Arc<Shared>,
     extension: &TenantKey<Extension>,
     (before, after): (&[Binding], &[Binding]),
-    by: RegisterSender<'_>,
+    sender: RegisterSender<'_>,
     at: TimeMs,
 ) {
-    let Some(phone) = pushed_out(before, after, by, at) else {
+    let Some(phone) = displaced_binding(before, after, sender, at) else {
         return;
     };
-    shared.pushed_out.note(extension, phone, by.host, at);
+    shared.displaced.record(extension, phone, sender.host, at);
     // The phone has merely moved, so its old address is not probed. The record stays, because another phone may share
     // its `+sip.instance`.
-    if has_moved(phone, after, by) {
+    if has_moved(phone, after, sender) {
         return;
     }
     let (shared, extension, phone) = (Arc::clone(shared), extension.clone(), phone.clone());
@@ -161,8 +162,8 @@ pub(crate) fn detect_displacement(
         let status = options::probe_all(&shared, &targets, None).await;
         // Require a 2xx: another device may have the address by now, and would not know the extension.
         if (200..300).contains(&status) {
-            let conditions = &shared.conditions;
-            shared.pushed_out.is_there(conditions, &extension, &phone.call_id);
+            let alarms = &shared.alarms;
+            shared.displaced.confirm_online(alarms, &extension, &phone.call_id);
         }
     });
 }
@@ -179,7 +180,7 @@ mod tests {
 
     const NOW: TimeMs = TimeMs(1_000_000);
 
-    fn at(last: u8) -> IpAddr {
+    fn address(last: u8) -> IpAddr {
         IpAddr::from([192, 0, 2, last])
     }
 
@@ -190,7 +191,7 @@ mod tests {
             flow: FlowRef {
                 transport: Transport::Udp,
                 local: SocketAddr::from(([192, 0, 2, 1], 5_060)),
-                remote: SocketAddr::from((at(last), 5_060)),
+                remote: SocketAddr::from((address(last), 5_060)),
                 connection: None,
                 node: NodeId(1),
                 path: Vec::new(),
@@ -201,24 +202,24 @@ mod tests {
             q: 1_000,
             instance: None,
             seen_at: NOW,
-            is_silent: false,
+            is_unresponsive: false,
             server: None,
             token: None,
             user_agent: None,
         }
     }
 
-    fn own() -> TenantKey<Extension> {
+    fn extension_key() -> TenantKey<Extension> {
         ("t".into(), Extension::from("1018"))
     }
 
     #[test]
-    fn only_the_end_of_another_phones_registration_counts() {
+    fn only_removal_of_another_phone_is_a_displacement() {
         let (owner, colleague) = (phone(30, "owner"), phone(31, "colleague"));
         let both = [owner.clone(), colleague.clone()];
         let hijacked = Binding { contact: owner.contact.clone(), ..phone(58, "thief") };
-        let ended = Binding { expires_at: NOW, ..owner.clone() };
-        for (before, after, host, call_id, is_found) in [
+        let expired = Binding { expires_at: NOW, ..owner.clone() };
+        for (before, after, host, call_id, is_displaced) in [
             (&both[..], vec![colleague.clone()], 58, "thief", true),
             (&both[..1], vec![], 58, "thief", true),
             (&both[..1], vec![hijacked], 58, "thief", true),
@@ -228,47 +229,47 @@ mod tests {
             (&both[..], both.to_vec(), 58, "more", false),
             // The owner's phone restarted at the same moment.
             (&both[..], vec![phone(30, "anew"), colleague.clone()], 58, "more", false),
-            (&[ended][..], vec![], 58, "late", false),
+            (&[expired][..], vec![], 58, "late", false),
         ] {
-            let by = RegisterSender { host: at(host), call_id };
-            let found = pushed_out(before, &after, by, NOW);
-            assert_eq!(found.is_some(), is_found, "{call_id} at {host}");
+            let sender = RegisterSender { host: address(host), call_id };
+            let found = displaced_binding(before, &after, sender, NOW);
+            assert_eq!(found.is_some(), is_displaced, "{call_id} at {host}");
         }
     }
 
     #[test]
-    fn phone_that_registers_anew_elsewhere_has_moved() {
-        let named = |last, call_id| Binding { instance: Some(("<urn:uuid:7>".to_owned(), 1)), ..phone(last, call_id) };
-        let by = RegisterSender { host: at(40), call_id: "new" };
-        assert!(has_moved(&named(30, "old"), &[named(40, "new")], by));
-        assert!(!has_moved(&named(30, "old"), &[phone(40, "new")], by));
-        assert!(!has_moved(&phone(30, "old"), &[phone(40, "new")], by));
+    fn same_instance_at_a_new_address_is_a_move() {
+        let with_instance = |last, call_id| Binding { instance: Some(("<urn:uuid:7>".to_owned(), 1)), ..phone(last, call_id) };
+        let sender = RegisterSender { host: address(40), call_id: "new" };
+        assert!(has_moved(&with_instance(30, "old"), &[with_instance(40, "new")], sender));
+        assert!(!has_moved(&with_instance(30, "old"), &[phone(40, "new")], sender));
+        assert!(!has_moved(&phone(30, "old"), &[phone(40, "new")], sender));
     }
 
     #[test]
-    fn alarm_names_both_addresses_once_the_phone_is_there() {
-        let (pushed_out, conditions) = (DisplacedRegistrations::default(), NodeAlarms::default());
+    fn alarm_names_both_addresses_once_the_phone_refreshes() {
+        let (displaced, alarms) = (DisplacedRegistrations::default(), NodeAlarms::default());
         let owner = phone(30, "owner");
-        pushed_out.note(&own(), &owner, at(58), NOW);
+        displaced.record(&extension_key(), &owner, address(58), NOW);
         let mut state = State::default();
-        let mut told = |phones: Vec<Binding>, after_ms: u64| {
+        let mut alarm_text = |phones: Vec<Binding>, after_ms: u64| {
             state.registrations.insert(RegistrationRow {
-                tenant: own().0,
-                extension: own().1,
+                tenant: extension_key().0,
+                extension: extension_key().1,
                 bindings: phones,
-                is_crowded: false,
+                is_overflowing: false,
             });
-            pushed_out.update_alarms(&conditions, &state, NOW.plus(after_ms));
-            let list = conditions.list();
-            list.first().map(|one| one.what.clone())
+            displaced.update_alarms(&alarms, &state, NOW.plus(after_ms));
+            let list = alarms.list();
+            list.first().map(|alarm| alarm.what.clone())
         };
         let moved = Binding { seen_at: NOW.plus(5_000), ..phone(40, "new") };
-        assert_eq!(told(vec![moved], 5_000), None);
+        assert_eq!(alarm_text(vec![moved], 5_000), None);
         let refreshed = Binding { seen_at: NOW.plus(9_000), ..owner };
-        let what = told(vec![refreshed], 9_000).expect("the alarm is raised");
+        let what = alarm_text(vec![refreshed], 9_000).expect("the alarm is raised");
         for name in ["1018", "192.0.2.30", "192.0.2.58"] {
             assert!(what.contains(name), "{what}");
         }
-        assert_eq!(told(Vec::new(), STANDS_MS), None);
+        assert_eq!(alarm_text(Vec::new(), ALARM_TTL_MS), None);
     }
 }

@@ -25,35 +25,35 @@ pub struct IgnoredChallenges {
 #[derive(SmartDefault)]
 struct Counts {
     /// By source and extension.
-    #[default(Buckets::new(limits::GUESSERS_MAX, limits::UNANSWERED_FORGOTTEN_AFTER))]
+    #[default(Buckets::new(limits::LOGIN_FAILURE_ENTRIES_MAX, limits::IGNORED_CHALLENGE_DECAY))]
     phones: Buckets<u64>,
     /// Log rate limit by source.
-    #[default(Buckets::new(limits::LOGIN_SOURCES_MAX, limits::LOGIN_LINE_EVERY))]
-    lines: Buckets<IpAddr>,
+    #[default(Buckets::new(limits::LOGIN_SOURCES_MAX, limits::LOGIN_LOG_INTERVAL))]
+    log_lines: Buckets<IpAddr>,
 }
 
 impl IgnoredChallenges {
     /// Counts a challenge. Returns true if the phone has now reached the threshold and was logged.
     pub fn on_challenged(&self, source: IpAddr, extension: &str, now: Instant) -> bool {
-        let (phone, from) = (self.key(source, extension), source_of(source));
-        let (most, burst) = (limits::UNANSWERED_TOLD, limits::LOGIN_LINES_BURST);
+        let (phone, source_key) = (self.key(source, extension), source_of(source));
+        let (threshold, burst) = (limits::IGNORED_CHALLENGE_THRESHOLD, limits::LOGIN_LOG_BURST);
         let mut counts = self.counts.lock();
-        if !counts.phones.has_capacity(&phone, most, now) {
+        if !counts.phones.has_capacity(&phone, threshold, now) {
             return false;
         }
-        increment_bucket(&mut counts.phones, phone, most, now);
-        let is_due = !counts.phones.has_capacity(&phone, most, now);
-        let is_told = is_due && counts.lines.has_capacity(&from, burst, now) && counts.lines.add(from, burst, now);
-        if is_told {
+        increment_bucket(&mut counts.phones, phone, threshold, now);
+        let is_due = !counts.phones.has_capacity(&phone, threshold, now);
+        let is_logged = is_due && counts.log_lines.has_capacity(&source_key, burst, now) && counts.log_lines.add(source_key, burst, now);
+        if is_logged {
             warn!(
                 code = "SW0311",
                 %source,
                 extension,
-                count = most,
+                count = threshold,
                 "phone is not responding to authentication challenges"
             );
         }
-        is_told
+        is_logged
     }
 
     /// Resets the count when a phone answers, even with a wrong password.
@@ -72,21 +72,21 @@ mod tests {
     use super::*;
 
     #[test]
-    fn phone_that_never_answers_is_told_once_in_a_while() {
+    fn ignored_challenges_are_logged_with_a_rate_limit() {
         let (phones, start) = (IgnoredChallenges::default(), Instant::now());
         let source = "192.0.2.9".parse().expect("valid address");
-        let told = |extension: &str, now: Instant| {
-            let asked = (0..20).filter(|_| phones.on_challenged(source, extension, now));
-            asked.count()
+        let logged = |extension: &str, now: Instant| {
+            let warnings = (0..20).filter(|_| phones.on_challenged(source, extension, now));
+            warnings.count()
         };
-        assert_eq!(told("1001", start), 1);
-        assert_eq!(told("1002", start), 1, "another phone behind that address");
-        let later = start + limits::UNANSWERED_FORGOTTEN_AFTER;
-        assert_eq!(told("1001", later), 1);
+        assert_eq!(logged("1001", start), 1);
+        assert_eq!(logged("1002", start), 1, "another phone behind that address");
+        let later = start + limits::IGNORED_CHALLENGE_DECAY;
+        assert_eq!(logged("1001", later), 1);
     }
 
     #[test]
-    fn phone_that_answers_is_never_told() {
+    fn answered_challenges_are_not_logged() {
         let (phones, now) = (IgnoredChallenges::default(), Instant::now());
         let source = "192.0.2.9".parse().expect("valid address");
         for _ in 0..20 {

@@ -19,24 +19,24 @@ use strowger_state::State;
 use crate::SipPorts;
 
 /// Fewer expiries could be a coincidence.
-const GONE_MIN: usize = 3;
+const EXPIRED_MIN: usize = 3;
 /// Expiries within this window count together. Most phones register for an hour at most.
-const WITHIN_MS: u64 = 3_600_000;
+const WINDOW_MS: u64 = 3_600_000;
 /// A phone that re-registers this soon after expiry is not counted.
-const LATE_MS: u64 = 15_000;
+const GRACE_MS: u64 = 15_000;
 /// The key of both alarms.
 const KEY: &str = "phones";
 
 /// Tracks the extensions that are or were recently registered.
 #[derive(Default)]
-pub struct MassExpiryMonitor(Mutex<Noted>);
+pub struct MassExpiryMonitor(Mutex<ExpiryHistory>);
 
 #[derive(Default)]
-struct Noted {
+struct ExpiryHistory {
     /// The latest registration expiry of each extension.
-    until: BTreeMap<TenantKey<Extension>, TimeMs>,
+    expiries: BTreeMap<TenantKey<Extension>, TimeMs>,
     /// More than half of the extensions have expired. They stay tracked until enough re-register.
-    stands: bool,
+    is_raised: bool,
 }
 
 fn is_in_browser(phone: &Binding) -> bool {
@@ -48,20 +48,20 @@ impl MassExpiryMonitor {
     /// time stops advancing once all registrations have expired and no calls are made.
     pub(crate) fn update_alarms(
         &self,
-        conditions: &NodeAlarms,
+        alarms: &NodeAlarms,
         state: &State,
-        (ports, leads): (SipPorts, bool),
+        (ports, is_leader): (SipPorts, bool),
         now: TimeMs,
     ) {
-        let mut noted = self.0.lock();
-        let kept_ms = if noted.stands { u64::MAX } else { WITHIN_MS };
+        let mut history = self.0.lock();
+        let ttl_ms = if history.is_raised { u64::MAX } else { WINDOW_MS };
         // Keep only expired entries, which drops phones that unregistered before their expiry.
-        noted.until.retain(|(tenant, extension), until| {
+        history.expiries.retain(|(tenant, extension), expires_at| {
             let site = state.site(tenant);
             let exists = site.is_some_and(|site| site.extensions.contains_key(extension));
-            exists && *until <= now && now.since(*until) < kept_ms
+            exists && *expires_at <= now && now.since(*expires_at) < ttl_ms
         });
-        let (mut here, mut stranded) = (0_usize, Vec::new());
+        let (mut registered, mut stranded) = (0_usize, Vec::new());
         let has_address = |phone: &&Binding| state.addresses.contains_key(&phone.flow.local.ip());
         for row in state.registrations.values() {
             let live = row.bindings.iter().filter(|phone| phone.expires_at > now);
@@ -69,30 +69,30 @@ impl MassExpiryMonitor {
             if live.is_empty() {
                 continue;
             }
-            here += 1;
-            if leads && !live.iter().any(has_address) {
+            registered += 1;
+            if is_leader && !live.iter().any(has_address) {
                 stranded.extend(live.first().map(|phone| phone.flow.local.ip()));
             }
             let extension = (row.tenant.clone(), row.extension.clone());
-            let lasting = live.into_iter().filter(|phone| !is_in_browser(phone));
-            match lasting.map(|phone| phone.expires_at).max() {
-                Some(until) => noted.until.insert(extension, until),
-                None => noted.until.remove(&extension),
+            let non_browser = live.into_iter().filter(|phone| !is_in_browser(phone));
+            match non_browser.map(|phone| phone.expires_at).max() {
+                Some(expires_at) => history.expiries.insert(extension, expires_at),
+                None => history.expiries.remove(&extension),
             };
         }
-        tell_stranded(conditions, stranded, here);
-        let ended = noted.until.values();
-        let gone = ended.filter(|until| now.since(**until) >= LATE_MS).count();
-        noted.stands = gone >= GONE_MIN && gone > here;
-        if !noted.stands || !leads {
-            return conditions.clear(code::PHONES_GONE, KEY);
+        update_stranded_alarm(alarms, stranded, registered);
+        let expiries = history.expiries.values();
+        let expired = expiries.filter(|expires_at| now.since(**expires_at) >= GRACE_MS).count();
+        history.is_raised = expired >= EXPIRED_MIN && expired > registered;
+        if !history.is_raised || !is_leader {
+            return alarms.clear(code::REGISTRATIONS_LOST, KEY);
         }
-        let (severity, what) = if here == 0 {
-            let what = format!("all {gone} extensions lost their registrations: none can make calls");
+        let (severity, what) = if registered == 0 {
+            let what = format!("all {expired} extensions lost their registrations: none can make calls");
             (Severity::Critical, what)
         } else {
-            let all = gone + here;
-            let what = format!("{gone} of {all} extensions lost their registrations without unregistering");
+            let total = expired + registered;
+            let what = format!("{expired} of {total} extensions lost their registrations without unregistering");
             (Severity::Warning, what)
         };
         let SipPorts { udp, tcp, tls, .. } = ports;
@@ -100,27 +100,27 @@ impl MassExpiryMonitor {
             "check the phones' network; firewalls must allow UDP {udp}, TCP {tcp} and {tls} to \
              the service addresses"
         );
-        conditions.raise(code::PHONES_GONE, KEY, severity, what, next);
+        alarms.raise(code::REGISTRATIONS_LOST, KEY, severity, what, next);
     }
 }
 
 /// Raises or clears the alarm for removed service addresses. `stranded` has one such address per extension that is
 /// registered nowhere else; `total` counts all registered extensions.
-fn tell_stranded(conditions: &NodeAlarms, mut stranded: Vec<IpAddr>, all: usize) {
+fn update_stranded_alarm(alarms: &NodeAlarms, mut stranded: Vec<IpAddr>, total: usize) {
     let count = stranded.len();
     if count == 0 {
-        return conditions.clear(code::PHONES_STRANDED, KEY);
+        return alarms.clear(code::PHONES_STRANDED, KEY);
     }
     stranded.sort_unstable();
     stranded.dedup();
     let addresses: Vec<String> = stranded.iter().map(IpAddr::to_string).collect();
     let what = format!(
-        "{count} of {all} extensions cannot make calls: their phones use {}, which is no longer configured",
+        "{count} of {total} extensions cannot make calls: their phones use {}, which is no longer configured",
         addresses.join(", ")
     );
-    let severity = if count == all { Severity::Critical } else { Severity::Warning };
+    let severity = if count == total { Severity::Critical } else { Severity::Warning };
     let next = "point the phones at a current service address, or restore theirs in `service_addresses`";
-    conditions.raise(code::PHONES_STRANDED, KEY, severity, what, next);
+    alarms.raise(code::PHONES_STRANDED, KEY, severity, what, next);
 }
 
 #[cfg(test)]
@@ -144,7 +144,7 @@ mod tests {
         let mut state = State::default();
         let read = strowger_site::read("site.toml", SITE, &BTreeMap::new());
         state.sites.insert(Arc::new(SiteRow {
-            tenures: Arc::default(),
+            ownership_history: Arc::default(),
             delegated_routes: [].into(),
             version: 1,
             applied_at: TimeMs(0),
@@ -158,9 +158,9 @@ mod tests {
             serial: 0,
             routed: false,
             lost_at: TimeMs(0),
-            place: 0,
+            position: 0,
             barred: BTreeMap::new(),
-            trouble: None,
+            holder_error: None,
             follows: None,
             membership: None,
         });
@@ -181,7 +181,7 @@ mod tests {
                 q: 1_000,
                 instance: None,
                 seen_at: TimeMs(now),
-                is_silent: false,
+                is_unresponsive: false,
                 server: None,
                 token: None,
                 user_agent: None,
@@ -190,45 +190,45 @@ mod tests {
                 tenant: "t".into(),
                 extension: Extension::from(*extension),
                 bindings: vec![phone],
-                is_crowded: false,
+                is_overflowing: false,
             });
         }
         state
     }
 
     /// The alarms after a series of checks, each given as a time and the extensions registered then.
-    fn told(looks: &[(u64, &[&str])]) -> Vec<String> {
-        let (phones, conditions) = (MassExpiryMonitor::default(), NodeAlarms::default());
-        for (now, extensions) in looks {
+    fn alarms_after(checks: &[(u64, &[&str])]) -> Vec<String> {
+        let (phones, alarms) = (MassExpiryMonitor::default(), NodeAlarms::default());
+        for (now, extensions) in checks {
             let state = state(*now, extensions);
-            phones.update_alarms(&conditions, &state, (SipPorts::default(), true), TimeMs(*now));
+            phones.update_alarms(&alarms, &state, (SipPorts::default(), true), TimeMs(*now));
         }
-        let list = conditions.list().into_iter();
-        list.map(|one| format!("{} {} {}", one.code, one.severity.as_str(), one.what)).collect()
+        let list = alarms.list().into_iter();
+        list.map(|alarm| format!("{} {} {}", alarm.code, alarm.severity.as_str(), alarm.what)).collect()
     }
 
     const FOUR: &[&str] = &["1001", "1002", "1003", "1004"];
 
     #[test]
-    fn phones_that_are_lost_together_are_told_until_they_are_back() {
+    fn mass_expiry_alarm_lasts_until_phones_return() {
         let all = "SW0645 critical all 4 extensions lost their registrations: none can make calls";
-        assert_eq!(told(&[(1_000, FOUR), (80_000, &[])]), [all]);
+        assert_eq!(alarms_after(&[(1_000, FOUR), (80_000, &[])]), [all]);
         let day = 86_400_000;
         let later: &[(u64, &[&str])] = &[(1_000, FOUR), (80_000, &[]), (day, &[])];
-        assert_eq!(told(later), [all], "still unregistered");
+        assert_eq!(alarms_after(later), [all], "still unregistered");
         let most = "SW0645 warning 3 of 4 extensions lost their registrations without unregistering";
-        assert_eq!(told(&[(1_000, FOUR), (80_000, &["1001"])]), [most]);
-        let back: &[(u64, &[&str])] = &[(1_000, FOUR), (80_000, &[]), (90_000, &FOUR[..2])];
-        assert!(told(back).is_empty());
+        assert_eq!(alarms_after(&[(1_000, FOUR), (80_000, &["1001"])]), [most]);
+        let recovered: &[(u64, &[&str])] = &[(1_000, FOUR), (80_000, &[]), (90_000, &FOUR[..2])];
+        assert!(alarms_after(recovered).is_empty());
     }
 
     #[test]
-    fn phones_that_sign_off_or_come_back_late_are_not_told() {
-        let pages: &[&str] = &["1007", "1008", "1009"];
-        assert!(told(&[(1_000, pages), (80_000, &[])]).is_empty());
-        assert!(told(&[(1_000, FOUR), (30_000, &[]), (80_000, &[])]).is_empty());
-        assert!(told(&[(1_000, FOUR), (70_000, &[]), (74_000, FOUR)]).is_empty());
-        assert!(told(&[(1_000, FOUR), (80_000, &FOUR[..2])]).is_empty());
-        assert!(told(&[(1_000, &FOUR[..2]), (80_000, &[])]).is_empty(), "only two");
+    fn unregistered_or_late_phones_raise_no_alarm() {
+        let browsers: &[&str] = &["1007", "1008", "1009"];
+        assert!(alarms_after(&[(1_000, browsers), (80_000, &[])]).is_empty());
+        assert!(alarms_after(&[(1_000, FOUR), (30_000, &[]), (80_000, &[])]).is_empty());
+        assert!(alarms_after(&[(1_000, FOUR), (70_000, &[]), (74_000, FOUR)]).is_empty());
+        assert!(alarms_after(&[(1_000, FOUR), (80_000, &FOUR[..2])]).is_empty());
+        assert!(alarms_after(&[(1_000, &FOUR[..2]), (80_000, &[])]).is_empty(), "only two");
     }
 }

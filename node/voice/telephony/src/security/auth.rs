@@ -37,15 +37,15 @@ pub const NOT_SECURE: &str = "Encryption required: use TLS";
 
 pub enum SenderIdentity {
     /// The request proceeds with this caller.
-    Known(Caller),
+    Identified(Caller),
     Challenge {
         /// The digest response was correct, but the nonce had expired.
         stale: bool,
     },
     /// The digest response was wrong; challenge again.
-    Wrong,
+    InvalidCredentials,
     /// The digest was computed for another Request-URI; respond with 400 (RFC 7616 §3.4.6).
-    Misdirected,
+    UriMismatch,
 }
 
 /// The tenant a request is for: by the host in its Request-URI, else by the host in From. If
@@ -66,84 +66,84 @@ pub fn identify_sender(shared: &Shared, site: &Arc<Site>, request: &Request, flo
     let remote = SocketAddr::new(source, flow.remote.port());
     let trunk = carrier::identify_trunk(shared, site, request, remote);
     if let Some(trunk) = trunk.filter(|trunk| tls::is_peer_verified(shared, (site, trunk), flow)) {
-        let claim = ClaimedIdentity::from_trunk(&request.headers);
-        return SenderIdentity::Known(Caller {
-            e164: numbering::e164(&site.numbering, &claim.number),
-            number: claim.number,
-            display: claim.display,
+        let claimed = ClaimedIdentity::from_trunk(&request.headers);
+        return SenderIdentity::Identified(Caller {
+            e164: numbering::e164(&site.numbering, &claimed.number),
+            number: claimed.number,
+            display: claimed.display,
             extension: None,
             trunk: Some(trunk.clone()),
-            hidden: claim.hidden,
+            hidden: claimed.hidden,
         });
     }
-    let claim = ClaimedIdentity::from_untrusted(&request.headers);
-    let devices = shared.directories.for_site(site);
-    let device = device_of(devices.devices_at(source), &claim, request, flow.remote.port());
+    let claimed = ClaimedIdentity::from_untrusted(&request.headers);
+    let directory = shared.directories.for_site(site);
+    let device = calling_device(directory.devices_at(source), &claimed, request, flow.remote.port());
     if let Some(device) = device {
-        return SenderIdentity::Known(line(device.clone(), claim));
+        return SenderIdentity::Identified(extension_caller(device.clone(), claimed));
     }
-    if let Some(answer) = DigestResponse::from_request(request, site.realm()) {
-        return match verify(shared, site, None, &answer, (request, flow)) {
-            Ok(extension) => SenderIdentity::Known(line(extension, claim)),
+    if let Some(digest) = DigestResponse::from_request(request, site.realm()) {
+        return match verify(shared, site, None, &digest, (request, flow)) {
+            Ok(extension) => SenderIdentity::Identified(extension_caller(extension, claimed)),
             Err(sender) => sender,
         };
     }
     if !is_public(site, to) || claims_our_domain(shared, request) {
-        asks(shared, source);
+        record_challenge(shared, source);
         return SenderIdentity::Challenge { stale: false };
     }
-    let number = if site.extensions.contains_key(&Extension::from(&*claim.number)) {
+    let number = if site.extensions.contains_key(&Extension::from(&*claimed.number)) {
         // An external caller must not be able to spoof an internal extension.
         let host = request.headers.from().map(|from| from.uri.host);
-        format!("{}@{}", claim.number, host.unwrap_or_default())
+        format!("{}@{}", claimed.number, host.unwrap_or_default())
     } else {
-        claim.number
+        claimed.number
     };
-    SenderIdentity::Known(Caller {
+    SenderIdentity::Identified(Caller {
         e164: numbering::e164(&site.numbering, &number),
         number,
-        display: claim.display,
+        display: claimed.display,
         extension: None,
         trunk: None,
-        hidden: claim.hidden,
+        hidden: claimed.hidden,
     })
 }
 
 /// The caller for an extension. Its number is the extension, regardless of From.
-fn line(extension: Extension, claim: ClaimedIdentity) -> Caller {
+fn extension_caller(extension: Extension, claimed: ClaimedIdentity) -> Caller {
     Caller {
         number: extension.to_string(),
-        display: claim.display,
+        display: claimed.display,
         extension: Some(extension),
         trunk: None,
         e164: None,
-        hidden: claim.hidden,
+        hidden: claimed.hidden,
     }
 }
 
 /// The calling static device at this address: the one named in From or, for an anonymous call, in P-Preferred-Identity
 /// or Contact, or else the only device with this source port.
-fn device_of<'d>(
+fn calling_device<'d>(
     devices: &'d [(Extension, u16)],
-    claim: &ClaimedIdentity,
+    claimed: &ClaimedIdentity,
     request: &Request,
     port: u16,
 ) -> Option<&'d Extension> {
-    let named = |name: &str| {
+    let by_name = |name: &str| {
         let mut names = devices.iter().map(|(device, _)| device);
         names.find(|device| device.as_str() == name)
     };
-    if let Some(device) = named(&claim.number) {
+    if let Some(device) = by_name(&claimed.number) {
         return Some(device);
     }
-    if !claim.hidden || devices.is_empty() {
+    if !claimed.hidden || devices.is_empty() {
         return None;
     }
     let mut users = alternate_users(request);
-    users.find_map(|user| named(&user)).or_else(|| {
-        let mut there = devices.iter().filter(|(_, own)| *own == port);
-        let first = there.next().map(|(device, _)| device);
-        first.filter(|_| there.next().is_none())
+    users.find_map(|user| by_name(&user)).or_else(|| {
+        let mut on_port = devices.iter().filter(|(_, device_port)| *device_port == port);
+        let first = on_port.next().map(|(device, _)| device);
+        first.filter(|_| on_port.next().is_none())
     })
 }
 
@@ -153,9 +153,9 @@ fn claims_our_domain(shared: &Shared, request: &Request) -> bool {
     let Some(from) = request.headers.from() else {
         return false;
     };
-    let elsewhere = from.uri.port.is_some_and(|port| !shared.is_sip_port(port));
-    let is_called = from.uri.host.eq_ignore_ascii_case(&request.uri.host);
-    !elsewhere && (is_called || is_local_host(shared, &from.uri.host))
+    let is_foreign_port = from.uri.port.is_some_and(|port| !shared.is_sip_port(port));
+    let is_request_host = from.uri.host.eq_ignore_ascii_case(&request.uri.host);
+    !is_foreign_port && (is_request_host || is_local_host(shared, &from.uri.host))
 }
 
 /// True for the domain of a tenant, a service address, the public address, this node's address and
@@ -175,80 +175,80 @@ fn verify(
     shared: &Shared,
     site: &Arc<Site>,
     expected: Option<&Extension>,
-    answer: &DigestResponse,
+    digest: &DigestResponse,
     (request, flow): (&Request, &Flow),
 ) -> Result<Extension, SenderIdentity> {
-    let is_called = |host: &str| host.eq_ignore_ascii_case(&request.uri.host);
-    if !answer.matches_uri(&request.uri, |host| is_called(host) || is_local_host(shared, host)) {
-        return Err(SenderIdentity::Misdirected);
+    let is_request_host = |host: &str| host.eq_ignore_ascii_case(&request.uri.host);
+    if !digest.matches_uri(&request.uri, |host| is_request_host(host) || is_local_host(shared, host)) {
+        return Err(SenderIdentity::UriMismatch);
     }
     let (source, now) = (flow.remote.ip().to_canonical(), Instant::now());
-    let account = Extension::from(cut(&answer.user));
-    let lines = lines_of(shared, site, &account);
+    let account = Extension::from(truncate_account(&digest.user));
+    let lines = account_lines(shared, site, &account);
     let attempt = SipLoginAttempt {
         source,
         account: account.as_str(),
-        is_at_home: is_at_home(shared, site, &lines, (request, flow)),
+        is_known_device: is_known_device(shared, site, &lines, (request, flow)),
     };
-    let is_held_back = || {
+    let is_banned = || {
         let state = shared.state.read();
-        let is_held_back = state.is_account_banned(shared.node, source, attempt.account)
+        let is_banned = state.is_account_banned(shared.node, source, attempt.account)
             // Generated passwords cannot be guessed.
             || !has_own_login(site, &account)
                 && state.is_login_blocked(source, (&site.tenant, &lines));
         // A registered phone is exempt, so that an attacker behind the same NAT cannot lock it out.
-        is_held_back && !attempt.is_at_home && !shared.trusts(source)
+        is_banned && !attempt.is_known_device && !shared.trusts(source)
     };
-    let missing = || unknown_extension::name(site, expected, &account);
-    if !shared.logins.allows_attempt(attempt, now) || is_held_back() {
+    let unknown_name = || unknown_extension::unknown_name(site, expected, &account);
+    if !shared.logins.allows_attempt(attempt, now) || is_banned() {
         shared.logins.record_throttled(attempt, now);
-        let conditions = &shared.conditions;
-        shared.unknown.on_throttled(conditions, flow.remote, missing());
-        return Err(SenderIdentity::Wrong);
+        let alarms = &shared.alarms;
+        shared.unknown_extensions.on_throttled(alarms, flow.remote, unknown_name());
+        return Err(SenderIdentity::InvalidCredentials);
     }
     let line = match expected {
         Some(expected) => lines.into_iter().find(|line| line == expected),
-        None => spoken_for(lines, request),
+        None => calling_line(lines, request),
     };
-    match (judge(shared, site, &account, answer, (request, source)), line) {
-        (DigestVerdict::Good, Some(line)) => {
+    match (check_digest(shared, site, &account, digest, (request, source)), line) {
+        (DigestVerdict::Valid, Some(line)) => {
             shared.logins.record_success(attempt);
-            shared.suspects.on_authenticated(source);
-            shared.no_account.on_authenticated(source);
-            shared.unknown.on_authenticated(&shared.conditions, flow.remote);
+            shared.bans.on_authenticated(source);
+            shared.unknown_sources.on_authenticated(source);
+            shared.unknown_extensions.on_authenticated(&shared.alarms, flow.remote);
             Ok(line)
         }
         (DigestVerdict::Stale, _) => Err(SenderIdentity::Challenge { stale: true }),
         // The phone still has a line that was unassigned, or the softphone an old login. The password is valid, so this
         // is not a guess.
-        (DigestVerdict::Good, None) if has_own_login(site, &account) => Err(SenderIdentity::Wrong),
+        (DigestVerdict::Valid, None) if has_own_login(site, &account) => Err(SenderIdentity::InvalidCredentials),
         (verdict, _) => {
-            let guesses =
-                verdict == DigestVerdict::Good || !is_former(shared, site, &account, answer, (request, source));
-            note_wrong(shared, attempt, guesses, now);
-            let conditions = &shared.conditions;
-            shared.unknown.on_rejected(conditions, flow.remote, missing());
-            Err(SenderIdentity::Wrong)
+            let is_guess =
+                verdict == DigestVerdict::Valid || !is_former_password(shared, site, &account, digest, (request, source));
+            record_failed_login(shared, attempt, is_guess, now);
+            let alarms = &shared.alarms;
+            shared.unknown_extensions.on_rejected(alarms, flow.remote, unknown_name());
+            Err(SenderIdentity::InvalidCredentials)
         }
     }
 }
 
 /// Records a failed login. A previous password does not count towards a ban, because after a change every phone in an
 /// office may still use its old one.
-fn note_wrong(shared: &Shared, attempt: SipLoginAttempt<'_>, guesses: bool, now: Instant) {
-    if !guesses {
+fn record_failed_login(shared: &Shared, attempt: SipLoginAttempt<'_>, is_guess: bool, now: Instant) {
+    if !is_guess {
         return shared.logins.record_throttled(attempt, now);
     }
     shared.logins.record_failure(attempt, now);
     if !shared.trusts(attempt.source) {
-        shared.suspects.on_wrong_password(attempt, now);
+        shared.bans.on_wrong_password(attempt, now);
     }
 }
 
 /// Records a challenge to a request without credentials, for scan detection.
-fn asks(shared: &Shared, source: IpAddr) {
+fn record_challenge(shared: &Shared, source: IpAddr) {
     if !shared.trusts(source) {
-        shared.suspects.on_challenged(source, Instant::now());
+        shared.bans.on_challenged(source, Instant::now());
     }
 }
 
@@ -256,7 +256,7 @@ pub struct AuthenticatedSender {
     /// The extension that the account belongs to.
     pub extension: Extension,
     /// The account belongs to a self-provisioned phone.
-    pub is_of_phone: bool,
+    pub is_provisioned: bool,
     /// The session or token behind a softphone's account.
     pub token: Option<TokenId>,
 }
@@ -276,26 +276,26 @@ pub fn authenticate(
 ) -> Result<AuthenticatedSender, Response> {
     let (request, flow) = (incoming.request(), incoming.flow());
     let source = flow.remote.ip();
-    let ask = |stale| challenge(shared, site, incoming.response(401), source, stale);
-    let Some(answer) = DigestResponse::from_request(request, site.realm()) else {
-        asks(shared, source);
-        return Err(ask(false));
+    let unauthorised = |stale| challenge(shared, site, incoming.response(401), source, stale);
+    let Some(digest) = DigestResponse::from_request(request, site.realm()) else {
+        record_challenge(shared, source);
+        return Err(unauthorised(false));
     };
-    let known = verify(shared, site, expected, &answer, (request, &flow));
-    let extension = known.map_err(|sender| match sender {
-        SenderIdentity::Misdirected => incoming.response(400),
-        SenderIdentity::Challenge { stale } => ask(stale),
-        SenderIdentity::Known(_) | SenderIdentity::Wrong => ask(false),
+    let verified = verify(shared, site, expected, &digest, (request, &flow));
+    let extension = verified.map_err(|sender| match sender {
+        SenderIdentity::UriMismatch => incoming.response(400),
+        SenderIdentity::Challenge { stale } => unauthorised(stale),
+        SenderIdentity::Identified(_) | SenderIdentity::InvalidCredentials => unauthorised(false),
     })?;
     // Checked after authentication, so that an extension's transport policy does not leak.
     if !site.allows_transport(&extension, transport_of(flow.protocol)) {
         return Err(tls_required_response(incoming));
     }
-    let account = Extension::from(cut(&answer.user));
+    let account = Extension::from(truncate_account(&digest.user));
     Ok(AuthenticatedSender {
         extension,
-        is_of_phone: phone_of(site, &account).is_some(),
-        token: page_of(site, &account).map(|login| login.token()),
+        is_provisioned: provisioned_phone(site, &account).is_some(),
+        token: softphone_login(site, &account).map(|login| login.token()),
     })
 }
 
@@ -307,27 +307,27 @@ pub fn tls_required_response(incoming: &IncomingRequest) -> Response {
 }
 
 /// The self-provisioned phone with this login, if any.
-fn phone_of(site: &Site, account: &Extension) -> Option<Mac> {
+fn provisioned_phone(site: &Site, account: &Extension) -> Option<Mac> {
     phone_login::parse_login(account.as_str()).filter(|_| !site.extensions.contains_key(account))
 }
 
 /// The agent softphone with this login, if any.
-fn page_of(site: &Site, account: &Extension) -> Option<SoftphoneLogin> {
+fn softphone_login(site: &Site, account: &Extension) -> Option<SoftphoneLogin> {
     SoftphoneLogin::parse(account.as_str()).filter(|_| !site.extensions.contains_key(account))
 }
 
 /// Whether the account is a phone or softphone login rather than an extension.
 pub(crate) fn has_own_login(site: &Site, account: &Extension) -> bool {
-    phone_of(site, account).is_some() || page_of(site, account).is_some()
+    provisioned_phone(site, account).is_some() || softphone_login(site, account).is_some()
 }
 
 /// The extensions that an account may use: itself, or the lines of the phone or softphone with this login.
-fn lines_of(shared: &Shared, site: &Site, account: &Extension) -> Vec<Extension> {
-    if let Some(page) = page_of(site, account) {
-        let line = page.extension(&shared.state.read(), site);
+fn account_lines(shared: &Shared, site: &Site, account: &Extension) -> Vec<Extension> {
+    if let Some(softphone) = softphone_login(site, account) {
+        let line = softphone.extension(&shared.state.read(), site);
         return line.into_iter().collect();
     }
-    let Some(phone) = phone_of(site, account) else {
+    let Some(phone) = provisioned_phone(site, account) else {
         return vec![account.clone()];
     };
     let state = shared.state.read();
@@ -340,7 +340,7 @@ fn lines_of(shared: &Shared, site: &Site, account: &Extension) -> Vec<Extension>
 
 /// The line that a phone calls from: the one named in From or, for an anonymous call, in another header; otherwise its
 /// first line.
-fn spoken_for(lines: Vec<Extension>, request: &Request) -> Option<Extension> {
+fn calling_line(lines: Vec<Extension>, request: &Request) -> Option<Extension> {
     let from = request.headers.from();
     let from = from.and_then(|from| from.uri.user_text());
     let mut users = from.into_iter().chain(alternate_users(request));
@@ -360,17 +360,17 @@ pub(crate) fn alternate_users(request: &Request) -> impl Iterator<Item = String>
 
 /// Checks a digest response, even for an unknown account. No row is read in that case: existing credentials come from
 /// memory, so a read would be a timing side channel.
-fn judge(
+fn check_digest(
     shared: &Shared,
     site: &Site,
     account: &Extension,
-    answer: &DigestResponse,
+    digest: &DigestResponse,
     (request, source): (&Request, IpAddr),
 ) -> DigestVerdict {
     let rows = shared.cluster.rows();
-    let credentials = match (page_of(site, account), phone_of(site, account)) {
-        (Some(page), _) => {
-            let password = page.password(&shared.vault);
+    let credentials = match (softphone_login(site, account), provisioned_phone(site, account)) {
+        (Some(softphone), _) => {
+            let password = softphone.password(&shared.vault);
             Some(Credentials::from_password(account.as_str(), site.realm(), &password).into())
         }
         (None, Some(phone)) => {
@@ -384,17 +384,17 @@ fn judge(
         (None, None) => None,
     };
     let credentials = credentials.unwrap_or_else(|| shared.vault.dummy_credentials());
-    compare(shared, site, &credentials, answer, (request, source))
+    check_credentials(shared, site, &credentials, digest, (request, source))
 }
 
 /// Whether a digest response uses a previous password of the extension, which indicates an outdated phone rather than
 /// an attack. Does the same work if there is none, to keep the timing uniform.
-fn is_former(
+fn is_former_password(
     shared: &Shared,
     site: &Site,
     account: &Extension,
-    answer: &DigestResponse,
-    sent: (&Request, IpAddr),
+    digest: &DigestResponse,
+    origin: (&Request, IpAddr),
 ) -> bool {
     let rows = shared.cluster.rows();
     let vault = &shared.vault;
@@ -403,18 +403,18 @@ fn is_former(
         former.push(Credentials::clone(&vault.dummy_credentials()));
     }
     let mut former = former.iter();
-    former.any(|one| compare(shared, site, one, answer, sent) != DigestVerdict::Bad)
+    former.any(|credentials| check_credentials(shared, site, credentials, digest, origin) != DigestVerdict::Invalid)
 }
 
 /// Checks a digest response against these credentials.
-fn compare(
+fn check_credentials(
     shared: &Shared,
     site: &Site,
     credentials: &Credentials,
-    answer: &DigestResponse,
+    digest: &DigestResponse,
     (request, source): (&Request, IpAddr),
 ) -> DigestVerdict {
-    let algorithm = match answer.algorithm {
+    let algorithm = match digest.algorithm {
         Algorithm::Md5 => DigestAlgorithm::Md5,
         Algorithm::Sha256 => DigestAlgorithm::Sha256,
         // We never offer this algorithm, so there is no hash to compare with.
@@ -423,11 +423,11 @@ fn compare(
     let ha1 = credentials.ha1.get(&algorithm).map(String::as_str);
     let method = request.method.as_str();
     let verifier = &shared.verifier;
-    let verdict = verifier.verify(answer, source, method, ha1.unwrap_or_default(), SystemTime::now());
+    let verdict = verifier.verify(digest, source, method, ha1.unwrap_or_default(), SystemTime::now());
     match verdict {
         // UDP sources can be spoofed, so only a response to our own nonce counts as a guess.
         DigestVerdict::Stale => verdict,
-        _ if ha1.is_none() || !site.digest.contains(&algorithm) => DigestVerdict::Bad,
+        _ if ha1.is_none() || !site.digest.contains(&algorithm) => DigestVerdict::Invalid,
         _ => verdict,
     }
 }
@@ -435,32 +435,32 @@ fn compare(
 /// Whether a phone of one of these extensions is registered from this source address with the same port, Contact or
 /// instance (RFC 5626). The port alone is not enough: a restart may change it, and phones behind a proxy share the
 /// proxy's.
-fn is_at_home(shared: &Shared, site: &Site, lines: &[Extension], (request, flow): (&Request, &Flow)) -> bool {
+fn is_known_device(shared: &Shared, site: &Site, lines: &[Extension], (request, flow): (&Request, &Flow)) -> bool {
     let state = shared.state.read();
     let key = |line: &Extension| (site.tenant.clone(), line.clone());
     let rows = lines.iter().filter_map(|line| state.registrations.get(&key(line)));
     let source = flow.remote.ip().to_canonical();
-    let mut there = rows
+    let mut same_source = rows
         .flat_map(|row| &row.bindings)
         .filter(|binding| binding.flow.remote.ip().to_canonical() == source)
         .peekable();
-    if there.peek().is_none() {
+    if same_source.peek().is_none() {
         return false;
     }
     let contact = LazyCell::new(|| request.headers.contact_uri());
-    let given = request.headers.get(&HeaderName::Contact).unwrap_or_default();
-    there.any(|binding| {
+    let contact_header = request.headers.get(&HeaderName::Contact).unwrap_or_default();
+    same_source.any(|binding| {
         let instance = binding.instance.as_ref().map(|(name, _)| name.as_str());
-        let listed = || Uri::parse(&binding.contact);
+        let binding_contact = || Uri::parse(&binding.contact);
         let is_direct = binding.flow.path.is_empty();
         (is_direct && binding.flow.remote.port() == flow.remote.port())
-            || instance.is_some_and(|name| !name.is_empty() && given.contains(name))
-            || contact.as_ref().is_some_and(|uri| Some(uri) == listed().as_ref())
+            || instance.is_some_and(|name| !name.is_empty() && contact_header.contains(name))
+            || contact.as_ref().is_some_and(|uri| Some(uri) == binding_contact().as_ref())
     })
 }
 
 /// Truncates an account name to the maximum stored length.
-fn cut(name: &str) -> &str {
+fn truncate_account(name: &str) -> &str {
     let end = name.floor_char_boundary(limits::USER_BYTES_MAX);
     name.get(..end).unwrap_or_default()
 }
@@ -485,9 +485,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_phone_calls_from_the_line_that_it_names() {
+    fn calling_line_is_taken_from_the_request_headers() {
         let hidden = "sip:anonymous@anonymous.invalid";
-        for (from, more, line) in [
+        for (from, extra_headers, line) in [
             ("sip:1002@demo.invalid", "", "1002"),
             (hidden, "Contact: <sip:1002@192.0.2.9>\r\n", "1002"),
             (hidden, "P-Preferred-Identity: <sip:1002@demo.invalid>\r\nContact: <sip:x@[::1]>\r\n", "1002"),
@@ -497,13 +497,13 @@ mod tests {
                 "INVITE sip:4008@demo.invalid SIP/2.0\r\n\
                  Via: SIP/2.0/UDP 192.0.2.9;branch=z9hG4bKx\r\nFrom: <{from}>;tag=a\r\n\
                  To: <sip:4008@demo.invalid>\r\nCall-ID: x\r\nCSeq: 1 INVITE\r\n\
-                 Max-Forwards: 70\r\n{more}\r\n"
+                 Max-Forwards: 70\r\n{extra_headers}\r\n"
             );
             let Ok(Message::Request(request)) = parse(text.as_bytes()) else {
                 panic!("not a request: {text}");
             };
             let lines = vec!["1001".into(), "1002".into()];
-            assert_eq!(spoken_for(lines, &request), Some(line.into()), "{text}");
+            assert_eq!(calling_line(lines, &request), Some(line.into()), "{text}");
         }
     }
 }

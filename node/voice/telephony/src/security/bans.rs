@@ -15,7 +15,7 @@ use smart_default::SmartDefault;
 use strowger_actors::wake::WakeHub;
 use strowger_cluster::beat;
 use strowger_model::command::Command;
-use strowger_model::limits::SUSPECTS_TOLD;
+use strowger_model::limits::SUSPECTS_PER_COMMAND;
 use strowger_model::security::ban::{BanLevel, BanReason, Suspect, source_of};
 use strowger_platform::rate_limit::Buckets;
 use strowger_sip::transport::{Network, SourceRestriction};
@@ -26,99 +26,99 @@ use crate::Shared;
 use crate::limits;
 
 /// Suspects are reported in batches at this interval.
-const TELL: Duration = Duration::from_millis(500);
+const REPORT_INTERVAL: Duration = Duration::from_millis(500);
 /// A lost report is harmless: a source that continues is detected again.
-const PROPOSE: Duration = Duration::from_secs(1);
+const PROPOSE_TIMEOUT: Duration = Duration::from_secs(1);
 
 #[derive(Default)]
 pub struct BanTracker {
     hasher: RandomState,
-    watched: Mutex<Watched>,
+    counters: Mutex<Counters>,
 }
 
 #[derive(SmartDefault)]
-struct Watched {
+struct Counters {
     /// Wrong passwords by source.
-    #[default(Buckets::new(limits::GUESSERS_MAX, limits::GUESS_FORGIVEN_AFTER))]
-    guesses: Buckets<IpAddr>,
+    #[default(Buckets::new(limits::LOGIN_FAILURE_ENTRIES_MAX, limits::LOGIN_FAILURE_DECAY))]
+    failures: Buckets<IpAddr>,
     /// Wrong passwords by source and account.
-    #[default(Buckets::new(limits::GUESSERS_MAX, limits::GUESS_FORGIVEN_AFTER))]
+    #[default(Buckets::new(limits::LOGIN_FAILURE_ENTRIES_MAX, limits::LOGIN_FAILURE_DECAY))]
     pairs: Buckets<u64>,
     /// Sources and accounts with a wrong password within the last hour.
-    #[default(Buckets::new(limits::GUESSERS_MAX, limits::ACCOUNT_COUNTED_AGAIN))]
-    tried: Buckets<u64>,
+    #[default(Buckets::new(limits::LOGIN_FAILURE_ENTRIES_MAX, limits::FAILED_ACCOUNT_RECOUNT_AFTER))]
+    recent_pairs: Buckets<u64>,
     /// Distinct accounts tried, by source.
-    #[default(Buckets::new(limits::GUESSERS_MAX, limits::ACCOUNT_FORGIVEN_AFTER))]
+    #[default(Buckets::new(limits::LOGIN_FAILURE_ENTRIES_MAX, limits::FAILED_ACCOUNT_DECAY))]
     accounts: Buckets<IpAddr>,
     /// Requests without credentials by source, since its last successful login.
-    #[default(Buckets::new(limits::GUESSERS_MAX, limits::SCAN_FORGIVEN_AFTER))]
+    #[default(Buckets::new(limits::LOGIN_FAILURE_ENTRIES_MAX, limits::SCAN_DECAY))]
     scans: Buckets<IpAddr>,
     /// Sources over a threshold that have not been reported yet.
-    found: BTreeMap<(IpAddr, Option<String>, BanReason), Suspect>,
+    suspects: BTreeMap<(IpAddr, Option<String>, BanReason), Suspect>,
 }
 
 impl BanTracker {
     /// Records a wrong password. Phones registered from that source are exempt.
     pub fn on_wrong_password(&self, attempt: SipLoginAttempt<'_>, now: Instant) {
-        if attempt.is_at_home {
+        if attempt.is_known_device {
             return;
         }
         let source = source_of(attempt.source);
         let pair = self.hasher.hash_one((source, attempt.account));
-        let mut watched = self.watched.lock();
-        let most = limits::GUESSES_PER_ACCOUNT;
-        if is_too_much(&mut watched.pairs, pair, most, now) {
+        let mut counters = self.counters.lock();
+        let threshold = limits::LOGIN_FAILURES_PER_ACCOUNT;
+        if reaches_threshold(&mut counters.pairs, pair, threshold, now) {
             let account = Some(attempt.account.to_owned());
-            watched.find(source, account, (BanReason::Guesses, most));
+            counters.add_suspect(source, account, (BanReason::BruteForce, threshold));
         }
-        let most = limits::ACCOUNTS_GUESSED;
-        let is_new = watched.tried.has_capacity(&pair, 1, now);
+        let threshold = limits::BAN_FAILED_ACCOUNTS;
+        let is_new = counters.recent_pairs.has_capacity(&pair, 1, now);
         // Every attempt renews the entry, so a phone that retries a wrong password for days counts as one account.
-        increment_bucket(&mut watched.tried, pair, 1, now);
-        if is_new && is_too_much(&mut watched.accounts, source, most, now) {
-            watched.find(source, None, (BanReason::ManyAccounts, most));
+        increment_bucket(&mut counters.recent_pairs, pair, 1, now);
+        if is_new && reaches_threshold(&mut counters.accounts, source, threshold, now) {
+            counters.add_suspect(source, None, (BanReason::ManyAccounts, threshold));
         }
-        let most = limits::GUESSES_BANNED;
-        if is_too_much(&mut watched.guesses, source, most, now) {
-            watched.find(source, None, (BanReason::Guesses, most));
+        let threshold = limits::BAN_LOGIN_FAILURES;
+        if reaches_threshold(&mut counters.failures, source, threshold, now) {
+            counters.add_suspect(source, None, (BanReason::BruteForce, threshold));
         }
     }
 
     /// Records a challenge to a request without credentials.
     pub fn on_challenged(&self, source: IpAddr, now: Instant) {
         let source = source_of(source);
-        let mut watched = self.watched.lock();
-        let most = limits::SCANS_SLOWED;
-        if is_too_much(&mut watched.scans, source, most, now) {
-            watched.find(source, None, (BanReason::Scan, most));
+        let mut counters = self.counters.lock();
+        let threshold = limits::SCAN_THRESHOLD;
+        if reaches_threshold(&mut counters.scans, source, threshold, now) {
+            counters.add_suspect(source, None, (BanReason::Scan, threshold));
         }
     }
 
     /// Resets the scan count after a successful login: the earlier requests were ordinary first attempts.
     pub fn on_authenticated(&self, source: IpAddr) {
-        self.watched.lock().scans.reset(&source_of(source));
+        self.counters.lock().scans.reset(&source_of(source));
     }
 
-    fn take(&self) -> Vec<Suspect> {
-        let found = std::mem::take(&mut self.watched.lock().found);
+    fn take_suspects(&self) -> Vec<Suspect> {
+        let found = std::mem::take(&mut self.counters.lock().suspects);
         found.into_values().collect()
     }
 }
 
-impl Watched {
-    fn find(&mut self, source: IpAddr, account: Option<String>, (why, count): (BanReason, u32)) {
-        if self.found.len() < SUSPECTS_TOLD {
-            let suspect = Suspect { source, account: account.clone(), why, count: u64::from(count) };
-            self.found.insert((source, account, why), suspect);
+impl Counters {
+    fn add_suspect(&mut self, source: IpAddr, account: Option<String>, (cause, count): (BanReason, u32)) {
+        if self.suspects.len() < SUSPECTS_PER_COMMAND {
+            let suspect = Suspect { source, account: account.clone(), cause, count: u64::from(count) };
+            self.suspects.insert((source, account, cause), suspect);
         }
     }
 }
 
 /// Increments a counter, and returns true if it reached `max`. It is then reset, so a source is reported once per `max`
 /// events.
-fn is_too_much<K: Eq + std::hash::Hash + Copy>(buckets: &mut Buckets<K>, key: K, most: u32, now: Instant) -> bool {
-    increment_bucket(buckets, key, most, now);
-    let is_full = !buckets.has_capacity(&key, most, now);
+fn reaches_threshold<K: Eq + std::hash::Hash + Copy>(buckets: &mut Buckets<K>, key: K, max: u32, now: Instant) -> bool {
+    increment_bucket(buckets, key, max, now);
+    let is_full = !buckets.has_capacity(&key, max, now);
     if is_full {
         buckets.reset(&key);
     }
@@ -128,46 +128,46 @@ fn is_too_much<K: Eq + std::hash::Hash + Copy>(buckets: &mut Buckets<K>, key: K,
 /// Reports this node's suspects, and enforces the replicated bans. Never returns.
 pub async fn run(shared: Arc<Shared>, wakes: WakeHub) {
     let mut changed = wakes.cluster();
-    let mut every = beat::aligned_interval(TELL);
-    hold(&shared);
+    let mut interval = beat::aligned_interval(REPORT_INTERVAL);
+    apply_bans(&shared);
     loop {
         tokio::select! {
-            _ = changed.changed() => hold(&shared),
-            _ = every.tick() => tell(&shared).await,
+            _ = changed.changed() => apply_bans(&shared),
+            _ = interval.tick() => report_suspects(&shared).await,
         }
     }
 }
 
-async fn tell(shared: &Shared) {
-    let suspects = shared.suspects.take();
+async fn report_suspects(shared: &Shared) {
+    let suspects = shared.bans.take_suspects();
     if suspects.is_empty() {
         return;
     }
     let command = Command::Suspects { node: shared.node, suspects };
-    if let Err(why) = shared.commands.propose(&command, PROPOSE).await {
-        debug!(%why, "cannot replicate bans");
+    if let Err(reason) = shared.commands.propose(&command, PROPOSE_TIMEOUT).await {
+        debug!(%reason, "cannot replicate bans");
     }
 }
 
 /// Passes the source and network bans to the SIP transports.
-fn hold(shared: &Shared) {
-    let held: Vec<(Network, SourceRestriction)> = {
+fn apply_bans(shared: &Shared) {
+    let bans: Vec<(Network, SourceRestriction)> = {
         let state = shared.state.read();
         let rows = state.bans.values();
-        let held = rows.filter_map(|row| {
-            let how = match row.hold {
+        let bans = rows.filter_map(|row| {
+            let restriction = match row.level {
                 BanLevel::Account => return None,
-                BanLevel::Slowed | BanLevel::Logins => SourceRestriction::Slowed,
+                BanLevel::Throttled | BanLevel::Logins => SourceRestriction::Throttled,
                 BanLevel::Banned => SourceRestriction::Banned,
             };
             // No prefix means a single host.
             let network = Network::new(row.source, row.prefix.unwrap_or(u8::MAX));
-            Some((network, how))
+            Some((network, restriction))
         });
-        held.collect()
+        bans.collect()
     };
     if let Some(endpoint) = shared.endpoint() {
-        endpoint.set_bans(held);
+        endpoint.set_bans(bans);
     }
 }
 
@@ -175,68 +175,68 @@ fn hold(shared: &Shared) {
 mod tests {
     use super::*;
 
-    fn guesses(suspects: &BanTracker, source: &str, account: &str, now: Instant) {
-        let attempt = SipLoginAttempt { source: source.parse().expect("valid address"), account, is_at_home: false };
-        suspects.on_wrong_password(attempt, now);
+    fn fail_login(tracker: &BanTracker, source: &str, account: &str, now: Instant) {
+        let attempt = SipLoginAttempt { source: source.parse().expect("valid address"), account, is_known_device: false };
+        tracker.on_wrong_password(attempt, now);
     }
 
     /// The reported sources, each with its account for a per-account ban.
-    fn told(suspects: &BanTracker) -> Vec<(String, Option<String>)> {
-        let all = suspects.take().into_iter();
-        all.map(|one| (one.source.to_string(), one.account)).collect()
+    fn reported(tracker: &BanTracker) -> Vec<(String, Option<String>)> {
+        let all = tracker.take_suspects().into_iter();
+        all.map(|suspect| (suspect.source.to_string(), suspect.account)).collect()
     }
 
     #[test]
-    fn guesses_at_one_account_name_the_account() {
-        let (suspects, now) = (BanTracker::default(), Instant::now());
-        for _ in 1..limits::GUESSES_PER_ACCOUNT {
-            guesses(&suspects, "192.0.2.1", "1001", now);
+    fn brute_force_on_one_account_reports_the_account() {
+        let (tracker, now) = (BanTracker::default(), Instant::now());
+        for _ in 1..limits::LOGIN_FAILURES_PER_ACCOUNT {
+            fail_login(&tracker, "192.0.2.1", "1001", now);
         }
-        assert!(told(&suspects).is_empty());
-        guesses(&suspects, "192.0.2.1", "1001", now);
+        assert!(reported(&tracker).is_empty());
+        fail_login(&tracker, "192.0.2.1", "1001", now);
         let account = ("192.0.2.1".to_owned(), Some("1001".to_owned()));
-        assert_eq!(told(&suspects), [account]);
-        assert!(told(&suspects).is_empty());
+        assert_eq!(reported(&tracker), [account]);
+        assert!(reported(&tracker).is_empty());
     }
 
     #[test]
-    fn guesses_at_many_accounts_name_the_source_once() {
-        let (suspects, now) = (BanTracker::default(), Instant::now());
-        for account in 0..limits::GUESSES_BANNED + 50 {
-            guesses(&suspects, "192.0.2.1", &account.to_string(), now);
+    fn brute_force_on_many_accounts_reports_source_once_per_reason() {
+        let (tracker, now) = (BanTracker::default(), Instant::now());
+        for account in 0..limits::BAN_LOGIN_FAILURES + 50 {
+            fail_login(&tracker, "192.0.2.1", &account.to_string(), now);
         }
         // Once for too many accounts, and once for too many failures.
         let source = ("192.0.2.1".to_owned(), None);
-        assert_eq!(told(&suspects), [source.clone(), source]);
+        assert_eq!(reported(&tracker), [source.clone(), source]);
     }
 
     #[test]
-    fn one_password_for_many_accounts_names_the_source() {
-        let (suspects, now) = (BanTracker::default(), Instant::now());
+    fn password_spraying_reports_the_source() {
+        let (tracker, now) = (BanTracker::default(), Instant::now());
         // A few phones keep retrying an old password.
-        for _ in 1..limits::GUESSES_PER_ACCOUNT {
-            for account in 1..limits::ACCOUNTS_GUESSED {
-                guesses(&suspects, "192.0.2.1", &account.to_string(), now);
+        for _ in 1..limits::LOGIN_FAILURES_PER_ACCOUNT {
+            for account in 1..limits::BAN_FAILED_ACCOUNTS {
+                fail_login(&tracker, "192.0.2.1", &account.to_string(), now);
             }
         }
-        assert!(told(&suspects).is_empty());
-        guesses(&suspects, "192.0.2.1", "1001", now);
-        assert_eq!(told(&suspects), [("192.0.2.1".to_owned(), None)]);
+        assert!(reported(&tracker).is_empty());
+        fail_login(&tracker, "192.0.2.1", "1001", now);
+        assert_eq!(reported(&tracker), [("192.0.2.1".to_owned(), None)]);
     }
 
     #[test]
-    fn phones_that_log_in_are_no_scan() {
-        let (suspects, now) = (BanTracker::default(), Instant::now());
+    fn successful_logins_do_not_count_as_a_scan() {
+        let (tracker, now) = (BanTracker::default(), Instant::now());
         let office = "192.0.2.1".parse().expect("valid address");
         let scanner = "192.0.2.2".parse().expect("valid address");
-        for _ in 0..limits::SCANS_SLOWED * 2 {
-            suspects.on_challenged(office, now);
-            suspects.on_authenticated(office);
+        for _ in 0..limits::SCAN_THRESHOLD * 2 {
+            tracker.on_challenged(office, now);
+            tracker.on_authenticated(office);
         }
-        assert!(told(&suspects).is_empty());
-        for _ in 0..limits::SCANS_SLOWED {
-            suspects.on_challenged(scanner, now);
+        assert!(reported(&tracker).is_empty());
+        for _ in 0..limits::SCAN_THRESHOLD {
+            tracker.on_challenged(scanner, now);
         }
-        assert_eq!(told(&suspects), [("192.0.2.2".to_owned(), None)]);
+        assert_eq!(reported(&tracker), [("192.0.2.2".to_owned(), None)]);
     }
 }

@@ -33,230 +33,230 @@ pub enum RateLimitedRequest {
 }
 
 /// The rate limiter for one kind of request.
-struct Allowance {
+struct RateLimiter {
     burst: u32,
     by_extension: Buckets<TenantKey<Extension>>,
     by_source: Buckets<(TenantKey<Extension>, IpAddr)>,
 }
 
-impl Allowance {
-    fn new(burst: u32, every: Duration) -> Self {
-        let most = limits::EXTENSIONS_COUNTED_MAX;
+impl RateLimiter {
+    fn new(burst: u32, interval: Duration) -> Self {
+        let max = limits::EXTENSIONS_TRACKED_MAX;
         Self {
             burst,
-            by_extension: Buckets::new(most, every),
-            by_source: Buckets::new(most, every * limits::EXTENSION_SOURCES),
+            by_extension: Buckets::new(max, interval),
+            by_source: Buckets::new(max, interval * limits::EXTENSION_SOURCE_INTERVAL_FACTOR),
         }
     }
 
-    fn take(&mut self, extension: &TenantKey<Extension>, source: IpAddr, now: Instant) -> bool {
-        let own = (extension.clone(), source);
-        let is_quiet = self.by_source.try_acquire(own, limits::EXTENSION_FEW, now);
+    fn try_acquire(&mut self, extension: &TenantKey<Extension>, source: IpAddr, now: Instant) -> bool {
+        let key = (extension.clone(), source);
+        let is_within_burst = self.by_source.try_acquire(key, limits::EXTENSION_SOURCE_BURST, now);
         // Busy sources cannot take the last quarter, so the owner of a stolen password can still get through.
-        let kept = if is_quiet { 0 } else { self.burst / 4 };
-        let limit = self.burst - kept;
+        let reserved = if is_within_burst { 0 } else { self.burst / 4 };
+        let limit = self.burst - reserved;
         self.by_extension.try_acquire(extension.clone(), limit, now)
     }
 }
 
 /// A peer identified only by its address, whose unacknowledged calls are counted together.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-enum Device {
+enum UnackedSource {
     /// All static devices on a host.
-    AnyAt(IpAddr),
+    Host(IpAddr),
     /// One static device.
-    At(IpAddr, Extension),
+    Static(IpAddr, Extension),
     Trunk(TenantKey<TrunkName>),
 }
 
 pub struct ExtensionLimits {
-    calls: Mutex<Allowance>,
-    emergency_calls: Mutex<Allowance>,
-    registrations: Mutex<Allowance>,
-    subscriptions: Mutex<Allowance>,
+    calls: Mutex<RateLimiter>,
+    emergency_calls: Mutex<RateLimiter>,
+    registrations: Mutex<RateLimiter>,
+    subscriptions: Mutex<RateLimiter>,
     /// Registration refreshes, by Call-ID.
     refreshes: Mutex<Buckets<(TenantKey<Extension>, String)>>,
     /// Recently refused calls.
     refused: Mutex<Buckets<TenantKey<Extension>>>,
     /// Unacknowledged calls from static devices and trunks.
-    unconfirmed: Arc<Mutex<HashMap<Device, usize>>>,
+    unacked: Arc<Mutex<HashMap<UnackedSource, usize>>>,
     /// RTP port pairs in use, by extension.
-    ports: Pairs,
+    ports: PortUsage,
     /// RTP port pairs in use by emergency calls, which have a separate quota.
-    emergency_ports: Pairs,
+    emergency_ports: PortUsage,
     /// This node's capacity in RTP port pairs.
-    pairs: usize,
+    capacity: usize,
     /// The per-extension quota in port pairs.
     ports_max: AtomicUsize,
 }
 
 /// RTP port pairs in use, by extension.
-type Pairs = Arc<Mutex<HashMap<TenantKey<Extension>, usize>>>;
+type PortUsage = Arc<Mutex<HashMap<TenantKey<Extension>, usize>>>;
 
 /// Maximum calls per trunk and node that are ringing or awaiting an ACK; excess calls get 503. Only spoofed calls reach
 /// this number, unless the trunk has more channels. The limit is lower if RTP ports are scarce.
-const UNCONFIRMED_PER_TRUNK: usize = 500;
+const UNACKED_PER_TRUNK: usize = 500;
 
 /// RTP port pairs per call: one for the caller, one for the callee.
 const PORTS_PER_CALL: usize = 2;
 
 /// One extension's quota of these port pairs.
-fn share_of(pairs: usize) -> usize {
+fn port_quota(pairs: usize) -> usize {
     (pairs * limits::EXTENSION_PORTS_PERCENT / 100).max(PORTS_PER_CALL)
 }
 
 /// RTP port pairs reserved for an extension's call, released on drop.
 pub struct RtpPortPermit {
-    taken: Pairs,
+    usage: PortUsage,
     extension: TenantKey<Extension>,
     pairs: usize,
 }
 
 /// A slot for an unacknowledged call from a static device or trunk, released on drop.
 pub struct UnackedPermit {
-    calls: Arc<Mutex<HashMap<Device, usize>>>,
-    devices: Vec<Device>,
+    calls: Arc<Mutex<HashMap<UnackedSource, usize>>>,
+    devices: Vec<UnackedSource>,
 }
 
 impl ExtensionLimits {
     /// `capacity` is the number of legs that this node can carry media for.
-    pub fn new(pairs: usize) -> Self {
-        let allowance = |burst, every| Mutex::new(Allowance::new(burst, every));
-        let most = limits::EXTENSIONS_COUNTED_MAX;
+    pub fn new(capacity: usize) -> Self {
+        let limiter = |burst, interval| Mutex::new(RateLimiter::new(burst, interval));
+        let max = limits::EXTENSIONS_TRACKED_MAX;
         Self {
-            calls: allowance(limits::EXTENSION_CALLS_BURST, limits::EXTENSION_CALL_EVERY),
-            emergency_calls: allowance(limits::EXTENSION_CALLS_BURST, limits::EXTENSION_CALL_EVERY),
-            registrations: allowance(limits::EXTENSION_REGISTERS_BURST, limits::EXTENSION_REGISTER_EVERY),
-            subscriptions: allowance(limits::EXTENSION_SUBSCRIBES_BURST, limits::EXTENSION_SUBSCRIBE_EVERY),
-            refreshes: Mutex::new(Buckets::new(most, limits::EXTENSION_REGISTER_EVERY * limits::EXTENSION_SOURCES)),
-            refused: Mutex::new(Buckets::new(most, limits::REFUSED_FORGOTTEN_AFTER)),
-            unconfirmed: Arc::default(),
+            calls: limiter(limits::EXTENSION_CALLS_BURST, limits::EXTENSION_CALL_INTERVAL),
+            emergency_calls: limiter(limits::EXTENSION_CALLS_BURST, limits::EXTENSION_CALL_INTERVAL),
+            registrations: limiter(limits::EXTENSION_REGISTERS_BURST, limits::EXTENSION_REGISTER_INTERVAL),
+            subscriptions: limiter(limits::EXTENSION_SUBSCRIBES_BURST, limits::EXTENSION_SUBSCRIBE_INTERVAL),
+            refreshes: Mutex::new(Buckets::new(max, limits::EXTENSION_REGISTER_INTERVAL * limits::EXTENSION_SOURCE_INTERVAL_FACTOR)),
+            refused: Mutex::new(Buckets::new(max, limits::REFUSED_CDR_INTERVAL)),
+            unacked: Arc::default(),
             ports: Arc::default(),
             emergency_ports: Arc::default(),
-            pairs,
-            ports_max: AtomicUsize::new(share_of(pairs)),
+            capacity,
+            ports_max: AtomicUsize::new(port_quota(capacity)),
         }
     }
 
     /// Sets the number of RTP port pairs per service address.
     pub fn set_port_pairs(&self, port_pairs: usize) {
-        let most = share_of(port_pairs.min(self.pairs));
-        self.ports_max.store(most, Ordering::Relaxed);
+        let max = port_quota(port_pairs.min(self.capacity));
+        self.ports_max.store(max, Ordering::Relaxed);
     }
 
     /// Counts a request against an extension's rate limit. Returns false if it is exceeded.
     pub fn admit_request(
         &self,
-        begins: RateLimitedRequest,
+        kind: RateLimitedRequest,
         extension: &TenantKey<Extension>,
         source: IpAddr,
         now: Instant,
     ) -> bool {
-        let allowance = match begins {
+        let limiter = match kind {
             RateLimitedRequest::Call => &self.calls,
             RateLimitedRequest::EmergencyCall => &self.emergency_calls,
             RateLimitedRequest::Registration => &self.registrations,
             RateLimitedRequest::Subscription => &self.subscriptions,
         };
-        allowance.lock().take(extension, source_of(source), now)
+        limiter.lock().try_acquire(extension, source_of(source), now)
     }
 
     /// Counts a refresh against the rate limit of one existing registration. Returns false if it is exceeded. The limit
     /// is separate so that others who register as the extension cannot make this phone's registration lapse.
     pub fn admit_refresh(&self, extension: &TenantKey<Extension>, call_id: &str, now: Instant) -> bool {
-        let own = (extension.clone(), call_id.to_owned());
+        let key = (extension.clone(), call_id.to_owned());
         let mut refreshes = self.refreshes.lock();
-        refreshes.try_acquire(own, limits::EXTENSION_FEW, now)
+        refreshes.try_acquire(key, limits::EXTENSION_SOURCE_BURST, now)
     }
 
     /// Reserves RTP ports for another call from an extension with `live_calls` calls. `None` if that would exceed its
     /// quota. The ports count immediately, because many calls may arrive before the first is committed.
-    pub fn admit_call(&self, extension: &TenantKey<Extension>, begun: usize) -> Option<RtpPortPermit> {
-        let most = self.ports_max.load(Ordering::Relaxed);
+    pub fn admit_call(&self, extension: &TenantKey<Extension>, live_calls: usize) -> Option<RtpPortPermit> {
+        let max = self.ports_max.load(Ordering::Relaxed);
         // Calls that failed over from another node hold no permit here, so the replicated count is checked too.
-        let leaves_ports = (begun + 1) * PORTS_PER_CALL <= most;
-        let ports = leaves_ports.then(|| self.reserve_ports(extension, PORTS_PER_CALL));
+        let is_within_quota = (live_calls + 1) * PORTS_PER_CALL <= max;
+        let ports = is_within_quota.then(|| self.reserve_ports(extension, PORTS_PER_CALL));
         ports.flatten()
     }
 
     /// Reserves RTP ports for an emergency call. The first [`EMERGENCY_CALLS`] on this node always get them; further
     /// ones are subject to the quota, so that a stolen password cannot exhaust the ports.
     pub fn admit_emergency(&self, extension: &TenantKey<Extension>) -> Option<RtpPortPermit> {
-        let most = self.ports_max.load(Ordering::Relaxed);
-        let most = most.max(EMERGENCY_CALLS * PORTS_PER_CALL);
-        take(&self.emergency_ports, extension, (PORTS_PER_CALL, most))
+        let max = self.ports_max.load(Ordering::Relaxed);
+        let max = max.max(EMERGENCY_CALLS * PORTS_PER_CALL);
+        reserve_pairs(&self.emergency_ports, extension, (PORTS_PER_CALL, max))
     }
 
     /// Reserves additional RTP port pairs for an extension's call.
     pub fn reserve_ports(&self, extension: &TenantKey<Extension>, pairs: usize) -> Option<RtpPortPermit> {
-        let most = self.ports_max.load(Ordering::Relaxed);
-        take(&self.ports, extension, (pairs, most))
+        let max = self.ports_max.load(Ordering::Relaxed);
+        reserve_pairs(&self.ports, extension, (pairs, max))
     }
 
     /// Counts a refused call that produced a CDR.
     pub fn record_rejection(&self, extension: TenantKey<Extension>, now: Instant) {
         let mut refused = self.refused.lock();
-        refused.add(extension, limits::REFUSED_RECORDED, now);
+        refused.add(extension, limits::REFUSED_CDRS_BURST, now);
     }
 
     /// Whether an extension has had so many calls refused that further ones need no CDR.
     pub fn is_rejected_often(&self, extension: &TenantKey<Extension>, now: Instant) -> bool {
         let refused = self.refused.lock();
-        !refused.has_capacity(extension, limits::REFUSED_RECORDED, now)
+        !refused.has_capacity(extension, limits::REFUSED_CDRS_BURST, now)
     }
 
     /// Reserves a slot for a static device's call until its ACK. `None` at the limit.
     pub fn reserve_unacked_device(&self, host: IpAddr, device: &Extension) -> Option<UnackedPermit> {
-        let own = Device::At(host, device.clone());
-        self.await_ack_of(&[(Device::AnyAt(host), limits::UNCONFIRMED_PER_HOST), (own, limits::UNCONFIRMED_PER_DEVICE)])
+        let device_key = UnackedSource::Static(host, device.clone());
+        self.reserve_unacked(&[(UnackedSource::Host(host), limits::UNCONFIRMED_PER_HOST), (device_key, limits::UNCONFIRMED_PER_DEVICE)])
     }
 
     /// Reserves a slot for a trunk call until its ACK. A carrier never has more calls than `channels`.
     pub fn reserve_unacked_trunk(&self, trunk: TenantKey<TrunkName>, channels: u32) -> Option<UnackedPermit> {
-        self.await_ack_of(&[(Device::Trunk(trunk), self.places_over(channels))])
+        self.reserve_unacked(&[(UnackedSource::Trunk(trunk), self.trunk_unacked_limit(channels))])
     }
 
     /// The unacknowledged call limit for a trunk with this many channels.
-    fn places_over(&self, channels: u32) -> usize {
+    fn trunk_unacked_limit(&self, channels: u32) -> usize {
         let channels = usize::try_from(channels).unwrap_or(usize::MAX);
         let ports = self.ports_max.load(Ordering::Relaxed);
-        channels.max(UNCONFIRMED_PER_TRUNK.min(ports))
+        channels.max(UNACKED_PER_TRUNK.min(ports))
     }
 
     /// Whether a trunk is above two thirds of its unacknowledged call limit.
     pub fn is_near_unacked_limit(&self, trunk: &TenantKey<TrunkName>, channels: u32) -> bool {
-        let calls = self.unconfirmed.lock();
-        let live = calls.get(&Device::Trunk(trunk.clone()));
-        live.is_some_and(|live| 3 * live > 2 * self.places_over(channels))
+        let calls = self.unacked.lock();
+        let live = calls.get(&UnackedSource::Trunk(trunk.clone()));
+        live.is_some_and(|live| 3 * live > 2 * self.trunk_unacked_limit(channels))
     }
 
     /// Reserves a slot under each `(device, limit)`, or none if any is at its limit.
-    fn await_ack_of(&self, devices: &[(Device, usize)]) -> Option<UnackedPermit> {
-        let mut calls = self.unconfirmed.lock();
-        let has_room = |(device, most): &(Device, usize)| calls.get(device).is_none_or(|live| live < most);
+    fn reserve_unacked(&self, devices: &[(UnackedSource, usize)]) -> Option<UnackedPermit> {
+        let mut calls = self.unacked.lock();
+        let has_room = |(device, max): &(UnackedSource, usize)| calls.get(device).is_none_or(|live| live < max);
         if !devices.iter().all(has_room) {
             return None;
         }
-        let devices: Vec<Device> = devices.iter().map(|(device, _)| device.clone()).collect();
+        let devices: Vec<UnackedSource> = devices.iter().map(|(device, _)| device.clone()).collect();
         for device in &devices {
             *calls.entry(device.clone()).or_default() += 1;
         }
         drop(calls);
-        let calls = Arc::clone(&self.unconfirmed);
+        let calls = Arc::clone(&self.unacked);
         Some(UnackedPermit { calls, devices })
     }
 }
 
 /// Reserves port pairs for an extension, unless its total would exceed `max`.
-fn take(all: &Pairs, extension: &TenantKey<Extension>, (pairs, most): (usize, usize)) -> Option<RtpPortPermit> {
-    let mut taken = all.lock();
-    let own = taken.get(extension).copied().unwrap_or_default() + pairs;
-    if own > most {
+fn reserve_pairs(usage: &PortUsage, extension: &TenantKey<Extension>, (pairs, max): (usize, usize)) -> Option<RtpPortPermit> {
+    let mut counts = usage.lock();
+    let total = counts.get(extension).copied().unwrap_or_default() + pairs;
+    if total > max {
         return None;
     }
-    taken.insert(extension.clone(), own);
-    drop(taken);
-    Some(RtpPortPermit { taken: Arc::clone(all), extension: extension.clone(), pairs })
+    counts.insert(extension.clone(), total);
+    drop(counts);
+    Some(RtpPortPermit { usage: Arc::clone(usage), extension: extension.clone(), pairs })
 }
 
 /// Decrements a count, and removes it at zero so that the table does not grow.
@@ -271,7 +271,7 @@ pub(super) fn release<K: Eq + std::hash::Hash>(counts: &mut HashMap<K, usize>, k
 
 impl Drop for RtpPortPermit {
     fn drop(&mut self) {
-        release(&mut self.taken.lock(), &self.extension, self.pairs);
+        release(&mut self.usage.lock(), &self.extension, self.pairs);
     }
 }
 
@@ -279,8 +279,8 @@ impl UnackedPermit {
     /// The call's trunk; `None` for a static device.
     pub fn trunk(&self) -> Option<&TenantKey<TrunkName>> {
         self.devices.iter().find_map(|device| match device {
-            Device::Trunk(trunk) => Some(trunk),
-            Device::AnyAt(_) | Device::At(..) => None,
+            UnackedSource::Trunk(trunk) => Some(trunk),
+            UnackedSource::Host(_) | UnackedSource::Static(..) => None,
         })
     }
 }
@@ -309,37 +309,37 @@ mod tests {
     }
 
     #[test]
-    fn a_stolen_password_begins_little_and_its_owner_can_call() {
+    fn stolen_password_is_rate_limited_without_blocking_the_owner() {
         let extensions = ExtensionLimits::new(10_000);
         let start = Instant::now();
-        for begins in [RateLimitedRequest::Call, RateLimitedRequest::EmergencyCall, RateLimitedRequest::Registration] {
-            let begin = |name: &str, from, after_s| {
+        for kind in [RateLimitedRequest::Call, RateLimitedRequest::EmergencyCall, RateLimitedRequest::Registration] {
+            let admit = |name: &str, from, after_s| {
                 let now = start + Duration::from_secs(after_s);
-                extensions.admit_request(begins, &extension(name), host(from), now)
+                extensions.admit_request(kind, &extension(name), host(from), now)
             };
-            let at_once = (0..1_000).filter(|_| begin("1001", 66, 0)).count();
-            assert!((5..100).contains(&at_once), "{begins:?}: {at_once}");
-            assert!(begin("1001", 1, 0), "{begins:?} from the owner");
-            assert!(begin("1002", 66, 0), "{begins:?} from another extension");
-            let later = (0..1_000).filter(|_| begin("1001", 66, 10)).count();
-            assert!((1..=20).contains(&later), "{begins:?}: {later}");
+            let burst = (0..1_000).filter(|_| admit("1001", 66, 0)).count();
+            assert!((5..100).contains(&burst), "{kind:?}: {burst}");
+            assert!(admit("1001", 1, 0), "{kind:?} from the owner");
+            assert!(admit("1002", 66, 0), "{kind:?} from another extension");
+            let later = (0..1_000).filter(|_| admit("1001", 66, 10)).count();
+            assert!((1..=20).contains(&later), "{kind:?}: {later}");
         }
     }
 
     #[test]
-    fn refreshes_have_an_allowance_for_each_registration() {
-        let (extensions, own, now) = (ExtensionLimits::new(10_000), extension("1001"), Instant::now());
-        let register = |from| extensions.admit_request(RateLimitedRequest::Registration, &own, host(from), now);
-        let begun = (1..=100).filter(|from| register(*from)).count();
-        assert_eq!(begun, limits::EXTENSION_REGISTERS_BURST as usize);
-        let refresh = |call_id: &str| extensions.admit_refresh(&own, call_id, now);
+    fn refreshes_are_rate_limited_per_registration() {
+        let (extensions, key, now) = (ExtensionLimits::new(10_000), extension("1001"), Instant::now());
+        let register = |from| extensions.admit_request(RateLimitedRequest::Registration, &key, host(from), now);
+        let admitted = (1..=100).filter(|from| register(*from)).count();
+        assert_eq!(admitted, limits::EXTENSION_REGISTERS_BURST as usize);
+        let refresh = |call_id: &str| extensions.admit_refresh(&key, call_id, now);
         let thief = (0..100).filter(|_| refresh("thief")).count();
-        assert_eq!(thief, limits::EXTENSION_FEW as usize);
+        assert_eq!(thief, limits::EXTENSION_SOURCE_BURST as usize);
         assert!(refresh("owner"));
     }
 
     #[test]
-    fn a_forged_device_holds_few_calls() {
+    fn unacked_calls_are_capped_per_device_and_host() {
         let extensions = ExtensionLimits::new(10_000);
         let call = |device: &str| extensions.reserve_unacked_device(host(60), &Extension::from(device));
         let mut held: Vec<_> = (0..100).filter_map(|_| call("b000")).collect();
@@ -353,90 +353,90 @@ mod tests {
         assert!(elsewhere.is_some());
         held.clear();
         drop(elsewhere);
-        assert!(extensions.unconfirmed.lock().is_empty());
+        assert!(extensions.unacked.lock().is_empty());
     }
 
     #[test]
-    fn trunk_has_as_many_calls_without_ack_as_channels_or_more() {
+    fn trunk_unacked_limit_is_at_least_its_channel_count() {
         let extensions = ExtensionLimits::new(10_000);
         let trunk = |name: &str| (TenantId::from("t"), TrunkName::from(name));
-        for (name, channels, most) in [("small", 30, UNCONFIRMED_PER_TRUNK), ("large", 900, 900)] {
+        for (name, channels, max) in [("small", 30, UNACKED_PER_TRUNK), ("large", 900, 900)] {
             let calls = (0..2_000).map_while(|_| extensions.reserve_unacked_trunk(trunk(name), channels));
             let calls: Vec<_> = calls.collect();
-            assert_eq!(calls.len(), most, "{name}");
+            assert_eq!(calls.len(), max, "{name}");
         }
-        assert!(extensions.unconfirmed.lock().is_empty());
+        assert!(extensions.unacked.lock().is_empty());
         let few_ports = ExtensionLimits::new(180);
         let calls = (0..2_000).map_while(|_| few_ports.reserve_unacked_trunk(trunk("small"), 30));
         assert_eq!(calls.collect::<Vec<_>>().len(), 45);
     }
 
     #[test]
-    fn refused_calls_are_recorded_until_there_were_many() {
+    fn cdrs_for_refused_calls_are_rate_limited() {
         let extensions = ExtensionLimits::new(10_000);
-        let (own, now) = (extension("1001"), Instant::now());
+        let (key, now) = (extension("1001"), Instant::now());
         let recorded = (0..100).take_while(|_| {
-            let needs_record = !extensions.is_rejected_often(&own, now);
-            extensions.record_rejection(own.clone(), now);
+            let needs_record = !extensions.is_rejected_often(&key, now);
+            extensions.record_rejection(key.clone(), now);
             needs_record
         });
-        assert_eq!(recorded.count(), limits::REFUSED_RECORDED as usize);
+        assert_eq!(recorded.count(), limits::REFUSED_CDRS_BURST as usize);
         let later = now + Duration::from_secs(3_600);
-        assert!(!extensions.is_rejected_often(&own, later));
+        assert!(!extensions.is_rejected_often(&key, later));
     }
 
     #[test]
-    fn an_extension_leaves_ports_where_few_files_may_be_open() {
-        let own = extension("1001");
-        let begun = |pairs| {
+    fn port_quota_scales_with_node_capacity() {
+        let key = extension("1001");
+        let admitted = |pairs| {
             let extensions = ExtensionLimits::new(pairs);
-            let calls = (0..100).map_while(|_| extensions.admit_call(&own, 0));
+            let calls = (0..100).map_while(|_| extensions.admit_call(&key, 0));
             let calls: Vec<_> = calls.collect();
             assert!(extensions.admit_call(&extension("1002"), 0).is_some());
             calls.len()
         };
         // None of them is committed yet.
-        assert_eq!([begun(180), begun(5_000), begun(4)], [22, 100, 1]);
+        assert_eq!([admitted(180), admitted(5_000), admitted(4)], [22, 100, 1]);
         // Calls that failed over from another node count too.
-        assert!(ExtensionLimits::new(180).admit_call(&own, 21).is_some());
-        assert!(ExtensionLimits::new(180).admit_call(&own, 22).is_none());
+        assert!(ExtensionLimits::new(180).admit_call(&key, 21).is_some());
+        assert!(ExtensionLimits::new(180).admit_call(&key, 22).is_none());
     }
 
     #[test]
-    fn an_extension_has_fewer_calls_where_ports_are_divided() {
-        let (extensions, own) = (ExtensionLimits::new(180), extension("1001"));
+    fn port_quota_shrinks_when_ports_are_partitioned() {
+        let (extensions, key) = (ExtensionLimits::new(180), extension("1001"));
         extensions.set_port_pairs(40);
-        let calls = (0..100).map_while(|_| extensions.admit_call(&own, 0));
+        let calls = (0..100).map_while(|_| extensions.admit_call(&key, 0));
         assert_eq!(calls.collect::<Vec<_>>().len(), 5);
         extensions.set_port_pairs(5_000);
-        assert!(extensions.admit_call(&own, 21).is_some(), "as before");
-        assert!(extensions.admit_call(&own, 22).is_none());
+        assert!(extensions.admit_call(&key, 21).is_some(), "as before");
+        assert!(extensions.admit_call(&key, 22).is_none());
     }
 
     #[test]
-    fn many_emergency_calls_of_one_extension_leave_ports_to_others() {
+    fn emergency_calls_have_a_separate_port_quota() {
         let extensions = ExtensionLimits::new(180);
-        let begin = |name: &str| extensions.admit_emergency(&extension(name));
+        let admit = |name: &str| extensions.admit_emergency(&extension(name));
         // Ordinary calls do not use the emergency quota.
-        let talks = (0..100).map_while(|_| extensions.admit_call(&extension("1001"), 0));
-        let talks: Vec<_> = talks.collect();
-        let calls: Vec<_> = (0..100).map_while(|_| begin("1001")).collect();
-        assert_eq!((talks.len(), calls.len()), (22, 22));
-        assert!(begin("1002").is_some());
+        let ordinary = (0..100).map_while(|_| extensions.admit_call(&extension("1001"), 0));
+        let ordinary: Vec<_> = ordinary.collect();
+        let calls: Vec<_> = (0..100).map_while(|_| admit("1001")).collect();
+        assert_eq!((ordinary.len(), calls.len()), (22, 22));
+        assert!(admit("1002").is_some());
         let few = ExtensionLimits::new(4);
         let calls = (0..100).map_while(|_| few.admit_emergency(&extension("1001")));
         assert_eq!(calls.collect::<Vec<_>>().len(), EMERGENCY_CALLS);
     }
 
     #[test]
-    fn phones_that_ring_together_take_ports_too() {
-        let (extensions, own) = (ExtensionLimits::new(180), extension("1001"));
-        let call = extensions.admit_call(&own, 0);
-        let phones: Vec<_> = (0..100).map_while(|_| extensions.reserve_ports(&own, 1)).collect();
+    fn forked_legs_count_against_the_port_quota() {
+        let (extensions, key) = (ExtensionLimits::new(180), extension("1001"));
+        let call = extensions.admit_call(&key, 0);
+        let phones: Vec<_> = (0..100).map_while(|_| extensions.reserve_ports(&key, 1)).collect();
         assert_eq!(phones.len(), 43);
-        assert!(extensions.admit_call(&own, 1).is_none());
+        assert!(extensions.admit_call(&key, 1).is_none());
         drop(phones);
-        assert!(extensions.admit_call(&own, 1).is_some());
+        assert!(extensions.admit_call(&key, 1).is_some());
         drop(call);
         assert!(extensions.ports.lock().is_empty());
     }

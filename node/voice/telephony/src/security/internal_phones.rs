@@ -23,7 +23,7 @@ pub fn is_internal_phone(
     state: &State,
     site: &Site,
     request: &Request,
-    (remote, is_far_end): (SocketAddr, bool),
+    (remote, is_trunk_host): (SocketAddr, bool),
 ) -> bool {
     if DigestResponse::from_request(request, site.realm()).is_some() {
         return true;
@@ -31,25 +31,25 @@ pub fn is_internal_phone(
     let from = request.headers.from().map(|from| from.uri);
     let user = from.as_ref().and_then(Uri::user_text);
     let named = user.iter().cloned().chain(alternate_users(request));
-    if named.map(Extension::from).any(|one| is_at(state, site, &one, (remote, is_far_end))) {
+    if named.map(Extension::from).any(|extension| is_extension_at(state, site, &extension, (remote, is_trunk_host))) {
         return true;
     }
     let is_extension = user.is_some_and(|user| site.extensions.contains_key(&Extension::from(user)));
-    let is_ours =
+    let is_own_domain =
         |from: &Uri| from.host.eq_ignore_ascii_case(&request.uri.host) || state.tenant_of(&from.host).is_some();
-    is_extension && !is_far_end && from.as_ref().is_some_and(is_ours)
+    is_extension && !is_trunk_host && from.as_ref().is_some_and(is_own_domain)
 }
 
 /// Whether the extension is registered or has its static device on this host; with `is_exact`, also on this port.
-fn is_at(state: &State, site: &Site, extension: &Extension, (remote, is_exact): (SocketAddr, bool)) -> bool {
+fn is_extension_at(state: &State, site: &Site, extension: &Extension, (remote, is_exact): (SocketAddr, bool)) -> bool {
     let Some(spec) = site.extensions.get(extension) else {
         return false;
     };
     let device = spec.contact.as_deref().and_then(Uri::parse);
     let device = device.and_then(|device| device.socket_address());
     let phones = bindings::of_extension(state, &(site.tenant.clone(), extension.clone())).iter();
-    let mut all = phones.map(|phone| phone.flow.remote).chain(device);
-    all.any(|at| {
+    let mut addresses = phones.map(|phone| phone.flow.remote).chain(device);
+    addresses.any(|at| {
         let is_host = at.ip().to_canonical() == remote.ip();
         is_host && (!is_exact || at.port() == remote.port())
     })
@@ -58,7 +58,7 @@ fn is_at(state: &State, site: &Site, extension: &Extension, (remote, is_exact): 
 /// Whether the trunk's `sources` list this exact host, and not just a network that contains it.
 pub fn has_exact_source(trunk: &TrunkSpec, host: IpAddr) -> bool {
     let mut networks = trunk.sources.iter();
-    networks.any(|one| one.prefix_len() == one.max_prefix_len() && one.addr() == host)
+    networks.any(|network| network.prefix_len() == network.max_prefix_len() && network.addr() == host)
 }
 
 #[cfg(test)]
@@ -73,7 +73,7 @@ mod tests {
 
     use super::*;
 
-    const PHONES: ([u8; 4], u16) = ([10, 77, 0, 51], 5_062);
+    const PHONE: ([u8; 4], u16) = ([10, 77, 0, 51], 5_062);
 
     fn site(sources: &str) -> Site {
         let text = format!(
@@ -92,7 +92,7 @@ mod tests {
         let flow = FlowRef {
             transport: Transport::Udp,
             local: SocketAddr::from(([10, 77, 0, 21], 5_060)),
-            remote: SocketAddr::from(PHONES),
+            remote: SocketAddr::from(PHONE),
             connection: None,
             node: NodeId(1),
             path: Vec::new(),
@@ -106,7 +106,7 @@ mod tests {
             q: 1_000,
             instance: None,
             seen_at: TimeMs(1),
-            is_silent: false,
+            is_unresponsive: false,
             server: None,
             token: None,
             user_agent: None,
@@ -115,16 +115,16 @@ mod tests {
             tenant: "t".into(),
             extension: "1001".into(),
             bindings: vec![phone],
-            is_crowded: false,
+            is_overflowing: false,
         });
         state
     }
 
-    fn invite(from: &str, more: &str) -> Request {
+    fn invite(from: &str, extra_headers: &str) -> Request {
         let text = format!(
             "INVITE sip:112@t.example SIP/2.0\r\nVia: SIP/2.0/UDP 10.77.0.51;branch=z9hG4bKx\r\n\
              From: <sip:{from}>;tag=a\r\nTo: <sip:112@t.example>\r\nCall-ID: x\r\n\
-             CSeq: 1 INVITE\r\nMax-Forwards: 70\r\n{more}\r\n"
+             CSeq: 1 INVITE\r\nMax-Forwards: 70\r\n{extra_headers}\r\n"
         );
         let Ok(Message::Request(request)) = parse(text.as_bytes()) else {
             panic!("not a request: {text}");
@@ -133,37 +133,37 @@ mod tests {
     }
 
     #[test]
-    fn phones_in_the_network_of_a_trunk_stay_extensions() {
+    fn phones_in_a_trunk_network_remain_extensions() {
         let state = state();
         let hidden = "anonymous@anonymous.invalid";
-        let answer = "Authorization: Digest username=\"1002\", realm=\"t.example\", nonce=\"n\", \
+        let credentials = "Authorization: Digest username=\"1002\", realm=\"t.example\", nonce=\"n\", \
                       uri=\"sip:112@t.example\", response=\"0\"\r\n";
         let device = ([10, 77, 0, 60], 5_060);
         // Another process on the same host, such as the PBX behind the trunk.
-        let beside = (PHONES.0, 5_070);
+        let same_host = (PHONE.0, 5_070);
         let other = ([10, 77, 0, 99], 5_060);
-        for (from, more, remote, in_network, alone) in [
-            ("1001@t.example", "", PHONES, true, true),
-            ("1001@10.77.0.51", "", PHONES, true, true),
-            (hidden, "Contact: <sip:1001@10.77.0.51>\r\n", PHONES, true, true),
-            (hidden, answer, PHONES, true, true),
+        for (from, extra_headers, remote, in_network, exact_host) in [
+            ("1001@t.example", "", PHONE, true, true),
+            ("1001@10.77.0.51", "", PHONE, true, true),
+            (hidden, "Contact: <sip:1001@10.77.0.51>\r\n", PHONE, true, true),
+            (hidden, credentials, PHONE, true, true),
             ("1009@10.77.0.60", "", device, true, true),
-            ("1001@t.example", "", beside, true, false),
-            (hidden, answer, beside, true, true),
+            ("1001@t.example", "", same_host, true, false),
+            (hidden, credentials, same_host, true, true),
             // A phone that has just booted, or a caller on another PBX.
-            ("1002@t.example", "", PHONES, true, false),
-            ("1002@10.77.0.51", "", PHONES, false, false),
+            ("1002@t.example", "", PHONE, true, false),
+            ("1002@10.77.0.51", "", PHONE, false, false),
             ("1001@10.77.0.99", "", other, false, false),
-            ("+4930123450@t.example", "", PHONES, false, false),
+            ("+4930123450@t.example", "", PHONE, false, false),
         ] {
-            let request = invite(from, more);
+            let request = invite(from, extra_headers);
             let remote = SocketAddr::from(remote);
-            for (sources, wanted) in [("10.77.0.0/24".to_owned(), in_network), (remote.ip().to_string(), alone)] {
+            for (sources, expected) in [("10.77.0.0/24".to_owned(), in_network), (remote.ip().to_string(), exact_host)] {
                 let site = site(&sources);
                 let trunk = site.trunks.values().next().expect("a trunk");
-                let is_far_end = has_exact_source(trunk, remote.ip());
-                let found = is_internal_phone(&state, &site, &request, (remote, is_far_end));
-                assert_eq!(found, wanted, "{from} {more} at {remote}, trunk at {sources}");
+                let is_trunk_host = has_exact_source(trunk, remote.ip());
+                let found = is_internal_phone(&state, &site, &request, (remote, is_trunk_host));
+                assert_eq!(found, expected, "{from} {extra_headers} at {remote}, trunk at {sources}");
             }
         }
     }

@@ -17,15 +17,15 @@ use strowger_state::State;
 use crate::trunk::dns;
 use crate::{Shared, legs};
 
-const LOOK: Duration = Duration::from_secs(5);
+const REFRESH_INTERVAL: Duration = Duration::from_secs(5);
 
 /// How long a phone's flow stays known after each refresh. It is short, so that the flow of an evicted contact soon
 /// counts as a guest again, and its connection may be closed.
-const KEPT: Duration = Duration::from_secs(20);
+const FLOW_TTL_MAX: Duration = Duration::from_secs(20);
 
 /// The TTL for the flow of a phone whose registration expires in `remaining_ms`.
-pub fn flow_ttl(left: u64) -> Duration {
-    Duration::from_millis(left).min(KEPT)
+pub fn flow_ttl(remaining_ms: u64) -> Duration {
+    Duration::from_millis(remaining_ms).min(FLOW_TTL_MAX)
 }
 
 pub async fn run(shared: Arc<Shared>) {
@@ -36,11 +36,11 @@ pub async fn run(shared: Arc<Shared>) {
         };
         if let Some(endpoint) = shared.endpoint() {
             endpoint.set_peers(peers);
-            for (flow, left) in phones {
-                endpoint.retain_flow(&flow, left);
+            for (flow, ttl) in phones {
+                endpoint.retain_flow(&flow, ttl);
             }
         }
-        tokio::time::sleep(LOOK).await;
+        tokio::time::sleep(REFRESH_INTERVAL).await;
     }
 }
 
@@ -48,8 +48,8 @@ pub async fn run(shared: Arc<Shared>) {
 fn phones(state: &State) -> Vec<(Flow, Duration)> {
     let rows = state.registrations.values();
     let bindings = rows.flat_map(|row| &row.bindings);
-    let left = |until: TimeMs| flow_ttl(until.since(state.meta.now));
-    bindings.map(|binding| (legs::to_sip_flow(&binding.flow), left(binding.expires_at))).collect()
+    let ttl = |until: TimeMs| flow_ttl(until.since(state.meta.now));
+    bindings.map(|binding| (legs::to_sip_flow(&binding.flow), ttl(binding.expires_at))).collect()
 }
 
 /// The trunks and static devices of all sites.
@@ -60,7 +60,7 @@ fn peers(shared: &Shared, state: &State) -> Peers {
     let networks = networks.map(|net| Network::new(net.addr(), net.prefix_len()));
     let trunks = sites().flat_map(|site| site.trunks.values());
     let carriers = trunks.flat_map(dns::hosts);
-    let carriers = carriers.flat_map(|host| shared.names.addresses(&host));
+    let carriers = carriers.flat_map(|host| shared.dns_cache.addresses(&host));
     let addresses: BTreeSet<IpAddr> = sites().flat_map(devices).chain(carriers).collect();
     Peers::new(addresses, networks)
 }

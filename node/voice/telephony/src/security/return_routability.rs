@@ -22,7 +22,7 @@ const PARAMETER: &str = "proof=";
 /// A proof is valid for at least this long, and at most twice as long.
 const VALID_MS: u64 = 60_000;
 /// Hex digits in a proof, 4 bits each. Guesses get no response.
-const LETTERS: usize = 16;
+const PROOF_HEX_DIGITS: usize = 16;
 
 /// Issues and verifies proofs. They are valid only on the issuing node, until it restarts.
 #[derive(SmartDefault)]
@@ -33,31 +33,31 @@ pub struct RoutabilityKey {
 
 impl RoutabilityKey {
     fn proof(&self, source: IpAddr, number: &str, period: u64) -> String {
-        let said = format!("{} {period} {number}", source.to_canonical());
-        let hash = blake3::keyed_hash(&self.key, said.as_bytes());
-        hash.to_hex().chars().take(LETTERS).collect()
+        let input = format!("{} {period} {number}", source.to_canonical());
+        let hash = blake3::keyed_hash(&self.key, input.as_bytes());
+        hash.to_hex().chars().take(PROOF_HEX_DIGITS).collect()
     }
 
     /// Whether `uri` carries the proof that was issued to `source`.
-    fn is_right(&self, source: IpAddr, uri: &Uri, now: TimeMs) -> bool {
+    fn verify(&self, source: IpAddr, uri: &Uri, now: TimeMs) -> bool {
         let mut parts = uri.user.as_deref().unwrap_or_default().split(';');
-        let given = parts.find_map(|part| part.strip_prefix(PARAMETER));
-        let Some((given, number)) = given.zip(Subscriber::from_uri(uri)) else {
+        let presented = parts.find_map(|part| part.strip_prefix(PARAMETER));
+        let Some((presented, number)) = presented.zip(Subscriber::from_uri(uri)) else {
             return false;
         };
         let period = now.0 / VALID_MS;
         let mut periods = [period, period.saturating_sub(1)].into_iter();
         // Hashes are compared in constant time.
-        let given = blake3::hash(given.as_bytes());
+        let presented_hash = blake3::hash(presented.as_bytes());
         periods.any(|period| {
             let proof = self.proof(source, &number.text, period);
-            blake3::hash(proof.as_bytes()) == given
+            blake3::hash(proof.as_bytes()) == presented_hash
         })
     }
 
     /// `uri` with the proof for `source` appended to its number. `None` if it has no number.
     fn with_proof(&self, source: IpAddr, uri: &Uri, now: TimeMs) -> Option<Uri> {
-        let number = Subscriber::from_uri(uri).filter(|one| numbering::is_number(&one.text))?;
+        let number = Subscriber::from_uri(uri).filter(|subscriber| numbering::is_number(&subscriber.text))?;
         let proof = self.proof(source, &number.text, now.0 / VALID_MS);
         let user = uri.user.as_deref().filter(|_| uri.is_sip())?;
         // Drop any earlier proof, which may have expired.
@@ -73,7 +73,7 @@ impl RoutabilityKey {
 
 /// Whether the source address of a call to `uri` is verified.
 pub(crate) fn is_verified(shared: &Shared, flow: &Flow, uri: &Uri) -> bool {
-    flow.protocol != Protocol::Udp || shared.proving.is_right(flow.remote.ip(), uri, wall())
+    flow.protocol != Protocol::Udp || shared.routability_key.verify(flow.remote.ip(), uri, wall())
 }
 
 /// The 302 that requests a proof. `None` if the caller has given one or cannot, or if the response would be larger than
@@ -83,9 +83,9 @@ pub(crate) fn challenge(shared: &Shared, invite: &IncomingInvite) -> Option<Resp
     if is_verified(shared, &flow, uri) {
         return None;
     }
-    let again = shared.proving.with_proof(flow.remote.ip(), uri, wall())?;
+    let redirect = shared.routability_key.with_proof(flow.remote.ip(), uri, wall())?;
     let response = invite.response(302);
-    let response = response.with_header(HeaderName::Contact, format!("<{again}>"));
+    let response = response.with_header(HeaderName::Contact, format!("<{redirect}>"));
     (response.to_bytes().len() <= invite.raw().len()).then_some(response)
 }
 
@@ -93,7 +93,7 @@ pub(crate) fn challenge(shared: &Shared, invite: &IncomingInvite) -> Option<Resp
 mod tests {
     use super::*;
 
-    fn at(last: u8) -> IpAddr {
+    fn host(last: u8) -> IpAddr {
         IpAddr::from([192, 0, 2, last])
     }
 
@@ -102,33 +102,33 @@ mod tests {
     }
 
     #[test]
-    fn proof_is_right_for_one_address_and_number_and_a_while() {
-        let (proving, now) = (RoutabilityKey::default(), TimeMs(1_000_000_000_000));
+    fn proof_is_bound_to_source_number_and_time() {
+        let (key, now) = (RoutabilityKey::default(), TimeMs(1_000_000_000_000));
         let dialled = uri("sip:4000@192.0.2.1:5060;transport=udp");
-        assert!(!proving.is_right(at(9), &dialled, now));
-        let again = proving.with_proof(at(9), &dialled, now).expect("a number");
-        assert_eq!(Subscriber::from_uri(&again).expect("a number").text, "4000");
-        assert_eq!((&again.host, &again.params), (&dialled.host, &dialled.params));
-        let text = again.to_string();
-        let is_right = |from, text: &str, after_ms| proving.is_right(at(from), &uri(text), now.plus(after_ms));
-        assert!(is_right(9, &text, 0) && is_right(9, &text, VALID_MS));
-        assert!(!is_right(9, &text, 2 * VALID_MS), "too old");
-        assert!(!is_right(8, &text, 0), "another host");
-        assert!(!is_right(9, &text.replace("4000", "4001"), 0));
+        assert!(!key.verify(host(9), &dialled, now));
+        let redirect = key.with_proof(host(9), &dialled, now).expect("a number");
+        assert_eq!(Subscriber::from_uri(&redirect).expect("a number").text, "4000");
+        assert_eq!((&redirect.host, &redirect.params), (&dialled.host, &dialled.params));
+        let text = redirect.to_string();
+        let is_valid = |from, text: &str, after_ms| key.verify(host(from), &uri(text), now.plus(after_ms));
+        assert!(is_valid(9, &text, 0) && is_valid(9, &text, VALID_MS));
+        assert!(!is_valid(9, &text, 2 * VALID_MS), "too old");
+        assert!(!is_valid(8, &text, 0), "another host");
+        assert!(!is_valid(9, &text.replace("4000", "4001"), 0));
         let other = RoutabilityKey::default();
-        assert!(!other.is_right(at(9), &again, now), "another node");
+        assert!(!other.verify(host(9), &redirect, now), "another node");
         let later = now.plus(2 * VALID_MS);
-        let renewed = proving.with_proof(at(9), &again, later).expect("a number");
-        assert!(proving.is_right(at(9), &renewed, later));
+        let renewed = key.with_proof(host(9), &redirect, later).expect("a number");
+        assert!(key.verify(host(9), &renewed, later));
         assert_eq!(renewed.to_string().matches(PARAMETER).count(), 1);
     }
 
     #[test]
-    fn names_and_other_addresses_get_no_proof() {
-        let proving = RoutabilityKey::default();
+    fn non_numeric_and_tel_uris_get_no_proof() {
+        let key = RoutabilityKey::default();
         for text in ["sip:reception@192.0.2.1", "sip:192.0.2.1", "tel:4000"] {
-            let again = proving.with_proof(at(9), &uri(text), TimeMs(0));
-            assert_eq!(again, None, "{text}");
+            let redirect = key.with_proof(host(9), &uri(text), TimeMs(0));
+            assert_eq!(redirect, None, "{text}");
         }
     }
 }

@@ -36,7 +36,7 @@ use crate::audio::allowed_hosts::FarEnd;
 use crate::audio::session::Offer;
 use crate::audio::{media_policy, overload, srtp_policy};
 use crate::failover::checkpoint::{Checkpoint, SrtpCheckpoint, StoredInvite};
-use crate::failover::interface::is_this_machine;
+use crate::failover::interface::is_local_host;
 use crate::failover::peer_relay;
 use crate::limits;
 use crate::security::auth::{self, SenderIdentity};
@@ -61,21 +61,21 @@ const INTERNAL_ERROR: Cause = Cause { status: 500, q850: 41 };
 /// Whether to shed a new call up front because too many others are awaiting commit. Emergency calls are exempt, as are
 /// calls that replace an existing dialog, such as in an attended transfer.
 pub fn is_too_busy(shared: &Shared, request: &Request) -> bool {
-    shared.arriving.is_full(admission_priority(request))
+    shared.pending_calls.is_full(admission_priority(request))
         && !replaces::targets_own_dialog(shared, request)
-        && put_off(shared, &request.uri)
+        && shed_unless_emergency(shared, &request.uri)
 }
 
 /// Whether to shed a call without credentials during a datagram flood.
-pub fn should_shed(shared: &Shared, to: &Uri, room: FloodBudget) -> bool {
-    (room == FloodBudget::UsedUp || shared.arriving.is_saturated()) && put_off(shared, to)
+pub fn should_shed(shared: &Shared, to: &Uri, budget: FloodBudget) -> bool {
+    (budget == FloodBudget::Exhausted || shared.pending_calls.is_saturated()) && shed_unless_emergency(shared, to)
 }
 
 /// Counts a new call as shed and returns true, unless it is an emergency call.
-fn put_off(shared: &Shared, to: &Uri) -> bool {
-    let is_refused = !is_for_help(shared, to);
+fn shed_unless_emergency(shared: &Shared, to: &Uri) -> bool {
+    let is_refused = !is_emergency_uri(shared, to);
     if is_refused {
-        shared.strangers.count_rejection(GuestRejection::Busy);
+        shared.guests.count_rejection(GuestRejection::Busy);
     }
     is_refused
 }
@@ -83,13 +83,13 @@ fn put_off(shared: &Shared, to: &Uri) -> bool {
 /// A request's admission priority. One with credentials is answering our challenge.
 pub fn admission_priority(request: &Request) -> ArrivalPriority {
     match request.headers.get(&HeaderName::Authorization) {
-        Some(_) => ArrivalPriority::Asked,
+        Some(_) => ArrivalPriority::Challenged,
         None => ArrivalPriority::New,
     }
 }
 
 /// Whether a URI is an emergency number, in any formatting.
-fn is_for_help(shared: &Shared, to: &Uri) -> bool {
+fn is_emergency_uri(shared: &Shared, to: &Uri) -> bool {
     let Some(Subscriber { text, .. }) = Subscriber::from_uri(to) else {
         return false;
     };
@@ -103,113 +103,113 @@ fn is_for_help(shared: &Shared, to: &Uri) -> bool {
 /// Admits a new INVITE. Does not block.
 pub fn admit(shared: &Arc<Shared>, invite: IncomingInvite) {
     let has_lease = shared.cluster.lease_valid();
-    let local = (!has_lease).then(|| local_for(shared, &invite)).flatten();
+    let local = (!has_lease).then(|| emergency_instance(shared, &invite)).flatten();
     if !has_lease && local.is_none() {
-        return turn_away(shared, invite, GuestRejection::Busy, Cause::FAILURE);
+        return reject_early(shared, invite, GuestRejection::Busy, Cause::FAILURE);
     }
-    let Some(permit) = permit(shared, &invite) else {
-        return turn_away(shared, invite, GuestRejection::Busy, Cause::CONGESTION);
+    let Some(permit) = acquire_call_permit(shared, &invite) else {
+        return reject_early(shared, invite, GuestRejection::Busy, Cause::CONGESTION);
     };
     let offer = match Offer::parse(invite.sdp().as_deref()) {
         Ok(offer) => offer,
-        Err(why) => return refuse_offer(shared, invite, &why),
+        Err(reason) => return reject_offer(shared, invite, &reason),
     };
     let Some((tenant, site)) = auth::tenant_of(shared, invite.request()) else {
-        return turn_away(shared, invite, GuestRejection::UnknownNumber, Cause::UNKNOWN_NUMBER);
+        return reject_early(shared, invite, GuestRejection::UnknownNumber, Cause::UNKNOWN_NUMBER);
     };
-    let names_leg = invite.request().headers.get(&HeaderName::Replaces).is_some();
+    let has_replaces = invite.request().headers.get(&HeaderName::Replaces).is_some();
     let to = match carrier::dialled_number(shared, &site, invite.request()) {
         Some(dialled) => shared.directories.for_site(&site).resolve(&site, &dialled),
         // An INVITE with Replaces targets our Contact, which has no number.
-        None if names_leg => String::new(),
-        None => return turn_away(shared, invite, GuestRejection::UnknownNumber, INCOMPLETE),
+        None if has_replaces => String::new(),
+        None => return reject_early(shared, invite, GuestRejection::UnknownNumber, INCOMPLETE),
     };
     if to.len() > limits::USER_BYTES_MAX {
-        return turn_away(shared, invite, GuestRejection::TooLong, NUMBER_TOO_LONG);
+        return reject_early(shared, invite, GuestRejection::TooLong, NUMBER_TOO_LONG);
     }
     let source = invite.flow().remote.ip();
     match auth::identify_sender(shared, &site, invite.request(), &invite.flow(), &to) {
-        SenderIdentity::Known(from) if from.number.len() > limits::USER_BYTES_MAX => {
+        SenderIdentity::Identified(from) if from.number.len() > limits::USER_BYTES_MAX => {
             let mut response = invite.response(400);
             response.reason = "Bad Request - the number in From is too long".to_owned();
-            shared.strangers.count_rejection(GuestRejection::TooLong);
+            shared.guests.count_rejection(GuestRejection::TooLong);
             invite.reject_without_retransmit(&response);
         }
-        SenderIdentity::Known(from)
-            if offer.t38_only().is_some() && (names_leg || !shared.state.read().answers_t38(&tenant, &from, &to)) =>
+        SenderIdentity::Identified(from)
+            if offer.t38_only().is_some() && (has_replaces || !shared.state.read().answers_t38(&tenant, &from, &to)) =>
         {
-            refuse_offer(shared, invite, &sdp::OfferRejection::NoAudio.into());
+            reject_offer(shared, invite, &sdp::OfferRejection::NoAudio.into());
         }
-        SenderIdentity::Known(from) if !media_policy::has_allowed_codec(&site, &from, &offer) => {
-            refuse_offer(shared, invite, &sdp::OfferRejection::NoCommonCodec.into());
+        SenderIdentity::Identified(from) if !media_policy::has_allowed_codec(&site, &from, &offer) => {
+            reject_offer(shared, invite, &sdp::OfferRejection::NoCommonCodec.into());
         }
-        SenderIdentity::Known(from) => {
-            let to = as_sent(shared, &site, (&from, invite.request()), to);
+        SenderIdentity::Identified(from) => {
+            let to = resolve_for_caller(shared, &site, (&from, invite.request()), to);
             let to = call_return::resolve_number(shared, &site, &from, to);
             let owner = local.unwrap_or(shared);
-            let Some(to) = admissible(owner, &site, &from, to) else {
-                return turn_away(shared, invite, GuestRejection::Busy, Cause::FAILURE);
+            let Some(to) = admissible_number(owner, &site, &from, to) else {
+                return reject_early(shared, invite, GuestRejection::Busy, Cause::FAILURE);
             };
             let line = (&from, to.as_str());
-            let refused = srtp_policy::rejection_reason(&site, line, &offer, &invite.flow());
-            let why = refused.as_ref().map(|(cause, _)| *cause);
-            rejections::on_offer(shared, (&tenant, &from, source), (&offer, why));
-            if let Some(refused) = refused {
-                return refuse_protection(shared, invite, refused);
+            let rejection = srtp_policy::rejection_reason(&site, line, &offer, &invite.flow());
+            let reason = rejection.as_ref().map(|(cause, _)| *cause);
+            rejections::on_offer(shared, (&tenant, &from, source), (&offer, reason));
+            if let Some(rejection) = rejection {
+                return reject_unencrypted(shared, invite, rejection);
             }
             shared.routes.record_call(&from, &invite.flow());
             let ack = missing_ack::required_ack_proof(shared, &site, &from, &invite.flow());
             // Acquire the permits before any await, to bound a caller's pending INVITEs.
-            let places = match places(shared, &invite, &site, &from, (&to, names_leg), ack) {
-                Ok(places) => places,
-                Err(refused) => {
-                    let is_help = calls_for_help(&site, &from, &to);
-                    return refuse_place(shared, invite, refused, is_help);
+            let permits = match acquire_permits(shared, &invite, &site, &from, (&to, has_replaces), ack) {
+                Ok(permits) => permits,
+                Err(rejection) => {
+                    let is_emergency = is_emergency_call(&site, &from, &to);
+                    return reject_over_limit(shared, invite, rejection, is_emergency);
                 }
             };
-            let ahead = replaces::unapplied_target_index(shared, invite.request(), &from);
-            let admitted = Admitted { tenant, site, from, to, offer, permit, places, ack, replaces: None };
-            let Some(index) = ahead else {
-                return enter(owner, invite, admitted);
+            let unapplied = replaces::unapplied_target_index(shared, invite.request(), &from);
+            let admitted = Admitted { tenant, site, from, to, offer, permit, permits, ack, replaces: None };
+            let Some(index) = unapplied else {
+                return start_commit(owner, invite, admitted);
             };
             let shared = Arc::clone(shared);
             task::spawn(async move {
                 replaces::catch_up(&shared, index).await;
-                enter(&shared, invite, admitted);
+                start_commit(&shared, invite, admitted);
             });
         }
         SenderIdentity::Challenge { stale } => {
             if !stale {
-                shared.no_account.on_challenged(&site, (source, wall()), &to);
+                shared.unknown_sources.on_challenged(&site, (source, wall()), &to);
             }
             let response = auth::challenge(shared, &site, invite.response(401), source, stale);
-            shared.strangers.count_rejection(GuestRejection::Challenged);
+            shared.guests.count_rejection(GuestRejection::Challenged);
             invite.reject_without_retransmit(&response);
         }
-        SenderIdentity::Misdirected => {
-            shared.strangers.count_rejection(GuestRejection::WrongPassword);
+        SenderIdentity::UriMismatch => {
+            shared.guests.count_rejection(GuestRejection::WrongPassword);
             let response = invite.response(400);
             invite.reject_without_retransmit(&response);
         }
-        SenderIdentity::Wrong => {
+        SenderIdentity::InvalidCredentials => {
             let response = auth::challenge(shared, &site, invite.response(401), source, false);
-            shared.strangers.count_rejection(GuestRejection::WrongPassword);
+            shared.guests.count_rejection(GuestRejection::WrongPassword);
             invite.reject_without_retransmit(&response);
         }
     }
 }
 
 /// The node-local instance that takes a call without quorum, if it may be an emergency call or callback.
-fn local_for<'s>(shared: &'s Shared, invite: &IncomingInvite) -> Option<&'s Arc<Shared>> {
-    let awaits = |one: &Shared| one.state.read().recent_emergency_callers(wall()).next().is_some();
-    let may_be =
-        is_for_help(shared, &invite.request().uri) || awaits(shared) || awaits(shared.survivability()?.telephony());
-    may_be.then(|| shared.local_instance()).flatten()
+fn emergency_instance<'s>(shared: &'s Shared, invite: &IncomingInvite) -> Option<&'s Arc<Shared>> {
+    let expects_callback = |instance: &Shared| instance.state.read().recent_emergency_callers(wall()).next().is_some();
+    let may_be_emergency =
+        is_emergency_uri(shared, &invite.request().uri) || expects_callback(shared) || expects_callback(shared.survivability()?.telephony());
+    may_be_emergency.then(|| shared.local_instance()).flatten()
 }
 
 /// The number to route. Without quorum or disk space, only emergency calls and their callbacks have one.
-fn admissible(owner: &Shared, site: &Site, from: &Caller, to: String) -> Option<String> {
-    if !owner.is_local && owner.has_disk_space() || calls_for_help(site, from, &to) {
+fn admissible_number(owner: &Shared, site: &Site, from: &Caller, to: String) -> Option<String> {
+    if !owner.is_local && owner.has_disk_space() || is_emergency_call(site, from, &to) {
         return Some(to);
     }
     let extension = owner.state.read().emergency_callback_target(site, (from, &to), wall());
@@ -217,16 +217,16 @@ fn admissible(owner: &Shared, site: &Site, from: &Caller, to: String) -> Option<
 }
 
 /// The permit for a new call. A node at capacity still has a small reserve for emergency calls.
-fn permit(shared: &Shared, invite: &IncomingInvite) -> Option<CallPermit> {
+fn acquire_call_permit(shared: &Shared, invite: &IncomingInvite) -> Option<CallPermit> {
     shared.limiter.try_acquire().or_else(|| {
-        let is_help = is_for_help(shared, &invite.request().uri);
-        is_help.then(|| shared.limiter.try_acquire_emergency()).flatten()
+        let is_emergency = is_emergency_uri(shared, &invite.request().uri);
+        is_emergency.then(|| shared.limiter.try_acquire_emergency()).flatten()
     })
 }
 
 /// The dialled number, resolved for this caller. For a caller who may not dial out, an unknown number gets no route
 /// prefix.
-fn as_sent(shared: &Shared, site: &Arc<Site>, (from, request): (&Caller, &Request), to: String) -> String {
+fn resolve_for_caller(shared: &Shared, site: &Arc<Site>, (from, request): (&Caller, &Request), to: String) -> String {
     if can_dial_out(site, from) {
         return to;
     }
@@ -238,180 +238,180 @@ fn as_sent(shared: &Shared, site: &Arc<Site>, (from, request): (&Caller, &Reques
 }
 
 /// Resolves any Replaces target, applies overload control, and commits the call.
-fn enter(shared: &Arc<Shared>, invite: IncomingInvite, mut admitted: Admitted) {
+fn start_commit(shared: &Arc<Shared>, invite: IncomingInvite, mut admitted: Admitted) {
     match replaces::target_leg(shared, invite.request(), &admitted.from) {
         Ok(replaces) => admitted.replaces = replaces,
-        Err(cause) => return turn_away(shared, invite, GuestRejection::UnknownNumber, cause),
+        Err(cause) => return reject_early(shared, invite, GuestRejection::UnknownNumber, cause),
     }
     let (site, from) = (&admitted.site, &admitted.from);
-    let is_certain = admitted.replaces.is_some() || calls_for_help(site, from, &admitted.to);
-    if !is_certain && !shared.is_local && overload::should_reject_call(shared, site, (from, &admitted.to)) {
-        return turn_away(shared, invite, GuestRejection::MediaCpu, Cause::CONGESTION);
+    let is_exempt = admitted.replaces.is_some() || is_emergency_call(site, from, &admitted.to);
+    if !is_exempt && !shared.is_local && overload::should_reject_call(shared, site, (from, &admitted.to)) {
+        return reject_early(shared, invite, GuestRejection::MediaCpu, Cause::CONGESTION);
     }
-    let claim = match &admitted.from.extension {
-        _ if is_certain => ArrivalPriority::Certain,
+    let priority = match &admitted.from.extension {
+        _ if is_exempt => ArrivalPriority::Exempt,
         Some(_) => admission_priority(invite.request()),
         // This caller is not authenticated by digest, so any Authorization header is irrelevant.
         None => ArrivalPriority::New,
     };
-    let Some(arrival) = shared.arriving.try_acquire(claim, Instant::now()) else {
-        return turn_away(shared, invite, GuestRejection::Busy, Cause::CONGESTION);
+    let Some(arrival) = shared.pending_calls.try_acquire(priority, Instant::now()) else {
+        return reject_early(shared, invite, GuestRejection::Busy, Cause::CONGESTION);
     };
     task::spawn(commit(Arc::clone(shared), invite, admitted, arrival));
 }
 
 /// Whether this is an emergency call. For a caller who may not dial out, the number is routed internally and gets no
 /// priority.
-fn calls_for_help(site: &Site, from: &Caller, to: &str) -> bool {
+fn is_emergency_call(site: &Site, from: &Caller, to: &str) -> bool {
     can_dial_out(site, from) && emergency_service(site, to).is_some()
 }
 
 /// Whether the caller retransmits the INVITE until it gets a response.
-fn is_repeated(invite: &IncomingInvite) -> bool {
+fn is_retransmitted(invite: &IncomingInvite) -> bool {
     invite.flow().protocol == Protocol::Udp && !invite.is_injected()
 }
 
 /// Rejects an unacceptable SDP offer.
-fn refuse_offer(shared: &Shared, invite: IncomingInvite, why: &NegotiateError) {
+fn reject_offer(shared: &Shared, invite: IncomingInvite, reason: &NegotiateError) {
     let response = invite.response(488);
-    warn_and_refuse(shared, invite, response, &why.to_string());
+    reject_with_warning(shared, invite, response, &reason.to_string());
 }
 
 /// Rejects a call whose signalling or media lacks the required encryption.
-fn refuse_protection(shared: &Shared, invite: IncomingInvite, (cause, why): (Cause, String)) {
+fn reject_unencrypted(shared: &Shared, invite: IncomingInvite, (cause, reason): (Cause, String)) {
     if cause == Cause::NOT_SECURE {
-        return turn_away(shared, invite, GuestRejection::InClear, cause);
+        return reject_early(shared, invite, GuestRejection::TlsRequired, cause);
     }
-    let response = refusal(&invite, cause);
-    warn_and_refuse(shared, invite, response, &why);
+    let response = rejection_response(&invite, cause);
+    reject_with_warning(shared, invite, response, &reason);
 }
 
-fn warn_and_refuse(shared: &Shared, invite: IncomingInvite, response: Response, why: &str) {
-    debug!(%why, "unacceptable SDP offer");
-    let warning = format!("304 strowger \"{}\"", why.replace('"', "'"));
+fn reject_with_warning(shared: &Shared, invite: IncomingInvite, response: Response, reason: &str) {
+    debug!(%reason, "unacceptable SDP offer");
+    let warning = format!("304 strowger \"{}\"", reason.replace('"', "'"));
     let response = response.with_header(HeaderName::Other("Warning".into()), warning);
-    shared.strangers.count_rejection(GuestRejection::Description);
+    shared.guests.count_rejection(GuestRejection::UnacceptableOffer);
     invite.reject_without_retransmit(&response);
 }
 
 #[derive(Default)]
 pub struct CallPermits {
     /// For a guest: a guest call slot, held for the lifetime of the leg.
-    pub stranger: Option<GuestPermit>,
+    pub guest: Option<GuestPermit>,
     /// For a static device or a trunk over UDP: an unacknowledged call slot.
-    pub unconfirmed: Option<UnackedPermit>,
+    pub unacked: Option<UnackedPermit>,
     /// For any other extension: ports from its RTP quota, held for the lifetime of the leg.
     pub ports: Option<RtpPortPermit>,
 }
 
 /// Acquires the permits that a call needs on this node. On rejection, nothing is proposed.
-fn places(
+fn acquire_permits(
     shared: &Shared,
     invite: &IncomingInvite,
     site: &Site,
     from: &Caller,
-    (to, names_leg): (&str, bool),
+    (to, has_replaces): (&str, bool),
     ack: AckProof,
 ) -> Result<CallPermits, (GuestRejection, Cause)> {
     let tenant = &site.tenant;
-    let (is_emergency, turned_away) = {
+    let (is_emergency, limit_cause) = {
         let state = shared.state.read();
         // The site may answer an emergency number internally, but only during opening hours.
         let destination = route(site, |hours| state.is_open(tenant, hours), from, to);
         let is_emergency = matches!(destination, Destination::Emergency { .. });
         (is_emergency, state.unlogged_limit_rejection(tenant, from, &destination))
     };
-    if let Some(cause) = turned_away {
-        return Err((GuestRejection::Crowded, cause));
+    if let Some(cause) = limit_cause {
+        return Err((GuestRejection::ExtensionCallLimit, cause));
     }
     let source = invite.flow().remote.ip();
-    if from.extension.is_none() && names_leg {
+    if from.extension.is_none() && has_replaces {
         // A Replaces INVITE has no number for which a trunk call could be refused, and a guest can never replace a leg.
         return Ok(CallPermits::default());
     }
     let Some(extension) = &from.extension else {
-        let stranger = place(shared, invite, tenant, from, to)?;
+        let guest = guest_permit(shared, invite, tenant, from, to)?;
         let trunk = from.trunk.as_ref();
-        let trunk = trunk.filter(|_| ack != AckProof::Unneeded && !is_emergency);
-        let unconfirmed = trunk.map(|trunk| place_over(shared, site, trunk));
-        return Ok(CallPermits { stranger, unconfirmed: unconfirmed.transpose()?, ..CallPermits::default() });
+        let trunk = trunk.filter(|_| ack != AckProof::NotRequired && !is_emergency);
+        let unacked = trunk.map(|trunk| trunk_permit(shared, site, trunk));
+        return Ok(CallPermits { guest, unacked: unacked.transpose()?, ..CallPermits::default() });
     };
-    let (own, now) = ((tenant.clone(), extension.clone()), Instant::now());
-    let begins = if is_emergency { RateLimitedRequest::EmergencyCall } else { RateLimitedRequest::Call };
+    let (extension_key, now) = ((tenant.clone(), extension.clone()), Instant::now());
+    let kind = if is_emergency { RateLimitedRequest::EmergencyCall } else { RateLimitedRequest::Call };
     let is_trusted = shared.trusts(source);
-    if !is_trusted && !shared.extensions.admit_request(begins, &own, source, now) {
-        return Err((GuestRejection::ExtensionTooFast, Cause::CONGESTION));
+    if !is_trusted && !shared.extension_limits.admit_request(kind, &extension_key, source, now) {
+        return Err((GuestRejection::ExtensionRateLimited, Cause::CONGESTION));
     }
     if is_emergency {
         // Fail fast if there is no port. The state machine decides who gets the last ones.
-        let ports = shared.extensions.admit_emergency(&own);
-        let ports = ports.ok_or((GuestRejection::Crowded, Cause::CONGESTION))?;
+        let ports = shared.extension_limits.admit_emergency(&extension_key);
+        let ports = ports.ok_or((GuestRejection::ExtensionCallLimit, Cause::CONGESTION))?;
         return Ok(CallPermits { ports: Some(ports), ..CallPermits::default() });
     }
     if !is_trusted
-        && !names_leg
-        && shared.extensions.is_rejected_often(&own, now)
+        && !has_replaces
+        && shared.extension_limits.is_rejected_often(&extension_key, now)
         && let Some(cause) = shared.state.read().predict_rejection(tenant, from, to)
     {
-        return Err((GuestRejection::RefusedOften, cause));
+        return Err((GuestRejection::RepeatedlyRejected, cause));
     }
-    places_of(shared, &own, source)
+    extension_permits(shared, &extension_key, source)
 }
 
 /// Reserves an unacknowledged call slot on a trunk.
-fn place_over(shared: &Shared, site: &Site, trunk: &TrunkName) -> Result<UnackedPermit, (GuestRejection, Cause)> {
+fn trunk_permit(shared: &Shared, site: &Site, trunk: &TrunkName) -> Result<UnackedPermit, (GuestRejection, Cause)> {
     let channels = site.trunks.get(trunk).map_or(0, |spec| spec.channels);
     let trunk = (site.tenant.clone(), trunk.clone());
-    if shared.extensions.is_near_unacked_limit(&trunk, channels) {
+    if shared.extension_limits.is_near_unacked_limit(&trunk, channels) {
         missing_ack::evict_oldest(shared, &trunk);
     }
-    let unconfirmed = shared.extensions.reserve_unacked_trunk(trunk, channels);
-    unconfirmed.ok_or((GuestRejection::Unconfirmed, Cause::CONGESTION))
+    let unacked = shared.extension_limits.reserve_unacked_trunk(trunk, channels);
+    unacked.ok_or((GuestRejection::UnackedLimit, Cause::CONGESTION))
 }
 
 /// The permits for a call from an extension.
-fn places_of(
+fn extension_permits(
     shared: &Shared,
-    own: &TenantKey<Extension>,
+    extension_key: &TenantKey<Extension>,
     source: IpAddr,
 ) -> Result<CallPermits, (GuestRejection, Cause)> {
-    let (is_fixed, begun) = {
+    let (is_fixed, live_calls) = {
         let state = shared.state.read();
-        (state.is_fixed_device(own), state.originated_call_count(own))
+        (state.is_fixed_device(extension_key), state.originated_call_count(extension_key))
     };
     if !is_fixed {
         // This applies to trusted networks too, which may contain a proxy with many phones behind it.
-        let ports = shared.extensions.admit_call(own, begun);
-        let ports = ports.ok_or((GuestRejection::Crowded, Cause::CROWDED))?;
+        let ports = shared.extension_limits.admit_call(extension_key, live_calls);
+        let ports = ports.ok_or((GuestRejection::ExtensionCallLimit, Cause::CALL_LIMIT))?;
         return Ok(CallPermits { ports: Some(ports), ..CallPermits::default() });
     }
     if shared.trusts(source) {
         return Ok(CallPermits::default());
     }
-    let unconfirmed = shared.extensions.reserve_unacked_device(source, &own.1);
-    let unconfirmed = unconfirmed.ok_or((GuestRejection::Unconfirmed, Cause::CONGESTION))?;
-    Ok(CallPermits { unconfirmed: Some(unconfirmed), ..CallPermits::default() })
+    let unacked = shared.extension_limits.reserve_unacked_device(source, &extension_key.1);
+    let unacked = unacked.ok_or((GuestRejection::UnackedLimit, Cause::CONGESTION))?;
+    Ok(CallPermits { unacked: Some(unacked), ..CallPermits::default() })
 }
 
 /// Rejects a call that got no permit. A rate-limited emergency call is dropped instead if the phone retransmits, so
 /// that a retransmission can be admitted.
-fn refuse_place(shared: &Shared, invite: IncomingInvite, (why, cause): (GuestRejection, Cause), is_help: bool) {
-    if is_help && why == GuestRejection::ExtensionTooFast && is_repeated(&invite) {
-        shared.strangers.count_rejection(why);
+fn reject_over_limit(shared: &Shared, invite: IncomingInvite, (reason, cause): (GuestRejection, Cause), is_emergency: bool) {
+    if is_emergency && reason == GuestRejection::ExtensionRateLimited && is_retransmitted(&invite) {
+        shared.guests.count_rejection(reason);
         return invite.discard();
     }
     // Only guests hit this limit, and spoofed calls may have exhausted it.
-    if why == GuestRejection::TooFast
-        && let Some(question) = return_routability::challenge(shared, &invite)
+    if reason == GuestRejection::RateLimited
+        && let Some(redirect) = return_routability::challenge(shared, &invite)
     {
-        shared.strangers.count_rejection(GuestRejection::SentBack);
-        return invite.reject_stateless(&question);
+        shared.guests.count_rejection(GuestRejection::Redirected);
+        return invite.reject_stateless(&redirect);
     }
-    turn_away(shared, invite, why, cause);
+    reject_early(shared, invite, reason, cause);
 }
 
 /// Reserves a guest call slot; `None` if the caller needs none.
-fn place(
+fn guest_permit(
     shared: &Shared,
     invite: &IncomingInvite,
     tenant: &TenantId,
@@ -424,20 +424,20 @@ fn place(
     if from.is_authenticated() {
         return Ok(None);
     }
-    if invite.raw().len() > limits::STRANGER_INVITE_BYTES_MAX {
+    if invite.raw().len() > limits::GUEST_INVITE_BYTES_MAX {
         return Err((GuestRejection::TooLong, MESSAGE_TOO_LONG));
     }
     let flow = invite.flow();
     let (source, address) = (flow.remote.ip(), shared.primary_address(flow.local.ip()));
-    let is_there = return_routability::is_verified(shared, &flow, &invite.request().uri);
-    let place = match shared.admit_guest((source, is_there), address) {
+    let is_verified = return_routability::is_verified(shared, &flow, &invite.request().uri);
+    let permit = match shared.admit_guest((source, is_verified), address) {
         // This source's calls on other nodes count too.
         Ok(Some(_)) if shared.state.read().is_at_guest_limit(source) => Err(GuestRejection::TooManyCalls),
-        known => known,
+        other => other,
     };
-    place.map_err(|why| match why {
-        GuestRejection::TooManyCalls => (why, Cause::STRANGERS),
-        _ => (why, Cause::CONGESTION),
+    permit.map_err(|reason| match reason {
+        GuestRejection::TooManyCalls => (reason, Cause::GUEST_CALL_LIMIT),
+        _ => (reason, Cause::CONGESTION),
     })
 }
 
@@ -448,7 +448,7 @@ struct Admitted {
     to: String,
     offer: Offer,
     permit: CallPermit,
-    places: CallPermits,
+    permits: CallPermits,
     /// Whether the caller must confirm its address with an ACK.
     ack: AckProof,
     /// The leg named in the Replaces header.
@@ -458,24 +458,24 @@ struct Admitted {
 async fn commit(shared: Arc<Shared>, invite: IncomingInvite, admitted: Admitted, arrival: ArrivalPermit) {
     let address = shared.primary_address(invite.flow().local.ip());
     let Some(epoch) = shared.held_epoch(address) else {
-        return leave_to_new_holder(&shared, invite, false);
+        return defer_to_new_holder(&shared, invite, false);
     };
     let called = called_e164(&admitted.site, &admitted.from, &admitted.to);
-    let known_as = match called {
+    let external_numbers = match called {
         Some(_) => Vec::new(),
         None => external_numbers(&admitted.site, &admitted.from),
     };
     let source = invite.flow().remote.ip();
-    let far = FarEnd::for_caller(&admitted.site, &admitted.from, source);
-    let is_stranger = !admitted.from.is_authenticated();
+    let far_end = FarEnd::for_caller(&admitted.site, &admitted.from, source);
+    let is_unauthenticated = !admitted.from.is_authenticated();
     let extension = admitted.from.extension.clone();
     let extension = extension.map(|extension| (admitted.tenant.clone(), extension));
     let trunk = admitted.from.trunk.clone();
     let trunk = trunk.map(|trunk| (admitted.tenant.clone(), trunk));
-    let by_carrier = trunk.clone().map(|trunk| (trunk, admitted.to.clone()));
-    let kept = StoredInvite::from_invite(&invite, epoch);
-    let checkpoint = |kept: StoredInvite| {
-        let checkpoint = Checkpoint::Invite(kept);
+    let dialled_did = trunk.clone().map(|trunk| (trunk, admitted.to.clone()));
+    let stored = StoredInvite::from_invite(&invite, epoch);
+    let checkpoint = |stored: StoredInvite| {
+        let checkpoint = Checkpoint::Invite(stored);
         checkpoint.encode(SrtpCheckpoint::default(), &shared.vault)
     };
     let received_at = shared.state.read().has_level(3).then(wall);
@@ -489,37 +489,37 @@ async fn commit(shared: Arc<Shared>, invite: IncomingInvite, admitted: Admitted,
         sip_call_id: invite.request().headers.call_id().to_owned(),
         remote: contact(invite.request()),
         called,
-        checkpoint: kept.clone().map(checkpoint),
+        checkpoint: stored.clone().map(checkpoint),
         replaces: admitted.replaces,
-        known_as,
+        external_numbers,
         data: match admitted.from.trunk.is_some() && shared.state.read().has_level(2) {
             true => super::carrier_data::parse_variables(&invite.request().headers, &admitted.site.numbering),
             false => Default::default(),
         },
-        is_stranger: is_stranger && !shared.trusts(source) && !is_this_machine(source),
+        is_guest: is_unauthenticated && !shared.trusts(source) && !is_local_host(source),
         received_at,
-        source: admitted.places.stranger.as_ref().map(|_| source),
+        source: admitted.permits.guest.as_ref().map(|_| source),
         ack: admitted.ack,
     });
-    let proposal = shared.commands.propose_with_retry(&command, strowger_actors::limits::ARRIVAL);
+    let proposal = shared.commands.propose_with_retry(&command, strowger_actors::limits::ARRIVAL_TIMEOUT);
     tokio::pin!(proposal);
-    let mut told = false;
+    let mut sent_trying = false;
     let reply = tokio::select! {
         reply = &mut proposal => reply,
         () = tokio::time::sleep(TRYING_AFTER) => {
             invite.trying();
-            told = true;
+            sent_trying = true;
             proposal.await
         }
     };
     arrival.committed(Instant::now());
     // Quorum was lost within the lease.
-    if let Err(why) = reply
-        && calls_for_help(&admitted.site, &admitted.from, &admitted.to)
+    if let Err(reason) = reply
+        && is_emergency_call(&admitted.site, &admitted.from, &admitted.to)
         && let Some(local) = shared.local_instance()
     {
-        enter(local, invite, admitted);
-        if let (CommandError::Unknown(request), Some(permit)) = (why, shared.limiter.try_acquire_emergency()) {
+        start_commit(local, invite, admitted);
+        if let (CommandError::Unknown(request), Some(permit)) = (reason, shared.limiter.try_acquire_emergency()) {
             withdraw(&shared, request, Arc::new(AtomicBool::new(true)), permit).await;
         }
         return;
@@ -532,17 +532,17 @@ async fn commit(shared: Arc<Shared>, invite: IncomingInvite, admitted: Admitted,
             };
             invite.trying();
             let sink = leg_events::sink(&shared, leg);
-            let offered = (admitted.offer, kept);
+            let offered = (admitted.offer, stored);
             let address = shared.address_facing(address, &invite.flow());
-            shared.legs.insert_incoming(leg, call, address, far, offered);
-            shared.legs.attach_permits(leg, admitted.places);
+            shared.legs.insert_incoming(leg, call, address, far_end, offered);
+            shared.legs.attach_permits(leg, admitted.permits);
             match invite.accept(token, sink) {
                 Ok(sip) => {
                     carrier::configure_leg(&shared, trunk.as_ref(), &sip);
                     legs::on_accepted(&shared, leg, sip);
                 }
-                Err(why) => {
-                    debug!(%call, %why, "caller hung up during call admission");
+                Err(reason) => {
+                    debug!(%call, %reason, "caller hung up during call admission");
                     legs::on_caller_lost(&shared, leg);
                 }
             }
@@ -551,42 +551,42 @@ async fn commit(shared: Arc<Shared>, invite: IncomingInvite, admitted: Admitted,
             call_registry.admit(call, leg, admitted.permit).await;
             legs::on_actor_started(&shared, leg);
         }
-        Ok(Reply::CallRefused(cause)) if is_stranger => {
-            turn_away(&shared, invite, GuestRejection::from_cause(cause), cause);
+        Ok(Reply::CallRefused(cause)) if is_unauthenticated => {
+            reject_early(&shared, invite, GuestRejection::from_cause(cause), cause);
         }
         Ok(Reply::CallRefused(cause)) => {
             if let Some(extension) = extension {
-                shared.extensions.record_rejection(extension, Instant::now());
+                shared.extension_limits.record_rejection(extension, Instant::now());
             }
-            if let Some(number) = by_carrier.filter(|_| cause == Cause::UNKNOWN_NUMBER) {
-                let (conditions, state) = (&shared.conditions, shared.state.read());
-                shared.lost_callers.record_call(conditions, &state, number);
+            if let Some(number) = dialled_did.filter(|_| cause == Cause::UNKNOWN_NUMBER) {
+                let (alarms, state) = (&shared.alarms, shared.state.read());
+                shared.unknown_dids.record_call(alarms, &state, number);
             }
-            refuse(invite, cause);
+            reject(invite, cause);
         }
-        Ok(Reply::Refused(Rejection::Stale)) => leave_to_new_holder(&shared, invite, told),
+        Ok(Reply::Refused(Rejection::Stale)) => defer_to_new_holder(&shared, invite, sent_trying),
         Ok(other) => {
             debug!(?other, "call not admitted");
-            refuse(invite, Cause::FAILURE);
+            reject(invite, Cause::FAILURE);
         }
         Err(CommandError::Unknown(request)) => {
-            let response = refusal(&invite, Cause::FAILURE);
-            let refusal_known = invite.reject(&response);
-            withdraw(&shared, request, refusal_known, admitted.permit).await;
+            let response = rejection_response(&invite, Cause::FAILURE);
+            let rejection_acked = invite.reject(&response);
+            withdraw(&shared, request, rejection_acked, admitted.permit).await;
         }
         // `ReplyExpired`: the outcome was evicted by this node's later proposals.
-        Err(CommandError::NoQuorum | CommandError::Forgotten) => refuse(invite, Cause::FAILURE),
-        Err(why) => {
-            warn!(%why, "call admission failed");
-            refuse(invite, INTERNAL_ERROR);
+        Err(CommandError::NoQuorum | CommandError::ReplyExpired) => reject(invite, Cause::FAILURE),
+        Err(reason) => {
+            warn!(%reason, "call admission failed");
+            reject(invite, INTERNAL_ERROR);
         }
     }
 }
 
 /// Withdraws a call whose commit outcome is unknown, so that it does not ring.
-async fn withdraw(shared: &Shared, request: RequestId, refusal_known: Arc<AtomicBool>, permit: CallPermit) {
+async fn withdraw(shared: &Shared, request: RequestId, rejection_acked: Arc<AtomicBool>, permit: CallPermit) {
     let withdrawal =
-        Withdrawal { commands: shared.commands.clone(), state: shared.state.clone(), request, refusal_known, permit };
+        Withdrawal { commands: shared.commands.clone(), state: shared.state.clone(), request, rejection_acked, permit };
     if let Some(call) = withdrawal.run().await
         && let Some(call_registry) = shared.call_registry()
     {
@@ -599,12 +599,12 @@ fn contact(request: &Request) -> Option<String> {
 }
 
 /// Counts a rejection, and responds without retransmission, since the caller may be unauthenticated.
-fn turn_away(shared: &Shared, invite: IncomingInvite, why: GuestRejection, cause: Cause) {
-    shared.strangers.count_rejection(why);
-    if why == GuestRejection::TooManyCalls {
+fn reject_early(shared: &Shared, invite: IncomingInvite, reason: GuestRejection, cause: Cause) {
+    shared.guests.count_rejection(reason);
+    if reason == GuestRejection::TooManyCalls {
         rejections::on_guest_limit(shared, invite.flow().remote.ip());
     }
-    let response = refusal(&invite, cause);
+    let response = rejection_response(&invite, cause);
     invite.reject_without_retransmit(&response);
 }
 
@@ -615,27 +615,27 @@ fn turn_away(shared: &Shared, invite: IncomingInvite, why: GuestRejection, cause
 /// An INVITE relayed by another node is rejected: it could bounce between nodes that disagree on the holder, and that
 /// node may have sent a 100. So is a cancelled INVITE, since the new holder would not know of the CANCEL, and would
 /// ring.
-fn leave_to_new_holder(shared: &Shared, invite: IncomingInvite, told: bool) {
+fn defer_to_new_holder(shared: &Shared, invite: IncomingInvite, sent_trying: bool) {
     if invite.is_cancelled() {
-        return refuse(invite, Cause::CANCELLED);
+        return reject(invite, Cause::CANCELLED);
     }
     let flow = invite.flow();
-    let may_leave = is_repeated(&invite);
-    let is_passed_on = may_leave && peer_relay::forward_to_new_holder(shared, flow, &invite.raw());
-    if is_passed_on || (may_leave && !told) {
+    let will_retransmit = is_retransmitted(&invite);
+    let is_forwarded = will_retransmit && peer_relay::forward_to_new_holder(shared, flow, &invite.raw());
+    if is_forwarded || (will_retransmit && !sent_trying) {
         invite.discard();
     } else {
-        refuse(invite, Cause::FAILURE);
+        reject(invite, Cause::FAILURE);
     }
 }
 
-fn refuse(invite: IncomingInvite, cause: Cause) {
-    let response = refusal(&invite, cause);
+fn reject(invite: IncomingInvite, cause: Cause) {
+    let response = rejection_response(&invite, cause);
     invite.reject(&response);
 }
 
 /// The response for a cause, with a Reason header, and Retry-After for 503.
-fn refusal(invite: &IncomingInvite, cause: Cause) -> Response {
+fn rejection_response(invite: &IncomingInvite, cause: Cause) -> Response {
     let mut response = invite.response(cause.status);
     if let Some(phrase) = reason_phrase(cause) {
         response.reason = phrase.to_owned();
@@ -650,15 +650,15 @@ fn refusal(invite: &IncomingInvite, cause: Cause) -> Response {
 /// Phones display the reason phrase.
 fn reason_phrase(cause: Cause) -> Option<&'static str> {
     Some(match cause {
-        Cause::CALLS_OUT => "Too many calls over trunks",
-        Cause::CROWDED => "Too many calls at once",
-        Cause::QUEUED => "Too many calls in queues",
-        Cause::NOTHING_THERE => "No call to pick up there",
-        Cause::UNENCRYPTED => "The sound has to be encrypted",
+        Cause::OUTBOUND_CALL_LIMIT => "Outbound call limit reached",
+        Cause::CALL_LIMIT => "Concurrent call limit reached",
+        Cause::QUEUED_CALL_LIMIT => "Queued call limit reached",
+        Cause::NO_CALL_TO_PICK_UP => "No call to pick up",
+        Cause::UNENCRYPTED => "SRTP required",
         Cause::NOT_SECURE => auth::NOT_SECURE,
-        Cause::LIMIT => "No calls outside are left",
-        Cause::NUMBER_CLOSED => "This number is closed",
-        Cause::HOURS_CLOSED => "No calls outside at this time",
+        Cause::LIMIT => "Spending limit reached",
+        Cause::NUMBER_BARRED => "Number barred",
+        Cause::HOURS_BARRED => "Outbound calls barred at this time",
         _ => return None,
     })
 }

@@ -9,16 +9,16 @@ use strowger_sip::message::HeaderName;
 use strowger_state::State;
 
 /// Whether this party's phones are asked to auto-answer the call.
-fn is_asked(state: &State, call: &CallRow, role: &LegRole) -> bool {
+fn should_auto_answer(state: &State, call: &CallRow, role: &LegRole) -> bool {
     let mut legs = call.legs.iter().filter(|leg| leg.is_live());
-    if legs.any(|leg| leg.answers && leg.role == *role) {
+    if legs.any(|leg| leg.auto_answer && leg.role == *role) {
         return true;
     }
     let agent = match role {
         LegRole::Agent(agent) => agent,
-        LegRole::Supervisor(at) => {
-            let mut listeners = call.listeners.iter();
-            return listeners.any(|one| one.at == *at && one.auto_answer);
+        LegRole::Supervisor(extension) => {
+            let mut monitors = call.monitors.iter();
+            return monitors.any(|monitor| monitor.extension == *extension && monitor.auto_answer);
         }
         LegRole::Caller | LegRole::Extension(_) | LegRole::Trunk(..) => {
             return call.requests_auto_answer();
@@ -27,13 +27,13 @@ fn is_asked(state: &State, call: &CallRow, role: &LegRole) -> bool {
     let row = state.agents.get(&(call.tenant.clone(), agent.clone()));
     let site = state.site(&call.tenant);
     let spec = site.and_then(|site| site.agents.get(agent));
-    spec.is_some_and(|spec| spec.auto_answer) && !row.is_some_and(|row| row.seated_by_other)
+    spec.is_some_and(|spec| spec.auto_answer) && !row.is_some_and(|row| row.signed_in_by_supervisor)
 }
 
 /// The auto-answer headers for a leg. Phones support different ones; those that support none ring normally. Without
 /// auto-answer, Alert-Info carries the call's distinctive ring.
 pub fn headers(state: &State, call: &CallRow, role: &LegRole, host: &str) -> Vec<(HeaderName, String)> {
-    if !is_asked(state, call, role) {
+    if !should_auto_answer(state, call, role) {
         let ring = state.alert_info(call, role);
         return ring.map(|value| (HeaderName::AlertInfo, value.to_owned())).into_iter().collect();
     }

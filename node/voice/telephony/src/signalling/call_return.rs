@@ -23,21 +23,21 @@ pub fn resolve_number(shared: &Shared, site: &Arc<Site>, from: &Caller, dialled:
     {
         return code.to_owned();
     }
-    if FeatureCode::for_site(site, &dialled) != Some(FeatureCode::CallAgain) {
+    if FeatureCode::for_site(site, &dialled) != Some(FeatureCode::Redial) {
         return dialled;
     }
     let last = {
         let state = shared.state.read();
-        let station = (site.tenant.clone(), extension.clone());
-        state.last_caller(&station).map(str::to_owned)
+        let extension_key = (site.tenant.clone(), extension.clone());
+        state.last_caller(&extension_key).map(str::to_owned)
     };
     // If there is no number, the code is routed unchanged, and reports that to the phone.
     let directory = shared.directories.for_site(site);
-    last.and_then(|last| callable(site, &directory, from, last)).unwrap_or(dialled)
+    last.and_then(|last| returnable_number(site, &directory, from, last)).unwrap_or(dialled)
 }
 
 /// The number as this extension would dial it; `None` if it must not be dialled automatically.
-fn callable(site: &Site, directory: &Directory, from: &Caller, text: String) -> Option<String> {
+fn returnable_number(site: &Site, directory: &Directory, from: &Caller, text: String) -> Option<String> {
     let number = Subscriber::without_context(text);
     let to = directory.resolve(site, &number);
     match route(site, |_| true, from, &to) {
@@ -77,23 +77,23 @@ mod tests {
     }
 
     #[test]
-    fn caller_cannot_choose_a_code_or_an_emergency_number() {
+    fn call_return_rejects_codes_and_emergency_numbers() {
         let site = site();
         let (directory, from) = (Directory::from_site(&site), Caller::from_extension("1001".into()));
-        let called = |text: &str| callable(&site, &directory, &from, text.to_owned());
+        let called = |text: &str| returnable_number(&site, &directory, &from, text.to_owned());
         assert_eq!(called("+4930123456").as_deref(), Some("030123456"));
         assert_eq!(called("1002").as_deref(), Some("1002"));
-        for wrong in ["*710900123456", "*12", "112", "0112", "anonymous", ""] {
-            assert_eq!(called(wrong), None, "{wrong}");
+        for forbidden in ["*710900123456", "*12", "112", "0112", "anonymous", ""] {
+            assert_eq!(called(forbidden), None, "{forbidden}");
         }
     }
 
     #[test]
-    fn caller_cannot_have_a_closed_number_called() {
+    fn call_return_respects_call_barring() {
         let site = Arc::new(site());
         let mut state = State::default();
         state.sites.insert(Arc::new(SiteRow {
-            tenures: Arc::default(),
+            ownership_history: Arc::default(),
             delegated_routes: [].into(),
             version: 1,
             applied_at: TimeMs(0),
@@ -103,10 +103,10 @@ mod tests {
         let (directory, from) = (Directory::from_site(&site), Caller::from_extension("1001".into()));
         for (last, refused) in [
             ("+4930123456", None),
-            ("+442071234567", Some(Cause::NUMBER_CLOSED)),
-            ("+499001234567", Some(Cause::NUMBER_CLOSED)),
+            ("+442071234567", Some(Cause::NUMBER_BARRED)),
+            ("+499001234567", Some(Cause::NUMBER_BARRED)),
         ] {
-            let to = callable(&site, &directory, &from, last.to_owned()).expect(last);
+            let to = returnable_number(&site, &directory, &from, last.to_owned()).expect(last);
             let found = state.predict_rejection(&site.tenant, &from, &to);
             assert_eq!(found, refused, "{last}");
         }

@@ -53,8 +53,8 @@ impl Hop {
             return Some("anonymous".to_owned());
         }
         let number = Subscriber::from_uri(&self.from.uri)?.number();
-        let fits = number.len() <= limits::USER_BYTES_MAX && !number.contains(char::is_control);
-        fits.then(|| numbering::e164(plan, &number).map_or(number, |number| number.to_string()))
+        let is_storable = number.len() <= limits::USER_BYTES_MAX && !number.contains(char::is_control);
+        is_storable.then(|| numbering::e164(plan, &number).map_or(number, |number| number.to_string()))
     }
 }
 
@@ -74,8 +74,8 @@ fn diversions(headers: &Headers) -> Vec<Hop> {
 fn history(headers: &Headers) -> Vec<Hop> {
     let entries: Vec<NameAddr> =
         headers.list(&HeaderName::HistoryInfo).into_iter().filter_map(NameAddr::parse).collect();
-    let names_history = |text: &str| text.to_ascii_lowercase().contains("history");
-    let is_all_private = headers.get_all(&HeaderName::Privacy).any(names_history);
+    let mentions_history = |text: &str| text.to_ascii_lowercase().contains("history");
+    let is_all_private = headers.get_all(&HeaderName::Privacy).any(mentions_history);
     let hop = |(at, previous): (usize, &NameAddr)| {
         let target = entries.get(at + 1);
         let parent = target.and_then(|target| target.param("mp"));
@@ -84,30 +84,30 @@ fn history(headers: &Headers) -> Vec<Hop> {
         let escaped = from.uri.headers.to_ascii_lowercase().replace("%3b", ";").replace("%3d", "=");
         let cause = target.and_then(|target| parameter(&target.uri.to_string(), "cause"));
         let cause = cause.or_else(|| parameter(&escaped, "cause"))?;
-        Some(Hop { from: from.clone(), reason: reason(&cause), is_private: is_all_private || names_history(&escaped) })
+        Some(Hop { from: from.clone(), reason: reason(&cause), is_private: is_all_private || mentions_history(&escaped) })
     };
     entries.iter().enumerate().filter_map(hop).collect()
 }
 
-fn reason(word_or_cause: &str) -> &'static str {
-    let known = REASONS.iter().find(|(word, causes)| *word == word_or_cause || causes.contains(&word_or_cause));
-    known.map_or("unknown", |(word, _)| word)
+fn reason(name_or_cause: &str) -> &'static str {
+    let known = REASONS.iter().find(|(name, causes)| *name == name_or_cause || causes.contains(&name_or_cause));
+    known.map_or("unknown", |(name, _)| name)
 }
 
 /// The result and the attestation level. Display names are ignored, because callers choose them.
 fn verification(headers: &Headers) -> (Option<&'static str>, Option<String>) {
-    let named = |name: &str| headers.get(&HeaderName::from_text(name)).map(|value| value.trim().to_ascii_lowercase());
+    let header = |name: &str| headers.get(&HeaderName::from_text(name)).map(|value| value.trim().to_ascii_lowercase());
     let asserted = headers.list(&HeaderName::PAssertedIdentity).into_iter().filter_map(NameAddr::parse);
     let verstat = asserted
         .chain(headers.from())
         .find_map(|party| parameter(&format!("{}{}", party.uri, party.params), "verstat"))
-        .or_else(|| named("X-Twilio-VerStat"))
+        .or_else(|| header("X-Twilio-VerStat"))
         .unwrap_or_default();
     let results =
         [("tn-validation-passed", "passed"), ("tn-validation-failed", VERSTAT_FAILED), ("no-tn-validation", "none")];
     let result = results.into_iter().find(|(prefix, _)| verstat.starts_with(prefix));
     let suffix = verstat.split('-').nth(3).map(str::to_owned);
-    let level = suffix.or_else(|| named("Attestation-Info")).or_else(|| named("P-Attestation-Indicator"));
+    let level = suffix.or_else(|| header("Attestation-Info")).or_else(|| header("P-Attestation-Indicator"));
     let level = level.map(|level| level.to_ascii_uppercase()).filter(|level| matches!(level.as_str(), "A" | "B" | "C"));
     (result.map(|(_, result)| result), level)
 }
@@ -162,7 +162,7 @@ mod tests {
     }
 
     #[test]
-    fn verstat_is_found_wherever_carriers_put_it() {
+    fn verstat_is_parsed_from_every_known_header() {
         for (lines, expected) in [
             ("P-Asserted-Identity: <sip:+15551234567;verstat=TN-Validation-Failed@c;user=phone>", "failed"),
             ("P-Asserted-Identity: <tel:+15551234567;verstat=No-TN-Validation>", "none"),

@@ -29,7 +29,7 @@ impl SipHandler {
         Self { shared }
     }
 
-    fn of(&self, token: LegToken) -> &Arc<Shared> {
+    fn instance(&self, token: LegToken) -> &Arc<Shared> {
         self.shared.instance_for(peer_relay::leg_of(token))
     }
 }
@@ -53,12 +53,12 @@ impl Handler for SipHandler {
         admission::admit(&self.shared, invite);
     }
 
-    fn is_too_busy(&self, invite: &Request) -> bool {
+    fn is_overloaded(&self, invite: &Request) -> bool {
         admission::is_too_busy(&self.shared, invite)
     }
 
-    fn should_shed(&self, to: &Uri, room: FloodBudget) -> bool {
-        admission::should_shed(&self.shared, to, room)
+    fn should_shed(&self, to: &Uri, budget: FloodBudget) -> bool {
+        admission::should_shed(&self.shared, to, budget)
     }
 
     fn on_rejection_ack_timeout(&self, source: IpAddr) {
@@ -66,7 +66,7 @@ impl Handler for SipHandler {
     }
 
     fn on_unrouted(&self, token: LegToken, raw: &[u8], flow: Flow) -> bool {
-        peer_relay::forward_to_owner(self.of(token), token, raw, flow)
+        peer_relay::forward_to_owner(self.instance(token), token, raw, flow)
     }
 
     fn is_failover_pending(&self, call_id: &str) -> bool {
@@ -74,7 +74,7 @@ impl Handler for SipHandler {
     }
 
     fn on_orphaned_leg(&self, token: LegToken) -> bool {
-        peer_relay::is_call_ended(self.of(token), token)
+        peer_relay::is_call_ended(self.instance(token), token)
     }
 
     fn on_orphaned_leg_ended(&self, token: LegToken) {
@@ -82,15 +82,15 @@ impl Handler for SipHandler {
     }
 
     fn credentials(&self, token: LegToken) -> Option<Credentials> {
-        orphaned_legs::credentials(self.of(token), peer_relay::leg_of(token))
+        orphaned_legs::credentials(self.instance(token), peer_relay::leg_of(token))
     }
 
     fn flow_resolver(&self, token: LegToken) -> Option<FlowResolver> {
-        bindings::flow_resolver(self.of(token), peer_relay::leg_of(token))
+        bindings::flow_resolver(self.instance(token), peer_relay::leg_of(token))
     }
 
     fn may_roam(&self, token: LegToken) -> bool {
-        let legs = &self.of(token).legs;
+        let legs = &self.instance(token).legs;
         legs.with_entry(peer_relay::leg_of(token), |entry| entry.may_roam()) == Some(true)
     }
 
@@ -113,13 +113,13 @@ impl Handler for SipHandler {
     fn send_via(&self, flow: Flow, bytes: Bytes) -> bool {
         // Without quorum the holder is unreachable. In the private state the address has none.
         let is_cut_off = !self.shared.cluster.lease_valid();
-        let survivor = self.shared.survivability().filter(|survivor| is_cut_off && survivor.is_seeded());
-        peer_relay::forward_to_holder(survivor.map_or(&self.shared, |survivor| &**survivor.telephony()), flow, bytes)
+        let survivability = self.shared.survivability().filter(|survivability| is_cut_off && survivability.is_seeded());
+        peer_relay::forward_to_holder(survivability.map_or(&self.shared, |survivability| &**survivability.telephony()), flow, bytes)
     }
 
     fn sends_without_lease(&self, leg: Option<LegToken>) -> bool {
         match leg {
-            Some(token) => self.of(token).is_local,
+            Some(token) => self.instance(token).is_local,
             None => self.shared.survivability().is_some_and(Survivability::is_seeded),
         }
     }

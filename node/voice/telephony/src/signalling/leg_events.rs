@@ -14,35 +14,35 @@ use crate::Shared;
 
 /// Maximum queued events per leg. Beyond it, events that the far end can repeat at will (INFO, provisional responses)
 /// are dropped and counted. All others occur only a few times per leg, and are never dropped.
-const WAITING_MAX: usize = 128;
+const QUEUED_MAX: usize = 128;
 
 pub struct QueuedLegEvent {
     /// The leg it belongs to. An event that arrives after its leg has ended finds no entry.
     pub leg: LegId,
     pub token: LegToken,
     pub event: LegEvent,
-    _place: Place,
+    _slot: QueueSlot,
 }
 
 /// A slot in a leg's event queue, released when the event is consumed.
-struct Place(Arc<AtomicUsize>);
+struct QueueSlot(Arc<AtomicUsize>);
 
-impl Place {
+impl QueueSlot {
     /// Takes a slot from `queued`. `None` if the queue is full and the event may be dropped.
-    fn of(waiting: &Arc<AtomicUsize>, event: &LegEvent) -> Option<Self> {
+    fn acquire(queued: &Arc<AtomicUsize>, event: &LegEvent) -> Option<Self> {
         let repeatable = matches!(
             event,
             LegEvent::Info { .. } | LegEvent::Ringing | LegEvent::Progress { .. } | LegEvent::EarlyMedia { .. }
         );
-        if repeatable && waiting.load(Ordering::Relaxed) >= WAITING_MAX {
+        if repeatable && queued.load(Ordering::Relaxed) >= QUEUED_MAX {
             return None;
         }
-        waiting.fetch_add(1, Ordering::Relaxed);
-        Some(Self(Arc::clone(waiting)))
+        queued.fetch_add(1, Ordering::Relaxed);
+        Some(Self(Arc::clone(queued)))
     }
 }
 
-impl Drop for Place {
+impl Drop for QueueSlot {
     fn drop(&mut self) {
         self.0.fetch_sub(1, Ordering::Relaxed);
     }
@@ -50,19 +50,19 @@ impl Drop for Place {
 
 pub fn sink(shared: &Arc<Shared>, leg: LegId) -> LegSink {
     let shared = Arc::downgrade(shared);
-    let waiting = Arc::new(AtomicUsize::new(0));
+    let queued = Arc::new(AtomicUsize::new(0));
     Arc::new(move |token, event| {
         let Some(shared) = shared.upgrade() else {
             return;
         };
-        let Some(place) = Place::of(&waiting, &event) else {
-            let dropped = &shared.legs.reports_dropped;
+        let Some(slot) = QueueSlot::acquire(&queued, &event) else {
+            let dropped = &shared.legs.events_dropped;
             dropped.fetch_add(1, Ordering::Relaxed);
             return;
         };
-        let report = QueuedLegEvent { leg, token, event, _place: place };
+        let report = QueuedLegEvent { leg, token, event, _slot: slot };
         // The receiver lives as long as telephony.
-        let _ = shared.reports.send(report);
+        let _ = shared.leg_events.send(report);
     })
 }
 
@@ -71,17 +71,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn waiting_events_are_bounded_but_end_of_leg_gets_through() {
+    fn full_queue_drops_only_repeatable_events() {
         let info = LegEvent::Info { content_type: String::new(), body: bytes::Bytes::new() };
-        let waiting = Arc::new(AtomicUsize::new(0));
-        let places: Vec<Place> = (0..1_000).filter_map(|_| Place::of(&waiting, &info)).collect();
-        assert_eq!(places.len(), WAITING_MAX);
-        assert!(Place::of(&waiting, &LegEvent::Ringing).is_none());
-        assert!(Place::of(&waiting, &LegEvent::Cancelled).is_some());
+        let queued = Arc::new(AtomicUsize::new(0));
+        let slots: Vec<QueueSlot> = (0..1_000).filter_map(|_| QueueSlot::acquire(&queued, &info)).collect();
+        assert_eq!(slots.len(), QUEUED_MAX);
+        assert!(QueueSlot::acquire(&queued, &LegEvent::Ringing).is_none());
+        assert!(QueueSlot::acquire(&queued, &LegEvent::Cancelled).is_some());
         let other = Arc::new(AtomicUsize::new(0));
-        assert!(Place::of(&other, &info).is_some(), "the bound is per leg");
-        drop(places);
-        assert_eq!(waiting.load(Ordering::Relaxed), 0);
-        assert!(Place::of(&waiting, &info).is_some());
+        assert!(QueueSlot::acquire(&other, &info).is_some(), "the bound is per leg");
+        drop(slots);
+        assert_eq!(queued.load(Ordering::Relaxed), 0);
+        assert!(QueueSlot::acquire(&queued, &info).is_some());
     }
 }

@@ -25,7 +25,7 @@ pub(crate) async fn probe_all(
     trunk: Option<&TenantKey<TrunkName>>,
 ) -> u16 {
     let proxy = trunk.and_then(|trunk| outbound_proxy_of(shared, trunk));
-    let mut asking = tokio::task::JoinSet::new();
+    let mut probes = tokio::task::JoinSet::new();
     let legs = NodeLegs::new(Arc::clone(shared));
     for (address, target) in targets {
         let Some(uri) = Uri::parse(&target.uri) else {
@@ -35,22 +35,22 @@ pub(crate) async fn probe_all(
             let (shared, mut route) = (Arc::clone(shared), route_set(target).to_vec());
             route.extend(proxy.as_ref().map(loose_route));
             let uri = uri.clone();
-            asking.spawn(async move { probe_one(&shared, uri, &route, flow).await });
+            probes.spawn(async move { probe_one(&shared, uri, &route, flow).await });
         }
     }
-    let mut worst = 408;
-    while let Some(status) = asking.join_next().await {
+    let mut last_status = 408;
+    while let Some(status) = probes.join_next().await {
         match status {
             Ok(Some(status)) if is_reachable(status) => {
                 // Let the other probes finish, so that they record their address's health.
-                asking.detach_all();
+                probes.detach_all();
                 return status;
             }
-            Ok(Some(status)) => worst = status,
+            Ok(Some(status)) => last_status = status,
             Ok(None) | Err(_) => {}
         }
     }
-    worst
+    last_status
 }
 
 /// Probes one far end. Returns the response status; `None` on timeout.
@@ -61,17 +61,17 @@ pub(crate) async fn probe_one(shared: &Arc<Shared>, uri: Uri, route: &[String], 
     for proxy in route {
         request.headers.push(HeaderName::Route, proxy.as_str());
     }
-    let us = endpoint.advertised_address(flow.remote.ip(), flow.local).ip();
-    let us = format!("<sip:{}>", format_host(us));
-    request.headers.push(HeaderName::From, us);
+    let from = endpoint.advertised_address(flow.remote.ip(), flow.local).ip();
+    let from = format!("<sip:{}>", format_host(from));
+    request.headers.push(HeaderName::From, from);
     request.headers.push(HeaderName::To, to);
     request.headers.push(HeaderName::Accept, "application/sdp");
-    let answer = tokio::time::timeout(TIMEOUT, endpoint.request(request, flow)).await;
-    let status = answer.ok().and_then(Result::ok);
+    let result = tokio::time::timeout(TIMEOUT, endpoint.request(request, flow)).await;
+    let status = result.ok().and_then(Result::ok);
     let status = status.filter(|response| connection_error(response).is_none()).map(|response| response.status);
     match status {
-        Some(_) => shared.names.mark_responsive(flow.remote),
-        None if shared.cluster.lease_valid() => shared.names.mark_unresponsive(flow.remote),
+        Some(_) => shared.dns_cache.mark_responsive(flow.remote),
+        None if shared.cluster.lease_valid() => shared.dns_cache.mark_unresponsive(flow.remote),
         None => {}
     }
     status

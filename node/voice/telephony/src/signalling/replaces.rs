@@ -21,29 +21,29 @@ use crate::limits;
 const MALFORMED: Cause = Cause { status: 400, q850: 100 };
 
 /// The leg in a BLF pickup. Only internal phones may use one.
-fn leg_of_lamp(dialog: &Replaces, from: &Caller) -> Option<LegId> {
+fn blf_pickup_leg(dialog: &Replaces, from: &Caller) -> Option<LegId> {
     let phone = from.extension.as_ref();
     phone.and_then(|_| dialog.call_id.parse().ok())
 }
 
 /// The leg and its call, if the leg is ringing.
-fn leg_rung(shared: &Shared, leg: LegId) -> Option<OtherLeg> {
+fn ringing_leg(shared: &Shared, leg: LegId) -> Option<OtherLeg> {
     let state = shared.state.read();
     let call = state.call_of_leg(leg)?;
-    let rings = |row: &LegRow| row.is_live() && row.want == DesiredLegState::Alert;
-    let call = call.leg(leg).is_some_and(rings).then_some(call.id)?;
+    let is_ringing = |row: &LegRow| row.is_live() && row.desired == DesiredLegState::Alert;
+    let call = call.leg(leg).is_some_and(is_ringing).then_some(call.id)?;
     Some(OtherLeg { call, leg })
 }
 
 /// The index of the log entry that created a leg, if this node has not applied it yet because another node has only
 /// just started the call.
-fn ahead(shared: &Shared, leg: LegId) -> Option<u64> {
+fn unapplied_leg_index(shared: &Shared, leg: LegId) -> Option<u64> {
     let index = leg.index();
     (index > *shared.cluster.applied().borrow()).then_some(index)
 }
 
 /// The leg token in our tag of a dialog, whether or not the dialog still exists.
-fn token_in(shared: &Shared, dialog: &Replaces) -> Option<LegToken> {
+fn dialog_token(shared: &Shared, dialog: &Replaces) -> Option<LegToken> {
     let endpoint = shared.endpoint()?;
     let mut tags = [&dialog.to_tag, &dialog.from_tag].into_iter();
     tags.find_map(|tag| endpoint.token_key().from_tag(tag))
@@ -51,15 +51,15 @@ fn token_in(shared: &Shared, dialog: &Replaces) -> Option<LegToken> {
 
 /// The index of the log entry that created a dialog's leg, if this node has not applied it yet.
 pub fn unapplied_index(shared: &Shared, dialog: &Replaces) -> Option<u64> {
-    let token = token_in(shared, dialog)?;
-    ahead(shared, peer_relay::leg_of(token))
+    let token = dialog_token(shared, dialog)?;
+    unapplied_leg_index(shared, peer_relay::leg_of(token))
 }
 
 /// Whether an INVITE's Replaces header refers to a current or former dialog of ours.
 pub fn targets_own_dialog(shared: &Shared, request: &Request) -> bool {
     let value = request.headers.get(&HeaderName::Replaces);
     let dialog = value.and_then(Replaces::parse);
-    dialog.is_some_and(|dialog| token_in(shared, &dialog).is_some())
+    dialog.is_some_and(|dialog| dialog_token(shared, &dialog).is_some())
 }
 
 /// [`unapplied_index`] for the leg that an INVITE replaces. A BLF pickup has no MAC, so it may refer to an entry that
@@ -68,7 +68,7 @@ pub fn unapplied_target_index(shared: &Shared, request: &Request, from: &Caller)
     let value = request.headers.get(&HeaderName::Replaces)?;
     let dialog = Replaces::parse(value).filter(|_| from.is_authenticated())?;
     if dialog.to_tag == PICKUP_TAG {
-        return ahead(shared, leg_of_lamp(&dialog, from)?);
+        return unapplied_leg_index(shared, blf_pickup_leg(&dialog, from)?);
     }
     unapplied_index(shared, &dialog)
 }
@@ -77,7 +77,7 @@ pub fn unapplied_target_index(shared: &Shared, request: &Request, from: &Caller)
 pub async fn catch_up(shared: &Shared, index: u64) {
     let applied = shared.cluster.wait_applied(index);
     // On timeout the leg is unknown, and the request is rejected.
-    drop(tokio::time::timeout(limits::CATCH_UP, applied).await);
+    drop(tokio::time::timeout(limits::CATCH_UP_TIMEOUT, applied).await);
 }
 
 /// The live leg of a dialog.
@@ -86,9 +86,9 @@ pub fn find_leg(shared: &Shared, dialog: &Replaces) -> Option<OtherLeg> {
     let tokens = endpoint.token_key();
     // Some phones swap the tags, giving them from their own point of view.
     let (to, from) = (&dialog.to_tag, &dialog.from_tag);
-    let named = [(to, from), (from, to)].into_iter();
-    let mut named = named.filter_map(|(ours, theirs)| Some((tokens.from_tag(ours)?, theirs)));
-    let (token, theirs) = named.next()?;
+    let candidates = [(to, from), (from, to)].into_iter();
+    let mut candidates = candidates.filter_map(|(local_tag, remote_tag)| Some((tokens.from_tag(local_tag)?, remote_tag)));
+    let (token, remote_tag) = candidates.next()?;
     let leg = peer_relay::leg_of(token);
     let (call, sip_call_id, checkpoint) = {
         let state = shared.state.read();
@@ -96,12 +96,12 @@ pub fn find_leg(shared: &Shared, dialog: &Replaces) -> Option<OtherLeg> {
         let row = call.leg(leg).filter(|row| row.is_live())?;
         (call.id, row.sip_call_id.clone(), row.checkpoint.clone())
     };
-    let is_named = dialog.call_id == sip_call_id || dialog.call_id == tokens.call_id(token);
-    let known = checkpoint.as_deref();
-    let known = known.and_then(|bytes| Checkpoint::decode(bytes, &shared.vault));
-    let known = known.and_then(|known| known.into_dialog(endpoint, leg));
-    let is_peer = known.is_none_or(|known| known.remote_tag == *theirs);
-    (is_named && is_peer).then_some(OtherLeg { call, leg })
+    let is_same_call_id = dialog.call_id == sip_call_id || dialog.call_id == tokens.call_id(token);
+    let stored = checkpoint.as_deref();
+    let stored = stored.and_then(|bytes| Checkpoint::decode(bytes, &shared.vault));
+    let stored = stored.and_then(|stored| stored.into_dialog(endpoint, leg));
+    let is_peer = stored.is_none_or(|stored| stored.remote_tag == *remote_tag);
+    (is_same_call_id && is_peer).then_some(OtherLeg { call, leg })
 }
 
 /// The caller's leg of a call for which we have sent only 100, so that the phone has no tag of ours. A Call-ID alone
@@ -113,9 +113,9 @@ pub fn leg_without_tag(shared: &Shared, dialog: &Replaces) -> Option<OtherLeg> {
     let state = shared.state.read();
     state.calls.values().find_map(|call| {
         let caller = call.caller().filter(|leg| leg.is_live())?;
-        let is_named = caller.answered_at.is_none() && caller.sip_call_id == dialog.call_id;
+        let is_match = caller.answered_at.is_none() && caller.sip_call_id == dialog.call_id;
         let (call, leg) = (call.id, caller.id);
-        is_named.then_some(OtherLeg { call, leg })
+        is_match.then_some(OtherLeg { call, leg })
     })
 }
 
@@ -131,7 +131,7 @@ pub fn target_leg(shared: &Shared, request: &Request, from: &Caller) -> Result<O
         return Err(Cause::NO_DIALOG);
     }
     let leg = if dialog.to_tag == PICKUP_TAG {
-        leg_of_lamp(&dialog, from).and_then(|leg| leg_rung(shared, leg))
+        blf_pickup_leg(&dialog, from).and_then(|leg| ringing_leg(shared, leg))
     } else {
         find_leg(shared, &dialog)
     };
@@ -153,7 +153,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_phones_of_the_house_name_a_leg_by_its_lamp() {
+    fn only_internal_phones_can_use_blf_pickup() {
         let leg = LegId::from_parts(7, 1);
         let dialog = Replaces {
             call_id: leg.to_string(),
@@ -162,8 +162,8 @@ mod tests {
             early_only: false,
         };
         let phone = Caller::from_extension("1001".into());
-        assert_eq!(leg_of_lamp(&dialog, &phone), Some(leg));
+        assert_eq!(blf_pickup_leg(&dialog, &phone), Some(leg));
         let over_trunk = Caller { extension: None, trunk: Some("telco".into()), ..phone };
-        assert_eq!(leg_of_lamp(&dialog, &over_trunk), None);
+        assert_eq!(blf_pickup_leg(&dialog, &over_trunk), None);
     }
 }

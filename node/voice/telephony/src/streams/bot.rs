@@ -24,7 +24,7 @@ use crate::{Shared, limits};
 /// Connects a leg to the bot of the step with this prompt number.
 pub(crate) fn start(shared: &Arc<Shared>, leg: LegId, prompt: u32) {
     let task = Session::attach(shared, leg, prompt).map(|session| runtime(shared).spawn(session.run()));
-    let own = Arc::clone(shared);
+    let reporter = Arc::clone(shared);
     runtime(shared).spawn(async move {
         // Neither a removed bot nor a panic may strand the caller.
         if let Some(task) = task
@@ -33,7 +33,7 @@ pub(crate) fn start(shared: &Arc<Shared>, leg: LegId, prompt: u32) {
             return;
         }
         let failed = BotReport { status: BotStatus::Failed(BotFailure::Unreachable), ..BotReport::default() };
-        report_event(&own, leg, LegEvent::Bot(prompt, failed));
+        report_event(&reporter, leg, LegEvent::Bot(prompt, failed));
     });
 }
 
@@ -44,15 +44,15 @@ pub(crate) fn stop(shared: &Shared, leg: LegId) {
     }
 }
 
-pub(crate) fn send_dtmf(shared: &Shared, leg: LegId, key: DtmfDigit) {
-    shared.legs.with_entry(leg, |entry| entry.bot.as_ref()?.try_send(key).ok());
+pub(crate) fn send_dtmf(shared: &Shared, leg: LegId, digit: DtmfDigit) {
+    shared.legs.with_entry(leg, |entry| entry.bot.as_ref()?.try_send(digit).ok());
 }
 
 pub(super) fn no_first_audio() -> Failure {
     (BotFailure::Timeout, "no audio within `first_audio_s`".to_owned())
 }
 
-pub(super) fn closed_unheard() -> Failure {
+pub(super) fn closed_without_audio() -> Failure {
     (BotFailure::Disconnected, "closed the connection before sending any audio".to_owned())
 }
 
@@ -97,7 +97,7 @@ impl Session {
             let (name, spec) = state.site(&call.tenant)?.bots.get_key_value(ivr.bot.as_ref()?)?;
             let mut parameters = ivr.run.values.clone();
             parameters.retain(|name, _| !is_private(name) || spec.fields.contains(name));
-            let session = call.menus.last().and_then(|visit| visit.bots.last());
+            let session = call.menus.last().and_then(|menu| menu.bots.last());
             let is_active = session.is_some_and(|session| session.status == BotStatus::Active);
             if is_active {
                 parameters.insert("resumed".to_owned(), "true".to_owned());
@@ -111,8 +111,8 @@ impl Session {
         let (duplex, playout) = Duplex::new(now, move |output| {
             sender.take_if(|sender| sender.try_send(output).is_err());
         });
-        let (keypad, digits) = mpsc::channel(limits::BOT_DIGITS);
-        shared.legs.with_entry(leg, |entry| entry.bot = Some(keypad))?;
+        let (digit_sender, digits) = mpsc::channel(limits::BOT_DIGITS);
+        shared.legs.with_entry(leg, |entry| entry.bot = Some(digit_sender))?;
         shared.engine.stream(leg_key(leg), Some(duplex)).ok()?;
         Some(Self {
             stream,
@@ -138,7 +138,7 @@ impl Session {
         let failure = match Connection::open(&self.stream, &["inbound"]).await {
             Ok(mut connection) => {
                 // After a handover, it does not matter how the bot disconnects.
-                let failure = self.converse(&mut connection).await.err().filter(|_| self.result.is_none());
+                let failure = self.run_session(&mut connection).await.err().filter(|_| self.result.is_none());
                 connection.close(self.stream.has_moved(), failure.clone());
                 failure
             }
@@ -165,17 +165,17 @@ impl Session {
         }
     }
 
-    async fn converse(&mut self, connection: &mut Connection) -> Result<(), Failure> {
+    async fn run_session(&mut self, connection: &mut Connection) -> Result<(), Failure> {
         // Audio from before the connection would leave the bot lagging.
         while self.outputs.try_recv().is_ok() {}
-        let mut checks = tokio::time::interval(limits::STREAM_CHECK);
+        let mut checks = tokio::time::interval(limits::STREAM_CHECK_INTERVAL);
         let mut frames = 0;
         while !self.is_drained {
             tokio::select! {
                 message = connection.receive() => {
                     let Some(message) = message? else {
-                        if !self.is_active && self.data.is_empty() && !self.has_left() {
-                            return Err(closed_unheard());
+                        if !self.is_active && self.data.is_empty() && !self.is_detached() {
+                            return Err(closed_without_audio());
                         }
                         self.finish(BotStatus::Completed);
                         break;
@@ -192,11 +192,11 @@ impl Session {
                     }
                     Some(Output::Mark(name)) => connection.send(|writer| writer.mark(&name)).await?,
                     Some(Output::Drained) => self.is_drained = true,
-                    None if self.has_left() => break,
+                    None if self.is_detached() => break,
                     None => return Err((BotFailure::Timeout, "send queue overflow".to_owned())),
                 },
                 digit = self.digits.recv() => match digit {
-                    Some(key) => connection.send(|writer| writer.dtmf(key.as_char())).await?,
+                    Some(digit) => connection.send(|writer| writer.dtmf(digit.as_char())).await?,
                     None => break,
                 },
                 _ = checks.tick() => {
@@ -214,7 +214,7 @@ impl Session {
 
     /// Handles a message. Returns any non-fatal error to send to the bot.
     fn handle(&mut self, message: &[u8]) -> Result<Option<String>, Failure> {
-        let input = match protocol::parse(message).map_err(|why| (BotFailure::InvalidMessage, why))? {
+        let input = match protocol::parse(message).map_err(|reason| (BotFailure::InvalidMessage, reason))? {
             Request::Media(audio) => {
                 self.played_at = Instant::now();
                 if !std::mem::replace(&mut self.is_active, true) {
@@ -276,7 +276,7 @@ impl Session {
         let spec = &self.stream.spec;
         let exceeds = |since: Instant, ms: u64| ms > 0 && since.elapsed() >= Duration::from_millis(ms);
         if std::mem::take(&mut self.has_speech) {
-            self.awaited_since += limits::STREAM_CHECK;
+            self.awaited_since += limits::STREAM_CHECK_INTERVAL;
         }
         let is_overdue = exceeds(self.awaited_since, spec.first_audio_ms)
             || exceeds(self.started, spec.first_audio_ms * limits::BOT_SPEECH_FACTOR);
@@ -293,7 +293,7 @@ impl Session {
         Err((kind, reason.to_owned()))
     }
 
-    fn has_left(&self) -> bool {
+    fn is_detached(&self) -> bool {
         self.digits.is_closed() || self.stream.shared.legs.call_of(self.leg).is_none()
     }
 
@@ -305,7 +305,7 @@ impl Session {
     }
 
     fn report(&mut self, status: BotStatus) {
-        if !self.has_left() {
+        if !self.is_detached() {
             let data = std::mem::take(&mut self.data);
             let error = std::mem::take(&mut self.error);
             report_event(&self.stream.shared, self.leg, LegEvent::Bot(self.prompt, BotReport { data, status, error }));

@@ -13,7 +13,7 @@ use tokio_tungstenite::tungstenite::{Error, Message};
 
 use super::dial::{Socket, dial};
 use super::protocol::Writer;
-use super::{Stream, with_quote};
+use super::{Stream, with_server_text};
 use crate::limits;
 
 /// The kind of failure, and the reason for the alarm.
@@ -30,7 +30,7 @@ pub(super) struct Connection {
 
 impl Connection {
     pub(super) async fn open(stream: &Stream, tracks: &[&str]) -> Result<Self, Failure> {
-        let socket = dial(stream).await.map_err(|why| (BotFailure::Unreachable, format!("cannot connect: {why}")))?;
+        let socket = dial(stream).await.map_err(|reason| (BotFailure::Unreachable, format!("cannot connect: {reason}")))?;
         let mut connection = Self {
             socket,
             writer: Writer::new(rand::random(), stream.tenant.to_string(), stream.call.to_string()),
@@ -63,12 +63,12 @@ impl Connection {
                 Ok(Message::Ping(_) | Message::Pong(_)) => continue,
                 Ok(Message::Close(Some(frame))) if frame.code != CloseCode::Normal => Err((
                     BotFailure::Disconnected,
-                    with_quote(format!("closed with code {}", frame.code), frame.reason.as_str()),
+                    with_server_text(format!("closed with code {}", frame.code), frame.reason.as_str()),
                 )),
                 Ok(Message::Close(_)) => Ok(None),
                 Ok(message) => Ok(Some(message.into_data())),
-                Err(Error::Capacity(why)) => Err((BotFailure::InvalidMessage, why.to_string())),
-                Err(why) => Err((BotFailure::Disconnected, format!("connection lost: {why}"))),
+                Err(Error::Capacity(reason)) => Err((BotFailure::InvalidMessage, reason.to_string())),
+                Err(reason) => Err((BotFailure::Disconnected, format!("connection lost: {reason}"))),
             };
         }
     }
@@ -79,7 +79,7 @@ impl Connection {
             Some(at) if at.elapsed() >= self.timeout * limits::STREAM_STALL_FACTOR => {
                 Err((BotFailure::Timeout, "ping timed out (`timeout_s`)".to_owned()))
             }
-            None if self.received_at.elapsed() >= limits::STREAM_PING => {
+            None if self.received_at.elapsed() >= limits::STREAM_PING_INTERVAL => {
                 self.pinged_at = Some(Instant::now());
                 self.write(Message::Ping(Bytes::new())).await
             }

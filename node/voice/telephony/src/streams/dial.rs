@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use rustls_pki_types::ServerName;
 use strowger_model::site::StreamSpec;
-use strowger_platform::http_client::{Credential, LATE, oauth, parse_ca_certificates, proxy, tls_config};
+use strowger_platform::http_client::{Credential, TIMED_OUT, oauth, parse_ca_certificates, proxy, tls_config};
 use strowger_supervisor::task;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::TcpStream;
@@ -17,7 +17,7 @@ use tokio_tungstenite::tungstenite::http::{HeaderName, Response};
 use tokio_tungstenite::tungstenite::protocol::WebSocketConfig;
 use tokio_tungstenite::{WebSocketStream, client_async_with_config, tungstenite};
 
-use super::{Stream, protocol, with_quote};
+use super::{Stream, protocol, with_server_text};
 
 /// The read buffer, and the longest response of a proxy.
 const BUFFER_BYTES: usize = 8_192;
@@ -43,12 +43,12 @@ pub(super) async fn dial(stream: &Stream) -> Result<Socket, String> {
     let dialling = task::spawn_blocking(move || {
         credential.authorize(&spec.url, |header| {
             let result = Handle::current().block_on(timeout_at(deadline, handshake(&spec, header)));
-            result.map_err(|_| LATE)?.map_err(|why| why.to_string())
+            result.map_err(|_| TIMED_OUT)?.map_err(|reason| reason.to_string())
         })
     });
-    let joined = timeout_at(deadline, dialling).await.map_err(|_| LATE)?;
-    let (head, socket) = joined.map_err(|why| why.to_string())??.into_parts();
-    socket.map_err(|body| with_quote(format!("HTTP {}", head.status), &String::from_utf8_lossy(&body)))
+    let joined = timeout_at(deadline, dialling).await.map_err(|_| TIMED_OUT)?;
+    let (head, socket) = joined.map_err(|reason| reason.to_string())??.into_parts();
+    socket.map_err(|body| with_server_text(format!("HTTP {}", head.status), &String::from_utf8_lossy(&body)))
 }
 
 /// The response carries the socket, or the body of a rejection.
@@ -69,7 +69,7 @@ async fn handshake(
         None => tcp(host, port).await?,
         Some(proxy) => {
             let mut transport =
-                tcp(proxy.host(), proxy.port()).await.map_err(|why| format!("{why} (via the proxy)"))?;
+                tcp(proxy.host(), proxy.port()).await.map_err(|reason| format!("{reason} (via the proxy)"))?;
             if proxy.uri().scheme_str() == Some("https") {
                 transport = tls(transport, proxy.host(), None).await?;
             }
@@ -78,7 +78,7 @@ async fn handshake(
         }
     };
     if is_secure {
-        transport = tls(transport, host, spec.authorities.as_deref()).await?;
+        transport = tls(transport, host, spec.ca_certs.as_deref()).await?;
     }
     let config = WebSocketConfig::default()
         .read_buffer_size(BUFFER_BYTES)
@@ -87,7 +87,7 @@ async fn handshake(
     match client_async_with_config(request, transport, Some(config)).await {
         Ok((socket, response)) => Ok(response.map(|_| Ok(socket))),
         Err(tungstenite::Error::Http(response)) => Ok((*response).map(|body| Err(body.unwrap_or_default()))),
-        Err(why) => Err(why.into()),
+        Err(reason) => Err(reason.into()),
     }
 }
 

@@ -23,16 +23,16 @@ const TRACKS: [&str; 2] = ["inbound", "outbound"];
 pub(super) type Taps = Mutex<BTreeMap<(RecordingId, u32), BTreeMap<String, Arc<Mutex<Tap>>>>>;
 
 /// Starts the streams of a recorded conversation, or changes their sources.
-pub(crate) fn start_or_update(shared: &Arc<Shared>, tape: &RecordedLegs, channels: [&[LegKey]; 2]) {
-    let wanted = streams_for(shared, tape).unwrap_or_default();
-    let key = (tape.recording, tape.epoch);
+pub(crate) fn start_or_update(shared: &Arc<Shared>, recorded: &RecordedLegs, channels: [&[LegKey]; 2]) {
+    let desired = streams_for(shared, recorded).unwrap_or_default();
+    let key = (recorded.recording, recorded.epoch);
     let mut taps = shared.streams.taps.lock();
     for (integration, tap) in taps.get(&key).into_iter().flatten() {
-        if !wanted.iter().any(|stream| stream.integration == *integration) {
+        if !desired.iter().any(|stream| stream.integration == *integration) {
             *tap.lock() = Tap::default();
         }
     }
-    for stream in wanted {
+    for stream in desired {
         let tap = taps.entry(key).or_default().entry(stream.integration.clone()).or_insert_with(|| {
             let tap = Arc::new(Mutex::new(Tap::default()));
             let listener = Listener { stream, key, tap: Arc::clone(&tap) };
@@ -45,21 +45,21 @@ pub(crate) fn start_or_update(shared: &Arc<Shared>, tape: &RecordedLegs, channel
 }
 
 /// Sends silence from now on, which keeps a recogniser's session and timeline intact.
-pub(crate) fn mute(shared: &Shared, tape: &RecordedLegs) {
+pub(crate) fn mute(shared: &Shared, recorded: &RecordedLegs) {
     let taps = shared.streams.taps.lock();
-    for tap in taps.get(&(tape.recording, tape.epoch)).into_iter().flat_map(BTreeMap::values) {
+    for tap in taps.get(&(recorded.recording, recorded.epoch)).into_iter().flat_map(BTreeMap::values) {
         *tap.lock() = Tap::default();
     }
 }
 
-fn streams_for(shared: &Arc<Shared>, tape: &RecordedLegs) -> Option<Vec<Stream>> {
-    let id = shared.legs.call_of(*tape.customers.first().or(tape.others.first())?)?;
+fn streams_for(shared: &Arc<Shared>, recorded: &RecordedLegs) -> Option<Vec<Stream>> {
+    let id = shared.legs.call_of(*recorded.customers.first().or(recorded.others.first())?)?;
     let state = shared.state.read();
     // Voicemail and IVR answers are recordings of their own.
-    let call = state.calls.get(&id).filter(|call| call.recording.id == Some(tape.recording) && !call.is_training())?;
+    let call = state.calls.get(&id).filter(|call| call.recording.id == Some(recorded.recording) && !call.is_training())?;
     let streams = state.site(&call.tenant)?.streams_of(call).map(|(name, spec)| {
         let mut parameters = call.data.variables.clone();
-        parameters.insert("recording".to_owned(), tape.recording.to_string());
+        parameters.insert("recording".to_owned(), recorded.recording.to_string());
         parameters.extend(call.attribution().queue().map(|queue| ("queue".to_owned(), queue.to_string())));
         let agent = call.agent.as_ref().or(call.placed_by.as_ref());
         parameters.extend(agent.map(|agent| ("agent".to_owned(), agent.to_string())));
@@ -78,7 +78,7 @@ impl Listener {
     async fn run(self) {
         let backoff = Backoff::new(Duration::from_secs(1), limits::STREAM_BACKOFF_MAX);
         let mut retries = 0;
-        while self.is_wanted() {
+        while self.should_run() {
             let Err((_, reason)) = self.connect().await else {
                 break;
             };
@@ -87,9 +87,9 @@ impl Listener {
             retries += 1;
         }
         let mut taps = self.stream.shared.streams.taps.lock();
-        let own = taps.entry(self.key).or_default();
-        own.remove(&self.stream.integration);
-        if own.is_empty() {
+        let recording_taps = taps.entry(self.key).or_default();
+        recording_taps.remove(&self.stream.integration);
+        if recording_taps.is_empty() {
             taps.remove(&self.key);
         }
     }
@@ -102,7 +102,7 @@ impl Listener {
     }
 
     async fn transmit(&self, connection: &mut Connection) -> Result<(), Failure> {
-        let mut checks = tokio::time::interval(limits::STREAM_CHECK);
+        let mut checks = tokio::time::interval(limits::STREAM_CHECK_INTERVAL);
         let (mut end, mut index) = (Instant::now(), 0);
         loop {
             tokio::select! {
@@ -118,7 +118,7 @@ impl Listener {
                     (end, index) = (end + FRAME_TIME, index + 1);
                 }
                 _ = checks.tick() => {
-                    if !self.is_wanted() {
+                    if !self.should_run() {
                         return Ok(());
                     }
                     connection.keep_alive().await?;
@@ -128,7 +128,7 @@ impl Listener {
     }
 
     /// False once the call has ended or moved, a party has opted out, or the site no longer sends it to this URL.
-    fn is_wanted(&self) -> bool {
+    fn should_run(&self) -> bool {
         let Stream { shared, call, epoch, tenant, spec, .. } = &self.stream;
         let state = shared.state.read();
         let Some((call, site)) = state.calls.get(call).zip(state.site(tenant)) else {
@@ -137,7 +137,7 @@ impl Listener {
         let name = self.stream.integration.strip_prefix("stream:");
         call.epoch == *epoch
             && call.recording.id == Some(self.key.0)
-            && !(call.recording.is_refused || call.recording.is_over)
-            && site.streams_of(call).any(|(other, now)| Some(other.as_str()) == name && now.url == spec.url)
+            && !(call.recording.is_refused || call.recording.is_ended)
+            && site.streams_of(call).any(|(other, current)| Some(other.as_str()) == name && current.url == spec.url)
     }
 }

@@ -36,8 +36,8 @@ pub(crate) struct Streams {
 }
 
 fn runtime(shared: &Shared) -> &tokio::runtime::Handle {
-    let own = shared.streams.runtime.get_or_init(|| SideRuntime::new("streams").ok());
-    own.as_ref().map_or(&shared.runtime, SideRuntime::handle)
+    let side_runtime = shared.streams.runtime.get_or_init(|| SideRuntime::new("streams").ok());
+    side_runtime.as_ref().map_or(&shared.runtime, SideRuntime::handle)
 }
 
 /// A call, and the server that gets its audio.
@@ -86,9 +86,9 @@ impl Stream {
         let (streams, key) = (&self.shared.streams, &self.integration);
         tracing::info!(call = %self.call, integration = key, reason, "media stream error");
         let mut alarms = streams.alarms.lock();
-        alarms.insert(key.clone(), Instant::now() + limits::STREAM_ALARM);
+        alarms.insert(key.clone(), Instant::now() + limits::STREAM_ALARM_TTL);
         let next = "check the server, and its settings in the site file";
-        self.shared.conditions.warning(code::STREAM_FAILED, key, format!("{key}: {reason}"), next);
+        self.shared.alarms.warning(code::STREAM_FAILED, key, format!("{key}: {reason}"), next);
         streams.raised.notify_one();
     }
 
@@ -98,7 +98,7 @@ impl Stream {
 }
 
 /// Appends the server's own text to an error, masked and on one line.
-fn with_quote(error: String, text: &str) -> String {
+fn with_server_text(error: String, text: &str) -> String {
     let text = redact(&text.replace(char::is_control, " "));
     match text.trim() {
         "" => error,
@@ -109,7 +109,7 @@ fn with_quote(error: String, text: &str) -> String {
 fn clear_alarm(shared: &Shared, integration: &str) {
     let mut alarms = shared.streams.alarms.lock();
     if alarms.remove(integration).is_some() {
-        shared.conditions.clear(code::STREAM_FAILED, integration);
+        shared.alarms.clear(code::STREAM_FAILED, integration);
     }
 }
 
@@ -118,12 +118,12 @@ pub(crate) async fn expire_alarms(shared: Arc<Shared>, wakes: WakeHub) {
     let mut site = wakes.site();
     loop {
         let sites = shared.state.read().all_sites();
-        shared.streams.alarms.lock().retain(|key, until| {
-            let stays = *until > Instant::now() && sites.iter().any(|site| site.integration_url(key).is_some());
-            if !stays {
-                shared.conditions.clear(code::STREAM_FAILED, key);
+        shared.streams.alarms.lock().retain(|key, expires_at| {
+            let is_current = *expires_at > Instant::now() && sites.iter().any(|site| site.integration_url(key).is_some());
+            if !is_current {
+                shared.alarms.clear(code::STREAM_FAILED, key);
             }
-            stays
+            is_current
         });
         let next = shared.streams.alarms.lock().values().min().copied();
         tokio::select! {

@@ -23,8 +23,8 @@ use crate::Shared;
 const SILENCE: [u8; 160] = [0xFF; 160];
 const FRAME: Duration = Duration::from_millis(20);
 /// How long a bot without `first_audio_s` has to keep the session open.
-const QUIET_MS: u64 = 2_000;
-const COMMIT: Duration = Duration::from_secs(5);
+const MIN_SESSION_MS: u64 = 2_000;
+const COMMIT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Runs a prober for each open breaker, and clears this node's alarm when it closes.
 pub(crate) async fn run(shared: Arc<Shared>, wakes: WakeHub) {
@@ -45,7 +45,7 @@ pub(crate) async fn run(shared: Arc<Shared>, wakes: WakeHub) {
         });
         for (bot, trials) in open {
             probers.entry(bot.clone()).or_insert_with(|| {
-                let prober = keep_probing(Arc::clone(&shared), bot, trials, wakes.site());
+                let prober = run_prober(Arc::clone(&shared), bot, trials, wakes.site());
                 (trials, tasks.spawn_on(prober, runtime(&shared)))
             });
         }
@@ -68,7 +68,7 @@ fn open_bots(shared: &Shared) -> BTreeMap<TenantKey<String>, u32> {
     .collect()
 }
 
-async fn keep_probing(shared: Arc<Shared>, bot: TenantKey<String>, trials: u32, mut site: watch::Receiver<u64>) {
+async fn run_prober(shared: Arc<Shared>, bot: TenantKey<String>, trials: u32, mut site: watch::Receiver<u64>) {
     site.mark_unchanged();
     for probes in 0..u32::MAX {
         let delay = match probes {
@@ -78,7 +78,7 @@ async fn keep_probing(shared: Arc<Shared>, bot: TenantKey<String>, trials: u32, 
         if let Ok(Err(_)) = timeout(delay, site.changed()).await {
             return;
         }
-        let planned = plan(&shared, &bot).filter(|_| shared.cluster.is_caught_up_leader());
+        let planned = probe_stream(&shared, &bot).filter(|_| shared.cluster.is_caught_up_leader());
         let Some((stream, needs_audio)) = planned else {
             continue;
         };
@@ -87,21 +87,21 @@ async fn keep_probing(shared: Arc<Shared>, bot: TenantKey<String>, trials: u32, 
         } else {
             // If the commit fails, the next probe repeats it.
             let recovered = Command::BotRecovered(bot.0.clone(), bot.1.clone());
-            let _ = shared.commands.propose(&recovered, COMMIT).await;
+            let _ = shared.commands.propose(&recovered, COMMIT_TIMEOUT).await;
         }
     }
 }
 
 /// The probe's session, and whether the bot must send audio in it.
-fn plan(shared: &Arc<Shared>, (tenant, name): &TenantKey<String>) -> Option<(Stream, bool)> {
+fn probe_stream(shared: &Arc<Shared>, (tenant, name): &TenantKey<String>) -> Option<(Stream, bool)> {
     let state = shared.state.read();
     let spec = state.site(tenant)?.bots.get(name)?.clone();
     let breaker = state.breakers.get(&(tenant.clone(), CallProvider::Bot(name.clone())))?;
     let open = breaker.open.as_ref().filter(|open| !open.is_half_open)?;
     let needs_audio = open.needs_audio && spec.first_audio_ms > 0;
-    let own = [("probe", "true"), ("from_number", ""), ("to_number", "")];
+    let probe_parameters = [("probe", "true"), ("from_number", ""), ("to_number", "")];
     let mut parameters = spec.parameters.clone();
-    parameters.extend(own.map(|(name, value)| (name.to_owned(), value.to_owned())));
+    parameters.extend(probe_parameters.map(|(name, value)| (name.to_owned(), value.to_owned())));
     let stream = Stream {
         shared: Arc::clone(shared),
         integration: format!("bot:{name}"),
@@ -116,20 +116,20 @@ fn plan(shared: &Arc<Shared>, (tenant, name): &TenantKey<String>) -> Option<(Str
 
 async fn probe(stream: &Stream, needs_audio: bool) -> Result<(), Failure> {
     let mut connection = Connection::open(stream, &["inbound"]).await?;
-    let until = Instant::now() + Duration::from_millis(stream.spec.first_audio_ms.max(QUIET_MS));
-    let result = responds(&mut connection, until).await;
+    let until = Instant::now() + Duration::from_millis(stream.spec.first_audio_ms.max(MIN_SESSION_MS));
+    let result = wait_for_response(&mut connection, until).await;
     connection.close(false, None);
     (result? || !needs_audio).then_some(()).ok_or_else(bot::no_first_audio)
 }
 
 /// Streams silence until the bot sends audio, data or a handover.
-async fn responds(connection: &mut Connection, until: Instant) -> Result<bool, Failure> {
+async fn wait_for_response(connection: &mut Connection, until: Instant) -> Result<bool, Failure> {
     let (mut ticks, mut frames) = (tokio::time::interval(FRAME), 0);
     while Instant::now() < until {
         tokio::select! {
             message = connection.receive() => {
-                let message = message?.ok_or_else(bot::closed_unheard)?;
-                let request = protocol::parse(&message).map_err(|why| (BotFailure::InvalidMessage, why))?;
+                let message = message?.ok_or_else(bot::closed_without_audio)?;
+                let request = protocol::parse(&message).map_err(|reason| (BotFailure::InvalidMessage, reason))?;
                 if matches!(request, Request::Media(_) | Request::Data(_) | Request::Handover(_)) {
                     return Ok(true);
                 }

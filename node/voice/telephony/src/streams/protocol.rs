@@ -34,7 +34,7 @@ pub enum Request {
 /// # Errors
 /// A description that does not quote the message, which may contain personal data.
 pub fn parse(message: &[u8]) -> Result<Request, String> {
-    let message: Value = serde_json::from_slice(message).map_err(|why| format!("invalid JSON: {why}"))?;
+    let message: Value = serde_json::from_slice(message).map_err(|reason| format!("invalid JSON: {reason}"))?;
     let text = |object: &str, key: &str, max: usize| {
         let text = message[object][key].as_str().filter(|text| text.len() <= max);
         text.ok_or_else(|| format!("{object}.{key} must be a string of at most {max} bytes"))

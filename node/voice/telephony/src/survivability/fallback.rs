@@ -10,7 +10,7 @@ use strowger_sip::endpoint::Endpoint;
 use tracing::{info, warn};
 
 use crate::Shared;
-use crate::failover::interface::is_this_machine;
+use crate::failover::interface::is_local_host;
 use crate::network::selection::route_source;
 
 /// The bound fallback addresses, each with the service address that anchors its calls.
@@ -34,7 +34,7 @@ impl Shared {
 
     /// Binds and returns the address that replaces `source` towards `peer`, if this node has yielded `source`.
     pub(crate) fn bind_fallback(&self, source: IpAddr, peer: IpAddr) -> Option<IpAddr> {
-        if !self.is_local || self.cluster.lease_valid() || is_this_machine(source) {
+        if !self.is_local || self.cluster.lease_valid() || is_local_host(source) {
             return None;
         }
         let (endpoint, address) = (self.endpoint()?, route_source(None, peer).ok()?);
@@ -49,14 +49,14 @@ impl Shared {
             Ok(_) => {
                 warn!(%address, superseded = %source, "emergency calls use a fallback address")
             }
-            Err(why) => warn!(code = code::BIND, %address, %why, "cannot bind fallback address"),
+            Err(reason) => warn!(code = code::BIND, %address, %reason, "cannot bind fallback address"),
         }
         endpoint.bound_for(address).map(|_| address)
     }
 
     /// Unbinds the fallback addresses once quorum is back and their calls have ended.
     pub(crate) async fn release_fallbacks(&self, endpoint: &Endpoint) {
-        let has_calls = self.survivability().is_some_and(|survivor| !survivor.pinned_addresses().is_empty());
+        let has_calls = self.survivability().is_some_and(|survivability| !survivability.pinned_addresses().is_empty());
         if has_calls || !self.cluster.lease_valid() {
             return;
         }

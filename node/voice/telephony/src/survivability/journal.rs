@@ -7,7 +7,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use strowger_actors::limits::PROPOSE;
+use strowger_actors::limits::PROPOSE_TIMEOUT;
 use strowger_model::call::cdr::CdrRow;
 use strowger_model::command::{Command, Reply};
 use strowger_model::crm::Direction;
@@ -28,9 +28,9 @@ const INTERVAL: Duration = Duration::from_secs(1);
 
 pub(super) async fn run(shared: Arc<Shared>, log: Arc<LocalLog>) {
     let directory = shared.disk.dir().join(DIRECTORY);
-    let found = directory.clone();
+    let read_from = directory.clone();
     // Each CDR, and whether it is final. Those left by an earlier process always are.
-    let mut entries = spawn_blocking(move || read(&found)).await.unwrap_or_default();
+    let mut entries = spawn_blocking(move || read(&read_from)).await.unwrap_or_default();
     loop {
         for entry in log.cdrs() {
             let call = entry.0.call;
@@ -39,8 +39,8 @@ pub(super) async fn run(shared: Arc<Shared>, log: Arc<LocalLog>) {
             }
             raise_alarm(&shared, &entry.0);
             let (path, bytes) = (directory.join(call.to_string()), encode_row(&entry.0));
-            if let Ok(Err(why)) = spawn_blocking(move || durable::write(&path, &bytes)).await {
-                error!(%call, %why, "cannot journal an emergency call");
+            if let Ok(Err(reason)) = spawn_blocking(move || durable::write(&path, &bytes)).await {
+                error!(%call, %reason, "cannot journal an emergency call");
             }
             entries.insert(call, entry);
         }
@@ -50,7 +50,7 @@ pub(super) async fn run(shared: Arc<Shared>, log: Arc<LocalLog>) {
         {
             let (call, path) = (cdr.call, directory.join(cdr.call.to_string()));
             info!(%call, "committed the CDR of a call connected without quorum");
-            shared.conditions.clear(code::EMERGENCY_CALL, &cdr.from);
+            shared.alarms.clear(code::EMERGENCY_CALL, &cdr.from);
             // If the file stays, it is proposed again after a restart, without effect.
             let _ = spawn_blocking(move || std::fs::remove_file(path)).await;
             log.forget(call);
@@ -66,7 +66,7 @@ pub(super) async fn run(shared: Arc<Shared>, log: Arc<LocalLog>) {
 async fn commit(shared: &Shared, cdr: &CdrRow) -> bool {
     let command = Command::LocalCallEnded(Box::new(cdr.clone()));
     let is_readable = shared.state.read().has_level(command.feature_level());
-    is_readable && shared.commands.propose(&command, PROPOSE).await == Ok(Reply::Done)
+    is_readable && shared.commands.propose(&command, PROPOSE_TIMEOUT).await == Ok(Reply::Done)
 }
 
 /// The replicated state cannot raise the call's alarm before the CDR is committed, so it is raised locally.
@@ -74,7 +74,7 @@ fn raise_alarm(shared: &Shared, cdr: &CdrRow) {
     if cdr.direction == Direction::Out {
         let what = format!("extension {} called {} while there was no quorum", cdr.from, cdr.to);
         let next = "send someone to that phone, and someone to meet the responders";
-        shared.conditions.critical(code::EMERGENCY_CALL, &cdr.from, what, next);
+        shared.alarms.critical(code::EMERGENCY_CALL, &cdr.from, what, next);
     }
 }
 

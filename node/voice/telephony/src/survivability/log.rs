@@ -62,7 +62,7 @@ impl RowsRead for LocalRows {
         let rows = self
             .seed
             .iter()
-            .filter(|(of, (key, _))| *of == table && key.starts_with(prefix) && after < Some(key.as_slice()));
+            .filter(|(row_table, (key, _))| *row_table == table && key.starts_with(prefix) && after < Some(key.as_slice()));
         rows.take(limit).map(|(_, row)| row.clone()).collect()
     }
 }
@@ -153,12 +153,12 @@ impl LocalLog {
 }
 
 impl Proposer for LocalLog {
-    fn propose(&self, command: Vec<u8>, _deadline: Duration) -> ProposeFuture<'_> {
+    fn propose(&self, command: Vec<u8>, _timeout: Duration) -> ProposeFuture<'_> {
         Box::pin(async move { self.apply(command) })
     }
 
-    fn retry_proposal(&self, _request: RequestId, command: Vec<u8>, deadline: Duration) -> ProposeFuture<'_> {
+    fn retry_proposal(&self, _request: RequestId, command: Vec<u8>, timeout: Duration) -> ProposeFuture<'_> {
         // No outcome is ever unknown here, so nothing is proposed twice.
-        self.propose(command, deadline)
+        self.propose(command, timeout)
     }
 }

@@ -24,7 +24,7 @@ use self::log::LocalLog;
 use crate::Shared;
 
 /// After this time without a lease, REGISTER is answered from memory. An election takes less.
-const OUTAGE: Duration = Duration::from_secs(3);
+const OUTAGE_THRESHOLD: Duration = Duration::from_secs(3);
 
 /// The expiry of such a registration. The phone's first refresh after the outage commits it.
 pub const REGISTRATION_S: u32 = 30;
@@ -52,7 +52,7 @@ impl Survivability {
 
     /// True once the lease has been missing for longer than an election takes.
     pub fn is_outage(&self) -> bool {
-        self.lease_lost_at.lock().is_some_and(|at| at.elapsed() >= OUTAGE)
+        self.lease_lost_at.lock().is_some_and(|at| at.elapsed() >= OUTAGE_THRESHOLD)
     }
 
     /// True once the private state has been seeded. Lock-free, because the SIP endpoint calls it while sending.
@@ -73,20 +73,20 @@ impl Survivability {
 impl Shared {
     /// `None` on the node-local instance itself.
     pub fn survivability(&self) -> Option<&Survivability> {
-        self.survivor.get()
+        self.survivability.get()
     }
 
     /// The node-local instance, with its private state brought up to date. `None` if there is no emergency route.
     pub(crate) fn local_instance(&self) -> Option<&Arc<Self>> {
-        let survivor = self.survivability().filter(|_| self.state.read().has_emergency_route())?;
-        survivor.log.seed(&self.state);
-        Some(&survivor.local)
+        let survivability = self.survivability().filter(|_| self.state.read().has_emergency_route())?;
+        survivability.log.seed(&self.state);
+        Some(&survivability.local)
     }
 
     /// The instance that carries a leg: this one, or the node-local one.
     pub(crate) fn instance_for(self: &Arc<Self>, leg: LegId) -> &Arc<Self> {
-        let survivor = self.survivability().filter(|_| leg.index() >= LOCAL_INDEX);
-        survivor.map_or(self, |survivor| &survivor.local)
+        let survivability = self.survivability().filter(|_| leg.index() >= LOCAL_INDEX);
+        survivability.map_or(self, |survivability| &survivability.local)
     }
 
     /// True if this node may register at carriers. Without quorum it does so only for an emergency callback,

@@ -19,12 +19,12 @@ pub(super) fn best_match<'s>(
         return trunks.first().copied();
     }
     let party = request.headers.get(&HeaderName::PCalledPartyId).and_then(NameAddr::parse);
-    let called = [Some(request.uri.clone()), party.map(|one| one.uri), request.headers.to().map(|to| to.uri)];
+    let called = [Some(request.uri.clone()), party.map(|addr| addr.uri), request.headers.to().map(|to| to.uri)];
     trunks.iter().copied().min_by_key(|(_, trunk)| {
         let users = called.each_ref().map(|uri| score(site, trunk, &uri.as_ref()?.user_text()?));
         let domain = trunk.registrar().and_then(Uri::parse).filter(|uri| uri.socket_address().is_none());
-        let is_named = |domain: Uri| called.iter().flatten().any(|uri| uri.host.eq_ignore_ascii_case(&domain.host));
-        Reverse((users, domain.is_some_and(is_named)))
+        let is_called_domain = |domain: Uri| called.iter().flatten().any(|uri| uri.host.eq_ignore_ascii_case(&domain.host));
+        Reverse((users, domain.is_some_and(is_called_domain)))
     })
 }
 
@@ -35,12 +35,12 @@ fn score(site: &Site, trunk: &TrunkSpec, user: &str) -> Option<usize> {
         return Some(usize::MAX);
     }
     let caller_id = match &trunk.caller_id {
-        CallerId::Fixed(number) | CallerId::Own { prepend: number, .. } => number,
+        CallerId::Fixed(number) | CallerId::Passthrough { prepend: number, .. } => number,
     };
     let called = national(site, user);
-    let matches = [(&account.user, 2), (caller_id, 1)].into_iter().filter_map(|(own, rank)| {
-        let own = national(site, own);
-        let base = if own == called { own } else { own.trim_end_matches('0') };
+    let matches = [(&account.user, 2), (caller_id, 1)].into_iter().filter_map(|(number, rank)| {
+        let number = national(site, number);
+        let base = if number == called { number } else { number.trim_end_matches('0') };
         (base.len() >= BASE_DIGITS_MIN && called.starts_with(base)).then_some(2 * base.len() + rank)
     });
     matches.max()

@@ -30,15 +30,15 @@ pub fn contact_user(shared: &Shared, tenant: &TenantId, trunk: &TrunkName) -> St
 }
 
 /// The caller ID in the number format of a trunk's carrier.
-pub fn trunk_caller_id(shared: &Shared, trunk: &TenantKey<TrunkName>, shown: PresentedCallerId) -> PresentedCallerId {
+pub fn trunk_caller_id(shared: &Shared, trunk: &TenantKey<TrunkName>, caller_id: PresentedCallerId) -> PresentedCallerId {
     let state = shared.state.read();
     let site = state.site(&trunk.0);
     let spec = site.and_then(|site| Some((site, site.trunks.get(&trunk.1)?)));
     match spec {
         Some((site, spec)) => {
-            PresentedCallerId { number: numbering::format_caller_id(site, spec, &shown.number), ..shown }
+            PresentedCallerId { number: numbering::format_caller_id(site, spec, &caller_id.number), ..caller_id }
         }
-        None => shown,
+        None => caller_id,
     }
 }
 
@@ -87,23 +87,23 @@ pub fn identify_trunk<'s>(
     let source = remote.ip();
     let registered = || site.trunks.iter().filter(|(_, trunk)| trunk.registrar().is_some());
     let user = request.uri.user_text().unwrap_or_default();
-    let mut lines = registered();
-    let line = lines.find(|(name, _)| is_line(shared, site, name, &user));
-    let of_carrier = |trunk: &TrunkSpec| {
+    let mut candidates = registered();
+    let by_contact = candidates.find(|(name, _)| is_contact_user(shared, site, name, &user));
+    let is_carrier_host = |trunk: &TrunkSpec| {
         let mut hosts = hosts(trunk);
-        hosts.any(|host| shared.names.addresses(&host).contains(&source))
+        hosts.any(|host| shared.dns_cache.addresses(&host).contains(&source))
     };
     let by_address = || {
-        let named = site.trunks.iter().filter(|(_, trunk)| is_source(trunk, source));
-        let trunks: Vec<_> = named.chain(registered().filter(|(_, trunk)| of_carrier(trunk))).collect();
+        let by_source = site.trunks.iter().filter(|(_, trunk)| is_source(trunk, source));
+        let trunks: Vec<_> = by_source.chain(registered().filter(|(_, trunk)| is_carrier_host(trunk))).collect();
         let found = accounts::best_match(site, request, &trunks);
         found.filter(|(_, trunk)| {
-            let is_far_end = internal_phones::has_exact_source(trunk, source) || of_carrier(trunk);
+            let is_trunk_host = internal_phones::has_exact_source(trunk, source) || is_carrier_host(trunk);
             let state = shared.state.read();
-            !internal_phones::is_internal_phone(&state, site, request, (remote, is_far_end))
+            !internal_phones::is_internal_phone(&state, site, request, (remote, is_trunk_host))
         })
     };
-    line.or_else(by_address).map(|(name, _)| name)
+    by_contact.or_else(by_address).map(|(name, _)| name)
 }
 
 /// Whether an address is in the trunk's `sources`.
@@ -112,68 +112,68 @@ pub fn is_source(trunk: &TrunkSpec, source: IpAddr) -> bool {
     sources.any(|network| network.contains(&source))
 }
 
-fn is_line(shared: &Shared, site: &Site, trunk: &TrunkName, user: &str) -> bool {
-    let line = contact_user(shared, &site.tenant, trunk);
+fn is_contact_user(shared: &Shared, site: &Site, trunk: &TrunkName, user: &str) -> bool {
+    let expected = contact_user(shared, &site.tenant, trunk);
     // Hashes are compared in constant time.
-    blake3::hash(line.as_bytes()) == blake3::hash(user.as_bytes())
+    blake3::hash(expected.as_bytes()) == blake3::hash(user.as_bytes())
 }
 
 /// The dialled number of an INVITE. A carrier that calls our registered Contact or our account puts the number in
 /// P-Called-Party-ID (RFC 7315 §4.2) or To. If it gives none, as when Asterisk dials an account, the call is for the
 /// account's number.
 pub fn dialled_number(shared: &Shared, site: &Arc<Site>, request: &Request) -> Option<Subscriber> {
-    let is_contact = |trunk: &TrunkName, user: &str| is_line(shared, site, trunk, user);
-    called(&shared.directories.for_site(site), site, request, is_contact)
+    let is_contact = |trunk: &TrunkName, user: &str| is_contact_user(shared, site, trunk, user);
+    extract_dialled(&shared.directories.for_site(site), site, request, is_contact)
 }
 
 /// Implements [`dialled_number`]. `is_contact` recognises a trunk's registered Contact user.
-fn called(
+fn extract_dialled(
     directory: &Directory,
     site: &Site,
     request: &Request,
     is_contact: impl Fn(&TrunkName, &str) -> bool,
 ) -> Option<Subscriber> {
-    let own = Subscriber::from_uri(&request.uri)?;
-    let is_ours = |name: &TrunkName, trunk: &TrunkSpec, user: &str| {
+    let request_user = Subscriber::from_uri(&request.uri)?;
+    let is_account = |name: &TrunkName, trunk: &TrunkSpec, user: &str| {
         let account = trunk.account.as_ref();
         let account = account.filter(|account| account.registrar.is_some());
         account.is_some_and(|account| account.user == user || is_contact(name, user))
     };
     let mut trunks = site.trunks.iter();
-    let Some((name, trunk)) = trunks.find(|(name, trunk)| is_ours(name, trunk, &own.text)) else {
-        return Some(own);
+    let Some((name, trunk)) = trunks.find(|(name, trunk)| is_account(name, trunk, &request_user.text)) else {
+        return Some(request_user);
     };
     let called = request.headers.get(&HeaderName::PCalledPartyId);
     let called = called.and_then(NameAddr::parse);
-    let named = called.into_iter().chain(request.headers.to());
-    let mut named = named.filter_map(|named| Subscriber::from_uri(&named.uri));
-    let other = named.find(|named| !is_ours(name, trunk, &named.text));
+    let addresses = called.into_iter().chain(request.headers.to());
+    let mut address = addresses.filter_map(|address| Subscriber::from_uri(&address.uri));
+    let other = address.find(|candidate| !is_account(name, trunk, &candidate.text));
     // A phone may dial the account's digits too, meaning an external number.
-    if other.is_none() && !numbering::is_number(&own.text) {
-        return number_of(directory, site, trunk);
+    if other.is_none() && !numbering::is_number(&request_user.text) {
+        return account_number(directory, site, trunk);
     }
-    other.or(Some(own))
+    other.or(Some(request_user))
 }
 
 /// The number for calls that give none: the account's user, unless the site defines only the trunk's fixed caller ID.
-fn number_of(directory: &Directory, site: &Site, trunk: &TrunkSpec) -> Option<Subscriber> {
+fn account_number(directory: &Directory, site: &Site, trunk: &TrunkSpec) -> Option<Subscriber> {
     let account = &trunk.account.as_ref()?.user;
-    let shown = match &trunk.caller_id {
+    let fixed_caller_id = match &trunk.caller_id {
         CallerId::Fixed(number) => Some(number),
-        CallerId::Own { .. } => None,
+        CallerId::Passthrough { .. } => None,
     };
-    let written = |text: &String| Subscriber::without_context(text.clone());
-    let mut numbers = std::iter::once(account).chain(shown).map(written);
-    let known = numbers.find(|number| {
-        let own = directory.resolve_internal(site, number);
-        site.numbers.contains_key(&own)
+    let to_subscriber = |text: &String| Subscriber::without_context(text.clone());
+    let mut numbers = std::iter::once(account).chain(fixed_caller_id).map(to_subscriber);
+    let defined = numbers.find(|number| {
+        let resolved = directory.resolve_internal(site, number);
+        site.numbers.contains_key(&resolved)
     });
-    known.or_else(|| Some(written(account)))
+    defined.or_else(|| Some(to_subscriber(account)))
 }
 
 /// The seed for ordering weighted SRV targets, identical on every node. It varies per call, except on a registered
 /// trunk, whose registration may be known to only one of the carrier's servers.
-pub fn draw(shared: &Shared, trunk: Option<&TenantKey<TrunkName>>, call: CallId) -> u64 {
+pub fn srv_seed(shared: &Shared, trunk: Option<&TenantKey<TrunkName>>, call: CallId) -> u64 {
     let registers = |trunk: &&TenantKey<TrunkName>| {
         let state = shared.state.read();
         let site = state.site(&trunk.0);
@@ -186,19 +186,19 @@ pub fn draw(shared: &Shared, trunk: Option<&TenantKey<TrunkName>>, call: CallId)
 
 /// The fixed SRV seed of a registered trunk.
 pub fn registration_srv_seed(shared: &Shared, (tenant, trunk): &TenantKey<TrunkName>) -> u64 {
-    let line = blake3::hash(contact_user(shared, tenant, trunk).as_bytes());
-    let [a, b, c, d, e, f, g, h, ..] = *line.as_bytes();
+    let hash = blake3::hash(contact_user(shared, tenant, trunk).as_bytes());
+    let [a, b, c, d, e, f, g, h, ..] = *hash.as_bytes();
     u64::from_be_bytes([a, b, c, d, e, f, g, h])
 }
 
 /// The flows to the registrar's Service-Route proxy, unless they would downgrade `current` from TLS. The call then goes
 /// to the server that we registered with, which knows that proxy.
-fn as_secure(before: Vec<Flow>, named: Vec<Flow>) -> Vec<Flow> {
+fn without_downgrade(current: Vec<Flow>, service_route: Vec<Flow>) -> Vec<Flow> {
     let are_secure = |flows: &[Flow]| flows.iter().all(|flow| flow.protocol.is_secure());
-    if !before.is_empty() && are_secure(&before) && !are_secure(&named) {
-        return before;
+    if !current.is_empty() && are_secure(&current) && !are_secure(&service_route) {
+        return current;
     }
-    named
+    service_route
 }
 
 /// The carrier-dependent parts of an outgoing INVITE.
@@ -225,10 +225,10 @@ impl InviteRoute {
     /// Adapts the route to a trunk's carrier: its number format and, if we register there, the server that holds the
     /// registration, our registered address, the carrier's domain in From, and the Service-Route. `from` and `seed`
     /// select the flows to an outbound proxy.
-    pub fn via_trunk(mut self, shared: &Shared, trunk: &TenantKey<TrunkName>, from: IpAddr, draw: u64) -> Self {
+    pub fn via_trunk(mut self, shared: &Shared, trunk: &TenantKey<TrunkName>, from: IpAddr, seed: u64) -> Self {
         let proxy = routing::outbound_proxy_of(shared, trunk);
         if let Some(proxy) = &proxy {
-            self.flows = flows_to(shared, proxy, (from, Some(trunk)), draw);
+            self.flows = flows_to(shared, proxy, (from, Some(trunk)), seed);
             self.route = vec![routing::loose_route(proxy)];
             self.host = format_host(shared.advertised_address_over(&self.flows, from));
         }
@@ -242,9 +242,9 @@ impl InviteRoute {
             };
             self.account = spec.account_in_from().map(str::to_owned);
             if let Some(number) = self.uri.user_text() {
-                let sent = numbering::format_for_trunk(site, spec, &number);
-                if sent != number {
-                    self.uri.user = Some(escape_user(&sent));
+                let formatted = numbering::format_for_trunk(site, spec, &number);
+                if formatted != number {
+                    self.uri.user = Some(escape_user(&formatted));
                 }
             }
             let Some(registrar) = spec.registrar().and_then(Uri::parse) else {
@@ -254,7 +254,7 @@ impl InviteRoute {
             self.host = registrar.host;
             let row = state.trunks.get(trunk);
             let registration = row.and_then(|row| row.registration.clone());
-            let Some(registration) = registration.filter(|known| known.is_up) else {
+            let Some(registration) = registration.filter(|registration| registration.is_up) else {
                 return self;
             };
             (calls_registrar, registration, state.registration_address(trunk))
@@ -271,14 +271,14 @@ impl InviteRoute {
         } else if let Some((first, address)) = first.zip(registered) {
             let flows = flows_to(shared, &first.uri, (address, Some(trunk)), registration_srv_seed(shared, trunk));
             if !flows.is_empty() {
-                self.flows = as_secure(std::mem::take(&mut self.flows), flows);
+                self.flows = without_downgrade(std::mem::take(&mut self.flows), flows);
                 self.route.clone_from(&registration.route);
             }
         }
-        shared.names.prefer(registration.server, &mut self.flows);
+        shared.dns_cache.prefer(registration.server, &mut self.flows);
         for flow in &mut self.flows {
-            let ours = registered.and_then(|ours| shared.source_address(ours, flow.remote.ip(), Some(trunk)));
-            flow.local.set_ip(ours.unwrap_or(flow.local.ip()));
+            let source = registered.and_then(|source| shared.source_address(source, flow.remote.ip(), Some(trunk)));
+            flow.local.set_ip(source.unwrap_or(flow.local.ip()));
         }
         self
     }
@@ -286,12 +286,12 @@ impl InviteRoute {
     /// Removes addresses that have already failed, and any beyond the per-destination limit. If none is left, one is
     /// retried.
     pub fn exclude_tried(&mut self, tried: &[SocketAddr]) {
-        let last = self.flows.first().copied();
+        let fallback = self.flows.first().copied();
         self.flows.retain(|flow| !tried.contains(&flow.remote));
-        let left = limits::ADDRESSES_PER_TURN.saturating_sub(tried.len());
-        self.flows.truncate(left.max(1));
+        let remaining = limits::ADDRESSES_PER_DESTINATION.saturating_sub(tried.len());
+        self.flows.truncate(remaining.max(1));
         if self.flows.is_empty() {
-            self.flows.extend(last);
+            self.flows.extend(fallback);
         }
     }
 }
@@ -334,12 +334,12 @@ mod tests {
     }
 
     #[test]
-    fn call_to_the_registered_contact_is_for_the_accounts_number() {
+    fn call_to_registered_contact_resolves_to_account_number() {
         let number = "user = \"4930555010\"\n";
         let name = "user = \"co1\"\ncaller_id = \"fixed:+4930555010\"\n";
         let other = "user = \"4930555019\"\ncaller_id = \"fixed:+4930555010\"\n";
         // The trunk, the users in the Request-URI and in To, and the number in the site's format.
-        for (trunk, user, to, wanted) in [
+        for (trunk, user, to, expected) in [
             (number, "wgx4", "wgx4", "030555010"),
             (number, "wgx4", "4930555010", "030555010"),
             (number, "wgx4", "+4930555011", "+4930555011"),
@@ -355,41 +355,41 @@ mod tests {
             let site = site(trunk);
             let directory = Directory::from_site(&site);
             let is_contact = |_: &TrunkName, user: &str| user == "wgx4";
-            let dialled = called(&directory, &site, &invite(user, to), is_contact);
+            let dialled = extract_dialled(&directory, &site, &invite(user, to), is_contact);
             let dialled = dialled.expect("a number");
             let found = directory.resolve_internal(&site, &dialled);
-            assert_eq!(found, wanted, "{user}, {to} at {trunk}");
+            assert_eq!(found, expected, "{user}, {to} at {trunk}");
         }
     }
 
     #[test]
-    fn a_proxy_named_in_the_clear_ends_no_encryption() {
+    fn service_route_cannot_downgrade_tls() {
         let to = |protocol, n: u8| {
-            let ours = SocketAddr::from(([192, 0, 2, 99], 5_061));
-            vec![Flow::new(protocol, ours, ([192, 0, 2, n], 5_061).into())]
+            let local = SocketAddr::from(([192, 0, 2, 99], 5_061));
+            vec![Flow::new(protocol, local, ([192, 0, 2, n], 5_061).into())]
         };
         let (udp, tls) = (Protocol::Udp, Protocol::Tls);
-        assert_eq!(as_secure(to(tls, 1), to(udp, 2)), to(tls, 1));
-        assert_eq!(as_secure(to(tls, 1), to(tls, 2)), to(tls, 2));
-        assert_eq!(as_secure(to(udp, 1), to(udp, 2)), to(udp, 2));
+        assert_eq!(without_downgrade(to(tls, 1), to(udp, 2)), to(tls, 1));
+        assert_eq!(without_downgrade(to(tls, 1), to(tls, 2)), to(tls, 2));
+        assert_eq!(without_downgrade(to(udp, 1), to(udp, 2)), to(udp, 2));
     }
 
     #[test]
-    fn one_turn_of_a_host_has_only_some_of_its_addresses() {
-        let ours = SocketAddr::from(([192, 0, 2, 99], 5_060));
-        let to = |n: u8| Flow::udp(ours, SocketAddr::from(([192, 0, 2, n], 5_060)));
+    fn addresses_tried_per_destination_are_limited() {
+        let local = SocketAddr::from(([192, 0, 2, 99], 5_060));
+        let to = |n: u8| Flow::udp(local, SocketAddr::from(([192, 0, 2, n], 5_060)));
         let mut tried = Vec::new();
         loop {
             let uri = Uri::parse("sip:1@telco.example").expect("a URI");
-            let mut way = InviteRoute::new(uri, (1..=9).map(to).collect(), &[], ours.ip());
-            way.exclude_tried(&tried);
-            let next = way.flows[0].remote;
+            let mut route = InviteRoute::new(uri, (1..=9).map(to).collect(), &[], local.ip());
+            route.exclude_tried(&tried);
+            let next = route.flows[0].remote;
             assert!(!tried.contains(&next), "{next}");
             tried.push(next);
-            if way.flows.len() == 1 {
+            if route.flows.len() == 1 {
                 break;
             }
         }
-        assert_eq!(tried.len(), limits::ADDRESSES_PER_TURN);
+        assert_eq!(tried.len(), limits::ADDRESSES_PER_DESTINATION);
     }
 }

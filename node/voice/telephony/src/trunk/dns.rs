@@ -32,23 +32,23 @@ use crate::Shared;
 use crate::network::dual_stack::IpFamilies;
 
 /// Record TTLs are clamped to this range.
-const AGE_MIN: Duration = Duration::from_secs(5);
-const AGE_MAX: Duration = Duration::from_secs(300);
+const TTL_MIN: Duration = Duration::from_secs(5);
+const TTL_MAX: Duration = Duration::from_secs(300);
 /// Delay after a failed or partial lookup.
-const AGAIN: Duration = Duration::from_secs(5);
+const RETRY_DELAY: Duration = Duration::from_secs(5);
 /// Interval for refreshing the set of hosts.
-const LOOK: Duration = Duration::from_secs(5);
-const AT_ONCE: usize = 64;
+const POLL_INTERVAL: Duration = Duration::from_secs(5);
+const CONCURRENT_LOOKUPS_MAX: usize = 64;
 /// Timeout for one lookup, which may involve several queries with retries.
-const PATIENCE: Duration = Duration::from_secs(20);
+const LOOKUP_TIMEOUT: Duration = Duration::from_secs(20);
 /// Consecutive failures that raise an alarm: promptly if the host has no known address, and after a minute or more
 /// while stale addresses are still in use.
-const FAILURES_TOLD: u32 = 2;
-const FAILURES_TOLD_LATE: u32 = 12;
+const ALARM_FAILURES: u32 = 2;
+const ALARM_FAILURES_STALE: u32 = 12;
 
 /// How long an unresponsive address is tried last. Doubles with each further failure.
-const REST: Duration = Duration::from_secs(60);
-const REST_MAX: Duration = Duration::from_secs(600);
+const DEMOTION: Duration = Duration::from_secs(60);
+const DEMOTION_MAX: Duration = Duration::from_secs(600);
 
 /// The parts of a URI that determine its DNS lookup.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -61,7 +61,7 @@ struct Host {
 
 impl Host {
     /// `None` if the URI has an IP address.
-    fn of(uri: &Uri) -> Option<Self> {
+    fn from_uri(uri: &Uri) -> Option<Self> {
         uri.socket_address().is_none().then(|| Self {
             name: uri.host.to_ascii_lowercase(),
             port: uri.port,
@@ -72,7 +72,7 @@ impl Host {
 
 /// The transport that a URI specifies, if we can call over it.
 pub fn protocol_of(uri: &Uri) -> Option<Protocol> {
-    Protocol::from_uri(uri).filter(|one| !one.is_websocket())
+    Protocol::from_uri(uri).filter(|protocol| !protocol.is_websocket())
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -83,15 +83,15 @@ pub struct ResolvedAddress {
 
 /// The backoff state of an unresponsive address.
 #[derive(Clone, Copy, Debug)]
-struct Rest {
+struct Demotion {
     until: Instant,
     failures: u32,
 }
 
 #[derive(Debug, Default)]
 pub struct DnsCache {
-    known: RwLock<BTreeMap<Host, Servers>>,
-    resting: Mutex<BTreeMap<SocketAddr, Rest>>,
+    entries: RwLock<BTreeMap<Host, Servers>>,
+    demoted: Mutex<BTreeMap<SocketAddr, Demotion>>,
     /// Signals a changed DNS result.
     pub(crate) changed: tokio::sync::watch::Sender<()>,
 }
@@ -99,34 +99,34 @@ pub struct DnsCache {
 impl DnsCache {
     /// The addresses of a URI's host in the reachable IP families, in the order in which to try them. `seed` orders
     /// weighted servers.
-    pub fn remotes(&self, uri: &Uri, reached: IpFamilies, draw: u64) -> Vec<ResolvedAddress> {
-        let Some(host) = Host::of(uri) else {
+    pub fn remotes(&self, uri: &Uri, families: IpFamilies, seed: u64) -> Vec<ResolvedAddress> {
+        let Some(host) = Host::from_uri(uri) else {
             let protocol = protocol_of(uri).unwrap_or(Protocol::Udp);
-            let address = uri.socket_address().filter(|one| reached.contains(one.ip()));
+            let address = uri.socket_address().filter(|address| families.contains(address.ip()));
             let remote = address.map(|address| ResolvedAddress { protocol, address });
             return remote.into_iter().collect();
         };
-        let known = self.known.read();
-        let Some(servers) = known.get(&host) else {
+        let entries = self.entries.read();
+        let Some(servers) = entries.get(&host) else {
             return Vec::new();
         };
-        let mut remotes = servers.ordered_addresses(draw);
-        remotes.retain(|remote| reached.contains(remote.ip()));
-        remotes.sort_by_cached_key(|address| self.rests(*address));
+        let mut remotes = servers.ordered_addresses(seed);
+        remotes.retain(|remote| families.contains(remote.ip()));
+        remotes.sort_by_cached_key(|address| self.is_demoted(*address));
         let remotes = remotes.into_iter().map(|address| ResolvedAddress { protocol: servers.protocol, address });
         remotes.collect()
     }
 
     /// Whether an address is tried last because it did not respond.
-    fn rests(&self, address: SocketAddr) -> bool {
-        let resting = self.resting.lock();
-        let rest = resting.get(&address);
-        rest.is_some_and(|rest| rest.until > Instant::now())
+    fn is_demoted(&self, address: SocketAddr) -> bool {
+        let demoted = self.demoted.lock();
+        let demotion = demoted.get(&address);
+        demotion.is_some_and(|demotion| demotion.until > Instant::now())
     }
 
     /// Moves the flow to this server to the front, unless it is demoted.
     pub fn prefer(&self, server: Option<SocketAddr>, flows: &mut [Flow]) {
-        let server = server.filter(|server| !self.rests(*server));
+        let server = server.filter(|server| !self.is_demoted(*server));
         flows.sort_by_key(|flow| Some(flow.remote) != server);
     }
 
@@ -135,8 +135,8 @@ impl DnsCache {
         if let Some(address) = uri.socket_address() {
             return vec![address.ip()];
         }
-        let known = self.known.read();
-        let servers = Host::of(uri).and_then(|host| known.get(&host));
+        let entries = self.entries.read();
+        let servers = Host::from_uri(uri).and_then(|host| entries.get(&host));
         let addresses = servers.map(|servers| servers.ordered_addresses(0));
         let addresses = addresses.into_iter().flatten();
         addresses.map(|address| address.ip()).collect()
@@ -144,8 +144,8 @@ impl DnsCache {
 
     /// The transport for calls to a URI's host.
     pub fn protocol(&self, uri: &Uri) -> Protocol {
-        let known = self.known.read();
-        let servers = Host::of(uri).and_then(|host| known.get(&host));
+        let entries = self.entries.read();
+        let servers = Host::from_uri(uri).and_then(|host| entries.get(&host));
         let protocol = servers.map(|servers| servers.protocol);
         protocol.or(protocol_of(uri)).unwrap_or(Protocol::Udp)
     }
@@ -153,46 +153,46 @@ impl DnsCache {
     /// Temporarily demotes an address behind the other addresses of its host.
     pub fn mark_unresponsive(&self, address: SocketAddr) {
         let is_known = {
-            let known = self.known.read();
-            let mut all = known.values().flat_map(|servers| servers.ordered_addresses(0));
-            all.any(|one| one == address)
+            let entries = self.entries.read();
+            let mut addresses = entries.values().flat_map(|servers| servers.ordered_addresses(0));
+            addresses.any(|candidate| candidate == address)
         };
         if !is_known {
             return;
         }
         let now = Instant::now();
-        let mut resting = self.resting.lock();
-        resting.retain(|_, rest| rest.until + REST_MAX > now);
-        let rest = resting.entry(address).or_insert(Rest { until: now, failures: 0 });
-        if rest.until <= now {
-            rest.until = now + Backoff::new(REST, REST_MAX).delay(rest.failures);
-            rest.failures += 1;
+        let mut demoted = self.demoted.lock();
+        demoted.retain(|_, demotion| demotion.until + DEMOTION_MAX > now);
+        let demotion = demoted.entry(address).or_insert(Demotion { until: now, failures: 0 });
+        if demotion.until <= now {
+            demotion.until = now + Backoff::new(DEMOTION, DEMOTION_MAX).delay(demotion.failures);
+            demotion.failures += 1;
         }
     }
 
     pub fn mark_responsive(&self, address: SocketAddr) {
-        self.resting.lock().remove(&address);
+        self.demoted.lock().remove(&address);
     }
 
     /// The currently usable addresses of a URI's host, resolved or literal, formatted for display.
-    pub fn display_addresses(&self, uri: &str, reached: IpFamilies) -> Vec<String> {
-        let all = Uri::parse(uri).map(|uri| self.remotes(&uri, reached, 0));
-        let all = all.into_iter();
-        let shown = |one: ResolvedAddress| {
-            let protocol = one.protocol.as_str().to_ascii_lowercase();
-            format!("{}/{protocol}", one.address)
+    pub fn display_addresses(&self, uri: &str, families: IpFamilies) -> Vec<String> {
+        let remotes = Uri::parse(uri).map(|uri| self.remotes(&uri, families, 0));
+        let remotes = remotes.into_iter();
+        let format_address = |address: ResolvedAddress| {
+            let protocol = address.protocol.as_str().to_ascii_lowercase();
+            format!("{}/{protocol}", address.address)
         };
-        all.flatten().map(shown).collect()
+        remotes.flatten().map(format_address).collect()
     }
 
     /// Stores the result of a lookup.
-    fn found(&self, host: &Host, servers: Servers) {
-        let mut known = self.known.write();
-        if known.get(host) != Some(&servers) {
+    fn store(&self, host: &Host, servers: Servers) {
+        let mut entries = self.entries.write();
+        if entries.get(host) != Some(&servers) {
             let (addresses, protocol) = (servers.ordered_addresses(0), servers.protocol);
             let name = &host.name;
             info!(name, ?addresses, ?protocol, "trunk host resolved");
-            known.insert(host.clone(), servers);
+            entries.insert(host.clone(), servers);
             self.changed.send_replace(());
         }
     }
@@ -207,12 +207,12 @@ pub fn hosts(trunk: &TrunkSpec) -> impl Iterator<Item = Uri> {
 
 /// The destinations and the registrar of a trunk.
 pub fn domains(trunk: &TrunkSpec) -> impl Iterator<Item = Uri> {
-    let destinations = trunk.destinations.iter().map(|choice| choice.what.as_str());
-    let all = destinations.chain(trunk.registrar());
-    all.filter_map(Uri::parse)
+    let destinations = trunk.destinations.iter().map(|choice| choice.value.as_str());
+    let uris = destinations.chain(trunk.registrar());
+    uris.filter_map(Uri::parse)
 }
 
-struct LookUps {
+struct LookupState {
     /// A trunk that uses the host.
     trunk: TrunkName,
     /// When the next lookup is due; `None` while one is in flight.
@@ -224,30 +224,30 @@ struct LookUps {
 /// Resolves the hosts of all trunks, using these DNS servers or else the system's. Never returns.
 pub async fn run(shared: Arc<Shared>, wakes: WakeHub, servers: Vec<SocketAddr>) {
     let mut site = wakes.site();
-    let mut look_ups: BTreeMap<Host, LookUps> = BTreeMap::new();
-    let mut asking = JoinSet::new();
+    let mut lookups: BTreeMap<Host, LookupState> = BTreeMap::new();
+    let mut in_flight = JoinSet::new();
     let servers: Arc<[SocketAddr]> = servers.into();
     loop {
-        follow(&shared, &mut look_ups);
+        sync_hosts(&shared, &mut lookups);
         let now = Instant::now();
-        for (host, own) in &mut look_ups {
-            if asking.len() < AT_ONCE && own.due.is_some_and(|due| due <= now) {
-                own.due = None;
-                let before = shared.names.known.read().get(host).cloned();
-                asking.spawn(ask(Arc::clone(&servers), host.clone(), before));
+        for (host, lookup) in &mut lookups {
+            if in_flight.len() < CONCURRENT_LOOKUPS_MAX && lookup.due.is_some_and(|due| due <= now) {
+                lookup.due = None;
+                let previous = shared.dns_cache.entries.read().get(host).cloned();
+                in_flight.spawn(resolve_host(Arc::clone(&servers), host.clone(), previous));
             }
         }
-        let dues = look_ups.values().filter_map(|own| own.due);
-        let next = dues.min().filter(|_| asking.len() < AT_ONCE);
-        let next = next.map_or(now + LOOK, |next| next.min(now + LOOK));
+        let due_times = lookups.values().filter_map(|lookup| lookup.due);
+        let next = due_times.min().filter(|_| in_flight.len() < CONCURRENT_LOOKUPS_MAX);
+        let next = next.map_or(now + POLL_INTERVAL, |next| next.min(now + POLL_INTERVAL));
         tokio::select! {
             _ = site.changed() => {}
-            Some(answer) = asking.join_next() => match answer {
-                Ok((host, found)) => note(&shared, &mut look_ups, &host, found),
-                Err(why) => {
-                    info!(%why, "DNS lookup failed");
-                    for own in look_ups.values_mut() {
-                        own.due.get_or_insert(now + AGAIN);
+            Some(answer) = in_flight.join_next() => match answer {
+                Ok((host, result)) => on_lookup_result(&shared, &mut lookups, &host, result),
+                Err(reason) => {
+                    info!(%reason, "DNS lookup failed");
+                    for lookup in lookups.values_mut() {
+                        lookup.due.get_or_insert(now + RETRY_DELAY);
                     }
                 }
             },
@@ -257,102 +257,102 @@ pub async fn run(shared: Arc<Shared>, wakes: WakeHub, servers: Vec<SocketAddr>) 
 }
 
 /// Updates the set of hosts to resolve.
-fn follow(shared: &Shared, look_ups: &mut BTreeMap<Host, LookUps>) {
-    let named = named(&shared.state.read());
-    look_ups.retain(|host, _| {
-        let stays = named.contains_key(host);
-        if !stays {
-            shared.names.known.write().remove(host);
-            shared.conditions.clear(code::NAME_UNKNOWN, &host.name);
+fn sync_hosts(shared: &Shared, lookups: &mut BTreeMap<Host, LookupState>) {
+    let required = required_hosts(&shared.state.read());
+    lookups.retain(|host, _| {
+        let is_required = required.contains_key(host);
+        if !is_required {
+            shared.dns_cache.entries.write().remove(host);
+            shared.alarms.clear(code::TRUNK_UNRESOLVED, &host.name);
         }
-        stays
+        is_required
     });
-    for (host, trunk) in named {
-        let own = look_ups.entry(host).or_insert_with(|| LookUps {
+    for (host, trunk) in required {
+        let lookup = lookups.entry(host).or_insert_with(|| LookupState {
             trunk: trunk.clone(),
             due: Some(Instant::now()),
             failures: 0,
         });
-        own.trunk = trunk;
+        lookup.trunk = trunk;
     }
 }
 
 /// The host names to resolve, each with a trunk that uses it as its registrar, a destination or its Service-Route.
-fn named(state: &State) -> BTreeMap<Host, TrunkName> {
+fn required_hosts(state: &State) -> BTreeMap<Host, TrunkName> {
     let sites = state.sites.values();
     let trunks = sites.flat_map(|row| &row.site.trunks);
-    let own = trunks.flat_map(|(name, trunk)| hosts(trunk).map(move |uri| (uri, name)));
+    let configured = trunks.flat_map(|(name, trunk)| hosts(trunk).map(move |uri| (uri, name)));
     let proxies = state.trunks.values().filter_map(|row| {
         state.site(&row.tenant)?.trunks.get(&row.name).filter(|trunk| trunk.outbound_proxy.is_none())?;
         let first = row.registration.as_ref()?.route.first()?;
         Some((NameAddr::parse(first)?.uri, &row.name))
     });
-    let all = own.chain(proxies);
-    let named = all.filter_map(|(uri, name)| Some((Host::of(&uri)?, name.clone())));
-    named.collect()
+    let uris = configured.chain(proxies);
+    let required = uris.filter_map(|(uri, name)| Some((Host::from_uri(&uri)?, name.clone())));
+    required.collect()
 }
 
-async fn ask(servers: Arc<[SocketAddr]>, host: Host, before: Option<Servers>) -> (Host, Result<DnsAnswer, String>) {
+async fn resolve_host(servers: Arc<[SocketAddr]>, host: Host, previous: Option<Servers>) -> (Host, Result<DnsAnswer, String>) {
     // Rebuilt for each lookup, to pick up changes to the system's DNS configuration.
     let resolver = task::spawn_blocking(move || resolver::resolver(&servers)).await;
-    let resolver = resolver.unwrap_or_else(|why| Err(why.to_string()));
-    let found = match resolver {
+    let resolver = resolver.unwrap_or_else(|reason| Err(reason.to_string()));
+    let result = match resolver {
         Ok(resolver) => {
-            let asking = resolver::resolve_servers(&resolver, &host, before.as_ref());
-            let late = |_| Err("DNS query timed out".to_owned());
-            timeout(PATIENCE, asking).await.unwrap_or_else(late)
+            let lookup = resolver::resolve_servers(&resolver, &host, previous.as_ref());
+            let timed_out = |_| Err("DNS query timed out".to_owned());
+            timeout(LOOKUP_TIMEOUT, lookup).await.unwrap_or_else(timed_out)
         }
-        Err(why) => Err(why),
+        Err(reason) => Err(reason),
     };
-    (host, found)
+    (host, result)
 }
 
 /// Rejects an answer that has no address in the IP family of a service address.
-fn callable(found: DnsAnswer, reached: IpFamilies) -> Result<DnsAnswer, String> {
-    let addresses = found.servers.ordered_addresses(0);
-    if addresses.iter().any(|address| reached.contains(address.ip())) {
-        return Ok(found);
+fn require_reachable(answer: DnsAnswer, families: IpFamilies) -> Result<DnsAnswer, String> {
+    let addresses = answer.servers.ordered_addresses(0);
+    if addresses.iter().any(|address| families.contains(address.ip())) {
+        return Ok(answer);
     }
-    let family = if reached.four { "IPv6" } else { "IPv4" };
+    let family = if families.ipv4 { "IPv6" } else { "IPv4" };
     Err(format!("the host has only {family} addresses, but no service address is in that family"))
 }
 
 /// Applies the result of a lookup. On failure, the last known addresses are kept.
-fn note(shared: &Shared, look_ups: &mut BTreeMap<Host, LookUps>, host: &Host, found: Result<DnsAnswer, String>) {
-    let Some(own) = look_ups.get_mut(host) else {
+fn on_lookup_result(shared: &Shared, lookups: &mut BTreeMap<Host, LookupState>, host: &Host, answer: Result<DnsAnswer, String>) {
+    let Some(lookup) = lookups.get_mut(host) else {
         // The host was removed from the site.
         return;
     };
-    let pause = match found.and_then(|found| callable(found, shared.families())) {
-        Ok(found) => {
-            shared.names.found(host, found.servers);
-            own.failures = 0;
-            shared.conditions.clear(code::NAME_UNKNOWN, &host.name);
-            found.lasts.map_or(AGAIN, |age| age.clamp(AGE_MIN, AGE_MAX))
+    let delay = match answer.and_then(|answer| require_reachable(answer, shared.families())) {
+        Ok(answer) => {
+            shared.dns_cache.store(host, answer.servers);
+            lookup.failures = 0;
+            shared.alarms.clear(code::TRUNK_UNRESOLVED, &host.name);
+            answer.ttl.map_or(RETRY_DELAY, |ttl| ttl.clamp(TTL_MIN, TTL_MAX))
         }
-        Err(why) => {
-            own.failures = own.failures.saturating_add(1);
-            let is_known = shared.names.known.read().contains_key(host);
-            tell(&shared.conditions, host, own, (is_known, &why));
-            AGAIN
+        Err(reason) => {
+            lookup.failures = lookup.failures.saturating_add(1);
+            let is_known = shared.dns_cache.entries.read().contains_key(host);
+            raise_alarm(&shared.alarms, host, lookup, (is_known, &reason));
+            RETRY_DELAY
         }
     };
-    own.due = Some(Instant::now() + pause);
+    lookup.due = Some(Instant::now() + delay);
 }
 
 /// Raises an alarm once a host has failed to resolve often enough.
-fn tell(conditions: &NodeAlarms, host: &Host, own: &LookUps, (is_known, why): (bool, &str)) {
-    let (name, trunk) = (&host.name, &own.trunk);
-    let mut what = format!("cannot resolve host {name} of trunk {trunk}: {why}");
-    let (severity, patience) = if is_known {
+fn raise_alarm(alarms: &NodeAlarms, host: &Host, lookup: &LookupState, (is_known, reason): (bool, &str)) {
+    let (name, trunk) = (&host.name, &lookup.trunk);
+    let mut what = format!("cannot resolve host {name} of trunk {trunk}: {reason}");
+    let (severity, threshold) = if is_known {
         what.push_str("; using its last known addresses");
-        (Severity::Warning, FAILURES_TOLD_LATE)
+        (Severity::Warning, ALARM_FAILURES_STALE)
     } else {
-        (Severity::Critical, FAILURES_TOLD)
+        (Severity::Critical, ALARM_FAILURES)
     };
-    if own.failures >= patience {
+    if lookup.failures >= threshold {
         let next = "check the hostname in the site file and this node's DNS servers";
-        conditions.raise(code::NAME_UNKNOWN, name, severity, what, next);
+        alarms.raise(code::TRUNK_UNRESOLVED, name, severity, what, next);
     }
 }
 

@@ -20,7 +20,7 @@ use strowger_model::site::Site;
 use strowger_model::time::TimeMs;
 use strowger_platform::alarms::{NodeAlarms, wall};
 use strowger_platform::fault::code;
-use strowger_sip::limits::ACK_HURRIED;
+use strowger_sip::limits::SHORT_ACK_TIMEOUT;
 use strowger_sip::transport::{Flow, Protocol};
 
 use super::carrier;
@@ -28,10 +28,10 @@ use crate::Shared;
 use crate::audio::allowed_hosts::{FarEnd, ReturnRoutability};
 
 /// This many missing ACKs within [`WINDOW_MS`] are not random packet loss.
-const ANSWERS_MIN: usize = 3;
-const WITHIN_MS: u64 = 60_000;
+const MISSING_ACKS_MIN: usize = 3;
+const WINDOW_MS: u64 = 60_000;
 /// The alarm clears this long after the last missing ACK.
-const STANDS_MS: u64 = 600_000;
+const ALARM_TTL_MS: u64 = 600_000;
 
 /// Minimum wait for an ACK before eviction on a suspect trunk: an intercontinental round trip.
 const ROUND_TRIP: Duration = Duration::from_millis(200);
@@ -40,7 +40,7 @@ const ROUND_TRIP: Duration = Duration::from_millis(200);
 #[derive(Default)]
 pub struct MissingAckMonitor {
     /// The times of the most recent ACK timeouts.
-    lost: Mutex<BTreeMap<TenantKey<TrunkName>, Vec<TimeMs>>>,
+    timeouts: Mutex<BTreeMap<TenantKey<TrunkName>, Vec<TimeMs>>>,
     /// The answers that may still be awaiting their ACK, oldest first.
     answers: Mutex<BTreeMap<TenantKey<TrunkName>, VecDeque<Answer>>>,
 }
@@ -57,50 +57,50 @@ fn take_oldest(answers: &mut VecDeque<Answer>, age: Duration, now: Instant) -> O
     oldest.map(|answer| answer.leg)
 }
 
-fn are_many(lately: &[TimeMs], now: TimeMs) -> bool {
-    let recent = lately.iter().filter(|at| now.distance(**at) < WITHIN_MS);
-    recent.count() >= ANSWERS_MIN
+fn exceeds_threshold(times: &[TimeMs], now: TimeMs) -> bool {
+    let recent = times.iter().filter(|at| now.distance(**at) < WINDOW_MS);
+    recent.count() >= MISSING_ACKS_MIN
 }
 
 impl MissingAckMonitor {
     pub(crate) fn on_answered(&self, trunk: &TenantKey<TrunkName>, leg: LegId, now: Instant) {
-        let mut all = self.answers.lock();
-        let answers = all.entry(trunk.clone()).or_default();
+        let mut by_trunk = self.answers.lock();
+        let answers = by_trunk.entry(trunk.clone()).or_default();
         // These legs have either been acknowledged or timed out.
-        while take_oldest(answers, ACK_HURRIED, now).is_some() {}
+        while take_oldest(answers, SHORT_ACK_TIMEOUT, now).is_some() {}
         answers.push_back(Answer { leg, sent_at: now });
     }
 
     /// Records an ACK timeout on this trunk.
-    fn note(&self, conditions: &NodeAlarms, trunk: TenantKey<TrunkName>, now: TimeMs) {
-        let mut all = self.lost.lock();
+    fn record_timeout(&self, alarms: &NodeAlarms, trunk: TenantKey<TrunkName>, now: TimeMs) {
+        let mut by_trunk = self.timeouts.lock();
         let name = trunk.1.clone();
-        let lately = all.entry(trunk).or_default();
-        if lately.len() >= ANSWERS_MIN {
-            lately.remove(0);
+        let times = by_trunk.entry(trunk).or_default();
+        if times.len() >= MISSING_ACKS_MIN {
+            times.remove(0);
         }
-        lately.push(now);
-        if are_many(lately, now) {
+        times.push(now);
+        if exceeds_threshold(times, now) {
             let what = format!("answered calls on trunk {name} receive no ACK: the INVITEs may be spoofed");
             let next = "if the carrier's calls drop after 5 s, check routing and NAT; otherwise filter \
              packets that spoof the carrier's address at the router";
-            conditions.warning(code::TRUNK_UNACKNOWLEDGED, name.as_str(), what, next);
+            alarms.warning(code::TRUNK_UNACKNOWLEDGED, name.as_str(), what, next);
         }
     }
 
     /// Whether this trunk has had several ACK timeouts recently.
-    fn doubts(&self, trunk: &TenantKey<TrunkName>, now: TimeMs) -> bool {
-        let all = self.lost.lock();
-        all.get(trunk).is_some_and(|lately| are_many(lately, now))
+    fn is_suspect(&self, trunk: &TenantKey<TrunkName>, now: TimeMs) -> bool {
+        let by_trunk = self.timeouts.lock();
+        by_trunk.get(trunk).is_some_and(|times| exceeds_threshold(times, now))
     }
 
-    pub(crate) fn update_alarms(&self, conditions: &NodeAlarms, now: TimeMs) {
-        self.lost.lock().retain(|(_, name), lately| {
-            let stays = lately.last().is_some_and(|at| now.distance(*at) < STANDS_MS);
-            if !stays {
-                conditions.clear(code::TRUNK_UNACKNOWLEDGED, name.as_str());
+    pub(crate) fn update_alarms(&self, alarms: &NodeAlarms, now: TimeMs) {
+        self.timeouts.lock().retain(|(_, name), times| {
+            let is_current = times.last().is_some_and(|at| now.distance(*at) < ALARM_TTL_MS);
+            if !is_current {
+                alarms.clear(code::TRUNK_UNACKNOWLEDGED, name.as_str());
             }
-            stays
+            is_current
         });
     }
 }
@@ -108,24 +108,24 @@ impl MissingAckMonitor {
 /// Whether a caller identified as `from` on this flow must confirm its address with an ACK.
 pub fn required_ack_proof(shared: &Shared, site: &Site, from: &Caller, flow: &Flow) -> AckProof {
     let source = flow.remote.ip();
-    let is_by_address = from.is_authenticated() && FarEnd::for_caller(site, from, source).may_be_spoofed();
-    if flow.protocol != Protocol::Udp || !is_by_address || shared.trusts(source) {
-        return AckProof::Unneeded;
+    let is_ip_authenticated = from.is_authenticated() && FarEnd::for_caller(site, from, source).may_be_spoofed();
+    if flow.protocol != Protocol::Udp || !is_ip_authenticated || shared.trusts(source) {
+        return AckProof::NotRequired;
     }
     let trunk = from.trunk.clone();
     let trunk = trunk.map(|trunk| (site.tenant.clone(), trunk));
-    let doubts = |trunk: &TenantKey<TrunkName>| shared.unacknowledged.doubts(trunk, wall());
-    if trunk.as_ref().is_some_and(doubts) { AckProof::Doubted } else { AckProof::Awaited }
+    let is_suspect = |trunk: &TenantKey<TrunkName>| shared.missing_acks.is_suspect(trunk, wall());
+    if trunk.as_ref().is_some_and(is_suspect) { AckProof::Suspect } else { AckProof::Required }
 }
 
 /// Evicts the call that has waited longest for its ACK, when a new call arrives and the trunk's slots are running low.
 /// Only one is evicted, so that the others wait as long as the arrival rate allows.
 pub(crate) fn evict_oldest(shared: &Shared, trunk: &TenantKey<TrunkName>) {
-    let patience =
-        if shared.unacknowledged.doubts(trunk, wall()) { ROUND_TRIP } else { Duration::from_millis(ACK_LATE_MS) };
+    let min_age =
+        if shared.missing_acks.is_suspect(trunk, wall()) { ROUND_TRIP } else { Duration::from_millis(ACK_LATE_MS) };
     let next_late = || {
-        let mut all = shared.unacknowledged.answers.lock();
-        take_oldest(all.get_mut(trunk)?, patience, Instant::now())
+        let mut by_trunk = shared.missing_acks.answers.lock();
+        take_oldest(by_trunk.get_mut(trunk)?, min_age, Instant::now())
     };
     if let Some(sip) = std::iter::from_fn(next_late).find_map(|leg| shared.legs.unacked_sip_leg(leg)) {
         sip.expire_ack_timeout();
@@ -134,11 +134,11 @@ pub(crate) fn evict_oldest(shared: &Shared, trunk: &TenantKey<TrunkName>) {
 
 /// Handles an ACK timeout for the initial 200. One for a re-INVITE says nothing about the caller, and is ignored.
 pub(crate) fn on_answer_ack_timeout(shared: &Shared, leg: LegId) {
-    let contact = shared.legs.with_entry(leg, |entry| entry.far.contact);
-    if contact == Some(ReturnRoutability::Answered)
+    let routability = shared.legs.with_entry(leg, |entry| entry.far_end.routability);
+    if routability == Some(ReturnRoutability::Answered)
         && let Some(trunk) = shared.trunk_of(leg)
     {
-        shared.unacknowledged.note(&shared.conditions, trunk, wall());
+        shared.missing_acks.record_timeout(&shared.alarms, trunk, wall());
     }
 }
 
@@ -149,13 +149,13 @@ pub(crate) fn on_rejection_ack_timeout(shared: &Shared, source: IpAddr) {
         let mut sites = state.sites.values().map(|row| &row.site);
         sites.find_map(|site| {
             let mut trunks = site.trunks.iter();
-            let own = trunks.find(|(_, trunk)| carrier::is_source(trunk, source));
-            own.map(|(name, _)| (site.tenant.clone(), name.clone()))
+            let matching = trunks.find(|(_, trunk)| carrier::is_source(trunk, source));
+            matching.map(|(name, _)| (site.tenant.clone(), name.clone()))
         })
     };
     if let Some(trunk) = trunk {
-        let conditions = &shared.conditions;
-        shared.unacknowledged.note(conditions, trunk, wall());
+        let alarms = &shared.alarms;
+        shared.missing_acks.record_timeout(alarms, trunk, wall());
     }
 }
 
@@ -164,26 +164,26 @@ mod tests {
     use super::*;
 
     #[test]
-    fn several_answers_without_ack_raise_an_alarm_for_a_while() {
-        let (unacknowledged, conditions) = (MissingAckMonitor::default(), NodeAlarms::default());
+    fn repeated_ack_timeouts_raise_a_temporary_alarm() {
+        let (monitor, alarms) = (MissingAckMonitor::default(), NodeAlarms::default());
         let trunk = |name: &str| ("t".into(), TrunkName::from(name));
         let start = TimeMs(1_000_000_000);
-        let lost = |after_ms: u64| {
-            unacknowledged.note(&conditions, trunk("carrier"), start.plus(after_ms));
-            unacknowledged.doubts(&trunk("carrier"), start.plus(after_ms))
+        let time_out = |after_ms: u64| {
+            monitor.record_timeout(&alarms, trunk("carrier"), start.plus(after_ms));
+            monitor.is_suspect(&trunk("carrier"), start.plus(after_ms))
         };
         // Occasional packet loss.
-        assert_eq!([0, 50_000, 100_000].map(lost), [false; 3]);
-        assert!(conditions.list().is_empty());
-        assert!(lost(105_000));
-        assert!(!unacknowledged.doubts(&trunk("other"), start.plus(105_000)));
+        assert_eq!([0, 50_000, 100_000].map(time_out), [false; 3]);
+        assert!(alarms.list().is_empty());
+        assert!(time_out(105_000));
+        assert!(!monitor.is_suspect(&trunk("other"), start.plus(105_000)));
         let last = start.plus(105_000);
-        assert!(!unacknowledged.doubts(&trunk("carrier"), last.plus(WITHIN_MS)));
+        assert!(!monitor.is_suspect(&trunk("carrier"), last.plus(WINDOW_MS)));
         let raised = |at: TimeMs| {
-            unacknowledged.update_alarms(&conditions, at);
-            conditions.list().iter().map(|one| one.key.clone()).collect::<Vec<_>>()
+            monitor.update_alarms(&alarms, at);
+            alarms.list().iter().map(|alarm| alarm.key.clone()).collect::<Vec<_>>()
         };
-        assert_eq!(raised(last.plus(STANDS_MS - 1)), ["carrier"]);
-        assert!(raised(last.plus(STANDS_MS)).is_empty());
+        assert_eq!(raised(last.plus(ALARM_TTL_MS - 1)), ["carrier"]);
+        assert!(raised(last.plus(ALARM_TTL_MS)).is_empty());
     }
 }

@@ -30,7 +30,7 @@ use crate::legs::flows_to;
 use crate::network::nat;
 
 /// The delay before a failed proposal is repeated.
-const RETRY: Duration = Duration::from_secs(1);
+const RETRY_DELAY: Duration = Duration::from_secs(1);
 /// The poll interval while an address is being bound or resolved.
 const BIND_POLL: Duration = Duration::from_millis(20);
 /// Poll interval for regaining the lease. A leader failure suspends it briefly, just when registrations are due.
@@ -40,16 +40,16 @@ const TIMEOUT: Duration = Duration::from_secs(8);
 /// The shorter timeout if the registrar has another address.
 const TIMEOUT_WITH_FALLBACK: Duration = Duration::from_secs(4);
 /// How long to wait for a host name to resolve.
-const NAME_KNOWN: Duration = Duration::from_secs(2);
-const PROPOSE: Duration = Duration::from_secs(2);
+const RESOLVE_TIMEOUT: Duration = Duration::from_secs(2);
+const PROPOSE_TIMEOUT: Duration = Duration::from_secs(2);
 /// The start of 2026 in seconds since 1970. CSeq values count from here.
-const YEAR_2026: u64 = 1_767_225_600;
+const CSEQ_BASE_TIME_S: u64 = 1_767_225_600;
 /// The CSeq jump when an address changes holder: more than a node sends in a second.
-const NUMBERS_PER_EPOCH: u64 = 16;
+const CSEQ_PER_EPOCH: u64 = 16;
 
 /// The last CSeq of each trunk. It outlives the actor, so that a restart within a second does not repeat one.
 #[derive(Default)]
-pub(crate) struct SequenceNumbers(Mutex<BTreeMap<TenantKey<TrunkName>, Arc<AtomicU32>>>);
+pub(crate) struct RegisterCseqs(Mutex<BTreeMap<TenantKey<TrunkName>, Arc<AtomicU32>>>);
 
 /// The inputs of a registration that only this node can resolve. A change restarts it.
 #[derive(Clone, PartialEq, Eq)]
@@ -67,46 +67,46 @@ struct Settings {
 /// Maintains a registration; after `unregister`, removes it and returns.
 pub(crate) async fn run(shared: &Arc<Shared>, wakes: &WakeHub, plan: Registration, unregister: CancellationToken) {
     let server = shared.state.read().trunks.get(&plan.trunk).and_then(|row| row.registration.as_ref()?.server);
-    let number = Arc::clone(shared.register_cseqs.0.lock().entry(plan.trunk.clone()).or_default());
-    let line = Line {
+    let cseq = Arc::clone(shared.register_cseqs.0.lock().entry(plan.trunk.clone()).or_default());
+    let client = RegistrationClient {
         shared: Arc::clone(shared),
         registrar: plan.account.registrar.as_deref().and_then(Uri::parse),
         plan,
-        last: Mutex::default(),
+        last_flows: Mutex::default(),
         tried: Mutex::default(),
         server: Mutex::new(server),
-        number,
+        cseq,
     };
     while !unregister.is_cancelled() {
-        let Some(settings) = line.settings() else {
-            tokio::time::sleep(if shared.is_local { RETRY } else { BIND_POLL }).await;
+        let Some(settings) = client.settings() else {
+            tokio::time::sleep(if shared.is_local { RETRY_DELAY } else { BIND_POLL }).await;
             continue;
         };
         let registering = async {
-            line.register(&settings, &unregister).await;
+            client.register(&settings, &unregister).await;
             unregister.cancelled().await;
         };
         tokio::select! {
             () = registering => {}
-            () = line.settings_changed(wakes, &settings) => {}
+            () = client.settings_changed(wakes, &settings) => {}
         }
     }
 }
 
-struct Line {
+struct RegistrationClient {
     shared: Arc<Shared>,
     plan: Registration,
     registrar: Option<Uri>,
     /// The registrar's last known flows, kept because a host that was removed from the site is no longer resolved.
-    last: Mutex<Vec<Flow>>,
+    last_flows: Mutex<Vec<Flow>>,
     /// The addresses that have failed for the current request.
     tried: Mutex<Vec<SocketAddr>>,
     /// The server that last accepted our registration, on this node or the previous holder.
     server: Mutex<Option<SocketAddr>>,
-    number: Arc<AtomicU32>,
+    cseq: Arc<AtomicU32>,
 }
 
-impl Line {
+impl RegistrationClient {
     /// `None` while the address is not bound yet, or a node without quorum expects no emergency callback.
     fn settings(&self) -> Option<Settings> {
         let (shared, (tenant, trunk)) = (&self.shared, &self.plan.trunk);
@@ -117,13 +117,13 @@ impl Line {
         let origin = (self.plan.address, Some(&self.plan.trunk));
         let flows = hop.into_iter().flat_map(|hop| flows_to(shared, hop, origin, 0));
         let sources: BTreeSet<IpAddr> = flows.map(|flow| flow.local.ip()).collect();
-        let is_bound = sources.iter().chain([&self.plan.address]).all(|one| bound.contains(one));
+        let is_bound = sources.iter().chain([&self.plan.address]).all(|address| bound.contains(address));
         (is_bound && (!shared.is_local || shared.can_register())).then(|| Settings {
             password: shared.vault.account_password(&*shared.cluster.rows(), tenant, trunk),
             protocol: proxy
                 .as_ref()
                 .or(self.registrar.as_ref())
-                .map_or(Protocol::Udp, |hop| shared.names.protocol(hop)),
+                .map_or(Protocol::Udp, |hop| shared.dns_cache.protocol(hop)),
             proxy,
             sources,
             public: nat::public_address(&shared.state.read(), shared.ports),
@@ -131,42 +131,42 @@ impl Line {
     }
 
     async fn settings_changed(&self, wakes: &WakeHub, current: &Settings) {
-        let (mut site, mut cluster, mut dns) = (wakes.site(), wakes.cluster(), self.shared.names.changed.subscribe());
+        let (mut site, mut cluster, mut dns) = (wakes.site(), wakes.cluster(), self.shared.dns_cache.changed.subscribe());
         // A removed account loses its password, but still has to unregister with it.
         while self.settings().as_ref() == Some(current) || self.plan.is_obsolete(&self.shared.state.read()) {
             tokio::select! {
                 _ = site.changed() => {}
                 _ = cluster.changed() => {}
                 _ = dns.changed() => {}
-                () = tokio::time::sleep(RETRY), if self.shared.is_local => {}
+                () = tokio::time::sleep(RETRY_DELAY), if self.shared.is_local => {}
             }
         }
     }
 
     /// Registers until the task is aborted, or until the contact is removed after `unregister`.
-    async fn register(&self, settings: &Settings, leave: &CancellationToken) {
+    async fn register(&self, settings: &Settings, unregister: &CancellationToken) {
         let Some(registrar) = self.registrar.clone() else {
             return;
         };
         let Some(password) = settings.password.clone() else {
-            return self.lacks_password().await;
+            return self.report_missing_password().await;
         };
-        self.last.lock().clear();
+        self.last_flows.lock().clear();
         self.tried.lock().clear();
         let contact = self.contact(settings, &registrar).await;
         let mut registrant = self.registrant(password, registrar.clone(), contact);
-        let (mut told, mut is_leaving) = (true, false);
+        let (mut is_committed, mut is_unregistering) = (true, false);
         let mut closed = std::future::pending::<()>().boxed();
         while let Some(due) = registrant.due() {
-            let due = if told { due } else { due.min(Instant::now() + RETRY) };
+            let due = if is_committed { due } else { due.min(Instant::now() + RETRY_DELAY) };
             tokio::select! {
                 () = tokio::time::sleep_until(due.into()) => {}
                 () = &mut closed => {
                     closed = std::future::pending().boxed();
                     registrant.on_flow_lost(Instant::now());
                 }
-                () = leave.cancelled(), if !is_leaving => {
-                    is_leaving = true;
+                () = unregister.cancelled(), if !is_unregistering => {
+                    is_unregistering = true;
                     registrant.unregister(Instant::now());
                 }
             }
@@ -177,8 +177,8 @@ impl Line {
             }
             // The registrar's name may have only just resolved, or moved to another network.
             registrant.set_contact(self.contact(settings, &registrar).await);
-            if let Some(request) = registrant.next_request(Instant::now(), self.next_number()) {
-                let response = self.exchange(request, settings.proxy.as_ref()).await;
+            if let Some(request) = registrant.next_request(Instant::now(), self.next_cseq()) {
+                let response = self.send_register(request, settings.proxy.as_ref()).await;
                 if let (Ok((response, flow)), Some(endpoint)) = (&response, self.shared.endpoint())
                     && response.is_success()
                     && flow.protocol.is_reliable()
@@ -198,20 +198,20 @@ impl Line {
                 let response = response.as_ref().map_err(String::as_str);
                 registrant.on_response(Instant::now(), rand::random(), response);
             }
-            told = self.tell(registrant.state()).await;
+            is_committed = self.report_status(registrant.state()).await;
         }
         info!(trunk = %self.plan.trunk.1, "trunk unregistered");
     }
 
     /// Reports a missing password: it was deleted with its trunk, and a rollback restored the trunk without it.
-    async fn lacks_password(&self) {
+    async fn report_missing_password(&self) {
         let registration = RegistrationState {
             is_failing: true,
-            answer: "no password is stored for this trunk; reapply the site file".to_owned(),
+            last_result: "no password is stored for this trunk; reapply the site file".to_owned(),
             ..RegistrationState::default()
         };
-        while !self.tell(&registration).await {
-            tokio::time::sleep(RETRY).await;
+        while !self.report_status(&registration).await {
+            tokio::time::sleep(RETRY_DELAY).await;
         }
     }
 
@@ -220,19 +220,19 @@ impl Line {
         let shared = &self.shared;
         let hop = settings.proxy.as_ref().unwrap_or(registrar);
         let port = shared.ports.port(settings.protocol);
-        let mut ours = SocketAddr::new(self.plan.address, port);
-        let has_choice = shared.state.read().has_several_networks();
-        if has_choice || settings.public.is_some() || shared.families_at(self.plan.address).six {
+        let mut local = SocketAddr::new(self.plan.address, port);
+        let is_multihomed = shared.state.read().has_several_networks();
+        if is_multihomed || settings.public.is_some() || shared.families_at(self.plan.address).ipv6 {
             let flows = self.flows(hop).await;
             let host = flows.first().map(|flow| flow.remote.ip());
             let host = host.unwrap_or(IpAddr::V4(Ipv4Addr::UNSPECIFIED));
-            ours.set_ip(flows.first().map_or(self.plan.address, |flow| flow.local.ip()));
+            local.set_ip(flows.first().map_or(self.plan.address, |flow| flow.local.ip()));
             let public = settings.public.as_ref();
-            ours = public.map_or(ours, |public| public.advertised_address(host, ours));
+            local = public.map_or(local, |public| public.advertised_address(host, local));
         }
         let (tenant, name) = &self.plan.trunk;
         let user = carrier::contact_user(shared, tenant, name);
-        let mut contact = Uri::from_address(Some(&user), ours);
+        let mut contact = Uri::from_address(Some(&user), local);
         if registrar.scheme == Scheme::Sips {
             // `sips` implies TLS, and the Contact must use it too (RFC 3261 §8.1.1.8).
             contact.scheme = Scheme::Sips;
@@ -247,8 +247,8 @@ impl Line {
     fn registrant(&self, password: String, registrar: Uri, contact: Uri) -> Registrant {
         let (shared, account) = (&self.shared, &self.plan.account);
         let (tenant, name) = &self.plan.trunk;
-        let known = carrier::credentials(shared, &self.plan.trunk);
-        let realms = known.map(|known| known.realms).unwrap_or_default();
+        let credentials = carrier::credentials(shared, &self.plan.trunk);
+        let realms = credentials.map(|credentials| credentials.realms).unwrap_or_default();
         let (is_up, has_learnt) = {
             let state = shared.state.read();
             let row = state.trunks.get(&self.plan.trunk);
@@ -256,7 +256,7 @@ impl Line {
             (row.is_some_and(|row| row.is_up), row.is_some_and(|row| row.realm.is_some()))
         };
         let now = Instant::now();
-        let lasts = Duration::from_secs(u64::from(account.expires_s));
+        let expiry = Duration::from_secs(u64::from(account.expires_s));
         let account = registrant::Account {
             registrar,
             user: account.user.clone(),
@@ -266,39 +266,39 @@ impl Line {
             call_id: shared.vault.derive_name(&format!("call {tenant} {name} {}", self.plan.address)),
             expires_s: account.expires_s,
         };
-        Registrant::new(account, is_up.then(|| now + lasts), now)
+        Registrant::new(account, is_up.then(|| now + expiry), now)
     }
 
     /// A CSeq above that of every earlier request, including those of other nodes.
-    fn next_number(&self) -> u32 {
+    fn next_cseq(&self) -> u32 {
         let since_1970 = SystemTime::now().duration_since(UNIX_EPOCH);
         let seconds = since_1970.map_or(0, |time| time.as_secs());
         let epoch = self.shared.held_epoch(self.plan.address).unwrap_or(0);
-        let least = seconds.saturating_sub(YEAR_2026) + NUMBERS_PER_EPOCH * u64::from(epoch);
+        let min = seconds.saturating_sub(CSEQ_BASE_TIME_S) + CSEQ_PER_EPOCH * u64::from(epoch);
         // CSeq stays below 2^31 (RFC 3261 §8.1.1.5).
-        let least = u32::try_from(least % (1 << 31)).unwrap_or(0);
-        let next = self.number.load(Ordering::Relaxed).saturating_add(1).max(least);
-        self.number.store(next, Ordering::Relaxed);
+        let min = u32::try_from(min % (1 << 31)).unwrap_or(0);
+        let next = self.cseq.load(Ordering::Relaxed).saturating_add(1).max(min);
+        self.cseq.store(next, Ordering::Relaxed);
         next
     }
 
     /// The flows to the registrar, best first. Waits briefly, since a newly configured host may still be resolving.
     async fn flows(&self, registrar: &Uri) -> Vec<Flow> {
-        let until = Instant::now() + NAME_KNOWN;
-        let draw = carrier::registration_srv_seed(&self.shared, &self.plan.trunk);
+        let deadline = Instant::now() + RESOLVE_TIMEOUT;
+        let seed = carrier::registration_srv_seed(&self.shared, &self.plan.trunk);
         loop {
-            let known = {
+            let resolved = {
                 let server = *self.server.lock();
-                let mut last = self.last.lock();
-                let mut known = flows_to(&self.shared, registrar, (self.plan.address, Some(&self.plan.trunk)), draw);
-                self.shared.names.prefer(server, &mut known);
-                if !known.is_empty() {
-                    *last = known;
+                let mut last = self.last_flows.lock();
+                let mut resolved = flows_to(&self.shared, registrar, (self.plan.address, Some(&self.plan.trunk)), seed);
+                self.shared.dns_cache.prefer(server, &mut resolved);
+                if !resolved.is_empty() {
+                    *last = resolved;
                 }
                 last.clone()
             };
-            if !known.is_empty() || Instant::now() >= until {
-                return known;
+            if !resolved.is_empty() || Instant::now() >= deadline {
+                return resolved;
             }
             tokio::time::sleep(BIND_POLL).await;
         }
@@ -306,12 +306,12 @@ impl Line {
 
     /// Whether the registrar has an untried address after a failure.
     fn has_other_address(&self) -> bool {
-        let (last, tried) = (self.last.lock(), self.tried.lock());
+        let (last, tried) = (self.last_flows.lock(), self.tried.lock());
         !tried.is_empty() && last.iter().any(|flow| !tried.contains(&flow.remote))
     }
 
     /// Sends a REGISTER to the next untried address. The error says why there was no response.
-    async fn exchange(&self, mut request: Request, proxy: Option<&Uri>) -> Result<(Response, Flow), String> {
+    async fn send_register(&self, mut request: Request, proxy: Option<&Uri>) -> Result<(Response, Flow), String> {
         let shared = &self.shared;
         if let Some(proxy) = proxy {
             request.headers.push_front(HeaderName::Route, routing::loose_route(proxy));
@@ -319,8 +319,8 @@ impl Line {
         let hop = proxy.unwrap_or(&request.uri);
         let flows = self.flows(hop).await;
         let tried = self.tried.lock().clone();
-        let mut left = flows.iter().filter(|flow| !tried.contains(&flow.remote));
-        let Some(flow) = left.next().or(flows.first()) else {
+        let mut untried = flows.iter().filter(|flow| !tried.contains(&flow.remote));
+        let Some(flow) = untried.next().or(flows.first()) else {
             return Err(format!("cannot resolve {}", hop.host));
         };
         let endpoint = shared.endpoint().ok_or("not started yet")?;
@@ -330,12 +330,12 @@ impl Line {
         let error = response
             .as_ref()
             .and_then(connection_error)
-            .map(|why| format!("cannot connect to {}: {}", flow.remote, printable(why)));
+            .map(|reason| format!("cannot connect to {}: {}", flow.remote, printable(reason)));
         let response = response.filter(|_| error.is_none());
         if response.is_some() {
-            shared.names.mark_responsive(flow.remote);
+            shared.dns_cache.mark_responsive(flow.remote);
         } else {
-            shared.names.mark_unresponsive(flow.remote);
+            shared.dns_cache.mark_unresponsive(flow.remote);
         }
         if response.as_ref().is_some_and(Response::is_success) {
             *self.server.lock() = Some(flow.remote);
@@ -349,13 +349,13 @@ impl Line {
     }
 
     /// Proposes the registration status if it differs from the committed one. Returns false if that must be retried.
-    async fn tell(&self, registration: &RegistrationState) -> bool {
+    async fn report_status(&self, registration: &RegistrationState) -> bool {
         let shared = &self.shared;
-        if registration.answer.is_empty() {
+        if registration.last_result.is_empty() {
             // No final response yet, so the committed status still holds.
             return true;
         }
-        let known = {
+        let committed = {
             let state = shared.state.read();
             if state.registration_address(&self.plan.trunk) != Some(self.plan.address) || self.plan.is_obsolete(&state)
             {
@@ -365,46 +365,46 @@ impl Line {
             row.and_then(|row| row.registration.clone())
         };
         let server = *self.server.lock();
-        let mut stored = registration.answer.clone();
-        stored.truncate(stored.floor_char_boundary(strowger_model::limits::CARRIER_TEXT_BYTES));
-        let is_known = known.as_ref().is_some_and(|known| {
-            known.is_up == registration.is_registered
-                && known.failing_since.is_some() == registration.is_failing
-                && known.answer == stored
-                && known.route == registration.route
-                && known.server == server
-                && (registration.realm.is_none() || known.realm == registration.realm)
+        let mut truncated_result = registration.last_result.clone();
+        truncated_result.truncate(truncated_result.floor_char_boundary(strowger_model::limits::CARRIER_TEXT_BYTES));
+        let is_unchanged = committed.as_ref().is_some_and(|committed| {
+            committed.is_up == registration.is_registered
+                && committed.failing_since.is_some() == registration.is_failing
+                && committed.answer == truncated_result
+                && committed.route == registration.route
+                && committed.server == server
+                && (registration.realm.is_none() || committed.realm == registration.realm)
         });
-        if is_known {
+        if is_unchanged {
             return true;
         }
         let Some(epoch) = shared.held_epoch(self.plan.address) else {
             return true;
         };
         let (tenant, trunk) = self.plan.trunk.clone();
-        let (answer, address) = (&registration.answer, self.plan.address);
+        let (last_result, address) = (&registration.last_result, self.plan.address);
         // An earlier registration may still be valid while the registrar rejects refreshes.
         if registration.is_registered && !registration.is_failing {
-            info!(%trunk, answer, %address, "trunk registered");
+            info!(%trunk, last_result, %address, "trunk registered");
         } else {
-            warn!(%trunk, answer, %address, "trunk registration failed");
+            warn!(%trunk, last_result, %address, "trunk registration failed");
         }
-        let command = Command::RegistrarSeen(RegistrarReport {
+        let command = Command::RegistrarStatus(RegistrarReport {
             tenant,
             trunk,
             address,
             epoch,
             is_up: registration.is_registered,
             is_failing: registration.is_failing,
-            answer: answer.clone(),
+            response: last_result.clone(),
             realm: registration.realm.clone(),
             route: registration.route.clone(),
             server,
         });
-        let told = shared.commands.propose(&command, PROPOSE).await;
-        if let Err(why) = &told {
-            debug!(%why, "cannot commit trunk registration status yet");
+        let result = shared.commands.propose(&command, PROPOSE_TIMEOUT).await;
+        if let Err(reason) = &result {
+            debug!(%reason, "cannot commit trunk registration status yet");
         }
-        told.is_ok()
+        result.is_ok()
     }
 }

@@ -20,13 +20,13 @@ pub(crate) fn on_leg_event(shared: &Shared, leg: LegId, event: &SipEvent) -> Opt
     if !matches!(event, SipEvent::Ringing | SipEvent::Progress { .. } | SipEvent::Failed { .. }) {
         return None;
     }
-    let known = shared.with_call(leg, |_, call| Some(call.auto_dialling()?.progress.clone()))?;
+    let progress = shared.with_call(leg, |_, call| Some(call.auto_dialling()?.progress.clone()))?;
     let response = match event {
-        _ if known.leg != leg => return None,
-        SipEvent::Ringing | SipEvent::Progress { status: 180, .. } if known.ringing_at.is_none() => {
+        _ if progress.leg != leg => return None,
+        SipEvent::Ringing | SipEvent::Progress { status: 180, .. } if progress.ringing_at.is_none() => {
             CarrierResponse::Ringing
         }
-        SipEvent::Progress { status: 181.., .. } if !known.has_progress => CarrierResponse::Progress,
+        SipEvent::Progress { status: 181.., .. } if !progress.has_progress => CarrierResponse::Progress,
         SipEvent::Failed { status, reason, retry_after_s, q850 } if reason != UNDELIVERED => {
             let phrase = redact(&reason.replace(char::is_control, " "));
             let cause = q850.map(|cause| format!(", Q.850 cause {cause}")).unwrap_or_default();

@@ -17,7 +17,7 @@ use strowger_sip::transport::Flow;
 
 use crate::Shared;
 
-const EVERY: Duration = Duration::from_secs(2);
+const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 /// Maximum routes pending a check. Others are checked after a later call.
 const ROUTES_MAX: usize = 64;
 /// Any port will do: nothing is sent.
@@ -32,7 +32,7 @@ struct Route {
 
 impl Route {
     /// The kernel's error for this route. `None` if the route exists, or the source address has left this host.
-    fn fault(self) -> Option<io::Error> {
+    fn error(self) -> Option<io::Error> {
         let socket = UdpSocket::bind((self.from, 0)).ok()?;
         socket.connect((self.to, PORT)).err()
     }
@@ -66,19 +66,19 @@ pub async fn run(shared: Arc<Shared>) {
         if shared.routes.0.lock().is_empty() {
             shared.routes.1.notified().await;
         }
-        tokio::time::sleep_until(beat::aligned_deadline(EVERY)).await;
+        tokio::time::sleep_until(beat::aligned_deadline(CHECK_INTERVAL)).await;
         let (routes, node) = (shared.routes.0.lock().clone(), shared.node);
         for route in routes {
-            let Some(why) = route.fault() else {
+            let Some(reason) = route.error() else {
                 shared.routes.0.lock().remove(&route);
-                shared.conditions.clear(code::NO_ROUTE, &route.key());
+                shared.alarms.clear(code::NO_ROUTE, &route.key());
                 continue;
             };
             let Route { from, to } = route;
-            shared.conditions.critical(
+            shared.alarms.critical(
                 code::NO_ROUTE,
                 route.key(),
-                format!("calls from {to} to {from} cannot be answered: this host has no return route ({why})"),
+                format!("calls from {to} to {from} cannot be answered: this host has no return route ({reason})"),
                 format!("fix the route (`ip route get {to}`); meanwhile, run `strowger node drain {node}`"),
             );
         }

@@ -35,29 +35,29 @@ pub fn loose_route(proxy: &Uri) -> String {
 pub fn router(shared: &Shared, trunk: Option<&TenantKey<TrunkName>>) -> Option<TrunkRouter> {
     let (tenant, name) = trunk?.clone();
     let site = Arc::clone(shared.state.read().site(&tenant)?);
-    let (dns, ports) = (Arc::clone(&shared.names), shared.ports);
+    let (dns, ports) = (Arc::clone(&shared.dns_cache), shared.ports);
     Some(Arc::new(move |uri: &Uri, flow: &Flow| flow_to(site.trunks.get(&name)?, &dns, ports, uri, flow)))
 }
 
 fn flow_to(trunk: &TrunkSpec, dns: &DnsCache, ports: SipPorts, uri: &Uri, current: &Flow) -> Option<Flow> {
-    let is_named = |host: &Uri| host.host.eq_ignore_ascii_case(&uri.host);
-    let belongs = |ip: IpAddr| {
+    let is_same_host = |host: &Uri| host.host.eq_ignore_ascii_case(&uri.host);
+    let is_trunk_address = |ip: IpAddr| {
         ip == current.remote.ip() || is_source(trunk, ip) || hosts(trunk).any(|host| dns.addresses(&host).contains(&ip))
     };
     let literal = uri.socket_address();
     if trunk.outbound_proxy.is_some() && uri.param("lr").is_none() {
-        let is_own = domains(trunk).any(|host| is_named(&host)) || literal.is_some_and(|at| belongs(at.ip()));
-        return is_own.then_some(*current);
+        let is_trunk_uri = domains(trunk).any(|host| is_same_host(&host)) || literal.is_some_and(|at| is_trunk_address(at.ip()));
+        return is_trunk_uri.then_some(*current);
     }
     let is_ipv4 = current.local.is_ipv4();
     let (protocol, remote) = match literal {
         Some(remote) => (Protocol::Udp, remote),
         None => {
-            let families = IpFamilies { four: is_ipv4, six: !is_ipv4 };
-            let remotes = dns.remotes(&hosts(trunk).find(is_named)?, families, 0);
-            let mut same = remotes.iter().filter(|one| one.address.ip() == current.remote.ip());
-            let exact = same.clone().find(|one| one.address == current.remote);
-            let best = exact.or(same.next()).or(remotes.first())?;
+            let families = IpFamilies { ipv4: is_ipv4, ipv6: !is_ipv4 };
+            let remotes = dns.remotes(&hosts(trunk).find(is_same_host)?, families, 0);
+            let mut same_host = remotes.iter().filter(|address| address.address.ip() == current.remote.ip());
+            let exact = same_host.clone().find(|address| address.address == current.remote);
+            let best = exact.or(same_host.next()).or(remotes.first())?;
             (best.protocol, SocketAddr::new(best.address.ip(), uri.port.unwrap_or(best.address.port())))
         }
     };
@@ -65,7 +65,7 @@ fn flow_to(trunk: &TrunkSpec, dns: &DnsCache, ports: SipPorts, uri: &Uri, curren
     let is_downgrade = current.protocol.is_secure() && !protocol.is_secure();
     // Wide `sources` also cover the private Contact of a peer behind NAT.
     let is_behind_nat = is_private(remote.ip()) && !is_private(current.remote.ip());
-    let is_usable = belongs(remote.ip()) && remote.is_ipv4() == is_ipv4 && !is_downgrade && !is_behind_nat;
+    let is_usable = is_trunk_address(remote.ip()) && remote.is_ipv4() == is_ipv4 && !is_downgrade && !is_behind_nat;
     is_usable.then(|| Flow::new(protocol, SocketAddr::new(current.local.ip(), ports.port(protocol)), remote))
 }
 

@@ -30,10 +30,10 @@ use crate::security::auth;
 pub type TrunkClientCert = Option<Arc<dyn ResolvesClientCert>>;
 
 /// The trunk at an address, and the host name that its certificate must match.
-struct Beyond {
+struct TrunkPeer {
     trunk: TrunkName,
     host: String,
-    authorities: Option<String>,
+    ca_certs: Option<String>,
 }
 
 /// The space-separated addresses and host names that the SIP certificate must cover. Phones may still use the site's
@@ -42,8 +42,8 @@ pub fn certificate_names(state: &State) -> String {
     let sites = state.sites.values().map(|row| &row.site);
     let names = sites.flat_map(|site| {
         let public = site.public.as_ref().map(|public| public.address);
-        let own = site.service_addresses.iter().copied().chain(public);
-        own.map(|address| address.to_string())
+        let addresses = site.service_addresses.iter().copied().chain(public);
+        addresses.map(|address| address.to_string())
             .chain([site.domain.clone(), site.realm().to_owned()])
             .chain(site.web.as_ref().map(|web| web.name.clone()))
     });
@@ -53,53 +53,53 @@ pub fn certificate_names(state: &State) -> String {
 
 /// The TLS settings for connecting to the trunk server at this address, if there is one.
 pub fn server_at(shared: &Shared, remote: SocketAddr) -> Option<TlsServer> {
-    let beyond = beyond(shared, &shared.state.read(), remote.ip())?;
-    let (roots, known) = trusted(beyond.authorities.as_deref());
-    let server = TlsServer::new(&beyond.host, roots, known, shared.shown.clone());
-    server.inspect_err(|why| warn!(trunk = %beyond.trunk, why, "cannot set up TLS to the carrier")).ok()
+    let peer = trunk_peer_at(shared, &shared.state.read(), remote.ip())?;
+    let (roots, pinned) = trust_anchors(peer.ca_certs.as_deref());
+    let server = TlsServer::new(&peer.host, roots, pinned, shared.trunk_client_cert.clone());
+    server.inspect_err(|reason| warn!(trunk = %peer.trunk, reason, "cannot set up TLS to the carrier")).ok()
 }
 
 /// The trust roots for a trunk's peer, and its pinned certificates, which need no issuer. `ca_certs` are those
 /// configured in the site.
-fn trusted(own: Option<&str>) -> (RootCertStore, Vec<CertificateDer<'static>>) {
-    let own = own.map(parse_ca_certificates);
-    let known = own.and_then(Result::ok).unwrap_or_default();
+fn trust_anchors(ca_certs: Option<&str>) -> (RootCertStore, Vec<CertificateDer<'static>>) {
+    let ca_certs = ca_certs.map(parse_ca_certificates);
+    let pinned = ca_certs.and_then(Result::ok).unwrap_or_default();
     let mut roots = RootCertStore::empty();
-    if known.is_empty() {
+    if pinned.is_empty() {
         roots.extend(webpki_roots::TLS_SERVER_ROOTS.iter().cloned());
         roots.add_parsable_certificates(system_roots().iter().cloned());
     } else {
-        roots.add_parsable_certificates(known.iter().cloned());
+        roots.add_parsable_certificates(pinned.iter().cloned());
     }
-    (roots, known)
+    (roots, pinned)
 }
 
 /// The trunk peers at this address that must present a client certificate.
 pub fn clients_at(shared: &Shared, remote: SocketAddr) -> Vec<TlsClient> {
     let address = remote.ip().to_canonical();
-    let is_there = |uri: &Uri| shared.names.addresses(uri).contains(&address);
-    let mut asked = Vec::new();
+    let resolves_to_address = |uri: &Uri| shared.dns_cache.addresses(uri).contains(&address);
+    let mut required = Vec::new();
     {
         let state = shared.state.read();
         for site in state.sites.values().map(|row| &row.site) {
             let trunks = site.trunks.iter();
-            for (trunk, spec) in trunks.filter(|(_, spec)| spec.shows_certificate) {
-                let proxy = proxy_of(&state, &(site.tenant.clone(), trunk.clone()));
+            for (trunk, spec) in trunks.filter(|(_, spec)| spec.requires_client_cert) {
+                let proxy = service_route_proxy(&state, &(site.tenant.clone(), trunk.clone()));
                 let hosts: Vec<Uri> = secure_hosts(spec, proxy).collect();
-                if carrier::is_source(spec, address) || hosts.iter().any(is_there) {
+                if carrier::is_source(spec, address) || hosts.iter().any(resolves_to_address) {
                     let hosts: Vec<String> = hosts.into_iter().map(|uri| uri.host).collect();
-                    asked.push((client_name(site, trunk), hosts, spec.authorities.clone()));
+                    required.push((client_name(site, trunk), hosts, spec.ca_certs.clone()));
                 }
             }
         }
     }
-    let clients = asked.into_iter().filter_map(|(name, hosts, own)| {
-        let (roots, known) = trusted(own.as_deref());
-        let authorities = names_in(&known);
-        TlsClient::new(name.clone(), &hosts, roots, known)
-            .inspect_err(|why| warn!(trunk = %name, why, "cannot verify the trunk peer's certificate"))
+    let clients = required.into_iter().filter_map(|(name, hosts, ca_certs)| {
+        let (roots, pinned) = trust_anchors(ca_certs.as_deref());
+        let ca_names = distinguished_names(&pinned);
+        TlsClient::new(name.clone(), &hosts, roots, pinned)
+            .inspect_err(|reason| warn!(trunk = %name, reason, "cannot verify the trunk peer's certificate"))
             .ok()
-            .map(|client| client.with_ca_hints(authorities))
+            .map(|client| client.with_ca_hints(ca_names))
     });
     clients.collect()
 }
@@ -110,10 +110,10 @@ fn client_name(site: &Site, trunk: &TrunkName) -> String {
 }
 
 /// The DER-encoded subject and issuer names of these certificates.
-fn names_in(certificates: &[CertificateDer<'_>]) -> Vec<Vec<u8>> {
-    let read = certificates.iter().map(|one| X509Certificate::from_der(one));
-    let names = read.flatten().flat_map(|(_, one)| {
-        let names = [one.subject(), one.issuer()];
+fn distinguished_names(certificates: &[CertificateDer<'_>]) -> Vec<Vec<u8>> {
+    let parsed = certificates.iter().map(|der| X509Certificate::from_der(der));
+    let names = parsed.flatten().flat_map(|(_, certificate)| {
+        let names = [certificate.subject(), certificate.issuer()];
         names.map(|name| name.as_raw().to_vec())
     });
     names.collect()
@@ -123,7 +123,7 @@ fn names_in(certificates: &[CertificateDer<'_>]) -> Vec<Vec<u8>> {
 /// rejected elsewhere with a clearer reason.
 pub fn is_peer_verified(shared: &Shared, (site, trunk): (&Site, &TrunkName), flow: &Flow) -> bool {
     let spec = site.trunks.get(trunk);
-    let Some(spec) = spec.filter(|spec| spec.shows_certificate) else {
+    let Some(spec) = spec.filter(|spec| spec.requires_client_cert) else {
         return true;
     };
     match flow.protocol {
@@ -135,7 +135,7 @@ pub fn is_peer_verified(shared: &Shared, (site, trunk): (&Site, &TrunkName), flo
     let client = (trunk.clone(), None);
     let name = client_name(site, trunk);
     if endpoint.is_some_and(|endpoint| endpoint.is_peer_verified(flow, &name)) {
-        shared.refusals.on_certificate_verified(&shared.conditions, &client);
+        shared.rejections.on_certificate_verified(&shared.alarms, &client);
         return true;
     }
     let host = secure_hosts(spec, None).next();
@@ -144,19 +144,19 @@ pub fn is_peer_verified(shared: &Shared, (site, trunk): (&Site, &TrunkName), flo
         "inbound calls on trunk {trunk} are being rejected: the peer presents no client certificate for {host}"
     );
     let now = shared.state.read().meta.now;
-    let refusals = &shared.refusals;
-    refusals.on_certificate_rejected(&shared.conditions, (client, now), what);
+    let rejections = &shared.rejections;
+    rejections.on_certificate_rejected(&shared.alarms, (client, now), what);
     false
 }
 
 /// A trunk's TLS URIs, including any Service-Route `proxy`.
 fn secure_hosts(spec: &TrunkSpec, proxy: Option<Uri>) -> impl Iterator<Item = Uri> {
-    let all = hosts(spec).chain(proxy);
-    all.filter(|uri| Protocol::from_uri(uri) == Some(Protocol::Tls))
+    let uris = hosts(spec).chain(proxy);
+    uris.filter(|uri| Protocol::from_uri(uri) == Some(Protocol::Tls))
 }
 
 /// The first proxy in a trunk's Service-Route.
-fn proxy_of(state: &State, trunk: &TenantKey<TrunkName>) -> Option<Uri> {
+fn service_route_proxy(state: &State, trunk: &TenantKey<TrunkName>) -> Option<Uri> {
     let registration = state.trunks.get(trunk)?.registration.as_ref()?;
     let proxy = NameAddr::parse(registration.route.first()?)?;
     Some(proxy.uri)
@@ -164,22 +164,22 @@ fn proxy_of(state: &State, trunk: &TenantKey<TrunkName>) -> Option<Uri> {
 
 /// Raises or clears the certificate alarm for a trunk's peer.
 pub fn on_tls_handshake(shared: &Shared, remote: SocketAddr, outcome: Result<(), String>) {
-    let Some(beyond) = beyond(shared, &shared.state.read(), remote.ip()) else {
+    let Some(peer) = trunk_peer_at(shared, &shared.state.read(), remote.ip()) else {
         return;
     };
-    let (address, host) = (remote.ip(), &beyond.host);
-    let server = (beyond.trunk, Some(address));
-    let Err(why) = outcome else {
-        return shared.refusals.on_certificate_verified(&shared.conditions, &server);
+    let (address, host) = (remote.ip(), &peer.host);
+    let server = (peer.trunk, Some(address));
+    let Err(reason) = outcome else {
+        return shared.rejections.on_certificate_verified(&shared.alarms, &server);
     };
-    let (trunk, why) = (&server.0, printable(&why));
-    let what = format!("outbound calls on trunk {trunk} skip {address}: TLS handshake with {host} failed: {why}");
+    let (trunk, reason) = (&server.0, printable(&reason));
+    let what = format!("outbound calls on trunk {trunk} skip {address}: TLS handshake with {host} failed: {reason}");
     let now = shared.state.read().meta.now;
-    let refusals = &shared.refusals;
-    refusals.on_certificate_rejected(&shared.conditions, (server, now), what);
+    let rejections = &shared.rejections;
+    rejections.on_certificate_rejected(&shared.alarms, (server, now), what);
 }
 
-fn beyond(shared: &Shared, state: &State, address: IpAddr) -> Option<Beyond> {
+fn trunk_peer_at(shared: &Shared, state: &State, address: IpAddr) -> Option<TrunkPeer> {
     let address = address.to_canonical();
     let sites = state.sites.values().map(|row| &row.site);
     let mut trunks = sites.flat_map(|site| {
@@ -187,20 +187,20 @@ fn beyond(shared: &Shared, state: &State, address: IpAddr) -> Option<Beyond> {
         trunks.map(move |trunk| (&site.tenant, trunk))
     });
     trunks.find_map(|(tenant, (name, spec))| {
-        let is_there = |host: &Uri| shared.names.addresses(host).contains(&address);
-        let proxy = proxy_of(state, &(tenant.clone(), name.clone()));
-        let host = host_at(spec, proxy, is_there, address)?;
-        Some(Beyond { trunk: name.clone(), host, authorities: spec.authorities.clone() })
+        let resolves_to_address = |host: &Uri| shared.dns_cache.addresses(host).contains(&address);
+        let proxy = service_route_proxy(state, &(tenant.clone(), name.clone()));
+        let host = host_at(spec, proxy, resolves_to_address, address)?;
+        Some(TrunkPeer { trunk: name.clone(), host, ca_certs: spec.ca_certs.clone() })
     })
 }
 
 /// The TLS host name for an address: the one that resolves to it or, if the address is in the trunk's `sources`, the
 /// trunk's first.
-fn host_at(spec: &TrunkSpec, proxy: Option<Uri>, is_there: impl Fn(&Uri) -> bool, address: IpAddr) -> Option<String> {
+fn host_at(spec: &TrunkSpec, proxy: Option<Uri>, resolves_to_address: impl Fn(&Uri) -> bool, address: IpAddr) -> Option<String> {
     let secure = || secure_hosts(spec, proxy.clone());
-    let found = secure().find(is_there);
-    let calls = || carrier::is_source(spec, address);
-    let host = found.or_else(|| secure().next().filter(|_| calls()));
+    let found = secure().find(resolves_to_address);
+    let is_source = || carrier::is_source(spec, address);
+    let host = found.or_else(|| secure().next().filter(|_| is_source()));
     host.map(|uri| uri.host)
 }
 
@@ -209,17 +209,17 @@ pub fn allows_origin(shared: &Shared, origin: &str) -> bool {
     let Some(host) = host_of_origin(origin) else {
         return false;
     };
-    let is_named = {
+    let is_listed = {
         let state = shared.state.read();
-        let mut named = state
+        let mut listed = state
             .sites
             .values()
             .flat_map(|row| row.site.origins.iter().chain(row.site.web.as_ref().map(|web| &web.name)));
         let address = host.trim_matches(['[', ']']).parse::<IpAddr>();
         let is_node = |address: IpAddr| state.nodes.values().any(|node| node.address == address);
-        named.any(|one| one.eq_ignore_ascii_case(host)) || address.is_ok_and(is_node)
+        listed.any(|allowed| allowed.eq_ignore_ascii_case(host)) || address.is_ok_and(is_node)
     };
-    is_named || auth::is_local_host(shared, host)
+    is_listed || auth::is_local_host(shared, host)
 }
 
 /// The host in an origin such as `https://crm.example:8443` (RFC 6454 §6.2).
@@ -241,13 +241,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn phones_whose_server_is_the_first_domain_find_its_name() {
+    fn certificate_names_include_the_original_domain() {
         let site = |domain: &str| Site { domain: domain.to_owned(), ..Site::default() };
         let mut corrected = site("new.example");
         corrected.inherit_realm(&site("first.example"));
         let mut state = State::default();
         state.sites.insert(Arc::new(SiteRow {
-            tenures: Arc::default(),
+            ownership_history: Arc::default(),
             delegated_routes: [].into(),
             version: 2,
             applied_at: TimeMs(0),
@@ -258,7 +258,7 @@ mod tests {
     }
 
     #[test]
-    fn an_origin_is_known_by_its_host() {
+    fn host_is_extracted_from_origin() {
         for (origin, host) in [
             ("https://crm.example", Some("crm.example")),
             ("https://crm.example:8443", Some("crm.example")),
@@ -271,17 +271,17 @@ mod tests {
     }
 
     #[test]
-    fn a_certificate_is_for_the_host_that_the_site_names() {
+    fn certificate_host_comes_from_trunk_configuration() {
         let to = |uri: &str| WeightedEntry::unweighted(uri.to_owned());
         let spec = TrunkSpec {
             destinations: vec![to("sip:old.example"), to("sips:sbc.example")],
             sources: vec!["198.51.100.0/24".parse().expect("a network")],
             ..TrunkSpec::default()
         };
-        let host = |found: &str, address: [u8; 4]| {
-            let is_there = |uri: &Uri| uri.host == found;
+        let host = |resolved: &str, address: [u8; 4]| {
+            let resolves_to_address = |uri: &Uri| uri.host == resolved;
             let proxy = Uri::parse("sip:edge.example;transport=tls;lr");
-            host_at(&spec, proxy, is_there, address.into())
+            host_at(&spec, proxy, resolves_to_address, address.into())
         };
         assert_eq!(host("sbc.example", [192, 0, 2, 1]).as_deref(), Some("sbc.example"));
         let edge = host("edge.example", [192, 0, 2, 2]);

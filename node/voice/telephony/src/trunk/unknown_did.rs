@@ -14,58 +14,58 @@ use crate::limits;
 /// The calls to unknown DIDs seen by this node.
 #[derive(Default)]
 pub struct UnknownDids {
-    lacking: Mutex<BTreeMap<Number, Lacking>>,
+    dids: Mutex<BTreeMap<TrunkNumber, UnknownDid>>,
 }
 
 /// A number as received on a trunk.
-type Number = (TenantKey<TrunkName>, String);
+type TrunkNumber = (TenantKey<TrunkName>, String);
 
-struct Lacking {
+struct UnknownDid {
     calls: u32,
     at: TimeMs,
     /// The site version at the last call.
     version: u64,
 }
 
-fn key_of((trunk, number): &Number) -> String {
+fn alarm_key((trunk, number): &TrunkNumber) -> String {
     format!("{} over {}", printable(number), trunk.1)
 }
 
-fn version(state: &State, number: &Number) -> u64 {
+fn site_version(state: &State, number: &TrunkNumber) -> u64 {
     let row = state.sites.get(&number.0.0);
     row.map_or(0, |row| row.version)
 }
 
 impl UnknownDids {
     /// Records a trunk call that was rejected because the site does not define its number.
-    pub fn record_call(&self, conditions: &NodeAlarms, state: &State, number: Number) {
-        let mut lacking = self.lacking.lock();
-        if lacking.len() >= limits::LACKING_MAX && !lacking.contains_key(&number) {
+    pub fn record_call(&self, alarms: &NodeAlarms, state: &State, number: TrunkNumber) {
+        let mut dids = self.dids.lock();
+        if dids.len() >= limits::UNKNOWN_NUMBERS_MAX && !dids.contains_key(&number) {
             return;
         }
-        let version = version(state, &number);
-        let known = lacking.entry(number.clone()).or_insert(Lacking { calls: 0, at: state.meta.now, version });
-        known.calls = known.calls.saturating_add(1);
-        (known.at, known.version) = (state.meta.now, version);
-        if known.calls < limits::REFUSALS_TOLD {
+        let version = site_version(state, &number);
+        let entry = dids.entry(number.clone()).or_insert(UnknownDid { calls: 0, at: state.meta.now, version });
+        entry.calls = entry.calls.saturating_add(1);
+        (entry.at, entry.version) = (state.meta.now, version);
+        if entry.calls < limits::REJECTION_ALARM_THRESHOLD {
             return;
         }
         let (trunk, dialled) = (&number.0.1, printable(&number.1));
         let what = format!("trunk {trunk} sent a call to unknown DID {dialled}: rejected with 404");
         let next =
             format!("if the DID is yours, add a [[number]] with number = \"{dialled}\" and a target to the site file");
-        conditions.warning(code::NUMBER_LACKING, key_of(&number), what, next);
+        alarms.warning(code::UNKNOWN_DID, alarm_key(&number), what, next);
     }
 
-    pub fn update_alarms(&self, conditions: &NodeAlarms, state: &State) {
+    pub fn update_alarms(&self, alarms: &NodeAlarms, state: &State) {
         let now = state.meta.now;
-        self.lacking.lock().retain(|number, known| {
-            let is_old = now.distance(known.at) >= limits::REFUSALS_STAND_MS;
-            let stays = !is_old && version(state, number) == known.version;
-            if !stays {
-                conditions.clear(code::NUMBER_LACKING, &key_of(number));
+        self.dids.lock().retain(|number, entry| {
+            let is_expired = now.distance(entry.at) >= limits::REJECTION_ALARM_TTL_MS;
+            let is_current = !is_expired && site_version(state, number) == entry.version;
+            if !is_current {
+                alarms.clear(code::UNKNOWN_DID, &alarm_key(number));
             }
-            stays
+            is_current
         });
     }
 }
@@ -84,10 +84,10 @@ mod tests {
         domain = \"t.example\"\n[[extension]]\nrange = \"1001\"\n\
         [[queue]]\nname = \"main\"\nno_agents = \"extension:1001\"\n";
 
-    fn in_force(state: &mut State, version: u64) {
+    fn apply_site(state: &mut State, version: u64) {
         let read = strowger_site::read("site.toml", SITE, &BTreeMap::new());
         state.sites.insert(Arc::new(SiteRow {
-            tenures: Arc::default(),
+            ownership_history: Arc::default(),
             delegated_routes: [].into(),
             version,
             applied_at: TimeMs(0),
@@ -96,29 +96,29 @@ mod tests {
         }));
     }
 
-    fn told(conditions: &NodeAlarms) -> Vec<String> {
-        let words = |one: &NodeAlarm| format!("{} {}; {}", one.code, one.what, one.next);
-        conditions.list().iter().map(words).collect()
+    fn alarm_texts(alarms: &NodeAlarms) -> Vec<String> {
+        let describe = |alarm: &NodeAlarm| format!("{} {}; {}", alarm.code, alarm.what, alarm.next);
+        alarms.list().iter().map(describe).collect()
     }
 
     #[test]
-    fn number_that_the_site_lacks_is_named_until_the_site_changes() {
-        let (lost, conditions) = (UnknownDids::default(), NodeAlarms::default());
+    fn unknown_did_alarm_lasts_until_the_site_changes() {
+        let (dids, alarms) = (UnknownDids::default(), NodeAlarms::default());
         let mut state = State::default();
-        in_force(&mut state, 1);
+        apply_site(&mut state, 1);
         let trunk = (TenantId::from("t"), TrunkName::from("telco"));
         for calls in 1..=3 {
-            assert!(told(&conditions).is_empty(), "{calls}");
+            assert!(alarm_texts(&alarms).is_empty(), "{calls}");
             let number = (trunk.clone(), "+4930555019".to_owned());
-            lost.record_call(&conditions, &state, number);
+            dids.record_call(&alarms, &state, number);
         }
-        let all = told(&conditions).join("\n");
-        assert!(all.starts_with("SW0623 trunk telco sent a call to unknown DID +4930555019"), "{all}");
-        assert!(all.contains("number = \"+4930555019\""), "{all}");
-        lost.update_alarms(&conditions, &state);
-        assert_eq!(told(&conditions).len(), 1);
-        in_force(&mut state, 2);
-        lost.update_alarms(&conditions, &state);
-        assert!(told(&conditions).is_empty());
+        let text = alarm_texts(&alarms).join("\n");
+        assert!(text.starts_with("SW0623 trunk telco sent a call to unknown DID +4930555019"), "{text}");
+        assert!(text.contains("number = \"+4930555019\""), "{text}");
+        dids.update_alarms(&alarms, &state);
+        assert_eq!(alarm_texts(&alarms).len(), 1);
+        apply_site(&mut state, 2);
+        dids.update_alarms(&alarms, &state);
+        assert!(alarm_texts(&alarms).is_empty());
     }
 }

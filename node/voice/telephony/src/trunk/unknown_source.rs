@@ -33,7 +33,7 @@ struct ChallengedSource {
 }
 
 /// Whether a number is one of the site's DIDs.
-fn is_direct(site: &Site, to: &str) -> bool {
+fn is_did(site: &Site, to: &str) -> bool {
     let digits = to.chars().filter(char::is_ascii_digit).count();
     digits >= DIGITS_MIN && site.numbers.contains_key(to) && !site.extensions.contains_key(&Extension::from(to))
 }
@@ -41,21 +41,21 @@ fn is_direct(site: &Site, to: &str) -> bool {
 impl UnknownSources {
     /// Records a challenged call from this address.
     pub(crate) fn on_challenged(&self, site: &Site, (source, now): (IpAddr, TimeMs), to: &str) {
-        if !is_direct(site, to) {
+        if !is_did(site, to) {
             return;
         }
         let source = source.to_canonical();
         let mut sources = self.0.lock();
         if sources.len() >= SOURCES_MAX && !sources.contains_key(&source) {
-            let least = sources.iter().min_by_key(|(_, one)| (one.calls, one.at));
-            let least = least.map(|(source, _)| *source);
-            if let Some(least) = least {
-                sources.remove(&least);
+            let evicted = sources.iter().min_by_key(|(_, source)| (source.calls, source.at));
+            let evicted = evicted.map(|(source, _)| *source);
+            if let Some(evicted) = evicted {
+                sources.remove(&evicted);
             }
         }
-        let calls = sources.get(&source).map_or(0, |one| one.calls);
-        let asked = ChallengedSource { calls: calls.saturating_add(1), at: now, number: to.to_owned() };
-        sources.insert(source, asked);
+        let calls = sources.get(&source).map_or(0, |source| source.calls);
+        let challenged = ChallengedSource { calls: calls.saturating_add(1), at: now, number: to.to_owned() };
+        sources.insert(source, challenged);
     }
 
     /// Drops a source after a successful login: it is a phone, whose calls always start without credentials.
@@ -64,28 +64,28 @@ impl UnknownSources {
     }
 
     /// Raises the alarm, or clears it once the addresses belong to trunks or the calls have stopped.
-    pub(crate) fn update_alarms(&self, conditions: &NodeAlarms, state: &State, now: TimeMs) {
+    pub(crate) fn update_alarms(&self, alarms: &NodeAlarms, state: &State, now: TimeMs) {
         let mut sources = self.0.lock();
-        sources.retain(|source, asked| {
+        sources.retain(|source, challenged| {
             let sites = state.sites.values();
             let mut trunks = sites.flat_map(|row| row.site.trunks.values());
-            let is_named = trunks.any(|trunk| carrier::is_source(trunk, *source));
-            !is_named && now.distance(asked.at) < limits::REFUSALS_STAND_MS
+            let is_listed = trunks.any(|trunk| carrier::is_source(trunk, *source));
+            !is_listed && now.distance(challenged.at) < limits::REJECTION_ALARM_TTL_MS
         });
-        let often = sources.iter();
-        let often = often.filter(|(_, asked)| asked.calls >= limits::REFUSALS_TOLD);
-        let often: Vec<(&IpAddr, &ChallengedSource)> = often.collect();
-        let Some((source, last)) = often.iter().max_by_key(|(_, asked)| asked.at) else {
-            return conditions.clear(code::CALLER_NO_ACCOUNT, "");
+        let frequent = sources.iter();
+        let frequent = frequent.filter(|(_, challenged)| challenged.calls >= limits::REJECTION_ALARM_THRESHOLD);
+        let frequent: Vec<(&IpAddr, &ChallengedSource)> = frequent.collect();
+        let Some((source, last)) = frequent.iter().max_by_key(|(_, challenged)| challenged.at) else {
+            return alarms.clear(code::INBOUND_UNAUTHENTICATED, "");
         };
-        let calls: u64 = often.iter().map(|(_, asked)| u64::from(asked.calls)).sum();
+        let calls: u64 = frequent.iter().map(|(_, challenged)| u64::from(challenged.calls)).sum();
         let number = printable(&last.number);
         let what = format!(
             "{calls} calls to your DIDs were rejected with 401, most recently to {number} from \
              {source}, which matches no trunk"
         );
         let next = "if it belongs to a carrier, add it to the trunk's `sources` and apply the site file";
-        conditions.warning(code::CALLER_NO_ACCOUNT, "", what, next);
+        alarms.warning(code::INBOUND_UNAUTHENTICATED, "", what, next);
     }
 }
 
@@ -111,37 +111,37 @@ mod tests {
     }
 
     /// The alarm at this time while the trunk has these sources.
-    fn told(callers: &UnknownSources, sources: &str, now: u64) -> Option<String> {
-        let (conditions, mut state) = (NodeAlarms::default(), State::default());
+    fn alarm_text(callers: &UnknownSources, sources: &str, now: u64) -> Option<String> {
+        let (alarms, mut state) = (NodeAlarms::default(), State::default());
         state.sites.insert(Arc::new(SiteRow {
-            tenures: Arc::default(),
+            ownership_history: Arc::default(),
             delegated_routes: [].into(),
             version: 1,
             applied_at: TimeMs(0),
             site: Arc::new(site(sources)),
             text: String::new(),
         }));
-        callers.update_alarms(&conditions, &state, TimeMs(now));
-        conditions.list().pop().map(|one| one.what)
+        callers.update_alarms(&alarms, &state, TimeMs(now));
+        alarms.list().pop().map(|alarm| alarm.what)
     }
 
     #[test]
-    fn carrier_at_an_unnamed_address_is_told_until_it_is_named() {
+    fn unlisted_carrier_address_raises_an_alarm_until_listed() {
         let (callers, site) = (UnknownSources::default(), site("192.0.2.50"));
         let carrier = IpAddr::from([192, 0, 2, 51]);
         for call in 1..=15 {
-            assert_eq!(told(&callers, "192.0.2.50", call).is_some(), call > 3);
+            assert_eq!(alarm_text(&callers, "192.0.2.50", call).is_some(), call > 3);
             callers.on_challenged(&site, (carrier, TimeMs(call)), NUMBER);
         }
-        let what = told(&callers, "192.0.2.50", 20).expect("the alarm is raised");
-        let begin = "15 calls to your DIDs were rejected with 401, most recently to +4930555010 from 192.0.2.51";
-        assert!(what.starts_with(begin) && what.len() < 256, "{what}");
-        assert_eq!(told(&callers, "192.0.2.51", 21), None);
-        assert_eq!(told(&callers, "192.0.2.50", 22), None, "the source was dropped");
+        let what = alarm_text(&callers, "192.0.2.50", 20).expect("the alarm is raised");
+        let prefix = "15 calls to your DIDs were rejected with 401, most recently to +4930555010 from 192.0.2.51";
+        assert!(what.starts_with(prefix) && what.len() < 256, "{what}");
+        assert_eq!(alarm_text(&callers, "192.0.2.51", 21), None);
+        assert_eq!(alarm_text(&callers, "192.0.2.50", 22), None, "the source was dropped");
     }
 
     #[test]
-    fn phones_and_scanners_are_not_taken_for_carriers() {
+    fn phones_and_scanners_raise_no_alarm() {
         let (callers, site) = (UnknownSources::default(), site("192.0.2.50"));
         let phone = IpAddr::from([192, 0, 2, 60]);
         for call in 1..=9 {
@@ -151,17 +151,17 @@ mod tests {
                 callers.on_challenged(&site, (phone, TimeMs(call)), number);
             }
         }
-        assert_eq!(told(&callers, "192.0.2.50", 10), None);
+        assert_eq!(alarm_text(&callers, "192.0.2.50", 10), None);
         let carrier = IpAddr::from([192, 0, 2, 51]);
         for call in 1..=3 {
             callers.on_challenged(&site, (carrier, TimeMs(call)), NUMBER);
         }
-        for forged in 0..=255 {
-            let source = IpAddr::from([203, 0, 113, forged]);
+        for octet in 0..=255 {
+            let source = IpAddr::from([203, 0, 113, octet]);
             callers.on_challenged(&site, (source, TimeMs(9)), NUMBER);
         }
         assert_eq!(callers.0.lock().len(), SOURCES_MAX);
-        let what = told(&callers, "192.0.2.50", 10).expect("the carrier is not evicted");
+        let what = alarm_text(&callers, "192.0.2.50", 10).expect("the carrier is not evicted");
         assert!(what.starts_with("3 calls ") && what.contains("192.0.2.51"), "{what}");
     }
 }

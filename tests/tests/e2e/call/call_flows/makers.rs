@@ -15,9 +15,9 @@ use strowger_tests::cluster::{Cluster, MUSIC_HZ, node_number};
 use strowger_tests::phone::Phase;
 use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::sipp::{Sipp, authentication};
-use strowger_tests::softphone::{Line, Softphone, Softphones};
+use strowger_tests::softphone::{SoftphoneConfig, Softphone, Softphones};
 
-use super::house::story;
+use super::house::segments;
 
 /// The extensions of the phones and of SIPp.
 const BARESIP: &str = "1011";
@@ -26,21 +26,21 @@ const PJSIP: &str = "1013";
 const SIPP: &str = "1014";
 
 /// A softphone registered at an extension.
-struct Desk {
+struct Endpoint {
     extension: &'static str,
     server: IpAddr,
     hz: u32,
-    phone: Maker,
+    phone: UserAgent,
     /// Uses TLS and SRTP.
     is_secure: bool,
 }
 
-enum Maker {
+enum UserAgent {
     Baresip(Baresip),
     Other(Softphone),
 }
 
-impl Desk {
+impl Endpoint {
     fn uri(&self, number: &str) -> String {
         let transport = if self.is_secure { ";transport=tls" } else { "" };
         format!("sip:{number}@{}{transport}", self.server)
@@ -49,109 +49,109 @@ impl Desk {
     fn dial(&mut self, number: &str) {
         let uri = self.uri(number);
         match &mut self.phone {
-            Maker::Baresip(phone) => phone.dial(&uri),
-            Maker::Other(phone) => phone.dial(&uri),
+            UserAgent::Baresip(phone) => phone.dial(&uri),
+            UserAgent::Other(phone) => phone.dial(&uri),
         }
     }
 
     /// Answers as soon as it rings.
     fn answer(&mut self) {
         let what = format!("{} rings", self.extension);
-        eventually(DEADLINE, &what, || self.rings().then_some(()));
+        eventually(DEADLINE, &what, || self.is_ringing().then_some(()));
         match &mut self.phone {
-            Maker::Baresip(phone) => drop(phone.command("accept", "")),
-            Maker::Other(phone) => phone.answer(),
+            UserAgent::Baresip(phone) => drop(phone.command("accept", "")),
+            UserAgent::Other(phone) => phone.answer(),
         }
     }
 
-    fn rings(&mut self) -> bool {
+    fn is_ringing(&mut self) -> bool {
         match &mut self.phone {
-            Maker::Baresip(phone) => phone.command("listcalls", "").contains("INCOMING"),
-            Maker::Other(phone) => phone.phases().contains(&Phase::Ringing),
+            UserAgent::Baresip(phone) => phone.command("listcalls", "").contains("INCOMING"),
+            UserAgent::Other(phone) => phone.phases().contains(&Phase::Ringing),
         }
     }
 
-    fn pass_on(&mut self, number: &str) {
+    fn blind_transfer(&mut self, number: &str) {
         let uri = self.uri(number);
         match &mut self.phone {
-            Maker::Baresip(phone) => drop(phone.command("transfer", &uri)),
-            Maker::Other(phone) => phone.pass_on(&uri),
+            UserAgent::Baresip(phone) => drop(phone.command("transfer", &uri)),
+            UserAgent::Other(phone) => phone.blind_transfer(&uri),
         }
     }
 
     fn hang_up(&mut self) {
         match &mut self.phone {
-            Maker::Baresip(phone) => phone.hang_up(),
-            Maker::Other(phone) => phone.hang_up(),
+            UserAgent::Baresip(phone) => phone.hang_up(),
+            UserAgent::Other(phone) => phone.hang_up(),
         }
     }
 
     /// Waits until the phone has no calls.
-    fn is_let_go(&mut self) {
+    fn wait_idle(&mut self) {
         let what = format!("{} is idle", self.extension);
         eventually(DEADLINE, &what, || {
-            let is_free = match &mut self.phone {
-                Maker::Baresip(phone) => phone.command("listcalls", "").contains("calls (0)"),
-                Maker::Other(phone) => phone.phases().iter().all(|phase| *phase == Phase::Ended),
+            let is_idle = match &mut self.phone {
+                UserAgent::Baresip(phone) => phone.command("listcalls", "").contains("calls (0)"),
+                UserAgent::Other(phone) => phone.phases().iter().all(|phase| *phase == Phase::Ended),
             };
-            is_free.then_some(())
+            is_idle.then_some(())
         });
     }
 
-    fn tenths_of(&self, hz: u32) -> usize {
+    fn tone_windows(&self, hz: u32) -> usize {
         match &self.phone {
-            Maker::Baresip(phone) => phone.tenths_of(hz),
-            Maker::Other(phone) => phone.tenths_of(hz),
+            UserAgent::Baresip(phone) => phone.tone_windows(hz),
+            UserAgent::Other(phone) => phone.tone_windows(hz),
         }
     }
 
     /// The underlying softphone, for attended transfers, which this baresip cannot make.
-    fn asking(&mut self) -> &mut Softphone {
+    fn softphone(&mut self) -> &mut Softphone {
         match &mut self.phone {
-            Maker::Baresip(_) => panic!("baresip cannot make attended transfers"),
-            Maker::Other(phone) => phone,
+            UserAgent::Baresip(_) => panic!("baresip cannot make attended transfers"),
+            UserAgent::Other(phone) => phone,
         }
     }
 }
 
 /// Asserts one second of two-way audio from now on.
-fn hear_each_other(one: &Desk, other: &Desk) {
-    let heard = || (one.tenths_of(other.hz), other.tenths_of(one.hz));
-    let before = heard();
-    let what = format!("{} and {} have two-way audio", one.extension, other.extension);
+fn assert_two_way_audio(endpoint: &Endpoint, other: &Endpoint) {
+    let windows = || (endpoint.tone_windows(other.hz), other.tone_windows(endpoint.hz));
+    let before = windows();
+    let what = format!("{} and {} have two-way audio", endpoint.extension, other.extension);
     eventually(DEADLINE, &what, || {
-        let now = heard();
+        let now = windows();
         (now.0 >= before.0 + 10 && now.1 >= before.1 + 10).then_some(())
     });
     println!("  {what}");
 }
 
 /// Establishes a call with two-way audio.
-fn talk(caller: &mut Desk, called: &mut Desk) {
-    caller.dial(called.extension);
-    called.answer();
-    hear_each_other(caller, called);
+fn connect(caller: &mut Endpoint, callee: &mut Endpoint) {
+    caller.dial(callee.extension);
+    callee.answer();
+    assert_two_way_audio(caller, callee);
 }
 
 /// The cluster, and the calls whose CDRs have already been checked.
-struct Exchange {
+struct Fixture {
     cluster: Cluster,
     seen: BTreeSet<String>,
 }
 
-impl Exchange {
-    fn desks(&self, softphones: &Softphones, is_secure: bool) -> [Desk; 3] {
+impl Fixture {
+    fn endpoints(&self, softphones: &Softphones, is_secure: bool) -> [Endpoint; 3] {
         let server = self.cluster.service(0);
-        let secrets = [BARESIP, LINPHONE, PJSIP].map(|own| self.cluster.password(own));
-        let address = |last: u8| IpAddr::from([127, 0, 0, last]);
-        let authority = self.cluster.dir().join("n1/data/ca.pem");
-        let line = Line {
+        let secrets = [BARESIP, LINPHONE, PJSIP].map(|extension| self.cluster.password(extension));
+        let address = |last_octet: u8| IpAddr::from([127, 0, 0, last_octet]);
+        let ca_file = self.cluster.dir().join("n1/data/ca.pem");
+        let config = SoftphoneConfig {
             address: address(82),
             server: server.ip(),
             user: LINPHONE,
             password: &secrets[1],
             tone_hz: 620,
-            authority: is_secure.then_some(&*authority),
+            ca_file: is_secure.then_some(&*ca_file),
         };
         let account = Account {
             address: address(81),
@@ -161,33 +161,33 @@ impl Exchange {
             password: &secrets[0],
             transport: if is_secure { "tls" } else { "udp" },
             tone_hz: 440,
-            answers: false,
+            auto_answer: false,
         };
         let baresip = match is_secure {
             true => Baresip::start_encrypted(&account),
             false => Baresip::start(&account),
         };
-        let linphone = softphones.linphone(&line);
+        let linphone = softphones.linphone(&config);
         let pjsip =
-            softphones.pjsip(&Line { address: address(83), user: PJSIP, password: &secrets[2], tone_hz: 880, ..line });
+            softphones.pjsip(&SoftphoneConfig { address: address(83), user: PJSIP, password: &secrets[2], tone_hz: 880, ..config });
         eventually(DEADLINE, "all three are registered", || {
             let rows = self.cluster.any_api().list("/v1/registrations")?;
             (rows.len() == 3).then_some(())
         });
-        let desk = |extension, hz, phone| Desk { extension, server: server.ip(), hz, phone, is_secure };
+        let endpoint = |extension, hz, phone| Endpoint { extension, server: server.ip(), hz, phone, is_secure };
         [
-            desk(BARESIP, 440, Maker::Baresip(baresip)),
-            desk(LINPHONE, 620, Maker::Other(linphone)),
-            desk(PJSIP, 880, Maker::Other(pjsip)),
+            endpoint(BARESIP, 440, UserAgent::Baresip(baresip)),
+            endpoint(LINPHONE, 620, UserAgent::Other(linphone)),
+            endpoint(PJSIP, 880, UserAgent::Other(pjsip)),
         ]
     }
 
     /// Hangs up the first endpoint. Asserts that no phone, call or RTP port stays busy, and that the calls that ended
     /// since the last check have one CDR each, matching `expected`.
-    fn ends(&mut self, desks: [&mut Desk; 3], stories: &[String]) {
-        desks[0].hang_up();
-        for desk in desks {
-            desk.is_let_go();
+    fn hang_up_and_check(&mut self, endpoints: [&mut Endpoint; 3], expected: &[String]) {
+        endpoints[0].hang_up();
+        for endpoint in endpoints {
+            endpoint.wait_idle();
         }
         let api = self.cluster.any_api();
         eventually(DEADLINE, "no calls or RTP ports remain", || {
@@ -197,109 +197,109 @@ impl Exchange {
             (ports < 0.5 && api.list("/v1/calls")?.is_empty()).then_some(())
         });
         let mut new = eventually(DEADLINE, "each call has a CDR", || {
-            let mut records = api.cdrs()?;
-            records.retain(|row| !self.seen.contains(&row["call"].to_string()));
-            (records.len() >= stories.len()).then_some(records)
+            let mut cdrs = api.cdrs()?;
+            cdrs.retain(|row| !self.seen.contains(&row["call"].to_string()));
+            (cdrs.len() >= expected.len()).then_some(cdrs)
         });
         new.sort_by_key(|row| row["started_at"].to_string());
-        let word = |value: &Value| value.as_str().unwrap_or_default().to_owned();
-        let told = new.iter().map(|row| {
-            let (from, to) = (word(&row["from"]), word(&row["to"]));
-            format!("{from} to {to}: {}", story(row).join(", "))
+        let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
+        let actual = new.iter().map(|row| {
+            let (from, to) = (text(&row["from"]), text(&row["to"]));
+            format!("{from} to {to}: {}", segments(row).join(", "))
         });
-        let told: Vec<String> = told.collect();
-        assert_eq!(told, stories, "{new:#?}");
-        told.iter().for_each(|line| println!("  CDR: {line}"));
+        let actual: Vec<String> = actual.collect();
+        assert_eq!(actual, expected, "{new:#?}");
+        actual.iter().for_each(|line| println!("  CDR: {line}"));
         self.seen.extend(new.iter().map(|row| row["call"].to_string()));
     }
 }
 
 /// The callee blind-transfers the caller.
-fn passes_on(exchange: &mut Exchange, caller: &mut Desk, called: &mut Desk, third: &mut Desk) {
-    let (a, b, c) = (caller.extension, called.extension, third.extension);
+fn blind_transfer(fixture: &mut Fixture, caller: &mut Endpoint, callee: &mut Endpoint, third: &mut Endpoint) {
+    let (a, b, c) = (caller.extension, callee.extension, third.extension);
     println!("{b} blind-transfers {a} to {c}:");
-    talk(caller, called);
-    called.pass_on(c);
+    connect(caller, callee);
+    callee.blind_transfer(c);
     third.answer();
-    hear_each_other(caller, third);
-    let story = format!("{a} to {b}: ring {b} {a}, talk {a} {b}, ring {c} {a}, talk {a} {c}");
-    exchange.ends([caller, third, called], &[story]);
+    assert_two_way_audio(caller, third);
+    let expected = format!("{a} to {b}: ring {b} {a}, talk {a} {b}, ring {c} {a}, talk {a} {c}");
+    fixture.hang_up_and_check([caller, third, callee], &[expected]);
 }
 
 /// The callee holds the caller, consults the target, and completes the transfer.
-fn asks_first(exchange: &mut Exchange, caller: &mut Desk, called: &mut Desk, third: &mut Desk) {
-    let (a, b, c) = (caller.extension, called.extension, third.extension);
+fn attended_transfer(fixture: &mut Fixture, caller: &mut Endpoint, callee: &mut Endpoint, third: &mut Endpoint) {
+    let (a, b, c) = (caller.extension, callee.extension, third.extension);
     println!("{b} transfers {a} to {c} after a consultation:");
-    talk(caller, called);
-    let before = caller.tenths_of(MUSIC_HZ);
-    called.asking().hold();
-    eventually(DEADLINE, "the caller hears music", || (caller.tenths_of(MUSIC_HZ) >= before + 5).then_some(()));
-    talk(called, third);
-    called.asking().connect();
-    hear_each_other(caller, third);
-    let stories = [
+    connect(caller, callee);
+    let before = caller.tone_windows(MUSIC_HZ);
+    callee.softphone().hold();
+    eventually(DEADLINE, "the caller hears music", || (caller.tone_windows(MUSIC_HZ) >= before + 5).then_some(()));
+    connect(callee, third);
+    callee.softphone().attended_transfer();
+    assert_two_way_audio(caller, third);
+    let expected = [
         format!("{a} to {b}: ring {b} {a}, talk {a} {b}, hold {b} {a}, talk {a} {c}"),
         format!("{b} to {c}: ring {c} {b}, talk {b} {c}"),
     ];
-    exchange.ends([third, caller, called], &stories);
+    fixture.hang_up_and_check([third, caller, callee], &expected);
 }
 
 /// SIPp connects to one phone, calls another, and completes the transfer while that one is still ringing. The second
 /// phone then keeps ringing for the first.
-fn connects_too_early(exchange: &mut Exchange, first: &mut Desk, second: &mut Desk, idle: &mut Desk) {
+fn semi_attended_transfer(fixture: &mut Fixture, first: &mut Endpoint, second: &mut Endpoint, idle: &mut Endpoint) {
     let (a, b) = (first.extension, second.extension);
     println!("{SIPP} transfers {a} to {b}, which is still ringing:");
-    let secret = exchange.cluster.password(SIPP);
+    let secret = fixture.cluster.password(SIPP);
     let login = authentication(SIPP, &secret);
-    let place = SocketAddr::from(([127, 0, 0, 84], 5_060));
-    let rung = second.asking().phases().len();
-    let sipp = Sipp::new("transfer_ringing", place)
-        .to(exchange.cluster.service(0), a)
+    let local = SocketAddr::from(([127, 0, 0, 84], 5_060));
+    let calls_before = second.softphone().phases().len();
+    let sipp = Sipp::new("transfer_ringing", local)
+        .to(fixture.cluster.service(0), a)
         .rows([format!("{SIPP};{login};{a};{b}")])
         .timeout(DEADLINE)
         .start();
     first.answer();
     eventually(DEADLINE, "the transfer is in progress", || {
-        let calls = exchange.cluster.any_api().list("/v1/calls")?;
+        let calls = fixture.cluster.any_api().list("/v1/calls")?;
         calls.iter().any(|call| call["state"] == "transferring").then_some(())
     });
     second.answer();
-    hear_each_other(first, second);
-    assert_eq!(second.asking().phases().len(), rung + 1, "it rang once");
+    assert_two_way_audio(first, second);
+    assert_eq!(second.softphone().phases().len(), calls_before + 1, "it rang once");
     let counts = sipp.wait();
     assert_eq!((counts.code, counts.successful), (0, 1), "{counts:?}");
-    let stories = [
+    let expected = [
         format!("{SIPP} to {a}: ring {a} {SIPP}, talk {SIPP} {a}, ring {b} {a}, talk {a} {b}"),
         format!("{SIPP} to {b}: ring {b} {SIPP}"),
     ];
-    exchange.ends([first, second, idle], &stories);
+    fixture.hang_up_and_check([first, second, idle], &expected);
 }
 
 #[test]
 #[ignore = "make test-long PART=interop"]
-fn phones_of_three_makers_pass_calls_on() {
+fn three_softphones_transfer_calls() {
     // Install first: the cluster's network has no external connectivity.
     let Some(softphones) = Softphones::install() else {
         return;
     };
-    let mut exchange = Exchange { cluster: Cluster::start("office.toml"), seen: BTreeSet::new() };
-    let [baresip, linphone, pjsip] = &mut exchange.desks(&softphones, false);
+    let mut fixture = Fixture { cluster: Cluster::start("office.toml"), seen: BTreeSet::new() };
+    let [baresip, linphone, pjsip] = &mut fixture.endpoints(&softphones, false);
     println!("{BARESIP} is baresip, {LINPHONE} linphone, {PJSIP} a phone on PJSIP, {SIPP} SIPp.");
-    passes_on(&mut exchange, linphone, baresip, pjsip);
-    passes_on(&mut exchange, pjsip, linphone, baresip);
-    passes_on(&mut exchange, baresip, pjsip, linphone);
-    asks_first(&mut exchange, baresip, linphone, pjsip);
-    asks_first(&mut exchange, linphone, pjsip, baresip);
-    connects_too_early(&mut exchange, baresip, linphone, pjsip);
-    let panics = exchange.cluster.panics();
+    blind_transfer(&mut fixture, linphone, baresip, pjsip);
+    blind_transfer(&mut fixture, pjsip, linphone, baresip);
+    blind_transfer(&mut fixture, baresip, pjsip, linphone);
+    attended_transfer(&mut fixture, baresip, linphone, pjsip);
+    attended_transfer(&mut fixture, linphone, pjsip, baresip);
+    semi_attended_transfer(&mut fixture, baresip, linphone, pjsip);
+    let panics = fixture.cluster.panics();
     assert!(panics.is_empty(), "{panics:#?}");
 }
 
 /// Establishes a call, asserts that both legs use TLS and SRTP, and returns it.
-fn talk_in_secret(exchange: &Exchange, caller: &mut Desk, called: &mut Desk) -> Value {
-    talk(caller, called);
+fn connect_encrypted(fixture: &Fixture, caller: &mut Endpoint, callee: &mut Endpoint) -> Value {
+    connect(caller, callee);
     let call = eventually(DEADLINE, "this is the only call", || {
-        let mut calls = exchange.cluster.any_api().list("/v1/calls")?;
+        let mut calls = fixture.cluster.any_api().list("/v1/calls")?;
         calls.pop().filter(|_| calls.is_empty())
     });
     let legs = call["legs"].as_array().expect("a list");
@@ -313,13 +313,13 @@ fn talk_in_secret(exchange: &Exchange, caller: &mut Desk, called: &mut Desk) -> 
 
 #[test]
 #[ignore = "make test-long PART=interop"]
-fn encrypted_phones_of_three_makers_talk_while_a_node_dies() {
+fn encrypted_softphone_calls_survive_node_failure() {
     let Some(softphones) = Softphones::install() else {
         return;
     };
-    let mut exchange = Exchange {
-        cluster: Cluster::start_with("office.toml", |folder| {
-            let file = folder.join("office.toml");
+    let mut fixture = Fixture {
+        cluster: Cluster::start_with("office.toml", |dir| {
+            let file = dir.join("office.toml");
             let site = std::fs::read_to_string(&file).expect("readable site file");
             let range = "range = \"1011-1020\"\n";
             assert!(site.contains(range));
@@ -328,19 +328,19 @@ fn encrypted_phones_of_three_makers_talk_while_a_node_dies() {
         }),
         seen: BTreeSet::new(),
     };
-    let [baresip, linphone, pjsip] = &mut exchange.desks(&softphones, true);
+    let [baresip, linphone, pjsip] = &mut fixture.endpoints(&softphones, true);
     println!("{BARESIP} is baresip, {LINPHONE} linphone, {PJSIP} a phone on PJSIP: over TLS, with SRTP");
-    talk_in_secret(&exchange, baresip, linphone);
+    connect_encrypted(&fixture, baresip, linphone);
     baresip.hang_up();
-    linphone.is_let_go();
-    talk_in_secret(&exchange, pjsip, baresip);
+    linphone.wait_idle();
+    connect_encrypted(&fixture, pjsip, baresip);
     pjsip.hang_up();
-    baresip.is_let_go();
-    let call = talk_in_secret(&exchange, linphone, pjsip);
+    baresip.wait_idle();
+    let call = connect_encrypted(&fixture, linphone, pjsip);
     let node = node_number(&call["node"]).expect("the call has an owner");
-    exchange.cluster.kill(node);
+    fixture.cluster.kill(node);
     println!("node {node}, which owns the call, is killed");
-    hear_each_other(linphone, pjsip);
-    let panics = exchange.cluster.panics();
+    assert_two_way_audio(linphone, pjsip);
+    let panics = fixture.cluster.panics();
     assert!(panics.is_empty(), "{panics:#?}");
 }

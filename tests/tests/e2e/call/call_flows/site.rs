@@ -15,7 +15,7 @@ pub(super) const OTHER_QUEUE: &str = "42";
 /// A ring group.
 pub(super) const GROUP: &str = "43";
 /// A parking slot.
-pub(super) const PLACE: &str = "71";
+pub(super) const PARK_SLOT: &str = "71";
 
 /// Everything except the transfer cases. Extensions from 1400 up belong to the other flows.
 const OFFICE: &str = r#"
@@ -135,7 +135,7 @@ pub(super) fn text() -> String {
         let queues = queue("q", QUEUE, "a", AGENT) + &queue("t", OTHER_QUEUE, "b", COLLEAGUE);
         format!(
             "{queues}\n[[extension]]\nrange = \"{NEIGHBOUR}{n:02}\"\n\
-             \n[[park]]\nrange = \"{PLACE}{n:02}\"\n\
+             \n[[park]]\nrange = \"{PARK_SLOT}{n:02}\"\n\
              \n[[ring_group]]\nname = \"g{n:02}\"\nnumbers = [\"{GROUP}{n:02}\"]\n\
              members = [\"{COLLEAGUE}{n:02}\", \"{NEIGHBOUR}{n:02}\"]\n"
         )

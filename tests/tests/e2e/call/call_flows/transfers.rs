@@ -7,47 +7,47 @@ use std::time::{Duration, Instant};
 
 use serde_json::Value;
 use strowger_tests::cluster::MUSIC_HZ;
-use strowger_tests::phone::{Call, Phase, Phone, View};
+use strowger_tests::phone::{Call, Phase, Phone, CallView};
 use strowger_tests::poll::DEADLINE;
 
 use super::Flow;
-use super::house::{CALLER_HZ, FIRST_HZ, House, LAST_HZ, ends, hear_each_other, outsider, story, talk};
-use super::site::{AGENT, CASES, COLLEAGUE, GROUP, NEIGHBOUR, OTHER_QUEUE, PLACE, QUEUE};
-use crate::failover::reinvite::{answers, hears};
+use super::house::{CALLER_HZ, FIRST_HZ, Pbx, LAST_HZ, hang_up, assert_two_way_audio, external_phone, segments, connect};
+use super::site::{AGENT, CASES, COLLEAGUE, GROUP, NEIGHBOUR, OTHER_QUEUE, PARK_SLOT, QUEUE};
+use crate::failover::reinvite::{auto_answer, assert_tone};
 
 /// Number prefixes of customers and of external transfer targets.
 const CUSTOMER: &str = "5551";
-const OUTSIDE: &str = "5550";
+const EXTERNAL: &str = "5550";
 /// Allowed difference between an agent's talk time and the phone's, since the former is measured from commit to commit.
 /// Customers who hang up stay connected to the target for at least three seconds.
-const NEAR_MS: u64 = 2_000;
+const TOLERANCE_MS: u64 = 2_000;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum How {
+enum TransferKind {
     Blind,
     /// Completed while the target is still ringing.
-    Rings,
-    Asked,
+    SemiAttended,
+    Attended,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum To {
+enum Target {
     Colleague,
     Queue,
-    Outside,
+    External,
     /// A parking slot. No phone rings there, so [`TransferKind::SemiAttended`] uses a ring group instead; for
     /// [`TransferKind::Attended`], a call is parked there beforehand.
-    Place,
+    Park,
 }
 
 #[derive(Clone, Copy, Debug)]
 struct Case {
     number: usize,
-    how: How,
-    to: To,
+    kind: TransferKind,
+    target: Target,
     /// If set, the customer ends the call, and the agent's phone waits to be released. Otherwise the target ends it,
     /// and the agent hangs up as soon as the REFER is accepted.
-    customer_ends: bool,
+    customer_hangs_up: bool,
 }
 
 struct Phones {
@@ -60,289 +60,289 @@ struct Phones {
 /// One flow per case.
 pub(super) fn flows() -> Vec<Flow> {
     let mut cases = Vec::new();
-    for how in [How::Blind, How::Rings, How::Asked] {
-        for to in [To::Colleague, To::Queue, To::Outside, To::Place] {
-            for customer_ends in [true, false] {
-                cases.push(Case { number: cases.len(), how, to, customer_ends });
+    for kind in [TransferKind::Blind, TransferKind::SemiAttended, TransferKind::Attended] {
+        for target in [Target::Colleague, Target::Queue, Target::External, Target::Park] {
+            for customer_hangs_up in [true, false] {
+                cases.push(Case { number: cases.len(), kind, target, customer_hangs_up });
             }
         }
     }
     assert_eq!(cases.len(), CASES, "the site has numbers for each case");
-    let flow = |case: Case| Flow::new(&case.name(), move |house| case.play(house));
+    let flow = |case: Case| Flow::new(&case.name(), move |pbx| case.run(pbx));
     cases.into_iter().map(flow).collect()
 }
 
 impl Case {
     fn name(self) -> String {
-        let to = match (self.to, self.how) {
-            (To::Colleague, _) => "a colleague",
-            (To::Queue, _) => "a queue",
-            (To::Outside, _) => "an external number",
-            (To::Place, How::Blind) => "a parking slot",
-            (To::Place, How::Rings) => "a ring group",
-            (To::Place, How::Asked) => "a parked party",
+        let target = match (self.target, self.kind) {
+            (Target::Colleague, _) => "a colleague",
+            (Target::Queue, _) => "a queue",
+            (Target::External, _) => "an external number",
+            (Target::Park, TransferKind::Blind) => "a parking slot",
+            (Target::Park, TransferKind::SemiAttended) => "a ring group",
+            (Target::Park, TransferKind::Attended) => "a parked party",
         };
-        let how = match self.how {
-            How::Blind => "blind",
-            How::Rings => "semi-attended",
-            How::Asked => "attended",
+        let kind = match self.kind {
+            TransferKind::Blind => "blind",
+            TransferKind::SemiAttended => "semi-attended",
+            TransferKind::Attended => "attended",
         };
-        let ends = if self.customer_ends { "the customer" } else { "the target" };
-        format!("{how} transfer to {to}, {ends} hangs up")
+        let ended_by = if self.customer_hangs_up { "the customer" } else { "the target" };
+        format!("{kind} transfer to {target}, {ended_by} hangs up")
     }
 
     /// This case's number or name with the given prefix.
-    fn own(self, begin: &str) -> String {
-        format!("{begin}{:02}", self.number)
+    fn numbered(self, prefix: &str) -> String {
+        format!("{prefix}{:02}", self.number)
     }
 
     /// The number that the agent dials.
     fn dialled(self) -> String {
-        match (self.to, self.how) {
-            (To::Colleague, _) => self.own(COLLEAGUE),
-            (To::Queue, _) => self.own(OTHER_QUEUE),
-            (To::Outside, _) => format!("9{}", self.own(OUTSIDE)),
-            (To::Place, How::Rings) => self.own(GROUP),
-            (To::Place, How::Blind | How::Asked) => self.own(PLACE),
+        match (self.target, self.kind) {
+            (Target::Colleague, _) => self.numbered(COLLEAGUE),
+            (Target::Queue, _) => self.numbered(OTHER_QUEUE),
+            (Target::External, _) => format!("9{}", self.numbered(EXTERNAL)),
+            (Target::Park, TransferKind::SemiAttended) => self.numbered(GROUP),
+            (Target::Park, TransferKind::Blind | TransferKind::Attended) => self.numbered(PARK_SLOT),
         }
     }
 
     /// The customer's final peer, as named in CDRs.
-    fn third(self) -> String {
-        match self.to {
-            To::Colleague | To::Place => self.own(COLLEAGUE),
-            To::Queue => self.own("b"),
-            To::Outside => self.own(OUTSIDE),
+    fn target_party(self) -> String {
+        match self.target {
+            Target::Colleague | Target::Park => self.numbered(COLLEAGUE),
+            Target::Queue => self.numbered("b"),
+            Target::External => self.numbered(EXTERNAL),
         }
     }
 
     /// Whether the customer moves into the consultation call: that call belongs to a queue, whose agent stays in it.
-    fn goes_over(self) -> bool {
-        (self.how, self.to) == (How::Asked, To::Queue)
+    fn joins_consultation(self) -> bool {
+        (self.kind, self.target) == (TransferKind::Attended, Target::Queue)
     }
 
-    fn play(self, house: &House) {
-        let is_group = (self.how, self.to) == (How::Rings, To::Place);
+    fn run(self, pbx: &Pbx) {
+        let is_group = (self.kind, self.target) == (TransferKind::SemiAttended, Target::Park);
         let phones = Phones {
-            agent: house.phone(&self.own(AGENT), FIRST_HZ),
-            colleague: house.phone(&self.own(COLLEAGUE), LAST_HZ),
-            neighbour: is_group.then(|| house.phone(&self.own(NEIGHBOUR), LAST_HZ)),
+            agent: pbx.phone(&self.numbered(AGENT), FIRST_HZ),
+            colleague: pbx.phone(&self.numbered(COLLEAGUE), LAST_HZ),
+            neighbour: is_group.then(|| pbx.phone(&self.numbered(NEIGHBOUR), LAST_HZ)),
         };
-        let is_asked_there = (self.how, self.to) == (How::Asked, To::Place);
-        let parked = is_asked_there.then(|| self.park(house, &phones));
+        let needs_parked_call = (self.kind, self.target) == (TransferKind::Attended, Target::Park);
+        let parked = needs_parked_call.then(|| self.park(pbx, &phones));
         let before = phones.agent.calls().len();
-        answers(&phones.agent);
-        let customer = outsider(&self.own(CUSTOMER));
-        let call = customer.call(house.at(self.number), &self.own(QUEUE));
+        auto_answer(&phones.agent);
+        let customer = external_phone(&self.numbered(CUSTOMER));
+        let call = customer.call(pbx.service(self.number), &self.numbered(QUEUE));
         assert!(call.answered(DEADLINE), "{:?}", call.view());
-        let own = phones.agent.incoming(before, DEADLINE);
-        let own = own.expect("the customer is offered to the agent");
-        let invite = own.peer_message();
-        let asks = invite.header("Call-Info").unwrap_or_default();
-        assert!(asks.contains("answer-after=0"), "auto_answer: {asks:?}");
-        hear_each_other([(&call, CALLER_HZ), (&own, FIRST_HZ)]);
+        let agent_leg = phones.agent.incoming(before, DEADLINE);
+        let agent_leg = agent_leg.expect("the customer is offered to the agent");
+        let invite = agent_leg.peer_message();
+        let call_info = invite.header("Call-Info").unwrap_or_default();
+        assert!(call_info.contains("answer-after=0"), "auto_answer: {call_info:?}");
+        assert_two_way_audio([(&call, CALLER_HZ), (&agent_leg, FIRST_HZ)]);
 
-        let (agreed_at, third) = self.pass_on(house, &phones, [&call, &own], parked);
-        hear_each_other([(&call, CALLER_HZ), (&third, LAST_HZ)]);
-        if self.customer_ends {
-            own.wait(DEADLINE, |view| view.reports.values().next_back() == Some(&200))
+        let (accepted_at, third) = self.transfer(pbx, &phones, [&call, &agent_leg], parked);
+        assert_two_way_audio([(&call, CALLER_HZ), (&third, LAST_HZ)]);
+        if self.customer_hangs_up {
+            agent_leg.wait(DEADLINE, |view| view.refer_statuses.values().next_back() == Some(&200))
                 .expect("the agent's phone is notified of success");
         }
-        let left = own.ended(DEADLINE).expect("the agent is released");
-        if self.customer_ends {
-            ends(&call, &third);
+        let agent_view = agent_leg.ended(DEADLINE).expect("the agent is released");
+        if self.customer_hangs_up {
+            hang_up(&call, &third);
         } else {
-            ends(&third, &call);
+            hang_up(&third, &call);
         }
-        let answered_at = left.answered.expect("the agent answered");
-        self.check(house, agreed_at - answered_at);
+        let answered_at = agent_view.answered.expect("the agent answered");
+        self.check(pbx, accepted_at - answered_at);
     }
 
     /// The colleague calls the agent, who parks the call. Returns the colleague's end.
-    fn park(self, house: &House, phones: &Phones) -> Call {
-        let [waits, own] = talk(&phones.colleague, &phones.agent, house.at(self.number + 1));
-        assert_eq!(own.refer(&self.own(PLACE)), Some(202));
-        own.hang_up();
-        hears(&waits, MUSIC_HZ, "the party parked beforehand");
-        waits
+    fn park(self, pbx: &Pbx, phones: &Phones) -> Call {
+        let [parked, agent_leg] = connect(&phones.colleague, &phones.agent, pbx.service(self.number + 1));
+        assert_eq!(agent_leg.refer(&self.numbered(PARK_SLOT)), Some(202));
+        agent_leg.hang_up();
+        assert_tone(&parked, MUSIC_HZ, "the party parked beforehand");
+        parked
     }
 
     /// Waits for a call to ring at the transfer target, skipping the first `skip` calls.
-    fn rings(self, house: &House, phones: &Phones, after: usize) -> Call {
+    fn ringing_call(self, pbx: &Pbx, phones: &Phones, skip: usize) -> Call {
         if let Some(neighbour) = &phones.neighbour {
-            let rings = neighbour.incoming(after, DEADLINE);
-            rings.expect("the whole group rings");
+            let ringing = neighbour.incoming(skip, DEADLINE);
+            ringing.expect("the whole group rings");
         }
-        match self.to {
-            To::Outside => house.rings_outside(&self.own(OUTSIDE), after),
-            To::Colleague | To::Queue | To::Place => {
-                let rings = phones.colleague.incoming(after, DEADLINE);
-                rings.unwrap_or_else(|| {
+        match self.target {
+            Target::External => pbx.outbound_call(&self.numbered(EXTERNAL), skip),
+            Target::Colleague | Target::Queue | Target::Park => {
+                let ringing = phones.colleague.incoming(skip, DEADLINE);
+                ringing.unwrap_or_else(|| {
                     let calls = phones.agent.calls();
-                    let views: Vec<View> = calls.iter().map(Call::view).collect();
-                    panic!("{} did not get call {after}; the agent's calls: {views:?}", self.dialled())
+                    let views: Vec<CallView> = calls.iter().map(Call::view).collect();
+                    panic!("{} did not get call {skip}; the agent's calls: {views:?}", self.dialled())
                 })
             }
         }
     }
 
     /// Performs the transfer. Returns the time at which the REFER was accepted, and the target's end of the call.
-    fn pass_on(self, house: &House, phones: &Phones, [call, own]: [&Call; 2], parked: Option<Call>) -> (Instant, Call) {
-        let agreed = |status: Option<u16>| {
-            assert_eq!(status, Some(202), "{:?}", own.view());
+    fn transfer(self, pbx: &Pbx, phones: &Phones, [call, agent_leg]: [&Call; 2], parked: Option<Call>) -> (Instant, Call) {
+        let assert_accepted = |status: Option<u16>| {
+            assert_eq!(status, Some(202), "{:?}", agent_leg.view());
             let at = Instant::now();
-            if !self.customer_ends {
-                own.hang_up();
+            if !self.customer_hangs_up {
+                agent_leg.hang_up();
             }
             at
         };
         let to = self.dialled();
-        let answered = |after: usize| {
-            let third = self.rings(house, phones, after);
+        let answer = |skip: usize| {
+            let third = self.ringing_call(pbx, phones, skip);
             third.answer();
             third
         };
-        if self.how == How::Blind {
-            let at = agreed(own.refer(&to));
-            if self.to != To::Place {
-                return (at, answered(0));
+        if self.kind == TransferKind::Blind {
+            let at = assert_accepted(agent_leg.refer(&to));
+            if self.target != Target::Park {
+                return (at, answer(0));
             }
-            hears(call, MUSIC_HZ, "the parked customer");
-            let third = phones.colleague.call(house.at(self.number + 2), &to);
+            assert_tone(call, MUSIC_HZ, "the parked customer");
+            let third = phones.colleague.call(pbx.service(self.number + 2), &to);
             assert!(third.answered(DEADLINE), "{:?}", third.view());
             return (at, third);
         }
-        assert_eq!(own.hold(), Some(200));
-        hears(call, MUSIC_HZ, "the customer on hold");
+        assert_eq!(agent_leg.hold(), Some(200));
+        assert_tone(call, MUSIC_HZ, "the customer on hold");
         // Half of the semi-attended cases put both calls on the same node.
-        let is_beside = self.how == How::Rings && self.customer_ends;
-        let place = self.number + if is_beside { 0 } else { 2 };
-        let consult = phones.agent.call(house.at(place), &to);
-        let (at, third) = if self.how == How::Rings {
-            let first = self.rings(house, phones, 0);
+        let is_colocated = self.kind == TransferKind::SemiAttended && self.customer_hangs_up;
+        let service = self.number + if is_colocated { 0 } else { 2 };
+        let consult = phones.agent.call(pbx.service(service), &to);
+        let (at, third) = if self.kind == TransferKind::SemiAttended {
+            let first = self.ringing_call(pbx, phones, 0);
             consult.wait(DEADLINE, |view| view.phase != Phase::Calling).expect("the consultation call progresses");
-            let at = agreed(own.refer_to(&consult));
-            if self.to != To::Queue && house.is_one_node(self.number, place) {
+            let at = assert_accepted(agent_leg.refer_replacing(&consult));
+            if self.target != Target::Queue && pbx.is_same_node(self.number, service) {
                 consult.ended(DEADLINE).expect("the consultation call ends");
                 assert_eq!(first.view().phase, Phase::Ringing, "the target keeps ringing");
                 first.answer();
                 (at, first)
             } else {
                 first.ended(DEADLINE).expect("the consultation stops ringing");
-                (at, answered(1))
+                (at, answer(1))
             }
         } else {
-            let third = parked.unwrap_or_else(|| answered(0));
+            let third = parked.unwrap_or_else(|| answer(0));
             assert!(consult.answered(DEADLINE), "{:?}", consult.view());
-            hear_each_other([(&consult, FIRST_HZ), (&third, LAST_HZ)]);
-            (agreed(own.refer_to(&consult)), third)
+            assert_two_way_audio([(&consult, FIRST_HZ), (&third, LAST_HZ)]);
+            (assert_accepted(agent_leg.refer_replacing(&consult)), third)
         };
         consult.ended(DEADLINE).expect("the consultation call ends");
-        for rang in phones.neighbour.iter().flat_map(Phone::calls) {
-            rang.ended(DEADLINE).expect("the group stops ringing");
+        for neighbour_call in phones.neighbour.iter().flat_map(Phone::calls) {
+            neighbour_call.ended(DEADLINE).expect("the group stops ringing");
         }
         (at, third)
     }
 
     /// The expected CDR segments up to the transfer.
-    fn before(self) -> Vec<String> {
-        let (customer, agent) = (self.own(CUSTOMER), self.own("a"));
-        let mut parts = vec![
-            format!("queue {customer} {}", self.own("q")),
+    fn segments_before(self) -> Vec<String> {
+        let (customer, agent) = (self.numbered(CUSTOMER), self.numbered("a"));
+        let mut expected = vec![
+            format!("queue {customer} {}", self.numbered("q")),
             format!("ring {agent} {customer}"),
             format!("talk {customer} {agent}"),
         ];
-        if self.how != How::Blind {
-            parts.push(format!("hold {agent} {customer}"));
+        if self.kind != TransferKind::Blind {
+            expected.push(format!("hold {agent} {customer}"));
         }
-        parts
+        expected
     }
 
     /// The expected CDR segments after the transfer.
-    fn after(self) -> Vec<String> {
-        let (customer, third) = (self.own(CUSTOMER), self.third());
+    fn segments_after(self) -> Vec<String> {
+        let (customer, third) = (self.numbered(CUSTOMER), self.target_party());
         let ring = |party: &str| format!("ring {party} {customer}");
-        let mut parts = match (self.how, self.to) {
-            (How::Asked, _) => Vec::new(),
-            (How::Blind, To::Place) => vec![format!("park {customer} -")],
-            (How::Rings, To::Place) => vec![ring(&third), ring(&self.own(NEIGHBOUR))],
-            (_, To::Queue) => vec![format!("queue {customer} {}", self.own("t")), ring(&third)],
-            (_, To::Colleague | To::Outside) => vec![ring(&third)],
+        let mut expected = match (self.kind, self.target) {
+            (TransferKind::Attended, _) => Vec::new(),
+            (TransferKind::Blind, Target::Park) => vec![format!("park {customer} -")],
+            (TransferKind::SemiAttended, Target::Park) => vec![ring(&third), ring(&self.numbered(NEIGHBOUR))],
+            (_, Target::Queue) => vec![format!("queue {customer} {}", self.numbered("t")), ring(&third)],
+            (_, Target::Colleague | Target::External) => vec![ring(&third)],
         };
-        parts.push(format!("talk {customer} {}", self.receiver()));
-        parts
+        expected.push(format!("talk {customer} {}", self.final_party()));
+        expected
     }
 
     /// The third party after the transfer: a signed-in colleague takes the call as an agent.
-    fn receiver(self) -> String {
-        match self.to {
-            To::Outside => self.third(),
-            To::Colleague | To::Place | To::Queue => self.own("b"),
+    fn final_party(self) -> String {
+        match self.target {
+            Target::External => self.target_party(),
+            Target::Colleague | Target::Park | Target::Queue => self.numbered("b"),
         }
     }
 
     /// The CDR of the consultation call.
-    fn consult(self, house: &House) -> Option<Value> {
-        let extension = self.own(AGENT);
-        match (self.how, self.to) {
-            (How::Blind, _) => None,
+    fn consultation_cdr(self, pbx: &Pbx) -> Option<Value> {
+        let extension = self.numbered(AGENT);
+        match (self.kind, self.target) {
+            (TransferKind::Blind, _) => None,
             // The agent retrieved a call that the colleague had placed.
-            (How::Asked, To::Place) => Some(house.record(&self.own(COLLEAGUE), &extension)),
-            _ => Some(house.record(&extension, &self.dialled())),
+            (TransferKind::Attended, Target::Park) => Some(pbx.cdr(&self.numbered(COLLEAGUE), &extension)),
+            _ => Some(pbx.cdr(&extension, &self.dialled())),
         }
     }
 
     /// Checks the CDRs, and that each agent is credited only with their own talk time. `talk_time` is the first
     /// agent's, as measured at the phone.
-    fn check(self, house: &House, talked: Duration) {
-        let (agent, extension) = (self.own("a"), self.own(AGENT));
-        let record = house.record(&self.own(CUSTOMER), &self.own(QUEUE));
+    fn check(self, pbx: &Pbx, talk_time: Duration) {
+        let (agent, extension) = (self.numbered("a"), self.numbered(AGENT));
+        let record = pbx.cdr(&self.numbered(CUSTOMER), &self.numbered(QUEUE));
         let transfer = &record["transfers"][0];
         assert_eq!(record["disposition"], "answered", "{record:#}");
         assert_eq!(transfer["by"], extension, "{record:#}");
         assert_eq!(transfer["status"], 200, "{record:#}");
-        let consult = self.consult(house);
+        let consult = self.consultation_cdr(pbx);
         if let Some(consult) = &consult {
             assert_eq!(transfer["consult"], consult["call"], "{consult:#}");
         }
-        let passed_on = &record["segments"][self.before().len() - 1];
-        assert_eq!(passed_on["ended_by"], agent, "{record:#}");
-        let whole = record["talk_ms"].as_u64().expect("the CDR has talk time");
+        let last_before = &record["segments"][self.segments_before().len() - 1];
+        assert_eq!(last_before["ended_by"], agent, "{record:#}");
+        let total_ms = record["talk_ms"].as_u64().expect("the CDR has talk time");
         let ms = |value: &Value| value.as_u64().unwrap_or_default();
-        let (own, others, last) = match &consult {
-            Some(consult) if self.goes_over() => {
+        let (agent_ms, target_ms, last) = match &consult {
+            Some(consult) if self.joins_consultation() => {
                 assert_eq!(record["joined"], consult["call"], "{record:#}");
-                assert_eq!(story(&record), self.before(), "{record:#}");
-                let queue = self.own("t");
-                let third = self.third();
-                let parts = [
+                assert_eq!(segments(&record), self.segments_before(), "{record:#}");
+                let queue = self.numbered("t");
+                let third = self.target_party();
+                let expected = [
                     format!("queue {extension} {queue}"),
                     format!("ring {third} {extension}"),
                     format!("talk {extension} {third}"),
-                    format!("talk {} {third}", self.own(CUSTOMER)),
+                    format!("talk {} {third}", self.numbered(CUSTOMER)),
                 ];
-                assert_eq!(story(consult), parts, "{consult:#}");
-                (whole, ms(&consult["talk_ms"]), consult)
+                assert_eq!(segments(consult), expected, "{consult:#}");
+                (total_ms, ms(&consult["talk_ms"]), consult)
             }
             _ => {
                 let joined = consult.as_ref().map(|consult| &consult["joined"]);
                 assert!(joined.is_none_or(|joined| *joined == record["call"]));
-                let parts = [self.before(), self.after()].concat();
-                assert_eq!(story(&record), parts, "{record:#}");
-                let own = ms(&transfer["talk_ms"]);
-                (own, whole - own, &record)
+                let expected = [self.segments_before(), self.segments_after()].concat();
+                assert_eq!(segments(&record), expected, "{record:#}");
+                let agent_ms = ms(&transfer["talk_ms"]);
+                (agent_ms, total_ms - agent_ms, &record)
             }
         };
-        let parts = last["segments"].as_array().expect("the CDR has segments");
-        let ended_by = if self.customer_ends { self.own(CUSTOMER) } else { self.receiver() };
-        let last = parts.last().expect("the customer talked");
+        let all_segments = last["segments"].as_array().expect("the CDR has segments");
+        let ended_by = if self.customer_hangs_up { self.numbered(CUSTOMER) } else { self.final_party() };
+        let last = all_segments.last().expect("the customer talked");
         assert_eq!(last["ended_by"], ended_by, "{last:#}");
 
-        assert_eq!(house.talk_ms(&agent), own, "{record:#}");
-        let talked = u64::try_from(talked.as_millis()).expect("fits in u64");
-        assert!(own.abs_diff(talked) < NEAR_MS, "{own} ms, not {talked} ms");
-        if self.to != To::Outside {
-            assert_eq!(house.talk_ms(&self.receiver()), others, "{record:#}");
+        assert_eq!(pbx.talk_ms(&agent), agent_ms, "{record:#}");
+        let talk_time = u64::try_from(talk_time.as_millis()).expect("fits in u64");
+        assert!(agent_ms.abs_diff(talk_time) < TOLERANCE_MS, "{agent_ms} ms, not {talk_time} ms");
+        if self.target != Target::External {
+            assert_eq!(pbx.talk_ms(&self.final_party()), target_ms, "{record:#}");
         }
     }
 }

@@ -6,12 +6,12 @@ use std::process::Command;
 use jiff::Timestamp;
 use serde_json::{Map, Value, json};
 use strowger_tests::api::Api;
-use strowger_tests::clock::Clock;
+use strowger_tests::clock::FakeClock;
 use strowger_tests::cluster::MUSIC_HZ;
 use strowger_tests::daemon::{self, Daemon};
 use strowger_tests::network::Network;
 use strowger_tests::phone::Phone;
-use strowger_tests::poll::{DEADLINE, eventually, within_time};
+use strowger_tests::poll::{DEADLINE, eventually, poll_until};
 use strowger_tests::programs;
 use tempfile::TempDir;
 
@@ -39,7 +39,7 @@ const CORRECTIONS: [(&str, &str, &str); 4] = [
 /// A temporary directory in an isolated network. Commands run in it, so their paths are relative.
 pub struct Fixture {
     format: String,
-    folder: TempDir,
+    dir: TempDir,
     /// The environment that sets the binaries' wall clock.
     clock: Vec<(String, String)>,
     _network: Network,
@@ -49,9 +49,9 @@ impl Fixture {
     pub fn empty(format: &str) -> Self {
         Self {
             format: format.to_owned(),
-            folder: tempfile::tempdir().expect("temp dir"),
+            dir: tempfile::tempdir().expect("temp dir"),
             clock: Vec::new(),
-            _network: Network::own(),
+            _network: Network::isolated(),
         }
     }
 
@@ -73,7 +73,7 @@ impl Fixture {
     pub fn set_clock(&mut self, time: &str) {
         let time: Timestamp = time.parse().expect("an RFC 3339 time");
         let offset_s = time.as_second() - Timestamp::now().as_second();
-        self.clock = Clock::real(self.folder.path()).environment().into();
+        self.clock = FakeClock::real(self.dir.path()).environment().into();
         // `FakeClock` itself can only jump forward.
         self.clock.push(("CLOCK_AHEAD_S".to_owned(), offset_s.to_string()));
     }
@@ -90,7 +90,7 @@ impl Fixture {
             .env("STROWGER__LISTEN__AMI", cti::AMI_PORT.to_string())
             .env("STROWGER__LISTEN__CSTA", cti::CSTA_PORT.to_string())
             .envs(environment.iter().copied());
-        Daemon::run_by(command, &self.node_file(home, 1), 1)
+        Daemon::run_with_command(command, &self.node_file(home, 1), 1)
     }
 
     pub fn read_committed(&self, name: &str) -> String {
@@ -103,7 +103,7 @@ impl Fixture {
     }
 
     pub fn path(&self, name: &str) -> PathBuf {
-        self.folder.path().join(name)
+        self.dir.path().join(name)
     }
 
     pub fn read(&self, name: &str) -> String {
@@ -125,7 +125,7 @@ impl Fixture {
             _ => Command::new(program),
         };
         command
-            .current_dir(self.folder.path())
+            .current_dir(self.dir.path())
             .envs(self.clock.clone())
             .env("STROWGER_API", API)
             .args(shlex::split(arguments).expect("balanced quotes"));
@@ -170,10 +170,10 @@ impl Fixture {
         let recorded: Map<String, Value> = serde_json::from_str(&recorded).expect("JSON");
         let mut found = Vec::new();
         // A node that has just started may still be catching up.
-        within_time(DEADLINE, || {
+        poll_until(DEADLINE, || {
             found.clear();
             for (path, old) in &recorded {
-                differences(path, old, &response(api, path), &mut found);
+                collect_differences(path, old, &response(api, path), &mut found);
             }
             found.is_empty().then_some(())
         });
@@ -185,7 +185,7 @@ impl Fixture {
         // 2001 was imported, and is not in the site file.
         let [phone, _] = ["1002", "2001"].map(registered);
         let call = phone.call(SERVER, "4009");
-        let music = call.wait(DEADLINE, |_| call.audio().hears(MUSIC_HZ));
+        let music = call.wait(DEADLINE, |_| call.audio().detects_tone(MUSIC_HZ));
         assert!(music.is_some(), "{:?}", call.view());
         call.hang_up();
         self.cli(home, "site rollback 1");
@@ -203,7 +203,7 @@ impl Fixture {
         let mut queues: Vec<_> = lost.map(|cdr| cdr["queue"].as_str()).collect();
         queues.sort_unstable();
         assert_eq!(queues, [None, Some("main"), Some("sales")], "{cdrs:#?}");
-        assert_eq!(node.end(), Some(0));
+        assert_eq!(node.terminate(), Some(0));
         self.run("strowgerd", "doctor --data restored/data");
     }
 }
@@ -241,7 +241,7 @@ pub fn response(api: &Api, path: &str) -> Value {
 
     if path == "/v1/events" {
         let mut stream = api.events("0").expect("the node runs");
-        let events = std::iter::from_fn(|| within_time(DEADLINE, || stream.poll().ok()?));
+        let events = std::iter::from_fn(|| poll_until(DEADLINE, || stream.poll().ok()?));
         return events.take(EVENTS).collect();
     }
     match api.download(path) {
@@ -250,28 +250,28 @@ pub fn response(api: &Api, path: &str) -> Value {
             "sha256": hex::encode(sha2::Sha256::digest(&body)),
         }),
         Ok(body) => serde_json::from_slice(&body).expect("JSON"),
-        Err(why) => Value::String(why),
+        Err(error) => Value::String(error),
     }
 }
 
 /// Collects the paths at which `new` lacks a value of `old`. Objects may have gained fields.
-fn differences(at: &str, old: &Value, new: &Value, found: &mut Vec<String>) {
+fn collect_differences(path: &str, old: &Value, new: &Value, found: &mut Vec<String>) {
     match (old, new) {
         (Value::Object(old), Value::Object(fields)) => {
             for (name, old) in old {
                 match fields.get(name) {
-                    Some(new) => differences(&format!("{at}.{name}"), old, new, found),
-                    None => found.push(format!("{at}.{name} is gone")),
+                    Some(new) => collect_differences(&format!("{path}.{name}"), old, new, found),
+                    None => found.push(format!("{path}.{name} is gone")),
                 }
             }
         }
         (Value::Array(old), Value::Array(new)) if old.len() == new.len() => {
             for (index, (old, new)) in old.iter().zip(new).enumerate() {
-                differences(&format!("{at}[{index}]"), old, new, found);
+                collect_differences(&format!("{path}[{index}]"), old, new, found);
             }
         }
         _ if old == new => {}
-        _ => found.push(format!("{at} was {old}, is {new}")),
+        _ => found.push(format!("{path} was {old}, is {new}")),
     }
 }
 
@@ -279,6 +279,6 @@ fn differences(at: &str, old: &Value, new: &Value, found: &mut Vec<String>) {
 fn added_fields_pass_and_lost_values_fail() {
     let old = json!({ "a": [1, 2], "b": null, "c": { "d": "x" } });
     let mut found = Vec::new();
-    differences("", &old, &json!({ "a": [1], "c": { "d": "x", "e": 1 } }), &mut found);
+    collect_differences("", &old, &json!({ "a": [1], "c": { "d": "x", "e": 1 } }), &mut found);
     assert_eq!(found, [".a was [1,2], is [1]", ".b is gone"]);
 }

@@ -13,7 +13,7 @@ use strowger_tests::{daemon, manual, programs};
 use super::cti::Protocol;
 
 /// The error code for an invalid value of a known node file key.
-const WRONG_VALUE: &str = "SW0104";
+const INVALID_VALUE: &str = "SW0104";
 
 /// Names by scope, such as the flags of `cli strowger cdr list`. As text, one `scope: name name` per line.
 #[derive(Default)]
@@ -60,7 +60,7 @@ impl Interface {
         for (scope, names) in &self.0 {
             let is_alias = |name: &str| match scope.split_once(' ') {
                 Some(("cli", command)) => accepts(command, name),
-                Some(("node", "keys")) => node_key_error(name).contains(WRONG_VALUE),
+                Some(("node", "keys")) => node_key_error(name).contains(INVALID_VALUE),
                 _ => false,
             };
             let present = current.0.get(scope);
@@ -68,8 +68,8 @@ impl Interface {
                 missing.push(scope.clone());
                 continue;
             }
-            let is_gone = |name: &&String| !present.is_some_and(|all| all.contains(*name)) && !is_alias(name);
-            missing.extend(names.iter().filter(is_gone).map(|name| format!("{scope}: {name}")));
+            let is_missing = |name: &&String| !present.is_some_and(|all| all.contains(*name)) && !is_alias(name);
+            missing.extend(names.iter().filter(is_missing).map(|name| format!("{scope}: {name}")));
         }
         missing
     }
@@ -83,8 +83,8 @@ impl Interface {
         for (path, methods) in entries(&document["paths"]) {
             for (method, operation) in entries(methods) {
                 let route = format!("{} {path}", method.to_uppercase());
-                let query = items(&operation["parameters"]).filter(|one| one["in"] == "query");
-                self.add(&format!("route {route}"), query.filter_map(|one| one["name"].as_str()));
+                let query = items(&operation["parameters"]).filter(|parameter| parameter["in"] == "query");
+                self.add(&format!("route {route}"), query.filter_map(|parameter| parameter["name"].as_str()));
                 let bodies = entries(&operation["responses"]).chain([("request", &operation["requestBody"])]);
                 for (status, body) in bodies {
                     let scope = match status.starts_with(['4', '5']) || status == "default" {
@@ -102,7 +102,7 @@ impl Interface {
         if !schema.is_object() {
             return;
         }
-        if let Some(reference) = schema["$ref"].as_str().filter(|one| !parents.contains(one)) {
+        if let Some(reference) = schema["$ref"].as_str().filter(|reference| !parents.contains(reference)) {
             let target = document.pointer(&reference[1..]).unwrap_or(&Value::Null);
             self.add_schema(document, scope, target, &[parents, &[reference]].concat());
         }
@@ -212,11 +212,11 @@ fn accepts(command: &str, flag: &str) -> bool {
 
 /// The daemon's error when `section.key` is set to a table, which no key accepts.
 fn node_key_error(key: &str) -> String {
-    let folder = tempfile::tempdir().expect("temp dir");
+    let dir = tempfile::tempdir().expect("temp dir");
     let variable = format!("STROWGER__{}", key.replace('.', "__").to_uppercase());
     let mut command = programs::strowgerd();
     command.env(variable, "{}").args(["run", "--config"]);
-    programs::run(command.arg(daemon::node_file(folder.path(), 1))).2
+    programs::run(command.arg(daemon::node_file(dir.path(), 1))).2
 }
 
 #[test]

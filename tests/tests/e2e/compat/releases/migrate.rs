@@ -8,8 +8,8 @@ use strowger_tests::poll::DEADLINE;
 use super::fixture::{Fixture, registered, response};
 
 /// Names, sizes, modification times and hashes of everything in a directory.
-fn fingerprint(fixture: &Fixture, folder: &str) -> String {
-    fixture.run("find", &format!("{folder} -mindepth 1 -printf '%p %s %T@ ' -type f -exec sha256sum {{}} +"))
+fn fingerprint(fixture: &Fixture, dir: &str) -> String {
+    fixture.run("find", &format!("{dir} -mindepth 1 -printf '%p %s %T@ ' -type f -exec sha256sum {{}} +"))
 }
 
 fn assert_refused(fixture: &Fixture, arguments: &str, expected: &[&str]) {
@@ -66,7 +66,7 @@ fn calls_in_progress_get_cdrs() {
 }
 
 #[test]
-fn commands_that_find_old_data_name_the_migration() {
+fn commands_on_old_data_point_to_migrate() {
     let fixture = Fixture::unpack("postcard");
     let before = fingerprint(&fixture, "n1/data");
     for command in [

@@ -3,7 +3,7 @@
 use std::sync::mpsc::{Receiver, channel};
 
 use strowger_tests::mock_server::{Response, serve, serve_http};
-use strowger_tests::poll::{DEADLINE, within_time};
+use strowger_tests::poll::{DEADLINE, poll_until};
 
 use super::fixture::{Fixture, response};
 use crate::operations::provider_faults::mocks::smtp;
@@ -45,11 +45,11 @@ fn level_2_pending_jobs_run() {
 
     let (api, mut requests) = (node.api(), Vec::<String>::new());
     let mut counts = [0; LEVEL_2.len()];
-    let drained = within_time(DEADLINE, || {
+    let drained = poll_until(DEADLINE, || {
         let is_drained = api.list("/v1/jobs")?.is_empty();
         requests.extend(received.try_iter());
-        counts = LEVEL_2.map(|words| {
-            let matches = |request: &&String| words.split(' ').all(|word| request.contains(word));
+        counts = LEVEL_2.map(|pattern| {
+            let matches = |request: &&String| pattern.split(' ').all(|word| request.contains(word));
             requests.iter().filter(matches).count()
         });
         (is_drained && !counts.contains(&0)).then_some(())
@@ -81,7 +81,7 @@ fn serve_providers() -> Receiver<String> {
         });
     }
     serve(SMTP.trim_start_matches("smtp://"), move |stream| {
-        smtp::converse(stream, smtp::LOGGED_IN, |recipient, message| {
+        smtp::serve_session(stream, smtp::LOGGED_IN, |recipient, message| {
             sender.send(format!("{recipient} {message}")).ok()?;
             Some(smtp::QUEUED)
         })

@@ -12,7 +12,7 @@ use nix::sched::{CloneFlags, unshare};
 use serde_json::{Value, json};
 use strowger_tests::api::Api;
 use strowger_tests::cluster::{GREETING_HZ, MUSIC_HZ};
-use strowger_tests::poll::within_time;
+use strowger_tests::poll::poll_until;
 use strowger_tests::{programs, tone};
 
 use super::cti::Protocol;
@@ -48,7 +48,7 @@ const SITE_FILES: [(&str, &str); 8] = [
 
 #[test]
 #[ignore = "make record WHAT=fixtures"]
-fn released_programs_write_a_fixture() {
+fn released_binaries_write_a_fixture() {
     let format = std::env::var("FORMAT").expect("FORMAT names the fixture");
     record(&format);
     super::assert_fixture(&format);
@@ -71,14 +71,14 @@ fn record(format: &str) {
     let responses = format!("{:#}\n", responses::collect(&api));
     let interface = interface(&fixture, &api).to_string();
     back_up(&fixture, "backup --recordings --key-to backup.key");
-    assert_eq!(node.end(), Some(0));
+    assert_eq!(node.terminate(), Some(0));
     // Rounded up, so that the clock never runs backwards.
     let now: Timestamp = fixture.run("date", "-uIseconds").trim().parse().expect("a time");
     fixture.write("stopped-at", &(now + SignedDuration::from_secs(1)).to_string());
 
     let names = tables::declared();
     let counts = tables::count_rows(&fixture, "n1", names.iter().map(String::as_str));
-    tables::assert_filled(&counts, &tables::EMPTY_FROM_LEVEL_3);
+    tables::assert_populated(&counts, &tables::EMPTY_FROM_LEVEL_3);
     write_archive(&fixture);
     for (name, text) in
         [("responses.json", responses), ("interface.txt", interface), ("tables.txt", tables::to_text(&counts))]
@@ -97,12 +97,12 @@ fn first_day(fixture: &Fixture) {
     let api = node.api();
     configure(fixture);
     store_customers(fixture);
-    calls::place_billed(fixture, &api);
+    calls::place_billed_calls(fixture, &api);
     for index in 0..2 {
         wait_for(&api, "recordings", &format!("/{index}/archived_as"));
     }
     wait_for(&api, "erasures", "/0/gone_at");
-    assert_eq!(node.end(), Some(0));
+    assert_eq!(node.terminate(), Some(0));
 }
 
 fn second_day(fixture: &Fixture, api: &Api) {
@@ -216,8 +216,8 @@ fn write_archive(fixture: &Fixture) {
     let excluded = "--exclude=reserve --exclude=LOG* --exclude=log --exclude=archive";
     let members = "n1 site backup busy-backup backup.key reader.token stopped-at";
     fixture.run("tar", &format!("-cf stored.tar --owner=0 --group=0 --sort=name {excluded} {members}"));
-    let folder = fixture.path("");
-    let (_, paths, _) = fixture.try_run("grep", &format!("-ao '{}[[:graph:]]*' stored.tar", folder.display()));
+    let dir = fixture.path("");
+    let (_, paths, _) = fixture.try_run("grep", &format!("-ao '{}[[:graph:]]*' stored.tar", dir.display()));
     assert_eq!(paths, "", "the fixture contains paths of this machine");
     fixture.run("gzip", "-9n stored.tar");
     std::fs::create_dir(fixture.committed("")).expect("writable");
@@ -246,7 +246,7 @@ fn command(api: &Api, mut body: Value) {
 /// Waits for a string at a JSON pointer into `GET /v1/PATH`. It polls slowly, because some reads are audited.
 fn wait_for(api: &Api, path: &str, pointer: &str) -> String {
     let mut body = Value::Null;
-    let found = within_time(JOB_TIMEOUT, || {
+    let found = poll_until(JOB_TIMEOUT, || {
         std::thread::sleep(Duration::from_millis(500));
         body = response(api, &format!("/v1/{path}"));
         body.pointer(pointer)?.as_str().map(str::to_owned)

@@ -58,7 +58,7 @@ pub fn to_text(counts: &Counts<'_>) -> String {
     lines.concat()
 }
 
-pub fn assert_filled(counts: &Counts<'_>, exempt: &[(&str, &str)]) {
+pub fn assert_populated(counts: &Counts<'_>, exempt: &[(&str, &str)]) {
     let mut empty = counts.clone();
     for (table, reason) in EMPTY.iter().chain(exempt) {
         assert!(empty.remove(*table).is_some(), "no table {table} ({reason})");

@@ -6,19 +6,19 @@ use std::time::Duration;
 
 use serde_json::Value;
 use strowger_tests::apart::site::{Site, secret};
-use strowger_tests::apart::{Apart, moving, phones_at};
+use strowger_tests::apart::{NetnsCluster, floating, nth_phone_ip};
 use strowger_tests::phone::{Phone, Policy};
-use strowger_tests::poll::{DEADLINE, eventually, within_time};
+use strowger_tests::poll::{DEADLINE, eventually, poll_until};
 
 /// Undialled leads at the start of a stage: enough to outlast it.
 const BACKLOG: usize = 20;
 /// A campaign agent needs an extension to dial from.
 const EXTENSIONS: [&str; 3] = ["1011", "1012", "1013"];
-const RING: Duration = Duration::from_millis(500);
-const TALK: Duration = Duration::from_millis(1_500);
+const RING_TIME: Duration = Duration::from_millis(500);
+const TALK_TIME: Duration = Duration::from_millis(1_500);
 
 fn carrier_address() -> SocketAddr {
-    (phones_at(16), 5_070).into()
+    (nth_phone_ip(16), 5_070).into()
 }
 
 fn lead(n: usize) -> String {
@@ -30,11 +30,11 @@ pub fn add_to(site: Site) -> Site {
     let days = ["mon", "tue", "wed", "thu", "fri", "sat", "sun"];
     let week = days.map(|day| format!("{day} = '00:00-24:00'\n")).concat();
     let agents = EXTENSIONS
-        .map(|at| format!("[[agent]]\nid = 'd{at}'\nextension = '{at}'\nqueues = ['outbound']\nsigned_in = true\n"));
-    Site::of(site.text().replace("[tenant]", "[tenant]\ncountry = '49'"))
+        .map(|extension| format!("[[agent]]\nid = 'd{extension}'\nextension = '{extension}'\nqueues = ['outbound']\nsigned_in = true\n"));
+    Site::from_text(site.text().replace("[tenant]", "[tenant]\ncountry = '49'"))
         .queue("outbound", 0, 0)
-        .and(&agents.concat())
-        .and(&format!(
+        .append(&agents.concat())
+        .append(&format!(
             "[[trunk]]\nname = 'carrier'\ndestinations = ['sip:{carrier}']\nsources = ['{source}/32']\n\
              qualify_s = 0\ndial_as = 'e164'\n\
              [[route]]\nprefix = '0'\ntrunk = 'carrier'\n\
@@ -53,18 +53,18 @@ pub struct Campaign {
 impl Campaign {
     pub fn start() -> Self {
         let carrier = Phone::at(carrier_address(), "carrier", "", 880);
-        carrier.set_policy(Policy::Answer { after: RING, talk: Some(TALK) });
+        carrier.set_policy(Policy::Answer { after: RING_TIME, talk_time: Some(TALK_TIME) });
         let agents = (1..).zip(EXTENSIONS).map(|(address, extension)| {
-            let phone = Phone::new(phones_at(17), extension, &secret(extension), 440);
-            phone.set_policy(Policy::Answer { after: Duration::ZERO, talk: None });
-            assert_eq!(phone.register(moving(address), 3_600), Some(200));
+            let phone = Phone::new(nth_phone_ip(17), extension, &secret(extension), 440);
+            phone.set_policy(Policy::Answer { after: Duration::ZERO, talk_time: None });
+            assert_eq!(phone.register(floating(address), 3_600), Some(200));
             phone
         });
         Self { carrier, _agents: agents.collect(), leads: 0 }
     }
 
     /// Refills the call list, and waits for the next call.
-    pub fn assert_progress(&mut self, cluster: &Apart) {
+    pub fn assert_progress(&mut self, cluster: &NetnsCluster) {
         let dialled = self.carrier.calls().len();
         let added: Vec<String> = (self.leads..dialled + BACKLOG).map(lead).collect();
         self.leads += added.len();
@@ -77,8 +77,8 @@ impl Campaign {
     }
 
     /// Waits for the list to drain, and asserts that every lead was dialled once and reached an agent.
-    pub fn finish(self, cluster: &Apart) {
-        within_time(DEADLINE, || (status(cluster)["left"] == 0).then_some(()));
+    pub fn finish(self, cluster: &NetnsCluster) {
+        poll_until(DEADLINE, || (status(cluster)["left"] == 0).then_some(()));
         let calls = self.carrier.calls();
         let mut dialled: Vec<String> = calls.iter().map(|call| call.peer_message().user("To")).collect();
         dialled.sort();
@@ -93,7 +93,7 @@ impl Campaign {
     }
 }
 
-fn status(cluster: &Apart) -> Value {
+fn status(cluster: &NetnsCluster) -> Value {
     eventually(DEADLINE, "a node shows the campaign", || {
         let response = cluster.any_api().get("/v1/campaigns/offer").ok()?;
         (response.status == 200).then_some(response.json)

@@ -6,7 +6,7 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 
 use serde_json::{Value, json};
-use strowger_tests::apart::Apart;
+use strowger_tests::apart::NetnsCluster;
 use strowger_tests::apart::site::Site;
 use strowger_tests::api::Api;
 use strowger_tests::chat::Visitor;
@@ -29,7 +29,7 @@ messages_per_minute = 100000
 "#;
 
 pub fn add_to(site: Site) -> Site {
-    site.queue("chat", 0, 0).agents(&format!("{AGENT}-{AGENT}"), agents_device(), "chat", true).and(ACCOUNT)
+    site.queue("chat", 0, 0).agents(&format!("{AGENT}-{AGENT}"), agents_device(), "chat", true).append(ACCOUNT)
 }
 
 pub struct Chats {
@@ -40,7 +40,7 @@ pub struct Chats {
 }
 
 impl Chats {
-    pub fn start(cluster: &Apart) -> Self {
+    pub fn start(cluster: &NetnsCluster) -> Self {
         let nodes: Vec<Api> = cluster.numbers().map(|node| cluster.api(node)).collect();
         nodes[0].get(&format!("/v1/agents/{AGENT}/inbox")).expect("the inbox connects");
         let rounds = Arc::new(AtomicUsize::new(0));
@@ -52,7 +52,7 @@ impl Chats {
             while !stopped.load(Ordering::Relaxed) {
                 let round = completed.load(Ordering::Relaxed);
                 for visitor in &mut visitors {
-                    exchange(&nodes, visitor, round);
+                    exchange_messages(&nodes, visitor, round);
                     std::thread::sleep(PAUSE);
                 }
                 completed.store(round + 1, Ordering::Relaxed);
@@ -69,7 +69,7 @@ impl Chats {
     }
 
     /// Asserts that each visitor and every node has each acknowledged message once, and in order.
-    pub fn finish(self, cluster: &Apart) {
+    pub fn finish(self, cluster: &NetnsCluster) {
         self.stop.store(true, Ordering::Relaxed);
         let visitors = self.thread.join().expect("every message is acknowledged");
         let rounds = self.rounds.load(Ordering::Relaxed);
@@ -100,7 +100,7 @@ fn texts_of_round(round: usize) -> [String; 2] {
     ["question", "reply"].map(|kind| format!("{kind}-{round}"))
 }
 
-fn exchange(nodes: &[Api], visitor: &mut Visitor, round: usize) {
+fn exchange_messages(nodes: &[Api], visitor: &mut Visitor, round: usize) {
     let [question, reply] = texts_of_round(round);
     let mut rotation = nodes.iter().cycle().skip(round);
     let frame = json!({"type": "message", "id": question, "text": question});

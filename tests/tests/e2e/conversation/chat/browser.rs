@@ -10,7 +10,7 @@ use strowger_tests::cluster::Cluster;
 use strowger_tests::poll::{DEADLINE, eventually};
 
 use super::{add_customer, get, sign_in, start};
-use crate::desktop::shift::{await_state, page};
+use crate::desktop::shift::{await_state, open_desktop};
 
 const MARKUP: &str = "<img src=x onerror=alert(1)> 洗衣机漏水";
 const ATTACH: &str = "{ const transfer = new DataTransfer(), input = document.getElementById('files');
@@ -45,7 +45,7 @@ fn widget(selector: &str) -> String {
 }
 
 /// A website with a strict content security policy, which embeds the widget of node 1.
-fn shop(chromium: &Path, language: &str) -> Browser {
+fn open_shop(chromium: &Path, language: &str) -> Browser {
     let html = format!(
         r#"<!doctype html><html lang="{language}"><title>Shop</title>
         <meta http-equiv="Content-Security-Policy"
@@ -55,7 +55,7 @@ fn shop(chromium: &Path, language: &str) -> Browser {
     browser::serve_page("127.0.0.1:8099", &html);
     let mut visitor = Browser::start(chromium, (800, 760));
     visitor.open("http://127.0.0.1:8099/");
-    visitor.shows(DEADLINE, "Appliances");
+    visitor.wait_for_text(DEADLINE, "Appliances");
     visitor
 }
 
@@ -72,40 +72,40 @@ fn visitor_and_agent_chat_across_a_node_failure() {
     browser::axe_source();
     let mut cluster = start("");
     let customer = add_customer(&cluster);
-    let mut agent = page(&cluster, &chromium);
+    let mut agent = open_desktop(&cluster, &chromium);
     agent.resize((1366, 680));
     sign_in(&cluster, "a1");
-    let mut visitor = shop(&chromium, "en");
+    let mut visitor = open_shop(&chromium, "en");
     visitor.click(&widget("#launcher"));
-    visitor.shows_in(DEADLINE, &widget("#status"), "online");
+    visitor.wait_for_text_in(DEADLINE, &widget("#status"), "online");
     visitor.fill(&widget("#name"), "Anna");
     submit(&mut visitor, &widget("#text"), MARKUP);
-    visitor.shows_in(DEADLINE, &widget("#status"), "number 1");
-    agent.shows_in(DEADLINE, "#transcript", MARKUP);
-    agent.shows_in(DEADLINE, "#claim", "Unverified: Anna");
+    visitor.wait_for_text_in(DEADLINE, &widget("#status"), "number 1");
+    agent.wait_for_text_in(DEADLINE, "#transcript", MARKUP);
+    agent.wait_for_text_in(DEADLINE, "#claim", "Unverified: Anna");
     agent.assert_accessible("chat-offer");
     agent.click("#accept");
-    visitor.shows_in(DEADLINE, &widget("#status"), "Li Na");
-    agent.shows_in(DEADLINE, "#presence", "Page: http://127.0.0.1:8099/");
+    visitor.wait_for_text_in(DEADLINE, &widget("#status"), "Li Na");
+    agent.wait_for_text_in(DEADLINE, "#presence", "Page: http://127.0.0.1:8099/");
     reply_from_a_reloaded_draft(&mut agent);
     visitor.reload();
     for text in [MARKUP, "Hello.\nWe deliver", "保修.txt"] {
-        visitor.shows_in(DEADLINE, &widget("#transcript"), text);
+        visitor.wait_for_text_in(DEADLINE, &widget("#transcript"), text);
     }
 
     cluster.kill(1);
     submit(&mut visitor, &widget("#text"), "Still there?");
     submit(&mut agent, "#reply", "Anything else?");
-    agent.shows_in(DEADLINE, "#transcript", "Still there?");
+    agent.wait_for_text_in(DEADLINE, "#transcript", "Still there?");
     for text in ["Still there?", "Anything else?"] {
-        visitor.shows_in(DEADLINE, &widget("#transcript"), text);
+        visitor.wait_for_text_in(DEADLINE, &widget("#transcript"), text);
     }
-    assert_eq!(visitor.run(&format!("{}.children.length", element(&widget("#transcript")))), 4);
+    assert_eq!(visitor.eval(&format!("{}.children.length", element(&widget("#transcript")))), 4);
     wrap_up(&mut agent);
     visitor.click(&widget("input[value='5']"));
     visitor.assert_accessible("chat-survey");
     visitor.click(&widget("#survey button"));
-    visitor.shows_in(DEADLINE, &widget("#notice"), "Thank you");
+    visitor.wait_for_text_in(DEADLINE, &widget("#notice"), "Thank you");
     let row = eventually(DEADLINE, "the score", || {
         Some(get(&cluster, "/v1/interactions?state=closed")[0].clone()).filter(|row| row["score"] == 5)
     });
@@ -119,11 +119,11 @@ fn reply_from_a_reloaded_draft(agent: &mut Browser) {
     agent.click("#canned");
     agent.type_text("deliver");
     agent.click("#tool details[open] button");
-    agent.run(ATTACH);
-    agent.shows_in(DEADLINE, "#editor", "保修.txt");
-    agent.shows_in(DEADLINE, "#editor", "Saved");
+    agent.eval(ATTACH);
+    agent.wait_for_text_in(DEADLINE, "#editor", "保修.txt");
+    agent.wait_for_text_in(DEADLINE, "#editor", "Saved");
     agent.reload();
-    agent.shows_in(DEADLINE, "#editor", "保修.txt");
+    agent.wait_for_text_in(DEADLINE, "#editor", "保修.txt");
     agent.click("#send");
 }
 
@@ -131,13 +131,13 @@ fn wrap_up(agent: &mut Browser) {
     agent.click("#thread-find");
     submit(agent, "#customer-search", "Meyer");
     agent.click("#tool li button");
-    agent.shows_in(DEADLINE, "h1", "Anna Meyer");
+    agent.wait_for_text_in(DEADLINE, "h1", "Anna Meyer");
     agent.click("#thread-case");
     agent.click("#choice-2");
     submit(agent, "#subject", "It leaks");
-    agent.shows_in(DEADLINE, "#thread-wrap-up", "Complaint: It leaks");
+    agent.wait_for_text_in(DEADLINE, "#thread-wrap-up", "Complaint: It leaks");
     agent.fill("#thread-note", "Sent the terms");
-    agent.run("document.getElementById('thread-outcome').focus()");
+    agent.eval("document.getElementById('thread-outcome').focus()");
     agent.press("o");
     agent.click("#language");
     await_state(agent, "会话中");
@@ -149,15 +149,15 @@ fn wrap_up(agent: &mut Browser) {
 fn transfer(cluster: &Cluster, agent: &mut Browser) {
     sign_in(cluster, "a2");
     let mut visitor = Visitor::new(cluster.api(2).base(), 1);
-    visitor.say("My invoice is wrong");
+    visitor.send_message("My invoice is wrong");
     // The response to `accept` arrives while the agent is typing the note.
-    agent.run(HOLD_ACCEPT);
+    agent.eval(HOLD_ACCEPT);
     agent.click(".offered .go");
     agent.fill("#thread-note", "Charged");
-    agent.run("releaseAccept()");
+    agent.eval("releaseAccept()");
     agent.type_text(" twice");
     agent.click("#thread-transfer");
-    agent.shows_in(DEADLINE, "dialog", "Tom Fuchs");
+    agent.wait_for_text_in(DEADLINE, "dialog", "Tom Fuchs");
     agent.assert_accessible("chat-transfer");
     agent.click("dialog [value=a2]");
     visitor.read_until(|frame| frame["agent"] == "Tom Fuchs").expect("transferred");
@@ -167,40 +167,40 @@ fn transfer(cluster: &Cluster, agent: &mut Browser) {
 
 #[test]
 #[ignore = "make test-long PART=browser"]
-fn typing_pictures_and_departure_reach_the_other_screen() {
+fn typing_images_and_presence_reach_the_other_side() {
     let Some(chromium) = browser::install() else {
         return;
     };
     browser::axe_source();
     let cluster = start("");
-    let mut agent = page(&cluster, &chromium);
+    let mut agent = open_desktop(&cluster, &chromium);
     agent.resize((1366, 680));
     sign_in(&cluster, "a1");
-    let mut visitor = shop(&chromium, "en");
+    let mut visitor = open_shop(&chromium, "en");
     visitor.click(&widget("#launcher"));
-    visitor.shows_in(DEADLINE, &widget("#status"), "online");
-    visitor.run(PASTE);
-    visitor.shows_in(DEADLINE, &widget("#notice"), "with your first message");
+    visitor.wait_for_text_in(DEADLINE, &widget("#status"), "online");
+    visitor.eval(PASTE);
+    visitor.wait_for_text_in(DEADLINE, &widget("#notice"), "with your first message");
     submit(&mut visitor, &widget("#text"), "It leaks");
-    visitor.shows_in(DEADLINE, &widget("#activity"), "Waiting time: 0:");
-    agent.shows_in(DEADLINE, "#presence", "Waiting for a reply");
+    visitor.wait_for_text_in(DEADLINE, &widget("#activity"), "Waiting time: 0:");
+    agent.wait_for_text_in(DEADLINE, "#presence", "Waiting for a reply");
     agent.click("#accept");
     let preview = format!("{}?.width", element(&widget("canvas")));
     eventually(DEADLINE, "both sides see the image", || {
-        (visitor.run(&preview) == 240 && agent.run("document.querySelector('#transcript img')?.naturalWidth") == 300)
+        (visitor.eval(&preview) == 240 && agent.eval("document.querySelector('#transcript img')?.naturalWidth") == 300)
             .then_some(())
     });
 
-    visitor.run("document.body = document.body.cloneNode(true); history.pushState(null, '', '/cart?token=1')");
-    agent.shows_in(DEADLINE, "#presence", "8099/cart");
+    visitor.eval("document.body = document.body.cloneNode(true); history.pushState(null, '', '/cart?token=1')");
+    agent.wait_for_text_in(DEADLINE, "#presence", "8099/cart");
     agent.fill("#reply", "One mo");
-    visitor.shows_in(DEADLINE, &widget("#activity"), "Li Na is typing");
+    visitor.wait_for_text_in(DEADLINE, &widget("#activity"), "Li Na is typing");
     visitor.assert_accessible("chat-picture");
     visitor.fill(&widget("#text"), "Also");
-    agent.shows_in(DEADLINE, "#typing", "is typing");
+    agent.wait_for_text_in(DEADLINE, "#typing", "is typing");
     agent.assert_accessible("chat-presence");
     drop(visitor);
-    agent.shows_in(DEADLINE, "#presence", "Visitor has left");
+    agent.wait_for_text_in(DEADLINE, "#presence", "Visitor has left");
 }
 
 #[test]
@@ -212,23 +212,23 @@ fn widget_never_blocks_the_page() {
     browser::axe_source();
     let mut cluster = start("");
     cluster.signal(1, Signal::SIGSTOP);
-    let mut visitor = shop(&chromium, "zh-CN");
+    let mut visitor = open_shop(&chromium, "zh-CN");
     cluster.signal(1, Signal::SIGCONT);
-    visitor.shows_in(DEADLINE, &widget("#launcher"), "在线客服");
-    assert_eq!(visitor.run("localStorage.length + sessionStorage.length"), 0, "idle until clicked");
+    visitor.wait_for_text_in(DEADLINE, &widget("#launcher"), "在线客服");
+    assert_eq!(visitor.eval("localStorage.length + sessionStorage.length"), 0, "idle until clicked");
 
     cluster.kill(1);
     visitor.click(&widget("#launcher"));
-    visitor.shows_in(DEADLINE, &widget("#status"), "正在重试");
+    visitor.wait_for_text_in(DEADLINE, &widget("#status"), "正在重试");
     visitor.fill(&widget("#text"), "请回复我");
     cluster.restart(1);
     visitor.reload();
-    visitor.shows_in(DEADLINE, &widget("#status"), "请留言");
+    visitor.wait_for_text_in(DEADLINE, &widget("#status"), "请留言");
     visitor.assert_accessible("chat-offline");
     submit(&mut visitor, &widget("#email"), "wang@example.com");
-    visitor.shows_in(DEADLINE, &widget("#transcript"), "请回复我");
+    visitor.wait_for_text_in(DEADLINE, &widget("#transcript"), "请回复我");
     visitor.click(&widget("#callback"));
     submit(&mut visitor, &widget("#number"), "030 23125100");
-    visitor.shows_in(DEADLINE, &widget("#notice"), "给您回电");
+    visitor.wait_for_text_in(DEADLINE, &widget("#notice"), "给您回电");
     assert_eq!(get(&cluster, "/v1/interactions")[0]["claimed"], "wang@example.com");
 }

@@ -8,7 +8,7 @@ use super::*;
 
 const PNG: &[u8] = b"\x89PNG\r\n\x1a\n\0\0\0\rIHDR\0\0\0\x01\0\0\0\x01\x08\0\0\0\0";
 /// Longer than the grace period of a failover.
-const FAILOVER_WATCH: Duration = Duration::from_secs(36);
+const OBSERVATION_PERIOD: Duration = Duration::from_secs(36);
 
 #[test]
 #[ignore = "make test-long PART=scenarios"]
@@ -22,7 +22,7 @@ fn presence_crosses_nodes_and_does_not_flap_in_a_failover() {
     assert_eq!(visitor.status["online"], false);
     let _lost_stream = first.with_token(token.trim()).events("now").expect("a stream");
     visitor.read_until(|frame| frame["online"] == true).expect("the stream connects the inbox");
-    visitor.say("hello");
+    visitor.send_message("hello");
     let path = visitor.path();
     let presence = || third.get(&path).expect("a survivor").json["presence"].clone();
     let agent = || third.list("/v1/agents").expect("a survivor").remove(0);
@@ -30,17 +30,17 @@ fn presence_crosses_nodes_and_does_not_flap_in_a_failover() {
 
     // Both clients reconnect later than their default timeouts allow.
     cluster.kill(leader);
-    let (killed, mut stream) = (Instant::now(), None);
+    let (killed_at, mut stream) = (Instant::now(), None);
     eventually(DEADLINE, "the grace period ends", || {
         assert_eq!(
             json!([presence()["gone_at"], agent()["inbox_connected"], agent()["state"]]),
             json!([null, true, "talking"])
         );
-        if stream.is_none() && killed.elapsed() > Duration::from_secs(21) {
+        if stream.is_none() && killed_at.elapsed() > Duration::from_secs(21) {
             visitor.connect(second.base()).expect("a survivor");
             stream = Some(third.with_token(token.trim()).events("now").expect("a stream"));
         }
-        (killed.elapsed() > FAILOVER_WATCH).then_some(())
+        (killed_at.elapsed() > OBSERVATION_PERIOD).then_some(())
     });
 
     visitor.write(&json!({"type": "page", "url": "https://shop.example/cart?token=1"}));
@@ -67,7 +67,7 @@ fn presence_crosses_nodes_and_does_not_flap_in_a_failover() {
 
 #[test]
 #[ignore = "make test-long PART=scenarios"]
-fn pictures_are_stored_once_and_limited() {
+fn images_are_deduplicated_and_limited() {
     let cluster = start("pictures_per_chat = 2");
     let api = cluster.api(2);
     let upload = |visitor: usize, id: &str, bytes: &[u8]| {
@@ -79,7 +79,7 @@ fn pictures_are_stored_once_and_limited() {
     };
     let mut visitors = [1, 2].map(|number| Visitor::new(api.base(), number));
     assert_eq!(upload(1, "a", PNG), 400, "no chat is open");
-    visitors.iter_mut().for_each(|visitor| visitor.say("hello"));
+    visitors.iter_mut().for_each(|visitor| visitor.send_message("hello"));
     let mut oversized = PNG.to_vec();
     oversized.resize((10 << 20) + 1, 0);
     assert_eq!([upload(1, "a", b"<svg/>"), upload(1, "a", &oversized)], [400; 2]);

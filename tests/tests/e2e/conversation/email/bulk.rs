@@ -10,11 +10,11 @@ unsubscribe_url = "https://pbx.example"
 "#;
 
 #[test]
-fn a_campaign_survives_a_quota_and_keeps_its_list_clean() {
+fn campaign_survives_a_quota_and_suppresses_bounces_and_unsubscribes() {
     let (cluster, provider) = Provider::start_on(Cluster::single);
-    std::fs::write(cluster.site_folder().join("relay.secret"), "relay-key").expect("writable");
+    std::fs::write(cluster.site_dir().join("relay.secret"), "relay-key").expect("writable");
     configure(&cluster, &format!("{ACCOUNT}{PASSWORD}{RELAY}"));
-    a_quota_pauses_the_campaign(&cluster, &provider);
+    quota_pauses_the_campaign(&cluster, &provider);
     rewritten_ids_are_matched(&cluster, &provider);
     tokens_unsubscribe_their_recipient(&cluster, &provider);
 }
@@ -24,11 +24,11 @@ fn is_suppressed(cluster: &Cluster, name: &str) -> bool {
     !cluster.command_list(&["dnc", "list", "--number", &address]).is_empty()
 }
 
-fn a_quota_pauses_the_campaign(cluster: &Cluster, provider: &Provider) {
+fn quota_pauses_the_campaign(cluster: &Cluster, provider: &Provider) {
     provider.run("echo 2 >quota");
     let rows: Vec<String> = ('a'..='h').map(|name| format!("{name}@example.org,{name}\n")).collect();
-    let keys = ["email=support", "subject=News", "per_minute=1200"];
-    start_text_campaign(cluster, &keys, &format!("E-Mail,Name\n{}", rows.concat()));
+    let settings = ["email=support", "subject=News", "per_minute=1200"];
+    start_text_campaign(cluster, &settings, &format!("E-Mail,Name\n{}", rows.concat()));
     let campaign = || cluster.any_api().list("/v1/campaigns")?.pop();
     let paused = eventually(DEADLINE, "the campaign shows the quota", || {
         campaign().filter(|campaign| field(campaign, "blocked_by").contains("550 5.4.5"))
@@ -40,8 +40,8 @@ fn a_quota_pauses_the_campaign(cluster: &Cluster, provider: &Provider) {
     assert_eq!(provider.sent().len(), 8);
     // The first rejection starts a new SMTP session.
     provider.run(r#"test "$(xargs <logins)" = 'relay relay'"#);
-    doctor(cluster, "fine");
-    expect_in(cluster, "email", "deferred", "queued");
+    await_connector_check(cluster, "fine");
+    expect_message(cluster, "email", "deferred", "queued");
 }
 
 fn rewritten_ids_are_matched(cluster: &Cluster, provider: &Provider) {
@@ -57,12 +57,12 @@ fn rewritten_ids_are_matched(cluster: &Cluster, provider: &Provider) {
              Final-Recipient: rfc822; {name}@example.org\nAction: failed\nStatus: {status}\n\
              --b\nContent-Type: message/rfc822\n\n{returned}\n--b--\n"
         ));
-        task_when(cluster, &format!("{name}@example.org"), |task| task["reached"] != true);
+        wait_for_task(cluster, &format!("{name}@example.org"), |task| task["reached"] != true);
         assert_eq!(is_suppressed(cluster, name), status == "5.1.1");
     }
     let parent = format!("In-Reply-To: <{}@relay.example>\n", sent("d", "queue_id"));
     provider.deliver(mail("d", &parent, "interested"));
-    assert_eq!(received(cluster, "interested")["seq"], 2);
+    assert_eq!(expect_received(cluster, "interested")["seq"], 2);
 }
 
 fn tokens_unsubscribe_their_recipient(cluster: &Cluster, provider: &Provider) {
@@ -82,6 +82,6 @@ fn tokens_unsubscribe_their_recipient(cluster: &Cluster, provider: &Provider) {
 
     let subject = target("Hello f", "mailto:support@example.com?subject=").replace("%20", " ");
     provider.deliver(format!("From: alias@example.org\nSubject: {subject}\n\nby mail\n"));
-    received(cluster, "by mail");
+    expect_received(cluster, "by mail");
     assert!(is_suppressed(cluster, "f") && !is_suppressed(cluster, "alias"));
 }

@@ -7,7 +7,7 @@ use std::sync::LazyLock;
 use base64::prelude::{BASE64_STANDARD, Engine};
 use serde_json::{Value, json};
 use strowger_tests::browser::{self, Browser, element};
-use strowger_tests::clock::{Clock, Moment};
+use strowger_tests::clock::{FakeClock, UtcTime};
 use strowger_tests::cluster::Cluster;
 use strowger_tests::phone::{Phone, Policy};
 use strowger_tests::poll::{DEADLINE, eventually};
@@ -68,8 +68,8 @@ const PHOTO: &str = "{
 const DAY_S: u64 = 86_400;
 
 /// 10:00 on the next day that leaves three days in its month, so that one statement covers them.
-static FIRST_DAY: LazyLock<Moment> = LazyLock::new(|| {
-    let today = Moment { s: Moment::real().s / DAY_S * DAY_S + 10 * 3_600 };
+static FIRST_DAY: LazyLock<UtcTime> = LazyLock::new(|| {
+    let today = UtcTime { secs: UtcTime::now().secs / DAY_S * DAY_S + 10 * 3_600 };
     let mut days = (1..=3).map(|n| today.plus(n * DAY_S));
     days.find(|day| day.date()[..7] == day.plus(2 * DAY_S).date()[..7]).expect("a month is longer than three days")
 });
@@ -82,7 +82,7 @@ fn three_day_complaint_is_one_conversation() {
     };
     browser::axe_source();
     let (mut cluster, provider) = Provider::start_on(|site| {
-        Cluster::start_in(site, |folder| Clock::showing(folder, *FIRST_DAY).environment().to_vec())
+        Cluster::start_with_env(site, |dir| FakeClock::starting_at(dir, *FIRST_DAY).environment().to_vec())
     });
     let account = ACCOUNT.replace("\"main\"", "\"care\"");
     configure(&cluster, &format!("{account}{PASSWORD}{SITE}"));
@@ -97,7 +97,7 @@ fn three_day_complaint_is_one_conversation() {
 
     start_day(&mut cluster, 2, &[1, 2, 3]);
     let mut li = sign_in(&cluster, &chromium, "li");
-    hear_from_the_supplier(&provider, &mut li);
+    receive_supplier_reply(&provider, &mut li);
     reply_across_a_node_kill(&mut cluster, &provider, &mut li);
     bounce(&provider, &mut li);
     sign_out(li, "#owned-pending");
@@ -114,7 +114,7 @@ fn start_day(cluster: &mut Cluster, day: u64, running: &[u64]) {
     for node in running {
         cluster.kill(*node);
     }
-    let variables = Clock::showing(&cluster.dir(), FIRST_DAY.plus((day - 1) * DAY_S)).environment();
+    let variables = FakeClock::starting_at(&cluster.dir(), FIRST_DAY.plus((day - 1) * DAY_S)).environment();
     cluster.restart_all_with(&variables.each_ref().map(|(name, value)| (name.as_str(), value.as_str())));
     println!("day {day}");
 }
@@ -127,21 +127,21 @@ fn sign_in(cluster: &Cluster, chromium: &Path, agent: &str) -> Browser {
     page.resize((1366, 680));
     page.open(&format!("{}/agent#token={}", cluster.api(1).base(), token.trim()));
     page.click("#do-sign_in");
-    page.shows(DEADLINE, "Sign out");
+    page.wait_for_text(DEADLINE, "Sign out");
     page
 }
 
 fn sign_out(mut page: Browser, list: &str) {
-    page.shows_in(DEADLINE, list, SUBJECT);
+    page.wait_for_text_in(DEADLINE, list, SUBJECT);
     page.click("#do-sign_out");
-    page.shows_in(DEADLINE, "#state", "Signed out");
-    page.shows_in(DEADLINE, list, SUBJECT);
+    page.wait_for_text_in(DEADLINE, "#state", "Signed out");
+    page.wait_for_text_in(DEADLINE, list, SUBJECT);
 }
 
 /// Waits for a property of an element to have a value.
 pub(super) fn await_property(page: &mut Browser, selector: &str, property: &str, value: impl Into<Value>) {
     let (script, value) = (format!("{}?.{property}", element(selector)), value.into());
-    eventually(DEADLINE, &format!("{script} is {value}"), || (page.run(&script) == value).then_some(()));
+    eventually(DEADLINE, &format!("{script} is {value}"), || (page.eval(&script) == value).then_some(()));
 }
 
 /// Waits until the top of an element is on screen, without scrolling to it.
@@ -150,11 +150,11 @@ fn await_in_view(page: &mut Browser, selector: &str) {
         "{{ const one = {}, {{ x, y }} = one.getBoundingClientRect(); one.contains(document.elementFromPoint(x + 9, y + 9)) }}",
         element(selector)
     );
-    eventually(DEADLINE, &format!("{selector} is in view"), || (page.run(&script) == true).then_some(()));
+    eventually(DEADLINE, &format!("{selector} is in view"), || (page.eval(&script) == true).then_some(()));
 }
 
 /// Builds a reply to a sent e-mail, above the quoted original.
-fn answer(from: &str, parent: &Value, text: &str) -> String {
+fn reply_to(from: &str, parent: &Value, text: &str) -> String {
     format!(
         "From: {from}\nTo: support@example.com\nSubject: Re: {SUBJECT}\nMessage-ID: <{}@example.org>\n\
          In-Reply-To: {}\nContent-Type: text/plain; charset=utf-8\n\n\
@@ -166,7 +166,7 @@ fn answer(from: &str, parent: &Value, text: &str) -> String {
 }
 
 fn receive_complaint(provider: &Provider, li: &mut Browser) -> Vec<u8> {
-    let photo = li.run(PHOTO);
+    let photo = li.eval(PHOTO);
     let photo = photo.as_str().expect("Base64");
     let quotation = "> Terms of delivery\n".repeat(60);
     provider.deliver(format!(
@@ -182,11 +182,11 @@ fn receive_complaint(provider: &Provider, li: &mut Browser) -> Vec<u8> {
     await_property(li, "#reply-cc", "value", BEN);
     await_property(li, "#transcript img", "naturalWidth", 900);
     await_in_view(li, "#transcript .prose");
-    li.shows_in(DEADLINE, ".mail-head", &format!("Cc: {BEN}"));
+    li.wait_for_text_in(DEADLINE, ".mail-head", &format!("Cc: {BEN}"));
     assert!(!li.text().contains("Terms of delivery"));
     li.assert_accessible("complaint-1-mail");
     li.click(".fold");
-    li.shows(DEADLINE, "Terms of delivery");
+    li.wait_for_text(DEADLINE, "Terms of delivery");
     li.click(".fold");
     BASE64_STANDARD.decode(photo).expect("Base64")
 }
@@ -203,41 +203,41 @@ fn reply_and_forward(provider: &Provider, li: &mut Browser, photo: &[u8]) {
     li.click("#mode-forward");
     li.type_text(SUPPLIER);
     li.fill("#reply", "Can you send a new door, and at what price?");
-    li.shows_in(DEADLINE, "#audience", "Not to the customer");
-    li.shows_in(DEADLINE, "#editor", "Saved");
+    li.wait_for_text_in(DEADLINE, "#audience", "Not to the customer");
+    li.wait_for_text_in(DEADLINE, "#editor", "Saved");
     li.reload();
     await_property(li, "#reply-to", "value", SUPPLIER);
-    li.shows_in(DEADLINE, "#reply-source", "door.jpg");
+    li.wait_for_text_in(DEADLINE, "#reply-source", "door.jpg");
     li.assert_accessible("complaint-2-forward");
     li.click("#send");
     let forward = provider.expect_sent("Can you send");
     assert_eq!(forward["rcpt_to"], json!([SUPPLIER]));
     assert_eq!(forward["files"], json!({"door.jpg": hex::encode(photo)}));
-    li.shows_in(DEADLINE, ".side .delivery", "Sent");
+    li.wait_for_text_in(DEADLINE, ".side .delivery", "Sent");
 }
 
 fn snooze_with_a_draft(li: &mut Browser) {
     li.fill("#reply", DRAFT);
-    li.shows_in(DEADLINE, "#editor", "Saved");
+    li.wait_for_text_in(DEADLINE, "#editor", "Saved");
     li.click("#thread-snooze");
-    li.shows_in(DEADLINE, "#choice-3", "Tomorrow");
+    li.wait_for_text_in(DEADLINE, "#choice-3", "Tomorrow");
     li.assert_accessible("complaint-3-snooze");
     li.click("#choice-3");
-    li.shows_in(DEADLINE, "#owned-snoozed", "09:00");
+    li.wait_for_text_in(DEADLINE, "#owned-snoozed", "09:00");
     li.assert_accessible("complaint-4-snoozed");
 }
 
-fn hear_from_the_supplier(provider: &Provider, li: &mut Browser) {
-    li.shows_in(DEADLINE, ".offered", "Snooze ended");
+fn receive_supplier_reply(provider: &Provider, li: &mut Browser) {
+    li.wait_for_text_in(DEADLINE, ".offered", "Snooze ended");
     li.click("#accept");
     await_property(li, "#reply", "value", DRAFT);
     let forward = provider.expect_sent("Can you send");
-    provider.deliver(answer(
+    provider.deliver(reply_to(
         &format!("Parts Desk <{SUPPLIER}>"),
         &forward,
         "It ships today. Your trade price is 38 euros.",
     ));
-    li.shows_in(DEADLINE, ".customer.side", "trade price");
+    li.wait_for_text_in(DEADLINE, ".customer.side", "trade price");
     await_in_view(li, ".customer.side .prose");
     await_property(li, "#reply-to", "value", ANNA);
     li.assert_accessible("complaint-5-supplier");
@@ -247,7 +247,7 @@ fn reply_across_a_node_kill(cluster: &mut Cluster, provider: &Provider, li: &mut
     cluster.kill(1);
     li.fill("#reply", PROMISE);
     li.click("#send-pending");
-    li.shows_in(DEADLINE, "#owned-pending", SUBJECT);
+    li.wait_for_text_in(DEADLINE, "#owned-pending", SUBJECT);
     let reply = provider.expect_sent(&format!("{DRAFT}{PROMISE}"));
     assert_eq!(reply["rcpt_to"], json!([ANNA, BEN]));
     for secret in [SUPPLIER, "price"] {
@@ -263,9 +263,9 @@ fn bounce(provider: &Provider, li: &mut Browser) {
          --b\nContent-Type: text/rfc822-headers\n\nMessage-ID: {}\n--b--\n",
         field(&provider.expect_sent(DRAFT), "message-id")
     ));
-    li.shows_in(DEADLINE, ".offered", "Delivery failed");
+    li.wait_for_text_in(DEADLINE, ".offered", "Delivery failed");
     li.click("#accept");
-    li.shows_in(DEADLINE, "#transcript .error", &format!("Not delivered to {ANNA}"));
+    li.wait_for_text_in(DEADLINE, "#transcript .error", &format!("Not delivered to {ANNA}"));
     await_in_view(li, "#transcript .resend");
     li.assert_accessible("complaint-6-bounce");
     li.fill("#thread-note", "Her mailbox is full. I will resend tomorrow.");
@@ -280,12 +280,12 @@ fn take_the_call(cluster: &Cluster, tom: &mut Browser) {
     let call = anna.call(cluster.service(1), "4009");
     let ringing = phone.incoming(0, DEADLINE).expect("the phone rings");
     ringing.answer();
-    tom.shows_in(DEADLINE, "#state", "On call");
-    tom.shows_in(DEADLINE, "#contacts", SUBJECT);
+    tom.wait_for_text_in(DEADLINE, "#state", "On call");
+    tom.wait_for_text_in(DEADLINE, "#contacts", SUBJECT);
     tom.assert_accessible("complaint-7-call");
     tom.click("#contacts .past");
     for text in ["Order 4711", "trade price", PROMISE, "Internal note · Li Na", "I will resend tomorrow"] {
-        tom.shows_in(DEADLINE, "#viewer", text);
+        tom.wait_for_text_in(DEADLINE, "#viewer", text);
     }
     assert!(!tom.text().contains("Resend"), "the viewer is read-only");
     tom.assert_accessible("complaint-8-history");
@@ -298,7 +298,7 @@ fn take_the_call(cluster: &Cluster, tom: &mut Browser) {
 fn resend_and_close(provider: &Provider, li: &mut Browser) {
     li.click("#owned-pending .item");
     await_property(li, ":focus", "id", "reply");
-    li.shows_in(DEADLINE, "#transcript", "mailbox full");
+    li.wait_for_text_in(DEADLINE, "#transcript", "mailbox full");
     li.click("#language");
     li.assert_accessible("complaint-9-pending-zh");
     li.click("#language");
@@ -308,20 +308,20 @@ fn resend_and_close(provider: &Provider, li: &mut Browser) {
     await_property(li, "#transcript .resend", "type", Value::Null);
     li.fill("#reply", "As agreed by phone, our fitter comes at ten.");
     li.click("#send-close");
-    li.shows(DEADLINE, "None active");
+    li.wait_for_text(DEADLINE, "None active");
     provider.expect_sent("As agreed");
 }
 
 fn answer_the_survey(cluster: &Cluster, provider: &Provider) {
     let survey = provider.expect_sent("How did we do?");
-    provider.deliver(answer(ANNA, &survey, "5\n\nSent from my iPhone"));
-    let all = eventually(DEADLINE, "the score is recorded", || {
-        let all = cluster.any_api().list("/v1/interactions?state=all")?;
-        all.iter().any(|one| one["score"] == 5).then_some(all)
+    provider.deliver(reply_to(ANNA, &survey, "5\n\nSent from my iPhone"));
+    let conversations = eventually(DEADLINE, "the score is recorded", || {
+        let conversations = cluster.any_api().list("/v1/interactions?state=all")?;
+        conversations.iter().any(|conversation| conversation["score"] == 5).then_some(conversations)
     });
-    assert_eq!(all.len(), 1, "{all:?}");
-    assert_eq!(all[0]["close_reason"], "resolved");
-    let recipients: Value = provider.sent().iter().map(|one| one["rcpt_to"].clone()).collect();
+    assert_eq!(conversations.len(), 1, "{conversations:?}");
+    assert_eq!(conversations[0]["close_reason"], "resolved");
+    let recipients: Value = provider.sent().iter().map(|message| message["rcpt_to"].clone()).collect();
     // The reply, the forward, the bounced reply and its retry, the last reply, and one survey.
     assert_eq!(recipients, json!([[ANNA, BEN], [SUPPLIER], [ANNA, BEN], [ANNA], [ANNA, BEN], [ANNA]]));
 }

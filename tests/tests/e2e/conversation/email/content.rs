@@ -3,7 +3,7 @@
 use serde_json::Value;
 use strowger_tests::cluster::Cluster;
 
-use super::{Provider, field, mail, messages, path, received};
+use super::{Provider, field, mail, messages, path, expect_received};
 
 fn attachment(cluster: &Cluster, message: &Value) -> (String, Vec<u8>) {
     let file = &message["attachments"][0];
@@ -14,12 +14,12 @@ fn attachment(cluster: &Cluster, message: &Value) -> (String, Vec<u8>) {
 pub fn broken_mail_blocks_nothing(cluster: &Cluster, provider: &Provider) {
     provider.deliver("not an e-mail");
     provider.deliver(mail("a", "", "huge") + &format!("{:76}\n", "").repeat(500_000));
-    let huge = received(cluster, "huge");
+    let huge = expect_received(cluster, "huge");
     assert!(huge["notices"].to_string().contains("exceeds 36 MiB") && huge["original"].is_null(), "{huge}");
-    let mut set_aside = messages(cluster);
-    set_aside.retain(|message| message["status"] == "set_aside");
-    assert!(field(&set_aside[0], "error").contains("no valid sender"));
-    assert_eq!(attachment(cluster, &set_aside[0]), ("original.eml".to_owned(), b"not an e-mail".to_vec()));
+    let mut quarantined = messages(cluster);
+    quarantined.retain(|message| message["status"] == "set_aside");
+    assert!(field(&quarantined[0], "error").contains("no valid sender"));
+    assert_eq!(attachment(cluster, &quarantined[0]), ("original.eml".to_owned(), b"not an e-mail".to_vec()));
     let problems = cluster.any_api().list("/v1/message-problems").expect("a list");
     assert_eq!(problems.iter().filter(|problem| problem["status"] == "set_aside").count(), 1);
 }
@@ -28,7 +28,7 @@ pub fn images_and_originals_are_served(cluster: &Cluster, provider: &Provider) {
     let html = "pasted\n<img src='data:image/gif;base64,R0lGODlh'><blockquote>earlier</blockquote>";
     let raw = mail("a", "Content-Type: text/html\n", html).replace('\n', "\r\n");
     provider.deliver(&raw);
-    let (message, api) = (received(cluster, "pasted"), cluster.any_api());
+    let (message, api) = (expect_received(cluster, "pasted"), cluster.any_api());
     assert_eq!(message["new_text"], "pasted [image: attachment-1.gif]");
     assert_eq!(message["attachments"][0]["previews"], 1);
     let [image, original] = [field(&message["attachments"][0], "id"), field(&message, "original")]
@@ -51,10 +51,10 @@ pub fn bodies_are_decoded_and_sanitised(cluster: &Cluster, provider: &Provider) 
     provider.deliver("From: silent@example.org\nSubject: only a subject\n");
     provider.deliver(b"From: a@example.org\n\nViele Gr\xfc\xdfe aus M\xfcnchen");
 
-    received(cluster, "Viele Grüße aus München");
+    expect_received(cluster, "Viele Grüße aus München");
     assert!(messages(cluster).iter().any(|message| message["headers"]["subject"] == "only a subject"));
-    let chinese = received(cluster, "你好 1=1");
+    let chinese = expect_received(cluster, "你好 1=1");
     assert_eq!(chinese["html"], "<p>rich</p>");
     assert_eq!(attachment(cluster, &chinese), ("你好.csv".to_owned(), b"\xc4\xe3\xba\xc3".to_vec()));
-    assert!(attachment(cluster, &received(cluster, "long")).1 == long.as_bytes());
+    assert!(attachment(cluster, &expect_received(cluster, "long")).1 == long.as_bytes());
 }

@@ -14,7 +14,7 @@ use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::programs;
 use tempfile::TempDir;
 
-use crate::operations::http_proxy::{Server, self_signed, shell, succeed};
+use crate::operations::http_proxy::{Server, self_signed, shell, run_ok};
 
 /// Dovecot refuses to access mail as root. The subfolder is 客服.
 const PREPARE: &str = r#"
@@ -40,9 +40,9 @@ impl Provider {
 
     /// Like [`Self::start`], with another cluster constructor.
     pub fn start_on(cluster: fn(&str) -> Cluster) -> (Cluster, Self) {
-        succeed(Command::new(programs::repository().join("packaging/setup.sh")).arg("imap"));
+        run_ok(Command::new(programs::repository().join("packaging/setup.sh")).arg("imap"));
         let cluster = cluster("basic.toml");
-        let provider = Self::listen(&cluster.site_folder(), "127.0.0.1");
+        let provider = Self::listen(&cluster.site_dir(), "127.0.0.1");
         (cluster, provider)
     }
 
@@ -51,7 +51,7 @@ impl Provider {
         let directory = tempfile::tempdir().expect("a directory");
         self_signed(directory.path(), "mail", &format!("IP:{ip}"));
         let template = programs::fixture("fixtures/dovecot.conf");
-        succeed(shell(directory.path(), PREPARE).env("TEMPLATE", template).env("SITE", site));
+        run_ok(shell(directory.path(), PREPARE).env("TEMPLATE", template).env("SITE", site));
         let script = format!("python3 '{}'", programs::fixture("fixtures/mail-provider.py").display());
         let _smtp = Server::start(directory.path(), &script, "127.0.0.1:1580");
         let mut provider = Self { dovecot: None, _smtp, directory, delivered: AtomicU32::new(0) };
@@ -83,7 +83,7 @@ impl Provider {
     }
 
     pub fn run(&self, script: &str) {
-        succeed(&mut shell(self.directory.path(), script));
+        run_ok(&mut shell(self.directory.path(), script));
     }
 
     pub fn deliver(&self, raw: impl AsRef<[u8]>) {

@@ -6,11 +6,11 @@ const COMPLAINT: &str = "From: anna@example.org\nTo: support@example.com\nCc: be
     Message-ID: <vase@example.org>\nContent-Type: multipart/mixed; boundary=b\n\n--b\n\nIt is broken\n--b\n\
     Content-Type: application/pdf; name=bill.pdf\n\nPDF\n--b--\n";
 
-fn cli(cluster: &Cluster, verb: &str, first: &Value, words: &str) {
-    let words: Vec<&str> =
-        ["interaction", verb, field(first, "interaction")].into_iter().chain(words.split(' ')).collect();
-    let (code, _, error) = cluster.command(&words);
-    assert_eq!(code, 0, "{words:?}: {error}");
+fn cli(cluster: &Cluster, verb: &str, first: &Value, args: &str) {
+    let args: Vec<&str> =
+        ["interaction", verb, field(first, "interaction")].into_iter().chain(args.split(' ')).collect();
+    let (code, _, error) = cluster.command(&args);
+    assert_eq!(code, 0, "{args:?}: {error}");
 }
 
 #[test]
@@ -19,7 +19,7 @@ fn each_recipient_gets_only_their_mail_once() {
     let (cluster, provider) = Provider::start_on(Cluster::single);
     configure(&cluster, &format!("{ACCOUNT}{PASSWORD}signature = \"{{agent}}\\nShop\"\n"));
     provider.deliver(COMPLAINT);
-    let first = received(&cluster, "It is broken");
+    let first = expect_received(&cluster, "It is broken");
 
     cli(&cluster, "forward", &first, "1 Replace --to parts@bücher.example");
     let forward = provider.expect_sent("Replace");
@@ -27,16 +27,16 @@ fn each_recipient_gets_only_their_mail_once() {
     assert_eq!([&forward["subject"], &forward["files"]["bill.pdf"]], ["Fwd: Vase", "504446"]);
     let parent = field(&forward, "message-id");
     provider.deliver(format!("From: parts@xn--bcher-kva.example\nIn-Reply-To: {parent}\n\nOur fault\n"));
-    let answer = received(&cluster, "Our fault");
-    assert!(answer["interaction"] == first["interaction"] && answer["forwarded"] == true, "{answer}");
+    let supplier_reply = expect_received(&cluster, "Our fault");
+    assert!(supplier_reply["interaction"] == first["interaction"] && supplier_reply["forwarded"] == true, "{supplier_reply}");
 
     cli(&cluster, "reply", &first, "Sorry --reply-all --quote --cc mistyped@example.org");
     let reply = provider.expect_sent("Sorry");
     let text = field(&reply, "text").replace('\r', "");
     assert!(text.contains("-- \nShop") && text.contains("> It is broken") && !text.contains("fault"), "{text}");
-    assert_eq!(expect_in(&cluster, "email", "Sorry", "failed")["undelivered"], json!(["mistyped@example.org"]));
+    assert_eq!(expect_message(&cluster, "email", "Sorry", "failed")["undelivered"], json!(["mistyped@example.org"]));
     cli(&cluster, "readdress", &first, "4 --to cleo@example.org");
-    expect_in(&cluster, "email", "Sorry", "sent");
+    expect_message(&cluster, "email", "Sorry", "sent");
 
     let parent = field(&reply, "message-id");
     provider.deliver(format!(
@@ -44,9 +44,9 @@ fn each_recipient_gets_only_their_mail_once() {
          --b\nContent-Type: message/delivery-status\n\nFinal-Recipient: rfc822; anna@example.org\nAction: delayed\n\n\
          Final-Recipient: rfc822; ben@example.org\nAction: failed\nStatus: 5.2.2\n--b--\n"
     ));
-    expect_in(&cluster, "email", "Sorry", "failed");
+    expect_message(&cluster, "email", "Sorry", "failed");
     cli(&cluster, "retry", &first, "4");
-    expect_in(&cluster, "email", "Sorry", "sent");
-    let envelopes: Value = provider.sent().iter().skip(1).map(|one| one["rcpt_to"].clone()).collect();
+    expect_message(&cluster, "email", "Sorry", "sent");
+    let envelopes: Value = provider.sent().iter().skip(1).map(|message| message["rcpt_to"].clone()).collect();
     assert_eq!(envelopes, json!([["anna@example.org", "ben@example.org"], ["cleo@example.org"], ["ben@example.org"]]));
 }

@@ -3,32 +3,32 @@
 use serde_json::Value;
 use strowger_tests::channel_failover;
 use strowger_tests::cluster::Cluster;
-use strowger_tests::daemon::{Daemon, node_file, verb};
+use strowger_tests::daemon::{Daemon, node_file, run_subcommand};
 use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::programs;
 
 use super::provider::Provider;
-use super::{ACCOUNT, PASSWORD, configure, field, mail, received, start_text_campaign};
+use super::{ACCOUNT, PASSWORD, configure, field, mail, expect_received, start_text_campaign};
 
 /// Waits until the SMTP server has accepted exactly one mail for each of these users.
 fn expect_recipients(provider: &Provider, expected: &[&str]) {
     let sent =
         eventually(DEADLINE, "the mail is sent", || Some(provider.sent()).filter(|sent| sent.len() >= expected.len()));
-    let users: Vec<&str> = sent.iter().filter_map(|one| field(one, "to").split(['<', '@']).rev().nth(1)).collect();
+    let users: Vec<&str> = sent.iter().filter_map(|message| field(message, "to").split(['<', '@']).rev().nth(1)).collect();
     assert_eq!(users, expected);
 }
 
 #[test]
-fn a_restore_repeats_no_mail_and_keeps_erasures() {
+fn restore_resends_no_mail_and_keeps_erasures() {
     let (mut cluster, provider) = Provider::start_on(Cluster::single);
     configure(&cluster, &format!("{ACCOUNT}{PASSWORD}auto_reply = \"Thank you\"\n"));
     start_text_campaign(&cluster, &["email=support", "subject=News"], "E-Mail,Name\nlead@example.org,Li\n");
     expect_recipients(&provider, &["lead"]);
     provider.deliver(mail("no-reply", "", "before the backup"));
-    received(&cluster, "before the backup");
+    expect_received(&cluster, "before the backup");
 
-    let folder = tempfile::tempdir().expect("a directory");
-    let [first, second, key] = ["first", "second", "key"].map(|name| folder.path().join(name).display().to_string());
+    let dir = tempfile::tempdir().expect("a directory");
+    let [first, second, key] = ["first", "second", "key"].map(|name| dir.path().join(name).display().to_string());
     let succeed = |(code, out, err): (i32, String, String)| {
         assert_eq!(code, 0, "{out}{err}");
         out
@@ -36,18 +36,18 @@ fn a_restore_repeats_no_mail_and_keeps_erasures() {
     let old_cli = |command: &str| succeed(cluster.command(&Vec::from_iter(command.split(' '))));
     old_cli("campaign pause news");
     old_cli("task add news --set email=once@example.org --set name=Wu");
-    succeed(verb("backup", &cluster.node_file(1), &["--to", &first, "--key-to", &key]));
+    succeed(run_subcommand("backup", &cluster.node_file(1), &["--to", &first, "--key-to", &key]));
     old_cli("campaign resume news");
     expect_recipients(&provider, &["lead", "once"]);
     provider.deliver(mail("anna", "", "forget me"));
     provider.deliver(mail("bob", "", "where is my order"));
     expect_recipients(&provider, &["lead", "once", "anna", "bob"]);
     succeed(cluster.command(&["customer", "erase", "--email", "anna@example.org", "--yes"]));
-    succeed(verb("backup", &cluster.node_file(1), &["--to", &second]));
-    cluster.end(1);
+    succeed(run_subcommand("backup", &cluster.node_file(1), &["--to", &second]));
+    cluster.terminate(1);
 
-    let file = node_file(&folder.path().join("restored"), 1);
-    succeed(verb("restore", &file, &["--from", &first, "--key", &key, "--erased", &second]));
+    let file = node_file(&dir.path().join("restored"), 1);
+    succeed(run_subcommand("restore", &file, &["--from", &first, "--key", &key, "--erased", &second]));
     let node = Daemon::run(&file, 1);
     let api = node.api();
     let cli = |command: &str| {

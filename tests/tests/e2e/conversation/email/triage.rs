@@ -6,8 +6,8 @@ use strowger_tests::cluster::Cluster;
 use strowger_tests::poll::{DEADLINE, eventually};
 
 use super::complaint::await_property;
-use super::{ACCOUNT, PASSWORD, Provider, configure, mail, path, post, received};
-use crate::desktop::shift::page;
+use super::{ACCOUNT, PASSWORD, Provider, configure, mail, path, post, expect_received};
+use crate::desktop::shift::open_desktop;
 
 struct Shift {
     page: Browser,
@@ -24,7 +24,7 @@ fn agent_triages_mail_without_losing_input() {
     browser::axe_source();
     let (cluster, provider) = Provider::start_on(Cluster::single);
     configure(&cluster, &format!("{ACCOUNT}{PASSWORD}"));
-    let mut page = page(&cluster, &chromium);
+    let mut page = open_desktop(&cluster, &chromium);
     page.resize((1366, 680));
     page.click("#do-sign_in");
     let mut shift = Shift { page, provider, cluster };
@@ -38,9 +38,9 @@ impl Shift {
     fn accept(&mut self, from: &str, text: &str) -> Value {
         self.provider.deliver(mail(from, "", text));
         self.page.click(".offered .go");
-        self.page.shows_in(DEADLINE, "#transcript", text);
+        self.page.wait_for_text_in(DEADLINE, "#transcript", text);
         await_property(&mut self.page, "#reply-to", "value", format!("{from}@example.org"));
-        received(&self.cluster, text)
+        expect_received(&self.cluster, text)
     }
 
     fn await_field(&self, path: &str, name: &str, value: &str) {
@@ -58,14 +58,14 @@ impl Shift {
         self.page.click("#destinations .item");
         self.page.click("#choice-1");
         for text in ["first question", "second question"] {
-            self.page.shows_in(DEADLINE, "#transcript", text);
+            self.page.wait_for_text_in(DEADLINE, "#transcript", text);
         }
         await_property(&mut self.page, "#reply", "value", "ok, one moment");
         self.page.click("#discard");
         self.page.click("#choice-1");
         self.await_field(&path(&first, "/draft"), "text", "");
         self.page.click("#thread-assign");
-        self.page.shows_in(DEADLINE, "dialog [value=a2]", "Signed out");
+        self.page.wait_for_text_in(DEADLINE, "dialog [value=a2]", "Signed out");
         self.page.assert_accessible("inbox-assign");
         self.page.click("dialog [value=a2]");
         self.await_field(&path(&first, ""), "owner", "a2");
@@ -76,7 +76,7 @@ impl Shift {
         self.page.click("#thread-spam");
         self.page.click("#choice-1");
         self.await_field(&path(&offer, ""), "close_reason", "spam");
-        self.page.shows(DEADLINE, "None active");
+        self.page.wait_for_text(DEADLINE, "None active");
         self.page.click("#tab-history");
         self.page.click(&format!("#tool .past[value={}]", offer["interaction"]));
         self.page.click("#viewer-open");
@@ -92,18 +92,18 @@ impl Shift {
         self.page.fill("#reply-cc", "\"Lee, Carol\" <mistyped@example.org>; dan");
         self.page.fill("#reply", "Here it is");
         self.page.click("#send");
-        self.page.shows_in(DEADLINE, "#notice", "invalid e-mail address \"dan\"");
+        self.page.wait_for_text_in(DEADLINE, "#notice", "invalid e-mail address \"dan\"");
         await_property(&mut self.page, "#reply", "value", "Here it is");
-        self.page.run("document.getElementById('reply-cc').focus()");
+        self.page.eval("document.getElementById('reply-cc').focus()");
         self.page.type_text("@example.org");
         self.page.click("#send");
         self.page.click("#transcript .correct");
-        self.page.run("document.activeElement.select()");
+        self.page.eval("document.activeElement.select()");
         self.page.type_text("carol@example.org");
         self.page.click("#submit");
         let expected = json!([["bob@example.org", "dan@example.org"], ["carol@example.org"]]);
         eventually(DEADLINE, "each recipient has one copy", || {
-            let sent: Value = self.provider.sent().iter().map(|one| one["rcpt_to"].clone()).collect();
+            let sent: Value = self.provider.sent().iter().map(|message| message["rcpt_to"].clone()).collect();
             (sent == expected).then_some(())
         });
         self.page.click("#thread-pending");
@@ -114,18 +114,18 @@ impl Shift {
         let page = &mut self.page;
         page.fill("#reply", "Not yet");
         page.click("#send");
-        page.shows_in(DEADLINE, "#transcript .error", "No such user");
+        page.wait_for_text_in(DEADLINE, "#transcript .error", "No such user");
         page.click("#show-overview");
         page.click("#view-problems");
         page.click("#overview input");
         page.click("#bulk-dismiss");
-        page.shows(DEADLINE, "1 of 1 done");
+        page.wait_for_text(DEADLINE, "1 of 1 done");
         assert_eq!(self.cluster.any_api().list("/v1/message-problems"), Some(Vec::new()));
         page.click("#view-open");
         page.click("#bulk-all");
         page.assert_accessible("inbox-overview");
         page.click("#bulk-close");
-        page.shows(DEADLINE, "2 of 2 done");
-        page.shows(DEADLINE, "None active");
+        page.wait_for_text(DEADLINE, "2 of 2 done");
+        page.wait_for_text(DEADLINE, "None active");
     }
 }

@@ -13,19 +13,19 @@ fn withheld_mail_arrives_late_and_deleted_mail_stays_deleted() {
     provider.run("touch throttle empty-3 hidden-4");
     let account = ACCOUNT.replace("imaps://127.0.0.1:1993", "imap://127.0.0.1:1144");
     configure(&cluster, &format!("{account}{PASSWORD}"));
-    received(&cluster, "throttled");
+    expect_received(&cluster, "throttled");
     provider.run("test ! -e too-early -a ! -e throttle");
 
     for text in ["empty", "hidden", "deleted"] {
         provider.deliver(mail(text, "", text));
     }
-    let deleted = path(&received(&cluster, "deleted"), "");
+    let deleted = path(&expect_received(&cluster, "deleted"), "");
     assert_eq!(cluster.any_api().delete(&deleted).expect("a response").status, 200);
     let has_alarm = || {
         let alarms = cluster.any_api().list("/v1/alarms")?;
         Some(alarms.iter().any(|alarm| alarm["code"] == "SW1020"))
     };
-    eventually(DEADLINE, "SW1020 is raised", || has_alarm().filter(|is| *is));
+    eventually(DEADLINE, "SW1020 is raised", || has_alarm().filter(|is_raised| *is_raised));
     assert_eq!(messages(&cluster).len(), 1);
 
     // The restarted actor has only the cursor.
@@ -33,8 +33,8 @@ fn withheld_mail_arrives_late_and_deleted_mail_stays_deleted() {
     provider.run("rm empty-3 hidden-4");
     provider.deliver(mail("anna", "", "last"));
     for text in ["empty", "hidden", "last"] {
-        received(&cluster, text);
+        expect_received(&cluster, text);
     }
     assert_eq!(messages(&cluster).len(), 4);
-    eventually(DEADLINE, "SW1020 clears", || has_alarm().filter(|is| !is));
+    eventually(DEADLINE, "SW1020 clears", || has_alarm().filter(|is_raised| !is_raised));
 }

@@ -6,91 +6,91 @@ use strowger_tests::cluster::{Cluster, node_number};
 use strowger_tests::phone::Phone;
 use strowger_tests::poll::{DEADLINE, eventually};
 
-use super::{Smsc, cli, expect, expect_alarm, send, start, texts};
-use crate::outbound::agentless::{start_text_campaign, task_when};
+use super::{Smsc, cli, expect_messages, expect_alarm, send, start, texts};
+use crate::outbound::agentless::{start_text_campaign, wait_for_task};
 
 fn with_accounts(accounts: &[(&'static str, &str)]) -> (Cluster, Smsc) {
     start(|smsc| {
         let common = format!("url = 'smpp://127.0.0.1:{}'\nper_second = 200\nauto_accept = true", smsc.port);
-        accounts.iter().map(|(name, keys)| (*name, format!("{common}\nuser = '{name}'\n{keys}"))).collect()
+        accounts.iter().map(|(name, settings)| (*name, format!("{common}\nuser = '{name}'\n{settings}"))).collect()
     })
 }
 
 #[test]
-fn texts_are_exchanged_billed_and_survive_a_failover() {
+fn sms_is_exchanged_billed_and_survives_failover() {
     let (mut cluster, smsc) = with_accounts(&[
         ("main", ""),
         ("decimal", "receipt_ids = 'decimal'"),
         ("hex", "receipt_ids = 'hex'"),
         ("wrong", ""),
     ]);
-    a_conversation_is_reported_and_billed(&cluster, &smsc);
-    receipts_match_every_part_in_every_id_form(&cluster, &smsc);
-    stop_blocks_texts_until_the_customer_writes(&cluster, &smsc);
-    a_flow_texts_the_caller_once(&cluster, &smsc);
+    conversation_is_reported_and_billed(&cluster, &smsc);
+    receipts_match_every_part_in_every_id_format(&cluster, &smsc);
+    stop_blocks_sms_until_the_customer_writes(&cluster, &smsc);
+    flow_texts_the_caller_once(&cluster, &smsc);
     senders_are_normalised(&cluster, &smsc);
     problems_are_listed(&cluster, &smsc);
-    a_campaign_texts_its_list(&cluster, &smsc);
-    a_lost_bind_is_renewed(&cluster, &smsc);
+    campaign_texts_its_list(&cluster, &smsc);
+    lost_bind_is_reestablished(&cluster, &smsc);
 
     let number = "+8613800138012";
-    smsc.script(number, &json!([0, 0x14]));
+    smsc.script_responses(number, &json!([0, 0x14]));
     let id = send(&cluster, "main", number, &"x".repeat(400));
     expect_alarm(&cluster, "part 2 of 3: message queue full");
-    acknowledged_parts_survive_their_node(&mut cluster, &smsc);
-    smsc.script(number, &json!([0]));
+    acknowledged_parts_survive_node_failure(&mut cluster, &smsc);
+    smsc.script_responses(number, &json!([0]));
     eventually(DEADLINE, "sending resumes after failover", || {
         // The retry is refused unless the node crashed during a probe and left the message's status unknown.
         cluster.command(&["interaction", "retry", &id, "1"]);
         (smsc.submitted("to", number).len() > 1).then_some(())
     });
-    each_part_arrives_once(&cluster, &smsc, number);
+    assert_each_part_arrives_once(&cluster, &smsc, number);
 
     let before = smsc.submitted("unbound", "main").len();
     cluster.stop();
     eventually(DEADLINE, "the node unbinds", || (smsc.submitted("unbound", "main").len() > before).then_some(()));
 }
 
-fn a_lost_bind_is_renewed(cluster: &Cluster, smsc: &Smsc) {
+fn lost_bind_is_reestablished(cluster: &Cluster, smsc: &Smsc) {
     let (number, before) = ("+8613800138011", smsc.submitted("unbound", "main").len());
-    smsc.script(number, &json!([0, 0x04, 0]));
+    smsc.script_responses(number, &json!([0, 0x04, 0]));
     send(cluster, "main", number, &"x".repeat(400));
-    each_part_arrives_once(cluster, smsc, number);
+    assert_each_part_arrives_once(cluster, smsc, number);
     assert_eq!(smsc.submitted("unbound", "main").len(), before + 1);
-    smsc.script("enquire_link", &json!([0x04]));
+    smsc.script_responses("enquire_link", &json!([0x04]));
     cli(cluster, &["site", "set", "sms.hex.per_second=100"]);
     expect_alarm(cluster, "refused a keepalive: not bound");
-    smsc.script("enquire_link", &json!([0]));
+    smsc.script_responses("enquire_link", &json!([0]));
 }
 
-fn each_part_arrives_once(cluster: &Cluster, smsc: &Smsc, number: &str) {
-    expect(cluster, number, "status", &["delivered"]);
+fn assert_each_part_arrives_once(cluster: &Cluster, smsc: &Smsc, number: &str) {
+    expect_messages(cluster, number, "status", &["delivered"]);
     let parts = smsc.submitted("to", number);
     assert_eq!(parts.iter().map(|part| part["part"].clone()).collect::<Vec<_>>(), [1, 2, 3]);
     assert!(parts[0]["validity_s"].as_u64() > Some(2 * 86_400));
 }
 
-fn a_campaign_texts_its_list(cluster: &Cluster, smsc: &Smsc) {
+fn campaign_texts_its_list(cluster: &Cluster, smsc: &Smsc) {
     let number = "+4915123456701";
     start_text_campaign(cluster, &["sms=main", "client=acme"], &format!("Mobile,Name\n{number},王伟\n"));
-    let task = task_when(cluster, number, |task| task["response"]["delivery"] == "delivered");
+    let task = wait_for_task(cluster, number, |task| task["response"]["delivery"] == "delivered");
     assert_eq!(texts(&smsc.submitted("to", number)), ["Hello 王伟\nReply STOP to opt out."]);
     assert_eq!(cluster.command(&["task", "convert", task["id"].as_str().expect("an id")]).0, 0);
-    task_when(cluster, number, |task| task["response"]["converted"] == true);
+    wait_for_task(cluster, number, |task| task["response"]["converted"] == true);
     smsc.deliver("main", number, json!({ "text": "STOP", "data_coding": 0 }));
     assert_eq!(cluster.command(&["task", "add", "news", "--number", number, "--set", "name=Li"]).0, 1);
 }
 
-fn a_conversation_is_reported_and_billed(cluster: &Cluster, smsc: &Smsc) {
+fn conversation_is_reported_and_billed(cluster: &Cluster, smsc: &Smsc) {
     let (number, api) = ("+8613800138000", cluster.api(1));
     cli(cluster, &["agent", "sign-in", "amy"]);
     smsc.deliver("main", number, json!({ "text": "5€ @ [ü]", "data_coding": 0 }));
     smsc.deliver("main", number, json!({ "message_payload": "你好 😀", "data_coding": 8 }));
-    expect(cluster, number, "text", &["5€ @ [ü]", "你好 😀"]);
+    expect_messages(cluster, number, "text", &["5€ @ [ü]", "你好 😀"]);
     let list = cli(cluster, &["interaction", "list", "--channel", "sms", "--agent", "amy"]);
     let id = list[0]["id"].as_str().expect("assigned to amy");
     cli(cluster, &["interaction", "reply", id, &"€".repeat(81)]);
-    expect(cluster, number, "status", &["received", "received", "delivered"]);
+    expect_messages(cluster, number, "status", &["received", "received", "delivered"]);
     assert_eq!(texts(&smsc.submitted("to", number)), ["€".repeat(76), "€".repeat(5)]);
     cli(cluster, &["interaction", "close", id]);
     assert_eq!(cli(cluster, &["interaction", "show", id])["transcript"][1]["text"], "你好 😀");
@@ -98,8 +98,8 @@ fn a_conversation_is_reported_and_billed(cluster: &Cluster, smsc: &Smsc) {
     let stats = cli(cluster, &["stats", "--channel", "sms", "--queue", "ma", "--last", "1h"]);
     let fields = ["offered", "handled", "sl_permille", "messages_in", "messages_out", "sms_parts"];
     assert_eq!(fields.map(|field| stats[0][field].as_u64()), [1, 1, 1_000, 2, 1, 2].map(Some));
-    let board = api.get("/v1/board").expect("a response").json;
-    assert_eq!(board["channels"][0]["half_hour"]["sl_permille"], 1_000);
+    let dashboard = api.get("/v1/board").expect("a response").json;
+    assert_eq!(dashboard["channels"][0]["half_hour"]["sl_permille"], 1_000);
     assert_eq!(
         api.metric("strowger_sms_parts_total", &[("tenant", "demo"), ("queue", "main"), ("channel", "sms")]),
         Some(2.0)
@@ -108,33 +108,33 @@ fn a_conversation_is_reported_and_billed(cluster: &Cluster, smsc: &Smsc) {
     assert!(api.get("/v1/reports/html?period=2d").expect("a response").text.contains("Conversations by agent"));
 }
 
-fn receipts_match_every_part_in_every_id_form(cluster: &Cluster, smsc: &Smsc) {
+fn receipts_match_every_part_in_every_id_format(cluster: &Cluster, smsc: &Smsc) {
     // The emoji would straddle the part boundary after 67 UTF-16 code units.
     let parts = ["中".repeat(66), "😀文本结束".to_owned()];
     for (account, number) in [("main", "+8613800138001"), ("decimal", "+8613800138002"), ("hex", "+8613800138003")] {
         send(cluster, account, number, &parts.concat());
-        expect(cluster, number, "status", &["delivered"]);
+        expect_messages(cluster, number, "status", &["delivered"]);
         assert_eq!(texts(&smsc.submitted("to", number)), parts);
     }
 }
 
-fn stop_blocks_texts_until_the_customer_writes(cluster: &Cluster, smsc: &Smsc) {
+fn stop_blocks_sms_until_the_customer_writes(cluster: &Cluster, smsc: &Smsc) {
     let number = "+8613800138004";
     smsc.deliver("main", number, json!({ "text": " Stop! " }));
-    expect(cluster, number, "status", &["received"]);
+    expect_messages(cluster, number, "status", &["received"]);
     assert_eq!(cli(cluster, &["dnc", "list"])[0]["number"], number);
     let (code, _, error) = cluster.command(&["interaction", "send", "sms:main", "Offer", "--to", number]);
     assert!(code == 1 && error.contains("do-not-call"), "{error}");
     smsc.deliver("main", number, json!({ "text": "Please stop my order" }));
     send(cluster, "main", number, "Done");
-    expect(cluster, number, "status", &["received", "received", "delivered"]);
+    expect_messages(cluster, number, "status", &["received", "received", "delivered"]);
 }
 
-fn a_flow_texts_the_caller_once(cluster: &Cluster, smsc: &Smsc) {
+fn flow_texts_the_caller_once(cluster: &Cluster, smsc: &Smsc) {
     let number = "+4915112345675";
     let caller = Phone::at(([127, 0, 0, 50], 5070).into(), number, "", 440);
     assert!(caller.call(cluster.service(0), "4001").ended(DEADLINE).is_some());
-    expect(cluster, number, "status", &["delivered"]);
+    expect_messages(cluster, number, "status", &["delivered"]);
     assert_eq!(texts(&smsc.submitted("to", number)), [format!("Hello {number}")]);
 }
 
@@ -146,27 +146,27 @@ fn senders_are_normalised(cluster: &Cluster, smsc: &Smsc) {
         ("Bank", 5, "Bank"),
     ] {
         smsc.deliver("main", sender, json!({ "text": "Hi", "source_addr_ton": ton }));
-        expect(cluster, address, "text", &["Hi"]);
+        expect_messages(cluster, address, "text", &["Hi"]);
     }
 }
 
 fn problems_are_listed(cluster: &Cluster, smsc: &Smsc) {
     smsc.deliver("main", "+8613800138006", json!({ "hex": "00ff", "data_coding": 4 }));
-    expect(cluster, "+8613800138006", "status", &["set_aside"]);
+    expect_messages(cluster, "+8613800138006", "status", &["set_aside"]);
     for (number, status, error) in [
         ("+8613800138007", "failed", "undeliverable (carrier error 011)"),
         ("+8613800138008", "failed", "invalid destination address (SMPP status 0x0b)"),
         ("+8613800138009", "unknown", "the connection closed before the SMSC responded"),
     ] {
         let id = send(cluster, "hex", number, &"x".repeat(400));
-        assert_eq!(expect(cluster, number, "status", &[status])[0]["error"], error);
+        assert_eq!(expect_messages(cluster, number, "status", &[status])[0]["error"], error);
         assert_eq!(cli(cluster, &["interaction", "problems"]).as_array().map(Vec::len), Some(2));
         cli(cluster, &["interaction", "dismiss", &id, "1"]);
     }
     expect_alarm(cluster, "invalid password");
 }
 
-fn acknowledged_parts_survive_their_node(cluster: &mut Cluster, smsc: &Smsc) {
+fn acknowledged_parts_survive_node_failure(cluster: &mut Cluster, smsc: &Smsc) {
     let number = "+8613800138010";
     let part = |index: u8, hex: &str| json!({ "udh": [6, 8, 4, 1, 2, 2, index], "hex": hex, "data_coding": 8 });
     smsc.deliver("main", number, part(2, "de006587"));
@@ -183,7 +183,7 @@ fn acknowledged_parts_survive_their_node(cluster: &mut Cluster, smsc: &Smsc) {
             json!({ "text": text, "sar_msg_ref_num": 9, "sar_total_segments": 2, "sar_segment_seqnum": index }),
         );
     }
-    expect(cluster, number, "text", &["中😀文", "by TLV"]);
+    expect_messages(cluster, number, "text", &["中😀文", "by TLV"]);
 }
 
 impl Remote for Smsc {
@@ -191,7 +191,7 @@ impl Remote for Smsc {
     fn send(&mut self, n: usize, text: &str) -> Result<(), String> {
         let from = format!("+86138001{:04}0", n % CUSTOMERS);
         let is_acknowledged = if n.is_multiple_of(2) {
-            self.offer(
+            self.try_deliver(
                 "main",
                 &from,
                 json!({ "text": text, "data_coding": 8, "receipted_message_id": format!("m{n}") }),
@@ -199,7 +199,7 @@ impl Remote for Smsc {
         } else {
             let (head, tail) = text.split_at(text.floor_char_boundary(text.len() / 2));
             [(1, head), (2, tail)].into_iter().all(|(index, text)| {
-                self.offer(
+                self.try_deliver(
                     "main",
                     &from,
                     json!({ "text": text, "data_coding": 8, "udh": [5, 0, 3, n % 256, 2, index] }),
@@ -216,7 +216,7 @@ impl Remote for Smsc {
 
 #[test]
 #[ignore = "make test-long PART=scenarios"]
-fn a_thousand_texts_survive_node_kills() {
+fn thousand_sms_survive_node_kills() {
     let (mut cluster, smsc) = with_accounts(&[("main", "")]);
     channel_failover::run(&mut cluster, "sms", smsc);
 }

@@ -6,7 +6,7 @@ use strowger_tests::cluster::Cluster;
 use strowger_tests::poll::{DEADLINE, eventually};
 
 use super::gateways::ORIGIN;
-use super::{Smsc, cli, expect, expect_alarm, send};
+use super::{Smsc, cli, expect_messages, expect_alarm, send};
 use crate::outbound::agentless::start_text_campaign;
 
 pub(super) fn opt_outs_and_opt_ins(cluster: &Cluster, smsc: &Smsc) {
@@ -28,18 +28,18 @@ pub(super) fn opt_outs_and_opt_ins(cluster: &Cluster, smsc: &Smsc) {
     let (_, _, error) = cluster.command(&["interaction", "send", "sms:main", "Hi", "--to", number]);
     assert!(error.contains("do-not-call"), "{error}");
 
-    smsc.script("+14155550111", &json!([[400, { "code": 21_610 }]]));
+    smsc.script_responses("+14155550111", &json!([[400, { "code": 21_610 }]]));
     send(cluster, "main", "+14155550111", "Hello");
     expect_listed("+14155550111", true);
     fail_by_receipt(cluster, smsc, "+14155550112", "21610");
     expect_listed("+14155550112", true);
 }
 
-pub(super) fn cancel_answers_a_question_on_a_second_number(cluster: &Cluster, smsc: &Smsc) {
+pub(super) fn cancel_reply_to_a_second_number_is_not_an_opt_out(cluster: &Cluster, smsc: &Smsc) {
     let (number, second) = ("+14155550119", "+14155550199");
     let id = send(cluster, "main", number, "Keep or cancel?");
     post(smsc, "inbound", &json!({ "From": number, "To": second, "Body": "Cancel.", "MessageSid": "SM19" }));
-    expect(cluster, number, "sender", &["agent", "customer"]);
+    expect_messages(cluster, number, "sender", &["agent", "customer"]);
     assert_ne!(cli(cluster, &["interaction", "show", &id])["state"], "closed");
     cli(cluster, &["interaction", "reply", &id, "Cancelled"]);
     let sent = eventually(DEADLINE, "the reply is submitted", || smsc.submitted("Body", "Cancelled").pop());
@@ -53,10 +53,10 @@ pub(super) fn media_become_attachments(cluster: &Cluster, smsc: &Smsc) {
         form[format!("MediaUrl{index}")] = json!(format!("{}/media/{name}", smsc.control.base()));
     }
     post(smsc, "inbound", &form);
-    let message = expect(cluster, number, "status", &["received"]).remove(0);
+    let message = expect_messages(cluster, number, "status", &["received"]).remove(0);
     let text = |value: &Value| value.as_str().expect("a string").to_owned();
-    for words in ["Look", "HTTP 400", "loopback or private address", "too large"] {
-        assert!(text(&message["text"]).contains(words), "{message}");
+    for expected in ["Look", "HTTP 400", "loopback or private address", "too large"] {
+        assert!(text(&message["text"]).contains(expected), "{message}");
     }
     let file = &message["attachments"][0];
     assert_eq!(file["name"], "mms-2.png");
@@ -64,7 +64,7 @@ pub(super) fn media_become_attachments(cluster: &Cluster, smsc: &Smsc) {
     assert_eq!(cluster.api(2).download(&path), Ok(b"picture".to_vec()));
 }
 
-pub(super) fn a_campaign_text_expires_with_its_hours(cluster: &Cluster, smsc: &Smsc) {
+pub(super) fn campaign_sms_expires_when_its_hours_end(cluster: &Cluster, smsc: &Smsc) {
     start_text_campaign(cluster, &["sms=main", "client=acme"], "Mobile,Name\n+4915123456701,Li\n");
     assert_eq!(request_to(smsc, "+4915123456701")["ValidityPeriod"], "36000");
     let day = jiff::Timestamp::now() + jiff::SignedDuration::from_hours(72);
@@ -78,26 +78,26 @@ pub(super) fn a_campaign_text_expires_with_its_hours(cluster: &Cluster, smsc: &S
     assert!(matches!(seconds, Some(3_400..=3_600)), "{request}");
 }
 
-pub(super) fn a_receipt_pauses_the_account(cluster: &Cluster, smsc: &Smsc) {
+pub(super) fn failure_receipt_pauses_the_account(cluster: &Cluster, smsc: &Smsc) {
     fail_by_receipt(cluster, smsc, "+14155550130", "30034");
     send(cluster, "main", "+14155550131", "Hello");
     expect_alarm(cluster, "carrier error 30034");
-    expect(cluster, "+14155550131", "status", &["queued"]);
+    expect_messages(cluster, "+14155550131", "status", &["queued"]);
     send(cluster, "main", "+14155550132", "Hello");
     cli(cluster, &["job", "retry", "--target", "sms:main", "--state", "pending"]);
-    expect(cluster, "+14155550131", "status", &["sent"]);
-    expect(cluster, "+14155550132", "status", &["queued"]);
+    expect_messages(cluster, "+14155550131", "status", &["sent"]);
+    expect_messages(cluster, "+14155550132", "status", &["queued"]);
     let probe = request_to(smsc, "+14155550131");
     post(smsc, "receipt", &json!({ "MessageSid": probe["sid"], "MessageStatus": "delivered" }));
-    expect(cluster, "+14155550132", "status", &["sent"]);
+    expect_messages(cluster, "+14155550132", "status", &["sent"]);
 }
 
 fn fail_by_receipt(cluster: &Cluster, smsc: &Smsc, to: &str, code: &str) {
     send(cluster, "main", to, "Hello");
-    expect(cluster, to, "status", &["sent"]);
+    expect_messages(cluster, to, "status", &["sent"]);
     let sid = request_to(smsc, to)["sid"].clone();
     post(smsc, "receipt", &json!({ "MessageSid": sid, "MessageStatus": "failed", "ErrorCode": code, "To": to }));
-    expect(cluster, to, "status", &["failed"]);
+    expect_messages(cluster, to, "status", &["failed"]);
 }
 
 fn request_to(smsc: &Smsc, to: &str) -> Value {

@@ -12,14 +12,14 @@ use super::{Phones, login_as, start};
 
 #[test]
 #[ignore = "make test-long PART=scenarios"]
-fn panels_and_exporters_work() {
+fn queue_panels_and_exporters_are_supported() {
     let cluster = start();
     let phones = Phones::of(&cluster);
     let (host, api) = (phones.server.ip(), cluster.api(cluster.holder(phones.server)));
-    let (mut panel, token) = login_as(&api, host, &json!({"role": "supervisor", "name": "crm", "ami": true}));
-    let (mut reader, plain) = login_as(&api, host, &json!({"role": "reader", "name": "board"}));
+    let (mut panel, ami_token) = login_as(&api, host, &json!({"role": "supervisor", "name": "crm", "ami": true}));
+    let (mut reader, plain_token) = login_as(&api, host, &json!({"role": "reader", "name": "board"}));
     let (mut zeta, _) = login_as(&api, host, &json!({"role": "supervisor", "client": "zeta"}));
-    md5_login(&api, host, &token, &plain);
+    md5_login(&api, host, &ami_token, &plain_token);
     status_queries(&mut reader, &mut zeta);
 
     let mut remote = Client::login(cluster.service(1).ip(), cluster.token());
@@ -36,24 +36,24 @@ fn panels_and_exporters_work() {
     let other: Vec<&str> =
         log.lines().filter(|line| line.contains("|other|")).filter_map(|line| line.split('|').nth(4)).collect();
     assert_eq!(other, ["ADDMEMBER"], "{log}");
-    auto_answer(&api, host, &phones, &token);
+    auto_answer(&api, host, &phones, &ami_token);
     assert!(cluster.panics().is_empty());
 }
 
-fn md5_login(api: &Api, host: IpAddr, token: &str, plain: &str) {
-    let challenged = |user: &str, secret: &str| {
+fn md5_login(api: &Api, host: IpAddr, token: &str, plain_token: &str) {
+    let answer_challenge = |user: &str, secret: &str| {
         let mut client = Client::connect(host);
         let challenge = client.ok("Challenge AuthType=MD5")["challenge"].clone();
         let key = u128::from_be_bytes(Md5::digest(challenge + secret).into());
         (client, format!("Login AuthType=md5 Username={user} Key={key:032x}"))
     };
     for user in ["crm", "crm+freepbx", "other"] {
-        let (mut client, login) = challenged(user, token);
+        let (mut client, login) = answer_challenge(user, token);
         client.ok(&login);
         client.event(&format!("SuccessfulAuth service=AMI accountid={user}"));
-        challenged(user, token).0.fails(&login, "Authentication failed");
+        answer_challenge(user, token).0.fails(&login, "Authentication failed");
     }
-    let (mut client, login) = challenged("board", plain);
+    let (mut client, login) = answer_challenge("board", plain_token);
     client.fails(&login, "--ami");
     let listed = format!("{:?}", api.list("/v1/tokens").expect("tokens"));
     assert!(!listed.contains(token.split_once('.').expect("a secret").1));
@@ -120,17 +120,17 @@ fn rtcp_reports(phones: &Phones, remote: &mut Client, reader: &mut Client, zeta:
     reader.event("QueueCallerAbandon");
 }
 
-fn auto_answer(api: &Api, host: IpAddr, phones: &Phones, plain: &str) {
+fn auto_answer(api: &Api, host: IpAddr, phones: &Phones, plain_token: &str) {
     let (_, granted) = login_as(api, host, &json!({"role": "supervisor", "auto_answer": true}));
     let (_, scoped) = login_as(api, host, &json!({"role": "supervisor", "client": "acme", "auto_answer": true}));
     let call = phones.desks[0].call(phones.server, "1002");
     phones.ringing("1002");
-    let live = api.list("/v1/calls").expect("calls").pop().expect("a call");
+    let active_call = api.list("/v1/calls").expect("calls").pop().expect("a call");
     let answer =
-        json!({"id": "a", "type": "call_leg", "call": live["id"], "leg": live["legs"][1]["id"], "action": "answer"});
+        json!({"id": "a", "type": "call_leg", "call": active_call["id"], "leg": active_call["legs"][1]["id"], "action": "answer"});
     let dial = json!({"id": "d", "type": "call_dial", "extension": "1002", "to": "4000", "auto_answer": true});
     let check = |command: &serde_json::Value| {
-        for (token, expected) in [(plain, 403), (scoped.as_str(), 403), (granted.as_str(), 200)] {
+        for (token, expected) in [(plain_token, 403), (scoped.as_str(), 403), (granted.as_str(), 200)] {
             let response = api.with_token(token).post("/v1/commands", command).expect("a response");
             assert_eq!(response.status, expected, "{command}: {}", response.json);
         }

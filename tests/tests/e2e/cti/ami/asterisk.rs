@@ -7,7 +7,7 @@ use std::net::SocketAddr;
 use strowger_tests::asterisk::Asterisk;
 use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::programs::fixture;
-use strowger_tests::unpacked::Unpacked;
+use strowger_tests::unpacked::DebPackage;
 
 use super::client::{Client, LIBRARIES, Message};
 use super::{CALLER, Phones, dialplan, follower, headers, start};
@@ -31,11 +31,11 @@ const ORDERED: [(&str, &str); 14] = [
 ];
 
 #[test]
-fn calls_match_asterisks_trace() {
+fn ami_events_match_the_asterisk_trace() {
     let cluster = start();
     let phones = Phones::of(&cluster);
     let mut client = Client::login(follower(&cluster), cluster.token());
-    let mut seen = compare("Strowger", &mut client, &phones);
+    let mut messages = check_trace("Strowger", &mut client, &phones);
     let log = eventually(DEADLINE, "REMOVEMEMBER is logged", || {
         Some(cluster.command(&["queue", "log", "--from", "yesterday"]).1).filter(|log| log.contains("REMOVEMEMBER"))
     });
@@ -60,16 +60,16 @@ fn calls_match_asterisks_trace() {
         "main|PJSIP/1001|REMOVEMEMBER|",
     ];
     assert_eq!(events.collect::<Vec<_>>(), expected, "{log}");
-    seen.extend(remaining_events(&mut client, &phones));
-    headers::check_strowger(&seen);
-    dialplan::contexts(follower(&cluster), cluster.token(), &phones);
+    messages.extend(remaining_events(&mut client, &phones));
+    headers::check_strowger(&messages);
+    dialplan::check_contexts(follower(&cluster), cluster.token(), &phones);
     assert!(cluster.panics().is_empty());
 }
 
 #[test]
 #[ignore = "make test-long PART=interop"]
-fn libraries_see_the_same_on_both() {
-    let package = Unpacked::new("asterisk").expect("Asterisk");
+fn ami_libraries_get_identical_traces_from_asterisk_and_strowger() {
+    let package = DebPackage::new("asterisk").expect("Asterisk");
     super::install_libraries();
     let cluster = start();
     let _asterisk = start_asterisk(package);
@@ -79,7 +79,7 @@ fn libraries_see_the_same_on_both() {
     {
         phones.register(server);
         for library in LIBRARIES {
-            compare(&format!("{name} with {}", library.1), &mut Client::library(library, server.ip(), secret), &phones);
+            check_trace(&format!("{name} with {}", library.1), &mut Client::library(library, server.ip(), secret), &phones);
         }
     }
 }
@@ -87,18 +87,18 @@ fn libraries_see_the_same_on_both() {
 #[test]
 #[ignore = "make test-long PART=interop"]
 fn asterisk_sends_the_recorded_headers() {
-    let package = Unpacked::new("asterisk").expect("Asterisk");
+    let package = DebPackage::new("asterisk").expect("Asterisk");
     let cluster = start();
     let _asterisk = start_asterisk(package);
     let mut phones = Phones::of(&cluster);
     phones.register(SocketAddr::from(([127, 0, 0, 52], 5060)));
     let mut client = Client::login(phones.server.ip(), "secret");
-    let mut seen = compare("Asterisk", &mut client, &phones);
-    seen.extend(remaining_events(&mut client, &phones));
-    headers::check_asterisk(&seen);
+    let mut messages = check_trace("Asterisk", &mut client, &phones);
+    messages.extend(remaining_events(&mut client, &phones));
+    headers::check_asterisk(&messages);
 }
 
-fn start_asterisk(package: Unpacked) -> Asterisk {
+fn start_asterisk(package: DebPackage) -> Asterisk {
     let files = ["manager.conf", "queues.conf", "extensions.conf", "pjsip.conf"].map(|name| (name, read(name)));
     let asterisk = Asterisk::start_quiet(package, &files);
     asterisk.command("module load res_pjsip_refer.so");
@@ -112,7 +112,7 @@ pub fn read(name: &str) -> String {
 type Scenario = fn(&mut Client, &Phones);
 
 /// Runs every scenario, compares the result with `trace.txt`, and returns all messages received.
-fn compare(name: &str, client: &mut Client, phones: &Phones) -> Vec<Message> {
+fn check_trace(name: &str, client: &mut Client, phones: &Phones) -> Vec<Message> {
     let scenarios: [(&str, Scenario); 9] = [
         ("inbound, redirected", inbound),
         ("missed", missed),
@@ -124,21 +124,21 @@ fn compare(name: &str, client: &mut Client, phones: &Phones) -> Vec<Message> {
         ("transferred", transferred),
         ("pause", pause),
     ];
-    let (mut seen, mut log) = (String::new(), Vec::new());
+    let (mut actual, mut log) = (String::new(), Vec::new());
     for (title, scenario) in scenarios {
-        log.extend(client.take());
+        log.extend(client.take_log());
         scenario(client, phones);
         await_hangups(client);
-        let _ = write!(seen, "# {title}\n{}", trace(&client.log));
+        let _ = write!(actual, "# {title}\n{}", trace(&client.log));
     }
-    assert!(seen == read("trace.txt"), "{name} differs from trace.txt:\n{seen}");
-    log.extend(client.take());
+    assert!(actual == read("trace.txt"), "{name} differs from trace.txt:\n{actual}");
+    log.extend(client.take_log());
     log
 }
 
 fn await_hangups(client: &mut Client) {
-    let new = client.log.iter().filter(|message| header(message, "event") == "Newchannel");
-    for _ in 0..new.count() {
+    let new_channels = client.log.iter().filter(|message| header(message, "event") == "Newchannel");
+    for _ in 0..new_channels.count() {
         client.event("Hangup");
     }
 }
@@ -158,23 +158,23 @@ fn remaining_events(client: &mut Client, phones: &Phones) -> Vec<Message> {
     let second = phones.desks[0].call(phones.server, "1002");
     phones.answer(client, "1002");
     assert!(second.answered(DEADLINE));
-    assert_eq!(first.refer_to(&second), Some(202));
+    assert_eq!(first.refer_replacing(&second), Some(202));
     client.event("AttendedTransfer");
     first.hang_up();
     call.hang_up();
     await_hangups(client);
-    let mut log = client.take();
+    let mut log = client.take_log();
 
     client.ok("QueueAdd Queue=main Interface=PJSIP/1001");
     let call = phones.carrier.call(phones.server, "4000");
     assert!(call.answered(DEADLINE));
     let offer = phones.ringing("1001");
     client.ok("QueuePause Interface=PJSIP/1001 Paused=true Reason=lunch");
-    offer.refuse(486);
+    offer.reject(486);
     client.event("AgentRingNoAnswer");
     call.hang_up();
     await_hangups(client);
-    log.extend(client.take());
+    log.extend(client.take_log());
     log
 }
 
@@ -217,16 +217,16 @@ fn refused(client: &mut Client, phones: &Phones) {
         let call = phones.carrier.call(phones.server, "1002");
         let ringing = phones.ringing("1002");
         client.event("DialState");
-        ringing.refuse(status);
+        ringing.reject(status);
         assert!(call.ended(DEADLINE).is_some());
     }
 }
 
 fn originated(client: &mut Client, phones: &Phones) {
     client.send("Originate Channel=PJSIP/1001 Exten=0305550 Context=from-internal Priority=1 CallerID=1001 Async=true Account=lead-17 Variable=LEAD=crm-7|x");
-    let own = phones.ringing("1001");
+    let agent_leg = phones.ringing("1001");
     client.event("Newstate channelstate=5");
-    own.answer();
+    agent_leg.answer();
     client.response();
     let result = client.event("OriginateResponse response=Success reason=4");
     assert_eq!(phones.answer(client, "carrier")["linkedid"], result["uniqueid"]);
@@ -283,7 +283,7 @@ fn header<'m>(message: &'m Message, name: &str) -> &'m str {
 /// Asterisk runs a thread per channel, so state, bridge and hangup events have no fixed order across channels.
 pub fn trace(log: &[Message]) -> String {
     let channels: Vec<&Message> = log.iter().filter(|message| header(message, "event") == "Newchannel").collect();
-    let alias = |value: &str| match channels.iter().position(|new| new["channel"] == value || new["uniqueid"] == value)
+    let alias = |value: &str| match channels.iter().position(|channel| channel["channel"] == value || channel["uniqueid"] == value)
     {
         Some(index) => format!("{}#{index}", value.rsplit_once('-').unwrap_or_default().0),
         None => value.to_owned(),
@@ -298,14 +298,14 @@ pub fn trace(log: &[Message]) -> String {
             let _ = writeln!(text, "{event} {}", values.join(" "));
         }
     }
-    for new in &channels {
-        let own: Vec<&Message> = log.iter().filter(|message| message.get("channel") == new.get("channel")).collect();
-        let steps: Vec<String> = own.iter().copied().filter_map(step).collect();
-        let details: BTreeSet<String> = own.iter().copied().filter_map(detail).collect();
+    for channel in &channels {
+        let channel_events: Vec<&Message> = log.iter().filter(|message| message.get("channel") == channel.get("channel")).collect();
+        let steps: Vec<String> = channel_events.iter().copied().filter_map(lifecycle_step).collect();
+        let details: BTreeSet<String> = channel_events.iter().copied().filter_map(unordered_detail).collect();
         let _ = writeln!(
             text,
             "{}: {}; {}",
-            alias(new["channel"].as_str()),
+            alias(channel["channel"].as_str()),
             steps.join(", "),
             Vec::from_iter(details).join(", ")
         );
@@ -316,7 +316,7 @@ pub fn trace(log: &[Message]) -> String {
     text
 }
 
-fn step(message: &Message) -> Option<String> {
+fn lifecycle_step(message: &Message) -> Option<String> {
     match header(message, "event") {
         "Newstate" => Some(message["channelstatedesc"].clone()),
         event @ ("BridgeEnter" | "BridgeLeave" | "AgentConnect" | "HangupRequest") => Some(event.to_owned()),
@@ -326,13 +326,13 @@ fn step(message: &Message) -> Option<String> {
 }
 
 /// Asterisk repeats these, and sends them in no fixed order.
-fn detail(message: &Message) -> Option<String> {
-    let [event, variable, value, own, peer] =
+fn unordered_detail(message: &Message) -> Option<String> {
+    let [event, variable, value, caller_id, connected_line] =
         ["event", "variable", "value", "calleridnum", "connectedlinenum"].map(|name| header(message, name));
     match (event, variable) {
         // Only Asterisk shows an Originate's `CallerID` as the connected line.
-        ("NewConnectedLine", _) if peer != own => Some(format!("{event} {peer}")),
-        ("NewCallerid", _) => Some(format!("{event} {own}")),
+        ("NewConnectedLine", _) if connected_line != caller_id => Some(format!("{event} {connected_line}")),
+        ("NewCallerid", _) => Some(format!("{event} {caller_id}")),
         ("NewAccountCode", _) => Some(format!("{event} {}", header(message, "accountcode"))),
         ("DialState" | "SoftHangupRequest", _) => Some(event.to_owned()),
         ("VarSet", "DIALSTATUS" | "ABANDONED") if value != "-" => Some(format!("{variable}={value}")),

@@ -8,7 +8,7 @@ use strowger_tests::poll::{DEADLINE, eventually};
 
 use super::client::Client;
 use super::{Phones, login_as, start};
-use crate::media::mixes::hears_only;
+use crate::media::mixes::assert_only_tones;
 
 const DID: &str = "+4930555010";
 
@@ -24,7 +24,7 @@ fn connectors_place_and_control_calls() {
     wait_for_idle(&api, &mut crm);
     customer_first_and_redirect(&phones, &mut crm);
     wait_for_idle(&api, &mut crm);
-    rest(&cluster, &phones, &api);
+    rest_call_control(&cluster, &phones, &api);
     wait_for_idle(&api, &mut crm);
     crm.send("Originate Channel=PJSIP/1001 Exten=4000");
     crm.send("Logoff");
@@ -36,7 +36,7 @@ fn connectors_place_and_control_calls() {
 fn wait_for_idle(api: &Api, crm: &mut Client) {
     eventually(DEADLINE, "all calls have ended", || api.list("/v1/calls").filter(Vec::is_empty));
     crm.ok("Ping");
-    crm.take();
+    crm.take_log();
 }
 
 fn wait_for_digits(call: &Call, digits: &str) {
@@ -58,7 +58,7 @@ fn hints_and_spying(cluster: &Cluster, phones: &Phones, crm: &mut Client) {
         crm.log
             .iter()
             .position(|event| {
-                event.get("uniqueid").is_some_and(|id| id == "crm-1") && event.get(name).is_some_and(|own| own == value)
+                event.get("uniqueid").is_some_and(|id| id == "crm-1") && event.get(name).is_some_and(|actual| actual == value)
             })
             .expect(value)
     };
@@ -75,12 +75,12 @@ fn hints_and_spying(cluster: &Cluster, phones: &Phones, crm: &mut Client) {
     let spy = supervisor.incoming(0, DEADLINE).expect("the supervisor's phone rings");
     spy.answer();
     crm.event("OriginateResponse response=Success application=ChanSpy");
-    hears_only(&spy, &[440, 620], &[800]);
+    assert_only_tones(&spy, &[440, 620], &[800]);
     crm.ok("Originate Channel=PJSIP/1003 Application=ChanSpy Data=PJSIP/1001,qw");
-    hears_only(&agent, &[440, 800], &[620]);
-    hears_only(&customer, &[620], &[800]);
+    assert_only_tones(&agent, &[440, 800], &[620]);
+    assert_only_tones(&customer, &[620], &[800]);
     crm.ok("Ping");
-    crm.take();
+    crm.take_log();
     crm.ok("Originate Channel=PJSIP/1003 Application=ChanSpy Data=PJSIP/1001,qB");
     assert!(!crm.event("DialBegin destchannel=PJSIP/1003").contains_key("channel"));
     assert_eq!(crm.ok("Getvar Channel=crm-1 Variable=DIALSTATUS")["value"], "ANSWER");
@@ -92,7 +92,7 @@ fn hints_and_spying(cluster: &Cluster, phones: &Phones, crm: &mut Client) {
 
 fn customer_first_and_redirect(phones: &Phones, crm: &mut Client) {
     crm.ok("Originate Channel=PJSIP/030123456@carrier Exten=1001 Async=true");
-    phones.ringing("carrier").refuse(486);
+    phones.ringing("carrier").reject(486);
     crm.event("OriginateResponse response=Failure reason=5");
     crm.ok(&format!(
         "Originate Channel=Local/030123456@from-internal Application=Queue Data=main Async=true CallerID={DID}"
@@ -107,15 +107,15 @@ fn customer_first_and_redirect(phones: &Phones, crm: &mut Client) {
     crm.ok(&format!("Redirect Channel={channel} Exten=1002"));
     assert!(first.ended(DEADLINE).is_some());
     phones.answer(crm, "1002");
-    eventually(DEADLINE, "audio flows", || customer.audio().hears(620).then_some(()));
+    eventually(DEADLINE, "audio flows", || customer.audio().detects_tone(620).then_some(()));
     customer.hang_up();
 }
 
-fn rest(cluster: &Cluster, phones: &Phones, api: &Api) {
+fn rest_call_control(cluster: &Cluster, phones: &Phones, api: &Api) {
     let post = |path: &str, body: Value, status| {
-        let answer = api.post(&format!("/v1/calls{path}"), &body).expect("a response");
-        assert_eq!(answer.status, status, "{path}: {}", answer.json);
-        answer.json
+        let response = api.post(&format!("/v1/calls{path}"), &body).expect("a response");
+        assert_eq!(response.status, status, "{path}: {}", response.json);
+        response.json
     };
     let dial =
         |caller_id: &str| json!({"from": "1001", "to": "030123456", "customer_first": true, "caller_id": caller_id});
@@ -128,12 +128,12 @@ fn rest(cluster: &Cluster, phones: &Phones, api: &Api) {
     let agent = phones.ringing("1001");
     agent.answer();
     eventually(DEADLINE, "audio flows both ways", || {
-        (customer.audio().hears(620) && agent.audio().hears(440)).then_some(())
+        (customer.audio().detects_tone(620) && agent.audio().detects_tone(440)).then_some(())
     });
     post(&format!("/{id}/dtmf"), json!({"digits": "1x"}), 400);
     post(&format!("/{id}/dtmf"), json!({"digits": "11w#"}), 200);
-    let (code, _, errors) = cluster.command(&["call", "dtmf", id, "9"]);
-    assert_eq!(code, 0, "{errors}");
+    let (code, _, stderr) = cluster.command(&["call", "dtmf", id, "9"]);
+    assert_eq!(code, 0, "{stderr}");
     wait_for_digits(&customer, "11#9");
     post(&format!("/{id}/hold"), json!({}), 200);
     post(&format!("/{id}/resume"), json!({}), 200);

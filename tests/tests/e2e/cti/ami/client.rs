@@ -21,7 +21,7 @@ pub struct Client {
     input: Receiver<Message>,
     child: Option<Child>,
     /// Messages that no wait has matched yet.
-    unclaimed: Vec<Message>,
+    unmatched: Vec<Message>,
     /// Everything received.
     pub log: Vec<Message>,
 }
@@ -40,7 +40,7 @@ impl Client {
                 }
             }
         });
-        Self { output: Box::new(stream), input, child: None, unclaimed: Vec::new(), log: Vec::new() }
+        Self { output: Box::new(stream), input, child: None, unmatched: Vec::new(), log: Vec::new() }
     }
 
     pub fn login(host: IpAddr, secret: &str) -> Self {
@@ -73,7 +73,7 @@ impl Client {
             }
         });
         let output = Box::new(child.stdin.take().expect("piped"));
-        let mut client = Self { output, input, child: Some(child), unclaimed: Vec::new(), log: Vec::new() };
+        let mut client = Self { output, input, child: Some(child), unmatched: Vec::new(), log: Vec::new() };
         client.event("FullyBooted");
         client
     }
@@ -89,7 +89,7 @@ impl Client {
     }
 
     pub fn response(&mut self) -> Message {
-        self.wait("a response", |message| !message.contains_key("event"))
+        self.wait_for("a response", |message| !message.contains_key("event"))
     }
 
     pub fn ok(&mut self, action: &str) -> Message {
@@ -109,13 +109,13 @@ impl Client {
     pub fn list(&mut self, action: &str) -> Vec<Message> {
         let response = self.ok(&format!("{action}{}", if self.child.is_some() { "" } else { " ActionID=list" }));
         let items =
-            std::iter::repeat_with(|| self.wait(action, |message| message.get("actionid") == response.get("actionid")));
+            std::iter::repeat_with(|| self.wait_for(action, |message| message.get("actionid") == response.get("actionid")));
         items.take_while(|item| !item.contains_key("eventlist")).collect()
     }
 
     /// Waits for `Event header=prefix …`.
     pub fn event(&mut self, pattern: &str) -> Message {
-        self.wait(pattern, |message| {
+        self.wait_for(pattern, |message| {
             pattern.split(' ').all(|word| match word.split_once('=') {
                 Some((name, prefix)) => message.get(name).is_some_and(|value| value.starts_with(prefix)),
                 None => message.get("event").is_some_and(|event| event == word),
@@ -124,8 +124,8 @@ impl Client {
     }
 
     /// Takes the log and discards unmatched events.
-    pub fn take(&mut self) -> Vec<Message> {
-        self.unclaimed.clear();
+    pub fn take_log(&mut self) -> Vec<Message> {
+        self.unmatched.clear();
         std::mem::take(&mut self.log)
     }
 
@@ -138,17 +138,17 @@ impl Client {
         }
     }
 
-    fn wait(&mut self, what: &str, matches: impl Fn(&Message) -> bool) -> Message {
+    fn wait_for(&mut self, what: &str, matches: impl Fn(&Message) -> bool) -> Message {
         loop {
-            if let Some(index) = self.unclaimed.iter().position(&matches) {
-                return self.unclaimed.remove(index);
+            if let Some(index) = self.unmatched.iter().position(&matches) {
+                return self.unmatched.remove(index);
             }
             let message = self
                 .input
                 .recv_timeout(DEADLINE)
                 .unwrap_or_else(|error| panic!("{what}: {error}\n{}", super::asterisk::trace(&self.log)));
             self.log.push(message.clone());
-            self.unclaimed.push(message);
+            self.unmatched.push(message);
         }
     }
 }

@@ -6,7 +6,7 @@ use super::Phones;
 use super::client::Client;
 
 /// Two connectors with the same token and filter see the same calls, each with its own contexts.
-pub fn contexts(host: IpAddr, token: &str, phones: &Phones) {
+pub fn check_contexts(host: IpAddr, token: &str, phones: &Phones) {
     let [mut plain, mut freepbx] = ["crm", "crm+freepbx"].map(|user| {
         let mut client = Client::connect(host);
         client.ok(&format!("Login Username={user} Secret={token}"));

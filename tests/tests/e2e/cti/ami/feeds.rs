@@ -11,19 +11,19 @@ use strowger_tests::process::Process;
 use super::Phones;
 
 #[test]
-fn exports_append_in_order_and_hep_joins_the_legs() {
+fn queue_log_exports_in_order_and_hep_correlates_legs() {
     let mut collector = None;
-    let cluster = Cluster::sized_in(1, "ami.toml", |_| {
+    let cluster = Cluster::sized_with_env(1, "ami.toml", |_| {
         let socket = collector.insert(UdpSocket::bind("127.0.0.1:0").expect("a free port"));
         vec![("STROWGER__LOG__HEP".to_owned(), socket.local_addr().expect("bound").to_string())]
     });
     let run = |line: &str| {
-        let (code, out, error) = cluster.command(&line.split(' ').collect::<Vec<_>>());
-        assert_eq!(code, 0, "{line}: {error}");
+        let (code, out, stderr) = cluster.command(&line.split(' ').collect::<Vec<_>>());
+        assert_eq!(code, 0, "{line}: {stderr}");
         out
     };
-    let log_with = |words: &str| {
-        eventually(DEADLINE, words, || Some(run("queue log --from yesterday")).filter(|log| log.contains(words)))
+    let wait_for_log = |needle: &str| {
+        eventually(DEADLINE, needle, || Some(run("queue log --from yesterday")).filter(|log| log.contains(needle)))
     };
     let mut follow = cluster.client();
     follow.args(["queue", "log", "--follow", "--from", "yesterday"]);
@@ -32,23 +32,23 @@ fn exports_append_in_order_and_hep_joins_the_legs() {
     let phones = Phones::of(&cluster);
     run("site set agent.ann.name=Ann");
     run("agent sign-in ann");
-    let long = phones.carrier.call(phones.server, "4000");
+    let long_call = phones.carrier.call(phones.server, "4000");
     phones.ringing("1001").answer();
-    log_with("CONNECT");
+    wait_for_log("CONNECT");
     legs_share_a_correlation_id(&collector.expect("bound"));
-    let short = phones.carrier.call(phones.server, "4000");
-    assert!(short.answered(DEADLINE));
-    short.hang_up();
-    log_with("ABANDON");
-    let cut = Timestamp::now();
-    let first = run(&format!("queue log --from yesterday --to {cut}"));
-    long.hang_up();
-    let whole = log_with("COMPLETECALLER");
+    let short_call = phones.carrier.call(phones.server, "4000");
+    assert!(short_call.answered(DEADLINE));
+    short_call.hang_up();
+    wait_for_log("ABANDON");
+    let cutoff = Timestamp::now();
+    let first = run(&format!("queue log --from yesterday --to {cutoff}"));
+    long_call.hang_up();
+    let full_log = wait_for_log("COMPLETECALLER");
 
-    assert_eq!(first + &run(&format!("queue log --from {cut}")), whole);
-    assert!(run(&format!("queue log --from {cut} --whole-calls --names")).contains("|Ann|CONNECT|"));
+    assert_eq!(first + &run(&format!("queue log --from {cutoff}")), full_log);
+    assert!(run(&format!("queue log --from {cutoff} --whole-calls --names")).contains("|Ann|CONNECT|"));
     // The follower's stderr notices arrive on the same channel, so skip lines without a `|`.
-    for line in whole.lines() {
+    for line in full_log.lines() {
         let followed = follower.wait_for_line(line, |printed| printed.contains('|').then(|| printed.to_owned()));
         assert_eq!(followed, line);
     }

@@ -26,19 +26,19 @@ const BLOCKS: [(&str, &str); 2] = [
 type HeaderSets = BTreeMap<String, BTreeSet<String>>;
 
 pub fn check_asterisk(log: &[Message]) {
-    let (mut seen, unsent) = (header_sets(log), section("Events that are not sent"));
-    seen.retain(|event, _| !mentions(&unsent, event));
+    let (mut actual, unsent) = (header_sets(log), section("Events that are not sent"));
+    actual.retain(|event, _| !mentions(&unsent, event));
     let lines: Vec<String> =
-        seen.iter().map(|(event, names)| format!("{event} {}", Vec::from_iter(names.clone()).join(" "))).collect();
-    assert!(seen == recorded(), "Asterisk differs from headers.txt:\n{}", lines.join("\n"));
+        actual.iter().map(|(event, names)| format!("{event} {}", Vec::from_iter(names.clone()).join(" "))).collect();
+    assert!(actual == recorded(), "Asterisk differs from headers.txt:\n{}", lines.join("\n"));
 }
 
 pub fn check_strowger(log: &[Message]) {
-    let (seen, expected) = (header_sets(log), recorded());
-    assert_eq!(Vec::from_iter(seen.keys()), Vec::from_iter(expected.keys()));
-    assert!(seen["QueueMember"].contains("ringinuse"));
+    let (actual, expected) = (header_sets(log), recorded());
+    assert_eq!(Vec::from_iter(actual.keys()), Vec::from_iter(expected.keys()));
+    assert!(actual["QueueMember"].contains("ringinuse"));
     let (table, mut undocumented) = (section("Headers"), Vec::new());
-    for (event, names) in &seen {
+    for (event, names) in &actual {
         for name in names.symmetric_difference(&expected[event]) {
             if !table.lines().any(|row| mentions(row, event) && mentions(row, name.trim_end_matches('?'))) {
                 undocumented.push((event, name));

@@ -19,20 +19,20 @@ impl<T: Read + Write> Stream for T {}
 pub struct Client {
     pub stream: Box<dyn Stream>,
     events: VecDeque<String>,
-    invoke: u32,
+    invoke_id: u32,
 }
 
 impl Client {
     /// Connects over TCP, or over TLS if a CA file is given.
-    pub fn connect(host: IpAddr, authority: Option<&Path>) -> Self {
-        let port: u16 = if authority.is_some() { 4722 } else { 4721 };
+    pub fn connect(host: IpAddr, ca_file: Option<&Path>) -> Self {
+        let port: u16 = if ca_file.is_some() { 4722 } else { 4721 };
         let socket = eventually(DEADLINE, "the CSTA port is open", || TcpStream::connect((host, port)).ok());
         socket.set_read_timeout(Some(DEADLINE)).expect("a timeout");
-        let stream: Box<dyn Stream> = match authority {
+        let stream: Box<dyn Stream> = match ca_file {
             None => Box::new(socket),
-            Some(authority) => {
+            Some(ca_file) => {
                 let mut roots = RootCertStore::empty();
-                roots.add(CertificateDer::from_pem_file(authority).expect("PEM")).expect("a CA");
+                roots.add(CertificateDer::from_pem_file(ca_file).expect("PEM")).expect("a CA");
                 let config = ClientConfig::builder_with_provider(Arc::new(crypto::ring::default_provider()))
                     .with_safe_default_protocol_versions()
                     .expect("TLS versions")
@@ -42,7 +42,7 @@ impl Client {
                 Box::new(StreamOwned::new(tls, socket))
             }
         };
-        Self { stream, events: VecDeque::new(), invoke: 0 }
+        Self { stream, events: VecDeque::new(), invoke_id: 0 }
     }
 
     /// A session with one monitor.
@@ -60,22 +60,22 @@ impl Client {
 
     /// Returns the invoke ID.
     fn write(&mut self, document: &str) -> String {
-        self.invoke += 1;
-        let invoke = format!("{:04}", self.invoke);
+        self.invoke_id += 1;
+        let invoke_id = format!("{:04}", self.invoke_id);
         let length = u32::try_from(document.len() + 8).expect("the length fits in u32").to_be_bytes();
-        let frame = [&length[..], invoke.as_bytes(), document.as_bytes()].concat();
+        let frame = [&length[..], invoke_id.as_bytes(), document.as_bytes()].concat();
         self.stream.write_all(&frame).expect("connected");
-        invoke
+        invoke_id
     }
 
     /// Sends a document, and returns the response.
     pub fn send(&mut self, document: &str) -> String {
-        let invoke = self.write(document);
+        let invoke_id = self.write(document);
         loop {
             match self.read() {
                 (id, event) if id == "9999" => self.events.push_back(event),
                 (id, response) => {
-                    assert_eq!(id, invoke);
+                    assert_eq!(id, invoke_id);
                     return response;
                 }
             }
@@ -97,16 +97,16 @@ impl Client {
 
     /// Asserts the next events, each as its name, subject device and local connection state. Returns them as XML.
     #[track_caller]
-    pub fn sees(&mut self, expected: &str) -> String {
+    pub fn expect_events(&mut self, expected: &str) -> String {
         let mut documents = String::new();
         for expected in expected.split(", ") {
             let event = self.events.pop_front().unwrap_or_else(|| self.read().1);
-            let words = [
+            let fields = [
                 root(&event).trim_end_matches("Event"),
                 text(&event, "deviceIdentifier"),
                 text(&event, "localConnectionInfo"),
             ];
-            assert_eq!(words.join(" ").trim(), expected, "{event}");
+            assert_eq!(fields.join(" ").trim(), expected, "{event}");
             documents.push_str(&event);
         }
         documents

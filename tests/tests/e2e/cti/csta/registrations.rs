@@ -32,36 +32,36 @@ fn call_monitors_follow_a_queue_call_to_its_end() {
     let state = client.ok("GetAgentState", &tag("device", "1001"));
     assert_eq!(text(&state, "agentState"), "agentWorkingAfterCall");
     let outgoing = caller.call(cluster.service(0), "4008");
-    client.sees("Queued queue:acme");
+    client.expect_events("Queued queue:acme");
     set_state(&mut client, "1001", "ready");
-    let delivered = client.sees("Delivered 1001");
+    let delivered = client.expect_events("Delivered 1001");
     assert_eq!(text(&delivered, "numberDialed"), "queue:acme");
     assert_eq!(text(&delivered, "acdGroup"), "queue:acme");
-    client.sees("Established 1001, Diverted queue:acme");
+    client.expect_events("Established 1001, Diverted queue:acme");
 
-    let at_agent = |name| connection(name, text(&delivered, "callID"), "1001");
-    let linkage = client.ok("GetCallLinkageData", &at_agent("call"));
+    let agent_connection = |name| connection(name, text(&delivered, "callID"), "1001");
+    let linkage = client.ok("GetCallLinkageData", &agent_connection("call"));
     assert!(linkage.contains("<callLinkageData><globalCallData xmlns=\"http://www.ecma"));
     for queue in ["4009", "queue:zeta"] {
-        let consult = at_agent("existingCall") + &tag("consultedDevice", queue);
+        let consult = agent_connection("existingCall") + &tag("consultedDevice", queue);
         client.fails("ConsultationCall", &consult, "requestIncompatibleWithCalledDevice");
     }
     let pending = set_state(&mut client, "1001", "workingAfterCall");
     assert_eq!(text(&pending, "pendingAgentState"), "agentWorkingAfterCall");
 
-    let mut single = session(&cluster, cluster.token());
-    single.ok("MonitorStart", &tag("monitorObject", &at_agent("callObject")));
-    client.ok("HoldCall", &at_agent("callToBeHeld"));
+    let mut call_monitor = session(&cluster, cluster.token());
+    call_monitor.ok("MonitorStart", &tag("monitorObject", &agent_connection("callObject")));
+    client.ok("HoldCall", &agent_connection("callToBeHeld"));
     outgoing.hang_up();
-    for client in [&mut client, &mut single] {
-        client.sees("Held 1001, ConnectionCleared 1003, ConnectionCleared 1001, CallCleared");
+    for client in [&mut client, &mut call_monitor] {
+        client.expect_events("Held 1001, ConnectionCleared 1003, ConnectionCleared 1001, CallCleared");
     }
-    single.sees("MonitorStop");
+    call_monitor.expect_events("MonitorStop");
 }
 
 #[test]
 #[ignore = "make test-long PART=scenarios"]
-fn an_application_routes_queue_calls() {
+fn application_routes_queue_calls() {
     let cluster = start(1);
     let [agent, caller, expert] = [2, 3, 4].map(|number| phone(&cluster, number));
     agent.set_policy(Policy::Ring);
@@ -77,7 +77,7 @@ fn an_application_routes_queue_calls() {
     let registered = client.ok("RouteRegister", &register);
     let request = |client: &mut Client| {
         let call = caller.call(cluster.service(0), "4009");
-        let request = client.sees("RouteRequest 4009");
+        let request = client.expect_events("RouteRequest 4009");
         (call, tag("crossRefIdentifier", text(&request, "crossRefIdentifier")))
     };
 
@@ -85,13 +85,13 @@ fn an_application_routes_queue_calls() {
     let select = |to| dialog.clone() + &tag("routeSelected", to) + &tag("routeUsedReq", "true");
     client.fails("RouteSelect", &select("5555"), "invalidObjectState");
     client.notify("RouteSelect", &select("1004"));
-    client.sees("RouteUsed 1004, RouteEnd");
+    client.expect_events("RouteUsed 1004, RouteEnd");
     expert.incoming(0, DEADLINE).expect("the routed call");
     client.fails("RouteSelect", &select("1004"), "invalidRouteingCrossRefID");
     call.hang_up();
 
     request(&mut client).0.hang_up();
-    client.sees("RouteEnd");
+    client.expect_events("RouteEnd");
     assert!(agent.calls().is_empty());
 
     let (_call, dialog) = request(&mut client);
@@ -108,14 +108,14 @@ fn system_status_follows_the_quorum() {
     let mut cluster = start(3);
     let mut client = session(&cluster, cluster.token());
     let registered = client.ok("SystemRegister", &tag("requestTypes", &tag("systemStatus", "true")));
-    let own = cluster.holder(cluster.service(0));
-    let others = [own % 3 + 1, (own + 1) % 3 + 1];
+    let connected_node = cluster.holder(cluster.service(0));
+    let others = [connected_node % 3 + 1, (connected_node + 1) % 3 + 1];
     for node in others {
         cluster.kill(node);
     }
-    assert_eq!(text(&client.sees("SystemStatus"), "systemStatus"), "disabled");
+    assert_eq!(text(&client.expect_events("SystemStatus"), "systemStatus"), "disabled");
     client.notify("SystemStatusResponse", "");
     cluster.restart(others[0]);
-    assert_eq!(text(&client.sees("SystemStatus"), "systemStatus"), "normal");
+    assert_eq!(text(&client.expect_events("SystemStatus"), "systemStatus"), "normal");
     client.ok("SystemRegisterCancel", &tag("sysStatRegisterID", text(&registered, "sysStatRegisterID")));
 }

@@ -9,7 +9,7 @@ use strowger_tests::cluster::{Cluster, node_number};
 use strowger_tests::poll::{DEADLINE, eventually};
 
 use super::{LATENCY, await_true};
-use crate::desktop::shift::{await_state, hear_each_other, page, start_softphone};
+use crate::desktop::shift::{await_state, wait_for_two_way_audio, open_desktop, start_softphone};
 
 fn only_call(cluster: &Cluster) -> Value {
     eventually(DEADLINE, "one call", || cluster.any_api().list("/v1/calls").filter(|calls| calls.len() == 1)?.pop())
@@ -31,44 +31,44 @@ fn call_survives_reloads_and_moves_between_tabs() {
         password: &cluster.password("1004"),
         transport: "udp",
         tone_hz: 440,
-        answers: false,
+        auto_answer: false,
     });
-    assert!(caller.registers(DEADLINE), "{}", caller.log());
-    let mut first = page(&cluster, &chromium);
+    assert!(caller.wait_registered(DEADLINE), "{}", caller.log());
+    let mut first = open_desktop(&cluster, &chromium);
     start_softphone(&mut first);
     first.shortcut("i");
     await_state(&mut first, "Ready");
     let mut second = first.new_tab();
-    let url = first.run("`${location.href}#token=${sessionStorage.token}`");
+    let url = first.eval("`${location.href}#token=${sessionStorage.token}`");
     second.open(url.as_str().expect("a URL"));
-    second.shows(DEADLINE, "Use here");
+    second.wait_for_text(DEADLINE, "Use here");
     second.assert_accessible("second-tab");
 
     caller.dial(&format!("sip:4008@{}", cluster.service(1).ip()));
-    first.shows_in(DEADLINE, "#phone-state", "ringing");
+    first.wait_for_text_in(DEADLINE, "#phone-state", "ringing");
     first.click("#do-answer");
-    hear_each_other(&mut first, &caller);
+    wait_for_two_way_audio(&mut first, &caller);
     let call = only_call(&cluster);
     first.click("#do-mute");
     first.click("#do-hold");
-    first.shows(DEADLINE, "Resume");
+    first.wait_for_text(DEADLINE, "Resume");
     first.reload();
-    first.shows_in(DEADLINE, "#phone-state", "on call");
+    first.wait_for_text_in(DEADLINE, "#phone-state", "on call");
     first.click("#do-unmute");
     first.click("#do-resume");
-    hear_each_other(&mut first, &caller);
+    wait_for_two_way_audio(&mut first, &caller);
 
     start_softphone(&mut second);
-    first.shows(DEADLINE, "Use here");
-    hear_each_other(&mut second, &caller);
+    first.wait_for_text(DEADLINE, "Use here");
+    wait_for_two_way_audio(&mut second, &caller);
     second.open("about:blank");
-    first.shows_in(DEADLINE, "#phone-state", "on call");
-    hear_each_other(&mut first, &caller);
+    first.wait_for_text_in(DEADLINE, "#phone-state", "on call");
+    wait_for_two_way_audio(&mut first, &caller);
 
     first.set_latency(LATENCY);
     first.reload();
-    first.shows_in(DEADLINE, "#phone-state", "on call");
-    hear_each_other(&mut first, &caller);
+    first.wait_for_text_in(DEADLINE, "#phone-state", "on call");
+    wait_for_two_way_audio(&mut first, &caller);
     assert_eq!(only_call(&cluster)["id"], call["id"]);
 
     first.set_latency(Duration::ZERO);
@@ -84,13 +84,13 @@ fn resumed_call_survives_failover(cluster: &mut Cluster, page: &mut Browser, cal
         "document.querySelector('#do-ready, #do-done')?.click(); document.getElementById('phone-state')?.innerText == 'ringing'",
     );
     page.click("#do-answer");
-    hear_each_other(page, caller);
+    wait_for_two_way_audio(page, caller);
     page.reload();
-    hear_each_other(page, caller);
+    wait_for_two_way_audio(page, caller);
     let owner = only_call(cluster)["node"].clone();
     cluster.kill(node_number(&owner).expect("a node"));
     eventually(DEADLINE, "the call fails over", || (only_call(cluster)["node"] != owner).then_some(()));
-    hear_each_other(page, caller);
+    wait_for_two_way_audio(page, caller);
     caller.hang_up();
-    page.shows_in(DEADLINE, "#phone-state", "ready");
+    page.wait_for_text_in(DEADLINE, "#phone-state", "ready");
 }

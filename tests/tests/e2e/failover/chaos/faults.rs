@@ -5,30 +5,30 @@ use std::fmt;
 use std::time::{Duration, Instant};
 
 use serde_json::Value;
-use strowger_tests::apart::{Apart, service};
+use strowger_tests::apart::{NetnsCluster, service};
 use strowger_tests::cluster::node_number;
-use strowger_tests::dice::Dice;
+use strowger_tests::dice::SeededRng;
 use strowger_tests::poll::eventually;
 
-use super::PATIENCE;
+use super::TIMEOUT;
 use super::load::Load;
 
 /// A pause or partition up to this long must not get a node declared down.
-const MOMENT: Duration = Duration::from_millis(200);
+const TOLERATED_OUTAGE: Duration = Duration::from_millis(200);
 /// A host that is powered off for this long must be declared down.
-const NOTICED: Duration = Duration::from_secs(3);
+const DETECTION_DEADLINE: Duration = Duration::from_secs(3);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Class {
+pub enum FaultClass {
     Kill,
     Restart,
-    Vanished,
-    Silence,
+    PowerLoss,
+    Freeze,
     ShortPause,
-    Split,
-    CutLink,
-    ShortCut,
-    OneWay,
+    Partition,
+    LinkDown,
+    ShortPartition,
+    OneWayPartition,
     Flapping,
     Resets,
     Drain,
@@ -37,19 +37,19 @@ pub enum Class {
     Reject,
 }
 
-impl Class {
+impl FaultClass {
     /// Link cuts, pauses and power losses, of which peers get no notification. A class listed twice is drawn twice as
     /// often.
     const UNANNOUNCED: [Self; 10] = [
-        Self::Vanished,
-        Self::Vanished,
-        Self::Silence,
+        Self::PowerLoss,
+        Self::PowerLoss,
+        Self::Freeze,
         Self::ShortPause,
         Self::ShortPause,
-        Self::Split,
-        Self::CutLink,
-        Self::ShortCut,
-        Self::OneWay,
+        Self::Partition,
+        Self::LinkDown,
+        Self::ShortPartition,
+        Self::OneWayPartition,
         Self::Flapping,
     ];
     const OTHERS: [Self; 7] =
@@ -63,13 +63,13 @@ impl Class {
         match self {
             Self::Kill => "kill -9",
             Self::Restart => "restart",
-            Self::Vanished => "power loss",
-            Self::Silence => "frozen host",
+            Self::PowerLoss => "power loss",
+            Self::Freeze => "frozen host",
             Self::ShortPause => "short pause",
-            Self::ShortCut => "short partition",
-            Self::Split => "split",
-            Self::CutLink => "link down",
-            Self::OneWay => "one-way partition",
+            Self::ShortPartition => "short partition",
+            Self::Partition => "split",
+            Self::LinkDown => "link down",
+            Self::OneWayPartition => "one-way partition",
             Self::Flapping => "flapping link",
             Self::Resets => "injected resets",
             Self::Drain => "drain",
@@ -82,19 +82,19 @@ impl Class {
 
 /// A fault. It is generated up front, so it does not depend on the cluster's behaviour.
 pub struct Fault {
-    class: Class,
+    class: FaultClass,
     /// The affected nodes: a minority, except for `MajorityLost`.
     nodes: Vec<u8>,
-    lasts: Duration,
+    duration: Duration,
     /// The peer node, for faults between two nodes.
-    other: u8,
+    peer: u8,
 }
 
 /// The node-down declarations that a fault allows and requires, by node ID.
 #[derive(Default)]
 pub struct Expected {
-    pub may_die: BTreeSet<u64>,
-    pub must_die: BTreeSet<u64>,
+    pub may_be_down: BTreeSet<u64>,
+    pub must_be_down: BTreeSet<u64>,
     /// A short pause or partition exceeded [`TOLERATED_OUTAGE`] because the test machine was loaded.
     pub is_overlong: bool,
 }
@@ -103,9 +103,9 @@ impl fmt::Display for Fault {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let nodes: Vec<String> = self.nodes.iter().map(u8::to_string).collect();
         let (name, nodes) = (self.class.name(), nodes.join(" and "));
-        let ms = self.lasts.as_millis();
+        let ms = self.duration.as_millis();
         match self.class {
-            Class::OneWay => write!(f, "{name}, {nodes} to {}, {ms} ms", self.other),
+            FaultClass::OneWayPartition => write!(f, "{name}, {nodes} to {}, {ms} ms", self.peer),
             _ => write!(f, "{name}, node {nodes}, {ms} ms"),
         }
     }
@@ -113,172 +113,172 @@ impl fmt::Display for Fault {
 
 impl Fault {
     /// Generates fault `number`, counted from 1. Two of three are unannounced.
-    pub fn draw(number: usize, nodes: u8, dice: &mut Dice) -> Self {
-        let class = if number.is_multiple_of(3) { *dice.pick(&Class::OTHERS) } else { *dice.pick(&Class::UNANNOUNCED) };
+    pub fn generate(number: usize, nodes: u8, rng: &mut SeededRng) -> Self {
+        let class = if number.is_multiple_of(3) { *rng.pick(&FaultClass::OTHERS) } else { *rng.pick(&FaultClass::UNANNOUNCED) };
         let minority = u64::from((nodes - 1) / 2);
         let count = match class {
-            Class::MajorityLost => minority + 1,
-            Class::OneWay | Class::ShortCut | Class::Membership | Class::Drain => 1,
-            _ => dice.between(1, minority),
+            FaultClass::MajorityLost => minority + 1,
+            FaultClass::OneWayPartition | FaultClass::ShortPartition | FaultClass::Membership | FaultClass::Drain => 1,
+            _ => rng.between(1, minority),
         };
-        let mut left: Vec<u8> = (1..=nodes).collect();
+        let mut remaining: Vec<u8> = (1..=nodes).collect();
         let mut draw = || {
-            let one = *dice.pick(&left);
-            left.retain(|other| *other != one);
-            one
+            let node = *rng.pick(&remaining);
+            remaining.retain(|other| *other != node);
+            node
         };
         let nodes: Vec<u8> = (0..count).map(|_| draw()).collect();
-        let other = draw();
+        let peer = draw();
         let ms = match class {
-            Class::Silence => dice.between(200, 6_000),
+            FaultClass::Freeze => rng.between(200, 6_000),
             // The rest of `TOLERATED_OUTAGE` is margin for waking up and for the commands that restore the link.
-            Class::ShortPause => dice.between(120, 195),
-            Class::ShortCut => dice.between(120, 180),
-            Class::Kill | Class::Vanished | Class::Membership => dice.between(200, 4_000),
-            Class::MajorityLost => dice.between(1_000, 4_000),
-            _ => dice.between(300, 5_000),
+            FaultClass::ShortPause => rng.between(120, 195),
+            FaultClass::ShortPartition => rng.between(120, 180),
+            FaultClass::Kill | FaultClass::PowerLoss | FaultClass::Membership => rng.between(200, 4_000),
+            FaultClass::MajorityLost => rng.between(1_000, 4_000),
+            _ => rng.between(300, 5_000),
         };
-        Self { class, nodes, lasts: Duration::from_millis(ms), other }
+        Self { class, nodes, duration: Duration::from_millis(ms), peer }
     }
 
-    pub fn class(&self) -> Class {
+    pub fn class(&self) -> FaultClass {
         self.class
     }
 
     /// Injects the fault and recovers from it, while the load keeps running.
-    pub fn befall(&self, cluster: &mut Apart, load: &mut Load) -> Expected {
-        let mut touched: BTreeSet<u64> = self.nodes.iter().map(|node| cluster.id(*node)).collect();
+    pub fn execute(&self, cluster: &mut NetnsCluster, load: &mut Load) -> Expected {
+        let mut affected: BTreeSet<u64> = self.nodes.iter().map(|node| cluster.id(*node)).collect();
         let mut expected = Expected::default();
-        let began = Instant::now();
-        self.happen(cluster, load);
+        let started = Instant::now();
+        self.apply(cluster, load);
         match self.class {
-            Class::ShortPause | Class::ShortCut if began.elapsed() > MOMENT => {
+            FaultClass::ShortPause | FaultClass::ShortPartition if started.elapsed() > TOLERATED_OUTAGE => {
                 expected.is_overlong = true;
             }
-            Class::ShortPause | Class::ShortCut | Class::Resets | Class::Drain => touched.clear(),
-            Class::OneWay => touched.extend([cluster.id(self.other)]),
-            Class::Vanished if self.lasts >= NOTICED => expected.must_die.clone_from(&touched),
-            Class::Kill
-            | Class::Restart
-            | Class::Vanished
-            | Class::Silence
-            | Class::Split
-            | Class::CutLink
-            | Class::Flapping
-            | Class::Reject
-            | Class::Membership
-            | Class::MajorityLost => {}
+            FaultClass::ShortPause | FaultClass::ShortPartition | FaultClass::Resets | FaultClass::Drain => affected.clear(),
+            FaultClass::OneWayPartition => affected.extend([cluster.id(self.peer)]),
+            FaultClass::PowerLoss if self.duration >= DETECTION_DEADLINE => expected.must_be_down.clone_from(&affected),
+            FaultClass::Kill
+            | FaultClass::Restart
+            | FaultClass::PowerLoss
+            | FaultClass::Freeze
+            | FaultClass::Partition
+            | FaultClass::LinkDown
+            | FaultClass::Flapping
+            | FaultClass::Reject
+            | FaultClass::Membership
+            | FaultClass::MajorityLost => {}
         }
-        expected.may_die = touched;
+        expected.may_be_down = affected;
         expected
     }
 
-    fn happen(&self, cluster: &mut Apart, load: &mut Load) {
+    fn apply(&self, cluster: &mut NetnsCluster, load: &mut Load) {
         let nodes = self.nodes.as_slice();
         match self.class {
-            Class::Kill | Class::MajorityLost => {
+            FaultClass::Kill | FaultClass::MajorityLost => {
                 for node in nodes {
                     cluster.kill_process(*node);
                 }
-                load.goes_on(self.lasts);
+                load.run_for(self.duration);
                 cluster.run_all(nodes);
             }
-            Class::Restart => {
-                nodes.iter().for_each(|node| cluster.end(*node));
-                load.goes_on(self.lasts);
+            FaultClass::Restart => {
+                nodes.iter().for_each(|node| cluster.terminate(*node));
+                load.run_for(self.duration);
                 cluster.run_all(nodes);
             }
-            Class::Vanished => {
+            FaultClass::PowerLoss => {
                 for node in nodes {
-                    cluster.pull_plug(*node);
+                    cluster.power_off(*node);
                 }
-                load.goes_on(self.lasts);
-                nodes.iter().for_each(|node| cluster.plug_in(*node));
+                load.run_for(self.duration);
+                nodes.iter().for_each(|node| cluster.power_on(*node));
             }
-            Class::Silence | Class::ShortPause => {
+            FaultClass::Freeze | FaultClass::ShortPause => {
                 nodes.iter().for_each(|node| cluster.freeze(*node));
-                load.goes_on(self.lasts);
+                load.run_for(self.duration);
                 nodes.iter().for_each(|node| cluster.thaw(*node));
             }
-            Class::Split | Class::ShortCut => {
-                let began = Instant::now();
-                self.split(cluster, true);
-                load.goes_on(self.lasts.saturating_sub(began.elapsed()));
-                self.split(cluster, false);
+            FaultClass::Partition | FaultClass::ShortPartition => {
+                let started = Instant::now();
+                self.set_partitioned(cluster, true);
+                load.run_for(self.duration.saturating_sub(started.elapsed()));
+                self.set_partitioned(cluster, false);
             }
-            Class::CutLink => {
-                nodes.iter().for_each(|node| cluster.cut(*node));
-                load.goes_on(self.lasts);
-                nodes.iter().for_each(|node| cluster.mend(*node));
+            FaultClass::LinkDown => {
+                nodes.iter().for_each(|node| cluster.link_down(*node));
+                load.run_for(self.duration);
+                nodes.iter().for_each(|node| cluster.link_up(*node));
             }
-            Class::OneWay => {
-                cluster.lose(nodes[0], service(self.other).ip());
-                load.goes_on(self.lasts);
-                cluster.carry(nodes[0], service(self.other).ip());
+            FaultClass::OneWayPartition => {
+                cluster.blackhole(nodes[0], service(self.peer).ip());
+                load.run_for(self.duration);
+                cluster.remove_blackhole(nodes[0], service(self.peer).ip());
             }
-            Class::Flapping => {
-                let turn = Duration::from_millis(250);
-                for _ in 0..self.lasts.as_millis() / (2 * turn.as_millis()) + 1 {
-                    self.split(cluster, true);
-                    load.goes_on(turn);
-                    self.split(cluster, false);
-                    load.goes_on(turn);
+            FaultClass::Flapping => {
+                let interval = Duration::from_millis(250);
+                for _ in 0..self.duration.as_millis() / (2 * interval.as_millis()) + 1 {
+                    self.set_partitioned(cluster, true);
+                    load.run_for(interval);
+                    self.set_partitioned(cluster, false);
+                    load.run_for(interval);
                 }
             }
-            Class::Resets => {
+            FaultClass::Resets => {
                 for _ in 0..5 {
                     for node in nodes {
                         cluster.reset_connections(*node);
                     }
-                    load.goes_on(self.lasts / 10);
+                    load.run_for(self.duration / 10);
                 }
             }
-            Class::Reject => {
-                nodes.iter().for_each(|node| cluster.reject(*node));
-                load.goes_on(self.lasts);
-                nodes.iter().for_each(|node| cluster.accept(*node));
+            FaultClass::Reject => {
+                nodes.iter().for_each(|node| cluster.block_cluster_port(*node));
+                load.run_for(self.duration);
+                nodes.iter().for_each(|node| cluster.unblock_cluster_port(*node));
             }
-            Class::Drain => drain(cluster, nodes[0], load),
-            Class::Membership => {
+            FaultClass::Drain => drain(cluster, nodes[0], load),
+            FaultClass::Membership => {
                 cluster.kill_process(nodes[0]);
-                load.goes_on(self.lasts);
+                load.run_for(self.duration);
                 cluster.replace(nodes[0]);
             }
         }
     }
 
     /// Partitions the affected nodes from all others, or heals the partition.
-    fn split(&self, cluster: &Apart, apart: bool) {
+    fn set_partitioned(&self, cluster: &NetnsCluster, partitioned: bool) {
         let others = cluster.numbers().filter(|number| !self.nodes.contains(number));
         for other in others {
             for node in &self.nodes {
-                match apart {
-                    true => cluster.separate(*node, other),
-                    false => cluster.join(*node, other),
+                match partitioned {
+                    true => cluster.partition(*node, other),
+                    false => cluster.heal(*node, other),
                 }
             }
         }
     }
 }
 
-fn drain(cluster: &Apart, node: u8, load: &mut Load) {
+fn drain(cluster: &NetnsCluster, node: u8, load: &mut Load) {
     let name = cluster.id(node).to_string();
-    let command = |words: &[&str]| {
-        eventually(PATIENCE, "the drain or undrain command is accepted", || {
-            let (code, _, err) = cluster.command(&[&["node"], words].concat());
+    let command = |args: &[&str]| {
+        eventually(TIMEOUT, "the drain or undrain command is accepted", || {
+            let (code, _, err) = cluster.command(&[&["node"], args].concat());
             // Calls in setup or teardown at this moment are waited for below.
             (code == 0 || err.contains("SW0913")).then_some(())
         });
     };
     command(&["drain", &name, "--within-s", "0"]);
-    eventually(PATIENCE, "connected calls have moved off the drained node", || {
-        load.goes_on(Duration::from_millis(200));
+    eventually(TIMEOUT, "connected calls have moved off the drained node", || {
+        load.run_for(Duration::from_millis(200));
         let calls = cluster.any_api().list("/v1/calls")?;
-        let stays = |call: &Value| {
+        let is_on_drained_node = |call: &Value| {
             // Queue callers redial constantly, so ignore them.
             node_number(&call["node"]) == Some(cluster.id(node)) && call["to"] != "5008"
         };
-        (!calls.iter().any(stays)).then_some(())
+        (!calls.iter().any(is_on_drained_node)).then_some(())
     });
     command(&["undrain", &name]);
 }

@@ -10,116 +10,116 @@ use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use serde_json::Value;
-use strowger_tests::apart::Apart;
+use strowger_tests::apart::NetnsCluster;
 use strowger_tests::api::Api;
-use strowger_tests::dice::Dice;
+use strowger_tests::dice::SeededRng;
 
-use super::PATIENCE;
+use super::TIMEOUT;
 
 const READERS: usize = 3;
 /// A cursor before the oldest event.
 const OLDEST: &str = "0";
 /// Backoff after a failed connection attempt.
-const DEAD: Duration = Duration::from_millis(20);
+const RETRY_DELAY: Duration = Duration::from_millis(20);
 /// The longest time that a reader stays connected to one node, in ms.
-const STAY_MS: u64 = 4_000;
+const MAX_CONNECTION_MS: u64 = 4_000;
 
 /// The events that a reader has received.
 #[derive(Default)]
-struct Seen {
+struct EventLog {
     /// The position of each event, and a hash of its contents.
     events: Vec<((u64, u32), u64)>,
-    last: Option<String>,
-    attached: usize,
-    wrong: Vec<String>,
+    cursor: Option<String>,
+    connections: usize,
+    failures: Vec<String>,
 }
 
-impl Seen {
-    fn take(&mut self, event: &Value) {
-        let text = event["cursor"].as_str();
-        let position = text.and_then(|text| {
-            let (index, n) = text.split_once('.')?;
+impl EventLog {
+    fn record(&mut self, event: &Value) {
+        let cursor = event["cursor"].as_str();
+        let position = cursor.and_then(|cursor| {
+            let (index, n) = cursor.split_once('.')?;
             Some((index.parse().ok()?, n.parse().ok()?))
         });
-        let Some((text, position)) = text.zip(position) else {
-            return self.wrong.push(format!("event without a valid cursor: {event}"));
+        let Some((cursor, position)) = cursor.zip(position) else {
+            return self.failures.push(format!("event without a valid cursor: {event}"));
         };
         if self.events.last().is_some_and(|last| last.0 >= position) {
-            let last = self.last.as_deref().unwrap_or(OLDEST);
-            self.wrong.push(format!("{text} came after {last}"));
+            let last = self.cursor.as_deref().unwrap_or(OLDEST);
+            self.failures.push(format!("{cursor} came after {last}"));
         }
         let mut hash = DefaultHasher::new();
         event.to_string().hash(&mut hash);
         self.events.push((position, hash.finish()));
-        self.last = Some(text.to_owned());
+        self.cursor = Some(cursor.to_owned());
     }
 
     /// Reads from one node until `should_stop` returns true or the stream ends.
-    fn read(&mut self, api: &Api, mut enough: impl FnMut(&Self, Option<&Value>) -> bool) {
-        let from = self.last.clone().unwrap_or_else(|| OLDEST.to_owned());
+    fn read(&mut self, api: &Api, mut should_stop: impl FnMut(&Self, Option<&Value>) -> bool) {
+        let from = self.cursor.clone().unwrap_or_else(|| OLDEST.to_owned());
         let Ok(mut stream) = api.events(&from) else {
             // The node is down.
-            return std::thread::sleep(DEAD);
+            return std::thread::sleep(RETRY_DELAY);
         };
-        self.attached += 1;
+        self.connections += 1;
         while let Ok(event) = stream.poll() {
             if let Some(event) = &event {
-                self.take(event);
+                self.record(event);
             }
-            if enough(self, event.as_ref()) {
+            if should_stop(self, event.as_ref()) {
                 return;
             }
         }
     }
 }
 
-impl Seen {
+impl EventLog {
     /// Reads up to the event at position `last`.
     fn read_to(&mut self, api: &Api, last: (u64, u32)) {
-        let began = Instant::now();
-        let is_there = |seen: &Self| seen.events.last().is_some_and(|seen| seen.0 >= last);
-        while !is_there(self) && began.elapsed() < PATIENCE {
-            self.read(api, |seen, event| is_there(seen) || event.is_none() && began.elapsed() > PATIENCE);
+        let started = Instant::now();
+        let has_reached = |log: &Self| log.events.last().is_some_and(|log| log.0 >= last);
+        while !has_reached(self) && started.elapsed() < TIMEOUT {
+            self.read(api, |log, event| has_reached(log) || event.is_none() && started.elapsed() > TIMEOUT);
         }
-        if !is_there(self) {
-            self.wrong.push(format!("event {last:?} never arrived"));
+        if !has_reached(self) {
+            self.failures.push(format!("event {last:?} never arrived"));
         }
     }
 }
 
 pub struct Readers {
     stop: Arc<AtomicBool>,
-    threads: Vec<JoinHandle<Seen>>,
+    threads: Vec<JoinHandle<EventLog>>,
 }
 
 /// The totals of all readers.
 pub struct Summary {
     events: usize,
-    attached: usize,
-    pub wrong: Vec<String>,
+    connections: usize,
+    pub failures: Vec<String>,
 }
 
 impl fmt::Display for Summary {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} events read by each of {READERS} readers over {} connections", self.events, self.attached)
+        write!(f, "{} events read by each of {READERS} readers over {} connections", self.events, self.connections)
     }
 }
 
 impl Readers {
-    pub fn start(cluster: &Apart, dice: &mut Dice) -> Self {
+    pub fn start(cluster: &NetnsCluster, rng: &mut SeededRng) -> Self {
         let stop = Arc::new(AtomicBool::new(false));
         let threads = (0..READERS)
             .map(|_| {
                 let apis: Vec<Api> = cluster.numbers().map(|number| cluster.api(number)).collect();
-                let (stop, mut dice) = (Arc::clone(&stop), dice.split());
+                let (stop, mut rng) = (Arc::clone(&stop), rng.split());
                 std::thread::spawn(move || {
-                    let mut seen = Seen::default();
+                    let mut log = EventLog::default();
                     while !stop.load(Ordering::Relaxed) {
-                        let until = Instant::now() + Duration::from_millis(dice.between(0, STAY_MS));
-                        let over = || Instant::now() > until || stop.load(Ordering::Relaxed);
-                        seen.read(dice.pick(&apis), |_, _| over());
+                        let until = Instant::now() + Duration::from_millis(rng.between(0, MAX_CONNECTION_MS));
+                        let is_done = || Instant::now() > until || stop.load(Ordering::Relaxed);
+                        log.read(rng.pick(&apis), |_, _| is_done());
                     }
-                    seen
+                    log
                 })
             })
             .collect();
@@ -127,38 +127,38 @@ impl Readers {
     }
 
     /// Lets all readers catch up, and compares their events with each node's full stream.
-    pub fn finish(self, cluster: &Apart) -> Summary {
+    pub fn finish(self, cluster: &NetnsCluster) -> Summary {
         self.stop.store(true, Ordering::Relaxed);
         let readers = self.threads.into_iter();
-        let mut readers: Vec<Seen> = readers.map(|thread| thread.join().expect("reader thread does not panic")).collect();
-        let furthest = readers.iter().filter_map(|seen| seen.events.last());
+        let mut readers: Vec<EventLog> = readers.map(|thread| thread.join().expect("reader thread does not panic")).collect();
+        let furthest = readers.iter().filter_map(|received| received.events.last());
         let Some(furthest) = furthest.map(|last| last.0).max() else {
-            return Summary { events: 0, attached: 0, wrong: vec!["no reader received an event".to_owned()] };
+            return Summary { events: 0, connections: 0, failures: vec!["no reader received an event".to_owned()] };
         };
-        for seen in &mut readers {
-            seen.read_to(&cluster.any_api(), furthest);
+        for received in &mut readers {
+            received.read_to(&cluster.any_api(), furthest);
         }
-        let mut wrong: Vec<String> = readers.iter().flat_map(|seen| seen.wrong.clone()).collect();
+        let mut failures: Vec<String> = readers.iter().flat_map(|received| received.failures.clone()).collect();
         for number in cluster.numbers() {
-            let mut told = Seen::default();
-            told.read_to(&cluster.api(number), furthest);
-            wrong.append(&mut told.wrong);
-            for (reader, seen) in readers.iter().enumerate() {
-                let mut pairs = told.events.iter().zip(&seen.events);
-                if let Some((told, seen)) = pairs.find(|(told, seen)| told != seen) {
-                    let (told, seen) = (told.0, seen.0);
-                    wrong.push(format!("reader {reader} received {seen:?} where node {number} sends {told:?}"));
+            let mut sent = EventLog::default();
+            sent.read_to(&cluster.api(number), furthest);
+            failures.append(&mut sent.failures);
+            for (reader, received) in readers.iter().enumerate() {
+                let mut pairs = sent.events.iter().zip(&received.events);
+                if let Some((sent, received)) = pairs.find(|(sent, received)| sent != received) {
+                    let (sent, received) = (sent.0, received.0);
+                    failures.push(format!("reader {reader} received {received:?} where node {number} sends {sent:?}"));
                 }
-                let (here, there) = (told.events.len(), seen.events.len());
-                if here != there {
-                    wrong.push(format!("node {number} sends {here} events, reader {reader} received {there}"));
+                let (sent_count, received_count) = (sent.events.len(), received.events.len());
+                if sent_count != received_count {
+                    failures.push(format!("node {number} sends {sent_count} events, reader {reader} received {received_count}"));
                 }
             }
         }
         Summary {
-            events: readers.iter().map(|seen| seen.events.len()).min().unwrap_or(0),
-            attached: readers.iter().map(|seen| seen.attached).sum(),
-            wrong,
+            events: readers.iter().map(|log| log.events.len()).min().unwrap_or(0),
+            connections: readers.iter().map(|log| log.connections).sum(),
+            failures,
         }
     }
 }

@@ -14,8 +14,8 @@ mod workload;
 use std::time::{Duration, Instant};
 
 use strowger_tests::apart::site::passwords;
-use strowger_tests::apart::{Apart, service};
-use strowger_tests::dice::Dice;
+use strowger_tests::apart::{NetnsCluster, service};
+use strowger_tests::dice::SeededRng;
 
 use self::backup::Backup;
 use self::resources::Usage;
@@ -24,8 +24,8 @@ use self::workload::{Audit, Traffic};
 use super::checks::Checks;
 use super::clients::Clients;
 use super::load::Load;
-use super::{any_seed, asked, site};
-use crate::backup::continuous::succeeds;
+use super::{random_seed, env_var, site};
+use crate::backup::continuous::assert_success;
 use crate::conversation::sms::install;
 
 /// The node that is never killed.
@@ -37,9 +37,9 @@ const GROWTH_CHECK_MINUTES: usize = 30;
 
 #[test]
 #[ignore = "make test-long PART=soak"]
-fn an_hour_of_kills_leaves_nothing_behind() {
-    let seed = asked("SEED").unwrap_or_else(any_seed);
-    let minutes: usize = asked("MINUTES").unwrap_or(60);
+fn soak_with_node_kills_loses_and_leaks_nothing() {
+    let seed = env_var("SEED").unwrap_or_else(random_seed);
+    let minutes: usize = env_var("MINUTES").unwrap_or(60);
     assert!(minutes > 0, "MINUTES must be at least 1");
     println!("seed {seed}: {minutes} minutes, each with a node kill");
     let Some((mut soak, mut traffic)) = Soak::start(seed) else {
@@ -52,7 +52,7 @@ fn an_hour_of_kills_leaves_nothing_behind() {
     let mut leaks = Usage::idle(&soak.cluster, checks_growth).leaks_since(&baseline);
     leaks.extend(resources::heap_leak(&samples));
     if checks_growth {
-        soak.checks.wrong.extend(leaks);
+        soak.checks.failures.extend(leaks);
     } else {
         println!("growth is ignored below MINUTES={GROWTH_CHECK_MINUTES}: {leaks:?}");
     }
@@ -60,12 +60,12 @@ fn an_hour_of_kills_leaves_nothing_behind() {
 }
 
 struct Soak {
-    cluster: Apart,
+    cluster: NetnsCluster,
     load: Load,
     clients: Clients,
     backup: Backup,
     checks: Checks,
-    plan: Dice,
+    fault_rng: SeededRng,
     kills: Vec<Instant>,
 }
 
@@ -77,26 +77,26 @@ impl Soak {
             .text()
             .replace("[tenant]", "[tenant]\ncountry = '49'")
             .replace("name = \"main\"", "name = \"main\"\nrecord = 'always'");
-        let mut cluster = Apart::start(&base, &passwords())?;
+        let mut cluster = NetnsCluster::start(&base, &passwords())?;
         let backup = Backup::enable(&mut cluster);
         let mut workloads = text::workloads(&cluster, &smpp);
         workloads.push(Box::new(recordings::Voicemail::default()));
         workloads.push(Box::new(fax::Fax::new(&cluster)));
         workloads.push(Box::new(campaign::Campaign::new()));
-        let sections: String = workloads.iter().map(|one| one.site_sections()).collect();
+        let sections: String = workloads.iter().map(|workload| workload.site_sections()).collect();
         let file = cluster.file("site.toml");
         std::fs::write(&file, base + &sections).expect("writable");
-        succeeds(cluster.command(&["site", "apply", &file.to_string_lossy()]));
+        assert_success(cluster.command(&["site", "apply", &file.to_string_lossy()]));
         cluster.wait_caught_up();
         text::await_connectors(&cluster);
 
-        let mut dice = Dice::new(seed);
-        let calls = asked("STROWGER_CALLS").unwrap_or(40);
+        let mut rng = SeededRng::new(seed);
+        let calls = env_var("STROWGER_CALLS").unwrap_or(40);
         let traffic = Traffic::new(&cluster, workloads);
         let soak = Self {
-            plan: dice.split(),
-            clients: Clients::start(&cluster, &mut dice),
-            load: Load::start(&[1, 2, 3].map(service), calls, 6, &mut dice),
+            fault_rng: rng.split(),
+            clients: Clients::start(&cluster, &mut rng),
+            load: Load::start(&[1, 2, 3].map(service), calls, 6, &mut rng),
             cluster,
             backup,
             checks: Checks::default(),
@@ -107,29 +107,29 @@ impl Soak {
 
     /// Runs all traffic and drains it. Returns the survivor's heap size for each minute.
     fn run(&mut self, traffic: &mut Traffic, minutes: usize) -> Vec<f64> {
-        self.load.go_on();
-        let samples = traffic.during(|| (0..minutes).map(|_| self.minute()).collect());
-        self.load.rest(&self.cluster);
+        self.load.resume();
+        let samples = traffic.run_during(|| (0..minutes).map(|_| self.run_minute()).collect());
+        self.load.pause(&self.cluster);
         samples
     }
 
-    fn minute(&mut self) -> f64 {
+    fn run_minute(&mut self) -> f64 {
         let end = Instant::now() + MINUTE;
-        self.load.goes_on(MINUTE / 10);
-        let node = *self.plan.pick(&[1, 2]);
+        self.load.run_for(MINUTE / 10);
+        let node = *self.fault_rng.pick(&[1, 2]);
         self.load.begin_fault();
         self.kills.push(self.cluster.kill_process(node));
-        self.load.goes_on(Duration::from_millis(self.plan.between(200, DOWNTIME_MS_MAX)));
+        self.load.run_for(Duration::from_millis(self.fault_rng.between(200, DOWNTIME_MS_MAX)));
         self.cluster.run(node);
         self.cluster.wait_caught_up();
 
         let label = format!("minute {}, node {node} killed", self.kills.len());
-        let judge = || {
-            let mut failures = self.clients.judge(&self.cluster);
+        let extra_checks = || {
+            let mut failures = self.clients.check_round(&self.cluster);
             failures.extend(backup::missed_rpo(&self.cluster));
             failures
         };
-        self.checks.after(&self.cluster, &mut self.load, judge, &label);
+        self.checks.check_all(&self.cluster, &mut self.load, extra_checks, &label);
         self.load.fill();
         let usage = Usage::median_until(&self.cluster, end);
         println!("{label}: {usage}");
@@ -138,12 +138,12 @@ impl Soak {
 
     /// Compares the cluster's data with the far ends, and with the restored backup.
     fn finish(mut self, traffic: Traffic, seed: u64) {
-        let sums = self.load.finish(&self.cluster);
-        println!("  {sums}\n  {}", self.clients.finish());
-        self.checks.at_the_end(&self.cluster, &sums);
+        let totals = self.load.finish(&self.cluster);
+        println!("  {totals}\n  {}", self.clients.finish());
+        self.checks.check_final(&self.cluster, &totals);
         let stored = Stored::read(&self.cluster.api(SURVIVOR));
-        let mut audit = Audit { kills: self.kills, failures: self.checks.wrong };
-        recordings::verify_queue_calls(&sums.served, &stored, &mut audit);
+        let mut audit = Audit { kills: self.kills, failures: self.checks.failures };
+        recordings::verify_queue_calls(&totals.served, &stored, &mut audit);
         traffic.verify(&stored, &mut audit);
         audit.failures.extend(self.cluster.panics().iter().map(ToString::to_string));
         self.backup.verify(&mut self.cluster, &stored, &mut audit);

@@ -3,26 +3,26 @@
 use strowger_tests::cluster::GREETING_HZ;
 use strowger_tests::poll::DEADLINE;
 
-use super::{Row, nothing};
-use crate::failover::reinvite::hears;
+use super::{Case, noop};
+use crate::failover::reinvite::assert_tone;
 
-pub(super) const ROWS: [Row; 1] = [Row {
+pub(super) const CASES: [Case; 1] = [Case {
     name: "waiting for DTMF in a menu",
-    word: "menu",
-    passes: None,
+    api_state: "menu",
+    trigger: None,
     from: "5550006",
-    begin: |scene| {
-        let begun = scene.joins("5550006", "4011", "1090");
-        hears(&begun.calls[0], GREETING_HZ, "the menu before");
-        begun
+    setup: |fixture| {
+        let setup = fixture.call_inbound("5550006", "4011", "1090");
+        assert_tone(&setup.calls[0], GREETING_HZ, "the menu before");
+        setup
     },
-    meanwhile: nothing,
-    after: |_, begun| {
-        hears(&begun.calls[0], GREETING_HZ, "the menu again");
-        begun.calls[0].audio().dial("1");
-        let called = begun.phones[1].incoming(0, DEADLINE).expect("the extension rings");
-        called.answer();
-        Some([begun.calls[0].clone(), called])
+    after_kill: noop,
+    verify: |_, setup| {
+        assert_tone(&setup.calls[0], GREETING_HZ, "the menu again");
+        setup.calls[0].audio().send_dtmf("1");
+        let callee_leg = setup.phones[1].incoming(0, DEADLINE).expect("the extension rings");
+        callee_leg.answer();
+        Some([setup.calls[0].clone(), callee_leg])
     },
-    records: &["answered"],
+    dispositions: &["answered"],
 }];

@@ -2,166 +2,166 @@
 
 use std::time::Instant;
 
-use super::{Begun, CALLER_HZ, OTHER_HZ, Row, Scene, nothing};
-use crate::failover::reinvite::{answers, hears};
+use super::{CallSetup, CALLER_HZ, OTHER_HZ, Case, Fixture, noop};
+use crate::failover::reinvite::{auto_answer, assert_tone};
 use strowger_tests::cluster::MUSIC_HZ;
 use strowger_tests::poll::DEADLINE;
 
-impl Scene {
+impl Fixture {
     /// Connects two phones through the victim. The callee then holds, and consults a colleague through another node.
-    fn asks(&self, from: &str, called: &str, colleague: &str) -> Begun {
-        let mut begun = self.talks(from, called);
-        assert_eq!(begun.calls[1].hold(), Some(200));
-        let asked = self.phone(colleague, OTHER_HZ);
-        answers(&asked);
-        let consult = begun.phones[1].call(self.living, colleague);
+    fn start_consultation(&self, from: &str, callee: &str, colleague: &str) -> CallSetup {
+        let mut setup = self.connect(from, callee);
+        assert_eq!(setup.calls[1].hold(), Some(200));
+        let colleague_phone = self.phone(colleague, OTHER_HZ);
+        auto_answer(&colleague_phone);
+        let consult = setup.phones[1].call(self.survivor_address, colleague);
         assert!(consult.answered(DEADLINE), "{:?}", consult.view());
-        let answered = asked.incoming(0, DEADLINE).expect("the colleague rings");
-        begun.phones.push(asked);
-        begun.calls.extend([consult, answered]);
-        begun
+        let colleague_leg = colleague_phone.incoming(0, DEADLINE).expect("the colleague rings");
+        setup.phones.push(colleague_phone);
+        setup.calls.extend([consult, colleague_leg]);
+        setup
     }
 }
 
 /// Completes the attended transfer, connecting the caller to the colleague.
-fn connect(begun: &mut Begun) {
-    let asks = &begun.calls[1];
-    assert_eq!(asks.refer_to(&begun.calls[2]), Some(202), "{:?}", asks.view());
-    begun.connected = Some(Instant::now());
-    begun.calls[2].ended(DEADLINE).expect("the consultation call ends");
+fn complete_transfer(setup: &mut CallSetup) {
+    let transferor_leg = &setup.calls[1];
+    assert_eq!(transferor_leg.refer_replacing(&setup.calls[2]), Some(202), "{:?}", transferor_leg.view());
+    setup.connected_at = Some(Instant::now());
+    setup.calls[2].ended(DEADLINE).expect("the consultation call ends");
 }
 
 /// The held call is on a surviving node, and the consultation goes through the victim.
-fn asks_there(scene: &Scene) -> Begun {
-    let caller = scene.phone("1097", CALLER_HZ);
-    let [asks, asked] = ["1098", "1099"].map(|user| scene.phone(user, OTHER_HZ));
-    answers(&asks);
-    answers(&asked);
-    let waits = caller.call(scene.living, "1098");
-    assert!(waits.answered(DEADLINE), "{:?}", waits.view());
-    let own = asks.incoming(0, DEADLINE).expect("the transferor rings");
-    assert_eq!(own.hold(), Some(200));
-    let consult = asks.call(scene.dying, "1099");
+fn consult_through_victim(fixture: &Fixture) -> CallSetup {
+    let caller = fixture.phone("1097", CALLER_HZ);
+    let [transferor, colleague_phone] = ["1098", "1099"].map(|user| fixture.phone(user, OTHER_HZ));
+    auto_answer(&transferor);
+    auto_answer(&colleague_phone);
+    let held_leg = caller.call(fixture.survivor_address, "1098");
+    assert!(held_leg.answered(DEADLINE), "{:?}", held_leg.view());
+    let transferor_leg = transferor.incoming(0, DEADLINE).expect("the transferor rings");
+    assert_eq!(transferor_leg.hold(), Some(200));
+    let consult = transferor.call(fixture.victim_address, "1099");
     assert!(consult.answered(DEADLINE), "{:?}", consult.view());
-    let answered = asked.incoming(0, DEADLINE).expect("the colleague rings");
-    hears(&answered, OTHER_HZ, "consultation audio before the kill");
-    Begun {
-        phones: vec![caller, asks, asked],
-        calls: vec![consult, answered, waits, own],
-        asked: None,
+    let colleague_leg = colleague_phone.incoming(0, DEADLINE).expect("the colleague rings");
+    assert_tone(&colleague_leg, OTHER_HZ, "consultation audio before the kill");
+    CallSetup {
+        phones: vec![caller, transferor, colleague_phone],
+        calls: vec![consult, colleague_leg, held_leg, transferor_leg],
+        pending_request: None,
         callback: None,
-        connected: None,
+        connected_at: None,
     }
 }
 
-pub(super) const ROWS: [Row; 5] = [
-    Row {
+pub(super) const CASES: [Case; 5] = [
+    Case {
         name: "consulting, held call on another node",
-        word: "bridged",
-        passes: None,
+        api_state: "bridged",
+        trigger: None,
         from: "1098",
-        begin: asks_there,
-        meanwhile: nothing,
-        after: |_, begun| {
-            let [consult, answered, waits, own] = &begun.calls[..] else {
+        setup: consult_through_victim,
+        after_kill: noop,
+        verify: |_, setup| {
+            let [consult, colleague_leg, held_leg, transferor_leg] = &setup.calls[..] else {
                 unreachable!("the setup creates four legs");
             };
-            hears(answered, OTHER_HZ, "consultation audio after the kill");
-            assert_eq!(own.refer_to(consult), Some(202), "{:?}", own.view());
+            assert_tone(colleague_leg, OTHER_HZ, "consultation audio after the kill");
+            assert_eq!(transferor_leg.refer_replacing(consult), Some(202), "{:?}", transferor_leg.view());
             consult.ended(DEADLINE).expect("the consultation call ends");
-            for (call, hz) in [(waits, OTHER_HZ), (answered, CALLER_HZ)] {
-                call.audio().forget();
-                hears(call, hz, "audio after the transfer");
+            for (call, hz) in [(held_leg, OTHER_HZ), (colleague_leg, CALLER_HZ)] {
+                call.audio().clear_samples();
+                assert_tone(call, hz, "audio after the transfer");
             }
-            answered.hang_up();
-            waits.ended(DEADLINE).expect("the caller receives a BYE");
+            colleague_leg.hang_up();
+            held_leg.ended(DEADLINE).expect("the caller receives a BYE");
             // The talk time is in the other call's CDR.
             None
         },
-        records: &["answered"],
+        dispositions: &["answered"],
     },
-    Row {
+    Case {
         name: "held for a DTMF consultation",
-        word: "held",
-        passes: None,
+        api_state: "held",
+        trigger: None,
         from: "1094",
-        begin: |scene| {
-            let mut begun = scene.talks("1094", "1095");
-            let asked = scene.phone("1096", OTHER_HZ);
-            answers(&asked);
-            let own = begun.calls[1].audio();
-            own.dial("*2");
-            hears(&begun.calls[0], MUSIC_HZ, "music before");
-            own.dial("1096#");
-            let answered = asked.incoming(0, DEADLINE).expect("the colleague rings");
-            begun.calls.push(answered);
-            begun.phones.push(asked);
-            hears(&begun.calls[2], OTHER_HZ, "consultation audio before the kill");
-            begun
+        setup: |fixture| {
+            let mut setup = fixture.connect("1094", "1095");
+            let colleague_phone = fixture.phone("1096", OTHER_HZ);
+            auto_answer(&colleague_phone);
+            let transferor_audio = setup.calls[1].audio();
+            transferor_audio.send_dtmf("*2");
+            assert_tone(&setup.calls[0], MUSIC_HZ, "music before");
+            transferor_audio.send_dtmf("1096#");
+            let colleague_leg = colleague_phone.incoming(0, DEADLINE).expect("the colleague rings");
+            setup.calls.push(colleague_leg);
+            setup.phones.push(colleague_phone);
+            assert_tone(&setup.calls[2], OTHER_HZ, "consultation audio before the kill");
+            setup
         },
-        meanwhile: nothing,
-        after: |_, begun| {
-            hears(&begun.calls[0], MUSIC_HZ, "music after");
-            hears(&begun.calls[2], OTHER_HZ, "consultation audio after the kill");
-            begun.calls[1].hang_up();
-            begun.connected = Some(Instant::now());
-            Some([begun.calls[0].clone(), begun.calls[2].clone()])
+        after_kill: noop,
+        verify: |_, setup| {
+            assert_tone(&setup.calls[0], MUSIC_HZ, "music after");
+            assert_tone(&setup.calls[2], OTHER_HZ, "consultation audio after the kill");
+            setup.calls[1].hang_up();
+            setup.connected_at = Some(Instant::now());
+            Some([setup.calls[0].clone(), setup.calls[2].clone()])
         },
-        records: &["answered"],
+        dispositions: &["answered"],
     },
-    Row {
+    Case {
         name: "held for a consultation",
-        word: "held",
-        passes: None,
+        api_state: "held",
+        trigger: None,
         from: "1031",
-        begin: |scene| {
-            let begun = scene.asks("1031", "1032", "1033");
-            hears(&begun.calls[0], MUSIC_HZ, "music before");
-            begun
+        setup: |fixture| {
+            let setup = fixture.start_consultation("1031", "1032", "1033");
+            assert_tone(&setup.calls[0], MUSIC_HZ, "music before");
+            setup
         },
-        meanwhile: nothing,
-        after: |_, begun| {
-            hears(&begun.calls[0], MUSIC_HZ, "music after");
-            hears(&begun.calls[3], OTHER_HZ, "consultation audio after the kill");
-            connect(begun);
-            Some([begun.calls[0].clone(), begun.calls[3].clone()])
+        after_kill: noop,
+        verify: |_, setup| {
+            assert_tone(&setup.calls[0], MUSIC_HZ, "music after");
+            assert_tone(&setup.calls[3], OTHER_HZ, "consultation audio after the kill");
+            complete_transfer(setup);
+            Some([setup.calls[0].clone(), setup.calls[3].clone()])
         },
-        records: &["answered"],
+        dispositions: &["answered"],
     },
-    Row {
+    Case {
         name: "after an attended transfer",
-        word: "bridged",
-        passes: None,
+        api_state: "bridged",
+        trigger: None,
         from: "1034",
-        begin: |scene| {
-            let mut begun = scene.asks("1034", "1035", "1036");
-            connect(&mut begun);
-            hears(&begun.calls[3], CALLER_HZ, "audio to the colleague before the kill");
-            begun
+        setup: |fixture| {
+            let mut setup = fixture.start_consultation("1034", "1035", "1036");
+            complete_transfer(&mut setup);
+            assert_tone(&setup.calls[3], CALLER_HZ, "audio to the colleague before the kill");
+            setup
         },
-        meanwhile: nothing,
-        after: |_, begun| Some([begun.calls[0].clone(), begun.calls[3].clone()]),
-        records: &["answered"],
+        after_kill: noop,
+        verify: |_, setup| Some([setup.calls[0].clone(), setup.calls[3].clone()]),
+        dispositions: &["answered"],
     },
-    Row {
+    Case {
         name: "parked in a slot",
-        word: "parked",
-        passes: None,
+        api_state: "parked",
+        trigger: None,
         from: "1037",
-        begin: |scene| {
-            let mut begun = scene.talks("1037", "1038");
-            begun.phones.push(scene.phone("1039", OTHER_HZ));
-            assert_eq!(begun.calls[1].refer("701"), Some(202));
-            hears(&begun.calls[0], MUSIC_HZ, "music before");
-            begun
+        setup: |fixture| {
+            let mut setup = fixture.connect("1037", "1038");
+            setup.phones.push(fixture.phone("1039", OTHER_HZ));
+            assert_eq!(setup.calls[1].refer("701"), Some(202));
+            assert_tone(&setup.calls[0], MUSIC_HZ, "music before");
+            setup
         },
-        meanwhile: nothing,
-        after: |scene, begun| {
-            hears(&begun.calls[0], MUSIC_HZ, "music after");
-            let taker = begun.phones[2].call(scene.living, "701");
-            assert!(taker.answered(DEADLINE), "{:?}", taker.view());
-            Some([begun.calls[0].clone(), taker])
+        after_kill: noop,
+        verify: |fixture, setup| {
+            assert_tone(&setup.calls[0], MUSIC_HZ, "music after");
+            let retriever = setup.phones[2].call(fixture.survivor_address, "701");
+            assert!(retriever.answered(DEADLINE), "{:?}", retriever.view());
+            Some([setup.calls[0].clone(), retriever])
         },
-        records: &["answered"],
+        dispositions: &["answered"],
     },
 ];

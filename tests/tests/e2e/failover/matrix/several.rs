@@ -6,179 +6,179 @@ use strowger_tests::cluster::MUSIC_HZ;
 use strowger_tests::phone::{Call, Phone};
 use strowger_tests::poll::{DEADLINE, eventually};
 
-use super::{Begun, CALLER_HZ, OTHER_HZ, Row, Scene, nothing};
-use crate::failover::reinvite::{answers, hears};
-use crate::media::mixes::{all_hear, hears_only};
+use super::{CallSetup, CALLER_HZ, OTHER_HZ, Case, Fixture, noop};
+use crate::failover::reinvite::{auto_answer, assert_tone};
+use crate::media::mixes::{assert_mix_minus, assert_only_tones};
 
 /// The tone of a third party.
 const THIRD_HZ: u32 = 880;
 /// The conference participants, with their tones.
-const ROOM: [(&str, u32); 5] =
+const PARTICIPANTS: [(&str, u32); 5] =
     [("1083", CALLER_HZ), ("1084", OTHER_HZ), ("1085", THIRD_HZ), ("1070", 1_040), ("1071", 1_330)];
 
-impl Scene {
+impl Fixture {
     /// Connects two phones through the victim. The callee then consults a third party.
-    fn three(&self, [from, called, third]: [&str; 3]) -> Begun {
-        let mut begun = self.talks(from, called);
-        let asked = self.phone(third, THIRD_HZ);
-        answers(&asked);
-        begun.calls[1].audio().dial("*2");
-        begun.calls[1].audio().dial(&format!("{third}#"));
-        let answered = asked.incoming(0, DEADLINE).expect("the third party rings");
-        begun.calls.push(answered);
-        begun.phones.push(asked);
-        hears(&begun.calls[2], OTHER_HZ, "consultation audio");
-        begun
+    fn consult_third_party(&self, [from, callee, third]: [&str; 3]) -> CallSetup {
+        let mut setup = self.connect(from, callee);
+        let third_phone = self.phone(third, THIRD_HZ);
+        auto_answer(&third_phone);
+        setup.calls[1].audio().send_dtmf("*2");
+        setup.calls[1].audio().send_dtmf(&format!("{third}#"));
+        let third_leg = third_phone.incoming(0, DEADLINE).expect("the third party rings");
+        setup.calls.push(third_leg);
+        setup.phones.push(third_phone);
+        assert_tone(&setup.calls[2], OTHER_HZ, "consultation audio");
+        setup
     }
 }
 
-fn all_talk(begun: &Begun) {
+fn assert_three_way_audio(setup: &CallSetup) {
     let tones = [CALLER_HZ, OTHER_HZ, THIRD_HZ];
-    let parties: Vec<_> = begun.calls.iter().zip(tones).collect();
-    all_hear(&parties);
+    let parties: Vec<_> = setup.calls.iter().zip(tones).collect();
+    assert_mix_minus(&parties);
 }
 
 /// Dials the conference room at this service address.
-fn enters(phone: &Phone, at: SocketAddr) -> Call {
-    let call = phone.call(at, "7000");
+fn join_conference(phone: &Phone, address: SocketAddr) -> Call {
+    let call = phone.call(address, "7000");
     assert!(call.answered(DEADLINE), "{:?}", call.view());
     call
 }
 
-fn all_in_the_room_talk(begun: &Begun) {
-    let tones = ROOM.iter().map(|(_, hz)| *hz);
-    let parties: Vec<_> = begun.calls.iter().zip(tones).collect();
-    all_hear(&parties);
+fn assert_conference_audio(setup: &CallSetup) {
+    let tones = PARTICIPANTS.iter().map(|(_, hz)| *hz);
+    let parties: Vec<_> = setup.calls.iter().zip(tones).collect();
+    assert_mix_minus(&parties);
 }
 
 /// The first participant joins through the victim. The others alternate between a survivor and the victim.
-fn in_a_room(scene: &Scene) -> Begun {
-    let phones = ROOM.map(|(user, hz)| scene.phone(user, hz));
-    let first = enters(&phones[0], scene.dying);
-    hears(&first, MUSIC_HZ, "music for the first participant");
+fn set_up_conference(fixture: &Fixture) -> CallSetup {
+    let phones = PARTICIPANTS.map(|(user, hz)| fixture.phone(user, hz));
+    let first = join_conference(&phones[0], fixture.victim_address);
+    assert_tone(&first, MUSIC_HZ, "music for the first participant");
     let mut calls = vec![first];
-    let addresses = [scene.living, scene.dying].into_iter().cycle();
+    let addresses = [fixture.survivor_address, fixture.victim_address].into_iter().cycle();
     let others = phones.iter().skip(1).zip(addresses);
-    calls.extend(others.map(|(phone, at)| enters(phone, at)));
-    let begun = Begun { phones: phones.into(), calls, asked: None, callback: None, connected: None };
-    all_in_the_room_talk(&begun);
-    begun
+    calls.extend(others.map(|(phone, address)| join_conference(phone, address)));
+    let setup = CallSetup { phones: phones.into(), calls, pending_request: None, callback: None, connected_at: None };
+    assert_conference_audio(&setup);
+    setup
 }
 
 /// A call through the victim, with a supervisor whispering to the callee.
-fn with_a_whisper(scene: &Scene) -> Begun {
-    let mut begun = scene.talks("1086", "1087");
-    let supervisor = scene.phone("1088", THIRD_HZ);
-    answers(&supervisor);
+fn set_up_whisper(fixture: &Fixture) -> CallSetup {
+    let mut setup = fixture.connect("1086", "1087");
+    let supervisor = fixture.phone("1088", THIRD_HZ);
+    auto_answer(&supervisor);
     let id = eventually(DEADLINE, "the call is listed", || {
-        let calls = scene.cluster.any_api().list("/v1/calls")?;
-        let own = calls.iter().find(|row| row["from"] == "1086")?;
-        own["id"].as_str().map(str::to_owned)
+        let calls = fixture.cluster.any_api().list("/v1/calls")?;
+        let call = calls.iter().find(|row| row["from"] == "1086")?;
+        call["id"].as_str().map(str::to_owned)
     });
-    scene.command(&["call", "whisper", &id, "--at", "1088"]);
-    let ear = supervisor.incoming(0, DEADLINE).expect("the supervisor's phone rings");
-    begun.phones.push(supervisor);
-    begun.calls.push(ear);
-    is_whispered_to(&begun);
-    begun
+    fixture.command(&["call", "whisper", &id, "--at", "1088"]);
+    let supervisor_leg = supervisor.incoming(0, DEADLINE).expect("the supervisor's phone rings");
+    setup.phones.push(supervisor);
+    setup.calls.push(supervisor_leg);
+    assert_whisper_audio(&setup);
+    setup
 }
 
-fn is_whispered_to(begun: &Begun) {
-    let [caller, called, ear] = &begun.calls[..] else {
+fn assert_whisper_audio(setup: &CallSetup) {
+    let [caller, callee, supervisor_leg] = &setup.calls[..] else {
         unreachable!("the setup creates three legs");
     };
-    hears_only(called, &[CALLER_HZ, THIRD_HZ], &[OTHER_HZ]);
-    hears_only(caller, &[OTHER_HZ], &[CALLER_HZ, THIRD_HZ]);
-    hears_only(ear, &[CALLER_HZ, OTHER_HZ], &[THIRD_HZ]);
+    assert_only_tones(callee, &[CALLER_HZ, THIRD_HZ], &[OTHER_HZ]);
+    assert_only_tones(caller, &[OTHER_HZ], &[CALLER_HZ, THIRD_HZ]);
+    assert_only_tones(supervisor_leg, &[CALLER_HZ, OTHER_HZ], &[THIRD_HZ]);
 }
 
 /// Waits until the call from 1089 is being recorded.
-fn is_recorded(scene: &Scene) {
+fn wait_for_recording(fixture: &Fixture) {
     eventually(DEADLINE, "the call is being recorded", || {
-        let calls = scene.cluster.any_api().list("/v1/calls")?;
-        let own = calls.iter().find(|row| row["from"] == "1089")?;
-        (own["recording"] == "on").then_some(())
+        let calls = fixture.cluster.any_api().list("/v1/calls")?;
+        let call = calls.iter().find(|row| row["from"] == "1089")?;
+        (call["recording"] == "on").then_some(())
     });
 }
 
 /// A call through the victim to a number that is always recorded.
-fn with_a_recording(scene: &Scene) -> Begun {
-    let (caller, called) = (scene.phone("1089", CALLER_HZ), scene.phone("1040", OTHER_HZ));
-    answers(&called);
-    let call = caller.call(scene.dying, "4010");
-    let other = called.incoming(0, DEADLINE).expect("the callee rings");
-    let begun =
-        Begun { phones: vec![caller, called], calls: vec![call, other], asked: None, callback: None, connected: None };
-    begun.hear_each_other();
-    is_recorded(scene);
-    begun
+fn set_up_recording(fixture: &Fixture) -> CallSetup {
+    let (caller, callee) = (fixture.phone("1089", CALLER_HZ), fixture.phone("1040", OTHER_HZ));
+    auto_answer(&callee);
+    let call = caller.call(fixture.victim_address, "4010");
+    let callee_leg = callee.incoming(0, DEADLINE).expect("the callee rings");
+    let setup =
+        CallSetup { phones: vec![caller, callee], calls: vec![call, callee_leg], pending_request: None, callback: None, connected_at: None };
+    setup.assert_two_way_audio();
+    wait_for_recording(fixture);
+    setup
 }
 
-pub(super) const ROWS: [Row; 4] = [
-    Row {
+pub(super) const CASES: [Case; 4] = [
+    Case {
         name: "being recorded",
-        word: "bridged",
-        passes: None,
+        api_state: "bridged",
+        trigger: None,
         from: "1089",
-        begin: with_a_recording,
-        meanwhile: nothing,
-        after: |scene, begun| {
-            begun.hear_each_other();
-            is_recorded(scene);
-            Some(begun.pair())
+        setup: set_up_recording,
+        after_kill: noop,
+        verify: |fixture, setup| {
+            setup.assert_two_way_audio();
+            wait_for_recording(fixture);
+            Some(setup.pair())
         },
-        records: &["answered"],
+        dispositions: &["answered"],
     },
-    Row {
+    Case {
         name: "in a three-way conference",
-        word: "conference",
-        passes: None,
+        api_state: "conference",
+        trigger: None,
         from: "1080",
-        begin: |scene| {
-            let begun = scene.three(["1080", "1081", "1082"]);
-            begun.calls[1].audio().dial("*3");
-            all_talk(&begun);
-            begun
+        setup: |fixture| {
+            let setup = fixture.consult_third_party(["1080", "1081", "1082"]);
+            setup.calls[1].audio().send_dtmf("*3");
+            assert_three_way_audio(&setup);
+            setup
         },
-        meanwhile: nothing,
-        after: |_, begun| {
-            all_talk(begun);
-            begun.calls[2].hang_up();
-            Some(begun.pair())
+        after_kill: noop,
+        verify: |_, setup| {
+            assert_three_way_audio(setup);
+            setup.calls[2].hang_up();
+            Some(setup.pair())
         },
-        records: &["answered"],
+        dispositions: &["answered"],
     },
-    Row {
+    Case {
         name: "with a supervisor whispering",
-        word: "bridged",
-        passes: None,
+        api_state: "bridged",
+        trigger: None,
         from: "1086",
-        begin: with_a_whisper,
-        meanwhile: nothing,
-        after: |_, begun| {
-            begun.calls.iter().for_each(|call| call.audio().forget());
-            is_whispered_to(begun);
-            begun.calls[2].hang_up();
-            Some(begun.pair())
+        setup: set_up_whisper,
+        after_kill: noop,
+        verify: |_, setup| {
+            setup.calls.iter().for_each(|call| call.audio().clear_samples());
+            assert_whisper_audio(setup);
+            setup.calls[2].hang_up();
+            Some(setup.pair())
         },
-        records: &["answered"],
+        dispositions: &["answered"],
     },
-    Row {
+    Case {
         name: "in a five-party conference room",
-        word: "conference",
-        passes: None,
+        api_state: "conference",
+        trigger: None,
         from: "1083",
-        begin: in_a_room,
-        meanwhile: nothing,
-        after: |scene, begun| {
-            all_in_the_room_talk(begun);
+        setup: set_up_conference,
+        after_kill: noop,
+        verify: |fixture, setup| {
+            assert_conference_audio(setup);
             // A participant who rejoins reaches the same conference.
-            begun.calls[4].hang_up();
-            begun.calls[4] = enters(&begun.phones[4], scene.living);
-            all_in_the_room_talk(begun);
-            begun.calls.iter().for_each(Call::hang_up);
+            setup.calls[4].hang_up();
+            setup.calls[4] = join_conference(&setup.phones[4], fixture.survivor_address);
+            assert_conference_audio(setup);
+            setup.calls.iter().for_each(Call::hang_up);
             None
         },
-        records: &["answered"],
+        dispositions: &["answered"],
     },
 ];

@@ -2,8 +2,8 @@
 
 use std::net::SocketAddr;
 
-use strowger_tests::apart::site::{Site, Takeover};
-use strowger_tests::apart::{moving, service};
+use strowger_tests::apart::site::{Site, FailoverMode};
+use strowger_tests::apart::{floating, service};
 
 /// Each queue's number, its only agent, and that agent's extension.
 const QUEUES: [(&str, &str, &str); 6] = [
@@ -16,7 +16,7 @@ const QUEUES: [(&str, &str, &str); 6] = [
 ];
 
 /// Site config keys for a queue with callbacks.
-const CALLS_BACK: &str = "callback_key = \"1\"\ncallback_attempts = 3\n\
+const CALLBACK_CONFIG: &str = "callback_key = \"1\"\ncallback_attempts = 3\n\
     callback_pause_s = 10\ncallback_first = \"FIRST\"\n";
 
 /// A menu with a long DTMF timeout.
@@ -26,26 +26,26 @@ const MENU: &str = "[[extension]]\nrange = \"1090\"\n\n\
     wait_s = 60\ntries = 10\notherwise = \"hang_up\"\n";
 
 /// The site with all queues, a menu, a parking slot, a conference room, a recorded number and opening hours.
-pub(super) fn site(takeover: Takeover) -> Site {
-    let services: fn(u8) -> SocketAddr = match takeover {
-        Takeover::Address => moving,
-        Takeover::Reinvite => service,
+pub(super) fn site(mode: FailoverMode) -> Site {
+    let services: fn(u8) -> SocketAddr = match mode {
+        FailoverMode::Address => floating,
+        FailoverMode::Reinvite => service,
     };
-    let mut site = Site::new(takeover, (1..=3).map(services));
+    let mut site = Site::new(mode, (1..=3).map(services));
     for (number, agent, extension) in QUEUES {
-        let (queue, back) = (
+        let (queue, callback_config) = (
             format!("q{number}"),
             match number {
-                "4005" => CALLS_BACK.replace("FIRST", "customer"),
-                "4006" => CALLS_BACK.replace("FIRST", "agent"),
+                "4005" => CALLBACK_CONFIG.replace("FIRST", "customer"),
+                "4006" => CALLBACK_CONFIG.replace("FIRST", "agent"),
                 _ => String::new(),
             },
         );
         site = site
             .number(number, &queue)
-            .and(&format!(
+            .append(&format!(
                 "[[queue]]\nname = \"{queue}\"\nstrategy = \"longest-idle\"\nring_s = 60\n\
-                 wrap_s = 1\nmissed_max = 3\nmusic = \"hold.wav\"\n{back}"
+                 wrap_s = 1\nmissed_max = 3\nmusic = \"hold.wav\"\n{callback_config}"
             ))
             .agent(agent, extension, &queue);
     }
@@ -53,7 +53,7 @@ pub(super) fn site(takeover: Takeover) -> Site {
         .iter()
         .map(|day| format!("{day} = \"00:00-24:00\"\n"))
         .collect();
-    site.and(MENU).and(&format!(
+    site.append(MENU).append(&format!(
         "[[number]]\nnumber = \"4004\"\ntarget = \"queue:q4001\"\npublic = true\n\
          hours = \"office\"\n\n[[park]]\nrange = \"701\"\n\n\
          [[room]]\nnumber = \"7000\"\n\n\

@@ -4,7 +4,7 @@ use std::fs;
 
 use strowger_tests::asterisk::Asterisk;
 use strowger_tests::poll::{DEADLINE, eventually};
-use strowger_tests::unpacked::Unpacked;
+use strowger_tests::unpacked::DebPackage;
 
 use super::{pages, received, send, start};
 
@@ -41,7 +41,7 @@ exten => _9X,1,Set(FAXOPT(ecm)=${EXTEN:-1})
 #[test]
 #[ignore = "make test-long PART=interop"]
 fn pages_are_pixel_identical_both_ways() {
-    let package = Unpacked::new("asterisk").expect("Asterisk");
+    let package = DebPackage::new("asterisk").expect("Asterisk");
     let (cluster, _) = start(1, "libspandsp.so.2");
     let bitmaps = pages::bitmaps(2, 1_000);
     fs::write(cluster.dir().join("fax.tiff"), pages::tiff(&bitmaps)).expect("written");
@@ -65,10 +65,10 @@ fn pages_are_pixel_identical_both_ways() {
     eventually(2 * DEADLINE, "all calls end", || cluster.any_api().list("/v1/calls").filter(Vec::is_empty));
     let faxes = cluster.any_api().list("/v1/faxes").expect("a list");
     for (fax, to, transport) in sent {
-        let fax = faxes.iter().find(|one| one["id"] == fax["id"]).expect("listed");
+        let fax = faxes.iter().find(|row| row["id"] == fax["id"]).expect("listed");
         assert_eq!(super::outcome(fax), serde_json::json!(["sent", 1, transport]), "{fax}");
         let tiff = fs::read(cluster.dir().join(format!("{to}.tiff"))).expect("received");
         let pdf = pages::filter("tiffcp -c g4 -f msb2lsb -r -1 in g4; tiff2pdf -o out g4", &tiff);
-        assert!(pages::of_pdf(&pdf) == bitmaps, "{fax}");
+        assert!(pages::from_pdf(&pdf) == bitmaps, "{fax}");
     }
 }

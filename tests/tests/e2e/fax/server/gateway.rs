@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use strowger_media::fax::link::{self, MESSAGE_BYTES_MAX, Message as Link, T38};
 use strowger_media::fax::{Modem, Settings};
 use strowger_tests::g711;
-use strowger_tests::phone::message::{Message, audio_of, description, fax_description, fax_of, response_to, uri_of};
+use strowger_tests::phone::message::{Message, audio_stream, audio_sdp, fax_sdp, fax_address, response_to, uri_of};
 
 use super::modem::program;
 
@@ -62,8 +62,8 @@ impl Gateway {
 
     /// Calls a number and sends a fax, until the call ends.
     pub fn send(&mut self, number: &str, media: Media, tiff: &[u8]) -> Modem {
-        let (uri, own) = (format!("sip:{number}@{}", self.server), self.sip.local_addr().expect("bound"));
-        self.dialog = [uri.clone(), format!("<sip:+49305550100@{own}>;tag=gateway"), format!("<{uri}>")];
+        let (uri, local) = (format!("sip:{number}@{}", self.server), self.sip.local_addr().expect("bound"));
+        self.dialog = [uri.clone(), format!("<sip:+49305550100@{local}>;tag=gateway"), format!("<{uri}>")];
         self.invite(media);
         self.run(Some(tiff))
     }
@@ -120,8 +120,8 @@ impl Gateway {
 
     /// Returns false when the call has ended.
     fn handle(&mut self, message: Message) -> bool {
-        let t38 = fax_of(&message.body).map(|address| (Media::T38, address));
-        let remote = t38.or_else(|| Some((Media::Audio, audio_of(&message.body)?.0)));
+        let t38 = fax_address(&message.body).map(|address| (Media::T38, address));
+        let remote = t38.or_else(|| Some((Media::Audio, audio_stream(&message.body)?.0)));
         match (message.method(), message.status()) {
             (Some("INVITE"), _) if t38.is_some() && self.rejects_t38 => self.respond(&message, 488, None),
             (Some("INVITE"), _) => {
@@ -149,11 +149,11 @@ impl Gateway {
         self.transmit(self.request("INVITE", false), Some(media));
     }
 
-    fn request(&self, method: &str, is_own_transaction: bool) -> Message {
+    fn request(&self, method: &str, is_new_transaction: bool) -> Message {
         let ([uri, from, to], cseq) = (&self.dialog, self.cseq);
-        let [own, id] = [&self.sip, &self.rtp].map(|socket| socket.local_addr().expect("bound"));
+        let [local, id] = [&self.sip, &self.rtp].map(|socket| socket.local_addr().expect("bound"));
         Message::new(format!("{method} {uri} SIP/2.0"))
-            .with("Via", format!("SIP/2.0/UDP {own};branch=z9hG4bK{}{is_own_transaction}{cseq}", id.port()))
+            .with("Via", format!("SIP/2.0/UDP {local};branch=z9hG4bK{}{is_new_transaction}{cseq}", id.port()))
             .with("Max-Forwards", "70")
             .with("From", from)
             .with("To", to)
@@ -172,11 +172,11 @@ impl Gateway {
     }
 
     fn transmit(&self, message: Message, media: Option<Media>) {
-        let [own, rtp] = [&self.sip, &self.rtp].map(|socket| socket.local_addr().expect("bound"));
-        let message = message.with("Contact", format!("<sip:{own}>"));
+        let [local, rtp] = [&self.sip, &self.rtp].map(|socket| socket.local_addr().expect("bound"));
+        let message = message.with("Contact", format!("<sip:{local}>"));
         let message = match media {
-            Some(Media::Audio) => message.with_sdp(description(rtp.ip(), rtp.port(), "sendrecv", 2 * self.cseq)),
-            Some(Media::T38) => message.with_sdp(fax_description(rtp, 2 * self.cseq + 1)),
+            Some(Media::Audio) => message.with_sdp(audio_sdp(rtp.ip(), rtp.port(), "sendrecv", 2 * self.cseq)),
+            Some(Media::T38) => message.with_sdp(fax_sdp(rtp, 2 * self.cseq + 1)),
             None => message,
         };
         self.sip.send_to(&message.bytes(), self.server).expect("sent");

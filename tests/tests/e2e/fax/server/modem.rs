@@ -63,7 +63,7 @@ fn thirty_pages_arrive_pixel_identical() {
         (report.pages, report.bit_rate, report.remote_id.as_str(), report.error),
         (30, 14_400, "+49 30 1", None)
     );
-    assert!(pages::of_pdf(&receiver.pdf().expect("a PDF")) == bitmaps);
+    assert!(pages::from_pdf(&receiver.pdf().expect("a PDF")) == bitmaps);
 }
 
 #[test]
@@ -72,7 +72,7 @@ fn packet_loss_during_a_page_is_corrected() {
     let [_, mut receiver] =
         Line::new(&bitmaps).run(300, true, |frame| (700..1_200).contains(&frame) && frame % 100 == 0);
     assert_eq!(receiver.report().expect("a report").error, None);
-    assert!(pages::of_pdf(&receiver.pdf().expect("a PDF")) == bitmaps);
+    assert!(pages::from_pdf(&receiver.pdf().expect("a PDF")) == bitmaps);
 }
 
 #[test]
@@ -89,7 +89,7 @@ fn hangup_keeps_the_complete_pages_and_reports_an_error() {
     for report in [sender.report(), receiver.report()] {
         assert_eq!(report.map(|report| (report.pages, report.error.is_some())), Ok((1, true)));
     }
-    assert!(pages::of_pdf(&receiver.pdf().expect("a PDF")) == bitmaps[..1]);
+    assert!(pages::from_pdf(&receiver.pdf().expect("a PDF")) == bitmaps[..1]);
 }
 
 #[test]
@@ -98,7 +98,7 @@ fn pdfs_and_colour_scans_are_fitted_to_the_page() {
     for device in ["pdfwrite", "tiff24nc -r100"] {
         let script = format!("gs -q -sDEVICE={device} -dDEVICEWIDTHPOINTS=842 -dDEVICEHEIGHTPOINTS=595 -o out in");
         let document = program().convert(&pages::filter(&script, half_black)).expect("valid");
-        let page = pages::of_pdf(&document.pdf).concat();
+        let page = pages::from_pdf(&document.pdf).concat();
         assert!(page.starts_with(b"P4\n1728 229"), "{device}: rotated to A4 portrait");
         let black_percent = page.iter().filter(|byte| **byte == 0xFF).count() * 100 / page.len();
         assert!((47..=50).contains(&black_percent), "{device}: {black_percent}");
@@ -124,6 +124,6 @@ fn invalid_documents_are_refused_with_the_reason() {
         (&long, "more than 100 pages"),
     ] {
         let result = program().convert(file).map(|document| document.pages);
-        assert!(matches!(&result, Err(FaxError::Document(why)) if why.contains(reason)), "{reason}: {result:?}");
+        assert!(matches!(&result, Err(FaxError::Document(cause)) if cause.contains(reason)), "{reason}: {result:?}");
     }
 }

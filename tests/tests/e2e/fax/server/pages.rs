@@ -39,7 +39,7 @@ pub fn tiff(bitmaps: &[Vec<u8>]) -> Vec<u8> {
 }
 
 /// The images of a PDF, as PBM.
-pub fn of_pdf(pdf: &[u8]) -> Vec<Vec<u8>> {
+pub fn from_pdf(pdf: &[u8]) -> Vec<Vec<u8>> {
     let directory = shell("pdfimages in page", pdf);
     (0..1_000).map_while(|page| fs::read(directory.path().join(format!("page-{page:03}.pbm"))).ok()).collect()
 }

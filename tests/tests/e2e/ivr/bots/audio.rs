@@ -106,6 +106,6 @@ fn every_codec_is_transcoded_both_ways() {
             line.phone.send(&packet).expect("loopback");
         }
         let echo: Vec<i16> = line.captured().into_iter().map(g711::decode).collect();
-        assert!(tone::share(&echo[2_000..7_000], tone::RATE, 500) > 0.9, "{codec:?}");
+        assert!(tone::energy_ratio(&echo[2_000..7_000], tone::RATE, 500) > 0.9, "{codec:?}");
     }
 }

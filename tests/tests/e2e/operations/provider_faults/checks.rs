@@ -29,7 +29,7 @@ pub fn paused(cell: &Provider, outage: Outage, snapshot: &Snapshot) -> Check {
     for (name, item) in &items {
         ensure!(item.spent_attempts == 0, "{name} has spent an attempt: {}", item.row);
         if item.state != Pending {
-            outcome(cell, name, item)?;
+            check_outcome(cell, name, item)?;
         }
     }
     let (alarms, quote) = (snapshot.alarms(cell.kind), mocks::quote(cell.kind.protocol, outage));
@@ -41,7 +41,7 @@ pub fn paused(cell: &Provider, outage: Outage, snapshot: &Snapshot) -> Check {
 pub fn settled(cell: &Provider, snapshot: &Snapshot) -> Check {
     let items = snapshot.items(cell);
     for (name, item) in &items {
-        outcome(cell, name, item)?;
+        check_outcome(cell, name, item)?;
     }
     // An interrupted and redialled fax may be stored twice.
     let has_extra_fax = cell.kind.name == "fax" && items.len() > usize::from(ITEMS);
@@ -51,17 +51,17 @@ pub fn settled(cell: &Provider, snapshot: &Snapshot) -> Check {
     let may_linger =
         cell.kind.protocol == Protocol::Bot && matches!(cell.fault, Fault::Stall | Fault::LostReply | Fault::BadItem);
     ensure!(alarms.is_empty() || may_linger, "the alarm has not cleared: {alarms:?}");
-    total_order(cell)?;
-    retry_after(cell)
+    check_total_order(cell)?;
+    check_retry_after(cell)
 }
 
-fn outcome(cell: &Provider, name: &str, Item { state, row, .. }: &Item) -> Check {
+fn check_outcome(cell: &Provider, name: &str, Item { state, row, .. }: &Item) -> Check {
     let allowed = allowed_states(cell, name);
     ensure!(allowed.contains(state), "{name} is {state:?}, not {allowed:?}: {row}");
     let deliveries = cell.deliveries(name);
-    let is_cut_short = cell.kind.protocol == Protocol::Bot && matches!(cell.fault, Fault::Stall | Fault::LostReply);
+    let is_interrupted = cell.kind.protocol == Protocol::Bot && matches!(cell.fault, Fault::Stall | Fault::LostReply);
     ensure!(
-        is_cut_short && deliveries == 1 || matches!((state, deliveries), (Done | Unknown, 1) | (Failed | Unknown, 0)),
+        is_interrupted && deliveries == 1 || matches!((state, deliveries), (Done | Unknown, 1) | (Failed | Unknown, 0)),
         "{name} is {state:?} after {deliveries} deliveries: {row}"
     );
     Ok(())
@@ -90,26 +90,26 @@ fn allowed_states(cell: &Provider, item: &str) -> &'static [State] {
 }
 
 /// The workload fills the voicemail boxes in ascending order. A retried dead letter arrives late by design.
-fn total_order(cell: &Provider) -> Check {
-    let offers = cell.offers();
-    let delivered = offers.iter().filter(|offer| cell.delivers(offer.reply));
+fn check_total_order(cell: &Provider) -> Check {
+    let attempts = cell.attempts();
+    let delivered = attempts.iter().filter(|attempt| cell.delivers(attempt.reply));
     let is_exempt = cell.kind.name != "ordered" || cell.fault == Fault::BadItem;
-    ensure!(is_exempt || delivered.is_sorted_by_key(|offer| &offer.item), "the events are out of order");
+    ensure!(is_exempt || delivered.is_sorted_by_key(|attempt| &attempt.item), "the events are out of order");
     Ok(())
 }
 
-fn retry_after(cell: &Provider) -> Check {
+fn check_retry_after(cell: &Provider) -> Check {
     if matches!(cell.kind.protocol, Protocol::Smtp | Protocol::Smpp) {
         return Ok(());
     }
-    let offers = cell.offers();
-    for (index, offer) in offers.iter().enumerate() {
-        if offer.reply == Reply::Refuse(Outage::Throttled)
-            && let Some(retry) = offers[index + 1..].iter().find(|retry| retry.item == offer.item)
+    let attempts = cell.attempts();
+    for (index, attempt) in attempts.iter().enumerate() {
+        if attempt.reply == Reply::Refuse(Outage::Throttled)
+            && let Some(retry) = attempts[index + 1..].iter().find(|retry| retry.item == attempt.item)
         {
-            let delay = retry.at - offer.at;
+            let delay = retry.at - attempt.at;
             // Cluster time may be slewing.
-            ensure!(delay >= RETRY_AFTER.mul_f32(0.95), "{} ignored Retry-After: {delay:?}", offer.item);
+            ensure!(delay >= RETRY_AFTER.mul_f32(0.95), "{} ignored Retry-After: {delay:?}", attempt.item);
         }
     }
     Ok(())

@@ -141,7 +141,7 @@ impl Kind {
             "destinations = ['sip:{address}']; sources = ['{}/32']; qualify_s = 0; dial_as = 'e164'",
             address.ip()
         );
-        let (section, keys) = match (self.source, self.protocol) {
+        let (section, settings) = match (self.source, self.protocol) {
             (Job("webhook"), _) => {
                 let concurrency = if name == "concurrent" { "concurrency = 8" } else { "" };
                 ("webhook", format!("url = {endpoint}; events = ['mailbox.message']; {concurrency}"))
@@ -167,7 +167,7 @@ impl Kind {
             ),
             (_, Sip | Bot) => ("trunk", trunk),
         };
-        self.section(section, &keys)
+        self.section(section, &settings)
     }
 
     fn campaign_sections(&self) -> String {
@@ -177,14 +177,14 @@ impl Kind {
             "trunk = '{name}'; caller_id = '+49305554000'; attempts = 1; pause_s = 60; calls_per_customer = 20"
         );
         let text = "text = 'Hello'; per_minute = 300";
-        let keys = match (self.source, self.protocol) {
+        let settings = match (self.source, self.protocol) {
             (Job(_) | Outbox, _) => return String::new(),
             (Dialer, _) => format!("{voice}; queue = '{name}'; pace = '{name}'; wrap_s = 0"),
             (Campaign, Smtp) => format!("{text}; email = '{name}'; subject = 'News'"),
             (Campaign, Smpp) => format!("{text}; sms = '{name}'"),
             (Campaign, _) => format!("{voice}; flow = '{name}'"),
         };
-        let mut sections = self.section("campaign", &format!("hours = 'always'; {keys}"));
+        let mut sections = self.section("campaign", &format!("hours = 'always'; {settings}"));
         if self.source == Dialer {
             sections += &self.section("queue", "wrap_s = 0");
             sections += &format!(
@@ -201,7 +201,7 @@ impl Kind {
     }
 
     /// `settings` are separated by semicolons.
-    fn section(&self, section: &str, keys: &str) -> String {
-        format!("[[{section}]]\nname = '{}'\n{}\n", self.name, keys.replace("; ", "\n"))
+    fn section(&self, section: &str, settings: &str) -> String {
+        format!("[[{section}]]\nname = '{}'\n{}\n", self.name, settings.replace("; ", "\n"))
     }
 }

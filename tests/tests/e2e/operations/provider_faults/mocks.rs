@@ -15,7 +15,7 @@ use super::provider::{Outage, Provider};
 
 /// Kinds on the same host share a server.
 pub(super) fn start(cells: &[Arc<Provider>]) {
-    for group in cells.chunk_by(|one, next| one.kind.host == next.kind.host) {
+    for group in cells.chunk_by(|previous, next| previous.kind.host == next.kind.host) {
         let group = group.to_vec();
         if group[0].kind.is_voice() {
             sip::start(Arc::clone(&group[0]));
@@ -31,12 +31,12 @@ pub(super) fn start(cells: &[Arc<Provider>]) {
     }
 }
 
-fn listen(group: Vec<Arc<Provider>>) {
-    let cell = Arc::clone(&group[0]);
+fn listen(cells: Vec<Arc<Provider>>) {
+    let cell = Arc::clone(&cells[0]);
     let address = cell.kind.address();
     match cell.kind.protocol {
         Protocol::Sip => {}
-        Protocol::Smtp => serve(address, move |stream| smtp::session(stream, &group)),
+        Protocol::Smtp => serve(address, move |stream| smtp::session(stream, &cells)),
         Protocol::Smpp => serve(address, move |stream| smpp::session(stream, &cell)),
         Protocol::Bot => serve(address, move |stream| bot::session(stream, &cell)),
         _ => http::start(cell),

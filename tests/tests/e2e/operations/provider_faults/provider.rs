@@ -50,7 +50,7 @@ pub enum Reply {
 }
 
 /// One request for an item.
-pub struct Offer {
+pub struct Attempt {
     pub item: String,
     /// The idempotency key, if the receiver deduplicates.
     pub id: Option<String>,
@@ -62,12 +62,12 @@ pub struct Provider {
     pub kind: &'static Kind,
     pub fault: Fault,
     has_recovered: AtomicBool,
-    offers: Mutex<Vec<Offer>>,
+    attempts: Mutex<Vec<Attempt>>,
 }
 
 impl Provider {
     pub fn new(kind: &'static Kind, fault: Fault) -> Self {
-        Self { kind, fault, has_recovered: AtomicBool::new(false), offers: Mutex::default() }
+        Self { kind, fault, has_recovered: AtomicBool::new(false), attempts: Mutex::default() }
     }
 
     pub fn recover(&self) {
@@ -86,7 +86,7 @@ impl Provider {
 
     /// The current outage, if any.
     pub fn outage(&self) -> Option<Outage> {
-        match self.decide(&self.offers(), "") {
+        match self.decide(&self.attempts(), "") {
             Reply::Refuse(outage) => Some(outage),
             _ => None,
         }
@@ -101,10 +101,10 @@ impl Provider {
 
     /// The first half of [`Self::handle`]. Calls use it directly, because they stall only after the answer.
     pub fn accept(&self, item: &str, id: Option<&str>) -> Reply {
-        let mut offers = self.offers();
-        let reply = self.decide(&offers, item);
-        offers.push(Offer { item: item.to_owned(), id: id.map(str::to_owned), reply, at: Instant::now() });
-        drop(offers);
+        let mut attempts = self.attempts();
+        let reply = self.decide(&attempts, item);
+        attempts.push(Attempt { item: item.to_owned(), id: id.map(str::to_owned), reply, at: Instant::now() });
+        drop(attempts);
         if self.fault == Fault::Slow {
             sleep(SLOW_RESPONSE);
         }
@@ -117,31 +117,31 @@ impl Provider {
         }
     }
 
-    fn decide(&self, offers: &[Offer], item: &str) -> Reply {
+    fn decide(&self, attempts: &[Attempt], item: &str) -> Reply {
         match self.fault {
             _ if self.has_recovered() => Reply::Accept,
-            Fault::Outage(Outage::OverQuota) if offers.is_empty() => Reply::Accept,
+            Fault::Outage(Outage::OverQuota) if attempts.is_empty() => Reply::Accept,
             Fault::Outage(outage) => Reply::Refuse(outage),
-            Fault::BadItem if offers.first().is_none_or(|first| first.item == item) => Reply::Reject,
-            Fault::EmptySuccess if offers.is_empty() => Reply::Empty,
-            Fault::LostReply if offers.is_empty() => Reply::Lose,
+            Fault::BadItem if attempts.first().is_none_or(|first| first.item == item) => Reply::Reject,
+            Fault::EmptySuccess if attempts.is_empty() => Reply::Empty,
+            Fault::LostReply if attempts.is_empty() => Reply::Lose,
             _ => Reply::Accept,
         }
     }
 
-    pub fn offers(&self) -> MutexGuard<'_, Vec<Offer>> {
-        self.offers.lock().expect("lock not poisoned")
+    pub fn attempts(&self) -> MutexGuard<'_, Vec<Attempt>> {
+        self.attempts.lock().expect("lock not poisoned")
     }
 
     pub fn victim(&self) -> Option<String> {
-        self.offers().first().map(|offer| offer.item.clone())
+        self.attempts().first().map(|attempt| attempt.item.clone())
     }
 
     /// How often an item reached its recipient.
     pub fn deliveries(&self, item: &str) -> usize {
-        let offers = self.offers();
-        let delivered = offers.iter().filter(|offer| offer.item == item && self.delivers(offer.reply));
-        let mut ids: Vec<_> = delivered.map(|offer| offer.id.as_deref()).collect();
+        let attempts = self.attempts();
+        let delivered = attempts.iter().filter(|attempt| attempt.item == item && self.delivers(attempt.reply));
+        let mut ids: Vec<_> = delivered.map(|attempt| attempt.id.as_deref()).collect();
         ids.dedup_by(|next, previous| next.is_some() && next == previous);
         ids.len()
     }
@@ -157,8 +157,8 @@ impl Provider {
     }
 
     pub fn history(&self) -> String {
-        let line = |offer: &Offer| format!("-{:.1?} {} {:?}", offer.at.elapsed(), offer.item, offer.reply);
-        let lines: Vec<_> = self.offers().iter().map(line).collect();
+        let line = |attempt: &Attempt| format!("-{:.1?} {} {:?}", attempt.at.elapsed(), attempt.item, attempt.reply);
+        let lines: Vec<_> = self.attempts().iter().map(line).collect();
         format!("the provider saw: {}", lines.join(", "))
     }
 }

@@ -71,7 +71,7 @@ impl Snapshot {
     pub fn items(&self, cell: &Provider) -> BTreeMap<String, Item> {
         let kind = cell.kind;
         let mut items: BTreeMap<_, _> =
-            cell.offers().iter().map(|offer| (offer.item.clone(), Item::default())).collect();
+            cell.attempts().iter().map(|offer| (offer.item.clone(), Item::default())).collect();
         let job_kind = match kind.source {
             Source::Job(name) => name,
             Source::Outbox | Source::Campaign | Source::Dialer => "message",
@@ -83,7 +83,7 @@ impl Snapshot {
         }
         for job in self.jobs.iter().filter(|job| !kind.is_voice() && job["kind"] == job_kind) {
             if kind.target().is_none_or(|target| job["target"] == target) {
-                items.insert(self.name_of(job), job_item(job));
+                items.insert(self.item_name(job), job_item(job));
             }
         }
         for task in self.tasks.iter().filter(|task| task["campaign"] == kind.name) {
@@ -93,7 +93,7 @@ impl Snapshot {
         items
     }
 
-    fn name_of(&self, job: &Value) -> String {
+    fn item_name(&self, job: &Value) -> String {
         let party = |rows: &[Value], field: &str| {
             recipient_in(text(&rows.iter().find(|row| row["id"] == job["entity"])?[field]))
         };

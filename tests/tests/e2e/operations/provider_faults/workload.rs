@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use serde_json::json;
-use strowger_tests::clock::{Clock, Moment};
+use strowger_tests::clock::{FakeClock, UtcTime};
 use strowger_tests::cluster::{Cluster, GREETING_HZ};
 use strowger_tests::phone::Phone;
 use strowger_tests::poll::eventually;
@@ -16,14 +16,14 @@ use super::kinds::{CASE, ITEMS, Kind, Protocol, RELAY, Source, caller};
 use super::provider::Provider;
 use super::snapshot::Snapshot;
 use super::{PHASE_TIMEOUT, mocks};
-use crate::failover::reinvite::answers;
+use crate::failover::reinvite::auto_answer;
 use crate::fax::server::gateway::{Gateway, Media};
 use crate::fax::server::pages;
 
 const SITE: &str = "provider-faults.toml";
 const DAY_S: u64 = 86_400;
 /// The greeting, the beep and the shortest voicemail, with a margin.
-const TALK: Duration = Duration::from_secs(6);
+const TALK_TIME: Duration = Duration::from_secs(6);
 
 type Environment = Vec<(String, String)>;
 
@@ -37,17 +37,17 @@ pub struct Workload {
 impl Workload {
     pub fn start(cells: &[Arc<Provider>], nodes: u8) -> Self {
         let (mut environment, mut clock) = (Vec::new(), None);
-        let cluster = Cluster::sized_in(nodes, SITE, |directory| {
+        let cluster = Cluster::sized_with_env(nodes, SITE, |directory| {
             mocks::start(cells);
             // At noon, no report period ends during the test.
-            let noon = Moment { s: (Moment::real().s / DAY_S + 1) * DAY_S + DAY_S / 2 };
+            let noon = UtcTime { secs: (UtcTime::now().secs / DAY_S + 1) * DAY_S + DAY_S / 2 };
             environment = configure(directory, cells);
-            environment.extend(clock.insert(Clock::showing(directory, noon)).environment());
+            environment.extend(clock.insert(FakeClock::starting_at(directory, noon)).environment());
             environment.clone()
         });
         // Silent, so that a recording has only its caller's utterance.
         let agents = Phone::at(([127, 0, 0, 60], 6060).into(), "agents", "", 0);
-        answers(&agents);
+        auto_answer(&agents);
         let mut workload = Self { cluster, environment, preview_requests: 0, _agents: agents };
         workload.end_report_periods(&clock.expect("prepared"));
         workload.receive_faxes_and_calls();
@@ -73,16 +73,16 @@ impl Workload {
         }
     }
 
-    fn end_report_periods(&mut self, clock: &Clock) {
+    fn end_report_periods(&mut self, clock: &FakeClock) {
         for node in 1..=self.cluster.ready().nodes {
-            clock.leap(self.cluster.pid(node), 24 * usize::from(ITEMS));
+            clock.jump(self.cluster.pid(node), 24 * usize::from(ITEMS));
         }
         let now = clock.now().plus(DAY_S * u64::from(ITEMS));
         // A clock jump does not survive a process restart.
-        self.environment.extend(clock.moved_to(now).environment());
+        self.environment.extend(clock.set_to(now).environment());
         eventually(PHASE_TIMEOUT, "cluster time follows the clock", || {
-            let shown = self.cluster.api(1).get("/v1/clock").ok()?;
-            shown.json["now_at"].as_str()?.starts_with(&now.date()).then_some(())
+            let response = self.cluster.api(1).get("/v1/clock").ok()?;
+            response.json["now_at"].as_str()?.starts_with(&now.date()).then_some(())
         });
         let (code, _, error) = self.cluster.command(&["clock", "confirm", &now.date()]);
         assert_eq!(code, 0, "{error}");
@@ -110,7 +110,7 @@ impl Workload {
                 }
                 callers.push(phone);
             }
-            std::thread::sleep(TALK);
+            std::thread::sleep(TALK_TIME);
             for (phone, mailbox) in callers.iter().zip(1001..) {
                 phone.calls().iter().for_each(|call| call.hang_up());
                 eventually(PHASE_TIMEOUT, "the voicemail is stored", || {
@@ -146,7 +146,7 @@ fn configure(directory: &Path, cells: &[Arc<Provider>]) -> Environment {
     let password = directory.join("password");
     fs::write(&password, "secret12").expect("writable");
     tone::write_wav(&directory.join("notice.wav"), GREETING_HZ, 60);
-    let address = |fits: fn(&Kind) -> bool| cells.iter().find(|cell| fits(cell.kind)).expect("a kind").kind.address();
+    let address = |predicate: fn(&Kind) -> bool| cells.iter().find(|cell| predicate(cell.kind)).expect("a kind").kind.address();
     let settings = [
         ("MAIL__SERVER", format!("smtp://{}", address(|kind| kind.host == RELAY))),
         ("MAIL__FROM", "pbx@example.com".to_owned()),

@@ -11,7 +11,7 @@ use strowger_tests::cluster::{Cluster, node_number};
 use strowger_tests::phone::{Call, Phone};
 use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::programs;
-use strowger_tests::rtp::Light;
+use strowger_tests::rtp::RtpPump;
 
 use super::{CARRIER, number, phone};
 
@@ -34,35 +34,35 @@ struct Floor {
 
 #[test]
 #[ignore = "make test-long PART=failover"]
-fn a_supervisor_runs_two_campaigns_through_a_node_kill() {
+fn supervisor_campaigns_survive_node_kill() {
     let cluster = Cluster::start("outbound-floor.toml");
-    let light = Light::start();
-    let _phones = AGENTS.map(|n| phone(&cluster, n).served_by(&light));
+    let pump = RtpPump::start();
+    let _phones = AGENTS.map(|n| phone(&cluster, n).with_rtp_pump(&pump));
     let supervisor = token(&cluster, &json!({"role": "supervisor", "client": "acme"}));
     let mut floor = Floor {
-        carrier: Phone::at(CARRIER, "carrier", "", 880).served_by(&light),
+        carrier: Phone::at(CARRIER, "carrier", "", 880).with_rtp_pump(&pump),
         supervisor: cluster.any_api().with_token(&supervisor),
         agents: AGENTS.map(|n| token(&cluster, &json!({"role": "agent", "agent": format!("a{n}")}))),
         cluster,
     };
     std::fs::write(floor.path("supervisor.token"), &supervisor).expect("a temporary directory");
-    for (name, pace, _) in CAMPAIGNS {
+    for (name, mode, _) in CAMPAIGNS {
         floor.run(&format!(
-            "campaign add {name} queue=main hours=always pace={pace} script=pitch conversion=sale wrap_s=0 ring_s=60"
+            "campaign add {name} queue=main hours=always pace={mode} script=pitch conversion=sale wrap_s=0 ring_s=60"
         ));
     }
     floor.import(0, "--paused");
-    floor.for_both("list resume NAME day0");
+    floor.for_each_campaign("list resume NAME day0");
 
     // Once every agent's call is ringing, no INVITE is committed but still unsent.
     eventually(2 * DEADLINE, "every agent's call rings", || {
-        floor.work(12);
+        floor.step(12);
         (floor.carrier.calls().len() == 12 + AGENTS.len()).then_some(())
     });
     let first: Vec<usize> = floor.carrier.calls().iter().map(lead_of).collect();
     let renewals = first.iter().filter(|lead| **lead < 200).count();
     assert!((5..=11).contains(&renewals), "the agents are shared: {first:?}");
-    floor.kill_a_dialling_node(&supervisor);
+    floor.kill_dialling_node(&supervisor);
     floor.finish();
 
     let first_day = floor.carrier.calls().len();
@@ -76,7 +76,7 @@ fn a_supervisor_runs_two_campaigns_through_a_node_kill() {
         "only new leads are called: {:?}",
         CAMPAIGNS.map(|(name, ..)| floor.run(&format!("--json task list {name} --limit 7")))
     );
-    floor.for_both("list recycle NAME day0 --result no_answer");
+    floor.for_each_campaign("list recycle NAME day0 --result no_answer");
     floor.finish();
 
     let mut log: BTreeMap<usize, Vec<u16>> = BTreeMap::new();
@@ -91,26 +91,26 @@ fn a_supervisor_runs_two_campaigns_through_a_node_kill() {
 
 impl Floor {
     fn path(&self, name: &str) -> PathBuf {
-        self.cluster.site_folder().join(name)
+        self.cluster.site_dir().join(name)
     }
 
     /// Runs a command as the supervisor.
     fn run(&self, line: &str) -> String {
         let mut command = self.cluster.client();
-        command.env("STROWGER_TOKEN_FILE", self.path("supervisor.token")).current_dir(self.cluster.site_folder());
+        command.env("STROWGER_TOKEN_FILE", self.path("supervisor.token")).current_dir(self.cluster.site_dir());
         let (code, output, error) = programs::run(command.args(line.split_whitespace()));
         assert_eq!(code, 0, "{line}: {output}{error}");
         output
     }
 
-    fn for_both(&self, line: &str) {
+    fn for_each_campaign(&self, line: &str) {
         for (name, ..) in CAMPAIGNS {
             self.run(&line.replace("NAME", name));
         }
     }
 
     fn get(&self, path: &str) -> Value {
-        eventually(DEADLINE, path, || self.supervisor.get(path).ok().filter(|answer| answer.status == 200)).json
+        eventually(DEADLINE, path, || self.supervisor.get(path).ok().filter(|response| response.status == 200)).json
     }
 
     /// Imports tab-separated lead files. The first lead is repeated with the status `NEW`.
@@ -134,7 +134,7 @@ impl Floor {
     }
 
     /// Simulates the callees of the first `limit` calls, and completes the agents' wrap-up.
-    fn work(&self, limit: usize) {
+    fn step(&self, limit: usize) {
         let calls = self.carrier.calls();
         for (n, call) in calls.iter().enumerate().take(limit) {
             let (view, lead) = (call.view(), lead_of(call));
@@ -144,12 +144,12 @@ impl Floor {
                 (Some(at), _) if at.elapsed() > Duration::from_secs(1) => call.hang_up(),
                 (Some(_), _) => {}
                 (None, response) if response == 200 || is_recycled() => call.answer(),
-                (None, response) => call.refuse(response),
+                (None, response) => call.reject(response),
             }
         }
         for token in &self.agents {
             let api = self.supervisor.with_token(token);
-            let desk = api.get("/v1/desk").map(|answer| answer.json).unwrap_or_default();
+            let desk = api.get("/v1/desk").map(|response| response.json).unwrap_or_default();
             if desk["wrap_up"]["awaits_outcome"] == true {
                 let lead = parse_lead(desk["tasks"]["task"]["attempts"][0]["number"].as_str().expect("a task"));
                 assert_eq!(desk["tasks"]["lead"]["name"], format!("Ann{lead} Lee"), "{desk}");
@@ -164,7 +164,7 @@ impl Floor {
 
     /// Kills a node with ringing calls and waits until the survivors have cancelled them, since an earlier response
     /// from a callee would be lost.
-    fn kill_a_dialling_node(&mut self, token: &str) {
+    fn kill_dialling_node(&mut self, token: &str) {
         let calls = eventually(DEADLINE, "only the ringing calls are live", || {
             self.supervisor.list("/v1/calls").filter(|calls| calls.len() == AGENTS.len())
         });
@@ -182,7 +182,7 @@ impl Floor {
     /// Steps until no task is due and every agent is ready.
     fn finish(&self) {
         eventually(2 * DEADLINE, "the lists are exhausted", || {
-            self.work(usize::MAX);
+            self.step(usize::MAX);
             let soon = (jiff::Timestamp::now() + Duration::from_secs(120)).to_string();
             let is_done = |name: &str| {
                 let page = self.get(&format!("/v1/tasks?campaign={name}&limit=100"));
@@ -232,7 +232,7 @@ impl Floor {
 
     /// Checks that the report and the statement match the carrier's log.
     fn check_bill(&self, statuses: &[u16]) {
-        let count = |wanted: u16| statuses.iter().filter(|status| **status == wanted).count();
+        let count = |expected: u16| statuses.iter().filter(|status| **status == expected).count();
         let html = self.supervisor.download("/v1/reports/html?period=2d&language=en").expect("the report");
         let html = String::from_utf8_lossy(&html);
         for (tile, value) in [("Dials", statuses.len()), ("Contacts", count(200)), ("Conversions", count(200))] {
@@ -254,9 +254,9 @@ impl Floor {
         let hours = line("agent_hour")["hours"].as_str().expect("a quantity");
         self.run("statement export acme bill.html");
         self.run("statement export acme bill.xlsx");
-        let mut book =
+        let mut workbook =
             zip::ZipArchive::new(File::open(self.path("bill.xlsx")).expect("an export")).expect("a workbook");
-        let sheet = std::io::read_to_string(book.by_name("xl/worksheets/sheet1.xml").expect("a sheet")).expect("XML");
+        let sheet = std::io::read_to_string(workbook.by_name("xl/worksheets/sheet1.xml").expect("a sheet")).expect("XML");
         assert!(sheet.contains(&format!("<v>{}</v>", hours.trim_end_matches('0'))), "{hours}: {sheet}");
         for text in [
             self.run("statement show acme"),

@@ -8,16 +8,16 @@ use strowger_tests::phone::Phone;
 use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::terminal::Terminal;
 
-use super::{assert_near, with_file};
+use super::{assert_near, run_with_csv};
 
 fn cli(cluster: &Cluster, line: &str, file: &str) -> String {
-    let (code, out, err) = with_file(cluster.client(), line, file);
+    let (code, out, err) = run_with_csv(cluster.client(), line, file);
     assert_eq!(code, 0, "{line}: {err}");
     out
 }
 
 #[test]
-fn shifts_are_imported_and_measured() {
+fn shifts_are_imported_and_adherence_is_measured() {
     let cluster = Cluster::single("basic.toml");
     check_import(&cluster);
     check_adherence(&cluster);
@@ -44,7 +44,7 @@ fn check_import(cluster: &Cluster) {
         (format!("{night}a1,{day},02:00,02:15,break"), "next day's date"),
         (format!("{header}a1,{next},05:00,13:00,"), "already has a shift"),
     ] {
-        let (code, _, err) = with_file(cluster.client(), "shift import in.csv", &file);
+        let (code, _, err) = run_with_csv(cluster.client(), "shift import in.csv", &file);
         assert!(code != 0 && err.contains(message), "{message}: {err}");
     }
     assert_eq!(list(), stored);
@@ -65,12 +65,12 @@ fn check_adherence(cluster: &Cluster) {
     let phone = Phone::new([127, 0, 0, 81].into(), "1001", &cluster.password("1001"), 440);
     assert_eq!(phone.register(cluster.service(0), 600), Some(200));
     let path = "/v1/shifts/adherence?period=2d";
-    let once =
+    let wait_for_status =
         |status: &str| eventually(DEADLINE, status, || api.list(path).filter(|rows| rows[0]["status"] == status));
     cli(cluster, "agent sign-in a1", "");
-    once("adherent");
+    wait_for_status("adherent");
     cli(cluster, "agent pause a1", "");
-    let rows = once("unavailable");
+    let rows = wait_for_status("unavailable");
     assert!(
         rows[0]["adherent_ms"].as_u64() > Some(0) && rows[0]["scheduled_ms"].as_u64() >= Some(3_600_000),
         "{rows:?}"
@@ -80,20 +80,20 @@ fn check_adherence(cluster: &Cluster) {
 
     let token = api.post("/v1/tokens", &json!({"role": "agent", "agent": "a2"})).expect("a response").json;
     let agent = api.with_token(token["token"].as_str().expect("a token"));
-    let own = eventually(DEADLINE, "the agent's view", || agent.list(path));
-    assert!(own.len() == 1 && own[0]["agent"] == "a2", "{own:?}");
+    let visible = eventually(DEADLINE, "the agent's view", || agent.list(path));
+    assert!(visible.len() == 1 && visible[0]["agent"] == "a2", "{visible:?}");
 
     let report = api.download("/v1/reports/html?period=2d&language=en").expect("a report");
     assert!(String::from_utf8_lossy(&report).contains("Schedule adherence"));
     let mut screen = Terminal::start(cluster.client().args(["console", "--language", "en"]), 24, 80);
     screen.wait(DEADLINE, |text| text.contains("main")).expect("the overview");
     screen.send(":adherence\r");
-    let shown = screen.wait(DEADLINE, |text| text.contains("absent") && text.contains("not taking calls"));
-    assert!(shown.is_some(), "{}", screen.text());
+    let rendered = screen.wait(DEADLINE, |text| text.contains("absent") && text.contains("not taking calls"));
+    assert!(rendered.is_some(), "{}", screen.text());
 }
 
 #[test]
-fn own_history_gives_the_forecast_and_the_need() {
+fn call_history_yields_forecast_and_staffing_requirement() {
     let cluster = Cluster::sample_with_history(1, Vec::new);
     let list = |line: &str| cluster.command_list(&line.split(' ').collect::<Vec<_>>());
     let sum = |rows: &[Value], field: &str| rows.iter().filter_map(|row| row[field].as_f64()).sum::<f64>();
@@ -109,7 +109,7 @@ fn own_history_gives_the_forecast_and_the_need() {
     let halved = list("shift coverage --period this-week --shrinkage 50%");
     assert_eq!(sum(&halved, "needed"), 2.0 * sum(&coverage, "needed"));
     eventually(DEADLINE, "the staffing requirement for the next hour", || {
-        let board = api.get("/v1/board").ok()?.json;
-        board["queues"].as_array()?.iter().find_map(|queue| queue["needed_next_hour"].as_u64())
+        let dashboard = api.get("/v1/board").ok()?.json;
+        dashboard["queues"].as_array()?.iter().find_map(|queue| queue["needed_next_hour"].as_u64())
     });
 }

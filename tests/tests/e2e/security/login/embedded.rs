@@ -9,7 +9,7 @@ use strowger_tests::phone::{Call, Phone, Policy};
 use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::programs;
 
-use super::{PASSWORD, Visitor, cli, secret_of, sso};
+use super::{PASSWORD, WebClient, cli, invitation_secret, sso};
 
 const FRAME: &str = "/agent/embed?";
 const ADD_USER: &str = "user add ann --role agent --agent a1";
@@ -23,9 +23,9 @@ fn open(cluster: &Cluster, chromium: &Path) -> [Browser; 3] {
     host.open("http://localhost:8099/");
     let mut frame = host.target(FRAME);
     click(&mut frame, "#login button");
-    assert_eq!(frame.run("document.cookie = 'a=1; SameSite=None; Secure'; document.cookie"), "");
+    assert_eq!(frame.eval("document.cookie = 'a=1; SameSite=None; Secure'; document.cookie"), "");
     let mut popup = host.target("/login/popup");
-    popup.shows(DEADLINE, "Forgot your password?");
+    popup.wait_for_text(DEADLINE, "Forgot your password?");
     [host, frame, popup]
 }
 
@@ -33,7 +33,7 @@ fn open(cluster: &Cluster, chromium: &Path) -> [Browser; 3] {
 fn click(page: &mut Browser, selector: &str) {
     let script =
         format!("{{ const found = {}; setTimeout(() => found?.click()); !!found }}", browser::element(selector));
-    eventually(DEADLINE, selector, || (page.run(&script) == true).then_some(()));
+    eventually(DEADLINE, selector, || (page.eval(&script) == true).then_some(()));
 }
 
 #[test]
@@ -42,7 +42,7 @@ fn example_page_dials_and_gets_call_events() {
     let chromium = browser::install().expect("Chromium");
     browser::axe_source();
     let cluster = Cluster::single("embedded.toml");
-    Visitor::accept(cluster.api(1).base(), &cli(&cluster, ADD_USER));
+    WebClient::accept_invitation(cluster.api(1).base(), &cli(&cluster, ADD_USER));
     let phone = Phone::new([127, 0, 0, 67].into(), "1004", &cluster.password("1004"), 440);
     phone.set_policy(Policy::Ring);
     assert_eq!(phone.register(cluster.service(0), 600), Some(200));
@@ -51,65 +51,65 @@ fn example_page_dials_and_gets_call_events() {
     popup.fill("#password", PASSWORD);
     click(&mut popup, "#login button");
     click(&mut frame, "#phone-on");
-    frame.shows_in(DEADLINE, "#phone-state", "ready");
+    frame.wait_for_text_in(DEADLINE, "#phone-state", "ready");
     host.click("a");
-    host.shows(DEADLINE, "Sign in to make calls.");
+    host.wait_for_text(DEADLINE, "Sign in to make calls.");
     click(&mut frame, "#do-sign_in");
-    frame.shows_in(DEADLINE, "#state", "Ready");
+    frame.wait_for_text_in(DEADLINE, "#state", "Ready");
 
     host.click("a");
     let outbound = phone.incoming(0, DEADLINE).expect("click-to-dial");
     outbound.answer();
     eventually(DEADLINE, "the softphone receives audio", || {
-        (frame.run("document.getElementById('heard').value > 0.02") == true).then_some(())
+        (frame.eval("document.getElementById('heard').value > 0.02") == true).then_some(())
     });
-    frame.shows_in(DEADLINE, "#state", "On call");
+    frame.wait_for_text_in(DEADLINE, "#state", "On call");
     host.click("a");
-    host.shows(DEADLINE, "Finish the current call first.");
+    host.wait_for_text(DEADLINE, "Finish the current call first.");
     outbound.hang_up();
-    host.shows(DEADLINE, "outbound, 1004, answered, ticket 4711");
+    host.wait_for_text(DEADLINE, "outbound, 1004, answered, ticket 4711");
 
     let queued = phone.call(cluster.service(0), "4008");
-    host.shows(DEADLINE, "1004, queue main");
-    frame.shows_in(DEADLINE, "#phone-state", "ringing");
+    host.wait_for_text(DEADLINE, "1004, queue main");
+    frame.wait_for_text_in(DEADLINE, "#phone-state", "ringing");
     click(&mut frame, "#do-answer");
-    frame.shows_in(DEADLINE, "#state", "On call");
+    frame.wait_for_text_in(DEADLINE, "#state", "On call");
     host.assert_accessible("embedded");
     queued.hang_up();
-    host.shows(DEADLINE, "inbound, 1004, answered");
+    host.wait_for_text(DEADLINE, "inbound, 1004, answered");
     click(&mut frame, "#do-done");
 
     let _direct = phone.call(cluster.service(0), "1001");
-    host.shows(DEADLINE, "1004, direct call");
+    host.wait_for_text(DEADLINE, "1004, direct call");
     click(&mut frame, "#do-decline");
-    host.shows(DEADLINE, "inbound, 1004, not answered");
+    host.wait_for_text(DEADLINE, "inbound, 1004, not answered");
 
-    busy_callee(&phone, &mut host, &mut frame);
-    short_call(&phone, &mut host, &mut frame);
-    other_windows_are_ignored(&mut host, &mut frame);
+    check_busy_callee(&phone, &mut host, &mut frame);
+    check_short_call(&phone, &mut host, &mut frame);
+    assert_other_windows_are_ignored(&mut host, &mut frame);
     cli(&cluster, "user disable ann");
-    frame.shows(DEADLINE, "separate window");
-    other_origins_are_refused(&mut host);
+    frame.wait_for_text(DEADLINE, "separate window");
+    assert_other_origins_are_rejected(&mut host);
 }
 
 /// Clicks the link, and returns the call that rings the phone.
 fn dial(phone: &Phone, host: &mut Browser, frame: &mut Browser) -> Call {
-    frame.shows_in(DEADLINE, "#state", "Ready");
-    let known = phone.calls().len();
+    frame.wait_for_text_in(DEADLINE, "#state", "Ready");
+    let before = phone.calls().len();
     host.click("a");
-    phone.incoming(known, DEADLINE).expect("click-to-dial")
+    phone.incoming(before, DEADLINE).expect("click-to-dial")
 }
 
-fn busy_callee(phone: &Phone, host: &mut Browser, frame: &mut Browser) {
-    dial(phone, host, frame).refuse(486);
-    frame.shows_in(DEADLINE, "#state", "Not connected");
-    host.shows(DEADLINE, "outbound, 1004, not answered");
+fn check_busy_callee(phone: &Phone, host: &mut Browser, frame: &mut Browser) {
+    dial(phone, host, frame).reject(486);
+    frame.wait_for_text_in(DEADLINE, "#state", "Not connected");
+    host.wait_for_text(DEADLINE, "outbound, 1004, not answered");
 }
 
 /// A call so short that the frame never fetches a desk state in which it is connected.
-fn short_call(phone: &Phone, host: &mut Browser, frame: &mut Browser) {
-    host.run("document.getElementById('log').replaceChildren()");
-    frame.run(
+fn check_short_call(phone: &Phone, host: &mut Browser, frame: &mut Browser) {
+    host.eval("document.getElementById('log').replaceChildren()");
+    frame.eval(
         "{ const real = fetch; window.fetch = async (url, options) => { for (;;) {
             const response = await real(url, options);
             if (!url.endsWith('/v1/desk') || !(await response.clone().json()).calls?.[0]?.answered_at) return response;
@@ -117,35 +117,35 @@ fn short_call(phone: &Phone, host: &mut Browser, frame: &mut Browser) {
         } }; true }",
     );
     let call = dial(phone, host, frame);
-    frame.shows_in(DEADLINE, "#state", "Calling");
+    frame.wait_for_text_in(DEADLINE, "#state", "Calling");
     call.answer();
-    eventually(DEADLINE, "the call is connected", || (frame.run("'wasConnected' in window") == true).then_some(()));
+    eventually(DEADLINE, "the call is connected", || (frame.eval("'wasConnected' in window") == true).then_some(()));
     call.hang_up();
-    host.shows(DEADLINE, "outbound, 1004, answered");
+    host.wait_for_text(DEADLINE, "outbound, 1004, answered");
 }
 
 /// Each window posts itself a message that only the other may send. A later message shows that it was delivered.
-fn other_windows_are_ignored(host: &mut Browser, frame: &mut Browser) {
+fn assert_other_windows_are_ignored(host: &mut Browser, frame: &mut Browser) {
     let post = |message: &str| {
         format!(
             "new Promise((done) => {{ onmessage = ({{ data }}) => data === 'last' && done(); postMessage({message}); postMessage('last') }})"
         )
     };
-    host.run(&post("{ event: 'screenpop', detail: { number: 'stray' } }"));
+    host.eval(&post("{ event: 'screenpop', detail: { number: 'stray' } }"));
     assert!(!host.text().contains("stray"));
-    frame.run(&post("{ request: 'dial', number: '*12' }"));
+    frame.eval(&post("{ request: 'dial', number: '*12' }"));
     assert!(!frame.text().contains("not a valid phone number"));
-    host.run("document.querySelector('a').href = 'tel:*12'");
+    host.eval("document.querySelector('a').href = 'tel:*12'");
     host.click("a");
-    frame.shows(DEADLINE, "not a valid phone number");
+    frame.wait_for_text(DEADLINE, "not a valid phone number");
 }
 
-fn other_origins_are_refused(host: &mut Browser) {
+fn assert_other_origins_are_rejected(host: &mut Browser) {
     host.open("http://other.localhost:8099/");
     let mut frame = host.target("%2Fother.localhost");
-    frame.shows(DEADLINE, "embed_origins");
+    frame.wait_for_text(DEADLINE, "embed_origins");
     let policy = frame
-        .run("fetch('?origin=http://localhost:8099').then(({ headers }) => headers.get('content-security-policy'))");
+        .eval("fetch('?origin=http://localhost:8099').then(({ headers }) => headers.get('content-security-policy'))");
     assert!(policy.to_string().contains("frame-ancestors http://localhost:8099 https://*.crm.example;"), "{policy}");
 }
 
@@ -157,7 +157,7 @@ fn single_sign_on_reaches_the_frame() {
     let base = cluster.api(1).base().to_owned();
     let mut provider = sso::start_provider(&module, &base);
     let link = cli(&cluster, ADD_USER);
-    let (mut ann, callback) = sso::authenticate(&base, "u-17", json!({"invitation": secret_of(&link)}));
+    let (mut ann, callback) = sso::authenticate(&base, "u-17", json!({"invitation": invitation_secret(&link)}));
     assert_eq!(sso::follow(&mut ann, &callback, ""), "/");
 
     let [_host, mut frame, mut popup] = open(&cluster, &chromium);
@@ -166,7 +166,7 @@ fn single_sign_on_reaches_the_frame() {
     popup.fill("[name=password]", "x");
     popup.press("Enter");
     click(&mut popup, "form:has([value=consent]) button");
-    frame.shows_in(DEADLINE, "#state", "Signed out");
+    frame.wait_for_text_in(DEADLINE, "#state", "Signed out");
     // `wait` closes the provider's stdin, which makes it exit.
     provider.wait().expect("the provider exits");
 }

@@ -13,34 +13,34 @@ fn submit(page: &mut Browser, fields: &[(&str, &str)], result: &str) {
         page.fill(selector, text);
     }
     page.press("Enter");
-    page.shows(DEADLINE, result);
+    page.wait_for_text(DEADLINE, result);
 }
 
 #[test]
-fn a_user_accepts_an_invitation_enables_totp_and_logs_in() {
-    let program = browser::install().expect("Chromium");
+fn user_accepts_invitation_enables_totp_and_logs_in() {
+    let chromium = browser::install().expect("Chromium");
     browser::axe_source();
     let cluster = Cluster::single("basic.toml");
-    let page = &mut Browser::start(&program, (1_366, 768));
+    let page = &mut Browser::start(&chromium, (1_366, 768));
     page.open(&cli(&cluster, "user add sue --role supervisor"));
-    page.shows(DEADLINE, "New password");
+    page.wait_for_text(DEADLINE, "New password");
     page.assert_accessible("invitation");
     submit(page, &[("#new-password", PASSWORD), ("#repeat-password", PASSWORD)], "Two-factor");
-    assert_eq!(page.run("document.cookie"), "");
+    assert_eq!(page.eval("document.cookie"), "");
 
     page.click("#totp-begin button");
-    page.shows(DEADLINE, "Scan the QR code");
+    page.wait_for_text(DEADLINE, "Scan the QR code");
     page.assert_accessible("account");
-    let secret = page.run("document.querySelector('#secret').textContent");
+    let secret = page.eval("document.querySelector('#secret').textContent");
     let code = |time| {
         stdout(Command::new("oathtool").args(["--totp", "--base32", "--now", time, secret.as_str().expect("a key")]))
     };
     submit(page, &[("#enable-password", PASSWORD), ("#code", &code("now"))], "login is on");
     page.click("#logout button");
-    page.shows(DEADLINE, "Forgot your password?");
+    page.wait_for_text(DEADLINE, "Forgot your password?");
 
     page.click("#language");
-    page.shows(DEADLINE, "用户名");
+    page.wait_for_text(DEADLINE, "用户名");
     submit(page, &[("#user", "sue"), ("#password", "wrong")], "用户名或密码不正确");
     page.assert_accessible("login-zh");
     // The wrong password is selected, so typing replaces it.
@@ -52,11 +52,11 @@ fn a_user_accepts_an_invitation_enables_totp_and_logs_in() {
 #[test]
 #[ignore = "make test-long PART=browser"]
 fn disabling_a_user_ends_the_session_and_the_softphone_registration() {
-    let program = browser::install().expect("Chromium");
+    let chromium = browser::install().expect("Chromium");
     let cluster = Cluster::single("customers.toml");
-    let page = &mut Browser::start(&program, (1_366, 768));
+    let page = &mut Browser::start(&chromium, (1_366, 768));
     page.open(&cli(&cluster, "user add ann --role agent --agent a1"));
-    page.shows(DEADLINE, "New password");
+    page.wait_for_text(DEADLINE, "New password");
     let passwords = [("#new-password", PASSWORD), ("#repeat-password", PASSWORD)];
     submit(page, &passwords, "Signed out");
     page.click("#phone-on");
@@ -65,6 +65,6 @@ fn disabling_a_user_ends_the_session_and_the_softphone_registration() {
 
     cli(&cluster, "user disable ann");
     assert_eq!(registrations(), Some(Vec::new()));
-    page.shows(DEADLINE, "Forgot your password?");
+    page.wait_for_text(DEADLINE, "Forgot your password?");
     assert_eq!(registrations(), Some(Vec::new()));
 }

@@ -10,10 +10,10 @@ use strowger_tests::browser::{self, Browser};
 use strowger_tests::cluster::{Cluster, node_number};
 use strowger_tests::phone::{Call, Phase, Phone};
 use strowger_tests::poll::{DEADLINE, eventually};
-use strowger_tests::softphone::{Line, Softphone, Softphones};
+use strowger_tests::softphone::{SoftphoneConfig, Softphone, Softphones};
 
 use super::{ASTERISK, KAMAILIO, Phones, with_trunks};
-use crate::desktop::shift::page;
+use crate::desktop::shift::open_desktop;
 
 /// The extensions. Trunks reach each through a DID that starts with 5 instead of 1.
 const SITE: &str = r#"
@@ -30,9 +30,9 @@ extension = "1001"
 queues = ["main"]
 "#;
 /// Some phones wait a minute before reconnecting after their node fails.
-const BACK_MAX: Duration = Duration::from_secs(70);
+const RECONNECT_TIMEOUT: Duration = Duration::from_secs(70);
 /// The extension of the agent desktop.
-const PAGE: &str = "1001";
+const BROWSER_EXTENSION: &str = "1001";
 /// Replaces the browser's microphone with a tone, so that other parties can identify it.
 const MICROPHONE: &str = "navigator.mediaDevices.getUserMedia = async () => {
     const context = new AudioContext();
@@ -57,10 +57,10 @@ const ROUNDS: [[[usize; 2]; 3]; 5] = [
     [[4, 5], [0, 3], [1, 2]],
 ];
 
-enum Maker {
+enum Endpoint {
     Baresip(Baresip),
     Softphone(Softphone),
-    Page(Box<Browser>),
+    Browser(Box<Browser>),
     /// Our test phone, behind Asterisk.
     Desk(Phone),
 }
@@ -72,30 +72,30 @@ struct Party {
     /// The server that it sends its calls to.
     server: String,
     hz: u32,
-    maker: Maker,
+    endpoint: Endpoint,
 }
 
 /// The phone's current call.
-fn present(phone: &Phone) -> Option<Call> {
+fn active_call(phone: &Phone) -> Option<Call> {
     let mut calls = phone.calls().into_iter();
     calls.find(|call| call.view().ended.is_none())
 }
 
 fn phone_state(page: &mut Browser) -> String {
-    let state = page.run("document.getElementById('phone-state').textContent");
+    let state = page.eval("document.getElementById('phone-state').textContent");
     state.as_str().unwrap_or_default().to_owned()
 }
 
 impl Party {
     fn dial(&mut self, cluster: &Cluster, number: &str) {
         let uri = format!("sip:{number}@{}", self.server);
-        match &mut self.maker {
-            Maker::Baresip(phone) => phone.dial(&uri),
-            Maker::Softphone(phone) => phone.dial(&uri),
-            Maker::Desk(phone) => drop(phone.call(SocketAddr::new(ASTERISK, 5_060), number)),
-            Maker::Page(_) => {
-                let words = ["call", "dial", PAGE, number, "--auto-answer"];
-                let (code, _, err) = cluster.command(&words);
+        match &mut self.endpoint {
+            Endpoint::Baresip(phone) => phone.dial(&uri),
+            Endpoint::Softphone(phone) => phone.dial(&uri),
+            Endpoint::Desk(phone) => drop(phone.call(SocketAddr::new(ASTERISK, 5_060), number)),
+            Endpoint::Browser(_) => {
+                let args = ["call", "dial", BROWSER_EXTENSION, number, "--auto-answer"];
+                let (code, _, err) = cluster.command(&args);
                 assert_eq!(code, 0, "{err}");
             }
         }
@@ -104,84 +104,84 @@ impl Party {
     /// Answers once it rings, unless the endpoint auto-answers.
     fn answer(&mut self) {
         let what = format!("{} rings", self.name);
-        match &mut self.maker {
-            Maker::Baresip(_) | Maker::Desk(_) => {}
-            Maker::Softphone(phone) => {
-                let rings = || phone.phases().contains(&Phase::Ringing).then_some(());
-                eventually(DEADLINE, &what, rings);
+        match &mut self.endpoint {
+            Endpoint::Baresip(_) | Endpoint::Desk(_) => {}
+            Endpoint::Softphone(phone) => {
+                let is_ringing = || phone.phases().contains(&Phase::Ringing).then_some(());
+                eventually(DEADLINE, &what, is_ringing);
                 phone.answer();
             }
-            Maker::Page(page) => {
+            Endpoint::Browser(page) => {
                 eventually(DEADLINE, &what, || (phone_state(page) == "ringing").then_some(()));
-                page.shows(DEADLINE, "Ringing");
+                page.wait_for_text(DEADLINE, "Ringing");
                 page.shortcut("Enter");
             }
         }
     }
 
     fn hang_up(&mut self) {
-        match &mut self.maker {
-            Maker::Baresip(phone) => phone.hang_up(),
-            Maker::Softphone(phone) => phone.hang_up(),
-            Maker::Page(page) => page.shortcut("x"),
-            Maker::Desk(phone) => present(phone).expect("an active call").hang_up(),
+        match &mut self.endpoint {
+            Endpoint::Baresip(phone) => phone.hang_up(),
+            Endpoint::Softphone(phone) => phone.hang_up(),
+            Endpoint::Browser(page) => page.shortcut("x"),
+            Endpoint::Desk(phone) => active_call(phone).expect("an active call").hang_up(),
         }
     }
 
-    fn is_free(&mut self) -> bool {
-        match &mut self.maker {
-            Maker::Baresip(phone) => phone.command("listcalls", "").contains("calls (0)"),
-            Maker::Softphone(phone) => phone.phases().iter().all(|one| *one == Phase::Ended),
-            Maker::Page(page) => phone_state(page) == "ready",
-            Maker::Desk(phone) => present(phone).is_none(),
+    fn is_idle(&mut self) -> bool {
+        match &mut self.endpoint {
+            Endpoint::Baresip(phone) => phone.command("listcalls", "").contains("calls (0)"),
+            Endpoint::Softphone(phone) => phone.phases().iter().all(|phase| *phase == Phase::Ended),
+            Endpoint::Browser(page) => phone_state(page) == "ready",
+            Endpoint::Desk(phone) => active_call(phone).is_none(),
         }
     }
 
     /// Waits for fresh audio with this tone. The browser exposes only the received level.
-    fn hears(&mut self, hz: u32, what: &str) {
-        let grows = |tenths: &dyn Fn() -> usize| {
-            let mut least = usize::MAX;
+    fn expect_tone(&mut self, hz: u32, what: &str) {
+        let wait_for_increase = |count_windows: &dyn Fn() -> usize| {
+            let mut min = usize::MAX;
             eventually(DEADLINE, what, || {
                 // linphone restarts its recording with each call.
-                let now = tenths();
-                least = least.min(now);
-                (now >= least + 5).then_some(())
+                let count = count_windows();
+                min = min.min(count);
+                (count >= min + 5).then_some(())
             });
         };
-        match &mut self.maker {
-            Maker::Baresip(phone) => grows(&|| phone.tenths_of(hz)),
-            Maker::Softphone(phone) => grows(&|| phone.tenths_of(hz)),
-            Maker::Page(page) => eventually(DEADLINE, what, || {
-                let level = page.run("document.getElementById('heard').value");
+        match &mut self.endpoint {
+            Endpoint::Baresip(phone) => wait_for_increase(&|| phone.tone_windows(hz)),
+            Endpoint::Softphone(phone) => wait_for_increase(&|| phone.tone_windows(hz)),
+            Endpoint::Browser(page) => eventually(DEADLINE, what, || {
+                let level = page.eval("document.getElementById('heard').value");
                 level.as_f64().filter(|level| *level > 0.02).map(drop)
             }),
-            Maker::Desk(phone) => {
-                let audio = eventually(DEADLINE, what, || present(phone)).audio();
-                audio.forget();
-                eventually(DEADLINE, what, || audio.hears(hz).then_some(()));
+            Endpoint::Desk(phone) => {
+                let audio = eventually(DEADLINE, what, || active_call(phone)).audio();
+                audio.clear_samples();
+                eventually(DEADLINE, what, || audio.detects_tone(hz).then_some(()));
             }
         }
     }
 }
 
 /// Opens the agent desktop and enables its softphone.
-fn page_as_phone(cluster: &Cluster, program: &Path, hz: u32) -> Maker {
-    let mut page = page(cluster, program);
-    page.open_without_policy(&format!("{}/agent", cluster.api(1).base()));
-    page.shows(DEADLINE, "Signed out");
-    page.run(SECURE_SOCKET);
-    page.run(&MICROPHONE.replace("HZ", &hz.to_string()));
-    page.run("document.getElementById('phone-on').click()");
+fn browser_softphone(cluster: &Cluster, chromium: &Path, hz: u32) -> Endpoint {
+    let mut page = open_desktop(cluster, chromium);
+    page.open_without_csp(&format!("{}/agent", cluster.api(1).base()));
+    page.wait_for_text(DEADLINE, "Signed out");
+    page.eval(SECURE_SOCKET);
+    page.eval(&MICROPHONE.replace("HZ", &hz.to_string()));
+    page.eval("document.getElementById('phone-on').click()");
     eventually(DEADLINE, "the softphone is ready", || (phone_state(&mut page) == "ready").then_some(()));
     page.shortcut("i");
-    page.shows(DEADLINE, "Ready");
-    Maker::Page(Box::new(page))
+    page.wait_for_text(DEADLINE, "Ready");
+    Endpoint::Browser(Box::new(page))
 }
 
-fn parties(cluster: &Cluster, behind: Phones, softphones: &Softphones, browser: &Path) -> [Party; 6] {
+fn parties(cluster: &Cluster, trunk_phones: Phones, softphones: &Softphones, browser: &Path) -> [Party; 6] {
     let server = cluster.service(0);
-    let secrets = ["1002", "1003", "1004"].map(|own| cluster.password(own));
-    let authority = cluster.dir().join("n1/data/ca.pem");
+    let secrets = ["1002", "1003", "1004"].map(|extension| cluster.password(extension));
+    let ca_file = cluster.dir().join("n1/data/ca.pem");
     let baresip = Baresip::start_encrypted(&Account {
         address: IpAddr::from([127, 0, 0, 81]),
         port: 0,
@@ -190,50 +190,50 @@ fn parties(cluster: &Cluster, behind: Phones, softphones: &Softphones, browser: 
         password: &secrets[0],
         transport: "tls",
         tone_hz: 520,
-        answers: true,
+        auto_answer: true,
     });
-    let line = Line {
+    let config = SoftphoneConfig {
         address: IpAddr::from([127, 0, 0, 82]),
         server: server.ip(),
         user: "1003",
         password: &secrets[1],
         tone_hz: 740,
-        authority: Some(&authority),
+        ca_file: Some(&ca_file),
     };
-    let linphone = softphones.linphone(&line);
-    let pjsip = softphones.pjsip(&Line {
+    let linphone = softphones.linphone(&config);
+    let pjsip = softphones.pjsip(&SoftphoneConfig {
         address: IpAddr::from([127, 0, 0, 83]),
         user: "1004",
         password: &secrets[2],
         tone_hz: 880,
-        ..line
+        ..config
     });
-    let page = page_as_phone(cluster, browser, 1_000);
+    let page = browser_softphone(cluster, browser, 1_000);
     eventually(DEADLINE, "all four are registered", || {
         let rows = cluster.any_api().list("/v1/registrations")?;
         (rows.len() == 4).then_some(())
     });
     let party =
-        |name, number, hz, maker| Party { name, number, server: format!("{};transport=tls", server.ip()), hz, maker };
+        |name, number, hz, endpoint| Party { name, number, server: format!("{};transport=tls", server.ip()), hz, endpoint };
     [
         party("Chromium", "5001", 1_000, page),
-        party("baresip", "5002", 520, Maker::Baresip(baresip)),
-        party("linphone", "5003", 740, Maker::Softphone(linphone)),
-        party("PJSIP", "5004", 880, Maker::Softphone(pjsip)),
-        party("Asterisk", "2001", 440, Maker::Desk(behind.desk)),
-        Party { server: KAMAILIO.to_string(), ..party("Kamailio", "3001", 620, Maker::Baresip(behind.baresip)) },
+        party("baresip", "5002", 520, Endpoint::Baresip(baresip)),
+        party("linphone", "5003", 740, Endpoint::Softphone(linphone)),
+        party("PJSIP", "5004", 880, Endpoint::Softphone(pjsip)),
+        party("Asterisk", "2001", 440, Endpoint::Desk(trunk_phones.desk)),
+        Party { server: KAMAILIO.to_string(), ..party("Kamailio", "3001", 620, Endpoint::Baresip(trunk_phones.baresip)) },
     ]
 }
 
-fn hear_each_other(parties: &mut [Party], calls: &[[usize; 2]]) {
-    for &[caller, called] in calls {
-        for (one, other) in [(caller, called), (called, caller)] {
-            let what = format!("{} receives audio from {}", parties[one].name, parties[other].name);
-            let hz = parties[other].hz;
-            parties[one].hears(hz, &what);
+fn assert_two_way_audio(parties: &mut [Party], calls: &[[usize; 2]]) {
+    for &[caller, callee] in calls {
+        for (receiver, sender) in [(caller, callee), (callee, caller)] {
+            let what = format!("{} receives audio from {}", parties[receiver].name, parties[sender].name);
+            let hz = parties[sender].hz;
+            parties[receiver].expect_tone(hz, &what);
         }
-        let (caller, called) = (parties[caller].name, parties[called].name);
-        println!("  {caller} called {called}: two-way audio");
+        let (caller, callee) = (parties[caller].name, parties[callee].name);
+        println!("  {caller} called {callee}: two-way audio");
     }
 }
 
@@ -253,26 +253,26 @@ fn owners(cluster: &Cluster) -> Vec<u64> {
     nodes.collect()
 }
 
-fn all_call(cluster: &mut Cluster, parties: &mut [Party]) {
-    let back = ROUNDS.map(|round| round.map(|[caller, called]| [called, caller]));
-    for (number, round) in (1..).zip(ROUNDS.iter().chain(&back)) {
+fn run_rounds(cluster: &mut Cluster, parties: &mut [Party]) {
+    let reversed = ROUNDS.map(|round| round.map(|[caller, callee]| [callee, caller]));
+    for (number, round) in (1..).zip(ROUNDS.iter().chain(&reversed)) {
         println!("round {number}:");
-        for &[caller, called] in round {
-            let to = parties[called].number;
+        for &[caller, callee] in round {
+            let to = parties[callee].number;
             parties[caller].dial(cluster, to);
-            parties[called].answer();
+            parties[callee].answer();
         }
-        hear_each_other(parties, round);
+        assert_two_way_audio(parties, round);
         let nodes = owners(cluster);
         let is_last = number == 2 * ROUNDS.len();
         if is_last {
             let node = cluster.holder(cluster.service(0));
-            let count = nodes.iter().filter(|one| **one == node).count();
+            let count = nodes.iter().filter(|owner| **owner == node).count();
             assert!(count > 0, "{nodes:?}");
             cluster.kill(node);
             println!("killed node {node}, which owned the connections and {count} of these calls:");
             eventually(DEADLINE, "the calls fail over", || (!owners(cluster).contains(&node)).then_some(()));
-            hear_each_other(parties, round);
+            assert_two_way_audio(parties, round);
         }
         for &[caller, _] in round {
             parties[caller].hang_up();
@@ -280,8 +280,8 @@ fn all_call(cluster: &mut Cluster, parties: &mut [Party]) {
         let hung_up = Instant::now();
         for party in &mut *parties {
             let what = format!("{} is idle", party.name);
-            let patience = if is_last { BACK_MAX } else { DEADLINE };
-            eventually(patience, &what, || party.is_free().then_some(()));
+            let timeout = if is_last { RECONNECT_TIMEOUT } else { DEADLINE };
+            eventually(timeout, &what, || party.is_idle().then_some(()));
             if is_last {
                 println!("  {what}, after {} ms", hung_up.elapsed().as_millis());
             }
@@ -291,15 +291,15 @@ fn all_call(cluster: &mut Cluster, parties: &mut [Party]) {
 
 #[test]
 #[ignore = "make test-long PART=interop"]
-fn each_of_six_makers_calls_each_other_one() {
+fn six_third_party_endpoints_call_each_other_encrypted() {
     // Fetch packages before the cluster starts, because its network is isolated.
     let Some((softphones, browser)) = Softphones::install().zip(browser::install()) else {
         return;
     };
     let numbers = (1..=4).map(|n| format!("\n[[number]]\nnumber = \"500{n}\"\ntarget = \"extension:100{n}\"\n"));
     let site = SITE.to_owned() + &numbers.collect::<String>();
-    with_trunks(&site, |cluster, behind| {
-        let mut parties = parties(cluster, behind, &softphones, &browser);
-        all_call(cluster, &mut parties);
+    with_trunks(&site, |cluster, trunk_phones| {
+        let mut parties = parties(cluster, trunk_phones, &softphones, &browser);
+        run_rounds(cluster, &mut parties);
     });
 }

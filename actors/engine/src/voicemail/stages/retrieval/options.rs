@@ -27,29 +27,29 @@ impl Engine {
         self.set_retrieval_stage(id, retrieval.with_prompts(RetrievalStep::Options, prompts));
     }
 
-    pub(super) fn mailbox_option_chosen(&mut self, id: CallId, retrieval: VoicemailRetrieval, key: Option<DtmfDigit>) {
+    pub(super) fn handle_option_input(&mut self, id: CallId, retrieval: VoicemailRetrieval, digit: Option<DtmfDigit>) {
         let temporary = self.temporary_greeting(id, &retrieval).map(VoicemailRow::key);
-        match (key.map(DtmfDigit::as_char), temporary) {
-            (Some('1'), _) => self.ask_for_greeting(id, retrieval, GreetingKind::Unavailable),
-            (Some('2'), _) => self.ask_for_greeting(id, retrieval, GreetingKind::Busy),
-            (Some('4'), _) => self.ask_for_greeting(id, retrieval, GreetingKind::Temporary),
+        match (digit.map(DtmfDigit::as_char), temporary) {
+            (Some('1'), _) => self.prompt_for_greeting(id, retrieval, GreetingKind::Unavailable),
+            (Some('2'), _) => self.prompt_for_greeting(id, retrieval, GreetingKind::Busy),
+            (Some('4'), _) => self.prompt_for_greeting(id, retrieval, GreetingKind::Temporary),
             // A member may not set a PIN, since it would outlast their membership.
             (Some('5'), _) if !retrieval.is_member => {
-                self.ask_for_new_pin(id, retrieval, vec![VoicemailPrompt::NewPin])
+                self.prompt_for_new_pin(id, retrieval, vec![VoicemailPrompt::NewPin])
             }
             (Some('6'), Some(greeting)) => {
                 self.delete_voicemail(&greeting);
                 self.offer_mailbox_options(id, retrieval, vec![VoicemailPrompt::Deleted]);
             }
-            (Some('*') | None, _) => self.count_messages(id, retrieval),
+            (Some('*') | None, _) => self.announce_message_count(id, retrieval),
             _ => self.offer_mailbox_options(id, retrieval, vec![VoicemailPrompt::Refused]),
         }
     }
 
-    pub(super) fn ask_for_greeting(&mut self, id: CallId, mut retrieval: VoicemailRetrieval, kind: GreetingKind) {
+    pub(super) fn prompt_for_greeting(&mut self, id: CallId, mut retrieval: VoicemailRetrieval, kind: GreetingKind) {
         retrieval.greeting = kind;
-        let prompts = vec![VoicemailPrompt::Speak];
-        self.set_retrieval_stage(id, retrieval.with_prompts(RetrievalStep::Asked, prompts));
+        let prompts = vec![VoicemailPrompt::RecordGreeting];
+        self.set_retrieval_stage(id, retrieval.with_prompts(RetrievalStep::GreetingPrompt, prompts));
     }
 
     /// Stores the first entry of a new PIN, and prompts for confirmation.
@@ -60,15 +60,15 @@ impl Engine {
             && retrieval.step == RetrievalStep::NewPin
         {
             retrieval.new_pin = Some(Box::new(hash));
-            self.ask_for_new_pin(id, retrieval, vec![VoicemailPrompt::RepeatPin]);
+            self.prompt_for_new_pin(id, retrieval, vec![VoicemailPrompt::RepeatPin]);
         }
     }
 
     /// Handles the confirmation, an invalid entry or a timeout.
-    pub(super) fn new_pin_answered(&mut self, id: CallId, mut retrieval: VoicemailRetrieval, answer: &MenuAnswer) {
+    pub(super) fn handle_new_pin_input(&mut self, id: CallId, mut retrieval: VoicemailRetrieval, answer: &MenuAnswer) {
         let tenant = self.state.calls.get(&id).map(|call| call.tenant.clone());
         match (answer, retrieval.new_pin.take().zip(tenant)) {
-            (MenuAnswer::Code { is_right: true }, Some((hash, tenant))) => {
+            (MenuAnswer::Code { is_valid: true }, Some((hash, tenant))) => {
                 self.state.voicemail_pins.insert(VoicemailPinRow {
                     tenant,
                     extension: retrieval.mailbox.as_str().into(),
@@ -81,13 +81,13 @@ impl Engine {
             // The caller may still be typing, and the menu would commit those digits.
             (MenuAnswer::Code { .. }, _) => {
                 let prompts = vec![VoicemailPrompt::PinUnchanged, VoicemailPrompt::NewPin];
-                self.ask_for_new_pin(id, retrieval, prompts);
+                self.prompt_for_new_pin(id, retrieval, prompts);
             }
             _ => self.offer_mailbox_options(id, retrieval, vec![VoicemailPrompt::PinUnchanged]),
         }
     }
 
-    fn ask_for_new_pin(&mut self, id: CallId, retrieval: VoicemailRetrieval, prompts: Vec<VoicemailPrompt>) {
+    fn prompt_for_new_pin(&mut self, id: CallId, retrieval: VoicemailRetrieval, prompts: Vec<VoicemailPrompt>) {
         self.set_retrieval_stage(id, retrieval.with_prompts(RetrievalStep::NewPin, prompts));
     }
 }

@@ -22,8 +22,8 @@ use strowger_model::voicemail::prompts::VoicemailPrompt;
 
 use super::add_mailbox;
 use crate::harness::{World, site};
-use crate::ivr::menu::{answers, extension, flow, number, queue, sound};
-use crate::pbx::transfer::{hangs_up, refer};
+use crate::ivr::menu::{answer_prompt, extension, flow, number, queue, audio_prompt};
+use crate::pbx::transfer::{hang_up, refer};
 
 /// Default seed count; `STROWGER_SEEDS` overrides it.
 const SEEDS: u64 = 100;
@@ -42,16 +42,16 @@ fn targets() -> [Target; 10] {
         queue("support"),
         queue("sales"),
         Target::Group("office".into()),
-        Target::Outside(MOBILE.into()),
+        Target::External(MOBILE.into()),
         Target::Script(Script::Mailbox("1004".into())),
         extension("1001"),
         extension("1002"),
     ]
 }
 
-struct Dice(blake3::OutputReader);
+struct Rng(blake3::OutputReader);
 
-impl Dice {
+impl Rng {
     fn below(&mut self, bound: usize) -> usize {
         let mut byte = [0];
         self.0.fill(&mut byte);
@@ -62,11 +62,11 @@ impl Dice {
         self.below(odds) == 0
     }
 
-    fn pick<T: Clone>(&mut self, all: &[T]) -> T {
-        all[self.below(all.len())].clone()
+    fn pick<T: Clone>(&mut self, choices: &[T]) -> T {
+        choices[self.below(choices.len())].clone()
     }
 
-    fn way(&mut self) -> IvrTarget {
+    fn ivr_target(&mut self) -> IvrTarget {
         IvrTarget::To(self.pick(&targets()))
     }
 
@@ -79,88 +79,88 @@ impl Dice {
         self.pick(kind)
     }
 
-    fn key(&mut self) -> DtmfDigit {
+    fn digit(&mut self) -> DtmfDigit {
         DtmfDigit::parse(self.pick(&['0', '1', '2'])).expect("a digit")
     }
 }
 
-fn generate_site(dice: &mut Dice) -> Site {
+fn generate_site(rng: &mut Rng) -> Site {
     let mut site = site();
-    site.failed_transfer = dice.pick(&FailedTransfer::ALL);
+    site.failed_transfer = rng.pick(&FailedTransfer::ALL);
     site.numbers.extend(NUMBERS.map(String::from).into_iter().zip(targets().map(number)));
     let mut menu = MenuSpec {
-        prompt: sound(10),
-        keys: (0..4).map(|_| (dice.key(), dice.way())).collect(),
+        prompt: audio_prompt(10),
+        keys: (0..4).map(|_| (rng.digit(), rng.ivr_target())).collect(),
         tries: 1,
-        otherwise: dice.way(),
+        otherwise: rng.ivr_target(),
         ..MenuSpec::default()
     };
-    menu.attendant.direct_dial = dice.one_in(2);
+    menu.attendant.direct_dial = rng.one_in(2);
     site.menus.insert("main".into(), menu);
     let variable = FlowStep::GoVariable(VariableTarget {
-        template: dice.pick(&["extension:{n}", "mailbox:{n}"]).into(),
+        template: rng.pick(&["extension:{n}", "mailbox:{n}"]).into(),
         candidates: Vec::new(),
-        otherwise: dice.maybe_target().map(IvrTarget::To),
+        otherwise: rng.maybe_target().map(IvrTarget::To),
     });
-    for (name, last) in [("fixed", FlowStep::Go(dice.way())), ("variable", variable)] {
-        let mut steps = vec![FlowStep::Set { name: "n".into(), to: dice.number().into() }];
-        steps.extend((!dice.one_in(3)).then(|| FlowStep::Play(sound(11))));
+    for (name, last) in [("fixed", FlowStep::Go(rng.ivr_target())), ("variable", variable)] {
+        let mut steps = vec![FlowStep::Set { name: "n".into(), to: rng.number().into() }];
+        steps.extend((!rng.one_in(3)).then(|| FlowStep::Play(audio_prompt(11))));
         steps.push(last);
         site.flows.insert(name.into(), FlowSpec::new(steps));
     }
     for spec in site.queues.values_mut() {
-        spec.treatment.max_wait = Some((20_000, dice.pick(&targets())));
-        spec.treatment.unstaffed = dice.maybe_target();
+        spec.treatment.max_wait = Some((20_000, rng.pick(&targets())));
+        spec.treatment.unstaffed = rng.maybe_target();
     }
     let group = RingGroupSpec {
         members: vec!["1002".into(), "1003".into()],
-        outside: dice.one_in(2).then(|| (1, MOBILE.to_owned())).into_iter().collect(),
-        confirm: dice.one_in(2),
-        ring: dice.pick(&RingOrder::ALL),
-        otherwise: dice.maybe_target(),
+        external: rng.one_in(2).then(|| (1, MOBILE.to_owned())).into_iter().collect(),
+        confirm: rng.one_in(2),
+        ring: rng.pick(&RingOrder::ALL),
+        otherwise: rng.maybe_target(),
         ..RingGroupSpec::default()
     };
     site.ring_groups.insert("office".into(), group);
-    for owner in ["1004", dice.pick(&EXTENSIONS)] {
-        add_mailbox(&mut site, owner).operator = dice.maybe_target();
+    for owner in ["1004", rng.pick(&EXTENSIONS)] {
+        add_mailbox(&mut site, owner).operator = rng.maybe_target();
     }
     for trunk in site.trunks.values_mut() {
-        trunk.channels = dice.pick(&[1, 10, 10]);
+        trunk.channels = rng.pick(&[1, 10, 10]);
     }
     let slot = site.parking.entry("701".into()).or_default();
     (slot.return_ms, slot.lot) = (20_000, Some("700".into()));
     let room = site.rooms.entry("900".into()).or_default();
-    room.pin = dice.one_in(2).then(|| "1234".into());
-    room.wait_for_moderator = dice.one_in(2);
+    room.pin = rng.one_in(2).then(|| "1234".into());
+    room.wait_for_moderator = rng.one_in(2);
     room.moderator_pin = room.wait_for_moderator.then(|| "4321".into());
     site
 }
 
-fn generate_world(dice: &mut Dice) -> World {
-    let mut world = World::with_site_unchecked(generate_site(dice));
+fn generate_world(rng: &mut Rng) -> World {
+    let mut world = World::with_site_unchecked(generate_site(rng));
     for number in EXTENSIONS {
-        if !dice.one_in(4) {
+        if !rng.one_in(4) {
             world.register(number, "desk", 3_600);
         }
         let extension = Extension::from(number);
-        if dice.one_in(3) {
+        if rng.one_in(3) {
             let change = FollowMeChange {
                 enabled: Some(true),
                 numbers: Some(vec![MOBILE.into()]),
-                delay_ms: Some(dice.pick(&[0, 5_000])),
+                delay_ms: Some(rng.pick(&[0, 5_000])),
                 ring_ms: None,
-                confirm: Some(dice.one_in(2)),
+                confirm: Some(rng.one_in(2)),
             };
             let extension = extension.clone();
             assert_eq!(world.act(Action::FollowMe { extension, change }), Reply::Done);
         }
-        let change = ForwardChange { when: dice.pick(&ForwardWhen::ALL), to: Some(dice.number().into()) };
-        let wish = ForwardRequest { changes: vec![change], ..ForwardRequest::default() };
-        if dice.one_in(2) {
-            world.act(Action::Forward { extension, wish });
+        let change = ForwardChange { when: rng.pick(&ForwardWhen::ALL), to: Some(rng.number().into()) };
+        let request = ForwardRequest { changes: vec![change], ..ForwardRequest::default() };
+        if rng.one_in(2) {
+            world.act(Action::Forward { extension, request });
         }
     }
-    if dice.one_in(2) {
+    if rng.one_in(2) {
         world.sign_in("amy");
     }
     world
@@ -177,30 +177,30 @@ fn reduced_site() -> Site {
 }
 
 /// Performs one random action by the caller or the staff.
-fn step(world: &mut World, call: CallId, dice: &mut Dice) {
+fn step(world: &mut World, call: CallId, rng: &mut Rng) {
     let row = world.row(call);
-    let alerting = row.legs.iter().skip(1).find(|leg| leg.is_live() && leg.want == DesiredLegState::Alert);
+    let alerting = row.legs.iter().skip(1).find(|leg| leg.is_live() && leg.desired == DesiredLegState::Alert);
     if let Some((prompt, _)) = row.prompt() {
-        let expects = world.state(|state| state.expected_input(&row));
-        let answer = match expects {
-            Some(ExpectedInput::DirectDial(_)) if dice.one_in(2) => MenuAnswer::Digits(dice.number().into()),
-            _ if dice.one_in(4) => MenuAnswer::Silence,
-            _ => MenuAnswer::Key(dice.key()),
+        let expected_input = world.state(|state| state.expected_input(&row));
+        let answer = match expected_input {
+            Some(ExpectedInput::DirectDial(_)) if rng.one_in(2) => MenuAnswer::Digits(rng.number().into()),
+            _ if rng.one_in(4) => MenuAnswer::NoInput,
+            _ => MenuAnswer::Digit(rng.digit()),
         };
-        answers(world, call, prompt, answer);
+        answer_prompt(world, call, prompt, answer);
     } else if let Some(staff) = row.peers(row.legs[0].id).next() {
         let can_transfer = world.state(|state| state.can_transfer(&row, staff.id));
-        refer(world, call, staff.id, dice.number());
-        if can_transfer && !dice.one_in(4) {
-            hangs_up(world, call, staff.id);
+        refer(world, call, staff.id, rng.number());
+        if can_transfer && !rng.one_in(4) {
+            hang_up(world, call, staff.id);
         }
-    } else if let Some(leg) = alerting.filter(|_| !dice.one_in(4)) {
-        if dice.one_in(2) {
-            world.ends(call, leg.id, Cause::from_status(dice.pick(&[404, 408, 480, 486, 503, 603])));
-        } else if leg.seen == ObservedLegState::Fresh {
-            world.answers(call, leg.id);
+    } else if let Some(leg) = alerting.filter(|_| !rng.one_in(4)) {
+        if rng.one_in(2) {
+            world.end_leg(call, leg.id, Cause::from_status(rng.pick(&[404, 408, 480, 486, 503, 603])));
+        } else if leg.observed == ObservedLegState::Fresh {
+            world.answer_leg(call, leg.id);
         } else {
-            world.observe(call, vec![Observation::KeyPressed { leg: leg.id, key: dice.key() }]);
+            world.observe(call, vec![Observation::Dtmf { leg: leg.id, digit: rng.digit() }]);
         }
     } else {
         world.advance(30_000);
@@ -210,47 +210,47 @@ fn step(world: &mut World, call: CallId, dice: &mut Dice) {
 
 /// Runs one call. If the PBX hung up, returns the audio last played to the caller.
 fn run(seed: u64) -> Option<Audio> {
-    let mut dice = Dice(blake3::Hasher::new().update(&seed.to_le_bytes()).finalize_xof());
-    let mut world = generate_world(&mut dice);
-    let Reply::Call { call, leg } = world.invite_at(1, "+4930555", dice.pick(&NUMBERS)) else {
+    let mut rng = Rng(blake3::Hasher::new().update(&seed.to_le_bytes()).finalize_xof());
+    let mut world = generate_world(&mut rng);
+    let Reply::Call { call, leg } = world.invite_at(1, "+4930555", rng.pick(&NUMBERS)) else {
         return None;
     };
     world.run();
-    let (removal, failover) = (dice.below(STEPS / 2), dice.below(STEPS / 2));
-    for turn in 0..STEPS {
+    let (removal, failover) = (rng.below(STEPS / 2), rng.below(STEPS / 2));
+    for step_index in 0..STEPS {
         if !world.is_live(call) || world.row(call).is_over() {
             break;
         }
         let row = world.row(call);
         let is_silent = row.legs[0].answered_at.is_some() && row.steady_audio(&row.legs[0]) == Audio::Silence;
         assert!(!is_silent || row.mailbox().is_some(), "seed {seed}: silence in {row:#?}");
-        if turn == removal {
+        if step_index == removal {
             assert_eq!(world.apply_site(reduced_site(), 1), Reply::Site { version: 2 });
-        } else if turn == failover {
+        } else if step_index == failover {
             world.node_down(row.owner.0, 1);
         } else {
-            step(&mut world, call, &mut dice);
+            step(&mut world, call, &mut rng);
         }
         world.reconcile();
-        let broken = world.state(|state| state.check_invariants());
-        assert!(broken.is_empty(), "seed {seed}: {broken:?}");
+        let violations = world.state(|state| state.check_invariants());
+        assert!(violations.is_empty(), "seed {seed}: {violations:?}");
     }
-    let heard = world.heard_before_bye.get(&leg)?;
-    let is_explained = match heard {
-        Audio::Say(_, what) => !what.is_pin_prompt(),
+    let last_audio = world.audio_before_bye.get(&leg)?;
+    let is_explained = match last_audio {
+        Audio::Say(_, announcement) => !announcement.is_pin_prompt(),
         Audio::Tone(_) => true,
-        Audio::Mailbox(MailboxAudio::Words(_, words), _) => !words.contains(&VoicemailPrompt::Greeting),
+        Audio::Mailbox(MailboxAudio::Prompts(_, prompts), _) => !prompts.contains(&VoicemailPrompt::Greeting),
         _ => false,
     };
-    assert!(is_explained, "seed {seed}: BYE during {heard:?}: {:#?}", world.cdrs());
-    Some(heard.clone())
+    assert!(is_explained, "seed {seed}: BYE during {last_audio:?}: {:#?}", world.cdrs());
+    Some(last_audio.clone())
 }
 
 #[test]
 fn no_answered_caller_gets_a_silent_bye() {
     let seeds = std::env::var("STROWGER_SEEDS").map_or(SEEDS, |count| count.parse().expect("a number"));
-    let endings: BTreeSet<String> = (0..seeds).filter_map(run).map(|heard| format!("{heard:?}")).collect();
+    let endings: BTreeSet<String> = (0..seeds).filter_map(run).map(|last_audio| format!("{last_audio:?}")).collect();
     for expected in ["Busy", "Unavailable", "Other", "Mailbox"] {
-        assert!(endings.iter().any(|heard| heard.contains(expected)), "no seed ends with {expected}");
+        assert!(endings.iter().any(|last_audio| last_audio.contains(expected)), "no seed ends with {expected}");
     }
 }

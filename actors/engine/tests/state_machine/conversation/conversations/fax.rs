@@ -11,7 +11,7 @@ use super::*;
 
 const RETRY_MS: u64 = 10_000;
 
-fn with_line() -> Site {
+fn site_with_fax_line() -> Site {
     let mut site = site();
     site.faxes
         .insert("office".to_owned(), FaxSpec { channels: 1, attempts: 2, retry_ms: RETRY_MS, ..FaxSpec::default() });
@@ -19,9 +19,9 @@ fn with_line() -> Site {
     site
 }
 
-fn sending() -> (World, MessageId) {
-    let mut world = World::at_work(&[]);
-    configure(&mut world, with_line());
+fn world_with_fax() -> (World, MessageId) {
+    let mut world = World::with_agents(&[]);
+    configure(&mut world, site_with_fax_line());
     let fax = submit(&mut world);
     (world, fax)
 }
@@ -50,9 +50,9 @@ fn only_call(world: &World) -> (CallId, FaxAttempt) {
 fn transmit(world: &mut World) -> FaxAttempt {
     let (call, attempt) = only_call(world);
     let leg = world.far_leg(call);
-    world.answers(call, leg);
+    world.answer_leg(call, leg);
     world.advance(3 * FAX_LEASE_MS);
-    world.ends(call, leg, Cause::NORMAL);
+    world.end_leg(call, leg, Cause::NORMAL);
     assert_eq!(world.cdr(call).direction, strowger_model::crm::Direction::Out);
     attempt
 }
@@ -63,12 +63,12 @@ fn report(world: &mut World, attempt: FaxAttempt, error: Option<&str>) {
 }
 
 fn progress(world: &World, id: MessageId) -> (MessageStatus, u32) {
-    read::message(&world.copy.rows, id).map(|message| (message.status, message.attempts)).expect("stored")
+    read::message(&world.replica.rows, id).map(|message| (message.status, message.attempts)).expect("stored")
 }
 
 #[test]
-fn failed_transmission_is_retried_until_the_attempts_run_out() {
-    let (mut world, fax) = sending();
+fn failed_fax_is_retried_until_attempts_run_out() {
+    let (mut world, fax) = world_with_fax();
     for (failures, status) in [(0, MessageStatus::Queued), (1, MessageStatus::Failed)] {
         let attempt = transmit(&mut world);
         report(&mut world, attempt, Some("training failed"));
@@ -78,13 +78,13 @@ fn failed_transmission_is_retried_until_the_attempts_run_out() {
 }
 
 #[test]
-fn attempt_without_result_leaves_the_fax_unknown_until_one_arrives() {
-    let (mut world, fax) = sending();
+fn fax_status_is_unknown_until_a_late_result_arrives() {
+    let (mut world, fax) = world_with_fax();
     let first = transmit(&mut world);
     world.advance(FAX_RESULT_MS);
     world.advance(RETRY_MS);
     let (call, _) = only_call(&world);
-    world.ends(call, world.far_leg(call), Cause::BUSY);
+    world.end_leg(call, world.far_leg(call), Cause::BUSY);
     assert_eq!(progress(&world, fax), (MessageStatus::Unknown, 2));
     report(&mut world, first, None);
     assert_eq!(progress(&world, fax), (MessageStatus::Sent, 2));
@@ -92,7 +92,7 @@ fn attempt_without_result_leaves_the_fax_unknown_until_one_arrives() {
 
 #[test]
 fn full_line_queues_outbound_faxes_and_is_busy_for_callers() {
-    let (mut world, _) = sending();
+    let (mut world, _) = world_with_fax();
     let second = submit(&mut world);
     assert_eq!(progress(&world, second), (MessageStatus::Queued, 0));
     world.call("1001", "4010");
@@ -102,21 +102,21 @@ fn full_line_queues_outbound_faxes_and_is_busy_for_callers() {
 }
 
 #[test]
-fn fax_of_a_removed_line_fails_and_can_be_retried_after_a_rollback() {
-    let (mut world, _) = sending();
+fn fax_on_removed_line_fails_and_is_retryable_after_rollback() {
+    let (mut world, _) = world_with_fax();
     let second = submit(&mut world);
     configure(&mut world, site());
     transmit(&mut world);
     assert_eq!(progress(&world, second), (MessageStatus::Failed, 0));
-    configure(&mut world, with_line());
+    configure(&mut world, site_with_fax_line());
     act(&mut world, second.conversation, "", Act::Retry(1));
     world.advance(1);
     assert_eq!(progress(&world, second), (MessageStatus::Sending, 1));
 }
 
 #[test]
-fn a_received_fax_is_due_for_e_mail_until_it_is_sent() {
-    let mut site = with_line();
+fn received_fax_stays_due_until_emailed() {
+    let mut site = site_with_fax_line();
     site.faxes.get_mut("office").expect("a line").email = vec!["fax@example.org".to_owned()];
     let mut world = World::with_site(site);
     let fax = Box::new(inbound("fax:office", "+4930555001", "1 page"));
@@ -128,8 +128,8 @@ fn a_received_fax_is_due_for_e_mail_until_it_is_sent() {
 }
 
 #[test]
-fn a_restore_redials_no_fax() {
-    let (mut world, ringing) = sending();
+fn restore_does_not_redial_faxes() {
+    let (mut world, ringing) = world_with_fax();
     let queued = submit(&mut world);
     crate::operations::restore_hold::restore(&mut world);
     world.advance(3 * FAX_LEASE_MS);

@@ -10,7 +10,7 @@ use strowger_model::limits::{
 use strowger_model::ports::Table;
 use strowger_model::site::AfterHoursAction;
 
-use super::messages::{TABLES, claim, with_file};
+use super::messages::{TABLES, claim, mail_with_attachment};
 use super::*;
 use crate::crm::customers::{profile, put, rows_of, timeline};
 use crate::crm::{cases, erasure};
@@ -19,14 +19,14 @@ use crate::pbx::hours;
 const ANN: &str = "ann@example.org";
 const HOUR_MS: u64 = 3_600_000;
 
-fn mail(world: &mut World, from: &str, thread: &str) -> InteractionId {
+fn receive_mail(world: &mut World, from: &str, thread: &str) -> InteractionId {
     let message = InboundMessage { thread: vec![thread.to_owned()], ..inbound(EMAIL, from, "Where is my order?") };
     receive(world, message)
 }
 
 /// An e-mail that Amy has accepted and answered.
-fn answered(world: &mut World) -> InteractionId {
-    let id = mail(world, ANN, "order");
+fn answered_mail(world: &mut World) -> InteractionId {
+    let id = receive_mail(world, ANN, "order");
     act(world, id, "amy", Act::Accept);
     act(world, id, "amy", reply("I will ask the warehouse."));
     id
@@ -37,7 +37,7 @@ fn sign_out(world: &mut World, agent: &str) {
 }
 
 /// Jumps ahead without the ticks in between.
-fn skip(world: &mut World, ms: u64) {
+fn skip_time(world: &mut World, ms: u64) {
     world.now += ms;
     world.advance(1_000);
 }
@@ -53,16 +53,16 @@ fn bounce(world: &mut World, part: &str) {
 }
 
 fn draft(world: &World, id: InteractionId) -> Option<String> {
-    read::draft(&world.copy.rows, id).map(|draft| draft.text)
+    read::draft(&world.replica.rows, id).map(|draft| draft.text)
 }
 
 /// Offered, accepted in time, abandoned and handled.
 fn counts(world: &World) -> [u64; 4] {
     let mut sum = StatsCounters::default();
-    for (_, quarter) in world.quarters(&Subject::ChannelQueue(Medium::Email, "support".into())) {
-        sum.add(&quarter);
+    for (_, interval) in world.intervals(&Subject::ChannelQueue(Medium::Email, "support".into())) {
+        sum.add(&interval);
     }
-    let live = tally(world, Medium::Email, "support");
+    let live = queue_counters(world, Medium::Email, "support");
     sum.wait_max_ms = live.wait_max_ms;
     assert_eq!(sum, live);
     [sum.entered, sum.answered_in_target, sum.abandoned, sum.handled]
@@ -75,20 +75,20 @@ fn add_ann(world: &mut World) {
 }
 
 #[test]
-fn a_complaint_over_three_days_counts_once() {
-    let mut world = staffed(&["amy", "bob"]);
-    let id = answered(&mut world);
+fn conversation_spanning_three_days_counts_once() {
+    let mut world = staffed_world(&["amy", "bob"]);
+    let id = answered_mail(&mut world);
     settle_next(&mut world, SendResult::Sent(vec!["<1>".to_owned()]));
     let until = TimeMs(world.now + DAY_MS);
     act(&mut world, id, "amy", Act::Snooze(until));
-    skip(&mut world, DAY_MS);
+    skip_time(&mut world, DAY_MS);
     assert_eq!(row(&world, id).reopened, Some(ReopenCause::Snooze));
     act(&mut world, id, "amy", Act::Accept);
     sign_out(&mut world, "amy");
-    skip(&mut world, DAY_MS);
+    skip_time(&mut world, DAY_MS);
     assert_eq!(row(&world, id).state(), "pending");
     assert_eq!(row(&world, id).owner_id(), Some(&"amy".into()));
-    assert_eq!(mail(&mut world, ANN, "order"), id);
+    assert_eq!(receive_mail(&mut world, ANN, "order"), id);
     act(&mut world, id, "bob", Act::Accept);
     act(&mut world, id, "bob", close());
     world.sign_in("amy");
@@ -101,24 +101,24 @@ fn a_complaint_over_three_days_counts_once() {
 }
 
 #[test]
-fn a_pending_mail_takes_no_capacity_and_expires_only_if_answered() {
-    let mut world = staffed(&["amy"]);
-    let first = answered(&mut world);
-    let second = mail(&mut world, ANN, "invoice");
-    skip(&mut world, HOUR_MS);
+fn pending_mail_frees_capacity_and_expires_only_if_answered() {
+    let mut world = staffed_world(&["amy"]);
+    let first = answered_mail(&mut world);
+    let second = receive_mail(&mut world, ANN, "invoice");
+    skip_time(&mut world, HOUR_MS);
     assert_eq!(row(&world, first).state(), "pending");
     act(&mut world, second, "amy", Act::Accept);
     act(&mut world, second, "amy", Act::Pending);
     assert_eq!(world.state(|state| state.open_conversations(&tenant(), &EMAIL.into())), 0);
-    skip(&mut world, PENDING_MS);
+    skip_time(&mut world, PENDING_MS);
     assert_eq!([first, second].map(|id| status(&world, id)), ["closed idle", "offered amy"]);
     assert_eq!(counts(&world), [2, 2, 0, 1]);
 }
 
 #[test]
-fn a_live_chat_and_a_past_snooze_are_refused() {
-    let mut world = staffed(&["amy"]);
-    let (id, chat) = (answered(&mut world), write(&mut world, CHAT, "visitor"));
+fn parking_a_chat_or_an_invalid_snooze_is_refused() {
+    let mut world = staffed_world(&["amy"]);
+    let (id, chat) = (answered_mail(&mut world), customer_writes(&mut world, CHAT, "visitor"));
     assert!(try_act(&mut world, chat, "", Act::Pending).is_err());
     for until in [1, u64::MAX] {
         assert!(try_act(&mut world, id, "amy", Act::Snooze(TimeMs(until))).is_err());
@@ -128,8 +128,8 @@ fn a_live_chat_and_a_past_snooze_are_refused() {
 
 #[test]
 fn only_a_reply_deletes_the_draft() {
-    let mut world = staffed(&["amy", "bob"]);
-    let id = answered(&mut world);
+    let mut world = staffed_world(&["amy", "bob"]);
+    let id = answered_mail(&mut world);
     act(&mut world, id, "amy", Act::Draft(MessageContent::text("Dear Ann")));
     let note = Act::Send {
         sender: MessageSender::Note("amy".to_owned()),
@@ -140,7 +140,7 @@ fn only_a_reply_deletes_the_draft() {
     content.envelope.to.push("parts@supplier.example".to_owned());
     let sender = MessageSender::Agent("amy".to_owned());
     act(&mut world, id, "amy", Act::Send { sender, content, dedup: None });
-    skip(&mut world, HOUR_MS);
+    skip_time(&mut world, HOUR_MS);
     for action in [note, close(), Act::Resume, Act::ToAgent("bob".into())] {
         act(&mut world, id, "amy", action);
     }
@@ -152,14 +152,14 @@ fn only_a_reply_deletes_the_draft() {
 }
 
 #[test]
-fn an_assignment_waits_for_its_owner_but_is_never_stranded() {
+fn assignment_waits_for_its_owner_but_is_never_stranded() {
     type Event = fn(&mut World);
     let events: [(Event, &str); 4] = [
         (|world| drop(world.sign_in("bob")), "offered bob"),
-        (|world| skip(world, ASSIGNMENT_MS), "offered amy"),
+        (|world| skip_time(world, ASSIGNMENT_MS), "offered amy"),
         (
             |world| {
-                mail(world, ANN, "order");
+                receive_mail(world, ANN, "order");
             },
             "offered amy",
         ),
@@ -173,10 +173,10 @@ fn an_assignment_waits_for_its_owner_but_is_never_stranded() {
         ),
     ];
     for (event, expected) in events {
-        let mut world = staffed(&["amy"]);
-        let id = answered(&mut world);
+        let mut world = staffed_world(&["amy"]);
+        let id = answered_mail(&mut world);
         act(&mut world, id, "amy", Act::Assign("bob".into()));
-        skip(&mut world, DAY_MS);
+        skip_time(&mut world, DAY_MS);
         assert_eq!(row(&world, id).state(), "assigned");
         assert!(try_act(&mut world, id, "amy", Act::Resume).is_err());
         event(&mut world);
@@ -186,16 +186,16 @@ fn an_assignment_waits_for_its_owner_but_is_never_stranded() {
 }
 
 #[test]
-fn a_rejected_reply_reopens_but_a_rejected_survey_does_not() {
-    let (mut world, mut site) = (World::at_work(&["amy"]), with_accounts(site()));
+fn rejected_reply_reopens_but_rejected_survey_does_not() {
+    let (mut world, mut site) = (World::with_agents(&["amy"]), with_accounts(site()));
     for spec in site.accounts.values_mut() {
         spec.survey = Some("1 to 5?".to_owned());
     }
     configure(&mut world, site);
-    let (id, rejected) = (answered(&mut world), || SendResult::Failed("550".to_owned()));
+    let (id, rejected) = (answered_mail(&mut world), || SendResult::Failed("550".to_owned()));
     world.advance(100);
     let seq = settle_next(&mut world, rejected()).seq;
-    assert!(try_act(&mut world, id, "amy", close()).is_err_and(|why| why.contains("just failed")));
+    assert!(try_act(&mut world, id, "amy", close()).is_err_and(|reason| reason.contains("just failed")));
     act(&mut world, id, "amy", Act::Retry(seq));
     act(&mut world, id, "amy", close());
     settle_next(&mut world, rejected());
@@ -209,14 +209,14 @@ fn a_rejected_reply_reopens_but_a_rejected_survey_does_not() {
 }
 
 #[test]
-fn a_merge_moves_messages_files_drafts_and_threads() {
-    let mut world = staffed(&["amy"]);
+fn merge_moves_messages_files_drafts_and_threads() {
+    let mut world = staffed_world(&["amy"]);
     add_ann(&mut world);
-    let target = answered(&mut world);
+    let target = answered_mail(&mut world);
     settle_next(&mut world, SendResult::Sent(Vec::new()));
     act(&mut world, target, "amy", Act::Draft(MessageContent::text("one")));
     act(&mut world, target, "amy", Act::Pending);
-    let message = InboundMessage { thread: vec!["photo".to_owned()], ..with_file(&mut world, ANN) };
+    let message = InboundMessage { thread: vec!["photo".to_owned()], ..mail_with_attachment(&mut world, ANN) };
     let file = message.content.attachments[0].id;
     let source = receive(&mut world, message);
     for action in [Act::Accept, reply("Thanks"), Act::Draft(MessageContent::text("two")), Act::Merge(target)] {
@@ -227,45 +227,45 @@ fn a_merge_moves_messages_files_drafts_and_threads() {
     assert!(try_act(&mut world, source, "", Act::Resume).is_err());
     assert_eq!([source, target].map(|id| status(&world, id)), ["closed merged", "active amy"]);
     assert_eq!(draft(&world, target).as_deref(), Some("one\n\ntwo"));
-    assert_eq!(read::attachment(&world.copy.rows, file).expect("stored").conversation, Some(target));
+    assert_eq!(read::attachment(&world.replica.rows, file).expect("stored").conversation, Some(target));
     assert_eq!(claim(&mut world, EMAIL), [MessageId { conversation: target, seq: 4 }]);
-    assert_eq!(["order", "photo"].map(|thread| mail(&mut world, ANN, thread)), [target; 2]);
+    assert_eq!(["order", "photo"].map(|thread| receive_mail(&mut world, ANN, thread)), [target; 2]);
     let by_token = InboundMessage { conversation: Some(source), ..inbound(EMAIL, ANN, "Hello?") };
     assert_eq!(receive(&mut world, by_token), target);
     act(&mut world, target, "amy", close());
     assert_eq!((counts(&world), timeline(&world, "ann").len()), ([1, 1, 0, 1], 1));
     erasure::erase_as_previewed(&mut world, "ann");
-    assert_eq!(rows_of(&world.copy.rows, &TABLES), Vec::new());
+    assert_eq!(rows_of(&world.replica.rows, &TABLES), Vec::new());
 }
 
 #[test]
-fn a_merge_needs_one_person_and_one_client() {
-    let (mut world, mut site) = (World::at_work(&[]), with_accounts(site()));
+fn merge_requires_the_same_customer_and_client() {
+    let (mut world, mut site) = (World::with_agents(&[]), with_accounts(site()));
     let beta = site.clients.entry("beta".into()).or_default();
     beta.queues = ["sales".into()].into();
     configure(&mut world, site);
     add_ann(&mut world);
     let [target, private, foreign] =
-        [(ANN, "a"), ("ann@home.example", "b"), (ANN, "c")].map(|(from, thread)| mail(&mut world, from, thread));
+        [(ANN, "a"), ("ann@home.example", "b"), (ANN, "c")].map(|(from, thread)| receive_mail(&mut world, from, thread));
     act(&mut world, foreign, "", Act::ToQueue("sales".into()));
     for (id, reason) in [(private, "addresses differ"), (foreign, "different clients")] {
-        assert!(try_act(&mut world, id, "", Act::Merge(target)).is_err_and(|why| why.contains(reason)));
+        assert!(try_act(&mut world, id, "", Act::Merge(target)).is_err_and(|cause| cause.contains(reason)));
     }
     act(&mut world, private, "", Act::Link { customer: Some("ann".into()), case: None });
     act(&mut world, private, "", Act::Merge(target));
-    assert_eq!(mail(&mut world, "ann@home.example", "b"), target);
+    assert_eq!(receive_mail(&mut world, "ann@home.example", "b"), target);
 }
 
 #[test]
-fn spam_is_not_handled_until_it_is_undone() {
-    let mut world = staffed(&["amy"]);
+fn spam_is_excluded_from_stats_until_restored() {
+    let mut world = staffed_world(&["amy"]);
     add_ann(&mut world);
-    let id = mail(&mut world, ANN, "offer");
+    let id = receive_mail(&mut world, ANN, "offer");
     act(&mut world, id, "amy", Act::Accept);
     act(&mut world, id, "amy", Act::Spam);
     assert_eq!((counts(&world), timeline(&world, "ann").len()), ([0; 4], 0));
     act(&mut world, id, "amy", Act::Resume);
-    skip(&mut world, HOUR_MS);
+    skip_time(&mut world, HOUR_MS);
     assert_eq!(status(&world, id), "active amy");
     act(&mut world, id, "amy", close());
     assert_eq!((counts(&world), timeline(&world, "ann").len()), ([1, 1, 0, 1], 1));
@@ -273,11 +273,11 @@ fn spam_is_not_handled_until_it_is_undone() {
 
 #[test]
 fn only_the_last_outcome_counts() {
-    let (mut world, site) = (World::at_work(&["amy"]), with_accounts(cases::house()));
+    let (mut world, site) = (World::with_agents(&["amy"]), with_accounts(cases::site_with_outcomes()));
     let names: Vec<String> = site.outcomes_for(None).cloned().collect();
     configure(&mut world, site);
     for name in [&names[0], &names[1], &names[1]] {
-        let id = mail(&mut world, ANN, "order");
+        let id = receive_mail(&mut world, ANN, "order");
         act(&mut world, id, "amy", Act::Accept);
         act(&mut world, id, "amy", Act::Close { outcome: Some(name.clone()), note: String::new() });
     }
@@ -288,43 +288,43 @@ fn only_the_last_outcome_counts() {
 
 #[test]
 fn first_response_excludes_closed_hours() {
-    let mut world = World::at_work(&["amy"]);
-    let mut site = with_accounts(hours::site_with(AfterHoursAction::Told(Default::default())));
+    let mut world = World::with_agents(&["amy"]);
+    let mut site = with_accounts(hours::site_with(AfterHoursAction::Announce(Default::default())));
     for spec in site.accounts.values_mut() {
         (spec.hours, spec.auto_accept, spec.reply_ms) = (Some("office".into()), true, 0);
     }
-    hours::apply(&mut world, site, 1, vec![hours::times(2)]);
-    let id = mail(&mut world, ANN, "order");
+    hours::apply(&mut world, site, 1, vec![hours::open_times(2)]);
+    let id = receive_mail(&mut world, ANN, "order");
     // The first and the fifth hour are closed.
     world.advance(6 * HOUR_MS);
     act(&mut world, id, "amy", reply("Sorry"));
-    let counted = tally(&world, Medium::Email, "support").first_response_ms;
+    let counted = queue_counters(&world, Medium::Email, "support").first_response_ms;
     assert!(counted.abs_diff(4 * HOUR_MS) < 60_000, "{counted}");
     assert_eq!(row(&world, id).first_response_ms, Some(counted));
 }
 
 /// Transfers the conversation to Amy, who closes it with an outcome.
 fn resolve(world: &mut World, id: InteractionId) {
-    let outcome = cases::house().outcomes_for(None).next().cloned();
+    let outcome = cases::site_with_outcomes().outcomes_for(None).next().cloned();
     act(world, id, "", Act::ToAgent("amy".into()));
     act(world, id, "amy", Act::Close { outcome, note: String::new() });
 }
 
 fn outcome_count(world: &World) -> u64 {
-    let quarters = world.outcomes(&Subject::ChannelQueue(Medium::Email, "support".into()));
-    quarters.iter().flat_map(|(_, one)| one.calls.values()).sum()
+    let intervals = world.outcomes(&Subject::ChannelQueue(Medium::Email, "support".into()));
+    intervals.iter().flat_map(|(_, counters)| counters.calls.values()).sum()
 }
 
 #[test]
 fn merged_mails_count_once_in_either_direction() {
     for (resolved, source) in [(0, 0), (0, 1), (1, 0), (1, 1), (2, 0), (2, 1)] {
-        let mut world = World::at_work(&["amy"]);
-        configure(&mut world, with_accounts(cases::house()));
+        let mut world = World::with_agents(&["amy"]);
+        configure(&mut world, with_accounts(cases::site_with_outcomes()));
         let ids = [0, 1].map(|n| {
-            let id = mail(&mut world, ANN, &n.to_string());
+            let id = receive_mail(&mut world, ANN, &n.to_string());
             if n < resolved {
                 resolve(&mut world, id);
-                skip(&mut world, HOUR_MS);
+                skip_time(&mut world, HOUR_MS);
             }
             id
         });
@@ -333,8 +333,8 @@ fn merged_mails_count_once_in_either_direction() {
         assert_eq!(counts(&world)[0], 1);
         resolve(&mut world, target);
         assert_eq!((counts(&world), outcome_count(&world)), ([1, 1, 0, 1], 1));
-        let quarters = world.quarters(&Subject::ChannelQueue(Medium::Email, "support".into()));
-        assert_eq!((quarters[0].1.entered, quarters[0].1.handled), (1, 1));
+        let intervals = world.intervals(&Subject::ChannelQueue(Medium::Email, "support".into()));
+        assert_eq!((intervals[0].1.entered, intervals[0].1.handled), (1, 1));
         act(&mut world, target, "", Act::Spam);
         assert_eq!((counts(&world), outcome_count(&world)), ([0; 4], 0));
     }
@@ -342,9 +342,9 @@ fn merged_mails_count_once_in_either_direction() {
 
 #[test]
 fn queued_spam_is_neither_offered_nor_abandoned() {
-    let mut world = staffed(&[]);
-    let id = mail(&mut world, ANN, "offer");
-    skip(&mut world, HOUR_MS);
+    let mut world = staffed_world(&[]);
+    let id = receive_mail(&mut world, ANN, "offer");
+    skip_time(&mut world, HOUR_MS);
     act(&mut world, id, "", Act::Spam);
     assert_eq!(counts(&world), [0; 4]);
     act(&mut world, id, "", Act::Resume);
@@ -353,21 +353,21 @@ fn queued_spam_is_neither_offered_nor_abandoned() {
 
 #[test]
 fn conversations_that_span_the_upgrade_count_once() {
-    let mut world = at_level_2();
-    let closed = mail(&mut world, ANN, "old");
+    let mut world = world_at_level_2();
+    let closed = receive_mail(&mut world, ANN, "old");
     act(&mut world, closed, "amy", Act::Accept);
     world.advance(1_000);
     act(&mut world, closed, "amy", close());
-    let active = answered(&mut world);
-    let [waiting, spam, duplicate] = ["a", "b", "c"].map(|thread| mail(&mut world, ANN, thread));
+    let active = answered_mail(&mut world);
+    let [waiting, spam, duplicate] = ["a", "b", "c"].map(|thread| receive_mail(&mut world, ANN, thread));
     assert!(try_act(&mut world, active, "amy", Act::Pending).is_err());
-    world.propose(Command::Raise { level: 3 });
+    world.propose(Command::RaiseLevel { level: 3 });
     act(&mut world, spam, "", Act::Spam);
     act(&mut world, duplicate, "amy", Act::Merge(active));
     act(&mut world, active, "amy", Act::Pending);
     assert_eq!(row(&world, active).owner_id(), Some(&"amy".into()));
     for (id, thread) in [(waiting, "a"), (active, "order"), (closed, "old")] {
-        assert_eq!(mail(&mut world, ANN, thread), id);
+        assert_eq!(receive_mail(&mut world, ANN, thread), id);
         act(&mut world, id, "amy", Act::Accept);
         act(&mut world, id, "amy", close());
     }
@@ -375,11 +375,11 @@ fn conversations_that_span_the_upgrade_count_once() {
 }
 
 #[test]
-fn a_reused_agent_id_inherits_no_conversation() {
-    let mut world = staffed(&["amy"]);
+fn reused_agent_id_inherits_no_conversations() {
+    let mut world = staffed_world(&["amy"]);
     let draft = || Act::Draft(MessageContent::text("Dear Ann"));
     let [closed, pending, unfinished] = [("a", close()), ("b", Act::Pending), ("c", draft())].map(|(thread, last)| {
-        let id = mail(&mut world, ANN, thread);
+        let id = receive_mail(&mut world, ANN, thread);
         for action in [Act::Accept, reply("Soon"), last] {
             act(&mut world, id, "amy", action);
         }
@@ -395,50 +395,50 @@ fn a_reused_agent_id_inherits_no_conversation() {
         for action in [Act::Resume, draft()] {
             assert!(try_act(&mut world, id, "amy", action).is_err());
         }
-        mail(&mut world, ANN, thread);
+        receive_mail(&mut world, ANN, thread);
         assert_eq!(status(&world, id), "waiting nobody_free");
         assert_eq!(row(&world, id).owner, None);
     }
 }
 
 /// Stores copies of an open conversation and restarts, which is much faster than receiving them.
-fn multiply(world: &mut World, id: InteractionId, copies: usize) {
+fn store_copies(world: &mut World, id: InteractionId, copies: usize) {
     let mut copy = row(world, id);
     (copy.agent, copy.owner, copy.due) = (None, None, None);
     copy.counts = Default::default();
     let first = world.state(|state| state.conversations.len()) as u64 + (1 << 60);
     for n in (first..).take(copies) {
         copy.id = InteractionId(n);
-        world.copy.rows.replace(Table::Conversation, &n.to_be_bytes(), encode_row(&copy));
+        world.replica.rows.replace(Table::Conversation, &n.to_be_bytes(), encode_row(&copy));
     }
-    (world.copy, world.check_every) = (Copy::restored(&world.copy.rows), 0);
+    (world.replica, world.check_every) = (Replica::restored(&world.replica.rows), 0);
 }
 
 #[test]
-fn the_open_limit_refuses_new_mail_before_replies() {
-    let mut world = staffed(&["amy"]);
+fn open_limit_refuses_new_mail_before_replies() {
+    let mut world = staffed_world(&["amy"]);
     for (thread, action) in [("a", close()), ("b", close()), ("parked", Act::Pending)] {
-        let id = mail(&mut world, ANN, thread);
+        let id = receive_mail(&mut world, ANN, thread);
         act(&mut world, id, "", action);
     }
-    let id = answered(&mut world);
-    multiply(&mut world, id, OPEN_CONVERSATIONS + REOPENED_CONVERSATIONS - 2);
+    let id = answered_mail(&mut world);
+    store_copies(&mut world, id, OPEN_CONVERSATIONS + REOPENED_CONVERSATIONS - 2);
     let admitted = ["new", "a", "b", "parked", "order"].map(|thread| {
         let mut message = inbound(EMAIL, ANN, "Hello?");
         message.thread.push(thread.to_owned());
-        attempt(&mut world, Change::Receive(message)).is_ok()
+        try_commit(&mut world, Change::Receive(message)).is_ok()
     });
     assert_eq!(admitted, [false, true, false, true, true]);
 }
 
 #[test]
-fn the_parked_limit_blocks_no_mail_and_buries_no_draft() {
-    let mut world = staffed(&["amy"]);
-    let parked = mail(&mut world, ANN, "parked");
+fn parked_limit_admits_mail_and_requeues_drafts() {
+    let mut world = staffed_world(&["amy"]);
+    let parked = receive_mail(&mut world, ANN, "parked");
     act(&mut world, parked, "", Act::Pending);
-    multiply(&mut world, parked, PARKED_CONVERSATIONS - 1);
-    let (id, until) = (answered(&mut world), TimeMs(world.now + DAY_MS));
-    assert!(try_act(&mut world, id, "amy", Act::Pending).is_err_and(|why| why.contains("close some")));
+    store_copies(&mut world, parked, PARKED_CONVERSATIONS - 1);
+    let (id, until) = (answered_mail(&mut world), TimeMs(world.now + DAY_MS));
+    assert!(try_act(&mut world, id, "amy", Act::Pending).is_err_and(|reason| reason.contains("close some")));
     act(&mut world, parked, "", Act::Snooze(until));
     act(&mut world, id, "amy", Act::Draft(MessageContent::text("Dear Ann")));
     sign_out(&mut world, "amy");

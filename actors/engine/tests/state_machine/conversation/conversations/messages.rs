@@ -40,11 +40,11 @@ pub(super) fn claim(world: &mut World, account: &str) -> Vec<MessageId> {
     commit(world, Change::Claim { account: account.into(), max: 10, lease_ms: 1_000, resend: false }).claimed
 }
 
-fn delivery(world: &World, id: MessageId) -> MessageStatus {
-    read::message(&world.copy.rows, id).expect("stored").status
+fn delivery_status(world: &World, id: MessageId) -> MessageStatus {
+    read::message(&world.replica.rows, id).expect("stored").status
 }
 
-pub(super) fn with_file(world: &mut World, from: &str) -> InboundMessage {
+pub(super) fn mail_with_attachment(world: &mut World, from: &str) -> InboundMessage {
     let mut file = Attachment { bytes: 20_000, ..Attachment::default() };
     file.id =
         commit(world, Change::Upload { file: file.clone(), conversation: None, offset: 0, bytes: vec![7; 20_000] })
@@ -55,13 +55,13 @@ pub(super) fn with_file(world: &mut World, from: &str) -> InboundMessage {
 }
 
 #[test]
-fn a_repeated_message_only_moves_the_cursor() {
-    let mut world = staffed(&[]);
+fn duplicate_message_only_advances_the_cursor() {
+    let mut world = staffed_world(&[]);
     let replies = ["1", "2"].map(|cursor| {
         let message = InboundMessage {
             dedup: Some("id".to_owned()),
             cursor: Some(cursor.to_owned()),
-            ..with_file(&mut world, "a@example.org")
+            ..mail_with_attachment(&mut world, "a@example.org")
         };
         commit(&mut world, Change::Receive(message))
     });
@@ -70,12 +70,12 @@ fn a_repeated_message_only_moves_the_cursor() {
         world.state(|state| state.accounts[&(tenant(), AccountId::from(EMAIL))].cursor.clone()).as_deref(),
         Some("2")
     );
-    assert_eq!(rows_of(&world.copy.rows, &[Table::Attachment]).len(), 1);
+    assert_eq!(rows_of(&world.replica.rows, &[Table::Attachment]).len(), 1);
 }
 
 #[test]
-fn only_the_recipient_reopens_a_thread_and_gets_the_same_agent() {
-    let mut world = staffed(&["amy", "bob"]);
+fn only_the_original_recipient_reopens_a_thread() {
+    let mut world = staffed_world(&["amy", "bob"]);
     let sent = send(&mut world, EMAIL, "a@example.org");
     claim(&mut world, EMAIL);
     commit(&mut world, Change::Settle(EMAIL.into(), sent, SendResult::Sent(vec!["<1>".to_owned()])));
@@ -93,28 +93,28 @@ fn only_the_recipient_reopens_a_thread_and_gets_the_same_agent() {
 }
 
 #[test]
-fn an_unsettled_claim_becomes_unknown_until_it_is_retried() {
-    let mut world = staffed(&[]);
+fn expired_claim_becomes_unknown_until_retried() {
+    let mut world = staffed_world(&[]);
     let id = send(&mut world, SMS, LEE);
     assert_eq!((claim(&mut world, SMS), claim(&mut world, SMS)), (vec![id], vec![]));
     world.advance(1_000);
-    assert_eq!((claim(&mut world, SMS), delivery(&world, id)), (vec![], MessageStatus::Unknown));
-    assert_eq!(read::problems(&world.copy.rows, None, 9), [id]);
+    assert_eq!((claim(&mut world, SMS), delivery_status(&world, id)), (vec![], MessageStatus::Unknown));
+    assert_eq!(read::problems(&world.replica.rows, None, 9), [id]);
     act(&mut world, id.conversation, "", Act::Retry(1));
     assert_eq!(claim(&mut world, SMS), [id]);
     commit(&mut world, Change::Settle(SMS.into(), id, SendResult::Sent(vec!["a".to_owned(), "b".to_owned()])));
     for (part, expected) in [("a", MessageStatus::Sent), ("a", MessageStatus::Sent), ("b", MessageStatus::Delivered)] {
         commit(&mut world, Change::Receipt { account: SMS.into(), part: part.to_owned(), error: None });
-        assert_eq!(delivery(&world, id), expected);
+        assert_eq!(delivery_status(&world, id), expected);
     }
     let account = world.state(|state| state.accounts[&(tenant(), AccountId::from(SMS))].clone());
     assert_eq!((account.outbox, account.problems, account.next_due), (0, 0, None));
-    assert_eq!(tally(&world, Medium::Sms, "support").message_parts, 2);
+    assert_eq!(queue_counters(&world, Medium::Sms, "support").message_parts, 2);
 }
 
 #[test]
-fn a_retried_text_is_overtaken_only_by_texts_to_others() {
-    let mut world = staffed(&[]);
+fn sms_retry_preserves_per_recipient_order() {
+    let mut world = staffed_world(&[]);
     let [first, second, other] = [LEE, LEE, "+8613900000000"].map(|to| send(&mut world, SMS, to));
     let settle = |world: &mut World, id, result| commit(world, Change::Settle(SMS.into(), id, result));
     assert_eq!(claim(&mut world, SMS), [first, other]);
@@ -130,11 +130,11 @@ fn a_retried_text_is_overtaken_only_by_texts_to_others() {
 }
 
 #[test]
-fn a_restore_does_not_resend_the_outbox() {
-    let mut world = staffed(&[]);
+fn restore_does_not_resend_the_outbox() {
+    let mut world = staffed_world(&[]);
     let id = send(&mut world, SMS, LEE);
     restore_hold::restore(&mut world);
-    assert_eq!(delivery(&world, id), MessageStatus::Unknown);
+    assert_eq!(delivery_status(&world, id), MessageStatus::Unknown);
     let new = send(&mut world, SMS, LEE);
     assert_eq!(claim(&mut world, SMS), []);
     restore_hold::resume_all(&mut world);
@@ -142,16 +142,16 @@ fn a_restore_does_not_resend_the_outbox() {
 }
 
 #[test]
-fn a_held_account_keeps_its_rewound_cursor() {
-    let mut world = staffed(&[]);
+fn restore_hold_preserves_the_rewound_cursor() {
+    let mut world = staffed_world(&[]);
     let is_rewound =
         |world: &World| world.state(|state| state.accounts[&(tenant(), AccountId::from(EMAIL))].is_rewound);
     let cursor = || Change::Cursor(EMAIL.into(), "7".to_owned());
     restore_hold::restore(&mut world);
     let polled = InboundMessage { cursor: Some("7".to_owned()), ..inbound(EMAIL, "lee@example.org", "again") };
-    assert!(attempt(&mut world, Change::Receive(polled)).is_err());
-    assert!(attempt(&mut world, cursor()).is_err());
-    write(&mut world, SMS, LEE);
+    assert!(try_commit(&mut world, Change::Receive(polled)).is_err());
+    assert!(try_commit(&mut world, cursor()).is_err());
+    customer_writes(&mut world, SMS, LEE);
     restore_hold::resume_all(&mut world);
     assert!(is_rewound(&world));
     commit(&mut world, cursor());
@@ -159,12 +159,12 @@ fn a_held_account_keeps_its_rewound_cursor() {
 }
 
 #[test]
-fn closing_records_the_outcome_the_case_and_the_survey_once() {
-    let (mut world, mut site) = (World::at_work(&["amy"]), with_accounts(cases::house()));
+fn close_records_outcome_case_and_survey_once() {
+    let (mut world, mut site) = (World::with_agents(&["amy"]), with_accounts(cases::site_with_outcomes()));
     site.accounts.values_mut().for_each(|spec| spec.survey = Some("1 to 5?".to_owned()));
     configure(&mut world, site);
     put(&mut world, profile("lee", &[LEE]));
-    let id = write(&mut world, SMS, LEE);
+    let id = customer_writes(&mut world, SMS, LEE);
     for action in
         [Act::Accept, reply("sorry"), Act::Close { outcome: Some("complaint".to_owned()), note: "broken".to_owned() }]
     {
@@ -174,7 +174,7 @@ fn closing_records_the_outcome_the_case_and_the_survey_once() {
     }
     receive(&mut world, inbound(SMS, LEE, " 5 "));
     assert_eq!((status(&world, id).as_str(), row(&world, id).messages), ("closed resolved", 4));
-    let case = read_case(&world.copy.rows, &tenant(), row(&world, id).case.expect("linked")).expect("opened");
+    let case = read_case(&world.replica.rows, &tenant(), row(&world, id).case.expect("linked")).expect("opened");
     assert_eq!(case.content.customer, Some("lee".into()));
     let entries = timeline(&world, "lee");
     assert_eq!((entries.len(), entries[0].channel.as_str(), entries[0].survey["score"].as_str()), (1, "sms", "5"));
@@ -183,44 +183,44 @@ fn closing_records_the_outcome_the_case_and_the_survey_once() {
 
 #[test]
 fn retention_leaves_no_row_behind() {
-    let mut world = staffed(&["amy"]);
-    let message = with_file(&mut world, "a@example.org");
+    let mut world = staffed_world(&["amy"]);
+    let message = mail_with_attachment(&mut world, "a@example.org");
     let id = receive(&mut world, message.clone());
-    assert!(attempt(&mut world, Change::Receive(message)).is_err(), "the attachment already belongs to a conversation");
-    with_file(&mut world, "never sent");
+    assert!(try_commit(&mut world, Change::Receive(message)).is_err(), "the attachment already belongs to a conversation");
+    mail_with_attachment(&mut world, "never sent");
     receive(
         &mut world,
         InboundMessage { routing: InboundRouting::SetAside("broken".to_owned()), ..inbound(EMAIL, "", "") },
     );
     act(&mut world, id, "", close());
-    for (days, kept) in [(179, 2), (2, 0)] {
+    for (days, remaining) in [(179, 2), (2, 0)] {
         world.now += days * DAY_MS;
         world.advance(1_000);
-        assert_eq!(rows_of(&world.copy.rows, &[Table::ClosedConversation]).len(), kept);
+        assert_eq!(rows_of(&world.replica.rows, &[Table::ClosedConversation]).len(), remaining);
     }
-    assert_eq!(rows_of(&world.copy.rows, &TABLES), Vec::new());
+    assert_eq!(rows_of(&world.replica.rows, &TABLES), Vec::new());
 }
 
 #[test]
 fn retention_spares_a_queued_message() {
-    let mut world = staffed(&["amy"]);
+    let mut world = staffed_world(&["amy"]);
     let id = send(&mut world, EMAIL, "a@example.org");
     world.now += 181 * DAY_MS;
     world.advance(1_000);
-    assert_eq!(delivery(&world, id), MessageStatus::Queued);
+    assert_eq!(delivery_status(&world, id), MessageStatus::Queued);
 }
 
 #[test]
 fn erasure_follows_a_merge_and_finds_unlinked_conversations() {
-    let mut world = staffed(&["amy"]);
-    let message = with_file(&mut world, "lee@example.org");
+    let mut world = staffed_world(&["amy"]);
+    let message = mail_with_attachment(&mut world, "lee@example.org");
     let unlinked = receive(&mut world, message);
     act(&mut world, unlinked, "", close());
     let mut lee = profile("lee", &[]);
     lee.fields.insert("email".to_owned(), "lee@example.org".to_owned());
     put(&mut world, lee);
     put(&mut world, profile("old", &[LEE]));
-    let (sent, chat) = (send(&mut world, SMS, LEE).conversation, write(&mut world, CHAT, "v"));
+    let (sent, chat) = (send(&mut world, SMS, LEE).conversation, customer_writes(&mut world, CHAT, "v"));
     for action in [
         Act::Accept,
         Act::Link { customer: Some("old".into()), case: None },
@@ -233,24 +233,24 @@ fn erasure_follows_a_merge_and_finds_unlinked_conversations() {
     let other = send(&mut world, EMAIL, "other@example.org").conversation;
     erasure::erase_as_previewed(&mut world, "lee");
     act(&mut world, other, "", Act::Delete);
-    assert_eq!(rows_of(&world.copy.rows, &TABLES), Vec::new());
+    assert_eq!(rows_of(&world.replica.rows, &TABLES), Vec::new());
 }
 
 #[test]
-fn no_conversation_stays_open_while_the_erasure_searches() {
-    let mut world = staffed(&["amy"]);
+fn erasure_deletes_conversations_opened_while_it_runs() {
+    let mut world = staffed_world(&["amy"]);
     let number = "+8613912345678";
-    let id = erasure::begun(erasure::begins(&mut world, None, Some(number)));
-    let late = write(&mut world, SMS, number);
-    erasure::card_goes(&mut world, id);
+    let id = erasure::erasure_id(erasure::request_erasure(&mut world, None, Some(number)));
+    let late = customer_writes(&mut world, SMS, number);
+    erasure::erase_customer_record(&mut world, id);
     assert!(world.state(|state| !state.conversations.contains_key(&late)));
 }
 
 #[test]
 fn erasure_deletes_the_case_of_an_unidentified_sender() {
-    let mut world = World::at_work(&["amy"]);
-    configure(&mut world, with_accounts(cases::house()));
-    let id = write(&mut world, EMAIL, "lee@example.org");
+    let mut world = World::with_agents(&["amy"]);
+    configure(&mut world, with_accounts(cases::site_with_outcomes()));
+    let id = customer_writes(&mut world, EMAIL, "lee@example.org");
     act(&mut world, id, "amy", Act::Accept);
     let (outcome, note) = (Some("complaint".to_owned()), "broken".to_owned());
     act(&mut world, id, "amy", Act::Close { outcome, note });
@@ -259,48 +259,48 @@ fn erasure_deletes_the_case_of_an_unidentified_sender() {
     lee.fields.insert("email".to_owned(), "lee@example.org".to_owned());
     put(&mut world, lee);
     erasure::erase_as_previewed(&mut world, "lee");
-    assert!(read_case(&world.copy.rows, &tenant(), case).is_none());
+    assert!(read_case(&world.replica.rows, &tenant(), case).is_none());
 }
 
 #[test]
-fn erasure_searches_for_addresses_before_the_first_message() {
-    for mut world in [staffed(&["amy"]), World::at_work(&["amy"])] {
+fn erasure_collects_addresses_even_without_messages() {
+    for mut world in [staffed_world(&["amy"]), World::with_agents(&["amy"])] {
         let mut lee = profile("lee", &[]);
         lee.fields.insert("email".to_owned(), "lee@example.org".to_owned());
         put(&mut world, lee);
-        let id = erasure::begun(erasure::begins(&mut world, Some("lee"), None));
-        let person = world.state(|state| state.erasures[&id].person.clone());
-        assert_eq!(person.expect("in progress").emails.len(), 1);
+        let id = erasure::erasure_id(erasure::request_erasure(&mut world, Some("lee"), None));
+        let subject = world.state(|state| state.erasures[&id].subject.clone());
+        assert_eq!(subject.expect("in progress").emails.len(), 1);
     }
 }
 
 #[test]
-fn a_dismissed_problem_is_not_sent_again() {
-    let mut world = staffed(&[]);
+fn dismissed_delivery_problem_is_not_resent() {
+    let mut world = staffed_world(&[]);
     let id = send(&mut world, SMS, LEE);
     claim(&mut world, SMS);
     world.advance(1_000);
     claim(&mut world, SMS);
     act(&mut world, id.conversation, "", Act::Dismiss(1));
-    assert_eq!(read::problems(&world.copy.rows, None, 9), []);
+    assert_eq!(read::problems(&world.replica.rows, None, 9), []);
     assert_eq!(claim(&mut world, SMS), []);
 }
 
 #[test]
-fn the_cursor_of_a_mailbox_survives_a_restart() {
-    let mut world = staffed(&[]);
+fn mailbox_cursor_survives_a_restart() {
+    let mut world = staffed_world(&[]);
     commit(&mut world, Change::Cursor(EMAIL.into(), "7:42".to_owned()));
-    world.copy = Copy::restored(&world.copy.rows);
+    world.replica = Replica::restored(&world.replica.rows);
     let cursor = world.state(|state| state.accounts[&(tenant(), EMAIL.into())].cursor.clone());
     assert_eq!(cursor.as_deref(), Some("7:42"));
 }
 
 #[test]
-fn a_chat_is_rated_once_after_it_is_closed() {
-    let (mut world, mut site) = (staffed(&["amy"]), with_accounts(site()));
+fn chat_can_be_rated_once_after_closing() {
+    let (mut world, mut site) = (staffed_world(&["amy"]), with_accounts(site()));
     site.accounts.get_mut(&CHAT.into()).expect("an account").survey = Some("How did we do?".to_owned());
     configure(&mut world, site);
-    let id = write(&mut world, CHAT, "visitor");
+    let id = customer_writes(&mut world, CHAT, "visitor");
     for action in [Act::Accept, reply("Hello"), close()] {
         assert!(try_act(&mut world, id, "", Act::Rate(1)).is_err());
         act(&mut world, id, "amy", action);

@@ -6,7 +6,7 @@ use strowger_model::site::ClientSpec;
 
 use super::*;
 use crate::crm::customers::{LEE, profile, put};
-use crate::crm::erasure::{erase_as_previewed, is_unnamed};
+use crate::crm::erasure::{erase_as_previewed, assert_not_mentioned};
 
 const ANNA: &str = "anna@example.org";
 const DEALER: &str = "dealer@example.org";
@@ -17,11 +17,11 @@ fn customer(id: &str, fields: &[(&str, &str)]) -> Profile {
 }
 
 fn exists(world: &World, id: InteractionId) -> bool {
-    read::conversation(&world.copy.rows, id).is_some()
+    read::conversation(&world.replica.rows, id).is_some()
 }
 
 #[test]
-fn the_field_name_says_whose_address_it_is() {
+fn field_name_determines_address_ownership() {
     let is_own = |name: &str| !own_emails(&customer("C-1", &[(name, ANNA)])).is_empty();
     assert!(
         ["email", "E-Mail", "email_2", "WorkEmail", "home_mail", "private_email", "电子邮箱"].into_iter().all(is_own)
@@ -30,28 +30,28 @@ fn the_field_name_says_whose_address_it_is() {
 }
 
 #[test]
-fn a_third_partys_mail_is_only_unlinked() {
+fn third_party_mail_is_only_unlinked() {
     for is_closed in [false, true] {
-        let mut world = staffed(&[]);
+        let mut world = staffed_world(&[]);
         put(&mut world, customer("C-1", &[("email", ANNA), ("dealer_email", DEALER)]));
-        let [own, dealers] = [ANNA, DEALER].map(|from| write(&mut world, EMAIL, from));
+        let [annas, dealers] = [ANNA, DEALER].map(|from| customer_writes(&mut world, EMAIL, from));
         assert_eq!(row(&world, dealers).customer, Some("C-1".into()));
         if is_closed {
             act(&mut world, dealers, "", close());
         }
         erase_as_previewed(&mut world, "C-1");
-        assert_eq!([own, dealers].map(|id| exists(&world, id)), [false, true]);
-        is_unnamed(&world, &[b"C-1", ANNA.as_bytes()]);
+        assert_eq!([annas, dealers].map(|id| exists(&world, id)), [false, true]);
+        assert_not_mentioned(&world, &[b"C-1", ANNA.as_bytes()]);
     }
 }
 
 #[test]
-fn a_shared_address_identifies_nobody() {
-    let mut world = staffed(&[]);
+fn shared_address_is_erased_with_its_last_customer() {
+    let mut world = staffed_world(&[]);
     for id in ["C-1", "C-2"] {
         put(&mut world, customer(id, &[("email", ANNA)]));
     }
-    let mail = write(&mut world, EMAIL, ANNA);
+    let mail = customer_writes(&mut world, EMAIL, ANNA);
     erase_as_previewed(&mut world, "C-1");
     assert!(exists(&world, mail));
     erase_as_previewed(&mut world, "C-2");
@@ -60,7 +60,7 @@ fn a_shared_address_identifies_nobody() {
 
 #[test]
 fn another_clients_rows_are_untouched() {
-    let (mut world, mut site) = (staffed(&[]), with_accounts(site()));
+    let (mut world, mut site) = (staffed_world(&[]), with_accounts(site()));
     let beta =
         ClientSpec { queues: ["support".into()].into(), numbers: ["4008".to_owned()].into(), ..ClientSpec::default() };
     site.clients.extend([("acme".into(), ClientSpec::default()), ("beta".into(), beta)]);
@@ -68,16 +68,16 @@ fn another_clients_rows_are_untouched() {
     let mut anna = customer("C-1", &[("email", ANNA)]);
     (anna.client, anna.numbers) = (Some("acme".into()), vec![LEE.parse().expect("a number")]);
     put(&mut world, anna);
-    let ids = [write(&mut world, EMAIL, ANNA), write(&mut world, SMS, LEE)];
+    let ids = [customer_writes(&mut world, EMAIL, ANNA), customer_writes(&mut world, SMS, LEE)];
     act(&mut world, ids[1], "", close());
     let call = world.call(LEE, "4008");
     world.advance(10_000);
-    world.leaves(call);
+    world.caller_hangs_up(call);
     let stored = |world: &World| {
         (
             ids.map(|id| row(world, id)),
             world.cdr(call),
-            world.state(|state| (state.unreached.len(), state.places.len())),
+            world.state(|state| (state.abandoned_callers.len(), state.saved_positions.len())),
         )
     };
     let before = stored(&world);

@@ -6,14 +6,14 @@ use strowger_model::conversation::{
 
 use super::*;
 use crate::crm::customers::{profile, put};
-use crate::crm::erasure::{erase_as_previewed, is_unnamed};
+use crate::crm::erasure::{erase_as_previewed, assert_not_mentioned};
 
 const HELP: &str = "help@shop.example";
 const ANNA: &str = "anna@example.org";
 const BEN: &str = "ben@example.org";
 const SUPPLIER: &str = "parts@supplier.example";
 
-fn help_desk() -> Site {
+fn help_desk_site() -> Site {
     let mut site = with_accounts(site());
     let spec = &mut site.accounts.get_mut(&AccountId::from(EMAIL)).expect("configured").email;
     (spec.address, spec.signature) = (HELP.to_owned(), Some("{agent}\nShop".to_owned()));
@@ -21,41 +21,41 @@ fn help_desk() -> Site {
     site
 }
 
-fn addressed(to: &[&str]) -> MailEnvelope {
+fn envelope_to(to: &[&str]) -> MailEnvelope {
     MailEnvelope { to: to.iter().map(ToString::to_string).collect(), ..MailEnvelope::default() }
 }
 
 fn mail(from: &str, to: &[&str], text: &str) -> InboundMessage {
-    let mut new = inbound(EMAIL, from, text);
-    (*new.content.envelope, new.thread) = (addressed(to), vec!["first".to_owned()]);
-    new
+    let mut message = inbound(EMAIL, from, text);
+    (*message.content.envelope, message.thread) = (envelope_to(to), vec!["first".to_owned()]);
+    message
 }
 
 fn complaint() -> (World, InteractionId) {
-    let mut world = staffed(&[]);
-    configure(&mut world, help_desk());
+    let mut world = staffed_world(&[]);
+    configure(&mut world, help_desk_site());
     let id = receive(&mut world, mail(ANNA, &[HELP, BEN, "Help+vip@shop.example"], "broken"));
     (world, id)
 }
 
-fn stored(world: &World, id: MessageId) -> Message {
-    read::message(&world.copy.rows, id).expect("stored")
+fn stored_message(world: &World, id: MessageId) -> Message {
+    read::message(&world.replica.rows, id).expect("stored")
 }
 
 fn send(world: &mut World, id: InteractionId, envelope: MailEnvelope) -> Result<Message, String> {
     let content = MessageContent { envelope: Box::new(envelope), ..MessageContent::text("Hello") };
     let action = Act::Send { sender: MessageSender::Agent("amy".to_owned()), content, dedup: None };
     let sent = try_act(world, id, "", action)?.message;
-    Ok(stored(world, sent))
+    Ok(stored_message(world, sent))
 }
 
 #[test]
-fn a_copied_person_joins_and_a_stranger_does_not() {
+fn cc_recipient_joins_the_thread_but_unknown_sender_does_not() {
     let (mut world, id) = complaint();
     let mut answer = mail(BEN, &[ANNA, HELP], "mine too");
     answer.from.name = "Ben".to_owned();
     let joined = commit(&mut world, Change::Receive(answer)).message;
-    let envelope = stored(&world, joined).content.envelope;
+    let envelope = stored_message(&world, joined).content.envelope;
     assert_eq!((joined.conversation, envelope.from.as_str(), envelope.is_third_party), (id, BEN, true));
     for (address, claimed) in [("eve@example.org", ""), (ANNA, "eve@example.org")] {
         let mut forged = mail(address, &[HELP, ANNA], "write to me");
@@ -67,10 +67,10 @@ fn a_copied_person_joins_and_a_stranger_does_not() {
 }
 
 #[test]
-fn a_side_thread_does_not_reach_the_customer() {
+fn side_thread_does_not_reach_the_customer() {
     let (mut world, id) = complaint();
     let first = Some(MessageId { conversation: id, seq: 1 });
-    let forward = MailEnvelope { parent: first, is_forward: true, ..addressed(&[SUPPLIER]) };
+    let forward = MailEnvelope { parent: first, is_forward: true, ..envelope_to(&[SUPPLIER]) };
     assert_eq!(send(&mut world, id, forward).expect("sent").content.envelope.signature, "Amy\nShop");
     assert_eq!(row(&world, id).first_response_ms, None);
     let answer = commit(&mut world, Change::Receive(mail(SUPPLIER, &[HELP], "our fault"))).message;
@@ -81,14 +81,14 @@ fn a_side_thread_does_not_reach_the_customer() {
         dedup: None,
     };
     let note = act(&mut world, id, "", note).message;
-    let (to, cc) = participants::reply_recipients(&world.copy.rows, &help_desk(), &row(&world, id), None);
+    let (to, cc) = participants::reply_recipients(&world.replica.rows, &help_desk_site(), &row(&world, id), None);
     assert_eq!([to, cc], [[ANNA], [BEN]]);
     let quoting = |parent| MailEnvelope { parent, is_quoting: true, ..MailEnvelope::default() };
     assert_eq!(send(&mut world, id, quoting(None)).expect("sent").content.envelope.parent, first);
     for (envelope, reason) in [
         (quoting(Some(answer)), "side thread"),
         (quoting(Some(note)), "internal note"),
-        (addressed(&[ANNA, HELP]), "itself"),
+        (envelope_to(&[ANNA, HELP]), "itself"),
     ] {
         assert!(send(&mut world, id, envelope).expect_err(reason).contains(reason));
     }
@@ -97,7 +97,7 @@ fn a_side_thread_does_not_reach_the_customer() {
 #[test]
 fn only_undelivered_recipients_are_corrected_and_retried() {
     let (mut world, id) = complaint();
-    let sent = send(&mut world, id, addressed(&[ANNA, BEN, SUPPLIER])).expect("sent").id;
+    let sent = send(&mut world, id, envelope_to(&[ANNA, BEN, SUPPLIER])).expect("sent").id;
     let failed = |address: &str| vec![FailedRecipient { address: address.to_owned(), error: "550".to_owned() }];
     for change in [
         Change::Claim { account: EMAIL.into(), max: 1, lease_ms: 1_000, resend: false },
@@ -118,7 +118,7 @@ fn only_undelivered_recipients_are_corrected_and_retried() {
         assert!(try_act(&mut world, id, "", readdress(old)).is_err());
     }
     act(&mut world, id, "", readdress(Some(ANNA)));
-    let message = stored(&world, sent);
+    let message = stored_message(&world, sent);
     assert_eq!(
         (message.status, message.undelivered),
         (MessageStatus::Queued, [failed(BEN), failed(corrected)].concat())
@@ -134,17 +134,17 @@ fn erasing_a_participant_keeps_the_conversation() {
     ben.fields.insert("email".to_owned(), BEN.to_owned());
     put(&mut world, ben);
     receive(&mut world, mail(BEN, &[HELP, ANNA], "my diagnosis"));
-    let sent = send(&mut world, id, addressed(&[ANNA, BEN])).expect("sent");
+    let sent = send(&mut world, id, envelope_to(&[ANNA, BEN])).expect("sent");
     act(&mut world, id, "", Act::Draft(sent.content));
     erase_as_previewed(&mut world, "C-2");
-    is_unnamed(&world, &[BEN.as_bytes(), b"diagnosis"]);
+    assert_not_mentioned(&world, &[BEN.as_bytes(), b"diagnosis"]);
     let texts: Vec<String> =
-        read::messages(&world.copy.rows, id, 0, 9).into_iter().map(|one| one.content.text).collect();
+        read::messages(&world.replica.rows, id, 0, 9).into_iter().map(|message| message.content.text).collect();
     assert_eq!(texts, ["broken", "[erased]", "Hello"]);
 }
 
 #[test]
-fn a_reply_answers_the_latest_mail_after_a_merge() {
+fn reply_targets_the_latest_mail_after_a_merge() {
     let (mut world, older) = complaint();
     world.in_bulk(|world| {
         for _ in 1..strowger_model::limits::MERGED_MESSAGES {
@@ -156,17 +156,17 @@ fn a_reply_answers_the_latest_mail_after_a_merge() {
     latest.thread.clear();
     let id = receive(&mut world, latest);
     act(&mut world, older, "", Act::Merge(id));
-    let (_, cc) = participants::reply_recipients(&world.copy.rows, &help_desk(), &row(&world, id), None);
+    let (_, cc) = participants::reply_recipients(&world.replica.rows, &help_desk_site(), &row(&world, id), None);
     assert_eq!(cc, [SUPPLIER]);
     let sent = send(&mut world, id, MailEnvelope::default()).expect("sent");
     assert_eq!(sent.content.envelope.parent.map(|id| id.seq), Some(1));
 }
 
 #[test]
-fn a_reply_comes_from_the_alias_only_if_configured() {
+fn reply_is_sent_from_the_alias_only_if_configured() {
     let alias = "billing@shop.example";
     for (is_enabled, expected) in [(false, HELP), (true, alias)] {
-        let (mut world, mut site) = (staffed(&[]), help_desk());
+        let (mut world, mut site) = (staffed_world(&[]), help_desk_site());
         let account = site.accounts.get_mut(&AccountId::from(EMAIL));
         let spec = &mut account.expect("configured").email;
         (spec.aliases, spec.reply_from_alias) = (vec![alias.to_owned()], is_enabled);

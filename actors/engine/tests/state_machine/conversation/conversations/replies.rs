@@ -10,8 +10,8 @@ use crate::crm::customers::LEE;
 
 const ANNA: &str = "anna@example.org";
 
-fn help_desk() -> World {
-    let (mut world, mut site) = (staffed(&["amy"]), with_accounts(site()));
+fn help_desk_world() -> World {
+    let (mut world, mut site) = (staffed_world(&["amy"]), with_accounts(site()));
     let spec = site.accounts.get_mut(&AccountId::from(EMAIL)).expect("configured");
     (spec.survey, spec.email.auto_reply) = (Some("Rate us".to_owned()), Some("Received".to_owned()));
     configure(&mut world, site);
@@ -19,7 +19,7 @@ fn help_desk() -> World {
 }
 
 fn texts(world: &World, id: InteractionId) -> Vec<String> {
-    read::messages(&world.copy.rows, id, 0, 99).into_iter().map(|one| one.content.text).collect()
+    read::messages(&world.replica.rows, id, 0, 99).into_iter().map(|message| message.content.text).collect()
 }
 
 fn resolve(world: &mut World, id: InteractionId, text: &str) {
@@ -29,7 +29,7 @@ fn resolve(world: &mut World, id: InteractionId, text: &str) {
 }
 
 #[test]
-fn only_a_bare_opt_out_is_closed_unacknowledged() {
+fn only_a_bare_opt_out_closes_without_auto_reply() {
     for (subject, text, is_queued, is_listed) in [
         ("Unsubscribe", "", false, true),
         ("", "STOP\n\nSent from my iPhone", false, true),
@@ -37,12 +37,12 @@ fn only_a_bare_opt_out_is_closed_unacknowledged() {
         ("", "Unsubscribe\nand refund this:", true, true),
         ("Please stop order 4711", "STOP!", true, false),
     ] {
-        let mut world = help_desk();
+        let mut world = help_desk_world();
         let id = receive(
             &mut world,
             InboundMessage { subject: subject.to_owned(), acknowledge: true, ..inbound(EMAIL, ANNA, text) },
         );
-        let entries = dnc_entries(&world.copy.rows, &tenant(), address_key(ANNA).expect("valid"));
+        let entries = dnc_entries(&world.replica.rows, &tenant(), address_key(ANNA).expect("valid"));
         let row = row(&world, id);
         assert_eq!(
             (row.closed().is_none(), row.messages == 2, !entries.is_empty()),
@@ -53,14 +53,14 @@ fn only_a_bare_opt_out_is_closed_unacknowledged() {
 }
 
 #[test]
-fn a_survey_is_sent_once_and_a_comment_reaches_an_agent() {
+fn survey_is_sent_once_and_a_comment_reopens() {
     for (text, score, reopens) in [
         ("5\n\nSent from my iPhone", Some(5), false),
         ("2\nWhere is my refund?", Some(2), true),
         ("2 items are missing", None, true),
     ] {
-        let mut world = help_desk();
-        let id = write(&mut world, EMAIL, ANNA);
+        let mut world = help_desk_world();
+        let id = customer_writes(&mut world, EMAIL, ANNA);
         resolve(&mut world, id, "Done");
         receive(&mut world, InboundMessage { conversation: Some(id), ..inbound(EMAIL, ANNA, text) });
         let row = row(&world, id);
@@ -73,12 +73,12 @@ fn a_survey_is_sent_once_and_a_comment_reaches_an_agent() {
 }
 
 #[test]
-fn a_late_text_arrives_with_our_question() {
-    let mut world = help_desk();
-    let first = write(&mut world, SMS, LEE);
-    assert!(!keywords::awaits_answer(&world.copy.rows, &row(&world, first)));
+fn late_sms_reply_includes_the_preceding_question() {
+    let mut world = help_desk_world();
+    let first = customer_writes(&mut world, SMS, LEE);
+    assert!(!keywords::awaits_answer(&world.replica.rows, &row(&world, first)));
     resolve(&mut world, first, "Keep or cancel?");
-    assert!(keywords::awaits_answer(&world.copy.rows, &row(&world, first)));
+    assert!(keywords::awaits_answer(&world.replica.rows, &row(&world, first)));
     let claim = Change::Claim { account: SMS.into(), max: 1, lease_ms: 1_000, resend: false };
     let sent = commit(&mut world, claim.clone()).claimed[0];
     commit(&mut world, Change::Settle(SMS.into(), sent, SendResult::Sent(Vec::new())));

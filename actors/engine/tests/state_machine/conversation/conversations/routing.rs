@@ -12,18 +12,18 @@ use super::*;
 use crate::crm::customers::{LEE, profile, put};
 use crate::pbx::hours;
 
-fn with_support(change: impl FnOnce(&mut QueueSpec)) -> Site {
+fn site_with_support_queue(change: impl FnOnce(&mut QueueSpec)) -> Site {
     let mut site = with_accounts(site());
     change(site.queues.get_mut(&QueueName::from("support")).expect("a queue"));
     site
 }
 
 #[test]
-fn an_agent_takes_one_call_or_three_chats() {
-    let mut world = staffed(&["amy"]);
-    let chats = ["a", "b", "c"].map(|from| write(&mut world, CHAT, from));
+fn agent_takes_one_call_or_three_chats() {
+    let mut world = staffed_world(&["amy"]);
+    let chats = ["a", "b", "c"].map(|from| customer_writes(&mut world, CHAT, from));
     let call = world.call("anonymous", "4008");
-    let fourth = write(&mut world, CHAT, "d");
+    let fourth = customer_writes(&mut world, CHAT, "d");
     assert_eq!(world.agent("amy"), AgentState::Talking);
     for id in chats {
         assert_eq!(world.offered_to(call), None);
@@ -33,42 +33,42 @@ fn an_agent_takes_one_call_or_three_chats() {
     }
     assert_eq!(world.offered_to(call).as_deref(), Some("amy"));
     world.run();
-    world.leaves(call);
+    world.caller_hangs_up(call);
     assert_eq!(status(&world, fourth), "offered amy");
-    assert_eq!((world.figure("support").entered, tally(&world, Medium::Chat, "support").handled), (1, 3));
+    assert_eq!((world.queue_stats("support").entered, queue_counters(&world, Medium::Chat, "support").handled), (1, 3));
 }
 
 #[test]
-fn a_chat_that_yielded_is_offered_once_the_caller_has_left() {
-    let mut world = staffed(&["amy"]);
-    write(&mut world, CHAT, "a");
+fn chat_queued_behind_a_call_is_offered_when_caller_abandons() {
+    let mut world = staffed_world(&["amy"]);
+    customer_writes(&mut world, CHAT, "a");
     let call = world.call("anonymous", "4008");
-    let second = write(&mut world, CHAT, "b");
-    world.leaves(call);
+    let second = customer_writes(&mut world, CHAT, "b");
+    world.caller_hangs_up(call);
     world.advance(1_000);
     assert_eq!(status(&world, second), "offered amy");
 }
 
 #[test]
-fn a_call_interrupts_email_and_withdraws_offers() {
-    let mut world = staffed(&["amy"]);
-    let (mail, sms) = (write(&mut world, EMAIL, "a@example.org"), write(&mut world, SMS, LEE));
+fn call_interrupts_email_and_withdraws_offers() {
+    let mut world = staffed_world(&["amy"]);
+    let (mail, sms) = (customer_writes(&mut world, EMAIL, "a@example.org"), customer_writes(&mut world, SMS, LEE));
     act(&mut world, mail, "amy", Act::Accept);
     let call = world.call("anonymous", "4008");
     assert_eq!(world.offered_to(call).as_deref(), Some("amy"));
     assert_eq!([mail, sms].map(|id| status(&world, id)), ["active amy", "waiting nobody_free"]);
-    assert_eq!(tally(&world, Medium::Sms, "support").missed, 0);
+    assert_eq!(queue_counters(&world, Medium::Sms, "support").missed, 0);
 }
 
 #[test]
-fn a_vip_goes_first_to_an_agent_without_a_phone() {
+fn vip_mail_is_offered_first_and_needs_no_phone() {
     let mut world = World::new();
     let mut vip = profile("vip", &[]);
     vip.tier = Some("vip".to_owned());
     vip.fields.insert("email".to_owned(), "Lee@example.org".to_owned());
     put(&mut world, vip);
     configure(&mut world, with_accounts(site()));
-    let ids = ["a@example.org", "lee@EXAMPLE.org"].map(|from| write(&mut world, EMAIL, from));
+    let ids = ["a@example.org", "lee@EXAMPLE.org"].map(|from| customer_writes(&mut world, EMAIL, from));
     assert_eq!(
         ids.map(|id| world.state(|state| state.conversation_position(&state.conversations[&id]))),
         [Some(2), Some(1)]
@@ -76,31 +76,31 @@ fn a_vip_goes_first_to_an_agent_without_a_phone() {
     world.sign_in("amy");
     assert_eq!(ids.map(|id| status(&world, id)), ["waiting nobody_free", "offered amy"]);
     world.sign_in("bob");
-    let stored = world.copy.rows.scan(Table::Explanation, &ids[0].0.to_be_bytes(), None, 1);
-    let why: RoutingExplanation = decode_row(&stored[0].1).expect("an explanation");
-    assert_eq!((&why.winners[0], &why.excluded[0]), (&"bob".into(), &("amy".into(), Exclusion::Capacity)));
-    let visitor = write(&mut world, CHAT, "lee@example.org");
+    let stored = world.replica.rows.scan(Table::Explanation, &ids[0].0.to_be_bytes(), None, 1);
+    let explanation: RoutingExplanation = decode_row(&stored[0].1).expect("an explanation");
+    assert_eq!((&explanation.winners[0], &explanation.excluded[0]), (&"bob".into(), &("amy".into(), Exclusion::Capacity)));
+    let visitor = customer_writes(&mut world, CHAT, "lee@example.org");
     assert_eq!(row(&world, visitor).customer, None);
 }
 
 #[test]
-fn skills_relaxation_and_loans_apply() {
-    let mut world = World::at_work(&["amy", "dan"]);
+fn skills_relaxation_and_temporary_assignments_apply() {
+    let mut world = World::with_agents(&["amy", "dan"]);
     configure(
         &mut world,
-        with_support(|queue| {
+        site_with_support_queue(|queue| {
             queue.skills = SkillRule::parse("french").expect("a rule");
-            queue.relax = vec![RelaxStep { after_ms: 5_000, skills: Some(SkillRule::Anyone), ..RelaxStep::default() }];
+            queue.relax = vec![RelaxStep { after_ms: 5_000, skills: Some(SkillRule::Always), ..RelaxStep::default() }];
         }),
     );
-    let first = write(&mut world, CHAT, "a");
+    let first = customer_writes(&mut world, CHAT, "a");
     assert_eq!(status(&world, first), "waiting skills");
     // A message between the deadline and its tick must not lose the step.
     world.now += 5_001;
-    write(&mut world, CHAT, "a");
+    customer_writes(&mut world, CHAT, "a");
     world.advance(0);
-    let second = write(&mut world, CHAT, "b");
-    world.propose(Command::AgentLoan {
+    let second = customer_writes(&mut world, CHAT, "b");
+    world.propose(Command::AgentTemporaryAssignment {
         tenant: tenant(),
         agent: "dan".into(),
         queue: "support".into(),
@@ -111,40 +111,40 @@ fn skills_relaxation_and_loans_apply() {
 
 #[test]
 fn conversations_overflow_only_to_queues() {
-    let mut world = World::at_work(&["dan"]);
+    let mut world = World::with_agents(&["dan"]);
     configure(
         &mut world,
-        with_support(|queue| {
+        site_with_support_queue(|queue| {
             queue.treatment.unstaffed = Some(Target::Extension("1008".into()));
             queue.treatment.max_length = Some((1, Target::Queue("sales".into())));
             queue.treatment.max_wait = Some((5_000, Target::Queue("sales".into())));
         }),
     );
-    let ids = ["a", "b"].map(|from| write(&mut world, CHAT, from));
+    let ids = ["a", "b"].map(|from| customer_writes(&mut world, CHAT, from));
     assert_eq!(ids.map(|id| status(&world, id)), ["waiting nobody_at_work", "offered dan"]);
     world.advance(5_000);
     assert_eq!(status(&world, ids[0]), "offered dan");
-    assert_eq!(tally(&world, Medium::Chat, "support").overflowed, 2);
+    assert_eq!(queue_counters(&world, Medium::Chat, "support").overflowed, 2);
 }
 
 #[test]
-fn a_backlog_is_released_when_business_hours_begin() {
+fn backlog_is_released_when_business_hours_begin() {
     let (mut world, mut site) =
-        (World::at_work(&["amy"]), with_accounts(hours::site_with(AfterHoursAction::Told(Default::default()))));
+        (World::with_agents(&["amy"]), with_accounts(hours::site_with(AfterHoursAction::Announce(Default::default()))));
     site.accounts.values_mut().for_each(|spec| (spec.hours, spec.auto_accept) = (Some("office".into()), true));
     site.agents.get_mut(&AgentId::from("amy")).expect("an agent").capacity.insert(Medium::Email, 100);
-    hours::apply(&mut world, site, 1, vec![hours::times(2)]);
-    let ids: Vec<_> = (0..70).map(|_| write(&mut world, EMAIL, "a@example.org")).collect();
+    hours::apply(&mut world, site, 1, vec![hours::open_times(2)]);
+    let ids: Vec<_> = (0..70).map(|_| customer_writes(&mut world, EMAIL, "a@example.org")).collect();
     assert_eq!(status(&world, ids[0]), "deferred closed_hours");
     world.advance(3_601_000);
-    let tally = tally(&world, Medium::Email, "support");
-    assert_eq!((tally.answered, tally.wait_max_ms), (70, 0));
+    let counters = queue_counters(&world, Medium::Email, "support");
+    assert_eq!((counters.answered, counters.wait_max_ms), (70, 0));
 }
 
 #[test]
-fn missed_offers_move_on_and_never_stop_calls() {
-    let mut world = staffed(&["amy", "bob"]);
-    let id = write(&mut world, CHAT, "a");
+fn missed_chat_offers_rotate_and_do_not_pause_calls() {
+    let mut world = staffed_world(&["amy", "bob"]);
+    let id = customer_writes(&mut world, CHAT, "a");
     for expected in ["offered amy", "offered bob", "offered amy", "offered bob", "waiting nobody_at_work"] {
         assert_eq!(status(&world, id), expected);
         world.advance(30_000);
@@ -156,9 +156,9 @@ fn missed_offers_move_on_and_never_stop_calls() {
 }
 
 #[test]
-fn a_pause_keeps_a_conversation_but_sign_out_silence_and_removal_requeue_it() {
-    let mut world = staffed(&["amy", "bob", "cat"]);
-    let id = write(&mut world, CHAT, "a");
+fn sign_out_timeout_and_removal_requeue_but_pause_does_not() {
+    let mut world = staffed_world(&["amy", "bob", "cat"]);
+    let id = customer_writes(&mut world, CHAT, "a");
     act(&mut world, id, "amy", Act::Accept);
     world.act(Action::Pause { agent: "amy".into(), reason: String::new() });
     assert_eq!(status(&world, id), "active amy");
@@ -178,15 +178,15 @@ fn a_pause_keeps_a_conversation_but_sign_out_silence_and_removal_requeue_it() {
 }
 
 #[test]
-fn conversations_survive_the_removal_of_their_queue_and_account() {
-    let (mut world, mut larger) = (staffed(&["amy"]), with_accounts(site()));
+fn conversations_survive_queue_and_account_removal() {
+    let (mut world, mut larger) = (staffed_world(&["amy"]), with_accounts(site()));
     larger.queues.insert("extra".into(), QueueSpec::default());
     configure(&mut world, larger);
-    let id = write(&mut world, SMS, LEE);
+    let id = customer_writes(&mut world, SMS, LEE);
     act(&mut world, id, "", Act::ToQueue("extra".into()));
     configure(&mut world, site());
     assert_eq!(status(&world, id), "deferred no_queue");
-    assert!(try_act(&mut world, id, "", reply("hello")).is_err_and(|why| why.contains("sms:main is not in the site")));
+    assert!(try_act(&mut world, id, "", reply("hello")).is_err_and(|reason| reason.contains("sms:main is not in the site")));
     configure(&mut world, with_accounts(site()));
     assert_eq!(status(&world, id), "offered amy");
 }

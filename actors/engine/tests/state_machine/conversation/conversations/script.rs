@@ -1,6 +1,6 @@
 //! Agent scripts on text channels.
 
-use super::{Act, CHAT, EMAIL, act, close, configure, row, staffed, try_act, with_accounts, write};
+use super::{Act, CHAT, EMAIL, act, close, configure, row, staffed_world, try_act, with_accounts, customer_writes};
 use crate::harness::site;
 
 fn answers(labels: &[&str]) -> Act {
@@ -9,11 +9,11 @@ fn answers(labels: &[&str]) -> Act {
 
 #[test]
 fn only_the_handling_agent_stores_a_valid_path() {
-    let mut world = staffed(&["amy"]);
+    let mut world = staffed_world(&["amy"]);
     let mut site = with_accounts(site());
-    site.workplace.guides = [("order".to_owned(), crate::desktop::outcomes::guide())].into();
+    site.desktop.agent_scripts = [("order".to_owned(), crate::desktop::outcomes::agent_script())].into();
     configure(&mut world, site);
-    let id = write(&mut world, CHAT, "visitor");
+    let id = customer_writes(&mut world, CHAT, "visitor");
     act(&mut world, id, "amy", Act::Accept);
     act(&mut world, id, "amy", answers(&["known"]));
     act(&mut world, id, "amy", answers(&[]));
@@ -28,11 +28,11 @@ fn only_the_handling_agent_stores_a_valid_path() {
 }
 
 #[test]
-fn a_merge_into_a_closed_mail_keeps_the_queue_and_answers() {
-    let (mut world, mut site) = (staffed(&["amy"]), with_accounts(site()));
-    site.workplace.guides = [("order".to_owned(), crate::desktop::outcomes::guide())].into();
+fn merge_into_closed_mail_keeps_queue_and_script_answers() {
+    let (mut world, mut site) = (staffed_world(&["amy"]), with_accounts(site()));
+    site.desktop.agent_scripts = [("order".to_owned(), crate::desktop::outcomes::agent_script())].into();
     configure(&mut world, site);
-    let [source, target] = [(); 2].map(|()| write(&mut world, EMAIL, "ann@example.org"));
+    let [source, target] = [(); 2].map(|()| customer_writes(&mut world, EMAIL, "ann@example.org"));
     act(&mut world, target, "", Act::ToQueue("sales".into()));
     act(&mut world, target, "", close());
     for action in [Act::Accept, answers(&["known"]), Act::Merge(target)] {

@@ -5,10 +5,10 @@ use strowger_model::conversation::{ConversationAction, OutboundMessage};
 
 use super::*;
 
-fn queued<const N: usize>(subscribers: [u32; N]) -> (World, [TaskId; N]) {
-    let mut world = mailing(|_, _| {});
+fn queue_messages<const N: usize>(subscribers: [u32; N]) -> (World, [TaskId; N]) {
+    let mut world = email_campaign(|_, _| {});
     let tasks = subscribers.map(|n| try_add(&mut world, subscriber(n)).expect("added"));
-    round(&mut world);
+    dial_round(&mut world);
     (world, tasks)
 }
 
@@ -16,8 +16,8 @@ fn queued<const N: usize>(subscribers: [u32; N]) -> (World, [TaskId; N]) {
 fn attempt(world: &mut World, result: SendResult) -> MessageId {
     world.advance(10);
     let claim = ConversationChange::Claim { account: account(), max: 1, lease_ms: HOUR, resend: false };
-    let id = converse(world, claim)[0];
-    converse(world, ConversationChange::Settle(account(), id, result));
+    let id = apply_conversation_change(world, claim)[0];
+    apply_conversation_change(world, ConversationChange::Settle(account(), id, result));
     id
 }
 
@@ -27,20 +27,20 @@ fn over_quota() -> SendResult {
 
 fn act(world: &mut World, message: MessageId, action: ConversationAction) {
     let id = message.conversation;
-    converse(world, ConversationChange::Act { id, agent: None, action });
+    apply_conversation_change(world, ConversationChange::Act { id, agent: None, action });
 }
 
 #[test]
-fn a_task_is_open_while_its_message_is_in_the_outbox() {
-    let (mut world, [id]) = queued([0]);
+fn task_is_open_while_its_message_is_in_the_outbox() {
+    let (mut world, [id]) = queue_messages([0]);
     let progress = |world: &World| {
         let counts = check_counts(world);
         (counts.due, counts.done, counts.reached)
     };
     let message = attempt(&mut world, over_quota());
-    assert_eq!(read::message(&world.copy.rows, message).expect("stored").attempts, 0);
+    assert_eq!(read::message(&world.replica.rows, message).expect("stored").attempts, 0);
     assert_eq!(try_add(&mut world, subscriber(0)), Some(id));
-    round(&mut world);
+    dial_round(&mut world);
     assert_eq!(progress(&world), (1, 0, 0));
     attempt(&mut world, SendResult::Failed("554".to_owned()));
     assert_eq!(progress(&world), (0, 1, 0));
@@ -54,16 +54,16 @@ fn a_task_is_open_while_its_message_is_in_the_outbox() {
 /// Imports three subscribers. Returns how many are new, open and already reached.
 fn reimport(world: &mut World, skip_reached: bool) -> (u64, u64, u64) {
     let batch =
-        TaskBatch { campaign: "check".into(), tasks: (0..3).map(subscriber).collect(), round: None, skip_reached };
+        TaskBatch { campaign: "check".into(), tasks: (0..3).map(subscriber).collect(), scan: None, skip_reached };
     match change(world, TaskChange::List(batch)) {
-        Reply::Task(TaskReply::Listed { made, known, reached, .. }) => (made, known, reached),
+        Reply::Task(TaskReply::Listed { created, known, reached, .. }) => (created, known, reached),
         other => panic!("{other:?}"),
     }
 }
 
 #[test]
-fn a_reimport_skips_reached_people_unless_recycled() {
-    let (mut world, _) = queued([0, 1, 2]);
+fn reimport_skips_reached_contacts_unless_recycled() {
+    let (mut world, _) = queue_messages([0, 1, 2]);
     attempt(&mut world, SendResult::Sent(Vec::new()));
     attempt(&mut world, SendResult::Failed("554".to_owned()));
     assert_eq!(reimport(&mut world, true), (1, 1, 1));
@@ -71,20 +71,20 @@ fn a_reimport_skips_reached_people_unless_recycled() {
 }
 
 #[test]
-fn a_retry_does_not_duplicate_a_newer_task() {
-    let (mut world, [old]) = queued([0]);
+fn retry_does_not_duplicate_a_newer_task() {
+    let (mut world, [old]) = queue_messages([0]);
     let message = attempt(&mut world, SendResult::Failed("554".to_owned()));
     try_add(&mut world, subscriber(0)).expect("added");
     act(&mut world, message, ConversationAction::Retry(message.seq));
     assert_eq!(claim(&mut world), []);
     assert_eq!(task(&world, old).note, "the recipient has a newer task");
-    round(&mut world);
+    dial_round(&mut world);
     assert_eq!(claim(&mut world).len(), 1);
 }
 
 #[test]
 fn deleting_an_unsent_message_closes_its_task() {
-    let (mut world, [id]) = queued([0]);
+    let (mut world, [id]) = queue_messages([0]);
     let message = attempt(&mut world, over_quota());
     act(&mut world, message, ConversationAction::Delete);
     let task = task(&world, id);
@@ -93,33 +93,33 @@ fn deleting_an_unsent_message_closes_its_task() {
 
 #[test]
 fn replies_go_first_but_probes_rotate() {
-    let (mut world, _) = queued([0, 1, 2]);
+    let (mut world, _) = queue_messages([0, 1, 2]);
     let reply = OutboundMessage {
         account: account(),
         to: ConversationParty { address: "lee@example.org".to_owned(), ..ConversationParty::default() },
         content: MessageContent::text("reply"),
         ..OutboundMessage::default()
     };
-    converse(&mut world, ConversationChange::Start(reply));
+    apply_conversation_change(&mut world, ConversationChange::Start(reply));
     let sent = || SendResult::Sent(Vec::new());
     let recipients = [over_quota(), over_quota(), sent(), sent()].map(|result| {
         let id = attempt(&mut world, result).conversation;
-        read::conversation(&world.copy.rows, id).expect("stored").party.address
+        read::conversation(&world.replica.rows, id).expect("stored").party.address
     });
     assert_eq!(recipients, ["lee@example.org", "user0@example.com", "user1@example.com", "lee@example.org"]);
 }
 
 #[test]
-fn deferred_recipients_do_not_hold_up_the_list() {
-    let (mut world, tasks) = queued::<26>(std::array::from_fn(|n| u32::try_from(n).expect("small")));
+fn deferred_recipients_do_not_block_the_list() {
+    let (mut world, tasks) = queue_messages::<26>(std::array::from_fn(|n| u32::try_from(n).expect("small")));
     attempt(&mut world, over_quota());
-    round(&mut world);
-    round(&mut world);
+    dial_round(&mut world);
+    dial_round(&mut world);
     assert_eq!(counts(&world).messages["queued"], 20);
     for _ in 0..20 {
         attempt(&mut world, SendResult::Retry { after_ms: HOUR / 2, error: "450 4.1.2".to_owned() });
     }
-    round(&mut world);
+    dial_round(&mut world);
     assert_eq!(claim(&mut world).len(), 6);
     assert_eq!(task(&world, tasks[0]).note, "450 4.1.2");
     world.advance(HOUR / 2);
@@ -129,7 +129,7 @@ fn deferred_recipients_do_not_hold_up_the_list() {
 
 #[test]
 fn queued_messages_get_the_corrected_content() {
-    let (mut world, [_, second]) = queued([0, 1]);
+    let (mut world, [_, second]) = queue_messages([0, 1]);
     let correct = |world: &mut World, base: u64, text: &str| {
         let mut site = world.state(|state| Site::clone(state.site(&tenant()).expect("a site")));
         for spec in site.records.campaigns.values_mut() {
@@ -141,14 +141,14 @@ fn queued_messages_get_the_corrected_content() {
             text: String::new(),
             base,
             secrets: Vec::new(),
-            times: vec![crate::outbound::tasks::office()],
+            times: vec![crate::outbound::tasks::office_hours()],
         }));
         assert_eq!(reply, Reply::Site { version: base + 1 });
     };
     correct(&mut world, 2, "Price 99");
     let id = attempt(&mut world, SendResult::Sent(Vec::new()));
-    let message = read::message(&world.copy.rows, id).expect("stored");
-    let row = read::conversation(&world.copy.rows, id.conversation).expect("stored");
+    let message = read::message(&world.replica.rows, id).expect("stored");
+    let row = read::conversation(&world.replica.rows, id.conversation).expect("stored");
     assert!(message.content.text.starts_with("Price 99"));
     assert_eq!(row.subject, "Price 99");
     correct(&mut world, 3, "Price {amount}");

@@ -8,7 +8,7 @@ use strowger_model::security::access::{Role, TokenSpec};
 use strowger_model::security::user::{NewUser, UserChange};
 
 use super::*;
-use crate::call::join::connect;
+use crate::call::join::attended_transfer;
 use crate::crm::customers::{profile, put, timeline};
 use crate::crm::erasure::erase_as_previewed;
 use crate::operations::removed::roll_back;
@@ -16,12 +16,12 @@ use crate::operations::removed::roll_back;
 const CUSTOMER: &str = "+4930555001";
 
 fn site_with(name: &str, edit: impl FnOnce(&mut MailboxSpec)) -> Site {
-    let mut site = house();
+    let mut site = voicemail_site();
     edit(site.mailboxes.all.get_mut(&name.into()).expect("configured mailbox"));
     site
 }
 
-fn is_in(world: &World, call: CallId, name: &str) -> bool {
+fn is_in_mailbox(world: &World, call: CallId, name: &str) -> bool {
     world.is_live(call) && world.row(call).mailbox() == Some(&name.into())
 }
 
@@ -30,14 +30,14 @@ fn is_refused(world: &mut World, from: &str, to: &str) -> bool {
 }
 
 /// Enters DTMF as the call actor collects it.
-fn enter(world: &mut World, call: CallId, digits: &str) {
+fn enter_digits(world: &mut World, call: CallId, digits: &str) {
     let mut collector = DigitCollector::default();
-    for key in digits.chars().filter_map(DtmfDigit::parse) {
+    for digit in digits.chars().filter_map(DtmfDigit::parse) {
         let row = world.row(call);
-        let expects = world.state(|state| state.expected_input(&row));
-        match (collector.push_digit(key, expects.as_ref()), expects) {
-            (Some(CollectedInput::Answer(answer)), _) => answers(world, call, answer),
-            (Some(CollectedInput::Secret(pin)), Some(ExpectedInput::Pin(entry))) => {
+        let expected = world.state(|state| state.expected_input(&row));
+        match (collector.push_digit(digit, expected.as_ref()), expected) {
+            (Some(CollectedInput::Answer(answer)), _) => answer_prompt(world, call, answer),
+            (Some(CollectedInput::SecureDtmf(pin)), Some(ExpectedInput::Pin(entry))) => {
                 let observation = entry.observation(world.caller_leg(call), row.prompts, &pin);
                 world.observe(call, vec![observation]);
                 world.run();
@@ -48,8 +48,8 @@ fn enter(world: &mut World, call: CallId, digits: &str) {
     }
 }
 
-fn says(world: &World, call: CallId, prompt: &VoicemailPrompt) -> bool {
-    matches!(heard(world, call), MailboxAudio::Words(_, all) if all.contains(prompt))
+fn is_playing(world: &World, call: CallId, prompt: &VoicemailPrompt) -> bool {
+    matches!(mailbox_audio(world, call), MailboxAudio::Prompts(_, all) if all.contains(prompt))
 }
 
 fn fail_over(world: &mut World, call: CallId) {
@@ -59,41 +59,41 @@ fn fail_over(world: &mut World, call: CallId) {
 
 fn record_greeting(world: &mut World, option: char) -> MailboxAudio {
     let call = world.call("1002", "*97");
-    enter(world, call, &format!("0{option}#"));
+    enter_digits(world, call, &format!("0{option}#"));
     world.advance(3_000);
-    let spoken = world.row(call).caller_recording().expect("recording");
+    let greeting = world.row(call).caller_recording().expect("recording");
     press(world, call, '#');
-    saved(world, call, true);
-    world.leaves(call);
-    MailboxAudio::Spoken(spoken.recording)
+    confirm_stored(world, call, true);
+    world.caller_hangs_up(call);
+    MailboxAudio::Recorded(greeting.recording)
 }
 
 fn greeting(world: &mut World, to: &str) -> MailboxAudio {
     let call = world.call("1005", to);
-    let audio = heard(world, call);
-    world.leaves(call);
+    let audio = mailbox_audio(world, call);
+    world.caller_hangs_up(call);
     audio
 }
 
 fn accepts_pin(world: &mut World, pin: &str) -> bool {
     let call = world.call("1005", "*971002");
-    enter(world, call, &format!("{pin}#"));
-    let is_accepted = !says(world, call, &VoicemailPrompt::Pin);
-    world.leaves(call);
+    enter_digits(world, call, &format!("{pin}#"));
+    let is_accepted = !is_playing(world, call, &VoicemailPrompt::Pin);
+    world.caller_hangs_up(call);
     is_accepted
 }
 
 #[test]
-fn every_kind_of_transfer_reaches_a_box_without_ringing() {
+fn every_kind_of_transfer_reaches_a_mailbox_without_ringing() {
     for kind in ["blind", "code", "attended", "unanswered", "api"] {
         let mut world = world();
         world.register("1003", "desk", 3_600);
-        let (call, _, reception) = talk(&mut world, "1005", "1003");
+        let (call, _, reception) = establish_call(&mut world, "1005", "1003");
         match kind {
             "blind" => refer(&mut world, call, reception, "*1002"),
             "code" => {
-                dials(&mut world, call, reception, "*2");
-                dials(&mut world, call, reception, "*1002");
+                dial_in_call(&mut world, call, reception, "*2");
+                dial_in_call(&mut world, call, reception, "*1002");
             }
             "api" => {
                 let to = "mailbox:1002".to_owned();
@@ -103,24 +103,24 @@ fn every_kind_of_transfer_reaches_a_box_without_ringing() {
                 let consult = world.call("1003", if kind == "attended" { "*1002" } else { "1002" });
                 world.advance(limits::NO_ANSWER_MS);
                 let leg = world.caller_leg(consult);
-                connect(&mut world, (call, reception), (consult, leg));
+                attended_transfer(&mut world, (call, reception), (consult, leg));
             }
         }
         world.run();
-        assert!(is_in(&world, call, "1002"), "{kind}");
-        enter(&mut world, call, "#");
+        assert!(is_in_mailbox(&world, call, "1002"), "{kind}");
+        enter_digits(&mut world, call, "#");
         let from = world.state(|state| state.messages.values().next().map(|row| row.from.number.clone()));
         assert_eq!(from.as_deref(), Some("1005"), "{kind}");
     }
 }
 
 #[test]
-fn the_prefix_shadows_nothing_and_is_for_extensions() {
-    let mut site = house();
+fn voicemail_prefix_is_internal_and_shadows_no_number() {
+    let mut site = voicemail_site();
     site.numbers.insert("*1001".into(), site.numbers["5000"].clone());
     let mut world = World::with_site(site.clone());
     let call = world.call("1005", "*1001");
-    assert!(is_in(&world, call, "support"));
+    assert!(is_in_mailbox(&world, call, "support"));
     assert!(is_refused(&mut world, CUSTOMER, "*1002") && is_refused(&mut world, "1005", "*1003"));
     site.codes.voicemail = Some(String::new());
     world.apply_site(site, 1);
@@ -132,29 +132,29 @@ fn kept_messages_outlast_retention_but_not_erasure() {
     let mut world = world();
     put(&mut world, profile("lee", &[CUSTOMER]));
     for from in [CUSTOMER, "1005", "1006"] {
-        leaves_message(&mut world, from, "1002", 3_000);
+        leave_message(&mut world, from, "1002", 3_000);
     }
     let call = world.call("1002", "*97");
-    enter(&mut world, call, "#66");
-    assert!(says(&world, call, &VoicemailPrompt::Kept));
-    world.leaves(call);
-    world.advance(limits::DAY_MS + 2 * limits::EVENTS_PRUNE_EVERY_MS);
-    assert_eq!((counts(&world, "1002"), sounds(&world)), ((0, 2), 2));
+    enter_digits(&mut world, call, "#66");
+    assert!(is_playing(&world, call, &VoicemailPrompt::Kept));
+    world.caller_hangs_up(call);
+    world.advance(limits::DAY_MS + 2 * limits::EVENTS_PRUNE_INTERVAL_MS);
+    assert_eq!((counts(&world, "1002"), recording_count(&world)), ((0, 2), 2));
     erase_as_previewed(&mut world, "lee");
     assert_eq!(counts(&world, "1002"), (0, 1));
     let message = world.state(|state| state.messages.values().next().expect("kept").id);
-    world.propose(Command::Message { tenant: tenant(), message, change: VoicemailChange::Keep(false) });
-    world.advance(2 * limits::EVENTS_PRUNE_EVERY_MS);
-    assert_eq!(sounds(&world), 0);
+    world.propose(Command::Voicemail { tenant: tenant(), message, change: VoicemailChange::Keep(false) });
+    world.advance(2 * limits::EVENTS_PRUNE_INTERVAL_MS);
+    assert_eq!(recording_count(&world), 0);
 }
 
 #[test]
-fn a_message_is_kept_and_released_by_command() {
+fn message_is_kept_and_released_by_command() {
     let mut world = world();
-    leaves_message(&mut world, "1005", "1002", 3_000);
+    leave_message(&mut world, "1005", "1002", 3_000);
     let stored = |world: &World| world.state(|state| state.messages.values().next().cloned()).expect("a message");
     for is_kept in [true, false] {
-        world.propose(Command::Message {
+        world.propose(Command::Voicemail {
             tenant: tenant(),
             message: stored(&world).id,
             change: VoicemailChange::Keep(is_kept),
@@ -164,7 +164,7 @@ fn a_message_is_kept_and_released_by_command() {
 }
 
 #[test]
-fn the_temporary_greeting_overrides_busy_and_unavailable() {
+fn temporary_greeting_overrides_busy_and_unavailable() {
     let mut world = world();
     world.act(Action::DoNotDisturb { extension: "1002".into(), on: true });
     let both = |world: &mut World| [greeting(world, "*1002"), greeting(world, "1002")];
@@ -175,43 +175,43 @@ fn the_temporary_greeting_overrides_busy_and_unavailable() {
     let temporary = record_greeting(&mut world, '4');
     assert_eq!(both(&mut world), [temporary.clone(), temporary]);
     let call = world.call("1002", "*97");
-    assert!(says(&world, call, &VoicemailPrompt::TemporaryActive));
-    enter(&mut world, call, "06");
-    assert_eq!((both(&mut world), sounds(&world)), ([unavailable, busy], 2));
+    assert!(is_playing(&world, call, &VoicemailPrompt::TemporaryActive));
+    enter_digits(&mut world, call, "06");
+    assert_eq!((both(&mut world), recording_count(&world)), ([unavailable, busy], 2));
 }
 
 #[test]
 fn zero_reaches_the_operator_or_returns_to_the_greeting() {
-    let mut site = house();
+    let mut site = voicemail_site();
     site.mailboxes.operator = Some(Target::Extension("1003".into()));
     let mut world = World::with_site(site);
     let call = world.call(CUSTOMER, "1002");
-    enter(&mut world, call, "0");
-    assert!(says(&world, call, &VoicemailPrompt::Operator), "1003 is not registered");
+    enter_digits(&mut world, call, "0");
+    assert!(is_playing(&world, call, &VoicemailPrompt::Operator), "1003 is not registered");
     world.register("1003", "desk", 3_600);
-    enter(&mut world, call, "#5");
+    enter_digits(&mut world, call, "#5");
     world.advance(3_000);
-    enter(&mut world, call, "0");
-    world.answers(call, world.leg_at(call, "sip:1003@desk"));
-    screen(&mut world, false);
-    assert_eq!((world.word(call).as_str(), counts(&world, "1002")), ("bridged", (1, 0)));
+    enter_digits(&mut world, call, "0");
+    world.answer_leg(call, world.leg_at(call, "sip:1003@desk"));
+    report_silence_check(&mut world, false);
+    assert_eq!((world.call_state(call).as_str(), counts(&world, "1002")), ("bridged", (1, 0)));
 }
 
 #[test]
-fn a_changed_pin_survives_failover_and_site_changes_until_it_is_reset() {
+fn changed_pin_survives_failover_and_site_changes_until_reset() {
     let mut world = world();
     let call = world.call("1002", "*97");
-    enter(&mut world, call, "05");
+    enter_digits(&mut world, call, "05");
     for invalid in ["123#", "1234567890123#", "1234#12345#"] {
-        enter(&mut world, call, invalid);
-        assert!(says(&world, call, &VoicemailPrompt::PinUnchanged), "{invalid}");
+        enter_digits(&mut world, call, invalid);
+        assert!(is_playing(&world, call, &VoicemailPrompt::PinUnchanged), "{invalid}");
     }
-    enter(&mut world, call, "90817263#");
+    enter_digits(&mut world, call, "90817263#");
     fail_over(&mut world, call);
-    enter(&mut world, call, "90817263#");
-    assert!(says(&world, call, &VoicemailPrompt::PinChanged));
-    world.leaves(call);
-    world.apply_site(house(), 1);
+    enter_digits(&mut world, call, "90817263#");
+    assert!(is_playing(&world, call, &VoicemailPrompt::PinChanged));
+    world.caller_hangs_up(call);
+    world.apply_site(voicemail_site(), 1);
     assert!(accepts_pin(&mut world, "90817263") && !accepts_pin(&mut world, "4711"));
     assert!(!format!("{:?}{:?}", world.events(), world.cdrs()).contains("90817263"));
     let reset = Command::VoicemailPinReset { tenant: tenant(), extension: "1002".into() };
@@ -220,13 +220,13 @@ fn a_changed_pin_survives_failover_and_site_changes_until_it_is_reset() {
 }
 
 #[test]
-fn the_next_holder_inherits_no_pin_or_greeting() {
+fn next_agent_inherits_no_pin_or_greeting() {
     for is_reused in [true, false] {
         let mut world = world();
         let temporary = record_greeting(&mut world, '4');
         let call = world.call("1002", "*97");
-        enter(&mut world, call, "052580#2580#52580#");
-        let mut site = house();
+        enter_digits(&mut world, call, "052580#2580#52580#");
+        let mut site = voicemail_site();
         let bob = site.agents.remove(&"bob".into()).expect("an agent");
         let mut vacant = site.clone();
         if is_reused {
@@ -237,38 +237,38 @@ fn the_next_holder_inherits_no_pin_or_greeting() {
         site.agents.insert("zoe".into(), bob);
         world.apply_site(site, 2);
         // The previous owner is still in the menu.
-        enter(&mut world, call, "2580#");
+        enter_digits(&mut world, call, "2580#");
         assert!(!accepts_pin(&mut world, "2580") && accepts_pin(&mut world, "4711"));
-        assert_eq!(greeting(&mut world, "*1002"), words([VoicemailPrompt::Greeting]));
-        roll_back(&mut world, &house(), 1);
+        assert_eq!(greeting(&mut world, "*1002"), prompts([VoicemailPrompt::Greeting]));
+        roll_back(&mut world, &voicemail_site(), 1);
         assert!(accepts_pin(&mut world, "2580"));
         assert_eq!(greeting(&mut world, "*1002"), temporary);
     }
 }
 
 #[test]
-fn members_get_the_mwi_and_messages_of_a_shared_box() {
+fn members_get_the_mwi_and_messages_of_a_shared_mailbox() {
     let mut world = World::with_site(site_with("1001", |spec| spec.members = ["1002".into(), "1003".into()].into()));
-    let lamps = |world: &World| {
-        ["1001", "1002", "1003", "1004"].map(|at| world.state(|state| state.mwi_counts(&(tenant(), at.into())).new))
+    let mwi = |world: &World| {
+        ["1001", "1002", "1003", "1004"].map(|extension| world.state(|state| state.mwi_counts(&(tenant(), extension.into())).new))
     };
-    leaves_message(&mut world, "1005", "*1001", 3_000);
-    leaves_message(&mut world, "1005", "*1002", 3_000);
-    assert_eq!(lamps(&world), [1, 2, 1, 0]);
+    leave_message(&mut world, "1005", "*1001", 3_000);
+    leave_message(&mut world, "1005", "*1002", 3_000);
+    assert_eq!(mwi(&world), [1, 2, 1, 0]);
     let call = world.call("1002", "*97");
-    enter(&mut world, call, "#2");
-    assert!(says(&world, call, &VoicemailPrompt::Shared));
-    enter(&mut world, call, "12");
-    assert_eq!(lamps(&world), [0, 1, 0, 0]);
+    enter_digits(&mut world, call, "#2");
+    assert!(is_playing(&world, call, &VoicemailPrompt::Shared));
+    enter_digits(&mut world, call, "12");
+    assert_eq!(mwi(&world), [0, 1, 0, 0]);
     for (from, to) in [("1003", "*97"), ("1002", "*971001")] {
         let call = world.call(from, to);
-        assert!(says(&world, call, &VoicemailPrompt::Count { new: 0, heard: 1 }));
-        enter(&mut world, call, "05");
-        assert!(says(&world, call, &VoicemailPrompt::Refused));
+        assert!(is_playing(&world, call, &VoicemailPrompt::Count { new: 0, old: 1 }));
+        enter_digits(&mut world, call, "05");
+        assert!(is_playing(&world, call, &VoicemailPrompt::Refused));
     }
-    world.apply_site(house(), 1);
-    enter(&mut world, call, "1");
-    assert!(!is_in(&world, call, "1002"), "the membership has ended");
+    world.apply_site(voicemail_site(), 1);
+    enter_digits(&mut world, call, "1");
+    assert!(!is_in_mailbox(&world, call, "1002"), "the membership has ended");
 }
 
 #[test]
@@ -277,40 +277,40 @@ fn silence_causes_no_message_email_callback_or_contact() {
         let mut world = World::with_site(site_with("support", |spec| spec.email = Some("a@example.com".into())));
         put(&mut world, profile("lee", &[CUSTOMER]));
         let call = world.call(CUSTOMER, "5000");
-        enter(&mut world, call, "#");
+        enter_digits(&mut world, call, "#");
         world.advance(6_000);
         if !hangs_up {
             let recording = world.row(call).caller_recording().expect("recording").recording;
-            enter(&mut world, call, "#");
+            enter_digits(&mut world, call, "#");
             let leg = world.caller_leg(call);
-            world.observe(call, vec![Observation::SoundKept { leg, recording, is_safe: true, is_silent: true }]);
+            world.observe(call, vec![Observation::AudioStored { leg, recording, is_replicated: true, is_silent: true }]);
             world.run();
-            assert!(says(&world, call, &VoicemailPrompt::Silent));
+            assert!(is_playing(&world, call, &VoicemailPrompt::Silent));
         }
-        world.leaves(call);
+        world.caller_hangs_up(call);
         assert_eq!(counts(&world, "support"), (0, 0));
         assert!(world.state(|state| state.callbacks.is_empty() && state.voicemails_to_email().next().is_none()));
-        screen(&mut world, true);
-        world.advance(limits::MESSAGE_SAVED_MS);
-        assert_eq!(sounds(&world), 0);
+        report_silence_check(&mut world, true);
+        world.advance(limits::MESSAGE_SAVE_TIMEOUT_MS);
+        assert_eq!(recording_count(&world), 0);
         assert!(world.events().iter().all(|event| event.kind != "mailbox.message"));
         let contact = &timeline(&world, "lee")[0];
-        assert_eq!((contact.channel, contact.message), (Channel::Call, None));
+        assert_eq!((contact.channel, contact.voicemail), (Channel::Call, None));
     }
 }
 
 #[test]
-fn a_short_message_is_delivered_if_its_node_dies_before_screening() {
+fn short_message_is_delivered_if_node_fails_before_silence_check() {
     let mut world = world();
     let call = world.call("1005", "*1002");
-    enter(&mut world, call, "#");
+    enter_digits(&mut world, call, "#");
     world.advance(800);
     let row = world.row(call);
-    world.leaves(call);
+    world.caller_hangs_up(call);
     world.node_down(row.owner.0, 1);
-    world.advance(limits::MESSAGE_SAVED_MS);
+    world.advance(limits::MESSAGE_SAVE_TIMEOUT_MS);
     let message = row.caller_recording().expect("recording").recording;
-    world.propose(Command::VoicemailScreened { message, is_silent: true });
+    world.propose(Command::VoicemailSilenceChecked { message, is_silent: true });
     assert_eq!(counts(&world, "1002"), (1, 0), "a late verdict changes nothing");
 }
 
@@ -332,46 +332,46 @@ fn add_portal_user(world: &mut World, name: &str) {
 }
 
 #[test]
-fn the_next_portal_user_inherits_no_message_pin_or_greeting() {
-    let mut site = house();
+fn next_portal_user_inherits_no_message_pin_or_greeting() {
+    let mut site = voicemail_site();
     site.agents.remove(&"bob".into());
     let mut world = World::with_site(site);
     world.register("1002", "desk", 3_600);
     add_portal_user(&mut world, "pat");
-    leaves_message(&mut world, "1005", "*1002", 3_000);
+    leave_message(&mut world, "1005", "*1002", 3_000);
     record_greeting(&mut world, '4');
     let call = world.call("1002", "*97");
-    enter(&mut world, call, "052580#2580#");
-    world.leaves(call);
+    enter_digits(&mut world, call, "052580#2580#");
+    world.caller_hangs_up(call);
     let revision = world.state(|state| state.users["pat"].revision);
     world.propose(Command::UserChange { name: "pat".to_owned(), revision, change: UserChange::Remove });
     add_portal_user(&mut world, "zoe");
     assert!(!accepts_pin(&mut world, "2580"));
-    assert_eq!(greeting(&mut world, "*1002"), words([VoicemailPrompt::Greeting]));
-    leaves_message(&mut world, "1006", "*1002", 3_000);
+    assert_eq!(greeting(&mut world, "*1002"), prompts([VoicemailPrompt::Greeting]));
+    leave_message(&mut world, "1006", "*1002", 3_000);
     let call = world.call("1002", "*97");
-    assert!(says(&world, call, &VoicemailPrompt::Count { new: 1, heard: 0 }));
+    assert!(is_playing(&world, call, &VoicemailPrompt::Count { new: 1, old: 0 }));
     let mwi = world.state(|state| state.mwi_counts(&(tenant(), "1002".into())).new);
     assert_eq!((mwi, counts(&world, "1002")), (1, (2, 0)));
 }
 
 #[test]
-fn a_busy_or_unanswered_operator_returns_the_caller_to_the_box() {
-    let mut site = house();
+fn busy_or_unanswered_operator_returns_the_caller_to_the_mailbox() {
+    let mut site = voicemail_site();
     site.mailboxes.operator = Some(Target::Extension("1003".into()));
     for is_busy in [true, false] {
         let mut world = World::with_site(site.clone());
         world.register("1003", "desk", 3_600);
         let call = world.call(CUSTOMER, "1002");
-        enter(&mut world, call, "0");
-        assert!(!is_in(&world, call, "1002"));
+        enter_digits(&mut world, call, "0");
+        assert!(!is_in_mailbox(&world, call, "1002"));
         if is_busy {
-            world.ends(call, world.leg_at(call, "sip:1003@desk"), Cause::BUSY);
+            world.end_leg(call, world.leg_at(call, "sip:1003@desk"), Cause::BUSY);
         } else {
             world.advance(limits::EXTENSION_RING_MS);
         }
-        assert!(is_in(&world, call, "1002"));
-        answers(&mut world, call, MenuAnswer::Silence);
+        assert!(is_in_mailbox(&world, call, "1002"));
+        answer_prompt(&mut world, call, MenuAnswer::NoInput);
         assert!(world.row(call).caller_recording().is_some());
     }
 }

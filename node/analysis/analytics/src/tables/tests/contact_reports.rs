@@ -18,18 +18,18 @@ fn each_service_level_miss_has_one_cause() {
     world.agent_answers(first);
     let second = world.call(BEN, "4008");
     world.advance(30_000);
-    world.leaves(first);
+    world.caller_hangs_up(first);
     world.advance(10_000);
     world.agent_answers(second);
-    world.leaves(second);
+    world.caller_hangs_up(second);
     world.advance(10_000);
     world.sign_in("bob");
     let missed = world.call(ANN, "4008");
     world.advance(25_000);
     world.agent_answers(missed);
-    world.leaves(missed);
-    let tally = world.figure("support");
-    assert_eq!(tally.entered - tally.short_abandoned - tally.answered_in_target, 4);
+    world.caller_hangs_up(missed);
+    let counters = world.queue_stats("support");
+    assert_eq!(counters.entered - counters.short_abandoned - counters.answered_in_target, 4);
     assert_eq!(
         centre.report("service-level-causes"),
         [
@@ -41,16 +41,16 @@ fn each_service_level_miss_has_one_cause() {
 }
 
 #[test]
-fn abandons_are_traced_to_their_second_and_prompt() {
+fn abandons_are_grouped_by_wait_time_and_prompt() {
     let mut centre = Centre::new(site());
-    centre.abandon("4008", 14_900, &Audio::Prompt(SOUND));
-    centre.abandon("4008", 15_000, &Audio::Music(SOUND));
+    centre.abandon("4008", 14_900, &Audio::Prompt(AUDIO));
+    centre.abandon("4008", 15_000, &Audio::Music(AUDIO));
     centre.abandon("4008", 29_000, &Audio::Say(Language::default(), Announcement::ConfirmCall));
-    centre.abandon("4008", 245_000, &Audio::Music(SOUND));
+    centre.abandon("4008", 245_000, &Audio::Music(AUDIO));
     centre.abandon("4011", 3_000, &Audio::Silence);
-    centre.serve("amy", ANN, "order", "");
+    centre.handle_call("amy", ANN, "order", "");
     centre.skip_to(48);
-    centre.abandon("4008", 15_000, &Audio::Music(SOUND));
+    centre.abandon("4008", 15_000, &Audio::Music(AUDIO));
     let steps = centre.report("abandonment-by-second");
     assert_eq!(steps[..3], ["0-15 s|1|1|0|0|0|25", "15-30 s|2|0|1|1|0|75", "30-45 s|0|0|0|0|0|75"]);
     assert_eq!(steps[12..], ["180+ s|1|0|0|1|0|100"]);
@@ -68,18 +68,18 @@ fn abandons_are_traced_to_their_second_and_prompt() {
 #[test]
 fn fcr_counts_repeats_for_the_same_reason_within_the_window() {
     let mut centre = Centre::new(site());
-    for (at, from, outcome) in [
+    for (hours, from, outcome) in [
         (0, ANN, "repair/leak"),
         (1, BEN, "repair/leak"),
         (2, BEN, "repair/noise"),
-        (3, STRANGER, "question"),
-        (47, STRANGER, "question"),
+        (3, UNKNOWN_CALLER, "question"),
+        (47, UNKNOWN_CALLER, "question"),
         // Exactly seven days later, and an hour too late.
         (168, ANN, "repair/leak"),
         (170, BEN, "repair/leak"),
     ] {
-        centre.skip_to(at);
-        centre.serve("amy", from, outcome, "");
+        centre.skip_to(hours);
+        centre.handle_call("amy", from, outcome, "");
     }
     assert_eq!(centre.report("fcr-by-reason"), ["question|2|1|50|1", "repair/leak|2|1|50|0", "repair/noise|1|0|100|0"]);
     centre.crm(CrmChange::Merge("ben".into(), "ann".into()));
@@ -95,13 +95,13 @@ fn nps_and_csat_ignore_missing_and_invalid_answers() {
         ("amy", BEN, "score=3 nps=7"),
         ("bob", ANN, "score=9 nps=6"),
         ("bob", BEN, "score=1 nps=11"),
-        ("bob", STRANGER, "score=4"),
-        ("bob", STRANGER, ""),
+        ("bob", UNKNOWN_CALLER, "score=4"),
+        ("bob", UNKNOWN_CALLER, ""),
     ] {
-        centre.serve(agent, from, "question", answers);
+        centre.handle_call(agent, from, "question", answers);
     }
-    let tally = centre.0.figure("support");
-    assert_eq!((tally.surveys, tally.satisfied), (5, 3));
+    let counters = centre.0.queue_stats("support");
+    assert_eq!((counters.surveys, counters.satisfied), (5, 3));
     assert_eq!(
         centre.report("nps-and-csat"),
         ["agent amy|3|66.7|3|66.7", "agent bob|2|50|1|-100", "queue support|5|60|4|25", "segment north|2|100|3|33.3"]
@@ -114,11 +114,11 @@ fn reasons_take_the_product_from_the_case_call_or_last_purchase() {
     for purchase in ["product=old date=2020-01-01", "product=owned date=2026-09-22", "product=later date=2026-09-23"] {
         centre.record("purchase", &format!("customer=ann {purchase}"));
     }
-    centre.serve("amy", ANN, "repair/leak", "");
-    centre.serve("amy", ANN, "repair/noise", "");
-    centre.serve("amy", ANN, "order", "product=chosen region=west");
-    centre.serve("amy", STRANGER, "question", "region=west");
-    let call = Some(centre.serve("amy", BEN, "repair/leak", "product=chosen"));
+    centre.handle_call("amy", ANN, "repair/leak", "");
+    centre.handle_call("amy", ANN, "repair/noise", "");
+    centre.handle_call("amy", ANN, "order", "product=chosen region=west");
+    centre.handle_call("amy", UNKNOWN_CALLER, "question", "region=west");
+    let call = Some(centre.handle_call("amy", BEN, "repair/leak", "product=chosen"));
     let case = NewCase { call, fields: fields("product=broken"), ..NewCase::new("repair".into()) };
     centre.crm(CrmChange::Case(Box::new(CaseChange::Open(case))));
     assert_eq!(
@@ -133,7 +133,7 @@ fn reasons_take_the_product_from_the_case_call_or_last_purchase() {
 }
 
 #[test]
-fn a_purchase_is_credited_once_to_the_last_sale_before_it() {
+fn purchase_is_credited_once_to_preceding_sale() {
     let mut centre = Centre::new(site());
     for purchase in [
         "date=2026-09-21 price=1000",
@@ -144,16 +144,16 @@ fn a_purchase_is_credited_once_to_the_last_sale_before_it() {
     ] {
         centre.record("purchase", &format!("customer=ann {purchase}"));
     }
-    centre.serve("amy", ANN, "order", "");
-    centre.serve("amy", STRANGER, "order", "amount=49.5");
-    centre.serve("amy", BEN, "question", "amount=1000");
+    centre.handle_call("amy", ANN, "order", "");
+    centre.handle_call("amy", UNKNOWN_CALLER, "order", "amount=49.5");
+    centre.handle_call("amy", BEN, "question", "amount=1000");
     centre.0.sign_in("amy");
     centre.act(Action::Pause { agent: "amy".into(), reason: "lunch".to_owned() });
     centre.0.advance(600_000);
     centre.sign_out("amy");
     centre.skip_to(24);
-    centre.serve("bob", ANN, "order", "");
-    centre.serve("bob", BEN, "order", "");
+    centre.handle_call("bob", ANN, "order", "");
+    centre.handle_call("bob", BEN, "order", "");
     assert_eq!(centre.report("revenue-per-agent-hour"), ["amy|2|0|150|0.3|500", "bob|2|1|50|0.2|250"]);
 }
 
@@ -162,8 +162,8 @@ fn trunk_channels_are_compared_with_peak_staffing() {
     let mut site = site();
     site.trunks.values_mut().for_each(|trunk| trunk.channels = 3);
     let mut centre = Centre::new(site);
-    for (at, agents) in [(1, &["amy", "bob"][..]), (5, &["dan"]), (25, &["amy", "bob", "dan"])] {
-        centre.skip_to(at);
+    for (hours, agents) in [(1, &["amy", "bob"][..]), (5, &["dan"]), (25, &["amy", "bob", "dan"])] {
+        centre.skip_to(hours);
         for agent in agents {
             centre.0.sign_in(agent);
         }

@@ -50,7 +50,7 @@ fn stations_and_dealers_are_scored_from_cases_and_billed_from_records() {
                 other => panic!("{other:?}"),
             }
         });
-    for (at, case, state) in [
+    for (hours, case, state) in [
         (12, punctual, CaseState::Closed),
         (13, reopened, CaseState::Closed),
         (14, reopened, CaseState::Open),
@@ -58,7 +58,7 @@ fn stations_and_dealers_are_scored_from_cases_and_billed_from_records() {
         (36, late, CaseState::Closed),
         (70, overdue, CaseState::Closed),
     ] {
-        centre.skip_to(at);
+        centre.skip_to(hours);
         let edit = CaseEdit { case, state: Some(state), ..CaseEdit::default() };
         centre.crm(CrmChange::Case(Box::new(CaseChange::Edit(edit))));
     }
@@ -105,9 +105,9 @@ fn the_funnel_accounts_for_every_lead() {
         [&[], &[None], &[None, None], &[Some("none given")], &[Some("question")], &[None, Some("order")]];
     let leads = outcomes.map(|outcomes| SyntheticLead {
         campaign: "offer".into(),
-        number: STRANGER.parse().expect("a number"),
+        number: UNKNOWN_CALLER.parse().expect("a number"),
         at: hour(0),
-        attempts: outcomes.iter().map(|one| (hour(0), "amy".into(), one.map(str::to_owned))).collect(),
+        attempts: outcomes.iter().map(|outcome| (hour(0), "amy".into(), outcome.map(str::to_owned))).collect(),
         is_converted: outcomes.contains(&Some("order")),
     });
     centre.commit(Command::SyntheticDay(Box::new(SyntheticDay {
@@ -118,10 +118,10 @@ fn the_funnel_accounts_for_every_lead() {
         cases: Vec::new(),
         leads: leads.into(),
         states: Vec::new(),
-        tallies: Vec::new(),
+        interval_counters: Vec::new(),
     })));
-    for (at, customer) in [(47, "ann"), (48, "ben")] {
-        centre.skip_to(at);
+    for (hours, customer) in [(47, "ann"), (48, "ben")] {
+        centre.skip_to(hours);
         centre.crm(CrmChange::Task(TaskChange::Add(NewTask {
             campaign: "offer".into(),
             customer: Some(customer.into()),
@@ -129,17 +129,17 @@ fn the_funnel_accounts_for_every_lead() {
             due: None,
             case: None,
             agent: None,
-            why: String::new(),
+            reason: String::new(),
             data: Default::default(),
         })));
     }
     assert_eq!(centre.report("campaign-funnel"), ["offer|7|6|5|3|1|2|1|1|2|2"]);
     assert_eq!(centre.query("SELECT result, count(*) FROM lead_attempts GROUP BY 1"), ["answered|3", "no_answer|4"]);
-    projection::assert_as_declared(&centre);
+    projection::assert_declared_types(&centre);
 }
 
 #[test]
-fn a_case_without_a_number_has_that_of_its_customer() {
+fn case_number_falls_back_to_customer_number() {
     let mut site = site();
     site.records.cases.insert("job".into(), CaseSpec::default());
     let mut centre = Centre::new(site.clone());
@@ -147,7 +147,7 @@ fn a_case_without_a_number_has_that_of_its_customer() {
     centre.crm(CrmChange::Case(Box::new(CaseChange::Open(case))));
     assert_eq!(centre.query("SELECT customer_number FROM cases"), [ANN]);
 
-    let db = backfill(&centre.0.copy.rows, &site).expect("backfilled database");
+    let db = backfill(&centre.0.replica.rows, &site).expect("backfilled database");
     let index = SearchIndex::from_connection(db.into());
     let found = index.ids(Collection::Cases, &Query::digits(ANN), 0..u64::MAX, true, 9);
     assert_eq!(found.expect("indexed").len(), 1);
@@ -175,5 +175,5 @@ fn a_corrected_visit_has_one_row() {
         centre.query("SELECT customer_id, direction, duration_s, agent FROM on_site_visits"),
         ["ann|out|90|amy"]
     );
-    projection::assert_as_declared(&centre);
+    projection::assert_declared_types(&centre);
 }

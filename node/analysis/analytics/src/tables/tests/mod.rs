@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use jiff::tz::TimeZone;
-use strowger_kit::world::{BEGIN, World, tenant};
+use strowger_kit::world::{START_MS, World, tenant};
 use strowger_model::call::Cause;
 use strowger_model::call::reconcile::Audio;
 use strowger_model::command::{Action, Command, CrmChange, Observation, Reply};
@@ -27,17 +27,17 @@ use crate::query::{Job, execute_on};
 use crate::sqlite::backfill;
 
 const ZONE: &str = "Asia/Shanghai";
-const SOUND: BlobId = BlobId([30; 32]);
+const AUDIO: BlobId = BlobId([30; 32]);
 const ANN: &str = "+8613800000001";
 const BEN: &str = "+8613800000002";
-const STRANGER: &str = "+8613800000009";
+const UNKNOWN_CALLER: &str = "+8613800000009";
 
 /// Hours after the local start of 2026-09-22. Reports cover that day and the next.
 fn hour(hours: u64) -> TimeMs {
-    TimeMs(BEGIN + 6_400_000 + hours * 3_600_000)
+    TimeMs(START_MS + 6_400_000 + hours * 3_600_000)
 }
 
-fn doc(name: &str) -> PathBuf {
+fn doc_path(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../docs").join(name)
 }
 
@@ -52,30 +52,30 @@ fn text_fields(names: &str) -> Vec<FieldSpec> {
 }
 
 fn site() -> Site {
-    let ask = |into: &str| {
-        FlowStep::Ask(CollectSpec {
+    let collect = |into: &str| {
+        FlowStep::Collect(CollectSpec {
             accept: Vec::new(),
-            prompt: Prompt { sound: SOUND, ..Prompt::default() },
-            digits: DigitRule::Any { least: 1, most: 2, into: into.to_owned() },
+            prompt: Prompt { audio: AUDIO, ..Prompt::default() },
+            digits: DigitRule::Any { min: 1, max: 2, into: into.to_owned() },
             wait_ms: 5_000,
             tries: 1,
             otherwise: IvrTarget::HangUp,
         })
     };
     let mut site = Site { timezone: ZONE.to_owned(), ..strowger_kit::site::site() };
-    site.flows.insert("rate".into(), FlowSpec::new(vec![ask("score"), ask("nps"), FlowStep::Go(IvrTarget::HangUp)]));
+    site.flows.insert("rate".into(), FlowSpec::new(vec![collect("score"), collect("nps"), FlowStep::Go(IvrTarget::HangUp)]));
     site.numbers.insert("4011".to_owned(), NumberSpec::new(Target::Script(Script::Flow("rate".into()))));
     for queue in site.queues.values_mut() {
         (queue.survey, queue.sl_ms, queue.short_abandon_ms) = (Some("rate".into()), 20_000, 5_000);
     }
-    site.workplace.outcomes = ["order", "question", "repair/leak", "repair/noise"].map(str::to_owned).into();
+    site.desktop.outcomes = ["order", "question", "repair/leak", "repair/noise"].map(str::to_owned).into();
     site.records.customer_fields = text_fields("region city");
     for (kind, names) in
         [("dealer", "name commission_percent"), ("station", "name"), ("repair", "date station cost under_warranty")]
     {
         site.records.kinds.insert(kind.into(), KindSpec { title: kind.to_owned(), fields: text_fields(names) });
     }
-    site.standing.segments.push(SegmentSpec {
+    site.segmentation.segments.push(SegmentSpec {
         name: "north".to_owned(),
         title: String::new(),
         when: Some(Formula::parse("region == \"north\"").expect("a formula")),
@@ -83,7 +83,7 @@ fn site() -> Site {
         by: String::new(),
         tier: None,
         offer: String::new(),
-        guide: None,
+        agent_script: None,
     });
     site
 }
@@ -153,7 +153,7 @@ impl Centre {
     }
 
     /// An agent signs in for one call, which takes six minutes. `pairs` are survey answers and call data.
-    fn serve(&mut self, agent: &str, from: &str, outcome: &str, pairs: &str) -> CallId {
+    fn handle_call(&mut self, agent: &str, from: &str, outcome: &str, pairs: &str) -> CallId {
         let mut data = fields(pairs);
         let answers = [data.remove("score"), data.remove("nps")];
         self.0.sign_in(agent);
@@ -161,14 +161,14 @@ impl Centre {
         self.0.agent_answers(call);
         self.0.advance(350_000);
         self.act(Action::SetData { call, data });
-        self.0.ends(call, self.0.far_leg(call), Cause::NORMAL);
+        self.0.end_leg(call, self.0.far_leg(call), Cause::NORMAL);
         for digits in answers.into_iter().flatten() {
             let (leg, prompt) = (self.0.caller_leg(call), self.0.row(call).ivr().expect("the survey").run.prompt);
             self.0.observe(call, vec![Observation::MenuAnswered { leg, prompt, answer: MenuAnswer::Digits(digits) }]);
             self.0.run();
         }
         if self.0.is_live(call) {
-            self.0.leaves(call);
+            self.0.caller_hangs_up(call);
         }
         self.0.advance(10_000);
         self.act(Action::Outcome { call, agent: Some(agent.into()), outcome: outcome.to_owned(), note: None });
@@ -181,19 +181,19 @@ impl Centre {
     }
 
     fn abandon(&mut self, to: &str, after_ms: u64, audio: &Audio) -> CallId {
-        let call = self.0.call(STRANGER, to);
+        let call = self.0.call(UNKNOWN_CALLER, to);
         self.0.advance(after_ms);
         let leg = self.0.caller_leg(call);
         let prompt = self.0.row(call).prompt_at_hangup(leg, audio).expect("a queue or IVR");
         self.0.observe(call, vec![Observation::HungUpDuring { leg, prompt }]);
-        self.0.leaves(call);
+        self.0.caller_hangs_up(call);
         call
     }
 
     /// The result's rows, with `|` between the values.
     fn query(&self, sql: &str) -> Vec<String> {
         let site = self.0.state(|state| state.site(&tenant()).cloned()).expect("the site");
-        let db = backfill(&self.0.copy.rows, &site).expect("backfilled database");
+        let db = backfill(&self.0.replica.rows, &site).expect("backfilled database");
         let zone = TimeZone::get(ZONE).expect("a zone");
         let job = Job::new("", sql).with_period((hour(0), hour(48)), TimeMs(self.0.now), &zone);
         let cell = |value: &serde_json::Value| match (value.as_f64(), value.as_str()) {
@@ -205,7 +205,7 @@ impl Centre {
     }
 
     fn report(&self, name: &str) -> Vec<String> {
-        let text = std::fs::read_to_string(doc("reports.toml")).expect("the reports");
+        let text = std::fs::read_to_string(doc_path("reports.toml")).expect("the reports");
         let file: toml::Table = text.parse().expect("TOML");
         let mut reports = file["saved_report"].as_array().expect("an array").iter();
         let report = reports.find(|report| report["name"].as_str() == Some(name)).expect(name);

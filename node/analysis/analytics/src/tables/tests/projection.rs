@@ -12,8 +12,8 @@ use super::*;
 use crate::tables::{Projector, SOURCES, Type, Value, dependents, is_projected};
 
 /// PostgreSQL rejects a value of another type, which SQLite would store.
-pub(super) fn assert_as_declared(centre: &Centre) {
-    let (projector, rows) = (Projector::new(&site()), &centre.0.copy.rows);
+pub(super) fn assert_declared_types(centre: &Centre) {
+    let (projector, rows) = (Projector::new(&site()), &centre.0.replica.rows);
     for source in SOURCES {
         for (key, value) in rows.scan(*source, &[], None, usize::MAX) {
             for row in projector.project(rows, *source, &key, &value).expect("readable") {
@@ -55,7 +55,7 @@ fn a_transferred_call_agrees_with_the_statistics() {
     centre.0.advance(1_000);
     centre.0.agent_answers(call);
     centre.0.advance(40_000);
-    centre.0.leaves(call);
+    centre.0.caller_hangs_up(call);
     centre.0.advance(60_000);
     assert_eq!(
         centre.query("SELECT started_at, local_date, local_hour, local_weekday, customer_number, wait_s, talk_s, hold_s, wrap_up_s, transfers FROM calls"),
@@ -67,19 +67,19 @@ fn a_transferred_call_agrees_with_the_statistics() {
     );
     for agent in ["amy", "bob"] {
         centre.sign_out(agent);
-        let tally = centre.0.agent_figure(agent);
+        let counters = centre.0.agent_stats(agent);
         for (source, ms) in [
-            ("duration_s) FROM agent_states WHERE", tally.staffed_ms),
-            ("duration_s) FROM agent_states WHERE state <> 'ready' AND", tally.busy_ms),
-            ("duration_s) FROM call_segments WHERE kind = 'talk' AND", tally.talk_ms),
-            ("staffed_s) FROM agent_intervals WHERE", tally.staffed_ms),
-            ("talk_s + hold_s + wrap_up_s) FROM queue_visits WHERE", tally.handling_ms()),
+            ("duration_s) FROM agent_states WHERE", counters.staffed_ms),
+            ("duration_s) FROM agent_states WHERE state <> 'ready' AND", counters.busy_ms),
+            ("duration_s) FROM call_segments WHERE kind = 'talk' AND", counters.talk_ms),
+            ("staffed_s) FROM agent_intervals WHERE", counters.staffed_ms),
+            ("talk_s + hold_s + wrap_up_s) FROM queue_visits WHERE", counters.handling_ms()),
         ] {
             let sql = format!("SELECT 1000 * sum({source} agent = '{agent}'");
             assert_eq!(centre.query(&sql), [ms.to_string()], "{sql}");
         }
     }
-    assert_as_declared(&centre);
+    assert_declared_types(&centre);
 }
 
 #[test]
@@ -118,13 +118,13 @@ fn a_closed_conversation_follows_a_merge_and_its_reversal() {
     centre.crm(CrmChange::Merge("ben".into(), "ann".into()));
     let sql = "SELECT c.customer_id, merged_from, o.customer_id FROM conversations c, outcomes o";
     assert_eq!(centre.query(sql), ["ann|ben|ann"]);
-    assert_as_declared(&centre);
+    assert_declared_types(&centre);
 
-    let merged = centre.0.copy.rows.scan(Table::Merged, &[], None, usize::MAX);
+    let merged = centre.0.replica.rows.scan(Table::Merged, &[], None, usize::MAX);
     let selected = |centre: &Centre| -> usize {
         let all = merged.iter().flat_map(|(key, _)| dependents(Table::Merged, key));
-        all.map(|one| {
-            centre.query(&format!("SELECT 1 FROM {} WHERE {} = '{}'", one.table.name, one.column, one.value)).len()
+        all.map(|dependency| {
+            centre.query(&format!("SELECT 1 FROM {} WHERE {} = '{}'", dependency.table.name, dependency.column, dependency.value)).len()
         })
         .sum()
     };
@@ -135,11 +135,11 @@ fn a_closed_conversation_follows_a_merge_and_its_reversal() {
 }
 
 #[test]
-fn private_variables_and_old_site_versions_are_left_out() {
+fn private_variables_and_old_site_versions_are_excluded() {
     let mut centre = Centre::new(site());
-    centre.serve("amy", ANN, "order", "_pin=1234 ref=a\0b score=5 nps=9");
+    centre.handle_call("amy", ANN, "order", "_pin=1234 ref=a\0b score=5 nps=9");
     assert_eq!(centre.query("SELECT call_data, transfers FROM calls"), ["{\"ref\":\"a\u{fffd}b\"}|0"]);
     centre.0.apply_site(site(), 1);
     assert_eq!(centre.query("SELECT version, channels FROM site, trunks"), ["2|10"]);
-    assert_as_declared(&centre);
+    assert_declared_types(&centre);
 }

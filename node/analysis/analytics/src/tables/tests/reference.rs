@@ -1,6 +1,6 @@
 //! Checks the reference page against the table declarations.
 
-use super::doc;
+use super::doc_path;
 use crate::tables::ALL;
 
 const HEADING: &str = "\n## Tables\n";
@@ -18,7 +18,7 @@ fn reporting_tables_page_is_current() {
             expected += &format!("| `{}` | {} | {} |\n", column.name, kind.to_lowercase(), column.doc);
         }
     }
-    let file = doc("reference/reporting-tables.md");
+    let file = doc_path("reference/reporting-tables.md");
     let page = std::fs::read_to_string(&file).expect("the page");
     let (introduction, listed) = page.split_once(HEADING).expect("the heading");
     if std::env::var_os("STROWGER_RECORD").is_some() {

@@ -88,7 +88,7 @@ impl User {
         // Hyphens separate the numbers, and `#` marks an external one.
         let list = integer(value("findmefollow_grplist").unwrap_or_default());
         let numbers = list.split(['-', '#', ',', ';', '\t', '\n']).map(str::trim).filter(|number| !number.is_empty());
-        let (own, numbers): (Vec<_>, Vec<_>) = numbers.map(str::to_owned).partition(|number| *number == self.extension);
+        let (own_numbers, numbers): (Vec<_>, Vec<_>) = numbers.map(str::to_owned).partition(|number| *number == self.extension);
         if numbers.is_empty() {
             self.follow_me = Some(FollowMeColumns::default());
             return Ok(());
@@ -105,7 +105,7 @@ impl User {
             self.notes
                 .push(format!("Follow Me strategy \"{}\" ignored: all numbers ring at once", cell::excerpt(strategy)));
         }
-        if own.is_empty() {
+        if own_numbers.is_empty() {
             self.notes.push("its own phones keep ringing with Follow Me, although the list omits them".to_owned());
         }
         self.follow_me = Some(FollowMeColumns {

@@ -8,7 +8,7 @@ use strowger_platform::fault::OperatorError;
 
 use super::forbidden;
 use super::scope::Scope;
-use crate::campaign_limits::{CampaignLimit, LIMITS, LOWERED};
+use crate::campaign_limits::{CampaignLimit, LIMITS, SUPERVISOR_LIMITS_KEY};
 use crate::edit::{Draft, Files, Values, document, schema};
 
 /// Keys that a campaign inherits besides [`LIMITS`].
@@ -32,7 +32,7 @@ pub(super) fn apply(
         section.key(key)?.0.coerce(None, value)?;
     }
     let values = edit.values.iter().map(|(key, value)| {
-        let path = CampaignLimit::find(key).map_or_else(|| key.clone(), |_| format!("{LOWERED}.{key}"));
+        let path = CampaignLimit::find(key).map_or_else(|| key.clone(), |_| format!("{SUPERVISOR_LIMITS_KEY}.{key}"));
         (path, value.clone())
     });
     draft.apply(&SiteEdit { values: values.collect(), ..edit.clone() }, uploads)?;
@@ -58,15 +58,15 @@ pub(super) fn apply(
 }
 
 /// An administrator's edit of a limit replaces the supervisor's value too.
-pub(super) fn clear_lowered(draft: &mut Draft, edit: &SiteEdit) -> Result<(), OperatorError> {
+pub(super) fn clear_supervisor_limits(draft: &mut Draft, edit: &SiteEdit) -> Result<(), OperatorError> {
     if edit.section == "campaign" && edit.op == EditOp::Update {
         let section = schema::section("campaign")?;
         let index = draft.isolate(section, &edit.name)?;
         let table = draft.table(section, index)?;
-        if let Some(Value::Object(mut lowered)) = table.get(LOWERED).map(document::to_json) {
-            lowered.retain(|key, _| !edit.values.contains_key(key));
-            let value = if lowered.is_empty() { Value::Null } else { lowered.into() };
-            document::set(table, LOWERED, &value);
+        if let Some(Value::Object(mut limits)) = table.get(SUPERVISOR_LIMITS_KEY).map(document::to_json) {
+            limits.retain(|key, _| !edit.values.contains_key(key));
+            let value = if limits.is_empty() { Value::Null } else { limits.into() };
+            document::set(table, SUPERVISOR_LIMITS_KEY, &value);
         }
     }
     Ok(())
@@ -75,7 +75,7 @@ pub(super) fn clear_lowered(draft: &mut Draft, edit: &SiteEdit) -> Result<(), Op
 /// Shows a supervisor the limits in effect.
 pub(super) fn show_effective(values: &mut Values) {
     for limit in &LIMITS {
-        if let Some(value) = lowered(values, limit).filter(|value| *value <= ceiling(values, limit)) {
+        if let Some(value) = supervisor_limit(values, limit).filter(|value| *value <= ceiling(values, limit)) {
             values.insert(limit.key.to_owned(), value.into());
         }
     }
@@ -93,10 +93,10 @@ pub(super) fn check(
     }
     for limit in &LIMITS {
         let tenant_cap = tenant_weekly_cap.filter(|_| limit.key == "attempts_per_week");
-        let most = ceiling(new, limit).min(tenant_cap.map_or(u64::MAX, u64::from));
-        if lowered(new, limit) > Some(most) && lowered(new, limit) != lowered(old, limit) {
+        let max = ceiling(new, limit).min(tenant_cap.map_or(u64::MAX, u64::from));
+        if supervisor_limit(new, limit) > Some(max) && supervisor_limit(new, limit) != supervisor_limit(old, limit) {
             return Err(forbidden(&format!(
-                "raise `{}` of campaign {name} above the administrator's limit of {most}",
+                "raise `{}` of campaign {name} above the administrator's limit of {max}",
                 limit.key
             )));
         }
@@ -121,7 +121,7 @@ pub(super) fn inherited(peers: &[&Values], campaign: &Values) -> Values {
         let first = values.first().copied().flatten();
         let value = match key {
             "message_cost" => {
-                values.iter().flatten().copied().max_by(|one, other| amount(one).total_cmp(&amount(other)))
+                values.iter().flatten().copied().max_by(|value, other| amount(value).total_cmp(&amount(other)))
             }
             "trunk" => first.filter(|_| values.iter().all(Option::is_some)),
             _ => first.filter(|_| values.iter().all(|value| *value == first)),
@@ -139,6 +139,6 @@ fn ceiling(values: &Values, limit: &CampaignLimit) -> u64 {
     values.get(limit.key).and_then(Value::as_u64).unwrap_or_else(|| limit.default_value())
 }
 
-fn lowered(values: &Values, limit: &CampaignLimit) -> Option<u64> {
-    values.get(LOWERED)?.get(limit.key)?.as_u64()
+fn supervisor_limit(values: &Values, limit: &CampaignLimit) -> Option<u64> {
+    values.get(SUPERVISOR_LIMITS_KEY)?.get(limit.key)?.as_u64()
 }

@@ -9,7 +9,7 @@ use strowger_platform::fault::OperatorError;
 use super::campaign_limits::{self, inherited};
 use super::scope::Scope;
 use super::{Editor, Snapshot, differences, forbidden};
-use crate::campaign_limits::LOWERED;
+use crate::campaign_limits::SUPERVISOR_LIMITS_KEY;
 use crate::edit::{Draft, Values, string, strings};
 use crate::limits::SCOPED_CAMPAIGNS_MAX;
 
@@ -26,24 +26,24 @@ impl Editor {
         name: &str,
         (old, new): (Option<&Values>, Option<&Values>),
     ) -> Result<(), OperatorError> {
-        if !self.has_tenures {
+        if !self.has_ownership_history {
             return Err(forbidden("change campaigns before all nodes are upgraded to feature level 3"));
         }
         if old.is_some_and(|old| !scope.owns_campaign(old)) {
             return Err(forbidden("change this campaign"));
         }
         if let Some(new) = new {
-            scope.check_placement(after, old, new)?;
+            scope.check_assignment(after, old, new)?;
             let base = old.cloned().unwrap_or_else(|| inherited(&scope.peers(&scope.objects, new), new));
             campaign_limits::check(name, &base, new, scope.site.records.attempts_per_week)?;
             scope.check_references(name, &base, new)?;
         }
         if let Some(old) = old {
-            scope.check_succession(after, name, old)?;
+            scope.check_removal(after, name, old)?;
         }
         let unchecked = |values: &Values| {
             let mut values = values.clone();
-            for key in campaign_limits::keys().chain([LOWERED, "hours"]) {
+            for key in campaign_limits::keys().chain([SUPERVISOR_LIMITS_KEY, "hours"]) {
                 values.remove(key);
             }
             values
@@ -57,10 +57,10 @@ impl Scope<'_> {
     pub(super) fn owns_campaign(&self, campaign: &Values) -> bool {
         let client = self.client_of(campaign);
         match &self.editor.client {
-            Some(own) => client == Some(own.as_str()),
+            Some(owner) => client == Some(owner.as_str()),
             None => {
                 self.editor.queues.is_none()
-                    || self.owns_queue_of(campaign) && self.queue_client(campaign).is_none_or(|own| Some(own) == client)
+                    || self.owns_queue_of(campaign) && self.queue_client(campaign).is_none_or(|owner| Some(owner) == client)
             }
         }
     }
@@ -80,10 +80,10 @@ impl Scope<'_> {
             "queue" => (key, site.queues.keys().map(ToString::to_string).collect()),
             "hours" => (key, site.hours.keys().map(ToString::to_string).collect()),
             "caller_id" => ("number", site.numbers.keys().cloned().collect()),
-            "script" => (key, site.workplace.guides.keys().cloned().collect()),
+            "script" => (key, site.desktop.agent_scripts.keys().cloned().collect()),
             _ => return None,
         };
-        let own: Vec<&Values> = campaigns(&self.objects).filter(|one| self.owns_campaign(one)).collect();
+        let owned: Vec<&Values> = campaigns(&self.objects).filter(|campaign| self.owns_campaign(campaign)).collect();
         names.retain(|name| match key {
             "script" => {
                 self.editor.queues.as_ref().is_none_or(|queues| {
@@ -93,19 +93,19 @@ impl Scope<'_> {
             "hours" if self.is_shared_schedule(name) => true,
             _ => {
                 self.owns(section, name)
-                    || key != "queue" && own.iter().any(|one| string(one, key) == Some(name.as_str()))
+                    || key != "queue" && owned.iter().any(|campaign| string(campaign, key) == Some(name.as_str()))
             }
         });
         Some(names)
     }
 
     /// Checks who pays for a campaign, and whose agents it uses.
-    fn check_placement(&self, after: &Snapshot, old: Option<&Values>, new: &Values) -> Result<(), OperatorError> {
+    fn check_assignment(&self, after: &Snapshot, old: Option<&Values>, new: &Values) -> Result<(), OperatorError> {
         let is_changed = |key: &str| old.and_then(|old| old.get(key)) != new.get(key);
         let (client, is_scoped) = (self.client_of(new), self.editor.queues.is_some());
-        let is_placed = old.is_none() || is_changed("queue");
+        let is_newly_assigned = old.is_none() || is_changed("queue");
         if is_scoped && !self.owns_queue_of(new) {
-            if is_placed {
+            if is_newly_assigned {
                 return Err(forbidden("run a campaign unless its `queue` is in scope"));
             }
             if let Some(key) = STAFFING.into_iter().find(|key| is_changed(key)) {
@@ -113,25 +113,25 @@ impl Scope<'_> {
             }
         }
         if let Some(old) = old {
-            let is_other_channel =
+            let changes_channel =
                 is_changed("sms") || is_changed("email") || old.contains_key("flow") != new.contains_key("flow");
-            if self.client_of(old) != client || is_other_channel {
+            if self.client_of(old) != client || changes_channel {
                 return Err(forbidden("change a campaign's client or channel: add another campaign"));
             }
         }
-        let payers = self.payers(&self.objects, new);
-        if is_placed && (is_scoped || self.queue_client(new).is_some()) && !payers.contains(&client) {
-            let wanted = payers.first().copied().flatten().unwrap_or("unset");
-            return Err(forbidden(&format!("run a campaign on this queue unless its `client` is {wanted}")));
+        let billable_clients = self.billable_clients(&self.objects, new);
+        if is_newly_assigned && (is_scoped || self.queue_client(new).is_some()) && !billable_clients.contains(&client) {
+            let expected = billable_clients.first().copied().flatten().unwrap_or("unset");
+            return Err(forbidden(&format!("run a campaign on this queue unless its `client` is {expected}")));
         }
         if is_scoped
             && old.is_none()
-            && campaigns(after).filter(|one| self.owns_campaign(one)).count() > SCOPED_CAMPAIGNS_MAX
+            && campaigns(after).filter(|campaign| self.owns_campaign(campaign)).count() > SCOPED_CAMPAIGNS_MAX
         {
             return Err(forbidden(&format!("have more than {SCOPED_CAMPAIGNS_MAX} campaigns")));
         }
         let weight = |values: &Values| values.get("weight").and_then(Value::as_u64).unwrap_or(1);
-        let granted = old.filter(|_| !is_placed).map_or(1, weight);
+        let granted = old.filter(|_| !is_newly_assigned).map_or(1, weight);
         if weight(new) > granted && self.shares_agents(new) {
             return Err(forbidden("raise `weight` of a campaign whose agents also work for one that is out of scope"));
         }
@@ -153,7 +153,7 @@ impl Scope<'_> {
                 let is_permitted = match key {
                     "agents" => self.owns("agent", value),
                     "hours" | "abroad" => is_used(&["hours", "abroad"]) || !self.is_foreign_schedule(client, value),
-                    "caller_id" => is_used(&[key]) || self.can_present(client, value),
+                    "caller_id" => is_used(&[key]) || self.can_use_caller_id(client, value),
                     "sms" | "email" => {
                         let mut accounts = self.site.accounts.iter();
                         is_used(&[key])
@@ -179,12 +179,12 @@ impl Scope<'_> {
     }
 
     /// A campaign may be removed or moved only if its successor would still inherit the administrator's settings.
-    fn check_succession(&self, after: &Snapshot, name: &str, old: &Values) -> Result<(), OperatorError> {
+    fn check_removal(&self, after: &Snapshot, name: &str, old: &Values) -> Result<(), OperatorError> {
         let [before, remaining] = [&self.objects, after].map(|site| inherited(&self.peers(site, old), old));
         let lost = differences(&before, &remaining).find_map(|(key, value, _)| value.map(|_| key));
         let frees_queue = self.editor.queues.is_some()
-            && self.payers(after, old).contains(&None)
-            && !self.payers(&self.objects, old).contains(&None);
+            && self.billable_clients(after, old).contains(&None)
+            && !self.billable_clients(&self.objects, old).contains(&None);
         match lost.or(frees_queue.then_some("client")) {
             Some(key) => Err(forbidden(&format!(
                 "remove or move campaign {name}, the last with the administrator's `{key}`: pause it, or add its successor first"
@@ -194,20 +194,20 @@ impl Scope<'_> {
     }
 
     /// The clients for which a campaign's queue may dial: its own, or else those of its campaigns.
-    fn payers<'s>(&'s self, site: &'s Snapshot, campaign: &Values) -> Vec<Option<&'s str>> {
-        let neighbours = campaigns(site).filter(|other| other.get("queue") == campaign.get("queue"));
-        let clients: Vec<_> = neighbours.map(|other| self.client_of(other)).collect();
+    fn billable_clients<'s>(&'s self, site: &'s Snapshot, campaign: &Values) -> Vec<Option<&'s str>> {
+        let same_queue = campaigns(site).filter(|other| other.get("queue") == campaign.get("queue"));
+        let clients: Vec<_> = same_queue.map(|other| self.client_of(other)).collect();
         match self.queue_client(campaign) {
             None if !clients.is_empty() => clients,
-            own => vec![own],
+            client => vec![client],
         }
     }
 
     fn shares_agents(&self, campaign: &Values) -> bool {
-        let (named, queue) = (strings(campaign.get("agents")), string(campaign, "queue").map(QueueName::from));
+        let (listed, queue) = (strings(campaign.get("agents")), string(campaign, "queue").map(QueueName::from));
         self.site.agents.iter().any(|(id, agent)| {
             let is_member =
-                named.contains(&id.as_str()) || queue.as_ref().is_some_and(|queue| agent.queues.contains(queue));
+                listed.contains(&id.as_str()) || queue.as_ref().is_some_and(|queue| agent.queues.contains(queue));
             is_member && self.site.campaigns_of(id).iter().any(|(other, _)| !self.owns("campaign", other.as_str()))
         })
     }
@@ -232,9 +232,9 @@ impl Scope<'_> {
             && owners.all(|owner| owner.is_some_and(|owner| Some(owner.as_str()) != client))
     }
 
-    fn can_present(&self, client: Option<&str>, caller_id: &str) -> bool {
-        let written = Subscriber::without_context(strip_separators(caller_id).unwrap_or_default());
-        let number = Directory::from_site(&self.site).resolve(&self.site, &written);
+    fn can_use_caller_id(&self, client: Option<&str>, caller_id: &str) -> bool {
+        let subscriber = Subscriber::without_context(strip_separators(caller_id).unwrap_or_default());
+        let number = Directory::from_site(&self.site).resolve(&self.site, &subscriber);
         match self.site.client_of_number(&number) {
             Some(owner) => Some(owner.as_str()) == client,
             None => self.owns("number", &number),

@@ -47,15 +47,15 @@ impl Editor {
             return Err(forbidden(&format!("read {} settings", section.name)));
         }
         let scope = Scope::new(self, draft)?;
-        let wanted =
+        let requested =
             name.map(|name| identity::normalise(section, &self.qualified_name(section.name, name))).transpose()?;
         let objects: Vec<SiteObject> = self
             .visible_objects(&scope, draft, section)?
             .into_iter()
-            .filter(|(name, _)| wanted.as_ref().is_none_or(|wanted| wanted == name))
+            .filter(|(name, _)| requested.as_ref().is_none_or(|requested| requested == name))
             .map(|(name, values)| SiteObject { name, values })
             .collect();
-        if let Some(name) = wanted.filter(|_| objects.is_empty()) {
+        if let Some(name) = requested.filter(|_| objects.is_empty()) {
             let is_in_scope = scope.is_visible(section.name, &name);
             return Err(if is_in_scope {
                 not_found(section.name, &name)
@@ -64,7 +64,7 @@ impl Editor {
             });
         }
         let keys =
-            section.keys.iter().filter(|key| self.may_set(section.name, key.name) && !section.is_fixed(key.name));
+            section.keys.iter().filter(|key| self.may_set(section.name, key.name) && !section.is_identity_key(key.name));
         let keys = keys.map(|key| {
             let mut names = match section.name {
                 "campaign" => scope.campaign_choices(key.name).unwrap_or_else(|| key.choices()),
@@ -179,8 +179,8 @@ fn choices(scope: &Scope<'_>, key: &Key) -> Vec<String> {
 
 /// The first unused number above the agents' extensions.
 fn next_extension(scope: &Scope<'_>) -> Option<String> {
-    let stations = scope.site.agents.values().filter_map(|agent| agent.extension.as_ref());
-    let highest = stations.filter_map(|number| number.as_str().parse::<u32>().ok()).max().unwrap_or(1_000);
+    let extensions = scope.site.agents.values().filter_map(|agent| agent.extension.as_ref());
+    let highest = extensions.filter_map(|number| number.as_str().parse::<u32>().ok()).max().unwrap_or(1_000);
     let mut numbers = (highest..highest.saturating_add(1_000)).map(|number| number.to_string());
     numbers.find(|number| !scope.exists("extension", number) && scope.is_free_number(number))
 }

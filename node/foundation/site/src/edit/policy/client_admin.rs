@@ -115,9 +115,9 @@ pub(super) fn check_section(
     if old_foreign != new_foreign {
         return Err(forbidden(&format!("change this {section}")));
     }
-    for (name, most) in limits::CLIENT_OBJECTS_MAX {
-        if name == section && new.len() > most.max(old.len()) {
-            return Err(forbidden(&format!("have more than {most} {section}s")));
+    for (name, max) in limits::CLIENT_OBJECTS_MAX {
+        if name == section && new.len() > max.max(old.len()) {
+            return Err(forbidden(&format!("have more than {max} {section}s")));
         }
     }
     if section == "webhook" && site.privacy.supervisor != PrivacyLevel::Full {
@@ -143,7 +143,7 @@ fn split<'o>(client: &ClientName, objects: Option<&'o Objects>) -> (Vec<&'o Valu
 fn is_confined(client: &ClientName, path: &str) -> bool {
     path.strip_prefix(&directory(client)).is_some_and(|name| {
         name.starts_with(|first: char| first.is_ascii_alphanumeric())
-            && name.chars().all(|one| one.is_ascii_alphanumeric() || "-_.".contains(one))
+            && name.chars().all(|c| c.is_ascii_alphanumeric() || "-_.".contains(c))
     })
 }
 

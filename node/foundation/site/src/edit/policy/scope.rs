@@ -22,7 +22,7 @@ pub(super) struct Scope<'e> {
     pub(super) site: Arc<Site>,
     pub(super) objects: Snapshot,
     /// The agents of each extension.
-    stations: BTreeMap<String, Vec<AgentId>>,
+    agents_by_extension: BTreeMap<String, Vec<AgentId>>,
     /// The destinations that calls are routed to.
     routed: BTreeSet<String>,
     /// A rollback may return an agent to their former extension.
@@ -32,16 +32,16 @@ pub(super) struct Scope<'e> {
 impl<'e> Scope<'e> {
     pub(super) fn new(editor: &'e Editor, draft: &Draft) -> Result<Self, OperatorError> {
         let site = Arc::clone(&draft.site);
-        let mut stations: BTreeMap<String, Vec<AgentId>> = BTreeMap::new();
+        let mut agents_by_extension: BTreeMap<String, Vec<AgentId>> = BTreeMap::new();
         for (id, agent) in &site.agents {
             if let Some(extension) = &agent.extension {
-                stations.entry(extension.to_string()).or_default().push(id.clone());
+                agents_by_extension.entry(extension.to_string()).or_default().push(id.clone());
             }
         }
         let mut routed = describe::reachable_targets(&site);
         let members = site.ring_groups.values().flat_map(|group| &group.members);
         routed.extend(members.map(|member| format!("extension:{member}")));
-        Ok(Self { editor, objects: snapshot(draft)?, site, stations, routed, is_rollback: false })
+        Ok(Self { editor, objects: snapshot(draft)?, site, agents_by_extension, routed, is_rollback: false })
     }
 
     pub(super) fn exists(&self, section: &str, name: &str) -> bool {
@@ -74,7 +74,7 @@ impl<'e> Scope<'e> {
     /// True if the object serves only queues in scope.
     pub(super) fn owns(&self, section: &str, name: &str) -> bool {
         let site = &self.site;
-        if section == "number" && site.emergency_here.contains(name) {
+        if section == "number" && site.local_emergency.contains(name) {
             return self.editor.is_admin;
         }
         let Some(queues) = &self.editor.queues else {
@@ -85,15 +85,15 @@ impl<'e> Scope<'e> {
             "queue" => queues.contains(&QueueName::from(name)),
             "agent" => site.agents.get(&AgentId::from(name)).is_some_and(|agent| covers(&agent.queues)),
             "extension" => {
-                self.stations.get(name).is_some_and(|agents| agents.iter().all(|id| self.owns("agent", id.as_str())))
+                self.agents_by_extension.get(name).is_some_and(|agents| agents.iter().all(|id| self.owns("agent", id.as_str())))
             }
             "campaign" => {
                 self.objects.get(section).and_then(|all| all.get(name)).is_some_and(|values| self.owns_campaign(values))
             }
             "mailbox" => self.owns("queue", name) || self.owns("extension", name),
-            "number" => site.numbers.get(name).is_some_and(|number| covers(&self.queues_behind(&number.target))),
-            "menu" => covers(&self.queues_behind(&Target::Script(Script::Menu(name.into())))),
-            "flow" => covers(&self.queues_behind(&Target::Script(Script::Flow(name.into())))),
+            "number" => site.numbers.get(name).is_some_and(|number| covers(&self.reachable_queues(&number.target))),
+            "menu" => covers(&self.reachable_queues(&Target::Script(Script::Menu(name.into())))),
+            "flow" => covers(&self.reachable_queues(&Target::Script(Script::Flow(name.into())))),
             "hours" | "holiday" => self.owns_hours(name.split(':').next().unwrap_or_default()),
             _ => false,
         }
@@ -140,13 +140,13 @@ impl<'e> Scope<'e> {
             "script" if self.editor.client.is_some() => self.site.can_use_script(self.editor.client.as_ref(), value),
             "hours" | "callback_hours" => is_usable("hours", value),
             "extension" if self.editor.is_admin => true,
-            "extension" if self.stations.contains_key(value) => self.owns("extension", value),
+            "extension" if self.agents_by_extension.contains_key(value) => self.owns("extension", value),
             "extension" if self.is_rollback => !self.editor.with_private_voicemail.contains(&value.into()),
             "extension" => !self.exists("extension", value) || self.is_spare(value),
             _ if TARGET_KEYS.contains(&key) => match value.split_once(':') {
                 _ if self.editor.is_admin => true,
                 Some(("outside", _)) => false,
-                Some(("extension", name)) if self.editor.forwarded_outside.contains(&name.into()) => false,
+                Some(("extension", name)) if self.editor.forwarded_externally.contains(&name.into()) => false,
                 // In a number's target, `{id}` could expand to the name of an existing menu.
                 Some(("menu", name)) if !name.contains('{') => is_usable("menu", name),
                 Some((section, name)) => self.owns(section, name),
@@ -176,7 +176,7 @@ impl<'e> Scope<'e> {
                 && spec.contact.is_none()
                 && spec.caller_id.is_none()
                 && (self.editor.queues.is_none() || spec.client == self.editor.client)
-        }) && !self.stations.contains_key(name)
+        }) && !self.agents_by_extension.contains_key(name)
             && !self.editor.registered.contains(&extension)
             && !self.editor.with_voicemail.contains(&extension)
             && !self.exists("mailbox", name)
@@ -196,7 +196,7 @@ impl<'e> Scope<'e> {
     }
 
     /// The queues that a destination leads to through IVR menus and flows.
-    fn queues_behind(&self, start: &Target) -> BTreeSet<QueueName> {
+    fn reachable_queues(&self, start: &Target) -> BTreeSet<QueueName> {
         let (mut queues, mut visited) = (BTreeSet::new(), BTreeSet::new());
         let mut pending = vec![start];
         while let Some(target) = pending.pop() {
@@ -205,7 +205,7 @@ impl<'e> Scope<'e> {
             } else if let Target::Script(script) = target
                 && visited.insert(script.to_string())
             {
-                pending.extend(self.site.targets_from(script).into_iter().filter_map(|way| match way {
+                pending.extend(self.site.targets_from(script).into_iter().filter_map(|ivr_target| match ivr_target {
                     IvrTarget::To(target) => Some(target),
                     IvrTarget::Repeat | IvrTarget::Back | IvrTarget::HangUp => None,
                 }));

@@ -138,8 +138,8 @@ fn input_selects_only_permitted_targets() {
     ] {
         let caller = SimulatedCaller { keys: keys.to_owned(), ..SimulatedCaller::default() };
         let script = find_script(&site, entry).expect(entry);
-        let run = simulate(&site, script, caller, (&|_| true, &|_| MenuAnswer::Silence));
-        assert_eq!(run.ends, expected, "{entry} {keys}: {:?}", run.steps);
+        let simulation = simulate(&site, script, caller, (&|_| true, &|_| MenuAnswer::NoInput));
+        assert_eq!(simulation.destination, expected, "{entry} {keys}: {:?}", simulation.steps);
     }
 }
 

@@ -2,7 +2,7 @@
 
 use strowger_model::call::LegRole;
 
-use super::{Transition, agent_event, application, dial_status, missing, set_variable};
+use super::{Transition, agent_event, emit_application, dial_status, channels_not_in, set_variable};
 use crate::ami::channel::{Channel, ChannelState, live_channels};
 use crate::ami::events::Events;
 use crate::ami::filter::Class;
@@ -33,7 +33,7 @@ pub(super) fn dial_application(new: &[Channel<'_>], events: &mut Events) {
     let dialled = || new.iter().filter(|channel| !is_queue_member(**channel) && channel.dialled_by().is_some());
     if let Some(caller) = dialled().find_map(|channel| channel.dialled_by()) {
         let targets: Vec<String> = dialled().map(|channel| format!("PJSIP/{}", channel.dial_string())).collect();
-        application(caller, "Dial", &targets.join("&"), events);
+        emit_application(caller, "Dial", &targets.join("&"), events);
     }
 }
 
@@ -76,14 +76,14 @@ impl<'u> Transition<'u> {
     }
 
     /// Sets the variables that Dial() and Queue() set when the bridge ends.
-    pub(super) fn dial_times(&self, events: &mut Events) -> Option<()> {
+    pub(super) fn emit_dial_times(&self, events: &mut Events) -> Option<()> {
         let (callee, caller) =
             self.old_bridge.iter().rev().find_map(|callee| Some((*callee, callee.dialled_by()?))).or_else(|| {
-                let supervisor = self.old_bridge.iter().find(|one| one.is_supervisor())?;
+                let supervisor = self.old_bridge.iter().find(|channel| channel.is_supervisor())?;
                 Some((*supervisor, supervisor.peer()?))
             })?;
         let has_left =
-            missing(&self.old_bridge, &self.new_bridge).iter().any(|channel| channel.leg.id == caller.leg.id);
+            channels_not_in(&self.old_bridge, &self.new_bridge).iter().any(|channel| channel.leg.id == caller.leg.id);
         let answered_at = callee.row.answered_at.filter(|_| has_left)?;
         for (name, since) in [("ANSWEREDTIME", answered_at), ("DIALEDTIME", caller.leg.started_at)] {
             set_variable(caller, name, self.at.since(since) / 1_000, events);
@@ -94,7 +94,7 @@ impl<'u> Transition<'u> {
         Some(())
     }
 
-    pub(super) fn identities(&self, events: &mut Events) {
+    pub(super) fn emit_identity_changes(&self, events: &mut Events) {
         for channel in live_channels(self.after).filter(|channel| channel.cleared_with().is_none()) {
             let old = match self.previous(channel) {
                 Some(old) => old,
@@ -140,5 +140,5 @@ fn dial_event<'e, 'c>(
 }
 
 fn is_queue_member(channel: Channel<'_>) -> bool {
-    channel.leg.agent.is_some() && channel.call.row.visit.is_some()
+    channel.leg.agent.is_some() && channel.call.row.queue_entry.is_some()
 }

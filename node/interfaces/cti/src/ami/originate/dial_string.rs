@@ -3,19 +3,19 @@
 use strowger_model::ids::Extension;
 use strowger_model::site::{Site, Target};
 
-use crate::ami::channel::endpoint_in;
+use crate::ami::channel::parse_endpoint;
 use crate::ami::message::Request;
 use crate::ami::response::{Failure, Outcome};
 
 /// The external number in a dial string, or `None` for an extension. The trunk is ignored, since the outbound routes
 /// select it.
 pub(super) fn external_number<'d>(site: &Site, dial: &'d str) -> Option<&'d str> {
-    if site.extensions.contains_key(&Extension::from(endpoint_in(dial))) {
+    if site.extensions.contains_key(&Extension::from(parse_endpoint(dial))) {
         return None;
     }
     let (technology, resource) = dial.split_once('/')?;
     match resource.split_once('/') {
-        _ if technology.eq_ignore_ascii_case("Local") => Some(endpoint_in(dial)),
+        _ if technology.eq_ignore_ascii_case("Local") => Some(parse_endpoint(dial)),
         Some((trunk, uri)) if !trunk.contains('@') => uri.trim_start_matches("sip:").split('@').next(),
         // A mistyped extension must not go out over a trunk.
         _ => resource.split_once('@').map(|(number, _)| number),
@@ -32,7 +32,7 @@ pub(super) fn second_party(site: &Site, request: &Request) -> Outcome<String> {
         "dial" if argument.is_empty() || argument.contains('&') => {
             Err("Dial takes one destination; use a ring group for several".into())
         }
-        "dial" => Ok(external_number(site, argument).unwrap_or_else(|| endpoint_in(argument)).to_owned()),
+        "dial" => Ok(external_number(site, argument).unwrap_or_else(|| parse_endpoint(argument)).to_owned()),
         "queue" => {
             let target = Target::Queue(argument.into());
             let found = site.numbers.iter().find(|(number, spec)| spec.target == target || number.as_str() == argument);

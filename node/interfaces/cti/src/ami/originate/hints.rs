@@ -3,7 +3,7 @@
 use strowger_model::call::data::{Variables, is_reserved, is_valid_name, is_valid_value};
 use strowger_model::limits::CALL_VARIABLES;
 
-use crate::ami::call_actions::stored_name;
+use crate::ami::call_actions::call_data_key;
 use crate::ami::channel::{ACCOUNT_CODE, CHANNEL_ID};
 use crate::ami::message::Request;
 use crate::limits;
@@ -25,7 +25,7 @@ impl Hints {
             hints.store(name.to_owned(), request.get(header).unwrap_or_default());
         }
         hints.caller_ids.extend(request.get("CallerID").map(|text| split_caller_id(text).1.to_owned()));
-        for assignment in request.all("Variable").flat_map(assignments) {
+        for assignment in request.all("Variable").flat_map(split_assignments) {
             if let Some((name, value)) = assignment.split_once('=') {
                 hints.assign(name.trim(), value);
             }
@@ -44,7 +44,7 @@ impl Hints {
             self.auto_answer |= header.contains("info") && header.contains("answer");
         } else if ["CALLERID(NUM)", "CALLERID(NUMBER)", "CALLERID(ALL)"].contains(&upper.as_str()) {
             self.caller_ids.push(split_caller_id(value).1.to_owned());
-        } else if let Ok(name) = stored_name(name) {
+        } else if let Ok(name) = call_data_key(name) {
             self.store(name, value);
         }
     }
@@ -62,7 +62,7 @@ impl Hints {
 
 /// The name and number in `"Name" <number>`, a bare number or a bare name.
 pub(super) fn split_caller_id(text: &str) -> (&str, &str) {
-    let is_number = text.chars().all(|letter| letter.is_ascii_digit() || "+*#-. ()".contains(letter));
+    let is_number = text.chars().all(|c| c.is_ascii_digit() || "+*#-. ()".contains(c));
     let (name, number) = match text.rsplit_once('<') {
         Some(parts) => parts,
         None if is_number => ("", text),
@@ -72,17 +72,17 @@ pub(super) fn split_caller_id(text: &str) -> (&str, &str) {
 }
 
 /// Splits at commas outside brackets and quotes, and removes the quotes and backslash escapes.
-fn assignments(header: &str) -> Vec<String> {
+fn split_assignments(header: &str) -> Vec<String> {
     let (mut parts, mut part) = (Vec::new(), String::new());
-    let (mut letters, mut depth, mut is_quoted) = (header.chars(), 0_i32, false);
-    while let Some(letter) = letters.next() {
-        match letter {
-            '\\' => part.extend(letters.next()),
+    let (mut chars, mut depth, mut is_quoted) = (header.chars(), 0_i32, false);
+    while let Some(c) = chars.next() {
+        match c {
+            '\\' => part.extend(chars.next()),
             '"' => is_quoted = !is_quoted,
             ',' if depth <= 0 && !is_quoted => parts.push(std::mem::take(&mut part)),
             _ => {
-                depth += i32::from(matches!(letter, '(' | '[')) - i32::from(matches!(letter, ')' | ']'));
-                part.push(letter);
+                depth += i32::from(matches!(c, '(' | '[')) - i32::from(matches!(c, ')' | ']'));
+                part.push(c);
             }
         }
     }
@@ -114,7 +114,7 @@ mod tests {
     }
 
     #[test]
-    fn commas_separate_variables_unless_protected() {
-        assert_eq!(assignments(r#"a=1|2,F(add,X)=y,b="3,4",c=5\,6,"#), ["a=1|2", "F(add,X)=y", "b=3,4", "c=5,6"]);
+    fn commas_split_variables_unless_quoted_or_escaped() {
+        assert_eq!(split_assignments(r#"a=1|2,F(add,X)=y,b="3,4",c=5\,6,"#), ["a=1|2", "F(add,X)=y", "b=3,4", "c=5,6"]);
     }
 }

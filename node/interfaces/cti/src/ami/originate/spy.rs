@@ -4,7 +4,7 @@ use strowger_api::Action;
 
 use super::dial_string::arguments;
 use crate::ami::Manager;
-use crate::ami::call_actions::all;
+use crate::ami::call_actions::all_channels;
 use crate::ami::channel::bridged;
 use crate::ami::message::Request;
 use crate::ami::response::Outcome;
@@ -12,33 +12,33 @@ use crate::ami::response::Outcome;
 impl Manager {
     /// Rings the `supervisor` extension and returns the monitored call, or `None` if it was already monitoring and only
     /// the mode changed.
-    pub(super) async fn spy(&self, request: &Request, at: &str) -> Outcome<Option<String>> {
-        let (wanted, options) = arguments(request);
+    pub(super) async fn spy(&self, request: &Request, supervisor: &str) -> Outcome<Option<String>> {
+        let (target, options) = arguments(request);
         // ExtenSpy names an extension and its context.
-        let resource = wanted.split_once('/').map_or(wanted, |(_, resource)| resource);
+        let resource = target.split_once('/').map_or(target, |(_, resource)| resource);
         let endpoint = resource.split('@').next().unwrap_or(resource).trim_end_matches('-');
         let calls = self.session.calls();
-        let channel = all(&calls)
-            .filter(|one| {
-                one.endpoint() == endpoint || one.name().eq_ignore_ascii_case(wanted) || one.unique_id() == wanted
+        let channel = all_channels(&calls)
+            .filter(|channel| {
+                channel.endpoint() == endpoint || channel.name().eq_ignore_ascii_case(target) || channel.unique_id() == target
             })
-            .min_by_key(|one| (!one.leg.is_answered, bridged(one.call).is_empty(), one.is_holding()))
+            .min_by_key(|channel| (!channel.leg.is_answered, bridged(channel.call).is_empty(), channel.is_holding()))
             .ok_or("No such channel")?;
-        let is_listening = channel.call.row.listeners.iter().any(|one| one.at.as_str() == at && one.since.is_some());
+        let is_monitoring = channel.call.row.monitors.iter().any(|monitor| monitor.extension.as_str() == supervisor && monitor.since.is_some());
         let call = channel.call.id.to_string();
-        let listen = Action::CallListen {
+        let action = Action::CallMonitor {
             call: call.clone(),
-            at: at.to_owned(),
-            mode: Some(mode(options).to_owned()),
-            whisper_to: (mode(options) == "whisper").then(|| channel.leg.id.to_string()),
+            at: supervisor.to_owned(),
+            mode: Some(monitor_mode(options).to_owned()),
+            whisper_to: (monitor_mode(options) == "whisper").then(|| channel.leg.id.to_string()),
         };
-        self.session.command(listen).await?;
-        Ok((!is_listening).then_some(call))
+        self.session.command(action).await?;
+        Ok((!is_monitoring).then_some(call))
     }
 }
 
 /// The monitoring mode for ChanSpy's options, whose arguments are in brackets.
-fn mode(options: &str) -> &'static str {
+fn monitor_mode(options: &str) -> &'static str {
     let flags: String = options.split(['(', ')']).step_by(2).collect();
     if flags.contains('B') {
         "join"
@@ -54,7 +54,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn option_arguments_select_no_mode() {
-        assert_eq!(["qg(Bw)b", "v(2)w", "qB"].map(mode), ["listen", "whisper", "join"]);
+    fn option_arguments_do_not_affect_the_mode() {
+        assert_eq!(["qg(Bw)b", "v(2)w", "qB"].map(monitor_mode), ["listen", "whisper", "join"]);
     }
 }

@@ -11,8 +11,8 @@ use strowger_service::reader::Reader;
 
 use super::board::cached_json;
 
-pub async fn agents(reader: Reader, Query(some): Query<AgentQuery>) -> Result<Response, ApiError> {
-    let queue = reader.resolve_filter(StatsGrouping::Queue, some.queue.as_deref())?;
+pub async fn agents(reader: Reader, Query(query): Query<AgentQuery>) -> Result<Response, ApiError> {
+    let queue = reader.resolve_filter(StatsGrouping::Queue, query.queue.as_deref())?;
     reader.agent_list(queue).await.map(cached_json)
 }
 

@@ -7,14 +7,14 @@ use axum::extract::Query;
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use strowger_api as api;
-use strowger_api::ops::{BoardQuery, LiveQuery};
+use strowger_api::ops::{DashboardQuery, LiveQuery};
 use strowger_model::acd::abandoned::AbandonedCallerRow;
 use strowger_service::error::ApiError;
 use strowger_service::named::JsonResult;
 use strowger_service::reader::Reader;
 
-pub async fn show(reader: Reader, Query(wanted): Query<BoardQuery>) -> Result<Response, ApiError> {
-    reader.board(wanted.queue).await.map(cached_json)
+pub async fn show(reader: Reader, Query(query): Query<DashboardQuery>) -> Result<Response, ApiError> {
+    reader.dashboard(query.queue).await.map(cached_json)
 }
 
 pub async fn live(reader: Reader, Query(query): Query<LiveQuery>) -> Result<Response, ApiError> {
@@ -23,8 +23,8 @@ pub async fn live(reader: Reader, Query(query): Query<LiveQuery>) -> Result<Resp
 
 /// A response from pre-serialised JSON that is shared between clients.
 pub(crate) fn cached_json(json: Bytes) -> Response {
-    let kind = [(header::CONTENT_TYPE, "application/json")];
-    (kind, Body::from(json)).into_response()
+    let content_type = [(header::CONTENT_TYPE, "application/json")];
+    (content_type, Body::from(json)).into_response()
 }
 
 pub async fn abandoned_callers(reader: Reader) -> Result<Json<Vec<api::AbandonedCaller>>, ApiError> {
@@ -32,7 +32,7 @@ pub async fn abandoned_callers(reader: Reader) -> Result<Json<Vec<api::Abandoned
 }
 
 pub(crate) fn permit_callback(reader: &Reader, action: &api::Action) -> Result<(), ApiError> {
-    let api::Action::CallbackTake { caller } = action else {
+    let api::Action::CallbackSchedule { caller } = action else {
         return Ok(());
     };
     let is_visible = |id| reader.get::<AbandonedCallerRow>(&id).is_some();

@@ -13,10 +13,10 @@ pub async fn callbacks(reader: Reader) -> JsonResult<Vec<api::Callback>> {
     reader.callbacks().await
 }
 
-pub async fn withdraw(reader: Reader, Path(id): Path<String>) -> Result<Json<serde_json::Value>, ApiError> {
+pub async fn cancel(reader: Reader, Path(id): Path<String>) -> Result<Json<serde_json::Value>, ApiError> {
     let callback = parse_id("callback", &id)?;
-    let act = Command::Act { id: String::new(), tenant: reader.tenant(), action: Action::Withdraw { callback } };
+    let command = Command::Act { id: String::new(), tenant: reader.tenant(), action: Action::CancelCallback { callback } };
     idempotency::prepare_response(&serde_json::json!({ "id": id }));
-    reader.commit(&act).await?;
+    reader.commit(&command).await?;
     Ok(Json(serde_json::json!({ "id": id })))
 }

@@ -4,12 +4,12 @@ use strowger_api as api;
 use strowger_model::acd::membership::{MemberLabels, MembershipChange, QueueLogin};
 use strowger_model::command::Action;
 use strowger_model::ids::QueueName;
-use strowger_service::commit::WORDS_MAX;
+use strowger_service::commit::LABEL_CHARS_MAX;
 use strowger_service::error::ApiError;
 use strowger_service::reader::Reader;
 use strowger_service::security::principal::set_audit_target;
 
-use super::loans::may_lend;
+use super::loans::may_assign;
 
 /// Authorises a membership command and translates it to a core action; `None` for any other command.
 pub(crate) fn to_core_action(reader: &Reader, action: &api::Action) -> Result<Option<Action>, ApiError> {
@@ -20,14 +20,14 @@ pub(crate) fn to_core_action(reader: &Reader, action: &api::Action) -> Result<Op
                 return Err(reader.forbid("may not set a penalty"));
             }
             let login = QueueLogin {
-                paused: paused.then_some(bounded(reason.as_deref())?.unwrap_or_default()),
+                paused: paused.then_some(checked_label(reason.as_deref())?.unwrap_or_default()),
                 penalty: *penalty,
                 labels: MemberLabels {
-                    interface: bounded(interface.as_deref())?,
-                    state_interface: bounded(state_interface.as_deref())?,
-                    name: bounded(member_name.as_deref())?,
+                    interface: checked_label(interface.as_deref())?,
+                    state_interface: checked_label(state_interface.as_deref())?,
+                    name: checked_label(member_name.as_deref())?,
                 },
-                may_lend: !is_agent && may_lend(reader, agent),
+                may_assign: !is_agent && may_assign(reader, agent),
             };
             (agent, MembershipChange::Join(permit_queue(reader, agent, queue)?, Box::new(login)))
         }
@@ -35,7 +35,7 @@ pub(crate) fn to_core_action(reader: &Reader, action: &api::Action) -> Result<Op
             (agent, MembershipChange::Leave(permit_queue(reader, agent, queue)?))
         }
         api::Action::QueuePause { agent, queue, paused, reason } => {
-            let reason = bounded(reason.as_deref())?.unwrap_or_default();
+            let reason = checked_label(reason.as_deref())?.unwrap_or_default();
             (agent, pause_change(reader, agent, queue.as_deref(), paused.then_some(reason))?)
         }
         api::Action::QueuePenalty { agent, queue, penalty } => {
@@ -60,13 +60,13 @@ fn pause_change(
         && let Some(row) = reader.agent_row(agent)
     {
         let site = reader.site()?;
-        let (own, foreign): (Vec<QueueName>, Vec<QueueName>) =
-            row.joined_queues(site.agents.get(&row.id)).cloned().partition(|queue| reader.works_for(&site, queue));
-        if !foreign.is_empty() {
-            if own.is_empty() {
+        let (in_scope, out_of_scope): (Vec<QueueName>, Vec<QueueName>) =
+            row.joined_queues(site.agents.get(&row.id)).cloned().partition(|queue| reader.serves_queue(&site, queue));
+        if !out_of_scope.is_empty() {
+            if in_scope.is_empty() {
                 return Err(reader.forbid("may pause an agent only in its own queues"));
             }
-            return Ok(MembershipChange::SetPauses(own, reason));
+            return Ok(MembershipChange::SetPauses(in_scope, reason));
         }
     }
     let queue = queue.map(|queue| permit_queue(reader, agent, queue)).transpose()?;
@@ -97,16 +97,16 @@ fn penalty_change(
 
 fn permit_queue(reader: &Reader, agent: &str, name: &str) -> Result<QueueName, ApiError> {
     let (queue, site) = (QueueName::from(name), reader.site()?);
-    if !reader.works_for(&site, &queue) {
+    if !reader.serves_queue(&site, &queue) {
         return Err(reader.forbid(&format!("has no access to {name:.80}")));
     }
     set_audit_target(format!("{agent} {name}").trim_start());
     Ok(queue)
 }
 
-fn bounded(text: Option<&str>) -> Result<Option<String>, ApiError> {
-    if text.is_some_and(|text| text.chars().count() > WORDS_MAX) {
-        let what = format!("a reason, interface or member name exceeds {WORDS_MAX} characters");
+fn checked_label(text: Option<&str>) -> Result<Option<String>, ApiError> {
+    if text.is_some_and(|text| text.chars().count() > LABEL_CHARS_MAX) {
+        let what = format!("a reason, interface or member name exceeds {LABEL_CHARS_MAX} characters");
         return Err(ApiError::bad_request(what, "shorten it"));
     }
     Ok(text.map(str::to_owned))

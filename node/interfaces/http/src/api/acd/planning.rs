@@ -21,7 +21,7 @@ use strowger_service::security::principal::set_audit_target;
 use tokio::sync::Semaphore;
 
 /// Limits concurrent planning requests, which may read months of statistics.
-static RUNNING: Semaphore = Semaphore::const_new(4);
+static PLANNING_PERMITS: Semaphore = Semaphore::const_new(4);
 
 /// Maximum periods, which bound the response size.
 const PERIOD_DAYS_MAX: u64 = 366;
@@ -67,7 +67,7 @@ pub async fn import_shifts(
     reader.level_2_site("shift planning")?;
     let (rows, summary) = plan(&reader, move |planner| planner.prepare_import(&import)).await?;
     if !summary.dry_run {
-        replace(&reader, rows).await?;
+        replace_shifts(&reader, rows).await?;
     }
     Ok(Json(summary))
 }
@@ -90,7 +90,7 @@ pub async fn remove_shifts(reader: Reader, Query(query): Query<ShiftQuery>) -> R
         row.entries.clear();
     }
     idempotency::prepare_response(&json!({ "removed": count }));
-    replace(&reader, rows).await?;
+    replace_shifts(&reader, rows).await?;
     Ok(Json(json!({ "removed": count })))
 }
 
@@ -127,7 +127,7 @@ async fn plan<T: Send + 'static>(
     reader: &Reader,
     work: impl FnOnce(&mut Planner<'_>) -> Result<T, ApiError> + Send + 'static,
 ) -> Result<T, ApiError> {
-    let permit = RUNNING.acquire().await.map_err(|error| internal_error(&error))?;
+    let permit = PLANNING_PERMITS.acquire().await.map_err(|error| internal_error(&error))?;
     let task = reader.blocking(move |reader| {
         let _permit = permit;
         work(&mut reader.planner()?)
@@ -136,7 +136,7 @@ async fn plan<T: Send + 'static>(
 }
 
 /// Commits the rows, and waits until this node can read them.
-async fn replace(reader: &Reader, days: Vec<ShiftRow>) -> Result<(), ApiError> {
+async fn replace_shifts(reader: &Reader, days: Vec<ShiftRow>) -> Result<(), ApiError> {
     set_audit_target(&format!("{} agent-days", days.len()));
     reader.commit(&Command::Shifts(days.clone())).await?;
     let days = Arc::new(days);

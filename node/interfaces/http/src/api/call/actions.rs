@@ -69,7 +69,7 @@ pub async fn conference(
 }
 
 pub async fn park(reader: Reader, Path(call): Path<String>, Body(body): Body<api::CallParkRequest>) -> Outcome {
-    run(reader, call.clone(), Action::CallPark { call, place: body.slot, by: body.by }).await
+    run(reader, call.clone(), Action::CallPark { call, slot: body.slot, by: body.by }).await
 }
 
 pub async fn dtmf(reader: Reader, Path(call): Path<String>, Body(body): Body<api::CallDtmfRequest>) -> Outcome {
@@ -96,7 +96,7 @@ pub async fn record(reader: Reader, Path(call): Path<String>, Body(body): Body<a
 }
 
 pub async fn monitor(reader: Reader, Path(call): Path<String>, Body(body): Body<api::CallMonitorRequest>) -> Outcome {
-    run(reader, call.clone(), Action::CallListen { call, at: body.at, mode: body.mode, whisper_to: body.whisper_to })
+    run(reader, call.clone(), Action::CallMonitor { call, at: body.at, mode: body.mode, whisper_to: body.whisper_to })
         .await
 }
 

@@ -21,7 +21,7 @@ use strowger_model::call::{CallRow, Disposition};
 use strowger_model::ids::{AgentId, CallId, CdrId, ClientName};
 use strowger_model::site::Site;
 use strowger_model::statistics::counted::DrillDownStat;
-use strowger_model::statistics::statement::StatementFigure;
+use strowger_model::statistics::statement::StatementStat;
 use strowger_model::time::TimeMs;
 use strowger_platform::fault::code;
 use strowger_service::call::cdr_search::facets::{self, Facets};
@@ -43,48 +43,48 @@ struct CdrSelection {
     timezone: String,
 }
 
-pub async fn cdrs(reader: Reader, Query(asked): Query<CdrQuery>) -> Result<Response, ApiError> {
-    let CdrSelection { filter, order, limit, .. } = wanted(&reader, &asked).await?;
+pub async fn cdrs(reader: Reader, Query(query): Query<CdrQuery>) -> Result<Response, ApiError> {
+    let CdrSelection { filter, order, limit, .. } = parse_selection(&reader, &query).await?;
     // Newest-first queries are interactive and get names; the others are exports.
-    let with_names = asked.last.is_some();
+    let with_names = query.last.is_some();
     let (sender, receiver) = mpsc::channel(2);
     let producer = task::spawn_blocking(move || {
         let mut search = reader.search_cdrs(filter, order);
-        let (mut left, mut text, mut first) = (limit, String::from("["), true);
-        while left > 0 {
-            let found = reader.next_cdrs(&mut search, left.min(limits::PAGE_MAX), with_names);
-            left -= found.len();
-            for record in found.iter().filter_map(|record| serde_json::to_string(&record).ok()) {
-                if !std::mem::take(&mut first) {
-                    text.push(',');
+        let (mut remaining, mut buffer, mut is_first) = (limit, String::from("["), true);
+        while remaining > 0 {
+            let records = reader.next_cdrs(&mut search, remaining.min(limits::PAGE_MAX), with_names);
+            remaining -= records.len();
+            for record in records.iter().filter_map(|record| serde_json::to_string(&record).ok()) {
+                if !std::mem::take(&mut is_first) {
+                    buffer.push(',');
                 }
-                text.push_str(&record);
+                buffer.push_str(&record);
             }
             if search.next_cursor().is_none() {
                 break;
             }
-            let part = Bytes::from(std::mem::take(&mut text));
-            let gone = sender.is_closed();
-            if gone || (!part.is_empty() && sender.blocking_send(Ok(part)).is_err()) {
+            let chunk = Bytes::from(std::mem::take(&mut buffer));
+            let disconnected = sender.is_closed();
+            if disconnected || (!chunk.is_empty() && sender.blocking_send(Ok(chunk)).is_err()) {
                 return;
             }
         }
-        text.push(']');
-        let _ = sender.blocking_send(Ok(text.into()));
+        buffer.push(']');
+        let _ = sender.blocking_send(Ok(buffer.into()));
     });
-    let kind = [(header::CONTENT_TYPE, "application/json")];
-    Ok((kind, crate::api::availability::streamed(receiver, producer)).into_response())
+    let content_type = [(header::CONTENT_TYPE, "application/json")];
+    Ok((content_type, crate::api::availability::streamed(receiver, producer)).into_response())
 }
 
-pub async fn page(reader: Reader, Query(asked): Query<CdrQuery>) -> Result<Json<api::CdrPage>, ApiError> {
-    let wanted = wanted(&reader, &asked).await?;
-    let limit = wanted.limit.clamp(1, limits::PAGE_MAX);
+pub async fn page(reader: Reader, Query(query): Query<CdrQuery>) -> Result<Json<api::CdrPage>, ApiError> {
+    let selection = parse_selection(&reader, &query).await?;
+    let limit = selection.limit.clamp(1, limits::PAGE_MAX);
     let page = reader.blocking(move |reader| {
-        let mut search = reader.search_cdrs(wanted.filter, wanted.order);
+        let mut search = reader.search_cdrs(selection.filter, selection.order);
         api::CdrPage {
-            records: reader.next_cdrs(&mut search, limit, asked.last.is_some()),
+            records: reader.next_cdrs(&mut search, limit, query.last.is_some()),
             next: search.next_cursor().map(|key| hex::encode(key.to_be_bytes())),
-            timezone: wanted.timezone,
+            timezone: selection.timezone,
         }
     });
     page.await.map(Json)
@@ -94,11 +94,11 @@ pub async fn show(reader: Reader, Path(id): Path<String>) -> Result<Json<api::Cd
     let call = id.parse::<CallId>().ok();
     let by_key = || reader.row_by_key(&id.parse::<CdrId>().ok()?.0.to_be_bytes());
     let row = call.map_or_else(by_key, |call| reader.row::<CdrRow>(call));
-    let row = row.ok_or_else(|| missing(&reader, &id, call))?;
+    let row = row.ok_or_else(|| not_found(&reader, &id, call))?;
     Ok(Json(reader.cdr(&row, true)))
 }
 
-fn missing(reader: &Reader, id: &str, call: Option<CallId>) -> ApiError {
+fn not_found(reader: &Reader, id: &str, call: Option<CallId>) -> ApiError {
     let is_live = call.is_some_and(|call| reader.get::<CallRow>(&call).is_some());
     let (what, next) = if is_live {
         (format!("{id} has no CDR yet: the call is in progress"), "use `strowger call show` for a live call")
@@ -109,35 +109,35 @@ fn missing(reader: &Reader, id: &str, call: Option<CallId>) -> ApiError {
 }
 
 /// The billing statement's calls that the query selects, if it refers to a statement.
-async fn excerpt(reader: &Reader, asked: &CdrQuery) -> Result<Option<Arc<StatementCalls>>, ApiError> {
-    let figure = asked.statement.as_deref().map(|name| {
-        StatementFigure::from_name(name).ok_or_else(|| {
+async fn statement_filter(reader: &Reader, query: &CdrQuery) -> Result<Option<Arc<StatementCalls>>, ApiError> {
+    let stat = query.statement.as_deref().map(|name| {
+        StatementStat::from_name(name).ok_or_else(|| {
             let what = format!("unknown statement item \"{name}\"");
-            ApiError::invalid_choice(what, &StatementFigure::ALL.map(StatementFigure::as_str))
+            ApiError::invalid_choice(what, &StatementStat::ALL.map(StatementStat::as_str))
         })
     });
-    let figure = figure.transpose()?;
-    let (text, client) = match (&asked.month, &asked.client) {
+    let stat = stat.transpose()?;
+    let (month, client) = match (&query.month, &query.client) {
         (Some(month), Some(client)) => (month, ClientName::from(client.as_str())),
-        (None, _) if figure.is_none() => return Ok(None),
+        (None, _) if stat.is_none() => return Ok(None),
         _ => {
             let what = "listing a statement's calls requires a month and a client";
             return Err(ApiError::bad_request(what, "specify month and client"));
         }
     };
-    let month = reader.billing_month(&client, text)?;
-    Ok(Some(Arc::new(reader.statement_calls(month, figure).await?)))
+    let month = reader.billing_month(&client, month)?;
+    Ok(Some(Arc::new(reader.statement_calls(month, stat).await?)))
 }
 
-async fn wanted(reader: &Reader, asked: &CdrQuery) -> Result<CdrSelection, ApiError> {
-    let statement = excerpt(reader, asked).await?;
-    let customer = reader.named_customer(asked.customer.as_deref()).await?;
+async fn parse_selection(reader: &Reader, query: &CdrQuery) -> Result<CdrSelection, ApiError> {
+    let statement = statement_filter(reader, query).await?;
+    let customer = reader.resolve_customer_filter(query.customer.as_deref()).await?;
     let (zone, site) = (reader.zone(), reader.site().ok());
-    let team = reader.resolve_filter(StatsGrouping::Team, asked.team.as_deref())?;
-    let team = team.map(|team| members(site.as_deref(), &team));
-    let number = asked.number.as_deref();
+    let team = reader.resolve_filter(StatsGrouping::Team, query.team.as_deref())?;
+    let team = team.map(|team| team_members(site.as_deref(), &team));
+    let number = query.number.as_deref();
     let mask = reader.mask.clone();
-    let counted = asked.counted.as_deref().map(|name| {
+    let counted = query.counted.as_deref().map(|name| {
         DrillDownStat::from_name(name).ok_or_else(|| {
             let what = format!("cannot list calls for statistic \"{name}\"");
             ApiError::invalid_choice(what, &DrillDownStat::ALL.map(DrillDownStat::as_str))
@@ -145,38 +145,38 @@ async fn wanted(reader: &Reader, asked: &CdrQuery) -> Result<CdrSelection, ApiEr
     });
     let mut filter = CdrSearchFilter {
         scope: reader.scope.clone(),
-        from: parse_time(asked.from.as_deref(), &zone)?,
-        to: parse_time(asked.to.as_deref(), &zone)?,
+        from: parse_time(query.from.as_deref(), &zone)?,
+        to: parse_time(query.to.as_deref(), &zone)?,
         number: number.map(|number| NumberFilter::new(site, number).with_mask(mask)),
-        queue: reader.resolve_filter(StatsGrouping::Queue, asked.queue.as_deref())?,
-        agent: reader.resolve_filter(StatsGrouping::Agent, asked.agent.as_deref())?,
+        queue: reader.resolve_filter(StatsGrouping::Queue, query.queue.as_deref())?,
+        agent: reader.resolve_filter(StatsGrouping::Agent, query.agent.as_deref())?,
         team,
         customer,
-        disposition: asked.disposition.as_deref().map(parse_disposition).transpose()?,
-        gave_up: asked.gave_up.unwrap_or(false),
-        trunk: asked.trunk.clone(),
-        client: reader.resolve_filter(StatsGrouping::Client, asked.client.as_deref())?,
+        disposition: query.disposition.as_deref().map(parse_disposition).transpose()?,
+        abandoned: query.abandoned.unwrap_or(false),
+        trunk: query.trunk.clone(),
+        client: reader.resolve_filter(StatsGrouping::Client, query.client.as_deref())?,
         counted: counted.transpose()?,
-        outcome: asked.outcome.clone(),
+        outcome: query.outcome.clone(),
         statement,
         facets: None,
         misses: None,
     };
-    add_facets(reader, asked, &mut filter)?;
+    add_facets(reader, query, &mut filter)?;
     let filter =
-        crate::api::targets::narrow_filter(reader, filter, asked.target.as_deref(), asked.canary.as_deref()).await?;
-    let order = match asked.last {
-        None => Order::OldestFirst(parse_page_cursor(asked.after.as_deref())?),
+        crate::api::targets::narrow_filter(reader, filter, query.target.as_deref(), query.canary.as_deref()).await?;
+    let order = match query.last {
+        None => Order::OldestFirst(parse_page_cursor(query.after.as_deref())?),
         Some(_) => {
             let end = reader.next_id();
-            let before = parse_page_cursor(asked.before.as_deref())?.unwrap_or(u64::MAX);
+            let before = parse_page_cursor(query.before.as_deref())?.unwrap_or(u64::MAX);
             Order::NewestFirst(before.min(end))
         }
     };
     Ok(CdrSelection {
         filter,
         order,
-        limit: asked.last.or(asked.limit).unwrap_or(limits::PAGE_DEFAULT),
+        limit: query.last.or(query.limit).unwrap_or(limits::PAGE_DEFAULT),
         timezone: zone.iana_name().unwrap_or("UTC").to_owned(),
     })
 }
@@ -190,19 +190,19 @@ fn parse_disposition(name: &str) -> Result<Disposition, ApiError> {
 }
 
 /// Adds the free-text search and the drill-down filters of reports.
-fn add_facets(reader: &Reader, asked: &CdrQuery, filter: &mut CdrSearchFilter) -> Result<(), ApiError> {
+fn add_facets(reader: &Reader, query: &CdrQuery, filter: &mut CdrSearchFilter) -> Result<(), ApiError> {
     let zone = reader.zone();
-    if asked.segment.is_some() && !reader.sees_names() {
+    if query.segment.is_some() && !reader.can_view_names() {
         return Err(reader.forbid("has no access to customers and cannot filter by segment"));
     }
     let mut words = Vec::new();
-    for word in asked.search.iter().flat_map(|text| text.split_whitespace()) {
+    for word in query.search.iter().flat_map(|text| text.split_whitespace()) {
         // Part of a phone number, such as 4711-12, can look like a future month.
         let period = period::parse(word, reader.now(), &zone);
         match period.filter(|(from, _)| *from <= reader.now()) {
             Some((from, to)) => {
                 filter.from = filter.from.max(Some(from));
-                filter.to = Some(filter.to.map_or(to, |own| own.min(to)));
+                filter.to = Some(filter.to.map_or(to, |current| current.min(to)));
             }
             None => words.push(word),
         }
@@ -214,34 +214,34 @@ fn add_facets(reader: &Reader, asked: &CdrQuery, filter: &mut CdrSearchFilter) -
     filter.facets = reader.site().ok().map(|site| Facets {
         terms: facets::terms(&words, &site, &reader.mask),
         site,
-        sees_names: reader.sees_names(),
-        campaign: asked.campaign.clone(),
-        ivr: asked.ivr.clone(),
-        segment: asked.segment.clone(),
-        product: asked.product.clone(),
+        can_view_names: reader.can_view_names(),
+        campaign: query.campaign.clone(),
+        ivr: query.ivr.clone(),
+        segment: query.segment.clone(),
+        product: query.product.clone(),
     });
     Ok(())
 }
 
 /// The agents of a team. Empty for a scoped principal.
-fn members(site: Option<&Site>, team: &str) -> BTreeSet<AgentId> {
+fn team_members(site: Option<&Site>, team: &str) -> BTreeSet<AgentId> {
     let agents = site.into_iter().flat_map(|site| &site.agents);
-    let own = agents.filter(|(_, spec)| {
-        let is_own = spec.team.as_ref().is_some_and(|own| own.as_str() == team);
-        is_own && scope().is_unrestricted()
+    let members = agents.filter(|(_, spec)| {
+        let is_member = spec.team.as_ref().is_some_and(|name| name.as_str() == team);
+        is_member && scope().is_unrestricted()
     });
-    own.map(|(agent, _)| agent.clone()).collect()
+    members.map(|(agent, _)| agent.clone()).collect()
 }
 
 pub(crate) fn parse_time(text: Option<&str>, zone: &TimeZone) -> Result<Option<TimeMs>, ApiError> {
-    let read = |text: &str| {
+    let parse = |text: &str| {
         let now = strowger_platform::clock::wall();
         strowger_analytics::statistics::parse_relative_time(text, now, zone).ok_or_else(|| {
             let next = "use a time such as today, yesterday, 2026-11-22, 2026-11-22 09:00 or 2026-11-22T09:00:00Z";
             ApiError::bad_request(format!("invalid time \"{text}\""), next)
         })
     };
-    text.map(read).transpose()
+    text.map(parse).transpose()
 }
 
 /// The period of a query's `from` and exclusive `to`, which are unbounded by default.

@@ -2,7 +2,7 @@
 
 use strowger_api::Action;
 use strowger_model::call::data::{NAME_BYTES, is_reserved, is_valid_name, is_valid_value};
-use strowger_model::limits::{CALL_VARIABLES, LOOK_UP_VALUE_BYTES};
+use strowger_model::limits::{CALL_VARIABLES, LOOKUP_VALUE_BYTES};
 use strowger_service::error::ApiError;
 use strowger_service::reader::Reader;
 
@@ -25,13 +25,13 @@ pub(crate) fn validate(reader: &Reader, action: &Action) -> Result<(), ApiError>
             return Err(ApiError::bad_request(format!("invalid variable name {name:?}"), &next));
         }
         // AMI clients track channels by these ids, so only the originating command sets them.
-        let is_fixed =
+        let is_immutable =
             name.starts_with("CHANNEL(") && name.ends_with("uniqueid)") && matches!(action, Action::CallData { .. });
-        if is_reserved(name) || is_fixed {
+        if is_reserved(name) || is_immutable {
             return Err(ApiError::bad_request(format!("the variable name {name} is reserved"), "use another name"));
         }
         if !is_valid_value(value) {
-            let next = format!("use one line of up to {LOOK_UP_VALUE_BYTES} bytes");
+            let next = format!("use one line of up to {LOOKUP_VALUE_BYTES} bytes");
             return Err(ApiError::bad_request(format!("invalid value of variable {name}"), &next));
         }
     }

@@ -18,7 +18,7 @@ use crate::limits;
 
 /// Whether the principal may auto-answer a phone, which opens its microphone: the agent signed in at it, an
 /// administrator, or a token with that permission.
-fn may_open(reader: &Reader, extension: &str) -> bool {
+fn may_auto_answer_at(reader: &Reader, extension: &str) -> bool {
     let agent = reader.own_agent().filter(|row| row.signed_in);
     let station = agent.and_then(|row| row.extension);
     reader.may_auto_answer() || station.is_some_and(|station| station.as_str() == extension)
@@ -28,10 +28,10 @@ fn may_open(reader: &Reader, extension: &str) -> bool {
 pub(crate) async fn originate_playback(
     reader: &Reader,
     tenant: TenantId,
-    wish: Dial,
+    request: Dial,
 ) -> Result<Json<serde_json::Value>, ApiError> {
     let id = String::new();
-    let call = originate(reader, &Command::Dial { id, tenant, wish }).await?;
+    let call = originate(reader, &Command::Dial { id, tenant, request }).await?;
     Ok(Json(serde_json::json!({ "call": call.to_string() })))
 }
 
@@ -46,7 +46,7 @@ pub(crate) async fn originate(reader: &Reader, command: &Command) -> Result<Call
 pub async fn dial(reader: &Reader, (id, tenant): (String, TenantId), request: NewCall) -> Result<CallId, ApiError> {
     let options = reader.dial_options(&request)?;
     let NewCall { from: extension, to, auto_answer, data, .. } = request;
-    if auto_answer && !may_open(reader, &extension) {
+    if auto_answer && !may_auto_answer_at(reader, &extension) {
         let what = format!("token {} may not auto-answer another user's phone", reader.name);
         let next = "omit auto_answer, or use a token created with --auto-answer";
         return Err(ApiError::new(code::FORBIDDEN, what, next));
@@ -60,17 +60,17 @@ pub async fn dial(reader: &Reader, (id, tenant): (String, TenantId), request: Ne
     let extension = Extension::from(extension);
     let site = reader.site().ok();
     let from = Caller::from_extension(extension.clone());
-    let wish = Dial {
+    let request = Dial {
         extension,
         called: site.as_ref().and_then(|site| called_e164(site, &from, &to)),
         to: to.clone(),
         auto_answer,
-        plays: None,
-        says: None,
+        recording: None,
+        text: None,
         data,
         options,
     };
-    let call = originate(reader, &Command::Dial { id, tenant, wish }).await;
+    let call = originate(reader, &Command::Dial { id, tenant, request }).await;
     call.map_err(|error| explain_refusal(error, site.as_deref(), &from, &to))
 }
 
@@ -78,12 +78,12 @@ pub async fn dial(reader: &Reader, (id, tenant): (String, TenantId), request: Ne
 /// phrases.
 fn explain_refusal(mut error: ApiError, site: Option<&Site>, from: &Caller, to: &str) -> ApiError {
     let site = site.filter(|_| error.0.what.contains(" cannot call "));
-    let (why, next) = match site.map(|site| route(site, |_| true, from, to)) {
+    let (reason, next) = match site.map(|site| route(site, |_| true, from, to)) {
         Some(Destination::Refused(Cause::FORBIDDEN)) => ("the number is barred", "ask an administrator to permit it"),
         Some(Destination::Refused(_)) => ("no extension or route matches", "check the number and its prefix"),
         _ => return error,
     };
-    error.0.what.push_str(&format!(": {why}"));
+    error.0.what.push_str(&format!(": {reason}"));
     next.clone_into(&mut error.0.next);
     error
 }

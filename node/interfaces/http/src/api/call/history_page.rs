@@ -49,9 +49,9 @@ const LABELS: &[(&str, &str, &str)] = &[
     ("consult", "Consult", "咨询"), ("conference", "Conference", "会议"), ("menu", "IVR", "IVR"),
 ];
 
-fn label(word: &str, language: Language) -> &str {
-    let known = LABELS.iter().find(|(own, ..)| *own == word);
-    known.map_or(word, |(_, english, chinese)| translator(language)(english, chinese))
+fn label(key: &str, language: Language) -> &str {
+    let entry = LABELS.iter().find(|(name, ..)| *name == key);
+    entry.map_or(key, |(_, english, chinese)| translator(language)(english, chinese))
 }
 
 /// Shows calls in the browser, newest first, with a player for each recording.
@@ -89,7 +89,7 @@ pub async fn page(reader: Reader, uri: Uri, headers: HeaderMap) -> Result<Respon
     let title = format!("{} ({}{more})", t("Calls", "通话"), calls.len());
     let rows = calls.iter().map(|call| row(&reader, call, &zone, language));
     document.sections.push(Section {
-        tables: vec![Table { text_columns: 8, ..Table::new(&title, &heads(language), rows) }],
+        tables: vec![Table { text_columns: 8, ..Table::new(&title, &column_headers(language), rows) }],
         title,
         note: t(
             "Calls appear once they end. A call that was counted twice is listed once.",
@@ -103,7 +103,7 @@ pub async fn page(reader: Reader, uri: Uri, headers: HeaderMap) -> Result<Respon
     respond(document, None).await
 }
 
-fn heads(language: Language) -> [&'static str; 11] {
+fn column_headers(language: Language) -> [&'static str; 11] {
     let t = translator(language);
     [
         t("Started", "开始时间"),
@@ -151,16 +151,16 @@ async fn search(reader: &Reader, query: &Parameters) -> Result<(Vec<Cdr>, Option
     Ok((calls, next))
 }
 
-fn local(time: &str, zone: &TimeZone, form: &str) -> String {
+fn format_local(time: &str, zone: &TimeZone, format: &str) -> String {
     let at = cdrs::parse_time(Some(time), zone).ok().flatten();
-    at.map(|at| strowger_analytics::statistics::format_time(at, zone, form)).unwrap_or_default()
+    at.map(|at| strowger_analytics::statistics::format_time(at, zone, format)).unwrap_or_default()
 }
 
 fn form(query: &Parameters, zone: &TimeZone, language: Language) -> Form {
     let t = translator(language);
     let value = |name: &str| query.get(name).map_or("", String::as_str);
     let time =
-        |name: &str, label| Field::new("datetime-local", name, label, &local(value(name), zone, "%Y-%m-%dT%H:%M"));
+        |name: &str, label| Field::new("datetime-local", name, label, &format_local(value(name), zone, "%Y-%m-%dT%H:%M"));
     let search = t("Number, customer, agent, queue or outcome", "号码、客户、坐席、技能组或服务小结");
     let mut fields = vec![
         Field::new("search", "search", search, value("search")),
@@ -178,23 +178,23 @@ fn row(reader: &Reader, call: &Cdr, zone: &TimeZone, language: Language) -> Vec<
     let is_playable = !call.recordings.is_empty()
         && ops::recording_export::OPERATION.permits(reader.role, &reader.scope)
         && reader.find_recording(&call.call).is_ok();
-    let started = local(&call.started_at, zone, "%Y-%m-%d %H:%M");
+    let started = format_local(&call.started_at, zone, "%Y-%m-%d %H:%M");
     let player = Cell {
         audio: Some(ops::recording_export(&call.call).to_string()),
         ..Cell::new(format!("{started} {}", call.from))
     };
     // A transferred call lists everyone who handled it.
-    let answers = || call.counted.iter().filter(|one| one.figures.iter().any(|name| name == "answered"));
-    let queues = answers().filter_map(|one| one.queue.clone()).chain(call.queue.clone());
-    let agents = answers().filter_map(|one| one.agent.clone()).chain(call.agent.clone());
+    let answer_events = || call.counted.iter().filter(|event| event.metrics.iter().any(|name| name == "answered"));
+    let queues = answer_events().filter_map(|event| event.queue.clone()).chain(call.queue.clone());
+    let agents = answer_events().filter_map(|event| event.agent.clone()).chain(call.agent.clone());
     let detail = url(PATH, [("call", call.call.as_str()), ("language", language.as_str())]);
     vec![
         Cell::link(started, Some(detail)),
         Cell::new(&call.from),
         Cell::new(&call.to),
         text(call.name.as_deref()),
-        sequence(queues),
-        sequence(agents.map(|id| agent_name(reader, id))),
+        sequence_cell(queues),
+        sequence_cell(agents.map(|id| agent_name(reader, id))),
         Cell::new(label(&call.disposition, language)),
         text(call.summary.outcome.as_deref()),
         duration(call.wait_ms),
@@ -203,7 +203,7 @@ fn row(reader: &Reader, call: &Cdr, zone: &TimeZone, language: Language) -> Vec<
     ]
 }
 
-fn sequence(names: impl Iterator<Item = String>) -> Cell {
+fn sequence_cell(names: impl Iterator<Item = String>) -> Cell {
     let mut names: Vec<String> = names.collect();
     names.dedup();
     if names.is_empty() { Cell::new(NONE) } else { Cell::new(names.join(" → ")) }
@@ -211,6 +211,6 @@ fn sequence(names: impl Iterator<Item = String>) -> Cell {
 
 /// The agent's name if the agent is in the principal's scope, otherwise the id.
 fn agent_name(reader: &Reader, id: String) -> String {
-    let site = reader.site().ok().filter(|_| reader.sees(ScopedResource::Agent(&id)));
+    let site = reader.site().ok().filter(|_| reader.can_view(ScopedResource::Agent(&id)));
     site.and_then(|site| view::acd::agent_name(&site, &AgentId::from(id.as_str()))).unwrap_or(id)
 }

@@ -10,25 +10,25 @@ use strowger_service::error::ApiError;
 use strowger_service::named::JsonResult;
 use strowger_service::reader::Reader;
 
-pub async fn calls(reader: Reader, Query(some): Query<CallQuery>) -> JsonResult<Vec<api::Call>> {
-    let wanted = [
-        reader.resolve_filter(StatsGrouping::Queue, some.queue.as_deref())?,
-        reader.resolve_filter(StatsGrouping::Agent, some.agent.as_deref())?,
-        reader.resolve_filter(StatsGrouping::Client, some.client.as_deref())?,
+pub async fn calls(reader: Reader, Query(query): Query<CallQuery>) -> JsonResult<Vec<api::Call>> {
+    let filters = [
+        reader.resolve_filter(StatsGrouping::Queue, query.queue.as_deref())?,
+        reader.resolve_filter(StatsGrouping::Agent, query.agent.as_deref())?,
+        reader.resolve_filter(StatsGrouping::Client, query.client.as_deref())?,
     ];
-    let is_meant = |call: &api::Call| {
-        let own = [&call.queue, &call.agent, &call.client];
-        let mut both = wanted.iter().zip(own);
-        both.all(|(wanted, own)| wanted.is_none() || wanted == own)
+    let matches_filters = |call: &api::Call| {
+        let actual = [&call.queue, &call.agent, &call.client];
+        let mut pairs = filters.iter().zip(actual);
+        pairs.all(|(filter, actual)| filter.is_none() || filter == actual)
     };
-    reader.calls(is_meant).await.map(Json)
+    reader.calls(matches_filters).await.map(Json)
 }
 
 pub async fn call(reader: Reader, Path(id): Path<String>) -> JsonResult<api::Call> {
-    let missing = || {
+    let not_found = || {
         let next = "use `strowger call list` for live calls and `strowger cdr list` for ended calls";
         ApiError::new(code::NOT_FOUND, format!("no such live call {id}"), next)
     };
-    let call = reader.call(id.parse().map_err(|_| missing())?).await?;
-    call.map(Json).ok_or_else(missing)
+    let call = reader.call(id.parse().map_err(|_| not_found())?).await?;
+    call.map(Json).ok_or_else(not_found)
 }

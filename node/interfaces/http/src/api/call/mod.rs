@@ -30,7 +30,7 @@ routes! {
     call_data => actions::data,
     call_record => actions::record,
     call_monitor => actions::monitor,
-    call_why => why::routing_decisions,
+    call_routing_decisions => why::routing_decisions,
     call_summary => why::explain_call,
     call_ladder => ladder::ladder,
     cdr_list => cdrs::cdrs,

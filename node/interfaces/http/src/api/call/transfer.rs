@@ -26,16 +26,16 @@ pub(crate) fn permit_consult_action(reader: &Reader, action: &api::Action) -> Re
 /// Normalises a transfer's target number, and forces the transferor to the principal's own extension, since an agent
 /// cannot transfer on another party's behalf.
 pub(crate) async fn normalise_transfer(reader: &Reader, mut action: api::Action) -> Result<api::Action, ApiError> {
-    let mut nobody = None;
+    let mut no_transferor = None;
     let (to, by) = match &mut action {
-        api::Action::CallRedirect { to, .. } => (Some(to), &mut nobody),
+        api::Action::CallRedirect { to, .. } => (Some(to), &mut no_transferor),
         api::Action::CallTransfer { to, by, .. } => (Some(to), by),
         api::Action::CallPark { by, .. } => (None, by),
         api::Action::CallJoin { to, by, .. } => (to.as_mut(), by),
         _ => return Ok(action),
     };
-    if let Some(own) = reader.scope.extension() {
-        *by = Some(own.number.to_string());
+    if let Some(extension) = reader.scope.extension() {
+        *by = Some(extension.number.to_string());
     } else if reader.agent().is_some() {
         *by = reader.own_agent().and_then(|row| Some(row.extension?.to_string()));
     }

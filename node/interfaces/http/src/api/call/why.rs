@@ -9,11 +9,11 @@ use strowger_service::reader::Reader;
 use strowger_service::view;
 
 pub async fn explain_call(reader: Reader, Path(id): Path<String>) -> Result<Json<api::CallExplanation>, ApiError> {
-    let sentence = match id.starts_with("int_") {
+    let summary = match id.starts_with("int_") {
         true => view::conversation::routing_summary(&reader.conversation(&reader.find(&id)?)),
         false => reader.call_summary(&id)?,
     };
-    Ok(Json(api::CallExplanation { sentence }))
+    Ok(Json(api::CallExplanation { summary }))
 }
 
 pub async fn routing_decisions(reader: Reader, Path(id): Path<String>) -> JsonResult<Vec<api::Explanation>> {

@@ -55,8 +55,8 @@ pub async fn crash(
     };
     audit_request(&context).await?;
     if request(&context, node, ActorRequest::Crash(id)).await.is_none_or(|crashed| crashed.is_empty()) {
-        let why = format!("{node} did not confirm the crash; check `strowger actor list`");
-        return Err(ApiError::from_rejection(&Rejection::Conflict(why)));
+        let reason = format!("{node} did not confirm the crash; check `strowger actor list`");
+        return Err(ApiError::from_rejection(&Rejection::Conflict(reason)));
     }
     Ok(Json(serde_json::json!({ "node": node.to_string() })))
 }
@@ -70,7 +70,7 @@ fn placement(context: &NodeContext) -> Vec<(ActorId, Option<NodeId>)> {
 
 async fn request(context: &NodeContext, node: NodeId, request: ActorRequest) -> Option<Vec<(ActorId, u32)>> {
     match node.0 == context.cluster.node() {
-        true => Some(request.execute(context.gauges.actors()?)),
+        true => Some(request.execute(context.facade.actors()?)),
         false => request.send(&context.cluster, node.0, TIMEOUT).await,
     }
 }

@@ -35,23 +35,23 @@ pub async fn export(Bypass(context): Bypass) -> Json<api::CaBundle> {
 pub async fn rotate(Unscoped(context): Unscoped, Body(body): Body<api::CaRotation>) -> StepResult {
     let days = body.days.unwrap_or(CA_DAYS_DEFAULT);
     let admin_renewals = context.state.read().meta.admin_renewals;
-    take_step(context, CaStep::Stage { days, admin_renewals }, body.force).await
+    run_step(context, CaStep::Stage { days, admin_renewals }, body.force).await
 }
 
 pub async fn activate(Unscoped(context): Unscoped, Body(body): Body<api::CaStepOptions>) -> StepResult {
-    take_step(context, CaStep::Activate, body.force).await
+    run_step(context, CaStep::Activate, body.force).await
 }
 
 pub async fn retire(Unscoped(context): Unscoped, Body(body): Body<api::CaStepOptions>) -> StepResult {
-    take_step(context, CaStep::Retire, body.force).await
+    run_step(context, CaStep::Retire, body.force).await
 }
 
 pub async fn rollback(Unscoped(context): Unscoped, Body(body): Body<api::CaStepOptions>) -> StepResult {
-    take_step(context, CaStep::Rollback, body.force).await
+    run_step(context, CaStep::Rollback, body.force).await
 }
 
 pub async fn cancel(Unscoped(context): Unscoped, Body(body): Body<api::CaStepOptions>) -> StepResult {
-    take_step(context, CaStep::Cancel, body.force).await
+    run_step(context, CaStep::Cancel, body.force).await
 }
 
 pub async fn renew_certificates(Unscoped(context): Unscoped) -> Result<Json<Vec<api::CaNode>>, ApiError> {
@@ -62,7 +62,7 @@ pub async fn renew_certificates(Unscoped(context): Unscoped) -> Result<Json<Vec<
     Ok(Json(nodes(&versions, |_| "renewed")))
 }
 
-async fn take_step(context: Arc<NodeContext>, step: CaStep, force: bool) -> StepResult {
+async fn run_step(context: Arc<NodeContext>, step: CaStep, force: bool) -> StepResult {
     context.require_level(3, "CA rotation")?;
     context.require_quorum().await?;
     // Run in a separate task, so that the step is audited even if the client disconnects.
@@ -81,17 +81,17 @@ async fn audited_step(context: Arc<NodeContext>, step: CaStep, force: bool) -> R
     match &result {
         Ok(()) => {}
         Err(CaError::Unconfirmed) => set_audit_failure(code::OUTCOME_UNKNOWN),
-        Err(error) => return Err(refusal(error)),
+        Err(error) => return Err(to_api_error(error)),
     }
     // The CA that the step has staged, activated or dropped.
     if let Some(ca) = before.or_else(inactive_ca) {
         set_audit_target(&bootstrap::fingerprint(&ca.certificate));
     }
     audit_request(&context).await.map_err(|_| outcome_unknown())?;
-    result.map_err(|error| refusal(&error))
+    result.map_err(|error| to_api_error(&error))
 }
 
-fn refusal(error: &CaError) -> ApiError {
+fn to_api_error(error: &CaError) -> ApiError {
     let next = match error {
         CaError::Unconfirmed => return outcome_unknown(),
         CaError::Lifetime(_) => {

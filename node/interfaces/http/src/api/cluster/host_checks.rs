@@ -22,10 +22,10 @@ pub(crate) struct UploadedSiteFile<'a> {
 
 impl UploadedSiteFile<'_> {
     /// The file name and the number of the first line that mentions `address`.
-    fn place(self, address: IpAddr) -> String {
-        let wanted = [format!("\"{address}\""), format!("'{address}'")];
-        let names = |line: &str| wanted.iter().any(|text| line.contains(text.as_str()));
-        match (1..).zip(self.text.lines()).find(|(_, line)| names(line)) {
+    fn location(self, address: IpAddr) -> String {
+        let quoted = [format!("\"{address}\""), format!("'{address}'")];
+        let mentions = |line: &str| quoted.iter().any(|text| line.contains(text.as_str()));
+        match (1..).zip(self.text.lines()).find(|(_, line)| mentions(line)) {
             Some((number, _)) => format!("{}:{number}", self.file),
             None => self.file.to_owned(),
         }
@@ -39,44 +39,44 @@ pub(crate) async fn check_service_addresses(
     site: &Site,
     source: Option<UploadedSiteFile<'_>>,
 ) -> Result<(), OperatorError> {
-    let refused = |address: IpAddr, what: String| {
+    let address_error = |address: IpAddr, what: String| {
         let next = "correct service_addresses in [cluster]";
-        let fault = OperatorError::new(code::SITE_ADDRESS, what, next);
+        let error = OperatorError::new(code::SITE_ADDRESS, what, next);
         match source {
-            Some(source) => fault.at(source.place(address)),
-            None => fault,
+            Some(source) => error.at(source.location(address)),
+            None => error,
         }
     };
-    context.gauges.wait_networks_reported().await;
+    context.facade.wait_networks_reported().await;
     let new: Vec<IpAddr> = {
         let state = context.state.read();
         for address in &site.service_addresses {
-            if let Some(why) = state.address_error_in(site, *address) {
-                let mut fault = refused(*address, strowger_api::reword(&why));
+            if let Some(reason) = state.address_error_in(site, *address) {
+                let mut error = address_error(*address, strowger_api::reword(&reason));
                 let all_routed = Site { routed_networks: vec![(*address).into()], ..Site::default() };
                 if site.is_routed(*address) {
-                    fault.next += ", or list only the other addresses in routed_networks";
+                    error.next += ", or list only the other addresses in routed_networks";
                 } else if state.service_address_error(*address, strowger_model::site::FailoverMode::Reinvite).is_none()
                 {
-                    fault.next += ", or set takeover = \"reinvite\" there to use the nodes' own addresses";
+                    error.next += ", or set takeover = \"reinvite\" there to use the nodes' own addresses";
                 } else if state.address_error_in(&all_routed, *address).is_none() {
-                    fault.next += ", or set takeover = \"routed\" or routed_networks to move it by BGP or a hook";
+                    error.next += ", or set takeover = \"routed\" or routed_networks to move it by BGP or a hook";
                 }
-                return Err(fault);
+                return Err(error);
             }
         }
-        let named = site.service_addresses.iter();
-        named.filter(|address| !state.addresses.contains_key(address)).copied().collect()
+        let configured = site.service_addresses.iter();
+        configured.filter(|address| !state.addresses.contains_key(address)).copied().collect()
     };
-    if site.takeover != FailoverMode::Address {
+    if site.failover != FailoverMode::Address {
         return Ok(());
     }
-    match context.gauges.find_address_conflict(new).await {
+    match context.facade.find_address_conflict(new).await {
         None => Ok(()),
         Some((address, mac)) => {
-            let why = strowger_api::reword(&AddressBarReason::Answers(mac).to_string());
-            let what = format!("{address}: {why}; a service address must be an unused IP address");
-            Err(refused(address, what))
+            let reason = strowger_api::reword(&AddressBarReason::Conflict(mac).to_string());
+            let what = format!("{address}: {reason}; a service address must be an unused IP address");
+            Err(address_error(address, what))
         }
     }
 }
@@ -89,10 +89,10 @@ pub async fn require_disk_space(
     request: Request,
     next: Next,
 ) -> Response {
-    let grows = matches!(*request.method(), Method::POST | Method::PUT | Method::PATCH);
-    let is_essential = |one: &Operation| one.flags.contains(&Flag::Essential);
-    if grows
-        && !context.gauges.has_disk_space()
+    let is_write = matches!(*request.method(), Method::POST | Method::PUT | Method::PATCH);
+    let is_essential = |operation: &Operation| operation.flags.contains(&Flag::Essential);
+    if is_write
+        && !context.facade.has_disk_space()
         && !permissions::for_request(request.method().as_str(), path.as_str()).any(is_essential)
     {
         let what = "the nodes' disks are nearly full, so new data is rejected";

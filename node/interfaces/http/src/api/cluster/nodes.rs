@@ -26,12 +26,12 @@ use crate::limits;
 
 pub async fn cluster(Bypass(context): Bypass) -> Json<api::Cluster> {
     let id = context.cluster.cluster_id().to_string();
-    let figures = context.cluster.stats();
+    let stats = context.cluster.stats();
     let members = context.cluster.members();
-    let (name, reach) = (context.cluster.name(), context.reachability(&members));
-    let (recordings, messages) = context.gauges.lost_audio();
+    let (name, reachability) = (context.cluster.name(), context.reachability(&members));
+    let (recordings, messages) = context.facade.lost_audio();
     let state = context.state.read();
-    let mut cluster = view::cluster::cluster(&state, name, &id, &figures, &reach);
+    let mut cluster = view::cluster::cluster(&state, name, &id, &stats, &reachability);
     if scope().is_client_scope() {
         // Their call counts would reveal other clients' traffic.
         cluster.service_addresses.clear();
@@ -51,39 +51,39 @@ pub async fn nodes(Bypass(context): Bypass) -> Json<Vec<api::Node>> {
 
 pub async fn node(Bypass(context): Bypass, Path(id): Path<String>) -> JsonResult<api::Node> {
     // A bare number is also accepted as a node id.
-    let wanted = id.parse::<NodeId>().map(|node| node.to_string());
-    let wanted = wanted.unwrap_or(id);
-    find_by_name(all_nodes(&context).await, "node", &wanted, |node| &node.id)
+    let name = id.parse::<NodeId>().map(|node| node.to_string());
+    let name = name.unwrap_or(id);
+    find_by_name(all_nodes(&context).await, "node", &name, |node| &node.id)
 }
 
 async fn all_nodes(context: &NodeContext) -> Vec<api::Node> {
     let members = context.cluster.members();
-    let own = context.cluster.node();
-    let mut asking: JoinSet<(NodeNumber, Option<PeerStatus>)> = JoinSet::new();
+    let local_node = context.cluster.node();
+    let mut requests: JoinSet<(NodeNumber, Option<PeerStatus>)> = JoinSet::new();
     for member in &members {
         let (cluster, node) = (context.cluster.clone(), member.node);
         let dead = matches!(member.liveness, Liveness::Dead { .. });
-        if node != own && !dead {
-            asking.spawn(async move {
+        if node != local_node && !dead {
+            requests.spawn(async move {
                 let deadline = limits::PEER_STATUS_DEADLINE;
                 (node, peer::send_request(&cluster, node, &PeerRequest::Status, deadline).await)
             });
         }
     }
-    let mut answers = BTreeMap::new();
+    let mut statuses = BTreeMap::new();
     // A stalled node does not answer its peers' status requests, so omit its status here too.
-    if context.sign_of_life.describe_stall().is_none() {
+    if context.liveness.describe_stall().is_none() {
         let status = peer::status(&context.cluster, &context.certificates, &context.blobs).await;
-        answers.insert(own, status);
+        statuses.insert(local_node, status);
     }
-    while let Some(answer) = asking.join_next().await {
-        if let Ok((node, Some(status))) = answer {
-            answers.insert(node, status);
+    while let Some(joined) = requests.join_next().await {
+        if let Ok((node, Some(status))) = joined {
+            statuses.insert(node, status);
         }
     }
     let last_log = context.cluster.stats().last_log;
-    let reach = context.reachability(&members);
-    let mut nodes = view::cluster::nodes(&context.state.read(), &reach, &answers, last_log);
+    let reachability = context.reachability(&members);
+    let mut nodes = view::cluster::nodes(&context.state.read(), &reachability, &statuses, last_log);
     context.describe_unavailable(&mut nodes);
     nodes
 }
@@ -96,8 +96,8 @@ pub(crate) async fn remove(context: &NodeContext, node: NodeId, force: bool) -> 
         let next = "drain it and stop its daemon before removing it";
         return Err(ApiError::new(code::REFUSED, what, next));
     }
-    if !force && let Err(why) = context.attachments.check_removal(node.0).await {
-        let what = format!("{node} may hold attachments that the remaining nodes lack ({why})");
+    if !force && let Err(error) = context.attachments.check_removal(node.0).await {
+        let what = format!("{node} may hold attachments that the remaining nodes lack ({error})");
         let next = "start it if possible, and retry once SW1176 has cleared; --force accepts the loss";
         return Err(ApiError::new(code::REFUSED, what, next));
     }
@@ -108,10 +108,10 @@ pub(crate) async fn remove(context: &NodeContext, node: NodeId, force: bool) -> 
     }
 }
 
-pub async fn invite(Unscoped(context): Unscoped, Body(wish): Body<Invite>) -> Result<Json<api::Invitation>, ApiError> {
+pub async fn invite(Unscoped(context): Unscoped, Body(request): Body<Invite>) -> Result<Json<api::Invitation>, ApiError> {
     context.require_quorum().await?;
-    let ttl = wish.ttl_s.clamp(1, 7 * 24 * 3_600);
-    match context.cluster.invite(wish.node, Duration::from_secs(ttl)).await {
+    let ttl = request.ttl_s.clamp(1, 7 * 24 * 3_600);
+    match context.cluster.invite(request.node, Duration::from_secs(ttl)).await {
         Ok(token) => {
             audit_request(&context).await?;
             Ok(Json(api::Invitation { token: token.to_string(), expires_at: TimeMs(token.expires_ms).into() }))

@@ -13,9 +13,9 @@ pub async fn list(Unscoped(context): Unscoped) -> Json<Vec<api::Zone>> {
     if !has_zones {
         return Json(Vec::new());
     }
-    let own = Arc::clone(&context);
-    let counting = blocking(move || ReplicaCensus::take(&*own.cluster.rows(), own.now()));
-    let (census, missing) = tokio::join!(counting, context.attachments.missing_by_node());
+    let task_context = Arc::clone(&context);
+    let census_task = blocking(move || ReplicaCensus::take(&*task_context.cluster.rows(), task_context.now()));
+    let (census, missing) = tokio::join!(census_task, context.attachments.missing_by_node());
     let members = context.cluster.members();
     let state = context.state.read();
     Json(zones::zones(&state, &members, census.as_ref(), &missing))

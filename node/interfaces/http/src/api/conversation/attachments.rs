@@ -53,7 +53,7 @@ async fn store(
     file: AttachmentQuery,
     body: Body,
 ) -> Result<Json<api::MessageAttachment>, ApiError> {
-    reader.count_change()?;
+    reader.check_rate_limit()?;
     let media_type = non_blank(file.media_type).unwrap_or_else(|| BINARY.to_owned());
     if file.name.is_empty() || file.name.contains(char::is_control) || media_type.contains(char::is_control) {
         return Err(ApiError::bad_request("invalid file name or media type", "use one line of printable characters"));
@@ -92,7 +92,7 @@ pub async fn preview(
 ) -> Result<Response, ApiError> {
     let (reader, medium, row) = open(reader, &id, &attachment).await?;
     let page = query.page.unwrap_or(1);
-    let missing = || {
+    let not_found = || {
         ApiError::new(
             code::NOT_FOUND,
             format!("attachment {attachment} has no preview of page {page}"),
@@ -107,13 +107,13 @@ pub async fn preview(
             let task = task::spawn_blocking(move || (Program::current().preview(&bytes, page), permit));
             match task.await?.0 {
                 Ok(png) => ("image/png", png),
-                Err(FaxError::Document(_)) => return Err(missing()),
+                Err(FaxError::Document(_)) => return Err(not_found()),
                 Err(error) => {
                     return Err(ApiError::new(code::FAX_UNAVAILABLE, error.to_string(), error.remedy()));
                 }
             }
         }
-        _ => return Err(missing()),
+        _ => return Err(not_found()),
     };
     let headers = [
         (header::CONTENT_TYPE, media_type),

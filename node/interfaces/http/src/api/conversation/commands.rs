@@ -21,7 +21,7 @@ pub async fn single(
     Query(query): Query<ConversationCommandQuery>,
     Body(command): Body<Command>,
 ) -> Result<Json<api::Conversation>, ApiError> {
-    reader.count_change()?;
+    reader.check_rate_limit()?;
     execute(&reader, &id, command, query.seen).await.map(Json)
 }
 
@@ -36,7 +36,7 @@ pub async fn bulk(
     }
     // Ten items count as one change, so that a maximum-size request fits within an agent's rate limit burst.
     for _ in 0..count.div_ceil(10) {
-        reader.count_change()?;
+        reader.check_rate_limit()?;
     }
     let mut results = Vec::with_capacity(count);
     for api::ConversationBulkItem { id, command, seen } in bulk.items {
@@ -62,7 +62,7 @@ async fn execute(
         Command::Merge { .. } => reader.with_queue_history().find(id)?,
         _ => reader.find(id)?,
     };
-    let (verb, action) = action(reader, &row, command)?;
+    let (verb, action) = translate_command(reader, &row, command)?;
     if matches!(
         action,
         Action::Pending | Action::Snooze(_) | Action::Resume | Action::Assign(_) | Action::Merge(_) | Action::Spam
@@ -81,7 +81,7 @@ async fn execute(
 }
 
 /// Translates a command to its audit log verb and core action.
-fn action(reader: &Reader, row: &ConversationRow, command: Command) -> Result<(&'static str, Action), ApiError> {
+fn translate_command(reader: &Reader, row: &ConversationRow, command: Command) -> Result<(&'static str, Action), ApiError> {
     Ok(match command {
         Command::Accept => ("accept", Action::Accept),
         Command::Script { script, answers } => {

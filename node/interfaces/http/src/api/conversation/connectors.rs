@@ -43,13 +43,13 @@ async fn message(
     request: Request,
 ) -> Result<Json<serde_json::Value>, ApiError> {
     let (account, _permit) = admit(&context, &name, &request)?;
-    let message: NewMessage = body(request).await?;
+    let message: NewMessage = parse_body(request).await?;
     message.store(&context, account).await.map(Json)
 }
 
 async fn receipt(Bypass(context): Bypass, Path(name): Path<String>, request: Request) -> Result<StatusCode, ApiError> {
     let (account, _permit) = admit(&context, &name, &request)?;
-    let receipt: Receipt = body(request).await?;
+    let receipt: Receipt = parse_body(request).await?;
     receipt.store(&context, &account).await?;
     Ok(StatusCode::NO_CONTENT)
 }
@@ -90,7 +90,7 @@ fn count_request(account: &AccountId, now: Instant) -> Result<(), OperatorError>
     Err(OperatorError::new(code::BUSY, what, "retry with the same `id`"))
 }
 
-async fn body<T: DeserializeOwned>(request: Request) -> Result<T, ApiError> {
+async fn parse_body<T: DeserializeOwned>(request: Request) -> Result<T, ApiError> {
     match Json::<T>::from_request(request, &()).await {
         Ok(Json(value)) => Ok(value),
         Err(rejection) if rejection.status() == StatusCode::PAYLOAD_TOO_LARGE => {

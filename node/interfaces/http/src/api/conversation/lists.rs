@@ -29,7 +29,7 @@ fn has_state(row: &ConversationRow, state: &str) -> bool {
 
 fn matches_filter(query: &ConversationQuery, row: &ConversationRow) -> bool {
     query.state.as_deref().is_none_or(|state| has_state(row, state))
-        && query.owner.as_deref().is_none_or(|id| row.owner_id().is_some_and(|own| own.as_str() == id))
+        && query.owner.as_deref().is_none_or(|id| row.owner_id().is_some_and(|linked| linked.as_str() == id))
         && query.channel.as_deref().is_none_or(|name| name == row.medium().as_str())
         && query.account.as_deref().is_none_or(|name| name == row.account.as_str())
         && query.queue.as_deref().is_none_or(|name| row.attribution().has_queue(name))
@@ -37,8 +37,8 @@ fn matches_filter(query: &ConversationQuery, row: &ConversationRow) -> bool {
             .agent
             .as_deref()
             .is_none_or(|id| row.attribution().agents().chain(row.assignee()).any(|agent| agent.as_str() == id))
-        && query.customer.as_deref().is_none_or(|id| row.customer.as_ref().is_some_and(|own| own.as_str() == id))
-        && query.case.as_deref().is_none_or(|id| row.case.is_some_and(|own| id.parse() == Ok(own)))
+        && query.customer.as_deref().is_none_or(|id| row.customer.as_ref().is_some_and(|linked| linked.as_str() == id))
+        && query.case.as_deref().is_none_or(|id| row.case.is_some_and(|linked| id.parse() == Ok(linked)))
         && query.address.as_deref().is_none_or(|address| address.eq_ignore_ascii_case(&row.party.address))
 }
 
@@ -77,7 +77,7 @@ pub async fn list(
     let (before, limit) = (check_filter(&filter)?, page_limit(filter.limit));
     let period = parse_range(filter.from.as_deref(), filter.to.as_deref(), &reader.zone())?;
     if filter.address.is_some() && !reader.mask.shows_numbers()
-        || (filter.customer.is_some() || filter.related.is_some()) && reader.mask.hides_content()
+        || (filter.customer.is_some() || filter.related.is_some()) && reader.mask.redacts_content()
     {
         return Err(reader.forbid("may not search by a masked field"));
     }
@@ -94,11 +94,11 @@ pub async fn list(
         let party = related.as_ref().map(|row| party_query(reader, row));
         let closed = with_closed.then(|| search::Query::all(party.into_iter().chain([index_query(reader, &filter)])));
         reader.conversations(before, limit, period, closed, |row| {
-            matches_filter(&filter, row) && related.as_ref().is_none_or(|to| is_related(row, to))
+            matches_filter(&filter, row) && related.as_ref().is_none_or(|other| is_related(row, other))
         })
     });
     let found = found.await??;
-    let ids: Vec<&str> = found.iter().map(|one| one.id.as_str()).collect();
+    let ids: Vec<&str> = found.iter().map(|conversation| conversation.id.as_str()).collect();
     reader.audit_history(&ids).await?;
     Ok(Json(found))
 }
@@ -110,17 +110,17 @@ fn party_query(reader: &Reader, row: &ConversationRow) -> search::Query {
 }
 
 /// Two customers may share an address, and a messenger's user ids are unique only within its account.
-fn is_related(row: &ConversationRow, to: &ConversationRow) -> bool {
-    let address = &to.party.address;
-    let is_same_party = match (&row.customer, &to.customer) {
-        (Some(one), Some(other)) => one == other,
+fn is_related(row: &ConversationRow, anchor: &ConversationRow) -> bool {
+    let address = &anchor.party.address;
+    let is_same_party = match (&row.customer, &anchor.customer) {
+        (Some(id), Some(other)) => id == other,
         _ => {
             !address.is_empty()
                 && address.eq_ignore_ascii_case(&row.party.address)
-                && (row.account == to.account || address.contains(['@', '+']))
+                && (row.account == anchor.account || address.contains(['@', '+']))
         }
     };
-    is_same_party && row.id != to.id && (row.client.is_none() || row.client == to.client)
+    is_same_party && row.id != anchor.id && (row.client.is_none() || row.client == anchor.client)
 }
 
 pub async fn inbox(
@@ -144,13 +144,13 @@ pub async fn problems(
     let after = after.transpose()?;
     let found = reader.blocking(move |reader| {
         let found = reader.undelivered_messages(after).filter_map(|message| {
-            let one = reader.conversation(&reader.row(message.id.conversation)?);
+            let conversation = reader.conversation(&reader.row(message.id.conversation)?);
             Some(api::MessageProblem {
-                interaction: one.id,
+                interaction: conversation.id,
                 seq: message.id.seq,
                 at: message.at.into(),
-                account: one.account,
-                address: one.address,
+                account: conversation.account,
+                address: conversation.address,
                 status: message.status.as_str().to_owned(),
                 error: message.error,
             })

@@ -42,11 +42,11 @@ pub async fn send(
     Body(new): Body<api::NewConversationMessage>,
 ) -> Result<Json<api::ConversationMessage>, ApiError> {
     let row = reader.find(&id)?;
-    reader.count_change()?;
+    reader.check_rate_limit()?;
     let sender = if new.note { MessageSender::Note(author(&reader)) } else { MessageSender::Agent(author(&reader)) };
     let envelope = reader.reply_envelope(&row, &new)?;
-    let content = content(&reader, new.text, new.attachments, envelope)?;
-    let action = Action::Send { sender, content, dedup: dedup(&reader, new.id) };
+    let content = build_content(&reader, new.text, new.attachments, envelope)?;
+    let action = Action::Send { sender, content, dedup: dedup_key(&reader, new.id) };
     Ok(Json(reader.render_message(reader.reply(&row, action).await?)))
 }
 
@@ -55,8 +55,8 @@ type Draft = (Option<Extension<MaskExempt>>, Json<api::ConversationDraft>);
 
 fn draft_view(reader: &Reader, row: &ConversationRow, content: MessageContent) -> Draft {
     let (envelope, is_agent) = (*content.envelope, reader.agent().is_some());
-    let shown = |typed: Vec<String>| {
-        if is_agent { typed } else { reader.masked_addresses(typed) }
+    let display = |addresses: Vec<String>| {
+        if is_agent { addresses } else { reader.masked_addresses(addresses) }
     };
     let parent = envelope.parent.map(|id| id.seq);
     (
@@ -64,8 +64,8 @@ fn draft_view(reader: &Reader, row: &ConversationRow, content: MessageContent) -
         Json(api::ConversationDraft {
             text: content.text,
             attachments: content.attachments.iter().map(view::attachment).collect(),
-            to: shown(envelope.to),
-            cc: shown(envelope.cc),
+            to: display(envelope.to),
+            cc: display(envelope.cc),
             reply_to: parent.filter(|_| !envelope.is_forward),
             forward: parent.filter(|_| envelope.is_forward),
             quote: envelope.is_quoting,
@@ -86,9 +86,9 @@ pub async fn save_draft(
     Body(new): Body<api::NewConversationMessage>,
 ) -> Result<Draft, ApiError> {
     let row = reader.find(&id)?;
-    reader.count_change()?;
+    reader.check_rate_limit()?;
     let envelope = reader.draft_envelope(&row, &new)?;
-    let content = content(&reader, new.text, new.attachments, envelope)?;
+    let content = build_content(&reader, new.text, new.attachments, envelope)?;
     reader.act(&row, Action::Draft(content.clone())).await?;
     Ok(draft_view(&reader, &row, content))
 }
@@ -98,25 +98,25 @@ pub async fn start(
     Body(new): Body<api::NewConversation>,
 ) -> Result<Json<api::ConversationMessage>, ApiError> {
     let site = reader.site()?;
-    reader.count_change()?;
+    reader.check_rate_limit()?;
     let (account, queue) = sending_account(&reader, &site, &new.account)?;
     if account.medium() == Medium::Sms && !new.attachments.is_empty() {
         return Err(ApiError::bad_request("an SMS cannot have attachments", "send a link instead"));
     }
-    let (case, named) = (visible_case(&reader, new.case)?, non_blank(new.customer));
-    reader.permit_resources(named.iter().map(|id| ("customer", id.as_str())))?;
+    let (case, requested) = (visible_case(&reader, new.case)?, non_blank(new.customer));
+    reader.permit_resources(requested.iter().map(|id| ("customer", id.as_str())))?;
     let mut customer = None;
-    if let Some(id) = named.as_deref().map(CustomerId::from).or_else(|| case.as_ref()?.content.customer.clone()) {
-        let missing = ApiError::not_found(format!("customer {id} for {account}"));
+    if let Some(id) = requested.as_deref().map(CustomerId::from).or_else(|| case.as_ref()?.content.customer.clone()) {
+        let not_found = ApiError::not_found(format!("customer {id} for {account}"));
         let found = match &case {
-            Some(case) if named.is_none() => reader.customer_of_case(case),
+            Some(case) if requested.is_none() => reader.customer_of_case(case),
             _ => reader.customer(id.as_str()),
         };
-        customer = Some(found.filter(|found| found.is_visible_to(site.client_of_queue(&queue))).ok_or(missing)?);
+        customer = Some(found.filter(|found| found.is_visible_to(site.client_of_queue(&queue))).ok_or(not_found)?);
     }
     let (address, envelope) =
         recipients(&reader, account.medium(), (&new.to, &new.cc), (customer.as_ref(), case.as_ref()))?;
-    let content = content(&reader, new.text, new.attachments, envelope)?;
+    let content = build_content(&reader, new.text, new.attachments, envelope)?;
     if content.is_empty() || new.subject.contains(char::is_control) {
         return Err(ApiError::bad_request(
             "the message is empty, or its subject has control characters",
@@ -130,7 +130,7 @@ pub async fn start(
         subject: new.subject,
         content,
         sender: MessageSender::Agent(author(&reader)),
-        dedup: dedup(&reader, new.id),
+        dedup: dedup_key(&reader, new.id),
         customer: customer.map(|customer| customer.profile.id),
         case: case.map(|case| case.id),
         campaign: None,
@@ -144,7 +144,7 @@ fn sending_account(reader: &Reader, site: &Site, name: &str) -> Result<(AccountI
         .accounts
         .iter()
         .filter(|(id, _)| id.medium().has_outbox())
-        .filter_map(|(id, spec)| Some((id, spec.queues().find(|queue| reader.works_for(site, queue))?)))
+        .filter_map(|(id, spec)| Some((id, spec.queues().find(|queue| reader.serves_queue(site, queue))?)))
         .collect();
     let found = usable.iter().find(|(id, _)| id.as_str() == name);
     let found = found.map(|&(id, queue)| (id.clone(), queue.clone()));
@@ -158,14 +158,14 @@ fn recipients(
     (to, cc): (&str, &[String]),
     linked: (Option<&Customer>, Option<&Case>),
 ) -> Result<(String, MailEnvelope), ApiError> {
-    let mut listed =
-        to.split(|sign: char| sign == ',' && medium == Medium::Email).map(str::trim).filter(|one| !one.is_empty());
+    let mut addresses =
+        to.split(|c: char| c == ',' && medium == Medium::Email).map(str::trim).filter(|address| !address.is_empty());
     let site = reader.site()?;
-    let address = recipient(&site, medium, listed.next().unwrap_or_default(), linked)
+    let address = recipient(&site, medium, addresses.next().unwrap_or_default(), linked)
         .map_err(|what| ApiError::bad_request(what, "give the recipient's address in `to`"))?;
     let mut envelope = MailEnvelope {
-        to: listed.map(parse_email_address).collect::<Result<_, _>>()?,
-        cc: cc.iter().map(|one| parse_email_address(one)).collect::<Result<_, _>>()?,
+        to: addresses.map(parse_email_address).collect::<Result<_, _>>()?,
+        cc: cc.iter().map(|address| parse_email_address(address)).collect::<Result<_, _>>()?,
         ..MailEnvelope::default()
     };
     if envelope != MailEnvelope::default() {
@@ -189,8 +189,8 @@ fn recipient(
             number.map(|number| number.to_string()).ok_or_else(missing)
         }
         (Medium::Email, "") => {
-            let mut all = customer.map(|customer| read::emails(&customer.profile)).unwrap_or_default();
-            all.pop_first().filter(|_| all.is_empty()).ok_or_else(missing)
+            let mut emails = customer.map(|customer| read::emails(&customer.profile)).unwrap_or_default();
+            emails.pop_first().filter(|_| emails.is_empty()).ok_or_else(missing)
         }
         (_, "") => Err(missing()),
         (Medium::Sms, _) => parse_number(&site.numbering, to).map(|number| number.to_string()),
@@ -199,17 +199,17 @@ fn recipient(
     }
 }
 
-pub(crate) fn author(bearer: &Principal) -> String {
-    bearer.agent().map_or_else(|| bearer.name.clone(), |agent| agent.to_string())
+pub(crate) fn author(principal: &Principal) -> String {
+    principal.agent().map_or_else(|| principal.name.clone(), |agent| agent.to_string())
 }
 
 /// Idempotency keys are scoped per author, so that two authors using the same key do not collide.
-fn dedup(bearer: &Principal, id: Option<String>) -> Option<String> {
-    non_blank(id).map(|id| format!("{}\n{id}", author(bearer)))
+fn dedup_key(principal: &Principal, id: Option<String>) -> Option<String> {
+    non_blank(id).map(|id| format!("{}\n{id}", author(principal)))
 }
 
 /// Attachment ownership is checked in `apply`.
-fn content(
+fn build_content(
     reader: &Reader,
     text: String,
     ids: Vec<String>,

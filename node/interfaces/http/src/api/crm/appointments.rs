@@ -56,8 +56,8 @@ pub async fn list(
     let state = query.state.as_deref().map(parse_state).transpose()?;
     let (station, limit) = (non_blank(query.station), page_limit(query.limit).max(1));
     let page = reader.blocking(move |reader| {
-        reader.appointments((after, period.end), limit, |one| {
-            state.is_none_or(|state| state == one.state) && station.as_ref().is_none_or(|name| *name == one.station)
+        reader.appointments((after, period.end), limit, |appointment| {
+            state.is_none_or(|state| state == appointment.state) && station.as_ref().is_none_or(|name| *name == appointment.station)
         })
     });
     page.await.map(Json)
@@ -108,7 +108,7 @@ pub async fn edit(
 
 fn writable_case(reader: &Reader, id: &str) -> Result<Case, ApiError> {
     reader.require_level(3, "booking appointments")?;
-    reader.count_change()?;
+    reader.check_rate_limit()?;
     reader.find(id)
 }
 
@@ -117,9 +117,9 @@ async fn commit(reader: &Reader, case: CaseId, change: AppointmentChange) -> Res
     reader.committed_case(reply, 0).await.map(Json)
 }
 
-fn parse_state(word: &str) -> Result<AppointmentState, ApiError> {
-    AppointmentState::from_name(word).ok_or_else(|| {
-        let what = format!("invalid appointment state \"{word:.40}\"");
+fn parse_state(name: &str) -> Result<AppointmentState, ApiError> {
+    AppointmentState::from_name(name).ok_or_else(|| {
+        let what = format!("invalid appointment state \"{name:.40}\"");
         ApiError::bad_request(what, "use booked, completed, no_show or cancelled")
     })
 }

@@ -14,8 +14,8 @@ use strowger_api::ops::{CaseCountQuery, CaseQuery, VersionQuery};
 use strowger_dialplan::phone;
 use strowger_model::command::CrmChange;
 use strowger_model::crm::case::{
-    CaseChange, CaseEdit, CaseList, CaseOwner, CaseProgress, CaseSearch, CaseState, CaseStepTarget, CountBy, NOBODY,
-    NewCase, PLACE_BYTES, SlaDuration,
+    CaseChange, CaseEdit, CaseList, CaseOwner, CaseProgress, CaseSearch, CaseState, CaseStepTarget, CountBy, UNASSIGNED,
+    NewCase, SORT_KEY_BYTES, SlaDuration,
 };
 use strowger_model::crm::{Case, CaseSpec, HistorySubject};
 use strowger_model::ids::{AgentId, CallId, ClientName, CustomerId, KindName};
@@ -37,14 +37,14 @@ use crate::api::call::cdrs::parse_time;
 use crate::limits;
 
 /// The default period for case counts.
-const COUNTED_DAYS: u64 = 30;
+const DEFAULT_COUNT_DAYS: u64 = 30;
 
 #[derive(Default)]
 struct Filter {
     owners: Option<Vec<Option<CaseOwner>>>,
     kind: Option<KindName>,
     state: Option<CaseState>,
-    is_over: Option<bool>,
+    is_closed: Option<bool>,
     customer: Option<CustomerId>,
     client: Option<ClientName>,
     is_overdue: bool,
@@ -70,24 +70,24 @@ impl Filter {
         }
     }
 
-    fn fits(&self, case: &Case) -> bool {
+    fn matches(&self, case: &Case) -> bool {
         let content = &case.content;
-        let other_owner = self.owners.as_ref();
-        let other_owner = other_owner.is_some_and(|owners| !owners.contains(&content.owner));
-        let is_other = [
-            other_owner,
+        let owner_mismatch = self.owners.as_ref();
+        let owner_mismatch = owner_mismatch.is_some_and(|owners| !owners.contains(&content.owner));
+        let mismatches = [
+            owner_mismatch,
             self.kind.as_ref().is_some_and(|kind| *kind != content.kind),
             self.state.is_some_and(|state| state != content.state),
             self.customer.is_some() && self.customer != content.customer,
             self.client.is_some() && self.client != content.client,
             self.is_overdue && !case.is_overdue(),
         ];
-        !is_other.contains(&true)
+        !mismatches.contains(&true)
     }
 }
 
 /// Parses an owner in site configuration syntax, or a bare agent id.
-fn owner_named(site: &Site, text: &str) -> Result<CaseOwner, String> {
+fn parse_owner(site: &Site, text: &str) -> Result<CaseOwner, String> {
     let agent = AgentId::from(text.trim());
     if site.agents.contains_key(&agent) {
         return Ok(CaseOwner::Agent(agent));
@@ -95,14 +95,14 @@ fn owner_named(site: &Site, text: &str) -> Result<CaseOwner, String> {
     CaseOwner::parse(text).ok_or_else(|| format!("invalid owner \"{text:.40}\": use agent:ID, team:NAME or queue:NAME"))
 }
 
-async fn filter(reader: &Reader, wanted: &CaseQuery) -> Result<Filter, ApiError> {
+async fn parse_filter(reader: &Reader, query: &CaseQuery) -> Result<Filter, ApiError> {
     let site = reader.site()?;
     let mut filter = Filter {
-        external_id: non_blank(wanted.external_id.clone()),
-        is_overdue: wanted.overdue.unwrap_or(false),
-        customer: reader.named_customer(wanted.customer.as_deref()).await?,
-        client: reader.resolve_filter(StatsGrouping::Client, wanted.client.as_deref())?.map(ClientName::from),
-        kind: wanted.kind.as_deref().map(KindName::from),
+        external_id: non_blank(query.external_id.clone()),
+        is_overdue: query.overdue.unwrap_or(false),
+        customer: reader.resolve_customer_filter(query.customer.as_deref()).await?,
+        client: reader.resolve_filter(StatsGrouping::Client, query.client.as_deref())?.map(ClientName::from),
+        kind: query.kind.as_deref().map(KindName::from),
         ..Filter::default()
     };
     if let Some(kind) = &filter.kind
@@ -112,32 +112,32 @@ async fn filter(reader: &Reader, wanted: &CaseQuery) -> Result<Filter, ApiError>
         let known = kinds.keys().map(|name| name.as_str());
         return Err(ApiError::unknown_name("case type", kind.as_str(), known));
     }
-    match wanted.state.as_deref() {
-        None => filter.is_over = Some(false),
+    match query.state.as_deref() {
+        None => filter.is_closed = Some(false),
         Some("all") => {}
-        Some(word) => {
-            filter.state = CaseState::from_name(word);
-            filter.is_over = filter.state.map(|state| state == CaseState::Closed);
+        Some(name) => {
+            filter.state = CaseState::from_name(name);
+            filter.is_closed = filter.state.map(|state| state == CaseState::Closed);
             if filter.state.is_none() {
-                let what = format!("invalid case state \"{word}\"");
+                let what = format!("invalid case state \"{name}\"");
                 return Err(ApiError::bad_request(what, "use open, waiting, closed or all"));
             }
         }
     }
-    filter.owners = match (wanted.mine, wanted.owner.as_deref(), &reader.scope) {
-        (Some(true), _, AccessScope::Agent(own, _)) => {
-            let owners = site.owners_of(own).into_iter().map(Some);
+    filter.owners = match (query.mine, query.owner.as_deref(), &reader.scope) {
+        (Some(true), _, AccessScope::Agent(agent_id, _)) => {
+            let owners = site.owners_of(agent_id).into_iter().map(Some);
             Some(owners.collect())
         }
         (Some(true), ..) => {
             let next = "specify an owner, such as owner=agent:ID";
             return Err(ApiError::bad_request("`mine` requires an agent token", next));
         }
-        (_, Some(NOBODY), _) => Some(vec![None]),
-        (_, Some(word), _) => Some(vec![Some(match owner_named(&site, word) {
+        (_, Some(UNASSIGNED), _) => Some(vec![None]),
+        (_, Some(name), _) => Some(vec![Some(match parse_owner(&site, name) {
             Ok(owner) => owner,
             Err(_) => {
-                let agent = reader.resolve_filter(StatsGrouping::Agent, Some(word))?;
+                let agent = reader.resolve_filter(StatsGrouping::Agent, Some(name))?;
                 CaseOwner::Agent(AgentId::from(agent.unwrap_or_default()))
             }
         })]),
@@ -146,22 +146,22 @@ async fn filter(reader: &Reader, wanted: &CaseQuery) -> Result<Filter, ApiError>
     Ok(filter)
 }
 
-pub async fn list(reader: Reader, Query(wanted): Query<CaseQuery>) -> Result<Json<api::CasePage>, ApiError> {
+pub async fn list(reader: Reader, Query(query): Query<CaseQuery>) -> Result<Json<api::CasePage>, ApiError> {
     let site = reader.site()?;
-    let filter = filter(&reader, &wanted).await?;
-    let after = non_blank(wanted.after).map(|after| {
-        let place = hex::decode(&after).ok();
-        let place = place.filter(|place| place.len() == PLACE_BYTES);
-        place.ok_or_else(|| invalid_body(format!("invalid case list cursor \"{after}\"")))
+    let filter = parse_filter(&reader, &query).await?;
+    let after = non_blank(query.after).map(|after| {
+        let sort_key = hex::decode(&after).ok();
+        let sort_key = sort_key.filter(|sort_key| sort_key.len() == SORT_KEY_BYTES);
+        sort_key.ok_or_else(|| invalid_body(format!("invalid case list cursor \"{after}\"")))
     });
     let search = CaseSearch {
         lists: filter.lists(reader.case_scope()),
-        is_over: filter.is_over,
+        is_closed: filter.is_closed,
         after: after.transpose()?,
-        most: page_limit(wanted.limit),
-        look_at: limits::CASES_READ,
+        limit: page_limit(query.limit),
+        scan_limit: limits::CASE_SCAN_MAX,
     };
-    let page = reader.blocking(move |reader| reader.cases(&site, &search, |case| filter.fits(case)));
+    let page = reader.blocking(move |reader| reader.cases(&site, &search, |case| filter.matches(case)));
     page.await.map(Json)
 }
 
@@ -170,21 +170,21 @@ pub async fn kinds(reader: Reader) -> Result<Json<Vec<api::CaseKind>>, ApiError>
     Ok(Json(view::crm::case_kinds(&site)))
 }
 
-pub async fn count(reader: Reader, Query(counted): Query<CaseCountQuery>) -> Result<Json<api::CaseCounts>, ApiError> {
-    let word = counted.by.as_deref().unwrap_or(CountBy::Kind.as_str());
-    let by = CountBy::from_name(word);
+pub async fn count(reader: Reader, Query(query): Query<CaseCountQuery>) -> Result<Json<api::CaseCounts>, ApiError> {
+    let name = query.by.as_deref().unwrap_or(CountBy::Kind.as_str());
+    let group_by = CountBy::from_name(name);
     // A client must not learn about other clients' agents.
-    let by = by.filter(|by| *by != CountBy::Owner || !reader.scope.is_client_scope());
-    let by = by.ok_or_else(|| {
-        let what = format!("cannot group cases by \"{word}\"");
+    let group_by = group_by.filter(|group_by| *group_by != CountBy::Owner || !reader.scope.is_client_scope());
+    let group_by = group_by.ok_or_else(|| {
+        let what = format!("cannot group cases by \"{name}\"");
         ApiError::invalid_choice(what, &CountBy::ALL.map(CountBy::as_str))
     })?;
     let zone = reader.zone();
-    let to = parse_time(counted.to.as_deref(), &zone)?.unwrap_or_else(|| reader.now().plus(1));
-    let from = parse_time(counted.from.as_deref(), &zone)?;
-    let from = from.unwrap_or_else(|| to.before(COUNTED_DAYS * DAY_MS));
-    let rows = reader.blocking(move |reader| reader.case_counts(by, (from, to))).await??;
-    Ok(Json(api::CaseCounts { by: by.as_str().to_owned(), from_at: from.into(), to_at: to.into(), rows }))
+    let to = parse_time(query.to.as_deref(), &zone)?.unwrap_or_else(|| reader.now().plus(1));
+    let from = parse_time(query.from.as_deref(), &zone)?;
+    let from = from.unwrap_or_else(|| to.before(DEFAULT_COUNT_DAYS * DAY_MS));
+    let rows = reader.blocking(move |reader| reader.case_counts(group_by, (from, to))).await??;
+    Ok(Json(api::CaseCounts { by: group_by.as_str().to_owned(), from_at: from.into(), to_at: to.into(), rows }))
 }
 
 pub async fn show(reader: Reader, Path(id): Path<String>) -> Result<Json<api::Case>, ApiError> {
@@ -194,13 +194,13 @@ pub async fn show(reader: Reader, Path(id): Path<String>) -> Result<Json<api::Ca
 pub async fn history(
     Unscoped(context): Unscoped,
     Path(id): Path<String>,
-    Query(past): Query<VersionQuery>,
-) -> Result<Json<Vec<api::PastVersion>>, ApiError> {
-    let of = HistorySubject::Case(parse_id("case", &id)?);
-    records::history(&context, of, format!("case {id}"), past).await
+    Query(query): Query<VersionQuery>,
+) -> Result<Json<Vec<api::HistoricalVersion>>, ApiError> {
+    let subject = HistorySubject::Case(parse_id("case", &id)?);
+    records::history(&context, subject, format!("case {id}"), query).await
 }
 
-struct Desk {
+struct CaseParser {
     site: Arc<Site>,
     zone: TimeZone,
     now: TimeMs,
@@ -209,8 +209,8 @@ struct Desk {
     agent: Option<AgentId>,
 }
 
-impl Desk {
-    fn of(reader: &Reader) -> Result<Self, ApiError> {
+impl CaseParser {
+    fn new(reader: &Reader) -> Result<Self, ApiError> {
         let site = reader.site()?;
         let zone = TimeZone::get(&site.timezone).unwrap_or(TimeZone::UTC);
         let agent = reader.agent();
@@ -218,14 +218,14 @@ impl Desk {
     }
 
     /// Parses an absolute time, a date (meaning the end of that day), or a duration from now.
-    fn time(&self, text: &str) -> Result<TimeMs, String> {
+    fn parse_time(&self, text: &str) -> Result<TimeMs, String> {
         let text = text.trim();
-        if let Some(term) = SlaDuration::parse(text) {
-            return Ok(self.now.plus(term.as_ms()));
+        if let Some(duration) = SlaDuration::parse(text) {
+            return Ok(self.now.plus(duration.as_ms()));
         }
-        let is_day = text.parse::<jiff::civil::Date>().is_ok() && text.len() == 10;
-        let whole = if is_day { format!("{text} 23:59") } else { text.to_owned() };
-        strowger_analytics::statistics::parse_time(&whole, &self.zone).ok_or_else(|| {
+        let is_date = text.parse::<jiff::civil::Date>().is_ok() && text.len() == 10;
+        let datetime = if is_date { format!("{text} 23:59") } else { text.to_owned() };
+        strowger_analytics::statistics::parse_time(&datetime, &self.zone).ok_or_else(|| {
             format!("invalid time \"{text:.40}\": use a value such as 2026-11-22 09:00, 2026-11-22 or 3 days")
         })
     }
@@ -235,16 +235,16 @@ impl Desk {
         &self,
         kind: &KindName,
         before: &BTreeMap<String, String>,
-        written: BTreeMap<String, Option<String>>,
+        input: BTreeMap<String, Option<String>>,
     ) -> Result<BTreeMap<String, String>, String> {
-        let unknown = CaseSpec::default();
-        let spec = self.site.case_kind(kind).unwrap_or(&unknown);
-        let mut texts = BTreeMap::new();
-        for (name, text) in written {
+        let default_spec = CaseSpec::default();
+        let spec = self.site.case_kind(kind).unwrap_or(&default_spec);
+        let mut values = BTreeMap::new();
+        for (name, text) in input {
             let old = before.get(&name);
             let is_known = spec.fields.iter().any(|field| field.name == name);
             if !is_known && old.is_none() {
-                let known: Vec<&str> = spec.fields.iter().map(|one| one.name.as_str()).collect();
+                let known: Vec<&str> = spec.fields.iter().map(|field| field.name.as_str()).collect();
                 let known = match known.as_slice() {
                     [] => "none".to_owned(),
                     known => known.join(", "),
@@ -253,19 +253,19 @@ impl Desk {
             }
             let text = text.unwrap_or_default();
             let old = old.map_or("", String::as_str);
-            texts.insert(name, self.mask.restore_masked(&text, old));
+            values.insert(name, self.mask.restore_masked(&text, old));
         }
-        let names: Vec<String> = texts.keys().cloned().collect();
-        let mut kept = fields::normalise_fields(&self.site, &spec.fields, before, texts)?;
+        let names: Vec<String> = values.keys().cloned().collect();
+        let mut normalised = fields::normalise_fields(&self.site, &spec.fields, before, values)?;
         for name in names {
-            kept.entry(name).or_default();
+            normalised.entry(name).or_default();
         }
-        Ok(kept)
+        Ok(normalised)
     }
 
-    fn open(&self, reader: &Reader, wish: api::CaseRequest) -> Result<NewCase, String> {
+    fn open(&self, reader: &Reader, request: api::CaseRequest) -> Result<NewCase, String> {
         let site = &self.site;
-        let kind = non_blank(wish.kind).ok_or("missing case type (`kind`), such as complaint")?;
+        let kind = non_blank(request.kind).ok_or("missing case type (`kind`), such as complaint")?;
         let kind = KindName::from(kind);
         if site.case_kind(&kind).is_none() {
             let known = site.case_kinds().into_keys();
@@ -273,25 +273,25 @@ impl Desk {
             let known = known.join(", ");
             return Err(format!("unknown case type {kind}; available: {known}"));
         }
-        let takes_id = self.agent.is_none() && reader.require_level(3, "external IDs").is_ok();
-        let external_id = non_blank(wish.external_id).filter(|_| takes_id);
+        let accepts_external_id = self.agent.is_none() && reader.require_level(3, "external IDs").is_ok();
+        let external_id = non_blank(request.external_id).filter(|_| accepts_external_id);
         let progress = CaseProgress {
-            state: wish.state.as_deref().map(parse_state).transpose()?,
-            step: wish.step,
-            opened_at: self.optional(wish.opened)?,
-            closed_at: self.optional(wish.closed)?,
+            state: request.state.as_deref().map(parse_state).transpose()?,
+            step: request.step,
+            opened_at: self.optional_time(request.opened)?,
+            closed_at: self.optional_time(request.closed)?,
         };
         let progress = (progress != CaseProgress::default()).then(|| Box::new(progress));
         if progress.is_some() && external_id.is_none() {
             return Err("a new case opens now at its first step, unless it has an external ID".to_owned());
         }
-        let none = BTreeMap::new();
-        let mut fields = self.fields(&kind, &none, wish.fields)?;
+        let no_fields = BTreeMap::new();
+        let mut fields = self.fields(&kind, &no_fields, request.fields)?;
         fields.retain(|_, text| !text.is_empty());
-        let customer = non_blank(wish.customer);
+        let customer = non_blank(request.customer);
         let customer = customer.map(|text| reader.resolve_customer(site, &text));
-        let number = non_blank(wish.number).map(|text| phone::parse(&site.numbering, &text));
-        let owner = non_blank(wish.owner).map(|text| owner_named(site, &text));
+        let number = non_blank(request.number).map(|text| phone::parse(&site.numbering, &text));
+        let owner = non_blank(request.owner).map(|text| parse_owner(site, &text));
         // A team lead would not see an unowned case.
         let team = reader
             .scope
@@ -305,91 +305,91 @@ impl Desk {
         Ok(NewCase {
             external_id,
             progress,
-            skip_actions: has_actions && self.agent.is_none() && wish.skip_actions == Some(true),
-            subject: non_blank(wish.subject).unwrap_or_default(),
+            skip_actions: has_actions && self.agent.is_none() && request.skip_actions == Some(true),
+            subject: non_blank(request.subject).unwrap_or_default(),
             customer: customer.transpose()?,
-            client: resolve_client(site, wish.client, None)?,
+            client: resolve_client(site, request.client, None)?,
             number: number.transpose()?,
             owner: owner.transpose()?.or(team),
-            due: self.optional(wish.due)?,
-            call_back: self.call_back(wish.call_back)?,
-            note: wish.note.unwrap_or_default(),
-            call: call_of(wish.call)?,
+            due: self.optional_time(request.due)?,
+            call_back: self.callback_time(request.call_back)?,
+            note: request.note.unwrap_or_default(),
+            call: parse_call(request.call)?,
             agent: self.agent.clone(),
             fields,
             ..NewCase::new(kind)
         })
     }
 
-    fn optional(&self, text: Option<String>) -> Result<Option<TimeMs>, String> {
-        non_blank(text).map(|text| self.time(&text)).transpose()
+    fn optional_time(&self, text: Option<String>) -> Result<Option<TimeMs>, String> {
+        non_blank(text).map(|text| self.parse_time(&text)).transpose()
     }
 
     /// Parses the time of a promised callback, which may be `now`.
-    fn call_back(&self, text: Option<String>) -> Result<Option<TimeMs>, String> {
+    fn callback_time(&self, text: Option<String>) -> Result<Option<TimeMs>, String> {
         match text {
             // The time must still be in the future when the change is committed.
             Some(text) if text.trim() == "now" => Ok(Some(self.now.plus(limits::CALL_BACK_NOW_MS))),
-            text => self.optional(text),
+            text => self.optional_time(text),
         }
     }
 
-    fn edit(&self, reader: &Reader, before: &Case, wish: api::CaseRequest) -> Result<CaseEdit, String> {
+    fn edit(&self, reader: &Reader, before: &Case, request: api::CaseRequest) -> Result<CaseEdit, String> {
         let (site, content) = (&self.site, &before.content);
-        let (of_new, id) = ([&wish.kind, &wish.client, &wish.number], before.id);
-        if of_new.into_iter().any(Option::is_some) {
+        let (immutable, id) = ([&request.kind, &request.client, &request.number], before.id);
+        if immutable.into_iter().any(Option::is_some) {
             return Err("a case's type, client and number cannot be changed".to_owned());
         }
-        let state = wish.state.as_deref().map(parse_state);
-        let step = wish.step.map(|title| match title.trim() {
+        let state = request.state.as_deref().map(parse_state);
+        let step = request.step.map(|title| match title.trim() {
             "" => CaseStepTarget::Next,
             title => CaseStepTarget::Named(title.to_owned()),
         });
-        let customer = non_blank(wish.customer);
+        let customer = non_blank(request.customer);
         let customer = customer.map(|text| reader.resolve_customer(site, &text));
-        let owner = non_blank(wish.owner).map(|text| owner_named(site, &text));
-        let call_back = match wish.call_back {
+        let owner = non_blank(request.owner).map(|text| parse_owner(site, &text));
+        let call_back = match request.call_back {
             // An empty value clears the callback: it was made or cancelled.
             Some(text) if text.trim().is_empty() => Some(TimeMs(0)),
-            text => self.call_back(text)?,
+            text => self.callback_time(text)?,
         };
-        let subject = wish.subject;
+        let subject = request.subject;
         Ok(CaseEdit {
             case: id,
-            expected: wish.version,
+            expected: request.version,
             state: state.transpose()?,
             step,
             owner: owner.transpose()?,
             subject: subject.map(|text| self.mask.restore_masked(text.trim(), &content.subject)),
-            fields: self.fields(&content.kind, &content.fields, wish.fields)?,
+            fields: self.fields(&content.kind, &content.fields, request.fields)?,
             customer: customer.transpose()?,
-            due: self.optional(wish.due)?,
+            due: self.optional_time(request.due)?,
             call_back,
-            note: wish.note.unwrap_or_default(),
-            call: call_of(wish.call)?,
+            note: request.note.unwrap_or_default(),
+            call: parse_call(request.call)?,
         })
     }
 }
 
-fn parse_state(word: &str) -> Result<CaseState, &'static str> {
-    CaseState::from_name(&word.trim().to_lowercase()).ok_or("invalid case state: use open, waiting or closed")
+fn parse_state(name: &str) -> Result<CaseState, &'static str> {
+    CaseState::from_name(&name.trim().to_lowercase()).ok_or("invalid case state: use open, waiting or closed")
 }
 
-fn call_of(text: Option<String>) -> Result<Option<CallId>, String> {
+fn parse_call(text: Option<String>) -> Result<Option<CallId>, String> {
     let call = non_blank(text).map(|text| text.parse::<CallId>());
     call.transpose().map_err(|error| error.to_string())
 }
 
 /// Rejects references to a customer or call outside the token's scope, since the case would expose their details.
-fn permit(reader: &Reader, wish: &api::CaseRequest) -> Result<(), ApiError> {
-    let call = call_of(wish.call.clone()).map_err(invalid_body)?;
+fn permit(reader: &Reader, request: &api::CaseRequest) -> Result<(), ApiError> {
+    let call = parse_call(request.call.clone()).map_err(invalid_body)?;
     if let Some(call) = call {
         reader.permit_call_write(call)?;
     }
-    if let Some(client) = non_blank(wish.client.clone()) {
+    if let Some(client) = non_blank(request.client.clone()) {
         reader.permit_client(&client.into(), call)?;
     }
-    let Some(customer) = non_blank(wish.customer.clone()) else {
+    let Some(customer) = non_blank(request.customer.clone()) else {
         return Ok(());
     };
     if reader.can_refer_to(&customer) {
@@ -401,56 +401,56 @@ fn permit(reader: &Reader, wish: &api::CaseRequest) -> Result<(), ApiError> {
 /// Builds the change for a request. `before` is the case being edited, or `None` to open a new one.
 pub(crate) async fn build_change(
     reader: &Reader,
-    mut wish: api::CaseRequest,
+    mut request: api::CaseRequest,
     before: Option<Case>,
 ) -> Result<CaseChange, ApiError> {
-    permit(reader, &wish)?;
-    let note = wish.note.take().map(|note| notes::sanitise(&note));
-    wish.note = note.transpose()?;
-    let desk = Desk::of(reader)?;
-    let owner = wish.owner.as_ref().and_then(|text| owner_named(&desk.site, text.trim()).ok());
+    permit(reader, &request)?;
+    let note = request.note.take().map(|note| notes::sanitise(&note));
+    request.note = note.transpose()?;
+    let parser = CaseParser::new(reader)?;
+    let owner = request.owner.as_ref().and_then(|text| parse_owner(&parser.site, text.trim()).ok());
     let current = before.as_ref().and_then(|case| case.content.owner.as_ref());
     if let Some(owner) = owner.filter(|owner| Some(owner) != current) {
         reader.permit_owner(&owner)?;
     }
     let change = reader.blocking(move |reader| match &before {
-        Some(before) => desk.edit(reader, before, wish).map(CaseChange::Edit),
-        None => desk.open(reader, wish).map(CaseChange::Open),
+        Some(before) => parser.edit(reader, before, request).map(CaseChange::Edit),
+        None => parser.open(reader, request).map(CaseChange::Open),
     });
     change.await?.map_err(invalid_body)
 }
 
 /// The number of notes the case will have once the request is applied.
-fn notes_with(before: Option<&Case>, wish: &api::CaseRequest) -> usize {
-    let is_written = wish.note.as_ref().is_some_and(|note| !note.trim().is_empty());
-    before.map_or(0, |before| before.notes.len()) + usize::from(is_written)
+fn expected_note_count(before: Option<&Case>, request: &api::CaseRequest) -> usize {
+    let adds_note = request.note.as_ref().is_some_and(|note| !note.trim().is_empty());
+    before.map_or(0, |before| before.notes.len()) + usize::from(adds_note)
 }
 
-pub async fn create(reader: Reader, Body(mut wish): Body<api::CaseRequest>) -> Result<Json<api::Case>, ApiError> {
-    if wish.client.is_none() && wish.call.is_none() {
+pub async fn create(reader: Reader, Body(mut request): Body<api::CaseRequest>) -> Result<Json<api::Case>, ApiError> {
+    if request.client.is_none() && request.call.is_none() {
         // A case from a conversation belongs to its client, like one from a call.
-        let mut held = reader.inbox_customers();
-        held.retain(|(customer, _)| wish.customer.as_deref() == Some(customer.as_str()));
-        held.dedup();
-        if let [(_, Some(client))] = held.as_slice() {
-            wish.client = Some(client.to_string());
+        let mut inbox_customers = reader.inbox_customers();
+        inbox_customers.retain(|(customer, _)| request.customer.as_deref() == Some(customer.as_str()));
+        inbox_customers.dedup();
+        if let [(_, Some(client))] = inbox_customers.as_slice() {
+            request.client = Some(client.to_string());
         }
     }
-    reader.count_change()?;
-    let (command, notes) = (wish.command.clone(), notes_with(None, &wish));
-    let change = build_change(&reader, wish, None).await?;
+    reader.check_rate_limit()?;
+    let (command, notes) = (request.command.clone(), expected_note_count(None, &request));
+    let change = build_change(&reader, request, None).await?;
     reader.write_case(command, change, notes).await.map(Json)
 }
 
 pub async fn patch(
     reader: Reader,
     Path(id): Path<String>,
-    Body(wish): Body<api::CaseRequest>,
+    Body(request): Body<api::CaseRequest>,
 ) -> Result<Json<api::Case>, ApiError> {
-    reader.count_change()?;
+    reader.check_rate_limit()?;
     let before = reader.find(&id)?;
-    let (command, notes) = (wish.command.clone(), notes_with(Some(&before), &wish));
-    let change = build_change(&reader, wish, Some(before)).await?;
+    let (command, notes) = (request.command.clone(), expected_note_count(Some(&before), &request));
+    let change = build_change(&reader, request, Some(before)).await?;
     reader.write_case(command, change, notes).await.map(Json)
 }
 
@@ -461,10 +461,10 @@ pub async fn remove(reader: Reader, Path(id): Path<String>) -> Result<Json<serde
 }
 
 /// Builds the case change submitted with a call's wrap-up.
-pub(crate) async fn wrap_up_change(reader: &Reader, wish: api::CaseRequest) -> Result<CaseChange, ApiError> {
-    let before = match non_blank(wish.case.clone()) {
+pub(crate) async fn wrap_up_change(reader: &Reader, request: api::CaseRequest) -> Result<CaseChange, ApiError> {
+    let before = match non_blank(request.case.clone()) {
         Some(id) => Some(reader.find(&id)?),
         None => None,
     };
-    build_change(reader, wish, before).await
+    build_change(reader, request, before).await
 }

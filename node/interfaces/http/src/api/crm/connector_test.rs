@@ -14,43 +14,43 @@ use strowger_service::reader::Unscoped;
 
 pub async fn test(
     Unscoped(context): Unscoped,
-    Query(wanted): Query<ScreenPopQuery>,
+    Query(query): Query<ScreenPopQuery>,
 ) -> Result<Json<api::ScreenPopTest>, ApiError> {
     let (tenant, site) = tenant_and_site(&context).map_err(|_| ApiError::not_found("site"))?;
-    let (name, spec) = meant(&site, wanted.crm.as_deref())?;
-    let Some(number) = numbering::e164(&site.numbering, &wanted.number) else {
+    let (name, spec) = select_crm(&site, query.crm.as_deref())?;
+    let Some(number) = numbering::e164(&site.numbering, &query.number) else {
         let example = numbering::example(&site.numbering);
         let next = format!("use national or international format, such as {example}");
         return Err(ApiError::bad_request("invalid phone number", &next));
     };
-    let Some(look_up) = &spec.card else {
+    let Some(lookup) = &spec.customer_lookup else {
         let what = format!("{name} has no caller lookup");
         let next = "set `card` in its [[crm]] to the name of a lookup";
         return Err(ApiError::bad_request(what, next));
     };
     let number = number.to_string();
-    let asked = match context.gauges.lookups() {
-        Some(look_ups) => look_ups.test(&tenant, look_up.as_str(), &number).await,
+    let result = match context.facade.lookups() {
+        Some(lookups) => lookups.test(&tenant, lookup.as_str(), &number).await,
         None => None,
     };
-    let asked = asked.ok_or_else(|| ApiError::not_found(format!("lookup {look_up}")))?;
+    let result = result.ok_or_else(|| ApiError::not_found(format!("lookup {lookup}")))?;
     let mut test = api::ScreenPopTest {
         crm: name.to_string(),
         number,
-        outcome: asked.outcome,
-        why: asked.why,
-        took_ms: asked.took_ms,
-        answer: asked.fields,
+        outcome: result.outcome,
+        reason: result.error,
+        took_ms: result.took_ms,
+        answer: result.fields,
         ..api::ScreenPopTest::default()
     };
     if test.outcome == "found" {
-        show_mapped(&site, (name, spec), &mut test);
+        add_mapped_customer(&site, (name, spec), &mut test);
     }
     Ok(Json(test))
 }
 
 /// The named CRM or, without a name, the only one or the default.
-fn meant<'s>(site: &'s Site, name: Option<&str>) -> Result<(&'s CrmName, &'s CrmSpec), ApiError> {
+fn select_crm<'s>(site: &'s Site, name: Option<&str>) -> Result<(&'s CrmName, &'s CrmSpec), ApiError> {
     let known = site.crms.keys().map(CrmName::as_str);
     if let Some(name) = name {
         let found = site.crms.get_key_value(&CrmName::from(name));
@@ -71,10 +71,10 @@ fn meant<'s>(site: &'s Site, name: Option<&str>) -> Result<(&'s CrmName, &'s Crm
 }
 
 /// Adds the customer that the lookup response would map to.
-fn show_mapped(site: &Site, crm: (&CrmName, &CrmSpec), test: &mut api::ScreenPopTest) {
+fn add_mapped_customer(site: &Site, crm: (&CrmName, &CrmSpec), test: &mut api::ScreenPopTest) {
     match map_customer(site, crm, &test.answer) {
         Ok(mapped) => {
-            let profile = mapped.card.profile;
+            let profile = mapped.contact.profile;
             test.id = Some(profile.id.as_str().into());
             test.name = Some(profile.name);
             test.tier = profile.tier;
@@ -83,11 +83,11 @@ fn show_mapped(site: &Site, crm: (&CrmName, &CrmSpec), test: &mut api::ScreenPop
             test.client = profile.client.map(|client| client.to_string());
             test.numbers = profile.numbers.iter().map(ToString::to_string).collect();
             test.fields = profile.fields;
-            test.doubts = mapped.doubts;
+            test.warnings = mapped.warnings;
         }
-        Err(why) => {
+        Err(reason) => {
             test.outcome = "unusable".to_owned();
-            test.why = Some(why);
+            test.reason = Some(reason);
         }
     }
 }

@@ -12,7 +12,7 @@ use strowger_api as api;
 use strowger_formats::table::CellFormat;
 use strowger_model::call::Disposition;
 use strowger_model::crm::facts::CONTACT;
-use strowger_model::crm::{Channel, Direction, Interaction, PastContact, keys};
+use strowger_model::crm::{Channel, Direction, Interaction, HistoricalContact, keys};
 use strowger_model::encoding::decode_row;
 use strowger_model::ids::{AgentId, CustomerId, InteractionId, TenantId};
 use strowger_model::limits as core_limits;
@@ -28,7 +28,7 @@ use strowger_service::reader::Reader;
 use super::batch_import::{self, BatchPosition, Row, Upload};
 
 /// Characters of an invalid value quoted in an error.
-const TOLD: usize = 40;
+const QUOTED_CHARS: usize = 40;
 
 /// Valid dispositions of a historical contact. The first is the default.
 const DISPOSITIONS: [Disposition; 4] =
@@ -46,7 +46,7 @@ pub(crate) async fn list(
         return Err(ApiError::bad_request(what, "use /v1/customers/ID"));
     }
     let unknown = || ApiError::bad_request("`after` is not a contact id", "use an id from the previous page");
-    let after = after.map(|id| key_of(&tenant, &id).ok_or_else(unknown));
+    let after = after.map(|id| storage_key(&tenant, &id).ok_or_else(unknown));
     let after = after.transpose()?;
     let zone = reader.zone();
     let page = reader.blocking(move |reader| {
@@ -85,19 +85,19 @@ fn as_record(contact: Interaction, zone: &TimeZone) -> api::Record {
 }
 
 /// The storage key for a contact id from the list.
-fn key_of(tenant: &TenantId, id: &str) -> Option<Vec<u8>> {
+fn storage_key(tenant: &TenantId, id: &str) -> Option<Vec<u8>> {
     let (at, rest) = id.strip_prefix('t')?.split_once('-')?;
-    let (own, customer) = rest.split_once('-')?;
-    let (at, own) = (at.parse().ok()?, u64::from_str_radix(own, 16).ok()?);
+    let (interaction, customer) = rest.split_once('-')?;
+    let (at, interaction) = (at.parse().ok()?, u64::from_str_radix(interaction, 16).ok()?);
     let customer = CustomerId::from(customer);
-    Some(keys::interaction(tenant, &customer, TimeMs(at), InteractionId(own)))
+    Some(keys::interaction(tenant, &customer, TimeMs(at), InteractionId(interaction)))
 }
 
 /// Prepares a batch of historical contacts.
 pub(crate) fn prepare(context: &NodeContext, upload: api::RecordUpload) -> Result<Upload, ApiError> {
     let (tenant, site) = tenant_and_site(context)?;
     let (lines, now) = (upload.rows, context.now());
-    let portion = BatchPosition {
+    let position = BatchPosition {
         import: upload.import,
         offset: upload.offset,
         restart: upload.restart,
@@ -107,52 +107,52 @@ pub(crate) fn prepare(context: &NodeContext, upload: api::RecordUpload) -> Resul
         columns: BTreeSet::new(),
         overwrites: false,
     };
-    let read = move |rows: &dyn RowsRead| -> batch_import::Rows {
+    let validate = move |rows: &dyn RowsRead| -> batch_import::Rows {
         let mut seen = BTreeSet::new();
-        let each = lines.into_iter().map(|line| {
-            let number = line.line;
-            let key = key_of(&site.tenant, line.id.trim());
-            let listed = key.and_then(|key| rows.get(Table::Interaction, &key));
-            let listed = listed.and_then(|row| decode_row::<Interaction>(&row));
-            if listed.as_ref().is_some_and(|listed| listed.call.is_some()) {
+        let validated = lines.into_iter().map(|line| {
+            let line_number = line.line;
+            let key = storage_key(&site.tenant, line.id.trim());
+            let existing = key.and_then(|key| rows.get(Table::Interaction, &key));
+            let existing = existing.and_then(|row| decode_row::<Interaction>(&row));
+            if existing.as_ref().is_some_and(|existing| existing.call.is_some()) {
                 // An import never modifies a call's contact.
-                return (number, Ok(Row::Same(None)));
+                return (line_number, Ok(Row::Unchanged(None)));
             }
-            let row = contact(rows, &site, now, line).and_then(|mut contact| {
-                contact.id = listed.map_or(contact.id, |listed| listed.id);
+            let row = parse_contact(rows, &site, now, line).and_then(|mut contact| {
+                contact.id = existing.map_or(contact.id, |existing| existing.id);
                 // Both rows would be compared with the same stored contact, and both would be stored.
                 if !seen.insert((contact.customer.clone(), contact.id)) {
                     return Err("duplicate id".to_owned());
                 }
-                compared(rows, contact)
+                diff_contact(rows, contact)
             });
-            (number, row)
+            (line_number, row)
         });
-        each.collect()
+        validated.collect()
     };
-    Ok(Upload { tenant, portion, read: Box::new(read) })
+    Ok(Upload { tenant, position, validate: Box::new(validate) })
 }
 
 /// Parses a contact from a row. Errors start with the column name.
-fn contact(rows: &dyn RowsRead, site: &Site, now: TimeMs, line: api::RecordLine) -> Result<Interaction, String> {
+fn parse_contact(rows: &dyn RowsRead, site: &Site, now: TimeMs, line: api::RecordLine) -> Result<Interaction, String> {
     let id = Some(line.id.trim()).filter(|id| !id.is_empty());
     let id = id.ok_or("missing id")?;
     let customer = non_blank(line.customer).ok_or("missing customer")?;
     let customer = resolve_customer(rows, site, &customer)?;
     let mut cells = Cells(line.fields);
     let date = cells.take("date").ok_or("missing date")?;
-    let at = moment(site, &date);
-    let at = at.ok_or_else(|| wrong("date", &date, "a time such as 2026-11-22 09:00"))?;
+    let at = parse_date_time(site, &date);
+    let at = at.ok_or_else(|| invalid_cell("date", &date, "a time such as 2026-11-22 09:00"))?;
     if at > now {
-        return Err(wrong("date", &date, "in the past"));
+        return Err(invalid_cell("date", &date, "in the past"));
     }
     let seconds = cells.take("seconds").map(|text| {
         let seconds = text.parse::<u32>();
-        seconds.map_err(|_| wrong("seconds", &text, "an integer such as 90"))
+        seconds.map_err(|_| invalid_cell("seconds", &text, "an integer such as 90"))
     });
     let directions = [Direction::In, Direction::Out];
     let contact = Interaction {
-        id: PastContact::id(id),
+        id: HistoricalContact::id(id),
         tenant: site.tenant.clone(),
         customer,
         at,
@@ -168,35 +168,35 @@ fn contact(rows: &dyn RowsRead, site: &Site, now: TimeMs, line: api::RecordLine)
         outcome: cells.take("outcome"),
         note: cells.take("note").unwrap_or_default().replace('\r', ""),
         offer: None,
-        guides: String::new(),
-        message: None,
+        script_paths: String::new(),
+        voicemail: None,
         campaign: None,
     };
     match cells.0.keys().next() {
-        Some(name) => Err(format!("unknown contact field {name:.TOLD$}")),
+        Some(name) => Err(format!("unknown contact field {name:.QUOTED_CHARS$}")),
         None => Ok(contact),
     }
 }
 
 /// Compares a contact with any previously imported version, and returns the row to import.
-fn compared(rows: &dyn RowsRead, contact: Interaction) -> Result<Row, String> {
+fn diff_contact(rows: &dyn RowsRead, contact: Interaction) -> Result<Row, String> {
     let (tenant, customer) = (&contact.tenant, &contact.customer);
     let key = keys::interaction(tenant, customer, contact.at, contact.id);
     let stored = rows.get(Table::Interaction, &key);
     let stored = stored.and_then(|row| decode_row::<Interaction>(&row));
     if stored.as_ref() == Some(&contact) {
-        return Ok(Row::Same(None));
+        return Ok(Row::Unchanged(None));
     }
     // The file may correct the time, which is part of the key.
-    let known = stored.or_else(|| {
+    let existing = stored.or_else(|| {
         let timeline = keys::timeline(tenant, customer);
-        let page = rows.scan(Table::Interaction, &timeline, None, core_limits::FACTS);
+        let page = rows.scan(Table::Interaction, &timeline, None, core_limits::FACTS_PER_KIND);
         let mut all = page.iter().filter_map(|(_, row)| decode_row::<Interaction>(row));
-        all.find(|known| known.id == contact.id)
+        all.find(|existing| existing.id == contact.id)
     });
-    let past = PastContact { moved_from: known.map(|known| known.at).filter(|at| *at != contact.at), contact };
-    past.check()?;
-    Ok(Row::Contact(Box::new(past)))
+    let historical = HistoricalContact { moved_from: existing.map(|existing| existing.at).filter(|at| *at != contact.at), contact };
+    historical.check()?;
+    Ok(Row::Contact(Box::new(historical)))
 }
 
 /// The unconsumed cells of a row, by column name.
@@ -214,22 +214,22 @@ impl Cells {
         &mut self,
         column: &str,
         values: [T; N],
-        word: fn(T) -> &'static str,
+        name_of: fn(T) -> &'static str,
     ) -> Result<T, String> {
         let text = self.take(column).unwrap_or_default();
-        let is_meant = |value: &T| text.is_empty() || word(*value).eq_ignore_ascii_case(&text);
-        let wanted = || format!("one of {}", values.map(word).join(", "));
-        let found = values.into_iter().find(is_meant);
-        found.ok_or_else(|| wrong(column, &text, &wanted()))
+        let is_match = |value: &T| text.is_empty() || name_of(*value).eq_ignore_ascii_case(&text);
+        let expected = || format!("one of {}", values.map(name_of).join(", "));
+        let found = values.into_iter().find(is_match);
+        found.ok_or_else(|| invalid_cell(column, &text, &expected()))
     }
 }
 
-fn wrong(column: &str, text: &str, wanted: &str) -> String {
-    format!("{column}: \"{text:.TOLD$}\" is not {wanted}")
+fn invalid_cell(column: &str, text: &str, expected: &str) -> String {
+    format!("{column}: \"{text:.QUOTED_CHARS$}\" is not {expected}")
 }
 
 /// Parses a date in a common local format, with an optional time in the site's time zone, or an RFC 3339 timestamp.
-fn moment(site: &Site, text: &str) -> Option<TimeMs> {
+fn parse_date_time(site: &Site, text: &str) -> Option<TimeMs> {
     let zone = TimeZone::get(&site.timezone).unwrap_or(TimeZone::UTC);
     if let Some(at) = strowger_analytics::statistics::parse_time(text, &zone) {
         return Some(at);
@@ -242,9 +242,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn times_are_read_as_spreadsheets_save_them() {
+    fn parses_spreadsheet_date_formats() {
         let site = Site { timezone: "Europe/Berlin".to_owned(), ..Site::default() };
-        for (text, wanted) in [
+        for (text, expected) in [
             ("2025-11-22 09:05", Some("2025-11-22T08:05:00")),
             ("22.11.2025 9:05", Some("2025-11-22T08:05:00")),
             ("2025/11/22 9:05:07", Some("2025-11-22T08:05:07")),
@@ -254,8 +254,8 @@ mod tests {
             ("22.11.2025 25:00", None),
             ("yesterday", None),
         ] {
-            let wanted = wanted.map(|time| format!("{time}.000Z"));
-            assert_eq!(moment(&site, text).map(TimeMs::rfc3339), wanted, "{text}");
+            let expected = expected.map(|time| format!("{time}.000Z"));
+            assert_eq!(parse_date_time(&site, text).map(TimeMs::rfc3339), expected, "{text}");
         }
     }
 }

@@ -31,11 +31,11 @@ pub async fn list(
     let (tenant, site) = tenant_and_site(&context)?;
     let [number, name, segment, after] =
         [query.number, query.name, query.segment, query.after].map(|text| text.filter(|text| !text.is_empty()));
-    let is_loose = query.loose == Some(true) && query.phone.is_none() && query.email.is_none() && segment.is_none();
-    let id = number.as_deref().or(name.as_deref()).filter(|_| is_loose);
+    let is_fuzzy = query.fuzzy == Some(true) && query.phone.is_none() && query.email.is_none() && segment.is_none();
+    let id = number.as_deref().or(name.as_deref()).filter(|_| is_fuzzy);
     let id = id.map(CustomerId::from);
     let number = match number.map(|text| parse_number(&site.numbering, &text)) {
-        Some(Err(_)) if is_loose => None,
+        Some(Err(_)) if is_fuzzy => None,
         number => number.transpose().map_err(invalid_body)?,
     };
     let phone = query.phone.map(|text| parse_phone(&site, &text));
@@ -47,15 +47,15 @@ pub async fn list(
         after: after.map(CustomerId::from),
         limit: page_limit(query.limit),
     };
-    check(&context, &site, &filter)?;
+    check_filter(&context, &site, &filter)?;
     let analytics = Arc::clone(&context.analytics);
     let found = read_blocking(&context, move |rows| match id {
         Some(id) => fuzzy_search(rows, &tenant, id, &filter),
         None => filter.find(rows, &SearchIndex::new(&analytics), &tenant),
     });
     let (found, mask) = (found.await?, Principal::current()?.mask);
-    let shown = found.iter().map(view::crm::customer);
-    Ok(Json(shown.map(|one| mask.redact_customer(one)).collect()))
+    let customers = found.iter().map(view::crm::customer);
+    Ok(Json(customers.map(|customer| mask.redact_customer(customer)).collect()))
 }
 
 fn parse_phone(site: &Site, text: &str) -> Result<E164, ApiError> {
@@ -66,9 +66,9 @@ fn parse_phone(site: &Site, text: &str) -> Result<E164, ApiError> {
         }
         _ => text.trim().to_owned(),
     };
-    parse_number(&site.numbering, &text).map_err(|why| {
+    parse_number(&site.numbering, &text).map_err(|reason| {
         let next = "use a full number in national or international format";
-        ApiError::bad_request(format!("invalid `phone`: {why}"), next)
+        ApiError::bad_request(format!("invalid `phone`: {reason}"), next)
     })
 }
 
@@ -81,7 +81,7 @@ fn parse_email(text: &str) -> Result<String, ApiError> {
 }
 
 /// Rejects an unknown segment, and filters on masked values, which repeated guesses would reveal.
-fn check(context: &NodeContext, site: &Site, filter: &CustomerFilter) -> Result<(), ApiError> {
+fn check_filter(context: &NodeContext, site: &Site, filter: &CustomerFilter) -> Result<(), ApiError> {
     let principal = Principal::current()?;
     if !filter.numbers.is_empty() {
         context.permit_number_search()?;
@@ -90,13 +90,13 @@ fn check(context: &NodeContext, site: &Site, filter: &CustomerFilter) -> Result<
         context.permit_name_search()?;
     }
     if filter.email.is_some() && !principal.mask.shows_numbers() {
-        let why = "has no access to unmasked addresses and cannot search by e-mail address";
-        return Err(context.forbid(&principal, why));
+        let reason = "has no access to unmasked addresses and cannot search by e-mail address";
+        return Err(context.forbid(&principal, reason));
     }
     if let Some(name) = &filter.segment
         && site.segment(name).is_none()
     {
-        let known = site.standing.segments.iter().map(|one| one.name.as_str());
+        let known = site.segmentation.segments.iter().map(|segment| segment.name.as_str());
         return Err(ApiError::unknown_name("segment", name, known));
     }
     Ok(())
@@ -110,7 +110,7 @@ fn fuzzy_search(rows: &dyn RowsRead, tenant: &TenantId, id: CustomerId, filter: 
         found.extend(by_words(rows, tenant, name, filter.limit));
     }
     let mut seen = BTreeSet::new();
-    found.retain(|one| seen.insert(one.profile.id.clone()));
+    found.retain(|customer| seen.insert(customer.profile.id.clone()));
     found.truncate(filter.limit);
     found
 }

@@ -35,44 +35,44 @@ use super::batch_import::{self, BatchPosition, Row, Upload};
 use super::merge;
 use crate::limits;
 
-pub async fn card(
+pub async fn show(
     reader: Reader,
     Path(id): Path<String>,
     Query(page): Query<PageQuery>,
-) -> Result<Json<api::CustomerCard>, ApiError> {
+) -> Result<Json<api::CustomerDetails>, ApiError> {
     let limit = page_limit(page.limit);
     let after = match page.after.as_deref().filter(|after| !after.is_empty()) {
         None => None,
         Some(cursor) => Some(
             hex::decode(cursor)
                 .ok()
-                .filter(|place| place.len() == 16)
+                .filter(|key| key.len() == 16)
                 .ok_or_else(|| invalid_body(format!("invalid timeline cursor \"{cursor}\"")))?,
         ),
     };
-    let missing = ApiError::not_found(format!("customer {id}"));
-    let card = reader.blocking(move |reader| reader.customer_card(&id, after, limit));
-    card.await?.map(Json).ok_or(missing)
+    let not_found = ApiError::not_found(format!("customer {id}"));
+    let details = reader.blocking(move |reader| reader.customer_details(&id, after, limit));
+    details.await?.map(Json).ok_or(not_found)
 }
 
 /// Restores masked values in a profile from a principal who saw the old one masked: a value sent back in its masked
 /// form stays unchanged.
-fn restored(mask: &Mask, old: &Profile, mut written: CustomerInput) -> CustomerInput {
-    written.name = mask.restore_masked(&written.name, &old.name);
-    fields::restore_masked(mask, &old.fields, &mut written.fields);
+fn unmask_profile(mask: &Mask, old: &Profile, mut input: CustomerInput) -> CustomerInput {
+    input.name = mask.restore_masked(&input.name, &old.name);
+    fields::restore_masked(mask, &old.fields, &mut input.fields);
     let numbers = old.numbers.iter().map(ToString::to_string);
-    put_back(mask, numbers.collect(), &mut written.numbers);
+    unmask_list(mask, numbers.collect(), &mut input.numbers);
     // Tags may be masked too, since an order number looks like a phone number.
-    put_back(mask, old.tags.iter().cloned().collect(), &mut written.tags);
-    written
+    unmask_list(mask, old.tags.iter().cloned().collect(), &mut input.tags);
+    input
 }
 
 /// Restores the original of each list item that was sent back in its masked form.
-fn put_back(mask: &Mask, mut before: Vec<String>, written: &mut [String]) {
-    for text in written {
-        let is_meant = |one: &String| mask.redact_text(one) == text.as_str();
-        if let Some(place) = before.iter().position(is_meant) {
-            *text = before.remove(place);
+fn unmask_list(mask: &Mask, mut before: Vec<String>, input: &mut [String]) {
+    for text in input {
+        let is_original = |original: &String| mask.redact_text(original) == text.as_str();
+        if let Some(index) = before.iter().position(is_original) {
+            *text = before.remove(index);
         }
     }
 }
@@ -85,10 +85,10 @@ async fn write(
     expected: Option<u64>,
 ) -> Result<Json<api::Customer>, ApiError> {
     let (tenant, _) = tenant_and_site(context)?;
-    let flagged = (tenant.clone(), profile.clone());
+    let dnc_input = (tenant.clone(), profile.clone());
     let reply = propose(context, id, CrmChange::Put { profile, expected }).await?;
-    let unlisted = read_blocking(context, move |rows| do_not_call::unlisted_numbers(rows, &flagged.0, &flagged.1));
-    for change in do_not_call::global_list_changes(&unlisted.await?, do_not_call::FLAGGED) {
+    let new_dnc_numbers = read_blocking(context, move |rows| do_not_call::unlisted_numbers(rows, &dnc_input.0, &dnc_input.1));
+    for change in do_not_call::global_list_changes(&new_dnc_numbers.await?, do_not_call::FLAGGED) {
         propose(context, None, change).await?;
     }
     let Reply::Customer { id, version } = reply else {
@@ -108,8 +108,8 @@ async fn write(
     Ok(Json(mask.redact_customer(view::crm::customer(&found))))
 }
 
-fn written(body: api::CustomerProfile) -> (Option<String>, Option<u64>, CustomerInput) {
-    let written = CustomerInput {
+fn split_body(body: api::CustomerProfile) -> (Option<String>, Option<u64>, CustomerInput) {
+    let input = CustomerInput {
         name: body.name,
         tier: body.tier,
         tags: body.tags,
@@ -118,7 +118,7 @@ fn written(body: api::CustomerProfile) -> (Option<String>, Option<u64>, Customer
         owner: body.owner,
         client: body.client,
     };
-    (body.command, body.version, written)
+    (body.command, body.version, input)
 }
 
 pub async fn create(
@@ -126,8 +126,8 @@ pub async fn create(
     Body(body): Body<api::CustomerProfile>,
 ) -> Result<Json<api::Customer>, ApiError> {
     let site = context.site()?;
-    let (command, _, written) = written(body);
-    let profile = normalise_profile(&site, CustomerId::from(""), written, None).map_err(invalid_body)?;
+    let (command, _, input) = split_body(body);
+    let profile = normalise_profile(&site, CustomerId::from(""), input, None).map_err(invalid_body)?;
     write(&context, command, profile, Some(0)).await
 }
 
@@ -137,15 +137,15 @@ pub async fn put(
     Body(body): Body<api::CustomerProfile>,
 ) -> Result<Json<api::Customer>, ApiError> {
     let (tenant, site) = tenant_and_site(&context)?;
-    let (command, version, mut written) = written(body);
+    let (command, version, mut input) = split_body(body);
     let (id, mask) = (CustomerId::from(id), Principal::current()?.mask);
     let customer = id.clone();
     let old = read_blocking(&context, move |rows| read_customer(rows, &tenant, &customer)).await?;
     let old = old.map(|old| old.profile);
     if let Some(old) = old.as_ref().filter(|_| !mask.shows_numbers()) {
-        written = restored(&mask, old, written);
+        input = unmask_profile(&mask, old, input);
     }
-    let profile = normalise_profile(&site, id, written, old.as_ref()).map_err(invalid_body)?;
+    let profile = normalise_profile(&site, id, input, old.as_ref()).map_err(invalid_body)?;
     write(&context, command, profile, version).await
 }
 
@@ -163,7 +163,7 @@ pub async fn patch(
     let old = found.profile;
     let fields = fields::patched(&old.fields, body.fields);
     let numbers = || old.numbers.iter().map(ToString::to_string).collect();
-    let written = CustomerInput {
+    let input = CustomerInput {
         name: body.name.unwrap_or_else(|| old.name.clone()),
         tier: body.tier.or_else(|| old.tier.clone()),
         tags: body.tags.unwrap_or_else(|| old.tags.iter().cloned().collect()),
@@ -172,8 +172,8 @@ pub async fn patch(
         owner: body.owner.or_else(|| old.owner.as_ref().map(ToString::to_string)),
         client: body.client.or_else(|| old.client.as_ref().map(ToString::to_string)),
     };
-    let written = restored(&Principal::current()?.mask, &old, written);
-    let profile = normalise_profile(&site, old.id.clone(), written, Some(&old)).map_err(invalid_body)?;
+    let input = unmask_profile(&Principal::current()?.mask, &old, input);
+    let profile = normalise_profile(&site, old.id.clone(), input, Some(&old)).map_err(invalid_body)?;
     // Without a version check, a concurrent change since this read would be silently overwritten.
     let expected = Some(body.version.unwrap_or(found.version));
     write(&context, body.command, profile, expected).await
@@ -202,7 +202,7 @@ pub(crate) fn prepare(context: &NodeContext, upload: api::CustomerUpload) -> Res
     let (rows, mask) = (upload.rows, Principal::current()?.mask);
     let columns: BTreeSet<String> = upload.columns.into_iter().collect();
     let overwrites = upload.overwrite;
-    let portion = BatchPosition {
+    let position = BatchPosition {
         import: upload.import,
         offset: upload.offset,
         restart: upload.restart,
@@ -212,50 +212,50 @@ pub(crate) fn prepare(context: &NodeContext, upload: api::CustomerUpload) -> Res
         columns: columns.clone(),
         overwrites,
     };
-    let read = move |stored: &dyn RowsRead| -> batch_import::Rows {
+    let validate = move |stored: &dyn RowsRead| -> batch_import::Rows {
         let file = FileColumns { names: &columns, overwrites };
-        let all_merged = keys::customers(&site.tenant);
-        let has_merged = !stored.scan(Table::Merged, &all_merged, None, 1).is_empty();
+        let merged_prefix = keys::customers(&site.tenant);
+        let has_merged = !stored.scan(Table::Merged, &merged_prefix, None, 1).is_empty();
         // A later row with the same id wins, even if it matches what is currently stored.
         let mut changed: BTreeSet<CustomerId> = BTreeSet::new();
-        let mut profile_of = |row| -> Result<Row, String> {
-            let (id, mut written) = input_from_line(row)?;
-            let is_needed = !mask.shows_numbers() || !file.names.is_empty();
-            let known = is_needed.then(|| read_customer(stored, &site.tenant, &id));
-            let known = known.flatten();
+        let mut validate_row = |row| -> Result<Row, String> {
+            let (id, mut input) = input_from_line(row)?;
+            let needs_existing = !mask.shows_numbers() || !file.names.is_empty();
+            let existing = needs_existing.then(|| read_customer(stored, &site.tenant, &id));
+            let existing = existing.flatten();
             // Values that are masked for the uploader stay unchanged.
-            if let Some(old) = known.as_ref().filter(|_| !mask.shows_numbers()) {
-                written = restored(&mask, &old.profile, written);
+            if let Some(old) = existing.as_ref().filter(|_| !mask.shows_numbers()) {
+                input = unmask_profile(&mask, &old.profile, input);
             }
-            let row = normalise_profile(&site, id, written, None)?;
+            let row = normalise_profile(&site, id, input, None)?;
             if has_merged && let Some(merged) = read_merged(stored, &site.tenant, &row.id) {
                 return Ok(Row::Merged(row, merged.into));
             }
-            let is_same = !file.names.is_empty() && says_nothing(file, known.as_ref(), &row)?;
-            if is_same && !forbids_calls(&row.fields) && !changed.contains(&row.id) {
-                return Ok(Row::Same(None));
+            let is_redundant = !file.names.is_empty() && is_unchanged(file, existing.as_ref(), &row)?;
+            if is_redundant && !forbids_calls(&row.fields) && !changed.contains(&row.id) {
+                return Ok(Row::Unchanged(None));
             }
             changed.insert(row.id.clone());
             Ok(Row::Customer(row))
         };
-        let rows = rows.into_iter().map(|row| (row.line, profile_of(row)));
+        let rows = rows.into_iter().map(|row| (row.line, validate_row(row)));
         rows.collect()
     };
-    Ok(Upload { tenant, portion, read: Box::new(read) })
+    Ok(Upload { tenant, position, validate: Box::new(validate) })
 }
 
 /// True if the row would leave the customer unchanged.
 ///
 /// # Errors
 /// Fails if it would create a customer with neither name nor number, or the merged profile is invalid.
-fn says_nothing(file: FileColumns<'_>, known: Option<&Customer>, row: &Profile) -> Result<bool, String> {
-    if known.is_none() && row.name.is_empty() && row.numbers.is_empty() {
+fn is_unchanged(file: FileColumns<'_>, existing: Option<&Customer>, row: &Profile) -> Result<bool, String> {
+    if existing.is_none() && row.name.is_empty() && row.numbers.is_empty() {
         let what = "a new customer needs a name or a number; assign columns with --map";
         return Err(what.to_owned());
     }
-    let (whole, hashes) = file.merge_customer(known, row.clone());
-    whole.check()?;
-    Ok(known.is_some_and(|known| known.profile == whole && known.copied == hashes))
+    let (merged, hashes) = file.merge_customer(existing, row.clone());
+    merged.check()?;
+    Ok(existing.is_some_and(|existing| existing.profile == merged && existing.source_hashes == hashes))
 }
 
 pub async fn imports(Unscoped(context): Unscoped) -> Result<Json<Vec<api::CustomerImport>>, ApiError> {

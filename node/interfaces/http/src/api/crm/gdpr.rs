@@ -27,7 +27,7 @@ use strowger_model::crm::sharing::{SharedAddresses, shared_addresses};
 use strowger_model::crm::{DataSubject, EraseRequest, ErasureRow, keys};
 use strowger_model::encoding::decode_row;
 use strowger_model::ids::{ClientName, CustomerId, ErasureId, TenantId};
-use strowger_model::limits::{ERASURE_MARKS, ERASURES};
+use strowger_model::limits::{ERASURE_TOMBSTONES, ERASURES};
 use strowger_model::number::E164;
 use strowger_model::ports::{RowsRead, Table};
 use strowger_model::scan::scan_all;
@@ -45,28 +45,28 @@ use strowger_service::{NodeContext, view};
 use strowger_state::tables::acd::CALLBACK;
 use strowger_state::tables::conversations::CONVERSATION;
 use strowger_state::tables::crm::CASE;
-use strowger_state::tables::pbx::MESSAGE;
+use strowger_state::tables::pbx::VOICEMAIL;
 use tokio::sync::OwnedSemaphorePermit;
 
 use crate::limits;
 
-const HELD_ADDRESS_HINT: &str =
+const CUSTOMER_ADDRESS_HINT: &str =
     "specify the customer instead, or add \"unlinked\" (--unlinked) for the rows that are linked to no customer";
 
 /// Resolves the data subject of a request. An erasure is scoped only from feature level 3.
-async fn find(context: &NodeContext, whom: PersonQuery, is_scoped: bool) -> Result<Subject, ApiError> {
+async fn find_subject(context: &NodeContext, query: PersonQuery, is_scoped: bool) -> Result<Subject, ApiError> {
     let (tenant, site) = tenant_and_site(context)?;
-    let (customer, number) = (non_blank(whom.customer), non_blank(whom.number));
+    let (customer, number) = (non_blank(query.customer), non_blank(query.number));
     let has_conversations = !context.state.read().accounts.is_empty();
-    let is_unlinked = whom.unlinked == Some(true);
+    let is_unlinked = query.unlinked == Some(true);
     let mut person = match (customer, number) {
         (None, Some(address)) if is_unlinked => {
             if !is_scoped {
                 context.require_level(3, "an erasure of unlinked rows")?;
             }
-            unlinked(&site, &address, whom.client.as_deref())?
+            unlinked_subject(&site, &address, query.client.as_deref())?
         }
-        _ if is_unlinked || whom.client.is_some() => {
+        _ if is_unlinked || query.client.is_some() => {
             return Err(ApiError::bad_request(
                 "\"unlinked\" requires a number or address, and \"client\" requires \"unlinked\"".to_owned(),
                 "specify \"number\" with \"unlinked\", or only a customer",
@@ -74,10 +74,10 @@ async fn find(context: &NodeContext, whom: PersonQuery, is_scoped: bool) -> Resu
         }
         (Some(id), None) => {
             set_audit_target(&id);
-            let (of, customer) = (tenant.clone(), CustomerId::from(id.as_str()));
+            let (tenant_id, customer) = (tenant.clone(), CustomerId::from(id.as_str()));
             let site = Arc::clone(&site);
             let found = read_blocking(context, move |rows| {
-                let found = read_customer(rows, &of, &canonical_id(rows, &of, customer))?;
+                let found = read_customer(rows, &tenant_id, &canonical_id(rows, &tenant_id, customer))?;
                 if !is_scoped {
                     return Some(DataSubject::from_customer(rows, &found));
                 }
@@ -90,17 +90,17 @@ async fn find(context: &NodeContext, whom: PersonQuery, is_scoped: bool) -> Resu
             let found = found.await?;
             found.ok_or_else(|| ApiError::not_found(format!("customer {id}")))?
         }
-        (None, Some(address)) if address.contains('@') => by_email(context, address).await?,
+        (None, Some(address)) if address.contains('@') => subject_by_email(context, address).await?,
         (None, Some(text)) => {
             let number = external_number(&site, &text)?;
-            let of = tenant.clone();
+            let tenant_id = tenant.clone();
             let owner = read_blocking(context, move |rows| {
-                let owners = customers_by_number(rows, &of, number);
+                let owners = customers_by_number(rows, &tenant_id, number);
                 owners.first().map(|owner| owner.profile.id.clone())
             });
             if let Some(id) = owner.await? {
                 let what = format!("{number} belongs to customer {id}");
-                return Err(ApiError::bad_request(what, HELD_ADDRESS_HINT));
+                return Err(ApiError::bad_request(what, CUSTOMER_ADDRESS_HINT));
             }
             DataSubject::from_number(number)
         }
@@ -112,7 +112,7 @@ async fn find(context: &NodeContext, whom: PersonQuery, is_scoped: bool) -> Resu
     if is_scoped {
         person.scope.get_or_insert_default();
     }
-    Ok(Subject { tenant, site, person, hears_all: Principal::current()?.role == Role::Admin })
+    Ok(Subject { tenant, site, person, can_access_all_voicemail: Principal::current()?.role == Role::Admin })
 }
 
 fn external_number(site: &Site, text: &str) -> Result<E164, ApiError> {
@@ -126,7 +126,7 @@ fn external_number(site: &Site, text: &str) -> Result<E164, ApiError> {
     Ok(number)
 }
 
-fn unlinked(site: &Site, address: &str, client: Option<&str>) -> Result<DataSubject, ApiError> {
+fn unlinked_subject(site: &Site, address: &str, client: Option<&str>) -> Result<DataSubject, ApiError> {
     let client = client.map(ClientName::from);
     if let Some(name) = &client
         && !site.clients.contains_key(name)
@@ -141,7 +141,7 @@ fn unlinked(site: &Site, address: &str, client: Option<&str>) -> Result<DataSubj
 }
 
 /// The address stays out of the audit log, where an erasure would not find it.
-async fn by_email(context: &NodeContext, address: String) -> Result<DataSubject, ApiError> {
+async fn subject_by_email(context: &NodeContext, address: String) -> Result<DataSubject, ApiError> {
     let tenant = context.level_2_site("a request by e-mail address")?.tenant.clone();
     if !is_email(&address.to_lowercase()) {
         return Err(invalid_body(format!("invalid e-mail address \"{address}\"")));
@@ -150,34 +150,34 @@ async fn by_email(context: &NodeContext, address: String) -> Result<DataSubject,
     match read_blocking(context, move |rows| {
         customers_at(rows, &tenant, &address)
             .into_iter()
-            .find(|one| own_emails(&one.profile).contains(&address.to_lowercase()))
+            .find(|customer| own_emails(&customer.profile).contains(&address.to_lowercase()))
     })
     .await?
     {
         Some(owner) => Err(ApiError::bad_request(
             format!("the address belongs to customer {}", owner.profile.id),
-            HELD_ADDRESS_HINT,
+            CUSTOMER_ADDRESS_HINT,
         )),
         None => Ok(person),
     }
 }
 
-pub async fn export_data(Unscoped(context): Unscoped, Query(whom): Query<PersonQuery>) -> Result<Response, ApiError> {
-    let bearer = Principal::current()?;
-    if !bearer.mask.shows_numbers() {
+pub async fn export_data(Unscoped(context): Unscoped, Query(query): Query<PersonQuery>) -> Result<Response, ApiError> {
+    let principal = Principal::current()?;
+    if !principal.mask.shows_numbers() {
         // A masked export would be useless.
-        return Err(context.forbid(&bearer, "has no access to unmasked numbers"));
+        return Err(context.forbid(&principal, "has no access to unmasked numbers"));
     }
-    let subject = find(&context, whom, true).await?;
-    let place = scan_permit(&context)?;
+    let subject = find_subject(&context, query, true).await?;
+    let permit = scan_permit(&context)?;
     audit_request(&context).await?;
-    let (pieces, producer) = strowger_background::gdpr::export::spawn_export(context, subject, place);
+    let (chunks, producer) = strowger_background::gdpr::export::spawn_export(context, subject, permit);
     let headers = [(header::CONTENT_TYPE, "application/zip"), (header::CACHE_CONTROL, "no-store")];
-    Ok((headers, crate::api::availability::streamed(pieces, producer)).into_response())
+    Ok((headers, crate::api::availability::streamed(chunks, producer)).into_response())
 }
 
 fn scan_permit(context: &NodeContext) -> Result<OwnedSemaphorePermit, OperatorError> {
-    Arc::clone(&context.person_files).try_acquire_owned().map_err(|_| {
+    Arc::clone(&context.personal_data_exports).try_acquire_owned().map_err(|_| {
         let what = "too many personal data exports are running on this node";
         OperatorError::new(code::BUSY, what, "wait for them to finish, or try another node")
     })
@@ -185,23 +185,23 @@ fn scan_permit(context: &NodeContext) -> Result<OwnedSemaphorePermit, OperatorEr
 
 pub async fn preview(
     Unscoped(context): Unscoped,
-    Query(whom): Query<PersonQuery>,
+    Query(query): Query<PersonQuery>,
 ) -> Result<Json<api::ErasurePreview>, ApiError> {
     let is_scoped = context.has_level(3);
-    let subject = Arc::new(find(&context, whom, is_scoped).await?);
+    let subject = Arc::new(find_subject(&context, query, is_scoped).await?);
     let permit = scan_permit(&context)?;
     let open = open_items(&context, Arc::clone(&subject)).await?;
     let analytics = Arc::clone(&context.analytics);
     read_blocking(&context, move |rows| {
         let rows = &subject.rows(rows, &analytics);
-        let preview = subject.traces().preview(rows);
+        let preview = subject.scanner().preview(rows);
         let actions = manual_actions(&subject, Some(rows));
         drop(permit);
         Json(api::ErasurePreview {
             tables: view::crm::erased_tables(&preview.erased),
             retained: preview.retained,
             open,
-            elsewhere: actions.into_iter().map(|(_, text)| text).collect(),
+            manual_locations: actions.into_iter().map(|(_, text)| text).collect(),
         })
     })
     .await
@@ -214,8 +214,8 @@ pub(super) async fn delete_conversations(context: &NodeContext, id: CustomerId) 
     let linked = read_blocking(context, move |rows| {
         let mut person = DataSubject::scoped(rows, &read_customer(rows, &tenant, &id)?, SharedAddresses::new());
         (person.numbers, person.emails) = (Vec::new(), Vec::new());
-        let subject = Subject { tenant, site, person, hears_all: false };
-        Some(conversations_of(&subject.rows(rows, &analytics), &subject.traces()))
+        let subject = Subject { tenant, site, person, can_access_all_voicemail: false };
+        Some(conversations_of(&subject.rows(rows, &analytics), &subject.scanner()))
     });
     for row in linked.await?.unwrap_or_default() {
         let change = Box::new(ConversationChange::Act { id: row.id, agent: None, action: ConversationAction::Delete });
@@ -226,14 +226,14 @@ pub(super) async fn delete_conversations(context: &NodeContext, id: CustomerId) 
 
 /// Describes the person's open items.
 async fn open_items(context: &NodeContext, subject: Arc<Subject>) -> Result<Vec<String>, ApiError> {
-    let shared = context.state.clone();
+    let shared_state = context.state.clone();
     read_blocking(context, move |rows| {
-        let (cases, traces, state) = (open_cases(rows, &subject), subject.traces(), shared.read());
+        let (cases, scanner, state) = (open_cases(rows, &subject), subject.scanner(), shared_state.read());
         let calls =
             state.calls.values().filter(|call| call.tenant == subject.tenant && subject.person.is_in_call(call));
-        let callbacks = state.callbacks.values().filter(|row| traces.owns(rows, &CALLBACK, row));
-        let unheard = state.messages.values().filter(|row| row.heard_at.is_none() && traces.owns(rows, &MESSAGE, row));
-        let conversations = state.conversations.values().filter(|row| traces.owns(rows, &CONVERSATION, row));
+        let callbacks = state.callbacks.values().filter(|row| scanner.owns(rows, &CALLBACK, row));
+        let unheard = state.messages.values().filter(|row| row.played_at.is_none() && scanner.owns(rows, &VOICEMAIL, row));
+        let conversations = state.conversations.values().filter(|row| scanner.owns(rows, &CONVERSATION, row));
         calls
             .map(|call| format!("{} is in progress", call.id))
             .chain(callbacks.map(|row| format!("{} has a pending callback", row.queue)))
@@ -247,15 +247,15 @@ async fn open_items(context: &NodeContext, subject: Arc<Subject>) -> Result<Vec<
 
 /// Describes the person's open cases, up to a limit.
 fn open_cases(rows: &dyn RowsRead, subject: &Subject) -> Vec<String> {
-    let (list, traces) = (subject.person.customer.clone(), subject.traces());
+    let (list, scanner) = (subject.person.customer.clone(), subject.scanner());
     let search = CaseSearch {
         lists: vec![list.map_or(CaseList::All, CaseList::Customer)],
-        is_over: Some(false),
-        most: limits::DESK_CASES,
-        look_at: limits::CASES_READ,
+        is_closed: Some(false),
+        limit: limits::DESK_CASES,
+        scan_limit: limits::CASE_SCAN_MAX,
         ..CaseSearch::default()
     };
-    let found = find_cases(rows, &subject.tenant, &search, |case| traces.owns(rows, &CASE, case));
+    let found = find_cases(rows, &subject.tenant, &search, |case| scanner.owns(rows, &CASE, case));
     let cases = found.cases.iter();
     let cases = cases.map(|case| format!("{} ({}) is open", case.id, case.content.kind));
     cases.collect()
@@ -263,44 +263,44 @@ fn open_cases(rows: &dyn RowsRead, subject: &Subject) -> Vec<String> {
 
 pub async fn erase(
     Unscoped(context): Unscoped,
-    Body(wish): Body<api::ErasureRequest>,
+    Body(request): Body<api::ErasureRequest>,
 ) -> Result<Json<api::Erasure>, ApiError> {
     // On a retry, the person may already have been erased.
     if let Some(Reply::Erasure { id }) = idempotency::committed_reply() {
         let (Json(receipts), id) = (list(Unscoped(context)).await?, id.to_string());
-        let receipt = receipts.into_iter().find(|one| one.id == id);
+        let receipt = receipts.into_iter().find(|erasure| erasure.id == id);
         return receipt.map(Json).ok_or_else(|| ApiError::not_found(format!("erasure {id}")));
     }
-    let whom =
-        PersonQuery { customer: wish.customer, number: wish.number, unlinked: wish.unlinked, client: wish.client };
+    let query =
+        PersonQuery { customer: request.customer, number: request.number, unlinked: request.unlinked, client: request.client };
     let is_scoped = context.has_level(3);
-    let subject = Arc::new(find(&context, whom, is_scoped).await?);
+    let subject = Arc::new(find_subject(&context, query, is_scoped).await?);
     // The audit log records the erasure, but not its subject.
     set_audit_target("");
     let open = open_items(&context, Arc::clone(&subject)).await?;
-    if !wish.sure && !open.is_empty() {
+    if !request.force && !open.is_empty() {
         let what = format!("this person has open items: {}", open.join("; "));
         let next = "resolve them first, or repeat the request with \"sure\" (--yes)";
-        return Err(ApiError::new(code::ERASURE_OPEN, what, next));
+        return Err(ApiError::new(code::ERASURE_BLOCKED, what, next));
     }
-    let (mut actions, elsewhere): (Vec<_>, Vec<_>) = manual_actions(&subject, None).into_iter().unzip();
+    let (mut actions, manual_locations): (Vec<_>, Vec<_>) = manual_actions(&subject, None).into_iter().unzip();
     actions.dedup();
-    let id = begin(&context, &subject, if is_scoped { actions } else { Vec::new() }).await?;
-    wait_applied(&context, |centre| centre.erasures.contains_key(&id)).await;
-    let centre = context.state.read();
-    let row = centre.erasures.get(&id);
+    let id = start_erasure(&context, &subject, if is_scoped { actions } else { Vec::new() }).await?;
+    wait_applied(&context, |state| state.erasures.contains_key(&id)).await;
+    let state = context.state.read();
+    let row = state.erasures.get(&id);
     let row = row.ok_or_else(|| ApiError::not_found(format!("erasure {id}")))?;
-    Ok(Json(api::Erasure { elsewhere, ..view::crm::erasure(&centre, row) }))
+    Ok(Json(api::Erasure { manual_locations, ..view::crm::erasure(&state, row) }))
 }
 
 /// Proposes the erasure of a person.
-async fn begin(context: &NodeContext, subject: &Subject, actions: Vec<ManualAction>) -> Result<ErasureId, ApiError> {
+async fn start_erasure(context: &NodeContext, subject: &Subject, actions: Vec<ManualAction>) -> Result<ErasureId, ApiError> {
     let (tenant, person) = (&subject.tenant, &subject.person);
-    let known = context.vault.tombstone_key(&*context.cluster.rows(), tenant);
-    let (key, sealed) = match known {
+    let existing_key = context.vault.tombstone_key(&*context.cluster.rows(), tenant);
+    let (key, sealed) = match existing_key {
         Some(key) => (key, Vec::new()),
         None => {
-            let key = TombstoneKey::draw();
+            let key = TombstoneKey::generate();
             let sealed = context.vault.seal_tombstone_key(tenant, &key);
             (key, sealed)
         }
@@ -311,12 +311,12 @@ async fn begin(context: &NodeContext, subject: &Subject, actions: Vec<ManualActi
     let numbers = numbers.map(|number| key.hash_number(*number));
     let ids = person.ids().map(|id| key.hash_customer(id));
     let scope = person.scope.clone().unwrap_or_default();
-    let mut claimed = Vec::new();
+    let mut unlinked_tombstones = Vec::new();
     for (address, clients) in &scope.shared {
-        claimed.extend(clients.iter().map(|client| key.hash_unlinked(address, Some(client))));
-        claimed.extend(scope.is_unlinked.then(|| key.hash_unlinked(address, person.client())));
+        unlinked_tombstones.extend(clients.iter().map(|client| key.hash_unlinked(address, Some(client))));
+        unlinked_tombstones.extend(scope.is_unlinked.then(|| key.hash_unlinked(address, person.client())));
     }
-    let wish = EraseRequest {
+    let request = EraseRequest {
         customer: person.customer.clone(),
         number: match person.customer {
             Some(_) => None,
@@ -325,14 +325,14 @@ async fn begin(context: &NodeContext, subject: &Subject, actions: Vec<ManualActi
         email: person
             .emails
             .first()
-            .or_else(|| person.claimed().find(|address| address.contains('@')))
+            .or_else(|| person.attributable_addresses().find(|address| address.contains('@')))
             .filter(|_| person.customer.is_none())
             .cloned(),
-        marks: ids
+        tombstones: ids
             .chain(numbers)
             .chain(person.emails.iter().map(|address| key.hash_email(address)))
-            .chain(claimed)
-            .take(ERASURE_MARKS)
+            .chain(unlinked_tombstones)
+            .take(ERASURE_TOMBSTONES)
             .collect(),
         key: sealed,
         shared: scope.shared,
@@ -341,7 +341,7 @@ async fn begin(context: &NodeContext, subject: &Subject, actions: Vec<ManualActi
         manual_actions: actions,
         original: None,
     };
-    let command = Command::crm(tenant.clone(), CrmChange::Erase(wish));
+    let command = Command::crm(tenant.clone(), CrmChange::Erase(request));
     match context.commit(&command).await? {
         Reply::Erasure { id } => Ok(id),
         other => Err(unexpected_reply(&other)),
@@ -349,7 +349,7 @@ async fn begin(context: &NodeContext, subject: &Subject, actions: Vec<ManualActi
 }
 
 /// The newest erasures that all nodes have confirmed, with room for the parts of reapplied ones.
-fn confirmed(rows: &dyn RowsRead, tenant: &TenantId) -> Vec<ErasureRow> {
+fn confirmed_erasures(rows: &dyn RowsRead, tenant: &TenantId) -> Vec<ErasureRow> {
     let mut newest = VecDeque::new();
     for (_, row) in scan_all(rows, Table::Erased, keys::completed_erasures(tenant), None) {
         newest.push_front(row);
@@ -360,18 +360,18 @@ fn confirmed(rows: &dyn RowsRead, tenant: &TenantId) -> Vec<ErasureRow> {
 
 pub async fn list(Unscoped(context): Unscoped) -> Result<Json<Vec<api::Erasure>>, ApiError> {
     let (tenant, _) = tenant_and_site(&context)?;
-    let shared = context.state.clone();
+    let shared_state = context.state.clone();
     let listing = read_blocking(&context, move |rows| {
-        let open: Vec<ErasureRow> = {
-            let centre = shared.read();
-            let open = centre.erasures.values().filter(|row| row.tenant == tenant);
-            open.rev().cloned().collect()
+        let pending: Vec<ErasureRow> = {
+            let state = shared_state.read();
+            let pending = state.erasures.values().filter(|row| row.tenant == tenant);
+            pending.rev().cloned().collect()
         };
-        let all = view::crm::receipts(open.into_iter().chain(confirmed(rows, &tenant)));
-        let (open, done): (Vec<_>, Vec<_>) = all.into_iter().partition(|row| row.confirmed_at.is_none());
-        let all = open.into_iter().chain(done.into_iter().take(limits::PAGE_DEFAULT));
+        let all = view::crm::receipts(pending.into_iter().chain(confirmed_erasures(rows, &tenant)));
+        let (pending, done): (Vec<_>, Vec<_>) = all.into_iter().partition(|row| row.confirmed_at.is_none());
+        let all = pending.into_iter().chain(done.into_iter().take(limits::PAGE_DEFAULT));
         // Lock per row: there may be a thousand, and holding the state lock blocks call processing.
-        all.map(|row| view::crm::erasure(&shared.read(), &row)).collect()
+        all.map(|row| view::crm::erasure(&shared_state.read(), &row)).collect()
     });
     Ok(Json(listing.await?))
 }

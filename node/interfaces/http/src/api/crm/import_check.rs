@@ -23,12 +23,12 @@ pub async fn check(reader: Reader, Body(rows): Body<api::ImportCheck>) -> Result
     let site = reader.site()?;
     let mut rejects = Vec::new();
     if let Some(upload) = rows.customers {
-        let all = Unscoped::from_reader(&reader)?;
-        rejects.extend(batch_import::check(&all, customers::prepare(&all, upload)?).await?);
+        let unscoped = Unscoped::from_reader(&reader)?;
+        rejects.extend(batch_import::check(&unscoped, customers::prepare(&unscoped, upload)?).await?);
     }
     if let Some(upload) = rows.records {
-        let all = Unscoped::from_reader(&reader)?;
-        rejects.extend(batch_import::check(&all, records::prepare(&all, &rows.target, upload)?).await?);
+        let unscoped = Unscoped::from_reader(&reader)?;
+        rejects.extend(batch_import::check(&unscoped, records::prepare(&unscoped, &rows.target, upload)?).await?);
     }
     let reject = |line, reason: Option<String>| Some(CustomerReject { line, reason: reason? });
     for (index, number) in (0..).zip(&rows.numbers) {

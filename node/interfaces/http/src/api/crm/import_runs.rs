@@ -51,11 +51,11 @@ pub async fn undo_run(Unscoped(context): Unscoped, Path(id): Path<String>) -> Re
     show_run(Unscoped(context), Path(id.to_string())).await
 }
 
-pub async fn spared_rows(
+pub async fn skipped_rows(
     Unscoped(context): Unscoped,
     Path(id): Path<String>,
     Query(page): Query<ImportRunQuery>,
-) -> Result<Json<Vec<api::SparedRow>>, ApiError> {
+) -> Result<Json<Vec<api::SkippedRow>>, ApiError> {
     let ((tenant, _), run) = (tenant_and_site(&context)?, find(&context, id).await?);
     // Of the entries that the undo has processed, only the skipped ones remain.
     let unprocessed = run.undo.map_or(run.entries, |undo| undo.remaining);
@@ -64,7 +64,7 @@ pub async fn spared_rows(
     let found = read_blocking(&context, move |rows| {
         let prefix = keys::journal(&tenant, run.id);
         let entries = rows.scan(Table::CustomerImport, &prefix, after.as_deref(), page_limit(page.limit));
-        entries.iter().filter_map(|(key, row)| spared(key, &decode_row(row)?)).collect()
+        entries.iter().filter_map(|(key, row)| skipped_row(key, &decode_row(row)?)).collect()
     });
     Ok(Json(found.await?))
 }
@@ -73,8 +73,8 @@ async fn find(context: &NodeContext, id: String) -> Result<ImportRun, ApiError> 
     let (tenant, _) = tenant_and_site(context)?;
     let what = format!("no undo journal for import \"{id}\"");
     let found = read_blocking(context, move |rows| {
-        let own = id.parse().ok().and_then(|id| ImportRun::read(rows, &tenant, id));
-        own.or_else(|| runs(rows, &tenant, None).filter(|run| run.import == id).last())
+        let by_id = id.parse().ok().and_then(|id| ImportRun::read(rows, &tenant, id));
+        by_id.or_else(|| runs(rows, &tenant, None).filter(|run| run.import == id).last())
     });
     found.await?.ok_or_else(|| {
         let next = format!(
@@ -105,32 +105,32 @@ fn view(run: &ImportRun) -> api::ImportRun {
         import: run.import.clone(),
         by: run.by.clone(),
         state: state.to_owned(),
-        began_at: run.began_at.into(),
-        expires_at: run.began_at.plus(IMPORT_UNDO_MS).into(),
+        began_at: run.started_at.into(),
+        expires_at: run.started_at.plus(IMPORT_UNDO_MS).into(),
         created: run.changed.created,
         updated: run.changed.updated,
         dnc_added: run.changed.dnc,
         removed: undo.reverted.created,
         restored: undo.reverted.updated,
         dnc_removed: undo.reverted.dnc,
-        spared: undo.spared,
+        skipped: undo.skipped,
         remaining: undo.remaining,
     }
 }
 
-fn spared(key: &[u8], entry: &JournalEntry) -> Option<api::SparedRow> {
+fn skipped_row(key: &[u8], entry: &JournalEntry) -> Option<api::SkippedRow> {
     let (kind, id, number) = match &entry.change {
         ImportedChange::Customer(id, _) => ("customer", Some(id.to_string()), None),
         ImportedChange::Record(kind, id, ..) => (kind.as_str(), Some(id.to_string()), None),
         ImportedChange::Contact(contact) => ("contact", Some(contact.id.to_string()), None),
         ImportedChange::Dnc(number, _) => ("dnc", None, Some(number.to_string())),
     };
-    Some(api::SparedRow {
+    Some(api::SkippedRow {
         cursor: u64::from_be_bytes(*key.last_chunk()?),
         kind: kind.to_owned(),
         id,
         customer: entry.change.customer().map(Into::into),
         number,
-        reason: entry.spared?.as_str().to_owned(),
+        reason: entry.skip_reason?.as_str().to_owned(),
     })
 }

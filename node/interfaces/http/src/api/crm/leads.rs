@@ -10,7 +10,7 @@ use strowger_api as api;
 use strowger_api::ops::ProductQuery;
 use strowger_model::command::CrmChange;
 use strowger_model::crm::case::CaseOwner;
-use strowger_model::crm::lead::{self, ASKED, LeadInput, NEXT, OWNER};
+use strowger_model::crm::lead::{self, INPUT_FIELDS, LeadInput, NEXT, OWNER};
 use strowger_model::ids::{CallId, RecordId, TenantId};
 use strowger_model::limits::DAY_MS;
 use strowger_model::site::Site;
@@ -27,24 +27,24 @@ use crate::api::commands::parse_call_id;
 use crate::limits;
 
 /// An integer up to this is a number of days from now, not a year.
-const DAYS_MOST: u64 = 999;
+const MAX_RELATIVE_DAYS: u64 = 999;
 
 pub async fn products(
     reader: Reader,
-    Query(wanted): Query<ProductQuery>,
+    Query(query): Query<ProductQuery>,
 ) -> Result<Json<Vec<api::DeskProduct>>, ApiError> {
-    let (talk, site) = (reader.writable_call(parse_call_id(wanted.call)?)?, reader.site()?);
-    let words = wanted.q.unwrap_or_default();
-    let most = wanted.limit.unwrap_or(limits::PRODUCTS_FOUND_MAX);
-    let most = most.min(limits::PRODUCTS_FOUND_MAX);
-    let found = reader.blocking(move |reader| reader.products(&site, &talk, &words, most));
+    let (call, site) = (reader.writable_call(parse_call_id(query.call)?)?, reader.site()?);
+    let terms = query.q.unwrap_or_default();
+    let limit = query.limit.unwrap_or(limits::PRODUCT_RESULTS_MAX);
+    let limit = limit.min(limits::PRODUCT_RESULTS_MAX);
+    let found = reader.blocking(move |reader| reader.products(&site, &call, &terms, limit));
     found.await.map(Json)
 }
 
 /// Resolves a number of days from now to a date; other text is returned unchanged.
-fn day(text: &str, (now, zone): (TimeMs, &TimeZone)) -> String {
+fn resolve_date(text: &str, (now, zone): (TimeMs, &TimeZone)) -> String {
     let days = text.trim().parse::<u64>().ok();
-    let days = days.filter(|days| *days <= DAYS_MOST);
+    let days = days.filter(|days| *days <= MAX_RELATIVE_DAYS);
     days.map_or_else(
         || text.to_owned(),
         |days| strowger_analytics::statistics::format_time(now.plus(days * DAY_MS), zone, "%Y-%m-%d"),
@@ -52,21 +52,21 @@ fn day(text: &str, (now, zone): (TimeMs, &TimeZone)) -> String {
 }
 
 /// Normalises field values to their stored form. An empty value removes the field.
-fn kept(
+fn normalise_lead_fields(
     site: &Site,
     mask: &Mask,
     before: &BTreeMap<String, String>,
-    mut written: BTreeMap<String, String>,
+    mut input: BTreeMap<String, String>,
 ) -> Result<BTreeMap<String, String>, String> {
-    fields::restore_masked(mask, before, &mut written);
-    let names: Vec<String> = written.keys().cloned().collect();
+    fields::restore_masked(mask, before, &mut input);
+    let names: Vec<String> = input.keys().cloned().collect();
     let spec = site.kind(&lead::kind());
     let spec = spec.map_or(&[][..], |spec| spec.fields.as_slice());
-    let mut kept = fields::normalise_fields(site, spec, before, written)?;
+    let mut normalised = fields::normalise_fields(site, spec, before, input)?;
     for name in names {
-        kept.entry(name).or_default();
+        normalised.entry(name).or_default();
     }
-    Ok(kept)
+    Ok(normalised)
 }
 
 /// Saves a lead captured during a call. `values` holds the fields in [`INPUT_FIELDS`], in that order, followed by the
@@ -75,38 +75,38 @@ pub(crate) async fn save_lead(
     reader: &Reader,
     id: String,
     call: CallId,
-    texts: [Option<String>; 5],
+    values: [Option<String>; 5],
 ) -> Result<(), ApiError> {
-    let (talk, site) = (reader.writable_call(call)?, reader.site()?);
+    let (writable_call, site) = (reader.writable_call(call)?, reader.site()?);
     let (now, zone) = (reader.now(), reader.zone());
-    let names = ASKED.into_iter().chain([OWNER]);
-    let written = names.zip(texts).filter_map(|(name, text)| {
+    let names = INPUT_FIELDS.into_iter().chain([OWNER]);
+    let input = names.zip(values).filter_map(|(name, text)| {
         let text = text?;
         let text = match name {
-            NEXT => day(&text, (now, &zone)),
+            NEXT => resolve_date(&text, (now, &zone)),
             _ => text,
         };
         Some((name.to_owned(), text))
     });
-    let written: BTreeMap<String, String> = written.collect();
-    let (own, same) = (Arc::clone(&site), talk.clone());
-    let kept = reader.blocking(move |reader| kept(&own, &reader.mask, &reader.lead_fields(&own, &same), written));
-    let fields = kept.await?.map_err(invalid_body)?;
+    let input: BTreeMap<String, String> = input.collect();
+    let (task_site, task_call) = (Arc::clone(&site), writable_call.clone());
+    let normalised = reader.blocking(move |reader| normalise_lead_fields(&task_site, &reader.mask, &reader.lead_fields(&task_site, &task_call), input));
+    let fields = normalised.await?.map_err(invalid_body)?;
     if let Some(owner) = fields.get(OWNER) {
         reader.permit_owner(&CaseOwner::Agent(owner.as_str().into()))?;
     }
     let lead = LeadInput { call, agent: reader.agent(), fields: fields.clone() };
     reader.propose(Some(id), CrmChange::Lead(Box::new(lead))).await?;
     // An older lead keeps its field values, and is only removed from the list.
-    let is_left_out = ASKED.iter().all(|name| fields.get(*name).is_some_and(String::is_empty));
+    let is_cleared = INPUT_FIELDS.iter().all(|name| fields.get(*name).is_some_and(String::is_empty));
     // Wait for the write, so that the next desktop poll on this node sees it.
-    let is_there = move |reader: &Reader| {
-        let now = reader.lead_fields(&site, &talk);
-        let has = |(name, text): (&String, &String)| now.get(name).map_or("", String::as_str) == text.as_str();
-        let is_done = fields.iter().all(has) || is_left_out && !now.contains_key(NEXT);
+    let is_stored = move |reader: &Reader| {
+        let current = reader.lead_fields(&site, &writable_call);
+        let is_current = |(name, text): (&String, &String)| current.get(name).map_or("", String::as_str) == text.as_str();
+        let is_done = fields.iter().all(is_current) || is_cleared && !current.contains_key(NEXT);
         is_done.then_some(())
     };
-    reader.wait_stored(is_there).await.map(drop)
+    reader.wait_stored(is_stored).await.map(drop)
 }
 
 /// Calls the customer of a lead on the agent's list, from the agent's phone.
@@ -124,10 +124,10 @@ pub(crate) async fn call_lead(
     let station = station.ok_or_else(|| invalid_body("the agent is not signed in at an extension".to_owned()))?;
     let station = station.to_string();
     // An agent token may not originate calls from another user's phone.
-    let place = [("extension", station.as_str())].into_iter();
-    reader.permit_resources(place)?;
-    let wanted = RecordId::from(lead.as_str());
-    let number = reader.blocking(move |reader| reader.lead_number(&wanted));
+    let resources = [("extension", station.as_str())].into_iter();
+    reader.permit_resources(resources)?;
+    let lead_id = RecordId::from(lead.as_str());
+    let number = reader.blocking(move |reader| reader.lead_number(&lead_id));
     let number = number.await?.ok_or_else(|| {
         let what = format!("lead {lead} is not on your list, or its customer has no number");
         ApiError::bad_request(what, "see `leads` in /v1/desk")

@@ -33,15 +33,15 @@ pub(crate) async fn customer_not_found(context: &NodeContext, id: &str) -> ApiEr
     let Ok((tenant, _)) = tenant_and_site(context) else {
         return not_found();
     };
-    let named = CustomerId::from(id);
-    let merged = read_blocking(context, move |rows| read_merged(rows, &tenant, &named)).await;
+    let customer = CustomerId::from(id);
+    let merged = read_blocking(context, move |rows| read_merged(rows, &tenant, &customer)).await;
     match merged {
         Ok(Some(row)) => {
             let what = format!("customer {id} was merged into {}: edit that customer instead", row.into);
             ApiError::from_rejection(&Rejection::Conflict(what))
         }
         Ok(None) => not_found(),
-        Err(refused) => refused,
+        Err(error) => error,
     }
 }
 
@@ -50,34 +50,34 @@ pub(crate) async fn customer_not_found(context: &NodeContext, id: &str) -> ApiEr
 pub(crate) async fn with_merged_history(
     context: &NodeContext,
     customer: CustomerId,
-    (mut shown, is_one): (Vec<api::PastVersion>, bool),
-) -> Result<Json<Vec<api::PastVersion>>, ApiError> {
+    (mut history, is_single_version): (Vec<api::HistoricalVersion>, bool),
+) -> Result<Json<Vec<api::HistoricalVersion>>, ApiError> {
     let (tenant, _) = tenant_and_site(context)?;
     let read = read_blocking(context, move |rows| {
-        let versions = match is_one {
+        let versions = match is_single_version {
             true => Vec::new(),
             false => strowger_service::view::crm::merged_history(rows, &tenant, &customer),
         };
         (merged_into(rows, &tenant, &customer), versions)
     });
     let (merged, versions) = read.await?;
-    for one in merged {
-        let taken_in = shown.iter_mut().find(|version| version.version == one.taken_with);
-        if let Some(version) = taken_in {
-            version.merged.push(one.from.to_string());
+    for merged in merged {
+        let merge_version = history.iter_mut().find(|version| version.version == merged.target_version);
+        if let Some(version) = merge_version {
+            version.merged.push(merged.from.to_string());
         }
     }
     let mask = Principal::current()?.mask;
-    shown.extend(versions.into_iter().map(|one| mask.redact_version(one)));
-    Ok(Json(shown))
+    history.extend(versions.into_iter().map(|version| mask.redact_version(version)));
+    Ok(Json(history))
 }
 
 pub async fn merge(
     Unscoped(context): Unscoped,
     Path(from): Path<String>,
-    Body(wish): Body<api::MergeRequest>,
+    Body(request): Body<api::MergeRequest>,
 ) -> Result<Json<api::CustomerMerge>, ApiError> {
-    let into = non_blank(Some(wish.into)).ok_or_else(|| {
+    let into = non_blank(Some(request.into)).ok_or_else(|| {
         let what = "missing merge target".to_owned();
         invalid_body(what)
     })?;
@@ -94,23 +94,23 @@ pub async fn merge(
             return Err(ApiError::from_rejection(&Rejection::Conflict(what)));
         }
         preview(rows, &site, &read(&from)?, &read(&into)?)
-            .map_err(|why| ApiError::from_rejection(&Rejection::Conflict(why)))
+            .map_err(|reason| ApiError::from_rejection(&Rejection::Conflict(reason)))
     });
-    let mut told = found.await??;
-    if Principal::current()?.mask.hides_names() {
-        for one in &mut told.left_out {
-            HIDDEN.clone_into(&mut one.stays);
-            HIDDEN.clone_into(&mut one.goes);
+    let mut result = found.await??;
+    if Principal::current()?.mask.redacts_names() {
+        for conflict in &mut result.conflicts {
+            HIDDEN.clone_into(&mut conflict.retained);
+            HIDDEN.clone_into(&mut conflict.discarded);
         }
     }
-    if wish.dry_run {
-        return Ok(Json(told));
+    if request.dry_run {
+        return Ok(Json(result));
     }
-    let of = |id: &str| CustomerId::from(id);
-    let change = CrmChange::Merge(of(&told.customer), of(&told.into));
-    told.done = true;
-    idempotency::prepare_response(&told);
-    let reply = propose(&context, wish.command, change).await?;
+    let customer_id = |id: &str| CustomerId::from(id);
+    let change = CrmChange::Merge(customer_id(&result.customer), customer_id(&result.into));
+    result.done = true;
+    idempotency::prepare_response(&result);
+    let reply = propose(&context, request.command, change).await?;
     let Reply::Customer { id, version } = reply else {
         return Err(unexpected_reply(&reply));
     };
@@ -118,47 +118,47 @@ pub async fn merge(
         let found = read_customer(rows, &tenant, &id);
         found.filter(|found| found.version >= version)
     };
-    if let Some(now) = wait_stored(&context, read).await? {
-        told.numbers = texts(&now.profile.numbers);
+    if let Some(stored) = wait_stored(&context, read).await? {
+        result.numbers = number_strings(&stored.profile.numbers);
     }
-    Ok(Json(told))
+    Ok(Json(result))
 }
 
-fn texts(numbers: &[E164]) -> Vec<String> {
+fn number_strings(numbers: &[E164]) -> Vec<String> {
     numbers.iter().map(ToString::to_string).collect()
 }
 
 fn preview(rows: &dyn RowsRead, site: &Site, from: &Customer, into: &Customer) -> Result<api::CustomerMerge, String> {
     let (tenant, id) = (&site.tenant, &from.profile.id);
-    let MergePlan { profile, left_out } = plan(from, into)?;
-    let refuses = |number: &&E164| read_opt_out(rows, tenant, **number).is_some();
-    let (refused, others): (Vec<&E164>, Vec<&E164>) = profile.numbers.iter().partition(refuses);
-    let opted_out = others.into_iter().filter(|_| !refused.is_empty());
+    let MergePlan { profile, conflicts } = plan(from, into)?;
+    let has_opted_out = |number: &&E164| read_opt_out(rows, tenant, **number).is_some();
+    let (existing_opt_outs, others): (Vec<&E164>, Vec<&E164>) = profile.numbers.iter().partition(has_opted_out);
+    let opted_out = others.into_iter().filter(|_| !existing_opt_outs.is_empty());
     let count = |table: Table, prefix: &[u8]| {
         let page = rows.scan(table, prefix, None, limits::PAGE_MAX);
         u64::try_from(page.len()).unwrap_or(u64::MAX)
     };
-    let left_out = left_out.into_iter();
-    let left_out = left_out.map(|MergeFieldConflict { name, stays, goes }| api::MergeConflict { name, stays, goes });
+    let field_conflicts = conflicts.into_iter();
+    let field_conflicts = field_conflicts.map(|MergeFieldConflict { name, kept, discarded }| api::MergeConflict { name, retained: kept, discarded });
     Ok(api::CustomerMerge {
         customer: id.as_str().into(),
         into: into.profile.id.to_string(),
         done: false,
-        numbers: texts(&profile.numbers),
-        left_out: left_out.collect(),
+        numbers: number_strings(&profile.numbers),
+        conflicts: field_conflicts.collect(),
         opted_out: opted_out.map(ToString::to_string).collect(),
         contacts: count(Table::Interaction, &keys::timeline(tenant, id)),
         records: count(Table::RecordByCustomer, &keys::customer_records(tenant, id)),
-        cases: cases_of(rows, tenant, id),
+        cases: count_cases(rows, tenant, id),
         tasks: count(Table::TaskIndex, &task_keys::by_customer(tenant, id)),
     })
 }
 
-fn cases_of(rows: &dyn RowsRead, tenant: &TenantId, customer: &CustomerId) -> u64 {
+fn count_cases(rows: &dyn RowsRead, tenant: &TenantId, customer: &CustomerId) -> u64 {
     let search = CaseSearch {
         lists: vec![CaseList::Customer(customer.clone())],
-        most: limits::PAGE_MAX,
-        look_at: limits::PAGE_MAX,
+        limit: limits::PAGE_MAX,
+        scan_limit: limits::PAGE_MAX,
         ..CaseSearch::default()
     };
     let found = find_cases(rows, tenant, &search, |_| true);

@@ -42,12 +42,12 @@ pub async fn kinds(reader: Reader) -> Result<Json<Vec<api::Kind>>, ApiError> {
     let site = reader.site()?;
     let kinds = site.kinds();
     let kinds =
-        kinds.iter().map(|(name, kind)| strowger_site::record_kind::kind(name.as_str(), &kind.title, &kind.fields));
+        kinds.iter().map(|(name, kind)| strowger_site::record_kind::to_api_kind(name.as_str(), &kind.title, &kind.fields));
     let all = std::iter::once(strowger_site::record_kind::customer_kind(&site)).chain(kinds);
     Ok(Json(all.collect()))
 }
 
-fn known(site: Arc<Site>, kind: &str) -> Result<(TenantId, Arc<Site>, KindName), ApiError> {
+fn resolve_kind(site: Arc<Site>, kind: &str) -> Result<(TenantId, Arc<Site>, KindName), ApiError> {
     let (tenant, name) = (site.tenant.clone(), KindName::from(kind));
     if site.kind(&name).is_none() {
         let kinds = site.kinds();
@@ -57,28 +57,28 @@ fn known(site: Arc<Site>, kind: &str) -> Result<(TenantId, Arc<Site>, KindName),
     Ok((tenant, site, name))
 }
 
-fn missing(kind: &KindName, id: impl std::fmt::Display) -> ApiError {
+fn not_found(kind: &KindName, id: impl std::fmt::Display) -> ApiError {
     ApiError::not_found(format!("{kind} {id}"))
 }
 
 pub async fn list(
     reader: Reader,
     Path(kind): Path<String>,
-    Query(wanted): Query<RecordQuery>,
+    Query(query): Query<RecordQuery>,
 ) -> Result<Json<Vec<api::Record>>, ApiError> {
-    if kind == CONTACT && wanted.customer.is_none() {
-        let limit = page_limit(wanted.limit);
-        return contact_import::list(&reader, non_blank(wanted.after), limit).await;
+    if kind == CONTACT && query.customer.is_none() {
+        let limit = page_limit(query.limit);
+        return contact_import::list(&reader, non_blank(query.after), limit).await;
     }
-    let (.., kind) = known(reader.site()?, &kind)?;
-    let customer = non_blank(wanted.customer);
+    let (.., kind) = resolve_kind(reader.site()?, &kind)?;
+    let customer = non_blank(query.customer);
     if customer.is_none() && !reader.scope.is_unrestricted() {
         let what = "this token can only list records per customer";
         return Err(ApiError::bad_request(what, "add customer=ID"));
     }
     reader.permit_resources(customer.iter().map(|id| ("customers", id.as_str())))?;
-    let limit = page_limit(wanted.limit);
-    let after = non_blank(wanted.after).map(RecordId::from);
+    let limit = page_limit(query.limit);
+    let after = non_blank(query.after).map(RecordId::from);
     let page = reader.blocking(move |reader| reader.records(&kind, customer.as_deref(), after, limit));
     page.await.map(Json)
 }
@@ -94,12 +94,12 @@ async fn read(
 }
 
 pub async fn show(reader: Reader, Path((kind, id)): Path<(String, String)>) -> Result<Json<api::Record>, ApiError> {
-    let (.., kind) = known(reader.site()?, &kind)?;
+    let (.., kind) = resolve_kind(reader.site()?, &kind)?;
     reader.record(&kind, &id).map(Json)
 }
 
 /// A record as received, before it is normalised.
-struct Written {
+struct RecordInput {
     id: RecordId,
     customer: Option<String>,
     client: Option<String>,
@@ -107,30 +107,30 @@ struct Written {
 }
 
 /// Normalises a record to its stored form. `before` is the content being replaced.
-fn content(
+fn normalise_record(
     rows: &dyn RowsRead,
     site: &Site,
     kind: &KindName,
-    written: Written,
+    input: RecordInput,
     before: Option<&RecordContent>,
 ) -> Result<RecordContent, String> {
     let spec = site.kind(kind).ok_or("the record type is no longer configured")?;
-    let none = BTreeMap::new();
-    let old = before.map_or(&none, |before| &before.fields);
-    for (name, text) in &written.fields {
+    let no_fields = BTreeMap::new();
+    let old = before.map_or(&no_fields, |before| &before.fields);
+    for (name, text) in &input.fields {
         if spec.field(name).is_none() && old.get(name) != Some(text) {
             return Err(unknown_field(kind, spec, name));
         }
     }
-    let customer = non_blank(written.customer);
+    let customer = non_blank(input.customer);
     let customer = customer.map(|customer| resolve_customer(rows, site, &customer));
     let client = before.and_then(|before| before.client.as_ref());
     let content = RecordContent {
         kind: kind.clone(),
-        id: written.id,
+        id: input.id,
         customer: customer.transpose()?,
-        client: resolve_client(site, written.client, client)?,
-        fields: fields::normalise_fields(site, &spec.fields, old, written.fields)?,
+        client: resolve_client(site, input.client, client)?,
+        fields: fields::normalise_fields(site, &spec.fields, old, input.fields)?,
     };
     content.check()?;
     Ok(content)
@@ -168,61 +168,61 @@ async fn store(
     context: &NodeContext,
     (site, kind): (Arc<Site>, KindName),
     (command, expected): (Option<String>, Option<u64>),
-    written: Written,
+    input: RecordInput,
     before: Option<RecordContent>,
 ) -> Result<Json<api::Record>, ApiError> {
-    let made = read_blocking(context, move |rows| content(rows, &site, &kind, written, before.as_ref()));
-    let content = made.await?.map_err(invalid_body)?;
+    let normalised = read_blocking(context, move |rows| normalise_record(rows, &site, &kind, input, before.as_ref()));
+    let content = normalised.await?.map_err(invalid_body)?;
     write(context, command, content, expected).await
 }
 
 pub async fn create(
     Unscoped(context): Unscoped,
     Path(kind): Path<String>,
-    Body(wish): Body<api::RecordRequest>,
+    Body(request): Body<api::RecordRequest>,
 ) -> Result<Json<api::Record>, ApiError> {
-    let (_, site, kind) = known(context.site()?, &kind)?;
-    let written = Written { id: RecordId::from(""), customer: wish.customer, client: wish.client, fields: wish.fields };
-    let given = (wish.command, Some(0));
-    store(&context, (site, kind), given, written, None).await
+    let (_, site, kind) = resolve_kind(context.site()?, &kind)?;
+    let input = RecordInput { id: RecordId::from(""), customer: request.customer, client: request.client, fields: request.fields };
+    let write_options = (request.command, Some(0));
+    store(&context, (site, kind), write_options, input, None).await
 }
 
 pub async fn put(
     Unscoped(context): Unscoped,
     Path((kind, id)): Path<(String, String)>,
-    Body(wish): Body<api::RecordRequest>,
+    Body(request): Body<api::RecordRequest>,
 ) -> Result<Json<api::Record>, ApiError> {
-    let (tenant, site, kind) = known(context.site()?, &kind)?;
+    let (tenant, site, kind) = resolve_kind(context.site()?, &kind)?;
     let id = RecordId::from(id);
     let old = read(&context, &tenant, &kind, &id).await?;
     let old = old.map(|old| old.content);
-    let mut written = Written { id, customer: wish.customer, client: wish.client, fields: wish.fields };
+    let mut input = RecordInput { id, customer: request.customer, client: request.client, fields: request.fields };
     if let Some(old) = &old {
-        fields::restore_masked(&Principal::current()?.mask, &old.fields, &mut written.fields);
+        fields::restore_masked(&Principal::current()?.mask, &old.fields, &mut input.fields);
     }
-    let given = (wish.command, wish.version);
-    store(&context, (site, kind), given, written, old).await
+    let write_options = (request.command, request.version);
+    store(&context, (site, kind), write_options, input, old).await
 }
 
 pub async fn patch(
     Unscoped(context): Unscoped,
     Path((kind, id)): Path<(String, String)>,
-    Body(wish): Body<api::RecordPatch>,
+    Body(request): Body<api::RecordPatch>,
 ) -> Result<Json<api::Record>, ApiError> {
-    let (tenant, site, kind) = known(context.site()?, &kind)?;
+    let (tenant, site, kind) = resolve_kind(context.site()?, &kind)?;
     let id = RecordId::from(id);
     let found = read(&context, &tenant, &kind, &id).await?;
-    let found = found.ok_or_else(|| missing(&kind, &id))?;
+    let found = found.ok_or_else(|| not_found(&kind, &id))?;
     let old = found.content;
-    let mut fields = fields::patched(&old.fields, wish.fields);
+    let mut fields = fields::patched(&old.fields, request.fields);
     fields::restore_masked(&Principal::current()?.mask, &old.fields, &mut fields);
     let customer = || old.customer.as_ref().map(ToString::to_string);
     let client = || old.client.as_ref().map(ToString::to_string);
-    let written =
-        Written { id, customer: wish.customer.or_else(customer), client: wish.client.or_else(client), fields };
+    let input =
+        RecordInput { id, customer: request.customer.or_else(customer), client: request.client.or_else(client), fields };
     // Without a version check, a concurrent change since this read would be silently overwritten.
-    let given = (wish.command, Some(wish.version.unwrap_or(found.version)));
-    store(&context, (site, kind), given, written, Some(old)).await
+    let write_options = (request.command, Some(request.version.unwrap_or(found.version)));
+    store(&context, (site, kind), write_options, input, Some(old)).await
 }
 
 pub async fn remove(
@@ -247,11 +247,11 @@ pub(crate) fn prepare(context: &NodeContext, kind: &str, upload: api::RecordUplo
     if kind == CONTACT {
         return contact_import::prepare(context, upload);
     }
-    let (tenant, site, kind) = known(context.site()?, kind)?;
+    let (tenant, site, kind) = resolve_kind(context.site()?, kind)?;
     let (rows, mask) = (upload.rows, Principal::current()?.mask);
     let columns: BTreeSet<String> = upload.columns.into_iter().collect();
     let overwrites = upload.overwrite;
-    let portion = BatchPosition {
+    let position = BatchPosition {
         import: upload.import,
         offset: upload.offset,
         restart: upload.restart,
@@ -261,40 +261,40 @@ pub(crate) fn prepare(context: &NodeContext, kind: &str, upload: api::RecordUplo
         columns: columns.clone(),
         overwrites,
     };
-    let read = move |stored: &dyn RowsRead| -> batch_import::Rows {
+    let validate = move |stored: &dyn RowsRead| -> batch_import::Rows {
         let file = FileColumns { names: &columns, overwrites };
         // A later row with the same id wins, even if it matches what is currently stored.
         let mut changed: BTreeSet<RecordId> = BTreeSet::new();
         let rows = rows.into_iter().map(|row| {
             let line = row.line;
-            let content = line_content(stored, &site, &kind, &mask, row);
-            let read = content.map(|content| {
-                let is_same = says_nothing(stored, &site.tenant, file, &content);
-                if is_same && !changed.contains(&content.id) {
-                    return Row::Same(Some(content));
+            let content = parse_line(stored, &site, &kind, &mask, row);
+            let validated = content.map(|content| {
+                let is_redundant = is_unchanged(stored, &site.tenant, file, &content);
+                if is_redundant && !changed.contains(&content.id) {
+                    return Row::Unchanged(Some(content));
                 }
                 changed.insert(content.id.clone());
                 Row::Record(content)
             });
-            (line, read)
+            (line, validated)
         });
         rows.collect()
     };
-    Ok(Upload { tenant, portion, read: Box::new(read) })
+    Ok(Upload { tenant, position, validate: Box::new(validate) })
 }
 
 /// True if the row would leave the record unchanged.
-fn says_nothing(rows: &dyn RowsRead, tenant: &TenantId, file: FileColumns<'_>, content: &RecordContent) -> bool {
-    let known = || read_record(rows, tenant, &content.kind, &content.id);
-    let known = (!file.names.is_empty()).then(known).flatten();
-    known.is_some_and(|known| {
-        let (whole, hashes) = file.merge_record(Some(&known), content.clone());
-        whole == known.content && hashes == known.copied
+fn is_unchanged(rows: &dyn RowsRead, tenant: &TenantId, file: FileColumns<'_>, content: &RecordContent) -> bool {
+    let existing = || read_record(rows, tenant, &content.kind, &content.id);
+    let existing = (!file.names.is_empty()).then(existing).flatten();
+    existing.is_some_and(|existing| {
+        let (merged, hashes) = file.merge_record(Some(&existing), content.clone());
+        merged == existing.content && hashes == existing.source_hashes
     })
 }
 
 /// Parses a record from a row. Values that are masked for the uploader stay unchanged.
-fn line_content(
+fn parse_line(
     rows: &dyn RowsRead,
     site: &Site,
     kind: &KindName,
@@ -305,76 +305,76 @@ fn line_content(
     if id.is_empty() {
         return Err("missing id".to_owned());
     }
-    let mut written =
-        Written { id: RecordId::from(id), customer: row.customer, client: row.client, fields: row.fields };
+    let mut input =
+        RecordInput { id: RecordId::from(id), customer: row.customer, client: row.client, fields: row.fields };
     if !mask.shows_numbers()
-        && let Some(old) = read_record(rows, &site.tenant, kind, &written.id)
+        && let Some(old) = read_record(rows, &site.tenant, kind, &input.id)
     {
-        fields::restore_masked(mask, &old.content.fields, &mut written.fields);
+        fields::restore_masked(mask, &old.content.fields, &mut input.fields);
     }
-    content(rows, site, kind, written, None)
+    normalise_record(rows, site, kind, input, None)
 }
 
 pub async fn customer_history(
     Unscoped(context): Unscoped,
     Path(id): Path<String>,
-    Query(past): Query<VersionQuery>,
-) -> Result<Json<Vec<api::PastVersion>>, ApiError> {
+    Query(query): Query<VersionQuery>,
+) -> Result<Json<Vec<api::HistoricalVersion>>, ApiError> {
     let (tenant, site) = tenant_and_site(&context)?;
     let zone = TimeZone::get(&site.timezone).unwrap_or(TimeZone::UTC);
-    let period = parse_range(past.from.as_deref(), past.to.as_deref(), &zone)?;
-    let named = CustomerId::from(id.as_str());
-    let own = read_blocking(&context, move |rows| canonical_id(rows, &tenant, named)).await?;
-    let (of, is_one) = (HistorySubject::Customer(own.clone()), past.at.is_some());
-    let Json(shown) = history(&context, of, format!("customer {id}"), past).await?;
-    let Json(mut shown) = merge::with_merged_history(&context, own, (shown, is_one)).await?;
-    shown.retain(|one| is_written_in(one, &period));
-    Ok(Json(shown))
+    let period = parse_range(query.from.as_deref(), query.to.as_deref(), &zone)?;
+    let requested = CustomerId::from(id.as_str());
+    let canonical = read_blocking(&context, move |rows| canonical_id(rows, &tenant, requested)).await?;
+    let (subject, is_single_version) = (HistorySubject::Customer(canonical.clone()), query.at.is_some());
+    let Json(versions) = history(&context, subject, format!("customer {id}"), query).await?;
+    let Json(mut versions) = merge::with_merged_history(&context, canonical, (versions, is_single_version)).await?;
+    versions.retain(|version| is_written_in(version, &period));
+    Ok(Json(versions))
 }
 
-fn is_written_in(version: &api::PastVersion, period: &std::ops::Range<TimeMs>) -> bool {
+fn is_written_in(version: &api::HistoricalVersion, period: &std::ops::Range<TimeMs>) -> bool {
     strowger_analytics::statistics::parse_time(&version.from_at, &TimeZone::UTC).is_none_or(|at| period.contains(&at))
 }
 
 pub async fn record_history(
     Unscoped(context): Unscoped,
     Path((kind, id)): Path<(String, String)>,
-    Query(past): Query<VersionQuery>,
-) -> Result<Json<Vec<api::PastVersion>>, ApiError> {
-    let (_, _, kind) = known(context.site()?, &kind)?;
-    let what = format!("{kind} {id}");
-    let of = HistorySubject::Record(kind, RecordId::from(id));
-    history(&context, of, what, past).await
+    Query(query): Query<VersionQuery>,
+) -> Result<Json<Vec<api::HistoricalVersion>>, ApiError> {
+    let (_, _, kind) = resolve_kind(context.site()?, &kind)?;
+    let label = format!("{kind} {id}");
+    let subject = HistorySubject::Record(kind, RecordId::from(id));
+    history(&context, subject, label, query).await
 }
 
 pub(crate) async fn history(
     context: &NodeContext,
-    of: HistorySubject,
-    what: String,
-    past: VersionQuery,
-) -> Result<Json<Vec<api::PastVersion>>, ApiError> {
+    subject: HistorySubject,
+    label: String,
+    query: VersionQuery,
+) -> Result<Json<Vec<api::HistoricalVersion>>, ApiError> {
     let (tenant, site) = tenant_and_site(context)?;
     let zone = TimeZone::get(&site.timezone).unwrap_or(TimeZone::UTC);
-    let at = parse_time(past.at.as_deref(), &zone)?;
-    let all = read_blocking(context, move |rows| versions(rows, &tenant, &of)).await?;
+    let at = parse_time(query.at.as_deref(), &zone)?;
+    let all = read_blocking(context, move |rows| versions(rows, &tenant, &subject)).await?;
     let Some(oldest) = all.last() else {
-        return Err(ApiError::not_found(what));
+        return Err(ApiError::not_found(label));
     };
-    let period = parse_range(past.from.as_deref(), past.to.as_deref(), &zone)?;
-    let mut shown = view::crm::history(&all);
-    shown.retain(|one| is_written_in(one, &period));
+    let period = parse_range(query.from.as_deref(), query.to.as_deref(), &zone)?;
+    let mut visible = view::crm::history(&all);
+    visible.retain(|version| is_written_in(version, &period));
     if let Some(at) = at {
-        let Some(held) = as_of(&all, at) else {
-            let why = match oldest.number {
-                1 => format!("{what} did not exist at that time"),
-                _ => format!("the history of {what} is not retained that far back"),
+        let Some(version_at) = as_of(&all, at) else {
+            let reason = match oldest.number {
+                1 => format!("{label} did not exist at that time"),
+                _ => format!("the history of {label} is not retained that far back"),
             };
             let next = format!("the oldest version dates from {}", oldest.from);
-            return Err(ApiError::new(code::NOT_FOUND, why, next));
+            return Err(ApiError::new(code::NOT_FOUND, reason, next));
         };
-        shown.retain(|one| one.version == held.number);
+        visible.retain(|version| version.version == version_at.number);
     }
     let mask = Principal::current()?.mask;
-    let shown = shown.into_iter().map(|one| mask.redact_version(one));
-    Ok(Json(shown.collect()))
+    let visible = visible.into_iter().map(|version| mask.redact_version(version));
+    Ok(Json(visible.collect()))
 }

@@ -29,14 +29,14 @@ use tokio::sync::Semaphore;
 use crate::limits;
 
 /// Case fields that are never masked for a principal who can see the case.
-const SHOWN_OF_CASES: &[&str] =
+const UNMASKED_CASE_FIELDS: &[&str] =
     &["id", "kind", "state", "open", "owner", "step", "due", "call_back", "reopened", "customer", "client"];
 
 /// Likewise for campaign tasks: all fields except the number.
-const SHOWN_OF_TASKS: &[&str] = &["id", "campaign", "state", "open", "reached", "calls", "agent", "outcome"];
+const UNMASKED_TASK_FIELDS: &[&str] = &["id", "campaign", "state", "open", "reached", "calls", "agent", "outcome"];
 
 /// Limits concurrent formula previews.
-static TRIES: Semaphore = Semaphore::const_new(limits::TRIES_MAX);
+static PREVIEW_PERMITS: Semaphore = Semaphore::const_new(limits::FORMULA_PREVIEWS_MAX);
 
 pub async fn list(
     Unscoped(context): Unscoped,
@@ -45,60 +45,60 @@ pub async fn list(
     let now = context.now();
     let listing = read_blocking(&context, move |rows| {
         let counts = total_counts(rows, &tenant);
-        let sorting = read_segmentation(rows, &tenant);
-        let mut listed = view::crm::customer_segments(&site, &counts, sorting.as_ref());
-        let wanted = SegmentationRound::for_site(&site, now, last_import(rows, &tenant));
-        let is_begun = sorting.is_some_and(|row| {
-            let is_under_way = row.ended_at.is_none() && row.round.rules == wanted.rules;
-            is_under_way || row.round.covers(&wanted)
+        let segmentation = read_segmentation(rows, &tenant);
+        let mut segments = view::crm::customer_segments(&site, &counts, segmentation.as_ref());
+        let due_round = SegmentationRound::for_site(&site, now, last_import(rows, &tenant));
+        let is_started = segmentation.is_some_and(|row| {
+            let is_running = row.ended_at.is_none() && row.round.rules == due_round.rules;
+            is_running || row.round.covers(&due_round)
         });
-        if !is_begun && listed.customers > 0 {
+        if !is_started && segments.customers > 0 {
             // The counts are stale: they come from other rules or an earlier day.
-            listed.sorting =
+            segments.last_run =
                 Some(api::SegmentationRun { state: "waiting".to_owned(), ..api::SegmentationRun::default() });
         }
-        listed
+        segments
     });
     Ok((Extension(MaskExempt), Json(listing.await?)))
 }
 
 pub async fn funnel(
     Unscoped(context): Unscoped,
-    Query(wanted): Query<FunnelQuery>,
+    Query(query): Query<FunnelQuery>,
 ) -> Result<(Extension<MaskExempt>, Json<api::SalesFunnel>), ApiError> {
     let (tenant, site) = tenant_and_site(&context)?;
-    let client = resolve_client(&site, wanted.client, None).map_err(invalid_body)?;
-    let counting = read_blocking(&context, move |rows| {
+    let client = resolve_client(&site, query.client, None).map_err(invalid_body)?;
+    let funnel = read_blocking(&context, move |rows| {
         let counts = match &client {
             Some(client) => client_counts(rows, &tenant, client),
             None => total_counts(rows, &tenant),
         };
         view::crm::customer_funnel(&site, client.as_ref(), &counts)
     });
-    Ok((Extension(MaskExempt), Json(counting.await?)))
+    Ok((Extension(MaskExempt), Json(funnel.await?)))
 }
 
-enum Test {
+enum Criterion {
     Formula(Formula),
     Segment(SegmentSpec),
 }
 
-impl Test {
-    fn of(site: &Site, wanted: &SegmentTestQuery) -> Result<Self, ApiError> {
+impl Criterion {
+    fn from_query(site: &Site, query: &SegmentTestQuery) -> Result<Self, ApiError> {
         let next = "see docs/reference/formulas.md, or `strowger segment list` for value names";
-        match (&wanted.when, &wanted.name) {
+        match (&query.when, &query.name) {
             (Some(text), None) => {
                 let formula = Formula::parse(text);
-                let formula = formula.map_err(|fault| ApiError::bad_request(fault.to_string(), next))?;
-                let faults = formula.check_condition(site);
-                match faults.first() {
-                    Some(fault) => Err(ApiError::bad_request(fault.to_string(), next)),
+                let formula = formula.map_err(|error| ApiError::bad_request(error.to_string(), next))?;
+                let errors = formula.check_condition(site);
+                match errors.first() {
+                    Some(error) => Err(ApiError::bad_request(error.to_string(), next)),
                     None => Ok(Self::Formula(formula)),
                 }
             }
             (None, Some(name)) => {
                 let spec = site.segment(name);
-                let known = site.standing.segments.iter().map(|one| one.name.as_str());
+                let known = site.segmentation.segments.iter().map(|segment| segment.name.as_str());
                 let spec = spec.ok_or_else(|| ApiError::unknown_name("segment", name, known))?;
                 Ok(Self::Segment(spec.clone()))
             }
@@ -112,158 +112,158 @@ impl Test {
 
 /// The first masked field that the formula references, whose value could be inferred by repeated previews: any customer
 /// text field and, if names are hidden, any customer value.
-fn hidden_in(formula: &Formula, site: &Site, mask: &Mask) -> Option<String> {
+fn masked_field_in(formula: &Formula, site: &Site, mask: &Mask) -> Option<String> {
     if mask.shows_numbers() {
         return None;
     }
-    let uses = formula.references();
-    let own = uses.fields.into_iter().map(|name| (None, name));
-    let of_records = uses.records.into_iter();
-    let mut all = own.chain(of_records.map(|(kind, name)| (Some(kind), name)));
+    let references = formula.references();
+    let customer_fields = references.fields.into_iter().map(|name| (None, name));
+    let record_fields = references.records.into_iter();
+    let mut all = customer_fields.chain(record_fields.map(|(kind, name)| (Some(kind), name)));
     let hidden = all.find(|(kind, name)| {
-        let told: &[&str] = match *kind {
+        let unmasked: &[&str] = match *kind {
             None => &["id", "owner", "client", "tier", "last_contact", SEGMENTS],
             Some(CONTACT) => &["queue", "agent", "outcome", "disposition"],
-            Some(CASE) => SHOWN_OF_CASES,
-            Some(TASK) => SHOWN_OF_TASKS,
+            Some(CASE) => UNMASKED_CASE_FIELDS,
+            Some(TASK) => UNMASKED_TASK_FIELDS,
             Some(_) => &["id", "customer", "client"],
         };
         let fields = FormulaSchema::fields(site, *kind).unwrap_or_default();
         let is_hidden = match fields.get(*name) {
-            Some(Type::Text | Type::Texts) => true,
-            Some(_) => mask.hides_names() && *kind != Some(CONTACT),
+            Some(Type::Text | Type::List) => true,
+            Some(_) => mask.redacts_names() && *kind != Some(CONTACT),
             // Not a field: the formula only counts records.
             None => false,
         };
-        is_hidden && !told.contains(name)
+        is_hidden && !unmasked.contains(name)
     });
     hidden.map(|(_, name)| name.to_owned())
 }
 
 pub async fn test_formula(
     Unscoped(context): Unscoped,
-    Query(wanted): Query<SegmentTestQuery>,
+    Query(query): Query<SegmentTestQuery>,
 ) -> Result<Json<api::SegmentPreview>, ApiError> {
     let site = context.site()?;
-    let (bearer, test) = (Principal::current()?, Test::of(&site, &wanted)?);
-    if let Test::Formula(formula) = &test
-        && let Some(hidden) = hidden_in(formula, &site, &bearer.mask)
+    let (principal, criterion) = (Principal::current()?, Criterion::from_query(&site, &query)?);
+    if let Criterion::Formula(formula) = &criterion
+        && let Some(hidden) = masked_field_in(formula, &site, &principal.mask)
     {
-        let why = format!("has no access to the customer field {hidden} and cannot search by it");
-        return Err(context.forbid(&bearer, &why));
+        let reason = format!("has no access to the customer field {hidden} and cannot search by it");
+        return Err(context.forbid(&principal, &reason));
     }
-    let client = resolve_client(&site, wanted.client.clone(), None);
+    let client = resolve_client(&site, query.client.clone(), None);
     let search = Search {
-        test,
+        criterion,
         client: client.map_err(invalid_body)?,
-        after: non_blank(wanted.after).map(CustomerId::from),
-        show: wanted.show.unwrap_or(limits::PICKED).min(limits::PICKED_MAX),
-        mask: bearer.mask,
+        after: non_blank(query.after).map(CustomerId::from),
+        max_matches: query.show.unwrap_or(limits::PREVIEW_MATCHES_DEFAULT).min(limits::PREVIEW_MATCHES_MAX),
+        mask: principal.mask,
         now: context.now(),
         site,
     };
     // The semaphore is never closed.
-    let _turn = TRIES.acquire().await;
-    read_blocking(&context, move |rows| search.go(rows)).await.map(Json)
+    let _permit = PREVIEW_PERMITS.acquire().await;
+    read_blocking(&context, move |rows| search.run(rows)).await.map(Json)
 }
 
 /// A scan for the customers that match a formula or segment.
 struct Search {
-    test: Test,
+    criterion: Criterion,
     client: Option<ClientName>,
     /// Cursor: the last customer already scanned.
     after: Option<CustomerId>,
-    show: usize,
+    max_matches: usize,
     mask: Mask,
     now: TimeMs,
     site: Arc<Site>,
 }
 
 impl Search {
-    fn go(self, rows: &dyn RowsRead) -> api::SegmentPreview {
+    fn run(self, rows: &dyn RowsRead) -> api::SegmentPreview {
         let (site, tenant) = (&*self.site, &self.site.tenant);
-        let sorting = read_segmentation(rows, tenant);
-        let thresholds = sorting.map(|row| row.thresholds).unwrap_or_default();
+        let segmentation = read_segmentation(rows, tenant);
+        let thresholds = segmentation.map(|row| row.thresholds).unwrap_or_default();
         let rules = SegmentationRules::new(site, &thresholds);
-        let rules = match &self.test {
-            Test::Formula(formula) => rules.with_formula(formula),
-            Test::Segment(_) => rules,
+        let rules = match &self.criterion {
+            Criterion::Formula(formula) => rules.with_formula(formula),
+            Criterion::Segment(_) => rules,
         };
         let prefix = keys::customers(tenant);
         let mut after = self.after.as_ref().map(|id| keys::customer(tenant, id));
-        let mut answer = api::SegmentPreview::default();
-        let until = Instant::now() + limits::TRY_TIME;
+        let mut preview = api::SegmentPreview::default();
+        let deadline = Instant::now() + limits::PREVIEW_TIME_BUDGET;
         loop {
-            let most = limits::SORT_PAGE;
-            let page = rows.scan(Table::Customer, &prefix, after.as_deref(), most);
+            let batch_size = limits::SEGMENTATION_BATCH;
+            let page = rows.scan(Table::Customer, &prefix, after.as_deref(), batch_size);
             let customers = page.iter().filter_map(|(_, row)| decode_row(row));
-            for customer in customers.filter(|one| self.is_meant(one)) {
-                self.look(rows, &rules, customer, &mut answer);
+            for customer in customers.filter(|customer| self.matches_client(customer)) {
+                self.evaluate(rows, &rules, customer, &mut preview);
             }
-            if page.len() < most {
-                return answer;
+            if page.len() < batch_size {
+                return preview;
             }
             after = page.last().map(|(key, _)| key.clone());
-            if Instant::now() >= until {
+            if Instant::now() >= deadline {
                 let last = after.as_deref();
                 let last = last.and_then(|key| keys::id_after(key, prefix.len()));
-                answer.cursor = last.map(|id| id.to_string());
-                return answer;
+                preview.cursor = last.map(|id| id.to_string());
+                return preview;
             }
         }
     }
 
-    fn is_meant(&self, customer: &Customer) -> bool {
+    fn matches_client(&self, customer: &Customer) -> bool {
         let client = self.client.as_ref();
         client.is_none_or(|client| customer.profile.client.as_ref() == Some(client))
     }
 
-    fn look(
+    fn evaluate(
         &self,
         rows: &dyn RowsRead,
         rules: &SegmentationRules<'_>,
         customer: Customer,
-        answer: &mut api::SegmentPreview,
+        preview: &mut api::SegmentPreview,
     ) {
-        answer.looked += 1;
+        preview.scanned += 1;
         let clock = self.site.clock(self.now);
         let facts = rules.facts(rows, customer, self.now);
-        let is_picked = match &self.test {
-            Test::Formula(formula) => formula.matches(&facts, &clock),
-            Test::Segment(spec) => facts.customer.standing.segments.contains(&spec.name),
+        let is_match = match &self.criterion {
+            Criterion::Formula(formula) => formula.matches(&facts, &clock),
+            Criterion::Segment(spec) => facts.customer.derived.segments.contains(&spec.name),
         };
-        if !is_picked {
+        if !is_match {
             return;
         }
-        answer.found += 1;
-        if answer.customers.len() >= self.show {
+        preview.found += 1;
+        if preview.customers.len() >= self.max_matches {
             return;
         }
-        let why = |formula: &Formula, clock: &ZonedClock<'_>| -> Vec<String> {
+        let explain = |formula: &Formula, clock: &ZonedClock<'_>| -> Vec<String> {
             let reasons = formula.explain(&facts, clock);
             reasons.iter().map(ToString::to_string).collect()
         };
-        let mut reasons = match &self.test {
-            Test::Formula(formula) => why(formula, &clock),
-            Test::Segment(spec) => {
+        let mut reasons = match &self.criterion {
+            Criterion::Formula(formula) => explain(formula, &clock),
+            Criterion::Segment(spec) => {
                 let when = spec.when.as_ref();
-                when.map_or_else(Vec::new, |when| why(when, &clock))
+                when.map_or_else(Vec::new, |when| explain(when, &clock))
             }
         };
-        if let Test::Segment(spec) = &self.test
+        if let Criterion::Segment(spec) = &self.criterion
             && spec.top_percent.is_some()
-            && let Some(own) = facts.customer.standing.values.get(&spec.by)
+            && let Some(value) = facts.customer.derived.values.get(&spec.by)
         {
-            reasons.push(format!("{} {}: within top_percent", spec.by, own.display()));
+            reasons.push(format!("{} {}: within top_percent", spec.by, value.display()));
         }
         let profile = &facts.customer.profile;
-        let mut picked = api::SegmentMatch { id: profile.id.as_str().into(), name: profile.name.clone(), why: reasons };
-        if self.mask.hides_names() {
+        let mut segment_match = api::SegmentMatch { id: profile.id.as_str().into(), name: profile.name.clone(), explanation: reasons };
+        if self.mask.redacts_names() {
             // The explanation contains customer data.
-            HIDDEN.clone_into(&mut picked.name);
-            picked.why.clear();
+            HIDDEN.clone_into(&mut segment_match.name);
+            segment_match.explanation.clear();
         }
-        answer.customers.push(picked);
+        preview.customers.push(segment_match);
     }
 }
 
@@ -274,23 +274,23 @@ mod tests {
     use super::*;
 
     #[test]
-    fn nobody_searches_by_something_hidden() {
+    fn formulas_cannot_reference_masked_fields() {
         let site = Site::default();
-        for (text, shows, wanted) in [
+        for (text, level, expected) in [
             ("name contains \"Lee\"", PrivacyLevel::Full, None),
             ("name contains \"Lee\"", PrivacyLevel::LastFour, Some("name")),
             ("money > 500", PrivacyLevel::LastFour, None),
-            ("money > 500", PrivacyLevel::Nothing, Some("money")),
-            ("sum(purchase.price) > 500", PrivacyLevel::Nothing, Some("price")),
-            ("count(purchase) > 3", PrivacyLevel::Nothing, None),
-            ("count(contact, outcome == \"sold\") > 3", PrivacyLevel::Nothing, None),
+            ("money > 500", PrivacyLevel::Hidden, Some("money")),
+            ("sum(purchase.price) > 500", PrivacyLevel::Hidden, Some("price")),
+            ("count(purchase) > 3", PrivacyLevel::Hidden, None),
+            ("count(contact, outcome == \"sold\") > 3", PrivacyLevel::Hidden, None),
             ("count(contact, note contains \"Lee\") > 3", PrivacyLevel::LastFour, Some("note")),
-            ("count(case, kind == \"complaint\" and open) > 0", PrivacyLevel::Nothing, None),
+            ("count(case, kind == \"complaint\" and open) > 0", PrivacyLevel::Hidden, None),
             ("count(case, subject contains \"Lee\") > 0", PrivacyLevel::LastFour, Some("subject")),
         ] {
             let formula = Formula::parse(text).expect(text);
-            let hidden = hidden_in(&formula, &site, &Mask::new(shows, None));
-            assert_eq!(hidden.as_deref(), wanted, "{text}");
+            let hidden = masked_field_in(&formula, &site, &Mask::new(level, None));
+            assert_eq!(hidden.as_deref(), expected, "{text}");
         }
     }
 }

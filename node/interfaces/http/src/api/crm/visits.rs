@@ -25,7 +25,7 @@ pub async fn record(
     Body(request): Body<api::NewVisit>,
 ) -> Result<Json<api::Interaction>, ApiError> {
     reader.require_level(3, "recording visits")?;
-    reader.count_change()?;
+    reader.check_rate_limit()?;
     let customer = reader.customer(&id).ok_or_else(|| ApiError::not_found(format!("customer {id:.80}")))?.profile;
     let reference = non_blank(request.reference);
     if reference.is_some() && reader.agent().is_some() {

@@ -18,20 +18,20 @@ use crate::limits;
 
 pub async fn list(Unscoped(context): Unscoped) -> Result<Json<Vec<api::PendingWriteBack>>, ApiError> {
     let (tenant, site) = tenant_and_site(&context)?;
-    let hides_names = Principal::current()?.mask.hides_names();
+    let redacts_names = Principal::current()?.mask.redacts_names();
     let listing = read_blocking(&context, move |rows| {
         let mut calls = Vec::new();
-        let written = site.crms.iter().filter(|(_, spec)| spec.calls.is_some());
-        for (name, _) in written {
+        let crms = site.crms.iter().filter(|(_, spec)| spec.calls.is_some());
+        for (name, _) in crms {
             let prefix = keys::write_backs(&tenant, name);
-            let page = rows.scan(Table::Owed, &prefix, None, limits::PAGE_DEFAULT);
-            let owed = page.iter().filter_map(|(_, row)| decode_row::<WriteBack>(row));
-            calls.extend(owed.filter_map(|owed| call(rows, name, &owed)));
+            let page = rows.scan(Table::WriteBack, &prefix, None, limits::PAGE_DEFAULT);
+            let pending = page.iter().filter_map(|(_, row)| decode_row::<WriteBack>(row));
+            calls.extend(pending.filter_map(|pending| pending_view(rows, name, &pending)));
         }
         calls
     });
     let mut calls = listing.await?;
-    if hides_names {
+    if redacts_names {
         let names = calls.iter_mut().filter_map(|call| call.name.as_mut());
         names.for_each(|name| HIDDEN.clone_into(name));
     }
@@ -39,18 +39,18 @@ pub async fn list(Unscoped(context): Unscoped) -> Result<Json<Vec<api::PendingWr
 }
 
 /// The list entry for a pending call; `None` if its CDR was deleted, since it will then not be written back.
-fn call(rows: &dyn RowsRead, crm: &CrmName, owed: &WriteBack) -> Option<api::PendingWriteBack> {
-    let (_, record) = cdr_search::find_by_call(rows, owed.call)?;
+fn pending_view(rows: &dyn RowsRead, crm: &CrmName, pending: &WriteBack) -> Option<api::PendingWriteBack> {
+    let (_, record) = cdr_search::find_by_call(rows, pending.call)?;
     let customer = record.customer.as_ref();
-    let known = customer.and_then(|id| read_customer(rows, &record.tenant, id));
+    let stored = customer.and_then(|id| read_customer(rows, &record.tenant, id));
     Some(api::PendingWriteBack {
         crm: crm.to_string(),
-        call: owed.call.into(),
-        since_at: owed.since.into(),
+        call: pending.call.into(),
+        since_at: pending.since.into(),
         number: record.external_number().to_owned(),
         agent: record.agent.as_ref().map(ToString::to_string),
         customer: customer.map(Into::into),
-        name: known.map(|known| known.profile.name),
+        name: stored.map(|stored| stored.profile.name),
         from: record.from,
         to: record.to,
     })

@@ -40,7 +40,7 @@ pub async fn load(
     let site = context.level_2_site("synthetic history")?;
     let recordings: Vec<RecordingId> = day.calls.iter().filter_map(SyntheticCall::recording_id).collect();
     let (calls, is_last) = (day.calls.len(), day.is_last);
-    let fits = calls + day.staffing.len() + day.cases.len() + day.leads.len() + day.states.len() + day.tallies.len()
+    let fits = calls + day.staffing.len() + day.cases.len() + day.leads.len() + day.states.len() + day.interval_counters.len()
         <= ROWS_MAX
         && recordings.len() <= RECORDINGS_MAX;
     let audio = STANDARD.decode(audio).ok().filter(|_| fits).ok_or_else(|| {
@@ -65,9 +65,9 @@ async fn store_audio(context: &NodeContext, id: RecordingId, audio: Vec<u8>) -> 
     catalog.propose_keys(BTreeSet::from([id])).await;
     let key = wait_stored(context, move |_| reader.key(id)).await?;
     let (key, data) =
-        key.zip(context.gauges.data_dir()).ok_or_else(|| ApiError::not_found(format!("recording {id}")))?;
+        key.zip(context.facade.data_dir()).ok_or_else(|| ApiError::not_found(format!("recording {id}")))?;
     let samples = strowger_supervisor::blocking(move || Store::new(&data).import(id, &key, &audio)).await;
-    let copy = AudioReplica { recording: id, samples: Some(samples.map_err(|error| internal_error(&error))?) };
-    catalog.commit_replicas(context.cluster.node(), vec![copy]).await;
+    let replica = AudioReplica { recording: id, samples: Some(samples.map_err(|error| internal_error(&error))?) };
+    catalog.commit_replicas(context.cluster.node(), vec![replica]).await;
     Ok(())
 }

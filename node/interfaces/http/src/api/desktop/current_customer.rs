@@ -27,27 +27,27 @@ const NAME: &str = "name";
 /// Executes a desktop command for key fields, leads, cases or the FAQ. Returns the call that it originated.
 pub(crate) async fn execute(
     reader: &Reader,
-    given: (String, TenantId),
+    origin: (String, TenantId),
     action: api::Action,
 ) -> Result<Option<CallId>, ApiError> {
     match action {
         api::Action::KeyField { call, field, value } => {
-            fill_in(reader, given.0, parse_call_id(call)?, (field, value)).await?;
+            set_key_field(reader, origin.0, parse_call_id(call)?, (field, value)).await?;
             Ok(None)
         }
         api::Action::Confirm { call, field } => {
-            confirm(reader, Some(given.0), reader.writable_call(parse_call_id(call)?)?, field).await?;
+            confirm(reader, Some(origin.0), reader.writable_call(parse_call_id(call)?)?, field).await?;
             Ok(None)
         }
-        api::Action::CaseCall { case } => call_back(reader, given, &case).await.map(Some),
-        api::Action::LeadCall { lead } => leads::call_lead(reader, given, lead).await,
+        api::Action::CaseCall { case } => call_back(reader, origin, &case).await.map(Some),
+        api::Action::LeadCall { lead } => leads::call_lead(reader, origin, lead).await,
         api::Action::Lead { call, interest, product, note, next, owner } => {
-            let texts = [interest, product, note, next, owner];
-            leads::save_lead(reader, given.0, parse_call_id(call)?, texts).await?;
+            let values = [interest, product, note, next, owner];
+            leads::save_lead(reader, origin.0, parse_call_id(call)?, values).await?;
             Ok(None)
         }
         api::Action::FaqOpened { question } => {
-            reader.count_faq_view(given.0, question).await?;
+            reader.count_faq_view(origin.0, question).await?;
             Ok(None)
         }
         _ => Ok(None),
@@ -56,35 +56,35 @@ pub(crate) async fn execute(
 
 /// Sets a key field of the call's customer. Agents may also set the name if the customer was created during this call
 /// or has none; all other fields are read-only to them.
-async fn fill_in(reader: &Reader, id: String, call: CallId, (field, value): (String, String)) -> Result<(), ApiError> {
-    let talk = reader.writable_call(call)?;
-    let Some(customer) = &talk.customer else {
-        return meet(reader, id, call, (field.as_str(), value)).await;
+async fn set_key_field(reader: &Reader, id: String, call: CallId, (field, value): (String, String)) -> Result<(), ApiError> {
+    let writable_call = reader.writable_call(call)?;
+    let Some(customer) = &writable_call.customer else {
+        return create_for_unknown_caller(reader, id, call, (field.as_str(), value)).await;
     };
     let site = reader.site()?;
     let mut fields = site.records.customer_fields.iter();
-    let is_key = fields.any(|one| one.key && one.name == field);
-    let may_name = |row: Customer| row.created_at >= talk.started_at || row.profile.name.is_empty();
-    let may_write = is_key || field == NAME && reader.customer_of(&talk).is_some_and(may_name);
+    let is_key = fields.any(|spec| spec.key && spec.name == field);
+    let may_name = |row: Customer| row.created_at >= writable_call.started_at || row.profile.name.is_empty();
+    let may_write = is_key || field == NAME && reader.customer_of(&writable_call).is_some_and(may_name);
     if !may_write {
         let what = format!("{field:.40} is not a customer key field");
         return Err(ApiError::bad_request(what, "see `missing` in /v1/desk"));
     }
     let mut change = api::CustomerPatch { command: Some(id), ..api::CustomerPatch::default() };
     change.set(&field, value.trim());
-    let all = Unscoped(Bypass::from_reader(reader));
-    let _ = customers::patch(all, Path(customer.to_string()), Body(change)).await?;
+    let unscoped = Unscoped(Bypass::from_reader(reader));
+    let _ = customers::patch(unscoped, Path(customer.to_string()), Body(change)).await?;
     // If the value was unchanged, nothing was written, so record it as confirmed instead.
-    let open = reader.customer_of(&talk).map(|row| row.unconfirmed_fields(&site.records.customer_fields, reader.now()));
-    match open.is_some_and(|open| open.iter().any(|one| one.name == field)) {
-        true => confirm(reader, None, talk, field).await,
+    let unconfirmed = reader.customer_of(&writable_call).map(|row| row.unconfirmed_fields(&site.records.customer_fields, reader.now()));
+    match unconfirmed.is_some_and(|unconfirmed| unconfirmed.iter().any(|spec| spec.name == field)) {
+        true => confirm(reader, None, writable_call, field).await,
         false => Ok(()),
     }
 }
 
 /// Records that the customer has confirmed a key field's value, and waits until this node has stored it.
-async fn confirm(reader: &Reader, id: Option<String>, talk: WritableCall, field: String) -> Result<(), ApiError> {
-    let customer = talk.customer.clone().ok_or_else(|| {
+async fn confirm(reader: &Reader, id: Option<String>, call: WritableCall, field: String) -> Result<(), ApiError> {
+    let customer = call.customer.clone().ok_or_else(|| {
         let what = "no customer is linked to this call";
         ApiError::bad_request(what, "select a customer or enter a name")
     })?;
@@ -92,16 +92,16 @@ async fn confirm(reader: &Reader, id: Option<String>, talk: WritableCall, field:
     let change = CrmChange::Confirm(customer, field);
     reader.propose(id, change).await?;
     // Wait for the write, so that the next desktop poll on this node does not prompt again.
-    let is_there = move |reader: &Reader| {
-        let known = reader.customer_of(&talk)?;
-        let last = known.confirmed.get(&name)?;
-        (last.at >= now.before(limits::CONFIRMED_JUST_MS)).then_some(())
+    let is_stored = move |reader: &Reader| {
+        let stored = reader.customer_of(&call)?;
+        let last = stored.confirmations.get(&name)?;
+        (last.at >= now.before(limits::JUST_CONFIRMED_MS)).then_some(())
     };
-    reader.wait_stored(is_there).await.map(drop)
+    reader.wait_stored(is_stored).await.map(drop)
 }
 
 /// Creates a customer for a call's unknown party, from the name that the agent enters.
-async fn meet(reader: &Reader, id: String, call: CallId, (field, value): (&str, String)) -> Result<(), ApiError> {
+async fn create_for_unknown_caller(reader: &Reader, id: String, call: CallId, (field, value): (&str, String)) -> Result<(), ApiError> {
     let (site, row) = (reader.site()?, reader.get::<CallRow>(&call));
     let number = row.and_then(|row| unknown_caller(&site, &row));
     let number = number.filter(|_| field == NAME).ok_or_else(|| {
@@ -122,7 +122,7 @@ async fn meet(reader: &Reader, id: String, call: CallId, (field, value): (&str, 
         owner: None,
         client: None,
     };
-    let change = CrmChange::Meet { call, profile };
+    let change = CrmChange::CreateForCall { call, profile };
     reader.propose(Some(id), change).await?;
     // Wait for the link, so that further keystrokes update the same customer.
     let is_linked = |row: &CallRow| row.customer.is_some();
@@ -142,6 +142,6 @@ async fn call_back(reader: &Reader, (id, tenant): (String, TenantId), case: &str
     // An agent token may not originate calls from another user's phone.
     let station = station.iter().map(|station| ("extension", station.as_str()));
     reader.permit_resources(station)?;
-    let change = CrmChange::CallFor(agent.clone(), case.id);
+    let change = CrmChange::CallForCase(agent.clone(), case.id);
     originate(reader, &Command::Crm { id, tenant, change }).await
 }

@@ -13,7 +13,7 @@ use crate::limits;
 /// A longer question is truncated to this many characters.
 const QUESTION_MAX: usize = 300;
 /// The default number of results.
-const ANSWERS: usize = 10;
+const DEFAULT_LIMIT: usize = 10;
 
 pub async fn faq(
     reader: Reader,
@@ -24,12 +24,12 @@ pub async fn faq(
     };
     let question = search.q.unwrap_or_default();
     let question: String = question.chars().take(QUESTION_MAX).collect();
-    let limit = search.limit.unwrap_or(ANSWERS);
+    let limit = search.limit.unwrap_or(DEFAULT_LIMIT);
     let (skip, limit) = match question.trim().is_empty() {
         true => (search.skip.unwrap_or(0), limit.min(limits::PAGE_MAX)),
-        false => (0, limit.min(limits::FAQ_FOUND_MAX)),
+        false => (0, limit.min(limits::FAQ_RESULTS_MAX)),
     };
-    let only = reader.requested_client(&site, search.client.as_deref())?;
-    let found = reader.faq(question, only, skip, limit);
+    let client = reader.requested_client(&site, search.client.as_deref())?;
+    let found = reader.faq(question, client, skip, limit);
     Ok((Extension(MaskExempt), Json(found.await?)))
 }

@@ -31,7 +31,7 @@ pub async fn call_history(
     reader: Reader,
     Query(query): Query<HistoryQuery>,
 ) -> Result<Json<api::DeskHistory>, ApiError> {
-    reader.count_change()?;
+    reader.check_rate_limit()?;
     let before = query.before.unwrap_or(u64::MAX);
     reader.blocking(move |reader| reader.call_history(before)).await?.map(Json)
 }
@@ -47,11 +47,11 @@ pub async fn customer_search(
         let next = "enter at least two letters of a name, a phone number or a customer id";
         return Err(ApiError::bad_request("the search text is too short", next));
     }
-    let (found, is_cut) = reader.search_customers(text).await?;
-    let more = is_cut || found.len() > limits::DESK_MATCHES;
+    let (found, is_truncated) = reader.search_customers(text).await?;
+    let more = is_truncated || found.len() > limits::DESK_MATCHES;
     let found = found.iter().take(limits::DESK_MATCHES);
     let customers: Vec<api::DeskMatch> = found.map(summary).collect();
-    let ids: Vec<&str> = customers.iter().map(|one| one.id.as_str()).collect();
+    let ids: Vec<&str> = customers.iter().map(|desk_match| desk_match.id.as_str()).collect();
     reader.audit_results(&ids).await?;
     Ok(Json(api::DeskMatches { customers, more }))
 }

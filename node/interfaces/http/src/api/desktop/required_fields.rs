@@ -20,7 +20,7 @@ pub async fn skip(
     Body(request): Body<api::FieldSkipRequest>,
 ) -> Result<Json<Value>, ApiError> {
     reader.require_level(3, "skipping required fields")?;
-    reader.count_change()?;
+    reader.check_rate_limit()?;
     let reason = FieldSkipReason::from_name(&request.reason)
         .filter(|reason| *reason != FieldSkipReason::NoneGiven)
         .ok_or_else(|| {
@@ -28,7 +28,7 @@ pub async fn skip(
             ApiError::bad_request(what, "use refused, unknown, disconnected or not_applicable")
         })?;
     let agent = reader.agent_row(&id).ok_or_else(|| ApiError::not_found(format!("agent {id:.80}")))?;
-    let call = match (request.call, &agent.workplace.last) {
+    let call = match (request.call, &agent.desktop.last) {
         (Some(call), _) => parse_call_id(call)?,
         (None, Some(last)) if !last.missing_fields.is_empty() => last.call,
         (None, _) => {

@@ -20,8 +20,8 @@ use crate::api::commands::parse_call_id;
 use crate::api::crm::cases;
 use crate::api::outbound::tasks;
 
-pub async fn desk(reader: Reader, Query(wanted): Query<DeskQuery>) -> Result<Json<api::Desk>, ApiError> {
-    reader.desk(wanted.agent).await.map(Json)
+pub async fn desk(reader: Reader, Query(query): Query<DeskQuery>) -> Result<Json<api::Desk>, ApiError> {
+    reader.desk(query.agent).await.map(Json)
 }
 
 /// Executes a command that annotates a call, which may have ended.
@@ -31,12 +31,12 @@ pub(crate) async fn annotate_call(
     action: api::Action,
 ) -> Result<(), ApiError> {
     let (call, outcome, note) = match action {
-        api::Action::EndTalk { .. } => return end_talk(reader, (id, tenant), action).await,
+        api::Action::SubmitWrapUp { .. } => return submit_wrap_up(reader, (id, tenant), action).await,
         api::Action::Offer { call, result } => {
-            return answer(reader, (id, tenant), call, &result).await;
+            return record_offer_result(reader, (id, tenant), call, &result).await;
         }
         api::Action::Script { call, script, answers } => {
-            return follow(reader, (id, tenant), call, (script, answers)).await;
+            return record_script_answers(reader, (id, tenant), call, (script, answers)).await;
         }
         api::Action::Note { call, text } => (call, None, Some(text)),
         api::Action::Outcome { call, outcome, note } => (call, Some(outcome), note),
@@ -45,7 +45,7 @@ pub(crate) async fn annotate_call(
     let call = parse_call_id(call)?;
     reader.permit_call_write(call)?;
     let agent = reader.agent();
-    let note = note_on(reader, call, note)?;
+    let note = prepare_note(reader, call, note)?;
     let has_note = note.is_some();
     let is_outcome = outcome.is_some();
     let action = match outcome {
@@ -61,31 +61,31 @@ pub(crate) async fn annotate_call(
 }
 
 /// Sanitises a call note, and restores any masked numbers in it.
-fn note_on(reader: &Reader, call: CallId, note: Option<String>) -> Result<Option<String>, ApiError> {
+fn prepare_note(reader: &Reader, call: CallId, note: Option<String>) -> Result<Option<String>, ApiError> {
     let note = note.map(|text| notes::sanitise(&text)).transpose()?;
     match note {
-        Some(text) if text.contains(HIDDEN) => whole_note(reader, call, text).map(Some),
+        Some(text) if text.contains(HIDDEN) => unmask_note(reader, call, text).map(Some),
         note => Ok(note),
     }
 }
 
-async fn end_talk(reader: &Reader, (id, tenant): (String, TenantId), action: api::Action) -> Result<(), ApiError> {
-    let api::Action::EndTalk { call, outcome, note, offer, case, next, done, draft } = action else {
+async fn submit_wrap_up(reader: &Reader, (id, tenant): (String, TenantId), action: api::Action) -> Result<(), ApiError> {
+    let api::Action::SubmitWrapUp { call, outcome, note, offer, case, next, done, draft } = action else {
         return Ok(());
     };
     let call = parse_call_id(call)?;
-    let offer = offer.map(|result| answer_named(&result)).transpose()?;
+    let offer = offer.map(|result| parse_offer_result(&result)).transpose()?;
     reader.permit_call_write(call)?;
     let agent = reader.agent();
     let case = match case {
-        Some(wish) => {
-            let wish = whole_wish(reader, call, *wish)?;
-            Some(cases::wrap_up_change(reader, wish).await?)
+        Some(request) => {
+            let request = unmask_case_request(reader, call, *request)?;
+            Some(cases::wrap_up_change(reader, request).await?)
         }
         None => None,
     };
     let next = match next {
-        Some(wish) => Some(tasks::follow_up_task(reader, call, *wish)?),
+        Some(request) => Some(tasks::follow_up_task(reader, call, *request)?),
         None => None,
     };
     if draft == Some(true) {
@@ -94,14 +94,14 @@ async fn end_talk(reader: &Reader, (id, tenant): (String, TenantId), action: api
             return Err(ApiError::bad_request(what, "omit the other fields, or omit `draft`"));
         }
         let draft = WrapUpDraft { call, case, next };
-        return keep(reader, (id, tenant), draft).await;
+        return save_draft(reader, (id, tenant), draft).await;
     }
-    let note = note_on(reader, call, note)?;
+    let note = prepare_note(reader, call, note)?;
     let has_draft = case.is_some() || next.is_some();
-    let texts = [(DraftKind::Note, note.is_some()), (DraftKind::Draft, has_draft)];
-    let replaced = texts.into_iter().filter(|(_, is_there)| *is_there);
-    let replaced: Vec<DraftKind> = replaced.map(|(typed, _)| typed).collect();
-    let change = CrmChange::EndTalk(Box::new(WrapUpSubmission {
+    let drafts = [(DraftKind::Note, note.is_some()), (DraftKind::Draft, has_draft)];
+    let replaced = drafts.into_iter().filter(|(_, is_submitted)| *is_submitted);
+    let replaced: Vec<DraftKind> = replaced.map(|(kind, _)| kind).collect();
+    let change = CrmChange::SubmitWrapUp(Box::new(WrapUpSubmission {
         call,
         outcome: outcome.filter(|outcome| !outcome.is_empty()),
         note,
@@ -116,26 +116,26 @@ async fn end_talk(reader: &Reader, (id, tenant): (String, TenantId), action: api
 }
 
 /// Saves an agent's wrap-up draft.
-async fn keep(reader: &Reader, (id, tenant): (String, TenantId), draft: WrapUpDraft) -> Result<(), ApiError> {
+async fn save_draft(reader: &Reader, (id, tenant): (String, TenantId), draft: WrapUpDraft) -> Result<(), ApiError> {
     let agent = reader.agent().ok_or_else(|| {
         let what = "only agents can save drafts";
         ApiError::bad_request(what, "omit `draft`")
     })?;
-    let about = (draft.call, DraftKind::Draft);
+    let draft_key = (draft.call, DraftKind::Draft);
     let change = CrmChange::Draft(agent, Box::new(draft));
-    notes::commit_debounced(reader, about, Command::Crm { id, tenant, change }).await
+    notes::commit_debounced(reader, draft_key, Command::Crm { id, tenant, change }).await
 }
 
 /// Restores masked numbers in a case request from the agent's saved draft.
-fn whole_wish(reader: &Reader, call: CallId, mut wish: api::CaseRequest) -> Result<api::CaseRequest, ApiError> {
+fn unmask_case_request(reader: &Reader, call: CallId, mut request: api::CaseRequest) -> Result<api::CaseRequest, ApiError> {
     let mask = &reader.mask;
     let agent = reader.own_agent().filter(|_| !mask.shows_numbers());
-    let draft = agent.and_then(|row| view::desktop::draft_of(&row));
+    let draft = agent.and_then(|row| view::desktop::desk_draft(&row));
     let before = draft.filter(|draft| draft.call == call.to_string());
     let before = before.and_then(|draft| draft.case);
     // A draft for a different case does not apply.
-    let Some(before) = before.filter(|before| before.case == wish.case) else {
-        return Ok(wish);
+    let Some(before) = before.filter(|before| before.case == request.case) else {
+        return Ok(request);
     };
     // A value missing from the draft was displayed from the case itself, and is restored from there.
     let restore = |text: &mut Option<String>, before: Option<&String>| {
@@ -143,16 +143,16 @@ fn whole_wish(reader: &Reader, call: CallId, mut wish: api::CaseRequest) -> Resu
             *text = mask.restore_masked(text, before);
         }
     };
-    restore(&mut wish.subject, before.subject.as_ref());
-    restore(&mut wish.note, before.note.as_ref());
-    for (name, text) in &mut wish.fields {
+    restore(&mut request.subject, before.subject.as_ref());
+    restore(&mut request.note, before.note.as_ref());
+    for (name, text) in &mut request.fields {
         let before = before.fields.get(name);
         restore(text, before.and_then(Option::as_ref));
     }
-    Ok(wish)
+    Ok(request)
 }
 
-fn answer_named(result: &str) -> Result<OfferResult, ApiError> {
+fn parse_offer_result(result: &str) -> Result<OfferResult, ApiError> {
     OfferResult::from_name(result).ok_or_else(|| {
         let what = "invalid offer response";
         ApiError::bad_request(what, "use taken or declined")
@@ -160,9 +160,9 @@ fn answer_named(result: &str) -> Result<OfferResult, ApiError> {
 }
 
 /// Records the customer's response to the offer in the screen pop.
-async fn answer(reader: &Reader, (id, tenant): (String, TenantId), call: String, result: &str) -> Result<(), ApiError> {
+async fn record_offer_result(reader: &Reader, (id, tenant): (String, TenantId), call: String, result: &str) -> Result<(), ApiError> {
     let call = parse_call_id(call)?;
-    let result = answer_named(result)?;
+    let result = parse_offer_result(result)?;
     reader.permit_call_write(call)?;
     let agent = reader.agent();
     let action = Action::Offer { call, agent, result };
@@ -170,21 +170,21 @@ async fn answer(reader: &Reader, (id, tenant): (String, TenantId), call: String,
     reader.commit(&command).await.map(drop)
 }
 
-async fn follow(
+async fn record_script_answers(
     reader: &Reader,
     (id, tenant): (String, TenantId),
     call: String,
-    (guide, answers): (String, Vec<String>),
+    (script, answers): (String, Vec<String>),
 ) -> Result<(), ApiError> {
     let call = parse_call_id(call)?;
     reader.permit_call_write(call)?;
-    let action = Action::Guide { call, agent: reader.agent(), answers: reader.unmask_answers(&guide, answers), guide };
+    let action = Action::AgentScript { call, agent: reader.agent(), answers: reader.unmask_answers(&script, answers), script };
     let command = Command::Act { id, tenant, action };
     reader.commit(&command).await.map(drop)
 }
 
 /// Restores masked numbers in a note from its previously stored text.
-fn whole_note(reader: &Reader, call: CallId, text: String) -> Result<String, ApiError> {
+fn unmask_note(reader: &Reader, call: CallId, text: String) -> Result<String, ApiError> {
     if reader.mask.shows_numbers() {
         return Ok(text);
     }

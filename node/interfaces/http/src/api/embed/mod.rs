@@ -14,7 +14,7 @@ use strowger_service::reader::{ApiState, Bypass};
 use super::pages;
 
 /// Plain text without a framing policy, so that the integrator can read it inside the frame.
-const REFUSAL: &str = "This website may not embed the agent desktop. Add its origin to embed_origins under [tenant].\n";
+const EMBED_DENIED: &str = "This website may not embed the agent desktop. Add its origin to embed_origins under [tenant].\n";
 
 #[derive(Deserialize)]
 struct FrameQuery {
@@ -44,10 +44,10 @@ pub(crate) async fn keep_opener(mut response: Response) -> Response {
 
 async fn frame(Bypass(context): Bypass, headers: HeaderMap, Query(query): Query<FrameQuery>) -> Response {
     let allowed = context.site().map(|site| site.embed_origins.clone()).unwrap_or_default();
-    if !allowed.iter().any(|one| is_match(one, &query.origin)) {
-        return (StatusCode::FORBIDDEN, REFUSAL).into_response();
+    if !allowed.iter().any(|pattern| origin_matches(pattern, &query.origin)) {
+        return (StatusCode::FORBIDDEN, EMBED_DENIED).into_response();
     }
-    let mut response = pages::answer(&context, &headers, "embed.html");
+    let mut response = pages::asset_response(&context, &headers, "embed.html");
     let ancestors = format!("frame-ancestors {}", allowed.join(" "));
     if let Some(policy) = response.headers_mut().get_mut(header::CONTENT_SECURITY_POLICY) {
         let text = String::from_utf8_lossy(policy.as_bytes()).replace("frame-ancestors 'none'", &ancestors);
@@ -59,7 +59,7 @@ async fn frame(Bypass(context): Bypass, headers: HeaderMap, Query(query): Query<
 }
 
 async fn popup(Bypass(context): Bypass, headers: HeaderMap) -> Response {
-    keep_opener(pages::answer(&context, &headers, "embed/popup.html")).await
+    keep_opener(pages::asset_response(&context, &headers, "embed/popup.html")).await
 }
 
 fn host_file(media_type: &'static str, text: &'static str) -> MethodRouter<ApiState> {
@@ -73,7 +73,7 @@ fn host_file(media_type: &'static str, text: &'static str) -> MethodRouter<ApiSt
     get(move || async move { (headers, text) })
 }
 
-fn is_match(allowed: &str, origin: &str) -> bool {
+fn origin_matches(allowed: &str, origin: &str) -> bool {
     let Some((scheme, domain)) = allowed.split_once('*') else {
         return allowed == origin;
     };
@@ -91,7 +91,7 @@ mod tests {
     #[test]
     fn wildcard_matches_only_subdomains() {
         let allowed = "https://*.example.com";
-        assert!(is_match(allowed, "https://eu.crm.example.com"));
+        assert!(origin_matches(allowed, "https://eu.crm.example.com"));
         for other in [
             "https://example.com",
             "https://notexample.com",
@@ -99,7 +99,7 @@ mod tests {
             "https://crm.example.com:8443",
             "https://other.example/.example.com",
         ] {
-            assert!(!is_match(allowed, other), "{other}");
+            assert!(!origin_matches(allowed, other), "{other}");
         }
     }
 }

@@ -49,7 +49,7 @@ pub async fn list(reader: Reader, Query(page): Query<FaxQuery>) -> Result<Json<V
         "from": page.from, "to": page.to });
     let filter = serde_json::from_value(filter).map_err(|error| ApiError(internal_error(&error)))?;
     let Json(found) = lists::list(reader.clone(), Query(filter)).await?;
-    reader.blocking(move |reader| Json(found.into_iter().filter_map(|one| view(reader, one)).collect())).await
+    reader.blocking(move |reader| Json(found.into_iter().filter_map(|conversation| view(reader, conversation)).collect())).await
 }
 
 pub async fn show(reader: Reader, Path(id): Path<String>) -> Result<Json<api::Fax>, ApiError> {
@@ -59,7 +59,7 @@ pub async fn show(reader: Reader, Path(id): Path<String>) -> Result<Json<api::Fa
 
 pub async fn send(reader: Reader, Query(envelope): Query<FaxEnvelope>, body: Body) -> Result<Json<api::Fax>, ApiError> {
     let site = reader.site()?;
-    reader.count_change()?;
+    reader.check_rate_limit()?;
     let line = choose_line(&usable_lines(&reader, &site), non_blank(envelope.line))?;
     let (dial, address) = recipient(&reader, &site, envelope.to).await?;
     let document = convert(body).await?;
@@ -81,9 +81,9 @@ pub async fn send(reader: Reader, Query(envelope): Query<FaxEnvelope>, body: Bod
 
 /// A line without a queue is usable only by unscoped tokens.
 fn usable_lines<'s>(reader: &Reader, site: &'s Site) -> Vec<&'s str> {
-    let is_own = |queue: &QueueName| reader.works_for(site, queue);
+    let in_scope = |queue: &QueueName| reader.serves_queue(site, queue);
     let usable =
-        site.faxes.iter().filter(|(_, spec)| reader.scope.is_unrestricted() || spec.queue.as_ref().is_some_and(is_own));
+        site.faxes.iter().filter(|(_, spec)| reader.scope.is_unrestricted() || spec.queue.as_ref().is_some_and(in_scope));
     usable.map(|(name, _)| name.as_str()).collect()
 }
 
@@ -115,7 +115,7 @@ async fn recipient(reader: &Reader, site: &Site, to: String) -> Result<(String, 
         ));
     };
     let dialled = normalise_numbers(reader, vec![digits]).await.concat();
-    let why = match route(site, |_| true, &Caller::from_extension("".into()), &dialled) {
+    let reason = match route(site, |_| true, &Caller::from_extension("".into()), &dialled) {
         Destination::Trunk { to, number } => {
             return Ok((to, numbering::e164(&site.numbering, &number).map_or(number, |number| number.to_string())));
         }
@@ -127,7 +127,7 @@ async fn recipient(reader: &Reader, site: &Site, to: String) -> Result<(String, 
         _ => "it is one of the PBX's own numbers",
     };
     Err(ApiError::bad_request(
-        format!("cannot fax to {to}: {why}"),
+        format!("cannot fax to {to}: {reason}"),
         "use an external number, or the extension of a fax machine",
     ))
 }

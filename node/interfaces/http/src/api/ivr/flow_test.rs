@@ -16,12 +16,12 @@ use strowger_service::view::pbx::route::HoursAt;
 use strowger_site::walk::SimulatedCaller;
 
 use super::lookups;
-use crate::api::pbx::route_test::time_asked;
+use crate::api::pbx::route_test::requested_time;
 
 fn bot_report(query: &FlowTestQuery) -> Result<BotReport, ApiError> {
     let result = query.bot.as_deref().unwrap_or("completed");
-    let status = strowger_site::walk::bot_result(result).ok_or_else(|| {
-        ApiError::bad_request(format!("invalid bot result \"{result}\""), strowger_site::walk::BOT_RESULTS)
+    let status = strowger_site::walk::parse_bot_result(result).ok_or_else(|| {
+        ApiError::bad_request(format!("invalid bot result \"{result}\""), strowger_site::walk::BOT_RESULTS_HINT)
     })?;
     let mut report = BotReport { status, ..BotReport::default() };
     for pair in query.bot_data.iter().flat_map(|text| text.split_terminator(',')) {
@@ -33,33 +33,33 @@ fn bot_report(query: &FlowTestQuery) -> Result<BotReport, ApiError> {
     Ok(report)
 }
 
-pub async fn flow(Unscoped(context): Unscoped, Query(walk): Query<FlowTestQuery>) -> JsonResult<api::FlowTest> {
+pub async fn flow(Unscoped(context): Unscoped, Query(query): Query<FlowTestQuery>) -> JsonResult<api::FlowTest> {
     let (site, zone) = (context.site()?, context.zone());
-    let at = time_asked(&context, walk.at.as_ref(), &zone)?;
-    let script = strowger_site::walk::find_script(&site, &walk.name).ok_or_else(|| {
+    let at = requested_time(&context, query.at.as_ref(), &zone)?;
+    let script = strowger_site::walk::find_script(&site, &query.name).ok_or_else(|| {
         let menus = site.menus.keys().map(MenuName::as_str);
         let known = menus.chain(site.flows.keys().map(FlowName::as_str));
-        ApiError::unknown_name("IVR menu or flow", &walk.name, known)
+        ApiError::unknown_name("IVR menu or flow", &query.name, known)
     })?;
-    let bot = bot_report(&walk)?;
-    let keys = walk.keys.unwrap_or_default();
-    if !strowger_site::walk::is_dtmf_sequence(&keys) {
-        let what = format!("invalid DTMF digits \"{keys}\"");
+    let bot = bot_report(&query)?;
+    let digits = query.digits.unwrap_or_default();
+    if !strowger_site::walk::is_dtmf_sequence(&digits) {
+        let what = format!("invalid DTMF digits \"{digits}\"");
         return Err(ApiError::bad_request(what, "for example, keys=1,2"));
     }
-    let own = Arc::clone(&site);
-    let hours = tokio::task::spawn_blocking(move || HoursAt::new(&own, at)).await?;
+    let task_site = Arc::clone(&site);
+    let hours = tokio::task::spawn_blocking(move || HoursAt::new(&task_site, at)).await?;
     let open: BTreeSet<HoursName> = {
         let state = context.state.read();
         let names = site.hours.keys();
         let open = names.filter(|name| hours.is_open(&state, &site, name));
         open.cloned().collect()
     };
-    let walker = SimulatedCaller { data: Default::default(), number: walk.from, keys, is_silent: walk.silent, bot };
-    let look_up = lookups::dry_run_resolver(&context, &site.tenant);
-    let walking = tokio::task::spawn_blocking(move || {
+    let caller = SimulatedCaller { data: Default::default(), number: query.from, keys: digits, is_silent: query.silent, bot };
+    let resolver = lookups::dry_run_resolver(&context, &site.tenant);
+    let simulation = tokio::task::spawn_blocking(move || {
         let is_open = |name: &HoursName| open.contains(name);
-        strowger_site::walk::simulate(&site, script, walker, (&is_open, &look_up))
+        strowger_site::walk::simulate(&site, script, caller, (&is_open, &resolver))
     });
-    Ok(Json(walking.await?))
+    Ok(Json(simulation.await?))
 }

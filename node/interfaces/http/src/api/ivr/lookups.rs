@@ -6,9 +6,9 @@ use axum::Json;
 use axum::extract::Query;
 use strowger_api as api;
 use strowger_api::ops::LookupQuery;
-use strowger_model::ids::{LookUpName, TenantId};
+use strowger_model::ids::{LookupName, TenantId};
 use strowger_model::ivr::flow::MenuAnswer;
-use strowger_model::limits::LOOK_UP_KEY_BYTES;
+use strowger_model::limits::LOOKUP_KEY_BYTES;
 use strowger_service::error::ApiError;
 use strowger_service::reader::Unscoped;
 use strowger_service::{NodeContext, tenant};
@@ -18,23 +18,23 @@ use crate::limits;
 
 pub async fn test(
     Unscoped(context): Unscoped,
-    Query(wanted): Query<LookupQuery>,
+    Query(query): Query<LookupQuery>,
 ) -> Result<Json<api::LookupTest>, ApiError> {
-    if !(1..=LOOK_UP_KEY_BYTES).contains(&wanted.key.len()) {
+    if !(1..=LOOKUP_KEY_BYTES).contains(&query.key.len()) {
         let next = "for example, name=orders&key=471100";
         return Err(ApiError::bad_request("the lookup key is missing or too long", next));
     }
     let tenant = tenant(&context.state.read());
-    let tested = match (tenant, context.gauges.lookups()) {
-        (Some(tenant), Some(look_ups)) => look_ups.test(&tenant, &wanted.name, &wanted.key).await,
+    let result = match (tenant, context.facade.lookups()) {
+        (Some(tenant), Some(lookups)) => lookups.test(&tenant, &query.name, &query.key).await,
         _ => None,
     };
-    let tested = tested.ok_or_else(|| {
+    let result = result.ok_or_else(|| {
         let site = context.site().unwrap_or_default();
-        let known = site.look_ups.keys().map(LookUpName::as_str);
-        ApiError::unknown_name("lookup", &wanted.name, known)
+        let known = site.lookups.keys().map(LookupName::as_str);
+        ApiError::unknown_name("lookup", &query.name, known)
     })?;
-    Ok(Json(tested))
+    Ok(Json(result))
 }
 
 /// Resolves a simulated caller's data dips; must run on a blocking thread. Once a few seconds have passed, further
@@ -43,16 +43,16 @@ pub(crate) fn dry_run_resolver(
     context: &NodeContext,
     tenant: &TenantId,
 ) -> impl Fn(&SimulatedLookup) -> MenuAnswer + Send + use<> {
-    let (look_ups, tenant) = (context.gauges.lookups(), tenant.clone());
-    let (runtime, until) = (tokio::runtime::Handle::current(), Instant::now() + limits::LOOK_UP_TEST);
-    move |asked: &SimulatedLookup| {
-        let in_time = Instant::now() < until;
-        let Some(look_ups) = look_ups.clone().filter(|_| in_time) else {
-            return MenuAnswer::Silence;
+    let (lookups, tenant) = (context.facade.lookups(), tenant.clone());
+    let (runtime, deadline) = (tokio::runtime::Handle::current(), Instant::now() + limits::LOOKUP_TEST_TIMEOUT);
+    move |lookup: &SimulatedLookup| {
+        let in_time = Instant::now() < deadline;
+        let Some(lookups) = lookups.clone().filter(|_| in_time) else {
+            return MenuAnswer::NoInput;
         };
-        match asked.clone() {
-            SimulatedLookup::Value(question) => runtime.block_on(look_ups.query(tenant.clone(), question)),
-            SimulatedLookup::Secret(question) => runtime.block_on(look_ups.query_secret(tenant.clone(), question)),
+        match lookup.clone() {
+            SimulatedLookup::Value(request) => runtime.block_on(lookups.query(tenant.clone(), request)),
+            SimulatedLookup::SecureDtmf(request) => runtime.block_on(lookups.query_sensitive(tenant.clone(), request)),
         }
     }
 }

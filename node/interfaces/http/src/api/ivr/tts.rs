@@ -19,20 +19,20 @@ use strowger_service::reader::Reader;
 use crate::api::call::dial::originate_playback;
 use crate::limits;
 
-pub(crate) fn site_voice(context: &NodeContext) -> SiteSynthesizer {
-    let (voices, store) = (context.gauges.tts(), context.blobs.store());
-    SiteSynthesizer::new(voices, &context.state.read(), store)
+pub(crate) fn site_synthesizer(context: &NodeContext) -> SiteSynthesizer {
+    let (tts, store) = (context.facade.tts(), context.blobs.store());
+    SiteSynthesizer::new(tts, &context.state.read(), store)
 }
 
 /// Validates a text, and pairs it with the requested voice or the site's default.
 pub(crate) fn utterance(reader: &Reader, text: &str, voice: Option<String>) -> Result<Utterance, ApiError> {
-    let letters = text.chars().count();
-    if !text.contains(char::is_alphanumeric) || letters > limits::TEXT_LETTERS_MAX {
-        let next = format!("enter a text of at most {} characters", limits::TEXT_LETTERS_MAX);
+    let length = text.chars().count();
+    if !text.contains(char::is_alphanumeric) || length > limits::TTS_CHARS_MAX {
+        let next = format!("enter a text of at most {} characters", limits::TTS_CHARS_MAX);
         return Err(ApiError::bad_request("the text is empty or too long", &next));
     }
-    let value = text.split_once('{').and_then(|(_, rest)| rest.split_once('}'));
-    if let Some((name, _)) = value {
+    let placeholder = text.split_once('{').and_then(|(_, rest)| rest.split_once('}'));
+    if let Some((name, _)) = placeholder {
         let what = format!("variable {{{name}}} only has a value during a call in an IVR flow");
         let next = "replace it with a sample value, such as twelve dollars";
         return Err(ApiError::bad_request(what, next));
@@ -45,30 +45,30 @@ pub(crate) fn utterance(reader: &Reader, text: &str, voice: Option<String>) -> R
     Ok(Utterance::new(voice.as_deref(), text))
 }
 
-pub async fn preview_audio(reader: Reader, Query(asked): Query<TtsQuery>) -> Result<Response, ApiError> {
-    let utterance = utterance(&reader, &asked.text, asked.voice)?;
-    let voices = reader.tts();
-    let spoken = voices.synthesize(&utterance, limits::TEXT_SPOKEN).await;
-    let clip = spoken.map_err(|why| why.to_diagnostic(&utterance.text))?;
+pub async fn preview_audio(reader: Reader, Query(query): Query<TtsQuery>) -> Result<Response, ApiError> {
+    let utterance = utterance(&reader, &query.text, query.voice)?;
+    let synthesizer = reader.tts();
+    let synthesized = synthesizer.synthesize(&utterance, limits::TTS_PROMPT_TIMEOUT).await;
+    let clip = synthesized.map_err(|error| error.to_diagnostic(&utterance.text))?;
     Ok(([(header::CONTENT_TYPE, "audio/wav")], clip.to_wav()).into_response())
 }
 
 pub async fn play(
     reader: Reader,
-    Body(wish): Body<api::TtsPreviewRequest>,
+    Body(request): Body<api::TtsPreviewRequest>,
 ) -> Result<Json<serde_json::Value>, ApiError> {
     let tenant = reader.site()?.tenant.clone();
-    let utterance = utterance(&reader, &wish.text, wish.voice)?;
+    let utterance = utterance(&reader, &request.text, request.voice)?;
     // Another node may place the call, so share the audio with it.
-    let voices = reader.tts();
-    let spoken = voices.synthesize_and_share(&utterance, limits::TEXT_SPOKEN).await;
-    spoken.map_err(|why| why.to_diagnostic(&utterance.text))?;
+    let synthesizer = reader.tts();
+    let synthesized = synthesizer.synthesize_and_share(&utterance, limits::TTS_PROMPT_TIMEOUT).await;
+    synthesized.map_err(|error| error.to_diagnostic(&utterance.text))?;
     let text = SpokenText {
         voice: Some(utterance.voice),
         language: None,
-        own_words: None,
+        prompt_set: None,
         parts: vec![SpokenPart::Value(ValueKind::Text, utterance.text)],
     };
-    let wish = Dial { says: Some(text), ..Dial::new(Extension::from(wish.at), "say".to_owned()) };
-    originate_playback(&reader, tenant, wish).await
+    let request = Dial { text: Some(text), ..Dial::new(Extension::from(request.at), "say".to_owned()) };
+    originate_playback(&reader, tenant, request).await
 }

@@ -13,34 +13,34 @@ use tokio::sync::OwnedSemaphorePermit;
 use super::Connections;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-enum Work {
+enum Activity {
     #[default]
     Idle,
-    Answering,
+    Busy,
     /// Upgraded to a WebSocket, which has its own limits.
     WebSocket,
 }
 
 #[derive(Debug, Default)]
-struct Shown {
+struct AuthState {
     rank: u8,
     token: Option<TokenId>,
-    work: Work,
+    activity: Activity,
 }
 
 /// A connection's authentication state, which protects it from eviction. Stored in the extensions of each request.
 #[derive(Clone, Debug, Default)]
-pub struct ConnectionAuth(Arc<Mutex<Shown>>);
+pub struct ConnectionAuth(Arc<Mutex<AuthState>>);
 
 impl ConnectionAuth {
     /// The rank of connections that are never evicted, unless their token exceeds its quota.
-    pub const KEPT: u8 = 2;
+    pub const PROTECTED: u8 = 2;
 
     /// Records that the connection presented a valid token: `rank` is 1 for agents, which are numerous, and
     /// [`ConnectionAuth::PROTECTED`] for principals that keep their slot.
     pub fn mark_authenticated(&self, rank: u8) {
-        let mut shown = self.0.lock();
-        shown.rank = shown.rank.max(rank);
+        let mut state = self.0.lock();
+        state.rank = state.rank.max(rank);
     }
 
     /// Records the token, if it is subject to the per-token share.
@@ -55,75 +55,75 @@ impl ConnectionAuth {
     /// Awaits a response, marking the connection as busy in the meantime.
     pub(super) async fn track_request<B, E>(
         self,
-        answering: impl Future<Output = Result<Response<B>, E>>,
+        handler: impl Future<Output = Result<Response<B>, E>>,
     ) -> Result<Response<B>, E> {
-        self.0.lock().work = Work::Answering;
-        let answer = answering.await;
-        let status = answer.as_ref().map(Response::status).ok();
-        self.0.lock().work = match status {
-            Some(StatusCode::SWITCHING_PROTOCOLS) => Work::WebSocket,
-            _ => Work::Idle,
+        self.0.lock().activity = Activity::Busy;
+        let response = handler.await;
+        let status = response.as_ref().map(Response::status).ok();
+        self.0.lock().activity = match status {
+            Some(StatusCode::SWITCHING_PROTOCOLS) => Activity::WebSocket,
+            _ => Activity::Idle,
         };
-        answer
+        response
     }
 }
 
 /// Evicts a connection of the token that holds the most, if that is more than `quota`: its oldest idle connection, or
 /// else its oldest. With `source`, only that address's connections count.
 pub(super) fn evict_over_quota(
-    held: &mut HashMap<IpAddr, Connections>,
+    by_source: &mut HashMap<IpAddr, Connections>,
     source: Option<IpAddr>,
-    share: usize,
+    quota: usize,
 ) -> Option<OwnedSemaphorePermit> {
-    let mut tokens: HashMap<TokenId, Vec<(Work, u64, IpAddr)>> = HashMap::new();
-    let meant = held.iter().filter(|(own, _)| source.is_none_or(|source| source == **own));
-    for (own, connections) in meant {
-        for (number, one) in connections {
-            let shown = one.proven.0.lock();
-            if let Some(token) = shown.token.filter(|_| shown.work != Work::WebSocket) {
-                let places = tokens.entry(token).or_default();
-                places.push((shown.work, *number, *own));
+    let mut tokens: HashMap<TokenId, Vec<(Activity, u64, IpAddr)>> = HashMap::new();
+    let candidates = by_source.iter().filter(|(address, _)| source.is_none_or(|source| source == **address));
+    for (address, connections) in candidates {
+        for (id, entry) in connections {
+            let state = entry.auth.0.lock();
+            if let Some(token) = state.token.filter(|_| state.activity != Activity::WebSocket) {
+                let slots = tokens.entry(token).or_default();
+                slots.push((state.activity, *id, *address));
             }
         }
     }
-    let many = tokens.into_values().max_by_key(Vec::len)?;
-    let (_, number, source) = many.iter().min().filter(|_| many.len() > share)?;
-    end(held, *source, *number)
+    let largest = tokens.into_values().max_by_key(Vec::len)?;
+    let (_, id, source) = largest.iter().min().filter(|_| largest.len() > quota)?;
+    evict(by_source, *source, *id)
 }
 
 /// Evicts the oldest lowest-rank connection of the address that has the most of them, provided that is more than the
 /// new connection's address holds (`source_count`).
-pub(super) fn evict_lowest_rank(held: &mut HashMap<IpAddr, Connections>, own: usize) -> Option<OwnedSemaphorePermit> {
-    let all = held.values().flat_map(BTreeMap::values);
-    let lowest = all.map(|one| one.proven.rank()).min()?;
-    if lowest >= ConnectionAuth::KEPT {
+pub(super) fn evict_lowest_rank(by_source: &mut HashMap<IpAddr, Connections>, source_count: usize) -> Option<OwnedSemaphorePermit> {
+    let all = by_source.values().flat_map(BTreeMap::values);
+    let lowest = all.map(|entry| entry.auth.rank()).min()?;
+    if lowest >= ConnectionAuth::PROTECTED {
         return None;
     }
-    let unproven = |connections: &Connections| {
-        let mut found = connections.iter().filter(|(_, one)| one.proven.rank() == lowest);
-        let oldest = found.next().map(|(number, _)| *number)?;
-        Some((found.count() + 1, oldest))
+    let evictable = |connections: &Connections| {
+        let mut candidates = connections.iter().filter(|(_, entry)| entry.auth.rank() == lowest);
+        let oldest = candidates.next().map(|(id, _)| *id)?;
+        Some((candidates.count() + 1, oldest))
     };
-    let (count, number, source) = held
+    let (count, id, source) = by_source
         .iter()
         .filter_map(|(source, connections)| {
-            let (count, oldest) = unproven(connections)?;
+            let (count, oldest) = evictable(connections)?;
             Some((count, oldest, *source))
         })
         .max_by_key(|(count, oldest, _)| (*count, std::cmp::Reverse(*oldest)))?;
-    if count <= own {
+    if count <= source_count {
         return None;
     }
-    end(held, source, number)
+    evict(by_source, source, id)
 }
 
 /// Closes a connection and returns its permit.
-fn end(held: &mut HashMap<IpAddr, Connections>, source: IpAddr, number: u64) -> Option<OwnedSemaphorePermit> {
-    let connections = held.get_mut(&source)?;
-    let ended = connections.remove(&number)?;
+fn evict(by_source: &mut HashMap<IpAddr, Connections>, source: IpAddr, id: u64) -> Option<OwnedSemaphorePermit> {
+    let connections = by_source.get_mut(&source)?;
+    let entry = connections.remove(&id)?;
     if connections.is_empty() {
-        held.remove(&source);
+        by_source.remove(&source);
     }
-    ended.gone.cancel();
-    Some(ended.permit)
+    entry.evicted.cancel();
+    Some(entry.permit)
 }

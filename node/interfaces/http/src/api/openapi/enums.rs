@@ -68,7 +68,7 @@ fn enums() -> Vec<(&'static str, String, &'static str)> {
         ("SegmentationState", "waiting running ended".into(), "Sorting"),
         ("SyncState", "waiting running ended failed".into(), "CustomerCopy"),
         ("TargetState", "met breached low_sample pending".into(), "KpiTarget TargetDay CanaryResult"),
-        ("TaskState", TaskState::WORDS.join(" "), "Task /v1/tasks"),
+        ("TaskState", TaskState::NAMES.join(" "), "Task /v1/tasks"),
         ("TranscriptState", "pending done failed".into(), "Transcript TranscriptFinishedEvent /v1/transcripts"),
         ("TrunkState", TrunkState::ALL.map(TrunkState::as_str).join(" "), "Trunk"),
     ]
@@ -77,8 +77,8 @@ fn enums() -> Vec<(&'static str, String, &'static str)> {
 pub fn add_enums(document: &mut Value) {
     let enums = enums();
     visit_fields(document, &mut |owner, field, schema| {
-        let is_used = |uses: &str| uses.split(' ').any(|one| selects(one, owner, field));
-        if let Some((name, ..)) = enums.iter().find(|one| is_used(one.2)) {
+        let is_used = |uses: &str| uses.split(' ').any(|selector| selects(selector, owner, field));
+        if let Some((name, ..)) = enums.iter().find(|entry| is_used(entry.2)) {
             let mut typed = json!({"$ref": reference(name)});
             if schema["type"].is_array() {
                 typed = json!({"oneOf": [typed, {"type": "null"}]});
@@ -115,7 +115,7 @@ fn visit_fields(document: &mut Value, visit: &mut dyn FnMut(&str, &str, &mut Val
         while let Some(part) = pending.pop() {
             for (keyword, value) in entries(part) {
                 match keyword.as_str() {
-                    "properties" => entries(value).for_each(|(field, one)| visit(owner, field, one)),
+                    "properties" => entries(value).for_each(|(field, value)| visit(owner, field, value)),
                     "allOf" | "oneOf" => pending.extend(value.as_array_mut().into_iter().flatten()),
                     _ => {}
                 }
@@ -123,7 +123,7 @@ fn visit_fields(document: &mut Value, visit: &mut dyn FnMut(&str, &str, &mut Val
         }
     }
     for (path, methods) in entries(&mut document["paths"]) {
-        let lists = entries(methods).filter_map(|(_, one)| one.get_mut("parameters")?.as_array_mut());
+        let lists = entries(methods).filter_map(|(_, value)| value.get_mut("parameters")?.as_array_mut());
         for parameter in lists.flatten() {
             let name = parameter["name"].as_str().unwrap_or_default().to_owned();
             if let Some(schema) = parameter.get_mut("schema") {
@@ -148,7 +148,7 @@ mod tests {
         }
         let mut untyped = Vec::new();
         visit_fields(&mut complete(derived), &mut |owner, field, schema| {
-            unused.retain(|one| !selects(one, owner, field));
+            unused.retain(|selector| !selects(selector, owner, field));
             // A status may be a SIP code or free text.
             if schema.get("type").is_some() && !field.ends_with("status") {
                 untyped.push(format!("{owner}.{field}"));

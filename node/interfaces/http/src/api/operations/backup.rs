@@ -15,12 +15,12 @@ pub async fn download(Unscoped(context): Unscoped, Query(contents): Query<Backup
     // Without quorum nothing can be audited, but that is when a backup is needed most.
     match audit_request(&context).await {
         // The token was revoked, but this node had not applied the revocation yet.
-        Err(ApiError(why)) if why.code == code::UNAUTHORIZED => return Err(ApiError(why)),
-        Err(ApiError(why)) => {
-            tracing::warn!(%why, "backup could not be recorded in the audit log");
+        Err(ApiError(error)) if error.code == code::UNAUTHORIZED => return Err(ApiError(error)),
+        Err(ApiError(error)) => {
+            tracing::warn!(%error, "backup could not be recorded in the audit log");
         }
         Ok(()) => {}
     }
-    let kind = [(header::CONTENT_TYPE, "application/octet-stream")];
-    Ok((kind, body).into_response())
+    let content_type = [(header::CONTENT_TYPE, "application/octet-stream")];
+    Ok((content_type, body).into_response())
 }

@@ -16,19 +16,19 @@ use strowger_service::view::operations::jobs::dead_letter;
 use super::jobs::{LISTED_MAX, Selection};
 
 pub async fn list(Unscoped(context): Unscoped) -> Result<Json<Vec<api::DeadLetter>>, ApiError> {
-    let mut letters: Vec<JobEntry> = read(&context, LISTED_MAX, |_| true).await?;
-    letters.sort_by_key(|entry| entry.dead_letter);
-    Ok(Json(letters.into_iter().map(dead_letter).collect()))
+    let mut entries: Vec<JobEntry> = read_dead_letters(&context, LISTED_MAX, |_| true).await?;
+    entries.sort_by_key(|entry| entry.dead_letter);
+    Ok(Json(entries.into_iter().map(dead_letter).collect()))
 }
 
 pub async fn resend(Unscoped(context): Unscoped, Path(selector): Path<String>) -> Result<Json<Value>, ApiError> {
     let selection = select(&context, selector).await?;
     if let Some(id) = &selection.unretryable {
-        let why = format!(
+        let reason = format!(
             "{id} has expired, or its receiver was removed or belongs to another client; restore the \
              receiver in the site file, or discard the message"
         );
-        return Err(ApiError::from_rejection(&Rejection::Conflict(why)));
+        return Err(ApiError::from_rejection(&Rejection::Conflict(reason)));
     }
     let changed = selection.commit(&context, true).await?;
     Ok(Json(json!({ "count": changed.count })))
@@ -41,15 +41,15 @@ pub async fn discard(Unscoped(context): Unscoped, Path(selector): Path<String>) 
 }
 
 async fn select(context: &Arc<NodeContext>, selector: String) -> Result<Selection, ApiError> {
-    let missing = ApiError::not_found(format!("dead letter with the id or receiver \"{selector}\""));
+    let not_found = ApiError::not_found(format!("dead letter with the id or receiver \"{selector}\""));
     let matches =
         move |entry: &JobEntry| entry.queue.target == selector || entry.dead_letter_id().as_ref() == Some(&selector);
-    let selection: Selection = read(context, usize::MAX, matches).await?;
-    (selection.count > 0).then_some(selection).ok_or(missing)
+    let selection: Selection = read_dead_letters(context, usize::MAX, matches).await?;
+    (selection.count > 0).then_some(selection).ok_or(not_found)
 }
 
 /// `limit` applies to each receiver.
-async fn read<T: FromIterator<JobEntry> + Default + Send + 'static>(
+async fn read_dead_letters<T: FromIterator<JobEntry> + Default + Send + 'static>(
     context: &Arc<NodeContext>,
     limit: usize,
     matches: impl Fn(&JobEntry) -> bool + Send + 'static,

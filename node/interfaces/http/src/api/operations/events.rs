@@ -37,7 +37,7 @@ const CLOSE_RESYNC: u16 = 4000;
 /// Close code: slow consumer (RFC 6455 §7.4.1, policy violation).
 const CLOSE_SLOW: u16 = 1008;
 /// Close code: this node is shutting down.
-const CLOSE_ENDING: u16 = 1001;
+const CLOSE_GOING_AWAY: u16 = 1001;
 /// Close code: try another node (RFC 6455 §7.4.2, registered as "try again later").
 const CLOSE_BEHIND: u16 = 1013;
 /// Close code: internal error.
@@ -46,7 +46,7 @@ const CLOSE_ERROR: u16 = 1011;
 const CLOSE_REVOKED: u16 = 4001;
 /// How long to wait for this node to reach a cursor from a more up-to-date node, before sending the subscriber
 /// elsewhere.
-const CATCH_UP: Duration = Duration::from_secs(3);
+const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Events emitted for every queued call. A coalescing stream sends one of each type per batch.
 const ROUTINE: [&str; 7] =
@@ -63,7 +63,7 @@ enum Start {
     After(u64, u32),
 }
 
-fn start(from: Option<&str>) -> Option<Start> {
+fn parse_start(from: Option<&str>) -> Option<Start> {
     match from {
         None | Some("" | "now") => Some(Start::Now),
         Some("0") => Some(Start::Oldest),
@@ -76,20 +76,20 @@ fn start(from: Option<&str>) -> Option<Start> {
 
 pub async fn connect(
     Bypass(context): Bypass,
-    Query(from): Query<EventQuery>,
+    Query(query): Query<EventQuery>,
     upgrade: WebSocketUpgrade,
 ) -> Result<Response, ApiError> {
-    let bearer = Principal::current()?;
-    let text = from.from.as_deref();
-    let start = start(text).ok_or_else(|| {
+    let principal = Principal::current()?;
+    let text = query.from.as_deref();
+    let start = parse_start(text).ok_or_else(|| {
         let what = format!("invalid cursor \"{}\"", text.unwrap_or(""));
         ApiError::bad_request(what, "use from=now, from=0 or an event's cursor")
     })?;
-    let place = Place::take(&context, &bearer).ok_or_else(|| {
+    let slot = SubscriberSlot::acquire(&context, &principal).ok_or_else(|| {
         let what = "too many event stream connections";
         ApiError::new(code::BUSY, what, "close unused connections, or try another node")
     })?;
-    let coalesces = from.coalesce == Some(true);
+    let coalesces = query.coalesce == Some(true);
     let upgrade = upgrade
         // Browsers offer this subprotocol alongside the token, and abort unless it is accepted.
         .protocols(["strowger"])
@@ -98,95 +98,95 @@ pub async fn connect(
         .max_message_size(4_096)
         .max_write_buffer_size(256 << 10);
     Ok(upgrade.on_upgrade(move |socket| async move {
-        serve(&place.context, socket, start, bearer, coalesces).await;
+        serve(&slot.context, socket, start, principal, coalesces).await;
     }))
 }
 
 /// An event subscriber slot, released on drop.
-struct Place {
+struct SubscriberSlot {
     context: Arc<NodeContext>,
     name: String,
 }
 
-impl Place {
-    fn take(context: &Arc<NodeContext>, bearer: &Principal) -> Option<Self> {
-        let mut readers = context.readers.0.lock();
-        let all: usize = readers.values().sum();
+impl SubscriberSlot {
+    fn acquire(context: &Arc<NodeContext>, principal: &Principal) -> Option<Self> {
+        let mut subscribers = context.event_subscribers.0.lock();
+        let total: usize = subscribers.values().sum();
         // A client's tokens share one quota, because its administrator can create more.
-        let name = bearer.scope.client().map_or_else(|| bearer.name.clone(), |client| format!("\0{client}"));
-        let own = readers.get(&name).copied().unwrap_or(0);
-        let (most, kept) = match bearer.role {
-            Role::Admin => (limits::EVENT_READERS_MAX, 0),
+        let name = principal.scope.client().map_or_else(|| principal.name.clone(), |client| format!("\0{client}"));
+        let count = subscribers.get(&name).copied().unwrap_or(0);
+        let (quota, reserved) = match principal.role {
+            Role::Admin => (limits::EVENT_SUBSCRIBERS_MAX, 0),
             // A single token must not lock the others out.
             Role::Supervisor | Role::Agent | Role::Reader | Role::User | Role::Auditor => {
-                (limits::EVENT_READERS_PER_TOKEN, limits::EVENT_READERS_KEPT)
+                (limits::EVENT_SUBSCRIBERS_PER_TOKEN, limits::EVENT_SUBSCRIBERS_RESERVED)
             }
         };
-        if all + kept >= limits::EVENT_READERS_MAX || own >= most {
+        if total + reserved >= limits::EVENT_SUBSCRIBERS_MAX || count >= quota {
             return None;
         }
-        readers.insert(name.clone(), own + 1);
+        subscribers.insert(name.clone(), count + 1);
         Some(Self { context: Arc::clone(context), name })
     }
 }
 
-impl Drop for Place {
+impl Drop for SubscriberSlot {
     fn drop(&mut self) {
-        let mut readers = self.context.readers.0.lock();
-        if let Some(own) = readers.get_mut(&self.name) {
-            *own -= 1;
+        let mut subscribers = self.context.event_subscribers.0.lock();
+        if let Some(count) = subscribers.get_mut(&self.name) {
+            *count -= 1;
         }
-        readers.retain(|_, own| *own > 0);
+        subscribers.retain(|_, count| *count > 0);
     }
 }
 
-enum End {
-    Left,
+enum StreamEnd {
+    Disconnected,
     /// Closed by us with this code.
     Close(u16, &'static str),
     /// The cursor is too old.
     Resync,
 }
 
-async fn serve(context: &NodeContext, mut socket: WebSocket, start: Start, bearer: Principal, coalesces: bool) {
-    let end = match context.while_available(stream(context, &mut socket, start, bearer, coalesces)).await {
+async fn serve(context: &NodeContext, mut socket: WebSocket, start: Start, principal: Principal, coalesces: bool) {
+    let end = match context.while_available(stream(context, &mut socket, start, principal, coalesces)).await {
         Ok(end) => end,
-        Err(refused) if refused.0.code == code::UNAVAILABLE => {
-            End::Close(CLOSE_BEHIND, "node is unavailable, try another node")
+        Err(error) if error.0.code == code::UNAVAILABLE => {
+            StreamEnd::Close(CLOSE_BEHIND, "node is unavailable, try another node")
         }
-        Err(ApiError(fault)) => {
-            if let Ok(text) = serde_json::to_string(&fault.to_body()) {
-                let _ = put(&mut socket, Message::text(text)).await;
+        Err(ApiError(error)) => {
+            if let Ok(text) = serde_json::to_string(&error.to_body()) {
+                let _ = send(&mut socket, Message::text(text)).await;
             }
-            End::Close(CLOSE_ERROR, "cannot read an event")
+            StreamEnd::Close(CLOSE_ERROR, "cannot read an event")
         }
     };
     let (code, reason) = match end {
-        End::Left => return,
-        End::Close(code, reason) => (code, reason),
-        End::Resync => {
+        StreamEnd::Disconnected => return,
+        StreamEnd::Close(code, reason) => (code, reason),
+        StreamEnd::Resync => {
             let what = "events after this cursor are no longer retained";
             let next = "reload the current state and resume with from=now";
             let body = OperatorError::new(code::RESYNC, what, next).to_body();
             if let Ok(text) = serde_json::to_string(&body) {
-                let _ = put(&mut socket, Message::text(text)).await;
+                let _ = send(&mut socket, Message::text(text)).await;
             }
             (CLOSE_RESYNC, "resync")
         }
     };
     let frame = CloseFrame { code, reason: reason.into() };
-    let _ = put(&mut socket, Message::Close(Some(frame))).await;
+    let _ = send(&mut socket, Message::Close(Some(frame))).await;
 }
 
-async fn put(socket: &mut WebSocket, message: Message) -> Result<(), End> {
+async fn send(socket: &mut WebSocket, message: Message) -> Result<(), StreamEnd> {
     write(socket.send(message)).await
 }
 
-async fn write(writing: impl Future<Output = Result<(), axum::Error>>) -> Result<(), End> {
-    match timeout(limits::EVENT_WRITE_TIMEOUT, writing).await {
+async fn write(operation: impl Future<Output = Result<(), axum::Error>>) -> Result<(), StreamEnd> {
+    match timeout(limits::EVENT_WRITE_TIMEOUT, operation).await {
         Ok(Ok(())) => Ok(()),
-        Ok(Err(_)) => Err(End::Left),
-        Err(_) => Err(End::Close(CLOSE_SLOW, "slow consumer")),
+        Ok(Err(_)) => Err(StreamEnd::Disconnected),
+        Err(_) => Err(StreamEnd::Close(CLOSE_SLOW, "slow consumer")),
     }
 }
 
@@ -194,60 +194,60 @@ async fn stream(
     context: &NodeContext,
     socket: &mut WebSocket,
     start: Start,
-    bearer: Principal,
+    principal: Principal,
     coalesces: bool,
-) -> End {
-    let no_customers = bearer.hides_customers();
-    let (author, mut mask) = (bearer.author, bearer.mask);
-    let mut watch = EventScopeFilter::new(bearer.scope, bearer.name, no_customers);
-    watch.exclude_namesakes(&context.state.read(), author);
+) -> StreamEnd {
+    let redacts_customers = principal.redacts_customers();
+    let (author, mut mask) = (principal.author, principal.mask);
+    let mut filter = EventScopeFilter::new(principal.scope, principal.name, redacts_customers);
+    filter.exclude_previous_owners(&context.state.read(), author);
     let mut applied = context.cluster.applied();
-    let mut after = match begin(context, start).await {
+    let mut after = match start_key(context, start).await {
         Ok(after) => after,
         Err(end) => return end,
     };
-    report_connected(context, watch.scope()).await;
+    report_connected(context, filter.scope()).await;
     let mut last_pong: Option<Instant> = None;
     let mut ping = tokio::time::interval_at(Instant::now() + limits::EVENT_PING, limits::EVENT_PING);
-    let mut paced_to = Instant::now();
+    let mut next_read_at = Instant::now();
     loop {
         if coalesces {
-            paced_to = paced_to.max(Instant::now()) + COALESCE_INTERVAL;
-            tokio::time::sleep(paced_to.duration_since(Instant::now() + COALESCE_BURST)).await;
+            next_read_at = next_read_at.max(Instant::now()) + COALESCE_INTERVAL;
+            tokio::time::sleep(next_read_at.duration_since(Instant::now() + COALESCE_BURST)).await;
         }
         // Mark before reading, so that entries applied in between are not missed.
         applied.mark_unchanged();
-        let left = loop {
-            if let Some(bearer) = context.principal_for(author) {
-                watch.set_scope(bearer.scope);
-                mask = bearer.mask;
+        let validity = loop {
+            if let Some(principal) = context.principal_for(author) {
+                filter.set_scope(principal.scope);
+                mask = principal.mask;
             }
-            let Some(left) = context.remaining_validity(author) else {
-                return End::Close(CLOSE_REVOKED, "token expired or revoked");
+            let Some(validity) = context.remaining_validity(author) else {
+                return StreamEnd::Close(CLOSE_REVOKED, "token expired or revoked");
             };
-            match batch(context, socket, &mut after, (&mut watch, &mask), coalesces).await {
+            match send_batch(context, socket, &mut after, (&mut filter, &mask), coalesces).await {
                 Ok(true) => {}
-                Ok(false) => break left,
+                Ok(false) => break validity,
                 Err(end) => return end,
             }
         };
         tokio::select! {
             changed = applied.changed() => if changed.is_err() {
-                return End::Close(CLOSE_ENDING, "node shutting down");
+                return StreamEnd::Close(CLOSE_GOING_AWAY, "node shutting down");
             },
-            () = context.stop.cancelled() => return End::Close(CLOSE_ENDING, "node shutting down"),
-            () = tokio::time::sleep(left) => {}
+            () = context.stop.cancelled() => return StreamEnd::Close(CLOSE_GOING_AWAY, "node shutting down"),
+            () = tokio::time::sleep(validity) => {}
             _ = ping.tick() => {
                 // A sleeping laptop leaves its connection open. Some clients never answer pings.
                 if last_pong.is_none_or(|at| at.elapsed() < limits::PONG_TIMEOUT) {
-                    report_connected(context, watch.scope()).await;
+                    report_connected(context, filter.scope()).await;
                 }
-                if let Err(end) = put(socket, Message::Ping(Vec::new().into())).await {
+                if let Err(end) = send(socket, Message::Ping(Vec::new().into())).await {
                     return end;
                 }
             }
             message = socket.recv() => match message {
-                Some(Ok(Message::Close(_)) | Err(_)) | None => return End::Left,
+                Some(Ok(Message::Close(_)) | Err(_)) | None => return StreamEnd::Disconnected,
                 Some(Ok(Message::Pong(_))) => last_pong = Some(Instant::now()),
                 Some(Ok(_)) => {}
             },
@@ -264,65 +264,65 @@ async fn report_connected(context: &NodeContext, scope: &AccessScope) {
 }
 
 /// Resolves the start position to the key after which to read.
-async fn begin(context: &NodeContext, start: Start) -> Result<Vec<u8>, End> {
+async fn start_key(context: &NodeContext, start: Start) -> Result<Vec<u8>, StreamEnd> {
     match start {
         Start::Now => Ok(event_key(context.state.read().meta.index, u32::MAX).to_vec()),
         Start::Oldest => Ok(Vec::new()),
         Start::After(index, n) => {
-            let reached = timeout(CATCH_UP, context.cluster.wait_applied(index)).await;
+            let reached = timeout(CATCH_UP_TIMEOUT, context.cluster.wait_applied(index)).await;
             if reached != Ok(true) {
-                return Err(match is_unknown(context, index).await {
-                    true => End::Resync,
-                    false => End::Close(CLOSE_BEHIND, "node is lagging, try another node"),
+                return Err(match is_beyond_log(context, index).await {
+                    true => StreamEnd::Resync,
+                    false => StreamEnd::Close(CLOSE_BEHIND, "node is lagging, try another node"),
                 });
             }
             let key = event_key(index, n).to_vec();
             match context.cluster.rows().get(Table::Event, &key) {
                 Some(_) => Ok(key),
-                None => Err(End::Resync),
+                None => Err(StreamEnd::Resync),
             }
         }
     }
 }
 
 /// True if the index is beyond the end of the cluster's log, which a newly committed entry with a lower index proves.
-async fn is_unknown(context: &NodeContext, index: u64) -> bool {
+async fn is_beyond_log(context: &NodeContext, index: u64) -> bool {
     let command = encode_command(&Command::Tick);
-    let (_, committed) = context.cluster.propose_indexed(command, CATCH_UP).await;
+    let (_, committed) = context.cluster.propose_indexed(command, CATCH_UP_TIMEOUT).await;
     committed != 0 && committed < index
 }
 
-fn sees(
+fn is_visible(
     context: &NodeContext,
     rows: &dyn RowsRead,
-    watch: &mut EventScopeFilter,
+    filter: &mut EventScopeFilter,
     key: &[u8],
     event: &EventRow,
 ) -> bool {
-    let call = watch.call_needing_cdr(event);
+    let call = filter.call_needing_cdr(event);
     match call.and_then(|call| cdr_search::find_by_call(rows, call)) {
-        Some((_, record)) => watch.sees_with_cdr(&record, event),
-        None => watch.sees(&context.state.read(), event_id(key), event),
+        Some((_, record)) => filter.can_view_with_cdr(&record, event),
+        None => filter.can_view(&context.state.read(), event_id(key), event),
     }
 }
 
 /// Redacts the withheld numbers of the event's call.
 fn redact(context: &NodeContext, rows: &dyn RowsRead, scope: &AccessScope, event: api::Event) -> api::Event {
-    let named = || event.fields.get("call")?.as_str()?.parse().ok();
-    match event.entity.parse().ok().or_else(named) {
+    let call_field = || event.fields.get("call")?.as_str()?.parse().ok();
+    match event.entity.parse().ok().or_else(call_field) {
         Some(call) => scope.withheld_in(&context.state, rows, call).redact(event),
         None => event,
     }
 }
 
 /// Sends the next batch of events. Returns true if there may be more.
-async fn batch(
+async fn send_batch(
     context: &NodeContext,
     socket: &mut WebSocket,
     after: &mut Vec<u8>,
-    (watch, mask): (&mut EventScopeFilter, &Mask),
+    (filter, mask): (&mut EventScopeFilter, &Mask),
     coalesces: bool,
-) -> Result<bool, End> {
+) -> Result<bool, StreamEnd> {
     let rows = context.cluster.rows();
     let applied = *context.cluster.applied().borrow();
     let page = context.event_tail.read(&*rows, applied, after);
@@ -331,15 +331,15 @@ async fn batch(
     for (key, event) in page.after(after) {
         let event = event
             .as_ref()
-            .filter(|row| watch.is_unrestricted() || sees(context, &*rows, watch, key, row))
+            .filter(|row| filter.is_unrestricted() || is_visible(context, &*rows, filter, key, row))
             .filter(|row| !(coalesces && is_repeat(&mut sent, &row.kind)))
             .cloned()
-            .map(|row| match watch.scope().employer() {
-                Some(_) => watch.without_foreign_author(&context.state.read(), row),
+            .map(|row| match filter.scope().employer() {
+                Some(_) => filter.without_foreign_author(&context.state.read(), row),
                 None => row,
             })
-            .and_then(|row| view::operations::event(key, watch.redact(row)))
-            .map(|event| redact(context, &*rows, watch.scope(), event));
+            .and_then(|row| view::operations::event(key, filter.redact(row)))
+            .map(|event| redact(context, &*rows, filter.scope(), event));
         after.clone_from(key);
         let text = event.and_then(|event| serde_json::to_string(&event).ok());
         if let Some(text) = text {
@@ -373,7 +373,7 @@ mod tests {
     }
 
     #[test]
-    fn cursors_are_read_or_refused() {
+    fn cursors_are_parsed_or_rejected() {
         let table = [
             (None, Some(Start::Now)),
             (Some("now"), Some(Start::Now)),
@@ -383,8 +383,8 @@ mod tests {
             (Some("x.1"), None),
             (Some("-1.1"), None),
         ];
-        for (text, wanted) in table {
-            assert_eq!(start(text), wanted, "{text:?}");
+        for (text, expected) in table {
+            assert_eq!(parse_start(text), expected, "{text:?}");
         }
     }
 }

@@ -19,7 +19,7 @@ const STATUS_TIMEOUT: Duration = Duration::from_millis(800);
 const REBUILD_TIMEOUT: Duration = Duration::from_secs(8);
 
 pub async fn status(Unscoped(context): Unscoped) -> Json<Vec<ReportingCopy>> {
-    Json(copies(&context).await)
+    Json(database_statuses(&context).await)
 }
 
 pub async fn rebuild(
@@ -45,13 +45,13 @@ pub async fn rebuild(
     audit_request(&context).await?;
     let response = context.analytics.request(node, request, REBUILD_TIMEOUT).await;
     let mut copies = response
-        .map_err(|why| ApiError::new(code::REFUSED, format!("{node}: {why}"), "check `strowger reporting status`"))?;
+        .map_err(|reason| ApiError::new(code::REFUSED, format!("{node}: {reason}"), "check `strowger reporting status`"))?;
     copies.retain(|copy| copy.database == database);
     Ok(Json(copies))
 }
 
 async fn postgres_node(context: &NodeContext) -> Result<String, ApiError> {
-    let configured = copies(context).await.into_iter().filter(|copy| copy.database == "postgres");
+    let configured = database_statuses(context).await.into_iter().filter(|copy| copy.database == "postgres");
     let best = configured.min_by_key(|copy| copy.state == "failed");
     best.map(|copy| copy.node.into()).ok_or_else(|| {
         let next = "set `postgres` in [reporting] of the node file, and restart the node";
@@ -59,15 +59,15 @@ async fn postgres_node(context: &NodeContext) -> Result<String, ApiError> {
     })
 }
 
-async fn copies(context: &NodeContext) -> Vec<ReportingCopy> {
+async fn database_statuses(context: &NodeContext) -> Vec<ReportingCopy> {
     let requests = nodes(context).into_iter().map(|node| async move {
         let response = context.analytics.request(node, PeerRequest::Status, STATUS_TIMEOUT).await;
-        response.unwrap_or_else(|why| {
+        response.unwrap_or_else(|reason| {
             vec![ReportingCopy {
                 node: node.into(),
                 database: "sqlite".to_owned(),
                 state: "unknown".to_owned(),
-                detail: Some(why),
+                detail: Some(reason),
                 ..ReportingCopy::default()
             }]
         })

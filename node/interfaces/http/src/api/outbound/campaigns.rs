@@ -19,9 +19,9 @@ use strowger_service::view;
 use crate::limits;
 
 pub(crate) fn visible_campaign(site: &Site, name: &str) -> Result<CampaignName, ApiError> {
-    let own = scope();
-    let visible = site.records.campaigns.keys().filter(|one| own.sees_campaign(site, one));
-    let found = visible.clone().find(|one| one.as_str() == name).cloned();
+    let access_scope = scope();
+    let visible = site.records.campaigns.keys().filter(|name| access_scope.can_view_campaign(site, name));
+    let found = visible.clone().find(|campaign_name| campaign_name.as_str() == name).cloned();
     found.ok_or_else(|| ApiError::unknown_name("campaign", name, visible.map(CampaignName::as_str)))
 }
 
@@ -30,49 +30,49 @@ pub async fn list(reader: Reader) -> Result<Json<Vec<api::Campaign>>, ApiError> 
 }
 
 pub async fn show(reader: Reader, Path(name): Path<String>) -> Result<Json<api::Campaign>, ApiError> {
-    shown(&reader, &name).await
+    campaign_view(&reader, &name).await
 }
 
-async fn shown(reader: &Reader, name: &str) -> Result<Json<api::Campaign>, ApiError> {
+async fn campaign_view(reader: &Reader, name: &str) -> Result<Json<api::Campaign>, ApiError> {
     let site = reader.site()?;
     let name = visible_campaign(&site, name)?;
-    let told = reader.campaigns(Some(&name)).await?.pop();
-    told.map(Json).ok_or_else(|| ApiError::not_found(format!("campaign {name}")))
+    let campaign = reader.campaigns(Some(&name)).await?.pop();
+    campaign.map(Json).ok_or_else(|| ApiError::not_found(format!("campaign {name}")))
 }
 
 pub async fn test_rule(
     Unscoped(context): Unscoped,
     Path(name): Path<String>,
-    Query(trial): Query<CampaignTestQuery>,
+    Query(query): Query<CampaignTestQuery>,
 ) -> Result<Json<api::CampaignDryRun>, ApiError> {
     let site = context.site()?;
     let name = visible_campaign(&site, &name)?;
     let (now, mask) = (context.now(), Principal::current()?.mask);
-    let after = non_blank(trial.after).map(|text| customer_at(&text));
+    let after = non_blank(query.after).map(|text| parse_cursor(&text));
     let after = after.transpose()?;
-    let limit = trial.limit.unwrap_or(limits::CUSTOMERS_NAMED);
-    let limit = limit.min(limits::CUSTOMERS_NAMED);
-    let looking = read_blocking(&context, move |rows| {
-        let look = CampaignScan::new(&site, &name, now)?;
-        let most = ScanLimits {
-            customers: limits::CUSTOMERS_TRIED,
+    let limit = query.limit.unwrap_or(limits::DRY_RUN_MATCHES_MAX);
+    let limit = limit.min(limits::DRY_RUN_MATCHES_MAX);
+    let scan_task = read_blocking(&context, move |rows| {
+        let scan = CampaignScan::new(&site, &name, now)?;
+        let scan_limits = ScanLimits {
+            customers: limits::DRY_RUN_SCAN_MAX,
             tasks: usize::MAX,
-            time: limits::CUSTOMERS_TRY_TIME,
-            named: limit,
-            is_trial: true,
+            time: limits::DRY_RUN_TIME_BUDGET,
+            listed: limit,
+            is_preview: true,
         };
-        Some(look.next_batch(rows, after.as_ref(), &most))
+        Some(scan.next_batch(rows, after.as_ref(), &scan_limits))
     });
-    let portion = looking.await?.ok_or_else(|| {
+    let batch = scan_task.await?.ok_or_else(|| {
         let next = "add `when` to it in the site file, or import a call list with `strowger list import`";
         ApiError::bad_request("the campaign has no selection rule", next)
     })?;
-    Ok(Json(tried(&portion, mask.hides_names())))
+    Ok(Json(dry_run_view(&batch, mask.redacts_names())))
 }
 
 /// Parses a dry run's cursor. It is hex-encoded so that it never looks like a phone number, which would be masked for
 /// some principals.
-fn customer_at(text: &str) -> Result<CustomerId, ApiError> {
+fn parse_cursor(text: &str) -> Result<CustomerId, ApiError> {
     let id = hex::decode(text).ok();
     let id = id.and_then(|id| String::from_utf8(id).ok());
     id.map(CustomerId::from).ok_or_else(|| {
@@ -81,35 +81,35 @@ fn customer_at(text: &str) -> Result<CustomerId, ApiError> {
     })
 }
 
-fn tried(portion: &CandidateBatch, hides_names: bool) -> api::CampaignDryRun {
-    let people = portion.found.iter().map(view::outbound::tasks::candidate);
-    let people = people.map(|mut person| {
-        if hides_names {
+fn dry_run_view(batch: &CandidateBatch, redacts_names: bool) -> api::CampaignDryRun {
+    let candidates = batch.candidates.iter().map(view::outbound::tasks::candidate);
+    let candidates = candidates.map(|mut candidate| {
+        if redacts_names {
             // The explanation contains customer data.
-            person.name = HIDDEN.to_owned();
-            person.why.clear();
+            candidate.name = HIDDEN.to_owned();
+            candidate.explanation.clear();
         }
-        person
+        candidate
     });
-    let next = portion.after.as_ref().filter(|_| !portion.is_last);
+    let next = batch.after.as_ref().filter(|_| !batch.is_last);
     api::CampaignDryRun {
-        customers: portion.looked_at,
-        found: portion.about,
-        callable: portion.callable,
-        people: people.collect(),
+        customers: batch.scanned,
+        found: batch.matched,
+        callable: batch.callable,
+        matches: candidates.collect(),
         next: next.map(|id| hex::encode(id.as_str())),
     }
 }
 
 pub async fn pause(reader: Reader, Path(name): Path<String>) -> Result<Json<api::Campaign>, ApiError> {
-    turn(&reader, &name, true).await
+    set_paused(&reader, &name, true).await
 }
 
 pub async fn resume(reader: Reader, Path(name): Path<String>) -> Result<Json<api::Campaign>, ApiError> {
-    turn(&reader, &name, false).await
+    set_paused(&reader, &name, false).await
 }
 
-async fn turn(reader: &Reader, name: &str, on: bool) -> Result<Json<api::Campaign>, ApiError> {
+async fn set_paused(reader: &Reader, name: &str, on: bool) -> Result<Json<api::Campaign>, ApiError> {
     let (tenant, site) = (reader.tenant(), reader.site()?);
     let campaign = visible_campaign(&site, name)?;
     let key = (tenant, campaign.clone());
@@ -117,7 +117,7 @@ async fn turn(reader: &Reader, name: &str, on: bool) -> Result<Json<api::Campaig
     reader.propose(None, CrmChange::Task(change)).await?;
     let is_paused = |row: &CampaignRow| row.is_paused;
     reader.wait_applied(&key, |row| row.is_some_and(is_paused) == on).await;
-    shown(reader, name).await
+    campaign_view(reader, name).await
 }
 
 #[cfg(test)]
@@ -128,13 +128,13 @@ mod tests {
     use strowger_platform::masking::Mask;
 
     #[test]
-    fn a_trial_goes_on_for_those_who_see_no_numbers() {
-        let portion = CandidateBatch { after: Some("K10002345".into()), ..CandidateBatch::default() };
-        let next = tried(&portion, false).next.expect("a next page");
-        let answer = format!("{{\"next\":\"{next}\"}}");
+    fn dry_run_cursor_survives_number_masking() {
+        let batch = CandidateBatch { after: Some("K10002345".into()), ..CandidateBatch::default() };
+        let next = dry_run_view(&batch, false).next.expect("a next page");
+        let body = format!("{{\"next\":\"{next}\"}}");
         let mask = Mask::new(PrivacyLevel::LastFour, None);
-        assert_eq!(mask.redact_json(answer.clone()), answer);
-        assert_eq!(customer_at(&next).ok(), portion.after);
-        assert!(customer_at("K1").is_err());
+        assert_eq!(mask.redact_json(body.clone()), body);
+        assert_eq!(parse_cursor(&next).ok(), batch.after);
+        assert!(parse_cursor("K1").is_err());
     }
 }

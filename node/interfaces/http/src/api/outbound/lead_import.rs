@@ -25,7 +25,7 @@ const BLOCKED: &str = "the lead is marked do-not-call, or is on the DNC list";
 const AMBIGUOUS: &str =
     "a lead with this ID and another number stays open; if it is the same person, import the row with that number";
 
-pub async fn into_default(
+pub async fn import_default(
     reader: Reader,
     Path(name): Path<String>,
     Body(upload): Body<api::TaskUpload>,
@@ -33,7 +33,7 @@ pub async fn into_default(
     Ok(Json(import(&reader, &name, None, upload, &mut None).await?.0))
 }
 
-pub async fn into_list(
+pub async fn import_list(
     reader: Reader,
     Path((name, list)): Path<(String, String)>,
     Body(upload): Body<api::TaskUpload>,
@@ -70,7 +70,7 @@ pub async fn create(reader: Reader, Body(request): Body<api::CreateTaskRequest>)
         number: request.number,
         due: request.due,
         agent: request.agent,
-        why: request.why,
+        reason: request.reason,
         data: request.data,
         priority: request.priority,
         lead: request.lead,
@@ -79,12 +79,12 @@ pub async fn create(reader: Reader, Body(request): Body<api::CreateTaskRequest>)
         let list = request.list.as_deref().unwrap_or(DEFAULT_LIST);
         let upload = api::TaskUpload { rows: vec![line], recycle: request.recycle, ..api::TaskUpload::default() };
         let (total, id) = import(&reader, campaign.as_str(), Some(list), upload, &mut None).await?;
-        id.ok_or_else(|| not_added(total))?
+        id.ok_or_else(|| not_added_error(total))?
     } else {
         let parsed = reader.blocking(move |reader| reader.lead_parser(&site, &campaign).task(line));
         let change = TaskChange::Add(parsed.await?.map_err(invalid_body)?);
         match reader.propose(None, CrmChange::Task(change)).await? {
-            Reply::Task(TaskReply::Made { task, .. }) => task,
+            Reply::Task(TaskReply::Created { task, .. }) => task,
             other => return Err(unexpected_reply(&other)),
         }
     };
@@ -97,7 +97,7 @@ fn is_lead(line: &api::TaskLine) -> bool {
     line.priority || line.lead.is_some()
 }
 
-fn not_added(mut total: api::TasksImported) -> ApiError {
+fn not_added_error(mut total: api::TasksImported) -> ApiError {
     let (what, next) = match total.rejects.pop() {
         Some(reject) => return invalid_body(reject.reason),
         None if total.dnc > 0 => (BLOCKED, "see `strowger dnc list`"),
@@ -122,7 +122,7 @@ async fn import(
     if list.is_some() || upload.settings.is_some() || upload.rows.iter().any(is_lead) {
         reader.require_level(3, "a lead list")?;
     }
-    let template = empty_batch(reader, &campaign, list.unwrap_or(DEFAULT_LIST), &upload)?;
+    let template = batch_template(reader, &campaign, list.unwrap_or(DEFAULT_LIST), &upload)?;
     let (headings, is_empty) = (template.columns.clone(), upload.rows.is_empty());
     let parsed = reader.blocking(move |reader| {
         let parser = reader.lead_parser(&site, &campaign);
@@ -131,33 +131,33 @@ async fn import(
     });
     let (mut total, mut leads, mut last) = (api::TasksImported::default(), Vec::<NewLead>::new(), None);
     for (line, parsed) in parsed.await? {
-        let about = |reason| api::CustomerReject { line, reason };
+        let reject_for = |reason| api::CustomerReject { line, reason };
         match parsed {
             Ok(parsed) => {
-                total.warnings.extend(parsed.warning.map(about));
+                total.warnings.extend(parsed.warning.map(reject_for));
                 leads.push(parsed.new);
             }
-            Err(reason) => total.rejects.push(about(reason)),
+            Err(reason) => total.rejects.push(reject_for(reason)),
         }
     }
     leads.sort_by_key(|new| new.action == LeadAction::Dial);
     let largest = leads.iter().map(|new| new.lead.text_bytes()).max().unwrap_or(0);
     let size = (limits::LEAD_BATCH_BYTES / largest.max(1)).clamp(1, TASKS_PER_COMMAND);
     // An upload without rows creates or configures the list.
-    for part in leads.chunks(size).chain(is_empty.then_some(&leads[..])) {
-        let mut done = commit(reader, preview, LeadBatch { leads: part.to_vec(), ..template.clone() }).await?;
+    for chunk in leads.chunks(size).chain(is_empty.then_some(&leads[..])) {
+        let mut result = commit(reader, preview, LeadBatch { leads: chunk.to_vec(), ..template.clone() }).await?;
         if list.is_none() {
-            done.refused.extend(done.dnc.iter().map(|index| (*index, BLOCKED.to_owned())));
+            result.refused.extend(result.dnc.iter().map(|index| (*index, BLOCKED.to_owned())));
         }
-        last = done.task.or(last);
-        add_up(&mut total, done, part);
+        last = result.task.or(last);
+        accumulate(&mut total, result, chunk);
     }
     total.rejects.sort_by_key(|reject| reject.line);
     Ok((total, last))
 }
 
 /// Validates everything in an upload except its rows, and returns the batch template.
-fn empty_batch(
+fn batch_template(
     reader: &Reader,
     campaign: &CampaignName,
     list: &str,
@@ -166,7 +166,7 @@ fn empty_batch(
     if upload.rows.len() > limits::PAGE_MAX {
         return Err(ApiError::bad_request("too many rows", "send at most 1,000 rows per request"));
     }
-    let is_plain = |char: char| char.is_alphanumeric() || "-_. ".contains(char);
+    let is_plain = |c: char| c.is_alphanumeric() || "-_. ".contains(c);
     if list.len() > limits::LIST_NAME_BYTES || !list.starts_with(char::is_alphanumeric) || !list.chars().all(is_plain) {
         let next = "use up to 100 letters, digits, spaces and -_. and begin with a letter or digit";
         return Err(ApiError::bad_request(format!("invalid list name \"{list:.40}\""), next));
@@ -214,41 +214,41 @@ async fn commit(
     batch: LeadBatch,
 ) -> Result<LeadsImported, ApiError> {
     if let Some(before) = preview.take() {
-        let (after, done) = reader.preview_leads(before, batch).await?;
+        let (after, result) = reader.preview_leads(before, batch).await?;
         *preview = Some(after);
-        return Ok(done);
+        return Ok(result);
     }
     let change = match reader.has_level(3) {
         true => TaskChange::Import(batch),
         false => TaskChange::List(TaskBatch {
             campaign: batch.campaign,
             tasks: batch.leads.into_iter().map(|new| new.task).collect(),
-            round: None,
+            scan: None,
             skip_reached: false,
         }),
     };
     match reader.propose(None, CrmChange::Task(change)).await? {
-        Reply::Task(TaskReply::Imported(done)) => Ok(*done),
-        Reply::Task(TaskReply::Listed { made, known, refused, .. }) => {
-            Ok(LeadsImported { made, known, refused, ..LeadsImported::default() })
+        Reply::Task(TaskReply::Imported(result)) => Ok(*result),
+        Reply::Task(TaskReply::Listed { created, known, refused, .. }) => {
+            Ok(LeadsImported { created, known, refused, ..LeadsImported::default() })
         }
         other => Err(unexpected_reply(&other)),
     }
 }
 
-fn add_up(total: &mut api::TasksImported, done: LeadsImported, leads: &[NewLead]) {
-    total.made += done.made;
-    total.known += done.known;
-    total.elsewhere += done.elsewhere;
-    total.updated += done.updated;
-    let ambiguous = done.ambiguous.iter().filter_map(|index| leads.get(usize::try_from(*index).ok()?));
+fn accumulate(total: &mut api::TasksImported, result: LeadsImported, leads: &[NewLead]) {
+    total.created += result.created;
+    total.existing += result.known;
+    total.on_other_lists += result.elsewhere;
+    total.updated += result.updated;
+    let ambiguous = result.ambiguous.iter().filter_map(|index| leads.get(usize::try_from(*index).ok()?));
     total
         .warnings
         .extend(ambiguous.map(|new| api::CustomerReject { line: new.lead.line, reason: AMBIGUOUS.to_owned() }));
-    total.reached += done.skipped;
-    total.finished += done.finished;
-    total.dnc += done.dnc.len() as u64;
-    let rejects = done.refused.into_iter().filter_map(|(index, reason)| {
+    total.reached += result.skipped;
+    total.finished += result.finished;
+    total.dnc += result.dnc.len() as u64;
+    let rejects = result.refused.into_iter().filter_map(|(index, reason)| {
         Some(api::CustomerReject {
             line: leads.get(usize::try_from(index).ok()?)?.lead.line,
             reason: api::reword(&reason),

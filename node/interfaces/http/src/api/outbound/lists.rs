@@ -18,7 +18,7 @@ use super::campaigns::visible_campaign;
 use crate::api::call::cdrs::parse_time;
 use crate::limits;
 
-type Shown = Result<Json<api::LeadList>, ApiError>;
+type ListResult = Result<Json<api::LeadList>, ApiError>;
 
 pub async fn list(reader: Reader, Query(query): Query<LeadListQuery>) -> Result<Json<Vec<api::LeadList>>, ApiError> {
     reader.require_level(3, "a lead list")?;
@@ -33,16 +33,16 @@ pub async fn list(reader: Reader, Query(query): Query<LeadListQuery>) -> Result<
     Ok(Json(lists.iter().map(|list| view::list(list, now)).collect()))
 }
 
-pub async fn show(reader: Reader, Path(path): Path<(String, String)>) -> Shown {
+pub async fn show(reader: Reader, Path(path): Path<(String, String)>) -> ListResult {
     Ok(Json(view::list(&find(&reader, &path)?, reader.now())))
 }
 
-pub async fn set(reader: Reader, Path(path): Path<(String, String)>, Body(edit): Body<api::LeadListEdit>) -> Shown {
+pub async fn set(reader: Reader, Path(path): Path<(String, String)>, Body(edit): Body<api::LeadListEdit>) -> ListResult {
     let list = find(&reader, &path)?;
     change(&reader, list, ListChange::Set(settings(&reader, &edit)?)).await
 }
 
-pub async fn delete(reader: Reader, Path(path): Path<(String, String)>) -> Shown {
+pub async fn delete(reader: Reader, Path(path): Path<(String, String)>) -> ListResult {
     change(&reader, find(&reader, &path)?, ListChange::Delete).await
 }
 
@@ -50,7 +50,7 @@ pub async fn recycle(
     reader: Reader,
     Path(path): Path<(String, String)>,
     Body(request): Body<api::RecycleRequest>,
-) -> Shown {
+) -> ListResult {
     let list = find(&reader, &path)?;
     let api::RecycleRequest { results, outcomes, statuses } = request;
     let known = recyclable_results();
@@ -121,11 +121,11 @@ fn find(reader: &Reader, (campaign, name): &(String, String)) -> Result<LeadList
     Err(ApiError::unknown_name("list", name, known.map(|list| list.name.as_str())))
 }
 
-async fn change(reader: &Reader, before: LeadList, change: ListChange) -> Shown {
-    reader.count_change()?;
+async fn change(reader: &Reader, before: LeadList, change: ListChange) -> ListResult {
+    reader.check_rate_limit()?;
     let key = before.list_key();
     let deleted =
-        api::LeadList { state: "deleted".to_owned(), operation: None, left: 0, ..view::list(&before, reader.now()) };
+        api::LeadList { state: "deleted".to_owned(), operation: None, open: 0, ..view::list(&before, reader.now()) };
     if matches!(change, ListChange::Delete) {
         idempotency::prepare_response(&deleted);
     }

@@ -26,19 +26,19 @@ use crate::api::call::cdrs::{parse_range, parse_time};
 use crate::api::commands::parse_call_id;
 use crate::limits;
 
-pub async fn list(reader: Reader, Query(wanted): Query<TaskQuery>) -> Result<Json<api::TaskPage>, ApiError> {
+pub async fn list(reader: Reader, Query(query): Query<TaskQuery>) -> Result<Json<api::TaskPage>, ApiError> {
     let (tenant, site) = (reader.tenant(), reader.site()?);
-    let campaign = non_blank(wanted.campaign).map(|name| visible_campaign(&site, &name));
+    let campaign = non_blank(query.campaign).map(|name| visible_campaign(&site, &name));
     let campaign = campaign.transpose()?;
-    let number = non_blank(wanted.number).map(|text| {
+    let number = non_blank(query.number).map(|text| {
         let number = numbering::e164(&site.numbering, &text).or_else(|| address_key(&text));
         number.ok_or_else(|| invalid_body("invalid phone number".to_owned()))
     });
     if number.is_some() {
         reader.permit_number_search()?;
     }
-    let customer = non_blank(wanted.customer).map(|id| reader.follow_merges(&id));
-    let list = match (number.transpose()?, &customer, &campaign) {
+    let customer = non_blank(query.customer).map(|id| reader.follow_merges(&id));
+    let index_prefix = match (number.transpose()?, &customer, &campaign) {
         (Some(number), ..) => keys::by_number(&tenant, number),
         (None, Some(customer), _) => keys::by_customer(&tenant, customer),
         (None, None, Some(campaign)) => keys::by_campaign(&tenant, campaign),
@@ -47,37 +47,37 @@ pub async fn list(reader: Reader, Query(wanted): Query<TaskQuery>) -> Result<Jso
             return Err(ApiError::bad_request("a task filter is required", next));
         }
     };
-    let state = non_blank(wanted.state);
-    if let Some(word) = state.as_deref().filter(|word| !TaskState::WORDS.contains(word)) {
-        return Err(ApiError::invalid_choice(format!("invalid task state \"{word}\""), &TaskState::WORDS));
+    let state = non_blank(query.state);
+    if let Some(name) = state.as_deref().filter(|name| !TaskState::NAMES.contains(name)) {
+        return Err(ApiError::invalid_choice(format!("invalid task state \"{name}\""), &TaskState::NAMES));
     }
-    let after = non_blank(wanted.after).map(|id| parse_id("task", &id)).transpose()?;
-    let limit = page_limit(wanted.limit);
-    let period = parse_range(wanted.from.as_deref(), wanted.to.as_deref(), &reader.zone())?;
-    let is_meant = move |task: &Task| {
-        let is_of = campaign.as_ref().is_none_or(|name| task.campaign == *name);
-        let is_in = state.as_deref().is_none_or(|word| task.state.as_str() == word);
-        let mut times = task.attempts.iter().map(|attempt| attempt.at).chain([task.made_at]);
-        is_of && is_in && times.any(|at| period.contains(&at))
+    let after = non_blank(query.after).map(|id| parse_id("task", &id)).transpose()?;
+    let limit = page_limit(query.limit);
+    let period = parse_range(query.from.as_deref(), query.to.as_deref(), &reader.zone())?;
+    let matches_filter = move |task: &Task| {
+        let matches_campaign = campaign.as_ref().is_none_or(|name| task.campaign == *name);
+        let matches_state = state.as_deref().is_none_or(|name| task.state.as_str() == name);
+        let mut times = task.attempts.iter().map(|attempt| attempt.at).chain([task.created_at]);
+        matches_campaign && matches_state && times.any(|at| period.contains(&at))
     };
-    let page = reader.blocking(move |reader| reader.tasks(&list, after, limit, is_meant));
+    let page = reader.blocking(move |reader| reader.tasks(&index_prefix, after, limit, matches_filter));
     page.await.map(Json)
 }
 
 pub async fn show(reader: Reader, Path(id): Path<String>) -> Result<Json<api::Task>, ApiError> {
     let task = reader.find(&id)?;
-    let mut shown = reader.task(&task);
-    for (attempt, shown) in task.attempts.iter().zip(&mut shown.attempts) {
+    let mut details = reader.task(&task);
+    for (attempt, attempt_view) in task.attempts.iter().zip(&mut details.attempts) {
         let cdr = reader.row::<CdrRow>(attempt.call);
-        shown.recording = cdr.and_then(|cdr| Some(cdr.recording?.into()));
+        attempt_view.recording = cdr.and_then(|cdr| Some(cdr.recording?.into()));
     }
-    Ok(Json(shown))
+    Ok(Json(details))
 }
 
 pub async fn edit(
     reader: Reader,
     Path(id): Path<String>,
-    Body(wish): Body<api::TaskEdit>,
+    Body(request): Body<api::TaskEdit>,
 ) -> Result<Json<serde_json::Value>, ApiError> {
     let task: Task = reader.find(&id)?;
     let site = reader.site()?;
@@ -86,7 +86,7 @@ pub async fn edit(
         return Err(ApiError::bad_request(format!("{id} is already closed"), next));
     }
     let zone = TimeZone::get(&site.timezone).unwrap_or(TimeZone::UTC);
-    let at = match wish.due.trim() {
+    let at = match request.due.trim() {
         // The time must still be in the future when the change is committed.
         "now" => reader.now().plus(limits::CALL_BACK_NOW_MS),
         due => parse_time(Some(due), &zone)?.unwrap_or_default(),
@@ -95,7 +95,7 @@ pub async fn edit(
         Some(case) => {
             CrmChange::Case(Box::new(CaseChange::Edit(CaseEdit { case, call_back: Some(at), ..CaseEdit::default() })))
         }
-        None => CrmChange::Task(TaskChange::Again { task: task.id, at, agent: task.agent }),
+        None => CrmChange::Task(TaskChange::Reschedule { task: task.id, at, agent: task.agent }),
     };
     reader.propose(None, change).await?;
     Ok(Json(serde_json::json!({ "id": id })))
@@ -118,10 +118,10 @@ pub async fn convert(
 pub async fn remove(
     reader: Reader,
     Path(id): Path<String>,
-    Query(reason): Query<TaskDropQuery>,
+    Query(query): Query<TaskDropQuery>,
 ) -> Result<Json<serde_json::Value>, ApiError> {
     let task: Task = reader.find(&id)?;
-    let change = TaskChange::Drop { task: task.id, why: non_blank(reason.why).unwrap_or_default() };
+    let change = TaskChange::Drop { task: task.id, reason: non_blank(query.reason).unwrap_or_default() };
     reader.propose(None, CrmChange::Task(change)).await?;
     Ok(Json(serde_json::json!({ "id": id })))
 }
@@ -135,78 +135,78 @@ fn dnc_client(query: &DncList, reader: &Reader) -> Result<Option<ClientName>, Ap
     Ok(client)
 }
 
-pub async fn opt_outs(
+pub async fn list_dnc(
     reader: Reader,
-    Query(wanted): Query<DncQuery>,
+    Query(query): Query<DncQuery>,
     Query(list): Query<DncList>,
 ) -> Result<Json<Vec<api::OptOut>>, ApiError> {
     let client = dnc_client(&list, &reader)?;
     let tenant = reader.tenant();
-    let number = non_blank(wanted.number);
-    let number = number.map(|text| number_named(&reader, &text)).transpose()?;
-    let after = non_blank(wanted.after);
-    let after = after.map(|text| number_named(&reader, &text)).transpose()?;
+    let number = non_blank(query.number);
+    let number = number.map(|text| parse_dnc_entry(&reader, &text)).transpose()?;
+    let after = non_blank(query.after);
+    let after = after.map(|text| parse_dnc_entry(&reader, &text)).transpose()?;
     if number.is_some() || after.is_some() {
         reader.permit_number_search()?;
     }
-    let limit = page_limit(wanted.limit);
-    let finding = reader.blocking(move |reader| {
+    let limit = page_limit(query.limit);
+    let scan = reader.blocking(move |reader| {
         let prefix = match number {
             Some(number) => keys::dnc_entry(&tenant, client.as_ref(), number),
             None => keys::dnc_list(&tenant, client.as_ref()),
         };
         let after = after.map(|after| keys::dnc_entry(&tenant, client.as_ref(), after));
         let found = reader.scan::<OptOut>(prefix, after).take(limit);
-        found.map(|one| view::outbound::tasks::opt_out(&one)).collect()
+        found.map(|entry| view::outbound::tasks::opt_out(&entry)).collect()
     });
-    finding.await.map(Json)
+    scan.await.map(Json)
 }
 
-fn number_named(reader: &Reader, text: &str) -> Result<E164, ApiError> {
-    parse_number(&reader.site()?.numbering, text).or_else(|why| address_key(text).ok_or(why)).map_err(invalid_body)
+fn parse_dnc_entry(reader: &Reader, text: &str) -> Result<E164, ApiError> {
+    parse_number(&reader.site()?.numbering, text).or_else(|reason| address_key(text).ok_or(reason)).map_err(invalid_body)
 }
 
-pub async fn opt_out(
+pub async fn add_dnc(
     reader: Reader,
     Query(list): Query<DncList>,
-    Body(wish): Body<api::OptOutRequest>,
+    Body(request): Body<api::OptOutRequest>,
 ) -> Result<Json<serde_json::Value>, ApiError> {
-    if wish.numbers.len() > limits::PAGE_MAX {
+    if request.numbers.len() > limits::PAGE_MAX {
         let next = "send at most 1,000 numbers per request";
         return Err(ApiError::bad_request("too many numbers", next));
     }
-    let why = non_blank(wish.why).unwrap_or_default();
-    let numbers = wish.numbers.iter();
+    let reason = non_blank(request.reason).unwrap_or_default();
+    let numbers = request.numbers.iter();
     let site = reader.site()?;
     let numbers = numbers.map(|text| {
         phone::parse(&site.numbering, text)
-            .or_else(|why| address_key(text).ok_or(why))
-            .map_err(|why| ApiError::bad_request(why, "correct the number; nothing was added"))
+            .or_else(|reason| address_key(text).ok_or(reason))
+            .map_err(|reason| ApiError::bad_request(reason, "correct the number; nothing was added"))
     });
     let numbers = numbers.collect::<Result<Vec<E164>, ApiError>>()?;
     let client = dnc_client(&list, &reader)?;
     if client.is_some() {
-        reader.count_change()?;
+        reader.check_rate_limit()?;
     }
-    for change in do_not_call::list_changes(client.as_ref(), &numbers, &why) {
+    for change in do_not_call::list_changes(client.as_ref(), &numbers, &reason) {
         reader.propose(None, change).await?;
     }
     Ok(Json(serde_json::json!({ "numbers": numbers.len() })))
 }
 
-pub async fn opt_in(
+pub async fn remove_dnc(
     reader: Reader,
     Path(number): Path<String>,
     Query(list): Query<DncList>,
 ) -> Result<Json<serde_json::Value>, ApiError> {
-    let found = number_named(&reader, &number)?;
+    let entry = parse_dnc_entry(&reader, &number)?;
     if let Some(client) = dnc_client(&list, &reader)? {
-        let change = TaskChange::ClientOptIn { client, number: found };
+        let change = TaskChange::ClientOptIn { client, number: entry };
         reader.propose(None, CrmChange::Task(change)).await?;
     } else {
-        dnc_repair::remove(&*Unscoped::from_reader(&reader)?, found).await?;
+        dnc_repair::remove(&*Unscoped::from_reader(&reader)?, entry).await?;
     }
-    Ok(Json(serde_json::json!({ "number": found.to_string() })))
+    Ok(Json(serde_json::json!({ "number": entry.to_string() })))
 }
 
 /// Executes an agent's campaign command. Returns the call that it originated.
@@ -222,19 +222,19 @@ pub(crate) async fn run_task_command(
             if preview && reader.has_level(2) {
                 TaskChange::Preview { agent, campaign, confirm: true }
             } else {
-                TaskChange::Next { agent, campaign, is_paced: false }
+                TaskChange::Next { agent, campaign, is_auto_dialled: false }
             }
         }
-        api::Action::TaskAgain { call, at, anybody } => {
-            again(reader, reader.writable_call(parse_call_id(call)?)?, &at, anybody)?
+        api::Action::TaskFollowUp { call, at, any_agent } => {
+            reschedule(reader, reader.writable_call(parse_call_id(call)?)?, &at, any_agent)?
         }
         api::Action::OptOut { call } => {
             let call = parse_call_id(call)?;
-            let talk = reader.writable_call(call)?;
-            let (list, number) = (reader.dnc_list_of(&talk), party_of(talk)?);
+            let writable_call = reader.writable_call(call)?;
+            let (list, number) = (reader.dnc_list_of(&writable_call), remote_number(writable_call)?);
             do_not_call::add_command(
                 list,
-                vec![NewOptOut { number, why: "said so in a call".to_owned(), call: Some(call) }],
+                vec![NewOptOut { number, reason: "said so in a call".to_owned(), call: Some(call) }],
             )
         }
         _ => return Ok(None),
@@ -242,30 +242,30 @@ pub(crate) async fn run_task_command(
     let change = CrmChange::Task(change);
     let command = Command::Crm { id, tenant, change };
     match reader.commit(&command).await? {
-        Reply::Task(TaskReply::Begun { call, .. }) => Ok(Some(call)),
+        Reply::Task(TaskReply::Started { call, .. }) => Ok(Some(call)),
         _ => Ok(None),
     }
 }
 
 /// Parses a follow-up time, and returns it with the assigned agent (`None` if any agent may call).
-fn agreed(reader: &Reader, at: &str, anybody: bool) -> Result<(TimeMs, Option<AgentId>), ApiError> {
+fn follow_up_assignment(reader: &Reader, at: &str, any_agent: bool) -> Result<(TimeMs, Option<AgentId>), ApiError> {
     let at = parse_time(Some(at), &reader.zone())?.unwrap_or_default();
-    Ok((at, reader.agent().filter(|_| !anybody)))
+    Ok((at, reader.agent().filter(|_| !any_agent)))
 }
 
-fn again(reader: &Reader, talk: WritableCall, at: &str, anybody: bool) -> Result<TaskChange, ApiError> {
-    let (at, agent) = agreed(reader, at, anybody)?;
+fn reschedule(reader: &Reader, writable_call: WritableCall, at: &str, any_agent: bool) -> Result<TaskChange, ApiError> {
+    let (at, agent) = follow_up_assignment(reader, at, any_agent)?;
 
-    let task = talk.task.ok_or_else(|| ApiError::not_found(format!("campaign for {}", talk.call)))?;
-    Ok(TaskChange::Again { task: task.id, at, agent })
+    let task = writable_call.task.ok_or_else(|| ApiError::not_found(format!("campaign for {}", writable_call.call)))?;
+    Ok(TaskChange::Reschedule { task: task.id, at, agent })
 }
 
 /// Builds the follow-up task submitted with a call's wrap-up.
-pub(crate) fn follow_up_task(reader: &Reader, call: CallId, wish: api::NextCall) -> Result<NewTask, ApiError> {
+pub(crate) fn follow_up_task(reader: &Reader, call: CallId, request: api::NextCall) -> Result<NewTask, ApiError> {
     let site = reader.site()?;
-    let (due, agent) = agreed(reader, &wish.at, wish.anybody)?;
+    let (due, agent) = follow_up_assignment(reader, &request.at, request.any_agent)?;
     let WritableCall { task, number, customer, .. } = reader.writable_call(call)?;
-    let campaign = match (non_blank(wish.campaign), &task) {
+    let campaign = match (non_blank(request.campaign), &task) {
         (Some(name), _) => visible_campaign(&site, &name)?,
         (None, Some(task)) => task.campaign.clone(),
         (None, None) => {
@@ -285,13 +285,13 @@ pub(crate) fn follow_up_task(reader: &Reader, call: CallId, wish: api::NextCall)
         due: Some(due),
         case: None,
         agent,
-        why: non_blank(wish.why).unwrap_or_default(),
+        reason: non_blank(request.reason).unwrap_or_default(),
         data: Default::default(),
     })
 }
 
-fn party_of(talk: WritableCall) -> Result<E164, ApiError> {
-    let WritableCall { call, task, number, .. } = talk;
+fn remote_number(writable_call: WritableCall) -> Result<E164, ApiError> {
+    let WritableCall { call, task, number, .. } = writable_call;
     let number = task.map(|task| task.number).or(number);
     number.ok_or_else(|| {
         let next = "add the number with `strowger dnc add`";

@@ -10,7 +10,7 @@ use strowger_dialplan::numbering;
 use strowger_model::command::Command;
 use strowger_model::pbx::blocklist::{ANONYMOUS, BlockRow};
 use strowger_model::site::Site;
-use strowger_service::commit::{WORDS_MAX, wait_applied};
+use strowger_service::commit::{LABEL_CHARS_MAX, wait_applied};
 use strowger_service::error::{ApiError, Body};
 use strowger_service::reader::Unscoped;
 use strowger_service::security::principal::{Principal, set_audit_target};
@@ -28,14 +28,14 @@ pub async fn add(
     Body(new): Body<api::NewBlock>,
 ) -> Result<Json<Vec<api::BlockedCaller>>, ApiError> {
     let site = context.level_2_site("the blocklist")?;
-    let patterns = Vec::from_iter(patterns(&site, &new.callers)?);
+    let patterns = Vec::from_iter(parse_caller_patterns(&site, &new.callers)?);
     if patterns.is_empty() {
         return Err(ApiError::bad_request("`callers` is empty", "give at least one caller"));
     }
-    if new.reason.as_ref().is_some_and(|text| text.chars().count() > WORDS_MAX || text.contains(char::is_control)) {
+    if new.reason.as_ref().is_some_and(|text| text.chars().count() > LABEL_CHARS_MAX || text.contains(char::is_control)) {
         return Err(ApiError::bad_request(
             "invalid reason",
-            &format!("use one line of at most {WORDS_MAX} characters"),
+            &format!("use one line of at most {LABEL_CHARS_MAX} characters"),
         ));
     }
     set_audit_target(&patterns.join(" "));
@@ -64,24 +64,24 @@ pub async fn remove(Unscoped(context): Unscoped, Path(caller): Path<String>) -> 
     let site = context.level_2_site("the blocklist")?;
     // The site's numbering may have changed since the entry was added.
     let is_listed = context.state.read().blocklist.contains_key(&BlockRow::key_of(&site.tenant, &caller));
-    let caller = if is_listed { caller } else { pattern(&site, &caller)? };
+    let caller = if is_listed { caller } else { parse_caller_pattern(&site, &caller)? };
     let key = BlockRow::key_of(&site.tenant, &caller);
     context.commit(&Command::Unblock(site.tenant.clone(), caller)).await?;
     wait_applied(&context, |state| !state.blocklist.contains_key(&key)).await;
     Ok(Json(json!({ "caller": key.1 })))
 }
 
-pub(crate) fn patterns(site: &Site, texts: &[String]) -> Result<BTreeSet<String>, ApiError> {
+pub(crate) fn parse_caller_patterns(site: &Site, texts: &[String]) -> Result<BTreeSet<String>, ApiError> {
     if texts.len() > PATTERNS_MAX {
         return Err(ApiError::bad_request(
             format!("too many callers ({})", texts.len()),
             &format!("give at most {PATTERNS_MAX} at a time"),
         ));
     }
-    texts.iter().map(|text| pattern(site, text)).collect()
+    texts.iter().map(|text| parse_caller_pattern(site, text)).collect()
 }
 
-fn pattern(site: &Site, text: &str) -> Result<String, ApiError> {
+fn parse_caller_pattern(site: &Site, text: &str) -> Result<String, ApiError> {
     let text = text.trim();
     if text.eq_ignore_ascii_case(ANONYMOUS) {
         return Ok(ANONYMOUS.to_owned());

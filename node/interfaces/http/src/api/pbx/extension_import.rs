@@ -31,63 +31,63 @@ const COMMITS_IN_FLIGHT: usize = 64;
 
 pub async fn import(
     Unscoped(context): Unscoped,
-    Query(wish): Query<ExtensionImportQuery>,
+    Query(request): Query<ExtensionImportQuery>,
     headers: HeaderMap,
     body: Result<Bytes, BytesRejection>,
 ) -> Result<Json<api::ExtensionsImported>, ApiError> {
     let body = body.map_err(|error| ApiError::bad_request(error.body_text(), "import fewer extensions per request"))?;
-    let wanted = wanted(&headers, wish, &body)?;
+    let import = parse_import(&headers, request, &body)?;
     let row = context.site_row()?;
     let (site, text) = (Arc::clone(&row.site), row.text.clone());
-    let (dry_run, list_rejected) = (wanted.dry_run, wanted.list_rejected);
-    let reading = task::spawn_blocking(move || {
-        let sheet = Sheet { file: &wanted.file, bytes: wanted.text.as_bytes(), lines: &wanted.lines };
-        merged(&site, &text, sheet, wanted.replace)
+    let (dry_run, list_rejected) = (import.dry_run, import.list_rejected);
+    let parse_task = task::spawn_blocking(move || {
+        let sheet = Sheet { file: &import.file, bytes: import.text.as_bytes(), lines: &import.lines };
+        merged(&site, &text, sheet, import.replace)
     });
     let mut result = api::ExtensionsImported { version: row.version, dry_run, ..Default::default() };
-    let mut made = match reading.await? {
-        Ok(made) => made,
+    let mut merged_site = match parse_task.await? {
+        Ok(merged_site) => merged_site,
         Err(invalid) if list_rejected && !invalid.rows.is_empty() => {
             (result.dry_run, result.rejected) = (true, invalid.rows);
             return Ok(Json(result));
         }
-        Err(invalid) => return Err(ApiError(*invalid.fault)),
+        Err(invalid) => return Err(ApiError(*invalid.error)),
     };
     if !context.has_level(3) {
-        made.restrict_to_level_2();
+        merged_site.restrict_to_level_2();
     }
-    made.follow_me.retain(|extension, change| {
+    merged_site.follow_me.retain(|extension, change| {
         let key = (row.site.tenant.clone(), extension.clone());
         let stored = context.state.read().forwarding.get(&key).map(|row| row.follow_me.clone()).unwrap_or_default();
         stored.with_change(change.clone()) != Ok(stored)
     });
-    made.changed.extend(made.follow_me.keys().cloned());
-    let rows = made.passwords.len() + made.passwordless.len();
-    let read = ParsedSite {
-        site: made.site,
+    merged_site.changed.extend(merged_site.follow_me.keys().cloned());
+    let rows = merged_site.passwords.len() + merged_site.passwordless.len();
+    let parsed = ParsedSite {
+        site: merged_site.site,
         text: row.text.clone(),
-        passwords: made.passwords,
-        generated: made.passwordless,
+        passwords: merged_site.passwords,
+        generated: merged_site.passwordless,
         ..ParsedSite::default()
     };
-    let (secrets, generated) = seal_secrets(&context, &read);
-    made.changed.extend(secrets.iter().map(|one| one.0.clone()));
-    let updated = made.changed.difference(&made.added).count();
+    let (secrets, generated) = seal_secrets(&context, &parsed);
+    merged_site.changed.extend(secrets.iter().map(|secret| secret.0.clone()));
+    let updated = merged_site.changed.difference(&merged_site.added).count();
     let count = |length: usize| u64::try_from(length).unwrap_or(u64::MAX);
-    (result.added, result.removed) = (count(made.added.len()), count(made.removed.len()));
-    (result.updated, result.disabled) = (count(updated), count(made.disabled));
-    result.unchanged = count(rows.saturating_sub(made.added.len() + updated));
-    result.warnings = made.warnings;
-    result.warnings.extend(mail_server_warning(&context, &read.site));
-    if !dry_run && (!secrets.is_empty() || read.site != *row.site) {
-        let plan = plan(&context, &read.site, row.version);
+    (result.added, result.removed) = (count(merged_site.added.len()), count(merged_site.removed.len()));
+    (result.updated, result.disabled) = (count(updated), count(merged_site.disabled));
+    result.unchanged = count(rows.saturating_sub(merged_site.added.len() + updated));
+    result.warnings = merged_site.warnings;
+    result.warnings.extend(mail_server_warning(&context, &parsed.site));
+    if !dry_run && (!secrets.is_empty() || parsed.site != *row.site) {
+        let plan = plan(&context, &parsed.site, row.version);
         (result.version, result.generated) = (row.version + 1, generated.clone());
         idempotency::prepare_response(&result);
-        let Json(change) = activate(&context, plan, read.site, read.text, secrets, generated).await?;
+        let Json(change) = activate(&context, plan, parsed.site, parsed.text, secrets, generated).await?;
         result.version = change.version;
     }
     if !dry_run {
-        result.warnings.extend(commit_follow_me(&context, made.follow_me).await);
+        result.warnings.extend(commit_follow_me(&context, merged_site.follow_me).await);
     }
     Ok(Json(result))
 }
@@ -105,10 +105,10 @@ async fn commit_follow_me(context: &NodeContext, changes: BTreeMap<Extension, Fo
         })
         .buffered(COMMITS_IN_FLIGHT);
     while let Some((extension, outcome)) = commits.next().await {
-        if let Err(ApiError(fault)) = outcome {
+        if let Err(ApiError(error)) = outcome {
             return Some(format!(
                 "the Follow Me import stopped at extension {extension}: {}; import the file again",
-                fault.what
+                error.what
             ));
         }
     }
@@ -116,13 +116,13 @@ async fn commit_follow_me(context: &NodeContext, changes: BTreeMap<Extension, Fo
 }
 
 /// Parses the import from a CSV or JSON body.
-fn wanted(headers: &HeaderMap, wish: ExtensionImportQuery, body: &[u8]) -> Result<api::ExtensionImport, ApiError> {
+fn parse_import(headers: &HeaderMap, request: ExtensionImportQuery, body: &[u8]) -> Result<api::ExtensionImport, ApiError> {
     match as_csv(headers, body)? {
         Some(text) => Ok(api::ExtensionImport {
-            file: wish.file.unwrap_or_else(|| "extensions.csv".to_owned()),
+            file: request.file.unwrap_or_else(|| "extensions.csv".to_owned()),
             text: text.to_owned(),
-            replace: wish.replace,
-            dry_run: wish.dry_run,
+            replace: request.replace,
+            dry_run: request.dry_run,
             ..Default::default()
         }),
         None => from_json(body),
@@ -131,13 +131,13 @@ fn wanted(headers: &HeaderMap, wish: ExtensionImportQuery, body: &[u8]) -> Resul
 
 /// The body as CSV text; `None` if it is JSON.
 pub(crate) fn as_csv<'b>(headers: &HeaderMap, body: &'b [u8]) -> Result<Option<&'b str>, ApiError> {
-    let kind = headers.get(header::CONTENT_TYPE).and_then(|value| value.to_str().ok()).unwrap_or_default();
-    let kind = kind.split(';').next().unwrap_or_default().trim();
-    if kind.eq_ignore_ascii_case("text/csv") {
+    let content_type = headers.get(header::CONTENT_TYPE).and_then(|value| value.to_str().ok()).unwrap_or_default();
+    let content_type = content_type.split(';').next().unwrap_or_default().trim();
+    if content_type.eq_ignore_ascii_case("text/csv") {
         let text = std::str::from_utf8(body).map_err(|error| ApiError::bad_request(error.to_string(), "send UTF-8"))?;
         return Ok(Some(text));
     }
-    if !kind.eq_ignore_ascii_case("application/json") {
+    if !content_type.eq_ignore_ascii_case("application/json") {
         let next = "send it with Content-Type: application/json or text/csv";
         return Err(ApiError::bad_request("unsupported content type", next));
     }

@@ -15,17 +15,17 @@ pub async fn extensions(Unscoped(context): Unscoped) -> Json<Vec<api::ExtensionI
 
 /// All extensions, each with its last rejected login from the event log.
 async fn all_extensions(context: &NodeContext) -> Vec<api::ExtensionInfo> {
-    let mut refused = failed_logins::failures_by_extension(context).await;
+    let mut rejections = failed_logins::failures_by_extension(context).await;
     let mut list = view::pbx::extensions(&context.state.read());
-    for one in &mut list {
-        one.refused = refused.remove(&one.extension);
+    for extension in &mut list {
+        extension.last_rejection = rejections.remove(&extension.extension);
     }
     list
 }
 
 pub async fn extension(Unscoped(context): Unscoped, Path(number): Path<String>) -> JsonResult<api::ExtensionInfo> {
     let list = all_extensions(&context).await;
-    find_by_name(list, "extension", &number, |one| &one.extension)
+    find_by_name(list, "extension", &number, |extension| &extension.extension)
 }
 
 pub async fn registrations(Unscoped(context): Unscoped) -> Json<Vec<api::Registration>> {

@@ -17,10 +17,10 @@ pub async fn normalise_action(reader: &Reader, mut action: Action) -> Action {
         return action;
     };
     let mut numbers = [always, busy, no_answer, unreachable];
-    let given: Vec<String> = numbers.iter().filter_map(|one| (**one).clone()).collect();
-    let mut found = normalise_numbers(reader, given).await.into_iter();
-    for number in numbers.iter_mut().filter(|one| one.is_some()) {
-        **number = found.next();
+    let entered: Vec<String> = numbers.iter().filter_map(|number_slot| (**number_slot).clone()).collect();
+    let mut normalised = normalise_numbers(reader, entered).await.into_iter();
+    for number in numbers.iter_mut().filter(|number_slot| number_slot.is_some()) {
+        **number = normalised.next();
     }
     action
 }
@@ -31,28 +31,28 @@ pub(crate) async fn normalise_numbers(reader: &Reader, numbers: Vec<String>) -> 
     let Some(site) = site.filter(|_| numbers.iter().any(|number| !number.is_empty())) else {
         return numbers;
     };
-    let given = numbers.clone();
-    let finding = task::spawn_blocking(move || {
+    let original = numbers.clone();
+    let resolve_task = task::spawn_blocking(move || {
         let directory = Directory::from_site(&site);
-        let found = numbers.into_iter().map(|text| {
+        let resolved = numbers.into_iter().map(|text| {
             let dialled = Subscriber::without_context(text);
             directory.resolve(&site, &dialled)
         });
-        found.collect()
+        resolved.collect()
     });
-    finding.await.unwrap_or(given)
+    resolve_task.await.unwrap_or(original)
 }
 
 /// Builds the forwarding change for a command. The numbers are in the order of [`ForwardWhen::ALL`]; an empty one
 /// cancels that forward.
-pub fn forward_request(anew: bool, to: [Option<String>; 4], no_answer_s: Option<u64>) -> ForwardRequest {
+pub fn forward_request(replace_all: bool, to: [Option<String>; 4], no_answer_s: Option<u64>) -> ForwardRequest {
     let changes = ForwardWhen::ALL.into_iter().zip(to);
     let changes = changes.filter_map(|(when, to)| {
         let to = Some(to?).filter(|to| !to.is_empty());
         Some(ForwardChange { when, to })
     });
     ForwardRequest {
-        anew,
+        replace_all,
         changes: changes.collect(),
         no_answer_ms: no_answer_s.map(|seconds| seconds.saturating_mul(1_000)),
     }

@@ -22,84 +22,84 @@ use strowger_site::sheet::Sheet;
 use super::extension_import::{as_csv, from_json};
 
 pub async fn list(Unscoped(context): Unscoped) -> Json<Vec<api::Phone>> {
-    let ports = context.phone_files.ports();
+    let ports = context.provisioning.ports();
     let state = context.state.read();
     let phones = state.phones.values();
     let site = |row: &PhoneRow| state.site(&row.spec.tenant).map(|site| &**site);
-    Json(phones.map(|row| shown(row, site(row), ports)).collect())
+    Json(phones.map(|row| phone_view(row, site(row), ports)).collect())
 }
 
 pub async fn show(Unscoped(context): Unscoped, Path(mac): Path<String>) -> Result<Json<api::Phone>, ApiError> {
-    present(&context, mac_of(&mac)?)
+    phone_response(&context, parse_mac(&mac)?)
 }
 
 pub async fn add(
     Unscoped(context): Unscoped,
-    Body(wish): Body<api::PhoneRequest>,
+    Body(request): Body<api::PhoneRequest>,
 ) -> Result<Json<api::Phone>, ApiError> {
     let site = context.site()?;
-    let spec = table::parse_request(&site, wish);
+    let spec = table::parse_request(&site, request);
     let spec = spec.map_err(|(what, next)| ApiError::bad_request(what, &next))?;
     let mac = spec.mac;
     principal::set_audit_target(&mac.to_string());
-    put(&context, vec![spec], false).await?;
+    commit_phones(&context, vec![spec], false).await?;
     wait_applied(&context, |state| state.phones.contains_key(&mac)).await;
-    present(&context, mac)
+    phone_response(&context, mac)
 }
 
 pub async fn import(
     Unscoped(context): Unscoped,
-    Query(wish): Query<PhoneImportQuery>,
+    Query(request): Query<PhoneImportQuery>,
     headers: HeaderMap,
     body: Result<Bytes, BytesRejection>,
 ) -> Result<Json<api::PhonesImported>, ApiError> {
     let body = body.map_err(|error| ApiError::bad_request(error.body_text(), "import fewer phones per request"))?;
-    let wanted = match as_csv(&headers, &body)? {
+    let import = match as_csv(&headers, &body)? {
         Some(text) => api::PhoneImport {
-            file: wish.file.unwrap_or_default(),
+            file: request.file.unwrap_or_default(),
             text: text.to_owned(),
-            dry_run: wish.dry_run,
+            dry_run: request.dry_run,
             ..Default::default()
         },
         None => from_json(&body)?,
     };
     let site = context.site()?;
-    let file = match wanted.file.as_str() {
+    let file = match import.file.as_str() {
         "" => "phones.csv",
         file => file,
     };
-    let sheet = Sheet { file, bytes: wanted.text.as_bytes(), lines: &wanted.lines };
+    let sheet = Sheet { file, bytes: import.text.as_bytes(), lines: &import.lines };
     let (phones, warnings) = match table::read_table(&site, sheet) {
-        Ok(read) => read,
-        Err(invalid) if wanted.list_rejected && !invalid.rows.is_empty() => {
+        Ok(parsed) => parsed,
+        Err(invalid) if import.list_rejected && !invalid.rows.is_empty() => {
             return Ok(Json(api::PhonesImported { dry_run: true, rejected: invalid.rows, ..Default::default() }));
         }
-        Err(invalid) => return Err(ApiError(*invalid.fault)),
+        Err(invalid) => return Err(ApiError(*invalid.error)),
     };
-    let known = |phone: &PhoneSpec| {
+    let is_unchanged = |phone: &PhoneSpec| {
         let state = context.state.read();
         let row = state.phones.get(&phone.mac);
         row.map(|row| row.spec == *phone)
     };
-    let known: Vec<Option<bool>> = phones.iter().map(known).collect();
-    let count = |wanted| {
-        let count = known.iter().filter(|one| **one == wanted).count();
+    let comparisons: Vec<Option<bool>> = phones.iter().map(is_unchanged).collect();
+    let count = |expected| {
+        let count = comparisons.iter().filter(|comparison| **comparison == expected).count();
         u64::try_from(count).unwrap_or(u64::MAX)
     };
     let (mut added, mut changed) = (count(None), count(Some(false)));
-    let all = added + changed + count(Some(true));
+    let total = added + changed + count(Some(true));
     let url = phones.first().and_then(|phone| {
         // The phones may be from different vendors.
-        strowger_site::phones::url(&site, phone.mac, None, context.phone_files.ports())
+        strowger_site::phones::url(&site, phone.mac, None, context.provisioning.ports())
     });
-    if !wanted.dry_run && !phones.is_empty() {
-        (added, changed) = put(&context, phones, true).await?;
+    if !import.dry_run && !phones.is_empty() {
+        (added, changed) = commit_phones(&context, phones, true).await?;
     }
     Ok(Json(api::PhonesImported {
-        dry_run: wanted.dry_run,
+        dry_run: import.dry_run,
         added,
         changed,
-        unchanged: all.saturating_sub(added + changed),
+        unchanged: total.saturating_sub(added + changed),
         url,
         rejected: Vec::new(),
         warnings,
@@ -107,32 +107,32 @@ pub async fn import(
 }
 
 pub async fn renew(Unscoped(context): Unscoped, Path(mac): Path<String>) -> Result<Json<api::Phone>, ApiError> {
-    let phone = mac_of(&mac)?;
+    let phone = parse_mac(&mac)?;
     let command = Command::PhoneRenew { phone };
     context.commit(&command).await?;
     let is_due = |state: &strowger_state::State| {
         let row = state.phones.get(&phone);
-        row.is_some_and(|row| row.is_due)
+        row.is_some_and(|row| row.is_password_due)
     };
     wait_applied(&context, is_due).await;
-    present(&context, phone)
+    phone_response(&context, phone)
 }
 
 pub async fn remove(Unscoped(context): Unscoped, Path(mac): Path<String>) -> Result<Json<serde_json::Value>, ApiError> {
-    let phone = mac_of(&mac)?;
+    let phone = parse_mac(&mac)?;
     let command = Command::PhoneRemove { phone };
     context.commit(&command).await?;
     wait_applied(&context, |state| !state.phones.contains_key(&phone)).await;
     Ok(Json(serde_json::json!({ "mac": phone.to_string() })))
 }
 
-fn mac_of(text: &str) -> Result<Mac, ApiError> {
+fn parse_mac(text: &str) -> Result<Mac, ApiError> {
     let mac = text.parse::<Mac>();
     mac.map_err(|error| ApiError::bad_request(error.to_string(), "see `strowger phone list`"))
 }
 
 /// Commits phones, and returns how many were added and changed.
-async fn put(context: &NodeContext, phones: Vec<PhoneSpec>, replace: bool) -> Result<(u64, u64), ApiError> {
+async fn commit_phones(context: &NodeContext, phones: Vec<PhoneSpec>, replace: bool) -> Result<(u64, u64), ApiError> {
     let command = Command::PhonesAdd { phones, replace };
     match context.commit(&command).await? {
         Reply::Phones { added, changed } => Ok((added, changed)),
@@ -140,8 +140,8 @@ async fn put(context: &NodeContext, phones: Vec<PhoneSpec>, replace: bool) -> Re
     }
 }
 
-fn present(context: &NodeContext, mac: Mac) -> Result<Json<api::Phone>, ApiError> {
-    let ports = context.phone_files.ports();
+fn phone_response(context: &NodeContext, mac: Mac) -> Result<Json<api::Phone>, ApiError> {
+    let ports = context.provisioning.ports();
     let state = context.state.read();
     let row = state.phones.get(&mac);
     let row = row.ok_or_else(|| {
@@ -149,10 +149,10 @@ fn present(context: &NodeContext, mac: Mac) -> Result<Json<api::Phone>, ApiError
         ApiError::unknown_name("phone", &mac.to_string(), known.iter().map(String::as_str))
     })?;
     let site = state.site(&row.spec.tenant).map(|site| &**site);
-    Ok(Json(shown(row, site, ports)))
+    Ok(Json(phone_view(row, site, ports)))
 }
 
-fn shown(row: &PhoneRow, site: Option<&Site>, ports: Ports) -> api::Phone {
+fn phone_view(row: &PhoneRow, site: Option<&Site>, ports: Ports) -> api::Phone {
     let spec = &row.spec;
     let url = site.and_then(|site| {
         let model = models::find_model(site, &spec.model);
@@ -163,9 +163,9 @@ fn shown(row: &PhoneRow, site: Option<&Site>, ports: Ports) -> api::Phone {
         extensions: spec.extensions.iter().map(ToString::to_string).collect(),
         model: spec.model.clone(),
         label: spec.label.clone(),
-        lamps: spec.lamps.iter().map(ToString::to_string).collect(),
+        blf_keys: spec.blf_keys.iter().map(ToString::to_string).collect(),
         auto_answer: spec.auto_answer,
-        password: if row.is_due { "waiting" } else { "fetched" }.to_owned(),
+        password: if row.is_password_due { "waiting" } else { "fetched" }.to_owned(),
         fetched_at: row.fetched.map(|fetch| fetch.at.into()),
         fetched_from: row.fetched.map(|fetch| fetch.from.to_string()),
         added_at: row.added_at.into(),

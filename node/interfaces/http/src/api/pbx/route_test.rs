@@ -18,7 +18,7 @@ use strowger_service::view::pbx::route::RouteDryRun;
 use crate::limits;
 
 /// Parses a request's time, defaulting to now.
-pub(crate) fn time_asked(context: &NodeContext, at: Option<&String>, zone: &TimeZone) -> Result<TimeMs, ApiError> {
+pub(crate) fn requested_time(context: &NodeContext, at: Option<&String>, zone: &TimeZone) -> Result<TimeMs, ApiError> {
     let Some(text) = at else {
         return Ok(context.now());
     };
@@ -28,31 +28,31 @@ pub(crate) fn time_asked(context: &NodeContext, at: Option<&String>, zone: &Time
     })
 }
 
-pub async fn route(Unscoped(context): Unscoped, Query(call): Query<RouteTestQuery>) -> JsonResult<api::RouteTest> {
+pub async fn route(Unscoped(context): Unscoped, Query(query): Query<RouteTestQuery>) -> JsonResult<api::RouteTest> {
     let (site, zone) = (context.site()?, context.zone());
     let is_number = |text: &str| (1..=limits::USER_BYTES_MAX).contains(&text.len());
-    if !is_number(&call.from) || !is_number(&call.to) {
+    if !is_number(&query.from) || !is_number(&query.to) {
         let next = "for example, from=1001&to=4008";
         return Err(ApiError::bad_request("a number is missing or too long", next));
     }
-    let at = time_asked(&context, call.at.as_ref(), &zone)?;
-    let own = Arc::clone(&site);
-    let trial = tokio::task::spawn_blocking(move || RouteDryRun::new(&own, &call.from, &call.to, at)).await?;
-    let mut way = trial.evaluate(&context.state.read(), &site);
-    let is_emergency = way.leads_to.starts_with("emergency:");
+    let at = requested_time(&context, query.at.as_ref(), &zone)?;
+    let task_site = Arc::clone(&site);
+    let dry_run = tokio::task::spawn_blocking(move || RouteDryRun::new(&task_site, &query.from, &query.to, at)).await?;
+    let mut result = dry_run.evaluate(&context.state.read(), &site);
+    let is_emergency = result.destination.starts_with("emergency:");
     if !is_emergency && context.is_partitioned() {
-        way.refused = Some("no quorum: new calls get 503 (SW0605)".to_owned());
+        result.rejection = Some("no quorum: new calls get 503 (SW0605)".to_owned());
     } else if !is_emergency && !context.state.read().has_disk_quorum() {
-        way.refused = Some("disks are full: new calls get 503 (SW0126)".to_owned());
+        result.rejection = Some("disks are full: new calls get 503 (SW0126)".to_owned());
     }
-    for trunk in &mut way.trunks {
+    for trunk in &mut result.trunks {
         if context.is_partitioned() {
             "unknown".clone_into(&mut trunk.state);
         }
         let spec = site.trunks.get(&TrunkName::from(trunk.name.as_str()));
         let destinations = spec.into_iter().flat_map(|spec| &spec.destinations);
-        let addresses = destinations.flat_map(|to| context.gauges.resolved_addresses(&to.what));
+        let addresses = destinations.flat_map(|to| context.facade.resolved_addresses(&to.value));
         trunk.addresses = addresses.collect();
     }
-    Ok(Json(way))
+    Ok(Json(result))
 }

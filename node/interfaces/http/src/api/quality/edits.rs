@@ -28,7 +28,7 @@ pub async fn open_review(reader: Reader, Body(new): Body<api::NewReview>) -> Det
         return Err(ApiError::new(code::REFUSED, "the site has no scorecard", next));
     }
     let request = ReviewRequest {
-        contact: contact(&reader, &new.contact)?,
+        contact: find_contact(&reader, &new.contact)?,
         agent: new.agent.map(AgentId::from),
         scorecard: new.scorecard,
         origin: if new.calibration { Origin::Calibration } else { Origin::Manual },
@@ -40,7 +40,7 @@ pub async fn open_review(reader: Reader, Body(new): Body<api::NewReview>) -> Det
 }
 
 /// The contact with this id, if it is visible to the principal. A recording id resolves to its call.
-pub(super) fn contact(reader: &Reader, text: &str) -> Result<Contact, ApiError> {
+pub(super) fn find_contact(reader: &Reader, text: &str) -> Result<Contact, ApiError> {
     let call = |id: CallId| reader.row::<CdrRow>(id).map(|_| Contact::Call(id));
     let found = if let Ok(id) = text.parse::<InteractionId>() {
         reader.row::<ConversationRow>(id).map(|_| Contact::Conversation(id))
@@ -59,15 +59,15 @@ pub(super) fn contact(reader: &Reader, text: &str) -> Result<Contact, ApiError> 
 
 pub async fn score_review(reader: Reader, Path(id): Path<String>, Body(new): Body<api::NewEvaluation>) -> Detail {
     let row = reader.find::<ReviewRow>(&id)?;
-    permit_ruling(&reader, &row)?;
+    permit_revision(&reader, &row)?;
     if let Err(what) = row.form.grade(&new.answers) {
         return Err(ApiError::bad_request(what, &format!("`strowger review show {}` lists the criteria", row.id)));
     }
     // A revision starts from the previous feedback as shown, with its numbers masked.
     let previous = row
         .current()
-        .or_else(|| row.evaluations.iter().find(|one| one.by == reader.name))
-        .map_or("", |one| one.feedback.as_str());
+        .or_else(|| row.evaluations.iter().find(|evaluation| evaluation.by == reader.name))
+        .map_or("", |evaluation| evaluation.feedback.as_str());
     let feedback = reader.mask.restore_masked(&optional_text(&new.feedback)?, previous);
     let action =
         ReviewAction::Score { answers: new.answers, feedback, revises: new.revise && row.state.is_published() };
@@ -75,7 +75,7 @@ pub async fn score_review(reader: Reader, Path(id): Path<String>, Body(new): Bod
 }
 
 /// A client's staff cannot revise or uphold another reviewer's score, which may appear on the client's statement.
-fn permit_ruling(reader: &Reader, row: &ReviewRow) -> Result<(), ApiError> {
+fn permit_revision(reader: &Reader, row: &ReviewRow) -> Result<(), ApiError> {
     if reader.scope.is_client_scope() && row.current().is_some_and(|score| score.by != reader.name) {
         return Err(reader.forbid("may not revise or uphold another reviewer's score"));
     }
@@ -84,11 +84,11 @@ fn permit_ruling(reader: &Reader, row: &ReviewRow) -> Result<(), ApiError> {
 
 pub async fn add_comment(reader: Reader, Path(id): Path<String>, Body(new): Body<api::NewReviewComment>) -> Detail {
     let row = reader.find::<ReviewRow>(&id)?;
-    let position = position(&reader, &row, &new)?;
+    let position = comment_position(&reader, &row, &new)?;
     act(&reader, row, ReviewAction::Comment(position, required_text(&new.text)?)).await
 }
 
-fn position(reader: &Reader, row: &ReviewRow, new: &api::NewReviewComment) -> Result<Option<u64>, ApiError> {
+fn comment_position(reader: &Reader, row: &ReviewRow, new: &api::NewReviewComment) -> Result<Option<u64>, ApiError> {
     let length_ms = match row.work.contact {
         Contact::Conversation(id) => {
             let last = reader.row::<ConversationRow>(id).map_or(0, |row| u64::from(row.messages));
@@ -102,7 +102,7 @@ fn position(reader: &Reader, row: &ReviewRow, new: &api::NewReviewComment) -> Re
         }
         Contact::Call(_) | Contact::Training(_) => {
             let recording = row.work.recording.and_then(|id| reader.row::<RecordingRow>(id));
-            recording.and_then(|row| Some(row.ended_at?.since(row.began_at))).unwrap_or(row.work.duration_ms)
+            recording.and_then(|row| Some(row.ended_at?.since(row.started_at))).unwrap_or(row.work.duration_ms)
         }
     };
     if new.message.is_some() || new.at_ms.is_some_and(|at| at > length_ms + POSITION_SLACK_MS) {
@@ -120,7 +120,7 @@ pub async fn delete_comment(reader: Reader, Path((id, comment)): Path<(String, u
 
 pub async fn reply_to_review(reader: Reader, Path(id): Path<String>, Body(new): Body<api::NewReviewReply>) -> Detail {
     let row = reader.find::<ReviewRow>(&id)?;
-    permit_ruling(&reader, &row)?;
+    permit_revision(&reader, &row)?;
     let action = match (reader.is_reviewer(), new.dispute) {
         (true, true) => {
             return Err(reader.forbid("may not dispute a score: only its agent can"));
@@ -161,14 +161,14 @@ async fn respond(reader: &Reader, id: ReviewId, before: Option<ReviewRow>) -> De
     let row = reader
         .wait_stored(move |reader| reader.row::<ReviewRow>(id).filter(|row| Some(row) != before.as_ref()))
         .await?;
-    let late = || {
+    let not_yet_visible = || {
         OperatorError::new(
             code::OUTCOME_UNKNOWN,
             format!("{id} was saved, but this node cannot show it yet"),
             "reload the review",
         )
     };
-    Ok(Json(reader.review(&row.ok_or_else(late)?)))
+    Ok(Json(reader.review(&row.ok_or_else(not_yet_visible)?)))
 }
 
 fn optional_text(text: &str) -> Result<String, ApiError> {

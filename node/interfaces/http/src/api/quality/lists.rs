@@ -17,7 +17,7 @@ use strowger_service::security::access_scope::AccessScope;
 use strowger_service::view;
 use strowger_service::view::acd::agent_name;
 
-use super::edits::contact;
+use super::edits::find_contact;
 use crate::api::call::cdrs::parse_period;
 
 /// Resolves names and prefixes. For agents and clients the filter is taken literally, since they cannot list every name
@@ -63,12 +63,12 @@ pub async fn list_reviews(
     let selection = resolve_filter(selection, &reader)?;
     let period = selection.period.as_deref().map(|text| parse_period(&reader, text)).transpose()?;
     let state = listing.state.as_deref().map(parse_state).transpose()?;
-    let contact = listing.contact.as_deref().map(|text| contact(&reader, text)).transpose()?;
+    let contact = listing.contact.as_deref().map(|text| find_contact(&reader, text)).transpose()?;
     let after = listing.after.as_deref().map(str::parse::<ReviewId>).transpose();
-    let after = after.map_err(|why| ApiError::bad_request(why.to_string(), "use the last id of the previous page"))?;
+    let after = after.map_err(|error| ApiError::bad_request(error.to_string(), "use the last id of the previous page"))?;
     let limit = page_limit(listing.limit);
-    let named = selection.agent.as_deref().map(AgentId::from);
-    let agent = reader.agent().or(named);
+    let requested_agent = selection.agent.as_deref().map(AgentId::from);
+    let agent = reader.agent().or(requested_agent);
     let site = reader.site().unwrap_or_default();
     let list = reader.blocking(move |reader| {
         let index = match (contact, &agent, state) {
@@ -120,21 +120,21 @@ pub async fn quality_scores(
 
 pub async fn quality_context(reader: Reader) -> Result<Json<api::QualityContext>, ApiError> {
     let site = reader.site().unwrap_or_default();
-    let available = site.quality.scorecards.iter().filter(|(_, card)| match &reader.scope {
+    let available = site.quality.scorecards.iter().filter(|(_, scorecard)| match &reader.scope {
         AccessScope::Everything => true,
         AccessScope::Queues(queues, _) => reader
             .scope
             .teams()
             .map_or(queues, |teams| &teams.served)
             .iter()
-            .any(|queue| card.applies_to(site.client_of_queue(queue))),
-        AccessScope::Client(part) => card.applies_to(Some(&part.name)),
+            .any(|queue| scorecard.applies_to(site.client_of_queue(queue))),
+        AccessScope::Client(client_scope) => scorecard.applies_to(Some(&client_scope.name)),
         AccessScope::Agent(..) | AccessScope::Extension(_) => false,
     });
     Ok(Json(api::QualityContext {
         name: reader.name.clone(),
         role: reader.role.as_str().to_owned(),
         timezone: site.timezone.clone(),
-        scorecards: available.map(|(name, card)| view::quality::scorecard(name, card)).collect(),
+        scorecards: available.map(|(name, scorecard)| view::quality::scorecard(name, scorecard)).collect(),
     }))
 }

@@ -38,8 +38,8 @@ pub async fn show_review(reader: Reader, Path(id): Path<String>) -> Detail {
 pub async fn review_audio(reader: Reader, Path(id): Path<String>, headers: HeaderMap) -> Result<Response, ApiError> {
     let recording = reader.review_recording(&reader.find(&id)?)?.id;
     set_audit_target(&format!("{recording} in {id}"));
-    let listener = format!("{} {recording}", author_key(reader.author));
-    super::recording::serve_audio(&reader, (recording, listener), &headers).await
+    let audit_key = format!("{} {recording}", author_key(reader.author));
+    super::recording::serve_audio(&reader, (recording, audit_key), &headers).await
 }
 
 pub async fn review_transcript(reader: Reader, Path(id): Path<String>) -> Result<Json<api::Transcript>, ApiError> {

@@ -6,7 +6,7 @@
 pub mod link;
 
 use axum::Json;
-use axum::body::Body as Sound;
+use axum::body::Body as AudioBody;
 use axum::extract::{Path, Query};
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse, Response};
@@ -48,18 +48,18 @@ fn matches_query(query: &RecordingQuery, row: &RecordingRow) -> bool {
     query.queue.as_ref().is_none_or(is_queue) && query.agent.as_ref().is_none_or(is_agent)
 }
 
-pub async fn list(reader: Reader, Query(asked): Query<RecordingQuery>) -> Result<Json<Vec<api::Recording>>, ApiError> {
-    let asked = RecordingQuery {
-        queue: reader.resolve_filter(StatsGrouping::Queue, asked.queue.as_deref())?,
-        agent: reader.resolve_filter(StatsGrouping::Agent, asked.agent.as_deref())?,
-        ..asked
+pub async fn list(reader: Reader, Query(query): Query<RecordingQuery>) -> Result<Json<Vec<api::Recording>>, ApiError> {
+    let query = RecordingQuery {
+        queue: reader.resolve_filter(StatsGrouping::Queue, query.queue.as_deref())?,
+        agent: reader.resolve_filter(StatsGrouping::Agent, query.agent.as_deref())?,
+        ..query
     };
     let end = reader.next_id();
-    let before = parse_page_cursor(asked.before.as_deref())?.unwrap_or(u64::MAX);
-    let wanted = page_limit(asked.last);
+    let before = parse_page_cursor(query.before.as_deref())?.unwrap_or(u64::MAX);
+    let limit = page_limit(query.last);
     let (zone, mask) = (reader.zone(), reader.mask.clone());
-    let (from, to) = (parse_time(asked.from.as_deref(), &zone)?, parse_time(asked.to.as_deref(), &zone)?);
-    let number = asked.number.as_deref().map(|text| NumberFilter::new(reader.site().ok(), text).with_mask(mask));
+    let (from, to) = (parse_time(query.from.as_deref(), &zone)?, parse_time(query.to.as_deref(), &zone)?);
+    let number = query.number.as_deref().map(|text| NumberFilter::new(reader.site().ok(), text).with_mask(mask));
     let list = reader.blocking(move |reader| {
         let has_number = |row: &RecordingRow| {
             number.as_ref().is_none_or(|number| {
@@ -67,16 +67,16 @@ pub async fn list(reader: Reader, Query(asked): Query<RecordingQuery>) -> Result
                 (number.matches(&row.from) || number.matches(&row.to)) && reader.withheld(row.call).is_empty()
             })
         };
-        let query = search::Query::all([
-            search::Query::filter(Field::Queue, asked.queue.as_ref()),
-            search::Query::filter(Field::Agent, asked.agent.as_ref()),
+        let index_query = search::Query::all([
+            search::Query::filter(Field::Queue, query.queue.as_ref()),
+            search::Query::filter(Field::Agent, query.agent.as_ref()),
             number.as_ref().map(NumberFilter::index_query).unwrap_or_default(),
         ]);
-        reader.recordings(query, (from, to), before.min(end), |rows| {
+        reader.recordings(index_query, (from, to), before.min(end), |rows| {
             rows.filter_map(|(_, row)| row)
-                .filter(|row| Some(row.began_at) >= from && to.is_none_or(|to| row.began_at < to))
-                .filter(|row| matches_query(&asked, row) && has_number(row))
-                .take(wanted)
+                .filter(|row| Some(row.started_at) >= from && to.is_none_or(|to| row.started_at < to))
+                .filter(|row| matches_query(&query, row) && has_number(row))
+                .take(limit)
                 .map(|row| reader.recording(&row))
                 .collect()
         })
@@ -92,14 +92,14 @@ pub async fn show(reader: Reader, Path(id): Path<String>) -> Result<Json<api::Re
 pub async fn download_audio(
     reader: Reader,
     Path(id): Path<String>,
-    Query(wanted): Query<AudioQuery>,
+    Query(query): Query<AudioQuery>,
     headers: HeaderMap,
 ) -> Result<Response, ApiError> {
     let row = reader.find_recording(&id)?;
-    let listener = format!("{} {}", author_key(reader.author), row.id);
-    match wanted.format {
-        Format::Wav => serve_audio(&reader, (row.id, listener), &headers).await,
-        Format::Opus => hear_opus(&reader, (row.id, listener)).await,
+    let audit_key = format!("{} {}", author_key(reader.author), row.id);
+    match query.format {
+        Format::Wav => serve_audio(&reader, (row.id, audit_key), &headers).await,
+        Format::Opus => serve_opus(&reader, (row.id, audit_key)).await,
     }
 }
 
@@ -109,19 +109,19 @@ pub(super) async fn serve_voicemail(
     id: RecordingId,
     headers: &HeaderMap,
 ) -> Result<Response, ApiError> {
-    let listener = format!("{} {id}", author_key(reader.author));
-    let (found, damage) = found(reader, (id, listener), headers).await?;
-    let file = found.mono().await;
+    let audit_key = format!("{} {id}", author_key(reader.author));
+    let (wav, damage) = open_audio(reader, (id, audit_key), headers).await?;
+    let file = wav.mono().await;
     let length = u64::try_from(file.len()).unwrap_or(u64::MAX);
-    let range = range(headers, length);
+    let range = parse_range_header(headers, length);
     let (from, to) = range.unwrap_or((0, length));
-    let place = |at: u64| usize::try_from(at).unwrap_or(usize::MAX);
-    let part = file.get(place(from)..place(to)).unwrap_or_default();
-    Ok((damage, wav_answer((range, length), Sound::from(part.to_vec()))).into_response())
+    let offset = |at: u64| usize::try_from(at).unwrap_or(usize::MAX);
+    let slice = file.get(offset(from)..offset(to)).unwrap_or_default();
+    Ok((damage, wav_response((range, length), AudioBody::from(slice.to_vec()))).into_response())
 }
 
 /// A response for a WAV file of `length` bytes, or for the requested range of it.
-fn wav_answer((range, length): (Option<(u64, u64)>, u64), sound: Sound) -> Response {
+fn wav_response((range, length): (Option<(u64, u64)>, u64), body: AudioBody) -> Response {
     let (from, to) = range.unwrap_or((0, length));
     let headers = [
         (header::CONTENT_TYPE, "audio/wav".to_owned()),
@@ -129,19 +129,19 @@ fn wav_answer((range, length): (Option<(u64, u64)>, u64), sound: Sound) -> Respo
         (header::ACCEPT_RANGES, "bytes".to_owned()),
         (header::CACHE_CONTROL, "no-store".to_owned()),
     ];
-    let mut response = (headers, sound).into_response();
+    let mut response = (headers, body).into_response();
     if range.is_some() {
         *response.status_mut() = StatusCode::PARTIAL_CONTENT;
-        let place = format!("bytes {from}-{}/{length}", to - 1);
-        if let Ok(place) = place.parse() {
-            response.headers_mut().insert(header::CONTENT_RANGE, place);
+        let content_range = format!("bytes {from}-{}/{length}", to - 1);
+        if let Ok(content_range) = content_range.parse() {
+            response.headers_mut().insert(header::CONTENT_RANGE, content_range);
         }
     }
     response
 }
 
 /// Parses the Range header for a file of `length` bytes into a half-open range. `None` means the whole file.
-fn range(headers: &HeaderMap, length: u64) -> Option<(u64, u64)> {
+fn parse_range_header(headers: &HeaderMap, length: u64) -> Option<(u64, u64)> {
     let range = headers.get(header::RANGE)?.to_str().ok()?;
     let (from, last) = range.strip_prefix("bytes=")?.split_once('-')?;
     let (from, to) = match (from.parse::<u64>(), last.parse::<u64>()) {
@@ -154,43 +154,43 @@ fn range(headers: &HeaderMap, length: u64) -> Option<(u64, u64)> {
 }
 
 /// Opens a recording's audio and audits the playback. The returned headers report damaged audio.
-async fn found(
+async fn open_audio(
     reader: &Reader,
-    (id, listener): (RecordingId, String),
-    request: &HeaderMap,
+    (id, audit_key): (RecordingId, String),
+    request_headers: &HeaderMap,
 ) -> Result<(Wav, HeaderMap), ApiError> {
     // A player that seeks cannot wait for the whole recording to be read.
-    let found = reader.audio(id, !request.contains_key(header::RANGE)).await?;
+    let wav = reader.audio(id, !request_headers.contains_key(header::RANGE)).await?;
     let mut damage = HeaderMap::new();
-    let damaged_ms = found.layout.damaged_ms();
+    let damaged_ms = wav.layout.damaged_ms();
     if damaged_ms > 0 {
         damage.insert(api::DAMAGED_MS_HEADER, damaged_ms.into());
     }
-    reader.audit_once(listener).await?;
-    Ok((found, damage))
+    reader.audit_once(audit_key).await?;
+    Ok((wav, damage))
 }
 
-async fn hear_opus(reader: &Reader, heard: (RecordingId, String)) -> Result<Response, ApiError> {
-    let id = heard.0;
-    let (found, damage) = found(reader, heard, &HeaderMap::new()).await?;
+async fn serve_opus(reader: &Reader, playback: (RecordingId, String)) -> Result<Response, ApiError> {
+    let id = playback.0;
+    let (wav, damage) = open_audio(reader, playback, &HeaderMap::new()).await?;
 
     let headers = [(header::CONTENT_TYPE, "audio/ogg"), (header::CACHE_CONTROL, "no-store")];
-    Ok((damage, headers, reader.opus(id, found)?).into_response())
+    Ok((damage, headers, reader.opus(id, wav)?).into_response())
 }
 
 pub(super) async fn serve_audio(
     reader: &Reader,
-    heard: (RecordingId, String),
+    playback: (RecordingId, String),
     headers: &HeaderMap,
 ) -> Result<Response, ApiError> {
-    let (found, damage) = found(reader, heard, headers).await?;
-    let length = found.file_size();
-    let range = range(headers, length);
+    let (wav, damage) = open_audio(reader, playback, headers).await?;
+    let length = wav.file_size();
+    let range = parse_range_header(headers, length);
     let (from, to) = range.unwrap_or((0, length));
-    let (sender, mut parts) = mpsc::channel(4);
-    task::spawn(found.send((from, to), sender));
-    let parts = futures_util::stream::poll_fn(move |task| parts.poll_recv(task));
-    Ok((damage, wav_answer((range, length), Sound::from_stream(parts))).into_response())
+    let (sender, mut chunks) = mpsc::channel(4);
+    task::spawn(wav.send((from, to), sender));
+    let chunks = futures_util::stream::poll_fn(move |cx| chunks.poll_recv(cx));
+    Ok((damage, wav_response((range, length), AudioBody::from_stream(chunks))).into_response())
 }
 
 pub async fn link(reader: Reader, Path(id): Path<String>) -> Result<Json<api::RecordingLink>, ApiError> {
@@ -200,10 +200,10 @@ pub async fn link(reader: Reader, Path(id): Path<String>) -> Result<Json<api::Re
 pub async fn play(
     reader: Reader,
     Path(id): Path<String>,
-    Body(wish): Body<PlaybackTarget>,
+    Body(request): Body<PlaybackTarget>,
 ) -> Result<Json<serde_json::Value>, ApiError> {
     let row = reader.find_recording(&id)?;
-    play_on_phone(&reader, row.tenant, row.id, wish.at).await
+    play_on_phone(&reader, row.tenant, row.id, request.at).await
 }
 
 /// Rings an extension and plays a recording or voicemail to it.
@@ -216,8 +216,8 @@ pub(super) async fn play_on_phone(
     // Audit the extension too, since another person may answer that phone.
     set_audit_target(&format!("{id} at {extension}"));
     reader.audio(id, false).await?;
-    let wish = Dial { plays: Some(id), ..Dial::new(Extension::from(extension), id.to_string()) };
-    originate_playback(reader, tenant, wish).await
+    let request = Dial { recording: Some(id), ..Dial::new(Extension::from(extension), id.to_string()) };
+    originate_playback(reader, tenant, request).await
 }
 
 async fn change(reader: &Reader, id: &str, change: RecordingChange) -> Result<Json<serde_json::Value>, ApiError> {
@@ -231,18 +231,18 @@ async fn change(reader: &Reader, id: &str, change: RecordingChange) -> Result<Js
 pub async fn review(
     reader: Reader,
     Path(id): Path<String>,
-    Body(wish): Body<api::RecordingReviewRequest>,
+    Body(request): Body<api::RecordingReviewRequest>,
 ) -> Result<Json<serde_json::Value>, ApiError> {
-    let api::RecordingReviewRequest { mark, text } = wish;
-    change(&reader, &id, RecordingChange::Review { mark, text }).await
+    let api::RecordingReviewRequest { score: rating, text } = request;
+    change(&reader, &id, RecordingChange::Review { rating, text }).await
 }
 
 pub async fn hold(
     reader: Reader,
     Path(id): Path<String>,
-    Body(wish): Body<api::LegalHoldRequest>,
+    Body(request): Body<api::LegalHoldRequest>,
 ) -> Result<Json<serde_json::Value>, ApiError> {
-    change(&reader, &id, RecordingChange::Hold(wish.on)).await
+    change(&reader, &id, RecordingChange::Hold(request.on)).await
 }
 
 pub async fn remove(reader: Reader, Path(id): Path<String>) -> Result<Json<serde_json::Value>, ApiError> {
@@ -254,18 +254,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_player_gets_the_part_that_it_asks_for() {
-        let asked = |text: &str| {
+    fn range_header_is_parsed_and_clamped() {
+        let parse = |text: &str| {
             let mut headers = HeaderMap::new();
             headers.insert(header::RANGE, text.parse().expect("valid header value"));
-            range(&headers, 1_000)
+            parse_range_header(&headers, 1_000)
         };
-        assert_eq!(asked("bytes=0-"), Some((0, 1_000)));
-        assert_eq!(asked("bytes=10-19"), Some((10, 20)));
-        assert_eq!(asked("bytes=990-5000"), Some((990, 1_000)));
-        assert_eq!(asked("bytes=-100"), Some((900, 1_000)));
-        for all in ["bytes=1000-", "bytes=5-4", "bytes=-", "bytes=1-2,5-6", "lines=1-2"] {
-            assert_eq!(asked(all), None, "{all}");
+        assert_eq!(parse("bytes=0-"), Some((0, 1_000)));
+        assert_eq!(parse("bytes=10-19"), Some((10, 20)));
+        assert_eq!(parse("bytes=990-5000"), Some((990, 1_000)));
+        assert_eq!(parse("bytes=-100"), Some((900, 1_000)));
+        for unsupported in ["bytes=1000-", "bytes=5-4", "bytes=-", "bytes=1-2,5-6", "lines=1-2"] {
+            assert_eq!(parse(unsupported), None, "{unsupported}");
         }
     }
 }

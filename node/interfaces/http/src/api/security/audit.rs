@@ -17,39 +17,39 @@ use crate::api::call::cdrs::{parse_page_cursor, parse_time};
 
 pub async fn list(
     Unscoped(context): Unscoped,
-    Query(asked): Query<AuditQuery>,
+    Query(query): Query<AuditQuery>,
 ) -> Result<Json<Vec<api::AuditEntry>>, ApiError> {
     let zone = context.zone();
-    let from = parse_time(asked.from.as_deref(), &zone)?;
-    let to = parse_time(asked.to.as_deref(), &zone)?;
+    let from = parse_time(query.from.as_deref(), &zone)?;
+    let to = parse_time(query.to.as_deref(), &zone)?;
     let end = context.next_id();
-    let before = parse_page_cursor(asked.before.as_deref())?.unwrap_or(u64::MAX);
+    let before = parse_page_cursor(query.before.as_deref())?.unwrap_or(u64::MAX);
     let list = read_blocking(&context, move |rows| {
         let is_by = |row: &AuditRow, by: &str| row.by == by || row.token.is_some_and(|token| token.to_string() == by);
         newest_first(rows, Table::Audit, before.min(end))
             .filter_map(|(key, value)| Some((key, decode_row::<AuditRow>(&value)?)))
             .take_while(|(_, row)| Some(row.at) >= from)
-            .filter(|(_, row)| to.is_none_or(|to| row.at < to) && asked.by.as_ref().is_none_or(|by| is_by(row, by)))
-            .take(page_limit(asked.last))
-            .map(|(key, row)| shown(&key, row))
+            .filter(|(_, row)| to.is_none_or(|to| row.at < to) && query.by.as_ref().is_none_or(|by| is_by(row, by)))
+            .take(page_limit(query.last))
+            .map(|(key, row)| entry_view(&key, row))
             .collect()
     });
     list.await.map(Json)
 }
 
-fn shown(key: &[u8], row: AuditRow) -> api::AuditEntry {
-    let (what, outcome, error) = match (row.what.split_once(AUDIT_FAILURE), &row.refused) {
-        (Some((what, code)), _) => (what, "failed", Some(code.to_owned())),
-        (None, Some(why)) => (row.what.as_str(), "refused", Some(strowger_api::reword(why))),
-        (None, None) => (row.what.as_str(), "done", None),
+fn entry_view(key: &[u8], row: AuditRow) -> api::AuditEntry {
+    let (operation, outcome, error) = match (row.operation.split_once(AUDIT_FAILURE), &row.refused) {
+        (Some((operation, code)), _) => (operation, "failed", Some(code.to_owned())),
+        (None, Some(reason)) => (row.operation.as_str(), "refused", Some(strowger_api::reword(reason))),
+        (None, None) => (row.operation.as_str(), "done", None),
     };
     api::AuditEntry {
         cursor: hex::encode(key),
         at: row.at.into(),
         by: row.by,
         token: row.token.map(|token| token.to_string()),
-        what: what.to_owned(),
-        on: row.on,
+        what: operation.to_owned(),
+        on: row.target,
         outcome: outcome.to_owned(),
         error,
         reason: row.reason,

@@ -9,7 +9,7 @@ use strowger_site::range;
 
 pub async fn list(Unscoped(context): Unscoped) -> Json<Vec<AuditFinding>> {
     let site = context.site().ok();
-    let mut all: Vec<AuditFinding> = site.iter().flat_map(|site| of_site(site)).collect();
+    let mut all: Vec<AuditFinding> = site.iter().flat_map(|site| site_findings(site)).collect();
     let state = context.state.read();
     let tokens = state.tokens.values().filter(|row| row.spec.role == Role::Admin && row.ends_at.is_none());
     all.push(finding(
@@ -17,11 +17,11 @@ pub async fn list(Unscoped(context): Unscoped) -> Json<Vec<AuditFinding>> {
         tokens.map(|row| row.label()).collect(),
         "replace them with expiring tokens",
     ));
-    all.retain(|one| !one.about.is_empty());
+    all.retain(|finding| !finding.entities.is_empty());
     Json(all)
 }
 
-fn of_site(site: &Site) -> [AuditFinding; 5] {
+fn site_findings(site: &Site) -> [AuditFinding; 5] {
     let trunks = |has_risk: fn(&TrunkSpec) -> bool| -> Vec<String> {
         site.trunks.iter().filter(|(_, spec)| has_risk(spec)).map(|(name, _)| name.to_string()).collect()
     };
@@ -55,6 +55,6 @@ fn is_unlimited(limits: &LimitSpec) -> bool {
         .all(Option::is_none)
 }
 
-fn finding(what: &str, about: Vec<String>, next: &str) -> AuditFinding {
-    AuditFinding { what: what.to_owned(), about, next: next.to_owned() }
+fn finding(what: &str, entities: Vec<String>, next: &str) -> AuditFinding {
+    AuditFinding { what: what.to_owned(), entities, next: next.to_owned() }
 }

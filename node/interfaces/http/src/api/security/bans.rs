@@ -8,7 +8,7 @@ use ipnet::IpNet;
 use strowger_api as api;
 use strowger_model::command::{Command, Rejection};
 use strowger_model::ids::NodeId;
-use strowger_model::limits::{BAN_BY_HAND_MS, BAN_REASON_BYTES, DAY_MS};
+use strowger_model::limits::{MANUAL_BAN_MAX_MS, BAN_REASON_BYTES, DAY_MS};
 use strowger_model::security::ban::{BanRow, NewBan, banned_network, source_of};
 use strowger_service::commit::wait_applied;
 use strowger_service::error::{ApiError, Body};
@@ -22,7 +22,7 @@ pub async fn bans(Unscoped(context): Unscoped) -> Json<Vec<api::Ban>> {
     Json(view::security::limits::bans(&context.state.read()))
 }
 
-fn network_of(source: &str) -> Result<IpNet, ApiError> {
+fn parse_network(source: &str) -> Result<IpNet, ApiError> {
     let address = source.parse::<IpAddr>().map(IpNet::from);
     address.or_else(|_| source.parse()).map_err(|_| {
         let what = format!("invalid IP address or network \"{source}\"");
@@ -33,27 +33,27 @@ fn network_of(source: &str) -> Result<IpNet, ApiError> {
 pub async fn ban(
     Unscoped(context): Unscoped,
     ConnectInfo(peer): ConnectInfo<Peer>,
-    Body(wish): Body<api::NewBan>,
+    Body(request): Body<api::NewBan>,
 ) -> Result<Json<api::ManualBan>, ApiError> {
-    let network = banned_network(network_of(&wish.source)?);
+    let network = banned_network(parse_network(&request.source)?);
     set_audit_target(&network.to_string());
-    let for_s = wish.for_s.unwrap_or(DAY_MS / 1_000);
-    let lasts_ms = for_s.saturating_mul(1_000);
-    if !(1_000..=BAN_BY_HAND_MS).contains(&lasts_ms) {
+    let for_s = request.for_s.unwrap_or(DAY_MS / 1_000);
+    let duration_ms = for_s.saturating_mul(1_000);
+    if !(1_000..=MANUAL_BAN_MAX_MS).contains(&duration_ms) {
         let what = format!("invalid ban duration: {for_s} seconds");
         return Err(ApiError::bad_request(what, "use 1 second to 365 days"));
     }
-    let reason = wish.reason.unwrap_or_default();
+    let reason = request.reason.unwrap_or_default();
     if reason.len() > BAN_REASON_BYTES {
         let next = format!("use at most {BAN_REASON_BYTES} bytes");
         return Err(ApiError::bad_request("the reason is too long", &next));
     }
-    let own = peer.0.ip().to_canonical();
-    if network.contains(&own) {
-        let what = format!("{own} is your own address");
+    let client_address = peer.0.ip().to_canonical();
+    if network.contains(&client_address) {
+        let what = format!("{client_address} is your own address");
         return Err(ApiError::from_rejection(&Rejection::Conflict(what)));
     }
-    let new = NewBan { network, lasts_ms, reason, node: NodeId(context.cluster.node()) };
+    let new = NewBan { network, duration_ms, reason, node: NodeId(context.cluster.node()) };
     context.commit(&Command::BanAdd(new)).await?;
     let key = (source_of(network.addr()), String::new());
     wait_applied(&context, |state| state.bans.contains_key(&key)).await;
@@ -70,14 +70,14 @@ pub async fn unban(
     Unscoped(context): Unscoped,
     Path(source): Path<String>,
 ) -> Result<Json<serde_json::Value>, ApiError> {
-    let address = network_of(&source)?.network();
+    let address = parse_network(&source)?.network();
     let command = Command::BanLift { source: address };
     context.commit(&command).await?;
-    let own = source_of(address);
-    let is_free = |state: &strowger_state::State| {
+    let lifted = source_of(address);
+    let is_lifted = |state: &strowger_state::State| {
         let mut bans = state.bans.keys();
-        bans.all(|(banned, _)| *banned != own)
+        bans.all(|(banned, _)| *banned != lifted)
     };
-    wait_applied(&context, is_free).await;
-    Ok(Json(serde_json::json!({ "source": own.to_string() })))
+    wait_applied(&context, is_lifted).await;
+    Ok(Json(serde_json::json!({ "source": lifted.to_string() })))
 }

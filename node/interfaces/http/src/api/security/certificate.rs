@@ -15,10 +15,10 @@ use strowger_service::idempotency;
 use strowger_service::reader::Unscoped;
 use strowger_service::{NodeContext, tenant};
 
-const SECRET: &str = "public certificate";
+const SECRET_NAME: &str = "public certificate";
 
 pub async fn show(Unscoped(context): Unscoped) -> Result<Json<api::InstalledCertificate>, ApiError> {
-    Ok(Json(installed(&context).ok_or_else(missing)?.summary))
+    Ok(Json(installed(&context).ok_or_else(not_installed)?.summary))
 }
 
 pub async fn install(
@@ -36,13 +36,13 @@ pub async fn install(
     if let Some(what) = certificate.rejection_reason(&web.name, context.now()) {
         return Err(invalid(what));
     }
-    let plain = serde_json::to_vec(&upload).map_err(|why| ApiError(internal_error(&why)))?;
-    store(&context, Some(plain)).await?;
+    let plaintext = serde_json::to_vec(&upload).map_err(|error| ApiError(internal_error(&error)))?;
+    store(&context, Some(plaintext)).await?;
     Ok(Json(certificate.summary))
 }
 
 pub async fn remove(Unscoped(context): Unscoped) -> Result<Json<Value>, ApiError> {
-    installed(&context).ok_or_else(missing)?;
+    installed(&context).ok_or_else(not_installed)?;
     idempotency::prepare_response(&json!({ "removed": true }));
     store(&context, None).await?;
     Ok(Json(json!({ "removed": true })))
@@ -51,24 +51,24 @@ pub async fn remove(Unscoped(context): Unscoped) -> Result<Json<Value>, ApiError
 /// The installed certificate, as stored on this node.
 pub(crate) fn installed(context: &NodeContext) -> Option<PublicCertificate> {
     let tenant = tenant(&context.state.read())?;
-    let plain = context.vault.named_secret(&*context.cluster.rows(), &tenant, &Extension::from(SECRET))?;
-    PublicCertificate::parse(&serde_json::from_slice(&plain).ok()?).ok()
+    let plaintext = context.vault.named_secret(&*context.cluster.rows(), &tenant, &Extension::from(SECRET_NAME))?;
+    PublicCertificate::parse(&serde_json::from_slice(&plaintext).ok()?).ok()
 }
 
-fn missing() -> ApiError {
+fn not_installed() -> ApiError {
     let next = "install one with `strowger certificate install`";
     ApiError::new(code::NOT_FOUND, "no certificate is installed", next)
 }
 
-async fn store(context: &NodeContext, plain: Option<Vec<u8>>) -> Result<(), ApiError> {
-    let tenant = tenant(&context.state.read()).ok_or_else(missing)?;
-    let (name, vault) = (Extension::from(SECRET), Arc::clone(&context.vault));
+async fn store(context: &NodeContext, plaintext: Option<Vec<u8>>) -> Result<(), ApiError> {
+    let tenant = tenant(&context.state.read()).ok_or_else(not_installed)?;
+    let (name, vault) = (Extension::from(SECRET_NAME), Arc::clone(&context.vault));
     let command = Command::SecretSet {
         tenant: tenant.clone(),
         name: name.clone(),
-        sealed: plain.as_ref().map(|plain| vault.seal_named(&tenant, &name, plain)),
+        sealed: plaintext.as_ref().map(|plaintext| vault.seal_named(&tenant, &name, plaintext)),
     };
     context.commit(&command).await?;
-    wait_stored(context, move |rows| (vault.named_secret(rows, &tenant, &name) == plain).then_some(())).await?;
+    wait_stored(context, move |rows| (vault.named_secret(rows, &tenant, &name) == plaintext).then_some(())).await?;
     Ok(())
 }

@@ -16,25 +16,25 @@ use crate::limits;
 pub async fn failures_by_extension(context: &NodeContext) -> BTreeMap<String, String> {
     let (rows, now) = (context.cluster.rows(), context.now());
     let end = context.cluster.stats().applied + 1;
-    let reading = strowger_supervisor::blocking(move || read(&*rows, end, now));
+    let scan = strowger_supervisor::blocking(move || latest_failures(&*rows, end, now));
     // An account is an extension, or a phone with several extensions.
-    let mut refused = BTreeMap::new();
-    let accounts = reading.await;
+    let mut failures = BTreeMap::new();
+    let accounts = scan.await;
     let state = context.state.read();
-    for (account, words) in accounts {
+    for (account, description) in accounts {
         let phone = strowger_platform::phone_login::parse_login(&account);
         let phone = phone.and_then(|phone| state.phones.get(&phone));
         let lines = phone.into_iter().flat_map(|row| &row.spec.extensions);
-        refused.extend(lines.map(|line| (line.to_string(), words.clone())));
-        refused.insert(account, words);
+        failures.extend(lines.map(|line| (line.to_string(), description.clone())));
+        failures.insert(account, description);
     }
-    refused
+    failures
 }
 
 /// The last failure of each account, from the events before log index `end`.
-fn read(rows: &dyn RowsRead, end: u64, now: TimeMs) -> BTreeMap<String, String> {
+fn latest_failures(rows: &dyn RowsRead, end: u64, now: TimeMs) -> BTreeMap<String, String> {
     let mut pages = ReverseScan::new(Table::Event, end);
-    let mut found = BTreeMap::new();
+    let mut failures = BTreeMap::new();
     for _ in 0..limits::LOGIN_PAGES {
         let page = pages.next_page(rows);
         if page.is_empty() {
@@ -43,26 +43,26 @@ fn read(rows: &dyn RowsRead, end: u64, now: TimeMs) -> BTreeMap<String, String> 
         let decoded = |(_, value): &Row| decode_row::<EventRow>(value);
         let events = page.iter().filter_map(decoded);
         for event in events {
-            if now.since(event.at) > limits::LOGIN_SHOWN_MS {
-                return found;
+            if now.since(event.at) > limits::FAILED_LOGIN_WINDOW_MS {
+                return failures;
             }
-            if let Some((account, words)) = failure(&event, now) {
-                found.entry(account).or_insert(words);
+            if let Some((account, description)) = parse_failure(&event, now) {
+                failures.entry(account).or_insert(description);
             }
         }
     }
-    found
+    failures
 }
 
 /// The account and description of a failed login event.
-fn failure(event: &EventRow, now: TimeMs) -> Option<(String, String)> {
+fn parse_failure(event: &EventRow, now: TimeMs) -> Option<(String, String)> {
     if event.kind != "login.failed" {
         return None;
     }
     let (account, source) = (event.text("account")?, event.text("source")?);
     let seconds = now.since(event.at) / 1_000;
-    let words = format!("wrong password {seconds} s ago from {source}");
-    Some((account.to_owned(), words))
+    let description = format!("wrong password {seconds} s ago from {source}");
+    Some((account.to_owned(), description))
 }
 
 #[cfg(test)]
@@ -87,7 +87,7 @@ mod tests {
     }
 
     #[test]
-    fn the_last_wrong_password_of_each_account_is_told() {
+    fn latest_failure_per_account_is_reported() {
         let failed = |index: u64, kind: &str, account: &str, source: &str| {
             let row = EventRow {
                 at: TimeMs(index * 1_000),
@@ -107,8 +107,8 @@ mod tests {
             failed(900, "login.failed", "1002", "192.0.2.2"),
             failed(905, "call.arrived", "1003", "192.0.2.3"),
         ]);
-        let found = read(&events, 906, TimeMs(912_000));
-        let words = "wrong password 12 s ago from 192.0.2.2".to_owned();
-        assert_eq!(found, BTreeMap::from([("1002".to_owned(), words)]));
+        let found = latest_failures(&events, 906, TimeMs(912_000));
+        let description = "wrong password 12 s ago from 192.0.2.2".to_owned();
+        assert_eq!(found, BTreeMap::from([("1002".to_owned(), description)]));
     }
 }

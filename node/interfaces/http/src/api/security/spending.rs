@@ -12,11 +12,11 @@ pub async fn list(reader: Reader) -> Json<Vec<api::Limit>> {
     Json(reader.limits())
 }
 
-pub async fn show(Unscoped(context): Unscoped, Path(of): Path<String>) -> Result<Json<api::LimitReport>, ApiError> {
-    let missing = || ApiError::not_found(format!("extension, client or trunk {of}"));
-    let payer = of.parse::<Payer>().map_err(|_| missing())?;
+pub async fn show(Unscoped(context): Unscoped, Path(name): Path<String>) -> Result<Json<api::LimitReport>, ApiError> {
+    let not_found = || ApiError::not_found(format!("extension, client or trunk {name}"));
+    let payer = name.parse::<Payer>().map_err(|_| not_found())?;
     let now = context.now();
     let state = context.state.read();
-    let report = tenant(&state).and_then(|own| view::security::limits::limit_report(&state, &own, payer, now));
-    report.map(Json).ok_or_else(missing)
+    let report = tenant(&state).and_then(|tenant_id| view::security::limits::limit_report(&state, &tenant_id, payer, now));
+    report.map(Json).ok_or_else(not_found)
 }

@@ -22,15 +22,15 @@ use tokio::time::sleep;
 
 use crate::limits;
 
-pub async fn create(reader: Reader, Body(mut wish): Body<api::TokenRequest>) -> Result<Json<api::NewToken>, ApiError> {
-    let lasts_ms = lifetime(wish.days)?;
-    if let Some(agent) = wish.agent.as_ref().filter(|_| wish.name.is_empty()) {
-        wish.name = reader.default_token_name(agent);
+pub async fn create(reader: Reader, Body(mut request): Body<api::TokenRequest>) -> Result<Json<api::NewToken>, ApiError> {
+    let ttl_ms = lifetime_ms(request.days)?;
+    if let Some(agent) = request.agent.as_ref().filter(|_| request.name.is_empty()) {
+        request.name = reader.default_token_name(agent);
     }
     let secret = idempotency::pinned("secret", generate_token_secret());
     let tenant = reader.tenant();
-    let (ami, auto_answer) = (wish.ami, wish.auto_answer);
-    let spec = token_spec(wish, tenant, &secret, "see `strowger token add --help`")?;
+    let (ami, auto_answer) = (request.ami, request.auto_answer);
+    let spec = token_spec(request, tenant, &secret, "see `strowger token add --help`")?;
     reader.authorise_new(&spec)?;
     if (spec.is_client_admin || spec.is_client_agent()) && !reader.has_level(2) {
         let what = "a client's administrators and agents need feature level 2";
@@ -48,7 +48,7 @@ pub async fn create(reader: Reader, Body(mut wish): Body<api::TokenRequest>) -> 
         return Err(ApiError::upgrade_pending(what));
     }
     let options = TokenOptions { ami_secret: ami.then(|| reader.seal_ami_secret(&spec, &secret)), auto_answer };
-    let command = Command::TokenCreate { spec, lasts_ms, options };
+    let command = Command::TokenCreate { spec, ttl_ms, options };
     match reader.commit(&command).await? {
         Reply::Token { token, ends_at } => {
             reader.wait_applied::<TokenRow>(&token, |row| row.is_some()).await;
@@ -63,12 +63,12 @@ pub async fn create(reader: Reader, Body(mut wish): Body<api::TokenRequest>) -> 
 }
 
 /// Validates a token lifetime in days and converts it to ms.
-fn lifetime(days: Option<u64>) -> Result<Option<u64>, ApiError> {
-    let most = TOKEN_MS_MAX / DAY_MS;
+fn lifetime_ms(days: Option<u64>) -> Result<Option<u64>, ApiError> {
+    let max_days = TOKEN_MS_MAX / DAY_MS;
     match days {
-        Some(days) if days == 0 || days > most => {
+        Some(days) if days == 0 || days > max_days => {
             let what = format!("invalid token lifetime: {days} days");
-            let next = format!("use 1 to {most} days, or omit it for no expiry");
+            let next = format!("use 1 to {max_days} days, or omit it for no expiry");
             Err(ApiError::bad_request(what, &next))
         }
         days => Ok(days.map(|days| days * DAY_MS)),
@@ -77,37 +77,37 @@ fn lifetime(days: Option<u64>) -> Result<Option<u64>, ApiError> {
 
 /// Validates the name, role and scope of a token or user. `next` is the hint attached to errors.
 pub(crate) fn token_spec(
-    wish: api::TokenRequest,
+    request: api::TokenRequest,
     tenant: TenantId,
     secret: &str,
     next: &str,
 ) -> Result<TokenSpec, ApiError> {
-    let is_team_lead = wish.role == TEAM_LEAD;
-    let role = Role::from_name(&wish.role).or(is_team_lead.then_some(Role::Supervisor)).ok_or_else(|| {
-        let what = format!("invalid role \"{}\"", wish.role);
+    let is_team_lead = request.role == TEAM_LEAD;
+    let role = Role::from_name(&request.role).or(is_team_lead.then_some(Role::Supervisor)).ok_or_else(|| {
+        let what = format!("invalid role \"{}\"", request.role);
         ApiError::bad_request(what, "use admin, supervisor, team_lead, agent, reader, auditor or user")
     })?;
-    if is_team_lead == wish.teams.is_empty() {
+    if is_team_lead == request.teams.is_empty() {
         let what = "the role team_lead needs a team, and no other role takes one";
         return Err(ApiError::bad_request(what, next));
     }
-    if (role == Role::User) != wish.extension.is_some() {
+    if (role == Role::User) != request.extension.is_some() {
         let what = "the role user needs an extension, and no other role takes one";
         return Err(ApiError::bad_request(what, next));
     }
-    let client = wish.client.map(ClientName::from).or_else(|| scope().client().cloned());
+    let client = request.client.map(ClientName::from).or_else(|| scope().client().cloned());
     let is_client_admin = role == Role::Admin && client.is_some();
     let spec = TokenSpec {
         tenant,
-        name: wish.name,
+        name: request.name,
         role: if is_client_admin { Role::Supervisor } else { role },
-        agent: wish.agent.map(AgentId::from),
-        queues: wish.queues.into_iter().map(QueueName::from).collect(),
-        teams: wish.teams.into_iter().map(TeamName::from).collect(),
+        agent: request.agent.map(AgentId::from),
+        queues: request.queues.into_iter().map(QueueName::from).collect(),
+        teams: request.teams.into_iter().map(TeamName::from).collect(),
         hash: secret_hash(secret),
         client,
         is_client_admin,
-        extension: wish.extension.map(Extension::from),
+        extension: request.extension.map(Extension::from),
     };
     spec.validate().map_err(|what| ApiError::bad_request(strowger_api::reword(&what), next))?;
     Ok(spec)
@@ -116,10 +116,10 @@ pub(crate) fn token_spec(
 pub async fn list(reader: Reader) -> Json<Vec<api::Token>> {
     let tokens = reader.list::<TokenRow>();
     let tokens = tokens.iter().filter(|row| !row.is_session);
-    Json(tokens.map(shown).collect())
+    Json(tokens.map(token_view).collect())
 }
 
-fn shown(row: &TokenRow) -> api::Token {
+fn token_view(row: &TokenRow) -> api::Token {
     let spec = &row.spec;
     api::Token {
         id: row.id.into(),
@@ -140,8 +140,8 @@ fn shown(row: &TokenRow) -> api::Token {
 }
 
 pub async fn revoke(reader: Reader, Path(id): Path<String>) -> Result<Json<serde_json::Value>, ApiError> {
-    let named = |row: &&TokenRow| row.id.to_string() == id || !row.is_session && row.spec.name == id;
-    let token = reader.list().iter().find(named).map(|row| row.id);
+    let matches_id = |row: &&TokenRow| row.id.to_string() == id || !row.is_session && row.spec.name == id;
+    let token = reader.list().iter().find(matches_id).map(|row| row.id);
     let token = token.filter(|_| !id.is_empty());
     let token = token.ok_or_else(|| ApiError::not_found(format!("token {id}")))?;
     let command = Command::TokenRevoke { token };
@@ -152,13 +152,13 @@ pub async fn revoke(reader: Reader, Path(id): Path<String>) -> Result<Json<serde
 }
 
 pub async fn renew_admin(Unscoped(context): Unscoped) -> Result<Json<api::AdminToken>, ApiError> {
-    let bearer = Principal::current()?;
+    let principal = Principal::current()?;
     match context.commit(&Command::AdminRenew).await? {
         Reply::AdminRenewed { renewals } => {
             wait_applied(&context, |state| state.meta.admin_renewals >= renewals).await;
             Ok(Json(api::AdminToken {
                 token: context.vault.admin_token(renewals),
-                was_used: matches!(bearer.author, Author::Admin { .. }),
+                was_used: matches!(principal.author, Author::Admin { .. }),
             }))
         }
         other => Err(unexpected_reply(&other)),
@@ -167,33 +167,33 @@ pub async fn renew_admin(Unscoped(context): Unscoped) -> Result<Json<api::AdminT
 
 /// Keeps this node's token file in sync with the current admin token until shutdown.
 pub(crate) async fn sync_admin_token_file(context: Arc<NodeContext>) {
-    let Some(data) = context.gauges.data_dir() else {
+    let Some(data) = context.facade.data_dir() else {
         return;
     };
     let renewals = || context.state.read().meta.admin_renewals;
-    let mut entries = context.cluster.applied();
-    let mut trouble = None;
+    let mut applied = context.cluster.applied();
+    let mut last_error = None;
     loop {
-        let known = renewals();
-        let (folder, token) = (data.clone(), context.vault.admin_token(known));
-        let writing = task::spawn_blocking(move || bootstrap::write_token(&folder, &token));
-        let why = match writing.await {
-            Ok(written) => written.err().map(|fault| fault.to_string()),
+        let current_renewals = renewals();
+        let (dir, token) = (data.clone(), context.vault.admin_token(current_renewals));
+        let write = task::spawn_blocking(move || bootstrap::write_token(&dir, &token));
+        let reason = match write.await {
+            Ok(written) => written.err().map(|error| error.to_string()),
             Err(error) => Some(error.to_string()),
         };
-        if let Some(why) = why.as_ref().filter(|_| why != trouble) {
-            tracing::warn!(why, "failed to write the admin token file");
+        if let Some(reason) = reason.as_ref().filter(|_| reason != last_error) {
+            tracing::warn!(reason, "failed to write the admin token file");
         }
-        trouble = why;
+        last_error = reason;
         let renewed = async {
-            while renewals() == known && entries.changed().await.is_ok() {
-                sleep(limits::TOKEN_FILE_REST).await;
+            while renewals() == current_renewals && applied.changed().await.is_ok() {
+                sleep(limits::TOKEN_FILE_DEBOUNCE).await;
             }
         };
         tokio::select! {
             () = context.stop.cancelled() => return,
             () = renewed => {}
-            () = sleep(limits::TOKEN_FILE_LOOK) => {}
+            () = sleep(limits::TOKEN_FILE_CHECK_INTERVAL) => {}
         }
     }
 }

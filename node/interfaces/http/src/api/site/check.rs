@@ -14,71 +14,71 @@ use strowger_supervisor::task;
 use super::files::{MissingSecretFiles, fill_stored_secrets};
 use super::versions::{active_version, attachments, mail_server_warning, require_single_tenant};
 use crate::api::cluster::host_checks::{UploadedSiteFile, check_service_addresses};
-use crate::api::ivr::tts::site_voice;
+use crate::api::ivr::tts::site_synthesizer;
 
 pub async fn check(
     Unscoped(context): Unscoped,
     Body(mut upload): Body<api::SiteUpload>,
 ) -> Result<Json<api::SiteReport>, ApiError> {
-    let lacking = fill_stored_secrets(&context, &mut upload);
+    let missing_secrets = fill_stored_secrets(&context, &mut upload);
     let (file, text) = (upload.file.clone(), upload.text.clone());
     let (_, imported) = active_version(&context);
-    let voice = site_voice(&context);
-    let reading = task::spawn_blocking(move || {
-        let read = || {
+    let synthesizer = site_synthesizer(&context);
+    let parse_task = task::spawn_blocking(move || {
+        let parse = || {
             let attachments = attachments(&upload)?;
-            site::read_with_tts(&upload.file, &upload.text, &attachments, &imported, &voice)
+            site::read_with_tts(&upload.file, &upload.text, &attachments, &imported, &synthesizer)
         };
-        (read(), voice.incomplete_error())
+        (parse(), synthesizer.incomplete_error())
     });
-    let (read, unfinished) = reading.await?;
-    let mistakes = match &read {
-        Ok(read) => {
-            let named = UploadedSiteFile { file: &file, text: &text };
-            refusals(&context, &read.site, named, &lacking).await
+    let (parsed, tts_incomplete) = parse_task.await?;
+    let errors = match &parsed {
+        Ok(parsed) => {
+            let source = UploadedSiteFile { file: &file, text: &text };
+            cluster_errors(&context, &parsed.site, source, &missing_secrets).await
         }
-        Err(mistakes) => mistakes.clone().into_sorted(),
+        Err(errors) => errors.clone().into_sorted(),
     };
-    let mut report = match read {
-        Ok(read) if mistakes.is_empty() => {
-            let mut report = describe::report(&read.site);
-            report.topics.extend(forwards(&context, &read.site));
-            let shared = sources::warnings(&context.state.read(), &read.site);
-            report.warnings.extend(shared);
-            let zones = strowger_site::zones::warnings(&context.state.read(), &read.site);
+    let mut report = match parsed {
+        Ok(parsed) if errors.is_empty() => {
+            let mut report = describe::report(&parsed.site);
+            report.topics.extend(port_forwarding_topic(&context, &parsed.site));
+            let source_warnings = sources::warnings(&context.state.read(), &parsed.site);
+            report.warnings.extend(source_warnings);
+            let zones = strowger_site::zones::warnings(&context.state.read(), &parsed.site);
             report.warnings.extend(zones);
-            let unreachable = context.gauges.unreachable_trunks(&read.site);
+            let unreachable = context.facade.unreachable_trunks(&parsed.site);
             report.warnings.extend(unreachable.into_values());
-            report.warnings.extend_from_slice(&read.ineffective);
-            report.warnings.extend(mail_server_warning(&context, &read.site));
-            let left = unfinished.map(|fault| format!("{}; this can take a while", fault.what));
-            report.warnings.extend(left);
+            report.warnings.extend_from_slice(&parsed.ineffective);
+            report.warnings.extend(mail_server_warning(&context, &parsed.site));
+            let pending_tts = tts_incomplete.map(|error| format!("{}; this can take a while", error.what));
+            report.warnings.extend(pending_tts);
             report
         }
         _ => api::SiteReport::default(),
     };
-    report.mistakes = mistakes.iter().map(OperatorError::to_problem).collect();
+    report.errors = errors.iter().map(OperatorError::to_problem).collect();
     Ok(Json(report))
 }
 
 /// The port forwarding that the NAT router needs, if the site is behind one.
-fn forwards(context: &NodeContext, site: &Site) -> Option<api::SiteTopic> {
+fn port_forwarding_topic(context: &NodeContext, site: &Site) -> Option<api::SiteTopic> {
     let public = site.public.as_ref()?;
     Some(api::SiteTopic {
         title: format!("Port forwarding required on the router at {}", public.address),
-        lines: context.gauges.port_forwards(site),
+        lines: context.facade.port_forwards(site),
     })
 }
 
 /// The reasons why this cluster would reject an otherwise valid site.
-async fn refusals(
+async fn cluster_errors(
     context: &NodeContext,
     site: &Site,
-    named: UploadedSiteFile<'_>,
-    lacking: &MissingSecretFiles,
+    source: UploadedSiteFile<'_>,
+    missing_secrets: &MissingSecretFiles,
 ) -> Vec<OperatorError> {
-    let tenant = require_single_tenant(context, &site.tenant).map_err(|refused| refused.0);
-    let addresses = check_service_addresses(context, site, Some(named)).await;
-    let refused = [tenant, addresses, lacking.check(site)].into_iter();
-    refused.filter_map(Result::err).collect()
+    let tenant = require_single_tenant(context, &site.tenant).map_err(|error| error.0);
+    let addresses = check_service_addresses(context, site, Some(source)).await;
+    let checks = [tenant, addresses, missing_secrets.check(site)].into_iter();
+    checks.filter_map(Result::err).collect()
 }

@@ -26,13 +26,13 @@ use tokio::sync::Mutex;
 
 use super::files;
 use super::versions::{self, SiteSubmission};
-use crate::api::ivr::tts::site_voice;
+use crate::api::ivr::tts::site_synthesizer;
 use crate::limits;
 
 const FILE: &str = "site.toml";
 
 /// Serialises this node's edits: each holds the site's files in memory, and only one per version can succeed.
-static EDITING: Mutex<()> = Mutex::const_new(());
+static EDIT_LOCK: Mutex<()> = Mutex::const_new(());
 
 pub async fn list_sections(Bypass(context): Bypass) -> JsonResult<Vec<api::SiteSection>> {
     Ok(Json(editor(&context)?.sections()))
@@ -97,18 +97,18 @@ pub async fn edit_site(Bypass(context): Bypass, Body(request): Body<api::SiteEdi
         return Err(ApiError::bad_request(what, &format!("send 1 to {count} edits in at most {bytes} bytes")));
     }
     context.require_quorum().await?;
-    let _turn = EDITING.lock().await;
+    let _guard = EDIT_LOCK.lock().await;
     versions::await_version(&context, request.base.unwrap_or(0)).await;
     let mut attempts = 1;
     loop {
         let row = context.site_row()?;
         versions::check_base(request.base, row.version)?;
-        match attempt(&context, &row, &request).await {
+        match try_edit(&context, &row, &request).await {
             // If another node's change won the race, retry against its version.
-            Err(refused) if refused.0.code == code::REFUSED && attempts < limits::SITE_EDIT_ATTEMPTS => {
+            Err(error) if error.0.code == code::REFUSED && attempts < limits::SITE_EDIT_ATTEMPTS => {
                 versions::await_version(&context, row.version + 1).await;
                 if context.site_row()?.version == row.version {
-                    return Err(refused);
+                    return Err(error);
                 }
                 attempts += 1;
             }
@@ -117,10 +117,10 @@ pub async fn edit_site(Bypass(context): Bypass, Body(request): Body<api::SiteEdi
     }
 }
 
-async fn attempt(context: &Arc<NodeContext>, row: &SiteRow, request: &api::SiteEdits) -> JsonResult<api::SiteChange> {
+async fn try_edit(context: &Arc<NodeContext>, row: &SiteRow, request: &api::SiteEdits) -> JsonResult<api::SiteChange> {
     let editor = editor(context)?;
     let is_client = editor.client.is_some();
-    let mut draft = open(context, &row.site, &row.text).await?;
+    let mut draft = open_draft(context, &row.site, &row.text).await?;
     for path in row.site.files.keys() {
         let bytes = files::read_bytes(context, &row.site, path).await?;
         draft.files.insert(path.clone(), bytes);
@@ -142,35 +142,35 @@ async fn attempt(context: &Arc<NodeContext>, row: &SiteRow, request: &api::SiteE
         Ok((draft, upload))
     })
     .await?;
-    let lacking = files::fill_stored_secrets(context, &mut upload);
-    let voice = site_voice(context);
-    let read = blocking(context, move || {
+    let missing_secrets = files::fill_stored_secrets(context, &mut upload);
+    let synthesizer = site_synthesizer(context);
+    let parsed = blocking(context, move || {
         draft.files.extend(versions::attachments(&upload)?);
-        let read = strowger_site::read_with_tts(FILE, &upload.text, &draft.files, &draft.imported, &voice);
-        let read = read.map_err(|mistakes| explain(*mistakes.first, &upload.text, is_client))?;
-        voice.incomplete_error().map_or(Ok(read), Err)
+        let parsed = strowger_site::read_with_tts(FILE, &upload.text, &draft.files, &draft.imported, &synthesizer);
+        let parsed = parsed.map_err(|errors| relocate_error(*errors.first, &upload.text, is_client))?;
+        synthesizer.incomplete_error().map_or(Ok(parsed), Err)
     })
     .await?;
     // Fail early on a lost race, to keep it out of the log.
     versions::check_base(Some(row.version), context.site_row()?.version)?;
-    let unskilled = unskilled(&row.site, &read.site);
+    let skill_gaps = missing_skill_warnings(&row.site, &parsed.site);
     let submission =
-        SiteSubmission { file: FILE.to_owned(), base: row.version, dry_run: request.dry_run, lacking, is_edit: true };
-    let Json(mut change) = versions::submit(context, read, submission).await?;
-    let known = warnings(&row.site);
-    change.warnings.retain(|warning| !known.contains(warning));
+        SiteSubmission { file: FILE.to_owned(), base: row.version, dry_run: request.dry_run, missing_secrets, is_edit: true };
+    let Json(mut change) = versions::submit(context, parsed, submission).await?;
+    let existing = warnings(&row.site);
+    change.warnings.retain(|warning| !existing.contains(warning));
     let campaigns = request.edits.iter().filter(|edit| edit.section == "campaign");
     let prefixes: Vec<String> = campaigns.map(|edit| format!("campaign {} ", edit.name)).collect();
-    let own: Vec<String> =
+    let campaign_warnings: Vec<String> =
         change.warnings.extract_if(.., |warning| prefixes.iter().any(|prefix| warning.starts_with(prefix))).collect();
     let Json(mut change) = redact(change, &row.site)?;
-    change.warnings.extend(own);
-    change.warnings.extend(unskilled);
+    change.warnings.extend(campaign_warnings);
+    change.warnings.extend(skill_gaps);
     Ok(Json(change))
 }
 
 /// Warnings about new queue members who will not be offered its calls.
-fn unskilled(old: &Site, new: &Site) -> Vec<String> {
+fn missing_skill_warnings(old: &Site, new: &Site) -> Vec<String> {
     let mut warnings = Vec::new();
     for (id, agent) in &new.agents {
         for name in &agent.queues {
@@ -185,23 +185,23 @@ fn unskilled(old: &Site, new: &Site) -> Vec<String> {
 }
 
 /// Replaces the line number in the generated text, which the author never saw, with the section and key at that line.
-fn explain(mut fault: OperatorError, text: &str, is_client: bool) -> OperatorError {
-    let line = fault.place.take().and_then(|place| place.strip_prefix(FILE)?.split(':').nth(1)?.parse::<usize>().ok());
+fn relocate_error(mut error: OperatorError, text: &str, is_client: bool) -> OperatorError {
+    let line = error.location.take().and_then(|location| location.strip_prefix(FILE)?.split(':').nth(1)?.parse::<usize>().ok());
     let lines: Vec<&str> = text.lines().take(line.unwrap_or(0)).map(str::trim).collect();
     let section = lines.iter().rev().find_map(|line| line.strip_prefix('[')?.trim_start_matches('[').split(']').next());
     let key = lines.last().and_then(|line| line.split_once('=')).map(|(key, _)| key.trim_matches(['{', ' ']));
-    fault.place = section.map(|section| key.map_or_else(|| section.to_owned(), |key| format!("{section}.{key}")));
+    error.location = section.map(|section| key.map_or_else(|| section.to_owned(), |key| format!("{section}.{key}")));
     // Suggestions could name another client's objects.
-    if fault.code == code::SITE_REFERENCE && (is_client || !fault.next.starts_with("did you mean")) {
-        fault.next = "create it first or, to remove it, first remove the references to it".to_owned();
+    if error.code == code::SITE_REFERENCE && (is_client || !error.next.starts_with("did you mean")) {
+        error.next = "create it first or, to remove it, first remove the references to it".to_owned();
     }
-    fault
+    error
 }
 
 /// Hides details about the rest of the site from a supervisor.
 pub(crate) fn redact(mut change: api::SiteChange, before: &Site) -> JsonResult<api::SiteChange> {
-    let bearer = Principal::current()?;
-    if bearer.role != Role::Admin {
+    let principal = Principal::current()?;
+    if principal.role != Role::Admin {
         change.generated.retain(|secret| !before.extensions.contains_key(&secret.extension.as_str().into()));
         change.warnings.retain(|warning| {
             warning.starts_with(versions::VOICEMAIL_WARNING) || warning.starts_with(super::handovers::VOICEMAIL_WARNING)
@@ -224,19 +224,19 @@ pub(crate) async fn permit_rollback(
     if changes_passwords {
         return Err(context.forbid(&Principal::current()?, "may not roll back passwords"));
     }
-    let active = open(context, &active.site, &active.text).await?;
-    let earlier = open(context, &Arc::new(site.clone()), text).await?;
+    let active = open_draft(context, &active.site, &active.text).await?;
+    let earlier = open_draft(context, &Arc::new(site.clone()), text).await?;
     blocking(context, move || editor.check_rollback(&active, earlier)).await
 }
 
 async fn list(context: &NodeContext, section: String, name: Option<String>) -> JsonResult<api::SiteObjects> {
     let (row, editor) = (context.site_row()?, editor(context)?);
-    let draft = open(context, &row.site, &row.text).await?;
+    let draft = open_draft(context, &row.site, &row.text).await?;
     blocking(context, move || editor.list(&draft, row.version, &section, name.as_deref())).await.map(Json)
 }
 
 /// Opens a version with its extension tables.
-pub(super) async fn open(context: &NodeContext, site: &Arc<Site>, text: &str) -> Result<Draft, ApiError> {
+pub(super) async fn open_draft(context: &NodeContext, site: &Arc<Site>, text: &str) -> Result<Draft, ApiError> {
     let (shared, text) = (Arc::clone(site), text.to_owned());
     let mut draft = blocking(context, move || Draft::new(shared, &text)).await?;
     for path in draft.table_paths() {
@@ -247,18 +247,18 @@ pub(super) async fn open(context: &NodeContext, site: &Arc<Site>, text: &str) ->
 }
 
 pub(super) fn editor(context: &NodeContext) -> Result<Editor, ApiError> {
-    let bearer = Principal::current()?;
-    let is_client_admin = bearer.scope.is_client_admin();
-    let (queues, client) = match bearer.scope {
+    let principal = Principal::current()?;
+    let is_client_admin = principal.scope.is_client_admin();
+    let (queues, client) = match principal.scope {
         AccessScope::Everything => (None, None),
         AccessScope::Queues(queues, _) => (Some(queues), None),
-        AccessScope::Client(part) => (Some(part.queues), Some(part.name)),
+        AccessScope::Client(client_scope) => (Some(client_scope.queues), Some(client_scope.name)),
         AccessScope::Agent(..) | AccessScope::Extension(_) => {
-            return Err(context.forbid(&bearer, "may not change the configuration"));
+            return Err(context.forbid(&principal, "may not change the configuration"));
         }
     };
     Ok(Editor {
-        is_admin: bearer.role == Role::Admin,
+        is_admin: principal.role == Role::Admin,
         queues,
         client,
         is_client_admin,
@@ -272,10 +272,10 @@ pub(super) async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, OperatorError> + Send + 'static,
 ) -> Result<T, ApiError> {
     match task::spawn_blocking(move || at_low_priority(work)).await? {
-        Err(fault) if fault.code == code::FORBIDDEN => {
-            let mut refused = context.forbid(&Principal::current()?, &fault.what);
-            refused.0.next = "ask an administrator; see docs/supervisors/configuration.md".to_owned();
-            Err(refused)
+        Err(error) if error.code == code::FORBIDDEN => {
+            let mut denial = context.forbid(&Principal::current()?, &error.what);
+            denial.0.next = "ask an administrator; see docs/supervisors/configuration.md".to_owned();
+            Err(denial)
         }
         result => Ok(result?),
     }

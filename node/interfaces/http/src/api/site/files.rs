@@ -17,49 +17,49 @@ use strowger_site::kept::{SecretFile, SecretOwner, secret_files};
 pub(crate) struct MissingSecretFiles {
     files: Vec<SecretFile>,
     /// The active site, whose secrets substitute for the missing files.
-    present: Arc<Site>,
+    active: Arc<Site>,
 }
 
 /// Substitutes the active site's secrets for files missing from the upload. Without a stored secret, the site parser
 /// reports the file as missing.
 pub(crate) fn fill_stored_secrets(context: &NodeContext, upload: &mut api::SiteUpload) -> MissingSecretFiles {
-    let present = context.site().unwrap_or_default();
+    let active = context.site().unwrap_or_default();
     let mut files = secret_files(&upload.text);
     files.retain(|file| !upload.attachments.contains_key(&file.path));
-    let mut known: BTreeMap<&str, Option<String>> = BTreeMap::new();
+    let mut by_path: BTreeMap<&str, Option<String>> = BTreeMap::new();
     for file in &files {
-        let own = secret(context, &present, &file.of);
-        let one = known.entry(&file.path).or_insert_with(|| own.clone());
+        let stored = stored_secret(context, &active, &file.owner);
+        let entry = by_path.entry(&file.path).or_insert_with(|| stored.clone());
         // One file cannot hold two different secrets.
-        if *one != own {
-            *one = None;
+        if *entry != stored {
+            *entry = None;
         }
     }
     let base64 = base64::engine::general_purpose::STANDARD;
-    for (path, secret) in known {
+    for (path, secret) in by_path {
         let secret = secret.map(|secret| (path.to_owned(), base64.encode(secret)));
         upload.attachments.extend(secret);
     }
-    MissingSecretFiles { files, present }
+    MissingSecretFiles { files, active }
 }
 
 impl MissingSecretFiles {
     /// Rejects a site that would send a stored secret to a different destination.
     pub(crate) fn check(&self, new: &Site) -> Result<(), OperatorError> {
         let mut files = self.files.iter();
-        let other = files.find(|file| !file.of.has_same_destination(&self.present, new));
-        let Some(file) = other else { return Ok(()) };
+        let redirected = files.find(|file| !file.owner.has_same_destination(&self.active, new));
+        let Some(file) = redirected else { return Ok(()) };
         let what = format!("file \"{}\" is missing", file.path);
         let next = "provide the file: the stored secret belongs to a different address or account";
         Err(OperatorError::new(code::SITE_ATTACHMENT, what, next))
     }
 }
 
-fn secret(context: &NodeContext, site: &Site, of: &SecretOwner) -> Option<String> {
+fn stored_secret(context: &NodeContext, site: &Site, owner: &SecretOwner) -> Option<String> {
     let (rows, vault, tenant) = (context.cluster.rows(), &context.vault, &site.tenant);
-    match of {
+    match owner {
         SecretOwner::Trunk(name) => vault.account_password(&*rows, tenant, name),
-        SecretOwner::LookUp(name) => {
+        SecretOwner::Lookup(name) => {
             let host = site.host_of(name)?;
             let sealed = rows.get(Table::Secret, &secret_key(tenant, &lookup_secret(name)))?;
             vault.open_lookup(tenant, (name, &host), &sealed)

@@ -11,7 +11,7 @@ use strowger_model::ids::{ClientName, TenantId};
 use strowger_model::outbound::task::keys::dnc_list;
 use strowger_model::ports::{RowsRead, Table};
 use strowger_model::scan::scan_all;
-use strowger_model::security::tenure::{NameHandover, NameKind, NameTerm};
+use strowger_model::security::tenure::{NameHandover, NameKind, OwnershipPeriod};
 use strowger_model::site::Site;
 use strowger_model::statistics::statement::statement_key;
 use strowger_model::time::TimeMs;
@@ -31,22 +31,22 @@ pub(super) async fn check(
     base: u64,
     rollback: Option<u64>,
 ) -> Result<Vec<String>, ApiError> {
-    let tenures = context.state.read().tenures_after(site, rollback);
-    let handovers: Vec<NameHandover<'_>> = tenures.name_handovers(base + 1).collect();
+    let ownership_history = context.state.read().ownership_history_after(site, rollback);
+    let handovers: Vec<NameHandover<'_>> = ownership_history.name_handovers(base + 1).collect();
     let mut warnings = displaced_users(&context.state.read(), site, &handovers);
     for handover in handovers {
         let (kind, name) = (handover.kind.as_str(), handover.name);
         let is_reuse = handover.is_reuse() && rollback.is_none();
-        let mut obstacle = live_obstacle(&context.state.read(), &site.tenant, handover);
+        let mut blocker = live_blocker(&context.state.read(), &site.tenant, handover);
         if is_reuse && handover.kind == NameKind::Client {
             let (tenant, client) = (site.tenant.clone(), ClientName::from(name));
-            let terms = tenures.terms(handover.kind, name).iter();
-            let spans: Vec<_> = terms.filter_map(id_range).collect();
+            let periods = ownership_history.periods(handover.kind, name).iter();
+            let spans: Vec<_> = periods.filter_map(id_range).collect();
             let found = read_blocking(context, move |rows| client_data(rows, &tenant, &client, &spans)).await?;
-            obstacle =
+            blocker =
                 found.map(|data| (data, "choose another name, or restore the client with `strowger site rollback`"));
         }
-        if let Some((data, next)) = obstacle {
+        if let Some((data, next)) = blocker {
             let what = format!("{kind} {name} would pass to another holder, but still has {data}");
             return Err(ApiError::new(code::NAME_HAS_DATA, what, next));
         }
@@ -71,21 +71,21 @@ pub(super) async fn check(
 fn displaced_users(state: &State, site: &Site, handovers: &[NameHandover<'_>]) -> Vec<String> {
     let warnings = state.users.values().filter_map(|user| {
         let (name, number) = (user.name(), user.access.extension.as_ref()?);
-        let has_passed = !user.access.has_owner_in(site)
-            || handovers.iter().any(|one| one.kind == NameKind::Extension && one.name == number.as_str());
-        (has_passed && site.extensions.contains_key(number)).then(|| {
+        let is_reassigned = !user.access.has_owner_in(site)
+            || handovers.iter().any(|handover| handover.kind == NameKind::Extension && handover.name == number.as_str());
+        (is_reassigned && site.extensions.contains_key(number)).then(|| {
             format!("user {name} is removed, because extension {number} changes hands; `strowger site rollback` restores the user")
         })
     });
     warnings.collect()
 }
 
-fn id_range(term: &NameTerm) -> Option<Range<u64>> {
-    Some(term.from.first_id..term.until?.first_id)
+fn id_range(period: &OwnershipPeriod) -> Option<Range<u64>> {
+    Some(period.from.first_id..period.until?.first_id)
 }
 
 /// Live work that the new owner would inherit, and how to resolve it.
-fn live_obstacle(state: &State, tenant: &TenantId, handover: NameHandover<'_>) -> Option<(&'static str, &'static str)> {
+fn live_blocker(state: &State, tenant: &TenantId, handover: NameHandover<'_>) -> Option<(&'static str, &'static str)> {
     let name = handover.name;
     match handover.kind {
         NameKind::Campaign => {

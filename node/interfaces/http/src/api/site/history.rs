@@ -52,7 +52,7 @@ pub async fn list(Bypass(context): Bypass, Query(query): Query<SiteHistoryQuery>
     let period = parse_range(query.from.as_deref(), query.to.as_deref(), &zone)?;
     let newest = query.before.map_or(active.version, |before| before.saturating_sub(1).min(active.version));
     let with_diff = query.diff.unwrap_or(false);
-    let most = if with_diff { DIFFS_MAX } else { limits::PAGE_MAX };
+    let max_versions = if with_diff { DIFFS_MAX } else { limits::PAGE_MAX };
     let mut editor = edits::editor(&context)?;
     // Diffs hide secrets, so an auditor reads them in full.
     editor.is_admin |= Principal::current()?.role == Role::Auditor;
@@ -65,7 +65,7 @@ pub async fn list(Bypass(context): Bypass, Query(query): Query<SiteHistoryQuery>
         base = Some(found.ok_or_else(|| ApiError::not_found(format!("site version {number}")))?);
     }
     let (mut list, mut next) = (Vec::new(), history.load(newest).await?);
-    for number in (oldest..=newest).rev().take(query.limit.unwrap_or(most).min(most)) {
+    for number in (oldest..=newest).rev().take(query.limit.unwrap_or(max_versions).min(max_versions)) {
         let previous = history.load(number - 1).await?;
         if let Some(version) = next {
             list.push(history.describe(version, base.clone().or(previous.clone())).await?);
@@ -109,48 +109,48 @@ impl History<'_> {
         let Some(editor) = self.editor_at(row).filter(|_| self.with_diff) else {
             return Ok(Settings::default());
         };
-        let draft = edits::open(self.context, &row.site, &row.text).await?;
+        let draft = edits::open_draft(self.context, &row.site, &row.text).await?;
         edits::blocking(self.context, move || editor.settings(&draft)).await
     }
 
     /// The token's scope in an earlier version, without the names that had another owner then.
     fn editor_at(&self, row: &SiteRow) -> Option<Editor> {
         let is_same = |kind: NameKind, name: &str| {
-            row.tenures.term_at(kind, name, u64::MAX) == self.active.tenures.term_at(kind, name, u64::MAX)
+            row.ownership_history.period_at(kind, name, u64::MAX) == self.active.ownership_history.period_at(kind, name, u64::MAX)
         };
         let mut editor = self.editor.clone();
         if let Some(queues) = &mut editor.queues {
-            queues.retain(|queue| self.editor.has_tenures && is_same(NameKind::Queue, queue.as_str()));
+            queues.retain(|queue| self.editor.has_ownership_history && is_same(NameKind::Queue, queue.as_str()));
         }
-        let is_own = editor
+        let is_same_client = editor
             .client
             .as_ref()
-            .is_none_or(|client| editor.has_tenures && is_same(NameKind::Client, client.as_str()));
-        is_own.then_some(editor)
+            .is_none_or(|client| editor.has_ownership_history && is_same(NameKind::Client, client.as_str()));
+        is_same_client.then_some(editor)
     }
 
     async fn describe(&self, version: Arc<Version>, base: Option<Arc<Version>>) -> Result<api::SiteVersion, ApiError> {
         let (context, active) = (Arc::clone(self.context), self.active.version);
         let (with_diff, is_admin) = (self.with_diff, self.editor.is_admin);
-        let (mut shown, entry) = read_blocking(self.context, move |rows| {
-            let mut shown = versions::version(&version.row, active, false);
-            let none = Settings::default();
-            let old = base.as_ref().map_or(Some(&none), |base| base.settings.as_ref());
+        let (mut site_version, entry) = read_blocking(self.context, move |rows| {
+            let mut site_version = versions::version_view(&version.row, active, false);
+            let empty = Settings::default();
+            let old = base.as_ref().map_or(Some(&empty), |base| base.settings.as_ref());
             if with_diff && let Some((old, new)) = old.zip(version.settings.as_ref()) {
                 let mut lines = changes(old, new);
                 if let Some(base) = base.as_ref().filter(|_| is_admin) {
                     lines.extend(secret_history::changed_between(&context, &base.row, &version.row));
                 }
-                shown.diff = Some(lines);
+                site_version.diff = Some(lines);
             }
-            (shown, audit_entry(rows, &version.row))
+            (site_version, audit_entry(rows, &version.row))
         })
         .await?;
         // Another author's name could be that of another client's user.
-        let own = Principal::current()?.name;
-        let entry = entry.filter(|entry| self.editor.queues.is_none() || entry.by == own);
-        (shown.author, shown.operation) = entry.map(|entry| (entry.by, entry.what)).unzip();
-        Ok(shown)
+        let principal_name = Principal::current()?.name;
+        let entry = entry.filter(|entry| self.editor.queues.is_none() || entry.by == principal_name);
+        (site_version.author, site_version.operation) = entry.map(|entry| (entry.by, entry.operation)).unzip();
+        Ok(site_version)
     }
 }
 
@@ -170,5 +170,5 @@ fn audit_entry(rows: &dyn RowsRead, version: &SiteRow) -> Option<AuditRow> {
     scan_all(rows, Table::Audit, Vec::new(), Some(u64::to_be_bytes(low).to_vec()))
         .filter_map(|(_, value)| decode_row::<AuditRow>(&value))
         .take_while(|entry| entry.at <= version.applied_at)
-        .find(|entry| entry.refused.is_none() && entry.on.split(':').next() == Some(target.as_str()))
+        .find(|entry| entry.refused.is_none() && entry.target.split(':').next() == Some(target.as_str()))
 }

@@ -39,7 +39,7 @@ use strowger_supervisor::task;
 
 use super::{edits, files, secret_history};
 use crate::api::cluster::host_checks::{UploadedSiteFile, check_service_addresses};
-use crate::api::ivr::tts::site_voice;
+use crate::api::ivr::tts::site_synthesizer;
 use crate::limits;
 
 /// Prefix of the warning about messages in removed mailboxes.
@@ -51,13 +51,13 @@ pub async fn upload(
 ) -> JsonResult<api::SiteChange> {
     let (dry_run, file) = (upload.dry_run, upload.file.clone());
     await_version(&context, upload.base.unwrap_or(0)).await;
-    let lacking = files::fill_stored_secrets(&context, &mut upload);
+    let missing_secrets = files::fill_stored_secrets(&context, &mut upload);
     let (base, imported) = active_version(&context);
     check_base(upload.base, base)?;
-    let voice = site_voice(&context);
-    let reading = task::spawn_blocking(move || at_low_priority(move || read(&upload, &imported, &voice)));
-    let read = reading.await??;
-    submit(&context, read, SiteSubmission { file, base, dry_run, lacking, is_edit: false }).await
+    let synthesizer = site_synthesizer(&context);
+    let parse_task = task::spawn_blocking(move || at_low_priority(move || parse_upload(&upload, &imported, &synthesizer)));
+    let parsed = parse_task.await??;
+    submit(&context, parsed, SiteSubmission { file, base, dry_run, missing_secrets, is_edit: false }).await
 }
 
 /// Waits briefly for this node to apply a version that the client may have seen on another.
@@ -78,7 +78,7 @@ pub(crate) struct SiteSubmission {
     pub(crate) file: String,
     pub(crate) base: u64,
     pub(crate) dry_run: bool,
-    pub(crate) lacking: files::MissingSecretFiles,
+    pub(crate) missing_secrets: files::MissingSecretFiles,
     /// An edit's diff is short enough for the audit log.
     pub(crate) is_edit: bool,
 }
@@ -86,47 +86,47 @@ pub(crate) struct SiteSubmission {
 /// Compares a validated site with the active one and, unless this is a dry run, commits it.
 pub(crate) async fn submit(
     context: &Arc<NodeContext>,
-    mut read: ParsedSite,
+    mut parsed: ParsedSite,
     submission: SiteSubmission,
 ) -> JsonResult<api::SiteChange> {
-    let SiteSubmission { file, base, dry_run, lacking, is_edit } = submission;
-    require_single_tenant(context, &read.site.tenant)?;
+    let SiteSubmission { file, base, dry_run, missing_secrets, is_edit } = submission;
+    require_single_tenant(context, &parsed.site.tenant)?;
     // Level 2 keys are checked by value, in `activate`.
-    let active = context.state.read().meta.feature_level.max(2);
-    if let Some(key) = read.newest_key.as_ref().filter(|key| key.level > active) {
-        let fault = inactive_level(&format!("`{}`", key.name), key.level);
-        return Err(ApiError(fault.at(key.place.clone())));
+    let active_level = context.state.read().meta.feature_level.max(2);
+    if let Some(key) = parsed.newest_key.as_ref().filter(|key| key.level > active_level) {
+        let error = inactive_level(&format!("`{}`", key.name), key.level);
+        return Err(ApiError(error.at(key.location.clone())));
     }
-    if active < 3 {
-        clear_level_3_defaults(&mut read.site);
+    if active_level < 3 {
+        clear_level_3_defaults(&mut parsed.site);
     }
-    keep_realm(context, &mut read.site);
-    lacking.check(&read.site)?;
+    inherit_realm(context, &mut parsed.site);
+    missing_secrets.check(&parsed.site)?;
     let before = context.site().unwrap_or_default();
-    check_pinned_scripts(&before, &read.site).map_err(ApiError)?;
-    let named = UploadedSiteFile { file: &file, text: &read.text };
-    check_service_addresses(context, &read.site, Some(named)).await?;
-    let mut plan = plan(context, &read.site, base);
-    plan.warnings.extend_from_slice(&read.ineffective);
-    plan.name_phones(context, &read.site);
-    plan.warn_of_voicemail(context, &read.site);
-    plan.warnings.extend(super::handovers::check(context, &read.site, base, None).await?);
+    check_pinned_scripts(&before, &parsed.site).map_err(ApiError)?;
+    let source = UploadedSiteFile { file: &file, text: &parsed.text };
+    check_service_addresses(context, &parsed.site, Some(source)).await?;
+    let mut plan = plan(context, &parsed.site, base);
+    plan.warnings.extend_from_slice(&parsed.ineffective);
+    plan.add_phone_changes(context, &parsed.site);
+    plan.add_voicemail_warning(context, &parsed.site);
+    plan.warnings.extend(super::handovers::check(context, &parsed.site, base, None).await?);
     let fresh =
-        if !is_edit && is_previous(context, &read, base) { Vec::new() } else { fresh_passwords(context, &mut read) };
-    let (secrets, mut generated) = seal_secrets(context, &read);
+        if !is_edit && matches_previous_version(context, &parsed, base) { Vec::new() } else { fresh_passwords(context, &mut parsed) };
+    let (secrets, mut generated) = seal_secrets(context, &parsed);
     generated.extend(fresh);
-    plan.name_passwords(context, &read, &secrets);
-    if dry_run || (secrets.is_empty() && is_in_force(context, &read)) {
+    plan.add_password_changes(context, &parsed, &secrets);
+    if dry_run || (secrets.is_empty() && is_active(context, &parsed)) {
         return Ok(Json(plan.change(plan.base, true, Vec::new())));
     }
     if is_edit {
         set_audit_target(&format!("version {}: {}", base + 1, plan.difference.lines.join("; ")));
     }
-    for bytes in read.blobs.values() {
-        let put = context.blobs.store().put(bytes).await;
-        put.map_err(|error| OperatorError::new(code::DATA_FOLDER, error.to_string(), "free disk space"))?;
+    for bytes in parsed.blobs.values() {
+        let stored = context.blobs.store().put(bytes).await;
+        stored.map_err(|error| OperatorError::new(code::DATA_DIR, error.to_string(), "free disk space"))?;
     }
-    apply(context, plan, read.site, read.text, secrets, generated).await
+    apply(context, plan, parsed.site, parsed.text, secrets, generated).await
 }
 
 /// These values are defaults for absent keys, so they must not make a site require level 3.
@@ -135,45 +135,45 @@ fn clear_level_3_defaults(site: &mut Site) {
         campaign.has_default_delays = false;
     }
     for step in site.flows.values_mut().flat_map(|flow| &mut flow.steps) {
-        if let FlowStep::Ask(ask) = step {
-            ask.accept.clear();
+        if let FlowStep::Collect(collect) = step {
+            collect.accept.clear();
         }
     }
 }
 
 /// True if the site file is that of the version before `base`, as when it is applied again after a rollback.
-fn is_previous(context: &NodeContext, read: &ParsedSite, base: u64) -> bool {
-    let key = site_key(&read.site.tenant, base.saturating_sub(1));
+fn matches_previous_version(context: &NodeContext, parsed: &ParsedSite, base: u64) -> bool {
+    let key = site_key(&parsed.site.tenant, base.saturating_sub(1));
     let row = context.cluster.rows().get(Table::Site, &key);
-    row.and_then(|value| decode_row::<SiteRow>(&value)).is_some_and(|row| row.text == read.text)
+    row.and_then(|value| decode_row::<SiteRow>(&value)).is_some_and(|row| row.text == parsed.text)
 }
 
 /// Generates passwords for added extensions. Otherwise a password left behind by a rollback would be silently reused.
-fn fresh_passwords(context: &NodeContext, read: &mut ParsedSite) -> Vec<api::GeneratedSecret> {
-    let Some(active) = context.state.read().site(&read.site.tenant).cloned() else {
+fn fresh_passwords(context: &NodeContext, parsed: &mut ParsedSite) -> Vec<api::GeneratedSecret> {
+    let Some(active) = context.state.read().site(&parsed.site.tenant).cloned() else {
         return Vec::new();
     };
     let mut secrets = Vec::new();
-    for extension in read.generated.iter().filter(|one| !active.extensions.contains_key(*one)) {
+    for extension in parsed.generated.iter().filter(|extension| !active.extensions.contains_key(*extension)) {
         let password = generate_password();
-        read.passwords.insert(extension.clone(), password.clone());
+        parsed.passwords.insert(extension.clone(), password.clone());
         secrets.push(api::GeneratedSecret { extension: extension.to_string(), password });
     }
-    read.generated.retain(|one| active.extensions.contains_key(one));
+    parsed.generated.retain(|extension| active.extensions.contains_key(extension));
     secrets
 }
 
 /// Inherits the active site's realm, so that existing passwords stay valid if the domain changes.
-fn keep_realm(context: &NodeContext, new: &mut Site) {
+fn inherit_realm(context: &NodeContext, new: &mut Site) {
     let state = context.state.read();
     if let Some(row) = state.sites.get(&new.tenant) {
         new.inherit_realm(&row.site);
     }
 }
 
-fn is_in_force(context: &NodeContext, read: &ParsedSite) -> bool {
-    let row = active_row(context, &read.site);
-    row.is_some_and(|row| row.text == read.text && *row.site == read.site)
+fn is_active(context: &NodeContext, parsed: &ParsedSite) -> bool {
+    let row = active_row(context, &parsed.site);
+    row.is_some_and(|row| row.text == parsed.text && *row.site == parsed.site)
 }
 
 /// The version that `new` would replace. Compare sites outside the state lock, since holding it blocks `apply` and thus
@@ -189,15 +189,15 @@ pub(crate) fn active_version(context: &NodeContext) -> (u64, site::import::Impor
     row.map_or_else(Default::default, |row| (row.version, site::import::imported_extensions(&row.site, &row.text)))
 }
 
-fn read(
+fn parse_upload(
     upload: &api::SiteUpload,
     imported: &site::import::ImportedExtensions,
-    voice: &SiteSynthesizer,
+    synthesizer: &SiteSynthesizer,
 ) -> Result<ParsedSite, OperatorError> {
     let attachments = attachments(upload)?;
-    let read = site::read_with_tts(&upload.file, &upload.text, &attachments, imported, voice);
-    let read = read.map_err(|mistakes| *mistakes.first)?;
-    voice.incomplete_error().map_or(Ok(read), Err)
+    let parsed = site::read_with_tts(&upload.file, &upload.text, &attachments, imported, synthesizer);
+    let parsed = parsed.map_err(|errors| *errors.first)?;
+    synthesizer.incomplete_error().map_or(Ok(parsed), Err)
 }
 
 /// Decodes the files uploaded with a site, keyed by their path in it.
@@ -219,10 +219,10 @@ pub(crate) fn attachments(upload: &api::SiteUpload) -> Result<BTreeMap<String, V
 }
 
 /// Rejects a second tenant, since commands do not carry one yet.
-pub(crate) fn require_single_tenant(context: &NodeContext, wanted: &TenantId) -> Result<(), ApiError> {
+pub(crate) fn require_single_tenant(context: &NodeContext, requested: &TenantId) -> Result<(), ApiError> {
     match tenant(&context.state.read()) {
-        Some(known) if known != *wanted => {
-            let what = format!("this cluster serves tenant {known}, not {wanted}");
+        Some(current) if current != *requested => {
+            let what = format!("this cluster serves tenant {current}, not {requested}");
             Err(ApiError::new(code::REFUSED, what, "use the current tenant name"))
         }
         _ => Ok(()),
@@ -231,8 +231,8 @@ pub(crate) fn require_single_tenant(context: &NodeContext, wanted: &TenantId) ->
 
 /// A warning if the site sends e-mail but this node has no mail server configured.
 pub(crate) fn mail_server_warning(context: &NodeContext, site: &Site) -> Option<String> {
-    let is_mute = context.without_mail.load(Ordering::Relaxed);
-    is_mute.then(|| warnings::missing_smtp_warning(site)).flatten()
+    let lacks_smtp = context.without_mail.load(Ordering::Relaxed);
+    lacks_smtp.then(|| warnings::missing_smtp_warning(site)).flatten()
 }
 
 /// The consequences of applying a site now.
@@ -247,19 +247,19 @@ pub(crate) struct SitePlan {
 }
 
 pub(crate) fn plan(context: &NodeContext, new: &Site, base: u64) -> SitePlan {
-    let unreachable = context.gauges.unreachable_trunks(new);
+    let unreachable = context.facade.unreachable_trunks(new);
     let row = active_row(context, new);
     let difference = difference(row.as_ref().map(|row| &*row.site), new);
     let mut warnings = warnings::warnings(new);
     let state = context.state.read();
-    let touched = |call: &&CallRow| {
-        let queue = call.visit.as_ref().is_some_and(|v| difference.queues.contains(&v.queue));
+    let is_affected = |call: &&CallRow| {
+        let queue = call.queue_entry.as_ref().is_some_and(|entry| difference.queues.contains(&entry.queue));
         let agent = call.agent.as_ref().is_some_and(|agent| difference.agents.contains(agent));
         let caller = call.from.extension.as_ref();
-        queue || agent || caller.is_some_and(|one| difference.extensions.contains(one))
+        queue || agent || caller.is_some_and(|extension| difference.extensions.contains(extension))
     };
-    let of_tenant = state.calls.values().filter(|call| call.tenant == new.tenant);
-    let calls = of_tenant.filter(touched).count();
+    let tenant_calls = state.calls.values().filter(|call| call.tenant == new.tenant);
+    let calls = tenant_calls.filter(is_affected).count();
     let agents = state
         .agents
         .values()
@@ -283,27 +283,27 @@ pub(crate) fn plan(context: &NodeContext, new: &Site, base: u64) -> SitePlan {
 
 impl SitePlan {
     /// Adds diff lines for phones that lose extensions under the new site. On a rollback, phones keep their extensions.
-    fn name_phones(&mut self, context: &NodeContext, new: &Site) {
+    fn add_phone_changes(&mut self, context: &NodeContext, new: &Site) {
         let state = context.state.read();
         let phones = state.phones.values().map(|row| &row.spec);
         self.difference.lines.extend(diff::phone_changes(phones, new));
     }
 
-    fn warn_of_voicemail(&mut self, context: &NodeContext, new: &Site) {
+    fn add_voicemail_warning(&mut self, context: &NodeContext, new: &Site) {
         let state = context.state.read();
         let count = state.orphaned_voicemails(new).filter(|row| row.is_message()).count();
-        let fate = if state.has_level(2) {
+        let consequence = if state.has_level(2) {
             "they are retained for `mailbox_days`, and `strowger site rollback` restores them"
         } else {
             "they are deleted, because not all nodes are upgraded"
         };
         if count > 0 {
-            self.warnings.push(format!("{VOICEMAIL_WARNING} {count} message(s): {fate}"));
+            self.warnings.push(format!("{VOICEMAIL_WARNING} {count} message(s): {consequence}"));
         }
     }
 
     /// Adds diff lines for trunks and extensions whose password changes.
-    fn name_passwords(&mut self, context: &NodeContext, new: &ParsedSite, secrets: &[SealedSecret]) {
+    fn add_password_changes(&mut self, context: &NodeContext, new: &ParsedSite, secrets: &[SealedSecret]) {
         let changed: BTreeSet<&Extension> = secrets.iter().map(|(name, _)| name).collect();
         if let Some(row) = active_row(context, &new.site) {
             let lines = diff::password_changes(&row.site, new, |name| changed.contains(name));
@@ -331,52 +331,52 @@ pub(crate) type SealedSecrets = (Vec<SealedSecret>, Vec<api::GeneratedSecret>);
 
 /// Seals new and changed secrets, including those of trunk accounts and lookups, and generates missing extension
 /// passwords.
-pub(crate) fn seal_secrets(context: &NodeContext, read: &ParsedSite) -> SealedSecrets {
+pub(crate) fn seal_secrets(context: &NodeContext, parsed: &ParsedSite) -> SealedSecrets {
     let rows = context.cluster.rows();
-    let (tenant, realm) = (&read.site.tenant, read.site.realm());
-    let known = |extension: &Extension| context.vault.credentials(&*rows, tenant, extension);
+    let (tenant, realm) = (&parsed.site.tenant, parsed.site.realm());
+    let stored_credentials = |extension: &Extension| context.vault.credentials(&*rows, tenant, extension);
     let mut secrets = Vec::new();
-    for (extension, word) in &read.passwords {
-        if known(extension).as_deref() != Some(&Credentials::from_password(extension.as_str(), realm, word)) {
-            let sealed = context.vault.seal_credentials(tenant, extension, realm, word);
+    for (extension, password) in &parsed.passwords {
+        if stored_credentials(extension).as_deref() != Some(&Credentials::from_password(extension.as_str(), realm, password)) {
+            let sealed = context.vault.seal_credentials(tenant, extension, realm, password);
             secrets.push((extension.clone(), sealed));
         }
     }
-    for (trunk, word) in &read.accounts {
-        if context.vault.account_password(&*rows, tenant, trunk).as_ref() != Some(word) {
-            let sealed = context.vault.seal_account(tenant, trunk, word);
+    for (trunk, password) in &parsed.accounts {
+        if context.vault.account_password(&*rows, tenant, trunk).as_ref() != Some(password) {
+            let sealed = context.vault.seal_account(tenant, trunk, password);
             secrets.push((account_secret(trunk), sealed));
         }
     }
-    for (look_up, word) in &read.look_ups {
-        let Some(host) = read.site.host_of(look_up) else {
+    for (lookup, password) in &parsed.lookups {
+        let Some(host) = parsed.site.host_of(lookup) else {
             continue;
         };
-        let (name, place) = (lookup_secret(look_up), (look_up, &host));
-        let kept = rows.get(Table::Secret, &secret_key(tenant, &name));
-        let kept = kept.and_then(|kept| context.vault.open_lookup(tenant, place, &kept));
-        if kept.as_ref() != Some(word) {
-            let sealed = context.vault.seal_lookup(tenant, place, word);
+        let (name, binding) = (lookup_secret(lookup), (lookup, &host));
+        let stored = rows.get(Table::Secret, &secret_key(tenant, &name));
+        let stored = stored.and_then(|stored| context.vault.open_lookup(tenant, binding, &stored));
+        if stored.as_ref() != Some(password) {
+            let sealed = context.vault.seal_lookup(tenant, binding, password);
             secrets.push((name, sealed));
         }
     }
-    for (webhook, word) in &read.webhooks {
-        let Some(spec) = read.site.webhooks.get(webhook) else {
+    for (webhook, password) in &parsed.webhooks {
+        let Some(spec) = parsed.site.webhooks.get(webhook) else {
             continue;
         };
-        let place = (webhook, spec.url.as_str());
-        if context.vault.webhook_secret(&*rows, tenant, place).as_ref() != Some(word) {
-            let sealed = context.vault.seal_webhook(tenant, place, word);
+        let binding = (webhook, spec.url.as_str());
+        if context.vault.webhook_secret(&*rows, tenant, binding).as_ref() != Some(password) {
+            let sealed = context.vault.seal_webhook(tenant, binding, password);
             secrets.push((webhook_secret(webhook), sealed));
         }
     }
-    let lacking = read.generated.iter().filter(|one| known(one).is_none_or(|credentials| credentials.realm != realm));
+    let missing = parsed.generated.iter().filter(|extension| stored_credentials(extension).is_none_or(|credentials| credentials.realm != realm));
     let mut generated = Vec::new();
-    for extension in lacking {
-        let word = generate_password();
-        secrets.push((extension.clone(), context.vault.seal_credentials(tenant, extension, realm, &word)));
+    for extension in missing {
+        let password = generate_password();
+        secrets.push((extension.clone(), context.vault.seal_credentials(tenant, extension, realm, &password)));
         let extension = extension.to_string();
-        generated.push(api::GeneratedSecret { extension, password: word });
+        generated.push(api::GeneratedSecret { extension, password });
     }
     (secrets, generated)
 }
@@ -423,7 +423,7 @@ pub(crate) async fn activate(
     }
     let command = match plan.rollback {
         Some(version) if has_level_2 => Command::SiteRollback { site, version },
-        Some(_) => Command::SiteReturned(site),
+        Some(_) => Command::SiteRevert(site),
         None => match active_row(context, &site.site) {
             Some(base) if base.version == site.base && context.has_level(3) => {
                 Command::SiteDelta(Box::new(SiteDelta::new(&base, site)))
@@ -440,25 +440,25 @@ pub(crate) async fn activate(
     }
 }
 
-pub async fn current(Unscoped(context): Unscoped, Query(part): Query<SiteQuery>) -> JsonResult<api::SiteVersion> {
+pub async fn current(Unscoped(context): Unscoped, Query(query): Query<SiteQuery>) -> JsonResult<api::SiteVersion> {
     let row = context.site_row()?;
-    let mut shown = version(&row, row.version, part.file.is_none());
-    let bearer = Principal::current()?;
-    if bearer.role == Role::Auditor {
-        if part.file.is_some() {
-            return Err(context.forbid(&bearer, "may not read the site's files, which can hold PINs"));
+    let mut site_version = version_view(&row, row.version, query.file.is_none());
+    let principal = Principal::current()?;
+    if principal.role == Role::Auditor {
+        if query.file.is_some() {
+            return Err(context.forbid(&principal, "may not read the site's files, which can hold PINs"));
         }
-        shown.text = site::edit::redact::redact_site_text(&row.text);
-        shown.files.clear();
+        site_version.text = site::edit::redact::redact_site_text(&row.text);
+        site_version.files.clear();
     }
-    if let Some(path) = part.file {
+    if let Some(path) = query.file {
         let bytes = files::read_bytes(&context, &row.site, &path).await?;
-        shown.content = Some(base64::engine::general_purpose::STANDARD.encode(bytes));
+        site_version.content = Some(base64::engine::general_purpose::STANDARD.encode(bytes));
     }
-    Ok(Json(shown))
+    Ok(Json(site_version))
 }
 
-pub(super) fn version(row: &SiteRow, current: u64, with_text: bool) -> api::SiteVersion {
+pub(super) fn version_view(row: &SiteRow, current: u64, with_text: bool) -> api::SiteVersion {
     api::SiteVersion {
         version: row.version,
         applied_at: row.applied_at.into(),
@@ -476,38 +476,38 @@ pub(super) fn version(row: &SiteRow, current: u64, with_text: bool) -> api::Site
     }
 }
 
-pub async fn rollback(Bypass(context): Bypass, Body(wish): Body<Rollback>) -> JsonResult<api::SiteChange> {
-    await_version(&context, wish.base.unwrap_or(0)).await;
+pub async fn rollback(Bypass(context): Bypass, Body(request): Body<Rollback>) -> JsonResult<api::SiteChange> {
+    await_version(&context, request.base.unwrap_or(0)).await;
     let active = context.site_row()?;
     let (tenant, base) = (active.site.tenant.clone(), active.version);
-    check_base(wish.base, base)?;
+    check_base(request.base, base)?;
     let imported = site::import::imported_extensions(&active.site, &active.text);
-    let version = wish.version.unwrap_or(base.saturating_sub(1));
+    let version = request.version.unwrap_or(base.saturating_sub(1));
     let row = context.cluster.rows().get(Table::Site, &site_key(&tenant, version));
     let row = row.and_then(|value| decode_row::<SiteRow>(&value));
     let row = row.ok_or_else(|| ApiError::not_found(format!("site version {version}")))?;
     let mut site = Site::clone(&row.site);
     site::import::carry_over(&mut site, &imported)?;
-    keep_realm(&context, &mut site);
-    let returning = secret_history::secrets_to_restore(&context, &site, version);
-    edits::permit_rollback(&context, &active, (&site, &row.text), !returning.lines.is_empty()).await?;
+    inherit_realm(&context, &mut site);
+    let restored = secret_history::secrets_to_restore(&context, &site, version);
+    edits::permit_rollback(&context, &active, (&site, &row.text), !restored.lines.is_empty()).await?;
     check_service_addresses(&context, &site, None).await?;
     let phones = site.extensions.iter();
     let phones = phones.filter(|(_, spec)| spec.contact.is_none());
-    let mut lacking: BTreeSet<Extension> = phones.map(|(one, _)| one.clone()).collect();
-    for (extension, _) in &returning.secrets {
-        lacking.remove(extension);
+    let mut missing: BTreeSet<Extension> = phones.map(|(extension, _)| extension.clone()).collect();
+    for (extension, _) in &restored.secrets {
+        missing.remove(extension);
     }
-    let read = ParsedSite { generated: lacking, text: row.text, site, ..ParsedSite::default() };
-    let mut plan = plan(&context, &read.site, base);
+    let parsed = ParsedSite { generated: missing, text: row.text, site, ..ParsedSite::default() };
+    let mut plan = plan(&context, &parsed.site, base);
     plan.rollback = Some(version);
     if context.has_level(3) {
-        plan.warn_of_voicemail(&context, &read.site);
+        plan.add_voicemail_warning(&context, &parsed.site);
     }
-    plan.warnings.extend(super::handovers::check(&context, &read.site, base, Some(version)).await?);
-    plan.difference.lines.extend(returning.lines);
-    let (mut secrets, generated) = seal_secrets(&context, &read);
-    secrets.extend(returning.secrets);
-    let Json(change) = apply(&context, plan, read.site, read.text, secrets, generated).await?;
+    plan.warnings.extend(super::handovers::check(&context, &parsed.site, base, Some(version)).await?);
+    plan.difference.lines.extend(restored.lines);
+    let (mut secrets, generated) = seal_secrets(&context, &parsed);
+    secrets.extend(restored.secrets);
+    let Json(change) = apply(&context, plan, parsed.site, parsed.text, secrets, generated).await?;
     edits::redact(change, &active.site)
 }

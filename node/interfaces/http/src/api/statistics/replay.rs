@@ -12,7 +12,7 @@ use strowger_model::time::TimeMs;
 use strowger_service::error::ApiError;
 use strowger_service::reader::Reader;
 
-const TIME_FORMS: &str = "use a past time such as 14:30, \"yesterday 14:30:15\", \"2026-03-01 14:30\" or \"10m ago\"";
+const TIME_FORMAT_HINT: &str = "use a past time such as 14:30, \"yesterday 14:30:15\", \"2026-03-01 14:30\" or \"10m ago\"";
 
 pub async fn show(reader: Reader, Query(query): Query<ReplayQuery>) -> Result<Json<Replay>, ApiError> {
     let (now, zone) = (reader.now(), reader.zone());
@@ -23,10 +23,10 @@ pub async fn show(reader: Reader, Query(query): Query<ReplayQuery>) -> Result<Js
         (Some(text), None) => match parse_instant(text.trim(), now, &zone) {
             Some(at) if at <= now => at,
             Some(_) => {
-                return Err(ApiError::bad_request(format!("{text:?} is in the future"), TIME_FORMS));
+                return Err(ApiError::bad_request(format!("{text:?} is in the future"), TIME_FORMAT_HINT));
             }
             None => {
-                return Err(ApiError::bad_request(format!("invalid time {text:?}"), TIME_FORMS));
+                return Err(ApiError::bad_request(format!("invalid time {text:?}"), TIME_FORMAT_HINT));
             }
         },
         (None, Some(call)) => reader.replay_instant(call)?,

@@ -20,14 +20,14 @@ use strowger_service::reader::{Bypass, Reader};
 use strowger_supervisor::task;
 
 use super::saved_reports;
-use super::statements::sees_costs;
+use super::statements::can_view_costs;
 use crate::api::call::cdrs;
 
 const PATH: &str = ops::report_page::OPERATION.path;
 
 fn selected_period(query: &ReportQuery) -> String {
-    let last = given(&query.last).unwrap_or("today");
-    match (given(&query.period), given(&query.first)) {
+    let last = non_empty(&query.last).unwrap_or("today");
+    match (non_empty(&query.period), non_empty(&query.first)) {
         (Some(period), _) => period.to_owned(),
         (None, Some(first)) => format!("{first}..{last}"),
         (None, None) => last.to_owned(),
@@ -39,7 +39,7 @@ fn report_link(query: &ReportQuery, path: &str, period: &str, by: &str, language
     url(path, [("period", period), ("by", by), ("queue", queue), ("client", client), ("language", language.as_str())])
 }
 
-fn given(text: &str) -> Option<&str> {
+fn non_empty(text: &str) -> Option<&str> {
     Some(text).filter(|text| !text.is_empty())
 }
 
@@ -85,7 +85,7 @@ async fn build(
     let period = parse_period(reader, &selected_period(selection))?;
     let by = match selection.by.as_str() {
         "" => None,
-        "quarter" => Some(StatsInterval::Quarter),
+        "quarter" => Some(StatsInterval::QuarterHour),
         "hour" => Some(StatsInterval::Hour),
         "day" => Some(StatsInterval::Day),
         other => {
@@ -99,8 +99,8 @@ async fn build(
         queue: resolve(reader, StatsGrouping::Queue, &selection.queue)?,
         client: resolve(reader, StatsGrouping::Client, &selection.client)?,
         scope: reader.scope.clone(),
-        sees_costs: sees_costs(),
-        sees_segments: reader.sees_names(),
+        include_costs: can_view_costs(),
+        include_segments: reader.can_view_names(),
         language,
         origin,
     };
@@ -114,15 +114,15 @@ async fn build(
 
 /// A period in the tenant's time zone; today if `text` is empty.
 pub(super) fn parse_period(reader: &Reader, text: &str) -> Result<(TimeMs, TimeMs), ApiError> {
-    cdrs::parse_period(reader, given(text).unwrap_or("today"))
+    cdrs::parse_period(reader, non_empty(text).unwrap_or("today"))
 }
 
 /// Resolves `text` to a visible queue or client.
-pub(super) fn resolve(reader: &Reader, of: StatsGrouping, word: &str) -> Result<Option<String>, ApiError> {
-    let known = reader.subjects(of);
-    match reader.resolve_filter(of, given(word))? {
+pub(super) fn resolve(reader: &Reader, grouping: StatsGrouping, text: &str) -> Result<Option<String>, ApiError> {
+    let known = reader.subjects(grouping);
+    match reader.resolve_filter(grouping, non_empty(text))? {
         Some(name) if !known.contains(&name) => {
-            Err(ApiError::unknown_name(of.as_str(), &name, known.iter().map(String::as_str)))
+            Err(ApiError::unknown_name(grouping.as_str(), &name, known.iter().map(String::as_str)))
         }
         name => Ok(name),
     }
@@ -163,28 +163,28 @@ fn form(reader: &Reader, selection: &ReportQuery, language: Language) -> Form {
             ..Field::new("select", "by", t("Interval", "时段"), &selection.by)
         },
     ];
-    for (of, label, value) in [
+    for (grouping, label, value) in [
         (StatsGrouping::Queue, t("Queue", "技能组"), &selection.queue),
         (StatsGrouping::Client, t("Client", "委托方"), &selection.client),
     ] {
         let mut options = vec![(String::new(), t("All", "全部").to_owned())];
-        options.extend(reader.subjects(of).into_iter().map(|name| (name.clone(), name)));
+        options.extend(reader.subjects(grouping).into_iter().map(|name| (name.clone(), name)));
         if options.len() > 1 {
-            fields.push(Field { options, ..Field::new("select", of.as_str(), label, value) });
+            fields.push(Field { options, ..Field::new("select", grouping.as_str(), label, value) });
         }
     }
     Form { presets, fields, submit: t("Show", "查询") }
 }
 
 /// The requested language, else the browser's, else that of the site's country.
-pub(crate) fn language(reader: &Reader, word: &str, headers: &HeaderMap) -> Result<Language, ApiError> {
-    if word.is_empty() {
+pub(crate) fn language(reader: &Reader, requested: &str, headers: &HeaderMap) -> Result<Language, ApiError> {
+    if requested.is_empty() {
         let accepted = headers.get(header::ACCEPT_LANGUAGE);
         let preferred = accepted.and_then(|value| Language::parse(value.to_str().ok()?.get(..2)?));
         return Ok(preferred.unwrap_or_else(|| site_language(&Bypass::from_reader(reader).state.read())));
     }
-    Language::parse(word)
-        .ok_or_else(|| ApiError::bad_request(format!("unsupported language \"{word}\""), "use en or zh"))
+    Language::parse(requested)
+        .ok_or_else(|| ApiError::bad_request(format!("unsupported language \"{requested}\""), "use en or zh"))
 }
 
 /// Links to the supervisor's pages. `translated` gives the current page's URL in another language.
@@ -204,7 +204,7 @@ pub(crate) fn navigation(language: Language, translated: impl Fn(Language) -> St
 
 /// Renders a page. An error is shown on the page and sets the status, so that the user can correct the form.
 pub(crate) async fn respond(mut document: Document, error: Option<ApiError>) -> Result<Response, ApiError> {
-    document.warnings.extend(error.iter().map(|ApiError(fault)| format!("{}; {}", fault.what, fault.next)));
+    document.warnings.extend(error.iter().map(|ApiError(error)| format!("{}; {}", error.what, error.next)));
     let status = error.map(|error| error.into_response().status()).unwrap_or_default();
     let html = task::spawn_blocking(move || document.html()).await?;
     let html = html.map_err(|error| internal_error(&error))?;

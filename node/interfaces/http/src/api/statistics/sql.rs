@@ -17,22 +17,22 @@ use super::report_page::parse_period;
 
 pub async fn query(reader: Reader, Body(query): Body<SqlQuery>) -> Result<Json<QueryResult>, ApiError> {
     let context = Unscoped::from_reader(&reader)?;
-    if !reader.mask.shows_numbers() || reader.mask.hides_content() {
+    if !reader.mask.shows_numbers() || reader.mask.redacts_content() {
         return Err(reader.forbid("may not use `query`, because [privacy] masks data for its role"));
     }
     let period = parse_period(&reader, query.period.as_deref().unwrap_or_default())?;
     let mut job = context.sql_job(&query.sql, period);
     if let Some(seconds) = query.timeout_s {
-        let most = limits::TIMEOUT_MAX.as_secs();
-        if !(1..=most).contains(&seconds) {
+        let max_s = limits::TIMEOUT_MAX.as_secs();
+        if !(1..=max_s).contains(&seconds) {
             return Err(ApiError::bad_request(
                 format!("invalid timeout {seconds}"),
-                &format!("use 1 to {most} seconds"),
+                &format!("use 1 to {max_s} seconds"),
             ));
         }
         job.timeout = Duration::from_secs(seconds);
     }
-    reader.count_change()?;
+    reader.check_rate_limit()?;
     set_audit_target(&audit_text(&query.sql));
     let kind = if query.allow_incomplete { QueryKind::AdHocIncomplete } else { QueryKind::AdHoc };
     // The task outlives the request, so that a cancelled query is audited too.
@@ -42,8 +42,8 @@ pub async fn query(reader: Reader, Body(query): Body<SqlQuery>) -> Result<Json<Q
             result = context.run_sql(job, kind, query.period.is_some()) => result,
             _ = disconnected => Err(ApiError(QueryError::Unavailable("cancelled".to_owned()).into())),
         };
-        if let Err(ApiError(fault)) = &result {
-            set_audit_failure(&fault.code);
+        if let Err(ApiError(error)) = &result {
+            set_audit_failure(&error.code);
         }
         // An error message can reveal data too, so it also waits for the audit entry.
         audit_request(&context).await.and(result)

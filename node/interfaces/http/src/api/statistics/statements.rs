@@ -16,26 +16,26 @@ use strowger_service::error::ApiError;
 use strowger_service::reader::{Bypass, Reader};
 use strowger_service::security::principal::Principal;
 
-fn statement_language(query: &StatementQuery, usual: Language) -> Result<Language, ApiError> {
-    let Some(word) = &query.language else {
-        return Ok(usual);
+fn statement_language(query: &StatementQuery, default: Language) -> Result<Language, ApiError> {
+    let Some(name) = &query.language else {
+        return Ok(default);
     };
-    Language::parse(word).ok_or_else(|| {
-        let what = format!("unsupported statement language \"{word}\"");
+    Language::parse(name).ok_or_else(|| {
+        let what = format!("unsupported statement language \"{name}\"");
         ApiError::bad_request(what, "use en or zh")
     })
 }
 
 /// True for unscoped administrators, supervisors and auditors. Agent costs are hidden from everyone else: clients, and
 /// reader tokens such as a publicly visible wallboard.
-pub(crate) fn sees_costs() -> bool {
-    Principal::current().is_ok_and(|bearer| {
-        bearer.scope.is_unrestricted() && matches!(bearer.role, Role::Admin | Role::Supervisor | Role::Auditor)
+pub(crate) fn can_view_costs() -> bool {
+    Principal::current().is_ok_and(|principal| {
+        principal.scope.is_unrestricted() && matches!(principal.role, Role::Admin | Role::Supervisor | Role::Auditor)
     })
 }
 
 /// Generates the requested statement. A client outside the principal's scope is reported as unknown.
-async fn made(reader: &Reader, client: &str, month: &str) -> Result<GeneratedStatement, ApiError> {
+async fn generate(reader: &Reader, client: &str, month: &str) -> Result<GeneratedStatement, ApiError> {
     let site = reader.site().unwrap_or_default();
     let is_visible = |name: &&ClientName| reader.scope.is_unrestricted() || reader.scope.client() == Some(name);
     let visible: Vec<_> = site.clients.keys().filter(is_visible).map(ClientName::as_str).collect();
@@ -43,39 +43,39 @@ async fn made(reader: &Reader, client: &str, month: &str) -> Result<GeneratedSta
         return Err(ApiError::unknown_name("client", client, visible.into_iter()));
     }
     let month = reader.billing_month(&client.into(), month)?;
-    let made = statements::generate(&Bypass::from_reader(reader), month).await;
-    made.map_err(|error| strowger_service::commit::internal_error(&error).into())
+    let statement = statements::generate(&Bypass::from_reader(reader), month).await;
+    statement.map_err(|error| strowger_service::commit::internal_error(&error).into())
 }
 
 pub async fn show(
     reader: Reader,
     Path((client, month)): Path<(String, String)>,
-    Query(said): Query<StatementQuery>,
+    Query(query): Query<StatementQuery>,
 ) -> Result<(Extension<MaskExempt>, Json<api::Statement>), ApiError> {
     let audience =
-        statements::StatementAudience { language: statement_language(&said, Language::En)?, sees_costs: sees_costs() };
-    let made = made(&reader, &client, &month).await?;
-    Ok((Extension(MaskExempt), Json(made.view(audience))))
+        statements::StatementAudience { language: statement_language(&query, Language::En)?, include_costs: can_view_costs() };
+    let statement = generate(&reader, &client, &month).await?;
+    Ok((Extension(MaskExempt), Json(statement.view(audience))))
 }
 
 pub async fn download(
     reader: Reader,
     Path((client, month)): Path<(String, String)>,
-    Query(said): Query<StatementQuery>,
+    Query(query): Query<StatementQuery>,
     Query(file): Query<StatementFileQuery>,
 ) -> Result<Response, ApiError> {
-    let usual = statements::site_language(&Bypass::from_reader(&reader).state.read());
+    let default = statements::site_language(&Bypass::from_reader(&reader).state.read());
     let audience = statements::StatementAudience {
-        language: statement_language(&said, usual)?,
-        sees_costs: file.costs.unwrap_or(false) && sees_costs(),
+        language: statement_language(&query, default)?,
+        include_costs: file.costs.unwrap_or(false) && can_view_costs(),
     };
-    let word = file.format.as_deref().unwrap_or(StatementFileFormat::Page.as_str());
-    let form = StatementFileFormat::from_name(word).ok_or_else(|| {
-        let what = format!("invalid statement format \"{word}\"");
+    let name = file.format.as_deref().unwrap_or(StatementFileFormat::Html.as_str());
+    let format = StatementFileFormat::from_name(name).ok_or_else(|| {
+        let what = format!("invalid statement format \"{name}\"");
         ApiError::bad_request(what, "use html or xlsx")
     })?;
-    let made = made(&reader, &client, &month).await?;
-    let write = move |_: &NodeContext, path: &std::path::Path| made.write(form, audience, path);
+    let statement = generate(&reader, &client, &month).await?;
+    let write = move |_: &NodeContext, path: &std::path::Path| statement.write(format, audience, path);
     let written = reports::export_with(Bypass::from_reader(&reader), write).await;
-    super::reports::file_response(written, form.content_type()).await
+    super::reports::file_response(written, format.content_type()).await
 }

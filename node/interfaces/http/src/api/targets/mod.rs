@@ -33,18 +33,18 @@ pub async fn list(reader: Reader) -> Result<Json<Vec<api::KpiTarget>>, ApiError>
 
 pub async fn show(reader: Reader, Path(name): Path<String>) -> Result<Json<api::KpiTarget>, ApiError> {
     find_target(&reader, &name)?;
-    let missing = ApiError::not_found(format!("target {name}"));
+    let not_found = ApiError::not_found(format!("target {name}"));
     let found = reader.blocking(move |reader| reader.targets(Some(&name)).pop());
-    found.await?.map(Json).ok_or(missing)
+    found.await?.map(Json).ok_or(not_found)
 }
 
 pub async fn days(
     reader: Reader,
     Path(name): Path<String>,
-    Query(asked): Query<TargetHistoryQuery>,
+    Query(query): Query<TargetHistoryQuery>,
 ) -> Result<Json<Vec<api::TargetDay>>, ApiError> {
     let (spec, now) = (find_target(&reader, &name)?, reader.now());
-    let text = asked.period.as_deref().unwrap_or("14d");
+    let text = query.period.as_deref().unwrap_or("14d");
     let span = period::parse(text, now, &reader.zone()).filter(|(from, to)| to.since(*from) / DAY_MS <= DAYS_MAX);
     let span = span.ok_or_else(|| {
         ApiError::bad_request(
@@ -113,9 +113,9 @@ async fn change(
 
 fn find_target(reader: &Reader, name: &str) -> Result<TargetSpec, ApiError> {
     let site = reader.site().unwrap_or_default();
-    let visible = site.targets.iter().filter(|(_, spec)| reader.scope.sees_target(spec));
-    let found = visible.clone().find(|(own, _)| *own == name).map(|(_, spec)| spec.clone());
-    found.ok_or_else(|| ApiError::unknown_name("target", name, visible.map(|(own, _)| own.as_str())))
+    let visible = site.targets.iter().filter(|(_, spec)| reader.scope.can_view_target(spec));
+    let found = visible.clone().find(|(target_name, _)| *target_name == name).map(|(_, spec)| spec.clone());
+    found.ok_or_else(|| ApiError::unknown_name("target", name, visible.map(|(target_name, _)| target_name.as_str())))
 }
 
 fn find_canary(reader: &Reader, name: &str) -> Result<(CanaryRow, api::Canary), ApiError> {

@@ -29,7 +29,7 @@ const DEFAULT_PERIOD_MS: u64 = 30 * DAY_MS;
 
 pub async fn start(reader: Reader, Body(new): Body<api::NewTrainingCall>) -> Result<Json<serde_json::Value>, ApiError> {
     let agent = reader.resolve_filter(StatsGrouping::Agent, Some(new.agent.as_str()))?;
-    let agent = agent.filter(|agent| reader.sees(ScopedResource::Agent(agent)));
+    let agent = agent.filter(|agent| reader.can_view(ScopedResource::Agent(agent)));
     let (agent, site) =
         agent.zip(reader.site().ok()).ok_or_else(|| ApiError::not_found(format!("agent {}", new.agent)))?;
     if !site.training.contains_key(&new.scenario) {

@@ -19,7 +19,7 @@ use strowger_service::search::terms::phrase_query;
 use strowger_service::search::{Field, Query as IndexQuery};
 
 use super::call::cdrs::{parse_page_cursor, parse_time};
-use super::search::{QUERY_BYTES, SEARCHING};
+use super::search::{QUERY_BYTES, SEARCH_PERMIT};
 use crate::limits;
 
 routes! {
@@ -59,7 +59,7 @@ pub async fn search(
     if !search.terms.is_empty() {
         audit(&reader, "search").await?;
     }
-    let permit = SEARCHING.acquire().await;
+    let permit = SEARCH_PERMIT.acquire().await;
     let scan = reader.blocking(move |reader| {
         let _permit = permit;
         search.page(reader, before)
@@ -75,7 +75,7 @@ fn view(reader: &Reader, recording: &RecordingRow) -> Result<api::Transcript, Ap
     {
         row.error = Some(format!("transcription {name} is no longer configured; request the transcript again"));
     }
-    Ok(shown(recording, &row, &row.utterances))
+    Ok(transcript_view(recording, &row, &row.utterances))
 }
 
 /// Writes an audit entry, at most once an hour per token and subject.
@@ -84,21 +84,21 @@ async fn audit(reader: &Reader, subject: &str) -> Result<(), ApiError> {
     reader.audit_once(key).await
 }
 
-fn shown<'u>(
+fn transcript_view<'u>(
     recording: &RecordingRow,
     row: &TranscriptRow,
     utterances: impl IntoIterator<Item = &'u Utterance>,
 ) -> api::Transcript {
-    let segments = utterances.into_iter().map(|one| api::TranscriptSegment {
-        speaker: one.speaker.as_str().to_owned(),
-        start_ms: one.start_ms,
-        end_ms: one.end_ms,
-        text: one.text.clone(),
+    let segments = utterances.into_iter().map(|utterance| api::TranscriptSegment {
+        speaker: utterance.speaker.as_str().to_owned(),
+        start_ms: utterance.start_ms,
+        end_ms: utterance.end_ms,
+        text: utterance.text.clone(),
     });
     api::Transcript {
         recording: recording.id.into(),
         call: recording.call.into(),
-        began_at: recording.began_at.into(),
+        began_at: recording.started_at.into(),
         queue: recording.queue.as_ref().map(ToString::to_string),
         agents: recording.agents.iter().map(ToString::to_string).collect(),
         state: row.state().to_owned(),
@@ -130,7 +130,7 @@ impl Search {
             ));
         }
         let speaker = query.speaker.as_deref().map(|name| {
-            let known = Speaker::ALL.into_iter().find(|one| one.as_str() == name);
+            let known = Speaker::ALL.into_iter().find(|speaker| speaker.as_str() == name);
             known.ok_or_else(|| ApiError::bad_request(format!("invalid speaker {name:?}"), "use customer or agent"))
         });
         if let Some(state) = query.state.as_deref().filter(|state| !STATES.contains(state)) {
@@ -148,21 +148,21 @@ impl Search {
 
     /// Scans the recording rows, which are small, and reads only the transcripts of those that pass the filters.
     fn page(&self, reader: &Reader, before: u64) -> api::TranscriptPage {
-        let wanted = self.query.last.unwrap_or(limits::PAGE_DEFAULT).clamp(1, limits::PAGE_MAX);
+        let limit = self.query.last.unwrap_or(limits::PAGE_DEFAULT).clamp(1, limits::PAGE_MAX);
         let started = Instant::now();
-        let mut found = api::TranscriptPage::default();
+        let mut page = api::TranscriptPage::default();
         reader.recordings(self.index_query(reader), (self.from, self.to), before, |rows| {
             for (id, recording) in rows {
-                if let Some(recording) = recording.filter(|row| self.covers(row)) {
-                    found.transcripts.extend(self.hit(reader, &recording));
+                if let Some(recording) = recording.filter(|row| self.matches_recording(row)) {
+                    page.transcripts.extend(self.find_matches(reader, &recording));
                 }
-                if found.transcripts.len() == wanted || started.elapsed() > SCAN_TIME {
-                    found.cursor = Some(hex::encode(id.0.to_be_bytes()));
+                if page.transcripts.len() == limit || started.elapsed() > SCAN_TIME {
+                    page.cursor = Some(hex::encode(id.0.to_be_bytes()));
                     break;
                 }
             }
         });
-        found
+        page
     }
 
     fn index_query(&self, reader: &Reader) -> IndexQuery {
@@ -180,25 +180,25 @@ impl Search {
         ]))
     }
 
-    fn covers(&self, row: &RecordingRow) -> bool {
+    fn matches_recording(&self, row: &RecordingRow) -> bool {
         let has_queue = |name: &str| row.attribution().has_queue(name);
         let has_agent = |name: &str| row.attribution().has_agent(name);
         row.training.is_none()
-            && Some(row.began_at) >= self.from
-            && self.to.is_none_or(|to| row.began_at < to)
+            && Some(row.started_at) >= self.from
+            && self.to.is_none_or(|to| row.started_at < to)
             && self.query.queue.as_deref().is_none_or(has_queue)
             && self.query.agent.as_deref().is_none_or(has_agent)
     }
 
-    fn hit(&self, reader: &Reader, recording: &RecordingRow) -> Option<api::Transcript> {
+    fn find_matches(&self, reader: &Reader, recording: &RecordingRow) -> Option<api::Transcript> {
         let row = reader
             .row::<TranscriptRow>(recording.id)
             .filter(|row| self.query.state.as_deref().is_none_or(|state| state == row.state()))
             .filter(|row| self.query.keyword.as_ref().is_none_or(|rule| row.keywords.contains(rule)))?;
-        let words = TranscriptTokens::from_utterances(&row.utterances, self.speaker);
-        let mut matches = self.terms.iter().map(|term| words.find(term)).collect::<Option<Vec<_>>>()?;
-        matches.sort_by_key(|one| one.start_ms);
+        let tokens = TranscriptTokens::from_utterances(&row.utterances, self.speaker);
+        let mut matches = self.terms.iter().map(|term| tokens.find(term)).collect::<Option<Vec<_>>>()?;
+        matches.sort_by_key(|utterance| utterance.start_ms);
         matches.dedup();
-        Some(shown(recording, &row, matches))
+        Some(transcript_view(recording, &row, matches))
     }
 }

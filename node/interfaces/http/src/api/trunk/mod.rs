@@ -23,15 +23,15 @@ fn all_trunks(context: &NodeContext) -> Vec<api::Trunk> {
         let name = strowger_model::ids::TrunkName::from(trunk.name.as_str());
         let proxy =
             context.state.read().sites.values().find_map(|row| row.site.trunks.get(&name)?.outbound_proxy.clone());
-        for to in &mut trunk.destinations {
-            to.addresses = context.gauges.resolved_addresses(proxy.as_ref().unwrap_or(&to.uri));
+        for destination in &mut trunk.destinations {
+            destination.addresses = context.facade.resolved_addresses(proxy.as_ref().unwrap_or(&destination.uri));
         }
     }
     if let Ok(site) = context.site() {
-        let mut unreachable = context.gauges.unreachable_trunks(&site);
+        let mut unreachable = context.facade.unreachable_trunks(&site);
         for trunk in &mut list {
             let key = (site.tenant.clone(), trunk.name.as_str().into());
-            if let Some(address) = context.gauges.registered_address(&key).filter(|_| trunk.registered.is_some()) {
+            if let Some(address) = context.facade.registered_address(&key).filter(|_| trunk.registered.is_some()) {
                 trunk.registered = Some(address.to_string());
             }
             trunk.unreachable = unreachable.remove(&key.1);

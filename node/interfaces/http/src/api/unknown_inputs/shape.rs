@@ -7,7 +7,7 @@ use serde_json::value::RawValue;
 use serde_json::{Value, json};
 use strowger_api::ops::{Components, SchemaFn};
 
-use super::member;
+use super::member_path;
 
 /// The fields of an object, or of each object in an array. The default allows anything.
 #[derive(Default)]
@@ -21,7 +21,7 @@ pub struct Shape {
 }
 
 impl Shape {
-    pub fn of(schema: SchemaFn) -> Self {
+    pub fn from_schema(schema: SchemaFn) -> Self {
         let (mut shape, mut components) = (Self::default(), Components::new());
         let root = schema(&mut components);
         shape.add(&root, &json!(BTreeMap::from_iter(components)), &[]);
@@ -54,9 +54,9 @@ impl Shape {
             return;
         }
         for (name, value) in &object {
-            match variant.and_then(|one| one.field(name)).or_else(|| self.field(name)) {
+            match variant.and_then(|shape| shape.field(name)).or_else(|| self.field(name)) {
                 Some(shape) if shape.allows_anything() => {}
-                Some(shape) => shape.find_unknown(value.get(), &member(path, name), report),
+                Some(shape) => shape.find_unknown(value.get(), &member_path(path, name), report),
                 None => report(path, name),
             }
         }
@@ -82,7 +82,7 @@ impl Shape {
         }
         for part in items(&schema["oneOf"]).chain(items(&schema["anyOf"])) {
             let tag =
-                items(&part["allOf"]).chain([part]).find_map(|one| one.pointer("/properties/type/enum/0")?.as_str());
+                items(&part["allOf"]).chain([part]).find_map(|value| value.pointer("/properties/type/enum/0")?.as_str());
             match tag {
                 Some(tag) => self.variants.entry(tag.to_owned()).or_default().add(part, components, parents),
                 None => self.add(part, components, parents),
@@ -92,7 +92,7 @@ impl Shape {
             let fields = self.fields.get_or_insert_default();
             fields.entry(name.clone()).or_default().add(field, components, parents);
         }
-        if let Some(values) = schema.get("additionalProperties").filter(|one| one.as_bool() != Some(false)) {
+        if let Some(values) = schema.get("additionalProperties").filter(|value| value.as_bool() != Some(false)) {
             self.values.get_or_insert_default().add(values, components, parents);
         }
     }

@@ -41,7 +41,7 @@ async fn change(
     row: VoicemailRow,
     change: VoicemailChange,
 ) -> Result<Json<serde_json::Value>, ApiError> {
-    let command = Command::Message { tenant: row.tenant, message: row.id, change };
+    let command = Command::Voicemail { tenant: row.tenant, message: row.id, change };
     idempotency::prepare_response(&serde_json::json!({ "id": row.id.to_string() }));
     reader.commit(&command).await?;
     Ok(Json(serde_json::json!({ "id": row.id.to_string() })))
@@ -49,37 +49,37 @@ async fn change(
 
 pub async fn download_audio(reader: Reader, Path(id): Path<String>, headers: HeaderMap) -> Result<Response, ApiError> {
     let row = reader.find_voicemail(&id)?;
-    let sound = recording::serve_voicemail(&reader, row.id, &headers).await?;
-    if row.is_message() && row.heard_at.is_none() {
-        let _row = change(&reader, row, VoicemailChange::Heard).await?;
+    let audio = recording::serve_voicemail(&reader, row.id, &headers).await?;
+    if row.is_message() && row.played_at.is_none() {
+        let _response = change(&reader, row, VoicemailChange::Heard).await?;
     }
-    Ok(sound)
+    Ok(audio)
 }
 
 pub async fn play(
     reader: Reader,
     Path(id): Path<String>,
-    Body(wish): Body<PlaybackTarget>,
+    Body(request): Body<PlaybackTarget>,
 ) -> Result<Json<serde_json::Value>, ApiError> {
     let row = reader.find_voicemail(&id)?;
     // Agents may ring only their own phones.
     let is_agent = matches!(reader.scope, AccessScope::Agent(..));
-    let at = ScopedResource::Extension(&wish.at);
-    if is_agent && !reader.sees(at) {
-        return Err(ApiError::not_found(format!("extension {}", wish.at)));
+    let at = ScopedResource::Extension(&request.at);
+    if is_agent && !reader.can_view(at) {
+        return Err(ApiError::not_found(format!("extension {}", request.at)));
     }
-    recording::play_on_phone(&reader, row.tenant, row.id, wish.at).await
+    recording::play_on_phone(&reader, row.tenant, row.id, request.at).await
 }
 
 pub async fn forward(
     reader: Reader,
     Path(id): Path<String>,
-    Body(wish): Body<api::ForwardVoicemail>,
+    Body(request): Body<api::ForwardVoicemail>,
 ) -> Result<Json<serde_json::Value>, ApiError> {
     let row = reader.find_voicemail(&id)?;
-    let to = MailboxName::from(wish.to);
+    let to = MailboxName::from(request.to);
     reader.permit_mailbox(&to)?;
-    change(&reader, row, VoicemailChange::PassOn(to)).await
+    change(&reader, row, VoicemailChange::Forward(to)).await
 }
 
 pub async fn remove(reader: Reader, Path(id): Path<String>) -> Result<Json<serde_json::Value>, ApiError> {

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use strowger_api as api;
 use strowger_model::acd::agent::{AgentRow, AgentState};
 use strowger_model::acd::shift::ShiftEntry;
-use strowger_model::statistics::tally::{QUARTER_MS, StatsCounters, Subject, permille};
+use strowger_model::statistics::tally::{STATS_INTERVAL_MS, StatsCounters, Subject, permille};
 use strowger_model::time::TimeMs;
 use strowger_state::statistics::count::uncounted_time;
 
@@ -39,16 +39,16 @@ impl Planner<'_> {
                 continue;
             }
             let mut worked = BTreeMap::<TimeMs, u64>::new();
-            let mut add = |at: TimeMs, tally: StatsCounters| {
+            let mut add = |at: TimeMs, counters: StatsCounters| {
                 if (elapsed.0..elapsed.1).contains(&at) {
-                    *worked.entry(at).or_default() += tally.staffed_ms.saturating_sub(tally.paused_ms);
+                    *worked.entry(at).or_default() += counters.staffed_ms.saturating_sub(counters.paused_ms);
                 }
             };
-            self.quarters(&Subject::Agent(id.clone()), elapsed, &mut add)?;
-            for (at, tally) in uncounted_time(&row, self.now) {
-                add(at, tally);
+            self.scan_intervals(&Subject::Agent(id.clone()), elapsed, &mut add)?;
+            for (at, counters) in uncounted_time(&row, self.now) {
+                add(at, counters);
             }
-            let scheduled = work_by_interval(schedule.get(id).into_iter().flatten(), elapsed, QUARTER_MS);
+            let scheduled = work_by_interval(schedule.get(id).into_iter().flatten(), elapsed, STATS_INTERVAL_MS);
             let scheduled_ms: u64 = scheduled.values().sum();
             let adherent_ms: u64 = scheduled.iter().map(|(at, ms)| worked.get(at).copied().unwrap_or(0).min(*ms)).sum();
             let entry = current.get(id).and_then(|entries| entries.first());
@@ -60,7 +60,7 @@ impl Planner<'_> {
                 adherent_ms,
                 worked_ms: worked.values().sum(),
                 adherence_permille: permille(adherent_ms, scheduled_ms),
-                state: row.shown.as_str().to_owned(),
+                state: row.reported_state.as_str().to_owned(),
                 activity: entry.map(activity),
                 status: status.to_owned(),
                 since_at: since.map(Into::into),
@@ -72,12 +72,12 @@ impl Planner<'_> {
 
 /// The live status, and since when scheduled work is being missed.
 fn status(agent: &AgentRow, entry: Option<&ShiftEntry>) -> (&'static str, Option<TimeMs>) {
-    let takes_calls = !matches!(agent.shown, AgentState::SignedOut | AgentState::NoPhone | AgentState::Paused);
-    let is_productive = agent.shown == AgentState::Paused && agent.productive;
+    let takes_calls = !matches!(agent.reported_state, AgentState::SignedOut | AgentState::NoPhone | AgentState::Paused);
+    let is_productive = agent.reported_state == AgentState::Paused && agent.productive;
     match entry.filter(|entry| entry.activity.is_none()) {
         Some(_) if takes_calls || is_productive => ("adherent", None),
         Some(work) => {
-            let status = if agent.shown == AgentState::SignedOut { "absent" } else { "unavailable" };
+            let status = if agent.reported_state == AgentState::SignedOut { "absent" } else { "unavailable" };
             (status, Some(agent.since.max(work.start)))
         }
         None if takes_calls => ("unscheduled", None),

@@ -26,7 +26,7 @@ impl Planner<'_> {
             let queues: Vec<String> = pool.iter().map(ToString::to_string).collect();
             let demand = self.demand(pool, period, Effort::Full);
             let note =
-                demand.as_ref().map_or_else(|ApiError(fault)| format!("{}; {}", fault.what, fault.next), parameters);
+                demand.as_ref().map_or_else(|ApiError(error)| format!("{}; {}", error.what, error.next), parameters);
             coverage.notes.push(format!("{}: {note}", queues.join(", ")));
             let entries = self.members(pool).filter_map(|agent| schedule.get(agent)).flatten();
             let work = work_by_interval(entries, period, INTERVAL_MS);
@@ -36,7 +36,7 @@ impl Planner<'_> {
                 let needed = forecast
                     .and_then(|(demand, calls)| demand.required_agents(calls))
                     .map(|agents| before_shrinkage(agents, shrinkage));
-                let load = forecast.and_then(|(demand, calls)| demand.load_of(calls));
+                let load = forecast.and_then(|(demand, calls)| demand.load_for(calls));
                 let service = load.map(|load| load.service(after_shrinkage(scheduled, shrinkage)));
                 coverage.intervals.push(api::CoverageInterval {
                     queues: queues.clone(),

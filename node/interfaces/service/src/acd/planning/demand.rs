@@ -9,7 +9,7 @@ use strowger_formats::table::Error;
 use strowger_model::ids::QueueName;
 use strowger_model::limits::SL_PERCENT;
 use strowger_model::site::{NumberSpec, Script, Target};
-use strowger_model::statistics::tally::{QUARTER_MS, StatsCounters, Subject};
+use strowger_model::statistics::tally::{STATS_INTERVAL_MS, StatsCounters, Subject};
 use strowger_model::time::TimeMs;
 use strowger_planning::erlang::Load;
 use strowger_planning::forecast::{self, Holidays, Model, Request};
@@ -18,12 +18,12 @@ use strowger_planning::local_time::{DAY_MIN, add_days, at_minute, minute_of};
 use strowger_planning::series::Series;
 use strowger_platform::fault::code;
 
-use super::{Period, Planner, refusal};
+use super::{Period, Planner, to_api_error};
 use crate::error::ApiError;
 
 /// The staffing interval. The Erlang models assume a steady state, which shorter ones do not reach.
 const INTERVAL_MIN: u16 = 30;
-pub(super) const INTERVAL_MS: u64 = 2 * QUARTER_MS;
+pub(super) const INTERVAL_MS: u64 = 2 * STATS_INTERVAL_MS;
 /// Days read for a quick forecast, and for handling time and patience.
 const QUICK_DAYS: i64 = 182;
 const RECENT_DAYS: i64 = 28;
@@ -50,12 +50,12 @@ pub(super) struct Demand {
 
 impl Demand {
     /// The load of an interval with this call volume; `None` if it is negligible.
-    pub fn load_of(&self, calls: f64) -> Option<Load> {
+    pub fn load_for(&self, calls: f64) -> Option<Load> {
         (calls >= CALLS_MIN).then(|| Load { calls_per_s: calls / f64::from(INTERVAL_MIN * 60), ..self.load })
     }
 
     pub fn required_agents(&self, calls: f64) -> Option<u32> {
-        self.load_of(calls).map_or(Some(0), |load| Some(load.required_service(self.goal)?.agents))
+        self.load_for(calls).map_or(Some(0), |load| Some(load.required_service(self.goal)?.agents))
     }
 }
 
@@ -74,7 +74,7 @@ impl Planner<'_> {
         let (series, _) = self.history(&self.queues, interval_min, from, Effort::Full)?;
         extra.extend(self.holidays(&self.queues));
         let request = Request { zone: Some(self.zone.clone()), ..request };
-        forecast::forecast(&series, &extra, &request).map_err(|error| refusal(code::SHORT_HISTORY, error))
+        forecast::forecast(&series, &extra, &request).map_err(|error| to_api_error(code::SHORT_HISTORY, error))
     }
 
     /// The demand in a period, under the pool's strictest threshold and goal.
@@ -87,13 +87,13 @@ impl Planner<'_> {
         let from = self.local(period.0).date();
         let (series, recent) = self.history(pool, INTERVAL_MIN, from, effort)?;
         let mut model =
-            Model::fit(&series, &self.holidays(pool), from).map_err(|error| refusal(code::SHORT_HISTORY, error))?;
+            Model::fit(&series, &self.holidays(pool), from).map_err(|error| to_api_error(code::SHORT_HISTORY, error))?;
         if effort == Effort::Full {
             model.validate(&series);
         }
         if recent.answered == 0 || recent.handling_ms() == 0 {
             let what = format!("no calls were handled in the last {RECENT_DAYS} days, so the AHT is unknown");
-            return Err(refusal(code::SHORT_HISTORY, Error::new(what, "use `strowger staffing` with an estimate")));
+            return Err(to_api_error(code::SHORT_HISTORY, Error::new(what, "use `strowger staffing` with an estimate")));
         }
         let mut days = BTreeMap::new();
         let calls = interval_starts(period).map(|start| {
@@ -134,20 +134,20 @@ impl Planner<'_> {
         let [from, recent_from, to] = [days, RECENT_DAYS, 0].map(|days| self.instant(add_days(before, -days).into()));
         let (mut offered, mut recent) = (BTreeMap::<TimeMs, u64>::new(), StatsCounters::default());
         for queue in queues {
-            self.quarters(&Subject::Queue(queue.clone()), (from, to), |at, tally| {
-                *offered.entry(at).or_default() += tally.entered;
+            self.scan_intervals(&Subject::Queue(queue.clone()), (from, to), |at, counters| {
+                *offered.entry(at).or_default() += counters.entered;
                 if at >= recent_from {
-                    recent.add(&tally);
+                    recent.add(&counters);
                 }
             })?;
         }
         // An interval without a row had no calls. If DST repeats an hour, the second occurrence is used.
         let first = offered.keys().next().map_or(to, |at| strowger_analytics::statistics::day_start(*at, &self.zone));
-        let quarters = (first.0..to.0).step_by(QUARTER_MS as usize).map(TimeMs);
-        let quarters: BTreeMap<DateTime, u64> =
-            quarters.map(|at| (self.local(at), offered.get(&at).copied().unwrap_or(0))).collect();
+        let intervals = (first.0..to.0).step_by(STATS_INTERVAL_MS as usize).map(TimeMs);
+        let intervals: BTreeMap<DateTime, u64> =
+            intervals.map(|at| (self.local(at), offered.get(&at).copied().unwrap_or(0))).collect();
         let mut calls = BTreeMap::<DateTime, f64>::new();
-        for (start, count) in quarters {
+        for (start, count) in intervals {
             let minute = minute_of(start.time()) / interval_min * interval_min;
             *calls.entry(at_minute(start.date(), minute)).or_default() += count as f64;
         }
@@ -164,18 +164,18 @@ impl Planner<'_> {
             has_ivr |= numbers.len() == count;
         }
         let clients: BTreeSet<_> = queues.iter().map(|queue| self.site.client_of_queue(queue)).collect();
-        let own = self.site.numbers.iter().filter(|(number, _)| clients.contains(&self.site.client_of_number(number)));
-        let own: Vec<&NumberSpec> = own.map(|(_, spec)| spec).collect();
+        let client_numbers = self.site.numbers.iter().filter(|(number, _)| clients.contains(&self.site.client_of_number(number)));
+        let client_numbers: Vec<&NumberSpec> = client_numbers.map(|(_, spec)| spec).collect();
         // A queue without a number may be behind any IVR of its client.
         numbers.extend(
-            own.iter()
+            client_numbers.iter()
                 .copied()
                 .filter(|number| has_ivr && matches!(number.target, Target::Script(Script::Menu(_) | Script::Flow(_)))),
         );
         let is_always_open = numbers.is_empty() || numbers.iter().any(|number| number.hours.is_none());
         // Holidays affect the call volume even for a queue that is always open.
         if is_always_open {
-            numbers.extend(own);
+            numbers.extend(client_numbers);
         }
         let names: BTreeSet<_> =
             numbers.iter().filter_map(|number| number.hours.as_ref()).map(|(name, _)| name).collect();

@@ -51,11 +51,11 @@ impl<'c> Planner<'c> {
         let queues = site
             .queues
             .keys()
-            .filter(|name| scope.sees(&state, ScopedResource::Queue(name.as_str())))
+            .filter(|name| scope.can_view(&state, ScopedResource::Queue(name.as_str())))
             .cloned()
             .collect();
         let agents =
-            site.agents.keys().filter(|id| scope.sees(&state, ScopedResource::Agent(id.as_str()))).cloned().collect();
+            site.agents.keys().filter(|id| scope.can_view(&state, ScopedResource::Agent(id.as_str()))).cloned().collect();
         let zone = strowger_analytics::statistics::tenant_zone(&state, &site.tenant);
         Ok(Self { context, scope: scope.clone(), site, zone, now, queues, agents })
     }
@@ -123,7 +123,7 @@ impl<'c> Planner<'c> {
     }
 
     /// Visits a subject's stored 15-minute intervals.
-    fn quarters(
+    fn scan_intervals(
         &self,
         subject: &Subject,
         period: Period,
@@ -131,24 +131,24 @@ impl<'c> Planner<'c> {
     ) -> Result<(), ApiError> {
         let hidden = self.scope.hidden_statistics(subject).unwrap_or_default();
         let (rows, mut budget) =
-            (self.context.cluster.rows(), strowger_analytics::statistics::limits::QUARTERS_READ_MAX);
+            (self.context.cluster.rows(), strowger_analytics::statistics::limits::INTERVALS_READ_MAX);
         strowger_analytics::statistics::scan(
             &*rows,
             (Table::Interval, &self.site.tenant, subject),
             period,
             &mut budget,
-            |quarter, tally| {
-                if !hidden.hides_quarter(quarter) {
-                    visit(quarter, tally);
+            |interval, counters| {
+                if !hidden.is_quarter_hidden(interval) {
+                    visit(interval, counters);
                 }
             },
         )
-        .map_err(|why| ApiError::bad_request(why.to_string(), "choose a shorter period"))
+        .map_err(|error| ApiError::bad_request(error.to_string(), "choose a shorter period"))
     }
 }
 
-fn refusal(code: &'static str, error: strowger_formats::table::Error) -> ApiError {
-    let mut fault = OperatorError::new(code, error.what, error.next);
-    fault.place = error.line.map(|line| format!("line {line}"));
-    ApiError(fault)
+fn to_api_error(code: &'static str, error: strowger_formats::table::Error) -> ApiError {
+    let mut operator_error = OperatorError::new(code, error.what, error.next);
+    operator_error.location = error.line.map(|line| format!("line {line}"));
+    ApiError(operator_error)
 }

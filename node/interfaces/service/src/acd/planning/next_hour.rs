@@ -18,12 +18,12 @@ use crate::security::access_scope::AccessScope;
 const HOUR_MS: u64 = 3_600_000;
 
 /// Agents by queue and interval.
-type Needs = BTreeMap<String, BTreeMap<TimeMs, u32>>;
+type Requirements = BTreeMap<String, BTreeMap<TimeMs, u32>>;
 
 /// A per-node cache of the requirements, refreshed hourly and after a site change while the dashboard is in use.
 #[derive(Default)]
 pub struct NextHour {
-    needs: Mutex<Needs>,
+    requirements: Mutex<Requirements>,
     /// The hour and site version of the last refresh; locked while one runs.
     refreshed: Arc<tokio::sync::Mutex<(u64, u64)>>,
 }
@@ -33,40 +33,40 @@ impl NextHour {
     pub fn refresh(context: &Arc<NodeContext>) {
         let version = context.state.read().first_site().map_or(0, |row| row.version);
         let current = (context.now().0 / HOUR_MS, version);
-        let refreshed = Arc::clone(&context.boards.next_hour.refreshed).try_lock_owned();
+        let refreshed = Arc::clone(&context.dashboards.next_hour.refreshed).try_lock_owned();
         let Some(mut refreshed) = refreshed.ok().filter(|last| **last != current) else {
             return;
         };
         let context = Arc::clone(context);
         task::spawn_blocking(move || {
             *refreshed = current;
-            let needs = Planner::new(&context, &AccessScope::Everything).map(|planner| planner.needs());
-            *context.boards.next_hour.needs.lock() = needs.unwrap_or_default();
+            let requirements = Planner::new(&context, &AccessScope::Everything).map(|planner| planner.requirements());
+            *context.dashboards.next_hour.requirements.lock() = requirements.unwrap_or_default();
         });
     }
 
     /// Sets each queue's peak requirement within the next hour.
-    pub fn fill(&self, queues: &mut [api::BoardQueue], now: TimeMs) {
-        let needs = self.needs.lock();
+    pub fn fill(&self, queues: &mut [api::DashboardQueue], now: TimeMs) {
+        let requirements = self.requirements.lock();
         for queue in queues {
-            let hour = needs
+            let hour = requirements
                 .get(&queue.name)
                 .into_iter()
-                .flat_map(|needs| needs.range(now.before(INTERVAL_MS - 1)..now.plus(HOUR_MS)));
+                .flat_map(|requirements| requirements.range(now.before(INTERVAL_MS - 1)..now.plus(HOUR_MS)));
             queue.needed_next_hour = hour.map(|(_, agents)| u64::from(*agents)).max();
         }
     }
 }
 
 impl Planner<'_> {
-    fn needs(&self) -> Needs {
+    fn requirements(&self) -> Requirements {
         let period = (strowger_analytics::statistics::day_start(self.now, &self.zone), self.now.plus(DAY_MS));
-        let needs = self.queues.iter().filter_map(|queue| {
+        let requirements = self.queues.iter().filter_map(|queue| {
             let demand = self.demand(&BTreeSet::from([queue.clone()]), period, Effort::Quick).ok()?;
             let agents =
                 demand.calls.iter().filter_map(|(start, calls)| Some((*start, demand.required_agents(*calls)?)));
             Some((queue.to_string(), agents.collect()))
         });
-        needs.collect()
+        requirements.collect()
     }
 }

@@ -17,7 +17,7 @@ use strowger_planning::local_time::{self, days_between};
 use strowger_planning::shifts::{self, Shift, WORK, alias_key};
 use strowger_platform::fault::code;
 
-use super::{Period, Planner, refusal};
+use super::{Period, Planner, to_api_error};
 use crate::error::ApiError;
 use crate::view::acd::agent_name;
 
@@ -38,7 +38,7 @@ impl Planner<'_> {
             .filter(|row| {
                 row.entries
                     .last()
-                    .is_none_or(|last| self.scope.sees_name_on(NameKind::Agent, row.agent.as_str(), last.end))
+                    .is_none_or(|last| self.scope.can_view_name_on(NameKind::Agent, row.agent.as_str(), last.end))
             })
             .collect()
     }
@@ -69,12 +69,12 @@ impl Planner<'_> {
 
     /// The rows that an import replaces, and its summary.
     pub fn prepare_import(&self, import: &api::ShiftImport) -> Result<(Vec<ShiftRow>, api::ShiftsImported), ApiError> {
-        let rows = self.resolve(&import.shifts).and_then(shifts::arrange).and_then(|shifts| self.rows_of(&shifts));
-        let rows = rows.map_err(|error| refusal(code::INVALID_SHIFT, error))?;
+        let rows = self.resolve(&import.shifts).and_then(shifts::arrange).and_then(|shifts| self.build_rows(&shifts));
+        let rows = rows.map_err(|error| to_api_error(code::INVALID_SHIFT, error))?;
         let entries = || rows.iter().flat_map(|row| &row.entries);
         let activities: BTreeSet<String> = entries().filter_map(|entry| entry.activity.clone()).collect();
         let summary = api::ShiftsImported {
-            agents: rows.chunk_by(|one, other| one.agent == other.agent).count(),
+            agents: rows.chunk_by(|shift, other| shift.agent == other.agent).count(),
             agent_days: rows.len(),
             work_ms: entries().filter(|entry| entry.activity.is_none()).map(|entry| entry.end.since(entry.start)).sum(),
             other_activities: activities.into_iter().collect(),
@@ -98,9 +98,9 @@ impl Planner<'_> {
             let named = aliases.get(&alias_key(&new.agent));
             let unique = named.filter(|ids| ids.len() == 1).and_then(|ids| ids.first().copied());
             let Some(agent) = self.agents.get(&AgentId::from(new.agent.as_str())).or(unique) else {
-                let fault = if named.is_some() { "ambiguous" } else { "unknown" };
+                let problem = if named.is_some() { "ambiguous" } else { "unknown" };
                 return Err(Error::new(
-                    format!("{fault} agent \"{}\"", excerpt(&new.agent)),
+                    format!("{problem} agent \"{}\"", excerpt(&new.agent)),
                     "use an ID from `strowger agent list`",
                 ));
             };
@@ -111,7 +111,7 @@ impl Planner<'_> {
         lines.map(|(new, line)| resolve(new, line).map_err(|error| error.at(line))).collect()
     }
 
-    fn rows_of(&self, shifts: &[Shift]) -> Result<Vec<ShiftRow>, Error> {
+    fn build_rows(&self, shifts: &[Shift]) -> Result<Vec<ShiftRow>, Error> {
         let first = self.context.state.read().first_shift_day();
         let last = day_number(self.local(self.now).date()) + DAYS_AHEAD_MAX;
         let key = |shift: &Shift| (AgentId::from(shift.agent.as_str()), day_number(shift.day));

@@ -14,7 +14,7 @@ use strowger_model::crm::{Customer, lead};
 use strowger_model::ids::CallId;
 use strowger_model::ports::RowsRead;
 use strowger_model::site::Site;
-use strowger_model::statistics::tally::Fact;
+use strowger_model::statistics::tally::StatsEvent;
 use strowger_platform::masking::Mask;
 
 use super::NumberFilter;
@@ -27,7 +27,7 @@ pub struct Facets {
     /// Free text, from [`terms`].
     pub terms: Vec<Term>,
     /// Free text may match customer names.
-    pub sees_names: bool,
+    pub can_view_names: bool,
     /// The call was placed for this campaign.
     pub campaign: Option<String>,
     /// The call started in this IVR menu or flow.
@@ -46,8 +46,8 @@ pub struct Term {
 
 /// Turns words into search terms. A phone number that was typed in groups is one term.
 pub fn terms(words: &[&str], site: &Arc<Site>, mask: &Mask) -> Vec<Term> {
-    let is_number = |word: &str| word.chars().all(|letter| "0123456789+-()/.".contains(letter));
-    let groups = words.chunk_by(|one, next| is_number(one) && is_number(next));
+    let is_number = |word: &str| word.chars().all(|c| "0123456789+-()/.".contains(c));
+    let groups = words.chunk_by(|word, next| is_number(word) && is_number(next));
     let term = |group: &[&str]| {
         let text = group.concat().to_lowercase();
         let number = || NumberFilter::new(Some(Arc::clone(site)), &text).with_mask(mask.clone());
@@ -59,8 +59,8 @@ pub fn terms(words: &[&str], site: &Arc<Site>, mask: &Mask) -> Vec<Term> {
 
 impl Facets {
     /// No conditions.
-    pub fn new(site: Arc<Site>, sees_names: bool) -> Self {
-        Self { site, terms: Vec::new(), sees_names, campaign: None, ivr: None, segment: None, product: None }
+    pub fn new(site: Arc<Site>, can_view_names: bool) -> Self {
+        Self { site, terms: Vec::new(), can_view_names, campaign: None, ivr: None, segment: None, product: None }
     }
 
     pub(super) fn matches_facets(&self, rows: &dyn RowsRead, scope: &AccessScope, row: &CdrRow) -> bool {
@@ -74,23 +74,23 @@ impl Facets {
 
     /// Only data visible to the principal can match; repeated searches would reveal anything else.
     pub(crate) fn matches(&self, rows: &dyn RowsRead, scope: &AccessScope, row: &CdrRow, term: &Term) -> bool {
-        let has = |text: &str| text.to_lowercase().contains(&term.text);
-        if row.attribution().queues().any(|queue| has(queue.as_str()))
-            || row.attribution().agents().any(|agent| has(agent.as_str()))
-            || row.final_outcomes().iter().any(|outcome| has(&outcome.name))
+        let contains_term = |text: &str| text.to_lowercase().contains(&term.text);
+        if row.attribution().queues().any(|queue| contains_term(queue.as_str()))
+            || row.attribution().agents().any(|agent| contains_term(agent.as_str()))
+            || row.final_outcomes().iter().any(|outcome| contains_term(&outcome.name))
         {
             return true;
         }
         if let Some(number) = &term.number {
             let digits = number.without_trunk_prefix();
-            let is_in = |own: &str| number.mask.redact_text(own).contains(digits) || number.matches(own);
-            return scope.withheld_in_cdr(row).is_empty() && (is_in(&row.from) || is_in(&row.to));
+            let matches_number = |candidate: &str| number.mask.redact_text(candidate).contains(digits) || number.matches(candidate);
+            return scope.withheld_in_cdr(row).is_empty() && (matches_number(&row.from) || matches_number(&row.to));
         }
         let mut agents = row.attribution().agents().filter_map(|agent| agent_name(&self.site, agent));
         row.disposition.as_str().starts_with(&term.text)
             || row.call.to_string().eq_ignore_ascii_case(&term.text)
-            || !scope.is_client_scope() && agents.any(|name| has(&name))
-            || self.sees_names && customer(rows, row).is_some_and(|one| has(&one.profile.name))
+            || !scope.is_client_scope() && agents.any(|name| contains_term(&name))
+            || self.can_view_names && customer(rows, row).is_some_and(|customer| contains_term(&customer.profile.name))
     }
 }
 
@@ -100,20 +100,20 @@ fn customer(rows: &dyn RowsRead, row: &CdrRow) -> Option<Customer> {
 }
 
 fn ivr_entry(row: &CdrRow) -> Option<String> {
-    let is_counted = row.counted.iter().any(|one| matches!(one.fact, Fact::Ivr { .. }));
+    let is_counted = row.counted.iter().any(|event| matches!(event.event, StatsEvent::Ivr { .. }));
     row.menus.first().filter(|_| is_counted).map(|visit| visit.script.to_string())
 }
 
 /// The current segments of the call's customer.
 pub fn segments(rows: &dyn RowsRead, row: &CdrRow) -> BTreeSet<String> {
-    customer(rows, row).map(|one| one.standing.segments).unwrap_or_default()
+    customer(rows, row).map(|customer| customer.derived.segments).unwrap_or_default()
 }
 
 /// The products that the call's cases and lead name.
 pub fn products(rows: &dyn RowsRead, site: &Site, call: CallId) -> BTreeSet<String> {
     let cases = cases_of_call(rows, &site.tenant, call);
-    let of_cases = cases.iter().filter_map(|case| case.product(site.case_kind(&case.content.kind)?));
+    let case_products = cases.iter().filter_map(|case| case.product(site.case_kind(&case.content.kind)?));
     let lead = read_record(rows, &site.tenant, &lead::kind(), &lead::id_for_call(call));
-    let of_lead = lead.and_then(|mut lead| lead.content.fields.remove("product"));
-    of_cases.map(str::to_owned).chain(of_lead).filter(|id| !id.is_empty()).collect()
+    let lead_product = lead.and_then(|mut lead| lead.content.fields.remove("product"));
+    case_products.map(str::to_owned).chain(lead_product).filter(|id| !id.is_empty()).collect()
 }

@@ -31,8 +31,8 @@ impl CdrSearchFilter {
             (Field::Client, self.client.as_deref()),
             (Field::Campaign, campaign),
             (Field::Counted, self.counted.map(DrillDownStat::as_str)),
-            (Field::Disposition, self.disposition.map(|one| one.as_str())),
-            (Field::Abandoned, self.gave_up.then_some("")),
+            (Field::Disposition, self.disposition.map(|disposition| disposition.as_str())),
+            (Field::Abandoned, self.abandoned.then_some("")),
         ];
         let mut attributes: Vec<(Field, Vec<String>)> =
             single.into_iter().filter_map(|(field, value)| Some((field, vec![value?.to_owned()]))).collect();
@@ -69,30 +69,30 @@ impl Misses {
 impl NumberFilter {
     /// Selects the calls or recordings that may have this number, without using any masked digit.
     pub fn index_query(&self) -> Query {
-        let ending = self.common_ending();
-        if self.mask.shows_numbers() && ending.len() == DIGITS_MIN {
-            Query::number(&ending)
-        } else if self.mask.shows_numbers() && ending.len() < GRAM {
-            Query::digits(&ending)
-        } else if self.mask.hides_names() || ending.len() < GRAM {
+        let suffix = self.common_suffix();
+        if self.mask.shows_numbers() && suffix.len() == DIGITS_MIN {
+            Query::number(&suffix)
+        } else if self.mask.shows_numbers() && suffix.len() < GRAM {
+            Query::digits(&suffix)
+        } else if self.mask.redacts_names() || suffix.len() < GRAM {
             Query::Everything
         } else {
-            let digits = self.mask.shows_numbers().then(|| Query::digits(&ending));
-            Query::all([Query::is(Field::Ending, last_digits(&ending, GRAM)), digits.unwrap_or_default()])
+            let digits = self.mask.shows_numbers().then(|| Query::digits(&suffix));
+            Query::all([Query::is(Field::NumberSuffix, last_digits(&suffix, GRAM)), digits.unwrap_or_default()])
         }
     }
 
     /// The suffix that all matching numbers share. The area code or a route's prefix may supply the other digits.
-    fn common_ending(&self) -> String {
+    fn common_suffix(&self) -> String {
         let Some(site) = &self.site else {
             return last_digits(&self.text, DIGITS_MIN);
         };
-        let complete = self.complete.map_or_else(|| self.text.clone(), |number| number.to_string());
-        let national = complete.strip_prefix(&format!("+{}", site.numbering.country)).unwrap_or(&complete);
+        let e164 = self.e164.map_or_else(|| self.text.clone(), |number| number.to_string());
+        let national = e164.strip_prefix(&format!("+{}", site.numbering.country)).unwrap_or(&e164);
         let prefixes: BTreeSet<&str> = site.routes.iter().map(|route| route.prepend.as_str()).chain([""]).collect();
         (0..DIGITS_MIN)
             .map(|count| last_digits(national, count))
-            .find(|ending| prefixes.iter().any(|prefix| self.is_same(&format!("{prefix}{ending}"))))
+            .find(|suffix| prefixes.iter().any(|prefix| self.is_same(&format!("{prefix}{suffix}"))))
             .unwrap_or_else(|| last_digits(national, DIGITS_MIN))
     }
 }
@@ -102,7 +102,7 @@ impl Facets {
         let terms = self.terms.iter().map(|term| self.term_query(rows, index, scope, term));
         let segment =
             self.segment.as_ref().map(|name| calls_of_customers(rows, index, &Query::is(Field::Segment, name)));
-        let product = self.product.as_ref().and_then(|id| self.calls_about(rows, index, id));
+        let product = self.product.as_ref().and_then(|id| self.calls_for_product(rows, index, id));
         let ivr = Query::filter(Field::Ivr, self.ivr.as_ref());
         Query::all(terms.chain(segment).chain(product).chain([ivr]))
     }
@@ -115,7 +115,7 @@ impl Facets {
         scope: &AccessScope,
         term: &Term,
     ) -> Query {
-        let has = |text: &str| text.to_lowercase().contains(&term.text);
+        let contains_term = |text: &str| text.to_lowercase().contains(&term.text);
         let mut parts = Vec::new();
         if let Some(number) = &term.number {
             // Selecting candidates by masked digits would leak them through cursors and response times.
@@ -125,37 +125,37 @@ impl Facets {
             parts.extend([Query::digits(number.without_trunk_prefix()), number.index_query()]);
         } else {
             parts.push(index.named(Field::Disposition, |name| name.starts_with(&term.text)));
-            parts.push(Query::one_of(Field::Call, call_with_suffix_of(&term.text)));
+            parts.push(Query::one_of(Field::Call, call_id_from_suffix(&term.text)));
             if !scope.is_client_scope() {
                 let agents = self
                     .site
                     .agents
                     .keys()
-                    .filter(|agent| agent_name(&self.site, agent).is_some_and(|name| has(&name)));
+                    .filter(|agent| agent_name(&self.site, agent).is_some_and(|name| contains_term(&name)));
                 parts.push(Query::one_of(Field::Agent, agents));
             }
-            if self.sees_names {
+            if self.can_view_names {
                 parts.push(calls_of_customers(rows, index, &Query::substring(&term.text)));
             }
         }
-        parts.extend([Field::Queue, Field::Agent, Field::Outcome].map(|field| index.named(field, has)));
+        parts.extend([Field::Queue, Field::Agent, Field::Outcome].map(|field| index.named(field, contains_term)));
         Query::any(parts)
     }
 
-    fn calls_about(&self, rows: &dyn RowsRead, index: &SearchIndex<'_>, product: &str) -> Option<Query> {
+    fn calls_for_product(&self, rows: &dyn RowsRead, index: &SearchIndex<'_>, product: &str) -> Option<Query> {
         let query = Query::is(Field::Product, product);
         let cases = index
             .ids(Collection::Cases, &query, 0..u64::MAX, false, OPERANDS_MAX)
             .filter(|ids| ids.len() < OPERANDS_MAX)?;
         let cases = cases.into_iter().filter_map(|id| read_case(rows, &self.site.tenant, CaseId(id)));
         let leads = index.keys(Table::Record, &query, OPERANDS_MAX)?;
-        let of_leads = leads.iter().filter_map(|key| call_with_suffix_of(RECORD.read(rows, key)?.content.id.as_str()));
-        Some(Query::one_of(Field::Call, cases.flat_map(|case| case.calls).chain(of_leads)))
+        let lead_calls = leads.iter().filter_map(|key| call_id_from_suffix(RECORD.read(rows, key)?.content.id.as_str()));
+        Some(Query::one_of(Field::Call, cases.flat_map(|case| case.calls).chain(lead_calls)))
     }
 }
 
 /// A lead's id differs from its call's only in the prefix.
-fn call_with_suffix_of(id: &str) -> Option<CallId> {
+fn call_id_from_suffix(id: &str) -> Option<CallId> {
     format!("call_{}", id.split_once('_')?.1).parse().ok()
 }
 
@@ -164,5 +164,5 @@ fn calls_of_customers(rows: &dyn RowsRead, index: &SearchIndex<'_>, customers: &
         return Query::is(Field::HasCustomer, "");
     };
     let customers = keys.iter().filter_map(|key| CUSTOMER.read(rows, key));
-    Query::any(customers.map(|one| customer_query(rows, &one.tenant, &one.profile.id)))
+    Query::any(customers.map(|customer| customer_query(rows, &customer.tenant, &customer.profile.id)))
 }

@@ -30,15 +30,15 @@ pub enum Misses {
 }
 
 impl Misses {
-    pub(super) fn include(&self, row: &CdrRow) -> bool {
+    pub(super) fn matches(&self, row: &CdrRow) -> bool {
         match self {
             Self::Counted(site, goal, period) => {
-                row.counted.iter().any(|one| period.contains(&one.at) && goal.sample_of(site, one).misses > 0)
+                row.counted.iter().any(|counted| period.contains(&counted.at) && goal.sample_of(site, counted).misses > 0)
             }
             Self::Reviewed(calls) => calls.contains(&row.call),
             Self::Canary(run, target) => {
-                let own = row.canaries.iter().filter(|mark| mark.is_candidate && mark.run == Some(*run));
-                own.flat_map(|mark| &mark.missed).any(|name| target.as_ref().is_none_or(|wanted| wanted == name))
+                let marks = row.canaries.iter().filter(|mark| mark.is_candidate && mark.run == Some(*run));
+                marks.flat_map(|mark| &mark.missed).any(|name| target.as_ref().is_none_or(|target| target == name))
             }
         }
     }

@@ -48,7 +48,7 @@ pub struct CdrSearchFilter {
     pub customer: Option<CustomerId>,
     pub disposition: Option<Disposition>,
     /// Only abandoned calls.
-    pub gave_up: bool,
+    pub abandoned: bool,
     pub trunk: Option<String>,
     /// The call was answered for this client company.
     pub client: Option<String>,
@@ -69,7 +69,7 @@ pub struct CdrSearchFilter {
 pub struct NumberFilter {
     site: Option<Arc<Site>>,
     text: String,
-    complete: Option<E164>,
+    e164: Option<E164>,
     /// The principal's number masking.
     mask: Mask,
 }
@@ -77,7 +77,7 @@ pub struct NumberFilter {
 impl NumberFilter {
     pub fn new(site: Option<Arc<Site>>, text: &str) -> Self {
         let text = numbering::strip_separators(text).unwrap_or_else(|| text.to_owned());
-        Self { complete: site.as_ref().and_then(|site| to_e164(site, &text)), site, text, mask: Mask::default() }
+        Self { e164: site.as_ref().and_then(|site| to_e164(site, &text)), site, text, mask: Mask::default() }
     }
 
     /// Applies a mask, so that masked numbers match only by their visible part. Otherwise repeated searches would
@@ -88,8 +88,8 @@ impl NumberFilter {
 
     /// True if `candidate` is the same number in any format, or is that number dialled with a prefix that a route
     /// strips. A refused call has no leg with the bare number.
-    pub fn matches(&self, own: &str) -> bool {
-        self.is_same(own) || self.without_prefix(own).is_some_and(|number| self.is_same(&number))
+    pub fn matches(&self, candidate: &str) -> bool {
+        self.is_same(candidate) || self.without_prefix(candidate).is_some_and(|number| self.is_same(&number))
     }
 
     /// A national number starts with a trunk prefix, which the international format lacks.
@@ -98,102 +98,102 @@ impl NumberFilter {
         self.text.strip_prefix('0').filter(|_| is_national).unwrap_or(&self.text)
     }
 
-    fn is_same(&self, own: &str) -> bool {
-        let shown = self.mask.redact_text(own);
-        if shown != own {
-            return shown == self.mask.redact_text(&self.text);
+    fn is_same(&self, candidate: &str) -> bool {
+        let masked = self.mask.redact_text(candidate);
+        if masked != candidate {
+            return masked == self.mask.redact_text(&self.text);
         }
-        let own_complete = || to_e164(self.site.as_deref()?, own);
-        own == self.text || (self.complete.is_some() && own_complete() == self.complete)
+        let candidate_e164 = || to_e164(self.site.as_deref()?, candidate);
+        candidate == self.text || (self.e164.is_some() && candidate_e164() == self.e164)
     }
 
-    fn without_prefix(&self, own: &str) -> Option<String> {
+    fn without_prefix(&self, dialled: &str) -> Option<String> {
         let site = self.site.as_deref()?;
-        let is_extension = site.extensions.contains_key(&Extension::from(own));
-        let route = site.route_for(None, own).or_else(|| site.routes.iter().find(|route| route.matches(own)))?;
-        route.rewrite(own).filter(|number| !is_extension && number != own)
+        let is_extension = site.extensions.contains_key(&Extension::from(dialled));
+        let route = site.route_for(None, dialled).or_else(|| site.routes.iter().find(|route| route.matches(dialled)))?;
+        route.rewrite(dialled).filter(|number| !is_extension && number != dialled)
     }
 }
 
 impl CdrSearchFilter {
-    fn fits(&self, row: &CdrRow) -> bool {
-        let is = |wanted: &Option<String>, one: &dyn Fn(&str) -> bool| wanted.as_deref().is_none_or(one);
+    fn matches(&self, row: &CdrRow) -> bool {
+        let passes = |filter: &Option<String>, predicate: &dyn Fn(&str) -> bool| filter.as_deref().is_none_or(predicate);
         let legs = || row.legs.iter();
-        if let Some(figure) = self.counted {
-            return self.is_counted(row, figure) && self.fits_otherwise(row);
+        if let Some(stat) = self.counted {
+            return self.is_counted(row, stat) && self.matches_other_filters(row);
         }
-        self.fits_otherwise(row)
-            && self.is_in_time(row.started_at)
-            && is(&self.queue, &|queue| row.attribution().has_queue(queue))
-            && is(&self.agent, &|agent| row.attribution().has_agent(agent) || legs().any(|leg| is_offer_to(leg, agent)))
+        self.matches_other_filters(row)
+            && self.is_in_time_range(row.started_at)
+            && passes(&self.queue, &|queue| row.attribution().has_queue(queue))
+            && passes(&self.agent, &|agent| row.attribution().has_agent(agent) || legs().any(|leg| is_offer_to(leg, agent)))
             && self.team.as_ref().is_none_or(|team| {
                 let offered = legs().filter_map(|leg| match &leg.role {
                     LegRole::Agent(agent) => Some(agent),
                     LegRole::Caller | LegRole::Extension(_) | LegRole::Trunk(..) | LegRole::Supervisor(_) => None,
                 });
-                row.attribution().agents().chain(offered).any(|own| team.contains(own))
+                row.attribution().agents().chain(offered).any(|agent| team.contains(agent))
             })
     }
 
     /// True if the call counts towards `stat` for the requested queue, agents and time range.
-    fn is_counted(&self, row: &CdrRow, figure: DrillDownStat) -> bool {
-        if figure == DrillDownStat::Outcomes {
-            return row.counted_outcomes().iter().any(|one| {
-                (self.client.is_none() || one.queue.is_some() || one.client.is_some())
-                    && self.matches_outcome(&one.name)
-                    && self.fits_figure(row.ended_at, one.queue.as_ref(), Some(&one.agent))
+    fn is_counted(&self, row: &CdrRow, stat: DrillDownStat) -> bool {
+        if stat == DrillDownStat::Outcomes {
+            return row.counted_outcomes().iter().any(|outcome| {
+                (self.client.is_none() || outcome.queue.is_some() || outcome.client.is_some())
+                    && self.matches_outcome(&outcome.name)
+                    && self.matches_event(row.ended_at, outcome.queue.as_ref(), Some(&outcome.agent))
             });
         }
-        let mut facts = row.counted.iter().filter(|one| figure.counts(one.fact));
-        let campaign_queue = row.attribution().campaign_queue.filter(|_| figure == DrillDownStat::Outbound);
-        facts.any(|one| self.fits_figure(one.at, one.queue.as_ref().or(campaign_queue), one.agent.as_ref()))
+        let mut events = row.counted.iter().filter(|event| stat.counts(event.event));
+        let campaign_queue = row.attribution().campaign_queue.filter(|_| stat == DrillDownStat::Outbound);
+        events.any(|event| self.matches_event(event.at, event.queue.as_ref().or(campaign_queue), event.agent.as_ref()))
     }
 
-    fn is_in_time(&self, at: TimeMs) -> bool {
+    fn is_in_time_range(&self, at: TimeMs) -> bool {
         self.from.is_none_or(|from| at >= from) && self.to.is_none_or(|to| at < to)
     }
 
     /// True if a counted event passes the time, queue and agent filters.
-    fn fits_figure(&self, at: TimeMs, queue: Option<&QueueName>, agent: Option<&AgentId>) -> bool {
-        let is_in = |team: &BTreeSet<AgentId>| agent.is_some_and(|agent| team.contains(agent));
-        self.is_in_time(at)
+    fn matches_event(&self, at: TimeMs, queue: Option<&QueueName>, agent: Option<&AgentId>) -> bool {
+        let is_in_team = |team: &BTreeSet<AgentId>| agent.is_some_and(|agent| team.contains(agent));
+        self.is_in_time_range(at)
             && (self.queue.is_none() || self.queue.as_deref() == queue.map(QueueName::as_str))
             && (self.agent.is_none() || self.agent.as_deref() == agent.map(AgentId::as_str))
-            && self.team.as_ref().is_none_or(is_in)
+            && self.team.as_ref().is_none_or(is_in_team)
     }
 
-    fn fits_outcome(&self, row: &CdrRow) -> bool {
+    fn has_matching_outcome(&self, row: &CdrRow) -> bool {
         let terms =
-            self.statement.as_ref().and_then(|excerpt| BillingTerms::effective_at(&excerpt.terms, row.ended_at));
+            self.statement.as_ref().and_then(|statement| BillingTerms::effective_at(&statement.terms, row.ended_at));
         self.outcome.is_none()
             || terms
                 .map_or_else(|| row.final_outcomes(), |terms| terms.outcomes(row))
                 .iter()
-                .any(|one| self.matches_outcome(&one.name))
+                .any(|outcome| self.matches_outcome(&outcome.name))
     }
 
     /// True for the requested outcome or one in its group. Statements have no groups.
     fn matches_outcome(&self, name: &str) -> bool {
-        let Some(wanted) = &self.outcome else {
+        let Some(expected) = &self.outcome else {
             return true;
         };
-        let below = name.strip_prefix(wanted.as_str());
+        let suffix = name.strip_prefix(expected.as_str());
         let is_group = self.statement.is_none();
-        below.is_some_and(|below| below.is_empty() || is_group && below.starts_with('/'))
+        suffix.is_some_and(|suffix| suffix.is_empty() || is_group && suffix.starts_with('/'))
     }
 
     /// Applies the filters other than time, queue and agent.
-    fn fits_otherwise(&self, row: &CdrRow) -> bool {
+    fn matches_other_filters(&self, row: &CdrRow) -> bool {
         let client = row.client.as_ref().map(ClientName::as_str);
         let mut legs = row.legs.iter();
-        self.scope.sees_cdr(row)
-            && self.fits_outcome(row)
-            && self.misses.as_ref().is_none_or(|misses| misses.include(row))
-            && self.statement.as_ref().is_none_or(|one| one.contains(row))
+        self.scope.can_view_cdr(row)
+            && self.has_matching_outcome(row)
+            && self.misses.as_ref().is_none_or(|misses| misses.matches(row))
+            && self.statement.as_ref().is_none_or(|statement| statement.contains(row))
             && (self.client.is_none() || self.client.as_deref() == client)
             && (self.customer.is_none() || self.customer == row.customer)
-            && self.disposition.is_none_or(|one| one == row.disposition)
-            && (!self.gave_up || row.is_abandoned())
+            && self.disposition.is_none_or(|disposition| disposition == row.disposition)
+            && (!self.abandoned || row.is_abandoned())
             && self.trunk.as_ref().is_none_or(|name| row.uses_trunk(name))
 // A search would reveal a withheld number.
 && (self.number.is_none() || self.scope.withheld_in_cdr(row).is_empty())
@@ -204,7 +204,7 @@ impl CdrSearchFilter {
 }
 
 fn is_offer_to(leg: &LegRow, agent: &str) -> bool {
-    matches!(&leg.role, LegRole::Agent(own) if own.as_str() == agent)
+    matches!(&leg.role, LegRole::Agent(offered) if offered.as_str() == agent)
 }
 
 fn party(leg: &LegRow) -> &str {
@@ -230,7 +230,7 @@ pub struct CdrScan {
     filter: CdrSearchFilter,
     newest_first: bool,
     /// Keys still to be read.
-    left: Range<u64>,
+    remaining: Range<u64>,
     /// Width of the next key range in a reverse scan.
     span: u64,
 }
@@ -241,13 +241,13 @@ const FIRST_SPAN: u64 = 1 << 24;
 /// A page of rows in search order, and the key range that remains after it.
 struct Page {
     rows: Vec<Row>,
-    left: Range<u64>,
+    remaining: Range<u64>,
 }
 
 impl CdrScan {
     /// Computes the key range to scan.
     pub fn begin(filter: CdrSearchFilter, order: Order, rows: &dyn RowsRead) -> Self {
-        let (newest_first, mut left) = match order {
+        let (newest_first, mut remaining) = match order {
             Order::OldestFirst(after) => {
                 let start = after.map_or(0, |key| key.saturating_add(1));
                 (false, start..u64::MAX)
@@ -256,17 +256,17 @@ impl CdrScan {
         };
         if let Some(from) = filter.from {
             // A call that started at or after `from` also ended at or after it.
-            left.start = ended_since(rows, from, left.clone());
+            remaining.start = ended_since(rows, from, remaining.clone());
         }
-        if let Some(excerpt) = &filter.statement {
-            left.start = ended_since(rows, excerpt.from, left.clone());
-            left.end = ended_before(rows, excerpt.to, left.clone());
+        if let Some(statement) = &filter.statement {
+            remaining.start = ended_since(rows, statement.from, remaining.clone());
+            remaining.end = ended_before(rows, statement.to, remaining.clone());
         }
         if let Some(to) = filter.to {
             let latest = to.plus(limits::CALL_MS_MAX);
-            left.end = ended_before(rows, latest, left.clone());
+            remaining.end = ended_before(rows, latest, remaining.clone());
         }
-        Self { filter, newest_first, left, span: FIRST_SPAN }
+        Self { filter, newest_first, remaining, span: FIRST_SPAN }
     }
 
     /// Scans until `limit` records match, the batch budget is spent or the range is exhausted.
@@ -286,78 +286,78 @@ impl CdrScan {
         let query = Query::all([hint, self.filter.index_query(rows, index)]);
         let mut found = Vec::new();
         let mut read = 0;
-        while found.len() < limit && read < limits::RECORDS_PER_PORTION && !self.left.is_empty() {
+        while found.len() < limit && read < limits::CDRS_PER_BATCH && !self.remaining.is_empty() {
             // Pages grow while candidates turn out not to match.
             let size = limit.saturating_add(read).min(limits::PAGE_MAX);
             let page = self.candidates(rows, index, &query, size).unwrap_or_else(|| self.page(rows));
-            let mut left = page.left;
+            let mut remaining = page.remaining;
             for (key, value) in page.rows {
                 read += 1;
-                let row = decode_row::<CdrRow>(&value).filter(|row| self.filter.fits(row));
+                let row = decode_row::<CdrRow>(&value).filter(|row| self.filter.matches(row));
                 let (facets, scope) = (self.filter.facets.as_ref(), &self.filter.scope);
                 let row = row.filter(|row| facets.is_none_or(|all| all.matches_facets(rows, scope, row)));
                 let Some(row) = row else { continue };
-                let at = number_of(&key);
+                let at = decode_key(&key);
                 found.push((key, row));
                 if found.len() == limit {
-                    left = if self.newest_first { self.left.start..at } else { at.saturating_add(1)..self.left.end };
+                    remaining = if self.newest_first { self.remaining.start..at } else { at.saturating_add(1)..self.remaining.end };
                     break;
                 }
             }
-            self.left = left;
+            self.remaining = remaining;
         }
-        if first_from(rows, self.left.start).is_none_or(|(key, _)| key >= self.left.end) {
-            self.left = 0..0;
+        if first_from(rows, self.remaining.start).is_none_or(|(key, _)| key >= self.remaining.end) {
+            self.remaining = 0..0;
         }
         found
     }
 
     /// The cursor from which to resume the search; `None` at the end.
     pub fn next_cursor(&self) -> Option<u64> {
-        if self.left.is_empty() {
+        if self.remaining.is_empty() {
             None
         } else if self.newest_first {
-            Some(self.left.end)
+            Some(self.remaining.end)
         } else {
-            self.left.start.checked_sub(1)
+            self.remaining.start.checked_sub(1)
         }
     }
 
     fn candidates(&self, rows: &dyn RowsRead, index: &SearchIndex<'_>, query: &Query, size: usize) -> Option<Page> {
-        let ids = index.ids(Collection::Calls, query, self.left.clone(), self.newest_first, size)?;
-        let left = match ids.last().filter(|_| ids.len() == size) {
-            Some(last) if self.newest_first => self.left.start..*last,
-            Some(last) => last.saturating_add(1)..self.left.end,
+        let ids = index.ids(Collection::Calls, query, self.remaining.clone(), self.newest_first, size)?;
+        let remaining = match ids.last().filter(|_| ids.len() == size) {
+            Some(last) if self.newest_first => self.remaining.start..*last,
+            Some(last) => last.saturating_add(1)..self.remaining.end,
             None => 0..0,
         };
         let keys = ids.iter().map(|id| id.to_be_bytes());
         let rows = keys.filter_map(|key| Some((key.to_vec(), rows.get(Table::Cdr, &key)?))).collect();
-        Some(Page { rows, left })
+        Some(Page { rows, remaining })
     }
 
     fn page(&mut self, rows: &dyn RowsRead) -> Page {
         if self.newest_first {
             return self.page_back(rows);
         }
-        let Range { start, end } = self.left;
+        let Range { start, end } = self.remaining;
         let mut page = scan_from(rows, start, limits::PAGE_MAX);
-        page.retain(|(key, _)| number_of(key) < end);
-        let left = match page.last() {
-            Some((key, _)) if page.len() == limits::PAGE_MAX => number_of(key).saturating_add(1)..end,
+        page.retain(|(key, _)| decode_key(key) < end);
+        let remaining = match page.last() {
+            Some((key, _)) if page.len() == limits::PAGE_MAX => decode_key(key).saturating_add(1)..end,
             _ => 0..0,
         };
-        Page { rows: page, left }
+        Page { rows: page, remaining }
     }
 
     /// Storage only scans forwards, so key ranges are read starting from the end. The range widens where rows are
     /// sparse and narrows when it overflows a page.
     fn page_back(&mut self, rows: &dyn RowsRead) -> Page {
-        let Range { start, mut end } = self.left;
+        let Range { start, mut end } = self.remaining;
         while start < end {
             let span = self.span.min(end - start);
             let from = end - span;
             let mut page = scan_from(rows, from, limits::PAGE_MAX);
-            page.retain(|(key, _)| number_of(key) < end);
+            page.retain(|(key, _)| decode_key(key) < end);
             if page.len() == limits::PAGE_MAX && span > 1 {
                 self.span = span / 2;
                 continue;
@@ -368,10 +368,10 @@ impl CdrScan {
             }
             if !page.is_empty() {
                 page.reverse();
-                return Page { rows: page, left: start..end };
+                return Page { rows: page, remaining: start..end };
             }
         }
-        Page { rows: Vec::new(), left: 0..0 }
+        Page { rows: Vec::new(), remaining: 0..0 }
     }
 }
 
@@ -383,7 +383,7 @@ pub fn find_by_call(rows: &dyn RowsRead, call: CallId) -> Option<(Vec<u8>, CdrRo
 }
 
 /// Decodes a CDR key, which is the record's id.
-fn number_of(key: &[u8]) -> u64 {
+fn decode_key(key: &[u8]) -> u64 {
     key.try_into().map_or(0, u64::from_be_bytes)
 }
 
@@ -399,7 +399,7 @@ fn first_from(rows: &dyn RowsRead, key: u64) -> Option<(u64, TimeMs)> {
     let page = scan_from(rows, key, 1);
     let (key, value) = page.first()?;
     let ended_at = decode_row::<CdrRow>(value).map_or(TimeMs(u64::MAX), |row| row.committed_at.unwrap_or(row.ended_at));
-    Some((number_of(key), ended_at))
+    Some((decode_key(key), ended_at))
 }
 
 /// Lower bound within `keys`: all CDRs before it ended before `time`.

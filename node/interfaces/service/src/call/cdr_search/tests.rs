@@ -13,12 +13,12 @@ const MINUTE: u64 = 60_000;
 
 /// An in-memory row store that counts the rows read.
 #[derive(Default)]
-struct Kept {
+struct CountingRows {
     rows: BTreeMap<Vec<u8>, Vec<u8>>,
     read: Cell<usize>,
 }
 
-impl RowsRead for Kept {
+impl RowsRead for CountingRows {
     fn get(&self, _: Table, key: &[u8]) -> Option<Vec<u8>> {
         self.rows.get(key).cloned()
     }
@@ -34,32 +34,32 @@ impl RowsRead for Kept {
 }
 
 /// Encodes a minimal CDR. It still decodes when the row gains a field.
-fn record(id: u64, from: &str, began: u64, ended: u64, disposition: &str) -> Vec<u8> {
+fn record(id: u64, from: &str, started: u64, ended: u64, disposition: &str) -> Vec<u8> {
     encode_row(&json!({
         "id": id, "call": id, "tenant": "t", "from": from, "to": "4008", "direction": "In",
-        "started_at": began, "ended_at": ended, "talk_ms": 0, "node": 1,
+        "started_at": started, "ended_at": ended, "talk_ms": 0, "node": 1,
         "disposition": disposition, "cause": { "status": 200, "q850": 16 },
         "exits": [], "transfers": [], "legs": [],
     }))
 }
 
 /// One call per minute, each a minute long. Every tenth is abandoned.
-fn calls(count: u64) -> Kept {
+fn calls(count: u64) -> CountingRows {
     let row = |n: u64| {
         let disposition = if n.is_multiple_of(10) { "Abandoned" } else { "Answered" };
-        let (began, from) = (n * MINUTE, format!("caller{n}"));
-        let value = record(n * 7, &from, began, began + MINUTE, disposition);
+        let (started, from) = (n * MINUTE, format!("caller{n}"));
+        let value = record(n * 7, &from, started, started + MINUTE, disposition);
         ((n * 7).to_be_bytes().to_vec(), value)
     };
-    Kept { rows: (1..=count).map(row).collect(), ..Kept::default() }
+    CountingRows { rows: (1..=count).map(row).collect(), ..CountingRows::default() }
 }
 
 /// Pages through a search; returns the call numbers and the page count.
-fn all(kept: &Kept, filter: impl Fn() -> CdrSearchFilter, order: Order, limit: usize) -> (Vec<u64>, usize) {
+fn search_all(store: &CountingRows, filter: impl Fn() -> CdrSearchFilter, order: Order, limit: usize) -> (Vec<u64>, usize) {
     let (mut found, mut pages, mut order) = (Vec::new(), 0, order);
     loop {
-        let mut search = CdrScan::begin(filter(), order, kept);
-        let page = search.next_batch(kept, limit);
+        let mut search = CdrScan::begin(filter(), order, store);
+        let page = search.next_batch(store, limit);
         assert!(page.len() <= limit);
         found.extend(page.iter().map(|(_, row)| row.id.0 / 7));
         pages += 1;
@@ -72,132 +72,132 @@ fn all(kept: &Kept, filter: impl Fn() -> CdrSearchFilter, order: Order, limit: u
 }
 
 #[test]
-fn records_come_newest_first_wherever_they_lie() {
-    let spread = (0..2_500_u64).map(|n| n * 3 + 1);
-    let heap = (0..2_500_u64).map(|n| (1 << 40) + n);
+fn reverse_scan_handles_sparse_and_dense_keys() {
+    let sparse = (0..2_500_u64).map(|n| n * 3 + 1);
+    let dense = (0..2_500_u64).map(|n| (1 << 40) + n);
     let late = [u64::MAX - 5, u64::MAX - 1];
-    let places = spread.chain(heap).chain(late);
-    let kept = Kept { rows: places.map(|key| (key.to_be_bytes().to_vec(), Vec::new())).collect(), ..Kept::default() };
+    let keys = sparse.chain(dense).chain(late);
+    let store = CountingRows { rows: keys.map(|key| (key.to_be_bytes().to_vec(), Vec::new())).collect(), ..CountingRows::default() };
     let order = Order::NewestFirst(u64::MAX);
-    let mut search = CdrScan::begin(CdrSearchFilter::default(), order, &kept);
+    let mut search = CdrScan::begin(CdrSearchFilter::default(), order, &store);
     let mut found = Vec::new();
-    while !search.left.is_empty() {
-        let page = search.page(&kept);
+    while !search.remaining.is_empty() {
+        let page = search.page(&store);
         assert!(page.rows.len() <= limits::PAGE_MAX);
         found.extend(page.rows.into_iter().map(|(key, _)| key));
-        search.left = page.left;
+        search.remaining = page.remaining;
     }
-    let wanted: Vec<Vec<u8>> = kept.rows.keys().rev().cloned().collect();
-    assert!(found == wanted, "{} of {}", found.len(), wanted.len());
+    let expected: Vec<Vec<u8>> = store.rows.keys().rev().cloned().collect();
+    assert!(found == expected, "{} of {}", found.len(), expected.len());
 }
 
 #[test]
-fn pages_follow_each_other_without_gap_or_repetition() {
-    let kept = calls(3_000);
+fn pagination_has_no_gaps_or_duplicates() {
+    let store = calls(3_000);
     let forward: Vec<u64> = (1..=3_000).collect();
-    let back: Vec<u64> = forward.iter().rev().copied().collect();
+    let reversed: Vec<u64> = forward.iter().rev().copied().collect();
     for limit in [1_000, 999, 700] {
-        let (found, pages) = all(&kept, CdrSearchFilter::default, Order::OldestFirst(None), limit);
+        let (found, pages) = search_all(&store, CdrSearchFilter::default, Order::OldestFirst(None), limit);
         assert!(found == forward, "{limit}: {}", found.len());
         assert_eq!(pages, 3_000_usize.div_ceil(limit), "no empty page at the end");
-        let (found, pages) = all(&kept, CdrSearchFilter::default, Order::NewestFirst(u64::MAX), limit);
-        assert!(found == back, "{limit}: {}", found.len());
+        let (found, pages) = search_all(&store, CdrSearchFilter::default, Order::NewestFirst(u64::MAX), limit);
+        assert!(found == reversed, "{limit}: {}", found.len());
         assert_eq!(pages, 3_000_usize.div_ceil(limit));
     }
-    let nothing = Kept::default();
+    let empty = CountingRows::default();
     let order = Order::OldestFirst(Some(u64::MAX));
-    assert_eq!(all(&nothing, CdrSearchFilter::default, order, 5), (Vec::new(), 1));
+    assert_eq!(search_all(&empty, CdrSearchFilter::default, order, 5), (Vec::new(), 1));
 }
 
 #[test]
-fn a_time_is_found_without_reading_what_lies_before() {
-    let kept = calls(60_000);
+fn time_range_search_skips_earlier_rows() {
+    let store = calls(60_000);
     let filter = || CdrSearchFilter {
         from: Some(TimeMs(30_000 * MINUTE)),
         to: Some(TimeMs(30_010 * MINUTE)),
         ..CdrSearchFilter::default()
     };
-    let wanted: Vec<u64> = (30_000..30_010).collect();
+    let expected: Vec<u64> = (30_000..30_010).collect();
     let order = Order::OldestFirst(None);
-    assert_eq!(all(&kept, filter, order, 100).0, wanted);
-    let back: Vec<u64> = wanted.iter().rev().copied().collect();
+    assert_eq!(search_all(&store, filter, order, 100).0, expected);
+    let reversed: Vec<u64> = expected.iter().rev().copied().collect();
     let order = Order::NewestFirst(u64::MAX);
-    assert_eq!(all(&kept, filter, order, 100).0, back);
+    assert_eq!(search_all(&store, filter, order, 100).0, reversed);
     // A day has 1,440 of these calls.
-    assert!(kept.read.get() < 8_000, "{} rows read", kept.read.get());
+    assert!(store.read.get() < 8_000, "{} rows read", store.read.get());
 }
 
 #[test]
-fn a_rare_record_is_found_in_bounded_portions() {
-    let most = u64::try_from(limits::RECORDS_PER_PORTION).expect("small");
-    let kept = calls(3 * most);
+fn rare_record_is_found_in_bounded_batches() {
+    let batch_size = u64::try_from(limits::CDRS_PER_BATCH).expect("small");
+    let store = calls(3 * batch_size);
     let filter = || CdrSearchFilter { number: Some(NumberFilter::new(None, "caller5")), ..CdrSearchFilter::default() };
     // The node knows the highest key that the log can have produced.
-    let order = Order::NewestFirst(3 * most * 7 + 1);
-    let mut search = CdrScan::begin(filter(), order, &kept);
-    assert!(search.next_batch(&kept, 10).is_empty());
-    let bound = 2 * limits::RECORDS_PER_PORTION;
-    assert!(kept.read.get() <= bound, "{} rows read", kept.read.get());
+    let order = Order::NewestFirst(3 * batch_size * 7 + 1);
+    let mut search = CdrScan::begin(filter(), order, &store);
+    assert!(search.next_batch(&store, 10).is_empty());
+    let bound = 2 * limits::CDRS_PER_BATCH;
+    assert!(store.read.get() <= bound, "{} rows read", store.read.get());
     assert!(search.next_cursor().is_some(), "there is more to read");
-    let (found, pages) = all(&kept, filter, order, 10);
+    let (found, pages) = search_all(&store, filter, order, 10);
     assert_eq!(found, [5]);
     assert!((3..=4).contains(&pages), "{pages} pages");
 }
 
 /// The CDR of a trunk call or a callback attempt.
-fn over_trunk(n: u64, more: &serde_json::Value) -> (Vec<u8>, Vec<u8>) {
-    let began = n * MINUTE;
+fn trunk_cdr(n: u64, overrides: &serde_json::Value) -> (Vec<u8>, Vec<u8>) {
+    let started = n * MINUTE;
     let mut row = json!({
         "id": n * 7, "call": n, "tenant": "t", "from": "+4930555", "to": "4008", "direction": "In",
-        "started_at": began, "ended_at": began + 1, "talk_ms": 0, "node": 1,
+        "started_at": started, "ended_at": started + 1, "talk_ms": 0, "node": 1,
         "disposition": "Abandoned", "cause": { "status": 487, "q850": 16 },
         "exits": [], "transfers": [], "legs": [], "trunk": "telco",
     });
-    let more = more.as_object().expect("fields").clone();
-    row.as_object_mut().expect("fields").extend(more);
+    let overrides = overrides.as_object().expect("fields").clone();
+    row.as_object_mut().expect("fields").extend(overrides);
     ((n * 7).to_be_bytes().to_vec(), encode_row(&row))
 }
 
 #[test]
-fn callers_who_gave_up_can_be_listed() {
-    let filter = || CdrSearchFilter { gave_up: true, ..CdrSearchFilter::default() };
-    let (found, _) = all(&calls(45), filter, Order::OldestFirst(None), 100);
+fn abandoned_filter_lists_abandoned_calls() {
+    let filter = || CdrSearchFilter { abandoned: true, ..CdrSearchFilter::default() };
+    let (found, _) = search_all(&calls(45), filter, Order::OldestFirst(None), 100);
     assert_eq!(found, [10, 20, 30, 40]);
 }
 
 #[test]
 fn calls_over_a_trunk_are_found_in_both_directions() {
     let out = json!({ "direction": "Out", "callback": 9, "disposition": "NoAnswer" });
-    let rows = [over_trunk(1, &json!({})), over_trunk(2, &out), over_trunk(3, &json!({ "trunk": "other" }))];
-    let kept = Kept { rows: rows.into(), ..Kept::default() };
+    let rows = [trunk_cdr(1, &json!({})), trunk_cdr(2, &out), trunk_cdr(3, &json!({ "trunk": "other" }))];
+    let store = CountingRows { rows: rows.into(), ..CountingRows::default() };
     let filter = || CdrSearchFilter { trunk: Some("telco".to_owned()), ..CdrSearchFilter::default() };
-    let (found, _) = all(&kept, filter, Order::OldestFirst(None), 100);
+    let (found, _) = search_all(&store, filter, Order::OldestFirst(None), 100);
     assert_eq!(found, [1, 2]);
 }
 
 #[test]
-fn call_goes_outside_only_if_the_house_does_not_answer() {
-    let course = |disposition: &str, answered_at: Option<u64>| {
+fn call_is_transit_unless_answered_internally() {
+    let direction_of = |disposition: &str, answered_at: Option<u64>| {
         let mobile = json!([{ "id": 1, "role": { "Trunk": ["mobile", "0171555"] }, "target": null,
             "want": "Alert", "seen": "Ended", "sip_call_id": "", "remote": null, "codec": null,
             "held": false, "started_at": 1, "answered_at": answered_at, "ended_at": 2,
             "cause": null, "late": false, "checkpoint": null, "forwarded": null }]);
-        let more = json!({ "disposition": disposition, "legs": mobile });
-        let (_, row) = over_trunk(1, &more);
+        let overrides = json!({ "disposition": disposition, "legs": mobile });
+        let (_, row) = trunk_cdr(1, &overrides);
         let row: CdrRow = decode_row(&row).expect("a record");
         let trunk = row.outbound_trunk().or(row.trunk.as_ref());
         (row.direction(), trunk.map(ToString::to_string))
     };
-    let told = |course, trunk: &str| (course, Some(trunk.to_owned()));
+    let expected = |direction, trunk: &str| (direction, Some(trunk.to_owned()));
     // A mobile rings in parallel with the desk phones.
-    assert_eq!(course("Answered", None), told(CdrDirection::In, "telco"));
-    let through = told(CdrDirection::Through, "mobile");
-    assert_eq!(course("Answered", Some(1)), through);
-    assert_eq!(course("Abandoned", None), through);
+    assert_eq!(direction_of("Answered", None), expected(CdrDirection::In, "telco"));
+    let through = expected(CdrDirection::Through, "mobile");
+    assert_eq!(direction_of("Answered", Some(1)), through);
+    assert_eq!(direction_of("Abandoned", None), through);
 }
 
 #[test]
-fn a_number_is_found_however_it_is_written() {
+fn number_matches_in_any_format() {
     let text = r#"[cluster]
 service_addresses = ["192.0.2.1"]
 [tenant]
@@ -223,7 +223,7 @@ trunk = "carrier"
 "#;
     let read = strowger_site::read("site.toml", text, &BTreeMap::new());
     let site = Arc::new(read.expect("a valid site").site);
-    for (own, wanted, same) in [
+    for (stored, query, is_match) in [
         ("1001", "1001", true),
         ("1001", "001", false),
         ("+4930123450", "030123450", true),
@@ -240,15 +240,15 @@ trunk = "carrier"
         ("90305550199", "+49305550199", true),
         ("90305550199", "0305550198", false),
     ] {
-        let number = NumberFilter::new(Some(Arc::clone(&site)), wanted);
-        assert_eq!(number.matches(own), same, "{own} {wanted}");
+        let number = NumberFilter::new(Some(Arc::clone(&site)), query);
+        assert_eq!(number.matches(stored), is_match, "{stored} {query}");
     }
 }
 
 #[test]
-fn hidden_numbers_are_found_only_by_what_is_shown() {
+fn masked_numbers_match_only_by_visible_digits() {
     let mask = Mask::new(strowger_model::site::PrivacyLevel::LastFour, None);
-    for (own, wanted, is_found) in [
+    for (stored, query, is_found) in [
         ("+4930123459106", "****9106", true),
         ("+4930123459106", "+4930123459106", true),
         // Numbers with the same visible digits are indistinguishable.
@@ -257,17 +257,17 @@ fn hidden_numbers_are_found_only_by_what_is_shown() {
         ("1001", "1001", true),
         ("1001", "1002", false),
     ] {
-        let number = NumberFilter::new(None, wanted).with_mask(mask.clone());
-        assert_eq!(number.matches(own), is_found, "{own} {wanted}");
+        let number = NumberFilter::new(None, query).with_mask(mask.clone());
+        assert_eq!(number.matches(stored), is_found, "{stored} {query}");
     }
 }
 
 #[test]
-fn a_figure_leads_to_its_calls() {
+fn statistic_drills_down_to_its_calls() {
     // Each call began a minute before it was answered.
     let answered = |id: u64, queue: &str, in_target: bool| {
         let at = id * MINUTE;
-        let fact = json!({ "Answered": { "wait_ms": MINUTE, "in_target": in_target } });
+        let event = json!({ "Answered": { "wait_ms": MINUTE, "in_target": in_target } });
         let value = encode_row(&json!({
             "id": id, "call": id, "tenant": "t", "from": "", "to": "4008", "direction": "In",
             "started_at": at - MINUTE, "ended_at": at + MINUTE, "talk_ms": 0, "node": 1,
@@ -275,22 +275,22 @@ fn a_figure_leads_to_its_calls() {
             "exits": [], "transfers": [], "legs": [],
             "counted": [
                 { "at": at - MINUTE, "queue": queue, "fact": "Entered" },
-                { "at": at, "queue": queue, "agent": "a1", "fact": fact },
+                { "at": at, "queue": queue, "agent": "a1", "fact": event },
             ],
         }));
         (id.to_be_bytes().to_vec(), value)
     };
     let rows = [(7, "main", true), (14, "main", false), (21, "main", false), (28, "other", false)];
-    let kept =
-        Kept { rows: rows.map(|(id, queue, in_target)| answered(id, queue, in_target)).into(), ..Kept::default() };
-    let found = |figure: &str, queue: Option<&str>, from: u64| {
+    let store =
+        CountingRows { rows: rows.map(|(id, queue, in_target)| answered(id, queue, in_target)).into(), ..CountingRows::default() };
+    let found = |stat: &str, queue: Option<&str>, from: u64| {
         let filter = || CdrSearchFilter {
-            counted: DrillDownStat::from_name(figure),
+            counted: DrillDownStat::from_name(stat),
             queue: queue.map(str::to_owned),
             from: Some(TimeMs(from * MINUTE)),
             ..CdrSearchFilter::default()
         };
-        all(&kept, filter, Order::OldestFirst(None), 10).0
+        search_all(&store, filter, Order::OldestFirst(None), 10).0
     };
     assert_eq!(found("answered", Some("main"), 0), [1, 2, 3]);
     assert_eq!(found("answered_late", Some("main"), 0), [2, 3]);
@@ -302,8 +302,8 @@ fn a_figure_leads_to_its_calls() {
 }
 
 #[test]
-fn an_outcome_leads_to_the_calls_that_figures_count() {
-    let talk = |id: u64, agent: &str, outcome: &str| {
+fn outcome_drills_down_to_counted_calls() {
+    let answered_call = |id: u64, agent: &str, outcome: &str| {
         let at = id * MINUTE;
         let chosen = json!({ "name": outcome, "agent": agent, "by": agent, "at": at });
         let value = encode_row(&json!({
@@ -315,32 +315,32 @@ fn an_outcome_leads_to_the_calls_that_figures_count() {
         }));
         (id.to_be_bytes().to_vec(), value)
     };
-    let kept = Kept {
+    let store = CountingRows {
         rows: [
-            talk(7, "a1", "complaint/late"),
-            talk(14, "a2", "complaint/broken"),
-            talk(21, "a3", "complaints"),
-            talk(28, "a1", "order"),
+            answered_call(7, "a1", "complaint/late"),
+            answered_call(14, "a2", "complaint/broken"),
+            answered_call(21, "a3", "complaints"),
+            answered_call(28, "a1", "order"),
         ]
         .into(),
-        ..Kept::default()
+        ..CountingRows::default()
     };
-    let found = |outcome: &str, own: fn(&mut CdrSearchFilter)| {
+    let found = |outcome: &str, customise: fn(&mut CdrSearchFilter)| {
         let filter = || {
             let mut filter = CdrSearchFilter {
                 counted: Some(DrillDownStat::Outcomes),
                 outcome: Some(outcome.to_owned()),
                 ..CdrSearchFilter::default()
             };
-            own(&mut filter);
+            customise(&mut filter);
             filter
         };
-        all(&kept, filter, Order::OldestFirst(None), 10).0
+        search_all(&store, filter, Order::OldestFirst(None), 10).0
     };
     assert_eq!(found("complaint", |_| {}), [1, 2]);
     assert_eq!(found("complaint/late", |_| {}), [1]);
-    let of_team = |filter: &mut CdrSearchFilter| filter.team = Some(["a2", "a3"].map(AgentId::from).into());
-    assert_eq!(found("complaint", of_team), [2]);
+    let by_team = |filter: &mut CdrSearchFilter| filter.team = Some(["a2", "a3"].map(AgentId::from).into());
+    assert_eq!(found("complaint", by_team), [2]);
     assert_eq!(found("order", |filter| filter.queue = Some("main".into())), [4]);
     assert!(found("order", |filter| filter.agent = Some("a2".into())).is_empty());
     // An outcome counts at the end of the call.
@@ -349,7 +349,7 @@ fn an_outcome_leads_to_the_calls_that_figures_count() {
 }
 
 #[test]
-fn the_index_finds_every_format_of_a_number() {
+fn index_finds_every_number_format() {
     use strowger_model::site::{Numbering, PrivacyLevel, RouteSpec};
 
     let route = |prefix: &str, prepend: &str| RouteSpec {
@@ -394,15 +394,15 @@ fn the_index_finds_every_format_of_a_number() {
     }
     let db = strowger_analytics::sqlite::backfill(&rows, &site).expect("backfill succeeds");
     let indexes = [SearchIndex::from_connection(db.into()), SearchIndex::default()];
-    for shows in [PrivacyLevel::Full, PrivacyLevel::LastFour, PrivacyLevel::Nothing] {
+    for level in [PrivacyLevel::Full, PrivacyLevel::LastFour, PrivacyLevel::Hidden] {
         for (number, order) in
             numbers.into_iter().zip([Order::OldestFirst(None), Order::NewestFirst(99)].into_iter().cycle())
         {
             let [indexed, scanned] = indexes.each_ref().map(|index| {
-                let number = NumberFilter::new(Some(site.clone()), number).with_mask(Mask::new(shows, None));
+                let number = NumberFilter::new(Some(site.clone()), number).with_mask(Mask::new(level, None));
                 let filter = CdrSearchFilter { number: Some(number), ..CdrSearchFilter::default() };
                 let (mut search, mut found) = (CdrScan::begin(filter, order, &rows), Vec::new());
-                while !search.left.is_empty() {
+                while !search.remaining.is_empty() {
                     found.extend(
                         search.next_indexed(&rows, index, Query::Everything, 2).into_iter().map(|(_, row)| row.from),
                     );
@@ -410,7 +410,7 @@ fn the_index_finds_every_format_of_a_number() {
                 found
             });
             assert!(!scanned.is_empty());
-            assert_eq!(indexed, scanned, "{number} {shows:?}");
+            assert_eq!(indexed, scanned, "{number} {level:?}");
         }
     }
     assert!(indexes[0].is_available());

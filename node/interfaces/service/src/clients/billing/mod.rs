@@ -7,7 +7,7 @@ use strowger_analytics::statistics::StatsInterval;
 use strowger_model::call::cdr::CdrRow;
 use strowger_model::ids::{ClientName, TenantId};
 use strowger_model::ports::RowsRead;
-use strowger_model::statistics::statement::{BillingTerms, StatementEntry, StatementFigure};
+use strowger_model::statistics::statement::{BillingTerms, StatementEntry, StatementStat};
 use strowger_model::time::TimeMs;
 use strowger_state::State;
 
@@ -70,29 +70,29 @@ pub struct StatementCalls {
     pub to: TimeMs,
     /// The prices and targets that were in force.
     pub terms: Vec<BillingTerms>,
-    figure: Option<StatementFigure>,
+    stat: Option<StatementStat>,
 }
 
 impl StatementCalls {
     /// Selects the month's calls that count towards `stat`, or all of them. Reads the site versions in force during
     /// that month.
-    pub fn read(rows: &dyn RowsRead, month: &BillingMonth, figure: Option<StatementFigure>) -> Self {
+    pub fn read(rows: &dyn RowsRead, month: &BillingMonth, stat: Option<StatementStat>) -> Self {
         Self {
             tenant: month.tenant.clone(),
             client: month.client.clone(),
             from: month.from,
             to: month.to,
             terms: terms::read(rows, month),
-            figure,
+            stat,
         }
     }
 
     pub fn contains(&self, row: &CdrRow) -> bool {
-        let is_meant = row.client.as_ref() == Some(&self.client) && (self.from..self.to).contains(&row.ended_at);
-        let terms = BillingTerms::effective_at(&self.terms, row.ended_at).filter(|_| is_meant);
-        terms.is_some_and(|terms| match self.figure {
+        let is_in_scope = row.client.as_ref() == Some(&self.client) && (self.from..self.to).contains(&row.ended_at);
+        let terms = BillingTerms::effective_at(&self.terms, row.ended_at).filter(|_| is_in_scope);
+        terms.is_some_and(|terms| match self.stat {
             None => true,
-            Some(figure) => StatementEntry::from_cdr(row, terms).counts_toward(figure),
+            Some(stat) => StatementEntry::from_cdr(row, terms).counts_toward(stat),
         })
     }
 }

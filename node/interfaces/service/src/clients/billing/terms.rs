@@ -15,15 +15,16 @@ use super::BillingMonth;
 
 /// The subset of a stored site version that statements need. Skipping the other fields makes decoding much faster.
 #[derive(Deserialize)]
-struct Version {
+#[serde(rename = "Version")]
+struct SiteVersion {
     version: u64,
     applied_at: TimeMs,
-    site: Part,
+    site: BillingConfig,
 }
 
 #[derive(Default, Deserialize)]
-#[serde(default)]
-struct Part {
+#[serde(rename = "Part", default)]
+struct BillingConfig {
     clients: BTreeMap<ClientName, ClientSpec>,
     numbering: Numbering,
     tariff: Tariff,
@@ -46,25 +47,25 @@ fn history(
     (from, to): (TimeMs, TimeMs),
     client_of: impl Fn(&mut BTreeMap<ClientName, ClientSpec>) -> Option<ClientSpec>,
 ) -> Vec<BillingTerms> {
-    let version = |number: u64| -> Option<Version> { decode_row(&rows.get(Table::Site, &site_key(tenant, number))?) };
+    let version = |number: u64| -> Option<SiteVersion> { decode_row(&rows.get(Table::Site, &site_key(tenant, number))?) };
     // Binary search for the last version applied by the start of the period, or else the first one.
     let (mut first, mut end) = (1, latest.saturating_add(1));
     while end.saturating_sub(first) > 1 {
         let middle = first + (end - first) / 2;
-        let had_come = version(middle).is_some_and(|one| one.applied_at <= from);
-        (first, end) = if had_come { (middle, end) } else { (first, middle) };
+        let was_applied = version(middle).is_some_and(|version| version.applied_at <= from);
+        (first, end) = if was_applied { (middle, end) } else { (first, middle) };
     }
     let mut all: Vec<BillingTerms> = Vec::new();
-    for one in (first..=latest).filter_map(version) {
-        if one.applied_at >= to {
+    for version in (first..=latest).filter_map(version) {
+        if version.applied_at >= to {
             break;
         }
-        let Part { mut clients, numbering, tariff } = one.site;
+        let BillingConfig { mut clients, numbering, tariff } = version.site;
         let Some(client) = client_of(&mut clients) else {
             continue;
         };
-        let mut terms = BillingTerms::new(one.applied_at, client, (numbering, tariff)).excluding(clients.into_values());
-        terms.version = one.version;
+        let mut terms = BillingTerms::new(version.applied_at, client, (numbering, tariff)).excluding(clients.into_values());
+        terms.version = version.version;
         if all.last().is_none_or(|last| !last.is_equivalent(&terms)) {
             all.push(terms);
         }

@@ -14,7 +14,7 @@ fn entry(question: &str, answer: &str, keywords: &[&str]) -> FaqEntry {
 }
 
 #[test]
-fn best_answer_comes_first_in_every_writing() {
+fn best_match_ranks_first_in_every_script() {
     let entries = [
         entry("How long is the guarantee?", "Two years.", &["warranty"]),
         entry("Where is my parcel?", "See the guarantee card.", &["delivery"]),
@@ -28,7 +28,7 @@ fn best_answer_comes_first_in_every_writing() {
         let found = index.find(question, 3);
         found.first().map(|entry| entry.question.clone()).unwrap_or_default()
     };
-    for (question, wanted) in [
+    for (question, expected) in [
         ("guarantee", 0),
         ("WARRANTY please", 0),
         ("arrant", 0),
@@ -40,7 +40,7 @@ fn best_answer_comes_first_in_every_writing() {
         ("5g", 5),
         ("d2", 5),
     ] {
-        assert_eq!(first(question), entries[wanted].question, "{question}");
+        assert_eq!(first(question), entries[expected].question, "{question}");
     }
     assert!(index.find("zebra", 3).is_empty());
     assert!(index.find("g", 3).is_empty(), "short terms match only whole words");
@@ -48,20 +48,20 @@ fn best_answer_comes_first_in_every_writing() {
 }
 
 #[test]
-fn long_question_costs_no_more_than_a_short_one() {
+fn query_and_word_lengths_are_bounded() {
     let long = "保修期有多长".repeat(10_000);
-    assert!(parts(&long).len() <= PARTS_MAX);
+    assert!(query_terms(&long).len() <= QUERY_TERMS_MAX);
     let words: String = (0..1_000).map(|n| format!("word{n} ")).collect();
-    assert_eq!(parts(&words).len(), PARTS_MAX);
-    let endless = "a".repeat(100_000);
-    let index = FaqIndex::new(vec![entry(&endless, &endless, &[])]);
-    assert_eq!(index.ends.len(), LETTERS_MAX);
-    assert_eq!(index.find(&endless, 1).len(), 1);
+    assert_eq!(query_terms(&words).len(), QUERY_TERMS_MAX);
+    let long_word = "a".repeat(100_000);
+    let index = FaqIndex::new(vec![entry(&long_word, &long_word, &[])]);
+    assert_eq!(index.suffixes.len(), WORD_CHARS_MAX);
+    assert_eq!(index.find(&long_word, 1).len(), 1);
 }
 
 #[test]
 #[ignore = "make test-long PART=crates"]
-fn ten_thousand_answers_are_searched() {
+fn search_scales_to_ten_thousand_entries() {
     let words = ["guarantee", "dryer", "delivery", "filter", "door", "noise"];
     let entries = (0..10_000).map(|n| {
         let word = |step: usize| words[n / step % words.len()];
@@ -69,14 +69,14 @@ fn ten_thousand_answers_are_searched() {
         let answer = format!("The {} and the {} of {n}. ", word(6), word(36)).repeat(8);
         entry(&question, &answer, &[word(216), "保修期有多长"])
     });
-    let began = Instant::now();
+    let started = Instant::now();
     let index = FaqIndex::new(entries.collect());
-    println!("indexed in {:?}", began.elapsed());
+    println!("indexed in {:?}", started.elapsed());
     for (question, expected) in [("the noise of the dryer 77", 10), ("保修期", 10), ("ee", 0)] {
-        let began = Instant::now();
+        let started = Instant::now();
         let found = index.find(question, 10).len();
-        let took = began.elapsed();
-        println!("{question}: {found} in {took:?}");
+        let elapsed = started.elapsed();
+        println!("{question}: {found} in {elapsed:?}");
         assert_eq!(found, expected, "{question}");
     }
 }

@@ -22,14 +22,14 @@ use strowger_platform::rate_limit::{Buckets, source_of};
 use strowger_platform::secrets::generate_password;
 use strowger_site::phones::models::{PhoneVendor, RequestedFile, ResolvedModel, TemplateEscaping, find_model};
 use strowger_site::phones::template::render;
-use strowger_site::phones::{AUTHORITY, Ports, Settings, phonebook};
+use strowger_site::phones::{CA_FILE, Ports, Settings, phonebook};
 use strowger_supervisor::task;
 
 use crate::NodeContext;
 use crate::limits;
 
 /// The common file of a Yealink model, which holds only the version header.
-const SHARED: &str = "#!version:1.0.0.1\n";
+const YEALINK_COMMON_FILE: &str = "#!version:1.0.0.1\n";
 
 /// The outcome of a request, used as a metric label.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -58,30 +58,30 @@ impl Outcome {
 
 /// A per-source rate limiter.
 #[derive(Debug)]
-struct Often {
-    most: u32,
+struct SourceLimiter {
+    burst: u32,
     sources: Mutex<Buckets<IpAddr>>,
 }
 
-impl Often {
-    fn new(most: u32, forgiven_after: Duration) -> Self {
-        let sources = Buckets::new(limits::GUESSERS_MAX, forgiven_after);
-        Self { most, sources: Mutex::new(sources) }
+impl SourceLimiter {
+    fn new(burst: u32, refill_interval: Duration) -> Self {
+        let sources = Buckets::new(limits::LOGIN_FAILURE_ENTRIES_MAX, refill_interval);
+        Self { burst, sources: Mutex::new(sources) }
     }
 
     /// True if the source is within its limit.
-    fn has_room(&self, source: IpAddr) -> bool {
+    fn has_capacity(&self, source: IpAddr) -> bool {
         let sources = self.sources.lock();
-        sources.has_capacity(&source_of(source), self.most, Instant::now())
+        sources.has_capacity(&source_of(source), self.burst, Instant::now())
     }
 
     /// Counts one request from a source.
     fn count(&self, source: IpAddr) {
         let (source, now) = (source_of(source), Instant::now());
         let mut sources = self.sources.lock();
-        if !sources.add(source, self.most, now) {
+        if !sources.add(source, self.burst, now) {
             sources.clear();
-            sources.add(source, self.most, now);
+            sources.add(source, self.burst, now);
         }
     }
 }
@@ -89,14 +89,14 @@ impl Often {
 #[derive(Debug, SmartDefault)]
 pub struct ProvisioningServer {
     ports: OnceLock<Ports>,
-    answered: [AtomicU64; Outcome::ALL.len()],
-    #[default(Often::new(limits::PHONE_REQUESTS, limits::PHONE_REQUEST_EVERY))]
-    requests: Often,
+    outcome_counts: [AtomicU64; Outcome::ALL.len()],
+    #[default(SourceLimiter::new(limits::PROVISIONING_BURST, limits::PROVISIONING_REFILL))]
+    requests: SourceLimiter,
     /// Limits requests for unknown phones.
-    #[default(Often::new(limits::PHONE_GUESSES, limits::PHONE_GUESS_EVERY))]
-    guesses: Often,
+    #[default(SourceLimiter::new(limits::UNKNOWN_PHONE_BURST, limits::UNKNOWN_PHONE_REFILL))]
+    guesses: SourceLimiter,
     /// When a rejection was last logged.
-    noted: Mutex<Option<Instant>>,
+    last_logged: Mutex<Option<Instant>>,
 }
 
 impl ProvisioningServer {
@@ -111,23 +111,23 @@ impl ProvisioningServer {
 
     /// Requests answered since the node started, by outcome.
     pub fn request_counts(&self) -> Vec<(&'static str, u64)> {
-        let counts = self.answered.iter().zip(Outcome::ALL);
-        counts.map(|(count, (_, word))| (word, count.load(Ordering::Relaxed))).collect()
+        let counts = self.outcome_counts.iter().zip(Outcome::ALL);
+        counts.map(|(count, (_, label))| (label, count.load(Ordering::Relaxed))).collect()
     }
 
     fn count(&self, outcome: Outcome) {
-        let counts = self.answered.iter().zip(Outcome::ALL);
-        let mut own = counts.filter(|(_, (one, _))| *one == outcome);
-        if let Some((count, _)) = own.next() {
+        let counts = self.outcome_counts.iter().zip(Outcome::ALL);
+        let mut matching = counts.filter(|(_, (candidate, _))| *candidate == outcome);
+        if let Some((count, _)) = matching.next() {
             count.fetch_add(1, Ordering::Relaxed);
         }
     }
 
-    fn note_refused(&self, source: IpAddr, why: &str) {
-        let mut noted = self.noted.lock();
-        if noted.is_none_or(|at| at.elapsed() >= limits::FULL_NOTE_INTERVAL) {
-            *noted = Some(Instant::now());
-            tracing::warn!(%source, why, "provisioning request rejected");
+    fn log_rejection(&self, source: IpAddr, reason: &str) {
+        let mut last_logged = self.last_logged.lock();
+        if last_logged.is_none_or(|at| at.elapsed() >= limits::OVERLOAD_LOG_INTERVAL) {
+            *last_logged = Some(Instant::now());
+            tracing::warn!(%source, reason, "provisioning request rejected");
         }
     }
 }
@@ -136,25 +136,25 @@ impl ProvisioningServer {
 struct Denied {
     outcome: Outcome,
     status: StatusCode,
-    why: &'static str,
+    reason: &'static str,
 }
 
-const fn denied(outcome: Outcome, status: StatusCode, why: &'static str) -> Denied {
-    Denied { outcome, status, why }
+const fn denied(outcome: Outcome, status: StatusCode, reason: &'static str) -> Denied {
+    Denied { outcome, status, reason }
 }
 
-const OUTSIDE: Denied =
+const FORBIDDEN_SOURCE: Denied =
     denied(Outcome::Refused, StatusCode::FORBIDDEN, "source address is outside the configured provisioning networks");
-const TOO_MANY: Denied = denied(
+const RATE_LIMITED: Denied = denied(
     Outcome::Refused,
     StatusCode::TOO_MANY_REQUESTS,
     "rate limit exceeded: too many requests or unknown phones from this address",
 );
-const NO_FILE: Denied = denied(Outcome::Unknown, StatusCode::NOT_FOUND, "no such phone or file");
-const ONLY_READ: Denied = denied(Outcome::Unknown, StatusCode::METHOD_NOT_ALLOWED, "provisioning files are read-only");
-const LATER: Denied =
+const NOT_FOUND: Denied = denied(Outcome::Unknown, StatusCode::NOT_FOUND, "no such phone or file");
+const READ_ONLY: Denied = denied(Outcome::Unknown, StatusCode::METHOD_NOT_ALLOWED, "provisioning files are read-only");
+const RETRY_LATER: Denied =
     denied(Outcome::Failed, StatusCode::SERVICE_UNAVAILABLE, "cannot issue a password now; try again later");
-const BROKEN: Denied = denied(
+const INVALID_TEMPLATE: Denied = denied(
     Outcome::Failed,
     StatusCode::INTERNAL_SERVER_ERROR,
     "invalid provisioning template for this model; see the log",
@@ -162,28 +162,28 @@ const BROKEN: Denied = denied(
 
 struct File {
     text: String,
-    form: TemplateEscaping,
+    escaping: TemplateEscaping,
     outcome: Outcome,
 }
 
 /// The phone that makes a request.
-struct Caller {
+struct RequestingPhone {
     spec: PhoneSpec,
     site: Arc<Site>,
     model: ResolvedModel,
     password: PasswordAction,
 }
 
-impl Caller {
+impl RequestingPhone {
     /// Renders the phone's configuration file.
     fn settings(&self, template: &str, ports: Ports, password: Option<String>) -> Result<String, Denied> {
         let (spec, model) = (&self.spec, self.model.model);
         let settings = Settings::for_phone(&self.site, spec, model, ports, password);
-        let settings = settings.ok_or(NO_FILE)?;
-        render(template, model.maker.escaping(), &settings).map_err(|(line, why)| {
+        let settings = settings.ok_or(NOT_FOUND)?;
+        render(template, model.vendor.escaping(), &settings).map_err(|(line, reason)| {
             let (code, model) = (code::PHONE_TEMPLATE, &spec.model);
-            tracing::error!(code, model, line, why, "provisioning template failed");
-            BROKEN
+            tracing::error!(code, model, line, reason, "provisioning template failed");
+            INVALID_TEMPLATE
         })
     }
 }
@@ -196,7 +196,7 @@ enum PasswordAction {
     /// Issue a new password.
     New,
     /// Resend the password that was just issued.
-    Again,
+    Resend,
 }
 
 pub(super) fn is_allowed_source(context: &NodeContext, source: IpAddr) -> bool {
@@ -212,30 +212,30 @@ pub(super) async fn handle_request(
     path: &str,
     source: IpAddr,
 ) -> Response<Body> {
-    let files = &context.phone_files;
-    let found = file(context, method, path, source).await;
-    let (outcome, status, text, kind) = match found {
+    let server = &context.provisioning;
+    let result = resolve_file(context, method, path, source).await;
+    let (outcome, status, text, content_type) = match result {
         Ok(file) => {
-            let kind = match file.form {
+            let content_type = match file.escaping {
                 TemplateEscaping::Lines => "text/plain; charset=utf-8",
                 TemplateEscaping::Xml => "text/xml; charset=utf-8",
             };
-            (file.outcome, StatusCode::OK, file.text, kind)
+            (file.outcome, StatusCode::OK, file.text, content_type)
         }
         Err(denied) => {
             if denied.outcome == Outcome::Refused {
-                files.note_refused(source, denied.why);
+                server.log_rejection(source, denied.reason);
             }
-            let text = format!("{}\n", denied.why);
+            let text = format!("{}\n", denied.reason);
             (denied.outcome, denied.status, text, "text/plain")
         }
     };
-    files.count(outcome);
+    server.count(outcome);
     tracing::debug!(%source, path, ?outcome, "provisioning request");
     let mut response = Response::new(Body::from(text));
     *response.status_mut() = status;
     let headers = response.headers_mut();
-    headers.insert(header::CONTENT_TYPE, HeaderValue::from_static(kind));
+    headers.insert(header::CONTENT_TYPE, HeaderValue::from_static(content_type));
     headers.insert(header::CACHE_CONTROL, HeaderValue::from_static("no-store"));
     if status == StatusCode::SERVICE_UNAVAILABLE {
         headers.insert(header::RETRY_AFTER, HeaderValue::from_static("10"));
@@ -246,118 +246,118 @@ pub(super) async fn handle_request(
     response
 }
 
-async fn file(context: &NodeContext, method: &Method, path: &str, source: IpAddr) -> Result<File, Denied> {
+async fn resolve_file(context: &NodeContext, method: &Method, path: &str, source: IpAddr) -> Result<File, Denied> {
     if !is_allowed_source(context, source) {
-        return Err(OUTSIDE);
+        return Err(FORBIDDEN_SOURCE);
     }
     if method != Method::GET && method != Method::HEAD {
-        return Err(ONLY_READ);
+        return Err(READ_ONLY);
     }
-    let files = &context.phone_files;
-    if !files.requests.has_room(source) || !files.guesses.has_room(source) {
-        return Err(TOO_MANY);
+    let server = &context.provisioning;
+    if !server.requests.has_capacity(source) || !server.guesses.has_capacity(source) {
+        return Err(RATE_LIMITED);
     }
-    files.requests.count(source);
-    if path.rsplit('/').next() == Some(AUTHORITY) {
+    server.requests.count(source);
+    if path.rsplit('/').next() == Some(CA_FILE) {
         return Ok(File {
             text: crate::cluster::ca::bare_bundle(context),
-            form: TemplateEscaping::Lines,
+            escaping: TemplateEscaping::Lines,
             outcome: Outcome::Settings,
         });
     }
-    if let Some(mac) = phonebook::requested_by(path) {
-        let Caller { site, spec, model, .. } = caller(context, mac, source)?;
+    if let Some(mac) = phonebook::mac_from_path(path) {
+        let RequestingPhone { site, spec, model, .. } = find_phone(context, mac, source)?;
         return Ok(File {
-            text: phonebook::document(&site, &spec, model.model.maker).ok_or(NO_FILE)?,
-            form: TemplateEscaping::Xml,
+            text: phonebook::render(&site, &spec, model.model.vendor).ok_or(NOT_FOUND)?,
+            escaping: TemplateEscaping::Xml,
             outcome: Outcome::Settings,
         });
     }
-    let asked = RequestedFile::from_path(path).ok_or(NO_FILE)?;
-    if asked.is_shared() {
-        return Ok(File { text: SHARED.to_owned(), form: TemplateEscaping::Lines, outcome: Outcome::Settings });
+    let requested = RequestedFile::from_path(path).ok_or(NOT_FOUND)?;
+    if requested.is_shared() {
+        return Ok(File { text: YEALINK_COMMON_FILE.to_owned(), escaping: TemplateEscaping::Lines, outcome: Outcome::Settings });
     }
-    let caller = caller(context, asked.mac, source)?;
-    let maker = caller.model.model.maker;
-    if !asked.is_device_config(maker) {
-        return Err(NO_FILE);
+    let requester = find_phone(context, requested.mac, source)?;
+    let vendor = requester.model.model.vendor;
+    if !requested.is_device_config(vendor) {
+        return Err(NOT_FOUND);
     }
     // Poly phones reset what a file omits, so one without the password would log them out.
-    if maker == PhoneVendor::Poly && matches!(caller.password, PasswordAction::None) {
-        return Err(NO_FILE);
+    if vendor == PhoneVendor::Poly && matches!(requester.password, PasswordAction::None) {
+        return Err(NOT_FOUND);
     }
-    if let Some(text) = asked.master_file(maker) {
-        return Ok(File { text, form: TemplateEscaping::Xml, outcome: Outcome::Settings });
+    if let Some(text) = requested.master_file(vendor) {
+        return Ok(File { text, escaping: TemplateEscaping::Xml, outcome: Outcome::Settings });
     }
-    let template = template(context, &caller).await?;
-    let ports = files.ports();
+    let template = template(context, &requester).await?;
+    let ports = server.ports();
     // Render first, so that a password is never issued for a file that cannot be delivered.
     let mut file = File {
-        text: caller.settings(&template, ports, None)?,
-        form: caller.model.model.maker.escaping(),
+        text: requester.settings(&template, ports, None)?,
+        escaping: requester.model.model.vendor.escaping(),
         outcome: Outcome::Settings,
     };
     // A HEAD request only checks that the file exists, and must not consume the password.
-    let password = match caller.password {
-        PasswordAction::New if method == Method::GET => give_password(context, &caller.spec, source).await?,
-        PasswordAction::Again => {
-            let (rows, phone) = (context.cluster.rows(), &caller.spec);
+    let password = match requester.password {
+        PasswordAction::New if method == Method::GET => issue_password(context, &requester.spec, source).await?,
+        PasswordAction::Resend => {
+            let (rows, phone) = (context.cluster.rows(), &requester.spec);
             context.vault.phone_password(&*rows, &phone.tenant, phone.mac)
         }
         PasswordAction::New | PasswordAction::None => None,
     };
     if password.is_some() {
-        file.text = caller.settings(&template, ports, password)?;
+        file.text = requester.settings(&template, ports, password)?;
         file.outcome = Outcome::Password;
     }
     Ok(file)
 }
 
 /// The phone with this MAC address, if the source may fetch its files.
-fn caller(context: &NodeContext, mac: Mac, source: IpAddr) -> Result<Caller, Denied> {
+fn find_phone(context: &NodeContext, mac: Mac, source: IpAddr) -> Result<RequestingPhone, Denied> {
     let state = context.state.read();
     let Some(row) = state.phones.get(&mac) else {
         drop(state);
-        context.phone_files.guesses.count(source);
-        return Err(NO_FILE);
+        context.provisioning.guesses.count(source);
+        return Err(NOT_FOUND);
     };
-    let site = state.site(&row.spec.tenant).ok_or(NO_FILE)?;
+    let site = state.site(&row.spec.tenant).ok_or(NOT_FOUND)?;
     let networks = &site.provisioning.networks;
     if !networks.iter().any(|network| network.contains(&source)) {
-        return Err(OUTSIDE);
+        return Err(FORBIDDEN_SOURCE);
     }
     let Some(model) = find_model(site, &row.spec.model) else {
         let (phone, model) = (mac, &row.spec.model);
         tracing::warn!(%phone, model, "phone model is no longer in the site configuration");
-        return Err(BROKEN);
+        return Err(INVALID_TEMPLATE);
     };
-    Ok(Caller {
+    Ok(RequestingPhone {
         spec: row.spec.clone(),
         site: Arc::clone(site),
         model,
         password: match row.can_fetch_password(source, state.meta.now) {
-            _ if row.is_due => PasswordAction::New,
-            true => PasswordAction::Again,
+            _ if row.is_password_due => PasswordAction::New,
+            true => PasswordAction::Resend,
             false => PasswordAction::None,
         },
     })
 }
 
 /// The template of a phone's model. A custom template may not have been replicated to this node yet.
-async fn template(context: &NodeContext, caller: &Caller) -> Result<String, Denied> {
-    if let Some(text) = caller.model.template() {
+async fn template(context: &NodeContext, requester: &RequestingPhone) -> Result<String, Denied> {
+    if let Some(text) = requester.model.template() {
         return Ok(text.to_owned());
     }
-    let blob = caller.model.own.ok_or(BROKEN)?;
+    let blob = requester.model.custom_template.ok_or(INVALID_TEMPLATE)?;
     let blobs = Arc::clone(&context.blobs);
     let reading = task::spawn_blocking(move || blobs.store().read(blob));
-    let bytes = reading.await.ok().flatten().ok_or(LATER)?;
-    String::from_utf8(bytes).map_err(|_| BROKEN)
+    let bytes = reading.await.ok().flatten().ok_or(RETRY_LATER)?;
+    String::from_utf8(bytes).map_err(|_| INVALID_TEMPLATE)
 }
 
 /// Commits a password issuance and returns the password: a new one, or the one that was just issued. `None` if another
 /// device fetched it first.
-async fn give_password(context: &NodeContext, phone: &PhoneSpec, source: IpAddr) -> Result<Option<String>, Denied> {
+async fn issue_password(context: &NodeContext, phone: &PhoneSpec, source: IpAddr) -> Result<Option<String>, Denied> {
     let (tenant, mac) = (&phone.tenant, phone.mac);
     let command = Command::PhoneFetch {
         phone: mac,
@@ -369,16 +369,16 @@ async fn give_password(context: &NodeContext, phone: &PhoneSpec, source: IpAddr)
         Ok(Reply::PhoneSettings { secret: Some(sealed) }) => {
             let password = context.vault.open_phone(tenant, mac, &sealed);
             tracing::info!(phone = %mac, %source, "phone password issued");
-            password.map(Some).ok_or(LATER)
+            password.map(Some).ok_or(RETRY_LATER)
         }
-        Ok(Reply::Refused(Rejection::NotFound(_))) => Err(NO_FILE),
+        Ok(Reply::Refused(Rejection::NotFound(_))) => Err(NOT_FOUND),
         Ok(other) => {
             tracing::warn!(phone = %mac, reply = ?other, "phone password not issued");
-            Err(LATER)
+            Err(RETRY_LATER)
         }
-        Err(why) => {
-            tracing::warn!(phone = %mac, %why, "phone password cannot be issued yet");
-            Err(LATER)
+        Err(error) => {
+            tracing::warn!(phone = %mac, %error, "phone password cannot be issued yet");
+            Err(RETRY_LATER)
         }
     }
 }

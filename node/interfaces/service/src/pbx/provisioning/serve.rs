@@ -29,127 +29,127 @@ use super::response::{handle_request, is_allowed_source};
 use crate::{NodeContext, limits};
 
 /// Serves provisioning files until the node stops.
-pub async fn serve(context: Arc<NodeContext>, own: IpAddr) {
-    let port = context.phone_files.ports().files;
-    let places = Arc::new(Places::new(descriptors::fd_budget().phone_files));
-    let mut open: BTreeMap<IpAddr, AbortOnDropHandle<()>> = BTreeMap::new();
-    let mut trouble: BTreeMap<IpAddr, String> = BTreeMap::new();
+pub async fn serve(context: Arc<NodeContext>, node_address: IpAddr) {
+    let port = context.provisioning.ports().files;
+    let limiter = Arc::new(ConnectionLimiter::new(descriptors::fd_budget().provisioning));
+    let mut listeners: BTreeMap<IpAddr, AbortOnDropHandle<()>> = BTreeMap::new();
+    let mut bind_errors: BTreeMap<IpAddr, String> = BTreeMap::new();
     while !context.stop.is_cancelled() {
-        let wanted = wanted(&context, own);
-        open.retain(|address, listening| wanted.contains(address) && !listening.is_finished());
-        trouble.retain(|address, _| wanted.contains(address));
-        for address in wanted {
-            if open.contains_key(&address) {
+        let desired = desired_addresses(&context, node_address);
+        listeners.retain(|address, handle| desired.contains(address) && !handle.is_finished());
+        bind_errors.retain(|address, _| desired.contains(address));
+        for address in desired {
+            if listeners.contains_key(&address) {
                 continue;
             }
             match TcpListener::bind(SocketAddr::new(address, port)).await {
                 Ok(listener) => {
-                    let accepting = accept(listener, Arc::clone(&context), Arc::clone(&places));
-                    open.insert(address, AbortOnDropHandle::new(task::spawn(accepting)));
-                    trouble.remove(&address);
+                    let accepting = accept(listener, Arc::clone(&context), Arc::clone(&limiter));
+                    listeners.insert(address, AbortOnDropHandle::new(task::spawn(accepting)));
+                    bind_errors.remove(&address);
                 }
                 // A service address that is moving to this node may not be assigned yet.
                 Err(error) if error.kind() == std::io::ErrorKind::AddrNotAvailable => {}
                 Err(error) => {
-                    let why = error.to_string();
-                    if trouble.get(&address) != Some(&why) {
+                    let reason = error.to_string();
+                    if bind_errors.get(&address) != Some(&reason) {
                         let code = code::BIND;
-                        tracing::warn!(code, %address, port, why, "provisioning server unavailable on this address");
-                        trouble.insert(address, why);
+                        tracing::warn!(code, %address, port, reason, "provisioning server unavailable on this address");
+                        bind_errors.insert(address, reason);
                     }
                 }
             }
         }
-        if open.is_empty() {
+        if listeners.is_empty() {
             let configured = context.until_configured(|site| !site.provisioning.networks.is_empty());
             context.stop.run_until_cancelled(configured).await;
         }
-        let next = beat::aligned_deadline(limits::PHONE_FILES_LOOK);
+        let next = beat::aligned_deadline(limits::PROVISIONING_POLL_INTERVAL);
         context.stop.run_until_cancelled(sleep_until(next)).await;
     }
 }
 
 /// The addresses to listen on now.
-fn wanted(context: &NodeContext, own: IpAddr) -> Vec<IpAddr> {
+fn desired_addresses(context: &NodeContext, node_address: IpAddr) -> Vec<IpAddr> {
     let node = NodeId(context.cluster.node());
     let state = context.state.read();
     let mut sites = state.sites.values();
     if !sites.any(|row| !row.site.provisioning.networks.is_empty()) {
         return Vec::new();
     }
-    state.listen_addresses(node, own).collect()
+    state.listen_addresses(node, node_address).collect()
 }
 
-async fn accept(listener: TcpListener, context: Arc<NodeContext>, places: Arc<Places>) {
+async fn accept(listener: TcpListener, context: Arc<NodeContext>, limiter: Arc<ConnectionLimiter>) {
     loop {
         let (stream, peer) = match listener.accept().await {
             Ok(accepted) => accepted,
             Err(error) => {
                 // Probably out of file descriptors, so back off until some are closed.
                 tracing::warn!(%error, "failed to accept provisioning connection");
-                sleep(limits::PHONE_FILES_LOOK).await;
+                sleep(limits::PROVISIONING_POLL_INTERVAL).await;
                 continue;
             }
         };
         let source = peer.ip().to_canonical();
-        if let Some(place) = places.take(source, is_allowed_source(&context, source)).await {
+        if let Some(permit) = limiter.acquire(source, is_allowed_source(&context, source)).await {
             let context = Arc::clone(&context);
             task::spawn(async move {
-                let attending = attend(&context, stream, source);
-                let _ = timeout(limits::PHONE_FILE_TIMEOUT, attending).await;
-                drop(place);
+                let serving = serve_connection(&context, stream, source);
+                let _ = timeout(limits::PROVISIONING_TIMEOUT, serving).await;
+                drop(permit);
             });
         }
     }
 }
 
 /// Serves the single request of a connection.
-async fn attend(context: &NodeContext, stream: TcpStream, source: IpAddr) {
+async fn serve_connection(context: &NodeContext, stream: TcpStream, source: IpAddr) {
     let service = service_fn(|request: Request<Incoming>| async move {
         let (head, _) = request.into_parts();
         Ok::<_, Infallible>(handle_request(context, &head.method, head.uri.path(), source).await)
     });
     let mut http = http1::Builder::new();
-    http.keep_alive(false).max_buf_size(limits::PHONE_REQUEST_BYTES);
+    http.keep_alive(false).max_buf_size(limits::PROVISIONING_HEADER_BYTES);
     if let Err(error) = http.serve_connection(TokioIo::new(stream), service).await {
         tracing::debug!(%source, %error, "provisioning connection aborted");
     }
 }
 
-struct Places {
+struct ConnectionLimiter {
     phones: Arc<Semaphore>,
-    strangers: Arc<Semaphore>,
+    untrusted: Arc<Semaphore>,
     per_source: usize,
     /// Open connections per source.
     sources: Mutex<HashMap<IpAddr, usize>>,
 }
 
 /// A connection slot, released on drop.
-struct Place {
-    places: Arc<Places>,
+struct ConnectionPermit {
+    limiter: Arc<ConnectionLimiter>,
     source: IpAddr,
     _permit: OwnedSemaphorePermit,
 }
 
-impl Drop for Place {
+impl Drop for ConnectionPermit {
     fn drop(&mut self) {
-        let mut sources = self.places.sources.lock();
-        if let Some(own) = sources.get_mut(&self.source) {
-            *own -= 1;
-            if *own == 0 {
+        let mut sources = self.limiter.sources.lock();
+        if let Some(count) = sources.get_mut(&self.source) {
+            *count -= 1;
+            if *count == 0 {
                 sources.remove(&self.source);
             }
         }
     }
 }
 
-impl Places {
-    fn new(all: usize) -> Self {
-        let strangers = all / 4;
-        let phones = all - strangers;
+impl ConnectionLimiter {
+    fn new(total: usize) -> Self {
+        let untrusted = total / 4;
+        let phones = total - untrusted;
         Self {
             phones: Arc::new(Semaphore::new(phones)),
-            strangers: Arc::new(Semaphore::new(strangers)),
+            untrusted: Arc::new(Semaphore::new(untrusted)),
             // Phones behind a router come from one address.
             per_source: phones.div_ceil(2),
             sources: Mutex::default(),
@@ -157,19 +157,19 @@ impl Places {
     }
 
     /// Acquires a slot. Phones wait for one; `None` means that the connection must be closed.
-    async fn take(self: &Arc<Self>, source: IpAddr, is_phone: bool) -> Option<Place> {
-        let own = self.sources.lock().get(&source).copied().unwrap_or(0);
-        if own >= self.per_source {
+    async fn acquire(self: &Arc<Self>, source: IpAddr, is_phone: bool) -> Option<ConnectionPermit> {
+        let count = self.sources.lock().get(&source).copied().unwrap_or(0);
+        if count >= self.per_source {
             return None;
         }
         let permit = if is_phone {
             Arc::clone(&self.phones).acquire_owned().await.ok()
         } else {
-            Arc::clone(&self.strangers).try_acquire_owned().ok()
+            Arc::clone(&self.untrusted).try_acquire_owned().ok()
         };
         let permit = permit?;
         *self.sources.lock().entry(source).or_default() += 1;
-        Some(Place { places: Arc::clone(self), source, _permit: permit })
+        Some(ConnectionPermit { limiter: Arc::clone(self), source, _permit: permit })
     }
 }
 
@@ -179,30 +179,30 @@ mod tests {
 
     use super::*;
 
-    fn at(last: u8) -> IpAddr {
+    fn address(last: u8) -> IpAddr {
         IpAddr::from([192, 0, 2, last])
     }
 
     #[tokio::test]
-    async fn neither_one_source_nor_strangers_take_all_places() {
-        let places = Arc::new(Places::new(8));
-        let mut taken = Vec::new();
+    async fn single_or_untrusted_sources_cannot_exhaust_connections() {
+        let limiter = Arc::new(ConnectionLimiter::new(8));
+        let mut permits = Vec::new();
         for _ in 0..3 {
-            taken.extend(places.take(at(1), true).await);
+            permits.extend(limiter.acquire(address(1), true).await);
         }
-        assert!(places.take(at(1), true).await.is_none(), "one source gets half of the six phone slots");
+        assert!(limiter.acquire(address(1), true).await.is_none(), "one source gets half of the six phone slots");
         for source in 2..10 {
-            taken.extend(places.take(at(source), false).await);
+            permits.extend(limiter.acquire(address(source), false).await);
         }
-        assert_eq!(taken.len(), 5, "untrusted sources get two slots");
+        assert_eq!(permits.len(), 5, "untrusted sources get two slots");
         for source in 11..14 {
-            taken.extend(places.take(at(source), true).await);
+            permits.extend(limiter.acquire(address(source), true).await);
         }
-        assert_eq!(taken.len(), 8);
-        let waiting = timeout(Duration::from_millis(20), places.take(at(20), true));
+        assert_eq!(permits.len(), 8);
+        let waiting = timeout(Duration::from_millis(20), limiter.acquire(address(20), true));
         assert!(waiting.await.is_err(), "another phone waits");
-        taken.clear();
-        assert!(places.sources.lock().is_empty());
-        assert!(places.take(at(1), true).await.is_some());
+        permits.clear();
+        assert!(limiter.sources.lock().is_empty());
+        assert!(limiter.acquire(address(1), true).await.is_some());
     }
 }

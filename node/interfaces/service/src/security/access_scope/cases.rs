@@ -43,7 +43,7 @@ pub fn current_customer(state: &State, agent: &AgentId) -> Option<(CustomerId, O
             Some((call.customer.clone()?, call.client.clone()))
         }
         AgentActivity::WrapUp(_) => {
-            let last = row.workplace.last.as_ref()?;
+            let last = row.desktop.last.as_ref()?;
             let site = state.site(&row.tenant)?;
             let campaign = last.task.as_ref();
             let campaign = campaign.and_then(|task| site.campaign(&task.campaign));
@@ -61,7 +61,7 @@ pub fn current_customer(state: &State, agent: &AgentId) -> Option<(CustomerId, O
 }
 
 /// The number of the unidentified caller of an agent's current call or wrap-up, and the client that was called.
-fn number_at_hand(state: &State, agent: &AgentId) -> Option<(E164, Option<ClientName>)> {
+fn current_number(state: &State, agent: &AgentId) -> Option<(E164, Option<ClientName>)> {
     let mut agents = agent_rows(state, agent);
     agents.find_map(|row: &AgentRow| match &row.activity {
         AgentActivity::Talking(call) => {
@@ -70,8 +70,8 @@ fn number_at_hand(state: &State, agent: &AgentId) -> Option<(E164, Option<Client
             Some((number, call.client.clone()))
         }
         AgentActivity::WrapUp(_) => {
-            let last = row.workplace.last.as_ref();
-            let last = last.filter(|last| last.customer.is_none() && last.is_proven)?;
+            let last = row.desktop.last.as_ref();
+            let last = last.filter(|last| last.customer.is_none() && last.is_number_verified)?;
             let site = state.site(&row.tenant)?;
             let client = last.queue.as_ref();
             let client = client.and_then(|queue| site.client_of_queue(queue));
@@ -84,30 +84,30 @@ fn number_at_hand(state: &State, agent: &AgentId) -> Option<(E164, Option<Client
 impl AccessScope {
     pub fn case_scope(&self, state: &State) -> CaseScope {
         let site = state.first_site().map(|row| &row.site);
-        let mut seen = CaseScope { scope: self.clone(), ..CaseScope::default() };
+        let mut visible = CaseScope { scope: self.clone(), ..CaseScope::default() };
         match self {
-            Self::Everything => seen.is_all = true,
-            Self::Client(part) => seen.client = Some(part.clone()),
+            Self::Everything => visible.is_all = true,
+            Self::Client(client) => visible.client = Some(client.clone()),
             Self::Extension(_) => {}
-            Self::Agent(own, _) => {
-                let owners = site.map(|site| site.owners_of(own)).unwrap_or_default();
-                seen.owners.extend(owners);
-                seen.customer = current_customer(state, own);
-                seen.inbox = customers_in_inbox(state, own);
-                seen.number = number_at_hand(state, own);
+            Self::Agent(agent, _) => {
+                let owners = site.map(|site| site.owners_of(agent)).unwrap_or_default();
+                visible.owners.extend(owners);
+                visible.customer = current_customer(state, agent);
+                visible.inbox = customers_in_inbox(state, agent);
+                visible.number = current_number(state, agent);
             }
             Self::Queues(queues, _) => {
                 let agents = site.into_iter().flat_map(|site| &site.agents);
                 let staff = agents.filter(|(_, spec)| self.has_staff(spec));
                 let staff = staff.map(|(id, _)| CaseOwner::Agent(id.clone()));
-                let own = queues.iter().cloned().map(CaseOwner::Queue);
-                seen.owners.extend(own.chain(staff));
+                let queue_owners = queues.iter().cloned().map(CaseOwner::Queue);
+                visible.owners.extend(queue_owners.chain(staff));
                 let teams = self.teams().into_iter().flat_map(|teams| &teams.names);
-                seen.owners.extend(teams.cloned().map(CaseOwner::Team));
-                seen.queues.clone_from(queues);
+                visible.owners.extend(teams.cloned().map(CaseOwner::Team));
+                visible.queues.clone_from(queues);
             }
         }
-        seen
+        visible
     }
 }
 
@@ -116,7 +116,7 @@ impl CaseScope {
     pub fn lists(&self) -> Vec<CaseList> {
         let all = self.is_all.then_some(CaseList::All);
         let client = self.client.as_ref();
-        let client = client.map(|part| CaseList::Client(part.name.clone()));
+        let client = client.map(|scope| CaseList::Client(scope.name.clone()));
         let owners = self.owners.iter().cloned().map(Some).map(CaseList::Owner);
         let queues = self.queues.iter().cloned().map(CaseList::Queue);
         let customer = self.customer.iter().chain(&self.inbox).cloned();
@@ -127,65 +127,65 @@ impl CaseScope {
         all.into_iter().chain(client).chain(others).collect()
     }
 
-    pub fn sees(&self, case: &Case) -> bool {
+    pub fn can_view(&self, case: &Case) -> bool {
         let content = &case.content;
         let parts = (content.client.as_ref(), case.queue.as_ref());
         let id = case.id.0;
-        let is_sponsors = |sponsor: &AccessScope| match sponsor {
-            AccessScope::Client(part) => part.owned_row(id, parts.0, parts.1.into_iter()),
+        let sponsor_can_view = |sponsor: &AccessScope| match sponsor {
+            AccessScope::Client(client) => client.owned_row(id, parts.0, parts.1.into_iter()),
             _ => parts.1.is_some_and(|queue| sponsor.had_queue(queue, id)),
         };
         // A case may predate its current owner, so the time of its last change is checked too.
         let owner = content.owner.as_ref().filter(|owner| {
-            let (kind, name) = name_of(owner);
-            let is_in_term = self.scope.sees_name_at(kind, name, id)
-                || self.scope.sees_name_on(kind, name, case.closed_at.unwrap_or(case.updated_at));
-            is_in_term && (case.closed_at.is_none() || self.scope.sponsors_see(id, is_sponsors))
+            let (kind, name) = owner_name(owner);
+            let is_in_period = self.scope.can_view_name_at(kind, name, id)
+                || self.scope.can_view_name_on(kind, name, case.closed_at.unwrap_or(case.updated_at));
+            is_in_period && (case.closed_at.is_none() || self.scope.sponsors_see(id, sponsor_can_view))
         });
-        self.sees_parts(id, parts, owner) || self.is_at_hand(content)
+        self.can_view_parts(id, parts, owner) || self.is_for_current_caller(content)
     }
 
     /// True for a case of the current customer or number. One client's cases are hidden from agents who are answering
     /// for another.
-    fn is_at_hand(&self, content: &CaseContent) -> bool {
+    fn is_for_current_caller(&self, content: &CaseContent) -> bool {
         let is_open_to = |called: &Option<ClientName>| {
-            let own = content.client.as_ref();
-            own.is_none() || called.is_none() || own == called.as_ref()
+            let case_client = content.client.as_ref();
+            case_client.is_none() || called.is_none() || case_client == called.as_ref()
         };
         let (customer, number) = (content.customer.as_ref(), content.number);
-        let mut own = self.customer.iter().chain(&self.inbox);
-        let is_own = own.any(|(own, called)| customer == Some(own) && is_open_to(called));
-        let theirs = self.number.as_ref().filter(|_| customer.is_none());
-        let is_theirs = theirs.is_some_and(|(theirs, called)| number == Some(*theirs) && is_open_to(called));
-        is_own || is_theirs
+        let mut customers = self.customer.iter().chain(&self.inbox);
+        let matches_customer = customers.any(|(id, called)| customer == Some(id) && is_open_to(called));
+        let caller = self.number.as_ref().filter(|_| customer.is_none());
+        let matches_number = caller.is_some_and(|(caller_number, called)| number == Some(*caller_number) && is_open_to(called));
+        matches_customer || matches_number
     }
 
-    fn sees_parts(
+    fn can_view_parts(
         &self,
         id: u64,
         (client, queue): (Option<&ClientName>, Option<&QueueName>),
         owner: Option<&CaseOwner>,
     ) -> bool {
-        let part = self.client.as_ref();
+        let client_scope = self.client.as_ref();
         self.is_all
-            || part.is_some_and(|part| part.owned_row(id, client, queue.into_iter()))
+            || client_scope.is_some_and(|client_scope| client_scope.owned_row(id, client, queue.into_iter()))
             || owner.is_some_and(|owner| self.owners.contains(owner) && self.scope.can_work_for(client))
             || queue.is_some_and(|queue| self.queues.contains(queue) && self.scope.had_queue(queue, id))
     }
 
     /// True if a case event is visible, judging by its fields.
-    pub(super) fn sees_event<'t>(&self, id: u64, text: impl Fn(&str) -> Option<&'t str>) -> bool {
+    pub(super) fn can_view_event<'t>(&self, id: u64, text: impl Fn(&str) -> Option<&'t str>) -> bool {
         let owner = text("owner").and_then(CaseOwner::parse).filter(|owner| {
-            let (kind, name) = name_of(owner);
-            self.scope.sees_name_at(kind, name, id)
+            let (kind, name) = owner_name(owner);
+            self.scope.can_view_name_at(kind, name, id)
         });
         let client = text("client").map(ClientName::from);
         let queue = text("queue").map(QueueName::from);
-        self.sees_parts(id, (client.as_ref(), queue.as_ref()), owner.as_ref())
+        self.can_view_parts(id, (client.as_ref(), queue.as_ref()), owner.as_ref())
     }
 }
 
-pub(super) fn name_of(owner: &CaseOwner) -> (NameKind, &str) {
+pub(super) fn owner_name(owner: &CaseOwner) -> (NameKind, &str) {
     match owner {
         CaseOwner::Agent(agent) => (NameKind::Agent, agent.as_str()),
         CaseOwner::Team(team) => (NameKind::Team, team.as_str()),
@@ -220,8 +220,8 @@ mod tests {
     }
 
     #[test]
-    fn customer_at_hand_shows_no_case_of_another_client_company() {
-        for (called, client, is_seen) in [
+    fn current_customer_cases_of_other_clients_are_hidden() {
+        for (called, client, is_visible) in [
             (Some("acme"), Some("acme"), true),
             (Some("acme"), Some("zeta"), false),
             (Some("acme"), None, true),
@@ -230,23 +230,23 @@ mod tests {
             let called = called.map(ClientName::from);
             let scope = CaseScope { customer: Some(("lee".into(), called)), ..CaseScope::default() };
             let case = case(Some("lee"), client);
-            assert_eq!(scope.is_at_hand(&case), is_seen, "{client:?}");
+            assert_eq!(scope.is_for_current_caller(&case), is_visible, "{client:?}");
         }
     }
 
     #[test]
-    fn number_of_an_unknown_caller_shows_no_case_of_a_customer() {
+    fn unknown_caller_number_reveals_no_customer_cases() {
         let scope = |number: &str| CaseScope {
             number: Some((number.parse().expect("a number"), Some("acme".into()))),
             ..CaseScope::default()
         };
-        for (number, case, is_seen) in [
+        for (number, case, is_visible) in [
             (NUMBER, case(None, None), true),
             (NUMBER, case(Some("lee"), None), false),
             (NUMBER, case(None, Some("zeta")), false),
             ("+4930123457", case(None, None), false),
         ] {
-            assert_eq!(scope(number).is_at_hand(&case), is_seen, "{case:?}");
+            assert_eq!(scope(number).is_for_current_caller(&case), is_visible, "{case:?}");
         }
     }
 }

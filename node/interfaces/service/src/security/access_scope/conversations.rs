@@ -9,23 +9,23 @@ use super::AccessScope;
 
 impl AccessScope {
     /// True if a conversation is not hidden. An agent sees those they are offered or have handled.
-    pub fn sees_conversation(&self, row: &ConversationRow) -> bool {
+    pub fn can_view_conversation(&self, row: &ConversationRow) -> bool {
         // An open conversation may predate the queue or agent that it is assigned to now.
         let is_current = match self {
-            Self::Agent(own, _) => {
-                row.is_held_by(own)
+            Self::Agent(agent_id, _) => {
+                row.is_held_by(agent_id)
                     && (self.can_work_for(row.client.as_ref())
-                        || self.sees_name_at(NameKind::Agent, own.as_str(), row.id.0))
+                        || self.can_view_name_at(NameKind::Agent, agent_id.as_str(), row.id.0))
             }
             Self::Queues(queues, _) => {
                 !matches!(row.phase, ConversationPhase::Closed(..)) && queues.contains(&row.queue)
             }
             Self::Everything | Self::Client(_) | Self::Extension(_) => false,
         };
-        is_current || self.sees_attributed(row.id.0, row.attribution())
+        is_current || self.can_view_attributed(row.id.0, row.attribution())
     }
 
-    pub(super) fn sees_conversation_event<'t>(
+    pub(super) fn can_view_conversation_event<'t>(
         &self,
         state: &State,
         entity: &str,
@@ -34,15 +34,15 @@ impl AccessScope {
         let has_queue = |name: &str| self.has_queue(&QueueName::from(name));
         match self {
             Self::Extension(_) => false,
-            Self::Agent(own, _) => field("agent") == Some(own.as_str()),
+            Self::Agent(agent_id, _) => field("agent") == Some(agent_id.as_str()),
             Self::Queues(..) if field("agent").is_some_and(|agent| self.leads(agent)) => true,
             Self::Everything | Self::Queues(..) => field("queue").is_some_and(has_queue),
-            Self::Client(part) => {
+            Self::Client(client) => {
                 let open = entity.parse().ok().and_then(|id: InteractionId| state.conversations.get(&id));
-                field("client") == Some(part.name.as_str())
+                field("client") == Some(client.name.as_str())
                     && field("queue").is_some_and(has_queue)
                     && field("to").and_then(|to| to.strip_prefix("queue:")).is_none_or(has_queue)
-                    && open.is_none_or(|row| self.sees_conversation(row))
+                    && open.is_none_or(|row| self.can_view_conversation(row))
             }
         }
     }

@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use strowger_analytics::statistics::shares::ClientShare;
+use strowger_analytics::statistics::shares::PerClientCounters;
 use strowger_analytics::statistics::visibility::{HiddenStatistics, Visibility};
 use strowger_analytics::statistics::{StatsGrouping, channels};
 use strowger_model::acd::agent::{AgentActivity, AgentRow};
@@ -17,7 +17,7 @@ use strowger_model::ids::{AgentId, ClientName, Extension, QueueName, mint};
 use strowger_model::operations::event::event_position;
 use strowger_model::ports::RowsRead;
 use strowger_model::security::access::TokenRow;
-use strowger_model::security::tenure::{NameKind, NameTerm, Tenures};
+use strowger_model::security::tenure::{NameKind, OwnershipPeriod, OwnershipHistory};
 use strowger_model::security::user::UserRow;
 use strowger_model::site::Site;
 use strowger_model::statistics::tally::Subject;
@@ -33,7 +33,7 @@ const LEADS_READ_MAX: usize = 1_000;
 /// What a scope needs to evaluate a history row without the state.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct HistoryAccess {
-    tenures: Arc<Tenures>,
+    ownership_history: Arc<OwnershipHistory>,
     reversals: Vec<ClockReversal>,
     /// The id of the token, or the grant id of a session's user.
     pub(super) issued: u64,
@@ -50,16 +50,16 @@ impl HistoryAccess {
     pub(super) fn new(state: &State) -> Self {
         let site = state.first_site();
         Self {
-            tenures: site.map(|row| Arc::clone(&row.tenures)).unwrap_or_default(),
+            ownership_history: site.map(|row| Arc::clone(&row.ownership_history)).unwrap_or_default(),
             reversals: state.meta.clock.reversals.clone(),
             ..Self::default()
         }
     }
 
     /// True if an ownership period's object belonged to the client that has this name now.
-    fn is_of_client(&self, term: &NameTerm, client: &ClientName) -> bool {
-        let present = (client.as_str(), self.tenures.custody_of(NameKind::Client, client.as_str()));
-        term.ownership.of_kind(NameKind::Client).any(|owner| owner == present)
+    fn belongs_to_client(&self, period: &OwnershipPeriod, client: &ClientName) -> bool {
+        let current = (client.as_str(), self.ownership_history.custody_of(NameKind::Client, client.as_str()));
+        period.ownership.of_kind(NameKind::Client).any(|owner| owner == current)
     }
 }
 
@@ -83,11 +83,11 @@ impl ClientScope {
         client: Option<&ClientName>,
         mut queues: impl Iterator<Item = &'q QueueName>,
     ) -> bool {
-        let tenures = &self.history.tenures;
+        let ownership_history = &self.history.ownership_history;
         client == Some(&self.name)
-            && tenures.has_holder_of(NameKind::Client, self.name.as_str(), id)
-            && queues.all(|queue| match tenures.term_at(NameKind::Queue, queue.as_str(), id) {
-                Some(term) => self.history.is_of_client(term, &self.name),
+            && ownership_history.is_same_entity(NameKind::Client, self.name.as_str(), id)
+            && queues.all(|queue| match ownership_history.period_at(NameKind::Queue, queue.as_str(), id) {
+                Some(period) => self.history.belongs_to_client(period, &self.name),
                 None => self.queues.contains(queue),
             })
     }
@@ -97,11 +97,11 @@ impl AccessScope {
     /// The scope of queues that were granted at id `issued`, without names that were reused since.
     pub(super) fn queue_scope(state: &State, granted: &BTreeSet<QueueName>, issued: u64) -> Self {
         let mut history = HistoryAccess::new(state);
-        let (tenures, mut queues) = (&history.tenures, granted.clone());
-        queues.retain(|queue| tenures.has_holder_of(NameKind::Queue, queue.as_str(), issued));
+        let (ownership_history, mut queues) = (&history.ownership_history, granted.clone());
+        queues.retain(|queue| ownership_history.is_same_entity(NameKind::Queue, queue.as_str(), issued));
         // Rounded down, so that equivalent scopes are equal and share cached responses.
-        let terms = queues.iter().flat_map(|queue| tenures.terms(NameKind::Queue, queue.as_str()));
-        let ends = terms.filter_map(|term| Some(term.until?.first_id));
+        let periods = queues.iter().flat_map(|queue| ownership_history.periods(NameKind::Queue, queue.as_str()));
+        let ends = periods.filter_map(|period| Some(period.until?.first_id));
         history.issued = ends.filter(|end| *end <= issued).max().unwrap_or(0);
         Self::Queues(queues, Arc::new(history))
     }
@@ -110,7 +110,7 @@ impl AccessScope {
         let (issued, employer) = (issue_id(state, token), token.spec.client.clone());
         let user = state.users.get(&token.spec.name).filter(|_| token.is_session);
         let inviter = user.and_then(|user| user.inviter.as_ref());
-        let inviter = inviter.map(|one| (one.first_id, Self::queue_scope(state, &one.queues, one.first_id)));
+        let inviter = inviter.map(|inviter| (inviter.first_id, Self::queue_scope(state, &inviter.queues, inviter.first_id)));
         let client = employer.as_ref().map(|name| (issued, Self::for_client(state, name)));
         let history = HistoryAccess {
             issued,
@@ -130,31 +130,31 @@ impl AccessScope {
         }
     }
 
-    fn terms(&self, kind: NameKind, name: &str) -> &[NameTerm] {
-        self.history().map_or(&[], |history| history.tenures.terms(kind, name))
+    fn periods(&self, kind: NameKind, name: &str) -> &[OwnershipPeriod] {
+        self.history().map_or(&[], |history| history.ownership_history.periods(kind, name))
     }
 
-    fn sees_term(&self, kind: NameKind, name: &str, term: &NameTerm) -> bool {
+    fn can_view_period(&self, kind: NameKind, name: &str, period: &OwnershipPeriod) -> bool {
         let Some(history) = self.history() else {
             return true;
         };
-        let is_holder = term.holder == history.tenures.holder_of(kind, name);
-        let is_custodian = term.custody == history.tenures.custody_of(kind, name);
-        let is_witness = || {
-            let mut witnessed = self.terms(kind, name).iter().filter(|one| one.outlasts(history.issued));
-            witnessed.any(|one| one.custody == term.custody)
+        let is_same_entity = period.entity_id == history.ownership_history.entity_id_of(kind, name);
+        let is_custodian = period.custody == history.ownership_history.custody_of(kind, name);
+        let had_access = || {
+            let mut accessible_periods = self.periods(kind, name).iter().filter(|period| period.outlasts(history.issued));
+            accessible_periods.any(|accessible| accessible.custody == period.custody)
         };
         // A campaign with a call list returns only to its own queue and client, and resumes the list.
-        (is_holder || kind == NameKind::Campaign)
+        (is_same_entity || kind == NameKind::Campaign)
             && match (self, kind) {
-                (Self::Client(part), NameKind::Queue | NameKind::Agent | NameKind::Campaign) => {
-                    !term.ownership.is_shared && history.is_of_client(term, &part.name)
+                (Self::Client(client_scope), NameKind::Queue | NameKind::Agent | NameKind::Campaign) => {
+                    !period.ownership.is_shared && history.belongs_to_client(period, &client_scope.name)
                 }
                 (Self::Agent(..), NameKind::Agent) => match &history.employer {
-                    Some(client) if term.ownership.has_kind(NameKind::Client) => history.is_of_client(term, client),
-                    Some(_) | None => is_custodian || is_witness(),
+                    Some(client) if period.ownership.has_kind(NameKind::Client) => history.belongs_to_client(period, client),
+                    Some(_) | None => is_custodian || had_access(),
                 },
-                (Self::Queues(..), NameKind::Queue) => is_custodian || is_witness(),
+                (Self::Queues(..), NameKind::Queue) => is_custodian || had_access(),
                 (_, NameKind::Campaign) => true,
                 _ => is_custodian,
             }
@@ -162,66 +162,66 @@ impl AccessScope {
 
     /// True unless the row with this id belongs to a hidden ownership period of the name. Whether the name itself is in
     /// scope is a separate question.
-    pub fn sees_name_at(&self, kind: NameKind, name: &str, id: u64) -> bool {
-        let term = self.history().and_then(|history| history.tenures.term_at(kind, name, id));
-        term.is_none_or(|term| self.sees_term(kind, name, term))
+    pub fn can_view_name_at(&self, kind: NameKind, name: &str, id: u64) -> bool {
+        let period = self.history().and_then(|history| history.ownership_history.period_at(kind, name, id));
+        period.is_none_or(|period| self.can_view_period(kind, name, period))
     }
 
     /// Like `can_view_name_at`, for a row that has only a timestamp.
-    pub fn sees_name_on(&self, kind: NameKind, name: &str, at: TimeMs) -> bool {
+    pub fn can_view_name_on(&self, kind: NameKind, name: &str, at: TimeMs) -> bool {
         self.history().is_none_or(|history| {
-            self.terms(kind, name)
+            self.periods(kind, name)
                 .iter()
-                .all(|term| self.sees_term(kind, name, term) || !term.date_range(&history.reversals).contains(&at))
+                .all(|period| self.can_view_period(kind, name, period) || !period.date_range(&history.reversals).contains(&at))
         })
     }
 
     /// True if a subject's interval statistics are in scope. A client keeps its per-client counters for its former
     /// queues.
-    pub fn sees_intervals(&self, state: &State, of: StatsGrouping, name: &str) -> bool {
-        let had =
-            |queue: &str| self.client_share(&Subject::Queue(queue.into())).is_some_and(|share| share.has_history());
-        self.sees_stats(state, of, name)
-            || of == StatsGrouping::Queue && had(name)
-            || of == StatsGrouping::Channel && had(channels::owner(name))
+    pub fn can_view_intervals(&self, state: &State, grouping: StatsGrouping, name: &str) -> bool {
+        let has_counters =
+            |queue: &str| self.client_counters(&Subject::Queue(queue.into())).is_some_and(|counters| counters.has_history());
+        self.can_view_stats(state, grouping, name)
+            || grouping == StatsGrouping::Queue && has_counters(name)
+            || grouping == StatsGrouping::Channel && has_counters(channels::owner(name))
     }
 
     /// True if a queue is in scope for the row with this id.
     pub fn had_queue(&self, queue: &QueueName, id: u64) -> bool {
-        self.has_queue(queue) && self.sees_name_at(NameKind::Queue, queue.as_str(), id)
+        self.has_queue(queue) && self.can_view_name_at(NameKind::Queue, queue.as_str(), id)
     }
 
     /// True if an agent's extension was theirs alone for the row with this id.
     pub fn had_extension(&self, extension: &Extension, id: u64) -> bool {
-        let Self::Agent(own, history) = self else {
+        let Self::Agent(agent_id, history) = self else {
             return false;
         };
-        let term = history.tenures.term_at(NameKind::Extension, extension.as_str(), id);
-        term.is_none_or(|term| term.ownership.of_kind(NameKind::Agent).map(|(name, _)| name).eq([own.as_str()]))
+        let period = history.ownership_history.period_at(NameKind::Extension, extension.as_str(), id);
+        period.is_none_or(|period| period.ownership.of_kind(NameKind::Agent).map(|(name, _)| name).eq([agent_id.as_str()]))
     }
 
     /// True if an agent's login may see a row that names the agent. `is_in_scope` evaluates the row for another scope.
-    pub fn sees_own_row(&self, id: u64, client: Option<&ClientName>, is_in_scope: impl Fn(&Self) -> bool) -> bool {
-        let Self::Agent(own, _) = self else {
+    pub fn can_view_own_row(&self, id: u64, client: Option<&ClientName>, is_in_scope: impl Fn(&Self) -> bool) -> bool {
+        let Self::Agent(agent_id, _) = self else {
             return false;
         };
-        self.sees_name_at(NameKind::Agent, own.as_str(), id)
+        self.can_view_name_at(NameKind::Agent, agent_id.as_str(), id)
             && self.can_work_for(client)
             && self.sponsors_see(id, is_in_scope)
     }
 
     /// False if an agent's previous call is hidden from the agent's login. One in wrap-up is still current work.
-    pub fn sees_last_call(&self, state: &State, agent: &AgentRow) -> bool {
+    pub fn can_view_last_call(&self, state: &State, agent: &AgentRow) -> bool {
         let is_past = matches!(self, Self::Agent(..)) && !matches!(agent.activity, AgentActivity::WrapUp(_));
-        agent.workplace.last.as_ref().filter(|_| is_past).is_none_or(|last| {
+        agent.desktop.last.as_ref().filter(|_| is_past).is_none_or(|last| {
             let (id, client) = (last.call.0, state.last_client(&agent.tenant, last));
-            self.sees_own_row(id, client.as_ref(), |scope| last.queue.iter().any(|queue| scope.had_queue(queue, id)))
+            self.can_view_own_row(id, client.as_ref(), |scope| last.queue.iter().any(|queue| scope.had_queue(queue, id)))
         })
     }
 
     /// An agent's due leads, without those last changed in a hidden ownership period.
     pub fn due_leads(&self, rows: &dyn RowsRead, site: &Site, agent: &AgentId, now: TimeMs) -> Vec<Record> {
-        let is_visible = |lead: &Record| self.sees_name_on(NameKind::Agent, agent.as_str(), lead.updated_at);
+        let is_visible = |lead: &Record| self.can_view_name_on(NameKind::Agent, agent.as_str(), lead.updated_at);
         let first = leads_due(rows, site, agent, (now, limits::DESK_LEADS));
         if first.iter().all(is_visible) {
             return first;
@@ -248,26 +248,26 @@ impl AccessScope {
 }
 
 impl Visibility for AccessScope {
-    fn client_share(&self, subject: &Subject) -> Option<ClientShare> {
-        let Self::Client(part) = self else {
+    fn client_counters(&self, subject: &Subject) -> Option<PerClientCounters> {
+        let Self::Client(client_scope) = self else {
             return None;
         };
-        ClientShare::for_subject(&part.history.tenures, &part.name, subject)
+        PerClientCounters::for_subject(&client_scope.history.ownership_history, &client_scope.name, subject)
     }
 
     fn hidden_statistics(&self, subject: &Subject) -> Option<HiddenStatistics> {
         let (history, kind, name) = (self.history()?, NameKind::for_subject(subject)?, subject.name());
-        let terms = self.terms(kind, name);
+        let periods = self.periods(kind, name);
         let mut hidden: Option<HiddenStatistics> = None;
-        for (term, next) in terms.iter().zip(terms.iter().skip(1)) {
-            if self.sees_term(kind, name, term) {
+        for (period, next) in periods.iter().zip(periods.iter().skip(1)) {
+            if self.can_view_period(kind, name, period) {
                 continue;
             }
-            let (start, mut end) = (term.baseline_of(subject), next.baseline_of(subject));
+            let (start, mut end) = (period.baseline_of(subject), next.baseline_of(subject));
             if start != end {
                 let hidden = hidden.get_or_insert_default();
-                hidden.periods.push(term.date_range(&history.reversals));
-                hidden.ids.push(term.from.first_id..next.from.first_id);
+                hidden.periods.push(period.date_range(&history.reversals));
+                hidden.ids.push(period.from.first_id..next.from.first_id);
                 hidden.baseline.clone_from(&end);
                 end.subtract(&start);
                 hidden.counted.add(&end);

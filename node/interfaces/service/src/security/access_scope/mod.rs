@@ -75,7 +75,7 @@ pub struct ClientScope {
 
 impl ClientScope {
     /// True if a call belongs to this client and never entered another client's queue.
-    fn has<'q>(&self, client: Option<&ClientName>, mut queues: impl Iterator<Item = &'q QueueName>) -> bool {
+    fn owns_call<'q>(&self, client: Option<&ClientName>, mut queues: impl Iterator<Item = &'q QueueName>) -> bool {
         client == Some(&self.name) && queues.all(|queue| self.queues.contains(queue))
     }
 }
@@ -127,7 +127,7 @@ impl AccessScope {
     /// Updates the scope after a site change, for a long-lived reader that no longer has its token.
     pub fn refresh(&mut self, state: &State) {
         match self {
-            Self::Client(part) => *self = Self::client_scope(state, &part.name, part.is_admin),
+            Self::Client(client_scope) => *self = Self::client_scope(state, &client_scope.name, client_scope.is_admin),
             Self::Queues(queues, history) => {
                 *self = match &history.teams {
                     Some(teams) => Self::team_scope(state, &teams.names, history.issued),
@@ -161,13 +161,13 @@ impl AccessScope {
 
     pub fn client(&self) -> Option<&ClientName> {
         match self {
-            Self::Client(part) => Some(&part.name),
+            Self::Client(client_scope) => Some(&client_scope.name),
             Self::Everything | Self::Queues(..) | Self::Agent(..) | Self::Extension(_) => None,
         }
     }
 
     pub fn is_client_admin(&self) -> bool {
-        matches!(self, Self::Client(part) if part.is_admin)
+        matches!(self, Self::Client(client_scope) if client_scope.is_admin)
     }
 
     pub fn is_unrestricted(&self) -> bool {
@@ -176,22 +176,22 @@ impl AccessScope {
 
     /// True unless the resource is hidden. A nonexistent live call or callback is not hidden, so the caller reports it
     /// as not found.
-    pub fn sees(&self, state: &State, thing: ScopedResource<'_>) -> bool {
+    pub fn can_view(&self, state: &State, resource: ScopedResource<'_>) -> bool {
         if self.is_unrestricted() {
             return true;
         }
-        match thing {
+        match resource {
             ScopedResource::Agent(name) => match self {
-                Self::Agent(own, _) => own.as_str() == name,
+                Self::Agent(agent, _) => agent.as_str() == name,
                 Self::Extension(_) => false,
                 Self::Everything | Self::Queues(..) | Self::Client(_) => {
-                    let is_staff = spec_of(state, name).is_some_and(|spec| self.has_staff(spec));
+                    let is_staff = agent_spec(state, name).is_some_and(|spec| self.has_staff(spec));
                     let rows = state.sites.keys().filter_map(|tenant| state.agents.get(&(tenant.clone(), name.into())));
-                    let mut loans = rows.flat_map(|row| row.loans.keys());
+                    let mut temporary_assignments = rows.flat_map(|row| row.temporary_assignments.keys());
                     if self.is_client_scope() {
-                        is_staff && loans.all(|queue| self.has_queue(queue))
+                        is_staff && temporary_assignments.all(|queue| self.has_queue(queue))
                     } else {
-                        is_staff || loans.any(|queue| self.has_queue(queue))
+                        is_staff || temporary_assignments.any(|queue| self.has_queue(queue))
                     }
                 }
             },
@@ -207,7 +207,7 @@ impl AccessScope {
             }
             ScopedResource::Customer(id) => self.has_customer(state, id),
             ScopedResource::Extension(number) => match self.extension() {
-                Some(own) => own.number.as_str() == number,
+                Some(scope) => scope.number.as_str() == number,
                 None => self.has_extension(state, number),
             },
         }
@@ -219,27 +219,27 @@ impl AccessScope {
         let sites = state.sites.values();
         let mut agents = sites.flat_map(|row| &row.site.agents);
         agents.any(|(id, spec)| {
-            let works_there = spec.extension.as_ref().is_some_and(|own| own.as_str() == number);
-            works_there
+            let is_assigned = spec.extension.as_ref().is_some_and(|extension| extension.as_str() == number);
+            is_assigned
                 && match self {
                     Self::Everything => true,
                     Self::Queues(..) | Self::Client(_) => self.has_staff(spec),
-                    Self::Agent(own, _) => own == id,
+                    Self::Agent(agent, _) => agent == id,
                     Self::Extension(_) => false,
                 }
         })
     }
 
-    pub fn sees_stats(&self, state: &State, of: StatsGrouping, name: &str) -> bool {
-        match of {
+    pub fn can_view_stats(&self, state: &State, grouping: StatsGrouping, name: &str) -> bool {
+        match grouping {
             StatsGrouping::Queue => self.monitors_queue(name),
-            StatsGrouping::Agent => self.sees(state, ScopedResource::Agent(name)),
+            StatsGrouping::Agent => self.can_view(state, ScopedResource::Agent(name)),
             StatsGrouping::Channel => self.monitors_queue(strowger_analytics::statistics::channels::owner(name)),
             StatsGrouping::AgentChannel => {
-                self.sees(state, ScopedResource::Agent(strowger_analytics::statistics::channels::owner(name)))
+                self.can_view(state, ScopedResource::Agent(strowger_analytics::statistics::channels::owner(name)))
             }
             StatsGrouping::Client if self.is_client_scope() => {
-                matches!(self, Self::Client(part) if part.name.as_str() == name)
+                matches!(self, Self::Client(client_scope) if client_scope.name.as_str() == name)
             }
             StatsGrouping::Team if self.leads_team(name) => true,
             StatsGrouping::Client
@@ -250,42 +250,42 @@ impl AccessScope {
         }
     }
 
-    pub fn sees_subject(&self, state: &State, subject: &Subject) -> bool {
+    pub fn can_view_subject(&self, state: &State, subject: &Subject) -> bool {
         match subject {
             Subject::Queue(queue) | Subject::ChannelQueue(_, queue) => self.monitors_queue(queue.as_str()),
             Subject::Agent(agent) | Subject::ChannelAgent(_, agent) => {
-                self.sees(state, ScopedResource::Agent(agent.as_str()))
+                self.can_view(state, ScopedResource::Agent(agent.as_str()))
             }
-            Subject::Tier(_) | Subject::Ivr(_) | Subject::QueueShare(_) | Subject::Client(_) => self.is_unrestricted(),
+            Subject::Tier(_) | Subject::Ivr(_) | Subject::PerClient(_) | Subject::Client(_) => self.is_unrestricted(),
         }
     }
 
     /// True if a finding concerns a resource in scope.
-    pub fn sees_finding(&self, state: &State, finding: &Finding) -> bool {
+    pub fn can_view_finding(&self, state: &State, finding: &Finding) -> bool {
         let about = finding.about.as_str();
         match finding.code.as_str() {
             _ if self.is_unrestricted() => true,
             code::QUEUE_STARVED | code::QUEUE_THRESHOLD => self.monitors_queue(about),
-            code::STORAGE_QUOTA | code::CHANNEL_QUOTA => self.sees_stats(state, StatsGrouping::Client, about),
+            code::STORAGE_QUOTA | code::CHANNEL_QUOTA => self.can_view_stats(state, StatsGrouping::Client, about),
             code::MESSAGE_PROBLEMS => {
                 let mut accounts = state.sites.values().flat_map(|row| &row.site.accounts);
                 accounts.any(|(id, spec)| id.as_str() == about && self.has_queue(&spec.queue))
             }
             code::TARGET_BREACHED => {
-                state.targets.values().any(|row| row.name == about && self.sees_target_check(state, row))
+                state.targets.values().any(|row| row.name == about && self.can_view_target_check(state, row))
             }
             // A shared finding may outlive its call, whose scope is then unknown.
-            code::VIP_WAITS => {
+            code::VIP_WAITING => {
                 about.parse().ok().and_then(|id| state.calls.get(&id)).is_some_and(|call| self.has_call(state, call))
             }
-            code::OUTAGE_MODE => state.outages.get(about).is_some_and(|row| self.sees_outage(row)),
-            code::AGENT_MISSED | code::PAUSE_OVERDUE | code::HOLD_LONG | code::AGENT_HELP | code::OUTCOME_MISSING => {
-                self.sees(state, ScopedResource::Agent(about))
+            code::OUTAGE_MODE => state.outages.get(about).is_some_and(|row| self.can_view_outage(row)),
+            code::AGENT_MISSED | code::PAUSE_OVERDUE | code::HOLD_TOO_LONG | code::AGENT_HELP | code::OUTCOME_MISSING => {
+                self.can_view(state, ScopedResource::Agent(about))
             }
             code::CAMPAIGN_IDLE => {
                 let name = CampaignName::from(about);
                 let mut sites = state.sites.values();
-                sites.any(|row| self.sees_campaign(&row.site, &name))
+                sites.any(|row| self.can_view_campaign(&row.site, &name))
             }
             _ => false,
         }
@@ -297,34 +297,34 @@ impl AccessScope {
     }
 
     /// True if an outage is not hidden. Supervisors also see a wider one that affects their queues; clients do not.
-    pub fn sees_outage(&self, row: &OutageRow) -> bool {
+    pub fn can_view_outage(&self, row: &OutageRow) -> bool {
         self.owns_outage(row)
-            || matches!(self, Self::Queues(own, _) if row.queues.is_empty() || !own.is_disjoint(&row.queues))
+            || matches!(self, Self::Queues(queues, _) if row.queues.is_empty() || !queues.is_disjoint(&row.queues))
     }
 
-    pub fn sees_cdr(&self, row: &CdrRow) -> bool {
-        self.sees_attributed(row.call.0, row.attribution())
+    pub fn can_view_cdr(&self, row: &CdrRow) -> bool {
+        self.can_view_attributed(row.call.0, row.attribution())
     }
 
-    fn sees_attributed(&self, id: u64, attribution: Attribution<'_>) -> bool {
+    fn can_view_attributed(&self, id: u64, attribution: Attribution<'_>) -> bool {
         match self {
             Self::Everything => true,
             Self::Queues(..) if self.teams().is_some() => attribution.agents().any(|agent| self.leads_at(agent, id)),
             Self::Queues(..) => attribution.queues().any(|queue| self.had_queue(queue, id)),
-            Self::Client(part) => part.owned_row(id, attribution.client, attribution.routed_queues()),
+            Self::Client(client_scope) => client_scope.owned_row(id, attribution.client, attribution.routed_queues()),
             Self::Extension(_) => false,
-            Self::Agent(own, _) => {
-                attribution.has_agent(own.as_str())
-                    && self.sees_own_row(id, attribution.client, |scope| scope.sees_attributed(id, attribution))
+            Self::Agent(agent_id, _) => {
+                attribution.has_agent(agent_id.as_str())
+                    && self.can_view_own_row(id, attribution.client, |scope| scope.can_view_attributed(id, attribution))
             }
         }
     }
 
     /// True if a recording is visible. A queue scope sees it only if every queue that handled the call is in scope.
     /// Voicemail is accessed through mailboxes instead.
-    pub fn sees_recording(&self, row: &RecordingRow) -> bool {
+    pub fn can_view_recording(&self, row: &RecordingRow) -> bool {
         if let Some(training) = &row.training {
-            return self.sees_training(row.call, training);
+            return self.can_view_training(row.call, training);
         }
         let attribution = row.attribution();
         match self {
@@ -338,30 +338,30 @@ impl AccessScope {
                 attribution.queue().is_some()
                     && attribution.handling_queues().all(|queue| self.had_queue(queue, row.call.0))
             }
-            Self::Client(part) => part.owned_row(row.call.0, attribution.client, attribution.inbound_queues()),
+            Self::Client(client_scope) => client_scope.owned_row(row.call.0, attribution.client, attribution.inbound_queues()),
             Self::Extension(_) => false,
-            Self::Agent(own, _) => {
-                attribution.has_agent(own.as_str())
-                    && self.sees_own_row(row.call.0, attribution.client, |scope| scope.sees_recording(row))
+            Self::Agent(agent_id, _) => {
+                attribution.has_agent(agent_id.as_str())
+                    && self.can_view_own_row(row.call.0, attribution.client, |scope| scope.can_view_recording(row))
             }
         }
     }
 
     /// Training is visible to the trainee and the trainee's supervisors, never to a client.
-    pub fn sees_training(&self, call: CallId, training: &strowger_model::training::Training) -> bool {
+    pub fn can_view_training(&self, call: CallId, training: &strowger_model::training::Training) -> bool {
         match self {
             Self::Everything => true,
             Self::Queues(..) if self.leads_at(&training.agent, call.0) => true,
             Self::Queues(..) => training.queues.iter().any(|queue| self.had_queue(queue, call.0)),
             Self::Client(_) | Self::Extension(_) => false,
-            Self::Agent(own, _) => {
-                training.agent == *own && self.sees_own_row(call.0, None, |scope| scope.sees_training(call, training))
+            Self::Agent(agent_id, _) => {
+                training.agent == *agent_id && self.can_view_own_row(call.0, None, |scope| scope.can_view_training(call, training))
             }
         }
     }
 
     /// True if a campaign is visible, including its statistics, tasks and calls.
-    pub fn sees_campaign(&self, site: &Site, name: &CampaignName) -> bool {
+    pub fn can_view_campaign(&self, site: &Site, name: &CampaignName) -> bool {
         let Some(spec) = site.campaign(name) else {
             return self.is_unrestricted();
         };
@@ -371,28 +371,28 @@ impl AccessScope {
                 let queue = spec.queue.as_ref();
                 queue.is_some_and(|queue| self.has_queue(queue))
             }
-            Self::Client(part) => site.client_of_campaign(spec) == Some(&part.name),
+            Self::Client(client_scope) => site.client_of_campaign(spec) == Some(&client_scope.name),
             Self::Extension(_) => false,
-            Self::Agent(own, _) => {
-                let agent = site.agents.get(own);
-                agent.is_some_and(|agent| spec.admits_agent(own, agent))
+            Self::Agent(agent_id, _) => {
+                let agent = site.agents.get(agent_id);
+                agent.is_some_and(|agent| spec.admits_agent(agent_id, agent))
             }
         }
     }
 
-    pub fn sees_list(&self, site: &Site, list: &LeadList) -> bool {
-        self.sees_campaign(site, &list.campaign)
-            && self.sees_name_at(NameKind::Campaign, list.campaign.as_str(), list.id.0)
+    pub fn can_view_list(&self, site: &Site, list: &LeadList) -> bool {
+        self.can_view_campaign(site, &list.campaign)
+            && self.can_view_name_at(NameKind::Campaign, list.campaign.as_str(), list.id.0)
     }
 
-    pub fn sees_task(&self, site: &Site, task: &Task) -> bool {
-        self.sees_campaign(site, &task.campaign)
-            && self.sees_name_at(NameKind::Campaign, task.campaign.as_str(), task.id.0)
+    pub fn can_view_task(&self, site: &Site, task: &Task) -> bool {
+        self.can_view_campaign(site, &task.campaign)
+            && self.can_view_name_at(NameKind::Campaign, task.campaign.as_str(), task.id.0)
     }
 
-    pub fn sees_abandoned(&self, row: &AbandonedCallerRow) -> bool {
+    pub fn can_view_abandoned(&self, row: &AbandonedCallerRow) -> bool {
         match self {
-            Self::Client(part) => part.has(row.client.as_ref(), std::iter::once(&row.queue)),
+            Self::Client(client_scope) => client_scope.owns_call(row.client.as_ref(), std::iter::once(&row.queue)),
             _ => self.had_queue(&row.queue, row.id.0),
         }
     }
@@ -401,7 +401,7 @@ impl AccessScope {
         match self {
             Self::Everything => true,
             Self::Queues(queues, _) => queues.contains(queue),
-            Self::Client(part) => part.queues.contains(queue),
+            Self::Client(client_scope) => client_scope.queues.contains(queue),
             Self::Agent(..) | Self::Extension(_) => false,
         }
     }
@@ -410,7 +410,7 @@ impl AccessScope {
     fn has_staff(&self, spec: &AgentSpec) -> bool {
         let mut queues = spec.queues.iter();
         match self {
-            Self::Client(part) => !spec.queues.is_empty() && spec.queues.is_subset(&part.queues),
+            Self::Client(client_scope) => !spec.queues.is_empty() && spec.queues.is_subset(&client_scope.queues),
             _ => {
                 queues.any(|queue| self.has_queue(queue)) || spec.team.iter().any(|team| self.leads_team(team.as_str()))
             }
@@ -420,35 +420,35 @@ impl AccessScope {
     /// True if a call is in scope. Its row need not be in the state any more.
     pub fn has_call(&self, state: &State, call: &CallRow) -> bool {
         if let Some(training) = &call.training {
-            return self.sees_training(call.id, training);
+            return self.can_view_training(call.id, training);
         }
-        if let Self::Extension(own) = self {
-            return own.legs(call).next().is_some();
+        if let Self::Extension(scope) = self {
+            return scope.legs(call).next().is_some();
         }
-        let Self::Agent(own, _) = self else {
+        let Self::Agent(agent_id, _) = self else {
             let attribution = state.live_attribution(call);
             if self.teams().is_some() {
                 let handler = call.agent.as_ref().or(attribution.agents().last());
                 return !call.is_waiting() && handler.is_some_and(|agent| self.leads(agent.as_str()));
             }
-            if let Self::Client(part) = self {
-                return part.has(attribution.client, attribution.routed_queues());
+            if let Self::Client(client_scope) = self {
+                return client_scope.owns_call(attribution.client, attribution.routed_queues());
             }
             return attribution.handling_queues().any(|queue| self.has_queue(queue));
         };
         // Only calls at the agent's home extension count; otherwise an agent could sign in anywhere to see its calls.
-        let home = spec_of(state, own.as_str()).and_then(|spec| spec.extension.as_ref());
-        let mut at_work = agent_rows(state, own).filter(|row| row.signed_in);
-        let station = at_work.next().and_then(|row| row.extension.as_ref());
+        let home = agent_spec(state, agent_id.as_str()).and_then(|spec| spec.extension.as_ref());
+        let mut signed_in = agent_rows(state, agent_id).filter(|row| row.signed_in);
+        let station = signed_in.next().and_then(|row| row.extension.as_ref());
         let station = station.filter(|station| home == Some(station));
         let is_station = |extension: &Extension| station == Some(extension);
-        let calls = call.task.as_ref().is_some_and(|task| task.agent == *own);
-        calls
-            || call.agent.as_ref() == Some(own)
-            || call.receivers.iter().any(|receiver| receiver.agent == *own)
+        let is_task_owner = call.task.as_ref().is_some_and(|task| task.agent == *agent_id);
+        is_task_owner
+            || call.agent.as_ref() == Some(agent_id)
+            || call.receivers.iter().any(|receiver| receiver.agent == *agent_id)
             || call.from.extension.as_ref().is_some_and(is_station)
             || call.legs.iter().filter(|leg| leg.is_live()).any(|leg| match &leg.role {
-                LegRole::Agent(agent) => agent == own,
+                LegRole::Agent(agent) => agent == agent_id,
                 LegRole::Extension(extension) => is_station(extension),
                 LegRole::Caller | LegRole::Trunk(..) | LegRole::Supervisor(_) => false,
             })
@@ -456,35 +456,35 @@ impl AccessScope {
 
     /// True unless another party started the consultation: an agent controls only callers whom they put on hold.
     pub fn controls_consult(&self, state: &State, call: &CallRow) -> bool {
-        let asks = call.consulting_leg().and_then(|leg| call.leg(leg));
-        if let Self::Extension(own) = self {
-            return asks.is_some_and(|asks| own.legs(call).any(|leg| leg.id == asks.id));
+        let consulting = call.consulting_leg().and_then(|leg| call.leg(leg));
+        if let Self::Extension(scope) = self {
+            return consulting.is_some_and(|consulting| scope.legs(call).any(|leg| leg.id == consulting.id));
         }
-        let (Self::Agent(own, _), Some(asks)) = (self, asks) else {
+        let (Self::Agent(agent_id, _), Some(consulting)) = (self, consulting) else {
             return true;
         };
-        let mut agents = agent_rows(state, own);
+        let mut agents = agent_rows(state, agent_id);
         let station = agents.next().and_then(|row| row.extension.clone());
-        let is_there = station.is_some() && station == state.party_at(call, asks).extension;
-        is_there || asks.role == LegRole::Agent(own.clone())
+        let is_at_station = station.is_some() && station == state.party_at(call, consulting).extension;
+        is_at_station || consulting.role == LegRole::Agent(agent_id.clone())
     }
 
     /// True for the customer on an agent's call, and for customers on live calls of the queues in scope.
     fn has_customer(&self, state: &State, id: &str) -> bool {
-        let is_with = |call: &CallRow| call.customer.as_ref().is_some_and(|own| own.as_str() == id);
+        let is_with_customer = |call: &CallRow| call.customer.as_ref().is_some_and(|customer| customer.as_str() == id);
         match self {
             Self::Everything => true,
             Self::Queues(..) | Self::Client(_) => {
-                let mut calls = state.calls.values().filter(|call| is_with(call));
+                let mut calls = state.calls.values().filter(|call| is_with_customer(call));
                 calls.any(|call| self.has_call(state, call))
             }
             Self::Extension(_) => false,
-            Self::Agent(own, _) if customers_in_inbox(state, own).iter().any(|(own, _)| own.as_str() == id) => true,
-            Self::Agent(own, _) => {
-                let mut agents = agent_rows(state, own);
+            Self::Agent(agent_id, _) if customers_in_inbox(state, agent_id).iter().any(|(agent_id, _)| agent_id.as_str() == id) => true,
+            Self::Agent(agent_id, _) => {
+                let mut agents = agent_rows(state, agent_id);
                 agents.any(|row| match &row.activity {
-                    AgentActivity::Talking(call) => state.calls.get(call).is_some_and(is_with),
-                    AgentActivity::Idle => task_call(state, row).is_some_and(is_with),
+                    AgentActivity::Talking(call) => state.calls.get(call).is_some_and(is_with_customer),
+                    AgentActivity::Idle => task_call(state, row).is_some_and(is_with_customer),
                     AgentActivity::Offered(_) | AgentActivity::WrapUp(_) => false,
                 })
             }
@@ -501,7 +501,7 @@ fn task_call<'s>(state: &'s State, agent: &AgentRow) -> Option<&'s CallRow> {
     is_own.then_some(call)
 }
 
-fn spec_of<'s>(state: &'s State, name: &str) -> Option<&'s AgentSpec> {
+fn agent_spec<'s>(state: &'s State, name: &str) -> Option<&'s AgentSpec> {
     let id = AgentId::from(name);
     let mut sites = state.sites.values();
     sites.find_map(|row| row.site.agents.get(&id))
@@ -514,7 +514,7 @@ pub(crate) fn agent_rows<'s>(state: &'s State, id: &AgentId) -> impl Iterator<It
 }
 
 /// The terminal events of calls and callbacks.
-const LAST_EVENTS: [&str; 4] = ["call.ended", "callback.reached", "callback.given_up", "callback.withdrawn"];
+const TERMINAL_EVENTS: [&str; 4] = ["call.ended", "callback.reached", "callback.given_up", "callback.withdrawn"];
 
 /// Filters one event stream to its subscriber's scope.
 #[derive(Debug)]
@@ -525,18 +525,18 @@ pub struct EventScopeFilter {
     /// The first ID at which that name belonged to the subscriber.
     author_since: u64,
     /// True if events about customers are hidden.
-    no_customers: bool,
+    redacts_customers: bool,
     /// Calls and callbacks with a delivered event, so that their terminal events are delivered too.
     calls: BTreeSet<String>,
 }
 
 impl EventScopeFilter {
-    pub fn new(scope: AccessScope, author: String, no_customers: bool) -> Self {
-        Self { scope, author, author_since: 0, no_customers, calls: BTreeSet::new() }
+    pub fn new(scope: AccessScope, author: String, redacts_customers: bool) -> Self {
+        Self { scope, author, author_since: 0, redacts_customers, calls: BTreeSet::new() }
     }
 
     /// Hides the commands of earlier users and tokens that had the subscriber's name.
-    pub fn exclude_namesakes(&mut self, state: &State, author: Author) {
+    pub fn exclude_previous_owners(&mut self, state: &State, author: Author) {
         if let Author::Token(id) = author
             && let Some(token) = state.tokens.get(&id)
         {
@@ -546,7 +546,7 @@ impl EventScopeFilter {
 
     /// True if nothing is hidden, so the state need not be read.
     pub fn is_unrestricted(&self) -> bool {
-        self.scope.is_unrestricted() && !self.no_customers
+        self.scope.is_unrestricted() && !self.redacts_customers
     }
 
     /// Removes an author who belongs to another client. Any command can trigger due work, such as an offer, for
@@ -557,7 +557,7 @@ impl EventScopeFilter {
         };
         let is_foreign = |author: &Value| {
             state.tokens.values().any(|token| {
-                token.spec.client.as_ref().is_some_and(|own| own != client)
+                token.spec.client.as_ref().is_some_and(|token_client| token_client != client)
                     && *author == Value::from(token.label().as_str())
             })
         };
@@ -573,12 +573,12 @@ impl EventScopeFilter {
     /// The call whose CDR must be checked with [`EventScopeFilter::can_view_with_cdr`] once it has ended, since only
     /// the CDR lists all the clients it belonged to.
     pub fn call_needing_cdr(&self, event: &EventRow) -> Option<CallId> {
-        let is_asked = self.scope.is_client_scope() && event.kind.starts_with("call.");
-        is_asked.then(|| event.entity.parse().ok()).flatten()
+        let needs_cdr = self.scope.is_client_scope() && event.kind.starts_with("call.");
+        needs_cdr.then(|| event.entity.parse().ok()).flatten()
     }
 
-    pub fn sees_with_cdr(&self, record: &CdrRow, event: &EventRow) -> bool {
-        !self.is_of_customers(event) && self.scope.sees_cdr(record)
+    pub fn can_view_with_cdr(&self, record: &CdrRow, event: &EventRow) -> bool {
+        !self.is_hidden_customer_event(event) && self.scope.can_view_cdr(record)
     }
 
     pub fn scope(&self) -> &AccessScope {
@@ -587,7 +587,7 @@ impl EventScopeFilter {
 
     /// Redacts an event for the subscriber: messages between agents and supervisors may name customers.
     pub fn redact(&self, mut event: EventRow) -> EventRow {
-        let is_hidden = self.no_customers && !matches!(self.scope, AccessScope::Agent(..));
+        let is_hidden = self.redacts_customers && !matches!(self.scope, AccessScope::Agent(..));
         if is_hidden && event.kind.starts_with("agent.") {
             event.fields.retain(|(name, _)| name != "text");
         }
@@ -601,50 +601,50 @@ impl EventScopeFilter {
         event
     }
 
-    fn is_of_customers(&self, event: &EventRow) -> bool {
+    fn is_hidden_customer_event(&self, event: &EventRow) -> bool {
         let family = event.kind.split('.').next().unwrap_or_default();
-        let is_theirs = match family {
+        let is_customer_event = match family {
             "customer" | "record" | "task" | "optout" => true,
             // A client may see the cases handled on its behalf.
             "case" => !self.scope.is_client_scope(),
             _ => event.kind == "call.customer",
         };
-        self.no_customers && is_theirs
+        self.redacts_customers && is_customer_event
     }
 
     /// True unless the event with this id concerns another owner of a name.
-    fn is_in_tenure(&self, id: u64, event: &EventRow) -> bool {
+    fn is_in_ownership_period(&self, id: u64, event: &EventRow) -> bool {
         let scope = &self.scope;
         let text = |name: &str| event.text(name);
-        let sees = |kind, name: Option<&str>| name.is_none_or(|name| scope.sees_name_at(kind, name, id));
-        let is_of_agent = event.kind.starts_with("agent.");
+        let can_view = |kind, name: Option<&str>| name.is_none_or(|name| scope.can_view_name_at(kind, name, id));
+        let is_agent_event = event.kind.starts_with("agent.");
         let agent = match scope {
             _ if event.kind.starts_with("command.") => return id >= self.author_since,
-            AccessScope::Agent(own, _) => Some(own.as_str()),
-            _ if event.kind.starts_with("training.") || scope.teams().is_some() && !is_of_agent => text("agent"),
-            _ => is_of_agent.then_some(event.entity.as_str()),
+            AccessScope::Agent(agent_id, _) => Some(agent_id.as_str()),
+            _ if event.kind.starts_with("training.") || scope.teams().is_some() && !is_agent_event => text("agent"),
+            _ => is_agent_event.then_some(event.entity.as_str()),
         };
-        let is_sponsors =
-            |sponsor: &AccessScope| text("queue").map_or(is_of_agent, |queue| sponsor.had_queue(&queue.into(), id));
-        sees(NameKind::Agent, agent)
-            && sees(NameKind::Queue, text("queue"))
-            && sees(NameKind::Client, text("client"))
-            && scope.sponsors_see(id, is_sponsors)
+        let sponsor_can_view =
+            |sponsor: &AccessScope| text("queue").map_or(is_agent_event, |queue| sponsor.had_queue(&queue.into(), id));
+        can_view(NameKind::Agent, agent)
+            && can_view(NameKind::Queue, text("queue"))
+            && can_view(NameKind::Client, text("client"))
+            && scope.sponsors_see(id, sponsor_can_view)
     }
 
     /// True if the event is not hidden. `id` is its [`event_id`].
-    pub fn sees(&mut self, state: &State, id: u64, event: &EventRow) -> bool {
+    pub fn can_view(&mut self, state: &State, id: u64, event: &EventRow) -> bool {
         let family = event.kind.split('.').next().unwrap_or_default();
-        if self.is_of_customers(event) || self.scope.extension().is_some() {
+        if self.is_hidden_customer_event(event) || self.scope.extension().is_some() {
             return false;
         }
         if self.scope.is_unrestricted() {
             return true;
         }
-        if !self.is_in_tenure(id, event) {
+        if !self.is_in_ownership_period(id, event) {
             return false;
         }
-        let is_hidden = |row: &Arc<SiteRow>| row.site.listening == MonitoringVisibility::Hidden;
+        let is_hidden = |row: &Arc<SiteRow>| row.site.monitoring == MonitoringVisibility::Hidden;
         if event.kind.starts_with("call.listen")
             && matches!(self.scope, AccessScope::Agent(..))
             && state.sites.values().any(is_hidden)
@@ -655,46 +655,46 @@ impl EventScopeFilter {
         match family {
             "agent"
                 if self.scope.is_client_scope()
-                    && field("queue").is_some_and(|queue| !self.scope.sees(state, ScopedResource::Queue(queue))) =>
+                    && field("queue").is_some_and(|queue| !self.scope.can_view(state, ScopedResource::Queue(queue))) =>
             {
                 false
             }
-            "agent" => self.scope.sees(state, ScopedResource::Agent(&event.entity)),
+            "agent" => self.scope.can_view(state, ScopedResource::Agent(&event.entity)),
             "training" => {
                 !self.scope.is_client_scope()
-                    && field("agent").is_some_and(|agent| self.scope.sees(state, ScopedResource::Agent(agent)))
+                    && field("agent").is_some_and(|agent| self.scope.can_view(state, ScopedResource::Agent(agent)))
             }
             "optout" => self.scope.client().is_some_and(|client| field("client") == Some(client.as_str())),
             "command" => field("author") == Some(self.author.as_str()),
             "task" | "campaign" => match &self.scope {
                 AccessScope::Agent(..) => {
                     let agent = field("agent").map(ScopedResource::Agent);
-                    agent.is_some_and(|agent| self.scope.sees(state, agent))
+                    agent.is_some_and(|agent| self.scope.can_view(state, agent))
                 }
-                AccessScope::Client(part) => field("client") == Some(part.name.as_str()),
+                AccessScope::Client(client_scope) => field("client") == Some(client_scope.name.as_str()),
                 AccessScope::Everything | AccessScope::Queues(..) | AccessScope::Extension(_) => {
                     let queue = field("queue").map(ScopedResource::Queue);
-                    queue.is_some_and(|queue| self.scope.sees(state, queue))
+                    queue.is_some_and(|queue| self.scope.can_view(state, queue))
                 }
             },
             "call" | "callback" => {
-                let named = match self.scope {
+                let subject = match self.scope {
                     AccessScope::Agent(..) => field("agent").map(ScopedResource::Agent),
                     _ if self.scope.teams().is_some() => field("agent").map(ScopedResource::Agent),
                     _ => field("queue").map(ScopedResource::Queue),
                 };
-                let named = named.map(|thing| self.scope.sees(state, thing));
-                self.sees_call(state, event, named)
+                let subject = subject.map(|resource| self.scope.can_view(state, resource));
+                self.can_view_call(state, event, subject)
             }
-            "interaction" => self.scope.sees_conversation_event(state, &event.entity, field),
-            "review" => self.scope.sees_review_event(field),
-            "case" => self.scope.case_scope(state).sees_event(id, field),
+            "interaction" => self.scope.can_view_conversation_event(state, &event.entity, field),
+            "review" => self.scope.can_view_review_event(field),
+            "case" => self.scope.case_scope(state).can_view_event(id, field),
             _ => false,
         }
     }
 
     /// Filters a call or callback event. `subject_visible` is whether the agent or queue that it names is in scope.
-    fn sees_call(&mut self, state: &State, event: &EventRow, named: Option<bool>) -> bool {
+    fn can_view_call(&mut self, state: &State, event: &EventRow, subject_visible: Option<bool>) -> bool {
         let id: Option<CallId> = event.entity.parse().ok();
         let call = id.and_then(|id| state.calls.get(&id));
         let callback = id.and_then(|id| state.callbacks.get(&id));
@@ -704,14 +704,14 @@ impl EventScopeFilter {
         let family = event.kind.split('.').next().unwrap_or_default();
         let key = format!("{family} {}", event.entity);
         // A call transferred to another client or team is no longer visible.
-        let is_confined = self.scope.is_client_scope() || self.scope.teams().is_some() && named.is_none();
-        let is_gone = is_confined && call.is_some() && !is_live;
-        let is_seen = !is_gone && named.unwrap_or(is_live || self.calls.contains(&key));
-        let is_over = match event.kind.as_str() {
-            "call.missed" => named == Some(true),
-            kind => LAST_EVENTS.contains(&kind),
+        let is_confined = self.scope.is_client_scope() || self.scope.teams().is_some() && subject_visible.is_none();
+        let has_left_scope = is_confined && call.is_some() && !is_live;
+        let is_visible = !has_left_scope && subject_visible.unwrap_or(is_live || self.calls.contains(&key));
+        let is_terminal = match event.kind.as_str() {
+            "call.missed" => subject_visible == Some(true),
+            kind => TERMINAL_EVENTS.contains(&kind),
         };
-        if is_seen && !is_over {
+        if is_visible && !is_terminal {
             if self.calls.len() >= limits::CALLS_WATCHED {
                 self.calls.clear();
             }
@@ -719,7 +719,7 @@ impl EventScopeFilter {
         } else {
             self.calls.remove(&key);
         }
-        is_seen
+        is_visible
     }
 }
 
@@ -736,9 +736,9 @@ mod tests {
     }
 
     #[test]
-    fn a_recording_is_seen_with_all_its_queues_or_not_at_all() {
+    fn recording_requires_all_its_queues_in_scope() {
         let scope = AccessScope::Queues(queues(&["main", "sales"]), Arc::default());
-        for (heard, is_seen) in
+        for (handled_in, is_visible) in
             [(&["main"][..], true), (&["main", "sales"], true), (&["main", "support"], false), (&[], false)]
         {
             let row = RecordingRow {
@@ -748,76 +748,76 @@ mod tests {
                 from: String::new(),
                 to: String::new(),
                 queue: Some(QueueName::from("main")),
-                queues: queues(heard),
+                queues: queues(handled_in),
                 agents: BTreeSet::new(),
-                began_at: TimeMs(0),
+                started_at: TimeMs(0),
                 ended_at: None,
                 is_held: false,
                 review: None,
                 key: Vec::new(),
-                copies: BTreeSet::new(),
+                replicas: BTreeSet::new(),
                 samples: 0,
                 is_message: false,
                 campaign_queue: None,
                 training: None,
                 archive: None,
-                answers: None,
+                variable: None,
                 client: None,
             };
-            assert_eq!(scope.sees_recording(&row), is_seen, "{heard:?}");
+            assert_eq!(scope.can_view_recording(&row), is_visible, "{handled_in:?}");
         }
     }
 
     #[test]
-    fn a_call_of_two_clients_is_seen_by_neither() {
-        let part = ClientScope {
+    fn call_shared_by_two_clients_is_hidden_from_both() {
+        let client_scope = ClientScope {
             is_admin: false,
             history: Arc::default(),
             name: ClientName::from("acme"),
             queues: queues(&["main", "sales"]),
         };
         let (acme, zeta) = (ClientName::from("acme"), ClientName::from("zeta"));
-        for (client, heard, is_seen) in [
+        for (client, handled_in, is_visible) in [
             (Some(&acme), &["main"][..], true),
             (Some(&acme), &[], true),
             (Some(&acme), &["main", "zeta"], false),
             (Some(&zeta), &["main"], false),
             (None, &["main"], false),
         ] {
-            assert_eq!(part.has(client, queues(heard).iter()), is_seen, "{heard:?}");
+            assert_eq!(client_scope.owns_call(client, queues(handled_in).iter()), is_visible, "{handled_in:?}");
         }
     }
 
     #[test]
-    fn readers_are_not_told_the_text_of_messages() {
-        for (no_customers, fields) in [(true, 1), (false, 2)] {
-            let watch = EventScopeFilter::new(AccessScope::Everything, String::new(), no_customers);
-            let told = watch.redact(EventRow {
+    fn agent_message_text_is_redacted_for_readers() {
+        for (redacts_customers, fields) in [(true, 1), (false, 2)] {
+            let filter = EventScopeFilter::new(AccessScope::Everything, String::new(), redacts_customers);
+            let redacted = filter.redact(EventRow {
                 at: TimeMs(0),
                 kind: "agent.message".to_owned(),
                 entity: "a1".to_owned(),
                 fields: ["from", "text"].map(|name| (name.to_owned(), Value::from("x"))).to_vec(),
             });
-            assert_eq!(told.fields.len(), fields);
+            assert_eq!(redacted.fields.len(), fields);
         }
     }
 
     #[test]
-    fn events_of_a_call_that_is_over_are_seen_by_its_record() {
-        let part = ClientScope {
+    fn ended_call_events_are_scoped_by_cdr() {
+        let client_scope = ClientScope {
             is_admin: false,
             history: Arc::default(),
             name: ClientName::from("acme"),
             queues: queues(&["main"]),
         };
-        let watch = EventScopeFilter::new(AccessScope::Client(part), String::new(), true);
+        let filter = EventScopeFilter::new(AccessScope::Client(client_scope), String::new(), true);
         let event = |kind: &str| EventRow {
             at: TimeMs(0),
             kind: kind.to_owned(),
             entity: CallId(1).to_string(),
             fields: Vec::new(),
         };
-        for (client, kind, is_seen) in
+        for (client, kind, is_visible) in
             [("acme", "call.queued", true), ("acme", "call.customer", false), ("zeta", "call.queued", false)]
         {
             // The call was in acme's queue in every case.
@@ -828,9 +828,9 @@ mod tests {
                 "exits": [], "transfers": [], "legs": [], "client": client,
             });
             let row = encoding::decode::<CdrRow>(&encoding::encode(&row)).expect("a record");
-            assert_eq!(watch.call_needing_cdr(&event(kind)), Some(CallId(1)));
-            assert_eq!(watch.sees_with_cdr(&row, &event(kind)), is_seen, "{client} {kind}");
+            assert_eq!(filter.call_needing_cdr(&event(kind)), Some(CallId(1)));
+            assert_eq!(filter.can_view_with_cdr(&row, &event(kind)), is_visible, "{client} {kind}");
         }
-        assert_eq!(watch.call_needing_cdr(&event("agent.state")), None);
+        assert_eq!(filter.call_needing_cdr(&event("agent.state")), None);
     }
 }

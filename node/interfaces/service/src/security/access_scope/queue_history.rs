@@ -9,19 +9,19 @@ impl AccessScope {
     /// The queues that an agent serves now, including loans, without the history of their former clients or of previous
     /// queues with the same names.
     pub fn served_queues(&self, state: &State) -> Option<Self> {
-        let Self::Agent(own, _) = self else {
+        let Self::Agent(agent_id, _) = self else {
             return None;
         };
         let site = &state.first_site()?.site;
-        let agent = state.agents.get(&(site.tenant.clone(), own.clone()))?;
-        let queues = agent.queues(site.agents.get(own)).cloned().collect();
+        let agent = state.agents.get(&(site.tenant.clone(), agent_id.clone()))?;
+        let queues = agent.queues(site.agents.get(agent_id)).cloned().collect();
         Some(Self::queue_scope(state, &queues, u64::MAX))
     }
 
     /// True if a conversation is in the `served` queues, and within the limits of the agent's login.
     pub fn reads_in_queues(&self, served: &Self, row: &ConversationRow) -> bool {
-        served.sees_attributed(row.id.0, row.attribution())
+        served.can_view_attributed(row.id.0, row.attribution())
             && self.employer().is_none_or(|client| row.client.as_ref() == Some(client))
-            && self.sponsors_see(row.id.0, |scope| scope.sees_conversation(row))
+            && self.sponsors_see(row.id.0, |scope| scope.can_view_conversation(row))
     }
 }

@@ -18,62 +18,62 @@ impl Principal {
     }
 
     /// True if a review is not hidden. Agents and readers see only published ones.
-    pub fn sees_review(&self, row: &ReviewRow) -> bool {
-        self.scope.sees_work(&row.work)
+    pub fn can_view_review(&self, row: &ReviewRow) -> bool {
+        self.scope.can_view_work(&row.work)
             && (self.is_reviewer() || self.role == Role::Auditor || row.state.is_published())
     }
 }
 
 impl AccessScope {
-    pub fn sees_work(&self, work: &ReviewedWork) -> bool {
+    pub fn can_view_work(&self, work: &ReviewedWork) -> bool {
         let (id, client) = (work.contact.number(), work.client.as_ref());
         match self {
             Self::Everything => true,
             Self::Queues(..) if self.leads_at(&work.agent, id) => true,
             Self::Queues(..) => work.queue.iter().chain(&work.trainee_queues).any(|queue| self.had_queue(queue, id)),
-            Self::Client(part) => !work.is_shared && part.owned_row(id, client, std::iter::empty()),
+            Self::Client(client_scope) => !work.is_shared && client_scope.owned_row(id, client, std::iter::empty()),
             Self::Extension(_) => false,
-            Self::Agent(own, _) => work.agent == *own && self.sees_own_row(id, client, |scope| scope.sees_work(work)),
+            Self::Agent(agent_id, _) => work.agent == *agent_id && self.can_view_own_row(id, client, |scope| scope.can_view_work(work)),
         }
     }
 
     /// True if a score counts in this scope's statistics.
-    pub fn sees_score(&self, rows: &dyn RowsRead, score: &ScoreRow) -> bool {
+    pub fn can_view_score(&self, rows: &dyn RowsRead, score: &ScoreRow) -> bool {
         // This cheap check avoids reading the reviews of other scopes.
         let may_see = match self {
             Self::Everything => return true,
             Self::Queues(..) if self.leads(score.agent.as_str()) => true,
             Self::Queues(..) => score.queue.iter().any(|queue| self.has_queue(queue)),
-            Self::Client(part) => score.client.as_ref() == Some(&part.name),
+            Self::Client(client_scope) => score.client.as_ref() == Some(&client_scope.name),
             Self::Extension(_) => false,
-            Self::Agent(own, _) => score.agent == *own,
+            Self::Agent(agent_id, _) => score.agent == *agent_id,
         };
-        may_see && self.sees_score_at(scored_contact(rows, score), score)
+        may_see && self.can_view_score_at(scored_contact(rows, score), score)
     }
 
-    fn sees_score_at(&self, id: u64, score: &ScoreRow) -> bool {
+    fn can_view_score_at(&self, id: u64, score: &ScoreRow) -> bool {
         let client = score.client.as_ref();
         match self {
             Self::Everything => true,
             Self::Queues(..) if self.leads_at(&score.agent, id) => true,
             Self::Queues(..) => score.queue.iter().any(|queue| self.had_queue(queue, id)),
-            Self::Client(part) => part.owned_row(id, client, std::iter::empty()),
+            Self::Client(client_scope) => client_scope.owned_row(id, client, std::iter::empty()),
             Self::Extension(_) => false,
-            Self::Agent(own, _) => {
-                score.agent == *own && self.sees_own_row(id, client, |scope| scope.sees_score_at(id, score))
+            Self::Agent(agent_id, _) => {
+                score.agent == *agent_id && self.can_view_own_row(id, client, |scope| scope.can_view_score_at(id, score))
             }
         }
     }
 
-    pub(super) fn sees_review_event<'t>(&self, field: impl Fn(&str) -> Option<&'t str>) -> bool {
+    pub(super) fn can_view_review_event<'t>(&self, field: impl Fn(&str) -> Option<&'t str>) -> bool {
         match self {
             Self::Everything => true,
             Self::Queues(..) if field("agent").is_some_and(|agent| self.leads(agent)) => true,
             Self::Queues(queues, _) => field("queue").is_some_and(|queue| queues.contains(&QueueName::from(queue))),
-            Self::Client(part) => field("client") == Some(part.name.as_str()),
+            Self::Client(client_scope) => field("client") == Some(client_scope.name.as_str()),
             Self::Extension(_) => false,
-            Self::Agent(own, _) => {
-                field("agent") == Some(own.as_str())
+            Self::Agent(agent_id, _) => {
+                field("agent") == Some(agent_id.as_str())
                     && self.can_work_for(field("client").map(ClientName::from).as_ref())
                     && field("state").and_then(ReviewState::from_name).is_some_and(ReviewState::is_published)
             }

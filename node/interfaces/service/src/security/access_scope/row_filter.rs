@@ -10,7 +10,7 @@ use strowger_model::security::tenure::NameKind;
 use strowger_model::time::TimeMs;
 use strowger_state::State;
 
-use super::cases::name_of;
+use super::cases::owner_name;
 use super::{AccessScope, ScopedResource};
 
 impl AccessScope {
@@ -34,12 +34,12 @@ impl AccessScope {
         let Some(row) = state.first_site() else {
             return (!self.is_unrestricted()).then_some(filter);
         };
-        let (site, tenures) = (&row.site, &row.tenures);
+        let (site, ownership_history) = (&row.site, &row.ownership_history);
         let ids = |kind, name: &str| -> Vec<u64> {
-            tenures.terms(kind, name).iter().filter_map(|term| Some(term.until?.first_id)).collect()
+            ownership_history.periods(kind, name).iter().filter_map(|period| Some(period.until?.first_id)).collect()
         };
         let times = |kind, name: &str| -> Vec<u64> {
-            let ranges = tenures.terms(kind, name).iter().map(|term| term.date_range(&state.meta.clock.reversals));
+            let ranges = ownership_history.periods(kind, name).iter().map(|period| period.date_range(&state.meta.clock.reversals));
             ranges.flat_map(|range| [range.start.0, range.end.0]).collect()
         };
         match self {
@@ -51,31 +51,31 @@ impl AccessScope {
                 for name in queues.iter().chain(served).map(QueueName::as_str) {
                     filter
                         .queues
-                        .add(name, ids(NameKind::Queue, name), |id| self.sees_name_at(NameKind::Queue, name, id));
+                        .add(name, ids(NameKind::Queue, name), |id| self.can_view_name_at(NameKind::Queue, name, id));
                 }
             }
-            Self::Client(part) => {
-                let (client, own) = (Some(&part.name), ids(NameKind::Client, part.name.as_str()));
+            Self::Client(client_scope) => {
+                let (client, client_bounds) = (Some(&client_scope.name), ids(NameKind::Client, client_scope.name.as_str()));
                 let ranges = filter.client.get_or_insert_default();
-                ranges.add(part.name.as_str(), own.clone(), |id| part.owned_row(id, client, empty()));
-                for name in part.queues.iter().map(QueueName::as_str).chain(tenures.names(NameKind::Queue)) {
-                    let bounds = [ids(NameKind::Queue, name), own.clone()].concat();
-                    filter.queues.add(name, bounds, |id| part.owned_row(id, client, once(&QueueName::from(name))));
+                ranges.add(client_scope.name.as_str(), client_bounds.clone(), |id| client_scope.owned_row(id, client, empty()));
+                for name in client_scope.queues.iter().map(QueueName::as_str).chain(ownership_history.names(NameKind::Queue)) {
+                    let bounds = [ids(NameKind::Queue, name), client_bounds.clone()].concat();
+                    filter.queues.add(name, bounds, |id| client_scope.owned_row(id, client, once(&QueueName::from(name))));
                 }
             }
         }
-        for campaign in site.records.campaigns.keys().filter(|name| self.sees_campaign(site, name)) {
+        for campaign in site.records.campaigns.keys().filter(|name| self.can_view_campaign(site, name)) {
             let (kind, name) = (NameKind::Campaign, campaign.as_str());
-            filter.campaigns.add(name, ids(kind, name), |id| self.sees_name_at(kind, name, id));
+            filter.campaigns.add(name, ids(kind, name), |id| self.can_view_name_at(kind, name, id));
         }
-        for agent in site.agents.keys().filter(|id| self.sees(state, ScopedResource::Agent(id.as_str()))) {
+        for agent in site.agents.keys().filter(|id| self.can_view(state, ScopedResource::Agent(id.as_str()))) {
             let (kind, name) = (NameKind::Agent, agent.as_str());
-            filter.agents.add(name, times(kind, name), |at| self.sees_name_on(kind, name, TimeMs(at)));
+            filter.agents.add(name, times(kind, name), |at| self.can_view_name_on(kind, name, TimeMs(at)));
         }
         for owner in self.case_scope(state).owners {
-            let ((kind, name), key) = (name_of(&owner), owner.to_string());
-            filter.owners.add(&key, ids(kind, name), |id| self.sees_name_at(kind, name, id));
-            filter.dated_owners.add(&key, times(kind, name), |at| self.sees_name_on(kind, name, TimeMs(at)));
+            let ((kind, name), key) = (owner_name(&owner), owner.to_string());
+            filter.owners.add(&key, ids(kind, name), |id| self.can_view_name_at(kind, name, id));
+            filter.dated_owners.add(&key, times(kind, name), |at| self.can_view_name_on(kind, name, TimeMs(at)));
         }
         Some(filter)
     }

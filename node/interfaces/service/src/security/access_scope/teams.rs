@@ -25,7 +25,7 @@ impl AccessScope {
         let mut teams = LedTeams::default();
         if let Some(row) = state.first_site() {
             teams.names.clone_from(granted);
-            teams.names.retain(|team| row.tenures.has_holder_of(NameKind::Team, team.as_str(), issued));
+            teams.names.retain(|team| row.ownership_history.is_same_entity(NameKind::Team, team.as_str(), issued));
             for (id, spec) in &row.site.agents {
                 if spec.team.as_ref().is_some_and(|team| teams.names.contains(team)) {
                     teams.agents.insert(id.clone());
@@ -62,6 +62,6 @@ impl AccessScope {
 
     /// True if the row with this id names a member, rather than a previous agent with the same id.
     pub(super) fn leads_at(&self, agent: &AgentId, id: u64) -> bool {
-        self.leads(agent.as_str()) && self.sees_name_at(NameKind::Agent, agent.as_str(), id)
+        self.leads(agent.as_str()) && self.can_view_name_at(NameKind::Agent, agent.as_str(), id)
     }
 }

@@ -18,7 +18,7 @@ pub const ANONYMOUS: &str = "anonymous";
 pub struct WithheldNumbers(Vec<String>);
 
 impl AccessScope {
-    pub fn hides_withheld(&self) -> bool {
+    pub fn redacts_withheld(&self) -> bool {
         matches!(self, Self::Agent(..) | Self::Extension(_))
     }
 
@@ -32,7 +32,7 @@ impl AccessScope {
 
     /// The hidden numbers of a call that may be live or finished.
     pub fn withheld_in(&self, state: &SharedState, rows: &dyn RowsRead, call: CallId) -> WithheldNumbers {
-        if !self.hides_withheld() {
+        if !self.redacts_withheld() {
             return WithheldNumbers::default();
         }
         let live = state.read().calls.get(&call).map(|row| self.withheld_in_call(row));
@@ -47,7 +47,7 @@ impl AccessScope {
             LegRole::Extension(extension) => Some(extension.as_str()),
             LegRole::Caller | LegRole::Agent(_) | LegRole::Supervisor(_) => None,
         });
-        let all = caller.into_iter().chain(joined).filter(|number| self.hides_withheld() && !number.is_empty());
+        let all = caller.into_iter().chain(joined).filter(|number| self.redacts_withheld() && !number.is_empty());
         WithheldNumbers(all.map(str::to_owned).collect())
     }
 }

@@ -66,13 +66,13 @@ mod tests {
         let encode = |bytes: &[u8]| URL_SAFE_NO_PAD.encode(bytes);
         let message =
             [&json!({"alg": algorithm, "ver": 2}), claims].map(|part| encode(part.to_string().as_bytes())).join(".");
-        let proof = key.sign(&random, message.as_bytes()).expect("a signature");
+        let signature = key.sign(&random, message.as_bytes()).expect("a signature");
         let (x, y) = key.public_key().as_ref()[1..].split_at(32);
-        (format!("{message}.{}", encode(proof.as_ref())), json!({"keys": [{"x": encode(x), "y": encode(y)}]}))
+        (format!("{message}.{}", encode(signature.as_ref())), json!({"keys": [{"x": encode(x), "y": encode(y)}]}))
     }
 
     #[test]
-    fn the_signature_and_every_claim_are_checked() {
+    fn signature_and_all_claims_are_checked() {
         let expected = ExpectedClaims { issuer: "idp", client_id: "pbx", nonce: "n", now_s: 1_000 };
         let check =
             |(token, jwks): (String, Value)| validate(&token, &jwks, &expected).map(|identity| identity.subject);
@@ -82,8 +82,8 @@ mod tests {
             assert!(check(signed(algorithm, &valid)).is_err(), "{algorithm}");
         }
         assert!(check((signed("ES256", &valid).0, signed("ES256", &valid).1)).is_err());
-        let wrong = json!({"iss": "x", "aud": "x", "azp": "x", "nonce": null, "exp": 900, "nbf": 1_090, "sub": ""});
-        for (claim, value) in wrong.as_object().expect("an object") {
+        let invalid = json!({"iss": "x", "aud": "x", "azp": "x", "nonce": null, "exp": 900, "nbf": 1_090, "sub": ""});
+        for (claim, value) in invalid.as_object().expect("an object") {
             let mut claims = valid.clone();
             claims[claim] = value.clone();
             assert_eq!(check(signed("ES256", &claims)), Err(claim.as_str()));

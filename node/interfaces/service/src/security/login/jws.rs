@@ -43,10 +43,10 @@ impl JwtVerifier for RingVerifier {
 }
 
 impl Verifier<Vec<u8>> for RingVerifier {
-    fn verify(&self, message: &[u8], proof: &Vec<u8>) -> Result<(), Error> {
+    fn verify(&self, message: &[u8], signature_bytes: &Vec<u8>) -> Result<(), Error> {
         let verified = match (self.0, self.1.kind()) {
             (Algorithm::ES256, DecodingKeyKind::SecretOrDer(point)) => {
-                UnparsedPublicKey::new(&signature::ECDSA_P256_SHA256_FIXED, point).verify(message, proof)
+                UnparsedPublicKey::new(&signature::ECDSA_P256_SHA256_FIXED, point).verify(message, signature_bytes)
             }
             (Algorithm::RS256 | Algorithm::PS256, DecodingKeyKind::RsaModulusExponent { n, e }) => {
                 let padding = match self.0 {
@@ -55,7 +55,7 @@ impl Verifier<Vec<u8>> for RingVerifier {
                 };
                 // Some providers prefix the modulus with a zero byte (RFC 7518 §6.3.1.1).
                 let n: Vec<u8> = n.iter().copied().skip_while(|byte| *byte == 0).collect();
-                RsaPublicKeyComponents { n: &n, e }.verify(padding, message, proof)
+                RsaPublicKeyComponents { n: &n, e }.verify(padding, message, signature_bytes)
             }
             _ => return Err(Error::new()),
         };

@@ -112,18 +112,18 @@ async fn authenticate(
     let user = context.state.read().users.get(&name).cloned();
     let attempt = Attempt::new(&name, user.as_ref().map_or(0, |user| user.revision), source);
     context.logins.throttle.lock().check(attempt, Instant::now())?;
-    let permit = turn(&context.logins.hashing).await?;
+    let permit = acquire_permit(&context.logins.hashing).await?;
     let context = Arc::clone(context);
     // Failures are counted inside the blocking task, so that a client cannot evade the limit by disconnecting.
     blocking(permit, move || {
         let throttle = &context.logins.throttle;
         throttle.lock().check(attempt, Instant::now())?;
-        let is_right = credentials::verify_password(&password, user.as_ref().and_then(|user| user.credential.as_ref()));
+        let is_valid = credentials::verify_password(&password, user.as_ref().and_then(|user| user.credential.as_ref()));
         let result = match &user {
-            Some(user) if is_right => second_factor(&context, user).map(|step| (user.clone(), step)),
+            Some(user) if is_valid => second_factor(&context, user).map(|step| (user.clone(), step)),
             _ => Err(invalid_credentials("incorrect user name or password")),
         };
-        if result.as_ref().is_err_and(|refused| refused.0.code == code::LOGIN_FAILED) {
+        if result.as_ref().is_err_and(|error| error.0.code == code::LOGIN_FAILED) {
             throttle.lock().count_failure(attempt, Instant::now());
             // An unknown name may be a password typed into the wrong field.
             tracing::warn!(%source, user = user.as_ref().map(UserRow::name), "login failed");
@@ -159,7 +159,7 @@ pub fn invited_user(context: &NodeContext, secret: &str) -> Result<UserRow, ApiE
     let (hash, now) = (secret_hash(secret), context.now());
     let state = context.state.read();
     let user =
-        state.users.values().find(|user| user.invitation.is_some_and(|(own, expiry)| own == hash && now < expiry));
+        state.users.values().find(|user| user.invitation.is_some_and(|(stored_hash, expiry)| stored_hash == hash && now < expiry));
     user.cloned().ok_or_else(|| {
         ApiError::new(
             code::INVITATION_INVALID,
@@ -172,7 +172,7 @@ pub fn invited_user(context: &NodeContext, secret: &str) -> Result<UserRow, ApiE
 /// Checks a new password against the policy, and hashes it.
 pub async fn hash_new_password(context: &NodeContext, user: &UserRow, password: String) -> Result<String, ApiError> {
     credentials::check_password(&password, user.name())?;
-    let permit = turn(&context.logins.hashing).await?;
+    let permit = acquire_permit(&context.logins.hashing).await?;
     blocking(permit, move || credentials::hash_password(&password)).await
 }
 
@@ -223,7 +223,7 @@ pub fn current_user(context: &NodeContext) -> Result<UserRow, ApiError> {
     user.cloned().ok_or_else(|| ApiError::bad_request("an access token has no account", "log in as a user"))
 }
 
-async fn turn(slots: &Arc<Semaphore>) -> Result<OwnedSemaphorePermit, ApiError> {
+async fn acquire_permit(slots: &Arc<Semaphore>) -> Result<OwnedSemaphorePermit, ApiError> {
     match tokio::time::timeout(QUEUE_TIMEOUT, Arc::clone(slots).acquire_owned()).await {
         Ok(Ok(permit)) => Ok(permit),
         _ => Err(ApiError::new(code::BUSY, "too many concurrent logins", "try again")),

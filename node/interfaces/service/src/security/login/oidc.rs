@@ -23,7 +23,7 @@ use strowger_platform::secrets::generate_token_secret;
 use tokio::sync::Semaphore;
 
 use super::id_token::{self, ExpectedClaims};
-use super::{blocking, invited_user, start_session, turn};
+use super::{blocking, invited_user, start_session, acquire_permit};
 use crate::NodeContext;
 use crate::commit::internal_error;
 use crate::error::ApiError;
@@ -144,13 +144,13 @@ async fn with_provider<T: Send + 'static>(
     let provider = context.logins.provider.get().cloned();
     let provider = provider
         .ok_or_else(|| ApiError::bad_request("single sign-on is not configured", "set [oidc] in every node file"))?;
-    let permit = turn(&provider.requests).await?;
-    blocking(permit, move || work(&provider).map_err(|why| failure(&why))).await
+    let permit = acquire_permit(&provider.requests).await?;
+    blocking(permit, move || work(&provider).map_err(|reason| failure(&reason))).await
 }
 
 /// Logs why single sign-on failed, and returns an error without the details.
-pub fn failure(why: &str) -> ApiError {
-    tracing::warn!(code = code::SSO_FAILED, why, "single sign-on failed");
+pub fn failure(reason: &str) -> ApiError {
+    tracing::warn!(code = code::SSO_FAILED, reason, "single sign-on failed");
     ApiError::new(code::SSO_FAILED, "single sign-on failed", "try again; the node's log has the cause")
 }
 

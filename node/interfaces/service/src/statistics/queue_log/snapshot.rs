@@ -37,7 +37,7 @@ impl Snapshot {
             let calls = state
                 .calls
                 .values()
-                .filter(|call| !call.recorded && call.training.is_none() && !call.counted.is_empty())
+                .filter(|call| !call.is_cdr_written && call.training.is_none() && !call.counted.is_empty())
                 .map(|call| CdrRow::from_call(CdrId(0), call, now.plus(1), ending))
                 .collect();
             let until = now.min(period.end).max(period.start);
@@ -45,8 +45,8 @@ impl Snapshot {
         };
         crate::conversation::wait_readable(context, index).await;
         let is_stored = *context.cluster.applied().borrow() >= index;
-        let is_useful = caught_up == Ok(true) || is_open_ended && snapshot.until > period.start;
-        (is_stored && is_useful).then_some(snapshot).ok_or_else(ApiError::no_quorum)
+        let is_usable = caught_up == Ok(true) || is_open_ended && snapshot.until > period.start;
+        (is_stored && is_usable).then_some(snapshot).ok_or_else(ApiError::no_quorum)
     }
 }
 

@@ -15,12 +15,12 @@ use crate::view::desktop::is_outbound;
 /// An agent's state for display. While a non-queue call rings, the statistics count the agent as talking, but it is
 /// shown as offered.
 pub fn display_state(state: &State, agent: &AgentRow) -> AgentState {
-    let shown = state.agent_state(agent);
-    let is_own = shown == AgentState::Talking && agent.activity == AgentActivity::Idle;
-    let call = state.current_call_of(agent).filter(|_| is_own);
-    let own = call.and_then(|call| state.live_agent_leg(call, agent));
-    let rings = own.is_some_and(|own| own.answered_at.is_none() && own.target.is_some());
-    if rings { AgentState::Offered } else { shown }
+    let agent_state = state.agent_state(agent);
+    let is_direct_call = agent_state == AgentState::Talking && agent.activity == AgentActivity::Idle;
+    let call = state.current_call_of(agent).filter(|_| is_direct_call);
+    let leg = call.and_then(|call| state.live_agent_leg(call, agent));
+    let is_ringing = leg.is_some_and(|leg| leg.answered_at.is_none() && leg.target.is_some());
+    if is_ringing { AgentState::Offered } else { agent_state }
 }
 
 /// True for an agent who is talking to a queue caller. That call already counts as answered, but its talk time is
@@ -41,10 +41,10 @@ pub fn extension_name(state: &State, call: &CallRow, number: &str) -> Option<Str
 
 /// The name of the caller's extension, or else the caller ID name.
 pub fn caller_name(state: &State, call: &CallRow) -> Option<String> {
-    let own = call.from.extension.as_ref();
-    let own = own.and_then(|own| extension_name(state, call, own.as_str()));
-    let told = Some(&call.from.display).filter(|name| !name.is_empty());
-    own.or_else(|| told.cloned())
+    let extension = call.from.extension.as_ref();
+    let configured = extension.and_then(|configured| extension_name(state, call, configured.as_str()));
+    let display = Some(&call.from.display).filter(|name| !name.is_empty());
+    configured.or_else(|| display.cloned())
 }
 
 /// True for a live call from an internal extension to an external number.
@@ -67,22 +67,22 @@ pub fn handling_agent<'c>(state: &State, call: &'c CallRow) -> Option<&'c AgentI
 }
 
 /// The peer of `leg` after a transfer, when the original caller or callee may have left.
-pub fn peer_after_transfer<'c>(call: &'c CallRow, own: &LegRow) -> Option<&'c LegRow> {
+pub fn peer_after_transfer<'c>(call: &'c CallRow, leg: &LegRow) -> Option<&'c LegRow> {
     call.last_effective_transfer()?;
-    let first = call.caller().filter(|first| first.id != own.id);
-    call.peers(own.id).next().or(first)
+    let first = call.caller().filter(|first| first.id != leg.id);
+    call.peers(leg.id).next().or(first)
 }
 
 /// The party at the other end of an agent's call.
-pub fn party_of(state: &State, call: &CallRow, agent: &AgentRow) -> Option<api::AgentParty> {
-    let own = state.live_agent_leg(call, agent)?;
-    if let Some(other) = peer_after_transfer(call, own) {
+pub fn remote_party(state: &State, call: &CallRow, agent: &AgentRow) -> Option<api::AgentParty> {
+    let leg = state.live_agent_leg(call, agent)?;
+    if let Some(other) = peer_after_transfer(call, leg) {
         return Some(api::AgentParty {
-            talks: own.answered_at.is_some(),
+            connected: leg.answered_at.is_some(),
             ..party_at(call, state.endpoint_at(call, other))
         });
     }
-    let has_dialled = is_outbound(call, own) && call.callback.is_none();
+    let has_dialled = is_outbound(call, leg) && call.callback.is_none();
     let (number, name) = if has_dialled {
         (&call.to, extension_name(state, call, &call.to))
     } else {
@@ -93,7 +93,7 @@ pub fn party_of(state: &State, call: &CallRow, agent: &AgentRow) -> Option<api::
         name,
         tier: None,
         customer: call.customer.as_ref().map(Into::into),
-        talks: call.answered_at.is_some() && own.answered_at.is_some(),
+        connected: call.answered_at.is_some() && leg.answered_at.is_some(),
     })
 }
 
@@ -105,24 +105,24 @@ pub fn party_at(call: &CallRow, end: CallEndpoint) -> api::AgentParty {
         name: Some(end.name).filter(|name| !name.is_empty()),
         tier: None,
         customer: customer.map(Into::into),
-        talks: end.talks,
+        connected: end.is_answered,
     }
 }
 
 /// The agent's outbound call that has just gone unanswered.
 pub fn unanswered(agent: &AgentRow, now: TimeMs) -> Option<api::DeskUnanswered> {
-    let vain = agent.workplace.unanswered.as_ref()?;
-    let is_news = now.since(vain.at) <= limits::UNANSWERED_SHOWN_MS;
-    is_news.then(|| api::DeskUnanswered {
-        call: vain.call.into(),
-        at: vain.at.into(),
-        why: reason(vain.cause).to_owned(),
+    let attempt = agent.desktop.unanswered.as_ref()?;
+    let is_recent = now.since(attempt.at) <= limits::UNANSWERED_SHOWN_MS;
+    is_recent.then(|| api::DeskUnanswered {
+        call: attempt.call.into(),
+        at: attempt.at.into(),
+        reason: no_answer_reason(attempt.cause).to_owned(),
     })
 }
 
 /// Maps a Q.850 cause to a no-answer reason. Only the SIP status distinguishes a call that the callee declined from one
 /// that a rule forbids.
-fn reason(cause: Cause) -> &'static str {
+fn no_answer_reason(cause: Cause) -> &'static str {
     match cause.q850 {
         _ if cause.status == 603 => "declined",
         17 => "busy",
@@ -142,9 +142,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn screen_says_for_some_seconds_why_nobody_has_answered() {
+    fn unanswered_reason_is_shown_briefly() {
         let mut agent = AgentRow::new(TenantId::from("t"), AgentId::from("amy"), TimeMs(0));
-        for (cause, why) in [
+        for (cause, reason) in [
             (Cause::BUSY, "busy"),
             (Cause::NO_ANSWER, "no_answer"),
             (Cause::from_status(408), "no_answer"),
@@ -156,10 +156,10 @@ mod tests {
             (Cause::CONGESTION, "failed"),
         ] {
             let (call, at) = (CallId(1), TimeMs(1_000));
-            agent.workplace.unanswered = Some(UnansweredCall { call, cause, at });
-            let told = |now: u64| unanswered(&agent, TimeMs(now)).map(|one| one.why);
-            assert_eq!(told(2_000).as_deref(), Some(why), "{cause:?}");
-            assert_eq!(told(20_000), None);
+            agent.desktop.unanswered = Some(UnansweredCall { call, cause, at });
+            let reason_at = |now: u64| unanswered(&agent, TimeMs(now)).map(|unanswered| unanswered.reason);
+            assert_eq!(reason_at(2_000).as_deref(), Some(reason), "{cause:?}");
+            assert_eq!(reason_at(20_000), None);
         }
     }
 }

@@ -19,14 +19,14 @@ impl<'s> AgentLabels<'s> {
         Self { state, counts: OnceCell::new() }
     }
 
-    fn known(&self, agent: &AgentRow) -> Option<String> {
+    fn display_name(&self, agent: &AgentRow) -> Option<String> {
         agent_name(self.state.site(&agent.tenant)?, &agent.id)
     }
 
     fn count(&self) -> BTreeMap<String, u32> {
         let mut counts: BTreeMap<String, u32> = BTreeMap::new();
         let agents = self.state.agents.values();
-        for name in agents.filter_map(|agent| self.known(agent)) {
+        for name in agents.filter_map(|agent| self.display_name(agent)) {
             *counts.entry(name).or_default() += 1;
         }
         counts
@@ -35,7 +35,7 @@ impl<'s> AgentLabels<'s> {
     /// The agent's name, with the id appended if the name is ambiguous; the id alone if there is no name.
     pub fn name(&self, agent: &AgentRow) -> String {
         let id = &agent.id;
-        let Some(name) = self.known(agent) else {
+        let Some(name) = self.display_name(agent) else {
             return id.to_string();
         };
         let counts = self.counts.get_or_init(|| self.count());

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use strowger_analytics::statistics::rolling::{ActiveTalkStarts, TenantQueue};
+use strowger_analytics::statistics::rolling::{ActiveCallStarts, TenantQueue};
 use strowger_model::acd::agent::{AgentActivity, AgentRow, AgentState};
 use strowger_model::call::quality::LiveQuality;
 use strowger_model::ids::{AgentId, CallId, LegId, QueueName, TenantKey};
@@ -16,18 +16,18 @@ use super::{agent_activity, board};
 #[derive(Default)]
 pub struct Census {
     /// The audio quality of live legs.
-    pub sounds: HashMap<LegId, LiveQuality>,
+    pub quality: HashMap<LegId, LiveQuality>,
     /// Calls that look stuck.
     pub stuck: Vec<CallId>,
-    pub(super) agents: Vec<CountedAgent>,
+    pub(super) agents: Vec<CensusAgent>,
     /// Each queue's agents, as indexes into `agents`.
     pub(super) members: BTreeMap<TenantQueue, Vec<usize>>,
-    pub(super) talks: ActiveTalkStarts,
+    pub(super) talk_starts: ActiveCallStarts,
 }
 
-pub(super) struct CountedAgent {
+pub(super) struct CensusAgent {
     pub key: TenantKey<AgentId>,
-    pub shown: AgentState,
+    pub state: AgentState,
     pub signed_in: bool,
     /// The sort key of an agent who needs attention.
     pub attention: Option<(u8, TimeMs)>,
@@ -35,32 +35,32 @@ pub(super) struct CountedAgent {
 
 impl Census {
     /// Counts everything in the state.
-    pub fn take(state: &State, now: TimeMs, sounds: HashMap<LegId, LiveQuality>) -> Self {
+    pub fn take(state: &State, now: TimeMs, quality: HashMap<LegId, LiveQuality>) -> Self {
         let mut census = Self::default();
         let mut members: HashMap<&QueueName, (TenantQueue, Vec<usize>)> = HashMap::new();
         for (index, (agent, spec)) in agents_with_specs(state).enumerate() {
-            let shown = committed_state(state, agent);
+            let agent_state = committed_state(state, agent);
             for queue in agent.staffed_queues(spec) {
                 let entry = members.entry(queue).or_insert_with(|| ((agent.tenant.clone(), queue.clone()), Vec::new()));
                 entry.1.push(index);
             }
-            if let Some((queue, since)) = board::talk(state, agent) {
-                census.talks.entry(queue).or_default().push(since);
+            if let Some((queue, since)) = board::queue_talk_start(state, agent) {
+                census.talk_starts.entry(queue).or_default().push(since);
             }
-            census.agents.push(CountedAgent {
+            census.agents.push(CensusAgent {
                 key: (agent.tenant.clone(), agent.id.clone()),
-                shown,
+                state: agent_state,
                 signed_in: agent.signed_in,
-                attention: board::attention(state, now, agent, shown).map(|(rank, ..)| (rank, agent.since)),
+                attention: board::attention(state, now, agent, agent_state).map(|(rank, ..)| (rank, agent.since)),
             });
         }
         let stuck = state
             .calls
             .values()
-            .filter(|call| !call.is_training() && board::stuck(state, now, &sounds, call).is_some());
+            .filter(|call| !call.is_training() && board::stuck(state, now, &quality, call).is_some());
         census.stuck = stuck.map(|call| call.id).collect();
         census.members = members.into_values().collect();
-        census.sounds = sounds;
+        census.quality = quality;
         census
     }
 }
@@ -78,9 +78,9 @@ pub(crate) fn agents_with_specs(state: &State) -> impl Iterator<Item = (&AgentRo
 
 /// The state of the agent's last `agent.state` event. Only a direct call needs a lookup, as it may still be ringing.
 pub(super) fn committed_state(state: &State, agent: &AgentRow) -> AgentState {
-    if agent.shown == AgentState::Talking && agent.activity == AgentActivity::Idle {
+    if agent.reported_state == AgentState::Talking && agent.activity == AgentActivity::Idle {
         agent_activity::display_state(state, agent)
     } else {
-        agent.shown
+        agent.reported_state
     }
 }

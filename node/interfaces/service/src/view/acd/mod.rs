@@ -31,14 +31,14 @@ use crate::security::access_scope::{AccessScope, ScopedResource};
 pub fn overview(state: &State, now: TimeMs, alarms: Vec<api::Alarm>, scope: &AccessScope) -> api::Overview {
     let mut queues = queues(state, now);
     queues.retain(|queue| scope.monitors_queue(&queue.name));
-    let mut figures = strowger_analytics::statistics::live_for(state, StatsGrouping::Queue, now, scope);
-    figures.retain(|one| scope.sees_stats(state, StatsGrouping::Queue, &one.name));
+    let mut stats = strowger_analytics::statistics::live_for(state, StatsGrouping::Queue, now, scope);
+    stats.retain(|stats| scope.can_view_stats(state, StatsGrouping::Queue, &stats.name));
     let calls = state.calls.keys();
-    let calls = calls.filter(|id| scope.is_unrestricted() || scope.sees(state, ScopedResource::Call(&id.to_string())));
+    let calls = calls.filter(|id| scope.is_unrestricted() || scope.can_view(state, ScopedResource::Call(&id.to_string())));
     let mut agents: BTreeMap<String, u64> =
         AgentState::ALL.iter().map(|state| (state.as_str().to_owned(), 0)).collect();
-    let seen = state.agents.values();
-    for agent in seen.filter(|row| scope.sees(state, ScopedResource::Agent(row.id.as_str()))) {
+    let rows = state.agents.values();
+    for agent in rows.filter(|row| scope.can_view(state, ScopedResource::Agent(row.id.as_str()))) {
         *agents.entry(agent_activity::display_state(state, agent).as_str().to_owned()).or_default() += 1;
     }
     api::Overview {
@@ -48,8 +48,8 @@ pub fn overview(state: &State, now: TimeMs, alarms: Vec<api::Alarm>, scope: &Acc
         waiting: queues.iter().map(|queue| queue.waiting).sum(),
         longest_wait_ms: queues.iter().map(|queue| queue.longest_wait_ms).max().unwrap_or(0),
         agents,
-        figures,
-        total: Box::new(strowger_analytics::statistics::total(state, now, scope, |one| scope.sees_subject(state, one))),
+        stats,
+        total: Box::new(strowger_analytics::statistics::total(state, now, scope, |subject| scope.can_view_subject(state, subject))),
         alarms,
         pause_reasons: pause_reasons(state, scope),
     }
@@ -74,7 +74,7 @@ fn times(row: &AgentRow, now: TimeMs) -> BTreeMap<String, u64> {
     states
         .filter(|state| *state != AgentState::SignedOut)
         .map(|state| (format!("{}_ms", state.as_str()), times.get(state.slot()).copied()))
-        .filter_map(|(word, time)| Some((word, time?)))
+        .filter_map(|(key, time)| Some((key, time?)))
         .collect()
 }
 
@@ -97,10 +97,10 @@ fn serves_chat(state: &State, row: &AgentRow) -> bool {
 pub fn agent(state: &State, row: &AgentRow) -> api::Agent {
     // Times are counted up to the log time, so that every node shows the same values.
     let now = state.meta.now;
-    let shown = agent_activity::display_state(state, row);
+    let display_state = agent_activity::display_state(state, row);
     let spec = state.site(&row.tenant).and_then(|site| site.agents.get(&row.id));
     let call = state.current_call_of(row);
-    let reason = match shown {
+    let reason = match display_state {
         AgentState::Paused => state.not_ready_reason(row),
         AgentState::NoPhone => Some(strowger_api::reword(&state.no_phone_reason(row))),
         _ => row.next_pause().map(|next| format!("then pause: {next}")),
@@ -108,20 +108,20 @@ pub fn agent(state: &State, row: &AgentRow) -> api::Agent {
     api::Agent {
         id: row.id.to_string(),
         extension: row.extension.as_ref().map(ToString::to_string),
-        state: shown.as_str().to_owned(),
+        state: display_state.as_str().to_owned(),
         reason,
         next_pause: row.next_pause().map(str::to_owned),
-        next_sign_out: !row.signed_in && shown != AgentState::SignedOut,
+        next_sign_out: !row.signed_in && display_state != AgentState::SignedOut,
         name: state.site(&row.tenant).and_then(|site| agent_name(site, &row.id)),
         since_at: row.since.into(),
         calls: row.calls,
         talk_ms: row.talk_ms,
         times: times(row, now),
-        at_work_ms: row.work_ms_at(now),
+        signed_in_ms: row.work_ms_at(now),
         team: spec.and_then(|spec| Some(spec.team.as_ref()?.to_string())),
         skills: spec.map(|spec| levels(&spec.skills)).unwrap_or_default(),
         call: call.map(|call| call.id.into()),
-        with: call.and_then(|call| agent_activity::party_of(state, call, row)),
+        with: call.and_then(|call| agent_activity::remote_party(state, call, row)),
         chats: row.inbox.load(Medium::Chat) as u64,
         inbox_connected: serves_chat(state, row).then(|| state.has_inbox_for(row, Medium::Chat)),
         queues: row.queues(spec).map(ToString::to_string).collect(),
@@ -130,15 +130,15 @@ pub fn agent(state: &State, row: &AgentRow) -> api::Agent {
             .iter()
             .filter(|(_, member)| !member.is_active() || member.penalty > 0)
             .map(|(queue, member)| {
-                let shown = api::QueueMembership {
+                let membership = api::QueueMembership {
                     joined: !member.has_left,
                     paused: member.paused.clone(),
                     penalty: member.penalty,
                 };
-                (queue.to_string(), shown)
+                (queue.to_string(), membership)
             })
             .collect(),
-        loans: row.loans.iter().map(|(queue, until)| (queue.to_string(), until.rfc3339())).collect(),
+        temporary_assignments: row.temporary_assignments.iter().map(|(queue, until)| (queue.to_string(), until.rfc3339())).collect(),
     }
 }
 
@@ -178,7 +178,7 @@ pub fn queues(state: &State, now: TimeMs) -> Vec<api::Queue> {
 
 /// When the longest-waiting caller entered the queue.
 pub(super) fn oldest_entry(state: &State, key: &TenantKey<QueueName>) -> Option<TimeMs> {
-    state.waiting_calls(key).filter_map(|call| Some(call.visit.as_ref()?.entered_at)).min()
+    state.waiting_calls(key).filter_map(|call| Some(call.queue_entry.as_ref()?.entered_at)).min()
 }
 
 pub fn explanation(row: &RoutingExplanation) -> api::Explanation {
@@ -197,27 +197,27 @@ pub fn explanation(row: &RoutingExplanation) -> api::Explanation {
         weight: row.weight,
         priority: row.priority,
         aged: row.aged,
-        meant: row.meant,
+        preferred: row.is_reserved,
         candidates: row
             .candidates
             .iter()
-            .map(|one| api::EligibleAgent {
-                agent: one.agent.to_string(),
-                idle_ms: one.idle_ms,
-                calls: one.calls,
-                talk_ms: one.talk_ms,
-                last_offer: one.last_offer,
+            .map(|agent| api::EligibleAgent {
+                agent: agent.agent.to_string(),
+                idle_ms: agent.idle_ms,
+                calls: agent.calls,
+                talk_ms: agent.talk_ms,
+                last_offer: agent.last_offer,
             })
             .collect(),
         excluded: row
             .excluded
             .iter()
-            .map(|(agent, why)| api::ExcludedAgent { agent: agent.to_string(), reason: why.as_str().to_owned() })
+            .map(|(agent, reason)| api::ExcludedAgent { agent: agent.to_string(), reason: reason.as_str().to_owned() })
             .collect(),
-        candidates_in_all: u64::from(row.counts.candidates),
+        total_candidates: u64::from(row.counts.candidates),
         members: u64::from(row.counts.members),
         working: u64::from(row.counts.working),
-        unfit: u64::from(row.counts.unfit),
+        unqualified: u64::from(row.counts.unskilled),
     }
 }
 
@@ -230,7 +230,7 @@ pub fn callbacks(state: &State) -> Vec<api::Callback> {
         let is_held = state.meta.restore_hold.covers(&HeldWork::Callbacks, row.id.index());
         let next_at = match &row.state {
             _ if is_held => None,
-            CallbackState::Resting { until } => Some(*until),
+            CallbackState::RetryWait { until } => Some(*until),
             _ if closed => state.callbacks_resume_at(&queue),
             _ => None,
         };
@@ -241,7 +241,7 @@ pub fn callbacks(state: &State) -> Vec<api::Callback> {
             name: Some(row.from.display.clone()).filter(|name| !name.is_empty()),
             to: row.to.clone(),
             state: if closed { "closed" } else { row.state.as_str() }.to_owned(),
-            taken_at: row.taken_at.into(),
+            requested_at: row.requested_at.into(),
             since: row.since.into(),
             attempts: u64::from(row.attempts),
             next_at: next_at.map(Into::into),

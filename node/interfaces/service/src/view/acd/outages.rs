@@ -28,9 +28,9 @@ pub fn outage(row: &OutageRow) -> api::Outage {
 }
 
 /// The calls that an outage affects, and until when.
-fn extent(state: &State, row: &OutageRow) -> String {
-    let shown = outage(row);
-    let filters = [("queue", shown.queues), ("number", shown.numbers), ("callers", shown.callers)];
+fn describe(state: &State, row: &OutageRow) -> String {
+    let view = outage(row);
+    let filters = [("queue", view.queues), ("number", view.numbers), ("callers", view.callers)];
     let filters = filters.iter().filter(|(_, values)| !values.is_empty());
     let filters: Vec<String> = filters.map(|(name, values)| format!("{name} {}", values.join(", "))).collect();
     let calls = if filters.is_empty() { "all callers".to_owned() } else { filters.join(" and ") };
@@ -44,7 +44,7 @@ fn extent(state: &State, row: &OutageRow) -> String {
 pub(crate) fn findings(state: &State) -> impl Iterator<Item = Finding> {
     state.outages.values().map(move |row| {
         let next = format!("when the outage is over, run `strowger outage end {}`", row.id);
-        Finding::new(code::OUTAGE_MODE, &row.id, extent(state, row), &next).warning().since(row.started_at)
+        Finding::new(code::OUTAGE_MODE, &row.id, describe(state, row), &next).warning().since(row.started_at)
     })
 }
 
@@ -64,13 +64,13 @@ pub(crate) fn treatment(
             None if row.callback => "and is offered a callback on reaching a queue".to_owned(),
             Some(_) | None => "without a callback offer".to_owned(),
         };
-        return Some(format!("{}: the caller first hears \"{}\" {offer}", extent(state, row), row.label));
+        return Some(format!("{}: the caller first hears \"{}\" {offer}", describe(state, row), row.label));
     }
     // The queue behind an IVR depends on the caller's input.
-    let later = state
+    let downstream = state
         .outages
         .values()
         .filter(|row| matches!(destination, Destination::Script(_)) && !row.queues.is_empty() && at < row.until);
-    let later: Vec<String> = later.map(|row| extent(state, row)).collect();
-    (!later.is_empty()).then(|| format!("after the IVR, {}", later.join("; ")))
+    let downstream: Vec<String> = downstream.map(|row| describe(state, row)).collect();
+    (!downstream.is_empty()).then(|| format!("after the IVR, {}", downstream.join("; ")))
 }

@@ -1,6 +1,6 @@
 //! Live queue thresholds. The dashboard and the alarm share one evaluation.
 
-use strowger_analytics::statistics::rolling::{ActiveTalkStarts, RollingStats, Span, TenantQueue};
+use strowger_analytics::statistics::rolling::{ActiveCallStarts, RollingStats, Span, TenantQueue};
 use strowger_api as api;
 use strowger_model::conversation::Medium;
 use strowger_model::site::QueueThresholds;
@@ -16,7 +16,7 @@ use crate::view::operations::alarms::Finding;
 
 /// The longest current wait of a call or chat.
 pub(super) fn longest_wait_ms(state: &State, key: &TenantQueue, now: TimeMs) -> u64 {
-    let calls = state.waiting_calls(key).filter_map(|call| Some(call.visit.as_ref()?.entered_at));
+    let calls = state.waiting_calls(key).filter_map(|call| Some(call.queue_entry.as_ref()?.entered_at));
     let oldest = calls.chain(state.chats_waiting_since(key)).min();
     oldest.map_or(0, |entered| now.since(entered))
 }
@@ -26,49 +26,49 @@ pub(super) fn breaches(
     limit: QueueThresholds,
     waiting: u64,
     wait_ms: u64,
-    half_hour: Option<&api::BoardService>,
+    half_hour: Option<&api::DashboardStats>,
 ) -> Vec<(&'static str, String)> {
-    let mut all = Vec::new();
+    let mut breaches = Vec::new();
     if (1..=waiting).contains(&limit.waiting) {
-        all.push(("waiting", format!("{waiting} waiting (threshold {})", limit.waiting)));
+        breaches.push(("waiting", format!("{waiting} waiting (threshold {})", limit.waiting)));
     }
     if (1..=wait_ms).contains(&limit.wait_ms) {
-        let [wait, most] = [wait_ms, limit.wait_ms].map(format_duration);
-        all.push(("wait", format!("longest wait {wait} (threshold {most})")));
+        let [wait, threshold] = [wait_ms, limit.wait_ms].map(format_duration);
+        breaches.push(("wait", format!("longest wait {wait} (threshold {threshold})")));
     }
     // The texts omit the rates, which may include calls of the queue's previous owner.
-    let Some(recent) = half_hour.filter(|recent| recent.offered >= limits::CALLS_JUDGED_MIN) else {
-        return all;
+    let Some(recent) = half_hour.filter(|recent| recent.offered >= limits::SAMPLE_CALLS_MIN) else {
+        return breaches;
     };
     if let Some(level) = recent.sl_permille.map(|permille| permille / 10)
         && level < limit.sl_percent
     {
-        all.push(("service_level", format!("service level below {}%", limit.sl_percent)));
+        breaches.push(("service_level", format!("service level below {}%", limit.sl_percent)));
     }
     let rate = recent.abandoned_permille.unwrap_or(0) / 10;
     if (1..=rate).contains(&limit.abandon_percent) {
-        all.push(("abandons", format!("abandon rate at least {}%", limit.abandon_percent)));
+        breaches.push(("abandons", format!("abandon rate at least {}%", limit.abandon_percent)));
     }
-    all
+    breaches
 }
 
 /// One finding for each queue that has reached a threshold.
 pub(crate) fn findings(state: &State, recent: &RollingStats, now: TimeMs) -> Vec<Finding> {
-    let (mut found, talks) = (Vec::new(), ActiveTalkStarts::new());
+    let (mut found, talk_starts) = (Vec::new(), ActiveCallStarts::new());
     for (tenant, row) in &state.sites {
         for (queue, spec) in &row.site.queues {
             if spec.thresholds == QueueThresholds::default() {
                 continue;
             }
             let key = (tenant.clone(), queue.clone());
-            let own = std::slice::from_ref(&key);
-            let half_hour = recent.service(state, own, Span::HalfHour, now, &talks, &AccessScope::Everything);
+            let keys = std::slice::from_ref(&key);
+            let half_hour = recent.service(state, keys, Span::HalfHour, now, &talk_starts, &AccessScope::Everything);
             let waiting = state.waiting_count(&key) + count(state.conversations_waiting(&key, Medium::Chat));
-            let reached = breaches(spec.thresholds, waiting, longest_wait_ms(state, &key, now), half_hour.as_ref());
-            if reached.is_empty() {
+            let breached = breaches(spec.thresholds, waiting, longest_wait_ms(state, &key, now), half_hour.as_ref());
+            if breached.is_empty() {
                 continue;
             }
-            let texts: Vec<String> = reached.into_iter().map(|(_, text)| text).collect();
+            let texts: Vec<String> = breached.into_iter().map(|(_, text)| text).collect();
             let what = format!("queue {queue}: {}", texts.join(", "));
             let next = "ask agents to go Ready, or lend agents to the queue";
             found.push(Finding::new(code::QUEUE_THRESHOLD, queue, what, next).warning());
@@ -90,11 +90,11 @@ mod tests {
             (set, [3, 0, 9, 0, 1_000], "waiting"),
             (QueueThresholds::default(), [99, 999_000, 99, 0, 1_000], ""),
         ] {
-            let recent = api::BoardService {
+            let recent = api::DashboardStats {
                 offered,
                 sl_permille: Some(level),
                 abandoned_permille: Some(rate),
-                ..api::BoardService::default()
+                ..api::DashboardStats::default()
             };
             let names: Vec<&str> =
                 breaches(limit, waiting, wait_ms, Some(&recent)).into_iter().map(|(name, _)| name).collect();

@@ -2,24 +2,24 @@
 
 use strowger_model::call::data::Variables;
 use strowger_model::call::segment::Segment;
-use strowger_model::ivr::flow::MenuVisit;
+use strowger_model::ivr::flow::IvrSession;
 use strowger_model::site::Script;
 
 /// The variables of a call, and its menus and flows with the caller's menu choices as `ivr_path`.
 /// Input to a flow is omitted, because its variable may be private.
 /// The path ends at the first conversation, so it has no survey answers.
-pub(crate) fn call_data(variables: &Variables, menus: &[MenuVisit], segments: &[Segment]) -> Variables {
-    let first_talk = segments.iter().find(|segment| segment.is_talk());
-    let visits = menus
+pub(crate) fn call_data(variables: &Variables, menus: &[IvrSession], segments: &[Segment]) -> Variables {
+    let first_connected = segments.iter().find(|segment| segment.is_connected());
+    let sessions = menus
         .iter()
-        .filter(|visit| visit.script.mailbox().is_none() && first_talk.is_none_or(|talk| visit.from <= talk.from));
-    let path: Vec<String> = visits
-        .map(|visit| {
-            let script = visit.script.to_string();
+        .filter(|session| session.script.mailbox().is_none() && first_connected.is_none_or(|connected| session.from <= connected.from));
+    let path: Vec<String> = sessions
+        .map(|session| {
+            let script = session.script.to_string();
             let name = script.split_once(':').map_or(script.as_str(), |(_, name)| name);
-            match visit.keys.is_empty() || !matches!(visit.script, Script::Menu(_)) {
+            match session.inputs.is_empty() || !matches!(session.script, Script::Menu(_)) {
                 true => name.to_owned(),
-                false => format!("{name} ({})", visit.keys.join(", ")),
+                false => format!("{name} ({})", session.inputs.join(", ")),
             }
         })
         .collect();
@@ -39,16 +39,16 @@ mod tests {
 
     #[test]
     fn ivr_path_has_menu_choices_but_no_flow_input() {
-        let visit = |script, keys: &str| MenuVisit {
+        let session = |script, keys: &str| IvrSession {
             script,
             party: LegRole::Caller,
             from: TimeMs(0),
             to: None,
-            keys: vec![keys.to_owned()],
-            collects: false,
+            inputs: vec![keys.to_owned()],
+            is_retrieval: false,
             bots: Vec::new(),
         };
-        let menus = [visit(Script::Menu("main".into()), "2"), visit(Script::Flow("birthday".into()), "19700101")];
+        let menus = [session(Script::Menu("main".into()), "2"), session(Script::Flow("birthday".into()), "19700101")];
         let data = call_data(&Variables::new(), &menus, &[]);
         assert_eq!(data["ivr_path"], "main (2) > birthday");
     }

@@ -6,7 +6,7 @@ pub(crate) mod segments;
 pub mod summary;
 
 pub use self::quality::{cdr_quality, live_quality};
-pub use self::segments::hide_listeners;
+pub use self::segments::hide_monitors;
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -18,8 +18,8 @@ use strowger_model::call::{CallRow, DesiredLegState, LegRole, LegRow, ObservedLe
 use strowger_model::ids::LegId;
 use strowger_model::pbx::transfer::Transfer;
 use strowger_model::srtp::MediaKind;
-use strowger_model::statistics::counted::{CountedFact, DrillDownStat};
-use strowger_model::statistics::tally::Fact;
+use strowger_model::statistics::counted::{CountedEvent, DrillDownStat};
+use strowger_model::statistics::tally::StatsEvent;
 use strowger_model::time::TimeMs;
 use strowger_state::State;
 
@@ -28,30 +28,30 @@ use super::trunk::failure;
 use super::{count, desktop};
 
 /// Live calls, oldest first. `quality` is the audio quality of their legs, where known.
-pub fn calls(state: &State, now: TimeMs, sounds: &HashMap<LegId, LiveQuality>) -> Vec<api::Call> {
-    some_calls(state, state.calls.values(), now, sounds)
+pub fn calls(state: &State, now: TimeMs, quality: &HashMap<LegId, LiveQuality>) -> Vec<api::Call> {
+    render_calls(state, state.calls.values(), now, quality)
 }
 
-pub fn some_calls<'s>(
+pub fn render_calls<'s>(
     state: &State,
     rows: impl IntoIterator<Item = &'s CallRow>,
     now: TimeMs,
-    sounds: &HashMap<LegId, LiveQuality>,
+    quality: &HashMap<LegId, LiveQuality>,
 ) -> Vec<api::Call> {
     // Cached per tenant, because the check scans all of a site's extensions.
     let mut encrypts = BTreeMap::new();
     let calls = rows.into_iter().map(|row| {
-        let known = encrypts.entry(&row.tenant);
-        let encrypts = *known.or_insert_with(|| uses_encryption(state, row));
-        api::Call { encrypted: is_encrypted(row).filter(|_| encrypts), ..plain_call(state, row, now, sounds) }
+        let entry = encrypts.entry(&row.tenant);
+        let encrypts = *entry.or_insert_with(|| uses_encryption(state, row));
+        api::Call { encrypted: is_encrypted(row).filter(|_| encrypts), ..plain_call(state, row, now, quality) }
     });
     calls.collect()
 }
 
-pub fn call(state: &State, row: &CallRow, now: TimeMs, sounds: &HashMap<LegId, LiveQuality>) -> api::Call {
+pub fn call(state: &State, row: &CallRow, now: TimeMs, quality: &HashMap<LegId, LiveQuality>) -> api::Call {
     api::Call {
         encrypted: is_encrypted(row).filter(|_| uses_encryption(state, row)),
-        ..plain_call(state, row, now, sounds)
+        ..plain_call(state, row, now, quality)
     }
 }
 
@@ -62,19 +62,19 @@ fn uses_encryption(state: &State, row: &CallRow) -> bool {
 
 /// Whether the media of all answered legs is encrypted; `None` while no leg is answered.
 pub(super) fn is_encrypted(row: &CallRow) -> Option<bool> {
-    let up = row.legs.iter().filter(|leg| leg.seen == ObservedLegState::Answered);
-    let each = up.map(|leg| leg.media == MediaKind::Srtp);
-    each.reduce(|all, one| all && one)
+    let answered = row.legs.iter().filter(|leg| leg.observed == ObservedLegState::Answered);
+    let is_srtp = answered.map(|leg| leg.media == MediaKind::Srtp);
+    is_srtp.reduce(|all, next| all && next)
 }
 
 /// Renders a live call, leaving `encrypted` unset.
-fn plain_call(state: &State, row: &CallRow, now: TimeMs, sounds: &HashMap<LegId, LiveQuality>) -> api::Call {
-    let visit = row.visit.as_ref();
-    let offered = visit.and_then(|visit| visit.offers.first()).map(|offer| &offer.agent);
+fn plain_call(state: &State, row: &CallRow, now: TimeMs, quality: &HashMap<LegId, LiveQuality>) -> api::Call {
+    let queue_entry = row.queue_entry.as_ref();
+    let offered = queue_entry.and_then(|queue_entry| queue_entry.offers.first()).map(|offer| &offer.agent);
     let origin = row.callback.and_then(|origin| state.callbacks.get(&origin));
-    let own = origin.filter(|origin| origin.state.call() == Some(row.id));
-    let kept = own.and_then(|origin| origin.state.agent());
-    let left = row.answered_at.or_else(|| row.ending.is_some().then_some(now));
+    let active_callback = origin.filter(|origin| origin.state.call() == Some(row.id));
+    let reserved = active_callback.and_then(|origin| origin.state.agent());
+    let wait_end = row.answered_at.or_else(|| row.ending.is_some().then_some(now));
     let (from, to) = row.calling_and_called();
     let is_called_back = row.callback.is_some();
     let caller_name = agent_activity::caller_name(state, row);
@@ -91,30 +91,30 @@ fn plain_call(state: &State, row: &CallRow, now: TimeMs, sounds: &HashMap<LegId,
         from_name: caller_name.filter(|_| !is_called_back),
         to: to.to_owned(),
         to_name,
-        now_from: changed.from.map(|end| agent_activity::party_at(row, end)),
-        now_to: changed.to.map(|end| agent_activity::party_at(row, end)),
-        calls_out: is_called_back || agent_activity::is_outbound_call(row),
+        current_from: changed.from.map(|end| agent_activity::party_at(row, end)),
+        current_to: changed.to.map(|end| agent_activity::party_at(row, end)),
+        is_outbound: is_called_back || agent_activity::is_outbound_call(row),
         started_at: row.started_at.into(),
         queue: row.current_queue().map(ToString::to_string),
-        agent: agent_activity::handling_agent(state, row).or(offered).or(kept).map(ToString::to_string),
+        agent: agent_activity::handling_agent(state, row).or(offered).or(reserved).map(ToString::to_string),
         customer: row.customer.as_ref().map(Into::into),
         tier: None,
         position: state.queue_position(row),
-        priority: visit.map(QueueEntry::own_priority),
-        relax_step: visit.map(|visit| count(visit.step)),
-        wait_ms: visit.map(|visit| left.unwrap_or(now).since(visit.entered_at)),
+        priority: queue_entry.map(QueueEntry::base_priority),
+        relax_step: queue_entry.map(|queue_entry| count(queue_entry.step)),
+        wait_ms: queue_entry.map(|queue_entry| wait_end.unwrap_or(now).since(queue_entry.entered_at)),
         node: Some(row.owner.into()),
         address: row.address.to_string(),
         epoch: row.epoch,
         parked_at: row.parked_slot().map(str::to_owned),
-        menu: row.ivr().map(|guided| guided.run.script.to_string()),
+        menu: row.ivr().map(|ivr| ivr.run.script.to_string()),
         parties: segments::parties(row),
-        listeners: segments::listeners(row),
+        monitors: segments::monitors(row),
         recording: row.recording.state().map(str::to_owned),
         encrypted: None,
         client: row.client.as_ref().map(ToString::to_string),
-        sound: live_quality(row, sounds),
-        legs: row.legs.iter().map(|one| leg(row.from.number.as_str(), one)).collect(),
+        audio_quality: live_quality(row, quality),
+        legs: row.legs.iter().map(|leg_row| leg(row.from.number.as_str(), leg_row)).collect(),
     }
 }
 
@@ -139,7 +139,7 @@ fn leg(caller: &str, row: &LegRow) -> api::Leg {
 }
 
 fn leg_state(row: &LegRow) -> &'static str {
-    match (row.seen, row.want) {
+    match (row.observed, row.desired) {
         (ObservedLegState::Ended, _) => "ended",
         (ObservedLegState::Answered, _) if row.held => "held",
         (ObservedLegState::Answered, _) => "answered",
@@ -158,15 +158,15 @@ fn exit(exit: &QueueExit) -> api::Exit {
 }
 
 fn transfer(transfer: &Transfer) -> api::Transfer {
-    let talk = transfer.talk.as_ref();
+    let period = transfer.period.as_ref();
     api::Transfer {
         by: transfer.by.clone(),
         to: transfer.to.clone(),
         at: transfer.at.into(),
         status: transfer.report().status,
-        talk_ms: talk.map_or(0, |talk| talk.talk_ms),
-        queue: talk.and_then(|talk| Some(talk.queue.as_ref()?.to_string())),
-        agent: talk.and_then(|talk| Some(talk.agent.as_ref()?.to_string())),
+        talk_ms: period.map_or(0, |period| period.talk_ms),
+        queue: period.and_then(|period| Some(period.queue.as_ref()?.to_string())),
+        agent: period.and_then(|period| Some(period.agent.as_ref()?.to_string())),
         consult: transfer.consult.map(|call| call.to_string()),
     }
 }
@@ -188,7 +188,7 @@ pub fn cdr(key: &[u8], row: &CdrRow) -> api::Cdr {
         wait_ms: row.first_wait().map(|wait| wait.ms),
         total_wait_ms: row.total_wait_ms(),
         talk_ms: row.talk_ms,
-        wrap_ms: row.counted.iter().map(wrapped_ms).sum(),
+        wrap_ms: row.counted.iter().map(wrap_up_ms).sum(),
         queue: row.attribution().queue().map(ToString::to_string),
         agent: row.agent.as_ref().map(ToString::to_string),
         trunk: row.outbound_trunk().or(row.trunk.as_ref()).map(ToString::to_string),
@@ -203,7 +203,7 @@ pub fn cdr(key: &[u8], row: &CdrRow) -> api::Cdr {
         q850: Some(row.cause.q850),
         exits: row.exits.iter().map(exit).collect(),
         transfers: row.transfers.iter().map(transfer).collect(),
-        not_forwarded: segments::not_forwarded(row),
+        failed_forwards: segments::failed_forwards(row),
         segments: segments::segments(row),
         joined: row.joined.map(|call| call.to_string()),
         recordings: row.recording.iter().map(|&id| id.into()).collect(),
@@ -213,31 +213,31 @@ pub fn cdr(key: &[u8], row: &CdrRow) -> api::Cdr {
         summary: desktop::summary(&row.summary),
         client: row.client.as_ref().map(ToString::to_string),
         counted: {
-            let facts = row.counted.iter().filter_map(counted);
-            facts.chain(counted_outcomes(row)).collect()
+            let events = row.counted.iter().filter_map(counted);
+            events.chain(counted_outcomes(row)).collect()
         },
-        sound: cdr_quality(row),
-        legs: row.legs.iter().map(|one| leg(&row.from, one)).collect(),
+        audio_quality: cdr_quality(row),
+        legs: row.legs.iter().map(|leg_row| leg(&row.from, leg_row)).collect(),
     }
 }
 
-fn wrapped_ms(one: &CountedFact) -> u64 {
-    match one.fact {
-        Fact::Wrapped(ms) | Fact::OutboundWrapped(ms) => ms,
+fn wrap_up_ms(event: &CountedEvent) -> u64 {
+    match event.event {
+        StatsEvent::WrapUpTime(ms) | StatsEvent::OutboundWrapUpTime(ms) => ms,
         _ => 0,
     }
 }
 
 /// Renders a counted event, unless no drill-down statistic uses it, as with talk time.
-fn counted(one: &CountedFact) -> Option<api::CountedEvent> {
-    let figures = DrillDownStat::ALL.into_iter();
-    let figures = figures.filter(|figure| figure.counts(one.fact));
-    let figures: Vec<String> = figures.map(|figure| figure.as_str().to_owned()).collect();
-    (!figures.is_empty()).then(|| api::CountedEvent {
-        at: one.at.into(),
-        figures,
-        queue: one.queue.as_ref().map(ToString::to_string),
-        agent: one.agent.as_ref().map(ToString::to_string),
+fn counted(event: &CountedEvent) -> Option<api::CountedEvent> {
+    let stats = DrillDownStat::ALL.into_iter();
+    let stats = stats.filter(|stat| stat.counts(event.event));
+    let metrics: Vec<String> = stats.map(|stat| stat.as_str().to_owned()).collect();
+    (!metrics.is_empty()).then(|| api::CountedEvent {
+        at: event.at.into(),
+        metrics,
+        queue: event.queue.as_ref().map(ToString::to_string),
+        agent: event.agent.as_ref().map(ToString::to_string),
     })
 }
 
@@ -245,7 +245,7 @@ fn counted(one: &CountedFact) -> Option<api::CountedEvent> {
 fn counted_outcomes(row: &CdrRow) -> impl Iterator<Item = api::CountedEvent> {
     row.counted_outcomes().into_iter().map(|outcome| api::CountedEvent {
         at: row.ended_at.into(),
-        figures: vec![DrillDownStat::Outcomes.as_str().to_owned()],
+        metrics: vec![DrillDownStat::Outcomes.as_str().to_owned()],
         queue: outcome.queue.map(|queue| queue.to_string()),
         agent: Some(outcome.agent.to_string()),
     })

@@ -10,13 +10,13 @@ use strowger_model::call::{
     CallRow, Cause, DesiredLegState, Disposition, ExitCause, ForwardInfo, ForwardReason, LegRole, LegRow,
 };
 use strowger_model::ids::{AgentId, SkillName};
-use strowger_model::ivr::flow::MenuVisit;
-use strowger_model::statistics::counted::CountedFact;
-use strowger_model::statistics::tally::Fact;
+use strowger_model::ivr::flow::IvrSession;
+use strowger_model::statistics::counted::CountedEvent;
+use strowger_model::statistics::tally::StatsEvent;
 use strowger_model::time::TimeMs;
 
 /// Shorter waits are reported as an immediate answer, ms.
-const AT_ONCE_MS: u64 = 3_000;
+const IMMEDIATE_MS: u64 = 3_000;
 
 pub struct CallSummariser<'a> {
     /// The caller: the customer's name, or the number.
@@ -37,145 +37,145 @@ pub fn format_duration(ms: u64) -> String {
 }
 
 /// Joins names with commas and a final `and`.
-fn listed(names: &[String]) -> String {
+fn join_names(names: &[String]) -> String {
     match names {
         [] => "nobody".to_owned(),
-        [one] => one.clone(),
+        [only] => only.clone(),
         [first @ .., last] => format!("{} and {last}", first.join(", ")),
     }
 }
 
 /// Why an agent missed an offer. Summaries list the reasons in this order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Miss {
+enum MissReason {
     /// Ring timeout.
-    Silent,
+    NoAnswer,
     /// Declined on the phone or the desktop.
     Declined,
     /// The phone responded busy. Some phones also do so on a decline.
     Busy,
     /// The phone rejected unencrypted media.
-    Strict,
+    SrtpRequired,
 }
 
-impl Miss {
-    const ALL: [Self; 4] = [Self::Silent, Self::Declined, Self::Busy, Self::Strict];
+impl MissReason {
+    const ALL: [Self; 4] = [Self::NoAnswer, Self::Declined, Self::Busy, Self::SrtpRequired];
 
     /// The last reason given by the agent's phones or desktop for the offer that was missed at `at`.
-    fn of(legs: &[LegRow], agent: &AgentId, at: TimeMs) -> Self {
-        let own = legs.iter().filter(|leg| matches!(&leg.role, LegRole::Agent(own) if own == agent));
+    fn from_legs(legs: &[LegRow], agent: &AgentId, at: TimeMs) -> Self {
+        let offered = legs.iter().filter(|leg| matches!(&leg.role, LegRole::Agent(offered) if offered == agent));
         // The next offer may begin at the same moment.
-        let starts = own.clone().map(|leg| leg.started_at);
-        let began = starts.filter(|began| *began < at).max().unwrap_or(at);
-        let own = own.filter(|leg| leg.started_at == began);
-        let causes = own.filter_map(|leg| match leg.want {
+        let starts = offered.clone().map(|leg| leg.started_at);
+        let started = starts.filter(|started| *started < at).max().unwrap_or(at);
+        let offers = offered.filter(|leg| leg.started_at == started);
+        let causes = offers.filter_map(|leg| match leg.desired {
             DesiredLegState::End(cause) => Some(cause),
             DesiredLegState::Alert | DesiredLegState::Answer => leg.cause,
         });
-        let mut given = causes.filter_map(|cause| match cause.status {
-            _ if cause == Cause::CLEAR_REFUSED => Some(Self::Strict),
+        let mut reasons = causes.filter_map(|cause| match cause.status {
+            _ if cause == Cause::PLAIN_RTP_REFUSED => Some(Self::SrtpRequired),
             603 => Some(Self::Declined),
             486 | 600 => Some(Self::Busy),
             _ => None,
         });
-        given.next_back().unwrap_or(Self::Silent)
+        reasons.next_back().unwrap_or(Self::NoAnswer)
     }
 
-    fn told(self, names: &[String]) -> String {
-        let names = listed(names);
+    fn describe(self, names: &[String]) -> String {
+        let names = join_names(names);
         match self {
-            Self::Silent => format!("{names} did not answer"),
+            Self::NoAnswer => format!("{names} did not answer"),
             Self::Declined => format!("{names} declined"),
             Self::Busy => format!("the line was busy for {names}"),
-            Self::Strict => format!("the phone used by {names} rejected unencrypted audio"),
+            Self::SrtpRequired => format!("the phone used by {names} rejected unencrypted audio"),
         }
     }
 }
 
 /// Annotates a call's offers, given oldest first, with the agents who missed them and why.
-pub fn annotate_missed_offers(offers: &mut [api::Explanation], counted: &[CountedFact], legs: &[LegRow]) {
-    let misses = counted.iter().filter(|one| one.fact == Fact::Missed);
-    for (agent, at) in misses.filter_map(|one| Some((one.agent.as_ref()?, one.at))) {
+pub fn annotate_missed_offers(offers: &mut [api::Explanation], counted: &[CountedEvent], legs: &[LegRow]) {
+    let misses = counted.iter().filter(|event| event.event == StatsEvent::Missed);
+    for (agent, at) in misses.filter_map(|event| Some((event.agent.as_ref()?, event.at))) {
         let (name, time) = (agent.to_string(), api::Timestamp::from(at));
-        let is_meant = |one: &&mut api::Explanation| one.at < time && one.winners.contains(&name);
-        if let Some(offer) = offers.iter_mut().rfind(is_meant) {
-            offer.missed.push(Miss::of(legs, agent, at).told(&[name]));
+        let is_missed_offer = |explanation: &&mut api::Explanation| explanation.at < time && explanation.winners.contains(&name);
+        if let Some(offer) = offers.iter_mut().rfind(is_missed_offer) {
+            offer.missed.push(MissReason::from_legs(legs, agent, at).describe(&[name]));
         }
     }
 }
 
-fn bot_notes(menus: &[MenuVisit]) -> String {
-    let sessions = menus.iter().flat_map(|visit| &visit.bots);
+fn bot_notes(menus: &[IvrSession]) -> String {
+    let sessions = menus.iter().flat_map(|menu| &menu.bots);
     let mut notes: Vec<String> =
         sessions.map(|session| format!(" Voice bot {} {}.", session.bot, session.status)).collect();
     notes.dedup();
     notes.concat()
 }
 
-fn outage_note(heard: Option<&OutageEncounter>) -> String {
-    heard.map_or_else(String::new, |heard| format!(" An outage notice was played ({}).", heard.id))
+fn outage_note(encounter: Option<&OutageEncounter>) -> String {
+    encounter.map_or_else(String::new, |encounter| format!(" An outage notice was played ({}).", encounter.id))
 }
 
 /// Describes failed forwards with their numbers, so that a typo is easy to spot.
-fn not_forwarded(forwards: &[ForwardInfo]) -> String {
+fn describe_failed_forwards(forwards: &[ForwardInfo]) -> String {
     // Erasure empties the number.
-    let forwards = forwards.iter().filter(|one| !one.to.is_empty());
-    let told = forwards.map(|ForwardInfo { by, to, why, .. }| {
-        let sender = match why {
+    let forwards = forwards.iter().filter(|forward| !forward.to.is_empty());
+    let clauses = forwards.map(|ForwardInfo { by, to, reason, .. }| {
+        let sender = match reason {
             ForwardReason::Phone => format!("phone {by}"),
-            ForwardReason::Set(_) | ForwardReason::FollowMe | ForwardReason::Transfer => by.to_string(),
+            ForwardReason::Setting(_) | ForwardReason::FollowMe | ForwardReason::Transfer => by.to_string(),
         };
         format!("call forwarding from {sender} to {to} failed; ")
     });
-    told.collect()
+    clauses.collect()
 }
 
 impl CallSummariser<'_> {
     /// Describes the agents who missed an offer, and why; empty if there are none.
-    fn missed(&self, counted: &[CountedFact], legs: &[LegRow]) -> String {
-        let mut missed: Vec<(&AgentId, Vec<Miss>)> = Vec::new();
-        let misses = counted.iter().filter(|one| one.fact == Fact::Missed);
-        for (agent, at) in misses.filter_map(|one| Some((one.agent.as_ref()?, one.at))) {
-            let kind = Miss::of(legs, agent, at);
-            match missed.iter_mut().find(|(own, _)| *own == agent) {
+    fn describe_missed_offers(&self, counted: &[CountedEvent], legs: &[LegRow]) -> String {
+        let mut missed: Vec<(&AgentId, Vec<MissReason>)> = Vec::new();
+        let misses = counted.iter().filter(|event| event.event == StatsEvent::Missed);
+        for (agent, at) in misses.filter_map(|event| Some((event.agent.as_ref()?, event.at))) {
+            let kind = MissReason::from_legs(legs, agent, at);
+            match missed.iter_mut().find(|(id, _)| *id == agent) {
                 Some((_, kinds)) if kinds.contains(&kind) => {}
                 Some((_, kinds)) => kinds.push(kind),
                 None => missed.push((agent, vec![kind])),
             }
         }
         let mut reasons: Vec<String> = Vec::new();
-        for kind in Miss::ALL {
+        for kind in MissReason::ALL {
             let agents = missed.iter().filter(|(_, kinds)| *kinds == [kind]);
             let names: Vec<String> = agents.map(|(agent, _)| (self.agent)(agent)).collect();
-            reasons.extend((!names.is_empty()).then(|| kind.told(&names)));
+            reasons.extend((!names.is_empty()).then(|| kind.describe(&names)));
         }
         for (agent, kinds) in missed.iter().filter(|(_, kinds)| kinds.len() > 1) {
             let name = [(self.agent)(agent)];
-            let each: Vec<String> = kinds.iter().map(|kind| kind.told(&name)).collect();
-            reasons.push(each.join(", then "));
+            let clauses: Vec<String> = kinds.iter().map(|kind| kind.describe(&name)).collect();
+            reasons.push(clauses.join(", then "));
         }
         if reasons.is_empty() {
             return String::new();
         }
-        listed(&reasons)
+        join_names(&reasons)
     }
 
-    /// The `because` clause that explains the wait; empty if the reason is unknown.
-    fn because(&self, hindrance: Option<&WaitReason>, counted: &[CountedFact], legs: &[LegRow]) -> String {
-        let reason = match hindrance {
-            Some(WaitReason::NobodyAtWork) => "the queue was unstaffed".to_owned(),
+    /// The `because_clause` clause that explains the wait; empty if the reason is unknown.
+    fn because_clause(&self, wait_reason: Option<&WaitReason>, counted: &[CountedEvent], legs: &[LegRow]) -> String {
+        let reason = match wait_reason {
+            Some(WaitReason::Unstaffed) => "the queue was unstaffed".to_owned(),
             Some(WaitReason::AllBusy) => "all agents were busy".to_owned(),
             Some(WaitReason::Skills(skills)) => {
                 let skills: Vec<String> = skills.iter().map(SkillName::to_string).collect();
-                format!("no available agent was skilled in {}", listed(&skills))
+                format!("no available agent was skilled in {}", join_names(&skills))
             }
-            Some(WaitReason::Kept(agent)) => {
+            Some(WaitReason::Reserved(agent)) => {
                 format!("the call was reserved for {}", (self.agent)(agent))
             }
             None => String::new(),
         };
         // The wait reason is the one that applied when the caller entered the queue.
-        match (reason.as_str(), self.missed(counted, legs).as_str()) {
+        match (reason.as_str(), self.describe_missed_offers(counted, legs).as_str()) {
             ("", "") => String::new(),
             (only, "") | ("", only) => format!(" because {only}"),
             (first, later) => format!(" because at first {first}, and later {later}"),
@@ -183,13 +183,13 @@ impl CallSummariser<'_> {
     }
 
     /// Summarises a callback attempt, in which the customer is the callee.
-    fn called_back(&self, row: &CdrRow) -> String {
+    fn summarise_callback(&self, row: &CdrRow) -> String {
         let customer = &self.caller;
-        let rung = row.legs.iter().find_map(|leg| match &leg.role {
+        let offered = row.legs.iter().find_map(|leg| match &leg.role {
             LegRole::Agent(agent) => Some(agent),
             LegRole::Caller | LegRole::Extension(_) | LegRole::Trunk(..) | LegRole::Supervisor(_) => None,
         });
-        let agent = row.agent.as_ref().or(rung);
+        let agent = row.agent.as_ref().or(offered);
         let caller = agent.map_or_else(|| "The PBX".to_owned(), |agent| (self.agent)(agent));
         if row.disposition == Disposition::NoAnswer && row.cause == Cause::CANCELLED {
             // The agent hung up, the customer called in meanwhile, or the callback was cancelled.
@@ -219,7 +219,7 @@ impl CallSummariser<'_> {
     }
 
     pub fn summarise_cdr(&self, row: &CdrRow) -> String {
-        let limited = if row.cause == Cause::MAX_DURATION {
+        let note = if row.cause == Cause::MAX_DURATION {
             " The PBX ended the call at the maximum call duration."
         } else if row.is_synthetic() {
             " This call is synthetic demo history."
@@ -227,27 +227,27 @@ impl CallSummariser<'_> {
             ""
         };
         format!(
-            "{}{}{limited}",
-            self.course(row),
+            "{}{}{note}",
+            self.describe_cdr(row),
             outage_note(row.outage.as_ref())
                 + &bot_notes(&row.menus)
                 + &crate::view::targets::canary_note(&row.canaries)
         )
     }
 
-    fn course(&self, row: &CdrRow) -> String {
+    fn describe_cdr(&self, row: &CdrRow) -> String {
         if row.callback.is_some() {
-            return self.called_back(row);
+            return self.summarise_callback(row);
         }
         let caller = &self.caller;
-        let because = self.because(row.hindrance.as_ref(), &row.counted, &row.legs);
+        let because = self.because_clause(row.wait_reason.as_ref(), &row.counted, &row.legs);
         let (Some(queue), Some(waited)) = (&row.queue, row.wait_ms()) else {
-            return self.outside_queues(row);
+            return self.describe_unqueued(row);
         };
         let wait = format_duration(waited);
         let agent = row.agent.as_ref().map(|agent| (self.agent)(agent));
-        let told = match (row.disposition, agent) {
-            (Disposition::Answered, Some(agent)) if waited < AT_ONCE_MS => {
+        let summary = match (row.disposition, agent) {
+            (Disposition::Answered, Some(agent)) if waited < IMMEDIATE_MS => {
                 format!("{agent} answered {caller} immediately.")
             }
             (Disposition::Answered, Some(agent)) => {
@@ -265,47 +265,48 @@ impl CallSummariser<'_> {
             _ if row.cause == Cause::FAILURE => {
                 format!("The PBX could not connect {caller} to queue {queue} (503).")
             }
-            _ if row.cause == Cause::UNHEARD => {
+            _ if row.cause == Cause::GUEST_TIMEOUT => {
                 format!("No audio from {caller}: the call was disconnected after {wait} in queue {queue}.")
             }
             _ => format!("{caller} abandoned after {wait} in queue {queue}{because}."),
         };
-        let told = match row.first_wait().filter(|first| Some(first.since) != row.queued_at) {
+        let summary = match row.first_wait().filter(|first| Some(first.since) != row.queued_at) {
             Some(first) => {
                 let agent = first.agent.map_or_else(|| "an agent".to_owned(), |agent| (self.agent)(agent));
                 let (wait, from) = (format_duration(first.ms), first.queue);
                 format!(
-                    "{caller} waited {wait} in queue {from}; {agent} answered. After a transfer to queue {queue}: {told}"
+                    "{caller} waited {wait} in queue {from}; {agent} answered. After a transfer to queue \
+                     {queue}: {summary}"
                 )
             }
-            None => told,
+            None => summary,
         };
-        match not_forwarded(&row.not_forwarded).strip_suffix("; ") {
-            Some(astray) => format!("{told} Also, {astray}."),
-            None => told,
+        match describe_failed_forwards(&row.failed_forwards).strip_suffix("; ") {
+            Some(failed_forwards) => format!("{summary} Also, {failed_forwards}."),
+            None => summary,
         }
     }
 
     /// Summarises a call that did not end in a queue.
-    fn outside_queues(&self, row: &CdrRow) -> String {
+    fn describe_unqueued(&self, row: &CdrRow) -> String {
         let dialled = row.calling_and_called().1;
         let (caller, to) = (&self.caller, self.called.as_deref().unwrap_or(dialled));
         if row.is_unanswered_originate() {
             // A TTS or audio playback call has no other destination.
-            let meant = Some(to).filter(|to| !to.is_empty());
-            let end = meant.map_or_else(String::new, |to| format!(", so {to} was not called"));
+            let destination = Some(to).filter(|to| !to.is_empty());
+            let end = destination.map_or_else(String::new, |to| format!(", so {to} was not called"));
             return format!("{caller} did not answer the originating call{end}.");
         }
-        let left = row.exits.last().map(|exit| {
-            let why = match exit.cause {
-                ExitCause::Key => "by pressing the exit key",
+        let queue_exit = row.exits.last().map(|exit| {
+            let reason = match exit.cause {
+                ExitCause::ExitDigit => "by pressing the exit key",
                 ExitCause::Redirect => "on a redirect",
                 _ => "on overflow",
             };
             let wait = format_duration(exit.waited_ms);
-            format!("{caller} left queue {} after {wait} {why}; ", exit.queue)
+            format!("{caller} left queue {} after {wait} {reason}; ", exit.queue)
         });
-        let begins = left.unwrap_or_else(|| format!("{caller} called {to}; "));
+        let opening = queue_exit.unwrap_or_else(|| format!("{caller} called {to}; "));
         let end = match row.disposition {
             Disposition::Answered if row.talk_ms > 0 => {
                 format!("the call was answered, talk time {}", format_duration(row.talk_ms))
@@ -327,35 +328,35 @@ impl CallSummariser<'_> {
                 format!("the call failed ({})", row.cause.status)
             }
         };
-        let astray = not_forwarded(&row.not_forwarded);
-        format!("{begins}{astray}{end}.")
+        let failed_forwards = describe_failed_forwards(&row.failed_forwards);
+        format!("{opening}{failed_forwards}{end}.")
     }
 
     pub fn summarise_live(&self, row: &CallRow, now: TimeMs) -> String {
-        self.course_so_far(row, now)
+        self.describe_live(row, now)
             + &outage_note(row.outage.as_ref())
             + &bot_notes(&row.menus)
             + &crate::view::targets::canary_note(&row.canaries)
     }
 
-    fn course_so_far(&self, row: &CallRow, now: TimeMs) -> String {
+    fn describe_live(&self, row: &CallRow, now: TimeMs) -> String {
         let caller = &self.caller;
-        let because = self.because(row.hindrance.as_ref(), &row.counted, &row.legs);
-        let Some(visit) = &row.visit else {
+        let because = self.because_clause(row.wait_reason.as_ref(), &row.counted, &row.legs);
+        let Some(queue_entry) = &row.queue_entry else {
             if row.callback.is_some() {
                 return format!("{caller} is being called back.");
             }
             let to = self.called.as_ref().unwrap_or(&row.to);
             return format!("{caller} called {to}; the call is in progress.");
         };
-        let waited = row.answered_at.unwrap_or(now).since(visit.entered_at);
+        let waited = row.answered_at.unwrap_or(now).since(queue_entry.entered_at);
         let wait = format_duration(waited);
         let agent = row.agent.as_ref().filter(|_| row.answered_at.is_some());
         match agent.map(|agent| (self.agent)(agent)) {
-            Some(agent) if waited < AT_ONCE_MS => format!("{agent} answered {caller} immediately."),
+            Some(agent) if waited < IMMEDIATE_MS => format!("{agent} answered {caller} immediately."),
             Some(agent) => format!("{caller} waited {wait}{because}; {agent} answered."),
             None => {
-                let queue = &visit.queue;
+                let queue = &queue_entry.queue;
                 format!("{caller} has been waiting in queue {queue} for {wait}{because}.")
             }
         }
@@ -370,15 +371,15 @@ mod tests {
     use super::*;
 
     /// The CDR of a call that entered the queue `main` at time 0.
-    fn record(disposition: &str, more: Value) -> CdrRow {
+    fn record(disposition: &str, overrides: Value) -> CdrRow {
         let mut row = json!({
             "id": 1, "call": 1, "tenant": "t", "from": "1", "to": "4008", "direction": "In",
             "started_at": 0, "queued_at": 0, "ended_at": 104_000, "talk_ms": 0, "queue": "main",
             "node": 1, "disposition": disposition, "cause": { "status": 487, "q850": 16 },
             "exits": [], "transfers": [], "legs": [],
         });
-        if let (Value::Object(row), Value::Object(more)) = (&mut row, more) {
-            row.extend(more);
+        if let (Value::Object(row), Value::Object(overrides)) = (&mut row, overrides) {
+            row.extend(overrides);
         }
         encoding::decode(&encoding::encode(&row)).expect("a record")
     }
@@ -393,21 +394,21 @@ mod tests {
     }
 
     #[test]
-    fn caller_whom_the_exchange_refused_did_not_give_up() {
+    fn pbx_failure_is_not_reported_as_abandoned() {
         let row = record("Abandoned", json!({"cause": {"status": 503, "q850": 41}}));
         let names = CallSummariser { caller: "Ann".to_owned(), called: None, agent: &AgentId::to_string };
-        let words = "The PBX could not connect Ann to queue main (503).";
-        assert_eq!(names.summarise_cdr(&row), words);
+        let expected = "The PBX could not connect Ann to queue main (503).";
+        assert_eq!(names.summarise_cdr(&row), expected);
     }
 
     #[test]
-    fn agents_who_declined_are_told_from_silent_ones() {
+    fn declined_busy_and_unanswered_offers_are_distinguished() {
         let names = CallSummariser { caller: "5550001".to_owned(), called: None, agent: &|agent| agent.to_string() };
         let missed = ["a1", "a2", "a3", "a4", "a2"];
         let missed = missed.map(|agent| json!({ "at": 1, "agent": agent, "fact": "Missed" }));
-        let mut at_screen = refused("a4", (487, 16));
-        at_screen["want"] = json!({ "End": { "status": 603, "q850": 21 } });
-        let legs = [refused("a1", (487, 16)), refused("a2", (603, 21)), refused("a3", (486, 17)), at_screen];
+        let mut declined_on_desktop = refused("a4", (487, 16));
+        declined_on_desktop["want"] = json!({ "End": { "status": 603, "q850": 21 } });
+        let legs = [refused("a1", (487, 16)), refused("a2", (603, 21)), refused("a3", (486, 17)), declined_on_desktop];
         let row = record("Abandoned", json!({ "counted": missed, "legs": legs }));
         assert_eq!(
             names.summarise_cdr(&row),
@@ -417,40 +418,40 @@ mod tests {
     }
 
     #[test]
-    fn offers_in_vain_are_told_behind_the_first_hindrance() {
+    fn missed_offers_follow_the_initial_wait_reason() {
         let names = CallSummariser { caller: "5550001".to_owned(), called: None, agent: &|_| "Kim".to_owned() };
         let missed = [12_000, 27_000].map(|at| json!({ "at": at, "agent": "a1", "fact": "Missed" }));
         let mut legs = [refused("a1", (603, 21)), refused("a1", (487, 16))];
         (legs[0]["started_at"], legs[1]["started_at"]) = (json!(10_000), json!(12_000));
-        let more = json!({ "hindrance": "AllBusy", "counted": missed, "legs": legs });
+        let overrides = json!({ "hindrance": "AllBusy", "counted": missed, "legs": legs });
         assert_eq!(
-            names.summarise_cdr(&record("Abandoned", more)),
+            names.summarise_cdr(&record("Abandoned", overrides)),
             "5550001 abandoned after 1:44 in queue main because at first all agents were busy, and later Kim \
              declined, then Kim did not answer."
         );
     }
 
     #[test]
-    fn number_of_a_failed_forward_is_named() {
+    fn failed_forward_names_its_number() {
         let names = CallSummariser { caller: "1013".to_owned(), called: None, agent: &|agent| agent.to_string() };
         let by_phone = json!({ "by": "1012", "to": "9999" });
         let set = json!({ "by": "1012", "to": "1019", "why": { "Set": "NoAnswer" } });
-        let more = json!({ "queue": null, "queued_at": null, "to": "1012",
+        let overrides = json!({ "queue": null, "queued_at": null, "to": "1012",
             "not_forwarded": [by_phone, set], "cause": { "status": 480, "q850": 1 } });
         assert_eq!(
-            names.summarise_cdr(&record("Failed", more)),
+            names.summarise_cdr(&record("Failed", overrides)),
             "1013 called 1012; call forwarding from phone 1012 to 9999 failed; \
              call forwarding from 1012 to 1019 failed; the call failed (480)."
         );
-        let more = json!({ "not_forwarded": [{ "by": "1012", "to": "9999" }] });
+        let overrides = json!({ "not_forwarded": [{ "by": "1012", "to": "9999" }] });
         assert_eq!(
-            names.summarise_cdr(&record("Abandoned", more)),
+            names.summarise_cdr(&record("Abandoned", overrides)),
             "1013 abandoned after 1:44 in queue main. Also, call forwarding from phone 1012 to 9999 failed."
         );
     }
 
     #[test]
-    fn one_sentence_says_it_all() {
+    fn summaries_describe_each_disposition() {
         let agent = |agent: &AgentId| match agent.as_str() {
             "a1" => "Lisa Berg".to_owned(),
             other => other.to_owned(),
@@ -497,25 +498,25 @@ mod tests {
         ] {
             assert_eq!(names.summarise_cdr(&row), sentence);
         }
-        let back = |disposition, more: Value| {
-            let mut all = json!({ "callback": 9, "queue": null, "queued_at": null });
-            if let (Value::Object(all), Value::Object(more)) = (&mut all, more) {
-                all.extend(more);
+        let summarise_callback = |disposition, overrides: Value| {
+            let mut fields = json!({ "callback": 9, "queue": null, "queued_at": null });
+            if let (Value::Object(fields), Value::Object(overrides)) = (&mut fields, overrides) {
+                fields.extend(overrides);
             }
-            names.summarise_cdr(&record(disposition, all))
+            names.summarise_cdr(&record(disposition, fields))
         };
-        let rung = json!({ "legs": [{ "id": 1, "role": { "Agent": "a1" }, "target": null,
+        let offered = json!({ "legs": [{ "id": 1, "role": { "Agent": "a1" }, "target": null,
             "want": "Answer", "seen": "Ended", "sip_call_id": "", "remote": null, "codec": null,
             "held": false, "started_at": 1, "answered_at": 1, "ended_at": 2, "cause": null,
             "late": false, "checkpoint": null, "forwarded": null }] });
         let sentence = "Lisa Berg called 王伟 back; the call was cancelled before it was answered.";
-        assert_eq!(back("NoAnswer", rung), sentence);
-        let talked = json!({ "agent": "a1", "queue": "main", "queued_at": 0, "answered_at": 0,
+        assert_eq!(summarise_callback("NoAnswer", offered), sentence);
+        let period = json!({ "agent": "a1", "queue": "main", "queued_at": 0, "answered_at": 0,
             "talk_ms": 61_000 });
         let sentence = "Lisa Berg called 王伟 back; they talked for 1:01.";
-        assert_eq!(back("Answered", talked), sentence);
+        assert_eq!(summarise_callback("Answered", period), sentence);
         let sentence = "The PBX called 王伟 back; the line was busy.";
-        assert_eq!(back("Busy", json!({})), sentence);
+        assert_eq!(summarise_callback("Busy", json!({})), sentence);
         let names = CallSummariser { caller: "Lisa Berg".to_owned(), called: Some("王伟".to_owned()), agent: &agent };
         let row = record("NoAnswer", json!({ "queue": null, "queued_at": null }));
         let sentence = "Lisa Berg called 王伟; there was no answer.";

@@ -15,10 +15,10 @@ pub fn usage(state: &State, rows: &dyn RowsRead, only: Option<&ClientName>) -> V
     for site in state.sites.values().map(|row| &row.site) {
         for (name, spec) in site.clients.iter().filter(|(name, _)| only.is_none_or(|only| only == *name)) {
             let line = |key: &str, used: u64, quota: u64| api::Limit {
-                of: format!("client:{name}"),
+                subject: format!("client:{name}"),
                 limit: key.to_owned(),
                 used: used.to_string(),
-                most: quota.to_string(),
+                max: quota.to_string(),
                 reached_at: None,
             };
             if let Some(quota) = spec.quotas.channels_in {

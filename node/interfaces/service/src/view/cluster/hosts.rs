@@ -23,27 +23,27 @@ pub(crate) fn findings(state: &State) -> Vec<Finding> {
             found.push(finding);
             continue;
         }
-        for (node, why) in &row.barred {
+        for (node, reason) in &row.barred {
             let up = state.nodes.get(node).is_some_and(|node| node.up);
             // Where addresses do not fail over, other nodes are not expected to hold them.
-            if up && *why != AddressBarReason::NotHere {
-                let entry = barred.entry((*node, strowger_api::reword(&why.to_string())));
-                let (addresses, _) = entry.or_insert((Vec::new(), why.remedy()));
+            if up && *reason != AddressBarReason::NotLocal {
+                let entry = barred.entry((*node, strowger_api::reword(&reason.to_string())));
+                let (addresses, _) = entry.or_insert((Vec::new(), reason.remedy()));
                 addresses.push(row.address);
             }
         }
     }
-    found.extend(barred.into_iter().map(|((node, why), (addresses, next))| {
-        let alone = addresses.iter().find_map(|address| only_holder(state, *address));
+    found.extend(barred.into_iter().map(|((node, reason), (addresses, next))| {
+        let sole_holder = addresses.iter().find_map(|address| sole_eligible_holder(state, *address));
         let addresses: Vec<String> = addresses.iter().map(ToString::to_string).collect();
         let addresses = addresses.join(", ");
-        let mut what = format!("{node} cannot hold {addresses}: {why}");
-        if let Some(holder) = alone {
-            let then = format!("; if {holder} fails, failover is impossible and phones lose service");
-            what.push_str(&then);
+        let mut what = format!("{node} cannot hold {addresses}: {reason}");
+        if let Some(holder) = sole_holder {
+            let consequence = format!("; if {holder} fails, failover is impossible and phones lose service");
+            what.push_str(&consequence);
         }
-        let finding = Finding::new(code::ADDRESS_BARRED, node, what, next);
-        if alone.is_some() { finding } else { finding.warning() }
+        let finding = Finding::new(code::ADDRESS_INELIGIBLE, node, what, next);
+        if sole_holder.is_some() { finding } else { finding.warning() }
     }));
     if !state.has_disk_quorum() {
         let what = "most nodes' disks are nearly full: new calls and changes are rejected".to_owned();
@@ -54,39 +54,39 @@ pub(crate) fn findings(state: &State) -> Vec<Finding> {
 }
 
 /// The holder of an address, if no other serving node is eligible for it.
-fn only_holder(state: &State, address: IpAddr) -> Option<NodeId> {
+fn sole_eligible_holder(state: &State, address: IpAddr) -> Option<NodeId> {
     let row = state.addresses.get(&address)?;
     let holder = row.holder?;
     let up = state.nodes.values().filter(|node| node.is_serving());
     let mut others = up.filter(|node| node.id != holder);
-    let none = others.all(|node| row.barred.contains_key(&node.id));
-    none.then_some(holder)
+    let all_barred = others.all(|node| row.barred.contains_key(&node.id));
+    all_barred.then_some(holder)
 }
 
 /// A service address that no node serves.
 fn unserved(row: &AddressRow) -> Option<Finding> {
     let address = row.address;
-    if let (Some(holder), Some(why)) = (row.holder, &row.trouble) {
+    if let (Some(holder), Some(reason)) = (row.holder, &row.holder_error) {
         let what = format!(
             "{holder} is not serving {address}, and no other node can take over: {}",
-            strowger_api::reword(&why.to_string())
+            strowger_api::reword(&reason.to_string())
         );
-        return Some(Finding::new(code::ADDRESS_UNHELD, address, what, why.remedy()));
+        return Some(Finding::new(code::ADDRESS_UNHELD, address, what, reason.remedy()));
     }
     if row.holder.is_some() {
         return None;
     }
     let mut what = format!("no node holds service address {address}: its phones have no service");
     let mut reasons: BTreeMap<String, Vec<String>> = BTreeMap::new();
-    for (node, why) in &row.barred {
-        let nodes = reasons.entry(strowger_api::reword(&why.to_string())).or_default();
+    for (node, reason) in &row.barred {
+        let nodes = reasons.entry(strowger_api::reword(&reason.to_string())).or_default();
         nodes.push(node.to_string());
     }
-    for (why, nodes) in reasons {
-        what.push_str(&format!("; {}: {why}", nodes.join(", ")));
+    for (reason, nodes) in reasons {
+        what.push_str(&format!("; {}: {reason}", nodes.join(", ")));
     }
     // A node that is down may be eligible for it.
-    let next = row.barred.values().find(|why| **why != AddressBarReason::NotHere).map_or(
+    let next = row.barred.values().find(|reason| **reason != AddressBarReason::NotLocal).map_or(
         "start the nodes that are down, or correct service_addresses in the site file",
         AddressBarReason::remedy,
     );
@@ -95,23 +95,23 @@ fn unserved(row: &AddressRow) -> Option<Finding> {
 
 /// Why a running node is not serving; empty if it is.
 pub fn not_serving_reasons(state: &State, node: NodeId) -> Vec<String> {
-    let mut why = Vec::new();
-    let own = state.nodes.get(&node);
-    if own.is_some_and(|own| own.host.disk == DiskStatus::Full) {
-        why.push("the disk is nearly full: new calls are rejected".to_owned());
+    let mut reasons = Vec::new();
+    let node_row = state.nodes.get(&node);
+    if node_row.is_some_and(|node_row| node_row.host.disk == DiskStatus::Full) {
+        reasons.push("the disk is nearly full: new calls are rejected".to_owned());
     }
     let rows = || state.addresses.values();
-    why.extend(rows().filter(|row| row.holder == Some(node)).filter_map(|row| {
-        let trouble = row.trouble.as_ref()?;
-        Some(format!("{}: {}; {}", row.address, strowger_api::reword(&trouble.to_string()), trouble.remedy()))
+    reasons.extend(rows().filter(|row| row.holder == Some(node)).filter_map(|row| {
+        let error = row.holder_error.as_ref()?;
+        Some(format!("{}: {}; {}", row.address, strowger_api::reword(&error.to_string()), error.remedy()))
     }));
     if rows().any(|row| row.holder == Some(node)) {
-        return why;
+        return reasons;
     }
     let barred = rows().filter_map(|row| {
         let bar = row.barred.get(&node)?;
         Some(format!("cannot hold {}: {}; {}", row.address, strowger_api::reword(&bar.to_string()), bar.remedy()))
     });
-    why.extend(barred);
-    why
+    reasons.extend(barred);
+    reasons
 }

@@ -19,22 +19,22 @@ use crate::view::operations::backups;
 #[derive(Clone, Copy, Debug)]
 pub struct NodeReachability<'a> {
     /// The responding node.
-    pub own: NodeId,
+    pub local: NodeId,
     /// The responding node's incarnation.
     pub incarnation: u64,
     /// The cluster members and their liveness.
     pub members: &'a [Member],
     /// True while this node has no quorum.
-    pub cut_off: bool,
+    pub is_partitioned: bool,
 }
 
 impl NodeReachability<'_> {
     /// A node's state label. `is_fenced` is the node's own report, if it responded.
-    pub(crate) fn state(&self, state: &State, id: NodeId, fenced_off: Option<bool>) -> &'static str {
+    pub(crate) fn state(&self, state: &State, id: NodeId, is_fenced: Option<bool>) -> &'static str {
         let row = state.nodes.get(&id);
         let member = self.member(id).map(|member| member.liveness);
-        let is_up = if self.cut_off { self.answers(id) } else { row.is_some_and(|row| row.up) };
-        match (member, fenced_off) {
+        let is_up = if self.is_partitioned { self.is_reachable(id) } else { row.is_some_and(|row| row.up) };
+        match (member, is_fenced) {
             _ if !is_up => "down",
             (Some(Liveness::Dead { .. }), _) | (_, Some(true)) => "down",
             // An unresponsive node may be hung while its kernel keeps the connections open.
@@ -46,33 +46,33 @@ impl NodeReachability<'_> {
 
     pub(crate) fn up_count(&self, state: &State) -> usize {
         let nodes = state.nodes.values();
-        if self.cut_off { nodes.filter(|row| self.answers(row.id)).count() } else { nodes.filter(|row| row.up).count() }
+        if self.is_partitioned { nodes.filter(|row| self.is_reachable(row.id)).count() } else { nodes.filter(|row| row.up).count() }
     }
 
     pub fn unreachable_nodes(&self) -> Vec<NodeId> {
         let members = self.members.iter().map(|member| NodeId(member.node));
-        members.filter(|id| !self.answers(*id)).collect()
+        members.filter(|id| !self.is_reachable(*id)).collect()
     }
 
     /// Why a service address is not served, where only this node's own view shows it.
     pub(crate) fn unserved_reason(&self, state: &State, row: &AddressRow) -> Option<&'static str> {
-        let holder = row.holder.filter(|_| self.cut_off)?;
-        let is_this_start = || {
-            let row = state.nodes.get(&self.own);
+        let holder = row.holder.filter(|_| self.is_partitioned)?;
+        let is_current_incarnation = || {
+            let row = state.nodes.get(&self.local);
             row.is_some_and(|row| row.up && row.incarnation == self.incarnation)
         };
-        if !self.answers(holder) {
+        if !self.is_reachable(holder) {
             Some("it is not responding")
-        } else if holder == self.own && !is_this_start() {
+        } else if holder == self.local && !is_current_incarnation() {
             Some("it restarted and is waiting for quorum")
         } else {
             None
         }
     }
 
-    fn answers(&self, id: NodeId) -> bool {
+    fn is_reachable(&self, id: NodeId) -> bool {
         let alive = |member: &Member| matches!(member.liveness, Liveness::Alive { .. });
-        id == self.own || self.member(id).is_some_and(alive)
+        id == self.local || self.member(id).is_some_and(alive)
     }
 
     fn member(&self, id: NodeId) -> Option<&Member> {
@@ -85,44 +85,44 @@ impl NodeReachability<'_> {
 pub fn nodes(
     state: &State,
     reach: &NodeReachability<'_>,
-    answers: &BTreeMap<NodeNumber, PeerStatus>,
+    statuses: &BTreeMap<NodeNumber, PeerStatus>,
     last_log: u64,
 ) -> Vec<api::Node> {
     let members = reach.members;
     let numbers: BTreeSet<NodeNumber> =
         members.iter().map(|member| member.node).chain(state.nodes.keys().map(|node| node.0)).collect();
-    let end = answers.values().map(|status| status.applied).max().unwrap_or(0).max(last_log);
+    let end = statuses.values().map(|status| status.applied).max().unwrap_or(0).max(last_log);
     numbers
         .into_iter()
         .map(|number| {
             let id = NodeId(number);
             let member = members.iter().find(|member| member.node == number);
-            let answer = answers.get(&number);
+            let peer = statuses.get(&number);
             let row = state.nodes.get(&id);
             let address = row.map(|row| row.address.to_string());
             api::Node {
                 id: id.into(),
                 address: address.or_else(|| member.map(|member| host(&member.address))).unwrap_or_default(),
-                state: reach.state(state, id, answer.map(|one| one.aside)).to_owned(),
+                state: reach.state(state, id, peer.map(|status| status.is_fenced)).to_owned(),
                 role: match member {
-                    Some(member) if member.leader && !reach.cut_off => "leader",
+                    Some(member) if member.leader && !reach.is_partitioned => "leader",
                     Some(member) if member.role == Role::Voter => "voter",
                     _ => "learner",
                 }
                 .to_owned(),
                 detail: None,
-                scrubbed_at: answer.and_then(|status| status.scrubbed_at).map(Into::into),
-                term: answer.map(|status| status.term),
-                applied: answer.map(|status| status.applied),
-                lag: answer.map(|status| end.saturating_sub(status.applied)),
+                scrubbed_at: peer.and_then(|status| status.scrubbed_at).map(Into::into),
+                term: peer.map(|status| status.term),
+                applied: peer.map(|status| status.applied),
+                lag: peer.map(|status| end.saturating_sub(status.applied)),
                 calls: count(state.calls_of(id).count()),
                 witness: row.is_some_and(|row| row.witness),
                 zone: state.node_zone(id).map(str::to_owned),
-                usage: answer.map(|status| status.usage.clone()).unwrap_or_default(),
-                version: answer.map(|status| status.version.clone()),
-                sip_certificate_ends_at: answer.and_then(|status| status.sip_certificate_ends).map(Into::into),
-                certificate_ends_at: answer.and_then(|status| status.certificate_ends).map(Into::into),
-                state_hash: answer.and_then(|status| status.state_hash).map(hex::encode),
+                usage: peer.map(|status| status.usage.clone()).unwrap_or_default(),
+                version: peer.map(|status| status.version.clone()),
+                sip_certificate_expires_at: peer.and_then(|status| status.sip_certificate_expiry).map(Into::into),
+                certificate_expires_at: peer.and_then(|status| status.certificate_expiry).map(Into::into),
+                state_hash: peer.and_then(|status| status.state_hash).map(hex::encode),
                 service_addresses: state
                     .addresses
                     .values()
@@ -139,11 +139,11 @@ fn host(address: &str) -> String {
 }
 
 /// The number of nodes in each state, without querying them. `is_fenced` applies to this node.
-pub fn nodes_by_state(state: &State, reach: &NodeReachability<'_>, fenced_off: bool) -> BTreeMap<&'static str, u64> {
-    let mut counts = BTreeMap::from(["up", "suspect", "down", "draining"].map(|word| (word, 0)));
+pub fn nodes_by_state(state: &State, reach: &NodeReachability<'_>, is_fenced: bool) -> BTreeMap<&'static str, u64> {
+    let mut counts = BTreeMap::from(["up", "suspect", "down", "draining"].map(|label| (label, 0)));
     for id in state.nodes.keys() {
-        let fenced_off = *id == reach.own && fenced_off;
-        *counts.entry(reach.state(state, *id, Some(fenced_off))).or_default() += 1;
+        let is_fenced = *id == reach.local && is_fenced;
+        *counts.entry(reach.state(state, *id, Some(is_fenced))).or_default() += 1;
     }
     counts
 }
@@ -152,17 +152,17 @@ pub fn cluster(
     state: &State,
     name: &str,
     id: &str,
-    figures: &ClusterStats,
+    stats: &ClusterStats,
     reach: &NodeReachability<'_>,
 ) -> api::Cluster {
-    let leader = figures.leader.filter(|_| !reach.cut_off);
+    let leader = stats.leader.filter(|_| !reach.is_partitioned);
     let zone = state.first_site().map(|row| &row.site.timezone);
     api::Cluster {
         name: name.to_owned(),
         id: id.to_owned(),
         leader: leader.map(|leader| NodeId(leader).to_string()),
-        term: figures.term,
-        applied: figures.applied,
+        term: stats.term,
+        applied: stats.applied,
         nodes: count(state.nodes.len()),
         nodes_up: count(reach.up_count(state)),
         feature_level: state.meta.feature_level,
@@ -181,16 +181,16 @@ pub fn cluster(
 /// Service addresses in site order.
 fn service_addresses(state: &State, reach: &NodeReachability<'_>) -> Vec<api::ServiceAddress> {
     let mut rows: Vec<_> = state.addresses.values().collect();
-    rows.sort_by_key(|row| (row.place, row.address));
+    rows.sort_by_key(|row| (row.position, row.address));
     let rows = rows.into_iter().map(|row| {
         let calls = state.calls.values();
         let calls = calls.filter(|call| call.address == row.address);
         let barred = row.barred.iter();
         let mut refused_by: Vec<String> =
-            barred.map(|(node, why)| format!("{node}: {}", strowger_api::reword(&why.to_string()))).collect();
+            barred.map(|(node, reason)| format!("{node}: {}", strowger_api::reword(&reason.to_string()))).collect();
         let mut holder = row.holder.map(api::NodeId::from);
-        if let Some(why) = reach.unserved_reason(state, row) {
-            refused_by.extend(holder.take().map(|node| format!("{node}: {why}")));
+        if let Some(reason) = reach.unserved_reason(state, row) {
+            refused_by.extend(holder.take().map(|node| format!("{node}: {reason}")));
         }
         let failback = state.meta.failbacks.pending.get(&state.primary_address(row.address));
         api::ServiceAddress {
@@ -230,7 +230,7 @@ mod tests {
                 since: strowger_model::time::TimeMs(0),
                 diverged: None,
                 witness: false,
-                conditions: Vec::new(),
+                alarms: Vec::new(),
                 host: HostReport::default(),
             };
             state.nodes.insert(row);
@@ -243,9 +243,9 @@ mod tests {
                 serial: 0,
                 routed: false,
                 lost_at: strowger_model::time::TimeMs(0),
-                place: 0,
+                position: 0,
                 barred: BTreeMap::new(),
-                trouble: None,
+                holder_error: None,
                 follows: None,
                 membership: None,
             };
@@ -255,29 +255,29 @@ mod tests {
     }
 
     #[test]
-    fn others_are_said_to_have_all_addresses_only_if_they_do() {
+    fn node_down_alarm_claims_all_addresses_only_if_held() {
         use strowger_model::cluster::host::AddressBarReason;
 
         let mut state = state();
-        let says_so = |state: &State| {
+        let claims_all_held = |state: &State| {
             let found = crate::view::operations::alarms::findings(state, state.meta.now);
-            found.iter().any(|one| one.what.contains("hold all"))
+            found.iter().any(|finding| finding.what.contains("hold all"))
         };
         let mut node = state.nodes[&NodeId(2)].clone();
         node.up = false;
         state.nodes.insert(node);
-        assert!(says_so(&state));
+        assert!(claims_all_held(&state));
         // No node is eligible for this address, so its loss is unrelated to the failed node.
         let mut row = state.addresses[&std::net::IpAddr::from([192, 0, 2, 9])].clone();
         row.holder = None;
-        row.barred = [1, 2, 3].map(|node| (NodeId(node), AddressBarReason::NotHere)).into();
+        row.barred = [1, 2, 3].map(|node| (NodeId(node), AddressBarReason::NotLocal)).into();
         state.addresses.insert(row);
-        assert!(!says_so(&state));
+        assert!(!claims_all_held(&state));
     }
 
     fn members() -> Vec<Member> {
         let alive = Liveness::Alive { incarnation: 1 };
-        let silent = Liveness::Suspect { since: Instant::now() };
+        let suspect = Liveness::Suspect { since: Instant::now() };
         let member = |(node, liveness)| Member {
             node,
             address: String::new(),
@@ -286,33 +286,33 @@ mod tests {
             liveness,
             lag: None,
         };
-        [(1, alive), (2, alive), (3, silent)].map(member).to_vec()
+        [(1, alive), (2, alive), (3, suspect)].map(member).to_vec()
     }
 
-    fn reach(members: &[Member], incarnation: u64, cut_off: bool) -> NodeReachability<'_> {
-        NodeReachability { own: NodeId(1), incarnation, members, cut_off }
+    fn reach(members: &[Member], incarnation: u64, is_partitioned: bool) -> NodeReachability<'_> {
+        NodeReachability { local: NodeId(1), incarnation, members, is_partitioned }
     }
 
     #[test]
-    fn without_a_majority_nodes_are_up_that_answer() {
+    fn without_quorum_only_reachable_nodes_are_up() {
         let (state, members) = (state(), members());
-        let agreed = reach(&members, 1, false);
-        assert_eq!(agreed.up_count(&state), 3);
-        assert_eq!(nodes_by_state(&state, &agreed, false)["suspect"], 1);
-        let cut_off = reach(&members, 1, true);
-        assert_eq!(cut_off.up_count(&state), 2);
-        assert_eq!(cut_off.unreachable_nodes(), [NodeId(3)]);
-        assert_eq!(nodes_by_state(&state, &cut_off, false)["down"], 1);
-        let shown = nodes(&state, &cut_off, &BTreeMap::new(), 0);
-        assert!(shown.iter().all(|node| node.role != "leader"));
+        let with_quorum = reach(&members, 1, false);
+        assert_eq!(with_quorum.up_count(&state), 3);
+        assert_eq!(nodes_by_state(&state, &with_quorum, false)["suspect"], 1);
+        let partitioned = reach(&members, 1, true);
+        assert_eq!(partitioned.up_count(&state), 2);
+        assert_eq!(partitioned.unreachable_nodes(), [NodeId(3)]);
+        assert_eq!(nodes_by_state(&state, &partitioned, false)["down"], 1);
+        let rendered = nodes(&state, &partitioned, &BTreeMap::new(), 0);
+        assert!(rendered.iter().all(|node| node.role != "leader"));
     }
 
     #[test]
-    fn without_a_majority_only_addresses_that_are_served_are_held() {
+    fn without_quorum_only_served_addresses_are_held() {
         let (state, members) = (state(), members());
         let held = |reach: NodeReachability<'_>| {
             let addresses = service_addresses(&state, &reach).into_iter();
-            addresses.map(|one| one.node.is_some()).collect::<Vec<_>>()
+            addresses.map(|address| address.node.is_some()).collect::<Vec<_>>()
         };
         assert_eq!(held(reach(&members, 1, false)), [true, true]);
         assert_eq!(held(reach(&members, 1, true)), [true, false]);

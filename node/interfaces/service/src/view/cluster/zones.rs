@@ -33,9 +33,9 @@ pub struct ReplicaCensus(BTreeMap<(BTreeSet<NodeId>, bool), u64>);
 impl ReplicaCensus {
     /// Reads all recordings; `None` after a timeout. Blocks.
     pub fn take(rows: &dyn RowsRead, now: TimeMs) -> Option<Self> {
-        let (mut census, began) = (Self::default(), Instant::now());
+        let (mut census, started) = (Self::default(), Instant::now());
         for (_, row) in scan_all(rows, Table::Recording, Vec::new(), None) {
-            if began.elapsed() > CENSUS_TIMEOUT {
+            if started.elapsed() > CENSUS_TIMEOUT {
                 return None;
             }
             // A new recording's replicas are confirmed one at a time, so recent ones are skipped.
@@ -43,7 +43,7 @@ impl ReplicaCensus {
                 && row.archived().is_none()
                 && row.ended_at.is_some_and(|end| now.distance(end) >= 3 * RECORDING_SETTLED_MS)
             {
-                *census.0.entry((row.copies, row.is_message)).or_default() += 1;
+                *census.0.entry((row.replicas, row.is_message)).or_default() += 1;
             }
         }
         Some(census)
@@ -74,11 +74,11 @@ pub fn zones(
             matches!(member.liveness, Liveness::Alive { .. })
                 && outside.iter().any(|node| node.up && node.id.0 == member.node)
         };
-        let left = voters().filter(survives).count();
+        let surviving_voters = voters().filter(survives).count();
         let is_stranded = |row: &&AddressRow| {
             // With re-INVITE failover, phones and calls move to the survivors' own addresses.
             let takes_over = |node: &&NodeRow| {
-                state.placement().can_serve(row, node) || node.is_serving() && state.may_be_barred(row.address)
+                state.placement().can_serve(row, node) || node.is_serving() && state.is_fixed_address(row.address)
             };
             row.holder.is_some() && !outside.iter().any(takes_over)
         };
@@ -87,8 +87,8 @@ pub fn zones(
             name: name.to_owned(),
             nodes: inside.iter().map(|node| node.id.to_string()).collect(),
             voters: count(voters().count()),
-            voters_left: count(left),
-            loses_quorum: left * 2 <= voters().count(),
+            voters_left: count(surviving_voters),
+            loses_quorum: surviving_voters * 2 <= voters().count(),
             addresses_at_risk: stranded.map(|row| row.address.to_string()).collect(),
             recordings_at_risk: census.map(|census| census.confined_to(state, name, false)),
             voicemails_at_risk: census.map(|census| census.confined_to(state, name, true)),
@@ -102,7 +102,7 @@ pub fn zones(
 fn confined_files(missing: &MissingFiles, inside: &[&NodeRow], outside: &[&NodeRow]) -> Option<u64> {
     let lacked_by_all = |nodes: &[&NodeRow]| {
         let lists = nodes.iter().filter_map(|node| missing.get(&node.id).cloned());
-        lists.reduce(|all, one| &all & &one)
+        lists.reduce(|all, set| &all & &set)
     };
     let (absent, lost) = (lacked_by_all(outside)?, lacked_by_all(inside).unwrap_or_default());
     Some(count(absent.difference(&lost).count()))

@@ -18,7 +18,7 @@ fn text(value: Option<impl ToString>) -> Option<String> {
 
 /// One conversation, unmasked.
 pub fn conversation(state: &State, row: &ConversationRow, now: TimeMs) -> api::Conversation {
-    let (visit, closed) = (row.queue_entry(), row.closed());
+    let (queue_entry, closed) = (row.queue_entry(), row.closed());
     let active_ms = if let ConversationPhase::Active(since) = row.phase { now.since(since) } else { 0 };
     api::Conversation {
         id: row.id.into(),
@@ -32,7 +32,7 @@ pub fn conversation(state: &State, row: &ConversationRow, now: TimeMs) -> api::C
         subject: row.subject.clone(),
         queue: row.queue.to_string(),
         position: state.conversation_position(row).filter(|_| !row.is_assigned()),
-        waits_for: text(state.conversation_wait_reason(row)),
+        wait_reason: text(state.conversation_wait_reason(row)),
         agent: text(row.assignee().or(closed.and(row.agent.as_ref()))),
         owner: text(row.owner_id()),
         agent_name: None,
@@ -42,7 +42,7 @@ pub fn conversation(state: &State, row: &ConversationRow, now: TimeMs) -> api::C
         merged_into: text(row.merged_into),
         merges: u32::try_from(row.merged.len()).unwrap_or(u32::MAX),
         priority: row.priority,
-        offer_ends_at: visit.and_then(|visit| visit.offers.first()).map(|offer| offer.until.into()),
+        offer_ends_at: queue_entry.and_then(|queue_entry| queue_entry.offers.first()).map(|offer| offer.until.into()),
         client: text(row.client.as_ref()),
         customer: row.customer.as_ref().map(Into::into),
         tier: row.tier.clone(),
@@ -55,7 +55,7 @@ pub fn conversation(state: &State, row: &ConversationRow, now: TimeMs) -> api::C
         unanswered_at: row.awaiting_reply_since().map(Into::into),
         closed_at: closed.map(|(at, _)| at.into()),
         close_reason: closed.map(|(_, reason)| reason.as_str().to_owned()),
-        wait_ms: row.wait_ms + visit.map_or(0, |visit| now.since(visit.entered_at)),
+        wait_ms: row.wait_ms + queue_entry.map_or(0, |queue_entry| now.since(queue_entry.entered_at)),
         handle_ms: row.handle_ms + active_ms,
         first_response_ms: row.first_response_ms,
         messages: row.stored_messages(),
@@ -69,7 +69,7 @@ pub fn conversation(state: &State, row: &ConversationRow, now: TimeMs) -> api::C
 
 pub fn message(row: &Message) -> api::ConversationMessage {
     let envelope = &row.content.envelope;
-    let filled = |text: &str| (!text.is_empty()).then(|| text.to_owned());
+    let non_empty = |text: &str| (!text.is_empty()).then(|| text.to_owned());
     let parent = envelope.parent.filter(|id| id.conversation == row.id.conversation).map(|id| id.seq);
     api::ConversationMessage {
         interaction: row.id.conversation.into(),
@@ -87,16 +87,16 @@ pub fn message(row: &Message) -> api::ConversationMessage {
         attachments: content::attachments(&row.content),
         status: row.status.as_str().to_owned(),
         error: row.error.clone(),
-        from: filled(&envelope.from),
-        from_name: filled(&envelope.from_name),
+        from: non_empty(&envelope.from),
+        from_name: non_empty(&envelope.from_name),
         to: envelope.to.clone(),
         cc: envelope.cc.clone(),
         third_party: envelope.is_third_party,
         forwarded: envelope.is_side,
         forward: parent.filter(|_| envelope.is_forward),
         quoted: parent.filter(|_| envelope.is_quoting),
-        signature: filled(&envelope.signature),
-        undelivered: row.undelivered.iter().map(|one| one.address.clone()).collect(),
+        signature: non_empty(&envelope.signature),
+        undelivered: row.undelivered.iter().map(|recipient| recipient.address.clone()).collect(),
     }
 }
 
@@ -111,20 +111,20 @@ pub fn attachment(file: &Attachment) -> api::MessageAttachment {
 }
 
 /// The routing state of a conversation, in a sentence.
-pub fn routing_summary(one: &api::Conversation) -> String {
-    let (queue, wait_s, agent) = (&one.queue, one.wait_ms / 1_000, one.agent.as_deref().unwrap_or("nobody"));
-    let reason = match one.waits_for.as_deref() {
+pub fn routing_summary(conversation: &api::Conversation) -> String {
+    let (queue, wait_s, agent) = (&conversation.queue, conversation.wait_ms / 1_000, conversation.agent.as_deref().unwrap_or("nobody"));
+    let reason = match conversation.wait_reason.as_deref() {
         Some("closed_hours") => "it is outside business hours",
         Some("no_queue") => "its queue is not in the site configuration",
         Some("kept") => "it is reserved for the customer's agent",
         Some("missed") => "the available agents have missed or declined it",
         Some("skills") => "no available agent has the required skills",
-        Some("nobody_at_work") if one.channel == "chat" => "no agent is at work with a connected inbox",
+        Some("nobody_at_work") if conversation.channel == "chat" => "no agent is at work with a connected inbox",
         Some("nobody_at_work") => "no agent is at work on this channel",
         _ => "all agents are busy or at capacity",
     };
-    let owner = one.owner.as_deref().unwrap_or("nobody");
-    let state = match (one.state.as_str(), &one.close_reason) {
+    let owner = conversation.owner.as_deref().unwrap_or("nobody");
+    let state = match (conversation.state.as_str(), &conversation.close_reason) {
         (_, Some(reason)) => {
             format!("was closed ({reason}) after a wait of {wait_s} s, handled by {agent}")
         }
@@ -136,7 +136,7 @@ pub fn routing_summary(one: &api::Conversation) -> String {
         ("offered", _) => format!("is offered to {agent} after {wait_s} s in {queue}"),
         _ => format!("is handled by {agent} after {wait_s} s in {queue}"),
     };
-    format!("The conversation on {} {state}.", one.account)
+    format!("The conversation on {} {state}.", conversation.account)
 }
 
 pub(super) fn findings(state: &State) -> Vec<Finding> {

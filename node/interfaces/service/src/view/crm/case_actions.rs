@@ -10,7 +10,7 @@ use crate::operations::job_inventory::message_state;
 
 pub(super) fn action_run(rows: &dyn RowsRead, run: &ActionRun) -> api::CaseActionRun {
     let (state, detail, job) = match &run.result {
-        Some(ActionResult::Done(made)) => undelivered(rows, made).unwrap_or_else(|| ("done", made.clone(), None)),
+        Some(ActionResult::Done(output)) => undelivered(rows, output).unwrap_or_else(|| ("done", output.clone(), None)),
         Some(ActionResult::Skipped(reason)) => ("skipped", reason.clone(), None),
         None => match run.queue().row(rows, &run.item()) {
             Some(row) => (row.status.state.as_str(), row.status.error, Some(format!("{}/{}", row.queue, run.item()))),
@@ -27,8 +27,8 @@ pub(super) fn action_run(rows: &dyn RowsRead, run: &ActionRun) -> api::CaseActio
 }
 
 /// The state, error and job of an action's message, until it is sent.
-fn undelivered(rows: &dyn RowsRead, made: &str) -> Option<(&'static str, String, Option<String>)> {
-    let id = MessageId::parse(made)?;
+fn undelivered(rows: &dyn RowsRead, output: &str) -> Option<(&'static str, String, Option<String>)> {
+    let id = MessageId::parse(output)?;
     let message = read::message(rows, id)?;
     let state = match message_state(&message)? {
         JobState::Failed if message.dismissed => JobState::Discarded,

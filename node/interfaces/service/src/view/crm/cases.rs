@@ -6,7 +6,7 @@ use strowger_api as api;
 use strowger_model::crm::Case;
 use strowger_model::crm::case::appointment::Appointment;
 use strowger_model::crm::case::{CaseCount, CaseList, CaseSearch, CaseSpec, CountBy, find_cases};
-use strowger_model::crm::case_sum::CaseSumRow;
+use strowger_model::crm::case_sum::CaseSummaryRow;
 use strowger_model::crm::customer::read_customer;
 use strowger_model::crm::record::read_record;
 use strowger_model::ids::{AgentId, ClientName, KindName, RecordId};
@@ -15,7 +15,7 @@ use strowger_model::ports::RowsRead;
 use strowger_model::site::Site;
 use strowger_model::time::TimeMs;
 use strowger_platform::fault::code;
-use strowger_site::record_kind::kind;
+use strowger_site::record_kind::to_api_kind;
 use strowger_state::State;
 
 use super::case_actions::action_run;
@@ -41,9 +41,9 @@ pub fn case(rows: &dyn RowsRead, site: &Site, row: &Case) -> api::Case {
 pub fn listed_case(rows: &dyn RowsRead, site: &Site, row: &Case) -> api::Case {
     let content = &row.content;
     let customer = content.customer.as_ref();
-    let known = customer.and_then(|id| read_customer(rows, &site.tenant, id));
-    let main = known.as_ref().and_then(|known| known.profile.numbers.first());
-    let call_back_to = content.number.as_ref().or(main).map(ToString::to_string);
+    let customer_row = customer.and_then(|id| read_customer(rows, &site.tenant, id));
+    let primary = customer_row.as_ref().and_then(|customer_row| customer_row.profile.numbers.first());
+    let call_back_to = content.number.as_ref().or(primary).map(ToString::to_string);
     api::Case {
         call_back_to,
         id: row.id.into(),
@@ -59,12 +59,12 @@ pub fn listed_case(rows: &dyn RowsRead, site: &Site, row: &Case) -> api::Case {
         step: Some(content.step.clone()).filter(|step| !step.is_empty()),
         step_due_at: row.step_due.map(Into::into),
         customer: customer.map(Into::into),
-        name: known.map(|known| known.profile.name),
+        name: customer_row.map(|customer_row| customer_row.profile.name),
         number: content.number.map(|number| number.to_string()),
         client: content.client.as_ref().map(ToString::to_string),
         queue: row.queue.as_ref().map(ToString::to_string),
         calls: row.calls.iter().map(|&id| id.into()).collect(),
-        appointments: row.appointments.iter().map(|one| appointment(row, one)).collect(),
+        appointments: row.appointments.iter().map(|booked| appointment(row, booked)).collect(),
         fields: content.fields.clone(),
         notes: Vec::new(),
         actions: Vec::new(),
@@ -105,7 +105,7 @@ pub fn earliest_call_time(state: &State, site: &Site, row: &Case) -> Option<Time
 /// One finding per case kind that has overdue cases.
 pub(crate) fn findings(state: &State) -> Vec<Finding> {
     let sums = state.case_sums.values().filter(|sum| sum.overdue > 0);
-    let finding = |sum: &CaseSumRow| {
+    let finding = |sum: &CaseSummaryRow| {
         let (tenant, kind) = (&sum.tenant, &sum.kind);
         let site = state.site(tenant);
         let title = site.map_or(kind.as_str(), |site| site.case_title(kind));
@@ -114,7 +114,7 @@ pub(crate) fn findings(state: &State) -> Vec<Finding> {
         let at = strowger_analytics::statistics::format_time(since, &zone, "%Y-%m-%d %H:%M");
         let what = match sum.overdue {
             1 => format!("{title}: 1 case overdue since {at}"),
-            several => format!("{title}: {several} cases overdue, the oldest since {at}"),
+            count => format!("{title}: {count} cases overdue, the oldest since {at}"),
         };
         let next = format!("list them with `strowger case list --overdue --kind {kind}`");
         let finding = Finding::new(code::CASES_OVERDUE, kind, what, &next);
@@ -124,7 +124,7 @@ pub(crate) fn findings(state: &State) -> Vec<Finding> {
 }
 
 pub fn case_kinds(site: &Site) -> Vec<api::CaseKind> {
-    let shown = |(name, spec): (&KindName, &CaseSpec)| {
+    let render = |(name, spec): (&KindName, &CaseSpec)| {
         let steps = spec
             .steps
             .iter()
@@ -136,12 +136,12 @@ pub fn case_kinds(site: &Site) -> Vec<api::CaseKind> {
             remind: spec.remind.map(|remind| remind.to_string()),
             hours: spec.hours.as_ref().map(ToString::to_string),
             steps: steps.collect(),
-            fields: kind(name.as_str(), &spec.title, &spec.fields).fields,
+            fields: to_api_kind(name.as_str(), &spec.title, &spec.fields).fields,
             owner: spec.owner.as_ref().map(ToString::to_string),
             campaign: spec.campaign.as_ref().map(ToString::to_string),
         }
     };
-    site.case_kinds().into_iter().map(shown).collect()
+    site.case_kinds().into_iter().map(render).collect()
 }
 
 /// Case counts, sorted by cases opened, descending.
@@ -151,7 +151,7 @@ pub fn case_counts(
     by: CountBy,
     counts: BTreeMap<String, CaseCount>,
 ) -> Vec<api::CaseCount> {
-    let shown = |(name, count): (String, CaseCount)| {
+    let render = |(name, count): (String, CaseCount)| {
         let days = count.days.iter().map(|(day, count)| api::CaseDay {
             day: day.to_string(),
             opened: count.opened,
@@ -167,11 +167,11 @@ pub fn case_counts(
             days: days.collect(),
         }
     };
-    let mut all: Vec<api::CaseCount> = counts.into_iter().map(shown).collect();
-    all.sort_by_key(|one| std::cmp::Reverse((one.opened, one.open)));
+    let mut all: Vec<api::CaseCount> = counts.into_iter().map(render).collect();
+    all.sort_by_key(|count| std::cmp::Reverse((count.opened, count.open)));
     all.truncate(limits::PAGE_MAX);
-    for one in &mut all {
-        one.title = title(rows, site, by, &one.name);
+    for count in &mut all {
+        count.title = title(rows, site, by, &count.name);
     }
     all
 }
@@ -216,7 +216,7 @@ pub fn cases_of_agent(
     let lists = owners.map(|owner| CaseList::Owner(Some(owner))).collect();
     let is_soon = |case: &Case| {
         let soon = now.plus(DAY_MS);
-        case.first_date().is_some_and(|date| date <= soon) && visible.sees(case)
+        case.first_date().is_some_and(|date| date <= soon) && visible.can_view(case)
     };
     desk_cases(rows, site, lists, is_soon)
 }
@@ -225,17 +225,17 @@ fn desk_cases(
     rows: &dyn RowsRead,
     site: &Site,
     lists: Vec<CaseList>,
-    is_shown: impl Fn(&Case) -> bool,
+    is_visible: impl Fn(&Case) -> bool,
 ) -> Vec<api::Case> {
     let search = CaseSearch {
         lists,
-        is_over: Some(false),
-        most: limits::DESK_CASES,
-        look_at: limits::DESK_CASES_READ,
+        is_closed: Some(false),
+        limit: limits::DESK_CASES,
+        scan_limit: limits::DESK_CASES_SCAN_MAX,
         ..CaseSearch::default()
     };
-    let found = find_cases(rows, &site.tenant, &search, is_shown);
-    found.cases.iter().map(|one| listed_case(rows, site, one)).collect()
+    let found = find_cases(rows, &site.tenant, &search, is_visible);
+    found.cases.iter().map(|case| listed_case(rows, site, case)).collect()
 }
 
 #[cfg(test)]
@@ -246,23 +246,23 @@ mod tests {
     use crate::view::operations::alarms::alarms;
 
     #[test]
-    fn overdue_cases_of_a_kind_are_one_line() {
+    fn overdue_cases_raise_one_alarm_per_kind() {
         let mut state = State::default();
         for (kind, overdue) in [("complaint", 3), ("repair", 1), ("enquiry", 0)] {
             let tenant = TenantId::from("t");
-            state.case_sums.insert(CaseSumRow {
+            state.case_sums.insert(CaseSummaryRow {
                 open: 7,
                 overdue,
                 first_due: Some(TimeMs(1_790_000_000_000)),
-                ..CaseSumRow::new(tenant, kind.into())
+                ..CaseSummaryRow::new(tenant, kind.into())
             });
         }
-        let told = alarms(findings(&state), |_, _| TimeMs(0));
-        let told: Vec<&str> = told.iter().map(|alarm| alarm.what.as_str()).collect();
-        let wanted = [
+        let raised = alarms(findings(&state), |_, _| TimeMs(0));
+        let raised: Vec<&str> = raised.iter().map(|alarm| alarm.what.as_str()).collect();
+        let expected = [
             "complaint: 3 cases overdue, the oldest since 2026-09-21 14:13",
             "repair: 1 case overdue since 2026-09-21 14:13",
         ];
-        assert_eq!(told, wanted);
+        assert_eq!(raised, expected);
     }
 }

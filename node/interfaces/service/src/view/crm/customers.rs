@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use strowger_api as api;
-use strowger_model::crm::history::former_versions;
+use strowger_model::crm::history::previous_versions;
 use strowger_model::crm::merge::merged_into;
 use strowger_model::crm::{Customer, FieldConfirmation, HistorySubject, ImportRow, Interaction, Record, Version};
 use strowger_model::ids::{CustomerId, TenantId};
@@ -15,7 +15,7 @@ pub fn customer(row: &Customer) -> api::Customer {
         id: profile.id.as_str().into(),
         name: profile.name.clone(),
         tier: profile.tier.clone(),
-        tier_by_rule: row.standing.tier.clone(),
+        tier_by_rule: row.derived.tier.clone(),
         tags: profile.tags.iter().cloned().collect(),
         fields: profile.fields.clone(),
         numbers: profile.numbers.iter().map(ToString::to_string).collect(),
@@ -26,10 +26,10 @@ pub fn customer(row: &Customer) -> api::Customer {
         updated_at: row.updated_at.into(),
         last_contact_at: row.last_contact_at.map(Into::into),
         last_agent: row.last_agent.as_ref().map(ToString::to_string),
-        fetched_from: row.fetched.as_ref().map(|copy| copy.from.to_string()),
-        fetched_at: row.fetched.as_ref().map(|copy| copy.at.into()),
+        fetched_from: row.fetch_origin.as_ref().map(|copy| copy.from.to_string()),
+        fetched_at: row.fetch_origin.as_ref().map(|copy| copy.at.into()),
         by: row.written_by.label(),
-        confirmed: row.confirmed.iter().map(confirmed).collect(),
+        confirmed: row.confirmations.iter().map(confirmed).collect(),
     }
 }
 
@@ -54,23 +54,23 @@ pub fn record(row: &Record) -> api::Record {
 }
 
 /// The versions of a customer or record, newest first, each with its differences from the one before.
-pub fn history(versions: &[Version]) -> Vec<api::PastVersion> {
-    let texts = versions.iter().map(|version| version.content.field_texts());
+pub fn history(versions: &[Version]) -> Vec<api::HistoricalVersion> {
+    let texts = versions.iter().map(|version| version.content.field_values());
     let texts: Vec<BTreeMap<String, String>> = texts.collect();
-    let all = versions.iter().enumerate().map(|(place, version)| {
-        let (own, before) = (&texts[place], texts.get(place + 1));
-        api::PastVersion {
+    let entries = versions.iter().enumerate().map(|(index, version)| {
+        let (values, before) = (&texts[index], texts.get(index + 1));
+        api::HistoricalVersion {
             version: version.number,
             from_at: version.from.into(),
             until_at: version.until.map(Into::into),
             by: version.by.label(),
-            texts: own.clone(),
-            changes: before.map_or_else(Vec::new, |before| changes(before, own)),
+            values: values.clone(),
+            changes: before.map_or_else(Vec::new, |before| changes(before, values)),
             merged: Vec::new(),
-            of: None,
+            merged_customer: None,
         }
     });
-    all.collect()
+    entries.collect()
 }
 
 /// The versions of the duplicates merged into a customer, newest first for each.
@@ -78,32 +78,32 @@ pub fn merged_history(
     rows: &(impl RowsRead + ?Sized),
     tenant: &TenantId,
     customer: &CustomerId,
-) -> Vec<api::PastVersion> {
+) -> Vec<api::HistoricalVersion> {
     let merged = merged_into(rows, tenant, customer).into_iter();
-    let versions = merged.flat_map(|one| {
-        let of = HistorySubject::Customer(one.from.clone());
-        let former = history(&former_versions(rows, tenant, &of)).into_iter();
-        former.map(move |version| api::PastVersion { of: Some(one.from.to_string()), ..version })
+    let versions = merged.flat_map(|merged| {
+        let subject = HistorySubject::Customer(merged.from.clone());
+        let former = history(&previous_versions(rows, tenant, &subject)).into_iter();
+        former.map(move |version| api::HistoricalVersion { merged_customer: Some(merged.from.to_string()), ..version })
     });
     versions.collect()
 }
 
-fn changes(before: &BTreeMap<String, String>, since: &BTreeMap<String, String>) -> Vec<api::PastChange> {
-    let names: BTreeSet<&String> = before.keys().chain(since.keys()).collect();
-    let changed = names.into_iter().filter(|name| before.get(*name) != since.get(*name));
-    let changed = changed.map(|name| api::PastChange {
+fn changes(before: &BTreeMap<String, String>, after: &BTreeMap<String, String>) -> Vec<api::HistoricalChange> {
+    let names: BTreeSet<&String> = before.keys().chain(after.keys()).collect();
+    let changed = names.into_iter().filter(|name| before.get(*name) != after.get(*name));
+    let changed = changed.map(|name| api::HistoricalChange {
         name: name.clone(),
         before: before.get(name).cloned(),
-        since: since.get(name).cloned(),
+        after: after.get(name).cloned(),
     });
     changed.collect()
 }
 
 /// A contact, stored under `key` in its customer's timeline.
-pub fn interaction(place: &[u8], row: &Interaction) -> api::Interaction {
+pub fn interaction(key: &[u8], row: &Interaction) -> api::Interaction {
     api::Interaction {
         id: row.id.into(),
-        cursor: hex::encode(place),
+        cursor: hex::encode(key),
         at: row.at.into(),
         channel: row.channel.as_str().to_owned(),
         direction: row.direction.as_str().to_owned(),
@@ -117,8 +117,8 @@ pub fn interaction(place: &[u8], row: &Interaction) -> api::Interaction {
         outcome: row.outcome.clone(),
         note: Some(row.note.clone()).filter(|note| !note.is_empty()),
         offer: row.offer.map(|result| result.as_str().to_owned()),
-        script: Some(row.guides.clone()).filter(|ways| !ways.is_empty()),
-        message: row.message.map(|message| message.to_string()),
+        script: Some(row.script_paths.clone()).filter(|paths| !paths.is_empty()),
+        message: row.voicemail.map(|message| message.to_string()),
         campaign: row.campaign.as_ref().map(ToString::to_string),
     }
 }
@@ -132,15 +132,15 @@ pub fn import(row: &ImportRow) -> api::CustomerImport {
         rejects: Vec::new(),
         id: row.id.clone(),
         state: state.to_owned(),
-        rows: row.next,
+        rows: row.next_offset,
         created: row.created,
         updated: row.updated,
         unchanged: row.unchanged,
         rejected: row.rejected,
-        began_at: row.began_at.into(),
+        began_at: row.started_at.into(),
         updated_at: row.updated_at.into(),
         ended_at: row.ended_at.map(Into::into),
-        doubts: Vec::new(),
+        warnings: Vec::new(),
         run: row.run.map(|run| run.to_string()),
     }
 }

@@ -22,7 +22,7 @@ pub fn receipts(rows: impl Iterator<Item = ErasureRow>) -> Vec<ErasureRow> {
     let parts: BTreeMap<_, ErasureRow> = rows.map(|row| (row.id, row)).collect();
     let mut requests = BTreeMap::new();
     for part in parts.into_values() {
-        match requests.entry((part.asked_at, part.original_id.unwrap_or(part.id))) {
+        match requests.entry((part.requested_at, part.original_id.unwrap_or(part.id))) {
             Entry::Vacant(entry) => {
                 entry.insert(part);
             }
@@ -33,27 +33,27 @@ pub fn receipts(rows: impl Iterator<Item = ErasureRow>) -> Vec<ErasureRow> {
 }
 
 /// Merges a part into the total, which is only as far along as its slowest part.
-fn add_part(whole: &mut ErasureRow, part: ErasureRow) {
-    let latest = |one: Option<TimeMs>, other: Option<TimeMs>| Some(one?.max(other?));
-    whole.gone_at = latest(whole.gone_at, part.gone_at);
-    whole.confirmed_at = latest(whole.confirmed_at, part.confirmed_at);
-    whole.index = whole.gone_at.map_or(0, |_| whole.index.max(part.index));
-    whole.counts.calls += part.counts.calls;
-    whole.counts.recordings += part.counts.recordings;
-    whole.counts.messages += part.counts.messages;
+fn add_part(total: &mut ErasureRow, part: ErasureRow) {
+    let latest = |a: Option<TimeMs>, b: Option<TimeMs>| Some(a?.max(b?));
+    total.erased_at = latest(total.erased_at, part.erased_at);
+    total.confirmed_at = latest(total.confirmed_at, part.confirmed_at);
+    total.index = total.erased_at.map_or(0, |_| total.index.max(part.index));
+    total.counts.calls += part.counts.calls;
+    total.counts.recordings += part.counts.recordings;
+    total.counts.messages += part.counts.messages;
     for (table, counts) in part.tables {
-        let sum = whole.tables.entry(table).or_default();
+        let sum = total.tables.entry(table).or_default();
         sum.deleted += counts.deleted;
         sum.redacted += counts.redacted;
     }
-    add_distinct(&mut whole.held, part.held);
-    add_distinct(&mut whole.archive_objects, part.archive_objects);
-    add_distinct(&mut whole.manual_actions, part.manual_actions);
+    add_distinct(&mut total.held, part.held);
+    add_distinct(&mut total.archive_objects, part.archive_objects);
+    add_distinct(&mut total.manual_actions, part.manual_actions);
 }
 
-fn add_distinct<T: PartialEq>(all: &mut Vec<T>, mut more: Vec<T>) {
-    more.retain(|one| !all.contains(one));
-    all.append(&mut more);
+fn add_distinct<T: PartialEq>(all: &mut Vec<T>, mut extra: Vec<T>) {
+    extra.retain(|item| !all.contains(item));
+    all.append(&mut extra);
 }
 
 /// Renders an erasure without personal data.
@@ -64,7 +64,7 @@ pub fn erasure(state: &State, row: &ErasureRow) -> api::Erasure {
         clean: row.index > 0 && node.host.wiped >= row.index,
         down_since_at: (!node.up).then(|| node.since.into()),
     });
-    let word = match (row.confirmed_at, row.gone_at) {
+    let status = match (row.confirmed_at, row.erased_at) {
         (Some(_), _) => "confirmed",
         (None, Some(_)) => "gone",
         (None, None) if state.is_erasure_blocked(row) => "waits",
@@ -73,10 +73,10 @@ pub fn erasure(state: &State, row: &ErasureRow) -> api::Erasure {
     let backups = backups(state, row).into_iter();
     api::Erasure {
         id: row.id.into(),
-        asked_at: row.asked_at.into(),
+        requested_at: row.requested_at.into(),
         by: row.by.clone(),
-        state: word.to_owned(),
-        gone_at: row.gone_at.map(Into::into),
+        state: status.to_owned(),
+        removed_at: row.erased_at.map(Into::into),
         confirmed_at: row.confirmed_at.map(Into::into),
         calls: row.counts.calls,
         recordings: row.counts.recordings,
@@ -87,12 +87,12 @@ pub fn erasure(state: &State, row: &ErasureRow) -> api::Erasure {
         backups: backups
             .map(|(node, backup)| api::ErasureBackup {
                 node: node.into(),
-                place: backup.place.clone(),
+                directory: backup.dir.clone(),
                 taken_at: backup.at.into(),
-                gone_at: gone_at(backup).map(Into::into),
+                expires_at: expires_at(backup).map(Into::into),
             })
             .collect(),
-        elsewhere: row
+        manual_locations: row
             .manual_actions
             .iter()
             .map(|action| manual_action(*action).to_owned())
@@ -108,7 +108,7 @@ pub fn erasure(state: &State, row: &ErasureRow) -> api::Erasure {
 fn postgres_backlog(state: &State, row: &ErasureRow) -> Option<String> {
     let is_behind = row.confirmed_at.is_none()
         && state.nodes.values().any(|node| {
-            let has_alarm = node.conditions.iter().any(|alarm| alarm.code == code::REPORTING_POSTGRES);
+            let has_alarm = node.alarms.iter().any(|alarm| alarm.code == code::REPORTING_POSTGRES);
             node.host.awaits_postgres || has_alarm && (row.index == 0 || node.host.wiped < row.index)
         });
     let what = "PostgreSQL is unreachable or behind, and may still hold the person: see `strowger reporting status`";
@@ -148,17 +148,17 @@ pub fn erased_tables(receipt: &ErasureTableCounts) -> Vec<api::ErasedTable> {
 /// The backups taken before the erasure completed, oldest first.
 fn backups<'s>(state: &'s State, row: &ErasureRow) -> Vec<(NodeId, &'s RetainedBackup)> {
     let all = state.nodes.values().flat_map(|node| {
-        let kept = node.host.backups.kept.iter();
-        kept.map(move |backup| (node.id, backup))
+        let retained = node.host.backups.retained.iter();
+        retained.map(move |backup| (node.id, backup))
     });
-    let is_older = |backup: &RetainedBackup| row.gone_at.is_none_or(|gone| backup.at <= gone);
+    let is_older = |backup: &RetainedBackup| row.erased_at.is_none_or(|erased_at| backup.at <= erased_at);
     let mut old: Vec<_> = all.filter(|(_, backup)| is_older(backup)).collect();
     old.sort_by_key(|(_, backup)| backup.at);
     old
 }
 
 /// When nightly rotation will have replaced this backup.
-fn gone_at(backup: &RetainedBackup) -> Option<TimeMs> {
+fn expires_at(backup: &RetainedBackup) -> Option<TimeMs> {
     let days = Some(u64::from(backup.keep)).filter(|days| *days > 0);
     days.map(|days| backup.at.plus(days * DAY_MS))
 }
@@ -166,15 +166,15 @@ fn gone_at(backup: &RetainedBackup) -> Option<TimeMs> {
 /// An alarm for each node that still holds data erased more than a day ago.
 pub(crate) fn findings(state: &State, now: TimeMs) -> Vec<Finding> {
     let overdue = |row: &&ErasureRow| {
-        let gone_at = row.gone_at;
-        gone_at.is_some_and(|gone| now.since(gone) > limits::WIPE_OVERDUE_MS)
+        let erased_at = row.erased_at;
+        erased_at.is_some_and(|at| now.since(at) > limits::WIPE_OVERDUE_MS)
     };
     let overdue: Vec<&ErasureRow> = state.erasures.values().filter(overdue).collect();
     let late = state.nodes.values().filter_map(|node| {
-        let left = overdue.iter().filter(|row| row.index > node.host.wiped);
-        let left: Vec<&&ErasureRow> = left.collect();
-        let since = left.iter().filter_map(|row| row.gone_at).min()?;
-        let (id, count) = (node.id, left.len());
+        let pending = overdue.iter().filter(|row| row.index > node.host.wiped);
+        let pending: Vec<&&ErasureRow> = pending.collect();
+        let since = pending.iter().filter_map(|row| row.erased_at).min()?;
+        let (id, count) = (node.id, pending.len());
         let what = match count {
             1 => format!("erasure of 1 person is still pending on the disk of {id}"),
             _ => format!("erasure of {count} people is still pending on the disk of {id}"),
@@ -183,7 +183,7 @@ pub(crate) fn findings(state: &State, now: TimeMs) -> Vec<Finding> {
             true => "check its log; it retries every minute",
             false => "start the node, or remove it and delete its data directory",
         };
-        let finding = Finding::new(code::ERASURE_LATE, id, what, next);
+        let finding = Finding::new(code::ERASURE_OVERDUE, id, what, next);
         Some(finding.since(since.plus(limits::WIPE_OVERDUE_MS)).warning())
     });
     late.collect()
@@ -202,9 +202,9 @@ mod tests {
     /// An erasure completed at noon on the first day. The first node is wiped; the second is down.
     fn state() -> (State, ErasureRow) {
         let mut state = State::default();
-        let backup = |at, keep| RetainedBackup { at: TimeMs(at), place: format!("/backups/{at}"), keep };
-        let kept = vec![backup(1, 0), backup(2, 14), backup(DAY_MS, 14)];
-        for (number, wiped, kept) in [(1, 7, kept), (2, 0, Vec::new())] {
+        let backup = |at, keep| RetainedBackup { at: TimeMs(at), dir: format!("/backups/{at}"), keep };
+        let backups = vec![backup(1, 0), backup(2, 14), backup(DAY_MS, 14)];
+        for (number, wiped, retained) in [(1, 7, backups), (2, 0, Vec::new())] {
             state.nodes.insert(NodeRow {
                 id: NodeId(number),
                 incarnation: 1,
@@ -216,10 +216,10 @@ mod tests {
                 since: TimeMs(5),
                 diverged: None,
                 witness: false,
-                conditions: Vec::new(),
+                alarms: Vec::new(),
                 host: HostReport {
                     wiped,
-                    backups: BackupStatus { kept, ..BackupStatus::default() },
+                    backups: BackupStatus { retained, ..BackupStatus::default() },
                     ..HostReport::default()
                 },
             });
@@ -227,12 +227,12 @@ mod tests {
         let row = ErasureRow {
             id: ErasureId(1),
             tenant: "t".into(),
-            asked_at: TimeMs(3),
+            requested_at: TimeMs(3),
             by: "admin".to_owned(),
-            marks: Vec::new(),
-            person: None,
-            is_card_gone: true,
-            searched: None,
+            tombstones: Vec::new(),
+            subject: None,
+            is_customer_deleted: true,
+            cursor: None,
             counts: ErasedCounts::default(),
             tables: Default::default(),
             client: None,
@@ -240,7 +240,7 @@ mod tests {
             manual_actions: Vec::new(),
             archive_objects: Vec::new(),
             held: Vec::new(),
-            gone_at: Some(TimeMs(DAY_MS / 2)),
+            erased_at: Some(TimeMs(DAY_MS / 2)),
             index: 7,
             confirmed_at: None,
         };
@@ -249,7 +249,7 @@ mod tests {
     }
 
     #[test]
-    fn the_parts_of_a_reapplied_erasure_have_one_receipt() {
+    fn reapplied_erasure_has_one_receipt() {
         let (_, other) = state();
         let part = |id, confirmed_at| ErasureRow {
             id: ErasureId(id),
@@ -259,17 +259,17 @@ mod tests {
             ..other.clone()
         };
         let rows = [part(52, None), part(51, Some(TimeMs(9))), other.clone()];
-        let mut whole = part(51, None);
-        whole.counts.calls = 4;
-        assert_eq!(receipts(rows.into_iter()), [whole, other]);
+        let mut merged = part(51, None);
+        merged.counts.calls = 4;
+        assert_eq!(receipts(rows.into_iter()), [merged, other]);
     }
 
     #[test]
-    fn a_postgres_outage_is_on_the_receipt() {
+    fn postgres_outage_appears_on_the_receipt() {
         let (mut state, row) = state();
-        assert!(erasure(&state, &row).elsewhere.is_empty());
+        assert!(erasure(&state, &row).manual_locations.is_empty());
         let mut node = state.nodes.get(&NodeId(2)).expect("a node").clone();
-        node.conditions.push(NodeAlarm {
+        node.alarms.push(NodeAlarm {
             code: code::REPORTING_POSTGRES.to_owned(),
             key: String::new(),
             severity: Severity::Warning,
@@ -278,29 +278,29 @@ mod tests {
             since: TimeMs(0),
         });
         state.nodes.insert(node);
-        assert!(erasure(&state, &row).elsewhere[0].contains("PostgreSQL"));
+        assert!(erasure(&state, &row).manual_locations[0].contains("PostgreSQL"));
     }
 
     #[test]
-    fn older_backups_and_a_node_that_is_down_are_told() {
+    fn receipt_lists_older_backups_and_down_nodes() {
         let (state, row) = state();
-        let shown = erasure(&state, &row);
-        assert_eq!(shown.state, "gone");
-        let clean: Vec<_> = shown.nodes.iter().map(|node| node.clean).collect();
+        let receipt = erasure(&state, &row);
+        assert_eq!(receipt.state, "gone");
+        let clean: Vec<_> = receipt.nodes.iter().map(|node| node.clean).collect();
         assert_eq!(clean, [true, false]);
-        assert_eq!(shown.nodes[1].down_since_at, Some(TimeMs(5).into()));
-        let ends: Vec<_> = shown.backups.iter().map(|one| one.gone_at.clone()).collect();
-        let later = TimeMs(2 + 14 * DAY_MS).rfc3339();
-        assert_eq!(ends, [None, Some(later.as_str().into())], "the manual backup never expires, and the newest is not listed");
+        assert_eq!(receipt.nodes[1].down_since_at, Some(TimeMs(5).into()));
+        let expiries: Vec<_> = receipt.backups.iter().map(|backup| backup.expires_at.clone()).collect();
+        let expiry = TimeMs(2 + 14 * DAY_MS).rfc3339();
+        assert_eq!(expiries, [None, Some(expiry.as_str().into())], "the manual backup never expires, and the newest is not listed");
     }
 
     #[test]
-    fn node_that_keeps_the_data_for_a_day_raises_an_alarm() {
+    fn overdue_wipe_raises_an_alarm() {
         let (state, _) = state();
         let found = |at: u64| findings(&state, TimeMs(at));
         assert!(found(DAY_MS).is_empty());
         let late = found(2 * DAY_MS);
-        let about: Vec<&str> = late.iter().map(|one| one.about.as_str()).collect();
+        let about: Vec<&str> = late.iter().map(|finding| finding.about.as_str()).collect();
         assert_eq!(about, ["node_2"]);
     }
 }

@@ -16,14 +16,14 @@ use crate::security::access_scope::AccessScope;
 use crate::view::desktop::current_customer::is_visible_to_client;
 
 /// The configured type of a lead field.
-fn form<'s>(site: &'s Site, name: &str) -> Option<&'s FieldType> {
+fn field_type<'s>(site: &'s Site, name: &str) -> Option<&'s FieldType> {
     let field = site.kind(&lead::kind())?.field(name)?;
-    Some(&field.form)
+    Some(&field.field_type)
 }
 
 /// The record kind that a lead's product links to; `None` if the field is free text.
 fn product_kind(site: &Site) -> Option<&KindName> {
-    match form(site, "product") {
+    match field_type(site, "product") {
         Some(FieldType::Link(kind)) => Some(kind),
         _ => None,
     }
@@ -42,7 +42,7 @@ pub(crate) fn add_to_desk(
     desk: &mut api::Desk,
     site: &Site,
     customer: Option<&CustomerId>,
-    (began, now): (TimeMs, TimeMs),
+    (started, now): (TimeMs, TimeMs),
 ) {
     let Some(call) = &mut desk.call else {
         return;
@@ -52,22 +52,22 @@ pub(crate) fn add_to_desk(
     let Ok(id) = call.id.parse::<CallId>() else {
         return;
     };
-    let interests = match form(site, "interest") {
-        Some(FieldType::Choice(words)) => words.clone(),
+    let interests = match field_type(site, "interest") {
+        Some(FieldType::Choice(choices)) => choices.clone(),
         _ => Vec::new(),
     };
-    let talk = (id, customer, client.as_ref());
-    let known = lead_for_call(rows, site, talk, (began, now));
-    let mut texts = known.map(|lead| lead.content.fields).unwrap_or_default();
+    let source = (id, customer, client.as_ref());
+    let existing = lead_for_call(rows, site, source, (started, now));
+    let mut fields = existing.map(|lead| lead.content.fields).unwrap_or_default();
     call.lead = Some(api::DeskLead {
         interests,
-        interest: texts.remove("interest"),
-        product: texts.remove("product").map(|id| product(rows, site, id)),
-        note: texts.remove("note"),
-        next: texts.remove(lead::NEXT),
-        owner: texts.remove(lead::OWNER),
+        interest: fields.remove("interest"),
+        product: fields.remove("product").map(|id| product(rows, site, id)),
+        note: fields.remove("note"),
+        next: fields.remove(lead::NEXT),
+        owner: fields.remove(lead::OWNER),
     });
-    desk.can.push("lead".to_owned());
+    desk.available_commands.push("lead".to_owned());
 }
 
 /// Adds the agent's due leads to a desk.
@@ -79,12 +79,12 @@ pub(crate) fn add_due_leads(
     (agent, now): (&AgentId, TimeMs),
 ) {
     let due = scope.due_leads(rows, site, agent, now);
-    let shown = due.into_iter().map(|lead| {
+    let rendered = due.into_iter().map(|lead| {
         let content = lead.content;
-        let (mut texts, customer) = (content.fields, content.customer.as_ref());
-        let known = customer.and_then(|id| read_customer(rows, &site.tenant, id));
-        let name = known.and_then(|known| {
-            let profile = known.profile;
+        let (mut fields, customer) = (content.fields, content.customer.as_ref());
+        let customer_row = customer.and_then(|id| read_customer(rows, &site.tenant, id));
+        let name = customer_row.and_then(|customer_row| {
+            let profile = customer_row.profile;
             let number = profile.numbers.first().map(ToString::to_string);
             Some(profile.name).filter(|name| !name.is_empty()).or(number)
         });
@@ -92,36 +92,36 @@ pub(crate) fn add_due_leads(
             id: content.id.to_string(),
             customer: customer.map(Into::into),
             name,
-            interest: texts.remove("interest"),
-            product: texts.remove("product").map(|id| product(rows, site, id).name),
-            note: texts.remove("note"),
-            next: texts.remove(lead::NEXT).unwrap_or_default(),
+            interest: fields.remove("interest"),
+            product: fields.remove("product").map(|id| product(rows, site, id).name),
+            note: fields.remove("note"),
+            next: fields.remove(lead::NEXT).unwrap_or_default(),
         }
     });
-    desk.leads = shown.collect();
+    desk.leads = rendered.collect();
     // As with cases, the call is placed from the agent's phone.
-    if !desk.leads.is_empty() && desk.can.iter().any(|word| word == "case_call") {
-        desk.can.push("lead_call".to_owned());
+    if !desk.leads.is_empty() && desk.available_commands.iter().any(|command| command == "case_call") {
+        desk.available_commands.push("lead_call".to_owned());
     }
 }
 
 /// Masks lead names and notes for a principal who may not see names.
 pub(crate) fn redact(desk: &mut api::Desk) {
-    let own = desk.call.iter_mut().filter_map(|call| call.lead.as_mut());
-    let own = own.filter_map(|lead| lead.note.as_mut());
+    let current = desk.call.iter_mut().filter_map(|call| call.lead.as_mut());
+    let current = current.filter_map(|lead| lead.note.as_mut());
     let due = desk.leads.iter_mut();
     let due = due.flat_map(|lead| [&mut lead.name, &mut lead.note]);
-    for text in own.chain(due.flatten()) {
+    for text in current.chain(due.flatten()) {
         HIDDEN.clone_into(text);
     }
 }
 
 /// A record's display name: its first non-empty field.
 pub(crate) fn record_title(rows: &dyn RowsRead, site: &Site, kind: &KindName, id: &RecordId) -> Option<String> {
-    name_of(site, &read_record(rows, &site.tenant, kind, id)?).cloned()
+    record_name(site, &read_record(rows, &site.tenant, kind, id)?).cloned()
 }
 
-fn name_of<'r>(site: &Site, record: &'r Record) -> Option<&'r String> {
+fn record_name<'r>(site: &Site, record: &'r Record) -> Option<&'r String> {
     let fields = &site.kind(&record.content.kind)?.fields;
     let mut texts = fields.iter().filter_map(|field| record.content.fields.get(&field.name));
     texts.find(|text| !text.is_empty())
@@ -131,37 +131,37 @@ fn name_of<'r>(site: &Site, record: &'r Record) -> Option<&'r String> {
 pub fn products(
     rows: &dyn RowsRead,
     site: &Site,
-    (words, client): (&str, Option<&ClientName>),
-    most: usize,
+    (query, client): (&str, Option<&ClientName>),
+    limit: usize,
 ) -> Vec<api::DeskProduct> {
-    let words = words.to_lowercase();
-    let words: Vec<&str> = words.split_whitespace().collect();
-    let is_meant = |record: &Record| {
+    let query = query.to_lowercase();
+    let terms: Vec<&str> = query.split_whitespace().collect();
+    let is_match = |record: &Record| {
         let content = &record.content;
         let texts = content.fields.values().map(String::as_str);
         let texts: Vec<&str> = texts.chain([content.id.as_str()]).collect();
         let text = texts.join("\n").to_lowercase();
-        is_visible_to_client(content.client.as_ref(), client) && words.iter().all(|word| text.contains(word))
+        is_visible_to_client(content.client.as_ref(), client) && terms.iter().all(|term| text.contains(term))
     };
     let Some(kind) = product_kind(site) else {
         return Vec::new();
     };
-    let (mut found, mut looked, mut after) = (Vec::new(), 0, None);
-    while found.len() < most && looked < limits::PRODUCTS_LOOKED {
+    let (mut found, mut scanned, mut after) = (Vec::new(), 0, None);
+    while found.len() < limit && scanned < limits::PRODUCTS_SCAN_MAX {
         let page = limits::PAGE_DEFAULT;
         let records = records_of_kind(rows, &site.tenant, kind, after.as_ref(), page);
-        let meant = records.iter().filter(|record| is_meant(record));
-        found.extend(meant.map(|record| {
+        let matches = records.iter().filter(|record| is_match(record));
+        found.extend(matches.map(|record| {
             let id = record.content.id.to_string();
-            let name = name_of(site, record).unwrap_or(&id).clone();
+            let name = record_name(site, record).unwrap_or(&id).clone();
             api::DeskProduct { id, name }
         }));
-        looked += records.len();
+        scanned += records.len();
         after = records.last().map(|last| last.content.id.clone());
         if records.len() < page {
             break;
         }
     }
-    found.truncate(most);
+    found.truncate(limit);
     found
 }

@@ -12,30 +12,30 @@ use strowger_model::site::{SegmentSpec, Site};
 
 /// A customer's computed profile. Segments and values that were removed from the site are omitted.
 pub fn customer_profile(site: &Site, row: &Customer) -> api::ComputedProfile {
-    let standing = &row.standing;
-    let missing = standing.missing.iter().map(|name| key_field(site, name));
-    let unconfirmed = standing
+    let derived = &row.derived;
+    let missing = derived.missing.iter().map(|name| key_field(site, name));
+    let unconfirmed = derived
         .unconfirmed
         .iter()
         .map(|name| api::MissingField { value: Some(row.profile.field_text(name)), ..key_field(site, name) });
-    let segments = site.standing.segments.iter();
-    let segments = segments.filter(|one| standing.segments.contains(&one.name));
+    let segments = site.segmentation.segments.iter();
+    let segments = segments.filter(|segment| derived.segments.contains(&segment.name));
     let values = site.computed_values().into_iter().filter_map(|spec| {
         Some(api::ComputedValue {
             name: spec.name.clone(),
             title: spec.title.clone(),
-            value: standing.values.get(&spec.name)?.display(),
+            value: derived.values.get(&spec.name)?.display(),
         })
     });
     api::ComputedProfile {
-        effective: standing.is_complete(),
+        complete: derived.is_complete(),
         missing: missing.collect(),
         unconfirmed: unconfirmed.collect(),
-        segments: segments.map(|one| api::SegmentName { name: one.name.clone(), title: one.title.clone() }).collect(),
+        segments: segments.map(|segment| api::SegmentName { name: segment.name.clone(), title: segment.title.clone() }).collect(),
         values: values.collect(),
         tier: row.tier().map(str::to_owned),
-        offer: offer(site, standing.strategy.as_deref()),
-        answered: row.offered.as_ref().map(|offered| api::AnsweredOffer {
+        offer: offer(site, derived.offer_segment.as_deref()),
+        answered: row.last_offer.as_ref().map(|offered| api::AnsweredOffer {
             segment: offered.segment.clone(),
             result: offered.result.as_str().to_owned(),
             at: offered.at.into(),
@@ -55,16 +55,16 @@ fn key_field(site: &Site, name: &str) -> api::MissingField {
     api::MissingField {
         name: name.to_owned(),
         title: title(site, name),
-        ask: spec.map(|spec| spec.ask.clone()).unwrap_or_default(),
+        question: spec.map(|spec| spec.ask.clone()).unwrap_or_default(),
         choices: choices(spec),
         value: None,
     }
 }
 
 pub(crate) fn choices(spec: Option<&FieldSpec>) -> Vec<String> {
-    match spec.map(|spec| &spec.form) {
-        Some(FieldType::Choice(words)) => words.clone(),
-        Some(FieldType::Yes) => vec!["yes".to_owned(), "no".to_owned()],
+    match spec.map(|spec| &spec.field_type) {
+        Some(FieldType::Choice(choices)) => choices.clone(),
+        Some(FieldType::Bool) => vec!["yes".to_owned(), "no".to_owned()],
         _ => Vec::new(),
     }
 }
@@ -72,14 +72,14 @@ pub(crate) fn choices(spec: Option<&FieldSpec>) -> Vec<String> {
 /// The profile of an unidentified caller, which asks for the name so that a customer can be created.
 pub(crate) fn unknown_caller_profile(site: &Site) -> api::ComputedProfile {
     let mut name = key_field(site, "name");
-    if name.ask.is_empty() {
+    if name.question.is_empty() {
         // As with statements, the country determines the language.
         let is_chinese = site.numbering.country == "86";
-        let ask = match is_chinese {
+        let question = match is_chinese {
             true => "请问您怎么称呼？",
             false => "May I have your name?",
         };
-        ask.clone_into(&mut name.ask);
+        question.clone_into(&mut name.question);
     }
     api::ComputedProfile { missing: vec![name], ..api::ComputedProfile::default() }
 }
@@ -89,12 +89,12 @@ pub(crate) fn offer(site: &Site, segment: Option<&str>) -> Option<api::CustomerO
     (!spec.offer.is_empty()).then(|| api::CustomerOffer {
         segment: spec.name.clone(),
         text: spec.offer.clone(),
-        script: spec.guide.clone(),
+        script: spec.agent_script.clone(),
     })
 }
 
 /// Converts a counter, which is never negative.
-fn number(count: i64) -> u64 {
+fn unsigned(count: i64) -> u64 {
     u64::try_from(count).unwrap_or(0)
 }
 
@@ -102,11 +102,11 @@ fn number(count: i64) -> u64 {
 pub fn customer_segments(
     site: &Site,
     counts: &ProfileCounts,
-    sorting: Option<&SegmentationRow>,
+    last_run: Option<&SegmentationRow>,
 ) -> api::CustomerSegments {
-    let none = Thresholds::new();
-    let thresholds = sorting.map_or(&none, |row| &row.thresholds);
-    let segments = site.standing.segments.iter();
+    let empty = Thresholds::new();
+    let thresholds = last_run.map_or(&empty, |row| &row.thresholds);
+    let segments = site.segmentation.segments.iter();
     let values = site.computed_values().into_iter().map(|spec| api::CustomerValue {
         name: spec.name.clone(),
         title: spec.title.clone(),
@@ -114,44 +114,44 @@ pub fn customer_segments(
         example: spec.example.clone(),
     });
     api::CustomerSegments {
-        segments: segments.map(|one| segment(one, counts, thresholds)).collect(),
+        segments: segments.map(|spec| segment(spec, counts, thresholds)).collect(),
         values: values.collect(),
-        sorting: sorting.map(last_sorting),
-        customers: number(counts.customers),
+        last_run: last_run.map(segmentation_run),
+        customers: unsigned(counts.customers),
     }
 }
 
 fn segment(spec: &SegmentSpec, counts: &ProfileCounts, thresholds: &Thresholds) -> api::CustomerSegment {
-    let SegmentSpec { name, title, when, top_percent, by, tier, offer, guide } = spec;
+    let SegmentSpec { name, title, when, top_percent, by, tier, offer, agent_script } = spec;
     let text = |text: &String| Some(text.clone()).filter(|text| !text.is_empty());
-    let own = |all: &BTreeMap<String, i64>| all.get(name).map_or(0, |count| number(*count));
-    let least = thresholds.get(name).filter(|_| top_percent.is_some());
+    let count_in = |by_segment: &BTreeMap<String, i64>| by_segment.get(name).map_or(0, |count| unsigned(*count));
+    let threshold_row = thresholds.get(name).filter(|_| top_percent.is_some());
     api::CustomerSegment {
         name: name.clone(),
         title: title.clone(),
         when: when.as_ref().map(|when| when.text().to_owned()),
         top_percent: *top_percent,
         by: text(by),
-        least: least.map(|known| known.least.to_string()),
+        cutoff: threshold_row.map(|threshold| threshold.min.to_string()),
         tier: tier.clone(),
         offer: text(offer),
-        script: guide.clone(),
-        customers: own(&counts.segments),
-        taken: own(&counts.taken),
-        declined: own(&counts.declined),
+        script: agent_script.clone(),
+        customers: count_in(&counts.segments),
+        accepted: count_in(&counts.accepted),
+        declined: count_in(&counts.declined),
     }
 }
 
-fn last_sorting(row: &SegmentationRow) -> api::SegmentationRun {
+fn segmentation_run(row: &SegmentationRow) -> api::SegmentationRun {
     let state = match row.ended_at {
         Some(_) => "ended",
         None => "running",
     };
     api::SegmentationRun {
         state: state.to_owned(),
-        looked: row.looked,
+        scanned: row.scanned,
         changed: row.changed,
-        began_at: row.began_at.into(),
+        began_at: row.started_at.into(),
         ended_at: row.ended_at.map(Into::into),
     }
 }
@@ -162,22 +162,22 @@ pub fn customer_funnel(site: &Site, client: Option<&ClientName>, counts: &Profil
         let fields = counts.iter().map(|(name, count)| api::MissingCount {
             name: name.clone(),
             title: title(site, name),
-            customers: number(*count),
+            customers: unsigned(*count),
         });
         let mut fields: Vec<api::MissingCount> = fields.collect();
-        fields.sort_by_key(|one| Reverse(one.customers));
+        fields.sort_by_key(|count| Reverse(count.customers));
         fields
     };
     api::SalesFunnel {
         client: client.map(ToString::to_string),
-        customers: number(counts.customers),
-        effective: number(counts.effective),
+        customers: unsigned(counts.customers),
+        complete: unsigned(counts.complete),
         missing: by_field(&counts.missing),
         unconfirmed: by_field(&counts.unconfirmed),
-        in_segments: number(counts.in_segments),
-        valued: number(counts.valued),
-        with_offer: number(counts.with_offer),
-        taken: number(counts.taken.values().sum()),
-        declined: number(counts.declined.values().sum()),
+        in_segments: unsigned(counts.in_segments),
+        valued: unsigned(counts.with_value),
+        with_offer: unsigned(counts.with_offer),
+        accepted: unsigned(counts.accepted.values().sum()),
+        declined: unsigned(counts.declined.values().sum()),
     }
 }

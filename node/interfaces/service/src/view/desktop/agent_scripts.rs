@@ -7,14 +7,14 @@ use strowger_model::ids::AgentId;
 use strowger_model::site::{AgentScriptStep, Site};
 
 pub(crate) fn script(site: &Site, name: &str) -> Option<api::DeskScript> {
-    let steps = site.workplace.guides.get(name)?.steps.iter();
+    let steps = site.desktop.agent_scripts.get(name)?.steps.iter();
     let step = |step: &AgentScriptStep| api::DeskStep {
         id: step.id.clone(),
         say: step.say.clone(),
         choices: step
             .choices
             .iter()
-            .map(|choice| api::DeskChoice { label: choice.label.clone(), go: choice.go.clone() })
+            .map(|choice| api::DeskChoice { label: choice.label.clone(), next_step: choice.go.clone() })
             .collect(),
     };
     Some(api::DeskScript { name: name.to_owned(), steps: steps.map(step).collect() })
@@ -22,11 +22,11 @@ pub(crate) fn script(site: &Site, name: &str) -> Option<api::DeskScript> {
 
 /// The script of a conversation's queue, and its answers unless a script change has invalidated them.
 pub(crate) fn conversation_script(site: &Site, row: &ConversationRow) -> Option<(api::DeskScript, Vec<String>)> {
-    let name = site.queues.get(&row.queue)?.guide.as_ref();
+    let name = site.queues.get(&row.queue)?.agent_script.as_ref();
     let name = name.filter(|name| site.can_use_script(row.client.as_ref(), name))?;
-    let spec = site.workplace.guides.get(name)?;
+    let spec = site.desktop.agent_scripts.get(name)?;
     let path = row.script.as_ref();
-    let path = path.filter(|path| path.guide == *name && spec.is_valid_path(&path.answers));
+    let path = path.filter(|path| path.script == *name && spec.is_valid_path(&path.answers));
     let answers = path.map(|path| path.answers.clone()).unwrap_or_default();
     Some((script(site, name)?, answers))
 }
@@ -34,16 +34,16 @@ pub(crate) fn conversation_script(site: &Site, row: &ConversationRow) -> Option<
 /// The script paths of the selected agents.
 pub(crate) fn script_paths(
     summary: &WrapUpSummary,
-    is_wanted: impl Fn(Option<&AgentId>) -> bool,
+    includes: impl Fn(Option<&AgentId>) -> bool,
 ) -> Vec<api::CallScriptPath> {
-    let ways = summary.guides.iter();
-    let ways = ways.filter(|way| is_wanted(way.agent.as_ref()));
-    let way = |way: &AgentScriptPath| api::CallScriptPath {
-        script: way.guide.clone(),
-        answers: way.answers.clone(),
-        agent: way.agent.as_ref().map(ToString::to_string),
-        by: way.by.clone(),
-        at: way.at.into(),
+    let paths = summary.script_paths.iter();
+    let paths = paths.filter(|path| includes(path.agent.as_ref()));
+    let path = |path: &AgentScriptPath| api::CallScriptPath {
+        script: path.script.clone(),
+        answers: path.answers.clone(),
+        agent: path.agent.as_ref().map(ToString::to_string),
+        by: path.by.clone(),
+        at: path.at.into(),
     };
-    ways.map(way).collect()
+    paths.map(path).collect()
 }

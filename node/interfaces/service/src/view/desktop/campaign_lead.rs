@@ -26,12 +26,12 @@ pub(super) fn add_to_desk(
 ) -> Option<Lead> {
     let spec = site.campaign(&call.campaign)?;
     let client = site.client_of_campaign(spec);
-    let is_employer = scope.employer().is_none_or(|own| client.is_none_or(|client| client == own));
-    if !is_employer || call.agent.as_str() != desk.agent && !serves(desk, site, client) {
+    let is_employer = scope.employer().is_none_or(|employer| client.is_none_or(|client| client == employer));
+    if !is_employer || call.agent.as_str() != desk.agent && !serves_client(desk, site, client) {
         return None;
     }
     let mut task = read_task(rows, &site.tenant, call.id)?;
-    if matches!(scope, AccessScope::Queues(..) | AccessScope::Client(_)) && !scope.sees_task(site, &task) {
+    if matches!(scope, AccessScope::Queues(..) | AccessScope::Client(_)) && !scope.can_view_task(site, &task) {
         return None;
     }
     let fields = &spec.content.fields;
@@ -42,7 +42,7 @@ pub(super) fn add_to_desk(
     }
     let has_details = !task.lead.name.is_empty() || !task.lead.columns.is_empty() || !task.lead.external_id.is_empty();
     if let Some(customer) =
-        desk.card.as_ref().and_then(|card| card.customer.as_ref()).filter(|_| task.lead.name.is_empty())
+        desk.screen_pop.as_ref().and_then(|pop| pop.customer.as_ref()).filter(|_| task.lead.name.is_empty())
     {
         task.lead.name.clone_from(&customer.name);
     }
@@ -60,9 +60,9 @@ pub(super) fn add_to_desk(
         }
     }
     if desk.tasks.task.is_some() {
-        let of_queue = || site.queues.get(site.queue_of_campaign(&call.campaign)?)?.pop.clone();
-        desk.pop =
-            spec.pop.clone().or(desk.pop.take()).or_else(of_queue).or_else(|| site.clients.get(client?)?.pop.clone());
+        let queue_url = || site.queues.get(site.queue_of_campaign(&call.campaign)?)?.pop.clone();
+        desk.pop_url =
+            spec.pop.clone().or(desk.pop_url.take()).or_else(queue_url).or_else(|| site.clients.get(client?)?.pop.clone());
     }
     let columns = lead.columns.iter().cloned().map(|(title, value)| api::DeskField { title, value, link: None });
     desk.tasks.lead = has_details.then(|| api::DeskCampaignLead {
@@ -82,20 +82,20 @@ fn identify_callee(desk: &mut api::Desk, task: &CallTask) {
     if let Some(call) = desk.call.as_mut().filter(|call| call.direction == "in") {
         call.from = task.number.to_string();
     }
-    if let Some(card) = desk.card.as_mut().filter(|card| card.customer.is_none()) {
-        card.standing.missing.clear();
-        desk.can.retain(|command| command != "key_field");
+    if let Some(pop) = desk.screen_pop.as_mut().filter(|pop| pop.customer.is_none()) {
+        pop.segmentation.missing.clear();
+        desk.available_commands.retain(|command| command != "key_field");
     }
 }
 
 /// False if a transfer has taken the call to another client's queue, or to an agent who serves only other clients.
-fn serves(desk: &api::Desk, site: &Site, client: Option<&ClientName>) -> bool {
-    let fits = |queue: &QueueName| site.client_of_queue(queue).is_none_or(|own| Some(own) == client);
+fn serves_client(desk: &api::Desk, site: &Site, client: Option<&ClientName>) -> bool {
+    let is_allowed = |queue: &QueueName| site.client_of_queue(queue).is_none_or(|owner| Some(owner) == client);
     if let Some(queue) = desk.call.as_ref().and_then(|call| call.queue.as_deref()) {
-        return fits(&queue.into());
+        return is_allowed(&queue.into());
     }
     let agent = site.agents.get(&AgentId::from(desk.agent.as_str()));
-    agent.is_some_and(|agent| agent.queues.is_empty() || agent.queues.iter().any(fits))
+    agent.is_some_and(|agent| agent.queues.is_empty() || agent.queues.iter().any(is_allowed))
 }
 
 fn masked(task: &Task, mask: &Mask) -> Lead {
@@ -103,14 +103,14 @@ fn masked(task: &Task, mask: &Mask) -> Lead {
     let mut lead = task.lead.clone();
     let values = lead.columns.iter_mut().map(|(_, value)| value);
     for value in values.chain([&mut lead.name, &mut lead.external_id]).filter(|value| !value.is_empty()) {
-        if mask.hides_names() || mask.hides_content() {
+        if mask.redacts_names() || mask.redacts_content() {
             HIDDEN.clone_into(value);
         } else if !mask.shows_numbers() {
             *value = mask.redact_text(value).into_owned();
             // A file may write the lead's numbers in a format that the mask does not know, such as 212.555.0101.
             let digits: String = value.chars().filter(char::is_ascii_digit).collect();
-            let is_written = |number: &&String| digits.contains(&number[number.len().saturating_sub(DIGITS_MIN)..]);
-            if let Some(number) = numbers.iter().find(is_written) {
+            let occurs = |number: &&String| digits.contains(&number[number.len().saturating_sub(DIGITS_MIN)..]);
+            if let Some(number) = numbers.iter().find(occurs) {
                 *value = mask.redact_text(number).into_owned();
             }
         }

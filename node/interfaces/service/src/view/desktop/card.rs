@@ -11,33 +11,33 @@ use strowger_model::site::Site;
 use crate::limits;
 
 /// The screen pop; `None` if the number matches no customer. `matches` are the customers with this number.
-pub(crate) fn customer_card(
+pub(crate) fn customer_screen_pop(
     rows: &dyn RowsRead,
     site: &Site,
     customer: Option<&CustomerId>,
-    same: &[Customer],
-) -> Option<api::DeskCard> {
+    matches: &[Customer],
+) -> Option<api::DeskScreenPop> {
     let tenant = &site.tenant;
     let customer = customer.and_then(|id| read_customer(rows, tenant, id));
-    let candidates = same.iter().filter(|_| same.len() > 1);
+    let candidates = matches.iter().filter(|_| matches.len() > 1);
     let candidates: Vec<api::DeskCandidate> = candidates
-        .map(|one| api::DeskCandidate {
-            id: one.profile.id.as_str().into(),
-            name: one.profile.name.clone(),
-            tier: one.tier().map(str::to_owned),
+        .map(|customer| api::DeskCandidate {
+            id: customer.profile.id.as_str().into(),
+            name: customer.profile.name.clone(),
+            tier: customer.tier().map(str::to_owned),
         })
         .collect();
     if customer.is_none() && candidates.is_empty() {
         return None;
     }
-    let timeline = customer.as_ref().map(|one| keys::timeline(tenant, &one.profile.id));
+    let timeline = customer.as_ref().map(|customer| keys::timeline(tenant, &customer.profile.id));
     let contacts = timeline.map(|timeline| rows.scan(Table::Interaction, &timeline, None, limits::DESK_CONTACTS));
     let contacts = contacts.into_iter().flatten();
     let contacts = contacts.filter_map(|(_, row)| Some(contact(decode_row(&row)?)));
-    Some(api::DeskCard {
+    Some(api::DeskScreenPop {
         contacts: contacts.collect(),
-        owner: customer.as_ref().and_then(|one| one.profile.owner.as_ref().map(ToString::to_string)),
-        standing: customer.as_ref().map(|one| crate::view::crm::customer_profile(site, one)).unwrap_or_default(),
+        owner: customer.as_ref().and_then(|customer| customer.profile.owner.as_ref().map(ToString::to_string)),
+        segmentation: customer.as_ref().map(|customer| crate::view::crm::customer_profile(site, customer)).unwrap_or_default(),
         customer: customer.as_ref().map(crate::view::crm::customer),
         candidates,
         cases: Vec::new(),
@@ -58,6 +58,6 @@ fn contact(row: Interaction) -> api::DeskContact {
         talk_ms: row.talk_ms,
         waited_ms: Some(row.wait_ms).filter(|waited| *waited > 0),
         note: Some(row.note).filter(|note| !note.is_empty()),
-        script: Some(row.guides).filter(|ways| !ways.is_empty()),
+        script: Some(row.script_paths).filter(|paths| !paths.is_empty()),
     }
 }

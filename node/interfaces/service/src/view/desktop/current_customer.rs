@@ -20,11 +20,11 @@ use strowger_model::ports::RowsRead;
 use strowger_model::site::Site;
 use strowger_model::time::TimeMs;
 use strowger_platform::masking::HIDDEN;
-use strowger_site::record_kind::kind;
+use strowger_site::record_kind::to_api_kind;
 
 use crate::limits;
 use crate::view::crm::cases::{listed_case, open_cases};
-use crate::view::crm::leads::record_title as called_there;
+use crate::view::crm::leads::record_title;
 use crate::view::crm::segmentation::unknown_caller_profile;
 
 /// Adds cases, case kinds and records to a desk with a call. For an unidentified caller, the screen pop asks for the
@@ -43,38 +43,38 @@ pub(crate) fn complete_desk(
     let mut cases = cases.unwrap_or_default();
     cases.retain(|case| case.is_open() && is_visible_to_client(case.content.client.as_ref(), client));
     let cases = cases.iter().take(limits::DESK_CASES);
-    call.cases = cases.map(|one| listed_case(rows, site, one)).collect();
+    call.cases = cases.map(|case| listed_case(rows, site, case)).collect();
     let kinds = site.case_kinds().into_iter();
-    let kinds = kinds.map(|(name, spec)| kind(name.as_str(), &spec.title, &spec.fields));
+    let kinds = kinds.map(|(name, spec)| to_api_kind(name.as_str(), &spec.title, &spec.fields));
     desk.case_kinds = kinds.collect();
     if let Some(number) = unknown {
-        let card = desk.card.get_or_insert_default();
-        card.standing = unknown_caller_profile(site);
-        card.cases = open_cases(rows, site, CaseList::Number(number), client);
+        let pop = desk.screen_pop.get_or_insert_default();
+        pop.segmentation = unknown_caller_profile(site);
+        pop.cases = open_cases(rows, site, CaseList::Number(number), client);
     }
-    if let Some(card) = &mut desk.card {
+    if let Some(pop) = &mut desk.screen_pop {
         if let Some(customer) = customer {
             let list = CaseList::Customer(customer.clone());
-            card.cases = open_cases(rows, site, list, client);
-            card.records = records_of_customer(rows, site, customer, client);
-            ask_for_name(card, site);
+            pop.cases = open_cases(rows, site, list, client);
+            pop.records = records_of_customer(rows, site, customer, client);
+            prompt_for_name(pop, site);
         }
-        let (missing, known) = (&card.standing.missing, &card.standing.unconfirmed);
-        if !missing.is_empty() || !known.is_empty() {
-            desk.can.push("key_field".to_owned());
+        let (missing, unconfirmed) = (&pop.segmentation.missing, &pop.segmentation.unconfirmed);
+        if !missing.is_empty() || !unconfirmed.is_empty() {
+            desk.available_commands.push("key_field".to_owned());
         }
-        if !known.is_empty() {
-            desk.can.push("confirm".to_owned());
+        if !unconfirmed.is_empty() {
+            desk.available_commands.push("confirm".to_owned());
         }
     }
 }
 
 /// Prompts for the name of a customer who has none yet, such as one created from a lead. Customers from an external CRM
 /// are named there.
-fn ask_for_name(card: &mut api::DeskCard, site: &Site) {
-    let customer = card.customer.as_ref();
-    let is_nameless = customer.is_some_and(|one| one.name.is_empty() && one.fetched_from.is_none());
-    let missing = &mut card.standing.missing;
+fn prompt_for_name(pop: &mut api::DeskScreenPop, site: &Site) {
+    let customer = pop.customer.as_ref();
+    let is_nameless = customer.is_some_and(|customer| customer.name.is_empty() && customer.fetched_from.is_none());
+    let missing = &mut pop.segmentation.missing;
     if is_nameless && missing.iter().all(|field| field.name != "name") {
         for name in unknown_caller_profile(site).missing {
             missing.insert(0, name);
@@ -83,8 +83,8 @@ fn ask_for_name(card: &mut api::DeskCard, site: &Site) {
 }
 
 /// True unless an item belongs to a client other than the one the call is answered for.
-pub(crate) fn is_visible_to_client(own: Option<&ClientName>, client: Option<&ClientName>) -> bool {
-    own.is_none() || client.is_none() || own == client
+pub(crate) fn is_visible_to_client(owner: Option<&ClientName>, client: Option<&ClientName>) -> bool {
+    owner.is_none() || client.is_none() || owner == client
 }
 
 /// A customer's newest records, of any kind.
@@ -95,45 +95,45 @@ pub fn records_of_customer(
     client: Option<&ClientName>,
 ) -> Vec<api::DeskRecord> {
     let zone = TimeZone::get(&site.timezone).unwrap_or(TimeZone::UTC);
-    let mut shown = Vec::new();
+    let mut records = Vec::new();
     for (name, spec) in site.kinds() {
-        let most = limits::DESK_RECORDS;
-        let mut found = records_of(rows, &site.tenant, customer, name, None, most);
-        found.retain(|one| is_visible_to_client(one.content.client.as_ref(), client));
-        shown.extend(found.iter().map(|one| api::DeskRecord {
+        let limit = limits::DESK_RECORDS;
+        let mut found = records_of(rows, &site.tenant, customer, name, None, limit);
+        found.retain(|record| is_visible_to_client(record.content.client.as_ref(), client));
+        records.extend(found.iter().map(|record| api::DeskRecord {
             kind: name.to_string(),
             title: spec.title.clone(),
-            id: one.content.id.to_string(),
-            day: day_of(one, spec, &zone),
-            fields: fields_of(rows, site, (one, spec)),
+            id: record.content.id.to_string(),
+            day: record_date(record, spec, &zone),
+            fields: record_fields(rows, site, (record, spec)),
         }));
     }
     // The sort is stable, so records of one day stay ordered by kind.
-    shown.sort_by_cached_key(|one| Reverse(one.day.clone()));
-    shown.truncate(limits::DESK_RECORDS);
-    shown
+    records.sort_by_cached_key(|record| Reverse(record.day.clone()));
+    records.truncate(limits::DESK_RECORDS);
+    records
 }
 
 /// A record's date: its first event date field, or else its creation date.
-fn day_of(record: &Record, spec: &KindSpec, zone: &TimeZone) -> String {
+fn record_date(record: &Record, spec: &KindSpec, zone: &TimeZone) -> String {
     let dates = spec.fields.iter();
     let mut dates = dates.filter(|field| is_event_date(&record.content.kind, field));
-    let written = &record.content.fields;
-    let day = dates.find_map(|field| written.get(&field.name).filter(|day| !day.is_empty()));
-    let made = || strowger_analytics::statistics::format_time(record.created_at, zone, "%Y-%m-%d");
-    day.cloned().unwrap_or_else(made)
+    let values = &record.content.fields;
+    let day = dates.find_map(|field| values.get(&field.name).filter(|day| !day.is_empty()));
+    let created = || strowger_analytics::statistics::format_time(record.created_at, zone, "%Y-%m-%d");
+    day.cloned().unwrap_or_else(created)
 }
 
 /// A record's non-empty fields.
-fn fields_of(rows: &dyn RowsRead, site: &Site, (record, spec): (&Record, &KindSpec)) -> Vec<api::DeskField> {
+fn record_fields(rows: &dyn RowsRead, site: &Site, (record, spec): (&Record, &KindSpec)) -> Vec<api::DeskField> {
     let fields = spec.fields.iter().filter_map(|field: &FieldSpec| {
         let text = record.content.fields.get(&field.name)?;
         let link = record.link(spec, &field.name);
-        let called = link.as_ref();
-        let called = called.and_then(|(kind, id)| called_there(rows, site, kind, id));
+        let link_title = link.as_ref();
+        let link_title = link_title.and_then(|(kind, id)| record_title(rows, site, kind, id));
         (!text.is_empty()).then(|| api::DeskField {
             title: field.title.clone(),
-            value: called.unwrap_or_else(|| text.clone()),
+            value: link_title.unwrap_or_else(|| text.clone()),
             link: link.map(|(_, id)| id.to_string()),
         })
     });
@@ -151,8 +151,8 @@ fn warranty_end(rows: &dyn RowsRead, site: &Site, (record, spec): (&Record, &Kin
     let (kind, id) = product.filter(|_| record.content.kind.as_str() == "purchase")?;
     let product = read_record(rows, &site.tenant, &kind, &id)?;
     let months: u16 = product.content.fields.get("warranty_months")?.parse().ok()?;
-    let bought: Date = record.content.fields.get("date")?.parse().ok()?;
-    bought.checked_add(Span::new().try_months(months).ok()?).ok()
+    let purchased: Date = record.content.fields.get("date")?.parse().ok()?;
+    purchased.checked_add(Span::new().try_months(months).ok()?).ok()
 }
 
 /// Masks record fields for a principal who may not see names.
@@ -163,16 +163,16 @@ pub fn redact(records: &mut [api::DeskRecord]) {
     }
 }
 
-pub fn draft_of(agent: &AgentRow) -> Option<api::DeskDraft> {
-    let draft = agent.workplace.draft.as_ref()?;
+pub fn desk_draft(agent: &AgentRow) -> Option<api::DeskDraft> {
+    let draft = agent.desktop.draft.as_ref()?;
     Some(api::DeskDraft {
         call: draft.call.into(),
-        case: draft.case.as_ref().map(wish_of),
+        case: draft.case.as_ref().map(case_request),
         next: draft.next.as_ref().map(next_call),
     })
 }
 
-fn wish_of(change: &CaseChange) -> api::CaseRequest {
+fn case_request(change: &CaseChange) -> api::CaseRequest {
     let text = |text: &String| Some(text.clone()).filter(|text| !text.is_empty());
     match change {
         CaseChange::Open(new) => {
@@ -197,7 +197,7 @@ fn wish_of(change: &CaseChange) -> api::CaseRequest {
             api::CaseRequest {
                 kind: Some(kind.to_string()),
                 subject: text(subject),
-                fields: wishes_of(fields),
+                fields: fields_patch(fields),
                 customer: customer.as_ref().map(ToString::to_string),
                 client: client.as_ref().map(ToString::to_string),
                 owner: owner.as_ref().map(ToString::to_string),
@@ -207,20 +207,20 @@ fn wish_of(change: &CaseChange) -> api::CaseRequest {
                 ..api::CaseRequest::default()
             }
         }
-        CaseChange::Edit(edit) => wish_of_edit(edit),
+        CaseChange::Edit(edit) => edit_request(edit),
     }
 }
 
 /// Converts fields to a merge patch, in which an empty value removes the field.
-fn wishes_of(fields: &BTreeMap<String, String>) -> BTreeMap<String, Option<String>> {
-    let wishes = fields.iter().map(|(name, text)| {
+fn fields_patch(fields: &BTreeMap<String, String>) -> BTreeMap<String, Option<String>> {
+    let patch = fields.iter().map(|(name, text)| {
         let text = Some(text.clone()).filter(|text| !text.is_empty());
         (name.clone(), text)
     });
-    wishes.collect()
+    patch.collect()
 }
 
-fn wish_of_edit(edit: &CaseEdit) -> api::CaseRequest {
+fn edit_request(edit: &CaseEdit) -> api::CaseRequest {
     let call_back = edit.call_back.map(|at| match at {
         TimeMs(0) => String::new(),
         at => at.rfc3339(),
@@ -238,18 +238,18 @@ fn wish_of_edit(edit: &CaseEdit) -> api::CaseRequest {
         due: edit.due.map(TimeMs::rfc3339),
         note: Some(edit.note.clone()).filter(|note| !note.is_empty()),
         version: edit.expected,
-        fields: wishes_of(&edit.fields),
+        fields: fields_patch(&edit.fields),
         call_back,
         step,
         ..api::CaseRequest::default()
     }
 }
 
-fn next_call(wish: &NewTask) -> api::NextCall {
+fn next_call(request: &NewTask) -> api::NextCall {
     api::NextCall {
-        campaign: Some(wish.campaign.to_string()),
-        at: wish.due.map(TimeMs::rfc3339).unwrap_or_default(),
-        anybody: wish.agent.is_none(),
-        why: Some(wish.why.clone()).filter(|why| !why.is_empty()),
+        campaign: Some(request.campaign.to_string()),
+        at: request.due.map(TimeMs::rfc3339).unwrap_or_default(),
+        any_agent: request.agent.is_none(),
+        reason: Some(request.reason.clone()).filter(|reason| !reason.is_empty()),
     }
 }

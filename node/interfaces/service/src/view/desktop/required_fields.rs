@@ -3,12 +3,12 @@
 use strowger_api as api;
 use strowger_model::crm::field::find_spec;
 use strowger_model::desktop::notes::WrapUpSummary;
-use strowger_model::desktop::session::LastTalk;
+use strowger_model::desktop::session::LastCall;
 use strowger_model::site::Site;
 
 use crate::view::crm::segmentation::choices;
 
-pub(super) fn missing(site: &Site, last: Option<&LastTalk>) -> Vec<api::RequiredField> {
+pub(super) fn missing(site: &Site, last: Option<&LastCall>) -> Vec<api::RequiredField> {
     let Some(last) = last else {
         return Vec::new();
     };
@@ -28,10 +28,10 @@ pub(super) fn skipped(summary: &WrapUpSummary) -> Vec<api::SkippedFields> {
     summary
         .skipped_fields
         .iter()
-        .map(|one| api::SkippedFields {
-            agent: one.agent.to_string(),
-            fields: one.fields.clone(),
-            reason: one.reason.as_str().to_owned(),
+        .map(|fields| api::SkippedFields {
+            agent: fields.agent.to_string(),
+            fields: fields.fields.clone(),
+            reason: fields.reason.as_str().to_owned(),
         })
         .collect()
 }

@@ -8,12 +8,12 @@ use strowger_model::ids::CustomerId;
 use strowger_model::ports::RowsRead;
 use strowger_model::site::{OutcomeRule, Site};
 use strowger_platform::masking::Mask;
-use strowger_site::record_kind::kind;
+use strowger_site::record_kind::to_api_kind;
 use strowger_site::screen_pop_url;
 use strowger_state::State;
 
 use super::agent_scripts::conversation_script;
-use super::card::customer_card;
+use super::card::customer_screen_pop;
 use super::records_of_customer;
 use crate::desktop::colleagues;
 use crate::view::acd::agent_name;
@@ -26,7 +26,7 @@ pub fn targets(state: &State, site: &Site, row: &ConversationRow) -> Vec<api::De
     let queues = site
         .queues
         .keys()
-        .filter(|queue| site.client_of_queue(queue).is_none_or(|own| Some(own) == row.client.as_ref()));
+        .filter(|queue| site.client_of_queue(queue).is_none_or(|owner| Some(owner) == row.client.as_ref()));
     let queues: Vec<_> = queues.collect();
     let agents = state.agents.values().filter(|agent| {
         let spec = site.agents.get(&agent.id);
@@ -69,13 +69,13 @@ pub fn screen_pop(rows: &dyn RowsRead, site: &Site, row: &ConversationRow, mask:
     let case = row.case.and_then(|id| read_case(rows, tenant, id));
     // A desk without a call, so that the same masking applies.
     let mut desk = api::Desk {
-        card: customer_card(rows, site, customer.as_ref(), &[]),
+        screen_pop: customer_screen_pop(rows, site, customer.as_ref(), &[]),
         cases: case.iter().map(|case| listed_case(rows, site, case)).collect(),
         ..api::Desk::default()
     };
-    if let Some((card, customer)) = desk.card.as_mut().zip(customer.as_ref()) {
-        card.cases = open_cases(rows, site, CaseList::Customer(customer.clone()), client);
-        card.records = records_of_customer(rows, site, customer, client);
+    if let Some((pop, customer)) = desk.screen_pop.as_mut().zip(customer.as_ref()) {
+        pop.cases = open_cases(rows, site, CaseList::Customer(customer.clone()), client);
+        pop.records = records_of_customer(rows, site, customer, client);
     }
     super::mask_desk(&mut desk, site, mask);
     let mut agent_names = colleagues::names(site, &desk);
@@ -85,13 +85,13 @@ pub fn screen_pop(rows: &dyn RowsRead, site: &Site, row: &ConversationRow, mask:
     api::DeskInteraction {
         script,
         script_answers: script_answers.unwrap_or_default(),
-        card: desk.card,
+        screen_pop: desk.screen_pop,
         case: desk.cases.pop(),
         client: super::client(site, client),
-        pop: pop_url(site, row, customer.as_ref(), mask),
-        case_kinds: kinds.map(|(name, spec)| kind(name.as_str(), &spec.title, &spec.fields)).collect(),
+        pop_url: pop_url(site, row, customer.as_ref(), mask),
+        case_kinds: kinds.map(|(name, spec)| to_api_kind(name.as_str(), &spec.title, &spec.fields)).collect(),
         outcomes: site.outcomes_for(site.client_of_queue(&row.queue)).cloned().collect(),
-        outcome_required: site.queues.get(&row.queue).is_some_and(|queue| queue.outcome == OutcomeRule::Forced),
+        outcome_required: site.queues.get(&row.queue).is_some_and(|queue| queue.outcome == OutcomeRule::Required),
         targets: Vec::new(),
         agent_names,
     }

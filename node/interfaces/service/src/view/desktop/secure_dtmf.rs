@@ -7,17 +7,17 @@ use strowger_model::site::Site;
 use strowger_state::State;
 
 pub(crate) fn capture_results(summary: &WrapUpSummary) -> Vec<api::SecureCaptureResult> {
-    let one = |one: &SecureDtmfCapture| api::SecureCaptureResult {
-        secret: one.secret.clone(),
-        outcome: one.outcome.as_str().to_owned(),
-        agent: one.agent.as_ref().map(ToString::to_string),
-        at: Some(one.at.into()),
+    let result = |capture: &SecureDtmfCapture| api::SecureCaptureResult {
+        secret: capture.secret.clone(),
+        outcome: capture.outcome.as_str().to_owned(),
+        agent: capture.agent.as_ref().map(ToString::to_string),
+        at: Some(capture.at.into()),
     };
-    summary.secrets.iter().map(one).collect()
+    summary.secure_captures.iter().map(result).collect()
 }
 
-fn title_of(site: &Site, name: &str) -> String {
-    let spec = site.workplace.secrets.get(name);
+fn secure_dtmf_title(site: &Site, name: &str) -> String {
+    let spec = site.desktop.secrets.get(name);
     let title = spec.map(|spec| spec.title.clone());
     let title = title.filter(|title| !title.is_empty());
     title.unwrap_or_else(|| name.to_owned())
@@ -25,32 +25,32 @@ fn title_of(site: &Site, name: &str) -> String {
 
 /// Adds the secrets that the agent can request now. While the remote party is entering digits, the agent can cancel
 /// instead.
-pub(crate) fn add_to_desk(desk: &mut api::Desk, (state, site): (&State, &Site), own: Option<(&CallRow, &LegRow)>) {
-    let Some((call, leg)) = own else {
+pub(crate) fn add_to_desk(desk: &mut api::Desk, (state, site): (&State, &Site), current: Option<(&CallRow, &LegRow)>) {
+    let Some((call, leg)) = current else {
         return;
     };
     if call.secure_dtmf_requester() == Some(leg.id) {
-        desk.can.push("call_reconnect".to_owned());
-        if let Some(shown) = &mut desk.call {
-            "consulting".clone_into(&mut shown.state);
-            let typed = call.secure_dtmf_name().map(|name| api::SecureCaptureResult {
-                secret: title_of(site, name),
+        desk.available_commands.push("call_reconnect".to_owned());
+        if let Some(desk_call) = &mut desk.call {
+            "consulting".clone_into(&mut desk_call.state);
+            let pending = call.secure_dtmf_name().map(|name| api::SecureCaptureResult {
+                secret: secure_dtmf_title(site, name),
                 outcome: "asked".to_owned(),
                 ..api::SecureCaptureResult::default()
             });
-            if typed.is_some() {
+            if pending.is_some() {
                 // The summary already has this capture, without a result.
-                shown.secrets.pop();
+                desk_call.secure_captures.pop();
             }
-            shown.secrets.extend(typed);
+            desk_call.secure_captures.extend(pending);
         }
         return;
     }
-    let secrets = &site.workplace.secrets;
+    let secrets = &site.desktop.secrets;
     if secrets.is_empty() || !state.can_request_secure_dtmf(call, leg.id) {
         return;
     }
-    let secrets = secrets.keys().map(|name| api::DeskSecureCapture { name: name.clone(), title: title_of(site, name) });
-    desk.secrets = secrets.collect();
-    desk.can.push("call_secret".to_owned());
+    let secrets = secrets.keys().map(|name| api::DeskSecureCapture { name: name.clone(), title: secure_dtmf_title(site, name) });
+    desk.secure_captures = secrets.collect();
+    desk.available_commands.push("call_secret".to_owned());
 }

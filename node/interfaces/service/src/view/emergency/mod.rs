@@ -1,6 +1,6 @@
 //! Alarms for extensions that have called emergency services, so that staff can attend and meet the responders.
 
-use strowger_model::limits::EMERGENCY_CALLED_BACK_MS;
+use strowger_model::limits::EMERGENCY_CALLBACK_WINDOW_MS;
 use strowger_model::security::usage::UsageRow;
 use strowger_model::time::TimeMs;
 use strowger_platform::fault::code;
@@ -10,9 +10,9 @@ use super::operations::alarms::Finding;
 
 /// One alarm per extension, for the duration of the emergency callback window.
 pub(super) fn findings(state: &State, now: TimeMs) -> Vec<Finding> {
-    let found = |row: &UsageRow| {
+    let finding = |row: &UsageRow| {
         let at = row.emergency_at?;
-        if now.since(at) >= EMERGENCY_CALLED_BACK_MS {
+        if now.since(at) >= EMERGENCY_CALLBACK_WINDOW_MS {
             return None;
         }
         let id = &row.extension;
@@ -28,7 +28,7 @@ pub(super) fn findings(state: &State, now: TimeMs) -> Vec<Finding> {
         let next = "send someone to the caller, and someone to the entrance to meet the responders";
         Some(Finding::new(code::EMERGENCY_CALL, id, what, next).since(at))
     };
-    state.usage.values().filter_map(found).collect()
+    state.usage.values().filter_map(finding).collect()
 }
 
 #[cfg(test)]
@@ -36,38 +36,38 @@ mod tests {
     use super::*;
 
     #[test]
-    fn alarm_says_how_often_help_was_called() {
+    fn alarm_counts_repeated_emergency_calls() {
         let mut state = State::default();
-        let begun = TimeMs(7_000_000);
-        let mut row = UsageRow::new("t".into(), "1001".into(), begun);
-        let mut told = |at: TimeMs| {
+        let started = TimeMs(7_000_000);
+        let mut row = UsageRow::new("t".into(), "1001".into(), started);
+        let mut alarm_after_call = |at: TimeMs| {
             row.begin_emergency(at);
             state.usage.insert(row.clone());
             let found = findings(&state, at).into_iter().next();
-            found.map(|one| one.what).unwrap_or_default()
+            found.map(|finding| finding.what).unwrap_or_default()
         };
         let once = "extension 1001 called emergency services";
-        assert_eq!(told(begun), once);
-        let again = begun.plus(60_000);
-        assert_eq!(told(again), "extension 1001 called emergency services 2 times");
-        assert_eq!(told(again.plus(EMERGENCY_CALLED_BACK_MS)), once);
+        assert_eq!(alarm_after_call(started), once);
+        let second = started.plus(60_000);
+        assert_eq!(alarm_after_call(second), "extension 1001 called emergency services 2 times");
+        assert_eq!(alarm_after_call(second.plus(EMERGENCY_CALLBACK_WINDOW_MS)), once);
     }
 
     #[test]
-    fn call_for_help_is_shown_for_an_hour() {
+    fn emergency_alarm_lasts_an_hour() {
         let mut state = State::default();
-        let begun = TimeMs(7_000_000);
-        for (extension, emergency_at) in [("1001", Some(begun)), ("1002", None)] {
-            let row = UsageRow::new("t".into(), extension.into(), begun);
+        let started = TimeMs(7_000_000);
+        for (extension, emergency_at) in [("1001", Some(started)), ("1002", None)] {
+            let row = UsageRow::new("t".into(), extension.into(), started);
             state.usage.insert(UsageRow { emergency_at, ..row });
         }
-        let shown = |after: u64| {
-            let found = findings(&state, begun.plus(after));
-            found.into_iter().map(|one| one.what).collect::<Vec<_>>()
+        let alarms_after = |after: u64| {
+            let found = findings(&state, started.plus(after));
+            found.into_iter().map(|finding| finding.what).collect::<Vec<_>>()
         };
-        let wanted = "extension 1001 called emergency services";
-        assert_eq!(shown(0), [wanted]);
-        assert_eq!(shown(EMERGENCY_CALLED_BACK_MS - 1), [wanted]);
-        assert!(shown(EMERGENCY_CALLED_BACK_MS).is_empty());
+        let expected = "extension 1001 called emergency services";
+        assert_eq!(alarms_after(0), [expected]);
+        assert_eq!(alarms_after(EMERGENCY_CALLBACK_WINDOW_MS - 1), [expected]);
+        assert!(alarms_after(EMERGENCY_CALLBACK_WINDOW_MS).is_empty());
     }
 }

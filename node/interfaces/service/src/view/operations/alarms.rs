@@ -28,7 +28,7 @@ use crate::view::acd::oldest_entry;
 use crate::view::call::summary::format_duration;
 use crate::view::cluster::hosts;
 use crate::view::crm::{cases, erasures};
-use crate::view::security::limits as limits_of_calls;
+use crate::view::security::limits as call_limits;
 use crate::view::{count, emergency};
 
 /// A single detected problem.
@@ -46,7 +46,7 @@ pub struct Finding {
     /// A one-sentence description.
     pub what: String,
     /// Replaces `what` for clients if it names agents, since a client cannot see all the agents who serve it.
-    pub to_clients: Option<String>,
+    pub client_text: Option<String>,
     pub next: String,
     /// When the problem started, if the state records that.
     pub since: Option<TimeMs>,
@@ -64,7 +64,7 @@ impl Finding {
             about,
             severity: Severity::Critical,
             what,
-            to_clients: None,
+            client_text: None,
             acknowledged_by: None,
             next: next.to_owned(),
             since: None,
@@ -82,69 +82,69 @@ impl Finding {
     }
 
     /// Sets the display name.
-    fn of(mut self, name: String) -> Self {
+    fn with_name(mut self, name: String) -> Self {
         self.name = name;
         self
     }
 
     /// Removes agent names, which a client may not see.
     pub fn redact_for_client(&mut self) {
-        if let Some(what) = self.to_clients.take() {
+        if let Some(what) = self.client_text.take() {
             self.what = what;
         }
     }
 
     /// Merges all findings of this code into one alarm.
-    fn together(mut self) -> Self {
+    fn grouped(mut self) -> Self {
         self.cause.clear();
         self
     }
 
     /// Converts an alarm that a node has reported. One-way audio alarms are merged, so that they do not crowd out the
     /// others.
-    pub fn from_node_alarm(node: impl ToString, one: &NodeAlarm) -> Self {
+    pub fn from_node_alarm(node: impl ToString, alarm: &NodeAlarm) -> Self {
         let node = node.to_string();
-        if one.code == code::ONE_WAY {
-            let what = one.what.clone();
-            let finding = Self::new(&one.code, &one.key, what, &one.next);
-            return finding.warning().since(one.since).together();
+        if alarm.code == code::ONE_WAY_AUDIO {
+            let what = alarm.what.clone();
+            let finding = Self::new(&alarm.code, &alarm.key, what, &alarm.next);
+            return finding.warning().since(alarm.since).grouped();
         }
         // Prefix the node, since the cause may be its disk or network. Cluster-wide alarms come from whichever node is
         // the leader, so they have no prefix.
-        let what = match one.code.as_str() {
-            code::ADDRESS_SILENT | code::CAMPAIGN_IDLE | code::NO_SOUND | code::PHONES_GONE => one.what.clone(),
-            _ => format!("{node}: {}", one.what),
+        let what = match alarm.code.as_str() {
+            code::ADDRESS_UNREACHABLE | code::CAMPAIGN_IDLE | code::NO_AUDIO | code::REGISTRATIONS_LOST => alarm.what.clone(),
+            _ => format!("{node}: {}", alarm.what),
         };
-        let about = if is_of_site(&one.code) { one.key.clone() } else { node };
+        let about = if is_site_alarm(&alarm.code) { alarm.key.clone() } else { node };
         Self {
-            cause: one.key.clone(),
-            severity: one.severity,
-            since: Some(one.since),
-            ..Self::new(&one.code, about, what, &one.next)
+            cause: alarm.key.clone(),
+            severity: alarm.severity,
+            since: Some(alarm.since),
+            ..Self::new(&alarm.code, about, what, &alarm.next)
         }
     }
 }
 
 /// True for alarms about a site object, or about all phones or calls, regardless of which node raises them.
-fn is_of_site(condition: &str) -> bool {
+fn is_site_alarm(alarm_code: &str) -> bool {
     matches!(
-        condition,
-        code::ADDRESS_SILENT
+        alarm_code,
+        code::ADDRESS_UNREACHABLE
             | code::CAMPAIGN_IDLE
-            | code::NO_SOUND
-            | code::PHONES_GONE
-            | code::REPORT_UNWRITTEN
-            | code::CALLS_UNWRITTEN
-            | code::COPY_FAILS
+            | code::NO_AUDIO
+            | code::REGISTRATIONS_LOST
+            | code::REPORT_FAILED
+            | code::WRITE_BACK_DELAYED
+            | code::CRM_SYNC_FAILED
             | code::WEBHOOK_DOWN
-            | code::PHONE_PUSHED_OUT
+            | code::REGISTRATION_DISPLACED
             | code::TRUNK_UNACKNOWLEDGED
     )
 }
 
 /// All findings in the committed state.
 pub fn findings(state: &State, now: TimeMs) -> Vec<Finding> {
-    let mut found = nodes(state);
+    let mut found = node_findings(state);
     found.extend(crate::view::cluster::clock::finding(state));
     found.extend(hosts::findings(state));
     found.extend(crate::view::cluster::zones::findings(state, now));
@@ -155,45 +155,45 @@ pub fn findings(state: &State, now: TimeMs) -> Vec<Finding> {
     found.extend(crate::view::targets::findings(state));
     found.extend(crate::view::clients::quotas::findings(state));
     found.extend(crate::view::conversation::findings(state));
-    trunks(state, &mut found);
-    registrations(state, now, &mut found);
-    let called = AgentLabels::new(state);
-    queues(state, now, &called, &mut found);
-    preferred_callers(state, now, &mut found);
-    agents(state, &called, &mut found);
-    holds(state, now, &called, &mut found);
-    workplaces(state, &called, &mut found);
+    trunk_findings(state, &mut found);
+    registration_findings(state, now, &mut found);
+    let labels = AgentLabels::new(state);
+    queue_findings(state, now, &labels, &mut found);
+    vip_findings(state, now, &mut found);
+    agent_findings(state, &labels, &mut found);
+    hold_findings(state, now, &labels, &mut found);
+    desktop_findings(state, &labels, &mut found);
     found.extend(cases::findings(state));
     found.extend(super::jobs::findings(state));
     found.extend(super::restore_hold::finding(state));
     found.extend(super::quarantine::findings(state));
-    extensions(state, now, &mut found);
-    found.extend(limits_of_calls::findings(state, now));
+    toll_fraud_findings(state, now, &mut found);
+    found.extend(call_limits::findings(state, now));
     found
 }
 
 /// Extensions whose trunk calls suggest toll fraud with a stolen password.
-fn extensions(state: &State, now: TimeMs, found: &mut Vec<Finding>) {
+fn toll_fraud_findings(state: &State, now: TimeMs, found: &mut Vec<Finding>) {
     for row in state.usage.values() {
-        let Some((unusual, _)) = row.unusual.filter(|(_, until)| *until > now) else {
+        let Some((anomaly, _)) = row.anomaly.filter(|(_, until)| *until > now) else {
             continue;
         };
         let id = &row.extension;
-        let what = format!("extension {id} {}", strowger_api::reword(unusual.description()));
+        let what = format!("extension {id} {}", strowger_api::reword(anomaly.description()));
         let next = "check with its user; if they did not make the calls, change its password";
-        let finding = Finding::new(code::UNUSUAL_USE, id, what, next);
-        found.push(finding.since(row.since).warning());
+        let finding = Finding::new(code::SUSPICIOUS_CALLS, id, what, next);
+        found.push(finding.since(row.window_start).warning());
     }
 }
 
-fn nodes(state: &State) -> Vec<Finding> {
+fn node_findings(state: &State) -> Vec<Finding> {
     let mut found = Vec::new();
     let up = state.nodes.values().filter(|node| node.up).count();
     let majority = state.nodes.len() / 2 + 1;
     for node in state.nodes.values() {
         let id = node.id;
         if !node.up {
-            found.push(down(state, node, up.saturating_sub(majority)));
+            found.push(node_down_finding(state, node, up.saturating_sub(majority)));
             continue;
         }
         if node.draining {
@@ -209,24 +209,24 @@ fn nodes(state: &State) -> Vec<Finding> {
     found
 }
 
-fn down(state: &State, node: &NodeRow, spare: usize) -> Finding {
+fn node_down_finding(state: &State, node: &NodeRow, spare: usize) -> Finding {
     let id = node.id;
     // An unheld address for which this node is eligible was lost with it.
-    let left = state.addresses.values();
-    let left = left.filter(|row| row.holder.is_none() && !row.barred.contains_key(&id));
-    let left: Vec<String> = left.map(|row| row.address.to_string()).collect();
+    let unheld = state.addresses.values();
+    let unheld = unheld.filter(|row| row.holder.is_none() && !row.barred.contains_key(&id));
+    let unheld: Vec<String> = unheld.map(|row| row.address.to_string()).collect();
     let is_served = |address: &IpAddr| state.is_address_reachable(*address);
     let mut what = format!("{id} is down");
     if spare == 0 {
         // First, because a small screen truncates long lines.
         what.push_str("; one more node failure will lose quorum");
     }
-    if !left.is_empty() {
-        what.push_str(&format!("; no other node can take over {}", left.join(", ")));
+    if !unheld.is_empty() {
+        what.push_str(&format!("; no other node can take over {}", unheld.join(", ")));
     } else if !state.addresses.is_empty() && state.addresses.keys().all(is_served) {
         what.push_str("; other nodes hold all service addresses");
     }
-    if let Some(last) = node.conditions.iter().max_by_key(|one| one.severity) {
+    if let Some(last) = node.alarms.iter().max_by_key(|alarm| alarm.severity) {
         what = format!("{what}; last alarm: {}", last.what);
     }
     let next = "restart its daemon and check its log for the cause. If it is running, check its network";
@@ -234,7 +234,7 @@ fn down(state: &State, node: &NodeRow, spare: usize) -> Finding {
     if spare == 0 { finding } else { finding.warning() }
 }
 
-fn trunks(state: &State, found: &mut Vec<Finding>) {
+fn trunk_findings(state: &State, found: &mut Vec<Finding>) {
     for (tenant, row) in &state.sites {
         for (name, spec) in &row.site.trunks {
             let key = (tenant.clone(), name.clone());
@@ -244,12 +244,12 @@ fn trunks(state: &State, found: &mut Vec<Finding>) {
                 let next = "further calls are rejected; raise `channels` if the carrier allows more";
                 found.push(Finding::new(code::TRUNK_FULL, name, what, next));
             }
-            if state.trunks.get(&key).is_some_and(|row| row.is_off) {
+            if state.trunks.get(&key).is_some_and(|row| row.is_disabled) {
                 // Its destinations' reachability matters only once it is re-enabled.
                 let what = format!("trunk {name} is disabled for outbound calls");
                 let next = format!("after maintenance, run `strowger trunk on {name}`");
                 found.push(Finding::new(code::TRUNK_DOWN, name, what, &next).warning());
-            } else if let Some(finding) = unreachable(state, &key, spec) {
+            } else if let Some(finding) = unreachable_trunk_finding(state, &key, spec) {
                 found.push(finding);
             }
         }
@@ -257,17 +257,17 @@ fn trunks(state: &State, found: &mut Vec<Finding>) {
 }
 
 /// Trunks whose registration has been failing for some time.
-fn registrations(state: &State, now: TimeMs, found: &mut Vec<Finding>) {
+fn registration_findings(state: &State, now: TimeMs, found: &mut Vec<Finding>) {
     for row in state.trunks.values() {
-        let known = row.registration.as_ref();
-        let Some((known, since)) = known.and_then(|known| Some((known, known.failing_since?))) else {
+        let registration = row.registration.as_ref();
+        let Some((registration, since)) = registration.and_then(|registration| Some((registration, registration.failing_since?))) else {
             continue;
         };
         if now.since(since) < REGISTRATION_ALARM_MS {
             continue;
         }
         let name = &row.name;
-        let what = format!("trunk {name} cannot register: {}", known.answer);
+        let what = format!("trunk {name} cannot register: {}", registration.answer);
         let next = "check the user, password and registrar in the site file, then contact the carrier";
         let finding = Finding::new(code::TRUNK_UNREGISTERED, name, what, next).since(since);
         let key = (row.tenant.clone(), name.clone());
@@ -279,23 +279,23 @@ fn registrations(state: &State, now: TimeMs, found: &mut Vec<Finding>) {
 }
 
 /// The destinations of a trunk that are down.
-fn unreachable(state: &State, key: &(TenantId, TrunkName), spec: &TrunkSpec) -> Option<Finding> {
-    let known = &state.trunks.get(key)?.destinations;
-    let own = spec.destinations.iter();
-    let down: Vec<(&String, &Destination)> = own
-        .filter_map(|choice| known.get_key_value(&choice.what))
-        .filter(|(_, one)| one.reach == TrunkReachability::Down)
+fn unreachable_trunk_finding(state: &State, key: &(TenantId, TrunkName), spec: &TrunkSpec) -> Option<Finding> {
+    let destinations = &state.trunks.get(key)?.destinations;
+    let configured = spec.destinations.iter();
+    let down: Vec<(&String, &Destination)> = configured
+        .filter_map(|choice| destinations.get_key_value(&choice.value))
+        .filter(|(_, destination)| destination.reach == TrunkReachability::Down)
         .collect();
-    let since = down.iter().map(|(_, one)| one.since).min()?;
-    let each = down.iter().map(|(uri, one)| format!("{uri} {}", strowger_api::reword(&one.down_reason())));
-    let each = each.collect::<Vec<_>>().join(", ");
+    let since = down.iter().map(|(_, destination)| destination.since).min()?;
+    let details = down.iter().map(|(uri, destination)| format!("{uri} {}", strowger_api::reword(&destination.down_reason())));
+    let details = details.collect::<Vec<_>>().join(", ");
     let (name, next) = (&key.1, "check the connection and the carrier; until it recovers, calls try it last");
-    let all = down.len() == spec.destinations.len();
-    let finding = if all {
-        let what = format!("trunk {name} is down: {each}");
+    let is_all_down = down.len() == spec.destinations.len();
+    let finding = if is_all_down {
+        let what = format!("trunk {name} is down: {details}");
         Finding::new(code::TRUNK_DOWN, name, what, next)
     } else {
-        let what = format!("trunk {name} has an unreachable destination: {each}");
+        let what = format!("trunk {name} has an unreachable destination: {details}");
         Finding::new(code::TRUNK_DOWN, name, what, next).warning()
     };
     Some(finding.since(since))
@@ -314,7 +314,7 @@ struct Staff {
 }
 
 /// Queues in which callers wait and no agent is free.
-fn queues(state: &State, now: TimeMs, called: &AgentLabels<'_>, found: &mut Vec<Finding>) {
+fn queue_findings(state: &State, now: TimeMs, labels: &AgentLabels<'_>, found: &mut Vec<Finding>) {
     let mut waiting: BTreeMap<(&TenantId, &QueueName), Staff> = BTreeMap::new();
     for (tenant, row) in &state.sites {
         for queue in row.site.queues.keys() {
@@ -333,15 +333,15 @@ fn queues(state: &State, now: TimeMs, called: &AgentLabels<'_>, found: &mut Vec<
         };
         for queue in agent.staffed_queues(Some(spec)) {
             if let Some(staff) = waiting.get_mut(&(&agent.tenant, queue)) {
-                match agent.shown {
+                match agent.reported_state {
                     AgentState::Ready => staff.ready += 1,
                     AgentState::Paused => {
                         staff.paused += 1;
-                        if staff.pauses.len() < limits::PAUSES_IN_LINE {
+                        if staff.pauses.len() < limits::ALARM_PAUSES_INLINE {
                             let reason = agent.paused.as_deref().unwrap_or_default();
-                            let lasts = format_duration(now.since(agent.since));
-                            let why = format!("{reason} {lasts}");
-                            staff.pauses.push((called.name(agent), why));
+                            let duration = format_duration(now.since(agent.since));
+                            let reason = format!("{reason} {duration}");
+                            staff.pauses.push((labels.name(agent), reason));
                         }
                     }
                     AgentState::NoPhone => staff.no_phone += 1,
@@ -359,7 +359,7 @@ fn queues(state: &State, now: TimeMs, called: &AgentLabels<'_>, found: &mut Vec<
         let waiting = state.waiting_count(&key);
         // A short wait is normal in a queue and no reason for an alarm.
         if waiting > staff.busy || longest > target {
-            found.push(starved(queue, waiting, longest, &staff));
+            found.push(starved_queue_finding(queue, waiting, longest, &staff));
         }
     }
 }
@@ -367,34 +367,34 @@ fn queues(state: &State, now: TimeMs, called: &AgentLabels<'_>, found: &mut Vec<
 /// The label for paused agents, which precedes their reasons.
 const PAUSED: &str = "not ready";
 
-fn starved(queue: &QueueName, waiting: u64, longest: u64, staff: &Staff) -> Finding {
+fn starved_queue_finding(queue: &QueueName, waiting: u64, longest: u64, staff: &Staff) -> Finding {
     let longest = format_duration(longest);
     let mut what = format!("queue {queue}: {waiting} waiting, longest {longest}, no agent available");
-    for (count, words) in [
+    for (count, label) in [
         (staff.ready, "ready but not eligible"),
         (staff.paused, PAUSED),
         (staff.busy, "busy"),
         (staff.no_phone, "without a phone"),
     ] {
         if count > 0 {
-            what.push_str(&format!("; {count} {words}"));
+            what.push_str(&format!("; {count} {label}"));
         }
-        if count > 0 && words == PAUSED {
+        if count > 0 && label == PAUSED {
             let pauses = staff.pauses.iter();
-            let pauses = pauses.map(|(name, why)| format!("{name} {why}"));
+            let pauses = pauses.map(|(name, reason)| format!("{name} {reason}"));
             what.push_str(&format!(" ({})", pauses.collect::<Vec<_>>().join(", ")));
         }
     }
     if staff.ready + staff.busy + staff.paused + staff.no_phone == 0 {
         what.push_str("; no agents signed in");
     }
-    let nameless =
-        staff.pauses.iter().fold(what.clone(), |text, (name, why)| text.replacen(&format!("{name} {why}"), why, 1));
+    let anonymised =
+        staff.pauses.iter().fold(what.clone(), |text, (name, reason)| text.replacen(&format!("{name} {reason}"), reason, 1));
     let next = match staff.paused {
         0 => "sign in more agents",
         _ => "ask Not ready agents to go Ready, or sign in more agents",
     };
-    let finding = Finding { to_clients: Some(nameless), ..Finding::new(code::QUEUE_STARVED, queue, what, next) };
+    let finding = Finding { client_text: Some(anonymised), ..Finding::new(code::QUEUE_STARVED, queue, what, next) };
     if staff.busy == 0 { finding } else { finding.warning() }
 }
 
@@ -402,11 +402,11 @@ fn starved(queue: &QueueName, waiting: u64, longest: u64, staff: &Staff) -> Find
 pub const VIP: &str = "VIP has waited";
 
 /// Priority callers who have waited longer than their tier's target, or else the queue's. One alarm per queue.
-fn preferred_callers(state: &State, now: TimeMs, found: &mut Vec<Finding>) {
+fn vip_findings(state: &State, now: TimeMs, found: &mut Vec<Finding>) {
     for (tenant, row) in &state.sites {
         for (queue, spec) in &row.site.queues {
             for call in state.waiting_calls(&(tenant.clone(), queue.clone())) {
-                let entered = call.visit.as_ref().map(|visit| visit.entered_at);
+                let entered = call.queue_entry.as_ref().map(|queue_entry| queue_entry.entered_at);
                 let tier = row.site.tier_spec(call.tier.as_deref());
                 let goal_ms = tier.and_then(|tier| tier.goal_ms).unwrap_or(spec.sl_ms);
                 let entered = entered.filter(|at| call.priority > 0 && now.since(*at) > goal_ms);
@@ -417,7 +417,7 @@ fn preferred_callers(state: &State, now: TimeMs, found: &mut Vec<Finding>) {
                 found.push(Finding {
                     cause: queue.to_string(),
                     since: Some(entered.plus(goal_ms)),
-                    ..Finding::new(code::VIP_WAITS, call.id, what, next).warning()
+                    ..Finding::new(code::VIP_WAITING, call.id, what, next).warning()
                 });
             }
         }
@@ -432,7 +432,7 @@ fn subject(name: &str, agent: &AgentRow) -> String {
     }
 }
 
-fn agents(state: &State, called: &AgentLabels<'_>, found: &mut Vec<Finding>) {
+fn agent_findings(state: &State, labels: &AgentLabels<'_>, found: &mut Vec<Finding>) {
     for agent in state.agents.values() {
         let code = if agent.signed_in && AgentRow::paused_by_misses(agent) {
             code::AGENT_MISSED
@@ -441,7 +441,7 @@ fn agents(state: &State, called: &AgentLabels<'_>, found: &mut Vec<Finding>) {
         } else {
             continue;
         };
-        let (id, name) = (&agent.id, called.name(agent));
+        let (id, name) = (&agent.id, labels.name(agent));
         let who = subject(&name, agent);
         let reason = agent.paused.as_deref().unwrap_or_default();
         let what = match code {
@@ -449,13 +449,13 @@ fn agents(state: &State, called: &AgentLabels<'_>, found: &mut Vec<Finding>) {
             _ => format!("{who} exceeded the Not ready time limit for {reason}"),
         };
         let next = "check with the agent; `strowger agent ready` sets them to Ready";
-        let finding = Finding::new(code, id, what, next).warning().of(name);
-        found.push(finding.since(agent.since).together());
+        let finding = Finding::new(code, id, what, next).warning().with_name(name);
+        found.push(finding.since(agent.since).grouped());
     }
 }
 
 /// Agents who have kept a caller on hold for longer than the queue allows.
-fn holds(state: &State, now: TimeMs, called: &AgentLabels<'_>, found: &mut Vec<Finding>) {
+fn hold_findings(state: &State, now: TimeMs, labels: &AgentLabels<'_>, found: &mut Vec<Finding>) {
     for call in state.calls.values() {
         let Some((agent, since)) = state.overdue_hold(call, now) else {
             continue;
@@ -463,19 +463,19 @@ fn holds(state: &State, now: TimeMs, called: &AgentLabels<'_>, found: &mut Vec<F
         let Some(row) = state.agents.get(&(call.tenant.clone(), agent.clone())) else {
             continue;
         };
-        let name = called.name(row);
+        let name = labels.name(row);
         let what = format!("{} has kept a caller on hold too long", subject(&name, row));
         let next = "check with the agent; `strowger call list` shows the call";
-        let finding = Finding::new(code::HOLD_LONG, agent, what, next).of(name).warning();
-        found.push(finding.since(since).together());
+        let finding = Finding::new(code::HOLD_TOO_LONG, agent, what, next).with_name(name).warning();
+        found.push(finding.since(since).grouped());
     }
 }
 
 /// Agents who have requested help, or did not select an outcome for their last call in time.
-fn workplaces(state: &State, called: &AgentLabels<'_>, found: &mut Vec<Finding>) {
+fn desktop_findings(state: &State, labels: &AgentLabels<'_>, found: &mut Vec<Finding>) {
     for agent in state.agents.values().filter(|agent| agent.signed_in) {
-        let (id, name) = (&agent.id, || called.name(agent));
-        if let Some(help) = &agent.workplace.help {
+        let (id, name) = (&agent.id, || labels.name(agent));
+        if let Some(help) = &agent.desktop.help {
             let name = name();
             let mut what = format!("{} requests help", subject(&name, agent));
             if let Some(queue) = &help.queue {
@@ -487,16 +487,16 @@ fn workplaces(state: &State, called: &AgentLabels<'_>, found: &mut Vec<Finding>)
             }
             let next = "contact the agent; sending them a message also clears this alarm";
             let finding = Finding::new(code::AGENT_HELP, id, what, next).warning();
-            found.push(finding.of(name).since(help.at));
+            found.push(finding.with_name(name).since(help.at));
         }
-        let last = agent.workplace.last.as_ref();
+        let last = agent.desktop.last.as_ref();
         if let Some(last) = last.filter(|last| last.outcome.as_deref() == Some(NONE_GIVEN)) {
             let name = name();
             let who = subject(&name, agent);
             let what = format!("{who} did not select an outcome for {}", last.call);
             let next = "ask the agent to select one";
             let finding = Finding::new(code::OUTCOME_MISSING, id, what, next).warning();
-            found.push(finding.of(name).since(last.ended_at).together());
+            found.push(finding.with_name(name).since(last.ended_at).grouped());
         }
     }
 }
@@ -519,24 +519,24 @@ fn rank(alarm: &str, severity: Severity) -> u8 {
             | code::ADDRESS_UNHELD
             | code::DISK_FULL
             | code::DISK_FAILED
-            | code::NO_SOUND
-            | code::PHONES_GONE
+            | code::NO_AUDIO
+            | code::REGISTRATIONS_LOST
             | code::PHONES_STRANDED,
             Severity::Critical,
         ) => 0,
         (code::QUEUE_STARVED | code::QUEUE_THRESHOLD, _) => 1,
         (code::AGENT_HELP, _) => 2,
-        (code::VIP_WAITS, _) => 3,
+        (code::VIP_WAITING, _) => 3,
         (
             code::TRUNK_DOWN
             | code::TRUNK_FULL
-            | code::TRUNK_REFUSES
+            | code::TRUNK_REJECTING
             | code::TRUNK_UNREGISTERED
             | code::TRUNK_CERTIFICATE,
             _,
         ) => 4,
         (_, Severity::Critical) => 5,
-        (code::ONE_WAY, _) => 6,
+        (code::ONE_WAY_AUDIO, _) => 6,
         (_, Severity::Warning) => 7,
     }
 }
@@ -545,78 +545,78 @@ fn rank(alarm: &str, severity: Severity) -> u8 {
 /// state.
 pub fn alarms(findings: Vec<Finding>, first_seen: impl Fn(&str, &str) -> TimeMs) -> Vec<api::Alarm> {
     let mut codes: BTreeMap<String, BTreeMap<String, Vec<Finding>>> = BTreeMap::new();
-    for one in findings {
-        let causes = codes.entry(one.code.clone()).or_default();
-        causes.entry(one.cause.clone()).or_default().push(one);
+    for finding in findings {
+        let causes = codes.entry(finding.code.clone()).or_default();
+        causes.entry(finding.cause.clone()).or_default().push(finding);
     }
     let mut alarms = Vec::new();
     for (code, causes) in codes {
-        let since = |one: &Finding| one.since.unwrap_or_else(|| first_seen(&code, &one.cause));
+        let since = |finding: &Finding| finding.since.unwrap_or_else(|| first_seen(&code, &finding.cause));
         // Many causes under one code probably share a root cause that cannot be identified here.
-        if causes.len() > limits::CAUSES_OF_CODE_MAX {
+        if causes.len() > limits::CAUSES_PER_CODE_MAX {
             let all = causes.into_values().flatten().collect();
-            alarms.push(alarm(all, &since));
+            alarms.push(merge_findings(all, &since));
             continue;
         }
-        alarms.extend(causes.into_values().map(|same| alarm(same, &since)));
+        alarms.extend(causes.into_values().map(|group| merge_findings(group, &since)));
     }
     alarms.sort_by_key(|(severity, since, alarm)| {
-        let place = rank(&alarm.code, *severity);
-        (place, Reverse(*severity), *since)
+        let priority = rank(&alarm.code, *severity);
+        (priority, Reverse(*severity), *since)
     });
     alarms.into_iter().map(|(.., alarm)| alarm).collect()
 }
 
 /// Merges a non-empty group of findings into one alarm, with the text of the most severe.
-fn alarm(mut same: Vec<Finding>, since: &impl Fn(&Finding) -> TimeMs) -> (Severity, TimeMs, api::Alarm) {
-    same.sort_by_key(|one| (Reverse(one.severity), since(one)));
-    let began = same.iter().map(since).min().unwrap_or_default();
-    let number = same.len();
-    let is_acknowledged = same.iter().all(|one| one.acknowledged_by.is_some());
-    let (mut about, mut names): (Vec<String>, Vec<String>) = (Vec::new(), Vec::new());
-    for one in &same {
-        if about.len() < limits::ALARM_NAMES_MAX && !about.contains(&one.about) {
-            about.push(one.about.clone());
-            names.push(one.name.clone());
+fn merge_findings(mut group: Vec<Finding>, since: &impl Fn(&Finding) -> TimeMs) -> (Severity, TimeMs, api::Alarm) {
+    group.sort_by_key(|finding| (Reverse(finding.severity), since(finding)));
+    let started = group.iter().map(since).min().unwrap_or_default();
+    let total = group.len();
+    let is_acknowledged = group.iter().all(|finding| finding.acknowledged_by.is_some());
+    let (mut entities, mut names): (Vec<String>, Vec<String>) = (Vec::new(), Vec::new());
+    for finding in &group {
+        if entities.len() < limits::ALARM_NAMES_MAX && !entities.contains(&finding.about) {
+            entities.push(finding.about.clone());
+            names.push(finding.name.clone());
         }
     }
-    let mut same = same.into_iter();
-    let Some(worst) = same.next() else {
-        return (Severity::Warning, began, api::Alarm::default());
+    let mut group = group.into_iter();
+    let Some(worst) = group.next() else {
+        return (Severity::Warning, started, api::Alarm::default());
     };
     let mut what = worst.what;
     // Call ids mean nothing to users, so calls are counted rather than listed.
     let calls = match &*worst.code {
-        code::ONE_WAY => Some("calls have one-way audio"),
-        code::VIP_WAITS => Some("VIPs are waiting too long"),
+        code::ONE_WAY_AUDIO => Some("calls have one-way audio"),
+        code::VIP_WAITING => Some("VIPs are waiting too long"),
         _ => None,
     };
-    if let Some(calls) = calls.filter(|_| number > 1) {
-        what = format!("{number} {calls}; first: {what}");
-    } else if number > 1 {
+    if let Some(calls) = calls.filter(|_| total > 1) {
+        what = format!("{total} {calls}; first: {what}");
+    } else if total > 1 {
         let others = names.iter().filter(|name| **name != worst.name);
-        let others = others.take(limits::ALARM_NAMES_IN_LINE).map(String::as_str);
+        let others = others.take(limits::ALARM_NAMES_INLINE).map(String::as_str);
         let others: Vec<&str> = others.collect();
-        let rest = number.saturating_sub(1 + others.len());
-        let named = others.join(", ");
+        let rest = total.saturating_sub(1 + others.len());
+        let listed = others.join(", ");
         what.push_str(&match (others.is_empty(), rest) {
             (true, _) => format!("; and {rest} similar"),
-            (false, 0) => format!("; also {named}"),
-            (false, _) => format!("; also {named} and {rest} more"),
+            (false, 0) => format!("; also {listed}"),
+            (false, _) => format!("; also {listed} and {rest} more"),
         });
     }
     let alarm = api::Alarm {
         code: worst.code,
         severity: worst.severity.as_str().to_owned(),
         what,
-        since_at: began.into(),
-        count: count(number),
+        since_at: started.into(),
+        count: count(total),
         next: worst.next,
         acknowledged_by: worst.acknowledged_by.filter(|_| is_acknowledged),
-        about,
+        entities,
         names,
     };
-    (worst.severity, began, alarm)
+    (worst.severity, started, alarm)
 }
 
 #[cfg(test)]

@@ -9,7 +9,7 @@ use strowger_platform::fault::code;
 use strowger_state::State;
 
 use super::alarms::Finding;
-use crate::operations::job_inventory::{JobEntry, queue_of};
+use crate::operations::job_inventory::{JobEntry, queue_for};
 
 /// Prefixes the remedy of a queue's alarm while its circuit breaker is open, which is how other nodes detect that
 /// state.
@@ -19,10 +19,10 @@ pub fn alarm_code(kind: JobKind) -> &'static str {
     match kind {
         JobKind::Webhook => code::WEBHOOK_DOWN,
         JobKind::Case => code::CASE_ACTIONS_WAITING,
-        JobKind::Crm => code::CALLS_UNWRITTEN,
+        JobKind::Crm => code::WRITE_BACK_DELAYED,
         JobKind::Voicemail => code::MAIL_REFUSED,
         JobKind::Fax => code::FAX_MAIL,
-        JobKind::Report => code::REPORT_UNWRITTEN,
+        JobKind::Report => code::REPORT_FAILED,
         JobKind::Transcription => code::TRANSCRIPTION,
         JobKind::Archive => code::ARCHIVE,
         JobKind::Message => code::CONNECTOR_DOWN,
@@ -60,7 +60,7 @@ pub fn dead_letter(entry: JobEntry) -> api::DeadLetter {
 
 /// A queue and its breaker, without counts.
 pub fn queue(state: &State, id: &QueueId) -> api::JobQueue {
-    let alarms = state.nodes.values().filter(|node| node.up).flat_map(|node| &node.conditions);
+    let alarms = state.nodes.values().filter(|node| node.up).flat_map(|node| &node.alarms);
     let is_own = |key: &str| key.strip_prefix(&id.target).is_some_and(|rest| rest.is_empty() || rest.starts_with(' '));
     let alarm = alarms
         .filter(|alarm| alarm.code == alarm_code(id.kind) && is_own(&alarm.key))
@@ -80,7 +80,7 @@ pub fn dead_letter_counts(state: &State) -> BTreeMap<QueueId, (TimeMs, u64)> {
     let summaries = state.job_queues.values().filter(|row| row.dead_letters > 0);
     let mut counts: BTreeMap<_, _> = summaries.map(|row| (row.id.clone(), (row.since, row.dead_letters))).collect();
     for row in state.dead_letters.values() {
-        counts.entry(queue_of(&row.delivery)).or_insert((row.at, 0)).1 += 1;
+        counts.entry(queue_for(&row.delivery)).or_insert((row.at, 0)).1 += 1;
     }
     counts
 }

@@ -8,7 +8,7 @@ use strowger_state::State;
 use super::alarms::Finding;
 
 /// Maximum number of items listed in the alarm.
-const NAMED: usize = 5;
+const LISTED_MAX: usize = 5;
 
 pub fn restore_hold(state: &State, work: &HeldWork) -> api::RestoreHold {
     let (pending, next) = match work {
@@ -41,9 +41,9 @@ pub fn restore_hold(state: &State, work: &HeldWork) -> api::RestoreHold {
 pub(crate) fn finding(state: &State) -> Option<Finding> {
     let hold = &state.meta.restore_hold;
     hold.work.first()?;
-    let mut names: Vec<String> = hold.work.iter().take(NAMED).map(ToString::to_string).collect();
-    if hold.work.len() > NAMED {
-        names.push(format!("and {} more", hold.work.len() - NAMED));
+    let mut names: Vec<String> = hold.work.iter().take(LISTED_MAX).map(ToString::to_string).collect();
+    if hold.work.len() > LISTED_MAX {
+        names.push(format!("and {} more", hold.work.len() - LISTED_MAX));
     }
     let what = format!("outbound work is held after a restore: {}", names.join(", "));
     let next = "review it with `strowger restore status`, then run `strowger restore resume all`";

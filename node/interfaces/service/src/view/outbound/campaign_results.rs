@@ -52,21 +52,21 @@ fn variants(content: &ContentSpec, counts: &ResponseCounts) -> Vec<api::VariantR
         3 => 2.241_403,
         _ => 2.393_980,
     };
-    let results = content.variants.iter().enumerate().map(|(place, variant)| {
-        let own = funnel(&variant.name);
-        let difference = newcombe(own, control, z).filter(|_| place > 0);
-        let verdict = match difference.filter(|_| own.reached.min(control.reached) >= VERDICT_SAMPLE_MIN) {
-            _ if place == 0 => "control",
+    let results = content.variants.iter().enumerate().map(|(index, variant)| {
+        let arm = funnel(&variant.name);
+        let difference = newcombe(arm, control, z).filter(|_| index > 0);
+        let verdict = match difference.filter(|_| arm.reached.min(control.reached) >= VERDICT_SAMPLE_MIN) {
+            _ if index == 0 => "control",
             Some(difference) if difference.low > 0.0 => "better",
             Some(difference) if difference.high < 0.0 => "worse",
             _ => "inconclusive",
         };
         api::VariantResult {
             variant: variant.name.clone(),
-            attempted: own.attempted,
-            reached: own.reached,
-            converted: own.converted,
-            conversion: wilson(own.converted, own.reached, Z_95).map(rounded),
+            attempted: arm.attempted,
+            reached: arm.reached,
+            converted: arm.converted,
+            conversion: wilson(arm.converted, arm.reached, Z_95).map(rounded),
             difference: difference.map(rounded),
             verdict: verdict.to_owned(),
         }
@@ -88,9 +88,9 @@ fn answers(content: &ContentSpec, counts: &ResponseCounts) -> Vec<api::AnswerCou
         })
     });
     let mut answers: Vec<_> = answers.collect();
-    answers.sort_by_cached_key(|one| {
-        let place = content.questions.iter().position(|question| *question == one.question);
-        (place, one.question.clone(), one.answer.as_ref().and_then(|answer| answer.parse::<u64>().ok()))
+    answers.sort_by_cached_key(|count| {
+        let index = content.questions.iter().position(|question| *question == count.question);
+        (index, count.question.clone(), count.answer.as_ref().and_then(|answer| answer.parse::<u64>().ok()))
     });
     answers
 }
@@ -108,8 +108,8 @@ fn wilson(successes: u64, trials: u64, z: f64) -> Option<PercentEstimate> {
 }
 
 /// Newcombe's hybrid score interval for a difference of proportions.
-fn newcombe(own: Funnel, control: Funnel, z: f64) -> Option<PercentEstimate> {
-    let (a, b) = (wilson(own.converted, own.reached, z)?, wilson(control.converted, control.reached, z)?);
+fn newcombe(arm: Funnel, control: Funnel, z: f64) -> Option<PercentEstimate> {
+    let (a, b) = (wilson(arm.converted, arm.reached, z)?, wilson(control.converted, control.reached, z)?);
     let percent = a.percent - b.percent;
     Some(PercentEstimate {
         percent,
@@ -140,8 +140,8 @@ mod tests {
     }
 
     #[test]
-    fn intervals_have_the_right_bounds() {
-        let bounds = |estimate: Option<PercentEstimate>| estimate.map(|one| (one.low, one.high));
+    fn confidence_intervals_match_reference_values() {
+        let bounds = |estimate: Option<PercentEstimate>| estimate.map(|estimate| (estimate.low, estimate.high));
         assert_eq!(bounds(challenger(&[(0, 0), (81, 263)]).conversion), Some((25.53, 36.62)));
         assert_eq!(bounds(challenger(&[(0, 0), (0, 20)]).conversion), Some((0.0, 16.11)));
         assert_eq!(bounds(challenger(&[(48, 80), (56, 70)]).difference), Some((5.24, 33.39)));
@@ -149,7 +149,7 @@ mod tests {
     }
 
     #[test]
-    fn a_verdict_needs_a_significant_difference() {
+    fn verdict_needs_a_significant_difference() {
         assert_eq!(challenger(&[(20, 100), (33, 100)]).verdict, "better");
         assert_eq!(challenger(&[(33, 100), (20, 100)]).verdict, "worse");
         assert_eq!(challenger(&[(20, 100), (33, 100), (20, 100)]).verdict, "inconclusive");

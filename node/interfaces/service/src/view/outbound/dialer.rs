@@ -12,12 +12,12 @@ use crate::view::count;
 
 /// The live statistics of a predictive campaign.
 pub(crate) fn live_stats(state: &State, key: &TenantKey<CampaignName>, today: u32) -> Option<api::Dialer> {
-    let spec = state.campaign_spec(key).filter(|spec| spec.pace == DiallingMode::Predictive)?;
+    let spec = state.campaign_spec(key).filter(|spec| spec.dialling_mode == DiallingMode::Predictive)?;
     let dialer = state.campaigns.get(key).map(|row| &row.dialer);
     let (answered, abandoned) = dialer.map_or((0, 0), |dialer| dialer.counts_on(today));
     Some(api::Dialer {
         ringing: dialer.map_or(0, |dialer| count(dialer.surplus.len())),
-        surplus_allowed: state.surplus_allowance(key),
+        surplus_allowed: state.surplus_budget(key),
         ready_agents: count(state.ready_for_campaign(key).len()),
         answered,
         abandoned,
@@ -28,7 +28,7 @@ pub(crate) fn live_stats(state: &State, key: &TenantKey<CampaignName>, today: u3
 
 /// The compliance report for these days: by period, or else by day.
 pub fn compliance(days: &[ComplianceRow], is_daily: bool) -> Vec<api::Compliance> {
-    let groups = days.chunk_by(|one, next| !is_daily && one.period == next.period);
+    let groups = days.chunk_by(|compliance, next| !is_daily && compliance.period == next.period);
     let lines = groups.map(|days| {
         let mut sum = ComplianceRow::default();
         for day in days {
@@ -54,8 +54,8 @@ pub fn compliance(days: &[ComplianceRow], is_daily: bool) -> Vec<api::Compliance
 }
 
 /// Rounded up, so that an exceeded limit never looks met.
-fn percent(part: u64, whole: u64) -> Option<f64> {
-    let hundredths = (whole > 0).then(|| (part * 10_000).div_ceil(whole))?;
+fn percent(part: u64, total: u64) -> Option<f64> {
+    let hundredths = (total > 0).then(|| (part * 10_000).div_ceil(total))?;
     Some(f64::from(u32::try_from(hundredths).ok()?) / 100.0)
 }
 

@@ -8,7 +8,7 @@ use strowger_model::outbound::task::keys;
 use strowger_model::ports::{RowsRead, Table};
 use strowger_model::time::TimeMs;
 
-use crate::limits::TASKS_LATER;
+use crate::limits::FUTURE_TASKS_SCAN_MAX;
 
 /// A list with its counters.
 pub fn list(row: &LeadList, now: TimeMs) -> api::LeadList {
@@ -38,7 +38,7 @@ pub fn list(row: &LeadList, now: TimeMs) -> api::LeadList {
         created_at: row.created_at.into(),
         columns: row.columns.clone(),
         leads: row.counts.tasks.total() + row.shared.tasks.total(),
-        left: row.counts.tasks.remaining() + row.shared.tasks.remaining(),
+        open: row.counts.tasks.remaining() + row.shared.tasks.remaining(),
         attempted: row.counts.attempted + row.shared.attempted,
         reached: row.counts.tasks.reached + row.shared.tasks.reached,
         converted: row.counts.converted + row.shared.converted,
@@ -66,26 +66,26 @@ pub(super) fn lead(row: &Lead) -> Option<api::TaskLead> {
 /// A campaign's waiting tasks that cannot be dialled now: those in inactive lists, and those scheduled for later.
 pub(super) struct HeldTasks {
     /// The lists that are paused or have ended.
-    pub(super) lists: Vec<LeadList>,
+    pub(super) inactive_lists: Vec<LeadList>,
     /// Up to [`FUTURE_TASKS_SCAN_MAX`] other tasks that are scheduled for later.
-    pub(super) later: Vec<TaskId>,
+    pub(super) scheduled: Vec<TaskId>,
 }
 
 impl HeldTasks {
     pub(super) fn read(rows: &dyn RowsRead, tenant: &TenantId, campaign: &str, now: TimeMs) -> Self {
         let campaign = CampaignName::from(campaign);
-        let (active, lists): (Vec<LeadList>, Vec<LeadList>) =
+        let (active, inactive_lists): (Vec<LeadList>, Vec<LeadList>) =
             read_lists(rows, tenant, &campaign).into_iter().partition(|list| list.is_active(now));
-        let lanes = active.iter().flat_map(|list| list.lanes.iter().map(move |lane| list.lane_prefix(lane)));
-        let later = std::iter::once(keys::waiting(tenant, &campaign))
-            .chain(lanes)
+        let partitions = active.iter().flat_map(|list| list.partitions.iter().map(move |partition| list.partition_prefix(partition)));
+        let scheduled = std::iter::once(keys::waiting(tenant, &campaign))
+            .chain(partitions)
             .flat_map(|prefix| {
                 let after = keys::by_time(prefix.clone(), now, TaskId(u64::MAX));
-                rows.scan(Table::TaskIndex, &prefix, Some(&after), TASKS_LATER)
+                rows.scan(Table::TaskIndex, &prefix, Some(&after), FUTURE_TASKS_SCAN_MAX)
             })
             .filter_map(|(key, _)| keys::id_of(&key))
-            .take(TASKS_LATER)
+            .take(FUTURE_TASKS_SCAN_MAX)
             .collect();
-        Self { lists, later }
+        Self { inactive_lists, scheduled }
     }
 }

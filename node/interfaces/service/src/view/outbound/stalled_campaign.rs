@@ -11,23 +11,23 @@ named_enum! {
     #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
     pub enum StallReason {
         /// No eligible agent is signed in with a phone.
-        NobodyAtWork = "nobody_at_work",
+        Unstaffed = "nobody_at_work",
         /// All signed-in agents are paused.
-        OnPause = "on_pause",
+        Paused = "on_pause",
         /// The signed-in agents are ringing, talking or in wrap-up.
         Busy = "busy",
         /// The free agents have inbound callers waiting, or blending reserves them for inbound calls.
-        CallersWait = "callers_wait",
+        InboundFirst = "callers_wait",
     }
 }
 
 impl StallReason {
     pub fn description(self) -> &'static str {
         match self {
-            Self::NobodyAtWork => "no eligible agent is signed in with a phone",
-            Self::OnPause => "all eligible agents are Not ready",
+            Self::Unstaffed => "no eligible agent is signed in with a phone",
+            Self::Paused => "all eligible agents are Not ready",
             Self::Busy => "all eligible agents are busy",
-            Self::CallersWait => "inbound calls take priority",
+            Self::InboundFirst => "inbound calls take priority",
         }
     }
 }
@@ -36,27 +36,27 @@ pub fn stall_reason(state: &State, site: &Site, (name, spec): (&CampaignName, &C
     if spec.content.is_agentless() {
         return None;
     }
-    let mut why = StallReason::NobodyAtWork;
-    let invited = site.agents.iter();
-    let invited = invited.filter(|(id, agent)| spec.admits_agent(id, agent));
-    for (id, _) in invited {
+    let mut reason = StallReason::Unstaffed;
+    let eligible = site.agents.iter();
+    let eligible = eligible.filter(|(id, agent)| spec.admits_agent(id, agent));
+    for (id, _) in eligible {
         let key = (site.tenant.clone(), id.clone());
         let Some(row) = state.agents.get(&key) else {
             continue;
         };
-        let found = match state.agent_state(row) {
+        let agent_reason = match state.agent_state(row) {
             AgentState::SignedOut | AgentState::NoPhone => continue,
             AgentState::Ready if state.waiting_callers_for(&key) == 0 && !state.is_blended_out(&key, name, spec) => {
                 return None;
             }
-            AgentState::Ready => StallReason::CallersWait,
+            AgentState::Ready => StallReason::InboundFirst,
             AgentState::Offered | AgentState::Talking | AgentState::Held | AgentState::WrapUp => StallReason::Busy,
-            AgentState::Paused => StallReason::OnPause,
+            AgentState::Paused => StallReason::Paused,
         };
         // Report the reason that will clear soonest.
-        why = why.max(found);
+        reason = reason.max(agent_reason);
     }
-    Some(why)
+    Some(reason)
 }
 
 #[cfg(test)]
@@ -64,9 +64,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn campaign_without_agents_says_that_nobody_is_at_work() {
+    fn campaign_without_agents_is_unstaffed() {
         let (state, site) = (State::default(), Site::default());
-        let why = stall_reason(&state, &site, (&"check".into(), &CampaignSpec::default()));
-        assert_eq!(why, Some(StallReason::NobodyAtWork));
+        let reason = stall_reason(&state, &site, (&"check".into(), &CampaignSpec::default()));
+        assert_eq!(reason, Some(StallReason::Unstaffed));
     }
 }

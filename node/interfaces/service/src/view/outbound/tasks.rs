@@ -4,7 +4,7 @@ use strowger_api as api;
 use strowger_model::crm::customer::read_customer;
 use strowger_model::crm::formula::ExplanationLine;
 use strowger_model::ids::{AgentId, CampaignName, TaskId, TenantId};
-use strowger_model::limits::TASKS_OF_ONE;
+use strowger_model::limits::TASKS_SCANNED_PER_CONTACT;
 use strowger_model::outbound::campaign::ListScan;
 use strowger_model::outbound::dial_result::MACHINE_OUTCOME;
 use strowger_model::outbound::recipient::is_address_key;
@@ -24,9 +24,9 @@ pub fn campaign(state: &State, site: &Site, (name, spec): (&CampaignName, &Campa
     let row = state.campaigns.get(&(site.tenant.clone(), name.clone()));
     let counts = row.map(|row| row.counts).unwrap_or_default();
     let today = site.tariff.periods(state.meta.now).day;
-    let is_over = spec.until.is_some_and(|until| until <= state.meta.now);
-    let word = match row {
-        _ if is_over => "over",
+    let has_ended = spec.until.is_some_and(|until| until <= state.meta.now);
+    let status = match row {
+        _ if has_ended => "over",
         Some(row) if row.responses.is_quota_met(&spec.content) => "over",
         _ if !spec.is_valid_at(state.meta.now) => "later",
         Some(row) if row.is_paused => "paused",
@@ -36,18 +36,18 @@ pub fn campaign(state: &State, site: &Site, (name, spec): (&CampaignName, &Campa
     api::Campaign {
         name: name.to_string(),
         title: spec.title.clone(),
-        state: word.to_owned(),
+        state: status.to_owned(),
         client: site.client_of_campaign(spec).map(ToString::to_string),
         queue: spec.queue.as_ref().map(ToString::to_string),
-        pace: spec.pace.as_str().to_owned(),
+        dialling_mode: spec.dialling_mode.as_str().to_owned(),
         dialer: super::dialer::live_stats(state, &(site.tenant.clone(), name.clone()), today),
         blended: spec.dialer.blend_below_percent.is_some() && row.is_some_and(|row| row.is_blended),
         hours: spec.hours.to_string(),
         hours_change_at: hours_change(state, site, spec),
-        held_up: (word == "calling" && counts.remaining() > 0)
+        wait_reason: (status == "calling" && counts.remaining() > 0)
             .then(|| stall_reason(state, site, (name, spec)))
             .flatten()
-            .map(|why| why.as_str().to_owned()),
+            .map(|reason| reason.as_str().to_owned()),
         blocked_by: state
             .campaign_blocked_by(site, name)
             .or_else(|| {
@@ -55,24 +55,24 @@ pub fn campaign(state: &State, site: &Site, (name, spec): (&CampaignName, &Campa
                     .awaits_calling_hours(&site.tenant, name)
                     .then(|| "all due leads are outside their calling hours".to_owned())
             })
-            .filter(|_| word == "calling" && counts.remaining() > 0)
-            .map(|why| api::reword(&why)),
+            .filter(|_| status == "calling" && counts.remaining() > 0)
+            .map(|reason| api::reword(&reason)),
         lines: spec.content.creative.flow.as_ref().map(|_| spec.content.lines.into()),
         fields: spec.content.list_columns().into_iter().map(str::to_owned).collect(),
         results: super::campaign_results::results(&spec.content, row),
         when: spec.when.as_ref().map(|rule| rule.text().to_owned()),
         due: counts.due,
-        later: 0,
+        scheduled: 0,
         dialling: counts.dialling,
-        again: counts.again,
-        left: counts.remaining(),
+        retrying: counts.retry,
+        open: counts.remaining(),
         done: counts.done,
-        never: counts.never,
+        dnc: counts.do_not_call,
         all: counts.total(),
         reached: counts.reached,
         calls_today: row.map_or(0, |row| row.calls_on(today)).into(),
         calls_per_day: spec.calls_per_day.map(u64::from),
-        round: row.and_then(|row| row.round.as_ref()).map(round),
+        last_run: row.and_then(|row| row.scan.as_ref()).map(campaign_run),
     }
 }
 
@@ -82,13 +82,13 @@ pub fn exclude_future_tasks(rows: &dyn RowsRead, (tenant, now): (&TenantId, Time
         return;
     }
     let held = HeldTasks::read(rows, tenant, &campaign.name, now);
-    let waiting = held.later.iter().filter_map(|id| read_task(rows, tenant, *id));
-    let paused: u64 = held.lists.iter().map(|list| list.counts.tasks.due).sum();
+    let waiting = held.scheduled.iter().filter_map(|id| read_task(rows, tenant, *id));
+    let paused: u64 = held.inactive_lists.iter().map(|list| list.counts.tasks.due).sum();
     // A callback that an agent has promised opens to all agents an hour later.
     let is_later = |task: &Task| task.state == TaskState::Due && task.due > now;
     // The counters may be older than the rows.
-    campaign.later = (paused + count(waiting.filter(is_later).count())).min(campaign.due);
-    campaign.due -= campaign.later;
+    campaign.scheduled = (paused + count(waiting.filter(is_later).count())).min(campaign.due);
+    campaign.due -= campaign.scheduled;
 }
 
 /// When a campaign's calling hours next open or close.
@@ -98,23 +98,23 @@ fn hours_change(state: &State, site: &Site, spec: &CampaignSpec) -> Option<api::
     change.map(Into::into)
 }
 
-fn round(round: &ListScan) -> api::CampaignRound {
-    api::CampaignRound {
-        begun_at: round.begun_at.into(),
-        ended_at: round.ended_at.map(Into::into),
-        customers: round.looked_at,
-        made: round.made,
+fn campaign_run(scan: &ListScan) -> api::CampaignRun {
+    api::CampaignRun {
+        started_at: scan.started_at.into(),
+        ended_at: scan.ended_at.map(Into::into),
+        customers: scan.scanned,
+        created: scan.created,
     }
 }
 
-pub fn candidate(found: &Candidate) -> api::CampaignPerson {
-    let profile = &found.customer.profile;
-    api::CampaignPerson {
+pub fn candidate(candidate: &Candidate) -> api::CampaignMatch {
+    let profile = &candidate.customer.profile;
+    api::CampaignMatch {
         customer: profile.id.as_str().into(),
         name: profile.name.clone(),
         number: profile.numbers.first().map(ToString::to_string),
-        why: found.reasons.iter().map(ExplanationLine::to_string).collect(),
-        hindrance: found.hindrance.map(str::to_owned),
+        explanation: candidate.reasons.iter().map(ExplanationLine::to_string).collect(),
+        skip_reason: candidate.skip_reason.map(str::to_owned),
     }
 }
 
@@ -143,11 +143,11 @@ pub fn task(row: &Task) -> api::Task {
         due_at: row.due.into(),
         agent: row.agent.as_ref().map(ToString::to_string),
         case: row.case.map(Into::into),
-        why: row.why.clone(),
+        reason: row.reason.clone(),
         note: strowger_api::reword(&row.note),
         consent: row.consent.clone(),
-        made_at: row.made_at.into(),
-        made_by: row.made_by.label(),
+        created_at: row.created_at.into(),
+        created_by: row.created_by.label(),
         changed_at: row.changed_at.into(),
         reached: row.is_reached,
         result: row.lead_result().to_owned(),
@@ -171,7 +171,7 @@ fn attempt(row: &Attempt) -> api::TaskAttempt {
         at: row.at.into(),
         number: row.number.to_string(),
         agent: row.agent.to_string(),
-        disposition: row.disposition.map(|how| how.as_str().to_owned()),
+        disposition: row.disposition.map(|disposition| disposition.as_str().to_owned()),
         result: row.dial_result().map(|result| result.as_str().to_owned()),
         outcome: row.outcome.clone(),
         recording: None,
@@ -185,7 +185,7 @@ pub fn opt_out(row: &OptOut) -> api::OptOut {
         number: row.number.to_string(),
         at: row.at.into(),
         by: row.by.label(),
-        why: row.why.clone(),
+        reason: row.reason.clone(),
         call: row.call.map(Into::into),
     }
 }
@@ -198,14 +198,14 @@ pub(crate) fn add_to_desk(
     key: &(TenantId, AgentId),
     task: Option<&CallTask>,
 ) {
-    let own = site.campaigns_of(&key.1).into_iter();
-    let campaigns = own.map(|(name, spec)| {
+    let assigned = site.campaigns_of(&key.1).into_iter();
+    let campaigns = assigned.map(|(name, spec)| {
         let row = state.campaigns.get(&(site.tenant.clone(), name.clone()));
         api::DeskCampaign {
             name: name.to_string(),
             title: spec.title.clone(),
             calling: state.is_campaign_active(site, name, spec) && !state.is_blended_out(key, name, spec),
-            left: row.map_or(0, |row| row.counts.remaining()),
+            open: row.map_or(0, |row| row.counts.remaining()),
         }
     });
     desk.tasks.campaigns = campaigns.collect();
@@ -223,8 +223,8 @@ pub(crate) fn add_to_desk(
         ..api::DeskTask::default()
     });
     if let Some(spec) = spec {
-        desk.script = spec.guide.as_ref().and_then(|name| script(site, name));
-        desk.outcomes.forced = spec.outcome == OutcomeRule::Forced;
+        desk.script = spec.agent_script.as_ref().and_then(|name| script(site, name));
+        desk.outcomes.required = spec.outcome == OutcomeRule::Required;
     }
     if state.has_level(3) {
         add_machine_outcome(&mut desk.outcomes);
@@ -234,11 +234,11 @@ pub(crate) fn add_to_desk(
 /// Appends the built-in outcome of campaign calls, unless the site has one of that name.
 fn add_machine_outcome(outcomes: &mut api::DeskOutcomes) {
     fn last_number(tree: &[api::DeskOutcome]) -> Option<u64> {
-        tree.iter().filter_map(|one| one.number.max(last_number(&one.children))).max()
+        tree.iter().filter_map(|outcome| outcome.number.max(last_number(&outcome.children))).max()
     }
     // Only the site's own outcomes make a choice mandatory.
-    outcomes.forced &= !outcomes.tree.is_empty();
-    if outcomes.tree.iter().all(|one| one.name != MACHINE_OUTCOME) {
+    outcomes.required &= !outcomes.tree.is_empty();
+    if outcomes.tree.iter().all(|outcome| outcome.name != MACHINE_OUTCOME) {
         let number = last_number(&outcomes.tree).unwrap_or(0) + 1;
         outcomes.tree.push(api::DeskOutcome {
             name: MACHINE_OUTCOME.to_owned(),
@@ -250,17 +250,17 @@ fn add_machine_outcome(outcomes: &mut api::DeskOutcomes) {
 
 /// Completes the desk's task from its stored row.
 pub(crate) fn complete_desk(rows: &dyn RowsRead, desk: &mut api::Desk, site: &Site, id: TaskId) {
-    let (Some(shown), Some(row)) = (&mut desk.tasks.task, read_task(rows, &site.tenant, id)) else {
+    let (Some(task), Some(row)) = (&mut desk.tasks.task, read_task(rows, &site.tenant, id)) else {
         return;
     };
     if let Some(variant) = site.campaign(&row.campaign).and_then(|spec| spec.content.variant_of(&row)) {
-        shown.offer.clone_from(&variant.offer);
+        task.offer.clone_from(&variant.offer);
         desk.script = variant.script.as_ref().and_then(|name| script(site, name)).or(desk.script.take());
     }
-    shown.again_at = row.agreed.map(Into::into);
-    shown.attempts = resolved_attempts(rows, &row);
-    shown.case = row.case.map(Into::into);
-    (shown.why, shown.consent) = (row.why, row.consent);
+    task.follow_up_at = row.agreed_callback.map(Into::into);
+    task.attempts = resolved_attempts(rows, &row);
+    task.case = row.case.map(Into::into);
+    (task.reason, task.consent) = (row.reason, row.consent);
 }
 
 /// Subtracts the tasks that the agent cannot take yet from the desk's campaigns: future ones, and callbacks promised by
@@ -269,20 +269,20 @@ pub(crate) fn exclude_unavailable_tasks(rows: &dyn RowsRead, desk: &mut api::Des
     if desk.tasks.campaigns.is_empty() {
         return;
     }
-    let own = keys::promised(tenant, &AgentId::from(desk.agent.as_str()));
-    let own = rows.scan(Table::TaskIndex, &own, None, TASKS_OF_ONE);
-    let own = own.iter().map(|(key, _)| key);
-    let own = own.filter(|key| keys::time_of(key).is_some_and(|due| due <= now));
-    let own: Vec<TaskId> = own.filter_map(|key| keys::id_of(key)).collect();
+    let promised = keys::reserved_for(tenant, &AgentId::from(desk.agent.as_str()));
+    let promised = rows.scan(Table::TaskIndex, &promised, None, TASKS_SCANNED_PER_CONTACT);
+    let promised = promised.iter().map(|(key, _)| key);
+    let promised = promised.filter(|key| keys::time_of(key).is_some_and(|due| due <= now));
+    let promised: Vec<TaskId> = promised.filter_map(|key| keys::id_of(key)).collect();
     for campaign in &mut desk.tasks.campaigns {
         let held = HeldTasks::read(rows, tenant, &campaign.name, now);
-        let later = held.later.iter().filter(|id| !own.contains(id)).count();
-        let paused: u64 = held.lists.iter().map(|list| list.counts.tasks.remaining()).sum();
-        campaign.left = campaign.left.saturating_sub(paused + count(later));
+        let later = held.scheduled.iter().filter(|id| !promised.contains(id)).count();
+        let paused: u64 = held.inactive_lists.iter().map(|list| list.counts.tasks.remaining()).sum();
+        campaign.open = campaign.open.saturating_sub(paused + count(later));
     }
     let mut campaigns = desk.tasks.campaigns.iter();
-    if !campaigns.any(|one| one.calling && one.left > 0) {
-        desk.can.retain(|word| word != "task_next");
+    if !campaigns.any(|campaign| campaign.calling && campaign.open > 0) {
+        desk.available_commands.retain(|command| command != "task_next");
     }
 }
 
@@ -319,30 +319,30 @@ mod tests {
     }
 
     #[test]
-    fn tasks_are_due_once_their_time_has_come() {
+    fn future_tasks_count_as_scheduled_until_due() {
         let tenant = TenantId::from("t");
         for (now, due, later) in [(4, 0, 2), (5, 2, 0)] {
             let mut campaign = api::Campaign { name: "check".to_owned(), due: 2, ..api::Campaign::default() };
             exclude_future_tasks(&TwoTasks, (&tenant, TimeMs(now)), &mut campaign);
-            assert_eq!((campaign.due, campaign.later), (due, later), "at {now}");
+            assert_eq!((campaign.due, campaign.scheduled), (due, later), "at {now}");
         }
     }
 
     #[test]
-    fn promised_calls_are_left_for_their_agent_only() {
+    fn promised_callbacks_are_reserved_for_their_agent() {
         let tenant = TenantId::from("t");
-        for (agent, now, left) in [("amy", 4, 0), ("amy", 5, 2), ("bob", 5, 1)] {
+        for (agent, now, open) in [("amy", 4, 0), ("amy", 5, 2), ("bob", 5, 1)] {
             let mut desk =
-                api::Desk { agent: agent.to_owned(), can: vec!["task_next".to_owned()], ..api::Desk::default() };
+                api::Desk { agent: agent.to_owned(), available_commands: vec!["task_next".to_owned()], ..api::Desk::default() };
             desk.tasks.campaigns = vec![api::DeskCampaign {
                 name: "check".to_owned(),
                 calling: true,
-                left: 2,
+                open: 2,
                 ..api::DeskCampaign::default()
             }];
             exclude_unavailable_tasks(&TwoTasks, &mut desk, (&tenant, TimeMs(now)));
-            assert_eq!(desk.tasks.campaigns[0].left, left, "{agent} at {now}");
-            assert_eq!(desk.can.is_empty(), left == 0);
+            assert_eq!(desk.tasks.campaigns[0].open, open, "{agent} at {now}");
+            assert_eq!(desk.available_commands.is_empty(), open == 0);
         }
     }
 }

@@ -10,8 +10,8 @@ use strowger_state::State;
 /// What would happen to a caller who arrived now; `None` if the destination is self-explanatory.
 pub(crate) fn describe_treatment(state: &State, site: &Site, to: &Destination) -> Option<String> {
     match to {
-        Destination::Queue { queue, music, .. } => Some(waits(state, site, queue, music.is_some())),
-        Destination::Group(group) => rings(state, site, group),
+        Destination::Queue { queue, music, .. } => Some(describe_queue(state, site, queue, music.is_some())),
+        Destination::Group(group) => describe_ring_group(state, site, group),
         Destination::Code(FeatureCode::Page(number), by) => {
             let members = state.page_members(&(site.tenant.clone(), by.clone()), number).ok()?;
             Some(format!("pages {}", range::summarize(members.iter().map(strowger_model::ids::Extension::as_str))?))
@@ -29,88 +29,88 @@ pub(crate) fn describe_treatment(state: &State, site: &Site, to: &Destination) -
 }
 
 /// Describes routing to a target, and notes an unavailable extension.
-fn goes_on(state: &State, site: &Site, target: &Target) -> String {
-    let nobody = match target {
+fn describe_routing(state: &State, site: &Site, target: &Target) -> String {
+    let is_unavailable = match target {
         Target::Extension(extension) => {
             let key = (site.tenant.clone(), extension.clone());
             state.extension_rejection(&key).is_some()
         }
-        Target::Queue(_) | Target::Group(_) | Target::Outside(_) | Target::Script(_) => false,
+        Target::Queue(_) | Target::Group(_) | Target::External(_) | Target::Script(_) => false,
     };
-    let but = if nobody { ", which is currently unavailable" } else { "" };
-    format!("the call is routed to {target}{but}")
+    let caveat = if is_unavailable { ", which is currently unavailable" } else { "" };
+    format!("the call is routed to {target}{caveat}")
 }
 
-fn waits(state: &State, site: &Site, queue: &QueueName, has_music: bool) -> String {
+fn describe_queue(state: &State, site: &Site, queue: &QueueName, has_music: bool) -> String {
     let key = (site.tenant.clone(), queue.clone());
-    let usual = Treatment::default();
-    let treatment = site.queues.get(queue).map_or(&usual, |spec| &spec.treatment);
+    let default = Treatment::default();
+    let treatment = site.queues.get(queue).map_or(&default, |spec| &spec.treatment);
     let waiting = state.waiting_count(&key);
-    if let Some((most, target)) = &treatment.max_length
-        && waiting >= u64::from(*most)
+    if let Some((max_length, target)) = &treatment.max_length
+        && waiting >= u64::from(*max_length)
     {
-        let goes_on = goes_on(state, site, target);
-        return format!("queue full ({waiting} waiting): {goes_on}");
+        let routing = describe_routing(state, site, target);
+        return format!("queue full ({waiting} waiting): {routing}");
     }
     let serves = |agent: &&AgentRow| {
         let spec = site.agents.get(&agent.id);
-        agent.tenant == site.tenant && agent.joined_queues(spec).any(|own| own == queue)
+        agent.tenant == site.tenant && agent.joined_queues(spec).any(|joined| joined == queue)
     };
     let mut agents = state.agents.values().filter(serves);
-    let nobody = if state.staffed_agents(&key).unwrap_or(0) > 0 {
+    let unstaffed = if state.staffed_agents(&key).unwrap_or(0) > 0 {
         None
     } else if agents.any(|agent| agent.signed_in) {
         Some("all agents are Not ready")
     } else {
         Some("no agents signed in")
     };
-    if let (Some(nobody), Some(target)) = (nobody, &treatment.unstaffed) {
-        return format!("{nobody}: {}", goes_on(state, site, target));
+    if let (Some(unstaffed), Some(target)) = (unstaffed, &treatment.unstaffed) {
+        return format!("{unstaffed}: {}", describe_routing(state, site, target));
     }
-    let hears = if has_music { "waits with music on hold" } else { "waits in silence" };
-    let mut words = nobody.map_or_else(String::new, |nobody| format!("{nobody}: "));
-    words.push_str(&format!("the caller {hears}"));
-    let ways = ways_out(state, site, treatment);
-    if ways.is_empty() && nobody.is_some() {
-        words.push_str(" until an agent is available or the caller hangs up");
+    let waiting_audio = if has_music { "waits with music on hold" } else { "waits in silence" };
+    let mut text = unstaffed.map_or_else(String::new, |unstaffed| format!("{unstaffed}: "));
+    text.push_str(&format!("the caller {waiting_audio}"));
+    let exits = describe_exits(state, site, treatment);
+    if exits.is_empty() && unstaffed.is_some() {
+        text.push_str(" until an agent is available or the caller hangs up");
     }
-    ways.iter().for_each(|way| words.push_str(&format!("; {way}")));
-    words
+    exits.iter().for_each(|exit| text.push_str(&format!("; {exit}")));
+    text
 }
 
 /// The ways in which a caller can leave a queue before an agent answers.
-fn ways_out(state: &State, site: &Site, treatment: &Treatment) -> Vec<String> {
-    let mut ways = Vec::new();
+fn describe_exits(state: &State, site: &Site, treatment: &Treatment) -> Vec<String> {
+    let mut exits = Vec::new();
     if let Some((ms, target)) = &treatment.max_wait {
-        let goes_on = goes_on(state, site, target);
-        ways.push(format!("after {} s {goes_on}", ms / 1_000));
+        let routing = describe_routing(state, site, target);
+        exits.push(format!("after {} s {routing}", ms / 1_000));
     }
     if let Some((key, target)) = &treatment.exit {
-        ways.push(format!("on DTMF {} {}", key.as_char(), goes_on(state, site, target)));
+        exits.push(format!("on DTMF {} {}", key.as_char(), describe_routing(state, site, target)));
     }
     if let Some(callback) = &treatment.callback {
-        ways.push(format!("DTMF {} requests a callback", callback.key.as_char()));
+        exits.push(format!("DTMF {} requests a callback", callback.key.as_char()));
     }
-    ways
+    exits
 }
 
-fn rings(state: &State, site: &Site, group: &GroupName) -> Option<String> {
+fn describe_ring_group(state: &State, site: &Site, group: &GroupName) -> Option<String> {
     let spec = site.ring_groups.get(group)?;
-    let there = spec.members.iter().filter(|member| {
+    let members = spec.members.iter().filter(|member| {
         let key = (site.tenant.clone(), (*member).clone());
         state.is_member_available(&key, None)
     });
-    let mut there = range::collapse(there.map(|member| member.as_str()));
-    there.extend(spec.outside.iter().map(|(_, number)| format!("outside:{number}")));
-    let there = there.join(", ");
-    let then = spec.otherwise.as_ref();
-    let then = then.map_or("the call ends".to_owned(), |to| goes_on(state, site, to));
-    if there.is_empty() {
-        return Some(format!("no member is reachable: {then}"));
+    let mut members = range::collapse(members.map(|member| member.as_str()));
+    members.extend(spec.external.iter().map(|(_, number)| format!("outside:{number}")));
+    let members = members.join(", ");
+    let fallback = spec.otherwise.as_ref();
+    let fallback = fallback.map_or("the call ends".to_owned(), |to| describe_routing(state, site, to));
+    if members.is_empty() {
+        return Some(format!("no member is reachable: {fallback}"));
     }
     let seconds = spec.ring_ms / 1_000;
     Some(match spec.ring {
-        RingOrder::All => format!("{there} ring for {seconds} s; then {then}"),
-        RingOrder::InTurn => format!("{there} ring sequentially for {seconds} s each; then {then}"),
+        RingOrder::All => format!("{members} ring for {seconds} s; then {fallback}"),
+        RingOrder::Sequential => format!("{members} ring sequentially for {seconds} s each; then {fallback}"),
     })
 }

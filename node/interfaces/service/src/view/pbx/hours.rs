@@ -10,25 +10,25 @@ use strowger_state::State;
 
 /// The business hours of every site.
 pub fn hours(state: &State, now: TimeMs) -> Vec<api::Hours> {
-    let known = state.hours.iter().filter_map(|((tenant, name), row)| {
+    let rendered = state.hours.iter().filter_map(|((tenant, name), row)| {
         let site = state.site(tenant)?;
         let spec = site.hours.get(name)?;
-        let follows = site.numbers.iter().filter(|(_, number)| {
+        let numbers = site.numbers.iter().filter(|(_, number)| {
             let hours = number.hours.as_ref();
             hours.is_some_and(|(hours, _)| hours == name)
         });
-        let word = if row.is_open(now) { "open" } else { "closed" };
+        let status = if row.is_open(now) { "open" } else { "closed" };
         Some(api::Hours {
             name: name.to_string(),
-            state: word.to_owned(),
+            state: status.to_owned(),
             next_change_at: row.next_change(now).map(Into::into),
-            overridden_until_at: row.active_override(now).map(|one| one.until.into()),
+            overridden_until_at: row.active_override(now).map(|manual| manual.until.into()),
             timezone: spec.timezone.clone(),
-            numbers: follows.map(|(number, _)| number.clone()).collect(),
+            numbers: numbers.map(|(number, _)| number.clone()).collect(),
             night_until_toggled: spec.night.is_sticky,
         })
     });
-    known.collect()
+    rendered.collect()
 }
 
 /// The configured business hours on one day, in their own time zone.

@@ -42,8 +42,8 @@ pub fn extensions(state: &State) -> Vec<api::ExtensionInfo> {
     let sites = state.sites.iter();
     sites
         .flat_map(|(tenant, row)| {
-            let all = row.site.extensions.iter();
-            all.map(move |one| (tenant, row, one))
+            let extensions = row.site.extensions.iter();
+            extensions.map(move |entry| (tenant, row, entry))
         })
         .map(|(tenant, row, (extension, spec))| {
             let key = (tenant.clone(), extension.clone());
@@ -61,7 +61,7 @@ pub fn extensions(state: &State) -> Vec<api::ExtensionInfo> {
                 no_answer_ms: unanswered.map(|row| row.no_answer_ms),
                 do_not_disturb: forwarding.is_some_and(|row| row.do_not_disturb),
                 // This comes from events, not from the state.
-                refused: None,
+                last_rejection: None,
                 extension: extension.to_string(),
                 name: spec.name.clone(),
                 imported: row.site.imported.contains(extension),

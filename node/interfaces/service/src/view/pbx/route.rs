@@ -38,16 +38,16 @@ impl HoursAt {
     /// True if these hours are open at that time, taking manual overrides into account.
     pub fn is_open(&self, state: &State, site: &Site, hours: &HoursName) -> bool {
         let row = state.hours.get(&(site.tenant.clone(), hours.clone()));
-        let by_hand = row.and_then(|row| row.active_override(self.at));
-        let known = self.times.iter().find(|known| known.name == *hours);
-        let follows = || known.is_some_and(|known| known.is_open(self.at));
-        by_hand.map_or_else(follows, |by_hand| by_hand.open)
+        let manual = row.and_then(|row| row.active_override(self.at));
+        let schedule = self.times.iter().find(|schedule| schedule.name == *hours);
+        let is_scheduled_open = || schedule.is_some_and(|schedule| schedule.is_open(self.at));
+        manual.map_or_else(is_scheduled_open, |manual| manual.open)
     }
 }
 
 pub struct RouteDryRun {
     from: Caller,
-    nobody: Option<String>,
+    caller_error: Option<String>,
     to: String,
     hours: HoursAt,
 }
@@ -62,14 +62,14 @@ impl RouteDryRun {
         } else {
             directory.resolve_internal(site, &dialled)
         };
-        Self { from: caller, nobody: why_nobody(site, from), to, hours: HoursAt::new(site, at) }
+        Self { from: caller, caller_error: unknown_caller_reason(site, from), to, hours: HoursAt::new(site, at) }
     }
 
     /// Computes the route that the call would take.
     pub fn evaluate(&self, state: &State, site: &Site) -> api::RouteTest {
         let (from, to) = (&self.from, &self.to);
-        if let Some(why) = &self.nobody {
-            return self.by_nobody(why);
+        if let Some(reason) = &self.caller_error {
+            return self.reject_unknown_caller(reason);
         }
         let is_open = |hours: &HoursName| self.hours.is_open(state, site, hours);
         let blocked = state.blocked_by(site, (from, to), self.hours.at);
@@ -81,15 +81,15 @@ impl RouteDryRun {
         let destination = state.or_follow_me_code(site, from, to, destination);
         let destination = state.or_echo_test(site, (from, to), destination);
         let outage = outages::treatment(state, site, (from, to), &destination, self.hours.at);
-        let happens = outage
+        let treatments = outage
             .into_iter()
             .chain(crate::view::targets::describe_split(state, site, &destination))
             .chain(destination::describe_treatment(state, site, &destination));
         let trunks = trunks(state, site, from, to, &destination);
         let hours = site.numbers.get(to).and_then(|number| number.hours.as_ref());
         let hours = hours.map(|(hours, _)| {
-            let word = if is_open(hours) { "open" } else { "closed" };
-            format!("{hours}: {word}")
+            let status = if is_open(hours) { "open" } else { "closed" };
+            format!("{hours}: {status}")
         });
         api::RouteTest {
             from: match (&from.extension, &from.trunk) {
@@ -99,43 +99,43 @@ impl RouteDryRun {
             },
             to: to.clone(),
             at: self.hours.at.into(),
-            leads_to: leads_to(&destination),
+            destination: destination_label(&destination),
             rule: blocked
                 .map(|entry| format!("blocklist {}", entry.pattern))
                 .or_else(|| rule(state, site, (from, to), &destination)),
             hours,
-            refused: refused(state, site, (from, to), &destination, &trunks)
+            rejection: rejection_reason(state, site, (from, to), &destination, &trunks)
                 .or_else(|| limits::rejection_reason(state, site, from, (&destination, &trunks), is_open)),
-            happens: happens.reduce(|first, then| format!("{first}; then {then}")),
+            treatment: treatments.reduce(|first, next| format!("{first}; then {next}")),
             trunks,
         }
     }
 
-    fn by_nobody(&self, why: &str) -> api::RouteTest {
+    fn reject_unknown_caller(&self, reason: &str) -> api::RouteTest {
         api::RouteTest {
             from: format!("{} (unknown)", self.from.number),
             to: self.to.clone(),
             at: self.hours.at.into(),
-            leads_to: "refused".to_owned(),
-            refused: Some(why.to_owned()),
+            destination: "refused".to_owned(),
+            rejection: Some(reason.to_owned()),
             ..api::RouteTest::default()
         }
     }
 }
 
-fn why_nobody(site: &Site, from: &str) -> Option<String> {
-    let there =
+fn unknown_caller_reason(site: &Site, from: &str) -> Option<String> {
+    let available =
         |names: Option<String>| names.map_or("none configured".to_owned(), |names| format!("available: {names}"));
     let trunk = from.rsplit_once('@').map(|(_, trunk)| trunk);
     // In a SIP address, the part after the @ is a domain rather than a trunk.
     let trunk = trunk.filter(|trunk| !trunk.contains('.') && !is_extension(site, from));
     if let Some(trunk) = trunk.filter(|trunk| !site.trunks.contains_key(&TrunkName::from(*trunk))) {
-        let there = there(range::summarize(site.trunks.keys().map(TrunkName::as_str)));
-        return Some(format!("unknown trunk {trunk}; {there}"));
+        let available = available(range::summarize(site.trunks.keys().map(TrunkName::as_str)));
+        return Some(format!("unknown trunk {trunk}; {available}"));
     }
-    is_nobody(site, from).then(|| {
-        let there = there(range::summarize(site.extensions.keys().map(Extension::as_str)));
-        format!("unknown extension {from}; {there}. For an external caller, include the area code or use {from}@TRUNK")
+    is_unknown_extension(site, from).then(|| {
+        let available = available(range::summarize(site.extensions.keys().map(Extension::as_str)));
+        format!("unknown extension {from}; {available}. For an external caller, include the area code or use {from}@TRUNK")
     })
 }
 
@@ -145,18 +145,18 @@ fn is_extension(site: &Site, from: &str) -> bool {
 
 /// True for a caller number that can only be an extension, but is not one. External callers have more digits, a prefix
 /// or an `@TRUNK` suffix.
-fn is_nobody(site: &Site, from: &str) -> bool {
+fn is_unknown_extension(site: &Site, from: &str) -> bool {
     let trunk = from.rsplit_once('@').map(|(_, trunk)| TrunkName::from(trunk));
-    let is_named = trunk.is_some_and(|trunk| site.trunks.contains_key(&trunk));
-    let hides = from.eq_ignore_ascii_case("anonymous");
-    if site.extensions.contains_key(&Extension::from(from)) || is_named || hides {
+    let names_trunk = trunk.is_some_and(|trunk| site.trunks.contains_key(&trunk));
+    let is_anonymous = from.eq_ignore_ascii_case("anonymous");
+    if site.extensions.contains_key(&Extension::from(from)) || names_trunk || is_anonymous {
         return false;
     }
     let Some(digits) = numbering::strip_separators(from) else {
         return true;
     };
     let mut extensions = site.extensions.keys().map(Extension::as_str);
-    let is_like_extension = extensions.any(|one| one.len() == digits.len());
+    let is_like_extension = extensions.any(|extension| extension.len() == digits.len());
     // The NANP prefix 1 also starts many extensions.
     let is_short = digits.len() < DIGITS_MIN && !digits.starts_with(['+', '0']);
     is_short && (is_like_extension || numbering::e164(&site.numbering, &digits).is_none())
@@ -183,7 +183,7 @@ fn caller(site: &Site, from: &str) -> Caller {
     }
 }
 
-fn leads_to(destination: &Destination) -> String {
+fn destination_label(destination: &Destination) -> String {
     match destination {
         Destination::Extension(extension) => format!("extension:{extension}"),
         Destination::Queue { queue, .. } => format!("queue:{queue}"),
@@ -192,7 +192,7 @@ fn leads_to(destination: &Destination) -> String {
         Destination::Code(..) => "code".to_owned(),
         Destination::Group(group) => format!("ring_group:{group}"),
         Destination::Script(script) => script.to_string(),
-        Destination::Parking(place) => format!("parking:{place}"),
+        Destination::Parking(slot) => format!("parking:{slot}"),
         Destination::Room(room) => format!("room:{room}"),
         Destination::Closed(_) => "closed".to_owned(),
         Destination::Refused(_) => "refused".to_owned(),
@@ -214,12 +214,12 @@ fn rule(state: &State, site: &Site, (from, to): (&Caller, &str), destination: &D
         Destination::Code(FeatureCode::EchoTest, _) => return Some("echo test".to_owned()),
         Destination::Code(..) => return Some("feature code".to_owned()),
         Destination::Emergency { number } => return Some(format!("emergency number {number}")),
-        Destination::Parking(place) => return Some(format!("[[park]] {place}")),
+        Destination::Parking(slot) => return Some(format!("[[park]] {slot}")),
         Destination::Room(room) => return Some(format!("[[room]] {room}")),
         _ => {}
     }
     if let (Destination::Group(group), Some(spec)) = (destination, site.numbers.get(to))
-        && is_of_group(spec)
+        && is_ring_group_number(spec)
     {
         return Some(format!("[[ring_group]] {group}, number {to}"));
     }
@@ -232,14 +232,14 @@ fn rule(state: &State, site: &Site, (from, to): (&Caller, &str), destination: &D
             let forward = row.and_then(|row| row.target_for(ForwardWhen::Always));
             let forward = forward.map(|to| format!(", which forwards all calls to {to}"));
             let follow_me =
-                state.follow_me_of(&key).map(|one| format!(", with Follow Me to {}", one.numbers.join(", ")));
+                state.follow_me_of(&key).map(|settings| format!(", with Follow Me to {}", settings.numbers.join(", ")));
             let forward = forward.or(follow_me).unwrap_or_default();
             Some(format!("[[extension]] {extension}{forward}"))
         }
         Destination::Group(group) => Some(format!("[[ring_group]] {group}")),
-        Destination::Trunk { to: way, .. } => route_of(site, from, way),
+        Destination::Trunk { to: target, .. } => describe_route(site, from, target),
         _ if site.extensions.contains_key(&Extension::from(to)) => Some(format!("[[extension]] {to}")),
-        _ if number.is_none() => route_of(site, from, to),
+        _ if number.is_none() => describe_route(site, from, to),
         _ => None,
     };
     let rules: Vec<String> = number.into_iter().chain(next).collect();
@@ -247,13 +247,13 @@ fn rule(state: &State, site: &Site, (from, to): (&Caller, &str), destination: &D
 }
 
 /// True for a number generated from a ring group's `numbers`, as opposed to its own `[[number]]` section.
-fn is_of_group(spec: &NumberSpec) -> bool {
+fn is_ring_group_number(spec: &NumberSpec) -> bool {
     let is_plain = spec.greeting.is_none() && spec.hours.is_none() && spec.record.is_none();
     matches!(spec.target, Target::Group(_)) && is_plain && !spec.public
 }
 
 /// True if the site defines this number, or an outbound route matches it.
-fn has(site: &Site, to: &str) -> bool {
+fn is_routable(site: &Site, to: &str) -> bool {
     site.extensions.contains_key(&Extension::from(to))
         || site.numbers.contains_key(to)
         || site.is_parking(to)
@@ -261,7 +261,7 @@ fn has(site: &Site, to: &str) -> bool {
         || outbound_route(site, to).is_some()
 }
 
-fn route_of(site: &Site, from: &Caller, to: &str) -> Option<String> {
+fn describe_route(site: &Site, from: &Caller, to: &str) -> Option<String> {
     let (route, _) = outbound_route_for(site, from.extension.as_ref(), to)?;
     let kind = if route.pattern.is_some() { "pattern" } else { "prefix" };
     let parts = [
@@ -279,8 +279,8 @@ const OFF: &str = "off";
 
 /// The trunks to try, in site order. An emergency call tries its route's trunks first, then all others.
 fn trunks(state: &State, site: &Site, from: &Caller, dialled: &str, destination: &Destination) -> Vec<api::RouteTrunk> {
-    let (to, number, back) = match destination {
-        Destination::Trunk { to: way, number } => (way.as_str(), number, hairpin_trunk(from, dialled, way)),
+    let (to, number, hairpin) = match destination {
+        Destination::Trunk { to: target, number } => (target.as_str(), number, hairpin_trunk(from, dialled, target)),
         Destination::Emergency { number } => (dialled, number, from.trunk.as_ref()),
         _ => return Vec::new(),
     };
@@ -288,55 +288,55 @@ fn trunks(state: &State, site: &Site, from: &Caller, dialled: &str, destination:
         Destination::Emergency { .. } => site.emergency_route(from.extension.as_ref(), to, number),
         _ => site.route_for(from.extension.as_ref(), to),
     };
-    let mut all: Vec<WeightedEntry<TrunkName>> = rule.map(|rule| rule.trunks.clone()).unwrap_or_default();
+    let mut choices: Vec<WeightedEntry<TrunkName>> = rule.map(|rule| rule.trunks.clone()).unwrap_or_default();
     if matches!(destination, Destination::Emergency { .. }) {
         for name in site.trunks.keys() {
-            if !all.iter().any(|choice| choice.what == *name) {
-                all.push(WeightedEntry::unweighted(name.clone()));
+            if !choices.iter().any(|choice| choice.value == *name) {
+                choices.push(WeightedEntry::unweighted(name.clone()));
             }
         }
         if state.has_level(3) {
-            let by = from.extension.as_ref();
-            all.sort_by_key(|choice| site.emergency_rank(&choice.what, by, to, number));
+            let extension = from.extension.as_ref();
+            choices.sort_by_key(|choice| site.emergency_rank(&choice.value, extension, to, number));
         }
     }
-    all.retain(|choice| Some(&choice.what) != back);
+    choices.retain(|choice| Some(&choice.value) != hairpin);
     // As for a real call, see `State::presented_caller_id`.
-    let is_sent_on = matches!(destination, Destination::Trunk { to: way, .. } if way != dialled);
-    let is_foreign = is_sent_on && from.e164.is_some();
-    let shown = |spec: &TrunkSpec| {
-        if is_foreign && spec.caller_id.rewrites_numbers() { dialled } else { from.number.as_str() }
+    let is_forwarded = matches!(destination, Destination::Trunk { to: target, .. } if target != dialled);
+    let is_external_forward = is_forwarded && from.e164.is_some();
+    let presented = |spec: &TrunkSpec| {
+        if is_external_forward && spec.caller_id.rewrites_numbers() { dialled } else { from.number.as_str() }
     };
     // Emergency calls also use disabled trunks.
-    let is_usual = matches!(destination, Destination::Trunk { .. });
-    let emergency_id = from.extension.as_ref().filter(|_| !is_usual).and_then(|own| site.emergency_caller_id(own));
-    let known = all.iter().filter_map(|choice| {
-        let spec = site.trunks.get(&choice.what)?;
-        let key = (site.tenant.clone(), choice.what.clone());
-        let is_off = is_usual && state.trunks.get(&key).is_some_and(|row| row.is_off);
+    let is_regular = matches!(destination, Destination::Trunk { .. });
+    let emergency_id = from.extension.as_ref().filter(|_| !is_regular).and_then(|extension| site.emergency_caller_id(extension));
+    let trunks = choices.iter().filter_map(|choice| {
+        let spec = site.trunks.get(&choice.value)?;
+        let key = (site.tenant.clone(), choice.value.clone());
+        let is_disabled = is_regular && state.trunks.get(&key).is_some_and(|row| row.is_disabled);
         let in_use = count(state.channels_in_use(&key));
         Some(api::RouteTrunk {
-            name: choice.what.to_string(),
+            name: choice.value.to_string(),
             weight: u64::from(choice.weight),
             number: numbering::format_for_trunk(site, spec, number),
             caller: numbering::format_caller_id(
                 site,
                 spec,
-                &emergency_id.cloned().unwrap_or_else(|| site.outbound_caller_id(spec, shown(spec))),
+                &emergency_id.cloned().unwrap_or_else(|| site.outbound_caller_id(spec, presented(spec))),
             ),
             state: match state.trunk_state(&key) {
-                _ if is_off => OFF.to_owned(),
-                known => known.as_str().to_owned(),
+                _ if is_disabled => OFF.to_owned(),
+                trunk_state => trunk_state.as_str().to_owned(),
             },
             free: u64::from(spec.channels).saturating_sub(in_use),
             // Known to the node, not to the state.
             addresses: Vec::new(),
         })
     });
-    known.collect()
+    trunks.collect()
 }
 
-fn auto_answer_refusal(cause: Cause) -> &'static str {
+fn auto_answer_rejection(cause: Cause) -> &'static str {
     match cause {
         Cause::FORBIDDEN => "this extension may not use this paging group or intercom",
         Cause::UNKNOWN_NUMBER => "unknown extension",
@@ -345,25 +345,25 @@ fn auto_answer_refusal(cause: Cause) -> &'static str {
 }
 
 /// Why a call would be refused now.
-fn refused(
+fn rejection_reason(
     state: &State,
     site: &Site,
     (from, to): (&Caller, &str),
     destination: &Destination,
     trunks: &[api::RouteTrunk],
 ) -> Option<String> {
-    let own = from.extension.clone();
-    let own = own.map(|extension| (site.tenant.clone(), extension));
-    let turned_away = state.unlogged_limit_rejection(&site.tenant, from, destination);
-    if turned_away.is_some() {
+    let extension_key = from.extension.clone();
+    let extension_key = extension_key.map(|extension| (site.tenant.clone(), extension));
+    let limit_rejection = state.unlogged_limit_rejection(&site.tenant, from, destination);
+    if limit_rejection.is_some() {
         return Some("the extension has reached its concurrent call limit".to_owned());
     }
-    let why = match destination {
+    let reason = match destination {
         Destination::Refused(Cause::BLOCKED) => "the caller is on the blocklist",
         Destination::Code(FeatureCode::Page(number), _) => {
-            auto_answer_refusal(state.page_members(&own?, number).err()?)
+            auto_answer_rejection(state.page_members(&extension_key?, number).err()?)
         }
-        Destination::Code(FeatureCode::Intercom(to), _) => auto_answer_refusal(state.intercom_rejection(&own?, to)?),
+        Destination::Code(FeatureCode::Intercom(to), _) => auto_answer_rejection(state.intercom_rejection(&extension_key?, to)?),
         Destination::Code(FeatureCode::NightMode(hours), by)
             if !site.hours.get(hours)?.night.extensions.contains(by) =>
         {
@@ -374,11 +374,11 @@ fn refused(
         {
             "every matching outbound route is restricted to other extensions"
         }
-        Destination::Refused(_) if !has(site, to) => "unknown number: no extension, DID or outbound route matches",
+        Destination::Refused(_) if !is_routable(site, to) => "unknown number: no extension, DID or outbound route matches",
         Destination::Refused(cause) if *cause == Cause::FORBIDDEN => {
             "unauthenticated callers can only reach public numbers"
         }
-        Destination::Refused(Cause::NOT_HERE) => "the number belongs to the PBX that sent the call",
+        Destination::Refused(Cause::NO_ROUTE) => "the number belongs to the PBX that sent the call",
         Destination::Refused(_) if from.extension.is_none() && outbound_route(site, to).is_some() => {
             "calls from this trunk may not dial out (`may_dial_out`), or the only route loops back"
         }
@@ -398,14 +398,14 @@ fn refused(
             }
         }
         Destination::Trunk { .. } => {
-            let spec = own.as_ref().and_then(|own| site.extensions.get(&own.1));
-            let most = spec.and_then(|spec| spec.calls_out);
-            let has = own.as_ref().map_or(0, |own| count(state.outbound_call_count(own)));
-            if most.is_some_and(|most| has >= u64::from(most)) {
+            let spec = extension_key.as_ref().and_then(|extension_key| site.extensions.get(&extension_key.1));
+            let limit = spec.and_then(|spec| spec.calls_out);
+            let active = extension_key.as_ref().map_or(0, |extension_key| count(state.outbound_call_count(extension_key)));
+            if limit.is_some_and(|max| active >= u64::from(max)) {
                 "the extension has reached its concurrent outbound call limit (`calls_out`)"
             } else if trunks.iter().all(|trunk| trunk.state == OFF) {
                 "all trunks are disabled (enable one with `strowger trunk on`)"
-            } else if trunks.iter().all(|one| one.free == 0 || one.state == OFF) {
+            } else if trunks.iter().all(|trunk| trunk.free == 0 || trunk.state == OFF) {
                 "all trunks are full"
             } else {
                 return None;
@@ -413,7 +413,7 @@ fn refused(
         }
         _ => return None,
     };
-    Some(why.to_owned())
+    Some(reason.to_owned())
 }
 
 #[cfg(test)]
@@ -490,7 +490,7 @@ strip = 1
 trunks = ["telco", "reserve"]
 "#;
 
-    fn test(from: &str, to: &str, at: &str) -> api::RouteTest {
+    fn dry_run(from: &str, to: &str, at: &str) -> api::RouteTest {
         let site = strowger_site::read("site.toml", SITE, &BTreeMap::new()).expect("valid");
         let at = strowger_analytics::statistics::parse_time(at, &jiff::tz::TimeZone::UTC).expect("a time");
         RouteDryRun::new(&site.site, from, to, at).evaluate(&State::default(), &site.site)
@@ -499,115 +499,115 @@ trunks = ["telco", "reserve"]
     const MONDAY: &str = "2026-11-23T12:00:00Z";
 
     #[test]
-    fn a_call_outside_shows_trunks_and_numbers_in_order() {
-        let found = test("1001", "9030123450", MONDAY);
-        assert_eq!(found.leads_to, "trunks");
+    fn outbound_call_lists_trunks_and_numbers_in_order() {
+        let found = dry_run("1001", "9030123450", MONDAY);
+        assert_eq!(found.destination, "trunks");
         assert_eq!(found.rule.as_deref(), Some("[[route]] prefix 9, strip 1"));
-        assert_eq!(found.refused, None);
+        assert_eq!(found.rejection, None);
         let trunks = found.trunks.iter();
-        let trunks = trunks.map(|one| (&*one.name, &*one.number, &*one.caller));
-        let wanted = [("telco", "+4930123450", "+49305554000"), ("reserve", "030123450", "1001")];
-        assert_eq!(trunks.collect::<Vec<_>>(), wanted);
-        let own = test("1002", "9030123450", MONDAY).trunks;
-        let shown = own.iter().map(|one| one.caller.as_str());
-        assert_eq!(shown.collect::<Vec<_>>(), ["4008", "1002"]);
-        let by_number = test("1001", "4100", MONDAY).rule;
+        let trunks = trunks.map(|trunk| (&*trunk.name, &*trunk.number, &*trunk.caller));
+        let expected = [("telco", "+4930123450", "+49305554000"), ("reserve", "030123450", "1001")];
+        assert_eq!(trunks.collect::<Vec<_>>(), expected);
+        let other_trunks = dry_run("1002", "9030123450", MONDAY).trunks;
+        let caller_ids = other_trunks.iter().map(|trunk| trunk.caller.as_str());
+        assert_eq!(caller_ids.collect::<Vec<_>>(), ["4008", "1002"]);
+        let by_number = dry_run("1001", "4100", MONDAY).rule;
         let both = "[[number]] 4100, then [[route]] prefix 9, strip 1";
         assert_eq!(by_number.as_deref(), Some(both));
-        let emergency = test("1001", "112", MONDAY);
-        assert_eq!(emergency.leads_to, "emergency:112");
+        let emergency = dry_run("1001", "112", MONDAY);
+        assert_eq!(emergency.destination, "emergency:112");
         assert_eq!(emergency.trunks.len(), 2);
         assert_eq!(emergency.trunks[0].number, "112");
     }
 
     #[test]
-    fn trunk_out_of_use_is_left_to_emergency_calls() {
+    fn disabled_trunk_carries_only_emergency_calls() {
         let site = strowger_site::read("site.toml", SITE, &BTreeMap::new()).expect("valid");
         let at = strowger_analytics::statistics::parse_time(MONDAY, &jiff::tz::TimeZone::UTC).expect("a time");
         let mut state = State::default();
         for name in site.site.trunks.keys() {
             let row = TrunkRow::new(site.site.tenant.clone(), name.clone());
-            state.trunks.insert(TrunkRow { is_off: true, ..row });
+            state.trunks.insert(TrunkRow { is_disabled: true, ..row });
         }
-        for (to, is_off) in [("9030123450", true), ("112", false)] {
-            let way = RouteDryRun::new(&site.site, "1001", to, at).evaluate(&state, &site.site);
-            assert_eq!(way.refused.is_some(), is_off, "{to}");
-            assert!(way.trunks.iter().all(|one| (one.state == OFF) == is_off));
+        for (to, is_disabled) in [("9030123450", true), ("112", false)] {
+            let route = RouteDryRun::new(&site.site, "1001", to, at).evaluate(&state, &site.site);
+            assert_eq!(route.rejection.is_some(), is_disabled, "{to}");
+            assert!(route.trunks.iter().all(|trunk| (trunk.state == OFF) == is_disabled));
         }
     }
 
     #[test]
-    fn hours_are_those_of_the_time_asked_for() {
-        for (at, leads_to, hours) in [
+    fn hours_are_evaluated_at_the_requested_time() {
+        for (at, destination, hours) in [
             (MONDAY, "queue:main", "office: open"),
             ("2026-11-23T18:00:00Z", "closed", "office: closed"),
             ("2027-06-07T15:30:00Z", "closed", "office: closed"),
             ("2027-06-07T14:30:00Z", "queue:main", "office: open"),
         ] {
-            let found = test("+4930555001", "4008", at);
-            assert_eq!(found.leads_to, leads_to, "{at}");
+            let found = dry_run("+4930555001", "4008", at);
+            assert_eq!(found.destination, destination, "{at}");
             assert_eq!(found.hours.as_deref(), Some(hours), "{at}");
         }
     }
 
     #[test]
-    fn the_wait_in_a_queue_is_told() {
-        for (to, words) in [
+    fn queue_treatment_is_described() {
+        for (to, expected) in [
             ("4008", "no agents signed in: the caller waits in silence until"),
             ("4001", "no agents signed in: the call is routed to extension:1001, which is currently unavailable"),
             ("4002", "after 60 s the call is routed to queue:main"),
             ("4002", "on DTMF 0 the call is routed to extension:1002"),
             ("600", "no member is reachable: the call is routed to queue:main"),
         ] {
-            let found = test("1001", to, MONDAY);
-            assert_eq!(found.refused, None, "{to}");
-            let happens = found.happens.expect(to);
-            assert!(happens.contains(words), "{to}: {happens}");
+            let found = dry_run("1001", to, MONDAY);
+            assert_eq!(found.rejection, None, "{to}");
+            let treatment = found.treatment.expect(to);
+            assert!(treatment.contains(expected), "{to}: {treatment}");
         }
     }
 
     #[test]
-    fn rule_names_the_section_that_has_the_number() {
+    fn rule_names_the_matching_section() {
         for (to, rule) in [
             ("600", "[[ring_group]] door, number 600"),
             ("4003", "[[number]] 4003, then [[ring_group]] door"),
             ("4001", "[[number]] 4001"),
         ] {
-            assert_eq!(test("1001", to, MONDAY).rule.as_deref(), Some(rule));
+            assert_eq!(dry_run("1001", to, MONDAY).rule.as_deref(), Some(rule));
         }
     }
 
     #[test]
-    fn caller_whom_nobody_knows_is_no_caller_outside() {
+    fn unknown_extension_is_not_treated_as_external() {
         for from in ["1021", "anna", "10"] {
-            let found = test(from, "4008", MONDAY);
+            let found = dry_run(from, "4008", MONDAY);
             assert!(found.from.contains("(unknown)"), "{}", found.from);
-            let why = found.refused.expect("refused");
-            assert!(why.contains("available: 1001-1002"), "{why}");
+            let reason = found.rejection.expect("refused");
+            assert!(reason.contains("available: 1001-1002"), "{reason}");
         }
-        let found = test("+491701234567@nosuch", "4008", MONDAY);
-        let why = found.refused.expect("refused");
-        assert_eq!(why, "unknown trunk nosuch; available: reserve, telco");
+        let found = dry_run("+491701234567@nosuch", "4008", MONDAY);
+        let reason = found.rejection.expect("refused");
+        assert_eq!(reason, "unknown trunk nosuch; available: reserve, telco");
         for from in ["+4930555001", "030555001", "1021@telco", "anonymous"] {
-            let found = test(from, "4008", MONDAY);
-            assert_eq!(found.leads_to, "queue:main", "{from}");
+            let found = dry_run(from, "4008", MONDAY);
+            assert_eq!(found.destination, "queue:main", "{from}");
         }
         let american = SITE.replace("country = \"49\"\narea = \"30\"", "country = \"US\"");
         let american = strowger_site::read("site.toml", &american, &BTreeMap::new());
-        assert!(is_nobody(&american.expect("valid").site, "1021"));
+        assert!(is_unknown_extension(&american.expect("valid").site, "1021"));
     }
 
     #[test]
-    fn a_refusal_says_why() {
-        for (from, to, words) in [
+    fn rejection_includes_its_reason() {
+        for (from, to, expected) in [
             ("1001", "1002", "no phone"),
             ("1001", "1021", "unknown number"),
             ("1001", "777", "no extension"),
             ("+4930555001", "777", "no extension"),
             ("1005@telco", "9030123450", "`may_dial_out`"),
         ] {
-            let refused = test(from, to, MONDAY).refused;
-            assert!(refused.is_some_and(|why| why.contains(words)), "{from} {to}");
+            let refused = dry_run(from, to, MONDAY).rejection;
+            assert!(refused.is_some_and(|reason| reason.contains(expected)), "{from} {to}");
         }
     }
 }

@@ -19,22 +19,22 @@ use crate::security::access_scope::AccessScope;
 const UNREAD_MAX: usize = 99;
 
 /// A scorecard, with names in place of missing titles.
-pub fn scorecard(name: &str, card: &Scorecard) -> api::Scorecard {
+pub fn scorecard(name: &str, scorecard: &Scorecard) -> api::Scorecard {
     let title = |title: &str, name: &str| String::from(if title.is_empty() { name } else { title });
-    let criteria = card.criteria.iter().map(|one| api::ScorecardCriterion {
-        name: one.name.clone(),
-        title: title(&one.title, &one.name),
-        help: one.help.clone(),
-        weight: one.weight,
-        scale: one.scale,
-        critical: one.critical,
-        optional: one.optional,
+    let criteria = scorecard.criteria.iter().map(|criterion| api::ScorecardCriterion {
+        name: criterion.name.clone(),
+        title: title(&criterion.title, &criterion.name),
+        help: criterion.help.clone(),
+        weight: criterion.weight,
+        scale: criterion.scale,
+        critical: criterion.critical,
+        optional: criterion.optional,
     });
     api::Scorecard {
         name: name.to_owned(),
-        title: title(&card.title, name),
-        client: card.client.as_ref().map(ToString::to_string),
-        pass_percent: card.pass_percent,
+        title: title(&scorecard.title, name),
+        client: scorecard.client.as_ref().map(ToString::to_string),
+        pass_percent: scorecard.pass_percent,
         criteria: criteria.collect(),
     }
 }
@@ -57,7 +57,7 @@ pub fn summary(site: &Site, row: &ReviewRow) -> api::ReviewSummary {
         scorecard: row.scorecard.clone(),
         opened_at: row.opened_at.into(),
         scored_at: row.scored_at().map(Into::into),
-        reviewers: reviewers.iter().map(|one| one.by.clone()).collect(),
+        reviewers: reviewers.iter().map(|evaluation| evaluation.by.clone()).collect(),
         score_permille: grade.map(|grade| grade.permille),
         passed: grade.map(|grade| grade.passed),
         critical: grade.is_some_and(|grade| grade.critical),
@@ -68,20 +68,20 @@ pub fn summary(site: &Site, row: &ReviewRow) -> api::ReviewSummary {
 pub fn detail(site: &Site, row: &ReviewRow) -> api::ReviewDetail {
     let is_call = row.work.channel == VOICE;
     let mut comments: Vec<_> = row.comments.iter().collect();
-    comments.sort_by_key(|one| one.position);
-    let comments = comments.into_iter().map(|one| api::ReviewComment {
-        id: one.id,
-        by: one.by.clone(),
-        at: one.at.into(),
-        at_ms: one.position.filter(|_| is_call),
-        message: one.position.filter(|_| !is_call),
-        text: one.text.clone(),
+    comments.sort_by_key(|comment| comment.position);
+    let comments = comments.into_iter().map(|comment| api::ReviewComment {
+        id: comment.id,
+        by: comment.by.clone(),
+        at: comment.at.into(),
+        at_ms: comment.position.filter(|_| is_call),
+        message: comment.position.filter(|_| !is_call),
+        text: comment.text.clone(),
     });
-    let replies = row.replies.iter().map(|one| api::ReviewReply {
-        by: one.by.clone(),
-        at: one.at.into(),
-        kind: String::from(if one.state == ReviewState::Scored { "answered" } else { one.state.as_str() }),
-        text: one.text.clone(),
+    let replies = row.replies.iter().map(|reply| api::ReviewReply {
+        by: reply.by.clone(),
+        at: reply.at.into(),
+        kind: String::from(if reply.state == ReviewState::Scored { "answered" } else { reply.state.as_str() }),
+        text: reply.text.clone(),
     });
     api::ReviewDetail {
         summary: summary(site, row),
@@ -94,27 +94,27 @@ pub fn detail(site: &Site, row: &ReviewRow) -> api::ReviewDetail {
     }
 }
 
-fn evaluation(one: &Evaluation) -> api::ReviewEvaluation {
+fn evaluation(evaluation: &Evaluation) -> api::ReviewEvaluation {
     api::ReviewEvaluation {
-        by: one.by.clone(),
-        at: one.at.into(),
-        answers: one.answers.clone(),
-        score_permille: one.grade.permille,
-        passed: one.grade.passed,
-        critical: one.grade.critical,
-        feedback: one.feedback.clone(),
+        by: evaluation.by.clone(),
+        at: evaluation.at.into(),
+        answers: evaluation.answers.clone(),
+        score_permille: evaluation.grade.permille,
+        passed: evaluation.grade.passed,
+        critical: evaluation.grade.critical,
+        feedback: evaluation.feedback.clone(),
     }
 }
 
 /// The reference is the median, because one reviewer's critical error would skew a mean.
 fn calibration(row: &ReviewRow) -> Option<api::CalibrationResult> {
     let all = (row.state == ReviewState::Calibrated).then_some(&row.evaluations)?;
-    let mut scores: Vec<u64> = all.iter().map(|one| one.grade.permille).collect();
+    let mut scores: Vec<u64> = all.iter().map(|evaluation| evaluation.grade.permille).collect();
     scores.sort_unstable();
     let spread = scores.last()? - scores.first()?;
     let median = u64::midpoint(*scores.get((scores.len() - 1) / 2)?, *scores.get(scores.len() / 2)?);
     let disputed = row.form.criteria.iter().filter(|criterion| {
-        let ratings: BTreeSet<_> = all.iter().map(|one| criterion.rating(&one.answers)).collect();
+        let ratings: BTreeSet<_> = all.iter().map(|evaluation| criterion.rating(&evaluation.answers)).collect();
         ratings.len() > 1
     });
     Some(api::CalibrationResult {
@@ -122,7 +122,7 @@ fn calibration(row: &ReviewRow) -> Option<api::CalibrationResult> {
         spread_permille: spread,
         deviations_permille: all
             .iter()
-            .map(|one| (one.by.clone(), one.grade.permille.cast_signed() - median.cast_signed()))
+            .map(|evaluation| (evaluation.by.clone(), evaluation.grade.permille.cast_signed() - median.cast_signed()))
             .collect(),
         disagreements: disputed.map(|criterion| criterion.name.clone()).collect(),
     })
@@ -132,7 +132,7 @@ fn calibration(row: &ReviewRow) -> Option<api::CalibrationResult> {
 pub(super) fn unread(rows: &dyn RowsRead, site: &Site, scope: &AccessScope, agent: &AgentId) -> Option<u64> {
     (!site.quality.scorecards.is_empty()).then(|| {
         let unread = reviews_by_index(rows, ReviewIndex::AgentState(agent, ReviewState::Scored), None).take(UNREAD_MAX);
-        unread.filter(|row| scope.sees_work(&row.work)).count() as u64
+        unread.filter(|row| scope.can_view_work(&row.work)).count() as u64
     })
 }
 

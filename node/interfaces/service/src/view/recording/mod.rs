@@ -16,7 +16,7 @@ use crate::security::access_scope::AccessScope;
 /// A recording without the fields that depend on its audio files and replicas.
 pub fn recording(row: &RecordingRow) -> api::Recording {
     let review = |review: &Review| api::RecordingReview {
-        mark: review.mark,
+        score: review.rating,
         text: review.text.clone(),
         by: review.by.clone(),
         at: review.at.into(),
@@ -29,15 +29,15 @@ pub fn recording(row: &RecordingRow) -> api::Recording {
         to: row.to.clone(),
         queue: row.queue.as_ref().map(ToString::to_string),
         agents: row.agents.iter().map(ToString::to_string).collect(),
-        answers: row.answers.clone(),
-        began_at: row.began_at.into(),
+        variable: row.variable.clone(),
+        began_at: row.started_at.into(),
         ended_at: row.ended_at.map(Into::into),
         held: row.is_held,
         review: row.review.as_ref().map(review),
         customer: None,
         name: None,
         outcome: None,
-        copies: None,
+        replicas: None,
         lost: false,
         training: row.training.as_ref().map(|training| training.scenario.clone()),
         archived_as: row.archived().map(|object| object.name.clone()),
@@ -55,14 +55,14 @@ pub(super) fn reviewed(
     ids: &[RecordingId],
     now: TimeMs,
 ) -> Vec<api::Recording> {
-    let is_shown = |row: &RecordingRow| {
+    let is_listed = |row: &RecordingRow| {
         let review = row.review.as_ref();
-        let is_new = |review: &Review| now.since(review.at) <= limits::REVIEWS_SHOWN_MS;
-        scope.sees_recording(row) && row.agents.contains(agent) && review.is_some_and(is_new)
+        let is_recent = |review: &Review| now.since(review.at) <= limits::REVIEWS_SHOWN_MS;
+        scope.can_view_recording(row) && row.agents.contains(agent) && review.is_some_and(is_recent)
     };
     let found = ids.iter().rev().filter_map(|id| {
         let row = rows.get(Table::Recording, &id.0.to_be_bytes())?;
-        decode_row::<RecordingRow>(&row).filter(is_shown)
+        decode_row::<RecordingRow>(&row).filter(is_listed)
     });
     found.map(|row| recording(&row)).collect()
 }

@@ -3,10 +3,10 @@
 use strowger_api as api;
 use strowger_model::call::Caller;
 use strowger_model::ids::{HoursName, TenantId, TrunkName};
-use strowger_model::limits::CALLS_OUT;
+use strowger_model::limits::OUTBOUND_CALLS;
 use strowger_model::pbx::dial_plan::Destination;
 use strowger_model::security::ban::BanRow;
-use strowger_model::security::spending::{Limit, LimitHit, Payer, SpendingRow, Spent};
+use strowger_model::security::spending::{Limit, LimitHit, Payer, SpendingRow, PeriodSpend};
 use strowger_model::site::{LimitSpec, Site};
 use strowger_model::time::TimeMs;
 use strowger_platform::fault::code;
@@ -19,11 +19,11 @@ use crate::view::operations::alarms::Finding;
 /// All payers of outbound calls, with their limits.
 fn payers(site: &Site) -> impl Iterator<Item = (Payer, &LimitSpec)> {
     let extensions = site.extensions.iter();
-    let extensions = extensions.map(|(name, own)| (Payer::Extension(name.clone()), &own.limits));
+    let extensions = extensions.map(|(name, spec)| (Payer::Extension(name.clone()), &spec.limits));
     let clients = site.clients.iter();
-    let clients = clients.map(|(name, own)| (Payer::Client(name.clone()), &own.limits));
+    let clients = clients.map(|(name, spec)| (Payer::Client(name.clone()), &spec.limits));
     let trunks = site.trunks.iter();
-    let trunks = trunks.map(|(name, own)| (Payer::Trunk(name.clone()), &own.limits));
+    let trunks = trunks.map(|(name, spec)| (Payer::Trunk(name.clone()), &spec.limits));
     extensions.chain(clients).chain(trunks)
 }
 
@@ -35,37 +35,37 @@ enum LimitSelection {
 }
 
 /// A payer's numeric limits.
-fn of_payer(
+fn payer_limits(
     state: &State,
     site: &Site,
     (payer, spec): (&Payer, &LimitSpec),
-    (wanted, now): (LimitSelection, TimeMs),
+    (selection, now): (LimitSelection, TimeMs),
 ) -> Vec<api::Limit> {
     let key = (site.tenant.clone(), payer.clone());
     let row = state.spending.get(&key);
     let at = site.tariff.periods(now);
-    let day = row.map_or(Spent::default(), |row| row.day.in_period(at.day));
-    let month = row.map_or(Spent::default(), |row| row.month.in_period(at.month));
-    let (calls, most) = match payer {
+    let day = row.map_or(PeriodSpend::default(), |row| row.day.in_period(at.day));
+    let month = row.map_or(PeriodSpend::default(), |row| row.month.in_period(at.month));
+    let (calls, calls_max) = match payer {
         Payer::Extension(name) => {
-            let own = site.extensions.get(name).and_then(|own| own.calls_out);
+            let configured = site.extensions.get(name).and_then(|configured| configured.calls_out);
             let calls = count(state.outbound_call_count(&(site.tenant.clone(), name.clone())));
             // Every extension has the default limit, so it is listed only while in use.
-            let is_shown = |most: &u32| wanted == LimitSelection::All || *most != CALLS_OUT || calls > 0;
-            (calls, own.filter(is_shown))
+            let is_listed = |max: &u32| selection == LimitSelection::All || *max != OUTBOUND_CALLS || calls > 0;
+            (calls, configured.filter(is_listed))
         }
         Payer::Client(_) | Payer::Trunk(_) => (row.map_or(0, |row| u64::from(row.calls)), spec.calls),
     };
-    let begun = row.map_or(0, |row| u64::from(row.calls_last_hour(now)));
+    let started = row.map_or(0, |row| u64::from(row.calls_last_hour(now)));
     let reached_at = |limit: Limit| {
         let hits = row.into_iter().flat_map(|row| &row.hits);
-        let mut own = hits.filter(|hit| hit.limit == limit);
-        own.next_back().map(|hit| hit.at.into())
+        let mut matching = hits.filter(|hit| hit.limit == limit);
+        matching.next_back().map(|hit| hit.at.into())
     };
-    let shown = |limit: Limit| {
-        let (used, most) = match limit {
-            Limit::Calls => (calls, most.map(u64::from)),
-            Limit::CallsPerHour => (begun, spec.calls_per_hour.map(u64::from)),
+    let render = |limit: Limit| {
+        let (used, max) = match limit {
+            Limit::Calls => (calls, calls_max.map(u64::from)),
+            Limit::CallsPerHour => (started, spec.calls_per_hour.map(u64::from)),
             Limit::MinutesPerDay => (day.minutes, spec.minutes_per_day),
             Limit::MinutesPerMonth => (month.minutes, spec.minutes_per_month),
             Limit::CostPerDay => (day.cost, spec.cost_per_day),
@@ -77,14 +77,14 @@ fn of_payer(
             if is_money { format_amount(number) } else { number.to_string() }
         };
         Some(api::Limit {
-            of: payer.to_string(),
+            subject: payer.to_string(),
             limit: limit.as_str().to_owned(),
             used: text(used),
-            most: text(most?),
+            max: text(max?),
             reached_at: reached_at(limit),
         })
     };
-    Limit::COUNTED.into_iter().filter_map(shown).collect()
+    Limit::COUNTED.into_iter().filter_map(render).collect()
 }
 
 /// All outbound call limits that are explicitly configured or in use.
@@ -92,7 +92,7 @@ pub fn limits(state: &State, now: TimeMs) -> Vec<api::Limit> {
     let sites = state.sites.values().map(|row| &row.site);
     let all = sites.flat_map(|site| {
         payers(site)
-            .flat_map(move |(payer, spec)| of_payer(state, site, (&payer, spec), (LimitSelection::Notable, now)))
+            .flat_map(move |(payer, spec)| payer_limits(state, site, (&payer, spec), (LimitSelection::Notable, now)))
     });
     all.collect()
 }
@@ -109,28 +109,28 @@ pub fn limit_report(state: &State, tenant: &TenantId, payer: Payer, now: TimeMs)
         call: hit.call.into(),
         to: hit.to.clone(),
         limit: hit.limit.as_str().to_owned(),
-        outcome: if hit.has_ended { "ended" } else { "refused" }.to_owned(),
+        outcome: if hit.was_cut_off { "ended" } else { "refused" }.to_owned(),
     };
     Some(api::LimitReport {
-        of: key.1.to_string(),
+        subject: key.1.to_string(),
         currency: site.tariff.currency.clone(),
-        limits: of_payer(state, site, (&key.1, spec), (LimitSelection::All, now)),
+        limits: payer_limits(state, site, (&key.1, spec), (LimitSelection::All, now)),
         calls: hits.map(call).collect(),
     })
 }
 
-fn name_of(payer: &Payer) -> String {
+fn payer_label(payer: &Payer) -> String {
     payer.to_string().replacen(':', " ", 1)
 }
 
 /// Findings for limits that have recently rejected or disconnected calls.
 pub(crate) fn findings(state: &State, now: TimeMs) -> Vec<Finding> {
-    let found = |row: &SpendingRow| {
+    let finding = |row: &SpendingRow| {
         let hits = row.alarming_hits(now);
         let (first, last) = (hits.first()?, hits.last()?);
         let what = format!(
             "{} {}; calls rejected or disconnected in the last hour: {}",
-            name_of(&row.payer),
+            payer_label(&row.payer),
             strowger_api::reword(last.limit.description()),
             hits.len()
         );
@@ -142,7 +142,7 @@ pub(crate) fn findings(state: &State, now: TimeMs) -> Vec<Finding> {
         let finding = Finding::new(code::LIMIT_REACHED, &row.payer, what, &next);
         Some(finding.warning().since(first.at))
     };
-    state.spending.values().filter_map(found).collect()
+    state.spending.values().filter_map(finding).collect()
 }
 
 /// Describes the limit that would reject an outbound call over these trunks. `is_open` evaluates business hours at the
@@ -157,31 +157,31 @@ pub(crate) fn rejection_reason(
     let Destination::Trunk { number, .. } = destination else {
         return None;
     };
-    let own = from.extension.as_ref();
-    let own = own.and_then(|own| site.extensions.get(own));
-    let hours = own.and_then(|own| own.limits.hours.as_ref());
+    let extension = from.extension.as_ref();
+    let extension = extension.and_then(|extension| site.extensions.get(extension));
+    let hours = extension.and_then(|extension| extension.limits.hours.as_ref());
     if let Some(hours) = hours.filter(|hours| !is_open(hours)) {
         return Some(format!("the extension may not make outbound calls at this time (`hours_out`: {hours})"));
     }
-    let told = |payer: &Payer, limit: Limit| {
-        let (name, words, key) = (name_of(payer), strowger_api::reword(limit.description()), limit.as_str());
+    let describe = |payer: &Payer, limit: Limit| {
+        let (name, description, key) = (payer_label(payer), strowger_api::reword(limit.description()), limit.as_str());
         if limit == Limit::Numbers {
-            let why = barring_reason(site, number);
-            return format!("{name} may not call this number: {why} (`{key}`)");
+            let reason = barring_reason(site, number);
+            return format!("{name} may not call this number: {reason} (`{key}`)");
         }
-        format!("{name} {words} (`{key}`)")
+        format!("{name} {description} (`{key}`)")
     };
     // Hours were checked above, for the requested time.
     let reached = state.predict_limit(&site.tenant, from, number);
     if let Some((payer, limit)) = reached.filter(|(_, limit)| *limit != Limit::Hours) {
-        return Some(told(&payer, limit));
+        return Some(describe(&payer, limit));
     }
-    let of_trunk = |trunk: &api::RouteTrunk| {
+    let trunk_reason = |trunk: &api::RouteTrunk| {
         let key = (site.tenant.clone(), TrunkName::from(trunk.name.as_str()));
         let limit = state.trunk_limit(&key, number)?;
-        Some(told(&Payer::Trunk(key.1), limit))
+        Some(describe(&Payer::Trunk(key.1), limit))
     };
-    let reached: Option<Vec<String>> = trunks.iter().map(of_trunk).collect();
+    let reached: Option<Vec<String>> = trunks.iter().map(trunk_reason).collect();
     reached.and_then(|reached| reached.into_iter().next())
 }
 
@@ -189,8 +189,8 @@ pub fn bans(state: &State) -> Vec<api::Ban> {
     let ban = |row: &BanRow| api::Ban {
         source: row.name(),
         account: Some(row.account.clone()).filter(|account| !account.is_empty()),
-        hold: row.hold.as_str().to_owned(),
-        why: row.why.as_str().to_owned(),
+        level: row.level.as_str().to_owned(),
+        trigger: row.cause.as_str().to_owned(),
         reason: Some(row.reason.clone()).filter(|reason| !reason.is_empty()),
         count: row.count,
         node: row.node.into(),
@@ -241,16 +241,16 @@ trunk = "telco"
 
     const MONDAY: &str = "2026-11-23T12:00:00Z";
 
-    fn moment(text: &str) -> TimeMs {
+    fn parse_time(text: &str) -> TimeMs {
         strowger_analytics::statistics::parse_time(text, &TimeZone::UTC).expect("a time")
     }
 
-    fn in_force() -> (State, Arc<Site>) {
+    fn fixture() -> (State, Arc<Site>) {
         let read = strowger_site::read("site.toml", SITE, &BTreeMap::new());
         let site = Arc::new(read.expect("valid").site);
         let mut state = State::default();
         state.sites.insert(Arc::new(SiteRow {
-            tenures: Arc::default(),
+            ownership_history: Arc::default(),
             delegated_routes: [].into(),
             version: 1,
             applied_at: TimeMs(0),
@@ -261,9 +261,9 @@ trunk = "telco"
     }
 
     #[test]
-    fn route_test_names_the_limit_that_would_refuse() {
-        let (state, site) = in_force();
-        for (from, to, at, words) in [
+    fn route_test_names_the_rejecting_limit() {
+        let (state, site) = fixture();
+        for (from, to, at, expected) in [
             ("1001", "030123450", MONDAY, None),
             ("1001", "0043123456", MONDAY, Some("number: it is an international number (")),
             ("1001", "09001234567", MONDAY, Some("number: it is a premium-rate number (")),
@@ -271,28 +271,28 @@ trunk = "telco"
             ("1003", "030123450", MONDAY, None),
             ("1003", "030123450", "2026-11-24T12:00:00Z", Some("`hours_out`")),
         ] {
-            let way = RouteDryRun::new(&site, from, to, moment(at)).evaluate(&state, &site);
-            let refused = way.refused.unwrap_or_default();
-            let is_told = words.map_or(refused.is_empty(), |words| refused.contains(words));
-            assert!(is_told, "{from} {to}: {refused}");
+            let route = RouteDryRun::new(&site, from, to, parse_time(at)).evaluate(&state, &site);
+            let rejection = route.rejection.unwrap_or_default();
+            let is_match = expected.map_or(rejection.is_empty(), |expected| rejection.contains(expected));
+            assert!(is_match, "{from} {to}: {rejection}");
         }
     }
 
     #[test]
-    fn limits_are_listed_with_what_is_used() {
-        let (mut state, site) = in_force();
-        let now = moment(MONDAY);
+    fn limits_are_listed_with_usage() {
+        let (mut state, site) = fixture();
+        let now = parse_time(MONDAY);
         let mut row = SpendingRow::new(site.tenant.clone(), Payer::Extension("1001".into()));
-        row.day = Spent { period: site.tariff.periods(now).day, minutes: 3, cost: 0 };
+        row.day = PeriodSpend { period: site.tariff.periods(now).day, minutes: 3, cost: 0 };
         state.spending.insert(row);
         let all = limits(&state, now);
-        let shown = all.iter().map(|one| (&*one.of, &*one.limit, &*one.used, &*one.most));
-        let wanted =
+        let listed = all.iter().map(|limit| (&*limit.subject, &*limit.limit, &*limit.used, &*limit.max));
+        let expected =
             [("extension:1001", "minutes_per_day", "3", "10"), ("extension:1002", "cost_per_day", "0.00", "1.50")];
-        assert_eq!(shown.collect::<Vec<_>>(), wanted);
+        assert_eq!(listed.collect::<Vec<_>>(), expected);
         let payer = Payer::Extension("1003".into());
-        let own = limit_report(&state, &site.tenant, payer, now).expect("an extension");
-        let shown = own.limits.iter().map(|one| (&*one.limit, &*one.most));
-        assert_eq!(shown.collect::<Vec<_>>(), [("calls_out", "4")], "the default limit");
+        let report = limit_report(&state, &site.tenant, payer, now).expect("an extension");
+        let listed = report.limits.iter().map(|limit| (&*limit.limit, &*limit.max));
+        assert_eq!(listed.collect::<Vec<_>>(), [("calls_out", "4")], "the default limit");
     }
 }

@@ -18,33 +18,33 @@ use crate::security::access_scope::AccessScope;
 
 impl AccessScope {
     /// True if a target covers only queues of this scope. Targets are internal, so clients see none.
-    pub fn sees_target(&self, spec: &TargetSpec) -> bool {
+    pub fn can_view_target(&self, spec: &TargetSpec) -> bool {
         match self {
             Self::Everything => true,
-            Self::Queues(own, _) => !spec.goal.queues.is_empty() && spec.goal.queues.is_subset(own),
+            Self::Queues(queues, _) => !spec.goal.queues.is_empty() && spec.goal.queues.is_subset(queues),
             Self::Client(_) | Self::Agent(..) | Self::Extension(_) => false,
         }
     }
 
     /// True if a target's committed check is visible. It covers every owner of its queues' names.
-    pub fn sees_target_check(&self, state: &State, row: &TargetRow) -> bool {
+    pub fn can_view_target_check(&self, state: &State, row: &TargetRow) -> bool {
         let site = state.site(&row.tenant);
         site.and_then(|site| site.targets.get(&row.name)).is_some_and(|spec| {
             let queues = spec.goal.queues.iter().cloned().map(Subject::Queue);
             let mut hidden = queues.filter_map(|queue| self.hidden_statistics(&queue));
-            self.sees_target(spec) && !hidden.any(|one| one.reaches_past(row.check.from))
+            self.can_view_target(spec) && !hidden.any(|statistics| statistics.ends_after(row.check.from))
         })
     }
 }
 
 fn verdict(goal: &Goal, measured: Option<Measurement>) -> String {
-    let word = match measured.map(|measured| goal.is_met(measured)) {
+    let label = match measured.map(|measured| goal.is_met(measured)) {
         Some(Some(true)) => "met",
         Some(Some(false)) => "breached",
         Some(None) => "low_sample",
         None => "pending",
     };
-    word.to_owned()
+    label.to_owned()
 }
 
 /// A target with its committed status, but without today's value.
@@ -62,8 +62,8 @@ pub fn target(name: &str, spec: &TargetSpec, row: Option<&TargetRow>) -> api::Kp
         process: spec.process.clone(),
         state: verdict(goal, measured),
         day: row.map(|row| row.check.day.clone()),
-        value_permille: measured.and_then(|one| one.permille),
-        sample: measured.map_or(0, |one| one.sample),
+        value_permille: measured.and_then(|measurement| measurement.permille),
+        sample: measured.map_or(0, |measurement| measurement.sample),
         today_permille: None,
     }
 }
@@ -71,7 +71,7 @@ pub fn target(name: &str, spec: &TargetSpec, row: Option<&TargetRow>) -> api::Kp
 /// One day of a target's history.
 pub fn day(
     spec: &TargetSpec,
-    TargetMeasurement { check, misses, tally }: TargetMeasurement,
+    TargetMeasurement { check, misses, counters }: TargetMeasurement,
     now: TimeMs,
 ) -> api::TargetDay {
     let drivers = spec.drivers.iter();
@@ -83,7 +83,7 @@ pub fn day(
         sample: check.measured.sample,
         day: check.day,
         misses,
-        drivers: drivers.filter_map(|one| Some((one.field().to_owned(), one.value(&tally)?))).collect(),
+        drivers: drivers.filter_map(|driver| Some((driver.field().to_owned(), driver.value(&counters)?))).collect(),
     }
 }
 
@@ -116,8 +116,8 @@ pub fn canary(state: &State, row: &CanaryRow) -> Option<api::Canary> {
         started_at: row.started_at.into(),
         baseline_calls: row.baseline.calls,
         candidate_calls: row.candidate.calls,
-        rolled_back_at: rollback.map(|one| one.at.into()),
-        reason: rollback.map(|one| one.reason.clone()),
+        rolled_back_at: rollback.map(|rollback| rollback.at.into()),
+        reason: rollback.map(|rollback| rollback.reason.clone()),
         targets: spec.targets.iter().filter_map(result).collect(),
     })
 }

@@ -19,22 +19,22 @@ pub fn trunks(state: &State) -> Vec<api::Trunk> {
             let total = |count: fn(&TrunkRow) -> u64| row.map_or(0, count);
             let registration = row.and_then(|row| row.registration.as_ref());
             let address = state.registration_address(&key);
-            let address = address.filter(|_| registration.is_some_and(|known| known.is_up));
+            let address = address.filter(|_| registration.is_some_and(|registration| registration.is_up));
             api::Trunk {
                 name: name.to_string(),
                 channels: u64::from(spec.channels),
                 in_use: count(state.channels_in_use(&key)),
                 peak: total(|row| u64::from(row.peak)),
                 state: state.trunk_state(&key).as_str().to_owned(),
-                answer: registration.map(|known| known.answer.clone()),
+                registrar_response: registration.map(|registration| registration.answer.clone()),
                 registered: address.map(|address| address.to_string()),
-                off: row.is_some_and(|row| row.is_off),
+                disabled: row.is_some_and(|row| row.is_disabled),
                 destinations: spec
                     .destinations
                     .iter()
                     .map(|to| api::Destination {
-                        uri: to.what.clone(),
-                        state: state.destination_reachability(&key, &to.what).as_str().to_owned(),
+                        uri: to.value.clone(),
+                        state: state.destination_reachability(&key, &to.value).as_str().to_owned(),
                         // Known to the node, not to the state.
                         addresses: Vec::new(),
                     })
@@ -47,7 +47,7 @@ pub fn trunks(state: &State) -> Vec<api::Trunk> {
                 unreachable: None,
                 seized: total(|row| row.seized),
                 refused: total(|row| row.refused),
-                doubtful: total(|row| row.doubtful),
+                unconfirmed_releases: total(|row| row.unconfirmed_releases),
             }
         })
         .collect()

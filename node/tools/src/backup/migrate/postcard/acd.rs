@@ -17,7 +17,8 @@ pub struct AgentRow {
     unreachable_until: Option<u64>,
     idle_since: u64,
     since: u64,
-    shown: AgentState,
+    #[serde(rename = "shown")]
+    reported_state: AgentState,
     counted_to: u64,
     serving: Option<String>,
     calls: u64,
@@ -27,8 +28,10 @@ pub struct AgentRow {
     pause_until: Option<u64>,
     overdue: bool,
     productive: bool,
-    at_work_since: Option<u64>,
-    at_work_ms: u64,
+    #[serde(rename = "at_work_since")]
+    signed_in_since: Option<u64>,
+    #[serde(rename = "at_work_ms")]
+    signed_in_ms: u64,
     times: [u64; 8],
     unproductive_ms: u64,
 }
@@ -54,7 +57,8 @@ pub enum AgentState {
 }
 
 #[derive(Deserialize, Serialize)]
-pub struct PlaceRow {
+#[serde(rename = "PlaceRow")]
+pub struct SavedPositionRow {
     tenant: String,
     queue: String,
     number: String,
@@ -78,15 +82,17 @@ pub struct Explanation {
     priority: i64,
     waited_ms: u64,
     aged: bool,
-    meant: bool,
+    #[serde(rename = "meant")]
+    is_reserved: bool,
     winners: Vec<String>,
-    candidates: Vec<Considered>,
+    candidates: Vec<CandidateAgent>,
     excluded: Vec<(String, Exclusion)>,
-    counts: Counts,
+    counts: CandidateCounts,
 }
 
 #[derive(Deserialize, Serialize)]
-pub struct Considered {
+#[serde(rename = "Considered")]
+pub struct CandidateAgent {
     agent: String,
     idle_ms: u64,
     calls: u64,
@@ -99,23 +105,29 @@ pub enum Exclusion {
     Skills,
     Missed,
     State(AgentState),
-    Meant,
+    #[serde(rename = "Meant")]
+    ReservedForOther,
 }
 
 #[derive(Deserialize, Serialize)]
-pub struct Counts {
+#[serde(rename = "Counts")]
+pub struct CandidateCounts {
     candidates: u32,
     members: u32,
     working: u32,
-    unfit: u32,
+    #[serde(rename = "unfit")]
+    unskilled: u32,
 }
 
 #[derive(Deserialize, Serialize)]
-pub struct FigureRow {
+#[serde(rename = "FigureRow")]
+pub struct StatsRow {
     tenant: String,
     subject: Subject,
-    tally: Tally,
-    pace: Option<WaitEstimator>,
+    #[serde(rename = "tally")]
+    counters: StatsCounters,
+    #[serde(rename = "pace")]
+    wait_estimator: Option<WaitEstimator>,
 }
 
 #[derive(Deserialize, Serialize)]
@@ -125,7 +137,8 @@ pub enum Subject {
 }
 
 #[derive(Deserialize, Serialize)]
-pub struct Tally {
+#[serde(rename = "Tally")]
+pub struct StatsCounters {
     entered: u64,
     answered: u64,
     answered_in_target: u64,
@@ -146,9 +159,12 @@ pub struct Tally {
     wrap_ms: u64,
     ring_ms: u64,
     adverts: u64,
-    foretold: u64,
-    foretold_wait_ms: u64,
-    foretold_off_ms: u64,
+    #[serde(rename = "foretold")]
+    estimated: u64,
+    #[serde(rename = "foretold_wait_ms")]
+    estimated_wait_ms: u64,
+    #[serde(rename = "foretold_off_ms")]
+    estimate_error_ms: u64,
     staffed_ms: u64,
     paused_ms: u64,
     busy_ms: u64,
@@ -157,11 +173,15 @@ pub struct Tally {
 #[derive(Deserialize, Serialize)]
 pub struct WaitEstimator {
     handled: u64,
-    spent_ms: u64,
-    rung: u64,
-    rung_ms: u64,
+    #[serde(rename = "spent_ms")]
+    handle_ms: u64,
+    #[serde(rename = "rung")]
+    offers: u64,
+    #[serde(rename = "rung_ms")]
+    ring_ms: u64,
     departed: u64,
-    gave_up: u64,
+    #[serde(rename = "gave_up")]
+    abandoned: u64,
     waited_ms: u64,
 }
 
@@ -171,10 +191,12 @@ pub struct TrunkRow {
     name: String,
     peak: u32,
     peak_at: Option<u64>,
-    begun: Vec<(u64, u32)>,
+    #[serde(rename = "begun")]
+    recent_starts: Vec<(u64, u32)>,
     seized: u64,
     refused: u64,
-    doubtful: u64,
+    #[serde(rename = "doubtful")]
+    unconfirmed_releases: u64,
     #[serde(skip_deserializing)]
     destinations: BTreeMap<String, ()>,
 }

@@ -29,7 +29,8 @@ pub struct CallRow {
     started_at: u64,
     stage: Stage,
     legs: Vec<LegRow>,
-    visit: Option<Visit>,
+    #[serde(rename = "visit")]
+    queue_entry: Option<QueueEntry>,
     greeting: Option<[u8; 32]>,
     hold_music: Option<[u8; 32]>,
     announcement: Option<[u8; 32]>,
@@ -64,7 +65,8 @@ pub enum Stage {
     Bridged { far: u64 },
     Confirming(Confirmation),
     Clearing,
-    Telling { language: Language, what: Announcement, ending: (Disposition, Cause), until: u64 },
+    #[serde(rename = "Telling")]
+    Announcement { language: Language, what: Announcement, ending: (Disposition, Cause), until: u64 },
     Dialling { until: u64, near: Option<u64> },
     Offering { agent: String, until: u64 },
 }
@@ -78,7 +80,8 @@ pub enum Confirmation {
 #[derive(Deserialize, Serialize)]
 pub enum Announcement {
     Waiting(QueueAnnouncement),
-    CallbackKept,
+    #[serde(rename = "CallbackKept")]
+    CallbackConfirmed,
     CallerLeft,
     Closed,
 }
@@ -116,8 +119,10 @@ pub struct LegRow {
     id: u64,
     role: LegRole,
     target: Option<LegTarget>,
-    want: Desired,
-    seen: Observed,
+    #[serde(rename = "want")]
+    desired: Desired,
+    #[serde(rename = "seen")]
+    observed: Observed,
     sip_call_id: String,
     remote: Option<String>,
     codec: Option<Codec>,
@@ -184,7 +189,8 @@ pub enum Codec {
 }
 
 #[derive(Deserialize, Serialize)]
-pub struct Visit {
+#[serde(rename = "Visit")]
+pub struct QueueEntry {
     queue: String,
     order: u64,
     entered_at: u64,
@@ -192,9 +198,11 @@ pub struct Visit {
     priority: i64,
     step: usize,
     preferred: Option<String>,
-    meant_until: Option<u64>,
+    #[serde(rename = "meant_until")]
+    reserved_until: Option<u64>,
     offers: Vec<Offer>,
-    passed_over: Vec<PassedOver>,
+    #[serde(rename = "passed_over")]
+    skipped_agents: Vec<SkippedAgent>,
     music: Option<[u8; 32]>,
     advert: Option<[u8; 32]>,
     adverts: u32,
@@ -208,7 +216,8 @@ pub struct Offer {
 }
 
 #[derive(Deserialize, Serialize)]
-pub struct PassedOver {
+#[serde(rename = "PassedOver")]
+pub struct SkippedAgent {
     agent: String,
     until: Option<u64>,
 }
@@ -273,9 +282,11 @@ pub struct CallbackRow {
     priority: i64,
     step: usize,
     customer: Option<String>,
-    taken_at: u64,
+    #[serde(rename = "taken_at")]
+    requested_at: u64,
     attempts: u32,
-    passed_over: Vec<PassedOver>,
+    #[serde(rename = "passed_over")]
+    skipped_agents: Vec<SkippedAgent>,
     state: CallbackState,
 }
 
@@ -283,7 +294,8 @@ pub struct CallbackRow {
 pub enum CallbackState {
     Waiting,
     Dialling { call: u64, agent: String },
-    Resting { until: u64 },
+    #[serde(rename = "Resting")]
+    RetryWait { until: u64 },
     Offered { call: u64, agent: String },
 }
 
@@ -292,8 +304,8 @@ pub struct RegistrationRow {
     tenant: String,
     extension: String,
     bindings: Vec<Binding>,
-    #[serde(skip_deserializing)]
-    is_crowded: bool,
+    #[serde(rename = "is_crowded", skip_deserializing)]
+    is_overflowing: bool,
 }
 
 #[derive(Deserialize, Serialize)]
@@ -307,6 +319,6 @@ pub struct Binding {
     instance: Option<(String, u32)>,
     #[serde(skip_deserializing)]
     seen_at: u64,
-    #[serde(skip_deserializing)]
-    is_silent: bool,
+    #[serde(rename = "is_silent", skip_deserializing)]
+    is_unresponsive: bool,
 }

@@ -50,8 +50,8 @@ pub struct NodeRow {
     draining: bool,
     since: u64,
     diverged: Option<u64>,
-    #[serde(skip_deserializing)]
-    conditions: Vec<()>,
+    #[serde(rename = "conditions", skip_deserializing)]
+    alarms: Vec<()>,
     #[serde(skip_deserializing)]
     host: HostReport,
 }
@@ -61,7 +61,8 @@ pub struct AddressRow {
     address: IpAddr,
     holder: Option<u64>,
     epoch: u32,
-    place: u32,
+    #[serde(rename = "place")]
+    position: u32,
     /// These nodes are not in the new cluster.
     #[serde(serialize_with = "as_empty_map")]
     barred: BTreeSet<u64>,
@@ -90,8 +91,10 @@ pub enum Deadline {
     Clearing(u64),
     Events,
     Wait(u64),
-    Leftover(u64),
-    Place(String, String, String),
+    #[serde(rename = "Leftover")]
+    OrphanedLeg(u64),
+    #[serde(rename = "Place")]
+    SavedPosition(String, String, String),
     Callback(u64),
     Hours(String, String),
 }

@@ -58,13 +58,15 @@ pub struct ImportRow {
     updated: u64,
     unchanged: u64,
     rejected: u64,
-    began_at: u64,
+    #[serde(rename = "began_at")]
+    started_at: u64,
     updated_at: u64,
     ended_at: Option<u64>,
 }
 
 #[derive(Deserialize, Serialize)]
-pub struct Reject {
+#[serde(rename = "Reject")]
+pub struct RejectedRow {
     line: u64,
     reason: String,
 }

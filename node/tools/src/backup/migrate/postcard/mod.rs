@@ -64,13 +64,13 @@ pub(super) fn convert(table: Table, key: &[u8], value: &[u8], seal: Option<&Seal
         Table::Callback => transcode::<call::CallbackRow, CallbackRow>(value)?,
         Table::Cdr => transcode::<call::CdrRow, CdrRow>(value)?,
         Table::Agent => transcode::<acd::AgentRow, AgentRow>(value)?,
-        Table::Place => transcode::<acd::PlaceRow, SavedPositionRow>(value)?,
+        Table::SavedPosition => transcode::<acd::SavedPositionRow, SavedPositionRow>(value)?,
         Table::Explanation => transcode::<acd::Explanation, RoutingExplanation>(value)?,
-        Table::Figure => transcode::<acd::FigureRow, StatsRow>(value)?,
-        Table::Interval => transcode::<acd::Tally, StatsCounters>(value)?,
+        Table::Stats => transcode::<acd::StatsRow, StatsRow>(value)?,
+        Table::Interval => transcode::<acd::StatsCounters, StatsCounters>(value)?,
         Table::Trunk => transcode::<acd::TrunkRow, TrunkRow>(value)?,
         Table::Interaction => transcode::<crm::Interaction, Interaction>(value)?,
-        Table::CustomerImport if is_reject(key) => transcode::<crm::Reject, RejectedRow>(value)?,
+        Table::CustomerImport if is_reject(key) => transcode::<crm::RejectedRow, RejectedRow>(value)?,
         Table::CustomerImport => transcode::<crm::ImportRow, ImportRow>(value)?,
         Table::CdrByCall | Table::CustomerByNumber => value.to_vec(),
         Table::Customer => return customer(key, value),
@@ -81,7 +81,7 @@ pub(super) fn convert(table: Table, key: &[u8], value: &[u8], seal: Option<&Seal
         },
         // The name index is rebuilt from the customers. The rest concerns the old cluster's processes:
         // its hash comparison, replies to retries, orphaned legs and phone probes.
-        Table::CustomerByName | Table::Meta | Table::Reply | Table::Leftover | Table::Failing => {
+        Table::CustomerByName | Table::Meta | Table::Reply | Table::OrphanedLeg | Table::UnreachablePhone => {
             return Ok(Vec::new());
         }
         _ => return Err("the postcard format has no such table".to_owned()),

@@ -27,7 +27,8 @@ enum EntryPayload {
 #[derive(Deserialize)]
 enum Payload {
     Batch { _stamp_ms: u64, proposals: Vec<Proposal> },
-    Own,
+    #[serde(rename = "Own")]
+    Internal,
 }
 
 #[derive(Deserialize)]

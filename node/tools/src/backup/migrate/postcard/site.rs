@@ -29,7 +29,8 @@ pub struct Site {
     numbering: Numbering,
     tiers: BTreeMap<String, i64>,
     service_addresses: Vec<IpAddr>,
-    takeover: TakeoverMode,
+    #[serde(rename = "takeover")]
+    failover: FailoverMode,
     extensions: BTreeMap<String, ExtensionSpec>,
     imported: BTreeSet<String>,
     numbers: BTreeMap<String, NumberSpec>,
@@ -61,7 +62,8 @@ pub struct Numbering {
 }
 
 #[derive(Deserialize, Serialize)]
-pub enum TakeoverMode {
+#[serde(rename = "TakeoverMode")]
+pub enum FailoverMode {
     Address,
     Reinvite,
 }
@@ -77,7 +79,7 @@ pub struct NumberSpec {
     target: Target,
     public: bool,
     greeting: Option<[u8; 32]>,
-    hours: Option<(String, Closed)>,
+    hours: Option<(String, AfterHoursAction)>,
 }
 
 #[derive(Deserialize, Serialize)]
@@ -87,9 +89,11 @@ pub enum Target {
 }
 
 #[derive(Deserialize, Serialize)]
-pub enum Closed {
+#[serde(rename = "Closed")]
+pub enum AfterHoursAction {
     To(Target),
-    Told(Language),
+    #[serde(rename = "Told")]
+    Announce(Language),
 }
 
 #[derive(Deserialize, Serialize)]
@@ -162,11 +166,12 @@ pub struct Callback {
     pause_ms: u64,
     prefix: String,
     hours: Option<String>,
-    first: RungFirst,
+    first: DialFirst,
 }
 
 #[derive(Deserialize, Serialize)]
-pub enum RungFirst {
+#[serde(rename = "RungFirst")]
+pub enum DialFirst {
     Customer,
     Agent,
 }
@@ -216,7 +221,8 @@ pub struct AgentSpec {
     skills: BTreeMap<String, u8>,
     team: Option<String>,
     wrap_ms: Option<u64>,
-    place: u32,
+    #[serde(rename = "place")]
+    position: u32,
     signed_in: bool,
     qualify_s: u32,
 }
@@ -230,7 +236,7 @@ pub struct PauseSpec {
 
 #[derive(Deserialize, Serialize)]
 pub struct TrunkSpec {
-    destinations: Vec<Choice<String>>,
+    destinations: Vec<WeightedEntry<String>>,
     sources: Vec<IpNet>,
     channels: u32,
     cps: u32,
@@ -240,31 +246,37 @@ pub struct TrunkSpec {
 }
 
 #[derive(Deserialize, Serialize)]
-pub struct Choice<T> {
-    what: T,
+#[serde(rename = "Choice")]
+pub struct WeightedEntry<T> {
+    #[serde(rename = "what")]
+    value: T,
     weight: u32,
 }
 
 #[derive(Deserialize, Serialize)]
 pub enum CallerId {
     Fixed(String),
-    Own { strip: usize, prepend: String },
+    #[serde(rename = "Own")]
+    Passthrough { strip: usize, prepend: String },
 }
 
 #[derive(Deserialize, Serialize)]
 pub struct RouteSpec {
     prefix: String,
     strip: usize,
-    trunks: Vec<Choice<String>>,
+    trunks: Vec<WeightedEntry<String>>,
 }
 
 #[derive(Deserialize, Serialize)]
 pub struct HoursRow {
     tenant: String,
     times: OpenTimes,
-    spoken: Option<Override>,
-    noted: bool,
-    look_at: u64,
+    #[serde(rename = "spoken")]
+    manual_override: Option<Override>,
+    #[serde(rename = "noted")]
+    was_open: bool,
+    #[serde(rename = "look_at")]
+    check_at: u64,
 }
 
 #[derive(Deserialize, Serialize)]

@@ -34,14 +34,14 @@ impl Attachments {
         let applied = *self.cluster.applied().borrow();
         let mut checks = JoinSet::new();
         for member in members {
-            let (own, node) = (self.clone(), member.node);
+            let (this, node) = (self.clone(), member.node);
             if node == self.cluster.node() {
                 checks.spawn(async move {
-                    own.check_complete(applied).await.map_err(|why| format!("{}: {why}", NodeId(node)))
+                    this.check_complete(applied).await.map_err(|reason| format!("{}: {reason}", NodeId(node)))
                 });
             } else if node != leaving && !matches!(member.liveness, Liveness::Dead { .. }) {
                 let request = AttachmentRequest::CheckComplete(applied);
-                checks.spawn(async move { own.call(node, request, limits::ATTACHMENT_CHECK_TIMEOUT).await.map(drop) });
+                checks.spawn(async move { this.call(node, request, limits::ATTACHMENT_CHECK_TIMEOUT).await.map(drop) });
             }
         }
         checks.join_all().await.into_iter().collect()
@@ -51,9 +51,9 @@ impl Attachments {
         let applied = *self.cluster.applied().borrow();
         let mut lists = JoinSet::new();
         for member in self.cluster.members() {
-            let (own, node) = (self.clone(), member.node);
+            let (this, node) = (self.clone(), member.node);
             if matches!(member.liveness, Liveness::Alive { .. }) {
-                lists.spawn(async move { Some((NodeId(node), own.missing_on(node, applied).await?)) });
+                lists.spawn(async move { Some((NodeId(node), this.missing_on(node, applied).await?)) });
             }
         }
         lists.join_all().await.into_iter().flatten().collect()
@@ -73,7 +73,7 @@ impl Attachments {
             return Err("still catching up".to_owned());
         }
         let missing = self.on_disk(Self::missing).await;
-        Ok(missing.into_iter().take(limits::ATTACHMENTS_LISTED).collect())
+        Ok(missing.into_iter().take(limits::MAX_LISTED_ATTACHMENTS).collect())
     }
 
     /// Fails unless this node has all files, at least up to the log entry `index`.

@@ -59,13 +59,13 @@ impl Attachments {
     /// # Errors
     /// [`code::ATTACHMENT_LOST`] if no node has it, or [`code::ATTACHMENTS_PENDING`] if an unreachable one may.
     pub async fn read_file(&self, file: AttachmentFile) -> Result<Vec<u8>, OperatorError> {
-        if let Some(content) = self.on_disk(move |own| own.store.get(&file)).await {
+        if let Some(content) = self.on_disk(move |this| this.store.get(&file)).await {
             return Ok(content);
         }
         let content = self.fetch(file, Duration::ZERO).await?;
-        let repairing = self.on_disk(move |own| {
-            if let Err(why) = own.write(file.id, &content) {
-                tracing::warn!(id = %file.id, %why, "cannot store attachment");
+        let repairing = self.on_disk(move |this| {
+            if let Err(error) = this.write(file.id, &content) {
+                tracing::warn!(id = %file.id, %error, "cannot store attachment");
             }
             content
         });
@@ -77,12 +77,12 @@ impl Attachments {
     /// # Errors
     /// As [`Attachments::read_file`], or [`code::ATTACHMENT_NOT_STORED`] if the disk refuses it.
     pub async fn ensure_replica(&self, file: AttachmentFile) -> Result<(), OperatorError> {
-        if self.on_disk(move |own| own.store.get(&file).is_some()).await {
+        if self.on_disk(move |this| this.store.get(&file).is_some()).await {
             return Ok(());
         }
-        self.on_disk(|own| own.store.check_space()).await.map_err(not_stored)?;
-        let content = self.fetch(file, crate::recording::limits::ATTACHMENT_PIECE_PAUSE).await?;
-        self.on_disk(move |own| own.write(file.id, &content)).await.map_err(not_stored)
+        self.on_disk(|this| this.store.check_space()).await.map_err(not_stored)?;
+        let content = self.fetch(file, crate::recording::limits::ATTACHMENT_CHUNK_PAUSE).await?;
+        self.on_disk(move |this| this.write(file.id, &content)).await.map_err(not_stored)
     }
 
     /// The local files whose row is deleted. Blocks.
@@ -93,7 +93,7 @@ impl Attachments {
     }
 
     /// Deletes a local file if its row is deleted. Blocks.
-    pub fn collect(&self, id: AttachmentId) -> io::Result<()> {
+    pub fn delete_if_orphaned(&self, id: AttachmentId) -> io::Result<()> {
         if self.is_deleted(id) { self.store.delete(id) } else { Ok(()) }
     }
 
@@ -107,22 +107,22 @@ impl Attachments {
     }
 
     pub async fn on_disk<T: Send + 'static>(&self, work: impl FnOnce(&Self) -> T + Send + 'static) -> T {
-        let own = self.clone();
-        blocking(move || work(&own)).await
+        let this = self.clone();
+        blocking(move || work(&this)).await
     }
 
     fn write(&self, id: AttachmentId, content: &[u8]) -> io::Result<()> {
         self.store.check_space()?;
         self.store.put(id, content)?;
         // The row may have been deleted during the transfer.
-        self.collect(id)
+        self.delete_if_orphaned(id)
     }
 }
 
-fn not_stored(why: impl std::fmt::Display) -> OperatorError {
+fn not_stored(reason: impl std::fmt::Display) -> OperatorError {
     OperatorError::new(
         code::ATTACHMENT_NOT_STORED,
-        format!("cannot store the attachment: {why}"),
+        format!("cannot store the attachment: {reason}"),
         "check nodes and disks with `strowger doctor`, and retry",
     )
 }

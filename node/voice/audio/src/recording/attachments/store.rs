@@ -22,9 +22,9 @@ impl AttachmentStore {
     /// Writes or replaces a file, and syncs it.
     pub fn put(&self, id: AttachmentId, content: &[u8]) -> io::Result<()> {
         let (path, _exclusive) = (self.path(id), WRITING.lock());
-        if let Some(folder) = path.parent().filter(|folder| !folder.exists()) {
-            std::fs::create_dir_all(folder)?;
-            for parent in folder.ancestors().skip(1).take(2) {
+        if let Some(dir) = path.parent().filter(|dir| !dir.exists()) {
+            std::fs::create_dir_all(dir)?;
+            for parent in dir.ancestors().skip(1).take(2) {
                 File::open(parent.join("."))?.sync_all()?;
             }
         }
@@ -32,7 +32,7 @@ impl AttachmentStore {
             for (index, chunk) in content.chunks(limits::ATTACHMENT_SYNC_BYTES).enumerate() {
                 if index > 0 {
                     file.sync_data()?;
-                    std::thread::sleep(limits::ATTACHMENT_PIECE_PAUSE);
+                    std::thread::sleep(limits::ATTACHMENT_CHUNK_PAUSE);
                 }
                 file.write_all(chunk)?;
             }
@@ -46,22 +46,22 @@ impl AttachmentStore {
     }
 
     /// The chunk at `offset`, unverified. Empty if the file is missing or shorter.
-    pub(super) fn piece(&self, id: AttachmentId, offset: u64) -> io::Result<Vec<u8>> {
+    pub(super) fn read_at(&self, id: AttachmentId, offset: u64) -> io::Result<Vec<u8>> {
         let mut file = match File::open(self.path(id)) {
-            Err(why) if why.kind() == ErrorKind::NotFound => return Ok(Vec::new()),
+            Err(error) if error.kind() == ErrorKind::NotFound => return Ok(Vec::new()),
             opened => opened?,
         };
         file.seek(SeekFrom::Start(offset))?;
-        let mut piece = Vec::with_capacity(limits::ATTACHMENT_PIECE_BYTES as usize);
-        file.take(limits::ATTACHMENT_PIECE_BYTES).read_to_end(&mut piece)?;
-        Ok(piece)
+        let mut chunk = Vec::with_capacity(limits::ATTACHMENT_CHUNK_BYTES as usize);
+        file.take(limits::ATTACHMENT_CHUNK_BYTES).read_to_end(&mut chunk)?;
+        Ok(chunk)
     }
 
     /// The ids of all files, including interrupted writes.
     pub(super) fn ids(&self) -> io::Result<Vec<AttachmentId>> {
         let mut ids = Vec::new();
-        for folder in self.dirs().into_iter().filter(|path| path.is_dir()) {
-            for entry in std::fs::read_dir(folder)? {
+        for dir in self.dirs().into_iter().filter(|path| path.is_dir()) {
+            for entry in std::fs::read_dir(dir)? {
                 let path = entry?.path();
                 ids.extend(path.file_stem().and_then(|stem| stem.to_str()?.parse::<AttachmentId>().ok()));
             }
@@ -73,17 +73,17 @@ impl AttachmentStore {
     pub(super) fn delete(&self, id: AttachmentId) -> io::Result<()> {
         let (path, _exclusive) = (self.path(id), WRITING.lock());
         [path.with_extension("part"), path].iter().try_for_each(|path| match std::fs::remove_file(path) {
-            Err(why) if why.kind() == ErrorKind::NotFound => Ok(()),
+            Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
             removed => removed,
         })
     }
 
     /// Fails once the remaining space is reserved for RocksDB.
     pub(super) fn check_space(&self) -> io::Result<()> {
-        let space = DiskSpace::measure(&self.folder.with_file_name("."))?;
-        match space.classify(DiskStatus::Fine) {
+        let space = DiskSpace::measure(&self.dir.with_file_name("."))?;
+        match space.classify(DiskStatus::Normal) {
             DiskStatus::Full => Err(ErrorKind::StorageFull.into()),
-            DiskStatus::Fine | DiskStatus::Low => Ok(()),
+            DiskStatus::Normal | DiskStatus::Low => Ok(()),
         }
     }
 }
@@ -103,9 +103,9 @@ mod tests {
         assert_eq!(store.get(&file), None);
         store.put(id, b"hello").expect("replaced");
         assert_eq!(store.get(&file).expect("intact"), b"hello");
-        assert_eq!(store.piece(id, 3).expect("readable"), b"lo");
+        assert_eq!(store.read_at(id, 3).expect("readable"), b"lo");
         std::fs::rename(store.path(id), store.path(id).with_extension("part")).expect("renamed");
-        assert_eq!(store.piece(id, 0).expect("readable"), b"");
+        assert_eq!(store.read_at(id, 0).expect("readable"), b"");
         assert_eq!(store.ids().expect("listed"), [id]);
         store.delete(id).expect("deleted");
         assert!(store.ids().expect("listed").is_empty());

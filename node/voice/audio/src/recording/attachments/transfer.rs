@@ -45,14 +45,14 @@ impl Attachments {
                 encoding::encode_into(&self.list_missing(index).await?, &mut response);
                 Ok(response)
             }
-            AttachmentRequest::Read(id, offset) => self.on_disk(move |own| own.store.piece(id, offset)).await,
+            AttachmentRequest::Read(id, offset) => self.on_disk(move |this| this.store.read_at(id, offset)).await,
             AttachmentRequest::Replicate(file) => {
-                let content = self.pull(from, file, limits::ATTACHMENT_PIECE_PAUSE).await?;
+                let content = self.pull(from, file, limits::ATTACHMENT_CHUNK_PAUSE).await?;
                 let content = content.ok_or("the sender's copy is missing or corrupt")?;
-                self.on_disk(move |own| own.write(file.id, &content).map(|()| Vec::new())).await
+                self.on_disk(move |this| this.write(file.id, &content).map(|()| Vec::new())).await
             }
         };
-        response.map_err(|why| why.to_string())
+        response.map_err(|error| error.to_string())
     }
 
     /// Copies a local file until a majority of the voters has it, including one in another zone if that is available.
@@ -77,9 +77,9 @@ impl Attachments {
             while requests.len() < needed.max(1) + hedges
                 && let Some(Member { node, .. }) = candidates.next()
             {
-                let (own, request) = (self.clone(), AttachmentRequest::Replicate(file));
+                let (this, request) = (self.clone(), AttachmentRequest::Replicate(file));
                 requests
-                    .spawn(async move { (node, own.call(node, request, limits::ATTACHMENT_REPLICA_TIMEOUT).await) });
+                    .spawn(async move { (node, this.call(node, request, limits::ATTACHMENT_REPLICA_TIMEOUT).await) });
             }
             match tokio::time::timeout(limits::ATTACHMENT_HEDGE_DELAY, requests.join_next()).await {
                 Ok(Some(Ok((node, Ok(_))))) => {
@@ -88,11 +88,11 @@ impl Attachments {
                         awaited.clear();
                     }
                 }
-                Ok(Some(Ok((node, Err(why))))) => {
+                Ok(Some(Ok((node, Err(reason))))) => {
                     awaited.remove(&node);
-                    failures.push(why);
+                    failures.push(reason);
                 }
-                Ok(Some(Err(why))) => failures.push(why.to_string()),
+                Ok(Some(Err(reason))) => failures.push(reason.to_string()),
                 Ok(None) if needed == 0 => break,
                 Ok(None) => {
                     return Err(not_stored(format!("too few replicas ({})", failures.join("; "))));
@@ -118,7 +118,7 @@ impl Attachments {
             match self.pull(member.node, file, pause).await {
                 Ok(Some(content)) => return Ok(content),
                 Ok(None) => {}
-                Err(why) => failures.push(why),
+                Err(reason) => failures.push(reason),
             }
         }
         Err(if failures.is_empty() {
@@ -139,11 +139,11 @@ impl Attachments {
                 tokio::time::sleep(pause).await;
             }
             let request = AttachmentRequest::Read(file.id, content.len() as u64);
-            let piece = self.call(node, request, limits::ATTACHMENT_PIECE_TIMEOUT).await?;
-            if piece.is_empty() {
+            let chunk = self.call(node, request, limits::ATTACHMENT_CHUNK_TIMEOUT).await?;
+            if chunk.is_empty() {
                 return Ok(None);
             }
-            content.extend_from_slice(&piece);
+            content.extend_from_slice(&chunk);
         }
         Ok(blocking(move || at_low_priority(|| file.matches(&content)).then_some(content)).await)
     }
@@ -157,7 +157,7 @@ impl Attachments {
         let mut frame = vec![ATTACHMENTS];
         encoding::encode_into(&request, &mut frame);
         let response = self.cluster.call(node, RequestPriority::Bulk, frame, timeout).await;
-        response.map_err(|why| format!("{}: {why}", NodeId(node)))
+        response.map_err(|error| format!("{}: {error}", NodeId(node)))
     }
 
     /// Live nodes first, and among them followers, since every commit passes through the leader.

@@ -36,15 +36,15 @@ impl Attachments {
         if is_inline {
             for offset in (0..content.len().max(1)).step_by(UPLOAD_BYTES) {
                 let bytes = content[offset..content.len().min(offset + UPLOAD_BYTES)].to_vec();
-                let piece = Change::Upload { file: file.clone(), conversation, offset: offset as u64, bytes };
-                file.id = commit(piece).await?;
+                let chunk = Change::Upload { file: file.clone(), conversation, offset: offset as u64, bytes };
+                file.id = commit(chunk).await?;
             }
             return Ok(file);
         }
         file.id = commit(Change::ReserveUpload(file.bytes)).await?;
         let completed = match self.store_on_majority(state, &file, content).await {
             Ok(hash) => commit(Change::CompleteUpload { file: file.clone(), conversation, hash }).await,
-            Err(fault) => Err(fault),
+            Err(error) => Err(error),
         };
         // A retried request gets the attachment that its first attempt completed.
         if completed.as_ref().ok() != Some(&file.id) {
@@ -61,8 +61,8 @@ impl Attachments {
         content: Bytes,
     ) -> Result<BlobId, OperatorError> {
         let id = file.id;
-        let written = self.on_disk(move |own| {
-            own.write(id, &content).map(|()| BlobId(*at_low_priority(|| blake3::hash(&content)).as_bytes()))
+        let written = self.on_disk(move |this| {
+            this.write(id, &content).map(|()| BlobId(*at_low_priority(|| blake3::hash(&content)).as_bytes()))
         });
         let hash = written.await.map_err(not_stored)?;
         self.replicate(state, file.content_file(hash)).await?;

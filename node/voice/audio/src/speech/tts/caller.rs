@@ -22,10 +22,10 @@ use crate::speech::system_prompts::{NOT_SPOKEN, SystemPrompts, custom_value_prom
 
 /// Assembles TTS prompts for a site's callers.
 pub struct TtsRenderer<'s> {
-    pub speech: &'s SystemPrompts,
-    pub sounds: &'s AudioCache,
+    pub system_prompts: &'s SystemPrompts,
+    pub cache: &'s AudioCache,
     /// Synthesises anything that is neither built in nor cached.
-    pub voices: &'s Arc<TtsEngine>,
+    pub engine: &'s Arc<TtsEngine>,
     pub site: Arc<Site>,
 }
 
@@ -38,16 +38,16 @@ impl TtsRenderer<'_> {
                 break;
             }
             match part {
-                SpokenPart::Sound(id) => match self.sounds.clip(*id) {
+                SpokenPart::Audio(id) => match self.cache.clip(*id) {
                     Some(clip) => samples.extend_from_slice(clip.pcm()),
-                    None => warn!(sound = %id, "TTS prompt segment missing on this node"),
+                    None => warn!(blob = %id, "TTS prompt segment missing on this node"),
                 },
                 SpokenPart::Announcement(language, announcement) => {
                     samples.extend(self.announce(*language, announcement))
                 }
-                SpokenPart::Name { name, spelling } => samples.extend(self.say_name(text, name, spelling).await),
+                SpokenPart::Name { name, spelling } => samples.extend(self.render_name(text, name, spelling).await),
                 SpokenPart::Value(kind, value) => {
-                    samples.extend(self.say(text, (*kind, value.as_str())).await);
+                    samples.extend(self.render_value(text, (*kind, value.as_str())).await);
                 }
             }
         }
@@ -57,64 +57,64 @@ impl TtsRenderer<'_> {
     fn announce(&self, language: Language, announcement: &Announcement) -> Vec<i16> {
         let phrase = Phrase::Announcement(announcement);
         if !matches!(language, Language::Pack(_)) {
-            return self.speech.render_phrase(language, phrase);
+            return self.system_prompts.render_phrase(language, phrase);
         }
-        let pack = self.site.own_words.get(&language.code());
-        pack.and_then(|pack| phrase.render(pack, self.sounds, self.speech))
-            .unwrap_or_else(|| self.speech.render_phrase(Language::En, phrase))
+        let pack = self.site.prompt_sets.get(&language.code());
+        pack.and_then(|pack| phrase.render(pack, self.cache, self.system_prompts))
+            .unwrap_or_else(|| self.system_prompts.render_phrase(Language::En, phrase))
     }
 
     /// Synthesises a name, or spells it with recorded letters if there is no working TTS engine.
-    async fn say_name(&self, text: &SpokenText, name: &str, spelling: &str) -> Vec<i16> {
+    async fn render_name(&self, text: &SpokenText, name: &str, spelling: &str) -> Vec<i16> {
         let utterance = Utterance::new(text.voice.as_deref(), name);
-        match self.voices.synthesize_and_share(&utterance, limits::VALUE_SPOKEN).await {
+        match self.engine.synthesize_and_share(&utterance, limits::TTS_VALUE_TIMEOUT).await {
             Ok(clip) => clip.pcm().to_vec(),
-            Err(why) => {
-                debug!(%why, "TTS failed for a name; spelling it instead");
-                self.say(text, (ValueKind::Digits, spelling)).await
+            Err(reason) => {
+                debug!(%reason, "TTS failed for a name; spelling it instead");
+                self.render_value(text, (ValueKind::Digits, spelling)).await
             }
         }
     }
 
     /// Renders a value to PCM.
-    async fn say(&self, text: &SpokenText, (kind, value): (ValueKind, &str)) -> Vec<i16> {
+    async fn render_value(&self, text: &SpokenText, (kind, value): (ValueKind, &str)) -> Vec<i16> {
         let timezone = &self.site.timezone;
-        let short: String = value.chars().take(limits::TEXT_LETTERS_MAX).collect();
-        let own = text.own_words.as_ref();
-        let own = own.and_then(|language| self.site.own_words.get(language));
-        let said = own.and_then(|own| custom_value_prompts(own, (kind, &short), timezone));
-        if let Some(samples) = said.and_then(|sounds| self.samples(&sounds)) {
+        let truncated: String = value.chars().take(limits::TTS_CHARS_MAX).collect();
+        let set_name = text.prompt_set.as_ref();
+        let prompt_set = set_name.and_then(|language| self.site.prompt_sets.get(language));
+        let blobs = prompt_set.and_then(|set| custom_value_prompts(set, (kind, &truncated), timezone));
+        if let Some(samples) = blobs.and_then(|ids| self.concat_clips(&ids)) {
             return samples;
         }
         let language = text.language.unwrap_or_default();
-        if let Some(words) = value_prompts(text.language, (kind, &short), timezone) {
-            return self.speech.render_words(language, &words);
+        if let Some(words) = value_prompts(text.language, (kind, &truncated), timezone) {
+            return self.system_prompts.render_words(language, &words);
         }
-        if !short.contains(char::is_alphanumeric) {
+        if !truncated.contains(char::is_alphanumeric) {
             return Vec::new();
         }
-        let read = match (text.language, &text.own_words) {
-            (None, Some(_)) => format_for_tts(kind, &short),
-            _ => short,
+        let input = match (text.language, &text.prompt_set) {
+            (None, Some(_)) => format_for_tts(kind, &truncated),
+            _ => truncated,
         };
-        let utterance = Utterance::new(text.voice.as_deref(), &read);
-        let spoken = self.voices.synthesize_and_share(&utterance, limits::VALUE_SPOKEN);
-        match spoken.await {
+        let utterance = Utterance::new(text.voice.as_deref(), &input);
+        let synthesis = self.engine.synthesize_and_share(&utterance, limits::TTS_VALUE_TIMEOUT);
+        match synthesis.await {
             Ok(clip) => clip.pcm().to_vec(),
             // The value may be personal data, so it is not logged.
-            Err(why) => {
-                warn!(code = code::SPEECH, %why, "TTS failed for a prompt variable");
-                let own = own.and_then(|own| own.words.get(NOT_SPOKEN));
-                let own = own.and_then(|word| self.samples(&[word.sound]));
-                own.unwrap_or_else(|| self.speech.render_words(language, &[NOT_SPOKEN]))
+            Err(reason) => {
+                warn!(code = code::TTS_FAILED, %reason, "TTS failed for a prompt variable");
+                let set = prompt_set.and_then(|set| set.words.get(NOT_SPOKEN));
+                let fallback = set.and_then(|word| self.concat_clips(&[word.audio]));
+                fallback.unwrap_or_else(|| self.system_prompts.render_words(language, &[NOT_SPOKEN]))
             }
         }
     }
 
     /// Concatenates these clips. `None` if they are too long, or if this node lacks one, since dropping a word would
     /// change the value.
-    fn samples(&self, sounds: &[BlobId]) -> Option<Vec<i16>> {
-        let clips = sounds.iter().map(|id| self.sounds.clip(*id));
+    fn concat_clips(&self, ids: &[BlobId]) -> Option<Vec<i16>> {
+        let clips = ids.iter().map(|id| self.cache.clip(*id));
         let clips: Option<Vec<Arc<Clip>>> = clips.collect();
         let clips = clips?;
         let length: usize = clips.iter().map(|clip| clip.pcm().len()).sum();

@@ -14,39 +14,39 @@ use super::{TtsEngine, TtsError, Utterance};
 use crate::speech::limits;
 
 /// How often to check whether the set of required voices has changed.
-const LOOK: Duration = Duration::from_secs(2);
+const POLL_INTERVAL: Duration = Duration::from_secs(2);
 /// Probe interval while all voices work. Loading a voice can take seconds.
-const WHILE_WELL: Duration = Duration::from_secs(600);
+const HEALTHY_INTERVAL: Duration = Duration::from_secs(600);
 /// Probe interval while a voice is failing.
-const WHILE_FAILING: Duration = Duration::from_secs(10);
+const FAILING_INTERVAL: Duration = Duration::from_secs(10);
 /// Text that every voice can synthesise.
-const TEXT: &str = "1";
-const KEY: &str = "voice";
+const PROBE_TEXT: &str = "1";
+const ALARM_KEY: &str = "voice";
 
 /// Periodically probes the voices needed during calls, and raises or clears the alarm.
-pub async fn run(voices: Arc<TtsEngine>, state: SharedState, conditions: NodeAlarms) {
-    let (mut tried, mut due) = (BTreeSet::new(), Instant::now());
+pub async fn run(engine: Arc<TtsEngine>, state: SharedState, alarms: NodeAlarms) {
+    let (mut probed, mut due) = (BTreeSet::new(), Instant::now());
     loop {
-        tokio::time::sleep(LOOK).await;
-        let needed = needed(&state.read());
-        if needed == tried && Instant::now() < due {
+        tokio::time::sleep(POLL_INTERVAL).await;
+        let required = required_voices(&state.read());
+        if required == probed && Instant::now() < due {
             continue;
         }
-        let pause = if let Err(why) = try_all(&voices, &needed).await {
-            let what = format!("TTS is unavailable for prompt variables: {why}");
-            conditions.warning(code::SPEECH, KEY, what, why.remedy());
-            WHILE_FAILING
+        let interval = if let Err(reason) = probe_all(&engine, &required).await {
+            let what = format!("TTS is unavailable for prompt variables: {reason}");
+            alarms.warning(code::TTS_FAILED, ALARM_KEY, what, reason.remedy());
+            FAILING_INTERVAL
         } else {
-            conditions.clear(code::SPEECH, KEY);
-            WHILE_WELL
+            alarms.clear(code::TTS_FAILED, ALARM_KEY);
+            HEALTHY_INTERVAL
         };
-        (tried, due) = (needed, Instant::now() + pause);
+        (probed, due) = (required, Instant::now() + interval);
     }
 }
 
 /// The voices of all prompts with variables. Recorded words cover most values, but any value may arrive in a format
 /// that needs TTS.
-fn needed(state: &State) -> BTreeSet<String> {
+fn required_voices(state: &State) -> BTreeSet<String> {
     let voice_of = |prompt: &Prompt| {
         let text = prompt.text.as_ref()?;
         text.variable_names().next()?;
@@ -56,10 +56,10 @@ fn needed(state: &State) -> BTreeSet<String> {
     prompts.filter_map(|(_, prompt)| voice_of(prompt)).collect()
 }
 
-async fn try_all(voices: &TtsEngine, names: &BTreeSet<String>) -> Result<(), TtsError> {
+async fn probe_all(engine: &TtsEngine, names: &BTreeSet<String>) -> Result<(), TtsError> {
     for name in names {
-        let utterance = Utterance { voice: name.clone(), text: TEXT.to_owned() };
-        voices.speak_anew(&utterance, limits::TEXT_SPOKEN).await?;
+        let utterance = Utterance { voice: name.clone(), text: PROBE_TEXT.to_owned() };
+        engine.synthesize_uncached(&utterance, limits::TTS_PROMPT_TIMEOUT).await?;
     }
     Ok(())
 }

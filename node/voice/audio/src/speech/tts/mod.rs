@@ -19,7 +19,7 @@ use strowger_cluster::{Cluster, Liveness};
 use strowger_media::{Clip, ClipError};
 use strowger_model::ids::{BlobId, SpeechId};
 use strowger_model::ivr::speech::Language;
-use strowger_platform::config::USUAL_PROGRAM;
+use strowger_platform::config::DEFAULT_TTS_COMMAND;
 use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::peer::{BlobsPresent, PeerRequest, TtsCacheEntry, send_request};
 use strowger_supervisor::task;
@@ -31,12 +31,12 @@ use crate::speech::sounds::AudioCache;
 
 /// The default voice for Chinese. espeak-ng's other voices, `cmn` and `zh`, read most characters as English letter
 /// names.
-const CHINESE: &str = "cmn-latn-pinyin";
+const CHINESE_VOICE: &str = "cmn-latn-pinyin";
 /// The default voice for all other text.
-const ENGLISH: &str = "en-us";
+const ENGLISH_VOICE: &str = "en-us";
 
 /// Languages that are written in Chinese characters.
-const IN_HANZI: [&str; 7] = ["cmn", "zh", "yue", "hak", "nan", "wuu", "ja"];
+const HANZI_LANGUAGES: [&str; 7] = ["cmn", "zh", "yue", "hak", "nan", "wuu", "ja"];
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Utterance {
@@ -48,9 +48,9 @@ pub struct Utterance {
 
 /// True if the voice name is safe to use on a command line.
 pub fn is_valid_voice_name(name: &str) -> bool {
-    let is_plain = |one: char| one.is_ascii_alphanumeric() || "-_+.".contains(one);
-    let begins = name.starts_with(|one: char| one.is_ascii_alphanumeric());
-    begins && name.len() <= limits::NAME_LETTERS_MAX && name.chars().all(is_plain)
+    let is_plain = |c: char| c.is_ascii_alphanumeric() || "-_+.".contains(c);
+    let has_valid_start = name.starts_with(|c: char| c.is_ascii_alphanumeric());
+    has_valid_start && name.len() <= limits::NAME_CHARS_MAX && name.chars().all(is_plain)
 }
 
 /// The language prefix of a voice name, such as `en` in `en-gb` or `zh` in `zh_CN-huayan`.
@@ -65,29 +65,29 @@ fn language_of(voice: &str) -> Option<&str> {
 /// has nothing else.
 fn has_hanzi(text: &str) -> bool {
     let ranges = ['\u{3001}'..='\u{30ff}', '\u{3400}'..='\u{9fff}'];
-    text.chars().any(|one| ranges.iter().any(|range| range.contains(&one)))
+    text.chars().any(|c| ranges.iter().any(|range| range.contains(&c)))
 }
 
 /// TTS engines treat each line as a separate utterance.
-fn on_one_line(text: &str) -> String {
+fn single_line(text: &str) -> String {
     let words: Vec<&str> = text.split_whitespace().collect();
     words.join(" ")
 }
 
 impl Utterance {
     /// Uses the site's voice, unless its language is written in a different script from the text.
-    pub fn new(own: Option<&str>, text: &str) -> Self {
+    pub fn new(site_voice: Option<&str>, text: &str) -> Self {
         let has_hanzi = has_hanzi(text);
-        let suits = |voice: &&str| {
+        let matches_script = |voice: &&str| {
             let language = language_of(voice);
-            language.is_none_or(|one| IN_HANZI.contains(&one) == has_hanzi)
+            language.is_none_or(|code| HANZI_LANGUAGES.contains(&code) == has_hanzi)
         };
-        let usual = if has_hanzi { CHINESE } else { ENGLISH };
-        Self { voice: own.filter(suits).unwrap_or(usual).to_owned(), text: on_one_line(text) }
+        let default_voice = if has_hanzi { CHINESE_VOICE } else { ENGLISH_VOICE };
+        Self { voice: site_voice.filter(matches_script).unwrap_or(default_voice).to_owned(), text: single_line(text) }
     }
 
     pub fn with_text(&self, text: &str) -> Self {
-        Self { voice: self.voice.clone(), text: on_one_line(text) }
+        Self { voice: self.voice.clone(), text: single_line(text) }
     }
 
     /// The matching built-in prompt language, if there is one.
@@ -125,20 +125,20 @@ pub enum TtsError {
     /// The TTS command is not installed.
     #[error("{0} is not installed on this node")]
     Missing(String),
-    #[error("{program} failed: {why}")]
+    #[error("{program} failed: {reason}")]
     Failed {
         program: String,
         /// The start of its error output.
-        why: String,
+        reason: String,
     },
     #[error("timed out after {} s", .0.as_secs())]
-    Late(Duration),
+    Timeout(Duration),
     /// The audio is too large to store.
     #[error("the TTS engine produced more than {} MiB of audio", limits::SPEECH_BYTES_MAX >> 20)]
     TooLong,
     /// The output is not playable audio.
     #[error("the TTS engine produced invalid audio: {0}")]
-    Sound(#[from] ClipError),
+    InvalidAudio(#[from] ClipError),
     /// The output is silent.
     #[error("the TTS engine produced no audio")]
     Silence,
@@ -147,90 +147,90 @@ pub enum TtsError {
 impl TtsError {
     fn remedy(&self) -> &'static str {
         match self {
-            Self::Missing(program) if USUAL_PROGRAM.starts_with(program.as_str()) => {
+            Self::Missing(program) if DEFAULT_TTS_COMMAND.starts_with(program.as_str()) => {
                 "run `apt install espeak-ng` on that node, or record the prompt and set `play` to its file"
             }
             Self::Missing(_) => "install it, or correct `voice` in the node file",
-            Self::Failed { .. } | Self::Sound(_) | Self::Silence => "check `voice` in the site file and the node file",
-            Self::Late(_) => "shorten the text, or check `voice` in the node file",
+            Self::Failed { .. } | Self::InvalidAudio(_) | Self::Silence => "check `voice` in the site file and the node file",
+            Self::Timeout(_) => "shorten the text, or check `voice` in the node file",
             Self::TooLong => "shorten the text",
         }
     }
 
     pub fn to_diagnostic(&self, text: &str) -> OperatorError {
-        let beginning: String = text.chars().take(40).collect();
-        let what = format!("TTS failed for \"{beginning}\": {self}");
-        OperatorError::new(code::SPEECH, what, self.remedy())
+        let excerpt: String = text.chars().take(40).collect();
+        let what = format!("TTS failed for \"{excerpt}\": {self}");
+        OperatorError::new(code::TTS_FAILED, what, self.remedy())
     }
 }
 
 /// Synthesises speech with this node's TTS command. Results go into the shared audio cache.
 pub struct TtsEngine {
-    program: TtsCommand,
-    sounds: Arc<AudioCache>,
+    command: TtsCommand,
+    cache: Arc<AudioCache>,
     /// Used to share audio synthesised for callers with the other nodes.
     cluster: Option<Cluster>,
     /// Limits concurrent TTS processes.
-    places: Semaphore,
+    permits: Semaphore,
 }
 
 impl TtsEngine {
     /// `command` is a command line with a `{voice}` placeholder, and `{text}` if it does not read the text from stdin.
-    pub fn new(program: &str, sounds: Arc<AudioCache>, cluster: Cluster) -> Arc<Self> {
-        Self::among(program, sounds, Some(cluster))
+    pub fn new(command: &str, cache: Arc<AudioCache>, cluster: Cluster) -> Arc<Self> {
+        Self::build(command, cache, Some(cluster))
     }
 
     /// Like [`Self::new`], without a cluster.
-    pub fn standalone(program: &str, sounds: Arc<AudioCache>) -> Arc<Self> {
-        Self::among(program, sounds, None)
+    pub fn standalone(command: &str, cache: Arc<AudioCache>) -> Arc<Self> {
+        Self::build(command, cache, None)
     }
 
-    fn among(program: &str, sounds: Arc<AudioCache>, cluster: Option<Cluster>) -> Arc<Self> {
+    fn build(command: &str, cache: Arc<AudioCache>, cluster: Option<Cluster>) -> Arc<Self> {
         Arc::new(Self {
-            program: TtsCommand::new(program),
-            sounds,
+            command: TtsCommand::new(command),
+            cache,
             cluster,
-            places: Semaphore::new(limits::SPEAKING_AT_ONCE),
+            permits: Semaphore::new(limits::TTS_CONCURRENCY),
         })
     }
 
     fn id(&self, utterance: &Utterance) -> SpeechId {
-        utterance.id(self.program.command())
+        utterance.id(self.command.command())
     }
 
-    fn known(&self, speech: SpeechId) -> Option<Arc<Clip>> {
-        self.sounds.clip(BlobId(speech.0))
+    fn cached(&self, speech: SpeechId) -> Option<Arc<Clip>> {
+        self.cache.clip(BlobId(speech.0))
     }
 
-    fn keep(&self, speech: SpeechId, clip: Arc<Clip>) {
-        self.sounds.insert(BlobId(speech.0), clip);
+    fn store(&self, speech: SpeechId, clip: Arc<Clip>) {
+        self.cache.insert(BlobId(speech.0), clip);
     }
 
     /// Returns the cached audio, or synthesises it within `timeout`.
-    pub async fn synthesize(&self, utterance: &Utterance, limit: Duration) -> Result<Arc<Clip>, TtsError> {
+    pub async fn synthesize(&self, utterance: &Utterance, timeout: Duration) -> Result<Arc<Clip>, TtsError> {
         let speech = self.id(utterance);
-        if let Some(known) = self.known(speech) {
-            return Ok(known);
+        if let Some(cached) = self.cached(speech) {
+            return Ok(cached);
         }
-        let clip = Arc::new(self.speak_anew(utterance, limit).await?);
-        self.keep(speech, Arc::clone(&clip));
+        let clip = Arc::new(self.synthesize_uncached(utterance, timeout).await?);
+        self.store(speech, Arc::clone(&clip));
         Ok(clip)
     }
 
-    async fn speak_anew(&self, utterance: &Utterance, limit: Duration) -> Result<Clip, TtsError> {
+    async fn synthesize_uncached(&self, utterance: &Utterance, timeout: Duration) -> Result<Clip, TtsError> {
         // Fail fast: thousands of texts may remain after a site's time budget has run out.
-        if limit.is_zero() {
-            return Err(TtsError::Late(limit));
+        if timeout.is_zero() {
+            return Err(TtsError::Timeout(timeout));
         }
-        let speaking = async {
-            let _place = self.places.acquire().await;
-            let wav = self.program.run(utterance).await?;
+        let synthesis = async {
+            let _permit = self.permits.acquire().await;
+            let wav = self.command.run(utterance).await?;
             let text = utterance.text.clone();
-            let made = task::spawn_blocking(move || sound::decode_clip(wav, &text));
-            made.await.unwrap_or(Err(TtsError::Silence))
+            let result = task::spawn_blocking(move || sound::decode_clip(wav, &text));
+            result.await.unwrap_or(Err(TtsError::Silence))
         };
-        let made = tokio::time::timeout(limit, speaking).await;
-        made.map_err(|_| TtsError::Late(limit))?
+        let result = tokio::time::timeout(timeout, synthesis).await;
+        result.map_err(|_| TtsError::Timeout(timeout))?
     }
 
     /// Like `synthesize`, for a live call. The audio is also sent to the other nodes, one of which may own the call or
@@ -238,38 +238,38 @@ impl TtsEngine {
     pub async fn synthesize_and_share(
         self: &Arc<Self>,
         utterance: &Utterance,
-        limit: Duration,
+        timeout: Duration,
     ) -> Result<Arc<Clip>, TtsError> {
         let speech = self.id(utterance);
-        if let Some(known) = self.known(speech) {
-            return Ok(known);
+        if let Some(cached) = self.cached(speech) {
+            return Ok(cached);
         }
-        let clip = self.synthesize(utterance, limit).await?;
-        let (own, sound) = (Arc::clone(self), Arc::clone(&clip));
-        task::spawn(async move { own.spread(speech, &sound).await });
+        let clip = self.synthesize(utterance, timeout).await?;
+        let (this, shared) = (Arc::clone(self), Arc::clone(&clip));
+        task::spawn(async move { this.broadcast(speech, &shared).await });
         Ok(clip)
     }
 
-    async fn spread(&self, speech: SpeechId, clip: &Clip) {
+    async fn broadcast(&self, speech: SpeechId, clip: &Clip) {
         let Some(cluster) = &self.cluster else { return };
-        let sound = clip.to_wav();
-        let request = PeerRequest::Spoken(TtsCacheEntry { speech, sound });
+        let audio = clip.to_wav();
+        let request = PeerRequest::CacheTts(TtsCacheEntry { speech, audio });
         for member in cluster.members() {
             let is_alive = matches!(member.liveness, Liveness::Alive { .. });
             if is_alive && member.node != cluster.node() {
-                let deadline = limits::BLOB_PIECE_DEADLINE;
-                let _ = send_request::<BlobsPresent>(cluster, member.node, &request, deadline).await;
+                let timeout = limits::BLOB_CHUNK_DEADLINE;
+                let _ = send_request::<BlobsPresent>(cluster, member.node, &request, timeout).await;
             }
         }
     }
 
     /// Caches audio synthesised by another node. False if it cannot be decoded.
-    pub async fn cache_from_peer(&self, spoken: TtsCacheEntry) -> bool {
-        let read = task::spawn_blocking(move || Clip::from_wav(&spoken.sound));
-        let Ok(Ok(clip)) = read.await else {
+    pub async fn cache_from_peer(&self, entry: TtsCacheEntry) -> bool {
+        let decoded = task::spawn_blocking(move || Clip::from_wav(&entry.audio));
+        let Ok(Ok(clip)) = decoded.await else {
             return false;
         };
-        self.keep(spoken.speech, Arc::new(clip));
+        self.store(entry.speech, Arc::new(clip));
         true
     }
 }

@@ -47,61 +47,61 @@ impl Synthesizer for StubSynthesizer {
 
 /// Synthesises the prompts of a site that is being applied. Use it from a blocking thread of a Tokio runtime.
 pub struct SiteSynthesizer {
-    voices: Arc<TtsEngine>,
+    engine: Arc<TtsEngine>,
     /// The audio of the active sites' prompts.
-    known: BTreeMap<SpeechId, BlobId>,
+    existing: BTreeMap<SpeechId, BlobId>,
     store: BlobStore,
     runtime: Handle,
     /// The end of the time budget for all prompts.
-    pub(super) until: Instant,
+    pub(super) deadline: Instant,
     /// Prompts requested so far.
-    texts: Cell<usize>,
+    total: Cell<usize>,
     /// Prompts skipped because the time budget ran out.
-    left: Cell<usize>,
+    deferred: Cell<usize>,
 }
 
 impl SiteSynthesizer {
     /// A synthesiser that reuses the audio of the active sites in `state`.
-    pub fn new(voices: Arc<TtsEngine>, state: &State, store: &BlobStore) -> Self {
+    pub fn new(engine: Arc<TtsEngine>, state: &State, store: &BlobStore) -> Self {
         let sites = state.sites.values();
-        let known = sites.flat_map(|row| row.site.spoken.iter());
+        let existing = sites.flat_map(|row| row.site.tts_cache.iter());
         Self {
-            voices,
-            known: known.map(|(speech, sound)| (*speech, *sound)).collect(),
+            engine,
+            existing: existing.map(|(speech, blob)| (*speech, *blob)).collect(),
             store: store.clone(),
             runtime: Handle::current(),
-            until: Instant::now() + limits::SITE_SPOKEN,
-            texts: Cell::new(0),
-            left: Cell::new(0),
+            deadline: Instant::now() + limits::TTS_SITE_BUDGET,
+            total: Cell::new(0),
+            deferred: Cell::new(0),
         }
     }
 
     /// An error with the number of deferred prompts, in which case the site must not be applied. `None` if all are
     /// synthesised.
     pub fn incomplete_error(&self) -> Option<OperatorError> {
-        let (left, texts) = (self.left.get(), self.texts.get());
-        let what = format!("{left} of {texts} TTS prompts are not synthesised yet");
+        let (deferred, total) = (self.deferred.get(), self.total.get());
+        let what = format!("{deferred} of {total} TTS prompts are not synthesised yet");
         let next = "reapply the site file: finished prompts are cached";
-        (left > 0).then(|| OperatorError::new(code::TEXTS_LEFT, what, next))
+        (deferred > 0).then(|| OperatorError::new(code::TTS_INCOMPLETE, what, next))
     }
 }
 
 impl Synthesizer for SiteSynthesizer {
     fn synthesize(&self, utterance: &Utterance) -> Result<SynthesizedPrompt, TtsError> {
-        self.texts.set(self.texts.get() + 1);
-        let speech = self.voices.id(utterance);
-        let known = self.known.get(&speech);
-        if let Some(wav) = known.and_then(|sound| self.store.read(*sound)) {
+        self.total.set(self.total.get() + 1);
+        let speech = self.engine.id(utterance);
+        let existing = self.existing.get(&speech);
+        if let Some(wav) = existing.and_then(|blob| self.store.read(*blob)) {
             return Ok(SynthesizedPrompt { speech, wav });
         }
-        let left = self.until.saturating_duration_since(Instant::now());
-        let limit = left.min(limits::TEXT_SPOKEN);
-        let spoken = self.runtime.block_on(self.voices.synthesize(utterance, limit));
-        if left <= limits::TEXT_SPOKEN && matches!(spoken, Err(TtsError::Late(_))) {
-            self.left.set(self.left.get() + 1);
+        let remaining = self.deadline.saturating_duration_since(Instant::now());
+        let timeout = remaining.min(limits::TTS_PROMPT_TIMEOUT);
+        let result = self.runtime.block_on(self.engine.synthesize(utterance, timeout));
+        if remaining <= limits::TTS_PROMPT_TIMEOUT && matches!(result, Err(TtsError::Timeout(_))) {
+            self.deferred.set(self.deferred.get() + 1);
             return StubSynthesizer.synthesize(utterance);
         }
-        let wav = spoken?.to_wav();
+        let wav = result?.to_wav();
         Ok(SynthesizedPrompt { speech, wav })
     }
 }

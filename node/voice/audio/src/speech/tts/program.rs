@@ -26,17 +26,17 @@ const VOICE: &str = "{voice}";
 const TEXT: &str = "{text}";
 
 /// How much of the end of stderr is retained.
-const COMPLAINT_BYTES: usize = 1_024;
+const STDERR_BYTES: usize = 1_024;
 
 /// Used if the daemon has no `PATH`.
-const USUAL_PATH: &str = "/usr/local/bin:/usr/bin:/bin";
+const DEFAULT_PATH: &str = "/usr/local/bin:/usr/bin:/bin";
 
-const BOUNDS: [(Resource, u64); 6] = [
-    (Resource::As, limits::SPEAKER_SPACE),
-    (Resource::Data, limits::SPEAKER_MEMORY),
-    (Resource::Cpu, limits::SPEAKER_TIME_S),
-    (Resource::Nofile, limits::SPEAKER_FILES),
-    (Resource::Fsize, limits::SPEAKER_FILE_BYTES),
+const RLIMITS: [(Resource, u64); 6] = [
+    (Resource::As, limits::TTS_ADDRESS_SPACE_BYTES),
+    (Resource::Data, limits::TTS_MEMORY_BYTES),
+    (Resource::Cpu, limits::TTS_CPU_TIME_S),
+    (Resource::Nofile, limits::TTS_OPEN_FILES),
+    (Resource::Fsize, limits::TTS_FILE_BYTES),
     // A core dump would contain customer data.
     (Resource::Core, 0),
 ];
@@ -44,9 +44,9 @@ const BOUNDS: [(Resource, u64); 6] = [
 pub(super) struct TtsCommand(String);
 
 /// Kills the child's whole process group on drop.
-struct Running(Child);
+struct ChildGuard(Child);
 
-impl Drop for Running {
+impl Drop for ChildGuard {
     fn drop(&mut self) {
         // A reaped child has no PID.
         if let Some(group) = self.0.id().and_then(|id| i32::try_from(id).ok()) {
@@ -55,28 +55,28 @@ impl Drop for Running {
     }
 }
 
-impl Running {
+impl ChildGuard {
     /// Applies the resource limits, before the text is written to stdin.
-    fn bound(&self) -> rustix::io::Result<()> {
-        let own = self.0.id().and_then(|id| i32::try_from(id).ok());
-        let Some(own) = own.and_then(rustix::process::Pid::from_raw) else {
+    fn apply_rlimits(&self) -> rustix::io::Result<()> {
+        let pid = self.0.id().and_then(|id| i32::try_from(id).ok());
+        let Some(pid) = pid.and_then(rustix::process::Pid::from_raw) else {
             return Ok(());
         };
-        for (resource, most) in BOUNDS {
+        for (resource, max) in RLIMITS {
             // The child inherits our hard limits, which cannot be raised.
-            let present = getrlimit(resource).maximum;
-            let most = Some(present.map_or(most, |present| present.min(most)));
-            let bound = Rlimit { current: most, maximum: most };
-            prlimit(Some(own), resource, bound)?;
+            let inherited = getrlimit(resource).maximum;
+            let limit = Some(inherited.map_or(max, |inherited| inherited.min(max)));
+            let rlimit = Rlimit { current: limit, maximum: limit };
+            prlimit(Some(pid), resource, rlimit)?;
         }
         Ok(())
     }
 }
 
 /// An empty temporary directory; `None` if it cannot be created, as on a full disk.
-fn folder() -> Option<TempDir> {
-    let made = tempfile::Builder::new().prefix("strowger-voice").tempdir();
-    made.ok()
+fn work_dir() -> Option<TempDir> {
+    let created = tempfile::Builder::new().prefix("strowger-voice").tempdir();
+    created.ok()
 }
 
 impl TtsCommand {
@@ -90,27 +90,27 @@ impl TtsCommand {
 
     /// Runs the command and returns its audio file. The caller enforces the timeout.
     pub(super) async fn run(&self, utterance: &Utterance) -> Result<Vec<u8>, TtsError> {
-        let text = utterance.text.trim_start_matches(is_sign);
-        let words = self.0.split_whitespace();
-        let mut words = words.map(|word| word.replace(VOICE, &utterance.voice));
-        let program = words.next().unwrap_or_default();
+        let text = utterance.text.trim_start_matches(is_separator);
+        let args = self.0.split_whitespace();
+        let mut args = args.map(|arg| arg.replace(VOICE, &utterance.voice));
+        let program = args.next().unwrap_or_default();
         // The text is substituted last and only into arguments, so it can neither inject a placeholder nor name the
         // executable.
-        let words = words.map(|word| word.replace(TEXT, &argument(text)));
-        let failed = |why: String| TtsError::Failed { program: program.clone(), why };
-        let folder = folder();
+        let args = args.map(|arg| arg.replace(TEXT, &argument(text)));
+        let failed = |reason: String| TtsError::Failed { program: program.clone(), reason };
+        let dir = work_dir();
         // The fallback, `/`, is not writable by the daemon.
-        let place = folder.as_ref().map_or(Path::new("/"), TempDir::path);
-        let path = std::env::var_os("PATH").unwrap_or_else(|| USUAL_PATH.into());
+        let cwd = dir.as_ref().map_or(Path::new("/"), TempDir::path);
+        let path = std::env::var_os("PATH").unwrap_or_else(|| DEFAULT_PATH.into());
         let mut command = Command::new(&program);
         command
-            .args(words)
+            .args(args)
             .env_clear()
             .env("PATH", path)
             .env("LANG", "C.UTF-8")
-            .env("HOME", place)
-            .env("TMPDIR", place)
-            .current_dir(place)
+            .env("HOME", cwd)
+            .env("TMPDIR", cwd)
+            .current_dir(cwd)
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .stderr(Stdio::piped())
@@ -118,35 +118,35 @@ impl TtsCommand {
         // The daemon's network capabilities are ambient, so children of this thread would inherit them. A process that
         // parses untrusted text must not. Without such capabilities, or on an old kernel, there is nothing to clear.
         let _ = rustix::thread::clear_ambient_capability_set();
-        let started = command.spawn().map_err(|error| match error.kind() {
+        let spawned = command.spawn().map_err(|error| match error.kind() {
             ErrorKind::NotFound => TtsError::Missing(program.clone()),
             _ => failed(error.to_string()),
         });
-        let mut running = Running(started?);
-        running.bound().map_err(|error| failed(error.to_string()))?;
-        let child = &mut running.0;
-        let (input, output, complaints) = (child.stdin.take(), child.stdout.take(), child.stderr.take());
-        let reads = !self.0.contains(TEXT);
+        let mut guard = ChildGuard(spawned?);
+        guard.apply_rlimits().map_err(|error| failed(error.to_string()))?;
+        let child = &mut guard.0;
+        let (stdin, stdout, stderr) = (child.stdin.take(), child.stdout.take(), child.stderr.take());
+        let reads_stdin = !self.0.contains(TEXT);
         let writing = async {
-            if let Some(mut input) = input.filter(|_| reads) {
+            if let Some(mut stdin) = stdin.filter(|_| reads_stdin) {
                 // A write error is ignored: a process that does not read stdin reports its own error or produces audio
                 // anyway.
-                let _ = input.write_all(text.as_bytes()).await;
+                let _ = stdin.write_all(text.as_bytes()).await;
             }
         };
-        let most = u64::try_from(limits::SPEECH_BYTES_MAX).unwrap_or(u64::MAX);
-        let ((), sound, complaint) = tokio::join!(writing, beginning(output, most + 1), tail(complaints),);
-        if sound.len() > limits::SPEECH_BYTES_MAX {
+        let max = u64::try_from(limits::SPEECH_BYTES_MAX).unwrap_or(u64::MAX);
+        let ((), audio, stderr_tail) = tokio::join!(writing, read_head(stdout, max + 1), read_tail(stderr),);
+        if audio.len() > limits::SPEECH_BYTES_MAX {
             return Err(TtsError::TooLong);
         }
-        let ended = child.wait().await.map_err(|error| failed(error.to_string()))?;
-        if ended.success() {
-            return Ok(sound);
+        let status = child.wait().await.map_err(|error| failed(error.to_string()))?;
+        if status.success() {
+            return Ok(audio);
         }
-        let complaint = String::from_utf8_lossy(&complaint);
+        let stderr_tail = String::from_utf8_lossy(&stderr_tail);
         // A traceback ends with its cause.
-        let last = complaint.lines().rfind(|line| !line.trim().is_empty());
-        Err(failed(last.map_or_else(|| ended.to_string(), |line| line.trim().to_owned())))
+        let last = stderr_tail.lines().rfind(|line| !line.trim().is_empty());
+        Err(failed(last.map_or_else(|| status.to_string(), |line| line.trim().to_owned())))
     }
 }
 
@@ -160,27 +160,27 @@ fn argument(text: &str) -> Cow<'_, str> {
 
 /// True for whitespace and clause punctuation. A segment that follows a value may start with it, and some engines would
 /// read it aloud.
-fn is_sign(one: char) -> bool {
-    one.is_whitespace() || ".,;:!?。，；：！？、…".contains(one)
+fn is_separator(c: char) -> bool {
+    c.is_whitespace() || ".,;:!?。，；：！？、…".contains(c)
 }
 
 /// Drains a pipe, and returns its last bytes.
-async fn tail(pipe: Option<impl AsyncRead + Unpin>) -> Vec<u8> {
-    let mut bytes = Vec::with_capacity(4 * COMPLAINT_BYTES);
+async fn read_tail(pipe: Option<impl AsyncRead + Unpin>) -> Vec<u8> {
+    let mut bytes = Vec::with_capacity(4 * STDERR_BYTES);
     if let Some(mut pipe) = pipe {
         while let Ok(1..) = pipe.read_buf(&mut bytes).await {
-            bytes.drain(..bytes.len().saturating_sub(COMPLAINT_BYTES));
+            bytes.drain(..bytes.len().saturating_sub(STDERR_BYTES));
         }
     }
     bytes
 }
 
 /// Reads at most `max` bytes from a pipe.
-async fn beginning(pipe: Option<impl AsyncRead + Unpin>, most: u64) -> Vec<u8> {
+async fn read_head(pipe: Option<impl AsyncRead + Unpin>, max: u64) -> Vec<u8> {
     let mut bytes = Vec::new();
     if let Some(mut pipe) = pipe {
         // On a read error, the partial output is validated like any other.
-        let _ = (&mut pipe).take(most).read_to_end(&mut bytes).await;
+        let _ = (&mut pipe).take(max).read_to_end(&mut bytes).await;
     }
     bytes
 }
@@ -193,29 +193,29 @@ mod tests {
 
     async fn run(command: &str) -> Result<String, TtsError> {
         let utterance = Utterance { voice: "anna".to_owned(), text: ". Hello; $(id)".to_owned() };
-        let spoken = TtsCommand::new(command).run(&utterance).await;
-        spoken.map(|bytes| String::from_utf8_lossy(&bytes).into_owned())
+        let result = TtsCommand::new(command).run(&utterance).await;
+        result.map(|bytes| String::from_utf8_lossy(&bytes).into_owned())
     }
 
     #[tokio::test]
-    async fn program_reads_the_text_and_writes_the_sound() {
+    async fn command_reads_stdin_and_writes_stdout() {
         assert_eq!(run("cat").await.as_deref(), Ok("Hello; $(id)"));
         assert_eq!(run("echo -n {voice}.onnx").await.as_deref(), Ok("anna.onnx"));
     }
 
     #[tokio::test]
-    async fn text_can_be_one_argument_and_is_no_option() {
+    async fn text_argument_is_never_parsed_as_an_option() {
         // Stdin is empty, and no shell interprets the text.
-        let told = run("sh -c cat;printf${IFS}%s${IFS}\"$1\" speak {text}").await;
-        assert_eq!(told.as_deref(), Ok("Hello; $(id)"));
+        let output = run("sh -c cat;printf${IFS}%s${IFS}\"$1\" speak {text}").await;
+        assert_eq!(output.as_deref(), Ok("Hello; $(id)"));
         assert_eq!(argument("-v5 degrees"), " -v5 degrees");
         assert_eq!(argument("{voice}"), "{voice}");
     }
 
     #[tokio::test]
-    async fn program_gets_nothing_of_the_daemon_but_its_text() {
-        let folder = tempfile::tempdir().expect("temp dir");
-        let script = folder.path().join("script");
+    async fn command_runs_sandboxed() {
+        let dir = tempfile::tempdir().expect("temp dir");
+        let script = dir.path().join("script");
         // The limits are applied before the text is written.
         let text = r"read text
 env | cut -d= -f1 | tr '\n' ' '
@@ -227,27 +227,27 @@ ls /proc/$$/fd
 echo
 ";
         std::fs::write(&script, text).expect("written");
-        let told = run(&format!("sh {}", script.display())).await;
-        let told = told.expect("script succeeds");
-        let told: Vec<&str> = told.lines().collect();
-        let [variables, files, core, memory, descriptors @ ..] = &told[..] else {
-            panic!("{told:?}");
+        let output = run(&format!("sh {}", script.display())).await;
+        let output = output.expect("script succeeds");
+        let output: Vec<&str> = output.lines().collect();
+        let [variables, files, core, memory, descriptors @ ..] = &output[..] else {
+            panic!("{output:?}");
         };
         // The shell adds some.
-        let known = ["HOME", "LANG", "PATH", "TMPDIR", "PWD", "OLDPWD", "SHLVL", "_"];
-        let mut others = variables.split_whitespace();
-        assert!(others.all(|name| known.contains(&name)), "{variables}");
+        let allowed = ["HOME", "LANG", "PATH", "TMPDIR", "PWD", "OLDPWD", "SHLVL", "_"];
+        let mut names = variables.split_whitespace();
+        assert!(names.all(|name| allowed.contains(&name)), "{variables}");
         assert_eq!(*files, "0", "the working directory is empty");
         // The shell opens its script as descriptor 10 or higher.
         let open = descriptors.iter().copied();
-        let open: Vec<&str> = open.filter(|one| one.len() == 1).collect();
+        let open: Vec<&str> = open.filter(|fd| fd.len() == 1).collect();
         assert_eq!(open, ["0", "1", "2"]);
-        let memory_kb = (limits::SPEAKER_MEMORY >> 10).to_string();
+        let memory_kb = (limits::TTS_MEMORY_BYTES >> 10).to_string();
         assert_eq!((*core, *memory), ("0", memory_kb.as_str()));
     }
 
     #[tokio::test]
-    async fn programs_that_fail_are_told_apart() {
+    async fn command_failures_have_distinct_errors() {
         let missing = TtsError::Missing("no-such-program".to_owned());
         assert_eq!(run("no-such-program -v").await, Err(missing));
         assert_eq!(run("cat /dev/zero").await, Err(TtsError::TooLong));
@@ -258,32 +258,32 @@ echo
     }
 
     #[tokio::test]
-    async fn a_program_ends_with_what_it_has_started() {
-        let folder = tempfile::tempdir().expect("temp dir");
-        let (script, number) = (folder.path().join("slow"), folder.path().join("number"));
-        let text = format!("sleep 60 &\necho $! > {}\nwait\n", number.display());
+    async fn cancellation_kills_the_process_group() {
+        let dir = tempfile::tempdir().expect("temp dir");
+        let (script, pid_file) = (dir.path().join("slow"), dir.path().join("number"));
+        let text = format!("sleep 60 &\necho $! > {}\nwait\n", pid_file.display());
         std::fs::write(&script, text).expect("written");
-        let sleeper = || std::fs::read_to_string(&number).unwrap_or_default();
+        let sleep_pid = || std::fs::read_to_string(&pid_file).unwrap_or_default();
         let command = format!("sh {}", script.display());
-        let begun = async {
-            while !sleeper().ends_with('\n') {
+        let started = async {
+            while !sleep_pid().ends_with('\n') {
                 tokio::time::sleep(Duration::from_millis(10)).await;
             }
         };
         tokio::select! {
-            said = run(&command) => panic!("the script should run for a minute: {said:?}"),
-            () = begun => {}
+            result = run(&command) => panic!("the script should run for a minute: {result:?}"),
+            () = started => {}
         }
-        let status = format!("/proc/{}/stat", sleeper().trim());
+        let stat_path = format!("/proc/{}/stat", sleep_pid().trim());
         // It is a zombie until it is reaped.
-        let is_over = || {
-            let status = std::fs::read_to_string(&status);
+        let has_exited = || {
+            let status = std::fs::read_to_string(&stat_path);
             status.map_or(true, |status| status.contains(") Z "))
         };
-        let until = Instant::now() + Duration::from_secs(10);
-        while !is_over() && Instant::now() < until {
+        let deadline = Instant::now() + Duration::from_secs(10);
+        while !has_exited() && Instant::now() < deadline {
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
-        assert!(is_over(), "the grandchild is killed");
+        assert!(has_exited(), "the grandchild is killed");
     }
 }

@@ -5,8 +5,8 @@ use std::process::Command;
 use super::*;
 
 #[test]
-fn a_text_gets_a_voice_that_can_read_it() {
-    for (own, text, voice, language) in [
+fn voice_matches_the_script_of_the_text() {
+    for (site_voice, text, voice, language) in [
         (None, "Welcome", "en-us", Some(Language::En)),
         (None, "欢迎", "cmn-latn-pinyin", Some(Language::Zh)),
         (Some("en-gb"), "Welcome", "en-gb", Some(Language::En)),
@@ -20,15 +20,15 @@ fn a_text_gets_a_voice_that_can_read_it() {
         (Some("anna"), "Welcome", "anna", Some(Language::En)),
         (Some("mb-us1"), "Welcome", "mb-us1", Some(Language::En)),
     ] {
-        let utterance = Utterance::new(own, text);
+        let utterance = Utterance::new(site_voice, text);
         let found = (utterance.voice.as_str(), utterance.language());
-        assert_eq!(found, (voice, language), "{own:?} {text}");
+        assert_eq!(found, (voice, language), "{site_voice:?} {text}");
     }
     assert_eq!(Utterance::new(None, " Press\n one. ").text, "Press one.");
 }
 
 #[test]
-fn names_of_voices_can_stand_in_a_command_line() {
+fn voice_names_must_be_safe_on_a_command_line() {
     for name in ["en-us", "cmn-latn-pinyin", "en+f3", "zh_CN-huayan-medium"] {
         assert!(is_valid_voice_name(name), "{name}");
     }
@@ -39,9 +39,9 @@ fn names_of_voices_can_stand_in_a_command_line() {
 
 /// The phonemes of a text, in espeak-ng's notation.
 fn phonemes(voice: &str, text: &str) -> String {
-    let spoken = Command::new("espeak-ng").args(["-q", "-x", "-v", voice, "--", text]).output();
-    let spoken = spoken.expect("`packaging/setup.sh test` installs espeak-ng");
-    String::from_utf8_lossy(&spoken.stdout).trim().to_owned()
+    let output = Command::new("espeak-ng").args(["-q", "-x", "-v", voice, "--", text]).output();
+    let output = output.expect("`packaging/setup.sh test` installs espeak-ng");
+    String::from_utf8_lossy(&output.stdout).trim().to_owned()
 }
 
 /// Sentences and their Pinyin.
@@ -62,18 +62,18 @@ const SENTENCES: [(&str, &str); 10] = [
 fn chinese_sentences_are_read_as_their_pinyin() {
     for (sentence, pinyin) in SENTENCES {
         let voice = Utterance::new(None, sentence).voice;
-        let read = phonemes(&voice, sentence);
-        assert!(!read.is_empty(), "{sentence}");
-        assert_eq!(read, phonemes(&voice, pinyin), "{sentence}");
+        let actual = phonemes(&voice, sentence);
+        assert!(!actual.is_empty(), "{sentence}");
+        assert_eq!(actual, phonemes(&voice, pinyin), "{sentence}");
     }
 }
 
 #[tokio::test]
-async fn the_usual_program_speaks_both_languages() {
+async fn default_command_synthesizes_english_and_chinese() {
     for text in ["Welcome to our house.", "欢迎致电。"] {
         let utterance = Utterance::new(None, text);
-        let spoken = TtsCommand::new(USUAL_PROGRAM).run(&utterance).await;
-        let file = spoken.expect("`packaging/setup.sh test` installs espeak-ng");
+        let output = TtsCommand::new(DEFAULT_TTS_COMMAND).run(&utterance).await;
+        let file = output.expect("`packaging/setup.sh test` installs espeak-ng");
         let clip = sound::decode_clip(file, text).expect("valid audio");
         let ms = clip.duration_ms();
         assert!((500..5_000).contains(&ms), "{text}: {ms} ms");

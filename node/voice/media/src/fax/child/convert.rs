@@ -15,7 +15,7 @@ use crate::fax::limits::{CONVERSION_CPU_S, DOCUMENT_BYTES_MAX, PAGE_PIXELS_MAX, 
 pub(super) const RENDERED: &str = "rendered.tiff";
 
 /// Converts a user's PDF or TIFF, and returns its number of pages.
-pub(super) fn outbound(library: &Library) -> Result<u32, FaxError> {
+pub(super) fn convert_outbound(library: &Library) -> Result<u32, FaxError> {
     let file = fs::read(INPUT)?;
     let pdf_start = file.windows(5).take(1_024).position(|bytes| bytes == b"%PDF-");
     let source = match (file.as_slice(), pdf_start) {
@@ -40,7 +40,7 @@ pub(super) fn outbound(library: &Library) -> Result<u32, FaxError> {
 }
 
 /// Converts the pages that the modem has received.
-pub(super) fn inbound(library: &Library, pages: u32) -> Result<(), FaxError> {
+pub(super) fn convert_inbound(library: &Library, pages: u32) -> Result<(), FaxError> {
     let read = |tiff: &mut Tiff<'_>| Some(Page { geometry: tiff.geometry()?, bits: tiff.bilevel()? });
     match transcode(library, INPUT, pages, read)? {
         found if found == pages => Ok(()),
@@ -124,6 +124,6 @@ fn transcode(
     Ok(count)
 }
 
-fn invalid(why: impl Into<String>) -> FaxError {
-    FaxError::Document(why.into())
+fn invalid(reason: impl Into<String>) -> FaxError {
+    FaxError::Document(reason.into())
 }

@@ -39,10 +39,10 @@ macro_rules! functions {
                 let path = path.as_deref().unwrap_or(c"libspandsp.so.2");
                 // SAFETY: all strings end in NUL, and the signatures are those of the C headers for this soname.
                 unsafe {
-                    let library = checked(libc::dlopen(path.as_ptr(), libc::RTLD_NOW))?;
+                    let library = check_handle(libc::dlopen(path.as_ptr(), libc::RTLD_NOW))?;
                     Ok(Self {
                         $($name: std::mem::transmute::<Handle, unsafe extern "C" fn($($parameter)*) $(-> $result)?>(
-                            checked(libc::dlsym(library, concat!(stringify!($name), "\0").as_ptr().cast()))?,
+                            check_handle(libc::dlsym(library, concat!(stringify!($name), "\0").as_ptr().cast()))?,
                         ),)*
                     })
                 }
@@ -95,10 +95,10 @@ functions! {
     TIFFWriteEncodedStrip(Handle, u32, *mut u8, isize) -> isize;
 }
 
-fn checked(handle: Handle) -> Result<Handle, FaxError> {
+fn check_handle(handle: Handle) -> Result<Handle, FaxError> {
     if handle.is_null() {
         // SAFETY: dlerror returns a C string or null.
-        return Err(FaxError::NoLibrary(unsafe { text(libc::dlerror()) }));
+        return Err(FaxError::NoLibrary(unsafe { c_string(libc::dlerror()) }));
     }
     Ok(handle)
 }
@@ -107,7 +107,7 @@ fn checked(handle: Handle) -> Result<Handle, FaxError> {
 ///
 /// # Safety
 /// `pointer` is null or points to a NUL-terminated string.
-pub(super) unsafe fn text(pointer: *const c_char) -> String {
+pub(super) unsafe fn c_string(pointer: *const c_char) -> String {
     if pointer.is_null() {
         return String::new();
     }

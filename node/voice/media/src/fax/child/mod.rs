@@ -22,7 +22,7 @@ use crate::fax::limits;
 /// The body of `strowgerd fax-modem`.
 pub fn run() {
     if let Err(error) = run_job() {
-        print(&Err(error));
+        print_result(&Err(error));
     }
 }
 
@@ -33,9 +33,9 @@ fn run_job() -> Result<(), FaxError> {
     restrict(&job)?;
     let library = Library::load()?;
     let result = match job {
-        Job::Probe => convert::ghostscript(&["--version"]).map(|_| print(&Ok(Report::default()))),
-        Job::Convert => convert::outbound(&library).map(|pages| print(&Ok(Report { pages, ..Report::default() }))),
-        Job::Preview(page) => preview::render(&library, page).map(|()| print(&Ok(Report::default()))),
+        Job::Probe => convert::ghostscript(&["--version"]).map(|_| print_result(&Ok(Report::default()))),
+        Job::Convert => convert::convert_outbound(&library).map(|pages| print_result(&Ok(Report { pages, ..Report::default() }))),
+        Job::Preview(page) => preview::render(&library, page).map(|()| print_result(&Ok(Report::default()))),
         Job::Send(settings) => session::run(&library, &settings, true, is_orphan),
         Job::Receive(settings) => session::run(&library, &settings, false, is_orphan),
     };
@@ -61,7 +61,7 @@ fn restrict(job: &Job) -> std::io::Result<()> {
         (Resource::Core, 0),
     ] {
         // An unprivileged process cannot raise its hard limit.
-        let limit = Some(getrlimit(resource).maximum.map_or(limit, |present| present.min(limit)));
+        let limit = Some(getrlimit(resource).maximum.map_or(limit, |existing| existing.min(limit)));
         setrlimit(resource, Rlimit { current: limit, maximum: limit })?;
     }
     if matches!(job, Job::Convert | Job::Preview(_)) {
@@ -71,7 +71,7 @@ fn restrict(job: &Job) -> std::io::Result<()> {
     Ok(())
 }
 
-fn print(result: &Result<Report, FaxError>) {
+fn print_result(result: &Result<Report, FaxError>) {
     // A write error means that the daemon has exited.
     let _ = writeln!(std::io::stdout(), "{}", serde_json::to_string(result).unwrap_or_default());
 }

@@ -41,20 +41,20 @@ impl Geometry {
 impl Page {
     /// Fits a greyscale image to the page at fine resolution. A landscape image that is too wide is rotated.
     pub(super) fn scaled(source: Geometry, grey: &[u8]) -> Self {
-        let (across, down) = source.inches();
-        let rotates = across > down && across > 9.0;
-        let ((across, down), (columns, rows)) = if rotates {
-            ((down, across), (source.height, source.width))
+        let (width_inches, height_inches) = source.inches();
+        let rotates = width_inches > height_inches && width_inches > 9.0;
+        let ((width_inches, height_inches), (columns, rows)) = if rotates {
+            ((height_inches, width_inches), (source.height, source.width))
         } else {
-            ((across, down), (source.width, source.height))
+            ((width_inches, height_inches), (source.width, source.height))
         };
         let pixel = |x: usize, y: usize| {
             let (x, y) = if rotates { (y, columns - 1 - x) } else { (x, y) };
             usize::from(grey[y * source.width + x])
         };
-        let scale = (WIDTH as f32 / (across * X_DPI)).min(HEIGHT_MAX / (down * FINE_DPI)).min(1.0);
-        let width = ((across * X_DPI * scale).round() as usize).clamp(1, WIDTH);
-        let height = ((down * FINE_DPI * scale).round() as usize).max(1);
+        let scale = (WIDTH as f32 / (width_inches * X_DPI)).min(HEIGHT_MAX / (height_inches * FINE_DPI)).min(1.0);
+        let width = ((width_inches * X_DPI * scale).round() as usize).clamp(1, WIDTH);
+        let height = ((height_inches * FINE_DPI * scale).round() as usize).max(1);
         let span = |at: usize, from: usize, to: usize| at * from / to..((at + 1) * from / to).max(at * from / to + 1);
         let spans: Vec<_> = (0..width).map(|x| span(x, columns, width)).collect();
         let mut bits = vec![0; WIDTH / 8 * height];

@@ -38,17 +38,17 @@ fn find_page(mut pdf: &[u8], page: u32) -> Option<Image<'_>> {
         let (dictionary, rest) = split_once(rest, b"stream\n")?;
         let (strip, rest) = rest.split_at_checked(number(dictionary, "/Length", 0)?)?;
         let (width, height): (u32, u32) = (number(dictionary, "/Columns", 0)?, number(dictionary, "/Rows", 0)?);
-        let (across, down): (f64, f64) = (number(head, "/MediaBox", 2)?, number(head, "/MediaBox", 3)?);
-        let is_stretched = down / f64::from(height) > 1.5 * across / f64::from(width);
+        let (page_width, page_height): (f64, f64) = (number(head, "/MediaBox", 2)?, number(head, "/MediaBox", 3)?);
+        let is_stretched = page_height / f64::from(height) > 1.5 * page_width / f64::from(width);
         image = Some(Image { width, height, repeat: 1 + u32::from(is_stretched), strip });
         pdf = split_once(rest, b"endstream\n")?.1;
     }
     image
 }
 
-fn split_once<'a>(bytes: &'a [u8], mark: &[u8]) -> Option<(&'a [u8], &'a [u8])> {
-    let at = bytes.windows(mark.len()).position(|window| window == mark)?;
-    Some((bytes.get(..at)?, bytes.get(at + mark.len()..)?))
+fn split_once<'a>(bytes: &'a [u8], delimiter: &[u8]) -> Option<(&'a [u8], &'a [u8])> {
+    let at = bytes.windows(delimiter.len()).position(|window| window == delimiter)?;
+    Some((bytes.get(..at)?, bytes.get(at + delimiter.len()..)?))
 }
 
 /// The number at `index` in the value of a dictionary entry.
@@ -110,7 +110,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_page_of_our_pdf_is_found_with_its_resolution() {
+    fn pages_are_found_with_their_resolution() {
         let geometry = |y_dpi| Geometry { width: 1_728, height: 1_000, x_dpi: 204.0, y_dpi };
         let pdf =
             super::super::pdf::write(&[(geometry(196.0), b"endstream\n".to_vec()), (geometry(98.0), b"two".to_vec())]);

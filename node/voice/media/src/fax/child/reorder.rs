@@ -20,7 +20,7 @@ pub(super) enum Chunk {
 pub(super) struct Reorder {
     /// The expected sequence number and timestamp.
     next: Option<(u16, u32)>,
-    waiting: Vec<(u16, u32, Vec<i16>)>,
+    pending: Vec<(u16, u32, Vec<i16>)>,
     idle: usize,
 }
 
@@ -29,9 +29,9 @@ impl Reorder {
         self.idle = 0;
         let (expected, _) = *self.next.get_or_insert((sequence, timestamp));
         let is_late = (1..=JUMP_MAX).contains(&expected.wrapping_sub(sequence));
-        if !is_late && self.waiting.iter().all(|(other, ..)| *other != sequence) {
-            self.waiting.push((sequence, timestamp, samples));
-            self.waiting.sort_by_key(|(sequence, ..)| sequence.wrapping_sub(expected));
+        if !is_late && self.pending.iter().all(|(other, ..)| *other != sequence) {
+            self.pending.push((sequence, timestamp, samples));
+            self.pending.sort_by_key(|(sequence, ..)| sequence.wrapping_sub(expected));
         }
         self.release(DEPTH)
     }
@@ -50,10 +50,10 @@ impl Reorder {
     fn release(&mut self, depth: usize) -> Vec<Chunk> {
         let mut chunks = Vec::new();
         while let Some((expected, due)) = self.next
-            && let Some((first, ..)) = self.waiting.first()
-            && (*first == expected || self.waiting.len() > depth)
+            && let Some((first, ..)) = self.pending.first()
+            && (*first == expected || self.pending.len() > depth)
         {
-            let (sequence, timestamp, samples) = self.waiting.remove(0);
+            let (sequence, timestamp, samples) = self.pending.remove(0);
             // A timestamp gap with consecutive sequence numbers is silence suppression, not packet loss.
             match usize::try_from(timestamp.wrapping_sub(due)) {
                 Ok(gap @ 1..=SILENT_AFTER) if sequence == expected => chunks.push(Chunk::Audio(vec![0; gap])),
@@ -78,7 +78,7 @@ mod tests {
     }
 
     #[test]
-    fn reordered_and_duplicated_packets_come_out_once_in_order() {
+    fn packets_are_reordered_and_deduplicated() {
         let expected = [1, 2, 3].map(|sample| Chunk::Audio(vec![sample]));
         assert_eq!(chunks(&[(65_535, 1), (1, 3), (1, 3), (0, 2), (0, 2)]), expected);
     }

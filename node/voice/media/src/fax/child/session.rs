@@ -11,7 +11,7 @@ use super::library::Library;
 use super::reorder::{Chunk, Reorder};
 use super::spandsp::Terminal;
 use super::udptl::Udptl;
-use super::{convert, print};
+use super::{convert, print_result};
 use crate::fax::job::{FaxError, INPUT, Report, Settings};
 use crate::fax::limits;
 use crate::fax::link::{self, MESSAGE_BYTES_MAX, Message, T38};
@@ -43,7 +43,7 @@ struct Session<'l> {
 pub(super) fn run(
     library: &Library,
     settings: &Settings,
-    sends: bool,
+    is_sender: bool,
     is_orphan: impl Fn() -> bool,
 ) -> Result<(), FaxError> {
     let link = UnixDatagram::from(std::io::stdin().as_fd().try_clone_to_owned()?);
@@ -51,14 +51,14 @@ pub(super) fn run(
     link.set_write_timeout(Some(Duration::from_millis(20)))?;
     let mut session = Session {
         link,
-        terminal: Terminal::new(library, settings, sends, None)?,
+        terminal: Terminal::new(library, settings, is_sender, None)?,
         transport: Transport::Audio(Reorder::default()),
         phase: Phase::Transfer,
         sent: (0, 0),
     };
     let mut buffer = [0; MESSAGE_BYTES_MAX];
     let (mut idle_s, mut pages, mut is_too_long) = (0, 0, false);
-    while !session.terminal.is_over() && !is_too_long {
+    while !session.terminal.is_finished() && !is_too_long {
         let message = Message::receive(&session.link, &mut buffer);
         idle_s = if message.is_ok() { 0 } else { idle_s + 1 };
         match message {
@@ -68,7 +68,7 @@ pub(super) fn run(
             // T.30 cannot continue on another transport. Gateways return to audio after the last page.
             Ok(Message::Transport(_)) if pages > 0 => break,
             Ok(Message::Transport(t38)) => {
-                session.terminal = Terminal::new(library, settings, sends, t38)?;
+                session.terminal = Terminal::new(library, settings, is_sender, t38)?;
                 session.transport = match t38 {
                     Some(t38) => Transport::T38(Udptl::new(t38)),
                     None => Transport::Audio(Reorder::default()),
@@ -76,14 +76,14 @@ pub(super) fn run(
             }
             Ok(message) => session.handle(message),
         }
-        if std::mem::replace(&mut pages, session.terminal.pages()) != pages && !sends {
+        if std::mem::replace(&mut pages, session.terminal.pages()) != pages && !is_sender {
             is_too_long = pages > limits::PAGES_MAX || convert::is_too_large(INPUT);
         }
         if session.phase == Phase::Transfer && session.terminal.is_confirmed() && !is_too_long {
             // The receiver's confirmation is only queued so far. `Storing` holds it back until the daemon has stored
             // the fax.
-            session.phase = if sends { Phase::Release } else { Phase::Storing };
-            publish(library, session.terminal.report(), sends)?;
+            session.phase = if is_sender { Phase::Release } else { Phase::Storing };
+            publish(library, session.terminal.report(), is_sender)?;
         }
     }
     if session.phase != Phase::Transfer {
@@ -97,14 +97,14 @@ pub(super) fn run(
         report.error = Some("the fax exceeds the page or size limit".to_owned());
     }
     drop(session);
-    publish(library, report, sends)
+    publish(library, report, is_sender)
 }
 
-fn publish(library: &Library, report: Report, sends: bool) -> Result<(), FaxError> {
-    if !sends && report.pages > 0 {
-        convert::inbound(library, report.pages)?;
+fn publish(library: &Library, report: Report, is_sender: bool) -> Result<(), FaxError> {
+    if !is_sender && report.pages > 0 {
+        convert::convert_inbound(library, report.pages)?;
     }
-    print(&Ok(report));
+    print_result(&Ok(report));
     Ok(())
 }
 

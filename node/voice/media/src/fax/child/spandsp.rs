@@ -7,7 +7,7 @@ use std::ffi::{CString, c_int};
 use std::ptr::null_mut;
 use std::rc::Rc;
 
-use super::library::{Handle, Library, Statistics, text};
+use super::library::{Handle, Library, Statistics, c_string};
 use crate::fax::job::{FaxError, INPUT, Report, Settings};
 use crate::fax::link::T38;
 
@@ -28,7 +28,7 @@ const MH_MR_MMR: c_int = 0x0E;
 
 /// State recorded by the callbacks.
 #[derive(Default)]
-struct Observed {
+struct CallbackState {
     /// IFP packets to send, each with its repeat count.
     packets: RefCell<Vec<(Vec<u8>, c_int)>>,
     is_last_page: Cell<bool>,
@@ -40,22 +40,22 @@ struct Observed {
 /// One T.30 session. `front_end` and `t30` are valid until it is dropped, which all `unsafe` blocks rely on.
 pub(super) struct Terminal<'l> {
     library: &'l Library,
-    front: Handle,
+    front_end: Handle,
     t30: Handle,
     is_t38: bool,
-    sends: bool,
-    observed: Rc<Observed>,
+    is_sender: bool,
+    state: Rc<CallbackState>,
 }
 
 impl<'l> Terminal<'l> {
     pub(super) fn new(
         library: &'l Library,
         settings: &Settings,
-        sends: bool,
+        is_sender: bool,
         t38: Option<T38>,
     ) -> Result<Self, FaxError> {
-        let observed = Rc::<Observed>::default();
-        let context: Handle = Rc::as_ptr(&observed).cast_mut().cast();
+        let state = Rc::<CallbackState>::default();
+        let context: Handle = Rc::as_ptr(&state).cast_mut().cast();
         let modems = match t38.map_or(14_400, |t38| t38.bit_rate) {
             14_400.. if !settings.slow => V27TER | V29 | V17,
             9_600.. => V27TER | V29,
@@ -65,18 +65,18 @@ impl<'l> Terminal<'l> {
             [INPUT, &settings.station_id, &settings.header].map(|text| CString::new(text).unwrap_or_default());
         // SAFETY: the library allocates the terminal and copies the strings. `state` outlives the terminal.
         unsafe {
-            let (front, t30_of) = match t38 {
+            let (front_end, get_t30) = match t38 {
                 Some(_) => (
-                    (library.t38_terminal_init)(null_mut(), sends.into(), on_packet, context),
+                    (library.t38_terminal_init)(null_mut(), is_sender.into(), on_packet, context),
                     library.t38_terminal_get_t30_state,
                 ),
-                None => ((library.fax_init)(null_mut(), sends.into()), library.fax_get_t30_state),
+                None => ((library.fax_init)(null_mut(), is_sender.into()), library.fax_get_t30_state),
             };
-            if front.is_null() {
+            if front_end.is_null() {
                 return Err(FaxError::Process("out of memory".to_owned()));
             }
-            let t30 = t30_of(front);
-            if sends {
+            let t30 = get_t30(front_end);
+            if is_sender {
                 (library.t30_set_tx_file)(t30, file.as_ptr(), -1, -1);
                 (library.t30_set_tx_page_header_info)(t30, header.as_ptr());
             } else {
@@ -88,36 +88,36 @@ impl<'l> Terminal<'l> {
             (library.t30_set_supported_modems)(t30, modems);
             (library.t30_set_phase_e_handler)(t30, on_end, context);
             (library.t30_set_real_time_frame_handler)(t30, on_frame, context);
-            Ok(Self { library, front, t30, is_t38: t38.is_some(), sends, observed })
+            Ok(Self { library, front_end, t30, is_t38: t38.is_some(), is_sender, state })
         }
     }
 
     pub(super) fn receive_audio(&mut self, samples: &mut [i16]) {
         assert!(!self.is_t38);
         // SAFETY: an audio terminal, and a buffer with its length.
-        unsafe { (self.library.fax_rx)(self.front, samples.as_mut_ptr(), length(samples.len())) };
+        unsafe { (self.library.fax_rx)(self.front_end, samples.as_mut_ptr(), c_length(samples.len())) };
     }
 
     /// Keeps the demodulator in sync across lost samples; silence would look like carrier loss.
     pub(super) fn conceal_loss(&mut self, samples: usize) {
         assert!(!self.is_t38);
         // SAFETY: an audio terminal.
-        unsafe { (self.library.fax_rx_fillin)(self.front, length(samples)) };
+        unsafe { (self.library.fax_rx_fillin)(self.front_end, c_length(samples)) };
     }
 
     /// Fills `frame` with the modem's output; samples beyond the end of the signal are left unchanged.
     pub(super) fn transmit_audio(&mut self, frame: &mut [i16]) {
         assert!(!self.is_t38);
         // SAFETY: an audio terminal, and a buffer with its length.
-        unsafe { (self.library.fax_tx)(self.front, frame.as_mut_ptr(), length(frame.len())) };
+        unsafe { (self.library.fax_tx)(self.front_end, frame.as_mut_ptr(), c_length(frame.len())) };
     }
 
     pub(super) fn receive_ifp(&mut self, sequence: u16, packet: &[u8]) {
         assert!(self.is_t38);
         // SAFETY: a T.38 terminal, and a buffer with its length.
         unsafe {
-            let core = (self.library.t38_terminal_get_t38_core_state)(self.front);
-            (self.library.t38_core_rx_ifp_packet)(core, packet.as_ptr(), length(packet.len()), sequence);
+            let core = (self.library.t38_terminal_get_t38_core_state)(self.front_end);
+            (self.library.t38_core_rx_ifp_packet)(core, packet.as_ptr(), c_length(packet.len()), sequence);
         }
     }
 
@@ -125,17 +125,17 @@ impl<'l> Terminal<'l> {
     pub(super) fn transmit_ifp(&mut self, samples: u16) -> Vec<(Vec<u8>, c_int)> {
         assert!(self.is_t38);
         // SAFETY: a T.38 terminal.
-        unsafe { (self.library.t38_terminal_send_timeout)(self.front, samples.into()) };
-        self.observed.packets.take()
+        unsafe { (self.library.t38_terminal_send_timeout)(self.front_end, samples.into()) };
+        self.state.packets.take()
     }
 
     /// True once the confirmation of the last page has been received, or queued for transmission.
     pub(super) fn is_confirmed(&self) -> bool {
-        self.observed.is_confirmed.get()
+        self.state.is_confirmed.get()
     }
 
-    pub(super) fn is_over(&self) -> bool {
-        self.observed.completion.get().is_some()
+    pub(super) fn is_finished(&self) -> bool {
+        self.state.completion.get().is_some()
     }
 
     pub(super) fn terminate(&mut self) {
@@ -152,23 +152,23 @@ impl<'l> Terminal<'l> {
     pub(super) fn report(&self) -> Report {
         let statistics = self.statistics();
         // Without ECM, a sender may carry on after a rejected page instead of repeating it.
-        let may_lack_page = if self.sends {
+        let may_have_lost_page = if self.is_sender {
             statistics.pages_tx < statistics.pages_in_file
         } else {
-            self.observed.has_rejected_page.get()
+            self.state.has_rejected_page.get()
         };
-        let error = match self.observed.completion.get() {
-            _ if self.is_confirmed() => may_lack_page.then(|| "a page was rejected as unreadable".to_owned()),
+        let error = match self.state.completion.get() {
+            _ if self.is_confirmed() => may_have_lost_page.then(|| "a page was rejected as unreadable".to_owned()),
             None | Some(0) => Some("the call ended before the last page".to_owned()),
             // SAFETY: it returns a static string.
-            Some(code) => Some(unsafe { text((self.library.t30_completion_code_to_str)(code)) }),
+            Some(code) => Some(unsafe { c_string((self.library.t30_completion_code_to_str)(code)) }),
         };
         Report {
             pages: self.pages(),
             t38: self.is_t38,
             bit_rate: statistics.bit_rate.unsigned_abs(),
             // SAFETY: it returns null or a string inside the terminal.
-            remote_id: unsafe { text((self.library.t30_get_rx_ident)(self.t30)) },
+            remote_id: unsafe { c_string((self.library.t30_get_rx_ident)(self.t30)) },
             error,
         }
     }
@@ -185,17 +185,17 @@ impl Drop for Terminal<'_> {
     fn drop(&mut self) {
         let free = if self.is_t38 { self.library.t38_terminal_free } else { self.library.fax_free };
         // SAFETY: the terminal is of this kind, and is not used again.
-        unsafe { free(self.front) };
+        unsafe { free(self.front_end) };
     }
 }
 
-fn length(count: usize) -> c_int {
+fn c_length(count: usize) -> c_int {
     count.try_into().unwrap_or(0)
 }
 
 /// # Safety
 /// `context` is the one that `Terminal::new` registered, and `bytes` is null or holds `count` bytes.
-unsafe fn arguments<'a>(context: Handle, bytes: *const u8, count: c_int) -> (&'a Observed, &'a [u8]) {
+unsafe fn callback_arguments<'a>(context: Handle, bytes: *const u8, count: c_int) -> (&'a CallbackState, &'a [u8]) {
     let count = usize::try_from(count).ok().filter(|_| !bytes.is_null());
     // SAFETY: guaranteed by the caller.
     unsafe { (&*context.cast(), count.map_or(&[], |count| std::slice::from_raw_parts(bytes, count))) }
@@ -203,25 +203,25 @@ unsafe fn arguments<'a>(context: Handle, bytes: *const u8, count: c_int) -> (&'a
 
 unsafe extern "C" fn on_packet(_: Handle, context: Handle, bytes: *const u8, count: c_int, repeats: c_int) -> c_int {
     // SAFETY: the library passes our context and its buffer.
-    let (observed, packet) = unsafe { arguments(context, bytes, count) };
-    observed.packets.borrow_mut().push((packet.to_vec(), repeats));
+    let (state, packet) = unsafe { callback_arguments(context, bytes, count) };
+    state.packets.borrow_mut().push((packet.to_vec(), repeats));
     0
 }
 
 unsafe extern "C" fn on_frame(_: Handle, context: Handle, _direction: c_int, bytes: *const u8, count: c_int) {
     // SAFETY: the library passes our context and its buffer.
-    let (observed, frame) = unsafe { arguments(context, bytes, count) };
+    let (state, frame) = unsafe { callback_arguments(context, bytes, count) };
     let field = |index: usize| frame.get(index).map_or(0, |byte| byte & 0xFE);
     match (field(2), field(3)) {
-        (EOP | PRI_EOP, _) | (PPS, EOP | PRI_EOP) => observed.is_last_page.set(true),
-        (MPS | EOM | PPS, _) => observed.is_last_page.set(false),
-        (MCF | RTP, _) if observed.is_last_page.get() => observed.is_confirmed.set(true),
-        (RTN, _) => observed.has_rejected_page.set(true),
+        (EOP | PRI_EOP, _) | (PPS, EOP | PRI_EOP) => state.is_last_page.set(true),
+        (MPS | EOM | PPS, _) => state.is_last_page.set(false),
+        (MCF | RTP, _) if state.is_last_page.get() => state.is_confirmed.set(true),
+        (RTN, _) => state.has_rejected_page.set(true),
         _ => {}
     }
 }
 
 unsafe extern "C" fn on_end(_: Handle, context: Handle, code: c_int) {
     // SAFETY: the library passes our context.
-    unsafe { &*context.cast::<Observed>() }.completion.set(Some(code));
+    unsafe { &*context.cast::<CallbackState>() }.completion.set(Some(code));
 }

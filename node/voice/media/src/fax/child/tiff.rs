@@ -5,7 +5,7 @@
 use std::ffi::{CStr, CString, c_char};
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use super::library::{Handle, Library, text};
+use super::library::{Handle, Library, c_string};
 use super::page::{Geometry, Page};
 use crate::fax::limits;
 
@@ -27,7 +27,7 @@ static IS_CORRUPT: AtomicBool = AtomicBool::new(false);
 
 unsafe extern "C" fn on_log(module: *const c_char, _format: *const c_char, _arguments: Handle) {
     // SAFETY: libtiff passes a C string or null.
-    IS_CORRUPT.fetch_or(unsafe { text(module) }.starts_with("Fax"), Ordering::Relaxed);
+    IS_CORRUPT.fetch_or(unsafe { c_string(module) }.starts_with("Fax"), Ordering::Relaxed);
 }
 
 /// True if this process has decoded corrupt image data.

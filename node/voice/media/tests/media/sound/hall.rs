@@ -6,33 +6,33 @@ use std::time::{Duration, Instant};
 
 use strowger_media::{Codec, Engine, EngineConfig, LegKey, LegMedia, RecordingChunk, RecordingKey, SimulatedEngine};
 
-use super::measure::{Ear, Piece, SpeechMeter, ToneMeter};
-use strowger_kit::sound::coder::Coder;
-use strowger_kit::sound::voice::{Clock, PACKET, RATE, SAMPLE_NS, Says};
+use super::measure::{Meter, Block, SpeechMeter, ToneMeter};
+use strowger_kit::sound::coder::PhoneCodec;
+use strowger_kit::sound::voice::{Clock, PACKET_SAMPLES, RATE, SAMPLE_NS, AudioSource};
 
 /// Addresses that no other test uses, because RTCP goes to the port after the phones' port.
 const PHONES: IpAddr = IpAddr::V4(Ipv4Addr::new(127, 0, 78, 1));
 const SERVICE: IpAddr = IpAddr::V4(Ipv4Addr::new(127, 0, 78, 2));
 /// Timeout for a packet to cross the loopback interface.
-const PATIENCE: Duration = Duration::from_secs(10);
+const TIMEOUT: Duration = Duration::from_secs(10);
 const RECORDING: RecordingKey = RecordingKey(1);
 
 /// Where audio is measured.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub enum End {
+pub enum Sink {
     Phone(LegKey),
     /// A channel of the recording.
     Channel(usize),
 }
 
 /// An engine with its phones.
-pub struct Hall {
-    exchange: SimulatedEngine,
+pub struct Testbed {
+    media: SimulatedEngine,
     start: Instant,
     /// Shared by all phones; a packet's source port identifies its phone.
     socket: UdpSocket,
     phones: Vec<Phone>,
-    ears: Vec<(End, Ear)>,
+    meters: Vec<(Sink, Meter)>,
     /// The speech that phones send instead of tones, if any.
     speech: Option<Arc<[i16]>>,
     /// Packets sent and received by all phones.
@@ -44,28 +44,28 @@ struct Phone {
     /// The port of its leg.
     to: SocketAddr,
     codec: Codec,
-    coder: Coder,
+    phone_codec: PhoneCodec,
     clock: Clock,
-    says: Says,
+    source: AudioSource,
     /// Samples sent so far.
-    said: u64,
+    samples_sent: u64,
     /// The next expected timestamp.
     next: Option<u32>,
 }
 
-impl Hall {
+impl Testbed {
     /// With speech, only measured phones send it. Without, each phone sends its tone.
     pub fn new(speech: Option<Arc<[i16]>>) -> Self {
         let start = Instant::now();
-        let exchange = SimulatedEngine::new(EngineConfig::default(), start);
+        let media = SimulatedEngine::new(EngineConfig::default(), start);
         let socket = UdpSocket::bind((PHONES, 0)).expect("binds");
-        socket.set_read_timeout(Some(PATIENCE)).expect("sets the read timeout");
+        socket.set_read_timeout(Some(TIMEOUT)).expect("sets the read timeout");
         Self {
-            exchange: exchange.expect("starts"),
+            media: media.expect("starts"),
             start,
             socket,
             phones: Vec::new(),
-            ears: Vec::new(),
+            meters: Vec::new(),
             speech,
             sent: 0,
             received: 0,
@@ -73,13 +73,13 @@ impl Hall {
     }
 
     pub fn engine(&self) -> &Engine {
-        &self.exchange.engine
+        &self.media.engine
     }
 
     /// Connects a phone whose clock is fast by `drift_ppm`.
-    pub fn join(&mut self, codec: Codec, fast: i64, hz: u16) -> LegKey {
-        let number = self.phones.len();
-        let leg = LegKey(number as u128);
+    pub fn join(&mut self, codec: Codec, drift_ppm: i64, hz: u16) -> LegKey {
+        let index = self.phones.len();
+        let leg = LegKey(index as u128);
         let ports = self.engine().open(leg, SERVICE).expect("opens");
         let remote = self.socket.local_addr().expect("bound");
         let media = LegMedia::new(remote, codec);
@@ -87,70 +87,70 @@ impl Hall {
         self.phones.push(Phone {
             to: SocketAddr::new(SERVICE, ports.rtp_port),
             codec,
-            coder: Coder::new(codec),
+            phone_codec: PhoneCodec::new(codec),
             // Stagger the phones, off the millisecond grid.
-            clock: Clock::new(number as u64 * 1_300_000, fast),
-            says: match self.speech {
-                Some(_) => Says::Nothing,
-                None => Says::Tone(hz),
+            clock: Clock::new(index as u64 * 1_300_000, drift_ppm),
+            source: match self.speech {
+                Some(_) => AudioSource::Silence,
+                None => AudioSource::Tone(hz),
             },
-            said: 0,
+            samples_sent: 0,
             next: None,
         });
         leg
     }
 
     /// Records two phones, each on a channel.
-    pub fn record(&self, [one, other]: [LegKey; 2]) {
-        let channels: [&[LegKey]; 2] = [&[one], &[other]];
-        let recorder = &self.exchange.recorder;
+    pub fn record(&self, [first, second]: [LegKey; 2]) {
+        let channels: [&[LegKey]; 2] = [&[first], &[second]];
+        let recorder = &self.media.recorder;
         recorder.record(RECORDING, 0, channels).expect("records");
     }
 
     /// Measures a phone's audio at a sink.
-    pub fn listen(&mut self, from: LegKey, to: End) {
+    pub fn measure(&mut self, from: LegKey, to: Sink) {
         let phone = &mut self.phones[from.0 as usize];
         if let Some(speech) = &self.speech {
-            phone.says = Says::Speech(Arc::clone(speech));
+            phone.source = AudioSource::Speech(Arc::clone(speech));
         }
-        let ear = match &phone.says {
-            Says::Tone(hz) => Ear::Tone(ToneMeter::new(*hz)),
-            Says::Speech(said) => Ear::Speech(SpeechMeter::new(Arc::clone(said), phone.clock)),
-            Says::Nothing => panic!("{from} sends silence"),
+        let meter = match &phone.source {
+            AudioSource::Tone(hz) => Meter::Tone(ToneMeter::new(*hz)),
+            AudioSource::Speech(reference) => Meter::Speech(SpeechMeter::new(Arc::clone(reference), phone.clock)),
+            AudioSource::Silence => panic!("{from} sends silence"),
         };
-        self.ears.push((to, ear));
+        self.meters.push((to, meter));
     }
 
     /// Runs for `seconds` and returns the meters in order.
-    pub fn run(mut self, seconds: u64) -> Vec<Ear> {
+    pub fn run(mut self, seconds: u64) -> Vec<Meter> {
         let ms = seconds * 1_000;
-        (0..ms).for_each(|ms| self.pass(ms));
-        self.exchange.recorder.stop(RECORDING);
-        self.exchange.run(self.start + Duration::from_millis(ms));
+        (0..ms).for_each(|ms| self.step(ms));
+        self.media.recorder.stop(RECORDING);
+        self.media.run(self.start + Duration::from_millis(ms));
         self.play_recording();
-        self.ears.into_iter().map(|(_, ear)| ear).collect()
+        self.meters.into_iter().map(|(_, meter)| meter).collect()
     }
 
     /// Runs one millisecond.
-    fn pass(&mut self, ms: u64) {
+    fn step(&mut self, ms: u64) {
         let (now, now_ns) = (self.start + Duration::from_millis(ms), ms * 1_000_000);
         for phone in &mut self.phones {
-            while let Some(packet) = phone.say(now_ns) {
+            while let Some(packet) = phone.next_packet(now_ns) {
                 self.socket.send_to(&packet, phone.to).expect("sends");
                 self.sent += 1;
             }
         }
-        let began = Instant::now();
+        let started = Instant::now();
         loop {
-            self.exchange.run(now);
-            let totals = self.exchange.engine.totals();
+            self.media.run(now);
+            let totals = self.media.engine.totals();
             if totals.packets_received == self.sent {
                 return self.receive(totals.packets_sent, now_ns);
             }
             // The kernel may need a moment to deliver the packets.
-            let taken = totals.packets_received;
-            let is_over = began.elapsed() > PATIENCE;
-            assert!(!is_over, "the engine received {taken} of {} packets", self.sent);
+            let received_by_engine = totals.packets_received;
+            let timed_out = started.elapsed() > TIMEOUT;
+            assert!(!timed_out, "the engine received {received_by_engine} of {} packets", self.sent);
         }
     }
 
@@ -160,59 +160,59 @@ impl Hall {
         while self.received < sent {
             let received = self.socket.recv_from(&mut bytes);
             let (length, source) = received.expect("packet in time");
-            let Some(number) = self.phones.iter().position(|phone| phone.to == source) else {
+            let Some(index) = self.phones.iter().position(|phone| phone.to == source) else {
                 continue;
             };
             self.received += 1;
-            let (sound, lost) = self.phones[number].read(&bytes[..length]);
-            let piece = Piece { sound: &sound, at_ns: now_ns, lost };
-            tell(&mut self.ears, End::Phone(LegKey(number as u128)), &piece);
+            let (audio, lost) = self.phones[index].read(&bytes[..length]);
+            let block = Block { audio: &audio, at_ns: now_ns, lost };
+            feed_meters(&mut self.meters, Sink::Phone(LegKey(index as u128)), &block);
         }
     }
 
     /// Feeds the recording to its meters, as if each frame arrived at its own time.
     fn play_recording(&mut self) {
         let mut end = 0;
-        while let Some(passage) = self.exchange.passages.recv_timeout(Duration::ZERO) {
-            let mut lost = (passage.at - end) as usize;
-            end = passage.at;
-            for frame in passage.sound.chunks(2 * PACKET as usize) {
+        while let Some(chunk) = self.media.chunks.recv_timeout(Duration::ZERO) {
+            let mut lost = (chunk.at - end) as usize;
+            end = chunk.at;
+            for frame in chunk.audio.chunks(2 * PACKET_SAMPLES as usize) {
                 for channel in [0, 1] {
                     let bytes = frame.iter().skip(channel).step_by(2);
-                    let sound: Vec<i16> = bytes.map(|byte| RecordingChunk::decode_sample(*byte)).collect();
-                    let piece = Piece { sound: &sound, at_ns: end * SAMPLE_NS, lost };
-                    tell(&mut self.ears, End::Channel(channel), &piece);
+                    let audio: Vec<i16> = bytes.map(|byte| RecordingChunk::decode_sample(*byte)).collect();
+                    let block = Block { audio: &audio, at_ns: end * SAMPLE_NS, lost };
+                    feed_meters(&mut self.meters, Sink::Channel(channel), &block);
                 }
                 lost = 0;
                 end += frame.len() as u64 / 2;
             }
         }
-        assert_eq!(self.exchange.recorder.dropped(), 0);
+        assert_eq!(self.media.recorder.dropped(), 0);
     }
 }
 
-fn tell(ears: &mut [(End, Ear)], end: End, piece: &Piece<'_>) {
-    let there = ears.iter_mut().filter(|(at, _)| *at == end);
-    there.for_each(|(_, ear)| ear.hear(piece));
+fn feed_meters(meters: &mut [(Sink, Meter)], sink: Sink, block: &Block<'_>) {
+    let matching = meters.iter_mut().filter(|(meter_sink, _)| *meter_sink == sink);
+    matching.for_each(|(_, meter)| meter.feed(block));
 }
 
 impl Phone {
     /// The next packet, if it is due.
-    fn say(&mut self, now_ns: u64) -> Option<Vec<u8>> {
-        if self.clock.time_of(self.said) > now_ns {
+    fn next_packet(&mut self, now_ns: u64) -> Option<Vec<u8>> {
+        if self.clock.time_of(self.samples_sent) > now_ns {
             return None;
         }
-        let rate = Coder::rate(self.codec);
-        let first = self.said * rate / RATE;
-        let places = first..first + PACKET * rate / RATE;
-        let sound: Vec<i16> = places.map(|at| self.says.sample(at, rate)).collect();
+        let rate = PhoneCodec::sample_rate(self.codec);
+        let first = self.samples_sent * rate / RATE;
+        let positions = first..first + PACKET_SAMPLES * rate / RATE;
+        let audio: Vec<i16> = positions.map(|at| self.source.sample(at, rate)).collect();
         let mut packet = vec![0x80, self.codec.payload_type()];
-        packet.extend(((self.said / PACKET) as u16).to_be_bytes());
-        let timestamp = (self.said as u32).wrapping_mul(self.steps());
+        packet.extend(((self.samples_sent / PACKET_SAMPLES) as u16).to_be_bytes());
+        let timestamp = (self.samples_sent as u32).wrapping_mul(self.ticks_per_sample());
         packet.extend(timestamp.to_be_bytes());
         packet.extend([0, 0, 0, 1]);
-        packet.extend(self.coder.encode(&sound));
-        self.said += PACKET;
+        packet.extend(self.phone_codec.encode(&audio));
+        self.samples_sent += PACKET_SAMPLES;
         Some(packet)
     }
 
@@ -220,18 +220,18 @@ impl Phone {
     fn read(&mut self, packet: &[u8]) -> (Vec<i16>, usize) {
         assert_eq!(packet[1] & 0x7f, self.codec.payload_type());
         let timestamp = u32::from_be_bytes([packet[4], packet[5], packet[6], packet[7]]);
-        let sound = self.coder.decode(&packet[12..]);
-        let steps = self.steps();
+        let audio = self.phone_codec.decode(&packet[12..]);
+        let ticks = self.ticks_per_sample();
         let ahead = timestamp.wrapping_sub(self.next.unwrap_or(timestamp));
-        self.next = Some(timestamp.wrapping_add(sound.len() as u32 * steps));
-        let lost = u64::from(ahead / steps);
+        self.next = Some(timestamp.wrapping_add(audio.len() as u32 * ticks));
+        let lost = u64::from(ahead / ticks);
         // A backward timestamp wraps to a large forward jump.
         assert!(lost < RATE, "the timestamps jump by {lost} samples");
-        (sound, lost as usize)
+        (audio, lost as usize)
     }
 
     /// RTP ticks per sample.
-    fn steps(&self) -> u32 {
+    fn ticks_per_sample(&self) -> u32 {
         self.codec.clock_rate() / RATE as u32
     }
 }

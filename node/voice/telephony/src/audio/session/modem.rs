@@ -29,21 +29,21 @@ pub(crate) fn t38_parameters(offered: Option<&T38Params>) -> T38Params {
         bit_rate: Some(theirs.bit_rate.into()),
         // T.38 §8.2 requires it for UDP.
         rate_management: Some(RateManagement::Transferred),
-        datagram: Some(DATAGRAM_BYTES.into()),
-        error_correction: Some(if theirs.redundancy { ErrorCorrection::Redundancy } else { ErrorCorrection::Nothing }),
+        max_datagram: Some(DATAGRAM_BYTES.into()),
+        error_correction: Some(if theirs.redundancy { ErrorCorrection::Redundancy } else { ErrorCorrection::NoEc }),
         ..T38Params::default()
     }
 }
 
 fn transport(theirs: &T38Params) -> T38 {
-    let within = |value: Option<u32>, min: u16, max: u16| {
+    let in_range_or_max = |value: Option<u32>, min: u16, max: u16| {
         let value = value.and_then(|value| u16::try_from(value).ok());
         value.filter(|value| (min..=max).contains(value)).unwrap_or(max)
     };
     T38 {
-        datagram_bytes: within(theirs.datagram, 1, DATAGRAM_BYTES),
-        bit_rate: within(theirs.bit_rate, 2_400, BIT_RATE),
-        redundancy: theirs.error_correction != Some(ErrorCorrection::Nothing),
+        datagram_bytes: in_range_or_max(theirs.max_datagram, 1, DATAGRAM_BYTES),
+        bit_rate: in_range_or_max(theirs.bit_rate, 2_400, BIT_RATE),
+        redundancy: theirs.error_correction != Some(ErrorCorrection::NoEc),
     }
 }
 
@@ -69,11 +69,11 @@ impl MediaSession {
 
     /// The modem ignores an unchanged transport, so a session refresh does not disturb it.
     pub(super) fn update_modem(&self) {
-        let (Some(ModemLink(link)), Some(agreed)) = (&self.modem, &self.agreed) else {
+        let (Some(ModemLink(link)), Some(negotiated)) = (&self.modem, &self.negotiated) else {
             return;
         };
-        let theirs = || sdp::parse(self.theirs.as_deref()?).ok()?.fax()?.fax.clone();
-        let t38 = agreed.fax.as_ref().map(|_| transport(&theirs().unwrap_or_default()));
+        let theirs = || sdp::parse(self.remote_sdp.as_deref()?).ok()?.fax()?.fax.clone();
+        let t38 = negotiated.fax.as_ref().map(|_| transport(&theirs().unwrap_or_default()));
         let _ = Message::Transport(t38).send(link);
     }
 }

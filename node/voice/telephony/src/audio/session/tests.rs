@@ -6,22 +6,22 @@ use strowger_media::EngineConfig;
 
 use super::*;
 
-const U: Codec = Codec::Pcmu;
-const A: Codec = Codec::Pcma;
-const W: Codec = Codec::G722;
-const O: Codec = Codec::Opus;
+const PCMU: Codec = Codec::Pcmu;
+const PCMA: Codec = Codec::Pcma;
+const G722: Codec = Codec::G722;
+const OPUS: Codec = Codec::Opus;
 /// The payloads of a phone with Opus and G.711.
-const OPUS: &str = "96 0 97\r\na=rtpmap:96 opus/48000/2\r\na=rtpmap:97 telephone-event/48000";
+const OPUS_PAYLOADS: &str = "96 0 97\r\na=rtpmap:96 opus/48000/2\r\na=rtpmap:97 telephone-event/48000";
 
-fn terms() -> MediaPolicy {
+fn policy() -> MediaPolicy {
     MediaPolicy {
         call: strowger_model::ids::CallId(1),
         address: Ipv4Addr::LOCALHOST.into(),
-        seen_as: Ipv4Addr::LOCALHOST.into(),
+        advertised_address: Ipv4Addr::LOCALHOST.into(),
         codecs: Vec::new(),
-        usual: &Codec::ALL,
-        keys: TrunkDtmfMode::Events,
-        secure: EncryptionPolicy::Off,
+        default_codecs: &Codec::ALL,
+        dtmf_mode: TrunkDtmfMode::Events,
+        encryption: EncryptionPolicy::Off,
     }
 }
 
@@ -32,9 +32,9 @@ fn engine(first: u16) -> Engine {
 
 /// The session of a leg whose other party has these codecs.
 fn session(engine: &Engine, codecs: &[Codec]) -> MediaSession {
-    let (terms, far) = (terms(), FarEnd::UNKNOWN);
-    let place = (&terms, PortPriority::Ordinary);
-    MediaSession::open(engine, LegId(1), place, far, codecs.to_vec()).expect("opens")
+    let (policy, far_end) = (policy(), FarEnd::UNKNOWN);
+    let allocation = (&policy, PortPriority::Normal);
+    MediaSession::open(engine, LegId(1), allocation, far_end, codecs.to_vec()).expect("opens")
 }
 
 /// The SDP of a phone with these payload types.
@@ -46,82 +46,82 @@ fn phone(formats: &str) -> String {
 }
 
 #[test]
-fn caller_gets_fuller_sound_only_if_the_other_party_has_it() {
+fn caller_gets_wideband_only_if_the_other_party_supports_it() {
     let engine = engine(31_860);
-    for (offered, other, wanted) in [
-        ("9 8 0", Some(W), W),
-        ("9 8 0", Some(U), A),
-        ("9 8 0", None, A),
-        ("9", None, W),
-        ("8 9", Some(W), W),
-        (OPUS, Some(O), O),
-        (OPUS, Some(W), U),
-        (OPUS, None, U),
+    for (offered, other, expected) in [
+        ("9 8 0", Some(G722), G722),
+        ("9 8 0", Some(PCMU), PCMA),
+        ("9 8 0", None, PCMA),
+        ("9", None, G722),
+        ("8 9", Some(G722), G722),
+        (OPUS_PAYLOADS, Some(OPUS), OPUS),
+        (OPUS_PAYLOADS, Some(G722), PCMU),
+        (OPUS_PAYLOADS, None, PCMU),
     ] {
         let offer = Offer::parse(Some(&phone(offered))).expect("compatible SDP");
         let mut session = session(&engine, &offer.codecs);
         session.prefer_codec(other);
         session.answer(&engine, &phone(offered)).expect("compatible SDP");
-        assert_eq!(session.codec(), wanted, "{offered} {other:?}");
+        assert_eq!(session.codec(), expected, "{offered} {other:?}");
         engine.close(leg_key(LegId(1))).expect("open");
     }
     let twice = phone("96 98 0\r\na=rtpmap:96 opus/48000/2\r\na=rtpmap:98 opus/48000/2");
-    assert_eq!(Offer::parse(Some(&twice)).expect("compatible SDP").codecs, [O, U]);
+    assert_eq!(Offer::parse(Some(&twice)).expect("compatible SDP").codecs, [OPUS, PCMU]);
     let late = Offer::parse(None).expect("we make the offer");
-    assert_eq!(late.codecs, [U, A]);
+    assert_eq!(late.codecs, [PCMU, PCMA]);
 }
 
 #[test]
-fn opus_stays_through_a_takeover() {
+fn opus_survives_failover() {
     let engine = engine(31_880);
-    let mut before = session(&engine, &[O, A]);
+    let mut before = session(&engine, &[OPUS, PCMA]);
     let offer = before.offer();
     assert!(offer.contains("RTP/AVP 107 8 0 101 102\r\n"), "{offer}");
-    before.accept_answer(&engine, &phone(OPUS)).expect("compatible SDP");
+    before.accept_answer(&engine, &phone(OPUS_PAYLOADS)).expect("compatible SDP");
     let (ours, theirs) = before.descriptions();
-    let heard = StoredSdp { ours: ours.as_deref().expect("offered"), theirs: theirs.as_deref(), role: Role::Uac };
-    let far = FarEnd::UNKNOWN;
-    let after = MediaSession::resume(&engine, LegId(2), &terms(), far, &heard, false);
+    let stored = StoredSdp { ours: ours.as_deref().expect("offered"), theirs: theirs.as_deref(), role: Role::Uac };
+    let far_end = FarEnd::UNKNOWN;
+    let after = MediaSession::resume(&engine, LegId(2), &policy(), far_end, &stored, false);
     let after = after.expect("resumes");
     for session in [&before, &after] {
-        assert_eq!(session.codecs(), [O, A, U]);
-        let agreed = session.agreed.as_ref().expect("agreed");
-        let types = (agreed.payload_type, agreed.own_payload_type);
-        assert_eq!((types, agreed.event_rate), ((96, 107), 48_000));
+        assert_eq!(session.codecs(), [OPUS, PCMA, PCMU]);
+        let negotiated = session.negotiated.as_ref().expect("agreed");
+        let types = (negotiated.payload_type, negotiated.local_payload_type);
+        assert_eq!((types, negotiated.event_rate), ((96, 107), 48_000));
     }
 }
 
 #[test]
-fn codec_stays_through_changes_and_a_takeover() {
+fn codec_survives_reoffers_and_failover() {
     let engine = engine(31_900);
-    let mut before = session(&engine, &[W, A]);
+    let mut before = session(&engine, &[G722, PCMA]);
     assert!(before.offer().contains("RTP/AVP 9 8 0 "));
     before.accept_answer(&engine, &phone("9 0")).expect("compatible SDP");
     // The phone re-offers the same codecs in another order, and we answer with the active one.
     assert!(before.stage_offer(&phone("0 9")).expect("compatible SDP"));
     before.commit_offer(&engine).expect("an answer");
-    assert_eq!(before.codecs(), [W, A, U]);
+    assert_eq!(before.codecs(), [G722, PCMA, PCMU]);
     let (ours, theirs) = before.descriptions();
-    let heard = StoredSdp { ours: ours.as_deref().expect("answered"), theirs: theirs.as_deref(), role: Role::Uac };
-    let far = FarEnd::UNKNOWN;
-    let after = MediaSession::resume(&engine, LegId(2), &terms(), far, &heard, false);
+    let stored = StoredSdp { ours: ours.as_deref().expect("answered"), theirs: theirs.as_deref(), role: Role::Uac };
+    let far_end = FarEnd::UNKNOWN;
+    let after = MediaSession::resume(&engine, LegId(2), &policy(), far_end, &stored, false);
     let mut after = after.expect("resumes");
-    assert_eq!(after.codec(), W);
+    assert_eq!(after.codec(), G722);
     // The phone switches to G.711. From then on we no longer offer G.722, but still accept it.
     assert!(!after.stage_offer(&phone("0")).expect("compatible SDP"));
-    assert_eq!(after.codec(), U);
+    assert_eq!(after.codec(), PCMU);
     after.commit_offer(&engine).expect("an answer");
-    assert_eq!(after.codecs(), [U, A]);
+    assert_eq!(after.codecs(), [PCMU, PCMA]);
     assert!(!after.stage_offer(&phone("9")).expect("compatible SDP"));
-    assert_eq!(after.codec(), W);
+    assert_eq!(after.codec(), G722);
 }
 
 #[test]
-fn fax_takes_the_place_of_sound_only_when_agreed() {
+fn t38_replaces_audio_only_when_negotiated() {
     let engine = engine(31_920);
     let fax = T38Params { version: Some(0), ..T38Params::default() };
     let gateway = phone("8").replace("m=audio 4000 RTP/AVP 8", "m=image 4100 udptl t38");
-    let mut session = session(&engine, &[A]);
+    let mut session = session(&engine, &[PCMA]);
     session.offer();
     session.accept_answer(&engine, &phone("8")).expect("compatible SDP");
     assert!(session.stage_offer(&gateway).is_err(), "the other party has not accepted T.38");
@@ -137,52 +137,52 @@ fn fax_takes_the_place_of_sound_only_when_agreed() {
     assert_eq!(session.fax(), Some(&T38Params::default()));
     assert!(session.stage_offer(&gateway).expect("compatible SDP"), "the session is unchanged");
     session.discard_offer();
-    let again = session.offer();
-    assert!(again.contains("a=T38FaxVersion:0"), "the T.38 parameters are retained");
+    let reoffer = session.offer();
+    assert!(reoffer.contains("a=T38FaxVersion:0"), "the T.38 parameters are retained");
     let (ours, theirs) = session.descriptions();
-    let heard = StoredSdp { ours: ours.as_deref().expect("offered"), theirs: theirs.as_deref(), role: Role::Uac };
-    let far = FarEnd::UNKNOWN;
-    let after = MediaSession::resume(&engine, LegId(2), &terms(), far, &heard, false);
+    let stored = StoredSdp { ours: ours.as_deref().expect("offered"), theirs: theirs.as_deref(), role: Role::Uac };
+    let far_end = FarEnd::UNKNOWN;
+    let after = MediaSession::resume(&engine, LegId(2), &policy(), far_end, &stored, false);
     let mut after = after.expect("resumes");
     assert_eq!(after.fax(), Some(&T38Params::default()));
     assert!(after.offer_after_move().contains("m=image"));
 
-    assert!(after.propose_audio(vec![A]).contains("RTP/AVP 8 101"));
-    let refused = after.accept_proposal_answer(&engine, &gateway);
-    assert!(refused.is_err() && after.fax().is_some());
-    after.propose_audio(vec![A]);
+    assert!(after.propose_audio(vec![PCMA]).contains("RTP/AVP 8 101"));
+    let result = after.accept_proposal_answer(&engine, &gateway);
+    assert!(result.is_err() && after.fax().is_some());
+    after.propose_audio(vec![PCMA]);
     after.accept_proposal_answer(&engine, &phone("8")).expect("compatible SDP");
-    assert_eq!((after.fax(), after.codec()), (None, A));
+    assert_eq!((after.fax(), after.codec()), (None, PCMA));
 }
 
 #[test]
-fn change_of_the_far_end_may_cross_a_proposal() {
+fn remote_reoffer_may_cross_our_offer() {
     let engine = engine(31_940);
-    let mut session = session(&engine, &[A]);
+    let mut session = session(&engine, &[PCMA]);
     session.offer();
     session.accept_answer(&engine, &phone("8")).expect("compatible SDP");
-    let number = |sdp: &str| sdp.split(' ').nth(2)?.parse::<u64>().ok();
-    assert_eq!(number(&session.propose_audio(vec![U])), Some(2));
+    let version = |sdp: &str| sdp.split(' ').nth(2)?.parse::<u64>().ok();
+    assert_eq!(version(&session.propose_audio(vec![PCMU])), Some(2));
     let hold = phone("8") + "a=sendonly\r\n";
     assert!(!session.stage_offer(&hold).expect("compatible SDP"));
     let answer = session.commit_offer(&engine).expect("an answer");
-    assert_eq!(number(&answer), Some(3), "version 2 is already used");
+    assert_eq!(version(&answer), Some(3), "version 2 is already used");
     session.withdraw_proposal();
     assert_eq!(session.current_sdp(), Some(answer));
     assert!(session.is_held());
 }
 
 #[test]
-fn far_end_without_telephone_events_has_keys_as_tones() {
+fn far_end_without_telephone_events_uses_inband_dtmf() {
     let engine = engine(31_960);
     let events = "a=rtpmap:101 telephone-event/8000\r\n";
-    for (answer, keys) in [(phone("8 101") + events, TrunkDtmfMode::Events), (phone("8"), TrunkDtmfMode::Sound)] {
-        let mut session = session(&engine, &[A]);
+    for (answer, mode) in [(phone("8 101") + events, TrunkDtmfMode::Events), (phone("8"), TrunkDtmfMode::Inband)] {
+        let mut session = session(&engine, &[PCMA]);
         session.offer();
         assert_eq!(session.dtmf_mode(), TrunkDtmfMode::Events, "until it answers");
         session.accept_answer(&engine, &answer).expect("compatible SDP");
-        assert_eq!(session.dtmf_mode(), keys);
-        assert_eq!(session.lacks_telephone_event(), keys == TrunkDtmfMode::Sound);
+        assert_eq!(session.dtmf_mode(), mode);
+        assert_eq!(session.lacks_telephone_event(), mode == TrunkDtmfMode::Inband);
         engine.close(leg_key(LegId(1))).expect("open");
     }
 }

@@ -37,7 +37,7 @@ impl Fixture {
     }
 
     fn hold(&self, addresses: &[IpAddr]) {
-        let held = addresses.iter().map(|address| (*address, Tenure { epoch: 7, med: 1 }));
+        let held = addresses.iter().map(|address| (*address, AddressAssignment { epoch: 7, med: 1 }));
         self.hook.reconcile(&held.collect(), &self.lease);
     }
 
@@ -50,7 +50,7 @@ impl Fixture {
     }
 }
 
-async fn until(what: &str, condition: impl Fn() -> bool) {
+async fn wait_until(what: &str, condition: impl Fn() -> bool) {
     let start = Instant::now();
     while !condition() {
         assert!(start.elapsed() < Duration::from_secs(20), "no {what}");
@@ -64,7 +64,7 @@ async fn hung_acquire_delays_neither_its_release_nor_other_addresses() {
     let steps: [&[IpAddr]; 3] = [&[FIRST], &[FIRST, SECOND], &[SECOND]];
     for (runs, held) in (1..).zip(steps) {
         node.hold(held);
-        until("run", || node.read("log").lines().count() == runs).await;
+        wait_until("run", || node.read("log").lines().count() == runs).await;
     }
     node.hook.shutdown().await;
     assert_eq!(
@@ -77,20 +77,20 @@ async fn hung_acquire_delays_neither_its_release_nor_other_addresses() {
 async fn timeout_kills_the_process_group() {
     let node = Fixture::new("sleep 60 & echo $! >>pids; wait", 1);
     node.hold(&[FIRST]);
-    until("alarm", || node.has_alarm("timed out after 1 s")).await;
+    wait_until("alarm", || node.has_alarm("timed out after 1 s")).await;
     let pids = node.read("pids");
     let path = format!("/proc/{}/cmdline", pids.lines().next().expect("the hook ran"));
-    until("kill", || std::fs::read(&path).unwrap_or_default().is_empty()).await;
+    wait_until("kill", || std::fs::read(&path).unwrap_or_default().is_empty()).await;
 }
 
 #[tokio::test]
 async fn failing_hook_is_retried_until_its_alarm_clears() {
     let node = Fixture::new("echo quota exceeded >&2; [ -e fixed ]", 10);
     node.hold(&[FIRST]);
-    until("handover", || node.hook.has_failed(FIRST)).await;
+    wait_until("handover", || node.hook.has_failed(FIRST)).await;
     assert!(node.has_alarm("exit status: 1 (quota exceeded)"));
     std::fs::write(node.dir.path().join("fixed"), "").expect("written");
-    until("recovery", || !node.hook.has_failed(FIRST)).await;
+    wait_until("recovery", || !node.hook.has_failed(FIRST)).await;
     assert!(node.hook.alarms.list().is_empty());
 }
 
@@ -99,10 +99,10 @@ async fn acquire_needs_a_lease_and_release_survives_a_crash() {
     let mut node = Fixture::new("", 10);
     node.lease.store(false, Ordering::SeqCst);
     node.hold(&[FIRST]);
-    until("marker", || node.read("address-hook/192.0.2.1") == "7 1").await;
+    wait_until("marker", || node.read("address-hook/192.0.2.1") == "7 1").await;
     let config = node.hook.config.clone();
     node.hook = Arc::new(AddressHook::new(config, NodeId(1), node.dir.path(), NodeAlarms::default()));
     node.hold(&[]);
-    until("release", || node.read("address-hook/192.0.2.1").is_empty()).await;
+    wait_until("release", || node.read("address-hook/192.0.2.1").is_empty()).await;
     assert_eq!(node.read("log"), "release 192.0.2.1 7\n");
 }

@@ -13,7 +13,7 @@ use strowger_model::ids::LegId;
 use strowger_sip::sdp::T38Params;
 use strowger_supervisor::task;
 
-use super::{FaxOfferReason, LegEntry, grant_on, report_event, send_offer};
+use super::{ReofferReason, LegEntry, accept_pending_offer, report_event, send_offer};
 use crate::Shared;
 use crate::audio::playback::leg_key;
 use crate::audio::session::MediaSession;
@@ -21,8 +21,8 @@ use crate::audio::session::modem::t38_parameters;
 use crate::fax::FaxTransfer;
 
 /// A re-INVITE is not possible before the ACK, or during another one.
-const RETRY: Duration = Duration::from_millis(500);
-const TRIES: u32 = 6;
+const RETRY_DELAY: Duration = Duration::from_millis(500);
+const ATTEMPTS_MAX: u32 = 6;
 /// The receiver usually offers T.38, so a sender waits this long before offering it.
 const SENDER_DELAY: Duration = Duration::from_millis(1_500);
 
@@ -32,7 +32,7 @@ pub(super) struct FaxTerminal {
 }
 
 pub(super) fn for_leg(shared: &Shared, leg: LegId) -> Option<FaxTerminal> {
-    shared.legs.with_entry(leg, |entry| entry.common.terminal).flatten()
+    shared.legs.with_entry(leg, |entry| entry.negotiation.terminal).flatten()
 }
 
 /// Starts a leg's fax transfer, once. Completion is reported like that of a prompt.
@@ -44,7 +44,7 @@ pub(super) fn start(shared: &Arc<Shared>, leg: LegId) {
         return report_event(shared, leg, LegEvent::Played(Audio::Fax));
     };
     let terminal = FaxTerminal { allows_t38: transfer.allows_t38() };
-    shared.legs.with_entry(leg, |entry| entry.common.terminal = Some(terminal));
+    shared.legs.with_entry(leg, |entry| entry.negotiation.terminal = Some(terminal));
     task::spawn(negotiate(Arc::clone(shared), leg, terminal, transfer.is_sending()));
     let shared = Arc::clone(shared);
     task::spawn_blocking(move || {
@@ -55,24 +55,24 @@ pub(super) fn start(shared: &Arc<Shared>, leg: LegId) {
 
 /// False if the leg has ended meanwhile.
 fn attach(shared: &Shared, leg: LegId, link: &Arc<UnixDatagram>) -> bool {
-    let follow = |entry: &mut LegEntry| entry.session.as_mut().map(|session| session.attach_modem(Arc::clone(link)));
-    shared.legs.with_entry(leg, follow).flatten().is_some()
+    let attach_modem = |entry: &mut LegEntry| entry.session.as_mut().map(|session| session.attach_modem(Arc::clone(link)));
+    shared.legs.with_entry(leg, attach_modem).flatten().is_some()
         && shared.engine.attach_modem(leg_key(leg), Arc::clone(link)).is_ok()
 }
 
-async fn negotiate(shared: Arc<Shared>, leg: LegId, terminal: FaxTerminal, sends: bool) {
-    if sends {
+async fn negotiate(shared: Arc<Shared>, leg: LegId, terminal: FaxTerminal, is_sending: bool) {
+    if is_sending {
         tokio::time::sleep(SENDER_DELAY).await;
     }
-    for _ in 0..TRIES {
-        tokio::time::sleep(RETRY).await;
+    for _ in 0..ATTEMPTS_MAX {
+        tokio::time::sleep(RETRY_DELAY).await;
         if super::has_fax(&shared, leg) == Some(true) {
             return;
         }
         if !terminal.may_switch(&shared, leg) {
             return fall_back(&shared, leg);
         }
-        if send_offer(&shared, leg, FaxOfferReason::Terminal, |session| session.propose_fax(t38_parameters(None))) {
+        if send_offer(&shared, leg, ReofferReason::Terminal, |session| session.propose_fax(t38_parameters(None))) {
             return;
         }
     }
@@ -92,22 +92,22 @@ impl FaxTerminal {
         if shared.legs.with_entry(leg, |entry| entry.check_change_rate_limit(Instant::now())) != Some(true) {
             return Err(500);
         }
-        grant_on(shared, leg, Some(t38_parameters(Some(offered)))).then_some(()).ok_or(488)
+        accept_pending_offer(shared, leg, Some(t38_parameters(Some(offered)))).then_some(()).ok_or(488)
     }
 }
 
 /// Without T.38, a transferred wideband call has to change to G.711.
 pub(super) fn fall_back(shared: &Shared, leg: LegId) {
-    let is_wide = |entry: &mut LegEntry| {
+    let is_wideband = |entry: &mut LegEntry| {
         entry.session.as_ref().is_some_and(|session| session.fax().is_none() && session.codec().is_wideband())
     };
-    if shared.legs.with_entry(leg, is_wide) == Some(true) {
+    if shared.legs.with_entry(leg, is_wideband) == Some(true) {
         offer_g711(shared, leg);
     }
 }
 
 pub(super) fn offer_g711(shared: &Shared, leg: LegId) {
-    send_offer(shared, leg, FaxOfferReason::Sound, |session| {
+    send_offer(shared, leg, ReofferReason::Audio, |session| {
         session.propose_audio(session.filter_allowed_codecs(&Codec::G711))
     });
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde_json::json;
 use strowger_tests::api::Api;
 use strowger_tests::cluster::{GREETING_HZ, MUSIC_HZ};
-use strowger_tests::phone::lamp::Lamp;
+use strowger_tests::phone::lamp::BlfPhone;
 use strowger_tests::phone::message::Login;
 use strowger_tests::phone::{Call, Phone, Policy};
 use strowger_tests::poll::{DEADLINE, eventually};
@@ -16,16 +16,16 @@ use crate::compat::releases::fixture::{Fixture, SERVER, registered};
 const ANNA: &str = "62345678";
 const TRUNK_HZ: u32 = 440;
 const EXTENSION_HZ: u32 = 700;
-const TALK: Duration = Duration::from_millis(700);
-const AUTO_ANSWER: Policy = Policy::Answer { after: Duration::ZERO, talk: None };
+const TALK_TIME: Duration = Duration::from_millis(700);
+const AUTO_ANSWER: Policy = Policy::Answer { after: Duration::ZERO, talk_time: None };
 
 /// Two recorded calls for a client, each with an outcome.
-pub fn place_billed(fixture: &Fixture, api: &Api) {
-    let (anna, agent) = (trunk_caller(ANNA), answering("1001"));
+pub fn place_billed_calls(fixture: &Fixture, api: &Api) {
+    let (anna, agent) = (trunk_caller(ANNA), auto_answer_phone("1001"));
     fixture.cli("n1", "agent sign-in a1");
     for _ in 0..2 {
         let call = anna.call(SERVER, "4008");
-        wait_to_hear(&call, EXTENSION_HZ);
+        wait_for_tone(&call, EXTENSION_HZ);
         let id = wait_for(api, "calls", "/0/id");
         command(api, json!({"type": "outcome", "call": id, "outcome": "order", "note": "two filters"}));
         hang_up(api, [call]);
@@ -35,41 +35,41 @@ pub fn place_billed(fixture: &Fixture, api: &Api) {
 }
 
 pub fn place_all(fixture: &Fixture, api: &Api) {
-    let _agent = answering("1001");
+    let _agent = auto_answer_phone("1001");
     let carrier = Phone::at(([127, 0, 0, 50], 5070).into(), "carrier", "", TRUNK_HZ);
     carrier.set_policy(AUTO_ANSWER);
     fixture.cli("n1", "agent sign-in a1");
     fixture.cli("n1", "task add offer --number +861062340002");
     let lead = carrier.incoming(0, DEADLINE).expect("the campaign dials");
-    wait_to_hear(&lead, EXTENSION_HZ);
+    wait_for_tone(&lead, EXTENSION_HZ);
     hang_up(api, [lead]);
 
     back_up_during_calls(fixture, api);
     fixture.cli("n1", "agent sign-out a1");
     change_voicemail_pin(api);
     leave_voicemail(api);
-    train(fixture, api);
+    place_training_call(fixture, api);
     subscribe_to_blf();
 }
 
 /// A callback request; then an answered, an abandoned and an outbound call, with a backup during them.
 fn back_up_during_calls(fixture: &Fixture, api: &Api) {
-    let [anna, li, stranger] = [ANNA, "13800138000", "62349999"].map(trunk_caller);
+    let [anna, li, unknown] = [ANNA, "13800138000", "62349999"].map(trunk_caller);
     let callback = li.call(SERVER, "4009");
-    wait_to_hear(&callback, MUSIC_HZ);
-    callback.audio().dial("1");
+    wait_for_tone(&callback, MUSIC_HZ);
+    callback.audio().send_dtmf("1");
     callback.ended(DEADLINE).expect("the callback is confirmed");
 
-    let abandoned = stranger.call(SERVER, "4009");
-    wait_to_hear(&abandoned, MUSIC_HZ);
+    let abandoned = unknown.call(SERVER, "4009");
+    wait_for_tone(&abandoned, MUSIC_HZ);
     let colleague = registered("1002");
     let outbound = colleague.call(SERVER, "962340001");
-    wait_to_hear(&outbound, TRUNK_HZ);
+    wait_for_tone(&outbound, TRUNK_HZ);
     // Longer than a short abandon.
     std::thread::sleep(Duration::from_secs(5));
     let answered = anna.call(SERVER, "4008");
-    wait_to_hear(&answered, EXTENSION_HZ);
-    std::thread::sleep(TALK);
+    wait_for_tone(&answered, EXTENSION_HZ);
+    std::thread::sleep(TALK_TIME);
     back_up(fixture, "busy-backup");
     hang_up(api, [answered, abandoned, outbound]);
 }
@@ -78,9 +78,9 @@ fn change_voicemail_pin(api: &Api) {
     let owner = registered("1002");
     let call = owner.call(SERVER, "*97");
     assert!(call.answered(DEADLINE), "{:?}", call.view());
-    call.audio().dial("054711#");
+    call.audio().send_dtmf("054711#");
     std::thread::sleep(Duration::from_secs(4));
-    call.audio().dial("4711#");
+    call.audio().send_dtmf("4711#");
     eventually(DEADLINE, "the PIN is stored", || {
         api.list("/v1/mailboxes")?.into_iter().find(|mailbox| mailbox["pin_changed"] == true)
     });
@@ -91,19 +91,19 @@ fn leave_voicemail(api: &Api) {
     let caller = trunk_caller(ANNA);
     let call = caller.call(SERVER, "4000");
     assert!(call.answered(DEADLINE), "{:?}", call.view());
-    call.audio().dial("#");
+    call.audio().send_dtmf("#");
     std::thread::sleep(Duration::from_secs(4));
     hang_up(api, [call]);
 }
 
 /// The transcript stays pending, because the trainee's transcription endpoint is down.
-fn train(fixture: &Fixture, api: &Api) {
-    let trainee = answering("1004");
+fn place_training_call(fixture: &Fixture, api: &Api) {
+    let trainee = auto_answer_phone("1004");
     fixture.cli("n1", "training call a3 late-order");
     let call = trainee.incoming(0, DEADLINE).expect("the trainee's phone rings");
-    std::thread::sleep(TALK);
-    call.audio().dial("#");
-    wait_to_hear(&call, GREETING_HZ);
+    std::thread::sleep(TALK_TIME);
+    call.audio().send_dtmf("#");
+    wait_for_tone(&call, GREETING_HZ);
     hang_up(api, [call]);
     assert_eq!(trainee.register(SERVER, 0), Some(200));
 }
@@ -111,24 +111,24 @@ fn train(fixture: &Fixture, api: &Api) {
 /// The watched extension never changes its state, so no unanswered NOTIFY ends the subscription.
 fn subscribe_to_blf() {
     let login = Login::new("1002", "fixture-secret-1002");
-    let mut lamp = Lamp::new([127, 0, 0, 80].into(), login, SERVER);
-    assert_eq!(lamp.subscribe("2001", "dialog", 3_600).status(), Some(200));
-    lamp.wait(0, DEADLINE, |_| true).expect("the first NOTIFY");
+    let mut blf = BlfPhone::new([127, 0, 0, 80].into(), login, SERVER);
+    assert_eq!(blf.subscribe("2001", "dialog", 3_600).status(), Some(200));
+    blf.wait(0, DEADLINE, |_| true).expect("the first NOTIFY");
 }
 
 fn trunk_caller(number: &str) -> Phone {
     Phone::new([127, 0, 0, 50].into(), number, "", TRUNK_HZ)
 }
 
-fn answering(extension: &str) -> Phone {
+fn auto_answer_phone(extension: &str) -> Phone {
     let phone = registered(extension);
     phone.set_policy(AUTO_ANSWER);
     phone
 }
 
 #[track_caller]
-fn wait_to_hear(call: &Call, hz: u32) {
-    let heard = call.wait(DEADLINE, |_| call.audio().hears(hz));
+fn wait_for_tone(call: &Call, hz: u32) {
+    let heard = call.wait(DEADLINE, |_| call.audio().detects_tone(hz));
     assert!(heard.is_some(), "{:?}", call.view());
 }
 

@@ -29,8 +29,8 @@ pub fn store(fixture: &Fixture, api: &Api) {
 fn store_closed_chat(fixture: &Fixture, api: &Api) {
     api.get("/v1/agents/a3/inbox").expect("the inbox connects");
     let mut visitor = Visitor::new(api.base(), 1);
-    visitor.say("我的订单在哪里?");
-    let chat = assigned(api, "chat");
+    visitor.send_message("我的订单在哪里?");
+    let chat = wait_for_assignment(api, "chat");
     run_all(
         fixture,
         &format!(
@@ -50,14 +50,14 @@ fn store_draft(fixture: &Fixture, api: &Api) {
     let message = json!({"id": "m-1", "from": "user-17", "text": "My order", "attachments": [attachment]});
     let secret = fixture.read("site/shared.secret");
     send("POST", "/connectors/messenger/messages", Some(&secret), &message);
-    let id = assigned(api, "connector");
+    let id = wait_for_assignment(api, "connector");
     fixture.cli("n1", &format!("interaction reply {id} 'One moment.'"));
     let token = fixture.cli("n1", "token create --role agent --agent a3 --name desk");
     let draft = json!({"id": "draft", "text": "Order 4711 is"});
     send("PUT", &format!("/v1/interactions/{id}/draft"), Some(&token), &draft);
 }
 
-fn assigned(api: &Api, channel: &str) -> String {
+fn wait_for_assignment(api: &Api, channel: &str) -> String {
     wait_for(api, &format!("interactions?channel={channel}&agent=a3"), "/0/id")
 }
 

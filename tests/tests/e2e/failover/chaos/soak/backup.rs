@@ -5,16 +5,16 @@ use std::fs;
 use std::time::Instant;
 
 use serde_json::Value;
-use strowger_tests::apart::Apart;
-use strowger_tests::daemon::{Daemon, verb};
+use strowger_tests::apart::NetnsCluster;
+use strowger_tests::daemon::{Daemon, run_subcommand};
 use strowger_tests::network::Network;
 use strowger_tests::poll::{DEADLINE, eventually};
 
 use super::SURVIVOR;
 use super::stored::Stored;
 use super::workload::Audit;
-use crate::backup::continuous::{Offsite, archived, succeeds};
-use crate::backup::snapshot::text;
+use crate::backup::continuous::{Offsite, wait_archived, assert_success};
+use crate::backup::snapshot::path_str;
 
 /// The documented recovery point objective.
 const RPO_MS: u64 = 60_000;
@@ -23,31 +23,31 @@ pub struct Backup(Offsite);
 
 impl Backup {
     /// Adds `[backup]` with a rolling restart, and saves the key.
-    pub fn enable(cluster: &mut Apart) -> Self {
+    pub fn enable(cluster: &mut NetnsCluster) -> Self {
         let offsite = Offsite::new();
         let [archive, first, key] = ["archive", "first", "key"].map(|name| offsite.path(name));
         for node in cluster.numbers() {
             let file = cluster.file(&format!("n{node}/node.toml"));
             let settings = fs::read_to_string(&file).expect("the node file");
-            fs::write(&file, format!("{settings}[backup]\ndirectory = '{}'\n", text(&archive))).expect("writable");
-            cluster.end(node);
+            fs::write(&file, format!("{settings}[backup]\ndirectory = '{}'\n", path_str(&archive))).expect("writable");
+            cluster.terminate(node);
             cluster.run(node);
             cluster.wait_caught_up();
         }
-        let (file, flags) = (cluster.file("n1/node.toml"), ["--to", text(&first), "--key-to", text(&key)]);
-        succeeds(cluster.on_machine(1, || verb("backup", &file, &flags)));
+        let (file, flags) = (cluster.file("n1/node.toml"), ["--to", path_str(&first), "--key-to", path_str(&key)]);
+        assert_success(cluster.on_machine(1, || run_subcommand("backup", &file, &flags)));
         Self(offsite)
     }
 
     /// Kills all nodes, and checks that a restored one has the same rows and files.
-    pub fn verify(&self, cluster: &mut Apart, stored: &Stored, audit: &mut Audit) {
-        archived(&cluster.api(SURVIVOR));
+    pub fn verify(&self, cluster: &mut NetnsCluster, stored: &Stored, audit: &mut Audit) {
+        wait_archived(&cluster.api(SURVIVOR));
         for node in cluster.numbers() {
             cluster.kill(node);
         }
         // The restored node claims the old service addresses.
-        let (_network, start) = (Network::own(), Instant::now());
-        succeeds(self.0.restore("restored", &[]));
+        let (_network, start) = (Network::isolated(), Instant::now());
+        assert_success(self.0.restore("restored", &[]));
         println!("  restored in {:.1?}", start.elapsed());
         let node = Daemon::run(&self.0.path("restored/node.toml"), 1);
         for (kind, rows) in &Stored::read(&node.api()).0 {
@@ -63,7 +63,7 @@ impl Backup {
     }
 }
 
-pub fn missed_rpo(cluster: &Apart) -> Option<String> {
+pub fn missed_rpo(cluster: &NetnsCluster) -> Option<String> {
     let lag_ms = eventually(2 * DEADLINE, "the backup's lag", || {
         cluster.api(SURVIVOR).get("/v1/cluster").ok()?.json["continuous_backup"]["lag_ms"].as_u64()
     });

@@ -4,16 +4,16 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use serde_json::json;
-use strowger_tests::apart::phones_at;
-use strowger_tests::phone::{Phone, Policy, View};
+use strowger_tests::apart::nth_phone_ip;
+use strowger_tests::phone::{Phone, Policy, CallView};
 use strowger_tests::poll::{DEADLINE, eventually};
 
 use super::MINUTE;
 use super::stored::Stored;
 use super::workload::{Audit, Nodes, Workload};
 
-const RING: Duration = Duration::from_millis(500);
-const TALK: Duration = Duration::from_millis(1_500);
+const RING_TIME: Duration = Duration::from_millis(500);
+const TALK_TIME: Duration = Duration::from_millis(1_500);
 /// A larger backlog of undialled leads means that the dialer has stalled.
 const BACKLOG_MAX: usize = 15;
 
@@ -22,14 +22,14 @@ pub struct Campaign {
     agents: Phone,
     leads: Vec<String>,
     /// The carrier's calls by callee and start.
-    calls: BTreeMap<String, BTreeMap<Instant, View>>,
+    calls: BTreeMap<String, BTreeMap<Instant, CallView>>,
 }
 
 impl Campaign {
     pub fn new() -> Self {
-        let [carrier, agents] = [(11, RING, Some(TALK)), (12, Duration::ZERO, None)].map(|(host, after, talk)| {
-            let phone = Phone::at((phones_at(host), 5_070).into(), "all", "", 880);
-            phone.set_policy(Policy::Answer { after, talk });
+        let [carrier, agents] = [(11, RING_TIME, Some(TALK_TIME)), (12, Duration::ZERO, None)].map(|(host, after, talk_time)| {
+            let phone = Phone::at((nth_phone_ip(host), 5_070).into(), "all", "", 880);
+            phone.set_policy(Policy::Answer { after, talk_time });
             phone
         });
         Self { carrier, agents, leads: Vec::new(), calls: BTreeMap::new() }
@@ -39,10 +39,10 @@ impl Campaign {
     fn collect_calls(&mut self) {
         for call in self.carrier.calls() {
             let (callee, view) = (call.peer_message().user("To"), call.view());
-            self.calls.entry(callee).or_default().insert(view.began, view);
+            self.calls.entry(callee).or_default().insert(view.started, view);
         }
-        self.carrier.forget_ended(MINUTE);
-        self.agents.forget_ended(MINUTE);
+        self.carrier.prune_ended(MINUTE);
+        self.agents.prune_ended(MINUTE);
     }
 }
 
@@ -102,7 +102,7 @@ impl Workload for Campaign {
             audit.check(is_reached, || format!("{lead} was not reached: {tasks:?}, {last:?}"));
             for (start, call) in calls {
                 redials += 1;
-                audit.check(audit.was_interrupted([start, start + RING + TALK]), || {
+                audit.check(audit.was_interrupted([start, start + RING_TIME + TALK_TIME]), || {
                     format!("{lead} was redialled after {call:?}")
                 });
             }

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::time::Instant;
 
 use serde_json::Value;
-use strowger_tests::apart::{Apart, phones_at, service};
+use strowger_tests::apart::{NetnsCluster, nth_phone_ip, service};
 use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::programs;
 
@@ -16,7 +16,7 @@ use super::workload::{Audit, Nodes, Workload};
 use crate::conversation::email::field;
 use crate::fax::server::gateway::{Gateway, Media};
 use crate::fax::server::pages;
-use crate::operations::http_proxy::succeed;
+use crate::operations::http_proxy::run_ok;
 
 struct Transmission {
     is_inbound: bool,
@@ -33,18 +33,18 @@ pub struct Fax {
 }
 
 fn gateway_ip() -> IpAddr {
-    phones_at(13)
+    nth_phone_ip(13)
 }
 
 impl Fax {
-    pub fn new(cluster: &Apart) -> Self {
+    pub fn new(cluster: &NetnsCluster) -> Self {
         Self { directory: cluster.file(""), transmissions: Vec::new() }
     }
 
     /// Sends a fax from the cluster, and returns how many intact copies arrive.
     fn send(&self, gateway: &mut Gateway, document: &[Vec<u8>], nodes: &Nodes) -> usize {
         std::fs::write(self.directory.join("fax.tiff"), pages::tiff(document)).expect("writable");
-        let output = succeed(
+        let output = run_ok(
             programs::strowger()
                 .current_dir(&self.directory)
                 .env("STROWGER_API", nodes.survivor().base())
@@ -55,7 +55,7 @@ impl Fax {
         loop {
             let mut modem = gateway.receive();
             modem.report().expect("a report");
-            copies += usize::from(modem.pdf().is_ok_and(|pdf| pages::of_pdf(&pdf) == document));
+            copies += usize::from(modem.pdf().is_ok_and(|pdf| pages::from_pdf(&pdf) == document));
             let is_retried = eventually(2 * DEADLINE, "the attempt has a result", || {
                 let fax = nodes.survivor().get(&path).ok()?.json;
                 (fax["state"].as_str()? != "sending").then(|| fax["state"] == "queued")

@@ -4,18 +4,18 @@ use std::ops::Range;
 use std::time::{Duration, Instant};
 
 use serde_json::Value;
-use strowger_tests::apart::{phones_at, service};
+use strowger_tests::apart::{nth_phone_ip, service};
 use strowger_tests::phone::Phone;
 use strowger_tests::poll::{DEADLINE, eventually};
 
 use super::stored::Stored;
 use super::workload::{Audit, Nodes, Workload};
-use crate::failover::chaos::load::Served;
+use crate::failover::chaos::load::QueueCaller;
 
 /// Each mailbox accepts 50 messages from unauthenticated callers, so these last for ten hours.
 pub const MAILBOXES: Range<usize> = 6_000..6_100;
 /// Covers the greeting, the beep and the message.
-const TALK: Duration = Duration::from_secs(7);
+const CALL_DURATION: Duration = Duration::from_secs(7);
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
 const VOICEMAIL_MS_MIN: u64 = 4_000;
 /// Agents hang up after 1.5 s.
@@ -49,7 +49,7 @@ impl Workload for Voicemail {
         let mut servers = [1, 2, 3].map(service).into_iter().cycle().skip(n).enumerate();
         let (phone, call) = eventually(2 * DEADLINE, "voicemail answers", || {
             let (attempt, server) = servers.next()?;
-            let phone = Phone::new(phones_at(10), &format!("56{attempt:02}{n:05}"), "", 440);
+            let phone = Phone::new(nth_phone_ip(10), &format!("56{attempt:02}{n:05}"), "", 440);
             let call = phone.call(server, &number);
             if call.answered(ANSWER_TIMEOUT) {
                 return Some((phone, call));
@@ -58,13 +58,13 @@ impl Workload for Voicemail {
             call.ended(ANSWER_TIMEOUT);
             None
         });
-        std::thread::sleep(TALK);
+        std::thread::sleep(CALL_DURATION);
         // A digit can be lost in a failover.
         let view = eventually(2 * DEADLINE, "voicemail confirms and hangs up", || {
-            call.audio().dial("#");
-            call.ended(TALK)
+            call.audio().send_dtmf("#");
+            call.ended(CALL_DURATION)
         });
-        self.messages.push((phone.user().to_owned(), [view.began, Instant::now()]));
+        self.messages.push((phone.user().to_owned(), [view.started, Instant::now()]));
     }
 
     fn verify(&mut self, stored: &Stored, audit: &mut Audit) -> String {
@@ -76,10 +76,10 @@ impl Workload for Voicemail {
     }
 }
 
-pub fn verify_queue_calls(callers: &[Served], stored: &Stored, audit: &mut Audit) {
+pub fn verify_queue_calls(callers: &[QueueCaller], stored: &Stored, audit: &mut Audit) {
     audit.check(!callers.is_empty(), || "the queue served no callers".to_owned());
     let recordings = stored.index("recordings", "from");
-    for Served { from, span, .. } in callers {
+    for QueueCaller { from, span, .. } in callers {
         check_audio(from, &recordings(from), RECORDING_MS_MIN, *span, audit);
     }
     println!("  queue: {} calls, {} recordings", callers.len(), stored.0["recordings"].len());

@@ -10,7 +10,7 @@ use std::fs;
 use std::time::{Duration, Instant};
 
 use strowger_tests::agent_calls::quantile;
-use strowger_tests::apart::Apart;
+use strowger_tests::apart::NetnsCluster;
 use strowger_tests::poll::{DEADLINE, eventually};
 
 use super::SURVIVOR;
@@ -48,9 +48,9 @@ pub struct Usage {
 
 impl Usage {
     /// Usage while idle. Unless `settle` is set, it still includes legs that have just ended.
-    pub fn idle(cluster: &Apart, settles: bool) -> Self {
+    pub fn idle(cluster: &NetnsCluster, settle: bool) -> Self {
         let mut end = Instant::now();
-        if settles {
+        if settle {
             std::thread::sleep(SETTLING_TIME);
             end += SETTLING_TIME + IDLE_SAMPLING_TIME;
         }
@@ -60,14 +60,14 @@ impl Usage {
     }
 
     /// The sample with the median heap, which ignores flushes and compactions.
-    pub fn median_until(cluster: &Apart, end: Instant) -> Self {
+    pub fn median_until(cluster: &NetnsCluster, end: Instant) -> Self {
         let sample = || eventually(2 * DEADLINE, "the survivor's metrics", || Self::read(cluster));
         let mut samples = vec![sample()];
-        while let Some(left) = end.checked_duration_since(Instant::now()) {
-            std::thread::sleep(left.min(SAMPLE_INTERVAL));
+        while let Some(remaining) = end.checked_duration_since(Instant::now()) {
+            std::thread::sleep(remaining.min(SAMPLE_INTERVAL));
             samples.push(sample());
         }
-        samples.sort_by(|one, other| one.heap_mib.total_cmp(&other.heap_mib));
+        samples.sort_by(|usage, other| usage.heap_mib.total_cmp(&other.heap_mib));
         samples.swap_remove(samples.len() / 2)
     }
 
@@ -93,11 +93,11 @@ impl Usage {
         self.heap_mib + self.caches_mib.iter().sum::<f64>()
     }
 
-    fn read(cluster: &Apart) -> Option<Self> {
+    fn read(cluster: &NetnsCluster) -> Option<Self> {
         // A single scrape, so that the gauges are consistent.
         let metrics = cluster.api(SURVIVOR).get("/metrics").ok()?.text;
         let gauge = |name: &str| number_after(&metrics, &format!("strowger_{name} "));
-        let process = format!("/proc/{}", cluster.process(SURVIVOR));
+        let process = format!("/proc/{}", cluster.pid(SURVIVOR));
         let status = fs::read_to_string(format!("{process}/status")).ok()?;
         let open = fs::read_dir(format!("{process}/fd")).ok()?.flatten();
         let targets = open.filter_map(|entry| entry.path().read_link().ok());
@@ -147,14 +147,14 @@ fn number_after(text: &str, prefix: &str) -> Option<f64> {
 
 /// An estimate, since no gauge reports it: the reporting feed has written every page, so all are cached up to the
 /// limit. The page count is at offset 20 of the WAL index; the database file lags until a checkpoint.
-fn page_cache_bytes(cluster: &Apart) -> Option<f64> {
+fn page_cache_bytes(cluster: &NetnsCluster) -> Option<f64> {
     let index = fs::read(cluster.file(&format!("n{SURVIVOR}/data/reporting/reporting.db-shm"))).ok()?;
     let pages = u32::from_ne_bytes(*index.get(20..)?.first_chunk()?);
     Some(f64::from(pages.min(CACHED_PAGES_MAX)) * CACHED_PAGE_BYTES)
 }
 
 #[test]
-fn the_heap_trend_tells_a_slow_leak_from_noise() {
+fn heap_trend_distinguishes_slow_leak_from_noise() {
     let heap = |kib_per_minute: u32| -> Vec<f64> {
         let sawtooth = |minute: u32| minute % 4 * 1_024;
         let spike = |minute: u32| if matches!(minute, 22 | 44) { 30_000 } else { 0 };

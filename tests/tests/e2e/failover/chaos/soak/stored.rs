@@ -17,7 +17,7 @@ pub struct Stored(pub BTreeMap<&'static str, Vec<Value>>);
 impl Stored {
     pub fn read(api: &Api) -> Self {
         let conversations = paged(api, "interactions?state=all&limit=200", "before", "id");
-        let transcript = |one: &Value| list(api, &format!("interactions/{}/messages", field(one, "id")));
+        let transcript = |conversation: &Value| list(api, &format!("interactions/{}/messages", field(conversation, "id")));
         let messages = conversations.iter().flat_map(transcript).collect();
         let mut recordings = paged(api, "recordings?last=200", "before", "cursor");
         let mut voicemails: Vec<Value> = MAILBOXES.flat_map(|name| list(api, &format!("mailboxes/{name}"))).collect();
@@ -26,7 +26,7 @@ impl Stored {
         let mut faxes = paged(api, "faxes?limit=100", "after", "id");
         for fax in &mut faxes {
             let pdf = api.download(field(fax, "pdf"));
-            fax["digest"] = json!(pdf.ok().map(|pdf| digest(&pages::of_pdf(&pdf).concat())));
+            fax["digest"] = json!(pdf.ok().map(|pdf| digest(&pages::from_pdf(&pdf).concat())));
         }
         Self(BTreeMap::from([
             ("CDRs", eventually(2 * DEADLINE, "the CDRs", || api.cdrs())),
@@ -60,7 +60,7 @@ fn add_audio(api: &Api, route: &str, rows: &mut [Value]) {
             Ok(wav) => {
                 std::fs::write(&file, &wav).expect("writable");
                 let (rate, samples) = tone::read_wav(file.path()).expect("a WAV file");
-                row["audible_ms"] = json!(100 * tone::loud_stretches(&samples, rate));
+                row["audible_ms"] = json!(100 * tone::audible_windows(&samples, rate));
                 row["digest"] = json!(digest(&wav));
             }
             Err(error) => println!("  no audio for {}: {error}", row["id"]),

@@ -7,7 +7,7 @@ use std::sync::mpsc::{Receiver, channel};
 use std::time::Instant;
 
 use serde_json::{Value, json};
-use strowger_tests::apart::{Apart, phones_at};
+use strowger_tests::apart::{NetnsCluster, nth_phone_ip};
 use strowger_tests::channel_failover::Remote;
 use strowger_tests::chat::Visitor;
 use strowger_tests::cluster::node_number;
@@ -32,7 +32,7 @@ const IMAP_PORT: u16 = 1_993;
 const SMTP_PORT: u16 = 1_587;
 
 /// Starts the providers. `smpp` is the path of the npm module.
-pub fn workloads(cluster: &Apart, smpp: &str) -> Vec<Box<dyn Workload>> {
+pub fn workloads(cluster: &NetnsCluster, smpp: &str) -> Vec<Box<dyn Workload>> {
     programs::ip("address add 127.0.0.1/32 dev lo").expect("the test's own namespace");
     let mail = Provider::listen(&cluster.file(""), &provider_ip().to_string());
     let smsc = Smsc::start(smpp);
@@ -45,7 +45,7 @@ pub fn workloads(cluster: &Apart, smpp: &str) -> Vec<Box<dyn Workload>> {
     vec![workload(mail), workload(smsc), workload(Chat::default()), workload(Bridge::start())]
 }
 
-pub fn await_connectors(cluster: &Apart) {
+pub fn await_connectors(cluster: &NetnsCluster) {
     eventually(2 * DEADLINE, "all three connectors run on the survivor", || {
         let mut actors = cluster.any_api().list("/v1/actors")?;
         actors
@@ -55,7 +55,7 @@ pub fn await_connectors(cluster: &Apart) {
 }
 
 fn provider_ip() -> IpAddr {
-    phones_at(14)
+    nth_phone_ip(14)
 }
 
 /// Lets the nodes reach a server on this namespace's 127.0.0.1.
@@ -82,7 +82,7 @@ trait FarEnd: Send + 'static {
     fn account_keys(&self) -> String;
 
     /// Resends customer `n`'s message until it is acknowledged.
-    fn ask(&mut self, n: usize, text: &str, nodes: &Nodes);
+    fn send_question(&mut self, n: usize, text: &str, nodes: &Nodes);
 
     /// Waits for the reply, if the customer has to fetch it.
     fn read_reply(&mut self, _n: usize, _nodes: &Nodes) {}
@@ -128,7 +128,7 @@ impl<F: FarEnd> Workload for Conversations<F> {
             let transcript = api.list(&format!("{path}/messages"))?;
             transcript.into_iter().find(|message| message["text"] == text)
         };
-        self.far_end.ask(n, &question, nodes);
+        self.far_end.send_question(n, &question, nodes);
         let path = eventually(2 * DEADLINE, &format!("{question} reaches its agent"), || {
             let open = api.list(&format!("/v1/interactions?agent={}", F::CHANNEL))?;
             let path = format!("/v1/interactions/{}", field(open.first()?, "id"));
@@ -177,7 +177,7 @@ impl FarEnd for Provider {
         )
     }
 
-    fn ask(&mut self, n: usize, text: &str, _: &Nodes) {
+    fn send_question(&mut self, n: usize, text: &str, _: &Nodes) {
         self.deliver(mail(&format!("customer{n}"), "", text));
     }
 
@@ -194,11 +194,11 @@ impl FarEnd for Smsc {
         format!("url = 'smpp://{ip}:{port}'\nuser = 'main'\npassword_file = 'sms.secret'\nfrom = '10690'")
     }
 
-    fn ask(&mut self, n: usize, text: &str, _: &Nodes) {
+    fn send_question(&mut self, n: usize, text: &str, _: &Nodes) {
         // A non-zero last digit triggers a fault in the mock SMSC.
         let from = format!("+4915112{n:05}0");
         let pdu = json!({"text": text, "data_coding": 8, "receipted_message_id": format!("m{n}")});
-        eventually(2 * DEADLINE, text, || self.offer("main", &from, pdu.clone()).then_some(()));
+        eventually(2 * DEADLINE, text, || self.try_deliver("main", &from, pdu.clone()).then_some(()));
     }
 
     fn replies(&mut self) -> Vec<String> {
@@ -219,7 +219,7 @@ impl FarEnd for Chat {
         "chats_per_hour = 100000\nmessages_per_minute = 100000".to_owned()
     }
 
-    fn ask(&mut self, n: usize, text: &str, nodes: &Nodes) {
+    fn send_question(&mut self, n: usize, text: &str, nodes: &Nodes) {
         let visitor = self.visitor.insert(Visitor::disconnected(n));
         nodes.retry(n, |api| {
             visitor.connect(api.base()).ok_or("no connection")?;
@@ -271,7 +271,7 @@ impl FarEnd for Bridge {
         format!("url = 'http://{ip}:{BRIDGE_PORT}/'\ninside = true\nsecret_file = 'bridge.secret'")
     }
 
-    fn ask(&mut self, n: usize, text: &str, nodes: &Nodes) {
+    fn send_question(&mut self, n: usize, text: &str, nodes: &Nodes) {
         let body = json!({"id": n.to_string(), "from": format!("user{n}"), "text": text});
         nodes.retry(n, |api| {
             let response = api.with_token(BRIDGE_SECRET).post(&format!("/connectors/{ACCOUNT}/messages"), &body)?;

@@ -5,9 +5,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use serde_json::Value;
-use strowger_tests::apart::Apart;
+use strowger_tests::apart::NetnsCluster;
 use strowger_tests::api::Api;
-use strowger_tests::poll::{DEADLINE, within_time};
+use strowger_tests::poll::{DEADLINE, poll_until};
 
 use super::SURVIVOR;
 use super::stored::Stored;
@@ -41,7 +41,7 @@ impl Nodes {
     #[track_caller]
     pub fn retry<T>(&self, n: usize, mut request: impl FnMut(&Api) -> Result<T, String>) -> T {
         let (mut rotation, mut error) = (self.0.iter().cycle().skip(n), String::new());
-        match within_time(2 * DEADLINE, || request(rotation.next()?).map_err(|last| error = last).ok()) {
+        match poll_until(2 * DEADLINE, || request(rotation.next()?).map_err(|last| error = last).ok()) {
             Some(value) => value,
             None => panic!("contact {n} timed out: {error}"),
         }
@@ -63,8 +63,8 @@ pub struct Audit {
 }
 
 impl Audit {
-    pub fn check(&mut self, holds: bool, failure: impl FnOnce() -> String) {
-        if !holds {
+    pub fn check(&mut self, condition: bool, failure: impl FnOnce() -> String) {
+        if !condition {
             let failure = failure();
             println!("  FAILED {failure}");
             self.failures.push(failure);
@@ -79,24 +79,24 @@ impl Audit {
     }
 }
 
-struct Lane {
+struct Worker {
     workload: Box<dyn Workload>,
     contacts: usize,
     panics: usize,
 }
 
-impl Lane {
+impl Worker {
     fn run(&mut self, nodes: &Nodes, stop: &AtomicBool) {
         while !stop.load(Ordering::Relaxed) {
             let (start, n) = (Instant::now(), self.contacts);
             self.contacts += 1;
-            self.guard(|workload| workload.contact(n, nodes));
+            self.catch_panic(|workload| workload.contact(n, nodes));
             std::thread::sleep(INTERVAL.saturating_sub(start.elapsed()));
         }
-        self.guard(|workload| workload.drain(nodes));
+        self.catch_panic(|workload| workload.drain(nodes));
     }
 
-    fn guard(&mut self, step: impl FnOnce(&mut dyn Workload)) {
+    fn catch_panic(&mut self, step: impl FnOnce(&mut dyn Workload)) {
         let result = catch_unwind(AssertUnwindSafe(|| step(self.workload.as_mut())));
         self.panics += usize::from(result.is_err());
     }
@@ -104,25 +104,25 @@ impl Lane {
 
 pub struct Traffic {
     nodes: Nodes,
-    lanes: Vec<Lane>,
+    workers: Vec<Worker>,
 }
 
 impl Traffic {
-    pub fn new(cluster: &Apart, workloads: Vec<Box<dyn Workload>>) -> Self {
-        let lane = |workload| Lane { workload, contacts: 0, panics: 0 };
+    pub fn new(cluster: &NetnsCluster, workloads: Vec<Box<dyn Workload>>) -> Self {
+        let worker = |workload| Worker { workload, contacts: 0, panics: 0 };
         Self {
             nodes: Nodes(cluster.numbers().map(|node| cluster.api(node)).collect()),
-            lanes: workloads.into_iter().map(lane).collect(),
+            workers: workloads.into_iter().map(worker).collect(),
         }
     }
 
     /// Runs the workloads until `action` returns, and lets them complete their contacts.
-    pub fn during<T>(&mut self, action: impl FnOnce() -> T) -> T {
+    pub fn run_during<T>(&mut self, action: impl FnOnce() -> T) -> T {
         let stop = AtomicBool::new(false);
         std::thread::scope(|scope| {
-            for lane in &mut self.lanes {
-                let thread = std::thread::Builder::new().name(lane.workload.name().to_owned());
-                thread.spawn_scoped(scope, || lane.run(&self.nodes, &stop)).expect("a thread");
+            for worker in &mut self.workers {
+                let thread = std::thread::Builder::new().name(worker.workload.name().to_owned());
+                thread.spawn_scoped(scope, || worker.run(&self.nodes, &stop)).expect("a thread");
             }
             let result = catch_unwind(AssertUnwindSafe(action));
             stop.store(true, Ordering::Relaxed);
@@ -131,7 +131,7 @@ impl Traffic {
     }
 
     pub fn verify(self, stored: &Stored, audit: &mut Audit) {
-        for Lane { mut workload, contacts, panics } in self.lanes {
+        for Worker { mut workload, contacts, panics } in self.workers {
             let name = workload.name();
             audit.check(panics == 0, || format!("{name}: {panics} of {contacts} contacts failed; see their panics"));
             println!("  {name}: {}", workload.verify(stored, audit));

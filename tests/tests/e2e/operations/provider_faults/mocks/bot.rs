@@ -31,7 +31,7 @@ pub fn session(stream: &TcpStream, cell: &Provider) -> io::Result<()> {
         Reply::Lose => {
             // The connection breaks after the audio has been played.
             bot.send("mark", serde_json::json!({"name": "end"}));
-            bot.until("mark");
+            bot.read_until("mark");
             return Ok(());
         }
     };

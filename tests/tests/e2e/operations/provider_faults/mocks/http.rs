@@ -104,7 +104,7 @@ fn identify(protocol: Protocol, request: &Request) -> Option<(String, Option<Str
             (recording.to_owned(), Some(request.path.clone()))
         }
         // Transcription has no side effects, so a repeat is harmless.
-        SpeechToText => (speaker(&request.body)?, Some(String::new())),
+        SpeechToText => (identify_caller(&request.body)?, Some(String::new())),
         Twilio => (recipient_in(&String::from_utf8_lossy(&request.body))?, None),
         Messenger => (recipient_in(&field("to")?)?, field("id")),
         _ => (
@@ -115,13 +115,13 @@ fn identify(protocol: Protocol, request: &Request) -> Option<(String, Option<Str
 }
 
 /// The caller whose tone is in the form's WAV file.
-fn speaker(form: &[u8]) -> Option<String> {
+fn identify_caller(form: &[u8]) -> Option<String> {
     let wav = form.windows(4).position(|bytes| bytes == b"RIFF")?;
     let samples = form[wav + 44..].chunks_exact(2);
     let pcm: Vec<i16> = samples.map(|pair| i16::from_le_bytes([pair[0], pair[1]])).collect();
     // Packet by packet, because jitter shifts the phase.
     let packets_with =
-        |hz: u32| pcm.chunks_exact(160).filter(|packet| tone::share(packet, tone::RATE, hz) > 0.5).count();
+        |hz: u32| pcm.chunks_exact(160).filter(|packet| tone::energy_ratio(packet, tone::RATE, hz) > 0.5).count();
     let (number, _) = (1..=ITEMS).map(caller).max_by_key(|(_, hz)| packets_with(*hz))?;
     Some(number)
 }

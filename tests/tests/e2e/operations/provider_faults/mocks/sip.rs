@@ -7,12 +7,12 @@ use std::sync::Arc;
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::time::Duration;
 
-use strowger_tests::phone::message::{Message, description, response_to, uri_of};
+use strowger_tests::phone::message::{Message, audio_sdp, response_to, uri_of};
 
 use crate::operations::provider_faults::kinds::{Protocol, recipient_in};
 use crate::operations::provider_faults::provider::{Outage, Provider, RETRY_AFTER, Reply};
 
-const TALK: Duration = Duration::from_secs(1);
+const TALK_TIME: Duration = Duration::from_secs(1);
 /// RFC 3261 §17.1.1.1.
 const T1: Duration = Duration::from_millis(500);
 
@@ -64,7 +64,7 @@ impl Carrier {
         if self.cell.kind.protocol == Protocol::Bot {
             return self.retransmit(&self.answer(invite), node, inbox, is_ack);
         }
-        let callee = recipient_in(&invite.start).expect("a callee");
+        let callee = recipient_in(&invite.start_line).expect("a callee");
         let response = match self.cell.accept(&callee, None) {
             Reply::Accept => self.answer(invite),
             Reply::Refuse(outage @ Outage::Throttled) => {
@@ -81,7 +81,7 @@ impl Carrier {
         };
         self.retransmit(&response, node, inbox, is_ack);
         if response.status() == Some(200) {
-            std::thread::sleep(TALK);
+            std::thread::sleep(TALK_TIME);
             self.cell.stall(&callee);
             self.retransmit(&self.bye(invite, &response), node, inbox, |message| message.status().is_some());
         }
@@ -89,12 +89,12 @@ impl Carrier {
 
     fn answer(&self, invite: &Message) -> Message {
         let rtp = self.rtp.local_addr().expect("bound");
-        self.response(invite, "200 OK").with_sdp(description(rtp.ip(), rtp.port(), "sendrecv", 1))
+        self.response(invite, "200 OK").with_sdp(audio_sdp(rtp.ip(), rtp.port(), "sendrecv", 1))
     }
 
     fn response(&self, invite: &Message, status: &str) -> Message {
         let mut response = response_to(invite, 200);
-        response.start = format!("SIP/2.0 {status}");
+        response.start_line = format!("SIP/2.0 {status}");
         for (name, value) in &mut response.headers {
             if name == "To" && invite.tag("To").is_none() {
                 value.push_str(";tag=carrier");
@@ -120,11 +120,11 @@ impl Carrier {
         message: &Message,
         node: SocketAddr,
         inbox: &Receiver<Message>,
-        confirms: fn(&Message) -> bool,
+        is_confirmation: fn(&Message) -> bool,
     ) {
         for _ in 0..64 {
             self.send(message, node);
-            if inbox.recv_timeout(T1).is_ok_and(|received| confirms(&received)) {
+            if inbox.recv_timeout(T1).is_ok_and(|received| is_confirmation(&received)) {
                 return;
             }
         }

@@ -24,7 +24,7 @@ pub(super) fn session(stream: &TcpStream, cells: &[Arc<Provider>]) -> io::Result
     let expired = Outage::ExpiredCredentials;
     let is_expired = cells.iter().any(|cell| cell.outage() == Some(expired));
     let login = if is_expired { error(expired) } else { LOGGED_IN };
-    converse(stream, login, |recipient, message| {
+    serve_session(stream, login, |recipient, message| {
         let cell = cells.iter().find(|cell| recipient.contains(&format!("@{}.", cell.kind.name)))?;
         let item = recipient_in(recipient).or_else(|| attachment(message))?;
         match cell.handle(&item, None) {
@@ -39,7 +39,7 @@ pub(super) fn session(stream: &TcpStream, cells: &[Arc<Provider>]) -> io::Result
 }
 
 /// `deliver` gets the recipient and the message, and returns the reply, or `None` to disconnect.
-pub fn converse(
+pub fn serve_session(
     mut stream: &TcpStream,
     login: &str,
     deliver: impl Fn(&str, &str) -> Option<&'static str>,

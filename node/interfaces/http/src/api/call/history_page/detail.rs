@@ -6,22 +6,22 @@ use strowger_formats::document::{Cell, Document, Section, Table};
 use strowger_model::ivr::speech::Language;
 use strowger_service::reader::Reader;
 
-use super::{heads, label, local, row};
+use super::{column_headers, label, format_local, row};
 
 /// Fills the document with the details of one call, which is already masked.
 pub(super) fn fill(document: &mut Document, reader: &Reader, call: &Cdr, language: Language) {
     let (t, zone) = (translator(language), reader.zone());
     let time =
-        |at: Option<&Timestamp>| Cell::new(at.map_or_else(|| NONE.to_owned(), |at| local(at, &zone, "%H:%M:%S")));
+        |at: Option<&Timestamp>| Cell::new(at.map_or_else(|| NONE.to_owned(), |at| format_local(at, &zone, "%H:%M:%S")));
     let text = |text: Option<&String>| Cell::new(text.map_or(NONE, String::as_str));
-    let timeline = call.segments.iter().map(|one| {
+    let timeline = call.segments.iter().map(|segment| {
         vec![
-            time(Some(&one.from)),
-            time(one.to.as_ref()),
-            Cell::new(label(&one.kind, language)),
-            Cell::new(&one.party),
-            text(one.with.as_ref()),
-            Cell::new(one.keys.join(" ")),
+            time(Some(&segment.from)),
+            time(segment.to.as_ref()),
+            Cell::new(label(&segment.kind, language)),
+            Cell::new(&segment.party),
+            text(segment.with.as_ref()),
+            Cell::new(segment.input.join(" ")),
         ]
     });
     let legs = call.legs.iter().map(|leg| {
@@ -34,13 +34,13 @@ pub(super) fn fill(document: &mut Document, reader: &Reader, call: &Cdr, languag
         ]
     });
     let (start, end, party) = (t("Started", "开始时间"), t("Ended", "结束时间"), t("Party", "通话方"));
-    let timeline_heads = [start, end, t("Stage", "阶段"), party, t("With", "对方"), "DTMF"];
-    let leg_heads = [start, t("Answered", "接听"), end, party, t("Codec", "编解码")];
+    let timeline_headers = [start, end, t("Stage", "阶段"), party, t("With", "对方"), "DTMF"];
+    let leg_headers = [start, t("Answered", "接听"), end, party, t("Codec", "编解码")];
     let tables = [
-        Table::new(t("Summary", "概要"), &heads(language), [row(reader, call, &zone, language)]),
-        Table::new(t("Timeline", "时间线"), &timeline_heads, timeline),
+        Table::new(t("Summary", "概要"), &column_headers(language), [row(reader, call, &zone, language)]),
+        Table::new(t("Timeline", "时间线"), &timeline_headers, timeline),
         notes_table(call, language),
-        Table::new(t("Legs", "呼叫分支"), &leg_heads, legs),
+        Table::new(t("Legs", "呼叫分支"), &leg_headers, legs),
     ];
     document
         .sections

@@ -41,13 +41,13 @@ impl FromRequestParts<ApiState> for Client {
         let Ok(Bypass(context)) = Bypass::from_request_parts(parts, state).await;
         let Query(ChatQuery { name }) = Query::try_from_uri(&parts.uri)
             .map_err(|error| ApiError::bad_request(error.body_text(), "use ?name=CHAT"))?;
-        let site = context.site().map_err(|_| unknown(&name))?;
+        let site = context.site().map_err(|_| unknown_chat(&name))?;
         let mut chats = site
             .accounts
             .iter()
             .filter(|(id, _)| id.medium() == Medium::Chat && (name.is_empty() || id.name() == name));
         let (Some((account, spec)), None) = (chats.next(), chats.next()) else {
-            return Err(unknown(&name));
+            return Err(unknown_chat(&name));
         };
         // Apps and kiosks send no origin. The check only stops other websites from embedding the chat.
         if let Some(origin) = parts.headers.get(header::ORIGIN) {
@@ -70,12 +70,12 @@ impl FromRequestParts<ApiState> for Client {
 
 impl Client {
     pub(super) fn site(&self) -> Result<Arc<Site>, ApiError> {
-        self.context.site().map_err(|_| unknown(self.account.name()))
+        self.context.site().map_err(|_| unknown_chat(self.account.name()))
     }
 
     /// The chat's current settings. Fails if a site change has removed the chat.
     pub(super) fn spec(&self) -> Result<AccountSpec, ApiError> {
-        self.site()?.accounts.get(&self.account).cloned().ok_or_else(|| unknown(self.account.name()))
+        self.site()?.accounts.get(&self.account).cloned().ok_or_else(|| unknown_chat(self.account.name()))
     }
 
     /// Zero below level 3, where the site cannot disable uploads and files would pass through the log.
@@ -93,7 +93,7 @@ impl Client {
     }
 }
 
-fn unknown(name: &str) -> ApiError {
+fn unknown_chat(name: &str) -> ApiError {
     let next = "name a [[chat]] of the site file in data-chat or ?name=";
     ApiError::new(code::CHAT_NOT_ENABLED, format!("no chat named \"{name:.100}\""), next)
 }
@@ -114,18 +114,18 @@ fn client_address(peer: IpAddr, headers: &HeaderMap, proxies: &[IpNet]) -> IpAdd
     address
 }
 
-fn uri_in(headers: &HeaderMap, name: HeaderName) -> Option<Uri> {
+fn header_uri(headers: &HeaderMap, name: HeaderName) -> Option<Uri> {
     headers.get(name)?.to_str().ok()?.parse().ok()
 }
 
-fn address_of(uri: &Uri) -> Option<IpAddr> {
+fn host_ip(uri: &Uri) -> Option<IpAddr> {
     uri.host()?.trim_matches(['[', ']']).replace("localhost", "127.0.0.1").parse().ok()
 }
 
 /// True for the origin of `/chat` on any node.
 fn is_hosted_page(context: &NodeContext, site: &Site, headers: &HeaderMap) -> bool {
-    let origin = uri_in(headers, header::ORIGIN).filter(|origin| origin.port_u16() == pages::request_port(headers));
-    origin.is_some_and(|origin| match address_of(&origin) {
+    let origin = header_uri(headers, header::ORIGIN).filter(|origin| origin.port_u16() == pages::request_port(headers));
+    origin.is_some_and(|origin| match host_ip(&origin) {
         Some(address) => {
             address.is_loopback()
                 || site.service_addresses.contains(&address)
@@ -139,7 +139,7 @@ fn is_hosted_page(context: &NodeContext, site: &Site, headers: &HeaderMap) -> bo
 /// visitors are not given internal addresses.
 pub(super) fn failover_nodes(context: &NodeContext, headers: &HeaderMap) -> Vec<IpAddr> {
     let nodes = pages::node_addresses(context);
-    let host = uri_in(headers, header::HOST).as_ref().and_then(address_of);
+    let host = header_uri(headers, header::HOST).as_ref().and_then(host_ip);
     let is_direct = host.is_some_and(|host| nodes.contains(&host)) && !headers.contains_key("x-forwarded-for");
     if is_direct { nodes } else { Vec::new() }
 }
@@ -158,7 +158,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_trusted_proxies_name_the_client() {
+    fn forwarded_for_is_honoured_only_from_trusted_proxies() {
         let proxies: [IpNet; 1] = ["10.0.0.0/8".parse().expect("a network")];
         for (peer, forwarded, client) in [
             ("192.0.2.1", "198.51.100.1", "192.0.2.1"),

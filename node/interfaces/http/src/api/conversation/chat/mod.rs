@@ -57,10 +57,10 @@ async fn widget() -> Response {
     (headers, include_str!("../../../../../../web/chat/widget.js")).into_response()
 }
 
-async fn page(Bypass(context): Bypass, _configured: Client, request: HeaderMap) -> Response {
+async fn page(Bypass(context): Bypass, _configured: Client, request_headers: HeaderMap) -> Response {
     let policy = pages::content_security_policy(
-        &admission::failover_nodes(&context, &request),
-        pages::request_port(&request),
+        &admission::failover_nodes(&context, &request_headers),
+        pages::request_port(&request_headers),
         &[],
     );
     let headers =
@@ -72,7 +72,7 @@ async fn page(Bypass(context): Bypass, _configured: Client, request: HeaderMap) 
 async fn connect(
     client: Client,
     Extension(slot): Extension<ConnectionSlot>,
-    request: HeaderMap,
+    headers: HeaderMap,
     upgrade: Result<WebSocketUpgrade, WebSocketUpgradeRejection>,
 ) -> Result<Response, ApiError> {
     client.context.require_quorum().await?;
@@ -80,7 +80,7 @@ async fn connect(
     let Ok(upgrade) = upgrade else {
         return Ok(StatusCode::NO_CONTENT.into_response());
     };
-    let nodes = admission::failover_urls(&client.context, &request);
+    let nodes = admission::failover_urls(&client.context, &headers);
     let upgrade = upgrade
         // The default buffers would take 128 KiB per visitor.
         .read_buffer_size(4 << 10)
@@ -106,11 +106,11 @@ struct PictureQuery {
 async fn picture(
     client: Client,
     Query(query): Query<PictureQuery>,
-    request: HeaderMap,
+    headers: HeaderMap,
     body: Body,
 ) -> Result<StatusCode, ApiError> {
     client.count_request()?;
-    let secret = request.get(header::AUTHORIZATION).and_then(|value| value.to_str().ok()?.strip_prefix("Bearer "));
+    let secret = headers.get(header::AUTHORIZATION).and_then(|value| value.to_str().ok()?.strip_prefix("Bearer "));
     let secret = secret.ok_or_else(|| {
         ApiError::bad_request("the visitor's secret is missing", "send it as `Authorization: Bearer SECRET`")
     })?;

@@ -16,29 +16,29 @@ use super::protocol::{Action, Frame, Hello, Hint, Request};
 use super::visitor::Visitor;
 use crate::limits;
 
-enum End {
+enum Disconnect {
     Closed,
     Refused(ApiError),
 }
 
-impl From<ApiError> for End {
-    fn from(refused: ApiError) -> Self {
-        Self::Refused(refused)
+impl From<ApiError> for Disconnect {
+    fn from(error: ApiError) -> Self {
+        Self::Refused(error)
     }
 }
 
 pub(super) async fn serve(mut socket: WebSocket, client: Client, nodes: Vec<String>) {
     let context = client.context.clone();
     let session = async { context.while_available(run(&mut socket, client, nodes)).await? };
-    if let Some(Err(End::Refused(refused))) = context.stop.run_until_cancelled(session).await {
-        let _ = send(&mut socket, &error(None, &refused, true)).await;
+    if let Some(Err(Disconnect::Refused(error))) = context.stop.run_until_cancelled(session).await {
+        let _ = send(&mut socket, &error_frame(None, &error, true)).await;
     }
     let _ = timeout(limits::EVENT_WRITE_TIMEOUT, socket.send(Message::Close(None))).await;
 }
 
-async fn run(socket: &mut WebSocket, client: Client, nodes: Vec<String>) -> Result<(), End> {
+async fn run(socket: &mut WebSocket, client: Client, nodes: Vec<String>) -> Result<(), Disconnect> {
     let hello: Hello =
-        timeout(limits::FIRST_REQUEST_TIMEOUT, receive_hello(socket)).await.map_err(|_| End::Closed)??;
+        timeout(limits::FIRST_REQUEST_TIMEOUT, receive_hello(socket)).await.map_err(|_| Disconnect::Closed)??;
     client.count_request()?;
     let (context, chat) = (client.context.clone(), client.spec()?.chat);
     let picture_max = if client.pictures_per_chat()? > 0 { limits::CHAT_PICTURE_BYTES } else { 0 };
@@ -49,13 +49,13 @@ async fn run(socket: &mut WebSocket, client: Client, nodes: Vec<String>) -> Resu
         &Frame::Welcome { title: chat.title, greeting: chat.greeting, callback, text_max, picture_max, nodes },
     )
     .await?;
-    follow(socket, &context, visitor, &hello).await
+    event_loop(socket, &context, visitor, &hello).await
 }
 
-async fn follow(socket: &mut WebSocket, context: &NodeContext, mut visitor: Visitor, hello: &Hello) -> Result<(), End> {
+async fn event_loop(socket: &mut WebSocket, context: &NodeContext, mut visitor: Visitor, hello: &Hello) -> Result<(), Disconnect> {
     let mut reporter = Reporter::new(context, hello.page.as_deref());
-    let (mut last_heard, mut heartbeat) = (Instant::now(), Instant::now() + limits::CHAT_HEARTBEAT);
-    let mut drained = Instant::now();
+    let (mut last_received, mut heartbeat) = (Instant::now(), Instant::now() + limits::CHAT_HEARTBEAT);
+    let mut bucket_empty_at = Instant::now();
     loop {
         // On a partitioned node the visitor would miss replies, so disconnect.
         context.require_quorum().await?;
@@ -75,7 +75,7 @@ async fn follow(socket: &mut WebSocket, context: &NodeContext, mut visitor: Visi
                 () = sleep_until(heartbeat) => {
                     heartbeat = Instant::now() + limits::CHAT_HEARTBEAT;
                     if hello.ping {
-                        ping(socket, last_heard).await?;
+                        ping(socket, last_received).await?;
                     }
                     break;
                 }
@@ -85,49 +85,49 @@ async fn follow(socket: &mut WebSocket, context: &NodeContext, mut visitor: Visi
                 let Ok(hint) = parse::<Hint>(&frame) else {
                     respond(socket, &visitor, parse(&frame)?).await?;
                     reporter.report(Hint::Typing { typing: false });
-                    last_heard = Instant::now();
+                    last_received = Instant::now();
                     break;
                 };
                 reporter.report(hint);
             }
-            last_heard = Instant::now();
+            last_received = Instant::now();
             // A leaky bucket bounds the cost of a flood, without delaying the message that follows a hint.
-            drained = drained.max(last_heard) + limits::CHAT_REFUSAL_DELAY;
-            if drained > last_heard + limits::CHAT_HEARTBEAT {
+            bucket_empty_at = bucket_empty_at.max(last_received) + limits::CHAT_REFUSAL_DELAY;
+            if bucket_empty_at > last_received + limits::CHAT_HEARTBEAT {
                 sleep(limits::CHAT_REFUSAL_DELAY).await;
             }
         }
     }
 }
 
-async fn ping(socket: &mut WebSocket, last_heard: Instant) -> Result<(), End> {
-    if last_heard.elapsed() > limits::PONG_TIMEOUT {
-        return Err(End::Closed);
+async fn ping(socket: &mut WebSocket, last_received: Instant) -> Result<(), Disconnect> {
+    if last_received.elapsed() > limits::PONG_TIMEOUT {
+        return Err(Disconnect::Closed);
     }
     write(socket, Message::Ping(Bytes::new())).await
 }
 
-async fn respond(socket: &mut WebSocket, visitor: &Visitor, Request { id, action }: Request) -> Result<(), End> {
+async fn respond(socket: &mut WebSocket, visitor: &Visitor, Request { id, action }: Request) -> Result<(), Disconnect> {
     // A callback request retried and accepted hours later would surprise the visitor.
     let may_retry = !matches!(action, Action::Callback { .. });
-    let Err(refused) = visitor.handle(&id, action).await else {
+    let Err(error) = visitor.handle(&id, action).await else {
         return send(socket, &Frame::Ack { id }).await;
     };
-    send(socket, &error(Some(id), &refused, may_retry)).await?;
+    send(socket, &error_frame(Some(id), &error, may_retry)).await?;
     sleep(limits::CHAT_REFUSAL_DELAY).await;
     Ok(())
 }
 
-fn error(id: Option<String>, refused: &ApiError, may_retry: bool) -> Frame {
-    let retry = match &*refused.0.code {
+fn error_frame(id: Option<String>, error: &ApiError, may_retry: bool) -> Frame {
+    let retry = match &*error.0.code {
         code::CHAT_RATE_LIMIT => may_retry,
         code::NO_QUORUM | code::OUTCOME_UNKNOWN | code::BUSY | code::UNAVAILABLE => true,
         _ => false,
     };
-    Frame::Error { id, retry, error: refused.0.to_body().error }
+    Frame::Error { id, retry, error: error.0.to_body().error }
 }
 
-async fn receive_hello(socket: &mut WebSocket) -> Result<Hello, End> {
+async fn receive_hello(socket: &mut WebSocket) -> Result<Hello, Disconnect> {
     loop {
         match receive(socket).await? {
             Some(frame) => return parse(&frame),
@@ -137,29 +137,29 @@ async fn receive_hello(socket: &mut WebSocket) -> Result<Hello, End> {
 }
 
 /// The next frame's data; `None` for a ping or pong. Cancel-safe.
-async fn receive(socket: &mut WebSocket) -> Result<Option<Bytes>, End> {
-    match socket.recv().await.ok_or(End::Closed)?.map_err(invalid)? {
-        Message::Close(_) => Err(End::Closed),
+async fn receive(socket: &mut WebSocket) -> Result<Option<Bytes>, Disconnect> {
+    match socket.recv().await.ok_or(Disconnect::Closed)?.map_err(invalid_frame)? {
+        Message::Close(_) => Err(Disconnect::Closed),
         Message::Ping(_) | Message::Pong(_) => Ok(None),
         frame => Ok(Some(frame.into_data())),
     }
 }
 
-fn parse<T: DeserializeOwned>(frame: &[u8]) -> Result<T, End> {
-    serde_json::from_slice(frame).map_err(invalid)
+fn parse<T: DeserializeOwned>(frame: &[u8]) -> Result<T, Disconnect> {
+    serde_json::from_slice(frame).map_err(invalid_frame)
 }
 
-fn invalid(why: impl std::fmt::Display) -> End {
+fn invalid_frame(reason: impl std::fmt::Display) -> Disconnect {
     let next = format!("send JSON frames of at most {} bytes", limits::CHAT_FRAME_BYTES);
-    End::Refused(ApiError::bad_request(format!("invalid chat frame: {why}"), &next))
+    Disconnect::Refused(ApiError::bad_request(format!("invalid chat frame: {reason}"), &next))
 }
 
-async fn send(socket: &mut WebSocket, frame: &Frame) -> Result<(), End> {
-    let text = serde_json::to_string(frame).map_err(|_| End::Closed)?;
+async fn send(socket: &mut WebSocket, frame: &Frame) -> Result<(), Disconnect> {
+    let text = serde_json::to_string(frame).map_err(|_| Disconnect::Closed)?;
     write(socket, Message::text(text)).await
 }
 
-async fn write(socket: &mut WebSocket, message: Message) -> Result<(), End> {
+async fn write(socket: &mut WebSocket, message: Message) -> Result<(), Disconnect> {
     let sent = timeout(limits::EVENT_WRITE_TIMEOUT, socket.send(message)).await;
-    sent.ok().and_then(Result::ok).ok_or(End::Closed)
+    sent.ok().and_then(Result::ok).ok_or(Disconnect::Closed)
 }

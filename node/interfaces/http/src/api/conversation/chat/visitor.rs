@@ -28,7 +28,7 @@ use crate::limits;
 /// The message header carrying the request id, which lets the widget recognise its own messages.
 const REQUEST_ID: &str = "request-id";
 /// The author of the note that holds the survey comment.
-const SURVEY: &str = "visitor survey";
+const SURVEY_AUTHOR: &str = "visitor survey";
 
 pub(super) struct Visitor {
     client: Client,
@@ -70,7 +70,7 @@ impl Visitor {
             let page = conversation::messages(&self.client.context, row.id, self.cursor.seq, limits::CHAT_PAGE).await?;
             let is_full = page.len() == limits::CHAT_PAGE;
             self.cursor = page.last().map_or(self.cursor, |last| last.id);
-            frames.extend(page.into_iter().filter_map(|message| frame(&site, question.as_ref(), message)));
+            frames.extend(page.into_iter().filter_map(|message| message_frame(&site, question.as_ref(), message)));
             if is_full {
                 return Ok((frames, true));
             }
@@ -100,7 +100,7 @@ impl Visitor {
             },
             online: active.is_some() || self.is_online(&state),
             position: row.and_then(|row| state.conversation_position(row)),
-            wait_ms: row.and_then(ConversationRow::queue_entry).map(|visit| now.since(visit.entered_at)),
+            wait_ms: row.and_then(ConversationRow::queue_entry).map(|queue_entry| now.since(queue_entry.entered_at)),
             typing: active.is_some_and(|row| context.presence.is_typing(row.id, Side::Agent)),
             agent: active.and_then(|row| agent_name(site, row.agent.as_ref()?)),
             survey: question.filter(|_| row.is_some_and(|row| row.survey_pending)),
@@ -141,12 +141,12 @@ impl Visitor {
 
     pub(super) async fn attachment(&self, cursor: &str, index: usize) -> Result<Vec<u8>, ApiError> {
         let (context, id) = (&self.client.context, parse_cursor(cursor)?);
-        let missing = || ApiError::not_found("attachment");
-        self.row(id.conversation).await?.ok_or_else(missing)?;
+        let not_found = || ApiError::not_found("attachment");
+        self.row(id.conversation).await?.ok_or_else(not_found)?;
         let message = read_blocking(context, move |rows| read::message(rows, id)).await?;
         let message =
-            message.filter(|message| !matches!(message.sender, MessageSender::Note(_))).ok_or_else(missing)?;
-        conversation::download(context, message.content.attachments.get(index).ok_or_else(missing)?.id).await
+            message.filter(|message| !matches!(message.sender, MessageSender::Note(_))).ok_or_else(not_found)?;
+        conversation::download(context, message.content.attachments.get(index).ok_or_else(not_found)?.id).await
     }
 
     /// Handles a request, returning once it is committed.
@@ -203,7 +203,7 @@ impl Visitor {
         if comment.trim().is_empty() {
             return Ok(());
         }
-        let (sender, dedup) = (MessageSender::Note(SURVEY.to_owned()), Some(format!("{SURVEY} {}", row.id)));
+        let (sender, dedup) = (MessageSender::Note(SURVEY_AUTHOR.to_owned()), Some(format!("{SURVEY_AUTHOR} {}", row.id)));
         self.act(row.id, ConversationAction::Send { sender, content: MessageContent::text(comment), dedup }).await
     }
 
@@ -215,9 +215,9 @@ impl Visitor {
         self.client.check_rate_limit(Rate::Callbacks(limits::CHAT_CALLBACKS_PER_HOUR))?;
         let command = Command::WebCallback(WebCallback { tenant: tenant.clone(), account: account.clone(), number });
         match context.commit(&command).await {
-            Err(ApiError(fault)) if fault.code == code::REFUSED => {
+            Err(ApiError(error)) if error.code == code::REFUSED => {
                 // The actual reason could reveal that another visitor has requested a callback to this number.
-                tracing::warn!(code = code::CHAT_CALLBACK, %account, why = %fault.what, "callback request refused");
+                tracing::warn!(code = code::CHAT_CALLBACK, %account, error = %error.what, "callback request refused");
                 Err(refused("this number cannot be called back".to_owned()))
             }
             result => result.map(drop),
@@ -234,7 +234,7 @@ fn has_ended(row: &ConversationRow) -> bool {
 }
 
 /// A message as the visitor sees it. The survey question is part of the status instead.
-fn frame(site: &Site, question: Option<&String>, message: Message) -> Option<Frame> {
+fn message_frame(site: &Site, question: Option<&String>, message: Message) -> Option<Frame> {
     let mut content = message.content;
     let (from, agent) = match message.sender {
         MessageSender::Note(_) => return None,

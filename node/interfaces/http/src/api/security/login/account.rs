@@ -22,14 +22,14 @@ use strowger_service::tenant;
 use super::{Peer, cookie, users};
 
 pub async fn show(Bypass(context): Bypass) -> Result<Json<api::LoginSession>, ApiError> {
-    let bearer = Principal::current()?;
-    let sessions = context.state.read().sessions_of(&bearer.name).len() as u64;
+    let principal = Principal::current()?;
+    let sessions = context.state.read().sessions_of(&principal.name).len() as u64;
     let user = login::current_user(&context).ok();
     let locale = context.site().ok().map(|site| fields::locale(&site)).unwrap_or_default();
     Ok(Json(api::LoginSession {
-        role: bearer.role_name().to_owned(),
-        agent: bearer.agent().map(|agent| agent.to_string()),
-        name: bearer.name,
+        role: principal.role_name().to_owned(),
+        agent: principal.agent().map(|agent| agent.to_string()),
+        name: principal.name,
         user: user.map(|user| users::view(&user, sessions, context.now())),
         country: locale.country,
         timezone: locale.timezone,
@@ -37,8 +37,8 @@ pub async fn show(Bypass(context): Bypass) -> Result<Json<api::LoginSession>, Ap
 }
 
 pub async fn permitted() -> Result<Json<Vec<String>>, ApiError> {
-    let bearer = Principal::current()?;
-    let permitted = permissions::all().filter(|one| one.permits(bearer.role, &bearer.scope));
+    let principal = Principal::current()?;
+    let permitted = permissions::all().filter(|operation| operation.permits(principal.role, &principal.scope));
     Ok(Json(permitted.map(api::ops::Operation::id).collect()))
 }
 
@@ -53,7 +53,7 @@ pub async fn set_password(
     ConnectInfo(peer): ConnectInfo<Peer>,
     Body(request): Body<api::PasswordChange>,
 ) -> Result<Json<Value>, ApiError> {
-    context.count_change(&Principal::current()?)?;
+    context.check_rate_limit(&Principal::current()?)?;
     let user = login::reauthenticate(&context, request.password, peer.0.ip()).await?;
     let hash = login::hash_new_password(&context, &user, request.new_password).await?;
     idempotency::prepare_response(&json!({}));
@@ -70,7 +70,7 @@ pub async fn set_totp(
     ConnectInfo(peer): ConnectInfo<Peer>,
     Body(request): Body<api::TotpChange>,
 ) -> Result<Json<Value>, ApiError> {
-    context.count_change(&Principal::current()?)?;
+    context.check_rate_limit(&Principal::current()?)?;
     let user = login::reauthenticate(&context, request.password, peer.0.ip()).await?;
     let code = request.code.unwrap_or_default();
     let totp = request.secret.map(|secret| credentials::confirm_totp_key(&secret, &code, context.now())).transpose()?;
@@ -85,21 +85,21 @@ pub async fn set_pin(
     Bypass(context): Bypass,
     Body(request): Body<api::AgentPin>,
 ) -> Result<Json<api::AgentPin>, ApiError> {
-    context.count_change(&Principal::current()?)?;
+    context.check_rate_limit(&Principal::current()?)?;
     let user = login::current_user(&context)?;
     users::store_pin(&Reader::new(context)?, &user, request).await
 }
 
 pub async fn logout(Bypass(context): Bypass, headers: HeaderMap) -> Result<Response, ApiError> {
-    let bearer = Principal::current()?;
-    context.count_change(&bearer)?;
+    let principal = Principal::current()?;
+    context.check_rate_limit(&principal)?;
     let tenant = tenant(&context.state.read());
-    if let Some((tenant, agent)) = tenant.zip(bearer.agent()) {
+    if let Some((tenant, agent)) = tenant.zip(principal.agent()) {
         set_audit_target(&format!("agent {agent}"));
         let command = Command::Act { id: String::new(), tenant, action: Action::SignOut { agent } };
         context.commit(&command).await?;
     }
-    if let Author::Token(token) = bearer.author
+    if let Author::Token(token) = principal.author
         && login::current_user(&context).is_ok()
     {
         set_audit_target(&format!("session {token}"));
@@ -108,7 +108,7 @@ pub async fn logout(Bypass(context): Bypass, headers: HeaderMap) -> Result<Respo
     }
     // A tab with its own token must not log out the browser's user.
     let owner = cookie::read(&headers, cookie::SESSION).and_then(|token| context.authenticate(token));
-    let is_own = owner.is_none_or(|owner| owner.author == bearer.author);
-    let cleared = is_own.then(|| cookie::set(cookie::SESSION, "", 0, cookie::header_text(&headers, "origin")));
+    let is_same_session = owner.is_none_or(|owner| owner.author == principal.author);
+    let cleared = is_same_session.then(|| cookie::set(cookie::SESSION, "", 0, cookie::header_text(&headers, "origin")));
     Ok((AppendHeaders(cleared), Json(json!({}))).into_response())
 }

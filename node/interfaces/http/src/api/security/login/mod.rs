@@ -85,8 +85,8 @@ fn asset(media_type: &'static str, text: &'static str) -> MethodRouter<ApiState>
 
 /// Redirects to the page for the user's role.
 async fn home(Bypass(context): Bypass, headers: HeaderMap) -> Redirect {
-    let bearer = cookie::read(&headers, cookie::SESSION).and_then(|token| context.authenticate(token));
-    Redirect::to(match bearer.map(|bearer| bearer.role) {
+    let principal = cookie::read(&headers, cookie::SESSION).and_then(|token| context.authenticate(token));
+    Redirect::to(match principal.map(|principal| principal.role) {
         None => "/login",
         Some(Role::Agent) => "/agent",
         Some(Role::User) => "/portal",
@@ -96,10 +96,10 @@ async fn home(Bypass(context): Bypass, headers: HeaderMap) -> Redirect {
 }
 
 /// The response to an unauthenticated request: the login page for a browser, else the error.
-pub fn challenge(request: &Request, refused: ApiError) -> Response {
+pub fn challenge(request: &Request, error: ApiError) -> Response {
     match request.uri().path_and_query().filter(|_| cookie::is_navigation(request)) {
         Some(next) => Redirect::to(&format!("/login?next={}", url_encode(next.as_str()))).into_response(),
-        None => refused.into_response(),
+        None => error.into_response(),
     }
 }
 
@@ -123,7 +123,7 @@ pub async fn with_password(
 ) -> Result<Response, ApiError> {
     cookie::require_same_origin(&headers)?;
     let token = login::with_password(&context, request, peer.0.ip()).await?;
-    Ok(deliver(&headers, token))
+    Ok(session_response(&headers, token))
 }
 
 pub async fn accept_invitation(
@@ -136,7 +136,7 @@ pub async fn accept_invitation(
     let user = login::invited_user(&context, &request.invitation)?;
     let hash = login::hash_new_password(&context, &user, request.password).await?;
     let token = login::start_session(&context, &user, peer.0.ip(), None, Some(Credential::Password(hash))).await?;
-    Ok(deliver(&headers, token))
+    Ok(session_response(&headers, token))
 }
 
 /// Stores an access token in the cookie.
@@ -147,13 +147,13 @@ async fn with_token(
 ) -> Result<Response, ApiError> {
     cookie::require_own_page(&headers)?;
     let token = request.token.unwrap_or_default();
-    let bearer = context.authenticate(&token).ok_or_else(|| unauthorized("invalid, expired or revoked token"))?;
-    let lifetime_ms = if bearer.role == Role::Reader { WALLBOARD_COOKIE_MS } else { SESSION_MS };
+    let principal = context.authenticate(&token).ok_or_else(|| unauthorized("invalid, expired or revoked token"))?;
+    let lifetime_ms = if principal.role == Role::Reader { WALLBOARD_COOKIE_MS } else { SESSION_MS };
     let cookie = cookie::set(cookie::SESSION, &token, lifetime_ms, cookie::header_text(&headers, "origin"));
     Ok(([cookie], Json(api::SessionToken { token: None })).into_response())
 }
 
-fn deliver(headers: &HeaderMap, token: String) -> Response {
+fn session_response(headers: &HeaderMap, token: String) -> Response {
     if !cookie::is_from_page(headers) {
         return Json(api::SessionToken { token: Some(token) }).into_response();
     }

@@ -73,10 +73,10 @@ pub(super) async fn callback(
             cookies.push(cookie::set_session(&token, origin));
             pending.next
         }
-        (Err(ApiError(fault)), Some(invitation)) => {
-            format!("/invite?error={}#{invitation}", fault.code)
+        (Err(ApiError(error)), Some(invitation)) => {
+            format!("/invite?error={}#{invitation}", error.code)
         }
-        (Err(ApiError(fault)), None) => format!("/login?error={}&next={}", fault.code, url_encode(&pending.next)),
+        (Err(ApiError(error)), None) => format!("/login?error={}&next={}", error.code, url_encode(&pending.next)),
     };
     (AppendHeaders(cookies), Redirect::to(&target)).into_response()
 }

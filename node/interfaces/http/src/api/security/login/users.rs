@@ -97,10 +97,10 @@ pub async fn add(
 pub async fn set(
     reader: Reader,
     Path(name): Path<String>,
-    Query(seen): Query<UserPrecondition>,
+    Query(precondition): Query<UserPrecondition>,
     Body(edit): Body<api::UserEdit>,
 ) -> Result<Json<api::User>, ApiError> {
-    let user = reader.managed_user(&name, seen.version)?;
+    let user = reader.managed_user(&name, precondition.version)?;
     reader.require_level(3, "changing a user's role or scope")?;
     let inherits_queues = edit.queues.is_none();
     let request = merge(view(&user, 0, reader.now()), edit);
@@ -126,14 +126,14 @@ fn merge(old: api::User, edit: api::UserEdit) -> api::NewUser {
         new.or(old.filter(|_| applies)).filter(|text| !text.is_empty())
     };
     let role = edit.role.unwrap_or(old.role);
-    let is = |wanted: Role| role == wanted.as_str();
+    let has_role = |expected: Role| role == expected.as_str();
     let client = pick(edit.client, old.client, true);
-    let keeps_queues = client.is_none() && (is(Role::Supervisor) || is(Role::Reader));
+    let keeps_queues = client.is_none() && (has_role(Role::Supervisor) || has_role(Role::Reader));
     api::NewUser {
         name: old.name,
-        agent: pick(edit.agent, old.agent, is(Role::Agent)),
-        agent_number: pick(edit.agent_number, old.agent_number, is(Role::Agent)),
-        extension: pick(edit.extension, old.extension, is(Role::User)),
+        agent: pick(edit.agent, old.agent, has_role(Role::Agent)),
+        agent_number: pick(edit.agent_number, old.agent_number, has_role(Role::Agent)),
+        extension: pick(edit.extension, old.extension, has_role(Role::User)),
         teams: edit.teams.or((role == TEAM_LEAD).then_some(old.teams)).unwrap_or_default(),
         queues: edit.queues.or(keeps_queues.then_some(old.queues)).unwrap_or_default(),
         client,
@@ -143,18 +143,18 @@ fn merge(old: api::User, edit: api::UserEdit) -> api::NewUser {
 
 /// A role and scope, for the audit log.
 fn describe(access: &TokenSpec) -> String {
-    let mut words = vec![access.role_name().to_owned()];
-    words.extend(access.agent.iter().map(ToString::to_string));
-    words.extend(access.extension.iter().map(ToString::to_string));
-    words.extend(access.client.iter().map(|name| format!("client:{name}")));
-    words.extend(access.queues.iter().map(|name| format!("queue:{name}")));
-    words.extend(access.teams.iter().map(|name| format!("team:{name}")));
-    words.join(" ")
+    let mut parts = vec![access.role_name().to_owned()];
+    parts.extend(access.agent.iter().map(ToString::to_string));
+    parts.extend(access.extension.iter().map(ToString::to_string));
+    parts.extend(access.client.iter().map(|name| format!("client:{name}")));
+    parts.extend(access.queues.iter().map(|name| format!("queue:{name}")));
+    parts.extend(access.teams.iter().map(|name| format!("team:{name}")));
+    parts.join(" ")
 }
 
 fn validate(request: api::NewUser, tenant: TenantId, secret: &str) -> Result<NewUser, ApiError> {
     let name = credentials::normalise_name(&request.name);
-    let is_plain = name.chars().all(|letter| letter.is_alphanumeric() || "._-@+".contains(letter));
+    let is_plain = name.chars().all(|c| c.is_alphanumeric() || "._-@+".contains(c));
     if !is_plain || !name.starts_with(char::is_alphanumeric) || name.len() > TOKEN_NAME_BYTES {
         let next = format!(
             "use up to {TOKEN_NAME_BYTES} bytes of letters, digits and . _ - @ +, starting with a letter or digit"
@@ -190,11 +190,11 @@ fn validate(request: api::NewUser, tenant: TenantId, secret: &str) -> Result<New
 pub async fn reset(
     reader: Reader,
     Path(name): Path<String>,
-    Query(seen): Query<UserPrecondition>,
+    Query(precondition): Query<UserPrecondition>,
     headers: HeaderMap,
 ) -> Result<Json<api::UserInvitation>, ApiError> {
     let (user, secret) =
-        (reader.managed_user(&name, seen.version)?, idempotency::pinned("secret", generate_token_secret()));
+        (reader.managed_user(&name, precondition.version)?, idempotency::pinned("secret", generate_token_secret()));
     reader.change_user(&user, UserChange::Reset(secret_hash(&secret))).await?;
     Ok(Json(invitation(&reader, &headers, user.access.name, &secret)))
 }
@@ -202,25 +202,25 @@ pub async fn reset(
 pub async fn logout(
     reader: Reader,
     Path(name): Path<String>,
-    Query(seen): Query<UserPrecondition>,
+    Query(precondition): Query<UserPrecondition>,
 ) -> Result<Json<Value>, ApiError> {
-    apply(&reader, &name, seen.version, UserChange::Logout).await
+    apply(&reader, &name, precondition.version, UserChange::Logout).await
 }
 
 pub async fn disable(
     reader: Reader,
     Path(name): Path<String>,
-    Query(seen): Query<UserPrecondition>,
+    Query(precondition): Query<UserPrecondition>,
 ) -> Result<Json<Value>, ApiError> {
-    apply(&reader, &name, seen.version, UserChange::Disable).await
+    apply(&reader, &name, precondition.version, UserChange::Disable).await
 }
 
 pub async fn enable(
     reader: Reader,
     Path(name): Path<String>,
-    Query(seen): Query<UserPrecondition>,
+    Query(precondition): Query<UserPrecondition>,
 ) -> Result<Json<Value>, ApiError> {
-    apply(&reader, &name, seen.version, UserChange::Enable).await
+    apply(&reader, &name, precondition.version, UserChange::Enable).await
 }
 
 async fn apply(reader: &Reader, name: &str, version: Option<u64>, change: UserChange) -> Result<Json<Value>, ApiError> {
@@ -236,18 +236,18 @@ async fn apply(reader: &Reader, name: &str, version: Option<u64>, change: UserCh
 pub async fn remove(
     reader: Reader,
     Path(name): Path<String>,
-    Query(seen): Query<UserPrecondition>,
+    Query(precondition): Query<UserPrecondition>,
 ) -> Result<Json<Value>, ApiError> {
-    apply(&reader, &name, seen.version, UserChange::Remove).await
+    apply(&reader, &name, precondition.version, UserChange::Remove).await
 }
 
 pub async fn set_pin(
     reader: Reader,
     Path(name): Path<String>,
-    Query(seen): Query<UserPrecondition>,
+    Query(precondition): Query<UserPrecondition>,
     Body(request): Body<api::AgentPin>,
 ) -> Result<Json<api::AgentPin>, ApiError> {
-    let user = reader.managed_user(&name, seen.version)?;
+    let user = reader.managed_user(&name, precondition.version)?;
     store_pin(&reader, &user, request).await
 }
 

@@ -10,7 +10,7 @@ fn finding(code: &str, cause: &str, about: &str, severity: Severity, since: u64)
         name: about.to_owned(),
         severity,
         what: format!("{about} is wrong"),
-        to_clients: None,
+        client_text: None,
         acknowledged_by: None,
         next: "look".to_owned(),
         since: Some(TimeMs(since)),
@@ -20,11 +20,11 @@ fn finding(code: &str, cause: &str, about: &str, severity: Severity, since: u64)
 fn lines(findings: Vec<Finding>) -> Vec<(String, u64, String)> {
     let alarms = alarms(findings, |_, _| TimeMs(0));
     let lines = alarms.into_iter();
-    lines.map(|one| (one.severity, one.count, one.what)).collect()
+    lines.map(|alarm| (alarm.severity, alarm.count, alarm.what)).collect()
 }
 
 #[test]
-fn one_cause_is_one_line_however_many_it_hits() {
+fn findings_with_one_cause_merge_into_one_alarm() {
     let many = (0..35).map(|n| {
         let id = format!("a{n:02}");
         finding("SW0612", "", &id, Severity::Warning, 100 + n)
@@ -35,10 +35,10 @@ fn one_cause_is_one_line_however_many_it_hits() {
 }
 
 #[test]
-fn client_company_is_not_told_who_is_on_pause() {
+fn paused_agent_names_are_redacted_for_clients() {
     let staff =
         Staff { paused: 1, pauses: vec![("Lisa Berg".to_owned(), "lunch 0:32".to_owned())], ..Staff::default() };
-    let mut found = starved(&QueueName::from("main"), 2, 44_000, &staff);
+    let mut found = starved_queue_finding(&QueueName::from("main"), 2, 44_000, &staff);
     let named = "queue main: 2 waiting, longest 0:44, no agent available; \
                      1 not ready (Lisa Berg lunch 0:32)";
     assert_eq!(found.what, named);
@@ -47,15 +47,15 @@ fn client_company_is_not_told_who_is_on_pause() {
 }
 
 #[test]
-fn findings_about_one_node_are_counted_in_one_sentence() {
-    let same = ["", ""].map(|cause| finding("SW0120", cause, "node_2", Severity::Warning, 1));
+fn findings_about_one_node_are_counted_together() {
+    let findings = ["", ""].map(|cause| finding("SW0120", cause, "node_2", Severity::Warning, 1));
     let what = "node_2 is wrong; and 1 similar";
-    let wanted = [("warning".to_owned(), 2, what.to_owned())];
-    assert_eq!(lines(same.to_vec()), wanted);
+    let expected = [("warning".to_owned(), 2, what.to_owned())];
+    assert_eq!(lines(findings.to_vec()), expected);
 }
 
 #[test]
-fn what_hurts_callers_most_comes_first_and_then_the_oldest() {
+fn alarms_are_ordered_by_impact_then_age() {
     use Severity::{Critical, Warning};
     let found = lines(vec![
         finding("SW0612", "", "pause", Warning, 1),
@@ -70,14 +70,14 @@ fn what_hurts_callers_most_comes_first_and_then_the_oldest() {
     ]);
     let order = found.iter().filter_map(|(.., what)| what.split(' ').next());
     let order: Vec<&str> = order.collect();
-    let wanted = ["node_2", "a", "c", "b", "amy", "call_2", "telco", "call_1", "pause"];
-    assert_eq!(order, wanted);
+    let expected = ["node_2", "a", "c", "b", "amy", "call_2", "telco", "call_1", "pause"];
+    assert_eq!(order, expected);
 }
 
 #[test]
-fn condition_names_its_node_and_is_about_the_thing_of_the_site() {
-    let told = |code: &str| {
-        let condition = NodeAlarm {
+fn node_alarm_subject_and_prefix_depend_on_code() {
+    let convert = |code: &str| {
+        let alarm = NodeAlarm {
             code: code.to_owned(),
             key: "people".to_owned(),
             severity: Severity::Warning,
@@ -85,50 +85,50 @@ fn condition_names_its_node_and_is_about_the_thing_of_the_site() {
             next: "look".to_owned(),
             since: TimeMs(1),
         };
-        let finding = Finding::from_node_alarm("node_2", &condition);
+        let finding = Finding::from_node_alarm("node_2", &alarm);
         (finding.about, finding.what)
     };
-    let (named, plain) = ("node_2: the file is missing", "the file is missing");
+    let (prefixed, plain) = ("node_2: the file is missing", "the file is missing");
     for (code, about, what) in [
-        (code::COPY_FAILS, "people", named),
+        (code::CRM_SYNC_FAILED, "people", prefixed),
         (code::CAMPAIGN_IDLE, "people", plain),
-        (code::PHONES_GONE, "people", plain),
-        ("SW0126", "node_2", named),
+        (code::REGISTRATIONS_LOST, "people", plain),
+        ("SW0126", "node_2", prefixed),
     ] {
-        assert_eq!(told(code), (about.to_owned(), what.to_owned()), "{code}");
+        assert_eq!(convert(code), (about.to_owned(), what.to_owned()), "{code}");
     }
 }
 
 #[test]
-fn calls_without_sound_are_one_line_with_their_number() {
-    let told = |call: &str, since: u64| {
-        let condition = NodeAlarm {
-            code: code::ONE_WAY.to_owned(),
+fn one_way_audio_alarms_merge_with_a_count() {
+    let one_way = |call: &str, since: u64| {
+        let alarm = NodeAlarm {
+            code: code::ONE_WAY_AUDIO.to_owned(),
             key: call.to_owned(),
             severity: Severity::Warning,
             what: format!("no sound from {since}"),
             next: "ask".to_owned(),
             since: TimeMs(since),
         };
-        Finding::from_node_alarm("node_1", &condition)
+        Finding::from_node_alarm("node_1", &alarm)
     };
-    let found = lines(vec![told("call_1", 7), told("call_2", 5), told("call_3", 9)]);
+    let found = lines(vec![one_way("call_1", 7), one_way("call_2", 5), one_way("call_3", 9)]);
     let what = "3 calls have one-way audio; first: no sound from 5";
     assert_eq!(found, [("warning".to_owned(), 3, what.to_owned())]);
-    let single = alarms(vec![told("call_1", 7)], |_, _| TimeMs(0));
-    assert_eq!(single[0].about, ["call_1"], "the alarm identifies the call");
+    let single = alarms(vec![one_way("call_1", 7)], |_, _| TimeMs(0));
+    assert_eq!(single[0].entities, ["call_1"], "the alarm identifies the call");
 }
 
 #[test]
-fn many_causes_of_one_kind_are_one_line() {
-    let some = |number: u64| {
-        let all = (0..number).map(|n| {
+fn many_causes_of_one_code_merge_into_one_alarm() {
+    let alarm_count = |causes: u64| {
+        let all = (0..causes).map(|n| {
             let queue = format!("q{n}");
             finding("SW0619", &queue, &queue, Severity::Warning, n)
         });
         lines(all.collect()).len()
     };
-    let max = u64::try_from(limits::CAUSES_OF_CODE_MAX).unwrap_or_default();
-    assert_eq!(some(max), limits::CAUSES_OF_CODE_MAX);
-    assert_eq!(some(max + 1), 1);
+    let max = u64::try_from(limits::CAUSES_PER_CODE_MAX).unwrap_or_default();
+    assert_eq!(alarm_count(max), limits::CAUSES_PER_CODE_MAX);
+    assert_eq!(alarm_count(max + 1), 1);
 }

@@ -33,18 +33,18 @@ impl Visitor {
             // Drain the body, or a client that is still uploading would miss the response.
             return read_body(body).await.map(drop);
         }
-        let max = client.pictures_per_chat()?;
-        if sent.len() >= max {
+        let limit = client.pictures_per_chat()?;
+        if sent.len() >= limit {
             return Err(refused(
-                &format!("the limit of {max} pictures per chat is reached"),
+                &format!("the limit of {limit} pictures per chat is reached"),
                 "ask the agent for another way to send it",
             ));
         }
         client.check_rate_limit(Rate::Pictures(limits::CHAT_PICTURES_PER_HOUR))?;
         let bytes = read_body(body).await?;
         let (media_type, extension) = match image_type(&bytes) {
-            Some(found @ "image/jpeg") => (found, "jpg"),
-            Some(found @ ("image/png" | "image/gif" | "image/webp")) => (found, found.trim_start_matches("image/")),
+            Some(media_type @ "image/jpeg") => (media_type, "jpg"),
+            Some(media_type @ ("image/png" | "image/gif" | "image/webp")) => (media_type, media_type.trim_start_matches("image/")),
             _ => {
                 return Err(refused("the file is not a supported picture", "send a PNG, JPEG, GIF or WebP file"));
             }
@@ -87,10 +87,10 @@ async fn read_body(body: Body) -> Result<Bytes, ApiError> {
 }
 
 /// Derives the extension from the content, so that an agent's download can only open as an image.
-fn file_name(claimed: &str, extension: &str) -> String {
-    let stem = claimed.rsplit_once('.').map_or(claimed, |(stem, _)| stem);
+fn file_name(client_name: &str, extension: &str) -> String {
+    let stem = client_name.rsplit_once('.').map_or(client_name, |(stem, _)| stem);
     let stem: String =
-        stem.chars().filter(|letter| letter.is_alphanumeric() || " -_()".contains(*letter)).take(100).collect();
+        stem.chars().filter(|c| c.is_alphanumeric() || " -_()".contains(*c)).take(100).collect();
     match stem.trim() {
         "" => format!("picture.{extension}"),
         stem => format!("{stem}.{extension}"),
